@@ -487,11 +487,15 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	fuse_reply_err(req, -r);
 }
 
+/*
+ * RELEASE has no caller, so its credentials are ignored. Older kernels send zeros. Newer ones send
+ * the pid of the task that dropped the last reference, which need not be the writer and gets no
+ * error. A line in `errors` with that pid would be taken for the reason of its next failed call.
+ */
 static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fs *fs = fs_of(req);
 	struct handle *h = handle_of(req, fi);
-	struct be_caller c = { .pid = fuse_req_ctx(req)->pid };
 	struct be_why why = { 0 };
 	bool was_told;
 	int r;
@@ -499,11 +503,10 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	(void)ino;
 	if (!h)
 		return;
-	c.uid = h->uid;
 	was_told = h->producer && h->producer->tail_err;
 	r = produce_close_tail(fs, h, &why);
 	if (r)
-		fs_note(fs, r, &c, h, why.text);
+		fs_note(fs, r, &(struct be_caller){ .uid = h->uid }, h, why.text);
 	if (r && !was_told && h->transaction)
 		h->transaction->lost = r;
 	lock_drop(fs->locks, lock_key(h), LOCK_SPACE_FLOCK, h->fh);

@@ -82,7 +82,8 @@ with Broker() as broker:
         # commit is refused, also a second time.
         os.write(control, b"begin")
         run(f"printf x >> {paid}/topics/t/0")
-        wait_until(lambda: errors_lines(r" EBADMSG .* pid=0 .*topics/t/0: "))
+        # The error of a last close names no process, whichever pid the kernel sends with RELEASE.
+        wait_until(lambda: errors_lines(r" EBADMSG .* pid=0 tid=0 .*topics/t/0: "))
         for _ in range(2):
             assert_errno("EBADMSG", os.write, control, b"commit")
             assert_errors_line(r" EBADMSG .*control: .* when its file was closed")
