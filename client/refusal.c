@@ -7,32 +7,48 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static const struct {
+/* Both gateways classify errnos by this table. An errno that is not listed has an unknown outcome
+ * and the status 500. */
+static const struct errno_class {
 	int err;
+	enum request_outcome outcome;
 	unsigned status;
-} statuses[] = {
-	{ EINVAL, 400 },
-	{ ENAMETOOLONG, 400 },
-	{ EACCES, 403 },
-	{ EPERM, 403 },
-	{ ENOENT, 404 },
-	{ EEXIST, 409 },
-	{ ESTALE, 409 },
-	{ EBUSY, 409 },
-	{ ENOTEMPTY, 409 },
-	{ EMSGSIZE, 413 },
-	{ EBADMSG, 422 },
-	{ EROFS, 503 },
-	{ ENFILE, 503 },
-	{ EMFILE, 503 },
-	{ ENOMEM, 503 },
-	{ EAGAIN, 503 },
-	/* The outcome is unknown. */
-	{ EHOSTUNREACH, 504 },
-	{ ENOTCONN, 504 },
-	{ ECONNABORTED, 504 },
-	{ ENOSPC, 507 },
-	{ EDQUOT, 507 },
+} classes[] = {
+	/* The mount decides these before it changes anything. */
+	{ EINVAL, OUTCOME_NOT_DONE, 400 },
+	{ ENAMETOOLONG, OUTCOME_NOT_DONE, 400 },
+	{ EACCES, OUTCOME_NOT_DONE, 403 },
+	{ EPERM, OUTCOME_NOT_DONE, 403 },
+	{ ENOENT, OUTCOME_NOT_DONE, 404 },
+	{ EEXIST, OUTCOME_NOT_DONE, 409 },
+	{ ESTALE, OUTCOME_NOT_DONE, 409 },
+	{ EBUSY, OUTCOME_NOT_DONE, 409 },
+	{ ENOTEMPTY, OUTCOME_NOT_DONE, 409 },
+	{ EMSGSIZE, OUTCOME_NOT_DONE, 413 },
+	{ EBADMSG, OUTCOME_NOT_DONE, 422 },
+	{ ENOTDIR, OUTCOME_NOT_DONE, 500 },
+	{ ERANGE, OUTCOME_NOT_DONE, 500 },
+	{ ENOBUFS, OUTCOME_NOT_DONE, 500 },
+	{ EOPNOTSUPP, OUTCOME_NOT_DONE, 500 },
+	{ EROFS, OUTCOME_NOT_DONE, 503 },
+	{ ENFILE, OUTCOME_NOT_DONE, 503 },
+	{ EMFILE, OUTCOME_NOT_DONE, 503 },
+	{ ENOMEM, OUTCOME_NOT_DONE, 503 },
+	{ EAGAIN, OUTCOME_NOT_DONE, 503 },
+	{ ENOSPC, OUTCOME_NOT_DONE, 507 },
+	{ EDQUOT, OUTCOME_NOT_DONE, 507 },
+	/* The cluster did not respond in time, or only some partitions accepted a write. */
+	{ EHOSTUNREACH, OUTCOME_UNKNOWN, 504 },
+	/* The mount died during the call, or between two system calls of one operation. */
+	{ ECONNABORTED, OUTCOME_UNKNOWN, 504 },
+	{ ENOTCONN, OUTCOME_UNKNOWN, 504 },
+};
+
+static const char *const outcome_names[] = {
+	[OUTCOME_UNKNOWN] = "unknown",
+	[OUTCOME_NOT_DONE] = "not_done",
+	[OUTCOME_PARTIAL] = "partial",
+	[OUTCOME_DONE] = "done",
 };
 
 static const struct {
@@ -57,12 +73,17 @@ static const struct {
 	{ 507, "Insufficient Storage" },
 };
 
-static unsigned status_of(int err)
+static struct errno_class class_of(int err)
 {
-	for (size_t i = 0; i < ARRAY_CNT(statuses); i++)
-		if (statuses[i].err == err)
-			return statuses[i].status;
-	return 500;
+	for (size_t i = 0; i < ARRAY_CNT(classes); i++)
+		if (classes[i].err == abs(err))
+			return classes[i];
+	return (struct errno_class){ abs(err), OUTCOME_UNKNOWN, 500 };
+}
+
+enum request_outcome refusal_outcome(int err)
+{
+	return class_of(err).outcome;
 }
 
 bool refuse(struct refusal *r, int err, const char *fmt, ...)
@@ -70,7 +91,8 @@ bool refuse(struct refusal *r, int err, const char *fmt, ...)
 	va_list ap;
 
 	r->err = abs(err);
-	r->status = status_of(r->err);
+	r->status = class_of(err).status;
+	r->outcome = class_of(err).outcome;
 	va_start(ap, fmt);
 	vsnprintf(r->detail, sizeof(r->detail), fmt, ap);
 	va_end(ap);
@@ -83,10 +105,34 @@ bool refuse_http(struct refusal *r, unsigned status, const char *fmt, ...)
 
 	r->err = 0;
 	r->status = status;
+	r->outcome = OUTCOME_NOT_DONE;
 	va_start(ap, fmt);
 	vsnprintf(r->detail, sizeof(r->detail), fmt, ap);
 	va_end(ap);
 	return false;
+}
+
+bool refusal_set_done(struct refusal *r)
+{
+	char detail[sizeof(r->detail)];
+
+	memcpy(detail, r->detail, sizeof(detail));
+	snprintf(r->detail, sizeof(r->detail),
+		 "the request was carried out, but its result is not available: %.*s",
+		 (int)sizeof(detail) - 64, detail);
+	r->outcome = OUTCOME_DONE;
+	r->status = 504;
+	return false;
+}
+
+void refusal_set_partial(struct refusal *r)
+{
+	if (r->outcome != OUTCOME_NOT_DONE)
+		return;
+	r->outcome = OUTCOME_PARTIAL;
+	/* Clients and proxies resend a request after 503, which would duplicate the stored part. */
+	if (r->status == 503)
+		r->status = 504;
 }
 
 unsigned refusal_take_line(struct refusal *r)
@@ -136,7 +182,7 @@ void refusal_put(const struct refusal *r, struct buf *out)
 		buf_printf(out, ",\"error_code\":%u,\"message\":", r->code);
 		json_put_string(out, r->detail, strlen(r->detail));
 	}
-	buf_put_str(out, "}\n");
+	buf_printf(out, ",\"outcome\":\"%s\"}\n", outcome_names[r->outcome]);
 }
 
 unsigned refusal_retry_s(const struct refusal *r)

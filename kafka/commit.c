@@ -81,7 +81,8 @@ static int commit(struct call *q, const struct target *to, const char *topic, in
 	if (good)
 		return ERROR_NONE;
 	/* A broker has dropped it, or somebody else is about to have the group. */
-	if (to->is_in_transaction && (r.err == ECONNABORTED || r.err == EINVAL))
+	if (to->is_in_transaction &&
+	    (r.err == ECONNABORTED || r.err == EINVAL || r.err == ETIMEDOUT || r.err == ENOBUFS))
 		return ERROR_TRANSACTION_ABORTABLE;
 	if (!r.err || r.err == ENOTCONN || r.err == ECONNABORTED)
 		return ERROR_COORDINATOR_NOT_AVAILABLE;

@@ -1,6 +1,6 @@
 #include "kafka/error.h"
 
-#include "daemon/base/assert.h"
+#include "client/refusal.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -11,6 +11,7 @@ static const struct {
 } errors[] = {
 	{ ENOENT, ERROR_UNKNOWN_TOPIC_OR_PARTITION },
 	{ ENOTDIR, ERROR_UNKNOWN_TOPIC_OR_PARTITION },
+	{ ESTALE, ERROR_UNKNOWN_TOPIC_OR_PARTITION },
 	{ EINVAL, ERROR_INVALID_RECORD },
 	{ EBADMSG, ERROR_INVALID_RECORD },
 	{ EMSGSIZE, ERROR_MESSAGE_TOO_LARGE },
@@ -18,21 +19,19 @@ static const struct {
 	{ EACCES, ERROR_TOPIC_AUTHORIZATION_FAILED },
 	{ EPERM, ERROR_TOPIC_AUTHORIZATION_FAILED },
 	{ EEXIST, ERROR_TOPIC_ALREADY_EXISTS },
+	/* Clients retry after all of the following. */
 	{ EROFS, ERROR_NOT_ENOUGH_REPLICAS },
 	{ ENOSPC, ERROR_KAFKA_STORAGE },
+	{ EDQUOT, ERROR_KAFKA_STORAGE },
 	{ EIO, ERROR_KAFKA_STORAGE },
-	/* Of transactions: the producer may begin the next one. */
-	{ ENOBUFS, ERROR_TRANSACTION_ABORTABLE },
-	{ ETIMEDOUT, ERROR_TRANSACTION_ABORTABLE },
-	{ ESTALE, ERROR_INVALID_PRODUCER_EPOCH },
-	/* Clients try these again. */
-	{ 0, ERROR_NOT_LEADER },
 	{ EHOSTUNREACH, ERROR_REQUEST_TIMED_OUT },
 	{ ECONNABORTED, ERROR_REQUEST_TIMED_OUT },
+	{ 0, ERROR_NOT_LEADER },
 	{ ENOTCONN, ERROR_NOT_LEADER },
 	{ ENOMEM, ERROR_NOT_LEADER },
 	{ EMFILE, ERROR_NOT_LEADER },
 	{ ENFILE, ERROR_NOT_LEADER },
+	{ EAGAIN, ERROR_NOT_LEADER },
 };
 
 int error_of(int err)
@@ -41,4 +40,16 @@ int error_of(int err)
 		if (errors[i].err == abs(err))
 			return errors[i].error;
 	return ERROR_UNKNOWN;
+}
+
+int error_of_change(int err)
+{
+	return err && refusal_outcome(err) != OUTCOME_NOT_DONE ? ERROR_REQUEST_TIMED_OUT
+							       : error_of(err);
+}
+
+int error_of_group(int err)
+{
+	return abs(err) == EACCES || abs(err) == EPERM ? ERROR_GROUP_AUTHORIZATION_FAILED
+						       : ERROR_COORDINATOR_NOT_AVAILABLE;
 }

@@ -38,6 +38,8 @@ enum kafka_error {
 	ERROR_UNSUPPORTED_FOR_MESSAGE_FORMAT = 43,
 	ERROR_OUT_OF_ORDER_SEQUENCE = 45,
 	ERROR_INVALID_PRODUCER_EPOCH = 47,
+	ERROR_INVALID_TXN_STATE = 48,
+	ERROR_INVALID_TRANSACTION_TIMEOUT = 50,
 	ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED = 53,
 	ERROR_SECURITY_DISABLED = 54,
 	ERROR_KAFKA_STORAGE = 56,
@@ -63,7 +65,16 @@ enum kafka_error {
 	ERROR_INVALID_REGULAR_EXPRESSION = 128,
 };
 
-/* err: an errno, negative or not; 0: the mount does not answer. */
+/* In all three, err is an errno, negative or not, or 0 if nothing is mounted. */
+
+/* For a call that cannot have changed anything: an open, a read, a stat. */
 int error_of(int err);
+/* For a call that changes something: a write, a mkdir, a rmdir. Unless refusal_outcome() says that
+ * it was not done, the result is REQUEST_TIMED_OUT, which clients treat as "possibly stored". They
+ * treat NOT_LEADER and KAFKA_STORAGE as "not stored". */
+int error_of_change(int err);
+/* For a call on a group whose errno has no more specific meaning. Clients retry after
+ * COORDINATOR_NOT_AVAILABLE and draw no conclusion about the outcome. */
+int error_of_group(int err);
 
 #endif

@@ -82,7 +82,7 @@ static void write_batch(struct call *q, struct tap *t, const void *data, size_t 
 		return;
 	}
 	mount_refuse(m, &o->refusal, done < 0 ? errno : EHOSTUNREACH, begin_ms, path);
-	o->error = why_refused(q, t, o->refusal.err);
+	o->error = waits ? why_refused(q, t, o->refusal.err) : error_of_change(o->refusal.err);
 	/* What a broken write left of a batch goes with its file. */
 	tap_reset(t);
 }

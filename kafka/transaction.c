@@ -323,7 +323,8 @@ int transaction_why_refused(const struct kafka *k, const char *session, int err)
 	char id[TOPIC_TEXT_LEN];
 
 	/* To send it again does not help: the next transaction does. */
-	if (err == ECONNABORTED || (err == EINVAL && !is_open(k, session)))
+	if (err == ECONNABORTED || err == ETIMEDOUT || err == ENOBUFS ||
+	    (err == EINVAL && !is_open(k, session)))
 		return ERROR_TRANSACTION_ABORTABLE;
 	if (err != ESTALE)
 		return error_of(err);
