@@ -483,10 +483,13 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 	return a->len ? 0 : -ESPIPE;
 }
 
-/* A true position of the plain file: holes read as newlines. Short is an answer only where the file
- * ends: who maps it would lose what lies behind. */
+/*
+ * Reads at a byte position of the partition file. Holes read as newlines. A read() may be short if
+ * the next bytes are cold or corrupt. A page cache read (READ_MAPPED) must be complete or fail,
+ * because the kernel takes a short reply for the end of the file and truncates every mapping.
+ */
 static int gather_plain(struct fs *fs, struct handle *h, struct answer *a, size_t size,
-			uint64_t off)
+			uint64_t off, unsigned flags)
 {
 	while (a->len < size) {
 		uint64_t next, pos = off + a->len;
@@ -502,7 +505,7 @@ static int gather_plain(struct fs *fs, struct handle *h, struct answer *a, size_
 			continue;
 		}
 		if (r)
-			return a->len ? 0 : r;
+			return a->len && !(flags & READ_MAPPED) ? 0 : r;
 	}
 	return 0;
 }
@@ -523,9 +526,9 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	if (by->streaming && off <= h->frontier && !(flags & READ_MAPPED))
 		r = gather_stream(fs, h, &a, size, off, &plain);
 	else
-		r = gather_plain(fs, h, &a, size, off);
+		r = gather_plain(fs, h, &a, size, off, flags);
 	if (r == -ESPIPE)
-		r = gather_plain(fs, h, &a, size, off);
+		r = gather_plain(fs, h, &a, size, off, flags);
 	if (r == -EAGAIN) {
 		consume_warm(fs, req, h, size, off, flags, p);
 	} else if (r) {

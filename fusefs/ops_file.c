@@ -325,8 +325,10 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	case READ_PLAIN:
 	case READ_LINES:
 	case READ_WINDOW:
-		/* Only a broker that has a copy knows whether there is more. */
-		if (consume_ask(fs, h, size, (uint64_t)off) == -EAGAIN)
+		/* Only a broker with a replica knows whether there is more. A mapping ends at a
+		 * size that this mount has already reported. */
+		if (!(h->mode == READ_PLAIN && flags & READ_MAPPED) &&
+		    consume_ask(fs, h, size, (uint64_t)off) == -EAGAIN)
 			fs_redo(req);
 		else
 			consume_read(fs, req, h, size, (uint64_t)off, flags, NULL);

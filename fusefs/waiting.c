@@ -69,7 +69,9 @@ static struct parked *park_read(struct fs *fs, fuse_req_t req, struct handle *h,
 	p->size = size;
 	p->off = off;
 	p->flags = flags;
-	if (is_new)
+	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. The partition file never
+	 * waits for new records, so this wait is bounded. */
+	if (is_new && !(h->mode == READ_PLAIN && flags & READ_MAPPED))
 		fuse_req_interrupt_func(req, on_interrupt, p);
 	return p;
 }
