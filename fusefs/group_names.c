@@ -47,7 +47,15 @@ mode_t group_mode(const struct where *w)
 	}
 }
 
-/* Any legal topic name, whether the topic exists or not: a stream may be opened before it does. */
+/* Whether tools try to open this name in directories that they visit: ripgrep, fd and rsync -F
+ * read dot files, backup programs read CACHEDIR.TAG, and git reads HEAD to find a repository. */
+static bool is_probe(const char *name)
+{
+	return *name == '.' || !strcmp(name, "CACHEDIR.TAG") || !strcmp(name, "HEAD");
+}
+
+/* A stream may be opened before its topic exists. A name that tools probe for resolves only if the
+ * topic exists, since the tool would otherwise join the group and wait forever. */
 static int find_stream(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
 {
 	struct where w = { .kind = NODE_STREAM, .group = dir->group };
@@ -62,7 +70,7 @@ static int find_stream(struct fs *fs, const struct where *dir, const char *name,
 		len = strlen(name);
 	}
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, name);
-	if (topic_name_check(topic))
+	if (topic_name_check(topic) || (is_probe(name) && !fs->be.topic_find(fs->be.ctx, topic)))
 		return -ENOENT;
 	return node_new(fs, &w, &view, name, ret_id);
 }
