@@ -8,6 +8,9 @@
  * others have -1 until one does. So a partition without an entry beside others that have one is
  * younger than the group's first commit for the topic, and begins at its start.
  *
+ * With the other policies, every partition gets an entry of -1 at that moment. It commits nothing,
+ * but keeps the topic in the group's lag if all members leave before their first commit.
+ *
  * What retention took before the group read it, and that `none` has nothing to begin at, is told to
  * one reader. The start that he goes on at is committed then, so that nobody is told again, however
  * often files are opened and brokers started.
@@ -27,8 +30,9 @@ bool coord_is_begun(const struct coord_group *g, const struct be_topic *t)
 	return false;
 }
 
-int64_t coord_next_offset(const struct coord_group *g, const struct be_partition *p, bool is_begun,
-			  int64_t start, int64_t end)
+/* The offset that a member would read first now, given the start and end of the log. */
+static int64_t next_offset(const struct coord_group *g, const struct be_partition *p, bool is_begun,
+			   int64_t start, int64_t end)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
 
@@ -37,6 +41,24 @@ int64_t coord_next_offset(const struct coord_group *g, const struct be_partition
 	if (group_settings(g->core)->reset == GROUP_LATEST && (o || !is_begun))
 		return end;
 	return start;
+}
+
+int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
+	      int64_t end, int64_t *ret)
+{
+	int64_t next = next_offset(g, p, is_begun, start, end);
+	struct be_why why;
+	int r;
+
+	*ret = end - next;
+	/* A consumer that commits for itself cannot pass offsets that compaction removed from the
+	 * end. Only the log can tell whether any record is left. */
+	if (next >= end || !p->topic->wants_keys || p->far)
+		return 0;
+	r = part_open(p, &why);
+	if (!r && part_is_drained(p, next))
+		*ret = 0;
+	return r == -EAGAIN ? r : 0;
 }
 
 /* ---- latest ---- */
@@ -93,10 +115,17 @@ int coord_begin_by_hand(struct coordinator *c, struct coord_group *g, struct be_
 /* What cannot be written now is resolved at the first read, which says why it cannot be. */
 void coord_begin(struct coordinator *c, struct be_member *m)
 {
+	bool is_latest = group_settings(m->g->core)->reset == GROUP_LATEST;
 	int r = 0;
 
-	for (unsigned i = 0; !r && i < m->share_cnt; i++)
-		r = begin_at_end(c, m->g, m->shares[i].part);
+	for (unsigned i = 0; !r && i < m->share_cnt; i++) {
+		struct be_topic *t = m->shares[i].part->topic;
+
+		if (is_latest)
+			r = begin_at_end(c, m->g, m->shares[i].part);
+		else if ((!i || t != m->shares[i - 1].part->topic) && !coord_is_begun(m->g, t))
+			r = begin_topic(c, m->g, t, true);
+	}
 	if (r)
 		LOG_AT(LOG_WARN, m->g->be.name, r, "where its partitions begin is not committed");
 }
@@ -149,7 +178,7 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 		r = begin_at_end(c, m->g, p);
 	if (r)
 		return r;
-	*ret_offset = coord_next_offset(m->g, p, true, start, end);
+	*ret_offset = next_offset(m->g, p, true, start, end);
 	o = group_offset_find(m->g->core, p->topic->id, p->number);
 	if (o && o->offset >= 0) {
 		if (o->offset >= start)
@@ -223,6 +252,23 @@ static void resumes(void *ctx, struct be_member *m, struct be_partition *p, stru
 			 "; so it is with %u other partitions of the topic", others);
 }
 
+static void drained(void *ctx, struct be_member *m, struct be_partition *p, int64_t off)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	const struct group_offset *now = group_offset_find(m->g->core, p->topic->id, p->number);
+	struct group_offset o;
+	int r;
+
+	if (group_settings(m->g->core)->commit == GROUP_MANUAL || (now && now->offset >= off) ||
+	    !group_holds(m->g->core, m->slot, p->topic->id, p->number, NULL))
+		return;
+	o = coord_commit(c, m->g, p, off);
+	r = coord_write_offsets(c, m->g, &o, 1);
+	if (r)
+		LOG_AT(LOG_WARN, m->g->be.name, r, "cannot commit the end offset of %s %u",
+		       p->topic->name, p->number);
+}
+
 static int rejoin(void *ctx, struct be_group *bg, const char *id, const struct be_joined *was,
 		  const struct be_caller *caller, void *owner, struct be_member **ret)
 {
@@ -262,4 +308,5 @@ void coord_begin_backend(struct backend *ret)
 	ret->member_rejoin = rejoin;
 	ret->member_position = position;
 	ret->member_resumes = resumes;
+	ret->member_drained = drained;
 }

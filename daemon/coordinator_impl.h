@@ -279,9 +279,10 @@ struct be_member *coord_own_member(struct coord_group *g, int32_t tgid,
 void coord_begin_backend(struct backend *ret);
 /* Whether the group has anything of the topic: what `latest` does with the others depends on it. */
 bool coord_is_begun(const struct coord_group *g, const struct be_topic *t);
-/* What of p, whose log has these ends, a member would be given first now. */
-int64_t coord_next_offset(const struct coord_group *g, const struct be_partition *p, bool is_begun,
-			  int64_t start, int64_t end);
+/* The group's lag in p, whose log has these ends. -EAGAIN: the log is being opened, and *ret is an
+ * upper bound. */
+int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
+	      int64_t end, int64_t *ret);
 /* The member was told its shares: those that begin at their ends do so at the ends of now. */
 void coord_begin(struct coordinator *c, struct be_member *m);
 /* Somebody is about to commit in the topic, who may be the first: its other partitions are not

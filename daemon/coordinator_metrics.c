@@ -50,7 +50,7 @@ static uint64_t letters(const struct coord_group *g)
 	return g->letters;
 }
 
-/* What `lag` says, of logs whose ends are known: no others are opened for this. */
+/* What `lag` says, for logs whose ends are known. This never waits for a log to open. */
 static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *out)
 {
 	struct be_topic **topics;
@@ -64,15 +64,15 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++) {
 			struct be_partition *p = topics[i]->parts[k];
-			int64_t start, end;
+			int64_t start, end, lag;
 
 			if (!coord_knows_ends(p, &start, &end))
 				continue;
+			coord_lag(g, p, is_begun, start, end, &lag);
 			buf_put_str(out, "topicfs_group_lag_records");
 			put_group(out, g->be.name);
-			buf_printf(
-				out, ",topic=\"%s\",partition=\"%u\"} %lld\n", topics[i]->name, k,
-				(long long)(end - coord_next_offset(g, p, is_begun, start, end)));
+			buf_printf(out, ",topic=\"%s\",partition=\"%u\"} %lld\n", topics[i]->name,
+				   k, (long long)lag);
 		}
 	}
 	if (buf.err)

@@ -183,6 +183,21 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 	return pending_put(c, g, p, part, l->offset, l);
 }
 
+/* "TOPIC PARTITION -" adds the topic to the group's lag without committing an offset. With `latest`
+ * there is no lag before the first commit. */
+static int put_uncommitted(struct coordinator *c, struct coord_group *g,
+			   const struct commit_line *l, struct pending *p, struct be_why *why)
+{
+	struct be_partition *part;
+	int r = find_partition(c, l->topic, l->partition, &part, why);
+
+	if (r || group_settings(g->core)->reset == GROUP_LATEST ||
+	    group_offset_find(g->core, part->topic->id, part->number) ||
+	    (p->cnt && *slot_of(p, part)))
+		return r;
+	return pending_put(c, g, p, part, -1, NULL);
+}
+
 static int store_pending(struct coordinator *c, struct coord_group *g, struct pending *p,
 			 struct be_why *why)
 {
@@ -201,8 +216,10 @@ static int store_pending(struct coordinator *c, struct coord_group *g, struct pe
 			 log_errno_name(r));
 		return r;
 	}
-	c->commits += p->cnt;
-	g->commits += p->cnt;
+	for (uint32_t i = 0; i < p->cnt; i++) {
+		c->commits += p->offsets[i].offset >= 0;
+		g->commits += p->offsets[i].offset >= 0;
+	}
 	return 0;
 }
 
@@ -218,7 +235,8 @@ static int write_commit(struct coordinator *c, struct coord_group *g,
 
 	request_lines_init(&lines, text, len);
 	while ((r = commit_line_next(&lines, &l, sentence)) > 0) {
-		r = put_commit(c, g, caller, &l, &p, why);
+		r = l.offset < 0 ? put_uncommitted(c, g, &l, &p, why)
+				 : put_commit(c, g, caller, &l, &p, why);
 		if (r)
 			break;
 	}
@@ -554,6 +572,11 @@ static int group_keep(void *ctx, struct be_group *bg, uint64_t token)
 static int check_line(struct coordinator *c, struct coord_group *g, const struct commit_line *l,
 		      struct pending *p, struct be_why *why)
 {
+	if (l->offset < 0) {
+		snprintf(why->text, sizeof(why->text),
+			 "a transaction must commit an offset, not -");
+		return -EINVAL;
+	}
 	if (l->has_words || !group_member_cnt(g->core))
 		return put_commit(c, g, NULL, l, p, why);
 	snprintf(why->text, sizeof(why->text),
@@ -648,7 +671,7 @@ static bool is_passed(const struct coord_group *g, const struct be_partition *p,
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 
-	return now && now->log_offset >= from;
+	return now && now->offset >= 0 && now->log_offset >= from;
 }
 
 /* Those of topics that are there. */

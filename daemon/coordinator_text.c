@@ -211,10 +211,12 @@ static int put_lag_row(const struct coord_group *g, struct be_partition *p, bool
 {
 	const struct group_offset *o;
 	struct group_member_view v;
-	int64_t start, end;
+	int64_t start, end, lag;
 	struct be_why why;
 	int r = coord_ends(p, &start, &end, &why);
 
+	if (!r)
+		r = coord_lag(g, p, is_begun, start, end, &lag);
 	if (r)
 		return r == -EAGAIN ? r : 0;
 	/* Opening it may have lowered that. */
@@ -224,8 +226,7 @@ static int put_lag_row(const struct coord_group *g, struct be_partition *p, bool
 		buf_printf(out, "%lld ", (long long)o->offset);
 	else
 		buf_put_str(out, "- ");
-	buf_printf(out, "%lld %lld ", (long long)end,
-		   (long long)(end - coord_next_offset(g, p, is_begun, start, end)));
+	buf_printf(out, "%lld %lld ", (long long)end, (long long)lag);
 	if (group_member_get(g->core, group_holder(g->core, p->topic->id, p->number), &v))
 		buf_printf(out, "%s\n", v.id);
 	else

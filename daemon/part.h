@@ -390,6 +390,8 @@ MUST_CHECK int part_find_time(struct be_partition *p, const struct time_span *t,
 /* Where the last n records before `offset` begin; *ret_cnt: how many there are. */
 MUST_CHECK int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
 			 int64_t *ret_cnt);
+/* Whether no record is left from this offset on. The log must be open and local. */
+bool part_is_drained(struct be_partition *p, int64_t offset);
 
 /* Bytes that lie together in one file, or were fetched. */
 struct part_bytes {

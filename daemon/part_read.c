@@ -125,6 +125,23 @@ int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_of
 	return plog_back(p->log, offset, n, ret_offset, ret_cnt);
 }
 
+bool part_is_drained(struct be_partition *p, int64_t offset)
+{
+	const struct plog *log = p->log;
+	int64_t end = part_view(p)->end, last, cnt;
+	bool was;
+	int r;
+
+	PRE(p->is_open && !p->far);
+	/* The active segment is never compacted, so the usual case needs no disk access. */
+	if (log->seg_cnt && log->segs[log->seg_cnt - 1]->base_offset < end)
+		return offset >= end;
+	was = part_may_block(p->topic->all, true);
+	r = part_back(p, end, 1, &last, &cnt);
+	part_may_block(p->topic->all, was);
+	return !r && (!cnt || last < offset);
+}
+
 static void take_extent(const struct plog_extent *e, struct part_bytes *ret)
 {
 	*ret = (struct part_bytes){ .seg = e->seg,

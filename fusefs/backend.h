@@ -437,6 +437,9 @@ struct backend {
 	/* Records before off were dealt with: committed in `next-read`, and what waits for it is
 	 * handed over. What could not be committed is tried again with the next. */
 	void (*member_dealt)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off);
+	/* The member has processed all of p, and compaction removed the records just before off,
+	 * the log end. Commits off unless the group commits manually. */
+	void (*member_drained)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off);
 };
 
 #endif

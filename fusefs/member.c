@@ -416,6 +416,11 @@ static int serve_new(struct take *t)
 		r = t->h->view.format == VIEW_LINES ? lines_give(t, g) : records_give(t, g);
 		if (!r)
 			return 0;
+		/* No later record will carry the commit past a gap at the end of the log. */
+		if (r > 0 && !has_from(g, g->next)) {
+			member_flush(t->fs);
+			t->fs->be.member_drained(t->fs->be.ctx, t->h->member, g->part, g->next);
+		}
 		/* It is counted, or committed: it is given before another partition's is. */
 		if (r == -EINPROGRESS)
 			s->turn--;

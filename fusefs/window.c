@@ -458,6 +458,8 @@ static int feed_peek(struct handle *h, struct feed *f)
 		return 0;
 	r = record_time(part, f->next, &f->ts_ms, &off);
 	/* What remains are gaps. */
+	if (r == -ENODATA && h->view.format == VIEW_BATCH && h->part && !h->is_range)
+		return window_put_gap(h, f) ? -ENOMEM : r;
 	if (r == -ENODATA)
 		f->next = f->stop >= 0 ? f->stop : part_view(part)->end;
 	if (r)

@@ -45,6 +45,8 @@ bool window_ready(struct fs *fs, struct handle *h);
  * there would be more than `want` bytes ahead, or there is no memory. */
 bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, const struct record *r,
 		     size_t want);
+/* batch: tells a stream that compaction removed the records from f->next to the end of the log. */
+MUST_CHECK int window_put_gap(struct handle *h, struct feed *f);
 /* Appends one record; not of the format batch. */
 void window_render(struct buf *out, enum view_format format, const struct be_partition *part,
 		   const struct record *r);

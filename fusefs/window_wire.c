@@ -27,3 +27,27 @@ bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, cons
 	wire_put_record(b, r);
 	return true;
 }
+
+/* As in Kafka, an empty batch that ends at the last offset moves a consumer to the log end. */
+int window_put_gap(struct handle *h, struct feed *f)
+{
+	struct window *w = h->window;
+	int64_t end = part_view(f->part)->end;
+	size_t start = w->text.len;
+
+	/* The batch might not fit after those already rendered. The next read gets here again. */
+	if (w->text_start + start > h->frontier)
+		return 0;
+	if (buf_reserve(&w->text, RECORD_WIRE_HEAD_LEN))
+		return -ENOMEM;
+	wire_put_head(&w->text, &(struct wire_batch){ .base_offset = end - 1,
+						      .leader_epoch = part_epoch(f->part),
+						      .base_ts_ms = -1,
+						      .max_ts_ms = -1,
+						      .producer_id = -1,
+						      .producer_epoch = -1,
+						      .base_sequence = -1 });
+	wire_seal(&w->text, start);
+	f->next = end;
+	return 0;
+}

@@ -11,10 +11,13 @@
 #include "http/offsets.h"
 
 #include "daemon/base/name.h"
+#include "daemon/store/record_wire.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* What is asked for, without a group. */
 struct selection {
@@ -86,6 +89,7 @@ struct reading {
 	struct feed feed;
 	struct offsets next;
 	struct offsets ends; /* as they were before */
+	const struct selection *selection;
 	uint64_t max;
 	int64_t deadline_ms;
 };
@@ -102,6 +106,35 @@ static bool refuse_read(struct request *q)
 		snprintf(end, sizeof(q->refusal.detail) - (size_t)(end - q->refusal.detail), "%s",
 			 from);
 	return false;
+}
+
+/* Moves the next offset of the selected partition past records that compaction removed from its
+ * end. The batch stream reports them as an empty batch, which is cheaper than the topic's status.
+ */
+static void skip_removed_end(struct reading *rd)
+{
+	uint32_t partition = rd->selection->partition;
+	uint8_t head[RECORD_WIRE_HEAD_LEN];
+	struct refusal ignored = { 0 };
+	int fd = mount_open(&rd->q->http->mount, O_RDONLY | O_NONBLOCK, &ignored,
+			    "topics/%s/%u@%lld.batch", rd->q->name, partition,
+			    (long long)offsets_get(&rd->next, partition));
+
+	if (fd < 0)
+		return;
+	if (read(fd, head, sizeof(head)) == sizeof(head) && wire_is_empty(head))
+		offsets_set(&rd->next, partition, wire_next_offset(head));
+	close(fd);
+}
+
+/* The stream has no more records, so the reader has reached the end of every partition. */
+static void reach_ends(struct reading *rd)
+{
+	if (rd->selection->offset >= 0)
+		skip_removed_end(rd);
+	for (uint32_t i = 0; i < rd->ends.cnt; i++)
+		if (offsets_get(&rd->next, i) < rd->ends.next[i])
+			offsets_set(&rd->next, i, rd->ends.next[i]);
 }
 
 static bool take_records(struct reading *rd, struct buf *out)
@@ -122,10 +155,7 @@ static bool take_records(struct reading *rd, struct buf *out)
 			if (!cnt && wait_readable(&rd->feed.fd, 1, request_socket(q),
 						  q->http->quit_fd, rd->deadline_ms) == WAIT_READY)
 				continue;
-			/* Partitions that gave nothing have nothing more. */
-			for (uint32_t i = 0; i < rd->ends.cnt; i++)
-				if (offsets_get(&rd->next, i) < 0)
-					offsets_set(&rd->next, i, rd->ends.next[i]);
+			reach_ends(rd);
 			break;
 		}
 		if (cnt++)
@@ -142,27 +172,33 @@ static bool take_records(struct reading *rd, struct buf *out)
 	return true;
 }
 
-/* Where to go on in partitions of which nothing is given. */
-static bool find_begin(struct reading *rd, const struct selection *s)
+/* Reads one field of the topic's status for the selected partitions. */
+static bool read_selected(struct reading *rd, const char *field, struct offsets *to)
 {
+	const struct selection *s = rd->selection;
 	struct request *q = rd->q;
-	bool is_earliest = !strcmp(s->from, "earliest");
-	struct offsets all = { 0 }, *to = &rd->ends;
-	bool good;
+	struct offsets all = { 0 };
+	bool good = offsets_read(&all, &q->http->mount, q->name, field, &q->refusal);
 
-	if (s->offset >= 0) {
-		offsets_set(&rd->next, s->partition, s->offset);
-		return true;
-	}
-	if (is_earliest || !strcmp(s->from, "latest"))
-		to = &rd->next;
-	good = offsets_read(&all, &q->http->mount, q->name, is_earliest ? "start" : "end",
-			    &q->refusal);
 	for (uint32_t i = 0; good && i < all.cnt; i++)
 		if (all.next[i] >= 0 && (!s->has_partition || s->partition == i))
 			offsets_set(to, i, all.next[i]);
 	offsets_fini(&all);
 	return good;
+}
+
+/* Finds the offsets at which to resume in partitions that return no records. */
+static bool find_begin(struct reading *rd, const struct selection *s)
+{
+	if (s->offset >= 0) {
+		offsets_set(&rd->next, s->partition, s->offset);
+		return true;
+	}
+	if (!strcmp(s->from, "latest"))
+		return read_selected(rd, "end", &rd->next);
+	if (!strcmp(s->from, "earliest") && !read_selected(rd, "start", &rd->next))
+		return false;
+	return read_selected(rd, "end", &rd->ends);
 }
 
 /* The mount says that there is no such file, or what stands behind an @; this speaks of arguments.
@@ -188,7 +224,7 @@ static bool refuse_selection(struct request *q, const struct selection *s)
 static bool read_records(struct request *q, struct answer *a, const struct selection *s,
 			 uint64_t max, int64_t deadline_ms)
 {
-	struct reading rd = { .q = q, .max = max, .deadline_ms = deadline_ms };
+	struct reading rd = { .q = q, .selection = s, .max = max, .deadline_ms = deadline_ms };
 	bool good = find_begin(&rd, s) &&
 		    feed_open(&rd.feed, &q->http->mount, q->name, s->name, &q->refusal);
 

@@ -191,13 +191,43 @@ static void out_synced(struct call *q, int error, const struct group *g, const s
 	out_tags(q);
 }
 
+/* Appends "TOPIC PARTITION -" for one partition of each topic in a consumer's assignment. */
+static void list_assigned(const struct buf *assignment, struct buf *lines)
+{
+	struct call a = { 0 };
+	char topic[TOPIC_TEXT_LEN];
+
+	cur_init(&a.in, assignment->data, assignment->len);
+	in_i16(&a); /* version */
+	for (int32_t cnt = in_cnt(&a); cnt > 0 && !a.in.err; cnt--) {
+		struct word name = in_text(&a);
+		int32_t partition = -1;
+
+		for (int32_t i = in_cnt(&a); i > 0 && !a.in.err; i--)
+			partition = in_i32(&a);
+		if (!a.in.err && partition >= 0 && topic_name_of(name, topic))
+			buf_printf(lines, "%s %d -\n", topic, partition);
+	}
+}
+
+/* Clients compute the assignment, so the broker would not know the group's topics, and report no
+ * lag, until the first commit. A failure here affects only that report. */
+static void report_assigned(struct call *q, struct word name, const struct buf *lines)
+{
+	struct refusal ignored = { 0 };
+	char group[TOPIC_TEXT_LEN];
+
+	if (lines->len && !buf_err(lines) && group_name_of(name, group))
+		(void)!mount_write(&q->kafka->mount, lines, &ignored, "groups/%s/commit", group);
+}
+
 void call_sync_group(struct call *q)
 {
 	struct word name = in_text(q);
 	struct group_who who = in_who(q, 3);
 	struct held_group *h = NULL;
 	struct member *m = NULL;
-	struct buf assignments;
+	struct buf assignments, assigned;
 	char id[ID_LEN];
 	int64_t now_ms;
 	int error;
@@ -207,6 +237,7 @@ void call_sync_group(struct call *q)
 		in_text(q);
 	}
 	buf_init(&assignments);
+	buf_init(&assigned);
 	in_list(q, &assignments);
 	h = hold(q, name, &now_ms, &error);
 	if (h)
@@ -220,8 +251,12 @@ void call_sync_group(struct call *q)
 			error = ERROR_REBALANCE_IN_PROGRESS;
 	}
 	out_synced(q, error, h ? &h->group : NULL, error ? NULL : m);
+	if (h && !error && !strcmp(h->group.type, "consumer"))
+		list_assigned(&m->assignment, &assigned);
 	if (h)
 		groups_unhold(q->kafka->groups, h);
+	report_assigned(q, name, &assigned);
+	buf_fini(&assigned);
 	buf_fini(&assignments);
 }
 

@@ -41,7 +41,7 @@ static int read_head(struct call *q, const char *topic, int32_t partition, const
 	if (len < 0 && errno != EAGAIN)
 		error = error_of(errno);
 	close(fd);
-	*ret_is_there = len == RECORD_WIRE_HEAD_LEN;
+	*ret_is_there = len == RECORD_WIRE_HEAD_LEN && !wire_is_empty(ret);
 	return error;
 }
 

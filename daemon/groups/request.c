@@ -280,6 +280,21 @@ static int take_fence(struct slice *line, unsigned number, struct commit_line *r
 	return 0;
 }
 
+/* Takes "TOPIC PARTITION -" if that is the whole line. */
+static bool take_uncommitted(struct slice line, struct commit_line *ret)
+{
+	char ignored[REQUEST_SENTENCE_LEN];
+	struct slice word;
+
+	if (take_topic(&line, 0, COMMIT_FORM, ret->topic, ignored))
+		return false;
+	word = take_word(&line);
+	if (parse_partition(&word, 0, COMMIT_FORM, &ret->partition, ignored))
+		return false;
+	word = take_word(&line);
+	return word.len == 1 && *word.p == '-' && !take_word(&line).len;
+}
+
 int commit_line_next(struct request_lines *l, struct commit_line *ret, char *ret_sentence)
 {
 	struct commit_line c = { 0 };
@@ -288,6 +303,12 @@ int commit_line_next(struct request_lines *l, struct commit_line *ret, char *ret
 
 	if (r <= 0)
 		return r;
+	if (take_uncommitted(line, &c)) {
+		c.offset = -1;
+		c.metadata = line.p;
+		*ret = c;
+		return 1;
+	}
 	r = take_fence(&line, l->line, &c, ret_sentence);
 	if (!r)
 		r = take_place(&line, l->line, COMMIT_FORM, c.topic, &c.partition, &c.offset,

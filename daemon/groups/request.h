@@ -48,7 +48,7 @@ struct commit_line {
 	uint64_t generation;
 	char topic[TOPIC_NAME_MAX + 1];
 	uint32_t partition;
-	int64_t offset;
+	int64_t offset;	      /* -1: the line is "TOPIC PARTITION -", which commits nothing */
 	const char *metadata; /* borrows the text */
 	size_t metadata_len;
 };

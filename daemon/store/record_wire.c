@@ -87,6 +87,11 @@ int64_t wire_next_offset(const void *head)
 	return be_at(head, 0, 8) + be_at(head, AT_LAST_DELTA, 4) + 1;
 }
 
+bool wire_is_empty(const void *head)
+{
+	return !be_at(head, RECORD_WIRE_HEAD_LEN - 4, 4);
+}
+
 /* What is wrong with a head, or NULL. */
 static const char *check_batch(const struct wire_batch *b, int magic, uint32_t crc,
 			       const uint8_t *data)

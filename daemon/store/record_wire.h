@@ -58,6 +58,8 @@ MUST_CHECK int64_t wire_batch_len(const void *data, size_t len);
  */
 void wire_first(const void *head, int64_t *ret_offset, int64_t *ret_ts_ms, int32_t *ret_epoch);
 int64_t wire_next_offset(const void *head);
+/* Whether the batch has no records. It then stands for offsets that compaction removed. */
+bool wire_is_empty(const void *head);
 /* Decodes the head of the batch that begins here, and checks it with the CRC. -EBADMSG, and why; of
  * less than a whole batch, too. */
 MUST_CHECK int wire_get_batch(const void *data, size_t len, struct wire_batch *ret,

@@ -76,7 +76,8 @@ static void try_commit(void)
 		CHECK(!topic_name_check(l.topic));
 		CHECK(l.has_words ? !group_name_check(l.member) : !*l.member && !l.generation);
 		check_borrowed(l.metadata, l.metadata_len);
-		commit_again(&l);
+		if (l.offset >= 0)
+			commit_again(&l);
 	}
 	if (r)
 		check_refused(r);
