@@ -57,6 +57,7 @@ with Broker(), Web() as web:
     assert_eq("1000", answer.json["config"]["session.timeout.ms"])
     assert_eq(200, web.get("topics/orders/messages?group_id=short").status)
     wait_until(lambda: web.post("consumer-groups/short/seek", seek).status == 200)
+    wait_until(lambda: not state("short")["members"])
     assert_eq(204, web.ask("DELETE", "consumer-groups/short").status)
     refused(404, web.ask("DELETE", "consumer-groups/short"), "no consumer group")
 
