@@ -685,6 +685,14 @@ void cluster_leave(struct cluster *c)
 	net_step(c->net, c->mono_ms);
 }
 
+unsigned cluster_peer_version(const struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	/* A peer that has not connected yet may run any version. */
+	return p && p->self.version ? net_common_version(&c->self, &p->self) : WIRE_OLDEST;
+}
+
 unsigned cluster_version(const struct cluster *c, uint32_t *ret_node)
 {
 	unsigned version = c->self.version;
@@ -692,10 +700,7 @@ unsigned cluster_version(const struct cluster *c, uint32_t *ret_node)
 
 	*ret_node = c->self.node;
 	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++) {
-		const struct peer *p = cluster_peer(c, b->node);
-		/* Who was not met yet may be of any version. */
-		unsigned common =
-			p && p->self.version ? net_common_version(&c->self, &p->self) : WIRE_OLDEST;
+		unsigned common = cluster_peer_version(c, b->node);
 
 		if (b->node == c->self.node || common >= version)
 			continue;

@@ -98,6 +98,8 @@ struct insync_change {
 };
 
 struct peer *cluster_peer(const struct cluster *c, uint32_t node);
+/* The newest wire version that this broker and that peer both speak. */
+unsigned cluster_peer_version(const struct cluster *c, uint32_t node);
 /* c->out, as one message. */
 void cluster_send(struct cluster *c, uint32_t node);
 /* The same with data behind it. */

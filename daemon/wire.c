@@ -4,7 +4,7 @@
 
 unsigned wire_newest(void)
 {
-	return 2;
+	return 3;
 }
 
 unsigned wire_since(enum metadata_kind kind)
