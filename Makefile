@@ -47,7 +47,8 @@ store_SRC := daemon/store/record.c daemon/store/record_wire.c daemon/store/json.
 	daemon/store/snapshot.c daemon/store/delete.c daemon/store/unopened.c \
 	daemon/store/opening.c daemon/store/store.c daemon/store/overlay.c
 part_SRC := daemon/part.c daemon/part_read.c daemon/part_once.c daemon/part_replica.c \
-	daemon/part_feed.c daemon/part_sure.c daemon/part_send.c daemon/part_lead.c \
+	daemon/part_feed.c daemon/part_sure.c \
+	daemon/part_source.c daemon/part_send.c daemon/part_lead.c \
 	daemon/part_trim.c daemon/part_kept.c daemon/part_far.c daemon/part_look.c \
 	daemon/part_mend.c
 io_SRC := daemon/io/disk.c daemon/io/ring.c daemon/io/pool.c daemon/io/own.c

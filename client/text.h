@@ -23,6 +23,8 @@ bool text_word(struct word *line, struct word *ret);
 void text_split(struct word whole, struct word *ret_name, struct word *ret_value);
 /* The value of a word `name=value` in a line of words; empty where there is none. */
 struct word text_value(struct word line, const char *name);
+/* The field state= of a partition's status line; empty if the partition is online. */
+struct word text_status_state(struct word line);
 /* The value of a line `name=value`. */
 struct word text_setting(const struct buf *text, const char *name);
 bool word_is(struct word w, const char *text);

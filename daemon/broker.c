@@ -453,65 +453,6 @@ static int check_value(void *ctx, const struct be_topic *t, const void *value, s
 	return schemas_check(((struct broker *)ctx)->schemas, t, value, len, why);
 }
 
-static void ask(void *ctx, struct be_partition *p, uint32_t node, const struct replica_fetch *f)
-{
-	cluster_ask(((struct broker *)ctx)->cluster, p, node, f);
-}
-
-static void give(void *ctx, struct be_partition *p, uint32_t node, const struct replica_answer *a,
-		 const void *batches, size_t len)
-{
-	cluster_give(((struct broker *)ctx)->cluster, p, node, a, batches, len);
-}
-
-static void propose_insync(void *ctx, struct be_partition *p, const struct replica_proposal *r)
-{
-	cluster_propose(((struct broker *)ctx)->cluster, p, r);
-}
-
-static void send_append(void *ctx, struct be_partition *p, uint32_t node,
-			const struct append_head *h, const void *data, size_t len)
-{
-	cluster_send_append(((struct broker *)ctx)->cluster, p, node, h, data, len);
-}
-
-static void answer_append(void *ctx, struct be_partition *p, uint32_t node,
-			  const struct append_answer *a)
-{
-	cluster_answer_append(((struct broker *)ctx)->cluster, p, node, a);
-}
-
-static void claim(void *ctx, struct be_partition *p, int32_t last_epoch, int64_t end)
-{
-	cluster_claim(((struct broker *)ctx)->cluster, p, last_epoch, end);
-}
-
-static void look(void *ctx, struct be_partition *p, uint32_t node, const struct look *l)
-{
-	cluster_look(((struct broker *)ctx)->cluster, p, node, l);
-}
-
-static void seen(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
-		 const void *data, size_t len)
-{
-	cluster_seen(((struct broker *)ctx)->cluster, p, node, a, data, len);
-}
-
-static void trim(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
-{
-	cluster_trim(((struct broker *)ctx)->cluster, p, node, offset);
-}
-
-static void lack(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
-{
-	cluster_lack(((struct broker *)ctx)->cluster, p, node, offset);
-}
-
-static void mend(void *ctx, struct be_partition *p, uint32_t node, const void *batches, size_t len)
-{
-	cluster_mend(((struct broker *)ctx)->cluster, p, node, batches, len);
-}
-
 int broker_step(struct broker *b)
 {
 	struct disk_req *req;
@@ -559,6 +500,7 @@ static bool open_some(struct broker *b)
 {
 	int64_t share = b->mono_us - b->request_us < OPEN_QUIET_US ? OPEN_SHARE_BUSY : OPEN_SHARE;
 	struct be_topic *t = serials_from(&b->topics, b->open_serial);
+	struct be_partition *p;
 	struct be_why why;
 	int64_t began_us;
 
@@ -580,7 +522,8 @@ static bool open_some(struct broker *b)
 			continue;
 		}
 		/* What fails was logged; whoever uses the partition is told again. */
-		if (part_open(t->parts[b->open_partition++], &why))
+		p = t->parts[b->open_partition++];
+		if (!p->log && part_open(p, &why))
 			continue;
 		n++;
 		if (broker_mono_us() - began_us > OPEN_SLICE_US)
@@ -726,18 +669,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 				      .on_done = on_done,
 				      .on_risen = on_risen,
 				      .on_open = on_open,
-				      .check = check_value,
-				      .ask = ask,
-				      .give = give,
-				      .propose = propose_insync,
-				      .send = send_append,
-				      .answer = answer_append,
-				      .claim = claim,
-				      .look = look,
-				      .seen = seen,
-				      .trim = trim,
-				      .lack = lack,
-				      .mend = mend };
+				      .check = check_value };
 	int r;
 
 	*b = (struct broker){ .options = options,
@@ -746,6 +678,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 			      .cluster = cluster,
 			      .report = *report,
 			      .started_ms = broker_now_ms() };
+	cluster_part_events(&events);
 	list_init(&b->notes);
 	broker_clock(b);
 	config_topic_defaults(&options->config, &b->topic_defaults);

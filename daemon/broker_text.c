@@ -30,9 +30,23 @@ static void put_placed(struct be_partition *p, const struct metadata_partition *
 	buf_printf(out, "partition=%u leader=%u epoch=%d", p->number, mp->leader, mp->epoch);
 	put_nodes(out, "replicas", mp, ~0U);
 	put_nodes(out, "isr", mp, mp->in_sync);
-	buf_printf(out, " elr= start=%lld end=%lld hw=%lld size=%llu", (long long)v->start,
-		   (long long)v->end, (long long)v->end,
-		   (unsigned long long)(v->end_pos - v->start_pos));
+	/* Without a local record to go by, "empty" would be a guess. */
+	if (!part_has_ends(p) || (part_state(p) >= PART_STALE && !(p->log && v->end)))
+		buf_put_str(out, " elr= start=-1 end=-1 hw=-1 size=-1");
+	else
+		buf_printf(out, " elr= start=%lld end=%lld hw=%lld size=%llu", (long long)v->start,
+			   (long long)v->end, (long long)v->end,
+			   (unsigned long long)(v->end_pos - v->start_pos));
+}
+
+/* Asks for the offsets of all partitions that are read remotely, in one round trip. -EAGAIN. */
+static int refresh(struct be_topic *t)
+{
+	int r = 0;
+
+	for (uint32_t i = 0; i < t->part_cnt; i++)
+		r = part_refresh(t->parts[i]) ? -EAGAIN : r;
+	return r;
 }
 
 /* -EAGAIN: its logs are not open yet. */
@@ -42,7 +56,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 	bool is_placed = b->cluster && mt && mt->partitions;
 	struct part_size size;
 	struct be_why why;
-	int r = part_open_all(t);
+	int r = part_open_logs(t);
 
 	if (r)
 		return r;
@@ -70,6 +84,9 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 			buf_printf(out, " cleaned=%lld", (long long)p->log->cleaned_offset);
 		if (p->log && plog_damaged(p->log))
 			buf_printf(out, " damaged=%u", plog_damaged(p->log));
+		if (part_state(p) != PART_ONLINE)
+			buf_printf(out, " state=%s", part_state_name(part_state(p)));
+		/* Keys may contain spaces, so they end the line. */
 		for (uint32_t k = 0; k < t->hot_key_cnt; k++)
 			buf_printf(out, "%s%s", k ? "," : " unordered=", t->hot_keys[k]);
 		buf_put_u8(out, '\n');
@@ -108,9 +125,13 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 		put_config(b, t, out);
 		break;
 	case BE_TEXT_STATUS:
-		r = put_status(b, t, "", out);
+		r = refresh(t);
+		if (!r)
+			r = put_status(b, t, "", out);
 		break;
 	case BE_TEXT_PARTITIONS:
+		for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
+			r = refresh(broker_topic_find(b, mt->name)) ? -EAGAIN : r;
 		for (uint32_t i = 0; !r && (mt = metadata_topic_at(md, i)); i++)
 			r = put_status(b, broker_topic_find(b, mt->name), "topic", out);
 		break;
@@ -121,9 +142,10 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 			put_self(b, out);
 		break;
 	case BE_TEXT_CONTROLLER:
-		buf_printf(out, "id=%u term=%llu\n",
-			   b->cluster ? quorum_controller(b->meta) : b->options->node,
-			   (unsigned long long)metalog_term(b->meta));
+		buf_printf(out, "id=%u term=%llu%s\n",
+			   b->cluster ? cluster_controller(b->cluster) : b->options->node,
+			   (unsigned long long)metalog_term(b->meta),
+			   b->parts->is_rejoining ? " state=rejoining" : "");
 		break;
 	case BE_TEXT_JOBS:
 		control_jobs(b, out);

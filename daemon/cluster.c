@@ -24,6 +24,13 @@ struct peer *cluster_peer(const struct cluster *c, uint32_t node)
 	return NULL;
 }
 
+bool cluster_is_reachable(const struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	return node == c->self.node || (p && p->is_met);
+}
+
 static int add_peer(struct cluster *c, uint32_t node, const char *address, struct peer **ret)
 {
 	struct peer *p = cluster_peer(c, node);
@@ -248,6 +255,8 @@ static void on_raft(struct cluster *c, struct peer *p, const struct raft_message
 		return;
 	}
 	c->fed_ms = c->mono_ms;
+	if (m->kind == RAFT_APPEND || m->kind == RAFT_SNAPSHOT)
+		c->controller_ms = c->mono_ms;
 	if (m->kind == RAFT_APPEND)
 		c->committed = MAX(c->committed, m->commit);
 	else if (m->kind == RAFT_ASK_PREVOTE)
@@ -474,6 +483,7 @@ void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *r
 	int64_t session_ms = c->o->config.session_timeout_ms;
 
 	c->b = b;
+	c->controller_ms = b->mono_us / 1000;
 	/* No other life of this directory has that one, also where it is an older copy of itself.
 	 */
 	*ret = (struct quorum_options){ .node = c->self.node,
@@ -637,6 +647,20 @@ static void tell_waiting(struct cluster *c)
 		       c->self.node, c->o->listen);
 }
 
+static void check_quorum(struct cluster *c)
+{
+	if (quorum_leads(c->b->meta))
+		c->controller_ms = c->mono_ms;
+	c->b->parts->has_no_quorum =
+		c->mono_ms - c->controller_ms >= c->o->config.session_timeout_ms;
+}
+
+uint32_t cluster_controller(const struct cluster *c)
+{
+	/* Raft on a broker without a vote remembers its last leader forever. */
+	return c->b->parts->has_no_quorum ? 0 : quorum_controller(c->b->meta);
+}
+
 int cluster_step(struct cluster *c)
 {
 	struct broker *b = c->b;
@@ -648,6 +672,7 @@ int cluster_step(struct cluster *c)
 		return -EIO;
 	if (has_to_register(c) && cluster_register(c))
 		return -EIO;
+	check_quorum(c);
 	look_removed(c);
 	tell_waiting(c);
 	tell_session(c, false);

@@ -45,17 +45,8 @@ void cluster_leave(struct cluster *c);
 void cluster_begin_anew(struct cluster *c);
 /* The metadata have changed who keeps what: of one topic, or of all where t is NULL. */
 void cluster_on_placed(struct cluster *c, struct be_topic *t);
-/* Messages of parts (struct part_events). */
-void cluster_ask(struct cluster *c, struct be_partition *p, uint32_t node,
-		 const struct replica_fetch *f);
-void cluster_give(struct cluster *c, struct be_partition *p, uint32_t node,
-		  const struct replica_answer *a, const void *batches, size_t len);
-void cluster_send_append(struct cluster *c, struct be_partition *p, uint32_t node,
-			 const struct append_head *h, const void *data, size_t len);
-void cluster_answer_append(struct cluster *c, struct be_partition *p, uint32_t node,
-			   const struct append_answer *a);
-void cluster_propose(struct cluster *c, struct be_partition *p, const struct replica_proposal *r);
-void cluster_claim(struct cluster *c, struct be_partition *p, int32_t last_epoch, int64_t end);
+/* Sets the events that send messages to other brokers. Their context is the broker. */
+void cluster_part_events(struct part_events *events);
 /* What a mount hands on about groups, and the answers. */
 void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, const void *data,
 		    size_t len);
@@ -63,13 +54,8 @@ bool cluster_is_live(void *ctx, uint32_t node);
 /* Whether a broker was out of reach for request.timeout.ms: whoever waits for it has waited enough.
  */
 bool cluster_is_lost(const struct broker *b, uint32_t node);
-void cluster_look(struct cluster *c, struct be_partition *p, uint32_t node, const struct look *l);
-void cluster_seen(struct cluster *c, struct be_partition *p, uint32_t node,
-		  const struct look_answer *a, const void *data, size_t len);
-void cluster_trim(struct cluster *c, struct be_partition *p, uint32_t node, int64_t offset);
-void cluster_lack(struct cluster *c, struct be_partition *p, uint32_t node, int64_t offset);
-void cluster_mend(struct cluster *c, struct be_partition *p, uint32_t node, const void *batches,
-		  size_t len);
+/* The controller's node ID; 0: there is no quorum as far as this broker knows. */
+uint32_t cluster_controller(const struct cluster *c);
 
 /* The newest version (wire.h) that all brokers of the metadata speak, and a broker that speaks no
  * newer one. */

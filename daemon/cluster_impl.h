@@ -71,6 +71,7 @@ struct cluster {
 	uint64_t removed; /* others say that it was, by metadata up to there; 0: they do not */
 	int64_t waits_ms; /* a start's: since when no controller is known; -1: that was told, -2:
 			     that it was removed */
+	int64_t controller_ms; /* when a controller was last heard */
 	uint32_t told_node;
 	uint64_t told_applied;
 	uint64_t lost;	    /* the registration that says that records were lost; 0: none has to */
@@ -100,6 +101,8 @@ struct insync_change {
 struct peer *cluster_peer(const struct cluster *c, uint32_t node);
 /* The newest wire version that this broker and that peer both speak. */
 unsigned cluster_peer_version(const struct cluster *c, uint32_t node);
+/* Whether messages to that broker can be delivered now. */
+bool cluster_is_reachable(const struct cluster *c, uint32_t node);
 /* c->out, as one message. */
 void cluster_send(struct cluster *c, uint32_t node);
 /* The same with data behind it. */

@@ -328,21 +328,44 @@ static void prefer(struct cluster *c, const struct metadata_topic *mt, uint32_t 
 		return;
 }
 
-/* One broker leads all partitions of the broker's own topics, and so coordinates the groups: the
- * first one that can lead them all. 0: there is none. */
+/* Whether the broker is still catching up on a partition that has a leader. */
+static bool is_catching_up(const struct metadata *md, uint32_t node)
+{
+	const struct metadata_topic *mt;
+
+	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
+		for (uint32_t k = 0; mt->partitions && k < mt->partition_cnt; k++) {
+			const struct metadata_partition *mp = &mt->partitions[k];
+
+			if (mp->leader && bit_of(mp, node) & (~mp->in_sync | mp->marked))
+				return true;
+		}
+	}
+	return false;
+}
+
+/*
+ * One broker leads all partitions of an internal topic, and so coordinates the groups: the first
+ * one that can lead them all. A broker that is catching up would have to read for every group
+ * through other brokers, so it takes over only if no other one can. 0: there is none.
+ */
 static uint32_t common_leader(struct cluster *c, const struct metadata_topic *mt)
 {
 	const struct metadata_partition *first = &mt->partitions[0];
+	uint32_t fallback = 0;
 
 	for (unsigned i = 0; i < first->replica_cnt; i++) {
-		uint32_t k = 0;
+		uint32_t node = first->replicas[i], k = 0, led = 0;
 
-		while (k < mt->partition_cnt && can_lead(c, &mt->partitions[k], first->replicas[i]))
-			k++;
-		if (k == mt->partition_cnt)
-			return first->replicas[i];
+		while (k < mt->partition_cnt && can_lead(c, &mt->partitions[k], node))
+			led += mt->partitions[k++].leader == node;
+		if (k < mt->partition_cnt)
+			continue;
+		if (led == k || !is_catching_up(metalog_state(c->b->meta), node))
+			return node;
+		fallback = fallback ? fallback : node;
 	}
-	return 0;
+	return fallback;
 }
 
 static void prefer_some(struct cluster *c)

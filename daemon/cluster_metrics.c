@@ -27,15 +27,19 @@ static struct led count_led(const struct parts *all)
 	return ret;
 }
 
-static unsigned leaderless_cnt(const struct metadata *md)
+static unsigned offline_cnt(const struct parts *all)
 {
-	const struct metadata_topic *t;
 	unsigned cnt = 0;
 
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
-		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++)
-			cnt += !t->partitions[k].leader;
+	LIST_FOREACH(pos, &all->replicas)
+		cnt += part_is_offline(LIST_ENTRY(pos, struct part_replica, link)->part);
 	return cnt;
+}
+
+/* Without a quorum no session can end, so the connections are the better evidence. */
+static bool is_up(const struct cluster *c, const struct metadata_broker *b)
+{
+	return c->b->parts->has_no_quorum ? cluster_is_reachable(c, b->node) : b->is_live;
 }
 
 static void put_partitions(struct cluster *c, struct buf *out)
@@ -52,7 +56,7 @@ static void put_partitions(struct cluster *c, struct buf *out)
 		       led.under_min_isr);
 	metrics_number(out, "topicfs_offline_partitions", "gauge", "",
 		       "Partitions of the cluster that nobody leads, as this broker knows.",
-		       leaderless_cnt(metalog_state(c->b->meta)));
+		       offline_cnt(all));
 	metrics_number(out, "topicfs_leader_elections", "counter", "",
 		       "Times that this broker took over the lead of a partition.",
 		       all->copies.elections);
@@ -78,8 +82,8 @@ static void put_brokers(struct cluster *c, struct buf *out)
 	uint32_t node;
 
 	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++) {
-		up += b->is_live;
-		down += !b->is_live && b->duty != DUTY_REMOVED;
+		up += is_up(c, b);
+		down += !is_up(c, b) && b->duty != DUTY_REMOVED;
 	}
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		connected += c->peers[i].is_met && !net_is_mount(c->peers[i].node);
@@ -104,7 +108,11 @@ static void put_metadata(struct cluster *c, struct buf *out)
 		       "1 where this broker is the controller.", quorum_leads(c->b->meta));
 	metrics_number(out, "topicfs_controller_node", "gauge", "",
 		       "Number of the broker that is the controller; 0: none is known.",
-		       quorum_controller(c->b->meta));
+		       cluster_controller(c));
+	metrics_number(
+		out, "topicfs_has_quorum", "gauge", "",
+		"1 if this broker has joined a quorum and is in contact with its controller.",
+		cluster_controller(c) && c->b->ready);
 	metrics_number(out, "topicfs_controller_elections", "counter", "",
 		       "Times that this broker became the controller.", c->elections);
 	metrics_number(out, "topicfs_metadata_applied_records", "gauge", "",
@@ -165,7 +173,7 @@ static void put_broker(struct cluster *c, const struct metadata_broker *b, struc
 	const struct peer *p = cluster_peer(c, b->node);
 
 	buf_printf(out, "id=%u address=%s state=%s rack=%s", b->node, b->address,
-		   !b->is_live		    ? "down"
+		   !is_up(c, b)		    ? "down"
 		   : b->duty == DUTY_DRAINS ? "draining"
 					    : "up",
 		   b->rack);

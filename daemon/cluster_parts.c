@@ -14,15 +14,21 @@
 /* How often leaders tell how far moves are. */
 #define MOVES_MS 500
 
+static struct cluster *cluster_of(void *ctx)
+{
+	return ((struct broker *)ctx)->cluster;
+}
+
 static void put_partition(const struct be_partition *p, struct wire_partition *ret)
 {
 	memcpy(ret->topic_id, p->topic->id, 16);
 	ret->partition = p->number;
 }
 
-void cluster_ask(struct cluster *c, struct be_partition *p, uint32_t node,
-		 const struct replica_fetch *f)
+static void send_ask(void *ctx, struct be_partition *p, uint32_t node,
+		     const struct replica_fetch *f)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -30,9 +36,10 @@ void cluster_ask(struct cluster *c, struct be_partition *p, uint32_t node,
 	cluster_send(c, node);
 }
 
-void cluster_give(struct cluster *c, struct be_partition *p, uint32_t node,
-		  const struct replica_answer *a, const void *batches, size_t len)
+static void send_give(void *ctx, struct be_partition *p, uint32_t node,
+		      const struct replica_answer *a, const void *batches, size_t len)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -40,9 +47,10 @@ void cluster_give(struct cluster *c, struct be_partition *p, uint32_t node,
 	cluster_send_with(c, node, batches, len);
 }
 
-void cluster_send_append(struct cluster *c, struct be_partition *p, uint32_t node,
-			 const struct append_head *h, const void *data, size_t len)
+static void send_append(void *ctx, struct be_partition *p, uint32_t node,
+			const struct append_head *h, const void *data, size_t len)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -50,9 +58,10 @@ void cluster_send_append(struct cluster *c, struct be_partition *p, uint32_t nod
 	cluster_send_with(c, node, data, len);
 }
 
-void cluster_answer_append(struct cluster *c, struct be_partition *p, uint32_t node,
-			   const struct append_answer *a)
+static void send_answer_append(void *ctx, struct be_partition *p, uint32_t node,
+			       const struct append_answer *a)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -60,8 +69,9 @@ void cluster_answer_append(struct cluster *c, struct be_partition *p, uint32_t n
 	cluster_send(c, node);
 }
 
-void cluster_claim(struct cluster *c, struct be_partition *p, int32_t last_epoch, int64_t end)
+static void send_claim(void *ctx, struct be_partition *p, int32_t last_epoch, int64_t end)
 {
+	struct cluster *c = cluster_of(ctx);
 	const struct metadata_topic *mt =
 		metadata_find_topic_id(metalog_state(c->b->meta), p->topic->id);
 	uint32_t node = quorum_controller(c->b->meta);
@@ -80,8 +90,9 @@ void cluster_claim(struct cluster *c, struct be_partition *p, int32_t last_epoch
 	cluster_send(c, node);
 }
 
-void cluster_look(struct cluster *c, struct be_partition *p, uint32_t node, const struct look *l)
+static void send_look(void *ctx, struct be_partition *p, uint32_t node, const struct look *l)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -89,9 +100,10 @@ void cluster_look(struct cluster *c, struct be_partition *p, uint32_t node, cons
 	cluster_send(c, node);
 }
 
-void cluster_seen(struct cluster *c, struct be_partition *p, uint32_t node,
-		  const struct look_answer *a, const void *data, size_t len)
+static void send_seen(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
+		      const void *data, size_t len)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -99,8 +111,9 @@ void cluster_seen(struct cluster *c, struct be_partition *p, uint32_t node,
 	cluster_send_with(c, node, data, len);
 }
 
-void cluster_trim(struct cluster *c, struct be_partition *p, uint32_t node, int64_t offset)
+static void send_trim(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -108,8 +121,9 @@ void cluster_trim(struct cluster *c, struct be_partition *p, uint32_t node, int6
 	cluster_send(c, node);
 }
 
-void cluster_lack(struct cluster *c, struct be_partition *p, uint32_t node, int64_t offset)
+static void send_lack(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -117,9 +131,10 @@ void cluster_lack(struct cluster *c, struct be_partition *p, uint32_t node, int6
 	cluster_send(c, node);
 }
 
-void cluster_mend(struct cluster *c, struct be_partition *p, uint32_t node, const void *batches,
-		  size_t len)
+static void send_mend(void *ctx, struct be_partition *p, uint32_t node, const void *batches,
+		      size_t len)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
 	put_partition(p, &part);
@@ -221,8 +236,9 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 
 /* ---- In-sync sets ---- */
 
-void cluster_propose(struct cluster *c, struct be_partition *p, const struct replica_proposal *what)
+static void send_propose(void *ctx, struct be_partition *p, const struct replica_proposal *what)
 {
+	struct cluster *c = cluster_of(ctx);
 	struct insync_change change = { p, *what };
 	struct metadata_cmd cmd = { .kind = METADATA_LEAD,
 				    .partition = p->number,
@@ -271,6 +287,27 @@ void parts_propose(struct cluster *c)
 	}
 	buf_fini(&mem);
 	buf_reset(&c->changes);
+}
+
+static bool is_reachable(void *ctx, uint32_t node)
+{
+	return cluster_is_reachable(cluster_of(ctx), node);
+}
+
+void cluster_part_events(struct part_events *events)
+{
+	events->ask = send_ask;
+	events->give = send_give;
+	events->send = send_append;
+	events->answer = send_answer_append;
+	events->claim = send_claim;
+	events->look = send_look;
+	events->seen = send_seen;
+	events->trim = send_trim;
+	events->lack = send_lack;
+	events->mend = send_mend;
+	events->propose = send_propose;
+	events->is_reachable = is_reachable;
 }
 
 /* ---- What the metadata say ---- */

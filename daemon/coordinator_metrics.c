@@ -66,7 +66,7 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 			struct be_partition *p = topics[i]->parts[k];
 			int64_t start, end, lag;
 
-			if (!coord_knows_ends(p, &start, &end))
+			if (!coord_knows_ends(p, &start, &end) || part_state(p) >= PART_STALE)
 				continue;
 			coord_lag(g, p, is_begun, start, end, &lag);
 			buf_put_str(out, "topicfs_group_lag_records");

@@ -213,9 +213,10 @@ static int put_lag_row(const struct coord_group *g, struct be_partition *p, bool
 	struct group_member_view v;
 	int64_t start, end, lag;
 	struct be_why why;
-	int r = coord_ends(p, &start, &end, &why);
+	bool is_known = part_state(p) < PART_STALE;
+	int r = is_known ? coord_ends(p, &start, &end, &why) : 0;
 
-	if (!r)
+	if (!r && is_known)
 		r = coord_lag(g, p, is_begun, start, end, &lag);
 	if (r)
 		return r == -EAGAIN ? r : 0;
@@ -226,11 +227,17 @@ static int put_lag_row(const struct coord_group *g, struct be_partition *p, bool
 		buf_printf(out, "%lld ", (long long)o->offset);
 	else
 		buf_put_str(out, "- ");
-	buf_printf(out, "%lld %lld ", (long long)end, (long long)lag);
-	if (group_member_get(g->core, group_holder(g->core, p->topic->id, p->number), &v))
-		buf_printf(out, "%s\n", v.id);
+	if (is_known)
+		buf_printf(out, "%lld %lld ", (long long)end, (long long)lag);
 	else
-		buf_put_str(out, "-\n");
+		buf_put_str(out, "- - ");
+	if (group_member_get(g->core, group_holder(g->core, p->topic->id, p->number), &v))
+		buf_put_str(out, v.id);
+	else
+		buf_put_str(out, "-");
+	if (!is_known)
+		buf_printf(out, " %s", part_state_name(part_state(p)));
+	buf_put_u8(out, '\n');
 	return 0;
 }
 
@@ -292,7 +299,8 @@ static int know_ends(struct coordinator *c, struct coord_group *g)
 			struct be_why why;
 
 			/* What fails is left out, or told by whoever uses it. */
-			if (coord_ends(topics[i]->parts[k], &start, &end, &why) == -EAGAIN)
+			if (part_state(topics[i]->parts[k]) < PART_STALE &&
+			    coord_ends(topics[i]->parts[k], &start, &end, &why) == -EAGAIN)
 				r = -EAGAIN;
 		}
 	}
@@ -386,9 +394,10 @@ static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint3
 	if (r)
 		return r;
 	/* It may be lowered by that. One whose log cannot be opened is told as it was committed. */
-	if (coord_ends(t->parts[partition], &start, &end, &ends_why) == -EAGAIN ||
-	    coord_check_far(coordinator_of(ctx), coord_group_of(bg), t->parts[partition]) ==
-		    -EAGAIN)
+	if (!part_is_offline(t->parts[partition]) &&
+	    (coord_ends(t->parts[partition], &start, &end, &ends_why) == -EAGAIN ||
+	     coord_check_far(coordinator_of(ctx), coord_group_of(bg), t->parts[partition]) ==
+		     -EAGAIN))
 		return -EAGAIN;
 	o = find_offset(bg, t, partition);
 	if (!o)

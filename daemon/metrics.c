@@ -28,15 +28,14 @@ static void sum_topic(const struct be_topic *t, struct topic_sum *ret)
 	*ret = (struct topic_sum){ .partitions = t->part_cnt };
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		struct be_partition *p = t->parts[i];
-		struct part_size size;
 
 		ret->records_in += p->records_in;
 		ret->bytes_in += p->bytes_in;
 		ret->records_out += p->records_out;
 		ret->bytes_out += p->bytes_out;
-		if (p->log && !part_size(p, &size)) {
-			ret->retained_bytes += size.bytes;
-			ret->segments += size.segments;
+		if (p->log && !plog_describe(p->log)) {
+			ret->retained_bytes += plog_bytes(p->log);
+			ret->segments += p->log->seg_cnt;
 		}
 	}
 }

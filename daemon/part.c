@@ -250,13 +250,22 @@ int part_open_log(struct be_partition *p, struct be_why *why)
 
 int part_open_all(struct be_topic *t)
 {
+	struct be_why why;
+	int r = 0;
+
+	for (uint32_t i = 0; i < t->part_cnt; i++)
+		if (t->parts[i]->far && part_open(t->parts[i], &why) == -EAGAIN)
+			r = -EAGAIN;
+	return part_open_logs(t) ? -EAGAIN : r;
+}
+
+int part_open_logs(struct be_topic *t)
+{
 	struct parts *all = t->all;
 	struct be_why why;
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		if (t->parts[i]->far && part_open(t->parts[i], &why) == -EAGAIN)
-			r = -EAGAIN;
 		if (t->parts[i]->is_open || t->parts[i]->open_err)
 			continue;
 		if (!all->opens_left) {

@@ -163,6 +163,7 @@ struct part_events {
 	void (*look)(void *ctx, struct be_partition *p, uint32_t node, const struct look *l);
 	void (*seen)(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
 		     const void *data, size_t len);
+	bool (*is_reachable)(void *ctx, uint32_t node);
 	/* To the leader: what lies before that offset is to be removed. */
 	void (*trim)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
 	/* To another copy: the batch at that offset is damaged here; and what one has of it. */
@@ -209,10 +210,27 @@ bool part_is_current(const struct be_partition *p);
  * What other brokers have sent is read here when it is known to be committed, which is a moment
  * after its writer was answered. Whoever tells the end of a partition of t (NULL: of any topic of
  * users) is to be sure of it: else the token comes back when everything that was here by now is
- * known. -EINPROGRESS, -ENOMEM.
+ * known. -EINPROGRESS, -ENOMEM. is_status: the caller reports part_state(), so it does not wait for
+ * partitions that are not online.
  */
-bool parts_are_sure(const struct parts *all, const struct be_topic *t);
-MUST_CHECK int parts_make_sure(struct parts *all, const struct be_topic *t, uint64_t token);
+bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status);
+MUST_CHECK int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
+			       uint64_t token);
+
+/* How far the offsets that this broker knows can be trusted, from best to worst. */
+enum part_state {
+	PART_ONLINE,
+	PART_NO_QUORUM, /* current when the controller was last heard */
+	PART_STALE,	/* the end may be behind, and no current replica responds */
+	PART_OFFLINE,	/* there is no leader */
+};
+enum part_state part_state(const struct be_partition *p);
+const char *part_state_name(enum part_state state);
+bool part_is_offline(const struct be_partition *p);
+/* For status files: updates the view of a partition that is read remotely. 0 or -EAGAIN. Unlike
+ * part_open(), it does not wait for brokers that are down or slow; part_state() reports that. */
+MUST_CHECK int part_refresh(struct be_partition *p);
+
 /* Whether more may be committed than its end tells here. */
 bool part_may_lack(const struct be_partition *p);
 /* Whether the end is also final: what was committed beyond it is lost. */
@@ -295,6 +313,8 @@ uint64_t parts_since(const struct parts *all);
 /* As part_open(), of all partitions of a topic; what else fails is told by part_open(). Thousands
  * of logs take a while, in which others have their turn. */
 MUST_CHECK int part_open_all(struct be_topic *t);
+/* The same for the local logs only. */
+MUST_CHECK int part_open_logs(struct be_topic *t);
 /* What may be read now. Of a log that is not open only start and end count, and only where
  * part_has_ends(). Borrowed until the next call. */
 const struct part_view *part_view(struct be_partition *p);

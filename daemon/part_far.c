@@ -1,6 +1,6 @@
 /*
- * A partition of which this broker has no copy, or none yet that is complete: what part.h promises
- * is asked of a broker that has one (part_look.c).
+ * A partition of which this broker has no replica, or one that is behind (part_source.c): the calls
+ * of part.h are sent to a broker with a current replica (part_look.c).
  *
  * A question goes out at the end of the round, and again until it is answered. Whoever needs it got
  * -EAGAIN, as for bytes that are not in the page cache, waits by part_fetch(), and is done again
@@ -47,6 +47,7 @@ struct question {
 	int64_t used_ms; /* it is answered, and was used last */
 	unsigned tries;
 	bool is_done;
+	bool is_slow; /* no response within PARTS_STATUS_MS */
 	struct look_answer answer;
 	struct buf data;
 	int64_t from, to; /* positions, or offsets, that it holds */
@@ -58,7 +59,9 @@ struct part_far {
 	struct list link; /* all->fars, while there is something to do */
 	struct list questions;
 	bool is_away; /* nobody can be asked */
+	bool can_ask; /* part_source_can_ask(), as of the last check */
 	bool has_view;
+	bool is_confirmed;   /* the view came from another broker, in this leader epoch */
 	uint64_t view_round; /* when the view was asked for */
 	struct part_view view;
 	struct part_size size;
@@ -248,30 +251,12 @@ static void finish(struct part_far *far, struct question *q)
 
 /* ---- Asking ---- */
 
-/* The leader; where it does not answer, others that are in sync. They know of all that was
- * answered, too. 0: nobody can be asked. */
-static uint32_t whom(const struct part_far *far, unsigned tries)
-{
-	const struct part_replica *pr = far->part->replica;
-	const struct replica_set *s = &pr->r.set;
-
-	if (s->leader && s->leader != pr->r.self && tries % 2 == 0)
-		return s->leader;
-	for (unsigned i = 0; i < s->cnt; i++) {
-		const struct replica_member *m = &s->v[(tries / 2 + i) % s->cnt];
-
-		if (m->in_sync && m->is_live && m->node != pr->r.self)
-			return m->node;
-	}
-	return s->leader != pr->r.self ? s->leader : 0;
-}
-
 static void send_out(struct part_far *far, struct look *l, unsigned *tries)
 {
 	struct parts *all = all_of(far);
-	uint32_t node = whom(far, *tries);
+	uint32_t node = part_source_node(far->part->replica, *tries);
 
-	l->end = far->view.end;
+	l->end = MAX(far->view.end, far->part->replica->acked_end);
 	if (!node)
 		return;
 	++*tries;
@@ -290,6 +275,10 @@ static void look_at(struct part_far *far, struct question *q)
 	struct parts *all = all_of(far);
 	bool is_just = all->mono_ms - q->used_ms < JUST_MS;
 
+	if (!q->is_done && !q->is_slow && all->mono_ms - q->since_ms >= PARTS_STATUS_MS) {
+		q->is_slow = true;
+		wake(far, q);
+	}
 	if (!q->is_done && all->mono_ms - q->since_ms >= all->timeout_ms) {
 		give_up(far, q);
 	} else if (!q->is_done && all->mono_ms >= q->due_ms) {
@@ -349,6 +338,8 @@ void part_far_step(struct parts *all)
 		else if (list_is_empty(&far->questions))
 			rest(far);
 	}
+	/* A miss that nobody waited for must not delay the next request that misses the disk. */
+	all->far_missing = NULL;
 	all->round++;
 }
 
@@ -368,6 +359,7 @@ void parts_give_up(struct parts *all)
 
 void part_far_tend(struct be_partition *p)
 {
+	part_far_on_set(p);
 	if (p->far && has_readers(p))
 		touch(p->far);
 }
@@ -385,6 +377,7 @@ void part_far_anew(struct be_partition *p)
 	p->far->watch_ms = INT64_MIN;
 	p->far->watch_tries = 0;
 	p->far->silent_ms = INT64_MIN;
+	p->far->is_confirmed = false;
 }
 
 bool part_is_away(const struct be_partition *p)
@@ -392,23 +385,34 @@ bool part_is_away(const struct be_partition *p)
 	return p->far && p->far->is_away;
 }
 
+bool part_far_is_slow(const struct be_partition *p)
+{
+	LIST_FOREACH(pos, &p->far->questions) {
+		const struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		if (q->is_slow && (!q->is_done || q->answer.err == -EHOSTUNREACH))
+			return true;
+	}
+	return p->topic->all->mono_ms < p->far->silent_ms;
+}
+
 void part_far_on_set(struct be_partition *p)
 {
 	struct part_far *far = p->far;
-	bool was_away = part_is_away(p);
+	bool was_away = part_is_away(p), could_ask = far && far->can_ask;
 
 	if (!far)
 		return;
-	far->is_away = !whom(far, 0);
-	if (far->is_away == was_away)
+	far->is_away = !part_source_node(p->replica, 0);
+	far->can_ask = part_source_can_ask(p);
+	if (far->is_away == was_away && far->can_ask == could_ask)
 		return;
 	/* Who has other partitions, too, goes on with those, or with this one again. */
 	LIST_FOREACH(pos, &far->questions)
 		wake(far, LIST_ENTRY(pos, struct question, link));
-	if (!was_away)
-		return;
 	part_far_anew(p);
-	all_of(far)->events.on_risen(all_of(far)->events.ctx, p, true);
+	if (was_away)
+		all_of(far)->events.on_risen(all_of(far)->events.ctx, p, true);
 }
 
 /* ---- Answers ---- */
@@ -417,13 +421,19 @@ void part_far_on_set(struct be_partition *p)
 static void take_view(struct part_far *far, const struct look_answer *a, uint64_t round)
 {
 	struct parts *all = all_of(far);
+	struct part_replica *pr = far->part->replica;
 	bool is_first = !far->has_view;
 	bool is_new = is_first || a->size.leader_epoch > far->size.leader_epoch;
 	bool has_risen = is_new || a->view.end > far->view.end;
 
 	if (a->err == -EAGAIN)
 		return;
+	/* An unclean election may have lost the write. */
+	if (a->size.leader_epoch > pr->acked_epoch)
+		pr->acked_end = MIN(pr->acked_end, a->view.end);
 	far->view_round = MAX(far->view_round, round);
+	far->is_confirmed = true;
+	part_replica_touch(pr);
 	if (a->view.end < far->view.end && a->size.leader_epoch <= far->size.leader_epoch)
 		return;
 	all->far_leaders += is_new;
@@ -510,6 +520,10 @@ int part_far_open(struct be_partition *p, struct be_why *why)
 
 	if (far->has_view && far->view_round >= parts_since(all_of(far)))
 		return 0;
+	/* Like any replica that is cut off, a lagging one serves what it knows to be committed. */
+	if (p->log && far->has_view && !part_source_can_ask(p) &&
+	    far->view.end >= p->replica->acked_end)
+		return 0;
 	r = ask(far, &l, &q);
 	if (r && r != -EAGAIN)
 		snprintf(why->text, sizeof(why->text), "%s", far->fault);
@@ -519,6 +533,16 @@ int part_far_open(struct be_partition *p, struct be_why *why)
 bool part_far_has_ends(const struct be_partition *p)
 {
 	return p->far->has_view;
+}
+
+bool part_far_is_unconfirmed(const struct be_partition *p)
+{
+	return p->log && !p->far->is_confirmed;
+}
+
+int64_t part_far_end(const struct be_partition *p)
+{
+	return p->far->view.end;
 }
 
 const struct part_view *part_far_view(struct be_partition *p)
@@ -717,10 +741,13 @@ int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t
 
 int part_far_begin(struct be_partition *p, bool has_view)
 {
+	struct part_size size = { 0 };
 	struct part_far *far;
 
 	if (p->far)
 		return 0;
+	if (has_view && p->replica)
+		part_source_size(p->replica, &size);
 	far = calloc(1, sizeof(*far));
 	if (!far)
 		return -ENOMEM;
@@ -728,6 +755,7 @@ int part_far_begin(struct be_partition *p, bool has_view)
 	list_init(&far->link);
 	list_init(&far->questions);
 	far->view = *part_view(p);
+	far->size = size;
 	far->has_view = has_view;
 	far->viewed_ms = INT64_MIN / 2;
 	far->silent_ms = INT64_MIN;

@@ -51,6 +51,8 @@ struct parts {
 	struct serials replica_serials;
 	bool has_lost;	    /* a replica has lost records since this broker was registered last */
 	bool is_new;	    /* cluster_begin_anew() is under way */
+	bool has_no_quorum; /* no controller was heard for broker.session.timeout.ms */
+	bool is_rejoining;  /* mounted with saved metadata, and not registered yet */
 	struct buf batches; /* on their way to another broker */
 	struct part_exported exported;
 	int64_t lag_ms, timeout_ms, mono_ms, mono_us, tended_ms;

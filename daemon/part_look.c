@@ -165,7 +165,7 @@ static void answer(struct be_partition *p, struct looking *k, struct look_answer
 /* Whether this copy has all that the asker knows of. */
 static bool is_enough(struct be_partition *p, const struct look *l)
 {
-	return p->log && !p->far &&
+	return p->log && !p->far && !p->topic->all->is_rejoining &&
 	       (part_is_led(p) || (part_is_sure(p->replica) && part_view(p)->end >= l->end));
 }
 

@@ -18,6 +18,19 @@ static uint64_t end_pos_of(const struct be_partition *p)
 	return p->replica ? p->replica->seen_pos : UINT64_MAX;
 }
 
+/* A lagging replica is read remotely, except for the committed records that both logs have. */
+static bool is_remote_offset(struct be_partition *p, int64_t offset)
+{
+	return p->far && (!p->log || offset < MAX(p->log->start_offset, part_view(p)->start) ||
+			  offset >= MIN(end_of(p), part_view(p)->end));
+}
+
+static bool is_remote_pos(struct be_partition *p, uint64_t pos)
+{
+	return p->far && (!p->log || pos < MAX(p->log->start_pos, part_view(p)->start_pos) ||
+			  pos >= MIN(end_pos_of(p), part_view(p)->end_pos));
+}
+
 /* A question with one result. */
 static int look_far(struct be_partition *p, enum look_what what, int64_t a, int64_t b, int64_t *ret)
 {
@@ -31,14 +44,15 @@ static int look_far(struct be_partition *p, enum look_what what, int64_t a, int6
 
 int part_pos_of(struct be_partition *p, int64_t offset, uint64_t *ret_pos)
 {
-	if (p->far)
+	/* The local log also knows where its last record ends. */
+	if (is_remote_offset(p, offset) && is_remote_offset(p, offset - 1))
 		return look_far(p, LOOK_POS_OF, offset, 0, (int64_t *)ret_pos);
 	return offset > end_of(p) ? -ENODATA : plog_offset_to_pos(p->log, offset, ret_pos);
 }
 
 int part_offset_at(struct be_partition *p, uint64_t pos, int64_t *ret_offset)
 {
-	if (p->far)
+	if (is_remote_pos(p, pos))
 		return look_far(p, LOOK_OFFSET_AT, (int64_t)pos, 0, ret_offset);
 	return plog_pos_to_offset(p->log, pos, ret_offset);
 }
@@ -105,7 +119,7 @@ int part_find_lost(struct be_partition *p, int64_t offset, int32_t epoch, int64_
 
 uint64_t part_work(const struct be_partition *p)
 {
-	return p->far ? part_far_work(p) : plog_work(p->log);
+	return (p->far ? part_far_work(p) : 0) + (p->log ? plog_work(p->log) : 0);
 }
 
 int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
@@ -159,8 +173,10 @@ int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part
 	struct plog_extent e;
 	int r;
 
-	if (p->far)
+	if (is_remote_pos(p, pos))
 		return part_far_bytes(p, pos, max_len, ret, ret_next);
+	if (p->far)
+		end = MIN(end, part_view(p)->end_pos);
 	if (pos >= end)
 		return -ENODATA;
 	r = plog_extent(p->log, pos, (size_t)MIN(max_len, end - pos), &e, ret_next);
@@ -230,12 +246,14 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 	const struct batch *b;
 	int r;
 
-	if (p->far)
+	if (is_remote_offset(p, offset))
 		return part_far_batch(p, offset, ret);
 	r = offset < end_of(p) ? plog_batch(p->log, offset, &b) : -ENODATA;
 	/* Behind what compaction left stands something that may not be read yet. */
 	if (!r && b->head.base_offset >= end_of(p))
 		r = -ENODATA;
+	if (p->far && r && r != -EAGAIN)
+		return part_far_batch(p, offset, ret);
 	if (!r)
 		*ret = b;
 	return r;
@@ -302,7 +320,7 @@ int part_size(struct be_partition *p, struct part_size *ret)
 
 const char *part_fault(const struct be_partition *p)
 {
-	if (p->far)
+	if (p->far && (!p->log || *part_far_fault(p)))
 		return part_far_fault(p);
 	return p->log ? p->log->fault : "";
 }

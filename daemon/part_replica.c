@@ -82,6 +82,7 @@ void part_replica_show(struct part_replica *pr)
 	}
 	pr->seen = MAX(pr->seen, to);
 	p->log->watermark = MAX(pr->seen, p->log->start_offset);
+	part_source_step(pr);
 	is_settled = tell_settled(pr);
 	part_sure_look(pr, has_risen);
 	if (has_risen || is_settled)
@@ -332,19 +333,6 @@ static void follow(struct part_replica *pr)
 
 /* ---- Both ---- */
 
-/* The copy here has become complete: from now on it is what readers see. */
-static void end_far(struct part_replica *pr)
-{
-	struct be_partition *p = pr->part;
-	bool is_current = replica_leads(&pr->r) || pr->is_current;
-
-	if (p->is_elsewhere || !is_current || pr->seen < pr->r.watermark ||
-	    pr->seen < part_view(p)->end)
-		return;
-	part_far_free(p);
-	all_of(pr)->events.on_risen(all_of(pr)->events.ctx, p, true);
-}
-
 static void look_at(struct part_replica *pr)
 {
 	if (!pr->part->log || !replica_leads(&pr->r))
@@ -358,8 +346,6 @@ static void look_at(struct part_replica *pr)
 	}
 	part_replica_show(pr);
 	part_replica_look_at_disk(pr);
-	if (pr->part->far)
-		end_far(pr);
 	if (replica_wants_sync(&pr->r))
 		begin_sync(pr);
 	if (replica_leads(&pr->r)) {
@@ -425,7 +411,7 @@ bool part_may_lack(const struct be_partition *p)
 	if (!pr)
 		return false;
 	if (p->far)
-		return !can_commit(&pr->r.set);
+		return !can_commit(&pr->r.set) || part_far_is_unconfirmed(p);
 	if (replica_leads(&pr->r))
 		return !part_is_led(p);
 	for (unsigned i = 0; i < pr->r.set.cnt; i++)
@@ -439,7 +425,7 @@ bool part_is_settled(const struct be_partition *p)
 	const struct part_replica *pr = p->replica;
 
 	if (p->far)
-		return part_far_has_ends(p);
+		return part_far_has_ends(p) && !part_far_is_unconfirmed(p);
 	return !pr || ((replica_leads(&pr->r) || pr->is_settled) && !part_may_lack(p));
 }
 
@@ -512,17 +498,6 @@ void parts_replica_step(struct parts *all, int64_t mono_us)
 	part_far_step(all);
 }
 
-/* One that was never in sync has nothing that could be shown. */
-static bool is_new_copy(const struct part_replica *pr)
-{
-	const struct plog *log = pr->part->log;
-
-	for (unsigned i = 0; i < pr->r.set.cnt; i++)
-		if (pr->r.set.v[i].node == pr->r.self && pr->r.set.v[i].in_sync)
-			return false;
-	return log->next_offset == log->start_offset && pr->r.set.leader;
-}
-
 void part_replica_opened(struct be_partition *p)
 {
 	struct part_replica *pr = p->replica;
@@ -544,9 +519,7 @@ void part_replica_opened(struct be_partition *p)
 	pr->seen_pos = log->start_pos;
 	replica_on_watermark(&pr->r, part_kept_find(p));
 	part_feed_begin(pr);
-	/* Without memory what is here so far is shown. */
-	if (is_new_copy(pr) && part_far_begin(p, false))
-		LOG_AT(LOG_WARN, log->dir, -ENOMEM, "is read here before it is complete");
+	part_source_on_opened(pr);
 	part_replica_show(pr);
 	part_replica_touch(pr);
 }

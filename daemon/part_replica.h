@@ -58,18 +58,25 @@ struct part_replica {
 	struct list answers_due; /* part_lead.c: a leader's: appends of others that wait */
 	/* part_sure.c */
 	struct list unsure, askings;
-	bool is_given_up;		/* it took too long to become sure */
-	struct list lookings;		/* part_look.c: questions of brokers without a copy */
+	unsigned unsure_since; /* parts.tended_cnt when it was last sure, or made progress */
+	bool is_given_up;      /* it took too long to become sure */
+	struct list lookings;  /* part_look.c: questions of brokers without a copy */
 	unsigned mend_turn, mend_tries; /* part_mend.c: whom it asked last; for the same offset */
 	int64_t mend_ms;
 	/* In sync was this broker with another data directory, and this one has not caught up. */
 	bool is_blank;
+	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
+	 * the leader epoch at that time. */
+	int64_t acked_end;
+	int32_t acked_epoch;
 	int64_t seen; /* the watermark that the view shows, and its position */
 	uint64_t seen_pos;
 };
 
 /* How often what is due by the clock is looked for. */
 #define PARTS_TEND_MS 200
+/* A status file waits this long for other brokers. Then it reports the partition as stale. */
+#define PARTS_STATUS_MS 1000
 /* Tokens of store_fsync() and of reads that are a copy's have the first of these bits; pointers
  * never do. */
 #define REPLICA_TOKEN 4U
@@ -115,6 +122,21 @@ void part_sure_look(struct part_replica *pr, bool has_risen);
 void part_sure_end(struct part_replica *pr);
 /* Whether the end that is known here is that of all that was answered. */
 bool part_is_sure(const struct part_replica *pr);
+/* Whether the high watermark has been awaited for longer than a status file waits. */
+bool part_sure_is_stalled(const struct part_replica *pr);
+
+/* part_source.c */
+void part_source_on_opened(struct part_replica *pr);
+/* Switches between local and remote reads. The log must be open. */
+void part_source_step(struct part_replica *pr);
+/* The broker for this attempt of a remote read; 0: none is live. */
+uint32_t part_source_node(const struct part_replica *pr, unsigned tries);
+/* Whether the partition has a leader, and a current replica on another broker is reachable. */
+bool part_source_can_ask(const struct be_partition *p);
+/* The size of the local log, with the epoch of its last committed record. */
+void part_source_size(struct part_replica *pr, struct part_size *ret);
+/* Another broker has committed a write of this mount that ends at this offset. */
+void part_source_on_acked(struct part_replica *pr, int64_t end);
 
 /* part_trim.c */
 void part_trim_step(struct parts *all);
@@ -187,10 +209,16 @@ void part_far_step(struct parts *all);
 void part_far_tend(struct be_partition *p);
 /* Others lead, or live: all is asked anew. */
 void part_far_anew(struct be_partition *p);
-/* The metadata say something new of it. */
+/* The metadata, or the set of reachable brokers, may have changed. */
 void part_far_on_set(struct be_partition *p);
 /* As part_fetch() where the last -EAGAIN was given here; else -ENOENT. */
 MUST_CHECK int part_far_fetch(struct parts *all, uint64_t token);
+/* Whether a request has had no response for PARTS_STATUS_MS. */
+bool part_far_is_slow(const struct be_partition *p);
+/* Whether the view of a lagging replica has not been confirmed by a current one. */
+bool part_far_is_unconfirmed(const struct be_partition *p);
+/* The end of the view. Unlike part_view(), this does not start a watch for new records. */
+int64_t part_far_end(const struct be_partition *p);
 /* The calls of part.h. */
 MUST_CHECK int part_far_open(struct be_partition *p, struct be_why *why);
 bool part_far_has_ends(const struct be_partition *p);

@@ -421,6 +421,8 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 							  .timestamp_ms = a->timestamp_ms,
 							  .is_stamped = a->is_stamped });
 		pr->done_end = a->offset + s->head.cnt;
+		if (!a->err && s->head.until >= PART_COMMITTED)
+			part_source_on_acked(pr, pr->done_end);
 		snprintf(why.text, sizeof(why.text), "%s", a->sentence);
 		finish(pr, s, a->err, &why);
 		return;

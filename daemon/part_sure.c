@@ -21,6 +21,7 @@ static bool is_too_long(const struct parts *all, unsigned since)
 struct question {
 	struct part_waiter waiter; /* first: all->turns frees it */
 	unsigned left;		   /* partitions */
+	bool is_status;
 };
 
 struct asking {
@@ -33,6 +34,21 @@ struct asking {
 bool part_is_sure(const struct part_replica *pr)
 {
 	return !pr->part->log || pr->part->far || pr->is_given_up || !replica_is_unsure(&pr->r);
+}
+
+bool part_sure_is_stalled(const struct part_replica *pr)
+{
+	const struct parts *all = pr->part->topic->all;
+
+	return !list_is_empty(&pr->unsure) && !is_too_long(all, pr->unsure_since) &&
+	       all->tended_cnt - pr->unsure_since >= PARTS_STATUS_MS / PARTS_TEND_MS;
+}
+
+/* Whether a status file reports the partition now instead of waiting for its high watermark. */
+static bool is_reported(const struct part_replica *pr)
+{
+	return part_state(pr->part) != PART_ONLINE ||
+	       is_too_long(pr->part->topic->all, pr->unsure_since);
 }
 
 static void asking_end(struct part_replica *pr, struct asking *a)
@@ -52,11 +68,14 @@ void part_sure_look(struct part_replica *pr, bool has_risen)
 
 	if (has_risen)
 		pr->is_given_up = false;
+	if (has_risen || list_is_empty(&pr->unsure))
+		pr->unsure_since = all->tended_cnt;
 	LIST_FOREACH_SAFE(pos, tmp, &pr->askings) {
 		struct asking *a = LIST_ENTRY(pos, struct asking, link);
 
 		pr->is_given_up |= is_too_long(all, a->since);
-		if (pr->seen >= a->end || part_is_sure(pr))
+		if (pr->seen >= a->end || part_is_sure(pr) ||
+		    (a->question->is_status && is_reported(pr)))
 			asking_end(pr, a);
 	}
 	if (part_is_sure(pr))
@@ -72,30 +91,35 @@ void part_sure_end(struct part_replica *pr)
 		asking_end(pr, LIST_ENTRY(pos, struct asking, link));
 }
 
-static bool is_asked(const struct part_replica *pr, const struct be_topic *t)
+static bool is_asked(const struct part_replica *pr, const struct be_topic *t, bool is_status)
 {
-	return t ? pr->part->topic == t : !pr->part->topic->internal;
+	const struct be_topic *own = pr->part->topic;
+
+	/* A broker that has not rejoined serves reads up to its saved high watermarks. */
+	if (own->all->is_rejoining || (t ? own != t : own->internal))
+		return false;
+	return !is_status || !is_reported(pr);
 }
 
-bool parts_are_sure(const struct parts *all, const struct be_topic *t)
+bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status)
 {
 	LIST_FOREACH(pos, &all->unsure)
-		if (is_asked(LIST_ENTRY(pos, struct part_replica, unsure), t))
+		if (is_asked(LIST_ENTRY(pos, struct part_replica, unsure), t, is_status))
 			return false;
 	return true;
 }
 
-int parts_make_sure(struct parts *all, const struct be_topic *t, uint64_t token)
+int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status, uint64_t token)
 {
 	struct question *q = malloc(sizeof(*q));
 
 	if (!q)
 		return -ENOMEM;
-	*q = (struct question){ .waiter.token = token, .left = 1 };
+	*q = (struct question){ .waiter.token = token, .left = 1, .is_status = is_status };
 	list_init(&q->waiter.link);
 	LIST_FOREACH(pos, &all->unsure) {
 		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, unsure);
-		struct asking *a = is_asked(pr, t) ? malloc(sizeof(*a)) : NULL;
+		struct asking *a = is_asked(pr, t, is_status) ? malloc(sizeof(*a)) : NULL;
 
 		/* Without memory it is not waited for. */
 		if (!a)

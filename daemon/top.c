@@ -52,6 +52,7 @@ enum total {
 	JOURNAL_USED,
 	STARTED,
 	DAMAGE,
+	QUORUM,
 	TOTAL_CNT
 };
 
@@ -65,14 +66,15 @@ static const char *const TOTAL_NAMES[TOTAL_CNT] = {
 	[JOURNAL_USED] = "topicfs_journal_used_bytes",
 	[STARTED] = "topicfs_start_timestamp_seconds",
 	[DAMAGE] = "topicfs_damage_total",
+	[QUORUM] = "topicfs_has_quorum",
 };
 
 struct row {
 	char name[TOPIC_NAME_MAX + 1];
 	double now[VALUE_CNT], before[VALUE_CNT];
 	bool seen, is_new;
-	double records; /* retained; from status, as the next two */
-	unsigned partitions, out_of_sync;
+	double records; /* retained; from status, as the counts below */
+	unsigned partitions, out_of_sync, offline;
 };
 
 struct rank {
@@ -307,6 +309,7 @@ static unsigned list_len(const char *list)
 /* A topic that went away meanwhile is no error. */
 static int read_status(struct top *t, struct row *row)
 {
+	static const char offline[] = " state=offline";
 	char name[TOPIC_NAME_MAX + 32];
 	char *line, *end;
 	int r;
@@ -316,7 +319,7 @@ static int read_status(struct top *t, struct row *row)
 	if (r)
 		return r == -ENOENT || r == -EACCES || r == -ESTALE ? 0 : r;
 	row->records = 0;
-	row->partitions = row->out_of_sync = 0;
+	row->partitions = row->out_of_sync = row->offline = 0;
 	for (line = (char *)t->text.data; (end = strchr(line, '\n')); line = end + 1) {
 		const char *first = strstr(line, " start="), *last = strstr(line, " end=");
 		const char *all = strstr(line, " replicas="), *in_sync = strstr(line, " isr=");
@@ -326,6 +329,8 @@ static int read_status(struct top *t, struct row *row)
 		row->records += strtod(last + 5, NULL) - strtod(first + 7, NULL);
 		row->partitions++;
 		row->out_of_sync += list_len(in_sync + 5) < list_len(all + 10);
+		row->offline +=
+			memmem(line, (size_t)(end - line), offline, strlen(offline)) != NULL;
 	}
 	return 0;
 }
@@ -420,7 +425,8 @@ static void show_head(const struct top *t, struct screen *s)
 		 t->totals[FULL] > 0 ? ", FULL: writes are refused" : "",
 		 human(t->totals[JOURNAL_USED], c), human(t->totals[JOURNAL], d),
 		 t->totals[DAMAGE] > 0 ? ", DAMAGE: topicfs verify says where" : "");
-	put_line(s, "%s", "");
+	put_line(s, "%s",
+		 t->totals[QUORUM] > 0 ? "" : "NO QUORUM: these figures may be out of date");
 	put_line(s, "%-24s %5s %8s %8s %8s %8s %8s %8s %s", "TOPIC", "PARTS", "IN/s", "IN B/s",
 		 "OUT B/s", "RECORDS", "SIZE B", "SEGMENTS", "OUT OF SYNC");
 }
@@ -438,12 +444,14 @@ static void show(const struct top *t, struct screen *s)
 	show_head(t, s);
 	for (size_t i = 0; i < rows; i++) {
 		const struct row *r = t->ranks[i].row;
-		char a[16], b[16], c[16], d[16], e[16];
+		char a[16], b[16], c[16], d[16], e[16], offline[32] = "";
 
-		put_line(s, "%-24s %5u %8s %8s %8s %8s %8s %8.0f %u", r->name, r->partitions,
+		if (r->offline)
+			snprintf(offline, sizeof(offline), " (%u offline)", r->offline);
+		put_line(s, "%-24s %5u %8s %8s %8s %8s %8s %8.0f %u%s", r->name, r->partitions,
 			 human(rate(t, r, RECORDS_IN), a), human(rate(t, r, BYTES_IN), b),
 			 human(rate(t, r, BYTES_OUT), c), human(r->records, d),
-			 human(r->now[RETAINED], e), r->now[SEGMENTS], r->out_of_sync);
+			 human(r->now[RETAINED], e), r->now[SEGMENTS], r->out_of_sync, offline);
 	}
 	if (s->is_tty)
 		fputs("\033[J", stdout);
@@ -569,6 +577,7 @@ int cmd_top(const struct top_options *options)
 		return 1;
 	}
 	t->is_first = true;
+	t->totals[QUORUM] = 1; /* a single broker does not have the metric */
 	t->interval_ms = options->interval_ms;
 	t->done_fd = eventfd(0, EFD_CLOEXEC);
 	r = t->done_fd < 0 ? -errno : 0;

@@ -256,6 +256,14 @@ int consume_open(struct fs *fs, struct handle *h, struct be_why *why)
 		h->mode = READ_ANSWERS;
 		return 0;
 	}
+	/* The reader would otherwise be moved back to an end that is out of date. */
+	if (h->part && h->view.from.kind == POSITION_OFFSET &&
+	    h->view.from.value > part_view(h->part)->end && part_state(h->part) != PART_ONLINE) {
+		snprintf(why->text, sizeof(why->text),
+			 "the offset is past the last known end, and the partition's state is %s",
+			 part_state_name(part_state(h->part)));
+		return -EHOSTUNREACH;
+	}
 	if (!h->view.is_plain && (h->view.format != VIEW_LINES || h->view.what == VIEW_ALL))
 		return window_open(fs, h, why);
 	h->bytes = calloc(1, sizeof(*h->bytes));

@@ -165,13 +165,14 @@ bool redo_kept(struct fs *fs, struct parked *p, int err)
 struct ends {
 	struct parts *parts;
 	const struct be_topic *topic;
+	bool is_status;
 };
 
 static int make_sure(void *ctx, uint64_t token)
 {
 	const struct ends *e = ctx;
 
-	return parts_make_sure(e->parts, e->topic, token);
+	return parts_make_sure(e->parts, e->topic, e->is_status, token);
 }
 
 /* Whether what is done with that file tells ends, or goes by them; of which topic, NULL: of all. */
@@ -182,12 +183,20 @@ static bool has_ends(const struct where *w, const struct be_topic **ret_topic)
 	       w->kind == NODE_CONTROL || w->group;
 }
 
+/* The status files, and the directory that has to be passed to reach those of a group. */
+static bool is_status(enum node_kind kind)
+{
+	return kind == NODE_STATUS || kind == NODE_PARTITIONS || kind == NODE_GROUP ||
+	       kind == NODE_LAG || kind == NODE_STATE || kind == NODE_GROUP_CONFIG;
+}
+
 bool fs_makes_sure(fuse_req_t req, const struct where *w)
 {
 	struct fs *fs = fs_of(req);
-	struct ends e = { .parts = fs->parts };
+	struct ends e = { .parts = fs->parts, .is_status = is_status(w->kind) };
 
-	if (fs->is_sure || !has_ends(w, &e.topic) || parts_are_sure(fs->parts, e.topic))
+	if (fs->is_sure || !has_ends(w, &e.topic) ||
+	    parts_are_sure(fs->parts, e.topic, e.is_status))
 		return false;
 	/* It may go on as soon as that is known which was there by now. */
 	fs->is_sure = true;

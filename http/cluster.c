@@ -1,5 +1,5 @@
 /*
- * The calls about the whole: the cluster, its metrics, and whether the mount answers.
+ * The calls about the whole: the cluster, its metrics, and whether the mount is healthy.
  */
 #include "client/text.h"
 #include "http/calls.h"
@@ -88,8 +88,29 @@ bool call_metrics(struct request *q, struct answer *a)
 
 /* ---- Health ---- */
 
+static bool has_quorum(struct request *q)
+{
+	struct buf text;
+	struct word line;
+	size_t pos = 0;
+	bool good;
+
+	buf_init(&text);
+	good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
+	if (good && text_line(&text, &pos, &line)) {
+		if (!word_uint(text_value(line, "id")))
+			good = refuse_http(
+				&q->refusal, 503,
+				"no quorum: the broker has no contact with a controller");
+		else if (word_is(text_value(line, "state"), "rejoining"))
+			good = refuse_http(&q->refusal, 503, "the broker is rejoining the quorum");
+	}
+	buf_fini(&text);
+	return good;
+}
+
 bool call_health(struct request *q, struct answer *a)
 {
 	buf_put_str(&a->body, "{\"status\":\"ok\"}\n");
-	return mount_answers(&q->http->mount, &q->refusal);
+	return mount_answers(&q->http->mount, &q->refusal) && has_quorum(q);
 }

@@ -178,7 +178,9 @@ static bool read_selected(struct reading *rd, const char *field, struct offsets 
 	const struct selection *s = rd->selection;
 	struct request *q = rd->q;
 	struct offsets all = { 0 };
-	bool good = offsets_read(&all, &q->http->mount, q->name, field, &q->refusal);
+	int64_t needed = s->has_partition ? (int64_t)s->partition : OFFSETS_ALL;
+	bool good = offsets_read(&all, &q->http->mount, q->name, field,
+				 to == &rd->next ? needed : OFFSETS_NONE, &q->refusal);
 
 	for (uint32_t i = 0; good && i < all.cnt; i++)
 		if (all.next[i] >= 0 && (!s->has_partition || s->partition == i))
@@ -210,7 +212,7 @@ static bool refuse_selection(struct request *q, const struct selection *s)
 	struct offsets ends = { 0 };
 
 	if (q->refusal.err == ENOENT && (strstr(told, s->name) || strstr(told, "is no position")) &&
-	    offsets_read(&ends, &q->http->mount, q->name, "end", &ignored)) {
+	    offsets_read(&ends, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored)) {
 		if (s->has_partition && offsets_get(&ends, s->partition) < 0)
 			refuse(&q->refusal, ENOENT, "topic \"%s\" has no partition %u", q->name,
 			       s->partition);

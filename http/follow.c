@@ -123,7 +123,7 @@ static struct stream *start_at_id(struct request *q, const char *id)
 	bool good = false;
 	uint32_t cnt = 0;
 
-	if (offsets_read(&ends, &q->http->mount, q->name, "end", &q->refusal)) {
+	if (offsets_read(&ends, &q->http->mount, q->name, "end", OFFSETS_NONE, &q->refusal)) {
 		while (cnt < ends.cnt && ends.next[cnt] >= 0)
 			cnt++;
 		s = stream_new(q, MAX(cnt, 1U), strchr(id, ';'));

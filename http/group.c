@@ -9,11 +9,12 @@
 
 #include <errno.h>
 
-/* "TOPIC PARTITION COMMITTED END LAG OWNER", '-' where there is none. */
+/* "TOPIC PARTITION COMMITTED END LAG OWNER", '-' where there is none. The partition's state follows
+ * if its end is unknown. */
 static void put_lag(const struct buf *text, struct buf *out)
 {
-	static const char *const names[] = { "topic", "partition", "committed",
-					     "end",   "lag",	   "owner" };
+	static const char *const names[] = { "topic", "partition", "committed", "end",
+					     "lag",   "owner",	   "state" };
 	struct word line, w;
 	size_t pos = 0;
 	char mark = '[';
@@ -26,7 +27,7 @@ static void put_lag(const struct buf *text, struct buf *out)
 			buf_printf(out, "%s\"%s\":", i ? "," : "{", names[i]);
 			if (word_is(w, "-"))
 				buf_put_str(out, "null");
-			else if (i && i + 1 < ARRAY_CNT(names))
+			else if (i && i + 2 < ARRAY_CNT(names))
 				buf_put(out, w.text, w.len);
 			else
 				word_put(w, out);
@@ -62,7 +63,7 @@ bool call_group_get(struct request *q, struct answer *a)
 }
 
 /* Of all partitions; see put_lag(). */
-static uint64_t lag_sum(const struct buf *text)
+static uint64_t lag_sum(const struct buf *text, uint64_t *ret_unknown)
 {
 	struct word line, lag = { .text = "" };
 	uint64_t sum = 0;
@@ -73,6 +74,7 @@ static uint64_t lag_sum(const struct buf *text)
 		for (int i = 0; i < 5; i++)
 			text_word(&line, &lag);
 		sum += word_uint(lag);
+		*ret_unknown += word_is(lag, "-");
 	}
 	return sum;
 }
@@ -82,7 +84,7 @@ static void put_short(struct word group, const struct buf *state, const struct b
 		      struct buf *out)
 {
 	struct scan_value name, value;
-	uint64_t members = 0;
+	uint64_t members = 0, unknown = 0;
 	struct scan s;
 
 	buf_put_str(out, out->data[out->len - 1] == '[' ? "" : ",");
@@ -99,8 +101,11 @@ static void put_short(struct word group, const struct buf *state, const struct b
 			word_put((struct word){ value.text, value.len }, out);
 		}
 	}
-	buf_printf(out, ",\"members\":%llu,\"lag\":%llu}", (unsigned long long)members,
-		   (unsigned long long)lag_sum(lag));
+	buf_printf(out, ",\"members\":%llu,\"lag\":%llu", (unsigned long long)members,
+		   (unsigned long long)lag_sum(lag, &unknown));
+	if (unknown)
+		buf_printf(out, ",\"offline\":%llu", (unsigned long long)unknown);
+	buf_put_u8(out, '}');
 }
 
 bool call_group_list(struct request *q, struct answer *a)
@@ -125,6 +130,9 @@ bool call_group_list(struct request *q, struct answer *a)
 		if (mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text) &&
 		    mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text))
 			put_short(group, &state, &lag, &a->body);
+		else if (gone.err == EHOSTUNREACH)
+			good = refuse(&q->refusal, gone.err,
+				      "no broker coordinates the groups now");
 	}
 	buf_put_str(&a->body, "]}\n");
 	buf_fini(&names);

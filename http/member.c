@@ -279,8 +279,8 @@ static bool find_offset(const struct mount *mount, const struct member *m, uint3
 			      "nothing is committed for partition %u, and "
 			      "auto.offset.reset is none",
 			      partition);
-	good = good &&
-	       offsets_read(&known, mount, m->topic, word_is(reset, "latest") ? "end" : "start", r);
+	good = good && offsets_read(&known, mount, m->topic,
+				    word_is(reset, "latest") ? "end" : "start", partition, r);
 	*ret = MAX(offsets_get(&known, partition), 0);
 	offsets_fini(&known);
 	buf_fini(&text);

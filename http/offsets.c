@@ -4,7 +4,9 @@
 #include "daemon/base/limits.h"
 #include "daemon/store/json_text.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 void offsets_fini(struct offsets *o)
 {
@@ -52,8 +54,18 @@ void offsets_put(const struct offsets *o, struct buf *out)
 	buf_put_str(out, mark == '{' ? "{}" : "}");
 }
 
+/* An old start only leads to records that exist. An old end would repeat records. */
+static bool is_usable(struct word line, const char *what)
+{
+	struct word state = text_status_state(line);
+
+	if (!state.len || word_is(state, "no-quorum"))
+		return true;
+	return !strcmp(what, "start") && !word_is(text_value(line, what), "-1");
+}
+
 bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, const char *what,
-		  struct refusal *r)
+		  int64_t needed, struct refusal *r)
 {
 	struct word line;
 	struct buf text;
@@ -62,11 +74,16 @@ bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, c
 
 	buf_init(&text);
 	good = mount_read(m, &text, r, "topics/%s/status", topic);
-	while (good && text_line(&text, &pos, &line))
-		offsets_set(o,
-			    (uint32_t)MIN(word_uint(text_value(line, "partition")),
-					  PARTITION_CNT_MAX - 1),
-			    (int64_t)word_uint(text_value(line, what)));
+	while (good && text_line(&text, &pos, &line)) {
+		uint32_t number = (uint32_t)MIN(word_uint(text_value(line, "partition")),
+						PARTITION_CNT_MAX - 1);
+		struct word state = text_status_state(line);
+
+		offsets_set(o, number, (int64_t)word_uint(text_value(line, what)));
+		if ((needed == OFFSETS_ALL || needed == number) && !is_usable(line, what))
+			good = refuse(r, EHOSTUNREACH, "partition %u of \"%s\" is %.*s", number,
+				      topic, (int)state.len, state.text);
+	}
 	buf_fini(&text);
 	return good;
 }

@@ -20,8 +20,10 @@ int64_t offsets_get(const struct offsets *o, uint32_t partition);
 /* Appends the object. */
 void offsets_put(const struct offsets *o, struct buf *out);
 
-/* What `status` says of each partition: "start" or "end". False with a refusal. */
+enum { OFFSETS_ALL = -1, OFFSETS_NONE = -2 };
+/* Reads "start" or "end" of each partition from `status`. Fails if that offset may be out of date
+ * for the partition `needed`, which is a number, OFFSETS_ALL or OFFSETS_NONE. */
 bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, const char *what,
-		  struct refusal *r);
+		  int64_t needed, struct refusal *r);
 
 #endif

@@ -49,7 +49,7 @@ bool call_topic_get(struct request *q, struct answer *a)
 /* The lines of one topic in cluster/partitions, added up. */
 struct sum {
 	struct word topic;
-	uint64_t partitions, replicas, under_replicated, records, appended, bytes;
+	uint64_t partitions, replicas, under_replicated, offline, stale, records, appended, bytes;
 };
 
 static uint64_t list_cnt(struct word list)
@@ -73,9 +73,14 @@ static void put_sum(const struct sum *s, struct buf *out)
 		   (unsigned long long)s->partitions);
 	buf_printf(out, ",\"replication_factor\":%llu,\"under_replicated\":%llu",
 		   (unsigned long long)s->replicas, (unsigned long long)s->under_replicated);
-	buf_printf(out, ",\"records\":%llu,\"appended\":%llu,\"bytes\":%llu}",
+	buf_printf(out, ",\"records\":%llu,\"appended\":%llu,\"bytes\":%llu",
 		   (unsigned long long)s->records, (unsigned long long)s->appended,
 		   (unsigned long long)s->bytes);
+	if (s->offline)
+		buf_printf(out, ",\"offline\":%llu", (unsigned long long)s->offline);
+	if (s->stale)
+		buf_printf(out, ",\"stale\":%llu", (unsigned long long)s->stale);
+	buf_put_u8(out, '}');
 }
 
 bool call_topic_list(struct request *q, struct answer *a)
@@ -93,6 +98,7 @@ bool call_topic_list(struct request *q, struct answer *a)
 	buf_put_str(out, "{\"topics\":[");
 	while (!buf_err(out) && text_line(&text, &pos, &line)) {
 		struct word topic = text_value(line, "topic");
+		struct word state = text_status_state(line);
 		uint64_t replicas = list_cnt(text_value(line, "replicas"));
 
 		if (topic.len != sum.topic.len || memcmp(topic.text, sum.topic.text, topic.len)) {
@@ -102,6 +108,8 @@ bool call_topic_list(struct request *q, struct answer *a)
 		sum.partitions++;
 		sum.replicas = replicas;
 		sum.under_replicated += list_cnt(text_value(line, "isr")) < replicas;
+		sum.offline += word_is(state, "offline");
+		sum.stale += state.len && !word_is(state, "offline");
 		sum.records +=
 			word_uint(text_value(line, "end")) - word_uint(text_value(line, "start"));
 		sum.appended += word_uint(text_value(line, "end"));

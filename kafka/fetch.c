@@ -34,9 +34,24 @@ struct fetch {
 	int32_t cnt, cap;
 	int64_t until_ms;
 	size_t min, max, len; /* bytes: wanted, at most, at hand */
+	struct topic status;  /* the one that was read last, owned */
 };
 
 /* ---- The files ---- */
+
+/* NULL: the status cannot be read. Requests list partitions by topic, so it is read once for each.
+ */
+static const struct topic_part *find_status(struct call *q, struct fetch *f, const struct tap *t)
+{
+	struct refusal r = { 0 };
+
+	if (!f->status.cnt || strcmp(f->status.name, t->topic) != 0) {
+		topic_fini(&f->status);
+		if (!topic_read(&q->kafka->mount, t->topic, &f->status, &r))
+			return NULL;
+	}
+	return topic_part(&f->status, t->partition);
+}
 
 static int open_stream(struct call *q, struct tap *t, int64_t offset)
 {
@@ -48,6 +63,9 @@ static int open_stream(struct call *q, struct tap *t, int64_t offset)
 		mount_open(&q->kafka->mount, O_RDONLY | O_NONBLOCK, &r, "topics/%s/%d@%lld.batch",
 			   t->topic, t->partition, (long long)offset);
 	t->next = offset;
+	/* The partition's state does not allow this broker to serve the offset. */
+	if (t->read_fd < 0 && r.err == EHOSTUNREACH)
+		return ERROR_NOT_LEADER;
 	return t->read_fd < 0 ? error_of(r.err) : ERROR_NONE;
 }
 
@@ -92,7 +110,9 @@ static int read_stream(struct tap *t, size_t max)
 static int read_error(struct call *q, struct tap *t, int err)
 {
 	struct refusal r = { 0 };
+	const struct topic_part *p;
 	struct topic now;
+	int error;
 
 	tap_reset(t);
 	buf_reset(&t->data);
@@ -101,8 +121,10 @@ static int read_error(struct call *q, struct tap *t, int err)
 	/* The log begins later or ends sooner, or the topic is gone. */
 	if (!topic_read(&q->kafka->mount, t->topic, &now, &r))
 		return error_of(r.err);
+	p = topic_part(&now, t->partition);
+	error = p && p->state != TOPIC_ONLINE ? ERROR_NOT_LEADER : ERROR_OFFSET_OUT_OF_RANGE;
 	topic_fini(&now);
-	return ERROR_OFFSET_OUT_OF_RANGE;
+	return error;
 }
 
 static bool has_room(const struct wish *w)
@@ -176,8 +198,9 @@ static bool has_ahead(struct tap *t, int64_t offset)
 	return fits;
 }
 
-static int find_tap(struct call *q, struct wish *w)
+static int find_tap(struct call *q, struct fetch *f, struct wish *w)
 {
+	const struct topic_part *p;
 	char topic[TOPIC_TEXT_LEN];
 
 	if (!topic_name_of(w->topic, topic))
@@ -189,7 +212,9 @@ static int find_tap(struct call *q, struct wish *w)
 		return ERROR_NOT_LEADER;
 	if (has_ahead(w->tap, w->offset) || (w->tap->read_fd >= 0 && w->tap->next == w->offset))
 		return ERROR_NONE;
-	return open_stream(q, w->tap, w->offset);
+	/* Opening it could wait for a leader, and delay the request's other partitions. */
+	p = find_status(q, f, w->tap);
+	return p && p->state >= TOPIC_STALE ? ERROR_NOT_LEADER : open_stream(q, w->tap, w->offset);
 }
 
 static bool add_wish(struct fetch *f, const struct wish *w)
@@ -243,7 +268,7 @@ static void in_topics(struct call *q, struct fetch *f)
 			if (q->in.err)
 				return;
 			w.max = MIN(w.max, f->max);
-			w.error = f->cnt < (int32_t)KAFKA_TAPS_MAX ? find_tap(q, &w)
+			w.error = f->cnt < (int32_t)KAFKA_TAPS_MAX ? find_tap(q, f, &w)
 								   : ERROR_NOT_LEADER;
 			f->len += w.tap ? w.tap->data.len : 0;
 			if (!add_wish(f, &w))
@@ -255,36 +280,42 @@ static void in_topics(struct call *q, struct fetch *f)
 
 /* ---- The answer ---- */
 
-/* Where the log ends: at the end of what was read when that was all, else where it was a moment
- * ago. Clients tell how far they are behind by it, and when they have read all. */
-static void look(struct call *q, struct tap *t, bool is_all)
+/*
+ * Finds the offsets that the response reports. Clients compute their lag from the end, so it must
+ * not be a stale one: NOT_LEADER then makes them refresh their metadata and try another broker.
+ * Without a quorum the committed records are still served, but not the end of the log.
+ */
+static int look(struct call *q, struct fetch *f, struct tap *t)
 {
-	struct refusal r = { 0 };
 	const struct topic_part *p;
-	struct topic now;
 	int64_t now_ms = mount_now_ms();
+	bool is_all = !t->data.len;
 
 	if (is_all)
 		t->end = t->next;
-	if (is_all ? t->looked_ms : now_ms - t->looked_ms < KAFKA_LOOK_MS)
-		return;
-	if (!topic_read(&q->kafka->mount, t->topic, &now, &r))
-		return;
-	p = topic_part(&now, t->partition);
-	if (p) {
-		t->start = p->start;
-		t->end = MAX(p->end, t->next);
-		t->looked_ms = now_ms;
+	if (t->looked_ms && now_ms - t->looked_ms < KAFKA_LOOK_MS)
+		return ERROR_NONE;
+	p = find_status(q, f, t);
+	if (!p)
+		return ERROR_NONE;
+	if (p->state >= TOPIC_STALE || (p->state == TOPIC_NO_QUORUM && is_all)) {
+		tap_reset(t);
+		buf_reset(&t->data);
+		return ERROR_NOT_LEADER;
 	}
-	topic_fini(&now);
+	t->start = p->start;
+	t->end = MAX(p->end, t->next);
+	t->looked_ms = now_ms;
+	return ERROR_NONE;
 }
 
-static void out_partition(struct call *q, struct wish *w)
+static void out_partition(struct call *q, struct fetch *f, struct wish *w)
 {
-	struct tap *t = w->error ? NULL : w->tap;
+	struct tap *t;
 
-	if (t)
-		look(q, t, !t->data.len);
+	if (!w->error)
+		w->error = look(q, f, w->tap);
+	t = w->error ? NULL : w->tap;
 	out_i32(q, w->partition);
 	out_error(q, w->error);
 	out_i64(q, t ? MAX(t->end, t->next) : -1);
@@ -317,7 +348,7 @@ static void out_topics(struct call *q, struct fetch *f)
 		out_text(q, f->v[i].topic);
 		out_cnt(q, end - i);
 		for (int32_t j = i; j < end; j++)
-			out_partition(q, &f->v[j]);
+			out_partition(q, f, &f->v[j]);
 		out_tags(q);
 	}
 }
@@ -362,6 +393,8 @@ void call_fetch(struct call *q)
 	}
 	in_topics(q, &f);
 	if (!q->in.err) {
+		/* The fetch may wait, and the status is then out of date. */
+		topic_fini(&f.status);
 		fetch_all(q, &f);
 		out_i32(q, 0);
 		if (q->version >= 7) {
@@ -371,5 +404,6 @@ void call_fetch(struct call *q)
 		out_topics(q, &f);
 		out_tags(q);
 	}
+	topic_fini(&f.status);
 	free(f.v);
 }

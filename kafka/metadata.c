@@ -22,17 +22,32 @@ static void out_replicas(struct call *q, const struct nodes *nodes, const struct
 		out_i32(q, nodes->is_alone ? nodes->self : r->v[i]);
 }
 
+/* The replicas whose brokers are down. */
+static void out_offline(struct call *q, const struct nodes *nodes, const struct topic_part *p)
+{
+	struct topic_nodes down = { 0 };
+
+	for (int32_t i = 0; i < p->replicas.cnt && !nodes->is_alone; i++)
+		if (nodes_is_broker_down(nodes, p->replicas.v[i]))
+			down.v[down.cnt++] = p->replicas.v[i];
+	out_cnt(q, down.cnt);
+	for (int32_t i = 0; i < down.cnt; i++)
+		out_i32(q, down.v[i]);
+}
+
 static void out_part(struct call *q, const struct nodes *nodes, const struct topic_part *p)
 {
-	out_error(q, p->leader ? ERROR_NONE : ERROR_LEADER_NOT_AVAILABLE);
+	bool is_offline = !p->leader || p->state == TOPIC_OFFLINE;
+
+	out_error(q, is_offline ? ERROR_LEADER_NOT_AVAILABLE : ERROR_NONE);
 	out_i32(q, p->number);
-	out_i32(q, !p->leader ? -1 : nodes_has(nodes, p->leader) ? p->leader : nodes->self);
+	out_i32(q, is_offline ? -1 : nodes_has(nodes, p->leader) ? p->leader : nodes->self);
 	if (q->version >= 7)
 		out_i32(q, p->epoch);
 	out_replicas(q, nodes, &p->replicas);
 	out_replicas(q, nodes, &p->in_sync);
 	if (q->version >= 5)
-		out_cnt(q, 0);
+		out_offline(q, nodes, p);
 	out_tags(q);
 }
 

@@ -57,6 +57,14 @@ bool nodes_has(const struct nodes *all, int32_t id)
 	return find(all, id, &n) && !n.is_down;
 }
 
+bool nodes_is_broker_down(const struct nodes *all, int32_t id)
+{
+	for (size_t pos = 0; pos < all->down.len; pos += sizeof(id))
+		if ((int32_t)le32_load(all->down.data + pos) == id)
+			return true;
+	return false;
+}
+
 struct node nodes_self(const struct nodes *all)
 {
 	struct node n = { 0 };
@@ -106,6 +114,22 @@ static void only_self(struct call *q, struct nodes *ret)
 	buf_printf(&ret->text, "%d %s\n", ret->self, place);
 }
 
+/* Whether the broker still runs on the metadata that it had saved before its start. */
+static bool is_rejoining(const struct kafka *k)
+{
+	struct refusal r = { 0 };
+	struct buf text;
+	struct word line;
+	size_t pos = 0;
+	bool ret;
+
+	buf_init(&text);
+	ret = mount_read(&k->mount, &text, &r, "cluster/controller") &&
+	      text_line(&text, &pos, &line) && word_is(text_value(line, "state"), "rejoining");
+	buf_fini(&text);
+	return ret;
+}
+
 /* False: they cannot be read, or this one has stood there, and is about to again: its broker has
  * begun anew. */
 static bool read_all(const struct kafka *k, struct nodes *ret)
@@ -117,6 +141,7 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 
 	*ret = (struct nodes){ 0 };
 	buf_init(&ret->text);
+	buf_init(&ret->down);
 	buf_init(&brokers);
 	good = mount_read(&k->mount, &brokers, &r, "cluster/brokers");
 	if (!good)
@@ -125,6 +150,8 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 		struct word id = text_value(line, "id"), place;
 		bool is_down;
 
+		if (word_is(text_value(line, "state"), "down"))
+			buf_put_le32(&ret->down, (uint32_t)word_uint(id));
 		place = place_of(line, &is_down);
 		if (!place.len) {
 			is_new = is_new || (int32_t)word_uint(id) == k->node;
@@ -136,7 +163,7 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 			ret->self = (int32_t)word_uint(id);
 	}
 	buf_fini(&brokers);
-	return good && !is_new;
+	return good && !is_new && !is_rejoining(k);
 }
 
 void nodes_read(struct call *q, struct nodes *ret)
@@ -156,6 +183,7 @@ bool nodes_look(const struct kafka *k, struct nodes *ret)
 void nodes_fini(struct nodes *all)
 {
 	buf_fini(&all->text);
+	buf_fini(&all->down);
 }
 
 void out_place(struct call *q, struct word place)

@@ -21,6 +21,7 @@ struct node {
 
 struct nodes {
 	struct buf text; /* a line for each: number and place, and perhaps " down" */
+	struct buf down; /* the node IDs (int32_t) of the brokers that are down */
 	int32_t self;
 	bool is_alone; /* it stands in no broker's line */
 };
@@ -34,6 +35,7 @@ void nodes_fini(struct nodes *all);
 bool nodes_next(const struct nodes *all, size_t *pos, struct node *ret);
 /* And is not down. */
 bool nodes_has(const struct nodes *all, int32_t id);
+bool nodes_is_broker_down(const struct nodes *all, int32_t id);
 struct node nodes_self(const struct nodes *all);
 /* Who stands there, whether or not he is among them. */
 int32_t nodes_id(const struct nodes *all, struct word place);

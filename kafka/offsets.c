@@ -70,6 +70,8 @@ static int find(struct call *q, const struct topic *t, int32_t partition, int64_
 
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	if (p->state >= TOPIC_STALE || (p->state != TOPIC_ONLINE && ts_ms != EARLIEST))
+		return ERROR_NOT_LEADER;
 	if (ts_ms >= 0)
 		return find_time(q, t->name, partition, ts_ms, ret);
 	if (ts_ms != LATEST && ts_ms != EARLIEST)
@@ -189,6 +191,7 @@ static int find_log_end(struct call *q, const struct topic *t, int32_t partition
 	struct refusal r = { 0 };
 	struct topic now = { 0 };
 	struct stat st;
+	int error;
 	int fd = mount_open(m, O_RDONLY, &r, "topics/%s/%d", t->name, partition);
 
 	if (fd < 0)
@@ -200,8 +203,9 @@ static int find_log_end(struct call *q, const struct topic *t, int32_t partition
 		return error_of(r.err);
 	p = topic_part(&now, partition);
 	*ret = p ? p->end : *ret;
+	error = p && p->state != TOPIC_ONLINE ? ERROR_NOT_LEADER : ERROR_NONE;
 	topic_fini(&now);
-	return ERROR_NONE;
+	return error;
 }
 
 static int find_epoch(struct call *q, const struct topic *t, int32_t partition, int32_t current,
@@ -212,6 +216,8 @@ static int find_epoch(struct call *q, const struct topic *t, int32_t partition, 
 
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	if (p->state != TOPIC_ONLINE)
+		return ERROR_NOT_LEADER;
 	if (current >= 0 && current != p->epoch)
 		return current < p->epoch ? ERROR_FENCED_LEADER_EPOCH : ERROR_UNKNOWN_LEADER_EPOCH;
 	if (epoch > p->epoch)

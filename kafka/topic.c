@@ -21,6 +21,15 @@ static struct topic_nodes take_nodes(struct word list)
 	return nodes;
 }
 
+static enum topic_state take_state(struct word name)
+{
+	if (!name.len)
+		return TOPIC_ONLINE;
+	if (word_is(name, "no-quorum"))
+		return TOPIC_NO_QUORUM;
+	return word_is(name, "offline") ? TOPIC_OFFLINE : TOPIC_STALE;
+}
+
 /* One line of a status. */
 static bool put_part(struct topic *t, struct word line)
 {
@@ -39,7 +48,8 @@ static bool put_part(struct topic *t, struct word line)
 				     .replicas = take_nodes(text_value(line, "replicas")),
 				     .in_sync = take_nodes(text_value(line, "isr")),
 				     .start = (int64_t)word_uint(text_value(line, "start")),
-				     .end = (int64_t)word_uint(text_value(line, "end")) };
+				     .end = (int64_t)word_uint(text_value(line, "end")),
+				     .state = take_state(text_status_state(line)) };
 	return true;
 }
 

@@ -12,11 +12,15 @@ struct topic_nodes {
 	int32_t cnt;
 };
 
+/* The field state= of a status line, from best to worst. */
+enum topic_state { TOPIC_ONLINE, TOPIC_NO_QUORUM, TOPIC_STALE, TOPIC_OFFLINE };
+
 struct topic_part {
 	int32_t number, epoch;
 	int32_t leader; /* 0: none */
 	struct topic_nodes replicas, in_sync;
-	int64_t start, end;
+	int64_t start, end; /* the last known ones, unless the partition is online */
+	enum topic_state state;
 };
 
 struct topic {

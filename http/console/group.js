@@ -40,7 +40,7 @@ function lagTable(group) {
       el("td.number", {}, el("a", { href: next,
         "aria-label": `Records from ${row.committed ?? "the start"} on` }, count(row.committed))),
       el("td.number", {}, count(row.end)),
-      el("td.number", {}, count(row.lag)),
+      el("td.number", {}, row.state ? el("span.state.bad", {}, row.state) : count(row.lag)),
       el("td", {}, row.owner === null ? el("span.faint", {}, "nobody") : user(row.owner)));
   }), "The group has no topics: nobody was a member, and nothing is committed.");
 }

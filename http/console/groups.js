@@ -24,7 +24,8 @@ export async function groups({ signal }) {
           el("a", { href: groupLink(group.group_id) }, user(group.group_id))),
         el("td", {}, stateView(group.state)),
         el("td.number", {}, count(group.members)),
-        el("td.number", {}, count(group.lag)))),
+        el("td.number", {}, count(group.lag),
+          group.offline && el("span.state.bad", {}, `${group.offline} offline`)))),
       "There is no group yet. Who reads with a group's name makes it."),
     ];
   };

@@ -23,15 +23,19 @@ function tiles(cluster) {
   const partitions = usersPartitions(cluster);
   const topics = new Set(partitions.map((p) => p.topic));
   const under = cluster.partitions.filter((p) => p.isr.length < p.replicas.length).length;
+  const offline = cluster.partitions.filter((p) => p.state === "offline").length;
+  const isOnline = cluster.partitions.every((p) => !p.state);
   const up = cluster.brokers.filter((b) => b.state === "up").length;
   const sample = lastSample();
   const isFull = sample?.disk_full === 1;
   return el("dl.tiles", {},
     tile("Brokers up", `${up} of ${cluster.brokers.length}`, null, up < cluster.brokers.length),
+    !cluster.controller.id && tile("Quorum", "lost", "this page may be out of date", true),
+    offline > 0 && tile("Offline", count(offline), "partitions have no leader", true),
     tile("Under-replicated", count(under),
-      under ? "partitions lack a copy" : "all copies are there", under > 0),
+      under ? "partitions lack a copy" : isOnline && "all copies are there", under > 0),
     tile("Topics", count(topics.size), plural(partitions.length, "partition")),
-    tile("Stored", bytes(partitions.reduce((sum, p) => sum + p.size, 0)),
+    tile("Stored", bytes(partitions.reduce((sum, p) => sum + Math.max(p.size, 0), 0)),
       plural(partitions.reduce((sum, p) => sum + p.end - p.start, 0), "record")),
     tile("Disk free", bytes(sample?.disk_free_bytes), isFull ? "writes are refused"
       : `writes are refused below ${bytes(sample?.disk_reserve_bytes)}`, isFull));

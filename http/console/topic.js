@@ -37,11 +37,11 @@ function partitions(topic) {
     { text: "Size", isNumber: true }], topic.partitions.map((p) => el("tr", {},
     el("th", { scope: "row" }, el("a", {
       href: `${topicLink(topic.topic)}?partition=${p.partition}` }, p.partition)),
-    el("td", {}, `broker ${p.leader}`),
-    el("td", {}, el(p.isr.length < p.replicas.length ? "span.state.bad" : "span.state.good", {},
-      `${p.isr.join(", ")} of ${p.replicas.join(", ")}`)),
-    [p.start, p.end, p.end - p.start].map((n) => el("td.number", {}, count(n))),
-    el("td.number", {}, bytes(p.size)))));
+    el("td", {}, p.leader ? `broker ${p.leader}` : "none"),
+    el("td", {}, el(p.state || p.isr.length < p.replicas.length ? "span.state.bad"
+      : "span.state.good", {}, p.state ?? `${p.isr.join(", ")} of ${p.replicas.join(", ")}`)),
+    [p.start, p.end, p.end - p.start].map((n) => el("td.number", {}, count(p.end < 0 ? null : n))),
+    el("td.number", {}, bytes(p.size < 0 ? null : p.size)))));
 }
 
 export async function topic(page, name, tab = "records") {
@@ -51,6 +51,7 @@ export async function topic(page, name, tab = "records") {
     const told = await get(topicPath(name), page.signal);
     const [kept, keptNote] = retention(told.config);
     const sum = (of) => told.partitions.reduce((all, p) => all + of(p), 0);
+    const offline = told.partitions.filter((p) => p.state === "offline").length;
     records?.setPartitions(told.num_partitions);
     if (tab === "settings") settings ??= settingsForm(told.config, (changes) =>
       send("PATCH", topicPath(name), { config: changes }));
@@ -61,9 +62,10 @@ export async function topic(page, name, tab = "records") {
         } }, "Publish"),
         el("button.danger", { type: "button", onclick: () => remove(name) }, "Delete")),
       el("dl.tiles", {},
+        offline > 0 && tile("Offline", count(offline), "partitions have no leader", true),
         tile("Records", count(sum((p) => p.end - p.start)),
           plural(told.num_partitions, "partition")),
-        tile("Size", bytes(sum((p) => p.size))),
+        tile("Size", bytes(sum((p) => Math.max(p.size, 0)))),
         tile("Records per second", rate(rateNow(`recordsIn/${name}`))),
         tile("Kept", kept, keptNote)),
       tabs(topicLink(name), tab,

@@ -32,13 +32,18 @@ async function make() {
   location.hash = topicLink(name.value);
 }
 
+function health(topic) {
+  const trouble = (topic.offline && `${topic.offline} offline`)
+    || (topic.stale && `${topic.stale} stale`)
+    || (topic.under_replicated && `${topic.under_replicated} lack a copy`);
+  return trouble ? el("span.state.bad", {}, trouble) : el("span.state.good", {}, "in sync");
+}
+
 function row(topic) {
   return el("tr", {},
     el("th", { scope: "row" }, el("a", { href: topicLink(topic.topic) }, topic.topic)),
     el("td.number", {}, count(topic.num_partitions)),
-    el("td", {}, topic.under_replicated
-      ? el("span.state.bad", {}, `${topic.under_replicated} lack a copy`)
-      : el("span.state.good", {}, "in sync")),
+    el("td", {}, health(topic)),
     el("td.number", {}, count(topic.records)),
     el("td.number", {}, bytes(topic.bytes)),
     el("td.number", {}, rate(rateNow(`recordsIn/${topic.topic}`))));

@@ -56,6 +56,22 @@ class Kafka(Beside):
             struct.pack(">iii", 1, 0, len(b)) + b for b in batches])
         return [struct.unpack(">hq", t[-22:-12]) for t in told]
 
+    def fetch(self, name, offset, partition=0):
+        """One Fetch that does not wait: (error, high watermark, bytes of records)."""
+        answer = self.ask(1, 4, struct.pack(">iiiibi", -1, 0, 1, 1 << 20, 0, 1) + short(name) +
+                          struct.pack(">iiqi", 1, partition, offset, 1 << 20))
+        error, watermark, _, _, size = struct.unpack_from(">hqqii", answer, 18 + len(name))
+        return error, watermark, max(size, 0)
+
+    def latest(self, name, partition=0):
+        """One ListOffsets: (error, end offset)."""
+        answer = self.ask(2, 1, struct.pack(">ii", -1, 1) + short(name) +
+                          struct.pack(">iiq", 1, partition, -1))
+        error, _, offset = struct.unpack_from(">hqq", answer, 14 + len(name))
+        return error, offset
+
+
+NOT_LEADER = 6
 
 # What transactional producers are told.
 OLD_EPOCH, LOST, FENCED, TO_ABORT = 47, 59, 90, 120

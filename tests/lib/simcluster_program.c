@@ -120,6 +120,23 @@ bool simcluster_write(struct program *p, unsigned topic, unsigned number, unsign
 	return r != -ENOTCONN;
 }
 
+/* The mount that acknowledged a record shows it, whatever the state of its own replica. */
+static void check_own_write(struct program *p, unsigned topic, unsigned from, unsigned number)
+{
+	char line[CLUSTER_LINE + 1];
+	bool found;
+
+	if (p->c->is_dark || p->b->lives != p->life ||
+	    program_open(p, p->b, simcluster_topic(topic), "0", O_RDONLY))
+		return;
+	snprintf(line, sizeof(line), "%02u %05u\n", p->number, number);
+	found = has_line(p, from, line);
+	program_close(p);
+	if (!found && !p->c->is_dark)
+		simcluster_fail(p->c, "mount %u hides %.*s, which it acknowledged", p->b->idx + 1,
+				CLUSTER_LINE - 1, line);
+}
+
 /* The same, and now and then a look whether others see them. */
 static bool write_some(struct program *p, unsigned topic, unsigned number, unsigned cnt)
 {
@@ -130,6 +147,7 @@ static bool write_some(struct program *p, unsigned topic, unsigned number, unsig
 	if (!is_open || w->told != TOLD_WRITTEN || program_rnd(p, 4))
 		return is_open;
 	program_close(p);
+	check_own_write(p, topic, from, number + cnt - 1);
 	check_written(p, topic, from, number + cnt - 1);
 	return false;
 }
