@@ -85,7 +85,7 @@ daemon_SRC := daemon/config.c daemon/covered.c daemon/options.c daemon/metalog.c
 	daemon/wire.c daemon/cluster.c daemon/cluster_lead.c \
 	daemon/cluster_find.c daemon/cluster_places.c daemon/cluster_parts.c \
 	daemon/cluster_groups.c daemon/cluster_mounts.c daemon/cluster_metrics.c \
-	daemon/kafka_place.c \
+	daemon/cluster_links.c daemon/kafka_place.c \
 	daemon/broker.c daemon/broker_topics.c daemon/control.c daemon/control_create.c \
 	daemon/control_elect.c daemon/control_jobs.c \
 	daemon/coordinator.c daemon/coordinator_access.c daemon/coordinator_begin.c \
@@ -190,7 +190,8 @@ fuzz_SRC := daemon/config.c daemon/wire.c fusefs/view.c http/message.c \
 # Several whole brokers.
 cluster_TESTS := tests/sim/cluster.c tests/sim/cluster_net.c tests/sim/cluster_fleet.c \
 	tests/sim/known.c tests/sim/growth.c tests/sim/exactly_once.c \
-	tests/sim/coordinators.c tests/sim/steps.c
+	tests/sim/coordinators.c tests/sim/steps.c \
+	tests/sim/links.c
 sim_TESTS += $(cluster_TESTS)
 # What several tests share; linked into each that uses it.
 testlib_SRC := tests/lib/simdisk.c tests/lib/simdisk_crash.c tests/lib/simdisk_file.c \
@@ -210,7 +211,8 @@ simprograms_SRC := tests/lib/simcluster.c tests/lib/simcluster_check.c \
 	tests/lib/simworkers_program.c tests/lib/simscript.c \
 	tests/lib/simshippers.c
 simprograms_TESTS := tests/sim/cluster.c tests/sim/known.c tests/sim/growth.c \
-	tests/sim/exactly_once.c tests/sim/coordinators.c tests/sim/steps.c
+	tests/sim/exactly_once.c tests/sim/coordinators.c tests/sim/steps.c \
+	tests/sim/links.c
 # What sweeps over it share.
 simsweep_SRC := tests/lib/simsweep.c
 # The other half of the model of a log.
@@ -321,7 +323,7 @@ $(call bin,$(cluster_TESTS)): $(B)/%: $(B)/%.o $(B)/tests/lib/simmount.o \
 		$(call obj,$(simcluster_SRC)) $(B)/libtestlib.a $(call archives,daemon)
 	$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) -lcmocka $(call libs,daemon)
 $(call bin,$(simprograms_TESTS)): LDFLAGS += $(addprefix -Wl$(comma)--wrap=,log_event \
-	wire_newest wire_since metadata_cmd_decode)
+	wire_newest wire_since wire_find_link metadata_cmd_decode)
 $(call bin,$(simprograms_TESTS)): $(call obj,$(simprograms_SRC))
 $(call bin,$(memory_TESTS)): $(B)/%: $(B)/%.o $(B)/tests/lib/simmemory.o \
 		$(patsubst %,$(B)/world/lib%.a,$(groups_NEEDS))

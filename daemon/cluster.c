@@ -28,7 +28,7 @@ bool cluster_is_reachable(const struct cluster *c, uint32_t node)
 {
 	const struct peer *p = cluster_peer(c, node);
 
-	return node == c->self.node || (p && p->is_met);
+	return node == c->self.node || (p && (p->is_met || p->via));
 }
 
 static int add_peer(struct cluster *c, uint32_t node, const char *address, struct peer **ret)
@@ -118,7 +118,7 @@ static bool admit(void *ctx, const struct net_self *peer, char ret_sentence[SENT
 	return false;
 }
 
-void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_t len)
+void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, size_t len)
 {
 	struct iovec iov[] = { { .iov_base = c->out.data, .iov_len = c->out.len },
 			       { .iov_base = (void *)(uintptr_t)data, .iov_len = len } };
@@ -127,6 +127,16 @@ void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_
 	if (!buf_err(&c->out))
 		net_send(c->net, node, iov, len ? 2 : 1);
 	buf_reset(&c->out);
+}
+
+void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_t len)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	if (p && p->via)
+		links_send(c, p, data, len);
+	else
+		cluster_send_direct(c, node, data, len);
 }
 
 void cluster_send(struct cluster *c, uint32_t node)
@@ -185,6 +195,8 @@ void cluster_free(struct cluster *c)
 	if (!c)
 		return;
 	net_free(c->net);
+	for (unsigned i = 0; i < c->peer_cnt; i++)
+		buf_fini(&c->peers[i].links);
 	buf_fini(&c->out);
 	buf_fini(&c->changes);
 	free(c);
@@ -264,22 +276,29 @@ static void on_raft(struct cluster *c, struct peer *p, const struct raft_message
 	quorum_on_message(c->b->meta, c->mono_ms, m);
 }
 
-static void on_message(struct cluster *c, struct peer *p, const struct net_event *e)
+/* Decodes a message into c->in. False: it is dropped. */
+static bool decode(struct cluster *c, const struct peer *p, const void *data, size_t len)
 {
 	struct wire_message *m = &c->in;
-	struct metalog *meta = c->b ? c->b->meta : NULL;
 
-	if (wire_get(e->data, e->len, m)) {
+	if (wire_get(data, len, m)) {
 		LOG_AT(LOG_WARN, p->address, 0, "a message of %s is not understood",
 		       net_is_mount(p->node) ? "a mount" : "this broker");
-		return;
+		return false;
 	}
 	if (net_is_mount(p->node) && !mounts_may_say(p, m)) {
 		LOG_AT(LOG_WARN, "cluster", 0,
 		       "a mount says what only brokers may (message of kind %d): passed over",
 		       (int)m->kind);
-		return;
+		return false;
 	}
+	return true;
+}
+
+static void dispatch(struct cluster *c, struct peer *p, const struct wire_message *m)
+{
+	struct metalog *meta = c->b ? c->b->meta : NULL;
+
 	p->is_gone = false;
 	if (m->kind == WIRE_STATE) {
 		p->state = m->state;
@@ -300,6 +319,8 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 	case WIRE_PEER:
 	case WIRE_REMOVED:
 	case WIRE_KAFKA:
+	case WIRE_LINKS:
+	case WIRE_RELAY:
 		break;
 	case WIRE_RAFT:
 		on_raft(c, p, &m->raft);
@@ -332,6 +353,23 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 		cluster_on_remote(c, p->node, &m->remote, m->data, m->len);
 		break;
 	}
+}
+
+static void on_message(struct cluster *c, struct peer *p, const struct net_event *e)
+{
+	const struct wire_message *m = &c->in;
+
+	p->heard_ms = c->mono_ms;
+	if (!decode(c, p, e->data, e->len))
+		return;
+	if (m->kind == WIRE_LINKS)
+		links_on_heartbeat(p, m);
+	if (m->kind == WIRE_RELAY) {
+		p = links_on_relay(c, p, m);
+		if (!p || !decode(c, p, m->data, m->len))
+			return;
+	}
+	dispatch(c, p, m);
 }
 
 static void on_peer_refused(struct cluster *c, struct peer *p, const char *sentence)
@@ -371,6 +409,8 @@ static void on_event(struct cluster *c, const struct net_event *e)
 		p->is_met = true;
 		p->is_gone = false;
 		p->self = e->peer;
+		p->met_ms = c->mono_ms;
+		p->via = 0;
 		places_on_met(c, p);
 		c->told_node = 0;
 		cluster_send_state(c, p->node);
@@ -680,6 +720,10 @@ int cluster_step(struct cluster *c)
 	parts_replica_step(b->parts, b->mono_us);
 	groups_step(c);
 	parts_propose(c);
+	if (c->mono_ms - c->routed_ms >= TEND_MS || c->mono_ms >= links_deadline(c)) {
+		c->routed_ms = c->mono_ms;
+		links_step(c);
+	}
 	if (c->mono_ms - c->tended_ms >= TEND_MS || c->leads || quorum_leads(b->meta)) {
 		c->tended_ms = c->mono_ms;
 		lead_step(c);
@@ -699,6 +743,7 @@ int64_t cluster_deadline(const struct cluster *c)
 	if (parts_are_late(c->b->parts))
 		return c->mono_ms;
 
+	due = MIN(due, links_deadline(c));
 	return MIN(due, c->mono_ms + c->o->config.session_timeout_ms / SESSION_SHARE);
 }
 

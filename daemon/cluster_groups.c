@@ -53,7 +53,8 @@ bool cluster_is_lost(const struct broker *b, uint32_t node)
 	const struct cluster *c = b->cluster;
 	const struct peer *p = c ? cluster_peer(c, node) : NULL;
 
-	return p && !p->is_met && c->mono_ms - p->parted_ms >= c->o->config.request_timeout_ms;
+	return p && !cluster_is_reachable(c, node) &&
+	       c->mono_ms - p->parted_ms >= c->o->config.request_timeout_ms;
 }
 
 void groups_step(struct cluster *c)

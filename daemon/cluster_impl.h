@@ -48,6 +48,13 @@ struct peer {
 	struct kafka_place kafka;
 	uint64_t registered;   /* the registration that is known, */
 	int64_t registered_ms; /* and since when */
+	/* cluster_links.c */
+	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
+	struct buf links;	  /* of its last heartbeat */
+	enum wire_link link;	  /* as this broker's last heartbeat reported it */
+	uint32_t via;		  /* the broker that relays messages to it; 0: none */
+	int64_t direct_ms;	  /* when via was last 0 */
+	bool is_relayed;	  /* via has been set for long enough to be reported */
 };
 
 struct cluster {
@@ -71,7 +78,8 @@ struct cluster {
 	uint64_t removed; /* others say that it was, by metadata up to there; 0: they do not */
 	int64_t waits_ms; /* a start's: since when no controller is known; -1: that was told, -2:
 			     that it was removed */
-	int64_t controller_ms; /* when a controller was last heard */
+	int64_t controller_ms;		 /* when a controller was last heard */
+	int64_t routed_ms, heartbeat_ms; /* when routes were last chosen, and heartbeats sent */
 	uint32_t told_node;
 	uint64_t told_applied;
 	uint64_t lost;	    /* the registration that says that records were lost; 0: none has to */
@@ -107,6 +115,8 @@ bool cluster_is_reachable(const struct cluster *c, uint32_t node);
 void cluster_send(struct cluster *c, uint32_t node);
 /* The same with data behind it. */
 void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_t len);
+/* The same, but never through a relay. */
+void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, size_t len);
 
 /* Whether that id of a cluster, or of a data directory, is none. */
 static inline bool cluster_is_none(const uint8_t id[16])
@@ -152,6 +162,16 @@ void places_on_heard(void *ctx, uint32_t node, const char *address);
 /* Looks for the brokers that the metadata know of; also for who was removed, who may not have heard
  * of it. */
 void places_step(struct cluster *c);
+
+/* cluster_links.c */
+/* Chooses a route to each broker, and sends the heartbeats that are due. */
+void links_step(struct cluster *c);
+int64_t links_deadline(const struct cluster *c);
+void links_on_heartbeat(struct peer *p, const struct wire_message *m);
+/* Forwards a message for another broker. If it is for this one, returns its original sender. */
+struct peer *links_on_relay(struct cluster *c, const struct peer *p, const struct wire_message *m);
+/* Sends c->out and the data through p->via. */
+void links_send(struct cluster *c, const struct peer *p, const void *data, size_t len);
 
 /* cluster_lead.c */
 void lead_step(struct cluster *c);

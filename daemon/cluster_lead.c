@@ -408,7 +408,7 @@ static void tell_everywhere(struct cluster *c)
 	c->everywhere = e.applied = MAX(c->everywhere, e.applied);
 	c->everywhere_ms = c->mono_ms;
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
-		if (!c->peers[i].is_met)
+		if (!cluster_is_reachable(c, c->peers[i].node))
 			continue;
 		wire_put_everywhere(&c->out, &e);
 		cluster_send(c, c->peers[i].node);

@@ -78,20 +78,24 @@ static void put_partitions(struct cluster *c, struct buf *out)
 static void put_brokers(struct cluster *c, struct buf *out)
 {
 	const struct metadata_broker *b;
-	unsigned up = 0, down = 0, connected = 0;
+	unsigned up = 0, down = 0, connected = 0, relayed = 0;
 	uint32_t node;
 
 	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++) {
 		up += is_up(c, b);
 		down += !is_up(c, b) && b->duty != DUTY_REMOVED;
 	}
-	for (unsigned i = 0; i < c->peer_cnt; i++)
+	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		connected += c->peers[i].is_met && !net_is_mount(c->peers[i].node);
+		relayed += c->peers[i].is_relayed;
+	}
 	metrics_family(out, "topicfs_brokers", "gauge", "", "Brokers, as in cluster/brokers.");
 	buf_printf(out, "topicfs_brokers{state=\"up\"} %u\n", up);
 	buf_printf(out, "topicfs_brokers{state=\"down\"} %u\n", down);
 	metrics_number(out, "topicfs_peers_connected", "gauge", "",
 		       "Other brokers that this one is connected to.", connected);
+	metrics_number(out, "topicfs_peers_relayed", "gauge", "",
+		       "Other brokers that this one reaches only through a third broker.", relayed);
 	metrics_number(out, "topicfs_wire_version", "gauge", "",
 		       "The newest version of the protocol that all brokers are known to speak.",
 		       cluster_version(c, &node));

@@ -464,11 +464,44 @@ void wire_put_kafka(struct buf *b)
 	buf_put_u8(b, WIRE_KAFKA);
 }
 
+void wire_put_links(struct buf *b)
+{
+	buf_put_u8(b, WIRE_LINKS);
+}
+
+void wire_put_link(struct buf *b, uint32_t node, enum wire_link link)
+{
+	buf_put_le32(b, node);
+	buf_put_u8(b, (uint8_t)link);
+}
+
+enum wire_link wire_find_link(const void *data, size_t len, uint32_t node)
+{
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	while (cur_left(&c) && !c.err) {
+		uint32_t other = cur_get_le32(&c);
+		uint8_t link = cur_get_u8(&c);
+
+		if (other == node && !c.err && link <= WIRE_LINK_WORKS)
+			return (enum wire_link)link;
+	}
+	return WIRE_LINK_NONE;
+}
+
+void wire_put_relay(struct buf *b, const struct wire_relay *r)
+{
+	buf_put_u8(b, WIRE_RELAY);
+	buf_put_le32(b, r->from);
+	buf_put_le32(b, r->to);
+}
+
 static bool has_data(enum wire_kind kind)
 {
 	return kind == WIRE_PROPOSE || kind == WIRE_RECORDS || kind == WIRE_APPEND ||
 	       kind == WIRE_REMOTE || kind == WIRE_SEEN || kind == WIRE_PEER || kind == WIRE_MEND ||
-	       kind == WIRE_KAFKA;
+	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY;
 }
 
 static int get_of_partition(struct cursor *c, struct wire_message *ret)
@@ -544,8 +577,13 @@ int wire_get(const void *data, size_t len, struct wire_message *ret)
 	case WIRE_REMOVED:
 		ret->removed = cur_get_le64(&c);
 		break;
+	case WIRE_RELAY:
+		ret->relay.from = cur_get_le32(&c);
+		ret->relay.to = cur_get_le32(&c);
+		break;
 	case WIRE_PROPOSE:
 	case WIRE_KAFKA:
+	case WIRE_LINKS:
 		break;
 	default:
 		r = get_of_partition(&c, ret);

@@ -44,6 +44,22 @@ enum wire_kind {
 	WIRE_MOVE,    /* of a partition's leader: how far its new replicas are */
 	WIRE_REMOVED, /* to who was removed from the cluster, and has not heard of it */
 	WIRE_KAFKA,   /* to everybody: where Kafka's clients find this broker */
+	WIRE_LINKS,   /* a heartbeat to every broker: the brokers that this one hears directly */
+	WIRE_RELAY,   /* another message, on its way through a third broker */
+};
+
+/* The version that introduced WIRE_LINKS and WIRE_RELAY. */
+#define WIRE_RELAY_SINCE 3U
+
+/* A broker's view of its direct link to another one. */
+enum wire_link {
+	WIRE_LINK_NONE,
+	WIRE_LINK_HEARD, /* it hears the other broker */
+	WIRE_LINK_WORKS, /* ... and the other broker hears it */
+};
+
+struct wire_relay {
+	uint32_t from, to; /* node IDs */
 };
 
 struct wire_state {
@@ -98,10 +114,11 @@ struct wire_message {
 	struct look look;
 	struct look_answer seen;
 	uint32_t peer; /* node */
+	struct wire_relay relay;
 	struct wire_move move;
 	uint64_t removed; /* index of the metadata that say so */
 	/* PROPOSE: the command; RECORDS, MEND: batches; APPEND: lines or records; SEEN: what was
-	 * asked; PEER, KAFKA: an address */
+	 * asked; PEER, KAFKA: an address; LINKS: see wire_find_link(); RELAY: the message */
 	const uint8_t *data;
 	size_t len;
 	struct raft_entry entries[RAFT_MESSAGE_ENTRIES]; /* of raft */
@@ -139,6 +156,13 @@ void wire_put_removed(struct buf *b, uint64_t index);
 /* The address follows. */
 void wire_put_peer(struct buf *b, uint32_t node);
 void wire_put_kafka(struct buf *b);
+/* The links follow. */
+void wire_put_links(struct buf *b);
+void wire_put_link(struct buf *b, uint32_t node, enum wire_link link);
+/* Looks up a node in the data of WIRE_LINKS. */
+enum wire_link wire_find_link(const void *data, size_t len, uint32_t node);
+/* The message follows. */
+void wire_put_relay(struct buf *b, const struct wire_relay *r);
 void wire_put_trim(struct buf *b, const struct wire_partition *p, int64_t offset);
 void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset);
 /* Batches follow. */

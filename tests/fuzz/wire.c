@@ -78,6 +78,13 @@ static void put(const struct wire_message *m, struct buf *b)
 	case WIRE_KAFKA:
 		wire_put_kafka(b);
 		break;
+	case WIRE_LINKS:
+		wire_put_links(b);
+		CHECK(wire_find_link(m->data, m->len, 1) <= WIRE_LINK_WORKS);
+		break;
+	case WIRE_RELAY:
+		wire_put_relay(b, &m->relay);
+		break;
 	default:
 		put_partition(m, b);
 	}

@@ -119,6 +119,7 @@ struct simcluster {
 		struct metadata_partition parts[CLUSTER_ALL];
 	} known;
 	bool is_cut, has_wiped[FLEET_MAX];
+	bool has_no_relays; /* brokers find no route around a cut link, as in wire version 2 */
 	/* Some brokers are of the version before; 0: not started yet. */
 	bool has_older;
 	uint8_t versions[FLEET_MAX];
@@ -255,6 +256,7 @@ void simcluster_read(struct program *p, unsigned topic, unsigned from);
 void simcluster_must(struct simcluster *c, bool (*done)(struct simcluster *c), const char *what);
 /* All programs have ended. */
 bool simcluster_is_idle(struct simcluster *c);
+bool simcluster_are_mounted(struct simcluster *c);
 /* The brokers have been started: the topics are made that are written to. */
 void simcluster_found(struct simcluster *c);
 /* There are no more faults: all must become whole again, and everywhere must be what was answered

@@ -42,6 +42,14 @@ bool simcluster_is_idle(struct simcluster *c)
 	return true;
 }
 
+bool simcluster_are_mounted(struct simcluster *c)
+{
+	for (unsigned i = 0; i < c->cnt; i++)
+		if (!c->fleet.v[i].is_mounted)
+			return false;
+	return true;
+}
+
 static bool is_founded(struct simcluster *c)
 {
 	return simcluster_is_idle(c) && simcluster_is_whole(c);

@@ -13,6 +13,8 @@
 
 unsigned __wrap_wire_newest(void);
 unsigned __wrap_wire_since(enum metadata_kind kind);
+enum wire_link __real_wire_find_link(const void *data, size_t len, uint32_t node);
+enum wire_link __wrap_wire_find_link(const void *data, size_t len, uint32_t node);
 int __real_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret);
 int __wrap_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret);
 
@@ -35,6 +37,13 @@ int __wrap_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd
 	int r = __real_metadata_cmd_decode(data, len, ret);
 
 	return !r && __wrap_wire_since(ret->kind) > __wrap_wire_newest() ? -EPROTONOSUPPORT : r;
+}
+
+enum wire_link __wrap_wire_find_link(const void *data, size_t len, uint32_t node)
+{
+	const struct simcluster *c = simcluster_now();
+
+	return c && c->has_no_relays ? WIRE_LINK_NONE : __real_wire_find_link(data, len, node);
 }
 
 /* Broker 2 is upgraded last. Until then the others go there and back. */

@@ -12,15 +12,6 @@ static uint64_t seed = 1;
 static bool prints;
 static void (*look)(struct simcluster *c);
 
-/* Then the topics get the replicas that the scripts expect. */
-static bool are_mounted(struct simcluster *c)
-{
-	for (unsigned i = 0; i < c->cnt; i++)
-		if (!c->fleet.v[i].is_mounted)
-			return false;
-	return true;
-}
-
 static void play(void **state)
 {
 	const struct script *s = *state;
@@ -29,12 +20,15 @@ static void play(void **state)
 	/* One slot more, for whoever does not belong to them. */
 	simcluster_init(c, seed, s->brokers + 1, prints);
 	c->cnt = s->brokers;
+	/* A script cuts a link in order to lose its messages. */
+	c->has_no_relays = true;
 	*strrchr(c->list, ',') = '\0';
 	for (unsigned i = 0; i <= c->cnt; i++)
 		c->fleet.v[i].options.config.session_timeout_ms = SCRIPT_SESSION_MS;
 	for (unsigned i = 0; i < c->cnt; i++)
 		simcluster_start(c, i);
-	simcluster_must(c, are_mounted, "a broker does not start");
+	/* Then the topics get the replicas that the scripts expect. */
+	simcluster_must(c, simcluster_are_mounted, "a broker does not start");
 	simcluster_found(c);
 	if (look)
 		look(c);

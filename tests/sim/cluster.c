@@ -271,6 +271,7 @@ static void play(struct simcluster *c)
 	int64_t session_ms = fleet_rnd(f, 2) ? 3000 : 700;
 
 	c->has_older = c->seed % OLDER_EACH == 2;
+	c->has_no_relays = c->seed % 3 == 0;
 	choose_programs(c);
 	int64_t segment_bytes = fleet_rnd(f, 3) ? 1024 * 1024 : 1024;
 
