@@ -112,7 +112,7 @@ http_SRC := http/message.c http/offsets.c http/feed.c http/append.c \
 	http/member.c http/follow.c http/publish.c http/producer.c \
 	http/consume.c http/topic.c http/group.c http/group_change.c http/cluster.c \
 	http/errors.c http/registry.c http/registry_change.c \
-	http/route.c http/guard.c http/conns.c http/asset.c http/server.c
+	http/route.c http/guard.c http/encoding.c http/conns.c http/asset.c http/server.c
 http_main_SRC := http/main.c
 # The same for topicfs-kafka.
 kafka_SRC := kafka/error.c kafka/call.c kafka/tap.c kafka/topic.c kafka/metadata.c \
@@ -258,7 +258,7 @@ schema_LIBS :=
 fusefs_LIBS := -lfuse3
 daemon_LIBS :=
 client_LIBS :=
-http_LIBS := -lmicrohttpd -lpthread
+http_LIBS := -lmicrohttpd -lz -lpthread
 kafka_LIBS := -lgnutls -lz -lsnappy -llz4 -lpthread
 
 obj = $(patsubst %.c,$(B)/%.o,$(1))

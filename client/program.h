@@ -18,6 +18,9 @@ struct program {
 	const char *(*take)(const char *value, void *ret);
 };
 
+/* GnuTLS priorities that leave TLS 1.2 and later. RFC 8996 forbids the older versions. */
+#define PROGRAM_TLS_VERSIONS "-VERS-SSL3.0:-VERS-TLS1.0:-VERS-TLS1.1"
+
 /* Texts are borrowed from argv. */
 struct program_options {
 	const char *mount;

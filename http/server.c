@@ -2,6 +2,7 @@
 
 #include "http/asset.h"
 #include "http/conns.h"
+#include "http/encoding.h"
 #include "http/follow.h"
 #include "http/guard.h"
 #include "http/limits.h"
@@ -12,6 +13,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 struct server {
@@ -31,6 +33,8 @@ struct exchange {
 	char allow[64];
 	const struct route *route; /* NULL: a file, or refused */
 	const struct asset *asset;
+	struct decoder *decoder; /* owned; NULL: the body is not compressed */
+	bool is_bad_encoding;
 	size_t reserved; /* of server->body_bytes */
 	size_t ignored;	 /* bytes of a body that was refused */
 };
@@ -110,6 +114,8 @@ static enum MHD_Result send_refusal(struct exchange *x)
 		add_header(response, "WWW-Authenticate", "Bearer");
 	if (r->status == 405)
 		add_header(response, "Allow", x->allow);
+	if (x->is_bad_encoding)
+		add_header(response, "Accept-Encoding", ENCODINGS);
 	if (refusal_retry_s(r)) {
 		snprintf(seconds, sizeof(seconds), "%u", refusal_retry_s(r));
 		add_header(response, "Retry-After", seconds);
@@ -174,7 +180,8 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 
 	if (x->asset)
 		return send_asset(x);
-	good = x->route && !x->q.refusal.status && guard_enter(&x->q) && x->route->call(&x->q, &a);
+	good = x->route && !x->q.refusal.status && encoding_end(x->decoder, &x->q.refusal) &&
+	       guard_enter(&x->q) && x->route->call(&x->q, &a);
 	if (good && buf_err(&a.body))
 		good = refuse(&x->q.refusal, ENOMEM, "there is no memory for the answer");
 	if (good)
@@ -195,6 +202,30 @@ static enum MHD_Result on_arg(void *cls, enum MHD_ValueKind kind, const char *na
 	refuse_http(&x->q.refusal, 400, "unknown argument \"%.50s\"; %s takes: %s", name,
 		    x->route->path, *x->route->args ? x->route->args : "none");
 	return MHD_NO;
+}
+
+static enum MHD_Result on_header(void *cls, enum MHD_ValueKind kind, const char *name,
+				 const char *value)
+{
+	struct exchange *x = cls;
+	struct refusal *r = &x->q.refusal;
+
+	(void)kind;
+	if (!strcasecmp(name, "Content-Encoding"))
+		x->is_bad_encoding = !encoding_add(&x->decoder, value, r) && r->status == 415;
+	/* libmicrohttpd would pass any other transfer coding on as if it were the content. */
+	else if (!strcasecmp(name, "Transfer-Encoding") && strcasecmp(value, "chunked") != 0)
+		refuse_http(r, 400,
+			    "unsupported Transfer-Encoding \"%.50s\": only chunked is accepted",
+			    value);
+	return r->status ? MHD_NO : MHD_YES;
+}
+
+static bool check_encoding(struct exchange *x)
+{
+	if (request_header(&x->q, "Content-Length") || request_header(&x->q, "Transfer-Encoding"))
+		MHD_get_connection_values(x->q.connection, MHD_HEADER_KIND, on_header, x);
+	return !x->q.refusal.status;
 }
 
 /* What the header alone tells. */
@@ -223,27 +254,23 @@ static bool begin(struct server *s, struct exchange *x, const struct conn *c, co
 	q->more = x->names.v[1];
 	MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, on_arg, x);
 	return !q->refusal.status && (x->route->is_open || guard_user(q)) &&
-	       guard_origin(q, method) && guard_body(q, method, path);
+	       guard_origin(q, method) && guard_body(q, method, path) && check_encoding(x);
 }
 
 static bool take_body(struct server *s, struct exchange *x, const char *data, size_t len)
 {
 	struct buf *body = &x->q.body;
-	size_t cap = body->cap;
+	size_t cap = body->cap, total;
+	bool good;
 
 	if (x->q.refusal.status) {
 		x->ignored += len;
 		return x->ignored <= HTTP_BODY_MAX;
 	}
-	if (body->len + len > HTTP_BODY_MAX) {
-		refuse_http(&x->q.refusal, 413, "a body has at most %llu bytes",
-			    (unsigned long long)HTTP_BODY_MAX);
-		return true;
-	}
-	buf_put(body, data, len);
+	good = encoding_decode(x->decoder, data, len, body, &x->q.refusal);
 	x->reserved += body->cap - cap;
-	if (atomic_fetch_add(&s->body_bytes, body->cap - cap) + body->cap - cap > HTTP_BODIES_MAX ||
-	    buf_err(body))
+	total = atomic_fetch_add(&s->body_bytes, body->cap - cap) + body->cap - cap;
+	if (good && (total > HTTP_BODIES_MAX || buf_err(body)))
 		refuse_http(&x->q.refusal, 503,
 			    "other requests take the memory that is for bodies");
 	return true;
@@ -296,6 +323,7 @@ static void on_completed(void *cls, struct MHD_Connection *connection, void **re
 		return;
 	atomic_fetch_sub(&s->body_bytes, x->reserved);
 	buf_fini(&x->q.body);
+	encoding_free(x->decoder);
 	free(x);
 	*request_cls = NULL;
 }
@@ -379,6 +407,7 @@ static struct MHD_Daemon *start_daemon(struct server *s, const struct program_op
 	struct MHD_OptionItem tls[] = {
 		{ MHD_OPTION_HTTPS_MEM_CERT, 0, s->cert },
 		{ MHD_OPTION_HTTPS_MEM_KEY, 0, s->key },
+		{ MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)("NORMAL:" PROGRAM_TLS_VERSIONS) },
 		{ MHD_OPTION_END, 0, NULL },
 	};
 
@@ -389,8 +418,8 @@ static struct MHD_Daemon *start_daemon(struct server *s, const struct program_op
 		on_unescape, s, MHD_OPTION_CONNECTION_LIMIT,
 		HTTP_CONNECTIONS_MAX + HTTP_CONNECTIONS_OVER, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
 		(size_t)HTTP_POOL_BYTES, MHD_OPTION_THREAD_STACK_SIZE, (size_t)HTTP_STACK_BYTES,
-		MHD_OPTION_CONNECTION_TIMEOUT, 0U, MHD_OPTION_ARRAY, o->tls_cert ? tls : tls + 2,
-		MHD_OPTION_END);
+		MHD_OPTION_CONNECTION_TIMEOUT, 0U, MHD_OPTION_ARRAY,
+		o->tls_cert ? tls : tls + ARRAY_CNT(tls) - 1, MHD_OPTION_END);
 }
 
 static bool start(struct server *s, const struct program_options *o, int fd, char *ret_why,

@@ -1,5 +1,7 @@
 #include "kafka/link.h"
 
+#include "client/program.h"
+
 #include <errno.h>
 #include <gnutls/gnutls.h>
 #include <stdio.h>
@@ -8,6 +10,7 @@
 
 struct tls {
 	gnutls_certificate_credentials_t credentials;
+	gnutls_priority_t priorities;
 };
 
 struct tls *tls_load(const char *cert, const char *key, char *ret_why, size_t why_len)
@@ -19,7 +22,10 @@ struct tls *tls_load(const char *cert, const char *key, char *ret_why, size_t wh
 		snprintf(ret_why, why_len, "there is no memory");
 		return NULL;
 	}
-	r = gnutls_certificate_allocate_credentials(&t->credentials);
+	r = gnutls_priority_init2(&t->priorities, PROGRAM_TLS_VERSIONS, NULL,
+				  GNUTLS_PRIORITY_INIT_DEF_APPEND);
+	if (!r)
+		r = gnutls_certificate_allocate_credentials(&t->credentials);
 	if (!r)
 		r = gnutls_certificate_set_x509_key_file(t->credentials, cert, key,
 							 GNUTLS_X509_FMT_PEM);
@@ -34,6 +40,8 @@ void tls_free(struct tls *t)
 {
 	if (t && t->credentials)
 		gnutls_certificate_free_credentials(t->credentials);
+	if (t && t->priorities)
+		gnutls_priority_deinit(t->priorities);
 	free(t);
 }
 
@@ -50,7 +58,7 @@ bool link_open(struct link *l, int fd, const struct tls *t, const char **ret_why
 		*ret_why = gnutls_strerror(r);
 		return false;
 	}
-	gnutls_set_default_priority(session);
+	gnutls_priority_set(session, t->priorities);
 	gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, t->credentials);
 	gnutls_transport_set_int(session, fd);
 	do
