@@ -1,59 +1,141 @@
-// Settings by name, as the file config of a topic has them. What was changed is sent, all or none.
+// The settings of a topic, as in its config file. Edits are sent together on Save, after a
+// confirmation if they can delete records.
 
+import { openDialog } from "./dialog.js";
 import { el, say } from "./dom.js";
 import { bytes, span } from "./format.js";
 
-/** What a number means, for who does not count in milliseconds. */
+const RETENTION = ["retention.ms", "retention.bytes"];
+
+/** Whether cleanup.policy includes "delete" or "compact". An empty value is the broker's default,
+ * which may be either. */
+export function hasPolicy(config, policy) {
+  return !config["cleanup.policy"] || config["cleanup.policy"].toLowerCase().includes(policy);
+}
+
+/** A number in readable units. */
 function meaning(name, value) {
   const number = Number(value);
+  if (RETENTION.includes(name) && value === "-1") return "unlimited";
   if (!/^\d+$/.test(value) || number < 1000 || number > 1e15) return "";
   if (name.endsWith(".ms")) return span(number);
   return name.endsWith(".bytes") ? bytes(number) : "";
 }
 
-/** save(changes) sends { name: value }, or null for the default, and gives the settings then. */
-export function settingsForm(config, save) {
+/** Whether a limit may become lower. -1 is no limit. The default ("") may be anything. */
+function mayShrink(before, after) {
+  const limit = (value) => (value === "-1" ? Infinity : Number(value || NaN));
+  return !(limit(after) >= limit(before));
+}
+
+/** How changing this setting can delete records, or null if it cannot. */
+function risk(name, before, after) {
+  const shrinks = mayShrink(before[name], after[name]);
+  const adds = (policy) => hasPolicy(after, policy) && !hasPolicy(before, policy);
+  switch (name) {
+    case "retention.ms":
+    case "retention.bytes":
+      return shrinks && hasPolicy(after, "delete") ? "Records beyond the new limit are deleted."
+        : null;
+    case "cleanup.policy":
+      return [adds("delete") && "Records beyond retention.ms or retention.bytes are deleted.",
+        adds("compact") && "Only the newest record of each key is kept. Records without a key "
+          + "are deleted."].filter(Boolean).join(" ") || null;
+    case "segment.ms":
+    case "segment.bytes":
+      return shrinks ? "Segments close sooner, so retention and compaction reach them sooner."
+        : null;
+    case "delete.retention.ms":
+    case "min.compaction.lag.ms":
+    case "max.compaction.lag.ms":
+    case "min.cleanable.dirty.ratio":
+      return shrinks && hasPolicy(after, "compact") ? "Compaction removes records sooner." : null;
+    case "replication.factor":
+      return shrinks ? "Replicas are deleted." : null;
+    case "unclean.leader.election.enable":
+      return after[name] !== "false" && before[name] !== "true"
+        ? "A failover can lose acknowledged records." : null;
+    default:
+      return null;
+  }
+}
+
+/** One list item for each change that can delete records. */
+function warnings(before, changes) {
+  const after = { ...before, ...changes };
+  const shown = (name, value) => (value ? meaning(name, value) || value : "the broker's default");
+  return Object.keys(changes).filter((name) => risk(name, before, after)).map((name) =>
+    el("li", {}, el("b", {}, name),
+      ` from ${shown(name, before[name])} to ${shown(name, after[name])}. `,
+      risk(name, before, after)));
+}
+
+/** load() and save(changes) both return the topic. changes is { name: value }, with null for the
+ * default. */
+export function settingsForm(config, load, save) {
   const inputs = new Map();
   const problem = el("p.bad", { role: "alert" });
+  const edited = () => Object.fromEntries([...inputs]
+    .filter(([, input]) => input.value !== input.defaultValue)
+    .map(([name, input]) => [name, input.value.trim()]));
 
-  async function send(changes) {
-    problem.textContent = "";
-    try {
-      const now = (await save(changes)).config;
-      for (const [name, input] of inputs) {
-        input.value = input.defaultValue = now[name] ?? "";
-        input.oninput();
-      }
-      say("The settings are changed.");
-    } catch (error) {
-      problem.textContent = error.message;
+  function showHints() {
+    const now = { ...config, ...edited() };
+    for (const [name, input] of inputs) {
+      const isReset = !input.value && Boolean(input.defaultValue);
+      input.placeholder = isReset ? "default, once saved" : "";
+      input.resetButton.setAttribute("aria-pressed", isReset);
+      input.hint.textContent = RETENTION.includes(name) && !hasPolicy(now, "delete")
+        ? "does not apply: the topic is compacted" : meaning(name, input.value);
     }
   }
 
-  function row([name, value]) {
-    const hint = el("span.hint");
-    const input = el("input", {
-      id: `setting-${name}`, value, autocomplete: "off", spellcheck: "false",
-      oninput: () => { hint.textContent = meaning(name, input.value); },
-    });
-    inputs.set(name, input);
-    input.oninput();
-    return el("tr", {},
-      el("th", { scope: "row" }, el("label", { for: input.id }, name)), el("td", {}, input),
-      el("td", {}, hint),
-      el("td", {}, el("button.quiet.small", { type: "button", "aria-label": `Default of ${name}`,
-        onclick: () => send({ [name]: null }) }, "Default")));
+  async function send(changes) {
+    ({ config } = await save(Object.fromEntries(
+      Object.entries(changes).map(([name, value]) => [name, value || null]))));
+    for (const [name, input] of inputs) input.value = input.defaultValue = config[name] ?? "";
+    showHints();
+    say("The settings are changed.");
   }
 
+  async function submit() {
+    const changes = edited();
+    if (!Object.keys(changes).length) throw new Error("Nothing was changed.");
+    // Somebody else may have changed the topic since the form was filled.
+    const items = warnings((await load()).config, changes);
+    if (!items.length) await send(changes);
+    else await openDialog("These changes can delete records",
+      [el("ul.warnings", {}, items), el("p", {}, "Deleted records cannot be restored.")],
+      "Save anyway", () => send(changes), true);
+  }
+
+  function row([name, value]) {
+    const input = el("input", {
+      id: `setting-${name}`, value, autocomplete: "off", spellcheck: "false", oninput: showHints,
+    });
+    input.hint = el("span.hint");
+    input.resetButton = el("button.small", {
+      type: "button", "aria-label": `Reset to default: ${name}`,
+      onclick: () => {
+        input.value = input.value ? "" : input.defaultValue;
+        showHints();
+      },
+    }, "Reset to default");
+    inputs.set(name, input);
+    return el("tr", {},
+      el("th", { scope: "row" }, el("label", { for: input.id }, name)), el("td", {}, input),
+      el("td", {}, input.hint), el("td", {}, input.resetButton));
+  }
+
+  const rows = Object.entries(config).map(row);
+  showHints();
   return el("form", {
     onsubmit: (event) => {
       event.preventDefault();
-      const changed = [...inputs].filter(([, input]) => input.value !== input.defaultValue);
-      if (changed.length) send(Object.fromEntries(changed.map(([name, i]) => [name, i.value])));
-      else problem.textContent = "Nothing was changed.";
+      problem.textContent = "";
+      submit().catch((error) => { problem.textContent = error.message; });
     },
   }, el("div.scroll", { tabindex: 0, role: "region", "aria-label": "Settings" },
-    el("table.settings", {}, el("caption.unseen", {}, "Settings"),
-      el("tbody", {}, Object.entries(config).map(row)))),
+    el("table.settings", {}, el("caption.unseen", {}, "Settings"), el("tbody", {}, rows))),
   problem, el("button.main", { type: "submit" }, "Save changes"));
 }

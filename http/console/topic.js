@@ -8,7 +8,7 @@ import { bytes, count, plural, rate, span } from "./format.js";
 import { tile } from "./overview.js";
 import { publish } from "./publish.js";
 import { rateNow } from "./samples.js";
-import { settingsForm } from "./settings.js";
+import { hasPolicy, settingsForm } from "./settings.js";
 import { tabs } from "./tabs.js";
 import { topicLink } from "./topics.js";
 
@@ -28,7 +28,10 @@ async function remove(name) {
 
 function retention(config) {
   const ms = Number(config["retention.ms"]), size = Number(config["retention.bytes"]);
-  return [ms < 0 ? "for ever" : span(ms), size < 0 ? null : `${bytes(size)} a partition at most`];
+  if (!hasPolicy(config, "delete")) return ["Latest per key", "compacted, no time or size limit"];
+  const notes = [hasPolicy(config, "compact") && "latest per key",
+    size >= 0 && `${bytes(size)} a partition at most`];
+  return [ms < 0 ? "for ever" : span(ms), notes.filter(Boolean).join(", ") || null];
 }
 
 function partitions(topic) {
@@ -53,8 +56,8 @@ export async function topic(page, name, tab = "records") {
     const sum = (of) => told.partitions.reduce((all, p) => all + of(p), 0);
     const offline = told.partitions.filter((p) => p.state === "offline").length;
     records?.setPartitions(told.num_partitions);
-    if (tab === "settings") settings ??= settingsForm(told.config, (changes) =>
-      send("PATCH", topicPath(name), { config: changes }));
+    if (tab === "settings") settings ??= settingsForm(told.config, () => get(topicPath(name)),
+      (changes) => send("PATCH", topicPath(name), { config: changes }));
     return [
       el("div.head", {}, el("h1", {}, name),
         el("button.main", { type: "button", onclick: async () => {
