@@ -236,6 +236,9 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, uint64_t token, s
 				"topicfs first",
 				node);
 		r = -EOPNOTSUPP;
+	} else if (b->cluster && wire_since(cmd->kind) > cluster_mounts_version(b->cluster)) {
+		sentence_refuse(sentence, "a client-only mount runs an older topicfs: upgrade it");
+		r = -EOPNOTSUPP;
 	} else {
 		r = metalog_propose(b->meta, cmd, cmd->time_ms, token, sentence);
 	}

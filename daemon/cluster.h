@@ -60,6 +60,9 @@ uint32_t cluster_controller(const struct cluster *c);
 /* The newest version (wire.h) that all brokers of the metadata speak, and a broker that speaks no
  * newer one. */
 unsigned cluster_version(const struct cluster *c, uint32_t *ret_node);
+/* The oldest wire version among the connected client-only mounts, which also apply the metadata
+ * log. Without such mounts it is this broker's version. */
+unsigned cluster_mounts_version(const struct cluster *c);
 /* Another broker is there from now on. -EINVAL: no address, or one that is not allowed. */
 MUST_CHECK int cluster_meet_at(struct cluster *c, uint32_t node, const char *address);
 /* Whether a majority of those who vote is up without that broker, too. */

@@ -68,6 +68,16 @@ void mounts_on_raft(struct cluster *c, struct peer *p, const struct raft_message
 		f->told = 0;
 }
 
+unsigned cluster_mounts_version(const struct cluster *c)
+{
+	unsigned version = c->self.version;
+
+	for (unsigned i = 0; i < c->peer_cnt; i++)
+		if (net_is_mount(c->peers[i].node) && c->peers[i].is_met)
+			version = MIN(version, cluster_peer_version(c, c->peers[i].node));
+	return version;
+}
+
 static void feed(struct cluster *c, struct peer *p)
 {
 	struct feeding *f = &p->feeding;

@@ -323,9 +323,13 @@ static void put_subject(struct buf *b, const struct metadata_cmd *c)
 				  : METADATA_UID | METADATA_GID | METADATA_MODE);
 	if (c->kind == METADATA_SUBJECT_CONFIG)
 		put_i64(b, "compatibility", c->compatibility);
-	if (c->kind >= METADATA_SCHEMA_PUT)
+	if (c->kind == METADATA_SCHEMA_PURGE)
+		put_i64(b, "serial", (int64_t)c->deleted_serial);
+	else if (c->kind >= METADATA_SCHEMA_PUT)
 		put_i64(b, "version", c->schema_version);
-	if (c->kind != METADATA_SCHEMA_PUT)
+	if (c->kind == METADATA_SCHEMA_IMPORT)
+		put_i64(b, "id", c->schema_id);
+	if (!metadata_kind_has_schema(c->kind))
 		return;
 	put_i64(b, "format", c->format);
 	put_name(b, "schema");
@@ -358,7 +362,7 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 	case METADATA_REMOVE:
 		put_cluster(b, c);
 		break;
-	case METADATA_SUBJECT_CREATE ... METADATA_SCHEMA_DELETE:
+	case METADATA_SUBJECT_CREATE ... METADATA_SCHEMA_IMPORT:
 		put_subject(b, c);
 		break;
 	case METADATA_CREATE:

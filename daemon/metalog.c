@@ -239,7 +239,7 @@ static int check_room(struct metalog *m, const struct metadata_cmd *cmd, char *s
 
 	if (!r || (cmd->kind != METADATA_CREATE && cmd->kind != METADATA_CREATE_INTERNAL &&
 		   cmd->kind != METADATA_CREATE_SET && cmd->kind != METADATA_GROUP_CREATE &&
-		   cmd->kind != METADATA_SUBJECT_CREATE && cmd->kind != METADATA_SCHEMA_PUT))
+		   cmd->kind != METADATA_SUBJECT_CREATE && !metadata_kind_has_schema(cmd->kind)))
 		return 0;
 	snprintf(sentence, SENTENCE_MAX,
 		 "the metadata log has no room left but for the next start: %s", log_errno_name(r));

@@ -9,10 +9,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+struct compiled {
+	uint32_t id;
+	uint64_t hash;
+	struct schema *schema; /* owned */
+	bool is_live;	       /* only during evict() */
+};
+
 struct schemas {
-	struct broker *b;	  /* borrowed */
-	struct schema **compiled; /* owned, by id; NULL: not yet */
-	uint32_t cap;
+	struct broker *b;	   /* borrowed */
+	struct compiled *compiled; /* owned, in the order of ids */
+	uint32_t cnt;
 	/* What the values of the present request may still take, and which one that is. */
 	struct schema_budget left;
 	uint32_t request;
@@ -51,18 +58,13 @@ struct schemas *schemas_new(struct broker *b)
 	return s;
 }
 
-static void free_compiled(struct schemas *s)
-{
-	for (uint32_t i = 0; i < s->cap; i++)
-		schema_free(s->compiled[i]);
-	free(s->compiled);
-}
-
 void schemas_free(struct schemas *s)
 {
 	if (!s)
 		return;
-	free_compiled(s);
+	for (uint32_t i = 0; i < s->cnt; i++)
+		schema_free(s->compiled[i].schema);
+	free(s->compiled);
 	free(s);
 }
 
@@ -88,44 +90,79 @@ static int compile(const struct metadata_schema *m, struct schema **ret, char *s
 	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
 }
 
-/* A table with a place for this id, too, and without those that were removed since. */
-static int renew(struct schemas *s, uint32_t id)
+/* The index of the first compiled schema whose id is not below this one. */
+static uint32_t compiled_idx(const struct schemas *s, uint32_t id)
 {
-	uint32_t cap = id < s->cap ? s->cap : MAX(id + 1, 2 * s->cap);
-	struct schema **compiled = calloc(cap, sizeof(struct schema *));
-	const struct metadata_subject *subject;
+	uint32_t low = 0, high = s->cnt;
 
-	if (!compiled)
-		return -ENOMEM;
-	for (uint32_t i = 0; (subject = metadata_subject_at(state(s->b), i)); i++) {
-		for (uint32_t k = 0; k < subject->schema_cnt; k++) {
-			uint32_t own = subject->schemas[k]->id;
+	while (low < high) {
+		uint32_t mid = low + (high - low) / 2;
 
-			if (own >= s->cap || !s->compiled[own])
-				continue;
-			compiled[own] = s->compiled[own];
-			s->compiled[own] = NULL;
-		}
+		if (s->compiled[mid].id < id)
+			low = mid + 1;
+		else
+			high = mid;
 	}
-	free_compiled(s);
-	s->compiled = compiled;
-	s->cap = cap;
-	return 0;
+	return low;
 }
 
-/* Ids count upwards, so the table has a place for each. */
+static struct compiled *find_compiled(const struct schemas *s, const struct metadata_schema *m)
+{
+	uint32_t i = compiled_idx(s, m->id);
+
+	if (i == s->cnt || s->compiled[i].id != m->id || s->compiled[i].hash != m->hash)
+		return NULL;
+	return &s->compiled[i];
+}
+
+/* Frees the compiled schemas that no subject has any more. */
+static void evict(struct schemas *s)
+{
+	const struct metadata_subject *subject;
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; (subject = metadata_subject_at(state(s->b), i)); i++) {
+		for (uint32_t k = 0; k < subject->schema_cnt; k++) {
+			struct compiled *c = find_compiled(s, subject->schemas[k]);
+
+			if (c)
+				c->is_live = true;
+		}
+	}
+	for (uint32_t i = 0; i < s->cnt; i++) {
+		struct compiled c = s->compiled[i];
+
+		if (c.is_live)
+			s->compiled[kept++] = (struct compiled){ c.id, c.hash, c.schema, false };
+		else
+			schema_free(c.schema);
+	}
+	s->cnt = kept;
+}
+
 static int get_compiled(struct schemas *s, const struct metadata_schema *m, struct schema **ret,
 			char *sentence)
 {
-	int r = 0;
+	struct compiled *c = find_compiled(s, m);
+	uint32_t at;
+	int r;
 
-	if (m->id >= s->cap || !s->compiled[m->id])
-		r = renew(s, m->id);
-	if (!r && !s->compiled[m->id])
-		r = compile(m, &s->compiled[m->id], sentence);
-	if (!r)
-		*ret = s->compiled[m->id];
-	return r;
+	if (c) {
+		*ret = c->schema;
+		return 0;
+	}
+	evict(s);
+	c = reallocarray(s->compiled, s->cnt + 1, sizeof(*c));
+	if (!c)
+		return -ENOMEM;
+	s->compiled = c;
+	r = compile(m, ret, sentence);
+	if (r)
+		return r;
+	at = compiled_idx(s, m->id);
+	memmove(c + at + 1, c + at, (s->cnt++ - at) * sizeof(*c));
+	c[at] = (struct compiled){ .id = m->id, .hash = m->hash, .schema = *ret };
+	return 0;
 }
 
 /* Of a packed value the version that it names counts, else the newest. */
@@ -208,19 +245,41 @@ static bool subject_at(void *ctx, uint32_t idx, struct be_subject *ret)
 	return put_subject(metadata_subject_at(state(ctx), idx), ret);
 }
 
+static struct be_schema schema_of(const struct metadata_schema *m)
+{
+	return (struct be_schema){ .version = m->version,
+				   .id = m->id,
+				   .format = schema_format_name((enum schema_format)m->format),
+				   .text = m->text,
+				   .len = m->len,
+				   .created_ms = m->created_ms };
+}
+
 static bool schema_from(void *ctx, const char *subject, uint32_t version, struct be_schema *ret)
 {
 	const struct metadata_subject *s = metadata_find_subject(state(ctx), subject);
 	const struct metadata_schema *m = s ? metadata_schema_from(s, version) : NULL;
 
 	if (m)
-		*ret = (struct be_schema){ .version = m->version,
-					   .format = schema_format_name(
-						   (enum schema_format)m->format),
-					   .text = m->text,
-					   .len = m->len,
-					   .created_ms = m->created_ms };
+		*ret = schema_of(m);
 	return m;
+}
+
+static bool deleted_from(void *ctx, uint64_t serial, struct be_subject *ret_subject,
+			 struct be_schema *ret)
+{
+	const struct metadata_deleted *d = metadata_deleted_from(state(ctx), serial);
+
+	if (!d)
+		return false;
+	*ret_subject = (struct be_subject){ .name = d->subject,
+					    .serial = d->serial,
+					    .uid = d->uid,
+					    .gid = d->gid,
+					    .mode = d->mode,
+					    .changed_ms = d->schema->created_ms };
+	*ret = schema_of(d->schema);
+	return true;
 }
 
 static int subject_text(void *ctx, const char *subject, struct buf *out)
@@ -372,13 +431,15 @@ static int check_compatible(struct schemas *s, const struct metadata_subject *su
 	return r;
 }
 
-static int schema_put(void *ctx, const char *name, uint32_t version, const char *format,
-		      const char *text, size_t len, uint64_t token, struct be_why *why)
+static int schema_put(void *ctx, const char *name, uint32_t version, uint32_t id,
+		      const char *format, const char *text, size_t len, uint64_t token,
+		      struct be_why *why)
 {
 	struct broker *b = ctx;
 	const struct metadata_subject *subject = metadata_find_subject(state(b), name);
 	const struct metadata_schema *last = subject ? metadata_last_schema(subject) : NULL;
-	struct metadata_cmd cmd = { .kind = METADATA_SCHEMA_PUT,
+	struct metadata_cmd cmd = { .kind = id ? METADATA_SCHEMA_IMPORT : METADATA_SCHEMA_PUT,
+				    .schema_id = id,
 				    .schema_version = version,
 				    .before_id = last ? last->id : 0,
 				    .schema = text,
@@ -421,10 +482,21 @@ static int schema_check_follows(void *ctx, const char *name, uint32_t version, c
 	return r ? refuse(why, r, sentence) : 0;
 }
 
-static int schema_delete(void *ctx, const char *name, uint32_t version, uint64_t token,
-			 struct be_why *why)
+static int schema_delete(void *ctx, const char *name, uint32_t version, bool is_permanent,
+			 uint64_t token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_SCHEMA_DELETE, .schema_version = version };
+	struct metadata_cmd cmd = { .kind = is_permanent ? METADATA_SCHEMA_DELETE
+							 : METADATA_SCHEMA_SOFT_DELETE,
+				    .schema_version = version };
+
+	put_name(&cmd, name);
+	return broker_propose(ctx, &cmd, token, why);
+}
+
+static int schema_purge(void *ctx, const char *name, uint64_t serial, uint64_t token,
+			struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_SCHEMA_PURGE, .deleted_serial = serial };
 
 	put_name(&cmd, name);
 	return broker_propose(ctx, &cmd, token, why);
@@ -444,4 +516,6 @@ void schemas_backend(struct backend *ret)
 	ret->schema_put = schema_put;
 	ret->schema_check = schema_check_follows;
 	ret->schema_delete = schema_delete;
+	ret->schema_deleted_from = deleted_from;
+	ret->schema_purge = schema_purge;
 }

@@ -112,7 +112,7 @@ struct be_subject {
 };
 
 struct be_schema {
-	uint32_t version;
+	uint32_t version, id;
 	const char *format; /* "json" or "avro" */
 	const char *text;
 	size_t len;
@@ -294,15 +294,25 @@ struct backend {
 	/* The first version from that number on. */
 	bool (*schema_from)(void *ctx, const char *subject, uint32_t version,
 			    struct be_schema *ret);
-	/* format "": the text tells. -ENODATA: it is not whole yet; -EBADMSG: it is no schema;
-	 * -EPERM: it does not go with the versions before; others with why. */
-	int (*schema_put)(void *ctx, const char *subject, uint32_t version, const char *format,
-			  const char *text, size_t len, uint64_t token, struct be_why *why);
+	/* id 0: the broker assigns one. format "": the text tells. -ENODATA: it is not whole yet;
+	 * -EBADMSG: it is no schema; -EPERM: it does not go with the versions before; others with
+	 * why. */
+	int (*schema_put)(void *ctx, const char *subject, uint32_t version, uint32_t id,
+			  const char *format, const char *text, size_t len, uint64_t token,
+			  struct be_why *why);
 	/* Whether that text may follow this version, as the subject's config has it. As above. */
 	int (*schema_check)(void *ctx, const char *subject, uint32_t version, const char *text,
 			    size_t len, struct be_why *why);
-	int (*schema_delete)(void *ctx, const char *subject, uint32_t version, uint64_t token,
-			     struct be_why *why);
+	/* Unless is_permanent, the version is soft-deleted: its id stays valid. */
+	int (*schema_delete)(void *ctx, const char *subject, uint32_t version, bool is_permanent,
+			     uint64_t token, struct be_why *why);
+	/* The first soft-deleted version from this serial on. *ret_subject has that version's
+	 * serial, and the name and permissions that its subject had. */
+	bool (*schema_deleted_from)(void *ctx, uint64_t serial, struct be_subject *ret_subject,
+				    struct be_schema *ret);
+	/* Permanently deletes a soft-deleted version. */
+	int (*schema_purge)(void *ctx, const char *subject, uint64_t serial, uint64_t token,
+			    struct be_why *why);
 
 	/* ---- Groups in a cluster ---- */
 	uint32_t node;	    /* this broker */

@@ -112,7 +112,7 @@ static int check_open(const struct where *w, int flags, const char **ret_why)
 		*ret_why = "a group's stream is for reading: records are appended to the topic";
 		return -EPERM;
 	}
-	if (writes && is_text(w->kind) && !is_control(w->kind)) {
+	if (writes && is_text(w->kind) && (!is_control(w->kind) || schema_file_is_deleted(w))) {
 		*ret_why = "this file is read only";
 		return -EPERM;
 	}

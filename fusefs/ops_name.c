@@ -519,7 +519,7 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 		fuse_reply_err(req, ESTALE);
 		return;
 	}
-	if (w.kind == NODE_SUBJECT) {
+	if (w.kind == NODE_SUBJECT || w.kind == NODE_SCHEMAS) {
 		schema_file_unlink(req, parent, &w, name);
 		return;
 	}

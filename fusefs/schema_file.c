@@ -11,22 +11,55 @@
 /* "orders/12.avro" */
 struct version_name {
 	char subject[NODE_NAME_MAX + 1];
-	uint32_t version;
-	const char *format; /* borrowed from the name; "": any */
+	uint32_t version, id; /* id 0: any */
+	const char *format;   /* borrowed from the name; "": any */
 };
 
-/* "12", "12.avro". False: it is no version's. */
+#define DELETED_LIST "@deleted"
+
+/* Takes a positive decimal number of at most max_len digits from the front of *text. 0: none. */
+static uint64_t take_number(const char **text, size_t max_len)
+{
+	const char *digits = *text;
+	size_t len = strspn(digits, "0123456789");
+
+	*text += len;
+	return len <= max_len && *digits != '0' && len ? strtoull(digits, NULL, 10) : 0;
+}
+
+/* Whether the suffix names an operation on a version, and not its format. */
+static bool is_operation(const char *suffix)
+{
+	return !strcmp(suffix, "check") || !strcmp(suffix, "purge");
+}
+
+/* "12", "12.avro", "12@4711". False: it is no version's. */
 static bool parse_version(const char *name, struct version_name *ret)
 {
-	size_t len = strspn(name, "0123456789");
+	bool has_id;
+	uint64_t id;
 
-	ret->format = name + len;
-	if (!len || len > 5 || *name == '0' || (name[len] && name[len] != '.'))
+	ret->version = (uint32_t)take_number(&name, 5);
+	has_id = *name == '@';
+	name += has_id;
+	id = has_id ? take_number(&name, 10) : 0;
+	ret->id = (uint32_t)id;
+	ret->format = name + (*name == '.');
+	if (!ret->version || (has_id && (!id || id > UINT32_MAX)) || (*name && *name != '.'))
 		return false;
-	ret->version = (uint32_t)strtoul(name, NULL, 10);
-	ret->format += *ret->format == '.';
-	return !name[len] || !strcmp(ret->format, "json") || !strcmp(ret->format, "avro") ||
-	       !strcmp(ret->format, "check");
+	return !*name || !strcmp(ret->format, "json") || !strcmp(ret->format, "avro") ||
+	       is_operation(ret->format);
+}
+
+/* Finds the soft-deleted version that "@SERIAL" names. */
+static bool find_deleted(struct fs *fs, const char *name, struct be_subject *ret_subject,
+			 struct be_schema *ret)
+{
+	uint64_t serial = *name++ == '@' ? take_number(&name, 19) : 0;
+
+	return serial && !*name &&
+	       fs->be.schema_deleted_from(fs->be.ctx, serial, ret_subject, ret) &&
+	       ret_subject->serial == serial;
 }
 
 /* The name of a node, whose version was parsed when it was made. */
@@ -45,8 +78,8 @@ static bool find_version(struct fs *fs, const char *subject, const struct versio
 			 struct be_schema *ret)
 {
 	return fs->be.schema_from(fs->be.ctx, subject, v->version, ret) &&
-	       ret->version == v->version &&
-	       (!*v->format || !strcmp(v->format, "check") || !strcmp(v->format, ret->format));
+	       ret->version == v->version && (!v->id || v->id == ret->id) &&
+	       (!*v->format || is_operation(v->format) || !strcmp(v->format, ret->format));
 }
 
 static int new_node(struct fs *fs, const char *subject, const char *name, enum node_kind kind,
@@ -65,6 +98,9 @@ int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name
 	struct be_subject s;
 	struct be_schema schema;
 
+	if (dir->kind == NODE_SCHEMAS &&
+	    (!strcmp(name, DELETED_LIST) || find_deleted(fs, name, &s, &schema)))
+		return node_new(fs, &(struct where){ .kind = NODE_SCHEMA }, NULL, name, ret_id);
 	if (dir->kind == NODE_SCHEMAS) {
 		if (!fs->be.subject_find(fs->be.ctx, name, &s))
 			return -ENOENT;
@@ -109,6 +145,11 @@ void schema_file_list(fuse_req_t req, struct listing *l, const struct where *w)
 		list_file(req, l, w->subject.name, "config", NODE_SUBJECT_CONFIG);
 }
 
+bool schema_file_is_deleted(const struct where *w)
+{
+	return w->kind == NODE_SCHEMA && *w->node->name == '@';
+}
+
 bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 {
 	struct be_subject s = w->subject;
@@ -116,7 +157,13 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 	struct version_name v;
 	int64_t ms;
 
-	if (w->kind == NODE_SCHEMA || w->kind == NODE_SUBJECT_CONFIG) {
+	if (schema_file_is_deleted(w)) {
+		if (!find_deleted(fs, w->node->name, &s, &schema))
+			return false;
+		/* Reading it took search permission on the subject's directory, too. */
+		s.mode &= (s.mode & 0111) << 2;
+		s.mode |= 0200; /* or rm would ask for confirmation */
+	} else if (w->kind == NODE_SCHEMA || w->kind == NODE_SUBJECT_CONFIG) {
 		const char *name = split(w->node->name, &v);
 
 		/* It may be gone by now. */
@@ -159,7 +206,7 @@ int schema_file_make(fuse_req_t req, const struct where *dir, const char *name, 
 			  next_version(fs, dir->subject.name));
 		return -EPERM;
 	}
-	r = strcmp(v.format, "check")
+	r = !is_operation(v.format)
 		    ? new_node(fs, dir->subject.name, name,
 			       is_config ? NODE_SUBJECT_CONFIG : NODE_SCHEMA, ret_id)
 		    : -ENOENT;
@@ -168,12 +215,33 @@ int schema_file_make(fuse_req_t req, const struct where *dir, const char *name, 
 	return r;
 }
 
+static int fill_deleted(struct fs *fs, const char *name, struct buf *out)
+{
+	struct be_subject s = { 0 };
+	struct be_schema schema;
+
+	if (strcmp(name, DELETED_LIST) != 0) {
+		if (!find_deleted(fs, name, &s, &schema))
+			return -ENOENT;
+		buf_put(out, schema.text, schema.len);
+		return buf_err(out);
+	}
+	while (fs->be.schema_deleted_from(fs->be.ctx, s.serial + 1, &s, &schema))
+		buf_printf(out, "id=%u subject=%s version=%u format=%s size=%zu serial=%llu\n",
+			   schema.id, s.name, schema.version, schema.format, (size_t)schema.len,
+			   (unsigned long long)s.serial);
+	return buf_err(out);
+}
+
 int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 {
 	struct be_schema schema;
 	struct version_name v;
-	const char *name = split(w->node->name, &v);
+	const char *name;
 
+	if (schema_file_is_deleted(w))
+		return fill_deleted(fs, w->node->name, out);
+	name = split(w->node->name, &v);
 	if (w->kind == NODE_SUBJECT_CONFIG)
 		return fs->be.subject_text(fs->be.ctx, v.subject, out);
 	if (!parse_version(name, &v) || !find_version(fs, v.subject, &v, &schema))
@@ -189,16 +257,26 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 {
 	struct fs *fs = fs_of(req);
 	const char *subject = dir->subject.name;
-	bool is_config = !strcmp(name, "config");
+	bool is_config = !strcmp(name, "config"), is_deleted = dir->kind == NODE_SCHEMAS, exists;
 	struct be_why why = { 0 };
+	struct be_subject deleted;
 	struct be_schema schema;
 	struct version_name v;
 	struct parked *p;
 	uint64_t token;
 	int r;
 
-	if (is_config ? !dir->subject.has_config
-		      : !parse_version(name, &v) || !find_version(fs, subject, &v, &schema)) {
+	if (is_deleted && !strcmp(name, DELETED_LIST)) {
+		fs_refuse(req, -EPERM, dir, name, "this is a list: remove schemas/@SERIAL instead");
+		return;
+	}
+	if (is_deleted)
+		exists = find_deleted(fs, name, &deleted, &schema);
+	else if (is_config)
+		exists = dir->subject.has_config;
+	else
+		exists = parse_version(name, &v) && find_version(fs, subject, &v, &schema);
+	if (!exists) {
 		/* It was there when this was asked first. */
 		fuse_reply_err(req, fs->relay && fs->relay->since_ms != INT64_MAX ? 0 : ENOENT);
 		return;
@@ -209,10 +287,13 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 	p->nodeid = parent;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	token = (uint64_t)(uintptr_t)p;
-	if (is_config)
+	if (is_deleted)
+		r = fs->be.schema_purge(fs->be.ctx, deleted.name, deleted.serial, token, &why);
+	else if (is_config)
 		r = fs->be.subject_config(fs->be.ctx, subject, NULL, 0, token, &why);
 	else
-		r = fs->be.schema_delete(fs->be.ctx, subject, v.version, token, &why);
+		r = fs->be.schema_delete(fs->be.ctx, subject, v.version, !strcmp(v.format, "purge"),
+					 token, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, &why);
 }
@@ -290,7 +371,8 @@ static int put_schema(struct fs *fs, struct handle *h, const char *data, size_t 
 		r = be->schema_check(be->ctx, v.subject, v.version, (char *)t->text.data,
 				     t->text.len, why);
 	else if (!r)
-		r = be->schema_put(be->ctx, v.subject, v.version, v.format, (char *)t->text.data,
+		r = be->schema_put(be->ctx, v.subject, v.version, v.id,
+				   is_operation(v.format) ? "" : v.format, (char *)t->text.data,
 				   t->text.len, token, why);
 	if (r == -EMSGSIZE && !*why->text)
 		snprintf(why->text, sizeof(why->text), "a schema has at most %u bytes",

@@ -24,6 +24,7 @@ bool registry_next(const struct buf *list, size_t *pos, struct registered *ret)
 		return false;
 	*ret = (struct registered){ .id = word_uint(text_value(line, "id")),
 				    .version = word_uint(text_value(line, "version")),
+				    .serial = word_uint(text_value(line, "serial")),
 				    .subject = text_value(line, "subject"),
 				    .format = text_value(line, "format") };
 	return true;
@@ -34,10 +35,78 @@ bool registry_is_of(const struct registered *s, const char *subject)
 	return word_is(s->subject, subject);
 }
 
-static bool read_list(struct request *q, struct buf *list)
+bool registry_is_set(const struct request *q, const char *name)
+{
+	const char *value = request_arg(q, name);
+
+	return value && !strcasecmp(value, "true");
+}
+
+bool registry_read_deleted(struct request *q, struct buf *list)
+{
+	struct refusal r = { 0 };
+
+	/* An older broker has no such file. */
+	if (mount_read(&q->http->mount, list, &r, "schemas/@deleted") || r.err == ENOENT)
+		return true;
+	q->refusal = r;
+	return registry_refuse(q, 0);
+}
+
+static bool read_live(struct request *q, struct buf *list)
 {
 	return mount_read(&q->http->mount, list, &q->refusal, "cluster/schemas") ||
 	       registry_refuse(q, 0);
+}
+
+/* By subject and version. A version number can be reused: its live or newest use comes first. */
+static int compare(const void *a, const void *b)
+{
+	const struct registered *x = a, *y = b;
+	int order = memcmp(x->subject.text, y->subject.text, MIN(x->subject.len, y->subject.len));
+
+	if (order)
+		return order;
+	if (x->subject.len != y->subject.len)
+		return x->subject.len < y->subject.len ? -1 : 1;
+	if (x->version != y->version)
+		return x->version < y->version ? -1 : 1;
+	return (x->serial - 1 < y->serial - 1) - (x->serial - 1 > y->serial - 1);
+}
+
+static bool sort_list(struct request *q, struct buf *list)
+{
+	size_t cnt = text_line_cnt(list), pos = 0;
+	struct registered *v = calloc(cnt + 1, sizeof(*v));
+	struct buf sorted;
+
+	if (!v)
+		return refuse(&q->refusal, ENOMEM, "not enough memory to list the schemas");
+	for (size_t i = 0; i < cnt; i++)
+		registry_next(list, &pos, &v[i]);
+	qsort(v, cnt, sizeof(*v), compare);
+	buf_init(&sorted);
+	for (size_t i = 0; i < cnt; i++)
+		buf_printf(&sorted, "id=%llu subject=%.*s version=%llu format=%.*s serial=%llu\n",
+			   (unsigned long long)v[i].id, (int)v[i].subject.len, v[i].subject.text,
+			   (unsigned long long)v[i].version, (int)v[i].format.len, v[i].format.text,
+			   (unsigned long long)v[i].serial);
+	free(v);
+	buf_fini(list);
+	*list = sorted;
+	return !buf_err(list) ||
+	       refuse(&q->refusal, ENOMEM, "not enough memory to list the schemas");
+}
+
+/* The versions that the request asks for, by subject and version. */
+static bool read_list(struct request *q, struct buf *list)
+{
+	bool is_only = registry_is_set(q, "deletedOnly");
+
+	if (!is_only && !read_live(q, list))
+		return false;
+	return (!is_only && !registry_is_set(q, "deleted")) ||
+	       (registry_read_deleted(q, list) && sort_list(q, list));
 }
 
 /* A number, or "latest", which clients call -1, too. */
@@ -56,16 +125,17 @@ static bool take_version(struct request *q, const char *text, uint64_t *ret)
 	return registry_refuse(q, REGISTRY_BAD_VERSION);
 }
 
-bool registry_find(struct request *q, const char *version, struct buf *list, struct registered *ret)
+static bool find_version(struct request *q, const char *version, bool is_query, struct buf *list,
+			 struct registered *ret)
 {
 	struct registered s, last = { 0 };
 	uint64_t wanted;
 	size_t pos = 0;
 
-	if (!take_version(q, version, &wanted) || !read_list(q, list))
+	if (!take_version(q, version, &wanted) || !(is_query ? read_list : read_live)(q, list))
 		return false;
 	while (registry_next(list, &pos, &s)) {
-		if (!registry_is_of(&s, q->name))
+		if (!registry_is_of(&s, q->name) || s.version == last.version)
 			continue;
 		last = s;
 		if (s.version == wanted)
@@ -82,8 +152,17 @@ bool registry_find(struct request *q, const char *version, struct buf *list, str
 	return registry_refuse(q, REGISTRY_NO_VERSION);
 }
 
+bool registry_find(struct request *q, const char *version, struct buf *list, struct registered *ret)
+{
+	return find_version(q, version, false, list, ret);
+}
+
 static bool read_text(struct request *q, const struct registered *s, struct buf *out)
 {
+	if (s->serial)
+		return mount_read(&q->http->mount, out, &q->refusal, "schemas/@%llu",
+				  (unsigned long long)s->serial) ||
+		       registry_refuse(q, REGISTRY_NO_VERSION);
 	return mount_read(&q->http->mount, out, &q->refusal, "schemas/%.*s/%llu",
 			  (int)s->subject.len, s->subject.text, (unsigned long long)s->version) ||
 	       registry_refuse(q, REGISTRY_NO_VERSION);
@@ -124,7 +203,7 @@ void registry_comma(struct buf *out)
 /* Those that have a version. Others are directories of schemas/, too, and may have a config. */
 bool call_subject_list(struct request *q, struct answer *a)
 {
-	const char *prefix = request_arg(q, "subjectPrefix"), *only = request_arg(q, "deletedOnly");
+	const char *prefix = request_arg(q, "subjectPrefix");
 	struct word last = { .text = "" };
 	struct registered s;
 	size_t pos = 0, len;
@@ -139,8 +218,7 @@ bool call_subject_list(struct request *q, struct answer *a)
 	buf_init(&list);
 	good = read_list(q, &list);
 	buf_put_str(&a->body, "[");
-	/* Deleted ones are gone. */
-	while (good && !(only && !strcasecmp(only, "true")) && registry_next(&list, &pos, &s)) {
+	while (good && registry_next(&list, &pos, &s)) {
 		bool is_known =
 			s.subject.len == last.len && !memcmp(s.subject.text, last.text, last.len);
 
@@ -159,15 +237,17 @@ bool call_version_list(struct request *q, struct answer *a)
 {
 	struct registered s;
 	struct buf list;
+	uint64_t last = 0;
 	size_t pos = 0;
 	bool good;
 
 	buf_init(&list);
-	good = registry_find(q, "latest", &list, &s);
+	good = find_version(q, "latest", true, &list, &s);
 	buf_put_str(&a->body, "[");
 	while (good && registry_next(&list, &pos, &s)) {
-		if (!registry_is_of(&s, q->name))
+		if (!registry_is_of(&s, q->name) || s.version == last)
 			continue;
+		last = s.version;
 		registry_comma(&a->body);
 		buf_printf(&a->body, "%llu", (unsigned long long)s.version);
 	}
@@ -185,7 +265,7 @@ static bool answer_version(struct request *q, struct answer *a,
 	bool good;
 
 	buf_init(&list);
-	good = registry_find(q, q->more, &list, &s) && put(q, &s, &a->body);
+	good = find_version(q, q->more, true, &list, &s) && put(q, &s, &a->body);
 	buf_fini(&list);
 	return good;
 }
@@ -225,19 +305,36 @@ static bool refuse_id(struct request *q)
 	return registry_refuse(q, REGISTRY_NO_SCHEMA);
 }
 
-bool call_schema_get(struct request *q, struct answer *a)
+/* Answers with the first version in the list that has the id and can be read. */
+static bool answer_id(struct request *q, const struct buf *list, struct buf *out)
 {
 	struct registered s;
-	struct buf list;
 	size_t pos = 0;
+
+	while (find_id(q, list, &pos, &s)) {
+		q->refusal = (struct refusal){ 0 };
+		buf_reset(out);
+		buf_put_str(out, "{");
+		if (put_schema(q, &s, out))
+			return true;
+	}
+	return false;
+}
+
+/* Live versions are tried first, so that a concurrent soft delete cannot hide the id. */
+bool call_schema_get(struct request *q, struct answer *a)
+{
+	struct buf live, deleted;
 	bool good;
 
-	buf_init(&list);
-	buf_put_str(&a->body, "{");
-	good = read_list(q, &list) && (find_id(q, &list, &pos, &s) || refuse_id(q)) &&
-	       put_schema(q, &s, &a->body);
-	buf_fini(&list);
-	return good;
+	buf_init(&live);
+	buf_init(&deleted);
+	good = read_live(q, &live) &&
+	       (answer_id(q, &live, &a->body) ||
+		(registry_read_deleted(q, &deleted) && answer_id(q, &deleted, &a->body)));
+	buf_fini(&live);
+	buf_fini(&deleted);
+	return good || (!q->refusal.status && refuse_id(q));
 }
 
 bool call_schema_versions(struct request *q, struct answer *a)

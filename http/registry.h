@@ -18,14 +18,20 @@ enum registry_code {
 	REGISTRY_BAD_SCHEMA = 42201,
 	REGISTRY_BAD_VERSION = 42202,
 	REGISTRY_BAD_LEVEL = 42203,
+	REGISTRY_NOT_PERMITTED = 42205,
 };
 
-/* A line of cluster/schemas. */
+/* A line of cluster/schemas, or of schemas/@deleted. */
 struct registered {
 	uint64_t id, version;
+	uint64_t serial;	     /* of a soft-deleted version; otherwise 0 */
 	struct word subject, format; /* borrowed */
 };
 
+/* Whether the query has name=true. */
+bool registry_is_set(const struct request *q, const char *name);
+/* Appends the lines of the soft-deleted versions, oldest deletion first. */
+bool registry_read_deleted(struct request *q, struct buf *list);
 /* The next line at *pos. */
 bool registry_next(const struct buf *list, size_t *pos, struct registered *ret);
 /* Whether it is of the subject in the path. */

@@ -4,6 +4,7 @@
 #include "http/calls.h"
 #include "http/registry.h"
 
+#include "daemon/base/limits.h"
 #include "daemon/base/name.h"
 
 #include <errno.h>
@@ -17,6 +18,8 @@
 struct sent {
 	struct buf schema;
 	bool is_json; /* else Avro */
+	/* Requested by an import from another registry; 0: not requested. */
+	uint64_t id, version;
 };
 
 static bool take_type(struct scan *s, struct sent *ret)
@@ -41,6 +44,20 @@ static bool take_references(struct scan *s)
 			    "has to stand in it");
 }
 
+/* Clients send null, 0 or -1 for a number that they leave to the registry. Anything else that is
+ * not a number up to max yields UINT64_MAX. */
+static void take_requested(struct scan *s, uint64_t max, uint64_t *ret)
+{
+	struct scan_value value;
+
+	*ret = 0;
+	if (!scan_value(s, &value) || value.type == SCAN_NULL ||
+	    (value.type == SCAN_NUMBER && value.len == 2 && !memcmp(value.text, "-1", 2)))
+		return;
+	if (value.type != SCAN_NUMBER || !scan_uint(&value, max, ret))
+		*ret = UINT64_MAX;
+}
+
 /* What else clients send (metadata, rules) says nothing here. */
 static bool take_sent(struct request *q, struct sent *ret)
 {
@@ -55,6 +72,10 @@ static bool take_sent(struct request *q, struct sent *ret)
 			take_type(&s, ret);
 		else if (scan_is(&name, "references"))
 			take_references(&s);
+		else if (scan_is(&name, "id"))
+			take_requested(&s, SCHEMA_IMPORT_ID_MAX, &ret->id);
+		else if (scan_is(&name, "version"))
+			take_requested(&s, SCHEMA_VERSION_MAX, &ret->version);
 		else if (!scan_is(&name, "schema"))
 			scan_value(&s, &value);
 		else if (scan_value(&s, &value) && value.type == SCAN_STRING)
@@ -125,21 +146,52 @@ static void unmake_subject(struct request *q, bool is_new)
 		mount_rmdir(&q->http->mount, &ignored, "schemas/%s", q->name);
 }
 
+static bool refuse_import(struct request *q)
+{
+	q->refusal.status = 422;
+	return registry_refuse(q, REGISTRY_NOT_PERMITTED);
+}
+
+static bool check_requested(struct request *q, const struct sent *sent)
+{
+	if (!sent->id || (sent->id != UINT64_MAX && sent->version != UINT64_MAX))
+		return true;
+	refuse_http(&q->refusal, 422, "id must be an integer up to %u, and version one up to %u",
+		    SCHEMA_IMPORT_ID_MAX, SCHEMA_VERSION_MAX);
+	return refuse_import(q);
+}
+
+/* A requested version applies only together with a requested id. */
+static bool write_version(struct request *q, const struct sent *sent, uint64_t next)
+{
+	char id[24] = "";
+
+	if (sent->id)
+		snprintf(id, sizeof(id), "@%llu", (unsigned long long)sent->id);
+	q->refusal = (struct refusal){ 0 };
+	return mount_make(&q->http->mount, &sent->schema, &q->refusal, "schemas/%s/%llu%s.%s",
+			  q->name,
+			  (unsigned long long)(sent->id && sent->version ? sent->version : next),
+			  id, sent->is_json ? "json" : "avro");
+}
+
 static bool register_next(struct request *q, const struct sent *sent, struct buf *list,
 			  struct registered *ret)
 {
-	const struct mount *m = &q->http->mount;
 	uint64_t last;
 
 	for (unsigned i = 0; i < TRIES_MAX; i++) {
 		if (!find_same(q, sent, list, ret, &last))
 			return false;
-		if (ret->id)
+		if (ret->id && (!sent->id || sent->id == ret->id))
 			return true;
-		q->refusal = (struct refusal){ 0 };
-		if (!mount_make(m, &sent->schema, &q->refusal, "schemas/%s/%llu.%s", q->name,
-				(unsigned long long)last + 1, sent->is_json ? "json" : "avro") &&
-		    q->refusal.err != EEXIST && q->refusal.err != ESTALE)
+		/* The broker rejects an id that conflicts with the text. */
+		if (write_version(q, sent, last + 1) || q->refusal.err == ESTALE)
+			continue;
+		if (sent->id &&
+		    (q->refusal.err == EINVAL || (q->refusal.err == EEXIST && sent->version)))
+			return refuse_import(q);
+		if (q->refusal.err != EEXIST)
 			return refuse_change(q);
 	}
 	return registry_refuse(q, 0);
@@ -153,7 +205,7 @@ bool call_schema_register(struct request *q, struct answer *a)
 	struct buf list;
 
 	buf_init(&list);
-	good = take_sent(q, &sent) && make_subject(q, &is_new) &&
+	good = take_sent(q, &sent) && check_requested(q, &sent) && make_subject(q, &is_new) &&
 	       register_next(q, &sent, &list, &s);
 	if (good)
 		buf_printf(&a->body, "{\"id\":%llu}\n", (unsigned long long)s.id);
@@ -232,56 +284,107 @@ bool call_schema_check(struct request *q, struct answer *a)
 	return good;
 }
 
-/* Registries have two steps, the second with ?permanent=true. Here it is gone with the first. */
-static bool is_second_step(const struct request *q)
-{
-	const char *permanent = request_arg(q, "permanent");
-
-	return permanent && !strcmp(permanent, "true");
-}
-
-bool call_subject_delete(struct request *q, struct answer *a)
+/* Deletes a live version softly or permanently, or purges a soft-deleted one. */
+static bool delete_version(struct request *q, const struct registered *s, bool is_permanent)
 {
 	const struct mount *m = &q->http->mount;
+
+	if (s->serial)
+		return mount_unlink(m, &q->refusal, "schemas/@%llu", (unsigned long long)s->serial);
+	return mount_unlink(m, &q->refusal, "schemas/%s/%llu%s", q->name,
+			    (unsigned long long)s->version, is_permanent ? ".purge" : "");
+}
+
+/* Deletes the subject's versions that are in the list, and sets their numbers in `deleted`. */
+static bool delete_listed(struct request *q, const struct buf *list, bool is_permanent,
+			  uint8_t *deleted, bool *has_deleted)
+{
+	struct registered s;
+
+	for (size_t pos = 0; registry_next(list, &pos, &s);) {
+		if (!registry_is_of(&s, q->name) || s.version > SCHEMA_VERSION_MAX)
+			continue;
+		if (!delete_version(q, &s, is_permanent))
+			return false;
+		deleted[s.version / 8] |= (uint8_t)(1U << s.version % 8);
+		*has_deleted = true;
+	}
+	return true;
+}
+
+/* Registries require a soft delete before a permanent one. Here that step is optional. */
+bool call_subject_delete(struct request *q, struct answer *a)
+{
+	bool is_permanent = registry_is_set(q, "permanent"), has_deleted = false, good;
+	uint8_t deleted[SCHEMA_VERSION_MAX / 8 + 1] = { 0 };
 	struct registered s;
 	struct buf list;
-	size_t pos = 0;
-	bool good;
 
 	buf_init(&list);
-	good = registry_find(q, "latest", &list, &s);
+	if (registry_find(q, "latest", &list, &s))
+		good = delete_listed(q, &list, is_permanent, deleted, &has_deleted) &&
+		       mount_rmdir(&q->http->mount, &q->refusal, "schemas/%s", q->name);
+	else
+		good = is_permanent && q->refusal.code == REGISTRY_NO_SUBJECT;
+	if (good && is_permanent) {
+		q->refusal = (struct refusal){ 0 };
+		buf_reset(&list);
+		good = registry_read_deleted(q, &list) &&
+		       delete_listed(q, &list, true, deleted, &has_deleted);
+	}
+	buf_fini(&list);
+	if (!good && has_deleted)
+		refusal_set_partial(&q->refusal);
+	if (!good)
+		return registry_refuse(q, (enum registry_code)q->refusal.code);
 	buf_put_str(&a->body, "[");
-	while (good && registry_next(&list, &pos, &s)) {
-		if (!registry_is_of(&s, q->name))
+	for (unsigned version = 1; version <= SCHEMA_VERSION_MAX; version++) {
+		if (!(deleted[version / 8] >> version % 8 & 1))
 			continue;
-		good = mount_unlink(m, &q->refusal, "schemas/%s/%llu", q->name,
-				    (unsigned long long)s.version);
 		registry_comma(&a->body);
-		buf_printf(&a->body, "%llu", (unsigned long long)s.version);
+		buf_printf(&a->body, "%u", version);
 	}
 	buf_put_str(&a->body, "]\n");
-	good = good && mount_rmdir(m, &q->refusal, "schemas/%s", q->name);
+	return true;
+}
+
+/* Version numbers are reused after a delete. This purges the soft-deleted version that has this
+ * number and id or, if id is 0, the one with this number that was deleted last. */
+static bool purge_version(struct request *q, uint64_t version, uint64_t id)
+{
+	struct registered s, found = { 0 };
+	struct buf list;
+	bool good;
+
+	q->refusal = (struct refusal){ 0 };
+	buf_init(&list);
+	good = registry_read_deleted(q, &list);
+	for (size_t pos = 0; good && registry_next(&list, &pos, &s);)
+		if (registry_is_of(&s, q->name) && s.version == version && (!id || s.id == id))
+			found = s;
+	good = good && (!found.serial || delete_version(q, &found, true));
 	buf_fini(&list);
-	if (good || (q->refusal.code == REGISTRY_NO_SUBJECT && is_second_step(q)))
-		return true;
-	return registry_refuse(q, (enum registry_code)q->refusal.code);
+	if (!good && id)
+		refusal_set_partial(&q->refusal);
+	return good;
 }
 
 bool call_version_delete(struct request *q, struct answer *a)
 {
+	bool is_permanent = registry_is_set(q, "permanent"), good;
 	struct registered s = { 0 };
 	struct buf list;
-	bool good;
 
 	buf_init(&list);
-	good = registry_find(q, q->more, &list, &s) &&
-	       mount_unlink(&q->http->mount, &q->refusal, "schemas/%s/%llu", q->name,
-			    (unsigned long long)s.version);
+	good = registry_find(q, q->more, &list, &s) && delete_version(q, &s, is_permanent);
 	buf_fini(&list);
-	if (!good && !(q->refusal.status == 404 && is_second_step(q)))
+	if (!good && is_permanent && q->refusal.status == 404) {
+		s = (struct registered){ .version = strtoull(q->more, NULL, 10) };
+		good = true;
+	}
+	if (!good || (is_permanent && !purge_version(q, s.version, s.id)))
 		return registry_refuse(q, (enum registry_code)q->refusal.code);
-	buf_printf(&a->body, "%llu\n",
-		   good ? (unsigned long long)s.version : strtoull(q->more, NULL, 10));
+	buf_printf(&a->body, "%llu\n", (unsigned long long)s.version);
 	return true;
 }
 
@@ -345,5 +448,5 @@ bool call_compatibility_delete(struct request *q, struct answer *a)
 	if (!good)
 		return false;
 	q->refusal = (struct refusal){ 0 };
-	return call_compatibility_get(q, a);
+	return call_compatibility_get(q, a) || refusal_set_done(&q->refusal);
 }

@@ -89,11 +89,21 @@ struct metadata_group {
 /* A version of a subject. */
 struct metadata_schema {
 	uint32_t version;
-	uint32_t id;	/* the same for the same text, whatever the subject; never used again */
+	uint32_t id;	/* the same for the same text in all subjects; never assigned again */
 	uint8_t format; /* as daemon/schema/schema.h numbers them */
 	int64_t created_ms;
+	uint64_t hash; /* of format and text: an import may reuse a permanently deleted id */
 	uint32_t len;
 	char text[];
+};
+
+/* A soft-deleted version. It outlives its subject, so that stored records can still be decoded. */
+struct metadata_deleted {
+	uint64_t serial; /* the index of the command that deleted it */
+	char subject[TOPIC_NAME_MAX + 1];
+	uint32_t uid, gid; /* of the subject at that time, like the mode */
+	uint16_t mode;
+	struct metadata_schema *schema; /* owned */
 };
 
 struct metadata_subject {
@@ -195,6 +205,8 @@ const struct metadata_schema *metadata_schema_from(const struct metadata_subject
 						   uint32_t version);
 /* The newest; NULL: there is none. */
 const struct metadata_schema *metadata_last_schema(const struct metadata_subject *s);
+/* Soft-deleted versions in the order of serials: the first from this serial on, or NULL. */
+const struct metadata_deleted *metadata_deleted_from(const struct metadata *md, uint64_t serial);
 /* Brokers by node id; and in the order of node ids, NULL beyond the last. */
 const struct metadata_broker *metadata_find_broker(const struct metadata *md, uint32_t node);
 const struct metadata_broker *metadata_broker_at(const struct metadata *md, uint32_t idx);

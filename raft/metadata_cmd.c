@@ -228,15 +228,18 @@ static void put_subject(struct buf *out, const struct metadata_cmd *cmd)
 		buf_put_u8(out, cmd->perms_mask);
 		put_owner(out, cmd);
 	}
-	if (cmd->kind < METADATA_SCHEMA_PUT)
-		return;
-	buf_put_le32(out, cmd->schema_version);
-	if (cmd->kind == METADATA_SCHEMA_DELETE)
+	if (cmd->kind == METADATA_SCHEMA_PURGE)
+		buf_put_le64(out, cmd->deleted_serial);
+	else if (cmd->kind >= METADATA_SCHEMA_PUT)
+		buf_put_le32(out, cmd->schema_version);
+	if (!metadata_kind_has_schema(cmd->kind))
 		return;
 	buf_put_le32(out, cmd->before_id);
 	buf_put_u8(out, cmd->format);
 	buf_put_le32(out, cmd->schema_len);
 	buf_put(out, cmd->schema, cmd->schema_len);
+	if (cmd->kind == METADATA_SCHEMA_IMPORT)
+		buf_put_le32(out, cmd->schema_id);
 }
 
 /* Commands of clusters. */
@@ -330,8 +333,7 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 	case METADATA_SUBJECT_DELETE:
 	case METADATA_SUBJECT_CONFIG:
 	case METADATA_SUBJECT_PERMS:
-	case METADATA_SCHEMA_PUT:
-	case METADATA_SCHEMA_DELETE:
+	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
 		put_subject(out, cmd);
 		break;
 	}
@@ -418,15 +420,18 @@ static int get_subject(struct cursor *c, struct metadata_cmd *cmd)
 	}
 	if (cmd->compatibility > METADATA_COMPATIBILITY_MAX)
 		return -EPROTONOSUPPORT;
-	if (cmd->kind < METADATA_SCHEMA_PUT)
-		return 0;
-	cmd->schema_version = cur_get_le32(c);
-	if (cmd->kind == METADATA_SCHEMA_DELETE)
+	if (cmd->kind == METADATA_SCHEMA_PURGE)
+		cmd->deleted_serial = cur_get_le64(c);
+	else if (cmd->kind >= METADATA_SCHEMA_PUT)
+		cmd->schema_version = cur_get_le32(c);
+	if (!metadata_kind_has_schema(cmd->kind))
 		return 0;
 	cmd->before_id = cur_get_le32(c);
 	cmd->format = cur_get_u8(c);
 	cmd->schema_len = cur_get_le32(c);
 	cmd->schema = cur_get(c, cmd->schema_len);
+	if (cmd->kind == METADATA_SCHEMA_IMPORT)
+		cmd->schema_id = cur_get_le32(c);
 	return c->err || (cmd->format && cmd->format <= METADATA_FORMAT_MAX) ? 0 : -EPROTONOSUPPORT;
 }
 
@@ -490,8 +495,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 	case METADATA_SUBJECT_DELETE:
 	case METADATA_SUBJECT_CONFIG:
 	case METADATA_SUBJECT_PERMS:
-	case METADATA_SCHEMA_PUT:
-	case METADATA_SCHEMA_DELETE:
+	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
 		return get_subject(c, cmd);
 	}
 	return -EPROTONOSUPPORT;
@@ -586,6 +590,12 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		return "schema-put";
 	case METADATA_SCHEMA_DELETE:
 		return "schema-delete";
+	case METADATA_SCHEMA_SOFT_DELETE:
+		return "schema-soft-delete";
+	case METADATA_SCHEMA_PURGE:
+		return "schema-purge";
+	case METADATA_SCHEMA_IMPORT:
+		return "schema-import";
 	}
 	return "unknown";
 }
@@ -597,7 +607,12 @@ const uint8_t *metadata_cmd_id(const struct metadata_cmd *cmd)
 
 bool metadata_kind_is_subject(enum metadata_kind kind)
 {
-	return kind >= METADATA_SUBJECT_CREATE && kind <= METADATA_SCHEMA_DELETE;
+	return kind >= METADATA_SUBJECT_CREATE && kind <= METADATA_SCHEMA_IMPORT;
+}
+
+bool metadata_kind_has_schema(enum metadata_kind kind)
+{
+	return kind == METADATA_SCHEMA_PUT || kind == METADATA_SCHEMA_IMPORT;
 }
 
 bool metadata_kind_is_group(enum metadata_kind kind)

@@ -36,6 +36,9 @@
  *   SCHEMA_PUT      str8 subject, u32 version, u32 id of the version before or 0, u8 format,
  *                   u32 length, text
  *   SCHEMA_DELETE   str8 subject, u32 version
+ *   SCHEMA_SOFT_DELETE  likewise
+ *   SCHEMA_PURGE    str8 subject, u64 serial of the soft-deleted version
+ *   SCHEMA_IMPORT   as SCHEMA_PUT, then u32 id
  *
  * A change is str8 setting, u8 reset, i64 value, u16 length and text.
  *
@@ -88,8 +91,11 @@ enum metadata_kind {
 	METADATA_SUBJECT_CONFIG,
 	METADATA_SUBJECT_PERMS,
 	METADATA_SCHEMA_PUT,
-	METADATA_SCHEMA_DELETE,
-	METADATA_KIND_LAST = METADATA_SCHEMA_DELETE,
+	METADATA_SCHEMA_DELETE,	     /* permanent */
+	METADATA_SCHEMA_SOFT_DELETE, /* the version leaves its subject, and its id stays valid */
+	METADATA_SCHEMA_PURGE,	     /* permanently deletes a soft-deleted version */
+	METADATA_SCHEMA_IMPORT,	     /* SCHEMA_PUT with an id that the caller chose */
+	METADATA_KIND_LAST = METADATA_SCHEMA_IMPORT,
 };
 
 /* Who forwarded a command, and which of its commands it is. A number is never used twice. */
@@ -162,6 +168,8 @@ struct metadata_cmd {
 	uint8_t format;		 /* as daemon/schema/schema.h numbers them */
 	const char *schema;	 /* borrowed */
 	uint32_t schema_len;
+	uint32_t schema_id;	 /* SCHEMA_IMPORT */
+	uint64_t deleted_serial; /* SCHEMA_PURGE */
 };
 
 static_assert(GROUP_NAME_MAX <= TOPIC_NAME_MAX, "struct metadata_cmd.name has room for both");
@@ -184,6 +192,8 @@ MUST_CHECK int metadata_cmd_decode(const void *data, size_t len, struct metadata
 const char *metadata_kind_name(enum metadata_kind kind);
 /* Whether it is a command on subjects and their schemas, which are called by name. */
 bool metadata_kind_is_subject(enum metadata_kind kind);
+/* Whether the command registers a schema, and so carries its text. */
+bool metadata_kind_has_schema(enum metadata_kind kind);
 /* Whether it is a command on groups: group_id counts, not topic_id. */
 bool metadata_kind_is_group(enum metadata_kind kind);
 /* The one of the two ids that counts. */

@@ -34,6 +34,9 @@
  *   of version 5, which is written only where there are subjects, or were:
  *   all of version 4, and behind it what metadata_subject.c says
  *
+ *   of version 6, which is written only while there are soft-deleted schemas:
+ *   all of version 5, then those schemas (see metadata_subject.c)
+ *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -51,6 +54,7 @@
 #define SNAPSHOT_VERSION_CLUSTER 3
 #define SNAPSHOT_VERSION_JOBS 4
 #define SNAPSHOT_VERSION_SUBJECTS 5
+#define SNAPSHOT_VERSION_DELETED 6
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -148,6 +152,8 @@ static bool has_jobs(const struct metadata *md)
 
 static uint32_t version_of(const struct metadata *md)
 {
+	if (md->deleted_cnt)
+		return SNAPSHOT_VERSION_DELETED;
 	if (metadata_has_subjects(md))
 		return SNAPSHOT_VERSION_SUBJECTS;
 	if (!md->is_cluster && !md->members.cnt)
@@ -228,6 +234,8 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 		put_cluster(out, version, md);
 	if (version >= SNAPSHOT_VERSION_SUBJECTS)
 		metadata_put_subjects(out, md);
+	if (version >= SNAPSHOT_VERSION_DELETED)
+		metadata_put_deleted(out, md);
 	if (out->err)
 		return;
 	buf_set_le64(out, start + 8, out->len - start - SNAPSHOT_HEAD_LEN);
@@ -543,7 +551,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_SUBJECTS)
+	if (version > SNAPSHOT_VERSION_DELETED)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||
@@ -582,6 +590,8 @@ int metadata_decode(const void *data, size_t len, struct metadata **ret)
 		err = get_cluster(&c, version, md);
 	if (!err && version >= SNAPSHOT_VERSION_SUBJECTS)
 		err = metadata_get_subjects(&c, md);
+	if (!err && version >= SNAPSHOT_VERSION_DELETED)
+		err = metadata_get_deleted(&c, md);
 	if (!err && (c.err || cur_left(&c) || !have_disks(md) ||
 		     (version == SNAPSHOT_VERSION_JOBS && !has_jobs(md))))
 		err = -EBADMSG;

@@ -27,9 +27,11 @@ struct metadata_forwarder {
 struct metadata {
 	uint8_t cluster_id[16];
 	uint64_t applied_index, applied_term, generation;
-	struct catalog topics, groups;	 /* own what stands in them */
-	struct catalog subjects;	 /* likewise */
-	uint32_t schema_id;		 /* the last that was given to one */
+	struct catalog topics, groups;	  /* own what stands in them */
+	struct catalog subjects;	  /* likewise */
+	uint32_t schema_id;		  /* the highest so far */
+	struct metadata_deleted *deleted; /* soft-deleted versions, in the order of serials */
+	uint32_t deleted_cnt;
 	uint32_t schema_bytes;		 /* of all texts */
 	struct metadata_broker *brokers; /* in order of node ids */
 	uint32_t broker_cnt;
@@ -96,6 +98,8 @@ void metadata_free_subjects(struct metadata *md);
 bool metadata_has_subjects(const struct metadata *md);
 void metadata_put_subjects(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_subjects(struct cursor *c, struct metadata *md);
+void metadata_put_deleted(struct buf *out, const struct metadata *md);
+MUST_CHECK int metadata_get_deleted(struct cursor *c, struct metadata *md);
 
 /* ---- Clusters: metadata_replica.c ---- */
 

@@ -47,6 +47,8 @@ static_assert(ATOMIC_WRITE_MAX == 255 * 4096, "255 pages");
 /* Subjects of schemas, and their versions: SUBJECT/N is a name in the mount, too. */
 #define SUBJECT_CNT_MAX (1U << 16)
 #define SCHEMA_VERSION_MAX 65535U
+/* Clients hold ids in an int32. An imported id leaves room for the ids assigned after it. */
+#define SCHEMA_IMPORT_ID_MAX 2000000000U
 /* One schema, and all together: each broker has them in memory and in its snapshots. */
 #define SCHEMA_LEN_MAX (512U * 1024U)
 #define SCHEMA_BYTES_MAX (32U * 1024U * 1024U)

@@ -19,7 +19,7 @@ ROUTES = (
     ("POST", "consumer-groups", {"group_id": "g"}),
     ("PATCH", "consumer-groups/g", {"config": {"commit": "manual"}}),
     ("POST", "consumer-groups/g/offsets",
-     {"offsets": [{"topic": "t", "partition": 0, "offset": 1}]}),
+     {"topic": "t", "partitions": [{"partition": 0, "offset": 1}]}),
     ("POST", "consumer-groups/g/seek", {"topic": "t", "position": "earliest"}),
     ("POST", "/subjects/s/versions", SCHEMA),
     ("POST", "/subjects/s", SCHEMA),

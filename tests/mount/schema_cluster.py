@@ -33,3 +33,10 @@ with Cluster() as cluster:
     one.wait_ready()
     assert_eq(b"true", one.read("schemas/order/2"))
     one.append("topics/t/1", b'"two"\n')
+    # A soft-deleted version is readable on every mount, until one of them purges it.
+    os.unlink(two.path("schemas/long/1"))
+    name = "schemas/@" + one.read("schemas/@deleted").decode().split("serial=")[1].strip()
+    for node in cluster:
+        assert node.read(name) == text
+    os.unlink(three.path(name))
+    assert_eq([b""] * 3, [node.read("schemas/@deleted") for node in cluster])

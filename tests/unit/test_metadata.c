@@ -385,6 +385,7 @@ static struct metadata_cmd random_cmd(void)
 				    .compatibility = (uint8_t)dice(METADATA_COMPATIBILITY_MAX + 1),
 				    .schema_version = dice(4),
 				    .before_id = dice(3),
+				    .schema_id = dice(4),
 				    .format = (uint8_t)(1 + dice(2)),
 				    .schema = "{}",
 				    .schema_len = dice(3) };

@@ -175,6 +175,47 @@ static void test_a_snapshot_has_subjects(void **state)
 	metadata_free(got);
 }
 
+static void test_a_soft_deleted_id_survives_a_snapshot(void **state)
+{
+	struct metadata *md = fresh(), *got = NULL;
+	struct metadata_cmd cmd = subject_cmd("s", METADATA_SCHEMA_SOFT_DELETE);
+	const struct metadata_deleted *d;
+	struct buf b;
+
+	assert_int_equal(tell(md, "s", METADATA_SUBJECT_CREATE), 0);
+	assert_int_equal(put(md, "s", 1, "{}"), 0);
+	cmd.schema_version = 1;
+	assert_int_equal(apply(md, &cmd), 0);
+	assert_int_equal(apply(md, &cmd), -ENOENT);
+	/* The same text has the same id, and deleting it again adds no entry. */
+	assert_int_equal(put(md, "s", 1, "{}"), 0);
+	assert_int_equal(id_of(md, "s", 1), 1);
+	assert_int_equal(apply(md, &cmd), 0);
+	assert_int_equal(tell(md, "s", METADATA_SUBJECT_DELETE), 0);
+
+	buf_init(&b);
+	metadata_encode(md, &b);
+	assert_int_equal(metadata_decode(b.data, b.len, &got), 0);
+	d = metadata_deleted_from(got, 0);
+	assert_string_equal(d->subject, "s");
+	assert_int_equal(d->mode, 0750);
+	assert_int_equal(d->schema->id, 1);
+	assert_memory_equal(d->schema->text, "{}", 2);
+	assert_null(metadata_deleted_from(got, d->serial + 1));
+
+	/* Without soft-deleted schemas the snapshot has the previous format again. */
+	cmd = subject_cmd("s", METADATA_SCHEMA_PURGE);
+	cmd.deleted_serial = d->serial;
+	assert_int_equal(apply(md, &cmd), 0);
+	assert_int_equal(apply(md, &cmd), -ENOENT);
+	buf_reset(&b);
+	metadata_encode(md, &b);
+	assert_int_equal(b.data[4], 5);
+	buf_fini(&b);
+	metadata_free(md);
+	metadata_free(got);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -183,6 +224,7 @@ int main(void)
 		cmocka_unit_test(test_a_text_has_one_id),
 		cmocka_unit_test(test_a_schema_that_a_topic_needs_stays),
 		cmocka_unit_test(test_a_snapshot_has_subjects),
+		cmocka_unit_test(test_a_soft_deleted_id_survives_a_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
