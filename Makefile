@@ -97,7 +97,8 @@ daemon_SRC := daemon/config.c daemon/covered.c daemon/options.c daemon/metalog.c
 	daemon/notify.c daemon/reload.c daemon/round.c daemon/supervisor.c \
 	daemon/loop.c daemon/walk.c daemon/offline.c daemon/producers.c daemon/producers_log.c \
 	daemon/transactions.c daemon/transactions_commit.c daemon/transactions_load.c \
-	daemon/transactions_record.c daemon/schemas.c daemon/producers_owner.c \
+	daemon/transactions_record.c \
+	daemon/transactions_sequence.c daemon/schemas.c daemon/producers_owner.c \
 	daemon/producers_json.c daemon/producers_refused.c \
 	daemon/transactions_kept.c daemon/transactions_owner.c \
 	daemon/verify.c daemon/verify_segment.c daemon/verify_files.c daemon/dump.c \

@@ -3,6 +3,7 @@
 
 #include "daemon/base/hash.h"
 #include "daemon/base/log.h"
+#include "daemon/base/producer_id.h"
 #include "daemon/net/tcp.h"
 #include "daemon/store/copy.h"
 
@@ -543,7 +544,8 @@ void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *r
 		ret->seed = (uint64_t)b->now_ms;
 	/* No other life of any broker has this one, nor has it after its directory was wiped. */
 	b->parts->sender = (int64_t)((uint64_t)(c->self.node & ~NET_MOUNT_BIT) << 32 |
-				     (ret->seed & UINT32_MAX));
+				     (ret->seed & UINT32_MAX)) &
+			   PRODUCER_ID_INTERNAL_MASK;
 }
 
 /* Records were lost in this life, and no registration that the others know has said so. */

@@ -3,6 +3,7 @@
 #include "daemon/base/clock.h"
 #include "daemon/base/hash.h"
 #include "daemon/base/log.h"
+#include "daemon/base/producer_id.h"
 #include "daemon/cluster.h"
 
 #include <errno.h>
@@ -320,7 +321,7 @@ int producers_begin(struct producers *all, struct producer *p)
 
 	if (r)
 		return r;
-	p->s.number &= INT64_MAX;
+	p->s.number &= PRODUCER_ID_INTERNAL_MASK;
 	producers_on_seen(p);
 	p->s.safe = p->mark = p->s.at;
 	r = producers_write_record(all, p, false);

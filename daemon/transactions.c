@@ -265,6 +265,10 @@ void txn_drop(struct transactions *all, struct txn_session *s)
 	s->be.bytes = 0;
 	s->state = TXN_NONE;
 	list_remove(&s->link);
+	if (s->id && txn_is_kafka(s->id, s->be.session))
+		txn_sequences_on_end(&s->sequences);
+	else
+		txn_sequences_fini(&s->sequences);
 	if (s->id) {
 		s->id->be.bytes = 0;
 		s->id->be.changed_ms = all->b->now_ms;
@@ -295,11 +299,11 @@ static int wait_for_commit(void *ctx, uint64_t token)
 	return -EINPROGRESS;
 }
 
-/* What is being committed goes on. */
-static void end(struct transactions *all, struct txn_session *s)
+void txn_end(struct transactions *all, struct txn_session *s)
 {
 	if (s->state != TXN_COMMITTING)
 		txn_drop(all, s);
+	txn_sequences_fini(&s->sequences);
 	s->be.deleted = true;
 	if (s->be.serial)
 		serials_remove(&all->serials, s->be.serial);
@@ -318,7 +322,7 @@ static struct txn_session *begin_session(struct transactions *all, struct txn_id
 	if (!s)
 		return NULL;
 	if (id->session)
-		end(all, id->session);
+		txn_end(all, id->session);
 	list_init(&s->link);
 	list_init(&s->parts);
 	list_init(&s->be.files);
@@ -395,7 +399,7 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 	struct txn_session *s;
 
 	/* Of several open files only the last one's session goes on. */
-	if (!id || number < id->session_cnt)
+	if (!id || number < id->session_cnt || number == id->sequenced_session)
 		return -ESTALE;
 	if (id->commit_cnt)
 		return -EINPROGRESS;
@@ -404,6 +408,7 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 		return -ENOMEM;
 	s->be.refs++;
 	s->be.turn = turn;
+	s->has_lost_sequences = turn;
 	if (turn && (id->done_session != number || id->done_turn != turn))
 		s->err = -ECONNABORTED;
 	snprintf(s->why, sizeof(s->why), "%s",
@@ -418,7 +423,7 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 static void end_session(void *ctx, struct be_transaction *t)
 {
 	if (txn_session_of(t)->id)
-		end(transactions_of(ctx), txn_session_of(t));
+		txn_end(transactions_of(ctx), txn_session_of(t));
 }
 
 /* ---- Transactions ---- */
@@ -484,6 +489,38 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 	return 0;
 }
 
+static bool is_block_taken(const struct transactions *all, uint64_t block)
+{
+	for (uint32_t i = 0; i < all->id_cnt; i++)
+		if (all->ids[i]->session_cnt >> PRODUCER_ID_BLOCK_BITS == block)
+			return true;
+	return false;
+}
+
+/* The search starts at a random block, so that an id that was removed and created again does not
+ * repeat its numbers. The next session persists the choice. */
+static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
+{
+	const uint64_t block_cnt = PRODUCER_ID_TRANSACTIONAL_MIN >> PRODUCER_ID_BLOCK_BITS;
+	struct transactions *all = transactions_of(ctx);
+	struct txn_session *s = txn_session_of(t);
+	uint64_t idx;
+	int r;
+
+	if (!s->id)
+		return check_session(s, why);
+	if (s->id->session_cnt >= PRODUCER_ID_TRANSACTIONAL_MIN)
+		return 0;
+	r = disk_random(all->b->disk, &idx, sizeof(idx));
+	if (r)
+		return r;
+	while (is_block_taken(all, block_cnt + idx % block_cnt))
+		idx++;
+	s->id->session_cnt = (block_cnt + idx % block_cnt) << PRODUCER_ID_BLOCK_BITS;
+	s->id->new_end = 0;
+	return 0;
+}
+
 /* Ends a transaction that its program has not ended. */
 static void end_by(struct transactions *all, struct txn_session *s, int err)
 {
@@ -530,6 +567,7 @@ void transactions_backend(struct backend *ret)
 	ret->transaction_end = end_session;
 	ret->transaction_check = txn_check;
 	ret->transaction_begin = begin;
+	ret->transaction_reserve = reserve;
 	ret->transaction_abort = abort_it;
 	ret->transaction_prepare = txn_prepare;
 	ret->transaction_commit = txn_commit;
@@ -623,7 +661,7 @@ void txn_clear(struct transactions *all)
 		struct txn_id *id = all->ids[all->id_cnt - 1];
 
 		if (id->session)
-			end(all, id->session);
+			txn_end(all, id->session);
 		take_out(all, id);
 	}
 }

@@ -19,7 +19,7 @@
 #include "daemon/broker.h"
 
 /* Tokens of store_fsync() that are a transaction's have this bit; pointers never do. Alone it is
- * that of a sync that nobody waits for. */
+ * that of a sync that belongs to no intent. */
 #define TRANSACTIONS_TOKEN 8U
 /* Tokens of part_wait() that are a transaction's have this bit. */
 #define TRANSACTIONS_PART_TOKEN 4U

@@ -95,9 +95,11 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 	}
 	if (only) {
 		r = disk_random(all->b->disk, &c.number, sizeof(c.number));
-		c.number = (c.number & INT64_MAX) | 1;
+		/* The index of each part is added to it, and the sum has to stay in the range. */
+		c.number = (c.number & PRODUCER_ID_INTERNAL_MASK >> 1) | 1;
 	}
-	if (only && only->kind == TXN_RECORDS && only->link.prev == &s->parts && !all->b->cluster) {
+	if (only && only->kind == TXN_RECORDS && only->link.prev == &s->parts &&
+	    !txn_persists_outcome(all, s->id, t->session)) {
 		c.topic = only->topic->serial;
 		c.partition = only->part->number;
 		c.from = part_view(only->part)->end;
@@ -334,6 +336,16 @@ static int write_intent(struct transactions *all, const struct txn_intent *i)
 	return batch_end(all, &b, r);
 }
 
+/* Once the intent is removed, only the id's record tells what was committed last. */
+static int write_outcome(struct transactions *all, const struct txn_intent *i)
+{
+	struct txn_id *id = txn_find(all, i->name);
+
+	if (!id || !txn_persists_outcome(all, id, id->done_session))
+		return 0;
+	return txn_write_id(all, id, false);
+}
+
 /* Removes those parts that are on stable storage, or were never appended; and all of it behind the
  * last one. */
 static int remove_parts(struct transactions *all, struct txn_intent *i,
@@ -350,8 +362,10 @@ static int remove_parts(struct transactions *all, struct txn_intent *i,
 			batch_put(&b, i, p->idx, NULL);
 		left += !p->is_removed && !is_over(p);
 	}
-	if (!r && !left)
+	if (!r && !left) {
+		r = write_outcome(all, i);
 		batch_put(&b, i, 0, NULL);
+	}
 	r = batch_end(all, &b, r);
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
@@ -464,9 +478,10 @@ void transactions_on_synced(struct transactions *all, uint64_t token)
 	struct txn_intent *i =
 		(struct txn_intent *)(uintptr_t)(token & ~(uint64_t)TRANSACTIONS_TOKEN);
 
-	if (!i)
-		return;
-	txn_finish(all, i);
+	if (i)
+		txn_finish(all, i);
+	else if (all)
+		txn_wake(all);
 }
 
 /* The transaction is as it was. */
@@ -497,6 +512,7 @@ static struct txn_intent *intent_new(struct transactions *all, struct txn_sessio
 		free(i);
 		return NULL;
 	}
+	snprintf(i->name, sizeof(i->name), "%.*s", TOPIC_NAME_MAX, s->id->be.name);
 	i->number = c->number;
 	i->token = token;
 	i->due_ms = INT64_MAX;
@@ -537,7 +553,6 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 		return give_back(all, i, r);
 	}
 	list_put(&all->intents, &i->link);
-	snprintf(i->name, sizeof(i->name), "%.*s", TOPIC_NAME_MAX, s->id->be.name);
 	s->id->done_session = s->be.session;
 	s->id->done_turn = s->be.turn;
 	s->state = TXN_COMMITTING;

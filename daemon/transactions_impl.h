@@ -4,7 +4,8 @@
  *
  *   key     u8 version (1), u8 type; ID (2): the name; PART (3): u32 slot, u32 index
  *   ID      u8 version (1), u64 serial, u64 last serial, u64 sessions, u32 uid, gid, mode,
- *           i64 made; u64 session, u64 turn: of what an intent has committed last
+ *           i64 made; u64 session, u64 turn: of what an intent has committed last;
+ *           u64 session: the last one that accepted batches of a Kafka producer
  *   PART 0  u8 version (1), u64 session, u64 turn, the name: begins an intent
  *   PART n  u8 version (1), u8 kind, u64 number, 16 id, u32 partition, i64 from, u32 count,
  *           entries
@@ -20,9 +21,11 @@
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
 #define TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
 
+#include "daemon/base/producer_id.h"
 #include "daemon/coordinator.h"
 #include "daemon/groups/group_record.h"
 #include "daemon/transactions.h"
+#include "daemon/transactions_sequence.h"
 
 /* A batch of a transaction that is longer ends there, and another one begins. */
 #define TXN_BATCH_BYTES MIB
@@ -76,10 +79,6 @@ struct txn_part {
 	struct buf value; /* as the record has it */
 	struct buf lines; /* of OFFSETS, as they were written: what a commit checks again */
 	uint32_t cnt;
-	/* What the producer that has numbered its records has sent to the partition, and what comes
-	 * next; -1: none has. */
-	int64_t producer;
-	uint32_t first, next;
 	uint32_t idx;
 	int64_t end;	 /* it was appended, before that offset; -1: not yet */
 	bool is_removed; /* from the intent: it is on stable storage */
@@ -102,6 +101,8 @@ struct txn_session {
 	int64_t deadline_ms, timeout_ms;
 	struct list parts;
 	int64_t late_ms; /* since when offsets wait for records that are not here yet; 0: none do */
+	struct txn_sequences sequences;
+	bool has_lost_sequences; /* it ran transactions under another broker process */
 	/* Until the next begin. */
 	int err;
 	char why[200];
@@ -124,6 +125,9 @@ struct txn_id {
 	 * before that offset. */
 	uint64_t committed;
 	int64_t begun_end;
+	/* The last session that accepted batches of a Kafka producer. Its sequence numbers are lost
+	 * with this process, so no other process resumes it. */
+	uint64_t sequenced_session;
 };
 
 /* A commit from its intent on. */
@@ -192,12 +196,30 @@ static inline struct txn_session *txn_session_of(struct be_transaction *t)
 	return CONTAINER_OF(t, struct txn_session, be);
 }
 
+/* Whether that session of the id belongs to a Kafka producer. */
+static inline bool txn_is_kafka(const struct txn_id *id, uint64_t session)
+{
+	return session >= PRODUCER_ID_TRANSACTIONAL_MIN ||
+	       (session && session == id->sequenced_session);
+}
+
+/* Whether the log tells at all times if the session's last transaction was committed. A new
+ * coordinator needs that, and so does a Kafka producer, which retries a commit after any crash.
+ * Every commit then has an intent, and every begin first clears the id's record of the last one. */
+static inline bool txn_persists_outcome(const struct transactions *all, const struct txn_id *id,
+					uint64_t session)
+{
+	return all->b->cluster || txn_is_kafka(id, session);
+}
+
 /* transactions.c */
 struct txn_id *txn_find(const struct transactions *all, const char *name);
 /* One that is not there yet. NULL: no memory. */
 struct txn_id *txn_add(struct transactions *all, const char *name);
 /* What the session keeps is gone: it was committed, or is dropped. */
 void txn_drop(struct transactions *all, struct txn_session *s);
+/* Ends the session. A commit that is in progress continues. */
+void txn_end(struct transactions *all, struct txn_session *s);
 void txn_part_free(struct transactions *all, struct txn_part *p);
 void txn_unref(void *ctx, struct be_transaction *t);
 /* As backend.transaction_check. */
@@ -260,7 +282,7 @@ MUST_CHECK int txn_keep(struct transactions *all, uint64_t token);
 /* When it is to be looked at what is under way. */
 int64_t txn_due(const struct transactions *all, int64_t mono_ms);
 /* What begins now is not taken for what was committed before, by the next owner neither.
- * -EINPROGRESS: others do not have that yet. */
+ * -EINPROGRESS: that is not replicated yet, or on a single broker not synced. */
 MUST_CHECK int txn_begin_anew(struct transactions *all, struct txn_id *id);
 /* The id's next session is written down. -EINPROGRESS: others do not have that yet. */
 MUST_CHECK int txn_new_session(struct transactions *all, struct txn_id *id);

@@ -4,7 +4,6 @@
 #include "daemon/transactions_impl.h"
 
 #include "daemon/store/json_text.h"
-#include "replication/senders.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -36,9 +35,6 @@ static struct txn_part *part_for(struct txn_session *s, struct be_partition *p)
 	part = calloc(1, sizeof(*part));
 	if (!part)
 		return NULL;
-	part->producer = last ? last->producer : -1;
-	part->first = last ? last->first : 0;
-	part->next = last ? last->next : 0;
 	part->kind = TXN_RECORDS;
 	part->part = p;
 	part->topic = p->topic;
@@ -99,34 +95,45 @@ static int grown(struct transactions *all, struct txn_session *s, struct txn_par
 	return 0;
 }
 
-/* 0: they are new. -EALREADY: the transaction has them, whichever broker's mount they came through.
- * -ERANGE: neither, so some that belong between are missing. */
-static int look(const struct txn_session *s, const struct be_partition *p,
-		const struct be_numbered *n, uint32_t cnt, struct be_why *why)
+/* The first batch of a Kafka producer in its session. Correctness does not depend on the record: it
+ * only lets the producer learn of a lost session before it sends another transaction. */
+static int mark_sequenced(struct transactions *all, struct txn_session *s, struct be_why *why)
 {
-	const struct txn_part *last = last_for(s, p);
-
-	if (!last || n->producer < 0 || n->producer != last->producer || n->sequence == last->next)
+	if (s->has_lost_sequences) {
+		snprintf(why->text, sizeof(why->text),
+			 "the producer's sequence numbers were lost with the previous coordinator: "
+			 "start a new session");
+		txn_end(all, s);
+		return -ESTALE;
+	}
+	if (s->id->sequenced_session == s->be.session)
 		return 0;
-	if (sequence_diff(n->sequence, last->first) >= 0 &&
-	    sequence_diff(n->sequence + cnt, last->next) <= 0)
-		return -EALREADY;
-	snprintf(
-		why->text, sizeof(why->text),
-		"the producer's next record for partition %u is number %u, and these begin with %u",
-		p->number, last->next, n->sequence);
-	return -ERANGE;
+	s->id->sequenced_session = s->be.session;
+	/* A transaction is open, so the session's last one is not committed. */
+	s->id->done_session = 0;
+	return txn_write_id(all, s->id, false);
 }
 
-static void count(struct txn_part *part, const struct be_numbered *n, uint32_t cnt)
+/* As txn_sequence_check(), whichever mount the batch came through. A Kafka producer starts each
+ * partition at 0. In other sessions, the first batch of each transaction sets the start. */
+static int check_sequence(struct transactions *all, struct txn_session *s,
+			  const struct txn_batch *b, struct txn_sequence **ret, struct be_why *why)
 {
-	part->cnt += cnt;
-	if (n->producer < 0)
-		return;
-	if (n->producer != part->producer)
-		part->first = n->sequence;
-	part->producer = n->producer;
-	part->next = (n->sequence + cnt) & SEQUENCE_MASK;
+	bool is_kafka = txn_is_kafka(s->id, s->be.session) || b->producer == (int64_t)s->be.session;
+	int r = is_kafka ? mark_sequenced(all, s, why) : 0;
+
+	if (!r)
+		r = txn_sequences_get(&s->sequences, b, is_kafka ? 0 : b->sequence, ret);
+	if (r)
+		return r;
+	r = txn_sequence_check(*ret, b);
+	if (r == -ERANGE)
+		snprintf(
+			why->text, sizeof(why->text),
+			"the producer's next record for partition %u is number %u, and these begin "
+			"with %u",
+			b->partition, (*ret)->next, b->sequence);
+	return r;
 }
 
 static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
@@ -134,14 +141,21 @@ static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
 		  const struct be_numbered *n, struct be_why *why)
 {
 	struct txn_session *s = txn_session_of(t);
+	const struct txn_batch b = { .topic = p->topic->name,
+				     .topic_serial = p->topic->serial,
+				     .partition = p->number,
+				     .producer = n->producer,
+				     .sequence = n->sequence,
+				     .cnt = cnt };
+	struct txn_sequence *sequence = NULL;
 	struct txn_part *part;
 	size_t old_len;
 	int r = txn_check(ctx, t, why);
 
 	if (!r)
 		r = part_check(p, why);
-	if (!r)
-		r = look(s, p, n, cnt, why);
+	if (!r && n->producer >= 0)
+		r = check_sequence(transactions_of(ctx), s, &b, &sequence, why);
 	if (r)
 		return r == -EALREADY ? 0 : r;
 	part = part_for(s, p);
@@ -152,9 +166,12 @@ static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
 		txn_record_put(&part->value, &recs[i]);
 	txn_lines_put(&part->value, iov, iov_cnt);
 	r = grown(transactions_of(ctx), s, part, &part->value, old_len, why);
-	if (!r)
-		count(part, n, cnt);
-	return r;
+	if (r)
+		return r;
+	part->cnt += cnt;
+	if (sequence)
+		txn_sequence_put(sequence, &b);
+	return 0;
 }
 
 static int append_records(void *ctx, struct be_transaction *t, struct be_partition *p,

@@ -47,6 +47,7 @@ int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end)
 		buf_put_le64(b, (uint64_t)id->created_ms);
 		buf_put_le64(b, id->done_session);
 		buf_put_le64(b, id->done_turn);
+		buf_put_le64(b, id->sequenced_session);
 		r = buf_err(b);
 		rec.value = b->data;
 		rec.value_len = (uint32_t)b->len;
@@ -91,6 +92,7 @@ static int load_id(struct transactions *all, const char *name, const struct reco
 		id->done_session = cur_get_le64(&c);
 		id->done_turn = cur_get_le64(&c);
 	}
+	id->sequenced_session = cur_left(&c) ? cur_get_le64(&c) : 0;
 	return c.err;
 }
 
@@ -323,7 +325,15 @@ int txn_read(struct transactions *all, struct be_partition *home)
 {
 	int r = load_all(all, home);
 
-	return r ? r : number_ids(all);
+	if (!r)
+		r = number_ids(all);
+	for (uint32_t i = 0; !r && i < all->id_cnt; i++) {
+		struct txn_id *id = all->ids[i];
+
+		if (txn_persists_outcome(all, id, id->done_session))
+			id->committed = id->done_session;
+	}
+	return r;
 }
 
 int txn_load(struct transactions *all, char *sentence)

@@ -106,7 +106,7 @@ int txn_begin_anew(struct transactions *all, struct txn_id *id)
 	int r;
 
 	id->committed = 0;
-	if (!all->b->cluster)
+	if (!txn_persists_outcome(all, id, id->session->be.session))
 		return 0;
 	r = txn_home(all, &home);
 	if (!r && done) {
@@ -117,7 +117,13 @@ int txn_begin_anew(struct transactions *all, struct txn_id *id)
 		else
 			id->begun_end = part_written(home);
 	}
-	return r || part_is_copied(home, id->begun_end) ? r : -EINPROGRESS;
+	if (r)
+		return r;
+	if (all->b->cluster)
+		return part_is_copied(home, id->begun_end) ? 0 : -EINPROGRESS;
+	if (id->begun_end <= home->log->synced.next_offset)
+		return 0;
+	return store_fsync(all->b->store, home->log, all->b->now_ms, TRANSACTIONS_TOKEN);
 }
 
 int txn_late(const struct transactions *all, struct txn_session *s, int r)
@@ -280,7 +286,6 @@ static void be_late(struct transactions *all, struct txn_intent *i, const struct
 
 static void go_on(struct transactions *all, struct txn_intent *i, int64_t mono_ms)
 {
-	struct txn_id *id;
 	bool all_over = true;
 
 	if (mono_ms < i->due_ms)
@@ -301,9 +306,7 @@ static void go_on(struct transactions *all, struct txn_intent *i, int64_t mono_m
 	}
 	if (!i->done_ms)
 		txn_done(all, i);
-	/* The next owner is to know what was committed last, also without the intent. */
-	id = txn_find(all, i->name);
-	if ((!id || !txn_write_id(all, id, false)) && !txn_remove_all(all, i))
+	if (!txn_remove_all(all, i))
 		txn_intent_free(all, i);
 	else
 		i->due_ms = mono_ms + RETRY_MS;
@@ -467,8 +470,6 @@ int transactions_take_over(struct transactions *all, char *sentence)
 	r = txn_home(all, &home);
 	if (!r)
 		r = txn_read(all, home);
-	for (uint32_t i = 0; i < all->id_cnt; i++)
-		all->ids[i]->committed = all->ids[i]->done_session;
 	if (!r)
 		r = take_intents(all);
 	part_may_block(all->b->parts, was);

@@ -260,6 +260,8 @@ struct backend {
 	/* timeout_ms 0: the default. */
 	int (*transaction_begin)(void *ctx, struct be_transaction *s, int64_t timeout_ms,
 				 struct be_why *why);
+	/* Later sessions of the id get numbers that no other id has: daemon/base/producer_id.h. */
+	int (*transaction_reserve)(void *ctx, struct be_transaction *s, struct be_why *why);
 	/* Of the present transaction. by_other: not by the program whose it is, which is told. */
 	int (*transaction_abort)(void *ctx, struct be_transaction *t, const struct be_caller *c,
 				 bool by_other, struct be_why *why);

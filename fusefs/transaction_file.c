@@ -170,12 +170,12 @@ int transaction_file_resume(struct fs *fs, struct handle *h)
 
 /* ---- Commands ---- */
 
-enum command { COMMAND_BEGIN, COMMAND_COMMIT, COMMAND_ABORT };
+enum command { COMMAND_BEGIN, COMMAND_COMMIT, COMMAND_ABORT, COMMAND_RESERVE };
 
 static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_timeout_ms,
 		 struct be_why *why)
 {
-	static const char *const words[] = { "begin", "commit", "abort" };
+	static const char *const words[] = { "begin", "commit", "abort", "reserve" };
 	char text[80], word[16], setting[64], rest;
 	long long ms = 0;
 	int n = -1;
@@ -196,7 +196,7 @@ static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_t
 		return 0;
 	}
 	snprintf(why->text, sizeof(why->text),
-		 "one write is one of: begin, begin timeout.ms=N, commit, abort");
+		 "one write is one of: begin, begin timeout.ms=N, commit, abort, reserve");
 	return -EINVAL;
 }
 
@@ -334,6 +334,10 @@ static void command(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char
 	switch (what) {
 	case COMMAND_COMMIT:
 		commit(req, ino, h, len);
+		return;
+	case COMMAND_RESERVE:
+		reply(req, h, len, fs->be.transaction_reserve(fs->be.ctx, h->transaction, &why),
+		      &why);
 		return;
 	case COMMAND_BEGIN:
 		r = fs->be.transaction_begin(fs->be.ctx, h->transaction, timeout_ms, &why);

@@ -19,9 +19,12 @@ mode_t transaction_file_mode(const struct where *w)
 
 	switch (w->kind) {
 	case NODE_TRANSACTION:
+		return S_IFDIR | bits;
 	case NODE_TRANSACTION_TOPICS:
 	case NODE_TRANSACTION_OFFSETS:
-		return S_IFDIR | bits;
+		/* The files below have the mode of their topic or group. Adding to a transaction
+		 * also requires write permission on the id, so only its writers may enter. */
+		return S_IFDIR | (bits & (0666 | (bits & 0222) >> 1));
 	case NODE_TRANSACTION_CONTROL:
 		return S_IFREG | (bits & 0666);
 	default:

@@ -30,6 +30,9 @@ static_assert(ATOMIC_WRITE_MAX == 255 * 4096, "255 pages");
 #define TOPIC_DIR_MAX 272
 #define TOPIC_CNT_MAX (1U << 16)
 #define PARTITION_CNT_MAX (1U << 16)
+/* Pairs of partition and producer whose sequence numbers one transactional session tracks: all
+ * partitions of the largest topic. */
+#define TRANSACTION_SEQUENCES_MAX PARTITION_CNT_MAX
 /* The same for consumer groups, whose names may be parts of topics' names (GROUP.dlq), for the ids
  * of their members, and for instances. */
 #define GROUP_NAME_MAX TOPIC_NAME_MAX

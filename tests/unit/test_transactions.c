@@ -94,11 +94,60 @@ static void test_lines_and_records(void **state)
 	buf_fini(&b);
 }
 
+/* Checks a batch and, if it comes next, adds it. */
+static int offer(struct txn_sequences *all, struct txn_batch b, uint32_t start)
+{
+	struct txn_sequence *s;
+	int r;
+
+	assert_int_equal(txn_sequences_get(all, &b, start, &s), 0);
+	r = txn_sequence_check(s, &b);
+	if (!r)
+		txn_sequence_put(s, &b);
+	return r;
+}
+
+static void test_sequences_wrap(void **state)
+{
+	struct txn_batch last = { .topic = "t", .sequence = INT32_MAX - 1, .cnt = 3 };
+	struct txn_batch next = { .topic = "t", .sequence = 1, .cnt = 1 };
+	struct txn_batch overlapping = { .topic = "t", .sequence = 1, .cnt = 2 };
+	struct txn_sequences all = { 0 };
+
+	assert_int_equal(offer(&all, last, last.sequence), 0);
+	assert_int_equal(offer(&all, next, 0), 0);
+	assert_int_equal(offer(&all, last, 0), -EALREADY);
+	assert_int_equal(offer(&all, overlapping, 0), -ERANGE);
+	txn_sequences_on_end(&all);
+	assert_int_equal(offer(&all, next, 0), -ERANGE);
+	txn_sequences_fini(&all);
+}
+
+static void test_sequences_are_per_partition(void **state)
+{
+	struct txn_sequences all = { 0 };
+
+	for (uint32_t sequence = 0; sequence < 3; sequence++)
+		for (uint32_t i = 0; i < 100; i++) {
+			struct txn_batch b = { .topic = i % 2 ? "a" : "b",
+					       .partition = i / 2 * 7 % 50,
+					       .sequence = sequence + 1,
+					       .cnt = 1 };
+
+			assert_int_equal(offer(&all, b, 0), -ERANGE);
+			b.sequence = sequence;
+			assert_int_equal(offer(&all, b, 0), 0);
+		}
+	txn_sequences_fini(&all);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_keys),
 		cmocka_unit_test(test_lines_and_records),
+		cmocka_unit_test(test_sequences_wrap),
+		cmocka_unit_test(test_sequences_are_per_partition),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
