@@ -167,7 +167,7 @@ unit_daemon_TESTS := tests/unit/test_config.c tests/unit/test_covered.c \
 	tests/unit/test_transactions.c
 unit_client_TESTS := tests/unit/test_scan.c
 unit_kafka_TESTS := tests/unit/test_kafka_group.c tests/unit/test_sequence.c \
-	tests/unit/test_subscriber.c
+	tests/unit/test_subscriber.c tests/unit/test_error.c
 # These are linked with all layers.
 sim_TESTS := tests/sim/model_plog.c tests/sim/model_groups.c tests/sim/model_raft.c \
 	tests/sim/model_replica.c

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -179,9 +180,19 @@ static int open_at(const struct mount *m, int flags, struct refusal *r, const ch
 {
 	int64_t begin_ms = mount_now_ms();
 	int fd = open(full, flags | O_CLOEXEC, 0666);
+	int err = errno;
 
+	/* The directory may have been empty because the mount was restarting. */
+	if (fd < 0 && err == ENOENT) {
+		if (!mount_answers(m, r))
+			return -1;
+		if (is_there(m, rel, strlen(rel))) {
+			fd = open(full, flags | O_CLOEXEC, 0666);
+			err = errno;
+		}
+	}
 	if (fd < 0)
-		mount_refuse(m, r, errno, begin_ms, rel);
+		mount_refuse(m, r, err, begin_ms, rel);
 	return fd;
 }
 
@@ -251,6 +262,17 @@ bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r
 
 	PUT_PATH(m, full, rel, path);
 	return write_at(m, O_CREAT, text, r, full, rel);
+}
+
+bool mount_permits(const struct mount *m, int mode, struct refusal *r, const char *path, ...)
+{
+	int64_t begin_ms = mount_now_ms();
+	char full[PATH_MAX], *rel;
+
+	PUT_PATH(m, full, rel, path);
+	/* The C library's fallback would check the user of the process, not that of the thread. */
+	return !syscall(SYS_faccessat2, AT_FDCWD, full, mode, AT_EACCESS) ||
+	       mount_refuse(m, r, errno, begin_ms, rel);
 }
 
 bool mount_unlink(const struct mount *m, struct refusal *r, const char *path, ...)

@@ -27,6 +27,10 @@ int mount_open(const struct mount *m, int flags, struct refusal *r, const char *
 /* Appends all that a file holds. */
 bool mount_read(const struct mount *m, struct buf *out, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(4, 5);
+/* Whether the user of this thread has the permissions in mode (R_OK, W_OK). A gateway asks before
+ * it serves a request from a descriptor or from state that an earlier request left behind. */
+bool mount_permits(const struct mount *m, int mode, struct refusal *r, const char *path, ...)
+	PRINTF_LIKE(4, 5);
 /* One write. */
 bool mount_write(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		 ...) PRINTF_LIKE(4, 5);

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 /* Kinds of what has settings. */
 #define RESOURCE_TOPIC 2
@@ -32,12 +33,19 @@ static void change_refuse(struct change *c, int error, const char *sentence)
 	refuse(&c->refusal, EINVAL, "%s", sentence);
 }
 
-/* How a call on the mount has ended. */
+/* Records the result of a call that changes something. */
 static void change_end(struct change *c, bool is_done)
 {
 	if (!is_done)
-		c->error =
-			c->refusal.err == EINVAL ? ERROR_INVALID_CONFIG : error_of(c->refusal.err);
+		c->error = c->refusal.err == EINVAL ? ERROR_INVALID_CONFIG
+						    : error_of_change(c->refusal.err);
+}
+
+/* Records the result of a call that only reads. */
+static void change_read(struct change *c, bool is_done)
+{
+	if (!is_done)
+		c->error = error_of(c->refusal.err);
 }
 
 static const char *why(const struct change *c)
@@ -162,18 +170,23 @@ void call_delete_topics(struct call *q)
 	out_tags(q);
 }
 
-static void grow(struct call *q, struct change *c, int32_t cnt)
+static void grow(struct call *q, struct change *c, int32_t cnt, bool only_checks)
 {
 	const struct mount *m = &q->kafka->mount;
 	struct buf line;
 	struct topic t;
 
 	if (!topic_read(m, c->topic, &t, &c->refusal)) {
-		change_end(c, false);
+		change_read(c, false);
 		return;
 	}
 	if (cnt <= t.cnt) {
 		change_refuse(c, ERROR_INVALID_PARTITIONS, "a topic has only ever more partitions");
+	} else if (only_checks && cnt > (int32_t)PARTITION_CNT_MAX) {
+		change_refuse(c, ERROR_INVALID_CONFIG,
+			      "the number of partitions exceeds the limit");
+	} else if (only_checks) {
+		change_read(c, mount_permits(m, W_OK, &c->refusal, "topics/%s/config", c->topic));
 	} else {
 		buf_init(&line);
 		buf_printf(&line, "num.partitions=%d\n", cnt);
@@ -183,28 +196,41 @@ static void grow(struct call *q, struct change *c, int32_t cnt)
 	topic_fini(&t);
 }
 
+/* Parses one topic of CreatePartitions and returns its name. */
+static struct word in_growth(struct call *q, struct change *c, int32_t *ret_part_cnt)
+{
+	struct word name = in_text(q);
+
+	*ret_part_cnt = in_i32(q);
+	change_begin(c, name);
+	for (int32_t left = in_cnt(q); left > 0 && !q->in.err; left--) {
+		change_refuse(c, ERROR_INVALID_REQUEST, "the cluster places partitions itself");
+		for (int32_t k = in_cnt(q); k > 0 && !q->in.err; k--)
+			in_i32(q);
+		in_tags(q);
+	}
+	in_tags(q);
+	return name;
+}
+
 void call_create_partitions(struct call *q)
 {
-	int32_t cnt = in_cnt(q);
+	int32_t cnt = in_cnt(q), part_cnt;
+	struct call topics = *q; /* reads them a second time, as in call_create_topics() */
+	struct change c;
+	bool only_checks;
 
+	for (int32_t i = 0; i < cnt && !q->in.err; i++)
+		in_growth(q, &c, &part_cnt);
+	in_i32(q); /* the timeout */
+	only_checks = in_i8(q);
 	out_i32(q, 0);
 	out_cnt(q, cnt);
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
-		struct word name = in_text(q);
-		int32_t part_cnt = in_i32(q);
-		struct change c;
+		struct word name = in_growth(&topics, &c, &part_cnt);
 
-		change_begin(&c, name);
-		for (int32_t left = in_cnt(q); left > 0 && !q->in.err; left--) {
-			change_refuse(&c, ERROR_INVALID_REQUEST,
-				      "the cluster places partitions itself");
-			for (int32_t k = in_cnt(q); k > 0 && !q->in.err; k--)
-				in_i32(q);
-			in_tags(q);
-		}
-		in_tags(q);
-		if (!c.error && !q->in.err)
-			grow(q, &c, part_cnt);
+		if (!c.error)
+			grow(q, &c, part_cnt, only_checks);
 		out_text(q, name);
 		out_error(q, c.error);
 		out_str(q, why(&c));
@@ -229,7 +255,7 @@ static void delete_records(struct call *q, struct change *c, int32_t partition, 
 			   (long long)offset);
 	if (!mount_write(m, &line, &c->refusal, "cluster/control")) {
 		c->error = c->refusal.err == EINVAL ? ERROR_OFFSET_OUT_OF_RANGE
-						    : error_of(c->refusal.err);
+						    : error_of_change(c->refusal.err);
 	} else if (topic_read(m, c->topic, &t, &c->refusal)) {
 		p = topic_part(&t, partition);
 		*ret_start = p ? p->start : -1;
@@ -354,8 +380,8 @@ void call_describe_configs(struct call *q)
 		if (kind == RESOURCE_TOPIC)
 			change_begin(&c, name);
 		if (kind == RESOURCE_TOPIC && !c.error)
-			change_end(&c, mount_read(&q->kafka->mount, &text, &c.refusal,
-						  "topics/%s/config", c.topic));
+			change_read(&c, mount_read(&q->kafka->mount, &text, &c.refusal,
+						   "topics/%s/config", c.topic));
 		out_error(q, c.error);
 		out_str(q, why(&c));
 		out_i8(q, kind);
@@ -439,8 +465,8 @@ void call_alter_configs(struct call *q)
 			change_refuse(&c, ERROR_INVALID_REQUEST,
 				      "settings cannot be checked without setting them");
 		if (!c.error)
-			change_end(&c, mount_read(m, &settings, &c.refusal, "topics/%s/config",
-						  c.topic));
+			change_read(&c, mount_read(m, &settings, &c.refusal, "topics/%s/config",
+						   c.topic));
 		in_settings(&resources, &c, &settings, &lines);
 		if (!c.error && lines.len)
 			change_end(&c,

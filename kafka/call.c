@@ -322,6 +322,7 @@ bool call_do(struct call *q, const void *data, size_t len)
 	}
 	q->is_flexible = q->version >= api->flexible;
 	q->is_silent = false;
+	*q->taps->permitted = 0;
 	if (q->key != API_VERSIONS) {
 		in_tags(q);
 		out_tags(q); /* the answer's header has them, too, but for that one */

@@ -22,6 +22,7 @@ struct groups;
 struct sequences;
 struct subscribers;
 struct transactions;
+struct user;
 struct users;
 
 /* What all connections share. */
@@ -57,7 +58,11 @@ struct taps {
 	struct tap **v; /* owned, each too */
 	unsigned cnt, cap, last;
 	struct tap *behind; /* has more for its reader than one answer holds; NULL: none */
-	size_t behind_max;  /* bytes that such an answer may have */
+	/* With tokens, each request checks the permissions again on this mount. NULL: no tokens. */
+	const struct mount *guard;
+	char permitted[TOPIC_NAME_MAX + 1]; /* the topic that this request checked last */
+	int permitted_mode;
+	size_t behind_max; /* bytes that such an answer may have */
 };
 
 struct call {
@@ -70,6 +75,8 @@ struct call {
 	bool is_flexible;
 	bool is_silent; /* there is no answer */
 	bool is_known;	/* of the connection: it has said who it is */
+	/* The first user who logged in on the connection; NULL: nobody yet, or no tokens. */
+	const struct user *user;
 	struct word client_id;
 	struct word transaction; /* of Produce: its id */
 	struct cursor in;
@@ -112,6 +119,11 @@ void out_tags(struct call *q);
 /* False where no topic can be called so. */
 MUST_CHECK bool topic_name_of(struct word w, char ret[TOPIC_TEXT_LEN]);
 MUST_CHECK bool group_name_of(struct word w, char ret[TOPIC_TEXT_LEN]);
+
+/* ---- Permissions ---- */
+/* Whether the caller has mode (R_OK, W_OK) on the group. Every request asks before it uses the
+ * gateway's own state of a group. One of Kafka's errors. */
+int login_authorize_group(const struct call *q, const char *group, int mode);
 
 /* ---- The handlers ---- */
 typedef void call_handler(struct call *q);

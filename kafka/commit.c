@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 /* ---- OffsetCommit ---- */
 
@@ -90,7 +91,7 @@ static int commit(struct call *q, const struct target *to, const char *topic, in
 	       : r.err == EACCES || r.err == EPERM ? ERROR_GROUP_AUTHORIZATION_FAILED
 	       : r.err == EINVAL		   ? ERROR_OFFSET_OUT_OF_RANGE
 	       : r.err == ESTALE		   ? ERROR_UNKNOWN_MEMBER_ID
-						   : error_of(r.err);
+						   : error_of_change(r.err);
 }
 
 static void commit_topic(struct call *q, const struct target *to, int refused, int epoch_since)
@@ -138,7 +139,10 @@ void call_offset_commit(struct call *q)
 	cnt = in_cnt(q);
 	if (q->in.err)
 		return;
-	refused = group_name_of(name, to.group) ? check(q, to.group, &who) : ERROR_INVALID_GROUP_ID;
+	refused = group_name_of(name, to.group) ? login_authorize_group(q, to.group, W_OK)
+						: ERROR_INVALID_GROUP_ID;
+	if (!refused)
+		refused = check(q, to.group, &who);
 	snprintf(to.path, sizeof(to.path), "groups/%s/commit", to.group);
 	if (q->version >= 3)
 		out_i32(q, 0);
@@ -171,6 +175,10 @@ void call_commit_in_transaction(struct call *q)
 		refused = ERROR_INVALID_REQUEST;
 	else if (!group_name_of(name, to.group))
 		refused = ERROR_INVALID_GROUP_ID;
+	if (!refused)
+		refused = transaction_authorize(q, id);
+	if (!refused)
+		refused = login_authorize_group(q, to.group, W_OK);
 	if (!refused && who.generation >= 0)
 		refused = check(q, to.group, &who);
 	if (!refused)
@@ -189,19 +197,13 @@ void call_commit_in_transaction(struct call *q)
 static int read_offset(struct call *q, const char *group, const char *topic, int32_t partition,
 		       struct buf *text, int64_t *ret_offset, struct word *ret_metadata)
 {
+	struct refusal r = { 0 };
 	struct word line, offset;
 	size_t pos = 0;
 
-	/* Where the mount was missing it may be there now: then it is asked again. */
-	for (int tries = 0; tries < 2; tries++) {
-		struct refusal r = { 0 };
-
-		if (mount_read(&q->kafka->mount, text, &r, "groups/%s/offsets/%s/%d", group, topic,
-			       partition))
-			break;
-		if (r.err != ENOENT)
-			return ERROR_COORDINATOR_NOT_AVAILABLE;
-	}
+	if (!mount_read(&q->kafka->mount, text, &r, "groups/%s/offsets/%s/%d", group, topic,
+			partition))
+		return r.err == ENOENT ? ERROR_NONE : error_of_group(r.err);
 	if (!text_line(text, &pos, &line) || !text_word(&line, &offset))
 		return ERROR_NONE;
 	*ret_offset = (int64_t)word_uint(offset);
@@ -230,11 +232,24 @@ static void out_offset(struct call *q, const char *group, const char *topic, int
 	buf_fini(&text);
 }
 
-/* All that the group has committed. */
-static void out_all(struct call *q, const char *group)
+/* A directory that does not exist is empty. One that cannot be read sets *error. */
+static void list_offsets(const struct mount *m, const char *path, struct buf *out, int *error)
+{
+	struct refusal r = { 0 };
+
+	buf_reset(out);
+	if (mount_list(m, out, &r, path))
+		return;
+	buf_reset(out);
+	if (r.err != ENOENT)
+		*error = error_of_group(r.err);
+}
+
+/* All that the group has committed. One of Kafka's errors. */
+static int out_all(struct call *q, const char *group)
 {
 	const struct mount *m = &q->kafka->mount;
-	struct refusal r = { 0 };
+	int error = ERROR_NONE;
 	char path[2 * TOPIC_TEXT_LEN + 32], name[TOPIC_TEXT_LEN];
 	struct buf topics, parts;
 	struct word topic, part;
@@ -242,17 +257,15 @@ static void out_all(struct call *q, const char *group)
 	buf_init(&topics);
 	buf_init(&parts);
 	snprintf(path, sizeof(path), "groups/%s/offsets", group);
-	if (!*group || !mount_list(m, &topics, &r, path))
-		buf_reset(&topics);
+	if (*group)
+		list_offsets(m, path, &topics, &error);
 	out_cnt(q, (int32_t)text_line_cnt(&topics));
 	for (size_t pos = 0; text_line(&topics, &pos, &topic);) {
 		out_text(q, topic);
-		buf_reset(&parts);
 		if (!topic_name_of(topic, name))
 			*name = 0;
 		snprintf(path, sizeof(path), "groups/%s/offsets/%s", group, name);
-		if (!mount_list(m, &parts, &r, path))
-			buf_reset(&parts);
+		list_offsets(m, path, &parts, &error);
 		out_cnt(q, (int32_t)text_line_cnt(&parts));
 		for (size_t at = 0; text_line(&parts, &at, &part);)
 			out_offset(q, group, name, (int32_t)word_uint(part));
@@ -260,6 +273,7 @@ static void out_all(struct call *q, const char *group)
 	}
 	buf_fini(&topics);
 	buf_fini(&parts);
+	return error;
 }
 
 void call_offset_fetch(struct call *q)
@@ -268,6 +282,7 @@ void call_offset_fetch(struct call *q)
 	int32_t cnt = in_cnt(q);
 	char group[TOPIC_TEXT_LEN], topic[TOPIC_TEXT_LEN];
 	struct refusal r = { 0 };
+	int error = ERROR_NONE;
 
 	if (q->in.err)
 		return;
@@ -281,7 +296,7 @@ void call_offset_fetch(struct call *q)
 	if (q->version >= 3)
 		out_i32(q, 0);
 	if (cnt < 0)
-		out_all(q, group);
+		error = out_all(q, group);
 	else
 		out_cnt(q, cnt);
 	while (cnt-- > 0 && !q->in.err) {
@@ -297,7 +312,9 @@ void call_offset_fetch(struct call *q)
 		in_tags(q);
 		out_tags(q);
 	}
+	if (!error)
+		error = *group ? login_authorize_group(q, group, R_OK) : ERROR_INVALID_GROUP_ID;
 	if (q->version >= 2)
-		out_error(q, *group ? ERROR_NONE : ERROR_INVALID_GROUP_ID);
+		out_error(q, error);
 	out_tags(q);
 }

@@ -8,6 +8,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 static const char *state_name(enum group_state state)
 {
@@ -24,20 +25,21 @@ static const char *state_name(enum group_state state)
 	return "Dead";
 }
 
-/* What the group's `state` says; "Dead" where there is none. False: the caller may not know. */
-static bool mount_state(struct call *q, const char *group, char *ret, size_t len, struct buf *text)
+/* What the group's `state` says; "Dead" where there is none. One of Kafka's errors. */
+static int mount_state(struct call *q, const char *group, char *ret, size_t len, struct buf *text)
 {
 	static const char name[] = "\"state\":\"";
 	struct refusal r = { 0 };
 	const char *at = NULL;
+	bool is_read = mount_read(&q->kafka->mount, text, &r, "groups/%s/state", group);
 
-	if (mount_read(&q->kafka->mount, text, &r, "groups/%s/state", group))
+	if (is_read)
 		at = memmem(text->data, text->len, name, sizeof(name) - 1);
 	else
 		buf_reset(text);
 	snprintf(ret, len, "%.*s", at ? (int)strcspn(at + sizeof(name) - 1, "\"") : 4,
 		 at ? at + sizeof(name) - 1 : "Dead");
-	return r.err != EACCES;
+	return is_read || r.err == ENOENT ? ERROR_NONE : error_of_group(r.err);
 }
 
 static void out_described_member(struct call *q, const struct group *g, const struct member *m)
@@ -172,9 +174,7 @@ static void describe(struct call *q, struct word name)
 	buf_init(&text);
 	/* The mount is not asked while all groups wait. */
 	if (group_name_of(name, group))
-		error = mount_state(q, group, state, sizeof(state), &text)
-				? ERROR_NONE
-				: ERROR_GROUP_AUTHORIZATION_FAILED;
+		error = mount_state(q, group, state, sizeof(state), &text);
 	if (!error)
 		h = groups_hold(q->kafka->groups, group, &now_ms);
 	if (!error && !h)
@@ -212,13 +212,15 @@ void call_describe_groups(struct call *q)
 }
 
 /* One line each: the mount's groups, and those that have committed nothing yet. */
-static void list_groups(struct call *q, struct buf *out)
+static int list_groups(struct call *q, struct buf *out)
 {
 	struct groups *all = q->kafka->groups;
 	struct refusal r = { 0 };
 
-	if (!mount_list(&q->kafka->mount, out, &r, "groups"))
+	if (!mount_list(&q->kafka->mount, out, &r, "groups")) {
 		buf_reset(out);
+		return error_of_group(r.err);
+	}
 	pthread_mutex_lock(&all->lock);
 	for (unsigned i = 0; i < all->cnt; i++) {
 		struct word line;
@@ -230,6 +232,7 @@ static void list_groups(struct call *q, struct buf *out)
 			buf_printf(out, "%s\n", all->v[i]->name);
 	}
 	pthread_mutex_unlock(&all->lock);
+	return ERROR_NONE;
 }
 
 /* How one of them is, by its members here or by the mount. */
@@ -239,6 +242,9 @@ static void find_state(struct call *q, struct word name, char *ret, size_t len)
 	char group[TOPIC_TEXT_LEN];
 	struct buf text;
 
+	snprintf(ret, len, "Unknown");
+	if (!group_name_of(name, group) || login_authorize_group(q, group, R_OK))
+		return;
 	*ret = 0;
 	pthread_mutex_lock(&all->lock);
 	for (unsigned i = 0; i < all->cnt; i++)
@@ -246,8 +252,8 @@ static void find_state(struct call *q, struct word name, char *ret, size_t len)
 			snprintf(ret, len, "%s", state_name(all->v[i]->group.state));
 	pthread_mutex_unlock(&all->lock);
 	buf_init(&text);
-	if (!*ret && group_name_of(name, group))
-		mount_state(q, group, ret, len, &text);
+	if (!*ret && mount_state(q, group, ret, len, &text))
+		snprintf(ret, len, "Unknown");
 	buf_fini(&text);
 }
 
@@ -268,10 +274,11 @@ void call_list_groups(struct call *q)
 	struct word name, state;
 	struct buf groups, chosen; /* chosen: a state and a name in each line */
 	char text[64] = "-";
+	int error;
 
 	buf_init(&groups);
 	buf_init(&chosen);
-	list_groups(q, &groups);
+	error = list_groups(q, &groups);
 	for (size_t pos = 0; text_line(&groups, &pos, &name);) {
 		if (q->version >= 4)
 			find_state(q, name, text, sizeof(text));
@@ -280,7 +287,7 @@ void call_list_groups(struct call *q)
 	}
 	if (q->version >= 1)
 		out_i32(q, 0);
-	out_error(q, ERROR_NONE);
+	out_error(q, error);
 	out_cnt(q, (int32_t)text_line_cnt(&chosen));
 	for (size_t pos = 0; text_line(&chosen, &pos, &name);) {
 		text_word(&name, &state);
@@ -302,9 +309,13 @@ static int delete_group(struct call *q, struct word name)
 	struct held_group *h;
 	int64_t now_ms;
 	bool has_members;
+	int error;
 
 	if (!group_name_of(name, group))
 		return ERROR_INVALID_GROUP_ID;
+	error = login_authorize_group(q, group, R_OK);
+	if (error)
+		return error;
 	h = groups_hold(q->kafka->groups, group, &now_ms);
 	if (!h)
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
@@ -316,7 +327,7 @@ static int delete_group(struct call *q, struct word name)
 		return ERROR_NONE;
 	return r.err == ENOENT			      ? ERROR_GROUP_ID_NOT_FOUND
 	       : r.err == EBUSY || r.err == ENOTEMPTY ? ERROR_NON_EMPTY_GROUP
-						      : ERROR_GROUP_AUTHORIZATION_FAILED;
+						      : error_of_group(r.err);
 }
 
 void call_delete_groups(struct call *q)

@@ -8,6 +8,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <unistd.h>
 
 /* What a member says in place of an epoch. */
 enum { EPOCH_JOINS = 0, EPOCH_LEAVES = -1, EPOCH_COMES_BACK = -2 };
@@ -150,7 +151,7 @@ static void out_beat(struct call *q, const struct beat *b, const struct refusal 
 static struct subscriber *join(struct call *q, struct beat *b, struct refusal *r)
 {
 	struct subscribers *all = q->kafka->subscribers;
-	struct subscriber *s = subscriber_get(all, b->group, b->id, &b->error);
+	struct subscriber *s = subscriber_get(q, b->group, b->id, &b->error);
 
 	/* He has lost what he had, and begins anew. */
 	if (s)
@@ -171,7 +172,7 @@ static struct subscriber *join(struct call *q, struct beat *b, struct refusal *r
 static struct subscriber *go_on(struct call *q, struct beat *b, struct refusal *r,
 				bool *ret_is_again)
 {
-	struct subscriber *s = subscriber_get(q->kafka->subscribers, b->group, b->id, &b->error);
+	struct subscriber *s = subscriber_get(q, b->group, b->id, &b->error);
 
 	if (b->error == ERROR_UNKNOWN_MEMBER_ID && claim_is_elsewhere(q, b->group))
 		b->error = ERROR_NOT_COORDINATOR;
@@ -196,6 +197,8 @@ void call_consumer_heartbeat(struct call *q)
 	struct beat b;
 
 	in_beat(q, &b);
+	if (!q->in.err && !b.error)
+		b.error = login_authorize_group(q, b.group, W_OK);
 	if (!q->in.err && !b.error)
 		s = b.epoch == EPOCH_JOINS ? join(q, &b, &r) : go_on(q, &b, &r, &is_again);
 	if (s && b.epoch >= 0 && !b.error)

@@ -6,7 +6,9 @@
 
 #include "client/user.h"
 
+#include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #define MECHANISM "PLAIN"
 
@@ -42,6 +44,12 @@ void call_sasl_authenticate(struct call *q)
 	struct word sent = in_bytes(q);
 	const struct user *u = q->kafka->users ? find_user(q->kafka->users, sent) : NULL;
 
+	/* The connection's open files belong to the user who logged in first. */
+	if (q->user && u != q->user)
+		u = NULL;
+	q->taps->guard = q->kafka->users ? &q->kafka->mount : NULL;
+	q->user = u ? u : q->user;
+
 	q->is_known = u && user_enter(u);
 	out_error(q, q->is_known ? ERROR_NONE : ERROR_SASL_AUTHENTICATION_FAILED);
 	out_str(q, q->is_known ? NULL : "no user has this name and this token");
@@ -49,4 +57,17 @@ void call_sasl_authenticate(struct call *q)
 	if (q->version >= 1)
 		out_i64(q, 0); /* it does not end */
 	out_tags(q);
+}
+
+int login_authorize_group(const struct call *q, const char *group, int mode)
+{
+	struct refusal r = { 0 };
+
+	/* Anyone may create a group. */
+	if (!q->user ||
+	    mount_permits(&q->kafka->mount, mode, &r, "groups/%s/%s", group,
+			  mode & W_OK ? "commit" : "state") ||
+	    r.err == ENOENT)
+		return ERROR_NONE;
+	return error_of_group(r.err);
 }

@@ -4,7 +4,6 @@
 #include "kafka/claim.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -22,20 +21,6 @@ static void in_list(struct call *q, struct buf *out)
 	}
 }
 
-/* Whoever may not commit in a group is no member of it, either. */
-static bool may_change(struct call *q, const char *group)
-{
-	struct refusal r = { 0 };
-	int fd;
-
-	if (!q->kafka->users)
-		return true;
-	fd = mount_open(&q->kafka->mount, O_WRONLY, &r, "groups/%s/commit", group);
-	if (fd >= 0)
-		close(fd);
-	return fd >= 0 || (r.err != EACCES && r.err != EPERM);
-}
-
 /* Holds the group that a request is about. NULL with an error. */
 static struct held_group *hold(struct call *q, struct word name, int64_t *ret_now_ms,
 			       int *ret_error)
@@ -46,8 +31,8 @@ static struct held_group *hold(struct call *q, struct word name, int64_t *ret_no
 	*ret_error = ERROR_INVALID_GROUP_ID;
 	if (q->in.err || !group_name_of(name, text))
 		return NULL;
-	*ret_error = ERROR_GROUP_AUTHORIZATION_FAILED;
-	if (!may_change(q, text))
+	*ret_error = login_authorize_group(q, text, W_OK);
+	if (*ret_error)
 		return NULL;
 	h = groups_hold(q->kafka->groups, text, ret_now_ms);
 	*ret_error = h ? ERROR_NONE : ERROR_COORDINATOR_NOT_AVAILABLE;

@@ -104,17 +104,19 @@ static struct subscriber *find(const struct subscribers *all, const char *group,
 	return NULL;
 }
 
-struct subscriber *subscriber_get(struct subscribers *all, const char *group, struct word id,
+struct subscriber *subscriber_get(const struct call *q, const char *group, struct word id,
 				  int *ret_error)
 {
+	struct subscribers *all = q->kafka->subscribers;
 	struct subscriber *s;
 
 	pthread_mutex_lock(&all->lock);
 	s = find(all, group, id);
 	/* A request that came before on another connection is not done yet. */
-	*ret_error = !s		  ? ERROR_UNKNOWN_MEMBER_ID
-		     : s->is_busy ? ERROR_COORDINATOR_NOT_AVAILABLE
-				  : ERROR_NONE;
+	*ret_error = !s			  ? ERROR_UNKNOWN_MEMBER_ID
+		     : s->user != q->user ? ERROR_GROUP_AUTHORIZATION_FAILED
+		     : s->is_busy	  ? ERROR_COORDINATOR_NOT_AVAILABLE
+					  : ERROR_NONE;
 	if (!*ret_error)
 		s->is_busy = true;
 	pthread_mutex_unlock(&all->lock);
@@ -208,11 +210,10 @@ int subscriber_ask(struct subscriber *s, const struct mount *m, const struct buf
 		return ERROR_NONE;
 	snprintf(path, sizeof(path), "groups/%s/join", s->group);
 	mount_refuse(m, r, errno, begin_ms, path);
-	return r->err == EACCES || r->err == EPERM   ? ERROR_GROUP_AUTHORIZATION_FAILED
-	       : r->err == ESTALE		     ? ERROR_FENCED_MEMBER_EPOCH
+	return r->err == ESTALE			     ? ERROR_FENCED_MEMBER_EPOCH
 	       : r->err == EINVAL || r->err == EBUSY ? ERROR_INVALID_REQUEST
 	       : r->err == ENOSPC		     ? ERROR_GROUP_MAX_SIZE_REACHED
-						     : ERROR_COORDINATOR_NOT_AVAILABLE;
+						     : error_of_group(r->err);
 }
 
 /* The group is made where it is missing. */
@@ -241,14 +242,15 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 	if (!s)
 		return NULL;
 	s->is_busy = true;
+	s->user = q->user;
 	s->group = strdup(group);
 	s->id = copy_word(id);
 	s->instance = copy_word(instance);
 	s->fd = s->group && s->id ? open_join(m, group, r) : -1;
 	if (s->fd >= 0)
 		*ret_error = subscriber_ask(s, m, request, r);
-	else if (r->err == EACCES || r->err == EPERM)
-		*ret_error = ERROR_GROUP_AUTHORIZATION_FAILED;
+	else
+		*ret_error = error_of_group(r->err);
 	if (!*ret_error && add(q->kafka->subscribers, s))
 		return s;
 	subscriber_free(s);

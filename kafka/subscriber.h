@@ -18,6 +18,7 @@
 struct subscriber {
 	char *group, *id, *instance; /* owned; instance NULL: it is not static */
 	char name[TOPIC_TEXT_LEN];   /* by which the mount knows it */
+	const struct user *user;     /* who opened `fd`; no other user may act through it */
 	int fd;			     /* its `join` */
 	int32_t epoch;		     /* of the assignment that it was told last, from 1 on */
 	struct buf shares;	     /* that assignment, sorted */
@@ -35,7 +36,7 @@ void subscribers_tend(const struct kafka *k);
 
 /* The member of that id, for this thread alone until subscriber_put(). NULL with one of Kafka's
  * errors. */
-struct subscriber *subscriber_get(struct subscribers *all, const char *group, struct word id,
+struct subscriber *subscriber_get(const struct call *q, const char *group, struct word id,
 				  int *ret_error);
 /* is_gone: it leaves. */
 void subscriber_put(struct subscribers *all, struct subscriber *s, bool is_gone);

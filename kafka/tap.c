@@ -2,6 +2,7 @@
 
 #include "kafka/limits.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -54,6 +55,24 @@ static struct tap *tap_new(struct word transaction, const char *topic, int32_t p
 	return NULL;
 }
 
+/* Closes the files of a tap if the user may no longer use them. Reopening then gives the error. */
+static void check_permission(struct taps *all, struct tap *t)
+{
+	bool reads = t->read_fd >= 0 || (t->write_fd >= 0 && !*t->transaction);
+	int mode = (reads ? R_OK : 0) | (t->write_fd >= 0 ? W_OK : 0);
+	struct refusal r = { 0 };
+
+	if (!all->guard || !mode ||
+	    (mode == all->permitted_mode && !strcmp(all->permitted, t->topic)))
+		return;
+	if (!mount_permits(all->guard, mode | X_OK, &r, "topics/%s", t->topic)) {
+		tap_reset(t);
+		return;
+	}
+	snprintf(all->permitted, sizeof(all->permitted), "%s", t->topic);
+	all->permitted_mode = mode;
+}
+
 struct tap *tap_get(struct taps *all, struct word transaction, const char *topic, int32_t partition)
 {
 	struct tap *t;
@@ -66,6 +85,7 @@ struct tap *tap_get(struct taps *all, struct word transaction, const char *topic
 		if (t->partition == partition && !strcmp(t->topic, topic) &&
 		    word_is(transaction, t->transaction)) {
 			all->last = at;
+			check_permission(all, t);
 			return t;
 		}
 	}

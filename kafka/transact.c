@@ -4,48 +4,27 @@
 #include "kafka/groups.h"
 #include "kafka/transaction.h"
 
-#include <errno.h>
-#include <sys/random.h>
-
-/* Whoever has an id goes on with it in the next epoch. Else chance gives one that nobody has: there
- * may be several of these servers. */
-static int number(int64_t *id, int16_t *epoch)
-{
-	if (*id >= 0 && *epoch < INT16_MAX) {
-		(*epoch)++;
-		return ERROR_NONE;
-	}
-	*epoch = 0;
-	if (getrandom(id, sizeof(*id), 0) != sizeof(*id))
-		return ERROR_COORDINATOR_NOT_AVAILABLE;
-	*id &= INT64_MAX;
-	return ERROR_NONE;
-}
-
 void call_init_producer_id(struct call *q)
 {
 	struct word transactional = in_text(q);
 	int32_t timeout_ms = in_i32(q);
 	int64_t id = -1;
-	int16_t epoch = 0;
-	int error;
+	int error = ERROR_NONE;
 
 	if (q->version >= 3) {
 		id = in_i64(q);
-		epoch = in_i16(q);
+		in_i16(q); /* the epoch */
 	}
 	if (q->in.err)
 		return;
-	if (transactional.text) {
-		epoch = 0;
-		error = transaction_open(q->kafka, transactional, timeout_ms, id, &id);
-	} else {
-		error = number(&id, &epoch);
-	}
+	if (transactional.text)
+		error = transaction_open(q, transactional, timeout_ms, id, &id);
+	else
+		id = transactions_next_idempotent_id(q->kafka->transactions);
 	out_i32(q, 0);
 	out_error(q, error);
 	out_i64(q, error ? -1 : id);
-	out_i16(q, epoch);
+	out_i16(q, 0); /* a new id takes the place of a new epoch */
 	out_tags(q);
 }
 
@@ -56,7 +35,7 @@ static int in_producer(struct call *q)
 	int64_t producer = in_i64(q);
 
 	in_i16(q); /* the epoch: each session has a number of its own */
-	return q->in.err ? ERROR_INVALID_REQUEST : transaction_begin(q->kafka, id, producer);
+	return q->in.err ? ERROR_INVALID_REQUEST : transaction_begin(q, id, producer);
 }
 
 void call_add_partitions(struct call *q)
@@ -103,6 +82,6 @@ void call_end_transaction(struct call *q)
 	if (q->in.err)
 		return;
 	out_i32(q, 0);
-	out_error(q, transaction_end(q->kafka, id, producer, commits));
+	out_error(q, transaction_end(q, id, producer, commits));
 	out_tags(q);
 }

@@ -1,6 +1,7 @@
 #include "kafka/transaction.h"
 
 #include "daemon/base/name.h"
+#include "daemon/base/producer_id.h"
 #include "kafka/limits.h"
 
 #include <errno.h>
@@ -9,17 +10,28 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
 #include <unistd.h>
+
+/* What this gateway knows of a session's last transaction.
+ *
+ *   IDLE, COMMITTED, ABORTED -- begin --> OPEN -- commit --> COMMITTED
+ *   OPEN -- failed commit --> FAILED        OPEN, FAILED -- abort --> ABORTED
+ *
+ * A begin that the mount rejects also leads to FAILED. */
+enum phase { PHASE_IDLE, PHASE_OPEN, PHASE_COMMITTED, PHASE_FAILED, PHASE_ABORTED };
 
 struct transaction {
 	char id[TOPIC_TEXT_LEN];
 	int64_t producer, before; /* before: what the same producer was until then; -1: it is new */
 	int fd;			  /* its `control` */
 	int32_t timeout_ms;
-	uint64_t used; /* when it was asked for last, in calls */
-	bool is_begun;
-	atomic_bool is_lost;  /* its broker has ended; get() does not wait for `lock` */
-	pthread_mutex_t lock; /* while the mount does what it is told */
+	uint64_t used;		 /* when it was asked for last, in calls */
+	const struct user *user; /* who opened `fd` */
+	enum phase phase;
+	atomic_bool is_lost;  /* `fd` and `phase` are of no use; get() does not wait for `lock` */
+	pthread_mutex_t lock; /* guards `phase`, and is held while the mount does what it is told */
+	int64_t told_lost;    /* the producer whose begin failed for that; under the table's lock */
 	unsigned users;
 	bool is_gone; /* out of the table */
 };
@@ -29,15 +41,42 @@ struct transactions {
 	struct transaction *v[KAFKA_TRANSACTIONS_MAX]; /* owned */
 	unsigned cnt;
 	uint64_t calls;
+	uint64_t next_idempotent; /* daemon/base/producer_id.h */
 };
 
 struct transactions *transactions_new(void)
 {
 	struct transactions *all = calloc(1, sizeof(*all));
 
-	if (all)
-		pthread_mutex_init(&all->lock, NULL);
+	if (!all || getrandom(&all->next_idempotent, sizeof(all->next_idempotent), 0) < 0) {
+		free(all);
+		return NULL;
+	}
+	pthread_mutex_init(&all->lock, NULL);
 	return all;
+}
+
+int64_t transactions_next_idempotent_id(struct transactions *all)
+{
+	uint64_t number;
+
+	pthread_mutex_lock(&all->lock);
+	number = all->next_idempotent++;
+	pthread_mutex_unlock(&all->lock);
+	return PRODUCER_ID_IDEMPOTENT_MIN | (int64_t)(number & PRODUCER_ID_IDEMPOTENT_MASK);
+}
+
+static struct transaction *transaction_new(const char *id)
+{
+	struct transaction *t = calloc(1, sizeof(*t));
+
+	if (!t)
+		return NULL;
+	snprintf(t->id, sizeof(t->id), "%s", id);
+	t->fd = -1;
+	t->before = t->told_lost = -1;
+	pthread_mutex_init(&t->lock, NULL);
+	return t;
 }
 
 static void transaction_free(struct transaction *t)
@@ -59,10 +98,10 @@ void transactions_free(struct transactions *all)
 
 /* ---- The table ---- */
 
-static struct transaction *find(struct transactions *all, struct word id)
+static struct transaction *find(struct transactions *all, const char *id)
 {
 	for (unsigned i = 0; i < all->cnt; i++)
-		if (word_is(id, all->v[i]->id))
+		if (!strcmp(id, all->v[i]->id))
 			return all->v[i];
 	return NULL;
 }
@@ -95,7 +134,7 @@ static void add(struct transactions *all, struct transaction *t)
 	struct transaction *old;
 
 	pthread_mutex_lock(&all->lock);
-	old = find(all, (struct word){ t->id, strlen(t->id) });
+	old = find(all, t->id);
 	for (unsigned i = 0; !old && all->cnt == KAFKA_TRANSACTIONS_MAX && i < all->cnt; i++)
 		if (!old || all->v[i]->used < old->used)
 			old = all->v[i];
@@ -110,18 +149,16 @@ static void add(struct transactions *all, struct transaction *t)
 		put(all, old);
 }
 
-static int get(struct transactions *all, struct word id, int64_t producer, struct transaction **ret)
+static int get(struct transactions *all, const char *id, int64_t producer, struct transaction **ret)
 {
 	struct transaction *t;
 	int error = ERROR_NONE;
 
 	pthread_mutex_lock(&all->lock);
 	t = find(all, id);
-	/* A later one has begun with another server. */
-	if (!t || t->is_lost || t->producer < producer)
+	/* Only the mount knows whether the producer is fenced. */
+	if (!t || t->is_lost || t->producer != producer)
 		error = ERROR_UNKNOWN_PRODUCER_ID;
-	else if (t->producer != producer)
-		error = ERROR_PRODUCER_FENCED;
 	if (!error) {
 		t->users++;
 		t->used = ++all->calls;
@@ -131,7 +168,39 @@ static int get(struct transactions *all, struct word id, int64_t producer, struc
 	return error;
 }
 
-/* ---- What a producer does ---- */
+/* The producer tried to begin a transaction in a lost session. Its next abort refers to that
+ * transaction, not to the last one that the mount knows of. */
+static void set_told_lost(struct transactions *all, const char *id, int64_t producer)
+{
+	struct transaction *t;
+
+	pthread_mutex_lock(&all->lock);
+	t = find(all, id);
+	if (!t && all->cnt < KAFKA_TRANSACTIONS_MAX) {
+		t = transaction_new(id);
+		if (t) {
+			t->is_lost = true;
+			all->v[all->cnt++] = t;
+		}
+	}
+	if (t)
+		t->told_lost = producer;
+	pthread_mutex_unlock(&all->lock);
+}
+
+static bool was_told_lost(struct transactions *all, const char *id, int64_t producer)
+{
+	const struct transaction *t;
+	bool was;
+
+	pthread_mutex_lock(&all->lock);
+	t = find(all, id);
+	was = t && t->told_lost == producer;
+	pthread_mutex_unlock(&all->lock);
+	return was;
+}
+
+/* ---- What the mount knows ---- */
 
 bool transaction_session(struct word id, int64_t producer, char ret[SESSION_TEXT_LEN])
 {
@@ -143,34 +212,63 @@ bool transaction_session(struct word id, int64_t producer, char ret[SESSION_TEXT
 	return true;
 }
 
-/* 0: it has ended already. */
-static int64_t session_number(int fd)
+/* For an errno that says nothing about a transaction. The producer retries. */
+static int error_of_id(int err)
 {
-	char text[32];
-	ssize_t len = read(fd, text, sizeof(text) - 1);
-
-	text[MAX(len, 0)] = 0;
-	return strtoll(text, NULL, 10);
+	return err == EACCES || err == EPERM || err == EOPNOTSUPP
+		       ? ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+		       : ERROR_COORDINATOR_NOT_AVAILABLE;
 }
 
-/* A number in the id's `state`; 0: it has none of that name. */
-static int64_t find_number(const struct buf *state, const char *name)
+/* The `state` of an id or of a session. A number that it does not have is 0. */
+struct state {
+	int64_t session, committed;
+	bool is_open, is_committing;
+};
+
+static int64_t find_number(const char *text, const char *name)
 {
-	const char *at = memmem(state->data, state->len, name, strlen(name));
+	const char *at = strstr(text, name);
 
 	return at ? strtoll(at + strlen(name), NULL, 10) : 0;
 }
 
-/* Its `state`, or one of Kafka's errors. */
-static int read_state(const struct kafka *k, const char *id, struct buf *ret)
+/* A file of the id, with a NUL. UNKNOWN_PRODUCER_ID: the id does not exist. */
+static int read_file(const struct kafka *k, const char *id, const char *name, struct buf *ret)
 {
 	struct refusal r = { 0 };
 
-	if (!mount_read(&k->mount, ret, &r, "transactions/%s/state", id))
-		return r.err == ENOENT ? ERROR_UNKNOWN_PRODUCER_ID
-				       : ERROR_COORDINATOR_NOT_AVAILABLE;
+	if (!mount_read(&k->mount, ret, &r, "transactions/%s/%s", id, name))
+		return r.err == ENOENT ? ERROR_UNKNOWN_PRODUCER_ID : error_of_id(r.err);
 	buf_put_u8(ret, 0);
-	return ERROR_NONE;
+	return buf_err(ret) ? ERROR_COORDINATOR_NOT_AVAILABLE : ERROR_NONE;
+}
+
+static int read_state(const struct kafka *k, const char *id, struct state *ret)
+{
+	struct buf file = { 0 };
+	int error = read_file(k, id, "state", &file);
+	const char *text = (const char *)file.data;
+
+	if (!error)
+		*ret = (struct state){ .session = find_number(text, "\"session\":"),
+				       .committed = find_number(text, "\"committed\":"),
+				       .is_open = strstr(text, "\"state\":\"open\""),
+				       .is_committing = strstr(text, "\"state\":\"committing\"") };
+	buf_fini(&file);
+	return error;
+}
+
+/* The number of the id's newest session. */
+static int read_newest(const struct kafka *k, const char *id, int64_t *ret)
+{
+	struct buf file = { 0 };
+	int error = read_file(k, id, "control", &file);
+
+	if (!error)
+		*ret = strtoll((const char *)file.data, NULL, 10);
+	buf_fini(&file);
+	return error;
 }
 
 /* Why a producer has no session. Sessions count up, and only producers begin them: so there was
@@ -178,228 +276,324 @@ static int read_state(const struct kafka *k, const char *id, struct buf *ret)
  * lost, with a broker or a server. */
 static int why_over(const struct kafka *k, const char *id, int64_t producer)
 {
-	int error = ERROR_UNKNOWN_PRODUCER_ID;
-	struct refusal r = { 0 };
-	struct buf newest;
+	int64_t newest = 0;
+	int error = read_newest(k, id, &newest);
 
-	buf_init(&newest);
-	if (!mount_read(&k->mount, &newest, &r, "transactions/%s/control", id))
-		error = r.err == ENOENT ? error : ERROR_COORDINATOR_NOT_AVAILABLE;
-	buf_put_u8(&newest, 0);
-	if (!buf_err(&newest) && strtoll((const char *)newest.data, NULL, 10) > producer)
-		error = ERROR_PRODUCER_FENCED;
-	buf_fini(&newest);
-	return error;
+	if (error)
+		return error;
+	return newest > producer ? ERROR_PRODUCER_FENCED : ERROR_UNKNOWN_PRODUCER_ID;
 }
 
-/* Whether another producer has begun since that one did: it is to go on no more. One whose answer
- * was lost asks twice. */
-static bool is_fenced(struct kafka *k, const char *id, int64_t producer)
+/* ---- Permissions ---- */
+
+static int check_permission(const struct kafka *k, const char *id)
+{
+	struct refusal r = { 0 };
+
+	/* An id that does not exist protects nothing. */
+	if (mount_permits(&k->mount, R_OK | W_OK, &r, "transactions/%s/control", id) ||
+	    r.err == ENOENT)
+		return ERROR_NONE;
+	return error_of_id(r.err);
+}
+
+int transaction_authorize(const struct call *q, struct word id)
+{
+	struct transactions *all = q->kafka->transactions;
+	const struct transaction *t;
+	char name[TOPIC_TEXT_LEN];
+	bool is_own;
+
+	if (!q->user || !topic_name_of(id, name))
+		return ERROR_NONE;
+	/* An id keeps its owner and mode, and cannot be removed while it has a session. */
+	pthread_mutex_lock(&all->lock);
+	t = find(all, name);
+	is_own = t && !t->is_lost && t->user == q->user;
+	pthread_mutex_unlock(&all->lock);
+	return is_own ? ERROR_NONE : check_permission(q->kafka, name);
+}
+
+/* ---- Sessions ---- */
+
+/* Returns 0 or an errno. */
+static int send_command(const struct transaction *t, const char *command)
+{
+	return write(t->fd, command, strlen(command)) < 0 ? errno : 0;
+}
+
+/* PRODUCER_FENCED if another producer has begun a session since this one did. */
+static int check_not_fenced(const struct kafka *k, const char *id, int64_t producer)
 {
 	struct transactions *all = k->transactions;
 	const struct transaction *t;
-	struct buf state;
-	bool is_fenced;
+	struct state state = { 0 };
+	int error = read_state(k, id, &state);
+	bool is_retry;
 
+	if (error)
+		return error == ERROR_UNKNOWN_PRODUCER_ID ? ERROR_NONE : error;
+	/* The newer session may be the producer's own, if the response was lost. */
 	pthread_mutex_lock(&all->lock);
-	t = find(all, (struct word){ id, strlen(id) });
-	is_fenced = !t || t->before != producer;
+	t = find(all, id);
+	is_retry = t && t->before == producer && t->producer == state.session;
 	pthread_mutex_unlock(&all->lock);
-	buf_init(&state);
-	is_fenced = is_fenced && !read_state(k, id, &state) &&
-		    find_number(&state, "\"session\":") > producer;
-	buf_fini(&state);
-	return is_fenced;
+	return state.session > producer && !is_retry ? ERROR_PRODUCER_FENCED : ERROR_NONE;
 }
 
-int transaction_open(struct kafka *k, struct word id, int32_t timeout_ms, int64_t before,
+/* Replaces the session that t has, if any. */
+static int open_session(const struct kafka *k, struct transaction *t)
+{
+	struct refusal r = { 0 };
+	char text[32];
+	ssize_t len;
+
+	if (t->fd >= 0)
+		close(t->fd);
+	t->fd = mount_open(&k->mount, O_RDWR, &r, "transactions/%s/control", t->id);
+	if (t->fd < 0)
+		return error_of_id(r.err);
+	len = read(t->fd, text, sizeof(text) - 1);
+	text[MAX(len, 0)] = 0;
+	t->producer = strtoll(text, NULL, 10);
+	return t->producer ? ERROR_NONE : ERROR_COORDINATOR_NOT_AVAILABLE;
+}
+
+/* Opens a session whose number is unique in the cluster. */
+static int open_unique_session(const struct kafka *k, struct transaction *t)
+{
+	int error = open_session(k, t), err;
+
+	if (error || t->producer >= PRODUCER_ID_TRANSACTIONAL_MIN)
+		return error;
+	err = send_command(t, "reserve\n");
+	/* During a rolling upgrade the coordinator may not know the command yet. */
+	if (err == EINVAL)
+		return ERROR_NONE;
+	error = err ? ERROR_COORDINATOR_NOT_AVAILABLE : open_session(k, t);
+	/* A failover between the two steps loses the reservation. */
+	return error || t->producer >= PRODUCER_ID_TRANSACTIONAL_MIN
+		       ? error
+		       : ERROR_COORDINATOR_NOT_AVAILABLE;
+}
+
+int transaction_open(const struct call *q, struct word id, int32_t timeout_ms, int64_t before,
 		     int64_t *ret_producer)
 {
-	struct transaction *t = calloc(1, sizeof(*t));
+	const struct kafka *k = q->kafka;
 	struct refusal r = { 0 };
+	char name[TOPIC_TEXT_LEN];
+	struct transaction *t;
+	int error = transaction_authorize(q, id);
 
+	if (!topic_name_of(id, name))
+		return ERROR_INVALID_REQUEST;
+	if (!error && before >= 0)
+		error = check_not_fenced(k, name, before);
+	if (error)
+		return error;
+	if (!mount_mkdir(&k->mount, &r, "transactions/%s", name) && r.err != EEXIST)
+		return error_of_id(r.err);
+	t = transaction_new(name);
 	if (!t)
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
-	t->fd = -1;
 	t->timeout_ms = timeout_ms;
 	t->before = before;
-	pthread_mutex_init(&t->lock, NULL);
-	if (!topic_name_of(id, t->id)) {
+	t->user = q->user;
+	error = open_unique_session(k, t);
+	if (error) {
 		transaction_free(t);
-		return ERROR_INVALID_REQUEST;
-	}
-	if (before >= 0 && is_fenced(k, t->id, before)) {
-		transaction_free(t);
-		return ERROR_PRODUCER_FENCED;
-	}
-	if (mount_mkdir(&k->mount, &r, "transactions/%s", t->id) || r.err == EEXIST)
-		t->fd = mount_open(&k->mount, O_RDWR, &r, "transactions/%s/control", t->id);
-	if (t->fd >= 0)
-		t->producer = session_number(t->fd);
-	if (!t->producer) {
-		transaction_free(t);
-		return r.err == EACCES || r.err == EPERM || r.err == EOPNOTSUPP
-			       ? ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-			       : ERROR_COORDINATOR_NOT_AVAILABLE;
+		return error;
 	}
 	*ret_producer = t->producer;
 	add(k->transactions, t);
 	return ERROR_NONE;
 }
 
-/* What a command that the mount refuses means. Where the transaction is lost, the producer may go
- * on with the next one. */
-static int say(const struct kafka *k, struct transaction *t, const char *command)
-{
-	static const char abort[] = "abort\n";
-	int error;
+/* ---- Transactions ---- */
 
-	if (write(t->fd, command, strlen(command)) >= 0)
-		return ERROR_NONE;
-	/* A commit is refused so, too, where a partition is another member's by now, or a topic is
-	 * gone. Only a session that is over refuses to abort. */
-	if (errno == ESTALE && write(t->fd, abort, strlen(abort)) >= 0)
-		return ERROR_TRANSACTION_ABORTABLE;
-	switch (errno) {
-	case ESTALE:
-		error = why_over(k, t->id, t->producer);
-		t->is_lost = error == ERROR_UNKNOWN_PRODUCER_ID;
-		return error;
-	case ENOTCONN:
-	case EHOSTUNREACH:
-		t->is_lost = true;
-		return ERROR_UNKNOWN_PRODUCER_ID;
-	default:
-		return ERROR_TRANSACTION_ABORTABLE;
-	}
+/* The functions that take a locked session return UNKNOWN_PRODUCER_ID if it is lost. Their callers
+ * then ask the mount what became of it. */
+static int lose(struct transaction *t)
+{
+	t->is_lost = true;
+	return ERROR_UNKNOWN_PRODUCER_ID;
 }
 
-/* What a producer is told whose session is not here. */
-static int why_absent(const struct kafka *k, struct word id, int64_t producer)
+static int begin_locked(struct transaction *t)
 {
-	char name[TOPIC_TEXT_LEN];
-
-	return topic_name_of(id, name) ? why_over(k, name, producer) : ERROR_UNKNOWN_PRODUCER_ID;
-}
-
-int transaction_begin(struct kafka *k, struct word id, int64_t producer)
-{
-	struct transaction *t;
 	char command[64];
-	int error = get(k->transactions, id, producer, &t);
+	int err;
 
-	if (error)
-		return error == ERROR_UNKNOWN_PRODUCER_ID ? why_absent(k, id, producer) : error;
+	if (t->is_lost)
+		return ERROR_UNKNOWN_PRODUCER_ID;
+	if (t->phase == PHASE_OPEN)
+		return ERROR_NONE;
+	if (t->phase == PHASE_FAILED)
+		return ERROR_TRANSACTION_ABORTABLE;
 	snprintf(command, sizeof(command), "begin timeout.ms=%d\n", t->timeout_ms);
-	pthread_mutex_lock(&t->lock);
-	if (!t->is_begun)
-		error = say(k, t, command);
-	t->is_begun = !error;
-	pthread_mutex_unlock(&t->lock);
-	put(k->transactions, t);
-	return error;
+	err = send_command(t, command);
+	if (err == ESTALE || (err && refusal_outcome(err) != OUTCOME_NOT_DONE))
+		return lose(t);
+	t->phase = err ? PHASE_FAILED : PHASE_OPEN;
+	return err ? ERROR_TRANSACTION_ABORTABLE : ERROR_NONE;
 }
 
-static bool has_state(const struct buf *state, const char *name)
+int transaction_begin(const struct call *q, struct word id, int64_t producer)
 {
-	return memmem(state->data, state->len, name, strlen(name));
+	struct transactions *all = q->kafka->transactions;
+	int error = transaction_authorize(q, id);
+	char name[TOPIC_TEXT_LEN];
+	struct transaction *t;
+
+	if (error || !topic_name_of(id, name))
+		return error ? error : ERROR_UNKNOWN_PRODUCER_ID;
+	error = get(all, name, producer, &t);
+	if (!error) {
+		pthread_mutex_lock(&t->lock);
+		error = begin_locked(t);
+		pthread_mutex_unlock(&t->lock);
+		put(all, t);
+	}
+	if (error == ERROR_UNKNOWN_PRODUCER_ID)
+		error = why_over(q->kafka, name, producer);
+	if (error == ERROR_UNKNOWN_PRODUCER_ID)
+		set_told_lost(all, name, producer);
+	return error;
 }
 
 /* Whether a record was refused for itself, and not since somebody has ended the transaction. */
 static bool is_open(const struct kafka *k, const char *session)
 {
-	struct buf state;
-	bool is_open;
+	struct state state = { 0 };
 
-	buf_init(&state);
-	is_open = !read_state(k, session, &state) && has_state(&state, "\"state\":\"open\"");
-	buf_fini(&state);
-	return is_open;
+	return !read_state(k, session, &state) && state.is_open;
 }
 
 int transaction_why_refused(const struct kafka *k, const char *session, int err)
 {
 	size_t len = strcspn(session, "@");
 	char id[TOPIC_TEXT_LEN];
+	int error;
 
-	/* To send it again does not help: the next transaction does. */
+	/* A batch has no effect before the commit, so an abort is safe whatever became of it. To
+	 * send it again does not help: the next transaction does. */
 	if (err == ECONNABORTED || err == ETIMEDOUT || err == ENOBUFS ||
 	    (err == EINVAL && !is_open(k, session)))
 		return ERROR_TRANSACTION_ABORTABLE;
-	if (err != ESTALE)
-		return error_of(err);
 	snprintf(id, sizeof(id), "%.*s", (int)len, session);
+	if (err == EACCES) {
+		error = check_permission(k, id);
+		return error == ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED ? error : error_of(err);
+	}
+	/* The mount deduplicates a retry, and NOT_LEADER sends it to a gateway whose mount is
+	 * alive. */
+	if (err != ESTALE)
+		return err == ENOTCONN ? error_of(err) : error_of_change(err);
 	return why_over(k, id, strtoll(session + len + 1, NULL, 10)) == ERROR_PRODUCER_FENCED
 		       ? ERROR_INVALID_PRODUCER_EPOCH
 		       : ERROR_TRANSACTION_ABORTABLE;
 }
 
-/* Whether the session's last transaction was committed. */
-static int look(const struct kafka *k, const char *id, int64_t producer)
+static int commit_locked(const struct kafka *k, struct transaction *t)
 {
-	struct buf state;
-	int error;
+	struct state state = { 0 };
 
-	buf_init(&state);
-	error = read_state(k, id, &state);
-	if (!error && find_number(&state, "\"committed\":") != producer)
-		error = has_state(&state, "\"state\":\"committing\"")
-				? ERROR_COORDINATOR_NOT_AVAILABLE
-				: why_over(k, id, producer);
-	buf_fini(&state);
-	return error;
+	if (t->phase == PHASE_FAILED || t->phase == PHASE_ABORTED)
+		return ERROR_TRANSACTION_ABORTABLE;
+	if (t->phase != PHASE_OPEN)
+		return ERROR_NONE;
+	if (!send_command(t, "commit\n")) {
+		t->phase = PHASE_COMMITTED;
+		return ERROR_NONE;
+	}
+	if (send_command(t, "abort\n") || read_state(k, t->id, &state) || state.is_committing ||
+	    state.session != t->producer)
+		return lose(t);
+	t->phase = state.committed == t->producer ? PHASE_COMMITTED : PHASE_FAILED;
+	return t->phase == PHASE_COMMITTED ? ERROR_NONE : ERROR_TRANSACTION_ABORTABLE;
 }
 
-/* The producer asks for a commit again whose answer was lost, perhaps with the server that had the
- * session. That one may still live, and do it later: so what was not committed is ended. Who is
- * told that there is no coordinator asks again, as long as the commit is under way. */
-static int settle(const struct kafka *k, struct word id, int64_t producer)
+static int abort_locked(struct transaction *t)
 {
-	char session[SESSION_TEXT_LEN], name[TOPIC_TEXT_LEN];
+	if (t->phase == PHASE_COMMITTED)
+		return ERROR_INVALID_TXN_STATE;
+	if (t->phase == PHASE_OPEN && send_command(t, "abort\n"))
+		return lose(t);
+	t->phase = PHASE_ABORTED;
+	return ERROR_NONE;
+}
+
+/* Finds the outcome of the last transaction of a session that this gateway does not have, or has
+ * lost. Another gateway may still hold the session, so what is open is aborted first. NONE: it is
+ * committed. UNKNOWN_PRODUCER_ID: it is not, and never will be. Other errors leave that open. */
+static int settle(const struct kafka *k, const char *id, int64_t producer)
+{
 	struct refusal r = { 0 };
-	struct buf text;
+	struct state state = { 0 };
+	struct buf command = { 0 };
+	int64_t newest = 0;
+	int error = ERROR_NONE;
+
+	buf_put_str(&command, "abort\n");
+	if (buf_err(&command) ||
+	    (!mount_write(&k->mount, &command, &r, "transactions/%s@%lld/control", id,
+			  (long long)producer) &&
+	     r.err != ESTALE && r.err != ENOENT))
+		error = error_of_id(r.err);
+	buf_fini(&command);
+	if (!error)
+		error = read_state(k, id, &state);
+	if (!error && state.is_committing)
+		return ERROR_COORDINATOR_NOT_AVAILABLE;
+	if (!error && state.committed && state.committed == producer)
+		return ERROR_NONE;
+	if (!error)
+		error = read_newest(k, id, &newest);
+	/* The id was removed, and the outcome with it. */
+	if (error)
+		return error == ERROR_UNKNOWN_PRODUCER_ID ? ERROR_INVALID_TXN_STATE : error;
+	if (newest >= producer)
+		return newest > producer ? ERROR_PRODUCER_FENCED : ERROR_UNKNOWN_PRODUCER_ID;
+	/* The coordinator has not heard of the session. Either it was deposed and does not know
+	 * yet, or the id was removed and created again. */
+	return newest >> PRODUCER_ID_BLOCK_BITS == producer >> PRODUCER_ID_BLOCK_BITS
+		       ? ERROR_COORDINATOR_NOT_AVAILABLE
+		       : ERROR_INVALID_TXN_STATE;
+}
+
+static int abort_lost(const struct kafka *k, const char *id, int64_t producer)
+{
 	int error;
 
-	if (!topic_name_of(id, name) || !transaction_session(id, producer, session))
-		return ERROR_UNKNOWN_PRODUCER_ID;
-	error = look(k, name, producer);
-	if (error != ERROR_UNKNOWN_PRODUCER_ID)
-		return error;
-	buf_init(&text);
-	buf_put_str(&text, "abort\n");
-	if (!mount_write(&k->mount, &text, &r, "transactions/%s/control", session) &&
-	    r.err != ESTALE && r.err != ENOENT)
-		error = ERROR_COORDINATOR_NOT_AVAILABLE;
-	buf_fini(&text);
-	return error == ERROR_UNKNOWN_PRODUCER_ID ? look(k, name, producer) : error;
-}
-
-static int end(struct kafka *k, struct word id, int64_t producer, bool commits)
-{
-	struct transaction *t;
-	int error = get(k->transactions, id, producer, &t);
-
-	if (error)
-		return error;
-	pthread_mutex_lock(&t->lock);
-	/* One that has ended is asked for again where the answer was lost. */
-	if (t->is_begun)
-		error = say(k, t, commits ? "commit\n" : "abort\n");
-	t->is_begun = t->is_begun && error;
-	pthread_mutex_unlock(&t->lock);
-	put(k->transactions, t);
-	return error;
-}
-
-int transaction_end(struct kafka *k, struct word id, int64_t producer, bool commits)
-{
-	int error = end(k, id, producer, commits);
-
-	if (error != ERROR_UNKNOWN_PRODUCER_ID)
-		return error;
-	if (commits)
-		return settle(k, id, producer);
-	/* Where there is nothing any more, nothing has to be dropped. */
-	error = why_absent(k, id, producer);
+	/* librdkafka gets a new producer id after this error, and then completes the abort. */
+	if (was_told_lost(k->transactions, id, producer))
+		return why_over(k, id, producer);
+	error = settle(k, id, producer);
+	if (!error)
+		return ERROR_INVALID_TXN_STATE;
 	return error == ERROR_UNKNOWN_PRODUCER_ID ? ERROR_NONE : error;
+}
+
+int transaction_end(const struct call *q, struct word id, int64_t producer, bool commits)
+{
+	const struct kafka *k = q->kafka;
+	int error = transaction_authorize(q, id);
+	char name[TOPIC_TEXT_LEN];
+	struct transaction *t;
+
+	if (error || !topic_name_of(id, name))
+		return error ? error : ERROR_UNKNOWN_PRODUCER_ID;
+	error = get(k->transactions, name, producer, &t);
+	if (!error) {
+		pthread_mutex_lock(&t->lock);
+		error = t->is_lost ? ERROR_UNKNOWN_PRODUCER_ID
+			: commits  ? commit_locked(k, t)
+				   : abort_locked(t);
+		pthread_mutex_unlock(&t->lock);
+		put(k->transactions, t);
+	}
+	if (error != ERROR_UNKNOWN_PRODUCER_ID)
+		return error;
+	return commits ? settle(k, name, producer) : abort_lost(k, name, producer);
 }

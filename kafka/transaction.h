@@ -6,6 +6,10 @@
  * The producer's number is that of its session. So every server of a cluster, to which it sends
  * records and offsets, puts them into the same one: through transactions/ID@N, which the mount
  * refuses when the session is over.
+ *
+ * No errno of a commit is taken as its outcome. After any failure the gateway aborts whatever is
+ * still open, so that no commit can start later, and then reads the id's `state`. Until that
+ * succeeds, the producer gets COORDINATOR_NOT_AVAILABLE and retries.
  */
 #ifndef TOPICFS_KAFKA_TRANSACTION_H
 #define TOPICFS_KAFKA_TRANSACTION_H
@@ -15,22 +19,29 @@
 struct transactions;
 struct transactions *transactions_new(void);
 void transactions_free(struct transactions *all);
+/* For a producer without a transactional id. As in Kafka, it always gets a new id, so that it
+ * cannot claim another producer's. */
+int64_t transactions_next_idempotent_id(struct transactions *all);
 
 /* "ID@N" */
 #define SESSION_TEXT_LEN (TOPIC_TEXT_LEN + 24)
 /* The name of that producer's session in transactions/. False where no id can be called so. */
 MUST_CHECK bool transaction_session(struct word id, int64_t producer, char ret[SESSION_TEXT_LEN]);
 
-/* What a producer is to be told whose records the session "ID@N" refuses with that errno. */
+/* The error for records that the session "ID@N" rejected with that errno. */
 int transaction_why_refused(const struct kafka *k, const char *session, int err);
 
+/* All of the following return one of Kafka's errors. */
+
+/* Whether the caller may write to the transactional id. */
+int transaction_authorize(const struct call *q, struct word id);
 /* Begins a session, and ends the one before. before: the producer's number until then; -1: it is
- * new. One of Kafka's errors, as all of these. */
-int transaction_open(struct kafka *k, struct word id, int32_t timeout_ms, int64_t before,
+ * new. */
+int transaction_open(const struct call *q, struct word id, int32_t timeout_ms, int64_t before,
 		     int64_t *ret_producer);
 /* Begins a transaction where there is none yet. */
-int transaction_begin(struct kafka *k, struct word id, int64_t producer);
-/* A commit may be asked for again, also of another server. */
-int transaction_end(struct kafka *k, struct word id, int64_t producer, bool commits);
+int transaction_begin(const struct call *q, struct word id, int64_t producer);
+/* A commit or abort may be retried, also at another gateway. */
+int transaction_end(const struct call *q, struct word id, int64_t producer, bool commits);
 
 #endif
