@@ -266,6 +266,12 @@ static int open_file(struct appender *a, bool is_json, struct refusal *r)
 	int *fd = is_json ? &a->json_fd : &a->line_fd, tried = -1;
 	const char *format = is_json ? ".json" : "";
 
+	/* The user may have lost the permission since an earlier request opened the file. */
+	if (*fd >= 0 && a->user &&
+	    !mount_permits(a->mount, W_OK | X_OK, r, "topics/%s", a->topic)) {
+		close_files(a);
+		return -1;
+	}
 	if (*fd >= 0)
 		return *fd;
 	if (a->user)
@@ -415,11 +421,6 @@ static bool place_run(struct appender *a, int fd, struct batch *run, uint32_t cn
 	return place_lines(a, run, cnt) && (!is_many || read_times(a, run));
 }
 
-static size_t newline_cnt(const struct buf *b)
-{
-	return hash_newline_cnt(b->data, b->len);
-}
-
 /* What a write that failed tells about a run. */
 static void refuse_write(struct appender *a, struct batch *b, int err, int64_t begin_ms)
 {
@@ -453,11 +454,6 @@ static bool write_run(struct appender *a, struct batch *run, const void *lines, 
 		if (written > 0)
 			continue;
 		refuse_write(a, run, written ? errno : EIO, begin_ms);
-		/* Of several partitions some may have taken theirs. */
-		if (is_json) {
-			read_answers(a, fd, cnt, true);
-			run->stored = (uint32_t)newline_cnt(&a->answers);
-		}
 		close_files(a);
 		return false;
 	}
@@ -465,34 +461,34 @@ static bool write_run(struct appender *a, struct batch *run, const void *lines, 
 		return true;
 	close_files(a);
 	run->stored = cnt;
-	return refuse(&run->refusal, EHOSTUNREACH,
-		      "the records were stored, but the broker did not say where");
-}
-
-static bool is_unknown(int err)
-{
-	return err == EHOSTUNREACH || err == ECONNABORTED || err == EIO;
+	refuse(&run->refusal, EHOSTUNREACH, "the broker did not say where the records are stored");
+	return refusal_set_done(&run->refusal);
 }
 
 /* Several batches in one write; where that is refused, each alone. */
 static void write_joined(struct appender *a, struct batch *run, uint32_t cnt)
 {
 	struct refusal why;
+	bool is_stale;
 
 	buf_reset(&a->joined);
 	for (struct batch *b = run; b; b = b->next)
 		buf_put(&a->joined, b->lines, b->len);
-	if (!buf_err(&a->joined) && write_run(a, run, a->joined.data, a->joined.len, cnt))
+	if (buf_err(&a->joined))
+		refuse(&run->refusal, ENOMEM, "there is no memory for a joined write");
+	else if (write_run(a, run, a->joined.data, a->joined.len, cnt))
 		return;
 	why = run->refusal;
+	is_stale = run->is_stale;
 	run->stored = run->number = 0;
-	if (is_unknown(why.err))
+	if (why.outcome != OUTCOME_NOT_DONE)
 		a->apart_ms = wait_now_ms() + APART_MS;
 	for (struct batch *b = run; b; b = b->next) {
 		struct batch *next = b->next;
 
 		b->refusal = why;
-		if (is_unknown(why.err))
+		b->stored = why.outcome == OUTCOME_DONE ? b->cnt : 0;
+		if (why.outcome != OUTCOME_NOT_DONE && !is_stale)
 			continue;
 		b->refusal = (struct refusal){ 0 };
 		b->is_stale = false;

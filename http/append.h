@@ -34,7 +34,7 @@ struct batch {
 	const uint32_t *parts;
 	struct place *places; /* room for cnt; filled where it succeeds. Borrowed */
 	struct refusal refusal;
-	uint32_t stored; /* of a refused one: so many records were stored all the same */
+	uint32_t stored; /* of a failed one: records that are known to be stored */
 	unsigned number; /* of a refused one: which line was bad, from 1; 0: none of them alone */
 	/* The open file was of a topic, or a broker, that is gone. Nothing was stored, and what has
 	 * its name now may take the records, though perhaps in other partitions. */

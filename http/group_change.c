@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 /* A name or position. It becomes part of a path or of a line. */
 static bool take_text(struct scan *s, struct buf *out)
@@ -26,6 +27,12 @@ static bool take_text(struct scan *s, struct buf *out)
 		if (out->data[i] < ' ')
 			return scan_fail(s, "a name or position holds a control character");
 	return true;
+}
+
+/* Describes the group after a change, which has taken effect even if this fails. */
+static bool put_changed(struct request *q, struct answer *a)
+{
+	return call_group_get(q, a) || refusal_set_done(&q->refusal);
 }
 
 bool call_group_make(struct request *q, struct answer *a)
@@ -52,7 +59,7 @@ bool call_group_make(struct request *q, struct answer *a)
 		good = mount_mkdir(&q->http->mount, &q->refusal, "groups/%s", (char *)name.data);
 	if (good) {
 		q->name = (char *)name.data;
-		good = call_group_get(q, a);
+		good = put_changed(q, a);
 		q->name = NULL;
 		a->status = 201;
 	}
@@ -83,7 +90,7 @@ bool call_group_change(struct request *q, struct answer *a)
 	else
 		good = mount_write(&q->http->mount, &config, &q->refusal, "groups/%s/config",
 				   q->name) &&
-		       call_group_get(q, a);
+		       put_changed(q, a);
 	buf_fini(&config);
 	return good;
 }
@@ -140,6 +147,7 @@ bool call_group_seek(struct request *q, struct answer *a)
 	bool good = take_wish(q, &w);
 	struct buf line;
 
+	good = good && mount_permits(&q->http->mount, W_OK, &q->refusal, "groups/%s/seek", q->name);
 	/* To the broker they are this process, which may seek in what it holds; but they go on
 	 * where they are. */
 	if (good && members_are_in(q->http->members, q->name))
@@ -155,7 +163,7 @@ bool call_group_seek(struct request *q, struct answer *a)
 	buf_put_u8(&line, '\n');
 	good = good &&
 	       mount_write(&q->http->mount, &line, &q->refusal, "groups/%s/seek", q->name) &&
-	       call_group_get(q, a);
+	       put_changed(q, a);
 	buf_fini(&line);
 	buf_fini(&w.topic);
 	buf_fini(&w.position);

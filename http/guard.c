@@ -65,6 +65,14 @@ bool guard_user(struct request *q)
 	return q->user || refuse_http(&q->refusal, 401, "the token stands for nobody");
 }
 
+bool guard_head(struct request *q, const char *method)
+{
+	if (strcmp(method, "HEAD") != 0 || !request_arg(q, "group_id"))
+		return true;
+	return refuse_http(&q->refusal, 400,
+			   "HEAD cannot read as a group member: it would skip the records");
+}
+
 static bool is_type(const char *header, const char *type)
 {
 	size_t len = strcspn(header, "; \t");

@@ -18,6 +18,8 @@
 
 bool guard_host(struct request *q);
 bool guard_origin(struct request *q, const char *method);
+/* HEAD must not change anything. */
+bool guard_head(struct request *q, const char *method);
 /* Fills q->user. */
 bool guard_user(struct request *q);
 /* The type and the announced length of a body. Fills q->body_type. */

@@ -508,6 +508,16 @@ static bool take_records(struct request *q, struct member *m, uint64_t max, int6
 	return true;
 }
 
+/* A member's files stay open between requests, and its user may have lost a permission since. */
+static bool is_permitted(struct request *q, const struct member *m)
+{
+	const struct mount *mount = &q->http->mount;
+
+	return !q->user ||
+	       (mount_permits(mount, R_OK | W_OK, &q->refusal, "groups/%s/join", m->group) &&
+		mount_permits(mount, R_OK | X_OK, &q->refusal, "topics/%s", m->topic));
+}
+
 bool member_take(struct request *q, const char *group, const char *client, uint64_t max,
 		 int64_t deadline_ms, struct buf *out)
 {
@@ -517,6 +527,11 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 
 	if (!m)
 		return false;
+	/* Joining again gives the error, or succeeds if the group was only deleted. */
+	if (m->join.path && !is_permitted(q, m)) {
+		leave(m);
+		q->refusal = (struct refusal){ 0 };
+	}
 	was_joined = m->join.path;
 	good = (was_joined || join(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);

@@ -70,7 +70,9 @@ static bool take(struct records *rs, const struct message *m)
 		return refuse(&rs->q->refusal, EMSGSIZE, "a request holds at most %u messages",
 			      HTTP_RECORDS_MAX);
 	if (!rs->is_json) {
-		if (!message_is_line(m))
+		/* A longer line takes several writes. If a later one fails, closing the file stores
+		 * the first part as a record, unless that part is incomplete JSON. */
+		if (!message_is_line(m) || m->value.len >= ATOMIC_WRITE_MAX)
 			return false;
 		message_put_line(m, &rs->lines);
 	} else {
@@ -296,7 +298,13 @@ static bool publish(struct records *rs, struct answer *a)
 	}
 	if (is_list && rs->bad)
 		refusal_put_number(&rs->q->refusal, rs->bad);
-	rs->q->refusal.has_stored = is_list;
+	if (rs->q->refusal.outcome == OUTCOME_DONE && rs->stored < rs->cnt)
+		rs->q->refusal.outcome = OUTCOME_PARTIAL;
+	else if (rs->stored)
+		refusal_set_partial(&rs->q->refusal);
+	/* "stored":0 would claim that nothing was stored. */
+	rs->q->refusal.has_stored =
+		is_list && (rs->stored || rs->q->refusal.outcome != OUTCOME_UNKNOWN);
 	rs->q->refusal.stored = rs->stored;
 	return false;
 }

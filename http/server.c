@@ -182,8 +182,11 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 		return send_asset(x);
 	good = x->route && !x->q.refusal.status && encoding_end(x->decoder, &x->q.refusal) &&
 	       guard_enter(&x->q) && x->route->call(&x->q, &a);
-	if (good && buf_err(&a.body))
+	if (good && buf_err(&a.body)) {
 		good = refuse(&x->q.refusal, ENOMEM, "there is no memory for the answer");
+		if (strcmp(x->route->method, "GET") != 0)
+			refusal_set_done(&x->q.refusal);
+	}
 	if (good)
 		return send_answer(x, &a);
 	buf_fini(&a.body);
@@ -254,7 +257,8 @@ static bool begin(struct server *s, struct exchange *x, const struct conn *c, co
 	q->more = x->names.v[1];
 	MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, on_arg, x);
 	return !q->refusal.status && (x->route->is_open || guard_user(q)) &&
-	       guard_origin(q, method) && guard_body(q, method, path) && check_encoding(x);
+	       guard_origin(q, method) && guard_head(q, method) && guard_body(q, method, path) &&
+	       check_encoding(x);
 }
 
 static bool take_body(struct server *s, struct exchange *x, const char *data, size_t len)

@@ -233,7 +233,8 @@ bool call_topic_make(struct request *q, struct answer *a)
 			      "\"%.250s\" is no name for a topic: 1 to %d "
 			      "letters, digits, '.', '_' and '-'",
 			      name, TOPIC_NAME_MAX);
-	good = good && make(q, name, &w.config) && put_topic(q, name, true, &a->body);
+	good = good && make(q, name, &w.config) &&
+	       (put_topic(q, name, true, &a->body) || refusal_set_done(&q->refusal));
 	a->status = 201;
 	wish_fini(&w);
 	return good;
@@ -250,7 +251,7 @@ bool call_topic_change(struct request *q, struct answer *a)
 	       mount_write(&q->http->mount, &w.config, &q->refusal, "topics/%s/config", q->name);
 	if (good)
 		appenders_forget(q->http->appenders, q->name);
-	good = good && put_topic(q, q->name, true, &a->body);
+	good = good && (put_topic(q, q->name, true, &a->body) || refusal_set_done(&q->refusal));
 	wish_fini(&w);
 	return good;
 }
