@@ -1,0 +1,119 @@
+"""Hand-written Kafka requests on a connection that stays open, for mount cases."""
+
+import socket
+import struct
+import time
+
+from clients import answer_of, short
+from kafka.record.default_records import DefaultRecordBatchBuilder
+from t import assert_eq, fail
+
+NOT_AVAILABLE, TIMED_OUT, NOT_LEADER, OUT_OF_ORDER, INVALID_STATE = 15, 7, 6, 45, 48
+
+
+def pack(form: str, *values: int) -> bytes:
+    return struct.pack(">" + form, *values)
+
+
+def array(*elements: bytes) -> bytes:
+    return pack("i", len(elements)) + b"".join(elements)
+
+
+def sized(data: bytes) -> bytes:
+    return pack("i", len(data)) + data
+
+
+def error_at(response: bytes, position: int) -> int:
+    return int(struct.unpack_from(">h", response, position)[0])
+
+
+def batch(
+    values: list[bytes], producer: int = -1, sequence: int = -1, is_transactional: bool = False
+) -> bytes:
+    builder = DefaultRecordBatchBuilder(
+        2, 0, is_transactional, producer, 0 if producer >= 0 else -1, sequence, 1 << 20
+    )
+    for i, value in enumerate(values):
+        builder.append(i, int(time.time() * 1000), None, value, [])
+    return bytes(builder.build())
+
+
+def produce_body(
+    topic: bytes, records: bytes, transaction: bytes = b"", partition: int = 0
+) -> bytes:
+    """Version 3. The error is 22 bytes before the end of the response."""
+    return (
+        (short(transaction) if transaction else pack("h", -1))
+        + pack("hi", -1, 30000)
+        + array(short(topic) + array(pack("i", partition) + sized(records)))
+    )
+
+
+class Connection:
+    def __init__(self, port: int, user: str = "", token: str = "") -> None:
+        self.socket = socket.create_connection(("127.0.0.1", port), 60)
+        self.responses = self.socket.makefile("rb")
+        if user:
+            assert_eq(0, self.log_in(user, token))
+
+    def log_in(self, user: str, token: str) -> int:
+        self.ask(17, 1, short(b"PLAIN"))
+        return error_at(self.ask(36, 0, sized(f"\0{user}\0{token}".encode())), 0)
+
+    def send(self, key: int, version: int, body: bytes) -> None:
+        self.socket.sendall(sized(pack("hhi", key, version, 77) + short(b"c") + body))
+
+    def receive(self) -> bytes:
+        response = answer_of(self.responses)
+        if response is None:
+            fail("the gateway closed the connection")
+        return bytes(response)
+
+    def ask(self, key: int, version: int, body: bytes) -> bytes:
+        self.send(key, version, body)
+        return self.receive()
+
+    def produce(self, topic: bytes, records: bytes) -> int:
+        return error_at(self.ask(0, 3, produce_body(topic, records)), -22)
+
+    def new_producer_id(self, transaction: bytes = b"") -> int:
+        name = short(transaction) if transaction else pack("h", -1)
+        error, producer = struct.unpack(">hq", self.ask(22, 0, name + pack("i", 60000))[4:14])
+        assert_eq(0, error, "InitProducerId")
+        return int(producer)
+
+
+class Transactional:
+    """A transactional producer. Each method returns the error code; `via` may be replaced."""
+
+    def __init__(self, via: Connection, name: bytes) -> None:
+        self.via, self.name = via, name
+        self.id = via.new_producer_id(name)
+
+    def who(self) -> bytes:
+        return short(self.name) + pack("qh", self.id, 0)
+
+    def begin(self) -> int:
+        return error_at(
+            self.via.ask(24, 0, self.who() + array(short(b"t") + array(pack("i", 0)))), -2
+        )
+
+    def produce(
+        self, sequence: int, *values: bytes, topic: bytes = b"t", partition: int = 0
+    ) -> int:
+        records = batch(list(values), self.id, sequence, True)
+        return error_at(self.via.ask(0, 3, produce_body(topic, records, self.name, partition)), -22)
+
+    def send_end(self, commits: bool) -> None:
+        self.via.send(26, 0, self.who() + bytes([commits]))
+
+    def ended(self) -> int:
+        return error_at(self.via.receive(), 4)
+
+    def commit(self) -> int:
+        self.send_end(True)
+        return self.ended()
+
+    def abort(self) -> int:
+        self.send_end(False)
+        return self.ended()
