@@ -29,18 +29,19 @@ void call_init_producer_id(struct call *q)
 }
 
 /* Who asks, and whether there is a transaction for it from now on. */
-static int in_producer(struct call *q)
+static int in_producer(struct call *q, bool is_for_offsets)
 {
 	struct word id = in_text(q);
 	int64_t producer = in_i64(q);
 
 	in_i16(q); /* the epoch: each session has a number of its own */
-	return q->in.err ? ERROR_INVALID_REQUEST : transaction_begin(q, id, producer);
+	return q->in.err ? ERROR_INVALID_REQUEST
+			 : transaction_begin(q, id, producer, is_for_offsets);
 }
 
 void call_add_partitions(struct call *q)
 {
-	int error = in_producer(q);
+	int error = in_producer(q, false);
 	int32_t topic_cnt = in_cnt(q);
 
 	out_i32(q, 0);
@@ -64,7 +65,7 @@ void call_add_partitions(struct call *q)
 
 void call_add_offsets(struct call *q)
 {
-	int error = in_producer(q);
+	int error = in_producer(q, true);
 
 	out_i32(q, 0);
 	out_error(q, error);

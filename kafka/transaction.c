@@ -21,6 +21,13 @@
  * A begin that the mount rejects also leads to FAILED. */
 enum phase { PHASE_IDLE, PHASE_OPEN, PHASE_COMMITTED, PHASE_FAILED, PHASE_ABORTED };
 
+/* What a producer has learned by trying to begin a transaction in a lost session.
+ *
+ * Only UNKNOWN_PRODUCER_ID makes a client get a new id. librdkafka ignores it in the response to
+ * AddOffsetsToTxn and would try for ever. If that request comes again, it therefore succeeds. The
+ * offsets then fail, and the abort gets the error, where librdkafka acts on it. */
+enum notice { NOTICE_NONE, NOTICE_SENT, NOTICE_DEFERRED };
+
 struct transaction {
 	char id[TOPIC_TEXT_LEN];
 	int64_t producer, before; /* before: what the same producer was until then; -1: it is new */
@@ -31,7 +38,9 @@ struct transaction {
 	enum phase phase;
 	atomic_bool is_lost;  /* `fd` and `phase` are of no use; get() does not wait for `lock` */
 	pthread_mutex_t lock; /* guards `phase`, and is held while the mount does what it is told */
-	int64_t told_lost;    /* the producer whose begin failed for that; under the table's lock */
+	/* Guarded by the table's lock. The session may have been another gateway's. */
+	enum notice notice;
+	int64_t notified; /* the producer that `notice` is about */
 	unsigned users;
 	bool is_gone; /* out of the table */
 };
@@ -74,7 +83,7 @@ static struct transaction *transaction_new(const char *id)
 		return NULL;
 	snprintf(t->id, sizeof(t->id), "%s", id);
 	t->fd = -1;
-	t->before = t->told_lost = -1;
+	t->before = -1;
 	pthread_mutex_init(&t->lock, NULL);
 	return t;
 }
@@ -168,9 +177,8 @@ static int get(struct transactions *all, const char *id, int64_t producer, struc
 	return error;
 }
 
-/* The producer tried to begin a transaction in a lost session. Its next abort refers to that
- * transaction, not to the last one that the mount knows of. */
-static void set_told_lost(struct transactions *all, const char *id, int64_t producer)
+static void set_notice(struct transactions *all, const char *id, int64_t producer,
+		       enum notice notice)
 {
 	struct transaction *t;
 
@@ -183,21 +191,23 @@ static void set_told_lost(struct transactions *all, const char *id, int64_t prod
 			all->v[all->cnt++] = t;
 		}
 	}
-	if (t)
-		t->told_lost = producer;
+	if (t) {
+		t->notice = notice;
+		t->notified = producer;
+	}
 	pthread_mutex_unlock(&all->lock);
 }
 
-static bool was_told_lost(struct transactions *all, const char *id, int64_t producer)
+static enum notice get_notice(struct transactions *all, const char *id, int64_t producer)
 {
 	const struct transaction *t;
-	bool was;
+	enum notice notice;
 
 	pthread_mutex_lock(&all->lock);
 	t = find(all, id);
-	was = t && t->told_lost == producer;
+	notice = t && t->notified == producer ? t->notice : NOTICE_NONE;
 	pthread_mutex_unlock(&all->lock);
-	return was;
+	return notice;
 }
 
 /* ---- What the mount knows ---- */
@@ -439,12 +449,13 @@ static int begin_locked(struct transaction *t)
 	return err ? ERROR_TRANSACTION_ABORTABLE : ERROR_NONE;
 }
 
-int transaction_begin(const struct call *q, struct word id, int64_t producer)
+int transaction_begin(const struct call *q, struct word id, int64_t producer, bool is_for_offsets)
 {
 	struct transactions *all = q->kafka->transactions;
 	int error = transaction_authorize(q, id);
 	char name[TOPIC_TEXT_LEN];
 	struct transaction *t;
+	bool defers;
 
 	if (error || !topic_name_of(id, name))
 		return error ? error : ERROR_UNKNOWN_PRODUCER_ID;
@@ -457,9 +468,11 @@ int transaction_begin(const struct call *q, struct word id, int64_t producer)
 	}
 	if (error == ERROR_UNKNOWN_PRODUCER_ID)
 		error = why_over(q->kafka, name, producer);
-	if (error == ERROR_UNKNOWN_PRODUCER_ID)
-		set_told_lost(all, name, producer);
-	return error;
+	if (error != ERROR_UNKNOWN_PRODUCER_ID)
+		return error;
+	defers = is_for_offsets && get_notice(all, name, producer) != NOTICE_NONE;
+	set_notice(all, name, producer, defers ? NOTICE_DEFERRED : NOTICE_SENT);
+	return defers ? ERROR_NONE : error;
 }
 
 /* Whether a record was refused for itself, and not since somebody has ended the transaction. */
@@ -564,15 +577,18 @@ static int settle(const struct kafka *k, const char *id, int64_t producer)
 
 static int abort_lost(const struct kafka *k, const char *id, int64_t producer)
 {
-	int error;
+	enum notice notice = get_notice(k->transactions, id, producer);
+	int error = settle(k, id, producer);
 
-	/* librdkafka gets a new producer id after this error, and then completes the abort. */
-	if (was_told_lost(k->transactions, id, producer))
-		return why_over(k, id, producer);
-	error = settle(k, id, producer);
-	if (!error)
-		return ERROR_INVALID_TXN_STATE;
-	return error == ERROR_UNKNOWN_PRODUCER_ID ? ERROR_NONE : error;
+	if (error == ERROR_UNKNOWN_PRODUCER_ID && notice != NOTICE_DEFERRED)
+		return ERROR_NONE;
+	if (notice == NOTICE_NONE)
+		return error ? error : ERROR_INVALID_TXN_STATE;
+	if (error == ERROR_COORDINATOR_NOT_AVAILABLE || error == ERROR_PRODUCER_FENCED)
+		return error;
+	/* The abort is about a transaction that could not begin, not about the last one. */
+	set_notice(k->transactions, id, producer, NOTICE_SENT);
+	return ERROR_UNKNOWN_PRODUCER_ID;
 }
 
 int transaction_end(const struct call *q, struct word id, int64_t producer, bool commits)

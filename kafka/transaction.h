@@ -40,7 +40,7 @@ int transaction_authorize(const struct call *q, struct word id);
 int transaction_open(const struct call *q, struct word id, int32_t timeout_ms, int64_t before,
 		     int64_t *ret_producer);
 /* Begins a transaction where there is none yet. */
-int transaction_begin(const struct call *q, struct word id, int64_t producer);
+int transaction_begin(const struct call *q, struct word id, int64_t producer, bool is_for_offsets);
 /* A commit or abort may be retried, also at another gateway. */
 int transaction_end(const struct call *q, struct word id, int64_t producer, bool commits);
 

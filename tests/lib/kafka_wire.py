@@ -104,6 +104,9 @@ class Transactional:
         records = batch(list(values), self.id, sequence, True)
         return error_at(self.via.ask(0, 3, produce_body(topic, records, self.name, partition)), -22)
 
+    def add_offsets(self) -> int:
+        return error_at(self.via.ask(25, 0, self.who() + short(b"g")), -2)
+
     def send_end(self, commits: bool) -> None:
         self.via.send(26, 0, self.who() + bytes([commits]))
 

@@ -68,6 +68,9 @@ def outcome_survives_a_crash(broker: Broker, via: Connection) -> None:
         assert_eq([LOST, 0], [lost.commit(), lost.abort()])
     # An abort after a begin that failed is not about the committed transaction.
     assert_eq([LOST, LOST], [done.begin(), done.abort()])
+    # The Java client needs the error from AddOffsetsToTxn, and librdkafka from the abort.
+    assert_eq([LOST, 0], [lost.add_offsets(), lost.abort()])
+    assert_eq([0, LOST, 0], [lost.add_offsets(), lost.abort(), lost.abort()])
     assert_eq(b"kept\ndone\nfirst\n", read("t/0"))
 
 
