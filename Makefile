@@ -85,7 +85,7 @@ daemon_SRC := daemon/config.c daemon/covered.c daemon/options.c daemon/metalog.c
 	daemon/wire.c daemon/cluster.c daemon/cluster_lead.c \
 	daemon/cluster_find.c daemon/cluster_places.c daemon/cluster_parts.c \
 	daemon/cluster_groups.c daemon/cluster_mounts.c daemon/cluster_metrics.c \
-	daemon/cluster_links.c daemon/kafka_place.c \
+	daemon/cluster_links.c daemon/cluster_rejoin.c daemon/kafka_place.c \
 	daemon/broker.c daemon/broker_topics.c daemon/control.c daemon/control_create.c \
 	daemon/control_elect.c daemon/control_jobs.c \
 	daemon/coordinator.c daemon/coordinator_access.c daemon/coordinator_begin.c \

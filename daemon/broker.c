@@ -116,7 +116,7 @@ static void topic_changed(struct broker *b, const struct metadata_result *res)
 	else if (res->kind == METADATA_CONFIG || res->kind == METADATA_PERMS)
 		broker_topic_refresh(b, t, mt);
 	/* Which brokers keep it is known before anybody hears of it. */
-	if (b->cluster && b->ready && res->kind != METADATA_DELETE)
+	if (b->cluster && (b->ready || b->parts->is_rejoining) && res->kind != METADATA_DELETE)
 		cluster_on_placed(b->cluster, t);
 	if (creates_topic(res->kind)) {
 		/* The log has told it when it was made. */
@@ -634,10 +634,15 @@ static bool goes_on(struct broker *b)
 	return true;
 }
 
+int broker_sweep(struct broker *b)
+{
+	return store_sweep(b->store, is_known, is_named, b);
+}
+
 int broker_take_up(struct broker *b, char *sentence)
 {
 	bool is_same = goes_on(b);
-	int r = store_sweep(b->store, is_known, is_named, b);
+	int r = b->parts->is_rejoining ? 0 : broker_sweep(b);
 
 	serials_settle(&b->topics);
 	if (!r && b->orphans) {

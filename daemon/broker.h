@@ -95,6 +95,8 @@ MUST_CHECK int broker_start(struct broker *b, const struct broker_options *optio
 			    const struct store_open_report *report, char *sentence);
 /* The broker is ready: takes up consumer groups, and removes what belongs to no topic. Blocking. */
 MUST_CHECK int broker_take_up(struct broker *b, char *sentence);
+/* Removes the partitions that the metadata does not place on this broker. Blocking. */
+MUST_CHECK int broker_sweep(struct broker *b);
 void broker_fini(struct broker *b);
 /* The table that the mount is given. */
 void broker_backend(struct broker *b, struct backend *ret);

@@ -175,6 +175,11 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;
 	t->wants_keys = c.cleanup_policy != CLEANUP_DELETE && !t->internal;
 	log_config(&c, t->internal, t->log_config);
+	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
+	if (b->parts->is_rejoining) {
+		t->log_config->retention_ms = t->log_config->retention_bytes = -1;
+		t->log_config->compact = t->log_config->packs = false;
+	}
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		part_on_config(t->parts[i]);
 }

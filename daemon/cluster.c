@@ -516,6 +516,8 @@ static void replaced(void *ctx)
 
 	c->b->is_old_copy |= !c->b->ready && quorum_is_old_copy(c->b->meta, c->self.node);
 	broker_topics_replaced(c->b);
+	if (c->b->groups)
+		coordinator_on_replaced(c->b->groups);
 	cluster_on_placed(c, NULL);
 }
 
@@ -524,7 +526,6 @@ void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *r
 	int64_t session_ms = c->o->config.session_timeout_ms;
 
 	c->b = b;
-	c->controller_ms = b->mono_us / 1000;
 	/* No other life of this directory has that one, also where it is an older copy of itself.
 	 */
 	*ret = (struct quorum_options){ .node = c->self.node,
@@ -555,6 +556,9 @@ static bool has_lost(struct cluster *c, const struct metadata_broker *self)
 		c->lost = 0;
 	if (c->b->parts->has_lost)
 		c->lost = c->b->incarnation;
+	/* Without a quorum, this process may end before the registration reaches anybody. */
+	if (c->b->parts->has_lost && c->b->parts->is_rejoining && quorum_on_lost(c->b->meta))
+		LOG_AT(LOG_WARN, "cluster", 0, "cannot record that a replica has lost records");
 	c->b->parts->has_lost = false;
 	return c->lost;
 }
@@ -665,44 +669,6 @@ static void look_removed(struct cluster *c)
 	c->waits_ms = -2;
 }
 
-/* Of a start, which else would wait without a word. */
-static void tell_waiting(struct cluster *c)
-{
-	if (c->b->ready || c->waits_ms < 0)
-		return;
-	if (!c->waits_ms || quorum_controller(c->b->meta))
-		c->waits_ms = c->mono_ms;
-	if (c->mono_ms - c->waits_ms < c->o->config.session_timeout_ms)
-		return;
-	c->waits_ms = -1;
-	if (*c->refused) {
-		LOG_AT(LOG_WARN, "cluster", 0, "waits: %s", c->refused);
-		return;
-	}
-	LOG_AT(LOG_WARN, "cluster", 0,
-	       "waits for a controller: more than a half of the brokers that vote have to run, "
-	       "with the disks that they had");
-	if (!is_mount(c) && !metadata_find_broker(metalog_state(c->b->meta), c->self.node))
-		LOG_AT(LOG_WARN, "cluster", 0,
-		       "where this broker is new, write 'add %u@%s' to cluster/control on a mount "
-		       "of the others",
-		       c->self.node, c->o->listen);
-}
-
-static void check_quorum(struct cluster *c)
-{
-	if (quorum_leads(c->b->meta))
-		c->controller_ms = c->mono_ms;
-	c->b->parts->has_no_quorum =
-		c->mono_ms - c->controller_ms >= c->o->config.session_timeout_ms;
-}
-
-uint32_t cluster_controller(const struct cluster *c)
-{
-	/* Raft on a broker without a vote remembers its last leader forever. */
-	return c->b->parts->has_no_quorum ? 0 : quorum_controller(c->b->meta);
-}
-
 int cluster_step(struct cluster *c)
 {
 	struct broker *b = c->b;
@@ -714,9 +680,8 @@ int cluster_step(struct cluster *c)
 		return -EIO;
 	if (has_to_register(c) && cluster_register(c))
 		return -EIO;
-	check_quorum(c);
 	look_removed(c);
-	tell_waiting(c);
+	rejoin_step(c);
 	tell_session(c, false);
 	mounts_step(c);
 	parts_replica_step(b->parts, b->mono_us);

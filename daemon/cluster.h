@@ -6,6 +6,7 @@
  * it. An empty one waits until it has met the others of --cluster: where one of them has a cluster,
  * it joins that one; where all are empty and name the same list, the lowest node id founds one, and
  * the others join it. Then the broker registers, and mounts when it has seen that in the log.
+ * If there is no quorum, it mounts before that (cluster_rejoin.c).
  */
 #ifndef TOPICFS_DAEMON_CLUSTER_H
 #define TOPICFS_DAEMON_CLUSTER_H
@@ -31,6 +32,9 @@ void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *r
 MUST_CHECK int cluster_register(struct cluster *c);
 /* Of a start: -EINVAL with a sentence where the number is another broker's. */
 MUST_CHECK int cluster_check_number(const struct cluster *c, char *sentence);
+/* Call it after each cluster_step() of a start. True: no quorum was found, and the broker is to
+ * mount with its saved metadata. */
+bool cluster_start_without_quorum(struct cluster *c);
 /* Everybody who is to vote does; of a broker that did not found the cluster, always. */
 bool cluster_is_formed(const struct cluster *c);
 /* Takes what came, does what is due, sends. In each round. -EIO: the process must stop. */

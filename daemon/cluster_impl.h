@@ -163,6 +163,9 @@ void places_on_heard(void *ctx, uint32_t node, const char *address);
  * of it. */
 void places_step(struct cluster *c);
 
+/* cluster_rejoin.c: tracks whether there is a quorum. Call it after quorum_step(). */
+void rejoin_step(struct cluster *c);
+
 /* cluster_links.c */
 /* Chooses a route to each broker, and sends the heartbeats that are due. */
 void links_step(struct cluster *c);

@@ -351,6 +351,12 @@ static void place(struct cluster *c, struct be_topic *t)
 		struct replica_set s;
 
 		fill_set(md, mt, i, &s);
+		/* Saved metadata may name leaders and replicas that were replaced long ago. */
+		if (c->b->parts->is_rejoining && !c->b->ready) {
+			if (part_restore(p, c->self.node, is_member(&s, c->self.node)))
+				return;
+			continue;
+		}
 		p->is_elsewhere = !is_member(&s, c->self.node);
 		/* Without memory it is out of sync until the next change. */
 		if (part_on_set(p, c->self.node, c->b->incarnation, &s))

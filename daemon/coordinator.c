@@ -166,6 +166,24 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 		group_free_all(c, g);
 }
 
+void coordinator_on_replaced(struct coordinator *c)
+{
+	struct metadata *md = metalog_state(c->b->meta);
+
+	for (uint32_t i = c->group_cnt; i-- > 0;)
+		if (!metadata_find_group_id(md, c->groups[i]->be.id))
+			remove_group(c, c->groups[i]);
+	for (uint32_t i = 0; i < metadata_group_cnt(md); i++) {
+		const struct metadata_group *mg = metadata_group_at(md, i);
+		struct coord_group *g = coord_find(c, mg->name);
+
+		if (g)
+			refresh(g, mg);
+		else
+			add(c, mg);
+	}
+}
+
 void coordinator_on_applied(struct coordinator *c, const struct metadata_result *res,
 			    uint64_t token)
 {

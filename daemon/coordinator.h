@@ -78,6 +78,8 @@ void coordinator_unref(struct coordinator *c, struct be_group *g);
 /* A command of the metadata on a group was applied. */
 void coordinator_on_applied(struct coordinator *c, const struct metadata_result *res,
 			    uint64_t token);
+/* A snapshot has replaced the metadata: groups are created, updated and deleted to match it. */
+void coordinator_on_replaced(struct coordinator *c);
 /* A topic was made, grew, or is about to go (t->deleted). */
 void coordinator_on_topic(struct coordinator *c, struct be_topic *t);
 /* The owner or the mode of a topic has changed. */

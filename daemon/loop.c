@@ -272,8 +272,8 @@ static int64_t mono_ms(const struct server *s)
 	return s->broker.mono_us / 1000;
 }
 
-/* Finished requests, and what the others say, until the broker is registered; for the start, where
- * nothing else is going on. */
+/* Finished requests, and what the others say, until the broker is registered or has found no
+ * quorum. For the start, when nothing else is going on. */
 static int wait_ready(struct server *s, char *sentence)
 {
 	struct pollfd pfd[] = { { .fd = io_disk_event_fd(s->disk), .events = POLLIN },
@@ -290,6 +290,8 @@ static int wait_ready(struct server *s, char *sentence)
 			return 0;
 		if (s->cluster && !s->broker.ready && cluster_check_number(s->cluster, sentence))
 			return -EINVAL;
+		if (s->cluster && cluster_start_without_quorum(s->cluster))
+			return 0;
 		if (s->broker.ready && until == INT64_MAX)
 			until = mono_ms(s) + CURRENT_MS;
 		if (s->broker.ready && cluster_is_formed(s->cluster) &&

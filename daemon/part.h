@@ -254,6 +254,11 @@ bool parts_wait(const struct parts *all);
 /* What the metadata say of a partition that this broker keeps together with others. -ENOMEM. */
 MUST_CHECK int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 			   const struct replica_set *s);
+/* For a broker that is rejoining: makes the local replica readable, if it has one, without a leader
+ * or an ISR. Harmless if repeated. -ENOMEM. */
+MUST_CHECK int part_restore(struct be_partition *p, uint32_t self, bool is_member);
+/* Whether the broker has mounted with saved metadata, and is not registered yet. */
+bool parts_are_rejoining(const struct parts *all);
 /* Every live broker knows what this one knows of partitions: a leader that was asked before it did
  * is asked again. */
 void parts_on_everywhere(struct parts *all);

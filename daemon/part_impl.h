@@ -81,6 +81,7 @@ struct parts {
 	struct buf kept; /* watermarks of the last life, sorted */
 	struct kept_save *saving;
 	int64_t saved_ms;
+	uint64_t metadata_index, metadata_term; /* part_kept_set_metadata() */
 	/* When those that wait for a sync began to, by token: a small ring. */
 	struct {
 		uint64_t token, ticks;

@@ -6,6 +6,9 @@
  *    0  u32 magic "TFWM"    4  u32 version (1)    8  u32 count
  *   12  count times: u8[16] topic id, u32 partition, i64 watermark
  *       u64 XXH3-64 of all before
+ *
+ * Two entries with a topic id of zeros describe the metadata log: partition 0 holds the index of
+ * its last applied entry, and partition 1 the term of that entry.
  */
 #include "daemon/part_replica.h"
 
@@ -19,6 +22,11 @@
 #define KEPT_PATH "watermarks"
 #define KEPT_ENTRY_LEN 28U
 #define KEPT_MS 5000
+/* The file is written this soon after a change of the metadata. */
+#define METADATA_MS 100
+
+static const uint8_t metadata_id[16];
+enum { METADATA_INDEX, METADATA_TERM };
 
 struct kept_save {
 	struct disk_req req;
@@ -50,6 +58,19 @@ static void save_beside(struct disk *d, void *ctx)
 	s->err = write_file(d, &s->bytes);
 }
 
+static void put_entry(struct buf *b, const uint8_t id[16], uint32_t partition, uint64_t value)
+{
+	buf_put(b, id, 16);
+	buf_put_le32(b, partition);
+	buf_put_le64(b, value);
+}
+
+/* A rejoining broker knows nothing newer than the file, and may not have opened every log. */
+static bool has_news(const struct parts *all)
+{
+	return !all->is_rejoining && (all->metadata_index || !list_is_empty(&all->replicas));
+}
+
 static void encode(struct parts *all, struct buf *b)
 {
 	uint32_t cnt = 0;
@@ -59,13 +80,19 @@ static void encode(struct parts *all, struct buf *b)
 	buf_put_le32(b, 0);
 	LIST_FOREACH(pos, &all->replicas) {
 		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, link);
+		/* A log that is still being recovered keeps the watermark that it had. */
+		int64_t seen = pr->part->opening ? MAX(part_kept_find(pr->part), 0) : pr->seen;
 
-		if (!pr->seen && !pr->is_blank)
+		if (!seen && !pr->is_blank)
 			continue;
-		buf_put(b, pr->part->topic->id, 16);
-		buf_put_le32(b, pr->part->number);
-		buf_put_le64(b, (uint64_t)(pr->is_blank ? KEPT_BLANK : pr->seen));
+		put_entry(b, pr->part->topic->id, pr->part->number,
+			  (uint64_t)(pr->is_blank ? KEPT_BLANK : seen));
 		cnt++;
+	}
+	if (all->metadata_index) {
+		put_entry(b, metadata_id, METADATA_INDEX, all->metadata_index);
+		put_entry(b, metadata_id, METADATA_TERM, all->metadata_term);
+		cnt += 2;
 	}
 	if (buf_err(b))
 		return;
@@ -98,24 +125,45 @@ void part_kept_load(struct parts *all)
 	qsort(b->data, len / KEPT_ENTRY_LEN, KEPT_ENTRY_LEN, compare);
 }
 
-int64_t part_kept_find(const struct be_partition *p)
+static int64_t find_entry(const struct parts *all, const uint8_t id[16], uint32_t partition)
 {
-	const struct buf *b = &p->topic->all->kept;
+	const struct buf *b = &all->kept;
 	uint8_t key[20];
 	const uint8_t *found;
 
-	memcpy(key, p->topic->id, 16);
-	le32_store(key + 16, p->number);
+	memcpy(key, id, 16);
+	le32_store(key + 16, partition);
 	found = b->len ? bsearch(key, b->data, b->len / KEPT_ENTRY_LEN, KEPT_ENTRY_LEN, compare)
 		       : NULL;
 	return found ? (int64_t)le64_load(found + 20) : 0;
+}
+
+int64_t part_kept_find(const struct be_partition *p)
+{
+	return find_entry(p->topic->all, p->topic->id, p->number);
+}
+
+bool part_kept_metadata(const struct parts *all, uint64_t *ret_index, uint64_t *ret_term)
+{
+	*ret_index = (uint64_t)find_entry(all, metadata_id, METADATA_INDEX);
+	*ret_term = (uint64_t)find_entry(all, metadata_id, METADATA_TERM);
+	return *ret_index;
+}
+
+void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term)
+{
+	if (index == all->metadata_index)
+		return;
+	all->metadata_index = index;
+	all->metadata_term = term;
+	all->saved_ms = MIN(all->saved_ms, all->mono_ms - KEPT_MS + METADATA_MS);
 }
 
 void part_kept_step(struct parts *all)
 {
 	struct kept_save *s;
 
-	if (all->saving || list_is_empty(&all->replicas) || all->mono_ms - all->saved_ms < KEPT_MS)
+	if (all->saving || !has_news(all) || all->mono_ms - all->saved_ms < KEPT_MS)
 		return;
 	all->saved_ms = all->mono_ms;
 	s = calloc(1, sizeof(*s));
@@ -158,7 +206,7 @@ void parts_keep(struct parts *all)
 	struct buf b;
 	int r;
 
-	if (list_is_empty(&all->replicas))
+	if (!has_news(all))
 		return;
 	buf_init(&b);
 	encode(all, &b);

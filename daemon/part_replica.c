@@ -338,7 +338,7 @@ static void look_at(struct part_replica *pr)
 	if (!pr->part->log || !replica_leads(&pr->r))
 		list_remove(&pr->late);
 	part_far_tend(pr->part);
-	if (!pr->part->log) {
+	if (!pr->part->log || all_of(pr)->is_rejoining) {
 		part_sure_look(pr, false);
 		part_look_step(pr);
 		part_send_step(pr);
@@ -687,6 +687,30 @@ int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 	if (!p->log && !p->is_elsewhere && part_open_log(p, &why) == -EAGAIN)
 		all->missing = NULL;
 	return 0;
+}
+
+int part_restore(struct be_partition *p, uint32_t self, bool is_member)
+{
+	struct be_topic *t = p->topic;
+	bool has_log = false;
+	struct be_why why;
+
+	if (p->replica)
+		return 0;
+	p->replica = replica_new(p, self, 0);
+	if (!p->replica)
+		return -ENOMEM;
+	if (!is_member || p->replica->is_blank ||
+	    store_has(t->all->store, t->name, t->id, p->number, &has_log) || !has_log)
+		return part_far_begin(p, false);
+	if (part_open_log(p, &why) == -EAGAIN)
+		t->all->missing = NULL;
+	return 0;
+}
+
+bool parts_are_rejoining(const struct parts *all)
+{
+	return all->is_rejoining;
 }
 
 void parts_on_everywhere(struct parts *all)

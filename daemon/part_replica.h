@@ -150,6 +150,10 @@ void part_kept_load(struct parts *all);
 /* The watermark that was kept over the restart; 0: none; KEPT_BLANK: the copy was blank. */
 #define KEPT_BLANK (-1)
 int64_t part_kept_find(const struct be_partition *p);
+/* The metadata log is committed and stable up to this entry. It is saved with the watermarks. */
+void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term);
+/* The entry that the previous run saved. False: there is none. */
+bool part_kept_metadata(const struct parts *all, uint64_t *ret_index, uint64_t *ret_term);
 /* Saves them, now and then. */
 void part_kept_step(struct parts *all);
 /* False: the request is of another kind. */

@@ -180,6 +180,18 @@ int quorum_on_registered(struct metalog *m, uint64_t number)
 	return save_state(m);
 }
 
+int quorum_on_lost(struct metalog *m)
+{
+	/* The same as a restart of the machine after a run that did not register. */
+	memset(m->quorum->state.boot_id, 0xff, 16);
+	return save_state(m);
+}
+
+bool quorum_restore(struct metalog *m, uint64_t index, uint64_t term)
+{
+	return raft_restore_commit(m->quorum->raft, index, term);
+}
+
 int quorum_is_empty(struct store *s, bool *ret)
 {
 	struct quorum_state st;

@@ -81,6 +81,11 @@ bool quorum_may_have_lost(const struct metalog *m, bool clean);
 /* Whether the data directory has registered as that node since it was as it is: then it is an older
  * copy of itself, a backup perhaps, and lacks what was taken since. */
 bool quorum_is_old_copy(const struct metalog *m, uint32_t node);
+/* Records were lost: quorum_may_have_lost() says so at the next start, unless this broker registers
+ * before. Blocking, for a small file. */
+MUST_CHECK int quorum_on_lost(struct metalog *m);
+/* As raft_restore_commit(). quorum_step() then applies the entries. */
+bool quorum_restore(struct metalog *m, uint64_t index, uint64_t term);
 /* The number of its last registration; 0: none. */
 uint64_t quorum_registration(const struct metalog *m);
 /* A registration was applied. Blocking, for a small file. */

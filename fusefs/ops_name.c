@@ -131,6 +131,18 @@ static int look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const
 	return new_file(fs, dir, name, ret_id);
 }
 
+/* Whether the name may have been created since the metadata of a rejoining broker was saved. */
+static bool may_be_new(struct fs *fs, const struct where *dir, const char *name)
+{
+	struct view view;
+
+	if (!parts_are_rejoining(fs->parts))
+		return false;
+	if (dir->kind == NODE_TOPIC)
+		return !view_parse(name, &view);
+	return dir->kind != NODE_ROOT && dir->kind != NODE_CLUSTER;
+}
+
 /* Programs look up many names that are not there. One with a position was typed by somebody. */
 static void not_found(fuse_req_t req, int err, const struct where *dir, const char *name)
 {
@@ -140,6 +152,10 @@ static void not_found(fuse_req_t req, int err, const struct where *dir, const ch
 		fs_refuse(req, err, dir, name,
 			  "what stands behind the @ is no position; it takes " POSITION_FORM
 			  "; all has no offsets");
+	else if (err == -ENOENT && may_be_new(fs_of(req), dir, name))
+		fs_refuse(req, -EHOSTUNREACH, dir, name,
+			  "the broker has not rejoined the quorum, so it does not know whether "
+			  "this name exists");
 	else
 		fuse_reply_err(req, -err);
 }

@@ -463,6 +463,18 @@ void raft_on_installed(struct raft *r, uint64_t index, uint64_t term,
 	acknowledge(r);
 }
 
+bool raft_restore_commit(struct raft *r, uint64_t index, uint64_t term)
+{
+	if (index <= r->commit)
+		return true;
+	/* Logs that have the same entry are identical up to it. */
+	if (index > r->stable || raft_term_at(r, index) != term)
+		return false;
+	r->commit = index;
+	r->matched = MAX(r->matched, index);
+	return true;
+}
+
 /* One that was removed is needed until the others agree on that: it may be the only one who has the
  * entry that says so. */
 static bool may_stand(const struct raft *r)

@@ -138,6 +138,9 @@ void raft_on_failed(struct raft *r, int64_t now_ms);
 /* The snapshot took the place of state and log. */
 void raft_on_installed(struct raft *r, uint64_t index, uint64_t term,
 		       const struct raft_members *members);
+/* The caller saved, in an earlier run, that the entry with this index and term was committed.
+ * False: the log does not have that entry. */
+bool raft_restore_commit(struct raft *r, uint64_t index, uint64_t term);
 /* The caller has a snapshot of its own up to index, which is committed. */
 void raft_compact(struct raft *r, uint64_t index);
 

@@ -139,6 +139,7 @@ struct simcluster {
 		unsigned wiped_returned;	  /* voters that came back with a new disk */
 		unsigned shrank, grew;		  /* in-sync sets */
 		unsigned snapshots;		  /* of the metadata, that a broker took over */
+		unsigned rejoined;		  /* brokers that had mounted without a quorum */
 		unsigned jumped;		  /* clocks */
 		unsigned flipped, told;		  /* bits at rest; of these, found by a broker */
 		unsigned held_back, permitted; /* changes that the version before does not know */

@@ -339,6 +339,8 @@ void simcluster_on_log(struct simcluster *c, enum log_level level, const char *t
 		c->seen.inherited++;
 	if (strstr(text, "took over a snapshot"))
 		c->seen.snapshots++;
+	if (strstr(text, "has rejoined the quorum"))
+		c->seen.rejoined++;
 	if (strstr(text, "is not understood"))
 		simcluster_fail(c, "brokers do not understand each other");
 	/* The others have not noticed yet that the machine which it was is gone. */

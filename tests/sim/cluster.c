@@ -330,6 +330,7 @@ static const struct wanted wanted[] = {
 	WANTED("in-sync sets that shrank", shrank),
 	WANTED("in-sync sets that grew", grew),
 	WANTED("snapshots taken over", snapshots),
+	WANTED("brokers that mounted without a quorum, and rejoined", rejoined),
 	WANTED("clocks that jumped", jumped),
 	WANTED("bits flipped at rest", flipped),
 	WANTED("flipped bits found", told),

@@ -239,6 +239,26 @@ static void lost_end_that_nobody_tells(struct program *p)
 	UNTIL(p, reads->is_done);
 }
 
+/* A mounted broker that catches up from a snapshot of the metadata learns which groups exist. */
+static void groups_in_a_snapshot(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct fleet_broker *one = &c->fleet.v[0], *away = &c->fleet.v[2];
+
+	MUST(p, !program_make(p, one, NODE_GROUPS, "deleted"));
+	script_isolate(c, 2, true);
+	MUST(p, !program_make(p, one, NODE_GROUPS, "created"));
+	MUST(p, !program_remove(p, one, NODE_GROUPS, "deleted"));
+	/* The log is kept back to the snapshot before the newest one. */
+	for (unsigned i = 0; i < 10100; i++)
+		MUST(p, !program_chmod(p, one, simcluster_topic(0), 0700 + i % 64));
+	script_isolate(c, 2, false);
+	UNTIL(p, c->seen.snapshots && simcluster_is_whole(c));
+	MUST(p, program_open_at(p, away, NODE_GROUPS, "deleted/config", O_RDONLY) == -ENOENT);
+	MUST(p, !program_open_at(p, away, NODE_GROUPS, "created/config", O_RDONLY));
+	program_close(p);
+}
+
 /* ---- All of them ---- */
 
 #define SCRIPT(name, brokers)                                                                      \
@@ -250,6 +270,7 @@ static const struct script all[] = {
 	SCRIPT(commit_at_the_last_coordinator, 3),
 	SCRIPT(partition_that_is_away, 5),
 	SCRIPT(lost_end_that_nobody_tells, 5),
+	SCRIPT(groups_in_a_snapshot, 3),
 };
 
 int main(int argc, char **argv)
