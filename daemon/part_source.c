@@ -27,9 +27,12 @@ static bool is_in_isr(const struct part_replica *pr)
 	return find_self(pr) && find_self(pr)->in_sync;
 }
 
+/* An in-sync replica that has the records learns their high watermark in a moment, and readers wait
+ * for that (part_sure.c). */
 static bool lacks_own_write(const struct part_replica *pr)
 {
-	return pr->acked_end > pr->part->log->next_offset;
+	return pr->acked_end > pr->seen &&
+	       (pr->acked_end > pr->part->log->next_offset || !is_in_isr(pr) || pr->is_given_up);
 }
 
 /* The leader's responses can show this before the metadata does. */

@@ -73,7 +73,11 @@ void part_sure_look(struct part_replica *pr, bool has_risen)
 	LIST_FOREACH_SAFE(pos, tmp, &pr->askings) {
 		struct asking *a = LIST_ENTRY(pos, struct asking, link);
 
-		pr->is_given_up |= is_too_long(all, a->since);
+		if (!pr->is_given_up && is_too_long(all, a->since)) {
+			pr->is_given_up = true;
+			/* It may have to be read remotely from now on. */
+			part_replica_touch(pr);
+		}
 		if (pr->seen >= a->end || part_is_sure(pr) ||
 		    (a->question->is_status && is_reported(pr)))
 			asking_end(pr, a);

@@ -361,9 +361,13 @@ int program_fsync(struct program *p)
 
 int program_read(struct program *p, uint64_t pos)
 {
-	struct fuse_read_in in = {
-		.fh = p->fh, .offset = pos, .size = CLUSTER_ANSWER, .flags = (uint32_t)p->flags
-	};
+	/* Without a lock owner it would be a page fault, not a read(). */
+	struct fuse_read_in in = { .fh = p->fh,
+				   .offset = pos,
+				   .size = CLUSTER_ANSWER,
+				   .read_flags = FUSE_READ_LOCKOWNER,
+				   .lock_owner = 1 + p->idx,
+				   .flags = (uint32_t)p->flags };
 	int r = ask(p, FUSE_READ, p->file, &in, sizeof(in), "", 0);
 
 	if (r)
