@@ -55,8 +55,8 @@ void cluster_part_events(struct part_events *events);
 void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, const void *data,
 		    size_t len);
 bool cluster_is_live(void *ctx, uint32_t node);
-/* Whether a broker was out of reach for request.timeout.ms: whoever waits for it has waited enough.
- */
+/* Whether a broker has been unreachable for request.timeout.ms, or is unreachable while there is no
+ * quorum to replace it. */
 bool cluster_is_lost(const struct broker *b, uint32_t node);
 /* The controller's node ID; 0: there is no quorum as far as this broker knows. */
 uint32_t cluster_controller(const struct cluster *c);

@@ -53,7 +53,9 @@ bool cluster_is_lost(const struct broker *b, uint32_t node)
 	const struct cluster *c = b->cluster;
 	const struct peer *p = c ? cluster_peer(c, node) : NULL;
 
-	return p && !cluster_is_reachable(c, node) &&
+	if (!p || cluster_is_reachable(c, node))
+		return false;
+	return b->parts->has_no_quorum ||
 	       c->mono_ms - p->parted_ms >= c->o->config.request_timeout_ms;
 }
 

@@ -259,6 +259,8 @@ MUST_CHECK int part_on_set(struct be_partition *p, uint32_t self, uint64_t incar
 MUST_CHECK int part_restore(struct be_partition *p, uint32_t self, bool is_member);
 /* Whether the broker has mounted with saved metadata, and is not registered yet. */
 bool parts_are_rejoining(const struct parts *all);
+/* False if no controller was heard for broker.session.timeout.ms. */
+bool parts_have_quorum(const struct parts *all);
 /* Every live broker knows what this one knows of partitions: a leader that was asked before it did
  * is asked again. */
 void parts_on_everywhere(struct parts *all);

@@ -708,11 +708,6 @@ int part_restore(struct be_partition *p, uint32_t self, bool is_member)
 	return 0;
 }
 
-bool parts_are_rejoining(const struct parts *all)
-{
-	return all->is_rejoining;
-}
-
 void parts_on_everywhere(struct parts *all)
 {
 	while (!list_is_empty(&all->replicas_changed)) {

@@ -159,6 +159,16 @@ void part_source_on_acked(struct part_replica *pr, int64_t end)
 
 /* ---- Status ---- */
 
+bool parts_are_rejoining(const struct parts *all)
+{
+	return all->is_rejoining;
+}
+
+bool parts_have_quorum(const struct parts *all)
+{
+	return !all->has_no_quorum;
+}
+
 bool part_is_offline(const struct be_partition *p)
 {
 	const struct parts *all = p->topic->all;

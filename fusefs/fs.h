@@ -512,6 +512,10 @@ void consume_close(struct handle *h);
 /* An errno for a read that was new or parked. */
 void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p, int err,
 		  const char *sentence);
+/* Fails a non-blocking read of Kafka batches if no broker can serve it. One Fetch reads many
+ * partitions, and an offline one must not delay the others. */
+bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
+			  struct parked *p);
 /* ESTALE, and why: retention removed what was asked for, or the log ends before it. */
 void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p);
 /* Where the asked offset lies behind the end of the log, remembers that. */

@@ -325,6 +325,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	case READ_PLAIN:
 	case READ_LINES:
 	case READ_WINDOW:
+		if (consume_fail_offline(fs, req, h, flags, NULL))
+			break;
 		/* Only a broker with a replica knows whether there is more. A mapping ends at a
 		 * size that this mount has already reported. */
 		if (!(h->mode == READ_PLAIN && flags & READ_MAPPED) &&

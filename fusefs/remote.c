@@ -414,19 +414,15 @@ static void fail(struct remote *r, struct asked *a, int err, const char *sentenc
 /* Whether it is over: nobody waits for it, or nobody has taken it for long. */
 static bool gives_up(struct remote *r, struct asked *a)
 {
+	const char *why = a->sent_ms || !a->req ? NULL : remote_why_give_up(r, a);
+
 	if (a->is_interrupted && !a->sent_ms) {
 		fail(r, a, -EINTR, "");
 		return true;
 	}
-	if (a->sent_ms || !a->req || r->mono_ms - a->since_ms < r->fs->be.timeout_ms)
-		return false;
-	fail(r, a, -EHOSTUNREACH,
-	     r->what == REMOTE_FOR_GROUPS
-		     ? "no broker that coordinates the groups has answered within "
-		       "request.timeout.ms: whether it was done is not known"
-		     : "no broker has taken it within request.timeout.ms: ask stat how much of it "
-		       "is stored");
-	return true;
+	if (why)
+		fail(r, a, -EHOSTUNREACH, why);
+	return why;
 }
 
 static void interrupt(struct remote *r, const struct asked *a)

@@ -100,5 +100,7 @@ void remote_on_name(struct remote *r, const struct asked *a, fuse_req_t req, con
 void remote_on_attr(struct remote *r, const struct asked *a, fuse_req_t req, const void *body);
 /* Has the coordinator open the file. False: there is no memory. */
 bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req);
+/* For a request that no broker has taken: the message that it fails with now; NULL: it waits. */
+const char *remote_why_give_up(const struct remote *r, const struct asked *a);
 
 #endif

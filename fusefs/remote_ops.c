@@ -453,6 +453,31 @@ bool remote_is_text(enum node_kind kind)
 	return kind == NODE_STATE || kind == NODE_LAG || kind == NODE_MEMBER || kind == NODE_OFFSET;
 }
 
+static bool reads_status(const struct asked *a)
+{
+	struct where w = { .kind = a->f ? a->f->h->kind : NODE_NONE };
+
+	if (!a->f && !node_find(a->r->fs, a->head.nodeid, &w))
+		return false;
+	/* These two are the only names in a group's directory that the coordinator looks up. */
+	return w.kind == NODE_LAG || w.kind == NODE_STATE ||
+	       (w.kind == NODE_GROUP && a->head.opcode == FUSE_LOOKUP);
+}
+
+const char *remote_why_give_up(const struct remote *r, const struct asked *a)
+{
+	if (!r->node && !parts_have_quorum(r->fs->parts) && reads_status(a))
+		return "the groups have no coordinator, and there is no quorum to elect one";
+	if (r->mono_ms - a->since_ms < r->fs->be.timeout_ms)
+		return NULL;
+	return r->what == REMOTE_FOR_GROUPS
+		       ? "no broker that coordinates the groups has answered within "
+			 "request.timeout.ms: whether it was done is not known"
+		       : "no broker has taken it within request.timeout.ms: ask stat how much of "
+			 "it "
+			 "is stored";
+}
+
 bool remote_has_size(const struct fs *fs, enum node_kind kind)
 {
 	return is_owners(fs, kind) || (remote_is_text(kind) && remote_is_away(fs)) ||

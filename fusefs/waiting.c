@@ -27,6 +27,16 @@ void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked
 		fs_refuse_handle(req, err, h, "%s", sentence);
 }
 
+bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
+			  struct parked *p)
+{
+	if (!(flags & O_NONBLOCK) || h->view.format != VIEW_BATCH || !h->part ||
+	    !part_is_away(h->part))
+		return false;
+	consume_fail(fs, req, h, p, -EHOSTUNREACH, "the partition is offline");
+	return true;
+}
+
 static void on_interrupt(fuse_req_t req, void *data)
 {
 	struct parked *p = data;
@@ -107,6 +117,8 @@ void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 {
 	int r;
 
+	if (consume_fail_offline(fs, req, h, flags, p))
+		return;
 	p = park_read(fs, req, h, size, off, flags, p, PARK_WARM);
 	if (p && !p->req)
 		unpark(fs, p);

@@ -116,6 +116,8 @@ static int read_error(struct call *q, struct tap *t, int err)
 
 	tap_reset(t);
 	buf_reset(&t->data);
+	if (err == EHOSTUNREACH)
+		return ERROR_NOT_LEADER;
 	if (err != ESTALE)
 		return error_of(err);
 	/* The log begins later or ends sooner, or the topic is gone. */

@@ -30,6 +30,7 @@ with Cluster("--set", "request.timeout.ms=1000000", "--set",
         assert_eq(200, web.get("/healthz").status)
         assert b"\ntopicfs_has_quorum 1\n" in two.read("metrics")
 
+        stream = os.open(two.path(f"topics/t/{lost}@100.batch"), os.O_RDONLY | os.O_NONBLOCK)
         three.kill()
         for node in (one, two):
             wait_until(lambda node=node: states(node) == {"1": None, "2": None, "3": "offline"}, 20)
@@ -37,6 +38,8 @@ with Cluster("--set", "request.timeout.ms=1000000", "--set",
             assert b" state=offline\n" in node.read("cluster/partitions")
             assert b"\nt %d 40 - - - offline\n" % lost in node.read("groups/g/lag")
             assert_eq(b"40\n", node.read(f"groups/g/offsets/t/{lost}"))
+        assert_errno("EHOSTUNREACH", os.read, stream, 4096)
+        os.close(stream)
         assert_eq(1, web.get("topics").json["topics"][0]["offline"])
         assert_eq("offline", web.get("topics/t").json["partitions"][lost]["state"])
         assert "offline" in [part.get("state") for part in web.get("cluster").json["partitions"]]
@@ -55,4 +58,6 @@ with Cluster("--set", "request.timeout.ms=1000000", "--set",
         assert b"\ntopicfs_has_quorum 0\n" in two.read("metrics")
         assert b"\ntopicfs_offline_partitions 2\n" in two.read("metrics")
         assert_eq(2, two.read("cluster/brokers").count(b"state=down"))
+        assert_errno("EHOSTUNREACH", two.read, "groups/g/lag")
+        refused(504, web.get("consumer-groups"), "no broker coordinates")
         assert "NO QUORUM" in top(two)

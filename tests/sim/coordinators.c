@@ -239,6 +239,68 @@ static void lost_end_that_nobody_tells(struct program *p)
 	UNTIL(p, reads->is_done);
 }
 
+/* Creates the topic "in" with a follower on the coordinator, and a leader that the groups do not
+ * need. Returns the leader. */
+static unsigned make_lagging_topic(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned own = script_coordinator(c), leader;
+
+	for (unsigned tries = 0;; tries++) {
+		MUST(p, tries < 10);
+		script_make_topic(p, "in", 1);
+		leader = script_leader(c, "in", 0);
+		if (leader != own && script_copy(c, "in", 0, own) &&
+		    !script_copy(c, "__consumer_offsets", 0, leader))
+			break;
+		MUST(p, !program_rmdir(p, program_mount(p), "in"));
+	}
+	return leader;
+}
+
+/* A coordinator whose replica is behind serves the group from a current one. After a restart it
+ * does not take the groups back before it has caught up. */
+static void coordinator_with_a_lagging_replica(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned own, leader;
+	char lag[200];
+
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	own = script_coordinator(c);
+	leader = make_lagging_topic(p);
+	/* Another broker becomes the controller, so that both sessions survive the cut. */
+	while (simcluster_is_controller(&c->fleet.v[own]) ||
+	       simcluster_is_controller(&c->fleet.v[leader])) {
+		unsigned i = simcluster_is_controller(&c->fleet.v[own]) ? own : leader;
+
+		simcluster_kill(c, i, false);
+		script_start(p, i);
+		UNTIL(p, simcluster_is_whole(c) && script_coordinator(c) == own &&
+				 script_leader(c, "in", 0) == leader);
+	}
+	script_cut(c, leader, own, true);
+	script_cut(c, own, leader, true);
+	MUST(p, !program_open(p, &c->fleet.v[leader], "in", "0", O_WRONLY));
+	MUST(p, !program_write(p, "one\ntwo\nthree\n", 14));
+	program_close(p);
+	MUST(p, script_copy(c, "in", 0, own) == OLD_COPY && script_coordinator(c) == own);
+	simcluster_program(c, consume, own);
+	UNTIL(p, !strcmp(given, "one\ntwo\nthree\n"));
+	p->number = own;
+	commit_three(p);
+	MUST(p, !program_look(p, NODE_GROUPS, "g/lag", 0, lag, sizeof(lag)));
+	MUST(p, strstr(lag, "in 0 3 3 0 "));
+
+	simcluster_kill(c, own, false);
+	UNTIL(p, script_coordinator(c) != own);
+	script_start(p, own);
+	UNTIL(p, script_copy(c, "__consumer_offsets", 0, own) == IN_SYNC);
+	WHILE_MS(p, 8000, script_coordinator(c) != own);
+	script_isolate(c, own, false);
+	UNTIL(p, script_coordinator(c) == own);
+}
+
 /* A mounted broker that catches up from a snapshot of the metadata learns which groups exist. */
 static void groups_in_a_snapshot(struct program *p)
 {
@@ -270,6 +332,7 @@ static const struct script all[] = {
 	SCRIPT(commit_at_the_last_coordinator, 3),
 	SCRIPT(partition_that_is_away, 5),
 	SCRIPT(lost_end_that_nobody_tells, 5),
+	SCRIPT(coordinator_with_a_lagging_replica, 5),
 	SCRIPT(groups_in_a_snapshot, 3),
 };
 
