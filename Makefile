@@ -45,6 +45,7 @@ store_SRC := daemon/store/record.c daemon/store/record_wire.c daemon/store/json.
 	daemon/store/sync.c \
 	daemon/store/journaling.c daemon/store/retention.c daemon/store/upkeep.c \
 	daemon/store/snapshot.c daemon/store/delete.c daemon/store/unopened.c \
+	daemon/store/sequences.c daemon/store/sequences_log.c daemon/store/sequences_job.c \
 	daemon/store/opening.c daemon/store/store.c daemon/store/overlay.c
 part_SRC := daemon/part.c daemon/part_read.c daemon/part_once.c daemon/part_replica.c \
 	daemon/part_feed.c daemon/part_sure.c \
@@ -59,7 +60,7 @@ raft_SRC := raft/setting.c raft/topic_config.c raft/group_config.c raft/catalog.
 	raft/metadata_replica.c raft/metadata_rescue.c raft/metadata_snapshot.c raft/raft.c \
 	raft/raft_lead.c raft/raft_feed.c raft/raft_log.c raft/metadata_place.c \
 	raft/metadata_jobs.c raft/metadata_subject.c
-replication_SRC := replication/replica.c replication/senders.c replication/producer.c
+replication_SRC := replication/replica.c replication/producer.c
 groups_SRC := daemon/groups/assign.c daemon/groups/assign_sticky.c daemon/groups/assign_flow.c \
 	daemon/groups/group_table.c daemon/groups/group_subs.c daemon/groups/group_shares.c \
 	daemon/groups/group_members.c daemon/groups/group_settle.c daemon/groups/group_offsets.c \
@@ -117,7 +118,7 @@ http_SRC := http/message.c http/offsets.c http/feed.c http/append.c \
 http_main_SRC := http/main.c
 # The same for topicfs-kafka.
 kafka_SRC := kafka/error.c kafka/call.c kafka/tap.c kafka/topic.c kafka/metadata.c \
-	kafka/offsets.c kafka/fetch.c kafka/unpack.c kafka/sequence.c kafka/produce.c \
+	kafka/offsets.c kafka/fetch.c kafka/unpack.c kafka/produce.c \
 	kafka/group.c kafka/groups.c kafka/claim.c kafka/nodes.c kafka/member.c kafka/commit.c \
 	kafka/admin.c kafka/describe.c kafka/login.c kafka/link.c kafka/server.c \
 	kafka/subscriber.c kafka/heartbeat.c kafka/transaction.c \
@@ -141,7 +142,8 @@ unit_store_TESTS := tests/unit/test_json.c tests/unit/test_json_time.c \
 	tests/unit/test_checkpoint.c tests/unit/test_retention.c tests/unit/test_store.c \
 	tests/unit/test_store_end.c tests/unit/test_unopened.c tests/unit/test_opening.c \
 	tests/unit/test_clean_damage.c tests/unit/test_copy.c tests/unit/test_cut.c \
-	tests/unit/test_record_wire.c tests/unit/test_pack.c tests/unit/test_scrub.c
+	tests/unit/test_record_wire.c tests/unit/test_pack.c tests/unit/test_scrub.c \
+	tests/unit/test_sequences.c tests/unit/test_sequences_log.c
 unit_io_TESTS := tests/unit/test_overlay.c tests/unit/test_io_disk.c
 unit_net_TESTS := tests/unit/test_frame.c tests/unit/test_address.c tests/unit/test_contact.c \
 	tests/unit/test_greeting.c tests/unit/test_tcp.c
@@ -151,8 +153,7 @@ unit_raft_TESTS := tests/unit/test_topic_config.c tests/unit/test_group_config.c
 	tests/unit/test_metadata_cluster.c tests/unit/test_metadata_replica.c \
 	tests/unit/test_metadata_rescue.c tests/unit/test_placement.c tests/unit/test_raft.c \
 	tests/unit/test_raft_scenarios.c tests/unit/test_metadata_jobs.c
-unit_replication_TESTS := tests/unit/test_replica.c tests/unit/test_senders.c \
-	tests/unit/test_producer.c
+unit_replication_TESTS := tests/unit/test_replica.c tests/unit/test_producer.c
 unit_groups_TESTS := tests/unit/test_assign.c tests/unit/test_assign_sticky.c \
 	tests/unit/test_group.c tests/unit/test_group_members.c tests/unit/test_group_offsets.c \
 	tests/unit/test_group_record.c tests/unit/test_pattern.c tests/unit/test_request.c
@@ -166,8 +167,8 @@ unit_daemon_TESTS := tests/unit/test_config.c tests/unit/test_covered.c \
 	tests/unit/test_mounts.c tests/unit/test_cluster.c \
 	tests/unit/test_transactions.c
 unit_client_TESTS := tests/unit/test_scan.c
-unit_kafka_TESTS := tests/unit/test_kafka_group.c tests/unit/test_sequence.c \
-	tests/unit/test_subscriber.c tests/unit/test_error.c
+unit_kafka_TESTS := tests/unit/test_kafka_group.c tests/unit/test_subscriber.c \
+	tests/unit/test_error.c
 # These are linked with all layers.
 sim_TESTS := tests/sim/model_plog.c tests/sim/model_groups.c tests/sim/model_raft.c \
 	tests/sim/model_replica.c
@@ -184,6 +185,7 @@ fuzz_TESTS := tests/fuzz/batch.c tests/fuzz/broker_config.c tests/fuzz/checkpoin
 	tests/fuzz/metadata_snapshot.c tests/fuzz/name.c tests/fuzz/plog.c \
 	tests/fuzz/producer.c tests/fuzz/record_wire.c tests/fuzz/request.c \
 	tests/fuzz/rfc3339.c tests/fuzz/schema.c tests/fuzz/segment_head.c tests/fuzz/texts.c \
+	tests/fuzz/sequences.c \
 	tests/fuzz/topic_config.c tests/fuzz/unpack.c tests/fuzz/view.c tests/fuzz/wire.c
 # The decoders of layers of which fuzzers need nothing else: clang takes long over each file.
 fuzz_SRC := daemon/config.c daemon/wire.c fusefs/view.c http/message.c \
@@ -207,6 +209,7 @@ simcluster_SRC := tests/lib/simnet.c tests/lib/simnet_end.c tests/lib/simmount_c
 	tests/lib/simmount_fleet.c
 simprograms_SRC := tests/lib/simcluster.c tests/lib/simcluster_check.c \
 	tests/lib/simcluster_play.c tests/lib/simcluster_program.c \
+	tests/lib/simcluster_producer.c \
 	tests/lib/simcluster_version.c tests/lib/simconsumers.c \
 	tests/lib/simconsumers_program.c tests/lib/simworkers.c \
 	tests/lib/simworkers_program.c tests/lib/simscript.c \

@@ -496,6 +496,10 @@ static void answer(void *ctx, uint64_t token, int err, const char *sentence)
 	struct cluster *c = ctx;
 	struct be_why why;
 
+	if (token == CONFIRM_TOKEN) {
+		parts_on_confirmed(c->b->parts, err);
+		return;
+	}
 	if (token == REGISTER_TOKEN) {
 		/* This node had a higher number before its directory was wiped: it is known now. */
 		if (err == -EPERM)

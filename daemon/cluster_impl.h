@@ -23,6 +23,9 @@ struct feeding {
 	uint64_t told;		/* the last index that was sent */
 };
 
+/* The token of part_events.confirm. No pointer has this value. */
+#define CONFIRM_TOKEN 2U
+
 struct peer {
 	uint32_t node;
 	char address[ADDRESS_LEN];

@@ -6,6 +6,7 @@
 #include "daemon/part_replica.h"
 
 #include "daemon/base/log.h"
+#include "daemon/store/sequences.h"
 
 #include <errno.h>
 
@@ -40,8 +41,13 @@ static void send_give(void *ctx, struct be_partition *p, uint32_t node,
 		      const struct replica_answer *a, const void *batches, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
+	size_t table_len = sequences_encoded_len(batches, len);
 	struct wire_partition part;
 
+	if (table_len && cluster_peer_version(c, node) < WIRE_SEQUENCES) {
+		batches = (const uint8_t *)batches + table_len;
+		len -= table_len;
+	}
 	put_partition(p, &part);
 	wire_put_records(&c->out, &part, a);
 	cluster_send_with(c, node, batches, len);
@@ -294,6 +300,14 @@ static bool is_reachable(void *ctx, uint32_t node)
 	return cluster_is_reachable(cluster_of(ctx), node);
 }
 
+static bool confirm(void *ctx)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct metadata_cmd cmd = { .kind = METADATA_INSYNC, .node = c->self.node };
+
+	return broker_propose(c->b, &cmd, CONFIRM_TOKEN, NULL) == -EINPROGRESS;
+}
+
 void cluster_part_events(struct part_events *events)
 {
 	events->ask = send_ask;
@@ -307,6 +321,7 @@ void cluster_part_events(struct part_events *events)
 	events->lack = send_lack;
 	events->mend = send_mend;
 	events->propose = send_propose;
+	events->confirm = confirm;
 	events->is_reachable = is_reachable;
 }
 

@@ -108,7 +108,7 @@ static const struct setting settings[] = {
 	  FIELD(offsets_retention_check_ms), "how often that is looked at" },
 	{ "producer.id.expiration.ms", SETTING_NUM, 1, INT64_MAX, 604800000, NULL,
 	  FIELD(producer_expiration_ms),
-	  "a producer that nobody had open for so long is forgotten" },
+	  "a resumable or idempotent producer that is idle for this long is forgotten" },
 	{ "transaction.timeout.ms", SETTING_NUM, 1, INT32_MAX, 900000, NULL,
 	  FIELD(transaction_timeout_ms), "the longest timeout.ms that a transaction may ask for" },
 	{ "transaction.buffer.bytes", SETTING_NUM, 1, 512 * MIB, 64 * MIB, NULL,

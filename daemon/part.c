@@ -651,30 +651,33 @@ int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
 }
 
 int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		     const struct part_sent *sent, struct part_appended *ret, struct be_why *why)
+		     const struct part_numbers *n, struct part_appended *ret, struct be_why *why)
 {
-	struct plog_producer producer = { .id = sent->sender,
-					  .base_sequence = (int32_t)sent->sequence };
-	struct append_head h = { .sender = sent->sender,
-				 .sequence = sent->sequence,
-				 .oldest = sent->sequence,
+	struct append_head h = { .sender = n->sender,
+				 .sequence = n->sequence,
+				 .oldest = n->sequence,
 				 .cnt = cnt,
-				 .term = -1 };
-	int64_t end;
+				 .term = -1,
+				 .origin = n->is_checked ? APPEND_IDEMPOTENT : APPEND_UNCHECKED,
+				 .producer_epoch = n->epoch };
+	struct plog_producer producer;
+	struct part_stored stored;
 	int r;
 
-	if (p->replica) {
-		part_send_again(p, sent);
-		return part_send_records(p, recs, cnt, ret, why);
+	if (p->replica)
+		return part_send_numbered(p, &h, recs, ret, why);
+	do
+		r = part_once_look(p, &h, &stored, why);
+	while (r == -EAGAIN);
+	say_why(p, r, why);
+	if (!r && stored.cnt < cnt) {
+		producer = part_once_producer(&h, &stored);
+		r = append_records(p, recs + stored.cnt, cnt - stored.cnt, &producer, ret, why);
+		if (!r)
+			part_once_put(p, &h, &stored, 0);
 	}
-	r = part_once_look(p, &h, ret, &end, why);
-	if (r) {
-		say_why(p, MIN(r, 0), why);
-		return MIN(r, 0);
-	}
-	r = append_records(p, recs, cnt, &producer, ret, why);
-	if (!r)
-		part_once_put(p, &h, 0);
+	if (!r && stored.cnt)
+		*ret = stored.at;
 	return r;
 }
 

@@ -82,7 +82,7 @@ struct be_topic {
 
 struct opening;	     /* part.c */
 struct part_replica; /* part_replica.h */
-struct senders;
+struct sequences;
 struct replica_answer;
 struct replica_fetch;
 struct replica_proposal;
@@ -110,9 +110,10 @@ struct be_partition {
 	bool is_elsewhere;	      /* only they have it */
 	struct part_far *far;	      /* owned; NULL: it is read here, else where it is complete */
 	uint64_t moved_bytes, move_bytes; /* of new replicas: as its leader has told */
-	struct claims *claims;	 /* the controller's, owned; NULL: nobody has claimed to lead it */
-	int64_t first_offset;	 /* of what is appended in this life */
-	struct senders *senders; /* what the log has of whom, owned; NULL: that is not known yet */
+	struct claims *claims; /* the controller's, owned; NULL: nobody has claimed to lead it */
+	int64_t first_offset;  /* of what is appended in this life */
+	struct sequences *sequences; /* owned; NULL until the first numbered append as leader */
+	bool has_sequences;	     /* the table is loaded up to the end of the log */
 
 	/* The mount's: parked reads and poll handles that wait for more of it; group streams that
 	 * hold it. */
@@ -150,6 +151,9 @@ struct part_events {
 	void (*give)(void *ctx, struct be_partition *p, uint32_t node,
 		     const struct replica_answer *a, const void *batches, size_t len);
 	void (*propose)(void *ctx, struct be_partition *p, const struct replica_proposal *change);
+	/* Commits an empty change to the metadata log; parts_on_confirmed() follows. Returns false
+	 * if it could not be proposed. */
+	bool (*confirm)(void *ctx);
 	/* An append of this mount to the leader; what came of one to the broker that sent it. */
 	void (*send)(void *ctx, struct be_partition *p, uint32_t node, const struct append_head *h,
 		     const void *data, size_t len);
@@ -264,6 +268,8 @@ bool parts_have_quorum(const struct parts *all);
 /* Every live broker knows what this one knows of partitions: a leader that was asked before it did
  * is asked again. */
 void parts_on_everywhere(struct parts *all);
+/* The change of part_events.confirm is applied here, or has failed with err. */
+void parts_on_confirmed(struct parts *all, int err);
 /* A follower asks; a leader answers. */
 void part_on_fetch(struct be_partition *p, const struct replica_fetch *f);
 void part_on_records(struct be_partition *p, uint32_t node, const struct replica_answer *a,
@@ -354,10 +360,13 @@ enum part_until {
 };
 
 struct part_appended {
-	/* Of the first record; -1: another broker has appended it, and part_answer() tells what
-	 * stands here when the wait for it is over. */
+	/* Of the first record. -1: it is not known yet, or the append was a retry whose records are
+	 * not at consecutive offsets. */
 	int64_t offset;
-	uint32_t ticket;      /* for that */
+	/* The partition is replicated. A failover may store the records at another offset, so the
+	 * final one comes from part_answer() with this ticket when part_wait() is over. */
+	bool is_provisional;
+	uint32_t ticket;
 	int64_t timestamp_ms; /* of the first record */
 	bool is_stamped;      /* all have that timestamp, whatever they brought */
 };
@@ -381,10 +390,20 @@ MUST_CHECK int part_append_lines(struct be_partition *p, const struct iovec *iov
 /* The same of records, as one batch. */
 MUST_CHECK int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
 			   struct part_appended *ret, struct be_why *why);
-/* The same of records that their sender has numbered: the log has them once, however often they
- * come. -EHOSTUNREACH: it has the first of them, and not all. */
+/* The sequence numbers that a client has given to the records of an append. */
+struct part_numbers {
+	int64_t sender; /* sequence_client_id() */
+	uint32_t sequence;
+	uint16_t epoch;
+	bool is_checked; /* Kafka's rules apply; otherwise the client may skip numbers */
+};
+/*
+ * The same of numbered records, which are stored once however often they are retried. If the
+ * numbers are checked: -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an old
+ * epoch. If not: -EHOSTUNREACH if only the first records are stored already.
+ */
 MUST_CHECK int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
-				const struct part_sent *sent, struct part_appended *ret,
+				const struct part_numbers *n, struct part_appended *ret,
 				struct be_why *why);
 /* The broker's own records: past the disk reserve, which is kept for them. May block. */
 MUST_CHECK int part_append_own(struct be_partition *p, const struct record *recs, uint32_t cnt,

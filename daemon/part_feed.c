@@ -5,6 +5,7 @@
 
 #include "daemon/base/log.h"
 #include "daemon/store/copy.h"
+#include "daemon/store/sequences_log.h"
 
 /* Bytes of batches in one answer, but for a single larger one. */
 #define ANSWER_BYTES (512U * KIB)
@@ -70,6 +71,28 @@ static int export_batches(struct part_replica *pr, int64_t offset)
 	return r;
 }
 
+/* The follower will never see batches that retention or compaction has removed, so it gets their
+ * senders instead. out stays empty if there are none; otherwise the batches follow them. */
+static int put_senders(struct part_replica *pr, bool may_restart, size_t batches_len,
+		       struct buf *out)
+{
+	struct parts *all = all_of(pr);
+	struct plog *log = pr->part->log;
+	struct copy_reader reader;
+	int r = 0;
+
+	if (may_restart && log->start_offset)
+		r = store_export_sequences(all->store, log, 0, log->start_offset, out);
+	else if (batches_len && !copy_reader_init(&reader, all->batches.data, batches_len) &&
+		 reader.is_cleaned)
+		r = store_export_sequences(all->store, log, reader.from, reader.next, out);
+	if (r || !out->len)
+		return r;
+	if (batches_len)
+		buf_put(out, all->batches.data, batches_len);
+	return buf_err(out);
+}
+
 static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a)
 {
 	struct parts *all = all_of(pr);
@@ -78,6 +101,7 @@ static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a
 	/* A log whose records were all removed begins at its end: only that is told. */
 	int64_t from = MAX(f->end, log->start_offset);
 	bool has_more = !a->is_cut && from < log->next_offset && replica_is_fed(&pr->r, f);
+	struct buf with_senders = { 0 };
 	size_t len;
 	int r = 0;
 
@@ -89,9 +113,13 @@ static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a
 		warm(pr);
 		return;
 	}
+	len = has_more ? all->batches.len : 0;
+	if (!r)
+		r = put_senders(pr, a->is_cut || f->end < log->start_offset, len, &with_senders);
 	if (r) {
 		LOG_AT(LOG_ERROR, log->dir, r, "records cannot be sent to broker %u: %s", f->node,
 		       log->fault);
+		buf_fini(&with_senders);
 		return;
 	}
 	/* Whose fetch waits on is sent records as soon as there are any. */
@@ -101,9 +129,11 @@ static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a
 	if (a->is_beside)
 		pr->fetches[i].watermark = MAX(f->watermark, a->watermark);
 	pr->told_start[i] = log->start_offset;
-	len = has_more ? all->batches.len : 0;
 	all->copies.out_bytes += len;
-	all->events.give(all->events.ctx, pr->part, f->node, a, all->batches.data, len);
+	all->events.give(all->events.ctx, pr->part, f->node, a,
+			 with_senders.len ? with_senders.data : all->batches.data,
+			 MAX(with_senders.len, len));
+	buf_fini(&with_senders);
 	/* What it asks for next is read while it takes this in. */
 	if (has_more && all->exported.next < log->next_offset &&
 	    export_batches(pr, all->exported.next) == -EAGAIN)

@@ -68,6 +68,11 @@ struct parts {
 	int32_t term;		/* ... and is a producer's, by that; -1: a mount's */
 	struct list trimmings;	/* part_trim.c's */
 	unsigned waiting_cnt;	/* writers that wait for other brokers */
+	/* part_lead.c's: leadership confirmations are numbered from 1 */
+	struct {
+		uint64_t wanted, proposed, done;
+		bool is_in_flight;
+	} confirmations;
 	/* part_far.c's */
 	struct list fars;	      /* partitions that are read elsewhere and in use */
 	struct question *far_missing; /* why the last -EAGAIN was given; NULL: see above */
@@ -121,12 +126,27 @@ void part_on_opened(struct parts *all, const struct store_event *ev);
 /* A finished request whose owner is PART_OWNER. */
 void part_on_disk(struct parts *all, struct disk_req *req);
 
-/* part_once.c: whether the log has that append. 0: it is to be stored, and then part_once_put() is
- * told. 1: it has it, as *ret says, before offset *ret_end. -ERANGE: records before it are missing.
- * -EHOSTUNREACH: it has a part of it. May block. */
+/* part_once.c */
+/* The part of an append that the log has already. */
+struct part_stored {
+	uint32_t cnt; /* its first records; 0: none */
+	struct part_appended at;
+	int64_t end; /* the offset after them */
+};
+/*
+ * Checks the sequence numbers of an append. On success the caller appends the records that are not
+ * stored yet, and then calls part_once_put(). Fails with -EAGAIN while the sequence table is
+ * loading, with -ERANGE if an earlier append of the sender must come first, and as
+ * part_append_once() does. May block.
+ */
 MUST_CHECK int part_once_look(struct be_partition *p, const struct append_head *h,
-			      struct part_appended *ret, int64_t *ret_end, struct be_why *why);
-void part_once_put(struct be_partition *p, const struct append_head *h, size_t len);
+			      struct part_stored *ret, struct be_why *why);
+/* The producer fields for the batch that holds the rest of the append. */
+struct plog_producer part_once_producer(const struct append_head *h,
+					const struct part_stored *stored);
+/* The log now ends with that batch. len: its bytes, if it consists of lines. */
+void part_once_put(struct be_partition *p, const struct append_head *h,
+		   const struct part_stored *stored, size_t len);
 /* The log is another one, or others have appended to it. */
 void part_once_forget(struct be_partition *p);
 

@@ -22,6 +22,7 @@ struct answer_due {
 	uint32_t node;
 	enum part_until until;
 	int64_t end;
+	uint64_t confirmation; /* a rejection waits for this one instead */
 	struct append_answer answer;
 };
 
@@ -116,26 +117,11 @@ static bool get_record(struct cursor *c, struct record *ret)
 	return !c->err;
 }
 
-/* What the number of a batch means: see span_of(). */
-static int16_t epoch_of(const struct append_head *h)
-{
-	if (h->term < 0)
-		return 0;
-	return h->is_lines ? -1 : -2;
-}
-
-static struct plog_producer producer_of(const struct append_head *h)
-{
-	return (struct plog_producer){ .id = h->sender,
-				       .base_sequence = (int32_t)h->sequence,
-				       .epoch = epoch_of(h) };
-}
-
 static int append_records(struct part_replica *pr, const struct append_head *h, const void *data,
-			  size_t len, struct plog_appended *done)
+			  size_t len, const struct part_stored *stored, struct plog_appended *done)
 {
 	struct parts *all = all_of(pr);
-	struct plog_producer producer = producer_of(h);
+	struct plog_producer producer = part_once_producer(h, stored);
 	struct record *recs;
 	struct cursor c;
 	int r = 0;
@@ -153,9 +139,9 @@ static int append_records(struct part_replica *pr, const struct append_head *h, 
 		r = -EBADMSG;
 	if (!r)
 		r = store_append_records(all->store, pr->part->log,
-					 all->events.now_ms(all->events.ctx), recs, h->cnt,
-					 &producer, done);
-	for (uint32_t i = 0; !r && i < h->cnt; i++)
+					 all->events.now_ms(all->events.ctx), recs + stored->cnt,
+					 h->cnt - stored->cnt, &producer, done);
+	for (uint32_t i = stored->cnt; !r && i < h->cnt; i++)
 		pr->part->bytes_in += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
 	free(recs);
 	return r;
@@ -169,7 +155,7 @@ static int append_lines(struct part_replica *pr, const struct append_head *h, co
 	struct plog *log = pr->part->log;
 	int r;
 
-	log->producer = producer_of(h);
+	log->producer = part_once_producer(h, &(struct part_stored){ 0 });
 	r = store_append_lines(all->store, log, all->events.now_ms(all->events.ctx), &iov, 1, len,
 			       h->cnt, false, done);
 	log->producer = (struct plog_producer){ -1, -1, -1, 0 };
@@ -179,7 +165,7 @@ static int append_lines(struct part_replica *pr, const struct append_head *h, co
 }
 
 static int store(struct part_replica *pr, const struct append_head *h, const void *data, size_t len,
-		 struct part_appended *ret, int64_t *ret_end, struct be_why *why)
+		 const struct part_stored *stored, struct part_appended *ret, struct be_why *why)
 {
 	struct plog *log = pr->part->log;
 	struct plog_appended done;
@@ -187,7 +173,7 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 
 	if (!r)
 		r = h->is_lines ? append_lines(pr, h, data, len, &done)
-				: append_records(pr, h, data, len, &done);
+				: append_records(pr, h, data, len, stored, &done);
 	if (disk_is_full(r) && !*why->text) {
 		part_replica_on_full(pr);
 		r = part_replica_check(pr->part, why);
@@ -201,9 +187,8 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 	*ret = (struct part_appended){ .offset = done.base_offset,
 				       .timestamp_ms = done.timestamp_ms,
 				       .is_stamped = log->config.log_append_time };
-	*ret_end = log->next_offset;
-	pr->part->records_in += h->cnt;
-	part_once_put(pr->part, h, len);
+	pr->part->records_in += h->cnt - stored->cnt;
+	part_once_put(pr->part, h, stored, len);
 	part_replica_appended(pr->part);
 	return 0;
 }
@@ -211,6 +196,7 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 int part_lead_take(struct part_replica *pr, const struct append_head *h, const void *data,
 		   size_t len, struct part_appended *ret, int64_t *ret_end, struct be_why *why)
 {
+	struct part_stored stored;
 	int r;
 
 	if (!pr->part->log || !replica_leads(&pr->r) || h->epoch != pr->r.set.epoch)
@@ -218,13 +204,54 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 	/* Producers have another owner, or it is not known here yet. */
 	if (h->term >= 0 && h->term != all_of(pr)->events.term(all_of(pr)->events.ctx))
 		return -EAGAIN;
-	r = part_once_look(pr->part, h, ret, ret_end, why);
+	r = part_once_look(pr->part, h, &stored, why);
+	if (!r && stored.cnt < h->cnt)
+		r = store(pr, h, data, len, &stored, ret, why);
 	if (r)
-		return MIN(r, 0);
-	if (h->cnt)
-		return store(pr, h, data, len, ret, ret_end, why);
-	*ret_end = ret->offset = pr->part->log->next_offset;
+		return r;
+	*ret_end = h->cnt && stored.cnt == h->cnt ? stored.end : pr->part->log->next_offset;
+	if (stored.cnt)
+		*ret = stored.at;
+	else if (!h->cnt)
+		ret->offset = *ret_end;
 	return 0;
+}
+
+/* ---- Confirming leadership ---- */
+
+bool part_lead_must_confirm(int err)
+{
+	return err == -EILSEQ || err == -ESRCH;
+}
+
+uint64_t part_lead_confirm(struct parts *all)
+{
+	all->confirmations.wanted = all->confirmations.proposed + 1;
+	return all->confirmations.wanted;
+}
+
+bool part_lead_is_confirmed(const struct parts *all, uint64_t confirmation)
+{
+	return confirmation && all->confirmations.done >= confirmation;
+}
+
+void parts_confirm_step(struct parts *all)
+{
+	if (all->confirmations.is_in_flight || all->confirmations.done >= all->confirmations.wanted)
+		return;
+	all->confirmations.proposed++;
+	all->confirmations.is_in_flight = all->events.confirm(all->events.ctx);
+}
+
+void parts_on_confirmed(struct parts *all, int err)
+{
+	PRE(all->confirmations.is_in_flight);
+	all->confirmations.is_in_flight = false;
+	if (err)
+		return;
+	all->confirmations.done = all->confirmations.proposed;
+	LIST_FOREACH(pos, &all->replicas)
+		part_replica_touch(LIST_ENTRY(pos, struct part_replica, link));
 }
 
 /* ---- Other brokers ---- */
@@ -257,10 +284,10 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 			? -EBADMSG
 			: part_lead_take(pr, h, data, len, &done, &end, &why);
 	snprintf(a.sentence, sizeof(a.sentence), "%.255s", why.text);
-	due = a.err ? NULL : malloc(sizeof(*due));
+	due = a.err && !part_lead_must_confirm(a.err) ? NULL : malloc(sizeof(*due));
 	if (!due) {
 		/* Stored, but nobody is left to say so: it is asked again. */
-		if (!a.err)
+		if (!a.err || part_lead_must_confirm(a.err))
 			a.err = -EAGAIN;
 		answer(pr, node, &a);
 		return;
@@ -273,7 +300,9 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 	};
 	list_init(&due->link);
 	list_put(&pr->answers_due, &due->link);
-	if (due->until == PART_STABLE)
+	if (a.err)
+		due->confirmation = part_lead_confirm(all_of(pr));
+	else if (due->until == PART_STABLE)
 		part_replica_want_stable(pr, end);
 	part_replica_touch(pr);
 }
@@ -283,7 +312,8 @@ void part_lead_step(struct part_replica *pr)
 	LIST_FOREACH_SAFE(pos, tmp, &pr->answers_due) {
 		struct answer_due *due = LIST_ENTRY(pos, struct answer_due, link);
 
-		if (!part_replica_is_safe(pr, due->until, due->end))
+		if (due->answer.err ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
+				    : !part_replica_is_safe(pr, due->until, due->end))
 			continue;
 		answer(pr, due->node, &due->answer);
 		list_remove(pos);

@@ -1,158 +1,260 @@
 /*
- * What a log has of whom, by which appends that come twice are stored once: replication/senders.h.
- * It is asked when the first one comes, of a leader in each epoch anew, and its end tells.
+ * The leader's check of sequence numbers (daemon/store/sequences.h). A retried append is stored
+ * once and is acknowledged with its original offset. The table is loaded at the first numbered
+ * append of each leader epoch, and is then updated with each append.
  */
 #include "daemon/part_impl.h"
 
+#include "daemon/store/sequences_log.h"
 #include "replication/senders.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What a sender may still send again was appended within this time, which is longer than it waits;
- * and so many records before the end of the log, at most, are looked at for that. Records have the
- * clocks of whoever led, or the user's own: so the last ones are looked at in any case, unless
- * nothing came for so long that no clock is as wrong. */
-#define SENDERS_MS 60000
-#define SENDERS_RECORDS 200000
-#define SENDERS_RECORDS_LEAST 1000
-#define SENDERS_IDLE_MS (15 * 60000)
-/* What comes again is looked for among so many records before the last ones of its sender. */
-#define REPEATED_RECORDS (SENDERS_RECORDS_LEAST * 10000)
+/* A retry that is in none of its sender's recent ranges is searched for in the log, up to this many
+ * records before the sender's last one. Any client can cause a search, so its limit is lower. */
+#define SEARCH_MIN 1000
+#define SEARCH_MAX_CLIENT 100000
+#define SEARCH_MAX_BROKER 10000000
+/* Expired senders are dropped whenever the log has grown by this many records. */
+#define EXPIRE_RECORDS 4096
 
-/* How many numbers a batch has: of a producer's lines each byte has one, and its records have that
- * of the last byte. */
-static uint32_t span_of(const struct batch_head *h)
+static int load(struct be_partition *p)
 {
-	return h->producer_epoch == -1 ? h->plain_len : h->producer_epoch == -2 ? 1 : h->cnt;
-}
-
-/* From where on the log has what may still be sent again. */
-static int find_recent(struct plog *log, int64_t now_ms, int64_t *ret)
-{
-	const struct batch *b;
 	int r;
 
-	*ret = log->next_offset;
-	if (log->next_offset == log->start_offset || now_ms - log->mtime_ms > SENDERS_IDLE_MS)
+	if (p->has_sequences)
 		return 0;
-	r = plog_batch(log, log->next_offset - 1, &b);
-	if (!r)
-		r = plog_time_to_offset(log, MIN(now_ms, b->head.base_ts_ms) - SENDERS_MS, ret);
-	*ret = MIN(*ret, log->next_offset - SENDERS_RECORDS_LEAST);
-	*ret = MAX(*ret, MAX(log->start_offset, log->next_offset - SENDERS_RECORDS));
-	return r == -EIO ? 0 : r;
+	if (!p->sequences)
+		p->sequences = calloc(1, sizeof(*p->sequences));
+	r = p->sequences ? store_load_sequences(p->topic->all->store, p->log, p->sequences)
+			 : -ENOMEM;
+	if (r == -EINPROGRESS)
+		return -EAGAIN;
+	if (r) {
+		part_once_forget(p);
+		return r;
+	}
+	/* Brokers resend their pending appends to a new leader, however long the failover took. */
+	for (unsigned i = 0; i < p->sequences->cnt; i++)
+		if (!p->sequences->v[i]->is_client)
+			p->sequences->v[i]->used_ms = store_steady_ms(p->topic->all->store);
+	p->has_sequences = true;
+	return 0;
 }
 
-static int learn_batch(void *senders, const struct batch_head *h)
-{
-	return h->producer_id < 0 ? 0
-				  : senders_put(senders, h->producer_id, (uint32_t)h->base_sequence,
-						span_of(h), h->base_offset + h->cnt);
-}
+/* ---- Finding a stored record ---- */
 
-static int learn(struct plog *log, int64_t now_ms, struct senders *ret)
-{
-	int64_t off;
-	int r = find_recent(log, now_ms, &off);
-
-	if (!r)
-		r = plog_walk_heads(log, off, learn_batch, ret);
-	/* A log with damage goes on all the same. */
-	return r == -EIO ? 0 : r;
-}
-
-struct repeated {
-	const struct append_head *head; /* borrowed */
-	struct part_appended at;
-	int64_t end;
+struct search {
+	const struct sender *sender;
+	uint32_t sequence;
+	struct part_stored found; /* its end is that of the batch */
 };
 
-/* 1: the batch has it. */
-static int find_in(void *repeated, const struct batch_head *b)
+/* Returns 1 if the batch has the record, and -ENOENT past the sender's last batch. */
+static int search_batch(void *search, const struct batch_head *b)
 {
-	struct repeated *f = repeated;
-	int32_t idx = sequence_diff(f->head->sequence, (uint32_t)b->base_sequence);
+	struct search *f = search;
+	int32_t idx = sequence_diff(f->sequence, (uint32_t)b->base_sequence);
 
-	if (b->producer_id != f->head->sender || idx < 0 ||
-	    (idx && (b->producer_epoch || (uint32_t)idx >= b->cnt)))
+	if (b->base_offset >= f->sender->end)
+		return -ENOENT;
+	if (b->producer_id != f->sender->id || idx < 0 ||
+	    (idx && (b->producer_epoch < 0 || (uint32_t)idx >= b->cnt)))
 		return 0;
-	f->at = (struct part_appended){ .offset = b->base_offset + idx,
-					.timestamp_ms = b->base_ts_ms,
-					.is_stamped = b->attr & BATCH_LOG_APPEND_TIME };
-	f->end = b->base_offset + b->cnt;
+	f->found.at = (struct part_appended){ .offset = b->base_offset + idx,
+					      .timestamp_ms = b->base_ts_ms,
+					      .is_stamped = b->attr & BATCH_LOG_APPEND_TIME };
+	f->found.end = b->base_offset + b->cnt;
 	return 1;
 }
 
-/* Mostly not far from the end of what its sender has there. 1, or an error. */
-static int find_repeated(struct plog *log, int64_t end, struct repeated *f)
+static int take_timestamp(void *appended, const struct batch_head *b)
 {
-	int r = 0;
+	struct part_appended *at = appended;
 
-	for (int64_t back = SENDERS_RECORDS_LEAST; !r && back <= REPEATED_RECORDS; back *= 10)
-		r = plog_walk_heads(log, MAX(log->start_offset, end - back), find_in, f);
-	return r ? r : -EIO;
+	if (b->base_offset <= at->offset) {
+		at->timestamp_ms = b->base_ts_ms;
+		at->is_stamped = b->attr & BATCH_LOG_APPEND_TIME;
+	}
+	return 1;
 }
 
-/* Of a known sender. */
-static int look_again(struct be_partition *p, const struct append_head *h,
-		      struct part_appended *ret, int64_t *ret_end, struct be_why *why)
+/* Fails with -ENOENT if neither the table nor the log has the record. */
+static int locate(struct plog *log, const struct sender *s, const struct append_head *h,
+		  uint32_t sequence, struct part_stored *ret)
 {
-	const struct sender *known = senders_find(p->senders, h->sender);
-	struct repeated f = { .head = h };
+	int64_t max = h->origin == APPEND_IDEMPOTENT ? SEARCH_MAX_CLIENT : SEARCH_MAX_BROKER;
+	struct search f = { .sender = s, .sequence = sequence };
+	int64_t offset = h->term < 0 ? sequences_offset_of(s, sequence) : -1;
+	int r = 0;
+
+	if (offset >= 0) {
+		*ret = (struct part_stored){ .at = { .offset = offset, .timestamp_ms = -1 },
+					     .end = offset + 1 };
+		/* The timestamp is lost if the record has been removed. */
+		if (offset >= log->start_offset)
+			r = plog_walk_heads(log, offset, take_timestamp, &ret->at);
+		return r == -EIO ? 0 : MIN(r, 0);
+	}
+	for (int64_t back = SEARCH_MIN; (!r || r == -ENOENT) && back <= max; back *= 10)
+		r = plog_walk_heads(log, MAX(log->start_offset, s->end - back), search_batch, &f);
+	*ret = f.found;
+	return r ? MIN(r, 0) : -ENOENT;
+}
+
+/* Locates the first cnt records of an append. They may be spread over several batches, or be part
+ * of a larger one. */
+static int locate_stored(struct plog *log, const struct sender *s, const struct append_head *h,
+			 uint32_t cnt, struct part_stored *ret)
+{
+	struct part_stored last;
+	int r = locate(log, s, h, h->sequence, ret);
+
+	ret->cnt = cnt;
+	if (r || cnt == 1 || h->term >= 0)
+		return r;
+	r = locate(log, s, h, sequence_add(h->sequence, cnt - 1), &last);
+	if (r)
+		return r;
+	ret->end = last.end;
+	if (h->origin == APPEND_IDEMPOTENT && last.at.offset != ret->at.offset + cnt - 1)
+		ret->at.offset = -1;
+	return 0;
+}
+
+/* ---- Checking ---- */
+
+static int reject(const struct append_head *h, int err, const char *reason, struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text), "producer %lld, epoch %u, sequence %u: %s",
+		 (long long)sequence_client_id(h->sender, h->producer_epoch), h->producer_epoch,
+		 h->sequence, reason);
+	return err;
+}
+
+static int check_idempotent(struct be_partition *p, const struct append_head *h,
+			    struct part_stored *ret, struct be_why *why)
+{
+	int64_t expired_ms = store_sequences_expiry(p->topic->all->store, p->log).client_ms;
+	const struct sender *s = sequences_find(p->sequences, h->sender);
+	int r = -ENOENT;
+
+	switch (sequences_check_client(p->sequences, h->sender, h->producer_epoch, h->sequence,
+				       h->cnt, expired_ms)) {
+	case SEQUENCE_NEXT:
+		return 0;
+	case SEQUENCE_DUPLICATE:
+		r = locate_stored(p->log, s, h, h->cnt, ret);
+		break;
+	case SEQUENCE_OVERLAP:
+		/* The rest is appended only if all records end up at consecutive offsets. */
+		r = locate_stored(p->log, s, h, (uint32_t)sequence_diff(s->next, h->sequence), ret);
+		if (!r && (ret->at.offset < 0 || s->end != p->log->next_offset))
+			r = -ENOENT;
+		break;
+	case SEQUENCE_GAP:
+		break;
+	case SEQUENCE_UNKNOWN:
+		return reject(h, -ESRCH, "the producer is unknown here and must start at 0", why);
+	case SEQUENCE_FENCED:
+		return reject(h, -EIDRM, "the producer has started a later epoch", why);
+	}
+	return r == -ENOENT ? reject(h, -EILSEQ, "the sequence number is out of order", why) : r;
+}
+
+static int check_sender(struct be_partition *p, const struct append_head *h,
+			struct part_stored *ret, struct be_why *why)
+{
+	struct sender *s = sequences_find(p->sequences, h->sender);
+	enum sequence_verdict verdict = sequences_check(s, h->sequence, h->term < 0 ? h->cnt : 1);
 	int r;
 
-	if (h->term < 0 && sequence_diff(h->sequence + h->cnt, known->next) > 0) {
+	if (verdict == SEQUENCE_NEXT)
+		return 0;
+	/* The sender has given up on the missing numbers, or they were lost with an old leader. */
+	if (verdict == SEQUENCE_UNKNOWN || verdict == SEQUENCE_GAP || !h->cnt)
+		return h->sequence == h->oldest ? 0 : -ERANGE;
+	if (verdict == SEQUENCE_OVERLAP) {
 		snprintf(why->text, sizeof(why->text),
 			 "the log has the first of the records already, and not the others");
 		return -EHOSTUNREACH;
 	}
-	r = find_repeated(p->log, known->end, &f);
-	*ret = f.at;
-	*ret_end = f.end;
+	s->used_ms = MAX(s->used_ms, p->log->mtime_ms);
+	r = locate_stored(p->log, s, h, h->cnt, ret);
+	if (r != -ENOENT)
+		return r;
+	snprintf(why->text, sizeof(why->text),
+		 "the log has later records of this sender, but these are not in it: they may have "
+		 "been stored and deleted");
+	return -EHOSTUNREACH;
+}
+
+int part_once_look(struct be_partition *p, const struct append_head *h, struct part_stored *ret,
+		   struct be_why *why)
+{
+	bool was = part_may_block(p->topic->all, true);
+	int r = load(p);
+
+	*ret = (struct part_stored){ 0 };
+	if (!r)
+		r = h->origin == APPEND_IDEMPOTENT ? check_idempotent(p, h, ret, why)
+						   : check_sender(p, h, ret, why);
+	part_may_block(p->topic->all, was);
+	POST(r || (ret->cnt <= h->cnt && ret->end <= p->log->next_offset));
 	return r;
 }
 
-int part_once_look(struct be_partition *p, const struct append_head *h, struct part_appended *ret,
-		   int64_t *ret_end, struct be_why *why)
+/* ---- Appending ---- */
+
+static enum sequence_unit unit_of(const struct append_head *h)
 {
-	struct parts *all = p->topic->all;
-	bool was = part_may_block(all, true);
-	int r = 0;
-
-	if (!p->senders) {
-		p->senders = calloc(1, sizeof(*p->senders));
-		r = p->senders ? learn(p->log, all->events.now_ms(all->events.ctx), p->senders)
-			       : -ENOMEM;
-		if (r)
-			part_once_forget(p);
-	}
-	if (!r) {
-		enum senders_verdict verdict = senders_look(p->senders, h);
-
-		r = verdict == SENDERS_GAP	? -ERANGE
-		    : verdict == SENDERS_REPEAT ? look_again(p, h, ret, ret_end, why)
-						: 0;
-	}
-	part_may_block(all, was);
-	return r;
+	if (h->term >= 0)
+		return h->is_lines ? SEQUENCE_BYTES : SEQUENCE_LAST_BYTE;
+	return h->origin == APPEND_BROKER ? SEQUENCE_BROKER : SEQUENCE_CLIENT;
 }
 
-void part_once_put(struct be_partition *p, const struct append_head *h, size_t len)
+struct plog_producer part_once_producer(const struct append_head *h,
+					const struct part_stored *stored)
 {
-	uint32_t span = h->term < 0 ? h->cnt : h->is_lines ? (uint32_t)len : 1;
+	return (struct plog_producer){
+		.id = h->sender,
+		.base_sequence = (int32_t)sequence_add(h->sequence, stored->cnt),
+		.epoch = (int16_t)unit_of(h),
+	};
+}
 
-	/* Without memory the log is asked again. */
-	if (p->senders &&
-	    senders_put(p->senders, h->sender, h->sequence, span, p->log->next_offset))
+void part_once_put(struct be_partition *p, const struct append_head *h,
+		   const struct part_stored *stored, size_t len)
+{
+	struct plog_producer producer = part_once_producer(h, stored);
+	struct batch_head b = { .cnt = h->cnt - stored->cnt,
+				.plain_len = (uint32_t)len,
+				.producer_id = producer.id,
+				.base_sequence = producer.base_sequence,
+				.producer_epoch = producer.epoch };
+	struct sequences *t = p->sequences;
+
+	PRE(p->has_sequences && b.cnt);
+	b.base_offset = p->log->next_offset - b.cnt;
+	PRE(b.base_offset >= t->offset);
+	if (t->offset / EXPIRE_RECORDS != p->log->next_offset / EXPIRE_RECORDS) {
+		struct sequences_expiry e = store_sequences_expiry(p->topic->all->store, p->log);
+
+		sequences_expire(t, &e);
+	}
+	t->offset = p->log->next_offset;
+	/* Without memory, the next append rebuilds the table from the log. */
+	if (sequences_put(t, &b, p->log->mtime_ms))
 		part_once_forget(p);
 }
 
 void part_once_forget(struct be_partition *p)
 {
-	if (p->senders)
-		senders_fini(p->senders);
-	free(p->senders);
-	p->senders = NULL;
+	if (p->sequences)
+		sequences_fini(p->sequences);
+	free(p->sequences);
+	p->sequences = NULL;
+	p->has_sequences = false;
 }

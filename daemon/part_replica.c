@@ -2,6 +2,7 @@
 
 #include "daemon/base/log.h"
 #include "daemon/store/copy.h"
+#include "daemon/store/sequences_log.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -194,7 +195,8 @@ static int cut(struct part_replica *pr, int64_t to)
 }
 
 /* The leader has removed what comes next here. */
-static int begin_anew(struct part_replica *pr, const struct replica_answer *a)
+static int begin_anew(struct part_replica *pr, const struct replica_answer *a, const void *senders,
+		      size_t senders_len)
 {
 	struct plog *log = pr->part->log;
 	int r;
@@ -202,7 +204,11 @@ static int begin_anew(struct part_replica *pr, const struct replica_answer *a)
 	LOG_AT(LOG_WARN, log->dir, 0,
 	       "ends at offset %lld, and the leader's log begins at %lld: it is fetched anew",
 	       (long long)log->next_offset, (long long)a->start);
-	r = store_restart_log(all_of(pr)->store, log, a->start, a->start_pos);
+	r = senders_len ? store_restart_sequences(all_of(pr)->store, log, a->start, senders,
+						  senders_len)
+			: 0;
+	if (!r)
+		r = store_restart_log(all_of(pr)->store, log, a->start, a->start_pos);
 	if (r)
 		return r;
 	all_of(pr)->copies.truncations++;
@@ -248,6 +254,7 @@ static int take_answer(struct part_replica *pr, const struct replica_answer *a, 
 	struct plog *log = pr->part->log;
 	int32_t last = -1, epoch;
 	int64_t own_end = log->next_offset, to;
+	size_t senders_len = sequences_encoded_len(data, len);
 	int r = last_epoch(pr, &last);
 
 	if (!r && a->is_cut)
@@ -260,12 +267,15 @@ static int take_answer(struct part_replica *pr, const struct replica_answer *a, 
 	/* What lies before the leader's log cannot be compared with it. */
 	if (to > log->next_offset || to < log->start_offset ||
 	    (a->is_cut && to == a->start && log->start_offset < to))
-		return begin_anew(pr, a);
+		return begin_anew(pr, a, data, senders_len);
 	if (to < log->next_offset)
 		return cut(pr, to);
-	if (len) {
-		r = store_import(all->store, log, all->events.now_ms(all->events.ctx), data, len,
-				 pr->part->topic->internal);
+	if (len > senders_len) {
+		r = senders_len ? store_import_sequences(all->store, log, data, senders_len) : 0;
+		if (!r)
+			r = store_import(all->store, log, all->events.now_ms(all->events.ctx),
+					 (const uint8_t *)data + senders_len, len - senders_len,
+					 pr->part->topic->internal);
 		all->copies.in_bytes += r ? 0 : len;
 		remember_end(pr);
 		tell_log(pr);
@@ -496,6 +506,7 @@ void parts_replica_step(struct parts *all, int64_t mono_us)
 		look_at(pr);
 	}
 	part_far_step(all);
+	parts_confirm_step(all);
 }
 
 void part_replica_opened(struct be_partition *p)

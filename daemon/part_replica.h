@@ -165,6 +165,10 @@ MUST_CHECK int part_send_lines(struct be_partition *p, const struct iovec *iov, 
 			       struct be_why *why);
 MUST_CHECK int part_send_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
 				 struct part_appended *ret, struct be_why *why);
+/* The sender, sequence, count, origin and producer epoch are those of h. */
+MUST_CHECK int part_send_numbered(struct be_partition *p, const struct append_head *h,
+				  const struct record *recs, struct part_appended *ret,
+				  struct be_why *why);
 MUST_CHECK int part_send_wait(struct be_partition *p, enum part_until until, uint64_t token);
 /* Another broker leads now, or this one does. */
 void part_send_anew(struct part_replica *pr);
@@ -189,6 +193,16 @@ void part_put_record(struct buf *b, const struct record *r);
 MUST_CHECK int part_lead_take(struct part_replica *pr, const struct append_head *h,
 			      const void *data, size_t len, struct part_appended *ret,
 			      int64_t *ret_end, struct be_why *why);
+/*
+ * A deposed leader that does not know it yet lacks the newest batches. If it rejected a sequence
+ * number, the producer would fail, or would renumber and duplicate its batch. Such a rejection
+ * therefore waits for a round trip through the metadata log, which would reveal a newer leader.
+ */
+bool part_lead_must_confirm(int err);
+/* Asks for a round trip that starts after this call. Returns its number. */
+uint64_t part_lead_confirm(struct parts *all);
+bool part_lead_is_confirmed(const struct parts *all, uint64_t confirmation);
+void parts_confirm_step(struct parts *all);
 /* Answers those whose appends are safe. */
 void part_lead_step(struct part_replica *pr);
 /* It leads no more, or anew: who waits asks the leader of now. */

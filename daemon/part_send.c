@@ -21,6 +21,8 @@ struct sending {
 	int64_t due_ms; /* when it is sent, or sent again; INT64_MIN: now */
 	unsigned tries; /* without a refusal: one of them may be stored, or be stored yet */
 	int64_t end;	/* of a leader: it stands in the log before this offset; -1: not yet */
+	struct part_appended done; /* where it is stored, according to the current leader */
+	uint64_t confirmation;	   /* part_lead_confirm(), if this leader has rejected it */
 	struct list waiters;
 };
 
@@ -45,12 +47,25 @@ static void sending_free(struct part_replica *pr, struct sending *s)
 	free(s);
 }
 
+/* Keeps the final offset for part_answer(). */
+static void remember(struct part_replica *pr, const struct sending *s)
+{
+	unsigned i = s->head.id % ARRAY_CNT(pr->answers);
+
+	if (!s->head.cnt || s->head.term >= 0)
+		return;
+	pr->answers[i].ticket = s->head.id;
+	pr->answers[i].done = s->done;
+}
+
 /* It is over: who waits is told, and may append again at once. */
 static void finish(struct part_replica *pr, struct sending *s, int err, const struct be_why *why)
 {
 	struct parts *all = all_of(pr);
 
 	list_remove(&s->link);
+	if (!err)
+		remember(pr, s);
 	LIST_FOREACH(pos, &s->waiters)
 		all->events.on_done(all->events.ctx, LIST_ENTRY(pos, struct waiter, link)->token,
 				    err, why);
@@ -134,13 +149,19 @@ static uint32_t oldest(const struct part_replica *pr, const struct sending *s)
 }
 
 /* Takes it into the own log. */
-static int take(struct part_replica *pr, struct sending *s, struct part_appended *ret,
-		struct be_why *why)
+static int take(struct part_replica *pr, struct sending *s, struct be_why *why)
 {
+	int r;
+
 	s->head.epoch = pr->r.set.epoch;
 	s->head.oldest = oldest(pr, s);
 	s->tries++;
-	return part_lead_take(pr, &s->head, s->data.data, s->data.len, ret, &s->end, why);
+	r = part_lead_take(pr, &s->head, s->data.data, s->data.len, &s->done, &s->end, why);
+	if (!part_lead_must_confirm(r) || part_lead_is_confirmed(all_of(pr), s->confirmation))
+		return r;
+	if (!s->confirmation)
+		s->confirmation = part_lead_confirm(all_of(pr));
+	return -EAGAIN;
 }
 
 /* A new append: into the own log at once, or on its way at the end of the round. */
@@ -149,9 +170,12 @@ static int begin(struct part_replica *pr, struct sending *s, struct part_appende
 {
 	int r = buf_err(&s->data);
 
-	*ret = (struct part_appended){ .offset = -1, .ticket = s->head.id };
+	s->done.offset = -1;
 	if (!r && replica_leads(&pr->r))
-		r = take(pr, s, ret, why);
+		r = take(pr, s, why);
+	*ret = s->done;
+	ret->is_provisional = true;
+	ret->ticket = s->head.id;
 	if (r == -EAGAIN || r == -ERANGE) {
 		/* Others of this mount wait before it, or another broker is about to lead. */
 		s->tries = 0;
@@ -193,6 +217,23 @@ int part_send_records(struct be_partition *p, const struct record *recs, uint32_
 	return begin(p->replica, s, ret, why);
 }
 
+int part_send_numbered(struct be_partition *p, const struct append_head *h,
+		       const struct record *recs, struct part_appended *ret, struct be_why *why)
+{
+	struct sending *s = sending_new(p->replica, 0, false);
+
+	if (!s)
+		return -ENOMEM;
+	s->head.sender = h->sender;
+	s->head.sequence = h->sequence;
+	s->head.cnt = h->cnt;
+	s->head.origin = h->origin;
+	s->head.producer_epoch = h->producer_epoch;
+	for (uint32_t i = 0; i < h->cnt; i++)
+		part_put_record(&s->data, &recs[i]);
+	return begin(p->replica, s, ret, why);
+}
+
 static bool is_safe(const struct part_replica *pr, const struct sending *s)
 {
 	return s->end >= 0 && replica_leads(&pr->r) &&
@@ -214,6 +255,7 @@ static int wait_for(struct part_replica *pr, struct sending *s, enum part_until 
 
 	if (is_safe(pr, s)) {
 		pr->done_end = s->end;
+		remember(pr, s);
 		/* Where nobody else has to have it, it need not be kept. */
 		if (until >= PART_COMMITTED && list_is_empty(&s->waiters))
 			sending_free(pr, s);
@@ -277,6 +319,7 @@ void part_send_anew(struct part_replica *pr)
 		struct sending *s = LIST_ENTRY(pos, struct sending, link);
 
 		s->end = -1;
+		s->confirmation = 0;
 		s->due_ms = INT64_MIN;
 	}
 }
@@ -296,7 +339,25 @@ void part_send_refused(struct part_replica *pr)
  * yet: then it goes on until that is known. */
 static bool is_final(const struct sending *s, int err)
 {
-	return !err || (err != -EAGAIN && err != -ERANGE && s->tries < 2);
+	if (err == -EAGAIN || err == -ERANGE)
+		return false;
+	/* An idempotent producer retries by itself. */
+	return !err || s->tries < 2 || s->head.origin == APPEND_IDEMPOTENT;
+}
+
+/* Ends an append with the leader's response. After a rejection, an earlier attempt that got no
+ * response may still be stored. */
+static void conclude(struct part_replica *pr, struct sending *s, int err, const struct be_why *why)
+{
+	struct be_why unknown;
+
+	if (!err || s->tries < 2) {
+		finish(pr, s, err, why);
+		return;
+	}
+	snprintf(unknown.text, sizeof(unknown.text),
+		 "an earlier attempt may be stored, and the retry was rejected: %.300s", why->text);
+	finish(pr, s, -EHOSTUNREACH, &unknown);
 }
 
 /* That try was refused: nothing was stored by it. */
@@ -306,39 +367,24 @@ static void retry(struct sending *s, int64_t due_ms)
 	s->tries -= s->tries > 0;
 }
 
-/* What part_answer() tells. */
-static void remember(struct part_replica *pr, const struct sending *s,
-		     const struct part_appended *done)
-{
-	unsigned i = s->head.id % ARRAY_CNT(pr->answers);
-
-	if (!s->head.cnt || s->head.term >= 0)
-		return;
-	pr->answers[i].ticket = s->head.id;
-	pr->answers[i].done = *done;
-}
-
 /* This broker leads: what it has not taken yet it takes, and what is safe is over. */
 static void step_leader(struct part_replica *pr, struct sending *s)
 {
-	struct part_appended done;
 	struct be_why why = { 0 };
 	int r = 0;
 
-	if (s->end < 0 && all_of(pr)->mono_ms < s->due_ms)
+	if (s->end < 0 && all_of(pr)->mono_ms < s->due_ms &&
+	    !part_lead_is_confirmed(all_of(pr), s->confirmation))
 		return;
-	if (s->end < 0) {
-		r = take(pr, s, &done, &why);
-		if (!r)
-			remember(pr, s, &done);
-	}
+	if (s->end < 0)
+		r = take(pr, s, &why);
 	if (!r && s->head.until == PART_STABLE)
 		part_replica_want_stable(pr, s->end);
 	pr->done_end = s->end;
 	if (!r && is_safe(pr, s))
 		finish(pr, s, 0, NULL);
 	else if (r && is_final(s, r))
-		finish(pr, s, r, &why);
+		conclude(pr, s, r, &why);
 	else if (r)
 		retry(s, all_of(pr)->mono_ms + REFUSED_AGAIN_MS);
 }
@@ -415,16 +461,14 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 			retry(s, all_of(pr)->mono_ms + REFUSED_AGAIN_MS);
 			return;
 		}
-		if (!a->err)
-			remember(pr, s,
-				 &(struct part_appended){ .offset = a->offset,
-							  .timestamp_ms = a->timestamp_ms,
-							  .is_stamped = a->is_stamped });
+		s->done = (struct part_appended){ .offset = a->offset,
+						  .timestamp_ms = a->timestamp_ms,
+						  .is_stamped = a->is_stamped };
 		pr->done_end = a->offset + s->head.cnt;
 		if (!a->err && s->head.until >= PART_COMMITTED)
 			part_source_on_acked(pr, pr->done_end);
 		snprintf(why.text, sizeof(why.text), "%s", a->sentence);
-		finish(pr, s, a->err, &why);
+		conclude(pr, s, a->err, &why);
 		return;
 	}
 	part_replica_touch(pr);

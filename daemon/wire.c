@@ -237,6 +237,36 @@ static void get_answer(struct cursor *c, struct replica_answer *ret)
 		c->err = -EBADMSG;
 }
 
+/*
+ * An append that has no term carries its origin in the term field. Brokers of wire version 2 treat
+ * every negative term alike, so they handle all three as APPEND_UNCHECKED.
+ */
+#define TERM_UNCHECKED (-1)
+#define TERM_BROKER (-2)
+#define TERM_IDEMPOTENT (-3) /* minus the producer epoch */
+
+static int32_t encode_term(const struct append_head *h)
+{
+	if (h->term >= 0)
+		return h->term;
+	if (h->origin == APPEND_IDEMPOTENT)
+		return TERM_IDEMPOTENT - h->producer_epoch;
+	return h->origin == APPEND_BROKER ? TERM_BROKER : TERM_UNCHECKED;
+}
+
+static void decode_term(struct cursor *c, struct append_head *ret)
+{
+	int32_t term = (int32_t)cur_get_le32(c);
+
+	ret->term = MAX(term, -1);
+	ret->origin = term == TERM_UNCHECKED	? APPEND_UNCHECKED
+		      : term <= TERM_IDEMPOTENT ? APPEND_IDEMPOTENT
+						: APPEND_BROKER;
+	ret->producer_epoch = term <= TERM_IDEMPOTENT ? (uint16_t)(TERM_IDEMPOTENT - term) : 0;
+	if (term < TERM_IDEMPOTENT - UINT16_MAX)
+		c->err = -EBADMSG;
+}
+
 void wire_put_append(struct buf *b, const struct wire_partition *p, const struct append_head *h)
 {
 	buf_put_u8(b, WIRE_APPEND);
@@ -247,7 +277,7 @@ void wire_put_append(struct buf *b, const struct wire_partition *p, const struct
 	buf_put_le32(b, h->sequence);
 	buf_put_le32(b, h->oldest);
 	buf_put_le32(b, h->cnt);
-	buf_put_le32(b, (uint32_t)h->term);
+	buf_put_le32(b, (uint32_t)encode_term(h));
 	buf_put_u8(b, h->until);
 	buf_put_u8(b, h->is_lines);
 }
@@ -260,10 +290,11 @@ static void get_append(struct cursor *c, struct append_head *ret)
 	ret->sequence = cur_get_le32(c);
 	ret->oldest = cur_get_le32(c);
 	ret->cnt = cur_get_le32(c);
-	ret->term = (int32_t)cur_get_le32(c);
+	decode_term(c, ret);
 	ret->until = cur_get_u8(c);
 	ret->is_lines = cur_get_u8(c);
-	if (ret->sender < 0 || (ret->sequence | ret->oldest) > SEQUENCE_MASK)
+	if (ret->sender < 0 || (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
+	    (ret->origin == APPEND_IDEMPOTENT && (ret->is_lines || !ret->cnt)))
 		c->err = -EBADMSG;
 }
 

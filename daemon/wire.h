@@ -22,6 +22,8 @@
 
 /* The oldest version that this build speaks; wire_newest() is the newest. */
 #define WIRE_OLDEST 1U
+/* From this version on, an encoded sequence table may precede the batches of WIRE_RECORDS. */
+#define WIRE_SEQUENCES 3U
 
 enum wire_kind {
 	WIRE_STATE = 1, /* to whom one meets: what is here */

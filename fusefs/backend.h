@@ -90,7 +90,9 @@ struct be_transaction {
 struct be_numbered {
 	int64_t producer; /* -1: it does not say */
 	uint32_t sequence;
-	bool is_once; /* also outside of transactions it is to be stored once */
+	uint16_t epoch;	 /* of the producer; `producer` has it mixed in */
+	bool is_checked; /* it comes from a Kafka producer, and may not skip numbers */
+	bool is_once;	 /* also outside of transactions it is to be stored once */
 };
 
 /* A commit, as the next process is to find it. */

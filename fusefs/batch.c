@@ -9,6 +9,7 @@
 #include "fusefs/rdwr.h"
 #include "fusefs/relay.h"
 
+#include "daemon/base/sequence.h"
 #include "daemon/store/json.h"
 #include "daemon/store/json_time.h"
 #include "daemon/store/record_wire.h"
@@ -19,6 +20,8 @@
 
 /* Records of one write: a line has at least its newline. */
 #define RECORD_CNT_MAX (2 * MIB)
+/* Bytes of one batch as it is stored. A replica gets it in one message (NET_MESSAGE_MAX). */
+#define STORED_LEN_MAX (MESSAGE_MAX_LIMIT + 3 * MIB)
 
 /* The records of one write that go by record, not as plain lines. */
 struct batch_of {
@@ -239,11 +242,14 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 
 	if (h->transaction)
 		return fs->be.transaction_append(fs->be.ctx, h->transaction, p, recs, cnt, n, why);
-	if (!relay_append_begin(fs, p, cnt, &done))
-		r = n->is_once ? part_append_once(p, recs, cnt,
-						  &(struct part_sent){ n->producer, n->sequence },
-						  &done, why)
-			       : part_append(p, recs, cnt, &done, why);
+	/* A numbered append is safe to repeat after a restart, so the relay need not know it. */
+	if (n->is_once)
+		r = part_append_once(
+			p, recs, cnt,
+			&(struct part_numbers){ n->producer, n->sequence, n->epoch, n->is_checked },
+			&done, why);
+	else if (!relay_append_begin(fs, p, cnt, &done))
+		r = part_append(p, recs, cnt, &done, why);
 	if (r)
 		return r;
 	produce_has_written(h, p);
@@ -264,7 +270,9 @@ static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b
 		struct be_partition *p;
 
 		p = produce_open_part(fs, h, b->parts[i], why, &r);
-		if (p && (!i || b->parts[i] != b->parts[i - 1]))
+		/* A retry is acknowledged even if new records would be rejected. */
+		if (p && (!i || b->parts[i] != b->parts[i - 1]) &&
+		    (h->transaction || !b->number.is_once))
 			r = part_check(p, why);
 	}
 	return r;
@@ -382,8 +390,10 @@ int batch_append_msg(struct fs *fs, struct handle *h, const char *data, size_t l
 /* ---- Kafka's batches ---- */
 
 /* A batch that is no longer than a write, or one record as large as the topic takes. */
-static size_t wire_max(const struct be_topic *t)
+static size_t wire_max(const struct be_topic *t, const void *data, size_t len)
 {
+	if (wire_is_produced(data, len))
+		return WIRE_PRODUCED_MAX;
 	return MAX(t->max_message_bytes, ATOMIC_WRITE_MAX) + 64 * KIB;
 }
 
@@ -407,12 +417,13 @@ static int measure_wire(const struct be_topic *t, const uint8_t *data, size_t le
 	*ret_cnt = 0;
 	for (;;) {
 		int64_t whole = wire_batch_len(data + pos, len - pos);
+		size_t max = wire_max(t, data + pos, len - pos);
 		const char *fault = "its length is wrong";
 
-		if (whole > (int64_t)wire_max(t)) {
+		if (whole > (int64_t)max) {
 			snprintf(why->text, sizeof(why->text),
 				 "a batch of %lld bytes: at most %zu are taken", (long long)whole,
-				 wire_max(t));
+				 max);
 			return -EMSGSIZE;
 		}
 		if (whole >= 0 && (!whole || (size_t)whole > len - pos))
@@ -437,8 +448,10 @@ static struct be_numbered number_of(const struct wire_batch *w)
 	if (w->producer_id < 0 || w->base_sequence < 0)
 		return (struct be_numbered){ .producer = -1 };
 	return (struct be_numbered){
-		.producer = w->producer_id ^ (int64_t)(uint16_t)w->producer_epoch << 47,
+		.producer = sequence_client_id(w->producer_id, (uint16_t)w->producer_epoch),
 		.sequence = (uint32_t)w->base_sequence,
+		.epoch = (uint16_t)w->producer_epoch,
+		.is_checked = w->base_offset == WIRE_PRODUCED,
 		.is_once = w->leader_epoch == WIRE_ONCE,
 	};
 }
@@ -472,6 +485,25 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 	return -EINVAL;
 }
 
+static int check_stored_len(const struct batch_of *b, struct be_why *why)
+{
+	uint64_t len = 0;
+
+	for (uint32_t i = 0; i < b->cnt; i++) {
+		const struct record *r = &b->recs[i];
+
+		len += FORMAT_ENTRY_LEN + 1 + (uint64_t)r->headers_len;
+		len += r->key_len == RECORD_NULL ? 0 : r->key_len;
+		len += r->value_len == RECORD_NULL ? 0 : r->value_len;
+	}
+	if (len <= STORED_LEN_MAX)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "the batch would take %llu bytes in the log; the limit is %llu",
+		 (unsigned long long)len, STORED_LEN_MAX);
+	return -EMSGSIZE;
+}
+
 /* Whole batches, which hold cnt records: all or nothing. */
 static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, size_t len,
 		       uint64_t cnt, struct be_why *why)
@@ -501,6 +533,8 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 		headers += b.recs[i].headers_len;
 	}
 	if (!r)
+		r = check_stored_len(&b, why);
+	if (!r)
 		r = check_values(h->topic, &b, why);
 	if (!r && b.cnt) {
 		place_others(fs, h->topic, &b, len);
@@ -508,6 +542,21 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 	}
 	batch_fini(&b);
 	return r;
+}
+
+enum part_until batch_wire_until(const struct handle *h, const char *data, size_t len,
+				 enum part_until until)
+{
+	const struct buf *tail = &h->producer->tail;
+	const void *head = tail->len ? (const void *)tail->data : data;
+	size_t head_len = tail->len ? tail->len : len;
+
+	if (!wire_is_produced(head, head_len))
+		return until;
+	if (wire_batch_len(head, head_len) > (int64_t)(tail->len + len))
+		return PART_TAKEN;
+	return wire_is_idempotent(head, head_len) && h->part && h->part->replica ? PART_COMMITTED
+										 : until;
 }
 
 int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t len,
@@ -531,6 +580,8 @@ int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t 
 		r = buf_reserve(tail, len - whole);
 	if (!r && cnt)
 		r = append_wire(fs, h, all, whole, cnt, why);
+	if (r || whole)
+		produce_tail_changed(h->producer);
 	if (r) {
 		/* Behind bad bytes no batch begins. */
 		tail->len = produce_is_for_bytes(r) ? 0 : kept;

@@ -1,6 +1,7 @@
 #include "fusefs/group.h"
 #include "fusefs/member.h"
 #include "fusefs/produce.h"
+#include "fusefs/rdwr.h"
 #include "fusefs/relay.h"
 #include "fusefs/remote.h"
 #include "fusefs/session.h"
@@ -263,6 +264,7 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 
 	if (err)
 		fs_sync_failed(p, err, why);
+	rdwr_collect_offsets(p->h);
 	if (--p->pending)
 		return;
 	/* A refusal says that nothing was stored. */

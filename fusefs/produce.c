@@ -308,6 +308,7 @@ void produce_on_done(struct handle *h, int err)
 	/* Callers repeat what was refused. */
 	if (!err || !pr || !shares(h) || buf_err(&pr->old_tail))
 		return;
+	produce_tail_changed(pr);
 	buf_reset(&pr->tail);
 	buf_put(&pr->tail, pr->old_tail.data, pr->old_tail.len);
 	pr->line_cnt = pr->old_line_cnt;
@@ -359,8 +360,9 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 		r = before;
 	} else if (!r && stores) {
 		h->producer->at_once = until == PART_STABLE;
+		h->producer->waits = true;
 		r = is_write ? write_any(fs, h, data, len, &why) : produce_end_tail(fs, h, &why);
-		h->producer->at_once = false;
+		h->producer->at_once = h->producer->waits = false;
 		relay_put_line(fs, h, r, true);
 	}
 	if (!r) {
@@ -409,6 +411,8 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 		return;
 	}
+	if (h->view.format == VIEW_BATCH)
+		until = batch_wire_until(h, data, len, until);
 	if (flags & (O_SYNC | O_DSYNC))
 		until = PART_STABLE;
 	if (until != PART_TAKEN) {

@@ -45,7 +45,17 @@ struct producer {
 	/* A sync follows the append: it is described at once, since what is left to be done after
 	 * it could fail, and a write that is refused leaves no record. */
 	bool at_once;
+	bool waits; /* the write in progress is acknowledged only after part_wait() */
+	/* A large Kafka batch arrives in many writes. Each of the relay's two slots already holds
+	 * this many bytes of it. */
+	size_t relayed_len[2];
 };
+
+/* The tail has changed in another way than by growing. */
+static inline void produce_tail_changed(struct producer *pr)
+{
+	pr->relayed_len[0] = pr->relayed_len[1] = 0;
+}
 
 /* produce.c */
 /* Before the first write. -ENOMEM. */
@@ -89,6 +99,11 @@ MUST_CHECK int batch_append_msg(struct fs *fs, struct handle *h, const char *dat
 /* Kafka's record batches, of which the last may go on in the next write. */
 MUST_CHECK int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t len,
 				 struct be_why *why);
+/* How long a write of record batches waits, given that the topic asks for `until`. A piece that
+ * completes no batch does not wait. An idempotent producer always waits for the in-sync replicas,
+ * because it cannot continue after a failover has lost an acknowledged batch. */
+enum part_until batch_wire_until(const struct handle *h, const char *data, size_t len,
+				 enum part_until until);
 /* Whether one line could be appended as JSON, as far as that lies in its bytes. */
 MUST_CHECK int batch_check_json(struct fs *fs, struct handle *h, const char *line, size_t len,
 				struct be_why *why);

@@ -1,5 +1,7 @@
 #include "fusefs/rdwr.h"
 
+#include "fusefs/produce.h"
+
 #include "daemon/store/json.h"
 
 #include <errno.h>
@@ -14,11 +16,11 @@ int rdwr_open(struct handle *h)
 	return h->rdwr ? 0 : -ENOMEM;
 }
 
+/* An append whose final offset is not known yet. */
 struct owed_answer {
 	const struct be_partition *p;
 	struct part_appended done;
-	uint32_t idx;
-	int64_t own_ms;
+	uint32_t cnt; /* its records have the next entries in rdwr.owed_times */
 };
 
 void rdwr_close(struct handle *h)
@@ -26,6 +28,7 @@ void rdwr_close(struct handle *h)
 	if (h->rdwr) {
 		buf_fini(&h->rdwr->answers);
 		buf_fini(&h->rdwr->owed);
+		buf_fini(&h->rdwr->owed_times);
 	}
 	free(h->rdwr);
 	h->rdwr = NULL;
@@ -56,35 +59,59 @@ static void put_answer(struct handle *h, const struct be_partition *p,
 void rdwr_answer(struct handle *h, const struct be_partition *p, const struct part_appended *done,
 		 uint32_t idx, int64_t own_ms)
 {
-	struct owed_answer owed = { p, *done, idx, own_ms };
+	struct owed_answer owed = { p, *done, 0 };
+	struct rdwr *rw = h->rdwr;
 
-	if (!h->rdwr)
+	if (!rw)
 		return;
-	/* They stay in the order of the records. */
-	if (done->offset < 0 || h->rdwr->owed.len)
-		buf_put(&h->rdwr->owed, &owed, sizeof(owed));
-	else
+	/* Answers stay in the order of the records. */
+	if (!rw->owed.len && !buf_err(&rw->owed) &&
+	    !(done->is_provisional && (done->offset < 0 || h->producer->waits))) {
 		put_answer(h, p, done, idx, own_ms);
+		return;
+	}
+	if (!idx)
+		buf_put(&rw->owed, &owed, sizeof(owed));
+	buf_put(&rw->owed_times, &own_ms, sizeof(own_ms));
+	if (!buf_err(&rw->owed))
+		((struct owed_answer *)(rw->owed.data + rw->owed.len))[-1].cnt++;
+}
+
+void rdwr_collect_offsets(struct handle *h)
+{
+	struct owed_answer *v = h->rdwr ? (struct owed_answer *)h->rdwr->owed.data : NULL;
+
+	for (size_t i = 0; v && i < h->rdwr->owed.len / sizeof(*v); i++)
+		if (v[i].done.is_provisional)
+			v[i].done.is_provisional =
+				!part_answer(v[i].p, v[i].done.ticket, &v[i].done);
 }
 
 void rdwr_on_answered(struct handle *h, bool is_stored)
 {
 	struct rdwr *rw = h->rdwr;
+	const struct owed_answer *v;
+	const int64_t *own_ms;
+	size_t cnt;
 
 	if (!rw)
 		return;
-	if (buf_err(&rw->owed))
+	rdwr_collect_offsets(h);
+	v = (const struct owed_answer *)rw->owed.data;
+	own_ms = (const int64_t *)rw->owed_times.data;
+	cnt = rw->owed.len / sizeof(*v);
+	if (buf_err(&rw->owed) || buf_err(&rw->owed_times)) {
 		lose_answers(rw);
-	for (size_t at = 0; at < rw->owed.len; at += sizeof(struct owed_answer)) {
-		struct owed_answer owed;
-
-		memcpy(&owed, rw->owed.data + at, sizeof(owed));
-		if (owed.done.offset >= 0 || part_answer(owed.p, owed.done.ticket, &owed.done))
-			put_answer(h, owed.p, &owed.done, owed.idx, owed.own_ms);
-		else if (is_stored)
+		cnt = 0;
+	}
+	for (size_t i = 0; i < cnt; own_ms += v[i++].cnt) {
+		if (v[i].done.is_provisional && is_stored)
 			lose_answers(rw);
+		for (uint32_t k = 0; !v[i].done.is_provisional && k < v[i].cnt; k++)
+			put_answer(h, v[i].p, &v[i].done, k, own_ms[k]);
 	}
 	buf_reset(&rw->owed);
+	buf_reset(&rw->owed_times);
 }
 
 bool rdwr_has_answers(const struct handle *h)

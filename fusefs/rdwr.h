@@ -20,9 +20,10 @@ struct rdwr {
 	uint64_t file_pos;	      /* where the kernel's position is, unless somebody sought */
 	size_t read_len, written_len; /* of the last call; 0: it was one of the other kind */
 	struct buf answers;	      /* of a file of a topic */
-	struct buf owed; /* struct owed_answer: appends whose answer another broker gives */
-	bool is_lost;	 /* answers were dropped, which is to be told */
-	uint64_t given;	 /* how many bytes of the answers, or of the text */
+	struct buf owed;       /* struct owed_answer: appends whose answer another broker gives */
+	struct buf owed_times; /* int64_t: the own timestamp of each of their records */
+	bool is_lost;	       /* answers were dropped, which is to be told */
+	uint64_t given;	       /* how many bytes of the answers, or of the text */
 };
 
 /* Before the first call. -ENOMEM. */
@@ -33,6 +34,9 @@ void rdwr_close(struct handle *h);
  * RECORD_NO_TIMESTAMP. Takes every handle. */
 void rdwr_answer(struct handle *h, const struct be_partition *p, const struct part_appended *done,
 		 uint32_t idx, int64_t own_ms);
+/* One partition has acknowledged an append. A partition keeps only its last few results, so they
+ * are collected at once. Takes every handle. */
+void rdwr_collect_offsets(struct handle *h);
 /* Other brokers have answered all that is owed, or have refused it. Takes every handle. */
 void rdwr_on_answered(struct handle *h, bool is_stored);
 /* Whether a READ gives answers, or tells that some were lost. */

@@ -393,9 +393,25 @@ void relay_close(struct fs *fs, const struct handle *h)
 	f->long_len = 0;
 }
 
+/* Of a Kafka batch only the new bytes are copied, or a large one would take quadratic time. */
+static int put_long_tail(struct relay *r, const struct relay_file *f, unsigned which,
+			 const struct handle *h)
+{
+	struct producer *pr = h->producer;
+	size_t has = h->view.format == VIEW_BATCH ? pr->relayed_len[which] : 0;
+	int err = -EFBIG;
+
+	PRE(has <= pr->tail.len);
+	if (pr->tail.len <= MESSAGE_MAX_LIMIT)
+		err = put_long(r, line_pos(r, f, which) + has, pr->tail.data + has,
+			       pr->tail.len - has);
+	pr->relayed_len[which] = err ? 0 : pr->tail.len;
+	return err;
+}
+
 void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_due)
 {
-	const struct producer *pr = h->producer;
+	struct producer *pr = h->producer;
 	const struct refused *m = &pr->refused;
 	struct relay *r = fs->relay;
 	struct relay_line *was, *l;
@@ -429,7 +445,7 @@ void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_d
 		f->long_len = MAX(f->long_len, pr->tail.len);
 	if (pr->tail.len && pr->tail.len <= RELAY_LINE_LEN)
 		memcpy(l->tail, pr->tail.data, pr->tail.len);
-	else if (pr->tail.len && put_long(r, line_pos(r, f, which), pr->tail.data, pr->tail.len))
+	else if (pr->tail.len && put_long_tail(r, f, which, h))
 		l->tail_len = UINT64_MAX;
 	relay_order();
 	f->written = unique_of(fs) | which;
@@ -457,6 +473,7 @@ int relay_get_line(struct relay *r, struct handle *h, bool before)
 	struct producer *pr = h->producer;
 
 	free(pr->refused.why);
+	produce_tail_changed(pr);
 	buf_reset(&pr->tail);
 	pr->tail_err = l->tail_err;
 	pr->line_cnt = f->line_cnt;

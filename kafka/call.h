@@ -19,7 +19,6 @@
 #include <stdatomic.h>
 
 struct groups;
-struct sequences;
 struct subscribers;
 struct transactions;
 struct user;
@@ -37,8 +36,17 @@ struct kafka {
 	struct groups *groups;
 	struct subscribers *subscribers;
 	struct transactions *transactions;
-	struct sequences *sequences;
 	int quit_fd; /* readable when the server ends */
+};
+
+/* The response that is already known for the next batch of an idempotent producer. */
+struct pipeline {
+	int64_t producer_id;
+	int16_t producer_epoch;
+	int32_t sequence;
+	unsigned stored_cnt; /* batches from here on that were stored along with an earlier one */
+	int64_t offset;	     /* of the first of them */
+	int error;	     /* retriable, because the previous batch failed; 0: none */
 };
 
 /* A partition that a connection has open. */
@@ -52,6 +60,7 @@ struct tap {
 	struct buf data; /* what was read for the answer that is made now, or the next one */
 	int64_t ahead;	 /* the offset at which that begins, of the next one; -1: it is of this */
 	int64_t ahead_ms;
+	struct pipeline pipeline;
 };
 
 struct taps {

@@ -26,12 +26,6 @@
 #define KAFKA_TAPS_MAX 16384U
 /* How old the end of a log may be that is told with records before it. */
 #define KAFKA_LOOK_MS 1000
-/* Pairs of idempotent producer and partition that are remembered; the longest unused is forgotten.
- */
-#define KAFKA_SEQUENCES_MAX 65536U
-/* After a batch that could not be stored, so long those may come that its producer has sent behind
- * it: longer than an answer takes, and shorter than a leader can be away. */
-#define KAFKA_BEHIND_MS 300
 /* How often a server says where it is, and looks after its groups. */
 #define KAFKA_TEND_MS 2000
 /* How often a member of subscriber.h is to say that it lives, and how long it may be silent:

@@ -8,7 +8,6 @@
 #include "kafka/claim.h"
 #include "kafka/limits.h"
 #include "kafka/nodes.h"
-#include "kafka/sequence.h"
 #include "kafka/server.h"
 #include "kafka/subscriber.h"
 #include "kafka/transaction.h"
@@ -163,8 +162,7 @@ int main(int argc, char **argv)
 	k.groups = groups_new();
 	k.subscribers = subscribers_new();
 	k.transactions = transactions_new();
-	k.sequences = sequences_new();
-	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.transactions || !k.sequences) {
+	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.transactions) {
 		fprintf(stderr, "topicfs kafka: there is no memory\n");
 		return 1;
 	}
@@ -172,7 +170,6 @@ int main(int argc, char **argv)
 	groups_free(k.groups);
 	subscribers_free(k.subscribers);
 	transactions_free(k.transactions);
-	sequences_free(k.sequences);
 	users_free(k.users);
 	close(k.quit_fd);
 	return status;

@@ -1,19 +1,23 @@
 /*
- * Produce: the batch of each partition is one write to its file in the mount, whose answer says
- * where it stands. Compressed records are unpacked before that, and what is larger than a write
- * can be goes in pieces, each whole.
+ * Produce. The batch of each partition is unpacked and written to the partition's file in the
+ * mount, where it becomes one atomic append. The partition leader checks the sequence numbers of
+ * idempotent producers. Nothing that this file remembers decides whether a record is stored.
  */
 #include "kafka/limits.h"
-#include "kafka/sequence.h"
 #include "kafka/tap.h"
 #include "kafka/transaction.h"
 #include "kafka/unpack.h"
+
+#include "daemon/base/sequence.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+/* An idempotent producer has at most this many requests in flight. */
+#define IN_FLIGHT_MAX 5
 
 struct outcome {
 	int error;
@@ -52,17 +56,30 @@ static int why_refused(const struct call *q, const struct tap *t, int err)
 			       : error_of(err);
 }
 
-/* One batch. A file that the end of a topic or of the broker has made useless is opened anew once:
- * nothing was stored through it. */
+/* The kernel would split a longer write by itself, but it would hide the errno of a later piece
+ * behind a short count. */
+static bool write_pieces(int fd, const uint8_t *data, size_t len)
+{
+	for (size_t pos = 0; pos < len;) {
+		ssize_t done = write(fd, data + pos, MIN(len - pos, (size_t)ATOMIC_WRITE_MAX));
+
+		if (done <= 0)
+			return false;
+		pos += (size_t)done;
+	}
+	return true;
+}
+
+/* Writes whole batches that are marked as produced. If the open file belongs to a deleted topic or
+ * a dead mount, nothing was stored through it, and it is reopened once. */
 static void write_batch(struct call *q, struct tap *t, const void *data, size_t len,
 			struct outcome *o)
 {
 	const struct mount *m = &q->kafka->mount;
 	/* It has no offset before its transaction is committed. */
-	bool is_new = t->write_fd < 0, waits = *t->transaction;
+	bool is_new = t->write_fd < 0, waits = *t->transaction, is_written;
 	char path[SESSION_TEXT_LEN + TOPIC_TEXT_LEN + 48];
 	int64_t begin_ms = mount_now_ms();
-	ssize_t done;
 
 	snprintf(path, sizeof(path), "%s%s%stopics/%s/%d.batch", waits ? "transactions/" : "",
 		 t->transaction, waits ? "/" : "", t->topic, t->partition);
@@ -72,103 +89,70 @@ static void write_batch(struct call *q, struct tap *t, const void *data, size_t 
 		o->error = why_refused(q, t, o->refusal.err);
 		return;
 	}
-	done = write(t->write_fd, data, len);
-	if (done == (ssize_t)len && (waits || read_answer(t->write_fd, &o->offset)))
+	is_written = write_pieces(t->write_fd, data, len);
+	if (is_written && (waits || read_answer(t->write_fd, &o->offset)))
 		return;
-	if (done < 0 && !is_new &&
+	if (!is_written && !is_new &&
 	    (errno == ESTALE || errno == ENOTCONN || (waits && errno == ECONNABORTED))) {
 		tap_reset(t);
 		write_batch(q, t, data, len, o);
 		return;
 	}
-	mount_refuse(m, &o->refusal, done < 0 ? errno : EHOSTUNREACH, begin_ms, path);
+	mount_refuse(m, &o->refusal, is_written ? EHOSTUNREACH : errno, begin_ms, path);
 	o->error = waits ? why_refused(q, t, o->refusal.err) : error_of_change(o->refusal.err);
-	/* What a broken write left of a batch goes with its file. */
+	/* Closing the file drops an incomplete batch. */
 	tap_reset(t);
 }
 
 /* ---- Batches ---- */
 
-/* Plain records in as many batches as the writes that they take. */
-static void write_records(struct call *q, struct tap *t, const struct wire_batch *b,
-			  const void *records, size_t len, struct outcome *o)
+/* Appends the batch to out with plain records and no attributes, as the mount accepts it. */
+static int put_plain(const struct wire_batch *b, struct buf *out)
 {
-	struct wire_batch head = { .leader_epoch = b->leader_epoch,
-				   .base_ts_ms = b->base_ts_ms,
-				   .max_ts_ms = b->max_ts_ms,
-				   .producer_id = b->producer_id,
-				   .producer_epoch = b->producer_epoch,
-				   .base_sequence = b->base_sequence };
-	uint32_t left = b->cnt;
-	struct cursor c;
-	struct buf out;
+	enum wire_compression kind = b->attributes & WIRE_COMPRESSION;
+	struct wire_batch head = *b;
+	struct buf plain = { 0 };
+	int r = kind == WIRE_PLAIN ? 0 : unpack(kind, b->records, b->records_len, &plain);
 
-	buf_init(&out);
-	cur_init(&c, records, len);
-	while (left && !o->error) {
-		size_t begin = c.pos, end = begin;
-		int64_t first = o->offset, size;
-
-		for (head.cnt = 0; head.cnt < left; head.cnt++) {
-			size = wire_pass_record(&c);
-			if (size < 0 ||
-			    (head.cnt && c.pos - begin > ATOMIC_WRITE_MAX - RECORD_WIRE_HEAD_LEN))
-				break;
-			end = c.pos;
-		}
-		if (size < 0) {
-			fail(o, ERROR_INVALID_RECORD, "a record of the batch is malformed");
-			break;
-		}
-		c.pos = end;
-		left -= head.cnt;
-		head.last_delta = (int32_t)head.cnt - 1;
-		buf_reset(&out);
-		wire_put_head(&out, &head);
-		buf_put(&out, (const uint8_t *)records + begin, end - begin);
-		wire_seal(&out, 0);
-		if (buf_err(&out))
-			fail(o, ERROR_NOT_LEADER, "there is no memory");
-		else
-			write_batch(q, t, out.data, out.len, o);
-		o->offset = first < 0 ? o->offset : first;
-		if (head.base_sequence >= 0)
-			head.base_sequence = sequence_add(head.base_sequence, head.cnt);
-	}
-	buf_fini(&out);
+	head.attributes = 0;
+	wire_put_head(out, &head);
+	if (kind == WIRE_PLAIN)
+		buf_put(out, b->records, b->records_len);
+	else if (!r && plain.len)
+		buf_put(out, plain.data, plain.len);
+	buf_fini(&plain);
+	wire_seal(out, 0);
+	return r ? r : buf_err(out);
 }
 
 static void store_batch(struct call *q, struct tap *t, const struct wire_batch *b, const void *data,
 			struct outcome *o)
 {
-	enum wire_compression kind = b->attributes & WIRE_COMPRESSION;
-	struct buf plain;
+	struct buf plain = { 0 };
 	int r;
 
-	/* Of a transaction they are batches as all others. */
-	if (kind == WIRE_PLAIN && b->len <= ATOMIC_WRITE_MAX && !*t->transaction) {
+	if (!(b->attributes & (WIRE_COMPRESSION | WIRE_TRANSACTIONAL))) {
+		/* The request's own bytes are written, except for the mark. */
+		wire_mark_produced((void *)(uintptr_t)data);
 		write_batch(q, t, data, b->len, o);
 		return;
 	}
-	if (kind == WIRE_PLAIN) {
-		write_records(q, t, b, b->records, b->records_len, o);
-		return;
-	}
-	buf_init(&plain);
-	r = unpack(kind, b->records, b->records_len, &plain);
-	if (!r)
-		write_records(q, t, b, plain.data, plain.len, o);
-	else if (r == -EMSGSIZE)
+	r = put_plain(b, &plain);
+	if (!r) {
+		wire_mark_produced(plain.data);
+		write_batch(q, t, plain.data, plain.len, o);
+	} else if (r == -EMSGSIZE) {
 		fail(o, ERROR_MESSAGE_TOO_LARGE, "the batch is too large when it is unpacked");
-	else if (r == -EOPNOTSUPP)
+	} else if (r == -EOPNOTSUPP) {
 		fail(o, ERROR_UNSUPPORTED_COMPRESSION, "no compression of Kafka's has that number");
-	else
+	} else {
 		fail(o, r == -ENOMEM ? ERROR_NOT_LEADER : ERROR_CORRUPT_MESSAGE,
 		     "the records cannot be unpacked");
+	}
 	buf_fini(&plain);
 }
 
-/* ---- Batches that have been sent ahead ---- */
+/* ---- Pipelined batches of idempotent producers ---- */
 
 /* What stands before the topics. Whether an answer is wanted. */
 static bool in_head(struct call *q)
@@ -183,7 +167,7 @@ static bool in_head(struct call *q)
 	return is_wanted;
 }
 
-/* Others are unpacked, or go in pieces. */
+/* Whether the batch can share a write with others. */
 static bool is_small(const struct wire_batch *b)
 {
 	return b->len <= ATOMIC_WRITE_MAX / 2 && !(b->attributes & WIRE_COMPRESSION);
@@ -204,7 +188,8 @@ static bool next_batch(const struct call *q, const struct tap *t, struct word *l
 	if (next.in.err || len > cur_left(&next.in))
 		return false;
 	*later = (struct word){ later->text + 4 + len, later->len - 4 - len };
-	if (!call_is_alike(&next, q) || !in_head(&next) || in_cnt(&next) != 1)
+	if (!call_is_alike(&next, q) || !in_head(&next) || next.transaction.len ||
+	    in_cnt(&next) != 1)
 		return false;
 	topic = in_text(&next);
 	if (!word_is(topic, t->topic) || in_cnt(&next) != 1 || in_i32(&next) != t->partition)
@@ -215,84 +200,92 @@ static bool next_batch(const struct call *q, const struct tap *t, struct word *l
 	       !(ret->attributes & (WIRE_CONTROL | WIRE_TRANSACTIONAL));
 }
 
-/* Clients that send each record for itself do not wait for an answer before the next one. What has
- * come of the same producer is stored in the same write; when its request's turn comes, it is known
- * as a batch that comes twice. */
-static void store_ahead(struct call *q, struct tap *t, struct sequence *s,
-			const struct wire_batch *first, const void *data, struct outcome *o)
+static bool is_next(const struct pipeline *p, const struct wire_batch *b)
 {
-	struct wire_batch batches[SEQUENCE_BATCHES] = { *first };
-	struct word later = q->later, bytes;
-	int64_t offset;
-	unsigned cnt = 1;
-	struct buf all;
-
-	buf_init(&all);
-	buf_put(&all, data, first->len);
-	while (cnt < SEQUENCE_BATCHES && next_batch(q, t, &later, &batches[cnt], &bytes) &&
-	       sequence_follows(&batches[cnt - 1], &batches[cnt]) &&
-	       all.len + bytes.len <= ATOMIC_WRITE_MAX) {
-		buf_put(&all, bytes.text, bytes.len);
-		cnt++;
-	}
-	if (buf_err(&all))
-		fail(o, ERROR_NOT_LEADER, "there is no memory");
-	else
-		write_batch(q, t, all.data, all.len, o);
-	offset = o->offset;
-	for (unsigned i = 0; !o->error && i < cnt; i++) {
-		sequence_put(s, &batches[i], offset);
-		offset += batches[i].cnt;
-	}
-	q->ahead_cnt = o->error ? 0 : cnt - 1;
-	buf_fini(&all);
+	return p->producer_id == b->producer_id && p->producer_epoch == b->producer_epoch &&
+	       p->sequence == b->base_sequence;
 }
 
-/* Of an idempotent producer: once. In a transaction the mount sees to that. */
-static void store_once(struct call *q, struct tap *t, struct wire_batch *b, const void *data,
-		       struct outcome *o)
+static void set_next(struct pipeline *p, const struct wire_batch *previous)
 {
-	struct sequences *all = q->kafka->sequences;
-	struct sequence *s = sequences_hold(all, t->topic, t->partition, b->producer_id);
+	p->producer_id = previous->producer_id;
+	p->producer_epoch = previous->producer_epoch;
+	p->sequence = (int32_t)sequence_add((uint32_t)previous->base_sequence, previous->cnt);
+}
 
-	/* The request's own bytes are written, but for this word. */
-	wire_ask_once((void *)(uintptr_t)data);
-	b->leader_epoch = WIRE_ONCE;
-	if (!s) {
-		fail(o, ERROR_NOT_LEADER, "there is no memory");
-		return;
+/*
+ * A client that sends one record per request does not wait for each response. The requests that
+ * have already arrived are stored with the same write. Returns false if the first batch must be
+ * written alone: it has no successors, or the result does not say which batch it is about.
+ */
+static bool store_pipelined(struct call *q, struct tap *t, const struct wire_batch *first,
+			    const void *data, struct outcome *o)
+{
+	struct word later = q->later, bytes;
+	struct buf all = { 0 };
+	struct pipeline end;
+	struct wire_batch b;
+	unsigned cnt = 0;
+
+	set_next(&end, first);
+	while (cnt + 1 < IN_FLIGHT_MAX && next_batch(q, t, &later, &b, &bytes) &&
+	       is_next(&end, &b) && MAX(all.len, first->len) + bytes.len <= ATOMIC_WRITE_MAX) {
+		if (!cnt++)
+			buf_put(&all, data, first->len);
+		buf_put(&all, bytes.text, bytes.len);
+		set_next(&end, &b);
 	}
-	switch (sequence_look(s, b, mount_now_ms(), &o->offset)) {
-	case SEQUENCE_STORE:
-		if (q->later.len && is_small(b) && s->known_cnt >= SEQUENCE_BATCHES) {
-			store_ahead(q, t, s, b, data, o);
-		} else {
-			store_batch(q, t, b, data, o);
-			if (!o->error)
-				sequence_put(s, b, o->offset);
-		}
-		if (o->error)
-			sequence_miss(s, b, mount_now_ms());
-		break;
-	case SEQUENCE_REPEAT:
-		break;
-	case SEQUENCE_GAP:
-		fail(o, ERROR_OUT_OF_ORDER_SEQUENCE, "a batch before this one is missing");
-		break;
-	case SEQUENCE_EARLY:
-		/* The one before may be stored all the same. librdkafka takes a gap for a reason to
-		 * number both anew, and nobody would know it again. */
-		fail(o, ERROR_NOT_LEADER, "the batch before this one could not be stored");
-		break;
-	case SEQUENCE_FENCED:
-		fail(o, ERROR_INVALID_PRODUCER_EPOCH, "the producer has begun a later epoch");
-		break;
+	if (!cnt || buf_err(&all)) {
+		buf_fini(&all);
+		return false;
 	}
-	sequences_unhold(all, s);
+	wire_mark_produced(all.data);
+	write_batch(q, t, all.data, all.len, o);
+	buf_fini(&all);
+	if (o->error == ERROR_REQUEST_TIMED_OUT)
+		return true;
+	if (o->error || o->offset < 0) {
+		*o = (struct outcome){ .offset = -1 };
+		return false;
+	}
+	t->pipeline.stored_cnt = q->ahead_cnt = cnt;
+	return true;
+}
+
+static bool is_sequence_error(int error)
+{
+	return error == ERROR_OUT_OF_ORDER_SEQUENCE || error == ERROR_UNKNOWN_PRODUCER_ID ||
+	       error == ERROR_INVALID_PRODUCER_EPOCH;
+}
+
+/*
+ * The batches in flight after a failed one get a retriable error. The leader would reject them as
+ * out of order. librdkafka then starts a new epoch and renumbers the failed batch too, which
+ * duplicates that batch if an earlier attempt stored it.
+ */
+static void store_idempotent(struct call *q, struct tap *t, const struct wire_batch *b,
+			     const void *data, struct outcome *o)
+{
+	struct pipeline *p = &t->pipeline;
+
+	if (!is_next(p, b))
+		*p = (struct pipeline){ 0 };
+	if (p->stored_cnt) {
+		p->stored_cnt--;
+		o->offset = p->offset;
+	} else if (p->error) {
+		fail(o, p->error, "the previous batch of this producer failed");
+	} else if (!is_small(b) || !store_pipelined(q, t, b, data, o)) {
+		store_batch(q, t, b, data, o);
+	}
+	set_next(p, b);
+	p->offset = o->offset + b->cnt;
+	if (o->error && !is_sequence_error(o->error))
+		p->error = o->error == ERROR_REQUEST_TIMED_OUT ? o->error : ERROR_NOT_LEADER;
 }
 
 static void store_checked(struct call *q, const char *topic, int32_t partition,
-			  struct wire_batch *b, const void *data, struct outcome *o)
+			  const struct wire_batch *b, const void *data, struct outcome *o)
 {
 	char session[SESSION_TEXT_LEN] = "";
 	struct tap *t;
@@ -305,7 +298,7 @@ static void store_checked(struct call *q, const char *topic, int32_t partition,
 	if (!t)
 		fail(o, ERROR_NOT_LEADER, "there is no memory");
 	else if (b->producer_id >= 0 && b->base_sequence >= 0 && !*session)
-		store_once(q, t, b, data, o);
+		store_idempotent(q, t, b, data, o);
 	else
 		store_batch(q, t, b, data, o);
 }
@@ -323,8 +316,14 @@ static void store(struct call *q, const char *topic, int32_t partition, struct w
 		fail(o, ERROR_CORRUPT_MESSAGE, why);
 	else if (b.len != records.len || b.attributes & WIRE_CONTROL)
 		fail(o, ERROR_INVALID_RECORD, "a producer sends one batch for each partition");
+	else if (!b.cnt)
+		fail(o, ERROR_INVALID_RECORD, "the batch has no records");
 	else if (!(b.attributes & WIRE_TRANSACTIONAL) != !q->transaction.len)
 		fail(o, ERROR_INVALID_REQUEST, "a transaction's batches name it, and no others");
+	else if (q->transaction.len && b.producer_epoch)
+		fail(o, ERROR_INVALID_PRODUCER_EPOCH, "the epoch of a transactional producer is 0");
+	else if (q->transaction.len && b.base_sequence < 0)
+		fail(o, ERROR_INVALID_RECORD, "a transactional batch needs a sequence number");
 	else
 		store_checked(q, topic, partition, &b, records.text, o);
 }
@@ -350,8 +349,10 @@ static void produce_part(struct call *q, struct word name)
 	out_i64(q, o.error ? -1 : o.offset);
 	if (q->version >= 2)
 		out_i64(q, -1); /* the time of the append, where that counts */
+	/* A lower bound on the log start offset. With -1, the Java client would retry a batch of an
+	 * unknown producer forever. */
 	if (q->version >= 5)
-		out_i64(q, o.error ? -1 : 0); /* where the log begins, at least */
+		out_i64(q, o.error && o.error != ERROR_UNKNOWN_PRODUCER_ID ? -1 : 0);
 	if (q->version >= 8) {
 		out_cnt(q, 0); /* bad records one by one */
 		out_str(q, o.error ? o.refusal.detail : NULL);

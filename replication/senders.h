@@ -8,15 +8,27 @@
  * are those of its bytes. One broker speaks for all producers, and its appends name the *term* for
  * which it does; a leader that knows of a later term refuses them, so that nothing comes late.
  *
- * Numbers are of 31 bits and begin again at 0 (as Kafka's do): what is compared is near.
+ * The leader checks sequence numbers against the table in daemon/store/sequences.h.
  */
 #ifndef TOPICFS_REPLICATION_SENDERS_H
 #define TOPICFS_REPLICATION_SENDERS_H
 
 #include "daemon/base/assert.h"
+#include "daemon/base/sequence.h"
 
 #include <stdbool.h>
 #include <stdint.h>
+
+/* The source of an append's sequence numbers, unless it belongs to a resumable producer. */
+enum append_origin {
+	/* A broker. It may skip numbers that it has given up on: see `oldest`. */
+	APPEND_BROKER,
+	/* The same rules, but the sender may be a client. Brokers of wire version 2 send only this.
+	 */
+	APPEND_UNCHECKED,
+	/* An idempotent Kafka producer. It must not skip any number. */
+	APPEND_IDEMPOTENT,
+};
 
 /* An append on its way to a leader. */
 struct append_head {
@@ -27,8 +39,10 @@ struct append_head {
 	uint32_t oldest;   /* what is below this the sender does not wait for any more */
 	uint32_t cnt;	   /* records; 0: only a question, whether all before it is safe */
 	int32_t term;	   /* it is about producers, by their owner of that term; -1: it is not */
-	uint8_t until;	   /* enum part_until: when it is to be answered */
-	bool is_lines;	   /* the data is plain lines, else records */
+	enum append_origin origin;
+	uint16_t producer_epoch; /* of APPEND_IDEMPOTENT */
+	uint8_t until;		 /* enum part_until: when it is to be answered */
+	bool is_lines;		 /* the data is plain lines, else records */
 };
 
 struct append_answer {
@@ -41,45 +55,5 @@ struct append_answer {
 	bool is_stamped;	      /* all have that timestamp */
 	char sentence[256];	      /* why it was refused, or "" */
 };
-
-#define SEQUENCE_MASK 0x7fffffffU
-
-/* How far a is ahead of b. */
-static inline int32_t sequence_diff(uint32_t a, uint32_t b)
-{
-	return (int32_t)((a - b) << 1) / 2;
-}
-
-/* What a log has of one sender. */
-struct sender {
-	int64_t id;
-	uint32_t next; /* behind its last record */
-	int64_t end;   /* the offset behind that */
-};
-
-/* More than there are whose appends may still come again: those that were silent for longest are
- * forgotten then. */
-#define SENDERS_MAX 65536U
-
-/* Zeros are an empty table. */
-struct senders {
-	struct sender *v; /* owned */
-	unsigned cnt, cap;
-};
-
-enum senders_verdict {
-	SENDERS_STORE,
-	SENDERS_REPEAT, /* the log has it */
-	SENDERS_GAP,	/* something before it is missing, and somebody waits for that */
-};
-
-void senders_fini(struct senders *s);
-/* NULL: nothing of that sender is known. */
-const struct sender *senders_find(const struct senders *s, int64_t id);
-enum senders_verdict senders_look(const struct senders *s, const struct append_head *a);
-/* The log has cnt records (of a producer: bytes) of that sender, the last one before offset `end`.
- * -ENOMEM. */
-MUST_CHECK int senders_put(struct senders *s, int64_t id, uint32_t sequence, uint32_t cnt,
-			   int64_t end);
 
 #endif

@@ -53,7 +53,8 @@ static bool is_quiet(struct store *s, void *ctx)
 	const struct part *part = ctx;
 
 	return !s->ring_pending && !s->ckpt_busy && !s->clean.is_busy && !part->syncing &&
-	       part->fsync == F_IDLE && list_is_empty(&part->sync_link) && part->raise == R_NONE;
+	       part->fsync == F_IDLE && list_is_empty(&part->sync_link) && part->raise == R_NONE &&
+	       !sequences_job_has(s, part);
 }
 
 /* Whether the ring may still be read as far as an entry that speaks of the log. */
@@ -141,6 +142,7 @@ static int begin(struct store *s, struct part *part)
 	int err;
 
 	store_kick(s);
+	sequences_job_cancel(s, part);
 	err = store_wait(s, is_quiet, part);
 	if (s->failed)
 		return -EIO;
@@ -170,10 +172,16 @@ static int end(struct store *s, struct plog *p, int err)
 	return err ? -EIO : 0;
 }
 
-static int truncate_at(struct store *s, struct part *part, const struct plog_point *at)
+/* next: the offset at which the log continues afterwards. */
+static int truncate_at(struct store *s, struct part *part, const struct plog_point *at,
+		       int64_t next)
 {
-	int err = forget_end(s, part, at);
+	int err = sequences_cut(s->disk, part->plog, next);
 
+	if (part->sequences_offset > next)
+		part->sequences_offset = 0;
+	if (!err)
+		err = forget_end(s, part, at);
 	return err ? err : plog_truncate(part->plog, at);
 }
 
@@ -185,7 +193,7 @@ static int restart(struct store *s, struct part *part, int64_t offset, uint64_t 
 				 .next_offset = p->start_offset,
 				 .end_pos = p->start_pos,
 				 .max_ts_ms = p->max_ts_ms };
-	int err = truncate_at(s, part, &at);
+	int err = truncate_at(s, part, &at, offset);
 
 	if (err)
 		return err;
@@ -211,7 +219,7 @@ static int cut(struct store *s, struct part *part, int64_t offset)
 	/* Of the batch in which the log starts nothing stays. */
 	if (at.next_offset < p->start_offset)
 		return end(s, p, restart(s, part, p->start_offset, p->start_pos));
-	return end(s, p, truncate_at(s, part, &at));
+	return end(s, p, truncate_at(s, part, &at, at.next_offset));
 }
 
 int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end)

@@ -45,6 +45,7 @@ MUST_CHECK int plog_import(struct plog *p, int64_t now_ms, const void *data, siz
 /* Goes through the batches of an export, which it borrows, without a log. */
 struct copy_reader {
 	int64_t from, next;	/* offsets: what it follows, and where the log goes on behind it */
+	bool is_cleaned;	/* compaction may have removed records from it */
 	struct batch_head head; /* of the batch that it has come to */
 	const uint8_t *descs, *values;
 	size_t descs_len, values_len;

@@ -22,15 +22,15 @@ void store_hex(const uint8_t id[16], char ret[33])
 		snprintf(ret + 2 * i, 3, "%02x", id[i]);
 }
 
-int store_read_file(struct store *s, const char *path, struct buf *b)
+int files_read(struct disk *d, const char *path, struct buf *b)
 {
 	struct disk_stat st = { 0 };
-	int fd, err = disk_open(s->disk, path, DISK_RDONLY, &fd);
+	int fd, err = disk_open(d, path, DISK_RDONLY, &fd);
 	int close_err;
 
 	if (err)
 		return err;
-	err = disk_fstat(s->disk, fd, &st);
+	err = disk_fstat(d, fd, &st);
 	if (!err && st.is_dir)
 		err = -EIO;
 	if (!err && st.size > STORE_FILE_MAX) {
@@ -42,38 +42,37 @@ int store_read_file(struct store *s, const char *path, struct buf *b)
 	if (!err)
 		err = buf_reserve(b, st.size + 1);
 	if (!err)
-		err = disk_read_full(s->disk, fd, b->data, st.size, 0);
+		err = disk_read_full(d, fd, b->data, st.size, 0);
 	if (!err) {
 		b->len = st.size;
 		b->data[b->len] = '\0';
 	}
-	close_err = disk_close(s->disk, fd);
+	close_err = disk_close(d, fd);
 	if (err == -EBADMSG)
 		err = -EIO;
 	return err ? err : close_err;
 }
 
-static int write_and_sync(struct store *s, const char *path, const void *data, size_t len,
-			  bool sync)
+static int write_and_sync(struct disk *d, const char *path, const void *data, size_t len, bool sync)
 {
-	int fd, err = disk_open(s->disk, path, DISK_CREATE, &fd);
+	int fd, err = disk_open(d, path, DISK_CREATE, &fd);
 	int close_err;
 
-	if (disk_is_no_file(err) && !disk_set_aside(s->disk, path))
-		err = disk_open(s->disk, path, DISK_CREATE, &fd);
+	if (disk_is_no_file(err) && !disk_set_aside(d, path))
+		err = disk_open(d, path, DISK_CREATE, &fd);
 	if (err)
 		return err;
 	/* Over what stood by: that needs no room. */
-	err = len ? disk_write(s->disk, fd, data, len, 0) : 0;
+	err = len ? disk_write(d, fd, data, len, 0) : 0;
 	if (!err)
-		err = disk_truncate(s->disk, fd, len);
+		err = disk_truncate(d, fd, len);
 	if (!err && sync)
-		err = disk_fsync(s->disk, fd);
-	close_err = disk_close(s->disk, fd);
+		err = disk_fsync(d, fd);
+	close_err = disk_close(d, fd);
 	return err ? err : close_err;
 }
 
-int store_write_file(struct store *s, const char *path, const void *data, size_t len)
+int files_write(struct disk *d, const char *path, const void *data, size_t len)
 {
 	char tmp[SEGMENT_PATH_MAX], dir[SEGMENT_PATH_MAX];
 	int n = snprintf(tmp, sizeof(tmp), "%s.new", path);
@@ -88,14 +87,24 @@ int store_write_file(struct store *s, const char *path, const void *data, size_t
 		*slash = '\0';
 	else
 		memcpy(dir, ".", 2);
-	err = write_and_sync(s, tmp, data, len, true);
+	err = write_and_sync(d, tmp, data, len, true);
 	if (!err)
-		err = disk_rename(s->disk, tmp, path);
+		err = disk_rename(d, tmp, path);
 	if (!err)
-		return disk_sync_dir(s->disk, dir);
-	if (disk_unlink(s->disk, tmp))
+		return disk_sync_dir(d, dir);
+	if (disk_unlink(d, tmp))
 		return err;
 	return err;
+}
+
+int store_read_file(struct store *s, const char *path, struct buf *b)
+{
+	return files_read(s->disk, path, b);
+}
+
+int store_write_file(struct store *s, const char *path, const void *data, size_t len)
+{
+	return files_write(s->disk, path, data, len);
 }
 
 int store_stand_by(struct store *s, const char *path, const void *data, size_t len)
@@ -105,7 +114,7 @@ int store_stand_by(struct store *s, const char *path, const void *data, size_t l
 
 	if (n < 0 || (size_t)n >= sizeof(tmp))
 		return -ENAMETOOLONG;
-	err = write_and_sync(s, tmp, data, len, false);
+	err = write_and_sync(s->disk, tmp, data, len, false);
 	return disk_is_full(err) ? 0 : err;
 }
 
@@ -200,7 +209,7 @@ int store_put_marker_by(struct store *s)
 	if (err != -ENOENT)
 		return err;
 	/* Of no life. Where there is no room, the stop tries again. */
-	err = write_and_sync(s, MARKER_NEW, text, marker_text(s, 0, text), false);
+	err = write_and_sync(s->disk, MARKER_NEW, text, marker_text(s, 0, text), false);
 	return disk_is_full(err) ? 0 : err;
 }
 
@@ -274,7 +283,7 @@ int store_put_partition_id(struct store *s, const char *dir, const uint8_t id[16
 	char path[SEGMENT_PATH_MAX], text[TEXTS_MAX];
 
 	partition_id_path(dir, path);
-	return write_and_sync(s, path, text, texts_put_partition(id, text), false);
+	return write_and_sync(s->disk, path, text, texts_put_partition(id, text), false);
 }
 
 int store_mend_partition_id(struct store *s, const char *dir, const uint8_t id[16])

@@ -212,6 +212,8 @@ static void opening_recover(struct disk *d, void *arg)
 		o->err = plog_open(p, o->e.start_offset, o->e.start_pos,
 				   o->has_floor ? &o->floor : NULL, o->clean, o->owed, o->owed_cnt,
 				   &o->report);
+	if (!o->err && !o->made && (!o->clean || rep->damaged || p->has_lost))
+		o->err = sequences_cut(d, p, p->next_offset);
 	/* The next append begins a segment. */
 	if (!o->err)
 		p->tail_missing |= !store_owns_tail(p);

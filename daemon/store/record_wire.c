@@ -13,6 +13,7 @@ enum {
 	AT_ATTRIBUTES = 21,
 	AT_LAST_DELTA = 23,
 	AT_BASE_TS = 27,
+	AT_PRODUCER_ID = 43,
 };
 
 static uint64_t get_be(struct cursor *c, size_t len)
@@ -195,16 +196,6 @@ int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *he
 	return buf_err(headers);
 }
 
-int64_t wire_pass_record(struct cursor *c)
-{
-	size_t before = c->pos;
-	int64_t len = cur_get_varint(c);
-
-	if (c->err || len < 0 || !cur_get(c, (size_t)len))
-		return -EBADMSG;
-	return (int64_t)(c->pos - before);
-}
-
 /* ---- Encoding ---- */
 
 void wire_put_head(struct buf *out, const struct wire_batch *b)
@@ -224,11 +215,24 @@ void wire_put_head(struct buf *out, const struct wire_batch *b)
 	put_be(out, b->cnt, 4);
 }
 
-void wire_ask_once(void *head)
+void wire_mark_produced(void *head)
 {
+	uint64_t offset = htobe64((uint64_t)WIRE_PRODUCED);
 	uint32_t epoch = htobe32((uint32_t)WIRE_ONCE);
 
+	memcpy(head, &offset, sizeof(offset));
 	memcpy((uint8_t *)head + AT_EPOCH, &epoch, sizeof(epoch));
+}
+
+bool wire_is_produced(const void *data, size_t len)
+{
+	return len >= 8 && (int64_t)be64toh(le64_load(data)) == WIRE_PRODUCED;
+}
+
+bool wire_is_idempotent(const void *data, size_t len)
+{
+	return len >= RECORD_WIRE_HEAD_LEN && wire_is_produced(data, len) &&
+	       (int8_t)((const uint8_t *)data)[AT_PRODUCER_ID] >= 0;
 }
 
 void wire_seal(struct buf *out, size_t start)

@@ -21,6 +21,7 @@
 #ifndef TOPICFS_STORE_RECORD_WIRE_H
 #define TOPICFS_STORE_RECORD_WIRE_H
 
+#include "daemon/base/limits.h"
 #include "daemon/store/record.h"
 
 #define RECORD_WIRE_HEAD_LEN 61U
@@ -36,6 +37,10 @@ enum wire_compression { WIRE_PLAIN, WIRE_GZIP, WIRE_SNAPPY, WIRE_LZ4, WIRE_ZSTD 
 /* In place of the leader epoch, which producers leave at -1 or 0: whoever writes the batch wants
  * the log to have its records once, by the producer's numbers. */
 #define WIRE_ONCE (-2)
+/* In place of the base offset: the batch comes from a Kafka producer. It may have up to
+ * WIRE_PRODUCED_MAX bytes, and its sequence numbers are checked by Kafka's rules. */
+#define WIRE_PRODUCED (-2)
+#define WIRE_PRODUCED_MAX (MESSAGE_MAX_LIMIT + MIB + RECORD_WIRE_HEAD_LEN)
 
 struct wire_batch {
 	int64_t base_offset;
@@ -71,11 +76,13 @@ MUST_CHECK int wire_get_batch(const void *data, size_t len, struct wire_batch *r
  */
 MUST_CHECK int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *headers,
 			       struct record *ret);
-/* Passes the next record without a look into it: its length, or -EBADMSG. */
-MUST_CHECK int64_t wire_pass_record(struct cursor *c);
 
-/* Puts WIRE_ONCE into a head. It lies outside of what the CRC is of. */
-void wire_ask_once(void *head);
+/* Puts WIRE_PRODUCED and WIRE_ONCE into a head. The CRC covers neither field. */
+void wire_mark_produced(void *head);
+/* Whether the len bytes start a batch that is marked as WIRE_PRODUCED. */
+bool wire_is_produced(const void *data, size_t len);
+/* The same, and the batch has a producer id. */
+bool wire_is_idempotent(const void *data, size_t len);
 
 /* A batch that is being written. */
 struct wire_writer {

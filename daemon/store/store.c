@@ -76,6 +76,7 @@ int store_part_get(struct store *s, const uint8_t topic_id[16], uint32_t partiti
 	list_init(&p->dirty_link);
 	list_init(&p->unsynced_link);
 	list_init(&p->raise_link);
+	list_init(&p->sequences_link);
 	list_init(&p->opening_link);
 	h = part_hash(topic_id, partition) & (s->bucket_cnt - 1);
 	p->hash_next = s->buckets[h];
@@ -253,6 +254,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	list_init(&s->sync_late);
 	list_init(&s->journaled);
 	list_init(&s->raising);
+	list_init(&s->sequences.queue);
 	list_init(&s->dirty);
 	list_init(&s->unsynced);
 	list_init(&s->owing);
@@ -302,6 +304,7 @@ void store_free(struct store *s)
 		scrub_end(s);
 	segment_unhold(s->scrub.again);
 	asks_free(s);
+	sequences_job_free(s);
 	parts_free(s, &s->parts);
 	parts_free(s, &s->gone);
 	notes_free(&s->notes);

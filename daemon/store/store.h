@@ -45,6 +45,7 @@ struct store_config {
 	/* Of a log that is kept on several brokers a segment is cleaned no sooner after it was
 	 * closed: until then whoever wrote may repeat it, and must find it. */
 	int64_t clean_copies_ms;
+	int64_t producer_expiration_ms; /* producer.id.expiration.ms; 0: never */
 	/* Memory of kept_len bytes that outlives this process, but not the machine's stop; zeros at
 	 * first. With it the next process goes on where this one is killed, and has nothing to sync
 	 * before. NULL: there is none. */

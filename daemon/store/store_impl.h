@@ -17,9 +17,10 @@
  * A sync in place (part->syncing) is a walk over the segments that are not stable, one request
  * after the other; it serves F_PLACE, the ring's start, retention and shutdown alike.
  *
- * Raising a log start (enum raise_state): R_SYNC (in place) -> R_CKPT_WAIT -> R_CKPT (on its way)
- * -> R_FORGET (waits for the ring) -> R_FORGET_WRITE -> plog_raise_start(). Of a partition that is
- * to be cleaned (part->cleaning) the start stays, and the last step is clean_raised().
+ * Raising a log start (enum raise_state): R_SYNC (in place) -> R_SEQUENCES (sequences_job.c) ->
+ * R_CKPT_WAIT -> R_CKPT (on its way) -> R_FORGET (waits for the ring) -> R_FORGET_WRITE ->
+ * plog_raise_start(). Of a partition that is to be cleaned (part->cleaning) the start stays, and
+ * the last step is clean_raised().
  */
 #ifndef TOPICFS_STORE_STORE_IMPL_H
 #define TOPICFS_STORE_STORE_IMPL_H
@@ -98,7 +99,7 @@ struct store_note {
 };
 
 enum fsync_state { F_IDLE, F_WANT, F_WRITE, F_PLACE, F_POINT };
-enum raise_state { R_NONE, R_SYNC, R_CKPT_WAIT, R_CKPT, R_FORGET, R_FORGET_WRITE };
+enum raise_state { R_NONE, R_SYNC, R_SEQUENCES, R_CKPT_WAIT, R_CKPT, R_FORGET, R_FORGET_WRITE };
 
 /* What a log is made ready for by the states of a raised start. */
 enum clean_job { CLEAN_RECORDS, CLEAN_PACK, CLEAN_MEND };
@@ -107,6 +108,8 @@ enum clean_job { CLEAN_RECORDS, CLEAN_PACK, CLEAN_MEND };
 
 struct part;
 struct kept_part;
+struct sequences;
+struct sequences_job;
 
 /* A plog and the way back from it. */
 struct plog_box {
@@ -165,6 +168,9 @@ struct part {
 	bool raise_expires;	/* by retention */
 	int64_t raise_offset;	/* while putting back: base of the first segment that stays */
 	uint64_t raise_pos;
+
+	int64_t sequences_offset;   /* the sequence snapshot is known to be complete up to here */
+	struct list sequences_link; /* in store->sequences.queue */
 
 	bool cleaning;		/* it is store->clean.part; while raise, the start stays */
 	int64_t clean_base;	/* segments below are to be cleaned */
@@ -259,6 +265,13 @@ struct store {
 		int64_t due_ms, turn_ms; /* mono; turn_ms: of the next segment */
 	} scrub;
 
+	struct {
+		struct list queue;
+		struct sequences_job *job; /* owned; NULL: idle */
+		struct disk_req req;
+		bool is_unsubmitted; /* the disk's queue was full */
+	} sequences;
+
 	struct list notes, free_notes;
 	unsigned reqs_under_way;
 
@@ -323,6 +336,9 @@ static inline bool store_is_missing(int err)
 }
 
 /* files.c */
+/* store_read_file() and store_write_file() for helper threads. */
+MUST_CHECK int files_read(struct disk *d, const char *path, struct buf *b);
+MUST_CHECK int files_write(struct disk *d, const char *path, const void *data, size_t len);
 void store_hex(const uint8_t id[16], char ret[33]);
 MUST_CHECK int store_read_meta(struct store *s, bool *ret_found, struct store_open_report *rep);
 MUST_CHECK int store_write_meta(struct store *s);
@@ -493,6 +509,32 @@ int64_t scrub_deadline(const struct store *s);
 void scrub_on_disk(struct store *s);
 /* What is being read is left; no request is under way. */
 void scrub_end(struct store *s);
+
+/* sequences_log.c */
+void sequences_path(const struct plog *p, char ret[SEGMENT_PATH_MAX]);
+/* Decodes the result of reading the snapshot. *ret stays empty if the file is missing, corrupt or
+ * ahead of the log. */
+MUST_CHECK int sequences_take_file(const struct plog *p, int read_err, const struct buf *b,
+				   struct sequences *ret);
+/* Applies the batches from t->offset up to end. Returns -EINPROGRESS after bytes_max bytes of
+ * batch metadata, and -EAGAIN as disk.h describes. */
+MUST_CHECK int sequences_replay(struct store *s, struct plog *p, int64_t end, int64_t bytes_max,
+				struct sequences *t);
+/* Deletes the snapshot if it covers offsets past end, because other records will get those offsets.
+ * Blocking. */
+MUST_CHECK int sequences_cut(struct disk *d, const struct plog *p, int64_t end);
+
+/* sequences_job.c */
+/* A sync in place has finished. Starts the job if it is due, and ends R_SEQUENCES if it is not. */
+void sequences_job_on_synced(struct store *s, struct part *part);
+void sequences_job_on_disk(struct store *s);
+void sequences_job_tick(struct store *s);
+/* Whether the job is queued or running for this partition. */
+bool sequences_job_has(const struct store *s, const struct part *part);
+/* Ends the partition's job early, unless retention or compaction waits for it. */
+void sequences_job_cancel(struct store *s, struct part *part);
+/* No request may be in flight. */
+void sequences_job_free(struct store *s);
 
 /* retention.c */
 /* Before anything is written: what the life before knew of the time. */

@@ -93,7 +93,8 @@ static void sync_done(struct store *s, struct part *part)
 		}
 	}
 	if (part->raise == R_SYNC)
-		raise_step(s, part);
+		part->raise = R_SEQUENCES;
+	sequences_job_on_synced(s, part);
 }
 
 /* Submits the next request of the walk. False: not now; the disk has no room for it, or there is no

@@ -213,6 +213,8 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		clean_on_disk(s);
 	} else if (req == &s->scrub.req) {
 		scrub_on_disk(s);
+	} else if (req == &s->sequences.req) {
+		sequences_job_on_disk(s);
 	} else if (!out_on_disk(s, req) && !store_opening_on_disk(s, req)) {
 		sync_on_disk(s, req->ctx);
 		ring_step(s);
@@ -232,7 +234,7 @@ void raise_step(struct store *s, struct part *part)
 	int err;
 
 	switch (part->raise) {
-	case R_SYNC:
+	case R_SEQUENCES:
 		part->raise = R_CKPT_WAIT;
 		ckpt_begin(s);
 		return;
@@ -245,6 +247,7 @@ void raise_step(struct store *s, struct part *part)
 	case R_FORGET_WRITE:
 		break;
 	case R_NONE:
+	case R_SYNC:
 	case R_CKPT_WAIT:
 	case R_FORGET:
 		return;
@@ -442,6 +445,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	write_out(s);
 	clean_tick(s);
 	scrub_tick(s);
+	sequences_job_tick(s);
 	asks_step(s);
 	ring_step(s);
 	sync_aged(s);
@@ -470,7 +474,7 @@ int64_t store_deadline(const struct store *s)
 		due = MIN(due, s->ckpt_due_ms);
 	if (!list_is_empty(&s->sync_late))
 		due = MIN(due, s->sync_late_ms);
-	if (!list_is_empty(&s->sync_queue))
+	if (!list_is_empty(&s->sync_queue) || s->sequences.is_unsubmitted)
 		due = MIN(due, s->mono_ms + STORE_DEBT_RETRY_MS);
 	if (!list_is_empty(&s->unsynced) && s->syncs < STORE_SYNCS_BACKGROUND) {
 		const struct part *part = LIST_ENTRY(s->unsynced.next, struct part, unsynced_link);
@@ -578,7 +582,7 @@ void gone_step(struct store *s)
 	LIST_FOREACH_SAFE(node, tmp, &s->gone) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
 
-		if (!part_is_free(part))
+		if (!part_is_free(part) || sequences_job_has(s, part))
 			continue;
 		list_remove(node);
 		store_part_free(s, part);

@@ -6,7 +6,6 @@
 #include "kafka/call.h"
 
 #include "kafka/groups.h"
-#include "kafka/sequence.h"
 #include "kafka/subscriber.h"
 #include "kafka/tap.h"
 #include "kafka/transaction.h"
@@ -15,8 +14,7 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
-/* The same for all inputs: it is large, and nothing is stored. */
-static struct sequences *sequences;
+/* Shared by all inputs. */
 static int quit_fd;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
@@ -29,15 +27,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		.kafka = &k, .taps = &taps, .peer = "127.0.0.1", .host = "localhost", .out = &out
 	};
 
-	if (!sequences) {
-		sequences = sequences_new();
+	if (!quit_fd)
 		quit_fd = eventfd(1, 0);
-	}
-	k.sequences = sequences;
 	k.subscribers = subscribers_new();
 	k.transactions = transactions_new();
 	k.quit_fd = quit_fd;
-	CHECK(k.groups && k.subscribers && k.transactions && sequences && quit_fd >= 0 &&
+	CHECK(k.groups && k.subscribers && k.transactions && quit_fd >= 0 &&
 	      mount_init(&k.mount, "/nonexistent"));
 	groups_end(k.groups);
 	buf_init(&out);

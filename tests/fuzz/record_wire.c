@@ -46,7 +46,7 @@ static void take(const uint8_t *data, size_t len)
 {
 	int64_t whole = wire_batch_len(data, len);
 	struct wire_batch b;
-	struct cursor c, pass;
+	struct cursor c;
 	const char *why;
 	int r = wire_get_batch(data, len, &b, &why);
 
@@ -54,17 +54,14 @@ static void take(const uint8_t *data, size_t len)
 	if (r || b.attributes & WIRE_COMPRESSION)
 		return;
 	cur_init(&c, b.records, b.records_len);
-	pass = c;
 	for (uint32_t i = 0; i < b.cnt; i++) {
 		struct record rec;
 		struct buf headers;
 
 		buf_init(&headers);
 		r = wire_get_record(&c, &b, &headers, &rec);
-		if (!r) {
-			CHECK(wire_pass_record(&pass) > 0 && pass.pos == c.pos);
+		if (!r)
 			check_again(&rec, &headers);
-		}
 		buf_fini(&headers);
 		if (r)
 			break;

@@ -73,6 +73,8 @@ class Kafka(Beside):
 
 NOT_LEADER = 6
 
+# Errors of Produce.
+NOT_LEADER, TOO_LARGE, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER, UNKNOWN_PRODUCER = 6, 10, 19, 45, 59
 # What transactional producers are told.
 OLD_EPOCH, LOST, FENCED, TO_ABORT = 47, 59, 90, 120
 
@@ -134,12 +136,17 @@ def answer_of(answers):
         return None
 
 
-def numbered(first, cnt=1, producer=7, epoch=0):
-    """A batch of a producer that numbers its records, which have their numbers as values."""
-    b = DefaultRecordBatchBuilder(2, 0, 0, producer, epoch, first, 1 << 20)
-    for i in range(cnt):
-        b.append(i, int(time.time() * 1000), None, b"%d" % (first + i), [])
+def batch_of(values, producer=-1, epoch=0, first=-1, key=None, age_ms=0, compression=0):
+    """A record batch with these values."""
+    b = DefaultRecordBatchBuilder(2, compression, 0, producer, epoch, first, 1 << 30)
+    for i, value in enumerate(values):
+        b.append(i, int(time.time() * 1000) - age_ms, key, value, [])
     return bytes(b.build())
+
+
+def numbered(first, cnt=1, producer=7, epoch=0, **more):
+    """A batch of a producer that numbers its records, which have their numbers as values."""
+    return batch_of([b"%d" % (first + i) for i in range(cnt)], producer, epoch, first, **more)
 
 
 def short(what):

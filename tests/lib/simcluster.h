@@ -46,6 +46,7 @@ struct writing {
 	bool is_there;	/* somebody has read it */
 	uint8_t broker; /* whose mount it was given to, */
 	uint16_t life;	/* and in which life */
+	uint16_t acked; /* 1 + the offset that the acknowledgement named; 0: none */
 };
 
 struct part_truth {
@@ -154,6 +155,7 @@ struct simcluster {
 		/* Of producers that resume: writes that were taken; that somebody else had ended.
 		 */
 		unsigned shipped, fenced;
+		unsigned retried; /* batches of idempotent producers whose outcome was unknown */
 	} seen;
 };
 
@@ -237,6 +239,8 @@ int program_tell(struct program *p, uint64_t dir, const char *path, const char *
 
 /* Writes as writer number p->number, and looks whether others see it. */
 void simcluster_writer(struct program *p);
+/* The same as an idempotent Kafka producer (simcluster_producer.c). */
+void simcluster_producer(struct program *p);
 void simcluster_reader(struct program *p);
 /* Records from `number` on, in one write to the open file. False: there is none any more. */
 bool simcluster_write(struct program *p, unsigned topic, unsigned number, unsigned cnt);

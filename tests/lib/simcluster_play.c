@@ -134,8 +134,22 @@ static void last_reader(struct program *p)
 	}
 }
 
+static void check_acked_offsets(struct simcluster *c, unsigned topic)
+{
+	for (unsigned offset = 0; offset < c->parts[topic].cnt; offset++) {
+		const struct record_truth *r = &c->parts[topic].v[offset];
+		const struct writing *w = &c->writings[r->writer][r->number];
+
+		if (w->told >= TOLD_WRITTEN && w->acked && w->acked != offset + 1)
+			simcluster_fail(c, "%02u %05u was acknowledged at offset %u, and is at %u",
+					r->writer, r->number, w->acked - 1, offset);
+	}
+}
+
 static void check_all_kept(struct simcluster *c)
 {
+	for (unsigned topic = 0; topic < CLUSTER_TOPICS; topic++)
+		check_acked_offsets(c, topic);
 	for (unsigned w = 0; w < CLUSTER_WRITERS; w++)
 		for (unsigned n = 0; n < CLUSTER_NUMBERS; n++)
 			if (c->writings[w][n].told >= TOLD_WRITTEN && !c->writings[w][n].is_there)

@@ -8,7 +8,6 @@ import confluent_kafka
 
 NAME = b"t"
 CNT = 3000
-NOT_LEADER, TOO_LARGE = 6, 10
 
 
 def ship():
@@ -45,12 +44,12 @@ with Broker() as broker:
         # What may have been under way comes again, with what is new behind it.
         assert_eq(told[6:] + [(0, 23)], kafka.produce(NAME, *sent[6:11]))
         assert_eq(stored + b"20\n21\n", read("t/0"))
-        # Another epoch counts anew.
-        assert_eq([(0, 25)], kafka.produce(NAME, numbered(0, epoch=1)))
     broker.restart()
     with Kafka() as kafka:
-        assert_eq([(0, 23), (0, 26)], kafka.produce(NAME, *sent[10:]))
-        assert_eq(stored + b"20\n21\n0\n22\n23\n", read("t/0"))
+        assert_eq([(0, 23), (0, 25)], kafka.produce(NAME, *sent[10:]))
+        # A new epoch starts at 0.
+        assert_eq([(0, 27)], kafka.produce(NAME, numbered(0, epoch=1)))
+        assert_eq(stored + b"20\n21\n22\n23\n0\n", read("t/0"))
         # Behind one that could not be stored they are to come again, with the same numbers.
         make_topic("small", 1, "max.message.bytes=3")
         assert_eq([TOO_LARGE, NOT_LEADER, NOT_LEADER], [error for error, _ in kafka.produce(

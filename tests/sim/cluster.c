@@ -255,7 +255,7 @@ static void choose_programs(struct simcluster *c)
 static void begin_programs(struct simcluster *c)
 {
 	for (unsigned i = 0; i + 1 < CLUSTER_WRITERS; i++)
-		simcluster_program(c, simcluster_writer, i);
+		simcluster_program(c, i ? simcluster_writer : simcluster_producer, i);
 	for (unsigned i = 0; i < 2; i++) {
 		simcluster_program(c, simcluster_reader, i);
 		simcluster_program(c, simcluster_follower, i);
@@ -316,6 +316,7 @@ struct wanted {
 static const struct wanted wanted[] = {
 	WANTED("records acknowledged", written),
 	WANTED("records refused", refused),
+	WANTED("retries of an unknown outcome", retried),
 	WANTED("kills", killed),
 	WANTED("power losses", lost_power),
 	WANTED("brokers held", held),
