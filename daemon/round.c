@@ -20,11 +20,13 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	*ret_cnt = 0;
 	broker_clock(b);
 	b->disk->round++; /* what was due holds no descriptor */
+	store_update_space(b->store);
 	while (*ret_cnt < ROUND_BURST && (err = r->next_request(r->ctx)) != 0) {
 		if (err < 0)
 			return err;
 		++*ret_cnt;
 		b->disk->round++; /* the request before holds no descriptor */
+		store_update_space(b->store);
 	}
 	if (*ret_cnt)
 		b->request_us = b->mono_us;

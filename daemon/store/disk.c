@@ -116,6 +116,23 @@ int disk_allocate(struct disk *d, int fd, uint64_t pos, uint64_t len)
 	return d->ops->allocate(d, fd, pos, len);
 }
 
+int disk_allocate_ahead(struct disk *d, int fd, uint64_t pos, uint64_t end, uint64_t ahead,
+			uint64_t *ret_end)
+{
+	const uint64_t block = 4096;
+	int r;
+
+	if (d->is_limited) {
+		ahead = MIN(ahead, d->ahead_left);
+		d->ahead_left -= ahead;
+	}
+	end = (end + ahead + block - 1) / block * block;
+	r = disk_allocate(d, fd, pos, end - pos);
+	if (!r)
+		*ret_end = end;
+	return r;
+}
+
 int disk_fsync(struct disk *d, int fd)
 {
 	return d->ops->fsync(d, fd);

@@ -138,6 +138,9 @@ struct disk {
 	bool (*relieve)(void *ctx);
 	void *relieve_ctx;
 	uint32_t round;
+	/* If is_limited, disk_allocate_ahead() may take only this many more bytes. */
+	bool is_limited;
+	uint64_t ahead_left;
 	struct disk_req *back; /* of disk_put_back() */
 };
 
@@ -172,6 +175,10 @@ MUST_CHECK int disk_write(struct disk *d, int fd, const void *buf, size_t len, u
 MUST_CHECK int disk_truncate(struct disk *d, int fd, uint64_t len);
 /* fallocate with FALLOC_FL_KEEP_SIZE. 0 where the file system cannot (then nothing is promised). */
 MUST_CHECK int disk_allocate(struct disk *d, int fd, uint64_t pos, uint64_t len);
+/* Allocates [pos, end) and up to `ahead` more bytes, as far as d->ahead_left permits, rounded up to
+ * a block. On success *ret_end is the end of the allocation. */
+MUST_CHECK int disk_allocate_ahead(struct disk *d, int fd, uint64_t pos, uint64_t end,
+				   uint64_t ahead, uint64_t *ret_end);
 /*
  * Where files may share blocks with copies (d->shares): makes sure that what stands in the file
  * from pos on can be overwritten where it stands, which needs no room on the disk. False: it cannot

@@ -60,7 +60,8 @@ int ring_renew(struct store *s)
 	return err;
 }
 
-/* Room ahead in both files, so that putting back meets no ENOSPC. */
+/* Allocates what is journaled in both files, so that a replay meets no ENOSPC. The extra space
+ * saves calls, and grows with the file so that many small partitions stay small. */
 static int part_allocate(struct store *s, const struct plog_stretch *st, unsigned cnt)
 {
 	for (unsigned i = 0; i < cnt; i++) {
@@ -70,10 +71,10 @@ static int part_allocate(struct store *s, const struct plog_stretch *st, unsigne
 		alloc = st[i].is_meta ? &st[i].seg->meta_alloc : &st[i].seg->data_alloc;
 		if (end <= *alloc)
 			continue;
-		err = disk_allocate(s->disk, st[i].fd, st[i].pos, st[i].len + STORE_AHEAD_BYTES);
+		err = disk_allocate_ahead(s->disk, st[i].fd, st[i].pos, end,
+					  MIN(end / 4, (uint64_t)STORE_AHEAD_BYTES), alloc);
 		if (err)
 			return err;
-		*alloc = end + STORE_AHEAD_BYTES;
 	}
 	return 0;
 }

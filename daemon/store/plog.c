@@ -12,7 +12,7 @@
  * not look at the values for an end of a record. */
 #define DEBT_BYTES_MAX (32 * KIB)
 #define DEBT_CNT_MAX 65536U
-/* .meta gets its room in steps of so much. */
+/* .meta is allocated in steps of a quarter of its length, up to this. */
 #define META_ALLOC_LEN (64 * KIB)
 /* Appends of so much have room made ahead of them in .data, and how much at most. */
 #define DATA_AHEAD_FROM (16 * KIB)
@@ -399,11 +399,12 @@ static int open_debt(struct plog *p, int64_t now_ms)
 	if (!p->debt_hash)
 		return -ENOMEM;
 	if (seg->meta_len + FORMAT_BATCH_LEN > seg->meta_alloc) {
-		r = disk_allocate(p->disk, seg->meta_fd, seg->meta_len, META_ALLOC_LEN);
+		r = disk_allocate_ahead(p->disk, seg->meta_fd, seg->meta_len,
+					seg->meta_len + FORMAT_BATCH_LEN,
+					MIN(seg->meta_len / 4, META_ALLOC_LEN), &seg->meta_alloc);
 		seg->write_seq++;
 		if (r)
 			return r;
-		seg->meta_alloc = seg->meta_len + META_ALLOC_LEN;
 	}
 	r = debt_take(p->debts);
 	if (r < 0)
@@ -489,8 +490,9 @@ static void allocate_ahead(struct plog *p, uint64_t len)
 	if (len < DATA_AHEAD_FROM || end <= seg->data_alloc || end >= plog_segment_max(p))
 		return;
 	ahead = MIN(ahead, plog_segment_max(p) - end);
-	if (ahead && !disk_allocate(p->disk, seg->data_fd, seg->data_len, len + ahead))
-		seg->data_alloc = end + ahead;
+	if (ahead)
+		(void)!disk_allocate_ahead(p->disk, seg->data_fd, seg->data_len, end, ahead,
+					   &seg->data_alloc);
 }
 
 /* Description first, then the values. */

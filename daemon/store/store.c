@@ -295,6 +295,7 @@ void store_free(struct store *s)
 	if (!s)
 		return;
 	s->disk->relieve = NULL;
+	s->disk->is_limited = false;
 	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++)
 		segment_unref(s->outs[i].seg);
 	cleaner_free(s->clean.cleaner);
@@ -411,6 +412,7 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 	part->dirty_bytes += len;
 	s->dirty_total += len;
 	s->space_bytes += len;
+	s->space_left -= MIN(s->space_left, len + STORE_SPACE_SLACK);
 	if (list_is_empty(&part->dirty_link))
 		list_put(&s->dirty, &part->dirty_link);
 	sync_later(s, part, len);

@@ -144,6 +144,9 @@ MUST_CHECK int store_append_records(struct store *s, struct plog *p, int64_t now
 MUST_CHECK int store_append_internal(struct store *s, struct plog *p, int64_t now_ms,
 				     const struct record *recs, uint32_t cnt,
 				     struct plog_appended *ret);
+/* Measures the free space again if recent appends may have reached the reserve. Call this between
+ * requests, so that a write to several partitions is not rejected halfway. */
+void store_update_space(struct store *s);
 /* -ENOSPC where the reserve is reached, else 0. For checking before a write that touches several
  * partitions. */
 MUST_CHECK int store_check_space(struct store *s);

@@ -42,13 +42,15 @@
 /* statfs is asked again after this time, or so many appended bytes. */
 #define STORE_SPACE_AGE_MS 100
 #define STORE_SPACE_BYTES (16U * MIB)
+/* An append may take this much beyond its length: blocks for a directory and new files. */
+#define STORE_SPACE_SLACK (16U * KIB)
 /* Least reserve, and by how much more must be free before writing goes on: 1/8 of the reserve. */
 #define STORE_RESERVE_MIN (64U * MIB)
 /* Logs that helper threads recover at one time: one is left for who waits for a sync. */
 #define STORE_OPENINGS_MAX 3U
 /* Partitions that the background syncs at one time: leaves a pool thread for who waits. */
 #define STORE_SYNCS_BACKGROUND 2U
-/* Room allocated ahead in both files of a partition that is fsynced. */
+/* The most that is allocated ahead in each file of a partition that is fsynced. */
 #define STORE_AHEAD_BYTES JOURNAL_FSYNC_MAX
 /* Stretches of one fsync: two files each of three segments; more go in place. */
 #define STORE_STRETCH_MAX 6U
@@ -288,6 +290,7 @@ struct store {
 	int64_t retention_due_ms, space_due_ms, idle_due_ms;
 	int64_t describe_due_ms; /* not before; 0 unless the last try met a full disk or table */
 	uint64_t space_bytes;	 /* appended since statfs was asked */
+	uint64_t space_left;	 /* what appends may still take before statfs is asked again */
 	struct disk_space space;
 	bool space_full;
 	uint64_t dirty_total;

@@ -23,6 +23,7 @@ static void space_refresh(struct store *s)
 	int err = disk_space(s->disk, &s->space);
 
 	s->space_bytes = 0;
+	s->space_left = STORE_SPACE_BYTES;
 	s->space_due_ms = s->mono_ms + STORE_SPACE_AGE_MS;
 	if (err) {
 		LOG_AT(LOG_WARN, "store", err, "free space is not known");
@@ -30,6 +31,11 @@ static void space_refresh(struct store *s)
 	}
 	reserve = reserve_bytes(s);
 	s->stats.reserve_bytes = reserve;
+	/* Appends and preallocation each get half of the space above the reserve. So the checks
+	 * become more frequent as the disk fills, and neither can run far into the reserve. */
+	s->space_left = (s->space.free_bytes - MIN(s->space.free_bytes, reserve)) / 2;
+	s->disk->ahead_left = s->space_left;
+	s->disk->is_limited = true;
 	if (!s->space_full && s->space.free_bytes < reserve) {
 		s->space_full = true;
 		store_tell(s, STORE_SPACE, NULL, -ENOSPC,
@@ -50,8 +56,17 @@ int space_check(struct store *s)
 	return s->space_full ? -ENOSPC : 0;
 }
 
+void store_update_space(struct store *s)
+{
+	if (!s->space_left && !s->space_full)
+		space_refresh(s);
+}
+
 int space_check_copy(struct store *s)
 {
+	/* Replicas may use half of the reserve, for which there is no budget. */
+	if (!s->space_left)
+		space_refresh(s);
 	return space_check(s) && s->space.free_bytes < reserve_bytes(s) / 2 ? -ENOSPC : 0;
 }
 

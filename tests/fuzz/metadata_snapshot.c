@@ -86,8 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		data += HEAD_LEN;
 		len -= HEAD_LEN + SUM_LEN;
 	}
-	try_payload(1, data, len);
-	try_payload(2, data, len);
-	try_payload(3, data, len);
+	for (uint32_t version = 1; version <= 6; version++)
+		try_payload(version, data, len);
 	return 0;
 }

@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+# Disk use follows the data: small partitions stay small when they are synced, and appends stop
+# within one write of the disk reserve.
+import glob
+import shutil
+
+import t
+from t import *
+
+MIB = 1 << 20
+RESERVE = 16 * MIB
+DISK = CASE_DIR + "/disk"
+
+
+def free():
+    return shutil.disk_usage(DISK).free
+
+
+def fill(name, partitions, chunk, flags=0):
+    """Appends until the broker rejects a write."""
+    make_topic(name, partitions)
+    with contextlib.ExitStack() as stack:
+        fds = [stack.enter_context(opened(topic(f"{name}/{i}"), os.O_WRONLY | flags))
+               for i in range(partitions)]
+        assert_errno("ENOSPC", lambda: [os.write(fd, chunk) for _ in range(999) for fd in fds])
+    assert RESERVE - len(chunk) - MIB // 4 <= free() < RESERVE, (name, free())
+    os.rmdir(topic(name))
+    wait_until(lambda: free() > 2 * RESERVE)
+    wait_until(lambda: "topicfs_disk_full 0" in run("cat", MNT + "/metrics").decode())
+
+
+if os.getuid():
+    skip("mounting a small file system needs root")
+os.mkdir(DISK)
+run("mount", "-t", "tmpfs", "-o", "size=56m", "tmpfs", DISK, cwd="/")
+t.DATA = DISK + "/data"
+allow_log("O_DIRECT")
+try:
+    with Broker("--set", f"disk.reserve.bytes={RESERVE}", "--set", "disk.reserve.percent=0",
+                "--set", "journal.bytes=1048576"):
+        make_topic("small", 50)
+        for i in range(50):
+            with opened(topic(f"small/{i}"), os.O_WRONLY) as fd:
+                for _ in range(3):
+                    os.write(fd, b"line\n")
+                    os.fsync(fd)
+        used = sum(os.stat(f).st_blocks * 512 for f in glob.glob(glob.escape(t.DATA) + "/small-*/*"))
+        assert used <= 50 * 16384, used
+
+        fill("large", 1, b"x" * 999999 + b"\n")
+        fill("wide", 8, b"x" * 65535 + b"\n")
+        fill("synced", 40, b"x" * 32767 + b"\n", os.O_DSYNC)
+finally:
+    run("umount", "-l", DISK, cwd="/")
