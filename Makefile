@@ -486,8 +486,8 @@ check-schemas: $(B)/tests/schemas/suite ## JSON Schema's official test suite: a 
 
 .PHONY: check-mount
 check-mount: $(if $(findstring console,$(or $(CASE),console)),$(AXE))
-check-mount: $(if $(if $(CASE),$(shell grep -ls 'from clients' tests/mount/$(CASE).py),all),$(KAFKA))
-check-mount: $(if $(findstring kafka,$(CASE)),$(KAFKA))
+check-mount: $(if $(findstring kafka,$(or $(CASE),kafka)),$(KAFKA))
+check-mount: $(if $(shell grep -ls 'from clients' 'tests/mount/$(CASE).py'),$(KAFKA))
 check-mount: $(if $(findstring schemas,$(or $(CASE),schemas)),$(REGISTRY))
 check-mount: setup-test ## mount cases, [CASE=name] one of them, [REFUSE=io_uring,...] without these
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') \

@@ -33,7 +33,7 @@ static bool is_operation(const char *suffix)
 	return !strcmp(suffix, "check") || !strcmp(suffix, "purge");
 }
 
-/* "12", "12.avro", "12@4711". False: it is no version's. */
+/* Parses "12", "12.avro" or "12@4711". Returns false for any other name. */
 static bool parse_version(const char *name, struct version_name *ret)
 {
 	bool has_id;

@@ -279,6 +279,22 @@ static int put_back_fd(struct put_back *pb, struct part *part, const struct jour
 	return 0;
 }
 
+/* Handles a replay that failed with err on a full disk: btrfs needs space even to overwrite a small
+ * file. That is harmless if the device, and not just the page cache, has the bytes already. */
+static int check_on_device(struct disk *d, int fd, const struct journal_entry *e, int err)
+{
+	uint8_t *stored = malloc(e->len + 1);
+	int r = stored ? disk_fsync(d, fd) : -ENOMEM;
+
+	if (!r)
+		r = disk_drop(d, fd);
+	if (!r)
+		r = disk_read_full(d, fd, stored, e->len, e->pos);
+	r = r || memcmp(stored, e->bytes, e->len) != 0 ? err : 0;
+	free(stored);
+	return r;
+}
+
 static int put_back_bytes(struct put_back *pb, struct part *part, const struct journal_entry *e)
 {
 	int fd, err;
@@ -298,8 +314,11 @@ static int put_back_bytes(struct put_back *pb, struct part *part, const struct j
 		       (long long)e->segment_base);
 		return 0;
 	}
-	if (!err)
-		err = disk_write(pb->s->disk, fd, e->bytes, e->len, e->pos);
+	if (err)
+		return err;
+	err = disk_write(pb->s->disk, fd, e->bytes, e->len, e->pos);
+	if (disk_is_full(err))
+		err = check_on_device(pb->s->disk, fd, e, err);
 	if (!err) {
 		pb->rep->put_back_entries++;
 		pb->rep->put_back_bytes += e->len;

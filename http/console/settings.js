@@ -22,7 +22,7 @@ function meaning(name, value) {
   return name.endsWith(".bytes") ? bytes(number) : "";
 }
 
-/** Whether a limit may become lower. -1 is no limit. The default ("") may be anything. */
+/** Whether a limit may become lower. -1 means unlimited. The default ("") may be anything. */
 function mayShrink(before, after) {
   const limit = (value) => (value === "-1" ? Infinity : Number(value || NaN));
   return !(limit(after) >= limit(before));

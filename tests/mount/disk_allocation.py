@@ -44,7 +44,8 @@ try:
                 for _ in range(3):
                     os.write(fd, b"line\n")
                     os.fsync(fd)
-        used = sum(os.stat(f).st_blocks * 512 for f in glob.glob(glob.escape(t.DATA) + "/small-*/*"))
+        files = glob.glob(glob.escape(t.DATA) + "/small-*/*")
+        used = sum(os.stat(f).st_blocks * 512 for f in files)
         assert used <= 50 * 16384, used
 
         fill("large", 1, b"x" * 999999 + b"\n")
