@@ -36,6 +36,9 @@ void own_new(enum own_fs fs, int fd)
 	flags |= FS_NOCOW_FL;
 	if (ioctl(fd, FS_IOC_SETFLAGS, &flags))
 		LOG_AT(LOG_WARN, "btrfs", -errno, "copy-on-write cannot be turned off for a file");
+	/* btrfs would store a short file inline, and every write to it would then need free space.
+	 * If this block cannot be allocated, the first write reports the full disk. */
+	(void)!fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, BLOCK);
 }
 
 /* Whether another file has blocks of this one from pos on, too. */
