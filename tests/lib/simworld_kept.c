@@ -98,6 +98,9 @@ static void check_expiry(struct world *w, unsigned k, const struct group_offset 
 	int64_t since = MAX(o->commit_ms, g->peopled_max_ms), slack = 5000;
 
 	slack += 2 * w->options.config.offsets_retention_check_ms;
+	/* An entry without an offset expires with the newest commit of its topic. */
+	if (o->offset < 0)
+		return;
 	if (!w->may_fail && broker_of(w)->now_ms - since > keep_ms(w) + slack)
 		world_fail(w, "group %u: an offset that ended %lld ms ago is there", k,
 			   (long long)(broker_of(w)->now_ms - since - keep_ms(w)));
