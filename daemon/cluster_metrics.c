@@ -175,6 +175,8 @@ const char *cluster_refusal(struct cluster *c, uint32_t node)
 static void put_broker(struct cluster *c, const struct metadata_broker *b, struct buf *out)
 {
 	const struct peer *p = cluster_peer(c, b->node);
+	/* A broker that is cut off keeps the others' addresses, so that clients can leave it. */
+	int64_t heard_ms = c->b->parts->has_no_quorum ? c->controller_ms : c->mono_ms;
 
 	buf_printf(out, "id=%u address=%s state=%s rack=%s", b->node, b->address,
 		   !is_up(c, b)		    ? "down"
@@ -185,7 +187,7 @@ static void put_broker(struct cluster *c, const struct metadata_broker *b, struc
 	if (b->node == c->self.node)
 		kafka_place_put(&c->b->kafka, c->mono_ms, out);
 	else if (p)
-		kafka_place_put(&p->kafka, c->mono_ms, out);
+		kafka_place_put(&p->kafka, heard_ms, out);
 	buf_put_u8(out, '\n');
 }
 

@@ -44,7 +44,8 @@ static void check_quorum(struct cluster *c)
 	if (quorum_leads(c->b->meta) || !c->controller_ms)
 		c->controller_ms = c->mono_ms;
 	c->b->parts->has_no_quorum =
-		c->mono_ms - c->controller_ms >= c->o->config.session_timeout_ms;
+		c->mono_ms - c->controller_ms >= c->o->config.session_timeout_ms ||
+		(c->b->parts->is_rejoining && !quorum_controller(c->b->meta));
 }
 
 uint32_t cluster_controller(const struct cluster *c)

@@ -71,7 +71,8 @@ struct taps {
 	const struct mount *guard;
 	char permitted[TOPIC_NAME_MAX + 1]; /* the topic that this request checked last */
 	int permitted_mode;
-	size_t behind_max; /* bytes that such an answer may have */
+	size_t behind_max;  /* bytes that such an answer may have */
+	bool was_sent_away; /* it got NOT_LEADER for a read since it last asked for metadata */
 };
 
 struct call {

@@ -318,6 +318,7 @@ static void out_partition(struct call *q, struct fetch *f, struct wish *w)
 	if (!w->error)
 		w->error = look(q, f, w->tap);
 	t = w->error ? NULL : w->tap;
+	q->taps->was_sent_away |= w->error == ERROR_NOT_LEADER;
 	out_i32(q, w->partition);
 	out_error(q, w->error);
 	out_i64(q, t ? MAX(t->end, t->next) : -1);

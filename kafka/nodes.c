@@ -114,18 +114,23 @@ static void only_self(struct call *q, struct nodes *ret)
 	buf_printf(&ret->text, "%d %s\n", ret->self, place);
 }
 
-/* Whether the broker still runs on the metadata that it had saved before its start. */
-static bool is_rejoining(const struct kafka *k)
+/*
+ * Whether a client must get its metadata from another broker. A rejoining broker has only what it
+ * saved before its start. Without a quorum the metadata is good enough for reading old records, but
+ * it would lead a client that was just sent away straight back here.
+ */
+static bool is_outdated(const struct kafka *k, bool was_sent_away)
 {
 	struct refusal r = { 0 };
 	struct buf text;
 	struct word line;
 	size_t pos = 0;
-	bool ret;
+	bool ret = false;
 
 	buf_init(&text);
-	ret = mount_read(&k->mount, &text, &r, "cluster/controller") &&
-	      text_line(&text, &pos, &line) && word_is(text_value(line, "state"), "rejoining");
+	if (mount_read(&k->mount, &text, &r, "cluster/controller") && text_line(&text, &pos, &line))
+		ret = word_is(text_value(line, "state"), "rejoining") ||
+		      (was_sent_away && !word_uint(text_value(line, "id")));
 	buf_fini(&text);
 	return ret;
 }
@@ -163,21 +168,22 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 			ret->self = (int32_t)word_uint(id);
 	}
 	buf_fini(&brokers);
-	return good && !is_new && !is_rejoining(k);
+	return good && !is_new;
 }
 
 void nodes_read(struct call *q, struct nodes *ret)
 {
 	/* A client that was told of this one alone would not find the others again. */
-	if (!read_all(q->kafka, ret))
+	if (!read_all(q->kafka, ret) || is_outdated(q->kafka, q->taps->was_sent_away))
 		q->in.err = -ENOTCONN;
+	q->taps->was_sent_away = false;
 	if (!ret->self || buf_err(&ret->text))
 		only_self(q, ret);
 }
 
 bool nodes_look(const struct kafka *k, struct nodes *ret)
 {
-	return read_all(k, ret) && ret->self && !buf_err(&ret->text);
+	return read_all(k, ret) && !is_outdated(k, false) && ret->self && !buf_err(&ret->text);
 }
 
 void nodes_fini(struct nodes *all)

@@ -63,6 +63,12 @@ static int find_time(struct call *q, const char *topic, int32_t partition, int64
 	return error;
 }
 
+static int send_away(struct call *q)
+{
+	q->taps->was_sent_away = true;
+	return ERROR_NOT_LEADER;
+}
+
 static int find(struct call *q, const struct topic *t, int32_t partition, int64_t ts_ms,
 		struct found *ret)
 {
@@ -71,7 +77,7 @@ static int find(struct call *q, const struct topic *t, int32_t partition, int64_
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	if (p->state >= TOPIC_STALE || (p->state != TOPIC_ONLINE && ts_ms != EARLIEST))
-		return ERROR_NOT_LEADER;
+		return send_away(q);
 	if (ts_ms >= 0)
 		return find_time(q, t->name, partition, ts_ms, ret);
 	if (ts_ms != LATEST && ts_ms != EARLIEST)
@@ -203,7 +209,7 @@ static int find_log_end(struct call *q, const struct topic *t, int32_t partition
 		return error_of(r.err);
 	p = topic_part(&now, partition);
 	*ret = p ? p->end : *ret;
-	error = p && p->state != TOPIC_ONLINE ? ERROR_NOT_LEADER : ERROR_NONE;
+	error = p && p->state != TOPIC_ONLINE ? send_away(q) : ERROR_NONE;
 	topic_fini(&now);
 	return error;
 }
@@ -217,7 +223,7 @@ static int find_epoch(struct call *q, const struct topic *t, int32_t partition, 
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	if (p->state != TOPIC_ONLINE)
-		return ERROR_NOT_LEADER;
+		return send_away(q);
 	if (current >= 0 && current != p->epoch)
 		return current < p->epoch ? ERROR_FENCED_LEADER_EPOCH : ERROR_UNKNOWN_LEADER_EPOCH;
 	if (epoch > p->epoch)

@@ -67,13 +67,14 @@ class Links:
     def rule(text: str) -> None:
         run("nft", "-f", "-", stdin=text.encode(), cwd="/")
 
-    def cut(self, *ways: tuple[int, int]) -> None:
+    def cut(self, *ways: tuple[int, int], clients: bool = False) -> None:
         """Nothing comes any more from the first to the second of each pair. What belongs to no
-        connection, since its end was lost, is lost, too."""
+        connection, since its end was lost, is lost, too, unless clients are to keep working."""
         forth = ", ".join(str(mark_of(a, b)) for a, b in ways)
         back = ", ".join(str(mark_of(b, a)) for a, b in ways)
-        self.rule(f"add element inet links forth {{ 0, {forth} }}\n"
-                  f"add element inet links back {{ 0, {back} }}\n")
+        unmarked = "" if clients else "0, "
+        self.rule(f"add element inet links forth {{ {unmarked}{forth} }}\n"
+                  f"add element inet links back {{ {unmarked}{back} }}\n")
 
     def heal(self) -> None:
         self.rule("flush set inet links forth\nflush set inet links back\n")
