@@ -79,6 +79,59 @@ static bool is_refused(struct program *p, int r)
 	}
 }
 
+/* Reads a file of the transactional id into p->data, with a NUL. */
+static bool read_of_id(struct program *p, struct fleet_broker *b, unsigned id, const char *name)
+{
+	char path[40];
+	int len;
+
+	snprintf(path, sizeof(path), "t%u/%s", id, name);
+	if (program_open_at(p, b, NODE_TRANSACTIONS, path, O_RDONLY))
+		return false;
+	len = program_read(p, 0);
+	program_close(p);
+	p->data[MAX(len, 0)] = '\0';
+	return len > 0;
+}
+
+/* Finds the outcome of a commit through any mount, by the steps of the Kafka gateway
+ * (kafka/transaction.c). The checks of the output then hold the answer against the logs. */
+static enum fate find_outcome(struct program *p, const struct worker *by)
+{
+	struct fleet_broker *b = program_mount(p);
+	char text[60];
+	int r;
+
+	snprintf(text, sizeof(text), "t%u@%llu/control", by->id, (unsigned long long)by->session);
+	r = b ? program_open_at(p, b, NODE_TRANSACTIONS, text, O_WRONLY) : -ENOTCONN;
+	if (!r) {
+		r = program_write(p, "abort", 5);
+		program_close(p);
+	}
+	if ((r && r != -ESTALE && r != -ENOENT) || !read_of_id(p, b, by->id, "state") ||
+	    strstr((const char *)p->data, "committing"))
+		return FATE_UNKNOWN;
+	snprintf(text, sizeof(text), "\"committed\":%llu}", (unsigned long long)by->session);
+	if (strstr((const char *)p->data, text))
+		return FATE_COMMITTED;
+	if (!read_of_id(p, b, by->id, "control"))
+		return FATE_UNKNOWN;
+	return strtoull((const char *)p->data, NULL, 10) == by->session ? FATE_DROPPED
+									: FATE_UNKNOWN;
+}
+
+static void settle(struct program *p, struct work *w)
+{
+	struct open_file control = program_put_aside(p);
+	struct fleet_broker *own = p->b;
+	enum fate fate = find_outcome(p, &w->by);
+
+	p->b = own;
+	program_take_up(p, &control);
+	if (fate != FATE_UNKNOWN)
+		work_settle(p->c, w, fate);
+}
+
 /* What was refused is as it was, and may be tried again. False: the session is over. */
 static bool commit(struct program *p, struct work *w)
 {
@@ -99,6 +152,8 @@ static bool commit(struct program *p, struct work *w)
 	} else {
 		p->c->seen.unsure++;
 	}
+	if (r)
+		settle(p, w);
 	return !r;
 }
 
