@@ -76,7 +76,15 @@ with Broker("--set", "log.cleaner.backoff.ms=20", "--set", "log.retention.check.
         assert_eq({"0": 1}, web.get("topics/t/messages?max_messages=1").json["next_offsets"])
 
     with Kafka() as kafka:
+        import kafka as kafka_python
         from confluent_kafka import Consumer, KafkaError, TopicPartition
+
+        partition = kafka_python.TopicPartition("t", 0)
+        consumer = kafka_python.KafkaConsumer(bootstrap_servers=kafka.address, fetch_max_wait_ms=10)
+        consumer.assign([partition])
+        consumer.seek(partition, 0)
+        wait_until(lambda: not consumer.poll(50) and consumer.position(partition) == 3)
+        consumer.close()
 
         consumer = Consumer({"bootstrap.servers": kafka.address, "group.id": "k",
                              "enable.partition.eof": True, "fetch.wait.max.ms": 10})
