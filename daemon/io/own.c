@@ -38,7 +38,8 @@ void own_new(enum own_fs fs, int fd)
 		LOG_AT(LOG_WARN, "btrfs", -errno, "copy-on-write cannot be turned off for a file");
 	/* btrfs would store a short file inline, and every write to it would then need free space.
 	 * If this block cannot be allocated, the first write reports the full disk. */
-	(void)!fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, BLOCK);
+	if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, BLOCK) && errno != ENOSPC && errno != EDQUOT)
+		LOG_AT(LOG_WARN, "btrfs", -errno, "cannot allocate the first block of a file");
 }
 
 /* Whether another file has blocks of this one from pos on, too. */
