@@ -13,7 +13,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-/* What this gateway knows of a session's last transaction.
+/* The phase of a session's last transaction, as this gateway knows it.
  *
  *   IDLE, COMMITTED, ABORTED -- begin --> OPEN -- commit --> COMMITTED
  *   OPEN -- failed commit --> FAILED        OPEN, FAILED -- abort --> ABORTED
@@ -21,7 +21,7 @@
  * A begin that the mount rejects also leads to FAILED. */
 enum phase { PHASE_IDLE, PHASE_OPEN, PHASE_COMMITTED, PHASE_FAILED, PHASE_ABORTED };
 
-/* What a producer has learned by trying to begin a transaction in a lost session.
+/* The response that a producer got when it tried to begin a transaction in a lost session.
  *
  * Only UNKNOWN_PRODUCER_ID makes a client get a new id. librdkafka ignores it in the response to
  * AddOffsetsToTxn and would try for ever. If that request comes again, it therefore succeeds. The
@@ -37,7 +37,7 @@ struct transaction {
 	const struct user *user; /* who opened `fd` */
 	enum phase phase;
 	atomic_bool is_lost;  /* `fd` and `phase` are of no use; get() does not wait for `lock` */
-	pthread_mutex_t lock; /* guards `phase`, and is held while the mount does what it is told */
+	pthread_mutex_t lock; /* guards `phase`, and is held during a command */
 	/* Guarded by the table's lock. The session may have been another gateway's. */
 	enum notice notice;
 	int64_t notified; /* the producer that `notice` is about */
@@ -538,8 +538,9 @@ static int abort_locked(struct transaction *t)
 }
 
 /* Finds the outcome of the last transaction of a session that this gateway does not have, or has
- * lost. Another gateway may still hold the session, so what is open is aborted first. NONE: it is
- * committed. UNKNOWN_PRODUCER_ID: it is not, and never will be. Other errors leave that open. */
+ * lost. Another gateway may still hold the session, so an open transaction is aborted first. NONE:
+ * it is committed. UNKNOWN_PRODUCER_ID: it is not, and never will be. Other errors leave that open.
+ */
 static int settle(const struct kafka *k, const char *id, int64_t producer)
 {
 	struct refusal r = { 0 };
