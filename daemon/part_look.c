@@ -19,11 +19,15 @@
 /* As part_find_time() counts: some milliseconds. */
 #define FIND_WORK 50000U
 
+/* Pages can be evicted while others are read in. After this many attempts a request blocks. */
+#define WARM_TRIES_MAX 8U
+
 struct looking {
 	struct list link; /* replica->lookings */
 	uint32_t node;
 	struct look look;
 	int64_t since_ms;
+	unsigned warm_cnt;
 	bool is_cold;	/* its bytes are being read in */
 	bool may_block; /* ... which was not possible beside others */
 };
@@ -185,7 +189,7 @@ static void warm(struct part_replica *pr, struct looking *k)
 	/* It is the disk that is waited for, whatever somebody else has missed. */
 	parts_miss(all, NULL, NULL, false);
 	k->is_cold = part_fetch(all, token) == -EINPROGRESS;
-	k->may_block = !k->is_cold;
+	k->may_block = !k->is_cold || ++k->warm_cnt >= WARM_TRIES_MAX;
 }
 
 static void look_at(struct part_replica *pr, struct looking *k)

@@ -73,9 +73,15 @@ static bool tell_settled(struct part_replica *pr)
 void part_replica_show(struct part_replica *pr)
 {
 	struct be_partition *p = pr->part;
-	int64_t to = MIN(pr->r.watermark, p->log->next_offset);
-	bool has_risen = to > pr->seen, is_settled;
+	bool has_risen, is_settled;
+	int64_t to;
 
+	/* A new leader may be unable to commit for a long time, and must not hide its own mount's
+	 * writes until then. The previous leader committed them. */
+	if (replica_leads(&pr->r))
+		replica_on_watermark(&pr->r, MIN(pr->acked_end, pr->r.elected_end));
+	to = MIN(pr->r.watermark, p->log->next_offset);
+	has_risen = to > pr->seen;
 	if (has_risen && find_pos(pr, to, &pr->seen_pos)) {
 		LOG_AT(LOG_ERROR, p->log->dir, -EIO, "what is committed cannot be found: %s",
 		       p->log->fault);
