@@ -430,6 +430,13 @@ $(KAFKA_JAVA): tests/mount/kafka_java.xml
 	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/build/kafka-java'
 	@touch $@
 
+# The release that a cluster is upgraded from, built from this repository's history.
+RELEASE := build/release/29e0ce5/build/topicfs
+build/release/%/build/topicfs:
+	@rm -rf build/release/$* && mkdir -p build/release/$*
+	@git archive -o build/release/$*.tar $* && tar -xf build/release/$*.tar -C build/release/$*
+	@$(MAKE) --no-print-directory -s -C build/release/$* SAN= COV= all
+
 .PHONY: run
 run: setup ## build, then a broker in the foreground: data in ./data, mounted on ./mnt
 	@$(MAKE) --no-print-directory -s all
@@ -502,7 +509,7 @@ check-remote: setup-test ## the same on a mount beside three brokers: four, or [
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-remote
 
 .PHONY: check-long
-check-long: $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF)
+check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF)
 check-long: setup-test ## simulation, faults, kills for long, [SEED=n] again as printed
 	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') tidy sim fault \
 		mount-refused mount-follower mount-remote mount-long
@@ -512,10 +519,13 @@ fuzz: setup-test ## each fuzzer for [SECONDS=60], [CASE=name] one of them
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') --fuzz-seconds '$(or $(SECONDS),60)' fuzz
 
 .PHONY: soak
-soak: setup-test ## load, kills and checks for [MINUTES=10]
+soak: setup-test $(KAFKA) ## load, kills and checks for [MINUTES=10] each, [CASE=mount] or kafka
 	@tools/need tests/soak/run 'there is no soak test to run'
 	@$(MAKE) --no-print-directory -s all
-	@TOPICFS=$(B)/topicfs tests/soak/run '$(or $(MINUTES),10)'
+	@[ '$(CASE)' = kafka ] || TOPICFS=$(B)/topicfs tests/soak/run '$(or $(MINUTES),10)'
+	@[ '$(CASE)' = mount ] || tests/lib/run --layer soak --topicfs $(B)/topicfs --verbose \
+		--keep build/test-logs --env 'TOPICFS_MINUTES=$(or $(MINUTES),10)' \
+		--env 'TOPICFS_SEED=$(SEED)' tests/soak/cases
 
 # Only when the format changes: the stored ones are what older builds wrote.
 .PHONY: golden-files

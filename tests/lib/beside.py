@@ -9,12 +9,12 @@ from t import CASE_DIR, LOG, MNT, READY_S, STOP_S, TOPICFS, assert_eq, fail, wai
 class Beside:
     """`topicfs NAME` on the mount of the case, on a port of its own."""
 
-    def __init__(self, name, *options, listen="127.0.0.1:0", mount=MNT):
+    def __init__(self, name, *options, listen="127.0.0.1:0", mount=MNT, binary=TOPICFS):
         self.name = name
         with open(LOG, "ab") as log:
             begin = log.tell()
             self.process = subprocess.Popen(
-                [TOPICFS, name, "--mount", mount, "--listen", listen, *options],
+                [binary, name, "--mount", mount, "--listen", listen, *options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=CASE_DIR)
         self.port = wait_until(lambda: self._ready(begin), READY_S, f"topicfs {name} is ready")
 

@@ -11,7 +11,7 @@ import sys
 import time
 
 from beside import Beside
-from t import CASE_DIR, MNT, assert_eq, fail, opened
+from t import CASE_DIR, assert_eq, fail, opened
 
 # `make` puts kafka-python and confluent-kafka there.
 CLIENTS = os.environ["SOURCE"] + "/build/kafka-clients"
@@ -23,8 +23,8 @@ from kafka.record.default_records import DefaultRecordBatchBuilder
 class Kafka(Beside):
     """`topicfs kafka` on the mount of the case."""
 
-    def __init__(self, *options, listen="127.0.0.1:0", mount=MNT):
-        super().__init__("kafka", *options, listen=listen, mount=mount)
+    def __init__(self, *options, **where):
+        super().__init__("kafka", *options, **where)
         self.address = f"127.0.0.1:{self.port}"
 
     def kcat(self, *argv, stdin=b"", status=0, limit_s=40):

@@ -1,0 +1,172 @@
+"""A mixed load on a cluster, and the check of its result.
+
+    with Load(gateway_addresses, mounts) as load:
+        ...faults...
+        load.wait_for_progress()
+        load.finish()
+
+librdkafka producers (idempotent and transactional) and consumers use the gateways, and one writer
+uses each mount. finish() compares their journals with the topics. It fails for records that are
+lost, duplicated or reordered, for a transaction that is torn or is visible after an abort, for an
+acknowledged offset that is wrong, and for a consumer that saw anything but the log.
+"""
+import collections
+import os
+import subprocess
+import sys
+
+from load_clients import FINISH_S, PARTITIONS
+from t import CASE_DIR, assert_eq, fail, pause, wait_until
+
+PROGRESS_S = 120
+SUCCESSES = (b"acked ", b"committed ", b"read ")
+
+
+class Client:
+    def __init__(self, role, name, target):
+        self.role, self.name, self.journal = role, name, f"{CASE_DIR}/journal.{name}"
+        with open(self.journal, "w", encoding="ascii"):
+            self.process = subprocess.Popen(
+                [sys.executable, os.environ["LIB"] + "/load_clients.py", role, name, target,
+                 self.journal], stdin=subprocess.DEVNULL, cwd=CASE_DIR)
+
+    def events(self):
+        with open(self.journal, encoding="ascii") as f:
+            yield from (line.split() for line in f if line.endswith("\n"))
+
+    def has_succeeded_since(self, pos):
+        assert_eq(None, self.process.poll(), f"exit status of {self.name}")
+        with open(self.journal, "rb") as f:
+            f.seek(pos)
+            return any(line.startswith(SUCCESSES) for line in f)
+
+    def finish(self):
+        self.process.terminate()
+        assert_eq(0, self.process.wait(FINISH_S + 30), f"exit status of {self.name}")
+
+
+class Load:
+    def __init__(self, gateways, mounts):
+        self.mount = mounts[0]
+        for name, cnt in PARTITIONS.items():
+            os.mkdir(f"{self.mount}/topics/{name}")
+            with open(f"{self.mount}/topics/{name}/config", "w", encoding="ascii") as f:
+                f.write(f"num.partitions={cnt}\nsegment.bytes=1048576\n")
+        counts = {"idempotent": 4, "transactional": 2, "assigned": 1, "member": 2}
+        self.clients = [Client(role, f"{role}{i}", ",".join(gateways))
+                        for role, cnt in counts.items() for i in range(cnt)]
+        self.clients += [Client("writer", f"writer{i}", m) for i, m in enumerate(mounts)]
+        self.logs = {}
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, kind, value, trace):
+        for client in self.clients:
+            client.process.kill()
+            client.process.wait()
+
+    def of(self, *roles):
+        return [c for c in self.clients if c.role in roles]
+
+    def wait_for_progress(self):
+        """Until every client has had another success. A group member may lack an assignment."""
+        positions = {c: os.path.getsize(c.journal) for c in self.clients}
+        teams = [[c] for c in self.clients if c.role != "member"] + [self.of("member")]
+        for team in teams:
+            wait_until(lambda team=team: any(c.has_succeeded_since(positions[c]) for c in team),
+                       PROGRESS_S, f"{team[0].name} makes progress")
+
+    def read_logs(self, mount):
+        logs = {}
+        for name, cnt in PARTITIONS.items():
+            for p in range(cnt):
+                with open(f"{mount}/topics/{name}/{p}", encoding="ascii") as f:
+                    logs[name, p] = f.read().split()
+        return logs
+
+    def finish(self):
+        """Call it when the cluster is healthy. Prints a summary."""
+        for client in self.of("idempotent", "transactional", "writer"):
+            client.finish()
+        self.logs = self.read_logs(self.mount)
+        for team in (self.of("assigned"), self.of("member")):
+            wait_until(lambda team=team: self.has_read_ends(team), PROGRESS_S,
+                       f"{team[0].name} reaches the end")
+        for client in self.of("assigned", "member"):
+            client.finish()
+        self.check_order()
+        acked = sum(self.check_acks(c) for c in self.of("idempotent", "writer"))
+        outcomes = self.check_transactions()
+        self.check_consumers()
+        print(f"{sum(map(len, self.logs.values()))} records, {acked} acknowledged offsets, "
+              f"transactions: {dict(outcomes)}", flush=True)
+
+    def has_read_ends(self, team):
+        pause(0.5)
+        ends = {(name, str(p), str(len(log) - 1)) for (name, p), log in self.logs.items() if log}
+        return ends <= {tuple(e[1:4]) for c in team for e in c.events() if tuple(e[1:4]) in ends}
+
+    def check_order(self):
+        """The records of each client have rising numbers in every partition."""
+        for where, log in self.logs.items():
+            last = {}
+            for offset, value in enumerate(log):
+                name, *numbers = value.split("/")
+                numbers = [int(n) for n in numbers]
+                if name.startswith("idempotent"):
+                    assert_eq([last.get(name, [-1])[0] + 1], numbers, f"{name} in {where}@{offset}")
+                elif not name.startswith("writer") and numbers <= last.get(name, []):
+                    fail(f"{value} at {where}@{offset} is duplicated or reordered")
+                last[name] = numbers
+        writes = [v for log in self.logs.values() for v in log if v.startswith("writer")]
+        assert_eq(len(writes), len(set(writes)), "records written through mounts")
+
+    def check_acks(self, client):
+        cnt = 0
+        for kind, value, partition, *rest in client.events():
+            if kind == "failed":
+                fail(f"{value} for partition {partition} was not delivered: {rest[0]}")
+            if kind != "acked":
+                continue
+            log = self.logs["plain", int(partition)]
+            offset = -1 if rest[0] == "None" else int(rest[0])
+            cnt += offset >= 0
+            # librdkafka reports no offset if it infers delivery from a later batch.
+            if not (value in log if offset < 0 else log[offset:offset + 1] == [value]):
+                fail(f"{value} was acknowledged at {partition}@{offset}, and is "
+                     + (f"at {log.index(value)}" if value in log else "lost"))
+        return cnt
+
+    def check_transactions(self):
+        visible = collections.Counter(value.rsplit("/", 1)[0] for (name, _), log in
+                                      self.logs.items() if name == "txn" for value in log)
+        outcomes, sizes = collections.Counter(), {}
+        for kind, tag, *rest in (e for c in self.of("transactional") for e in c.events()):
+            if kind == "begun":
+                sizes[tag] = int(rest[0])
+                continue
+            size = sizes.get(tag, 0)
+            allowed = {"committed": (size,), "aborted": (0,), "fatal": (0, size)}[kind]
+            if visible.pop(tag, 0) not in allowed:
+                fail(f"transaction {tag} of {size} records is {kind}, but the topic disagrees")
+            outcomes[" ".join([kind, *rest])] += 1
+        assert_eq({}, dict(visible), "records of unknown transactions")
+        return outcomes
+
+    def check_consumers(self):
+        seen = {role: collections.defaultdict(set) for role in ("assigned", "member")}
+        for client in self.of(*seen):
+            expected = {}
+            for event in client.events():
+                if event[0] == "assigned":
+                    expected = {}
+                    continue
+                where, offset = (event[1], int(event[2])), int(event[3])
+                assert_eq(self.logs[where][offset:offset + 1], event[4:], f"{where}@{offset}")
+                assert_eq(expected.get(where, offset), offset, f"{client.name} in {where}")
+                expected[where] = offset + 1
+                seen[client.role][where].add(offset)
+        for role, offsets in seen.items():
+            for where, log in self.logs.items():
+                assert_eq(len(log), len(offsets[where]), f"records of {where} read by {role}")

@@ -1,0 +1,151 @@
+"""The client processes of tests/lib/load.py: `load_clients.py ROLE NAME TARGET JOURNAL`.
+
+Each one appends to its journal what it was told, one event per line, and finishes its work at
+SIGTERM. TARGET is a list of gateways, or a mount for the role `writer`.
+"""
+import json
+import os
+import random
+import signal
+import sys
+import time
+
+sys.path.insert(0, os.environ["SOURCE"] + "/build/kafka-clients")
+from confluent_kafka import (OFFSET_BEGINNING, Consumer, KafkaException, Producer,  # noqa: E402
+                             TopicPartition)
+
+PARTITIONS = {"plain": 100, "txn": 8}
+FINISH_S = 180
+COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500,
+          "topic.metadata.refresh.interval.ms": 5000, "log_level": 2}
+stopping = []
+
+
+def note(*words):
+    journal.write(" ".join(map(str, words)) + "\n")
+
+
+def idempotent(name, servers):
+    """Numbers its records in each partition. Half of these producers use old timestamps."""
+    def delivered(error, message):
+        note("failed" if error else "acked", message.value().decode(), message.partition(),
+             error.name() if error else message.offset())
+
+    number = int(name[-1])
+    producer = Producer(COMMON | {
+        "bootstrap.servers": servers, "enable.idempotence": True, "message.timeout.ms": 0,
+        "request.timeout.ms": 8000, "socket.timeout.ms": 8000,
+        "linger.ms": 5 * (number % 2), "retry.backoff.ms": 50,
+        "compression.type": ("none", "zstd", "lz4", "gzip")[number % 4]})
+    counts = [0] * PARTITIONS["plain"]
+    while not stopping:
+        for _ in range(random.randrange(20) if len(producer) < 2000 else 0):
+            # A few busy partitions keep five requests in flight.
+            p = random.randrange(random.choice((3, len(counts))))
+            producer.produce("plain", f"{name}/{counts[p]}".encode(), partition=p,
+                             timestamp=int(time.time() * 1000) - number % 2 * 3600000,
+                             on_delivery=delivered)
+            counts[p] += 1
+        producer.poll(0)
+        time.sleep(0.02)
+    if producer.flush(FINISH_S):
+        sys.exit("records are still undelivered")
+
+
+def retrying(call):
+    while True:
+        try:
+            return call(30)
+        except KafkaException as e:
+            if not e.args[0].retriable():
+                raise
+
+
+def transact(producer, tag):
+    """Returns the outcome that the client reports."""
+    cnt = random.randint(1, 12)
+    note("begun", tag, cnt)
+    try:
+        producer.begin_transaction()
+        for i in range(cnt):
+            producer.produce("txn", f"{tag}/{i}".encode(),
+                             partition=random.randrange(PARTITIONS["txn"]))
+            producer.poll(random.choice((0, 0, 0.005)))
+        if random.randrange(5):
+            retrying(producer.commit_transaction)
+            return "committed"
+        producer.flush(5)
+    except KafkaException as e:
+        if e.args[0].fatal():
+            raise
+    retrying(producer.abort_transaction)
+    return "aborted"
+
+
+def transactional(name, servers):
+    producer, number = None, 0
+    while not stopping:
+        tag = f"{name}/{number}"
+        number += 1
+        try:
+            if producer is None:
+                producer = Producer(COMMON | {
+                    "bootstrap.servers": servers, "transactional.id": name, "linger.ms": 0,
+                    "retry.backoff.ms": 50, "transaction.timeout.ms": 30000,
+                    "socket.timeout.ms": 8000})
+                retrying(producer.init_transactions)
+            note(transact(producer, tag), tag)
+        except KafkaException as e:
+            note("fatal", tag, e.args[0].name())
+            print(f"{tag}: {e}", flush=True)
+            producer = None
+        time.sleep(0.02)
+
+
+def consume(consumer):
+    while not stopping:
+        for m in consumer.consume(500, 0.2):
+            if m.error():
+                print(m.error(), flush=True)
+            else:
+                note("read", m.topic(), m.partition(), m.offset(), m.value().decode())
+    consumer.close()
+
+
+def assigned(name, servers):
+    """Reads all partitions from their start, without a group."""
+    consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": name,
+                                  "enable.auto.commit": False, "auto.offset.reset": "error"})
+    consumer.assign([TopicPartition(topic, p, OFFSET_BEGINNING)
+                     for topic, cnt in PARTITIONS.items() for p in range(cnt)])
+    consume(consumer)
+
+
+def member(name, servers):
+    consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": "load",
+                                  "auto.offset.reset": "earliest", "session.timeout.ms": 7000,
+                                  "heartbeat.interval.ms": 1000, "auto.commit.interval.ms": 500})
+    consumer.subscribe(list(PARTITIONS), on_assign=lambda *_: note("assigned"))
+    consume(consumer)
+
+
+def writer(name, mount):
+    """Appends through a mount. It does not retry, so a failed record may be missing."""
+    number = 0
+    while not stopping:
+        value, p = f"{name}/{number}", random.randrange(3)
+        number += 1
+        try:
+            with open(f"{mount}/topics/plain/{p}.json", "r+b", buffering=0) as f:
+                f.write(json.dumps({"value": value}).encode() + b"\n")
+                note("acked", value, p, json.loads(f.read(4096))["offset"])
+        except (OSError, ValueError):
+            note("unknown", value, p)
+        time.sleep(0.02)
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
+    roles = {f.__name__: f for f in (idempotent, transactional, assigned, member, writer)}
+    with open(sys.argv[4], "a", buffering=1, encoding="ascii") as journal:
+        roles[sys.argv[1]](sys.argv[2], sys.argv[3])

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+# A cluster of release 29e0ce5 is upgraded under load, one process at a time: one broker by a clean
+# stop, one after kill -9, one by a reload. Gateways and a client-only mount follow. Nothing is lost,
+# duplicated or reordered, and the new leaders know the producers that wrote before the upgrade.
+from openmetrics import read_metrics
+from three import *
+from clients import *
+from load import Load
+
+OLD = os.environ["SOURCE"] + "/build/release/29e0ce5/build/topicfs"
+if not os.path.exists(OLD):
+    skip("make check-long builds release 29e0ce5")
+
+
+def install(node, binary):
+    """Replaces the file, as a package does."""
+    path = f"{CASE_DIR}/topicfs{node.number}"
+    shutil.copy(binary, path + ".new")
+    os.rename(path + ".new", path)
+    node.argv[0] = path
+
+
+def start_gateway(node, binary):
+    gateways[node] = Kafka(mount=node.mnt, listen=addresses[node], binary=binary)
+
+
+def settle():
+    for name in ("plain", "txn", "idle"):
+        cluster.wait_in_sync(name)
+    load.wait_for_progress()
+
+
+def restart(node, stop):
+    stop()
+    node.start()
+    node.wait_ready()
+
+
+def reload(node):
+    with opened(node.path("topics/idle/0"), os.O_RDONLY) as fd:
+        run(TOPICFS, "reload", node.mnt, cwd="/", limit_s=60)
+        assert_eq(b"0\n", os.read(fd, 2), "a file stays open through the upgrade")
+
+
+def wire_versions():
+    return {read_metrics(node.mnt)[0]["topicfs_wire_version"] for node in cluster}
+
+
+cluster = Cluster()
+mount = Mount("client", [node.port for node in cluster])
+addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
+gateways = {}
+# The old gateway splits the last batch into several appends.
+idle_batches = [numbered(0, 2), batch_of([b"x" * 100000] * 30, 7, 0, 2, compression=1)]
+for each in (*cluster, mount):
+    install(each, OLD)
+with cluster, mount, contextlib.ExitStack() as stack:
+    stack.callback(lambda: [gateway.kill() for gateway in gateways.values()])
+    for each in cluster:
+        start_gateway(each, OLD)
+    os.mkdir(cluster[1].path("topics/idle"))
+    assert_eq([(0, 0), (0, 2)], gateways[cluster[1]].produce(b"idle", *idle_batches))
+    load = stack.enter_context(Load(addresses.values(), [n.mnt for n in (*cluster, mount)]))
+    settle()
+    upgrades = (lambda n: restart(n, n.stop), lambda n: restart(n, n.kill), reload)
+    for each, upgrade in zip(cluster, upgrades):
+        assert_eq(2, max(wire_versions()))
+        install(each, TOPICFS)
+        upgrade(each)
+        assert_eq(os.stat(each.argv[0]).st_ino, os.stat(f"/proc/{each.pid}/exe").st_ino)
+        settle()
+        gateways[each].kill()
+        start_gateway(each, TOPICFS)
+        settle()
+    install(mount, TOPICFS)
+    restart(mount, mount.stop)
+    wait_until(lambda: min(wire_versions()) > 2, 30, "the new wire version is in use")
+    settle()
+    assert_eq([(0, 2), (0, 32), (OUT_OF_ORDER, -1)],
+              [gateways[cluster[2]].produce(b"idle", batch)[0]
+               for batch in (idle_batches[1], numbered(32), numbered(40))])
+    load.finish()
+    for each in (*cluster, mount):
+        assert load.read_logs(each.mnt) == load.logs, f"mount {each.number} shows other records"
+for each in cluster:
+    run(TOPICFS, "verify", each.data, cwd=CASE_DIR, limit_s=120)

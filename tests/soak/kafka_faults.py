@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+# Kafka clients use three gateways while brokers, supervisors and gateways are killed and paused,
+# and other processes keep every core busy. tests/lib/load.py has the clients and the checks.
+import collections
+import time
+
+from three import *
+from clients import *
+from load import Load
+
+SETTINGS = ("--set", "replica.lag.time.max.ms=3000")
+
+
+def start_gateway(node):
+    gateways[node] = Kafka(mount=node.mnt, listen=addresses[node])
+
+
+def paused(*pids):
+    """Sometimes for longer than a broker's session, sometimes not."""
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        time.sleep(rnd.uniform(0.2, 6))
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+def restart_later(node):
+    time.sleep(rnd.uniform(0, 4))
+    node.start()
+    node.wait_ready()
+
+
+def kill_broker(node):
+    """Its supervisor starts the next one."""
+    ready_cnt = node.said().count(": ready")
+    os.kill(node.pid, signal.SIGKILL)
+    wait_until(lambda: node.said().count(": ready") > ready_cnt, 120, "the next broker is ready")
+
+
+def kill_supervisor(node):
+    node.kill()
+    restart_later(node)
+
+
+def kill_machine(node):
+    gateways[node].kill()
+    kill_supervisor(node)
+    start_gateway(node)
+
+
+def kill_gateway(node):
+    gateways[node].kill()
+    time.sleep(rnd.uniform(0, 3))
+    start_gateway(node)
+
+
+def stop_broker(node):
+    node.stop()
+    restart_later(node)
+
+
+def pause_broker(node):
+    paused(node.pid)
+
+
+def pause_machine(node):
+    paused(node.process.pid, node.pid, gateways[node].process.pid)
+
+
+def pause_gateway(node):
+    paused(gateways[node].process.pid)
+
+
+def is_healthy():
+    pause(0.1)
+    return all(re.search(r"replicas=\d,\d,\d isr=\d,\d,\d ", line) for node in cluster
+               for line in node.read("cluster/partitions").decode().splitlines())
+
+
+def cause_faults(seconds):
+    faults = (kill_broker, kill_supervisor, kill_machine, kill_gateway, stop_broker, pause_broker,
+              pause_machine, pause_gateway)
+    counts = collections.Counter()
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        fault, node = rnd.choice(faults), cluster[rnd.choice(NODES)]
+        with open(CASE_DIR + "/log.faults", "a", encoding="ascii") as f:
+            print(time.strftime("%T", time.gmtime()), fault.__name__, node.number, file=f)
+        fault(node)
+        counts[fault.__name__] += 1
+        # The next fault often comes while replicas catch up and clients retry.
+        if rnd.randrange(3):
+            wait_until(is_healthy, 120, "all replicas are in sync")
+        if not rnd.randrange(4):
+            load.wait_for_progress()
+        time.sleep(rnd.uniform(0, 2))
+    print(f"{counts.total()} faults: {dict(counts)}", flush=True)
+
+
+seed = int(os.environ.get("TOPICFS_SEED") or random.randrange(1 << 30))
+print("seed", seed, flush=True)
+rnd = random.Random(seed)
+allow_log("ERROR .*(killed|signal 9|SIGKILL)")
+with contextlib.ExitStack() as stack:
+    cluster = stack.enter_context(Cluster(*SETTINGS))
+    addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
+    gateways = {}
+    stack.callback(lambda: [gateway.kill() for gateway in gateways.values()])
+    for each in cluster:
+        start_gateway(each)
+    load = stack.enter_context(Load(addresses.values(), [node.mnt for node in cluster]))
+    for _ in os.sched_getaffinity(0):
+        busy = stack.enter_context(subprocess.Popen([sys.executable, "-c", "while True: pass"]))
+        stack.callback(busy.kill)
+    load.wait_for_progress()
+    cause_faults(60 * float(os.environ["TOPICFS_MINUTES"]))
+    wait_until(is_healthy, 120, "all replicas are in sync")
+    load.wait_for_progress()
+    load.finish()
+    for each in cluster:
+        assert load.read_logs(each.mnt) == load.logs, f"mount {each.number} shows other records"
