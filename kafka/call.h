@@ -55,6 +55,7 @@ struct tap {
 	int32_t partition;
 	int read_fd, write_fd; /* -1: not open */
 	int64_t next;	       /* the offset at which read_fd stands */
+	int32_t epoch;	       /* the leader epoch of the last batch that was read */
 	int64_t start, end;    /* of the log, when they were looked up last */
 	int64_t looked_ms;
 	struct buf data; /* what was read for the answer that is made now, or the next one */

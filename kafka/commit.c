@@ -212,22 +212,24 @@ static int read_offset(struct call *q, const char *group, const char *topic, int
 	return ERROR_NONE;
 }
 
-static void out_offset(struct call *q, const char *group, const char *topic, int32_t partition)
+/* A failure is about the group. Clients retry only if the whole request reports it, and the
+ * remaining partitions would fail as well. */
+static void out_offset(struct call *q, const char *group, const char *topic, int32_t partition,
+		       int *error)
 {
 	struct word metadata = { .text = "" };
 	int64_t offset = -1;
-	int error = ERROR_NONE;
 	struct buf text;
 
 	buf_init(&text);
-	if (*group && *topic)
-		error = read_offset(q, group, topic, partition, &text, &offset, &metadata);
+	if (*group && *topic && !*error)
+		*error = read_offset(q, group, topic, partition, &text, &offset, &metadata);
 	out_i32(q, partition);
 	out_i64(q, offset);
 	if (q->version >= 5)
 		out_i32(q, -1);
 	out_text(q, metadata);
-	out_error(q, error);
+	out_error(q, *error);
 	out_tags(q);
 	buf_fini(&text);
 }
@@ -268,7 +270,7 @@ static int out_all(struct call *q, const char *group)
 		list_offsets(m, path, &parts, &error);
 		out_cnt(q, (int32_t)text_line_cnt(&parts));
 		for (size_t at = 0; text_line(&parts, &at, &part);)
-			out_offset(q, group, name, (int32_t)word_uint(part));
+			out_offset(q, group, name, (int32_t)word_uint(part), &error);
 		out_tags(q);
 	}
 	buf_fini(&topics);
@@ -308,7 +310,7 @@ void call_offset_fetch(struct call *q)
 		out_text(q, topic_name);
 		out_cnt(q, part_cnt);
 		while (part_cnt-- > 0 && !q->in.err)
-			out_offset(q, group, topic, in_i32(q));
+			out_offset(q, group, topic, in_i32(q), &error);
 		in_tags(q);
 		out_tags(q);
 	}

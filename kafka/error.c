@@ -27,10 +27,7 @@ static const struct {
 	{ ENOSPC, ERROR_KAFKA_STORAGE },
 	{ EDQUOT, ERROR_KAFKA_STORAGE },
 	{ EIO, ERROR_KAFKA_STORAGE },
-	{ EHOSTUNREACH, ERROR_REQUEST_TIMED_OUT },
-	{ ECONNABORTED, ERROR_REQUEST_TIMED_OUT },
 	{ 0, ERROR_NOT_LEADER },
-	{ ENOTCONN, ERROR_NOT_LEADER },
 	{ ENOMEM, ERROR_NOT_LEADER },
 	{ EMFILE, ERROR_NOT_LEADER },
 	{ ENFILE, ERROR_NOT_LEADER },
@@ -42,7 +39,9 @@ int error_of(int err)
 	for (size_t i = 0; i < ARRAY_CNT(errors); i++)
 		if (errors[i].err == abs(err))
 			return errors[i].error;
-	return ERROR_UNKNOWN;
+	/* The mount died or the cluster did not respond. Consumers retry after this error, but they
+	 * pass REQUEST_TIMED_OUT and UNKNOWN on to the application. */
+	return refusal_outcome(err) == OUTCOME_UNKNOWN ? ERROR_NOT_LEADER : ERROR_UNKNOWN;
 }
 
 int error_of_change(int err)

@@ -23,6 +23,7 @@
 struct wish {
 	struct word topic; /* borrowed from the request */
 	int32_t partition;
+	int32_t epoch; /* the leader epoch that the client knows; -1: none */
 	int64_t offset;
 	size_t max;
 	struct tap *tap; /* NULL where there is an error */
@@ -75,12 +76,13 @@ static size_t pass_whole(struct tap *t, size_t *end)
 	while (*end < t->data.len) {
 		const uint8_t *batch = t->data.data + *end;
 		size_t have = t->data.len - *end;
-		int64_t len = wire_batch_len(batch, have);
+		int64_t len = wire_batch_len(batch, have), offset, ts_ms;
 
 		if (!len)
 			return RECORD_WIRE_LEN_LEN - have;
 		if (len < 0 || (size_t)len > have)
 			return len < 0 ? 0 : (size_t)len - have;
+		wire_first(batch, &offset, &ts_ms, &t->epoch);
 		t->next = wire_next_offset(batch);
 		*end += (size_t)len;
 	}
@@ -245,8 +247,7 @@ static size_t in_size(struct call *q)
 static void in_partition(struct call *q, struct wish *w)
 {
 	w->partition = in_i32(q);
-	if (q->version >= 9)
-		in_i32(q); /* the leader's epoch */
+	w->epoch = q->version >= 9 ? in_i32(q) : -1;
 	w->offset = in_i64(q);
 	if (q->version >= 12)
 		in_i32(q); /* the last record's epoch */
@@ -311,10 +312,31 @@ static int look(struct call *q, struct fetch *f, struct tap *t)
 	return ERROR_NONE;
 }
 
+/*
+ * As in Kafka, a client gets no records of a later leader epoch than it knows. librdkafka would
+ * accept them while it validates its older position, and would then report a truncated log.
+ */
+static int check_epoch(struct call *q, struct fetch *f, const struct wish *w)
+{
+	const struct topic_part *p;
+
+	if (w->epoch < 0 || !w->tap->data.len || w->tap->epoch <= w->epoch)
+		return ERROR_NONE;
+	/* The client must be able to learn a later epoch from Metadata. */
+	p = find_status(q, f, w->tap);
+	if (p && p->epoch <= w->epoch)
+		return ERROR_NONE;
+	tap_reset(w->tap);
+	buf_reset(&w->tap->data);
+	return ERROR_FENCED_LEADER_EPOCH;
+}
+
 static void out_partition(struct call *q, struct fetch *f, struct wish *w)
 {
 	struct tap *t;
 
+	if (!w->error)
+		w->error = check_epoch(q, f, w);
 	if (!w->error)
 		w->error = look(q, f, w->tap);
 	t = w->error ? NULL : w->tap;

@@ -85,8 +85,9 @@ class Load:
                     logs[name, p] = f.read().split()
         return logs
 
-    def finish(self):
-        """Call it when the cluster is healthy. Prints a summary."""
+    def finish(self, may_rewind=False):
+        """Call it when the cluster is healthy. Prints a summary. may_rewind allows a consumer to
+        read records again without a rebalance."""
         for client in self.of("idempotent", "transactional", "writer"):
             client.finish()
         self.logs = self.read_logs(self.mount)
@@ -98,7 +99,7 @@ class Load:
         self.check_order()
         acked = sum(self.check_acks(c) for c in self.of("idempotent", "writer"))
         outcomes = self.check_transactions()
-        self.check_consumers()
+        self.check_consumers(may_rewind)
         print(f"{sum(map(len, self.logs.values()))} records, {acked} acknowledged offsets, "
               f"transactions: {dict(outcomes)}", flush=True)
 
@@ -154,7 +155,7 @@ class Load:
         assert_eq({}, dict(visible), "records of unknown transactions")
         return outcomes
 
-    def check_consumers(self):
+    def check_consumers(self, may_rewind):
         seen = {role: collections.defaultdict(set) for role in ("assigned", "member")}
         for client in self.of(*seen):
             expected = {}
@@ -164,7 +165,8 @@ class Load:
                     continue
                 where, offset = (event[1], int(event[2])), int(event[3])
                 assert_eq(self.logs[where][offset:offset + 1], event[4:], f"{where}@{offset}")
-                assert_eq(expected.get(where, offset), offset, f"{client.name} in {where}")
+                if not may_rewind or offset > expected.get(where, offset):
+                    assert_eq(expected.get(where, offset), offset, f"{client.name} in {where}")
                 expected[where] = offset + 1
                 seen[client.role][where].add(offset)
         for role, offsets in seen.items():

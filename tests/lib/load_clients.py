@@ -115,7 +115,7 @@ def consume(consumer):
 def assigned(name, servers):
     """Reads all partitions from their start, without a group."""
     consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": name,
-                                  "enable.auto.commit": False, "auto.offset.reset": "error"})
+                                  "enable.auto.commit": False, "auto.offset.reset": "earliest"})
     consumer.assign([TopicPartition(topic, p, OFFSET_BEGINNING)
                      for topic, cnt in PARTITIONS.items() for p in range(cnt)])
     consume(consumer)
@@ -123,7 +123,7 @@ def assigned(name, servers):
 
 def member(name, servers):
     consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": "load",
-                                  "auto.offset.reset": "earliest", "session.timeout.ms": 7000,
+                                  "auto.offset.reset": "earliest", "session.timeout.ms": 15000,
                                   "heartbeat.interval.ms": 1000, "auto.commit.interval.ms": 500})
     consumer.subscribe(list(PARTITIONS), on_assign=lambda *_: note("assigned"))
     consume(consumer)

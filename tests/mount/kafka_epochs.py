@@ -20,6 +20,13 @@ def ends(kafka, epoch, current=-1):
     return error, found, offset
 
 
+def fetch_error(kafka, current):
+    """Of a Fetch from offset 11, by a client that knows this leader epoch."""
+    body = struct.pack(">iiiibiii", -1, 10000, 1, 1 << 20, 0, 0, -1, 1) + short(b"t") + \
+        struct.pack(">iiiqqii", 1, 0, current, 11, -1, 1 << 20, 0)
+    return struct.unpack_from(">h", kafka.ask(1, 9, body), 25)[0]
+
+
 def leader(node):
     part = node.status("t")[0]
     return int(part["leader"]), int(part["epoch"])
@@ -87,6 +94,7 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     assert_eq((0, later, 16), ends(kafka[rest[1]], later, later))
     assert_eq((0, -1, -1), ends(kafka[rest[1]], later + 1))
     assert_eq([FENCED, UNKNOWN], [ends(kafka[rest[1]], epoch, later + n)[0] for n in (-1, 1)])
+    assert_eq([FENCED, 0, 0], [fetch_error(kafka[rest[1]], e) for e in (epoch, later, -1)])
     consumer.close()
 
     cluster[first].start()

@@ -33,6 +33,14 @@ static void test_both_gateways_agree(void **state)
 	}
 }
 
+static void test_a_read_of_a_dying_mount_is_retried(void **state)
+{
+	static const int errs[] = { EHOSTUNREACH, ECONNABORTED, ENOTCONN, ENODEV, EINTR };
+
+	for (size_t i = 0; i < ARRAY_CNT(errs); i++)
+		assert_int_equal(error_of(errs[i]), ERROR_NOT_LEADER);
+}
+
 static void test_clients_do_not_resend_after_an_effect(void **state)
 {
 	struct refusal r = { 0 };
@@ -54,6 +62,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_unlisted_errnos_are_unknown),
 		cmocka_unit_test(test_both_gateways_agree),
+		cmocka_unit_test(test_a_read_of_a_dying_mount_is_retried),
 		cmocka_unit_test(test_clients_do_not_resend_after_an_effect),
 	};
 

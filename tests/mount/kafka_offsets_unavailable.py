@@ -1,0 +1,20 @@
+#!/usr/bin/env python3
+# If the group coordinator cannot be reached, OffsetFetch reports that for the whole request, which
+# clients retry. They pass an error of a single partition on to the application.
+from three import *
+from clients import *
+from kafka_wire import NOT_AVAILABLE, array, error_at, pack
+
+with Cluster("--set", "request.timeout.ms=1000") as cluster:
+    os.mkdir(cluster[1].path("topics/t"))
+    os.mkdir(cluster[1].path("groups/g"))
+    cluster.wait_in_sync("__consumer_offsets")
+    coordinator = int(cluster[1].status("__consumer_offsets")[0]["leader"])
+    survivor = cluster[coordinator % 3 + 1]
+    request = short(b"g") + array(short(b"t") + array(*(pack("i", p) for p in range(100))))
+    with Kafka(mount=survivor.mnt) as kafka:
+        assert_eq(0, error_at(kafka.ask(9, 2, request), -2))
+        for node in cluster:
+            if node is not survivor:
+                node.kill()
+        assert_eq(NOT_AVAILABLE, error_at(kafka.ask(9, 2, request), -2))
