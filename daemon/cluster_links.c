@@ -7,8 +7,9 @@
  * Each broker sends every other one a heartbeat that lists the brokers it hears directly. A link
  * works if each end hears the other. A message is relayed at most once, so it cannot loop.
  *
- * Routing affects progress only. Every protocol between brokers tolerates lost, duplicated and
- * reordered messages, and a change of route causes nothing else.
+ * Routing affects progress only. A change of route can lose and reorder messages, which every
+ * protocol between brokers tolerates. It never duplicates one: a sender counts the rejections of an
+ * append to learn that none of its attempts is still in flight (part_send.c).
  */
 #include "daemon/cluster_impl.h"
 
@@ -49,6 +50,10 @@ static uint32_t find_relay(const struct cluster *c, const struct peer *p)
 	bool is_new = p->is_met && c->mono_ms - p->met_ms < MISSED_MAX * heartbeat_ms(c);
 
 	if (net_is_mount(p->node) || *p->refused || is_new || own_link(c, p) == WIRE_LINK_WORKS)
+		return 0;
+	/* A connection to an older broker has no heartbeats. Only traffic reveals that it is dead.
+	 */
+	if (p->is_met && !can_relay(c, p))
 		return 0;
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		const struct peer *via = &c->peers[i];

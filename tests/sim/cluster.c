@@ -285,12 +285,14 @@ static void play(struct simcluster *c)
 	simcluster_found(c);
 	if (c->seed % 250 == 77)
 		miss_much(c);
+	/* No transport duplicates messages, and rerouted appends rely on that (cluster_links.c). */
 	if (fleet_rnd(f, 2))
-		simnet_set_faults(f->net, &(struct simnet_faults){ .lose = 200,
-								   .twice = 200,
-								   .overtake = 200,
-								   .slow = 500,
-								   .breaks = 2000 });
+		simnet_set_faults(f->net,
+				  &(struct simnet_faults){ .lose = 200,
+							   .twice = c->has_no_relays ? 200 : 0,
+							   .overtake = 200,
+							   .slow = 500,
+							   .breaks = 2000 });
 	if (c->consumers)
 		consumers_begin(c);
 	else if (c->shippers)
