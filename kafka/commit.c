@@ -59,26 +59,47 @@ static bool make_group(const struct mount *m, const struct target *to, struct re
 	return good;
 }
 
-/* Makes the group where it is missing. */
-static int commit(struct call *q, const struct target *to, const char *topic, int32_t partition,
-		  int64_t offset, struct word metadata)
+struct commit_entry {
+	int32_t partition;
+	int64_t offset;
+	struct word metadata;
+};
+
+/* epoch_since: the request version that added the leader epoch. */
+static struct commit_entry in_entry(struct call *q, int epoch_since)
+{
+	struct commit_entry e = { .partition = in_i32(q) };
+
+	e.offset = in_i64(q);
+	if (q->version >= epoch_since)
+		in_i32(q);
+	e.metadata = in_text(q);
+	in_tags(q);
+	return e;
+}
+
+/* Returns false if the entry cannot be written as one line. */
+static bool put_line(const struct target *to, const char *topic, const struct commit_entry *e,
+		     struct buf *out)
+{
+	if (e->metadata.len && memchr(e->metadata.text, '\n', e->metadata.len))
+		return false;
+	buf_printf(out, "%s%s %d %lld%s", to->words, topic, e->partition, (long long)e->offset,
+		   e->metadata.len ? " " : "");
+	buf_put(out, e->metadata.text, e->metadata.len);
+	buf_put_u8(out, '\n');
+	return true;
+}
+
+/* Commits all lines or none. Creates the group if it is missing. */
+static int commit(struct call *q, const struct target *to, const struct buf *lines)
 {
 	const struct mount *m = &q->kafka->mount;
 	struct refusal r = { 0 };
-	struct buf line;
-	bool good;
+	bool good = !buf_err(lines) && mount_write(m, lines, &r, "%s", to->path);
 
-	if (metadata.len && memchr(metadata.text, '\n', metadata.len))
-		return ERROR_INVALID_REQUEST;
-	buf_init(&line);
-	buf_printf(&line, "%s%s %d %lld%s", to->words, topic, partition, (long long)offset,
-		   metadata.len ? " " : "");
-	buf_put(&line, metadata.text, metadata.len);
-	buf_put_u8(&line, '\n');
-	good = !buf_err(&line) && mount_write(m, &line, &r, "%s", to->path);
 	if (!good && r.err == ENOENT && make_group(m, to, &r))
-		good = mount_write(m, &line, &r, "%s", to->path);
-	buf_fini(&line);
+		good = mount_write(m, lines, &r, "%s", to->path);
 	if (good)
 		return ERROR_NONE;
 	/* A broker has dropped it, or somebody else is about to have the group. */
@@ -94,33 +115,76 @@ static int commit(struct call *q, const struct target *to, const char *topic, in
 						   : error_of_change(r.err);
 }
 
-static void commit_topic(struct call *q, const struct target *to, int refused, int epoch_since)
+/*
+ * Commits the whole request with one write, which takes one round trip to the replicas. Returns
+ * false if the partitions must be committed one by one, so that each gets its own result.
+ */
+static bool commit_together(struct call *q, const struct target *to, int32_t topic_cnt,
+			    int epoch_since, int *ret_error)
 {
-	struct word name = in_text(q);
+	struct call ahead = *q;
+	struct buf lines = { 0 };
+	unsigned line_cnt = 0;
+	bool is_valid = true;
+
+	while (is_valid && topic_cnt-- > 0 && !ahead.in.err) {
+		char topic[TOPIC_TEXT_LEN];
+
+		is_valid = topic_name_of(in_text(&ahead), topic);
+		for (int32_t i = in_cnt(&ahead); is_valid && i > 0 && !ahead.in.err; i--) {
+			struct commit_entry e = in_entry(&ahead, epoch_since);
+
+			is_valid = put_line(to, topic, &e, &lines) && lines.len <= ATOMIC_WRITE_MAX;
+			line_cnt++;
+		}
+		in_tags(&ahead);
+	}
+	is_valid = is_valid && line_cnt > 1 && !ahead.in.err;
+	*ret_error = is_valid ? commit(q, to, &lines) : ERROR_NONE;
+	buf_fini(&lines);
+	return is_valid && (!*ret_error || *ret_error == ERROR_COORDINATOR_NOT_AVAILABLE ||
+			    *ret_error == ERROR_REQUEST_TIMED_OUT);
+}
+
+static int commit_alone(struct call *q, const struct target *to, struct word name,
+			const struct commit_entry *e)
+{
 	char topic[TOPIC_TEXT_LEN];
-	int32_t cnt = in_cnt(q);
+	struct buf line = { 0 };
+	int error;
 
-	if (!refused && !topic_name_of(name, topic))
-		refused = ERROR_INVALID_TOPIC;
-	out_text(q, name);
-	out_cnt(q, cnt);
-	while (cnt-- > 0 && !q->in.err) {
-		int32_t partition = in_i32(q);
-		int64_t offset = in_i64(q);
-		struct word metadata;
+	if (!topic_name_of(name, topic))
+		return ERROR_INVALID_TOPIC;
+	error = put_line(to, topic, e, &line) ? commit(q, to, &line) : ERROR_INVALID_REQUEST;
+	buf_fini(&line);
+	return error;
+}
 
-		if (q->version >= epoch_since)
-			in_i32(q); /* the leader's epoch */
-		metadata = in_text(q);
+/* error: the result of all partitions, if the request has already failed. */
+static void commit_topics(struct call *q, const struct target *to, int32_t topic_cnt, int error,
+			  int epoch_since)
+{
+	bool is_done = error || commit_together(q, to, topic_cnt, epoch_since, &error);
+
+	out_cnt(q, topic_cnt);
+	while (topic_cnt-- > 0 && !q->in.err) {
+		struct word name = in_text(q);
+		int32_t cnt = in_cnt(q);
+
+		out_text(q, name);
+		out_cnt(q, cnt);
+		while (cnt-- > 0 && !q->in.err) {
+			struct commit_entry e = in_entry(q, epoch_since);
+
+			if (q->in.err)
+				return;
+			out_i32(q, e.partition);
+			out_error(q, is_done ? error : commit_alone(q, to, name, &e));
+			out_tags(q);
+		}
 		in_tags(q);
-		if (q->in.err)
-			return;
-		out_i32(q, partition);
-		out_error(q, refused ? refused : commit(q, to, topic, partition, offset, metadata));
 		out_tags(q);
 	}
-	in_tags(q);
-	out_tags(q);
 }
 
 void call_offset_commit(struct call *q)
@@ -146,9 +210,7 @@ void call_offset_commit(struct call *q)
 	snprintf(to.path, sizeof(to.path), "groups/%s/commit", to.group);
 	if (q->version >= 3)
 		out_i32(q, 0);
-	out_cnt(q, cnt);
-	while (cnt-- > 0 && !q->in.err)
-		commit_topic(q, &to, refused, 6);
+	commit_topics(q, &to, cnt, refused, 6);
 	out_tags(q);
 }
 
@@ -185,9 +247,7 @@ void call_commit_in_transaction(struct call *q)
 		refused = claim_words(q->kafka, to.group, who.member, to.words, sizeof(to.words));
 	snprintf(to.path, sizeof(to.path), "transactions/%s/offsets/%s", session, to.group);
 	out_i32(q, 0);
-	out_cnt(q, cnt);
-	while (cnt-- > 0 && !q->in.err)
-		commit_topic(q, &to, refused, 2);
+	commit_topics(q, &to, cnt, refused, 2);
 	out_tags(q);
 }
 
