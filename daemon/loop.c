@@ -274,7 +274,7 @@ static int64_t mono_ms(const struct server *s)
 }
 
 /* Finished requests, and what the others say, until the broker is registered or has found no
- * quorum. For the start, when nothing else is going on. */
+ * quorum. Used only during startup. */
 static int wait_ready(struct server *s, char *sentence)
 {
 	struct pollfd pfd[] = { { .fd = io_disk_event_fd(s->disk), .events = POLLIN },

@@ -338,7 +338,7 @@ void part_far_step(struct parts *all)
 		else if (list_is_empty(&far->questions))
 			rest(far);
 	}
-	/* A miss that nobody waited for must not delay the next request that misses the disk. */
+	/* An abandoned remote miss must not delay the next request that misses the disk. */
 	all->far_missing = NULL;
 	all->round++;
 }

@@ -280,9 +280,13 @@ static void play(uint64_t seed, bool prints)
 	simcluster_must(c, are_mounted, "a broker does not start");
 	simcluster_found(c);
 	g->who = (unsigned)fleet_rnd(&c->fleet, VICTIM_CNT);
+	/* Rerouted appends rely on messages not being duplicated (cluster_links.c). */
+	c->has_no_relays = c->seed % 3 == 0;
 	if (fleet_rnd(&c->fleet, 2))
-		simnet_set_faults(c->fleet.net, &(struct simnet_faults){
-							.lose = 200, .twice = 200, .slow = 500 });
+		simnet_set_faults(c->fleet.net,
+				  &(struct simnet_faults){ .lose = 200,
+							   .twice = c->has_no_relays ? 200 : 0,
+							   .slow = 500 });
 	for (unsigned i = 0; i < 3 && !c->consumers; i++)
 		simcluster_program(c, simcluster_writer, i);
 	if (c->consumers)
