@@ -137,13 +137,17 @@ static bool make_subject(struct request *q, bool *ret_is_new)
 	return registry_refuse(q, 0);
 }
 
-/* What came then was refused. */
+/* Undoes make_subject() after a later step has failed. */
 static void unmake_subject(struct request *q, bool is_new)
 {
-	struct refusal ignored;
+	struct refusal r = { 0 };
 
-	if (is_new)
-		mount_rmdir(&q->http->mount, &ignored, "schemas/%s", q->name);
+	if (!is_new || q->refusal.outcome == OUTCOME_DONE ||
+	    mount_rmdir(&q->http->mount, &r, "schemas/%s", q->name))
+		return;
+	/* Otherwise another client has used or removed the subject. */
+	if (r.err != ENOTEMPTY && r.err != ENOENT)
+		refusal_set_partial(&q->refusal);
 }
 
 static bool refuse_import(struct request *q)
@@ -175,6 +179,21 @@ static bool write_version(struct request *q, const struct sent *sent, uint64_t n
 			  id, sent->is_json ? "json" : "avro");
 }
 
+/* Reads the id of the version that this request has registered. */
+static bool find_written(struct request *q, const struct sent *sent, struct buf *list,
+			 struct registered *ret)
+{
+	uint64_t last;
+
+	if (find_same(q, sent, list, ret, &last)) {
+		if (ret->id && (!sent->id || sent->id == ret->id))
+			return true;
+		refuse(&q->refusal, ENOENT, "the new version is not listed any more");
+	}
+	refusal_set_done(&q->refusal);
+	return registry_refuse(q, 0);
+}
+
 static bool register_next(struct request *q, const struct sent *sent, struct buf *list,
 			  struct registered *ret)
 {
@@ -186,7 +205,9 @@ static bool register_next(struct request *q, const struct sent *sent, struct buf
 		if (ret->id && (!sent->id || sent->id == ret->id))
 			return true;
 		/* The broker rejects an id that conflicts with the text. */
-		if (write_version(q, sent, last + 1) || q->refusal.err == ESTALE)
+		if (write_version(q, sent, last + 1))
+			return find_written(q, sent, list, ret);
+		if (q->refusal.err == ESTALE)
 			continue;
 		if (sent->id &&
 		    (q->refusal.err == EINVAL || (q->refusal.err == EEXIST && sent->version)))
@@ -448,5 +469,8 @@ bool call_compatibility_delete(struct request *q, struct answer *a)
 	if (!good)
 		return false;
 	q->refusal = (struct refusal){ 0 };
-	return call_compatibility_get(q, a) || refusal_set_done(&q->refusal);
+	if (call_compatibility_get(q, a))
+		return true;
+	refusal_set_done(&q->refusal);
+	return registry_refuse(q, 0);
 }
