@@ -122,7 +122,7 @@ kafka_SRC := kafka/error.c kafka/call.c kafka/tap.c kafka/topic.c kafka/metadata
 	kafka/group.c kafka/groups.c kafka/claim.c kafka/nodes.c kafka/member.c kafka/commit.c \
 	kafka/admin.c kafka/describe.c kafka/login.c kafka/link.c kafka/server.c \
 	kafka/subscriber.c kafka/heartbeat.c kafka/transaction.c \
-	kafka/transact.c
+	kafka/transact.c kafka/idempotent_id.c
 kafka_main_SRC := kafka/main.c
 http_FILES := http/openapi.json http/console/index.html http/console/style.css \
 	http/console/icon.svg \

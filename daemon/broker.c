@@ -172,6 +172,11 @@ static bool on_joined(struct broker *b)
 	return true;
 }
 
+uint64_t broker_unique(const struct broker *b, uint64_t index)
+{
+	return le32_load(metadata_cluster_id(metalog_state(b->meta))) + index;
+}
+
 static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
 {
 	struct broker *b = ctx;
@@ -201,8 +206,10 @@ static void on_applied(void *ctx, const struct metadata_result *res, uint64_t to
 		coordinator_on_topic_refused(b->groups, res);
 	if (creates_topic(res->kind))
 		producers_on_topic(b->producers);
-	if (token)
-		fs_on_done(b->fs, token, res->err, &why);
+	if (!token)
+		return;
+	why.unique = broker_unique(b, metadata_applied_index(metalog_state(b->meta)));
+	fs_on_done(b->fs, token, res->err, &why);
 }
 
 /* What `cat config` prints is written back, also while there are brokers in the cluster that do not

@@ -120,6 +120,8 @@ void kafka_place_put(const struct kafka_place *p, int64_t mono_ms, struct buf *o
 int64_t broker_now_ms(void);  /* CLOCK_REALTIME */
 int64_t broker_mono_us(void); /* CLOCK_MONOTONIC */
 
+/* be_why.unique of the metadata log entry with that index. Each cluster adds its own offset. */
+uint64_t broker_unique(const struct broker *b, uint64_t index);
 /* Checks and appends a command to the metadata log: as metalog_propose(), at the round's time. */
 MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, uint64_t token,
 			      struct be_why *why);

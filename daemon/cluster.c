@@ -491,10 +491,10 @@ static void send_proposal(void *ctx, uint32_t node, const void *cmd, size_t len)
 	cluster_send(c, node);
 }
 
-static void answer(void *ctx, uint64_t token, int err, const char *sentence)
+static void answer(void *ctx, uint64_t token, uint64_t index, int err, const char *sentence)
 {
 	struct cluster *c = ctx;
-	struct be_why why;
+	struct be_why why = { .unique = broker_unique(c->b, index) };
 
 	if (token == CONFIRM_TOKEN) {
 		parts_on_confirmed(c->b->parts, err);

@@ -211,6 +211,22 @@ static int create_beside(struct control *c, char **args)
 	return REFUSE(c, -EINVAL, "create is one line, alone in its write");
 }
 
+static int unique_beside(struct control *c, char **args)
+{
+	(void)args;
+	return REFUSE(c, -EINVAL, "a write of unique must contain only that word and a newline");
+}
+
+/* Commits an entry without effect. A controller accepts no NOOP from a client-only mount, but every
+ * release accepts a reassignment of no partitions. */
+static int unique(struct broker *b, uint64_t token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = b->cluster ? METADATA_ASSIGN : METADATA_NOOP,
+				    .assign = (const uint8_t *)"" };
+
+	return broker_propose(b, &cmd, token, why);
+}
+
 /* Who says so last counts. */
 static int kafka(struct control *c, char **args)
 {
@@ -280,6 +296,7 @@ static const struct control_command {
 	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
 	{ "reload", 0, "reload", reload },
 	{ "remove", 1, "remove ID", remove_broker },
+	{ "unique", 0, "unique", unique_beside },
 };
 
 /* ---- A write ---- */
@@ -359,6 +376,8 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 	struct control c = { .b = ctx, .caller = caller, .why = why };
 	int err;
 
+	if (be_is_unique(text, len))
+		return unique(ctx, token, why);
 	if (len >= 3 && !memcmp(text, MARK, 3)) {
 		text += 3;
 		len -= 3;

@@ -106,7 +106,7 @@ static void drop_intent(struct coordinator *c, struct letter *l)
 
 void letters_forget(struct coordinator *c, struct coord_group *g, bool has_moved)
 {
-	static const struct be_why gone = { "the group was deleted" }, moved = { "" };
+	static const struct be_why gone = { .text = "the group was deleted" }, moved = { 0 };
 
 	LIST_FOREACH_SAFE(pos, tmp, &c->rejects) {
 		struct coord_wait *w = LIST_ENTRY(pos, struct coord_wait, link);

@@ -38,6 +38,8 @@ struct store;
 /* A sentence for /errors; filled by whoever refuses. */
 struct be_why {
 	char text[400];
+	/* Of a successful change of the metadata: a number that no other change has. */
+	uint64_t unique;
 };
 
 struct part_view {

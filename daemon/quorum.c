@@ -374,13 +374,13 @@ void quorum_on_proposed(struct metalog *m, const void *cmd, size_t len)
 
 static void answer(struct quorum *q, struct change *c, int err, const char *sentence)
 {
-	uint64_t token = c->token;
+	uint64_t token = c->token, index = c->index;
 	char text[SENTENCE_MAX];
 
 	snprintf(text, sizeof(text), "%s", sentence ? sentence : "");
 	change_free(c);
 	if (token)
-		q->o.answer(q->o.ctx, token, err, text);
+		q->o.answer(q->o.ctx, token, index, err, text);
 }
 
 /* One of this broker's own was applied: what came of it is kept until all others have it, too. */

@@ -156,6 +156,12 @@ struct be_perm {
 	uint32_t mode, uid, gid;
 };
 
+/* Whether a write to cluster/control is the command `unique`. Its reply is be_why.unique. */
+static inline bool be_is_unique(const char *text, size_t len)
+{
+	return (len == 6 || len == 7) && !memcmp(text, "unique\n", len);
+}
+
 struct backend {
 	void *ctx;
 	struct parts *parts;

@@ -310,6 +310,8 @@ static void done_change(struct fs *fs, struct parked *p, int err, const struct b
 		p->req = NULL;
 	} else {
 		p->req = NULL;
+		if (p->reply_fh)
+			text_reply_unique(fs, slots_find(&fs->files, p->reply_fh), why->unique);
 		if (p->is_write) {
 			fuse_reply_write(req, p->size);
 		} else if (p->flags) { /* a setattr: it answers with the attributes */

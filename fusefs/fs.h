@@ -243,6 +243,7 @@ struct parked {
 	bool syncs; /* a write to a group's file, by O_SYNC: then what it changed is made stable */
 	char name[NODE_NAME_MAX + 1];
 	uint64_t nodeid;
+	uint64_t reply_fh; /* the handle that reads the reply to `unique`; 0: none */
 	int32_t pid;
 	const struct be_group
 		*group; /* it waits until that one is deleted; not to be looked into */
@@ -538,6 +539,8 @@ void text_put(struct fs *fs, const struct handle *h);
 void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off);
 /* The position behind what it has of the text. */
 uint64_t text_end(const struct handle *h);
+/* Replaces the text by the reply to the command `unique`. h may be NULL or write-only. */
+void text_reply_unique(struct fs *fs, struct handle *h, uint64_t number);
 void text_close(struct handle *h);
 /* The length that stat shows. */
 uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid);

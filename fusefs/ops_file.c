@@ -364,6 +364,8 @@ static void write_control(struct fs *fs, fuse_req_t req, fuse_ino_t ino, struct 
 	p->is_write = true;
 	p->size = len;
 	p->nodeid = ino;
+	if (h->kind == NODE_CONTROL && be_is_unique(data, len))
+		p->reply_fh = h->fh;
 	token = (uint64_t)(uintptr_t)p;
 	fs_caller(req, &c);
 	if (h->kind == NODE_CONFIG)

@@ -177,6 +177,11 @@ uint64_t rdwr_text_pos(struct handle *h, size_t text_len, size_t size, uint64_t 
 	return pos;
 }
 
+void rdwr_rewind_text(struct handle *h)
+{
+	h->rdwr->given = 0;
+}
+
 void rdwr_wrote(struct handle *h, uint64_t off, size_t len, int flags)
 {
 	struct rdwr *rw = h->rdwr;

@@ -45,6 +45,8 @@ bool rdwr_has_answers(const struct handle *h);
 void rdwr_read_answers(fuse_req_t req, struct handle *h, size_t size, uint64_t off);
 /* Which position of a control file's text, of text_len bytes, a READ of up to size is about. */
 uint64_t rdwr_text_pos(struct handle *h, size_t text_len, size_t size, uint64_t off);
+/* The text was replaced: the next READ starts at its first byte. */
+void rdwr_rewind_text(struct handle *h);
 /* A WRITE came, at position off. Takes every handle; once more for the same WRITE does nothing. */
 void rdwr_wrote(struct handle *h, uint64_t off, size_t len, int flags);
 

@@ -143,7 +143,7 @@ static int find_faults(struct fs *fs, struct handle *h, const char *data, size_t
 
 	*ret = (struct fault){ 0 };
 	for (uint64_t i = 0; line_next(data, len, &l); i++) {
-		struct be_why why = { "the rest of a line that was refused" };
+		struct be_why why = { .text = "the rest of a line that was refused" };
 		int r = !i && is_rest ? h->producer->refused.err
 			: !i	      ? judge_first(fs, h, &l, &why)
 				      : judge(fs, h, l.data, l.len, l.is_whole, &why);

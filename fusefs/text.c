@@ -273,6 +273,17 @@ static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 	return !r;
 }
 
+void text_reply_unique(struct fs *fs, struct handle *h, uint64_t number)
+{
+	if (!h || !h->text)
+		return;
+	h->text->is_due = false;
+	buf_reset(&h->text->buf);
+	buf_printf(&h->text->buf, "number=%llu\n", (unsigned long long)number);
+	rdwr_rewind_text(h);
+	text_put(fs, h);
+}
+
 void text_close(struct handle *h)
 {
 	if (h->text)

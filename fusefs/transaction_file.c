@@ -250,7 +250,9 @@ static bool is_redone(fuse_req_t req, struct handle *h, size_t len)
 {
 	struct fs *fs = fs_of(req);
 	struct transaction_file *f = h->redone;
-	struct be_why why = { "the broker was restarted before it committed this: it is dropped" };
+	struct be_why why = {
+		.text = "the broker was restarted before it committed this: it is dropped"
+	};
 
 	if (!f || !f->unique || f->unique != relay_unique(fs, NULL))
 		return false;

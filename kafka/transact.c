@@ -2,6 +2,7 @@
  * The calls of transactional producers, and the numbers of all that are idempotent.
  */
 #include "kafka/groups.h"
+#include "kafka/idempotent_id.h"
 #include "kafka/transaction.h"
 
 void call_init_producer_id(struct call *q)
@@ -20,7 +21,7 @@ void call_init_producer_id(struct call *q)
 	if (transactional.text)
 		error = transaction_open(q, transactional, timeout_ms, id, &id);
 	else
-		id = transactions_next_idempotent_id(q->kafka->transactions);
+		error = idempotent_id_next(&q->kafka->mount, &id);
 	out_i32(q, 0);
 	out_error(q, error);
 	out_i64(q, error ? -1 : id);

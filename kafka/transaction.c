@@ -10,7 +10,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 /* The phase of a session's last transaction, as this gateway knows it.
@@ -50,29 +49,15 @@ struct transactions {
 	struct transaction *v[KAFKA_TRANSACTIONS_MAX]; /* owned */
 	unsigned cnt;
 	uint64_t calls;
-	uint64_t next_idempotent; /* daemon/base/producer_id.h */
 };
 
 struct transactions *transactions_new(void)
 {
 	struct transactions *all = calloc(1, sizeof(*all));
 
-	if (!all || getrandom(&all->next_idempotent, sizeof(all->next_idempotent), 0) < 0) {
-		free(all);
-		return NULL;
-	}
-	pthread_mutex_init(&all->lock, NULL);
+	if (all)
+		pthread_mutex_init(&all->lock, NULL);
 	return all;
-}
-
-int64_t transactions_next_idempotent_id(struct transactions *all)
-{
-	uint64_t number;
-
-	pthread_mutex_lock(&all->lock);
-	number = all->next_idempotent++;
-	pthread_mutex_unlock(&all->lock);
-	return PRODUCER_ID_IDEMPOTENT_MIN | (int64_t)(number & PRODUCER_ID_IDEMPOTENT_MASK);
 }
 
 static struct transaction *transaction_new(const char *id)

@@ -19,9 +19,6 @@
 struct transactions;
 struct transactions *transactions_new(void);
 void transactions_free(struct transactions *all);
-/* For a producer without a transactional id. As in Kafka, it always gets a new id, so that it
- * cannot claim another producer's. */
-int64_t transactions_next_idempotent_id(struct transactions *all);
 
 /* "ID@N" */
 #define SESSION_TEXT_LEN (TOPIC_TEXT_LEN + 24)

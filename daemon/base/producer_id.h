@@ -6,9 +6,11 @@
  *   2^62 and above   idempotent Kafka producers; a log has the epoch in bits 47 to 61
  *   [2^52, 2^53)     transactional Kafka producers, whose ids never reach a log
  *
- * A gateway counts the low 47 bits of idempotent ids up from a random start. That needs no quorum,
- * and a restored backup does not repeat ids. If G gateway runs hand out N ids in total, two of the
- * runs overlap with a probability of about G * N / 2^47.
+ * Idempotent ids must differ in their low 47 bits. A gateway reserves them in blocks of 2^16. The
+ * upper 31 bits are a number from `unique` in cluster/control: the index of a committed entry of
+ * the metadata log, plus an offset derived from the cluster id. A block therefore recurs only after
+ * 2^31 entries, and other clusters are unlikely to use it. A gateway starts at a random position in
+ * its block and wraps around, because a cluster restored from a backup repeats log indexes.
  *
  * The id of a transactional producer is the number of its session. The coordinator gives each
  * transactional id its own block of the range. The range ends at 2^53 so that every JSON parser
@@ -19,9 +21,10 @@
 
 #define PRODUCER_ID_IDEMPOTENT_MIN (1LL << 62)
 #define PRODUCER_ID_IDEMPOTENT_MASK ((1ULL << 47) - 1)
+#define PRODUCER_ID_IDEMPOTENT_BLOCK_BITS 16
 #define PRODUCER_ID_INTERNAL_MASK (PRODUCER_ID_IDEMPOTENT_MIN - 1)
 #define PRODUCER_ID_TRANSACTIONAL_MIN (1LL << 52)
-/* The block of an id is the id shifted right by this many bits. */
+/* The block of a transactional id is the id shifted right by this many bits. */
 #define PRODUCER_ID_BLOCK_BITS 24
 
 #endif

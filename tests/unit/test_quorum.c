@@ -32,7 +32,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, uint64_t to
 	f->refused_cnt += res->err != 0;
 }
 
-static void on_answer(void *ctx, uint64_t token, int err, const char *sentence)
+static void on_answer(void *ctx, uint64_t token, uint64_t index, int err, const char *sentence)
 {
 	struct fixture *f = ctx;
 
