@@ -3,6 +3,7 @@
 # `unique` in cluster/control, so they rise across mounts, users, crashes and failovers.
 import os
 import re
+from itertools import pairwise
 
 from clients import Kafka
 from kafka_wire import Connection, error_at, pack
@@ -42,7 +43,7 @@ def gateway_block(mount: str) -> int:
 
 
 def assert_rising(numbers: list[int]) -> None:
-    assert all(0 < (b - a) % BLOCK_CNT < 1000 for a, b in zip(numbers, numbers[1:])), numbers
+    assert all(0 < (b - a) % BLOCK_CNT < 1000 for a, b in pairwise(numbers)), numbers
 
 
 def single_broker(broker: Broker) -> int:
