@@ -616,6 +616,12 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 		c->may_be_ahead = true;
 		return 0;
 	}
+	/* A remote end can be an old high watermark, so it proves no loss. coord_check_far()
+	 * compares leader epochs instead, and this check runs again once reads are local. */
+	if (p->far && found->offset > end) {
+		c->may_be_ahead = true;
+		return 0;
+	}
 	/* The records are here, and not known to be committed; or no leader has lost any since, and
 	 * this broker does not know of all that there are. */
 	if (c->b->cluster && found->offset > end &&

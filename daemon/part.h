@@ -336,7 +336,7 @@ const struct part_view *part_view(struct be_partition *p);
 /* Whether they are known without opening the log for that. */
 bool part_has_ends(struct be_partition *p);
 /* Rises when a log that is elsewhere is known to have another leader than it had here so far: it
- * may have lost its end since. */
+ * may have lost its end since. It also rises when reads move from a local replica to the leader. */
 uint64_t parts_far_leaders(const struct parts *all);
 /* The leader epoch of a log that is elsewhere, which no record before its end is above; -1: it is
  * not known, or the log is here. */

@@ -760,6 +760,7 @@ int part_far_begin(struct be_partition *p, bool has_view)
 	far->viewed_ms = INT64_MIN / 2;
 	far->silent_ms = INT64_MIN;
 	p->far = far;
+	p->topic->all->far_leaders += has_view;
 	p->is_open = true;
 	p->first_offset = INT64_MAX;
 	return 0;

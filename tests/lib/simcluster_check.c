@@ -332,7 +332,7 @@ void simcluster_on_log(struct simcluster *c, enum log_level level, const char *t
 	if (strstr(text, "truncated from"))
 		count_truncated(c, text);
 	if (c->consumers && strstr(text, "lowered to"))
-		consumers_on_lowered(c, text);
+		simcluster_fail(c, "an offset is lowered although no records were lost: %s", text);
 	if (strstr(text, "this broker coordinates 1"))
 		c->seen.coordinated++;
 	if (strstr(text, "were being committed by the broker before"))

@@ -132,28 +132,6 @@ void consumers_claim(struct simcluster *c, uint64_t generation, unsigned partiti
 	c->seen.claimed++;
 }
 
-/* Nobody loses records here. But a broker without a copy goes by what others show, and that is less
- * than is committed while too few of them are left: then records are given again. */
-void consumers_on_lowered(struct simcluster *c, const char *text)
-{
-	const char *at = strstr(text, "of work "), *to = strstr(text, "lowered to ");
-	const struct fleet_broker *b = c->fleet.running;
-	struct broker *own = b->m.fs->be.ctx;
-	unsigned partition = at ? (unsigned)strtoul(at + 8, NULL, 10) : CONSUMED_PARTS;
-	struct consumed *part = consumed_of(c, partition);
-	int64_t off = strtoll(to + 11, NULL, 10);
-
-	if (!broker_topic_find(own, "work")->parts[partition]->far)
-		return;
-	part->committed = MIN(part->committed, off);
-	part->seeks++;
-	for (unsigned n = 0; n < part->cnt; n++)
-		part->is_given[n] = false;
-	for (int64_t i = 0; i < off; i++)
-		if (part->at[i])
-			part->is_given[part->at[i] - 1] = true;
-}
-
 /* Where reads commit, a record is lost with the answer to its read: what is left is that they have
  * been committed. */
 static bool is_consumed(const struct consumers *all, const struct consumed *part)

@@ -64,8 +64,6 @@ void consumers_fini(struct simcluster *c);
 void consumers_begin(struct simcluster *c);
 /* Nobody writes any more, and members have had all that was acknowledged. */
 bool consumers_are_done(struct simcluster *c);
-/* A coordinator has logged that an offset was committed beyond the end of its log. */
-void consumers_on_lowered(struct simcluster *c, const char *text);
 /* Prints how far it is. */
 void consumers_describe(const struct simcluster *c);
 /* What a line of `join` says, which a program has read. */

@@ -301,6 +301,89 @@ static void coordinator_with_a_lagging_replica(struct program *p)
 	UNTIL(p, script_coordinator(c) == own);
 }
 
+static bool has_committed(struct program *p, unsigned broker, const char *expected)
+{
+	char text[20];
+
+	p->b = &p->c->fleet.v[broker];
+	p->life = p->b->lives;
+	return !program_look(p, NODE_GROUPS, "g/offsets/in/0", 0, text, sizeof(text)) &&
+	       !strcmp(text, expected);
+}
+
+/* The broker stops replicating topics, but can still write the internal ones. */
+static void reach_disk_reserve(struct program *p, unsigned broker)
+{
+	simdisk_set_free(p->c->fleet.v[broker].sim, 5 * GIB);
+	p->c->full_until_us[broker] = INT64_MAX;
+	program_sleep(p, 200000);
+}
+
+/* A restarted leader that cannot commit reports an old high watermark. A new coordinator whose own
+ * replica is behind must not conclude from it that records were lost. */
+static void old_watermark_of_a_new_leader(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned first, next, leader;
+
+	script_make_topic(p, "in", 1);
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	first = script_coordinator(c);
+	next = script_another(c, first, script_leader(c, "in", 0));
+	leader = script_another(c, first, next);
+	reach_disk_reserve(p, next);
+	MUST(p, !program_open(p, &c->fleet.v[first], "in", "0", O_WRONLY));
+	MUST(p, !program_write(p, "one\ntwo\nthree\n", 14));
+	program_close(p);
+	p->number = first;
+	commit_three(p);
+	MUST(p, script_copy(c, "in", 0, next) == OLD_COPY);
+	simcluster_kill(c, first, false);
+	simcluster_kill(c, leader, false);
+	script_start(p, leader);
+	UNTIL(p, script_coordinator(c) == next && script_leader(c, "in", 0) == leader);
+	UNTIL(p, has_committed(p, next, "3\n") || has_committed(p, next, "0\n"));
+	WHILE_MS(p, 50, has_committed(p, next, "3\n"));
+	simcluster_fill(c, next, false);
+	script_start(p, first);
+	UNTIL(p, simcluster_is_whole(c) && has_committed(p, next, "3\n"));
+}
+
+/* The only in-sync replica has really lost its tail. The new coordinator lowers the offset when its
+ * own replica has caught up, although the log has no new records. */
+static void lost_tail_and_a_lagging_replica(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned first, next, leader;
+
+	script_make_topic(p, "out", 2);
+	script_make_topic(p, "in", 1);
+	MUST(p, !program_config(p, program_mount(p), "in", "min.insync.replicas=1\n"));
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	first = script_coordinator(c);
+	leader = script_leader(c, "in", 0);
+	next = script_another(c, first, leader);
+	MUST(p, first != leader);
+	reach_disk_reserve(p, first);
+	reach_disk_reserve(p, next);
+	MUST(p, !program_open(p, &c->fleet.v[leader], "in", "0", O_WRONLY));
+	MUST(p, !program_write(p, "one\ntwo\nthree\n", 14));
+	program_close(p);
+	p->number = first;
+	commit_three(p);
+	simdisk_set_fate(c->fleet.v[leader].sim, SIMDISK_LOSE);
+	simcluster_kill(c, leader, true);
+	UNTIL(p, script_leader(c, "in", 0) == c->cnt);
+	script_start(p, leader);
+	UNTIL(p, script_copy(c, "__consumer_offsets", 0, leader) == IN_SYNC);
+	simcluster_kill(c, first, false);
+	UNTIL(p, script_coordinator(c) == next);
+	simcluster_fill(c, next, false);
+	UNTIL(p, has_committed(p, next, "0\n"));
+	simcluster_fill(c, first, false);
+	script_start(p, first);
+}
+
 /* A mounted broker that catches up from a snapshot of the metadata learns which groups exist. */
 static void groups_in_a_snapshot(struct program *p)
 {
@@ -333,6 +416,8 @@ static const struct script all[] = {
 	SCRIPT(partition_that_is_away, 5),
 	SCRIPT(lost_end_that_nobody_tells, 5),
 	SCRIPT(coordinator_with_a_lagging_replica, 5),
+	SCRIPT(old_watermark_of_a_new_leader, 3),
+	SCRIPT(lost_tail_and_a_lagging_replica, 3),
 	SCRIPT(groups_in_a_snapshot, 3),
 };
 
