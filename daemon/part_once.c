@@ -17,8 +17,6 @@
 #define SEARCH_MIN 1000
 #define SEARCH_MAX_CLIENT 100000
 #define SEARCH_MAX_BROKER 10000000
-/* Expired senders are dropped whenever the log has grown by this many records. */
-#define EXPIRE_RECORDS 4096
 
 static int load(struct be_partition *p)
 {
@@ -239,7 +237,7 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 	PRE(p->has_sequences && b.cnt);
 	b.base_offset = p->log->next_offset - b.cnt;
 	PRE(b.base_offset >= t->offset);
-	if (t->offset / EXPIRE_RECORDS != p->log->next_offset / EXPIRE_RECORDS) {
+	if (sequences_is_expiry_due(t, p->log->next_offset)) {
 		struct sequences_expiry e = store_sequences_expiry(p->topic->all->store, p->log);
 
 		sequences_expire(t, &e);

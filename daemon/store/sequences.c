@@ -75,6 +75,17 @@ static bool is_expired(const struct sender *s, const void *expiry)
 	return s->used_ms < e->broker_ms && s->end <= e->broker_offset;
 }
 
+/* A scan visits every sender, so its interval grows with the table. A fixed long interval would
+ * let every partition collect thousands of finished transactions between scans. */
+bool sequences_is_expiry_due(const struct sequences *t, int64_t offset)
+{
+	int64_t records = 256;
+
+	while (records < t->cnt / 16)
+		records *= 2;
+	return t->offset / records != offset / records;
+}
+
 void sequences_expire(struct sequences *t, const struct sequences_expiry *e)
 {
 	drop_if(t, is_expired, e);

@@ -90,6 +90,8 @@ struct sender *sequences_find(const struct sequences *t, int64_t id);
 /* Applies a batch. Ignores batches that have no sender, or that the table already reflects.
  * Fails with -ENOMEM. */
 MUST_CHECK int sequences_put(struct sequences *t, const struct batch_head *h, int64_t used_ms);
+/* Whether to call sequences_expire() as the table advances to that offset. */
+bool sequences_is_expiry_due(const struct sequences *t, int64_t offset);
 void sequences_expire(struct sequences *t, const struct sequences_expiry *e);
 
 /* Compares cnt sequence numbers with the state of sender s, which may be NULL. */

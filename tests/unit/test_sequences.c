@@ -142,6 +142,19 @@ static void test_transactions_do_not_evict_a_client(void **state)
 	assert_int_equal(check(0, 1, 1), SEQUENCE_NEXT);
 }
 
+/* Each transaction is a new sender, of which the last 1,000 have not expired. */
+static void test_finished_transactions_do_not_accumulate(void **state)
+{
+	for (int64_t offset = 1; offset < 10000; offset++) {
+		if (sequences_is_expiry_due(&t, offset + 1))
+			sequences_expire(&t,
+					 &(struct sequences_expiry){ 0, offset, offset - 1000 });
+		t.offset = offset + 1;
+		put_as(SEQUENCE_BROKER, offset, 0, 1, offset);
+		assert_in_range(t.cnt, MIN(offset, (int64_t)1000), 1000 + 256);
+	}
+}
+
 static void test_a_follower_gets_the_senders_of_removed_records(void **state)
 {
 	struct sequences leader = { 0 };
@@ -183,6 +196,7 @@ int main(void)
 		CASE(test_a_hole_makes_a_gap_uncertain),
 		CASE(test_expiry),
 		CASE(test_transactions_do_not_evict_a_client),
+		CASE(test_finished_transactions_do_not_accumulate),
 		CASE(test_a_follower_gets_the_senders_of_removed_records),
 	};
 
