@@ -214,6 +214,8 @@ static void opening_recover(struct disk *d, void *arg)
 				   &o->report);
 	if (!o->err && !o->made && (!o->clean || rep->damaged || p->has_lost))
 		o->err = sequences_cut(d, p, p->next_offset);
+	if (!o->err && !rep->damaged)
+		plog_trim_preallocation(p);
 	/* The next append begins a segment. */
 	if (!o->err)
 		p->tail_missing |= !store_owns_tail(p);

@@ -362,5 +362,8 @@ MUST_CHECK int plog_flush_indexes(struct plog *p);
 unsigned plog_relieve(struct plog *p);
 /* Closes descriptors of segments that nobody used for a while; returns how many. */
 unsigned plog_close_idle(struct plog *p);
+/* Frees preallocated blocks of the active segment that are out of proportion to its length, as
+ * earlier releases left them. Call it after recovery and before the first append. Best effort. */
+void plog_trim_preallocation(struct plog *p);
 
 #endif

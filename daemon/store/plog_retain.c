@@ -6,6 +6,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* A file preallocates at most its own length. This much more is left alone: it covers large file
+ * system blocks and the space that the metadata log keeps for a full disk. */
+#define PREALLOCATION_SLACK (256 * KIB)
+
 static uint64_t segment_bytes(struct segment *seg)
 {
 	/* Lengths that cannot be had count nothing now, and are asked for again. */
@@ -206,4 +210,35 @@ unsigned plog_relieve(struct plog *p)
 		cnt += (unsigned)(open - (seg->meta_fd >= 0) - (seg->data_fd >= 0));
 	}
 	return cnt;
+}
+
+static int trim_file(struct segment *seg, enum segment_file file)
+{
+	struct disk *d = seg->plog->disk;
+	char path[SEGMENT_PATH_MAX];
+	struct disk_stat st;
+	int fd, r, close_err;
+
+	segment_path(seg, file, path);
+	r = disk_stat(d, path, &st);
+	if (r || st.blocks * 512 <= 2 * st.size + PREALLOCATION_SLACK)
+		return r;
+	r = disk_open(d, path, 0, &fd);
+	if (r)
+		return r;
+	/* The length stays the same, so no record changes and nothing needs a sync. */
+	r = disk_truncate(d, fd, st.size);
+	close_err = disk_close(d, fd);
+	return r ? r : close_err;
+}
+
+void plog_trim_preallocation(struct plog *p)
+{
+	struct segment *seg = plog_active(p);
+
+	if (!seg)
+		return;
+	seg->meta_alloc = seg->data_alloc = 0;
+	if (!trim_file(seg, SEGMENT_META))
+		(void)trim_file(seg, SEGMENT_DATA);
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # Disk use follows the data: small partitions stay small when they are synced, and appends stop
-# within one write of the disk reserve.
+# within one write of the disk reserve. Space that an earlier release preallocated is reclaimed.
 import glob
 import shutil
 
@@ -10,10 +10,26 @@ from t import *
 MIB = 1 << 20
 RESERVE = 16 * MIB
 DISK = CASE_DIR + "/disk"
+SETTINGS = ("--set", f"disk.reserve.bytes={RESERVE}", "--set", "disk.reserve.percent=0",
+            "--set", "journal.bytes=1048576")
 
 
 def free():
     return shutil.disk_usage(DISK).free
+
+
+def used_by_small():
+    return sum(os.stat(f).st_blocks * 512 for f in glob.glob(glob.escape(t.DATA) + "/small-*/*"))
+
+
+def preallocate_as_before(partitions):
+    """Earlier releases allocated 1 MiB past the end of both files."""
+    for i in partitions:
+        for suffix in ("data", "meta"):
+            (path,) = glob.glob(f"{glob.escape(t.DATA)}/small-{i}/*.{suffix}")
+            run("fallocate", "--keep-size", "--offset", str(os.path.getsize(path)), "--length",
+                str(MIB), path, cwd="/")
+    assert used_by_small() >= len(partitions) * 2 * MIB
 
 
 def fill(name, partitions, chunk, flags=0):
@@ -32,21 +48,26 @@ def fill(name, partitions, chunk, flags=0):
 if os.getuid():
     skip("mounting a small file system needs root")
 os.mkdir(DISK)
-run("mount", "-t", "tmpfs", "-o", "size=56m", "tmpfs", DISK, cwd="/")
+run("mount", "-t", "tmpfs", "-o", "size=72m", "tmpfs", DISK, cwd="/")
 t.DATA = DISK + "/data"
 allow_log("O_DIRECT")
 try:
-    with Broker("--set", f"disk.reserve.bytes={RESERVE}", "--set", "disk.reserve.percent=0",
-                "--set", "journal.bytes=1048576"):
+    with Broker(*SETTINGS):
+        wait_until(lambda: os.path.exists(t.DATA + "/journal"))
         make_topic("small", 50)
         for i in range(50):
             with opened(topic(f"small/{i}"), os.O_WRONLY) as fd:
                 for _ in range(3):
                     os.write(fd, b"line\n")
                     os.fsync(fd)
-        files = glob.glob(glob.escape(t.DATA) + "/small-*/*")
-        used = sum(os.stat(f).st_blocks * 512 for f in files)
-        assert used <= 50 * 16384, used
+        assert used_by_small() <= 50 * 16384, used_by_small()
+
+    used = used_by_small()
+    preallocate_as_before(range(10))
+    with Broker(*SETTINGS):
+        for i in range(10):
+            assert_eq(b"line\n" * 3, read(f"small/{i}"))
+        assert_eq(used, used_by_small(), "bytes allocated after a restart")
 
         fill("large", 1, b"x" * 999999 + b"\n")
         fill("wide", 8, b"x" * 65535 + b"\n")
