@@ -253,6 +253,16 @@ void call_commit_in_transaction(struct call *q)
 
 /* ---- OffsetFetch ---- */
 
+/* librdkafka does not retry OffsetFetch after COORDINATOR_NOT_AVAILABLE: the consumer keeps its
+ * partitions and never fetches them. Every client retries COORDINATOR_LOAD_IN_PROGRESS. */
+static int fetch_error(int err)
+{
+	int error = error_of_group(err);
+
+	return error == ERROR_COORDINATOR_NOT_AVAILABLE ? ERROR_COORDINATOR_LOAD_IN_PROGRESS
+							: error;
+}
+
 /* What is committed; offset -1: nothing. */
 static int read_offset(struct call *q, const char *group, const char *topic, int32_t partition,
 		       struct buf *text, int64_t *ret_offset, struct word *ret_metadata)
@@ -263,7 +273,7 @@ static int read_offset(struct call *q, const char *group, const char *topic, int
 
 	if (!mount_read(&q->kafka->mount, text, &r, "groups/%s/offsets/%s/%d", group, topic,
 			partition))
-		return r.err == ENOENT ? ERROR_NONE : error_of_group(r.err);
+		return r.err == ENOENT ? ERROR_NONE : fetch_error(r.err);
 	if (!text_line(text, &pos, &line) || !text_word(&line, &offset))
 		return ERROR_NONE;
 	*ret_offset = (int64_t)word_uint(offset);
@@ -304,7 +314,7 @@ static void list_offsets(const struct mount *m, const char *path, struct buf *ou
 		return;
 	buf_reset(out);
 	if (r.err != ENOENT)
-		*error = error_of_group(r.err);
+		*error = fetch_error(r.err);
 }
 
 /* All that the group has committed. One of Kafka's errors. */

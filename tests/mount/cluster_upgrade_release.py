@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # A cluster of release 29e0ce5 is upgraded under load, one process at a time: one broker by a clean
-# stop, one after kill -9, one by a reload. Gateways and a client-only mount follow. Nothing is lost,
-# duplicated or reordered, and the new leaders know the producers that wrote before the upgrade.
+# stop, one after kill -9, one by a reload. Gateways and a client-only mount follow. Nothing is
+# lost, duplicated or reordered, and the new leaders know the producers from before the upgrade.
 from openmetrics import read_metrics
 from three import *
 from clients import *

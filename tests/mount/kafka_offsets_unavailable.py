@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
-# If the group coordinator cannot be reached, OffsetFetch reports that for the whole request, which
-# clients retry. They pass an error of a single partition on to the application.
+# If the group coordinator cannot be reached, OffsetFetch fails as a whole with
+# COORDINATOR_LOAD_IN_PROGRESS, which every client retries. After COORDINATOR_NOT_AVAILABLE or an
+# error of a single partition, librdkafka keeps the assignment but never fetches those partitions.
 from three import *
 from clients import *
-from kafka_wire import NOT_AVAILABLE, array, error_at, pack
+from kafka_wire import array, error_at, pack
+
+LOAD_IN_PROGRESS = 14
 
 with Cluster("--set", "request.timeout.ms=1000") as cluster:
     os.mkdir(cluster[1].path("topics/t"))
@@ -17,4 +20,4 @@ with Cluster("--set", "request.timeout.ms=1000") as cluster:
         for node in cluster:
             if node is not survivor:
                 node.kill()
-        assert_eq(NOT_AVAILABLE, error_at(kafka.ask(9, 2, request), -2))
+        assert_eq(LOAD_IN_PROGRESS, error_at(kafka.ask(9, 2, request), -2))
