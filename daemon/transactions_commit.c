@@ -394,10 +394,9 @@ int txn_remove_all(struct transactions *all, struct txn_intent *i)
 	return remove_parts(all, i, is_any);
 }
 
-const struct be_why txn_unknown = {
-	"the other brokers have not taken it within request.timeout.ms: whether it counts is not "
-	"known"
-};
+const struct be_why txn_unknown = { .text = "the other brokers have not taken it within "
+					    "request.timeout.ms: whether it counts is not "
+					    "known" };
 
 void txn_answer(struct transactions *all, struct txn_intent *i, int err)
 {
