@@ -24,8 +24,8 @@ struct quorum_options {
 	/* A message of Raft to a peer; a change of the metadata to the controller. */
 	void (*send)(void *ctx, uint32_t node, const struct raft_message *m);
 	void (*propose)(void *ctx, uint32_t node, const void *cmd, size_t len);
-	/* What a change came to that metalog_propose() was given with this token. index: of its
-	 * entry in the log; 0: it was not seen there. */
+	/* The result of the change that metalog_propose() was given with this token. index is that
+	 * of its log entry, or 0 if this broker has not applied one. */
 	void (*answer)(void *ctx, uint64_t token, uint64_t index, int err, const char *sentence);
 	/* A snapshot has taken the place of the whole state. */
 	void (*replaced)(void *ctx);
