@@ -324,7 +324,7 @@ static int check_epoch(struct call *q, struct fetch *f, const struct wish *w)
 		return ERROR_NONE;
 	/* The client must be able to learn a later epoch from Metadata. */
 	p = find_status(q, f, w->tap);
-	if (p && p->epoch <= w->epoch)
+	if (p && p->state == TOPIC_ONLINE && p->epoch <= w->epoch)
 		return ERROR_NONE;
 	tap_reset(w->tap);
 	buf_reset(&w->tap->data);

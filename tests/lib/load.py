@@ -85,9 +85,8 @@ class Load:
                     logs[name, p] = f.read().split()
         return logs
 
-    def finish(self, may_rewind=False):
-        """Call it when the cluster is healthy. Prints a summary. may_rewind allows a consumer to
-        read records again without a rebalance."""
+    def finish(self):
+        """Call it when the cluster is healthy. Prints a summary."""
         for client in self.of("idempotent", "transactional", "writer"):
             client.finish()
         self.logs = self.read_logs(self.mount)
@@ -99,9 +98,9 @@ class Load:
         self.check_order()
         acked = sum(self.check_acks(c) for c in self.of("idempotent", "writer"))
         outcomes = self.check_transactions()
-        self.check_consumers(may_rewind)
+        rewinds = self.check_consumers()
         print(f"{sum(map(len, self.logs.values()))} records, {acked} acknowledged offsets, "
-              f"transactions: {dict(outcomes)}", flush=True)
+              f"transactions: {dict(outcomes)}, {rewinds} rewinds to an epoch's start", flush=True)
 
     def has_read_ends(self, team):
         pause(0.5)
@@ -155,7 +154,13 @@ class Load:
         assert_eq({}, dict(visible), "records of unknown transactions")
         return outcomes
 
-    def check_consumers(self, may_rewind):
+    def check_consumers(self):
+        """Consumers read every record in order, and only once between rebalances. The exception is
+        a race in librdkafka: if a fetch completes while it validates its position after a failover,
+        it returns to the first record of the new leader epoch. Returns how often that happened."""
+        epochs = {(e[1], int(e[2]), int(e[3])): e[5] for c in self.of("assigned")
+                  for e in c.events()}
+        rewinds = 0
         seen = {role: collections.defaultdict(set) for role in ("assigned", "member")}
         for client in self.of(*seen):
             expected = {}
@@ -164,11 +169,14 @@ class Load:
                     expected = {}
                     continue
                 where, offset = (event[1], int(event[2])), int(event[3])
-                assert_eq(self.logs[where][offset:offset + 1], event[4:], f"{where}@{offset}")
-                if not may_rewind or offset > expected.get(where, offset):
+                assert_eq(self.logs[where][offset:offset + 1], event[4:5], f"{where}@{offset}")
+                if 0 < offset < expected.get(where, 0) and epochs[*where, offset - 1] != event[5]:
+                    rewinds += 1
+                else:
                     assert_eq(expected.get(where, offset), offset, f"{client.name} in {where}")
                 expected[where] = offset + 1
                 seen[client.role][where].add(offset)
         for role, offsets in seen.items():
             for where, log in self.logs.items():
                 assert_eq(len(log), len(offsets[where]), f"records of {where} read by {role}")
+        return rewinds

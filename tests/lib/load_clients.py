@@ -108,7 +108,8 @@ def consume(consumer):
             if m.error():
                 print(m.error(), flush=True)
             else:
-                note("read", m.topic(), m.partition(), m.offset(), m.value().decode())
+                note("read", m.topic(), m.partition(), m.offset(), m.value().decode(),
+                     m.leader_epoch())
     consumer.close()
 
 

@@ -79,8 +79,7 @@ with cluster, mount, contextlib.ExitStack() as stack:
     assert_eq([(0, 2), (0, 32), (OUT_OF_ORDER, -1)],
               [gateways[cluster[2]].produce(b"idle", batch)[0]
                for batch in (idle_batches[1], numbered(32), numbered(40))])
-    # The old gateway can make librdkafka believe that a log was truncated.
-    load.finish(may_rewind=True)
+    load.finish()
     for each in (*cluster, mount):
         assert load.read_logs(each.mnt) == load.logs, f"mount {each.number} shows other records"
 for each in cluster:
