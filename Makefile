@@ -25,108 +25,108 @@ CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
 
-base_SRC := daemon/base/assert.c daemon/base/buf.c daemon/base/fund.c daemon/base/hash.c \
-	daemon/base/log.c daemon/base/name.c daemon/base/rfc3339.c daemon/base/sentence.c \
-	daemon/base/serials.c daemon/base/stopwatch.c daemon/base/utf8.c
-store_SRC := daemon/store/record.c daemon/store/record_wire.c daemon/store/json.c \
-	daemon/store/json_text.c daemon/store/json_tree.c \
-	daemon/store/json_time.c daemon/store/disk.c daemon/store/format.c daemon/store/debt.c \
-	daemon/store/index.c daemon/store/segment.c daemon/store/plog.c daemon/store/plog_owed.c \
-	daemon/store/plog_scan.c daemon/store/damage.c daemon/store/plog_read.c \
-	daemon/store/plog_find.c daemon/store/plog_time.c daemon/store/plog_retain.c \
-	daemon/store/plog_open.c daemon/store/plog_clean.c daemon/store/plog_copy.c \
-	daemon/store/plog_epoch.c daemon/store/plog_truncate.c daemon/store/copy.c \
-	daemon/store/clean.c daemon/store/pack.c daemon/store/segment_pack.c daemon/store/scrub.c \
-	daemon/store/packing.c daemon/store/scrubbing.c daemon/store/plog_mend.c \
-	daemon/store/mending.c daemon/store/rewrite.c daemon/store/cleaner.c \
-	daemon/store/cleaning.c daemon/store/journal.c \
-	daemon/store/checkpoint.c daemon/store/texts.c daemon/store/files.c \
-	daemon/store/recovery.c daemon/store/recovery_debts.c daemon/store/kept.c \
-	daemon/store/sync.c \
-	daemon/store/journaling.c daemon/store/retention.c daemon/store/upkeep.c \
-	daemon/store/snapshot.c daemon/store/delete.c daemon/store/unopened.c \
-	daemon/store/sequences.c daemon/store/sequences_log.c daemon/store/sequences_job.c \
-	daemon/store/opening.c daemon/store/store.c daemon/store/overlay.c
-part_SRC := daemon/part.c daemon/part_read.c daemon/part_once.c daemon/part_replica.c \
-	daemon/part_feed.c daemon/part_sure.c \
-	daemon/part_source.c daemon/part_send.c daemon/part_lead.c \
-	daemon/part_trim.c daemon/part_kept.c daemon/part_far.c daemon/part_look.c \
-	daemon/part_mend.c
-io_SRC := daemon/io/disk.c daemon/io/ring.c daemon/io/pool.c daemon/io/own.c
-net_SRC := daemon/net/frame.c daemon/net/address.c daemon/net/tls.c daemon/net/cert.c \
-	daemon/net/conn.c daemon/net/tcp_contact.c daemon/net/tcp.c
-raft_SRC := raft/setting.c raft/topic_config.c raft/group_config.c raft/catalog.c \
-	raft/metadata_cmd.c raft/metadata.c raft/metadata_check.c raft/metadata_forwarder.c \
-	raft/metadata_replica.c raft/metadata_rescue.c raft/metadata_snapshot.c raft/raft.c \
-	raft/raft_lead.c raft/raft_feed.c raft/raft_log.c raft/metadata_place.c \
-	raft/metadata_jobs.c raft/metadata_subject.c
-replication_SRC := replication/replica.c replication/producer.c
-groups_SRC := daemon/groups/assign.c daemon/groups/assign_sticky.c daemon/groups/assign_flow.c \
-	daemon/groups/group_table.c daemon/groups/group_subs.c daemon/groups/group_shares.c \
-	daemon/groups/group_members.c daemon/groups/group_settle.c daemon/groups/group_offsets.c \
-	daemon/groups/group.c daemon/groups/group_record.c daemon/groups/pattern.c \
-	daemon/groups/request.c
-schema_SRC := daemon/schema/decimal.c daemon/schema/uri.c daemon/schema/json_schema.c \
-	daemon/schema/json_schema_check.c daemon/schema/json_schema_value.c \
-	daemon/schema/json_schema_covers.c daemon/schema/avro.c \
-	daemon/schema/avro_value.c daemon/schema/avro_reads.c daemon/schema/schema.c
+base_SRC := base/assert.c base/buf.c base/fund.c base/hash.c \
+	base/log.c base/name.c base/rfc3339.c base/sentence.c \
+	base/serials.c base/stopwatch.c base/utf8.c base/pattern.c
+store_SRC := record/record.c record/record_wire.c record/json.c \
+	record/json_text.c record/json_tree.c \
+	record/json_time.c store/disk/disk.c record/format.c store/log/debt.c \
+	store/log/index.c store/log/segment.c store/log/plog.c store/log/plog_owed.c \
+	store/log/plog_scan.c store/log/damage.c store/log/plog_read.c \
+	store/log/plog_find.c store/log/plog_time.c store/log/plog_retain.c \
+	store/log/plog_open.c store/log/plog_clean.c store/plog_copy.c \
+	store/plog_epoch.c store/plog_truncate.c store/copy.c \
+	store/log/clean.c store/log/pack.c store/log/segment_pack.c store/log/scrub.c \
+	store/packing.c store/scrubbing.c store/plog_repair.c \
+	store/repair.c store/log/rewrite.c store/log/cleaner.c \
+	store/cleaning.c store/journal.c \
+	store/checkpoint.c store/texts.c store/files.c \
+	store/recovery.c store/recovery_debts.c store/kept.c \
+	store/sync.c \
+	store/journaling.c store/retention.c store/upkeep.c \
+	store/snapshot.c store/delete.c store/unopened.c \
+	store/sequences.c store/sequences_log.c store/sequences_job.c \
+	store/opening.c store/store.c store/disk/overlay.c
+part_SRC := replication/part.c replication/part_read.c replication/part_dedup.c replication/part_replica.c \
+	replication/part_fetch_serve.c replication/part_read_barrier.c \
+	replication/part_source.c replication/part_append_send.c replication/part_append_serve.c \
+	replication/part_trim.c replication/part_watermarks.c replication/part_remote_read.c replication/part_remote_serve.c \
+	replication/part_repair.c
+io_SRC := io/disk.c io/ring.c io/pool.c io/own.c
+net_SRC := net/frame.c net/address.c net/tls.c net/cert.c \
+	net/conn.c net/tcp_contact.c net/tcp.c
+raft_SRC := metadata/setting.c metadata/topic_config.c metadata/group_config.c metadata/catalog.c \
+	metadata/metadata_cmd.c metadata/metadata.c metadata/metadata_check.c metadata/metadata_forwarder.c \
+	metadata/metadata_replica.c metadata/metadata_rescue.c metadata/metadata_snapshot.c raft/raft.c \
+	raft/raft_lead.c raft/raft_feed.c raft/raft_log.c metadata/metadata_placement.c \
+	metadata/metadata_jobs.c metadata/metadata_subject.c
+replication_SRC := replication/core/replica.c daemon/producers/producer.c
+groups_SRC := groups/assign.c groups/assign_sticky.c groups/assign_flow.c \
+	groups/group_table.c groups/group_subs.c groups/group_shares.c \
+	groups/group_members.c groups/group_settle.c groups/group_offsets.c \
+	groups/group.c groups/group_record.c \
+	groups/request.c
+schema_SRC := schema/decimal.c schema/uri.c schema/json_schema.c \
+	schema/json_schema_check.c schema/json_schema_value.c \
+	schema/json_schema_covers.c schema/avro.c \
+	schema/avro_value.c schema/avro_reads.c schema/schema.c
 fusefs_SRC := fusefs/errors.c fusefs/lock.c fusefs/slots.c fusefs/view.c fusefs/node.c \
-	fusefs/handle.c fusefs/fs.c fusefs/redo.c fusefs/produce.c fusefs/batch.c fusefs/refused.c \
-	fusefs/relay.c fusefs/resume.c fusefs/window_kept.c fusefs/member_kept.c \
-	fusefs/partition.c fusefs/rdwr.c fusefs/answer.c fusefs/consume.c fusefs/waiting.c \
-	fusefs/window.c fusefs/producer_file.c fusefs/transaction_file.c \
-	fusefs/transaction_names.c fusefs/schema_file.c \
-	fusefs/window_wire.c fusefs/attr.c \
-	fusefs/text.c fusefs/ops_name.c fusefs/ops_dir.c fusefs/ops_file.c fusefs/group_names.c \
-	fusefs/group_files.c fusefs/member.c fusefs/member_span.c fusefs/member_lines.c \
-	fusefs/member_window.c fusefs/remote.c fusefs/remote_ops.c \
-	fusefs/remote_transaction.c fusefs/guest.c \
+	fusefs/handle.c fusefs/fs.c fusefs/redo.c fusefs/write/produce.c fusefs/write/batch.c fusefs/write/refused.c \
+	fusefs/restart/relay.c fusefs/restart/resume.c fusefs/restart/window_restart.c fusefs/restart/member_restart.c \
+	fusefs/write/partition.c fusefs/write/rdwr.c fusefs/read/answer.c fusefs/read/consume.c fusefs/read/waiting.c \
+	fusefs/read/window.c fusefs/write/producer_file.c fusefs/transactions/transaction_file.c \
+	fusefs/transactions/transaction_names.c fusefs/write/schema_file.c \
+	fusefs/read/window_wire.c fusefs/attr.c \
+	fusefs/read/text.c fusefs/ops_name.c fusefs/ops_dir.c fusefs/ops_file.c fusefs/groups/group_names.c \
+	fusefs/groups/group_files.c fusefs/groups/member.c fusefs/groups/member_span.c fusefs/groups/member_lines.c \
+	fusefs/groups/member_window.c fusefs/forward/remote.c fusefs/forward/remote_ops.c \
+	fusefs/forward/remote_transaction.c fusefs/forward/guest.c \
 	fusefs/session.c
-daemon_SRC := daemon/config.c daemon/covered.c daemon/options.c daemon/metalog.c daemon/quorum.c \
-	daemon/wire.c daemon/cluster.c daemon/cluster_lead.c \
-	daemon/cluster_find.c daemon/cluster_places.c daemon/cluster_parts.c \
-	daemon/cluster_groups.c daemon/cluster_mounts.c daemon/cluster_metrics.c \
-	daemon/cluster_links.c daemon/cluster_rejoin.c daemon/kafka_place.c \
-	daemon/broker.c daemon/broker_topics.c daemon/control.c daemon/control_create.c \
-	daemon/control_elect.c daemon/control_jobs.c \
-	daemon/coordinator.c daemon/coordinator_access.c daemon/coordinator_begin.c \
-	daemon/coordinator_damage.c daemon/coordinator_kept.c \
-	daemon/coordinator_log.c daemon/coordinator_member.c \
-	daemon/coordinator_offset.c daemon/coordinator_place.c daemon/coordinator_letter.c \
-	daemon/coordinator_text.c daemon/coordinator_metrics.c daemon/broker_text.c \
-	daemon/metrics.c daemon/counters.c \
-	daemon/notify.c daemon/reload.c daemon/round.c daemon/supervisor.c \
-	daemon/loop.c daemon/walk.c daemon/offline.c daemon/producers.c daemon/producers_log.c \
-	daemon/transactions.c daemon/transactions_commit.c daemon/transactions_load.c \
-	daemon/transactions_record.c \
-	daemon/transactions_sequence.c daemon/schemas.c daemon/producers_owner.c \
-	daemon/producers_json.c daemon/producers_refused.c \
-	daemon/transactions_kept.c daemon/transactions_owner.c \
-	daemon/verify.c daemon/verify_segment.c daemon/verify_files.c daemon/dump.c \
-	daemon/rescue.c daemon/top.c \
-	daemon/bench.c daemon/cert.c daemon/mount.c daemon/beside.c
+daemon_SRC := daemon/config/config.c daemon/covered.c daemon/config/options.c daemon/metalog/metalog.c daemon/metalog/quorum.c \
+	daemon/cluster/wire.c daemon/cluster/cluster.c daemon/cluster/cluster_controller.c \
+	daemon/cluster/cluster_bootstrap.c daemon/cluster/cluster_addresses.c daemon/cluster/cluster_parts.c \
+	daemon/cluster/cluster_forward.c daemon/cluster/cluster_mounts.c daemon/cluster/cluster_metrics.c \
+	daemon/cluster/cluster_links.c daemon/cluster/cluster_rejoin.c daemon/cluster/cluster_kafka_address.c \
+	daemon/broker/broker.c daemon/broker/broker_topics.c daemon/broker/control.c daemon/broker/control_create.c \
+	daemon/broker/control_elect.c daemon/broker/control_jobs.c \
+	daemon/coordinator/coordinator.c daemon/coordinator/coordinator_access.c daemon/coordinator/coordinator_begin.c \
+	daemon/coordinator/coordinator_damage.c daemon/coordinator/coordinator_acks.c \
+	daemon/coordinator/coordinator_log.c daemon/coordinator/coordinator_member.c \
+	daemon/coordinator/coordinator_offset.c daemon/coordinator/coordinator_failover.c daemon/coordinator/coordinator_letter.c \
+	daemon/coordinator/coordinator_text.c daemon/coordinator/coordinator_metrics.c daemon/broker/broker_text.c \
+	daemon/broker/metrics.c daemon/broker/counters.c \
+	daemon/notify.c daemon/commands/reload.c daemon/round.c daemon/supervisor.c \
+	daemon/loop.c daemon/offline/walk.c daemon/offline/offline.c daemon/producers/producers.c daemon/producers/producers_log.c \
+	daemon/transactions/transactions.c daemon/transactions/transactions_commit.c daemon/transactions/transactions_load.c \
+	daemon/transactions/transactions_record.c \
+	daemon/transactions/transactions_sequence.c daemon/broker/schemas.c daemon/producers/producers_owner.c \
+	daemon/producers/producers_json.c daemon/producers/producers_refused.c \
+	daemon/transactions/transactions_buffer.c daemon/transactions/transactions_owner.c \
+	daemon/offline/verify.c daemon/offline/verify_segment.c daemon/offline/verify_files.c daemon/offline/dump.c \
+	daemon/offline/rescue.c daemon/commands/top.c \
+	daemon/commands/bench.c daemon/commands/cert.c daemon/mount.c daemon/commands/gateway.c
 main_SRC := daemon/main.c
 # What programs beside the broker share: the mount as they use it.
-client_SRC := client/address.c client/mount.c client/program.c client/refusal.c client/scan.c \
-	client/text.c client/user.c
+client_SRC := gateway/client/address.c gateway/client/mount.c gateway/client/program.c gateway/client/refusal.c gateway/client/scan.c \
+	gateway/client/text.c gateway/client/user.c
 # A program of its own, topicfs-http: the broker does not load the libraries that it needs.
-http_SRC := http/message.c http/offsets.c http/feed.c http/append.c \
-	http/member.c http/follow.c http/publish.c http/producer.c \
-	http/consume.c http/topic.c http/group.c http/group_change.c http/cluster.c \
-	http/errors.c http/registry.c http/registry_change.c \
-	http/route.c http/guard.c http/encoding.c http/conns.c http/asset.c http/server.c
-http_main_SRC := http/main.c
+http_SRC := gateway/http/message.c gateway/http/offsets.c gateway/http/feed.c gateway/http/append.c \
+	gateway/http/member.c gateway/http/follow.c gateway/http/publish.c gateway/http/producer.c \
+	gateway/http/consume.c gateway/http/topic.c gateway/http/group.c gateway/http/group_change.c gateway/http/cluster.c \
+	gateway/http/errors.c gateway/http/registry.c gateway/http/registry_change.c \
+	gateway/http/route.c gateway/http/guard.c gateway/http/encoding.c gateway/http/conns.c gateway/http/asset.c gateway/http/server.c
+http_main_SRC := gateway/http/main.c
 # The same for topicfs-kafka.
-kafka_SRC := kafka/error.c kafka/call.c kafka/tap.c kafka/topic.c kafka/metadata.c \
-	kafka/offsets.c kafka/fetch.c kafka/unpack.c kafka/produce.c \
-	kafka/group.c kafka/groups.c kafka/claim.c kafka/nodes.c kafka/member.c kafka/commit.c \
-	kafka/admin.c kafka/describe.c kafka/login.c kafka/link.c kafka/server.c \
-	kafka/subscriber.c kafka/heartbeat.c kafka/transaction.c \
-	kafka/transact.c kafka/idempotent_id.c
-kafka_main_SRC := kafka/main.c
-http_FILES := http/openapi.json http/console/index.html http/console/style.css \
-	http/console/icon.svg \
-	$(patsubst %,http/console/%.js,api browse chart dialog dom ends format group groups json \
+kafka_SRC := gateway/kafka/error.c gateway/kafka/call.c gateway/kafka/tap.c gateway/kafka/topic.c gateway/kafka/metadata.c \
+	gateway/kafka/offsets.c gateway/kafka/fetch.c gateway/kafka/unpack.c gateway/kafka/produce.c \
+	gateway/kafka/group.c gateway/kafka/groups.c gateway/kafka/claim.c gateway/kafka/nodes.c gateway/kafka/member.c gateway/kafka/commit.c \
+	gateway/kafka/admin.c gateway/kafka/describe.c gateway/kafka/login.c gateway/kafka/link.c gateway/kafka/server.c \
+	gateway/kafka/subscriber.c gateway/kafka/heartbeat.c gateway/kafka/transaction.c \
+	gateway/kafka/transact.c gateway/kafka/idempotent_id.c
+kafka_main_SRC := gateway/kafka/main.c
+http_FILES := gateway/http/openapi.json gateway/http/console/index.html gateway/http/console/style.css \
+	gateway/http/console/icon.svg \
+	$(patsubst %,gateway/http/console/%.js,api browse chart dialog dom ends format group groups json \
 	letters main overview publish record records redrive samples search searchform \
 	settings tabs topic topics value)
 
@@ -188,8 +188,8 @@ fuzz_TESTS := tests/fuzz/batch.c tests/fuzz/broker_config.c tests/fuzz/checkpoin
 	tests/fuzz/sequences.c \
 	tests/fuzz/topic_config.c tests/fuzz/unpack.c tests/fuzz/view.c tests/fuzz/wire.c
 # The decoders of layers of which fuzzers need nothing else: clang takes long over each file.
-fuzz_SRC := daemon/config.c daemon/wire.c fusefs/view.c http/message.c \
-	daemon/net/frame.c replication/producer.c
+fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/http/message.c \
+	net/frame.c daemon/producers/producer.c
 # Several whole brokers.
 cluster_TESTS := tests/sim/cluster.c tests/sim/cluster_net.c tests/sim/cluster_fleet.c \
 	tests/sim/known.c tests/sim/growth.c tests/sim/exactly_once.c \
@@ -201,7 +201,7 @@ testlib_SRC := tests/lib/simdisk.c tests/lib/simdisk_crash.c tests/lib/simdisk_f
 	tests/lib/fuzz.c tests/lib/part.c tests/lib/seeds.c tests/lib/tracedisk.c
 # Large blocks are used again where the sanitizer would map them anew (tests/lib/blockpool.h).
 pool_SRC := tests/lib/blockpool.c
-# What stands in for daemon/io and the kernel under a whole broker.
+# What stands in for io/ and the kernel under a whole broker.
 simworld_SRC := tests/lib/simmount.c tests/lib/simworld.c tests/lib/simworld_check.c \
 	tests/lib/simworld_group.c tests/lib/simworld_kept.c tests/lib/simmemory.c
 # Several brokers and the network between them.
@@ -250,14 +250,14 @@ daemon_NEEDS := daemon fusefs part schema groups replication raft net io store b
 client_NEEDS := client store base
 http_NEEDS := http client store base
 kafka_NEEDS := kafka client store base
-base_LIBS := -lxxhash -lisal
+base_LIBS := -lxxhash -lisal -lpcre2-8
 store_LIBS := -lyajl -lzstd
 part_LIBS :=
 io_LIBS := -luring -lpthread
 net_LIBS := -lssl -lcrypto
 raft_LIBS :=
 replication_LIBS :=
-groups_LIBS := -lpcre2-8
+groups_LIBS :=
 schema_LIBS :=
 fusefs_LIBS := -lfuse3
 daemon_LIBS :=
@@ -363,7 +363,7 @@ $(B)/topicfs: $(call obj,$(main_SRC)) $(call archives,daemon)
 
 $(B)/topicfs-http: $(call obj,$(http_main_SRC)) $(call archives,http)
 	$(CC) $(LDFLAGS) -o $@ $^ $(call libs,http)
-$(B)/http/asset.o: $(http_FILES)
+$(B)/gateway/http/asset.o: $(http_FILES)
 
 $(B)/topicfs-kafka: $(call obj,$(kafka_main_SRC)) $(call archives,kafka)
 	$(CC) $(LDFLAGS) -o $@ $^ $(call libs,kafka)

@@ -1,6 +1,6 @@
 #include "daemon/covered.h"
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <dirent.h>
 #include <fcntl.h>

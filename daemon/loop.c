@@ -5,19 +5,19 @@
  * little while requests keep coming (FUSE.md: one thread that spins a little beats many that
  * sleep), and sleeps in poll on the mount, the disk's finished requests, and signals.
  */
-#include "daemon/cluster.h"
+#include "daemon/cluster/cluster.h"
 #include "daemon/covered.h"
-#include "daemon/io/disk.h"
 #include "daemon/notify.h"
-#include "daemon/producers.h"
+#include "daemon/producers/producers.h"
 #include "daemon/round.h"
 #include "daemon/supervisor.h"
-#include "fusefs/member.h"
-#include "fusefs/relay.h"
-#include "fusefs/remote.h"
+#include "fusefs/forward/remote.h"
+#include "fusefs/groups/member.h"
+#include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "io/disk.h"
 
-#include "daemon/base/log.h"
+#include "base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,11 +3,11 @@
  * keeps no partition (cluster_mounts.c). What that writes all the same, the metadata log and some
  * small files, is in memory and ends with the process.
  */
-#include "daemon/base/log.h"
-#include "daemon/commands.h"
-#include "daemon/net/net.h"
-#include "daemon/net/tls.h"
+#include "base/log.h"
+#include "daemon/config/commands.h"
 #include "daemon/supervisor.h"
+#include "net/net.h"
+#include "net/tls.h"
 
 #include <errno.h>
 #include <ftw.h>

@@ -1,6 +1,6 @@
 #include "daemon/notify.h"
 
-#include "daemon/base/log.h"
+#include "base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

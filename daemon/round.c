@@ -1,6 +1,6 @@
 #include "daemon/round.h"
-#include "daemon/cluster.h"
-#include "daemon/coordinator.h"
+#include "daemon/cluster/cluster.h"
+#include "daemon/coordinator/coordinator.h"
 
 void round_tick(struct round *r)
 {

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_DAEMON_ROUND_H
 #define TOPICFS_DAEMON_ROUND_H
 
-#include "daemon/broker.h"
+#include "daemon/broker/broker.h"
 
 /* Requests that are handled before the disk and the clock are looked at again. */
 #define ROUND_BURST 64

@@ -1,9 +1,9 @@
 #include "daemon/supervisor.h"
 
-#include "daemon/base/hash.h"
-#include "daemon/base/log.h"
+#include "base/hash.h"
+#include "base/log.h"
 #include "daemon/notify.h"
-#include "fusefs/relay.h"
+#include "fusefs/restart/relay.h"
 
 #include <errno.h>
 #include <fcntl.h>

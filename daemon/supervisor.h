@@ -1,8 +1,8 @@
 /*
  * `topicfs broker` is two processes: this one, which is small and does nothing but hold the mount
- * and the memory of fusefs/relay.h, and the broker itself, its child. When the child ends without
- * being asked to, or to make room for a newer binary, the next one goes on with both, and programs
- * notice a pause at most.
+ * and the memory of fusefs/restart/relay.h, and the broker itself, its child. When the child ends
+ * without being asked to, or to make room for a newer binary, the next one goes on with both, and
+ * programs notice a pause at most.
  *
  *   SIGTERM, SIGINT, SIGHUP   are passed on; the child's end is the end, with its exit status
  *   the child is killed       the next one
@@ -15,7 +15,7 @@
 #ifndef TOPICFS_DAEMON_SUPERVISOR_H
 #define TOPICFS_DAEMON_SUPERVISOR_H
 
-#include "daemon/commands.h"
+#include "daemon/config/commands.h"
 
 /* Of a broker that leaves its mount to the next one. Only the supervisor sees it. */
 #define EXIT_LEAVES 78

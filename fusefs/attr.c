@@ -1,10 +1,10 @@
 /*
  * Attributes: whose a file is, who may use it, its size and times.
  */
-#include "fusefs/group.h"
-#include "fusefs/producer_file.h"
-#include "fusefs/schema_file.h"
-#include "fusefs/transaction_file.h"
+#include "fusefs/groups/group.h"
+#include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/producer_file.h"
+#include "fusefs/write/schema_file.h"
 
 static bool is_dir(enum node_kind kind)
 {

@@ -1,6 +1,6 @@
 /*
- * What the mount asks of the broker. The composition root (daemon/broker.c) fills the table; fusefs
- * never includes raft or replication.
+ * What the mount asks of the broker. The composition root (daemon/broker/broker.c) fills the table;
+ * fusefs never includes raft or replication.
  *
  * Everything runs on the one thread that owns the mount. A change that cannot be answered at once
  * returns -EINPROGRESS and is answered later through fs_on_done() with the token that was given.
@@ -11,8 +11,8 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_H
 #define TOPICFS_FUSEFS_BACKEND_H
 
-#include "daemon/base/limits.h"
-#include "daemon/part.h"
+#include "base/limits.h"
+#include "replication/part.h"
 
 struct be_caller {
 	uint32_t uid, gid;
@@ -268,7 +268,7 @@ struct backend {
 	/* timeout_ms 0: the default. */
 	int (*transaction_begin)(void *ctx, struct be_transaction *s, int64_t timeout_ms,
 				 struct be_why *why);
-	/* Later sessions of the id get numbers that no other id has: daemon/base/producer_id.h. */
+	/* Later sessions of the id get numbers that no other id has: base/producer_id.h. */
 	int (*transaction_reserve)(void *ctx, struct be_transaction *s, struct be_why *why);
 	/* Of the present transaction. by_other: not by the program whose it is, which is told. */
 	int (*transaction_abort)(void *ctx, struct be_transaction *t, const struct be_caller *c,

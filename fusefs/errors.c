@@ -1,8 +1,8 @@
 #include "fusefs/errors.h"
 
-#include "daemon/base/log.h"
-#include "daemon/base/rfc3339.h"
-#include "daemon/base/utf8.h"
+#include "base/log.h"
+#include "base/rfc3339.h"
+#include "base/utf8.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

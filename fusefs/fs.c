@@ -1,12 +1,12 @@
-#include "fusefs/group.h"
-#include "fusefs/member.h"
-#include "fusefs/produce.h"
-#include "fusefs/rdwr.h"
-#include "fusefs/relay.h"
-#include "fusefs/remote.h"
+#include "fusefs/forward/remote.h"
+#include "fusefs/groups/group.h"
+#include "fusefs/groups/member.h"
+#include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "fusefs/write/produce.h"
+#include "fusefs/write/rdwr.h"
 
-#include "daemon/base/log.h"
+#include "base/log.h"
 
 #include <errno.h>
 #include <stdarg.h>

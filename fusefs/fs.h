@@ -25,7 +25,7 @@
 #include "fusefs/slots.h"
 #include "fusefs/view.h"
 
-#include "daemon/store/json_tree.h"
+#include "record/json_tree.h"
 
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>

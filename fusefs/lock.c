@@ -1,6 +1,6 @@
 #include "fusefs/lock.h"
 
-#include "daemon/base/list.h"
+#include "base/list.h"
 
 #include <errno.h>
 #include <stdatomic.h>

@@ -28,7 +28,7 @@
 #ifndef TOPICFS_FUSEFS_LOCK_H
 #define TOPICFS_FUSEFS_LOCK_H
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <stdbool.h>
 #include <stddef.h>

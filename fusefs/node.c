@@ -1,7 +1,7 @@
-#include "fusefs/relay.h"
-#include "fusefs/remote.h"
+#include "fusefs/forward/remote.h"
+#include "fusefs/restart/relay.h"
 
-#include "daemon/base/hash.h"
+#include "base/hash.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /*
  * Open directories: their listings. What stands in which is in ops_name.c and group_names.c.
  */
-#include "fusefs/relay.h"
-#include "fusefs/remote.h"
+#include "fusefs/forward/remote.h"
+#include "fusefs/restart/relay.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,20 +1,20 @@
 /*
  * Open files: open, read, write, flush, fsync, release, poll, lseek and locks.
  */
-#include "fusefs/group.h"
-#include "fusefs/member.h"
-#include "fusefs/produce.h"
-#include "fusefs/producer_file.h"
-#include "fusefs/rdwr.h"
-#include "fusefs/relay.h"
-#include "fusefs/remote.h"
-#include "fusefs/schema_file.h"
+#include "fusefs/forward/remote.h"
+#include "fusefs/groups/group.h"
+#include "fusefs/groups/member.h"
+#include "fusefs/read/window.h"
+#include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
-#include "fusefs/transaction_file.h"
-#include "fusefs/window.h"
+#include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/produce.h"
+#include "fusefs/write/producer_file.h"
+#include "fusefs/write/rdwr.h"
+#include "fusefs/write/schema_file.h"
 
-#include "daemon/base/hash.h"
-#include "daemon/base/log.h"
+#include "base/hash.h"
+#include "base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,13 +1,13 @@
 /*
  * Names: look-up, attributes, directories, and everything that would make, rename or remove one.
  */
-#include "fusefs/group.h"
-#include "fusefs/producer_file.h"
-#include "fusefs/relay.h"
-#include "fusefs/remote.h"
-#include "fusefs/schema_file.h"
+#include "fusefs/forward/remote.h"
+#include "fusefs/groups/group.h"
+#include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
-#include "fusefs/transaction_file.h"
+#include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/producer_file.h"
+#include "fusefs/write/schema_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

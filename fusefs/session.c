@@ -1,10 +1,10 @@
 #include "fusefs/session.h"
 
-#include "daemon/base/log.h"
-#include "fusefs/produce.h"
-#include "fusefs/producer_file.h"
-#include "fusefs/rdwr.h"
-#include "fusefs/relay.h"
+#include "base/log.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/write/produce.h"
+#include "fusefs/write/producer_file.h"
+#include "fusefs/write/rdwr.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_SESSION_H
 #define TOPICFS_FUSEFS_SESSION_H
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -10,7 +10,7 @@
 #ifndef TOPICFS_FUSEFS_SLOTS_H
 #define TOPICFS_FUSEFS_SLOTS_H
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,8 +1,8 @@
 #include "fusefs/view.h"
 
-#include "daemon/base/limits.h"
-#include "daemon/base/rfc3339.h"
-#include "daemon/store/json_time.h"
+#include "base/limits.h"
+#include "base/rfc3339.h"
+#include "record/json_time.h"
 
 #include <errno.h>
 #include <string.h>

@@ -22,7 +22,7 @@
 #ifndef TOPICFS_FUSEFS_VIEW_H
 #define TOPICFS_FUSEFS_VIEW_H
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <stdbool.h>
 #include <stddef.h>

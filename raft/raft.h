@@ -22,7 +22,7 @@
 #ifndef TOPICFS_RAFT_RAFT_H
 #define TOPICFS_RAFT_RAFT_H
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <stdbool.h>
 #include <stddef.h>

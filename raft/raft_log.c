@@ -1,7 +1,7 @@
 /*
  * The entries behind the snapshot, and the members that they say.
  */
-#include "daemon/base/buf.h"
+#include "base/buf.h"
 #include "raft/raft_impl.h"
 
 #include <errno.h>

@@ -5,11 +5,11 @@
  * store writes only the end of each, so that the files are sparse: a hundred gigabytes take seconds
  * and no room, and every hash is a true one.
  */
-#include "daemon/base/log.h"
-#include "daemon/io/disk.h"
-#include "daemon/store/plog.h"
-#include "daemon/store/store.h"
-#include "daemon/store/texts.h"
+#include "base/log.h"
+#include "io/disk.h"
+#include "store/log/plog.h"
+#include "store/store.h"
+#include "store/texts.h"
 
 #include <errno.h>
 #include <stdio.h>

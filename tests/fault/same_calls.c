@@ -6,9 +6,9 @@
  * What is not the same by nature is made so: names are listed in order, random bytes come from one
  * seed, and requests are handed back in the order in which they were submitted.
  */
-#include "daemon/base/log.h"
-#include "daemon/io/disk.h"
-#include "daemon/metalog.h"
+#include "base/log.h"
+#include "daemon/metalog/metalog.h"
+#include "io/disk.h"
 #include "tests/lib/simdisk.h"
 
 #include <errno.h>

@@ -11,9 +11,9 @@
  *
  * The same of a log whose closed segments are compressed, and of one for which both is done.
  */
-#include "daemon/base/log.h"
-#include "daemon/store/segment.h"
-#include "daemon/store/store.h"
+#include "base/log.h"
+#include "store/log/segment.h"
+#include "store/store.h"
 #include "tests/lib/part.h"
 #include "tests/lib/simdisk.h"
 

@@ -8,8 +8,8 @@
  *   one that was under way   the log ends where it ended, at the cut, or between them
  *   everything else          as in sweep_store.c
  */
-#include "daemon/base/log.h"
-#include "daemon/store/copy.h"
+#include "base/log.h"
+#include "store/copy.h"
 #include "tests/lib/part.h"
 #include "tests/lib/simdisk.h"
 

@@ -4,8 +4,8 @@
  * What it has then is what the other one has, up to some place: behind a kill all that was
  * imported, behind a power loss all whose fsync was answered. Then it copies the rest.
  */
-#include "daemon/store/copy.h"
-#include "daemon/store/segment.h"
+#include "store/copy.h"
+#include "store/log/segment.h"
 #include "tests/lib/copy_fixture.h"
 
 #define STEPS 150

@@ -9,9 +9,9 @@
  *
  * And: the n-th call fails alone, with each error, until none fails.
  */
-#include "daemon/base/log.h"
-#include "daemon/store/segment.h"
-#include "daemon/store/store.h"
+#include "base/log.h"
+#include "store/log/segment.h"
+#include "store/store.h"
 #include "tests/lib/part.h"
 #include "tests/lib/simdisk.h"
 

@@ -9,8 +9,8 @@
  *   none of an earlier topic of its name
  *   a topic that they do not know has no directory, and all of it can be done once more
  */
-#include "daemon/base/log.h"
-#include "daemon/metalog.h"
+#include "base/log.h"
+#include "daemon/metalog/metalog.h"
 #include "tests/lib/simdisk.h"
 
 #include <errno.h>

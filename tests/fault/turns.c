@@ -6,7 +6,7 @@
 #include "tests/lib/simmemory.h"
 #include "tests/lib/simmount.h"
 
-#include "fusefs/window.h"
+#include "fusefs/read/window.h"
 
 #include <errno.h>
 #include <fcntl.h>

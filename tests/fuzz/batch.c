@@ -5,8 +5,8 @@
  *
  * What is taken is in bounds, and encodes to the same description.
  */
-#include "daemon/base/hash.h"
-#include "daemon/store/format.h"
+#include "base/hash.h"
+#include "record/format.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* The broker's configuration: what topics get from it is within the bounds of a topic's settings.
  */
-#include "daemon/config.h"
+#include "daemon/config/config.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

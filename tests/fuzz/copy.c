@@ -7,9 +7,9 @@
  * With HASHES they are made to fit after the patches. What is refused leaves the log as it was.
  * What is taken can be read, is there after a stop as it was, and can be sent on.
  */
-#include "daemon/store/copy.h"
-#include "daemon/base/log.h"
-#include "daemon/store/plog_impl.h"
+#include "store/copy.h"
+#include "base/log.h"
+#include "store/log/plog_impl.h"
 #include "tests/lib/fuzz.h"
 #include "tests/lib/simdisk.h"
 

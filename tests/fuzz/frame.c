@@ -2,9 +2,9 @@
  * Frames between brokers: what came, as it is and with hashes made to fit. What is taken encodes to
  * the same bytes, and a part of it is neither taken nor refused.
  */
-#include "daemon/net/frame.h"
+#include "net/frame.h"
 
-#include "daemon/base/hash.h"
+#include "base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

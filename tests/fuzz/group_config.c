@@ -1,7 +1,7 @@
 /* What people write to `config` of a group: all or none, within bounds, and what is printed is
  * taken back and means the same. The input is the group's name, a line feed, and the text. */
-#include "raft/group_config.h"
-#include "daemon/base/name.h"
+#include "metadata/group_config.h"
+#include "base/name.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

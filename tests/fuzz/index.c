@@ -6,8 +6,8 @@
  * tried as it is, and with checks that fit. What is taken ascends, is in bounds, and is the same
  * when it is written; look-ups agree with a walk.
  */
-#include "daemon/store/index.h"
-#include "daemon/base/hash.h"
+#include "store/log/index.h"
+#include "base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

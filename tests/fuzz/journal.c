@@ -9,7 +9,7 @@
  * hashes it gives none that was not put. With patches whose hashes are made to fit it may give
  * anything, in bounds and in time.
  */
-#include "daemon/store/journal.h"
+#include "store/journal.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -7,7 +7,7 @@
  *
  * which encodes, and decodes to the same.
  */
-#include "daemon/store/json.h"
+#include "record/json.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

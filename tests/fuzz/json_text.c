@@ -1,6 +1,6 @@
 /* Strings of JSON, base64 and UTF-8 from any bytes. */
-#include "daemon/store/json_text.h"
-#include "daemon/base/utf8.h"
+#include "record/json_text.h"
+#include "base/utf8.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

@@ -3,12 +3,12 @@
  * which is about to end, so that nothing waits. What is answered is answered whole: the answer has
  * the number of the request.
  */
-#include "kafka/call.h"
+#include "gateway/kafka/call.h"
 
-#include "kafka/groups.h"
-#include "kafka/subscriber.h"
-#include "kafka/tap.h"
-#include "kafka/transaction.h"
+#include "gateway/kafka/groups.h"
+#include "gateway/kafka/subscriber.h"
+#include "gateway/kafka/tap.h"
+#include "gateway/kafka/transaction.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

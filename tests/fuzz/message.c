@@ -2,9 +2,9 @@
  * A message as a client sends it: what is taken, the mount's json format takes, too, as the same
  * bytes; and what a client is given for the record can be sent again, and is the same record.
  */
-#include "http/message.h"
+#include "gateway/http/message.h"
 
-#include "daemon/store/json.h"
+#include "record/json.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

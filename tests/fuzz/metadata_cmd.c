@@ -3,8 +3,8 @@
  * What decodes encodes to the same; what metadata_check() says is what metadata_apply() does; and
  * the state survives its snapshot.
  */
-#include "daemon/base/name.h"
-#include "raft/metadata.h"
+#include "base/name.h"
+#include "metadata/metadata.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* Names of topics and of partitions' directories, and ids as text. */
-#include "daemon/base/name.h"
-#include "daemon/store/texts.h"
+#include "base/name.h"
+#include "store/texts.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -12,10 +12,10 @@
  * the place that it names, and with the hash that it tells; look-ups end, and stay in the log's
  * bounds; the log can be appended to, and cleaned; and what recovery left needs no recovery.
  */
-#include "daemon/base/hash.h"
-#include "daemon/base/log.h"
-#include "daemon/store/cleaner.h"
-#include "daemon/store/segment.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "store/log/cleaner.h"
+#include "store/log/segment.h"
 #include "tests/lib/fuzz.h"
 #include "tests/lib/simdisk.h"
 

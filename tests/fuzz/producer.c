@@ -1,5 +1,5 @@
 /* Names of producers, and keys and values of their records: what decodes encodes to the same. */
-#include "replication/producer.h"
+#include "daemon/producers/producer.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * Kafka's record batches, as they came and with a CRC made to fit. The records of one that is taken
  * are the same after they were written again.
  */
-#include "daemon/store/record_wire.h"
+#include "record/record_wire.h"
 
 #include "tests/lib/fuzz.h"
 

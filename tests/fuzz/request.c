@@ -3,11 +3,11 @@
  * which of them it is. What is taken has legal names and numbers, borrows from within the text, and
  * means the same when it is written down again.
  */
-#include "daemon/groups/request.h"
-#include "daemon/base/buf.h"
-#include "daemon/base/name.h"
-#include "daemon/base/utf8.h"
-#include "daemon/groups/pattern.h"
+#include "groups/request.h"
+#include "base/buf.h"
+#include "base/name.h"
+#include "base/pattern.h"
+#include "base/utf8.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

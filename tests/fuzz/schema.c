@@ -5,8 +5,8 @@
  * All of it ends, in a time that goes with the length of the texts, and what is refused has a
  * sentence.
  */
-#include "daemon/schema/schema.h"
-#include "daemon/base/utf8.h"
+#include "schema/schema.h"
+#include "base/utf8.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

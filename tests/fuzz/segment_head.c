@@ -1,6 +1,6 @@
 /* Heads of .meta files: whatever is taken is in bounds, and is what was written. */
-#include "daemon/base/hash.h"
-#include "daemon/store/format.h"
+#include "base/hash.h"
+#include "record/format.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

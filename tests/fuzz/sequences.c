@@ -1,8 +1,8 @@
 /* Encoded sequence tables, as they are and with a valid frame: a table that decodes encodes to the
  * same bytes, and can be queried and merged. */
-#include "daemon/store/sequences.h"
+#include "store/sequences.h"
 
-#include "daemon/base/hash.h"
+#include "base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  * The small text files: meta.properties, the clean-shutdown marker, partition.metadata. The first
  * byte says which. What decodes is, to the byte, what is encoded of it.
  */
-#include "daemon/store/texts.h"
-#include "daemon/base/hash.h"
+#include "store/texts.h"
+#include "base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

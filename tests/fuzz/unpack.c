@@ -1,7 +1,7 @@
 /* Compressed records: the first byte says how, the rest is what a client sent. */
-#include "kafka/unpack.h"
+#include "gateway/kafka/unpack.h"
 
-#include "kafka/limits.h"
+#include "gateway/kafka/limits.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* Names below a topic: what is understood can be written in one way, which is understood alike. */
 #include "fusefs/view.h"
-#include "daemon/base/limits.h"
-#include "daemon/base/rfc3339.h"
-#include "daemon/store/json_time.h"
+#include "base/limits.h"
+#include "base/rfc3339.h"
+#include "record/json_time.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * Messages between brokers. What is taken is the same message after it was encoded, and it is taken
  * only with all of its fields.
  */
-#include "daemon/wire.h"
+#include "daemon/cluster/wire.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -10,9 +10,9 @@
  * some bytes of a partition are taken away that its fsync had put into the journal, another one has
  * lines that only a slot of "debts" vouches for, and a third one ends in the middle of a value.
  */
-#include "daemon/base/log.h"
-#include "daemon/io/disk.h"
-#include "daemon/metalog.h"
+#include "base/log.h"
+#include "daemon/metalog/metalog.h"
+#include "io/disk.h"
 
 #include <errno.h>
 #include <fcntl.h>

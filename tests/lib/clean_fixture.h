@@ -6,8 +6,8 @@
 
 #include "tests/lib/plog_fixture.h"
 
-#include "daemon/store/clean.h"
-#include "daemon/store/cleaner.h"
+#include "store/log/clean.h"
+#include "store/log/cleaner.h"
 
 #define HOUR 3600000
 

@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/groups/group.h"
+#include "groups/group.h"
 
 static const uint8_t group_uuid[16] = "the group's id";
 static const uint8_t orders[16] = "orders' id";

@@ -15,8 +15,8 @@
 
 #include <cmocka.h>
 
-#include "daemon/base/hash.h"
-#include "raft/metadata.h"
+#include "base/hash.h"
+#include "metadata/metadata.h"
 
 #define NOW_MS 1770028200123LL
 

@@ -4,9 +4,9 @@
 #ifndef TOPICFS_TESTS_LIB_PLOG_FIXTURE_H
 #define TOPICFS_TESTS_LIB_PLOG_FIXTURE_H
 
-#include "daemon/store/plog.h"
+#include "store/log/plog.h"
 
-#include "daemon/store/segment.h"
+#include "store/log/segment.h"
 #include "tests/lib/simdisk.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-"""Holds answers of `topicfs http` against its description, http/openapi.json."""
+"""Holds answers of `topicfs http` against its description, gateway/http/openapi.json."""
 import json
 import os
 import re
@@ -7,7 +7,7 @@ import jsonschema
 
 from t import fail
 
-with open(os.path.join(os.environ["SOURCE"], "http/openapi.json"), encoding="utf-8") as source:
+with open(os.path.join(os.environ["SOURCE"], "gateway/http/openapi.json"), encoding="utf-8") as source:
     DOC = json.load(source)
 seen = set()  # (path, method, status) of every answer
 

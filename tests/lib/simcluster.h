@@ -14,7 +14,7 @@
 
 #include "tests/lib/simmount_fleet.h"
 
-#include "daemon/broker.h"
+#include "daemon/broker/broker.h"
 
 #define CLUSTER_PROGRAMS 15
 #define CLUSTER_TOPICS 2	     /* of one partition each, which keep what is written */

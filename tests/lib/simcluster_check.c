@@ -1,10 +1,10 @@
 #include "tests/lib/simshippers.h"
 #include "tests/lib/simworkers.h"
 
-#include "daemon/cluster_impl.h"
-#include "daemon/metalog.h"
-#include "daemon/part_replica.h"
-#include "daemon/quorum.h"
+#include "daemon/cluster/cluster_impl.h"
+#include "daemon/metalog/metalog.h"
+#include "daemon/metalog/quorum.h"
+#include "replication/part_replica.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
  */
 #include "tests/lib/simcluster.h"
 
-#include "daemon/wire.h"
+#include "daemon/cluster/wire.h"
 
 #include <errno.h>
 

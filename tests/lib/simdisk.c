@@ -1,6 +1,6 @@
 #include "tests/lib/simdisk_impl.h"
 
-#include "daemon/base/hash.h"
+#include "base/hash.h"
 
 #include <errno.h>
 #include <stdio.h>

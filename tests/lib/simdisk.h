@@ -13,8 +13,8 @@
 #ifndef TOPICFS_TESTS_SIMDISK_H
 #define TOPICFS_TESTS_SIMDISK_H
 
-#include "daemon/base/buf.h"
-#include "daemon/store/disk.h"
+#include "base/buf.h"
+#include "store/disk/disk.h"
 
 struct simdisk;
 

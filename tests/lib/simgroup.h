@@ -19,7 +19,7 @@
 #ifndef TOPICFS_TESTS_SIMGROUP_H
 #define TOPICFS_TESTS_SIMGROUP_H
 
-#include "daemon/groups/group_record.h"
+#include "groups/group_record.h"
 
 #include <stdio.h>
 #include <stdlib.h>

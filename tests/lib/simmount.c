@@ -1,8 +1,8 @@
 #include "tests/lib/simmount.h"
 
-#include "daemon/commands.h"
-#include "daemon/io/disk.h"
+#include "daemon/config/commands.h"
 #include "fusefs/session.h"
+#include "io/disk.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -42,7 +42,7 @@ bool simmount_is_gone(void)
 	return mount_now && is_stopped(mount_now);
 }
 
-/* ---- daemon/io/disk.h ---- */
+/* ---- io/disk.h ---- */
 
 int io_disk_open(const char *data_dir, const struct io_disk_config *config, struct disk **ret)
 {

@@ -1,6 +1,6 @@
 #include "tests/lib/simmount_co.h"
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <stdint.h>
 #include <stdlib.h>

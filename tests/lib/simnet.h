@@ -1,5 +1,5 @@
 /*
- * The network between brokers (daemon/net/net.h) in memory and in virtual time. tcp_open() is
+ * The network between brokers (net/net.h) in memory and in virtual time. tcp_open() is
  * defined here, so a program that is linked with this has no sockets.
  *
  * As with TCP, a broker sends on the connection that it has dialled. What a link that is cut has
@@ -12,7 +12,7 @@
 #ifndef TOPICFS_TESTS_SIMNET_H
 #define TOPICFS_TESTS_SIMNET_H
 
-#include "daemon/net/tcp.h"
+#include "net/tcp.h"
 
 #define SIMNET_HOSTS 8
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* As daemon/net/tcp.c has them. */
+/* As net/tcp.c has them. */
 #define CONNECT_US 1000000
 #define REDIAL_MIN_US 50000
 #define REDIAL_MAX_US 1000000

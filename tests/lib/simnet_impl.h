@@ -7,7 +7,7 @@
 
 #include "tests/lib/simnet.h"
 
-#include "daemon/base/list.h"
+#include "base/list.h"
 
 #define PORT 9301U
 #define SILENCE_US 4000000 /* nothing is acknowledged: the connection breaks */

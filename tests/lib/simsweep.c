@@ -1,6 +1,6 @@
 #include "tests/lib/simsweep.h"
 
-#include "daemon/base/log.h"
+#include "base/log.h"
 #include "tests/lib/simmemory.h"
 
 #include <errno.h>

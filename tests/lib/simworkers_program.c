@@ -95,7 +95,7 @@ static bool read_of_id(struct program *p, struct fleet_broker *b, unsigned id, c
 }
 
 /* Finds the outcome of a commit through any mount, by the steps of the Kafka gateway
- * (kafka/transaction.c). The checks of the output then hold the answer against the logs. */
+ * (gateway/kafka/transaction.c). The checks of the output then hold the answer against the logs. */
 static enum fate find_outcome(struct program *p, const struct worker *by)
 {
 	struct fleet_broker *b = program_mount(p);

@@ -3,7 +3,7 @@
  */
 #include "tests/lib/simworld_impl.h"
 
-#include "daemon/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_impl.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -4,9 +4,9 @@
 #ifndef TOPICFS_TESTS_LIB_STORE_FIXTURE_H
 #define TOPICFS_TESTS_LIB_STORE_FIXTURE_H
 
-#include "daemon/base/log.h"
-#include "daemon/store/journal.h"
-#include "daemon/store/store.h"
+#include "base/log.h"
+#include "store/journal.h"
+#include "store/store.h"
 #include "tests/lib/simdisk.h"
 
 #include <errno.h>

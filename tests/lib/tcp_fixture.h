@@ -1,14 +1,14 @@
 /*
- * Brokers' sockets in one process, for the unit tests of daemon/net.
+ * Brokers' sockets in one process, for the unit tests of net/.
  */
 #ifndef TOPICFS_TESTS_LIB_TCP_FIXTURE_H
 #define TOPICFS_TESTS_LIB_TCP_FIXTURE_H
 
-#include "daemon/net/frame.h"
-#include "daemon/net/tcp.h"
+#include "net/frame.h"
+#include "net/tcp.h"
 
-#include "daemon/base/buf.h"
-#include "daemon/base/log.h"
+#include "base/buf.h"
+#include "base/log.h"
 
 #include <errno.h>
 #include <netinet/in.h>

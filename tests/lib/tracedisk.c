@@ -1,6 +1,6 @@
 #include "tests/lib/tracedisk.h"
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <stdarg.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 #ifndef TOPICFS_TESTS_TRACEDISK_H
 #define TOPICFS_TESTS_TRACEDISK_H
 
-#include "daemon/store/disk.h"
+#include "store/disk/disk.h"
 
 #include <stdio.h>
 

@@ -188,7 +188,7 @@ ROUTES: dict[str, tuple[str, str, object]] = {
 def check_tables_are_complete(via: Connection, requests: list[Request]) -> None:
     offered = {key for key, _, _ in struct.iter_unpack(">hhh", via.ask(18, 0, b"")[6:])}
     assert_eq(offered, {r.key for r in requests} | set(OPEN_KEYS), "Kafka request types")
-    with open(os.environ["SOURCE"] + "/http/route.c", encoding="utf-8") as source:
+    with open(os.environ["SOURCE"] + "/gateway/http/route.c", encoding="utf-8") as source:
         routes = re.findall(r'\{ "([A-Z]+)",\s+(?:API )?"([^"]+)"', source.read())
     assert_eq({" ".join(route) for route in routes}, set(ROUTES), "HTTP routes")
 

@@ -2,7 +2,7 @@
  * The binary as the next version will be: it speaks one more version of the protocol between
  * brokers, in which changing permissions is new. It is linked with these functions wrapped.
  */
-#include "daemon/wire.h"
+#include "daemon/cluster/wire.h"
 
 unsigned __real_wire_newest(void);
 unsigned __wrap_wire_newest(void);

@@ -20,7 +20,7 @@
 #include "tests/lib/simmount.h"
 #include "tests/lib/tracedisk.h"
 
-#include "daemon/base/log.h"
+#include "base/log.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>

@@ -2,7 +2,7 @@
  * The binary as it is, whose disk notes its calls in the file TOPICFS_TRACE
  * (tests/lib/tracedisk.h). It is linked with io_disk_open() wrapped.
  */
-#include "daemon/io/disk.h"
+#include "io/disk.h"
 #include "tests/lib/tracedisk.h"
 
 #include <errno.h>

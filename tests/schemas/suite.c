@@ -3,8 +3,8 @@
  * argument (`make check-schemas`). Its optional tests are left out, and so are schemas that refer
  * to others, which are refused here.
  */
-#include "daemon/schema/json_schema.h"
-#include "daemon/store/json_text.h"
+#include "record/json_text.h"
+#include "schema/json_schema.h"
 
 #include <dirent.h>
 #include <setjmp.h>

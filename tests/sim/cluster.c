@@ -24,7 +24,7 @@
 #define SEEDS BATCH
 #endif
 #define CHANGERS 12
-#define CHANGES_EACH 1000 /* so that there are two snapshots (daemon/metalog.c) */
+#define CHANGES_EACH 1000 /* so that there are two snapshots (daemon/metalog/metalog.c) */
 #define DARK_EACH 16	  /* in one seed of so many all lose their power at once */
 #define AGAIN_EACH 64	  /* one in so many is played twice */
 #define OLDER_EACH 8	  /* one in so many is upgraded by and by */

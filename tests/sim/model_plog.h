@@ -5,9 +5,9 @@
 #ifndef TOPICFS_TESTS_SIM_MODEL_PLOG_H
 #define TOPICFS_TESTS_SIM_MODEL_PLOG_H
 
-#include "daemon/store/cleaner.h"
-#include "daemon/store/plog.h"
-#include "daemon/store/segment.h"
+#include "store/log/cleaner.h"
+#include "store/log/plog.h"
+#include "store/log/segment.h"
 #include "tests/lib/simdisk.h"
 
 #include <errno.h>

@@ -4,7 +4,7 @@
  * are compacted. All along: one leader a term, and one order of entries for everybody. When the
  * faults stop, the members agree on something new.
  */
-#include "daemon/base/hash.h"
+#include "base/hash.h"
 #include "raft/raft.h"
 #include "tests/lib/seeds.h"
 

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_TESTS_SIM_MODEL_REPLICA_H
 #define TOPICFS_TESTS_SIM_MODEL_REPLICA_H
 
-#include "replication/replica.h"
+#include "replication/core/replica.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Where brokers are, and whose sockets. */
-#include "daemon/net/address.h"
+#include "net/address.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -9,7 +9,7 @@
  *			which generation
  *	results	"c1: t1-0 t2-0; c2:"
  */
-#include "daemon/groups/assign.h"
+#include "groups/assign.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -5,7 +5,7 @@
  *
  * The first seed is TOPICFS_SEED, or 1; a test that fails prints the one that it failed for.
  */
-#include "daemon/groups/assign.h"
+#include "groups/assign.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

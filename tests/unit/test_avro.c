@@ -1,5 +1,5 @@
 /* Avro: schemas, values in both encodings, and who reads what. */
-#include "daemon/schema/schema.h"
+#include "schema/schema.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* Growing buffers and cursors: bytes as they lie, and errors that stick. */
-#include "daemon/base/buf.h"
+#include "base/buf.h"
 
 #include <errno.h>
 #include <setjmp.h>

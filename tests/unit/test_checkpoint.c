@@ -1,4 +1,4 @@
-#include "daemon/store/checkpoint.h"
+#include "store/checkpoint.h"
 
 #include <errno.h>
 #include <setjmp.h>

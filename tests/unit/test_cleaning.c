@@ -1,9 +1,9 @@
 #include "tests/lib/store_fixture.h"
 
-#include "daemon/base/hash.h"
-#include "daemon/store/clean.h"
-#include "daemon/store/copy.h"
-#include "daemon/store/segment.h"
+#include "base/hash.h"
+#include "store/copy.h"
+#include "store/log/clean.h"
+#include "store/log/segment.h"
 
 #define KEYS 20U
 

@@ -1,7 +1,7 @@
 /*
  * Whose vote a cluster can do without.
  */
-#include "daemon/cluster.h"
+#include "daemon/cluster/cluster.h"
 #include "tests/lib/metadata_brokers.h"
 
 /* Brokers 1 to 4, of which so many vote, from the first on. */

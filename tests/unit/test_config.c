@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/config.h"
+#include "daemon/config/config.h"
 
 static struct config config;
 static char sentence[SENTENCE_MAX];

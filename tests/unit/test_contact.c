@@ -1,5 +1,5 @@
 /* Who should not talk to a broker, and how he is cut off. */
-#include "daemon/net/tcp_impl.h"
+#include "net/tcp_impl.h"
 #include "tests/lib/tcp_fixture.h"
 
 #include <sys/resource.h>

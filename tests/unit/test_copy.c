@@ -1,9 +1,9 @@
 /*
  * Batches of one store's log in another store.
  */
-#include "daemon/store/cleaner.h"
-#include "daemon/store/copy.h"
-#include "daemon/store/plog_impl.h"
+#include "store/copy.h"
+#include "store/log/cleaner.h"
+#include "store/log/plog_impl.h"
 #include "tests/lib/copy_fixture.h"
 
 #include <stdlib.h>

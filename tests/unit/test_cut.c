@@ -2,8 +2,8 @@
  * A copy that is cut, or begins anew further on. What a stop in the middle leaves is the affair of
  * tests/fault/sweep_copy.c.
  */
-#include "daemon/store/copy.h"
-#include "daemon/store/plog_impl.h"
+#include "store/copy.h"
+#include "store/log/plog_impl.h"
 #include "tests/lib/store_fixture.h"
 
 static struct plog *open_both(struct fixture *f, bool kill)

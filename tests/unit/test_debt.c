@@ -1,4 +1,4 @@
-#include "daemon/store/debt.h"
+#include "store/log/debt.h"
 
 #include <errno.h>
 #include <setjmp.h>

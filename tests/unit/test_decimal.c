@@ -1,5 +1,5 @@
 /* Numbers as they are written. */
-#include "daemon/schema/decimal.h"
+#include "schema/decimal.h"
 
 #include <errno.h>
 #include <setjmp.h>

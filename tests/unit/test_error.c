@@ -1,7 +1,7 @@
 /* The errors that the gateways derive from an errno never claim more than is known. */
-#include "kafka/error.h"
+#include "gateway/kafka/error.h"
 
-#include "client/refusal.h"
+#include "gateway/client/refusal.h"
 
 #include <errno.h>
 #include <setjmp.h>

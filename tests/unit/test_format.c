@@ -1,6 +1,6 @@
-#include "daemon/store/format.h"
+#include "record/format.h"
 
-#include "daemon/base/hash.h"
+#include "base/hash.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* What brokers exchange, as bytes. */
-#include "daemon/net/frame.h"
+#include "net/frame.h"
 
-#include "daemon/base/hash.h"
+#include "base/hash.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* What a broker says in which order. The other one, broker 3, is played by hand. */
-#include "daemon/net/tcp_impl.h"
+#include "net/tcp_impl.h"
 #include "tests/lib/tcp_fixture.h"
 
 #include <unistd.h>

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "raft/group_config.h"
+#include "metadata/group_config.h"
 
 static struct group_change changes[GROUP_CHANGE_MAX];
 static unsigned change_cnt;

@@ -1,4 +1,4 @@
-#include "daemon/groups/group_record.h"
+#include "groups/group_record.h"
 #include "tests/lib/group_fixture.h"
 
 static struct buf out;

@@ -1,7 +1,7 @@
 /* murmur2 against Kafka's vectors, newline counts against a loop, and running hashes. */
-#include "daemon/base/hash.h"
+#include "base/hash.h"
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "daemon/store/index.h"
+#include "store/log/index.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* The real disk in a directory of its own, with io_uring and O_DIRECT and with both refused. */
-#include "daemon/base/log.h"
-#include "daemon/io/disk.h"
+#include "base/log.h"
+#include "io/disk.h"
 
 #include <errno.h>
 #include <fcntl.h>

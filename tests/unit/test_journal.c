@@ -1,4 +1,4 @@
-#include "daemon/store/journal.h"
+#include "store/journal.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* Records as JSON: what is printed to the byte, what is read and refused, and both in a circle. */
-#include "daemon/store/json.h"
+#include "record/json.h"
 
-#include "daemon/base/limits.h"
+#include "base/limits.h"
 
 #include <errno.h>
 #include <setjmp.h>

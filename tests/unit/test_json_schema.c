@@ -1,6 +1,6 @@
 /* What the official suite (tests/schemas/suite.c) does not ask: sentences, bounds, and whether one
  * schema takes all that another one takes. */
-#include "daemon/schema/json_schema.h"
+#include "schema/json_schema.h"
 
 #include <errno.h>
 #include <setjmp.h>

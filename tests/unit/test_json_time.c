@@ -1,6 +1,6 @@
 /* Times in JSON as people and programs write them; which numbers are taken for which unit. */
-#include "daemon/store/json.h"
-#include "daemon/store/json_time.h"
+#include "record/json.h"
+#include "record/json_time.h"
 
 #include <errno.h>
 #include <setjmp.h>

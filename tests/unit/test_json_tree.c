@@ -1,8 +1,8 @@
 /* Texts that come in pieces. What the trees hold is seen by whoever uses them: test_json_schema.c.
  */
-#include "daemon/store/json_tree.h"
+#include "record/json_tree.h"
 
-#include "daemon/base/buf.h"
+#include "base/buf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* A group by Kafka's classic protocol, call by call; time is given. */
-#include "kafka/group.h"
+#include "gateway/kafka/group.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

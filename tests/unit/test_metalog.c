@@ -1,7 +1,7 @@
 /* A change of metadata is appended, made stable, applied, and then answered, in this order. */
-#include "daemon/base/log.h"
-#include "daemon/metalog.h"
-#include "daemon/store/segment.h"
+#include "base/log.h"
+#include "daemon/metalog/metalog.h"
+#include "store/log/segment.h"
 #include "tests/lib/simdisk.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* What a mount without a broker may say to one. */
-#include "daemon/cluster_impl.h"
+#include "daemon/cluster/cluster_impl.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* Kafka's topic names, and slips of the keyboard. */
-#include "daemon/base/name.h"
+#include "base/name.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/options.h"
+#include "daemon/config/options.h"
 
 #define ARGS_MAX 16
 

@@ -1,8 +1,8 @@
 /*
  * An overlay shows every change that is made through it, and makes none below.
  */
-#include "daemon/io/disk.h"
-#include "daemon/store/overlay.h"
+#include "io/disk.h"
+#include "store/disk/overlay.h"
 
 #include <errno.h>
 #include <setjmp.h>

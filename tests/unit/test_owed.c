@@ -1,7 +1,7 @@
 /*
  * Lines that are owed a description: what an fsync, a stop and a start make of them.
  */
-#include "daemon/store/store_impl.h"
+#include "store/store_impl.h"
 #include "tests/lib/store_fixture.h"
 
 #define META "orders-0/00000000000000000000.meta"

@@ -1,8 +1,8 @@
 #include "tests/lib/store_fixture.h"
 
-#include "daemon/store/copy.h"
-#include "daemon/store/pack.h"
-#include "daemon/store/segment.h"
+#include "store/copy.h"
+#include "store/log/pack.h"
+#include "store/log/segment.h"
 
 #include <zstd.h>
 

@@ -2,7 +2,7 @@
  * After a kill logs are recovered some at a time, and the others wait for their turn: whoever asked
  * for one gets it, also when somebody who could not wait has opened others meanwhile.
  */
-#include "daemon/part_impl.h"
+#include "replication/part_impl.h"
 #include "tests/lib/store_fixture.h"
 
 #define PARTS 12U

@@ -2,7 +2,7 @@
  * Appends of a producer that were sent for its owner of an older term: nobody takes them any more,
  * and what the next owner sends does not wait for them, though it is the same broker.
  */
-#include "daemon/part_replica.h"
+#include "replication/part_replica.h"
 #include "tests/lib/store_fixture.h"
 
 #define SELF 1U

@@ -1,5 +1,5 @@
 /* Patterns of topics: whole names, and nothing that takes the broker's thread for long. */
-#include "daemon/groups/pattern.h"
+#include "base/pattern.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* What a write at a position means, how far a log has a producer's lines, and the record of it. */
-#include "replication/producer.h"
+#include "daemon/producers/producer.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* The metadata log of a cluster, at one of its brokers. */
-#include "daemon/base/log.h"
-#include "daemon/quorum.h"
+#include "base/log.h"
+#include "daemon/metalog/quorum.h"
 #include "tests/lib/simdisk.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* What Raft asks for is done on the metadata log, however much has come at once. */
-#include "daemon/quorum.h"
-#include "raft/metadata.h"
+#include "daemon/metalog/quorum.h"
+#include "metadata/metadata.h"
 #include "tests/lib/store_fixture.h"
 
 #define SELF 1U

@@ -1,5 +1,5 @@
 /* Kafka's record batches: the bytes that a Kafka client makes, and every record there and back. */
-#include "daemon/store/record_wire.h"
+#include "record/record_wire.h"
 
 #include <errno.h>
 #include <setjmp.h>

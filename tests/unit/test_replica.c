@@ -1,8 +1,8 @@
 /*
- * The rules of replication/replica.h, one by one. Node 1 is the replica; of the others the test
- * plays what they say.
+ * The rules of replication/core/replica.h, one by one. Node 1 is the replica; of the others the
+ * test plays what they say.
  */
-#include "replication/replica.h"
+#include "replication/core/replica.h"
 
 #include <errno.h>
 #include <setjmp.h>

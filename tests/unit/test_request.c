@@ -1,8 +1,8 @@
 /* What is written into commit, offsets/T/P, seek, reject and join. */
-#include "daemon/groups/request.h"
+#include "groups/request.h"
 
-#include "daemon/base/buf.h"
-#include "daemon/groups/group.h"
+#include "base/buf.h"
+#include "groups/group.h"
 
 #include <errno.h>
 #include <setjmp.h>

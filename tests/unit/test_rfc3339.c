@@ -1,5 +1,5 @@
 /* RFC 3339 times: known moments, every day of many years, and what is no time. */
-#include "daemon/base/rfc3339.h"
+#include "base/rfc3339.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* JSON is read where it stands: what is sound, what is not, and what its strings mean. */
-#include "client/scan.h"
+#include "gateway/client/scan.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 #include "tests/lib/store_fixture.h"
 
-#include "daemon/store/copy.h"
-#include "daemon/store/segment.h"
+#include "store/copy.h"
+#include "store/log/segment.h"
 
 #define INTERVAL_MS 10000
 

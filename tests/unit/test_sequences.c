@@ -1,5 +1,5 @@
 /* The sequence table: retries, gaps, epochs, expiry, and its encoding. */
-#include "daemon/store/sequences.h"
+#include "store/sequences.h"
 
 #include <errno.h>
 #include <setjmp.h>

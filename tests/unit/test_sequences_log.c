@@ -1,6 +1,6 @@
 /* Producer sequences survive retention, compaction, truncation and power loss. */
-#include "daemon/store/copy.h"
-#include "daemon/store/sequences_log.h"
+#include "store/copy.h"
+#include "store/sequences_log.h"
 #include "tests/lib/store_fixture.h"
 
 #define SNAPSHOT "orders-0/" SEQUENCES_FILE

@@ -1,6 +1,6 @@
-#include "daemon/base/serials.h"
+#include "base/serials.h"
 
-#include "daemon/base/assert.h"
+#include "base/assert.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "daemon/store/segment.h"
+#include "store/log/segment.h"
 #include "tests/lib/store_fixture.h"
 
 static void test_a_fresh_directory_gets_its_ids(void **state)

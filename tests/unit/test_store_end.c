@@ -1,8 +1,8 @@
 /*
  * What ends: partitions that are deleted, stops, lives that left something behind, lost files.
  */
-#include "daemon/store/checkpoint.h"
-#include "daemon/store/segment.h"
+#include "store/checkpoint.h"
+#include "store/log/segment.h"
 #include "tests/lib/store_fixture.h"
 
 static bool has(struct fixture *f, const uint8_t id[16])

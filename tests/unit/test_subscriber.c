@@ -1,5 +1,5 @@
 /* What a member of Kafka's newer group protocol may have. */
-#include "kafka/subscriber.h"
+#include "gateway/kafka/subscriber.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

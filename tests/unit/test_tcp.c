@@ -1,6 +1,6 @@
 /* Brokers that meet over loopback sockets, all in this process. */
-#include "daemon/net/cert.h"
-#include "daemon/net/tcp_impl.h"
+#include "net/cert.h"
+#include "net/tcp_impl.h"
 #include "tests/lib/tcp_fixture.h"
 
 #include <fcntl.h>

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "raft/topic_config.h"
+#include "metadata/topic_config.h"
 
 static struct topic_change changes[TOPIC_CHANGE_MAX];
 static unsigned change_cnt;

@@ -1,6 +1,6 @@
 /* The records of transactions: what was put into one comes out of it, and nothing else is believed.
  */
-#include "daemon/transactions_impl.h"
+#include "daemon/transactions/transactions_impl.h"
 
 #include <errno.h>
 #include <setjmp.h>

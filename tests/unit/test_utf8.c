@@ -1,6 +1,6 @@
 /* Strict UTF-8 against the definition: a sequence is valid when it is how a code point is encoded.
  */
-#include "daemon/base/utf8.h"
+#include "base/utf8.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,11 +1,11 @@
 /* What verify says of partitions that nobody opened between a power loss and a clean stop: recovery
  * is still to come, and that is no fault. And of names that are no file's: whatever one of them is,
  * it is told, and the rest is looked at. */
-#include "daemon/base/log.h"
-#include "daemon/commands.h"
-#include "daemon/io/disk.h"
-#include "daemon/metalog.h"
-#include "daemon/store/checkpoint.h"
+#include "base/log.h"
+#include "daemon/config/commands.h"
+#include "daemon/metalog/metalog.h"
+#include "io/disk.h"
+#include "store/checkpoint.h"
 
 #include <errno.h>
 #include <poll.h>

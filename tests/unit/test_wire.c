@@ -1,5 +1,5 @@
 /* What brokers say to each other, there and back; what is not sound is refused. */
-#include "daemon/wire.h"
+#include "daemon/cluster/wire.h"
 
 #include <errno.h>
 #include <setjmp.h>

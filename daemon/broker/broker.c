@@ -1,0 +1,745 @@
+#include "daemon/broker/broker.h"
+#include "daemon/broker/control.h"
+#include "daemon/broker/schemas.h"
+#include "daemon/cluster/cluster.h"
+#include "daemon/cluster/wire.h"
+#include "daemon/coordinator/coordinator.h"
+#include "daemon/producers/producers.h"
+#include "daemon/transactions/transactions.h"
+#include "fusefs/restart/relay.h"
+#include "replication/part_replica.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+static int64_t clock_us(clockid_t id)
+{
+	struct timespec ts;
+
+	clock_gettime(id, &ts);
+	return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
+}
+
+int64_t broker_now_ms(void)
+{
+	return clock_us(CLOCK_REALTIME) / 1000;
+}
+
+int64_t broker_mono_us(void)
+{
+	return clock_us(CLOCK_MONOTONIC);
+}
+
+void broker_clock(struct broker *b)
+{
+	b->now_ms = broker_now_ms();
+	b->mono_us = broker_mono_us();
+}
+
+static void note_free(struct broker_note *n)
+{
+	if (!n)
+		return;
+	list_remove(&n->link);
+	free(n->path);
+	free(n->sentence);
+	free(n);
+}
+
+/* Without memory for it the log still has it. */
+static void note_put(struct broker *b, int err, uint32_t uid, const char *path,
+		     const char *sentence)
+{
+	struct broker_note *n = calloc(1, sizeof(*n));
+
+	if (!n)
+		return;
+	*n = (struct broker_note){
+		.err = err, .uid = uid, .path = strdup(path), .sentence = strdup(sentence)
+	};
+	list_init(&n->link);
+	if (n->path && n->sentence)
+		list_put(&b->notes, &n->link);
+	else
+		note_free(n);
+}
+
+void broker_tell(struct broker *b, int err, uint32_t uid, const char *path, const char *fmt, ...)
+{
+	char text[512];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	LOG_AT(LOG_ERROR, path, err, "%s", text);
+	note_put(b, err, uid, path, text);
+}
+
+static void tell_notes(struct broker *b)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &b->notes) {
+		struct broker_note *n = LIST_ENTRY(pos, struct broker_note, link);
+
+		fs_tell(b->fs, n->err, n->uid, n->path, n->sentence);
+		note_free(n);
+	}
+}
+
+/* Groups, which are taken up when the broker is ready, look at a topic that was made, grew or goes.
+ */
+static void tell_groups(struct broker *b, struct be_topic *t)
+{
+	if (b->groups)
+		coordinator_on_topic(b->groups, t);
+}
+
+static bool creates_topic(enum metadata_kind kind)
+{
+	return kind == METADATA_CREATE || kind == METADATA_CREATE_INTERNAL ||
+	       kind == METADATA_CREATE_SET;
+}
+
+static void topic_changed(struct broker *b, const struct metadata_result *res)
+{
+	const struct metadata_topic *mt =
+		metadata_find_topic_id(metalog_state(b->meta), res->topic_id);
+	struct be_topic *t = broker_topic_by_id(b, res->topic_id);
+
+	if (creates_topic(res->kind))
+		t = broker_topic_add(b, mt);
+	else if (res->kind == METADATA_CONFIG || res->kind == METADATA_PERMS)
+		broker_topic_refresh(b, t, mt);
+	/* Which brokers keep it is known before anybody hears of it. */
+	if (b->cluster && (b->ready || b->parts->is_rejoining) && res->kind != METADATA_DELETE)
+		cluster_on_placed(b->cluster, t);
+	if (creates_topic(res->kind)) {
+		/* The log has told it when it was made. */
+		if (b->ready)
+			LOG_AT(LOG_INFO, res->topic, 0, "topic created, %u partitions",
+			       res->partition_cnt);
+		tell_groups(b, t);
+	} else if (res->kind == METADATA_DELETE) {
+		broker_topic_remove(b, t);
+		LOG_AT(LOG_INFO, res->topic, 0, "topic deleted");
+	} else if (res->kind == METADATA_CONFIG) {
+		if (res->partition_cnt > res->old_partition_cnt) {
+			fs_wake_list(b->fs, &t->waiting);
+			tell_groups(b, t);
+		}
+		LOG_AT(LOG_INFO, res->topic, 0, "configuration changed");
+	} else if (res->kind == METADATA_PERMS && b->groups) {
+		coordinator_on_access(b->groups, t);
+	}
+}
+
+static bool is_registered(struct broker *b)
+{
+	const struct metadata_broker *self =
+		metadata_find_broker(metalog_state(b->meta), b->options->node);
+
+	return self && self->incarnation == b->incarnation &&
+	       !memcmp(self->directory_id, store_directory_id(b->store), 16);
+}
+
+/* Of this broker in a cluster. */
+static bool on_joined(struct broker *b)
+{
+	/* Before its own registration it sees all that stands in the log before that. */
+	b->is_old_copy |= !b->ready && quorum_is_old_copy(b->meta, b->options->node);
+	if (!is_registered(b))
+		return false;
+	if (b->is_old_copy) {
+		LOG_AT(LOG_WARN, "cluster", 0,
+		       "the data directory is older than its last registration, as a backup is: "
+		       "what it may lack is fetched");
+		/* It registers again, and says so; until then it leads nothing. */
+		b->parts->has_lost = true;
+		b->is_old_copy = false;
+		return false;
+	}
+	if (!quorum_registration(b->meta))
+		cluster_begin_anew(b->cluster);
+	if (quorum_on_registered(b->meta, b->incarnation))
+		LOG_AT(LOG_WARN, "cluster", 0,
+		       "the registration is not kept: the next one is as "
+		       "after a power loss");
+	return true;
+}
+
+uint64_t broker_unique(const struct broker *b, uint64_t index)
+{
+	return le32_load(metadata_cluster_id(metalog_state(b->meta))) + index;
+}
+
+static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+{
+	struct broker *b = ctx;
+	struct be_why why = { 0 };
+
+	if (metadata_kind_is_group(res->kind)) {
+		if (b->groups)
+			coordinator_on_applied(b->groups, res, token);
+		return;
+	}
+	snprintf(why.text, sizeof(why.text), "%s", res->sentence);
+	if (!res->err && !res->repeated) {
+		bool was_ready = b->ready;
+
+		if (*res->topic)
+			topic_changed(b, res);
+		/* In a cluster's log a BROKER is from before. */
+		if ((res->kind == METADATA_BROKER && !b->cluster) ||
+		    (res->kind == METADATA_JOIN && on_joined(b)))
+			b->ready = true;
+		/* What stands in the log before this life's registration is not acted upon: it may
+		 * appoint an earlier life. */
+		if (b->cluster && b->ready && (res->placements || !was_ready))
+			cluster_on_placed(b->cluster, NULL);
+	}
+	if (res->err && creates_topic(res->kind) && b->groups)
+		coordinator_on_topic_refused(b->groups, res);
+	if (creates_topic(res->kind))
+		producers_on_topic(b->producers);
+	if (!token)
+		return;
+	why.unique = broker_unique(b, metadata_applied_index(metalog_state(b->meta)));
+	fs_on_done(b->fs, token, res->err, &why);
+}
+
+/* What `cat config` prints is written back, also while there are brokers in the cluster that do not
+ * know this setting yet: "schema=" of a topic that has none is no change. */
+static void drop_idle_schema(struct broker *b, struct metadata_cmd *cmd)
+{
+	const struct metadata_topic *t =
+		metadata_find_topic_id(metalog_state(b->meta), cmd->topic_id);
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < cmd->change_cnt; i++) {
+		const struct topic_change *c = &cmd->changes[i];
+
+		if (c->setting != TOPIC_SCHEMA || !c->reset || (t && t->own.schema))
+			cmd->changes[cnt++] = *c;
+	}
+	cmd->change_cnt = cnt;
+}
+
+int broker_propose(struct broker *b, struct metadata_cmd *cmd, uint64_t token, struct be_why *why)
+{
+	char sentence[SENTENCE_MAX] = "";
+	uint32_t node;
+	int r;
+
+	cmd->time_ms = b->now_ms;
+	drop_idle_schema(b, cmd);
+	if (b->cluster && wire_since(cmd->kind) > cluster_version(b->cluster, &node)) {
+		sentence_refuse(sentence,
+				"broker %u may not know this yet: all have to run this version of "
+				"topicfs first",
+				node);
+		r = -EOPNOTSUPP;
+	} else if (b->cluster && wire_since(cmd->kind) > cluster_mounts_version(b->cluster)) {
+		sentence_refuse(sentence, "a client-only mount runs an older topicfs: upgrade it");
+		r = -EOPNOTSUPP;
+	} else {
+		r = metalog_propose(b->meta, cmd, cmd->time_ms, token, sentence);
+	}
+	if (why)
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+	return r;
+}
+
+int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
+			uint64_t token, struct be_why *why)
+{
+	struct broker *b = ctx;
+	struct metadata_cmd cmd = { .kind = METADATA_CREATE,
+				    .partition_cnt = (uint32_t)b->topic_defaults.num_partitions,
+				    .uid = c->uid,
+				    .gid = c->gid,
+				    .mode = (uint16_t)mode };
+	int r;
+
+	if (strlen(name) > TOPIC_NAME_MAX) {
+		snprintf(why->text, sizeof(why->text), "a topic name has at most %d characters",
+			 TOPIC_NAME_MAX);
+		return -ENAMETOOLONG;
+	}
+	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
+	r = disk_random(b->disk, cmd.topic_id, 16);
+	return r ? r : broker_propose(b, &cmd, token, why);
+}
+
+static bool is_owner(const struct be_topic *t, const struct be_caller *c)
+{
+	return !c->uid || c->uid == t->uid;
+}
+
+static int refuse_internal(struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text),
+		 "the broker keeps its own state in this topic: nobody else changes it");
+	return -EPERM;
+}
+
+static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c, uint64_t token,
+			struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_DELETE };
+
+	if (t->internal)
+		return refuse_internal(why);
+	if (!is_owner(t, c)) {
+		snprintf(why->text, sizeof(why->text), "only its owner and root delete a topic");
+		return -EACCES;
+	}
+	memcpy(cmd.topic_id, t->id, 16);
+	return broker_propose(ctx, &cmd, token, why);
+}
+
+static int topic_set_config(void *ctx, struct be_topic *t, const struct be_caller *c,
+			    const char *text, size_t len, uint64_t token, struct be_why *why)
+{
+	struct broker *b = ctx;
+	struct metadata_cmd cmd = { .kind = METADATA_CONFIG };
+	char sentence[SENTENCE_MAX] = "";
+	int r;
+
+	if (t->internal)
+		return refuse_internal(why);
+	if (!is_owner(t, c)) {
+		snprintf(why->text, sizeof(why->text), "only its owner and root configure a topic");
+		return -EACCES;
+	}
+	r = topic_config_parse(text, len, &b->topic_defaults, cmd.changes, &cmd.change_cnt,
+			       sentence);
+	if (r) {
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+		return r;
+	}
+	if (!cmd.change_cnt)
+		return 0;
+	memcpy(cmd.topic_id, t->id, 16);
+	return broker_propose(b, &cmd, token, why);
+}
+
+static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller *c,
+			  const struct be_perm *perm, uint64_t token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_PERMS,
+				    .mode = (uint16_t)perm->mode,
+				    .uid = perm->uid,
+				    .gid = perm->gid };
+
+	(void)c; /* the kernel has checked that, by default_permissions */
+	if (t->internal)
+		return refuse_internal(why);
+	cmd.perms_mask =
+		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
+			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
+	memcpy(cmd.topic_id, t->id, 16);
+	return broker_propose(ctx, &cmd, token, why);
+}
+
+/* No record is stamped with a time before its write began, or `date` and `0@TIME` would not agree:
+ * the round's clock is too old for that. */
+static int64_t stamp(void *ctx)
+{
+	struct broker *b = ctx;
+
+	b->now_ms = broker_now_ms();
+	return b->now_ms;
+}
+
+static void on_done(void *ctx, uint64_t token, int err, const struct be_why *why)
+{
+	struct broker *b = ctx;
+
+	/* At the end nobody is left who waits. */
+	if (token & COORDINATOR_TOKEN) {
+		if (b->groups)
+			coordinator_on_synced(b->groups, token, err);
+	} else if (token & PRODUCERS_TOKEN) {
+		producers_on_done(b->producers, token, err, why);
+	} else if (token & TRANSACTIONS_PART_TOKEN) {
+		transactions_on_done(b->transactions, token, err);
+	} else if (b->fs) {
+		fs_on_done(b->fs, token, err, why);
+	}
+}
+
+/* Before there is a mount nobody waits. */
+static void on_risen(void *ctx, struct be_partition *p, bool is_late)
+{
+	struct broker *b = ctx;
+
+	if (b->fs)
+		fs_on_risen(b->fs, p, is_late);
+}
+
+static int on_open(void *ctx, struct be_partition *p)
+{
+	struct broker *b = ctx;
+
+	int r = coordinator_on_opened(b->groups, p);
+
+	if (!r)
+		r = producers_on_opened(b->producers, p);
+	/* Who polls was told what was known without it. */
+	if (!r && b->fs)
+		fs_wake_later(b->fs, p);
+	return r;
+}
+
+static void space(void *ctx, uint64_t *ret_total, uint64_t *ret_free)
+{
+	struct broker *b = ctx;
+	struct disk_space space;
+
+	if (disk_space(b->disk, &space))
+		space = (struct disk_space){ 0 };
+	*ret_total = space.total_bytes;
+	*ret_free = space.free_bytes;
+}
+
+static int64_t now(void *ctx)
+{
+	struct broker *b = ctx;
+
+	return b->now_ms;
+}
+
+void broker_backend(struct broker *b, struct backend *ret)
+{
+	*ret = (struct backend){ .ctx = b,
+				 .parts = b->parts,
+				 .now_ms = now,
+				 .topic_find = broker_topic_find,
+				 .topic_by_serial = broker_topic_by_serial,
+				 .topic_next = broker_topic_next,
+				 .topic_unref = broker_topic_unref,
+				 .topic_create = broker_topic_create,
+				 .topic_delete = topic_delete,
+				 .topic_config = topic_set_config,
+				 .topic_perm = topic_set_perm,
+				 .cluster_control = control_write,
+				 .text = broker_text,
+				 .space = space,
+				 .node = b->options->node,
+				 .timeout_ms = b->options->config.request_timeout_ms,
+				 .remote = cluster_remote,
+				 .broker_is_live = cluster_is_live };
+	coordinator_backend(ret);
+	producers_backend(ret);
+	transactions_backend(ret);
+	schemas_backend(ret);
+}
+
+static void on_synced(struct broker *b, const struct store_event *ev)
+{
+	if (ev->token & METALOG_TOKEN) {
+		metalog_on_synced(b->meta, ev->token);
+		return;
+	}
+	if (ev->token & COORDINATOR_TOKEN) {
+		coordinator_on_synced(b->groups, ev->token, 0);
+		return;
+	}
+	/* In a cluster they have none of these, and those of copies may have that bit. */
+	if (!b->cluster && ev->token & TRANSACTIONS_TOKEN)
+		transactions_on_synced(b->transactions, ev->token);
+	else
+		part_on_synced(b->parts, ev->token);
+}
+
+static int check_value(void *ctx, const struct be_topic *t, const void *value, size_t len,
+		       struct be_why *why)
+{
+	return schemas_check(((struct broker *)ctx)->schemas, t, value, len, why);
+}
+
+int broker_step(struct broker *b)
+{
+	struct disk_req *req;
+	struct store_event ev;
+
+	if (b->fs)
+		tell_notes(b);
+	producers_step(b->producers);
+	transactions_step(b->transactions);
+	while ((req = disk_reap(b->disk))) {
+		if (req->owner == STORE_OWNER)
+			store_on_disk(b->store, req);
+		else
+			part_on_disk(b->parts, req);
+	}
+	for (store_next_event(b->store, &ev); ev.kind != STORE_NONE;
+	     store_next_event(b->store, &ev)) {
+		switch (ev.kind) {
+		case STORE_SYNCED:
+			on_synced(b, &ev);
+			break;
+		/* The store has written its sentences into the log. */
+		case STORE_FAILED:
+			LOG_AT(LOG_ERROR, "broker", ev.err, "stops: the store failed");
+			return -EIO;
+		case STORE_OPENED:
+			part_on_opened(b->parts, &ev);
+			break;
+		case STORE_DAMAGED:
+			note_put(b, ev.err, 0, ev.file, ev.sentence);
+			break;
+		case STORE_SPACE:
+		case STORE_CLOCK:
+		case STORE_START_RAISED:
+		case STORE_NONE:
+			break;
+		}
+	}
+	return 0;
+}
+
+/* Logs that nobody has used are opened bit by bit: they too have retention, and may have faults to
+ * tell. */
+static bool open_some(struct broker *b)
+{
+	int64_t share = b->mono_us - b->request_us < OPEN_QUIET_US ? OPEN_SHARE_BUSY : OPEN_SHARE;
+	struct be_topic *t = serials_from(&b->topics, b->open_serial);
+	struct be_partition *p;
+	struct be_why why;
+	int64_t began_us;
+
+	/* Topics of which the log is still being read may be gone by its end, and others have their
+	 * names and directories. */
+	if (!b->ready)
+		return false;
+	/* After a kill each open waits for the device: requests must not wait for thousands. */
+	if (!t || b->mono_us < b->open_due_us)
+		return t;
+	began_us = broker_mono_us();
+	for (unsigned n = 0; n < OPEN_BATCH && t; t = serials_from(&b->topics, b->open_serial)) {
+		if (t->serial != b->open_serial)
+			b->open_partition = 0;
+		b->open_serial = t->serial;
+		if (b->open_partition >= t->part_cnt) {
+			b->open_serial++;
+			b->open_partition = 0;
+			continue;
+		}
+		/* What fails was logged; whoever uses the partition is told again. */
+		p = t->parts[b->open_partition++];
+		if (!p->log && part_open(p, &why))
+			continue;
+		n++;
+		if (broker_mono_us() - began_us > OPEN_SLICE_US)
+			break;
+	}
+	b->open_due_us = began_us + share * (broker_mono_us() - began_us);
+	return t;
+}
+
+int64_t broker_tick(struct broker *b)
+{
+	int64_t mono = b->mono_us / 1000, began_us = broker_mono_us();
+	int64_t spent_us, due;
+
+	stopwatch_learn(&b->parts->clock, b->mono_us);
+	store_tick(b->store, b->now_ms, mono);
+	spent_us = broker_mono_us() - began_us;
+	if (b->mono_us - b->request_us < OPEN_QUIET_US)
+		store_rest_cleaning(b->store, mono + 1 + CLEAN_REST_BUSY * spent_us / 1000);
+	due = b->groups ? coordinator_tick(b->groups, store_steady_ms(b->store), mono) : INT64_MAX;
+	due = MIN(due, producers_tick(b->producers, store_steady_ms(b->store), mono));
+	due = MIN(due, transactions_tick(b->transactions, store_steady_ms(b->store), mono));
+	if (b->cluster)
+		due = MIN(due, cluster_deadline(b->cluster));
+	if (open_some(b))
+		due = MIN(due, MAX(mono + 2, b->open_due_us / 1000));
+	return MIN(due, store_deadline(b->store));
+}
+
+static bool is_known(void *ctx, const uint8_t topic_id[16], uint32_t partition)
+{
+	struct broker *b = ctx;
+	struct be_topic *t = broker_topic_by_id(b, topic_id);
+
+	if (!memcmp(topic_id, metalog_topic_id, 16))
+		return true;
+	/* Metadata that say nothing at all do not say that a topic is gone. */
+	if (!metadata_applied_index(metalog_state(b->meta))) {
+		b->orphans++;
+		return true;
+	}
+	/* In a cluster others may have taken it over while this broker was away. */
+	return t && partition < t->part_cnt && !t->parts[partition]->is_elsewhere;
+}
+
+static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
+{
+	const struct broker *b = ctx;
+	const struct metadata_topic *mt = metadata_find_topic(metalog_state(b->meta), topic);
+
+	if (mt)
+		memcpy(ret_id, mt->id, 16);
+	return mt;
+}
+
+static int register_broker(struct broker *b, char *sentence)
+{
+	struct metadata *md = metalog_state(b->meta);
+	const struct metadata_broker *self = metadata_find_broker(md, b->options->node);
+	struct metadata_cmd cmd = { .kind = METADATA_BROKER, .node = b->options->node };
+	int r;
+
+	b->incarnation = self ? self->incarnation + 1 : 1;
+	cmd.incarnation = b->incarnation;
+	memcpy(cmd.directory_id, store_directory_id(b->store), 16);
+	snprintf(cmd.rack, sizeof(cmd.rack), "%s", b->options->rack);
+	cmd.time_ms = broker_now_ms();
+	r = metalog_propose(b->meta, &cmd, cmd.time_ms, 0, sentence);
+	if (r != -EINPROGRESS)
+		return r ? r : -EINVAL;
+	return 0;
+}
+
+static int open_metadata(struct broker *b, char *sentence)
+{
+	struct quorum_options quorum;
+	int r;
+
+	if (b->cluster) {
+		cluster_serve(b->cluster, b, &quorum);
+		return metalog_open_quorum(b->store, on_applied, b, &quorum, b->mono_us / 1000,
+					   &b->meta, sentence);
+	}
+	r = metalog_open(b->store, on_applied, b, &b->meta, sentence);
+	if (r || metadata_members(metalog_state(b->meta))->cnt < 2)
+		return r;
+	snprintf(sentence, SENTENCE_MAX,
+		 "the data directory belongs to a cluster: start it with --listen, and with "
+		 "--cluster or the addresses that it knows");
+	return -EINVAL;
+}
+
+/* Whether it goes on with the mount, and so with the registration, of the process before: nothing
+ * that was told since can be lost, for the machine has not stopped. */
+static bool goes_on(struct broker *b)
+{
+	const struct metadata_broker *self =
+		metadata_find_broker(metalog_state(b->meta), b->options->node);
+
+	if (b->cluster || !b->options->relay || b->options->relay->device < 0 || !self ||
+	    strcmp(self->rack, b->options->rack) != 0)
+		return false;
+	b->incarnation = self->incarnation;
+	b->ready = true;
+	return true;
+}
+
+int broker_sweep(struct broker *b)
+{
+	return store_sweep(b->store, is_known, is_named, b);
+}
+
+int broker_take_up(struct broker *b, char *sentence)
+{
+	bool is_same = goes_on(b);
+	int r = b->parts->is_rejoining ? 0 : broker_sweep(b);
+
+	serials_settle(&b->topics);
+	if (!r && b->orphans) {
+		snprintf(sentence, SENTENCE_MAX,
+			 "the data directory has partitions, but its metadata log is empty: "
+			 "restore %s-0",
+			 METALOG_TOPIC);
+		r = -EIO;
+	}
+	/* In a cluster it is registered by now. */
+	if (!r && !b->cluster && !is_same)
+		r = register_broker(b, sentence);
+	if (!r)
+		r = coordinator_open(b, b->report.clean || is_same, &b->groups, sentence);
+	if (!r)
+		r = producers_open(b, &b->producers, sentence);
+	if (!r)
+		r = transactions_open(b, &b->transactions, sentence);
+	if (r && !*sentence)
+		snprintf(sentence, SENTENCE_MAX, "the broker cannot be registered: %s",
+			 log_errno_name(r));
+	return r;
+}
+
+int broker_start(struct broker *b, const struct broker_options *options, struct disk *disk,
+		 struct store *store, struct cluster *cluster,
+		 const struct store_open_report *report, char *sentence)
+{
+	struct part_events events = { .ctx = b,
+				      .now_ms = stamp,
+				      .term = producers_term,
+				      .on_done = on_done,
+				      .on_risen = on_risen,
+				      .on_open = on_open,
+				      .check = check_value };
+	int r;
+
+	*b = (struct broker){ .options = options,
+			      .disk = disk,
+			      .store = store,
+			      .cluster = cluster,
+			      .report = *report,
+			      .started_ms = broker_now_ms() };
+	cluster_part_events(&events);
+	list_init(&b->notes);
+	broker_clock(b);
+	config_topic_defaults(&options->config, &b->topic_defaults);
+	r = counters_open(&b->counters, options->relay);
+	b->schemas = schemas_new(b);
+	if (!r && !b->schemas)
+		r = -ENOMEM;
+	if (!r)
+		r = parts_new(store, disk, &events, &b->parts);
+	if (!r) {
+		if (cluster)
+			part_kept_load(b->parts);
+		b->parts->lag_ms = options->config.replica_lag_ms;
+		b->parts->timeout_ms = options->config.request_timeout_ms;
+		r = open_metadata(b, sentence);
+	}
+	if (!r && *sentence)
+		note_put(b, -EIO, 0, METALOG_TOPIC, sentence);
+	if (!r)
+		*sentence = '\0';
+	if (!r)
+		b->parts->leader_epoch = (int32_t)metalog_term(b->meta);
+	if (!r)
+		r = broker_topics_init(b);
+	if (r)
+		return r;
+	/* What a cluster has agreed on is known when the broker is ready. */
+	return cluster ? cluster_register(cluster) : broker_take_up(b, sentence);
+}
+
+void broker_fini(struct broker *b)
+{
+	/* One that was never started has no list. */
+	if (b->notes.next)
+		LIST_FOREACH_SAFE(pos, tmp, &b->notes)
+			note_free(LIST_ENTRY(pos, struct broker_note, link));
+	counters_fini(&b->counters);
+	transactions_free(b->transactions);
+	b->transactions = NULL;
+	/* Tokens that come back now are nobody's any more. */
+	coordinator_free(b->groups);
+	b->groups = NULL;
+	producers_free(b->producers);
+	b->producers = NULL;
+	schemas_free(b->schemas);
+	broker_topics_fini(b);
+	parts_free(b->parts);
+	metalog_free(b->meta);
+}

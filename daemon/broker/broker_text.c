@@ -1,0 +1,165 @@
+/*
+ * The texts of the mount that the broker knows: config, status, cluster/.
+ */
+#include "daemon/broker/control.h"
+#include "daemon/broker/schemas.h"
+#include "daemon/cluster/cluster.h"
+#include "replication/part_replica.h"
+
+#include <errno.h>
+
+static void put_nodes(struct buf *out, const char *name, const struct metadata_partition *mp,
+		      unsigned which)
+{
+	const char *comma = "";
+
+	buf_printf(out, " %s=", name);
+	for (unsigned i = 0; i < mp->replica_cnt; i++) {
+		if (!(which >> i & 1))
+			continue;
+		buf_printf(out, "%s%u", comma, mp->replicas[i]);
+		comma = ",";
+	}
+}
+
+/* Of a partition in a cluster; offsets and size are those that this broker knows. */
+static void put_placed(struct be_partition *p, const struct metadata_partition *mp, struct buf *out)
+{
+	const struct part_view *v = part_view(p);
+
+	buf_printf(out, "partition=%u leader=%u epoch=%d", p->number, mp->leader, mp->epoch);
+	put_nodes(out, "replicas", mp, ~0U);
+	put_nodes(out, "isr", mp, mp->in_sync);
+	/* Without a local record to go by, "empty" would be a guess. */
+	if (!part_has_ends(p) || (part_state(p) >= PART_STALE && !(p->log && v->end)))
+		buf_put_str(out, " elr= start=-1 end=-1 hw=-1 size=-1");
+	else
+		buf_printf(out, " elr= start=%lld end=%lld hw=%lld size=%llu", (long long)v->start,
+			   (long long)v->end, (long long)v->end,
+			   (unsigned long long)(v->end_pos - v->start_pos));
+}
+
+/* Asks for the offsets of all partitions that are read remotely, in one round trip. -EAGAIN. */
+static int refresh(struct be_topic *t)
+{
+	int r = 0;
+
+	for (uint32_t i = 0; i < t->part_cnt; i++)
+		r = part_refresh(t->parts[i]) ? -EAGAIN : r;
+	return r;
+}
+
+/* -EAGAIN: its logs are not open yet. */
+static int put_status(struct broker *b, struct be_topic *t, const char *prefix, struct buf *out)
+{
+	const struct metadata_topic *mt = metadata_find_topic_id(metalog_state(b->meta), t->id);
+	bool is_placed = b->cluster && mt && mt->partitions;
+	struct part_size size;
+	struct be_why why;
+	int r = part_open_logs(t);
+
+	if (r)
+		return r;
+	for (uint32_t i = 0; i < t->part_cnt; i++) {
+		struct be_partition *p = t->parts[i];
+		unsigned node = b->options->node;
+		const struct part_view *v;
+
+		/* What telling the last records fails with the next append meets too. */
+		if (!is_placed && (part_open(p, &why) || part_size(p, &size)))
+			continue;
+		v = part_view(p);
+		if (*prefix)
+			buf_printf(out, "topic=%s ", t->name);
+		if (is_placed)
+			put_placed(p, &mt->partitions[i], out);
+		else
+			buf_printf(out,
+				   "partition=%u leader=%u epoch=%d replicas=%u isr=%u elr= "
+				   "start=%lld end=%lld hw=%lld size=%llu",
+				   i, node, size.leader_epoch, node, node, (long long)v->start,
+				   (long long)v->end, (long long)v->end,
+				   (unsigned long long)size.bytes);
+		if (p->log && p->log->config.compact && p->log->cleaned_offset >= 0)
+			buf_printf(out, " cleaned=%lld", (long long)p->log->cleaned_offset);
+		if (p->log && plog_damaged(p->log))
+			buf_printf(out, " damaged=%u", plog_damaged(p->log));
+		if (part_state(p) != PART_ONLINE)
+			buf_printf(out, " state=%s", part_state_name(part_state(p)));
+		/* Keys may contain spaces, so they end the line. */
+		for (uint32_t k = 0; k < t->hot_key_cnt; k++)
+			buf_printf(out, "%s%s", k ? "," : " unordered=", t->hot_keys[k]);
+		buf_put_u8(out, '\n');
+	}
+	return 0;
+}
+
+/* The line of a broker that is alone. */
+static void put_self(struct broker *b, struct buf *out)
+{
+	buf_printf(out, "id=%u address= state=up rack=%s", b->options->node, b->options->rack);
+	kafka_place_put(&b->kafka, b->mono_us / 1000, out);
+	buf_put_u8(out, '\n');
+}
+
+static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
+{
+	const struct metadata_topic *mt = metadata_find_topic_id(metalog_state(b->meta), t->id);
+	struct topic_config c;
+
+	if (!mt)
+		return;
+	broker_topic_config(b, mt, &c);
+	topic_config_print(&c, out);
+}
+
+int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *out)
+{
+	struct broker *b = ctx;
+	struct metadata *md = metalog_state(b->meta);
+	const struct metadata_topic *mt;
+	int r = 0;
+
+	switch (what) {
+	case BE_TEXT_CONFIG:
+		put_config(b, t, out);
+		break;
+	case BE_TEXT_STATUS:
+		r = refresh(t);
+		if (!r)
+			r = put_status(b, t, "", out);
+		break;
+	case BE_TEXT_PARTITIONS:
+		for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
+			r = refresh(broker_topic_find(b, mt->name)) ? -EAGAIN : r;
+		for (uint32_t i = 0; !r && (mt = metadata_topic_at(md, i)); i++)
+			r = put_status(b, broker_topic_find(b, mt->name), "topic", out);
+		break;
+	case BE_TEXT_BROKERS:
+		if (b->cluster)
+			cluster_brokers(b->cluster, out);
+		else
+			put_self(b, out);
+		break;
+	case BE_TEXT_CONTROLLER:
+		buf_printf(out, "id=%u term=%llu%s\n",
+			   b->cluster ? cluster_controller(b->cluster) : b->options->node,
+			   (unsigned long long)metalog_term(b->meta),
+			   b->parts->is_rejoining ? " state=rejoining" : "");
+		break;
+	case BE_TEXT_JOBS:
+		control_jobs(b, out);
+		break;
+	case BE_TEXT_SCHEMAS:
+		schemas_text(b, out);
+		break;
+	case BE_TEXT_METRICS:
+		broker_metrics(b, out);
+		break;
+	case BE_TEXT_GROUP_CONFIG:
+	case BE_TEXT_GROUP_STATE:
+	case BE_TEXT_GROUP_LAG:
+		return -EINVAL; /* the coordinator's */
+	}
+	return r ? r : buf_err(out);
+}

@@ -1,0 +1,403 @@
+/*
+ * cluster/control. A command is a row of `commands` and its function, which checks the line and
+ * notes in struct control what is to be done. Only when every line of the write has passed,
+ * control_write() does what was noted.
+ */
+#include "daemon/broker/control.h"
+#include "daemon/cluster/cluster.h"
+#include "fusefs/restart/relay.h"
+#include "net/net.h"
+
+#include "base/log.h"
+#include "base/name.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LINE_MAX_LEN 511U
+#define ARGS_MAX 3U
+/* Logs whose start one write may move: each may have to be opened first, which others wait for. */
+#define TRIMS_MAX 1024U
+/* Partitions that one write moves: they are one command of the metadata. */
+#define ASSIGNS_MAX 1024U
+
+struct control {
+	struct broker *b;
+	const struct be_caller *caller;
+	struct be_why *why;
+	struct part_trim *trims; /* owned; room for TRIMS_MAX, or NULL */
+	unsigned trim_cnt;
+	unsigned elect_cnt;
+	const struct be_topic *elected; /* by the last one; NULL: all */
+	struct control_job job;
+	unsigned job_cnt; /* those that are alone in their write */
+	char kafka[METADATA_STR_MAX + 1];
+	bool has_kafka;
+};
+
+#define REFUSE(c, err, ...) (snprintf((c)->why->text, sizeof((c)->why->text), __VA_ARGS__), (err))
+
+/* ---- What several commands need ---- */
+
+static int check_root(struct control *c)
+{
+	if (c->caller->uid && c->caller->uid != c->b->fs->uid)
+		return REFUSE(c, -EACCES, "only root steers the cluster");
+	return 0;
+}
+
+/* A whole number that is not negative; INT64_MAX where it is larger. -EINVAL: it is none. */
+static int64_t number(const char *word)
+{
+	size_t len = strlen(word);
+
+	if (!len || strspn(word, "0123456789") != len)
+		return -EINVAL;
+	errno = 0;
+	return strtoll(word, NULL, 10);
+}
+
+static int find_partition(struct control *c, const char *topic, const char *word,
+			  struct be_partition **ret)
+{
+	struct be_topic *t = broker_topic_find(c->b, topic);
+	int64_t partition = number(word);
+
+	if (partition < 0)
+		return REFUSE(c, -EINVAL, "\"%.100s\" is no partition's number", word);
+	if (!t || partition >= t->part_cnt)
+		return REFUSE(c, -ENOENT, "no such partition: %.250s %.20s", topic, word);
+	*ret = t->parts[partition];
+	return 0;
+}
+
+/* ---- The commands ---- */
+
+static int elect(struct control *c, char **args)
+{
+	int err = check_root(c);
+
+	c->elected = broker_topic_find(c->b, args[0]);
+	c->elect_cnt++;
+	if (!err && strcmp(args[0], "all") != 0 && !c->elected)
+		err = REFUSE(c, -ENOENT, "no such topic: %.250s", args[0]);
+	return err;
+}
+
+static int find_node(struct control *c, const char *word, uint32_t *ret)
+{
+	int64_t node = number(word);
+
+	if (node < 1 || node > INT32_MAX)
+		return REFUSE(c, -EINVAL, "\"%.100s\" is no broker's number", word);
+	*ret = (uint32_t)node;
+	return 0;
+}
+
+/* Where there is one broker it has everything. */
+static int reassign(struct control *c, char **args)
+{
+	struct metadata_assign a = { 0 };
+	char *rest = NULL, *word = strtok_r(args[2], ",", &rest);
+	struct be_partition *p;
+	int err = check_root(c);
+
+	if (!err)
+		err = find_partition(c, args[0], args[1], &p);
+	for (unsigned i = 0; !err && word; i++, word = strtok_r(NULL, ",", &rest)) {
+		if (i == FACTOR_MAX)
+			return REFUSE(c, -EINVAL, "a partition has at most %u replicas",
+				      FACTOR_MAX);
+		err = find_node(c, word, &a.nodes[i]);
+	}
+	if (err)
+		return err;
+	if (!c->b->cluster)
+		return a.nodes[0] == c->b->options->node && !a.nodes[1]
+			       ? 0
+			       : REFUSE(c, -EINVAL, "the cluster has one broker, %u",
+					c->b->options->node);
+	if (c->job.assign_cnt == ASSIGNS_MAX)
+		return REFUSE(c, -EINVAL, "one write reassigns at most %u partitions", ASSIGNS_MAX);
+	memcpy(a.topic_id, p->topic->id, 16);
+	a.partition = p->number;
+	metadata_put_assign(&c->job.assigns, &a);
+	c->job.assign_cnt++;
+	c->job.kind = METADATA_ASSIGN;
+	return buf_err(&c->job.assigns);
+}
+
+static int take_job(struct control *c, enum metadata_kind kind, const char *node)
+{
+	int err = check_root(c);
+
+	if (!err && !c->b->cluster)
+		return REFUSE(c, -EINVAL, "this broker is in no cluster: it has no --listen");
+	c->job.kind = kind;
+	c->job_cnt++;
+	return err ? err : find_node(c, node, &c->job.node);
+}
+
+static int add(struct control *c, char **args)
+{
+	char *address = strchr(args[0], '@');
+
+	if (!address || strlen(address) > METADATA_STR_MAX)
+		return REFUSE(c, -EINVAL, "it is written add ID@HOST:PORT");
+	*address++ = '\0';
+	snprintf(c->job.address, sizeof(c->job.address), "%s", address);
+	return take_job(c, METADATA_ADD, args[0]);
+}
+
+static int drain(struct control *c, char **args)
+{
+	return take_job(c, METADATA_DRAIN, args[0]);
+}
+
+static int remove_broker(struct control *c, char **args)
+{
+	return take_job(c, METADATA_REMOVE, args[0]);
+}
+
+static int check_offset(struct control *c, struct be_partition *p, const char *word, int64_t *ret)
+{
+	int64_t offset = number(word), end;
+	int err = p->far ? part_open(p, c->why) : part_open_now(p, c->why);
+
+	if (err)
+		return err;
+	end = part_view(p)->end;
+	if (!strcmp(word, "latest"))
+		offset = end;
+	if (offset < 0)
+		return REFUSE(c, -EINVAL, "\"%.100s\" is neither an offset nor latest", word);
+	if (offset > end)
+		return REFUSE(c, -EINVAL, "%s %u ends at offset %lld: there is no %s",
+			      p->topic->name, p->number, (long long)end, word);
+	*ret = MAX(offset, part_view(p)->start);
+	return 0;
+}
+
+static int delete_records(struct control *c, char **args)
+{
+	struct part_trim trim;
+	int err = find_partition(c, args[0], args[1], &trim.part);
+
+	if (err)
+		return err;
+	if (trim.part->topic->internal)
+		return REFUSE(c, -EPERM, "the broker keeps its own state in %s",
+			      trim.part->topic->name);
+	if (c->caller->uid && c->caller->uid != trim.part->topic->uid)
+		return REFUSE(c, -EACCES, "only its owner and root delete records of a topic");
+	if (!c->trims)
+		c->trims = calloc(TRIMS_MAX, sizeof(*c->trims));
+	if (!c->trims)
+		return -ENOMEM;
+	if (c->trim_cnt == TRIMS_MAX)
+		return REFUSE(c, -EINVAL, "one write deletes records of at most %u partitions",
+			      TRIMS_MAX);
+	err = check_offset(c, trim.part, args[2], &trim.offset);
+	if (!err)
+		c->trims[c->trim_cnt++] = trim;
+	return err;
+}
+
+/* A write that begins with it is control_create()'s; it has no place among others. */
+static int create_beside(struct control *c, char **args)
+{
+	(void)args;
+	return REFUSE(c, -EINVAL, "create is one line, alone in its write");
+}
+
+static int unique_beside(struct control *c, char **args)
+{
+	(void)args;
+	return REFUSE(c, -EINVAL, "a write of unique must contain only that word and a newline");
+}
+
+/* Commits an entry without effect. A controller accepts no NOOP from a client-only mount, but every
+ * release accepts a reassignment of no partitions. */
+static int unique(struct broker *b, uint64_t token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = b->cluster ? METADATA_ASSIGN : METADATA_NOOP,
+				    .assign = (const uint8_t *)"" };
+
+	return broker_propose(b, &cmd, token, why);
+}
+
+/* Who says so last counts. */
+static int kafka(struct control *c, char **args)
+{
+	struct broker *b = c->b;
+	bool is_none = !strcmp(args[0], "none");
+	int err = check_root(c);
+
+	if (err)
+		return err;
+	if (net_is_mount(b->options->node))
+		return REFUSE(c, -EOPNOTSUPP,
+			      "this mount has no broker, and no line in cluster/brokers");
+	if (group_name_check(args[0]) || (!is_none && !strchr(args[0], ':')))
+		return REFUSE(c, -EINVAL, "\"%.100s\" is no HOST:PORT", args[0]);
+	snprintf(c->kafka, sizeof(c->kafka), "%s", is_none ? "" : args[0]);
+	c->has_kafka = true;
+	return 0;
+}
+
+static void place_kafka(struct control *c)
+{
+	struct broker *b = c->b;
+
+	if (!c->has_kafka)
+		return;
+	memcpy(b->kafka.address, c->kafka, sizeof(c->kafka));
+	b->kafka.told_ms = b->mono_us / 1000;
+	if (b->cluster)
+		cluster_tell_kafka(b->cluster);
+}
+
+/* The write is answered by the broker that comes next, which finds it again. */
+static int reload(struct control *c, char **args)
+{
+	const struct relay *r = c->b->options->relay;
+	int err = check_root(c);
+
+	(void)args;
+	if (err)
+		return err;
+	if (!r)
+		return REFUSE(c, -EOPNOTSUPP,
+			      "this broker has no supervisor: its mount ends with it");
+	if (r->is_again && r->m->reload == RELAY_DONE)
+		return 0;
+	if (r->is_again && r->m->reload == RELAY_REFUSED)
+		return REFUSE(
+			c, -ENOEXEC,
+			"the binary that lies there now did not get ready, and the one before "
+			"goes on: the log says why");
+	c->b->leaves = true;
+	return -EINPROGRESS;
+}
+
+static const struct control_command {
+	const char *name;
+	unsigned arg_cnt;
+	const char *usage;
+	int (*check)(struct control *c, char **args);
+} commands[] = {
+	{ "add", 1, "add ID@HOST:PORT", add },
+	{ "create", 1, "create TOPIC [NAME=VALUE]..., alone in its write", create_beside },
+	{ "delete-records", 3, "delete-records TOPIC PARTITION OFFSET|latest", delete_records },
+	{ "drain", 1, "drain ID", drain },
+	{ "elect", 1, "elect TOPIC|all", elect },
+	{ "kafka", 1, "kafka HOST:PORT|none", kafka },
+	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
+	{ "reload", 0, "reload", reload },
+	{ "remove", 1, "remove ID", remove_broker },
+	{ "unique", 0, "unique", unique_beside },
+};
+
+/* ---- A write ---- */
+
+static int refuse_unknown(struct control *c, const char *name)
+{
+	char known[256] = "";
+	size_t len = 0;
+
+	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
+		len += (size_t)snprintf(known + len, sizeof(known) - len, "%s%s", i ? ", " : "",
+					commands[i].usage);
+	return REFUSE(c, -EINVAL, "\"%.60s\" is no command; these are: %s", name, known);
+}
+
+static int do_line(struct control *c, char *line)
+{
+	char *words[ARGS_MAX + 2], *rest = NULL;
+	unsigned cnt = 0;
+
+	for (char *w = strtok_r(line, " \t\r", &rest); w && cnt < ARRAY_CNT(words);
+	     w = strtok_r(NULL, " \t\r", &rest))
+		words[cnt++] = w;
+	if (!cnt)
+		return 0;
+	for (unsigned i = 0; i < ARRAY_CNT(commands); i++) {
+		if (strcmp(commands[i].name, words[0]) != 0)
+			continue;
+		if (cnt != commands[i].arg_cnt + 1)
+			return REFUSE(c, -EINVAL, "it is written %s", commands[i].usage);
+		return commands[i].check(c, words + 1);
+	}
+	return refuse_unknown(c, words[0]);
+}
+
+static int do_lines(struct control *c, const char *text, size_t len)
+{
+	size_t pos = 0;
+	int err = 0;
+
+	while (!err && pos < len) {
+		const char *nl = memchr(text + pos, '\n', len - pos);
+		size_t line_len = nl ? (size_t)(nl - text) - pos : len - pos;
+		char line[LINE_MAX_LEN + 1];
+
+		if (line_len > LINE_MAX_LEN || memchr(text + pos, '\0', line_len))
+			return REFUSE(c, -EINVAL, "a line is a text of at most %u bytes",
+				      LINE_MAX_LEN);
+		memcpy(line, text + pos, line_len);
+		line[line_len] = '\0';
+		err = do_line(c, line);
+		pos += line_len + 1;
+	}
+	return err;
+}
+
+/* What the lines have asked of the cluster. */
+static int steer(struct control *c, uint64_t token)
+{
+	bool is_assigned = c->job.assign_cnt, is_trimmed = c->trim_cnt;
+
+	if (!c->elect_cnt && !c->job.kind)
+		return 0;
+	if (c->elect_cnt + c->job_cnt + is_assigned + is_trimmed > 1)
+		return REFUSE(c, -EINVAL, "%s in its write",
+			      c->elect_cnt ? "elect is alone"
+			      : c->job_cnt ? "add, drain and remove are alone"
+					   : "reassign has no other commands beside it");
+	return c->elect_cnt ? control_elect(c->b, c->elected, token, c->why)
+			    : control_job(c->b, &c->job, token, c->why);
+}
+
+int control_write(void *ctx, const struct be_caller *caller, const char *text, size_t len,
+		  uint64_t token, struct be_why *why)
+{
+	static const char MARK[] = "\xef\xbb\xbf"; /* some editors begin a text with it */
+	struct control c = { .b = ctx, .caller = caller, .why = why };
+	int err;
+
+	if (be_is_unique(text, len))
+		return unique(ctx, token, why);
+	if (len >= 3 && !memcmp(text, MARK, 3)) {
+		text += 3;
+		len -= 3;
+	}
+	if (control_is_create(text, len))
+		return control_create(ctx, caller, text, len, token, why);
+	buf_init(&c.job.assigns);
+	err = do_lines(&c, text, len);
+	/* Where one broker leads everything, electing it is done. */
+	if (!err && c.b->cluster)
+		err = steer(&c, token);
+	if (!err && c.trim_cnt)
+		err = parts_trim(c.b->parts, c.trims, c.trim_cnt, token, why);
+	for (unsigned i = 0; i < c.trim_cnt && (!err || err == -EINPROGRESS); i++)
+		LOG_AT(LOG_INFO, c.trims[i].part->topic->name, 0,
+		       "user %u deletes the records of partition %u before offset %lld",
+		       caller->uid, c.trims[i].part->number, (long long)c.trims[i].offset);
+	if (!err || err == -EINPROGRESS)
+		place_kafka(&c);
+	free(c.trims);
+	buf_fini(&c.job.assigns);
+	return err;
+}

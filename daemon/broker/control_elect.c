@@ -1,0 +1,96 @@
+/*
+ * `elect` in a cluster: the first replica of a partition leads again, where it is in sync; and a
+ * partition that nobody may lead, since all who have everything are lost, is led by who is left.
+ */
+#include "daemon/broker/control.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+
+static bool can_lead(struct broker *b, struct metadata_cmd *cmd, uint32_t node)
+{
+	char sentence[SENTENCE_MAX];
+
+	cmd->node = node;
+	return !metadata_check(metalog_state(b->meta), cmd, sentence);
+}
+
+/* Whom to appoint; 0: nobody can, or need be. Without a leader this broker comes first, so that who
+ * writes the command chooses by the mount; or last, where its disk is new. */
+static uint32_t choose(struct broker *b, const struct metadata_partition *mp,
+		       struct metadata_cmd *cmd)
+{
+	const struct be_topic *t = broker_topic_by_id(b, cmd->topic_id);
+	bool is_blank =
+		t && cmd->partition < t->part_cnt && part_is_blank(t->parts[cmd->partition]);
+	uint32_t self = b->options->node;
+
+	if (mp->leader)
+		return mp->leader != mp->replicas[0] && can_lead(b, cmd, mp->replicas[0])
+			       ? mp->replicas[0]
+			       : 0;
+	if (!is_blank && can_lead(b, cmd, self))
+		return self;
+	for (unsigned i = 0; i < mp->replica_cnt; i++)
+		if (mp->replicas[i] != self && can_lead(b, cmd, mp->replicas[i]))
+			return mp->replicas[i];
+	return can_lead(b, cmd, self) ? self : 0;
+}
+
+/* All partitions are looked at twice, so that it is known which one is the last. */
+struct election {
+	struct broker *b;
+	uint64_t token; /* comes back when all are in force */
+	struct be_why *why;
+	bool is_counted;
+	size_t cnt, done;
+};
+
+static int appoint(struct election *e, const struct metadata_topic *mt, uint32_t number)
+{
+	const struct metadata_partition *mp = &mt->partitions[number];
+	struct metadata_cmd cmd = { .kind = METADATA_ELECT,
+				    .partition = number,
+				    .version = mp->version };
+	int r;
+
+	memcpy(cmd.topic_id, mt->id, 16);
+	cmd.node = choose(e->b, mp, &cmd);
+	if (!cmd.node || !e->is_counted) {
+		e->cnt += cmd.node && !e->is_counted;
+		return 0;
+	}
+	if (!mp->leader)
+		LOG_AT(LOG_WARN, mt->name, 0,
+		       "broker %u is elected to lead partition %u: what only others had is lost",
+		       cmd.node, number);
+	r = broker_propose(e->b, &cmd, ++e->done == e->cnt ? e->token : 0, e->why);
+	return r == -EINPROGRESS ? 0 : r;
+}
+
+static int look_at(struct election *e, const struct be_topic *t)
+{
+	const struct metadata *md = metalog_state(e->b->meta);
+	const struct metadata_topic *mt;
+	int r = 0;
+
+	for (uint32_t i = 0; !r && (mt = metadata_topic_at(md, i)); i++) {
+		if (!mt->partitions || (t && memcmp(mt->id, t->id, 16) != 0))
+			continue;
+		for (uint32_t k = 0; !r && k < mt->partition_cnt; k++)
+			r = appoint(e, mt, k);
+	}
+	return r;
+}
+
+int control_elect(struct broker *b, const struct be_topic *t, uint64_t token, struct be_why *why)
+{
+	struct election e = { .b = b, .token = token, .why = why };
+	int r = look_at(&e, t);
+
+	e.is_counted = true;
+	if (!r && e.cnt)
+		r = look_at(&e, t);
+	return r || !e.cnt ? r : -EINPROGRESS;
+}

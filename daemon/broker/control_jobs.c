@@ -1,0 +1,145 @@
+/*
+ * `reassign`, `add`, `drain` and `remove` in a cluster, and what cluster/control says of those that
+ * are under way. The metadata know the rules (metadata/metadata_jobs.c); here is what they cannot
+ * know: addresses, who votes, and how far copies have got.
+ */
+#include "base/log.h"
+#include "daemon/broker/control.h"
+#include "daemon/cluster/cluster.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#define REFUSE(why, err, ...) (snprintf((why)->text, sizeof((why)->text), __VA_ARGS__), (err))
+
+/* With the last but one broker the second copy goes of what says nothing of its replication.factor:
+ * that is allowed, and whoever steers the cluster is told. */
+static void warn_of_one_copy(struct broker *b, uint32_t leaving)
+{
+	const struct metadata *md = metalog_state(b->meta);
+	const struct metadata_broker *m;
+	uint32_t cnt = 0, last = 0;
+	char text[200];
+
+	for (uint32_t i = 0; (m = metadata_broker_at(md, i)); i++) {
+		if (m->duty != DUTY_KEEPS || m->node == leaving)
+			continue;
+		last = m->node;
+		cnt++;
+	}
+	m = metadata_find_broker(md, leaving);
+	if (cnt != 1 || !m || m->duty != DUTY_KEEPS)
+		return;
+	snprintf(text, sizeof(text),
+		 "broker %u alone keeps partitions now: there is one copy of each record", last);
+	LOG_AT(LOG_WARN, "cluster", 0, "%s", text);
+	fs_tell(b->fs, -ENODEV, b->fs->uid, "cluster/control", text);
+}
+
+int control_job(struct broker *b, const struct control_job *job, uint64_t token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = job->kind,
+				    .node = job->node,
+				    .assign = job->assigns.data,
+				    .assign_cnt = job->assign_cnt };
+	const struct metadata *md = metalog_state(b->meta);
+	const struct metadata_broker *known = metadata_find_broker(md, job->node);
+	char sentence[SENTENCE_MAX] = "";
+	int r;
+
+	snprintf(cmd.address, sizeof(cmd.address), "%s", job->address);
+	r = metadata_check(md, &cmd, sentence);
+	if (r)
+		return REFUSE(why, r, "%s", sentence);
+	if (job->kind == METADATA_REMOVE && !cluster_can_spare(md, job->node))
+		return REFUSE(why, -EBUSY,
+			      "without broker %u no majority of those that vote would be up: start "
+			      "the others, or remove them first",
+			      job->node);
+	/* One that is drained is known, and keeps partitions again. */
+	if (job->kind == METADATA_ADD && (!known || known->duty != DUTY_DRAINS)) {
+		r = cluster_meet_at(b->cluster, job->node, job->address);
+		if (r == -EINVAL)
+			return REFUSE(why, r,
+				      "%s is no HOST:PORT with a numeric address that this broker "
+				      "may talk to%s",
+				      job->address,
+				      b->options->certs
+					      ? ""
+					      : ": without --certs that is one of this machine");
+		if (r)
+			return REFUSE(why, r, "a cluster cannot have more brokers");
+	}
+	if (job->kind == METADATA_DRAIN || job->kind == METADATA_REMOVE)
+		warn_of_one_copy(b, job->node);
+	return broker_propose(b, &cmd, token, why);
+}
+
+/* ---- What is under way ---- */
+
+static void put_nodes(struct buf *out, const struct metadata_partition *p)
+{
+	char sign = ' ';
+
+	for (unsigned i = 0; i < p->replica_cnt; i++) {
+		if (p->leaving >> i & 1)
+			continue;
+		buf_printf(out, "%c%u", sign, p->replicas[i]);
+		sign = ',';
+	}
+}
+
+/* Whether somebody wants it elsewhere, and not only a broker of it drained. */
+static bool is_assigned(const struct metadata *md, const struct metadata_partition *p)
+{
+	for (unsigned i = 0; i < p->replica_cnt; i++)
+		if (p->leaving >> i & 1 &&
+		    metadata_find_broker(md, p->replicas[i])->duty == DUTY_KEEPS)
+			return true;
+	return false;
+}
+
+static void put_assigned(struct broker *b, const struct metadata_topic *mt, struct buf *out)
+{
+	const struct metadata *md = metalog_state(b->meta);
+
+	for (uint32_t i = 0; i < mt->partition_cnt; i++) {
+		const struct metadata_partition *p = &mt->partitions[i];
+		const struct be_topic *t = broker_topic_by_id(b, mt->id);
+
+		if (!p->leaving || !is_assigned(md, p))
+			continue;
+		buf_printf(out, "reassign %s %u", mt->name, i);
+		put_nodes(out, p);
+		buf_printf(out, " %llu of %llu\n", (unsigned long long)t->parts[i]->moved_bytes,
+			   (unsigned long long)t->parts[i]->move_bytes);
+	}
+}
+
+/* Who answers there may be somebody else. */
+static void put_awaited(struct broker *b, const struct metadata_broker *m, struct buf *out)
+{
+	const char *why = cluster_refusal(b->cluster, m->node);
+
+	buf_printf(out, "add %u@%s%s%s\n", m->node, m->address, *why ? " refused: " : "", why);
+}
+
+void control_jobs(struct broker *b, struct buf *out)
+{
+	const struct metadata *md = metalog_state(b->meta);
+	const struct metadata_broker *m;
+	const struct metadata_topic *mt;
+
+	for (uint32_t i = 0; (m = metadata_broker_at(md, i)); i++) {
+		uint32_t left = m->duty == DUTY_DRAINS ? metadata_kept_cnt(md, m->node) : 0;
+
+		if (m->duty == DUTY_AWAITED)
+			put_awaited(b, m, out);
+		else if (left)
+			buf_printf(out, "drain %u %u of %u partitions\n", m->node,
+				   MAX(m->drain_cnt, left) - left, MAX(m->drain_cnt, left));
+	}
+	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
+		if (mt->partitions)
+			put_assigned(b, mt, out);
+}

@@ -1,0 +1,133 @@
+#include "daemon/broker/counters.h"
+
+#include "base/hash.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+struct kept {
+	uint32_t cnt;
+	struct counter v[];
+};
+#define KEPT_CNT_MAX ((RELAY_COUNTERS_LEN - sizeof(struct kept)) / sizeof(struct counter))
+
+static struct kept *kept_at(const struct relay *r, uint32_t which)
+{
+	return (struct kept *)r->m->counters[which];
+}
+
+static int by_name(const void *a, const void *b)
+{
+	const struct counter *x = a, *y = b;
+
+	return (x->name > y->name) - (x->name < y->name);
+}
+
+int counters_open(struct counters *c, const struct relay *r)
+{
+	const struct kept *k = r ? kept_at(r, r->m->counters_at) : NULL;
+
+	*c = (struct counters){ 0 };
+	if (!k || !k->cnt)
+		return 0;
+	c->before = malloc(k->cnt * sizeof(*c->before));
+	if (!c->before)
+		return -ENOMEM;
+	c->cnt = k->cnt;
+	memcpy(c->before, k->v, k->cnt * sizeof(*c->before));
+	qsort(c->before, c->cnt, sizeof(*c->before), by_name);
+	return 0;
+}
+
+void counters_fini(struct counters *c)
+{
+	free(c->before);
+	*c = (struct counters){ 0 };
+}
+
+/* Whether the name, which may have labels behind it, is that of a counter, or of a part of a
+ * histogram. Refusals are kept by themselves (errors.h). */
+static bool is_counter(const char *line, size_t len)
+{
+	static const char *const ends[] = { "_total", "_bucket", "_count", "_sum" };
+	static const char refusals[] = "topicfs_refusals_total";
+	const char *labels = memchr(line, '{', len);
+	size_t name = labels ? (size_t)(labels - line) : len;
+
+	if (*line == '#' ||
+	    (name == sizeof(refusals) - 1 && !memcmp(line, refusals, sizeof(refusals) - 1)))
+		return false;
+	for (unsigned i = 0; i < ARRAY_CNT(ends); i++) {
+		size_t end = strlen(ends[i]);
+
+		if (name > end && !memcmp(line + name - end, ends[i], end))
+			return true;
+	}
+	return false;
+}
+
+/* Digits, perhaps a point and six more. */
+static uint64_t value_of(const char *text, const char *end, bool *ret_has_point)
+{
+	uint64_t value = 0;
+
+	*ret_has_point = false;
+	for (; text < end; text++) {
+		if (*text == '.')
+			*ret_has_point = true;
+		else
+			value = value * 10 + (uint64_t)(*text - '0');
+	}
+	return value;
+}
+
+static void put_value(struct buf *out, uint64_t value, bool has_point)
+{
+	if (has_point)
+		buf_printf(out, " %llu.%06llu\n", (unsigned long long)(value / 1000000),
+			   (unsigned long long)(value % 1000000));
+	else
+		buf_printf(out, " %llu\n", (unsigned long long)value);
+}
+
+/* One line, with what was before. */
+static void put_line(const struct counters *c, struct kept *k, const char *line, const char *end,
+		     struct buf *out)
+{
+	const char *space = memrchr(line, ' ', (size_t)(end - line));
+	const struct counter *before;
+	struct counter now;
+	bool has_point;
+
+	if (!space || !is_counter(line, (size_t)(space - line))) {
+		buf_put(out, line, (size_t)(end - line) + 1);
+		return;
+	}
+	now.name = hash_xxh3(line, (size_t)(space - line));
+	now.value = value_of(space + 1, end, &has_point);
+	before = c->cnt ? bsearch(&now, c->before, c->cnt, sizeof(now), by_name) : NULL;
+	now.value += before ? before->value : 0;
+	buf_put(out, line, (size_t)(space - line));
+	put_value(out, now.value, has_point);
+	if (k->cnt < KEPT_CNT_MAX)
+		k->v[k->cnt++] = now;
+}
+
+void counters_go_on(struct counters *c, struct relay *r, struct buf *text)
+{
+	const char *line = (const char *)text->data, *all_end = line + text->len, *end;
+	struct kept *k = r ? kept_at(r, !r->m->counters_at) : NULL;
+	struct buf out;
+
+	if (!k || buf_err(text))
+		return;
+	buf_init(&out);
+	k->cnt = 0;
+	for (; line && line < all_end && (end = memchr(line, '\n', (size_t)(all_end - line)));
+	     line = end + 1)
+		put_line(c, k, line, end, &out);
+	relay_order();
+	r->m->counters_at = !r->m->counters_at;
+	buf_fini(text);
+	*text = out;
+}

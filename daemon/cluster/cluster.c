@@ -1,0 +1,752 @@
+#include "daemon/cluster/cluster_impl.h"
+#include "daemon/coordinator/coordinator.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/producer_id.h"
+#include "net/tcp.h"
+#include "store/copy.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TEND_MS 20
+/* Of the change that registers this broker; others are pointers. */
+#define REGISTER_TOKEN 1U
+
+/* ---- Peers ---- */
+
+struct peer *cluster_peer(const struct cluster *c, uint32_t node)
+{
+	for (unsigned i = 0; i < c->peer_cnt; i++)
+		if (c->peers[i].node == node)
+			return (struct peer *)(uintptr_t)&c->peers[i];
+	return NULL;
+}
+
+bool cluster_is_reachable(const struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	return node == c->self.node || (p && (p->is_met || p->via));
+}
+
+static int add_peer(struct cluster *c, uint32_t node, const char *address, struct peer **ret)
+{
+	struct peer *p = cluster_peer(c, node);
+
+	if (!p && c->peer_cnt == CLUSTER_MAX)
+		return -ENOSPC;
+	if (!p) {
+		p = &c->peers[c->peer_cnt++];
+		*p = (struct peer){ .node = node,
+				    .session_ms = INT64_MIN / 2,
+				    .ended_ms = INT64_MIN / 2 };
+	}
+	*ret = p;
+	if (!strcmp(p->address, address))
+		return 0;
+	snprintf(p->address, sizeof(p->address), "%s", address);
+	return net_peer(c->net, node, address);
+}
+
+int cluster_meet_at(struct cluster *c, uint32_t node, const char *address)
+{
+	struct peer *p;
+
+	return node == c->self.node ? 0 : add_peer(c, node, address, &p);
+}
+
+/* "11@127.0.0.1:9311,12@...": options.c has checked it. */
+static int add_listed(struct cluster *c, char *sentence)
+{
+	const char *at = c->o->cluster;
+	int r = 0;
+
+	c->list_hash = 0;
+	while (!r && *at) {
+		size_t len = strcspn(at, ",");
+		char address[ADDRESS_LEN];
+		struct peer *p;
+		unsigned node;
+
+		if (len >= ADDRESS_LEN || sscanf(at, "%u@%255[^,]", &node, address) != 2)
+			return -EINVAL;
+		c->list_hash += hash_xxh3(at, len); /* in any order */
+		c->listed_cnt++;
+		if (node != c->o->node) {
+			r = add_peer(c, node, address, &p);
+			if (!r) {
+				p->is_listed = true;
+				snprintf(p->other, sizeof(p->other), "%s", address);
+			} else if (r == -EINVAL)
+				sentence_refuse(sentence,
+						"%s is no HOST:PORT with a numeric address",
+						address);
+		}
+		at += len + (at[len] == ',');
+	}
+	return r;
+}
+
+static bool admit(void *ctx, const struct net_self *peer, char ret_sentence[SENTENCE_MAX])
+{
+	struct cluster *c = ctx;
+	const struct peer *known = cluster_peer(c, peer->node);
+
+	if (known && known->is_met && net_is_mount(peer->node) &&
+	    memcmp(peer->directory_id, known->self.directory_id, 16) != 0)
+		snprintf(ret_sentence, SENTENCE_MAX, "another mount of that name is connected");
+	else if (peer->node == c->self.node || !peer->node)
+		snprintf(ret_sentence, SENTENCE_MAX, "this broker is node %u itself", c->self.node);
+	else if (!cluster_is_none(peer->cluster_id) && !cluster_is_none(c->self.cluster_id) &&
+		 memcmp(peer->cluster_id, c->self.cluster_id, 16) != 0)
+		snprintf(ret_sentence, SENTENCE_MAX, "%s",
+			 net_is_mount(peer->node)
+				 ? "this mount was of another cluster: start it again"
+				 : "the data directory belongs to another cluster: to join this "
+				   "one it has to be empty");
+	/* Or one with a copy of its directory. If it is the same one that has started again, that
+	 * is noticed here in a moment. */
+	else if (known && known->is_met &&
+		 (memcmp(peer->directory_id, known->self.directory_id, 16) != 0 ||
+		  peer->incarnation != known->self.incarnation))
+		snprintf(ret_sentence, SENTENCE_MAX,
+			 "another broker with the node id %u is running", peer->node);
+	else
+		return true;
+	return false;
+}
+
+void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, size_t len)
+{
+	struct iovec iov[] = { { .iov_base = c->out.data, .iov_len = c->out.len },
+			       { .iov_base = (void *)(uintptr_t)data, .iov_len = len } };
+
+	/* What is lost is asked for, or sent, again. */
+	if (!buf_err(&c->out))
+		net_send(c->net, node, iov, len ? 2 : 1);
+	buf_reset(&c->out);
+}
+
+void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_t len)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	if (p && p->via)
+		links_send(c, p, data, len);
+	else
+		cluster_send_direct(c, node, data, len);
+}
+
+void cluster_send(struct cluster *c, uint32_t node)
+{
+	cluster_send_with(c, node, NULL, 0);
+}
+
+/* ---- A start ---- */
+
+void cluster_introduce(struct cluster *c)
+{
+	memset(c->self.cluster_id, 0, 16);
+	if (!c->is_empty)
+		memcpy(c->self.cluster_id, store_cluster_id(c->store), 16);
+	net_introduce(c->net, &c->self);
+}
+
+int cluster_open(const struct broker_options *o, struct store *s, struct cluster **ret,
+		 char *sentence)
+{
+	struct cluster *c = calloc(1, sizeof(*c));
+	int r;
+
+	*sentence = '\0';
+	if (!c)
+		return -ENOMEM;
+	c->o = o;
+	c->store = s;
+	c->self.version = (uint16_t)wire_newest();
+	c->self.older = (uint16_t)(wire_newest() - WIRE_OLDEST);
+	c->self.node = o->node;
+	c->self.incarnation = store_incarnation(s);
+	memcpy(c->self.directory_id, store_directory_id(s), 16);
+	buf_init(&c->out);
+	buf_init(&c->changes);
+	r = quorum_is_empty(s, &c->is_empty);
+	if (!r)
+		r = tcp_open(is_mount(c) ? NULL : o->listen, o->certs, o->name, &c->self, admit, c,
+			     &c->net, sentence);
+	if (!r) {
+		cluster_introduce(c);
+		r = is_mount(c) ? mounts_dial(c, sentence) : add_listed(c, sentence);
+	}
+	if (r && !*sentence)
+		snprintf(sentence, SENTENCE_MAX, "the cluster cannot be joined: %s",
+			 log_errno_name(r));
+	if (r)
+		cluster_free(c);
+	else
+		*ret = c;
+	return r;
+}
+
+void cluster_free(struct cluster *c)
+{
+	if (!c)
+		return;
+	net_free(c->net);
+	for (unsigned i = 0; i < c->peer_cnt; i++)
+		buf_fini(&c->peers[i].links);
+	buf_fini(&c->out);
+	buf_fini(&c->changes);
+	free(c);
+}
+
+int cluster_fd(const struct cluster *c)
+{
+	return net_fd(c->net);
+}
+
+void cluster_send_state(struct cluster *c, uint32_t node)
+{
+	struct wire_state s = { .is_empty = c->is_empty, .list_hash = c->list_hash };
+
+	wire_put_state(&c->out, &s);
+	cluster_send(c, node);
+}
+
+/* The controller, whom one that starts has to answer, may be none of its --cluster. */
+static void tell_peers(struct cluster *c, uint32_t node)
+{
+	wire_put_peer(&c->out, c->self.node);
+	cluster_send_with(c, node, c->o->listen, strlen(c->o->listen));
+	for (unsigned i = 0; i < c->peer_cnt; i++) {
+		const struct peer *p = &c->peers[i];
+
+		if (p->node == node || !*p->address)
+			continue;
+		wire_put_peer(&c->out, p->node);
+		cluster_send_with(c, node, p->address, strlen(p->address));
+	}
+}
+
+static bool is_member(const struct raft_members *m, uint32_t node)
+{
+	for (unsigned i = 0; i < m->cnt; i++)
+		if (quorum_node(m->v[i].id) == node)
+			return true;
+	return false;
+}
+
+/* Who was cut off, or down, when it was removed gets no metadata any more that could say so. It
+ * believes brokers alone. */
+static void tell_removed(struct cluster *c, uint32_t node)
+{
+	const struct metadata *md = c->b && c->b->meta ? metalog_state(c->b->meta) : NULL;
+	const struct metadata_broker *known = md ? metadata_find_broker(md, node) : NULL;
+
+	if (is_mount(c) || !known || known->duty != DUTY_REMOVED ||
+	    is_member(metadata_members(md), node))
+		return;
+	wire_put_removed(&c->out, metadata_applied_index(md));
+	cluster_send(c, node);
+}
+
+static void end_removed(struct cluster *c)
+{
+	if (c->b->is_removed)
+		return;
+	c->b->is_removed = true;
+	LOG_AT(LOG_WARN, "cluster", 0, "this broker was removed from it, and ends");
+}
+
+static void on_raft(struct cluster *c, struct peer *p, const struct raft_message *m)
+{
+	if (net_is_mount(p->node)) {
+		mounts_on_raft(c, p, m);
+		return;
+	}
+	c->fed_ms = c->mono_ms;
+	if (m->kind == RAFT_APPEND || m->kind == RAFT_SNAPSHOT)
+		c->controller_ms = c->mono_ms;
+	if (m->kind == RAFT_APPEND)
+		c->committed = MAX(c->committed, m->commit);
+	else if (m->kind == RAFT_ASK_PREVOTE)
+		tell_removed(c, p->node);
+	quorum_on_message(c->b->meta, c->mono_ms, m);
+}
+
+/* Decodes a message into c->in. False: it is dropped. */
+static bool decode(struct cluster *c, const struct peer *p, const void *data, size_t len)
+{
+	struct wire_message *m = &c->in;
+
+	if (wire_get(data, len, m)) {
+		LOG_AT(LOG_WARN, p->address, 0, "a message of %s is not understood",
+		       net_is_mount(p->node) ? "a mount" : "this broker");
+		return false;
+	}
+	if (net_is_mount(p->node) && !mounts_may_say(p, m)) {
+		LOG_AT(LOG_WARN, "cluster", 0,
+		       "a mount says what only brokers may (message of kind %d): passed over",
+		       (int)m->kind);
+		return false;
+	}
+	return true;
+}
+
+static void dispatch(struct cluster *c, struct peer *p, const struct wire_message *m)
+{
+	struct metalog *meta = c->b ? c->b->meta : NULL;
+
+	p->is_gone = false;
+	if (m->kind == WIRE_STATE) {
+		p->state = m->state;
+		p->has_state = true;
+		if (m->state.is_empty && !c->is_empty)
+			cluster_send_state(c, p->node);
+	} else if (m->kind == WIRE_PEER) {
+		places_on_told(c, p, m);
+	} else if (m->kind == WIRE_REMOVED) {
+		c->removed = MAX(c->removed, m->removed);
+	} else if (m->kind == WIRE_KAFKA) {
+		cluster_hear_kafka(c, p, m);
+	}
+	if (!meta)
+		return;
+	switch (m->kind) {
+	case WIRE_STATE:
+	case WIRE_PEER:
+	case WIRE_REMOVED:
+	case WIRE_KAFKA:
+	case WIRE_LINKS:
+	case WIRE_RELAY:
+		break;
+	case WIRE_RAFT:
+		on_raft(c, p, &m->raft);
+		break;
+	case WIRE_PROPOSE:
+		quorum_on_proposed(meta, m->data, m->len);
+		break;
+	case WIRE_SESSION:
+		p->session = m->session;
+		p->session_ms = c->mono_ms;
+		break;
+	case WIRE_EVERYWHERE:
+		if (m->everywhere.term >= metadata_applied_term(metalog_state(meta)))
+			cluster_on_everywhere(c, m->everywhere.applied);
+		break;
+	case WIRE_FETCH:
+	case WIRE_RECORDS:
+	case WIRE_APPEND:
+	case WIRE_APPENDED:
+	case WIRE_CLAIM:
+	case WIRE_TRIM:
+	case WIRE_LOOK:
+	case WIRE_SEEN:
+	case WIRE_LACK:
+	case WIRE_MEND:
+	case WIRE_MOVE:
+		parts_on_message(c, p->node, m);
+		break;
+	case WIRE_REMOTE:
+		cluster_on_remote(c, p->node, &m->remote, m->data, m->len);
+		break;
+	}
+}
+
+static void on_message(struct cluster *c, struct peer *p, const struct net_event *e)
+{
+	const struct wire_message *m = &c->in;
+
+	p->heard_ms = c->mono_ms;
+	if (!decode(c, p, e->data, e->len))
+		return;
+	if (m->kind == WIRE_LINKS)
+		links_on_heartbeat(p, m);
+	if (m->kind == WIRE_RELAY) {
+		p = links_on_relay(c, p, m);
+		if (!p || !decode(c, p, m->data, m->len))
+			return;
+	}
+	dispatch(c, p, m);
+}
+
+static void on_peer_refused(struct cluster *c, struct peer *p, const char *sentence)
+{
+	const struct metadata *md = c->b && c->b->meta ? metalog_state(c->b->meta) : NULL;
+
+	snprintf(p->refused, sizeof(p->refused), "%s", sentence);
+	if (md && places_is_taken(md, p->node, p->address) && add_peer(c, p->node, "", &p))
+		LOG_AT(LOG_WARN, p->address, 0, "broker %u is still looked for there", p->node);
+}
+
+static void on_refused(struct cluster *c, const struct net_event *e)
+{
+	if (!*c->refused)
+		c->refused_ms = c->mono_ms;
+	/* A mount may not know yet who is there. */
+	if (e->node)
+		snprintf(c->refused, sizeof(c->refused), "broker %u says: %.280s", e->node,
+			 e->sentence);
+	else
+		snprintf(c->refused, sizeof(c->refused), "a broker says: %.280s", e->sentence);
+}
+
+static void on_event(struct cluster *c, const struct net_event *e)
+{
+	struct peer *p = cluster_peer(c, e->node);
+
+	if (e->kind == NET_REFUSED)
+		on_refused(c, e);
+	/* Somebody who is added to the cluster later. */
+	if (!p &&
+	    ((e->kind != NET_MEETS && e->kind != NET_MESSAGE) || add_peer(c, e->node, "", &p)))
+		return;
+	switch (e->kind) {
+	case NET_MEETS:
+		c->refused[0] = p->refused[0] = '\0';
+		p->is_met = true;
+		p->is_gone = false;
+		p->self = e->peer;
+		p->met_ms = c->mono_ms;
+		p->via = 0;
+		places_on_met(c, p);
+		c->told_node = 0;
+		cluster_send_state(c, p->node);
+		if (!is_mount(c))
+			tell_peers(c, p->node);
+		tell_removed(c, p->node);
+		cluster_tell_kafka_to(c, p->node);
+		break;
+	case NET_MESSAGE:
+		on_message(c, p, e);
+		break;
+	case NET_GONE:
+		p->is_gone = true;
+		p->is_met = false;
+		LOG_AT(LOG_WARN, p->address, 0, "broker %u is gone", p->node);
+		if (c->b)
+			quorum_on_gone(c->b->meta, c->mono_ms,
+				       quorum_id(p->node, p->self.directory_id));
+		break;
+	case NET_PARTS:
+		p->is_met = false;
+		p->parted_ms = c->mono_ms;
+		break;
+	case NET_REFUSED:
+		on_peer_refused(c, p, e->sentence);
+		break;
+	case NET_NONE:
+		break;
+	}
+}
+
+static void take_events(struct cluster *c)
+{
+	struct net_event e;
+
+	c->mono_ms = broker_mono_us() / 1000;
+	net_step(c->net, c->mono_ms);
+	while (net_next(c->net, &e))
+		on_event(c, &e);
+}
+
+/* The others may not have noticed yet that this broker's last life has ended. */
+static bool is_refused(const struct cluster *c)
+{
+	return *c->refused && c->mono_ms - c->refused_ms > c->o->config.session_timeout_ms + 500;
+}
+
+int cluster_meet(struct cluster *c, char *sentence)
+{
+	take_events(c);
+	if (is_refused(c))
+		return sentence_refuse(sentence, "%s", c->refused);
+	return c->is_empty ? cluster_find(c, sentence) : 0;
+}
+
+int cluster_check_number(const struct cluster *c, char *sentence)
+{
+	return *c->wrong ? sentence_refuse(sentence, "%s", c->wrong) : 0;
+}
+
+/* ---- The quorum ---- */
+
+static void send_raft(void *ctx, uint32_t node, const struct raft_message *m)
+{
+	struct cluster *c = ctx;
+
+	wire_put_raft(&c->out, m);
+	cluster_send(c, is_mount(c) ? c->feeder : node);
+}
+
+static void send_proposal(void *ctx, uint32_t node, const void *cmd, size_t len)
+{
+	struct cluster *c = ctx;
+
+	wire_put_propose(&c->out);
+	buf_put(&c->out, cmd, len);
+	cluster_send(c, node);
+}
+
+static void answer(void *ctx, uint64_t token, uint64_t index, int err, const char *sentence)
+{
+	struct cluster *c = ctx;
+	struct be_why why = { .unique = broker_unique(c->b, index) };
+
+	if (token == CONFIRM_TOKEN) {
+		parts_on_confirmed(c->b->parts, err);
+		return;
+	}
+	if (token == REGISTER_TOKEN) {
+		/* This node had a higher number before its directory was wiped: it is known now. */
+		if (err == -EPERM)
+			c->is_unregistered = true;
+		else if (err == -EINVAL)
+			snprintf(c->wrong, sizeof(c->wrong), "%s", sentence);
+		else if (err && cluster_register(c))
+			LOG_AT(LOG_WARN, "cluster", err, "this broker is not registered");
+		return;
+	}
+	snprintf(why.text, sizeof(why.text), "%s", sentence);
+	fs_on_done(c->b->fs, token, err, &why);
+}
+
+static void replaced(void *ctx)
+{
+	struct cluster *c = ctx;
+
+	c->b->is_old_copy |= !c->b->ready && quorum_is_old_copy(c->b->meta, c->self.node);
+	broker_topics_replaced(c->b);
+	if (c->b->groups)
+		coordinator_on_replaced(c->b->groups);
+	cluster_on_placed(c, NULL);
+}
+
+void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *ret)
+{
+	int64_t session_ms = c->o->config.session_timeout_ms;
+
+	c->b = b;
+	/* No other life of this directory has that one, also where it is an older copy of itself.
+	 */
+	*ret = (struct quorum_options){ .node = c->self.node,
+					.founds = c->founds,
+					.incarnation =
+						MAX((uint64_t)b->now_ms, c->self.incarnation),
+					.election_ms = MAX(session_ms / 3, 50),
+					.heartbeat_ms = MAX(session_ms / 20, 10),
+					.timeout_ms = c->o->config.request_timeout_ms,
+					.ctx = c,
+					.send = send_raft,
+					.propose = send_proposal,
+					.answer = answer,
+					.replaced = replaced,
+					.heard = places_on_heard };
+	if (disk_random(b->disk, &ret->seed, sizeof(ret->seed)))
+		ret->seed = (uint64_t)b->now_ms;
+	/* No other life of any broker has this one, nor has it after its directory was wiped. */
+	b->parts->sender = (int64_t)((uint64_t)(c->self.node & ~NET_MOUNT_BIT) << 32 |
+				     (ret->seed & UINT32_MAX)) &
+			   PRODUCER_ID_INTERNAL_MASK;
+}
+
+/* Records were lost in this life, and no registration that the others know has said so. */
+static bool has_lost(struct cluster *c, const struct metadata_broker *self)
+{
+	if (self && self->incarnation >= c->lost)
+		c->lost = 0;
+	if (c->b->parts->has_lost)
+		c->lost = c->b->incarnation;
+	/* Without a quorum, this process may end before the registration reaches anybody. */
+	if (c->b->parts->has_lost && c->b->parts->is_rejoining && quorum_on_lost(c->b->meta))
+		LOG_AT(LOG_WARN, "cluster", 0, "cannot record that a replica has lost records");
+	c->b->parts->has_lost = false;
+	return c->lost;
+}
+
+int cluster_register(struct cluster *c)
+{
+	struct broker *b = c->b;
+	struct metadata_cmd cmd = { .kind = METADATA_JOIN, .node = c->self.node };
+	const struct metadata_broker *self =
+		metadata_find_broker(metalog_state(b->meta), c->self.node);
+	char sentence[SENTENCE_MAX];
+	int r;
+
+	if (is_mount(c))
+		return 0;
+	/* Above all that it ever had, also where the log is not here yet that says so: a wiped
+	 * directory knows nothing, so the numbers are seconds of the clock where that is enough. */
+	b->incarnation = MAX(b->incarnation, quorum_registration(b->meta)) + 1;
+	b->incarnation = MAX(b->incarnation, self ? self->incarnation + 1 : 0);
+	b->incarnation = MAX(b->incarnation, (uint64_t)(b->now_ms / 1000));
+	cmd.incarnation = b->incarnation;
+	cmd.may_have_lost = has_lost(c, self) || quorum_may_have_lost(b->meta, b->report.clean);
+	memcpy(cmd.directory_id, c->self.directory_id, 16);
+	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
+	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
+	r = metalog_propose(b->meta, &cmd, b->now_ms, REGISTER_TOKEN, sentence);
+	/* A disk without room has some later. */
+	c->is_unregistered = r && r != -EINPROGRESS;
+	return r == -ENOMEM ? r : 0;
+}
+
+bool cluster_is_formed(const struct cluster *c)
+{
+	const struct raft_members *m = raft_members(quorum_raft(c->b->meta));
+	unsigned votes = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++)
+		votes += m->v[i].votes;
+	return !c->founds || votes >= MIN(c->listed_cnt, CLUSTER_VOTERS);
+}
+
+/* The controller hears from this broker, and at once when it has applied more. */
+static void tell_session(struct cluster *c, bool is_leaving)
+{
+	uint32_t node = quorum_controller(c->b->meta);
+	uint64_t applied = metadata_applied_index(metalog_state(c->b->meta));
+	struct wire_session s = { .incarnation = c->b->incarnation,
+				  .applied = applied,
+				  .is_leaving = is_leaving };
+
+	if (!node || node == c->self.node || is_mount(c))
+		return;
+	if (node == c->told_node && applied == c->told_applied && !is_leaving &&
+	    c->mono_ms - c->told_ms < c->o->config.session_timeout_ms / SESSION_SHARE)
+		return;
+	c->told_node = node;
+	c->told_applied = applied;
+	c->told_ms = c->mono_ms;
+	wire_put_session(&c->out, &s);
+	cluster_send(c, node);
+}
+
+/* It was silent for too long, and lives: it leads only what it is appointed to from now on. Or it
+ * was removed, and has been added again. */
+static bool has_to_register(const struct cluster *c)
+{
+	const struct metadata_broker *self =
+		metadata_find_broker(metalog_state(c->b->meta), c->self.node);
+
+	return c->b->parts->has_lost ||
+	       (self && self->duty != DUTY_REMOVED &&
+		(c->is_unregistered || (!self->is_live && self->incarnation == c->b->incarnation)));
+}
+
+/* This broker was removed, and its vote is not needed any more, as its own metadata say. Those that
+ * it starts with may be old: it may have been added again since. */
+static bool is_dismissed(const struct cluster *c)
+{
+	const struct metadata *md = metalog_state(c->b->meta);
+	const struct metadata_broker *self = metadata_find_broker(md, c->self.node);
+	const struct raft_members *m = metadata_members(md);
+
+	if (!self || self->duty != DUTY_REMOVED ||
+	    (!c->b->ready && (!c->committed || metadata_applied_index(md) < c->committed)))
+		return false;
+	for (unsigned i = 0; i < m->cnt; i++)
+		if (quorum_node(m->v[i].id) == c->self.node && m->v[i].votes)
+			return false;
+	return true;
+}
+
+/* Others say so once, perhaps before the own metadata are there. */
+static void look_removed(struct cluster *c)
+{
+	bool is_told =
+		c->removed && c->removed >= metadata_applied_index(metalog_state(c->b->meta));
+
+	if (!is_told && !is_dismissed(c))
+		return;
+	c->removed = 0;
+	if (c->b->ready)
+		end_removed(c);
+	else if (c->waits_ms != -2)
+		LOG_AT(LOG_WARN, "cluster", 0,
+		       "this broker was removed from it: to have it back, write 'add %u@%s' to "
+		       "cluster/control on a mount of the others",
+		       c->self.node, c->o->listen);
+	c->waits_ms = -2;
+}
+
+int cluster_step(struct cluster *c)
+{
+	struct broker *b = c->b;
+	int r;
+
+	take_events(c);
+	r = quorum_step(b->meta, b->now_ms, c->mono_ms);
+	if (r)
+		return -EIO;
+	if (has_to_register(c) && cluster_register(c))
+		return -EIO;
+	look_removed(c);
+	rejoin_step(c);
+	tell_session(c, false);
+	mounts_step(c);
+	parts_replica_step(b->parts, b->mono_us);
+	groups_step(c);
+	parts_propose(c);
+	if (c->mono_ms - c->routed_ms >= TEND_MS || c->mono_ms >= links_deadline(c)) {
+		c->routed_ms = c->mono_ms;
+		links_step(c);
+	}
+	if (c->mono_ms - c->tended_ms >= TEND_MS || c->leads || quorum_leads(b->meta)) {
+		c->tended_ms = c->mono_ms;
+		lead_step(c);
+		parts_tell_moves(c);
+		if (b->groups)
+			coordinator_place(b->groups);
+		places_step(c);
+	}
+	net_step(c->net, c->mono_ms);
+	return 0;
+}
+
+int64_t cluster_deadline(const struct cluster *c)
+{
+	int64_t due = MIN(quorum_deadline(c->b->meta), net_deadline(c->net));
+
+	if (parts_are_late(c->b->parts))
+		return c->mono_ms;
+
+	due = MIN(due, links_deadline(c));
+	return MIN(due, c->mono_ms + c->o->config.session_timeout_ms / SESSION_SHARE);
+}
+
+void cluster_leave(struct cluster *c)
+{
+	if (!c->b || !c->b->meta)
+		return;
+	tell_session(c, true);
+	net_step(c->net, c->mono_ms);
+}
+
+unsigned cluster_peer_version(const struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	/* A peer that has not connected yet may run any version. */
+	return p && p->self.version ? net_common_version(&c->self, &p->self) : WIRE_OLDEST;
+}
+
+unsigned cluster_version(const struct cluster *c, uint32_t *ret_node)
+{
+	unsigned version = c->self.version;
+	const struct metadata_broker *b;
+
+	*ret_node = c->self.node;
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++) {
+		unsigned common = cluster_peer_version(c, b->node);
+
+		if (b->node == c->self.node || common >= version)
+			continue;
+		version = common;
+		*ret_node = b->node;
+	}
+	return version;
+}

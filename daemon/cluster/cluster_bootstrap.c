@@ -1,0 +1,97 @@
+/*
+ * A broker with an empty directory: it joins the cluster that the others have, or founds one with
+ * those of its --cluster.
+ */
+#include "daemon/cluster/cluster_impl.h"
+
+#include "base/log.h"
+#include "net/net.h"
+#include "store/copy.h"
+
+#include <errno.h>
+
+/* So often the others are asked who they are. */
+#define ASK_STATE_MS 1000
+
+/* The others have a cluster, and have not been told of this broker. */
+static void tell_unknown(struct cluster *c, const struct peer *p)
+{
+	if (!c->waits_ms)
+		c->waits_ms = c->mono_ms;
+	if (c->waits_ms < 0 || c->mono_ms - c->waits_ms < c->o->config.session_timeout_ms)
+		return;
+	c->waits_ms = -1;
+	LOG_AT(LOG_WARN, "cluster", 0,
+	       "broker %u belongs to a cluster that does not know this one: write 'add %u@%s' to "
+	       "cluster/control on a mount of it",
+	       p->node, c->self.node, c->o->listen);
+}
+
+/* Whether that peer belongs to a cluster. */
+static bool has_cluster(const struct cluster *c, const struct peer *p)
+{
+	/* A mount is not told a state, but it hears again who the broker is. */
+	if (is_mount(c))
+		return p->is_met && !cluster_is_none(p->self.cluster_id);
+	return p->has_state && p->is_met && !p->state.is_empty && !net_is_mount(p->node);
+}
+
+/* What was said when they met may be lost. */
+static void ask_states(struct cluster *c)
+{
+	if (is_mount(c) || c->mono_ms - c->asked_ms < ASK_STATE_MS)
+		return;
+	c->asked_ms = c->mono_ms;
+	for (unsigned i = 0; i < c->peer_cnt; i++)
+		if (c->peers[i].is_met && !c->peers[i].has_state)
+			cluster_send_state(c, c->peers[i].node);
+}
+
+int cluster_find(struct cluster *c, char *sentence)
+{
+	uint32_t lowest = c->self.node;
+	const struct peer *missing = NULL;
+	int r;
+
+	for (unsigned i = 0; i < c->peer_cnt; i++) {
+		const struct peer *p = &c->peers[i];
+
+		if (has_cluster(c, p)) {
+			r = store_adopt_cluster(c->store, p->self.cluster_id);
+			if (r)
+				return r;
+			c->is_empty = false;
+			c->waits_ms = 0;
+			cluster_introduce(c);
+			LOG_AT(LOG_INFO, "cluster", 0, "joins the cluster of broker %u", p->node);
+			return 0;
+		}
+		if (p->is_met && !p->has_state && !net_is_mount(p->node) &&
+		    !cluster_is_none(p->self.cluster_id)) {
+			ask_states(c);
+			tell_unknown(c, p);
+			return -EAGAIN;
+		}
+		if (!p->is_listed || is_mount(c))
+			continue;
+		lowest = MIN(lowest, p->node);
+		if (!p->has_state || !p->is_met)
+			missing = p;
+		else if (p->state.list_hash != c->list_hash)
+			return sentence_refuse(
+				sentence, "broker %u was given another --cluster than this one",
+				p->node);
+	}
+	if (missing && missing->node != c->awaited)
+		LOG_AT(LOG_INFO, "cluster", 0, "waits for broker %u at %s", missing->node,
+		       missing->address);
+	c->awaited = missing ? missing->node : 0;
+	ask_states(c);
+	if (missing || lowest != c->self.node || is_mount(c))
+		return -EAGAIN;
+	c->founds = true;
+	c->is_empty = false;
+	cluster_introduce(c);
+	LOG_AT(LOG_INFO, "cluster", 0, "founds a cluster of %u brokers", MAX(c->listed_cnt, 1U));
+	return 0;
+}

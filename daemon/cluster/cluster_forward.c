@@ -1,0 +1,74 @@
+/*
+ * Consumer groups and producers in a cluster: what the mounts hand on to the brokers that
+ * coordinate the ones and own the others, and their answers (fusefs/forward/remote.h).
+ */
+#include "daemon/cluster/cluster_impl.h"
+
+#include "daemon/coordinator/coordinator.h"
+#include "daemon/producers/producers.h"
+#include "daemon/transactions/transactions.h"
+#include "fusefs/forward/remote.h"
+
+void cluster_on_remote(struct cluster *c, uint32_t node, const struct remote_head *head,
+		       const void *data, size_t len)
+{
+	struct fs *fs = c->b->fs;
+
+	if (!fs || !fs->remote)
+		return;
+	if (head->kind == REMOTE_REQUEST || head->kind == REMOTE_FIRST)
+		guest_on_request(fs, node, head, data, len);
+	else
+		remote_on_answer(fs, node, head, data, len);
+}
+
+void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, const void *data,
+		    size_t len)
+{
+	struct cluster *c = ((struct broker *)ctx)->cluster;
+
+	/* The mount of the coordinator itself may have files that were opened when it was none. */
+	if (node == c->self.node) {
+		cluster_on_remote(c, node, head, data, len);
+		return;
+	}
+	wire_put_remote(&c->out, head);
+	cluster_send_with(c, node, data, len);
+}
+
+bool cluster_is_live(void *ctx, uint32_t node)
+{
+	struct broker *b = ctx;
+	const struct metadata_broker *m = metadata_find_broker(metalog_state(b->meta), node);
+
+	/* One that is gone is forgotten after the time that a session lasts. */
+	if (net_is_mount(node))
+		return cluster_peer(b->cluster, node);
+
+	return m && m->is_live;
+}
+
+bool cluster_is_lost(const struct broker *b, uint32_t node)
+{
+	const struct cluster *c = b->cluster;
+	const struct peer *p = c ? cluster_peer(c, node) : NULL;
+
+	if (!p || cluster_is_reachable(c, node))
+		return false;
+	return b->parts->has_no_quorum ||
+	       c->mono_ms - p->parted_ms >= c->o->config.request_timeout_ms;
+}
+
+void groups_step(struct cluster *c)
+{
+	struct fs *fs = c->b->fs;
+
+	if (!fs || !fs->remote)
+		return;
+	producers_place(c->b->producers);
+	if (c->b->groups)
+		coordinator_tell_kept(c->b->groups);
+	transactions_look(c->b->transactions);
+	remote_step(fs, c->mono_ms);
+	guest_step(fs);
+}

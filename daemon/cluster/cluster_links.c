@@ -1,0 +1,163 @@
+/*
+ * Routes messages around broken links. If two brokers cannot reach each other and a third one
+ * reaches both, the third one relays their messages. Without that, a partial network partition
+ * stalls the mount that cannot reach a leader, and a leader that cannot reach the controller never
+ * learns that it was replaced.
+ *
+ * Each broker sends every other one a heartbeat that lists the brokers it hears directly. A link
+ * works if each end hears the other. A message is relayed at most once, so it cannot loop.
+ *
+ * Routing affects progress only. A change of route can lose and reorder messages, which every
+ * protocol between brokers tolerates. It never duplicates one: a sender counts the rejections of an
+ * append to learn that none of its attempts is still in flight (part_append_send.c).
+ */
+#include "daemon/cluster/cluster_impl.h"
+
+#include "base/log.h"
+
+#define HEARTBEAT_MAX_MS 300
+/* A link is broken after this many heartbeat intervals of silence. */
+#define MISSED_MAX 3
+
+static int64_t heartbeat_ms(const struct cluster *c)
+{
+	return MIN(c->o->config.session_timeout_ms / SESSION_SHARE, HEARTBEAT_MAX_MS);
+}
+
+static bool can_relay(const struct cluster *c, const struct peer *p)
+{
+	return !net_is_mount(p->node) && p->is_met &&
+	       net_common_version(&c->self, &p->self) >= WIRE_RELAY_SINCE;
+}
+
+/* What that peer's last heartbeat said about its link to the node. */
+static enum wire_link link_of(const struct peer *p, uint32_t node)
+{
+	return wire_find_link(p->links.data, p->links.len, node);
+}
+
+static enum wire_link own_link(const struct cluster *c, const struct peer *p)
+{
+	if (!can_relay(c, p) || c->mono_ms - p->heard_ms >= MISSED_MAX * heartbeat_ms(c))
+		return WIRE_LINK_NONE;
+	return link_of(p, c->self.node) == WIRE_LINK_NONE ? WIRE_LINK_HEARD : WIRE_LINK_WORKS;
+}
+
+/* The broker that is to relay messages to p; 0: they are sent directly. */
+static uint32_t find_relay(const struct cluster *c, const struct peer *p)
+{
+	/* A new connection gets time for its first heartbeats. */
+	bool is_new = p->is_met && c->mono_ms - p->met_ms < MISSED_MAX * heartbeat_ms(c);
+
+	if (net_is_mount(p->node) || *p->refused || is_new || own_link(c, p) == WIRE_LINK_WORKS)
+		return 0;
+	/* A connection to an older broker has no heartbeats. Only traffic reveals that it is dead.
+	 */
+	if (p->is_met && !can_relay(c, p))
+		return 0;
+	for (unsigned i = 0; i < c->peer_cnt; i++) {
+		const struct peer *via = &c->peers[i];
+
+		if (own_link(c, via) == WIRE_LINK_WORKS && link_of(via, p->node) == WIRE_LINK_WORKS)
+			return via->node;
+	}
+	return 0;
+}
+
+/* After a crash the others' heartbeats offer a route for a moment. That is not worth a warning. */
+static void log_route(struct cluster *c, struct peer *p)
+{
+	bool is_relayed = p->via && c->mono_ms - p->direct_ms >= MISSED_MAX * heartbeat_ms(c);
+
+	if (is_relayed && !p->is_relayed)
+		LOG_AT(LOG_WARN, p->address, 0,
+		       "the link to broker %u is down; broker %u relays its messages", p->node,
+		       p->via);
+	else if (!is_relayed && p->is_relayed)
+		LOG_AT(LOG_INFO, p->address, 0, "messages to broker %u are no longer relayed",
+		       p->node);
+	p->is_relayed = is_relayed;
+}
+
+static void send_heartbeats(struct cluster *c)
+{
+	struct buf links;
+
+	buf_init(&links);
+	for (unsigned i = 0; i < c->peer_cnt; i++)
+		if (c->peers[i].link != WIRE_LINK_NONE)
+			wire_put_link(&links, c->peers[i].node, c->peers[i].link);
+	for (unsigned i = 0; i < c->peer_cnt && !buf_err(&links); i++) {
+		if (!can_relay(c, &c->peers[i]))
+			continue;
+		wire_put_links(&c->out);
+		cluster_send_direct(c, c->peers[i].node, links.data, links.len);
+	}
+	buf_fini(&links);
+	c->heartbeat_ms = c->mono_ms;
+}
+
+void links_step(struct cluster *c)
+{
+	bool has_changed = false;
+
+	for (unsigned i = 0; i < c->peer_cnt && !is_mount(c); i++) {
+		struct peer *p = &c->peers[i];
+
+		has_changed |= p->link != own_link(c, p);
+		p->link = own_link(c, p);
+		p->via = find_relay(c, p);
+		if (p->via)
+			p->parted_ms = c->mono_ms;
+		else
+			p->direct_ms = c->mono_ms;
+		log_route(c, p);
+	}
+	if (has_changed || c->mono_ms >= links_deadline(c))
+		send_heartbeats(c);
+}
+
+int64_t links_deadline(const struct cluster *c)
+{
+	return is_mount(c) ? INT64_MAX : c->heartbeat_ms + heartbeat_ms(c);
+}
+
+void links_on_heartbeat(struct peer *p, const struct wire_message *m)
+{
+	/* Without memory the peer appears to have no links. */
+	buf_reset(&p->links);
+	buf_put(&p->links, m->data, m->len);
+}
+
+struct peer *links_on_relay(struct cluster *c, const struct peer *p, const struct wire_message *m)
+{
+	bool has_arrived = m->relay.to == c->self.node;
+	struct peer *other = cluster_peer(c, has_arrived ? m->relay.from : m->relay.to);
+
+	if (!other || net_is_mount(other->node) || other == p)
+		return NULL;
+	if (has_arrived)
+		return other;
+	if (m->relay.from == p->node && can_relay(c, other)) {
+		wire_put_relay(&c->out, &m->relay);
+		cluster_send_direct(c, other->node, m->data, m->len);
+	}
+	return NULL;
+}
+
+void links_send(struct cluster *c, const struct peer *p, const void *data, size_t len)
+{
+	struct buf head;
+
+	buf_init(&head);
+	wire_put_relay(&head, &(struct wire_relay){ .from = c->self.node, .to = p->node });
+	if (!buf_err(&head) && !buf_err(&c->out)) {
+		struct iovec iov[] = { { .iov_base = head.data, .iov_len = head.len },
+				       { .iov_base = c->out.data, .iov_len = c->out.len },
+				       { .iov_base = (void *)(uintptr_t)data, .iov_len = len } };
+
+		net_send(c->net, p->via, iov, len ? 3 : 2);
+	}
+	buf_fini(&head);
+	buf_reset(&c->out);
+}

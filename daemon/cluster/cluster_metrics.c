@@ -1,0 +1,201 @@
+/*
+ * The cluster's part of /metrics. What several brokers know is counted by one of them, so that sums
+ * over all brokers are right: a partition by its leader, a session by the controller.
+ */
+#include "daemon/cluster/cluster_impl.h"
+#include "replication/part_replica.h"
+
+/* Of the partitions that this broker leads. */
+struct led {
+	unsigned all, under_replicated, under_min_isr;
+};
+
+static struct led count_led(const struct parts *all)
+{
+	struct led ret = { 0 };
+
+	LIST_FOREACH(pos, &all->replicas) {
+		const struct replica *r = &LIST_ENTRY(pos, struct part_replica, link)->r;
+		unsigned cnt = replica_sound_cnt(r);
+
+		if (!replica_leads(r))
+			continue;
+		ret.all++;
+		ret.under_replicated += cnt < r->set.cnt;
+		ret.under_min_isr += cnt < r->set.min_insync;
+	}
+	return ret;
+}
+
+static unsigned offline_cnt(const struct parts *all)
+{
+	unsigned cnt = 0;
+
+	LIST_FOREACH(pos, &all->replicas)
+		cnt += part_is_offline(LIST_ENTRY(pos, struct part_replica, link)->part);
+	return cnt;
+}
+
+/* Without a quorum no session can end, so the connections are the better evidence. */
+static bool is_up(const struct cluster *c, const struct metadata_broker *b)
+{
+	return c->b->parts->has_no_quorum ? cluster_is_reachable(c, b->node) : b->is_live;
+}
+
+static void put_partitions(struct cluster *c, struct buf *out)
+{
+	const struct parts *all = c->b->parts;
+	struct led led = count_led(all);
+
+	metrics_number(out, "topicfs_leader_partitions", "gauge", "",
+		       "Partitions that this broker leads.", led.all);
+	metrics_number(out, "topicfs_under_replicated_partitions", "gauge", "",
+		       "Of these: not all replicas are in sync.", led.under_replicated);
+	metrics_number(out, "topicfs_under_min_isr_partitions", "gauge", "",
+		       "Of these: fewer than min.insync.replicas are in sync, appends are refused.",
+		       led.under_min_isr);
+	metrics_number(out, "topicfs_offline_partitions", "gauge", "",
+		       "Partitions of the cluster that nobody leads, as this broker knows.",
+		       offline_cnt(all));
+	metrics_number(out, "topicfs_leader_elections", "counter", "",
+		       "Times that this broker took over the lead of a partition.",
+		       all->copies.elections);
+	metrics_number(out, "topicfs_isr_shrinks", "counter", "",
+		       "In-sync sets that shrank, of partitions that this broker leads.",
+		       all->copies.shrinks);
+	metrics_number(out, "topicfs_isr_expands", "counter", "",
+		       "In-sync sets that grew, of partitions that this broker leads.",
+		       all->copies.expands);
+	metrics_number(out, "topicfs_replica_truncations", "counter", "",
+		       "Times that a replica here was cut, or begun anew, to match its leader.",
+		       all->copies.truncations);
+	metrics_number(out, "topicfs_replication_in_bytes", "counter", "bytes",
+		       "Bytes of batches fetched from leaders.", all->copies.in_bytes);
+	metrics_number(out, "topicfs_replication_out_bytes", "counter", "bytes",
+		       "Bytes of batches sent to followers.", all->copies.out_bytes);
+}
+
+static void put_brokers(struct cluster *c, struct buf *out)
+{
+	const struct metadata_broker *b;
+	unsigned up = 0, down = 0, connected = 0, relayed = 0;
+	uint32_t node;
+
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++) {
+		up += is_up(c, b);
+		down += !is_up(c, b) && b->duty != DUTY_REMOVED;
+	}
+	for (unsigned i = 0; i < c->peer_cnt; i++) {
+		connected += c->peers[i].is_met && !net_is_mount(c->peers[i].node);
+		relayed += c->peers[i].is_relayed;
+	}
+	metrics_family(out, "topicfs_brokers", "gauge", "", "Brokers, as in cluster/brokers.");
+	buf_printf(out, "topicfs_brokers{state=\"up\"} %u\n", up);
+	buf_printf(out, "topicfs_brokers{state=\"down\"} %u\n", down);
+	metrics_number(out, "topicfs_peers_connected", "gauge", "",
+		       "Other brokers that this one is connected to.", connected);
+	metrics_number(out, "topicfs_peers_relayed", "gauge", "",
+		       "Other brokers that this one reaches only through a third broker.", relayed);
+	metrics_number(out, "topicfs_wire_version", "gauge", "",
+		       "The newest version of the protocol that all brokers are known to speak.",
+		       cluster_version(c, &node));
+	metrics_number(out, "topicfs_sessions_lost", "counter", "",
+		       "Brokers that this one, as the controller, declared dead.",
+		       c->sessions_lost);
+}
+
+static void put_metadata(struct cluster *c, struct buf *out)
+{
+	uint64_t applied = metadata_applied_index(metalog_state(c->b->meta));
+
+	metrics_number(out, "topicfs_active_controller", "gauge", "",
+		       "1 where this broker is the controller.", quorum_leads(c->b->meta));
+	metrics_number(out, "topicfs_controller_node", "gauge", "",
+		       "Number of the broker that is the controller; 0: none is known.",
+		       cluster_controller(c));
+	metrics_number(
+		out, "topicfs_has_quorum", "gauge", "",
+		"1 if this broker has joined a quorum and is in contact with its controller.",
+		cluster_controller(c) && c->b->ready);
+	metrics_number(out, "topicfs_controller_elections", "counter", "",
+		       "Times that this broker became the controller.", c->elections);
+	metrics_number(out, "topicfs_metadata_applied_records", "gauge", "",
+		       "Records of the metadata log that are in force here.", applied);
+	metrics_number(out, "topicfs_metadata_lag_records", "gauge", "",
+		       "Records of it that the controller has told of, and that are not yet.",
+		       MAX(c->committed, applied) - applied);
+}
+
+static void put_rejected(struct cluster *c, struct buf *out)
+{
+	const char *reason;
+
+	metrics_family(out, "topicfs_peers_rejected", "counter", "",
+		       "Connections that were cut off, by reason.");
+	for (unsigned i = 0;; i++) {
+		uint64_t cnt = net_rejected(c->net, i, &reason);
+
+		if (!reason)
+			return;
+		buf_printf(out, "topicfs_peers_rejected_total{reason=\"%s\"} %llu\n", reason,
+			   (unsigned long long)cnt);
+	}
+}
+
+static void put_certs(struct cluster *c, struct buf *out)
+{
+	int64_t own, authority, now = c->b->now_ms / 1000;
+
+	if (!net_certs_end(c->net, &own, &authority))
+		return;
+	metrics_family(out, "topicfs_certificate_expiry_days", "gauge", "",
+		       "Days until a certificate of this broker ends.");
+	buf_printf(out, "topicfs_certificate_expiry_days{of=\"broker\"} %lld\n",
+		   (long long)((own - now) / 86400));
+	buf_printf(out, "topicfs_certificate_expiry_days{of=\"authority\"} %lld\n",
+		   (long long)((authority - now) / 86400));
+}
+
+void cluster_metrics(struct cluster *c, struct buf *out)
+{
+	put_partitions(c, out);
+	put_brokers(c, out);
+	put_metadata(c, out);
+	put_rejected(c, out);
+	put_certs(c, out);
+}
+
+const char *cluster_refusal(struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	return p ? p->refused : "";
+}
+
+static void put_broker(struct cluster *c, const struct metadata_broker *b, struct buf *out)
+{
+	const struct peer *p = cluster_peer(c, b->node);
+	/* A broker that is cut off keeps the others' addresses, so that clients can leave it. */
+	int64_t heard_ms = c->b->parts->has_no_quorum ? c->controller_ms : c->mono_ms;
+
+	buf_printf(out, "id=%u address=%s state=%s rack=%s", b->node, b->address,
+		   !is_up(c, b)		    ? "down"
+		   : b->duty == DUTY_DRAINS ? "draining"
+					    : "up",
+		   b->rack);
+	/* Of one that is gone for a while, too: clients look there first, and then elsewhere. */
+	if (b->node == c->self.node)
+		kafka_place_put(&c->b->kafka, c->mono_ms, out);
+	else if (p)
+		kafka_place_put(&p->kafka, heard_ms, out);
+	buf_put_u8(out, '\n');
+}
+
+void cluster_brokers(struct cluster *c, struct buf *out)
+{
+	const struct metadata_broker *b;
+
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++)
+		if (b->duty != DUTY_REMOVED)
+			put_broker(c, b, out);
+}

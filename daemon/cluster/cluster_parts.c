@@ -1,0 +1,416 @@
+/*
+ * Partitions in a cluster: what the metadata say of them is told to part_replica.c, and its
+ * messages go to other brokers and come from them.
+ */
+#include "daemon/cluster/cluster_impl.h"
+#include "replication/part_replica.h"
+
+#include "base/log.h"
+#include "store/sequences.h"
+
+#include <errno.h>
+
+/* Changes that go with one command. */
+#define INSYNC_MAX 1000U
+/* How often leaders tell how far moves are. */
+#define MOVES_MS 500
+
+static struct cluster *cluster_of(void *ctx)
+{
+	return ((struct broker *)ctx)->cluster;
+}
+
+static void put_partition(const struct be_partition *p, struct wire_partition *ret)
+{
+	memcpy(ret->topic_id, p->topic->id, 16);
+	ret->partition = p->number;
+}
+
+static void send_ask(void *ctx, struct be_partition *p, uint32_t node,
+		     const struct replica_fetch *f)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_fetch(&c->out, &part, f);
+	cluster_send(c, node);
+}
+
+static void send_give(void *ctx, struct be_partition *p, uint32_t node,
+		      const struct replica_answer *a, const void *batches, size_t len)
+{
+	struct cluster *c = cluster_of(ctx);
+	size_t table_len = sequences_encoded_len(batches, len);
+	struct wire_partition part;
+
+	if (table_len && cluster_peer_version(c, node) < WIRE_SEQUENCES) {
+		batches = (const uint8_t *)batches + table_len;
+		len -= table_len;
+	}
+	put_partition(p, &part);
+	wire_put_records(&c->out, &part, a);
+	cluster_send_with(c, node, batches, len);
+}
+
+static void send_append(void *ctx, struct be_partition *p, uint32_t node,
+			const struct append_head *h, const void *data, size_t len)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_append(&c->out, &part, h);
+	cluster_send_with(c, node, data, len);
+}
+
+static void send_answer_append(void *ctx, struct be_partition *p, uint32_t node,
+			       const struct append_answer *a)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_appended(&c->out, &part, a);
+	cluster_send(c, node);
+}
+
+static void send_claim(void *ctx, struct be_partition *p, int32_t last_epoch, int64_t end)
+{
+	struct cluster *c = cluster_of(ctx);
+	const struct metadata_topic *mt =
+		metadata_find_topic_id(metalog_state(c->b->meta), p->topic->id);
+	uint32_t node = quorum_controller(c->b->meta);
+	struct wire_claim claim = { .last_epoch = last_epoch, .end = end };
+	struct wire_partition part;
+
+	if (!mt || !mt->partitions || !node)
+		return;
+	claim.version = mt->partitions[p->number].version;
+	if (node == c->self.node) {
+		lead_on_claim(c, p, node, &claim);
+		return;
+	}
+	put_partition(p, &part);
+	wire_put_claim(&c->out, &part, &claim);
+	cluster_send(c, node);
+}
+
+static void send_look(void *ctx, struct be_partition *p, uint32_t node, const struct look *l)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_look(&c->out, &part, l);
+	cluster_send(c, node);
+}
+
+static void send_seen(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
+		      const void *data, size_t len)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_seen(&c->out, &part, a);
+	cluster_send_with(c, node, data, len);
+}
+
+static void send_trim(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_trim(&c->out, &part, offset);
+	cluster_send(c, node);
+}
+
+static void send_lack(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_lack(&c->out, &part, offset);
+	cluster_send(c, node);
+}
+
+static void send_mend(void *ctx, struct be_partition *p, uint32_t node, const void *batches,
+		      size_t len)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_mend(&c->out, &part);
+	cluster_send_with(c, node, batches, len);
+}
+
+/* ---- How far moves are ---- */
+
+static void note_move(struct be_partition *p, const struct wire_move *m)
+{
+	p->moved_bytes = m->bytes;
+	p->move_bytes = m->of_bytes;
+}
+
+/* For each replica that is leaving another one gets all. What is missing is taken from offsets:
+ * where records stand is not looked for. */
+static void measure_move(const struct be_partition *p, const struct metadata_partition *mp,
+			 struct wire_move *ret)
+{
+	const struct replica *r = &p->replica->r;
+	uint64_t size = p->log->end_pos - p->log->start_pos, missing = 0;
+	uint64_t all = size * (unsigned)__builtin_popcount(mp->leaving);
+	int64_t cnt = MAX(r->end - r->start, 1);
+
+	for (unsigned i = 0; i < mp->replica_cnt && i < r->set.cnt; i++) {
+		int64_t has = MIN(MAX(r->peers[i].end - r->start, 0), cnt);
+
+		if (!((mp->leaving | mp->in_sync) >> i & 1))
+			missing += size - size / (uint64_t)cnt * (uint64_t)has;
+	}
+	*ret = (struct wire_move){ .bytes = all - MIN(missing, all), .of_bytes = all };
+}
+
+static void tell_move(struct cluster *c, struct be_partition *p,
+		      const struct metadata_partition *mp)
+{
+	struct wire_partition part;
+	struct wire_move m;
+
+	measure_move(p, mp, &m);
+	note_move(p, &m);
+	put_partition(p, &part);
+	for (unsigned i = 0; i < c->peer_cnt; i++) {
+		wire_put_move(&c->out, &part, &m);
+		cluster_send(c, c->peers[i].node);
+	}
+}
+
+void parts_tell_moves(struct cluster *c)
+{
+	const struct metadata *md = metalog_state(c->b->meta);
+	const struct metadata_topic *mt;
+
+	if (c->mono_ms - c->moves_ms < MOVES_MS)
+		return;
+	c->moves_ms = c->mono_ms;
+	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
+		struct be_topic *t = broker_topic_by_id(c->b, mt->id);
+
+		for (uint32_t k = 0; mt->partitions && t && k < MIN(t->part_cnt, mt->partition_cnt);
+		     k++)
+			if (mt->partitions[k].leaving && part_is_led(t->parts[k]))
+				tell_move(c, t->parts[k], &mt->partitions[k]);
+	}
+}
+
+void parts_on_message(struct cluster *c, uint32_t node, const struct wire_message *m)
+{
+	struct be_topic *t = broker_topic_by_id(c->b, m->part.topic_id);
+	struct be_partition *p;
+
+	if (!t || m->part.partition >= t->part_cnt)
+		return;
+	p = t->parts[m->part.partition];
+	if (m->kind == WIRE_FETCH && m->fetch.node == node)
+		part_on_fetch(p, &m->fetch);
+	else if (m->kind == WIRE_RECORDS)
+		part_on_records(p, node, &m->answer, m->data, m->len);
+	else if (m->kind == WIRE_APPEND)
+		part_on_append(p, node, &m->append, m->data, m->len);
+	else if (m->kind == WIRE_APPENDED)
+		part_on_answer(p, &m->appended);
+	else if (m->kind == WIRE_CLAIM)
+		lead_on_claim(c, p, node, &m->claim);
+	else if (m->kind == WIRE_TRIM)
+		part_on_trim(p, m->trim);
+	else if (m->kind == WIRE_LOOK)
+		part_on_look(p, node, &m->look);
+	else if (m->kind == WIRE_SEEN)
+		part_on_seen(p, &m->seen, m->data, m->len);
+	else if (m->kind == WIRE_LACK)
+		part_on_lack(p, node, m->lack);
+	else if (m->kind == WIRE_MEND)
+		part_on_mend(p, node, m->data, m->len);
+	else if (m->kind == WIRE_MOVE)
+		note_move(p, &m->move);
+}
+
+/* ---- In-sync sets ---- */
+
+static void send_propose(void *ctx, struct be_partition *p, const struct replica_proposal *what)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct insync_change change = { p, *what };
+	struct metadata_cmd cmd = { .kind = METADATA_LEAD,
+				    .partition = p->number,
+				    .version = what->version,
+				    .node = what->node };
+
+	if (what->what != REPLICA_LEAD) {
+		buf_put(&c->changes, &change, sizeof(change));
+		return;
+	}
+	memcpy(cmd.topic_id, p->topic->id, 16);
+	LOG_AT(LOG_INFO, p->topic->name, 0,
+	       "the disk is full here: broker %u is to lead partition %u", what->node, p->number);
+	/* What is lost comes up again. */
+	if (broker_propose(c->b, &cmd, 0, NULL) != -EINPROGRESS)
+		return;
+}
+
+void parts_propose(struct cluster *c)
+{
+	const struct insync_change *v = (const void *)c->changes.data;
+	size_t cnt = c->changes.len / sizeof(*v);
+	struct buf mem;
+
+	buf_init(&mem);
+	for (size_t at = 0; !buf_err(&c->changes) && at < cnt;) {
+		struct metadata_cmd cmd = { .kind = METADATA_INSYNC, .node = c->self.node };
+
+		buf_reset(&mem);
+		for (; at < cnt && cmd.insync_cnt < INSYNC_MAX; at++, cmd.insync_cnt++) {
+			struct metadata_insync i = { .partition = v[at].p->number,
+						     .epoch = v[at].what.epoch,
+						     .version = v[at].what.version,
+						     .node = v[at].what.node,
+						     .what = v[at].what.what == REPLICA_DROP
+								     ? METADATA_INSYNC_DROP
+								     : METADATA_INSYNC_JOIN };
+
+			memcpy(i.topic_id, v[at].p->topic->id, 16);
+			metadata_put_insync(&mem, &i);
+		}
+		cmd.insync = mem.data;
+		/* What is lost comes up again. */
+		if (buf_err(&mem) || broker_propose(c->b, &cmd, 0, NULL) != -EINPROGRESS)
+			break;
+	}
+	buf_fini(&mem);
+	buf_reset(&c->changes);
+}
+
+static bool is_reachable(void *ctx, uint32_t node)
+{
+	return cluster_is_reachable(cluster_of(ctx), node);
+}
+
+static bool confirm(void *ctx)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct metadata_cmd cmd = { .kind = METADATA_INSYNC, .node = c->self.node };
+
+	return broker_propose(c->b, &cmd, CONFIRM_TOKEN, NULL) == -EINPROGRESS;
+}
+
+void cluster_part_events(struct part_events *events)
+{
+	events->ask = send_ask;
+	events->give = send_give;
+	events->send = send_append;
+	events->answer = send_answer_append;
+	events->claim = send_claim;
+	events->look = send_look;
+	events->seen = send_seen;
+	events->trim = send_trim;
+	events->lack = send_lack;
+	events->mend = send_mend;
+	events->propose = send_propose;
+	events->confirm = confirm;
+	events->is_reachable = is_reachable;
+}
+
+/* ---- What the metadata say ---- */
+
+static void fill_set(const struct metadata *md, const struct metadata_topic *mt, uint32_t number,
+		     struct replica_set *ret)
+{
+	const struct metadata_partition *mp = &mt->partitions[number];
+
+	*ret = (struct replica_set){ .leader = mp->leader,
+				     .epoch = mp->epoch,
+				     .version = mp->version,
+				     .min_insync = metadata_min_insync(mt, number),
+				     .cnt = mp->replica_cnt };
+	for (unsigned i = 0; i < mp->replica_cnt; i++) {
+		const struct metadata_broker *b = metadata_find_broker(md, mp->replicas[i]);
+
+		ret->v[i] = (struct replica_member){ .node = mp->replicas[i],
+						     .incarnation = b ? b->incarnation : 0,
+						     .in_sync = mp->in_sync >> i & 1,
+						     .is_marked = mp->marked >> i & 1,
+						     .is_live = b && b->is_live };
+	}
+}
+
+static bool is_member(const struct replica_set *s, uint32_t node)
+{
+	for (unsigned i = 0; i < s->cnt; i++)
+		if (s->v[i].node == node)
+			return true;
+	return false;
+}
+
+static void place(struct cluster *c, struct be_topic *t)
+{
+	const struct metadata *md = metalog_state(c->b->meta);
+	const struct metadata_topic *mt = metadata_find_topic_id(md, t->id);
+
+	for (uint32_t i = 0; mt && mt->partitions && i < t->part_cnt; i++) {
+		struct be_partition *p = t->parts[i];
+		struct replica_set s;
+
+		fill_set(md, mt, i, &s);
+		/* Saved metadata may name leaders and replicas that were replaced long ago. */
+		if (c->b->parts->is_rejoining && !c->b->ready) {
+			if (part_restore(p, c->self.node, is_member(&s, c->self.node)))
+				return;
+			continue;
+		}
+		p->is_elsewhere = !is_member(&s, c->self.node);
+		/* Without memory it is out of sync until the next change. */
+		if (part_on_set(p, c->self.node, c->b->incarnation, &s))
+			return;
+	}
+}
+
+void cluster_on_everywhere(struct cluster *c, uint64_t index)
+{
+	quorum_on_everywhere(c->b->meta, index);
+	if (index >= metadata_applied_index(metalog_state(c->b->meta)))
+		parts_on_everywhere(c->b->parts);
+}
+
+void cluster_begin_anew(struct cluster *c)
+{
+	struct parts *all = c->b->parts;
+
+	all->is_new = true;
+	cluster_on_placed(c, NULL);
+	all->is_new = false;
+	/* What is being written may lack it: then the next time is now. */
+	if (parts_is_keeping(all))
+		all->saved_ms = 0;
+	else
+		parts_keep(all);
+}
+
+void cluster_on_placed(struct cluster *c, struct be_topic *t)
+{
+	/* Another broker may coordinate the groups: that is noticed before this one does more. */
+	c->tended_ms = INT64_MIN / 2;
+	if (t) {
+		place(c, t);
+		return;
+	}
+	for (size_t i = 0; i < c->b->topics.cnt; i++) {
+		t = c->b->topics.v[i].what;
+		if (t && !t->deleted)
+			place(c, t);
+	}
+}

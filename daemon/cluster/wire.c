@@ -1,0 +1,631 @@
+#include "daemon/cluster/wire.h"
+
+#include <errno.h>
+
+unsigned wire_newest(void)
+{
+	return 3;
+}
+
+unsigned wire_since(enum metadata_kind kind)
+{
+	if (kind >= METADATA_SCHEMA_SOFT_DELETE)
+		return 3;
+	return metadata_kind_is_subject(kind) ? 2 : 1;
+}
+
+void wire_put_state(struct buf *b, const struct wire_state *s)
+{
+	buf_put_u8(b, WIRE_STATE);
+	buf_put_u8(b, s->is_empty);
+	buf_put_le64(b, s->list_hash);
+}
+
+static void get_state(struct cursor *c, struct wire_state *ret)
+{
+	ret->is_empty = cur_get_u8(c);
+	ret->list_hash = cur_get_le64(c);
+}
+
+void wire_put_session(struct buf *b, const struct wire_session *s)
+{
+	buf_put_u8(b, WIRE_SESSION);
+	buf_put_le64(b, s->incarnation);
+	buf_put_le64(b, s->applied);
+	buf_put_u8(b, s->is_leaving);
+}
+
+static void get_session(struct cursor *c, struct wire_session *ret)
+{
+	ret->incarnation = cur_get_le64(c);
+	ret->applied = cur_get_le64(c);
+	ret->is_leaving = cur_get_u8(c);
+}
+
+void wire_put_everywhere(struct buf *b, const struct wire_everywhere *e)
+{
+	buf_put_u8(b, WIRE_EVERYWHERE);
+	buf_put_le64(b, e->term);
+	buf_put_le64(b, e->applied);
+}
+
+static void get_everywhere(struct cursor *c, struct wire_everywhere *ret)
+{
+	ret->term = cur_get_le64(c);
+	ret->applied = cur_get_le64(c);
+}
+
+/* ---- Raft ---- */
+
+void wire_put_raft(struct buf *b, const struct raft_message *m)
+{
+	buf_put_u8(b, WIRE_RAFT);
+	buf_put_u8(b, (uint8_t)m->kind);
+	buf_put_u8(b, m->ok);
+	buf_put_le64(b, m->from);
+	buf_put_le64(b, m->to);
+	buf_put_le64(b, m->term);
+	buf_put_le64(b, m->index);
+	buf_put_le64(b, m->log_term);
+	buf_put_le64(b, m->commit);
+	if (m->kind == RAFT_APPEND) {
+		buf_put_le32(b, m->entry_cnt);
+		for (unsigned i = 0; i < m->entry_cnt; i++) {
+			const struct raft_entry *e = &m->entries[i];
+
+			buf_put_le64(b, e->term);
+			buf_put_u8(b, (uint8_t)e->kind);
+			buf_put_le32(b, e->len);
+			buf_put(b, e->data, e->len);
+		}
+	} else if (m->kind == RAFT_SNAPSHOT || m->kind == RAFT_SNAPSHOT_ACK) {
+		uint8_t members[RAFT_MEMBERS_LEN_MAX];
+		size_t len = raft_members_encode(&m->members, members);
+
+		buf_put_le64(b, m->offset);
+		buf_put_le64(b, m->total);
+		buf_put_le32(b, (uint32_t)len);
+		buf_put(b, members, len);
+		buf_put_le32(b, (uint32_t)m->len);
+		buf_put(b, m->data, m->len);
+	}
+}
+
+static void get_entries(struct cursor *c, struct wire_message *ret)
+{
+	struct raft_message *m = &ret->raft;
+
+	m->entry_cnt = cur_get_le32(c);
+	if (m->entry_cnt > RAFT_MESSAGE_ENTRIES)
+		c->err = -EBADMSG;
+	for (unsigned i = 0; i < m->entry_cnt && !c->err; i++) {
+		struct raft_entry *e = &ret->entries[i];
+
+		e->term = cur_get_le64(c);
+		e->kind = (enum raft_entry_kind)cur_get_u8(c);
+		e->len = cur_get_le32(c);
+		/* Nobody writes into it. */
+		e->data = (uint8_t *)(uintptr_t)cur_get(c, e->len);
+		if (e->kind > RAFT_MEMBERS)
+			c->err = -EBADMSG;
+	}
+	m->entries = ret->entries;
+}
+
+static void get_snapshot(struct cursor *c, struct raft_message *m)
+{
+	const void *members;
+	size_t len;
+
+	m->offset = cur_get_le64(c);
+	m->total = cur_get_le64(c);
+	len = cur_get_le32(c);
+	members = cur_get(c, len);
+	if (!members || raft_members_decode(members, len, &m->members))
+		c->err = -EBADMSG;
+	m->len = cur_get_le32(c);
+	m->data = cur_get(c, m->len);
+	if (m->kind == RAFT_SNAPSHOT && (m->offset > m->total || m->len > m->total - m->offset))
+		c->err = -EBADMSG;
+}
+
+static void get_raft(struct cursor *c, struct wire_message *ret)
+{
+	struct raft_message *m = &ret->raft;
+
+	*m = (struct raft_message){ .kind = (enum raft_message_kind)cur_get_u8(c) };
+	m->ok = cur_get_u8(c);
+	m->from = cur_get_le64(c);
+	m->to = cur_get_le64(c);
+	m->term = cur_get_le64(c);
+	m->index = cur_get_le64(c);
+	m->log_term = cur_get_le64(c);
+	m->commit = cur_get_le64(c);
+	if (m->kind > RAFT_SNAPSHOT_ACK)
+		c->err = -EBADMSG;
+	else if (m->kind == RAFT_APPEND)
+		get_entries(c, ret);
+	else if (m->kind == RAFT_SNAPSHOT || m->kind == RAFT_SNAPSHOT_ACK)
+		get_snapshot(c, m);
+}
+
+/* ---- Partitions ---- */
+
+void wire_put_propose(struct buf *b)
+{
+	buf_put_u8(b, WIRE_PROPOSE);
+}
+
+static void put_partition(struct buf *b, const struct wire_partition *p)
+{
+	buf_put(b, p->topic_id, 16);
+	buf_put_le32(b, p->partition);
+}
+
+static void get_partition(struct cursor *c, struct wire_partition *ret)
+{
+	const void *id = cur_get(c, 16);
+
+	if (id)
+		memcpy(ret->topic_id, id, 16);
+	ret->partition = cur_get_le32(c);
+}
+
+void wire_put_fetch(struct buf *b, const struct wire_partition *p, const struct replica_fetch *f)
+{
+	buf_put_u8(b, WIRE_FETCH);
+	put_partition(b, p);
+	buf_put_le32(b, f->node);
+	buf_put_le64(b, f->incarnation);
+	buf_put_le32(b, (uint32_t)f->epoch);
+	buf_put_le64(b, (uint64_t)f->end);
+	buf_put_le32(b, (uint32_t)f->last_epoch);
+	buf_put_le64(b, (uint64_t)f->stable);
+	buf_put_le64(b, (uint64_t)f->watermark);
+	/* Who does not know that passes over it. */
+	buf_put_le64(b, (uint64_t)(f->is_full ? ~f->want_stable : f->want_stable));
+}
+
+static void get_fetch(struct cursor *c, struct replica_fetch *ret)
+{
+	ret->node = cur_get_le32(c);
+	ret->incarnation = cur_get_le64(c);
+	ret->epoch = (int32_t)cur_get_le32(c);
+	ret->end = (int64_t)cur_get_le64(c);
+	ret->last_epoch = (int32_t)cur_get_le32(c);
+	ret->stable = (int64_t)cur_get_le64(c);
+	ret->watermark = (int64_t)cur_get_le64(c);
+	ret->want_stable = (int64_t)cur_get_le64(c);
+	ret->is_full = ret->want_stable < 0;
+	if (ret->is_full)
+		ret->want_stable = ~ret->want_stable;
+	if (ret->end < 0 || ret->stable < 0 || ret->watermark < -1)
+		c->err = -EBADMSG;
+}
+
+void wire_put_records(struct buf *b, const struct wire_partition *p, const struct replica_answer *a)
+{
+	buf_put_u8(b, WIRE_RECORDS);
+	put_partition(b, p);
+	buf_put_le32(b, (uint32_t)a->epoch);
+	buf_put_le64(b, (uint64_t)a->end);
+	buf_put_le32(b, (uint32_t)a->last_epoch);
+	buf_put_u8(b, a->is_cut);
+	buf_put_u8(b, a->is_beside);
+	buf_put_le32(b, (uint32_t)a->cut_epoch);
+	buf_put_le64(b, (uint64_t)a->cut_end);
+	buf_put_le64(b, (uint64_t)a->watermark);
+	buf_put_le64(b, (uint64_t)a->start);
+	buf_put_le64(b, a->start_pos);
+	buf_put_le64(b, (uint64_t)a->want_stable);
+}
+
+static void get_answer(struct cursor *c, struct replica_answer *ret)
+{
+	ret->epoch = (int32_t)cur_get_le32(c);
+	ret->end = (int64_t)cur_get_le64(c);
+	ret->last_epoch = (int32_t)cur_get_le32(c);
+	ret->is_cut = cur_get_u8(c);
+	ret->is_beside = cur_get_u8(c);
+	ret->cut_epoch = (int32_t)cur_get_le32(c);
+	ret->cut_end = (int64_t)cur_get_le64(c);
+	ret->watermark = (int64_t)cur_get_le64(c);
+	ret->start = (int64_t)cur_get_le64(c);
+	ret->start_pos = cur_get_le64(c);
+	ret->want_stable = (int64_t)cur_get_le64(c);
+	if (ret->end < 0 || ret->cut_end < 0 || ret->watermark < -1 || ret->start < 0)
+		c->err = -EBADMSG;
+}
+
+/*
+ * An append that has no term carries its origin in the term field. Brokers of wire version 2 treat
+ * every negative term alike, so they handle all three as APPEND_UNCHECKED.
+ */
+#define TERM_UNCHECKED (-1)
+#define TERM_BROKER (-2)
+#define TERM_IDEMPOTENT (-3) /* minus the producer epoch */
+
+static int32_t encode_term(const struct append_head *h)
+{
+	if (h->term >= 0)
+		return h->term;
+	if (h->origin == APPEND_IDEMPOTENT)
+		return TERM_IDEMPOTENT - h->producer_epoch;
+	return h->origin == APPEND_BROKER ? TERM_BROKER : TERM_UNCHECKED;
+}
+
+static void decode_term(struct cursor *c, struct append_head *ret)
+{
+	int32_t term = (int32_t)cur_get_le32(c);
+
+	ret->term = MAX(term, -1);
+	ret->origin = term == TERM_UNCHECKED	? APPEND_UNCHECKED
+		      : term <= TERM_IDEMPOTENT ? APPEND_IDEMPOTENT
+						: APPEND_BROKER;
+	ret->producer_epoch = term <= TERM_IDEMPOTENT ? (uint16_t)(TERM_IDEMPOTENT - term) : 0;
+	if (term < TERM_IDEMPOTENT - UINT16_MAX)
+		c->err = -EBADMSG;
+}
+
+void wire_put_append(struct buf *b, const struct wire_partition *p, const struct append_head *h)
+{
+	buf_put_u8(b, WIRE_APPEND);
+	put_partition(b, p);
+	buf_put_le32(b, (uint32_t)h->epoch);
+	buf_put_le64(b, (uint64_t)h->sender);
+	buf_put_le32(b, h->id);
+	buf_put_le32(b, h->sequence);
+	buf_put_le32(b, h->oldest);
+	buf_put_le32(b, h->cnt);
+	buf_put_le32(b, (uint32_t)encode_term(h));
+	buf_put_u8(b, h->until);
+	buf_put_u8(b, h->is_lines);
+}
+
+static void get_append(struct cursor *c, struct append_head *ret)
+{
+	ret->epoch = (int32_t)cur_get_le32(c);
+	ret->sender = (int64_t)cur_get_le64(c);
+	ret->id = cur_get_le32(c);
+	ret->sequence = cur_get_le32(c);
+	ret->oldest = cur_get_le32(c);
+	ret->cnt = cur_get_le32(c);
+	decode_term(c, ret);
+	ret->until = cur_get_u8(c);
+	ret->is_lines = cur_get_u8(c);
+	if (ret->sender < 0 || (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
+	    (ret->origin == APPEND_IDEMPOTENT && (ret->is_lines || !ret->cnt)))
+		c->err = -EBADMSG;
+}
+
+void wire_put_appended(struct buf *b, const struct wire_partition *p, const struct append_answer *a)
+{
+	size_t len = strlen(a->sentence);
+
+	buf_put_u8(b, WIRE_APPENDED);
+	put_partition(b, p);
+	buf_put_le64(b, (uint64_t)a->sender);
+	buf_put_le32(b, a->id);
+	buf_put_le32(b, (uint32_t)a->err);
+	buf_put_le64(b, (uint64_t)a->offset);
+	buf_put_le64(b, (uint64_t)a->timestamp_ms);
+	buf_put_u8(b, a->is_stamped);
+	buf_put_u8(b, (uint8_t)len);
+	buf_put(b, a->sentence, len);
+}
+
+static void get_appended(struct cursor *c, struct append_answer *ret)
+{
+	const void *sentence;
+	size_t len;
+
+	ret->sender = (int64_t)cur_get_le64(c);
+	ret->id = cur_get_le32(c);
+	ret->err = (int32_t)cur_get_le32(c);
+	ret->offset = (int64_t)cur_get_le64(c);
+	ret->timestamp_ms = (int64_t)cur_get_le64(c);
+	ret->is_stamped = cur_get_u8(c);
+	len = cur_get_u8(c);
+	sentence = cur_get(c, len);
+	if (sentence)
+		memcpy(ret->sentence, sentence, len);
+	ret->sentence[len] = '\0';
+	if (ret->err > 0 || ret->err < -4095)
+		c->err = -EBADMSG;
+}
+
+void wire_put_claim(struct buf *b, const struct wire_partition *p, const struct wire_claim *c)
+{
+	buf_put_u8(b, WIRE_CLAIM);
+	put_partition(b, p);
+	buf_put_le32(b, c->version);
+	buf_put_le32(b, (uint32_t)c->last_epoch);
+	buf_put_le64(b, (uint64_t)c->end);
+}
+
+static void get_claim(struct cursor *c, struct wire_claim *ret)
+{
+	ret->version = cur_get_le32(c);
+	ret->last_epoch = (int32_t)cur_get_le32(c);
+	ret->end = (int64_t)cur_get_le64(c);
+}
+
+void wire_put_trim(struct buf *b, const struct wire_partition *p, int64_t offset)
+{
+	buf_put_u8(b, WIRE_TRIM);
+	put_partition(b, p);
+	buf_put_le64(b, (uint64_t)offset);
+}
+
+void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset)
+{
+	buf_put_u8(b, WIRE_LACK);
+	put_partition(b, p);
+	buf_put_le64(b, (uint64_t)offset);
+}
+
+void wire_put_mend(struct buf *b, const struct wire_partition *p)
+{
+	buf_put_u8(b, WIRE_MEND);
+	put_partition(b, p);
+}
+
+static void get_offset(struct cursor *c, int64_t *ret)
+{
+	*ret = (int64_t)cur_get_le64(c);
+	if (*ret < 0)
+		c->err = -EBADMSG;
+}
+
+void wire_put_remote(struct buf *b, const struct remote_head *h)
+{
+	buf_put_u8(b, WIRE_REMOTE);
+	buf_put_u8(b, (uint8_t)h->kind);
+	buf_put_le64(b, h->session);
+	buf_put_le64(b, h->serial);
+	buf_put_le64(b, h->oldest);
+}
+
+static void get_remote(struct cursor *c, struct remote_head *ret)
+{
+	ret->kind = (enum remote_kind)cur_get_u8(c);
+	ret->session = cur_get_le64(c);
+	ret->serial = cur_get_le64(c);
+	ret->oldest = cur_get_le64(c);
+	if (ret->kind > REMOTE_UNKNOWN)
+		c->err = -EBADMSG;
+}
+
+void wire_put_look(struct buf *b, const struct wire_partition *p, const struct look *l)
+{
+	buf_put_u8(b, WIRE_LOOK);
+	put_partition(b, p);
+	buf_put_u8(b, (uint8_t)l->what);
+	buf_put_le64(b, l->id);
+	buf_put_le64(b, (uint64_t)l->end);
+	for (unsigned i = 0; i < ARRAY_CNT(l->v); i++)
+		buf_put_le64(b, (uint64_t)l->v[i]);
+}
+
+static void get_look(struct cursor *c, struct look *ret)
+{
+	ret->what = (enum look_what)cur_get_u8(c);
+	ret->id = cur_get_le64(c);
+	ret->end = (int64_t)cur_get_le64(c);
+	for (unsigned i = 0; i < ARRAY_CNT(ret->v); i++)
+		ret->v[i] = (int64_t)cur_get_le64(c);
+	if (ret->what >= LOOK_WHAT_CNT)
+		c->err = -EBADMSG;
+}
+
+void wire_put_seen(struct buf *b, const struct wire_partition *p, const struct look_answer *a)
+{
+	size_t len = strlen(a->sentence);
+
+	buf_put_u8(b, WIRE_SEEN);
+	put_partition(b, p);
+	buf_put_le64(b, a->id);
+	buf_put_le32(b, (uint32_t)a->err);
+	for (unsigned i = 0; i < ARRAY_CNT(a->v); i++)
+		buf_put_le64(b, (uint64_t)a->v[i]);
+	buf_put_le64(b, (uint64_t)a->view.start);
+	buf_put_le64(b, (uint64_t)a->view.end);
+	buf_put_le64(b, a->view.start_pos);
+	buf_put_le64(b, a->view.end_pos);
+	buf_put_le64(b, (uint64_t)a->view.max_ts_ms);
+	buf_put_le64(b, a->size.data_bytes);
+	buf_put_le64(b, a->size.bytes);
+	buf_put_le32(b, a->size.segments);
+	buf_put_le64(b, (uint64_t)a->size.mtime_ms);
+	buf_put_le32(b, (uint32_t)a->size.leader_epoch);
+	buf_put_u8(b, (uint8_t)len);
+	buf_put(b, a->sentence, len);
+}
+
+static void get_seen(struct cursor *c, struct look_answer *ret)
+{
+	const void *sentence;
+	size_t len;
+
+	ret->id = cur_get_le64(c);
+	ret->err = (int32_t)cur_get_le32(c);
+	for (unsigned i = 0; i < ARRAY_CNT(ret->v); i++)
+		ret->v[i] = (int64_t)cur_get_le64(c);
+	ret->view.start = (int64_t)cur_get_le64(c);
+	ret->view.end = (int64_t)cur_get_le64(c);
+	ret->view.start_pos = cur_get_le64(c);
+	ret->view.end_pos = cur_get_le64(c);
+	ret->view.max_ts_ms = (int64_t)cur_get_le64(c);
+	ret->size.data_bytes = cur_get_le64(c);
+	ret->size.bytes = cur_get_le64(c);
+	ret->size.segments = cur_get_le32(c);
+	ret->size.mtime_ms = (int64_t)cur_get_le64(c);
+	ret->size.leader_epoch = (int32_t)cur_get_le32(c);
+	len = cur_get_u8(c);
+	sentence = cur_get(c, len);
+	if (sentence)
+		memcpy(ret->sentence, sentence, len);
+	ret->sentence[len] = '\0';
+	if (ret->err > 0 || ret->err < -4095 || ret->view.start < 0 ||
+	    ret->view.end < ret->view.start || ret->view.end_pos > INT64_MAX ||
+	    ret->view.start_pos > ret->view.end_pos)
+		c->err = -EBADMSG;
+}
+
+void wire_put_peer(struct buf *b, uint32_t node)
+{
+	buf_put_u8(b, WIRE_PEER);
+	buf_put_le32(b, node);
+}
+
+void wire_put_move(struct buf *b, const struct wire_partition *p, const struct wire_move *m)
+{
+	buf_put_u8(b, WIRE_MOVE);
+	put_partition(b, p);
+	buf_put_le64(b, m->bytes);
+	buf_put_le64(b, m->of_bytes);
+}
+
+void wire_put_removed(struct buf *b, uint64_t index)
+{
+	buf_put_u8(b, WIRE_REMOVED);
+	buf_put_le64(b, index);
+}
+
+void wire_put_kafka(struct buf *b)
+{
+	buf_put_u8(b, WIRE_KAFKA);
+}
+
+void wire_put_links(struct buf *b)
+{
+	buf_put_u8(b, WIRE_LINKS);
+}
+
+void wire_put_link(struct buf *b, uint32_t node, enum wire_link link)
+{
+	buf_put_le32(b, node);
+	buf_put_u8(b, (uint8_t)link);
+}
+
+enum wire_link wire_find_link(const void *data, size_t len, uint32_t node)
+{
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	while (cur_left(&c) && !c.err) {
+		uint32_t other = cur_get_le32(&c);
+		uint8_t link = cur_get_u8(&c);
+
+		if (other == node && !c.err && link <= WIRE_LINK_WORKS)
+			return (enum wire_link)link;
+	}
+	return WIRE_LINK_NONE;
+}
+
+void wire_put_relay(struct buf *b, const struct wire_relay *r)
+{
+	buf_put_u8(b, WIRE_RELAY);
+	buf_put_le32(b, r->from);
+	buf_put_le32(b, r->to);
+}
+
+static bool has_data(enum wire_kind kind)
+{
+	return kind == WIRE_PROPOSE || kind == WIRE_RECORDS || kind == WIRE_APPEND ||
+	       kind == WIRE_REMOTE || kind == WIRE_SEEN || kind == WIRE_PEER || kind == WIRE_MEND ||
+	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY;
+}
+
+static int get_of_partition(struct cursor *c, struct wire_message *ret)
+{
+	get_partition(c, &ret->part);
+	switch (ret->kind) {
+	case WIRE_FETCH:
+		get_fetch(c, &ret->fetch);
+		return 0;
+	case WIRE_RECORDS:
+		get_answer(c, &ret->answer);
+		return 0;
+	case WIRE_APPEND:
+		get_append(c, &ret->append);
+		return 0;
+	case WIRE_APPENDED:
+		get_appended(c, &ret->appended);
+		return 0;
+	case WIRE_CLAIM:
+		get_claim(c, &ret->claim);
+		return 0;
+	case WIRE_TRIM:
+		get_offset(c, &ret->trim);
+		return 0;
+	case WIRE_LACK:
+		get_offset(c, &ret->lack);
+		return 0;
+	case WIRE_MEND:
+		return 0;
+	case WIRE_LOOK:
+		get_look(c, &ret->look);
+		return 0;
+	case WIRE_SEEN:
+		get_seen(c, &ret->seen);
+		return 0;
+	case WIRE_MOVE:
+		ret->move.bytes = cur_get_le64(c);
+		ret->move.of_bytes = cur_get_le64(c);
+		return 0;
+	default:
+		return -EBADMSG;
+	}
+}
+
+int wire_get(const void *data, size_t len, struct wire_message *ret)
+{
+	struct cursor c;
+	int r = 0;
+
+	cur_init(&c, data, len);
+	ret->kind = (enum wire_kind)cur_get_u8(&c);
+	ret->data = NULL;
+	ret->len = 0;
+	switch (ret->kind) {
+	case WIRE_STATE:
+		get_state(&c, &ret->state);
+		break;
+	case WIRE_RAFT:
+		get_raft(&c, ret);
+		break;
+	case WIRE_SESSION:
+		get_session(&c, &ret->session);
+		break;
+	case WIRE_EVERYWHERE:
+		get_everywhere(&c, &ret->everywhere);
+		break;
+	case WIRE_REMOTE:
+		get_remote(&c, &ret->remote);
+		break;
+	case WIRE_PEER:
+		ret->peer = cur_get_le32(&c);
+		break;
+	case WIRE_REMOVED:
+		ret->removed = cur_get_le64(&c);
+		break;
+	case WIRE_RELAY:
+		ret->relay.from = cur_get_le32(&c);
+		ret->relay.to = cur_get_le32(&c);
+		break;
+	case WIRE_PROPOSE:
+	case WIRE_KAFKA:
+	case WIRE_LINKS:
+		break;
+	default:
+		r = get_of_partition(&c, ret);
+	}
+	if (r || c.err)
+		return -EBADMSG;
+	if (has_data(ret->kind)) {
+		ret->len = cur_left(&c);
+		ret->data = cur_get(&c, ret->len);
+	}
+	return cur_left(&c) ? -EBADMSG : 0;
+}

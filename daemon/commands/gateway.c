@@ -1,0 +1,32 @@
+/*
+ * `topicfs http` and `topicfs kafka` are programs of their own, gateway/http/main.c and
+ * gateway/kafka/main.c: a broker starts in some milliseconds, and would need twice as long with the
+ * libraries that they take.
+ */
+#include "daemon/config/commands.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Beside this binary where it was built, else where packages put what is no command of its own. */
+static const char *const places[] = { ".", "../libexec/topicfs", "../lib/topicfs" };
+
+int cmd_beside(char **argv)
+{
+	char self[PATH_MAX - 64], path[PATH_MAX];
+	ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
+
+	self[MAX(len, 0)] = 0;
+	*(strrchr(self, '/') ? strrchr(self, '/') : self) = 0;
+	for (size_t i = 0; i < ARRAY_CNT(places); i++) {
+		snprintf(path, sizeof(path), "%s/%s/topicfs-%s", self, places[i], argv[0]);
+		execv(path, argv);
+		if (errno != ENOENT)
+			break;
+	}
+	fprintf(stderr, "topicfs %s: %s: %s\n", argv[0], path, strerror(errno));
+	return 1;
+}

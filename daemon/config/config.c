@@ -1,0 +1,410 @@
+#include "daemon/config/config.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define FIELD(f) .field = offsetof(struct config, f)
+
+#define HOUR_MS (3600LL * 1000)
+#define MINUTE_MS (60LL * 1000)
+
+/* Most bytes of a --config file: some hundred settings with long comments. */
+#define CONFIG_FILE_MAX (1024U * 1024U)
+
+/* The broker's view of a day is bounded so that hours and minutes fit into milliseconds. */
+#define HOURS_MAX INT32_MAX
+
+static const char *const timestamp_choices[] = { "CreateTime", "LogAppendTime", NULL };
+/* The one setting whose value is no number here: a list, kept as bits. */
+#define REFUSE_NAME "io.refuse"
+
+/* clang-format off */
+static const struct setting settings[] = {
+	{ "num.partitions", SETTING_NUM, 1, PARTITION_CNT_MAX, 1, NULL, FIELD(num_partitions),
+	  "partitions of a new topic" },
+	{ "default.replication.factor", SETTING_NUM, 1, 1, 1, NULL, FIELD(replication_factor),
+	  "what a single broker keeps; in a cluster it is three, or what the topic says" },
+	{ "min.insync.replicas", SETTING_NUM, 1, INT32_MAX, 1, NULL, FIELD(min_insync_replicas),
+	  "appends are refused while fewer replicas are in sync" },
+	{ "log.retention.ms", SETTING_NUM, -1, INT64_MAX, -1, NULL, FIELD(retention_ms),
+	  "segments older than this are deleted, -1: never; where it is not set,"
+	  " log.retention.minutes counts", .is_nonzero = true },
+	{ "log.retention.minutes", SETTING_NUM, -1, INT32_MAX, -1, NULL,
+	  FIELD(retention_minutes),
+	  "the same in minutes; where it is not set, log.retention.hours counts",
+	  .is_nonzero = true },
+	{ "log.retention.hours", SETTING_NUM, -1, HOURS_MAX, 168, NULL, FIELD(retention_hours),
+	  "the same in hours", .is_nonzero = true },
+	{ "log.retention.bytes", SETTING_NUM, -1, INT64_MAX, -1, NULL, FIELD(retention_bytes),
+	  "oldest segments are deleted while a partition is larger, -1: never" },
+	{ "log.retention.check.interval.ms", SETTING_NUM, 1, INT64_MAX, 300000, NULL,
+	  FIELD(retention_check_ms), "how often retention is looked at" },
+	{ "log.segment.bytes", SETTING_NUM, 1024, SEGMENT_BYTES_MAX, GIB, NULL,
+	  FIELD(segment_bytes), "a new segment is begun at this size" },
+	{ "log.roll.ms", SETTING_NUM, 1, INT64_MAX, 168 * HOUR_MS, NULL, FIELD(roll_ms),
+	  "a new segment is begun at this age; where it is not set, log.roll.hours counts" },
+	{ "log.roll.hours", SETTING_NUM, 1, HOURS_MAX, 168, NULL, FIELD(roll_hours),
+	  "the same in hours" },
+	{ "message.max.bytes", SETTING_NUM, 0, MESSAGE_MAX_LIMIT, MESSAGE_MAX_DEFAULT, NULL,
+	  FIELD(message_max_bytes), "a longer record is refused" },
+	{ "log.index.interval.bytes", SETTING_NUM, 0, INT32_MAX, INDEX_INTERVAL_BYTES, NULL,
+	  FIELD(index_interval_bytes), "one index entry for so many bytes of a segment" },
+	{ "log.message.timestamp.type", SETTING_CHOICE, 0, 0, TIMESTAMP_CREATE,
+	  timestamp_choices, FIELD(timestamp_type), "whose clock stamps a record" },
+	{ "log.message.timestamp.before.max.ms", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL,
+	  FIELD(timestamp_before_max_ms), "how far in the past a given timestamp may lie" },
+	{ "log.message.timestamp.after.max.ms", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL,
+	  FIELD(timestamp_after_max_ms), "how far in the future a given timestamp may lie" },
+	{ "log.cleanup.policy", SETTING_CHOICE, 0, 0, CLEANUP_DELETE, topic_cleanup_choices,
+	  FIELD(cleanup_policy), "what is done with old segments",
+	  .aliases = topic_cleanup_aliases },
+	{ "log.cleaner.delete.retention.ms", SETTING_NUM, 0, INT64_MAX, 24 * HOUR_MS, NULL,
+	  FIELD(delete_retention_ms), "how long compaction keeps tombstones" },
+	{ "log.cleaner.min.cleanable.ratio", SETTING_RATIO, 0, 0, RATIO_ONE / 2, NULL,
+	  FIELD(min_dirty_ratio), "a partition is compacted when this part of it is new" },
+	{ "log.cleaner.min.compaction.lag.ms", SETTING_NUM, 0, INT64_MAX, 0, NULL,
+	  FIELD(min_compaction_lag_ms), "younger records are not compacted" },
+	{ "log.cleaner.max.compaction.lag.ms", SETTING_NUM, 1, INT64_MAX, INT64_MAX, NULL,
+	  FIELD(max_compaction_lag_ms), "older records are compacted in any case" },
+	{ "compression.type", SETTING_CHOICE, 0, 0, COMPRESSION_NONE, topic_compression_choices,
+	  FIELD(compression_type), "how closed segments are stored",
+	  .aliases = topic_compression_aliases },
+	{ "compression.zstd.level", SETTING_NUM, -131072, 22, ZSTD_LEVEL_DEFAULT, NULL,
+	  FIELD(zstd_level), "how hard zstd tries" },
+	{ "log.cleaner.backoff.ms", SETTING_NUM, 1, INT64_MAX, 15000, NULL,
+	  FIELD(clean_check_ms),
+	  "how often it is looked what there is to be compacted, or compressed" },
+	{ "log.cleaner.dedupe.buffer.size", SETTING_NUM, 64 * KIB, 32 * GIB, 128 * MIB, NULL,
+	  FIELD(clean_map_bytes),
+	  "memory for the keys while a partition is compacted; more keys take several passes" },
+	{ "log.scrub.interval.ms", SETTING_NUM, 0, INT64_MAX, 7 * 24 * HOUR_MS, NULL,
+	  FIELD(scrub_ms),
+	  "each closed segment is read once in this time, to find damage; 0: not at all" },
+	{ "request.timeout.ms", SETTING_NUM, 1, INT32_MAX, 30000, NULL,
+	  FIELD(request_timeout_ms), "how long a write waits for its outcome" },
+	{ "replica.lag.time.max.ms", SETTING_NUM, 1, INT32_MAX, 10000, NULL,
+	  FIELD(replica_lag_ms), "a replica that lags for so long is not in sync any more" },
+	{ "broker.session.timeout.ms", SETTING_NUM, 100, INT32_MAX, 3000, NULL,
+	  FIELD(session_timeout_ms), "a broker that is silent for so long counts as dead" },
+	{ "journal.bytes", SETTING_NUM, 0, 16 * GIB, 64 * MIB, NULL, FIELD(journal_bytes),
+	  "size of the journal that makes fsync of small appends cheap, 0: none" },
+	{ "disk.reserve.percent", SETTING_NUM, 0, 90, 2, NULL, FIELD(disk_reserve_percent),
+	  "appends are refused (ENOSPC) while less of the disk is free" },
+	{ "disk.reserve.bytes", SETTING_NUM, 0, INT64_MAX, 64 * MIB, NULL,
+	  FIELD(disk_reserve_bytes), "and while fewer bytes than this are free" },
+	{ "io.threads", SETTING_NUM, 1, 64, 4, NULL, FIELD(io_threads),
+	  "threads for disk calls that may wait, where io_uring cannot be used" },
+	{ "offsets.topic.num.partitions", SETTING_NUM, 1, PARTITION_CNT_MAX, 50, NULL,
+	  FIELD(offsets_partitions), "partitions of __consumer_offsets, when it is made" },
+	{ "offsets.topic.segment.bytes", SETTING_NUM, 1024, SEGMENT_BYTES_MAX, 4 * MIB, NULL,
+	  FIELD(offsets_segment_bytes), "its segments: small ones are cleaned and read sooner" },
+	{ "offsets.retention.minutes", SETTING_NUM, 1, INT32_MAX, 10080, NULL,
+	  FIELD(offsets_retention_minutes),
+	  "how long the offsets of a group without members are kept" },
+	{ "offsets.retention.check.interval.ms", SETTING_NUM, 1, INT64_MAX, 600000, NULL,
+	  FIELD(offsets_retention_check_ms), "how often that is looked at" },
+	{ "producer.id.expiration.ms", SETTING_NUM, 1, INT64_MAX, 604800000, NULL,
+	  FIELD(producer_expiration_ms),
+	  "a resumable or idempotent producer that is idle for this long is forgotten" },
+	{ "transaction.timeout.ms", SETTING_NUM, 1, INT32_MAX, 900000, NULL,
+	  FIELD(transaction_timeout_ms), "the longest timeout.ms that a transaction may ask for" },
+	{ "transaction.buffer.bytes", SETTING_NUM, 1, 512 * MIB, 64 * MIB, NULL,
+	  FIELD(transaction_bytes), "memory for all that waits to be committed" },
+	{ "transactional.id.expiration.ms", SETTING_NUM, 1, INT64_MAX, 604800000, NULL,
+	  FIELD(transactional_id_expiration_ms),
+	  "a transactional id that had no session for so long is removed" },
+};
+
+static const struct { const char *name; unsigned bit; } refusables[] = {
+	{ "io_uring", REFUSE_IO_URING },
+	{ "o_direct", REFUSE_O_DIRECT },
+	{ "splice", REFUSE_SPLICE },
+	{ "supervisor", REFUSE_SUPERVISOR },
+};
+
+static const struct setting_refusal refusals[] = {
+	{ "log.dir", NULL, "is given by --data" },
+	{ "log.dirs", NULL, "is given by --data" },
+	{ "node.id", NULL, "is given by --node" },
+	{ "broker.id", NULL, "is given by --node" },
+	{ "broker.rack", NULL, "is given by --rack" },
+	{ "listeners", NULL, "is given by --listen" },
+	{ "advertised.listeners", NULL, "is given by --listen" },
+	{ "controller.quorum.voters", NULL, "is given by --cluster" },
+	{ "default.replication.factor", "3", "is so in a cluster without being set" },
+	{ "auto.leader.rebalance.enable", NULL,
+	  "first replicas lead again some seconds after they are back" },
+	{ "unclean.leader.election.enable", NULL,
+	  "a replica that lacks records leads only at 'elect TOPIC' in cluster/control" },
+	{ "log.cleaner.enable", NULL, "compaction is done where cleanup.policy says so" },
+	{ "log.cleaner.threads", NULL, "one partition is compacted at a time" },
+	{ "log.flush.interval.messages", NULL, "known, but not in this build" },
+	{ "log.flush.interval.ms", NULL, "known, but not in this build" },
+	{ "auto.create.topics.enable", NULL, "topics are made with mkdir only" },
+	{ "delete.topic.enable", NULL, "who owns a topic can always delete it" },
+};
+/* clang-format on */
+
+static_assert(ARRAY_CNT(settings) <= 64, "struct config.set has a bit for each");
+
+static bool is_set(const struct config *c, const char *name)
+{
+	int idx = setting_find(settings, ARRAY_CNT(settings), name, strlen(name));
+
+	ASSERT(idx >= 0);
+	return c->set >> idx & 1;
+}
+
+/*
+ * Settings that Kafka leaves without a value unless somebody gives one; what counts then is another
+ * setting. Their table default is never used.
+ */
+static bool is_optional(const struct setting *s)
+{
+	return s->field == offsetof(struct config, retention_ms) ||
+	       s->field == offsetof(struct config, retention_minutes) ||
+	       s->field == offsetof(struct config, roll_ms);
+}
+
+void config_init(struct config *c)
+{
+	*c = (struct config){ 0 };
+	for (size_t i = 0; i < ARRAY_CNT(settings); i++)
+		*setting_num(&settings[i], c) = settings[i].def;
+}
+
+static bool equals(const char *word, const char *text, size_t len)
+{
+	return strlen(word) == len && !memcmp(word, text, len);
+}
+
+int config_refuse(struct config *c, const char *list, size_t len, char ret_sentence[SENTENCE_MAX])
+{
+	unsigned bits = 0;
+
+	for (size_t pos = 0; pos < len;) {
+		const char *item = list + pos, *comma = memchr(item, ',', len - pos);
+		size_t item_len = comma ? (size_t)(comma - item) : len - pos;
+		unsigned bit = 0;
+
+		pos += item_len + 1;
+		while (item_len && *item == ' ')
+			item++, item_len--;
+		while (item_len && item[item_len - 1] == ' ')
+			item_len--;
+		for (size_t i = 0; i < ARRAY_CNT(refusables); i++)
+			if (equals(refusables[i].name, item, item_len))
+				bit = refusables[i].bit;
+		if (!bit)
+			return sentence_refuse(ret_sentence,
+					       REFUSE_NAME " takes a list of io_uring, o_direct,"
+							   " splice, supervisor, not \"%.*s\"",
+					       (int)MIN(item_len, (size_t)64), item);
+		bits |= bit;
+	}
+	c->io_refuse |= bits;
+	return 0;
+}
+
+static int refuse_unknown(const struct setting_line *l, char ret_sentence[SENTENCE_MAX])
+{
+	static const struct setting refuse_setting = { .name = REFUSE_NAME };
+	const struct setting_refusal *r =
+		setting_find_refusal(refusals, ARRAY_CNT(refusals), l->name, l->name_len, "", 0);
+	const char *nearest;
+
+	if (r)
+		return sentence_refuse(ret_sentence, "%s: %s", r->name, r->why);
+	nearest = setting_nearest(settings, ARRAY_CNT(settings), l->name, l->name_len);
+	if (!nearest)
+		nearest = setting_nearest(&refuse_setting, 1, l->name, l->name_len);
+	return sentence_refuse(ret_sentence, "unknown setting \"%.*s\"%s%s%s",
+			       (int)MIN(l->name_len, (size_t)64), l->name,
+			       nearest ? " (did you mean \"" : "", nearest ? nearest : "",
+			       nearest ? "\"?)" : "; topicfs broker --help lists the settings");
+}
+
+static int set_line(struct config *c, const struct setting_line *l, char ret_sentence[SENTENCE_MAX])
+{
+	int idx = setting_find(settings, ARRAY_CNT(settings), l->name, l->name_len);
+	const struct setting *s = &settings[idx < 0 ? 0 : idx];
+	const struct setting_refusal *refusal = setting_find_refusal(
+		refusals, ARRAY_CNT(refusals), l->name, l->name_len, l->value, l->value_len);
+	int64_t value;
+	int err;
+
+	if (equals(REFUSE_NAME, l->name, l->name_len)) {
+		unsigned before = c->io_refuse;
+
+		c->io_refuse = 0;
+		err = config_refuse(c, l->value, l->value_len, ret_sentence);
+		if (err)
+			c->io_refuse = before;
+		return err;
+	}
+	if (idx < 0)
+		return refuse_unknown(l, ret_sentence);
+	if (!l->value_len) {
+		*setting_num(s, c) = s->def;
+		c->set &= ~(1ULL << idx);
+		return 0;
+	}
+	if (refusal)
+		return sentence_refuse(ret_sentence, "%s=%s: %s", refusal->name, refusal->value,
+				       refusal->why);
+	err = setting_parse(s, l->value, l->value_len, &value, ret_sentence);
+	if (err)
+		return err;
+	*setting_num(s, c) = value;
+	c->set |= 1ULL << idx;
+	return 0;
+}
+
+int config_parse(struct config *c, const char *text, size_t len, char ret_sentence[SENTENCE_MAX])
+{
+	struct setting_line line;
+	size_t pos = 0;
+	int more;
+
+	while ((more = setting_next_line(text, len, &pos, &line, ret_sentence)) > 0) {
+		int err = set_line(c, &line, ret_sentence);
+
+		if (err)
+			return err;
+	}
+	return more;
+}
+
+int config_set(struct config *c, const char *text, size_t len, char ret_sentence[SENTENCE_MAX])
+{
+	struct setting_line line;
+	size_t pos = 0;
+	int more = setting_next_line(text, len, &pos, &line, ret_sentence);
+
+	if (more < 0)
+		return more;
+	if (!more || pos < len)
+		return sentence_refuse(ret_sentence, "\"%.*s\" is not NAME=VALUE",
+				       (int)MIN(len, (size_t)64), text);
+	return set_line(c, &line, ret_sentence);
+}
+
+static int read_fd(int fd, struct buf *b)
+{
+	while (b->len <= CONFIG_FILE_MAX) {
+		ssize_t len;
+
+		if (buf_reserve(b, 4096))
+			return -ENOMEM;
+		len = read(fd, b->data + b->len, 4096);
+		if (len < 0 && errno == EINTR)
+			continue;
+		if (len <= 0)
+			return len ? -errno : 0;
+		b->len += (size_t)len;
+	}
+	return -EFBIG;
+}
+
+static int read_file(const char *path, struct buf *b)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int err = fd < 0 ? -errno : read_fd(fd, b);
+
+	if (fd >= 0)
+		close(fd);
+	return err;
+}
+
+/* What was kept, or the file, which is kept then. */
+static int read_kept(int fd, const char *path, struct buf *b)
+{
+	int err = lseek(fd, 0, SEEK_SET) ? -errno : read_fd(fd, b);
+
+	if (err || b->len)
+		return err;
+	err = read_file(path, b);
+	/* An empty file is kept, too. */
+	buf_put(b, "\n", 1);
+	if (!err)
+		err = buf_err(b);
+	if (!err && write(fd, b->data, b->len) != (ssize_t)b->len)
+		err = -EIO;
+	return err;
+}
+
+int config_read(struct config *c, const char *path, char ret_sentence[SENTENCE_MAX])
+{
+	const char *kept = getenv(CONFIG_KEPT_ENV);
+	char sentence[SENTENCE_MAX];
+	struct buf b;
+	int err;
+
+	buf_init(&b);
+	err = kept ? read_kept((int)strtol(kept, NULL, 10), path, &b) : read_file(path, &b);
+	if (err) {
+		sentence_refuse(ret_sentence, "cannot read %s: %s", path, strerror(-err));
+	} else {
+		err = config_parse(c, (const char *)b.data, b.len, sentence);
+		if (err)
+			sentence_refuse(ret_sentence, "%s: %.200s", path, sentence);
+	}
+	buf_fini(&b);
+	return err;
+}
+
+void config_topic_defaults(const struct config *c, struct topic_config *ret)
+{
+	struct topic_config t;
+
+	topic_config_defaults(&t);
+	t.num_partitions = c->num_partitions;
+	t.replication_factor = c->replication_factor;
+	t.min_insync_replicas = c->min_insync_replicas;
+	if (is_set(c, "log.retention.ms"))
+		t.retention_ms = c->retention_ms;
+	else if (is_set(c, "log.retention.minutes"))
+		t.retention_ms = c->retention_minutes < 0 ? -1 : c->retention_minutes * MINUTE_MS;
+	else
+		t.retention_ms = c->retention_hours < 0 ? -1 : c->retention_hours * HOUR_MS;
+	t.retention_bytes = c->retention_bytes;
+	t.segment_bytes = c->segment_bytes;
+	t.segment_ms = is_set(c, "log.roll.ms") ? c->roll_ms : c->roll_hours * HOUR_MS;
+	t.max_message_bytes = c->message_max_bytes;
+	t.timestamp_type = c->timestamp_type;
+	t.timestamp_before_max_ms = c->timestamp_before_max_ms;
+	t.timestamp_after_max_ms = c->timestamp_after_max_ms;
+	t.index_interval_bytes = c->index_interval_bytes;
+	t.cleanup_policy = c->cleanup_policy;
+	t.delete_retention_ms = c->delete_retention_ms;
+	t.min_dirty_ratio = c->min_dirty_ratio;
+	t.min_compaction_lag_ms = c->min_compaction_lag_ms;
+	t.max_compaction_lag_ms = c->max_compaction_lag_ms;
+	t.compression_type = c->compression_type;
+	t.zstd_level = c->zstd_level;
+	*ret = t;
+}
+
+void config_help(struct buf *out)
+{
+	for (size_t i = 0; i < ARRAY_CNT(settings); i++) {
+		const struct setting *s = &settings[i];
+
+		if (is_optional(s))
+			buf_printf(out, "  %s=  [", s->name);
+		else if (s->type == SETTING_CHOICE)
+			buf_printf(out, "  %s=%s  [", s->name, s->choices[s->def]);
+		else if (s->type == SETTING_RATIO)
+			buf_printf(out, "  %s=%g  [", s->name, (double)s->def / RATIO_ONE);
+		else
+			buf_printf(out, "  %s=%" PRId64 "  [", s->name, s->def);
+		setting_print_bounds(s, out);
+		buf_printf(out, "]\n        %s\n", s->help);
+	}
+	buf_put_str(out, "  " REFUSE_NAME "=  [a list of io_uring, o_direct, splice, supervisor]\n"
+			 "        do without these; " CONFIG_REFUSE_ENV
+			 " in the environment adds to it\n");
+}

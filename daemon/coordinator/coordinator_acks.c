@@ -1,0 +1,110 @@
+/*
+ * In a cluster the next coordinator goes on with what the others have of __consumer_offsets. So
+ * what is told of a group, or counts because of an answer, is told when all replicas in sync have
+ * what was written of it by then. Here is who waits for that.
+ */
+#include "daemon/coordinator/coordinator_impl.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+struct kept_wait {
+	struct list link; /* coordinator's `kept` */
+	struct coord_group *g;
+	int64_t end;	     /* of the log of the group's home, when it began */
+	uint64_t token;	     /* of a change; 0: it is about a read */
+	struct be_member *m; /* ... of this member */
+	int64_t since_ms;    /* mono */
+};
+
+static int wait_for(struct coordinator *c, struct coord_group *g, int64_t end, uint64_t token,
+		    struct be_member *m)
+{
+	struct kept_wait *w = malloc(sizeof(*w));
+
+	if (!w)
+		return -ENOMEM;
+	*w = (struct kept_wait){
+		.g = g, .end = end, .token = token, .m = m, .since_ms = c->b->mono_us / 1000
+	};
+	list_init(&w->link);
+	list_put(&c->kept, &w->link);
+	return -EINPROGRESS;
+}
+
+int coord_keep(struct coordinator *c, struct coord_group *g, uint64_t token)
+{
+	int64_t end = g->home ? part_written(g->home) : 0;
+
+	return !g->home || part_is_copied(g->home, end) ? 0 : wait_for(c, g, end, token, NULL);
+}
+
+int coord_keep_read(struct coordinator *c, struct be_member *m, bool has_written)
+{
+	struct be_partition *home = m->g->home;
+
+	if (!home)
+		return 0;
+	if (has_written)
+		m->kept_end = part_written(home);
+	return part_is_copied(home, m->kept_end) ? 0 : wait_for(c, m->g, m->kept_end, 0, m);
+}
+
+static void end(struct coordinator *c, struct kept_wait *w, int err)
+{
+	static const struct be_why why = { .text = "the other brokers have not taken it within "
+						   "request.timeout.ms: whether it counts "
+						   "is not known" };
+	struct kept_wait was = *w;
+
+	list_remove(&w->link);
+	free(w);
+	if (was.m)
+		fs_on_member(c->b->fs, was.m->owner);
+	else
+		fs_on_done(c->b->fs, was.token, err, err == -ETIMEDOUT ? &why : NULL);
+}
+
+void coordinator_tell_kept(struct coordinator *c)
+{
+	int64_t late_ms = c->b->mono_us / 1000 - c->b->options->config.request_timeout_ms;
+
+	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
+		struct kept_wait *w = LIST_ENTRY(pos, struct kept_wait, link);
+
+		if (part_is_copied(w->g->home, w->end))
+			end(c, w, 0);
+		else if (w->token && w->since_ms <= late_ms)
+			end(c, w, -ETIMEDOUT);
+	}
+}
+
+void coord_kept_forget(struct coordinator *c, const struct coord_group *g, int err)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
+		struct kept_wait *w = LIST_ENTRY(pos, struct kept_wait, link);
+
+		if (w->g == g)
+			end(c, w, err);
+	}
+}
+
+void coord_kept_free(struct coordinator *c)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
+		list_remove(pos);
+		free(LIST_ENTRY(pos, struct kept_wait, link));
+	}
+}
+
+void coord_kept_forget_member(struct coordinator *c, const struct be_member *m)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
+		struct kept_wait *w = LIST_ENTRY(pos, struct kept_wait, link);
+
+		if (w->m != m)
+			continue;
+		list_remove(&w->link);
+		free(w);
+	}
+}

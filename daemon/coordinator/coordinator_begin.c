@@ -1,0 +1,312 @@
+/*
+ * Where a member begins in a partition: at what is committed, else by auto.offset.reset.
+ *
+ * `latest` is resolved when a member is given the first partition of a topic in which the group has
+ * nothing yet. Then every partition of the topic gets an entry: its end at that moment is
+ * committed, or -1 where that end is not known, which becomes the end when the log is opened,
+ * before anything is written to it. Where somebody commits by hand before any member has come, the
+ * others have -1 until one does. So a partition without an entry beside others that have one is
+ * younger than the group's first commit for the topic, and begins at its start.
+ *
+ * With the other policies, every partition gets an entry of -1 at that moment. It commits nothing,
+ * but keeps the topic in the group's lag if all members leave before their first commit.
+ *
+ * What retention took before the group read it, and that `none` has nothing to begin at, is told to
+ * one reader. The start that he goes on at is committed then, so that nobody is told again, however
+ * often files are opened and brokers started.
+ */
+#include "daemon/coordinator/coordinator_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+bool coord_is_begun(const struct coord_group *g, const struct be_topic *t)
+{
+	for (uint32_t i = 0; i < t->part_cnt; i++) {
+		if (group_offset_find(g->core, t->id, i))
+			return true;
+	}
+	return false;
+}
+
+/* The offset that a member would read first now, given the start and end of the log. */
+static int64_t next_offset(const struct coord_group *g, const struct be_partition *p, bool is_begun,
+			   int64_t start, int64_t end)
+{
+	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
+
+	if (o && o->offset >= 0)
+		return MAX(o->offset, start);
+	if (group_settings(g->core)->reset == GROUP_LATEST && (o || !is_begun))
+		return end;
+	return start;
+}
+
+int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
+	      int64_t end, int64_t *ret)
+{
+	int64_t next = next_offset(g, p, is_begun, start, end);
+	struct be_why why;
+	int r;
+
+	*ret = end - next;
+	/* A consumer that commits for itself cannot pass offsets that compaction removed from the
+	 * end. Only the log can tell whether any record is left. */
+	if (next >= end || !p->topic->wants_keys || p->far)
+		return 0;
+	r = part_open(p, &why);
+	if (!r && part_is_drained(p, next))
+		*ret = 0;
+	return r == -EAGAIN ? r : 0;
+}
+
+/* ---- latest ---- */
+
+/* The commit of its end, or of -1 where that is not known. */
+static struct group_offset at_end(struct coordinator *c, struct coord_group *g,
+				  struct be_partition *p)
+{
+	int64_t start, end;
+
+	if (coord_knows_ends(p, &start, &end))
+		return coord_commit(c, g, p, end);
+	c->may_begin = true;
+	return coord_commit(c, g, p, -1);
+}
+
+/* Gives each partition its entry: the commit of its end, or (`later`) of -1. */
+static int begin_topic(struct coordinator *c, struct coord_group *g, struct be_topic *t, bool later)
+{
+	struct group_offset *offsets = malloc(t->part_cnt * sizeof(*offsets));
+	int r;
+
+	if (!offsets)
+		return -ENOMEM;
+	for (uint32_t i = 0; i < t->part_cnt; i++)
+		offsets[i] =
+			later ? coord_commit(c, g, t->parts[i], -1) : at_end(c, g, t->parts[i]);
+	r = coord_write_offsets(c, g, offsets, t->part_cnt);
+	free(offsets);
+	return r;
+}
+
+/* A member is given the partition: where it begins is settled, if it is at an end. */
+static int begin_at_end(struct coordinator *c, struct coord_group *g, struct be_partition *p)
+{
+	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
+	struct group_offset o;
+
+	if (group_settings(g->core)->reset != GROUP_LATEST || (now && now->offset >= 0))
+		return 0;
+	if (!now)
+		return coord_is_begun(g, p->topic) ? 0 : begin_topic(c, g, p->topic, false);
+	o = at_end(c, g, p);
+	return o.offset < 0 ? 0 : coord_write_offsets(c, g, &o, 1);
+}
+
+int coord_begin_by_hand(struct coordinator *c, struct coord_group *g, struct be_topic *t)
+{
+	if (group_settings(g->core)->reset != GROUP_LATEST || coord_is_begun(g, t))
+		return 0;
+	return begin_topic(c, g, t, true);
+}
+
+/* What cannot be written now is resolved at the first read, which says why it cannot be. */
+void coord_begin(struct coordinator *c, struct be_member *m)
+{
+	bool is_latest = group_settings(m->g->core)->reset == GROUP_LATEST;
+	int r = 0;
+
+	for (unsigned i = 0; !r && i < m->share_cnt; i++) {
+		struct be_topic *t = m->shares[i].part->topic;
+
+		if (is_latest)
+			r = begin_at_end(c, m->g, m->shares[i].part);
+		else if ((!i || t != m->shares[i - 1].part->topic) && !coord_is_begun(m->g, t))
+			r = begin_topic(c, m->g, t, true);
+	}
+	if (r)
+		LOG_AT(LOG_WARN, m->g->be.name, r, "where its partitions begin is not committed");
+}
+
+void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_partition *p)
+{
+	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
+	int r = o && o->offset < 0 ? begin_at_end(c, g, p) : 0;
+
+	if (r)
+		LOG_AT(LOG_WARN, g->be.name, r, "where %s %u begins is not committed",
+		       p->topic->name, p->number);
+}
+
+/* ---- Reading ---- */
+
+int coord_check_shares(struct coordinator *c, struct be_member *m)
+{
+	uint64_t now = parts_far_leaders(c->b->parts);
+	bool is_known = true;
+
+	for (unsigned i = 0; m->far_leaders != now && i < m->share_cnt; i++) {
+		int r = coord_check_far(c, m->g, m->shares[i].part);
+
+		if (r == -EAGAIN)
+			return r;
+		is_known &= !r;
+	}
+	if (is_known)
+		m->far_leaders = now;
+	return 0;
+}
+
+static int position(void *ctx, struct be_member *m, struct be_partition *p, int64_t *ret_offset,
+		    struct be_why *why)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	const struct group_offset *o;
+	int64_t start, end;
+	int r = access_topic(m, p->topic, why);
+
+	/* It begins behind the record that is being set aside, also by who held it before. */
+	if (!r && letter_is_under_way(c, m->g, p))
+		r = -EINPROGRESS;
+	if (!r)
+		r = coord_wait_held(c, m->g);
+	if (!r)
+		r = coord_ends(p, &start, &end, why);
+	if (!r)
+		r = begin_at_end(c, m->g, p);
+	if (r)
+		return r;
+	*ret_offset = next_offset(m->g, p, true, start, end);
+	o = group_offset_find(m->g->core, p->topic->id, p->number);
+	if (o && o->offset >= 0) {
+		if (o->offset >= start)
+			return 0;
+		snprintf(why->text, sizeof(why->text),
+			 "retention removed what stood behind the committed offset %lld of "
+			 "partition %u; the next read goes on at the oldest record",
+			 (long long)o->offset, p->number);
+		return -ESTALE;
+	}
+	if (group_settings(m->g->core)->reset != GROUP_RESET_NONE)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "nothing is committed for partition %u, and auto.offset.reset is none; the next "
+		 "read goes on at the oldest record",
+		 p->number);
+	return -ESTALE;
+}
+
+/* Whether another member is reading the partition: then he is told what it misses. */
+static bool is_read_by_another(const struct be_member *m, const struct be_partition *p)
+{
+	uint32_t holder = group_holder(m->g->core, p->topic->id, p->number);
+	struct group_share s;
+
+	return holder != m->slot && group_holds(m->g->core, holder, p->topic->id, p->number, &s) &&
+	       s.given >= 0;
+}
+
+/* Whether the group does not go on at what it has committed there, but at the start. */
+static bool is_passed(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
+		      int64_t *ret_start)
+{
+	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
+	bool is_known;
+	int64_t end;
+
+	/* Of most logs whose start is not known it is 0, and the others are told of then. */
+	*ret_start = 0;
+	is_known = coord_knows_ends(p, ret_start, &end);
+	if (o && o->offset >= 0)
+		return is_known && o->offset < *ret_start;
+	return group_settings(g->core)->reset == GROUP_RESET_NONE;
+}
+
+static void resumes(void *ctx, struct be_member *m, struct be_partition *p, struct be_why *why)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	struct be_topic *t = p->topic;
+	struct group_offset *offsets = malloc(t->part_cnt * sizeof(*offsets));
+	uint32_t cnt = 0, others = 0;
+	size_t len = strlen(why->text);
+	int64_t start;
+	int r = offsets ? 0 : -ENOMEM;
+
+	for (uint32_t i = 0; !r && i < t->part_cnt; i++) {
+		if (!is_passed(c, m->g, t->parts[i], &start) ||
+		    (t->parts[i] != p && is_read_by_another(m, t->parts[i])))
+			continue;
+		offsets[cnt++] = coord_commit(c, m->g, t->parts[i], start);
+		others += t->parts[i] != p;
+	}
+	if (!r && cnt)
+		r = coord_write_offsets(c, m->g, offsets, cnt);
+	free(offsets);
+	if (r)
+		LOG_AT(LOG_WARN, m->g->be.name, r,
+		       "where %s goes on is not committed: the next reader is told, too", t->name);
+	else if (others)
+		snprintf(why->text + len, sizeof(why->text) - len,
+			 "; so it is with %u other partitions of the topic", others);
+}
+
+static void drained(void *ctx, struct be_member *m, struct be_partition *p, int64_t off)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	const struct group_offset *now = group_offset_find(m->g->core, p->topic->id, p->number);
+	struct group_offset o;
+	int r;
+
+	if (group_settings(m->g->core)->commit == GROUP_MANUAL || (now && now->offset >= off) ||
+	    !group_holds(m->g->core, m->slot, p->topic->id, p->number, NULL))
+		return;
+	o = coord_commit(c, m->g, p, off);
+	r = coord_write_offsets(c, m->g, &o, 1);
+	if (r)
+		LOG_AT(LOG_WARN, m->g->be.name, r, "cannot commit the end offset of %s %u",
+		       p->topic->name, p->number);
+}
+
+static int rejoin(void *ctx, struct be_group *bg, const char *id, const struct be_joined *was,
+		  const struct be_caller *caller, void *owner, struct be_member **ret)
+{
+	struct join_request first = { 0 }, last = { 0 };
+	char sentence[REQUEST_SENTENCE_LEN];
+	struct be_member *m;
+	struct buf line;
+	int r = join_request_parse(was->first, was->first_len, &first, sentence);
+
+	if (!r && was->last_len)
+		r = join_request_parse(was->last, was->last_len, &last, sentence);
+	if (!r)
+		r = coord_return(ctx, bg, id, NULL, caller, owner, &m);
+	if (r) {
+		join_request_fini(&first);
+		join_request_fini(&last);
+		return r;
+	}
+	m->first = first;
+	m->request = last;
+	/* What is not said again stays. */
+	if (!last.member)
+		m->request.member = m->first.member;
+	m->request.instance = m->first.instance;
+	/* What it knows it is not told again. */
+	buf_init(&line);
+	coord_line(coordinator_of(ctx), m, &line);
+	if (line.len == was->line_len && line.len && !memcmp(line.data, was->line, line.len))
+		group_on_line_given(m->g->core, m->slot);
+	buf_fini(&line);
+	*ret = m;
+	return 0;
+}
+
+void coord_begin_backend(struct backend *ret)
+{
+	ret->member_rejoin = rejoin;
+	ret->member_position = position;
+	ret->member_resumes = resumes;
+	ret->member_drained = drained;
+}

@@ -1,0 +1,142 @@
+/*
+ * In a cluster one broker coordinates all consumer groups: the one that leads __consumer_offsets.
+ * Groups are made, configured and deleted on any mount, since they are metadata; who reads in them
+ * does so on the mount of that broker. When it changes, the new one reads the topic as a start
+ * does, and members of the old one are told to go.
+ */
+#include "daemon/cluster/cluster.h"
+#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/transactions/transactions.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+int coord_refuse_away(const struct coordinator *c, struct be_why *why)
+{
+	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+	uint32_t node = t ? part_leader(t->parts[0]) : 0;
+
+	if (!c->is_away)
+		return 0;
+	if (why && node && node != c->b->options->node)
+		snprintf(why->text, sizeof(why->text),
+			 "broker %u coordinates the consumer groups: they are read on its mount",
+			 node);
+	else if (why)
+		snprintf(why->text, sizeof(why->text),
+			 "no broker coordinates the consumer groups now; try again");
+	return -EHOSTUNREACH;
+}
+
+uint32_t coordinator_node(void *ctx, bool is_asked)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+	uint32_t node = t ? part_leader(t->parts[0]) : 0;
+
+	if (!t && is_asked)
+		coord_make_topic(c);
+	if (!c->is_away)
+		return c->b->options->node;
+	/* It may be about to take them up. */
+	return node == c->b->options->node || cluster_is_lost(c->b, node) ? 0 : node;
+}
+
+/* What is known of a group is its coordinator's; here it is as one that nobody has used. */
+static void forget(struct coordinator *c, struct coord_group *g)
+{
+	struct group_settings set = *group_settings(g->core);
+
+	letters_forget(c, g, true);
+	coord_kept_forget(c, g, -EHOSTUNREACH);
+	LIST_FOREACH_SAFE(pos, tmp, &g->members) {
+		struct be_member *m = LIST_ENTRY(pos, struct be_member, link);
+
+		m->slot = GROUP_NONE;
+		m->share_cnt = 0;
+		m->counted = NULL;
+		m->kept_end = 0;
+		m->expelled = true;
+		m->fenced = false;
+		m->why = "another broker coordinates the group now";
+	}
+	list_remove(&g->link);
+	group_free(g->core);
+	g->core = group_new(g->be.name, g->be.id, &set);
+	g->home = NULL;
+	g->deadline_ms = g->retry_ms = INT64_MAX;
+	coord_wake(c, g);
+}
+
+static bool leads(const struct coordinator *c)
+{
+	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+
+	for (uint32_t i = 0; t && i < t->part_cnt; i++)
+		if (!part_is_led(t->parts[i]))
+			return false;
+	return t;
+}
+
+/* Each election of a leader raises it. */
+static int64_t sum_epochs(const struct coordinator *c)
+{
+	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+	int64_t sum = 0;
+
+	for (uint32_t i = 0; t && i < t->part_cnt; i++)
+		sum += part_epoch(t->parts[i]);
+	return sum;
+}
+
+static void give_up(struct coordinator *c)
+{
+	/* Whoever is told is handed on to the next one. */
+	c->is_away = true;
+	transactions_give_up(c->b->transactions);
+	for (uint32_t i = 0; i < c->group_cnt; i++)
+		forget(c, c->groups[i]);
+}
+
+void coordinator_place(struct coordinator *c)
+{
+	char sentence[SENTENCE_MAX] = "";
+	int64_t now_ms = c->b->mono_us / 1000;
+	bool is_away = !leads(c), was_away = c->is_away;
+	int64_t epochs = is_away ? 0 : sum_epochs(c);
+	uint64_t since;
+	int r;
+
+	/* Another one may have coordinated them in between. */
+	if ((is_away == was_away && epochs == c->epochs) || now_ms < c->place_ms)
+		return;
+	give_up(c);
+	c->epochs = epochs;
+	if (is_away) {
+		c->place_since = 0;
+		LOG_AT(LOG_INFO, "groups", 0, "another broker coordinates them now");
+		return;
+	}
+	if (!c->place_since) {
+		c->placing_ms = now_ms;
+		c->place_since = parts_since(c->b->parts);
+	}
+	/* What the last coordinator had not told everybody yet may be lost. */
+	c->is_away = false;
+	since = parts_begin(c->b->parts, c->place_since);
+	r = coord_load(c, false, sentence);
+	if (!r)
+		r = transactions_take_over(c->b->transactions, sentence);
+	parts_begin(c->b->parts, since);
+	if (!r) {
+		c->place_since = 0;
+		LOG_AT(LOG_INFO, "groups", 0, "this broker coordinates %u of them now",
+		       c->group_cnt);
+		return;
+	}
+	if (r != -EAGAIN)
+		LOG_AT(LOG_ERROR, "groups", r, "cannot be taken over: %s", sentence);
+	c->is_away = true;
+	c->epochs = 0;
+	c->place_ms = now_ms + (r == -EAGAIN ? LATE_RETRY_MS : RETRY_MS);
+}

@@ -1,0 +1,103 @@
+/*
+ * The groups' part of /metrics.
+ */
+#include "daemon/coordinator/coordinator_impl.h"
+
+/* A group's name as a label's value: of the texts that groups may have as names, what the format
+ * would misread is escaped. */
+static void put_group(struct buf *out, const char *name)
+{
+	buf_put_str(out, "{group=\"");
+	for (; *name; name++) {
+		if (*name == '\\' || *name == '"')
+			buf_put_u8(out, '\\');
+		buf_put_u8(out, (uint8_t)*name);
+	}
+	buf_put_str(out, "\"");
+}
+
+static void put_numbers(struct coordinator *c, struct buf *out, const char *name, const char *type,
+			const char *help, uint64_t (*number)(const struct coord_group *g))
+{
+	bool is_counter = type[0] == 'c';
+
+	metrics_family(out, name, type, "", help);
+	for (uint32_t i = 0; i < c->group_cnt; i++) {
+		buf_put_str(out, name);
+		buf_put_str(out, is_counter ? "_total" : "");
+		put_group(out, c->groups[i]->be.name);
+		buf_printf(out, "} %llu\n", (unsigned long long)number(c->groups[i]));
+	}
+}
+
+static uint64_t members(const struct coord_group *g)
+{
+	return group_member_cnt(g->core);
+}
+
+static uint64_t rebalances(const struct coord_group *g)
+{
+	return group_rebalance_cnt(g->core);
+}
+
+static uint64_t commits(const struct coord_group *g)
+{
+	return g->commits;
+}
+
+static uint64_t letters(const struct coord_group *g)
+{
+	return g->letters;
+}
+
+/* What `lag` says, for logs whose ends are known. This never waits for a log to open. */
+static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *out)
+{
+	struct be_topic **topics;
+	struct buf buf;
+	uint32_t cnt;
+
+	buf_init(&buf);
+	topics = coord_topics(c, g, &buf, &cnt);
+	for (uint32_t i = 0; i < cnt; i++) {
+		bool is_begun = coord_is_begun(g, topics[i]);
+
+		for (uint32_t k = 0; k < topics[i]->part_cnt; k++) {
+			struct be_partition *p = topics[i]->parts[k];
+			int64_t start, end, lag;
+
+			if (!coord_knows_ends(p, &start, &end) || part_state(p) >= PART_STALE)
+				continue;
+			coord_lag(g, p, is_begun, start, end, &lag);
+			buf_put_str(out, "topicfs_group_lag_records");
+			put_group(out, g->be.name);
+			buf_printf(out, ",topic=\"%s\",partition=\"%u\"} %lld\n", topics[i]->name,
+				   k, (long long)lag);
+		}
+	}
+	if (buf.err)
+		out->err = buf.err;
+	buf_fini(&buf);
+}
+
+void coordinator_metrics(struct coordinator *c, struct buf *out)
+{
+	put_numbers(c, out, "topicfs_group_members", "gauge", "Members of a group.", members);
+	put_numbers(c, out, "topicfs_group_rebalances", "counter",
+		    "Assignments that were computed for a group.", rebalances);
+	put_numbers(c, out, "topicfs_group_commits", "counter",
+		    "Offsets that were committed in a group since the start.", commits);
+	put_numbers(c, out, "topicfs_group_dead_letters", "counter",
+		    "Records that a group gave up on since the start.", letters);
+	metrics_family(out, "topicfs_group_lag_records", "gauge", "records",
+		       "Records that a group is still to be given.");
+	for (uint32_t i = 0; i < c->group_cnt; i++)
+		put_lag(c, c->groups[i], out);
+	metrics_family(out, "topicfs_group_commits_lowered", "counter", "",
+		       "Committed offsets that stood behind a log's end at the start.");
+	buf_printf(out, "topicfs_group_commits_lowered_total %llu\n",
+		   (unsigned long long)c->rewound);
+	metrics_family(out, "topicfs_group_commits_fenced", "counter", "",
+		       "Commits refused as stale.");
+	buf_printf(out, "topicfs_group_commits_fenced_total %llu\n", (unsigned long long)c->fenced);
+}

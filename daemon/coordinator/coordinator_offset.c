@@ -1,0 +1,775 @@
+/*
+ * Writes to commit, offsets/T/P, seek and reject.
+ */
+#include "daemon/coordinator/coordinator_impl.h"
+
+#include "groups/request.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The offsets of one write: the last line for a partition counts. */
+struct pending {
+	struct group_offset *offsets; /* owned; metadata borrows the text */
+	struct be_partition **parts;  /* owned */
+	uint32_t cnt, cap;
+	uint32_t *slots;   /* owned: indices + 1 by hash, 0: none; twice as many as cap */
+	uint32_t seek_cnt; /* positions that were asked for, also of the same partition */
+	bool waits;	   /* for logs that are being recovered: nothing is stored */
+};
+
+static void pending_fini(struct pending *p)
+{
+	free(p->offsets);
+	free(p->parts);
+	free(p->slots);
+}
+
+/* Where the partition's index stands, or would. One write may name each of 65536 partitions. */
+static uint32_t *slot_of(const struct pending *p, const struct be_partition *part)
+{
+	uint64_t h;
+
+	memcpy(&h, part->topic->id, sizeof(h));
+	h = (h + part->number) * 0x9e3779b97f4a7c15U >> 32;
+	while (p->slots[h % (p->cap * 2)] && p->parts[p->slots[h % (p->cap * 2)] - 1] != part)
+		h++;
+	return &p->slots[h % (p->cap * 2)];
+}
+
+static int grow(struct pending *p)
+{
+	uint32_t cap = p->cap ? p->cap * 2 : 8;
+	struct group_offset *offsets = realloc(p->offsets, cap * sizeof(*offsets));
+	struct be_partition **parts;
+	uint32_t *slots;
+
+	if (!offsets)
+		return -ENOMEM;
+	p->offsets = offsets;
+	parts = realloc(p->parts, cap * sizeof(struct be_partition *));
+	if (!parts)
+		return -ENOMEM;
+	p->parts = parts;
+	slots = calloc(cap, 2 * sizeof(*slots));
+	if (!slots)
+		return -ENOMEM;
+	free(p->slots);
+	p->slots = slots;
+	p->cap = cap;
+	for (uint32_t i = 0; i < p->cnt; i++)
+		*slot_of(p, p->parts[i]) = i + 1;
+	return 0;
+}
+
+/* l is NULL for a seek: who seeks wants the records given, and not set aside. */
+static int pending_put(struct coordinator *c, struct coord_group *g, struct pending *p,
+		       struct be_partition *part, int64_t offset, const struct commit_line *l)
+{
+	int r = p->cnt == p->cap ? grow(p) : 0;
+	struct group_offset *o;
+	uint32_t *slot;
+
+	if (r)
+		return r;
+	slot = slot_of(p, part);
+	if (!*slot) {
+		p->parts[p->cnt] = part;
+		*slot = ++p->cnt;
+	}
+	o = &p->offsets[*slot - 1];
+	*o = coord_commit(c, g, part, offset);
+	if (!l)
+		group_deliveries_keep(o, 0, 0);
+	if (!l || !l->metadata_len)
+		return 0;
+	o->metadata = l->metadata;
+	o->metadata_len = (uint32_t)l->metadata_len;
+	return 0;
+}
+
+static int find_partition(struct coordinator *c, const char *topic, uint32_t partition,
+			  struct be_partition **ret, struct be_why *why)
+{
+	struct be_topic *t = broker_topic_find(c->b, topic);
+
+	if (!t || t->internal) {
+		const char *nearest = coord_nearest_topic(c, topic);
+
+		snprintf(why->text, sizeof(why->text), "no topic of the name %.128s%s%s%s", topic,
+			 nearest ? " (did you mean \"" : "", nearest ? nearest : "",
+			 nearest ? "\"?)" : "");
+		return -ENOENT;
+	}
+	if (partition >= t->part_cnt) {
+		snprintf(why->text, sizeof(why->text), "%s has no partition %u: it has %u", topic,
+			 partition, t->part_cnt);
+		return -ENOENT;
+	}
+	*ret = t->parts[partition];
+	return 0;
+}
+
+/* -EALREADY: that may change, since others may have more. */
+static int check_end(const struct be_partition *p, int64_t offset, int64_t end, struct be_why *why)
+{
+	if (offset <= end)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "offset %lld is beyond the end of %s %u, which is %lld", (long long)offset,
+		 p->topic->name, p->number, (long long)end);
+	return part_may_lack(p) ? -EALREADY : -EINVAL;
+}
+
+/* Who the caller is to the group, where the line has no words. */
+static struct group_who who_of(const struct be_member *m)
+{
+	if (!m)
+		return (struct group_who){ .kind = GROUP_BY_OTHER };
+	if (m->slot == GROUP_NONE)
+		return (struct group_who){ .kind = GROUP_BY_EXPELLED };
+	return (struct group_who){ .kind = GROUP_BY_MEMBER, .slot = m->slot };
+}
+
+/* In a cluster a stream may be another member there than it was: what it was given then has been
+ * dealt with by others since. */
+static bool is_of_before(const struct coordinator *c, const struct coord_group *g,
+			 const struct group_who *who, const struct be_partition *p, int64_t offset)
+{
+	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
+	struct group_share share;
+
+	return c->b->cluster && who->kind == GROUP_BY_MEMBER && now && offset < now->offset &&
+	       group_holds(g->core, who->slot, p->topic->id, p->number, &share) && share.given < 0;
+}
+
+/* caller is NULL where it does not matter that it may be a member. */
+static int put_commit(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
+		      const struct commit_line *l, struct pending *p, struct be_why *why)
+{
+	struct group_who who = { .kind = GROUP_BY_OTHER };
+	char sentence[GROUP_SENTENCE_LEN] = "";
+	struct be_partition *part;
+	int64_t start, end;
+	int r = find_partition(c, l->topic, l->partition, &part, why);
+
+	if (!r)
+		r = coord_ends(part, &start, &end, why);
+	/* The lines behind it may need others, which are recovered meanwhile. */
+	p->waits |= r == -EAGAIN;
+	if (r)
+		return r == -EAGAIN ? 0 : r;
+	if (l->has_words)
+		who = (struct group_who){ .kind = GROUP_BY_WORDS,
+					  .member_id = l->member,
+					  .generation = l->generation };
+	else if (caller)
+		who = who_of(coord_member_of(g, caller->tgid, part));
+	r = check_end(part, l->offset, end, why);
+	if (r)
+		return r;
+	r = group_check_commit(g->core, &who, part->topic->id, part->number, l->offset, sentence);
+	if (!r && is_of_before(c, g, &who, part, l->offset)) {
+		snprintf(sentence, sizeof(sentence),
+			 "more is committed already, and this member was given nothing of it yet");
+		r = -ESTALE;
+	}
+	if (r) {
+		c->fenced++;
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+		return r;
+	}
+	return pending_put(c, g, p, part, l->offset, l);
+}
+
+/* "TOPIC PARTITION -" adds the topic to the group's lag without committing an offset. With `latest`
+ * there is no lag before the first commit. */
+static int put_uncommitted(struct coordinator *c, struct coord_group *g,
+			   const struct commit_line *l, struct pending *p, struct be_why *why)
+{
+	struct be_partition *part;
+	int r = find_partition(c, l->topic, l->partition, &part, why);
+
+	if (r || group_settings(g->core)->reset == GROUP_LATEST ||
+	    group_offset_find(g->core, part->topic->id, part->number) ||
+	    (p->cnt && *slot_of(p, part)))
+		return r;
+	return pending_put(c, g, p, part, -1, NULL);
+}
+
+static int store_pending(struct coordinator *c, struct coord_group *g, struct pending *p,
+			 struct be_why *why)
+{
+	int r = p->waits ? -EAGAIN : 0;
+
+	if (r)
+		return r;
+	for (uint32_t i = 0; !r && i < p->cnt; i++) {
+		if (!i || p->parts[i]->topic != p->parts[i - 1]->topic)
+			r = coord_begin_by_hand(c, g, p->parts[i]->topic);
+	}
+	if (!r && p->cnt)
+		r = coord_write_offsets(c, g, p->offsets, p->cnt);
+	if (r) {
+		snprintf(why->text, sizeof(why->text), "the commit cannot be stored: %s",
+			 log_errno_name(r));
+		return r;
+	}
+	for (uint32_t i = 0; i < p->cnt; i++) {
+		c->commits += p->offsets[i].offset >= 0;
+		g->commits += p->offsets[i].offset >= 0;
+	}
+	return 0;
+}
+
+static int write_commit(struct coordinator *c, struct coord_group *g,
+			const struct be_caller *caller, const char *text, size_t len,
+			struct be_why *why)
+{
+	char sentence[REQUEST_SENTENCE_LEN] = "";
+	struct request_lines lines;
+	struct pending p = { 0 };
+	struct commit_line l;
+	int r;
+
+	request_lines_init(&lines, text, len);
+	while ((r = commit_line_next(&lines, &l, sentence)) > 0) {
+		r = l.offset < 0 ? put_uncommitted(c, g, &l, &p, why)
+				 : put_commit(c, g, caller, &l, &p, why);
+		if (r)
+			break;
+	}
+	if (r && !*why->text)
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+	if (!r)
+		r = store_pending(c, g, &p, why);
+	pending_fini(&p);
+	return r;
+}
+
+static int write_offset(struct coordinator *c, struct coord_group *g, struct be_topic *t,
+			uint32_t partition, const char *text, size_t len, struct be_why *why)
+{
+	char sentence[REQUEST_SENTENCE_LEN] = "";
+	struct pending p = { 0 };
+	struct commit_line l = { 0 };
+	int r = offset_line_parse(text, len, &l, sentence);
+
+	if (r) {
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+		return r;
+	}
+	snprintf(l.topic, sizeof(l.topic), "%s", t->name);
+	l.partition = partition;
+	r = put_commit(c, g, NULL, &l, &p, why);
+	if (!r)
+		r = store_pending(c, g, &p, why);
+	pending_fini(&p);
+	return r;
+}
+
+/* ---- seek ---- */
+
+/* What a position is in a log with these ends, which is opened only to look into it. */
+static int look_up(struct be_partition *p, const struct position *pos, int64_t start, int64_t end,
+		   int64_t *ret, struct be_why *why)
+{
+	bool looks = pos->kind == POSITION_LAST_N || pos->kind == POSITION_TIME_MS;
+	int r = looks && start < end ? part_open(p, why) : 0;
+
+	if (r)
+		return r;
+	if (looks && start < end)
+		return consume_position(p, pos, ret);
+	if (pos->kind == POSITION_OFFSET)
+		*ret = pos->value;
+	else
+		*ret = pos->kind == POSITION_EARLIEST ? start : end;
+	return 0;
+}
+
+static int put_seek(struct coordinator *c, struct coord_group *g, struct be_topic *t,
+		    uint32_t partition, const struct position *pos, struct pending *p,
+		    struct be_why *why)
+{
+	struct be_partition *part = t->parts[partition];
+	int64_t start, end, off;
+	int r = coord_ends(part, &start, &end, why);
+
+	if (!r)
+		r = look_up(part, pos, start, end, &off, why);
+	p->waits |= r == -EAGAIN;
+	if (r == -EAGAIN)
+		return 0;
+	if (!r)
+		r = check_end(part, off, end, why);
+	return r ? r : pending_put(c, g, p, part, off, NULL);
+}
+
+static int check_seek(struct coord_group *g, int32_t tgid, const struct be_partition *part,
+		      struct be_why *why)
+{
+	struct group_who who = who_of(coord_own_member(g, tgid, part));
+	int r = group_check_seek(g->core, &who, part->topic->id, part->number);
+
+	if (r)
+		snprintf(why->text, sizeof(why->text),
+			 "the group has members (%u): only the one that holds a partition seeks in "
+			 "it",
+			 group_member_cnt(g->core));
+	return r;
+}
+
+static int seek_line(struct coordinator *c, struct coord_group *g, int32_t tgid,
+		     const struct request_lines *lines, const struct seek_line *l,
+		     struct pending *p, struct be_why *why)
+{
+	uint32_t from = l->has_partition ? l->partition : 0, to;
+	struct be_partition *part;
+	struct position pos;
+	struct be_topic *t;
+	int r = find_partition(c, l->topic, from, &part, why);
+
+	if (r)
+		return r;
+	t = part->topic;
+	if (position_parse(l->position, l->position_len, true, &pos)) {
+		char sentence[REQUEST_SENTENCE_LEN];
+
+		r = seek_refuse(lines, l, POSITION_FORM, sentence);
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+		return r;
+	}
+	to = l->has_partition ? from + 1 : t->part_cnt;
+	p->seek_cnt += to - from;
+	if (p->seek_cnt > SEEKS_A_WRITE) {
+		snprintf(why->text, sizeof(why->text),
+			 "one write seeks in at most %u partitions, counted in each line",
+			 SEEKS_A_WRITE);
+		return -EINVAL;
+	}
+	for (uint32_t i = from; !r && i < to; i++)
+		r = check_seek(g, tgid, t->parts[i], why);
+	for (uint32_t i = from; !r && i < to; i++)
+		r = put_seek(c, g, t, i, &pos, p, why);
+	return r;
+}
+
+/* What its holder was given of it is void. */
+static void tell_seek(struct coordinator *c, struct coord_group *g, int32_t tgid,
+		      struct be_partition *part, int64_t off)
+{
+	struct be_member *m = coord_own_member(g, tgid, part);
+
+	if (!m || m->slot == GROUP_NONE)
+		return;
+	group_on_seek(g->core, m->slot, part->topic->id, part->number);
+	if (m->is_stream)
+		fs_on_member_seek(c->b->fs, m->owner, part, off);
+}
+
+static int write_seek(struct coordinator *c, struct coord_group *g, int32_t tgid, const char *text,
+		      size_t len, struct be_why *why)
+{
+	char sentence[REQUEST_SENTENCE_LEN] = "";
+	struct request_lines lines;
+	struct pending p = { 0 };
+	struct seek_line l;
+	int r;
+
+	request_lines_init(&lines, text, len);
+	while ((r = seek_line_next(&lines, &l, sentence)) > 0) {
+		r = seek_line(c, g, tgid, &lines, &l, &p, why);
+		if (r)
+			break;
+	}
+	if (r && !*why->text)
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+	if (!r)
+		r = store_pending(c, g, &p, why);
+	for (uint32_t i = 0; !r && i < p.cnt; i++)
+		tell_seek(c, g, tgid, p.parts[i], p.offsets[i].offset);
+	pending_fini(&p);
+	return r;
+}
+
+/* ---- reject ---- */
+
+/* Everything that can be said before the first letter is written. */
+static int check_reject(struct coordinator *c, struct coord_group *g,
+			const struct be_caller *caller, const struct reject_line *l,
+			struct be_partition **ret, struct be_why *why)
+{
+	const struct group_offset *o;
+	struct group_who who;
+	char sentence[GROUP_SENTENCE_LEN] = "";
+	int64_t end;
+	int r = find_partition(c, l->topic, l->partition, ret, why);
+
+	if (!r)
+		r = (*ret)->far ? part_open(*ret, why) : part_open_now(*ret, why);
+	if (r)
+		return r;
+	end = part_view((*ret))->end;
+	/* A letter is a copy, which others may read. */
+	if (!coord_may(caller, (*ret)->topic, 04)) {
+		snprintf(why->text, sizeof(why->text), "the topic %s may not be read", l->topic);
+		return -EACCES;
+	}
+	if (l->offset >= end || l->offset < part_view((*ret))->start) {
+		snprintf(why->text, sizeof(why->text), "%s %u has no record at offset %lld",
+			 l->topic, l->partition, (long long)l->offset);
+		if (l->offset < end)
+			return -ENOENT;
+		return part_may_lack(*ret) ? -EALREADY : -EINVAL;
+	}
+	o = group_offset_find(g->core, (*ret)->topic->id, l->partition);
+	if (o && o->offset > l->offset) {
+		snprintf(why->text, sizeof(why->text),
+			 "the record has been dealt with: %lld is committed", (long long)o->offset);
+		return -ESTALE;
+	}
+	who = who_of(coord_member_of(g, caller->tgid, *ret));
+	r = group_check_commit(g->core, &who, (*ret)->topic->id, l->partition, l->offset + 1,
+			       sentence);
+	if (r)
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+	return r;
+}
+
+/*
+ * One line a write: several letters are several steps, and a write is applied whole or not at all.
+ */
+static int write_reject(struct coordinator *c, struct coord_group *g,
+			const struct be_caller *caller, const char *text, size_t len,
+			uint64_t token, struct be_why *why)
+{
+	char sentence[REQUEST_SENTENCE_LEN] = "";
+	struct request_lines lines;
+	struct reject_line l, more;
+	struct be_partition *p;
+	struct be_topic *to;
+	int r;
+
+	request_lines_init(&lines, text, len);
+	r = reject_line_next(&lines, &l, sentence);
+	if (!r)
+		return 0;
+	if (r > 0 && reject_line_next(&lines, &more, sentence)) {
+		snprintf(why->text, sizeof(why->text),
+			 "one record a write is rejected, since each letter is a step of its own");
+		return -EINVAL;
+	}
+	if (r < 0) {
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+		return r;
+	}
+	r = check_reject(c, g, caller, &l, &p, why);
+	if (r)
+		return r;
+	if (letter_is_under_way(c, g, p))
+		r = -EAGAIN;
+	if (!r)
+		r = letter_topic(c, g, &to, why);
+	if (!r) {
+		r = letter_begin(c, g, p, l.offset, l.reason_len ? l.reason : "rejected",
+				 l.reason_len ? l.reason_len : strlen("rejected"), token, why);
+		if (r != -EBUSY)
+			return r;
+	} else if (r != -EINPROGRESS && r != -EAGAIN) {
+		return r;
+	}
+	/* Another letter, or the topic of letters, comes first. */
+	return coord_wait_new(&c->rejects, g, BE_GROUP_REJECT, caller, text, len, token)
+		       ? -EINPROGRESS
+		       : -ENOMEM;
+}
+
+static int begin_write(struct coordinator *c, struct coord_group *g, struct be_why *why)
+{
+	int r;
+
+	if (g->be.deleted) {
+		snprintf(why->text, sizeof(why->text), "the group was deleted");
+		return -ESTALE;
+	}
+	r = coord_refuse_away(c, why);
+	if (r)
+		return r;
+	r = coord_settle(c, g);
+	if (r)
+		snprintf(why->text, sizeof(why->text), "the group's state cannot be written: %s",
+			 log_errno_name(r));
+	return r;
+}
+
+/* It is about records that this broker does not have yet. */
+static int wait_for_records(struct coordinator *c, const struct coord_wait *w)
+{
+	int64_t now_ms = c->b->mono_us / 1000, since_ms = c->late_ms ? c->late_ms : now_ms;
+	struct coord_wait *late;
+
+	if (now_ms - since_ms >= c->b->options->config.request_timeout_ms)
+		return -EINVAL;
+	late = coord_wait_new(&c->rejects, w->g, w->file, &w->caller, w->text, w->len, w->token);
+	if (!late)
+		return -ENOMEM;
+	late->late_ms = since_ms;
+	late->topic = w->topic;
+	late->partition = w->partition;
+	if (late->topic)
+		late->topic->refs++;
+	c->retry_ms = MIN(c->retry_ms, now_ms + LATE_RETRY_MS);
+	return -EINPROGRESS;
+}
+
+int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
+		const struct be_caller *caller, struct be_topic *t, uint32_t partition,
+		const char *text, size_t len, uint64_t token, struct be_why *why)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	struct coord_group *g = coord_group_of(bg);
+	int r = begin_write(c, g, why);
+
+	if (r)
+		return r;
+	switch (file) {
+	case BE_GROUP_COMMIT:
+		r = write_commit(c, g, caller, text, len, why);
+		break;
+	case BE_GROUP_SEEK:
+		r = write_seek(c, g, caller->tgid, text, len, why);
+		break;
+	case BE_GROUP_OFFSET:
+		r = write_offset(c, g, t, partition, text, len, why);
+		break;
+	case BE_GROUP_REJECT:
+		r = write_reject(c, g, caller, text, len, token, why);
+		break;
+	}
+	if (r == -EALREADY)
+		r = wait_for_records(c, &(struct coord_wait){ .g = g,
+							      .file = file,
+							      .caller = *caller,
+							      .token = token,
+							      .text = (char *)(uintptr_t)text,
+							      .len = len,
+							      .topic = t,
+							      .partition = partition });
+	return r ? r : coord_keep(c, g, token);
+}
+
+static int group_keep(void *ctx, struct be_group *bg, uint64_t token)
+{
+	struct coordinator *c = coordinator_of(ctx);
+
+	return c->is_away ? 0 : coord_keep(c, coord_group_of(bg), token);
+}
+
+/* ---- Of a transaction ---- */
+
+static int check_line(struct coordinator *c, struct coord_group *g, const struct commit_line *l,
+		      struct pending *p, struct be_why *why)
+{
+	if (l->offset < 0) {
+		snprintf(why->text, sizeof(why->text),
+			 "a transaction must commit an offset, not -");
+		return -EINVAL;
+	}
+	if (l->has_words || !group_member_cnt(g->core))
+		return put_commit(c, g, NULL, l, p, why);
+	snprintf(why->text, sizeof(why->text),
+		 "the group has members (%u): a transaction says member= and generation=",
+		 group_member_cnt(g->core));
+	return -ESTALE;
+}
+
+static int encode(const struct pending *p, struct buf *out)
+{
+	for (uint32_t i = 0; i < p->cnt; i++) {
+		const struct group_offset *o = &p->offsets[i];
+
+		buf_put(out, o->topic_id, 16);
+		buf_put_le32(out, o->partition);
+		buf_put_le64(out, (uint64_t)o->offset);
+		buf_put_le32(out, o->metadata_len);
+		buf_put(out, o->metadata, o->metadata_len);
+	}
+	return buf_err(out);
+}
+
+/* What streams give is committed as it is read, but for commit=manual. Members by `join` commit for
+ * themselves. */
+static bool commits_by_reading(const struct coord_group *g)
+{
+	struct group_member_view v = { .slot = GROUP_NONE };
+	bool has_streams = !group_member_cnt(g->core);
+
+	while (!has_streams && group_member_next(g->core, v.slot, &v))
+		has_streams = v.is_stream;
+	return has_streams && group_settings(g->core)->commit != GROUP_MANUAL;
+}
+
+int coordinator_check_offsets(struct coordinator *c, struct be_group *bg, const char *text,
+			      size_t len, struct buf *out, uint32_t *ret_cnt, struct be_why *why)
+{
+	struct coord_group *g = coord_group_of(bg);
+	char sentence[REQUEST_SENTENCE_LEN] = "";
+	struct request_lines lines;
+	struct pending p = { 0 };
+	struct commit_line l;
+	int r = begin_write(c, g, why);
+
+	if (!r && commits_by_reading(g)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the group commits what its members read: commit=manual in its config "
+			 "leaves that to transactions");
+		r = -EINVAL;
+	}
+	request_lines_init(&lines, text, len);
+	while (!r && (r = commit_line_next(&lines, &l, sentence)) > 0)
+		r = check_line(c, g, &l, &p, why);
+	if (r && !*why->text)
+		snprintf(why->text, sizeof(why->text), "%s", sentence);
+	if (!r)
+		r = p.waits ? -EAGAIN : encode(&p, out);
+	if (!r)
+		*ret_cnt = p.cnt;
+	pending_fini(&p);
+	return r;
+}
+
+int coordinator_offsets_end(struct coordinator *c, struct be_group *bg, int64_t *ret)
+{
+	struct be_partition *home;
+	int r = coord_home(c, coord_group_of(bg), &home);
+
+	if (!r)
+		*ret = part_view(home)->end;
+	return r;
+}
+
+static struct coord_group *group_by_id(struct coordinator *c, const uint8_t id[16])
+{
+	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->b->meta), id);
+
+	return mg ? coord_find(c, mg->name) : NULL;
+}
+
+int coordinator_offsets_log(struct coordinator *c, const uint8_t group_id[16],
+			    struct be_partition **ret)
+{
+	struct coord_group *g = group_by_id(c, group_id);
+
+	*ret = NULL;
+	return g ? coord_home(c, g, ret) : 0;
+}
+
+/* Whether the group has gone on since, or was moved back. */
+static bool is_passed(const struct coord_group *g, const struct be_partition *p, int64_t from)
+{
+	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
+
+	return now && now->offset >= 0 && now->log_offset >= from;
+}
+
+/* Those of topics that are there. */
+static int decode(struct coordinator *c, struct coord_group *g, struct cursor *cur, uint32_t cnt,
+		  int64_t from, struct pending *p)
+{
+	int r = 0;
+
+	for (uint32_t i = 0; !r && i < cnt; i++) {
+		const uint8_t *id = cur_get(cur, 16);
+		uint32_t partition = cur_get_le32(cur);
+		int64_t offset = (int64_t)cur_get_le64(cur), start, end;
+		struct commit_line l = { .metadata_len = cur_get_le32(cur) };
+		struct be_topic *t;
+
+		l.metadata = cur_get(cur, l.metadata_len);
+		if (cur->err)
+			return cur->err;
+		t = broker_topic_by_id(c->b, id);
+		if (!t || partition >= t->part_cnt || is_passed(g, t->parts[partition], from))
+			continue;
+		/* A log that has lost its end goes on there. In a cluster more may be there than is
+		 * known here. */
+		if (c->b->cluster)
+			c->may_be_ahead = true;
+		else if (coord_knows_ends(t->parts[partition], &start, &end))
+			offset = MIN(offset, end);
+		r = pending_put(c, g, p, t->parts[partition], offset, &l);
+		if (!r)
+			r = coord_begin_by_hand(c, g, t);
+	}
+	return r;
+}
+
+int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
+			    struct cursor *offsets, uint32_t cnt, int64_t from,
+			    const struct plog_producer *producer, struct be_partition **ret)
+{
+	struct coord_group *g = group_by_id(c, group_id);
+	struct be_partition *home = NULL;
+	struct pending p = { 0 };
+	int r = g ? coord_home(c, g, &home) : 0;
+
+	if (!r && g)
+		r = decode(c, g, offsets, cnt, from, &p);
+	if (!r && p.cnt) {
+		home->log->producer = *producer;
+		r = coord_write_offsets(c, g, p.offsets, p.cnt);
+		home->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
+	}
+	if (!r && g) {
+		c->commits += p.cnt;
+		g->commits += p.cnt;
+	}
+	pending_fini(&p);
+	if (!r)
+		*ret = home;
+	return r;
+}
+
+void coordinator_hold_offsets(struct coordinator *c, struct be_group *bg, bool holds)
+{
+	struct coord_group *g = coord_group_of(bg);
+
+	PRE(holds || g->held);
+	g->held += holds ? 1 : -1U;
+	if (!g->held)
+		parts_let_go(c->b->parts);
+}
+
+int coord_wait_held(struct coordinator *c, const struct coord_group *g)
+{
+	if (!g->held)
+		return 0;
+	/* It takes a few milliseconds; or as long as a partition has no leader. */
+	parts_miss_held(c->b->parts);
+	return -EAGAIN;
+}
+
+void coordinator_unref(struct coordinator *c, struct be_group *g)
+{
+	coord_unref(c, coord_group_of(g));
+}
+
+static int group_fsync(void *ctx, struct be_group *bg, uint64_t token)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	struct be_partition *home;
+	int r = coord_refuse_away(c, NULL);
+
+	if (!r)
+		r = coord_home(c, coord_group_of(bg), &home);
+	return r ? r : part_wait(home, PART_STABLE, token);
+}
+
+void coord_offsets_backend(struct backend *ret)
+{
+	ret->group_write = coord_write;
+	ret->group_keep = group_keep;
+	ret->group_fsync = group_fsync;
+}

@@ -1,0 +1,773 @@
+#include "daemon/metalog/quorum.h"
+
+#include "base/fund.h"
+#include "base/log.h"
+#include "daemon/metalog/metalog_impl.h"
+#include "store/copy.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define STATE_PATH METALOG_TOPIC "-0/quorum-state"
+/* A piece of a snapshot that is sent. */
+#define PIECE_LEN (256U * KIB)
+/* A change is sent again after so long: the message, or its controller, may be gone. */
+#define RETRY_MS 300
+/* How far a life's number may lie above the one before where the clock does not tell them apart. */
+#define INCARNATION_SPREAD (1U << 20)
+/* So long nothing is tried where the disk is full. */
+#define REST_MS 200
+
+/* A change that this broker has proposed. */
+struct change {
+	struct list link;
+	struct metadata_origin origin;
+	uint64_t token;
+	struct buf cmd;
+	int64_t sent_ms, since_ms;
+	uint64_t index; /* where it was applied; 0: not yet */
+	int err;
+	char *sentence; /* owned; NULL: none, or no memory */
+};
+
+/* Entries that were written, and are on their way to stable storage. */
+struct mark {
+	struct list link;
+	uint64_t write, index;
+};
+
+/* The file quorum-state. */
+struct quorum_state {
+	uint64_t term, vote;
+	/* Where no entry and no snapshot says who votes, this broker does, and nobody else. */
+	bool alone;
+	/* When it was registered last: its number, the store's incarnation, the machine's start. */
+	uint64_t number, start;
+	uint8_t boot_id[16];
+};
+
+struct quorum {
+	struct quorum_options o;
+	struct raft *raft;
+	int64_t mono_ms;
+	int64_t rests_ms; /* until then */
+	struct quorum_state state;
+	uint64_t unsaved; /* of the state: raft_on_saved() is owed for it; 0: nothing */
+	uint64_t number, everywhere;
+	struct list changes, marks;
+	struct buf out;	    /* the snapshot that is sent */
+	uint64_t out_index; /* 0: none */
+	struct buf in;	    /* the one that comes in */
+	struct buf piece;   /* the newest of it, until it is there */
+};
+
+/* ---- Entries and records ---- */
+
+/* An entry as the metadata know it: what a record of the log holds. */
+static void put_entry(const struct raft_entry *e, struct buf *out)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_NOOP };
+
+	buf_reset(out);
+	if (e->kind == RAFT_COMMAND) {
+		buf_put(out, e->data, e->len);
+		return;
+	}
+	if (e->kind == RAFT_MEMBERS) {
+		cmd.kind = METADATA_MEMBERS;
+		if (raft_members_decode(e->data, e->len, &cmd.members))
+			ASSERT(!"members are checked before they are put into the log");
+	}
+	metadata_cmd_encode(&cmd, out);
+}
+
+/* The way back. */
+static int load_record(struct quorum *q, uint64_t term, const struct record *rec)
+{
+	uint8_t members[RAFT_MEMBERS_LEN_MAX];
+	struct metadata_cmd cmd;
+	int r = metadata_cmd_decode(rec->value, rec->value_len, &cmd);
+
+	if (r)
+		return r;
+	if (cmd.kind == METADATA_MEMBERS)
+		return raft_load(q->raft, term, RAFT_MEMBERS, members,
+				 raft_members_encode(&cmd.members, members));
+	if (cmd.kind == METADATA_JOIN && q->o.heard)
+		q->o.heard(q->o.ctx, cmd.node, cmd.address);
+	return raft_load(q->raft, term, RAFT_COMMAND, rec->value, rec->value_len);
+}
+
+/* ---- Term and vote ---- */
+
+static int save_state(struct metalog *m)
+{
+	const struct quorum_state *st = &m->quorum->state;
+	char text[200];
+	int len = snprintf(text, sizeof(text),
+			   "version=1\nterm=%llu\nvote=%llu\nalone=%d\nnumber=%llu\nstart=%llu\n"
+			   "boot=%016llx%016llx\n",
+			   (unsigned long long)st->term, (unsigned long long)st->vote, st->alone,
+			   (unsigned long long)st->number, (unsigned long long)st->start,
+			   (unsigned long long)le64_load(st->boot_id),
+			   (unsigned long long)le64_load(st->boot_id + 8));
+	int r = store_write_file(m->store, STATE_PATH, text, (size_t)len);
+
+	/* Without its vote others may find no controller: a full disk is no reason. */
+	return r ? r : store_stand_by(m->store, STATE_PATH, text, (size_t)len);
+}
+
+/* -ENOENT: it was never in a cluster. */
+static int load_state(struct store *s, struct quorum_state *ret)
+{
+	unsigned long long term, vote, number, start, boot[2];
+	unsigned alone;
+	struct buf b;
+	int r;
+
+	*ret = (struct quorum_state){ 0 };
+	buf_init(&b);
+	r = store_read_file(s, STATE_PATH, &b);
+	if (!r && sscanf((const char *)b.data,
+			 "version=1\nterm=%llu\nvote=%llu\nalone=%u\nnumber=%llu\nstart=%llu\n"
+			 "boot=%16llx%16llx\n",
+			 &term, &vote, &alone, &number, &start, &boot[0], &boot[1]) != 7)
+		r = -EIO;
+	buf_fini(&b);
+	if (r)
+		return r;
+	*ret = (struct quorum_state){
+		.term = term, .vote = vote, .alone = alone, .number = number, .start = start
+	};
+	le64_store(ret->boot_id, boot[0]);
+	le64_store(ret->boot_id + 8, boot[1]);
+	return 0;
+}
+
+bool quorum_may_have_lost(const struct metalog *m, bool clean)
+{
+	const struct quorum_state *st = &m->quorum->state;
+
+	/* Records are not marked lost of a broker that was alone: nobody else has them. */
+	if (!st->start || !memcmp(st->boot_id, store_boot_id(m->store), 16))
+		return false;
+	return !clean || store_incarnation(m->store) != st->start + 1;
+}
+
+bool quorum_is_old_copy(const struct metalog *m, uint32_t node)
+{
+	const struct metadata_broker *self = metadata_find_broker(m->md, node);
+	const uint8_t *id = store_directory_id(m->store);
+
+	return self && !memcmp(self->directory_id, id, 16) &&
+	       self->incarnation > m->quorum->state.number &&
+	       metadata_forwarder_life(m->md, id) != m->quorum->o.incarnation;
+}
+
+uint64_t quorum_registration(const struct metalog *m)
+{
+	return m->quorum->state.number;
+}
+
+int quorum_on_registered(struct metalog *m, uint64_t number)
+{
+	struct quorum_state *st = &m->quorum->state;
+
+	st->number = number;
+	st->start = store_incarnation(m->store);
+	memcpy(st->boot_id, store_boot_id(m->store), 16);
+	return save_state(m);
+}
+
+int quorum_on_lost(struct metalog *m)
+{
+	/* The same as a restart of the machine after a run that did not register. */
+	memset(m->quorum->state.boot_id, 0xff, 16);
+	return save_state(m);
+}
+
+bool quorum_restore(struct metalog *m, uint64_t index, uint64_t term)
+{
+	return raft_restore_commit(m->quorum->raft, index, term);
+}
+
+int quorum_is_empty(struct store *s, bool *ret)
+{
+	struct quorum_state st;
+	int64_t start, end;
+	bool has;
+	int r = store_has(s, METALOG_TOPIC, metalog_topic_id, 0, &has);
+
+	*ret = false;
+	if (r)
+		return r;
+	if (has && !(store_ends(s, METALOG_TOPIC, metalog_topic_id, 0, &start, &end) && !end))
+		return 0;
+	r = load_state(s, &st);
+	*ret = r == -ENOENT || (!r && !st.term);
+	return r == -ENOENT ? 0 : r;
+}
+
+/* ---- Opening ---- */
+
+static int load_records(struct metalog *m)
+{
+	int64_t off = (int64_t)metadata_applied_index(m->md);
+	const struct batch *b;
+	int r = 0;
+
+	while (!r && off < m->log->next_offset) {
+		r = plog_batch(m->log, off, &b);
+		for (uint32_t i = r ? 0 : (uint32_t)(off - b->head.base_offset);
+		     !r && i < b->head.cnt; i++, off++)
+			r = load_record(m->quorum, (uint64_t)b->head.leader_epoch, &b->recs[i]);
+	}
+	return r;
+}
+
+int quorum_open(struct metalog *m, const struct quorum_options *o, int64_t mono_ms, char *sentence)
+{
+	struct quorum *q = calloc(1, sizeof(*q));
+	uint64_t index = metadata_applied_index(m->md);
+	struct raft_members members = *metadata_members(m->md);
+	struct raft_options ro = { .seed = o->seed,
+				   .election_ms = o->election_ms,
+				   .heartbeat_ms = o->heartbeat_ms };
+	int32_t epoch = -1;
+	int r;
+
+	if (!q)
+		return -ENOMEM;
+	m->quorum = q;
+	q->o = *o;
+	q->mono_ms = mono_ms;
+	list_init(&q->changes);
+	list_init(&q->marks);
+	buf_init(&q->out);
+	buf_init(&q->in);
+	buf_init(&q->piece);
+	ro.id = quorum_id(o->node, store_directory_id(m->store));
+	r = load_state(m->store, &q->state);
+	if (r == -ENOENT || (!r && !q->state.term && !m->log->next_offset)) {
+		/* It was a single broker until now, or has nothing yet. */
+		q->state.alone = o->founds || m->log->next_offset > 0;
+		r = plog_epoch_before(m->log, m->log->next_offset, &epoch);
+		q->state.term = MAX((uint64_t)MAX(epoch, 0), metadata_applied_term(m->md));
+		if (!r)
+			r = save_state(m);
+	}
+	if (r) {
+		snprintf(sentence, SENTENCE_MAX, "%s: %s", STATE_PATH, log_errno_name(r));
+		return r;
+	}
+	if (!members.cnt && q->state.alone) {
+		members.cnt = 1;
+		members.v[0].id = ro.id;
+		members.v[0].votes = true;
+	}
+	q->raft = raft_new(&ro, mono_ms, q->state.term, q->state.vote, index,
+			   metadata_applied_term(m->md), &members);
+	return q->raft ? load_records(m) : -ENOMEM;
+}
+
+static void change_free(struct change *c)
+{
+	list_remove(&c->link);
+	buf_fini(&c->cmd);
+	free(c->sentence);
+	free(c);
+}
+
+void quorum_free(struct metalog *m)
+{
+	struct quorum *q = m->quorum;
+
+	if (!q)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &q->changes)
+		change_free(LIST_ENTRY(pos, struct change, link));
+	LIST_FOREACH_SAFE(pos, tmp, &q->marks)
+		free(LIST_ENTRY(pos, struct mark, link));
+	buf_fini(&q->out);
+	buf_fini(&q->in);
+	buf_fini(&q->piece);
+	raft_free(q->raft);
+	free(q);
+	m->quorum = NULL;
+}
+
+const struct raft *quorum_raft(const struct metalog *m)
+{
+	return m->quorum ? m->quorum->raft : NULL;
+}
+
+uint32_t quorum_controller(const struct metalog *m)
+{
+	return quorum_node(raft_leader(m->quorum->raft));
+}
+
+bool quorum_leads(const struct metalog *m)
+{
+	return raft_is_settled(m->quorum->raft) &&
+	       metadata_applied_term(m->md) == raft_term(m->quorum->raft);
+}
+
+/* ---- Changes ---- */
+
+static void send_change(struct metalog *m, struct change *c)
+{
+	struct quorum *q = m->quorum;
+	uint32_t node = quorum_controller(m);
+	uint64_t index, term;
+
+	if (!node)
+		return;
+	c->sent_ms = q->mono_ms;
+	if (node != q->o.node)
+		q->o.propose(q->o.ctx, node, c->cmd.data, c->cmd.len);
+	else if (raft_propose(q->raft, c->cmd.data, c->cmd.len, &index, &term))
+		c->sent_ms = INT64_MIN;
+}
+
+int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd, uint64_t token)
+{
+	struct quorum *q = m->quorum;
+	struct metadata_cmd own = *cmd;
+	struct change *c = calloc(1, sizeof(*c));
+	uint64_t known = metadata_forwarder_life(m->md, store_directory_id(m->store));
+	int r;
+
+	if (!c)
+		return -ENOMEM;
+	/* The clock has gone back since the last start. What is known may be older than that one,
+	 * which has then done the same: by chance it is another number. */
+	if (known > q->o.incarnation)
+		q->o.incarnation = known + 1 + q->o.seed % INCARNATION_SPREAD;
+	list_init(&c->link);
+	memcpy(own.origin.directory_id, store_directory_id(m->store), 16);
+	own.origin.incarnation = q->o.incarnation;
+	own.origin.number = ++q->number;
+	metadata_cmd_encode(&own, &c->cmd);
+	r = buf_err(&c->cmd);
+	if (r) {
+		change_free(c);
+		return r;
+	}
+	c->origin = own.origin;
+	c->token = token;
+	c->since_ms = q->mono_ms;
+	c->sent_ms = INT64_MIN;
+	list_put(&q->changes, &c->link);
+	send_change(m, c);
+	return -EINPROGRESS;
+}
+
+void quorum_on_proposed(struct metalog *m, const void *cmd, size_t len)
+{
+	uint64_t index, term;
+
+	/* Where it is not taken the sender asks again. */
+	if (raft_propose(m->quorum->raft, cmd, len, &index, &term))
+		return;
+}
+
+static void answer(struct quorum *q, struct change *c, int err, const char *sentence)
+{
+	uint64_t token = c->token, index = c->index;
+	char text[SENTENCE_MAX];
+
+	snprintf(text, sizeof(text), "%s", sentence ? sentence : "");
+	change_free(c);
+	if (token)
+		q->o.answer(q->o.ctx, token, index, err, text);
+}
+
+/* One of this broker's own was applied: what came of it is kept until all others have it, too. */
+static void on_own_applied(struct metalog *m, const struct metadata_cmd *cmd, uint64_t index,
+			   const struct metadata_result *res)
+{
+	struct quorum *q = m->quorum;
+
+	LIST_FOREACH(pos, &q->changes) {
+		struct change *c = LIST_ENTRY(pos, struct change, link);
+
+		/* As it was sent: the incarnation may have risen since. */
+		if (memcmp(&c->origin, &cmd->origin, sizeof(c->origin)) != 0 || c->index)
+			continue;
+		c->index = index;
+		c->err = res->err;
+		if (*res->sentence)
+			c->sentence = strdup(res->sentence);
+		return;
+	}
+}
+
+/* What every broker has applied is answered. */
+static void answer_changes(struct quorum *q)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &q->changes) {
+		struct change *c = LIST_ENTRY(pos, struct change, link);
+
+		if (c->index && c->index <= q->everywhere)
+			answer(q, c, c->err, c->sentence);
+	}
+}
+
+void quorum_on_everywhere(struct metalog *m, uint64_t index)
+{
+	m->quorum->everywhere = MAX(m->quorum->everywhere, index);
+	answer_changes(m->quorum);
+}
+
+/* Sends again what may be lost; gives up what nobody has taken for too long. */
+static void tend_changes(struct metalog *m)
+{
+	struct quorum *q = m->quorum;
+
+	LIST_FOREACH_SAFE(pos, tmp, &q->changes) {
+		struct change *c = LIST_ENTRY(pos, struct change, link);
+
+		if (c->index)
+			continue;
+		if (c->token && q->mono_ms - c->since_ms >= q->o.timeout_ms)
+			answer(q, c, -EHOSTUNREACH,
+			       "no controller has answered within request.timeout.ms: whether the "
+			       "change will be made is not known");
+		else if (c->sent_ms == INT64_MIN || q->mono_ms - c->sent_ms >= RETRY_MS)
+			send_change(m, c);
+	}
+}
+
+bool quorum_is_idle(const struct metalog *m)
+{
+	LIST_FOREACH(pos, &m->quorum->changes) {
+		if (LIST_ENTRY(pos, struct change, link)->token)
+			return false;
+	}
+	return true;
+}
+
+int quorum_set_members(struct metalog *m, const struct raft_members *members)
+{
+	uint64_t index, term;
+	int r = raft_propose_members(m->quorum->raft, members, &index, &term);
+
+	return r == -EBUSY ? -EAGAIN : r;
+}
+
+/* ---- What Raft asks for ---- */
+
+static int append_entry(struct metalog *m, int64_t now_ms, const struct raft_entry *e,
+			struct buf *mem)
+{
+	struct record rec = { .key_len = RECORD_NULL, .timestamp_ms = now_ms };
+	struct plog_appended done;
+	int r;
+
+	put_entry(e, mem);
+	r = buf_err(mem);
+	rec.value = mem->data;
+	rec.value_len = (uint32_t)mem->len;
+	m->log->leader_epoch = (int32_t)e->term;
+	return r ? r : store_append_internal(m->store, m->log, now_ms, &rec, 1, &done);
+}
+
+static int write_entries(struct metalog *m, int64_t now_ms, const struct raft_update *u)
+{
+	uint64_t from = u->write_from, to = u->write_to, token = u->write << 1 | METALOG_TOKEN;
+	struct quorum *q = m->quorum;
+	struct mark *mark = malloc(sizeof(*mark));
+	struct buf mem;
+	int64_t end;
+	int r = mark ? 0 : -ENOMEM;
+
+	buf_init(&mem);
+	if (!r && m->log->next_offset >= (int64_t)from)
+		r = store_cut(m->store, m->log, (int64_t)from - 1, &end);
+	for (uint64_t i = from; !r && i <= to; i++)
+		r = append_entry(m, now_ms, raft_entry_at(q->raft, i), &mem);
+	buf_fini(&mem);
+	if (r) {
+		free(mark);
+		LOG_AT(LOG_ERROR, METALOG_TOPIC, r, "the metadata log cannot be written");
+		raft_on_failed(q->raft, q->mono_ms);
+		q->rests_ms = q->mono_ms + REST_MS;
+		return r == -EIO ? r : 0;
+	}
+	mark->write = u->write;
+	mark->index = to;
+	list_init(&mark->link);
+	list_put(&q->marks, &mark->link);
+	r = store_fsync(m->store, m->log, now_ms, token);
+	if (!r)
+		quorum_on_synced(m, token);
+	return r == -EINPROGRESS ? 0 : r;
+}
+
+/* All that was written before it is stable with it. */
+void quorum_on_synced(struct metalog *m, uint64_t token)
+{
+	struct quorum *q = m->quorum;
+
+	LIST_FOREACH_SAFE(pos, tmp, &q->marks) {
+		struct mark *mark = LIST_ENTRY(pos, struct mark, link);
+		bool is_last = mark->write == token >> 1;
+
+		raft_on_written(q->raft, mark->write, mark->index);
+		list_remove(pos);
+		free(mark);
+		if (is_last)
+			return;
+	}
+}
+
+/* The pieces of a snapshot that a message is to carry. */
+static int fill_piece(struct metalog *m, struct raft_message *msg)
+{
+	struct quorum *q = m->quorum;
+	char path[128];
+	int r = 0;
+
+	if (q->out_index != msg->index) {
+		metalog_snapshot_path(msg->index, msg->log_term, path, sizeof(path));
+		r = store_read_file(m->store, path, &q->out);
+		q->out_index = r ? 0 : msg->index;
+	}
+	if (r || msg->offset > q->out.len)
+		return r ? r : -ERANGE;
+	msg->total = q->out.len;
+	msg->data = q->out.data + msg->offset;
+	msg->len = MIN(q->out.len - msg->offset, PIECE_LEN);
+	return 0;
+}
+
+void quorum_feed(struct metalog *m, uint64_t to, uint64_t index, uint64_t offset)
+{
+	struct quorum *q = m->quorum;
+	struct raft_message msg;
+
+	if (!raft_feed(q->raft, to, index, offset, &msg))
+		return;
+	/* A snapshot that another one takes the place of is begun anew. */
+	if (msg.kind == RAFT_SNAPSHOT && fill_piece(m, &msg)) {
+		msg.offset = 0;
+		if (fill_piece(m, &msg))
+			return;
+	}
+	q->o.send(q->o.ctx, quorum_node(to), &msg);
+}
+
+static void send_messages(struct metalog *m, const struct raft_update *u)
+{
+	struct quorum *q = m->quorum;
+
+	for (unsigned i = 0; i < u->message_cnt; i++) {
+		struct raft_message *msg = &u->messages[i];
+
+		if (msg->kind == RAFT_SNAPSHOT && fill_piece(m, msg))
+			LOG_AT(LOG_ERROR, METALOG_TOPIC, 0,
+			       "the snapshot at index %llu cannot be sent",
+			       (unsigned long long)msg->index);
+		else
+			q->o.send(q->o.ctx, quorum_node(msg->to), msg);
+	}
+}
+
+/* The last piece of a snapshot has come: it takes the place of state and log. */
+static int install(struct metalog *m, const struct raft_message *piece)
+{
+	uint64_t index = piece->index, term = piece->log_term;
+	struct raft_members members = piece->members;
+	struct quorum *q = m->quorum;
+	struct metadata *md = NULL;
+	char path[128];
+	int r = metadata_decode(q->in.data, q->in.len, &md);
+
+	if (r) {
+		LOG_AT(LOG_ERROR, METALOG_TOPIC, r, "a snapshot of the controller is damaged");
+		return r == -ENOMEM ? r : 0;
+	}
+	metalog_snapshot_path(index, term, path, sizeof(path));
+	r = store_write_file(m->store, path, q->in.data, q->in.len);
+	if (!r)
+		r = store_restart_log(m->store, m->log, (int64_t)index, m->log->end_pos);
+	if (r) {
+		metadata_free(md);
+		return r;
+	}
+	metadata_free(m->md);
+	m->md = md;
+	m->snapshot_index = m->good_index = index;
+	LOG_AT(LOG_INFO, METALOG_TOPIC, 0, "took over a snapshot of the controller at index %llu",
+	       (unsigned long long)index);
+	q->o.replaced(q->o.ctx);
+	raft_on_installed(q->raft, index, term, &members);
+	return 0;
+}
+
+static int take_piece(struct metalog *m, const struct raft_message *piece)
+{
+	struct quorum *q = m->quorum;
+
+	if (!piece->offset)
+		buf_reset(&q->in);
+	if (q->in.len != piece->offset)
+		return 0;
+	buf_put(&q->in, piece->data, piece->len);
+	if (buf_err(&q->in))
+		return -ENOMEM;
+	return q->in.len == piece->total ? install(m, piece) : 0;
+}
+
+static int apply(struct metalog *m, uint64_t to)
+{
+	struct quorum *q = m->quorum;
+	struct metadata_result res;
+	struct metadata_cmd cmd;
+	struct buf mem;
+	int r = 0;
+
+	buf_init(&mem);
+	for (uint64_t i = metadata_applied_index(m->md) + 1; !r && i <= to; i++) {
+		const struct raft_entry *e = raft_entry_at(q->raft, i);
+
+		r = fund_fill();
+		put_entry(e, &mem);
+		if (!r)
+			r = buf_err(&mem);
+		if (r)
+			break; /* later */
+		metadata_apply(m->md, i, e->term, mem.data, mem.len, &res);
+		if (res.err == -EBADMSG || res.err == -EPROTONOSUPPORT) {
+			LOG_AT(LOG_ERROR, METALOG_TOPIC, res.err,
+			       "a change at index %llu that this version does not know",
+			       (unsigned long long)i);
+			r = -EIO;
+			break;
+		}
+		m->fn(m->ctx, &res, 0);
+		if (e->kind == RAFT_COMMAND && !metadata_cmd_decode(mem.data, mem.len, &cmd))
+			on_own_applied(m, &cmd, i, &res);
+	}
+	buf_fini(&mem);
+	return r == -ENOMEM ? 0 : r;
+}
+
+/* Until it is saved Raft says nothing that depends on it. */
+static int save_vote(struct metalog *m)
+{
+	struct quorum *q = m->quorum;
+	int r = save_state(m);
+
+	if (r == -ENOSPC) {
+		LOG_AT(LOG_ERROR, STATE_PATH, r, "a vote cannot be saved");
+		q->rests_ms = q->mono_ms + REST_MS;
+		return 0;
+	}
+	if (!r)
+		raft_on_saved(q->raft, q->unsaved);
+	q->unsaved = 0;
+	return r;
+}
+
+/* One round of what Raft asks for; *ret_more: it may ask for more now. */
+static int carry_out(struct metalog *m, int64_t now_ms, bool *ret_more)
+{
+	struct quorum *q = m->quorum;
+	struct raft_update u;
+	int r = 0;
+
+	raft_take(q->raft, &u);
+	*ret_more = u.save || u.write_from || u.piece;
+	send_messages(m, &u);
+	if (u.piece)
+		r = take_piece(m, u.piece);
+	if (u.save) {
+		q->state.term = u.term;
+		q->state.vote = u.vote;
+		q->unsaved = u.save;
+	}
+	if (!r && q->unsaved)
+		r = save_vote(m);
+	if (!r && q->unsaved && u.write_from)
+		raft_on_failed(q->raft, q->mono_ms);
+	/* A snapshot that was installed just now has taken the place of the entries. */
+	else if (!r && u.write_from && raft_entry_at(q->raft, u.write_from))
+		r = write_entries(m, now_ms, &u);
+	return r ? r : apply(m, u.commit);
+}
+
+/* What a snapshot makes up for goes, but for what is between the newest two. */
+static void compact(struct metalog *m)
+{
+	struct quorum *q = m->quorum;
+	uint64_t old = m->good_index;
+
+	if (raft_stable_index(q->raft) < metadata_applied_index(m->md))
+		return;
+	metalog_snapshot(m);
+	if (old && m->good_index != old)
+		raft_compact(q->raft, old);
+}
+
+int quorum_step(struct metalog *m, int64_t now_ms, int64_t mono_ms)
+{
+	struct quorum *q = m->quorum;
+	bool has_more = true;
+	int r = 0;
+
+	q->mono_ms = mono_ms;
+	raft_tick(q->raft, mono_ms);
+	tend_changes(m);
+	if (mono_ms >= q->rests_ms) {
+		while (!r && has_more && mono_ms >= q->rests_ms)
+			r = carry_out(m, now_ms, &has_more);
+		answer_changes(q);
+	}
+	if (r)
+		LOG_AT(LOG_ERROR, METALOG_TOPIC, r, "the process must stop");
+	else
+		compact(m);
+	return r;
+}
+
+int64_t quorum_deadline(const struct metalog *m)
+{
+	const struct quorum *q = m->quorum;
+	int64_t due = raft_deadline(q->raft);
+
+	LIST_FOREACH(pos, &q->changes) {
+		const struct change *c = LIST_ENTRY(pos, struct change, link);
+		int64_t again = c->sent_ms == INT64_MIN ? c->since_ms : c->sent_ms + RETRY_MS;
+
+		if (!c->index)
+			due = MIN(due, quorum_controller(m) ? MAX(again, q->mono_ms + 1)
+							    : c->since_ms + q->o.timeout_ms);
+	}
+	return MAX(due, q->rests_ms);
+}
+
+void quorum_on_message(struct metalog *m, int64_t mono_ms, const struct raft_message *msg)
+{
+	struct quorum *q = m->quorum;
+	struct raft_message kept = *msg;
+
+	/* Its data are the connection's, and raft hands it back at the end of the round. What an
+	 * old leader sends it does not take, and may still hold a piece of the new one. */
+	if (msg->kind == RAFT_SNAPSHOT && msg->term >= raft_term(q->raft)) {
+		buf_reset(&q->piece);
+		buf_put(&q->piece, msg->data, msg->len);
+		if (buf_err(&q->piece))
+			return;
+		kept.data = q->piece.data;
+	}
+	/* Without memory it is as if it was lost. */
+	if (raft_on_message(q->raft, mono_ms, &kept))
+		LOG_AT(LOG_WARN, METALOG_TOPIC, -ENOMEM, "a message of the quorum is dropped");
+}
+
+void quorum_on_gone(struct metalog *m, int64_t mono_ms, uint64_t id)
+{
+	raft_on_gone(m->quorum->raft, mono_ms, id);
+}

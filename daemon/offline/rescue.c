@@ -1,0 +1,303 @@
+/*
+ * topicfs rescue: the majority of a cluster is lost for good, and a stopped survivor becomes a
+ * broker that is alone. Started with --listen it is the only voter of a new cluster, which others
+ * join with empty directories.
+ *
+ * First it is told what may be lost: the directory is recovered in memory (offline.h), and its
+ * metadata say which partitions it kept and was in sync for. Then two files change. A snapshot of
+ * the metadata in which there is no cluster (metadata/metadata_rescue.c) is written beside the log,
+ * one index behind its end; it counts from the moment that meta.properties has its cluster id,
+ * which is new. So nobody of the old cluster is met again. A stop before that moment leaves all as
+ * it was, but for the vote, which nobody asks for any more; after it only older snapshots are left
+ * over, which the broker removes with its next one.
+ */
+#include "daemon/config/commands.h"
+#include "daemon/metalog/metalog_impl.h"
+#include "daemon/offline/offline.h"
+
+#include "base/name.h"
+#include "base/rfc3339.h"
+#include "store/copy.h"
+#include "store/texts.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define META_DIR METALOG_TOPIC "-0"
+
+struct rescue {
+	struct offline o;
+	struct metalog *meta;
+	uint32_t node;	     /* of this directory; 0: it was never registered */
+	uint64_t term;	     /* the highest leader epoch of its records */
+	int64_t newest_ms;   /* the newest timestamp of a user's record; -1: there is none */
+	unsigned cnt, whole; /* partitions; those that it was in sync for */
+};
+
+static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+{
+}
+
+/* ---- What may be lost ---- */
+
+static uint32_t find_node(const struct rescue *r)
+{
+	const struct metadata_broker *b;
+
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(r->meta), i)); i++)
+		if (!memcmp(b->directory_id, store_directory_id(r->o.store), 16))
+			return b->node;
+	return 0;
+}
+
+static void print_time(const char *before, int64_t ms)
+{
+	char text[RFC3339_LEN + 1];
+
+	rfc3339_encode(ms, text);
+	printf("%s%s", before, text);
+}
+
+static void print_replicas(const struct metadata_partition *p)
+{
+	for (unsigned i = 0; i < p->replica_cnt; i++)
+		printf("%s%u", i ? "," : "", p->replicas[i]);
+}
+
+/* What the log holds; *ret_end is 0 where there is none. */
+static int look_at_log(struct rescue *r, struct offline_dir *d, int64_t *ret_end)
+{
+	int32_t epoch = -1;
+	int err;
+
+	*ret_end = 0;
+	offline_open_dir(&r->o, d);
+	if (!d->plog)
+		return d->err == -ENOENT ? 0 : d->err;
+	*ret_end = d->plog->next_offset;
+	err = d->err ? d->err : plog_epoch_before(d->plog, d->plog->next_offset, &epoch);
+	r->term = MAX(r->term, (uint64_t)MAX(epoch, 0));
+	if (!topic_name_is_internal(d->topic))
+		r->newest_ms = MAX(r->newest_ms, d->plog->max_ts_ms);
+	plog_close_idle(d->plog);
+	plog_close_idle(d->plog);
+	return err;
+}
+
+static void tell_partition(struct rescue *r, const struct metadata_topic *t, uint32_t number)
+{
+	const struct metadata_partition *p = &t->partitions[number];
+	struct offline_dir d = { .partition = number, .has_id = true };
+	unsigned i = 0;
+	int64_t end;
+	int err;
+
+	while (i < p->replica_cnt && p->replicas[i] != r->node)
+		i++;
+	r->cnt++;
+	if (i == p->replica_cnt) {
+		printf("%s-%u: all records are lost: it was kept by ", t->name, number);
+		print_replicas(p);
+		putchar('\n');
+		return;
+	}
+	snprintf(d.topic, sizeof(d.topic), "%s", t->name);
+	memcpy(d.topic_id, t->id, 16);
+	err = look_at_log(r, &d, &end);
+	if (err)
+		printf("%s-%u: is damaged, see topicfs verify: %s\n", t->name, number,
+		       d.plog && *d.plog->fault ? d.plog->fault : strerror(-err));
+	else if (!(p->in_sync >> i & 1) || p->marked >> i & 1)
+		printf("%s-%u: records from offset %lld on may be lost: it was not in sync\n",
+		       t->name, number, (long long)end);
+	else
+		r->whole++;
+}
+
+static void tell_brokers(const struct rescue *r, const char *path)
+{
+	const struct metadata *md = metalog_state(r->meta);
+	const struct metadata_broker *b;
+	const char *comma = "";
+
+	printf("%s: broker %u of the cluster of ", path, r->node);
+	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++) {
+		if (b->duty == DUTY_REMOVED)
+			continue;
+		printf("%s%u", comma, b->node);
+		comma = ",";
+	}
+	putchar('\n');
+}
+
+static void tell(struct rescue *r, const char *path)
+{
+	const struct metadata *md = metalog_state(r->meta);
+	const struct metadata_topic *t;
+
+	tell_brokers(r, path);
+	printf("metadata: up to index %llu", (unsigned long long)metadata_applied_index(md));
+	if (r->meta->log->max_ts_ms >= 0)
+		print_time(", written at ", r->meta->log->max_ts_ms);
+	putchar('\n');
+	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
+		for (uint32_t k = 0; k < t->partition_cnt; k++)
+			tell_partition(r, t, k);
+	printf("in sync: %u of %u partitions", r->whole, r->cnt);
+	if (r->newest_ms >= 0)
+		print_time("; the newest record is of ", r->newest_ms);
+	printf("\nWhat the others changed or took after that, without this broker, is lost, "
+	       "too.\n");
+}
+
+/* ---- The change ---- */
+
+/* Whole or not at all. */
+static int write_file(struct disk *d, const char *dir, const char *name, const void *data,
+		      size_t len)
+{
+	char path[160], unfinished[170];
+	int fd, close_err, err;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
+	snprintf(unfinished, sizeof(unfinished), "%s.new", path);
+	err = disk_open(d, unfinished, DISK_CREATE, &fd);
+	if (err)
+		return err;
+	err = disk_truncate(d, fd, 0);
+	if (!err)
+		err = disk_write(d, fd, data, len, 0);
+	if (!err)
+		err = disk_fsync(d, fd);
+	close_err = disk_close(d, fd);
+	if (!err)
+		err = close_err;
+	if (!err)
+		err = disk_rename(d, unfinished, path);
+	return err ? err : disk_sync_dir(d, dir);
+}
+
+static int write_snapshot(struct rescue *r, const uint8_t cluster_id[16])
+{
+	struct metadata *md = metalog_state(r->meta);
+	char path[128];
+	struct buf b;
+	int err;
+
+	metadata_rescue(md, cluster_id, r->term);
+	metalog_snapshot_path(metadata_applied_index(md), metadata_applied_term(md), path,
+			      sizeof(path));
+	buf_init(&b);
+	metadata_encode(md, &b);
+	err = buf_err(&b);
+	if (!err)
+		err = write_file(r->o.lower, META_DIR, path + strlen(META_DIR "/"), b.data, b.len);
+	buf_fini(&b);
+	return err;
+}
+
+struct older {
+	uint64_t index; /* of the one that stays */
+	char path[128];
+};
+
+static int find_older(void *ctx, const char *name)
+{
+	struct older *o = ctx;
+	const char *dot = strrchr(name, '.');
+
+	if (strspn(name, "0123456789") != 20 || !dot || strcmp(dot, ".checkpoint") != 0 ||
+	    strtoull(name, NULL, 10) >= o->index)
+		return 0;
+	snprintf(o->path, sizeof(o->path), META_DIR "/%.80s", name);
+	return 1;
+}
+
+/* Snapshots of the old cluster. */
+static int drop_older(struct disk *d, uint64_t index)
+{
+	struct older o = { .index = index };
+	int err;
+
+	while ((err = disk_list(d, META_DIR, find_older, &o)) == 1) {
+		err = disk_unlink(d, o.path);
+		if (err)
+			return err;
+	}
+	return err ? err : disk_sync_dir(d, META_DIR);
+}
+
+static int change(struct rescue *r)
+{
+	struct meta_text m;
+	char text[TEXTS_MAX];
+	int err = disk_random(r->o.lower, m.cluster_id, 16);
+
+	memcpy(m.directory_id, store_directory_id(r->o.store), 16);
+	if (!err)
+		err = write_snapshot(r, m.cluster_id);
+	if (!err)
+		err = disk_unlink(r->o.lower, META_DIR "/quorum-state");
+	if (!err || err == -ENOENT)
+		err = disk_sync_dir(r->o.lower, META_DIR);
+	if (!err)
+		err = write_file(r->o.lower, ".", "meta.properties", text,
+				 texts_put_meta(&m, text));
+	return err ? err : drop_older(r->o.lower, metadata_applied_index(metalog_state(r->meta)));
+}
+
+/* ---- The command ---- */
+
+static int rescue(struct rescue *r, const char *path, bool is_agreed)
+{
+	char sentence[SENTENCE_MAX];
+	int err;
+
+	if (r->o.bad_properties) {
+		fprintf(stderr, "topicfs: %s: meta.properties: %s\n", path, r->o.bad_sentence);
+		return 2;
+	}
+	if (metalog_open(r->o.store, on_applied, NULL, &r->meta, sentence)) {
+		fprintf(stderr, "topicfs: %s: %s\n", path, sentence);
+		return 2;
+	}
+	r->node = find_node(r);
+	if (!metadata_is_cluster(metalog_state(r->meta)) || !r->node) {
+		fprintf(stderr, "topicfs: %s is of no broker of a cluster\n", path);
+		return 2;
+	}
+	tell(r, path);
+	if (!is_agreed) {
+		printf("Nothing was changed. With --yes this broker begins a new cluster with what "
+		       "it has.\n");
+		return 1;
+	}
+	err = change(r);
+	if (err) {
+		fprintf(stderr, "topicfs: %s: not done: %s\n", path, strerror(-err));
+		return 1;
+	}
+	printf("Done. Start this broker, and the others with empty directories.\n");
+	return 0;
+}
+
+int cmd_rescue(const char *path, bool is_agreed)
+{
+	struct rescue r = { .newest_ms = -1 };
+	char sentence[1024];
+	int status = 2;
+
+	if (offline_open(&r.o, path, sentence, sizeof(sentence)))
+		fprintf(stderr, "topicfs: %s\n", sentence);
+	else
+		status = rescue(&r, path, is_agreed);
+	metalog_free(r.meta);
+	if (offline_close(&r.o) && !status)
+		status = 1;
+	if (fflush(stdout) || ferror(stdout)) {
+		fprintf(stderr, "topicfs: what rescue found cannot be written\n");
+		return 1;
+	}
+	return status;
+}

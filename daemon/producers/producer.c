@@ -1,0 +1,224 @@
+#include "daemon/producers/producer.h"
+
+#include "base/hash.h"
+#include "base/name.h"
+
+#include <errno.h>
+
+#define RECORD_VERSION 1
+#define RECORD_VERSION_SESSION 2
+#define TYPE_PRODUCER 1
+#define SEQUENCE_BITS 31
+#define SEQUENCE_MASK ((1U << SEQUENCE_BITS) - 1)
+
+/* ---- Names ---- */
+
+/* Decimal, without sign and leading zeros, so that a thing has one name. */
+static int get_partition(const char *text, const char *end, uint32_t *ret)
+{
+	uint32_t n = 0;
+
+	if (text == end || (*text == '0' && text + 1 < end))
+		return -ENOENT;
+	for (; text < end; text++) {
+		if (*text < '0' || *text > '9')
+			return -ENOENT;
+		n = n * 10 + (uint32_t)(*text - '0');
+		if (n >= PARTITION_CNT_MAX)
+			return -ENOENT;
+	}
+	*ret = n;
+	return 0;
+}
+
+static bool ends_in(const char *name, const char *end)
+{
+	size_t len = strlen(name), end_len = strlen(end);
+
+	return len >= end_len && !strcmp(name + len - end_len, end);
+}
+
+bool producer_is_json(const char *name)
+{
+	return ends_in(name, ".json");
+}
+
+int producer_name(const char *name, uint32_t *ret_partition)
+{
+	static const char *const formats[] = { ".lines", ".msg", ".batch" };
+	const char *at = strrchr(name, '@');
+	const char *end = name + strlen(name) - (producer_is_json(name) ? strlen(".json") : 0);
+
+	/* A program that replaces files makes one of its own first, whose name begins with a dot.
+	 */
+	if (*name == '.' || group_name_check(name) || at == name)
+		return -ENOENT;
+	for (size_t i = 0; i < ARRAY_CNT(formats); i++) {
+		if (ends_in(name, formats[i]))
+			return -ENOENT;
+	}
+	if (at)
+		return get_partition(at + 1, end, ret_partition);
+	*ret_partition = UINT32_MAX;
+	return 0;
+}
+
+/* ---- Positions ---- */
+
+int producer_take(uint64_t size, uint64_t pos, size_t len, size_t *ret_known)
+{
+	if (pos > size)
+		return -EINVAL;
+	*ret_known = (size_t)MIN(size - pos, (uint64_t)len);
+	return 0;
+}
+
+int32_t producer_sequence(uint64_t pos)
+{
+	return (int32_t)(pos & SEQUENCE_MASK);
+}
+
+uint64_t producer_begin(uint64_t pos, int32_t base_sequence)
+{
+	return pos - ((pos - (uint64_t)(uint32_t)base_sequence) & SEQUENCE_MASK);
+}
+
+bool producer_on_log(struct producer_state *s, int64_t start, int64_t end)
+{
+	if (s->at.end <= end)
+		return false;
+	/* Where the copies that had it on stable storage were out of sync, not even what was safe
+	 * is there, and what there is counts from the first record on. */
+	if (s->safe.end > end && !start)
+		s->safe = (struct producer_at){ 0 };
+	s->at = s->safe;
+	s->at.end = MIN(s->at.end, end);
+	return true;
+}
+
+void producer_on_batch(struct producer_state *s, int32_t base_sequence, uint32_t len, int64_t end)
+{
+	/* What lies between the two is less than 2^31 bytes. */
+	s->at.pos += (((uint64_t)(uint32_t)base_sequence - s->at.pos) & SEQUENCE_MASK) + len;
+	s->at.end = end;
+}
+
+/* ---- What was refused ---- */
+
+/* So much of it is compared with what comes again. */
+#define BEGIN_MAX 4096U
+
+void producer_refuse(struct producer_refused *m, uint64_t pos, const void *data, size_t len,
+		     size_t end)
+{
+	PRE(end && end <= len);
+	*m = (struct producer_refused){ .pos = pos,
+					.end = pos + end,
+					.begin_len = MIN(len, BEGIN_MAX) };
+	m->begin_hash = hash_xxh3(data, m->begin_len);
+}
+
+size_t producer_told(struct producer_refused *m, uint64_t pos, const void *data, size_t len)
+{
+	if (pos == m->pos)
+		m->is_again = m->begin_len && m->begin_len <= len &&
+			      m->begin_hash == hash_xxh3(data, m->begin_len);
+	/* What follows its begin goes on with it, however it is cut. */
+	return m->is_again && pos >= m->pos && pos < m->end
+		       ? (size_t)MIN(m->end - pos, (uint64_t)len)
+		       : 0;
+}
+
+/* ---- Records ---- */
+
+size_t producer_key_encode(const uint8_t topic_id[16], const char *name,
+			   uint8_t ret[PRODUCER_KEY_MAX])
+{
+	size_t len = strlen(name);
+
+	PRE(len && len <= NODE_NAME_MAX);
+	ret[0] = RECORD_VERSION;
+	ret[1] = TYPE_PRODUCER;
+	memcpy(ret + 2, topic_id, 16);
+	memcpy(ret + 18, name, len + 1);
+	return 18 + len;
+}
+
+int producer_key_decode(const void *data, size_t len, uint8_t ret_topic_id[16],
+			char ret_name[NODE_NAME_MAX + 1])
+{
+	char name[NODE_NAME_MAX + 1] = "";
+	const uint8_t *bytes = data;
+	uint32_t partition;
+
+	if (len < 2)
+		return -EBADMSG;
+	if (bytes[0] != RECORD_VERSION)
+		return -EPROTONOSUPPORT;
+	if (bytes[1] != TYPE_PRODUCER)
+		return -ENOENT;
+	if (len <= 18 || len >= PRODUCER_KEY_MAX)
+		return -EBADMSG;
+	memcpy(name, bytes + 18, len - 18);
+	if (strlen(name) != len - 18 || producer_name(name, &partition))
+		return -EBADMSG;
+	memcpy(ret_topic_id, bytes + 2, 16);
+	memcpy(ret_name, name, sizeof(name));
+	return 0;
+}
+
+static void put_at(struct buf *b, const struct producer_at *at)
+{
+	buf_put_le64(b, at->pos);
+	buf_put_le64(b, (uint64_t)at->end);
+}
+
+static void get_at(struct cursor *c, struct producer_at *ret)
+{
+	ret->pos = cur_get_le64(c);
+	ret->end = (int64_t)cur_get_le64(c);
+}
+
+void producer_state_encode(const struct producer_state *s, const void *tail, size_t tail_len,
+			   struct buf *out)
+{
+	buf_put_u8(out, s->session ? RECORD_VERSION_SESSION : RECORD_VERSION);
+	buf_put_le64(out, (uint64_t)s->number);
+	buf_put_le32(out, s->part_cnt);
+	put_at(out, &s->at);
+	put_at(out, &s->safe);
+	if (s->session)
+		buf_put_le64(out, s->session);
+	buf_put(out, tail, tail_len);
+}
+
+static bool is_sound(const struct producer_state *s)
+{
+	return s->number >= 0 && s->part_cnt && s->part_cnt <= PARTITION_CNT_MAX &&
+	       s->safe.end >= 0 && s->at.end >= s->safe.end && s->at.pos >= s->safe.pos &&
+	       s->at.pos <= INT64_MAX;
+}
+
+int producer_state_decode(const void *data, size_t len, struct producer_state *ret,
+			  const void **ret_tail, size_t *ret_tail_len)
+{
+	struct producer_state s;
+	struct cursor c;
+	uint8_t version;
+
+	cur_init(&c, data, len);
+	version = cur_get_u8(&c);
+	if (!c.err && version != RECORD_VERSION && version != RECORD_VERSION_SESSION)
+		return -EPROTONOSUPPORT;
+	s.number = (int64_t)cur_get_le64(&c);
+	s.part_cnt = cur_get_le32(&c);
+	get_at(&c, &s.at);
+	get_at(&c, &s.safe);
+	s.session = version == RECORD_VERSION_SESSION ? cur_get_le64(&c) : 0;
+	if (c.err || !is_sound(&s) || (version == RECORD_VERSION_SESSION && !s.session))
+		return -EBADMSG;
+	*ret = s;
+	*ret_tail_len = cur_left(&c);
+	*ret_tail = cur_get(&c, *ret_tail_len);
+	return 0;
+}

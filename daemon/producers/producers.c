@@ -1,0 +1,682 @@
+#include "daemon/producers/producers_impl.h"
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/producer_id.h"
+#include "daemon/cluster/cluster.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Producers that are to expire are looked for at most once in it, and at least. */
+#define EXPIRY_MIN_MS 1000
+#define EXPIRY_MAX_MS 600000
+
+/* ---- Which there are ---- */
+
+static int compare(const struct producer *p, const uint8_t topic_id[16], const char *name)
+{
+	int r = memcmp(p->topic->id, topic_id, 16);
+
+	return r ? r : strcmp(p->name, name);
+}
+
+uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],
+			    const char *name)
+{
+	uint32_t lo = 0, hi = all->cnt;
+
+	while (lo < hi) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if (compare(all->v[mid], topic_id, name) < 0)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return lo;
+}
+
+struct producer *producers_find(const struct producers *all, const struct be_topic *t,
+				const char *name)
+{
+	uint32_t i = producers_position(all, t->id, name);
+
+	return i < all->cnt && !compare(all->v[i], t->id, name) ? all->v[i] : NULL;
+}
+
+static uint32_t partition_of(const char *name, uint32_t part_cnt)
+{
+	uint32_t partition;
+
+	if (producer_name(name, &partition))
+		ASSERT(!"names are checked before");
+	return partition != UINT32_MAX ? partition : hash_partition(name, strlen(name), part_cnt);
+}
+
+struct producer *producers_add(struct producers *all, struct be_topic *t, const char *name,
+			       uint32_t part_cnt)
+{
+	uint32_t at = producers_position(all, t->id, name);
+	struct producer *p;
+
+	if (all->cnt == all->cap) {
+		uint32_t cap = all->cap ? all->cap * 2 : 64;
+		struct producer **v = realloc(all->v, cap * sizeof(struct producer *));
+
+		if (!v)
+			return NULL;
+		all->v = v;
+		all->cap = cap;
+	}
+	p = calloc(1, sizeof(*p) + strlen(name) + 1);
+	if (!p)
+		return NULL;
+	memcpy(p->name, name, strlen(name) + 1);
+	p->topic = t;
+	p->is_json = p->be.is_spread = producer_is_json(name);
+	p->s.part_cnt = part_cnt;
+	p->be.part = t->parts[partition_of(name, part_cnt)];
+	list_init(&p->dirty);
+	buf_init(&p->tail);
+	memmove(all->v + at + 1, all->v + at, (all->cnt - at) * sizeof(struct producer *));
+	all->v[at] = p;
+	all->cnt++;
+	return p;
+}
+
+static void producer_free(struct producer *p)
+{
+	list_remove(&p->dirty);
+	buf_fini(&p->tail);
+	free(p->shares);
+	free(p);
+}
+
+/* Who has it open keeps it. */
+static void take_out(struct producers *all, uint32_t at)
+{
+	struct producer *p = all->v[at];
+
+	memmove(all->v + at, all->v + at + 1, (all->cnt - at - 1) * sizeof(struct producer *));
+	all->cnt--;
+	list_remove(&p->dirty);
+	p->is_gone = true;
+	if (!p->opens)
+		producer_free(p);
+}
+
+void producers_drop(struct producers *all, struct producer *p)
+{
+	take_out(all, producers_position(all, p->topic->id, p->name));
+}
+
+void producers_forget(struct producers *all)
+{
+	while (all->cnt)
+		take_out(all, all->cnt - 1);
+}
+
+void producers_on_deleted(struct producers *all, struct be_topic *t)
+{
+	uint32_t at = all ? producers_position(all, t->id, "") : 0;
+
+	while (all && at < all->cnt && all->v[at]->topic == t) {
+		struct producer *p = all->v[at];
+
+		if (p->is_stored && producers_write_record(all, p, true))
+			LOG_AT(LOG_WARN, t->name, 0, "producer %s is forgotten at the next start",
+			       p->name);
+		take_out(all, at);
+	}
+	if (all)
+		producers_end_steps(all, t);
+}
+
+/* ---- For the mount ---- */
+
+/* The name of a producer, whose log is open. */
+static int look_up(struct be_topic *t, const char *name, const struct producer *p,
+		   struct be_why *why)
+{
+	uint32_t partition;
+	int r = producer_name(name, &partition);
+
+	if (r || t->internal || (partition != UINT32_MAX && partition >= t->part_cnt))
+		return -ENOENT;
+	return part_open(p ? p->be.part : t->parts[partition_of(name, t->part_cnt)], why);
+}
+
+/* One of which all is known; *ret NULL: nobody has used it. */
+static int get(struct producers *all, struct be_topic *t, const char *name, struct producer **ret,
+	       struct be_why *why)
+{
+	int r = producers_own(all, why);
+
+	*ret = producers_find(all, t, name);
+	if (!r)
+		r = look_up(t, name, *ret, why);
+	return r || !*ret ? r : producers_ready(all, *ret, why);
+}
+
+static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_producer *ret,
+		   struct be_why *why)
+{
+	struct producer *p;
+	int r = get(((struct broker *)ctx)->producers, t, name, &p, why);
+
+	if (r)
+		return r;
+	*ret = p ? p->be : (struct be_producer){ .written_ms = t->created_ms };
+	return 0;
+}
+
+static const char *next(void *ctx, struct be_topic *t, const char *after)
+{
+	const struct producers *all = ((struct broker *)ctx)->producers;
+	uint32_t i = producers_position(all, t->id, after);
+
+	for (; i < all->cnt && all->v[i]->topic == t; i++) {
+		const struct producer *p = all->v[i];
+
+		/* An open file may be written down, too, and one whose lines were refused. */
+		if (p->be.size && strcmp(p->name, after) != 0)
+			return p->name;
+	}
+	return NULL;
+}
+
+static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes, uint64_t session,
+		    struct be_producer **ret, struct be_why *why)
+{
+	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producer *p;
+	int r = get(all, t, name, &p, why);
+
+	if (r)
+		return r;
+	/* Their topic is made for the first one. */
+	if (writes && !broker_topic_find(ctx, PRODUCERS_TOPIC))
+		return -EINPROGRESS;
+	if (!p)
+		p = producers_add(all, t, name, t->part_cnt);
+	if (!p)
+		return -ENOMEM;
+	p->opens++;
+	all->session = MAX(all->session, session);
+	if (writes && !session && all->b->cluster)
+		r = producers_new_session(all, p, &session);
+	else if (writes && !session)
+		session = ++all->session;
+	if (r) {
+		producers_release(all, p);
+		return r;
+	}
+	if (writes)
+		p->be.session = MAX(p->be.session, session);
+	p->new_to = 0;
+	*ret = &p->be;
+	return 0;
+}
+
+static int resume_one(void *ctx, struct be_topic *t, const char *name, uint64_t session,
+		      struct be_producer **ret)
+{
+	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producer *p = producers_find(all, t, name);
+
+	if (!p)
+		p = producers_add(all, t, name, t->part_cnt);
+	if (!p)
+		return -ENOMEM;
+	p->opens++;
+	p->be.session = MAX(p->be.session, session);
+	all->session = MAX(all->session, session);
+	*ret = &p->be;
+	return 0;
+}
+
+void producers_release(struct producers *all, struct producer *p)
+{
+	if (--p->opens)
+		return;
+	p->expiry_ms =
+		clock_add(all->b->mono_us / 1000, all->b->options->config.producer_expiration_ms);
+	if (p->is_gone)
+		producer_free(p);
+	else if (!p->is_stored)
+		producers_drop(all, p);
+}
+
+static void close_one(void *ctx, struct be_producer *be)
+{
+	producers_release(((struct broker *)ctx)->producers, CONTAINER_OF(be, struct producer, be));
+}
+
+static int propose_topic(struct broker *b)
+{
+	struct metadata_cmd cmd = {
+		.kind = METADATA_CREATE_INTERNAL,
+		.name = PRODUCERS_TOPIC,
+		.partition_cnt = 1,
+		.uid = b->fs->uid,
+		.gid = b->fs->gid,
+		.mode = 0600,
+		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
+			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
+			     { .setting = TOPIC_SEGMENT_BYTES,
+			       .num = b->options->config.offsets_segment_bytes },
+			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT } },
+		.change_cnt = 4
+	};
+	int r = disk_random(b->disk, cmd.topic_id, 16);
+
+	return r ? r : broker_propose(b, &cmd, 0, NULL);
+}
+
+static int make_topic(void *ctx, uint64_t token)
+{
+	struct producers *all = ((struct broker *)ctx)->producers;
+	struct buf *waiting = all->blocked ? &all->blocked->waiting : &all->waiting;
+	int r = buf_reserve(waiting, sizeof(token));
+
+	if (!r && all->blocked) {
+		buf_put_le64(waiting, token);
+		all->blocked = NULL;
+		return -EINPROGRESS;
+	}
+	if (!r && !all->is_making)
+		r = propose_topic(ctx);
+	else if (!r)
+		r = -EINPROGRESS;
+	if (r != -EINPROGRESS)
+		return r;
+	all->is_making = true;
+	buf_put_le64(&all->waiting, token);
+	return r;
+}
+
+void producers_on_topic(struct producers *all)
+{
+	struct buf tokens;
+
+	if (!all || !all->is_making)
+		return;
+	tokens = all->waiting;
+	buf_init(&all->waiting);
+	all->is_making = false;
+	for (size_t i = 0; i < tokens.len; i += sizeof(uint64_t))
+		fs_on_done(all->b->fs, le64_load(tokens.data + i), 0, NULL);
+	buf_fini(&tokens);
+}
+
+/* ---- Writing ---- */
+
+/* Lines in the log mean something only while their number is known. */
+int producers_begin(struct producers *all, struct producer *p)
+{
+	int r = disk_random(all->b->disk, &p->s.number, sizeof(p->s.number));
+
+	if (r)
+		return r;
+	p->s.number &= PRODUCER_ID_INTERNAL_MASK;
+	producers_on_seen(p);
+	p->s.safe = p->mark = p->s.at;
+	r = producers_write_record(all, p, false);
+	/* It goes to stable storage with the first lines, or before. */
+	if (!r && !all->b->cluster)
+		r = store_fsync(all->b->store, all->home->log, all->b->now_ms, PRODUCERS_TOKEN);
+	return r == -EINPROGRESS ? 0 : r;
+}
+
+void producers_set_dirty(struct producers *all, struct producer *p)
+{
+	if (!list_is_empty(&p->dirty))
+		return;
+	if (list_is_empty(&all->dirty))
+		all->write_ms = all->b->mono_us / 1000 +
+				(all->b->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
+	list_put(&all->dirty, &p->dirty);
+}
+
+/* The tail and len bytes behind it, which end in a newline. One line is described late. */
+static int append(struct producers *all, struct producer *p, const char *data, size_t len,
+		  struct be_why *why)
+{
+	struct iovec iov[2] = { { p->tail.data, p->tail.len }, { (void *)(uintptr_t)data, len } };
+	bool joins = p->tail.len > 0;
+	size_t whole = p->tail.len + len;
+	struct be_partition *part = p->be.part;
+	struct part_appended done;
+	int r;
+
+	part->log->producer = (struct plog_producer){
+		.id = p->s.number, .base_sequence = producer_sequence(p->s.at.pos), .epoch = -1
+	};
+	r = part_append_lines(part, joins ? iov : iov + 1, joins ? 2 : 1, whole,
+			      (uint32_t)hash_newline_cnt(data, len), false, &done, why);
+	part->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
+	if (r)
+		return r;
+	p->s.at.pos += whole;
+	producers_on_seen(p);
+	buf_reset(&p->tail);
+	producers_set_dirty(all, p);
+	return 0;
+}
+
+/* ---- New bytes ---- */
+
+/* *ret_len: so many of them are taken; fewer where the disk is full, and around a bad line. */
+static int take(struct producers *all, struct producer *p, const char *data, size_t len,
+		size_t *ret_len, struct be_why *why)
+{
+	size_t fit, complete, kept;
+	const char *nl;
+	bool passes;
+	int r = producers_next_lines(all, p, data, len, &fit, &passes, why);
+
+	if (r)
+		return r;
+	nl = memrchr(data, '\n', fit);
+	complete = nl ? (size_t)(nl - data) + 1 : 0;
+	/* Appending does so by itself. */
+	r = p->is_stored && complete && !passes ? 0 : part_check(p->be.part, why);
+	if (!r && !p->is_stored)
+		r = producers_begin(all, p);
+	if (!r && passes) {
+		r = producers_pass(all, p, data, fit);
+		*ret_len = r ? 0 : fit;
+		return r;
+	}
+	if (!r && complete)
+		r = append(all, p, data, complete, why);
+	if (r)
+		return r;
+	*ret_len = complete;
+	kept = p->tail.len;
+	if (complete == fit)
+		return 0;
+	/* Bytes of a line that is not complete count when its producer's record has them. */
+	buf_put(&p->tail, data + complete, fit - complete);
+	r = buf_err(&p->tail);
+	if (!r)
+		r = producers_write_record(all, p, false);
+	if (!r) {
+		*ret_len = fit;
+		return 0;
+	}
+	p->tail.len = kept;
+	p->tail.err = 0;
+	return complete ? 0 : r;
+}
+
+static int take_all(struct producers *all, struct producer *p, const char *data, size_t len,
+		    size_t *ret_len, struct be_why *why)
+{
+	size_t taken = 1;
+	int r = 0;
+
+	for (*ret_len = 0; !r && taken && *ret_len < len; *ret_len += taken) {
+		taken = 0;
+		r = take(all, p, data + *ret_len, len - *ret_len, &taken, why);
+	}
+	return r;
+}
+
+/* *ret_known bytes of the write have come before. */
+static int check_write(struct producer *p, uint64_t session, uint64_t pos, const char *data,
+		       size_t len, size_t *ret_known, struct be_why *why)
+{
+	const struct be_producer *be = &p->be;
+	size_t known, old;
+
+	if (session != be->session) {
+		snprintf(why->text, sizeof(why->text),
+			 "another program has opened this producer for writing since");
+		return -ESTALE;
+	}
+	if (producer_take(be->size, pos, len, &known)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the write is at %llu, and %llu bytes have come: what lies between is "
+			 "missing",
+			 (unsigned long long)pos, (unsigned long long)be->size);
+		return -EINVAL;
+	}
+	/* What it has brought itself, by steps, need not be compared. */
+	old = pos + len == p->new_to ? (size_t)(MAX(p->new_from, pos) - pos) : known;
+	if (old && producers_differ(p, pos, data, MIN(old, known))) {
+		snprintf(why->text, sizeof(why->text),
+			 "other bytes than these were stored from position %llu on",
+			 (unsigned long long)pos);
+		return -EINVAL;
+	}
+	*ret_known = known;
+	return 0;
+}
+
+/* In a cluster, and of JSON. Done again, it finds so much stored. */
+static int write_by_steps(struct producers *all, struct producer *p, uint64_t session, uint64_t pos,
+			  const char *data, size_t len, size_t *ret_len, struct be_why *why)
+{
+	size_t known;
+	int r;
+
+	for (;;) {
+		r = p->is_gone ? -EHOSTUNREACH : producers_own(all, why);
+		if (!r)
+			r = producers_ready(all, p, why);
+		if (!r)
+			r = check_write(p, session, pos, data, len, &known, why);
+		if (r)
+			return r;
+		if (known == len)
+			break;
+		if (pos + len != p->new_to) {
+			p->new_from = pos + known;
+			p->new_to = pos + len;
+		}
+		r = producers_take_step(all, p, data + known, len - known, why);
+		if (r && !produce_is_for_bytes(r))
+			return r;
+		if (r)
+			break;
+	}
+	p->new_to = 0;
+	*ret_len = known;
+	/* Where a part was taken the next write is told why. */
+	if (!r || known)
+		return 0;
+	producers_on_refused(all, p, data, len, why);
+	return r;
+}
+
+static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
+		      const char *data, size_t len, size_t *ret_len, struct be_why *why)
+{
+	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	size_t known, taken = 0;
+	int r;
+
+	if (all->b->cluster || p->is_json)
+		return write_by_steps(all, p, session, pos == UINT64_MAX ? be->size : pos, data,
+				      len, ret_len, why);
+	r = check_write(p, session, pos == UINT64_MAX ? be->size : pos, data, len, &known, why);
+	if (r)
+		return r;
+	if (known < len)
+		r = take_all(all, p, data + known, len - known, &taken, why);
+	be->size = p->s.at.pos + p->tail.len;
+	if (taken)
+		be->written_ms = all->b->now_ms;
+	*ret_len = known + taken;
+	/* Where a part was taken the next write is told why. */
+	if (!r || *ret_len)
+		return 0;
+	if (produce_is_for_bytes(r))
+		producers_on_refused(all, p, data, len, why);
+	return r;
+}
+
+static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
+		       const char *data, size_t len)
+{
+	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	struct be_why why;
+
+	if (all->b->cluster || p->is_json || !p->is_stored || p->tail.len || p->topic->schema ||
+	    p->topic->wants_keys || session != be->session || pos != be->size || !len ||
+	    data[len - 1] != '\n' || len > p->topic->max_message_bytes)
+		return false;
+	why.text[0] = 0;
+	if (append(all, p, data, len, &why))
+		return false;
+	be->size = p->s.at.pos;
+	be->written_ms = all->b->now_ms;
+	return true;
+}
+
+/* It may be about to take them up. */
+static uint32_t node_of(void *ctx, bool is_asked)
+{
+	struct broker *b = ctx;
+	struct producers *all = b->producers;
+	struct be_topic *t = broker_topic_find(b, PRODUCERS_TOPIC);
+	uint32_t node = t ? part_leader(t->parts[0]) : 0;
+
+	if (!t && is_asked && !all->is_making)
+		all->is_making = propose_topic(b) == -EINPROGRESS;
+	return (node == b->options->node && all->term < 0) || cluster_is_lost(b, node) ? 0 : node;
+}
+
+void producers_backend(struct backend *ret)
+{
+	ret->producer_node = node_of;
+	ret->producer_size = size_of;
+	ret->producer_next = next;
+	ret->producer_open = open_one;
+	ret->producer_resume = resume_one;
+	ret->producer_close = close_one;
+	ret->producer_begin = make_topic;
+	ret->producer_append = append_one;
+	ret->producer_write = write_some;
+}
+
+/* ---- What happens by itself ---- */
+
+void producers_step(struct producers *all)
+{
+	if (all && !list_is_empty(&all->dirty) && store_is_raising(all->b->store))
+		producers_write_dirty(all);
+}
+
+/* Where others have written much behind what a producer's record tells. */
+static void look_behind(struct producers *all)
+{
+	for (uint32_t i = 0; i < all->cnt; i++) {
+		struct producer *p = all->v[i];
+
+		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
+		    p->is_behind ||
+		    part_view(p->be.part)->end_pos - p->seen_pos < PRODUCERS_BEHIND_BYTES)
+			continue;
+		producers_on_seen(p);
+		producers_set_dirty(all, p);
+	}
+}
+
+void producers_keep(struct producers *all)
+{
+	for (uint32_t i = 0; all && i < all->cnt; i++) {
+		struct producer *p = all->v[i];
+
+		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
+		    p->is_behind || part_view(p->be.part)->end == p->s.at.end)
+			continue;
+		producers_on_seen(p);
+		producers_set_dirty(all, p);
+	}
+	if (all)
+		producers_write_dirty(all);
+}
+
+static void expire(struct producers *all, int64_t now_ms, int64_t mono_ms)
+{
+	int64_t keep_ms = all->b->options->config.producer_expiration_ms;
+	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
+
+	for (uint32_t i = all->cnt; i--;) {
+		struct producer *p = all->v[i];
+		int64_t left_ms =
+			MAX(clock_add(p->be.written_ms, keep_ms) - now_ms, p->expiry_ms - mono_ms);
+
+		if (p->opens || left_ms > 0) {
+			wait_ms = MIN(wait_ms, MAX(left_ms, EXPIRY_MIN_MS));
+			continue;
+		}
+		if (producers_write_record(all, p, true))
+			break;
+		LOG_AT(LOG_INFO, p->topic->name, 0, "producer %s expired", p->name);
+		take_out(all, i);
+	}
+	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
+}
+
+int64_t producers_tick(struct producers *all, int64_t now_ms, int64_t mono_ms)
+{
+	int64_t due_ms;
+
+	if (!all || !all->cnt)
+		return INT64_MAX;
+	due_ms = producers_look_again(all, mono_ms);
+	/* Appends have it called often enough. */
+	if (mono_ms >= all->look_ms) {
+		all->look_ms = mono_ms + PRODUCERS_WRITE_MS;
+		look_behind(all);
+	}
+	if (!list_is_empty(&all->dirty) && mono_ms >= all->write_ms)
+		producers_write_dirty(all);
+	if (mono_ms >= all->expiry_ms)
+		expire(all, now_ms, mono_ms);
+	due_ms = MIN(due_ms, all->expiry_ms);
+	return list_is_empty(&all->dirty) ? due_ms : MIN(due_ms, all->write_ms);
+}
+
+/* ---- Begin and end ---- */
+
+int producers_open(struct broker *b, struct producers **ret, char *sentence)
+{
+	struct producers *all = calloc(1, sizeof(*all));
+	int r;
+
+	if (!all)
+		return -ENOMEM;
+	all->b = b;
+	list_init(&all->dirty);
+	list_init(&all->steps);
+	buf_init(&all->scratch);
+	buf_init(&all->waiting);
+	all->term = -1;
+	r = b->cluster ? 0 : producers_load(all, sentence);
+	if (r)
+		producers_free(all);
+	else
+		*ret = all;
+	return r;
+}
+
+void producers_free(struct producers *all)
+{
+	if (!all)
+		return;
+	producers_free_steps(all);
+	producers_forget(all);
+	buf_fini(&all->scratch);
+	buf_fini(&all->waiting);
+	free(all->v);
+	free(all);
+}

@@ -1,0 +1,434 @@
+/*
+ * Producers in __transaction_state, and what the logs of their partitions have of them.
+ */
+#include "daemon/producers/producers_impl.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* So far back is looked at what is stored, to compare it with what comes again. */
+#define COMPARE_BYTES MIB
+#define COMPARE_BATCHES 64U
+
+/* ---- Records ---- */
+
+static int find_home(struct producers *all)
+{
+	struct be_why why;
+
+	if (!all->home) {
+		struct be_topic *t = broker_topic_find(all->b, PRODUCERS_TOPIC);
+
+		if (!t)
+			return -ENOENT;
+		all->home = t->parts[0];
+	}
+	return part_open_now(all->home, &why);
+}
+
+void producers_on_seen(struct producer *p)
+{
+	const struct part_view *view = part_view(p->be.part);
+
+	/* What was just appended elsewhere may not be known here yet. */
+	p->s.at.end = MAX(p->s.at.end, view->end);
+	p->seen_pos = view->end_pos;
+}
+
+/* A place that was read before is safe when the log up to there is on stable storage. */
+static void move_safe(struct producer *p)
+{
+	const struct plog *log = p->be.part->log;
+
+	if (p->is_json || !log || p->mark.end > log->synced.next_offset)
+		return;
+	p->s.safe = p->mark;
+	p->mark = p->s.at;
+}
+
+int producers_write_record(struct producers *all, struct producer *p, bool is_end)
+{
+	uint8_t key[PRODUCER_KEY_MAX];
+	struct part_appended done;
+	struct record rec = { .key = key,
+			      .key_len = (uint32_t)producer_key_encode(p->topic->id, p->name, key),
+			      .value_len = RECORD_NULL,
+			      .timestamp_ms = p->be.written_ms ? p->be.written_ms : all->b->now_ms,
+			      .offset = -1 };
+	int r = find_home(all);
+
+	/* Who owns them no more must write nothing. */
+	if (!r && all->b->cluster && !part_is_led(all->home))
+		r = -EHOSTUNREACH;
+	/* What it tells ends with a batch, to which no later line is added. */
+	if (!r && !is_end && p->be.part->is_open)
+		r = part_describe(p->be.part);
+	if (r)
+		return r;
+	if (!is_end) {
+		move_safe(p);
+		if (all->b->cluster)
+			p->s.session = MAX(p->s.session, p->be.session);
+		buf_reset(&all->scratch);
+		producer_state_encode(&p->s, NULL, 0, &all->scratch);
+		if (p->is_json)
+			producers_put_shares(p, &all->scratch);
+		buf_put(&all->scratch, p->tail.data, p->tail.len);
+		r = buf_err(&all->scratch);
+		rec.value = all->scratch.data;
+		rec.value_len = (uint32_t)all->scratch.len;
+	}
+	if (!r)
+		r = part_append_own(all->home, &rec, 1, &done);
+	if (r)
+		return r;
+	p->be.home = all->home;
+	p->is_stored = !is_end;
+	list_remove(&p->dirty);
+	return 0;
+}
+
+void producers_write_dirty(struct producers *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->dirty) {
+		struct producer *p = LIST_ENTRY(pos, struct producer, dirty);
+		int r = producers_write_record(all, p, false);
+
+		if (r && r != -EHOSTUNREACH)
+			LOG_AT(LOG_WARN, p->topic->name, r,
+			       "what has come from producer %s is not written down", p->name);
+		if (r)
+			break;
+	}
+	all->write_ms = all->b->mono_us / 1000 +
+			(all->b->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
+}
+
+/* ---- What a start reads ---- */
+
+static int load_record(struct producers *all, const struct record *rec)
+{
+	char name[NODE_NAME_MAX + 1];
+	struct producer_state s;
+	struct producer *p;
+	struct be_topic *t;
+	uint8_t topic_id[16];
+	const void *tail;
+	struct cursor c;
+	size_t len;
+	int r;
+
+	if (rec->key_len == RECORD_NULL)
+		return 0;
+	r = producer_key_decode(rec->key, rec->key_len, topic_id, name);
+	if (r)
+		return r == -ENOENT ? 0 : r;
+	t = broker_topic_by_id(all->b, topic_id);
+	if (!t)
+		return 0;
+	p = producers_find(all, t, name);
+	if (rec->value_len == RECORD_NULL) {
+		if (p)
+			producers_drop(all, p);
+		return 0;
+	}
+	r = producer_state_decode(rec->value, rec->value_len, &s, &tail, &len);
+	if (r)
+		return r;
+	if (!p)
+		p = producers_add(all, t, name, s.part_cnt);
+	if (!p)
+		return -ENOMEM;
+	p->s = s;
+	p->mark = s.safe;
+	cur_init(&c, tail, len);
+	r = p->is_json ? producers_get_shares(p, &c) : 0;
+	if (r)
+		return r;
+	len = cur_left(&c);
+	buf_reset(&p->tail);
+	buf_put(&p->tail, cur_get(&c, len), len);
+	p->be.home = all->home;
+	p->be.size = s.at.pos + len;
+	p->be.session = s.session;
+	p->be.written_ms = rec->timestamp_ms;
+	p->expiry_ms = all->b->mono_us / 1000 +
+		       MIN(all->b->options->config.producer_expiration_ms, PRODUCERS_RETURN_MS);
+	p->is_stored = true;
+	p->is_behind = all->b->cluster;
+	return buf_err(&p->tail);
+}
+
+/* Older records of the same producers count where the newest cannot be read. */
+static int pass_damage(struct producers *all, int64_t *off)
+{
+	const struct batch *b;
+	int64_t from, next;
+	int r = part_pass_damage(all->home, *off, &from, &next, &b);
+
+	if (r)
+		return r;
+	broker_tell(all->b, -EIO, 0, "topics/" PRODUCERS_TOPIC "/0",
+		    "damaged from offset %lld to %lld: of producers that were written down there, "
+		    "what the log of their partition has counts",
+		    (long long)from, (long long)next);
+	*off = next;
+	return 0;
+}
+
+static int load_all(struct producers *all)
+{
+	const struct part_view *view = part_view(all->home);
+	int64_t off = view->start, end = view->end;
+	int r = 0;
+
+	while (!r && off < end) {
+		const struct batch *b;
+
+		r = part_batch(all->home, off, &b);
+		if (r == -ENODATA)
+			return 0;
+		if (r == -EIO) {
+			r = pass_damage(all, &off);
+			continue;
+		}
+		for (uint32_t i = 0; !r && i < b->head.cnt; i++) {
+			if (b->recs[i].offset >= off)
+				r = load_record(all, &b->recs[i]);
+		}
+		if (!r)
+			off = b->head.base_offset + b->head.cnt;
+	}
+	return r;
+}
+
+int producers_load(struct producers *all, char *sentence)
+{
+	bool was = part_may_block(all->b->parts, true);
+	int r = find_home(all);
+
+	if (!r)
+		r = load_all(all);
+	else if (r == -ENOENT)
+		r = 0;
+	/* Other logs may be open already. */
+	for (uint32_t i = 0; !r && !all->b->cluster && i < all->cnt; i++) {
+		struct be_partition *part = all->v[i]->be.part;
+
+		/* Those of one partition are looked at together. */
+		if (part->is_open && !all->v[i]->seen_pos)
+			r = producers_look(all, part);
+	}
+	part_may_block(all->b->parts, was);
+	if (r)
+		snprintf(sentence, SENTENCE_MAX, PRODUCERS_TOPIC " cannot be read: %s",
+			 log_errno_name(r));
+	return r;
+}
+
+/* ---- What a log has ---- */
+
+struct numbered {
+	int64_t number;
+	struct producer *p;
+};
+
+/* Those of one partition, by number. */
+struct in_log {
+	struct numbered *v; /* owned */
+	uint32_t cnt;
+	int64_t off; /* what stands before it all of them know */
+};
+
+static int by_number(const void *a, const void *b)
+{
+	const struct numbered *x = a, *y = b;
+
+	return x->number < y->number ? -1 : x->number > y->number;
+}
+
+static struct producer *find_number(const struct in_log *l, int64_t number)
+{
+	struct numbered want = { .number = number };
+	const struct numbered *found = bsearch(&want, l->v, l->cnt, sizeof(want), by_number);
+
+	return found ? found->p : NULL;
+}
+
+static void put_dirty(struct producers *all, struct producer *p)
+{
+	if (list_is_empty(&p->dirty))
+		list_put(&all->dirty, &p->dirty);
+}
+
+static int collect(struct producers *all, struct be_partition *part, struct in_log *ret)
+{
+	int64_t end = part_view(part)->end;
+
+	ret->off = end;
+	ret->v = calloc(all->cnt, sizeof(*ret->v));
+	if (!ret->v)
+		return -ENOMEM;
+	for (uint32_t i = producers_position(all, part->topic->id, ""); i < all->cnt; i++) {
+		struct producer *p = all->v[i];
+
+		if (p->topic != part->topic)
+			break;
+		if (p->be.part != part || !p->is_stored || p->is_json ||
+		    (all->b->cluster && !p->is_behind))
+			continue;
+		if (producer_on_log(&p->s, part_view(part)->start, end))
+			put_dirty(all, p);
+		ret->off = MIN(ret->off, p->s.at.end);
+		ret->v[ret->cnt++] = (struct numbered){ p->s.number, p };
+	}
+	qsort(ret->v, ret->cnt, sizeof(*ret->v), by_number);
+	return 0;
+}
+
+/* What stands before that offset all of them know. */
+static void move_on(const struct in_log *l, int64_t off)
+{
+	for (uint32_t i = 0; i < l->cnt; i++)
+		l->v[i].p->s.at.end = MAX(l->v[i].p->s.at.end, off);
+}
+
+static int read_log(struct be_partition *part, struct in_log *l)
+{
+	int64_t end = part_view(part)->end, off = MAX(l->off, part_view(part)->start);
+
+	while (off < end) {
+		const struct batch *b;
+		struct producer *p;
+		int r = part_next_batch(part, &off, &b);
+
+		if (r == -EAGAIN)
+			move_on(l, off);
+		if (r)
+			return r == -ENODATA ? 0 : r;
+		p = b && b->head.producer_id >= 0 ? find_number(l, b->head.producer_id) : NULL;
+		if (!p || b->head.base_offset < p->s.at.end)
+			continue;
+		producer_on_batch(&p->s, b->head.base_sequence, b->head.plain_len,
+				  b->head.base_offset + b->head.cnt);
+		p->be.written_ms = MAX(p->be.written_ms, b->head.max_ts_ms);
+	}
+	return 0;
+}
+
+/* The tail stands behind the position that the record had; what the log has behind that holds it.
+ */
+static void settle(struct producers *all, struct producer *p)
+{
+	if (p->s.at.pos != p->be.size - p->tail.len)
+		buf_reset(&p->tail);
+	p->mark = p->s.safe;
+	p->be.size = p->s.at.pos + p->tail.len;
+	p->is_behind = false;
+	if (p->s.at.end != part_view(p->be.part)->end)
+		put_dirty(all, p);
+	producers_on_seen(p);
+}
+
+int producers_look(struct producers *all, struct be_partition *part)
+{
+	struct in_log l = { 0 };
+	bool was;
+	int r;
+
+	was = part_may_block(all->b->parts, true);
+	r = collect(all, part, &l);
+	if (!r && l.cnt)
+		r = read_log(part, &l);
+	for (uint32_t i = 0; !r && i < l.cnt; i++)
+		settle(all, l.v[i].p);
+	free(l.v);
+	if (!r)
+		r = producers_find_shares(all, part);
+	part_may_block(all->b->parts, was);
+	return r;
+}
+
+/* All who were in sync may have lost the end of a log together. */
+static void look_for_loss(struct producers *all, struct be_partition *part)
+{
+	for (uint32_t i = producers_position(all, part->topic->id, ""); i < all->cnt; i++) {
+		struct producer *p = all->v[i];
+
+		if (p->topic != part->topic)
+			break;
+		if (p->be.part == part && p->is_stored && !p->is_json &&
+		    p->s.at.end > part_view(part)->end)
+			p->is_behind = true;
+	}
+}
+
+int producers_on_opened(struct producers *all, struct be_partition *part)
+{
+	if (!all || !all->cnt || part->topic->internal)
+		return 0;
+	if (!all->b->cluster)
+		return producers_look(all, part);
+	look_for_loss(all, part);
+	return 0;
+}
+
+/* ---- What comes again ---- */
+
+/* Whether the bytes of a batch that begins at `start` are others than data, which begins at pos. */
+static bool batch_differs(const struct batch *b, uint64_t start, uint64_t pos, const char *data,
+			  size_t len)
+{
+	for (uint32_t i = 0; i < b->head.cnt; i++) {
+		uint64_t at = start + b->value_pos[i], end = at + b->recs[i].value_len;
+		uint64_t from = MAX(at, pos), to = MIN(end, pos + len);
+
+		if (from < to && memcmp(b->recs[i].value + (from - at), data + (from - pos),
+					(size_t)(to - from)) != 0)
+			return true;
+		if (end >= pos && end < pos + len && data[end - pos] != '\n')
+			return true;
+	}
+	return false;
+}
+
+static bool log_differs(const struct producer *p, uint64_t pos, const char *data, size_t len)
+{
+	struct be_partition *part = p->be.part;
+	int64_t off = p->s.at.end, start = part_view(part)->start;
+	uint64_t at = p->s.at.pos;
+
+	for (unsigned n = 0; n < COMPARE_BATCHES && at > pos && off > start; n++) {
+		const struct batch *b;
+
+		if (part_batch(part, off - 1, &b))
+			return false;
+		off = b->head.base_offset;
+		if (b->head.producer_id != p->s.number)
+			continue;
+		at = producer_begin(at, b->head.base_sequence);
+		if (batch_differs(b, at, pos, data, len))
+			return true;
+	}
+	return false;
+}
+
+bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t len)
+{
+	uint64_t tail_pos = p->s.at.pos, from = MAX(pos, tail_pos);
+	struct parts *all = p->topic->all;
+	bool was, differs;
+
+	if (pos + len > from && !producers_is_passing(p) &&
+	    memcmp(p->tail.data + (from - tail_pos), data + (from - pos), pos + len - from) != 0)
+		return true;
+	if (pos >= tail_pos || tail_pos - pos > COMPARE_BYTES || p->is_json)
+		return false;
+	was = part_may_block(all, true);
+	differs = log_differs(p, pos, data, len);
+	part_may_block(all, was);
+	return differs;
+}

@@ -1,0 +1,477 @@
+/*
+ * Producers in a cluster: one broker owns them all, the one that leads __transaction_state, and
+ * every mount hands requests about them on to it (fusefs/forward/remote.h).
+ *
+ * A write goes by *steps*, each of which is committed before the next one begins: the first record
+ * of all; whole lines, in their partition; the begin of a line, in the record. After each one the
+ * request is done again, and finds so much of it stored: that is what positions are for. What is
+ * told of a producer waits for its step.
+ *
+ * The owner of before may live, and not know that it is none. So the log of a partition is looked
+ * into only after its leader was asked once: from then on that takes nothing of older owners
+ * (part_fence()), and what it has is committed. docs/decisions/producers.md has the proof.
+ */
+#include "daemon/producers/producers_impl.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* So long nobody owns them, at least, when another one does: requests of before find out. */
+#define PLACE_MS 20
+/* How often is looked whether a log is known here up to where it is at its leader. */
+#define LOOK_MS 2
+
+/* ---- Who owns them ---- */
+
+static struct be_partition *home_of(struct broker *b)
+{
+	struct be_topic *t = broker_topic_find(b, PRODUCERS_TOPIC);
+
+	return t ? t->parts[0] : NULL;
+}
+
+int32_t producers_term(void *ctx)
+{
+	struct be_partition *home = home_of(ctx);
+
+	return home ? part_leader_epoch(home) : -1;
+}
+
+int producers_own(const struct producers *all, struct be_why *why)
+{
+	if (!all->b->cluster || all->term >= 0)
+		return 0;
+	snprintf(why->text, sizeof(why->text), "no broker owns the producers now; try again");
+	return -EHOSTUNREACH;
+}
+
+/* ---- Steps ---- */
+
+struct producer_step *producers_step_new(struct producers *all, struct producer *p,
+					 struct be_partition *part)
+{
+	struct producer_step *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return NULL;
+	s->all = all;
+	s->p = p;
+	s->part = part;
+	s->end = -1;
+	s->term = all->term;
+	s->pending = 1;
+	buf_init(&s->waiting);
+	list_init(&s->link);
+	list_put(&all->steps, &s->link);
+	if (p) {
+		p->step = s;
+		p->opens++;
+	}
+	return s;
+}
+
+uint64_t producers_token(const struct producer_step *s)
+{
+	return (uint64_t)(uintptr_t)s | PRODUCERS_TOKEN;
+}
+
+static void step_free(struct producer_step *s)
+{
+	struct producers *all = s->all;
+
+	if (all->blocked == s)
+		all->blocked = NULL;
+	if (s->p) {
+		/* Its requests may have begun the next one. */
+		if (s->p->step == s)
+			s->p->step = NULL;
+		producers_release(all, s->p);
+	}
+	list_remove(&s->link);
+	buf_fini(&s->waiting);
+	free(s);
+}
+
+/* Who waits for it is done again. */
+static void wake(struct producer_step *s)
+{
+	struct producers *all = s->all;
+	struct buf tokens = s->waiting;
+
+	buf_init(&s->waiting);
+	for (size_t i = 0; all->b->fs && i < tokens.len; i += sizeof(uint64_t))
+		fs_on_done(all->b->fs, le64_load(tokens.data + i), 0, NULL);
+	buf_fini(&tokens);
+}
+
+/* What was known of producers counts no more: another broker owns them, or __transaction_state has
+ * not taken what was written. */
+static void give_up(struct producers *all)
+{
+	all->term = -1;
+	all->place_ms = all->b->mono_us / 1000 + PLACE_MS;
+	producers_forget(all);
+	LIST_FOREACH_SAFE(pos, tmp, &all->steps) {
+		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
+
+		wake(s);
+		/* The others have a token that comes back. */
+		if (s->end >= 0)
+			step_free(s);
+	}
+}
+
+/* What a step has changed counts. */
+static void apply(struct producer_step *s, int64_t end)
+{
+	struct producer *p = s->p;
+
+	if (s->len) {
+		p->s.at.pos += s->len;
+		p->s.at.end = end;
+		buf_reset(&p->tail);
+		producers_set_dirty(s->all, p);
+	}
+	p->be.size = p->s.at.pos + p->tail.len;
+	p->be.written_ms = s->all->b->now_ms;
+}
+
+static void step_end(struct producer_step *s, int err, const struct be_why *why)
+{
+	struct producers *all = s->all;
+
+	all->came.p = s->p;
+	all->came.part = s->part;
+	all->came.err = err;
+	snprintf(all->came.why.text, sizeof(all->came.why.text), "%s", why ? why->text : "");
+	if (s->p)
+		s->p->step = NULL;
+	/* Who looks again is not to wait for this one. */
+	list_remove(&s->link);
+	wake(s);
+	all->came.err = 0;
+	step_free(s);
+}
+
+/* It is over, at once or later. */
+static int finish(struct producer_step *s, int err)
+{
+	struct producer *p = s->p;
+
+	if (p->is_gone)
+		return err ? err : -EHOSTUNREACH;
+	if (s->has_shares)
+		producers_end_shares(s->all, p, err);
+	else if (!err)
+		apply(s, s->len ? part_done_end(s->part) : 0);
+	else if (s->len)
+		p->is_behind = true;
+	else
+		give_up(s->all);
+	return err;
+}
+
+int producers_step_begun(struct producer_step *s, int r)
+{
+	if (r == -EINPROGRESS) {
+		s->all->blocked = s;
+		return r;
+	}
+	r = finish(s, r);
+	step_free(s);
+	return r;
+}
+
+/* ---- What logs have ---- */
+
+/* -EAGAIN: later. */
+static int look(struct producer_step *s)
+{
+	return part_view(s->part)->end < s->end ? -EAGAIN : producers_look(s->all, s->part);
+}
+
+static struct producer_step *find_look(const struct producers *all, const struct be_partition *part)
+{
+	LIST_FOREACH(pos, &all->steps) {
+		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
+
+		if (!s->p && s->part == part && s->term == all->term)
+			return s;
+	}
+	return NULL;
+}
+
+int producers_begin_look(struct producers *all, struct be_partition *part)
+{
+	struct producer_step *s = find_look(all, part);
+	int r = -EINPROGRESS;
+
+	if (all->came.err && !all->came.p && all->came.part == part)
+		return all->came.err;
+	if (!s) {
+		s = producers_step_new(all, NULL, part);
+		if (!s)
+			return -ENOMEM;
+		r = part_fence(part, all->term, producers_token(s));
+		if (!r) {
+			s->end = part_done_end(part);
+			r = look(s);
+		}
+	}
+	if (r == -EINPROGRESS || r == -EAGAIN) {
+		all->blocked = s;
+		return -EINPROGRESS;
+	}
+	step_free(s);
+	return r;
+}
+
+int producers_ready(struct producers *all, struct producer *p, struct be_why *why)
+{
+	int r;
+
+	if (p->step) {
+		all->blocked = p->step;
+		return -EINPROGRESS;
+	}
+	if (p->is_json && all->came.err && all->came.p == p) {
+		*why = all->came.why;
+		return all->came.err;
+	}
+	if (p->is_json)
+		return producers_hand_on(all, p, why);
+	if (!p->is_behind)
+		return 0;
+	r = producers_begin_look(all, p->be.part);
+	if (r && r != -EINPROGRESS)
+		snprintf(why->text, sizeof(why->text),
+			 "what its partition has of this producer cannot be found out: %s",
+			 log_errno_name(r));
+	return r;
+}
+
+/* ---- Writes ---- */
+
+static int send_lines(struct producers *all, struct producer *p, const char *data, size_t len,
+		      struct be_why *why)
+{
+	struct iovec iov[2] = { { p->tail.data, p->tail.len }, { (void *)(uintptr_t)data, len } };
+	struct part_sent sent = { p->s.number, (uint32_t)producer_sequence(p->s.at.pos) };
+	struct producer_step *s = producers_step_new(all, p, p->be.part);
+	bool joins = p->tail.len > 0;
+	struct part_appended done;
+	int r;
+
+	if (!s)
+		return -ENOMEM;
+	s->len = p->tail.len + len;
+	part_send_for(s->part, &sent, all->term);
+	r = part_append_lines(s->part, joins ? iov : iov + 1, joins ? 2 : 1, s->len,
+			      (uint32_t)hash_newline_cnt(data, len), true, &done, why);
+	if (!r)
+		r = part_wait(s->part, PART_COMMITTED, producers_token(s));
+	return producers_step_begun(s, r);
+}
+
+/* Until others have the record. The first one has the producer's number, by which the logs tell
+ * what they have of it: that is not to be lost when all lose their power together. */
+static int wait_for_record(struct producer_step *s, bool is_first)
+{
+	struct producers *all = s->all;
+	int r = part_fence(all->home, all->term, producers_token(s)), stable;
+
+	if (!is_first || (r && r != -EINPROGRESS))
+		return r;
+	stable = part_wait(all->home, PART_STABLE, producers_token(s));
+	if (!r || !stable)
+		return r ? r : stable;
+	if (stable == -EINPROGRESS)
+		s->pending++;
+	else
+		s->err = stable;
+	return r;
+}
+
+int producers_put_bytes(struct producers *all, struct producer *p, const char *data, size_t len)
+{
+	struct producer_step *s = producers_step_new(all, p, all->home);
+	bool is_first = !p->is_stored;
+	size_t kept = p->tail.len;
+	int r;
+
+	if (!s)
+		return -ENOMEM;
+	buf_put(&p->tail, data, len);
+	r = buf_err(&p->tail);
+	if (!r)
+		r = p->is_stored ? producers_write_record(all, p, false) : producers_begin(all, p);
+	if (!r)
+		return producers_step_begun(s, all->b->cluster ? wait_for_record(s, is_first) : 0);
+	p->tail.len = kept;
+	p->tail.err = 0;
+	step_free(s);
+	return r;
+}
+
+/*
+ * Where another writer may live, the session is written down first: the next owner is to know which
+ * one is the newest, whoever comes first there. The writer who is ended must not append behind the
+ * size that the new one was told.
+ */
+int producers_new_session(struct producers *all, struct producer *p, uint64_t *ret)
+{
+	int r = 0;
+
+	/* Done again, the open finds a session that was written down, and nobody has. */
+	if (p->s.session <= p->be.session && (p->opens > 1 || !p->is_fenced)) {
+		p->s.session = ++all->session;
+		r = producers_put_bytes(all, p, NULL, 0);
+	}
+	if (r)
+		return r;
+	p->is_fenced = true;
+	*ret = p->s.session > p->be.session ? p->s.session : ++all->session;
+	return 0;
+}
+
+int producers_take_step(struct producers *all, struct producer *p, const char *data, size_t len,
+			struct be_why *why)
+{
+	const char *nl;
+	bool passes;
+	int r = producers_next_lines(all, p, data, len, &len, &passes, why);
+
+	if (!r && all->came.err && all->came.p == p) {
+		*why = all->came.why;
+		return all->came.err;
+	}
+	if (!r)
+		r = part_check(p->be.part, why);
+	if (r)
+		return r;
+	if (!p->is_stored)
+		return producers_put_bytes(all, p, NULL, 0);
+	if (passes)
+		return producers_pass(all, p, data, len);
+	if (p->is_json)
+		return producers_take_json(all, p, data, len, why);
+	nl = memrchr(data, '\n', len);
+	return nl ? send_lines(all, p, data, (size_t)(nl - data) + 1, why)
+		  : producers_put_bytes(all, p, data, len);
+}
+
+/* ---- What happens by itself ---- */
+
+void producers_on_done(struct producers *all, uint64_t token, int err, const struct be_why *why)
+{
+	struct producer_step *s = (struct producer_step *)(uintptr_t)(token - PRODUCERS_TOKEN);
+
+	/* At the end nobody is left who waits. */
+	if (!all)
+		return;
+	if (err && !s->err) {
+		s->err = err;
+		s->why = why ? *why : (struct be_why){ 0 };
+	}
+	if (--s->pending)
+		return;
+	if (s->p) {
+		err = finish(s, s->err);
+	} else if (!err && s->term == all->term) {
+		s->end = part_done_end(s->part);
+		err = look(s);
+		if (err == -EAGAIN)
+			return;
+	}
+	step_end(s, err, &s->why);
+}
+
+/* Out of all->steps: who is woken by the end of one may end those there. */
+static void end_all(struct list *ended)
+{
+	LIST_FOREACH_SAFE(pos, tmp, ended) {
+		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
+
+		step_end(s, s->err, NULL);
+	}
+}
+
+int64_t producers_look_again(struct producers *all, int64_t mono_ms)
+{
+	int64_t due_ms = INT64_MAX;
+	struct list ended;
+
+	list_init(&ended);
+	LIST_FOREACH_SAFE(pos, tmp, &all->steps) {
+		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
+
+		if (s->end < 0)
+			continue;
+		s->err = look(s);
+		if (s->err == -EAGAIN) {
+			due_ms = mono_ms + LOOK_MS;
+			continue;
+		}
+		list_remove(pos);
+		list_put(&ended, pos);
+	}
+	end_all(&ended);
+	return due_ms;
+}
+
+void producers_end_steps(struct producers *all, const struct be_topic *t)
+{
+	struct list ended;
+
+	list_init(&ended);
+	LIST_FOREACH_SAFE(pos, tmp, &all->steps) {
+		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
+
+		if (s->part->topic != t || s->end < 0)
+			continue;
+		s->err = -ESTALE;
+		list_remove(pos);
+		list_put(&ended, pos);
+	}
+	end_all(&ended);
+}
+
+void producers_free_steps(struct producers *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->steps)
+		step_free(LIST_ENTRY(pos, struct producer_step, link));
+}
+
+void producers_place(struct producers *all)
+{
+	char sentence[SENTENCE_MAX] = "";
+	struct be_partition *home;
+	int32_t term;
+	int r;
+
+	if (!all || all->b->mono_us / 1000 < all->place_ms)
+		return;
+	home = home_of(all->b);
+	term = home && part_is_led(home) ? part_leader_epoch(home) : -1;
+	if (term == all->term)
+		return;
+	if (all->term >= 0) {
+		LOG_AT(LOG_INFO, "producers", 0, "another broker owns them now");
+		give_up(all);
+		return;
+	}
+	r = producers_load(all, sentence);
+	if (r) {
+		LOG_AT(LOG_ERROR, "producers", r, "cannot be taken over: %s", sentence);
+		give_up(all);
+		return;
+	}
+	all->term = term;
+	/* Above all that owners before have given. */
+	all->session = MAX(all->session, (uint64_t)term << 32);
+	LOG_AT(LOG_INFO, "producers", 0, "this broker owns %u of them now", all->cnt);
+}

@@ -1,0 +1,684 @@
+/*
+ * Transactional ids, their sessions, and what open transactions keep.
+ */
+#include "daemon/transactions/transactions_impl.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/name.h"
+#include "daemon/cluster/cluster.h"
+#include "fusefs/session.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TIMEOUT_DEFAULT_MS 60000
+/* Since which the groups' coordinator passes over records of transactions. */
+#define TXN_WIRE_VERSION 2
+/* Two of them, or one and a topic's, are a node id. */
+#define SERIAL_MAX ((1ULL << 28) - 1)
+/* Ids that are to expire are looked for at most once in it, and at least. */
+#define EXPIRY_MIN_MS 1000
+#define EXPIRY_MAX_MS 600000
+
+/* ---- Which there are ---- */
+
+static uint32_t position(const struct transactions *all, const char *name)
+{
+	uint32_t lo = 0, hi = all->id_cnt;
+
+	while (lo < hi) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if (strcmp(all->ids[mid]->be.name, name) < 0)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return lo;
+}
+
+struct txn_id *txn_find(const struct transactions *all, const char *name)
+{
+	uint32_t i = all ? position(all, name) : 0;
+
+	return all && i < all->id_cnt && !strcmp(all->ids[i]->be.name, name) ? all->ids[i] : NULL;
+}
+
+struct txn_id *txn_add(struct transactions *all, const char *name)
+{
+	uint32_t at = position(all, name);
+	struct txn_id *id;
+
+	if (all->id_cnt == all->id_cap) {
+		uint32_t cap = all->id_cap ? all->id_cap * 2 : 16;
+		struct txn_id **v = realloc(all->ids, cap * sizeof(struct txn_id *));
+
+		if (!v)
+			return NULL;
+		all->ids = v;
+		all->id_cap = cap;
+	}
+	id = calloc(1, sizeof(*id));
+	if (!id)
+		return NULL;
+	snprintf(id->be.name, sizeof(id->be.name), "%s", name);
+	list_init(&id->be.files);
+	memmove(all->ids + at + 1, all->ids + at, (all->id_cnt - at) * sizeof(struct txn_id *));
+	all->ids[at] = id;
+	all->id_cnt++;
+	return id;
+}
+
+static void take_out(struct transactions *all, struct txn_id *id)
+{
+	uint32_t at = position(all, id->be.name);
+
+	memmove(all->ids + at, all->ids + at + 1, (all->id_cnt - at - 1) * sizeof(struct txn_id *));
+	all->id_cnt--;
+	/* A start that fails has not come to that. */
+	if (serials_find(&all->serials, id->be.serial) == &id->be)
+		serials_remove(&all->serials, id->be.serial);
+	id->be.deleted = true;
+	if (!id->be.refs)
+		free(id);
+}
+
+void txn_unref(void *ctx, struct be_transaction *t)
+{
+	(void)ctx;
+	PRE(t->refs);
+	if (--t->refs || !t->deleted)
+		return;
+	if (t->session)
+		free(txn_session_of(t));
+	else
+		free(txn_id_of(t));
+}
+
+/* "ID@N": a session, where it is not over. */
+static int find_session(struct transactions *all, const char *name, const char *at,
+			struct be_transaction **ret)
+{
+	char id_name[TOPIC_NAME_MAX + 1], rest;
+	unsigned long long number;
+	struct txn_session *s;
+	struct txn_id *id;
+	int r;
+
+	snprintf(id_name, sizeof(id_name), "%.*s", (int)(at - name), name);
+	id = txn_find(all, id_name);
+	if (!id || sscanf(at, "@%19llu%c", &number, &rest) != 1 || !number ||
+	    number > id->session_cnt)
+		return -ENOENT;
+	s = id->session;
+	if (!s || strcmp(s->be.name, name) != 0)
+		return -ESTALE;
+	if (!s->be.serial) {
+		s->be.serial = serials_add(&all->serials, &s->be);
+		/* A start goes on behind it. */
+		r = s->be.serial > SERIAL_MAX ? -EOVERFLOW : txn_write_id(all, id, false);
+		if (r) {
+			serials_remove(&all->serials, s->be.serial);
+			s->be.serial = 0;
+			return r;
+		}
+	}
+	*ret = &s->be;
+	return 0;
+}
+
+static int find(void *ctx, const char *name, struct be_transaction **ret)
+{
+	struct transactions *all = transactions_of(ctx);
+	const char *at = strchr(name, '@');
+	struct txn_id *id;
+
+	if (!all)
+		return -ENOENT;
+	if (at)
+		return find_session(all, name, at, ret);
+	id = txn_find(all, name);
+	if (!id)
+		return -ENOENT;
+	*ret = &id->be;
+	return 0;
+}
+
+static struct be_transaction *by_serial(void *ctx, uint64_t serial)
+{
+	struct transactions *all = transactions_of(ctx);
+
+	return all ? serials_find(&all->serials, serial) : NULL;
+}
+
+static struct be_transaction *next(void *ctx, const char *after)
+{
+	struct transactions *all = transactions_of(ctx);
+	uint32_t i = all ? position(all, after) : 0;
+
+	if (all && i < all->id_cnt && !strcmp(all->ids[i]->be.name, after))
+		i++;
+	return all && i < all->id_cnt ? &all->ids[i]->be : NULL;
+}
+
+/* ---- Ids ---- */
+
+static int create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
+		  struct be_why *why)
+{
+	struct transactions *all = transactions_of(ctx);
+	struct txn_id *id;
+	uint32_t node;
+	int r = topic_name_check(name);
+
+	if (all->b->cluster && cluster_version(all->b->cluster, &node) < TXN_WIRE_VERSION) {
+		snprintf(why->text, sizeof(why->text),
+			 "broker %u may not know transactions in a cluster yet: all have to run "
+			 "this version",
+			 node);
+		return -EOPNOTSUPP;
+	}
+	if (r) {
+		snprintf(why->text, sizeof(why->text),
+			 "a transactional id is 1 to %d of A-Z a-z 0-9 . _ -", TOPIC_NAME_MAX);
+		return r;
+	}
+	if (txn_find(all, name)) {
+		snprintf(why->text, sizeof(why->text), "the transactional id is there");
+		return -EEXIST;
+	}
+	if (all->serials.last >= SERIAL_MAX)
+		return -EOVERFLOW;
+	if (!all->b->cluster && !broker_topic_find(ctx, "__transaction_state"))
+		return -EINPROGRESS;
+	id = txn_add(all, name);
+	if (!id)
+		return -ENOMEM;
+	id->be.uid = c->uid;
+	id->be.gid = c->gid;
+	id->be.mode = mode;
+	id->be.changed_ms = id->created_ms = all->b->now_ms;
+	id->be.serial = serials_add(&all->serials, &id->be);
+	r = txn_write_id(all, id, false);
+	if (r)
+		take_out(all, id);
+	return r;
+}
+
+static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller *c,
+		     struct be_why *why)
+{
+	struct transactions *all = transactions_of(ctx);
+	struct txn_id *id = t->session ? NULL : txn_id_of(t);
+	int r;
+
+	if (!id || id->session || id->commit_cnt) {
+		snprintf(why->text, sizeof(why->text), "a program has its control open");
+		return -EBUSY;
+	}
+	if (c->uid && c->uid != t->uid) {
+		snprintf(why->text, sizeof(why->text),
+			 "only its owner and root remove a transactional id");
+		return -EACCES;
+	}
+	r = txn_write_id(all, id, true);
+	if (!r)
+		take_out(all, id);
+	return r;
+}
+
+static int sync_ids(void *ctx, uint64_t token)
+{
+	struct transactions *all = transactions_of(ctx);
+	struct be_partition *home;
+	int r;
+
+	if (all->b->cluster)
+		return txn_keep(all, token);
+	r = txn_home(all, &home);
+	return r ? r : part_wait(home, PART_STABLE, token);
+}
+
+/* ---- Sessions ---- */
+
+void txn_part_free(struct transactions *all, struct txn_part *p)
+{
+	list_remove(&p->link);
+	if (p->topic)
+		broker_topic_unref(all->b, p->topic);
+	if (p->group)
+		coordinator_unref(all->b->groups, p->group);
+	buf_fini(&p->value);
+	buf_fini(&p->lines);
+	free(p);
+}
+
+void txn_drop(struct transactions *all, struct txn_session *s)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &s->parts)
+		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
+	all->drops += s->state == TXN_OPEN;
+	all->commits += s->state == TXN_COMMITTING;
+	all->bytes -= s->be.bytes;
+	s->be.bytes = 0;
+	s->state = TXN_NONE;
+	list_remove(&s->link);
+	if (s->id && txn_is_kafka(s->id, s->be.session))
+		txn_sequences_on_end(&s->sequences);
+	else
+		txn_sequences_fini(&s->sequences);
+	if (s->id) {
+		s->id->be.bytes = 0;
+		s->id->be.changed_ms = all->b->now_ms;
+	}
+}
+
+void txn_wake(struct transactions *all)
+{
+	struct buf tokens = all->waiting;
+
+	buf_init(&all->waiting);
+	for (size_t i = 0; all->b->fs && i < tokens.len; i += sizeof(uint64_t))
+		fs_on_done(all->b->fs, le64_load(tokens.data + i), 0, NULL);
+	buf_fini(&tokens);
+}
+
+static int wait_for_commit(void *ctx, uint64_t token)
+{
+	struct transactions *all = transactions_of(ctx);
+	int r = buf_reserve(&all->waiting, sizeof(token));
+
+	/* Or what was written down is to reach others first. */
+	if (!r && all->b->cluster && txn_keep(all, token) == -EINPROGRESS)
+		return -EINPROGRESS;
+	if (r)
+		return r;
+	buf_put_le64(&all->waiting, token);
+	return -EINPROGRESS;
+}
+
+void txn_end(struct transactions *all, struct txn_session *s)
+{
+	if (s->state != TXN_COMMITTING)
+		txn_drop(all, s);
+	txn_sequences_fini(&s->sequences);
+	s->be.deleted = true;
+	if (s->be.serial)
+		serials_remove(&all->serials, s->be.serial);
+	s->id->be.bytes = 0;
+	s->id->be.changed_ms = all->b->now_ms;
+	s->id->session = NULL;
+	s->id = NULL;
+	txn_unref(all->b, &s->be);
+}
+
+static struct txn_session *begin_session(struct transactions *all, struct txn_id *id,
+					 uint64_t number, int32_t tgid)
+{
+	struct txn_session *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return NULL;
+	if (id->session)
+		txn_end(all, id->session);
+	list_init(&s->link);
+	list_init(&s->parts);
+	list_init(&s->be.files);
+	snprintf(s->be.name, sizeof(s->be.name), "%.*s@%llu", TOPIC_NAME_MAX, id->be.name,
+		 (unsigned long long)number);
+	s->be.session = s->be.current = id->be.current = number;
+	s->be.uid = id->be.uid;
+	s->be.gid = id->be.gid;
+	s->be.mode = id->be.mode;
+	s->be.changed_ms = all->b->now_ms;
+	s->be.refs = 1;
+	s->be.tgid = tgid;
+	s->id = id;
+	id->session = s;
+	id->session_cnt = MAX(id->session_cnt, number);
+	return s;
+}
+
+static int begins(struct transactions *all, struct be_transaction *t, const struct be_caller *c,
+		  struct be_transaction **ret, struct be_why *why)
+{
+	struct txn_session *s;
+	struct txn_id *id;
+	int r;
+
+	if (t->session) {
+		snprintf(why->text, sizeof(why->text),
+			 "a session is begun through the control of the id itself");
+		return -EPERM;
+	}
+	id = txn_id_of(t);
+	if (id->commit_cnt)
+		return -EINPROGRESS;
+	r = txn_new_session(all, id);
+	if (r)
+		return r;
+	s = begin_session(all, id, id->session_cnt, c->tgid);
+	if (!s)
+		return -ENOMEM;
+	s->be.refs++;
+	*ret = &s->be;
+	return 0;
+}
+
+static int open_file(void *ctx, struct be_transaction *t, const struct be_caller *c, bool is_new,
+		     struct be_transaction **ret, struct be_why *why)
+{
+	struct txn_session *s = t->session ? txn_session_of(t) : txn_id_of(t)->session;
+
+	if (is_new)
+		return begins(transactions_of(ctx), t, c, ret, why);
+	if (!s || !s->id) {
+		snprintf(why->text, sizeof(why->text),
+			 "no program has the id's control open: that begins a session");
+		return -ESTALE;
+	}
+	if (!t->session && !session_descends(c->tgid, s->be.tgid)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the session is that of process %d, which this one does not descend from: "
+			 "it may use %s/",
+			 s->be.tgid, s->be.name);
+		return -ESTALE;
+	}
+	s->be.refs++;
+	*ret = &s->be;
+	return 0;
+}
+
+static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t turn, int32_t tgid,
+			  struct be_transaction **ret)
+{
+	struct transactions *all = transactions_of(ctx);
+	struct txn_id *id = txn_find(all, name);
+	struct txn_session *s;
+
+	/* Of several open files only the last one's session goes on. */
+	if (!id || number < id->session_cnt || number == id->sequenced_session)
+		return -ESTALE;
+	if (id->commit_cnt)
+		return -EINPROGRESS;
+	s = begin_session(all, id, number, tgid);
+	if (!s)
+		return -ENOMEM;
+	s->be.refs++;
+	s->be.turn = turn;
+	s->has_lost_sequences = turn;
+	if (turn && (id->done_session != number || id->done_turn != turn))
+		s->err = -ECONNABORTED;
+	snprintf(s->why, sizeof(s->why), "%s",
+		 all->b->cluster ? "the broker that kept the transaction has ended, or keeps none "
+				   "any more: it is dropped, begin again"
+				 : "the broker was restarted, and has dropped the transaction: "
+				   "begin again");
+	*ret = &s->be;
+	return 0;
+}
+
+static void end_session(void *ctx, struct be_transaction *t)
+{
+	if (txn_session_of(t)->id)
+		txn_end(transactions_of(ctx), txn_session_of(t));
+}
+
+/* ---- Transactions ---- */
+
+/* Whether the session is over, or its transaction was ended by somebody else. */
+static int check_session(const struct txn_session *s, struct be_why *why)
+{
+	if (!s->id) {
+		snprintf(why->text, sizeof(why->text),
+			 "the session is over: its control was closed, or another program has "
+			 "opened it");
+		return -ESTALE;
+	}
+	if (s->err)
+		snprintf(why->text, sizeof(why->text), "%s", s->why);
+	return s->err;
+}
+
+int txn_check(void *ctx, struct be_transaction *t, struct be_why *why)
+{
+	const struct txn_session *s = txn_session_of(t);
+	int r = check_session(s, why);
+
+	(void)ctx;
+	if (r || s->state == TXN_OPEN)
+		return r;
+	snprintf(why->text, sizeof(why->text), "%s",
+		 s->state == TXN_NONE ? "no transaction has begun: write begin to control"
+				      : "the transaction is being committed");
+	return -EINVAL;
+}
+
+static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct be_why *why)
+{
+	struct transactions *all = transactions_of(ctx);
+	int64_t max_ms = all->b->options->config.transaction_timeout_ms;
+	struct txn_session *s = txn_session_of(t);
+	int r;
+
+	if (!s->id)
+		return check_session(s, why);
+	if (s->state != TXN_NONE) {
+		snprintf(why->text, sizeof(why->text),
+			 "a transaction has begun already: commit or abort comes first");
+		return -EINVAL;
+	}
+	if (timeout_ms > max_ms) {
+		snprintf(why->text, sizeof(why->text),
+			 "timeout.ms=%lld is more than the broker's transaction.timeout.ms, %lld",
+			 (long long)timeout_ms, (long long)max_ms);
+		return -EINVAL;
+	}
+	r = txn_begin_anew(all, s->id);
+	if (r)
+		return r;
+	s->timeout_ms = timeout_ms ? timeout_ms : MIN(TIMEOUT_DEFAULT_MS, max_ms);
+	s->deadline_ms = all->b->mono_us / 1000 + s->timeout_ms;
+	s->state = TXN_OPEN;
+	s->err = 0;
+	s->be.turn++;
+	s->be.changed_ms = s->id->be.changed_ms = all->b->now_ms;
+	list_put(&all->open, &s->link);
+	return 0;
+}
+
+static bool is_block_taken(const struct transactions *all, uint64_t block)
+{
+	for (uint32_t i = 0; i < all->id_cnt; i++)
+		if (all->ids[i]->session_cnt >> PRODUCER_ID_BLOCK_BITS == block)
+			return true;
+	return false;
+}
+
+/* The search starts at a random block, so that an id that was removed and created again does not
+ * repeat its numbers. The next session persists the choice. */
+static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
+{
+	const uint64_t block_cnt = PRODUCER_ID_TRANSACTIONAL_MIN >> PRODUCER_ID_BLOCK_BITS;
+	struct transactions *all = transactions_of(ctx);
+	struct txn_session *s = txn_session_of(t);
+	uint64_t idx;
+	int r;
+
+	if (!s->id)
+		return check_session(s, why);
+	if (s->id->session_cnt >= PRODUCER_ID_TRANSACTIONAL_MIN)
+		return 0;
+	r = disk_random(all->b->disk, &idx, sizeof(idx));
+	if (r)
+		return r;
+	while (is_block_taken(all, block_cnt + idx % block_cnt))
+		idx++;
+	s->id->session_cnt = (block_cnt + idx % block_cnt) << PRODUCER_ID_BLOCK_BITS;
+	s->id->new_end = 0;
+	return 0;
+}
+
+/* Ends a transaction that its program has not ended. */
+static void end_by(struct transactions *all, struct txn_session *s, int err)
+{
+	LOG_AT(LOG_INFO, s->be.name, 0, "its transaction is dropped: %s", s->why);
+	txn_drop(all, s);
+	s->err = err;
+}
+
+static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller *c, bool by_other,
+		    struct be_why *why)
+{
+	struct transactions *all = transactions_of(ctx);
+	struct txn_session *s = t->session ? txn_session_of(t) : txn_id_of(t)->session;
+
+	if (t->session && !s->id)
+		return check_session(s, why);
+	if (!s || s->state == TXN_NONE)
+		return 0;
+	if (s->state == TXN_COMMITTING) {
+		snprintf(why->text, sizeof(why->text), "the transaction is being committed");
+		return -EBUSY;
+	}
+	if (!by_other) {
+		txn_drop(all, s);
+		return 0;
+	}
+	snprintf(s->why, sizeof(s->why), "process %d of user %u has aborted it", c->tgid, c->uid);
+	end_by(all, s, -EINVAL);
+	return 0;
+}
+
+void transactions_backend(struct backend *ret)
+{
+	ret->transaction_find = find;
+	ret->transaction_by_serial = by_serial;
+	ret->transaction_next = next;
+	ret->transaction_unref = txn_unref;
+	ret->transaction_create = create;
+	ret->transaction_delete = remove_id;
+	ret->transaction_sync = sync_ids;
+	ret->transaction_open = open_file;
+	ret->transaction_resume = resume_session;
+	ret->transaction_wait = wait_for_commit;
+	ret->transaction_end = end_session;
+	ret->transaction_check = txn_check;
+	ret->transaction_begin = begin;
+	ret->transaction_reserve = reserve;
+	ret->transaction_abort = abort_it;
+	ret->transaction_prepare = txn_prepare;
+	ret->transaction_commit = txn_commit;
+	ret->transaction_was_committed = txn_was_committed;
+	txn_kept_backend(ret);
+}
+
+/* ---- What happens by itself, begin and end ---- */
+
+static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
+{
+	int64_t keep_ms = all->b->options->config.transactional_id_expiration_ms;
+	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
+
+	/* Not at once: behind a start sessions go on whose ids have old records. */
+	for (uint32_t i = all->expiry_ms ? all->id_cnt : 0; i--;) {
+		struct txn_id *id = all->ids[i];
+		bool is_used = id->session || id->commit_cnt;
+		int64_t used_ms = is_used ? now_ms : id->be.changed_ms;
+		int64_t left_ms = clock_add(used_ms, keep_ms) - now_ms;
+
+		/* A start goes by the record. */
+		if ((left_ms <= 0 || used_ms - id->kept_ms > keep_ms / 8) &&
+		    txn_write_id(all, id, left_ms <= 0))
+			break;
+		if (left_ms > 0) {
+			wait_ms = MIN(wait_ms, left_ms);
+			continue;
+		}
+		LOG_AT(LOG_INFO, id->be.name, 0, "the transactional id expired");
+		take_out(all, id);
+	}
+	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
+}
+
+int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
+{
+	int64_t due_ms = INT64_MAX;
+
+	if (!all)
+		return due_ms;
+	if (all->id_cnt && mono_ms >= all->expiry_ms)
+		expire(all, now_ms, mono_ms);
+	if (all->id_cnt)
+		due_ms = all->expiry_ms;
+	LIST_FOREACH_SAFE(pos, tmp, &all->open) {
+		struct txn_session *s = LIST_ENTRY(pos, struct txn_session, link);
+
+		if (mono_ms < s->deadline_ms) {
+			due_ms = MIN(due_ms, s->deadline_ms);
+			continue;
+		}
+		snprintf(s->why, sizeof(s->why), "it was open for longer than its timeout.ms, %lld",
+			 (long long)s->timeout_ms);
+		end_by(all, s, -ETIMEDOUT);
+	}
+	if (all->b->cluster)
+		return MIN(due_ms, txn_due(all, mono_ms));
+	txn_remove_done(all, mono_ms);
+	LIST_FOREACH(pos, &all->intents)
+		due_ms = MIN(due_ms, LIST_ENTRY(pos, struct txn_intent, link)->due_ms);
+	return due_ms;
+}
+
+int transactions_open(struct broker *b, struct transactions **ret, char *sentence)
+{
+	struct transactions *all = calloc(1, sizeof(*all));
+	int r;
+
+	if (!all)
+		return -ENOMEM;
+	all->b = b;
+	list_init(&all->open);
+	list_init(&all->intents);
+	list_init(&all->keeps);
+	buf_init(&all->waiting);
+	buf_init(&all->scratch);
+	all->is_away = b->cluster;
+	r = b->cluster ? 0 : txn_load(all, sentence);
+	if (r)
+		transactions_free(all);
+	else
+		*ret = all;
+	return r;
+}
+
+void txn_clear(struct transactions *all)
+{
+	all->expiry_ms = 0;
+	while (all->id_cnt) {
+		struct txn_id *id = all->ids[all->id_cnt - 1];
+
+		if (id->session)
+			txn_end(all, id->session);
+		take_out(all, id);
+	}
+}
+
+void transactions_free(struct transactions *all)
+{
+	if (!all)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
+		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
+	LIST_FOREACH_SAFE(pos, tmp, &all->keeps)
+		free(LIST_ENTRY(pos, struct txn_keep, link));
+	txn_clear(all);
+	serials_fini(&all->serials);
+	buf_fini(&all->waiting);
+	buf_fini(&all->scratch);
+	free(all->slots);
+	free(all->ids);
+	free(all);
+}

@@ -1,0 +1,321 @@
+/*
+ * What open transactions keep, and what is told of them.
+ */
+#include "daemon/transactions/transactions_impl.h"
+
+#include "record/json_text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* An intent goes to other brokers in one message. */
+#define SHARED_BYTES_MAX (32U * 1024U * 1024U)
+
+/* The last batch for that partition, or NULL. */
+static struct txn_part *last_for(const struct txn_session *s, const struct be_partition *p)
+{
+	for (struct list *pos = s->parts.prev; pos != &s->parts; pos = pos->prev) {
+		struct txn_part *part = LIST_ENTRY(pos, struct txn_part, link);
+
+		if (part->part == p)
+			return part;
+	}
+	return NULL;
+}
+
+/* That one, where more fits into it; else a new one. */
+static struct txn_part *part_for(struct txn_session *s, struct be_partition *p)
+{
+	struct txn_head h = { .kind = TXN_RECORDS, .partition = p->number };
+	struct txn_part *part, *last = last_for(s, p);
+
+	if (last && last->value.len < TXN_BATCH_BYTES)
+		return last;
+	part = calloc(1, sizeof(*part));
+	if (!part)
+		return NULL;
+	part->kind = TXN_RECORDS;
+	part->part = p;
+	part->topic = p->topic;
+	part->end = -1;
+	topic_ref(part->topic);
+	memcpy(h.id, p->topic->id, 16);
+	txn_head_put(&part->value, &h);
+	list_put(&s->parts, &part->link);
+	return part;
+}
+
+static int check_room(const struct transactions *all, const struct txn_session *s, size_t more,
+		      struct be_why *why)
+{
+	if (all->bytes + more > (uint64_t)all->b->options->config.transaction_bytes) {
+		snprintf(why->text, sizeof(why->text),
+			 "what waits to be committed is more than transaction.buffer.bytes, %lld",
+			 (long long)all->b->options->config.transaction_bytes);
+		return -ENOBUFS;
+	}
+	if (all->b->cluster && s->be.bytes + more > SHARED_BYTES_MAX) {
+		snprintf(why->text, sizeof(why->text),
+			 "a transaction in a cluster has at most %u bytes", SHARED_BYTES_MAX);
+		return -ENOBUFS;
+	}
+	return 0;
+}
+
+static int room(void *ctx, struct be_transaction *t, const struct record *recs, uint32_t cnt,
+		struct be_why *why)
+{
+	size_t more = 0;
+
+	for (uint32_t i = 0; i < cnt; i++)
+		more += txn_record_len(&recs[i]);
+	return check_room(transactions_of(ctx), txn_session_of(t), more, why);
+}
+
+/* It has so much more now; or too much, and then it is as before. */
+static int grown(struct transactions *all, struct txn_session *s, struct txn_part *part,
+		 struct buf *b, size_t old_len, struct be_why *why)
+{
+	size_t more = b->len - old_len;
+	int r = buf_err(b);
+
+	if (!r)
+		r = check_room(all, s, more, why);
+	if (r) {
+		b->len = old_len;
+		b->err = 0;
+		if (!part->cnt)
+			txn_part_free(all, part);
+		return r;
+	}
+	all->bytes += more;
+	s->be.bytes += more;
+	s->id->be.bytes = s->be.bytes;
+	return 0;
+}
+
+/* The first batch of a Kafka producer in its session. Correctness does not depend on the record: it
+ * only lets the producer learn of a lost session before it sends another transaction. */
+static int mark_sequenced(struct transactions *all, struct txn_session *s, struct be_why *why)
+{
+	if (s->has_lost_sequences) {
+		snprintf(why->text, sizeof(why->text),
+			 "the producer's sequence numbers were lost with the previous coordinator: "
+			 "start a new session");
+		txn_end(all, s);
+		return -ESTALE;
+	}
+	if (s->id->sequenced_session == s->be.session)
+		return 0;
+	s->id->sequenced_session = s->be.session;
+	/* A transaction is open, so the session's last one is not committed. */
+	s->id->done_session = 0;
+	return txn_write_id(all, s->id, false);
+}
+
+/* As txn_sequence_check(), whichever mount the batch came through. A Kafka producer starts each
+ * partition at 0. In other sessions, the first batch of each transaction sets the start. */
+static int check_sequence(struct transactions *all, struct txn_session *s,
+			  const struct txn_batch *b, struct txn_sequence **ret, struct be_why *why)
+{
+	bool is_kafka = txn_is_kafka(s->id, s->be.session) || b->producer == (int64_t)s->be.session;
+	int r = is_kafka ? mark_sequenced(all, s, why) : 0;
+
+	if (!r)
+		r = txn_sequences_get(&s->sequences, b, is_kafka ? 0 : b->sequence, ret);
+	if (r)
+		return r;
+	r = txn_sequence_check(*ret, b);
+	if (r == -ERANGE)
+		snprintf(
+			why->text, sizeof(why->text),
+			"the producer's next record for partition %u is number %u, and these begin "
+			"with %u",
+			b->partition, (*ret)->next, b->sequence);
+	return r;
+}
+
+static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
+		  const struct record *recs, const struct iovec *iov, int iov_cnt, uint32_t cnt,
+		  const struct be_numbered *n, struct be_why *why)
+{
+	struct txn_session *s = txn_session_of(t);
+	const struct txn_batch b = { .topic = p->topic->name,
+				     .topic_serial = p->topic->serial,
+				     .partition = p->number,
+				     .producer = n->producer,
+				     .sequence = n->sequence,
+				     .cnt = cnt };
+	struct txn_sequence *sequence = NULL;
+	struct txn_part *part;
+	size_t old_len;
+	int r = txn_check(ctx, t, why);
+
+	if (!r)
+		r = part_check(p, why);
+	if (!r && n->producer >= 0)
+		r = check_sequence(transactions_of(ctx), s, &b, &sequence, why);
+	if (r)
+		return r == -EALREADY ? 0 : r;
+	part = part_for(s, p);
+	if (!part)
+		return -ENOMEM;
+	old_len = part->value.len;
+	for (uint32_t i = 0; recs && i < cnt; i++)
+		txn_record_put(&part->value, &recs[i]);
+	txn_lines_put(&part->value, iov, iov_cnt);
+	r = grown(transactions_of(ctx), s, part, &part->value, old_len, why);
+	if (r)
+		return r;
+	part->cnt += cnt;
+	if (sequence)
+		txn_sequence_put(sequence, &b);
+	return 0;
+}
+
+static int append_records(void *ctx, struct be_transaction *t, struct be_partition *p,
+			  const struct record *recs, uint32_t cnt, const struct be_numbered *n,
+			  struct be_why *why)
+{
+	return append(ctx, t, p, recs, NULL, 0, cnt, n, why);
+}
+
+static int append_lines(void *ctx, struct be_transaction *t, struct be_partition *p,
+			const struct iovec *iov, int iov_cnt, uint32_t cnt, struct be_why *why)
+{
+	int r = p->topic->schema ? part_check_lines(p->topic, iov, iov_cnt, why) : 0;
+
+	return r ? r
+		 : append(ctx, t, p, NULL, iov, iov_cnt, cnt,
+			  &(struct be_numbered){ .producer = -1 }, why);
+}
+
+static struct txn_part *offsets_for(struct txn_session *s, struct be_group *g)
+{
+	struct txn_part *part;
+
+	LIST_FOREACH(pos, &s->parts) {
+		part = LIST_ENTRY(pos, struct txn_part, link);
+		if (part->group == g)
+			return part;
+	}
+	part = calloc(1, sizeof(*part));
+	if (!part)
+		return NULL;
+	part->kind = TXN_OFFSETS;
+	part->group = g;
+	part->end = -1;
+	group_ref(g);
+	list_put(&s->parts, &part->link);
+	return part;
+}
+
+static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, const char *text,
+		       size_t len, struct be_why *why)
+{
+	struct transactions *all = transactions_of(ctx);
+	struct txn_session *s = txn_session_of(t);
+	struct txn_part *part;
+	uint32_t cnt = 0;
+	size_t old_len;
+	int r = txn_check(ctx, t, why);
+
+	buf_reset(&all->scratch);
+	if (!r)
+		r = coordinator_check_offsets(all->b->groups, g, text, len, &all->scratch, &cnt,
+					      why);
+	r = txn_late(all, s, r);
+	if (r || !cnt)
+		return r;
+	part = offsets_for(s, g);
+	if (!part)
+		return -ENOMEM;
+	old_len = part->lines.len;
+	buf_put(&part->lines, text, len);
+	if (text[len - 1] != '\n')
+		buf_put_u8(&part->lines, '\n');
+	r = grown(all, s, part, &part->lines, old_len, why);
+	if (!r)
+		part->cnt += cnt;
+	return r;
+}
+
+/* ---- The text of `state` ---- */
+
+static void put_parts(const struct txn_session *s, struct buf *out)
+{
+	bool is_first = true;
+
+	buf_put_str(out, ",\"participants\":[");
+	LIST_FOREACH(pos, &s->parts) {
+		const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		buf_put_str(out, is_first ? "{" : ",{");
+		is_first = false;
+		if (p->topic) {
+			buf_printf(out, "\"topic\":\"%s\",\"partition\":%u,\"records\":%u}",
+				   p->topic->name, p->part->number, p->cnt);
+			continue;
+		}
+		buf_put_str(out, "\"group\":");
+		json_put_string(out, p->group->name, strlen(p->group->name));
+		buf_printf(out, ",\"offsets\":%u}", p->cnt);
+	}
+	buf_put_str(out, "]");
+}
+
+static int put_text(void *ctx, struct be_transaction *t, struct buf *out)
+{
+	static const char *const states[] = { "none", "open", "committing" };
+	const struct txn_session *s = t->session ? txn_session_of(t) : txn_id_of(t)->session;
+	const struct txn_id *id = t->session ? s->id : txn_id_of(t);
+	enum txn_state state = s ? s->state : TXN_NONE;
+
+	(void)ctx;
+	/* Its program was told that nobody knows, or is gone. */
+	if (state == TXN_NONE && id && id->commit_cnt)
+		state = TXN_COMMITTING;
+	buf_printf(out, "{\"id\":\"%.*s\"", (int)strcspn(t->name, "@"), t->name);
+	if (s)
+		buf_printf(out, ",\"session\":%llu,\"process\":%d",
+			   (unsigned long long)s->be.session, s->be.tgid);
+	buf_printf(out, ",\"state\":\"%s\"", states[state]);
+	if (id && id->committed && !id->commit_cnt)
+		buf_printf(out, ",\"committed\":%llu", (unsigned long long)id->committed);
+	if (s && s->state != TXN_NONE) {
+		buf_printf(out, ",\"start\":%lld,\"timeout\":%lld,\"bytes\":%llu",
+			   (long long)s->be.changed_ms, (long long)s->timeout_ms,
+			   (unsigned long long)s->be.bytes);
+		put_parts(s, out);
+	}
+	buf_put_str(out, "}\n");
+	return buf_err(out);
+}
+
+void txn_kept_backend(struct backend *ret)
+{
+	ret->transaction_room = room;
+	ret->transaction_append = append_records;
+	ret->transaction_append_lines = append_lines;
+	ret->transaction_offsets = put_offsets;
+	ret->transaction_text = put_text;
+}
+
+void transactions_metrics(const struct transactions *all, struct buf *out)
+{
+	uint64_t open = 0;
+
+	if (!all || !all->id_cnt)
+		return;
+	LIST_FOREACH(pos, &all->open)
+		open++;
+	metrics_number(out, "topicfs_transactions_open", "gauge", "",
+		       "Transactions that have begun.", open);
+	metrics_number(out, "topicfs_transaction_buffer_bytes", "gauge", "bytes",
+		       "What they keep until they are committed.", all->bytes);
+	metrics_number(out, "topicfs_transactions_committed", "counter", "",
+		       "Transactions that were committed.", all->commits);
+	metrics_number(out, "topicfs_transactions_dropped", "counter", "",
+		       "Transactions that were dropped, by whatever.", all->drops);
+}

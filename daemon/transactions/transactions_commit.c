@@ -1,0 +1,680 @@
+/*
+ * Commits: what may refuse one, its intent, and the appends from which there is no way back.
+ */
+#include "daemon/transactions/transactions_impl.h"
+
+#include "base/log.h"
+#include "daemon/producers/producers.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* How long an append that failed behind its intent is left alone. */
+#define RETRY_MS 100
+/* How often it is looked whether what was committed is on stable storage, and when that is asked
+ * for. */
+#define LOOK_MS 250
+#define SYNC_MS 1000
+
+int txn_home(struct transactions *all, struct be_partition **ret)
+{
+	struct be_topic *t =
+		broker_topic_find(all->b, all->b->cluster ? OFFSETS_TOPIC : PRODUCERS_TOPIC);
+	struct be_why why;
+
+	if (!t)
+		return -ENOENT;
+	*ret = t->parts[0];
+	/* Who owns them no more must write nothing. */
+	if (all->b->cluster && (all->is_away || !part_is_led(*ret)))
+		return -EHOSTUNREACH;
+	return part_open_now(*ret, &why);
+}
+
+/* ---- What may refuse it ---- */
+
+static int prepare_part(struct transactions *all, struct txn_part *p, struct be_why *why)
+{
+	struct txn_head h = { .kind = TXN_OFFSETS };
+
+	if (p->kind == TXN_OFFSETS) {
+		memcpy(h.id, p->group->id, 16);
+		buf_reset(&p->value);
+		txn_head_put(&p->value, &h);
+		p->cnt = 0;
+		return coordinator_check_offsets(all->b->groups, p->group,
+						 (const char *)p->lines.data, p->lines.len,
+						 &p->value, &p->cnt, why);
+	}
+	if (!p->topic->deleted && all->b->cluster) {
+		/* Its end is to be known, as of whenever. */
+		int r = part_has_ends(p->part) ? 0 : part_open(p->part, why);
+
+		return r ? r : part_check(p->part, why);
+	}
+	if (!p->topic->deleted)
+		return part_check(p->part, why);
+	snprintf(why->text, sizeof(why->text), "the topic %s was deleted", p->topic->name);
+	return -ESTALE;
+}
+
+/* It is written twice, and once the intent is there it cannot be refused any more. Offsets alone
+ * have the reserve, as all that the broker writes for itself. */
+static int check_room(struct transactions *all, const struct txn_session *s, struct be_why *why)
+{
+	int r = store_check_room(all->b->store, 2 * s->be.bytes);
+
+	if (r)
+		snprintf(why->text, sizeof(why->text),
+			 "there is no room on the disk to commit %llu bytes, which takes twice as "
+			 "many",
+			 (unsigned long long)s->be.bytes);
+	return r;
+}
+
+int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, struct be_why *why)
+{
+	struct transactions *all = transactions_of(ctx);
+	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
+	struct be_commit c = { .session = t->session, .turn = t->turn };
+	const struct txn_part *only = NULL;
+	bool has_records = false;
+	int r = txn_check(ctx, t, why);
+
+	if (r)
+		return r;
+	LIST_FOREACH(pos, &s->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		r = txn_late(all, s, prepare_part(all, p, why));
+		if (r)
+			return r;
+		has_records |= p->kind == TXN_RECORDS;
+		only = p;
+	}
+	if (only) {
+		r = disk_random(all->b->disk, &c.number, sizeof(c.number));
+		/* The index of each part is added to it, and the sum has to stay in the range. */
+		c.number = (c.number & PRODUCER_ID_INTERNAL_MASK >> 1) | 1;
+	}
+	if (only && only->kind == TXN_RECORDS && only->link.prev == &s->parts &&
+	    !txn_persists_outcome(all, s->id, t->session)) {
+		c.topic = only->topic->serial;
+		c.partition = only->part->number;
+		c.from = part_view(only->part)->end;
+	} else if (!r && has_records) {
+		r = check_room(all, s, why);
+	}
+	if (!r)
+		*ret = c;
+	return r;
+}
+
+/* ---- Appending ---- */
+
+int txn_records(struct cursor *entries, uint32_t cnt, struct record **ret)
+{
+	struct record *recs = calloc(cnt, sizeof(*recs));
+	int r = recs ? 0 : -ENOMEM;
+
+	for (uint32_t i = 0; !r && i < cnt; i++)
+		r = txn_record_get(entries, &recs[i]);
+	*ret = recs;
+	return r;
+}
+
+static int append_records(struct txn_part *p, const struct txn_head *h, struct cursor *entries)
+{
+	struct be_partition *part = p->part;
+	struct part_appended done;
+	struct record *recs;
+	uint64_t bytes = 0;
+	int r = txn_records(entries, h->cnt, &recs);
+
+	for (uint32_t i = 0; !r && i < h->cnt; i++)
+		bytes += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
+	if (!r) {
+		part->log->producer = (struct plog_producer){ .id = h->number,
+							      .base_sequence = (int32_t)p->idx,
+							      .epoch = -1 };
+		r = part_append_own(part, recs, h->cnt, &done);
+		part->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
+	}
+	free(recs);
+	if (r)
+		return r;
+	part->records_in += h->cnt;
+	part->bytes_in += bytes;
+	p->end = done.offset + h->cnt;
+	return 0;
+}
+
+/* What is gone needs nothing. */
+int txn_append_part(struct transactions *all, struct txn_part *p)
+{
+	struct cursor entries;
+	struct txn_head h;
+	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
+
+	if (r)
+		return r;
+	if (p->kind == TXN_RECORDS) {
+		if (p->topic && !p->topic->deleted)
+			return append_records(p, &h, &entries);
+		p->end = 0;
+		return 0;
+	}
+	r = coordinator_put_offsets(
+		all->b->groups, h.id, &entries, h.cnt, p->group ? INT64_MAX : h.from,
+		&(struct plog_producer){
+			.id = h.number, .base_sequence = (int32_t)p->idx, .epoch = -1 },
+		&p->part);
+	if (r)
+		return r;
+	p->end = p->part ? part_written(p->part) : 0;
+	if (p->group)
+		coordinator_hold_offsets(all->b->groups, p->group, false);
+	return 0;
+}
+
+static bool is_in(const struct batch *b, int64_t number, uint32_t idx)
+{
+	return b && b->head.producer_id == number && b->head.base_sequence == (int32_t)idx;
+}
+
+int txn_look(struct be_partition *p, int64_t from, int64_t number, uint32_t idx, bool *ret)
+{
+	int64_t off = from;
+	/* Whatever came there was deleted since. */
+	bool found = part_view(p)->start > from;
+
+	while (!found && off < part_view(p)->end) {
+		const struct batch *b;
+		int r = part_next_batch(p, &off, &b);
+
+		if (r == -ENODATA)
+			break;
+		if (r)
+			return r;
+		found = is_in(b, number, idx);
+	}
+	*ret = found;
+	return 0;
+}
+
+bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c)
+{
+	const struct txn_id *id = CONTAINER_OF(t, struct txn_session, be)->id;
+	struct be_topic *topic = c->topic ? broker_topic_by_serial(ctx, c->topic) : NULL;
+	struct broker *b = ctx;
+	struct be_why why;
+	bool found = false, was;
+
+	if (!c->number || (id && id->done_session == c->session && id->done_turn == c->turn))
+		return true;
+	if (!topic || c->partition >= topic->part_cnt)
+		return false;
+	was = part_may_block(b->parts, true);
+	if (part_open_now(topic->parts[c->partition], &why) ||
+	    txn_look(topic->parts[c->partition], c->from, c->number, 1, &found))
+		found = false;
+	part_may_block(b->parts, was);
+	return found;
+}
+
+/* ---- Intents ---- */
+
+int txn_take_slot(struct transactions *all, uint32_t slot)
+{
+	uint32_t word = slot / 64;
+
+	if (word >= all->slot_words) {
+		uint32_t cnt = MAX(word + 1, all->slot_words * 2);
+		uint64_t *v = realloc(all->slots, cnt * sizeof(*v));
+
+		if (!v)
+			return -ENOMEM;
+		memset(v + all->slot_words, 0, (cnt - all->slot_words) * sizeof(*v));
+		all->slots = v;
+		all->slot_words = cnt;
+	}
+	all->slots[word] |= 1ULL << slot % 64;
+	return 0;
+}
+
+static uint32_t free_slot(const struct transactions *all)
+{
+	for (uint32_t i = 0; i < all->slot_words; i++)
+		if (~all->slots[i])
+			return i * 64 + (uint32_t)__builtin_ctzll(~all->slots[i]);
+	return all->slot_words * 64;
+}
+
+void txn_intent_free(struct transactions *all, struct txn_intent *i)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &i->parts)
+		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
+	if (i->slot / 64 < all->slot_words)
+		all->slots[i->slot / 64] &= ~(1ULL << i->slot % 64);
+	if (i->session)
+		txn_unref(all->b, &i->session->be);
+	list_remove(&i->link);
+	free(i);
+}
+
+/* One batch: the head, and each part; or nulls in their place. */
+struct intent_batch {
+	struct record *recs;
+	uint8_t (*keys)[TXN_KEY_MAX];
+	uint32_t cnt;
+	bool is_shared; /* with the groups' records */
+};
+
+static int batch_init(const struct transactions *all, struct intent_batch *b, uint32_t cnt)
+{
+	*b = (struct intent_batch){ .is_shared = all->b->cluster,
+				    .recs = calloc(cnt, sizeof(*b->recs)),
+				    .keys = calloc(cnt, sizeof(*b->keys)) };
+	return b->recs && b->keys ? 0 : -ENOMEM;
+}
+
+static void batch_put(struct intent_batch *b, const struct txn_intent *i, uint32_t idx,
+		      const struct buf *value)
+{
+	const struct txn_key k = { .type = TXN_KEY_PART, .slot = i->slot, .idx = idx };
+	uint8_t *key = b->keys[b->cnt];
+	size_t key_len = txn_key_encode(&k, key);
+
+	if (b->is_shared)
+		key[1] |= GROUP_KEY_OTHER;
+	b->recs[b->cnt++] =
+		(struct record){ .key = key,
+				 .key_len = (uint32_t)key_len,
+				 .value = value ? value->data : NULL,
+				 .value_len = value ? (uint32_t)value->len : RECORD_NULL,
+				 .timestamp_ms = RECORD_NO_TIMESTAMP,
+				 .offset = -1 };
+}
+
+/* Appends what was put. */
+static int batch_end(struct transactions *all, struct intent_batch *b, int r)
+{
+	struct part_appended done;
+	struct be_partition *home;
+
+	if (!r)
+		r = txn_home(all, &home);
+	if (!r && b->cnt)
+		r = part_append_own(home, b->recs, b->cnt, &done);
+	free(b->recs);
+	free(b->keys);
+	return r;
+}
+
+static int write_intent(struct transactions *all, const struct txn_intent *i)
+{
+	const struct txn_session *s = i->session;
+	struct intent_batch b;
+	int r = batch_init(all, &b, i->part_cnt + 1);
+
+	buf_reset(&all->scratch);
+	buf_put_u8(&all->scratch, 1);
+	buf_put_le64(&all->scratch, s->be.session);
+	buf_put_le64(&all->scratch, s->be.turn);
+	buf_put_str(&all->scratch, s->id->be.name);
+	if (!r)
+		r = buf_err(&all->scratch);
+	if (!r)
+		batch_put(&b, i, 0, &all->scratch);
+	LIST_FOREACH(pos, &i->parts) {
+		const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		if (!r)
+			batch_put(&b, i, p->idx, &p->value);
+	}
+	return batch_end(all, &b, r);
+}
+
+/* Once the intent is removed, only the id's record tells what was committed last. */
+static int write_outcome(struct transactions *all, const struct txn_intent *i)
+{
+	struct txn_id *id = txn_find(all, i->name);
+
+	if (!id || !txn_persists_outcome(all, id, id->done_session))
+		return 0;
+	return txn_write_id(all, id, false);
+}
+
+/* Removes those parts that are on stable storage, or were never appended; and all of it behind the
+ * last one. */
+static int remove_parts(struct transactions *all, struct txn_intent *i,
+			bool (*is_over)(struct txn_part *))
+{
+	struct intent_batch b;
+	uint32_t left = 0;
+	int r = batch_init(all, &b, i->part_cnt + 1);
+
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		if (!r && !p->is_removed && is_over(p))
+			batch_put(&b, i, p->idx, NULL);
+		left += !p->is_removed && !is_over(p);
+	}
+	if (!r && !left) {
+		r = write_outcome(all, i);
+		batch_put(&b, i, 0, NULL);
+	}
+	r = batch_end(all, &b, r);
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		p->is_removed |= !r && is_over(p);
+	}
+	return r ? r : left ? -EBUSY : 0;
+}
+
+static bool is_stable(struct txn_part *p)
+{
+	if (p->end < 0)
+		return false;
+	return !p->part || (p->topic && p->topic->deleted) || !p->part->log ||
+	       p->end <= p->part->log->synced.next_offset;
+}
+
+static bool is_any(struct txn_part *p)
+{
+	(void)p;
+	return true;
+}
+
+int txn_remove_all(struct transactions *all, struct txn_intent *i)
+{
+	return remove_parts(all, i, is_any);
+}
+
+const struct be_why txn_unknown = { .text = "the other brokers have not taken it within "
+					    "request.timeout.ms: whether it counts is not "
+					    "known" };
+
+void txn_answer(struct transactions *all, struct txn_intent *i, int err)
+{
+	struct txn_session *s = i->session;
+	uint64_t token = i->token;
+
+	i->session = NULL;
+	i->token = 0;
+	txn_drop(all, s);
+	txn_unref(all->b, &s->be);
+	if (token && all->b->fs)
+		fs_on_done(all->b->fs, token, err, &txn_unknown);
+	txn_wake(all);
+}
+
+void txn_tell_id(struct txn_intent *i)
+{
+	if (!i->id)
+		return;
+	i->id->commit_cnt--;
+	i->id->committed = i->id->done_session;
+	i->id = NULL;
+}
+
+void txn_answer_late(struct transactions *all, struct txn_intent *i)
+{
+	int64_t waited_ms = all->b->mono_us / 1000 - i->since_ms;
+
+	if (!i->id || waited_ms < all->b->options->config.request_timeout_ms)
+		return;
+	if (i->is_kept)
+		txn_tell_id(i);
+	if (i->session)
+		txn_answer(all, i, i->is_kept ? 0 : -ETIMEDOUT);
+	else if (i->is_kept)
+		txn_wake(all);
+}
+
+void txn_done(struct transactions *all, struct txn_intent *i)
+{
+	const struct txn_session *s = i->session;
+
+	i->done_ms = all->b->mono_us / 1000;
+	i->due_ms = i->done_ms + LOOK_MS;
+	LIST_FOREACH(pos, &i->parts)
+		buf_fini(&LIST_ENTRY(pos, struct txn_part, link)->value);
+	txn_tell_id(i);
+	if (!s) {
+		txn_wake(all);
+		return;
+	}
+	txn_answer(all, i, 0);
+}
+
+void txn_finish(struct transactions *all, struct txn_intent *i)
+{
+	i->is_kept = true;
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+		int r = p->end < 0 ? txn_append_part(all, p) : 0;
+
+		if (!r)
+			continue;
+		if (!i->is_late)
+			LOG_AT(LOG_WARN, i->session ? i->session->be.name : "a transaction", r,
+			       "is committed, and what is missing in %s is tried again",
+			       p->topic ? p->topic->name : "the offsets of a group");
+		i->is_late = true;
+		i->due_ms = all->b->mono_us / 1000 + RETRY_MS;
+		txn_answer_late(all, i);
+		return;
+	}
+	txn_done(all, i);
+}
+
+void transactions_on_synced(struct transactions *all, uint64_t token)
+{
+	struct txn_intent *i =
+		(struct txn_intent *)(uintptr_t)(token & ~(uint64_t)TRANSACTIONS_TOKEN);
+
+	if (i)
+		txn_finish(all, i);
+	else if (all)
+		txn_wake(all);
+}
+
+/* The transaction is as it was. */
+static int give_back(struct transactions *all, struct txn_intent *i, int r)
+{
+	struct txn_session *s = i->session;
+
+	LIST_FOREACH_SAFE(pos, tmp, &i->parts) {
+		LIST_ENTRY(pos, struct txn_part, link)->is_removed = false;
+		list_remove(pos);
+		list_put(&s->parts, pos);
+	}
+	txn_intent_free(all, i);
+	return r;
+}
+
+static struct txn_intent *intent_new(struct transactions *all, struct txn_session *s,
+				     const struct be_commit *c, uint64_t token)
+{
+	struct txn_intent *i = calloc(1, sizeof(*i));
+
+	if (!i)
+		return NULL;
+	list_init(&i->link);
+	list_init(&i->parts);
+	i->slot = free_slot(all);
+	if (txn_take_slot(all, i->slot)) {
+		free(i);
+		return NULL;
+	}
+	snprintf(i->name, sizeof(i->name), "%.*s", TOPIC_NAME_MAX, s->id->be.name);
+	i->number = c->number;
+	i->token = token;
+	i->due_ms = INT64_MAX;
+	i->id = s->id;
+	i->session = s;
+	i->since_ms = all->b->mono_us / 1000;
+	s->be.refs++;
+	LIST_FOREACH_SAFE(pos, tmp, &s->parts) {
+		list_remove(pos);
+		list_put(&i->parts, pos);
+		i->part_cnt++;
+	}
+	return i;
+}
+
+static int begin_intent(struct transactions *all, struct txn_session *s, const struct be_commit *c,
+			uint64_t token)
+{
+	struct txn_intent *i = intent_new(all, s, c, token);
+	struct be_partition *home;
+	int r = i ? write_intent(all, i) : -ENOMEM;
+
+	if (r)
+		return i ? give_back(all, i, r) : r;
+	r = txn_home(all, &home);
+	if (!r && all->b->cluster) {
+		i->end = part_written(home);
+		i->due_ms = 0;
+		r = -EINPROGRESS;
+	} else if (!r) {
+		r = store_fsync(all->b->store, home->log, all->b->now_ms,
+				(uint64_t)(uintptr_t)i | TRANSACTIONS_TOKEN);
+	}
+	if (r && r != -EINPROGRESS) {
+		if (remove_parts(all, i, is_any))
+			LOG_AT(LOG_WARN, s->be.name, r,
+			       "what could not be committed is, at the next start");
+		return give_back(all, i, r);
+	}
+	list_put(&all->intents, &i->link);
+	s->id->done_session = s->be.session;
+	s->id->done_turn = s->be.turn;
+	s->state = TXN_COMMITTING;
+	list_remove(&s->link);
+	s->id->commit_cnt++;
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		p->intent = i;
+		if (p->group)
+			coordinator_hold_offsets(all->b->groups, p->group, true);
+	}
+	if (!r)
+		txn_finish(all, i);
+	return -EINPROGRESS;
+}
+
+static int set_heads(struct transactions *all, struct txn_session *s, const struct be_commit *c)
+{
+	uint32_t idx = 0;
+
+	LIST_FOREACH(pos, &s->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+		struct txn_head h;
+		struct cursor cur;
+		int r = 0;
+
+		p->idx = ++idx;
+		/* Its count is filled in here. */
+		h = (struct txn_head){ .kind = p->kind, .number = c->number, .cnt = p->cnt };
+		if (p->kind == TXN_RECORDS) {
+			memcpy(h.id, p->topic->id, 16);
+			h.partition = p->part->number;
+			h.from = part_view(p->part)->end;
+		} else {
+			memcpy(h.id, p->group->id, 16);
+			r = coordinator_offsets_end(all->b->groups, p->group, &h.from);
+		}
+		if (r)
+			return r;
+		txn_head_set(&p->value, &h);
+		ASSERT(!txn_head_decode(p->value.data, p->value.len, &h, &cur));
+	}
+	return 0;
+}
+
+int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c, uint64_t token,
+	       struct be_why *why)
+{
+	struct transactions *all = transactions_of(ctx);
+	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
+	int r = c->number ? set_heads(all, s, c) : 0;
+
+	if (!r && c->number && !c->topic)
+		r = begin_intent(all, s, c, token);
+	else if (!r && c->number)
+		r = txn_append_part(all, LIST_ENTRY(s->parts.next, struct txn_part, link));
+	if (!r) {
+		s->state = TXN_COMMITTING;
+		s->id->committed = t->session;
+		txn_drop(all, s);
+		return 0;
+	}
+	if (r != -EINPROGRESS)
+		snprintf(why->text, sizeof(why->text), "the transaction cannot be committed: %s",
+			 log_errno_name(r));
+	return r;
+}
+
+/* ---- Afterwards ---- */
+
+void transactions_step(struct transactions *all)
+{
+	if (!all || all->b->cluster || list_is_empty(&all->intents) ||
+	    !store_is_raising(all->b->store))
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		if (!remove_parts(all, i, is_stable))
+			txn_intent_free(all, i);
+	}
+}
+
+/* Nobody else may ask for that for long. */
+static void sync_parts(struct transactions *all, struct txn_intent *i)
+{
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+		int r = is_stable(p) ? 0
+				     : store_fsync(all->b->store, p->part->log, all->b->now_ms,
+						   TRANSACTIONS_TOKEN);
+
+		if (r && r != -EINPROGRESS)
+			LOG_AT(LOG_WARN, "transactions", r, "what was committed is not synced yet");
+	}
+}
+
+static bool all_stable(const struct txn_intent *i)
+{
+	LIST_FOREACH(pos, &i->parts)
+		if (!is_stable(LIST_ENTRY(pos, struct txn_part, link)))
+			return false;
+	return true;
+}
+
+void txn_remove_done(struct transactions *all, int64_t mono_ms)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		if (mono_ms < i->due_ms)
+			continue;
+		if (!i->done_ms) {
+			txn_finish(all, i);
+			continue;
+		}
+		if (all_stable(i) && !remove_parts(all, i, is_stable)) {
+			txn_intent_free(all, i);
+			continue;
+		}
+		if (mono_ms - i->done_ms >= SYNC_MS)
+			sync_parts(all, i);
+		i->due_ms = mono_ms + LOOK_MS;
+	}
+}

@@ -1,0 +1,357 @@
+/*
+ * Transactional ids and intents in __transaction_state: the records of ids, and what a start does
+ * with all that it finds there.
+ */
+#include "daemon/transactions/transactions_impl.h"
+
+#include "base/log.h"
+#include "daemon/producers/producers.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define RECORD_VERSION 1
+
+/* ---- Ids ---- */
+
+int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end)
+{
+	struct txn_key k = { .type = TXN_KEY_ID };
+	struct part_appended done;
+	struct be_partition *home;
+	uint8_t key[TXN_KEY_MAX];
+	struct record rec = { .key = key,
+			      .value_len = RECORD_NULL,
+			      .timestamp_ms = RECORD_NO_TIMESTAMP,
+			      .offset = -1 };
+	int r = txn_home(all, &home);
+
+	if (r)
+		return r;
+	memcpy(k.name, id->be.name, strlen(id->be.name) + 1);
+	rec.key_len = (uint32_t)txn_key_encode(&k, key);
+	if (all->b->cluster)
+		key[1] |= GROUP_KEY_OTHER;
+	if (!is_end) {
+		struct buf *b = &all->scratch;
+
+		buf_reset(b);
+		buf_put_u8(b, RECORD_VERSION);
+		buf_put_le64(b, id->be.serial);
+		buf_put_le64(b, all->serials.last);
+		buf_put_le64(b, id->session_cnt);
+		buf_put_le32(b, id->be.uid);
+		buf_put_le32(b, id->be.gid);
+		buf_put_le32(b, id->be.mode);
+		buf_put_le64(b, (uint64_t)id->created_ms);
+		buf_put_le64(b, id->done_session);
+		buf_put_le64(b, id->done_turn);
+		buf_put_le64(b, id->sequenced_session);
+		r = buf_err(b);
+		rec.value = b->data;
+		rec.value_len = (uint32_t)b->len;
+	}
+	if (!r)
+		r = part_append_own(home, &rec, 1, &done);
+	if (!r)
+		id->kept_ms = all->b->now_ms;
+	return r;
+}
+
+/* An id that is gone stays until all is read: its sessions are none, and no file is open. */
+static int load_id(struct transactions *all, const char *name, const struct record *rec)
+{
+	struct txn_id *id = txn_find(all, name);
+	struct cursor c;
+	uint64_t last;
+
+	if (rec->value_len == RECORD_NULL) {
+		if (id)
+			id->be.deleted = true;
+		return 0;
+	}
+	cur_init(&c, rec->value, rec->value_len);
+	if (cur_get_u8(&c) != RECORD_VERSION)
+		return c.err ? c.err : -EPROTONOSUPPORT;
+	if (!id)
+		id = txn_add(all, name);
+	if (!id)
+		return -ENOMEM;
+	id->be.deleted = false;
+	id->be.serial = cur_get_le64(&c);
+	last = cur_get_le64(&c);
+	all->serials.last = MAX(all->serials.last, last);
+	id->session_cnt = id->be.current = cur_get_le64(&c);
+	id->be.uid = cur_get_le32(&c);
+	id->be.gid = cur_get_le32(&c);
+	id->be.mode = cur_get_le32(&c);
+	id->created_ms = (int64_t)cur_get_le64(&c);
+	id->be.changed_ms = id->kept_ms = rec->timestamp_ms;
+	if (cur_left(&c)) {
+		id->done_session = cur_get_le64(&c);
+		id->done_turn = cur_get_le64(&c);
+	}
+	id->sequenced_session = cur_left(&c) ? cur_get_le64(&c) : 0;
+	return c.err;
+}
+
+static int by_serial(const void *a, const void *b)
+{
+	const struct txn_id *const *x = a, *const *y = b;
+
+	return (*x)->be.serial < (*y)->be.serial ? -1 : (*x)->be.serial > (*y)->be.serial;
+}
+
+/* The kernel knows them by the numbers that they had. */
+static int number_ids(struct transactions *all)
+{
+	struct txn_id **v = calloc(all->id_cnt + 1, sizeof(struct txn_id *));
+	uint64_t last = all->serials.last;
+	uint32_t cnt = 0;
+
+	if (!v)
+		return -ENOMEM;
+	for (uint32_t i = 0; i < all->id_cnt; i++) {
+		struct txn_id *id = all->ids[i];
+
+		if (id->be.deleted) {
+			free(id);
+			continue;
+		}
+		all->ids[cnt] = v[cnt] = id;
+		cnt++;
+	}
+	all->id_cnt = cnt;
+	qsort(v, cnt, sizeof(struct txn_id *), by_serial);
+	for (uint32_t i = 0; i < cnt; i++) {
+		all->serials.last = v[i]->be.serial - 1;
+		v[i]->be.serial = serials_add(&all->serials, &v[i]->be);
+	}
+	all->serials.last = MAX(all->serials.last, last);
+	free(v);
+	return 0;
+}
+
+/* ---- Intents ---- */
+
+static struct txn_intent *find_intent(const struct transactions *all, uint32_t slot)
+{
+	LIST_FOREACH(pos, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		if (i->slot == slot)
+			return i;
+	}
+	return NULL;
+}
+
+static int load_head(struct transactions *all, uint32_t slot, const struct record *rec)
+{
+	struct txn_intent *i = find_intent(all, slot);
+	uint64_t session, turn;
+	struct txn_id *id;
+	struct cursor c;
+	size_t len;
+
+	if (i)
+		txn_intent_free(all, i);
+	if (rec->value_len == RECORD_NULL)
+		return 0;
+	cur_init(&c, rec->value, rec->value_len);
+	if (cur_get_u8(&c) != RECORD_VERSION)
+		return c.err ? c.err : -EPROTONOSUPPORT;
+	session = cur_get_le64(&c);
+	turn = cur_get_le64(&c);
+	len = cur_left(&c);
+	if (c.err || len > TOPIC_NAME_MAX)
+		return -EBADMSG;
+	i = calloc(1, sizeof(*i));
+	if (!i || txn_take_slot(all, slot)) {
+		free(i);
+		return -ENOMEM;
+	}
+	i->slot = slot;
+	memcpy(i->name, cur_get(&c, len), len);
+	id = txn_find(all, i->name);
+	list_init(&i->parts);
+	list_put(&all->intents, &i->link);
+	if (id) {
+		id->done_session = session;
+		id->done_turn = turn;
+	}
+	return 0;
+}
+
+static int load_part(struct transactions *all, const struct txn_key *k, const struct record *rec)
+{
+	struct txn_intent *i = find_intent(all, k->slot);
+	struct txn_part *p;
+
+	if (!i)
+		return 0;
+	if (rec->value_len == RECORD_NULL) {
+		LIST_FOREACH_SAFE(pos, tmp, &i->parts) {
+			p = LIST_ENTRY(pos, struct txn_part, link);
+			if (p->idx == k->idx)
+				txn_part_free(all, p);
+		}
+		return 0;
+	}
+	p = calloc(1, sizeof(*p));
+	if (!p)
+		return -ENOMEM;
+	p->idx = k->idx;
+	p->end = -1;
+	buf_put(&p->value, rec->value, rec->value_len);
+	list_put(&i->parts, &p->link);
+	i->part_cnt = MAX(i->part_cnt, k->idx);
+	return buf_err(&p->value);
+}
+
+static int load_record(struct transactions *all, const struct record *rec)
+{
+	uint8_t key[TXN_KEY_MAX];
+	struct txn_key k;
+	int r;
+
+	if (rec->key_len < 2 || rec->key_len > sizeof(key) ||
+	    group_key_is_other(rec->key, rec->key_len) != !!all->b->cluster)
+		return 0;
+	memcpy(key, rec->key, rec->key_len);
+	key[1] &= (uint8_t)~GROUP_KEY_OTHER;
+	r = txn_key_decode(key, rec->key_len, &k);
+	if (r)
+		return r == -ENOENT ? 0 : r;
+	if (k.type == TXN_KEY_ID)
+		return load_id(all, k.name, rec);
+	return k.idx ? load_part(all, &k, rec) : load_head(all, k.slot, rec);
+}
+
+/* What cannot be read has been told by producers_open(). */
+static int load_all(struct transactions *all, struct be_partition *home)
+{
+	int64_t off = part_view(home)->start, from, next;
+	int r = 0;
+
+	while (!r && off < part_view(home)->end) {
+		const struct batch *b;
+
+		r = part_batch(home, off, &b);
+		if (r == -ENODATA)
+			return 0;
+		if (r == -EIO) {
+			r = part_pass_damage(home, off, &from, &next, &b);
+			off = next;
+			continue;
+		}
+		for (uint32_t i = 0; !r && i < b->head.cnt; i++) {
+			if (b->recs[i].offset >= off)
+				r = load_record(all, &b->recs[i]);
+		}
+		if (!r)
+			off = b->head.base_offset + b->head.cnt;
+	}
+	return r;
+}
+
+/* Which log a part goes to; NULL: it is gone. */
+static int find_log(struct transactions *all, struct txn_part *p, struct txn_head *ret)
+{
+	struct cursor entries;
+	struct be_why why;
+	int r = txn_head_decode(p->value.data, p->value.len, ret, &entries);
+
+	if (r)
+		return r;
+	p->kind = ret->kind;
+	if (p->kind == TXN_OFFSETS)
+		return coordinator_offsets_log(all->b->groups, ret->id, &p->part);
+	p->topic = broker_topic_by_id(all->b, ret->id);
+	if (!p->topic)
+		return 0;
+	topic_ref(p->topic);
+	if (ret->partition >= p->topic->part_cnt)
+		return -EBADMSG;
+	p->part = p->topic->parts[ret->partition];
+	return part_open_now(p->part, &why);
+}
+
+/* Whatever the logs have of it already stays. */
+static int look_for_parts(struct transactions *all, struct txn_intent *i)
+{
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+		bool is_there = false;
+		struct txn_head h;
+		int r = find_log(all, p, &h);
+
+		if (!r && p->part)
+			r = txn_look(p->part, h.from, h.number, p->idx, &is_there);
+		if (r)
+			return r;
+		if (is_there || !p->part)
+			p->end = p->part ? part_view(p->part)->end : 0;
+	}
+	return 0;
+}
+
+/* In the order in which they were committed. */
+static int finish_all(struct transactions *all, struct be_partition *home)
+{
+	unsigned cnt = 0;
+	int r = list_is_empty(&all->intents) ? 0 : store_settle_log(all->b->store, home->log);
+
+	LIST_FOREACH(pos, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		if (!r)
+			r = look_for_parts(all, i);
+		if (r)
+			return r;
+		txn_finish(all, i);
+		if (!i->done_ms)
+			return -EIO;
+		cnt++;
+	}
+	if (cnt)
+		LOG_AT(LOG_INFO, "transactions", 0,
+		       "%u had been committed shortly before the stop: their logs have all of it",
+		       cnt);
+	return r;
+}
+
+int txn_read(struct transactions *all, struct be_partition *home)
+{
+	int r = load_all(all, home);
+
+	if (!r)
+		r = number_ids(all);
+	for (uint32_t i = 0; !r && i < all->id_cnt; i++) {
+		struct txn_id *id = all->ids[i];
+
+		if (txn_persists_outcome(all, id, id->done_session))
+			id->committed = id->done_session;
+	}
+	return r;
+}
+
+int txn_load(struct transactions *all, char *sentence)
+{
+	bool was = part_may_block(all->b->parts, true);
+	struct be_partition *home;
+	int r = txn_home(all, &home);
+
+	if (!r)
+		r = txn_read(all, home);
+	if (!r)
+		r = finish_all(all, home);
+	part_may_block(all->b->parts, was);
+	if (r == -ENOENT)
+		return 0;
+	if (r)
+		snprintf(sentence, SENTENCE_MAX,
+			 "what was committed in transactions cannot be brought up to date: %s",
+			 log_errno_name(r));
+	return r;
+}

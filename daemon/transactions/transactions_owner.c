@@ -1,0 +1,483 @@
+/*
+ * Transactions in a cluster: the broker that coordinates the groups owns them, since offsets are
+ * committed with them, and every mount hands requests below transactions/ on to it.
+ *
+ * An intent counts when all replicas in sync have it. From then on each part is appended by its own
+ * number, by this owner or by the next one, and the leader of its partition stores it once
+ * (replication/core/senders.h). The next owner finds out first what the logs have: a leader forgets
+ * numbers after a while. Offsets are the coordinator's own, and are committed before it tells any.
+ */
+#include "daemon/transactions/transactions_impl.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* How long an append that failed behind its intent is left alone. */
+#define RETRY_MS 100
+/* How often is looked whether what somebody waits for is there. */
+#define LOOK_MS 2
+/* The same of whether others have what was written. */
+#define COPIED_MS 20
+/* What the owner before has given, and may not have written down. */
+#define SERIALS_GIVEN 1024U
+
+/* ---- Waiting until others have it ---- */
+
+int txn_keep(struct transactions *all, uint64_t token)
+{
+	struct be_partition *home;
+	struct txn_keep *k;
+	int r = txn_home(all, &home);
+
+	if (r || part_is_copied(home, part_written(home)))
+		return r;
+	k = malloc(sizeof(*k));
+	if (!k)
+		return -ENOMEM;
+	*k = (struct txn_keep){ .end = part_written(home),
+				.since_ms = all->b->mono_us / 1000,
+				.token = token };
+	list_init(&k->link);
+	list_put(&all->keeps, &k->link);
+	return -EINPROGRESS;
+}
+
+/* home NULL: nobody will know. */
+static void tell_kept(struct transactions *all, const struct be_partition *home)
+{
+	int64_t late_ms = all->b->mono_us / 1000 - all->b->options->config.request_timeout_ms;
+	struct list told;
+
+	list_init(&told);
+	LIST_FOREACH_SAFE(pos, tmp, &all->keeps) {
+		struct txn_keep *k = LIST_ENTRY(pos, struct txn_keep, link);
+
+		k->is_there = home && part_is_copied(home, k->end);
+		if (home && !k->is_there && k->since_ms > late_ms)
+			continue;
+		list_remove(pos);
+		list_put(&told, pos);
+	}
+	LIST_FOREACH_SAFE(pos, tmp, &told) {
+		struct txn_keep *k = LIST_ENTRY(pos, struct txn_keep, link);
+
+		if (all->b->fs)
+			fs_on_done(all->b->fs, k->token,
+				   k->is_there ? 0
+				   : home      ? -ETIMEDOUT
+					       : -EHOSTUNREACH,
+				   &txn_unknown);
+		list_remove(pos);
+		free(k);
+	}
+}
+
+int txn_new_session(struct transactions *all, struct txn_id *id)
+{
+	struct be_partition *home;
+	int r = txn_home(all, &home);
+
+	if (!r && !id->new_end) {
+		id->session_cnt++;
+		id->be.changed_ms = all->b->now_ms;
+		r = txn_write_id(all, id, false);
+		id->new_end = r || !all->b->cluster ? 0 : part_written(home);
+		id->new_ms = all->b->mono_us / 1000;
+	}
+	if (r || !all->b->cluster)
+		return r;
+	/* The next owner is to know which session is the newest, whoever comes first there. */
+	r = part_is_copied(home, id->new_end) ? 0
+	    : all->b->mono_us / 1000 - id->new_ms < all->b->options->config.request_timeout_ms
+		    ? -EINPROGRESS
+		    : -EHOSTUNREACH;
+	if (r != -EINPROGRESS)
+		id->new_end = 0;
+	return r;
+}
+
+int txn_begin_anew(struct transactions *all, struct txn_id *id)
+{
+	uint64_t done = id->done_session;
+	struct be_partition *home;
+	int r;
+
+	id->committed = 0;
+	if (!txn_persists_outcome(all, id, id->session->be.session))
+		return 0;
+	r = txn_home(all, &home);
+	if (!r && done) {
+		id->done_session = 0;
+		r = txn_write_id(all, id, false);
+		if (r)
+			id->done_session = done;
+		else
+			id->begun_end = part_written(home);
+	}
+	if (r)
+		return r;
+	if (all->b->cluster)
+		return part_is_copied(home, id->begun_end) ? 0 : -EINPROGRESS;
+	if (id->begun_end <= home->log->synced.next_offset)
+		return 0;
+	return store_fsync(all->b->store, home->log, all->b->now_ms, TRANSACTIONS_TOKEN);
+}
+
+int txn_late(const struct transactions *all, struct txn_session *s, int r)
+{
+	int64_t now_ms = all->b->mono_us / 1000;
+	int64_t since_ms = s->late_ms ? s->late_ms : now_ms;
+
+	s->late_ms = 0;
+	if (r != -EALREADY)
+		return r;
+	if (now_ms - since_ms >= all->b->options->config.request_timeout_ms)
+		return -EINVAL;
+	s->late_ms = since_ms;
+	return -EINPROGRESS;
+}
+
+/* ---- Parts ---- */
+
+static int64_t sender_of(const struct txn_head *h, uint32_t idx)
+{
+	return (int64_t)(((uint64_t)h->number + idx) & INT64_MAX);
+}
+
+/* It is looked for before it is sent again: by then a new leader may have forgotten who sent it. */
+static void be_unsure(const struct transactions *all, struct txn_part *p)
+{
+	p->is_unsure = true;
+	p->since = parts_since(all->b->parts);
+}
+
+/* Whether it is there. -EAGAIN: that is not known here yet. */
+static int look(const struct transactions *all, struct txn_part *p)
+{
+	struct cursor entries;
+	bool is_there = false;
+	struct txn_head h;
+	struct be_why why;
+	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
+
+	if (!r)
+		r = part_open_since(p->part, p->since, &why);
+	if (r == -EHOSTUNREACH)
+		be_unsure(all, p);
+	if (!r && part_may_lack(p->part))
+		r = -EAGAIN;
+	if (!r)
+		r = txn_look(p->part, MAX(h.from, part_view(p->part)->start), sender_of(&h, p->idx),
+			     0, &is_there);
+	if (r)
+		return r;
+	p->is_unsure = false;
+	if (is_there)
+		p->end = 0;
+	return 0;
+}
+
+/* 0: all replicas in sync have it; -EINPROGRESS: that is told. */
+static int send_records(struct txn_part *p)
+{
+	struct part_appended done;
+	struct be_why why = { 0 };
+	struct record *recs = NULL;
+	struct cursor entries;
+	struct txn_head h;
+	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
+
+	if (!r)
+		r = txn_records(&entries, h.cnt, &recs);
+	if (!r)
+		r = part_open_to_append(p->part, &why);
+	if (!r) {
+		part_send_again(p->part, &(struct part_sent){ sender_of(&h, p->idx), 0 });
+		r = part_append(p->part, recs, h.cnt, &done, &why);
+	}
+	free(recs);
+	if (!r)
+		r = part_wait(p->part, PART_COMMITTED,
+			      (uint64_t)(uintptr_t)p | TRANSACTIONS_PART_TOKEN);
+	if (!r)
+		p->end = 0;
+	if (r == -EINPROGRESS) {
+		p->is_sent = true;
+		p->intent->pending++;
+	}
+	return r;
+}
+
+/* Batches of a transaction for one partition go one after the other, and behind those of which it
+ * was told before they are there: so they stay in order, whoever leads it. */
+static bool is_next(const struct transactions *all, const struct txn_intent *i,
+		    const struct txn_part *p)
+{
+	LIST_FOREACH(at, &all->intents) {
+		const struct txn_intent *before = LIST_ENTRY(at, struct txn_intent, link);
+
+		LIST_FOREACH(pos, &before->parts) {
+			const struct txn_part *other = LIST_ENTRY(pos, struct txn_part, link);
+
+			if (other == p)
+				return true;
+			if (other->part == p->part && other->end < 0 &&
+			    (before == i || !before->session))
+				return false;
+		}
+	}
+	return true;
+}
+
+static bool is_over(const struct txn_part *p)
+{
+	return p->end >= 0 &&
+	       (p->kind == TXN_RECORDS || !p->part || part_is_copied(p->part, p->end));
+}
+
+static int append(struct transactions *all, struct txn_part *p)
+{
+	if (p->kind == TXN_OFFSETS)
+		return txn_append_part(all, p);
+	if (p->topic->deleted) {
+		p->end = 0;
+		return 0;
+	}
+	return p->is_unsure ? look(all, p) : send_records(p);
+}
+
+void transactions_on_done(struct transactions *all, uint64_t token, int err)
+{
+	struct txn_part *p =
+		(struct txn_part *)(uintptr_t)(token & ~(uint64_t)TRANSACTIONS_PART_TOKEN);
+	struct txn_intent *i;
+
+	/* At the end nobody is left who waits. */
+	if (!all)
+		return;
+	i = p->intent;
+	p->is_sent = false;
+	i->pending--;
+	if (!err || err == -ESTALE) {
+		p->end = 0;
+	} else {
+		be_unsure(all, p);
+		i->due_ms = all->b->mono_us / 1000 + RETRY_MS;
+	}
+	if (i->is_gone && !i->pending)
+		txn_intent_free(all, i);
+}
+
+/* ---- Intents ---- */
+
+static void be_late(struct transactions *all, struct txn_intent *i, const struct txn_part *p,
+		    int err)
+{
+	i->due_ms = all->b->mono_us / 1000 + (err == -EAGAIN ? LOOK_MS : RETRY_MS);
+	if (err == -EAGAIN || i->is_late)
+		return;
+	i->is_late = true;
+	LOG_AT(LOG_WARN, i->name, err, "is committed, and what is missing in %s is tried again",
+	       p->topic ? p->topic->name : "the offsets of a group");
+}
+
+static void go_on(struct transactions *all, struct txn_intent *i, int64_t mono_ms)
+{
+	bool all_over = true;
+
+	if (mono_ms < i->due_ms)
+		return;
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+		int r = i->done_ms || p->end >= 0 || p->is_sent || !is_next(all, i, p)
+				? 0
+				: append(all, p);
+
+		if (r && r != -EINPROGRESS)
+			be_late(all, i, p, r);
+		all_over &= is_over(p);
+	}
+	if (!i->done_ms && !all_over) {
+		txn_answer_late(all, i);
+		return;
+	}
+	if (!i->done_ms)
+		txn_done(all, i);
+	if (!txn_remove_all(all, i))
+		txn_intent_free(all, i);
+	else
+		i->due_ms = mono_ms + RETRY_MS;
+}
+
+void transactions_look(struct transactions *all)
+{
+	struct be_partition *home;
+	int64_t mono_ms;
+
+	if (!all || all->is_away || txn_home(all, &home))
+		return;
+	mono_ms = all->b->mono_us / 1000;
+	tell_kept(all, home);
+	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		i->is_kept |= part_is_copied(home, i->end);
+		if (i->is_kept)
+			go_on(all, i, mono_ms);
+		else
+			txn_answer_late(all, i);
+	}
+	if (all->waiting.len && mono_ms >= all->wake_ms) {
+		all->wake_ms = mono_ms + LOOK_MS;
+		txn_wake(all);
+	}
+}
+
+int64_t txn_due(const struct transactions *all, int64_t mono_ms)
+{
+	int64_t due_ms = all->waiting.len ? MAX(all->wake_ms, mono_ms + 1) : INT64_MAX;
+
+	/* What others have now comes as messages, behind which is looked anyway. */
+	if (!list_is_empty(&all->keeps))
+		due_ms = MIN(due_ms, mono_ms + COPIED_MS);
+	LIST_FOREACH(pos, &all->intents) {
+		const struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		due_ms =
+			MIN(due_ms, i->is_kept ? MAX(i->due_ms, mono_ms + 1) : mono_ms + COPIED_MS);
+	}
+	return due_ms;
+}
+
+/* ---- Another owner ---- */
+
+static void leave(struct transactions *all, struct txn_intent *i)
+{
+	struct txn_session *s = i->session;
+	uint64_t token = i->token;
+
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		if (p->group && p->end < 0)
+			coordinator_hold_offsets(all->b->groups, p->group, false);
+	}
+	i->session = NULL;
+	i->id = NULL;
+	i->token = 0;
+	i->slot = UINT32_MAX;
+	i->is_gone = true;
+	list_remove(&i->link);
+	if (!i->pending)
+		txn_intent_free(all, i);
+	if (s) {
+		txn_drop(all, s);
+		txn_unref(all->b, &s->be);
+	}
+	if (token && all->b->fs)
+		fs_on_done(all->b->fs, token, -EHOSTUNREACH, NULL);
+}
+
+void transactions_give_up(struct transactions *all)
+{
+	if (!all || all->is_away)
+		return;
+	all->is_away = true;
+	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
+		leave(all, LIST_ENTRY(pos, struct txn_intent, link));
+	txn_clear(all);
+	for (uint32_t i = 0; i < all->slot_words; i++)
+		all->slots[i] = 0;
+	tell_kept(all, NULL);
+	txn_wake(all);
+}
+
+/* What an intent says of a part; offsets are committed at once. */
+static int take_part(struct transactions *all, struct txn_part *p)
+{
+	struct cursor entries;
+	bool is_there = false;
+	struct txn_head h;
+	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
+
+	if (r)
+		return r;
+	p->kind = h.kind;
+	p->cnt = h.cnt;
+	if (p->kind == TXN_OFFSETS) {
+		r = coordinator_offsets_log(all->b->groups, h.id, &p->part);
+		if (!r && p->part)
+			r = txn_look(p->part, MAX(h.from, part_view(p->part)->start), h.number,
+				     p->idx, &is_there);
+		if (!r && is_there)
+			p->end = part_written(p->part);
+		return r || is_there ? r : txn_append_part(all, p);
+	}
+	p->topic = broker_topic_by_id(all->b, h.id);
+	if (!p->topic) {
+		p->end = 0;
+		return 0;
+	}
+	topic_ref(p->topic);
+	if (h.partition >= p->topic->part_cnt)
+		return -EBADMSG;
+	p->part = p->topic->parts[h.partition];
+	be_unsure(all, p);
+	return 0;
+}
+
+static int take_intents(struct transactions *all)
+{
+	unsigned cnt = 0;
+	int r = 0;
+
+	LIST_FOREACH(pos, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		i->is_kept = true;
+		i->since_ms = all->b->mono_us / 1000;
+		i->id = txn_find(all, i->name);
+		if (i->id)
+			i->id->commit_cnt++;
+		LIST_FOREACH(at, &i->parts) {
+			struct txn_part *p = LIST_ENTRY(at, struct txn_part, link);
+
+			p->intent = i;
+			r = r ? r : take_part(all, p);
+		}
+		cnt++;
+	}
+	if (cnt && !r)
+		LOG_AT(LOG_INFO, "transactions", 0,
+		       "%u were being committed by the broker before, and are now by this one",
+		       cnt);
+	return r;
+}
+
+int transactions_take_over(struct transactions *all, char *sentence)
+{
+	struct be_partition *home;
+	bool was;
+	int r;
+
+	if (!all)
+		return 0;
+	all->is_away = false;
+	was = part_may_block(all->b->parts, true);
+	r = txn_home(all, &home);
+	if (!r)
+		r = txn_read(all, home);
+	if (!r)
+		r = take_intents(all);
+	part_may_block(all->b->parts, was);
+	all->serials.last += SERIALS_GIVEN;
+	if (!r)
+		return 0;
+	snprintf(sentence, SENTENCE_MAX, "what was committed in transactions: %s",
+		 log_errno_name(r));
+	transactions_give_up(all);
+	return r;
+}

@@ -1,0 +1,52 @@
+/*
+ * The next sequence number of each producer in each partition, for one session of a transactional
+ * id. Aborted batches never reach a log, so no partition leader can check these numbers: the
+ * transaction coordinator does. The table has no I/O and is not persisted.
+ *
+ * Entries are keyed by topic name, because clients keep counting when a topic is recreated.
+ */
+#ifndef TOPICFS_DAEMON_TRANSACTIONS_SEQUENCE_H
+#define TOPICFS_DAEMON_TRANSACTIONS_SEQUENCE_H
+
+#include "base/assert.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct txn_sequence {
+	char *topic; /* owned */
+	uint64_t topic_serial;
+	uint32_t partition;
+	int64_t producer;
+	uint32_t first, next; /* the range that the open transaction holds */
+};
+
+/* Zeros are an empty table. */
+struct txn_sequences {
+	struct txn_sequence *v; /* owned; sorted */
+	uint32_t cnt, cap;
+};
+
+struct txn_batch {
+	const char *topic; /* borrowed */
+	uint64_t topic_serial;
+	uint32_t partition;
+	int64_t producer;
+	uint32_t sequence, cnt;
+};
+
+void txn_sequences_fini(struct txn_sequences *all);
+/* The entry for the batch, valid until the next call. A new entry expects the sequence `start`.
+ * -ENOMEM, -ENOBUFS. */
+MUST_CHECK int txn_sequences_get(struct txn_sequences *all, const struct txn_batch *b,
+				 uint32_t start, struct txn_sequence **ret);
+/* The transaction was committed or aborted. The next one continues each sequence. */
+void txn_sequences_on_end(struct txn_sequences *all);
+
+/* 0: the batch comes next. -EALREADY: the open transaction holds it. -ERANGE: accepting it would
+ * leave a gap, or it overlaps records that were accepted earlier. */
+MUST_CHECK int txn_sequence_check(const struct txn_sequence *s, const struct txn_batch *b);
+/* The batch, which comes next, was added to the open transaction. */
+void txn_sequence_put(struct txn_sequence *s, const struct txn_batch *b);
+
+#endif

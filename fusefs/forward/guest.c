@@ -1,0 +1,638 @@
+/*
+ * Requests that other brokers' mounts hand on: see remote.h. Each such mount is a session of
+ * libfuse here, whose device is the network: what it is given is a request as the kernel would send
+ * it, and what it writes is the answer.
+ */
+#include "fusefs/forward/remote.h"
+#include "fusefs/session.h"
+#include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/producer_file.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/fuse.h>
+#include <stdlib.h>
+
+/* Numbers of requests that are made here: those of mounts are smaller. */
+#define OWN_SERIALS (1ULL << 62)
+
+/* An open file of the mount. */
+struct guest_file {
+	struct list link;
+	uint64_t fh, nodeid;
+	bool is_closed; /* by a mount that does not wait for what it has asked of it */
+};
+
+/* A request: being done, or answered and kept until the mount knows it. */
+struct task {
+	struct list link;
+	uint64_t serial, nodeid, fh;
+	uint32_t opcode;
+	bool is_done;
+	struct buf answer;
+};
+
+struct guest {
+	struct list link; /* fs->guests */
+	struct fs *fs;
+	uint32_t node;
+	uint64_t session;
+	struct fuse_session *se;
+	int fd; /* names it where libfuse writes */
+	bool is_ending;
+	uint64_t oldest; /* of its requests that are not answered, as it has said last */
+	struct list files, tasks;
+	/* A request of this file's own, whose answer comes at once. */
+	uint64_t own;
+	bool is_own_done;
+	struct buf own_answer;
+};
+
+/* ---- Requests that are made here ---- */
+
+/* What a mount would ask beside. The body of the answer stands in g->own_answer. */
+static int ask(struct guest *g, const struct fuse_in_header *who, uint32_t opcode, uint64_t nodeid,
+	       const void *body, size_t len, const char *name)
+{
+	size_t name_len = name ? strlen(name) + 1 : 0;
+	struct fuse_in_header head = { .len = (uint32_t)(sizeof(head) + len + name_len),
+				       .opcode = opcode,
+				       .unique = OWN_SERIALS + ++g->own,
+				       .nodeid = nodeid,
+				       .uid = who->uid,
+				       .gid = who->gid,
+				       .pid = who->pid };
+	struct fuse_out_header out = { .error = -ENOMEM };
+	bool was_at_once = g->fs->is_at_once;
+	struct buf b;
+
+	buf_init(&b);
+	buf_put(&b, &head, sizeof(head));
+	buf_put(&b, body, len);
+	buf_put(&b, name, name_len);
+	g->is_own_done = false;
+	buf_reset(&g->own_answer);
+	g->fs->is_at_once = true;
+	if (!buf_err(&b))
+		fs_process(g->fs, g->se, b.data, b.len);
+	g->fs->is_at_once = was_at_once;
+	buf_fini(&b);
+	if (g->own_answer.len >= sizeof(out)) {
+		memcpy(&out, g->own_answer.data, sizeof(out));
+		buf_consume(&g->own_answer, sizeof(out));
+	}
+	return out.error;
+}
+
+/* The node of a path below the mount: "groups/billing/members". */
+static int find_node(struct guest *g, const struct fuse_in_header *who, const char *path,
+		     uint64_t *ret)
+{
+	char part[NODE_NAME_MAX + 1];
+	uint64_t id = FUSE_ROOT_ID;
+
+	while (*path) {
+		size_t len = strcspn(path, "/");
+		int r;
+
+		if (len > NODE_NAME_MAX)
+			return -ENAMETOOLONG;
+		memcpy(part, path, len);
+		part[len] = '\0';
+		r = ask(g, who, FUSE_LOOKUP, id, NULL, 0, part);
+		if (r)
+			return r;
+		id = le64_load(g->own_answer.data);
+		path += len + (path[len] == '/');
+	}
+	*ret = id;
+	return 0;
+}
+
+/* ---- Answers ---- */
+
+static void tell(struct guest *g, enum remote_kind kind, uint64_t serial, const struct buf *b)
+{
+	struct remote_head head = { .kind = kind, .session = g->session, .serial = serial };
+
+	g->fs->be.remote(g->fs->be.ctx, g->node, &head, b->data, b->len);
+}
+
+static struct task *find_task(const struct guest *g, uint64_t serial)
+{
+	LIST_FOREACH(pos, &g->tasks) {
+		struct task *t = LIST_ENTRY(pos, struct task, link);
+
+		if (t->serial == serial)
+			return t;
+	}
+	return NULL;
+}
+
+static struct guest_file *find_file(const struct guest *g, uint64_t fh)
+{
+	LIST_FOREACH(pos, &g->files) {
+		struct guest_file *f = LIST_ENTRY(pos, struct guest_file, link);
+
+		if (f->fh == fh)
+			return f;
+	}
+	return NULL;
+}
+
+static void forget_file(struct guest *g, struct guest_file *f)
+{
+	node_forget(g->fs, f->nodeid, 1);
+	list_remove(&f->link);
+	free(f);
+}
+
+/* The file is known until it is closed. False: there is no memory for that. */
+static bool remember_file(struct guest *g, const struct task *t, uint64_t fh)
+{
+	struct guest_file *f = malloc(sizeof(*f));
+
+	if (!f)
+		return false;
+	*f = (struct guest_file){ .fh = fh, .nodeid = t->nodeid };
+	list_init(&f->link);
+	list_put(&g->files, &f->link);
+	return true;
+}
+
+/* Whether this broker does what the session is for. */
+static bool is_here(const struct fs *fs, uint64_t session)
+{
+	return remote_node(fs, (enum remote_for)(session & 1), false) == fs->be.node;
+}
+
+static void tell_opened(const struct handle *h, struct buf *out)
+{
+	producer_file_tell(h, out);
+	transaction_file_tell(h, out);
+}
+
+/* It is answered: body is what follows the head. */
+static void finish(struct guest *g, struct task *t, const struct fuse_out_header *head,
+		   const void *body, size_t len)
+{
+	const char *sentence = g->fs->remark;
+	int err = head->error;
+
+	if (t->opcode == FUSE_OPEN && !err && !remember_file(g, t, le64_load(body)))
+		err = -ENOMEM;
+	/* Nobody has interrupted it there: the request is for the next coordinator. */
+	else if ((err == -EINTR && g->is_ending) || (err && !is_here(g->fs, g->session)))
+		err = -EHOSTUNREACH;
+	else if (t->opcode == FUSE_RELEASE && find_file(g, t->fh))
+		forget_file(g, find_file(g, t->fh));
+	else if (t->opcode == FUSE_LOOKUP && !err)
+		node_forget(g->fs, le64_load(body), 1);
+	buf_put_le32(&t->answer, (uint32_t)err);
+	buf_put_le32(&t->answer, (uint32_t)g->fs->remark_err);
+	buf_put_le16(&t->answer, (uint16_t)strlen(sentence));
+	buf_put_str(&t->answer, sentence);
+	*g->fs->remark = '\0';
+	buf_put(&t->answer, body, err ? 0 : len);
+	if (t->opcode == FUSE_OPEN && !err)
+		tell_opened(slots_find(&g->fs->files, le64_load(body)), &t->answer);
+	t->is_done = true;
+	if (!buf_err(&t->answer))
+		tell(g, REMOTE_ANSWER, t->serial, &t->answer);
+}
+
+static void on_written(struct guest *g, const void *data, size_t len)
+{
+	struct fuse_out_header head;
+	const uint8_t *body = (const uint8_t *)data + sizeof(head);
+	struct task *t;
+
+	memcpy(&head, data, sizeof(head));
+	len -= sizeof(head);
+	if (!head.unique) {
+		struct buf b = { .data = (uint8_t *)(uintptr_t)body, .len = len };
+
+		/* Something of a file that is polled. */
+		if (head.error == FUSE_NOTIFY_POLL)
+			tell(g, REMOTE_NOTICE, 0, &b);
+		return;
+	}
+	if (head.unique == OWN_SERIALS + g->own) {
+		buf_put(&g->own_answer, data, sizeof(head) + len);
+		return;
+	}
+	t = find_task(g, head.unique);
+	if (t && !t->is_done)
+		finish(g, t, &head, body, len);
+}
+
+static ssize_t on_writev(int fd, struct iovec *iov, int cnt, void *ctx)
+{
+	struct fs *fs = ctx;
+	struct buf all;
+	size_t len;
+
+	buf_init(&all);
+	for (int i = 0; i < cnt; i++)
+		buf_put(&all, iov[i].iov_base, iov[i].iov_len);
+	len = all.len;
+	LIST_FOREACH_SAFE(pos, tmp, &fs->guests) {
+		struct guest *g = LIST_ENTRY(pos, struct guest, link);
+
+		/* Without memory the request is not answered, and the mount's user interrupts it.
+		 */
+		if (g->fd != fd || buf_err(&all))
+			continue;
+		on_written(g, all.data, all.len);
+		break;
+	}
+	buf_fini(&all);
+	return (ssize_t)len;
+}
+
+static ssize_t no_read(int fd, void *buf, size_t len, void *ctx)
+{
+	(void)fd;
+	(void)buf;
+	(void)len;
+	(void)ctx;
+	errno = EAGAIN;
+	return -1;
+}
+
+/* ---- Sessions ---- */
+
+static void guest_free(struct guest *g)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &g->tasks) {
+		struct task *t = LIST_ENTRY(pos, struct task, link);
+
+		list_remove(&t->link);
+		buf_fini(&t->answer);
+		free(t);
+	}
+	LIST_FOREACH_SAFE(pos, tmp, &g->files)
+		forget_file(g, LIST_ENTRY(pos, struct guest_file, link));
+	list_remove(&g->link);
+	if (g->se)
+		fuse_session_destroy(g->se);
+	buf_fini(&g->own_answer);
+	free(g);
+}
+
+static struct guest *guest_new(struct fs *fs, uint32_t node, uint64_t session)
+{
+	static const struct fuse_custom_io io = { .writev = on_writev, .read = no_read };
+	struct fuse_init_in init = { .major = FUSE_KERNEL_VERSION, .minor = 31 };
+	char *argv[] = { "topicfs", NULL };
+	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
+	struct fuse_lowlevel_ops ops = { 0 };
+	struct fuse_in_header nobody = { 0 };
+	struct guest *g = calloc(1, sizeof(*g));
+
+	if (!g)
+		return NULL;
+	*g = (struct guest){ .fs = fs, .node = node, .session = session };
+	list_init(&g->link);
+	list_init(&g->files);
+	list_init(&g->tasks);
+	buf_init(&g->own_answer);
+	list_put(&fs->guests, &g->link);
+	ops_set_names(&ops);
+	ops_set_dirs(&ops);
+	ops_set_files(&ops);
+	g->fd = session_null_fd();
+	g->se = fuse_session_new(&args, &ops, sizeof(ops), fs);
+	fuse_opt_free_args(&args);
+	if (g->fd < 0 || !g->se || fuse_session_custom_io(g->se, &io, g->fd) ||
+	    ask(g, &nobody, FUSE_INIT, 0, &init, sizeof(init), NULL)) {
+		guest_free(g);
+		return NULL;
+	}
+	return g;
+}
+
+static void interrupt(struct guest *g, uint64_t serial)
+{
+	struct {
+		struct fuse_in_header head;
+		struct fuse_interrupt_in in;
+	} m = { .head = { .len = sizeof(m), .opcode = FUSE_INTERRUPT, .unique = serial | 1 },
+		.in = { .unique = serial } };
+
+	fs_process(g->fs, g->se, &m, sizeof(m));
+}
+
+/* Who waits is interrupted; the rest follows when all is answered. */
+static void guest_end(struct guest *g)
+{
+	if (g->is_ending)
+		return;
+	g->is_ending = true;
+	LIST_FOREACH(pos, &g->tasks) {
+		const struct task *t = LIST_ENTRY(pos, struct task, link);
+
+		if (!t->is_done)
+			interrupt(g, t->serial);
+	}
+}
+
+static bool is_busy(const struct guest *g)
+{
+	LIST_FOREACH(pos, &g->tasks)
+		if (!LIST_ENTRY(pos, struct task, link)->is_done)
+			return true;
+	return false;
+}
+
+static void close_file(struct guest *g, struct guest_file *f)
+{
+	struct fuse_in_header nobody = { 0 };
+	struct fuse_release_in in = { .fh = f->fh };
+
+	if (ask(g, &nobody, FUSE_RELEASE, f->nodeid, &in, sizeof(in), NULL))
+		LOG_AT(LOG_WARN, "groups", 0, "a file of another mount is not closed");
+	forget_file(g, f);
+}
+
+/* Its files are closed: members leave. */
+static void close_files(struct guest *g)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &g->files)
+		close_file(g, LIST_ENTRY(pos, struct guest_file, link));
+}
+
+/* Whether something is being done with the file, that is interrupted where it waits. */
+static bool is_in_use(struct guest *g, uint64_t fh)
+{
+	bool is_busy = false;
+
+	LIST_FOREACH(pos, &g->tasks) {
+		const struct task *t = LIST_ENTRY(pos, struct task, link);
+
+		if (t->is_done || t->fh != fh || t->opcode == FUSE_RELEASE)
+			continue;
+		interrupt(g, t->serial);
+		is_busy |= !t->is_done;
+	}
+	return is_busy;
+}
+
+static void close_closed(struct guest *g)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &g->files) {
+		struct guest_file *f = LIST_ENTRY(pos, struct guest_file, link);
+
+		if (f->is_closed && !is_in_use(g, f->fh))
+			close_file(g, f);
+	}
+}
+
+void guest_step(struct fs *fs)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &fs->guests) {
+		struct guest *g = LIST_ENTRY(pos, struct guest, link);
+
+		if (!is_here(fs, g->session) || !fs->be.broker_is_live(fs->be.ctx, g->node))
+			guest_end(g);
+		close_closed(g);
+		if (!g->is_ending || is_busy(g))
+			continue;
+		close_files(g);
+		guest_free(g);
+	}
+}
+
+void guest_free_all(struct fs *fs)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &fs->guests)
+		guest_free(LIST_ENTRY(pos, struct guest, link));
+}
+
+/* ---- Requests ---- */
+
+/* A listing is made when it is read from its beginning, so it is; *ret_fh is to be closed. */
+static int begin_listing(struct guest *g, const struct fuse_in_header *who, uint64_t nodeid,
+			 const struct fuse_read_in *in, uint64_t *ret_fh)
+{
+	struct fuse_open_in open_in = { .flags = O_RDONLY };
+	struct fuse_read_in first = *in;
+	int r = ask(g, who, FUSE_OPENDIR, nodeid, &open_in, sizeof(open_in), NULL);
+
+	if (r)
+		return r;
+	first.fh = *ret_fh = le64_load(g->own_answer.data);
+	first.offset = 0;
+	return ask(g, who, FUSE_READDIR, nodeid, &first, sizeof(first), NULL);
+}
+
+static void list_names(struct guest *g, struct task *t, const struct fuse_in_header *who,
+		       const struct fuse_read_in *in)
+{
+	struct fuse_release_in end = { 0 };
+	struct fuse_out_header out = { 0 };
+	struct fuse_read_in next = *in;
+	struct buf names;
+
+	out.error = begin_listing(g, who, t->nodeid, in, &end.fh);
+	next.fh = end.fh;
+	if (!out.error && in->offset)
+		out.error = ask(g, who, FUSE_READDIR, t->nodeid, &next, sizeof(next), NULL);
+	buf_init(&names);
+	buf_put(&names, g->own_answer.data, g->own_answer.len);
+	if (end.fh && ask(g, who, FUSE_RELEASEDIR, t->nodeid, &end, sizeof(end), NULL))
+		out.error = -EIO;
+	if (buf_err(&names))
+		out.error = -ENOMEM;
+	finish(g, t, &out, names.data, names.len);
+	buf_fini(&names);
+}
+
+/* The node that the message is about, into its head: by path, or by the open file. */
+static int place(struct guest *g, struct task *t, struct buf *m, const char *path)
+{
+	struct fuse_in_header *head = (void *)m->data;
+	const struct guest_file *f;
+	int r = 0;
+
+	if (*path) {
+		r = find_node(g, head, path, &t->nodeid);
+	} else if (m->len >= sizeof(*head) + 8) {
+		t->fh = le64_load(m->data + sizeof(*head));
+		f = find_file(g, t->fh);
+		t->nodeid = f ? f->nodeid : 0;
+		r = f ? 0 : -EBADF;
+	} else {
+		r = -EBADMSG;
+	}
+	head->nodeid = t->nodeid;
+	return r;
+}
+
+/* Processes of different machines may have one number. */
+static uint32_t foreign_pid(const struct guest *g, uint32_t pid)
+{
+	return pid % SESSION_FOREIGN + (g->node % 511 + 1) * SESSION_FOREIGN;
+}
+
+static void begin(struct guest *g, struct task *t, const char *path, struct buf *m)
+{
+	struct fuse_in_header *head = (void *)m->data;
+	struct fuse_out_header out = { 0 };
+
+	t->opcode = head->opcode;
+	head->unique = t->serial;
+	out.error = place(g, t, m, path);
+	if (!out.error && t->opcode == FUSE_RELEASE && is_in_use(g, t->fh)) {
+		/* The mount has ended. */
+		find_file(g, t->fh)->is_closed = true;
+		t->fh = 0;
+		out.error = -EINPROGRESS;
+	}
+	if (out.error)
+		finish(g, t, &out, NULL, 0);
+	else if (t->opcode == FUSE_READDIR)
+		list_names(g, t, head, (const void *)(head + 1));
+	else
+		fs_process(g->fs, g->se, m->data, m->len);
+}
+
+/* The mount knows the answers to what is older. */
+static void forget_answered(struct guest *g, uint64_t oldest)
+{
+	g->oldest = MAX(g->oldest, oldest);
+	LIST_FOREACH_SAFE(pos, tmp, &g->tasks) {
+		struct task *t = LIST_ENTRY(pos, struct task, link);
+
+		if (t->serial >= oldest || !t->is_done)
+			continue;
+		list_remove(&t->link);
+		buf_fini(&t->answer);
+		free(t);
+	}
+}
+
+/* What its own kernel says of who asks. */
+struct caller {
+	char comm[17];
+	uint32_t *gids; /* owned */
+	unsigned cnt;
+};
+
+static void get_caller(struct cursor *c, struct caller *ret)
+{
+	const void *comm = cur_get(c, sizeof(ret->comm)), *gids;
+
+	*ret = (struct caller){ .cnt = cur_get_le32(c) };
+	gids = ret->cnt <= NGROUPS_MAX ? cur_get(c, ret->cnt * sizeof(*ret->gids)) : NULL;
+	if (comm)
+		memcpy(ret->comm, comm, sizeof(ret->comm) - 1);
+	ret->gids = gids ? malloc(ret->cnt * sizeof(*ret->gids) + 1) : NULL;
+	if (ret->gids)
+		memcpy(ret->gids, gids, ret->cnt * sizeof(*ret->gids));
+	else
+		ret->cnt = 0;
+}
+
+static void on_request(struct guest *g, uint64_t serial, const char *path, struct buf *m,
+		       const struct caller *caller)
+{
+	struct task *t = find_task(g, serial);
+	struct fuse_in_header *head = (void *)m->data;
+
+	if (head->opcode == FUSE_INTERRUPT) {
+		interrupt(g, serial);
+		return;
+	}
+	if (t && t->is_done)
+		tell(g, REMOTE_ANSWER, serial, &t->answer);
+	/* A late copy of one that was answered is not done again. */
+	if (t || serial < g->oldest)
+		return;
+	t = calloc(1, sizeof(*t));
+	if (!t)
+		return; /* it comes again */
+	if (head->pid)
+		head->pid = foreign_pid(g, head->pid);
+	if (caller->cnt || *caller->comm)
+		session_tell((int32_t)head->pid, caller->comm, caller->gids, caller->cnt);
+	t->serial = serial;
+	buf_init(&t->answer);
+	list_init(&t->link);
+	list_put(&g->tasks, &t->link);
+	begin(g, t, path, m);
+}
+
+/* NULL: it is to begin anew, with a session above *ret_newest. */
+static struct guest *find_guest(struct fs *fs, uint32_t node, const struct remote_head *head,
+				uint64_t *ret_newest)
+{
+	LIST_FOREACH(pos, &fs->guests) {
+		struct guest *g = LIST_ENTRY(pos, struct guest, link);
+
+		if (g->node != node || g->is_ending || (g->session ^ head->session) & 1)
+			continue;
+		if (g->session == head->session)
+			return g;
+		/* A late message; or the clock went back before the mount began. */
+		if (g->session > head->session) {
+			*ret_newest = g->session;
+			return NULL;
+		}
+		guest_end(g);
+	}
+	return head->kind == REMOTE_FIRST ? guest_new(fs, node, head->session) : NULL;
+}
+
+/* Whether it is about a file that was open in this session, which was ended since, and begun anew
+ * by a late copy of its first request. */
+static bool is_torn(const struct guest *g, uint64_t serial, const char *path, const struct buf *m)
+{
+	const struct fuse_in_header *head = (const void *)m->data;
+
+	return !*path && serial >= g->oldest && !find_task(g, serial) &&
+	       head->opcode != FUSE_RELEASE && m->len >= sizeof(*head) + 8 &&
+	       !find_file(g, le64_load(m->data + sizeof(*head)));
+}
+
+void guest_on_request(struct fs *fs, uint32_t node, const struct remote_head *head,
+		      const void *data, size_t len)
+{
+	struct remote_head unknown = { .session = head->session, .kind = REMOTE_UNKNOWN };
+	struct guest *g =
+		is_here(fs, head->session) ? find_guest(fs, node, head, &unknown.serial) : NULL;
+	struct caller caller;
+	struct cursor c;
+	struct buf m;
+	const char *path;
+	size_t path_len;
+
+	if (!g) {
+		fs->be.remote(fs->be.ctx, node, &unknown, NULL, 0);
+		return;
+	}
+	cur_init(&c, data, len);
+	path_len = cur_get_le16(&c);
+	path = cur_get(&c, path_len);
+	get_caller(&c, &caller);
+	/* A copy, since libfuse wants its structs aligned. */
+	buf_init(&m);
+	len = cur_left(&c);
+	buf_put(&m, cur_get(&c, len), len);
+	if (c.err || !path_len || path[path_len - 1] || buf_err(&m) ||
+	    len < sizeof(struct fuse_in_header)) {
+		/* It is none. */
+	} else if (is_torn(g, head->serial, path, &m)) {
+		unknown.serial = g->session;
+		guest_end(g);
+		fs->be.remote(fs->be.ctx, node, &unknown, NULL, 0);
+	} else {
+		on_request(g, head->serial, path, &m, &caller);
+		forget_answered(g, head->oldest);
+	}
+	buf_fini(&m);
+	free(caller.gids);
+}

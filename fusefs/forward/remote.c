@@ -1,0 +1,794 @@
+/*
+ * The mount that hands requests about groups and producers on: to whom, when, and what comes back.
+ * See remote.h.
+ */
+#include "fusefs/forward/remote_impl.h"
+
+#include "fusefs/groups/group.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/session.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A request that was not answered for so long is sent again: it may be lost. */
+#define AGAIN_MS 1000
+/* The same where the other broker knew nothing of this mount: it may be about to coordinate. */
+#define UNKNOWN_AGAIN_MS 20
+/* How often all requests are looked at. */
+#define LOOK_MS 250
+/* So many answers may stand at the coordinator, and twice as many as requests wait. */
+#define ANSWERS_KEPT 256
+
+int remote_new(struct fs *fs)
+{
+	list_init(&fs->known);
+	fs->remote = calloc(REMOTE_FOR_CNT, sizeof(*fs->remote));
+	if (!fs->remote)
+		return -ENOMEM;
+	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++) {
+		struct remote *r = &fs->remote[i];
+
+		r->fs = fs;
+		r->what = (enum remote_for)i;
+		list_init(&r->files);
+		list_init(&r->asked);
+		list_init(&r->due);
+	}
+	return 0;
+}
+
+void asked_free(struct asked *a)
+{
+	relay_unpark(a->r->fs, a->relay_place);
+	a->r->asked_cnt--;
+	list_remove(&a->link);
+	list_remove(&a->due);
+	buf_fini(&a->body);
+	free(a->path);
+	free(a->name);
+	free(a);
+}
+
+void remote_file_free(struct remote_file *f)
+{
+	list_remove(&f->link);
+	buf_fini(&f->join);
+	free(f);
+}
+
+void remote_free(struct fs *fs)
+{
+	if (!fs->remote)
+		return;
+	remote_end(fs);
+	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++)
+		LIST_FOREACH_SAFE(pos, tmp, &fs->remote[i].files)
+			remote_file_free(LIST_ENTRY(pos, struct remote_file, link));
+	free(fs->remote);
+	fs->remote = NULL;
+}
+
+uint32_t remote_node(const struct fs *fs, enum remote_for what, bool is_asked)
+{
+	return what == REMOTE_FOR_GROUPS ? fs->be.coordinator(fs->be.ctx, is_asked)
+					 : fs->be.producer_node(fs->be.ctx, is_asked);
+}
+
+bool remote_is_away(const struct fs *fs)
+{
+	return fs->remote && remote_node(fs, REMOTE_FOR_GROUPS, false) != fs->be.node;
+}
+
+/* ---- Asking ---- */
+
+void remote_set_who(fuse_req_t req, struct fuse_in_header *ret)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+
+	ret->uid = ctx->uid;
+	ret->gid = ctx->gid;
+	ret->pid = (uint32_t)session_tgid(ctx->pid);
+}
+
+static void set_owner(const struct remote_file *f, struct fuse_in_header *ret)
+{
+	ret->uid = f->who.uid;
+	ret->gid = f->who.gid;
+	ret->pid = f->who.pid;
+}
+
+static void set_due(struct remote *r, struct asked *a)
+{
+	if (list_is_empty(&a->due))
+		list_put(&r->due, &a->due);
+}
+
+static void on_interrupt(fuse_req_t req, void *data)
+{
+	struct remote *r = data;
+
+	/* It is looked at in the next step: this may be the middle of asking. */
+	LIST_FOREACH(pos, &r->asked) {
+		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+
+		if (a->req != req)
+			continue;
+		a->is_interrupted = true;
+		set_due(r, a);
+	}
+}
+
+/* The coordinator keeps its answers from the oldest request on: a read that waits for long is ended
+ * there, and asked anew. */
+static bool is_old(const struct remote *r, const struct asked *a)
+{
+	return a->head.opcode == FUSE_READ && a->req && a->sent_ms &&
+	       (r->serial - a->serial) / 2 > ANSWERS_KEPT + 2 * r->asked_cnt;
+}
+
+static void look_at_oldest(struct remote *r)
+{
+	struct asked *a = LIST_ENTRY(r->asked.next, struct asked, link);
+
+	if (!a->is_told && is_old(r, a))
+		set_due(r, a);
+}
+
+struct asked *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f, uint32_t opcode,
+			 const void *body, size_t len)
+{
+	struct asked *a = calloc(1, sizeof(*a));
+
+	if (a) {
+		buf_init(&a->body);
+		buf_put(&a->body, body, len);
+	}
+	if (!a || buf_err(&a->body)) {
+		free(a);
+		if (req)
+			fuse_reply_err(req, ENOMEM);
+		return NULL;
+	}
+	/* Even, as FUSE's own: the next number is that of an interrupt. */
+	r->serial += 2;
+	a->serial = r->serial;
+	a->r = r;
+	a->relay_place = req ? relay_park(r->fs) : UINT32_MAX;
+	a->req = req;
+	a->f = f;
+	a->head.opcode = opcode;
+	a->is_again = r->fs->relay && r->fs->relay->is_again;
+	if (req)
+		remote_set_who(req, &a->head);
+	else if (f)
+		set_owner(f, &a->head);
+	list_init(&a->link);
+	list_init(&a->due);
+	list_put(&r->asked, &a->link);
+	r->asked_cnt++;
+	set_due(r, a);
+	look_at_oldest(r);
+	if (req)
+		fuse_req_interrupt_func(req, on_interrupt, r);
+	return a;
+}
+
+static bool opens(const struct asked *a)
+{
+	return a->head.opcode == FUSE_OPEN;
+}
+
+/* What the coordinator cannot ask its own kernel; it matters where something is begun. */
+static void put_caller(struct buf *b, const struct asked *a)
+{
+	bool matters = a->req && (opens(a) || a->head.opcode == FUSE_WRITE);
+	uint32_t *gids = NULL;
+	char comm[17] = "";
+	unsigned cnt = 0;
+
+	if (matters) {
+		/* A thread may have a name of its own. */
+		session_comm(fuse_req_ctx(a->req)->pid, comm, sizeof(comm));
+		/* Without memory its own group counts. */
+		if (session_groups((int32_t)a->head.pid, &gids, &cnt))
+			cnt = 0;
+	}
+	buf_put(b, comm, sizeof(comm));
+	buf_put_le32(b, cnt);
+	buf_put(b, gids, cnt * sizeof(*gids));
+	free(gids);
+}
+
+static void put_message(const struct asked *a, struct buf *b)
+{
+	const char *path = a->path ? a->path : "";
+	struct fuse_in_header head = a->head;
+	size_t name_len = a->name ? strlen(a->name) + 1 : 0, at;
+
+	head.len = (uint32_t)(sizeof(head) + a->body.len + name_len);
+	buf_put_le16(b, (uint16_t)(strlen(path) + 1));
+	buf_put(b, path, strlen(path) + 1);
+	put_caller(b, a);
+	buf_put(b, &head, sizeof(head));
+	at = b->len;
+	buf_put(b, a->body.data, a->body.len);
+	buf_put(b, a->name, name_len);
+	if (buf_err(b) || a->path || !a->f)
+		return;
+	/* All that is about an open file begins with it. */
+	le64_store(b->data + at, a->f->fh);
+	if (a->head.opcode == FUSE_READ)
+		le64_store(b->data + at + 8, le64_load(b->data + at + 8) - a->f->base);
+}
+
+static void hand_on(struct remote *r, struct asked *a)
+{
+	struct remote_head head = { .session = r->session,
+				    .serial = a->serial,
+				    .oldest = LIST_ENTRY(r->asked.next, struct asked, link)->serial,
+				    .kind = r->is_known ? REMOTE_REQUEST : REMOTE_FIRST };
+	struct buf b;
+
+	buf_init(&b);
+	put_message(a, &b);
+	/* It waits there: it has been in good hands until now. */
+	if (a->sent_ms)
+		a->since_ms = r->mono_ms;
+	/* It may have started again since: who is not known yet cannot say so. */
+	a->is_again |= a->sent_ms && !r->is_known;
+	a->sent_ms = MAX(r->mono_ms, 1);
+	if (!buf_err(&b))
+		r->fs->be.remote(r->fs->be.ctx, r->node, &head, b.data, b.len);
+	buf_fini(&b);
+}
+
+bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req)
+{
+	struct fuse_open_in in = { .flags = f->flags };
+	struct asked *a = remote_ask(r, req, f, FUSE_OPEN, &in, sizeof(in));
+
+	if (!a)
+		return false;
+	if (r->what == REMOTE_FOR_PRODUCERS)
+		buf_put_le64(&a->body, f->session);
+	remote_transaction_open(f, a);
+	a->path = strdup(f->h->path);
+	f->is_opening = true;
+	return true;
+}
+
+/* Whether it counts for it which member the process is. */
+static bool is_of_member(const struct asked *a)
+{
+	if (a->head.opcode == FUSE_LOOKUP)
+		return !strcmp(a->name, "self");
+	if (opens(a))
+		return a->f && a->f->h->kind == NODE_MEMBER;
+	return a->head.opcode == FUSE_WRITE && group_is_control(a->f->h->kind);
+}
+
+/* A process that commits, seeks or rejects does so as the member that it is: its streams are opened
+ * there before. */
+static bool waits_for_member(struct remote *r, const struct asked *a)
+{
+	bool waits = false;
+
+	if (!r->has_absent || !is_of_member(a))
+		return false;
+	r->has_absent = false;
+	LIST_FOREACH(pos, &r->files) {
+		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
+
+		if (f->fh || f->is_refused || f->h->kind != NODE_STREAM)
+			continue;
+		r->has_absent = true;
+		if (f->who.pid != a->head.pid)
+			continue;
+		waits = true;
+		if (!f->is_opening)
+			(void)remote_open_there(r, f, NULL);
+	}
+	return waits;
+}
+
+/* What is about an open file waits until the coordinator knows that. */
+static bool may_go(struct remote *r, const struct asked *a)
+{
+	struct remote_file *f = a->f;
+
+	if (waits_for_member(r, a))
+		return false;
+	if (!f || opens(a))
+		return true;
+	/* The request that is written to `join` again is what the others wait for. */
+	if (f->fh)
+		return !f->is_opening || !a->req;
+	if (!f->is_opening)
+		(void)remote_open_there(r, f, NULL);
+	return false;
+}
+
+/* What waited for the file may go. */
+static void file_is_open(struct remote *r, struct remote_file *f)
+{
+	f->is_opening = false;
+	LIST_FOREACH(pos, &r->asked) {
+		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+
+		if ((a->f == f || r->has_absent) && !a->sent_ms)
+			set_due(r, a);
+	}
+}
+
+/* ---- Coordinators ---- */
+
+/* Nothing that the last one had of us counts. */
+static void begin_session(struct remote *r, uint32_t node)
+{
+	r->node = node;
+	r->session = MAX(r->session + 2, (uint64_t)r->fs->be.now_ms(r->fs->be.ctx) << 8);
+	r->session = (r->session & ~1ULL) | r->what;
+	r->is_known = false;
+	r->has_absent = true;
+	LIST_FOREACH(pos, &r->files) {
+		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
+
+		if (f->is_begun)
+			f->base = 0;
+		f->is_begun = false;
+		if ((f->h->kind == NODE_STREAM || remote_is_text(f->h->kind)) && f->fh) {
+			f->is_stale_due |= f->is_torn;
+			f->is_torn = false;
+		}
+		f->fh = 0;
+		f->is_opening = f->is_refused = false;
+		if (f->h->poll)
+			fuse_lowlevel_notify_poll(f->h->poll);
+	}
+	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
+		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+
+		a->is_again |= a->sent_ms != 0;
+		a->sent_ms = 0;
+		if (a->req)
+			set_due(r, a);
+		else
+			asked_free(a);
+	}
+	if (node)
+		remote_transactions_resume(r);
+}
+
+/* What the user is told; he asked at `a`. */
+static void refuse(struct asked *a, int err, const char *sentence)
+{
+	struct where w = { .kind = NODE_GROUPS };
+	fuse_req_t req = a->req;
+
+	a->req = NULL;
+	if (!req)
+		return;
+	if (a->head.nodeid && !node_find(a->r->fs, a->head.nodeid, &w))
+		w = (struct where){ .kind = NODE_GROUPS };
+	if (!*sentence)
+		fuse_reply_err(req, -err);
+	else if (a->f)
+		fs_refuse_handle(req, err, a->f->h, "%s", sentence);
+	else
+		fs_refuse(req, err, &w, a->name, "%s", sentence);
+}
+
+/* An initial open has failed. */
+static void drop_file(struct remote *r, struct remote_file *f)
+{
+	struct handle *h = f->h;
+
+	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
+		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+
+		if (a->f == f)
+			asked_free(a);
+	}
+	h->remote = NULL;
+	remote_file_free(f);
+	handle_free(r->fs, h);
+}
+
+static void fail(struct remote *r, struct asked *a, int err, const char *sentence)
+{
+	struct remote_file *f = opens(a) && a->req ? a->f : NULL;
+
+	if (a->f && a->head.opcode == FUSE_WRITE)
+		a->f->is_unsure |= err == -EHOSTUNREACH || err == -EINTR;
+	list_remove(&a->link);
+	refuse(a, err, sentence);
+	if (f)
+		drop_file(r, f);
+	asked_free(a);
+}
+
+/* Whether it is over: nobody waits for it, or nobody has taken it for long. */
+static bool gives_up(struct remote *r, struct asked *a)
+{
+	const char *why = a->sent_ms || !a->req ? NULL : remote_why_give_up(r, a);
+
+	if (a->is_interrupted && !a->sent_ms) {
+		fail(r, a, -EINTR, "");
+		return true;
+	}
+	if (why)
+		fail(r, a, -EHOSTUNREACH, why);
+	return why;
+}
+
+static void interrupt(struct remote *r, const struct asked *a)
+{
+	struct asked copy = { .serial = a->serial, .head = a->head };
+
+	copy.head.opcode = FUSE_INTERRUPT;
+	list_init(&copy.link);
+	buf_init(&copy.body);
+	hand_on(r, &copy);
+}
+
+static uint64_t read_offset(const struct asked *a)
+{
+	struct fuse_read_in in;
+
+	memcpy(&in, a->body.data, sizeof(in));
+	return in.offset;
+}
+
+/* A coordinator's stream begins where it is read first. That may be before the end of what the last
+ * one gave: bash goes back to the end of the line that it has used. */
+static void place_stream(const struct asked *a)
+{
+	struct remote_file *f = a->f;
+
+	if (!f || f->is_begun || a->head.opcode != FUSE_READ || f->h->kind != NODE_STREAM)
+		return;
+	f->base = MIN(read_offset(a), f->next);
+	f->is_begun = true;
+}
+
+static void look_at(struct remote *r, struct asked *a)
+{
+	if (!a->since_ms)
+		a->since_ms = r->mono_ms;
+	if (gives_up(r, a))
+		return;
+	/* It was asked for the rest of what another broker has begun to give. */
+	if (a->head.opcode == FUSE_READ && a->f && remote_is_cut(r->fs, a->f, read_offset(a))) {
+		fail(r, a, -ESTALE, remote_cut_text(a->f->h));
+		return;
+	}
+	if (!r->node || r->mono_ms < r->pause_ms) {
+		set_due(r, a);
+		return;
+	}
+	if ((a->is_interrupted || is_old(r, a)) && !a->is_told) {
+		/* Where this broker coordinates, the answer comes at once, and ends it. */
+		a->is_told = true;
+		interrupt(r, a);
+		return;
+	}
+	if (a->sent_ms && r->mono_ms - a->sent_ms < AGAIN_MS)
+		return;
+	/* The interrupt may be lost, too. */
+	a->is_told = false;
+	if (may_go(r, a)) {
+		place_stream(a);
+		hand_on(r, a);
+	}
+}
+
+/* Looks for what is to be sent again. */
+static void look_at_all(struct remote *r)
+{
+	r->looked_ms = r->mono_ms;
+	LIST_FOREACH(pos, &r->asked)
+		set_due(r, LIST_ENTRY(pos, struct asked, link));
+}
+
+static void step(struct remote *r)
+{
+	struct list now;
+
+	if (list_is_empty(&r->due))
+		return;
+	now = r->due;
+	now.next->prev = now.prev->next = &now;
+	list_init(&r->due);
+	while (!list_is_empty(&now)) {
+		struct asked *a = LIST_ENTRY(now.next, struct asked, due);
+
+		list_remove(&a->due);
+		look_at(r, a);
+	}
+}
+
+void remote_step(struct fs *fs, int64_t mono_ms)
+{
+	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++) {
+		struct remote *r = &fs->remote[i];
+		uint32_t node = remote_node(fs, r->what, !list_is_empty(&r->asked));
+
+		r->mono_ms = mono_ms;
+		if (node != r->node)
+			begin_session(r, node);
+		if (mono_ms - r->looked_ms >= LOOK_MS)
+			look_at_all(r);
+		step(r);
+	}
+}
+
+/* ---- Answers ---- */
+
+/* The coordinator knows the file now; of `join` it has to hear the request again. */
+static void on_open(struct remote *r, struct remote_file *f, const struct asked *asked,
+		    fuse_req_t req, const uint8_t *body, size_t len)
+{
+	struct fuse_write_in in = { .size = (uint32_t)f->join.len };
+	struct fuse_open_out out;
+	struct asked *a;
+
+	memcpy(&out, body, sizeof(out));
+	f->fh = out.fh;
+	remote_producer_opened(f, body + sizeof(out), len - sizeof(out));
+	remote_transaction_opened(f, body + sizeof(out), len - sizeof(out));
+	if (req) {
+		f->is_opening = false;
+		out.fh = f->h->fh;
+		relay_open_parked(r->fs, f->h, asked->relay_place, (int)f->flags);
+		remote_put(r->fs, f);
+		if (fuse_reply_buf(req, (char *)&out, sizeof(out)))
+			handle_free(r->fs, f->h);
+		return;
+	}
+	a = f->join.len ? remote_ask(r, NULL, f, FUSE_WRITE, &in, sizeof(in)) : NULL;
+	if (a)
+		buf_put(&a->body, f->join.data, f->join.len);
+	else
+		file_is_open(r, f);
+}
+
+static void on_read(struct remote *r, struct remote_file *f, const struct asked *a,
+		    const uint8_t *body, size_t len)
+{
+	struct fuse_read_in in;
+
+	memcpy(&in, a->body.data, sizeof(in));
+	f->next = in.offset + len;
+	if (remote_is_text(f->h->kind)) {
+		f->is_whole = len < in.size;
+		f->is_torn = !f->is_whole;
+	} else {
+		f->is_torn = len && f->h->view.format != VIEW_MSG && body[len - 1] != '\n';
+	}
+	remote_put(r->fs, f);
+}
+
+/* A request that was taken is written again to the next coordinator; a sign of life is not. */
+static void on_write(struct remote *r, struct remote_file *f, const struct asked *a, bool is_own)
+{
+	size_t len = a->body.len - sizeof(struct fuse_write_in);
+
+	if (is_own)
+		file_is_open(r, f);
+	if (f->h->kind != NODE_JOIN || len < 2 || is_own)
+		return;
+	buf_reset(&f->join);
+	buf_put(&f->join, a->body.data + sizeof(struct fuse_write_in), len);
+	remote_put(r->fs, f);
+}
+
+/* Who makes one of that name next does so here: it is to be gone here, too. */
+static void reply_deleted(struct fs *fs, const struct asked *a, fuse_req_t req)
+{
+	const struct be_group *g = a->group ? fs->be.group_find(fs->be.ctx, a->name) : NULL;
+	struct parked *p;
+
+	if (!g || g->serial != a->group) {
+		fuse_reply_err(req, 0);
+		return;
+	}
+	p = park(fs, req, PARK_CHANGE, NULL);
+	if (p)
+		p->group = g;
+}
+
+static void succeed(struct remote *r, struct asked *a, const uint8_t *body, size_t len)
+{
+	struct remote_file *f = a->f;
+	fuse_req_t req = a->req;
+
+	a->req = NULL;
+	if (opens(a) && f) {
+		on_open(r, f, a, req, body, len);
+		return;
+	}
+	if (opens(a)) {
+		struct fuse_release_in in = { .fh = le64_load(body) };
+
+		remote_ask(r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
+		return;
+	}
+	if (a->head.opcode == FUSE_READ && f)
+		on_read(r, f, a, body, len);
+	if (a->head.opcode == FUSE_WRITE && f && r->what == REMOTE_FOR_PRODUCERS)
+		remote_producer_wrote(f, a, body);
+	else if (a->head.opcode == FUSE_WRITE && f && remote_is_of_transaction(f->h))
+		remote_transaction_wrote(f, a);
+	else if (a->head.opcode == FUSE_WRITE && f)
+		on_write(r, f, a, !req);
+	if (!req)
+		return;
+	if (a->head.opcode == FUSE_LOOKUP || a->head.opcode == FUSE_MKDIR)
+		remote_on_name(r, a, req, body);
+	else if (a->head.opcode == FUSE_GETATTR)
+		remote_on_attr(r, a, req, body);
+	else if (a->head.opcode == FUSE_RMDIR)
+		reply_deleted(r->fs, a, req);
+	else if (len || a->head.opcode == FUSE_READ || a->head.opcode == FUSE_READDIR)
+		fuse_reply_buf(req, (const char *)body, len);
+	else
+		fuse_reply_err(req, 0);
+}
+
+/* A file could not be opened again: whoever waits for it is told. */
+static void fail_all(struct remote *r, struct remote_file *f, int err, const char *sentence)
+{
+	f->is_refused = true;
+	file_is_open(r, f);
+	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
+		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+
+		if (a->f != f || !a->req)
+			continue;
+		refuse(a, err, sentence);
+		asked_free(a);
+	}
+}
+
+/* It was done, and something is to be said of it. */
+static void remark(struct remote *r, const struct asked *a, int err, const char *sentence)
+{
+	struct be_caller c;
+
+	fs_caller(a->req, &c);
+	fs_note(r->fs, err, &c, a->f->h, sentence);
+}
+
+static struct asked *find(const struct remote *r, uint64_t serial)
+{
+	LIST_FOREACH(pos, &r->asked) {
+		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+
+		if (a->serial == serial)
+			return a;
+	}
+	return NULL;
+}
+
+static void ask_anew(struct remote *r, struct asked *a)
+{
+	list_remove(&a->link);
+	list_put(&r->asked, &a->link);
+	r->serial += 2;
+	a->serial = r->serial;
+	a->since_ms = r->mono_ms;
+	a->sent_ms = 0;
+	a->is_told = false;
+	set_due(r, a);
+}
+
+/* A directory was made or removed by the coordinator before, which could not say so any more. */
+static bool was_done(const struct asked *a, int err)
+{
+	return a->is_again && ((a->head.opcode == FUSE_RMDIR && err == -ENOENT) ||
+			       (a->head.opcode == FUSE_MKDIR && err == -EEXIST));
+}
+
+static void on_answer(struct remote *r, struct asked *a, const void *data, size_t len)
+{
+	char sentence[512] = "";
+	struct cursor c;
+	const char *text;
+	size_t text_len;
+	int32_t err, note;
+
+	cur_init(&c, data, len);
+	err = (int32_t)cur_get_le32(&c);
+	note = (int32_t)cur_get_le32(&c);
+	text_len = cur_get_le16(&c);
+	text = cur_get(&c, text_len);
+	if (c.err || err > 0 || text_len >= sizeof(sentence))
+		return;
+	memcpy(sentence, text, text_len);
+	len = cur_left(&c);
+	/* It moves: the request is for the next one. */
+	if (err == -EHOSTUNREACH) {
+		a->is_again = true;
+		a->sent_ms = 0;
+		return;
+	}
+	if (err == -EINTR && a->head.opcode == FUSE_READ && a->req && !a->is_interrupted) {
+		ask_anew(r, a);
+		return;
+	}
+	/* What it is now is told instead. */
+	if (was_done(a, err) && a->head.opcode == FUSE_MKDIR) {
+		a->head.opcode = FUSE_LOOKUP;
+		buf_reset(&a->body);
+		ask_anew(r, a);
+		return;
+	}
+	if (was_done(a, err)) {
+		*sentence = '\0';
+		err = 0;
+	}
+	if (!err) {
+		list_remove(&a->link);
+		if (*sentence && a->req && a->f)
+			remark(r, a, note, sentence);
+		succeed(r, a, cur_get(&c, len), len);
+		asked_free(a);
+	} else if (!a->req && a->f) {
+		struct remote_file *f = a->f;
+
+		asked_free(a);
+		fail_all(r, f, err, sentence);
+	} else {
+		fail(r, a, err, sentence);
+	}
+}
+
+static void on_message(struct fs *fs, uint32_t node, const struct remote_head *head,
+		       const void *data, size_t len)
+{
+	struct remote *r = &fs->remote[head->session & 1];
+	struct asked *a;
+	struct handle *h;
+
+	if (node != r->node || head->session != r->session)
+		return;
+	switch (head->kind) {
+	case REMOTE_UNKNOWN:
+		r->session = MAX(r->session, head->serial);
+		begin_session(r, node);
+		r->pause_ms = r->mono_ms + UNKNOWN_AGAIN_MS;
+		break;
+	case REMOTE_NOTICE:
+		h = len >= 8 ? slots_find(&fs->files, le64_load(data)) : NULL;
+		if (h && h->poll)
+			fuse_lowlevel_notify_poll(h->poll);
+		break;
+	case REMOTE_ANSWER:
+		r->is_known = true;
+		a = find(r, head->serial);
+		if (a)
+			on_answer(r, a, data, len);
+		break;
+	case REMOTE_REQUEST:
+	case REMOTE_FIRST:
+		break;
+	}
+}
+
+void remote_on_answer(struct fs *fs, uint32_t node, const struct remote_head *head,
+		      const void *data, size_t len)
+{
+	const struct fuse_buf *message = fs->message;
+	struct fuse_session *asks = fs->asks;
+
+	/* Where this broker is the coordinator, its guest's request is being done meanwhile. */
+	fs->message = NULL;
+	fs->asks = NULL;
+	on_message(fs, node, head, data, len);
+	fs->message = message;
+	fs->asks = asks;
+}

@@ -1,0 +1,637 @@
+/*
+ * The mount that hands requests about groups on: which ones, and what they say. See remote.h.
+ */
+#include "fusefs/forward/remote_impl.h"
+
+#include "fusefs/groups/group.h"
+#include "fusefs/groups/member.h"
+#include "fusefs/restart/relay.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PATH_LEN 1100
+
+static struct remote *remote_of(const struct fs *fs, enum node_kind kind)
+{
+	return &fs->remote[kind == NODE_PRODUCER || kind == NODE_PRODUCERS];
+}
+
+/* Whether that is the owner's of producers: all that does not come from it. */
+static bool is_owners(const struct fs *fs, enum node_kind kind)
+{
+	return (kind == NODE_PRODUCER || kind == NODE_PRODUCERS) && fs->remote && !fs_is_guest(fs);
+}
+
+/* ---- Requests for open files ---- */
+
+static struct remote_file *remote_file_new(struct remote *r, struct handle *h, uint32_t flags)
+{
+	struct remote_file *f = calloc(1, sizeof(*f));
+	char path[PATH_LEN];
+
+	if (!f)
+		return NULL;
+	handle_path(h, path, sizeof(path));
+	if (!h->path)
+		h->path = strdup(path);
+	if (!h->path) {
+		free(f);
+		return NULL;
+	}
+	f->h = h;
+	f->flags = flags;
+	buf_init(&f->join);
+	list_init(&f->link);
+	list_put(&r->files, &f->link);
+	h->remote = f;
+	r->has_absent = true;
+	return f;
+}
+
+/* Files below groups/ that are the coordinator's. */
+static bool is_remote_kind(enum node_kind kind)
+{
+	switch (kind) {
+	case NODE_STREAM:
+	case NODE_JOIN:
+	case NODE_COMMIT:
+	case NODE_SEEK:
+	case NODE_REJECT:
+	case NODE_OFFSET:
+	case NODE_MEMBER:
+	case NODE_STATE:
+	case NODE_LAG:
+		return true;
+	default:
+		return false;
+	}
+}
+
+/* Whether the process has a stream of that group that was opened there. */
+static bool is_member_there(const struct fs *fs, fuse_req_t req, const struct be_group *g)
+{
+	const struct remote *r = fs->remote && !fs_is_guest(fs) ? remote_of(fs, NODE_STREAM) : NULL;
+	struct fuse_in_header who = { 0 };
+
+	if (!r || list_is_empty(&r->files))
+		return false;
+	remote_set_who(req, &who);
+	LIST_FOREACH(pos, &r->files) {
+		const struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
+
+		if (f->h->kind == NODE_STREAM && f->h->group == g && f->who.pid == who.pid)
+			return true;
+	}
+	return false;
+}
+
+bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
+{
+	if (h->remote || is_owners(fs, h->kind) ||
+	    (remote_has_transactions(fs) && remote_is_of_transaction(h)))
+		return true;
+	if (!is_remote_kind(h->kind) || h->mode == READ_TEXT)
+		return false;
+	return remote_is_away(fs) || ((group_is_control(h->kind) || h->kind == NODE_MEMBER) &&
+				      is_member_there(fs, req, h->group));
+}
+
+/* One that was opened while this broker was the coordinator. */
+static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off)
+{
+	uint32_t flags = h->can_read && h->can_write ? O_RDWR : h->can_write ? O_WRONLY : O_RDONLY;
+	struct remote_file *f = h->remote;
+
+	if (f)
+		return f;
+	f = remote_file_new(remote_of(fs, h->kind), h, flags);
+	if (!f)
+		return NULL;
+	remote_set_who(req, &f->who);
+	f->next = h->stream ? h->frontier : off;
+	f->base = h->stream ? 0 : off;
+	f->is_stale_due = h->stream && member_is_half(h);
+	if (h->join) {
+		const struct join *j = h->join;
+		const struct buf *asked = j->last.len ? &j->last : &j->first;
+
+		buf_put(&f->join, asked->data, asked->len);
+	}
+	member_close(fs, h);
+	group_join_close(h);
+	h->mode = READ_REMOTE;
+	relay_put_mode(fs, h);
+	remote_put(fs, f);
+	return f;
+}
+
+void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
+{
+	struct remote *r = remote_of(fs, h->kind);
+	struct remote_file *f = remote_file_new(r, h, (uint32_t)flags);
+
+	h->mode = READ_REMOTE;
+	if (f) {
+		remote_set_who(req, &f->who);
+		remote_transaction_who(r, f);
+	} else {
+		fuse_reply_err(req, ENOMEM);
+	}
+	if (!f || !remote_open_there(r, f, req))
+		handle_free(fs, h);
+}
+
+bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off)
+{
+	if (!f->is_stale_due)
+		return false;
+	f->is_stale_due = false;
+	remote_put(fs, f);
+	/* Who has gone back in a stream has used whole records, as bash does. */
+	return off >= f->next || remote_is_text(f->h->kind);
+}
+
+const char *remote_cut_text(const struct handle *h)
+{
+	return remote_is_text(h->kind)
+		       ? "another broker coordinates the group now, and this text is its own: read "
+			 "it from its begin"
+		       : "another broker coordinates the group now: the rest of the last record "
+			 "does not come; the stream goes on at what is committed";
+}
+
+void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		 unsigned flags)
+{
+	struct remote_file *f = file_of(fs, req, h, off);
+	struct fuse_read_in in = { .offset = off, .size = (uint32_t)size, .flags = flags };
+
+	if (!f) {
+		fuse_reply_err(req, ENOMEM);
+	} else if (remote_is_cut(fs, f, off)) {
+		fs_refuse_handle(req, -ESTALE, h, "%s", remote_cut_text(h));
+	} else if (f->is_whole && off >= f->next) {
+		fuse_reply_buf(req, NULL, 0);
+	} else if (off < f->base) {
+		fs_refuse_handle(req, -ESPIPE, h,
+				 "another broker coordinates the group now, and knows nothing of "
+				 "what was read before");
+	} else {
+		remote_ask(remote_of(fs, h->kind), req, f, FUSE_READ, &in, sizeof(in));
+	}
+}
+
+/* Where a producer's write appends: nobody else does, so that is known here. */
+static bool place(struct fs *fs, fuse_req_t req, struct remote_file *f, struct fuse_write_in *in)
+{
+	uint64_t unique = relay_unique(fs, NULL);
+
+	if (f->is_unsure) {
+		fs_refuse_handle(req, -ESTALE, f->h,
+				 "whether the last write is stored is not known: the next open "
+				 "file goes on behind all that is");
+		return false;
+	}
+	/* Done again, by the next process, it has come already, all of it or a part. */
+	if (!unique || unique != f->unique)
+		f->pos = f->next;
+	f->unique = unique;
+	in->offset = f->pos;
+	in->flags &= ~(uint32_t)O_APPEND;
+	remote_put(fs, f);
+	return true;
+}
+
+void remote_producer_opened(struct remote_file *f, const uint8_t *told, size_t len)
+{
+	if (f->h->kind != NODE_PRODUCER || len < 16 || f->session)
+		return;
+	f->session = le64_load(told);
+	f->next = le64_load(told + 8);
+}
+
+void remote_producer_wrote(struct remote_file *f, const struct asked *a, const void *body)
+{
+	struct fuse_write_in in;
+	struct fuse_write_out out;
+
+	memcpy(&in, a->body.data, sizeof(in));
+	memcpy(&out, body, sizeof(out));
+	f->next = MAX(f->next, in.offset + out.size);
+	remote_put(a->r->fs, f);
+}
+
+void remote_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *data, size_t len,
+		  uint64_t off, int flags)
+{
+	struct fuse_write_in in = { .offset = off,
+				    .size = (uint32_t)len,
+				    .flags = (uint32_t)flags };
+	struct remote_file *f = file_of(fs, req, h, 0);
+	struct asked *a;
+
+	if (!f) {
+		fuse_reply_err(req, ENOMEM);
+		return;
+	}
+	if (h->kind == NODE_PRODUCER && flags & O_APPEND && !place(fs, req, f, &in))
+		return;
+	a = remote_ask(remote_of(fs, h->kind), req, f, FUSE_WRITE, &in, sizeof(in));
+	if (a)
+		buf_put(&a->body, data, len);
+}
+
+void remote_lseek(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence)
+{
+	struct fuse_lseek_in in = { .offset = off, .whence = (uint32_t)whence };
+
+	PRE(h->remote);
+	remote_ask(remote_of(fs, h->kind), req, h->remote, FUSE_LSEEK, &in, sizeof(in));
+}
+
+void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
+{
+	struct remote_file *f = file_of(fs, req, h, 0);
+	struct fuse_fsync_in in = { 0 };
+
+	if (f)
+		remote_ask(remote_of(fs, h->kind), req, f, FUSE_FSYNC, &in, sizeof(in));
+	else
+		fuse_reply_err(req, ENOMEM);
+}
+
+void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
+{
+	struct fuse_poll_in in = { .kh = h->fh, .flags = ph ? FUSE_POLL_SCHEDULE_NOTIFY : 0 };
+	struct remote_file *f = file_of(fs, req, h, 0);
+
+	if (ph && h->poll)
+		fuse_pollhandle_destroy(h->poll);
+	if (ph) {
+		h->poll = ph;
+		relay_put_poll(fs, h);
+	}
+	if (f)
+		remote_ask(remote_of(fs, h->kind), req, f, FUSE_POLL, &in, sizeof(in));
+	else
+		fuse_reply_err(req, ENOMEM);
+}
+
+/* What stands in the relay of an open file; behind it what was written to `join`. */
+struct kept_remote {
+	struct fuse_in_header who;
+	uint32_t is_torn; /* 2: a text was read to its end */
+	uint32_t join_len;
+	uint64_t session, unique, pos, is_unsure;
+};
+
+void remote_put(struct fs *fs, const struct remote_file *f)
+{
+	struct kept_remote k = { .who = f->who,
+				 .is_torn = f->is_whole ? 2 : f->is_torn || f->is_stale_due,
+				 .join_len = (uint32_t)f->join.len,
+				 .session = f->session,
+				 .unique = f->unique,
+				 .pos = f->pos,
+				 .is_unsure = f->is_unsure };
+	struct iovec iov[] = { { &k, sizeof(k) }, { f->join.data, f->join.len } };
+
+	if (!fs->relay)
+		return;
+	/* The next process does not know its id. */
+	if (remote_is_of_transaction(f->h)) {
+		k.join_len = (uint32_t)strlen(f->h->path) + 1;
+		iov[1] = (struct iovec){ f->h->path, k.join_len };
+	}
+	relay_put_frontier(fs, f->h, f->next);
+	relay_put_bytes(fs, f->h, iov, 2);
+}
+
+/* One that was opened where the groups were coordinated has left that in another form. */
+static int take_kept(struct fs *fs, struct remote_file *f)
+{
+	const struct kept_remote *k;
+	struct buf b;
+	int r;
+
+	buf_init(&b);
+	r = relay_get_bytes(fs->relay, f->h, &b);
+	k = (const void *)b.data;
+	if (!r && f->h->mode == READ_REMOTE) {
+		f->who = k->who;
+		f->is_whole = k->is_torn == 2;
+		f->is_stale_due = k->is_torn == 1;
+		f->session = k->session;
+		f->unique = k->unique;
+		f->pos = k->pos;
+		f->is_unsure = k->is_unsure;
+		buf_put(&f->join, k + 1, k->join_len);
+	} else if (!r && f->h->kind == NODE_JOIN) {
+		group_join_text(&b, &f->join);
+	} else if (!r) {
+		f->is_stale_due = member_was_half(&b, f->next);
+	}
+	buf_fini(&b);
+	return r == -ENODATA ? buf_err(&f->join) : r ? r : buf_err(&f->join);
+}
+
+int remote_resume(struct fs *fs, struct handle *h, const struct be_caller *c, int flags,
+		  uint64_t frontier)
+{
+	struct remote_file *f = remote_file_new(remote_of(fs, h->kind), h, (uint32_t)flags);
+	int r;
+
+	if (!f)
+		return -ENOMEM;
+	f->who.uid = c->uid;
+	f->who.gid = c->gid;
+	f->who.pid = (uint32_t)c->tgid;
+	f->next = frontier;
+	r = take_kept(fs, f);
+	if (!r && remote_is_of_transaction(h) && f->join.len) {
+		char *path = strdup((char *)f->join.data);
+
+		if (path) {
+			free(h->path);
+			h->path = path;
+		}
+		buf_reset(&f->join);
+		r = path ? 0 : -ENOMEM;
+	}
+	h->mode = READ_REMOTE;
+	relay_put_mode(fs, h);
+	remote_put(fs, f);
+	return r;
+}
+
+void remote_close(struct fs *fs, struct handle *h)
+{
+	struct remote_file *f = h->remote;
+	struct fuse_release_in in = { 0 };
+	struct remote *r;
+
+	if (!f)
+		return;
+	r = remote_of(fs, h->kind);
+	h->remote = NULL;
+	in.fh = f->fh;
+	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
+		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+
+		/* Only what was to open it again: the kernel lets nobody close it under a request.
+		 * Where that is on its way the file is closed there when the answer comes. */
+		if (a->f == f && a->head.opcode == FUSE_OPEN && a->sent_ms)
+			a->f = NULL;
+		else if (a->f == f)
+			asked_free(a);
+	}
+	if (f->fh)
+		remote_ask(r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
+	remote_file_free(f);
+}
+
+void remote_end(struct fs *fs)
+{
+	for (unsigned i = 0; fs->remote && i < REMOTE_FOR_CNT; i++) {
+		LIST_FOREACH_SAFE(pos, tmp, &fs->remote[i].asked) {
+			struct asked *a = LIST_ENTRY(pos, struct asked, link);
+
+			if (a->req)
+				fuse_reply_err(a->req, ENOTCONN);
+			asked_free(a);
+		}
+	}
+}
+
+/* ---- Requests by name ---- */
+
+/* Whether the process before has looked it up below transactions/: its id is not known here. */
+static bool is_nameless(const struct where *w)
+{
+	return (w->kind == NODE_TRANSACTION_CONTROL || w->kind == NODE_TRANSACTION_STATE) &&
+	       !w->transaction;
+}
+
+static void path_of(const struct remote *r, const struct where *w, char *buf, size_t len)
+{
+	node_path(w, NULL, buf, len);
+	if (!is_nameless(w))
+		return;
+	LIST_FOREACH(pos, &r->files) {
+		const struct handle *h = LIST_ENTRY(pos, struct remote_file, link)->h;
+
+		if (h->node == w->node)
+			snprintf(buf, len, "%s", h->path);
+	}
+}
+
+static struct asked *ask_path(struct fs *fs, fuse_req_t req, uint32_t opcode,
+			      const struct where *dir, uint64_t nodeid, const char *name,
+			      const void *body, size_t len)
+{
+	struct asked *a = remote_ask(remote_of(fs, dir->kind), req, NULL, opcode, body, len);
+	char path[PATH_LEN];
+
+	if (!a)
+		return NULL;
+	path_of(a->r, dir, path, sizeof(path));
+	a->path = strdup(path);
+	a->name = name ? strdup(name) : NULL;
+	a->head.nodeid = nodeid;
+	if (a->path && (a->name || !name))
+		return a;
+	fuse_reply_err(req, ENOMEM);
+	asked_free(a);
+	return NULL;
+}
+
+bool remote_is_text(enum node_kind kind)
+{
+	return kind == NODE_STATE || kind == NODE_LAG || kind == NODE_MEMBER || kind == NODE_OFFSET;
+}
+
+static bool reads_status(const struct asked *a)
+{
+	struct where w = { .kind = a->f ? a->f->h->kind : NODE_NONE };
+
+	if (!a->f && !node_find(a->r->fs, a->head.nodeid, &w))
+		return false;
+	/* These two are the only names in a group's directory that the coordinator looks up. */
+	return w.kind == NODE_LAG || w.kind == NODE_STATE ||
+	       (w.kind == NODE_GROUP && a->head.opcode == FUSE_LOOKUP);
+}
+
+const char *remote_why_give_up(const struct remote *r, const struct asked *a)
+{
+	if (!r->node && !parts_have_quorum(r->fs->parts) && reads_status(a))
+		return "the groups have no coordinator, and there is no quorum to elect one";
+	if (r->mono_ms - a->since_ms < r->fs->be.timeout_ms)
+		return NULL;
+	return r->what == REMOTE_FOR_GROUPS
+		       ? "no broker that coordinates the groups has answered within "
+			 "request.timeout.ms: whether it was done is not known"
+		       : "no broker has taken it within request.timeout.ms: ask stat how much of "
+			 "it "
+			 "is stored";
+}
+
+bool remote_has_size(const struct fs *fs, enum node_kind kind)
+{
+	return is_owners(fs, kind) || (remote_is_text(kind) && remote_is_away(fs)) ||
+	       (remote_has_transactions(fs) &&
+		(kind == NODE_TRANSACTION || kind == NODE_TRANSACTION_CONTROL ||
+		 kind == NODE_TRANSACTION_STATE));
+}
+
+/* Before the first group, or id, there is nobody to ask, and no id. */
+static bool has_ids(const struct fs *fs, enum node_kind dir)
+{
+	return dir == NODE_TRANSACTIONS && remote_has_transactions(fs) &&
+	       fs->be.topic_find(fs->be.ctx, "__consumer_offsets");
+}
+
+bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *dir,
+		       const char *name)
+{
+	if (is_owners(fs, dir->kind))
+		return !where_is_gone(dir);
+	if (has_ids(fs, dir->kind))
+		return true;
+	if (!dir->group || dir->group->deleted)
+		return false;
+	if (!remote_is_away(fs))
+		return dir->kind == NODE_MEMBERS && is_member_there(fs, req, dir->group);
+	return dir->kind == NODE_MEMBERS || dir->kind == NODE_OFFSETS_TOPIC ||
+	       (dir->kind == NODE_GROUP && (!strcmp(name, "state") || !strcmp(name, "lag")));
+}
+
+void remote_look_up(struct fs *fs, fuse_req_t req, fuse_ino_t dirid, const struct where *dir,
+		    const char *name)
+{
+	ask_path(fs, req, FUSE_LOOKUP, dir, dirid, name, NULL, 0);
+}
+
+void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w)
+{
+	struct fuse_getattr_in in = { 0 };
+
+	ask_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
+}
+
+bool remote_lists(const struct fs *fs, enum node_kind kind)
+{
+	bool is_coordinators =
+		kind == NODE_MEMBERS || kind == NODE_OFFSETS || kind == NODE_OFFSETS_TOPIC;
+
+	return is_owners(fs, kind) || has_ids(fs, kind) || (is_coordinators && remote_is_away(fs));
+}
+
+void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w, uint64_t size)
+{
+	struct fuse_getattr_in in = { 0 };
+	struct asked *a = ask_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
+
+	if (a)
+		a->cut = size;
+}
+
+void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t size, uint64_t off)
+{
+	struct fuse_read_in in = { .offset = off, .size = (uint32_t)size };
+
+	ask_path(fs, req, FUSE_READDIR, dir, 0, NULL, &in, sizeof(in));
+}
+
+void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind kind, const char *name)
+{
+	struct where dir = { .kind = kind };
+	const struct be_group *g = kind == NODE_GROUPS ? fs->be.group_find(fs->be.ctx, name) : NULL;
+	struct asked *a = ask_path(fs, req, FUSE_RMDIR, &dir, 0, name, NULL, 0);
+
+	if (a && g)
+		a->group = g->serial;
+}
+
+void remote_mkdir(struct fs *fs, fuse_req_t req, const char *name, mode_t mode)
+{
+	struct where dir = { .kind = NODE_TRANSACTIONS };
+	struct fuse_mkdir_in in = { .mode = mode };
+
+	ask_path(fs, req, FUSE_MKDIR, &dir, NODE_TRANSACTIONS, name, &in, sizeof(in));
+}
+
+/* ---- What is told of them ---- */
+
+/* Whose it is is known here, and the rest there. */
+static void take_attr(struct fs *fs, const struct where *w, const struct fuse_attr *there,
+		      struct stat *ret)
+{
+	fs_attr(fs, w, 0, ret);
+	ret->st_size = (off_t)there->size;
+	/* With fewer `cp` would look for holes. */
+	ret->st_blocks = (blkcnt_t)there->blocks;
+	if (w->node)
+		w->node->told_size = there->size;
+	if (is_nameless(w)) {
+		ret->st_mode = there->mode;
+		ret->st_uid = there->uid;
+		ret->st_gid = there->gid;
+	}
+	if (w->kind != NODE_PRODUCER && !w->transaction && !is_nameless(w))
+		return;
+	ret->st_mtim.tv_sec = (time_t)there->mtime;
+	ret->st_mtim.tv_nsec = there->mtimensec;
+	ret->st_ctim = ret->st_mtim;
+}
+
+void remote_on_name(struct remote *r, const struct asked *a, fuse_req_t req, const void *body)
+{
+	struct fuse_entry_param e = { 0 };
+	struct fuse_entry_out there;
+	struct where w;
+	int err = -ENOENT;
+
+	/* The directory may have gone meanwhile. */
+	if (!node_find(r->fs, a->head.nodeid, &w) || where_is_gone(&w)) {
+		fuse_reply_err(req, ESTALE);
+		return;
+	}
+	if (w.kind == NODE_MEMBERS || w.kind == NODE_PRODUCERS) {
+		w.kind = w.kind == NODE_MEMBERS ? NODE_MEMBER : NODE_PRODUCER;
+		err = node_new(r->fs, &w, NULL, a->name, &e.ino);
+	} else if (w.kind == NODE_TRANSACTIONS) {
+		e.ino = remote_transaction_named(r->fs, a->name, body);
+		err = e.ino ? 0 : -ENOMEM;
+	} else if (w.group) {
+		err = group_look_up(r->fs, req, &w, a->name, &e.ino);
+	}
+	if (err || !node_find(r->fs, e.ino, &w)) {
+		fuse_reply_err(req, -err);
+		return;
+	}
+	memcpy(&there, body, sizeof(there));
+	take_attr(r->fs, &w, &there.attr, &e.attr);
+	if (fuse_reply_entry(req, &e))
+		node_forget(r->fs, e.ino, 1);
+}
+
+void remote_on_attr(struct remote *r, const struct asked *a, fuse_req_t req, const void *body)
+{
+	struct fuse_attr_out there;
+	struct where w;
+	struct stat st;
+
+	if (!node_find(r->fs, a->head.nodeid, &w)) {
+		fuse_reply_err(req, ESTALE);
+		return;
+	}
+	memcpy(&there, body, sizeof(there));
+	take_attr(r->fs, &w, &there.attr, &st);
+	if (a->cut && a->cut != there.attr.size)
+		fs_refuse(req, -EPERM, &w, NULL, FS_NOT_CUT, (long long)st.st_size);
+	else
+		fuse_reply_attr(req, &st, 0);
+}

@@ -1,0 +1,165 @@
+#include "fusefs/read/answer.h"
+
+#include <errno.h>
+
+/* Answers up to this size are copied: a splice would cost more. */
+#define COPY_MAX (8 * KIB)
+/* Bytes this near to the end were written a moment ago: nobody asks whether they are cached. */
+#define RECENT_BYTES (4 * MIB)
+
+/* What a hole reads as: whoever reads backwards, as tail does, sees the end of a line at once. */
+#define HOLE_MAX (64 * KIB)
+static const uint8_t newlines[HOLE_MAX] = { [0 ... HOLE_MAX - 1] = '\n' };
+
+int answer_add(struct answer *a, struct be_partition *part, uint64_t pos, size_t max,
+	       uint64_t *ret_next)
+{
+	struct part_bytes *e = &a->extents[a->cnt];
+	int r;
+
+	if (a->cnt == ANSWER_EXTENT_CNT_MAX)
+		return -E2BIG;
+	r = part_bytes(part, pos, max, e, ret_next);
+	if (r)
+		return r;
+	a->hole_len[a->cnt++] = 0;
+	a->len += e->len;
+	return 0;
+}
+
+void answer_add_hole(struct answer *a, size_t max)
+{
+	size_t len = MIN(max, sizeof(newlines));
+
+	PRE(a->cnt < ANSWER_EXTENT_CNT_MAX);
+	a->hole_len[a->cnt++] = len;
+	a->len += len;
+}
+
+void answer_cut(struct answer *a, size_t len)
+{
+	PRE(len <= a->len && !a->copied);
+	while (a->len > len) {
+		size_t *last = a->hole_len[a->cnt - 1] ? &a->hole_len[a->cnt - 1]
+						       : &a->extents[a->cnt - 1].len;
+		size_t cut = MIN(*last, a->len - len);
+
+		*last -= cut;
+		a->len -= cut;
+		if (!*last)
+			a->cnt--;
+	}
+}
+
+bool answer_is_warm(struct fs *fs, const struct answer *a, struct be_partition *part,
+		    uint64_t plain_end)
+{
+	if (part_view(part)->end_pos - MIN(plain_end, part_view(part)->end_pos) < RECENT_BYTES)
+		return true;
+	for (unsigned i = 0; i < a->cnt; i++) {
+		const struct part_bytes *e = &a->extents[i];
+
+		if (!a->hole_len[i] && !part_is_warm(fs->parts, e))
+			return false;
+	}
+	return true;
+}
+
+bool answer_is_short(struct fs *fs, const struct answer *a)
+{
+	if (a->len <= COPY_MAX || a->copied)
+		return true;
+	/* What another broker has sent, or was compressed, has no place in a file that could be
+	 * spliced. */
+	for (unsigned i = 0; i < a->cnt; i++)
+		if (!a->hole_len[i] && a->extents[i].os_fd < 0)
+			return true;
+	return false;
+}
+
+/* The extents, behind what was copied before. */
+static int copy_extents(struct fs *fs, const struct answer *a)
+{
+	size_t len = a->copied;
+
+	for (unsigned i = 0; i < a->cnt; i++) {
+		const struct part_bytes *e = &a->extents[i];
+		int r = 0;
+
+		if (a->hole_len[i])
+			memset(fs->scratch + len, '\n', a->hole_len[i]);
+		else
+			r = part_copy(e, fs->scratch + len);
+		if (r)
+			return r;
+		len += a->hole_len[i] ? a->hole_len[i] : e->len;
+	}
+	return 0;
+}
+
+int answer_fold(struct fs *fs, struct answer *a)
+{
+	int r;
+
+	fs->copied.len = 0;
+	r = copy_extents(fs, a);
+	if (!r) {
+		a->copied = a->len;
+		a->cnt = 0;
+	}
+	return r;
+}
+
+int answer_copy(struct fs *fs, const struct answer *a)
+{
+	const struct part_bytes *first = &a->extents[0];
+	bool is_one = a->cnt == 1 && !a->hole_len[0] && !a->copied;
+	int r;
+
+	/* A thousand readers that wait at one place are given the same bytes one after the other,
+	 * and what stands at a place of a segment never changes. */
+	if (is_one && fs->copied.len == first->len && fs->copied.pos == first->file_pos &&
+	    fs->copied.seed == first->file)
+		return 0;
+	fs->copied.len = 0;
+	r = copy_extents(fs, a);
+	if (!r && is_one) {
+		fs->copied.seed = first->file;
+		fs->copied.pos = first->file_pos;
+		fs->copied.len = a->len;
+	}
+	return r;
+}
+
+static void send_spliced(struct fs *fs, fuse_req_t req, const struct answer *a)
+{
+	union {
+		struct fuse_bufvec v;
+		char room[sizeof(struct fuse_bufvec) +
+			  ANSWER_EXTENT_CNT_MAX * sizeof(struct fuse_buf)];
+	} u = { .v = { .count = a->cnt } };
+	struct fuse_buf *bufs = u.v.buf; /* goes on in room */
+
+	for (unsigned i = 0; i < a->cnt; i++) {
+		struct fuse_buf *b = &bufs[i];
+
+		if (a->hole_len[i]) {
+			*b = (struct fuse_buf){ .size = a->hole_len[i], .mem = (void *)newlines };
+			continue;
+		}
+		*b = (struct fuse_buf){ .size = a->extents[i].len,
+					.flags = FUSE_BUF_IS_FD | FUSE_BUF_FD_SEEK |
+						 FUSE_BUF_FD_RETRY,
+					.fd = a->extents[i].os_fd,
+					.pos = (off_t)a->extents[i].file_pos };
+	}
+	fuse_reply_data(req, &u.v, fs->no_splice ? FUSE_BUF_NO_SPLICE : 0);
+}
+
+void answer_send(struct fs *fs, fuse_req_t req, const struct answer *a, bool copied)
+{
+	if (copied)
+		fuse_reply_buf(req, (char *)fs->scratch, a->len);
+	else
+		send_spliced(fs, req, a);
+}

@@ -1,0 +1,737 @@
+/*
+ * Reading by bytes (docs/semantics.md, "Reading"): the plain file, and streams and ranges of one
+ * partition in lines. Both are stretches of .data, answered by splice where they are long.
+ *
+ * Positions of a stream are not those of the plain file. A handle keeps *runs*: from stream
+ * position s on, the plain file's position is p + (pos - s). A new run begins where a gap was
+ * passed. What was given keeps its positions; the segments behind the last MiB are held, so that
+ * retention takes nothing from under a reader.
+ *
+ *      runs[0]            runs[1]              frontier
+ *   s: |------------------|--------------------|          seek back: any position from runs[0] on
+ *   p: 100 ....       (gap) 900 ...
+ *
+ * A segment that cleaning replaces under a handle that holds it is read to its end by that handle:
+ * a record half read is whole, and what was given can be given again.
+ */
+#include "fusefs/forward/remote.h"
+#include "fusefs/groups/group.h"
+#include "fusefs/groups/member.h"
+#include "fusefs/read/answer.h"
+#include "fusefs/read/window.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/write/rdwr.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A stretch of a stream's positions that runs along the plain file. */
+struct run {
+	uint64_t stream_pos, plain_pos;
+};
+/* Of a compacted partition each record may be one: so many lie in a window of short ones. */
+#define RUN_CNT_MAX 65536U
+/* Stretches that one answer is made of: some milliseconds. */
+#define STRETCH_CNT_MAX 1024U
+
+/* What an open file needs that is read by bytes. */
+struct bytes {
+	struct run *runs; /* owned */
+	unsigned run_cnt, run_cap;
+	struct segment *held[2]; /* refs */
+	/* the plain file: */
+	bool begun, streaming; /* it was read; from position 0 on, so that it is a stream */
+	/* lines: */
+	bool resolved; /* the first position is known */
+	bool stale_due;
+	uint64_t end_plain; /* of a range */
+};
+
+/* So much may opening a range that ends at a time cost, as part_work() counts: some milliseconds.
+ */
+#define FIND_RUN_WORK 50000U
+
+int consume_position(struct be_partition *part, const struct position *pos, int64_t *ret_offset)
+{
+	int64_t cnt;
+
+	switch (pos->kind) {
+	case POSITION_EARLIEST:
+		*ret_offset = part_view(part)->start;
+		return 0;
+	case POSITION_NONE:
+	case POSITION_LATEST:
+		*ret_offset = part_view(part)->end;
+		return 0;
+	case POSITION_OFFSET:
+		*ret_offset = pos->value;
+		return 0;
+	case POSITION_LAST_N:
+		return part_back(part, part_view(part)->end, pos->value, ret_offset, &cnt);
+	case POSITION_TIME_MS:
+		return part_offset_of_time(part, pos->value, ret_offset);
+	}
+	return -EINVAL;
+}
+
+bool consume_is_beyond(struct handle *h, struct be_partition *part)
+{
+	h->is_beyond = h->from.kind == POSITION_OFFSET && h->from.value > part_view(part)->end;
+	h->met_end = part_view(part)->end;
+	return h->is_beyond;
+}
+
+/* Room for one more run: those that lie more than a window back are forgotten, and where there is
+ * no memory, or there are too many, the older half. */
+static int run_reserve(struct handle *h)
+{
+	struct bytes *by = h->bytes;
+	unsigned cap = by->run_cap ? by->run_cap * 2 : 4, old = 0;
+	struct run *runs;
+
+	if (by->run_cnt < by->run_cap)
+		return 0;
+	while (old + 1 < by->run_cnt &&
+	       by->runs[old + 1].stream_pos + STREAM_WINDOW_BYTES <= h->frontier)
+		old++;
+	if (old <= by->run_cnt / 2) {
+		runs = cap <= RUN_CNT_MAX ? realloc(by->runs, cap * sizeof(*runs)) : NULL;
+		if (runs) {
+			by->runs = runs;
+			by->run_cap = cap;
+			return 0;
+		}
+		old = by->run_cnt / 2;
+	}
+	if (!old)
+		return -ENOMEM;
+	by->run_cnt -= old;
+	memmove(by->runs, by->runs + old, sizeof(by->runs[0]) * by->run_cnt);
+	return 0;
+}
+
+/* From this position of the stream on it goes on there. */
+static int run_begin(struct handle *h, uint64_t stream_pos, uint64_t plain_pos)
+{
+	struct bytes *by = h->bytes;
+	int r;
+
+	if (by->run_cnt && by->runs[by->run_cnt - 1].stream_pos == stream_pos)
+		by->run_cnt--;
+	r = run_reserve(h);
+	if (!r)
+		by->runs[by->run_cnt++] = (struct run){ stream_pos, plain_pos };
+	return r;
+}
+
+/*
+ * The first position of a lines stream. 0, -EAGAIN (cold), -ENODATA (not written yet), -ESTALE once
+ * (retention removed it), or another errno.
+ */
+static int resolve(struct handle *h)
+{
+	struct be_partition *part = h->part;
+	uint64_t plain;
+	int64_t off;
+	int r = consume_position(part, &h->from, &off);
+
+	if (r)
+		return r;
+	if (off < part_view(part)->start) {
+		h->from = (struct position){ .kind = POSITION_EARLIEST };
+		return -ESTALE;
+	}
+	if (off == part_view(part)->end && h->from.kind == POSITION_TIME_MS && !h->is_range)
+		return -ENODATA;
+	r = part_pos_of(part, off, &plain);
+	if (!r)
+		r = run_begin(h, h->frontier, plain);
+	h->bytes->resolved = !r;
+	return r;
+}
+
+bool consume_is_timed(const struct handle *h, struct time_span *ret)
+{
+	const struct view *v = &h->view;
+
+	ret->from_ms = v->from.kind == POSITION_TIME_MS ? v->from.value : INT64_MIN;
+	ret->to_ms = v->to.value;
+	return v->is_range && v->to.kind == POSITION_TIME_MS;
+}
+
+/* Where the records from *from on that lie in the range are one run, finds its ends. 1; 0: they are
+ * not, or it takes longer to tell. */
+static int find_run(struct be_partition *part, const struct time_span *t, int64_t *from,
+		    int64_t *to)
+{
+	int64_t end = part_view(part)->end, first, stop, more;
+	uint64_t work_max = part_work(part) + FIND_RUN_WORK;
+	bool was;
+	int r;
+
+	if (*from < part_view(part)->start)
+		return 0;
+	r = part_find_time(part, t, true, *from, end, work_max, &first);
+	if (!r)
+		r = part_find_time(part, t, false, first, end, work_max, &stop);
+	/* All that was written since may be looked at here: nobody waits for the device for that.
+	 */
+	was = part_may_block(part->topic->all, false);
+	if (!r)
+		r = part_find_time(part, t, true, stop, end, work_max, &more);
+	part_may_block(part->topic->all, was);
+	if (r || more < end)
+		return r == -EINPROGRESS || r == -EAGAIN ? 0 : r;
+	*from = first;
+	*to = stop;
+	return 1;
+}
+
+/* 1: it is to be read by records. */
+static int open_lines(struct handle *h)
+{
+	struct bytes *by = h->bytes;
+	struct be_partition *part = h->part;
+	int64_t from = 0, to = part_view(part)->end;
+	struct time_span t;
+	bool is_timed = consume_is_timed(h, &t);
+	int r;
+
+	h->mode = READ_LINES;
+	h->from = h->view.from;
+	h->is_range = h->view.is_range;
+	if (consume_is_beyond(h, part)) {
+		h->from.value = part_view(part)->end;
+		by->stale_due = true;
+	}
+	/* Both ends of a range, and every position that is relative to now, are fixed here. */
+	if (h->is_range && h->view.to.kind != POSITION_NONE && !is_timed) {
+		r = consume_position(part, &h->view.to, &to);
+		if (r)
+			return r;
+		to = MIN(to, part_view(part)->end);
+	}
+	if (h->is_range || h->from.kind != POSITION_OFFSET) {
+		r = consume_position(part, &h->from, &from);
+		if (!r && is_timed) {
+			r = find_run(part, &t, &from, &to);
+			r = r < 0 ? r : !r;
+		}
+		if (r)
+			return r;
+		if (h->is_range || h->from.kind != POSITION_TIME_MS || from < part_view(part)->end)
+			h->from = (struct position){ POSITION_OFFSET, from };
+	}
+	if (h->is_range) {
+		to = MAX(to, part_view(part)->start);
+		r = part_pos_of(part, to, &by->end_plain);
+		if (r)
+			return r;
+		if (from >= to)
+			h->from = (struct position){ POSITION_OFFSET, to };
+	}
+	r = resolve(h);
+	if (r == -ESTALE) {
+		by->stale_due = true;
+		return 0;
+	}
+	return r == -ENODATA ? 0 : r;
+}
+
+int consume_open(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	int r = h->part ? part_open(h->part, why) : 0;
+
+	/* Who writes is told by the write what is wrong with the log. */
+	if (r && (r == -EAGAIN || !h->can_write))
+		return r;
+	if (!h->can_read)
+		return 0;
+	if (h->can_write || h->kind == NODE_KEY) {
+		h->mode = READ_ANSWERS;
+		return 0;
+	}
+	/* The reader would otherwise be moved back to an end that is out of date. */
+	if (h->part && h->view.from.kind == POSITION_OFFSET &&
+	    h->view.from.value > part_view(h->part)->end && part_state(h->part) != PART_ONLINE) {
+		snprintf(why->text, sizeof(why->text),
+			 "the offset is past the last known end, and the partition's state is %s",
+			 part_state_name(part_state(h->part)));
+		return -EHOSTUNREACH;
+	}
+	if (!h->view.is_plain && (h->view.format != VIEW_LINES || h->view.what == VIEW_ALL))
+		return window_open(fs, h, why);
+	h->bytes = calloc(1, sizeof(*h->bytes));
+	if (!h->bytes)
+		return -ENOMEM;
+	if (h->view.is_plain) {
+		h->mode = READ_PLAIN;
+		return 0;
+	}
+	r = open_lines(h);
+	if (r == 1) {
+		consume_close(h);
+		return window_open(fs, h, why);
+	}
+	if (r)
+		snprintf(why->text, sizeof(why->text), "%s", fs_log_fault(h->part, r));
+	return r;
+}
+
+void consume_close(struct handle *h)
+{
+	for (unsigned i = 0; h->bytes && i < ARRAY_CNT(h->bytes->held); i++) {
+		if (h->bytes->held[i])
+			part_unhold(h->bytes->held[i]);
+	}
+	if (h->bytes)
+		free(h->bytes->runs);
+	free(h->bytes);
+	h->bytes = NULL;
+}
+
+int consume_resume(struct handle *h, const struct relay_place *at, uint64_t frontier)
+{
+	struct bytes *by = calloc(1, sizeof(*by));
+
+	if (!by)
+		return -ENOMEM;
+	h->bytes = by;
+	h->frontier = frontier;
+	h->from = (struct position){ (enum position_kind)at->from_kind, at->from };
+	h->met_end = at->met_end;
+	h->is_beyond = at->is_beyond;
+	h->is_range = at->is_range;
+	by->begun = at->begun;
+	by->streaming = at->streaming;
+	by->resolved = at->resolved;
+	by->stale_due = at->stale_due;
+	by->end_plain = at->end_plain;
+	return at->has_run ? run_begin(h, at->stream_pos, at->plain_pos) : 0;
+}
+
+void consume_put_place(struct fs *fs, const struct handle *h)
+{
+	const struct bytes *by = h->bytes;
+	const struct run *run = by && by->run_cnt ? &by->runs[by->run_cnt - 1] : NULL;
+	struct relay_place at = { 0 };
+
+	if (!fs->relay || !by)
+		return;
+	at.stream_pos = run ? run->stream_pos : 0;
+	at.plain_pos = run ? run->plain_pos : 0;
+	at.end_plain = by->end_plain;
+	at.from = h->from.value;
+	at.from_kind = (uint8_t)h->from.kind;
+	at.met_end = h->met_end;
+	at.has_run = run != NULL;
+	at.begun = by->begun;
+	at.streaming = by->streaming;
+	at.resolved = by->resolved;
+	at.stale_due = by->stale_due;
+	at.is_beyond = h->is_beyond;
+	at.is_range = h->is_range;
+	relay_put_place(fs, h, &at);
+	relay_put_frontier(fs, h, h->frontier);
+}
+
+/* The segment being read and the one before it stay, whatever retention does. */
+static void hold(struct handle *h, struct segment *seg)
+{
+	struct bytes *by = h->bytes;
+
+	if (by->held[0] == seg)
+		return;
+	if (by->held[1])
+		part_unhold(by->held[1]);
+	by->held[1] = by->held[0];
+	by->held[0] = seg;
+	part_hold(seg);
+}
+
+/*
+ * After the answer: holding one segment may let go the last ref of another that retention removed,
+ * whose descriptor is then closed.
+ */
+static void hold_all(struct handle *h, const struct answer *a)
+{
+	for (unsigned i = 0; i < a->cnt; i++) {
+		if (!a->hole_len[i])
+			part_hold(a->extents[i].seg);
+	}
+	for (unsigned i = 0; i < a->cnt; i++) {
+		if (a->hole_len[i])
+			continue;
+		hold(h, a->extents[i].seg);
+		part_unhold(a->extents[i].seg);
+	}
+}
+
+/* What stands at pos in a segment that was replaced since this handle read in it. */
+static int add_held(struct handle *h, struct answer *a, uint64_t pos, size_t max)
+{
+	struct bytes *by = h->bytes;
+
+	for (unsigned i = 0; i < ARRAY_CNT(by->held); i++) {
+		struct part_bytes *e = &a->extents[a->cnt];
+		int r = by->held[i] ? part_held_bytes(by->held[i], pos, max, e) : -ENXIO;
+
+		if (r == -ENXIO)
+			continue;
+		if (r)
+			return r;
+		a->hole_len[a->cnt++] = 0;
+		a->len += e->len;
+		return 0;
+	}
+	return -ENXIO;
+}
+
+static void finish(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p,
+		   struct answer *a, uint64_t plain_end, size_t size, uint64_t off, unsigned flags)
+{
+	bool copy = answer_is_short(fs, a);
+	int r = 0;
+
+	if (!(p && p->tries >= WARM_TRIES_MAX) && !answer_is_warm(fs, a, h->part, plain_end))
+		r = -EAGAIN;
+	if (!r && copy)
+		r = answer_copy(fs, a);
+	if (r == -EAGAIN) {
+		consume_warm(fs, req, h, size, off, flags, p);
+		return;
+	}
+	if (r) {
+		consume_fail(fs, req, h, p, r, fs_log_fault(h->part, r));
+		return;
+	}
+	h->part->bytes_out += a->len;
+	if (off <= h->frontier && h->bytes->run_cnt && !(flags & READ_MAPPED))
+		h->frontier = MAX(h->frontier, off + a->len);
+	consume_put_place(fs, h);
+	consume_unpark(fs, p);
+	answer_send(fs, req, a, copy);
+	hold_all(h, a);
+}
+
+/* Where stream position off lies in the plain file, and how far that run goes. False: not held. */
+static bool translate(const struct handle *h, uint64_t off, uint64_t *ret_plain, uint64_t *ret_left)
+{
+	const struct bytes *by = h->bytes;
+
+	for (unsigned i = by->run_cnt; i-- > 0;) {
+		if (off < by->runs[i].stream_pos)
+			continue;
+		*ret_plain = by->runs[i].plain_pos + (off - by->runs[i].stream_pos);
+		*ret_left = i + 1 < by->run_cnt ? by->runs[i + 1].stream_pos - off : UINT64_MAX;
+		return true;
+	}
+	return false;
+}
+
+/* Makes room in an answer that has no more; what it ended with stays readable. */
+static int fold(struct fs *fs, struct handle *h, struct answer *a)
+{
+	struct segment *last = a->extents[a->cnt - 1].seg;
+	int r = a->cnt == ANSWER_EXTENT_CNT_MAX ? answer_fold(fs, a) : 0;
+
+	if (!r && !a->cnt)
+		hold(h, last);
+	return r;
+}
+
+/*
+ * A read at a stream's position. Gathers extents up to size, the range's end, or the end of the
+ * log, past what compaction has removed. 0: the answer may be empty (end). -ESTALE, -ESPIPE,
+ * -EAGAIN, -EIO.
+ */
+static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size_t size,
+			 uint64_t off, uint64_t *ret_plain)
+{
+	struct bytes *by = h->bytes;
+	uint64_t plain, left, next;
+	unsigned cnt = 0;
+	int r;
+
+	/* Of an answer that was not given. */
+	while (by->run_cnt > 1 && by->runs[by->run_cnt - 1].stream_pos > h->frontier)
+		by->run_cnt--;
+	while (cnt++ < STRETCH_CNT_MAX && translate(h, off + a->len, &plain, &left)) {
+		size_t max = (size_t)MIN(left, size - a->len);
+
+		*ret_plain = plain;
+		if (h->is_range)
+			max = (size_t)MIN(max, by->end_plain - MIN(plain, by->end_plain));
+		if (!max)
+			return 0;
+		r = a->cnt ? fold(fs, h, a) : 0;
+		if (r)
+			return r;
+		r = answer_add(a, h->part, plain, max, &next);
+		if (r == -ENXIO)
+			r = add_held(h, a, plain, max);
+		if (!r)
+			continue;
+		if (r == -ENODATA || (a->len && (r != -ENXIO || off + a->len < h->frontier)))
+			return 0;
+		if (r != -ENXIO && r != -ESTALE)
+			return r;
+		if (off + a->len < h->frontier)
+			return -ESPIPE;
+		if (run_begin(h, off + a->len, next))
+			return a->len ? 0 : -ENOMEM;
+		if (r == -ESTALE)
+			return r;
+	}
+	return a->len ? 0 : -ESPIPE;
+}
+
+/*
+ * Reads at a byte position of the partition file. Holes read as newlines. A read() may be short if
+ * the next bytes are cold or corrupt. A page cache read (READ_MAPPED) must be complete or fail,
+ * because the kernel takes a short reply for the end of the file and truncates every mapping.
+ */
+static int gather_plain(struct fs *fs, struct handle *h, struct answer *a, size_t size,
+			uint64_t off, unsigned flags)
+{
+	while (a->len < size) {
+		uint64_t next, pos = off + a->len;
+		int r = a->cnt == ANSWER_EXTENT_CNT_MAX ? answer_fold(fs, a) : 0;
+
+		if (r)
+			return r;
+		r = answer_add(a, h->part, pos, size - a->len, &next);
+		if (r == -ENODATA)
+			return 0;
+		if (r == -ENXIO || r == -ESTALE) {
+			answer_add_hole(a, (size_t)MIN(next - pos, size - a->len));
+			continue;
+		}
+		if (r)
+			return a->len && !(flags & READ_MAPPED) ? 0 : r;
+	}
+	return 0;
+}
+
+static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags, struct parked *p)
+{
+	struct bytes *by = h->bytes;
+	struct answer a = { 0 };
+	uint64_t plain = off;
+	int r;
+
+	if (!by->begun && !(flags & READ_MAPPED)) {
+		by->begun = true;
+		by->streaming = off == 0;
+		by->streaming = by->streaming && !run_begin(h, 0, part_view(h->part)->start_pos);
+	}
+	if (by->streaming && off <= h->frontier && !(flags & READ_MAPPED))
+		r = gather_stream(fs, h, &a, size, off, &plain);
+	else
+		r = gather_plain(fs, h, &a, size, off, flags);
+	if (r == -ESPIPE)
+		r = gather_plain(fs, h, &a, size, off, flags);
+	if (r == -EAGAIN) {
+		consume_warm(fs, req, h, size, off, flags, p);
+	} else if (r) {
+		consume_fail(fs, req, h, p, r,
+			     r == -ESTALE ? "retention removed what came next; the next read goes "
+					    "on at the oldest record"
+					  : fs_log_fault(h->part, r));
+	} else if (!a.len) {
+		if (!p && fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic }))
+			return;
+		consume_unpark(fs, p);
+		fuse_reply_buf(req, NULL, 0);
+	} else {
+		finish(fs, req, h, p, &a, plain + a.len, size, off, flags);
+	}
+}
+
+static const char stale_text[] =
+	"retention removed the asked record; the next read goes on at the oldest one";
+
+void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p)
+{
+	char text[200];
+
+	if (!h->is_beyond) {
+		consume_fail(fs, req, h, p, -ESTALE, stale_text);
+		return;
+	}
+	snprintf(text, sizeof(text),
+		 "the log ended at %lld, before the asked offset: its topic was made anew, or it "
+		 "has "
+		 "lost its end; the next read goes on there",
+		 (long long)h->met_end);
+	h->is_beyond = false;
+	consume_fail(fs, req, h, p, -ESTALE, text);
+}
+
+/* What the handle has read last is no more: it goes on at the end. */
+static bool has_lost_end(struct handle *h, uint64_t off)
+{
+	uint64_t plain, left, end = part_view(h->part)->end_pos;
+
+	if (!h->bytes->resolved || !translate(h, off, &plain, &left) || plain <= end ||
+	    !part_is_settled(h->part) || run_begin(h, off, end))
+		return false;
+	h->is_beyond = true;
+	h->met_end = part_view(h->part)->end;
+	return true;
+}
+
+static void read_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags, struct parked *p)
+{
+	struct bytes *by = h->bytes;
+	struct answer a = { 0 };
+	uint64_t plain = 0;
+	int r = 0;
+
+	size = MIN(size, (size_t)STREAM_ANSWER_MAX);
+	if (off > h->frontier) {
+		consume_fail(fs, req, h, p, -ESPIPE,
+			     "a stream was read where the handle has not been");
+		return;
+	}
+	if (by->stale_due) {
+		by->stale_due = false;
+		consume_fail_stale(fs, req, h, p);
+		return;
+	}
+	if (!by->resolved)
+		r = resolve(h);
+	if (!r)
+		r = gather_stream(fs, h, &a, size, off, &plain);
+	if (r == -EAGAIN) {
+		consume_warm(fs, req, h, size, off, flags, p);
+	} else if ((r == -ENODATA || (!r && !a.len)) && !h->is_range && has_lost_end(h, off)) {
+		consume_fail_stale(fs, req, h, p);
+	} else if (r == -ENODATA || (!r && !a.len && !h->is_range)) {
+		consume_wait(fs, req, h, size, off, flags, p);
+	} else if (r) {
+		consume_fail(fs, req, h, p, r,
+			     r == -ESTALE   ? stale_text
+			     : r == -ESPIPE ? "the stream was read where the handle no longer is"
+					    : fs_log_fault(h->part, r));
+	} else if (!a.len) {
+		consume_unpark(fs, p);
+		fuse_reply_buf(req, NULL, 0);
+	} else {
+		finish(fs, req, h, p, &a, plain, size, off, flags);
+	}
+}
+
+/* The logs of a file that the process before has opened. False: it waits for them, or was told what
+ * is wrong with them. */
+static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags, struct parked *p)
+{
+	struct be_why why = { 0 };
+	int r = h->mode == READ_MEMBER ? member_open_again(h)
+		: h->part	       ? part_open(h->part, &why)
+				       : part_open_all(h->topic);
+
+	if (r == -EAGAIN)
+		consume_warm(fs, req, h, size, off, flags, p);
+	else if (r)
+		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the log cannot be opened");
+	else
+		h->is_resumed = false;
+	return !r;
+}
+
+void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		  unsigned flags, struct parked *p)
+{
+	bool was; /* one read may wake another */
+
+	fs->reads++;
+	if (h->topic && h->topic->deleted) {
+		consume_fail(fs, req, h, p, -ESTALE, "the topic was deleted");
+		return;
+	}
+	if (h->group && h->group->deleted) {
+		consume_fail(fs, req, h, p, -ESTALE, "the group was deleted");
+		return;
+	}
+	if (h->group && remote_takes(fs, req, h)) {
+		relay_hand_over(fs, p);
+		consume_unpark(fs, p);
+		remote_read(fs, req, h, size, off, flags);
+		relay_take_back(fs);
+		return;
+	}
+	if (h->is_resumed && !open_again(fs, req, h, size, off, flags, p))
+		return;
+	was = part_may_block(fs->parts, p && p->tries >= WARM_TRIES_MAX);
+	if (h->mode == READ_PLAIN)
+		read_plain(fs, req, h, MIN(size, (size_t)FUSE_WRITE_MAX), off, flags, p);
+	else if (h->mode == READ_LINES)
+		read_lines(fs, req, h, size, off, flags, p);
+	else if (h->mode == READ_MEMBER)
+		member_read(fs, req, h, size, off, flags, p);
+	else if (h->mode == READ_JOIN)
+		group_join_read(fs, req, h, size, flags, p);
+	else
+		window_read(fs, req, h, size, off, flags, p);
+	consume_put_place(fs, h);
+	part_may_block(fs->parts, was);
+}
+
+int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t off)
+{
+	struct be_why why;
+
+	if (!fs->remote || (h->part && !h->part->far))
+		return 0;
+	if (h->mode == READ_PLAIN && off + size <= part_view(h->part)->end_pos)
+		return 0;
+	if (h->mode != READ_PLAIN && (h->is_range || consume_ready(fs, h)))
+		return 0;
+	return h->part ? part_open(h->part, &why) : part_open_all(h->topic);
+}
+
+bool consume_ready(struct fs *fs, struct handle *h)
+{
+	struct bytes *by = h->bytes;
+	uint64_t plain, left;
+	struct be_partition *part;
+
+	if ((h->topic && h->topic->deleted) || (h->group && h->group->deleted))
+		return true;
+	switch (h->mode) {
+	case READ_NONE:
+	case READ_TEXT:
+	case READ_PLAIN:
+	case READ_REMOTE: /* asked elsewhere */
+	case READ_LOST:
+		return true;
+	case READ_ANSWERS:
+		return rdwr_has_answers(h);
+	case READ_WINDOW:
+		return window_ready(fs, h);
+	case READ_MEMBER:
+		return member_ready(fs, h);
+	case READ_JOIN:
+		return group_join_ready(fs, h);
+	case READ_LINES:
+		break;
+	}
+	part = h->part;
+	if (h->is_range || by->stale_due)
+		return true;
+	if (!by->resolved) {
+		int64_t off;
+
+		return consume_position(part, &h->from, &off) || off < part_view(part)->end;
+	}
+	return !translate(h, h->frontier, &plain, &left) || plain < part_view(part)->end_pos;
+}

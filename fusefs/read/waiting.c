@@ -1,0 +1,141 @@
+/*
+ * Reads that cannot be answered yet: for want of records, of warm pages, or of a turn. Each is
+ * parked, and asked again by fs.c; an interrupt ends it.
+ */
+#include "fusefs/fs.h"
+#include "fusefs/groups/group.h"
+#include "fusefs/groups/member.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+void consume_unpark(struct fs *fs, struct parked *p)
+{
+	if (!p)
+		return;
+	p->req = NULL;
+	unpark(fs, p);
+}
+
+void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p, int err,
+		  const char *sentence)
+{
+	consume_unpark(fs, p);
+	if (err == -EAGAIN || err == -EINTR)
+		fuse_reply_err(req, -err);
+	else
+		fs_refuse_handle(req, err, h, "%s", sentence);
+}
+
+bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
+			  struct parked *p)
+{
+	if (!(flags & O_NONBLOCK) || h->view.format != VIEW_BATCH || !h->part ||
+	    !part_is_away(h->part))
+		return false;
+	consume_fail(fs, req, h, p, -EHOSTUNREACH, "the partition is offline");
+	return true;
+}
+
+static void on_interrupt(fuse_req_t req, void *data)
+{
+	struct parked *p = data;
+	struct fs *fs = fs_of(req);
+
+	if (p->magic != PARKED_MAGIC || p->req != req)
+		return;
+	p->req = NULL;
+	fuse_reply_err(req, EINTR);
+	if (p->kind != PARK_WARM) {
+		struct handle *h = p->h;
+
+		unpark(fs, p);
+		member_interrupted(fs, h);
+		return;
+	}
+	/* One that waits for pages is freed when they come; its handle may go before. */
+	list_remove(&p->link);
+	list_put(&fs->changes, &p->link);
+	p->h = NULL;
+}
+
+struct list *consume_list(struct handle *h)
+{
+	if (h->mode == READ_MEMBER || h->mode == READ_JOIN)
+		return &h->waiting;
+	return h->part ? &h->part->waiting : &h->topic->waiting;
+}
+
+static struct parked *park_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+				uint64_t off, unsigned flags, struct parked *p, enum park_kind kind)
+{
+	bool is_new = !p;
+
+	if (is_new)
+		p = park(fs, req, kind, h);
+	if (!p)
+		return NULL;
+	p->kind = kind;
+	p->size = size;
+	p->off = off;
+	p->flags = flags;
+	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. The partition file never
+	 * waits for new records, so this wait is bounded. */
+	if (is_new && !(h->mode == READ_PLAIN && flags & READ_MAPPED))
+		fuse_req_interrupt_func(req, on_interrupt, p);
+	return p;
+}
+
+void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		  unsigned flags, struct parked *p)
+{
+	if (flags & O_NONBLOCK) {
+		struct where w = { .kind = h->kind, .topic = h->topic };
+
+		/* What was just answered to its writer is there. */
+		if (!p && h->topic && fs_makes_sure(req, &w))
+			return;
+		consume_fail(fs, req, h, p, -EAGAIN, "");
+		return;
+	}
+	if (!p && fuse_req_interrupted(req)) {
+		fuse_reply_err(req, EINTR);
+		member_interrupted(fs, h);
+		return;
+	}
+	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
+	if (!p || !p->req) /* an interrupt that had come already */
+		return;
+	p->tries = 0;
+	list_put(consume_list(h), &p->wait.link);
+	if (h->member)
+		fs->be.member_waits(fs->be.ctx, h->member);
+}
+
+void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		  unsigned flags, struct parked *p)
+{
+	int r;
+
+	if (consume_fail_offline(fs, req, h, flags, p))
+		return;
+	p = park_read(fs, req, h, size, off, flags, p, PARK_WARM);
+	if (p && !p->req)
+		unpark(fs, p);
+	if (!p || !p->req)
+		return;
+	p->since = parts_since(fs->parts);
+	r = part_fetch(fs->parts, (uint64_t)(uintptr_t)p);
+	if (r == -EINPROGRESS)
+		return;
+	p->tries = WARM_TRIES_MAX;
+	fs_on_done(fs, (uint64_t)(uintptr_t)p, 0, NULL);
+}
+
+void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		   unsigned flags, struct parked *p)
+{
+	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
+	if (p && p->req)
+		list_put(&fs->again, &p->wait.link);
+}

@@ -1,0 +1,292 @@
+/*
+ * What a stream of a group leaves to the next process (relay.h): which member it is, where each
+ * partition goes on, and the last answer, as far as it is not dealt with:
+ *
+ *   head | id, to 8 bytes | gives | spans | text, of json and msg
+ */
+#include "fusefs/groups/member.h"
+#include "fusefs/restart/relay.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct kept_head {
+	uint32_t id_len, give_cnt, span_cnt;
+	uint32_t half; /* whose record is given in parts, + 1 */
+	int64_t half_off;
+	uint64_t half_pos, half_end;
+	uint64_t text_start, text_len;
+};
+
+struct kept_give {
+	uint64_t topic; /* serial */
+	uint32_t partition;
+	uint16_t positioned, is_late; /* ... the broker may not have been told yet */
+	int64_t next, told;
+};
+
+struct kept_span {
+	uint64_t start, end, plain;
+	int64_t from, to;
+	uint32_t give, is_void, is_lines, unused;
+};
+
+static void put_give(struct buf *out, const struct fs *fs, const struct give *g)
+{
+	struct kept_give k = { .topic = g->part->topic->serial,
+			       .partition = g->part->number,
+			       .positioned = g->positioned,
+			       .is_late = fs->late == g,
+			       .next = g->seek_to >= 0 ? g->seek_to : g->next,
+			       .told = g->told };
+
+	buf_put(out, &k, sizeof(k));
+}
+
+/* Those that it holds first, then those that only spans name: each once. */
+static uint32_t put_gives(struct buf *out, const struct fs *fs, const struct stream *s,
+			  const struct give **all)
+{
+	const struct give *last = NULL;
+	uint32_t cnt = 0;
+
+	for (unsigned i = 0; i < s->held_cnt; i++)
+		all[cnt++] = s->held[i];
+	for (uint32_t i = s->dealt_cnt; i < s->span_cnt; i++) {
+		uint32_t k = 0;
+
+		if (s->spans[i].g == last)
+			continue;
+		last = s->spans[i].g;
+		while (k < cnt && all[k] != s->spans[i].g)
+			k++;
+		if (k == cnt)
+			all[cnt++] = s->spans[i].g;
+	}
+	for (uint32_t i = 0; i < cnt; i++)
+		put_give(out, fs, all[i]);
+	return cnt;
+}
+
+static void put_spans(struct buf *out, const struct stream *s, const struct give **all)
+{
+	uint32_t give = 0;
+
+	for (uint32_t i = s->dealt_cnt; i < s->span_cnt; i++) {
+		const struct span *sp = &s->spans[i];
+		struct kept_span k = { .start = sp->start,
+				       .end = sp->end,
+				       .plain = sp->plain,
+				       .from = sp->from,
+				       .to = sp->to,
+				       .is_void = sp->is_void,
+				       .is_lines = sp->is_lines };
+
+		/* Most are of the one before. */
+		if (all[give] != sp->g)
+			for (give = 0; all[give] != sp->g;)
+				give++;
+		k.give = give;
+		buf_put(out, &k, sizeof(k));
+	}
+}
+
+void member_put(struct fs *fs, const struct handle *h)
+{
+	const struct stream *s = h->stream;
+	const struct give **all;
+	struct kept_head head = { 0 };
+	uint8_t *text = NULL;
+	const char *id;
+	struct buf *b;
+
+	if (!fs->relay)
+		return;
+	all = calloc(s->held_cnt + (s->span_cnt - s->dealt_cnt) + 1, sizeof(struct give *));
+	b = &fs->relay->scratch;
+	buf_reset(b);
+	buf_put(b, &head, sizeof(head));
+	id = fs->be.member_id(fs->be.ctx, h->member);
+	head.id_len = (uint32_t)strlen(id);
+	buf_put(b, id, head.id_len);
+	buf_put_zero(b, -head.id_len & 7);
+	if (all) {
+		head.give_cnt = put_gives(b, fs, s, all);
+		head.span_cnt = s->span_cnt - s->dealt_cnt;
+		put_spans(b, s, all);
+		for (uint32_t i = 0; s->half && i < head.give_cnt; i++)
+			if (all[i] == s->half)
+				head.half = i + 1;
+	}
+	head.half_off = s->half_off;
+	head.half_pos = s->half_pos;
+	head.half_end = s->half_end;
+	head.text_start = head.span_cnt ? s->spans[s->dealt_cnt].start : h->frontier;
+	if (h->view.format != VIEW_LINES) {
+		size_t skip = (size_t)(head.text_start - s->text_start);
+
+		head.text_len = s->text.len - skip;
+		text = s->text.data + skip;
+	}
+	if (!buf_err(b) && all) {
+		memcpy(b->data, &head, sizeof(head));
+		relay_put_frontier(fs, h, h->frontier);
+		relay_put_bytes(
+			fs, h, (struct iovec[]){ { b->data, b->len }, { text, head.text_len } }, 2);
+	}
+	free(all);
+}
+
+/* The partition as it was, whether it is held still or not. */
+static struct give *take_give(struct fs *fs, struct handle *h, const struct kept_give *k)
+{
+	const struct backend *be = &fs->be;
+	struct be_topic *t = be->topic_by_serial(be->ctx, k->topic);
+	struct be_share share = { 0 };
+	struct give *g;
+
+	if (!t || k->partition >= t->part_cnt)
+		return NULL;
+	share.part = t->parts[k->partition];
+	g = member_find_give(h, share.part);
+	if (!g) {
+		g = give_new(h, &share);
+		if (g)
+			give_lost(g);
+	}
+	if (!g)
+		return NULL;
+	g->positioned = k->positioned;
+	g->next = k->next;
+	g->told = k->told;
+	return g;
+}
+
+/* What the broker was told late, and what it knows of the present answer. */
+static int tell_again(struct fs *fs, struct handle *h, struct give *g, bool is_late, bool owes)
+{
+	struct be_why why;
+
+	if (!g->positioned)
+		return 0;
+	if (is_late)
+		fs->be.member_dealt(fs->be.ctx, h->member, g->part, g->told);
+	return owes ? fs->be.member_given(fs->be.ctx, h->member, g->part, g->next, &why) : 0;
+}
+
+static int take(struct fs *fs, struct handle *h, const struct kept_head *head,
+		const struct kept_give *gives, struct give **all, bool *owes)
+{
+	const struct kept_span *spans = (const void *)(gives + head->give_cnt);
+	struct stream *s = h->stream;
+	int r = span_reserve(s, head->span_cnt);
+
+	for (uint32_t i = 0; !r && i < head->give_cnt; i++)
+		all[i] = take_give(fs, h, &gives[i]);
+	for (uint32_t i = 0; !r && i < head->span_cnt; i++) {
+		const struct kept_span *k = &spans[i];
+		struct span sp = { .start = k->start,
+				   .end = k->end,
+				   .g = all[k->give],
+				   .from = k->from,
+				   .to = k->to,
+				   .is_void = k->is_void,
+				   .is_lines = k->is_lines,
+				   .plain = k->plain };
+
+		/* Of a topic that is gone. */
+		if (!sp.g)
+			return -ESTALE;
+		span_put(s, &sp);
+		owes[k->give] = true;
+	}
+	for (uint32_t i = 0; !r && i < head->give_cnt; i++) {
+		if (all[i])
+			give_unref(fs, s, all[i]);
+	}
+	s->text_start = head->text_start;
+	buf_put(&s->text, spans + head->span_cnt, head->text_len);
+	s->half = head->half ? all[head->half - 1] : NULL;
+	s->half_off = head->half_off;
+	s->half_pos = head->half_pos;
+	s->half_end = head->half_end;
+	return r ? r : buf_err(&s->text);
+}
+
+static int take_all(struct fs *fs, struct handle *h, const struct kept_head *head,
+		    const char *topic, const struct be_caller *c)
+{
+	const char *text = (const char *)(head + 1);
+	const struct kept_give *gives = (const void *)(text + ((head->id_len + 7) & ~7U));
+	struct give **all = calloc(head->give_cnt + 1, sizeof(struct give *));
+	bool *owes = calloc(head->give_cnt + 1, 1);
+	char id[GROUP_NAME_MAX + 1];
+	int r = all && owes ? 0 : -ENOMEM;
+
+	snprintf(id, sizeof(id), "%.*s", (int)head->id_len, text);
+	if (!r)
+		r = fs->be.member_resume(fs->be.ctx, h->group, id, topic, c, h, &h->member);
+	if (!r)
+		r = member_reconcile(fs, h);
+	if (!r)
+		r = take(fs, h, head, gives, all, owes);
+	for (uint32_t i = 0; !r && i < h->stream->held_cnt; i++) {
+		struct give *g = h->stream->held[i];
+		uint32_t k = 0;
+
+		ASSERT(g);
+		while (k < head->give_cnt && all[k] != g)
+			k++;
+		if (k < head->give_cnt)
+			r = tell_again(fs, h, g, gives[k].is_late, owes[k]);
+	}
+	free(all);
+	free(owes);
+	return r;
+}
+
+int member_resume(struct fs *fs, struct handle *h, const struct be_caller *c, uint64_t frontier)
+{
+	char topic[NODE_NAME_MAX + 1];
+	size_t len = strlen(h->name);
+	struct buf b;
+	int r;
+
+	(void)view_cut_format(h->name, &len);
+	snprintf(topic, sizeof(topic), "%.*s", (int)len, h->name);
+	h->mode = READ_MEMBER;
+	h->frontier = frontier;
+	h->stream = calloc(1, sizeof(*h->stream));
+	if (!h->stream)
+		return -ENOMEM;
+	buf_init(&b);
+	r = relay_get_bytes(fs->relay, h, &b);
+	if (!r)
+		r = take_all(fs, h, (const void *)b.data, topic, c);
+	buf_fini(&b);
+	if (r)
+		member_close(fs, h);
+	return r;
+}
+
+bool member_was_half(const struct buf *kept, uint64_t frontier)
+{
+	const struct kept_head *head = (const void *)kept->data;
+
+	return head->half || frontier < head->text_start + head->text_len;
+}
+
+int member_open_again(struct handle *h)
+{
+	const struct stream *s = h->stream;
+	struct be_why why;
+	int r = 0;
+
+	for (uint32_t i = 0; i < s->span_cnt; i++)
+		if (part_open(s->spans[i].g->part, &why) == -EAGAIN)
+			r = -EAGAIN;
+	if (s->half && part_open(s->half->part, &why) == -EAGAIN)
+		r = -EAGAIN;
+	return r;
+}

@@ -1,0 +1,669 @@
+#include "fusefs/restart/relay.h"
+
+#include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/produce.h"
+#include "fusefs/write/rdwr.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define PAGE_LEN 4096U
+/* Behind the memory that is mapped: room for each line and each message that is too long for its
+ * record. What is not written takes no memory. */
+#define LINES_POS ((sizeof(struct relay_memory) + MIB - 1) / MIB * MIB)
+#define MESSAGES_POS (LINES_POS + 2ULL * HANDLE_CNT_MAX * MESSAGE_MAX_LIMIT)
+#define MESSAGE_ROOM (6 * MIB)
+/* Within that room, all appends of a parked request but the first. */
+#define APPENDS_POS RELAY_REQUEST_LEN
+/* So much of it an open file keeps, for what comes next, and each of the first parked requests:
+ * getting pages and giving them back would take longer than the bytes. */
+#define LONG_KEPT (256 * KIB)
+#define PARKED_KEPT 8U
+
+static_assert(APPENDS_POS + PARTITION_CNT_MAX * sizeof(struct relay_append) < MESSAGE_ROOM,
+	      "a message fits, and what it appends");
+
+static struct relay_file *file_of(const struct fs *fs, const struct handle *h)
+{
+	return &fs->relay->m->files[(uint32_t)h->fh];
+}
+
+static uint64_t line_pos(const struct relay *r, const struct relay_file *f, unsigned which)
+{
+	return LINES_POS + ((uint64_t)(f - r->m->files) * 2 + which) * MESSAGE_MAX_LIMIT;
+}
+
+static int put_long(struct relay *r, uint64_t pos, const void *data, size_t len)
+{
+	const char *from = data;
+
+	while (len) {
+		ssize_t n = pwrite(r->fd, from, len, (off_t)pos);
+
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return n ? -errno : -EIO;
+		from += n;
+		pos += (size_t)n;
+		len -= (size_t)n;
+	}
+	return 0;
+}
+
+static int get_long(struct relay *r, uint64_t pos, void *data, size_t len)
+{
+	char *to = data;
+
+	while (len) {
+		ssize_t n = pread(r->fd, to, len, (off_t)pos);
+
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return n ? -errno : -EIO;
+		to += n;
+		pos += (size_t)n;
+		len -= (size_t)n;
+	}
+	return 0;
+}
+
+/* Gives the memory back. It is a help only. */
+static void drop_long(struct relay *r, uint64_t pos, size_t len)
+{
+	if (fallocate(r->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)pos, (off_t)len))
+		return;
+}
+
+/* The rest of what stood where the present bytes do. What is at the other place stays: a request
+ * that is done again may begin there. So does the memory while long ones follow each other. */
+static void drop_rest(struct relay *r, struct relay_file *f)
+{
+	unsigned which = f->written & 1;
+
+	if (f->long_len <= LONG_KEPT || f->lines[which].tail_len > LONG_KEPT)
+		return;
+	drop_long(r, line_pos(r, f, which) + LONG_KEPT, f->long_len - LONG_KEPT);
+	if (f->lines[!which].tail_len <= LONG_KEPT)
+		f->long_len = LONG_KEPT;
+}
+
+int relay_begin(struct relay *r)
+{
+	const size_t len = FUSE_WRITE_MAX + 2 * PAGE_LEN;
+
+	r->free = malloc(PARKED_CNT_MAX * sizeof(*r->free));
+	r->answered = malloc(PARKED_CNT_MAX * sizeof(*r->answered));
+	if (!r->free || !r->answered)
+		return -ENOMEM;
+	/* Low places are taken first: few pages are touched. */
+	for (uint32_t i = PARKED_CNT_MAX; i-- > 0;) {
+		if (i >= r->m->parked_top || !r->m->parked[i].unique)
+			r->free[r->free_cnt++] = i;
+	}
+	r->since_ms = INT64_MAX;
+	r->place = r->handed = UINT32_MAX;
+	for (size_t at = 0; at < len; at += PAGE_LEN) {
+		volatile uint8_t *page = r->m->request + at;
+
+		*page = *page;
+	}
+	/* Where that is not permitted they are there, and seldom go. */
+	if (mlock(r->m->request, len))
+		LOG_AT(LOG_DEBUG, "mount", -errno, "the memory of requests is not locked");
+	return 0;
+}
+
+int relay_map(int fd, struct relay **ret)
+{
+	struct relay *r = calloc(1, sizeof(*r));
+	int err = 0;
+
+	if (!r)
+		return -ENOMEM;
+	r->fd = fd;
+	r->device = -1;
+	r->m = mmap(NULL, sizeof(*r->m), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, fd, 0);
+	if (r->m == MAP_FAILED) {
+		err = -errno;
+		free(r);
+		return err;
+	}
+	/* A core dump is about a process, and would take long over the holes. */
+	if (madvise(r->m, sizeof(*r->m), MADV_DONTDUMP))
+		err = -errno;
+	else if (r->m->magic && (r->m->magic != RELAY_MAGIC || r->m->version != RELAY_VERSION ||
+				 r->m->len != sizeof(*r->m)))
+		err = -EPROTO;
+	if (err) {
+		munmap(r->m, sizeof(*r->m));
+		free(r);
+		return err;
+	}
+	*ret = r;
+	return 0;
+}
+
+int relay_new(struct relay **ret)
+{
+	int fd = memfd_create("topicfs", MFD_CLOEXEC), err;
+
+	if (fd < 0)
+		return -errno;
+	err = ftruncate(fd, (off_t)LINES_POS) ? -errno : relay_map(fd, ret);
+	if (err) {
+		close(fd);
+		return err;
+	}
+	(*ret)->m->version = RELAY_VERSION;
+	(*ret)->m->len = sizeof(struct relay_memory);
+	(*ret)->m->magic = RELAY_MAGIC;
+	return 0;
+}
+
+void relay_free(struct relay *r)
+{
+	if (!r)
+		return;
+	free(r->free);
+	free(r->answered);
+	buf_fini(&r->scratch);
+	free(r);
+}
+
+void relay_take(struct fs *fs, struct relay *r)
+{
+	fs->relay = r;
+	if (!r)
+		return;
+	errors_free(fs->errors);
+	fs->errors = (struct errors *)r->m->errors;
+}
+
+static void drop_message(struct relay *r, uint32_t place)
+{
+	size_t len = r->m->parked[place].len, kept = place < PARKED_KEPT ? LONG_KEPT : 0;
+
+	if (len > MAX(kept, (size_t)RELAY_MESSAGE_LEN))
+		drop_long(r, MESSAGES_POS + place * MESSAGE_ROOM + kept, len - kept);
+}
+
+void relay_end_request(struct relay *r)
+{
+	*r->unique = 0;
+	relay_order();
+	r->m->append_cnt = 0;
+	r->m->chosen = 0;
+	r->place = UINT32_MAX;
+	while (r->answered_cnt) {
+		uint32_t place = r->answered[--r->answered_cnt];
+		struct relay_parked *p = &r->m->parked[place];
+
+		p->unique = 0;
+		drop_message(r, place);
+		if (p->append_cnt > 1)
+			drop_long(r, MESSAGES_POS + place * MESSAGE_ROOM + APPENDS_POS,
+				  p->append_cnt * sizeof(p->append));
+		r->free[r->free_cnt++] = place;
+	}
+}
+
+/* ---- An append ---- */
+
+/* Of a request that waits for other brokers what it has appended is known until it is answered. */
+static void keep_append(struct relay *r, const struct relay_append *a)
+{
+	uint64_t pos = MESSAGES_POS + r->place * MESSAGE_ROOM + APPENDS_POS;
+	struct relay_parked *p;
+
+	if (r->place == UINT32_MAX || !a->sent.sender)
+		return;
+	p = &r->m->parked[r->place];
+	p->chosen = r->m->chosen;
+	if (!p->append_cnt)
+		p->append = *a;
+	else if (put_long(r, pos + (p->append_cnt - 1) * sizeof(*a), a, sizeof(*a)))
+		return;
+	relay_order();
+	p->append_cnt++;
+}
+
+void relay_get_appends(struct relay *r, uint32_t place)
+{
+	const struct relay_parked *p = &r->m->parked[place];
+	uint64_t pos = MESSAGES_POS + place * MESSAGE_ROOM + APPENDS_POS;
+
+	r->m->append_cnt = 0;
+	r->m->chosen = p->chosen;
+	if (!p->append_cnt)
+		return;
+	r->m->appends[0] = p->append;
+	if (get_long(r, pos, &r->m->appends[1], (p->append_cnt - 1) * sizeof(p->append)))
+		return;
+	r->m->append_cnt = p->append_cnt;
+}
+
+bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
+			struct part_appended *ret)
+{
+	struct relay *r = fs->relay;
+	struct relay_append *a;
+	int64_t end;
+
+	if (!r || r->m->append_cnt >= ARRAY_CNT(r->m->appends))
+		return false;
+	end = part_view(p)->end;
+	if (r->again_idx < r->again_cnt) {
+		a = &r->m->appends[r->again_idx++];
+		if (a->topic != p->topic->serial || a->partition != p->number)
+			return false;
+		if (a->sent.sender) {
+			/* Whoever leads it knows whether it has come. */
+			part_send_again(p, &a->sent);
+			keep_append(r, a);
+		} else if (end > a->end) {
+			*ret = (struct part_appended){ .offset = a->end,
+						       .timestamp_ms = fs->be.now_ms(fs->be.ctx) };
+			return true;
+		}
+		return false;
+	}
+	a = &r->m->appends[r->m->append_cnt];
+	*a = (struct relay_append){ .topic = p->topic->serial,
+				    .partition = p->number,
+				    .cnt = cnt,
+				    .end = end,
+				    .sent = part_next_sent(p) };
+	relay_order();
+	r->m->append_cnt++;
+	keep_append(r, a);
+	return false;
+}
+
+uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len)
+{
+	struct relay *r = fs->relay;
+	uint32_t chosen;
+
+	if (r && r->again_cnt && r->m->chosen)
+		return r->m->chosen - 1;
+	chosen = partition_next(t, len);
+	if (r)
+		r->m->chosen = chosen + 1;
+	return chosen;
+}
+
+/* ---- Open files ---- */
+
+/* Requests of other brokers' mounts are theirs to keep. */
+static uint64_t unique_of(const struct fs *fs)
+{
+	return fs->message && !fs_is_guest(fs)
+		       ? ((const struct fuse_in_header *)fs->message->mem)->unique
+		       : 0;
+}
+
+void relay_put_node(struct fs *fs, uint64_t nodeid, const struct node *n)
+{
+	struct relay_node *at;
+
+	if (!fs->relay)
+		return;
+	at = &fs->relay->m->nodes[fs->relay->m->node_next++ % RELAY_NODE_CNT];
+	at->nodeid = 0;
+	relay_order();
+	at->topic = n->topic ? n->topic->serial : 0;
+	at->group = n->group ? n->group->serial : 0;
+	at->view = n->view;
+	at->kind = n->kind;
+	memcpy(at->name, n->name, strlen(n->name) + 1);
+	relay_order();
+	at->nodeid = nodeid;
+}
+
+static void put_open(struct fs *fs, const struct handle *h, const struct fuse_in_header *in,
+		     int flags)
+{
+	struct relay_file *f = file_of(fs, h);
+
+	PRE(!f->fh);
+	fs->relay->m->file_top = MAX(fs->relay->m->file_top, (uint32_t)h->fh + 1);
+	f->unique = in->unique;
+	f->nodeid = in->nodeid;
+	f->topic = h->topic ? h->topic->serial : 0;
+	f->group = h->group ? h->group->serial : 0;
+	f->frontier = f->line_cnt = 0;
+	f->flags = flags;
+	f->view = h->view;
+	f->kind = h->node ? h->node->kind : h->kind;
+	f->mode = h->mode;
+	f->uid = h->uid;
+	f->gid = in->gid;
+	f->tid = h->tid;
+	f->tgid = h->tgid;
+	f->is_polled = f->has_answers = 0;
+	f->written = 0;
+	f->lines[0].tail_len = f->lines[0].left_cnt = 0;
+	f->lines[0].tail_err = f->lines[0].answer = 0;
+	f->lines[0].minds = 0;
+	memcpy(f->name, h->name, strlen(h->name) + 1);
+	relay_order();
+	f->fh = h->fh;
+	/* Of a transaction's file the next process is to know nothing but its path. */
+	if (!transaction_file_goes_on(h)) {
+		char path[600];
+
+		handle_path(h, path, sizeof(path));
+		relay_put_bytes(fs, h, &(struct iovec){ path, strlen(path) + 1 }, 1);
+		f->mode = READ_LOST;
+	}
+}
+
+void relay_open(struct fs *fs, const struct handle *h, int flags)
+{
+	if (fs->relay && fs->message && !fs_is_guest(fs))
+		put_open(fs, h, fs->message->mem, flags);
+}
+
+void relay_open_parked(struct fs *fs, const struct handle *h, uint32_t place, int flags)
+{
+	if (fs->relay && place != UINT32_MAX)
+		put_open(fs, h, (const void *)fs->relay->m->parked[place].message, flags);
+}
+
+void relay_close(struct fs *fs, const struct handle *h)
+{
+	struct relay_file *f;
+
+	if (!fs->relay)
+		return;
+	f = file_of(fs, h);
+	if (f->fh != h->fh)
+		return;
+	f->fh = 0;
+	for (unsigned i = 0; i < 2 && f->long_len; i++)
+		drop_long(fs->relay, line_pos(fs->relay, f, i), f->long_len);
+	f->long_len = 0;
+}
+
+/* Of a Kafka batch only the new bytes are copied, or a large one would take quadratic time. */
+static int put_long_tail(struct relay *r, const struct relay_file *f, unsigned which,
+			 const struct handle *h)
+{
+	struct producer *pr = h->producer;
+	size_t has = h->view.format == VIEW_BATCH ? pr->relayed_len[which] : 0;
+	int err = -EFBIG;
+
+	PRE(has <= pr->tail.len);
+	if (pr->tail.len <= MESSAGE_MAX_LIMIT)
+		err = put_long(r, line_pos(r, f, which) + has, pr->tail.data + has,
+			       pr->tail.len - has);
+	pr->relayed_len[which] = err ? 0 : pr->tail.len;
+	return err;
+}
+
+void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_due)
+{
+	struct producer *pr = h->producer;
+	const struct refused *m = &pr->refused;
+	struct relay *r = fs->relay;
+	struct relay_line *was, *l;
+	struct relay_file *f;
+	unsigned which;
+
+	if (!r)
+		return;
+	f = file_of(fs, h);
+	if (f->mode == READ_LOST)
+		return;
+	was = &f->lines[f->written & 1];
+	if (!is_due && !pr->tail.len && !m->minds && !was->tail_len && !was->minds)
+		return;
+	which = !(f->written & 1);
+	l = &f->lines[which];
+	l->answer = answer;
+	l->tail_err = pr->tail_err;
+	l->tail_len = pr->tail.len;
+	l->left_cnt = pr->left_cnt;
+	l->minds = m->minds;
+	l->again_cnt = m->again_cnt;
+	l->err = m->err;
+	l->len = m->len;
+	l->begin_len = m->begin_len;
+	l->hash = m->hash;
+	l->begin_hash = m->begin_hash;
+	l->refused_cnt = m->line_cnt;
+	l->all_len = m->all_len;
+	if (pr->tail.len > RELAY_LINE_LEN)
+		f->long_len = MAX(f->long_len, pr->tail.len);
+	if (pr->tail.len && pr->tail.len <= RELAY_LINE_LEN)
+		memcpy(l->tail, pr->tail.data, pr->tail.len);
+	else if (pr->tail.len && put_long_tail(r, f, which, h))
+		l->tail_len = UINT64_MAX;
+	relay_order();
+	f->written = unique_of(fs) | which;
+	drop_rest(r, f);
+}
+
+bool relay_has_written(const struct fs *fs, const struct handle *h, int *ret_answer)
+{
+	const struct relay_file *f;
+
+	if (!fs->relay || !fs->relay->is_again)
+		return false;
+	f = file_of(fs, h);
+	if (!unique_of(fs) || (f->written & ~1ULL) != unique_of(fs))
+		return false;
+	*ret_answer = f->lines[f->written & 1].answer;
+	return true;
+}
+
+int relay_get_line(struct relay *r, struct handle *h, bool before)
+{
+	const struct relay_file *f = &r->m->files[(uint32_t)h->fh];
+	unsigned which = (f->written & 1) ^ before;
+	const struct relay_line *l = &f->lines[which];
+	struct producer *pr = h->producer;
+
+	free(pr->refused.why);
+	produce_tail_changed(pr);
+	buf_reset(&pr->tail);
+	pr->tail_err = l->tail_err;
+	pr->line_cnt = f->line_cnt;
+	pr->left_cnt = l->left_cnt;
+	pr->refused = (struct refused){ .minds = l->minds,
+					.err = l->err,
+					.len = l->len,
+					.begin_len = l->begin_len,
+					.hash = l->hash,
+					.begin_hash = l->begin_hash,
+					.line_cnt = l->refused_cnt,
+					.all_len = l->all_len,
+					.again_cnt = l->again_cnt };
+	if (l->tail_len > MESSAGE_MAX_LIMIT)
+		return -EIO;
+	if (buf_reserve(&pr->tail, l->tail_len))
+		return -ENOMEM;
+	pr->tail.len = l->tail_len;
+	if (l->tail_len > RELAY_LINE_LEN)
+		return get_long(r, line_pos(r, f, which), pr->tail.data, l->tail_len);
+	if (l->tail_len)
+		memcpy(pr->tail.data, l->tail, l->tail_len);
+	return 0;
+}
+
+void relay_put_place(struct fs *fs, const struct handle *h, const struct relay_place *place)
+{
+	struct relay_file *f;
+
+	if (!fs->relay)
+		return;
+	f = file_of(fs, h);
+	if (!memcmp(&f->places[f->place], place, sizeof(*place)))
+		return;
+	f->places[!f->place] = *place;
+	relay_order();
+	f->place = !f->place;
+}
+
+void relay_put_bytes(struct fs *fs, const struct handle *h, const struct iovec *iov, int cnt)
+{
+	struct relay *r = fs->relay;
+	struct relay_file *f = file_of(fs, h);
+	unsigned which = !(f->written & 1);
+	struct relay_line *l = &f->lines[which];
+	uint64_t pos = line_pos(r, f, which);
+	size_t len = 0, at = 0;
+	int err = 0;
+
+	if (f->fh != h->fh || f->mode == READ_LOST)
+		return;
+	for (int i = 0; i < cnt; i++)
+		len += iov[i].iov_len;
+	if (len > RELAY_LINE_LEN)
+		f->long_len = MAX(f->long_len, len);
+	for (int i = 0; !err && i < cnt; i++) {
+		if (!iov[i].iov_len)
+			continue;
+		if (len <= RELAY_LINE_LEN)
+			memcpy(l->tail + at, iov[i].iov_base, iov[i].iov_len);
+		else
+			err = put_long(r, pos + at, iov[i].iov_base, iov[i].iov_len);
+		at += iov[i].iov_len;
+	}
+	l->tail_len = err ? 0 : len;
+	relay_order();
+	f->written = 2 | which;
+	drop_rest(r, f);
+}
+
+int relay_get_bytes(struct relay *r, const struct handle *h, struct buf *out)
+{
+	const struct relay_file *f = &r->m->files[(uint32_t)h->fh];
+	const struct relay_line *l = &f->lines[f->written & 1];
+
+	if (!f->written || !l->tail_len || l->tail_len > MESSAGE_MAX_LIMIT)
+		return -ENODATA;
+	if (buf_reserve(out, l->tail_len))
+		return -ENOMEM;
+	out->len = l->tail_len;
+	if (l->tail_len > RELAY_LINE_LEN)
+		return get_long(r, line_pos(r, f, f->written & 1), out->data, out->len);
+	memcpy(out->data, l->tail, out->len);
+	return 0;
+}
+
+void relay_put_poll(struct fs *fs, const struct handle *h)
+{
+	const struct fuse_in_header *in;
+	struct relay_file *f;
+
+	if (!fs->relay)
+		return;
+	f = file_of(fs, h);
+	in = fs->message->mem;
+	f->poll_kh = ((const struct fuse_poll_in *)(in + 1))->kh;
+	relay_order();
+	f->is_polled = 1;
+}
+
+void relay_put_mode(struct fs *fs, const struct handle *h)
+{
+	if (fs->relay && file_of(fs, h)->fh == h->fh)
+		file_of(fs, h)->mode = h->mode;
+}
+
+void relay_put_answers(struct fs *fs, const struct handle *h)
+{
+	if (fs->relay && h->rdwr && h->producer && file_of(fs, h)->fh == h->fh)
+		file_of(fs, h)->has_answers = rdwr_has_answers(h);
+}
+
+/* ---- Requests that wait ---- */
+
+uint64_t relay_unique(const struct fs *fs, const struct parked *p)
+{
+	if (!fs->relay)
+		return 0;
+	return p && p->relay_place != UINT32_MAX ? fs->relay->m->parked[p->relay_place].unique
+						 : unique_of(fs);
+}
+
+uint32_t relay_park(struct fs *fs)
+{
+	struct relay *r = fs->relay;
+	struct relay_parked *p;
+	uint32_t place;
+
+	if (r && r->handed != UINT32_MAX) {
+		place = r->handed;
+		r->handed = UINT32_MAX;
+		return place;
+	}
+	if (!r || !r->free_cnt || !fs->message || fs_is_guest(fs))
+		return UINT32_MAX;
+	place = r->free[r->free_cnt - 1];
+	p = &r->m->parked[place];
+	if (fs->message->size <= RELAY_MESSAGE_LEN)
+		memcpy(p->message, fs->message->mem, fs->message->size);
+	else if (put_long(r, MESSAGES_POS + place * MESSAGE_ROOM, fs->message->mem,
+			  fs->message->size))
+		return UINT32_MAX;
+	r->free_cnt--;
+	r->m->parked_top = MAX(r->m->parked_top, place + 1);
+	p->len = fs->message->size;
+	p->append_cnt = 0;
+	p->since_ms = MIN(r->since_ms, fs->be.now_ms(fs->be.ctx));
+	relay_order();
+	p->unique = unique_of(fs);
+	r->place = place;
+	return place;
+}
+
+void relay_hand_over(struct fs *fs, struct parked *p)
+{
+	if (!fs->relay || !p)
+		return;
+	fs->relay->handed = p->relay_place;
+	p->relay_place = UINT32_MAX;
+}
+
+void relay_take_back(struct fs *fs)
+{
+	if (!fs->relay)
+		return;
+	relay_unpark(fs, fs->relay->handed);
+	fs->relay->handed = UINT32_MAX;
+}
+
+void relay_unpark(struct fs *fs, uint32_t place)
+{
+	struct relay *r = fs->relay;
+
+	if (place != UINT32_MAX)
+		r->answered[r->answered_cnt++] = place;
+}
+
+void *relay_message(struct relay *r, uint32_t place, size_t *ret_len)
+{
+	const struct relay_parked *p = &r->m->parked[place];
+	void *all = malloc(MAX(p->len, sizeof(struct fuse_in_header)));
+
+	if (!all)
+		return NULL;
+	if (p->len <= RELAY_MESSAGE_LEN)
+		memcpy(all, p->message, p->len);
+	else if (get_long(r, MESSAGES_POS + place * MESSAGE_ROOM, all, p->len)) {
+		free(all);
+		return NULL;
+	}
+	*ret_len = p->len;
+	return all;
+}

@@ -1,0 +1,336 @@
+/*
+ * A broker goes on where the one before it has ended (relay.h).
+ *
+ * First it finds out which requests still wait for their answer. Then open files are as they were;
+ * one whose OPEN was never answered is no file. At last the requests are done again: the one that
+ * was under way may have been done in part, which its appends and lines tell.
+ */
+#include "fusefs/forward/remote.h"
+#include "fusefs/groups/group.h"
+#include "fusefs/groups/member.h"
+#include "fusefs/read/window.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/produce.h"
+#include "fusefs/write/producer_file.h"
+#include "fusefs/write/rdwr.h"
+#include "fusefs/write/schema_file.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+#include <linux/fuse.h>
+#include <stdlib.h>
+
+#define NODE_TABLE_BIT (1ULL << 63)
+#define IN_REQUEST UINT32_MAX /* it is the one that was under way */
+
+/* A request that is to be done again. */
+struct again {
+	uint64_t unique;
+	int64_t since_ms;
+	uint32_t place;
+};
+
+struct resume {
+	struct fs *fs;
+	struct relay *r;
+	const struct resume_calls *calls;
+	struct again *all; /* owned; by unique */
+	size_t cnt;
+};
+
+static int compare_unique(const void *a, const void *b)
+{
+	const struct again *x = a, *y = b;
+
+	return x->unique < y->unique ? -1 : x->unique > y->unique;
+}
+
+static struct again *find(const struct resume *re, uint64_t unique)
+{
+	const struct again key = { .unique = unique };
+
+	return bsearch(&key, re->all, re->cnt, sizeof(key), compare_unique);
+}
+
+static void forget_parked(struct relay *r, uint32_t place)
+{
+	r->m->parked[place].unique = 0;
+	r->free[r->free_cnt++] = place;
+}
+
+/* The kernel gives no answer to these, so it does not know them either. */
+static bool has_answer(const struct fuse_in_header *in)
+{
+	return in->opcode != FUSE_FORGET && in->opcode != FUSE_BATCH_FORGET &&
+	       in->opcode != FUSE_INTERRUPT;
+}
+
+/* One that was parked may stand there twice, and as the one under way, too: once is enough. */
+static int find_requests(struct resume *re)
+{
+	const struct fuse_in_header *in =
+		CONTAINER_OF(re->r->unique, struct fuse_in_header, unique);
+	struct relay_memory *m = re->r->m;
+	size_t cnt = 0;
+
+	re->all = calloc(m->parked_top + 1, sizeof(*re->all));
+	if (!re->all)
+		return -ENOMEM;
+	if (in->unique && has_answer(in) && re->calls->waits(re->calls->ctx, in->unique))
+		re->all[re->cnt++] = (struct again){ in->unique, INT64_MAX, IN_REQUEST };
+	for (uint32_t i = 0; i < m->parked_top; i++) {
+		const struct relay_parked *p = &m->parked[i];
+
+		if (!p->unique)
+			continue;
+		if (re->cnt && re->all[0].place == IN_REQUEST && re->all[0].unique == p->unique) {
+			re->all[0].since_ms = p->since_ms;
+			forget_parked(re->r, i);
+		} else if (re->calls->waits(re->calls->ctx, p->unique)) {
+			re->all[re->cnt++] = (struct again){ p->unique, p->since_ms, i };
+		} else {
+			forget_parked(re->r, i);
+		}
+	}
+	qsort(re->all, re->cnt, sizeof(*re->all), compare_unique);
+	for (size_t i = 0; i < re->cnt; i++) {
+		struct again *last = &re->all[cnt - 1];
+
+		if (!cnt || last->unique != re->all[i].unique) {
+			re->all[cnt++] = re->all[i];
+			continue;
+		}
+		/* The one that knows more of what it has appended counts. */
+		if (m->parked[re->all[i].place].append_cnt > m->parked[last->place].append_cnt) {
+			uint32_t place = last->place;
+
+			last->place = re->all[i].place;
+			re->all[i].place = place;
+		}
+		forget_parked(re->r, re->all[i].place);
+	}
+	re->cnt = cnt;
+	return 0;
+}
+
+static int begin_topic_file(struct resume *re, const struct relay_file *f, struct handle *h)
+{
+	struct be_why why = { 0 };
+	int r = 0;
+
+	if (h->can_write) {
+		r = produce_open(h);
+		if (!r)
+			r = relay_get_line(re->r, h, false);
+	}
+	if (!r && h->kind == NODE_DATA && h->view.what == VIEW_PARTITION) {
+		if (h->view.partition >= h->topic->part_cnt)
+			return -EIO;
+		h->part = h->topic->parts[h->view.partition];
+		/* It begins to be opened; what is wrong with it is told whoever uses it. */
+		if (part_open(h->part, &why))
+			h->is_resumed = true;
+	}
+	h->mode = f->mode;
+	if (!r && f->mode == READ_WINDOW) {
+		h->is_resumed = true;
+		r = window_resume(re->fs, h, f->frontier);
+	}
+	if (!r && (f->mode == READ_PLAIN || f->mode == READ_LINES))
+		r = consume_resume(h, &f->places[f->place], f->frontier);
+	return r;
+}
+
+static int begin(struct resume *re, const struct relay_file *f, struct handle *h)
+{
+	const struct be_caller c = { .uid = f->uid, .gid = f->gid, .pid = f->tid, .tgid = f->tgid };
+	int r;
+
+	/* Who coordinates the groups of a cluster now is to be found out. */
+	if (f->mode == READ_REMOTE ||
+	    (re->fs->remote && (f->mode == READ_MEMBER || f->kind == NODE_JOIN))) {
+		h->mode = (enum read_mode)f->mode;
+		return remote_resume(re->fs, h, &c, f->flags, f->frontier);
+	}
+	if (f->mode == READ_MEMBER) {
+		h->is_resumed = true;
+		return member_resume(re->fs, h, &c, f->frontier);
+	}
+	if (f->kind == NODE_PRODUCER)
+		return producer_file_resume(re->fs, h);
+	if (f->kind == NODE_SCHEMA && h->can_write) {
+		r = schema_file_resume(re->fs, h);
+		if (r)
+			return r;
+	}
+	if (f->kind == NODE_JOIN && h->can_write)
+		return group_join_resume(re->fs, h, &c);
+	if (h->can_read && h->can_write) {
+		r = rdwr_open(h);
+		if (r)
+			return r;
+		h->rdwr->is_lost = f->has_answers;
+	}
+	if (f->kind == NODE_DATA || f->kind == NODE_KEY)
+		return begin_topic_file(re, f, h);
+	if (f->kind >= NODE_TRANSACTION_CONTROL && f->kind <= NODE_TRANSACTION_GROUP) {
+		r = transaction_file_resume(re->fs, h);
+		if (r)
+			return r;
+	}
+	return f->mode == READ_TEXT ? text_resume(re->fs, h, f->frontier) : 0;
+}
+
+/* The kernel has it open, so it is there in any case; what cannot go on says so. */
+static int restore_file(struct resume *re, struct relay_file *f)
+{
+	const struct backend *be = &re->fs->be;
+	struct where w = { .kind = (enum node_kind)f->kind };
+	struct handle *h;
+	bool is_gone;
+	int r = 0;
+
+	w.topic = f->topic ? be->topic_by_serial(be->ctx, f->topic) : NULL;
+	w.group = f->group ? be->group_by_serial(be->ctx, f->group) : NULL;
+	is_gone = (f->topic && !w.topic) || (f->group && !w.group);
+	if (is_gone)
+		w.topic = NULL, w.group = NULL;
+	if (!is_gone && f->nodeid & NODE_TABLE_BIT) {
+		r = node_restore(re->fs, f->nodeid, &w, &f->view, f->name);
+		if (r && r != -EEXIST)
+			return r;
+		if (!node_find(re->fs, f->nodeid, &w))
+			return -EIO;
+	}
+	r = handle_new(re->fs, &w, f->flags, f->fh, &h);
+	if (r)
+		return r;
+	h->uid = f->uid;
+	h->tid = f->tid;
+	h->tgid = f->tgid;
+	r = !is_gone && f->mode != READ_LOST ? begin(re, f, h) : -ECONNABORTED;
+	if (r) {
+		h->mode = f->mode = READ_LOST;
+		transaction_file_lost(re->fs, h);
+		LOG_AT(LOG_DEBUG, "mount", r, "an open file of %.200s does not go on", f->name);
+	}
+	return 0;
+}
+
+/* Names that were looked up, and may be about to be opened. The newest first: their places in the
+ * table may have been those of older ones. */
+static int restore_nodes(struct resume *re)
+{
+	const struct backend *be = &re->fs->be;
+	int r = 0;
+
+	for (uint32_t i = 1; (!r || r == -EEXIST) && i <= RELAY_NODE_CNT; i++) {
+		const struct relay_memory *m = re->r->m;
+		const struct relay_node *n = &m->nodes[(m->node_next - i) % RELAY_NODE_CNT];
+		struct where w = { .kind = (enum node_kind)n->kind };
+
+		w.topic = n->topic ? be->topic_by_serial(be->ctx, n->topic) : NULL;
+		w.group = n->group ? be->group_by_serial(be->ctx, n->group) : NULL;
+		if (n->nodeid && (w.topic || !n->topic) && (w.group || !n->group))
+			r = node_restore(re->fs, n->nodeid, &w, &n->view, n->name);
+	}
+	return r == -EEXIST ? 0 : r;
+}
+
+static int restore_files(struct resume *re)
+{
+	struct relay_memory *m = re->r->m;
+	int r = 0;
+
+	re->fs->node_gen = m->node_gen;
+	re->fs->dirs.gen_min = m->dir_gen + 1;
+	for (uint32_t i = 0; !r && i < m->file_top; i++) {
+		struct relay_file *f = &m->files[i];
+
+		if (f->fh && find(re, f->unique))
+			f->fh = 0;
+		if (f->fh)
+			r = restore_file(re, f);
+	}
+	if (!r)
+		r = restore_nodes(re);
+	node_relink(re->fs);
+	slots_relink(&re->fs->files);
+	return r;
+}
+
+static int restore_locks(struct resume *re)
+{
+	struct lock_kept *k = &re->r->m->locks;
+	int r = 0;
+
+	lock_keep(re->fs->locks, k);
+	for (uint32_t i = 0; !r && i < k->top; i++) {
+		struct handle *h = slots_find(&re->fs->files, k->v[i].file);
+
+		if (h && k->v[i].kind != LOCK_KIND_NONE && k->v[i].space == LOCK_SPACE_POSIX)
+			r = handle_own_lock(h, k->v[i].owner);
+	}
+	return r;
+}
+
+static int do_again(struct resume *re, const struct again *a)
+{
+	struct relay *r = re->r;
+	struct fuse_in_header *in = CONTAINER_OF(r->unique, struct fuse_in_header, unique);
+	size_t len = in->len;
+	void *message = in;
+
+	if (a->place != IN_REQUEST) {
+		message = relay_message(r, a->place, &len);
+		if (!message)
+			return -ENOMEM;
+	}
+	r->is_again = true;
+	r->since_ms = a->since_ms;
+	if (a->place != IN_REQUEST)
+		relay_get_appends(r, a->place);
+	r->again_idx = 0;
+	r->again_cnt = r->m->append_cnt;
+	fs_process(re->fs, re->fs->se, message, len);
+	r->is_again = false;
+	r->since_ms = INT64_MAX;
+	r->again_cnt = 0;
+	if (a->place != IN_REQUEST) {
+		free(message);
+		relay_unpark(re->fs, a->place);
+	}
+	relay_end_request(r);
+	return 0;
+}
+
+int resume(struct fs *fs, const struct resume_calls *calls)
+{
+	struct resume re = { .fs = fs, .r = fs->relay, .calls = calls };
+	struct relay_memory *m = fs->relay->m;
+	int r = find_requests(&re);
+
+	if (!r)
+		r = restore_files(&re);
+	if (!r)
+		r = restore_locks(&re);
+	if (!r)
+		fs->be.members_resumed(fs->be.ctx);
+	/* The one that was under way first: what it has begun is known until another one begins. */
+	for (size_t i = 0; !r && i < re.cnt; i++)
+		if (re.all[i].place == IN_REQUEST)
+			r = do_again(&re, &re.all[i]);
+	if (!r)
+		relay_end_request(fs->relay);
+	for (size_t i = 0; !r && i < re.cnt; i++)
+		if (re.all[i].place != IN_REQUEST)
+			r = do_again(&re, &re.all[i]);
+	/* Whoever polls asks again. */
+	for (uint32_t i = 0; !r && i < m->file_top; i++)
+		if (m->files[i].fh && m->files[i].is_polled)
+			calls->wake_poll(calls->ctx, m->files[i].poll_kh);
+	free(re.all);
+	return r;
+}

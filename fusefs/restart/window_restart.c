@@ -1,0 +1,100 @@
+/*
+ * What a window leaves to the next process (relay.h). How records of several partitions were merged
+ * depends on when they came, so what was rendered is kept as it is:
+ *
+ *   head | feed_cnt feeds | text, from a little before the frontier on
+ */
+#include "fusefs/read/window.h"
+#include "fusefs/restart/relay.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* A reader that takes its text by blocks may seek back within the last one. */
+#define BACK_LEN 4096U
+
+struct kept_head {
+	uint64_t start, len; /* of the text */
+	uint32_t feed_cnt, is_found;
+};
+
+struct kept_feed {
+	int64_t next, stop, wait_ts_ms, run_end;
+	uint64_t stale;
+};
+
+void window_put(struct fs *fs, const struct handle *h)
+{
+	const struct window *w = h->window;
+	size_t given = (size_t)(h->frontier - w->text_start), back = 0;
+	struct kept_head head = { .feed_cnt = w->feed_cnt, .is_found = w->finding == FIND_DONE };
+	struct kept_feed *feeds;
+
+	if (!fs->relay)
+		return;
+	feeds = calloc(w->feed_cnt, sizeof(*feeds));
+	if (!feeds)
+		return;
+	if (h->view.format != VIEW_MSG)
+		back = MIN(given, (size_t)BACK_LEN);
+	head.start = h->frontier - back;
+	head.len = w->text.len - (given - back);
+	for (unsigned i = 0; i < w->feed_cnt; i++) {
+		const struct feed *f = &w->feeds[i];
+
+		feeds[i] =
+			(struct kept_feed){ f->next, f->stop, f->wait_ts_ms, f->run_end, f->stale };
+	}
+	relay_put_bytes(fs, h,
+			(struct iovec[]){ { &head, sizeof(head) },
+					  { feeds, w->feed_cnt * sizeof(*feeds) },
+					  { w->text.data + given - back, head.len } },
+			3);
+	free(feeds);
+}
+
+static int take(struct handle *h, const struct buf *b)
+{
+	const struct kept_head *head = (const void *)b->data;
+	const struct kept_feed *feeds = (const void *)(head + 1);
+	struct window *w = h->window;
+
+	if (!head->is_found || !head->feed_cnt || (!h->part && head->feed_cnt > h->topic->part_cnt))
+		return -ENODATA;
+	w->feeds = calloc(head->feed_cnt, sizeof(*w->feeds));
+	w->marks = calloc(1, sizeof(*w->marks));
+	if (!w->feeds || !w->marks)
+		return -ENOMEM;
+	w->feed_cnt = head->feed_cnt;
+	for (uint32_t i = 0; i < head->feed_cnt; i++)
+		w->feeds[i] = (struct feed){ .part = h->part ? h->part : h->topic->parts[i],
+					     .next = feeds[i].next,
+					     .stop = feeds[i].stop,
+					     .wait_ts_ms = feeds[i].wait_ts_ms,
+					     .run_end = feeds[i].run_end,
+					     .stale = feeds[i].stale };
+	w->text_start = w->marks[0] = head->start;
+	w->mark_cap = 1;
+	w->mark_cnt = head->len > 0;
+	buf_put(&w->text, feeds + head->feed_cnt, head->len);
+	return buf_err(&w->text);
+}
+
+int window_resume(struct fs *fs, struct handle *h, uint64_t frontier)
+{
+	struct buf b;
+	int r;
+
+	h->window = calloc(1, sizeof(*h->window));
+	if (!h->window)
+		return -ENOMEM;
+	h->from = h->view.from;
+	h->is_range = h->view.is_range;
+	h->frontier = frontier;
+	buf_init(&b);
+	r = relay_get_bytes(fs->relay, h, &b);
+	if (!r)
+		r = take(h, &b);
+	buf_fini(&b);
+	return r;
+}

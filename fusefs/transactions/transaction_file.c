@@ -1,0 +1,395 @@
+#include "fusefs/transactions/transaction_file.h"
+
+#include "fusefs/forward/remote.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/write/produce.h"
+
+#include <errno.h>
+#include <linux/fuse.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+bool transaction_file_find(struct where *w)
+{
+	switch (w->kind) {
+	case NODE_TRANSACTION_DATA:
+		w->kind = NODE_DATA;
+		return w->transaction;
+	case NODE_TRANSACTION_KEY:
+		w->kind = NODE_KEY;
+		return w->transaction;
+	case NODE_TRANSACTION_CONTROL:
+	case NODE_TRANSACTION_STATE:
+	case NODE_TRANSACTION_GROUP:
+		return w->transaction;
+	default:
+		return true;
+	}
+}
+
+/* Whether it is the `control` of a session, and not of who looks, or aborts. */
+static bool is_owner(const struct handle *h)
+{
+	return h->kind == NODE_TRANSACTION_CONTROL && h->can_read && h->can_write;
+}
+
+/* That of another mount's open file, which another broker has begun. */
+static bool get_session(const struct fs *fs, uint64_t *ret, uint64_t *ret_turn)
+{
+	size_t at = sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in);
+
+	if (!fs_is_guest(fs) || fs->message->size < at + 16)
+		return false;
+	*ret = le64_load((const uint8_t *)fs->message->mem + at);
+	*ret_turn = le64_load((const uint8_t *)fs->message->mem + at + 8);
+	return *ret;
+}
+
+void transaction_file_tell(const struct handle *h, struct buf *out)
+{
+	if (h->transaction && is_owner(h))
+		buf_put_le64(out, h->transaction->session);
+}
+
+int transaction_file_open(struct fs *fs, struct handle *h, const struct where *w,
+			  struct be_caller *c, struct be_why *why)
+{
+	uint64_t session, turn;
+	int r;
+
+	if (!h->can_write || (h->kind == NODE_TRANSACTION_CONTROL && !h->can_read)) {
+		h->transaction = w->transaction;
+		transaction_ref(h->transaction);
+		return 0;
+	}
+	c->tgid = handle_tgid(h, c->pid);
+	h->is_resumed = is_owner(h) && get_session(fs, &session, &turn);
+	r = h->is_resumed ? fs->be.transaction_resume(fs->be.ctx, w->transaction->name, session,
+						      turn, c->tgid, &h->transaction)
+			  : fs->be.transaction_open(fs->be.ctx, w->transaction, c, is_owner(h),
+						    &h->transaction, why);
+	if (!r)
+		list_put(&h->transaction->files, &h->of_transaction);
+	return r;
+}
+
+void transaction_file_redo(fuse_req_t req)
+{
+	const struct backend *be = &fs_of(req)->be;
+
+	fs_redo_after(req, be->transaction_wait, be->ctx);
+}
+
+void transaction_file_close(struct fs *fs, struct handle *h)
+{
+	free(h->redone);
+	if (!h->transaction)
+		return;
+	if (is_owner(h))
+		fs->be.transaction_end(fs->be.ctx, h->transaction);
+	list_remove(&h->of_transaction);
+	fs->be.transaction_unref(fs->be.ctx, h->transaction);
+	h->transaction = NULL;
+}
+
+/* ---- For the next process ---- */
+
+struct transaction_file {
+	uint64_t session, turn;
+	uint64_t unique; /* of the request that commits; 0: none did */
+	struct be_commit commit;
+	int32_t tgid;
+	uint32_t name_len; /* of the id, which follows */
+};
+
+void transaction_file_put(struct fs *fs, const struct handle *h, const struct be_commit *c,
+			  uint64_t unique)
+{
+	const char *name = h->transaction->name;
+	struct transaction_file f = { .session = h->transaction->session,
+				      .turn = h->transaction->turn,
+				      .unique = unique,
+				      .tgid = h->transaction->tgid,
+				      .name_len = (uint32_t)strcspn(name, "@") };
+
+	if (!fs->relay || !is_owner(h))
+		return;
+	if (c)
+		f.commit = *c;
+	relay_put_bytes(
+		fs, h,
+		(struct iovec[]){ { &f, sizeof(f) }, { (void *)(uintptr_t)name, f.name_len } }, 2);
+}
+
+bool transaction_file_goes_on(const struct handle *h)
+{
+	return (!h->node || h->node->kind == h->kind) && (!h->transaction || is_owner(h));
+}
+
+void transaction_file_lost(struct fs *fs, struct handle *h)
+{
+	static const char dir[] = "transactions/";
+	struct buf b;
+
+	if (h->path || h->kind < NODE_TRANSACTION_CONTROL || h->kind > NODE_TRANSACTION_KEY)
+		return;
+	buf_init(&b);
+	/* An older version has left other bytes, or none. */
+	if (!relay_get_bytes(fs->relay, h, &b) && b.len > strlen(dir) && !b.data[b.len - 1] &&
+	    !memcmp(b.data, dir, strlen(dir)))
+		h->path = strdup((const char *)b.data);
+	buf_fini(&b);
+}
+
+int transaction_file_resume(struct fs *fs, struct handle *h)
+{
+	struct transaction_file *f = malloc(sizeof(*f));
+	char name[TOPIC_NAME_MAX + 1], path[sizeof(name) + 30];
+	struct buf b;
+	int r;
+
+	h->redone = f;
+	if (!f)
+		return -ENOMEM;
+	buf_init(&b);
+	r = is_owner(h) ? relay_get_bytes(fs->relay, h, &b) : -ESTALE;
+	if (!r) {
+		memcpy(f, b.data, sizeof(*f));
+		snprintf(name, sizeof(name), "%.*s", (int)f->name_len,
+			 (const char *)b.data + sizeof(*f));
+		snprintf(path, sizeof(path), "transactions/%s/control", name);
+		h->path = strdup(path);
+		r = fs->be.transaction_resume(fs->be.ctx, name, f->session, f->turn, f->tgid,
+					      &h->transaction);
+	}
+	buf_fini(&b);
+	if (!r)
+		list_put(&h->transaction->files, &h->of_transaction);
+	return r;
+}
+
+/* ---- Commands ---- */
+
+enum command { COMMAND_BEGIN, COMMAND_COMMIT, COMMAND_ABORT, COMMAND_RESERVE };
+
+static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_timeout_ms,
+		 struct be_why *why)
+{
+	static const char *const words[] = { "begin", "commit", "abort", "reserve" };
+	char text[80], word[16], setting[64], rest;
+	long long ms = 0;
+	int n = -1;
+
+	if (len < sizeof(text)) {
+		memcpy(text, data, len);
+		text[len] = '\0';
+		n = sscanf(text, "%15s %63s %c", word, setting, &rest);
+	}
+	if (n == 2 && !strcmp(word, "begin") &&
+	    sscanf(setting, "timeout.ms=%18lld%c", &ms, &rest) == 1 && ms > 0)
+		n = 1;
+	for (unsigned i = 0; n == 1 && i < ARRAY_CNT(words); i++) {
+		if (strcmp(word, words[i]) != 0)
+			continue;
+		*ret = (enum command)i;
+		*ret_timeout_ms = ms;
+		return 0;
+	}
+	snprintf(why->text, sizeof(why->text),
+		 "one write is one of: begin, begin timeout.ms=N, commit, abort, reserve");
+	return -EINVAL;
+}
+
+/* A line whose end was not written before the transaction did end is no part of the next one. */
+static void drop_tails(struct be_transaction *t)
+{
+	LIST_FOREACH(pos, &t->files) {
+		struct handle *h = LIST_ENTRY(pos, struct handle, of_transaction);
+
+		if (!h->producer)
+			continue;
+		buf_reset(&h->producer->tail);
+		h->producer->tail_err = 0;
+		refused_forget(h);
+	}
+}
+
+/* A program may have closed a file whose last line has no newline: the kernel tells so later. Where
+ * that came first, and the line was refused, nobody was told yet. */
+static int end_tails(struct fs *fs, struct be_transaction *t, struct be_why *why)
+{
+	int r = t->lost;
+
+	if (r)
+		snprintf(why->text, sizeof(why->text),
+			 "a line without newline was refused when its file was closed");
+	LIST_FOREACH(pos, &t->files) {
+		struct handle *h = LIST_ENTRY(pos, struct handle, of_transaction);
+
+		if (!r && h->producer && !h->producer->tail_err)
+			r = produce_end_tail(fs, h, why);
+	}
+	return r;
+}
+
+static void reply(fuse_req_t req, const struct handle *h, size_t len, int r,
+		  const struct be_why *why)
+{
+	if (r == -EAGAIN)
+		fs_redo(req);
+	else if (r == -EINPROGRESS)
+		transaction_file_redo(req);
+	else if (r)
+		fs_refuse_handle(req, r, h, "%s", *why->text ? why->text : "refused");
+	else
+		fuse_reply_write(req, len);
+}
+
+/* Whether the process before was asked for it, and may have done it. */
+static bool is_redone(fuse_req_t req, struct handle *h, size_t len)
+{
+	struct fs *fs = fs_of(req);
+	struct transaction_file *f = h->redone;
+	struct be_why why = {
+		.text = "the broker was restarted before it committed this: it is dropped"
+	};
+
+	if (!f || !f->unique || f->unique != relay_unique(fs, NULL))
+		return false;
+	reply(req, h, len,
+	      fs->be.transaction_was_committed(fs->be.ctx, h->transaction, &f->commit)
+		      ? 0
+		      : -ECONNABORTED,
+	      &why);
+	return true;
+}
+
+/* The same of the broker that has owned it before. */
+static bool was_committed(struct fs *fs, const struct handle *h)
+{
+	const struct be_commit c = { .session = h->transaction->session,
+				     .turn = h->transaction->turn,
+				     .number = 1 };
+
+	return h->is_resumed && c.turn &&
+	       fs->be.transaction_was_committed(fs->be.ctx, h->transaction, &c);
+}
+
+static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
+{
+	struct fs *fs = fs_of(req);
+	struct be_why why = { 0 };
+	struct be_commit c;
+	struct parked *p;
+	uint64_t token;
+	int r;
+
+	if (is_redone(req, h, len))
+		return;
+	if (was_committed(fs, h)) {
+		fuse_reply_write(req, len);
+		return;
+	}
+	r = fs->be.transaction_check(fs->be.ctx, h->transaction, &why);
+	if (!r)
+		r = end_tails(fs, h->transaction, &why);
+	if (!r)
+		r = fs->be.transaction_prepare(fs->be.ctx, h->transaction, &c, &why);
+	if (r) {
+		reply(req, h, len, r, &why);
+		return;
+	}
+	p = park(fs, req, PARK_CHANGE, h);
+	if (!p)
+		return;
+	p->is_write = true;
+	p->size = len;
+	p->nodeid = ino;
+	token = (uint64_t)(uintptr_t)p;
+	transaction_file_put(fs, h, &c, relay_unique(fs, NULL));
+	r = fs->be.transaction_commit(fs->be.ctx, h->transaction, &c, token, &why);
+	if (r != -EINPROGRESS)
+		fs_on_done(fs, token, r, &why);
+}
+
+static void command(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char *data, size_t len)
+{
+	struct fs *fs = fs_of(req);
+	struct be_why why = { 0 };
+	struct be_caller caller;
+	int64_t timeout_ms;
+	enum command what;
+	int r = parse(data, len, &what, &timeout_ms, &why);
+
+	fs_caller(req, &caller);
+	caller.tgid = handle_tgid(h, caller.pid);
+	if (!r && what != COMMAND_ABORT && !is_owner(h)) {
+		snprintf(why.text, sizeof(why.text),
+			 "this counts only through the open file that has begun the session: one "
+			 "for reading and writing");
+		r = -EPERM;
+	}
+	if (r) {
+		reply(req, h, len, r, &why);
+		return;
+	}
+	switch (what) {
+	case COMMAND_COMMIT:
+		commit(req, ino, h, len);
+		return;
+	case COMMAND_RESERVE:
+		reply(req, h, len, fs->be.transaction_reserve(fs->be.ctx, h->transaction, &why),
+		      &why);
+		return;
+	case COMMAND_BEGIN:
+		r = fs->be.transaction_begin(fs->be.ctx, h->transaction, timeout_ms, &why);
+		break;
+	case COMMAND_ABORT:
+		r = fs->be.transaction_abort(fs->be.ctx, h->transaction, &caller, !is_owner(h),
+					     &why);
+		break;
+	}
+	if (!r) {
+		drop_tails(h->transaction);
+		h->transaction->lost = 0;
+		h->is_resumed = false;
+	}
+	transaction_file_put(fs, h, NULL, 0);
+	reply(req, h, len, r, &why);
+}
+
+bool transaction_file_write(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char *data,
+			    size_t len)
+{
+	struct fs *fs = fs_of(req);
+	struct be_why why = { 0 };
+	int r;
+
+	if (!h->transaction)
+		return false;
+	if (h->kind == NODE_TRANSACTION_CONTROL) {
+		command(req, ino, h, data, len);
+		return true;
+	}
+	if (h->kind == NODE_TRANSACTION_GROUP)
+		r = fs->be.transaction_offsets(fs->be.ctx, h->transaction, h->group, data, len,
+					       &why);
+	else
+		r = fs->be.transaction_check(fs->be.ctx, h->transaction, &why);
+	if (!r && h->producer)
+		return false;
+	reply(req, h, len, r, &why);
+	return true;
+}
+
+int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out)
+{
+	/* Who has to know it asks the owner. */
+	if (remote_has_transactions(fs))
+		return 0;
+	if (w->kind == NODE_TRANSACTION_STATE)
+		return fs->be.transaction_text(fs->be.ctx, w->transaction, out);
+	if (w->kind == NODE_TRANSACTION_CONTROL)
+		buf_printf(out, "%llu\n", (unsigned long long)w->transaction->current);
+	return buf_err(out);
+}

@@ -1,0 +1,205 @@
+#include "fusefs/transactions/transaction_file.h"
+
+#include "fusefs/forward/remote.h"
+#include "fusefs/restart/relay.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+static const struct fixed_name names[] = {
+	{ "control", NODE_TRANSACTION_CONTROL, false },
+	{ "state", NODE_TRANSACTION_STATE, false },
+	{ "topics", NODE_TRANSACTION_TOPICS, true },
+	{ "offsets", NODE_TRANSACTION_OFFSETS, true },
+};
+
+mode_t transaction_file_mode(const struct where *w)
+{
+	mode_t bits = w->transaction->mode & 0777;
+
+	switch (w->kind) {
+	case NODE_TRANSACTION:
+		return S_IFDIR | bits;
+	case NODE_TRANSACTION_TOPICS:
+	case NODE_TRANSACTION_OFFSETS:
+		/* The files below have the mode of their topic or group. Adding to a transaction
+		 * also requires write permission on the id, so only its writers may enter. */
+		return S_IFDIR | (bits & (0666 | (bits & 0222) >> 1));
+	case NODE_TRANSACTION_CONTROL:
+		return S_IFREG | (bits & 0666);
+	default:
+		return S_IFREG | (bits & 0444);
+	}
+}
+
+static int find_id(struct fs *fs, const char *name, uint64_t *ret_id)
+{
+	struct be_transaction *t;
+	int r = fs->be.transaction_find(fs->be.ctx, name, &t);
+
+	if (!r)
+		*ret_id = node_dir_id(NODE_TRANSACTION, t->serial);
+	return r;
+}
+
+static int find_pair(enum node_kind kind, const struct where *dir, const struct be_topic *t,
+		     uint64_t *ret_id)
+{
+	if (!t)
+		return -ENOENT;
+	*ret_id = node_pair_id(kind, dir->transaction->serial, t->serial);
+	return *ret_id ? 0 : -EOVERFLOW;
+}
+
+static int find_group(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
+{
+	struct where w = { .kind = NODE_TRANSACTION_GROUP, .transaction = dir->transaction };
+
+	w.group = fs->be.group_find(fs->be.ctx, name);
+	return w.group ? node_new(fs, &w, NULL, name, ret_id) : -ENOENT;
+}
+
+/* As below topics/T, but for positions, from which one only reads. */
+static int find_of_topic(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
+{
+	struct where w = { .kind = NODE_TRANSACTION_DATA,
+			   .topic = dir->topic,
+			   .transaction = dir->transaction };
+	struct view view;
+
+	if (!strcmp(name, "by-key"))
+		return find_pair(NODE_TRANSACTION_BY_KEY, dir, dir->topic, ret_id);
+	if (view_parse(name, &view) || view.has_at ||
+	    (view.what == VIEW_PARTITION && view.partition >= dir->topic->part_cnt))
+		return -ENOENT;
+	return node_new(fs, &w, &view, name, ret_id);
+}
+
+int transaction_look_up(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
+{
+	struct where w = { .kind = NODE_TRANSACTION_KEY,
+			   .topic = dir->topic,
+			   .transaction = dir->transaction };
+
+	switch (dir->kind) {
+	case NODE_TRANSACTIONS:
+		return find_id(fs, name, ret_id);
+	case NODE_TRANSACTION:
+		return ops_find_fixed(fs, dir, names, ARRAY_CNT(names), name, ret_id);
+	case NODE_TRANSACTION_TOPICS:
+		return find_pair(NODE_TRANSACTION_TOPIC, dir, fs->be.topic_find(fs->be.ctx, name),
+				 ret_id);
+	case NODE_TRANSACTION_OFFSETS:
+		return find_group(fs, dir, name, ret_id);
+	case NODE_TRANSACTION_TOPIC:
+		return find_of_topic(fs, dir, name, ret_id);
+	case NODE_TRANSACTION_BY_KEY:
+		return node_new(fs, &w, NULL, name, ret_id);
+	default:
+		return -ENOENT;
+	}
+}
+
+void transaction_list(fuse_req_t req, struct listing *l, const struct where *w)
+{
+	const struct backend *be = &fs_of(req)->be;
+	struct be_transaction *t;
+
+	if (w->kind == NODE_TRANSACTION)
+		ops_list_fixed(req, l, w, names, ARRAY_CNT(names));
+	if (w->kind != NODE_TRANSACTIONS)
+		return;
+	for (t = be->transaction_next(be->ctx, ""); t; t = be->transaction_next(be->ctx, t->name)) {
+		struct where dir = { .kind = NODE_TRANSACTION, .transaction = t };
+
+		ops_list_name(req, l, t->name, node_ino(&dir), true);
+	}
+}
+
+/* The process before may have ended between a change and its answer. */
+static bool is_again(const struct fs *fs)
+{
+	return fs->relay && fs->relay->is_again;
+}
+
+/* It is answered when the change is on stable storage. */
+static void wait_stable(fuse_req_t req, const char *name, bool is_mkdir)
+{
+	struct fs *fs = fs_of(req);
+	struct parked *p = park(fs, req, PARK_CHANGE, NULL);
+	uint64_t token = (uint64_t)(uintptr_t)p;
+	int r;
+
+	if (!p)
+		return;
+	p->is_mkdir = is_mkdir;
+	p->nodeid = NODE_TRANSACTIONS;
+	snprintf(p->name, sizeof(p->name), "%s", name);
+	r = fs->be.transaction_sync(fs->be.ctx, token);
+	if (r != -EINPROGRESS)
+		fs_on_done(fs, token, r, NULL);
+}
+
+void transaction_mkdir_done(struct fs *fs, struct parked *p)
+{
+	struct where w = { .kind = NODE_TRANSACTION };
+	struct fuse_entry_param e = { 0 };
+
+	/* It may be removed again before this was answered. */
+	if (fs->be.transaction_find(fs->be.ctx, p->name, &w.transaction)) {
+		fuse_reply_err(p->req, ENOENT);
+		return;
+	}
+	e.ino = node_dir_id(NODE_TRANSACTION, w.transaction->serial);
+	fs_attr(fs, &w, 0, &e.attr);
+	fuse_reply_entry(p->req, &e);
+}
+
+void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode)
+{
+	const struct where dir = { .kind = NODE_TRANSACTIONS };
+	struct fs *fs = fs_of(req);
+	struct be_why why = { 0 };
+	struct be_caller c;
+	int r;
+
+	if (remote_has_transactions(fs)) {
+		remote_mkdir(fs, req, name, mode);
+		return;
+	}
+	fs_caller(req, &c);
+	r = fs->be.transaction_create(fs->be.ctx, name, &c, mode & 0777, &why);
+	if (r == -EINPROGRESS)
+		fs_redo_after(req, fs->be.producer_begin, fs->be.ctx);
+	else if (!r || (r == -EEXIST && is_again(fs)))
+		wait_stable(req, name, true);
+	else
+		fs_refuse(req, r, &dir, name, "%s",
+			  *why.text ? why.text : "the transactional id cannot be made");
+}
+
+void transaction_rmdir(fuse_req_t req, const char *name)
+{
+	const struct where dir = { .kind = NODE_TRANSACTIONS };
+	struct fs *fs = fs_of(req);
+	struct be_transaction *t;
+	struct be_why why = { 0 };
+	struct be_caller c;
+	int r;
+
+	if (remote_has_transactions(fs)) {
+		remote_rmdir(fs, req, NODE_TRANSACTIONS, name);
+		return;
+	}
+	r = fs->be.transaction_find(fs->be.ctx, name, &t);
+	fs_caller(req, &c);
+	if (!r)
+		r = fs->be.transaction_delete(fs->be.ctx, t, &c, &why);
+	else if (is_again(fs))
+		r = 0;
+	if (r)
+		fs_refuse(req, r, &dir, name, "%s",
+			  *why.text ? why.text : "no such transactional id");
+	else
+		wait_stable(req, name, false);
+}

@@ -1,0 +1,595 @@
+/*
+ * Writes that go by record, not as plain lines: JSON, lines with a key, msg, Kafka's batches.
+ *
+ * The records of one write are decoded, each is given its partition, and everything that can be
+ * checked is checked before the first is appended.
+ */
+#include "fusefs/write/produce.h"
+
+#include "fusefs/restart/relay.h"
+#include "fusefs/write/rdwr.h"
+
+#include "base/sequence.h"
+#include "record/json.h"
+#include "record/json_time.h"
+#include "record/record_wire.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Records of one write: a line has at least its newline. */
+#define RECORD_CNT_MAX (2 * MIB)
+/* Bytes of one batch as it is stored. A replica gets it in one message (NET_MESSAGE_MAX). */
+#define STORED_LEN_MAX (MESSAGE_MAX_LIMIT + 3 * MIB)
+
+/* The records of one write that go by record, not as plain lines. */
+struct batch_of {
+	struct record *recs;
+	uint32_t *parts; /* for each record */
+	uint32_t cnt, cap;
+	struct be_numbered number; /* of the first one */
+	struct buf arena;
+	struct json_record *jsons;
+};
+
+static void batch_fini(struct batch_of *b)
+{
+	free(b->recs);
+	free(b->parts);
+	free(b->jsons);
+	buf_fini(&b->arena);
+}
+
+static int batch_init(struct batch_of *b, uint32_t cnt, bool json)
+{
+	PRE(cnt <= RECORD_CNT_MAX);
+	*b = (struct batch_of){ .cap = cnt, .number.producer = -1 };
+	b->recs = calloc(cnt, sizeof(*b->recs));
+	b->parts = calloc(cnt, sizeof(*b->parts));
+	b->jsons = json ? calloc(cnt, sizeof(*b->jsons)) : NULL;
+	if (b->recs && b->parts && (b->jsons || !json))
+		return 0;
+	batch_fini(b);
+	return -ENOMEM;
+}
+
+/* The broker's own clock counts where the topic says LogAppendTime, whatever the record says. */
+static int check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is_loose,
+		      struct be_why *why)
+{
+	const char *unit = is_loose ? json_time_unit(ts) : NULL;
+
+	if (ts == RECORD_NO_TIMESTAMP || t->log_append_time)
+		return 0;
+	if (unit) {
+		snprintf(why->text, sizeof(why->text),
+			 "timestamp %lld is in %s, as its size tells: milliseconds since 1970 are "
+			 "wanted, now %lld",
+			 (long long)ts, unit, (long long)now);
+		return -EINVAL;
+	}
+	if ((ts >= now || now - ts <= t->ts_before_max_ms) &&
+	    (ts <= now || ts - now <= t->ts_after_max_ms))
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "timestamp %lld is further from the broker's clock than "
+		 "message.timestamp.before.max.ms or .after.max.ms allow",
+		 (long long)ts);
+	return -EINVAL;
+}
+
+/* Whether the record was printed by another topic: a copy goes where its key does here. */
+static bool is_copy(const struct be_topic *t, const struct json_record *j, const struct buf *arena)
+{
+	return j->topic.len && (j->topic.len != strlen(t->name) ||
+				memcmp(arena->data + j->topic.pos, t->name, j->topic.len) != 0);
+}
+
+static int check_size(const struct be_topic *t, const struct record *r, struct be_why *why)
+{
+	size_t key_len = r->key_len == RECORD_NULL ? 0 : r->key_len;
+	size_t value_len = r->value_len == RECORD_NULL ? 0 : r->value_len;
+
+	if (value_len + key_len + r->headers_len <= t->max_message_bytes)
+		return 0;
+	snprintf(why->text, sizeof(why->text), "the record is larger than max.message.bytes (%u)",
+		 t->max_message_bytes);
+	return -EMSGSIZE;
+}
+
+/* A tombstone has no value that could fit. */
+static int check_value(const struct be_topic *t, const struct record *r, struct be_why *why)
+{
+	return r->value_len == RECORD_NULL ? 0 : part_check_value(t, r->value, r->value_len, why);
+}
+
+static int check_values(const struct be_topic *t, const struct batch_of *b, struct be_why *why)
+{
+	int r = 0;
+
+	for (uint32_t i = 0; t->schema && !r && i < b->cnt; i++)
+		r = check_value(t, &b->recs[i], why);
+	return r;
+}
+
+int batch_check_record(const struct be_topic *t, const struct record *r, bool is_loose_time,
+		       int64_t now_ms, struct be_why *why)
+{
+	int err = check_size(t, r, why);
+
+	if (!err && r->key_len == RECORD_NULL)
+		err = produce_check_keyless(t, why);
+	if (!err)
+		err = check_time(t, now_ms, r->timestamp_ms, is_loose_time, why);
+	return err ? err : check_value(t, r, why);
+}
+
+/* UINT32_MAX: it has no key, and may go anywhere. */
+static uint32_t part_of_key(const struct be_topic *t, const struct record *r)
+{
+	if (r->key_len == RECORD_NULL)
+		return UINT32_MAX;
+	return partition_of_key(t, r->key, r->key_len, r->value,
+				r->value_len == RECORD_NULL ? 0 : r->value_len);
+}
+
+/* One record that came as JSON: where it goes (UINT32_MAX: anywhere) and whether it may. */
+static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
+		      const struct json_record *j, struct record *r, uint32_t *ret_part,
+		      struct be_why *why)
+{
+	bool is_placed = j->has_partition && !is_copy(h->topic, j, arena);
+	struct be_topic *t = h->topic;
+	int err;
+
+	json_record_view(j, arena, r);
+	err = check_size(t, r, why);
+	if (err)
+		return err;
+	if (r->key_len == RECORD_NULL && produce_check_keyless(h->topic, why))
+		return -EINVAL;
+	if (is_placed && h->part && j->partition != h->part->number) {
+		snprintf(why->text, sizeof(why->text), "partition %u is not this file's (%u)",
+			 j->partition, h->part->number);
+		return -EINVAL;
+	}
+	if (is_placed && j->partition >= t->part_cnt) {
+		snprintf(why->text, sizeof(why->text), "no partition %u: the topic has %u",
+			 j->partition, t->part_cnt);
+		return -EINVAL;
+	}
+	if (h->part)
+		*ret_part = h->part->number;
+	else if (is_placed)
+		*ret_part = j->partition;
+	else
+		*ret_part = part_of_key(t, r);
+	err = check_time(t, fs->be.now_ms(fs->be.ctx), j->timestamp_ms, j->is_loose_time, why);
+	return err ? err : check_value(t, r, why);
+}
+
+int batch_check_json(struct fs *fs, struct handle *h, const char *line, size_t len,
+		     struct be_why *why)
+{
+	struct json_record j;
+	struct record rec;
+	struct buf arena;
+	uint32_t part;
+	int r;
+
+	if (json_is_blank(line, len))
+		return 0;
+	buf_init(&arena);
+	r = json_get_record(line, len, &arena, &j, why->text, sizeof(why->text));
+	if (!r)
+		r = place_json(fs, h, &arena, &j, &rec, &part, why);
+	buf_fini(&arena);
+	return r;
+}
+
+/* Blank lines are no records. */
+static int decode_json(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
+		       struct batch_of *b, struct be_why *why)
+{
+	size_t pos = 0;
+	int r;
+
+	for (uint32_t i = 0; i < cnt; i++) {
+		const char *nl = memchr(data + pos, '\n', len - pos);
+		size_t line = nl ? (size_t)(nl - (data + pos)) : len - pos;
+
+		if (!json_is_blank(data + pos, line)) {
+			r = json_get_record(data + pos, line, &b->arena, &b->jsons[b->cnt],
+					    why->text, sizeof(why->text));
+			if (r)
+				return r;
+			b->cnt++;
+		}
+		pos += line + 1;
+	}
+	/* The arena stands still now. */
+	for (uint32_t i = 0; i < b->cnt; i++) {
+		r = place_json(fs, h, &b->arena, &b->jsons[i], &b->recs[i], &b->parts[i], why);
+		if (r)
+			return r;
+	}
+	return 0;
+}
+
+/* Records without key or partition go to one partition, all of a write to the same. */
+static void place_others(struct fs *fs, struct be_topic *t, struct batch_of *b, size_t len)
+{
+	uint32_t part = UINT32_MAX;
+
+	for (uint32_t i = 0; i < b->cnt; i++) {
+		if (b->parts[i] != UINT32_MAX)
+			continue;
+		if (part == UINT32_MAX)
+			part = relay_partition_next(fs, t, len);
+		b->parts[i] = part;
+	}
+}
+
+static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
+		       const struct record *recs, uint32_t cnt, const struct be_numbered *n,
+		       struct be_why *why)
+{
+	/* Who writes a batch knows where the others of it stand when he knows the first. */
+	uint32_t told = h->view.format == VIEW_BATCH ? 1 : cnt;
+	struct part_appended done;
+	int r = 0;
+
+	if (h->transaction)
+		return fs->be.transaction_append(fs->be.ctx, h->transaction, p, recs, cnt, n, why);
+	/* A numbered append is safe to repeat after a restart, so the relay need not know it. */
+	if (n->is_once)
+		r = part_append_once(
+			p, recs, cnt,
+			&(struct part_numbers){ n->producer, n->sequence, n->epoch, n->is_checked },
+			&done, why);
+	else if (!relay_append_begin(fs, p, cnt, &done))
+		r = part_append(p, recs, cnt, &done, why);
+	if (r)
+		return r;
+	produce_has_written(h, p);
+	for (uint32_t i = 0; i < told && h->mode == READ_ANSWERS; i++)
+		rdwr_answer(h, p, &done, i, recs[i].timestamp_ms);
+	return 0;
+}
+
+/* Everything that can be checked, of each partition. */
+static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b,
+		       struct be_why *why)
+{
+	int r = h->transaction
+			? fs->be.transaction_room(fs->be.ctx, h->transaction, b->recs, b->cnt, why)
+			: 0;
+
+	for (uint32_t i = 0; !r && i < b->cnt; i++) {
+		struct be_partition *p;
+
+		p = produce_open_part(fs, h, b->parts[i], why, &r);
+		/* A retry is acknowledged even if new records would be rejected. */
+		if (p && (!i || b->parts[i] != b->parts[i - 1]) &&
+		    (h->transaction || !b->number.is_once))
+			r = part_check(p, why);
+	}
+	return r;
+}
+
+/*
+ * One batch for each partition, in the order of their first records. Everything that can be checked
+ * is checked for all before the first is written; what fails then is EHOSTUNREACH.
+ */
+static int append_batch(struct fs *fs, struct handle *h, struct batch_of *b, struct be_why *why)
+{
+	struct record *group = calloc(b->cnt, sizeof(*group));
+	uint32_t *first = calloc(h->topic->part_cnt, sizeof(*first));
+	uint32_t *next = calloc(b->cnt, sizeof(*next));
+	bool began = false;
+	int r = group && first && next ? check_batch(fs, h, b, why) : -ENOMEM;
+
+	if (!r)
+		partition_chain(b->parts, b->cnt, first, next);
+	for (uint32_t i = 0; !r && i < b->cnt; i++) {
+		uint32_t cnt = 0;
+
+		if (first[b->parts[i]] != i + 1)
+			continue;
+		for (uint32_t j = i + 1; j; j = next[j - 1])
+			group[cnt++] = b->recs[j - 1];
+		r = append_part(fs, h, h->topic->parts[b->parts[i]], group, cnt, &b->number, why);
+		if (r && began)
+			r = -EHOSTUNREACH;
+		began = true;
+	}
+	free(group);
+	free(first);
+	free(next);
+	return r;
+}
+
+int batch_append_json(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
+		      struct be_why *why)
+{
+	struct batch_of b;
+	int r = batch_init(&b, cnt, true);
+
+	if (r)
+		return r;
+	r = decode_json(fs, h, data, len, cnt, &b, why);
+	if (!r && b.cnt) {
+		place_others(fs, h->topic, &b, len);
+		r = append_batch(fs, h, &b, why);
+	}
+	if (!r)
+		h->producer->left_cnt += cnt - b.cnt;
+	batch_fini(&b);
+	return r;
+}
+
+/* Lines under by-key/KEY: each a record with that key. */
+int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
+		       struct be_why *why)
+{
+	size_t pos = 0, key_len = strlen(h->name);
+	struct batch_of b;
+	int r = batch_init(&b, cnt, false);
+
+	if (r)
+		return r;
+	for (uint32_t i = 0; i < cnt; i++) {
+		const char *nl = memchr(data + pos, '\n', len - pos);
+		size_t line = nl ? (size_t)(nl - (data + pos)) : len - pos;
+
+		b.recs[i] = (struct record){ .value = (const uint8_t *)data + pos,
+					     .value_len = (uint32_t)line,
+					     .key = (const uint8_t *)h->name,
+					     .key_len = (uint32_t)key_len,
+					     .timestamp_ms = RECORD_NO_TIMESTAMP,
+					     .offset = -1 };
+		b.parts[i] = partition_of_key(h->topic, h->name, key_len, data + pos, line);
+		pos += line + 1;
+	}
+	b.cnt = cnt;
+	r = check_values(h->topic, &b, why);
+	if (!r)
+		r = append_batch(fs, h, &b, why);
+	batch_fini(&b);
+	return r;
+}
+
+int batch_append_msg(struct fs *fs, struct handle *h, const char *data, size_t len,
+		     struct be_why *why)
+{
+	struct record rec = { .value = (const uint8_t *)data,
+			      .value_len = (uint32_t)len,
+			      .key_len = RECORD_NULL,
+			      .timestamp_ms = RECORD_NO_TIMESTAMP,
+			      .offset = -1 };
+	struct be_partition *p;
+	int r;
+
+	if (len > ATOMIC_WRITE_MAX || len > h->topic->max_message_bytes) {
+		snprintf(why->text, sizeof(why->text), "a record of %zu bytes is larger than %u",
+			 len, MIN(ATOMIC_WRITE_MAX, h->topic->max_message_bytes));
+		return -EMSGSIZE;
+	}
+	r = produce_check_keyless(h->topic, why);
+	if (!r)
+		r = check_value(h->topic, &rec, why);
+	if (r)
+		return r;
+	p = produce_open_part(fs, h,
+			      h->part ? h->part->number : relay_partition_next(fs, h->topic, len),
+			      why, &r);
+	return p ? append_part(fs, h, p, &rec, 1, &(struct be_numbered){ .producer = -1 }, why) : r;
+}
+
+/* ---- Kafka's batches ---- */
+
+/* A batch that is no longer than a write, or one record as large as the topic takes. */
+static size_t wire_max(const struct be_topic *t, const void *data, size_t len)
+{
+	if (wire_is_produced(data, len))
+		return WIRE_PRODUCED_MAX;
+	return MAX(t->max_message_bytes, ATOMIC_WRITE_MAX) + 64 * KIB;
+}
+
+static const char *unfit(const struct wire_batch *w)
+{
+	if (w->attributes & WIRE_COMPRESSION)
+		return "its records are compressed, which `topicfs kafka` takes and a mount does "
+		       "not";
+	if (w->attributes & (WIRE_CONTROL | WIRE_TRANSACTIONAL))
+		return "it is part of a transaction";
+	return NULL;
+}
+
+/* How many bytes of data are whole batches, and how many records they hold. */
+static int measure_wire(const struct be_topic *t, const uint8_t *data, size_t len, size_t *ret_len,
+			uint64_t *ret_cnt, struct be_why *why)
+{
+	struct wire_batch w;
+	size_t pos = 0;
+
+	*ret_cnt = 0;
+	for (;;) {
+		int64_t whole = wire_batch_len(data + pos, len - pos);
+		size_t max = wire_max(t, data + pos, len - pos);
+		const char *fault = "its length is wrong";
+
+		if (whole > (int64_t)max) {
+			snprintf(why->text, sizeof(why->text),
+				 "a batch of %lld bytes: at most %zu are taken", (long long)whole,
+				 max);
+			return -EMSGSIZE;
+		}
+		if (whole >= 0 && (!whole || (size_t)whole > len - pos))
+			break;
+		if (whole > 0 && !wire_get_batch(data + pos, len - pos, &w, &fault))
+			fault = unfit(&w);
+		if (fault) {
+			snprintf(why->text, sizeof(why->text), "the batch at byte %zu: %s", pos,
+				 fault);
+			return -EINVAL;
+		}
+		*ret_cnt += w.cnt;
+		pos += w.len;
+	}
+	*ret_len = pos;
+	return 0;
+}
+
+/* A producer numbers its records in each partition, and begins anew in each of its epochs. */
+static struct be_numbered number_of(const struct wire_batch *w)
+{
+	if (w->producer_id < 0 || w->base_sequence < 0)
+		return (struct be_numbered){ .producer = -1 };
+	return (struct be_numbered){
+		.producer = sequence_client_id(w->producer_id, (uint16_t)w->producer_epoch),
+		.sequence = (uint32_t)w->base_sequence,
+		.epoch = (uint16_t)w->producer_epoch,
+		.is_checked = w->base_offset == WIRE_PRODUCED,
+		.is_once = w->leader_epoch == WIRE_ONCE,
+	};
+}
+
+/* The records of one batch, which was measured. */
+static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch *w,
+		       struct batch_of *b, struct be_why *why)
+{
+	/* What a log has given has its leader's epoch, and keeps its times. */
+	bool is_new = w->leader_epoch <= 0;
+	struct cursor c;
+	int r = 0;
+
+	cur_init(&c, w->records, w->records_len);
+	for (uint32_t i = 0; !r && i < w->cnt; i++) {
+		struct record *rec = &b->recs[b->cnt];
+
+		r = wire_get_record(&c, w, &b->arena, rec);
+		if (!r)
+			r = check_size(h->topic, rec, why);
+		if (!r && rec->key_len == RECORD_NULL)
+			r = produce_check_keyless(h->topic, why);
+		if (!r)
+			r = check_time(h->topic, fs->be.now_ms(fs->be.ctx), rec->timestamp_ms,
+				       is_new, why);
+		b->parts[b->cnt++] = h->part ? h->part->number : part_of_key(h->topic, rec);
+	}
+	if (r != -EBADMSG && (r || !cur_left(&c)))
+		return r;
+	snprintf(why->text, sizeof(why->text), "a record of the batch is malformed");
+	return -EINVAL;
+}
+
+static int check_stored_len(const struct batch_of *b, struct be_why *why)
+{
+	uint64_t len = 0;
+
+	for (uint32_t i = 0; i < b->cnt; i++) {
+		const struct record *r = &b->recs[i];
+
+		len += FORMAT_ENTRY_LEN + 1 + (uint64_t)r->headers_len;
+		len += r->key_len == RECORD_NULL ? 0 : r->key_len;
+		len += r->value_len == RECORD_NULL ? 0 : r->value_len;
+	}
+	if (len <= STORED_LEN_MAX)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "the batch would take %llu bytes in the log; the limit is %llu",
+		 (unsigned long long)len, STORED_LEN_MAX);
+	return -EMSGSIZE;
+}
+
+/* Whole batches, which hold cnt records: all or nothing. */
+static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, size_t len,
+		       uint64_t cnt, struct be_why *why)
+{
+	const char *fault;
+	struct wire_batch w;
+	struct batch_of b;
+	size_t headers = 0;
+	int r;
+
+	if (cnt > RECORD_CNT_MAX) {
+		snprintf(why->text, sizeof(why->text), "%llu records are too many for one write",
+			 (unsigned long long)cnt);
+		return -EMSGSIZE;
+	}
+	r = batch_init(&b, (uint32_t)cnt, false);
+	for (size_t pos = 0; !r && pos < len; pos += w.len) {
+		r = wire_get_batch(data + pos, len - pos, &w, &fault);
+		if (!r && !pos && h->part)
+			b.number = number_of(&w);
+		if (!r)
+			r = decode_wire(fs, h, &w, &b, why);
+	}
+	/* The arena stands still now. */
+	for (uint32_t i = 0; !r && i < b.cnt; i++) {
+		b.recs[i].headers = b.arena.data + headers;
+		headers += b.recs[i].headers_len;
+	}
+	if (!r)
+		r = check_stored_len(&b, why);
+	if (!r)
+		r = check_values(h->topic, &b, why);
+	if (!r && b.cnt) {
+		place_others(fs, h->topic, &b, len);
+		r = append_batch(fs, h, &b, why);
+	}
+	batch_fini(&b);
+	return r;
+}
+
+enum part_until batch_wire_until(const struct handle *h, const char *data, size_t len,
+				 enum part_until until)
+{
+	const struct buf *tail = &h->producer->tail;
+	const void *head = tail->len ? (const void *)tail->data : data;
+	size_t head_len = tail->len ? tail->len : len;
+
+	if (!wire_is_produced(head, head_len))
+		return until;
+	if (wire_batch_len(head, head_len) > (int64_t)(tail->len + len))
+		return PART_TAKEN;
+	return wire_is_idempotent(head, head_len) && h->part && h->part->replica ? PART_COMMITTED
+										 : until;
+}
+
+int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t len,
+		      struct be_why *why)
+{
+	struct buf *tail = &h->producer->tail;
+	const uint8_t *all = (const uint8_t *)data;
+	size_t kept = tail->len, whole = 0;
+	uint64_t cnt = 0;
+	int r;
+
+	if (kept) {
+		buf_put(tail, data, len);
+		all = tail->data;
+		len = tail->len;
+	}
+	r = buf_err(tail);
+	if (!r)
+		r = measure_wire(h->topic, all, len, &whole, &cnt, why);
+	if (!r && !kept)
+		r = buf_reserve(tail, len - whole);
+	if (!r && cnt)
+		r = append_wire(fs, h, all, whole, cnt, why);
+	if (r || whole)
+		produce_tail_changed(h->producer);
+	if (r) {
+		/* Behind bad bytes no batch begins. */
+		tail->len = produce_is_for_bytes(r) ? 0 : kept;
+		tail->err = 0;
+	} else if (kept) {
+		buf_consume(tail, whole);
+	} else {
+		buf_put(tail, all + whole, len - whole);
+	}
+	return r;
+}

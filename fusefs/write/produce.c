@@ -1,0 +1,521 @@
+/*
+ * Writing (docs/semantics.md, "Writing"): what one write() becomes.
+ *
+ *   lines  complete lines, the kept tail before them, are one batch; the rest is kept as the tail
+ *   json   the same, each line an object; in `all` one batch for each partition: batch.c
+ *   msg    the write is the record
+ *   batch  Kafka's record batches; the begin of one is kept as the tail, and is never a record
+ *
+ * A write is stored whole or refused whole. After a refusal the kept tail is as before, since
+ * callers repeat. What is remembered of a write that can never be stored as it is: refused.c.
+ */
+#include "fusefs/write/produce.h"
+
+#include "fusefs/restart/relay.h"
+#include "fusefs/write/rdwr.h"
+
+#include "base/fund.h"
+#include "base/hash.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+int produce_open(struct handle *h)
+{
+	h->producer = calloc(1, sizeof(*h->producer));
+	return h->producer ? 0 : -ENOMEM;
+}
+
+void produce_close(struct handle *h)
+{
+	if (!h->producer)
+		return;
+	buf_fini(&h->producer->tail);
+	buf_fini(&h->producer->old_tail);
+	buf_fini(&h->producer->written);
+	free(h->producer->old_refused.why);
+	refused_forget(h);
+	free(h->producer);
+	h->producer = NULL;
+}
+
+/* Who only reads may ask for a sync, too. */
+static bool has_tail(const struct handle *h)
+{
+	return h->producer && h->producer->tail.len;
+}
+
+struct be_partition *produce_open_part(struct fs *fs, struct handle *h, uint32_t number,
+				       struct be_why *why, int *ret_err)
+{
+	struct be_partition *p = h->topic->parts[number];
+
+	*ret_err = part_open_to_append(p, why);
+	if (*ret_err)
+		return NULL;
+	return p;
+}
+
+int produce_check_keyless(const struct be_topic *t, struct be_why *why)
+{
+	if (!t->wants_keys)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "the topic is compacted (cleanup.policy), and takes no record without a key");
+	return -EINVAL;
+}
+
+/* Whether what is written here are lines, which have no keys. */
+static bool takes_lines(const struct handle *h)
+{
+	return h->kind == NODE_DATA && h->view.format == VIEW_LINES;
+}
+
+/* Whether other brokers have a say in what is appended: then a write waits for them. */
+static bool shares(const struct handle *h)
+{
+	return (h->part ? h->part : h->topic->parts[0])->replica;
+}
+
+void produce_has_written(struct handle *h, const struct be_partition *p)
+{
+	if (h->producer && shares(h))
+		buf_put(&h->producer->written, &p->number, sizeof(p->number));
+}
+
+static int append_lines(struct fs *fs, struct handle *h, struct be_partition *p,
+			const struct iovec *iov, int iov_cnt, size_t len, uint32_t cnt,
+			struct be_why *why)
+{
+	bool answers = h->mode == READ_ANSWERS;
+	struct part_appended done;
+	int r = 0;
+
+	if (h->transaction)
+		return fs->be.transaction_append_lines(fs->be.ctx, h->transaction, p, iov, iov_cnt,
+						       cnt, why);
+	if (!relay_append_begin(fs, p, cnt, &done))
+		r = part_append_lines(p, iov, iov_cnt, len, cnt, answers || h->producer->at_once,
+				      &done, why);
+	if (r)
+		return r;
+	produce_has_written(h, p);
+	for (uint32_t i = 0; answers && i < cnt; i++)
+		rdwr_answer(h, p, &done, i, RECORD_NO_TIMESTAMP);
+	return 0;
+}
+
+/* tail + data[0..len) are cnt complete lines (the last newline may be missing for json and keys).
+ */
+static int append_text(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
+		       struct be_why *why)
+{
+	struct producer *pr = h->producer;
+	struct iovec iov[2] = { { pr->tail.data, pr->tail.len }, { (void *)data, len } };
+	bool joins = pr->tail.len > 0;
+	struct be_partition *p;
+	struct buf joined;
+	int r;
+
+	if (takes_lines(h)) {
+		r = produce_check_keyless(h->topic, why);
+		if (r)
+			return r;
+		p = produce_open_part(
+			fs, h,
+			h->part ? h->part->number
+				: relay_partition_next(fs, h->topic, pr->tail.len + len),
+			why, &r);
+		if (p)
+			r = append_lines(fs, h, p, joins ? iov : iov + 1, joins ? 2 : 1,
+					 pr->tail.len + len, cnt, why);
+		if (!r)
+			pr->line_cnt += cnt;
+		relay_put_count(fs, h, pr->line_cnt);
+		return r;
+	}
+	buf_init(&joined);
+	if (joins) {
+		buf_put(&joined, pr->tail.data, pr->tail.len);
+		buf_put(&joined, data, len);
+		data = (const char *)joined.data;
+		len = joined.len;
+	}
+	r = buf_err(&joined);
+	if (!r && h->kind == NODE_KEY)
+		r = batch_append_keyed(fs, h, data, len, cnt, why);
+	else if (!r)
+		r = batch_append_json(fs, h, data, len, cnt, why);
+	buf_fini(&joined);
+	if (!r)
+		pr->line_cnt += cnt;
+	relay_put_count(fs, h, pr->line_cnt);
+	return r;
+}
+
+/* By key the key counts too. As JSON the record behind it is what counts, which is measured when it
+ * is decoded; here only its spelling (escapes, base64, names of members) is bounded. */
+size_t produce_line_max(const struct handle *h)
+{
+	size_t max = h->topic->max_message_bytes;
+
+	if (h->kind == NODE_KEY)
+		return max - MIN(strlen(h->name), max);
+	if (h->view.format == VIEW_JSON)
+		return MIN(8 * max + 64 * KIB, (size_t)MESSAGE_MAX_LIMIT);
+	return max;
+}
+
+/* Whether a line, or the begin of one, is too long. */
+static bool is_too_long(const struct handle *h, const char *data, size_t len, size_t complete)
+{
+	size_t max = produce_line_max(h), kept = h->producer->tail.len, pos = 0;
+
+	if (len - complete + (complete ? 0 : kept) > max)
+		return true;
+	if (kept + complete <= max)
+		return false;
+	while (pos < complete) {
+		const char *nl = memchr(data + pos, '\n', complete - pos);
+		size_t line = (size_t)(nl - (data + pos));
+
+		if (kept + line > max)
+			return true;
+		kept = 0;
+		pos += line + 1;
+	}
+	return false;
+}
+
+int produce_text(struct fs *fs, struct handle *h, const char *data, size_t len, struct be_why *why)
+{
+	const char *nl = memrchr(data, '\n', len);
+	size_t complete = nl ? (size_t)(nl - data) + 1 : 0;
+	struct buf *tail = &h->producer->tail;
+	int r = takes_lines(h) ? produce_check_keyless(h->topic, why) : 0;
+
+	if (r)
+		return r;
+	if (is_too_long(h, data, len, complete))
+		return -EMSGSIZE;
+	if (buf_reserve(tail, len - complete)) {
+		tail->err = 0;
+		return -ENOMEM;
+	}
+	if (complete) {
+		r = append_text(fs, h, data, complete, (uint32_t)hash_newline_cnt(data, complete),
+				why);
+		if (r)
+			return r;
+		buf_reset(tail);
+	}
+	buf_put(tail, data + complete, len - complete);
+	return buf_err(tail);
+}
+
+static enum part_until until_of(enum be_acks acks)
+{
+	return acks == BE_ACKS_0 ? PART_TAKEN : acks == BE_ACKS_1 ? PART_WRITTEN : PART_COMMITTED;
+}
+
+/* The partitions of a handle: [first, end). */
+static uint32_t parts_of(const struct handle *h, uint32_t *ret_end)
+{
+	*ret_end = h->part ? h->part->number + 1 : h->topic->part_cnt;
+	return h->part ? h->part->number : 0;
+}
+
+static void wait_part(struct parked *p, struct be_partition *part)
+{
+	int r = part->is_open ? part_wait(part, p->until, (uint64_t)(uintptr_t)p) : 0;
+
+	if (r == -EINPROGRESS)
+		p->pending++;
+	else if (r)
+		fs_sync_failed(p, r, NULL);
+}
+
+/* What was appended through this handle is made as safe as was asked for; the answer comes when all
+ * of it is. A write whose partitions are known waits for no others: what they refuse is not its. */
+static void wait_parked(struct fs *fs, struct parked *p, bool is_known)
+{
+	struct handle *h = p->h;
+	uint32_t end, i = parts_of(h, &end);
+
+	p->pending = 1;
+	if (is_known) {
+		const struct buf *written = &h->producer->written;
+		const uint32_t *parts = (void *)written->data;
+
+		p->part_cnt = (unsigned)(written->len / sizeof(*parts));
+		for (i = 0; i < p->part_cnt; i++)
+			wait_part(p, h->topic->parts[parts[i]]);
+	} else {
+		for (; i < end; i++)
+			wait_part(p, h->topic->parts[i]);
+	}
+	fs_on_done(fs, (uint64_t)(uintptr_t)p, 0, NULL);
+}
+
+static int write_any(struct fs *fs, struct handle *h, const char *data, size_t len,
+		     struct be_why *why)
+{
+	int r;
+
+	buf_reset(&h->producer->written);
+	if (h->kind == NODE_DATA && h->view.format == VIEW_MSG)
+		return batch_append_msg(fs, h, data, len, why);
+	if (h->view.format == VIEW_BATCH)
+		return batch_append_wire(fs, h, data, len, why);
+	r = refused_write(fs, h, data, len, why);
+	h->producer->tail_err = has_tail(h) ? r : 0;
+	if (h->producer->tail_err)
+		refused_keep_why(h, why);
+	return r;
+}
+
+/* Whatever else is going to be needed after an append for its sync: memory, and the descriptions
+ * that others owe to the partitions of this handle. */
+static int prepare_sync(struct handle *h)
+{
+	uint32_t end, i = parts_of(h, &end);
+	int r = fund_fill();
+
+	for (; !r && i < end; i++)
+		if (h->topic->parts[i]->is_open)
+			r = part_describe(h->topic->parts[i]);
+	return r;
+}
+
+static void keep_old(struct producer *pr)
+{
+	buf_reset(&pr->old_tail);
+	buf_put(&pr->old_tail, pr->tail.data, pr->tail.len);
+	pr->old_line_cnt = pr->line_cnt;
+	pr->old_left_cnt = pr->left_cnt;
+	free(pr->old_refused.why);
+	pr->old_refused = pr->refused;
+	pr->old_refused.why = pr->refused.why ? strdup(pr->refused.why) : NULL;
+}
+
+void produce_on_done(struct handle *h, int err)
+{
+	struct producer *pr = h->producer;
+
+	rdwr_on_answered(h, !err);
+	/* Callers repeat what was refused. */
+	if (!err || !pr || !shares(h) || buf_err(&pr->old_tail))
+		return;
+	produce_tail_changed(pr);
+	buf_reset(&pr->tail);
+	buf_put(&pr->tail, pr->old_tail.data, pr->old_tail.len);
+	pr->line_cnt = pr->old_line_cnt;
+	pr->left_cnt = pr->old_left_cnt;
+	free(pr->refused.why);
+	pr->refused = pr->old_refused;
+	pr->old_refused.why = NULL;
+}
+
+/*
+ * Whether a request that is done again has done all, and its answer. What it has appended where
+ * other brokers have a say may have gone with the process before: then it is done from the line
+ * that it found, and by the same numbers, so that it comes once.
+ */
+static bool is_done(struct fs *fs, struct handle *h, int *ret_answer)
+{
+	if (!relay_has_written(fs, h, ret_answer))
+		return false;
+	if (!*ret_answer && shares(h))
+		*ret_answer = relay_get_line(fs->relay, h, true);
+	else
+		return true;
+	return *ret_answer;
+}
+
+/* A write, or the end of the kept tail, and then the wait until it is safe. The request is parked
+ * first: nothing is stored for one that cannot wait. */
+static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, const char *data,
+			   size_t len, bool is_write, enum part_until until)
+{
+	struct parked *p = park(fs, req, PARK_SYNC, h);
+	struct be_why why = { 0 };
+	int r, before = 0;
+	bool done = h->producer && is_done(fs, h, &before), stores = is_write || has_tail(h);
+
+	if (!p) {
+		if (is_write && has_tail(h))
+			h->producer->tail_err = -ENOMEM;
+		return;
+	}
+	p->size = len;
+	p->is_write = is_write;
+	p->until = until;
+	if (h->producer && shares(h))
+		keep_old(h->producer);
+	/* An fsync that stores nothing has nothing to take back. */
+	r = stores ? prepare_sync(h) : fund_fill();
+	if (!r && done) {
+		r = before;
+	} else if (!r && stores) {
+		h->producer->at_once = until == PART_STABLE;
+		h->producer->waits = true;
+		r = is_write ? write_any(fs, h, data, len, &why) : produce_end_tail(fs, h, &why);
+		h->producer->at_once = h->producer->waits = false;
+		relay_put_line(fs, h, r, true);
+	}
+	if (!r) {
+		wait_parked(fs, p,
+			    is_write && !done && shares(h) && !h->transaction &&
+				    !buf_err(&h->producer->written));
+		return;
+	}
+	if (is_write && has_tail(h))
+		h->producer->tail_err = r;
+	p->req = NULL;
+	unpark(fs, p);
+	fs_refuse_handle(req, r, h, "%s",
+			 *why.text  ? why.text
+			 : is_write ? "the write was refused"
+				    : "the last line was refused");
+}
+
+bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t len, int flags)
+{
+	const struct producer *pr = h->producer;
+	struct be_why why;
+
+	why.text[0] = 0;
+	if (!pr || shares(h) || h->kind != NODE_DATA || h->view.format != VIEW_LINES ||
+	    flags & (O_SYNC | O_DSYNC) || fs->ends || h->topic->deleted || pr->tail.len ||
+	    pr->refused.minds || !len || data[len - 1] != '\n' ||
+	    len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
+		return false;
+	if (append_text(fs, h, data, len, (uint32_t)hash_newline_cnt(data, len), &why))
+		return false;
+	relay_put_answers(fs, h);
+	fs->writes++;
+	return true;
+}
+
+void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *data, size_t len,
+		   int flags)
+{
+	enum part_until until = shares(h) ? until_of(h->topic->acks) : PART_TAKEN;
+	struct be_why why = { 0 };
+	int r;
+
+	fs->writes++;
+	if (h->topic->deleted) {
+		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
+		return;
+	}
+	if (h->view.format == VIEW_BATCH)
+		until = batch_wire_until(h, data, len, until);
+	if (flags & (O_SYNC | O_DSYNC))
+		until = PART_STABLE;
+	if (until != PART_TAKEN) {
+		write_and_wait(fs, req, h, data, len, true, until);
+		return;
+	}
+	if (!is_done(fs, h, &r)) {
+		r = write_any(fs, h, data, len, &why);
+		relay_put_line(fs, h, r, false);
+		relay_put_answers(fs, h);
+	}
+	if (r)
+		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "the write was refused");
+	else
+		fuse_reply_write(req, len);
+}
+
+static int refuse_piece(const struct handle *h, struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text),
+		 "the last batch is not whole: the %zu bytes of it that were written are dropped",
+		 h->producer->tail.len);
+	return -EINVAL;
+}
+
+int produce_check(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	const struct producer *pr = h->producer;
+	struct be_partition *p;
+	int r;
+
+	if (!has_tail(h))
+		return 0;
+	if (h->topic->deleted) {
+		snprintf(why->text, sizeof(why->text), "the topic was deleted");
+		return -ESTALE;
+	}
+	if (h->view.format == VIEW_BATCH)
+		return refuse_piece(h, why);
+	if (pr->tail_err)
+		return pr->tail_err;
+	r = h->view.format == VIEW_JSON
+		    ? batch_check_json(fs, h, (const char *)pr->tail.data, pr->tail.len, why)
+	    : takes_lines(h) ? produce_check_keyless(h->topic, why)
+			     : 0;
+	if (!r && h->view.format != VIEW_JSON)
+		r = part_check_value(h->topic, pr->tail.data, pr->tail.len, why);
+	if (r)
+		return r;
+	p = produce_open_part(fs, h, h->part ? h->part->number : 0, why, &r);
+	return p ? part_check(p, why) : r;
+}
+
+int produce_end_tail(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	struct producer *pr = h->producer;
+	int r;
+
+	if (!has_tail(h) || h->view.format == VIEW_BATCH)
+		return 0;
+	if (h->topic->deleted) {
+		snprintf(why->text, sizeof(why->text),
+			 "the topic was deleted; a line without newline (%zu bytes) is dropped",
+			 pr->tail.len);
+		return -ESTALE;
+	}
+	r = append_text(fs, h, "\n", 1, 1, why);
+	if (!r) {
+		buf_reset(&pr->tail);
+		pr->tail_err = 0;
+	} else if (produce_is_for_bytes(r)) {
+		refused_tell(h, 0, 0, why);
+	}
+	return r;
+}
+
+/* Whoever was refused and did not repeat has given the line up: its begin is no record. */
+int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	const struct producer *pr = h->producer;
+	int r;
+
+	if (!pr)
+		return 0;
+	if (has_tail(h) && h->view.format == VIEW_BATCH)
+		return refuse_piece(h, why);
+	r = pr->tail_err;
+	if (!r || h->topic->deleted)
+		r = produce_end_tail(fs, h, why);
+	else
+		snprintf(why->text, sizeof(why->text),
+			 "the begin of a line (%zu bytes) is dropped, since what follows it was "
+			 "refused%s%s",
+			 pr->tail.len, pr->refused.why ? ": " : "",
+			 pr->refused.why ? pr->refused.why : "");
+	refused_forget(h);
+	return r;
+}
+
+void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
+{
+	if (h->topic->deleted)
+		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
+	else
+		write_and_wait(fs, req, h, NULL, 0, false, PART_STABLE);
+}

@@ -1,0 +1,306 @@
+#include "fusefs/write/producer_file.h"
+
+#include "fusefs/forward/remote.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/write/produce.h"
+
+#include "base/fund.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <stdlib.h>
+
+/* ---- Names ---- */
+
+int producer_file_look_up(struct fs *fs, const struct where *dir, const char *name,
+			  uint64_t *ret_id)
+{
+	struct where w = { .kind = NODE_PRODUCER, .topic = dir->topic };
+	struct be_producer p;
+	struct be_why why;
+	int r = fs->be.producer_size(fs->be.ctx, dir->topic, name, &p, &why);
+
+	/* What else keeps its size from being told, whoever asks for that is told. */
+	return r == -ENOENT ? r : node_new(fs, &w, NULL, name, ret_id);
+}
+
+int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
+{
+	struct be_producer p;
+	struct be_why why;
+	int r;
+
+	/* Who has to know it asks the owner. */
+	if (remote_has_size(fs, w->kind)) {
+		st->st_size = (off_t)w->node->told_size;
+		return 0;
+	}
+	r = fs->be.producer_size(fs->be.ctx, w->topic, w->node->name, &p, &why);
+	if (r)
+		return r;
+	st->st_size = (off_t)p.size;
+	st->st_blocks = (blkcnt_t)((p.size + 511) / 512);
+	st->st_mtim.tv_sec = p.written_ms / 1000;
+	st->st_mtim.tv_nsec = p.written_ms % 1000 * 1000000;
+	st->st_ctim = st->st_mtim;
+	return 0;
+}
+
+void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w)
+{
+	const struct backend *be = &fs_of(req)->be;
+	struct node n = { 0 };
+	struct where file = { .kind = NODE_PRODUCER, .topic = w->topic, .node = &n };
+	const char *name = be->producer_next(be->ctx, w->topic, "");
+
+	for (; name; name = be->producer_next(be->ctx, w->topic, name)) {
+		n.name = (char *)(uintptr_t)name;
+		ops_list_name(req, l, name, node_ino(&file), false);
+	}
+}
+
+/* ---- Open files ---- */
+
+struct producer_file {
+	struct be_producer *p;
+	uint64_t session; /* 0: it is only read */
+	/* The last write that appended, and where. */
+	uint64_t unique, pos;
+};
+
+/* That of another mount's open file, which had another owner before. */
+static uint64_t session_before(const struct fs *fs)
+{
+	size_t at = sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in);
+
+	if (!fs_is_guest(fs) || fs->message->size < at + 8)
+		return 0;
+	return le64_load((const uint8_t *)fs->message->mem + at);
+}
+
+int producer_file_open(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	struct producer_file *f = calloc(1, sizeof(*f));
+	uint64_t session = session_before(fs);
+	int r = f ? fs->be.producer_open(fs->be.ctx, h->topic, h->name, h->can_write, session,
+					 &f->p, why)
+		  : -ENOMEM;
+
+	if (r) {
+		free(f);
+		return r;
+	}
+	f->session = !h->can_write ? 0 : session ? session : f->p->session;
+	h->producer_file = f;
+	return 0;
+}
+
+void producer_file_tell(const struct handle *h, struct buf *out)
+{
+	const struct producer_file *f = h->producer_file;
+
+	if (!f)
+		return;
+	buf_put_le64(out, f->session);
+	buf_put_le64(out, f->p->size);
+}
+
+void producer_file_put(struct fs *fs, const struct handle *h)
+{
+	const struct producer_file *f = h->producer_file;
+	const uint64_t kept[] = { f->session, f->unique, f->pos };
+
+	if (fs->relay)
+		relay_put_bytes(fs, h, &(struct iovec){ (void *)(uintptr_t)kept, sizeof(kept) }, 1);
+}
+
+int producer_file_resume(struct fs *fs, struct handle *h)
+{
+	struct producer_file *f = calloc(1, sizeof(*f));
+	struct buf b;
+	int r;
+
+	if (!f)
+		return -ENOMEM;
+	buf_init(&b);
+	r = relay_get_bytes(fs->relay, h, &b);
+	if (!r) {
+		f->session = le64_load(b.data);
+		f->unique = le64_load(b.data + 8);
+		f->pos = le64_load(b.data + 16);
+		r = fs->be.producer_resume(fs->be.ctx, h->topic, h->name, f->session, &f->p);
+	}
+	buf_fini(&b);
+	if (r) {
+		free(f);
+		return r;
+	}
+	h->producer_file = f;
+	h->is_resumed = true;
+	return 0;
+}
+
+/* The log of one that the process before has opened tells how much has come. */
+static int open_again(struct handle *h, struct be_why *why)
+{
+	int r = h->is_resumed ? part_open_now(h->producer_file->p->part, why) : 0;
+
+	h->is_resumed = r;
+	return r;
+}
+
+void producer_file_redo(fuse_req_t req)
+{
+	const struct backend *be = &fs_of(req)->be;
+
+	fs_redo_after(req, be->producer_begin, be->ctx);
+}
+
+/* Of a write: what it has begun is stored, whatever its writer does. */
+static void refuse(fuse_req_t req, int err, struct handle *h, const struct be_why *why)
+{
+	const struct backend *be = &fs_of(req)->be;
+
+	if (err == -EINPROGRESS)
+		fs_redo_begun(req, be->producer_begin, be->ctx);
+	else if (err == -EAGAIN)
+		fs_redo(req);
+	else
+		fs_refuse_handle(req, err, h, "%s",
+				 *why->text ? why->text : "the write was refused");
+}
+
+void producer_file_close(struct fs *fs, struct handle *h)
+{
+	if (!h->producer_file)
+		return;
+	fs->be.producer_close(fs->be.ctx, h->producer_file->p);
+	free(h->producer_file);
+	h->producer_file = NULL;
+}
+
+static void wait_part(struct parked *p, struct be_partition *part)
+{
+	int r = part && part->is_open ? part_wait(part, PART_STABLE, (uint64_t)(uintptr_t)p) : 0;
+
+	if (r == -EINPROGRESS)
+		p->pending++;
+	else if (r && !p->err)
+		p->err = r;
+}
+
+/* The answer comes when all that has come from the producer is on stable storage: lines in their
+ * partition, the begin of one in the record. */
+static void wait_stable(struct fs *fs, struct parked *p)
+{
+	const struct be_producer *producer = p->h->producer_file->p;
+	const struct be_topic *t = p->h->topic;
+
+	p->pending = 1;
+	if (!producer->is_spread)
+		wait_part(p, producer->part);
+	for (uint32_t i = 0; producer->is_spread && i < t->part_cnt; i++)
+		wait_part(p, t->parts[i]);
+	wait_part(p, producer->home);
+	fs_on_done(fs, (uint64_t)(uintptr_t)p, 0, NULL);
+}
+
+/* Where a write with O_APPEND begins. Done again it has come already, all of it or a part. */
+static uint64_t place(struct fs *fs, struct handle *h, uint64_t unique)
+{
+	struct producer_file *f = h->producer_file;
+
+	if (!unique || unique != f->unique)
+		f->pos = f->p->size;
+	f->unique = unique;
+	producer_file_put(fs, h);
+	return f->pos;
+}
+
+static int write_some(struct fs *fs, struct handle *h, const char *data, size_t len, uint64_t pos,
+		      int flags, size_t *ret_len, struct be_why *why)
+{
+	const struct producer_file *f = h->producer_file;
+	int r = open_again(h, why);
+
+	if (r)
+		return r;
+	if (flags & O_APPEND)
+		pos = place(fs, h, relay_unique(fs, NULL));
+	return fs->be.producer_write(fs->be.ctx, f->p, f->session, pos, data, len, ret_len, why);
+}
+
+/* As above; the request is parked first: nothing is stored for one that cannot wait. */
+static void write_stable(fuse_req_t req, struct handle *h, const char *data, size_t len,
+			 uint64_t pos, int flags)
+{
+	struct fs *fs = fs_of(req);
+	struct parked *p = park(fs, req, PARK_SYNC, h);
+	struct be_why why = { 0 };
+	int r;
+
+	if (!p)
+		return;
+	p->is_write = data;
+	r = fund_fill();
+	if (!r)
+		r = open_again(h, &why);
+	if (!r && data)
+		r = write_some(fs, h, data, len, pos, flags, &p->size, &why);
+	if (!r) {
+		wait_stable(fs, p);
+		return;
+	}
+	p->req = NULL;
+	unpark(fs, p);
+	refuse(req, r, h, &why);
+}
+
+void producer_file_write(fuse_req_t req, struct handle *h, const char *data, size_t len,
+			 uint64_t pos, int flags)
+{
+	struct fs *fs = fs_of(req);
+	struct be_why why = { 0 };
+	size_t taken;
+	int r;
+
+	fs->writes++;
+	if (h->topic->deleted) {
+		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
+		return;
+	}
+	if (flags & (O_SYNC | O_DSYNC)) {
+		write_stable(req, h, data, len, pos, flags);
+		return;
+	}
+	r = write_some(fs, h, data, len, pos, flags, &taken, &why);
+	if (r)
+		refuse(req, r, h, &why);
+	else
+		fuse_reply_write(req, taken);
+}
+
+bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, const char *data,
+			   size_t len, uint64_t pos, int flags)
+{
+	const struct producer_file *f = h->producer_file;
+
+	if (h->is_resumed || flags & (O_SYNC | O_DSYNC) || fs->ends || h->topic->deleted ||
+	    remote_takes(fs, NULL, h))
+		return false;
+	if (flags & O_APPEND)
+		pos = place(fs, h, fs->relay ? unique : 0);
+	if (!fs->be.producer_append(fs->be.ctx, f->p, f->session, pos, data, len))
+		return false;
+	fs->writes++;
+	return true;
+}
+
+void producer_file_fsync(fuse_req_t req, struct handle *h)
+{
+	if (h->topic->deleted)
+		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
+	else
+		write_stable(req, h, NULL, 0, 0, 0);
+}

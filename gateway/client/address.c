@@ -1,0 +1,109 @@
+#include "gateway/client/address.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+bool address_parse(const char *text, struct sockaddr_storage *ret)
+{
+	struct sockaddr_in *v4 = (struct sockaddr_in *)ret;
+	struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)ret;
+	const char *colon = strrchr(text, ':');
+	char host[INET6_ADDRSTRLEN + 2], *end;
+	size_t len = colon ? (size_t)(colon - text) : 0;
+	unsigned long port;
+
+	if (!len || len >= sizeof(host) || colon[1] < '0' || colon[1] > '9')
+		return false;
+	port = strtoul(colon + 1, &end, 10);
+	if (*end || port > UINT16_MAX)
+		return false;
+	memset(ret, 0, sizeof(*ret));
+	memcpy(host, text, len);
+	host[len] = 0;
+	if (host[0] == '[' && host[len - 1] == ']') {
+		host[len - 1] = 0;
+		v6->sin6_family = AF_INET6;
+		v6->sin6_port = htons((uint16_t)port);
+		return inet_pton(AF_INET6, host + 1, &v6->sin6_addr) == 1;
+	}
+	v4->sin_family = AF_INET;
+	v4->sin_port = htons((uint16_t)port);
+	return inet_pton(AF_INET, strcmp(host, "localhost") ? host : "127.0.0.1", &v4->sin_addr) ==
+	       1;
+}
+
+bool address_is_loopback(const struct sockaddr_storage *a)
+{
+	const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)a;
+
+	if (a->ss_family == AF_INET6)
+		return IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr);
+	return ntohl(((const struct sockaddr_in *)a)->sin_addr.s_addr) >> 24 == 127;
+}
+
+bool address_is_any(const struct sockaddr_storage *a)
+{
+	const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)a;
+
+	if (a->ss_family == AF_INET6)
+		return IN6_IS_ADDR_UNSPECIFIED(&v6->sin6_addr);
+	return !((const struct sockaddr_in *)a)->sin_addr.s_addr;
+}
+
+/* It stands in the same place in addresses of both kinds. */
+unsigned address_port(const struct sockaddr_storage *a)
+{
+	return ntohs(((const struct sockaddr_in *)a)->sin_port);
+}
+
+static int listen_on(struct sockaddr_storage *a)
+{
+	int fd = socket(a->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1, err;
+	socklen_t len = sizeof(*a);
+
+	/* A port whose last connections still linger is free. */
+	if (fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) &&
+	    !bind(fd, (struct sockaddr *)a, len) && !listen(fd, SOMAXCONN) &&
+	    !getsockname(fd, (struct sockaddr *)a, &len))
+		return fd;
+	err = errno;
+	if (fd >= 0)
+		close(fd);
+	errno = err;
+	return -1;
+}
+
+int address_listen(struct sockaddr_storage *a, bool does_another)
+{
+	int fd = listen_on(a);
+
+	if (fd >= 0 || errno != EADDRINUSE || !does_another)
+		return fd;
+	((struct sockaddr_in *)a)->sin_port = 0;
+	return listen_on(a);
+}
+
+void address_print_host(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_LEN])
+{
+	const void *bytes = a->ss_family == AF_INET6
+				    ? (const void *)&((const struct sockaddr_in6 *)a)->sin6_addr
+				    : &((const struct sockaddr_in *)a)->sin_addr;
+
+	if (!inet_ntop(a->ss_family, bytes, ret, ADDRESS_TEXT_LEN))
+		*ret = 0;
+}
+
+void address_print(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_LEN])
+{
+	char host[ADDRESS_TEXT_LEN];
+
+	address_print_host(a, host);
+	snprintf(ret, ADDRESS_TEXT_LEN, a->ss_family == AF_INET6 ? "[%.45s]:%u" : "%.45s:%u", host,
+		 address_port(a));
+}

@@ -1,0 +1,129 @@
+#include "gateway/client/program.h"
+
+#include "gateway/client/address.h"
+
+#include <errno.h>
+#include <getopt.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#define EXIT_USAGE 2
+
+enum { OPT_HELP = 256, OPT_MOUNT, OPT_LISTEN, OPT_TOKENS, OPT_CERT, OPT_KEY, OPT_OWN };
+
+/* What is wrong with one option, NULL: nothing. */
+static const char *take_option(const struct program *p, int option, struct program_options *o,
+			       void *own)
+{
+	switch (option) {
+	case OPT_MOUNT:
+		o->mount = optarg;
+		return *optarg ? NULL : "--mount takes the name of a directory";
+	case OPT_LISTEN:
+		o->listen = optarg;
+		o->is_default = false;
+		return address_parse(optarg, &o->address)
+			       ? NULL
+			       : "--listen takes an address of this machine and a port, such as "
+				 "127.0.0.1:8080 or [::1]:8080";
+	case OPT_TOKENS:
+		o->tokens = optarg;
+		return NULL;
+	case OPT_CERT:
+		o->tls_cert = optarg;
+		return NULL;
+	case OPT_KEY:
+		o->tls_key = optarg;
+		return NULL;
+	case OPT_OWN:
+		return p->take(optarg, own);
+	case ':':
+		return "the option needs a value";
+	default:
+		return "the option is unknown";
+	}
+}
+
+static const char *check(const struct program_options *o, int left)
+{
+	if (left)
+		return "it takes options only";
+	if (!o->mount)
+		return "--mount DIR is needed";
+	if (!o->tls_cert != !o->tls_key)
+		return "--tls-cert and --tls-key go together";
+	if (!o->tokens && !address_is_loopback(&o->address))
+		return "without --tokens it listens on loopback only, since whoever reaches it "
+		       "has the rights of the user who starts it";
+	return NULL;
+}
+
+bool program_parse(const struct program *p, int argc, char **argv, struct program_options *ret,
+		   void *ret_own, int *ret_status)
+{
+	const struct option table[] = {
+		{ "help", no_argument, NULL, OPT_HELP },
+		{ "mount", required_argument, NULL, OPT_MOUNT },
+		{ "listen", required_argument, NULL, OPT_LISTEN },
+		{ "tokens", required_argument, NULL, OPT_TOKENS },
+		{ "tls-cert", required_argument, NULL, OPT_CERT },
+		{ "tls-key", required_argument, NULL, OPT_KEY },
+		{ p->option, required_argument, NULL, OPT_OWN },
+		{ NULL, 0, NULL, 0 },
+	};
+	const char *fault = NULL, *word = "";
+	int option;
+
+	*ret = (struct program_options){ .listen = p->listen, .is_default = true };
+	*ret_status = EXIT_USAGE;
+	if (!address_parse(p->listen, &ret->address))
+		return false;
+	opterr = 0;
+	while (!fault && (option = getopt_long(argc, argv, ":", table, NULL)) != -1) {
+		if (option == OPT_HELP) {
+			fputs(p->help, stdout);
+			*ret_status = 0;
+			return false;
+		}
+		word = option == '?' || option == ':' ? argv[optind - 1] : "";
+		fault = take_option(p, option, ret, ret_own);
+	}
+	if (!fault)
+		fault = check(ret, argc - optind);
+	if (!fault)
+		return true;
+	fprintf(stderr, "topicfs %s: %s%s%s\nTry 'topicfs %s --help'.\n", p->name, word,
+		*word ? ": " : "", fault, p->name);
+	return false;
+}
+
+bool program_begin(const struct program *p, struct program_options *o, struct mount *ret_mount,
+		   struct users **ret_users, int *ret_fd)
+{
+	struct rlimit files;
+	char why[512];
+
+	if (!mount_init(ret_mount, o->mount)) {
+		fprintf(stderr, "topicfs %s: --mount: %s\n", p->name, strerror(errno));
+		return false;
+	}
+	/* Each connection may hold files of the mount. */
+	if (!getrlimit(RLIMIT_NOFILE, &files)) {
+		files.rlim_cur = files.rlim_max;
+		setrlimit(RLIMIT_NOFILE, &files);
+	}
+	/* A thousand threads that mostly wait need no memory of their own each. */
+	mallopt(M_ARENA_MAX, 4);
+	*ret_users = o->tokens ? users_load(o->tokens, why, sizeof(why)) : NULL;
+	if (o->tokens && !*ret_users) {
+		fprintf(stderr, "topicfs %s: --tokens %s\n", p->name, why);
+		return false;
+	}
+	*ret_fd = address_listen(&o->address, o->is_default);
+	if (*ret_fd < 0)
+		fprintf(stderr, "topicfs %s: --listen %s: %s\n", p->name, o->listen,
+			strerror(errno));
+	return *ret_fd >= 0;
+}

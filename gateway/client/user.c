@@ -1,0 +1,190 @@
+#include "gateway/client/user.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+struct token {
+	char *text; /* owned */
+	struct user *user;
+};
+
+struct users {
+	struct token tokens[USER_TOKENS_MAX];
+	unsigned token_cnt;
+	struct user *users[USER_TOKENS_MAX]; /* owned */
+	unsigned user_cnt;
+	struct user own; /* of the process, before any thread is another's */
+};
+
+/* ---- Whom tokens stand for ---- */
+
+static void user_free(struct user *u)
+{
+	if (!u)
+		return;
+	free((char *)u->name);
+	free(u->groups);
+	free(u);
+}
+
+static struct user *user_new(const char *name)
+{
+	const struct passwd *entry = getpwnam(name);
+	struct user *u = entry ? calloc(1, sizeof(*u)) : NULL;
+	gid_t first;
+
+	if (!u)
+		return NULL;
+	*u = (struct user){ .name = strdup(name), .uid = entry->pw_uid, .gid = entry->pw_gid };
+	/* The first call tells how many there are. */
+	getgrouplist(name, u->gid, &first, &u->group_cnt);
+	u->groups = calloc((size_t)u->group_cnt + 1, sizeof(*u->groups));
+	if (u->name && u->groups && getgrouplist(name, u->gid, u->groups, &u->group_cnt) >= 0)
+		return u;
+	user_free(u);
+	return NULL;
+}
+
+static struct user *get_user(struct users *all, const char *name)
+{
+	struct user *u;
+
+	for (unsigned i = 0; i < all->user_cnt; i++)
+		if (!strcmp(all->users[i]->name, name))
+			return all->users[i];
+	u = user_new(name);
+	if (u)
+		all->users[all->user_cnt++] = u;
+	return u;
+}
+
+/* One line without its newline. Returns what is wrong with it, NULL: nothing. */
+static const char *take_line(struct users *all, char *line)
+{
+	static const char blanks[] = " \t\r\n";
+	char *rest, *token = strtok_r(line, blanks, &rest);
+	char *name = token ? strtok_r(NULL, blanks, &rest) : NULL;
+	struct user *u;
+
+	if (!token || *token == '#')
+		return NULL;
+	if (!name || strtok_r(NULL, blanks, &rest))
+		return "it is no `TOKEN USER`";
+	if (all->token_cnt == USER_TOKENS_MAX)
+		return "there are too many tokens";
+	if (strlen(token) > USER_TOKEN_LEN_MAX)
+		return "the token is too long";
+	for (unsigned i = 0; i < all->token_cnt; i++)
+		if (!strcmp(all->tokens[i].text, token))
+			return "the token is there already";
+	u = get_user(all, name);
+	if (!u)
+		return "this system has no such user";
+	if (u->uid != geteuid() && geteuid())
+		return "only root can act for another user";
+	all->tokens[all->token_cnt].text = strdup(token);
+	all->tokens[all->token_cnt].user = u;
+	return all->tokens[all->token_cnt++].text ? NULL : "there is no memory";
+}
+
+static bool get_own(struct user *own)
+{
+	*own = (struct user){ .uid = geteuid(), .gid = getegid(), .group_cnt = getgroups(0, NULL) };
+	if (own->group_cnt < 0)
+		return false;
+	own->groups = calloc((size_t)own->group_cnt + 1, sizeof(*own->groups));
+	return own->groups && getgroups(own->group_cnt, own->groups) == own->group_cnt;
+}
+
+struct users *users_load(const char *path, char *ret_why, size_t why_len)
+{
+	struct users *all = calloc(1, sizeof(*all));
+	FILE *f = all ? fopen(path, "re") : NULL;
+	const char *why = NULL;
+	unsigned number = 0;
+	char *line = NULL;
+	size_t cap = 0;
+
+	if (!f || !get_own(&all->own)) {
+		snprintf(ret_why, why_len, "%s: %s", path, strerror(errno));
+		if (f)
+			fclose(f);
+		users_free(all);
+		return NULL;
+	}
+	while (!why && getline(&line, &cap, f) > 0) {
+		/* Some editors put a mark in front of UTF-8. */
+		bool is_marked = !number++ && !strncmp(line, "\xef\xbb\xbf", 3);
+
+		why = take_line(all, is_marked ? line + 3 : line);
+	}
+	if (why)
+		snprintf(ret_why, why_len, "%s: line %u: %s", path, number, why);
+	else if (ferror(f) || !all->token_cnt)
+		snprintf(ret_why, why_len, "%s: %s", path, why = "it holds no token");
+	free(line);
+	fclose(f);
+	if (!why)
+		return all;
+	users_free(all);
+	return NULL;
+}
+
+void users_free(struct users *all)
+{
+	if (!all)
+		return;
+	for (unsigned i = 0; i < all->token_cnt; i++)
+		free(all->tokens[i].text);
+	for (unsigned i = 0; i < all->user_cnt; i++)
+		user_free(all->users[i]);
+	free(all->own.groups);
+	free(all);
+}
+
+static bool is_equal(const char *a, const char *b, size_t len)
+{
+	volatile unsigned char differ = 0;
+
+	for (size_t i = 0; i < len; i++)
+		differ |= (unsigned char)(a[i] ^ b[i]);
+	return !differ;
+}
+
+const struct user *users_find(const struct users *all, const char *token, size_t len)
+{
+	const struct user *found = NULL;
+
+	for (unsigned i = 0; i < all->token_cnt; i++)
+		if (strlen(all->tokens[i].text) == len && is_equal(all->tokens[i].text, token, len))
+			found = all->tokens[i].user;
+	return found;
+}
+
+/* ---- Acting for them ---- */
+
+const struct user *users_own(const struct users *all)
+{
+	return &all->own;
+}
+
+/* The C library's functions change every thread of the process. setfsuid() tells what was before,
+ * so a second call tells whether the first had an effect. */
+bool user_enter(const struct user *u)
+{
+	bool is_other = u->uid != geteuid() || !geteuid();
+
+	if (is_other && syscall(SYS_setgroups, u->group_cnt, u->groups))
+		return false;
+	syscall(SYS_setfsgid, u->gid);
+	syscall(SYS_setfsuid, u->uid);
+	return syscall(SYS_setfsgid, -1) == (long)u->gid &&
+	       syscall(SYS_setfsuid, -1) == (long)u->uid;
+}

@@ -1,0 +1,592 @@
+#include "gateway/http/append.h"
+
+#include "base/hash.h"
+#include "base/list.h"
+#include "gateway/client/text.h"
+#include "gateway/http/feed.h"
+#include "gateway/http/limits.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/futex.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* So many topics are kept open while nobody appends to them. */
+#define KEPT_MAX 64
+/* For how long the settings of a topic are taken to be as they were. */
+#define CONFIG_MS 1000
+/* For how long requests are written apart after some partitions refused what others took: of such a
+ * write nobody is told more than that the outcome is unknown. */
+#define APART_MS 10000
+/* As the broker does it for records without a key (KIP-794). */
+#define STICKY_BYTES (16 * KIB)
+/* What the broker keeps of answers that nobody has read yet. */
+#define ANSWERS_MAX MIB
+
+enum batch_state { WAITS, LEADS, DONE };
+
+struct appender {
+	struct list link; /* in appenders, the one used last at the end */
+	const struct mount *mount;
+	const struct user *user, *own; /* NULL: there are no tokens */
+	char topic[TOPIC_NAME_MAX + 1];
+	unsigned refs; /* under the lock of appenders */
+
+	pthread_mutex_t lock; /* for what follows */
+	struct batch *first, *last;
+	bool is_busy; /* somebody writes; when he is done, he hands that on to the first */
+	int64_t config_ms, apart_ms;
+	uint32_t part_cnt, sticky;
+	size_t sticky_bytes;
+	struct buf hot_keys; /* each with a comma behind it */
+
+	/* Of the one who writes. */
+	bool was_joined; /* the last write was for several */
+	int line_fd, json_fd;
+	struct buf joined, answers;
+};
+
+struct appenders {
+	const struct mount *mount;
+	const struct user *own;
+	pthread_mutex_t lock;
+	struct list all;
+	unsigned cnt;
+};
+
+/* ---- Topics ---- */
+
+struct appenders *appenders_new(const struct mount *m, const struct user *own)
+{
+	struct appenders *all = calloc(1, sizeof(*all));
+
+	if (!all)
+		return NULL;
+	all->mount = m;
+	all->own = own;
+	list_init(&all->all);
+	pthread_mutex_init(&all->lock, NULL);
+	return all;
+}
+
+static void close_files(struct appender *a)
+{
+	if (a->line_fd >= 0)
+		close(a->line_fd);
+	if (a->json_fd >= 0)
+		close(a->json_fd);
+	a->line_fd = a->json_fd = -1;
+}
+
+static void appender_free(struct appenders *all, struct appender *a)
+{
+	PRE(!a->refs && !a->first);
+	list_remove(&a->link);
+	all->cnt--;
+	close_files(a);
+	buf_fini(&a->hot_keys);
+	buf_fini(&a->joined);
+	buf_fini(&a->answers);
+	pthread_mutex_destroy(&a->lock);
+	free(a);
+}
+
+void appenders_free(struct appenders *all)
+{
+	if (!all)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &all->all)
+		appender_free(all, LIST_ENTRY(pos, struct appender, link));
+	pthread_mutex_destroy(&all->lock);
+	free(all);
+}
+
+static struct appender *appender_new(struct appenders *all, const struct user *u, const char *topic)
+{
+	struct appender *a = calloc(1, sizeof(*a));
+
+	if (!a)
+		return NULL;
+	a->mount = all->mount;
+	a->user = u;
+	a->own = all->own;
+	a->line_fd = a->json_fd = -1;
+	snprintf(a->topic, sizeof(a->topic), "%s", topic);
+	pthread_mutex_init(&a->lock, NULL);
+	list_init(&a->link);
+	all->cnt++;
+	return a;
+}
+
+struct appender *appender_get(struct appenders *all, const struct user *u, const char *topic,
+			      struct refusal *r)
+{
+	struct appender *found = NULL;
+
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH(pos, &all->all) {
+		struct appender *a = LIST_ENTRY(pos, struct appender, link);
+
+		if (a->user == u && !strcmp(a->topic, topic)) {
+			found = a;
+			break;
+		}
+	}
+	if (!found)
+		found = appender_new(all, u, topic);
+	if (found) {
+		found->refs++;
+		list_remove(&found->link);
+		list_put(&all->all, &found->link);
+	}
+	pthread_mutex_unlock(&all->lock);
+	if (!found)
+		refuse(r, ENOMEM, "there is no memory for another topic");
+	return found;
+}
+
+void appender_put(struct appenders *all, struct appender *a)
+{
+	pthread_mutex_lock(&all->lock);
+	a->refs--;
+	LIST_FOREACH_SAFE(pos, tmp, &all->all) {
+		struct appender *old = LIST_ENTRY(pos, struct appender, link);
+
+		if (all->cnt <= KEPT_MAX)
+			break;
+		if (!old->refs)
+			appender_free(all, old);
+	}
+	pthread_mutex_unlock(&all->lock);
+}
+
+/* Acts for another for a moment; where there are no tokens there is nobody else. */
+static void enter(const struct appender *a, const struct user *u)
+{
+	bool is_entered = !a->user || user_enter(u);
+
+	/* Nobody goes on with rights that are not his. */
+	ASSERT(is_entered);
+}
+
+/* ---- Which partition ---- */
+
+/* Reads the settings anew where they may be old. Under the lock. */
+static bool refresh(struct appender *a, struct refusal *r)
+{
+	int64_t now_ms = mount_now_ms();
+	struct word hot;
+	struct buf text;
+	bool good;
+
+	if (a->part_cnt && now_ms >= a->config_ms && now_ms < a->config_ms + CONFIG_MS)
+		return true;
+	buf_init(&text);
+	/* Who may write need not be one who may read. */
+	enter(a, a->own);
+	good = mount_read(a->mount, &text, r, "topics/%s/config", a->topic);
+	enter(a, a->user);
+	if (good) {
+		a->config_ms = now_ms;
+		a->part_cnt = (uint32_t)MAX(word_uint(text_setting(&text, "num.partitions")), 1U);
+		hot = text_setting(&text, "hot.keys");
+		buf_reset(&a->hot_keys);
+		buf_put(&a->hot_keys, hot.text, hot.len);
+		if (hot.len)
+			buf_put_u8(&a->hot_keys, ',');
+	}
+	buf_fini(&text);
+	return good;
+}
+
+void appenders_forget(struct appenders *all, const char *topic)
+{
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH(pos, &all->all) {
+		struct appender *a = LIST_ENTRY(pos, struct appender, link);
+
+		pthread_mutex_lock(&a->lock);
+		if (!strcmp(a->topic, topic))
+			a->part_cnt = 0;
+		pthread_mutex_unlock(&a->lock);
+	}
+	pthread_mutex_unlock(&all->lock);
+}
+
+static bool is_hot(const struct appender *a, const struct buf *key)
+{
+	const uint8_t *p = a->hot_keys.data, *end = p + a->hot_keys.len, *comma;
+
+	for (; p < end; p = comma + 1) {
+		comma = memchr(p, ',', (size_t)(end - p));
+		if ((size_t)(comma - p) == key->len && !memcmp(p, key->data, key->len))
+			return true;
+	}
+	return false;
+}
+
+bool appender_choose(struct appender *a, const struct buf *key, size_t len, uint32_t *ret,
+		     struct refusal *r)
+{
+	bool good;
+
+	pthread_mutex_lock(&a->lock);
+	good = refresh(a, r);
+	if (good && key && !is_hot(a, key)) {
+		*ret = hash_partition(key->data, key->len, a->part_cnt);
+	} else if (good) {
+		if (a->sticky >= a->part_cnt || a->sticky_bytes >= STICKY_BYTES) {
+			a->sticky = (a->sticky + 1) % a->part_cnt;
+			a->sticky_bytes = 0;
+		}
+		a->sticky_bytes += len;
+		*ret = a->sticky;
+	}
+	pthread_mutex_unlock(&a->lock);
+	return good;
+}
+
+uint32_t appender_json_max(const struct appender *a)
+{
+	/* {"topic":"T","partition":65535,"offset":N,"timestamp":N}, numbers of at most 19 digits.
+	 */
+	return (uint32_t)(ANSWERS_MAX / (strlen(a->topic) + 96));
+}
+
+/* ---- One write, for one batch or several ---- */
+
+/* To write is to produce, and whoever may do that is told where his records are. The mount tells it
+ * to readers, so the user opens the file to see whether he may write, and the server to use it. */
+static int open_file(struct appender *a, bool is_json, struct refusal *r)
+{
+	int *fd = is_json ? &a->json_fd : &a->line_fd, tried = -1;
+	const char *format = is_json ? ".json" : "";
+
+	/* The user may have lost the permission since an earlier request opened the file. */
+	if (*fd >= 0 && a->user &&
+	    !mount_permits(a->mount, W_OK | X_OK, r, "topics/%s", a->topic)) {
+		close_files(a);
+		return -1;
+	}
+	if (*fd >= 0)
+		return *fd;
+	if (a->user)
+		tried = mount_open(a->mount, O_WRONLY, r, "topics/%s/all%s", a->topic, format);
+	if (a->user && tried < 0)
+		return -1;
+	enter(a, a->own);
+	*fd = mount_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
+	enter(a, a->user);
+	if (tried >= 0)
+		close(tried);
+	return *fd;
+}
+
+/* Reads the answers to cnt lines. Of plain ones the last suffices: where there are so many that the
+ * broker drops some (ESTALE, once), it keeps that one. */
+static bool read_answers(struct appender *a, int fd, uint32_t cnt, bool is_json)
+{
+	bool was_lost = false;
+	size_t found = 0;
+
+	buf_reset(&a->answers);
+	while (found < cnt) {
+		ssize_t len;
+
+		if (buf_reserve(&a->answers, MIN((size_t)cnt * 128 + 512, ANSWERS_MAX / 2)))
+			return false;
+		len = read(fd, a->answers.data + a->answers.len, a->answers.cap - a->answers.len);
+		if (len < 0 && errno == ESTALE && !is_json && !was_lost) {
+			was_lost = true;
+			continue;
+		}
+		if (len <= 0)
+			return !len && was_lost && a->answers.len;
+		found += hash_newline_cnt(a->answers.data + a->answers.len, (size_t)len);
+		a->answers.len += (size_t)len;
+	}
+	return true;
+}
+
+/* A run of batches whose records stand in one partition, one behind the other. */
+static bool place_lines(struct appender *a, struct batch *run, uint32_t cnt)
+{
+	const char *text = (const char *)a->answers.data;
+	const char *before = a->answers.len < 2 ? NULL : memrchr(text, '\n', a->answers.len - 1);
+	const char *last = before ? before + 1 : text;
+	struct place place;
+
+	if (!place_parse(last, a->answers.len - (size_t)(last - text), &place))
+		return false;
+	place.offset -= cnt - 1;
+	for (struct batch *b = run; cnt; b = b->next)
+		for (uint32_t i = 0; i < b->cnt; i++, cnt--, place.offset++)
+			b->places[i] = place;
+	return true;
+}
+
+static int by_value(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return x < y ? -1 : x > y;
+}
+
+/* Puts the places of a run's lines where its batches want them. */
+static void give_places(struct batch *run, const struct place *places)
+{
+	for (struct batch *b = run; b; b = b->next) {
+		memcpy(b->places, places, b->cnt * sizeof(*places));
+		places += b->cnt;
+	}
+}
+
+/* Which line belongs to which answer: answers come partition by partition, and within one in the
+ * order of the lines; so do lines when they are sorted by partition. */
+static bool match(const struct place *answers, uint64_t *lines, uint64_t *order, uint32_t cnt,
+		  struct place *ret)
+{
+	bool good = true;
+
+	for (uint32_t i = 0; i < cnt; i++)
+		order[i] = (uint64_t)answers[i].partition << 32 | i;
+	qsort(lines, cnt, sizeof(*lines), by_value);
+	qsort(order, cnt, sizeof(*order), by_value);
+	for (uint32_t i = 0; good && i < cnt; i++) {
+		good = lines[i] >> 32 == order[i] >> 32;
+		ret[(uint32_t)lines[i]] = answers[(uint32_t)order[i]];
+	}
+	return good;
+}
+
+static bool place_json(struct appender *a, struct batch *run, uint32_t cnt)
+{
+	struct place *answers = calloc(2 * (size_t)cnt, sizeof(*answers));
+	uint64_t *lines = calloc(2 * (size_t)cnt, sizeof(*lines));
+	bool good = answers && lines;
+	uint32_t i = 0;
+	struct word line;
+	size_t pos = 0;
+
+	for (struct batch *b = run; good && b; b = b->next)
+		for (uint32_t k = 0; good && k < b->cnt; k++, i++) {
+			lines[i] = (uint64_t)b->parts[k] << 32 | i;
+			good = text_line(&a->answers, &pos, &line) &&
+			       place_parse(line.text, line.len, &answers[i]);
+		}
+	good = good && match(answers, lines, lines + cnt, cnt, answers + cnt);
+	if (good)
+		give_places(run, answers + cnt);
+	free(answers);
+	free(lines);
+	return good;
+}
+
+/* Of a batch for one partition whose places are known but for their times: of so many answers most
+ * were dropped, so the records themselves tell. */
+static bool read_times(struct appender *a, struct batch *b)
+{
+	const struct place *first = b->places, *last = &b->places[b->cnt - 1];
+	struct refusal ignored = { 0 };
+	struct feed f = { 0 };
+	const char *line;
+	char name[80];
+	uint32_t i = 0;
+	size_t len;
+
+	snprintf(name, sizeof(name), "%u@%lld..%lld", first->partition, (long long)first->offset,
+		 (long long)last->offset + 1);
+	enter(a, a->own);
+	if (feed_open(&f, a->mount, a->topic, name, &ignored))
+		while (i < b->cnt && feed_next(&f, a->mount, &ignored, &line, &len) == FEED_LINE &&
+		       place_parse(line, len, &b->places[i]))
+			i++;
+	enter(a, a->user);
+	feed_close(&f);
+	return i == b->cnt;
+}
+
+static bool place_run(struct appender *a, int fd, struct batch *run, uint32_t cnt)
+{
+	bool is_many = run->parts && cnt > appender_json_max(a);
+
+	if (!read_answers(a, fd, cnt, run->parts && !is_many))
+		return false;
+	if (run->parts && !is_many)
+		return place_json(a, run, cnt);
+	return place_lines(a, run, cnt) && (!is_many || read_times(a, run));
+}
+
+/* What a write that failed tells about a run. */
+static void refuse_write(struct appender *a, struct batch *b, int err, int64_t begin_ms)
+{
+	char path[TOPIC_NAME_MAX + 32];
+
+	snprintf(path, sizeof(path), "topics/%s/all%s", a->topic, b->parts ? ".json" : "");
+	mount_refuse(a->mount, &b->refusal, err, begin_ms, path);
+	b->number = refusal_take_line(&b->refusal);
+	b->is_stale = err == ESTALE || err == ENOTCONN;
+	if (b->is_stale) {
+		pthread_mutex_lock(&a->lock);
+		a->part_cnt = 0;
+		pthread_mutex_unlock(&a->lock);
+	}
+}
+
+/* One write for cnt lines of a run, and its answers. What fails stands in the first batch. */
+static bool write_run(struct appender *a, struct batch *run, const void *lines, size_t len,
+		      uint32_t cnt)
+{
+	bool is_json = run->parts;
+	int64_t begin_ms = mount_now_ms();
+	int fd = open_file(a, is_json, &run->refusal);
+	ssize_t written = 0;
+
+	if (fd < 0)
+		return false;
+	/* Only a single line that is longer than ATOMIC_WRITE_MAX goes in pieces. */
+	for (size_t done = 0; done < len; done += (size_t)written) {
+		written = write(fd, (const char *)lines + done, len - done);
+		if (written > 0)
+			continue;
+		refuse_write(a, run, written ? errno : EIO, begin_ms);
+		close_files(a);
+		return false;
+	}
+	if (place_run(a, fd, run, cnt))
+		return true;
+	close_files(a);
+	run->stored = cnt;
+	refuse(&run->refusal, EHOSTUNREACH, "the broker did not say where the records are stored");
+	return refusal_set_done(&run->refusal);
+}
+
+/* Several batches in one write; where that is refused, each alone. */
+static void write_joined(struct appender *a, struct batch *run, uint32_t cnt)
+{
+	struct refusal why;
+	bool is_stale;
+
+	buf_reset(&a->joined);
+	for (struct batch *b = run; b; b = b->next)
+		buf_put(&a->joined, b->lines, b->len);
+	if (buf_err(&a->joined))
+		refuse(&run->refusal, ENOMEM, "there is no memory for a joined write");
+	else if (write_run(a, run, a->joined.data, a->joined.len, cnt))
+		return;
+	why = run->refusal;
+	is_stale = run->is_stale;
+	run->stored = run->number = 0;
+	if (why.outcome != OUTCOME_NOT_DONE)
+		a->apart_ms = wait_now_ms() + APART_MS;
+	for (struct batch *b = run; b; b = b->next) {
+		struct batch *next = b->next;
+
+		b->refusal = why;
+		b->stored = why.outcome == OUTCOME_DONE ? b->cnt : 0;
+		if (why.outcome != OUTCOME_NOT_DONE && !is_stale)
+			continue;
+		b->refusal = (struct refusal){ 0 };
+		b->is_stale = false;
+		b->next = NULL;
+		write_run(a, b, b->lines, b->len, b->cnt);
+		b->next = next;
+	}
+}
+
+/* ---- Whose turn it is ---- */
+
+static void wake(struct batch *b, enum batch_state state)
+{
+	atomic_uint *word = &b->state;
+
+	/* The batch may be gone as soon as its owner sees this: only its address is used then. */
+	atomic_store(word, state);
+	syscall(SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+}
+
+/* Takes those that go in the next write, at least one, off the front. Under the lock. */
+static struct batch *take_run(struct appender *a, uint32_t *ret_cnt)
+{
+	struct batch *run = a->first, *end = run;
+	uint32_t cnt = run->cnt, max = run->parts ? appender_json_max(a) : UINT32_MAX;
+	size_t len = run->len;
+
+	if (run->parts && wait_now_ms() < a->apart_ms)
+		max = cnt;
+	for (; end->next; end = end->next) {
+		struct batch *b = end->next;
+
+		if (!b->parts != !run->parts || len + b->len > ATOMIC_WRITE_MAX || cnt > max ||
+		    b->cnt > max - cnt)
+			break;
+		len += b->len;
+		cnt += b->cnt;
+	}
+	a->first = end->next;
+	end->next = NULL;
+	*ret_cnt = cnt;
+	return run;
+}
+
+/* own is the first of those that wait. */
+static void lead(struct appender *a, struct batch *own)
+{
+	struct batch *run, *next, *b;
+	uint32_t cnt;
+
+	/* Where others were there the last time, those that only wait for a processor come first:
+	 * one write for all of them leaves more of it to everybody. */
+	if (a->was_joined)
+		sched_yield();
+	pthread_mutex_lock(&a->lock);
+	run = take_run(a, &cnt);
+	a->was_joined = run->next;
+	pthread_mutex_unlock(&a->lock);
+	ASSERT(run == own);
+	if (run->next)
+		write_joined(a, run, cnt);
+	else
+		write_run(a, run, run->lines, run->len, cnt);
+
+	pthread_mutex_lock(&a->lock);
+	next = a->first;
+	a->is_busy = next;
+	pthread_mutex_unlock(&a->lock);
+	if (next)
+		wake(next, LEADS);
+	for (b = run->next; b; b = next) {
+		next = b->next;
+		wake(b, DONE);
+	}
+}
+
+bool append(struct appender *a, struct batch *b)
+{
+	bool leads;
+
+	PRE(b->cnt && (b->len <= ATOMIC_WRITE_MAX || b->cnt == 1));
+	b->next = NULL;
+	b->refusal = (struct refusal){ 0 };
+	b->is_stale = false;
+	b->stored = b->number = 0;
+	atomic_store(&b->state, WAITS);
+	pthread_mutex_lock(&a->lock);
+	if (a->first)
+		a->last->next = b;
+	else
+		a->first = b;
+	a->last = b;
+	leads = !a->is_busy;
+	a->is_busy = true;
+	pthread_mutex_unlock(&a->lock);
+	while (!leads && atomic_load(&b->state) == WAITS)
+		syscall(SYS_futex, &b->state, FUTEX_WAIT_PRIVATE, WAITS, NULL, NULL, 0);
+	if (leads || atomic_load(&b->state) == LEADS)
+		lead(a, b);
+	return !b->refusal.status;
+}

@@ -1,0 +1,93 @@
+#include "gateway/http/asset.h"
+
+#include "base/assert.h"
+
+#include <string.h>
+
+/* Puts a file, relative to the top of the tree, between two symbols. */
+#define INCLUDE(name, file)                                                                        \
+	__asm__(".section .rodata\n"                                                               \
+		".global asset_" #name "\nasset_" #name ":\n"                                      \
+		".incbin \"" file "\"\n"                                                           \
+		".global asset_" #name "_end\nasset_" #name "_end:\n"                              \
+		".byte 0\n.previous\n");                                                           \
+	extern const char asset_##name[], asset_##name##_end[]
+
+INCLUDE(openapi, "gateway/http/openapi.json");
+INCLUDE(index, "gateway/http/console/index.html");
+INCLUDE(style, "gateway/http/console/style.css");
+INCLUDE(icon, "gateway/http/console/icon.svg");
+
+/* A module of the console: gateway/http/console/NAME.js is /NAME.js. */
+#define INCLUDE_SCRIPT(name) INCLUDE(name, "gateway/http/console/" #name ".js")
+#define SCRIPT(name)                                                                               \
+	{                                                                                          \
+		"/" #name ".js", "text/javascript; charset=utf-8", asset_##name,                   \
+			asset_##name##_end                                                         \
+	}
+
+INCLUDE_SCRIPT(api);
+INCLUDE_SCRIPT(browse);
+INCLUDE_SCRIPT(chart);
+INCLUDE_SCRIPT(dialog);
+INCLUDE_SCRIPT(dom);
+INCLUDE_SCRIPT(ends);
+INCLUDE_SCRIPT(format);
+INCLUDE_SCRIPT(group);
+INCLUDE_SCRIPT(groups);
+INCLUDE_SCRIPT(json);
+INCLUDE_SCRIPT(letters);
+INCLUDE_SCRIPT(main);
+INCLUDE_SCRIPT(overview);
+INCLUDE_SCRIPT(publish);
+INCLUDE_SCRIPT(record);
+INCLUDE_SCRIPT(records);
+INCLUDE_SCRIPT(redrive);
+INCLUDE_SCRIPT(samples);
+INCLUDE_SCRIPT(search);
+INCLUDE_SCRIPT(searchform);
+INCLUDE_SCRIPT(settings);
+INCLUDE_SCRIPT(tabs);
+INCLUDE_SCRIPT(topic);
+INCLUDE_SCRIPT(topics);
+INCLUDE_SCRIPT(value);
+
+static const struct asset assets[] = {
+	{ "/", "text/html; charset=utf-8", asset_index, asset_index_end },
+	{ "/style.css", "text/css; charset=utf-8", asset_style, asset_style_end },
+	{ "/icon.svg", "image/svg+xml", asset_icon, asset_icon_end },
+	{ "/api/v1/openapi.json", "application/json", asset_openapi, asset_openapi_end },
+	SCRIPT(api),
+	SCRIPT(browse),
+	SCRIPT(chart),
+	SCRIPT(dialog),
+	SCRIPT(dom),
+	SCRIPT(ends),
+	SCRIPT(format),
+	SCRIPT(group),
+	SCRIPT(groups),
+	SCRIPT(json),
+	SCRIPT(letters),
+	SCRIPT(main),
+	SCRIPT(overview),
+	SCRIPT(publish),
+	SCRIPT(record),
+	SCRIPT(records),
+	SCRIPT(redrive),
+	SCRIPT(samples),
+	SCRIPT(search),
+	SCRIPT(searchform),
+	SCRIPT(settings),
+	SCRIPT(tabs),
+	SCRIPT(topic),
+	SCRIPT(topics),
+	SCRIPT(value),
+};
+
+const struct asset *asset_find(const char *path)
+{
+	for (size_t i = 0; i < ARRAY_CNT(assets); i++)
+		if (!strcmp(assets[i].path, path))
+			return &assets[i];
+	return NULL;
+}

@@ -1,0 +1,65 @@
+/*
+ * The calls of the API. Each is a handler of one request; gateway/http/route.c says which path is
+ * whose.
+ */
+#ifndef TOPICFS_HTTP_CALLS_H
+#define TOPICFS_HTTP_CALLS_H
+
+#include "gateway/http/request.h"
+
+/* publish.c */
+bool call_publish(struct request *q, struct answer *a);
+
+/* producer.c */
+bool call_producer_get(struct request *q, struct answer *a);
+bool call_producer_write(struct request *q, struct answer *a);
+
+/* consume.c */
+bool call_consume(struct request *q, struct answer *a);
+
+/* topic.c */
+bool call_topic_list(struct request *q, struct answer *a);
+bool call_topic_get(struct request *q, struct answer *a);
+bool call_topic_make(struct request *q, struct answer *a);
+bool call_topic_change(struct request *q, struct answer *a);
+bool call_topic_delete(struct request *q, struct answer *a);
+
+/* group.c */
+bool call_group_list(struct request *q, struct answer *a);
+bool call_group_get(struct request *q, struct answer *a);
+bool call_group_commit(struct request *q, struct answer *a);
+
+/* group_change.c */
+bool call_group_make(struct request *q, struct answer *a);
+bool call_group_change(struct request *q, struct answer *a);
+bool call_group_delete(struct request *q, struct answer *a);
+bool call_group_seek(struct request *q, struct answer *a);
+
+/* registry.c: schemas, read */
+bool call_subject_list(struct request *q, struct answer *a);
+bool call_version_list(struct request *q, struct answer *a);
+bool call_version_get(struct request *q, struct answer *a);
+bool call_version_text(struct request *q, struct answer *a);
+bool call_schema_types(struct request *q, struct answer *a);
+bool call_schema_get(struct request *q, struct answer *a);
+bool call_schema_versions(struct request *q, struct answer *a);
+bool call_compatibility_get(struct request *q, struct answer *a);
+
+/* registry_change.c: registered, compared, removed */
+bool call_schema_register(struct request *q, struct answer *a);
+bool call_schema_find(struct request *q, struct answer *a);
+bool call_schema_check(struct request *q, struct answer *a);
+bool call_subject_delete(struct request *q, struct answer *a);
+bool call_version_delete(struct request *q, struct answer *a);
+bool call_compatibility_put(struct request *q, struct answer *a);
+bool call_compatibility_delete(struct request *q, struct answer *a);
+
+/* errors.c */
+bool call_errors(struct request *q, struct answer *a);
+
+/* cluster.c */
+bool call_cluster(struct request *q, struct answer *a);
+bool call_metrics(struct request *q, struct answer *a);
+bool call_health(struct request *q, struct answer *a);
+
+#endif

@@ -1,0 +1,116 @@
+/*
+ * The calls about the whole: the cluster, its metrics, and whether the mount is healthy.
+ */
+#include "gateway/client/text.h"
+#include "gateway/http/calls.h"
+
+#include <errno.h>
+
+bool call_cluster(struct request *q, struct answer *a)
+{
+	static const char *const files[] = { "brokers", "controller", "partitions" };
+	struct buf text;
+	bool good = true;
+
+	buf_init(&text);
+	for (size_t i = 0; good && i < ARRAY_CNT(files); i++) {
+		buf_reset(&text);
+		good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/%s", files[i]);
+		buf_printf(&a->body, "%s\"%s\":", i ? "," : "{", files[i]);
+		/* There is one controller. */
+		if (i == 1)
+			text_put_words(
+				(struct word){ (char *)text.data, text.len - (text.len > 0) },
+				&a->body);
+		else
+			text_put_lines(&text, &a->body);
+	}
+	buf_put_str(&a->body, "}\n");
+	buf_fini(&text);
+	return good;
+}
+
+/* ---- Metrics ---- */
+
+/* The mount's text is OpenMetrics, where a family of counters has a name without "_total". In the
+ * older text format of Prometheus it has the name of its samples. */
+static void put_family(struct word line, struct word *kind, struct buf *out)
+{
+	struct word rest = line, mark, what, name;
+
+	if (!text_word(&rest, &mark) || !text_word(&rest, &what) || !text_word(&rest, &name))
+		return; /* # EOF */
+	if (word_is(what, "UNIT"))
+		return;
+	if (word_is(what, "TYPE"))
+		text_word(&rest, kind);
+	buf_printf(out, "# %.*s %.*s%s", (int)what.len, what.text, (int)name.len, name.text,
+		   word_is(*kind, "counter") ? "_total"
+		   : word_is(*kind, "info")  ? "_info"
+					     : "");
+	if (!word_is(what, "TYPE"))
+		buf_put(out, rest.text, rest.len);
+	else if (word_is(*kind, "info"))
+		buf_put_str(out, " gauge");
+	else if (word_is(*kind, "unknown"))
+		buf_put_str(out, " untyped");
+	else
+		buf_printf(out, " %.*s", (int)kind->len, kind->text);
+	buf_put_u8(out, '\n');
+}
+
+bool call_metrics(struct request *q, struct answer *a)
+{
+	const char *accept = request_header(q, "Accept");
+	struct word line, kind = { .text = "" };
+	struct buf text;
+	size_t pos = 0;
+	bool good;
+
+	if (accept && strstr(accept, "application/openmetrics-text")) {
+		a->type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+		return mount_read(&q->http->mount, &a->body, &q->refusal, "metrics");
+	}
+	a->type = "text/plain; version=0.0.4; charset=utf-8";
+	buf_init(&text);
+	good = mount_read(&q->http->mount, &text, &q->refusal, "metrics");
+	while (good && text_line(&text, &pos, &line)) {
+		if (line.len && *line.text == '#') {
+			put_family(line, &kind, &a->body);
+		} else {
+			buf_put(&a->body, line.text, line.len);
+			buf_put_u8(&a->body, '\n');
+		}
+	}
+	buf_fini(&text);
+	return good;
+}
+
+/* ---- Health ---- */
+
+static bool has_quorum(struct request *q)
+{
+	struct buf text;
+	struct word line;
+	size_t pos = 0;
+	bool good;
+
+	buf_init(&text);
+	good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
+	if (good && text_line(&text, &pos, &line)) {
+		if (!word_uint(text_value(line, "id")))
+			good = refuse_http(
+				&q->refusal, 503,
+				"no quorum: the broker has no contact with a controller");
+		else if (word_is(text_value(line, "state"), "rejoining"))
+			good = refuse_http(&q->refusal, 503, "the broker is rejoining the quorum");
+	}
+	buf_fini(&text);
+	return good;
+}
+
+bool call_health(struct request *q, struct answer *a)
+{
+	buf_put_str(&a->body, "{\"status\":\"ok\"}\n");
+	return mount_answers(&q->http->mount, &q->refusal) && has_quorum(q);
+}

@@ -1,0 +1,70 @@
+#include "gateway/http/conns.h"
+
+#include "gateway/http/feed.h"
+#include "gateway/http/limits.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+
+void conns_init(struct conns *cs, uint32_t idle_ms)
+{
+	*cs = (struct conns){ .idle_ms = idle_ms };
+	pthread_mutex_init(&cs->lock, NULL);
+	list_init(&cs->all);
+}
+
+struct conn *conns_add(struct conns *cs, int fd)
+{
+	struct conn *c = calloc(1, sizeof(*c));
+
+	if (!c)
+		return NULL;
+	*c = (struct conn){ .fd = fd, .last_ms = wait_now_ms() };
+	/* Who takes nothing of an answer for so long is as good as silent; the kernel sees that. */
+	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &cs->idle_ms, sizeof(cs->idle_ms));
+	pthread_mutex_lock(&cs->lock);
+	list_put(&cs->all, &c->link);
+	c->is_over = ++cs->cnt > HTTP_CONNECTIONS_MAX;
+	pthread_mutex_unlock(&cs->lock);
+	return c;
+}
+
+void conns_remove(struct conns *cs, struct conn *c)
+{
+	if (!c)
+		return;
+	pthread_mutex_lock(&cs->lock);
+	list_remove(&c->link);
+	cs->cnt--;
+	pthread_mutex_unlock(&cs->lock);
+	free(c);
+}
+
+void conns_touch(struct conns *cs, struct conn *c, bool is_busy)
+{
+	int64_t now_ms = wait_now_ms();
+
+	if (!c)
+		return;
+	pthread_mutex_lock(&cs->lock);
+	c->last_ms = now_ms;
+	c->is_busy = is_busy;
+	pthread_mutex_unlock(&cs->lock);
+}
+
+/* Its thread sees the end, and closes it. */
+void conns_tick(struct conns *cs)
+{
+	int64_t now_ms = wait_now_ms();
+
+	pthread_mutex_lock(&cs->lock);
+	LIST_FOREACH(pos, &cs->all) {
+		struct conn *c = LIST_ENTRY(pos, struct conn, link);
+
+		if (!c->is_busy && now_ms - c->last_ms >= cs->idle_ms)
+			shutdown(c->fd, SHUT_RDWR);
+	}
+	pthread_mutex_unlock(&cs->lock);
+}

@@ -1,0 +1,295 @@
+/*
+ * GET /api/v1/topics/T/messages: reads without leaving anything behind, follows as a stream of
+ * events, or is a member of a group.
+ */
+#include "gateway/http/calls.h"
+#include "gateway/http/feed.h"
+#include "gateway/http/follow.h"
+#include "gateway/http/limits.h"
+#include "gateway/http/member.h"
+#include "gateway/http/message.h"
+#include "gateway/http/offsets.h"
+
+#include "base/name.h"
+#include "record/record_wire.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* What is asked for, without a group. */
+struct selection {
+	bool has_partition;
+	uint32_t partition;
+	int64_t offset;		      /* -1: none was given */
+	char from[65];		      /* a position as the mount has them */
+	char name[NODE_NAME_MAX + 1]; /* of the stream: "5@100", "all@latest" */
+};
+
+/* A '+' in an address is a blank to who reads it, and people write a time with a blank for its 'T'.
+ */
+static void mend_time(char *text)
+{
+	for (size_t i = 0; text[i]; i++)
+		if (text[i] == ' ')
+			text[i] = i == strlen("2026-02-02") ? 'T' : '+';
+}
+
+/* Positions go into a file's name, so only what one is made of is let through. */
+static bool is_position(const char *text)
+{
+	static const char letters[] = "0123456789abcdefghijklmnopqrstuvwxyzTZ:.+-";
+
+	return *text && strspn(text, letters) == strlen(text) && !strstr(text, "..");
+}
+
+static bool refuse_position(struct request *q, const char *from)
+{
+	return refuse_http(
+		&q->refusal, 400,
+		"\"%.64s\" is no position: earliest, latest, -N (the last N), a time such "
+		"as 2026-02-02T10:30:00Z",
+		from);
+}
+
+/* def is the position where none is given. */
+static bool select_records(struct request *q, const char *def, struct selection *ret)
+{
+	const char *partition = request_arg(q, "partition"), *offset = request_arg(q, "offset");
+	const char *from = request_arg(q, "from");
+	uint64_t number = 0;
+	char where[16] = "all";
+
+	if (!request_number(q, "partition", 0, PARTITION_CNT_MAX - 1, 0, &number))
+		return false;
+	*ret = (struct selection){ .has_partition = partition, .partition = (uint32_t)number };
+	if (partition)
+		snprintf(where, sizeof(where), "%u", ret->partition);
+	if (offset && (!partition || from))
+		return refuse_http(&q->refusal, 400,
+				   "offset goes with partition, and without from");
+	if (!request_number(q, "offset", 0, INT64_MAX, 0, &number))
+		return false;
+	ret->offset = offset ? (int64_t)number : -1;
+	from = offset ? offset : from ? from : def;
+	snprintf(ret->from, sizeof(ret->from), "%s", from);
+	mend_time(ret->from);
+	if (strlen(from) >= sizeof(ret->from) || !is_position(ret->from))
+		return refuse_position(q, ret->from);
+	snprintf(ret->name, sizeof(ret->name), "%s@%s", where, ret->from);
+	return true;
+}
+
+/* ---- Reading without a group ---- */
+
+struct reading {
+	struct request *q;
+	struct feed feed;
+	struct offsets next;
+	struct offsets ends; /* as they were before */
+	const struct selection *selection;
+	uint64_t max;
+	int64_t deadline_ms;
+};
+
+/* The mount tells an open file that its next read goes on elsewhere; here the next one is another
+ * request. Returns false. */
+static bool refuse_read(struct request *q)
+{
+	static const char next[] = "; the next read goes on",
+			  from[] = "; from=earliest begins anew";
+	char *end = q->refusal.err == ESTALE ? strstr(q->refusal.detail, next) : NULL;
+
+	if (end)
+		snprintf(end, sizeof(q->refusal.detail) - (size_t)(end - q->refusal.detail), "%s",
+			 from);
+	return false;
+}
+
+/* Moves the next offset of the selected partition past records that compaction removed from its
+ * end. The batch stream reports them as an empty batch, which is cheaper than the topic's status.
+ */
+static void skip_removed_end(struct reading *rd)
+{
+	uint32_t partition = rd->selection->partition;
+	uint8_t head[RECORD_WIRE_HEAD_LEN];
+	struct refusal ignored = { 0 };
+	int fd = mount_open(&rd->q->http->mount, O_RDONLY | O_NONBLOCK, &ignored,
+			    "topics/%s/%u@%lld.batch", rd->q->name, partition,
+			    (long long)offsets_get(&rd->next, partition));
+
+	if (fd < 0)
+		return;
+	if (read(fd, head, sizeof(head)) == sizeof(head) && wire_is_empty(head))
+		offsets_set(&rd->next, partition, wire_next_offset(head));
+	close(fd);
+}
+
+/* The stream has no more records, so the reader has reached the end of every partition. */
+static void reach_ends(struct reading *rd)
+{
+	if (rd->selection->offset >= 0)
+		skip_removed_end(rd);
+	for (uint32_t i = 0; i < rd->ends.cnt; i++)
+		if (offsets_get(&rd->next, i) < rd->ends.next[i])
+			offsets_set(&rd->next, i, rd->ends.next[i]);
+}
+
+static bool take_records(struct reading *rd, struct buf *out)
+{
+	struct request *q = rd->q;
+	uint64_t cnt = 0;
+
+	buf_put_str(out, "{\"messages\":[");
+	while (cnt < rd->max && out->len < HTTP_ANSWER_BYTES) {
+		struct place place = { 0 };
+		const char *line;
+		size_t len;
+		enum feed_got got = feed_next(&rd->feed, &q->http->mount, &q->refusal, &line, &len);
+
+		if (got == FEED_FAILED)
+			return refuse_read(q);
+		if (got == FEED_NOTHING) {
+			if (!cnt && wait_readable(&rd->feed.fd, 1, request_socket(q),
+						  q->http->quit_fd, rd->deadline_ms) == WAIT_READY)
+				continue;
+			reach_ends(rd);
+			break;
+		}
+		if (cnt++)
+			buf_put_u8(out, ',');
+		if (!message_put_given(line, len, out, &place))
+			return refuse_http(&q->refusal, 500,
+					   "the mount gave something else than a "
+					   "record");
+		offsets_set(&rd->next, place.partition, place.offset + 1);
+	}
+	buf_put_str(out, "],\"next_offsets\":");
+	offsets_put(&rd->next, out);
+	buf_put_str(out, "}\n");
+	return true;
+}
+
+/* Reads one field of the topic's status for the selected partitions. */
+static bool read_selected(struct reading *rd, const char *field, struct offsets *to)
+{
+	const struct selection *s = rd->selection;
+	struct request *q = rd->q;
+	struct offsets all = { 0 };
+	int64_t needed = s->has_partition ? (int64_t)s->partition : OFFSETS_ALL;
+	bool good = offsets_read(&all, &q->http->mount, q->name, field,
+				 to == &rd->next ? needed : OFFSETS_NONE, &q->refusal);
+
+	for (uint32_t i = 0; good && i < all.cnt; i++)
+		if (all.next[i] >= 0 && (!s->has_partition || s->partition == i))
+			offsets_set(to, i, all.next[i]);
+	offsets_fini(&all);
+	return good;
+}
+
+/* Finds the offsets at which to resume in partitions that return no records. */
+static bool find_begin(struct reading *rd, const struct selection *s)
+{
+	if (s->offset >= 0) {
+		offsets_set(&rd->next, s->partition, s->offset);
+		return true;
+	}
+	if (!strcmp(s->from, "latest"))
+		return read_selected(rd, "end", &rd->next);
+	if (!strcmp(s->from, "earliest") && !read_selected(rd, "start", &rd->next))
+		return false;
+	return read_selected(rd, "end", &rd->ends);
+}
+
+/* The mount says that there is no such file, or what stands behind an @; this speaks of arguments.
+ * Returns false. */
+static bool refuse_selection(struct request *q, const struct selection *s)
+{
+	const char *told = q->refusal.detail;
+	struct refusal ignored = { 0 };
+	struct offsets ends = { 0 };
+
+	if (q->refusal.err == ENOENT && (strstr(told, s->name) || strstr(told, "is no position")) &&
+	    offsets_read(&ends, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored)) {
+		if (s->has_partition && offsets_get(&ends, s->partition) < 0)
+			refuse(&q->refusal, ENOENT, "topic \"%s\" has no partition %u", q->name,
+			       s->partition);
+		else
+			refuse_position(q, s->from);
+	}
+	offsets_fini(&ends);
+	return false;
+}
+
+static bool read_records(struct request *q, struct answer *a, const struct selection *s,
+			 uint64_t max, int64_t deadline_ms)
+{
+	struct reading rd = { .q = q, .selection = s, .max = max, .deadline_ms = deadline_ms };
+	bool good = find_begin(&rd, s) &&
+		    feed_open(&rd.feed, &q->http->mount, q->name, s->name, &q->refusal);
+
+	if (good) {
+		good = take_records(&rd, &a->body);
+		feed_close(&rd.feed);
+	}
+	offsets_fini(&rd.next);
+	offsets_fini(&rd.ends);
+	return good;
+}
+
+/* It becomes part of a member's name. */
+static bool is_client_id(const char *text)
+{
+	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+				      "0123456789._-";
+
+	return *text && strlen(text) <= HTTP_CLIENT_ID_MAX && strspn(text, letters) == strlen(text);
+}
+
+static bool read_as_member(struct request *q, struct answer *a, const char *group, uint64_t max,
+			   int64_t deadline_ms)
+{
+	const char *client = request_arg(q, "client_id");
+
+	if (request_arg(q, "partition") || request_arg(q, "offset") || request_arg(q, "from"))
+		return refuse_http(&q->refusal, 400,
+				   "a member of a group is given its partitions, "
+				   "and goes on where it was");
+	if (group_name_check(group))
+		return refuse_http(&q->refusal, 400, "\"%.100s\" is no name for a group", group);
+	if (client && !is_client_id(client))
+		return refuse_http(&q->refusal, 400,
+				   "client_id takes at most %u letters, digits, "
+				   "'.', '_' and '-'",
+				   HTTP_CLIENT_ID_MAX);
+	return member_take(q, group, client ? client : "", max, deadline_ms, &a->body);
+}
+
+bool call_consume(struct request *q, struct answer *a)
+{
+	const char *accept = request_header(q, "Accept"), *group = request_arg(q, "group_id");
+	bool follows = accept && strstr(accept, "text/event-stream");
+	struct selection s;
+	uint64_t timeout_ms, max;
+	int64_t deadline_ms;
+
+	if (!request_number(q, "max_messages", 1, HTTP_MESSAGES_MAX, HTTP_MESSAGES_DEFAULT, &max) ||
+	    !request_number(q, "timeout", 0, HTTP_WAIT_MAX_MS, group ? HTTP_WAIT_DEFAULT_MS : 0,
+			    &timeout_ms))
+		return false;
+	deadline_ms = wait_now_ms() + (int64_t)timeout_ms;
+	if (group && !follows)
+		return read_as_member(q, a, group, max, deadline_ms);
+	if (group)
+		return refuse_http(&q->refusal, 400,
+				   "a member of a group asks for messages, and "
+				   "does not follow events");
+	if (!select_records(q, follows ? "latest" : "earliest", &s))
+		return false;
+	if (follows ? follow_start(q, a, s.name, s.from, !s.has_partition)
+		    : read_records(q, a, &s, max, deadline_ms))
+		return true;
+	return refuse_selection(q, &s);
+}

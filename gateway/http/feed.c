@@ -1,0 +1,137 @@
+#include "gateway/http/feed.h"
+
+#include "base/limits.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+/* The kernel touches all of a buffer that the mount reads into, so streams that give a line now and
+ * then get a small one. Each read that fills it makes the next four times as long. */
+#define READ_MIN 4096
+#define READ_MAX (256 * 1024)
+
+bool feed_open_path(struct feed *f, const struct mount *m, int flags, const char *path,
+		    struct refusal *r)
+{
+	*f = (struct feed){ .fd = -1, .path = strdup(path) };
+	if (!f->path)
+		return refuse(r, ENOMEM, "there is no memory for a reader");
+	f->fd = mount_open(m, flags | O_NONBLOCK, r, "%s", path);
+	if (f->fd >= 0)
+		return true;
+	feed_close(f);
+	return false;
+}
+
+bool feed_open(struct feed *f, const struct mount *m, const char *topic, const char *name,
+	       struct refusal *r)
+{
+	char path[TOPIC_NAME_MAX + NAME_MAX + 16];
+
+	snprintf(path, sizeof(path), "topics/%s/%s.json", topic, name);
+	return feed_open_path(f, m, O_RDONLY, path, r);
+}
+
+void feed_close(struct feed *f)
+{
+	if (f->path && f->fd >= 0)
+		close(f->fd);
+	free(f->path);
+	buf_fini(&f->buf);
+	*f = (struct feed){ .fd = -1 };
+}
+
+/* Reads on. FEED_LINE: there is more in the buffer. */
+static enum feed_got read_more(struct feed *f, const struct mount *m, struct refusal *r)
+{
+	int64_t begin_ms = mount_now_ms();
+	ssize_t len;
+
+	buf_consume(&f->buf, f->pos);
+	f->pos = 0;
+	f->read_bytes = MIN(MAX(f->read_bytes, READ_MIN), READ_MAX);
+	if (buf_reserve(&f->buf, f->read_bytes)) {
+		refuse(r, ENOMEM, "there is no memory for a reader");
+		return FEED_FAILED;
+	}
+	len = read(f->fd, f->buf.data + f->buf.len, f->read_bytes);
+	if (len > 0) {
+		f->buf.len += (size_t)len;
+		if ((size_t)len == f->read_bytes)
+			f->read_bytes *= 4;
+		return FEED_LINE;
+	}
+	if (len < 0 && errno != EAGAIN && errno != EINTR) {
+		mount_refuse(m, r, errno, begin_ms, f->path);
+		return FEED_FAILED;
+	}
+	/* Thousands of streams wait: none of them keeps an empty buffer. */
+	if (!f->buf.len)
+		buf_fini(&f->buf);
+	f->read_bytes = 0;
+	return FEED_NOTHING;
+}
+
+enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r,
+			const char **ret_line, size_t *ret_len)
+{
+	size_t seen = 0; /* of what is left, without a newline */
+
+	for (;;) {
+		const char *begin = (const char *)f->buf.data + f->pos, *end = NULL;
+		size_t left = f->buf.len - f->pos;
+		enum feed_got got;
+
+		if (left > seen)
+			end = memchr(begin + seen, '\n', left - seen);
+		if (end) {
+			*ret_line = begin;
+			*ret_len = (size_t)(end - begin);
+			f->pos += *ret_len + 1;
+			return FEED_LINE;
+		}
+		seen = left;
+		got = read_more(f, m, r);
+		if (got != FEED_LINE)
+			return got;
+	}
+}
+
+int64_t wait_now_ms(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+enum wait_end wait_readable(const int *fds, unsigned cnt, int client_fd, int quit_fd,
+			    int64_t deadline_ms)
+{
+	struct pollfd few[8], *p = cnt + 2 > ARRAY_CNT(few) ? calloc(cnt + 2, sizeof(*p)) : few;
+	enum wait_end end = WAIT_TIMEOUT;
+	int64_t left_ms;
+
+	if (!p)
+		return WAIT_GONE;
+	p[0] = (struct pollfd){ .fd = client_fd, .events = POLLRDHUP };
+	p[1] = (struct pollfd){ .fd = quit_fd, .events = POLLIN };
+	for (unsigned i = 0; i < cnt; i++)
+		p[i + 2] = (struct pollfd){ .fd = fds[i], .events = POLLIN };
+	while ((left_ms = deadline_ms - wait_now_ms()) > 0) {
+		int ready = poll(p, cnt + 2, (int)MIN(left_ms, INT_MAX));
+
+		if (ready <= 0)
+			continue;
+		end = p[0].revents || p[1].revents ? WAIT_GONE : WAIT_READY;
+		break;
+	}
+	if (p != few)
+		free(p);
+	return end;
+}

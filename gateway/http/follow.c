@@ -1,0 +1,297 @@
+#include "gateway/http/follow.h"
+
+#include "base/limits.h"
+#include "gateway/http/feed.h"
+#include "gateway/http/message.h"
+#include "gateway/http/offsets.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A client, and what stands between, sees by this that the connection lives. */
+#define SIGN_MS 15000
+
+struct stream {
+	const struct http *http;
+	int client_fd;
+	bool is_all;
+	bool has_ended;
+	char base[80];	    /* of the id: from where partitions go on that gave nothing yet */
+	struct feed *feeds; /* owned */
+	unsigned cnt, turn;
+	struct offsets next;
+	struct buf out; /* what is to be sent */
+	size_t sent;
+};
+
+static struct stream *stream_new(struct request *q, unsigned cnt, bool is_all)
+{
+	struct stream *s = calloc(1, sizeof(*s));
+
+	if (s)
+		s->feeds = calloc(cnt, sizeof(*s->feeds));
+	if (!s || !s->feeds) {
+		free(s);
+		refuse(&q->refusal, ENOMEM, "there is no memory for a stream");
+		return NULL;
+	}
+	s->http = q->http;
+	s->client_fd = request_socket(q);
+	s->is_all = is_all;
+	/* Sent at once, so that the client sees the answer begin. */
+	buf_put_str(&s->out, "retry: 1000\n\n");
+	return s;
+}
+
+void follow_free(struct stream *s)
+{
+	if (!s)
+		return;
+	for (unsigned i = 0; i < s->cnt; i++)
+		feed_close(&s->feeds[i]);
+	free(s->feeds);
+	offsets_fini(&s->next);
+	buf_fini(&s->out);
+	free(s);
+}
+
+/* ---- Where to begin ---- */
+
+/* "17" or "17,5:3": the offset at p, and what follows the comma. */
+static const char *take_number(const char *p, char end, int64_t *ret)
+{
+	char *behind;
+
+	errno = 0;
+	*ret = *p >= '0' && *p <= '9' ? strtoll(p, &behind, 10) : -1;
+	if (*ret < 0 || errno || (*behind != end && *behind))
+		return NULL;
+	return *behind ? behind + 1 : behind;
+}
+
+/* Reads an id. False: it is none of ours. */
+static bool parse_id(struct stream *s, const char *id)
+{
+	const char *list = strchr(id, ';');
+	int64_t partition, offset;
+
+	if (list) {
+		snprintf(s->base, sizeof(s->base), "%.*s", (int)MIN(list - id, 79), id);
+		if (!*s->base || strspn(s->base, "earlistTZ0123456789:.+-") != strlen(s->base) ||
+		    strstr(s->base, ".."))
+			return false;
+	}
+	for (id = list ? list + 1 : id; *id;) {
+		id = take_number(id, ':', &partition);
+		id = id && *id ? take_number(id, ',', &offset) : NULL;
+		if (!id || partition >= PARTITION_CNT_MAX)
+			return false;
+		offsets_set(&s->next, (uint32_t)partition, offset);
+	}
+	return list || s->next.cnt;
+}
+
+/* A feed for each partition that the id speaks of: all, where it has a base. */
+static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
+{
+	char name[128];
+
+	for (uint32_t i = 0; i < part_cnt; i++) {
+		int64_t next = offsets_get(&s->next, i);
+
+		if (next >= 0)
+			snprintf(name, sizeof(name), "%u@%lld", i, (long long)next);
+		else if (*s->base)
+			snprintf(name, sizeof(name), "%u@%s", i, s->base);
+		else
+			continue;
+		if (!feed_open(&s->feeds[s->cnt], &q->http->mount, q->name, name, &q->refusal))
+			return false;
+		s->cnt++;
+	}
+	return s->cnt || refuse(&q->refusal, ENOENT,
+				"topic \"%s\" has none of the partitions of "
+				"Last-Event-ID",
+				q->name);
+}
+
+static struct stream *start_at_id(struct request *q, const char *id)
+{
+	struct offsets ends = { 0 };
+	struct stream *s = NULL;
+	bool good = false;
+	uint32_t cnt = 0;
+
+	if (offsets_read(&ends, &q->http->mount, q->name, "end", OFFSETS_NONE, &q->refusal)) {
+		while (cnt < ends.cnt && ends.next[cnt] >= 0)
+			cnt++;
+		s = stream_new(q, MAX(cnt, 1U), strchr(id, ';'));
+	}
+	offsets_fini(&ends);
+	if (s)
+		good = parse_id(s, id) ? resume(q, s, cnt)
+				       : refuse_http(&q->refusal, 400,
+						     "Last-Event-ID is none of this server's");
+	if (good)
+		return s;
+	follow_free(s);
+	return NULL;
+}
+
+bool follow_start(struct request *q, struct answer *a, const char *name, const char *from,
+		  bool is_all)
+{
+	const char *id = request_header(q, "Last-Event-ID");
+	struct stream *s;
+
+	a->type = "text/event-stream";
+	if (id && *id) {
+		a->stream = start_at_id(q, id);
+		return a->stream;
+	}
+	s = stream_new(q, 1, is_all);
+	if (!s)
+		return false;
+	/* The newest N, or those since now: the first record says where that was. */
+	if (!strcmp(from, "latest"))
+		snprintf(s->base, sizeof(s->base), "t%lld", (long long)mount_now_ms());
+	else if (*from != '-')
+		snprintf(s->base, sizeof(s->base), "%s", from);
+	if (!feed_open(&s->feeds[0], &q->http->mount, q->name, name, &q->refusal)) {
+		follow_free(s);
+		return false;
+	}
+	s->cnt = 1;
+	a->stream = s;
+	return true;
+}
+
+/* ---- Events ---- */
+
+static void put_id(struct stream *s)
+{
+	char mark = 0;
+
+	buf_put_str(&s->out, "id: ");
+	if (s->is_all)
+		buf_printf(&s->out, "%s;", s->base);
+	for (uint32_t i = 0; i < s->next.cnt; i++) {
+		if (s->next.next[i] < 0)
+			continue;
+		if (mark)
+			buf_put_u8(&s->out, (uint8_t)mark);
+		buf_printf(&s->out, "%u:%lld", i, (long long)s->next.next[i]);
+		mark = ',';
+	}
+	buf_put_u8(&s->out, '\n');
+}
+
+/* A line of data for each line of the text, as the format wants it. */
+static void put_data(struct stream *s, const struct buf *text)
+{
+	const char *p = (const char *)text->data, *end = p + text->len;
+
+	while (p < end) {
+		const char *line = p;
+
+		while (p < end && *p != '\n' && *p != '\r')
+			p++;
+		buf_put_str(&s->out, "data: ");
+		buf_put(&s->out, line, (size_t)(p - line));
+		buf_put_u8(&s->out, '\n');
+		p++;
+	}
+	buf_put_u8(&s->out, '\n');
+}
+
+static void put_record(struct stream *s, const char *line, size_t len)
+{
+	struct place place = { 0 };
+	struct buf text;
+
+	buf_init(&text);
+	if (message_put_given(line, len, &text, &place)) {
+		if (s->is_all && !*s->base)
+			snprintf(s->base, sizeof(s->base), "t%lld", (long long)place.timestamp_ms);
+		offsets_set(&s->next, place.partition, place.offset + 1);
+		put_id(s);
+		put_data(s, &text);
+	}
+	buf_fini(&text);
+}
+
+/* What was skipped or failed is told; after ESTALE by retention a stream goes on. */
+static void put_failure(struct stream *s, const struct refusal *r)
+{
+	struct buf text;
+
+	buf_init(&text);
+	refusal_put(r, &text);
+	buf_put_str(&s->out, "event: error\n");
+	put_data(s, &text);
+	buf_fini(&text);
+	s->has_ended = r->err != ESTALE || strstr(r->detail, "deleted");
+}
+
+/* One event from the next feed that has one. */
+static bool take_event(struct stream *s)
+{
+	for (unsigned i = 0; i < s->cnt; i++) {
+		struct feed *f = &s->feeds[s->turn++ % s->cnt];
+		struct refusal r = { 0 };
+		const char *line;
+		size_t len;
+
+		switch (feed_next(f, &s->http->mount, &r, &line, &len)) {
+		case FEED_LINE:
+			put_record(s, line, len);
+			return true;
+		case FEED_FAILED:
+			put_failure(s, &r);
+			return true;
+		case FEED_NOTHING:
+			break;
+		}
+	}
+	return false;
+}
+
+static bool wait_event(struct stream *s)
+{
+	int few[16], *fds = s->cnt > ARRAY_CNT(few) ? calloc(s->cnt, sizeof(*fds)) : few;
+	enum wait_end end;
+
+	if (!fds)
+		return false;
+	for (unsigned i = 0; i < s->cnt; i++)
+		fds[i] = s->feeds[i].fd;
+	end = wait_readable(fds, s->cnt, s->client_fd, s->http->quit_fd, wait_now_ms() + SIGN_MS);
+	if (fds != few)
+		free(fds);
+	if (end == WAIT_TIMEOUT)
+		buf_put_str(&s->out, ":\n\n");
+	return end != WAIT_GONE;
+}
+
+ssize_t follow_read(struct stream *s, char *buf, size_t max)
+{
+	size_t len;
+
+	if (s->sent == s->out.len) {
+		/* Thousands of streams wait: none of them keeps what it has sent. */
+		buf_fini(&s->out);
+		s->sent = 0;
+		if (s->has_ended)
+			return 0;
+	}
+	while (!s->out.len)
+		if (!take_event(s) && !wait_event(s))
+			return 0;
+	if (buf_err(&s->out))
+		return 0;
+	len = MIN(max, s->out.len - s->sent);
+	memcpy(buf, s->out.data + s->sent, len);
+	s->sent += len;
+	return (ssize_t)len;
+}

@@ -1,0 +1,256 @@
+/*
+ * The calls about consumer groups. Their members are in member.c.
+ */
+#include "gateway/client/text.h"
+#include "gateway/http/calls.h"
+
+#include "base/limits.h"
+#include "record/json_text.h"
+
+#include <errno.h>
+
+/* "TOPIC PARTITION COMMITTED END LAG OWNER", '-' where there is none. The partition's state follows
+ * if its end is unknown. */
+static void put_lag(const struct buf *text, struct buf *out)
+{
+	static const char *const names[] = { "topic", "partition", "committed", "end",
+					     "lag",   "owner",	   "state" };
+	struct word line, w;
+	size_t pos = 0;
+	char mark = '[';
+
+	text_line(text, &pos, &line); /* the headings */
+	while (text_line(text, &pos, &line)) {
+		buf_put_u8(out, (uint8_t)mark);
+		mark = ',';
+		for (size_t i = 0; i < ARRAY_CNT(names) && text_word(&line, &w); i++) {
+			buf_printf(out, "%s\"%s\":", i ? "," : "{", names[i]);
+			if (word_is(w, "-"))
+				buf_put_str(out, "null");
+			else if (i && i + 2 < ARRAY_CNT(names))
+				buf_put(out, w.text, w.len);
+			else
+				word_put(w, out);
+		}
+		buf_put_u8(out, '}');
+	}
+	buf_put_str(out, mark == '[' ? "[]" : "]");
+}
+
+bool call_group_get(struct request *q, struct answer *a)
+{
+	const struct mount *m = &q->http->mount;
+	struct buf config, lag;
+	bool good;
+
+	buf_init(&config);
+	buf_init(&lag);
+	good = mount_read(m, &a->body, &q->refusal, "groups/%s/state", q->name) &&
+	       mount_read(m, &config, &q->refusal, "groups/%s/config", q->name) &&
+	       mount_read(m, &lag, &q->refusal, "groups/%s/lag", q->name);
+	/* The state is an object; what the other files say goes into it. */
+	if (good && a->body.len > 2) {
+		a->body.len -= 2;
+		buf_put_str(&a->body, ",\"lag\":");
+		put_lag(&lag, &a->body);
+		buf_put_str(&a->body, ",\"config\":");
+		text_put_settings(&config, &a->body);
+		buf_put_str(&a->body, "}\n");
+	}
+	buf_fini(&config);
+	buf_fini(&lag);
+	return good;
+}
+
+/* Of all partitions; see put_lag(). */
+static uint64_t lag_sum(const struct buf *text, uint64_t *ret_unknown)
+{
+	struct word line, lag = { .text = "" };
+	uint64_t sum = 0;
+	size_t pos = 0;
+
+	text_line(text, &pos, &line); /* the headings */
+	while (text_line(text, &pos, &line)) {
+		for (int i = 0; i < 5; i++)
+			text_word(&line, &lag);
+		sum += word_uint(lag);
+		*ret_unknown += word_is(lag, "-");
+	}
+	return sum;
+}
+
+/* Of a state only how it is, and how many members there are. */
+static void put_short(struct word group, const struct buf *state, const struct buf *lag,
+		      struct buf *out)
+{
+	struct scan_value name, value;
+	uint64_t members = 0, unknown = 0;
+	struct scan s;
+
+	buf_put_str(out, out->data[out->len - 1] == '[' ? "" : ",");
+	buf_put_str(out, "{\"group_id\":");
+	word_put(group, out);
+	scan_init(&s, state->data, state->len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name)) {
+		if (scan_is(&name, "members")) {
+			for (scan_open(&s, '['); scan_element(&s) && scan_value(&s, &value);)
+				members++;
+		} else if (scan_value(&s, &value) && scan_is(&name, "state")) {
+			buf_put_str(out, ",\"state\":");
+			word_put((struct word){ value.text, value.len }, out);
+		}
+	}
+	buf_printf(out, ",\"members\":%llu,\"lag\":%llu", (unsigned long long)members,
+		   (unsigned long long)lag_sum(lag, &unknown));
+	if (unknown)
+		buf_printf(out, ",\"offline\":%llu", (unsigned long long)unknown);
+	buf_put_u8(out, '}');
+}
+
+bool call_group_list(struct request *q, struct answer *a)
+{
+	const struct mount *m = &q->http->mount;
+	struct buf names, state, lag;
+	struct word group;
+	size_t pos = 0;
+	bool good;
+
+	buf_init(&names);
+	buf_init(&state);
+	buf_init(&lag);
+	good = mount_list(m, &names, &q->refusal, "groups");
+	buf_put_str(&a->body, "{\"consumer_groups\":[");
+	while (good && !buf_err(&a->body) && text_line(&names, &pos, &group)) {
+		struct refusal gone = { 0 };
+
+		buf_reset(&state);
+		buf_reset(&lag);
+		/* One that was deleted meanwhile is not there. */
+		if (mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text) &&
+		    mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text))
+			put_short(group, &state, &lag, &a->body);
+		else if (gone.err == EHOSTUNREACH)
+			good = refuse(&q->refusal, gone.err,
+				      "no broker coordinates the groups now");
+	}
+	buf_put_str(&a->body, "]}\n");
+	buf_fini(&names);
+	buf_fini(&state);
+	buf_fini(&lag);
+	return good;
+}
+
+/* ---- Commits ---- */
+
+struct commit {
+	struct buf topic;
+	struct buf lines; /* of the file commit, without their topic */
+	struct buf given; /* the answer */
+};
+
+/* {"partition":0,"offset":7,"metadata":"…"} */
+static bool take_offset(struct scan *s, struct commit *c)
+{
+	struct scan_value name, value, metadata = { 0 };
+	uint64_t partition = UINT64_MAX, offset = UINT64_MAX;
+	size_t begin;
+
+	scan_open(s, '{');
+	while (scan_member(s, &name) && scan_value(s, &value)) {
+		if (scan_is(&name, "partition")) {
+			if (!scan_uint(&value, PARTITION_CNT_MAX - 1, &partition))
+				return scan_fail(s, "partition is no number of a partition");
+		} else if (scan_is(&name, "offset")) {
+			if (!scan_uint(&value, INT64_MAX, &offset))
+				return scan_fail(s, "offset is no whole number");
+		} else if (scan_is(&name, "metadata")) {
+			metadata = value;
+		} else {
+			return scan_fail(s, "a partition has partition, offset and metadata");
+		}
+	}
+	if (s->why)
+		return false;
+	if (partition == UINT64_MAX || offset == UINT64_MAX)
+		return scan_fail(s, "partition or offset is missing");
+	if (metadata.type != SCAN_NULL && metadata.type != SCAN_STRING)
+		return scan_fail(s, "metadata is neither a string nor null");
+	buf_printf(&c->lines, "%llu %llu ", (unsigned long long)partition,
+		   (unsigned long long)offset);
+	begin = c->lines.len;
+	if (metadata.type == SCAN_STRING)
+		scan_decode(&metadata, &c->lines);
+	if (memchr(c->lines.data + begin, '\n', c->lines.len - begin))
+		return scan_fail(s, "metadata holds a line feed");
+	buf_put_u8(&c->lines, '\n');
+	buf_printf(&c->given,
+		   "%s{\"partition\":%llu,\"offset\":%llu,\"metadata\":", c->given.len ? "," : "",
+		   (unsigned long long)partition, (unsigned long long)offset);
+	if (metadata.type == SCAN_STRING)
+		json_put_string(&c->given, c->lines.data + begin, c->lines.len - 1 - begin);
+	else
+		buf_put_str(&c->given, "null");
+	buf_put_u8(&c->given, '}');
+	return true;
+}
+
+static bool take_commit(struct request *q, struct commit *c)
+{
+	struct scan_value name, value;
+	struct scan s;
+
+	scan_init(&s, q->body.data, q->body.len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name)) {
+		if (scan_is(&name, "partitions")) {
+			scan_open(&s, '[');
+			while (scan_element(&s) && take_offset(&s, c))
+				;
+		} else if (scan_is(&name, "topic") && scan_value(&s, &value)) {
+			if (value.type == SCAN_STRING)
+				scan_decode(&value, &c->topic);
+		} else {
+			scan_fail(&s, "a commit has topic and partitions");
+		}
+	}
+	if (!scan_end(&s))
+		return refuse_http(&q->refusal, 400, "the commit is not sound: %s", s.why);
+	if (!c->topic.len || !c->lines.len)
+		return refuse_http(&q->refusal, 400, "a commit needs a topic and partitions");
+	if (memchr(c->topic.data, '\n', c->topic.len) || memchr(c->topic.data, ' ', c->topic.len))
+		return refuse_http(&q->refusal, 400, "the topic is no name");
+	return true;
+}
+
+/* All or none. */
+bool call_group_commit(struct request *q, struct answer *a)
+{
+	struct commit c = { 0 };
+	struct buf lines;
+	struct word line;
+	size_t pos = 0;
+	bool good = take_commit(q, &c);
+
+	buf_init(&lines);
+	while (good && text_line(&c.lines, &pos, &line)) {
+		buf_put(&lines, c.topic.data, c.topic.len);
+		buf_put_u8(&lines, ' ');
+		buf_put(&lines, line.text, line.len);
+		buf_put_u8(&lines, '\n');
+	}
+	if (good && (buf_err(&lines) || buf_err(&c.given)))
+		good = refuse(&q->refusal, ENOMEM, "there is no memory for the commit");
+	good = good &&
+	       mount_write(&q->http->mount, &lines, &q->refusal, "groups/%s/commit", q->name);
+	if (good) {
+		buf_put_str(&a->body, "{\"committed\":[");
+		buf_put(&a->body, c.given.data, c.given.len);
+		buf_put_str(&a->body, "]}\n");
+	}
+	buf_fini(&lines);
+	buf_fini(&c.topic);
+	buf_fini(&c.lines);
+	buf_fini(&c.given);
+	return good;
+}

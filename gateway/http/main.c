@@ -1,0 +1,123 @@
+/*
+ * `topicfs http`: a client of a mount, and nothing else, that offers it over HTTP. The command
+ * `topicfs` starts this program, so that the broker has neither its code nor its libraries.
+ */
+#include "gateway/client/address.h"
+#include "gateway/client/program.h"
+#include "gateway/http/append.h"
+#include "gateway/http/member.h"
+#include "gateway/http/server.h"
+
+#include <malloc.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+/* How long calls that are under way in the mount may take at the end. */
+#define STOP_S 8
+#define IDLE_MAX_S 86400
+
+static const char help[] =
+	"Usage: topicfs http --mount DIR [OPTION]...\n"
+	"Serve a mount over HTTP: the API, the console, the metrics.\n"
+	"\n"
+	"  --mount DIR           the mount of a broker\n"
+	"  --listen HOST:PORT    an address of this machine (port 0: any that is free).\n"
+	"                        Default: 127.0.0.1:8080, or another port where that is taken\n"
+	"  --tokens FILE         lines `TOKEN USER`: who asks with a token has that user's rights\n"
+	"  --tls-cert FILE, --tls-key FILE\n"
+	"                        PEM files: serve HTTPS\n"
+	"  --idle-timeout S      close connections that are silent for so long (default 60)\n"
+	"  --help\n"
+	"\n"
+	"Without tokens it acts as the user who starts it, and listens on loopback only. The line\n"
+	"'ready', on stderr, has its address. docs/http.md describes the calls.\n";
+
+static const char *take_idle_timeout(const char *value, void *ret)
+{
+	uint32_t *timeout_ms = ret;
+	unsigned long seconds;
+	char *end;
+
+	seconds = strtoul(value, &end, 10);
+	*timeout_ms = (uint32_t)(seconds * 1000);
+	return *value >= '0' && *value <= '9' && !*end && seconds && seconds <= IDLE_MAX_S
+		       ? NULL
+		       : "--idle-timeout takes 1 to 86400 seconds";
+}
+
+static const struct program program = {
+	.name = "http",
+	.help = help,
+	.listen = "127.0.0.1:8080",
+	.option = "idle-timeout",
+	.take = take_idle_timeout,
+};
+
+/* A signal that ends the server; each second without one, what is due. */
+static void serve(struct server *s, struct http *http, const sigset_t *ends)
+{
+	const struct timespec second = { .tv_sec = 1 };
+
+	while (sigtimedwait(ends, NULL, &second) < 0) {
+		server_tick(s);
+		members_tick(http->members);
+	}
+}
+
+static int run(struct http *http, const struct program_options *o, uint32_t idle_timeout_ms, int fd,
+	       const sigset_t *ends)
+{
+	char why[512], address[ADDRESS_TEXT_LEN];
+	struct server *s = server_start(http, o, idle_timeout_ms, fd, why, sizeof(why));
+	uint64_t one = 1;
+
+	if (!s) {
+		fprintf(stderr, "topicfs http: %s\n", why);
+		return 1;
+	}
+	address_print(&o->address, address);
+	fprintf(stderr, "topicfs http: ready: http%s://%s/\n", o->tls_cert ? "s" : "", address);
+	serve(s, http, ends);
+	/* Whoever waits is told; a call that the mount does not answer ends with the process. */
+	alarm(STOP_S);
+	if (write(http->quit_fd, &one, sizeof(one)) != sizeof(one))
+		return 1;
+	server_stop(s);
+	return 0;
+}
+
+int main(int argc, char **argv)
+{
+	uint32_t idle_timeout_ms = 60000;
+	struct program_options o;
+	struct http http = { 0 };
+	sigset_t ends;
+	int status, fd;
+
+	if (!program_parse(&program, argc, argv, &o, &idle_timeout_ms, &status))
+		return status;
+	if (!program_begin(&program, &o, &http.mount, &http.users, &fd))
+		return 1;
+	/* Threads inherit it. */
+	sigemptyset(&ends);
+	sigaddset(&ends, SIGTERM);
+	sigaddset(&ends, SIGINT);
+	sigprocmask(SIG_BLOCK, &ends, NULL);
+	/* What a large body or answer took goes back to the system. */
+	mallopt(M_MMAP_THRESHOLD, 512 * 1024);
+	http.quit_fd = eventfd(0, EFD_CLOEXEC);
+	http.appenders = appenders_new(&http.mount, http.users ? users_own(http.users) : NULL);
+	http.members = members_new(&http.mount);
+	if (http.quit_fd < 0 || !http.appenders || !http.members) {
+		fprintf(stderr, "topicfs http: there is no memory\n");
+		return 1;
+	}
+	status = run(&http, &o, idle_timeout_ms, fd, &ends);
+	members_free(http.members);
+	appenders_free(http.appenders);
+	users_free(http.users);
+	close(http.quit_fd);
+	return status;
+}

@@ -1,0 +1,551 @@
+#include "gateway/http/member.h"
+
+#include "base/limits.h"
+#include "base/list.h"
+#include "gateway/client/text.h"
+#include "gateway/http/feed.h"
+#include "gateway/http/limits.h"
+#include "gateway/http/message.h"
+#include "gateway/http/offsets.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+/* How long the first generation may take. */
+#define JOIN_MS 5000
+
+struct share {
+	uint32_t partition;
+	struct feed feed;
+};
+
+struct member {
+	struct list link;
+	const struct user *user;
+	char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1], client[HTTP_CLIENT_ID_MAX + 1];
+	bool is_busy; /* a request has it; the rest is that one's */
+	int64_t asked_ms, session_ms;
+
+	struct feed join; /* closed: it has not joined */
+	bool has_generation;
+	struct share *shares;
+	unsigned cnt, turn;
+	struct offsets next; /* where the last answer ended, of each share */
+	struct refusal late; /* what the next request is told */
+};
+
+struct members {
+	const struct mount *mount;
+	pthread_mutex_t lock;
+	pthread_cond_t freed; /* a member is not busy any more */
+	struct list all;
+	unsigned cnt;
+};
+
+/* ---- Life ---- */
+
+struct members *members_new(const struct mount *m)
+{
+	struct members *all = calloc(1, sizeof(*all));
+	pthread_condattr_t attr;
+
+	if (!all)
+		return NULL;
+	all->mount = m;
+	list_init(&all->all);
+	pthread_mutex_init(&all->lock, NULL);
+	pthread_condattr_init(&attr);
+	pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+	pthread_cond_init(&all->freed, &attr);
+	return all;
+}
+
+/* Gives up everything that it holds; its next request joins anew. */
+static void leave(struct member *m)
+{
+	for (unsigned i = 0; i < m->cnt; i++)
+		feed_close(&m->shares[i].feed);
+	free(m->shares);
+	m->shares = NULL;
+	m->cnt = 0;
+	offsets_fini(&m->next);
+	feed_close(&m->join);
+	m->late = (struct refusal){ 0 };
+	m->has_generation = false;
+}
+
+static void member_free(struct member *m)
+{
+	leave(m);
+	free(m);
+}
+
+void members_free(struct members *all)
+{
+	if (!all)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &all->all) {
+		list_remove(pos);
+		member_free(LIST_ENTRY(pos, struct member, link));
+	}
+	pthread_cond_destroy(&all->freed);
+	pthread_mutex_destroy(&all->lock);
+	free(all);
+}
+
+bool members_are_in(struct members *all, const char *group)
+{
+	bool found = false;
+
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH(pos, &all->all)
+		found |= !strcmp(LIST_ENTRY(pos, struct member, link)->group, group);
+	pthread_mutex_unlock(&all->lock);
+	return found;
+}
+
+void members_tick(struct members *all)
+{
+	int64_t now_ms = wait_now_ms();
+	struct list gone;
+
+	list_init(&gone);
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH_SAFE(pos, tmp, &all->all) {
+		struct member *m = LIST_ENTRY(pos, struct member, link);
+
+		if (m->is_busy || now_ms - m->asked_ms < m->session_ms)
+			continue;
+		list_remove(pos);
+		list_put(&gone, pos);
+		all->cnt--;
+	}
+	pthread_mutex_unlock(&all->lock);
+	LIST_FOREACH_SAFE(pos, tmp, &gone)
+		member_free(LIST_ENTRY(pos, struct member, link));
+}
+
+static struct member *find(struct members *all, const struct request *q, const char *group,
+			   const char *client)
+{
+	LIST_FOREACH(pos, &all->all) {
+		struct member *m = LIST_ENTRY(pos, struct member, link);
+
+		if (m->user == q->user && !strcmp(m->group, group) && !strcmp(m->topic, q->name) &&
+		    !strcmp(m->client, client))
+			return m;
+	}
+	return NULL;
+}
+
+static struct member *add(struct members *all, struct request *q, const char *group,
+			  const char *client)
+{
+	struct member *m = all->cnt < HTTP_MEMBERS_MAX ? calloc(1, sizeof(*m)) : NULL;
+
+	if (!m) {
+		refuse(&q->refusal, EMFILE, "this server holds no more than %u members of groups",
+		       HTTP_MEMBERS_MAX);
+		return NULL;
+	}
+	m->user = q->user;
+	snprintf(m->group, sizeof(m->group), "%s", group);
+	snprintf(m->topic, sizeof(m->topic), "%s", q->name);
+	snprintf(m->client, sizeof(m->client), "%s", client);
+	list_put(&all->all, &m->link);
+	all->cnt++;
+	return m;
+}
+
+/* Waits for its turn where another request of the same client is under way. */
+static struct member *get(struct members *all, struct request *q, const char *group,
+			  const char *client, int64_t deadline_ms)
+{
+	struct timespec until = { deadline_ms / 1000, deadline_ms % 1000 * 1000000 };
+	struct member *m;
+	int r = 0;
+
+	pthread_mutex_lock(&all->lock);
+	while ((m = find(all, q, group, client)) && m->is_busy && !r)
+		r = pthread_cond_timedwait(&all->freed, &all->lock, &until);
+	if (m && m->is_busy) {
+		refuse(&q->refusal, EBUSY,
+		       "another request of this client waits for the same "
+		       "records; client_id= tells several clients apart");
+		m = NULL;
+	} else if (!m) {
+		m = add(all, q, group, client);
+	}
+	if (m)
+		m->is_busy = true;
+	pthread_mutex_unlock(&all->lock);
+	return m;
+}
+
+static void put(struct members *all, struct member *m)
+{
+	pthread_mutex_lock(&all->lock);
+	m->is_busy = false;
+	m->asked_ms = wait_now_ms();
+	if (!m->join.path) {
+		list_remove(&m->link);
+		all->cnt--;
+		free(m);
+	}
+	pthread_cond_broadcast(&all->freed);
+	pthread_mutex_unlock(&all->lock);
+}
+
+/* ---- Joining ---- */
+
+/* Opens join; a group that is missing is made. */
+static bool open_join(const struct mount *mount, struct member *m, struct refusal *r)
+{
+	char path[GROUP_NAME_MAX + 32];
+
+	snprintf(path, sizeof(path), "groups/%s/join", m->group);
+	if (feed_open_path(&m->join, mount, O_RDWR, path, r) || r->err != ENOENT)
+		return !r->status;
+	*r = (struct refusal){ 0 };
+	if (!mount_mkdir(mount, r, "groups/%s", m->group) && r->err != EEXIST)
+		return false;
+	*r = (struct refusal){ 0 };
+	return feed_open_path(&m->join, mount, O_RDWR, path, r);
+}
+
+/* How long it may stay away is watched here, since the broker sees this server and not the client:
+ * to the broker it may take as long as it likes. */
+static bool join(const struct mount *mount, struct member *m, struct refusal *r)
+{
+	int64_t begin_ms = mount_now_ms();
+	struct buf text;
+	bool good;
+
+	/* The group's state tells it as client_id. */
+	prctl(PR_SET_NAME, *m->client ? m->client : "topicfs-http");
+	buf_init(&text);
+	/* A member of a topic that is not there would wait for it. */
+	good = mount_read(mount, &text, r, "topics/%s/config", m->topic);
+	buf_reset(&text);
+	good = good && open_join(mount, m, r) &&
+	       mount_read(mount, &text, r, "groups/%s/config", m->group);
+	if (good) {
+		m->session_ms =
+			MAX((int64_t)word_uint(text_setting(&text, "session.timeout.ms")), 1000);
+		buf_reset(&text);
+		buf_printf(&text, "topics=%s max.poll.interval.ms=%d", m->topic, INT32_MAX);
+		if (*m->client)
+			buf_printf(&text, " member=%s@%s", m->client, m->topic);
+		buf_put_u8(&text, '\n');
+		good = write(m->join.fd, text.data, text.len) == (ssize_t)text.len ||
+		       mount_refuse(mount, r, errno, begin_ms, m->join.path);
+	}
+	buf_fini(&text);
+	if (!good)
+		leave(m);
+	return good;
+}
+
+/* ---- What it holds ---- */
+
+/* Where it begins: at what is committed, else where auto.offset.reset says. */
+static bool find_offset(const struct mount *mount, const struct member *m, uint32_t partition,
+			int64_t *ret, struct refusal *r)
+{
+	struct offsets known = { 0 };
+	struct buf text;
+	struct word line = { .text = "" }, first, reset;
+	size_t pos = 0;
+	bool good;
+
+	buf_init(&text);
+	good = mount_read(mount, &text, r, "groups/%s/offsets/%s/%u", m->group, m->topic,
+			  partition);
+	if (good && text_line(&text, &pos, &line) && text_word(&line, &first)) {
+		*ret = (int64_t)word_uint(first);
+		buf_fini(&text);
+		return true;
+	}
+	buf_reset(&text);
+	good = good && mount_read(mount, &text, r, "groups/%s/config", m->group);
+	reset = good ? text_setting(&text, "auto.offset.reset") : line;
+	if (good && word_is(reset, "none"))
+		good = refuse(r, ESTALE,
+			      "nothing is committed for partition %u, and "
+			      "auto.offset.reset is none",
+			      partition);
+	good = good && offsets_read(&known, mount, m->topic,
+				    word_is(reset, "latest") ? "end" : "start", partition, r);
+	*ret = MAX(offsets_get(&known, partition), 0);
+	offsets_fini(&known);
+	buf_fini(&text);
+	return good;
+}
+
+static bool open_share(const struct mount *mount, struct member *m, struct share *s,
+		       uint32_t partition, struct refusal *r)
+{
+	char name[64];
+	int64_t offset;
+
+	if (!find_offset(mount, m, partition, &offset, r))
+		return false;
+	snprintf(name, sizeof(name), "%u@%lld", partition, (long long)offset);
+	s->partition = partition;
+	offsets_set(&m->next, partition, offset);
+	return feed_open(&s->feed, mount, m->topic, name, r);
+}
+
+/* The stream of a partition that was held before, in ret. *at is where it is likely to be. */
+static bool take_share(struct share *old, unsigned cnt, unsigned *at, uint32_t partition,
+		       struct share *ret)
+{
+	for (unsigned i = 0; i < cnt; i++) {
+		struct share *s = &old[(*at + i) % cnt];
+
+		if (s->partition != partition || !s->feed.path)
+			continue;
+		*ret = *s;
+		s->feed = (struct feed){ .fd = -1 };
+		*at += i + 1;
+		return true;
+	}
+	return false;
+}
+
+/* Partitions that stay go on where they are; others are closed, or opened. */
+static bool hold(const struct mount *mount, struct member *m, const uint32_t *parts, unsigned cnt,
+		 struct refusal *r)
+{
+	struct share *shares = calloc(cnt + 1, sizeof(*shares)), *old = m->shares;
+	unsigned old_cnt = m->cnt, at = 0;
+	bool good = true;
+
+	if (!shares)
+		return refuse(r, ENOMEM, "there is no memory for a member");
+	m->shares = shares;
+	m->cnt = 0;
+	for (unsigned i = 0; good && i < cnt; i++) {
+		good = take_share(old, old_cnt, &at, parts[i], &shares[i]) ||
+		       open_share(mount, m, &shares[i], parts[i], r);
+		m->cnt += good;
+	}
+	for (unsigned k = 0; k < old_cnt; k++) {
+		if (old[k].feed.path)
+			offsets_set(&m->next, old[k].partition, -1);
+		feed_close(&old[k].feed);
+	}
+	free(old);
+	return good;
+}
+
+/* [0,1]: appended as uint32_t. */
+static void take_numbers(struct scan *s, struct buf *out)
+{
+	struct scan_value value;
+
+	scan_open(s, '[');
+	while (scan_element(s) && scan_value(s, &value)) {
+		uint64_t number = 0;
+		uint32_t partition;
+
+		if (!scan_uint(&value, PARTITION_CNT_MAX - 1, &number))
+			scan_fail(s, "a partition is no number");
+		partition = (uint32_t)number;
+		buf_put(out, &partition, sizeof(partition));
+	}
+}
+
+/* Enters each value of this name in an object; others are passed. */
+static bool find_named(struct scan *s, const char *wanted)
+{
+	struct scan_value name, value;
+
+	while (scan_member(s, &name)) {
+		if (scan_is(&name, wanted))
+			return true;
+		scan_value(s, &value);
+	}
+	return false;
+}
+
+/* {"group":…,"member":…,"generation":…,"strategy":…,
+ *  "assignment":[{"topic":"t","partitions":[0,1]}]}, of the one topic that was asked for */
+static bool take_generation(const struct mount *mount, struct member *m, const char *line,
+			    size_t len, struct refusal *r)
+{
+	struct buf parts;
+	struct scan s;
+	bool good;
+
+	buf_init(&parts);
+	scan_init(&s, line, len);
+	scan_open(&s, '{');
+	while (find_named(&s, "assignment")) {
+		scan_open(&s, '[');
+		while (scan_element(&s) && scan_open(&s, '{'))
+			while (find_named(&s, "partitions"))
+				take_numbers(&s, &parts);
+	}
+	good = scan_end(&s) && !buf_err(&parts);
+	if (good)
+		good = hold(mount, m, (void *)parts.data, (unsigned)(parts.len / 4), r);
+	else
+		refuse(r, EIO, "join gave no generation");
+	buf_fini(&parts);
+	m->has_generation = good;
+	return good;
+}
+
+/* Every generation that is due. The read that finds none says that what left is handed over. */
+static bool take_generations(const struct mount *mount, struct member *m, struct refusal *r)
+{
+	bool was_expelled = false;
+	const char *line;
+	size_t len;
+
+	for (;;) {
+		switch (feed_next(&m->join, mount, r, &line, &len)) {
+		case FEED_NOTHING:
+			return true;
+		case FEED_LINE:
+			if (!take_generation(mount, m, line, len, r))
+				return false;
+			break;
+		case FEED_FAILED:
+			/* It has joined anew, and begins at what is committed. */
+			if (r->err != ESTALE || was_expelled || !hold(mount, m, NULL, 0, r))
+				return false;
+			*r = (struct refusal){ 0 };
+			was_expelled = true;
+			m->has_generation = false;
+			break;
+		}
+	}
+}
+
+/* ---- Records ---- */
+
+/* One record of the next share that has one. A stream that failed is told when nothing else is in
+ * the answer, since what a stream has given it does not give again. */
+static enum feed_got take_record(const struct mount *mount, struct member *m, struct buf *out,
+				 bool is_first)
+{
+	struct place place = { 0 };
+	const char *line;
+	size_t len;
+
+	for (unsigned i = 0; i < m->cnt; i++) {
+		struct share *s = &m->shares[m->turn % m->cnt];
+		enum feed_got got = feed_next(&s->feed, mount, &m->late, &line, &len);
+
+		if (got == FEED_FAILED)
+			return got;
+		if (got == FEED_NOTHING) {
+			m->turn++;
+			continue;
+		}
+		if (!is_first)
+			buf_put_u8(out, ',');
+		if (!message_put_given(line, len, out, &place)) {
+			refuse(&m->late, EIO, "the mount gave something else than a record");
+			return FEED_FAILED;
+		}
+		offsets_set(&m->next, s->partition, place.offset + 1);
+		return got;
+	}
+	return FEED_NOTHING;
+}
+
+static enum wait_end wait_more(struct request *q, struct member *m, int64_t deadline_ms)
+{
+	int *fds = calloc(m->cnt + 1, sizeof(*fds));
+	enum wait_end end;
+
+	if (!fds)
+		return WAIT_TIMEOUT;
+	fds[0] = m->join.fd;
+	for (unsigned i = 0; i < m->cnt; i++)
+		fds[i + 1] = m->shares[i].feed.fd;
+	/* Who asks for the first time gets what is there, even where he does not wait. */
+	if (!m->has_generation)
+		deadline_ms = MAX(deadline_ms, wait_now_ms() + JOIN_MS);
+	end = wait_readable(fds, m->cnt + 1, request_socket(q), q->http->quit_fd, deadline_ms);
+	free(fds);
+	return end;
+}
+
+static bool take_records(struct request *q, struct member *m, uint64_t max, int64_t deadline_ms,
+			 struct buf *out)
+{
+	const struct mount *mount = &q->http->mount;
+	enum feed_got got = FEED_NOTHING;
+	uint64_t cnt = 0;
+
+	buf_put_str(out, "{\"messages\":[");
+	while (!m->late.status && got != FEED_FAILED) {
+		if (!take_generations(mount, m, &q->refusal))
+			return false;
+		while (cnt < max && out->len < HTTP_ANSWER_BYTES &&
+		       (got = take_record(mount, m, out, !cnt)) == FEED_LINE)
+			cnt++;
+		if (cnt || (got == FEED_NOTHING && wait_more(q, m, deadline_ms) != WAIT_READY))
+			break;
+	}
+	if (!cnt && m->late.status) {
+		q->refusal = m->late;
+		m->late = (struct refusal){ 0 };
+		return false;
+	}
+	buf_put_str(out, "],\"next_offsets\":");
+	offsets_put(&m->next, out);
+	buf_put_str(out, "}\n");
+	return true;
+}
+
+/* A member's files stay open between requests, and its user may have lost a permission since. */
+static bool is_permitted(struct request *q, const struct member *m)
+{
+	const struct mount *mount = &q->http->mount;
+
+	return !q->user ||
+	       (mount_permits(mount, R_OK | W_OK, &q->refusal, "groups/%s/join", m->group) &&
+		mount_permits(mount, R_OK | X_OK, &q->refusal, "topics/%s", m->topic));
+}
+
+bool member_take(struct request *q, const char *group, const char *client, uint64_t max,
+		 int64_t deadline_ms, struct buf *out)
+{
+	struct members *all = q->http->members;
+	struct member *m = get(all, q, group, client, deadline_ms);
+	bool was_joined, good;
+
+	if (!m)
+		return false;
+	/* Joining again gives the error, or succeeds if the group was only deleted. */
+	if (m->join.path && !is_permitted(q, m)) {
+		leave(m);
+		q->refusal = (struct refusal){ 0 };
+	}
+	was_joined = m->join.path;
+	good = (was_joined || join(all->mount, m, &q->refusal)) &&
+	       take_records(q, m, max, deadline_ms, out);
+	/* The broker that it was a member of is gone; another may be there. */
+	if (!good && was_joined && q->refusal.err == ENOTCONN) {
+		leave(m);
+		buf_reset(out);
+		q->refusal = (struct refusal){ 0 };
+		good = join(all->mount, m, &q->refusal) &&
+		       take_records(q, m, max, deadline_ms, out);
+	}
+	/* After ESTALE its streams go on, where it has them. */
+	if (!good && (q->refusal.err != ESTALE || !m->has_generation))
+		leave(m);
+	put(all, m);
+	return good;
+}

@@ -1,0 +1,244 @@
+#include "gateway/http/message.h"
+
+#include "base/name.h"
+#include "base/rfc3339.h"
+#include "record/json_text.h"
+
+#include <stdio.h>
+
+/* What may be wrong with the body as a whole is told with the number of the message. */
+static bool refuse_message(struct refusal *r, uint32_t number, const char *why)
+{
+	if (number)
+		return refuse_http(r, 400, "message %u: %s", number, why);
+	return refuse_http(r, 400, "the message is not sound: %s", why);
+}
+
+static bool refuse_member(struct refusal *r, uint32_t number, const struct scan_value *name)
+{
+	static const char *const known[] = { "value",	  "key",	"headers",
+					     "timestamp", "partition",	"value_base64",
+					     "offset",	  "key_base64", "topic" };
+	const char *nearest;
+	char word[49], why[200];
+
+	snprintf(word, sizeof(word), "%.*s", (int)MIN(name->len, sizeof(word) - 1), name->text);
+	nearest = name_nearest(word, known, ARRAY_CNT(known));
+	snprintf(why, sizeof(why), "unknown member \"%s\"%s%s%s", word,
+		 nearest ? "; did you mean \"" : "", nearest ? nearest : "", nearest ? "\"?" : "");
+	return refuse_message(r, number, why);
+}
+
+/* Where the value of this member goes; NULL: it is unknown. */
+static struct scan_value *member_of(struct message *m, const struct scan_value *name,
+				    struct scan_value *ignored)
+{
+	if (scan_is(name, "value"))
+		return &m->value;
+	if (scan_is(name, "key"))
+		return &m->key;
+	if (scan_is(name, "headers"))
+		return &m->headers;
+	if (scan_is(name, "partition"))
+		return &m->partition;
+	if (scan_is(name, "timestamp"))
+		return &m->timestamp;
+	if (scan_is(name, "value_base64")) {
+		m->is_value_base64 = true;
+		return &m->value;
+	}
+	if (scan_is(name, "key_base64")) {
+		m->is_key_base64 = true;
+		return &m->key;
+	}
+	/* So that what was read can be published again. */
+	return scan_is(name, "topic") || scan_is(name, "offset") ? ignored : NULL;
+}
+
+static const char *fault_of(const struct message *m)
+{
+	uint64_t number;
+
+	if (m->key.type != SCAN_NULL && m->key.type != SCAN_STRING)
+		return "key is neither a string nor null";
+	if (m->is_value_base64 && m->value.type != SCAN_STRING)
+		return "value_base64 is no string";
+	if (m->headers.type != SCAN_NULL && m->headers.type != SCAN_OBJECT &&
+	    m->headers.type != SCAN_ARRAY)
+		return "headers is neither an object nor an array nor null";
+	if (m->timestamp.type != SCAN_NULL && m->timestamp.type != SCAN_STRING &&
+	    m->timestamp.type != SCAN_NUMBER)
+		return "timestamp is neither an RFC 3339 time nor milliseconds since 1970";
+	if (m->partition.type != SCAN_NULL &&
+	    !scan_uint(&m->partition, PARTITION_CNT_MAX - 1, &number))
+		return "partition is no number that a partition can have";
+	return NULL;
+}
+
+bool message_parse(struct scan *s, uint32_t number, struct message *ret, struct refusal *r)
+{
+	struct scan_value name, ignored;
+	bool has_value = false;
+	const char *fault;
+
+	*ret = (struct message){ 0 };
+	scan_open(s, '{');
+	while (scan_member(s, &name)) {
+		struct scan_value *to = member_of(ret, &name, &ignored);
+
+		if (!to)
+			return refuse_member(r, number, &name);
+		if (to != &ignored && to->text)
+			return refuse_message(r, number, "a member is there twice");
+		if (!scan_value(s, to))
+			break;
+		has_value |= to == &ret->value;
+	}
+	fault = s->why ? s->why : has_value ? fault_of(ret) : "member \"value\" is missing";
+	return !fault || refuse_message(r, number, fault);
+}
+
+bool message_is_line(const struct message *m)
+{
+	return m->value.type != SCAN_NULL && !m->value.has_escape && !m->value.has_newline &&
+	       !m->is_value_base64 && m->key.type == SCAN_NULL && m->headers.type == SCAN_NULL &&
+	       m->timestamp.type == SCAN_NULL && m->partition.type == SCAN_NULL;
+}
+
+void message_put_line(const struct message *m, struct buf *out)
+{
+	buf_put(out, m->value.text, m->value.len);
+	buf_put_u8(out, '\n');
+}
+
+void message_put_text(const struct scan_value *v, struct buf *out)
+{
+	if (!v || v->type == SCAN_NULL) {
+		buf_put_str(out, "null");
+		return;
+	}
+	if (v->type == SCAN_STRING)
+		buf_put_u8(out, '"');
+	buf_put(out, v->text, v->len);
+	if (v->type == SCAN_STRING)
+		buf_put_u8(out, '"');
+}
+
+/* A newline between the words of an object would end the line; it becomes a blank. */
+static void put_member(struct buf *out, const char *name, const struct scan_value *v)
+{
+	size_t begin;
+
+	if (v->type == SCAN_NULL)
+		return;
+	buf_put_str(out, name);
+	begin = out->len;
+	message_put_text(v, out);
+	for (size_t i = begin; v->has_newline && i < out->len; i++)
+		if (out->data[i] == '\n')
+			out->data[i] = ' ';
+}
+
+void message_put_json(const struct message *m, uint32_t partition, struct buf *out)
+{
+	buf_put_str(out, m->is_value_base64 ? "{\"value_base64\":" : "{\"value\":");
+	/* The bytes of the value count, its newlines too: they go as the string of its text. */
+	if (m->value.has_newline)
+		json_put_string(out, m->value.text, m->value.len);
+	else
+		message_put_text(&m->value, out);
+	put_member(out, m->is_key_base64 ? ",\"key_base64\":" : ",\"key\":", &m->key);
+	put_member(out, ",\"headers\":", &m->headers);
+	put_member(out, ",\"timestamp\":", &m->timestamp);
+	buf_put_str(out, ",\"partition\":");
+	json_text_put_i64(out, partition);
+	buf_put(out, "}\n", 2);
+}
+
+/* The members that tell where a record stands. False: it is another one. */
+static bool take_place(const struct scan_value *name, const struct scan_value *v,
+		       struct place *place)
+{
+	uint64_t number = 0;
+
+	if (scan_is(name, "partition") && scan_uint(v, PARTITION_CNT_MAX - 1, &number))
+		place->partition = (uint32_t)number;
+	else if (scan_is(name, "offset") && scan_uint(v, INT64_MAX, &number))
+		place->offset = (int64_t)number;
+	else if (scan_is(name, "timestamp") && scan_uint(v, INT64_MAX, &number))
+		place->timestamp_ms = (int64_t)number;
+	else
+		return false;
+	return true;
+}
+
+bool place_parse(const char *line, size_t len, struct place *ret)
+{
+	struct scan_value name, value;
+	struct scan s;
+	int found = 0;
+
+	scan_init(&s, line, len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name) && scan_value(&s, &value))
+		found += take_place(&name, &value, ret);
+	return scan_end(&s) && found == 3;
+}
+
+void message_put_time(struct buf *out, int64_t timestamp_ms)
+{
+	char text[RFC3339_LEN + 1];
+
+	rfc3339_encode(timestamp_ms, text);
+	buf_put_u8(out, '"');
+	buf_put(out, text, RFC3339_LEN);
+	buf_put_u8(out, '"');
+}
+
+/* A string, or the object or array that it is the text of. */
+static void put_value(struct buf *out, const struct scan_value *v)
+{
+	struct scan_value whole;
+	struct buf meant;
+	struct scan s;
+
+	if (v->type != SCAN_STRING || !v->len || (*v->text != '{' && *v->text != '[')) {
+		message_put_text(v, out);
+		return;
+	}
+	buf_init(&meant);
+	scan_decode(v, &meant);
+	scan_init(&s, meant.data, meant.len);
+	if (!buf_err(&meant) && scan_value(&s, &whole) && whole.len == meant.len)
+		buf_put(out, meant.data, meant.len);
+	else
+		message_put_text(v, out);
+	buf_fini(&meant);
+}
+
+bool message_put_given(const char *line, size_t len, struct buf *out, struct place *ret)
+{
+	struct scan_value name, value;
+	size_t begin = out->len;
+	struct scan s;
+
+	scan_init(&s, line, len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name) && scan_value(&s, &value)) {
+		buf_put_u8(out, out->len == begin ? '{' : ',');
+		message_put_text(&name, out);
+		buf_put_u8(out, ':');
+		take_place(&name, &value, ret);
+		if (scan_is(&name, "timestamp"))
+			message_put_time(out, ret->timestamp_ms);
+		else if (scan_is(&name, "value"))
+			put_value(out, &value);
+		else
+			message_put_text(&value, out);
+	}
+	buf_put_u8(out, '}');
+	if (scan_end(&s))
+		return true;
+	out->len = begin;
+	return false;
+}

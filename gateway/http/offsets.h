@@ -1,0 +1,29 @@
+/*
+ * The next offset of each partition, as a client is told where to go on: {"0":17,"5":3}.
+ */
+#ifndef TOPICFS_HTTP_OFFSETS_H
+#define TOPICFS_HTTP_OFFSETS_H
+
+#include "gateway/client/mount.h"
+
+/* Zeroed: it knows none. */
+struct offsets {
+	int64_t *next; /* owned; -1: unknown */
+	uint32_t cnt;
+};
+
+void offsets_fini(struct offsets *o);
+/* Without memory the partition stays unknown. */
+void offsets_set(struct offsets *o, uint32_t partition, int64_t next);
+/* -1 where it is unknown. */
+int64_t offsets_get(const struct offsets *o, uint32_t partition);
+/* Appends the object. */
+void offsets_put(const struct offsets *o, struct buf *out);
+
+enum { OFFSETS_ALL = -1, OFFSETS_NONE = -2 };
+/* Reads "start" or "end" of each partition from `status`. Fails if that offset may be out of date
+ * for the partition `needed`, which is a number, OFFSETS_ALL or OFFSETS_NONE. */
+bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, const char *what,
+		  int64_t needed, struct refusal *r);
+
+#endif

@@ -1,0 +1,334 @@
+/*
+ * POST /api/v1/topics/T/messages: one record, or many.
+ *
+ * All messages are parsed before the first is written. Where each is a value alone they go as plain
+ * lines, of which the broker takes three times as many; one that has more makes all of them lines
+ * of the json format. What fits goes in one write; more is written partition by partition, each as
+ * whole as a write can be.
+ */
+#include "gateway/http/append.h"
+#include "gateway/http/calls.h"
+#include "gateway/http/limits.h"
+
+#include "record/json_text.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* The records of one request. Arrays lie in buffers. */
+struct records {
+	struct request *q;
+	struct appender *to;
+	bool is_json;
+	uint32_t cnt;
+	uint64_t stored;
+	uint32_t bad; /* which one was refused, from 1; 0: none of them alone */
+	bool is_stale;
+	struct buf lines;
+	struct buf ends;   /* size_t: where each line ends */
+	struct buf parts;  /* uint32_t */
+	struct buf keys;   /* struct key */
+	struct buf places; /* struct place */
+	struct buf scratch;
+};
+
+struct key {
+	struct scan_value text;
+	bool is_base64;
+};
+
+#define AT(buf, type) ((type *)(void *)(buf).data)
+
+/* ---- Reading the body ---- */
+
+static bool choose(struct records *rs, const struct message *m, uint32_t *ret)
+{
+	bool has_key = m->key.type != SCAN_NULL;
+	uint64_t given;
+
+	if (scan_uint(&m->partition, PARTITION_CNT_MAX - 1, &given)) {
+		*ret = (uint32_t)given;
+		return true;
+	}
+	buf_reset(&rs->scratch);
+	if (has_key && !m->is_key_base64)
+		scan_decode(&m->key, &rs->scratch);
+	else if (has_key && !json_text_get_base64(&rs->scratch, m->key.text, m->key.len))
+		return refuse_http(&rs->q->refusal, 400, "message %u: key_base64 is no base64",
+				   rs->cnt + 1);
+	return appender_choose(rs->to, has_key ? &rs->scratch : NULL, m->value.len, ret,
+			       &rs->q->refusal);
+}
+
+/* False: refused; or the record is no plain line, and all have to go as JSON. */
+static bool take(struct records *rs, const struct message *m)
+{
+	struct key key = { .text = m->key, .is_base64 = m->is_key_base64 };
+	uint32_t part = 0;
+
+	if (rs->cnt == HTTP_RECORDS_MAX)
+		return refuse(&rs->q->refusal, EMSGSIZE, "a request holds at most %u messages",
+			      HTTP_RECORDS_MAX);
+	if (!rs->is_json) {
+		/* A longer line takes several writes. If a later one fails, closing the file stores
+		 * the first part as a record, unless that part is incomplete JSON. */
+		if (!message_is_line(m) || m->value.len >= ATOMIC_WRITE_MAX)
+			return false;
+		message_put_line(m, &rs->lines);
+	} else {
+		if (!choose(rs, m, &part))
+			return false;
+		message_put_json(m, part, &rs->lines);
+		buf_put(&rs->parts, &part, sizeof(part));
+		buf_put(&rs->keys, &key, sizeof(key));
+	}
+	buf_put(&rs->ends, &rs->lines.len, sizeof(rs->lines.len));
+	rs->cnt++;
+	return true;
+}
+
+/* {"messages":[…]}: whether it begins so. s stands at the array then. */
+static bool is_list(struct scan *s)
+{
+	struct scan_value name;
+	struct scan begin = *s;
+
+	if (scan_open(s, '{') && scan_member(s, &name) && scan_is(&name, "messages"))
+		return true;
+	*s = begin;
+	return false;
+}
+
+static bool take_list(struct records *rs, struct scan *s)
+{
+	struct scan_value name;
+	struct message m;
+
+	scan_open(s, '[');
+	while (scan_element(s))
+		if (!message_parse(s, rs->cnt + 1, &m, &rs->q->refusal) || !take(rs, &m))
+			return false;
+	if (scan_member(s, &name))
+		return refuse_http(&rs->q->refusal, 400, "nothing stands beside \"messages\"");
+	return true;
+}
+
+static bool take_body(struct records *rs, bool *ret_is_list)
+{
+	struct request *q = rs->q;
+	struct message m;
+	struct scan s;
+
+	rs->cnt = 0;
+	buf_reset(&rs->lines);
+	buf_reset(&rs->ends);
+	scan_init(&s, q->body.data, q->body.len);
+	*ret_is_list = q->body_type == BODY_LINES || is_list(&s);
+	if (!*ret_is_list) {
+		if (!message_parse(&s, 0, &m, &q->refusal) || !take(rs, &m))
+			return false;
+	} else if (q->body_type == BODY_JSON) {
+		if (!take_list(rs, &s))
+			return false;
+	} else {
+		while (scan_peek(&s))
+			if (!message_parse(&s, rs->cnt + 1, &m, &q->refusal) || !take(rs, &m))
+				return false;
+	}
+	if (!scan_end(&s))
+		return refuse_http(&q->refusal, 400, "the body is no JSON: %s", s.why);
+	if (!rs->cnt)
+		return refuse_http(&q->refusal, 400, "the body holds no message");
+	if (!buf_reserve(&rs->places, rs->cnt * sizeof(struct place)) && !buf_err(&rs->lines) &&
+	    !buf_err(&rs->ends) && !buf_err(&rs->parts) && !buf_err(&rs->keys))
+		return true;
+	return refuse(&q->refusal, ENOMEM, "there is no memory for so many messages");
+}
+
+/* ---- Writing ---- */
+
+static bool send_batch(struct records *rs, const uint8_t *lines, size_t len, uint32_t cnt,
+		       const uint32_t *parts, struct place *places)
+{
+	struct batch b = { .lines = lines,
+			   .len = len,
+			   .cnt = cnt,
+			   .parts = rs->is_json ? parts : NULL,
+			   .places = places };
+
+	if (append(rs->to, &b)) {
+		rs->stored += cnt;
+		return true;
+	}
+	rs->stored += b.stored;
+	rs->bad = b.number;
+	rs->is_stale = b.is_stale;
+	rs->q->refusal = b.refusal;
+	return false;
+}
+
+static int by_value(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return x < y ? -1 : x > y;
+}
+
+/* One piece after the other: order holds partition << 32 | record. */
+static bool send_pieces(struct records *rs, const uint64_t *order, struct buf *lines,
+			uint32_t *parts, struct place *places)
+{
+	const size_t *ends = AT(rs->ends, size_t);
+	uint32_t cnt = 0;
+
+	for (uint32_t i = 0; i < rs->cnt; i++) {
+		uint32_t idx = (uint32_t)order[i],
+			 next = i + 1 < rs->cnt ? (uint32_t)order[i + 1] : 0;
+		size_t begin = idx ? ends[idx - 1] : 0, next_begin = next ? ends[next - 1] : 0;
+
+		buf_put(lines, rs->lines.data + begin, ends[idx] - begin);
+		parts[cnt++] = (uint32_t)(order[i] >> 32);
+		if (i + 1 < rs->cnt && order[i] >> 32 == order[i + 1] >> 32 &&
+		    lines->len + ends[next] - next_begin <= ATOMIC_WRITE_MAX)
+			continue;
+		if (buf_err(lines))
+			return refuse(&rs->q->refusal, ENOMEM, "there is no memory for the lines");
+		if (!send_batch(rs, lines->data, lines->len, cnt, parts, places)) {
+			if (rs->bad)
+				rs->bad = (uint32_t)order[i - cnt + rs->bad] + 1;
+			return false;
+		}
+		for (uint32_t k = 0; k < cnt; k++)
+			AT(rs->places, struct place)[(uint32_t)order[i + 1 - cnt + k]] = places[k];
+		buf_reset(lines);
+		cnt = 0;
+	}
+	return true;
+}
+
+static bool send_large(struct records *rs)
+{
+	uint64_t *order = calloc(rs->cnt, sizeof(*order));
+	uint32_t *parts = calloc(rs->cnt, sizeof(*parts));
+	struct place *places = calloc(rs->cnt, sizeof(*places));
+	struct buf lines;
+	bool good = order && parts && places;
+
+	buf_init(&lines);
+	for (uint32_t i = 0; good && i < rs->cnt; i++)
+		order[i] = (rs->is_json ? (uint64_t)AT(rs->parts, uint32_t)[i] << 32 : 0) | i;
+	if (good && rs->is_json)
+		qsort(order, rs->cnt, sizeof(*order), by_value);
+	good = good ? send_pieces(rs, order, &lines, parts, places)
+		    : refuse(&rs->q->refusal, ENOMEM, "there is no memory for so many messages");
+	buf_fini(&lines);
+	free(order);
+	free(parts);
+	free(places);
+	return good;
+}
+
+static bool send_all(struct records *rs)
+{
+	bool is_large = rs->lines.len > ATOMIC_WRITE_MAX ||
+			(rs->is_json && rs->cnt > appender_json_max(rs->to));
+
+	if (is_large && rs->cnt > 1)
+		return send_large(rs);
+	return send_batch(rs, rs->lines.data, rs->lines.len, rs->cnt, AT(rs->parts, uint32_t),
+			  AT(rs->places, struct place));
+}
+
+/* ---- Answering ---- */
+
+static void put_published(struct records *rs, uint32_t idx, struct buf *out)
+{
+	const struct place *p = &AT(rs->places, struct place)[idx];
+	const struct key *key = rs->is_json ? &AT(rs->keys, struct key)[idx] : NULL;
+
+	buf_put_str(out, "{\"topic\":\"");
+	buf_put_str(out, rs->q->name);
+	buf_put_str(out, "\",\"partition\":");
+	json_text_put_i64(out, p->partition);
+	buf_put_str(out, ",\"offset\":");
+	json_text_put_i64(out, p->offset);
+	buf_put_str(out, ",\"timestamp\":");
+	message_put_time(out, p->timestamp_ms);
+	buf_put_str(out, key && key->is_base64 ? ",\"key_base64\":" : ",\"key\":");
+	message_put_text(key ? &key->text : NULL, out);
+	buf_put_u8(out, '}');
+}
+
+static void put_answer(struct records *rs, bool is_list, struct buf *out)
+{
+	if (!is_list) {
+		put_published(rs, 0, out);
+	} else {
+		buf_reserve(out, rs->cnt * (strlen(rs->q->name) + 112));
+		buf_put_str(out, "{\"results\":[");
+		for (uint32_t i = 0; i < rs->cnt; i++) {
+			if (i)
+				buf_put_u8(out, ',');
+			put_published(rs, i, out);
+		}
+		buf_put_str(out, "]}");
+	}
+	buf_put_u8(out, '\n');
+}
+
+static bool publish(struct records *rs, struct answer *a)
+{
+	bool is_list = false, good;
+
+	rs->is_json = rs->is_stale = false;
+	rs->bad = 0;
+	good = take_body(rs, &is_list);
+	if (!good && !rs->q->refusal.status) {
+		rs->is_json = true;
+		buf_reset(&rs->parts);
+		buf_reset(&rs->keys);
+		good = take_body(rs, &is_list);
+	}
+	if (!good)
+		return false;
+	if (send_all(rs)) {
+		a->status = 201;
+		put_answer(rs, is_list, &a->body);
+		return true;
+	}
+	if (is_list && rs->bad)
+		refusal_put_number(&rs->q->refusal, rs->bad);
+	if (rs->q->refusal.outcome == OUTCOME_DONE && rs->stored < rs->cnt)
+		rs->q->refusal.outcome = OUTCOME_PARTIAL;
+	else if (rs->stored)
+		refusal_set_partial(&rs->q->refusal);
+	/* "stored":0 would claim that nothing was stored. */
+	rs->q->refusal.has_stored =
+		is_list && (rs->stored || rs->q->refusal.outcome != OUTCOME_UNKNOWN);
+	rs->q->refusal.stored = rs->stored;
+	return false;
+}
+
+bool call_publish(struct request *q, struct answer *a)
+{
+	struct records rs = { .q = q };
+	bool good;
+
+	rs.to = appender_get(q->http->appenders, q->user, q->name, &q->refusal);
+	if (!rs.to)
+		return false;
+	good = publish(&rs, a);
+	/* Files that were open from before a topic or a broker went are opened anew. */
+	if (!good && rs.is_stale && !rs.stored) {
+		q->refusal = (struct refusal){ 0 };
+		good = publish(&rs, a);
+	}
+	appender_put(q->http->appenders, rs.to);
+	buf_fini(&rs.lines);
+	buf_fini(&rs.ends);
+	buf_fini(&rs.parts);
+	buf_fini(&rs.keys);
+	buf_fini(&rs.places);
+	buf_fini(&rs.scratch);
+	return good;
+}

@@ -1,0 +1,50 @@
+/*
+ * Schemas as registries of them offer theirs, so that existing clients work: subjects are the
+ * directories of schemas/, and the ids stand in cluster/schemas.
+ *
+ * Refusals have the codes that such clients know, beside what the others have.
+ */
+#ifndef TOPICFS_HTTP_REGISTRY_H
+#define TOPICFS_HTTP_REGISTRY_H
+
+#include "gateway/client/text.h"
+#include "gateway/http/request.h"
+
+enum registry_code {
+	REGISTRY_NO_SUBJECT = 40401,
+	REGISTRY_NO_VERSION = 40402,
+	REGISTRY_NO_SCHEMA = 40403,
+	REGISTRY_INCOMPATIBLE = 409,
+	REGISTRY_BAD_SCHEMA = 42201,
+	REGISTRY_BAD_VERSION = 42202,
+	REGISTRY_BAD_LEVEL = 42203,
+	REGISTRY_NOT_PERMITTED = 42205,
+};
+
+/* A line of cluster/schemas, or of schemas/@deleted. */
+struct registered {
+	uint64_t id, version;
+	uint64_t serial;	     /* of a soft-deleted version; otherwise 0 */
+	struct word subject, format; /* borrowed */
+};
+
+/* Whether the query has name=true. */
+bool registry_is_set(const struct request *q, const char *name);
+/* Appends the lines of the soft-deleted versions, oldest deletion first. */
+bool registry_read_deleted(struct request *q, struct buf *list);
+/* The next line at *pos. */
+bool registry_next(const struct buf *list, size_t *pos, struct registered *ret);
+/* Whether it is of the subject in the path. */
+bool registry_is_of(const struct registered *s, const char *subject);
+/* The version that the path names, or the last where it says so; *ret borrows list, which is read.
+ */
+bool registry_find(struct request *q, const char *version, struct buf *list,
+		   struct registered *ret);
+/* Appends {"subject":…,"id":…,"version":…,"schemaType":…,"schema":…}. */
+bool registry_put(struct request *q, const struct registered *s, struct buf *out);
+/* A comma, unless the list begins. */
+void registry_comma(struct buf *out);
+/* Sets the code of a refusal, or another one by its status. Returns false. */
+bool registry_refuse(struct request *q, enum registry_code code);
+
+#endif

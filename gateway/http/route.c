@@ -1,0 +1,114 @@
+#include "gateway/http/route.h"
+
+#include "base/name.h"
+#include "gateway/http/calls.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#define API "/api/v1/"
+
+static const struct route routes[] = {
+	{ "POST", API "topics/*/messages", "", false, call_publish },
+	{ "GET", API "topics/*/messages",
+	  "partition offset from timeout max_messages group_id client_id", false, call_consume },
+	{ "GET", API "topics/*/producers/*", "", false, call_producer_get },
+	{ "PATCH", API "topics/*/producers/*", "", false, call_producer_write },
+	{ "GET", API "topics", "", false, call_topic_list },
+	{ "POST", API "topics", "", false, call_topic_make },
+	{ "GET", API "topics/*", "", false, call_topic_get },
+	{ "PATCH", API "topics/*", "", false, call_topic_change },
+	{ "DELETE", API "topics/*", "", false, call_topic_delete },
+	{ "GET", API "consumer-groups", "", false, call_group_list },
+	{ "GET", API "consumer-groups/*", "", false, call_group_get },
+	{ "PATCH", API "consumer-groups/*", "", false, call_group_change },
+	{ "DELETE", API "consumer-groups/*", "", false, call_group_delete },
+	{ "POST", API "consumer-groups/*/offsets", "", false, call_group_commit },
+	{ "POST", API "consumer-groups", "", false, call_group_make },
+	{ "POST", API "consumer-groups/*/seek", "", false, call_group_seek },
+	{ "GET", API "cluster", "", false, call_cluster },
+	{ "GET", API "errors", "max_errors", false, call_errors },
+	/* As registries of schemas have them, whose clients send arguments of many kinds. */
+	{ "GET", "/subjects", "*", false, call_subject_list },
+	{ "POST", "/subjects/*", "*", false, call_schema_find },
+	{ "DELETE", "/subjects/*", "*", false, call_subject_delete },
+	{ "GET", "/subjects/*/versions", "*", false, call_version_list },
+	{ "POST", "/subjects/*/versions", "*", false, call_schema_register },
+	{ "GET", "/subjects/*/versions/*", "*", false, call_version_get },
+	{ "DELETE", "/subjects/*/versions/*", "*", false, call_version_delete },
+	{ "GET", "/subjects/*/versions/*/schema", "*", false, call_version_text },
+	{ "GET", "/schemas/types", "*", false, call_schema_types },
+	{ "GET", "/schemas/ids/*", "*", false, call_schema_get },
+	{ "GET", "/schemas/ids/*/versions", "*", false, call_schema_versions },
+	{ "POST", "/compatibility/subjects/*/versions", "*", false, call_schema_check },
+	{ "POST", "/compatibility/subjects/*/versions/*", "*", false, call_schema_check },
+	{ "GET", "/config", "*", false, call_compatibility_get },
+	{ "GET", "/config/*", "*", false, call_compatibility_get },
+	{ "PUT", "/config/*", "*", false, call_compatibility_put },
+	{ "DELETE", "/config/*", "*", false, call_compatibility_delete },
+	{ "GET", "/metrics", "", false, call_metrics },
+	{ "GET", "/healthz", "", true, call_health },
+};
+
+/* Whether path fits; the names in the places of '*' are copied. */
+static bool is_path(const char *pattern, const char *path, struct route_names *ret)
+{
+	for (unsigned i = 0;; i++) {
+		size_t head = strcspn(pattern, "*"), len;
+
+		if (strncmp(pattern, path, head) || (!pattern[head] && path[head]))
+			return false;
+		if (!pattern[head])
+			return true;
+		ASSERT(i < ARRAY_CNT(ret->v));
+		pattern += head + 1;
+		path += head;
+		len = strcspn(path, "/");
+		/* It becomes the name of a directory, so it is none that leads elsewhere. */
+		if (!len || len > ROUTE_NAME_MAX || (len <= 2 && strspn(path, ".") == len))
+			return false;
+		snprintf(ret->v[i], sizeof(ret->v[i]), "%.*s", (int)len, path);
+		path += len;
+	}
+}
+
+const struct route *route_find(const char *method, const char *path, struct route_names *ret_names,
+			       char ret_allow[64], struct refusal *r)
+{
+	const char *wanted = strcmp(method, "HEAD") ? method : "GET";
+
+	*ret_names = (struct route_names){ 0 };
+	*ret_allow = 0;
+	for (size_t i = 0; i < ARRAY_CNT(routes); i++) {
+		size_t len = strlen(ret_allow);
+
+		if (!is_path(routes[i].path, path, ret_names))
+			continue;
+		if (!strcmp(routes[i].method, wanted))
+			return &routes[i];
+		snprintf(ret_allow + len, 64 - len, "%s%s", len ? ", " : "", routes[i].method);
+	}
+	if (*ret_allow)
+		refuse_http(r, 405, "%.200s takes %s, not %.20s", path, ret_allow, method);
+	else
+		refuse_http(r, 404,
+			    "there is no %.200s here; the calls are listed in " API "openapi.json",
+			    path);
+	/* Clients of registries show nothing else. */
+	if (strncmp(path, API, strlen(API)) != 0)
+		r->code = (unsigned)r->status;
+	return NULL;
+}
+
+bool route_takes(const struct route *route, const char *arg)
+{
+	const char *at = strstr(route->args, arg);
+	size_t len = strlen(arg);
+
+	if (!strcmp(route->args, "*"))
+		return true;
+	for (; len && at; at = strstr(at + 1, arg))
+		if ((at == route->args || at[-1] == ' ') && (!at[len] || at[len] == ' '))
+			return true;
+	return false;
+}

@@ -1,0 +1,480 @@
+#include "gateway/http/server.h"
+
+#include "gateway/http/asset.h"
+#include "gateway/http/conns.h"
+#include "gateway/http/encoding.h"
+#include "gateway/http/follow.h"
+#include "gateway/http/guard.h"
+#include "gateway/http/limits.h"
+#include "gateway/http/route.h"
+
+#include <errno.h>
+#include <microhttpd.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+struct server {
+	struct http *http; /* borrowed */
+	struct MHD_Daemon *daemon;
+	struct conns conns;
+	atomic_size_t body_bytes; /* of all requests */
+	bool is_started;
+	char why[200];	  /* what libmicrohttpd said last while it started */
+	char *cert, *key; /* owned */
+};
+
+/* One request from its header to the end of its answer. */
+struct exchange {
+	struct request q;
+	struct route_names names;
+	char allow[64];
+	const struct route *route; /* NULL: a file, or refused */
+	const struct asset *asset;
+	struct decoder *decoder; /* owned; NULL: the body is not compressed */
+	bool is_bad_encoding;
+	size_t reserved; /* of server->body_bytes */
+	size_t ignored;	 /* bytes of a body that was refused */
+};
+
+/* ---- Requests, as the handlers see them ---- */
+
+const char *request_arg(const struct request *q, const char *name)
+{
+	return MHD_lookup_connection_value(q->connection, MHD_GET_ARGUMENT_KIND, name);
+}
+
+const char *request_header(const struct request *q, const char *name)
+{
+	return MHD_lookup_connection_value(q->connection, MHD_HEADER_KIND, name);
+}
+
+int request_socket(const struct request *q)
+{
+	return MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CONNECTION_FD)
+		->connect_fd;
+}
+
+bool request_number(struct request *q, const char *name, uint64_t min, uint64_t max, uint64_t def,
+		    uint64_t *ret)
+{
+	const char *text = request_arg(q, name);
+	char *end;
+
+	*ret = def;
+	if (!text)
+		return true;
+	errno = 0;
+	*ret = strtoull(text, &end, 10);
+	if (*text >= '0' && *text <= '9' && !*end && !errno && *ret >= min && *ret <= max)
+		return true;
+	return refuse_http(&q->refusal, 400, "%s takes a number from %llu to %llu, not \"%.50s\"",
+			   name, (unsigned long long)min, (unsigned long long)max, text);
+}
+
+/* ---- Answers ---- */
+
+static void add_header(struct MHD_Response *r, const char *name, const char *value)
+{
+	/* Only memory can be missing; the answer goes without it. */
+	if (MHD_add_response_header(r, name, value) != MHD_YES)
+		return;
+}
+
+static enum MHD_Result queue(struct exchange *x, unsigned status, struct MHD_Response *response)
+{
+	enum MHD_Result result;
+
+	if (!response)
+		return MHD_NO;
+	add_header(response, "X-Content-Type-Options", "nosniff");
+	if (*x->q.upload_offset)
+		add_header(response, "Upload-Offset", x->q.upload_offset);
+	result = MHD_queue_response(x->q.connection, status, response);
+	MHD_destroy_response(response);
+	return result;
+}
+
+static enum MHD_Result send_refusal(struct exchange *x)
+{
+	const struct refusal *r = &x->q.refusal;
+	struct MHD_Response *response;
+	char seconds[16];
+	struct buf body;
+
+	buf_init(&body);
+	refusal_put(r, &body);
+	response = MHD_create_response_from_buffer(body.len, body.data, MHD_RESPMEM_MUST_FREE);
+	if (!response)
+		return MHD_NO;
+	add_header(response, "Content-Type", "application/problem+json");
+	if (r->status == 401)
+		add_header(response, "WWW-Authenticate", "Bearer");
+	if (r->status == 405)
+		add_header(response, "Allow", x->allow);
+	if (x->is_bad_encoding)
+		add_header(response, "Accept-Encoding", ENCODINGS);
+	if (refusal_retry_s(r)) {
+		snprintf(seconds, sizeof(seconds), "%u", refusal_retry_s(r));
+		add_header(response, "Retry-After", seconds);
+	}
+	return queue(x, r->status, response);
+}
+
+/* The page may load what comes with it, ask this server, and nothing else. */
+static enum MHD_Result send_asset(struct exchange *x)
+{
+	const struct asset *a = x->asset;
+	struct MHD_Response *response = MHD_create_response_from_buffer(
+		(size_t)(a->end - a->begin), (void *)a->begin, MHD_RESPMEM_PERSISTENT);
+
+	if (!response)
+		return MHD_NO;
+	add_header(response, "Content-Type", a->type);
+	add_header(response, "Cache-Control", "no-cache");
+	add_header(response, "Referrer-Policy", "no-referrer");
+	add_header(response, "Content-Security-Policy",
+		   "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
+		   "img-src 'self' data:; base-uri 'none'; form-action 'none'; "
+		   "frame-ancestors 'none'");
+	return queue(x, 200, response);
+}
+
+static ssize_t on_stream(void *cls, uint64_t pos, char *buf, size_t max)
+{
+	ssize_t len = follow_read(cls, buf, max);
+
+	return len > 0 ? len : MHD_CONTENT_READER_END_OF_STREAM;
+}
+
+static void on_stream_end(void *cls)
+{
+	follow_free(cls);
+}
+
+static enum MHD_Result send_answer(struct exchange *x, struct answer *a)
+{
+	struct MHD_Response *response;
+
+	if (a->stream)
+		response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, on_stream,
+							     a->stream, on_stream_end);
+	else
+		response = MHD_create_response_from_buffer(a->body.len, a->body.data,
+							   MHD_RESPMEM_MUST_FREE);
+	if (!response)
+		return MHD_NO;
+	if (a->status != 204)
+		add_header(response, "Content-Type", a->type ? a->type : "application/json");
+	add_header(response, "Cache-Control", "no-store");
+	return queue(x, a->status ? a->status : 200, response);
+}
+
+/* The request is here as a whole. */
+static enum MHD_Result answer(struct server *s, struct exchange *x)
+{
+	struct answer a = { 0 };
+	bool good;
+
+	if (x->asset)
+		return send_asset(x);
+	good = x->route && !x->q.refusal.status && encoding_end(x->decoder, &x->q.refusal) &&
+	       guard_enter(&x->q) && x->route->call(&x->q, &a);
+	if (good && buf_err(&a.body)) {
+		good = refuse(&x->q.refusal, ENOMEM, "there is no memory for the answer");
+		if (strcmp(x->route->method, "GET") != 0)
+			refusal_set_done(&x->q.refusal);
+	}
+	if (good)
+		return send_answer(x, &a);
+	buf_fini(&a.body);
+	return send_refusal(x);
+}
+
+/* ---- Requests as they come ---- */
+
+static enum MHD_Result on_arg(void *cls, enum MHD_ValueKind kind, const char *name,
+			      const char *value)
+{
+	struct exchange *x = cls;
+
+	if (route_takes(x->route, name))
+		return MHD_YES;
+	refuse_http(&x->q.refusal, 400, "unknown argument \"%.50s\"; %s takes: %s", name,
+		    x->route->path, *x->route->args ? x->route->args : "none");
+	return MHD_NO;
+}
+
+static enum MHD_Result on_header(void *cls, enum MHD_ValueKind kind, const char *name,
+				 const char *value)
+{
+	struct exchange *x = cls;
+	struct refusal *r = &x->q.refusal;
+
+	(void)kind;
+	if (!strcasecmp(name, "Content-Encoding"))
+		x->is_bad_encoding = !encoding_add(&x->decoder, value, r) && r->status == 415;
+	/* libmicrohttpd would pass any other transfer coding on as if it were the content. */
+	else if (!strcasecmp(name, "Transfer-Encoding") && strcasecmp(value, "chunked") != 0)
+		refuse_http(r, 400,
+			    "unsupported Transfer-Encoding \"%.50s\": only chunked is accepted",
+			    value);
+	return r->status ? MHD_NO : MHD_YES;
+}
+
+static bool check_encoding(struct exchange *x)
+{
+	if (request_header(&x->q, "Content-Length") || request_header(&x->q, "Transfer-Encoding"))
+		MHD_get_connection_values(x->q.connection, MHD_HEADER_KIND, on_header, x);
+	return !x->q.refusal.status;
+}
+
+/* What the header alone tells. */
+static bool begin(struct server *s, struct exchange *x, const struct conn *c, const char *method,
+		  const char *path)
+{
+	struct request *q = &x->q;
+
+	if (!c || c->is_over)
+		return refuse_http(&q->refusal, 503, "%u connections are open, which are the most",
+				   HTTP_CONNECTIONS_MAX);
+	if (MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)
+		    ->header_size > HTTP_HEADER_MAX)
+		return refuse_http(&q->refusal, 431, "a header has at most %u bytes",
+				   HTTP_HEADER_MAX);
+	if (!guard_host(q))
+		return false;
+	if (!strcmp(method, "GET") || !strcmp(method, "HEAD"))
+		x->asset = asset_find(path);
+	if (x->asset)
+		return true;
+	x->route = route_find(method, path, &x->names, x->allow, &q->refusal);
+	if (!x->route)
+		return false;
+	q->name = x->names.v[0];
+	q->more = x->names.v[1];
+	MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, on_arg, x);
+	return !q->refusal.status && (x->route->is_open || guard_user(q)) &&
+	       guard_origin(q, method) && guard_head(q, method) && guard_body(q, method, path) &&
+	       check_encoding(x);
+}
+
+static bool take_body(struct server *s, struct exchange *x, const char *data, size_t len)
+{
+	struct buf *body = &x->q.body;
+	size_t cap = body->cap, total;
+	bool good;
+
+	if (x->q.refusal.status) {
+		x->ignored += len;
+		return x->ignored <= HTTP_BODY_MAX;
+	}
+	good = encoding_decode(x->decoder, data, len, body, &x->q.refusal);
+	x->reserved += body->cap - cap;
+	total = atomic_fetch_add(&s->body_bytes, body->cap - cap) + body->cap - cap;
+	if (good && (total > HTTP_BODIES_MAX || buf_err(body)))
+		refuse_http(&x->q.refusal, 503,
+			    "other requests take the memory that is for bodies");
+	return true;
+}
+
+static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, const char *path,
+				  const char *method, const char *version, const char *data,
+				  size_t *data_len, void **request_cls)
+{
+	struct server *s = cls;
+	struct conn *c = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
+				 ->socket_context;
+	struct exchange *x = *request_cls;
+
+	if (!x) {
+		x = *request_cls = calloc(1, sizeof(*x));
+		if (!x)
+			return MHD_NO;
+		x->q.http = s->http;
+		x->q.connection = connection;
+		conns_touch(&s->conns, c, false);
+		/* What is refused before a long body comes is answered at once, which ends the
+		 * connection; a short one is read, and the connection goes on. */
+		if (!begin(s, x, c, method, path) && guard_is_long(&x->q))
+			return send_refusal(x);
+		return MHD_YES;
+	}
+	if (*data_len) {
+		conns_touch(&s->conns, c, false);
+		if (!take_body(s, x, data, *data_len))
+			return MHD_NO;
+		*data_len = 0;
+		return MHD_YES;
+	}
+	conns_touch(&s->conns, c, true);
+	return answer(s, x);
+}
+
+static void on_completed(void *cls, struct MHD_Connection *connection, void **request_cls,
+			 enum MHD_RequestTerminationCode how)
+{
+	struct server *s = cls;
+	struct exchange *x = *request_cls;
+
+	conns_touch(&s->conns,
+		    MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
+			    ->socket_context,
+		    false);
+	if (!x)
+		return;
+	atomic_fetch_sub(&s->body_bytes, x->reserved);
+	buf_fini(&x->q.body);
+	encoding_free(x->decoder);
+	free(x);
+	*request_cls = NULL;
+}
+
+static void on_connection(void *cls, struct MHD_Connection *connection, void **socket_context,
+			  enum MHD_ConnectionNotificationCode what)
+{
+	struct server *s = cls;
+
+	if (what == MHD_CONNECTION_NOTIFY_CLOSED)
+		conns_remove(&s->conns, *socket_context);
+	else
+		*socket_context = conns_add(
+			&s->conns,
+			MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)
+				->connect_fd);
+}
+
+/* ---- Start and end ---- */
+
+static int hex_digit(char c)
+{
+	const char *digits = "0123456789abcdef0123456789ABCDEF", *at = strchr(digits, c);
+
+	return c && at ? (int)(at - digits) % 16 : -1;
+}
+
+/* %XX in paths and arguments. %00 stays as it is: a name would end there. */
+static size_t on_unescape(void *cls, struct MHD_Connection *connection, char *text)
+{
+	char *to = text;
+
+	for (const char *p = text; *p; to++) {
+		int high = *p == '%' ? hex_digit(p[1]) : -1, low = high < 0 ? -1 : hex_digit(p[2]);
+
+		if (low >= 0 && (high || low)) {
+			*to = (char)(high << 4 | low);
+			p += 3;
+		} else {
+			*to = *p++;
+		}
+	}
+	*to = 0;
+	return (size_t)(to - text);
+}
+
+static void on_log(void *cls, const char *fmt, va_list ap) PRINTF_LIKE(2, 0);
+static void on_log(void *cls, const char *fmt, va_list ap)
+{
+	struct server *s = cls;
+
+	/* Later it tells of connections that end early, which is nobody's fault. */
+	if (!s->is_started)
+		vsnprintf(s->why, sizeof(s->why), fmt, ap);
+}
+
+static char *read_file(const char *path)
+{
+	FILE *f = fopen(path, "re");
+	struct buf text;
+	size_t len = 1;
+
+	buf_init(&text);
+	while (f && len && !buf_reserve(&text, 4096)) {
+		len = fread(text.data + text.len, 1, 4096, f);
+		text.len += len;
+	}
+	buf_put_u8(&text, 0);
+	if (f && !ferror(f) && !buf_err(&text) && !fclose(f))
+		return (char *)text.data;
+	buf_fini(&text);
+	return NULL;
+}
+
+/* Takes the socket on success. */
+static struct MHD_Daemon *start_daemon(struct server *s, const struct program_options *o, int fd)
+{
+	unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION |
+			 MHD_USE_POLL | MHD_USE_ERROR_LOG | (o->tls_cert ? MHD_USE_TLS : 0) |
+			 (o->address.ss_family == AF_INET6 ? MHD_USE_IPv6 : 0);
+	struct MHD_OptionItem tls[] = {
+		{ MHD_OPTION_HTTPS_MEM_CERT, 0, s->cert },
+		{ MHD_OPTION_HTTPS_MEM_KEY, 0, s->key },
+		{ MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)("NORMAL:" PROGRAM_TLS_VERSIONS) },
+		{ MHD_OPTION_END, 0, NULL },
+	};
+
+	return MHD_start_daemon(
+		flags, 0, NULL, NULL, on_request, s, MHD_OPTION_EXTERNAL_LOGGER, on_log, s,
+		MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_CONNECTION, on_connection, s,
+		MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_UNESCAPE_CALLBACK,
+		on_unescape, s, MHD_OPTION_CONNECTION_LIMIT,
+		HTTP_CONNECTIONS_MAX + HTTP_CONNECTIONS_OVER, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+		(size_t)HTTP_POOL_BYTES, MHD_OPTION_THREAD_STACK_SIZE, (size_t)HTTP_STACK_BYTES,
+		MHD_OPTION_CONNECTION_TIMEOUT, 0U, MHD_OPTION_ARRAY,
+		o->tls_cert ? tls : tls + ARRAY_CNT(tls) - 1, MHD_OPTION_END);
+}
+
+static bool start(struct server *s, const struct program_options *o, int fd, char *ret_why,
+		  size_t why_len)
+{
+	if (o->tls_cert) {
+		s->cert = read_file(o->tls_cert);
+		s->key = s->cert ? read_file(o->tls_key) : NULL;
+		if (!s->key) {
+			snprintf(ret_why, why_len, "%s cannot be read: %s",
+				 s->cert ? o->tls_key : o->tls_cert, strerror(errno));
+			return false;
+		}
+	}
+	s->daemon = start_daemon(s, o, fd);
+	s->is_started = s->daemon;
+	if (!s->daemon) {
+		s->why[strcspn(s->why, "\n")] = 0;
+		snprintf(ret_why, why_len, "libmicrohttpd does not start%s: %s",
+			 o->tls_cert ? " with this --tls-cert and --tls-key" : "", s->why);
+	}
+	return s->daemon;
+}
+
+struct server *server_start(struct http *http, const struct program_options *o,
+			    uint32_t idle_timeout_ms, int fd, char *ret_why, size_t why_len)
+{
+	struct server *s = calloc(1, sizeof(*s));
+
+	if (!s) {
+		snprintf(ret_why, why_len, "there is no memory");
+		return NULL;
+	}
+	s->http = http;
+	conns_init(&s->conns, idle_timeout_ms);
+	if (start(s, o, fd, ret_why, why_len))
+		return s;
+	server_stop(s);
+	return NULL;
+}
+
+void server_tick(struct server *s)
+{
+	conns_tick(&s->conns);
+}
+
+void server_stop(struct server *s)
+{
+	if (s->daemon)
+		MHD_stop_daemon(s->daemon);
+	free(s->cert);
+	free(s->key);
+	free(s);
+}

@@ -1,0 +1,263 @@
+/*
+ * The calls about topics themselves: listed, told, made, changed, deleted.
+ */
+#include "gateway/client/text.h"
+#include "gateway/http/append.h"
+#include "gateway/http/calls.h"
+
+#include "base/name.h"
+#include "record/json_text.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+/* ---- What there is ---- */
+
+static bool put_topic(struct request *q, const char *name, bool with_config, struct buf *out)
+{
+	const struct mount *m = &q->http->mount;
+	struct buf config, status;
+	bool good;
+
+	buf_init(&config);
+	buf_init(&status);
+	good = mount_read(m, &config, &q->refusal, "topics/%s/config", name) &&
+	       mount_read(m, &status, &q->refusal, "topics/%s/status", name);
+	if (good) {
+		buf_printf(out, "{\"topic\":\"%s\",\"num_partitions\":%llu", name,
+			   (unsigned long long)word_uint(text_setting(&config, "num.partitions")));
+		buf_printf(
+			out, ",\"replication_factor\":%llu,\"partitions\":",
+			(unsigned long long)word_uint(text_setting(&config, "replication.factor")));
+		text_put_lines(&status, out);
+		if (with_config) {
+			buf_put_str(out, ",\"config\":");
+			text_put_settings(&config, out);
+		}
+		buf_put_str(out, "}\n");
+	}
+	buf_fini(&config);
+	buf_fini(&status);
+	return good;
+}
+
+bool call_topic_get(struct request *q, struct answer *a)
+{
+	return put_topic(q, q->name, true, &a->body);
+}
+
+/* The lines of one topic in cluster/partitions, added up. */
+struct sum {
+	struct word topic;
+	uint64_t partitions, replicas, under_replicated, offline, stale, records, appended, bytes;
+};
+
+static uint64_t list_cnt(struct word list)
+{
+	uint64_t cnt = list.len > 0;
+
+	for (size_t i = 0; i < list.len; i++)
+		cnt += list.text[i] == ',';
+	return cnt;
+}
+
+static void put_sum(const struct sum *s, struct buf *out)
+{
+	char name[TOPIC_NAME_MAX + 1];
+
+	snprintf(name, sizeof(name), "%.*s", (int)s->topic.len, s->topic.text);
+	if (!s->partitions || topic_name_is_internal(name))
+		return;
+	buf_put_str(out, out->data[out->len - 1] == '[' ? "" : ",");
+	buf_printf(out, "{\"topic\":\"%s\",\"num_partitions\":%llu", name,
+		   (unsigned long long)s->partitions);
+	buf_printf(out, ",\"replication_factor\":%llu,\"under_replicated\":%llu",
+		   (unsigned long long)s->replicas, (unsigned long long)s->under_replicated);
+	buf_printf(out, ",\"records\":%llu,\"appended\":%llu,\"bytes\":%llu",
+		   (unsigned long long)s->records, (unsigned long long)s->appended,
+		   (unsigned long long)s->bytes);
+	if (s->offline)
+		buf_printf(out, ",\"offline\":%llu", (unsigned long long)s->offline);
+	if (s->stale)
+		buf_printf(out, ",\"stale\":%llu", (unsigned long long)s->stale);
+	buf_put_u8(out, '}');
+}
+
+bool call_topic_list(struct request *q, struct answer *a)
+{
+	struct sum sum = { .topic.text = "" };
+	struct buf text, *out = &a->body;
+	struct word line;
+	size_t pos = 0;
+
+	buf_init(&text);
+	if (!mount_read(&q->http->mount, &text, &q->refusal, "cluster/partitions")) {
+		buf_fini(&text);
+		return false;
+	}
+	buf_put_str(out, "{\"topics\":[");
+	while (!buf_err(out) && text_line(&text, &pos, &line)) {
+		struct word topic = text_value(line, "topic");
+		struct word state = text_status_state(line);
+		uint64_t replicas = list_cnt(text_value(line, "replicas"));
+
+		if (topic.len != sum.topic.len || memcmp(topic.text, sum.topic.text, topic.len)) {
+			put_sum(&sum, out);
+			sum = (struct sum){ .topic = topic };
+		}
+		sum.partitions++;
+		sum.replicas = replicas;
+		sum.under_replicated += list_cnt(text_value(line, "isr")) < replicas;
+		sum.offline += word_is(state, "offline");
+		sum.stale += state.len && !word_is(state, "offline");
+		sum.records +=
+			word_uint(text_value(line, "end")) - word_uint(text_value(line, "start"));
+		sum.appended += word_uint(text_value(line, "end"));
+		sum.bytes += word_uint(text_value(line, "size"));
+	}
+	if (!buf_err(out))
+		put_sum(&sum, out);
+	buf_put_str(out, "]}\n");
+	buf_fini(&text);
+	return true;
+}
+
+/* ---- Changes ---- */
+
+/* What is asked for: lines of config, and a name where a topic is to be made. */
+struct wish {
+	struct buf name; /* with a NUL */
+	struct buf config;
+};
+
+static void take_number(struct scan *s, const char *setting, struct buf *out)
+{
+	struct scan_value value;
+	uint64_t number;
+
+	if (!scan_value(s, &value) || value.type == SCAN_NULL)
+		return;
+	if (scan_uint(&value, UINT32_MAX, &number))
+		buf_printf(out, "%s=%llu\n", setting, (unsigned long long)number);
+	else
+		scan_fail(s, "num_partitions or replication_factor is no whole number");
+}
+
+static void take_name(struct scan *s, struct buf *out)
+{
+	struct scan_value value;
+
+	if (!scan_value(s, &value))
+		return;
+	if (value.type == SCAN_STRING)
+		scan_decode(&value, out);
+	else
+		scan_fail(s, "name is no string");
+}
+
+static bool take_wish(struct request *q, struct wish *w, bool with_name)
+{
+	struct scan_value name;
+	struct scan s;
+
+	scan_init(&s, q->body.data, q->body.len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name)) {
+		if (scan_is(&name, "config"))
+			text_take_settings(&s, &w->config);
+		else if (scan_is(&name, "num_partitions"))
+			take_number(&s, "num.partitions", &w->config);
+		else if (scan_is(&name, "replication_factor"))
+			take_number(&s, "replication.factor", &w->config);
+		else if (with_name && scan_is(&name, "name"))
+			take_name(&s, &w->name);
+		else
+			return refuse_http(&q->refusal, 400,
+					   "unknown member \"%.*s\"; known are %s"
+					   "num_partitions, replication_factor, "
+					   "config",
+					   (int)MIN(name.len, 50U), name.text,
+					   with_name ? "name, " : "");
+	}
+	if (!scan_end(&s))
+		return refuse_http(&q->refusal, 400, "the body is not sound: %s", s.why);
+	if (memchr(w->name.data ? (char *)w->name.data : "", 0, w->name.len))
+		return refuse_http(&q->refusal, 400, "the name holds a NUL");
+	buf_put_u8(&w->name, 0);
+	return !buf_err(&w->name) && !buf_err(&w->config)
+		       ? true
+		       : refuse(&q->refusal, ENOMEM, "there is no memory for the settings");
+}
+
+static void wish_fini(struct wish *w)
+{
+	buf_fini(&w->name);
+	buf_fini(&w->config);
+}
+
+/* One line of cluster/control, so that it is made with its settings or not at all. There a setting
+ * ends at a blank. */
+static bool make(struct request *q, const char *name, const struct buf *config)
+{
+	struct buf line;
+	bool good = true;
+
+	buf_init(&line);
+	buf_printf(&line, "create %s ", name);
+	buf_put(&line, config->data, config->len);
+	for (size_t i = line.len - config->len; good && i < line.len; i++) {
+		if (line.data[i] == '\n')
+			line.data[i] = ' ';
+		else if (strchr(" \t\r", line.data[i]))
+			good = refuse_http(
+				&q->refusal, 400,
+				"a setting that holds a blank is made by PATCH, when the "
+				"topic is there");
+	}
+	if (good && buf_err(&line))
+		good = refuse(&q->refusal, ENOMEM, "there is no memory for the settings");
+	good = good && mount_write(&q->http->mount, &line, &q->refusal, "cluster/control");
+	buf_fini(&line);
+	return good;
+}
+
+bool call_topic_make(struct request *q, struct answer *a)
+{
+	struct wish w = { 0 };
+	const char *name;
+	bool good = take_wish(q, &w, true);
+
+	name = (const char *)w.name.data;
+	if (good && topic_name_check(name))
+		good = refuse(&q->refusal, EINVAL,
+			      "\"%.250s\" is no name for a topic: 1 to %d "
+			      "letters, digits, '.', '_' and '-'",
+			      name, TOPIC_NAME_MAX);
+	good = good && make(q, name, &w.config) &&
+	       (put_topic(q, name, true, &a->body) || refusal_set_done(&q->refusal));
+	a->status = 201;
+	wish_fini(&w);
+	return good;
+}
+
+bool call_topic_change(struct request *q, struct answer *a)
+{
+	struct wish w = { 0 };
+	bool good = take_wish(q, &w, false);
+
+	if (good && !w.config.len)
+		good = refuse_http(&q->refusal, 400, "the body holds no setting");
+	good = good &&
+	       mount_write(&q->http->mount, &w.config, &q->refusal, "topics/%s/config", q->name);
+	if (good)
+		appenders_forget(q->http->appenders, q->name);
+	good = good && (put_topic(q, q->name, true, &a->body) || refusal_set_done(&q->refusal));
+	wish_fini(&w);
+	return good;
+}
+
+bool call_topic_delete(struct request *q, struct answer *a)
+{
+	a->status = 204;
+	return mount_rmdir(&q->http->mount, &q->refusal, "topics/%s", q->name);
+}

@@ -1,0 +1,241 @@
+#include "gateway/kafka/claim.h"
+#include "gateway/kafka/subscriber.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Members of the mount's groups that are servers: "kafka@127.0.0.1:9092". */
+#define PREFIX "kafka@"
+/* The broker hears of a file's end some moments after it. */
+#define AGAIN_MS 20
+#define AGAIN_CNT 100
+
+/* Appends the place of the server that has the group; nothing: none. One of Kafka's errors. */
+static int look(const struct kafka *k, const char *group, struct buf *ret_place, struct refusal *r)
+{
+	static const char name[] = "\"exclusive\":\"" PREFIX;
+	const char *at;
+	struct buf text;
+
+	buf_init(&text);
+	if (!mount_read(&k->mount, &text, r, "groups/%s/state", group)) {
+		buf_fini(&text);
+		/* Who may do what is decided where it is done. */
+		return r->err == ENOENT || r->err == EACCES || r->err == EPERM
+			       ? ERROR_NONE
+			       : ERROR_COORDINATOR_NOT_AVAILABLE;
+	}
+	at = memmem(text.data, text.len, name, sizeof(name) - 1);
+	if (at)
+		buf_put(ret_place, at + sizeof(name) - 1, strcspn(at + sizeof(name) - 1, "\""));
+	buf_fini(&text);
+	return buf_err(ret_place) ? ERROR_COORDINATOR_NOT_AVAILABLE : ERROR_NONE;
+}
+
+int claim_server(const struct kafka *k, const struct nodes *nodes, const char *group,
+		 struct buf *place, struct node *ret, struct refusal *r)
+{
+	int error = look(k, group, place, r);
+	struct word at = { (const char *)place->data, place->len };
+
+	if (error)
+		return error;
+	if (!at.len)
+		*ret = nodes_choose(nodes, group);
+	else if (word_is(at, k->place))
+		*ret = nodes_self(nodes);
+	else
+		*ret = (struct node){ .id = nodes_id(nodes, at), .place = at };
+	return ERROR_NONE;
+}
+
+bool claim_is_elsewhere(struct call *q, const char *group)
+{
+	struct refusal r = { 0 };
+	struct node n = { 0 };
+	struct nodes nodes;
+	struct buf place;
+	bool is_known;
+
+	buf_init(&place);
+	nodes_read(q, &nodes);
+	is_known = !claim_server(q->kafka, &nodes, group, &place, &n, &r) && n.id;
+	buf_fini(&place);
+	nodes_fini(&nodes);
+	return is_known && n.id != nodes.self;
+}
+
+/* A value of the group's state; "" where it has none. */
+static struct word find_value(const struct buf *state, const char *name)
+{
+	const char *at = memmem(state->data, state->len, name, strlen(name));
+
+	at = at ? at + strlen(name) : "";
+	return (struct word){ at, strcspn(at, "\",}") };
+}
+
+static int find_words(const struct kafka *k, const char *group, struct word member, char *ret,
+		      size_t len)
+{
+	struct refusal r = { 0 };
+	struct word holder, generation;
+	char name[TOPIC_TEXT_LEN];
+	struct buf state;
+
+	*ret = 0;
+	buf_init(&state);
+	if (!mount_read(&k->mount, &state, &r, "groups/%s/state", group)) {
+		buf_fini(&state);
+		return r.err == ENOENT ? ERROR_NONE : ERROR_COORDINATOR_NOT_AVAILABLE;
+	}
+	buf_put_u8(&state, 0);
+	holder = find_value(&state, "\"exclusive\":\"");
+	generation = find_value(&state, "\"generation\":");
+	if (!holder.len && subscriber_name(k->subscribers, group, member, name))
+		holder = (struct word){ name, strlen(name) };
+	if (holder.len)
+		snprintf(ret, len, "member=%.*s generation=%.*s ", (int)holder.len, holder.text,
+			 (int)generation.len, generation.text);
+	buf_fini(&state);
+	return ERROR_NONE;
+}
+
+/* ---- Taking ---- */
+
+/* The open file that has the group, or -1 with a refusal. */
+static int join(const struct kafka *k, const char *group, struct refusal *r)
+{
+	char request[sizeof(k->place) + 64], path[TOPIC_TEXT_LEN + 16];
+	int len =
+		snprintf(request, sizeof(request), "exclusive=yes member=" PREFIX "%s\n", k->place);
+	int64_t begin_ms = mount_now_ms();
+	int fd = mount_open(&k->mount, O_RDWR, r, "groups/%s/join", group);
+
+	if (fd < 0 && r->err == ENOENT &&
+	    (mount_mkdir(&k->mount, r, "groups/%s", group) || r->err == EEXIST))
+		fd = mount_open(&k->mount, O_RDWR, r, "groups/%s/join", group);
+	if (fd < 0 || write(fd, request, (size_t)len) == len)
+		return fd;
+	snprintf(path, sizeof(path), "groups/%s/join", group);
+	mount_refuse(&k->mount, r, errno, begin_ms, path);
+	close(fd);
+	return -1;
+}
+
+/* What it means to a client that the group is somebody else's; or it was this server's a moment ago
+ * (*ret_again). */
+static int why_taken(const struct kafka *k, const char *group, bool *ret_again)
+{
+	struct refusal r = { 0 };
+	struct buf place;
+	int error;
+
+	buf_init(&place);
+	error = look(k, group, &place, &r);
+	*ret_again =
+		!error && place.len == strlen(k->place) && !memcmp(place.data, k->place, place.len);
+	if (!error)
+		error = place.len ? ERROR_NOT_COORDINATOR : ERROR_INCONSISTENT_GROUP_PROTOCOL;
+	buf_fini(&place);
+	return error;
+}
+
+static int try_join(const struct kafka *k, const char *group, int *ret_fd)
+{
+	struct pollfd end = { k->quit_fd, POLLIN, 0 };
+
+	for (unsigned tries = 0;; tries++) {
+		struct refusal r = { 0 };
+		bool is_own = false;
+		int error;
+
+		*ret_fd = join(k, group, &r);
+		if (*ret_fd >= 0)
+			return ERROR_NONE;
+		if (r.err == EACCES || r.err == EPERM)
+			return ERROR_GROUP_AUTHORIZATION_FAILED;
+		if (r.err != EBUSY && r.err != EEXIST)
+			return ERROR_COORDINATOR_NOT_AVAILABLE;
+		error = why_taken(k, group, &is_own);
+		if (!is_own || tries == AGAIN_CNT || poll(&end, 1, AGAIN_MS))
+			return error;
+	}
+}
+
+int claim_take(struct kafka *k, struct held_group *h)
+{
+	int error, fd;
+
+	if (!groups_claim(k->groups, h))
+		return ERROR_NONE;
+	pthread_mutex_unlock(&k->groups->lock);
+	error = try_join(k, h->name, &fd);
+	pthread_mutex_lock(&k->groups->lock);
+	groups_claimed(h, fd);
+	return error;
+}
+
+/* ---- Keeping ---- */
+
+/* Whether the mount says that it is not this server's any more: after an end of the broker. */
+static bool is_lost(const struct kafka *k, const char *group)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "%s/groups/%s/members/" PREFIX "%s", k->mount.dir, group,
+		 k->place);
+	return stat(path, &st) && errno == ENOENT;
+}
+
+/* Where somebody else was faster, the members here have lost it. */
+static void keep(struct kafka *k, struct held_group *h)
+{
+	int fd = h->claim_fd, now_fd = fd, error = ERROR_NONE;
+
+	h->is_claiming = true;
+	pthread_mutex_unlock(&k->groups->lock);
+	if (fd < 0 || is_lost(k, h->name)) {
+		if (fd >= 0)
+			close(fd);
+		error = try_join(k, h->name, &now_fd);
+	}
+	pthread_mutex_lock(&k->groups->lock);
+	groups_claimed(h, now_fd);
+	if (error == ERROR_NOT_COORDINATOR || error == ERROR_INCONSISTENT_GROUP_PROTOCOL)
+		group_fini(&h->group);
+}
+
+void claims_tend(struct kafka *k)
+{
+	struct held_group *h;
+
+	for (unsigned i = 0; (h = groups_hold_at(k->groups, i)); i++) {
+		if (h->group.cnt && !h->is_claiming)
+			keep(k, h);
+		groups_unhold(k->groups, h);
+	}
+}
+
+int claim_words(struct kafka *k, const char *group, struct word member, char *ret, size_t len)
+{
+	int error = find_words(k, group, member, ret, len);
+	struct held_group *h;
+	bool is_lost;
+	int64_t now_ms;
+
+	if (error || *ret)
+		return error;
+	/* The end of a broker may have taken the group from those who are members here. */
+	h = groups_hold(k->groups, group, &now_ms);
+	is_lost = h && h->group.cnt && !h->is_claiming;
+	if (is_lost)
+		keep(k, h);
+	if (h)
+		groups_unhold(k->groups, h);
+	return is_lost ? find_words(k, group, member, ret, len) : error;
+}

@@ -1,0 +1,392 @@
+/*
+ * Committed offsets: those of the mount's group of that name, so that `lag` and `state` show
+ * Kafka's consumers, too, and a group goes on where it was whatever its members are.
+ */
+#include "gateway/kafka/claim.h"
+#include "gateway/kafka/subscriber.h"
+#include "gateway/kafka/transaction.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+/* ---- OffsetCommit ---- */
+
+/* Whether the one who commits may: anybody where the group has no members. */
+static int check(struct call *q, const char *name, const struct group_who *who)
+{
+	struct held_group *h;
+	int error = ERROR_NONE;
+	int64_t now_ms;
+
+	if (who->generation >= 0) {
+		error = subscriber_check(q->kafka->subscribers, name, who->member, who->generation);
+		if (error != ERROR_UNKNOWN_MEMBER_ID)
+			return error;
+		error = ERROR_NONE;
+	}
+	h = groups_hold(q->kafka->groups, name, &now_ms);
+	if (!h)
+		return ERROR_COORDINATOR_NOT_AVAILABLE;
+	if (h->group.cnt || who->generation >= 0)
+		error = group_check(&h->group, now_ms, who);
+	groups_unhold(q->kafka->groups, h);
+	/* A producer goes on asking the server that it once found, until it hears this. */
+	if (error == ERROR_UNKNOWN_MEMBER_ID && claim_is_elsewhere(q, name))
+		error = ERROR_NOT_COORDINATOR;
+	return error;
+}
+
+/* Where offsets of a group are written to, and what stands before each line. */
+struct target {
+	char group[TOPIC_TEXT_LEN], path[SESSION_TEXT_LEN + TOPIC_TEXT_LEN + 32],
+		words[TOPIC_TEXT_LEN + 64];
+	bool is_in_transaction;
+};
+
+/* One that no reader commits for, where a transaction does. */
+static bool make_group(const struct mount *m, const struct target *to, struct refusal *r)
+{
+	struct buf config;
+	bool good = mount_mkdir(m, r, "groups/%s", to->group);
+
+	if (!good || !to->is_in_transaction)
+		return good || r->err == EEXIST;
+	buf_init(&config);
+	buf_put_str(&config, "commit=manual\n");
+	good = !buf_err(&config) && mount_write(m, &config, r, "groups/%s/config", to->group);
+	buf_fini(&config);
+	return good;
+}
+
+struct commit_entry {
+	int32_t partition;
+	int64_t offset;
+	struct word metadata;
+};
+
+/* epoch_since: the request version that added the leader epoch. */
+static struct commit_entry in_entry(struct call *q, int epoch_since)
+{
+	struct commit_entry e = { .partition = in_i32(q) };
+
+	e.offset = in_i64(q);
+	if (q->version >= epoch_since)
+		in_i32(q);
+	e.metadata = in_text(q);
+	in_tags(q);
+	return e;
+}
+
+/* Returns false if the entry cannot be written as one line. */
+static bool put_line(const struct target *to, const char *topic, const struct commit_entry *e,
+		     struct buf *out)
+{
+	if (e->metadata.len && memchr(e->metadata.text, '\n', e->metadata.len))
+		return false;
+	buf_printf(out, "%s%s %d %lld%s", to->words, topic, e->partition, (long long)e->offset,
+		   e->metadata.len ? " " : "");
+	buf_put(out, e->metadata.text, e->metadata.len);
+	buf_put_u8(out, '\n');
+	return true;
+}
+
+/* Commits all lines or none. Creates the group if it is missing. */
+static int commit(struct call *q, const struct target *to, const struct buf *lines)
+{
+	const struct mount *m = &q->kafka->mount;
+	struct refusal r = { 0 };
+	bool good = !buf_err(lines) && mount_write(m, lines, &r, "%s", to->path);
+
+	if (!good && r.err == ENOENT && make_group(m, to, &r))
+		good = mount_write(m, lines, &r, "%s", to->path);
+	if (good)
+		return ERROR_NONE;
+	/* A broker has dropped it, or somebody else is about to have the group. */
+	if (to->is_in_transaction &&
+	    (r.err == ECONNABORTED || r.err == EINVAL || r.err == ETIMEDOUT || r.err == ENOBUFS))
+		return ERROR_TRANSACTION_ABORTABLE;
+	if (!r.err || r.err == ENOTCONN || r.err == ECONNABORTED)
+		return ERROR_COORDINATOR_NOT_AVAILABLE;
+	return r.err == EMSGSIZE		   ? ERROR_OFFSET_METADATA_TOO_LARGE
+	       : r.err == EACCES || r.err == EPERM ? ERROR_GROUP_AUTHORIZATION_FAILED
+	       : r.err == EINVAL		   ? ERROR_OFFSET_OUT_OF_RANGE
+	       : r.err == ESTALE		   ? ERROR_UNKNOWN_MEMBER_ID
+						   : error_of_change(r.err);
+}
+
+/*
+ * Commits the whole request with one write, which takes one round trip to the replicas. Returns
+ * false if the partitions must be committed one by one, so that each gets its own result.
+ */
+static bool commit_together(struct call *q, const struct target *to, int32_t topic_cnt,
+			    int epoch_since, int *ret_error)
+{
+	struct call ahead = *q;
+	struct buf lines = { 0 };
+	unsigned line_cnt = 0;
+	bool is_valid = true;
+
+	while (is_valid && topic_cnt-- > 0 && !ahead.in.err) {
+		char topic[TOPIC_TEXT_LEN];
+
+		is_valid = topic_name_of(in_text(&ahead), topic);
+		for (int32_t i = in_cnt(&ahead); is_valid && i > 0 && !ahead.in.err; i--) {
+			struct commit_entry e = in_entry(&ahead, epoch_since);
+
+			is_valid = put_line(to, topic, &e, &lines) && lines.len <= ATOMIC_WRITE_MAX;
+			line_cnt++;
+		}
+		in_tags(&ahead);
+	}
+	is_valid = is_valid && line_cnt > 1 && !ahead.in.err;
+	*ret_error = is_valid ? commit(q, to, &lines) : ERROR_NONE;
+	buf_fini(&lines);
+	return is_valid && (!*ret_error || *ret_error == ERROR_COORDINATOR_NOT_AVAILABLE ||
+			    *ret_error == ERROR_REQUEST_TIMED_OUT);
+}
+
+static int commit_alone(struct call *q, const struct target *to, struct word name,
+			const struct commit_entry *e)
+{
+	char topic[TOPIC_TEXT_LEN];
+	struct buf line = { 0 };
+	int error;
+
+	if (!topic_name_of(name, topic))
+		return ERROR_INVALID_TOPIC;
+	error = put_line(to, topic, e, &line) ? commit(q, to, &line) : ERROR_INVALID_REQUEST;
+	buf_fini(&line);
+	return error;
+}
+
+/* error: the result of all partitions, if the request has already failed. */
+static void commit_topics(struct call *q, const struct target *to, int32_t topic_cnt, int error,
+			  int epoch_since)
+{
+	bool is_done = error || commit_together(q, to, topic_cnt, epoch_since, &error);
+
+	out_cnt(q, topic_cnt);
+	while (topic_cnt-- > 0 && !q->in.err) {
+		struct word name = in_text(q);
+		int32_t cnt = in_cnt(q);
+
+		out_text(q, name);
+		out_cnt(q, cnt);
+		while (cnt-- > 0 && !q->in.err) {
+			struct commit_entry e = in_entry(q, epoch_since);
+
+			if (q->in.err)
+				return;
+			out_i32(q, e.partition);
+			out_error(q, is_done ? error : commit_alone(q, to, name, &e));
+			out_tags(q);
+		}
+		in_tags(q);
+		out_tags(q);
+	}
+}
+
+void call_offset_commit(struct call *q)
+{
+	struct word name = in_text(q);
+	struct group_who who = { .generation = in_i32(q) };
+	struct target to = { 0 };
+	int refused;
+	int32_t cnt;
+
+	who.member = in_text(q);
+	if (q->version >= 7)
+		who.instance = in_text(q);
+	if (q->version <= 4)
+		in_i64(q); /* how long they are kept: the group's `config` says it */
+	cnt = in_cnt(q);
+	if (q->in.err)
+		return;
+	refused = group_name_of(name, to.group) ? login_authorize_group(q, to.group, W_OK)
+						: ERROR_INVALID_GROUP_ID;
+	if (!refused)
+		refused = check(q, to.group, &who);
+	snprintf(to.path, sizeof(to.path), "groups/%s/commit", to.group);
+	if (q->version >= 3)
+		out_i32(q, 0);
+	commit_topics(q, &to, cnt, refused, 6);
+	out_tags(q);
+}
+
+void call_commit_in_transaction(struct call *q)
+{
+	struct word id = in_text(q), name = in_text(q);
+	struct group_who who = { .generation = -1 };
+	int64_t producer = in_i64(q);
+	char session[SESSION_TEXT_LEN] = "";
+	struct target to = { .is_in_transaction = true };
+	int refused = ERROR_NONE;
+	int32_t cnt;
+
+	in_i16(q); /* the producer's epoch */
+	if (q->version >= 3) {
+		who.generation = in_i32(q);
+		who.member = in_text(q);
+		who.instance = in_text(q);
+	}
+	cnt = in_cnt(q);
+	if (q->in.err)
+		return;
+	if (!transaction_session(id, producer, session))
+		refused = ERROR_INVALID_REQUEST;
+	else if (!group_name_of(name, to.group))
+		refused = ERROR_INVALID_GROUP_ID;
+	if (!refused)
+		refused = transaction_authorize(q, id);
+	if (!refused)
+		refused = login_authorize_group(q, to.group, W_OK);
+	if (!refused && who.generation >= 0)
+		refused = check(q, to.group, &who);
+	if (!refused)
+		refused = claim_words(q->kafka, to.group, who.member, to.words, sizeof(to.words));
+	snprintf(to.path, sizeof(to.path), "transactions/%s/offsets/%s", session, to.group);
+	out_i32(q, 0);
+	commit_topics(q, &to, cnt, refused, 2);
+	out_tags(q);
+}
+
+/* ---- OffsetFetch ---- */
+
+/* librdkafka does not retry OffsetFetch after COORDINATOR_NOT_AVAILABLE: the consumer keeps its
+ * partitions and never fetches them. Every client retries COORDINATOR_LOAD_IN_PROGRESS. */
+static int fetch_error(int err)
+{
+	int error = error_of_group(err);
+
+	return error == ERROR_COORDINATOR_NOT_AVAILABLE ? ERROR_COORDINATOR_LOAD_IN_PROGRESS
+							: error;
+}
+
+/* What is committed; offset -1: nothing. */
+static int read_offset(struct call *q, const char *group, const char *topic, int32_t partition,
+		       struct buf *text, int64_t *ret_offset, struct word *ret_metadata)
+{
+	struct refusal r = { 0 };
+	struct word line, offset;
+	size_t pos = 0;
+
+	if (!mount_read(&q->kafka->mount, text, &r, "groups/%s/offsets/%s/%d", group, topic,
+			partition))
+		return r.err == ENOENT ? ERROR_NONE : fetch_error(r.err);
+	if (!text_line(text, &pos, &line) || !text_word(&line, &offset))
+		return ERROR_NONE;
+	*ret_offset = (int64_t)word_uint(offset);
+	if (line.len) /* behind the blank */
+		*ret_metadata = (struct word){ line.text + 1, line.len - 1 };
+	return ERROR_NONE;
+}
+
+/* A failure is about the group. Clients retry only if the whole request reports it, and the
+ * remaining partitions would fail as well. */
+static void out_offset(struct call *q, const char *group, const char *topic, int32_t partition,
+		       int *error)
+{
+	struct word metadata = { .text = "" };
+	int64_t offset = -1;
+	struct buf text;
+
+	buf_init(&text);
+	if (*group && *topic && !*error)
+		*error = read_offset(q, group, topic, partition, &text, &offset, &metadata);
+	out_i32(q, partition);
+	out_i64(q, offset);
+	if (q->version >= 5)
+		out_i32(q, -1);
+	out_text(q, metadata);
+	out_error(q, *error);
+	out_tags(q);
+	buf_fini(&text);
+}
+
+/* A directory that does not exist is empty. One that cannot be read sets *error. */
+static void list_offsets(const struct mount *m, const char *path, struct buf *out, int *error)
+{
+	struct refusal r = { 0 };
+
+	buf_reset(out);
+	if (mount_list(m, out, &r, path))
+		return;
+	buf_reset(out);
+	if (r.err != ENOENT)
+		*error = fetch_error(r.err);
+}
+
+/* All that the group has committed. One of Kafka's errors. */
+static int out_all(struct call *q, const char *group)
+{
+	const struct mount *m = &q->kafka->mount;
+	int error = ERROR_NONE;
+	char path[2 * TOPIC_TEXT_LEN + 32], name[TOPIC_TEXT_LEN];
+	struct buf topics, parts;
+	struct word topic, part;
+
+	buf_init(&topics);
+	buf_init(&parts);
+	snprintf(path, sizeof(path), "groups/%s/offsets", group);
+	if (*group)
+		list_offsets(m, path, &topics, &error);
+	out_cnt(q, (int32_t)text_line_cnt(&topics));
+	for (size_t pos = 0; text_line(&topics, &pos, &topic);) {
+		out_text(q, topic);
+		if (!topic_name_of(topic, name))
+			*name = 0;
+		snprintf(path, sizeof(path), "groups/%s/offsets/%s", group, name);
+		list_offsets(m, path, &parts, &error);
+		out_cnt(q, (int32_t)text_line_cnt(&parts));
+		for (size_t at = 0; text_line(&parts, &at, &part);)
+			out_offset(q, group, name, (int32_t)word_uint(part), &error);
+		out_tags(q);
+	}
+	buf_fini(&topics);
+	buf_fini(&parts);
+	return error;
+}
+
+void call_offset_fetch(struct call *q)
+{
+	struct word name = in_text(q);
+	int32_t cnt = in_cnt(q);
+	char group[TOPIC_TEXT_LEN], topic[TOPIC_TEXT_LEN];
+	struct refusal r = { 0 };
+	int error = ERROR_NONE;
+
+	if (q->in.err)
+		return;
+	if (!group_name_of(name, group))
+		*group = 0;
+	if (!mount_answers(&q->kafka->mount, &r)) {
+		/* Clients would begin anew where nothing is said to be committed. */
+		q->in.err = -ENOTCONN;
+		return;
+	}
+	if (q->version >= 3)
+		out_i32(q, 0);
+	if (cnt < 0)
+		error = out_all(q, group);
+	else
+		out_cnt(q, cnt);
+	while (cnt-- > 0 && !q->in.err) {
+		struct word topic_name = in_text(q);
+		int32_t part_cnt = in_cnt(q);
+
+		if (!topic_name_of(topic_name, topic))
+			*topic = 0;
+		out_text(q, topic_name);
+		out_cnt(q, part_cnt);
+		while (part_cnt-- > 0 && !q->in.err)
+			out_offset(q, group, topic, in_i32(q), &error);
+		in_tags(q);
+		out_tags(q);
+	}
+	if (!error)
+		error = *group ? login_authorize_group(q, group, R_OK) : ERROR_INVALID_GROUP_ID;
+	if (q->version >= 2)
+		out_error(q, error);
+	out_tags(q);
+}

@@ -1,0 +1,73 @@
+/*
+ * SASL/PLAIN: with --tokens a connection begins by the name of a user and his token, and has his
+ * rights on the mount then. Whatever else it asks before that ends it.
+ */
+#include "gateway/kafka/call.h"
+
+#include "gateway/client/user.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#define MECHANISM "PLAIN"
+
+void call_sasl_handshake(struct call *q)
+{
+	struct word mechanism = in_text(q);
+
+	out_error(q, word_is(mechanism, MECHANISM) ? ERROR_NONE : ERROR_UNSUPPORTED_MECHANISM);
+	out_cnt(q, 1);
+	out_str(q, MECHANISM);
+}
+
+/* What comes is: for whom | NUL | name | NUL | token. */
+static const struct user *find_user(const struct users *all, struct word sent)
+{
+	const char *name = sent.text ? memchr(sent.text, 0, sent.len) : NULL, *token;
+	const struct user *u;
+	size_t left;
+
+	if (!name++)
+		return NULL;
+	left = sent.len - (size_t)(name - sent.text);
+	token = memchr(name, 0, left);
+	if (!token++)
+		return NULL;
+	left -= (size_t)(token - name);
+	u = users_find(all, token, left);
+	return u && !strcmp(u->name, name) ? u : NULL;
+}
+
+void call_sasl_authenticate(struct call *q)
+{
+	struct word sent = in_bytes(q);
+	const struct user *u = q->kafka->users ? find_user(q->kafka->users, sent) : NULL;
+
+	/* The connection's open files belong to the user who logged in first. */
+	if (q->user && u != q->user)
+		u = NULL;
+	q->taps->guard = q->kafka->users ? &q->kafka->mount : NULL;
+	q->user = u ? u : q->user;
+
+	q->is_known = u && user_enter(u);
+	out_error(q, q->is_known ? ERROR_NONE : ERROR_SASL_AUTHENTICATION_FAILED);
+	out_str(q, q->is_known ? NULL : "no user has this name and this token");
+	out_bytes(q, NULL, 0);
+	if (q->version >= 1)
+		out_i64(q, 0); /* it does not end */
+	out_tags(q);
+}
+
+int login_authorize_group(const struct call *q, const char *group, int mode)
+{
+	struct refusal r = { 0 };
+
+	/* Anyone may create a group. */
+	if (!q->user ||
+	    mount_permits(&q->kafka->mount, mode, &r, "groups/%s/%s", group,
+			  mode & W_OK ? "commit" : "state") ||
+	    r.err == ENOENT)
+		return ERROR_NONE;
+	return error_of_group(r.err);
+}

@@ -1,0 +1,176 @@
+/*
+ * `topicfs kafka`: a client of a mount, and nothing else, that lets Kafka's clients and tools use
+ * it. The command `topicfs` starts this program, so that the broker has neither its code nor its
+ * libraries.
+ */
+#include "gateway/client/address.h"
+#include "gateway/client/program.h"
+#include "gateway/kafka/claim.h"
+#include "gateway/kafka/limits.h"
+#include "gateway/kafka/nodes.h"
+#include "gateway/kafka/server.h"
+#include "gateway/kafka/subscriber.h"
+#include "gateway/kafka/transaction.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+/* How long calls that are under way in the mount may take at the end. */
+#define STOP_S 8
+
+static const char help[] =
+	"Usage: topicfs kafka --mount DIR [OPTION]...\n"
+	"Serve a mount to Kafka's clients and tools.\n"
+	"\n"
+	"  --mount DIR            the mount of a broker\n"
+	"  --listen HOST:PORT     an address of this machine (port 0: any that is free).\n"
+	"                         Default: 127.0.0.1:9092, or another port where that is taken\n"
+	"  --advertise HOST:PORT  where clients are told to come to, if it is another address\n"
+	"  --tokens FILE          lines `TOKEN USER`: clients log in by SASL/PLAIN, with the "
+	"user's\n"
+	"                         name and the token as password, and have that user's rights\n"
+	"  --tls-cert FILE, --tls-key FILE\n"
+	"                         PEM files: clients come by TLS\n"
+	"  --help\n"
+	"\n"
+	"Without tokens it acts as the user who starts it, and listens on loopback only. The line\n"
+	"'ready', on stderr, has its address.\n";
+
+/* Where clients are told to come to; they may look up the host. */
+struct advertised {
+	char host[256]; /* "": the address they came to */
+	int32_t port;
+};
+
+static const char *take_advertised(const char *value, void *ret)
+{
+	const char *colon = strrchr(value, ':');
+	size_t len = colon ? (size_t)(colon - value) : 0;
+	struct advertised *a = ret;
+	char *end;
+	long port;
+
+	if (!len || len >= sizeof(a->host) || colon[1] < '0' || colon[1] > '9')
+		return "--advertise takes HOST:PORT";
+	port = strtol(colon + 1, &end, 10);
+	memcpy(a->host, value, len);
+	a->host[len] = 0;
+	a->port = (int32_t)port;
+	return !*end && port > 0 && port <= UINT16_MAX ? NULL : "--advertise takes HOST:PORT";
+}
+
+static const struct program program = {
+	.name = "kafka",
+	.help = help,
+	.listen = "127.0.0.1:9092",
+	.option = "advertise",
+	.take = take_advertised,
+};
+
+/* SIGTERM and SIGINT make a descriptor readable. */
+static int catch_end(void)
+{
+	sigset_t ends;
+
+	sigemptyset(&ends);
+	sigaddset(&ends, SIGTERM);
+	sigaddset(&ends, SIGINT);
+	sigprocmask(SIG_BLOCK, &ends, NULL);
+	return signalfd(-1, &ends, SFD_CLOEXEC);
+}
+
+/* By what other servers know this one. One that listens at every address has none of its own that
+ * clients could be told, but its name is as good between servers. */
+static void name_place(struct kafka *k, const struct program_options *o)
+{
+	char text[ADDRESS_TEXT_LEN], host[HOST_NAME_MAX + 1] = "";
+
+	k->is_placed = true;
+	address_print(&o->address, text);
+	if (*k->host) {
+		snprintf(k->place, sizeof(k->place), "%s:%d", k->host, k->port);
+	} else if (!address_is_any(&o->address)) {
+		snprintf(k->place, sizeof(k->place), "%s", text);
+	} else {
+		k->is_placed = false;
+		gethostname(host, sizeof(host) - 1);
+		snprintf(k->place, sizeof(k->place), "%s:%d", host, k->port);
+	}
+}
+
+static void *tend(void *arg)
+{
+	struct kafka *k = arg;
+	struct pollfd end = { k->quit_fd, POLLIN, 0 };
+
+	while (!poll(&end, 1, KAFKA_TEND_MS)) {
+		nodes_tell(k, false);
+		claims_tend(k);
+		subscribers_tend(k);
+	}
+	return NULL;
+}
+
+static int run(struct kafka *k, const struct program_options *o, int fd)
+{
+	char why[512], address[ADDRESS_TEXT_LEN];
+	struct server *s = server_start(k, o, fd, why, sizeof(why));
+	pthread_t tender;
+
+	if (!s) {
+		fprintf(stderr, "topicfs kafka: %s\n", why);
+		return 1;
+	}
+	name_place(k, o);
+	nodes_tell(k, false);
+	if (pthread_create(&tender, NULL, tend, k)) {
+		fprintf(stderr, "topicfs kafka: there is no memory\n");
+		return 1;
+	}
+	address_print(&o->address, address);
+	fprintf(stderr, "topicfs kafka: ready: %s\n", address);
+	server_accept(s);
+	/* Whoever waits is answered; a call that the mount does not answer ends with the process.
+	 */
+	alarm(STOP_S);
+	groups_end(k->groups);
+	pthread_join(tender, NULL);
+	nodes_tell(k, true);
+	server_stop(s);
+	return 0;
+}
+
+int main(int argc, char **argv)
+{
+	struct advertised to = { 0 };
+	struct program_options o;
+	struct kafka k = { 0 };
+	int status, fd;
+
+	if (!program_parse(&program, argc, argv, &o, &to, &status))
+		return status;
+	if (!program_begin(&program, &o, &k.mount, &k.users, &fd))
+		return 1;
+	k.host = to.host;
+	k.port = *to.host ? to.port : (int32_t)address_port(&o.address);
+	k.quit_fd = catch_end();
+	k.groups = groups_new();
+	k.subscribers = subscribers_new();
+	k.transactions = transactions_new();
+	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.transactions) {
+		fprintf(stderr, "topicfs kafka: there is no memory\n");
+		return 1;
+	}
+	status = run(&k, &o, fd);
+	groups_free(k.groups);
+	subscribers_free(k.subscribers);
+	transactions_free(k.transactions);
+	users_free(k.users);
+	close(k.quit_fd);
+	return status;
+}

@@ -1,0 +1,262 @@
+#include "gateway/kafka/nodes.h"
+
+#include "base/hash.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+/* Numbers of servers that stand with no broker: no broker has one so large. */
+#define OTHER_ID (1U << 30)
+
+/* Stands behind the place of a server that has ended, for as long as the broker tells it. */
+#define ENDED ",ended"
+
+/* Of a broker's line. */
+static struct word place_of(struct word line, bool *ret_is_down)
+{
+	struct word place = text_value(line, "kafka");
+	size_t len = strlen(ENDED);
+
+	*ret_is_down = word_is(text_value(line, "state"), "down");
+	if (place.len > len && !memcmp(place.text + place.len - len, ENDED, len)) {
+		place.len -= len;
+		*ret_is_down = true;
+	}
+	return place;
+}
+
+static int32_t other_id(struct word place)
+{
+	return (int32_t)(OTHER_ID | (hash_xxh3(place.text, place.len) & (OTHER_ID - 1)));
+}
+
+bool nodes_next(const struct nodes *all, size_t *pos, struct node *ret)
+{
+	struct word line, id;
+
+	if (!text_line(&all->text, pos, &line) || !text_word(&line, &id) ||
+	    !text_word(&line, &ret->place))
+		return false;
+	ret->id = (int32_t)word_uint(id);
+	ret->is_down = line.len;
+	return true;
+}
+
+static bool find(const struct nodes *all, int32_t id, struct node *ret)
+{
+	for (size_t pos = 0; nodes_next(all, &pos, ret);)
+		if (ret->id == id)
+			return true;
+	return false;
+}
+
+bool nodes_has(const struct nodes *all, int32_t id)
+{
+	struct node n;
+
+	return find(all, id, &n) && !n.is_down;
+}
+
+bool nodes_is_broker_down(const struct nodes *all, int32_t id)
+{
+	for (size_t pos = 0; pos < all->down.len; pos += sizeof(id))
+		if ((int32_t)le32_load(all->down.data + pos) == id)
+			return true;
+	return false;
+}
+
+struct node nodes_self(const struct nodes *all)
+{
+	struct node n = { 0 };
+
+	find(all, all->self, &n);
+	return n;
+}
+
+int32_t nodes_id(const struct nodes *all, struct word place)
+{
+	struct node n;
+
+	for (size_t pos = 0; nodes_next(all, &pos, &n);)
+		if (n.place.len == place.len && !memcmp(n.place.text, place.text, place.len))
+			return n.id;
+	return other_id(place);
+}
+
+/* Each takes part with a number of its own for each group: so one that comes or goes moves only its
+ * groups. */
+struct node nodes_choose(const struct nodes *all, const char *group)
+{
+	struct node n, best = { 0 };
+	uint64_t most = 0;
+
+	for (size_t pos = 0; nodes_next(all, &pos, &n);) {
+		uint64_t h = hash_xxh3_seed(group, strlen(group), (uint64_t)n.id);
+
+		if (n.is_down || h < most)
+			continue;
+		most = h;
+		best = n;
+	}
+	return best;
+}
+
+/* This server alone, where the client has found it. */
+static void only_self(struct call *q, struct nodes *ret)
+{
+	char place[512];
+
+	snprintf(place, sizeof(place), strchr(q->host, ':') ? "[%s]:%d" : "%s:%d", q->host,
+		 q->port);
+	ret->is_alone = true;
+	ret->self = other_id((struct word){ place, strlen(place) });
+	buf_reset(&ret->text);
+	buf_printf(&ret->text, "%d %s\n", ret->self, place);
+}
+
+/*
+ * Whether a client must get its metadata from another broker. A rejoining broker has only what it
+ * saved before its start. Without a quorum the metadata is good enough for reading old records, but
+ * it would lead a client that was just sent away straight back here.
+ */
+static bool is_outdated(const struct kafka *k, bool was_sent_away)
+{
+	struct refusal r = { 0 };
+	struct buf text;
+	struct word line;
+	size_t pos = 0;
+	bool ret = false;
+
+	buf_init(&text);
+	if (mount_read(&k->mount, &text, &r, "cluster/controller") && text_line(&text, &pos, &line))
+		ret = word_is(text_value(line, "state"), "rejoining") ||
+		      (was_sent_away && !word_uint(text_value(line, "id")));
+	buf_fini(&text);
+	return ret;
+}
+
+/* False: they cannot be read, or this one has stood there, and is about to again: its broker has
+ * begun anew. */
+static bool read_all(const struct kafka *k, struct nodes *ret)
+{
+	struct refusal r = { 0 };
+	struct buf brokers;
+	struct word line;
+	bool good, is_new = false;
+
+	*ret = (struct nodes){ 0 };
+	buf_init(&ret->text);
+	buf_init(&ret->down);
+	buf_init(&brokers);
+	good = mount_read(&k->mount, &brokers, &r, "cluster/brokers");
+	if (!good)
+		buf_reset(&brokers);
+	for (size_t pos = 0; text_line(&brokers, &pos, &line);) {
+		struct word id = text_value(line, "id"), place;
+		bool is_down;
+
+		if (word_is(text_value(line, "state"), "down"))
+			buf_put_le32(&ret->down, (uint32_t)word_uint(id));
+		place = place_of(line, &is_down);
+		if (!place.len) {
+			is_new = is_new || (int32_t)word_uint(id) == k->node;
+			continue;
+		}
+		buf_printf(&ret->text, "%.*s %.*s%s\n", (int)id.len, id.text, (int)place.len,
+			   place.text, is_down ? " down" : "");
+		if (word_is(place, k->place))
+			ret->self = (int32_t)word_uint(id);
+	}
+	buf_fini(&brokers);
+	return good && !is_new;
+}
+
+void nodes_read(struct call *q, struct nodes *ret)
+{
+	/* A client that was told of this one alone would not find the others again. */
+	if (!read_all(q->kafka, ret) || is_outdated(q->kafka, q->taps->was_sent_away))
+		q->in.err = -ENOTCONN;
+	q->taps->was_sent_away = false;
+	if (!ret->self || buf_err(&ret->text))
+		only_self(q, ret);
+}
+
+bool nodes_look(const struct kafka *k, struct nodes *ret)
+{
+	return read_all(k, ret) && !is_outdated(k, false) && ret->self && !buf_err(&ret->text);
+}
+
+void nodes_fini(struct nodes *all)
+{
+	buf_fini(&all->text);
+	buf_fini(&all->down);
+}
+
+void out_place(struct call *q, struct word place)
+{
+	const char *colon = memrchr(place.text, ':', place.len);
+	struct word host = { place.text, colon ? (size_t)(colon - place.text) : place.len };
+	struct word port = { colon ? colon + 1 : "", place.len - host.len - (colon ? 1 : 0) };
+
+	if (host.len > 2 && *host.text == '[')
+		host = (struct word){ host.text + 1, host.len - 2 };
+	out_text(q, host);
+	out_i32(q, (int32_t)word_uint(port));
+}
+
+/* The number of the broker in whose line this server stands; 0: none. *ret_is_taken: another one
+ * has its place there. */
+static int32_t find_self(const struct kafka *k, const struct buf *brokers, bool *ret_is_taken)
+{
+	struct word line;
+	int32_t self = 0;
+
+	for (size_t pos = 0; text_line(brokers, &pos, &line);) {
+		int32_t id = (int32_t)word_uint(text_value(line, "id"));
+		bool is_down;
+		struct word place = place_of(line, &is_down);
+
+		if (is_down)
+			continue;
+		if (word_is(place, k->place))
+			self = id;
+		else if (id == k->node && place.len)
+			*ret_is_taken = true;
+	}
+	return self;
+}
+
+static int32_t look(struct kafka *k, bool *ret_is_taken)
+{
+	struct refusal r = { 0 };
+	struct buf brokers;
+	int32_t id = 0;
+
+	buf_init(&brokers);
+	*ret_is_taken = false;
+	if (mount_read(&k->mount, &brokers, &r, "cluster/brokers"))
+		id = find_self(k, &brokers, ret_is_taken);
+	buf_fini(&brokers);
+	return id;
+}
+
+void nodes_tell(struct kafka *k, bool ends)
+{
+	struct refusal r = { 0 };
+	struct buf line;
+	bool is_taken;
+	int32_t self = look(k, &is_taken);
+
+	/* Who came last has the broker's place, until he ends. */
+	if (!k->is_placed || (!self && (ends || is_taken)))
+		return;
+	buf_init(&line);
+	buf_printf(&line, "kafka %s%s\n", k->place, ends ? ENDED : "");
+	if (!buf_err(&line) && mount_write(&k->mount, &line, &r, "cluster/control")) {
+		k->node = ends ? 0 : look(k, &is_taken);
+	} else if (r.err == EACCES || r.err == EPERM || r.err == EINVAL || r.err == EOPNOTSUPP) {
+		k->is_placed = false;
+		k->node = 0;
+	}
+	buf_fini(&line);
+}

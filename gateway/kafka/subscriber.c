@@ -1,0 +1,396 @@
+#include "gateway/kafka/subscriber.h"
+
+#include "gateway/kafka/limits.h"
+#include "gateway/kafka/nodes.h"
+#include "gateway/kafka/topic.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+struct subscribers {
+	pthread_mutex_t lock;
+	struct subscriber **v; /* owned, each too */
+	unsigned cnt, cap;
+};
+
+struct subscribers *subscribers_new(void)
+{
+	struct subscribers *all = calloc(1, sizeof(*all));
+
+	if (all)
+		pthread_mutex_init(&all->lock, NULL);
+	return all;
+}
+
+/* Leaves, too. */
+static void subscriber_free(struct subscriber *s)
+{
+	if (s->fd >= 0)
+		close(s->fd);
+	free(s->group);
+	free(s->id);
+	free(s->instance);
+	buf_fini(&s->shares);
+	buf_fini(&s->owned);
+	free(s);
+}
+
+void subscribers_free(struct subscribers *all)
+{
+	for (unsigned i = 0; all && i < all->cnt; i++)
+		subscriber_free(all->v[i]);
+	if (all) {
+		free(all->v);
+		pthread_mutex_destroy(&all->lock);
+	}
+	free(all);
+}
+
+/* Out of the table; the lock is held. */
+static void take_out(struct subscribers *all, const struct subscriber *s)
+{
+	unsigned i = 0;
+
+	while (all->v[i] != s)
+		i++;
+	all->v[i] = all->v[--all->cnt];
+}
+
+/* nodes: NULL where this server stands alone. */
+static bool is_over(const struct subscriber *s, const struct nodes *nodes)
+{
+	struct node n = { 0 };
+
+	if (s->is_busy)
+		return false;
+	if (nodes)
+		n = nodes_choose(nodes, s->group);
+	return s->seen_ms < mount_now_ms() - KAFKA_SESSION_MS || (n.id && n.id != nodes->self);
+}
+
+void subscribers_tend(const struct kafka *k)
+{
+	struct subscribers *all = k->subscribers;
+	struct subscriber *gone;
+	struct nodes nodes;
+	bool has_nodes = nodes_look(k, &nodes);
+
+	do {
+		gone = NULL;
+		pthread_mutex_lock(&all->lock);
+		for (unsigned i = 0; i < all->cnt && !gone; i++)
+			if (is_over(all->v[i], has_nodes ? &nodes : NULL))
+				gone = all->v[i];
+		if (gone)
+			take_out(all, gone);
+		pthread_mutex_unlock(&all->lock);
+		if (gone)
+			subscriber_free(gone);
+	} while (gone);
+	nodes_fini(&nodes);
+}
+
+static struct subscriber *find(const struct subscribers *all, const char *group, struct word id)
+{
+	for (unsigned i = 0; i < all->cnt; i++)
+		if (word_is(id, all->v[i]->id) && !strcmp(all->v[i]->group, group))
+			return all->v[i];
+	return NULL;
+}
+
+struct subscriber *subscriber_get(const struct call *q, const char *group, struct word id,
+				  int *ret_error)
+{
+	struct subscribers *all = q->kafka->subscribers;
+	struct subscriber *s;
+
+	pthread_mutex_lock(&all->lock);
+	s = find(all, group, id);
+	/* A request that came before on another connection is not done yet. */
+	*ret_error = !s			  ? ERROR_UNKNOWN_MEMBER_ID
+		     : s->user != q->user ? ERROR_GROUP_AUTHORIZATION_FAILED
+		     : s->is_busy	  ? ERROR_COORDINATOR_NOT_AVAILABLE
+					  : ERROR_NONE;
+	if (!*ret_error)
+		s->is_busy = true;
+	pthread_mutex_unlock(&all->lock);
+	return *ret_error ? NULL : s;
+}
+
+void subscriber_put(struct subscribers *all, struct subscriber *s, bool is_gone)
+{
+	pthread_mutex_lock(&all->lock);
+	s->is_busy = false;
+	s->seen_ms = mount_now_ms();
+	if (is_gone)
+		take_out(all, s);
+	pthread_mutex_unlock(&all->lock);
+	if (is_gone)
+		subscriber_free(s);
+}
+
+int subscriber_check(struct subscribers *all, const char *group, struct word id, int32_t epoch)
+{
+	struct subscriber *s;
+	int error = ERROR_UNKNOWN_MEMBER_ID;
+
+	pthread_mutex_lock(&all->lock);
+	s = find(all, group, id);
+	if (s)
+		error = s->epoch == epoch ? ERROR_NONE : ERROR_STALE_MEMBER_EPOCH;
+	pthread_mutex_unlock(&all->lock);
+	return error;
+}
+
+bool subscriber_name(struct subscribers *all, const char *group, struct word id,
+		     char ret[TOPIC_TEXT_LEN])
+{
+	struct subscriber *s;
+
+	pthread_mutex_lock(&all->lock);
+	s = find(all, group, id);
+	if (s)
+		memcpy(ret, s->name, TOPIC_TEXT_LEN);
+	pthread_mutex_unlock(&all->lock);
+	return s;
+}
+
+/* ---- Joining ---- */
+
+/* Another member is that instance, and has not said that it goes. */
+static bool is_taken(struct subscribers *all, const char *group, struct word instance)
+{
+	bool taken = false;
+
+	pthread_mutex_lock(&all->lock);
+	for (unsigned i = 0; instance.text && i < all->cnt; i++)
+		taken = taken || (all->v[i]->instance && word_is(instance, all->v[i]->instance) &&
+				  !strcmp(all->v[i]->group, group));
+	pthread_mutex_unlock(&all->lock);
+	return taken;
+}
+
+static bool add(struct subscribers *all, struct subscriber *s)
+{
+	bool has_room;
+
+	pthread_mutex_lock(&all->lock);
+	if (all->cnt == all->cap) {
+		unsigned cap = MAX(2 * all->cap, 8U);
+		struct subscriber **v = reallocarray(all->v, cap, sizeof(struct subscriber *));
+
+		all->v = v ? v : all->v;
+		all->cap = v ? cap : all->cap;
+	}
+	has_room = all->cnt < all->cap;
+	if (has_room)
+		all->v[all->cnt++] = s;
+	pthread_mutex_unlock(&all->lock);
+	return has_room;
+}
+
+static char *copy_word(struct word w)
+{
+	return w.text ? strndup(w.text, w.len) : NULL;
+}
+
+int subscriber_ask(struct subscriber *s, const struct mount *m, const struct buf *request,
+		   struct refusal *r)
+{
+	int64_t begin_ms = mount_now_ms();
+	char path[TOPIC_TEXT_LEN + 16];
+
+	if (write(s->fd, request->data, request->len) == (ssize_t)request->len)
+		return ERROR_NONE;
+	snprintf(path, sizeof(path), "groups/%s/join", s->group);
+	mount_refuse(m, r, errno, begin_ms, path);
+	return r->err == ESTALE			     ? ERROR_FENCED_MEMBER_EPOCH
+	       : r->err == EINVAL || r->err == EBUSY ? ERROR_INVALID_REQUEST
+	       : r->err == ENOSPC		     ? ERROR_GROUP_MAX_SIZE_REACHED
+						     : error_of_group(r->err);
+}
+
+/* The group is made where it is missing. */
+static int open_join(const struct mount *m, const char *group, struct refusal *r)
+{
+	int flags = O_RDWR | O_NONBLOCK, fd = mount_open(m, flags, r, "groups/%s/join", group);
+
+	if (fd < 0 && r->err == ENOENT &&
+	    (mount_mkdir(m, r, "groups/%s", group) || r->err == EEXIST))
+		fd = mount_open(m, flags, r, "groups/%s/join", group);
+	return fd;
+}
+
+struct subscriber *subscriber_new(struct call *q, const char *group, struct word id,
+				  struct word instance, const struct buf *request, int *ret_error,
+				  struct refusal *r)
+{
+	const struct mount *m = &q->kafka->mount;
+	struct subscriber *s;
+
+	*ret_error = ERROR_UNRELEASED_INSTANCE_ID;
+	if (is_taken(q->kafka->subscribers, group, instance))
+		return NULL;
+	*ret_error = ERROR_COORDINATOR_NOT_AVAILABLE;
+	s = calloc(1, sizeof(*s));
+	if (!s)
+		return NULL;
+	s->is_busy = true;
+	s->user = q->user;
+	s->group = strdup(group);
+	s->id = copy_word(id);
+	s->instance = copy_word(instance);
+	s->fd = s->group && s->id ? open_join(m, group, r) : -1;
+	if (s->fd >= 0)
+		*ret_error = subscriber_ask(s, m, request, r);
+	else
+		*ret_error = error_of_group(r->err);
+	if (!*ret_error && add(q->kafka->subscribers, s))
+		return s;
+	subscriber_free(s);
+	return NULL;
+}
+
+/* ---- Assignments ---- */
+
+static int by_bytes(const void *a, const void *b)
+{
+	return memcmp(a, b, SHARE_LEN);
+}
+
+/* Each is there once then. */
+static void sort(struct buf *shares)
+{
+	size_t len = MIN(shares->len, (size_t)SHARE_LEN);
+
+	if (!len)
+		return;
+	qsort(shares->data, shares->len / SHARE_LEN, SHARE_LEN, by_bytes);
+	for (size_t pos = SHARE_LEN; pos < shares->len; pos += SHARE_LEN) {
+		if (!by_bytes(shares->data + pos, shares->data + len - SHARE_LEN))
+			continue;
+		memmove(shares->data + len, shares->data + pos, SHARE_LEN);
+		len += SHARE_LEN;
+	}
+	shares->len = len;
+}
+
+void subscriber_own(struct subscriber *s, int32_t epoch, struct buf *shares)
+{
+	/* He has not seen the last assignment yet, and may have taken something of those before. */
+	if (epoch == s->epoch)
+		buf_reset(&s->owned);
+	buf_put(&s->owned, shares->data, shares->len);
+	sort(&s->owned);
+}
+
+/* Whether he has nothing but what he was told last. */
+static bool is_released(const struct subscriber *s)
+{
+	for (size_t pos = 0; pos < s->owned.len; pos += SHARE_LEN)
+		if (!s->shares.len || !bsearch(s->owned.data + pos, s->shares.data,
+					       s->shares.len / SHARE_LEN, SHARE_LEN, by_bytes))
+			return false;
+	return true;
+}
+
+/* One topic of an assignment, {"topic":"orders","partitions":[0,1]}. */
+static void take_topic(struct scan *text, struct buf *ret)
+{
+	uint8_t share[SHARE_LEN] = { 0 };
+	struct scan_value name, value;
+
+	if (!scan_open(text, '{'))
+		return;
+	while (scan_member(text, &name)) {
+		uint64_t number;
+
+		if (scan_is(&name, "topic")) {
+			if (scan_value(text, &value))
+				topic_id((struct word){ value.text, value.len }, share);
+			continue;
+		}
+		if (!scan_open(text, '['))
+			return;
+		while (scan_element(text) && scan_value(text, &value)) {
+			uint32_t be;
+
+			if (!scan_uint(&value, INT32_MAX, &number))
+				continue;
+			be = htobe32((uint32_t)number);
+			memcpy(share + 16, &be, sizeof(be));
+			buf_put(ret, share, sizeof(share));
+		}
+	}
+}
+
+/* A line of `join`. */
+static bool take_line(struct subscribers *all, struct subscriber *s, const struct buf *line)
+{
+	struct scan_value name, value, member = { 0 };
+	struct scan text;
+
+	buf_reset(&s->shares);
+	scan_init(&text, line->data, line->len);
+	if (!scan_open(&text, '{'))
+		return false;
+	while (scan_member(&text, &name)) {
+		if (scan_is(&name, "member"))
+			scan_value(&text, &member);
+		else if (!scan_is(&name, "assignment"))
+			scan_value(&text, &value);
+		else if (scan_open(&text, '['))
+			while (scan_element(&text))
+				take_topic(&text, &s->shares);
+	}
+	sort(&s->shares);
+	buf_put(&s->owned, s->shares.data, s->shares.len);
+	sort(&s->owned);
+	pthread_mutex_lock(&all->lock);
+	if (member.text)
+		snprintf(s->name, sizeof(s->name), "%.*s", (int)member.len, member.text);
+	s->epoch++;
+	pthread_mutex_unlock(&all->lock);
+	return scan_end(&text) && !buf_err(&s->shares) && !buf_err(&s->owned);
+}
+
+/* All of a line; EAGAIN: there is none. */
+static int read_line(int fd, struct buf *ret)
+{
+	do {
+		ssize_t got = buf_reserve(ret, STREAM_ANSWER_MAX)
+				      ? -1
+				      : read(fd, ret->data + ret->len, STREAM_ANSWER_MAX);
+
+		if (got <= 0)
+			return got ? errno : EIO;
+		ret->len += (size_t)got;
+	} while (ret->data[ret->len - 1] != '\n');
+	return 0;
+}
+
+int subscriber_step(struct subscribers *all, struct subscriber *s, int wait_ms, bool *ret_is_new)
+{
+	struct pollfd wait = { s->fd, POLLIN, 0 };
+	struct buf line;
+	int err;
+
+	*ret_is_new = false;
+	/* An empty line is a sign of life. */
+	if (!is_released(s))
+		return write(s->fd, "\n", 1) == 1 ? ERROR_NONE : ERROR_FENCED_MEMBER_EPOCH;
+	buf_init(&line);
+	if (wait_ms)
+		poll(&wait, 1, wait_ms);
+	err = read_line(s->fd, &line);
+	if (!err)
+		*ret_is_new = take_line(all, s, &line);
+	buf_fini(&line);
+	return err == EAGAIN || (!err && *ret_is_new) ? ERROR_NONE : ERROR_FENCED_MEMBER_EPOCH;
+}

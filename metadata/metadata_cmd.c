@@ -1,0 +1,621 @@
+#include "metadata/metadata_cmd.h"
+
+#include <errno.h>
+
+void metadata_put_str(struct buf *out, const char *s)
+{
+	size_t len = strlen(s);
+
+	PRE(len <= METADATA_STR_MAX);
+	buf_put_u8(out, (uint8_t)len);
+	buf_put(out, s, len);
+}
+
+void metadata_get_str(struct cursor *c, size_t max, char *ret)
+{
+	size_t len = cur_get_u8(c);
+	const char *s = len <= max ? cur_get(c, len) : NULL;
+
+	*ret = '\0';
+	if (!s || memchr(s, '\0', len)) {
+		c->err = -EBADMSG;
+		return;
+	}
+	memcpy(ret, s, len);
+	ret[len] = '\0';
+}
+
+void metadata_get_id(struct cursor *c, uint8_t ret[16])
+{
+	const void *id = cur_get(c, 16);
+
+	if (id)
+		memcpy(ret, id, 16);
+	else
+		memset(ret, 0, 16);
+}
+
+void metadata_put_members(struct buf *out, const struct raft_members *m)
+{
+	uint8_t data[RAFT_MEMBERS_LEN_MAX];
+	size_t len = raft_members_encode(m, data);
+
+	buf_put_le16(out, (uint16_t)len);
+	buf_put(out, data, len);
+}
+
+void metadata_get_members(struct cursor *c, struct raft_members *ret)
+{
+	size_t len = cur_get_le16(c);
+	const void *data = cur_get(c, len);
+
+	if (!data || raft_members_decode(data, len, ret))
+		c->err = -EBADMSG;
+}
+
+void metadata_put_insync(struct buf *out, const struct metadata_insync *change)
+{
+	buf_put(out, change->topic_id, 16);
+	buf_put_le32(out, change->partition);
+	buf_put_le32(out, (uint32_t)change->epoch);
+	buf_put_le32(out, change->version);
+	buf_put_le32(out, change->node);
+	buf_put_u8(out, (uint8_t)change->what);
+}
+
+void metadata_get_insync(const struct metadata_cmd *cmd, unsigned idx, struct metadata_insync *ret)
+{
+	const uint8_t *data = cmd->insync + idx * METADATA_INSYNC_LEN;
+
+	PRE(idx < cmd->insync_cnt);
+	memcpy(ret->topic_id, data, 16);
+	ret->partition = le32_load(data + 16);
+	ret->epoch = (int32_t)le32_load(data + 20);
+	ret->version = le32_load(data + 24);
+	ret->node = le32_load(data + 28);
+	ret->what = data[32];
+}
+
+void metadata_put_assign(struct buf *out, const struct metadata_assign *a)
+{
+	buf_put(out, a->topic_id, 16);
+	buf_put_le32(out, a->partition);
+	for (unsigned i = 0; i < FACTOR_MAX; i++)
+		buf_put_le32(out, a->nodes[i]);
+}
+
+void metadata_get_assign(const struct metadata_cmd *cmd, unsigned idx, struct metadata_assign *ret)
+{
+	const uint8_t *data = cmd->assign + idx * METADATA_ASSIGN_LEN;
+
+	PRE(idx < cmd->assign_cnt);
+	memcpy(ret->topic_id, data, 16);
+	ret->partition = le32_load(data + 16);
+	for (unsigned i = 0; i < FACTOR_MAX; i++)
+		ret->nodes[i] = le32_load(data + 20 + i * 4);
+}
+
+static void put_change(struct buf *out, const struct setting *s, bool reset, int64_t num,
+		       const char *text, size_t text_len)
+{
+	if (reset)
+		text_len = 0;
+	PRE(text_len <= UINT16_MAX);
+	metadata_put_str(out, s->name);
+	buf_put_u8(out, reset);
+	buf_put_le64(out, (uint64_t)num);
+	buf_put_le16(out, (uint16_t)text_len);
+	buf_put(out, text, text_len);
+}
+
+/* The index of the setting in the table, or a negative errno. */
+static int get_change(struct cursor *c, const struct setting *table, size_t cnt, bool *ret_reset,
+		      int64_t *ret_num, const char **ret_text, size_t *ret_text_len)
+{
+	char name[METADATA_STR_MAX + 1];
+	uint8_t reset;
+	int idx;
+
+	metadata_get_str(c, METADATA_STR_MAX, name);
+	reset = cur_get_u8(c);
+	*ret_reset = reset != 0;
+	*ret_num = (int64_t)cur_get_le64(c);
+	*ret_text_len = cur_get_le16(c);
+	*ret_text = cur_get(c, *ret_text_len);
+	if (reset > 1)
+		c->err = -EBADMSG;
+	if (c->err)
+		return c->err;
+	idx = setting_find(table, cnt, name, strlen(name));
+	return idx < 0 ? -EPROTONOSUPPORT : idx;
+}
+
+void metadata_put_change(struct buf *out, const struct topic_change *change)
+{
+	PRE(change->setting < TOPIC_SETTING_CNT);
+	put_change(out, &topic_settings[change->setting], change->reset, change->num, change->text,
+		   change->text_len);
+}
+
+int metadata_get_change(struct cursor *c, struct topic_change *ret)
+{
+	int idx = get_change(c, topic_settings, TOPIC_SETTING_CNT, &ret->reset, &ret->num,
+			     &ret->text, &ret->text_len);
+
+	if (idx < 0)
+		return idx;
+	ret->setting = (enum topic_setting)idx;
+	return 0;
+}
+
+void metadata_put_group_change(struct buf *out, const struct group_change *change)
+{
+	PRE(change->setting < GROUP_SETTING_CNT);
+	put_change(out, &group_setting_table[change->setting], change->reset, change->num,
+		   change->text, change->text_len);
+}
+
+int metadata_get_group_change(struct cursor *c, struct group_change *ret)
+{
+	int idx = get_change(c, group_setting_table, GROUP_SETTING_CNT, &ret->reset, &ret->num,
+			     &ret->text, &ret->text_len);
+
+	if (idx < 0)
+		return idx;
+	ret->setting = (enum group_setting)idx;
+	return 0;
+}
+
+static void put_broker(struct buf *out, const struct metadata_cmd *cmd)
+{
+	buf_put_le32(out, cmd->node);
+	buf_put(out, cmd->directory_id, 16);
+	buf_put_le64(out, cmd->incarnation);
+	metadata_put_str(out, cmd->address);
+	metadata_put_str(out, cmd->rack);
+}
+
+static void put_owner(struct buf *out, const struct metadata_cmd *cmd)
+{
+	buf_put_le32(out, cmd->uid);
+	buf_put_le32(out, cmd->gid);
+	buf_put_le16(out, cmd->mode);
+}
+
+static void put_changes(struct buf *out, const struct metadata_cmd *cmd)
+{
+	PRE(cmd->change_cnt <= TOPIC_CHANGE_MAX);
+	buf_put_u8(out, (uint8_t)cmd->change_cnt);
+	for (unsigned i = 0; i < cmd->change_cnt; i++)
+		metadata_put_change(out, &cmd->changes[i]);
+}
+
+static void put_group_changes(struct buf *out, const struct metadata_cmd *cmd)
+{
+	PRE(cmd->group_change_cnt <= GROUP_CHANGE_MAX);
+	buf_put_u8(out, (uint8_t)cmd->group_change_cnt);
+	for (unsigned i = 0; i < cmd->group_change_cnt; i++)
+		metadata_put_group_change(out, &cmd->group_changes[i]);
+}
+
+static bool has_id(enum metadata_kind kind)
+{
+	switch (kind) {
+	case METADATA_NOOP:
+	case METADATA_BROKER:
+	case METADATA_JOIN:
+	case METADATA_DOWN:
+	case METADATA_MEMBERS:
+	case METADATA_INSYNC:
+	case METADATA_ASSIGN:
+	case METADATA_ADD:
+	case METADATA_DRAIN:
+	case METADATA_REMOVE:
+		return false;
+	default:
+		return !metadata_kind_is_subject(kind);
+	}
+}
+
+static void put_subject(struct buf *out, const struct metadata_cmd *cmd)
+{
+	if (cmd->kind == METADATA_SUBJECT_CREATE)
+		put_owner(out, cmd);
+	metadata_put_str(out, cmd->name);
+	if (cmd->kind == METADATA_SUBJECT_CONFIG)
+		buf_put_u8(out, cmd->compatibility);
+	if (cmd->kind == METADATA_SUBJECT_PERMS) {
+		buf_put_u8(out, cmd->perms_mask);
+		put_owner(out, cmd);
+	}
+	if (cmd->kind == METADATA_SCHEMA_PURGE)
+		buf_put_le64(out, cmd->deleted_serial);
+	else if (cmd->kind >= METADATA_SCHEMA_PUT)
+		buf_put_le32(out, cmd->schema_version);
+	if (!metadata_kind_has_schema(cmd->kind))
+		return;
+	buf_put_le32(out, cmd->before_id);
+	buf_put_u8(out, cmd->format);
+	buf_put_le32(out, cmd->schema_len);
+	buf_put(out, cmd->schema, cmd->schema_len);
+	if (cmd->kind == METADATA_SCHEMA_IMPORT)
+		buf_put_le32(out, cmd->schema_id);
+}
+
+/* Commands of clusters. */
+static void put_cluster(struct buf *out, const struct metadata_cmd *cmd)
+{
+	switch (cmd->kind) {
+	case METADATA_MEMBERS:
+		metadata_put_members(out, &cmd->members);
+		break;
+	case METADATA_ASSIGN:
+		buf_put_le16(out, cmd->assign_cnt);
+		buf_put(out, cmd->assign, cmd->assign_cnt * METADATA_ASSIGN_LEN);
+		break;
+	case METADATA_LEAD:
+	case METADATA_ELECT:
+		buf_put_le32(out, cmd->partition);
+		buf_put_le32(out, cmd->version);
+		buf_put_le32(out, cmd->node);
+		break;
+	default:
+		buf_put_le32(out, cmd->node);
+		break;
+	}
+	if (cmd->kind == METADATA_DOWN)
+		buf_put_le64(out, cmd->incarnation);
+	if (cmd->kind == METADATA_ADD)
+		metadata_put_str(out, cmd->address);
+	if (cmd->kind != METADATA_INSYNC)
+		return;
+	buf_put_le16(out, cmd->insync_cnt);
+	buf_put(out, cmd->insync, cmd->insync_cnt * METADATA_INSYNC_LEN);
+}
+
+void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
+{
+	buf_put_u8(out, METADATA_CMD_VERSION);
+	buf_put_u8(out, (uint8_t)cmd->kind);
+	buf_put(out, cmd->origin.directory_id, 16);
+	buf_put_le64(out, cmd->origin.incarnation);
+	buf_put_le64(out, cmd->origin.number);
+	buf_put_le64(out, (uint64_t)cmd->time_ms);
+	if (has_id(cmd->kind))
+		buf_put(out, metadata_cmd_id(cmd), 16);
+	switch (cmd->kind) {
+	case METADATA_NOOP:
+	case METADATA_DELETE:
+	case METADATA_GROUP_DELETE:
+		break;
+	case METADATA_BROKER:
+	case METADATA_JOIN:
+		put_broker(out, cmd);
+		if (cmd->kind == METADATA_JOIN)
+			buf_put_u8(out, cmd->may_have_lost);
+		break;
+	case METADATA_CREATE:
+	case METADATA_CREATE_INTERNAL:
+	case METADATA_CREATE_SET:
+		buf_put_le32(out, cmd->partition_cnt);
+		put_owner(out, cmd);
+		metadata_put_str(out, cmd->name);
+		if (cmd->kind != METADATA_CREATE)
+			put_changes(out, cmd);
+		break;
+	case METADATA_GROUP_CREATE:
+		put_owner(out, cmd);
+		metadata_put_str(out, cmd->name);
+		break;
+	case METADATA_CONFIG:
+		put_changes(out, cmd);
+		break;
+	case METADATA_GROUP_CONFIG:
+		put_group_changes(out, cmd);
+		break;
+	case METADATA_PERMS:
+	case METADATA_GROUP_PERMS:
+		buf_put_u8(out, cmd->perms_mask);
+		put_owner(out, cmd);
+		break;
+	case METADATA_DOWN:
+	case METADATA_MEMBERS:
+	case METADATA_INSYNC:
+	case METADATA_LEAD:
+	case METADATA_ELECT:
+	case METADATA_ASSIGN:
+	case METADATA_ADD:
+	case METADATA_DRAIN:
+	case METADATA_REMOVE:
+		put_cluster(out, cmd);
+		break;
+	case METADATA_SUBJECT_CREATE:
+	case METADATA_SUBJECT_DELETE:
+	case METADATA_SUBJECT_CONFIG:
+	case METADATA_SUBJECT_PERMS:
+	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
+		put_subject(out, cmd);
+		break;
+	}
+}
+
+static int get_changes(struct cursor *c, struct metadata_cmd *cmd)
+{
+	unsigned cnt = cur_get_u8(c);
+
+	if (cnt > TOPIC_CHANGE_MAX)
+		return -EBADMSG;
+	for (unsigned i = 0; i < cnt; i++) {
+		int err = metadata_get_change(c, &cmd->changes[i]);
+
+		if (err)
+			return err;
+	}
+	cmd->change_cnt = cnt;
+	return 0;
+}
+
+static int get_group_changes(struct cursor *c, struct metadata_cmd *cmd)
+{
+	unsigned cnt = cur_get_u8(c);
+
+	if (cnt > GROUP_CHANGE_MAX)
+		return -EBADMSG;
+	for (unsigned i = 0; i < cnt; i++) {
+		int err = metadata_get_group_change(c, &cmd->group_changes[i]);
+
+		if (err)
+			return err;
+	}
+	cmd->group_change_cnt = cnt;
+	return 0;
+}
+
+static void get_owner(struct cursor *c, struct metadata_cmd *cmd)
+{
+	cmd->uid = cur_get_le32(c);
+	cmd->gid = cur_get_le32(c);
+	cmd->mode = cur_get_le16(c);
+}
+
+static int get_broker(struct cursor *c, struct metadata_cmd *cmd)
+{
+	uint8_t flags;
+
+	cmd->node = cur_get_le32(c);
+	metadata_get_id(c, cmd->directory_id);
+	cmd->incarnation = cur_get_le64(c);
+	metadata_get_str(c, METADATA_STR_MAX, cmd->address);
+	metadata_get_str(c, METADATA_STR_MAX, cmd->rack);
+	if (cmd->kind == METADATA_BROKER)
+		return 0;
+	flags = cur_get_u8(c);
+	cmd->may_have_lost = flags & 1;
+	return flags > 1 ? -EPROTONOSUPPORT : 0;
+}
+
+static int get_insync(struct cursor *c, struct metadata_cmd *cmd)
+{
+	cmd->node = cur_get_le32(c);
+	cmd->insync_cnt = cur_get_le16(c);
+	cmd->insync = cur_get(c, cmd->insync_cnt * METADATA_INSYNC_LEN);
+	if (c->err)
+		return -EBADMSG;
+	for (unsigned i = 0; i < cmd->insync_cnt; i++)
+		if (cmd->insync[(i + 1) * METADATA_INSYNC_LEN - 1] > METADATA_INSYNC_DROP)
+			return -EPROTONOSUPPORT;
+	return 0;
+}
+
+static int get_subject(struct cursor *c, struct metadata_cmd *cmd)
+{
+	if (cmd->kind == METADATA_SUBJECT_CREATE)
+		get_owner(c, cmd);
+	metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
+	if (cmd->kind == METADATA_SUBJECT_CONFIG)
+		cmd->compatibility = cur_get_u8(c);
+	if (cmd->kind == METADATA_SUBJECT_PERMS) {
+		cmd->perms_mask = cur_get_u8(c);
+		get_owner(c, cmd);
+	}
+	if (cmd->compatibility > METADATA_COMPATIBILITY_MAX)
+		return -EPROTONOSUPPORT;
+	if (cmd->kind == METADATA_SCHEMA_PURGE)
+		cmd->deleted_serial = cur_get_le64(c);
+	else if (cmd->kind >= METADATA_SCHEMA_PUT)
+		cmd->schema_version = cur_get_le32(c);
+	if (!metadata_kind_has_schema(cmd->kind))
+		return 0;
+	cmd->before_id = cur_get_le32(c);
+	cmd->format = cur_get_u8(c);
+	cmd->schema_len = cur_get_le32(c);
+	cmd->schema = cur_get(c, cmd->schema_len);
+	if (cmd->kind == METADATA_SCHEMA_IMPORT)
+		cmd->schema_id = cur_get_le32(c);
+	return c->err || (cmd->format && cmd->format <= METADATA_FORMAT_MAX) ? 0 : -EPROTONOSUPPORT;
+}
+
+static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
+{
+	switch (cmd->kind) {
+	case METADATA_NOOP:
+	case METADATA_DELETE:
+	case METADATA_GROUP_DELETE:
+		return 0;
+	case METADATA_BROKER:
+	case METADATA_JOIN:
+		return get_broker(c, cmd);
+	case METADATA_CREATE:
+	case METADATA_CREATE_INTERNAL:
+	case METADATA_CREATE_SET:
+		cmd->partition_cnt = cur_get_le32(c);
+		get_owner(c, cmd);
+		metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
+		return cmd->kind != METADATA_CREATE ? get_changes(c, cmd) : 0;
+	case METADATA_GROUP_CREATE:
+		get_owner(c, cmd);
+		metadata_get_str(c, GROUP_NAME_MAX, cmd->name);
+		return 0;
+	case METADATA_CONFIG:
+		return get_changes(c, cmd);
+	case METADATA_GROUP_CONFIG:
+		return get_group_changes(c, cmd);
+	case METADATA_PERMS:
+	case METADATA_GROUP_PERMS:
+		cmd->perms_mask = cur_get_u8(c);
+		get_owner(c, cmd);
+		return 0;
+	case METADATA_DOWN:
+		cmd->node = cur_get_le32(c);
+		cmd->incarnation = cur_get_le64(c);
+		return 0;
+	case METADATA_MEMBERS:
+		metadata_get_members(c, &cmd->members);
+		return 0;
+	case METADATA_INSYNC:
+		return get_insync(c, cmd);
+	case METADATA_LEAD:
+	case METADATA_ELECT:
+		cmd->partition = cur_get_le32(c);
+		cmd->version = cur_get_le32(c);
+		cmd->node = cur_get_le32(c);
+		return 0;
+	case METADATA_ASSIGN:
+		cmd->assign_cnt = cur_get_le16(c);
+		cmd->assign = cur_get(c, cmd->assign_cnt * METADATA_ASSIGN_LEN);
+		return 0;
+	case METADATA_ADD:
+	case METADATA_DRAIN:
+	case METADATA_REMOVE:
+		cmd->node = cur_get_le32(c);
+		if (cmd->kind == METADATA_ADD)
+			metadata_get_str(c, METADATA_STR_MAX, cmd->address);
+		return 0;
+	case METADATA_SUBJECT_CREATE:
+	case METADATA_SUBJECT_DELETE:
+	case METADATA_SUBJECT_CONFIG:
+	case METADATA_SUBJECT_PERMS:
+	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
+		return get_subject(c, cmd);
+	}
+	return -EPROTONOSUPPORT;
+}
+
+int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
+{
+	struct metadata_cmd cmd = { 0 };
+	struct cursor c;
+	uint8_t version;
+	int err;
+
+	cur_init(&c, data, len);
+	version = cur_get_u8(&c);
+	cmd.kind = (enum metadata_kind)cur_get_u8(&c);
+	metadata_get_id(&c, cmd.origin.directory_id);
+	cmd.origin.incarnation = cur_get_le64(&c);
+	cmd.origin.number = cur_get_le64(&c);
+	cmd.time_ms = (int64_t)cur_get_le64(&c);
+	if (c.err)
+		return -EBADMSG;
+	if (version != METADATA_CMD_VERSION || cmd.kind < METADATA_NOOP ||
+	    cmd.kind > METADATA_KIND_LAST)
+		return -EPROTONOSUPPORT;
+	if (has_id(cmd.kind))
+		metadata_get_id(&c, metadata_kind_is_group(cmd.kind) ? cmd.group_id : cmd.topic_id);
+	err = get_payload(&c, &cmd);
+	if (err)
+		return err;
+	if (c.err || cur_left(&c))
+		return -EBADMSG;
+	*ret = cmd;
+	return 0;
+}
+
+const char *metadata_kind_name(enum metadata_kind kind)
+{
+	switch (kind) {
+	case METADATA_NOOP:
+		return "noop";
+	case METADATA_BROKER:
+		return "broker";
+	case METADATA_CREATE:
+		return "create";
+	case METADATA_DELETE:
+		return "delete";
+	case METADATA_CONFIG:
+		return "config";
+	case METADATA_PERMS:
+		return "perms";
+	case METADATA_GROUP_CREATE:
+		return "group-create";
+	case METADATA_GROUP_DELETE:
+		return "group-delete";
+	case METADATA_GROUP_CONFIG:
+		return "group-config";
+	case METADATA_GROUP_PERMS:
+		return "group-perms";
+	case METADATA_CREATE_INTERNAL:
+		return "create-internal";
+	case METADATA_CREATE_SET:
+		return "create-set";
+	case METADATA_JOIN:
+		return "join";
+	case METADATA_DOWN:
+		return "down";
+	case METADATA_MEMBERS:
+		return "members";
+	case METADATA_INSYNC:
+		return "insync";
+	case METADATA_LEAD:
+		return "lead";
+	case METADATA_ELECT:
+		return "elect";
+	case METADATA_ASSIGN:
+		return "assign";
+	case METADATA_ADD:
+		return "add";
+	case METADATA_DRAIN:
+		return "drain";
+	case METADATA_REMOVE:
+		return "remove";
+	case METADATA_SUBJECT_CREATE:
+		return "subject-create";
+	case METADATA_SUBJECT_DELETE:
+		return "subject-delete";
+	case METADATA_SUBJECT_CONFIG:
+		return "subject-config";
+	case METADATA_SUBJECT_PERMS:
+		return "subject-perms";
+	case METADATA_SCHEMA_PUT:
+		return "schema-put";
+	case METADATA_SCHEMA_DELETE:
+		return "schema-delete";
+	case METADATA_SCHEMA_SOFT_DELETE:
+		return "schema-soft-delete";
+	case METADATA_SCHEMA_PURGE:
+		return "schema-purge";
+	case METADATA_SCHEMA_IMPORT:
+		return "schema-import";
+	}
+	return "unknown";
+}
+
+const uint8_t *metadata_cmd_id(const struct metadata_cmd *cmd)
+{
+	return metadata_kind_is_group(cmd->kind) ? cmd->group_id : cmd->topic_id;
+}
+
+bool metadata_kind_is_subject(enum metadata_kind kind)
+{
+	return kind >= METADATA_SUBJECT_CREATE && kind <= METADATA_SCHEMA_IMPORT;
+}
+
+bool metadata_kind_has_schema(enum metadata_kind kind)
+{
+	return kind == METADATA_SCHEMA_PUT || kind == METADATA_SCHEMA_IMPORT;
+}
+
+bool metadata_kind_is_group(enum metadata_kind kind)
+{
+	return kind >= METADATA_GROUP_CREATE && kind <= METADATA_GROUP_PERMS;
+}

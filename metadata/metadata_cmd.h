@@ -1,0 +1,221 @@
+/*
+ * The commands of the metadata log, as bytes. All numbers little-endian; str8 is a length byte and
+ * so many bytes.
+ *
+ *   u8  version (1)      u8 kind
+ *   16  directory id, u64 incarnation, u64 number of the forwarder; all 0: none
+ *   i64 time: the proposer's wall clock, milliseconds
+ *   then by kind:
+ *   NOOP      nothing
+ *   BROKER    u32 node, 16 directory id, u64 incarnation, str8 address, str8 rack
+ *   CREATE    16 topic id, u32 partitions, u32 uid, u32 gid, u16 mode, str8 name
+ *   DELETE    16 topic id
+ *   CONFIG    16 topic id, u8 count, changes
+ *   PERMS     16 topic id, u8 mask, u32 uid, u32 gid, u16 mode
+ *   GROUP_CREATE     16 group id, u32 uid, u32 gid, u16 mode, str8 name
+ *   GROUP_DELETE     16 group id
+ *   GROUP_CONFIG     16 group id, u8 count, changes
+ *   GROUP_PERMS      16 group id, u8 mask, u32 uid, u32 gid, u16 mode
+ *   CREATE_INTERNAL  as CREATE, and behind it u8 count, changes
+ *   CREATE_SET       likewise
+ *   JOIN      as BROKER, and behind it u8 flags (1: it may have lost something)
+ *   DOWN      u32 node, u64 incarnation
+ *   MEMBERS   u16 length, members as raft_members_encode() writes them
+ *   INSYNC    u32 node of the leader, u16 count, for each: 16 topic id, u32 partition, i32 epoch,
+ *             u32 version, u32 node, u8 0 join or 1 drop
+ *   LEAD      16 topic id, u32 partition, u32 version, u32 node
+ *   ELECT     likewise
+ *   ASSIGN    u16 count, for each: 16 topic id, u32 partition, 5 times u32 node, 0 behind the last
+ *   ADD       u32 node, str8 address
+ *   DRAIN     u32 node
+ *   REMOVE    u32 node
+ *   SUBJECT_CREATE  u32 uid, u32 gid, u16 mode, str8 subject
+ *   SUBJECT_DELETE  str8 subject
+ *   SUBJECT_CONFIG  str8 subject, u8 compatibility
+ *   SUBJECT_PERMS   str8 subject, u8 mask, u32 uid, u32 gid, u16 mode
+ *   SCHEMA_PUT      str8 subject, u32 version, u32 id of the version before or 0, u8 format,
+ *                   u32 length, text
+ *   SCHEMA_DELETE   str8 subject, u32 version
+ *   SCHEMA_SOFT_DELETE  likewise
+ *   SCHEMA_PURGE    str8 subject, u64 serial of the soft-deleted version
+ *   SCHEMA_IMPORT   as SCHEMA_PUT, then u32 id
+ *
+ * A change is str8 setting, u8 reset, i64 value, u16 length and text.
+ *
+ * A command is decoded before it is believed, and checked against the state by
+ * metadata_apply(); what is left over at its end is an error. Settings are named, not numbered, so
+ * that the table may be put in another order. Another version than 1 is -EPROTONOSUPPORT: a node
+ * that cannot understand a command must stop, or its state would differ from the others'.
+ */
+#ifndef TOPICFS_RAFT_METADATA_CMD_H
+#define TOPICFS_RAFT_METADATA_CMD_H
+
+#include "metadata/group_config.h"
+#include "metadata/topic_config.h"
+#include "raft/raft.h"
+
+#define METADATA_CMD_VERSION 1
+/* Of addresses and racks; a length byte. */
+#define METADATA_STR_MAX 255
+
+enum metadata_kind {
+	METADATA_NOOP = 1, /* a new leader's first entry */
+	METADATA_BROKER,   /* a broker starts, or starts again */
+	METADATA_CREATE,
+	METADATA_DELETE,
+	METADATA_CONFIG, /* settings, num.partitions among them */
+	METADATA_PERMS,
+	METADATA_GROUP_CREATE,
+	METADATA_GROUP_DELETE,
+	METADATA_GROUP_CONFIG,
+	METADATA_GROUP_PERMS,
+	/* A topic of the broker's own with its settings, in one step; CREATE refuses its name. */
+	METADATA_CREATE_INTERNAL,
+	/* Any other topic with its settings, in one step. */
+	METADATA_CREATE_SET,
+	/* Of clusters: what happened. metadata_replica.c has what follows for the partitions. */
+	METADATA_JOIN,	  /* a broker of a cluster starts, or starts again */
+	METADATA_DOWN,	  /* the session that began with that registration has ended */
+	METADATA_MEMBERS, /* who takes part in the quorum */
+	METADATA_INSYNC,  /* changes of in-sync sets that a leader wants */
+	METADATA_LEAD,	  /* the controller appoints a partition's leader */
+	METADATA_ELECT,	  /* somebody does, and what others alone have is lost */
+	/* What people want of a cluster. */
+	METADATA_ASSIGN, /* which brokers are to keep some partitions */
+	METADATA_ADD,	 /* a broker is to join, or keeps partitions again */
+	METADATA_DRAIN,	 /* its partitions move to the others, and it gets none */
+	METADATA_REMOVE, /* it is a broker of this cluster no more */
+	/* Schemas: metadata_subject.c. */
+	METADATA_SUBJECT_CREATE,
+	METADATA_SUBJECT_DELETE,
+	METADATA_SUBJECT_CONFIG,
+	METADATA_SUBJECT_PERMS,
+	METADATA_SCHEMA_PUT,
+	METADATA_SCHEMA_DELETE,	     /* permanent */
+	METADATA_SCHEMA_SOFT_DELETE, /* the version leaves its subject, and its id stays valid */
+	METADATA_SCHEMA_PURGE,	     /* permanently deletes a soft-deleted version */
+	METADATA_SCHEMA_IMPORT,	     /* SCHEMA_PUT with an id that the caller chose */
+	METADATA_KIND_LAST = METADATA_SCHEMA_IMPORT,
+};
+
+/* Who forwarded a command, and which of its commands it is. A number is never used twice. */
+struct metadata_origin {
+	uint8_t directory_id[16]; /* all 0: nobody; the command is not remembered */
+	uint64_t incarnation, number;
+};
+
+enum metadata_perm { METADATA_MODE = 1, METADATA_UID = 2, METADATA_GID = 4 };
+
+/* One change of an in-sync set. It takes effect where epoch and version are the present ones. */
+struct metadata_insync {
+	uint8_t topic_id[16];
+	uint32_t partition;
+	int32_t epoch;
+	uint32_t version;
+	uint32_t node;						  /* whom it is about */
+	enum { METADATA_INSYNC_JOIN, METADATA_INSYNC_DROP } what; /* a join also unmarks */
+};
+#define METADATA_INSYNC_LEN 33U
+
+/* Who is to keep a partition, in the order of preference. */
+struct metadata_assign {
+	uint8_t topic_id[16];
+	uint32_t partition;
+	uint32_t nodes[FACTOR_MAX]; /* 0 behind the last */
+};
+#define METADATA_ASSIGN_LEN (20U + 4U * FACTOR_MAX)
+
+/* Of the fields below the common ones, only those of the kind count. */
+struct metadata_cmd {
+	enum metadata_kind kind;
+	struct metadata_origin origin;
+	int64_t time_ms;
+
+	uint8_t topic_id[16];	       /* CREATE DELETE CONFIG PERMS CREATE_INTERNAL */
+	uint8_t group_id[16];	       /* GROUP_* */
+	char name[TOPIC_NAME_MAX + 1]; /* of what is created */
+	uint32_t partition_cnt;	       /* of a new topic */
+	uint32_t uid, gid;	       /* what is created; PERMS GROUP_PERMS */
+	uint16_t mode;		       /* likewise: 0 to 07777 */
+	uint8_t perms_mask;	       /* PERMS GROUP_PERMS: of enum metadata_perm */
+
+	/* CONFIG CREATE_INTERNAL; texts are borrowed */
+	struct topic_change changes[TOPIC_CHANGE_MAX];
+	unsigned change_cnt;
+	/* GROUP_CONFIG; likewise */
+	struct group_change group_changes[GROUP_CHANGE_MAX];
+	unsigned group_change_cnt;
+
+	uint32_t node;	      /* of all on brokers, LEAD, ELECT; INSYNC: the leader that wants it */
+	uint64_t incarnation; /* BROKER JOIN DOWN */
+	uint8_t directory_id[16];	    /* BROKER JOIN, as the next */
+	char address[METADATA_STR_MAX + 1]; /* BROKER JOIN ADD */
+	char rack[METADATA_STR_MAX + 1];
+	bool may_have_lost; /* JOIN: records, since its last registration */
+
+	struct raft_members members; /* MEMBERS */
+	uint32_t partition, version; /* LEAD ELECT */
+	/* INSYNC: insync_cnt changes one behind the other, by metadata_put_insync(); borrowed. */
+	const uint8_t *insync;
+	uint16_t insync_cnt;
+	/* ASSIGN: likewise, by metadata_put_assign(). */
+	const uint8_t *assign;
+	uint16_t assign_cnt;
+
+	uint8_t compatibility;	 /* SUBJECT_CONFIG: METADATA_COMPATIBILITY_MAX at most */
+	uint32_t schema_version; /* SCHEMA_PUT SCHEMA_DELETE; the others are of SCHEMA_PUT */
+	uint32_t before_id;	 /* of the newest version when it was checked; 0: there was none */
+	uint8_t format;		 /* as schema/schema.h numbers them */
+	const char *schema;	 /* borrowed */
+	uint32_t schema_len;
+	uint32_t schema_id;	 /* SCHEMA_IMPORT */
+	uint64_t deleted_serial; /* SCHEMA_PURGE */
+};
+
+static_assert(GROUP_NAME_MAX <= TOPIC_NAME_MAX, "struct metadata_cmd.name has room for both");
+
+/* As schema/schema.h numbers them, and last that nothing was set, as of a new subject. */
+#define METADATA_COMPATIBILITY_MAX 7U
+#define METADATA_COMPATIBILITY_UNSET METADATA_COMPATIBILITY_MAX
+
+/* The same of formats, from 1 on. */
+#define METADATA_FORMAT_MAX 2U
+
+/* Appends the bytes. The caller asks buf_err(). */
+void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out);
+/*
+ * Reads a command; the texts of its changes borrow data. 0, -EBADMSG (not a command), or
+ * -EPROTONOSUPPORT (of a newer version, or with a setting or kind that this build does not know).
+ */
+MUST_CHECK int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret);
+/* "create" for METADATA_CREATE. */
+const char *metadata_kind_name(enum metadata_kind kind);
+/* Whether it is a command on subjects and their schemas, which are called by name. */
+bool metadata_kind_is_subject(enum metadata_kind kind);
+/* Whether the command registers a schema, and so carries its text. */
+bool metadata_kind_has_schema(enum metadata_kind kind);
+/* Whether it is a command on groups: group_id counts, not topic_id. */
+bool metadata_kind_is_group(enum metadata_kind kind);
+/* The one of the two ids that counts. */
+const uint8_t *metadata_cmd_id(const struct metadata_cmd *cmd);
+void metadata_put_insync(struct buf *out, const struct metadata_insync *change);
+/* idx: below cmd->insync_cnt. */
+void metadata_get_insync(const struct metadata_cmd *cmd, unsigned idx, struct metadata_insync *ret);
+void metadata_put_assign(struct buf *out, const struct metadata_assign *a);
+/* idx: below cmd->assign_cnt. */
+void metadata_get_assign(const struct metadata_cmd *cmd, unsigned idx, struct metadata_assign *ret);
+
+/* The pieces that snapshots share. get: errors stick in the cursor; -EPROTONOSUPPORT for a setting
+ * that this build does not know. */
+void metadata_put_str(struct buf *out, const char *s);
+void metadata_get_str(struct cursor *c, size_t max, char *ret);
+void metadata_put_change(struct buf *out, const struct topic_change *change);
+MUST_CHECK int metadata_get_change(struct cursor *c, struct topic_change *ret);
+void metadata_put_group_change(struct buf *out, const struct group_change *change);
+MUST_CHECK int metadata_get_group_change(struct cursor *c, struct group_change *ret);
+/* Copies 16 bytes out of the cursor; zeros after an error. */
+void metadata_get_id(struct cursor *c, uint8_t ret[16]);
+void metadata_put_members(struct buf *out, const struct raft_members *m);
+void metadata_get_members(struct cursor *c, struct raft_members *ret);
+
+#endif

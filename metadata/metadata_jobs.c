@@ -1,0 +1,327 @@
+/*
+ * What people want of a cluster: other brokers for a partition, brokers that come, are drained, or
+ * go. A command is checked and noted here; what follows for the partitions is metadata_settle()'s.
+ */
+#include "base/name.h"
+#include "metadata/metadata_state.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+/* Refuses with another errno than EINVAL. */
+#define REFUSE(err, ...) (sentence_refuse(ret_sentence, __VA_ARGS__), (err))
+
+/* What is done for each partition of all topics. */
+#define EACH_PARTITION(md, t, p)                                                                   \
+	for (uint32_t t##_idx = 0; ((t) = topic_at(md, t##_idx)); t##_idx++)                       \
+		for ((p) = (t)->partitions; (p) < (t)->partitions + (t)->partition_cnt; (p)++)
+
+static struct metadata_topic *topic_at(const struct metadata *md, uint32_t idx)
+{
+	struct catalog_entry *e = catalog_at(&md->topics, idx);
+
+	return e ? CONTAINER_OF(e, struct metadata_topic, entry) : NULL;
+}
+
+uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node)
+{
+	const struct metadata_topic *t;
+	const struct metadata_partition *p;
+	uint32_t cnt = 0;
+
+	if (md->is_cluster)
+		EACH_PARTITION(md, t, p)
+			cnt += metadata_replica(p, node) != 0;
+	return cnt;
+}
+
+/* ---- Other brokers for a partition ---- */
+
+static unsigned node_cnt(const struct metadata_assign *a)
+{
+	unsigned cnt = 0;
+
+	while (cnt < FACTOR_MAX && a->nodes[cnt])
+		cnt++;
+	return cnt;
+}
+
+static int check_keeper(const struct metadata *md, const struct metadata_partition *p,
+			const struct metadata_assign *a, unsigned idx,
+			char ret_sentence[SENTENCE_MAX])
+{
+	uint32_t node = a->nodes[idx];
+	const struct metadata_broker *b = metadata_broker(md, node);
+
+	if (!b || b->duty == DUTY_REMOVED)
+		return REFUSE(-ENOENT, "there is no broker %u", node);
+	if (b->duty != DUTY_KEEPS)
+		return sentence_refuse(ret_sentence, "broker %u %s", node,
+				       b->duty == DUTY_DRAINS ? "is drained"
+							      : "has not joined yet");
+	for (unsigned i = 0; i < idx; i++)
+		if (a->nodes[i] == node)
+			return sentence_refuse(ret_sentence, "broker %u is named twice", node);
+	if (!b->is_live && !metadata_replica(p, node))
+		return sentence_refuse(ret_sentence, "broker %u is down", node);
+	return 0;
+}
+
+static int check_assign(const struct metadata *md, const struct metadata_assign *a,
+			char ret_sentence[SENTENCE_MAX])
+{
+	const struct metadata_topic *t = metadata_topic(md, a->topic_id);
+	unsigned cnt = node_cnt(a), all, factor;
+	const struct metadata_partition *p;
+
+	if (!t || a->partition >= t->partition_cnt)
+		return REFUSE(-ENOENT, "the partition is gone");
+	if (topic_name_is_internal(t->name))
+		return REFUSE(-EPERM,
+			      "one broker leads all of %s: it is moved by draining that "
+			      "broker",
+			      t->name);
+	factor = metadata_factor(md, t);
+	if (cnt != factor)
+		return sentence_refuse(
+			ret_sentence, "replication.factor of topic %s is %u, and %u broker%s named",
+			t->name, factor, cnt, cnt == 1 ? " is" : "s are");
+	p = &t->partitions[a->partition];
+	all = p->replica_cnt;
+	for (unsigned i = 0; i < cnt; i++) {
+		int err = check_keeper(md, p, a, i, ret_sentence);
+
+		if (err)
+			return err;
+		all += !metadata_replica(p, a->nodes[i]);
+	}
+	if (all > REPLICA_MAX)
+		return REFUSE(-EBUSY,
+			      "partition %u of topic %s would have %u replicas while it moves, and "
+			      "%u are the most: move fewer at a time",
+			      a->partition, t->name, all, REPLICA_MAX);
+	return 0;
+}
+
+/* Puts a replica behind the others, with what was known of it. */
+static void put_replica(struct metadata_partition *p, const struct metadata_partition *old,
+			uint32_t node, bool leaves)
+{
+	uint8_t was = metadata_replica(old, node), bit = (uint8_t)(1U << p->replica_cnt);
+
+	p->replicas[p->replica_cnt++] = node;
+	p->in_sync |= old->in_sync & was ? bit : 0;
+	p->marked |= old->marked & was ? bit : 0;
+	p->joined |= old->joined & was ? bit : 0;
+	p->leaving |= leaves ? bit : 0;
+}
+
+/* Those that are named in their order, and behind them the others, which are leaving. */
+static void assign(struct metadata *md, const struct metadata_assign *a)
+{
+	const struct metadata_topic *t = metadata_topic(md, a->topic_id);
+	struct metadata_partition *p = &t->partitions[a->partition];
+	const struct metadata_partition old = *p;
+
+	*p = (struct metadata_partition){ .leader = old.leader,
+					  /* Who fetches must know that it is a replica. */
+					  .epoch = old.epoch + 1,
+					  .version = old.version + 1 };
+	for (unsigned i = 0; i < node_cnt(a); i++)
+		put_replica(p, &old, a->nodes[i], false);
+	for (unsigned i = 0; i < old.replica_cnt; i++)
+		if (!metadata_replica(p, old.replicas[i]))
+			put_replica(p, &old, old.replicas[i], true);
+	metadata_settle(md, t, p);
+}
+
+/* ---- Brokers ---- */
+
+/* Whether all topics can have what was set for them with one broker less. */
+static int check_rest(const struct metadata *md, uint32_t node, char ret_sentence[SENTENCE_MAX])
+{
+	uint32_t left = metadata_keeper_cnt(md) - 1;
+	const struct metadata_topic *t;
+
+	if (!left)
+		return REFUSE(-EBUSY, "broker %u is the last one that keeps partitions", node);
+	for (uint32_t i = 0; (t = topic_at(md, i)); i++) {
+		uint32_t wants = t->own.set >> TOPIC_REPLICATION_FACTOR & 1
+					 ? (uint32_t)t->own.replication_factor
+					 : 0;
+		uint32_t needs = t->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1
+					 ? (uint32_t)t->own.min_insync_replicas
+					 : 0;
+
+		if (wants > left || needs == left + 1)
+			return REFUSE(-EBUSY,
+				      "%s of topic %s is %u, and %u broker%s would be left: lower "
+				      "it, or add a broker first",
+				      wants > left ? "replication.factor" : "min.insync.replicas",
+				      t->name, MAX(wants, needs), left, left == 1 ? "" : "s");
+	}
+	return 0;
+}
+
+static int check_add(const struct metadata *md, const struct metadata_cmd *cmd,
+		     char ret_sentence[SENTENCE_MAX])
+{
+	const struct metadata_broker *b = metadata_broker(md, cmd->node);
+
+	if (!cmd->node || !*cmd->address)
+		return sentence_refuse(ret_sentence, "a broker has a number and an address");
+	if (b && b->duty == DUTY_KEEPS)
+		return REFUSE(-EEXIST, "broker %u is in the cluster, at %s", b->node, b->address);
+	for (uint32_t i = 0; i < md->broker_cnt; i++) {
+		const struct metadata_broker *other = &md->brokers[i];
+
+		if (other->node != cmd->node && other->duty != DUTY_REMOVED &&
+		    !strcmp(other->address, cmd->address))
+			return REFUSE(-EEXIST, "%s is the address of broker %u", cmd->address,
+				      other->node);
+	}
+	if (!b && md->broker_cnt == METADATA_BROKER_MAX)
+		return REFUSE(-ENOSPC, "the cluster has %d brokers, the most it can have",
+			      METADATA_BROKER_MAX);
+	return 0;
+}
+
+/* Whether others have all that was acknowledged, where this broker never returns. */
+static int check_copies(const struct metadata *md, uint32_t node, char ret_sentence[SENTENCE_MAX])
+{
+	const struct metadata_partition *p;
+	const struct metadata_topic *t;
+
+	EACH_PARTITION(md, t, p) {
+		uint8_t bit = metadata_replica(p, node);
+
+		if (bit && !(p->in_sync & (uint8_t)~p->marked & (uint8_t)~bit))
+			return REFUSE(-EBUSY,
+				      "only broker %u has all records of partition %u of topic %s: "
+				      "start it, or give them up by %s",
+				      node, (unsigned)(p - t->partitions), t->name,
+				      p->replica_cnt > 1 ? "elect" : "rmdir");
+	}
+	return 0;
+}
+
+static int check_remove(const struct metadata *md, const struct metadata_broker *b,
+			char ret_sentence[SENTENCE_MAX])
+{
+	uint32_t kept = metadata_kept_cnt(md, b->node);
+	int err;
+
+	if (b->is_live && kept)
+		return REFUSE(-EBUSY, "broker %u is up and keeps %u partition%s: drain it first",
+			      b->node, kept, kept == 1 ? "" : "s");
+	err = b->duty == DUTY_KEEPS ? check_rest(md, b->node, ret_sentence) : 0;
+	return err ? err : check_copies(md, b->node, ret_sentence);
+}
+
+int metadata_check_job(const struct metadata *md, const struct metadata_cmd *cmd,
+		       char ret_sentence[SENTENCE_MAX])
+{
+	const struct metadata_broker *b = metadata_broker(md, cmd->node);
+
+	if (cmd->kind == METADATA_ASSIGN) {
+		int err = 0;
+
+		for (unsigned i = 0; !err && i < cmd->assign_cnt; i++) {
+			struct metadata_assign a;
+
+			metadata_get_assign(cmd, i, &a);
+			err = check_assign(md, &a, ret_sentence);
+		}
+		return err;
+	}
+	if (cmd->kind == METADATA_ADD)
+		return check_add(md, cmd, ret_sentence);
+	if (!b || b->duty == DUTY_REMOVED)
+		return REFUSE(-ENOENT, "there is no broker %u", cmd->node);
+	if (cmd->kind == METADATA_REMOVE)
+		return check_remove(md, b, ret_sentence);
+	if (b->duty == DUTY_AWAITED)
+		return sentence_refuse(ret_sentence, "broker %u has not joined yet", b->node);
+	return b->duty == DUTY_KEEPS ? check_rest(md, b->node, ret_sentence) : 0;
+}
+
+static void add(struct metadata *md, const struct metadata_cmd *cmd)
+{
+	struct metadata_broker *b = metadata_broker(md, cmd->node);
+	struct metadata_partition *p;
+	struct metadata_topic *t;
+
+	if (!b)
+		b = metadata_insert_broker(md, cmd->node);
+	b->drain_cnt = 0;
+	if (b->duty != DUTY_DRAINS) {
+		b->duty = DUTY_AWAITED;
+		snprintf(b->address, sizeof(b->address), "%s", cmd->address);
+		return;
+	}
+	b->duty = DUTY_KEEPS;
+	EACH_PARTITION(md, t, p) {
+		uint8_t bit = metadata_replica(p, b->node);
+
+		p->version += (p->leaving & bit) != 0;
+		p->leaving &= (uint8_t)~bit;
+		if (!bit)
+			metadata_take_share(md, t, p, b);
+		metadata_settle(md, t, p);
+	}
+}
+
+static void drain(struct metadata *md, struct metadata_broker *b)
+{
+	struct metadata_partition *p;
+	struct metadata_topic *t;
+
+	if (b->duty == DUTY_DRAINS)
+		return;
+	b->duty = DUTY_DRAINS;
+	b->drain_cnt = metadata_kept_cnt(md, b->node);
+	EACH_PARTITION(md, t, p) {
+		uint8_t bit = metadata_replica(p, b->node);
+
+		p->version += (bit & (uint8_t)~p->leaving) != 0;
+		p->leaving |= bit;
+		metadata_settle(md, t, p);
+	}
+}
+
+static void remove_broker(struct metadata *md, struct metadata_broker *b)
+{
+	struct metadata_partition *p;
+	struct metadata_topic *t;
+
+	b->duty = DUTY_REMOVED;
+	b->is_live = false;
+	EACH_PARTITION(md, t, p) {
+		uint8_t bit = metadata_replica(p, b->node);
+
+		if (bit)
+			metadata_drop_replica(p, (unsigned)__builtin_ctz(bit));
+		metadata_settle(md, t, p);
+	}
+}
+
+void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd)
+{
+	struct metadata_broker *b = metadata_broker(md, cmd->node);
+	char sentence[SENTENCE_MAX];
+
+	if (cmd->kind == METADATA_ADD)
+		add(md, cmd);
+	else if (cmd->kind == METADATA_DRAIN)
+		drain(md, b);
+	else if (cmd->kind == METADATA_REMOVE)
+		remove_broker(md, b);
+	for (unsigned i = 0; cmd->kind == METADATA_ASSIGN && i < cmd->assign_cnt; i++) {
+		struct metadata_assign a;
+
+		metadata_get_assign(cmd, i, &a);
+		/* Together they may be too much for one partition. */
+		if (!check_assign(md, &a, sentence))
+			assign(md, &a);
+	}
+}

@@ -1,0 +1,440 @@
+/*
+ * Who keeps and leads which partition of a cluster.
+ *
+ * Commands only say what happened: a broker has started, its session has ended, a replica has
+ * caught up, a topic wants more replicas. What follows for the partitions is worked out here, and
+ * so comes out the same for everybody who applies the command. The rules are in
+ * metadata_settle(), which each partition that is concerned goes through.
+ *
+ * A replica that is to go elsewhere is *leaving*: it stays, and may even lead, until as many others
+ * are in sync as there are to be replicas.
+ *
+ * Who is in sync has all that was acknowledged. So leaders come from the in-sync set, and it only
+ * shrinks where enough members are left that are live and unmarked. A replica is *marked* when it
+ * starts and may have lost records; it is whole again when the partition's leader says that it has
+ * caught up. What a leader says names the epoch and version that it knew, and is void with others.
+ *
+ * Some of the rules look like details: a model of all this lost records without them.
+ */
+#include "base/fund.h"
+#include "base/name.h"
+#include "metadata/metadata_state.h"
+
+#include <stdio.h>
+
+/* Replicas of a partition where neither its topic nor the number of brokers says less. */
+#define FACTOR_DEFAULT 3U
+
+static unsigned cnt_of(uint8_t set)
+{
+	return (unsigned)__builtin_popcount(set);
+}
+
+static uint8_t all_of(const struct metadata_partition *p)
+{
+	return (uint8_t)((1U << p->replica_cnt) - 1);
+}
+
+/* ---- What may be known of a partition ---- */
+
+unsigned metadata_factor(const struct metadata *md, const struct metadata_topic *t)
+{
+	unsigned wanted = t->own.set >> TOPIC_REPLICATION_FACTOR & 1
+				  ? (unsigned)t->own.replication_factor
+				  : FACTOR_DEFAULT;
+
+	return md->is_cluster ? MIN(wanted, metadata_keeper_cnt(md)) : 1;
+}
+
+/* Replicas that are not leaving. */
+static unsigned staying_cnt(const struct metadata_partition *p)
+{
+	return cnt_of(all_of(p) & (uint8_t)~p->leaving);
+}
+
+/* More than half. A replica that was never in sync does not count, so growing never makes a topic
+ * read-only; nor does one for which another one is leaving. */
+static unsigned min_insync(const struct metadata_topic *t, const struct metadata_partition *p)
+{
+	return t->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1
+		       ? (unsigned)t->own.min_insync_replicas
+		       : MIN(cnt_of(p->joined), staying_cnt(p)) / 2 + 1;
+}
+
+unsigned metadata_min_insync(const struct metadata_topic *t, uint32_t partition)
+{
+	PRE(t->partitions && partition < t->partition_cnt);
+	return min_insync(t, &t->partitions[partition]);
+}
+
+uint32_t metadata_preferred(const struct metadata_partition *p)
+{
+	uint8_t staying = all_of(p) & (uint8_t)~p->leaving;
+
+	return p->replicas[staying ? __builtin_ctz(staying) : 0];
+}
+
+uint8_t metadata_replica(const struct metadata_partition *p, uint32_t node)
+{
+	for (unsigned i = 0; i < p->replica_cnt; i++)
+		if (p->replicas[i] == node)
+			return (uint8_t)(1U << i);
+	return 0;
+}
+
+/* Those of the set that have a session. */
+static uint8_t live(const struct metadata *md, const struct metadata_partition *p, uint8_t set)
+{
+	for (unsigned i = 0; i < p->replica_cnt; i++)
+		if (set >> i & 1 && !metadata_broker(md, p->replicas[i])->is_live)
+			set &= (uint8_t) ~(1U << i);
+	return set;
+}
+
+uint8_t metadata_fit(const struct metadata *md, const struct metadata_partition *p)
+{
+	return live(md, p, p->in_sync & (uint8_t)~p->marked);
+}
+
+uint8_t metadata_electable(const struct metadata *md, const struct metadata_partition *p)
+{
+	uint8_t fit = metadata_fit(md, p);
+	bool has_whole = p->in_sync & ~p->marked; /* it is down, or fit */
+
+	return fit ? fit : live(md, p, has_whole ? p->in_sync : all_of(p));
+}
+
+/* ---- Changes of one partition ---- */
+
+static void appoint(struct metadata_partition *p, uint32_t node)
+{
+	p->leader = node;
+	p->epoch++;
+	p->version++;
+}
+
+static void take_in(struct metadata_partition *p, uint8_t bit)
+{
+	p->in_sync |= bit;
+	p->joined |= bit;
+	p->marked &= (uint8_t)~bit;
+}
+
+/* The sets with a place for a replica more at idx, and without the one that stood there. */
+static uint8_t widen(uint8_t set, unsigned idx)
+{
+	uint8_t before = set & (uint8_t)((1U << idx) - 1);
+
+	return (uint8_t)(before | (set ^ before) << 1);
+}
+
+static uint8_t narrow(uint8_t set, unsigned idx)
+{
+	uint8_t before = set & (uint8_t)((1U << idx) - 1);
+
+	return (uint8_t)(before | (set >> (idx + 1) << idx));
+}
+
+/* The epoch rises, too: who fetches must know that it is a replica. */
+static void add_replica(struct metadata_partition *p, uint32_t node, unsigned idx)
+{
+	PRE(p->replica_cnt < REPLICA_MAX && idx <= p->replica_cnt);
+	memmove(p->replicas + idx + 1, p->replicas + idx,
+		(p->replica_cnt - idx) * sizeof(*p->replicas));
+	p->replicas[idx] = node;
+	p->replica_cnt++;
+	p->in_sync = widen(p->in_sync, idx);
+	p->marked = widen(p->marked, idx);
+	p->joined = widen(p->joined, idx);
+	p->leaving = widen(p->leaving, idx);
+	p->epoch++;
+	p->version++;
+}
+
+void metadata_drop_replica(struct metadata_partition *p, unsigned idx)
+{
+	p->replica_cnt--;
+	memmove(p->replicas + idx, p->replicas + idx + 1,
+		(p->replica_cnt - idx) * sizeof(*p->replicas));
+	p->replicas[p->replica_cnt] = 0;
+	p->in_sync = narrow(p->in_sync, idx);
+	p->marked = narrow(p->marked, idx);
+	p->joined = narrow(p->joined, idx);
+	p->leaving = narrow(p->leaving, idx);
+	p->version++;
+}
+
+/* Where the next of the replicas that are missing stands: in the place of one that leaves, so that
+ * its share of leaders comes along. */
+static unsigned next_place(const struct metadata_partition *p, unsigned missing)
+{
+	unsigned leaving = cnt_of(p->leaving);
+
+	for (unsigned i = 0; i < p->replica_cnt && missing <= leaving; i++)
+		if (p->leaving >> i & 1 && leaving-- == missing)
+			return i;
+	return p->replica_cnt;
+}
+
+/* One more that stays. False: there is no room before another one has left. */
+static bool add_missing(struct metadata *md, const struct metadata_topic *t,
+			struct metadata_partition *p, unsigned missing)
+{
+	uint32_t node = metadata_next_broker(md, t, p);
+	uint8_t bit = metadata_replica(p, node);
+
+	if (bit) {
+		p->leaving &= (uint8_t)~bit;
+		p->version++;
+	} else if (p->replica_cnt == REPLICA_MAX) {
+		return false;
+	} else {
+		add_replica(p, node, next_place(p, missing));
+	}
+	return true;
+}
+
+/* Whether a partition can do without that replica, which does not lead. */
+static bool is_spare(const struct metadata *md, const struct metadata_topic *t,
+		     const struct metadata_partition *p, unsigned idx)
+{
+	unsigned factor = metadata_factor(md, t), fit;
+	struct metadata_partition without = *p;
+
+	metadata_drop_replica(&without, idx);
+	fit = cnt_of(metadata_fit(md, &without));
+	if (p->leaving >> idx & 1)
+		return fit >= factor;
+	return staying_cnt(p) > factor &&
+	       (!(p->in_sync >> idx & 1) || fit >= min_insync(t, &without));
+}
+
+/* Gives up the last replica that is not needed. False: all are. */
+static bool drop_spare(const struct metadata *md, const struct metadata_topic *t,
+		       struct metadata_partition *p)
+{
+	for (unsigned i = p->replica_cnt; i-- > 0;) {
+		if (p->replicas[i] == p->leader || !is_spare(md, t, p, i))
+			continue;
+		metadata_drop_replica(p, i);
+		return true;
+	}
+	return false;
+}
+
+void metadata_settle(struct metadata *md, const struct metadata_topic *t,
+		     struct metadata_partition *p)
+{
+	unsigned factor = metadata_factor(md, t);
+	uint8_t fit = metadata_fit(md, p);
+	bool has_room = true;
+
+	/* The first replica that can leads, where the leader is gone; or nobody. */
+	if (!(fit & metadata_replica(p, p->leader)) && (fit || p->leader)) {
+		uint8_t staying = fit & (uint8_t)~p->leaving;
+
+		appoint(p, fit ? p->replicas[__builtin_ctz(staying ? staying : fit)] : 0);
+	}
+
+	/* There are as many replicas as are wanted. */
+	do {
+		while (staying_cnt(p) < factor && has_room)
+			has_room = add_missing(md, t, p, factor - staying_cnt(p));
+		has_room = p->replica_cnt > factor && p->leader && drop_spare(md, t, p);
+	} while (has_room);
+
+	/* Who is dead or marked holds up nobody, where enough others are in sync. */
+	fit = metadata_fit(md, p);
+	if (fit != p->in_sync && cnt_of(fit) >= min_insync(t, p)) {
+		p->in_sync = fit;
+		p->version++;
+	}
+}
+
+static void place(struct metadata *md, const struct metadata_topic *t, struct metadata_partition *p)
+{
+	*p = (struct metadata_partition){ .version = 1 };
+	metadata_choose_replicas(md, t, p);
+	p->in_sync = live(md, p, all_of(p));
+	if (p->in_sync)
+		p->leader = p->replicas[__builtin_ctz(p->in_sync)];
+	else
+		p->in_sync = all_of(p);
+	p->joined = p->in_sync;
+	/* Before there was a cluster records were stamped with terms, and epochs never fall. */
+	p->epoch = (int32_t)md->applied_term;
+}
+
+void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt)
+{
+	t->partitions = fund_realloc(t->partitions, t->partition_cnt, sizeof(*t->partitions));
+	for (uint32_t i = 0; i < t->partition_cnt; i++) {
+		if (i < old_cnt)
+			metadata_settle(md, t, &t->partitions[i]);
+		else
+			place(md, t, &t->partitions[i]);
+	}
+}
+
+/* ---- Commands ---- */
+
+static struct metadata_topic *topic_at(struct metadata *md, uint32_t idx)
+{
+	return CONTAINER_OF(md->topics.entries[idx], struct metadata_topic, entry);
+}
+
+/* The first one: it has everything that there is. Whoever registered before kept nothing here. */
+static void found(struct metadata *md, const struct metadata_cmd *cmd)
+{
+	md->is_cluster = true;
+	md->broker_cnt = 0;
+	metadata_register(md, cmd)->is_live = true;
+	for (uint32_t i = 0; i < md->topics.cnt; i++)
+		metadata_place(md, topic_at(md, i), 0);
+}
+
+void metadata_take_share(struct metadata *md, const struct metadata_topic *t,
+			 struct metadata_partition *p, const struct metadata_broker *b)
+{
+	if (b->duty != DUTY_KEEPS || staying_cnt(p) >= metadata_factor(md, t) ||
+	    p->replica_cnt == REPLICA_MAX)
+		return;
+	/* It is to lead its share of the old partitions. */
+	add_replica(p, b->node,
+		    topic_name_is_internal(t->name) ? p->replica_cnt
+						    : md->turn++ % (p->replica_cnt + 1));
+}
+
+/* What a broker that starts means for a partition. */
+static void start_replica(struct metadata *md, const struct metadata_topic *t,
+			  struct metadata_partition *p, uint32_t node, bool has_lost)
+{
+	uint8_t bit = metadata_replica(p, node);
+
+	if (bit) {
+		p->version++;
+		p->marked |= has_lost ? bit : 0;
+		if (p->leader == node)
+			appoint(p, 0);
+	} else {
+		metadata_take_share(md, t, p, metadata_broker(md, node));
+	}
+	metadata_settle(md, t, p);
+}
+
+static void join(struct metadata *md, const struct metadata_cmd *cmd)
+{
+	const struct metadata_broker *b = metadata_broker(md, cmd->node);
+	bool is_other_disk = b && memcmp(b->directory_id, cmd->directory_id, 16) != 0;
+
+	metadata_register(md, cmd)->is_live = true;
+	for (uint32_t i = 0; i < md->topics.cnt; i++) {
+		struct metadata_topic *t = topic_at(md, i);
+
+		for (uint32_t k = 0; k < t->partition_cnt; k++) {
+			struct metadata_partition *p = &t->partitions[k];
+
+			/* Nobody has what the only replica has lost. */
+			start_replica(md, t, p, cmd->node,
+				      is_other_disk || (cmd->may_have_lost && p->replica_cnt > 1));
+		}
+	}
+}
+
+static void end_session(struct metadata *md, const struct metadata_cmd *cmd)
+{
+	metadata_broker(md, cmd->node)->is_live = false;
+	for (uint32_t i = 0; i < md->topics.cnt; i++) {
+		struct metadata_topic *t = topic_at(md, i);
+
+		for (uint32_t k = 0; k < t->partition_cnt; k++)
+			if (metadata_replica(&t->partitions[k], cmd->node))
+				metadata_settle(md, t, &t->partitions[k]);
+	}
+}
+
+/* False: it is void, or would leave too few members. */
+static bool change_insync(struct metadata *md, uint32_t leader, const struct metadata_insync *c)
+{
+	struct metadata_topic *t = metadata_topic(md, c->topic_id);
+	struct metadata_partition *p;
+	uint8_t bit;
+
+	if (!t || c->partition >= t->partition_cnt)
+		return false;
+	p = &t->partitions[c->partition];
+	bit = metadata_replica(p, c->node);
+	if (c->epoch != p->epoch || c->version != p->version || leader != p->leader ||
+	    c->node == leader || !bit)
+		return false;
+	if (c->what == METADATA_INSYNC_JOIN) {
+		/* Also one that has died since: the leader counts it from the proposal on. */
+		take_in(p, bit);
+	} else {
+		if (cnt_of(metadata_fit(md, p) & (uint8_t)~bit) < min_insync(t, p))
+			return false;
+		p->in_sync &= (uint8_t)~bit;
+	}
+	p->version++;
+	metadata_settle(md, t, p);
+	return true;
+}
+
+static void lead(struct metadata *md, const struct metadata_cmd *cmd, struct metadata_result *ret)
+{
+	struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
+	struct metadata_partition *p = &t->partitions[cmd->partition];
+	uint8_t bit = metadata_replica(p, cmd->node);
+
+	/* The others may have what this one has not: they are copies again when they have caught
+	 * up. */
+	if (cmd->kind == METADATA_ELECT && !(metadata_fit(md, p) & bit))
+		p->in_sync = p->joined = 0;
+	take_in(p, bit);
+	appoint(p, cmd->node);
+	metadata_settle(md, t, p);
+	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
+	ret->partition_cnt = ret->old_partition_cnt = t->partition_cnt;
+}
+
+void metadata_move_cluster(struct metadata *md, const struct metadata_cmd *cmd,
+			   struct metadata_result *ret)
+{
+	struct metadata_insync change;
+
+	switch (cmd->kind) {
+	case METADATA_JOIN:
+		if (md->is_cluster)
+			join(md, cmd);
+		else
+			found(md, cmd);
+		ret->placements = true;
+		break;
+	case METADATA_DOWN:
+		end_session(md, cmd);
+		ret->placements = true;
+		break;
+	case METADATA_MEMBERS:
+		md->members = cmd->members;
+		break;
+	case METADATA_INSYNC:
+		for (unsigned i = 0; i < cmd->insync_cnt; i++) {
+			metadata_get_insync(cmd, i, &change);
+			ret->placements |= change_insync(md, cmd->node, &change);
+		}
+		break;
+	case METADATA_LEAD:
+	case METADATA_ELECT:
+		lead(md, cmd, ret);
+		break;
+	case METADATA_ASSIGN:
+	case METADATA_ADD:
+	case METADATA_DRAIN:
+	case METADATA_REMOVE:
+		metadata_move_job(md, cmd);
+		ret->placements = true;
+		break;
+	default:
+		ASSERT(!"a command of clusters");
+	}
+}

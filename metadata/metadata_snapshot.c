@@ -1,0 +1,603 @@
+/*
+ * Snapshots of the metadata. All numbers little-endian; str8 is a length byte and so many bytes.
+ *
+ *   "TFMD", u32 version, u64 length of the payload, payload, u64 XXH3-64 of all before
+ *
+ * The payload:
+ *   16 cluster id, u64 applied index, u64 term, u64 generation
+ *   u32 count, topics in the order of names:
+ *       str8 name, 16 id, u32 partitions, u32 uid, u32 gid, u16 mode,
+ *       i64 created, i64 config changed, i64 permissions changed,
+ *       u8 count, own settings in the order of the table as in a CONFIG command (metadata_cmd.h)
+ *   u32 count, brokers in the order of node ids:
+ *       u32 node, 16 directory id, u64 incarnation, i64 registered, str8 address, str8 rack
+ *   u32 count, forwarders in the order of directory ids:
+ *       16 directory id, u64 incarnation, u64 last index, u64 floor, u32 count, answers:
+ *           u64 number, i32 errno, 16 id of topic or group, u16 length, sentence
+ *   u32 count, groups in the order of names:
+ *       str8 name, 16 id, u32 uid, u32 gid, u16 mode,
+ *       i64 created, i64 config changed, i64 permissions changed,
+ *       u8 count, own settings likewise
+ *
+ *   of version 3, which is that of clusters, besides:
+ *   members as in a MEMBERS command, u8 1 where a broker has ever joined, else 0 and the end
+ *   u32 turn of the next replica that is placed
+ *   for each broker: u8 1 where it has a session
+ *   for each topic, each partition: u8 count and so many u32 nodes, u8 set in sync, u8 marked,
+ *       u8 joined, u32 leader, i32 epoch, u32 version
+ *
+ *   of version 4, which is written only while a broker is drained, awaited or was removed, or
+ *   replicas move:
+ *   behind each broker's session u8 duty (enum metadata_duty), u32 partitions when it began to
+ *   drain; behind u8 joined of each partition u8 leaving
+ *
+ *   of version 5, which is written only where there are subjects, or were:
+ *   all of version 4, and behind it what metadata_subject.c says
+ *
+ *   of version 6, which is written only while there are soft-deleted schemas:
+ *   all of version 5, then those schemas (see metadata_subject.c)
+ *
+ * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
+ * forwarders; it is still read.
+ *
+ * One state has one encoding. The decoder believes nothing but the checksum's arithmetic: orders,
+ * bounds and clashes are checked again, so that a wrong snapshot is -EBADMSG and never a broken
+ * invariant.
+ */
+#include "base/hash.h"
+#include "metadata/metadata_state.h"
+
+#include <errno.h>
+
+#define SNAPSHOT_MAGIC 0x444d4654U /* "TFMD" */
+#define SNAPSHOT_VERSION 2
+#define SNAPSHOT_VERSION_CLUSTER 3
+#define SNAPSHOT_VERSION_JOBS 4
+#define SNAPSHOT_VERSION_SUBJECTS 5
+#define SNAPSHOT_VERSION_DELETED 6
+#define SNAPSHOT_HEAD_LEN 16
+#define SNAPSHOT_SUM_LEN 8
+
+static void put_topic(struct buf *out, const struct metadata_topic *t)
+{
+	unsigned cnt = (unsigned)__builtin_popcount(t->own.set);
+
+	metadata_put_str(out, t->name);
+	buf_put(out, t->id, 16);
+	buf_put_le32(out, t->partition_cnt);
+	buf_put_le32(out, t->uid);
+	buf_put_le32(out, t->gid);
+	buf_put_le16(out, t->mode);
+	buf_put_le64(out, (uint64_t)t->created_ms);
+	buf_put_le64(out, (uint64_t)t->config_ms);
+	buf_put_le64(out, (uint64_t)t->perms_ms);
+	buf_put_u8(out, (uint8_t)cnt);
+	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
+		struct topic_change c = { .setting = (enum topic_setting)i };
+
+		if (!(t->own.set >> i & 1))
+			continue;
+		if (i == TOPIC_NUM_PARTITIONS) {
+			c.num = t->partition_cnt;
+		} else if (topic_settings[i].type == SETTING_TEXT) {
+			c.text = topic_config_text(&t->own, i);
+			c.text_len = strlen(c.text);
+		} else {
+			c.num = setting_get_num(&topic_settings[i], &t->own);
+		}
+		metadata_put_change(out, &c);
+	}
+}
+
+static void put_group(struct buf *out, const struct metadata_group *g)
+{
+	metadata_put_str(out, g->name);
+	buf_put(out, g->id, 16);
+	buf_put_le32(out, g->uid);
+	buf_put_le32(out, g->gid);
+	buf_put_le16(out, g->mode);
+	buf_put_le64(out, (uint64_t)g->created_ms);
+	buf_put_le64(out, (uint64_t)g->config_ms);
+	buf_put_le64(out, (uint64_t)g->perms_ms);
+	buf_put_u8(out, (uint8_t)__builtin_popcount(g->own.set));
+	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++) {
+		struct group_change c = { .setting = (enum group_setting)i };
+
+		if (!(g->own.set >> i & 1))
+			continue;
+		if (group_setting_table[i].type == SETTING_TEXT) {
+			c.text = g->own.dlq;
+			c.text_len = strlen(c.text);
+		} else {
+			c.num = setting_get_num(&group_setting_table[i], &g->own);
+		}
+		metadata_put_group_change(out, &c);
+	}
+}
+
+static void put_forwarder(struct buf *out, const struct metadata_forwarder *f)
+{
+	buf_put(out, f->directory_id, 16);
+	buf_put_le64(out, f->incarnation);
+	buf_put_le64(out, f->last_index);
+	buf_put_le64(out, f->floor);
+	buf_put_le32(out, f->answer_cnt);
+	for (uint32_t i = 0; i < f->answer_cnt; i++) {
+		const struct metadata_answer *a = &f->answers[i];
+		size_t len = a->sentence ? strlen(a->sentence) : 0;
+
+		buf_put_le64(out, a->number);
+		buf_put_le32(out, (uint32_t)a->err);
+		buf_put(out, a->id, 16);
+		buf_put_le16(out, (uint16_t)len);
+		buf_put(out, a->sentence, len);
+	}
+}
+
+/* Whether there is something that version 3 cannot say. */
+static bool has_jobs(const struct metadata *md)
+{
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		if (md->brokers[i].duty != DUTY_KEEPS)
+			return true;
+	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++) {
+		const struct metadata_topic *t = metadata_topic_at(md, i);
+
+		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++)
+			if (t->partitions[k].leaving || t->partitions[k].replica_cnt > FACTOR_MAX)
+				return true;
+	}
+	return false;
+}
+
+static uint32_t version_of(const struct metadata *md)
+{
+	if (md->deleted_cnt)
+		return SNAPSHOT_VERSION_DELETED;
+	if (metadata_has_subjects(md))
+		return SNAPSHOT_VERSION_SUBJECTS;
+	if (!md->is_cluster && !md->members.cnt)
+		return SNAPSHOT_VERSION;
+	return has_jobs(md) ? SNAPSHOT_VERSION_JOBS : SNAPSHOT_VERSION_CLUSTER;
+}
+
+static void put_partition(struct buf *out, uint32_t version, const struct metadata_partition *p)
+{
+	buf_put_u8(out, p->replica_cnt);
+	for (unsigned i = 0; i < p->replica_cnt; i++)
+		buf_put_le32(out, p->replicas[i]);
+	buf_put_u8(out, p->in_sync);
+	buf_put_u8(out, p->marked);
+	buf_put_u8(out, p->joined);
+	if (version >= SNAPSHOT_VERSION_JOBS)
+		buf_put_u8(out, p->leaving);
+	buf_put_le32(out, p->leader);
+	buf_put_le32(out, (uint32_t)p->epoch);
+	buf_put_le32(out, p->version);
+}
+
+static void put_cluster(struct buf *out, uint32_t version, const struct metadata *md)
+{
+	metadata_put_members(out, &md->members);
+	buf_put_u8(out, md->is_cluster);
+	if (!md->is_cluster)
+		return;
+	buf_put_le32(out, md->turn);
+	for (uint32_t i = 0; i < md->broker_cnt; i++) {
+		buf_put_u8(out, md->brokers[i].is_live);
+		if (version < SNAPSHOT_VERSION_JOBS)
+			continue;
+		buf_put_u8(out, (uint8_t)md->brokers[i].duty);
+		buf_put_le32(out, md->brokers[i].drain_cnt);
+	}
+	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++) {
+		const struct metadata_topic *t = metadata_topic_at(md, i);
+
+		for (uint32_t k = 0; k < t->partition_cnt; k++)
+			put_partition(out, version, &t->partitions[k]);
+	}
+}
+
+void metadata_encode(const struct metadata *md, struct buf *out)
+{
+	size_t start = out->len;
+	uint32_t version = version_of(md);
+
+	buf_put_le32(out, SNAPSHOT_MAGIC);
+	buf_put_le32(out, version);
+	buf_put_le64(out, 0);
+	buf_put(out, md->cluster_id, 16);
+	buf_put_le64(out, md->applied_index);
+	buf_put_le64(out, md->applied_term);
+	buf_put_le64(out, md->generation);
+	buf_put_le32(out, metadata_topic_cnt(md));
+	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++)
+		put_topic(out, metadata_topic_at(md, i));
+	buf_put_le32(out, md->broker_cnt);
+	for (uint32_t i = 0; i < md->broker_cnt; i++) {
+		const struct metadata_broker *b = &md->brokers[i];
+
+		buf_put_le32(out, b->node);
+		buf_put(out, b->directory_id, 16);
+		buf_put_le64(out, b->incarnation);
+		buf_put_le64(out, (uint64_t)b->registered_ms);
+		metadata_put_str(out, b->address);
+		metadata_put_str(out, b->rack);
+	}
+	buf_put_le32(out, md->forwarder_cnt);
+	for (uint32_t i = 0; i < md->forwarder_cnt; i++)
+		put_forwarder(out, md->forwarders[i]);
+	buf_put_le32(out, metadata_group_cnt(md));
+	for (uint32_t i = 0; i < metadata_group_cnt(md); i++)
+		put_group(out, metadata_group_at(md, i));
+	if (version >= SNAPSHOT_VERSION_CLUSTER)
+		put_cluster(out, version, md);
+	if (version >= SNAPSHOT_VERSION_SUBJECTS)
+		metadata_put_subjects(out, md);
+	if (version >= SNAPSHOT_VERSION_DELETED)
+		metadata_put_deleted(out, md);
+	if (out->err)
+		return;
+	buf_set_le64(out, start + 8, out->len - start - SNAPSHOT_HEAD_LEN);
+	buf_put_le64(out, hash_xxh3(out->data + start, out->len - start));
+}
+
+/* Whether put_topic() would write it so: a text has no number, a number no text. */
+static bool is_canonical(const struct setting *s, int64_t num, size_t text_len)
+{
+	return s->type == SETTING_TEXT ? !num : !text_len;
+}
+
+static int get_own(struct cursor *c, struct metadata_topic *t)
+{
+	char sentence[SENTENCE_MAX];
+	unsigned cnt = cur_get_u8(c);
+
+	if (cnt > TOPIC_SETTING_CNT)
+		return -EBADMSG;
+	for (unsigned i = 0; i < cnt; i++) {
+		struct topic_change change;
+		int err = metadata_get_change(c, &change);
+
+		if (err)
+			return err;
+		if (change.reset ||
+		    !is_canonical(&topic_settings[change.setting], change.num, change.text_len) ||
+		    topic_change_check(&change, sentence) || t->own.set >> change.setting ||
+		    (change.setting == TOPIC_NUM_PARTITIONS && change.num != t->partition_cnt))
+			return -EBADMSG;
+		topic_config_put(&t->own, &change);
+		if (!(t->own.set >> change.setting))
+			return -EBADMSG;
+	}
+	return 0;
+}
+
+static int get_topic(struct cursor *c, struct metadata *md)
+{
+	struct metadata_topic *t = metadata_alloc(1, sizeof(*t));
+	char sentence[SENTENCE_MAX];
+	int err;
+
+	metadata_get_str(c, TOPIC_NAME_MAX, t->name);
+	metadata_get_id(c, t->id);
+	t->partition_cnt = cur_get_le32(c);
+	t->uid = cur_get_le32(c);
+	t->gid = cur_get_le32(c);
+	t->mode = cur_get_le16(c);
+	t->created_ms = (int64_t)cur_get_le64(c);
+	t->config_ms = (int64_t)cur_get_le64(c);
+	t->perms_ms = (int64_t)cur_get_le64(c);
+	err = get_own(c, t);
+	if (!err && (c->err || metadata_check_name(t->name, sentence) || metadata_is_zero(t->id) ||
+		     !t->partition_cnt || t->partition_cnt > PARTITION_CNT_MAX || t->mode > 07777 ||
+		     metadata_clash(md, t->name) || metadata_find_topic_id(md, t->id) ||
+		     metadata_topic_after(md, t->name) != metadata_topic_cnt(md)))
+		err = -EBADMSG;
+	if (err)
+		metadata_free_topic(t);
+	else
+		metadata_link_topic(md, t);
+	return err;
+}
+
+static int get_group_own(struct cursor *c, struct metadata_group *g)
+{
+	char sentence[SENTENCE_MAX];
+	unsigned cnt = cur_get_u8(c);
+
+	if (cnt > GROUP_SETTING_CNT)
+		return -EBADMSG;
+	for (unsigned i = 0; i < cnt; i++) {
+		struct group_change change;
+		int err = metadata_get_group_change(c, &change);
+
+		if (err)
+			return err;
+		if (change.reset ||
+		    !is_canonical(&group_setting_table[change.setting], change.num,
+				  change.text_len) ||
+		    group_change_check(&change, sentence) || g->own.set >> change.setting)
+			return -EBADMSG;
+		group_config_put(&g->own, &change);
+		if (!(g->own.set >> change.setting))
+			return -EBADMSG;
+	}
+	return 0;
+}
+
+static int get_group(struct cursor *c, struct metadata *md)
+{
+	struct metadata_group *g = metadata_alloc(1, sizeof(*g));
+	char sentence[SENTENCE_MAX];
+	int err;
+
+	metadata_get_str(c, GROUP_NAME_MAX, g->name);
+	metadata_get_id(c, g->id);
+	g->uid = cur_get_le32(c);
+	g->gid = cur_get_le32(c);
+	g->mode = cur_get_le16(c);
+	g->created_ms = (int64_t)cur_get_le64(c);
+	g->config_ms = (int64_t)cur_get_le64(c);
+	g->perms_ms = (int64_t)cur_get_le64(c);
+	err = get_group_own(c, g);
+	if (!err &&
+	    (c->err || metadata_check_group_name(g->name, sentence) || metadata_is_zero(g->id) ||
+	     g->mode > 07777 || group_changes_fit(g->name, &g->own, NULL, 0, sentence) ||
+	     metadata_find_group_id(md, g->id) ||
+	     (metadata_group_cnt(md) &&
+	      strcmp(metadata_group_at(md, metadata_group_cnt(md) - 1)->name, g->name) >= 0)))
+		err = -EBADMSG;
+	if (err)
+		metadata_free_group(g);
+	else
+		metadata_link_group(md, g);
+	return err;
+}
+
+static int get_broker(struct cursor *c, struct metadata *md)
+{
+	struct metadata_broker b = { .node = cur_get_le32(c) };
+	uint32_t cnt = md->broker_cnt;
+
+	metadata_get_id(c, b.directory_id);
+	b.incarnation = cur_get_le64(c);
+	b.registered_ms = (int64_t)cur_get_le64(c);
+	metadata_get_str(c, METADATA_STR_MAX, b.address);
+	metadata_get_str(c, METADATA_STR_MAX, b.rack);
+	if (c->err || (cnt && md->brokers[cnt - 1].node >= b.node))
+		return -EBADMSG;
+	for (uint32_t i = 0; i < cnt && !metadata_is_zero(b.directory_id); i++)
+		if (!memcmp(md->brokers[i].directory_id, b.directory_id, 16))
+			return -EBADMSG;
+	*metadata_insert_broker(md, b.node) = b;
+	return 0;
+}
+
+static int get_answer(struct cursor *c, struct metadata_forwarder *f)
+{
+	uint64_t number = cur_get_le64(c);
+	int32_t err = (int32_t)cur_get_le32(c);
+	char sentence[SENTENCE_MAX];
+	uint8_t id[16];
+	const char *text;
+	size_t len;
+
+	metadata_get_id(c, id);
+	len = cur_get_le16(c);
+	text = cur_get(c, len);
+	if (c->err || len >= SENTENCE_MAX || memchr(text, '\0', len) || err > 0 || err < -4095)
+		return -EBADMSG;
+	memcpy(sentence, text, len);
+	sentence[len] = '\0';
+	for (uint32_t i = 0; i < f->answer_cnt; i++)
+		if (f->answers[i].number == number)
+			return -EBADMSG;
+	metadata_put_answer(f, number, err, id, sentence);
+	return 0;
+}
+
+static int get_forwarder(struct cursor *c, struct metadata *md)
+{
+	struct metadata_forwarder *f;
+	uint64_t incarnation, last_index, floor;
+	uint8_t id[16];
+	uint32_t cnt;
+
+	metadata_get_id(c, id);
+	incarnation = cur_get_le64(c);
+	last_index = cur_get_le64(c);
+	floor = cur_get_le64(c);
+	cnt = cur_get_le32(c);
+	if (c->err || metadata_is_zero(id) || cnt > METADATA_ANSWER_CNT ||
+	    last_index > md->applied_index ||
+	    (md->forwarder_cnt &&
+	     memcmp(md->forwarders[md->forwarder_cnt - 1]->directory_id, id, 16) >= 0))
+		return -EBADMSG;
+	f = metadata_insert_forwarder(md, id);
+	f->incarnation = incarnation;
+	f->last_index = last_index;
+	f->floor = floor;
+	for (uint32_t i = 0; i < cnt; i++) {
+		int err = get_answer(c, f);
+
+		if (err)
+			return err;
+	}
+	return 0;
+}
+
+/* What stays is kept by brokers that keep partitions, what leaves by others that had joined. */
+static bool are_kept(const struct metadata *md, const struct metadata_partition *p)
+{
+	for (unsigned i = 0; i < p->replica_cnt; i++) {
+		enum metadata_duty duty = metadata_broker(md, p->replicas[i])->duty;
+
+		if (duty != DUTY_KEEPS && (duty != DUTY_DRAINS || !(p->leaving >> i & 1)))
+			return false;
+	}
+	return true;
+}
+
+static int get_partition(struct cursor *c, uint32_t version, const struct metadata *md,
+			 struct metadata_partition *p)
+{
+	uint8_t cnt = cur_get_u8(c), all, fit;
+
+	if (!cnt || cnt > REPLICA_MAX)
+		return -EBADMSG;
+	while (p->replica_cnt < cnt) {
+		uint32_t node = cur_get_le32(c);
+
+		if (!metadata_broker(md, node) || metadata_replica(p, node))
+			return -EBADMSG;
+		p->replicas[p->replica_cnt++] = node;
+	}
+	p->in_sync = cur_get_u8(c);
+	p->marked = cur_get_u8(c);
+	p->joined = cur_get_u8(c);
+	if (version >= SNAPSHOT_VERSION_JOBS)
+		p->leaving = cur_get_u8(c);
+	p->leader = cur_get_le32(c);
+	p->epoch = (int32_t)cur_get_le32(c);
+	p->version = cur_get_le32(c);
+	all = (uint8_t)((1U << cnt) - 1);
+	if (c->err || !p->in_sync || p->in_sync & ~p->joined ||
+	    (p->joined | p->marked | p->leaving) & ~all || !are_kept(md, p))
+		return -EBADMSG;
+	fit = metadata_fit(md, p);
+	return (p->leader ? fit & metadata_replica(p, p->leader) : !fit) ? 0 : -EBADMSG;
+}
+
+static int get_duty(struct cursor *c, struct metadata_broker *b)
+{
+	uint8_t duty = cur_get_u8(c);
+
+	b->drain_cnt = cur_get_le32(c);
+	if (duty > DUTY_REMOVED || (duty > DUTY_DRAINS && b->is_live))
+		return -EBADMSG;
+	b->duty = (enum metadata_duty)duty;
+	return 0;
+}
+
+static int get_cluster(struct cursor *c, uint32_t version, struct metadata *md)
+{
+	uint8_t is_cluster;
+
+	metadata_get_members(c, &md->members);
+	is_cluster = cur_get_u8(c);
+	if (c->err || is_cluster > 1 || (is_cluster && !md->broker_cnt) ||
+	    (!is_cluster && !md->members.cnt && version < SNAPSHOT_VERSION_SUBJECTS))
+		return -EBADMSG;
+	if (!is_cluster)
+		return 0;
+	md->is_cluster = true;
+	md->turn = cur_get_le32(c);
+	for (uint32_t i = 0; i < md->broker_cnt; i++) {
+		uint8_t is_live = cur_get_u8(c);
+
+		if (is_live > 1 || !md->brokers[i].node)
+			return -EBADMSG;
+		md->brokers[i].is_live = is_live;
+		if (version >= SNAPSHOT_VERSION_JOBS && get_duty(c, &md->brokers[i]))
+			return -EBADMSG;
+	}
+	if (!metadata_keeper_cnt(md))
+		return -EBADMSG;
+	for (uint32_t i = 0; i < md->topics.cnt; i++) {
+		struct metadata_topic *t = metadata_topic(md, md->topics.entries[i]->id);
+
+		t->partitions = metadata_alloc(t->partition_cnt, sizeof(*t->partitions));
+		for (uint32_t k = 0; k < t->partition_cnt; k++)
+			if (get_partition(c, version, md, &t->partitions[k]))
+				return -EBADMSG;
+	}
+	return 0;
+}
+
+/* Only who has never joined has no directory. */
+static bool have_disks(const struct metadata *md)
+{
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		if (metadata_is_zero(md->brokers[i].directory_id) &&
+		    md->brokers[i].duty < DUTY_AWAITED)
+			return false;
+	return true;
+}
+
+/* A counted list of one kind. */
+static int get_list(struct cursor *c, struct metadata *md, uint32_t max,
+		    int (*get)(struct cursor *, struct metadata *))
+{
+	uint32_t cnt = cur_get_le32(c);
+	int err = cnt > max ? -EBADMSG : 0;
+
+	for (uint32_t i = 0; i < cnt && !err; i++)
+		err = get(c, md);
+	return err;
+}
+
+/* Checks what stands around the payload and points the cursor at it. */
+static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
+			 struct cursor *ret_payload)
+{
+	struct cursor c;
+	uint32_t magic, version;
+	uint64_t payload_len;
+
+	cur_init(&c, data, len);
+	magic = cur_get_le32(&c);
+	version = cur_get_le32(&c);
+	payload_len = cur_get_le64(&c);
+	if (c.err || magic != SNAPSHOT_MAGIC || !version)
+		return -EBADMSG;
+	if (version > SNAPSHOT_VERSION_DELETED)
+		return -EPROTONOSUPPORT;
+	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
+	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||
+	    le64_load(data + len - SNAPSHOT_SUM_LEN) != hash_xxh3(data, len - SNAPSHOT_SUM_LEN))
+		return -EBADMSG;
+	*ret_version = version;
+	cur_init(ret_payload, data + SNAPSHOT_HEAD_LEN, payload_len);
+	return 0;
+}
+
+int metadata_decode(const void *data, size_t len, struct metadata **ret)
+{
+	struct metadata *md;
+	struct cursor c;
+	uint8_t cluster_id[16];
+	uint32_t version;
+	int err = open_envelope(data, len, &version, &c);
+
+	if (err)
+		return err;
+	metadata_get_id(&c, cluster_id);
+	md = metadata_new(cluster_id);
+	if (!md)
+		return -ENOMEM;
+	md->applied_index = cur_get_le64(&c);
+	md->applied_term = cur_get_le64(&c);
+	md->generation = cur_get_le64(&c);
+	err = get_list(&c, md, TOPIC_CNT_MAX, get_topic);
+	if (!err)
+		err = get_list(&c, md, METADATA_BROKER_MAX, get_broker);
+	if (!err)
+		err = get_list(&c, md, METADATA_FORWARDER_MAX, get_forwarder);
+	if (!err && version > 1)
+		err = get_list(&c, md, GROUP_CNT_MAX, get_group);
+	if (!err && version >= SNAPSHOT_VERSION_CLUSTER)
+		err = get_cluster(&c, version, md);
+	if (!err && version >= SNAPSHOT_VERSION_SUBJECTS)
+		err = metadata_get_subjects(&c, md);
+	if (!err && version >= SNAPSHOT_VERSION_DELETED)
+		err = metadata_get_deleted(&c, md);
+	if (!err && (c.err || cur_left(&c) || !have_disks(md) ||
+		     (version == SNAPSHOT_VERSION_JOBS && !has_jobs(md))))
+		err = -EBADMSG;
+	if (err)
+		metadata_free(md);
+	else
+		*ret = md;
+	return err;
+}

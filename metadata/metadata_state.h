@@ -1,0 +1,150 @@
+/*
+ * What the files of the metadata state machine share (metadata.c, metadata_check.c,
+ * metadata_forwarder.c, metadata_jobs.c, metadata_placement.c, metadata_replica.c,
+ * metadata_snapshot.c, metadata_subject.c). Nobody else includes this.
+ */
+#ifndef TOPICFS_RAFT_METADATA_STATE_H
+#define TOPICFS_RAFT_METADATA_STATE_H
+
+#include "metadata/metadata.h"
+
+struct metadata_answer {
+	uint64_t number;
+	int32_t err;
+	uint8_t id[16]; /* of the topic or the group */
+	char *sentence; /* owned; NULL: "" */
+};
+
+struct metadata_forwarder {
+	uint8_t directory_id[16];
+	uint64_t incarnation;
+	uint64_t last_index; /* of its latest command */
+	uint64_t floor;	     /* numbers up to here that are not among answers are too old */
+	struct metadata_answer answers[METADATA_ANSWER_CNT]; /* oldest first */
+	uint32_t answer_cnt;
+};
+
+struct metadata {
+	uint8_t cluster_id[16];
+	uint64_t applied_index, applied_term, generation;
+	struct catalog topics, groups;	  /* own what stands in them */
+	struct catalog subjects;	  /* likewise */
+	uint32_t schema_id;		  /* the highest so far */
+	struct metadata_deleted *deleted; /* soft-deleted versions, in the order of serials */
+	uint32_t deleted_cnt;
+	uint32_t schema_bytes;		 /* of all texts */
+	struct metadata_broker *brokers; /* in order of node ids */
+	uint32_t broker_cnt;
+	struct metadata_forwarder **forwarders; /* in order of directory ids */
+	uint32_t forwarder_cnt;
+	struct raft_members members;
+	bool is_cluster;
+	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some
+			*/
+};
+
+/* Zeroed memory; stops the process where there is none. */
+void *metadata_alloc(size_t cnt, size_t size);
+/*
+ * Whether a name may stand in the state. 0, -EINVAL, -ENAMETOOLONG with a sentence; that of a topic
+ * of the broker's own may.
+ */
+MUST_CHECK int metadata_check_name(const char *name, char ret_sentence[SENTENCE_MAX]);
+MUST_CHECK int metadata_check_perms(const struct metadata_cmd *cmd,
+				    char ret_sentence[SENTENCE_MAX]);
+void metadata_move_perms(const struct metadata_cmd *cmd, uint32_t *uid, uint32_t *gid,
+			 uint16_t *mode);
+MUST_CHECK int metadata_check_group_name(const char *name, char ret_sentence[SENTENCE_MAX]);
+/* The topic whose name clashes with this one (or is this one), or NULL. */
+struct metadata_topic *metadata_clash(const struct metadata *md, const char *name);
+/* The topic of that id, or NULL; the group. */
+struct metadata_topic *metadata_topic(const struct metadata *md, const uint8_t id[16]);
+struct metadata_group *metadata_group(const struct metadata *md, const uint8_t id[16]);
+/* Puts a topic, or a group, whose name and id are checked into its catalog. Takes it. */
+void metadata_link_topic(struct metadata *md, struct metadata_topic *t);
+void metadata_link_group(struct metadata *md, struct metadata_group *g);
+void metadata_free_topic(struct metadata_topic *t);
+void metadata_free_group(struct metadata_group *g);
+/* The broker of that node, or NULL. */
+struct metadata_broker *metadata_broker(const struct metadata *md, uint32_t node);
+/* Takes over what the command says of a broker, which need not be known yet. */
+struct metadata_broker *metadata_register(struct metadata *md, const struct metadata_cmd *cmd);
+/* A place for a broker, or a forwarder, at its index in the order; zeroed. */
+struct metadata_broker *metadata_insert_broker(struct metadata *md, uint32_t node);
+struct metadata_forwarder *metadata_insert_forwarder(struct metadata *md, const uint8_t id[16]);
+/* Remembers an answer; the oldest goes where there is no room. */
+void metadata_put_answer(struct metadata_forwarder *f, uint64_t number, int err,
+			 const uint8_t id[16], const char *sentence);
+/*
+ * The forwarder to whom the answer will be given, or NULL where the command is answered without
+ * being applied: *ret says how, then (err, repeated, sentence; ret_id).
+ */
+struct metadata_forwarder *metadata_admit(struct metadata *md, const struct metadata_origin *origin,
+					  uint64_t index, struct metadata_result *ret,
+					  uint8_t ret_id[16]);
+void metadata_free_forwarder(struct metadata_forwarder *f);
+bool metadata_is_zero(const uint8_t id[16]);
+
+/* ---- Subjects and schemas: metadata_subject.c ---- */
+
+MUST_CHECK int metadata_check_subject(const struct metadata *md, const struct metadata_cmd *cmd,
+				      char ret_sentence[SENTENCE_MAX]);
+/* Whether a topic may have that schema. */
+MUST_CHECK int metadata_check_schema(const struct metadata *md, const char *name, size_t len,
+				     char ret_sentence[SENTENCE_MAX]);
+void metadata_move_subject(struct metadata *md, const struct metadata_cmd *cmd);
+void metadata_free_subjects(struct metadata *md);
+/* Whether there is, or has been, anything of them: then a snapshot has them. */
+bool metadata_has_subjects(const struct metadata *md);
+void metadata_put_subjects(struct buf *out, const struct metadata *md);
+MUST_CHECK int metadata_get_subjects(struct cursor *c, struct metadata *md);
+void metadata_put_deleted(struct buf *out, const struct metadata *md);
+MUST_CHECK int metadata_get_deleted(struct cursor *c, struct metadata *md);
+
+/* ---- Clusters: metadata_replica.c ---- */
+
+/* The topic was made or configured: places the partitions from old_cnt on, which are new. */
+void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt);
+/* Moves the state by a checked command from METADATA_JOIN on. */
+void metadata_move_cluster(struct metadata *md, const struct metadata_cmd *cmd,
+			   struct metadata_result *ret);
+/* The rules that hold after every command, for one partition. */
+void metadata_settle(struct metadata *md, const struct metadata_topic *t,
+		     struct metadata_partition *p);
+/* The broker gets a replica where there are fewer than wanted. */
+void metadata_take_share(struct metadata *md, const struct metadata_topic *t,
+			 struct metadata_partition *p, const struct metadata_broker *b);
+void metadata_drop_replica(struct metadata_partition *p, unsigned idx);
+/* The bit of that node in the partition's sets; 0: it is no replica. */
+uint8_t metadata_replica(const struct metadata_partition *p, uint32_t node);
+/* Those who can lead: in sync, live and unmarked. */
+uint8_t metadata_fit(const struct metadata *md, const struct metadata_partition *p);
+/*
+ * Those whom the controller may appoint. Where nobody is fit, that is any live member; and where
+ * all members are marked any live replica, for people to choose: a member may have come back with
+ * an empty disk. By itself the controller takes the member with the longest log of the highest
+ * epoch. Others may end in records of a leader that never had them acknowledged.
+ */
+uint8_t metadata_electable(const struct metadata *md, const struct metadata_partition *p);
+
+/* ---- Which brokers: metadata_placement.c ---- */
+
+/* Those that keep partitions. */
+uint32_t metadata_keeper_cnt(const struct metadata *md);
+/* Replicas and leaders are spread evenly: whose turn it is. */
+uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t);
+/* Who gets the next replica of a partition that has fewer than there are such brokers. It may have
+ * one that is leaving. */
+uint32_t metadata_next_broker(struct metadata *md, const struct metadata_topic *t,
+			      const struct metadata_partition *p);
+/* The replicas of a new partition. */
+void metadata_choose_replicas(struct metadata *md, const struct metadata_topic *t,
+			      struct metadata_partition *p);
+
+/* ---- What people want: metadata_jobs.c ---- */
+
+MUST_CHECK int metadata_check_job(const struct metadata *md, const struct metadata_cmd *cmd,
+				  char ret_sentence[SENTENCE_MAX]);
+void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd);
+
+#endif

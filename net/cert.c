@@ -1,0 +1,205 @@
+#include "net/cert.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+struct pair {
+	X509 *cert;
+	EVP_PKEY *key;
+};
+
+static void pair_free(struct pair *p)
+{
+	X509_free(p->cert);
+	EVP_PKEY_free(p->key);
+}
+
+static bool complain(const char *what)
+{
+	const char *reason = errno ? strerror(errno) : ERR_reason_error_string(ERR_peek_error());
+
+	fprintf(stderr, "topicfs cert: %s: %s\n", what, reason ? reason : "it cannot be made");
+	return false;
+}
+
+/* ---- Files ---- */
+
+static bool put(const char *dir, const char *name, const char *ending, const struct pair *p)
+{
+	bool is_key = !strcmp(ending, "key"), is_good;
+	char path[4096], new[4100];
+	FILE *f;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/%s.%s", dir, name, ending);
+	snprintf(new, sizeof(new), "%s.new", path);
+	errno = 0;
+	fd = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, is_key ? 0600 : 0644);
+	f = fd < 0 ? NULL : fdopen(fd, "w");
+	if (!f)
+		return complain(new);
+	is_good = is_key ? PEM_write_PrivateKey(f, p->key, NULL, NULL, 0, NULL, NULL)
+			 : PEM_write_X509(f, p->cert);
+	is_good = !fclose(f) && is_good;
+	/* A broker that reads it meanwhile finds the old one, or the new one. */
+	return (is_good && !rename(new, path)) || complain(path);
+}
+
+static bool get(const char *dir, struct pair *ret)
+{
+	char path[2][4096];
+	FILE *cert, *key;
+
+	snprintf(path[0], sizeof(path[0]), "%s/ca.pem", dir);
+	snprintf(path[1], sizeof(path[1]), "%s/ca.key", dir);
+	cert = fopen(path[0], "re");
+	key = fopen(path[1], "re");
+	errno = 0;
+	if (cert && key) {
+		ret->cert = PEM_read_X509(cert, NULL, NULL, NULL);
+		ret->key = PEM_read_PrivateKey(key, NULL, NULL, NULL);
+	}
+	if (cert)
+		fclose(cert);
+	if (key)
+		fclose(key);
+	return ret->cert && ret->key;
+}
+
+/* ---- Certificates ---- */
+
+static bool extend(X509 *cert, const X509 *issuer, int nid, const char *value)
+{
+	X509V3_CTX ctx;
+	X509_EXTENSION *ext;
+	bool is_good;
+
+	X509V3_set_ctx_nodb(&ctx);
+	X509V3_set_ctx(&ctx, (X509 *)(uintptr_t)issuer, cert, NULL, NULL, 0);
+	ext = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
+	is_good = ext && X509_add_ext(cert, ext, -1) == 1;
+	X509_EXTENSION_free(ext);
+	return is_good;
+}
+
+static bool number(X509 *cert)
+{
+	uint64_t serial;
+
+	return RAND_bytes((unsigned char *)&serial, sizeof(serial)) == 1 &&
+	       ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1 | 1) == 1;
+}
+
+/* by NULL: it signs itself, as an authority does. */
+static bool make(struct pair *p, const char *name, const char *hosts, long days,
+		 const struct pair *by)
+{
+	X509_NAME *subject;
+
+	p->key = EVP_EC_gen("P-256");
+	p->cert = X509_new();
+	if (!p->key || !p->cert)
+		return false;
+	by = by ? by : p;
+	subject = X509_get_subject_name(p->cert);
+	return X509_set_version(p->cert, X509_VERSION_3) == 1 && number(p->cert) &&
+	       /* A clock that is a little behind is no reason to refuse it. */
+	       X509_gmtime_adj(X509_getm_notBefore(p->cert), -86400) &&
+	       X509_gmtime_adj(X509_getm_notAfter(p->cert), days * 86400) &&
+	       X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const uint8_t *)name, -1,
+					  -1, 0) == 1 &&
+	       X509_set_issuer_name(p->cert, X509_get_subject_name(by->cert)) == 1 &&
+	       X509_set_pubkey(p->cert, p->key) == 1 &&
+	       extend(p->cert, by->cert, NID_basic_constraints,
+		      by == p ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE") &&
+	       extend(p->cert, by->cert, NID_key_usage,
+		      by == p ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
+	       extend(p->cert, by->cert, NID_subject_key_identifier, "hash") &&
+	       (!hosts || extend(p->cert, by->cert, NID_subject_alt_name, hosts)) &&
+	       X509_sign(p->cert, by->key, EVP_sha256());
+}
+
+static bool find_authority(const char *dir, struct pair *ret)
+{
+	if (get(dir, ret))
+		return true;
+	pair_free(ret);
+	*ret = (struct pair){ 0 };
+	if (!make(ret, "topicfs", NULL, CERT_DAYS_MAX, NULL))
+		return complain("ca.pem");
+	return put(dir, "ca", "key", ret) && put(dir, "ca", "pem", ret);
+}
+
+static bool is_address(const char *host)
+{
+	uint8_t room[16];
+
+	return inet_pton(AF_INET, host, room) == 1 || inet_pton(AF_INET6, host, room) == 1;
+}
+
+/* The number of a broker, or the name of a mount; "ca" is the authority. */
+static bool is_name(const char *text, size_t len)
+{
+	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+	static const char more[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+
+	if (strspn(text, "0123456789") == len)
+		return *text != '0' && len <= 10;
+	return strchr(letters, *text) && strspn(text, more) == len && len <= 64 &&
+	       !(len == 2 && !memcmp(text, "ca", 2));
+}
+
+/* "11@db1.example.org" or "11@10.0.0.1"; "web1@10.0.0.9" for a mount. */
+static bool make_one(const char *dir, const char *text, long days, const struct pair *authority)
+{
+	const char *host = strchr(text, '@');
+	size_t len = host ? (size_t)(host - text) : 0;
+	struct pair p = { 0 };
+	char name[65], hosts[300];
+	bool is_good;
+
+	if (!len || !is_name(text, len) || !host[1] || host[1 + strcspn(host + 1, ",\n")] ||
+	    strlen(host) > 255) {
+		fprintf(stderr,
+			"topicfs cert: '%s' is no ID@HOST: the number of a broker, or a name for "
+			"a mount, and its host's name or address\n",
+			text);
+		return false;
+	}
+	snprintf(name, sizeof(name), "%.*s", (int)len, text);
+	snprintf(hosts, sizeof(hosts), "%s:%s", is_address(host + 1) ? "IP" : "DNS", host + 1);
+	errno = 0;
+	is_good = make(&p, name, hosts, days, authority);
+	if (!is_good)
+		complain(text);
+	is_good = is_good && put(dir, name, "key", &p) && put(dir, name, "pem", &p);
+	if (is_good)
+		printf("%s/%s.pem\n%s/%s.key\n", dir, name, dir, name);
+	pair_free(&p);
+	return is_good;
+}
+
+bool cert_make(const char *dir, long days, char **ids, int cnt)
+{
+	struct pair authority = { 0 };
+	bool is_good = true;
+
+	errno = 0;
+	if (mkdir(dir, 0700) && errno != EEXIST)
+		is_good = complain(dir);
+	is_good = is_good && find_authority(dir, &authority);
+	for (int i = 0; is_good && i < cnt; i++)
+		is_good = make_one(dir, ids[i], days, &authority);
+	pair_free(&authority);
+	return is_good;
+}

@@ -1,0 +1,142 @@
+#include "net/conn.h"
+
+#include "base/limits.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Sent by one call: a peer's large messages do not hold up the others', nor the mount. */
+#define SEND_MAX (256 * KIB)
+/* Pieces of a message that is sent from where it is. */
+#define SEND_PIECES 3
+/* A buffer that grew beyond that for a large message is given back when it is empty. */
+#define KEEP_MAX (1 * MIB)
+
+static ssize_t conn_receive(struct conn *c, void *ret_data, size_t len)
+{
+	ssize_t r;
+
+	if (c->tls)
+		return tls_read(c->tls, ret_data, len);
+	r = recv(c->fd, ret_data, len, MSG_DONTWAIT);
+	return r < 0 ? -errno : r;
+}
+
+static ssize_t conn_transmit(struct conn *c, const void *data, size_t len)
+{
+	ssize_t r;
+
+	if (c->tls)
+		return tls_write(c->tls, data, len);
+	r = send(c->fd, data, len, MSG_DONTWAIT | MSG_NOSIGNAL);
+	return r < 0 ? -errno : r;
+}
+
+void conn_init(struct conn *c, int fd)
+{
+	*c = (struct conn){ .fd = fd };
+}
+
+void conn_close(struct conn *c)
+{
+	tls_end(c->tls);
+	c->tls = NULL;
+	if (c->fd >= 0)
+		close(c->fd);
+	c->fd = -1;
+}
+
+void conn_fini(struct conn *c)
+{
+	conn_close(c);
+	buf_fini(&c->in);
+	buf_fini(&c->out);
+}
+
+/* The first bytes of a connection always find room in the kernel. */
+int conn_say(struct conn *c, const struct buf *frames)
+{
+	ssize_t r = conn_transmit(c, frames->data, frames->len);
+
+	if (r < 0)
+		return (int)r;
+	return (size_t)r == frames->len ? 0 : -ENOBUFS;
+}
+
+/* Removes what is dealt with; gives back memory that is not needed often. */
+static void trim(struct buf *b, size_t *pos)
+{
+	buf_consume(b, *pos);
+	*pos = 0;
+	if (!b->len && b->cap > KEEP_MAX)
+		buf_fini(b);
+}
+
+int conn_send(struct conn *c, struct hash_run *h, const struct iovec *iov, int cnt)
+{
+	uint8_t head[FRAME_HEAD_LEN];
+	struct iovec all[SEND_PIECES + 1] = { { head, sizeof(head) } };
+	struct msghdr msg = { .msg_iov = all, .msg_iovlen = (size_t)cnt + 1 };
+	size_t len = sizeof(head), sent;
+	ssize_t r;
+
+	PRE(!c->tls && !conn_waiting(c) && cnt <= SEND_PIECES);
+	for (int i = 0; i < cnt; i++) {
+		all[i + 1] = iov[i];
+		len += iov[i].iov_len;
+	}
+	trim(&c->out, &c->out_pos);
+	if (buf_reserve(&c->out, len)) {
+		c->out.err = 0;
+		return -ENOMEM;
+	}
+	frame_encode_head(FRAME_MESSAGE, iov, cnt, h, head);
+	r = sendmsg(c->fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL);
+	sent = r < 0 ? 0 : (size_t)r;
+	for (int i = 0; i <= cnt; i++) {
+		size_t done = MIN(sent, all[i].iov_len);
+
+		buf_put(&c->out, (uint8_t *)all[i].iov_base + done, all[i].iov_len - done);
+		sent -= done;
+	}
+	return 0;
+}
+
+int conn_flush(struct conn *c)
+{
+	size_t len = MIN(c->out.len - c->out_pos, (size_t)SEND_MAX);
+	ssize_t r = conn_waiting(c) ? conn_transmit(c, c->out.data + c->out_pos, len) : 0;
+
+	if (r < 0)
+		return (int)r;
+	c->out_pos += (size_t)r;
+	/* Moving the rest costs no more than sending what was before it did. */
+	if (c->out_pos >= c->out.len - c->out_pos)
+		trim(&c->out, &c->out_pos);
+	return (size_t)r < len || (c->tls && tls_unsent(c->tls)) ? -EAGAIN : 0;
+}
+
+int conn_read(struct conn *c, size_t max)
+{
+	ssize_t r;
+
+	trim(&c->in, &c->in_pos);
+	r = buf_reserve(&c->in, max + (c->tls ? TLS_AHEAD : 0));
+	if (!r)
+		r = conn_receive(c, c->in.data + c->in.len, max);
+	if (r <= 0)
+		return r ? (int)r : -ECONNRESET;
+	c->in.len += (size_t)r;
+	return 0;
+}
+
+int conn_next(struct conn *c, struct frame *ret)
+{
+	int r = conn_is_amid(c) ? frame_decode(c->in.data + c->in_pos, c->in.len - c->in_pos, ret)
+				: 0;
+
+	if (r > 0)
+		c->in_pos += (size_t)r;
+	return r > 0 ? 1 : r;
+}

@@ -1,0 +1,121 @@
+#include "net/frame.h"
+
+#include <errno.h>
+
+/* Version, older ones, to, node, directory id, cluster id, incarnation. */
+#define GREETING_LEN 52U
+/* Who speaks this version greets so. */
+#define GREETING_VERSION 1U
+
+static bool is_kind(uint32_t kind)
+{
+	return kind == FRAME_HELLO || kind == FRAME_WELCOME || kind == FRAME_REFUSAL ||
+	       kind == FRAME_MESSAGE;
+}
+
+int frame_put(struct buf *b, enum frame_kind kind, const struct iovec *iov, int cnt)
+{
+	size_t begin = b->len, len = 0;
+
+	for (int i = 0; i < cnt; i++)
+		len += iov[i].iov_len;
+	PRE(len <= (kind == FRAME_MESSAGE ? NET_MESSAGE_MAX : FRAME_SMALL_MAX));
+	if (buf_reserve(b, FRAME_HEAD_LEN + len)) {
+		b->err = 0;
+		return -ENOMEM;
+	}
+	buf_put_le32(b, kind);
+	buf_put_le32(b, (uint32_t)len);
+	buf_put_zero(b, 8);
+	for (int i = 0; i < cnt; i++)
+		buf_put(b, iov[i].iov_base, iov[i].iov_len);
+	buf_set_le64(
+		b, begin + 8,
+		hash_xxh3_seed(b->data + begin + FRAME_HEAD_LEN, len, le64_load(b->data + begin)));
+	return 0;
+}
+
+void frame_encode_head(enum frame_kind kind, const struct iovec *iov, int cnt, struct hash_run *h,
+		       uint8_t ret[FRAME_HEAD_LEN])
+{
+	size_t len = 0;
+
+	for (int i = 0; i < cnt; i++)
+		len += iov[i].iov_len;
+	PRE(len <= NET_MESSAGE_MAX);
+	le32_store(ret, kind);
+	le32_store(ret + 4, (uint32_t)len);
+	hash_run_reset_seed(h, le64_load(ret));
+	for (int i = 0; i < cnt; i++)
+		hash_run_put(h, iov[i].iov_base, iov[i].iov_len);
+	le64_store(ret + 8, hash_run_get(h));
+}
+
+int frame_put_greeting(struct buf *b, enum frame_kind kind, const struct greeting *g)
+{
+	uint8_t raw[GREETING_LEN] = { 0 };
+	struct iovec iov = { raw, sizeof(raw) };
+
+	PRE(kind == FRAME_HELLO || kind == FRAME_WELCOME);
+	le16_store(raw, g->self.version);
+	le16_store(raw + 2, g->self.older);
+	le32_store(raw + 4, g->to);
+	le32_store(raw + 8, g->self.node);
+	memcpy(raw + 12, g->self.directory_id, 16);
+	memcpy(raw + 28, g->self.cluster_id, 16);
+	le64_store(raw + 44, g->self.incarnation);
+	return frame_put(b, kind, &iov, 1);
+}
+
+int frame_decode(const void *data, size_t len, struct frame *ret)
+{
+	struct cursor c;
+	uint32_t kind, body;
+	const uint8_t *p;
+	uint64_t hash;
+
+	cur_init(&c, data, len);
+	kind = cur_get_le32(&c);
+	if (!c.err && !is_kind(kind))
+		return -EPROTO;
+	body = cur_get_le32(&c);
+	if (!c.err && body > (kind == FRAME_MESSAGE ? NET_MESSAGE_MAX : FRAME_SMALL_MAX))
+		return -EMSGSIZE;
+	hash = cur_get_le64(&c);
+	p = cur_get(&c, body);
+	if (c.err)
+		return 0;
+	if (hash != hash_xxh3_seed(p, body, le64_load(data)))
+		return -EBADMSG;
+	*ret = (struct frame){ .kind = (enum frame_kind)kind, .data = p, .len = body };
+	return (int)(FRAME_HEAD_LEN + body);
+}
+
+int frame_decode_greeting(const struct frame *f, struct greeting *ret)
+{
+	struct greeting g = { 0 };
+	struct cursor c;
+	const void *directory_id, *cluster_id;
+
+	cur_init(&c, f->data, f->len);
+	g.self.version = cur_get_le16(&c);
+	g.self.older = cur_get_le16(&c);
+	if (c.err || (f->kind != FRAME_HELLO && f->kind != FRAME_WELCOME) ||
+	    g.self.older >= g.self.version)
+		return -EPROTO;
+	if (g.self.version > GREETING_VERSION + g.self.older) {
+		*ret = g;
+		return -EPROTONOSUPPORT;
+	}
+	g.to = cur_get_le32(&c);
+	g.self.node = cur_get_le32(&c);
+	directory_id = cur_get(&c, sizeof(g.self.directory_id));
+	cluster_id = cur_get(&c, sizeof(g.self.cluster_id));
+	g.self.incarnation = cur_get_le64(&c);
+	if (c.err || cur_left(&c))
+		return -EPROTO;
+	memcpy(g.self.directory_id, directory_id, sizeof(g.self.directory_id));
+	memcpy(g.self.cluster_id, cluster_id, sizeof(g.self.cluster_id));
+	*ret = g;
+	return 0;
+}

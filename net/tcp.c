@@ -1,0 +1,537 @@
+/*
+ * Sockets behind net.h. One epoll set holds them all; whatever there is to do is done by net_step()
+ * and net_next(), and nothing waits. net_step() finds out who may be read and sends what is queued;
+ * net_next() reads, so that a message is given from the buffer it came into, and sends the answers.
+ *
+ * A broker sends on the connection that it dialled, and hears on the one that the peer dialled.
+ */
+#include "net/tcp.h"
+
+#include "base/limits.h"
+#include "base/log.h"
+#include "net/tcp_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* What is read of one connection in one step. */
+#define READ_MAX (256 * KIB)
+/* The same where only greetings come. */
+#define READ_SMALL_MAX (1 * KIB)
+static_assert(FRAME_HEAD_LEN + FRAME_SMALL_MAX <= READ_SMALL_MAX, "a greeting comes at once");
+#define EVENTS_MAX 64
+/* A message of that length does not wait for the end of the round. */
+#define SEND_NOW_LEN (16 * KIB)
+/* How often it is looked whether the files of certificates are new. */
+#define REFRESH_MS 1000
+/* Connections that wait for accept(2). */
+#define BACKLOG 128
+
+static struct tcp *tcp_of(struct net *n)
+{
+	return CONTAINER_OF(n, struct tcp, net);
+}
+
+struct peer *tcp_find_peer(const struct tcp *t, uint32_t node)
+{
+	LIST_FOREACH(pos, &t->peers) {
+		struct peer *p = LIST_ENTRY(pos, struct peer, link);
+
+		if (p->node == node)
+			return p;
+	}
+	return NULL;
+}
+
+/* For net_next(): what it gave last is not borrowed any more, and no step is under way. */
+static void free_closed(struct tcp *t)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &t->closed) {
+		struct contact *c = LIST_ENTRY(pos, struct contact, link);
+
+		conn_fini(&c->conn);
+		free(c);
+	}
+	list_init(&t->closed);
+}
+
+/* ---- Peers ---- */
+
+void tcp_forget_peer(struct tcp *t, struct peer *p)
+{
+	struct contact *from;
+
+	if (p->out)
+		contact_close(t, p->out, 0);
+	/* A mount's was the same. */
+	from = p->node ? tcp_find_from(t, p->node) : NULL;
+	if (from)
+		contact_close(t, from, 0);
+	list_remove(&p->link);
+	free(p);
+}
+
+static int tcp_peer(struct net *n, uint32_t node, const char *address)
+{
+	struct tcp *t = tcp_of(n);
+	struct peer *p = node ? tcp_find_peer(t, node) : NULL;
+	struct address a;
+
+	if (!*address) {
+		if (p)
+			tcp_forget_peer(t, p);
+		return 0;
+	}
+	/* Without certificates nobody else can listen, and nobody else is trusted. */
+	if (address_parse(address, &a) || !address_port(&a) ||
+	    (!t->tls && !address_is_loopback(&a)))
+		return -EINVAL;
+	if (!p) {
+		p = calloc(1, sizeof(*p));
+		if (!p)
+			return -ENOMEM;
+		p->node = node;
+		list_put(&t->peers, &p->link);
+	} else if (address_is_equal(&p->address, &a)) {
+		return 0;
+	}
+	p->address = a;
+	if (p->out)
+		contact_close(t, p->out, 0);
+	/* Who is refused there has not asked at its old place. */
+	p->was_up = false;
+	p->dial_ms = t->now_ms;
+	p->pause_ms = 0;
+	tcp_due(t, p->dial_ms);
+	return 0;
+}
+
+static void tcp_introduce(struct net *n, const struct net_self *self)
+{
+	struct tcp *t = tcp_of(n);
+
+	t->self = *self;
+	LIST_FOREACH_SAFE(pos, tmp, &t->contacts)
+		contact_introduce(t, LIST_ENTRY(pos, struct contact, link));
+}
+
+/* ---- Sending ---- */
+
+static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int cnt)
+{
+	struct tcp *t = tcp_of(n);
+	struct peer *p = tcp_find_peer(t, node);
+	struct contact *c = p ? p->out : NULL;
+	size_t len = FRAME_HEAD_LEN;
+
+	/* An answer to who has just dialled waits for the way back. */
+	if (!c || (c->state != CONTACT_UP && !tcp_find_from(t, node)))
+		return false;
+	for (int i = 0; i < cnt; i++)
+		len += iov[i].iov_len;
+	/* It is taken in there while the next one is put together here. */
+	if (len >= SEND_NOW_LEN && c->state == CONTACT_UP && !c->conn.tls &&
+	    !conn_waiting(&c->conn)) {
+		if (conn_send(&c->conn, t->hash, iov, cnt))
+			return false;
+		if (conn_waiting(&c->conn))
+			contact_send(t, c);
+		return true;
+	}
+	if (conn_waiting(&c->conn) + len > NET_QUEUE_MAX ||
+	    frame_put(&c->conn.out, FRAME_MESSAGE, iov, cnt))
+		return false;
+	contact_send(t, c);
+	/* What fails, and what is left, is for flush(). */
+	if (len >= SEND_NOW_LEN && !list_is_empty(&c->sending) && !conn_flush(&c->conn) &&
+	    !conn_waiting(&c->conn))
+		list_remove(&c->sending);
+	return true;
+}
+
+static void flush(struct tcp *t)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &t->sending) {
+		struct contact *c = LIST_ENTRY(pos, struct contact, sending);
+		int r = conn_flush(&c->conn);
+
+		if (r && r != -EAGAIN) {
+			contact_close(t, c, r);
+			continue;
+		}
+		if (r)
+			contact_watch(t, c, true);
+		if (r || !conn_waiting(&c->conn))
+			list_remove(&c->sending);
+	}
+}
+
+/* ---- Steps ---- */
+
+static void on_event(struct tcp *t, struct contact *c, uint32_t events)
+{
+	if (!c) {
+		tcp_accept(t);
+		return;
+	}
+	if (c->state == CONTACT_CLOSED)
+		return;
+	if (c->state == CONTACT_CONNECTING) {
+		contact_on_connected(t, c);
+		return;
+	}
+	if (c->state == CONTACT_SHAKING) {
+		contact_shake(t, c);
+		return;
+	}
+	if (events & EPOLLOUT) {
+		contact_watch(t, c, false);
+		contact_send(t, c);
+	}
+	if (events & ~(uint32_t)EPOLLOUT && list_is_empty(&c->ready)) {
+		c->was_read = false;
+		list_put(&t->ready, &c->ready);
+	}
+}
+
+static void resume_accepting(struct tcp *t)
+{
+	struct epoll_event ev = { .events = EPOLLIN };
+
+	if (t->listen_ms > t->now_ms) {
+		tcp_due(t, t->listen_ms);
+		return;
+	}
+	t->listen_ms = INT64_MAX;
+	epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, t->listen_fd, &ev);
+}
+
+/* New certificates count for new connections. */
+static void refresh(struct tcp *t)
+{
+	char sentence[SENTENCE_MAX];
+
+	if (t->now_ms - t->refreshed_ms >= REFRESH_MS) {
+		t->refreshed_ms = t->now_ms;
+		if (!tls_refresh(t->tls, sentence))
+			LOG_AT(LOG_WARN, "network", 0, "%s; the certificates of before count",
+			       sentence);
+		else if (*sentence)
+			LOG_AT(LOG_INFO, "network", 0, "%s", sentence);
+	}
+	tcp_due(t, t->refreshed_ms + REFRESH_MS);
+}
+
+/* Whoever has said something that was not looked at yet is not silent. */
+static void tick(struct tcp *t)
+{
+	t->due_ms = INT64_MAX;
+	if (t->tls)
+		refresh(t);
+	resume_accepting(t);
+	LIST_FOREACH_SAFE(pos, tmp, &t->contacts) {
+		struct contact *c = LIST_ENTRY(pos, struct contact, link);
+
+		if (c->due_ms > t->now_ms || !list_is_empty(&c->ready))
+			tcp_due(t, c->due_ms);
+		else if (c->state == CONTACT_CONNECTING)
+			contact_close(t, c, -ETIMEDOUT);
+		else
+			contact_cut(t, c, CUT_SILENCE, NULL);
+	}
+	LIST_FOREACH_SAFE(pos, tmp, &t->peers) {
+		struct peer *p = LIST_ENTRY(pos, struct peer, link);
+
+		if (net_is_mount(p->node) && !p->out && !p->events)
+			tcp_forget_peer(t, p); /* it comes by itself, if at all */
+		else if (net_is_mount(p->node))
+			continue;
+		else if (!p->out && p->dial_ms <= t->now_ms)
+			tcp_dial(t, p);
+		else if (!p->out)
+			tcp_due(t, p->dial_ms);
+	}
+}
+
+static void tcp_step(struct net *n, int64_t mono_ms)
+{
+	struct tcp *t = tcp_of(n);
+	struct epoll_event events[EVENTS_MAX];
+	int cnt;
+
+	t->now_ms = mono_ms;
+	cnt = epoll_wait(t->epoll_fd, events, EVENTS_MAX, 0);
+	for (int i = 0; i < cnt; i++)
+		on_event(t, events[i].data.ptr, events[i].events);
+	if (t->due_ms <= mono_ms)
+		tick(t);
+	flush(t);
+}
+
+static int64_t tcp_deadline(const struct net *n)
+{
+	const struct tcp *t = CONTAINER_OF(n, struct tcp, net);
+
+	if (t->has_news || !list_is_empty(&t->sending) || !list_is_empty(&t->ready))
+		return t->now_ms;
+	return t->due_ms;
+}
+
+/* ---- What happened ---- */
+
+static bool next_of_peers(struct tcp *t, struct net_event *ret)
+{
+	static const enum net_kind order[] = { NET_PARTS, NET_GONE, NET_REFUSED, NET_MEETS };
+
+	LIST_FOREACH(pos, &t->peers) {
+		struct peer *p = LIST_ENTRY(pos, struct peer, link);
+
+		for (unsigned i = 0; p->events && i < ARRAY_CNT(order); i++) {
+			if (!(p->events & 1U << order[i]))
+				continue;
+			p->events &= ~(1U << order[i]);
+			*ret = (struct net_event){ .kind = order[i], .node = p->node };
+			if (order[i] == NET_REFUSED)
+				memcpy(ret->sentence, p->sentence, sizeof(ret->sentence));
+			if (order[i] == NET_MEETS)
+				ret->peer = p->out->self;
+			if (order[i] == NET_MEETS || order[i] == NET_PARTS)
+				p->is_met = order[i] == NET_MEETS;
+			return true;
+		}
+	}
+	t->has_news = false;
+	return false;
+}
+
+/* Whether messages come by it. */
+static bool talks(const struct tcp *t, const struct contact *c)
+{
+	return c->state == CONTACT_UP && (!c->peer || t->is_mount);
+}
+
+/* Nothing whole is there. Reads once a step, so that nobody is read for long. */
+static void read_more(struct tcp *t, struct contact *c)
+{
+	bool is_talker = talks(t, c);
+	int r;
+
+	if (!c->was_read) {
+		c->was_read = true;
+		r = conn_read(&c->conn, is_talker ? READ_MAX : READ_SMALL_MAX);
+		if (r && r != -EAGAIN)
+			contact_close(t, c, r);
+		if (r != -EAGAIN)
+			return;
+	}
+	list_remove(&c->ready);
+	if (c->state != CONTACT_UP)
+		return;
+	/* Half a frame is followed by the other one soon. */
+	c->due_ms = conn_is_amid(&c->conn) ? t->now_ms + SILENCE_MS : INT64_MAX;
+	tcp_due(t, c->due_ms);
+}
+
+/* True: there is a message. */
+static bool next_of_contact(struct tcp *t, struct contact *c, struct net_event *ret)
+{
+	struct frame f;
+	int r = conn_next(&c->conn, &f);
+
+	if (r < 0) {
+		contact_cut_for(t, c, r);
+	} else if (!r) {
+		read_more(t, c);
+	} else if (f.kind == FRAME_MESSAGE && talks(t, c)) {
+		*ret = (struct net_event){ .kind = NET_MESSAGE,
+					   .node = c->self.node,
+					   .peer = c->self,
+					   .data = f.data,
+					   .len = f.len };
+		return true;
+	} else {
+		contact_on_frame(t, c, &f);
+	}
+	return false;
+}
+
+static bool tcp_next(struct net *n, struct net_event *ret)
+{
+	struct tcp *t = tcp_of(n);
+
+	free_closed(t);
+	for (;;) {
+		if (t->has_news && next_of_peers(t, ret))
+			return true;
+		if (list_is_empty(&t->ready)) {
+			/* Answers need not wait for the next round. */
+			flush(t);
+			if (!t->has_news)
+				return false;
+			continue;
+		}
+		if (next_of_contact(t, LIST_ENTRY(t->ready.next, struct contact, ready), ret))
+			return true;
+	}
+}
+
+/* ---- Begin and end ---- */
+
+static int tcp_fd(const struct net *n)
+{
+	return CONTAINER_OF(n, struct tcp, net)->epoll_fd;
+}
+
+uint16_t tcp_port(const struct net *n)
+{
+	struct address a;
+
+	return address_of(CONTAINER_OF(n, struct tcp, net)->listen_fd, &a) ? 0 : address_port(&a);
+}
+
+static void tcp_free(struct net *n)
+{
+	struct tcp *t = tcp_of(n);
+
+	LIST_FOREACH_SAFE(pos, tmp, &t->peers)
+		tcp_forget_peer(t, LIST_ENTRY(pos, struct peer, link));
+	while (!list_is_empty(&t->contacts))
+		contact_close(t, LIST_ENTRY(t->contacts.next, struct contact, link), 0);
+	free_closed(t);
+	if (t->listen_fd >= 0)
+		close(t->listen_fd);
+	if (t->epoll_fd >= 0)
+		close(t->epoll_fd);
+	if (t->asker >= 0)
+		close(t->asker);
+	hash_run_free(t->hash);
+	tls_free(t->tls);
+	free(t);
+}
+
+static bool tcp_certs_end(const struct net *n, int64_t *ret_own, int64_t *ret_authority)
+{
+	const struct tcp *t = CONTAINER_OF(n, struct tcp, net);
+
+	if (t->tls)
+		tls_ends(t->tls, ret_own, ret_authority);
+	return t->tls;
+}
+
+static const struct net_ops tcp_ops = {
+	.introduce = tcp_introduce,
+	.peer = tcp_peer,
+	.send = tcp_send,
+	.step = tcp_step,
+	.next = tcp_next,
+	.deadline = tcp_deadline,
+	.fd = tcp_fd,
+	.rejected = tcp_rejected,
+	.certs_end = tcp_certs_end,
+	.free = tcp_free,
+};
+
+static int listen_at(struct tcp *t, const struct address *a)
+{
+	struct epoll_event ev = { .events = EPOLLIN };
+	int on = 1;
+
+	t->listen_fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	/* A broker that comes back listens although its old connections are not forgotten yet. */
+	if (t->listen_fd < 0 ||
+	    setsockopt(t->listen_fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) ||
+	    bind(t->listen_fd, &a->any, a->len) || listen(t->listen_fd, BACKLOG) ||
+	    epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, t->listen_fd, &ev))
+		return -errno;
+	return 0;
+}
+
+/* Whether the kernel can say whose a socket is: of the one that listens it is known. */
+static int try_asking(struct tcp *t)
+{
+	struct address own, none;
+	uid_t uid;
+	int r = t->is_mount ? 0 : address_of(t->listen_fd, &own);
+
+	t->asker = address_open_asker();
+	if (r || t->asker < 0 || t->is_mount)
+		return r ? r : MIN(t->asker, 0);
+	none = (struct address){ .any.sa_family = own.any.sa_family, .len = own.len };
+	return address_ask(t->asker, &own, &none, &uid);
+}
+
+static struct tcp *tcp_new(const struct net_self *self, net_admit_fn *admit, void *admit_ctx)
+{
+	struct tcp *t = calloc(1, sizeof(*t));
+
+	if (!t)
+		return NULL;
+	*t = (struct tcp){ .net = { &tcp_ops, admit, admit_ctx },
+			   .self = *self,
+			   .uid = geteuid(),
+			   .due_ms = INT64_MAX,
+			   .listen_ms = INT64_MAX,
+			   .epoll_fd = -1,
+			   .listen_fd = -1,
+			   .asker = -1,
+			   .is_mount = net_is_mount(self->node) };
+	list_init(&t->peers);
+	list_init(&t->contacts);
+	list_init(&t->closed);
+	list_init(&t->ready);
+	list_init(&t->sending);
+	return t;
+}
+
+int tcp_open(const char *listen, const char *certs, const char *name, const struct net_self *self,
+	     net_admit_fn *admit, void *admit_ctx, struct net **ret,
+	     char ret_sentence[SENTENCE_MAX])
+{
+	struct address a;
+	struct tcp *t;
+	int r;
+
+	if (listen && address_parse(listen, &a))
+		return sentence_refuse(ret_sentence, "%s is no HOST:PORT with a numeric address",
+				       listen);
+	if (listen && !certs && !address_is_loopback(&a))
+		return sentence_refuse(ret_sentence,
+				       "%s is no loopback address, and others need certificates: "
+				       "topicfs cert makes some, and --certs names them",
+				       listen);
+	t = tcp_new(self, admit, admit_ctx);
+	if (t)
+		t->hash = hash_run_new();
+	r = t && t->hash ? 0 : -ENOMEM;
+	if (!r)
+		t->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+	if (!r && t->epoll_fd < 0)
+		r = -errno;
+	if (!r && certs)
+		r = tls_open(certs, self->node, name, &t->tls, ret_sentence);
+	if (r && *ret_sentence)
+		goto fail;
+	if (!r && listen)
+		r = listen_at(t, &a);
+	if (r) {
+		sentence_refuse(ret_sentence, "cannot listen at %s: %s", listen ? listen : "all",
+				strerror(-r));
+		goto fail;
+	}
+	r = certs ? 0 : try_asking(t);
+	if (r) {
+		sentence_refuse(ret_sentence,
+				"the kernel does not say whose a connection is (sock_diag)");
+		goto fail;
+	}
+	*ret = &t->net;
+	return 0;
+fail:
+	if (t)
+		tcp_free(&t->net);
+	return r;
+}

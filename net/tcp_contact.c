@@ -1,0 +1,593 @@
+/*
+ * How brokers meet: dialling, accepting, introductions, and why connections end.
+ */
+#include "net/tcp_impl.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Accepted in one step; the others wait for the next. */
+#define ACCEPT_MAX 16
+/* How long no connection is accepted after the process ran out of descriptors or memory. */
+#define ACCEPT_PAUSE_MS 100
+
+static const char *const cut_names[CUT_CNT] = {
+	[CUT_GARBAGE] = "garbage", [CUT_LENGTH] = "length",   [CUT_CHECKSUM] = "checksum",
+	[CUT_VERSION] = "version", [CUT_SILENCE] = "silence", [CUT_STRANGER] = "stranger",
+	[CUT_REFUSED] = "refused", [CUT_CROWD] = "crowd",
+};
+
+uint64_t tcp_rejected(const struct net *n, unsigned reason, const char **ret_name)
+{
+	const struct tcp *t = CONTAINER_OF(n, struct tcp, net);
+
+	*ret_name = reason < CUT_CNT ? cut_names[reason] : NULL;
+	return reason < CUT_CNT ? t->cut_cnt[reason] : 0;
+}
+
+struct contact *tcp_find_from(const struct tcp *t, uint32_t node)
+{
+	LIST_FOREACH(pos, &t->contacts) {
+		struct contact *c = LIST_ENTRY(pos, struct contact, link);
+
+		if (!c->peer && c->state == CONTACT_UP && c->self.node == node)
+			return c;
+	}
+	return NULL;
+}
+
+/* ---- Ends ---- */
+
+static void peer_tell(struct tcp *t, struct peer *p, enum net_kind kind)
+{
+	p->events |= 1U << kind;
+	t->has_news = true;
+}
+
+/* Tells it once, not of each attempt. */
+static void log_unreachable(struct peer *p, int err)
+{
+	char name[32], where[ADDRESS_TEXT_MAX];
+
+	if (!err || p->is_missed)
+		return;
+	p->is_missed = true;
+	snprintf(name, sizeof(name), p->node ? "broker %u" : "a broker", p->node);
+	address_print(&p->address, where);
+	LOG_AT(LOG_INFO, name, err, "not reached at %s", where);
+}
+
+/* lasted_ms: how long the connection was up; -1: it never was. */
+static void peer_on_close(struct tcp *t, struct peer *p, int64_t lasted_ms, int err)
+{
+	p->out = NULL;
+	if (lasted_ms >= 0) {
+		p->events &= ~(1U << NET_MEETS);
+		if (p->is_met)
+			peer_tell(t, p, NET_PARTS);
+		p->pause_ms = lasted_ms < GOOD_MS ? REDIAL_MIN_MS : 0;
+	} else {
+		log_unreachable(p, err);
+	}
+	if (err == -ECONNREFUSED && p->was_up) {
+		p->was_up = false;
+		peer_tell(t, p, NET_GONE);
+	}
+	/* Who has waited for an answer has waited enough. */
+	p->dial_ms = clock_add(t->now_ms, err == -ETIMEDOUT ? 0 : p->pause_ms);
+	p->pause_ms = MIN(MAX(2 * p->pause_ms, REDIAL_MIN_MS), REDIAL_MAX_MS);
+	tcp_due(t, p->dial_ms);
+}
+
+/* An accepted one that has not introduced itself. */
+static bool is_unknown(const struct contact *c)
+{
+	return c->state == CONTACT_SHAKING || c->state == CONTACT_GREETING;
+}
+
+void contact_close(struct tcp *t, struct contact *c, int err)
+{
+	int64_t lasted_ms = c->state == CONTACT_UP ? t->now_ms - c->up_ms : -1;
+	struct peer *p = c->peer ? c->peer : c->mount;
+
+	PRE(c->state != CONTACT_CLOSED);
+	if (!p && is_unknown(c))
+		t->greeting_cnt--;
+	c->state = CONTACT_CLOSED;
+	c->peer = c->mount = NULL;
+	conn_close(&c->conn);
+	list_remove(&c->ready);
+	list_remove(&c->sending);
+	list_remove(&c->link);
+	list_put(&t->closed, &c->link);
+	if (p)
+		peer_on_close(t, p, lasted_ms, err);
+}
+
+void contact_cut(struct tcp *t, struct contact *c, enum cut reason, const char *why)
+{
+	char where[ADDRESS_TEXT_MAX];
+
+	t->cut_cnt[reason]++;
+	address_print(&c->address, where);
+	LOG_AT(LOG_WARN, where, 0, "the connection was cut off: %s%s%s", cut_names[reason],
+	       why ? ": " : "", why ? why : "");
+	contact_close(t, c, 0);
+}
+
+void contact_cut_for(struct tcp *t, struct contact *c, int err)
+{
+	switch (err) {
+	case -EMSGSIZE:
+		contact_cut(t, c, CUT_LENGTH, NULL);
+		break;
+	case -EBADMSG:
+		contact_cut(t, c, CUT_CHECKSUM, NULL);
+		break;
+	case -EPROTONOSUPPORT:
+		contact_cut(t, c, CUT_VERSION, NULL);
+		break;
+	default:
+		contact_cut(t, c, CUT_GARBAGE, NULL);
+		break;
+	}
+}
+
+/* ---- Begins ---- */
+
+void contact_watch(struct tcp *t, struct contact *c, bool is_blocked)
+{
+	struct epoll_event ev = { .events = EPOLLIN | (is_blocked ? EPOLLOUT : 0), .data.ptr = c };
+	int r = epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, c->conn.fd, &ev);
+
+	ASSERT(!r);
+	c->is_blocked = is_blocked;
+}
+
+void contact_send(struct tcp *t, struct contact *c)
+{
+	if (c->state == CONTACT_UP && conn_waiting(&c->conn) && !c->is_blocked &&
+	    list_is_empty(&c->sending))
+		list_put(&t->sending, &c->sending);
+}
+
+/* Takes the descriptor. NULL: there is no memory. */
+static struct contact *contact_new(struct tcp *t, int fd, const struct address *a, struct peer *p)
+{
+	struct contact *c = calloc(1, sizeof(*c));
+	struct epoll_event ev = { .events = p ? EPOLLOUT : EPOLLIN, .data.ptr = c };
+	int on = 1, idle_s = 10, silence_ms = SILENCE_MS;
+
+	if (!c || epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, fd, &ev)) {
+		free(c);
+		close(fd);
+		return NULL;
+	}
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+	/* Without it the kernel would repeat ever more seldom what a network has lost, and find
+	 * late that it is back. */
+	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof(silence_ms));
+	/* For who says nothing, since it has lost its power. */
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &on, sizeof(on));
+	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
+	conn_init(&c->conn, fd);
+	c->state = p ? CONTACT_CONNECTING : CONTACT_GREETING;
+	c->peer = p;
+	c->address = *a;
+	c->due_ms = t->now_ms + (p ? CONNECT_MS : SILENCE_MS);
+	tcp_due(t, c->due_ms);
+	list_init(&c->ready);
+	list_init(&c->sending);
+	list_put(&t->contacts, &c->link);
+	return c;
+}
+
+/*
+ * Without certificates the other side must be this process's user or root. 0; -EACCES: it is not;
+ * -ENOTCONN: it is not there any more.
+ *
+ * Whom the kernel does not know here: of a connection that was accepted it is another network
+ * namespace's, or has been closed, perhaps by somebody who must not be listened to. One that was
+ * dialled only sends from now on: into the void, if nobody is there.
+ */
+static int check_owner(const struct tcp *t, const struct contact *c)
+{
+	struct address own;
+	uid_t uid;
+	int r;
+
+	if (t->tls)
+		return 0;
+	r = address_of(c->conn.fd, &own);
+	if (!r)
+		r = address_ask(t->asker, &c->address, &own, &uid);
+	if (!r)
+		return !uid || uid == t->uid ? 0 : -EACCES;
+	if (r == -ENOENT && (c->peer || address_is_routed(c->conn.fd)))
+		return 0;
+	return -ENOTCONN;
+}
+
+/* Who has said nothing for the longest time makes room. */
+static void thin_crowd(struct tcp *t)
+{
+	LIST_FOREACH(pos, &t->contacts) {
+		struct contact *c = LIST_ENTRY(pos, struct contact, link);
+
+		if (!c->peer && is_unknown(c)) {
+			contact_cut(t, c, CUT_CROWD, NULL);
+			return;
+		}
+	}
+}
+
+static void begin_shaking(struct tcp *t, struct contact *c)
+{
+	c->conn.tls = tls_begin(t->tls, c->conn.fd, c->peer);
+	c->state = CONTACT_SHAKING;
+	c->due_ms = t->now_ms + SILENCE_MS;
+	tcp_due(t, c->due_ms);
+	if (c->conn.tls)
+		contact_shake(t, c);
+	else
+		contact_close(t, c, -ENOMEM);
+}
+
+static void tcp_take(struct tcp *t, int fd, const struct address *a)
+{
+	struct contact *c = contact_new(t, fd, a, NULL);
+	int r;
+
+	if (!c)
+		return;
+	t->greeting_cnt++;
+	r = check_owner(t, c);
+	if (r == -EACCES)
+		contact_cut(t, c, CUT_STRANGER, "a program of another user");
+	else if (r)
+		contact_close(t, c, r);
+	else if (t->greeting_cnt > GREETING_CNT_MAX)
+		thin_crowd(t);
+	else if (t->tls)
+		begin_shaking(t, c);
+}
+
+void tcp_accept(struct tcp *t)
+{
+	for (int i = 0; i < ACCEPT_MAX; i++) {
+		struct address a = { .len = sizeof(a.v6) };
+		struct epoll_event none = { 0 };
+		int fd = accept4(t->listen_fd, &a.any, &a.len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+		if (fd >= 0) {
+			tcp_take(t, fd, &a);
+			continue;
+		}
+		if (errno == EAGAIN)
+			return;
+		if (errno != EMFILE && errno != ENFILE && errno != ENOMEM && errno != ENOBUFS)
+			continue;
+		LOG_AT(LOG_WARN, "network", -errno, "no connection is accepted for now");
+		epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, t->listen_fd, &none);
+		t->listen_ms = t->now_ms + ACCEPT_PAUSE_MS;
+		tcp_due(t, t->listen_ms);
+		return;
+	}
+}
+
+/*
+ * Who dials a port at which nobody listens can be given that very port as his own, and is connected
+ * with himself. As long as that lasts, nobody else can listen there.
+ */
+static bool is_own_echo(int fd, const struct address *to)
+{
+	struct linger abort = { .l_onoff = 1 };
+	struct address own;
+
+	if (address_of(fd, &own) || !address_is_equal(&own, to))
+		return false;
+	setsockopt(fd, SOL_SOCKET, SO_LINGER, &abort, sizeof(abort));
+	return true;
+}
+
+/* A descriptor, or a negative errno. */
+static int begin_connecting(const struct address *to)
+{
+	int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int err = 0;
+
+	if (fd < 0)
+		return -errno;
+	if (connect(fd, &to->any, to->len) && errno != EINPROGRESS)
+		err = -errno;
+	else if (is_own_echo(fd, to))
+		err = -ECONNREFUSED;
+	if (err)
+		close(fd);
+	return err ? err : fd;
+}
+
+void tcp_dial(struct tcp *t, struct peer *p)
+{
+	int fd = begin_connecting(&p->address);
+
+	PRE(!p->out);
+	if (fd >= 0)
+		p->out = contact_new(t, fd, &p->address, p);
+	if (!p->out)
+		peer_on_close(t, p, -1, fd < 0 ? fd : -ENOMEM);
+}
+
+/* ---- Introductions ---- */
+
+static int say_greeting(struct tcp *t, struct contact *c, enum frame_kind kind, uint32_t to)
+{
+	struct greeting g = { .self = t->self, .to = to };
+	struct buf b;
+	int r;
+
+	buf_init(&b);
+	r = frame_put_greeting(&b, kind, &g);
+	if (!r)
+		r = conn_say(&c->conn, &b);
+	buf_fini(&b);
+	return r;
+}
+
+/* The first word of who dialled. */
+static void greet(struct tcp *t, struct contact *c)
+{
+	int r = say_greeting(t, c, FRAME_HELLO, c->peer->node);
+
+	if (r) {
+		contact_close(t, c, r);
+		return;
+	}
+	c->state = CONTACT_GREETING;
+	c->due_ms = t->now_ms + SILENCE_MS;
+	tcp_due(t, c->due_ms);
+	contact_watch(t, c, false);
+}
+
+void contact_on_connected(struct tcp *t, struct contact *c)
+{
+	socklen_t len = sizeof(int);
+	int err;
+
+	if (getsockopt(c->conn.fd, SOL_SOCKET, SO_ERROR, &err, &len))
+		err = errno;
+	if (err)
+		contact_close(t, c, -err);
+	else if (t->tls)
+		begin_shaking(t, c);
+	else
+		greet(t, c);
+}
+
+void contact_shake(struct tcp *t, struct contact *c)
+{
+	char sentence[SENTENCE_MAX] = "";
+	bool sends = false;
+	int r = tls_shake(c->conn.tls, &sends, &c->certified, sentence);
+
+	if (!r && c->peer && net_is_mount(c->certified))
+		r = sentence_refuse(sentence, "the certificate there is that of a mount");
+	else if (!r && c->peer && c->peer->node && c->certified != c->peer->node)
+		r = sentence_refuse(sentence, "the certificate there is that of broker %u",
+				    c->certified);
+	if (r == -EAGAIN) {
+		contact_watch(t, c, sends);
+	} else if (r && *sentence) {
+		contact_cut(t, c, CUT_STRANGER, sentence);
+	} else if (r) {
+		contact_close(t, c, r);
+	} else if (c->peer) {
+		greet(t, c);
+	} else {
+		c->state = CONTACT_GREETING;
+		contact_watch(t, c, false);
+	}
+}
+
+static void contact_rise(struct tcp *t, struct contact *c)
+{
+	c->state = CONTACT_UP;
+	c->up_ms = t->now_ms;
+	c->due_ms = INT64_MAX;
+}
+
+/* Tells why, and cuts it off. */
+static void contact_refuse(struct tcp *t, struct contact *c, enum cut reason, const char *sentence)
+{
+	struct iovec iov = { (void *)sentence, strlen(sentence) };
+	struct buf b;
+
+	buf_init(&b);
+	/* It is cut off whether it hears this or not. */
+	if (!frame_put(&b, FRAME_REFUSAL, &iov, 1) && conn_say(&c->conn, &b))
+		iov.iov_len = 0;
+	buf_fini(&b);
+	contact_cut(t, c, reason, sentence);
+}
+
+void contact_introduce(struct tcp *t, struct contact *c)
+{
+	struct greeting g = { .self = t->self };
+	int r = 0;
+
+	if (c->peer && c->state > CONTACT_SHAKING) {
+		/* Behind the messages of who this was before. */
+		g.to = c->peer->node;
+		r = frame_put_greeting(&c->conn.out, FRAME_HELLO, &g);
+		contact_send(t, c);
+	} else if (!c->peer && c->state == CONTACT_UP) {
+		r = say_greeting(t, c, FRAME_WELCOME, c->self.node);
+	}
+	if (r)
+		contact_close(t, c, r);
+}
+
+/* The peer is there, so it is worth to dial it now. */
+static void dial_back(struct tcp *t, uint32_t node)
+{
+	LIST_FOREACH(pos, &t->peers) {
+		struct peer *p = LIST_ENTRY(pos, struct peer, link);
+
+		if (p->node != node)
+			continue;
+		if (p->out && p->out->state == CONTACT_CONNECTING)
+			contact_close(t, p->out, 0);
+		if (!p->out)
+			tcp_dial(t, p);
+	}
+}
+
+/* A mount without a broker is answered on the connection by which it came. */
+static int take_mount(struct tcp *t, struct contact *c)
+{
+	struct peer *p = tcp_find_peer(t, c->self.node);
+
+	if (!p) {
+		p = calloc(1, sizeof(*p));
+		if (!p)
+			return -ENOMEM;
+		p->node = c->self.node;
+		list_put(&t->peers, &p->link);
+	}
+	p->out = c;
+	c->mount = p;
+	peer_tell(t, p, NET_MEETS);
+	return 0;
+}
+
+/* What is wrong with who says hello. 0 or -EINVAL. */
+static int check_hello(const struct tcp *t, const struct contact *c, const struct greeting *g,
+		       char *sentence)
+{
+	bool is_mount = net_is_mount(g->self.node);
+
+	if (c->certified && c->certified != g->self.node && net_is_mount(c->certified))
+		return sentence_refuse(sentence, "the certificate is that of a mount, not of this "
+						 "one, and of no broker");
+	if (c->certified && c->certified != g->self.node)
+		return sentence_refuse(sentence, "the certificate is that of broker %u, not %u",
+				       c->certified, g->self.node);
+	/* A mount may not know yet who is here. */
+	if (g->to != t->self.node && !(is_mount && !g->to))
+		return sentence_refuse(sentence, "this is broker %u, not %u", t->self.node, g->to);
+	return 0;
+}
+
+static void on_hello(struct tcp *t, struct contact *c, const struct frame *f)
+{
+	char sentence[SENTENCE_MAX] = "";
+	struct contact *older;
+	struct greeting g;
+	int r = frame_decode_greeting(f, &g);
+
+	if (r == -EPROTONOSUPPORT || (!r && !net_common_version(&t->self, &g.self))) {
+		sentence_refuse(sentence, "this broker speaks version %u of the protocol, not %u",
+				t->self.version, g.self.version);
+		contact_refuse(t, c, CUT_VERSION, sentence);
+		return;
+	}
+	if (r) {
+		contact_cut_for(t, c, r);
+		return;
+	}
+	r = check_hello(t, c, &g, sentence);
+	if (r || !t->net.admit(t->net.admit_ctx, &g.self, sentence)) {
+		contact_refuse(t, c, CUT_REFUSED, sentence);
+		return;
+	}
+	r = say_greeting(t, c, FRAME_WELCOME, g.self.node);
+	if (r) {
+		contact_close(t, c, r);
+		return;
+	}
+	c->self = g.self;
+	if (c->state == CONTACT_UP)
+		return;
+	/* It dials anew where it has lost the other one, though that may not be known here yet. */
+	older = tcp_find_from(t, g.self.node);
+	if (older)
+		contact_close(t, older, 0);
+	t->greeting_cnt--;
+	contact_rise(t, c);
+	if (!net_is_mount(g.self.node))
+		dial_back(t, g.self.node);
+	else if (take_mount(t, c))
+		contact_close(t, c, -ENOMEM);
+}
+
+static void on_welcome(struct tcp *t, struct contact *c, const struct frame *f)
+{
+	struct peer *p = c->peer;
+	struct greeting g;
+	int r = frame_decode_greeting(f, &g);
+
+	if (!r && !net_common_version(&t->self, &g.self))
+		r = -EPROTONOSUPPORT;
+	if (!r && ((p->node && g.self.node != p->node) || g.to != t->self.node ||
+		   net_is_mount(g.self.node)))
+		r = -EPROTO;
+	if (r) {
+		contact_cut_for(t, c, r);
+		return;
+	}
+	r = c->state == CONTACT_GREETING ? check_owner(t, c) : 0;
+	if (r == -EACCES) {
+		contact_cut(t, c, CUT_STRANGER, "a program of another user listens there");
+		return;
+	}
+	if (r) {
+		contact_close(t, c, r);
+		return;
+	}
+	if (!p->node && tcp_find_peer(t, g.self.node)) {
+		/* It was given by two addresses. */
+		tcp_forget_peer(t, p);
+		return;
+	}
+	p->node = g.self.node;
+	c->self = g.self;
+	if (c->state == CONTACT_GREETING)
+		contact_rise(t, c);
+	contact_send(t, c);
+	p->was_up = true;
+	p->is_missed = false;
+	peer_tell(t, p, NET_MEETS);
+}
+
+static void on_refusal(struct tcp *t, struct contact *c, const struct frame *f)
+{
+	struct peer *p = c->peer;
+	char name[32];
+
+	sentence_refuse(p->sentence, "%.*s", (int)f->len, (const char *)f->data);
+	snprintf(name, sizeof(name), p->node ? "broker %u" : "a broker", p->node);
+	LOG_AT(LOG_WARN, name, 0, "it refuses the connection: %s", p->sentence);
+	peer_tell(t, p, NET_REFUSED);
+	contact_close(t, c, 0);
+}
+
+void contact_on_frame(struct tcp *t, struct contact *c, const struct frame *f)
+{
+	if (!c->peer && f->kind == FRAME_HELLO)
+		on_hello(t, c, f);
+	else if (c->peer && f->kind == FRAME_WELCOME)
+		on_welcome(t, c, f);
+	else if (c->peer && f->kind == FRAME_REFUSAL)
+		on_refusal(t, c, f);
+	else
+		contact_cut(t, c, CUT_GARBAGE, NULL);
+}

@@ -1,0 +1,347 @@
+#include "net/tls.h"
+
+#include "base/hash.h"
+#include "net/net.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+enum { OWN, KEY, AUTHORITY, FILE_CNT };
+
+struct tls {
+	SSL_CTX *ctx;
+	char *path[FILE_CNT];
+	struct stat seen[FILE_CNT];
+};
+
+struct tls_conn {
+	SSL *ssl;
+};
+
+static const char *reason_of(unsigned long err)
+{
+	const char *reason = err ? ERR_reason_error_string(err) : NULL;
+
+	return reason ? reason : "no reason is known";
+}
+
+/* ---- Certificates ---- */
+
+/* The first error is what was found; those behind it are where. */
+static int refuse_file(const char *path, char ret_sentence[SENTENCE_MAX])
+{
+	return sentence_refuse(ret_sentence, "%s cannot be used: %s", path,
+			       errno ? strerror(errno) : reason_of(ERR_peek_error()));
+}
+
+static int load(const struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MAX])
+{
+	ERR_clear_error();
+	errno = 0;
+	if (SSL_CTX_use_certificate_chain_file(ctx, t->path[OWN]) != 1)
+		return refuse_file(t->path[OWN], ret_sentence);
+	if (SSL_CTX_use_PrivateKey_file(ctx, t->path[KEY], SSL_FILETYPE_PEM) != 1)
+		return refuse_file(t->path[KEY], ret_sentence);
+	if (SSL_CTX_load_verify_locations(ctx, t->path[AUTHORITY], NULL) != 1)
+		return refuse_file(t->path[AUTHORITY], ret_sentence);
+	return 0;
+}
+
+static int make_context(const struct tls *t, SSL_CTX **ret, char ret_sentence[SENTENCE_MAX])
+{
+	SSL_CTX *ctx = SSL_CTX_new(TLS_method());
+	int r;
+
+	if (!ctx)
+		return -ENOMEM;
+	SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+	/* Nobody comes back to a session. */
+	SSL_CTX_set_num_tickets(ctx, 0);
+	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+				      SSL_MODE_RELEASE_BUFFERS);
+	r = load(t, ctx, ret_sentence);
+	if (r)
+		SSL_CTX_free(ctx);
+	else
+		*ret = ctx;
+	return r;
+}
+
+/* Whether they are others than last time. */
+static bool look(struct tls *t)
+{
+	bool is_new = false;
+
+	for (unsigned i = 0; i < FILE_CNT; i++) {
+		struct stat st = { 0 }, *old = &t->seen[i];
+
+		if (stat(t->path[i], &st))
+			st.st_ino = 0;
+		is_new |= st.st_ino != old->st_ino || st.st_size != old->st_size ||
+			  st.st_mtim.tv_sec != old->st_mtim.tv_sec ||
+			  st.st_mtim.tv_nsec != old->st_mtim.tv_nsec;
+		*old = st;
+	}
+	return is_new;
+}
+
+bool tls_refresh(struct tls *t, char ret_sentence[SENTENCE_MAX])
+{
+	SSL_CTX *ctx;
+
+	*ret_sentence = '\0';
+	if (!look(t))
+		return true;
+	if (make_context(t, &ctx, ret_sentence))
+		return false;
+	SSL_CTX_free(t->ctx);
+	t->ctx = ctx;
+	snprintf(ret_sentence, SENTENCE_MAX, "%s is new, and counts from now on", t->path[OWN]);
+	return true;
+}
+
+PRINTF_LIKE(3, 4) static int set_path(struct tls *t, unsigned which, const char *fmt, ...)
+{
+	char path[PATH_MAX];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(path, sizeof(path), fmt, args);
+	va_end(args);
+	t->path[which] = strdup(path);
+	return t->path[which] ? 0 : -ENOMEM;
+}
+
+uint32_t tls_mount_node(const char *name)
+{
+	return NET_MOUNT_BIT | (uint32_t)hash_xxh3(name, strlen(name));
+}
+
+int tls_open(const char *dir, uint32_t node, const char *name, struct tls **ret,
+	     char ret_sentence[SENTENCE_MAX])
+{
+	char number[16];
+	struct sigaction ignore = { .sa_handler = SIG_IGN };
+	struct tls *t = calloc(1, sizeof(*t));
+	int r;
+
+	if (!t)
+		return -ENOMEM;
+	snprintf(number, sizeof(number), "%u", node);
+	name = name ? name : number;
+	r = set_path(t, OWN, "%s/%s.pem", dir, name) || set_path(t, KEY, "%s/%s.key", dir, name) ||
+			    set_path(t, AUTHORITY, "%s/ca.pem", dir)
+		    ? -ENOMEM
+		    : 0;
+	if (!r) {
+		look(t);
+		r = make_context(t, &t->ctx, ret_sentence);
+	}
+	/* Libssl writes to sockets that may be closed. */
+	if (!r && sigaction(SIGPIPE, &ignore, NULL))
+		r = -errno;
+	if (r)
+		tls_free(t);
+	else
+		*ret = t;
+	return r;
+}
+
+void tls_free(struct tls *t)
+{
+	if (!t)
+		return;
+	SSL_CTX_free(t->ctx);
+	for (unsigned i = 0; i < FILE_CNT; i++)
+		free(t->path[i]);
+	free(t);
+}
+
+static int64_t end_of(const X509 *cert)
+{
+	struct tm tm;
+
+	return cert && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? timegm(&tm) : 0;
+}
+
+void tls_ends(const struct tls *t, int64_t *ret_own, int64_t *ret_authority)
+{
+	FILE *f = fopen(t->path[AUTHORITY], "re");
+	X509 *authority = f ? PEM_read_X509(f, NULL, NULL, NULL) : NULL;
+
+	*ret_own = end_of(SSL_CTX_get0_certificate(t->ctx));
+	*ret_authority = end_of(authority);
+	X509_free(authority);
+	if (f)
+		fclose(f);
+}
+
+/* ---- Connections ---- */
+
+struct tls_conn *tls_begin(struct tls *t, int fd, bool dials)
+{
+	struct tls_conn *c = calloc(1, sizeof(*c));
+
+	if (!c)
+		return NULL;
+	c->ssl = SSL_new(t->ctx);
+	if (!c->ssl || SSL_set_fd(c->ssl, fd) != 1) {
+		tls_end(c);
+		return NULL;
+	}
+	if (dials)
+		SSL_set_connect_state(c->ssl);
+	else
+		SSL_set_accept_state(c->ssl);
+	return c;
+}
+
+void tls_end(struct tls_conn *c)
+{
+	if (!c)
+		return;
+	SSL_free(c->ssl);
+	free(c);
+}
+
+/* What a call of libssl came to that gave no bytes. */
+static int why(struct tls_conn *c, int r, bool *ret_sends)
+{
+	int err = errno;
+
+	switch (SSL_get_error(c->ssl, r)) {
+	case SSL_ERROR_WANT_READ:
+		*ret_sends = false;
+		return -EAGAIN;
+	case SSL_ERROR_WANT_WRITE:
+		*ret_sends = true;
+		return -EAGAIN;
+	case SSL_ERROR_ZERO_RETURN:
+		return -ECONNRESET;
+	case SSL_ERROR_SYSCALL:
+		return err ? -err : -ECONNRESET;
+	default:
+		return -EPROTO;
+	}
+}
+
+/* The number that the other side's certificate names; 0: none. */
+static uint32_t node_of(const struct tls_conn *c)
+{
+	const X509 *cert = SSL_get0_peer_certificate(c->ssl);
+	char name[65];
+	unsigned long node;
+
+	if (!cert || X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, name,
+					       sizeof(name)) <= 0)
+		return 0;
+	if ((*name >= 'a' && *name <= 'z') || (*name >= 'A' && *name <= 'Z'))
+		return tls_mount_node(name);
+	if (name[strspn(name, "0123456789")])
+		return 0;
+	node = strtoul(name, NULL, 10);
+	return node <= INT32_MAX ? (uint32_t)node : 0;
+}
+
+/* Records are of 16 KiB at most: from now on several go, and come, by one call. */
+static int gather_records(SSL *ssl)
+{
+	BIO *buffer = BIO_new(BIO_f_buffer()), *fd = SSL_get_wbio(ssl);
+
+	if (!buffer || BIO_set_write_buffer_size(buffer, (long)TLS_AHEAD) != 1 || !BIO_up_ref(fd)) {
+		BIO_free(buffer);
+		return -ENOMEM;
+	}
+	SSL_set0_wbio(ssl, BIO_push(buffer, fd));
+	SSL_set_default_read_buffer_len(ssl, TLS_AHEAD);
+	SSL_set_read_ahead(ssl, 1);
+	return 0;
+}
+
+int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
+	      char ret_sentence[SENTENCE_MAX])
+{
+	long verified;
+	int r;
+
+	ERR_clear_error();
+	errno = 0;
+	r = SSL_do_handshake(c->ssl);
+	if (r == 1) {
+		*ret_node = node_of(c);
+		if (*ret_node)
+			return gather_records(c->ssl);
+		sentence_refuse(ret_sentence, "its certificate is not that of a broker");
+		return -EACCES;
+	}
+	r = why(c, r, ret_sends);
+	if (r != -EPROTO)
+		return r;
+	verified = SSL_get_verify_result(c->ssl);
+	sentence_refuse(ret_sentence, "%s",
+			verified == X509_V_OK ? reason_of(ERR_peek_last_error())
+					      : X509_verify_cert_error_string(verified));
+	return -EACCES;
+}
+
+ssize_t tls_read(struct tls_conn *c, void *ret_data, size_t max)
+{
+	char *to = ret_data;
+	size_t len = 0;
+	bool sends;
+
+	while (len < max || SSL_has_pending(c->ssl)) {
+		int room = (int)MIN(max + TLS_AHEAD - len, (size_t)INT_MAX), r;
+
+		ERR_clear_error();
+		errno = 0;
+		r = SSL_read(c->ssl, to + len, room);
+		if (r <= 0 && len)
+			break;
+		if (r <= 0) {
+			r = why(c, r, &sends);
+			return r == -ECONNRESET ? 0 : r;
+		}
+		len += (size_t)r;
+	}
+	return (ssize_t)len;
+}
+
+ssize_t tls_write(struct tls_conn *c, const void *data, size_t len)
+{
+	const char *from = data;
+	size_t done = 0;
+	bool sends;
+
+	while (done < len) {
+		int r;
+
+		ERR_clear_error();
+		errno = 0;
+		r = SSL_write(c->ssl, from + done, (int)MIN(len - done, (size_t)INT_MAX));
+		if (r <= 0 && done)
+			break;
+		if (r <= 0)
+			return why(c, r, &sends);
+		done += (size_t)r;
+	}
+	errno = 0;
+	if (BIO_flush(SSL_get_wbio(c->ssl)) <= 0 && !BIO_should_retry(SSL_get_wbio(c->ssl)))
+		return errno ? -errno : -ECONNRESET;
+	return (ssize_t)done;
+}
+
+size_t tls_unsent(const struct tls_conn *c)
+{
+	return BIO_wpending(SSL_get_wbio(c->ssl));
+}

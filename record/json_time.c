@@ -1,0 +1,112 @@
+#include "record/json_time.h"
+
+#include "base/rfc3339.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define SECONDS_MIN 1000000000LL
+#define SECONDS_END 10000000000LL
+#define MICROSECONDS_MIN 1000000000000000LL
+#define NANOSECONDS_MIN 100000000000000000LL
+
+/* Room for a time with a fraction as fine as anybody prints it. */
+#define TEXT_MAX 64
+
+const char *json_time_unit(int64_t number)
+{
+	if (number >= NANOSECONDS_MIN)
+		return "nanoseconds";
+	if (number >= MICROSECONDS_MIN)
+		return "microseconds";
+	return number >= SECONDS_MIN && number < SECONDS_END ? "seconds" : NULL;
+}
+
+static bool is_number(const char *text, size_t len)
+{
+	for (size_t i = 0; i < len; i++) {
+		if (!strchr("0123456789+-.eE", text[i]) || !text[i])
+			return false;
+	}
+	/* A day begins with a number, too. */
+	return len && !(len > 4 && text[4] == '-');
+}
+
+static int get_number(const char *text, size_t len, int64_t *ret_ms, char *why)
+{
+	int64_t ms = 0;
+
+	for (size_t i = 0; i < len; i++) {
+		int digit = text[i] - '0';
+
+		if (digit < 0 || digit > 9) {
+			snprintf(why, JSON_TIME_WHY_LEN,
+				 "is no whole number of milliseconds since 1970; seconds with a "
+				 "fraction are to be multiplied by 1000 and rounded");
+			return -EINVAL;
+		}
+		if (ms > (INT64_MAX - digit) / 10) {
+			snprintf(why, JSON_TIME_WHY_LEN,
+				 "is no whole number that a time can be: it is too large");
+			return -EINVAL;
+		}
+		ms = ms * 10 + digit;
+	}
+	*ret_ms = ms;
+	return 0;
+}
+
+/* Whether text is a time once more is put behind it. */
+static bool lacks(const char *text, const char *more)
+{
+	char whole[2 * TEXT_MAX];
+	int64_t ms;
+
+	snprintf(whole, sizeof(whole), "%s%s", text, more);
+	return !rfc3339_decode(whole, strlen(whole), &ms);
+}
+
+static int get_text(const char *text, size_t len, int64_t *ret_ms, char *why)
+{
+	char t[TEXT_MAX + 2] = "";
+	char *comma;
+
+	if (len <= TEXT_MAX && !memchr(text, 0, len)) {
+		memcpy(t, text, len);
+		t[len] = 0;
+	}
+	comma = strchr(t, ',');
+	if (comma)
+		*comma = '.';
+	/* `date +%z` and Python's %z print +0100. */
+	if (len > 5 && strchr(t, ':') && (t[len - 5] == '+' || t[len - 5] == '-')) {
+		memmove(t + len - 1, t + len - 2, 3);
+		t[len - 2] = ':';
+	}
+	if (!rfc3339_decode(t, strlen(t), ret_ms)) {
+		if (*ret_ms >= 0)
+			return 0;
+		snprintf(why, JSON_TIME_WHY_LEN, "lies before 1970");
+	} else if (lacks(t, "Z") || lacks(t, ":00Z")) {
+		snprintf(why, JSON_TIME_WHY_LEN,
+			 "has no time zone or no seconds: \"2026-02-02T10:30:00Z\" is UTC, and "
+			 "+01:00 in the place of Z is another zone");
+	} else if (lacks(t, "T00:00:00Z")) {
+		snprintf(why, JSON_TIME_WHY_LEN,
+			 "is a day without a time: \"2026-02-02T10:30:00Z\" has both");
+	} else {
+		snprintf(why, JSON_TIME_WHY_LEN,
+			 "is neither a number of milliseconds nor an RFC 3339 time such as "
+			 "\"2026-02-02T10:30:00Z\"");
+	}
+	return -EINVAL;
+}
+
+int json_time_get(const void *text, size_t len, int64_t *ret_ms, bool *ret_is_number,
+		  char ret_why[JSON_TIME_WHY_LEN])
+{
+	*ret_is_number = is_number(text, len);
+	return *ret_is_number ? get_number(text, len, ret_ms, ret_why)
+			      : get_text(text, len, ret_ms, ret_why);
+}

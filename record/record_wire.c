@@ -1,0 +1,340 @@
+#include "record/record_wire.h"
+
+#include "base/hash.h"
+
+#include <endian.h>
+#include <errno.h>
+
+/* Where the head has them. */
+enum {
+	AT_LEN = 8,
+	AT_EPOCH = 12,
+	AT_CRC = 17,
+	AT_ATTRIBUTES = 21,
+	AT_LAST_DELTA = 23,
+	AT_BASE_TS = 27,
+	AT_PRODUCER_ID = 43,
+};
+
+static uint64_t get_be(struct cursor *c, size_t len)
+{
+	const uint8_t *p = cur_get(c, len);
+	uint64_t v = 0;
+
+	for (size_t i = 0; p && i < len; i++)
+		v = v << 8 | p[i];
+	return v;
+}
+
+static void put_be(struct buf *b, uint64_t v, size_t len)
+{
+	v = htobe64(v << (64 - 8 * len));
+	buf_put(b, &v, len);
+}
+
+static size_t varint_len(int64_t n)
+{
+	uint64_t v = (uint64_t)n << 1 ^ (uint64_t)(n >> 63);
+	size_t len = 1;
+
+	while (v >>= 7)
+		len++;
+	return len;
+}
+
+static uint8_t *store_varint(uint8_t *p, int64_t n)
+{
+	uint64_t v = (uint64_t)n << 1 ^ (uint64_t)(n >> 63);
+
+	for (; v >= 0x80; v >>= 7)
+		*p++ = (uint8_t)(v | 0x80);
+	*p++ = (uint8_t)v;
+	return p;
+}
+
+/* ---- Decoding ---- */
+
+int64_t wire_batch_len(const void *data, size_t len)
+{
+	struct cursor c;
+	int32_t rest;
+
+	if (len < RECORD_WIRE_LEN_LEN)
+		return 0;
+	cur_init(&c, (const uint8_t *)data + AT_LEN, 4);
+	rest = (int32_t)get_be(&c, 4);
+	if (rest < (int32_t)(RECORD_WIRE_HEAD_LEN - RECORD_WIRE_LEN_LEN))
+		return -EBADMSG;
+	return (int64_t)rest + RECORD_WIRE_LEN_LEN;
+}
+
+static int64_t be_at(const void *head, size_t at, size_t len)
+{
+	struct cursor c;
+
+	cur_init(&c, (const uint8_t *)head + at, len);
+	return (int64_t)get_be(&c, len);
+}
+
+void wire_first(const void *head, int64_t *ret_offset, int64_t *ret_ts_ms, int32_t *ret_epoch)
+{
+	*ret_offset = be_at(head, 0, 8);
+	*ret_epoch = (int32_t)be_at(head, AT_EPOCH, 4);
+	*ret_ts_ms = be_at(head, AT_BASE_TS, 8);
+}
+
+int64_t wire_next_offset(const void *head)
+{
+	return be_at(head, 0, 8) + be_at(head, AT_LAST_DELTA, 4) + 1;
+}
+
+bool wire_is_empty(const void *head)
+{
+	return !be_at(head, RECORD_WIRE_HEAD_LEN - 4, 4);
+}
+
+/* What is wrong with a head, or NULL. */
+static const char *check_batch(const struct wire_batch *b, int magic, uint32_t crc,
+			       const uint8_t *data)
+{
+	if (magic != 2)
+		return "it is no record batch of magic 2";
+	if (crc != hash_crc32c(data + AT_ATTRIBUTES, b->len - AT_ATTRIBUTES))
+		return "its CRC-32C is wrong";
+	if (b->cnt > INT32_MAX || b->last_delta < 0)
+		return "its number of records is wrong";
+	if (!(b->attributes & WIRE_COMPRESSION) && b->cnt > b->records_len / RECORD_WIRE_MIN)
+		return "it holds fewer records than it says";
+	return NULL;
+}
+
+int wire_get_batch(const void *data, size_t len, struct wire_batch *ret, const char **ret_why)
+{
+	int64_t whole = wire_batch_len(data, len);
+	struct wire_batch b = { .len = (size_t)MAX(whole, 0) };
+	struct cursor c;
+	uint32_t crc;
+	int magic;
+
+	*ret_why = "it is not whole";
+	if (whole <= 0 || b.len > len)
+		return -EBADMSG;
+	cur_init(&c, data, b.len);
+	b.base_offset = (int64_t)get_be(&c, 8);
+	get_be(&c, 4);
+	b.leader_epoch = (int32_t)get_be(&c, 4);
+	magic = cur_get_u8(&c);
+	crc = (uint32_t)get_be(&c, 4);
+	b.attributes = (uint16_t)get_be(&c, 2);
+	b.last_delta = (int32_t)get_be(&c, 4);
+	b.base_ts_ms = (int64_t)get_be(&c, 8);
+	b.max_ts_ms = (int64_t)get_be(&c, 8);
+	b.producer_id = (int64_t)get_be(&c, 8);
+	b.producer_epoch = (int16_t)get_be(&c, 2);
+	b.base_sequence = (int32_t)get_be(&c, 4);
+	b.cnt = (uint32_t)get_be(&c, 4);
+	b.records_len = cur_left(&c);
+	b.records = cur_get(&c, b.records_len);
+	*ret_why = check_batch(&b, magic, crc, data);
+	if (*ret_why)
+		return -EBADMSG;
+	*ret = b;
+	return 0;
+}
+
+/* Bytes behind their length; NULL with RECORD_NULL where that is -1. */
+static const uint8_t *get_bytes(struct cursor *c, uint32_t *ret_len)
+{
+	int64_t len = cur_get_varint(c);
+	const uint8_t *p;
+
+	*ret_len = RECORD_NULL;
+	if (len == -1)
+		return NULL;
+	p = len < 0 ? NULL : cur_get(c, (size_t)len);
+	if (!p)
+		c->err = -EBADMSG;
+	else
+		*ret_len = (uint32_t)len;
+	return p;
+}
+
+int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *headers,
+		    struct record *ret)
+{
+	int64_t len = cur_get_varint(c), cnt;
+	size_t before = headers->len;
+	struct record r = { .offset = -1 };
+	const uint8_t *body = len < 0 ? NULL : cur_get(c, (size_t)len);
+	struct cursor in;
+
+	if (!body)
+		return -EBADMSG;
+	cur_init(&in, body, (size_t)len);
+	cur_get_u8(&in);
+	r.timestamp_ms = (int64_t)((uint64_t)b->base_ts_ms + (uint64_t)cur_get_varint(&in));
+	cur_get_varint(&in);
+	r.key = get_bytes(&in, &r.key_len);
+	r.value = get_bytes(&in, &r.value_len);
+	cnt = cur_get_varint(&in);
+	if (cnt < 0 || cnt > len)
+		return -EBADMSG;
+	for (; cnt && !in.err; cnt--) {
+		uint32_t name_len, value_len;
+		const uint8_t *name = get_bytes(&in, &name_len),
+			      *value = get_bytes(&in, &value_len);
+
+		if (!name)
+			return -EBADMSG;
+		if (!in.err)
+			record_header_put(headers, name, name_len, value, value_len);
+	}
+	if (in.err || cur_left(&in))
+		return -EBADMSG;
+	r.headers_len = (uint32_t)(headers->len - before);
+	*ret = r;
+	return buf_err(headers);
+}
+
+/* ---- Encoding ---- */
+
+void wire_put_head(struct buf *out, const struct wire_batch *b)
+{
+	put_be(out, (uint64_t)b->base_offset, 8);
+	put_be(out, 0, 4);
+	put_be(out, (uint32_t)b->leader_epoch, 4);
+	buf_put_u8(out, 2);
+	put_be(out, 0, 4);
+	put_be(out, b->attributes, 2);
+	put_be(out, (uint32_t)b->last_delta, 4);
+	put_be(out, (uint64_t)b->base_ts_ms, 8);
+	put_be(out, (uint64_t)b->max_ts_ms, 8);
+	put_be(out, (uint64_t)b->producer_id, 8);
+	put_be(out, (uint16_t)b->producer_epoch, 2);
+	put_be(out, (uint32_t)b->base_sequence, 4);
+	put_be(out, b->cnt, 4);
+}
+
+void wire_mark_produced(void *head)
+{
+	uint64_t offset = htobe64((uint64_t)WIRE_PRODUCED);
+	uint32_t epoch = htobe32((uint32_t)WIRE_ONCE);
+
+	memcpy(head, &offset, sizeof(offset));
+	memcpy((uint8_t *)head + AT_EPOCH, &epoch, sizeof(epoch));
+}
+
+bool wire_is_produced(const void *data, size_t len)
+{
+	return len >= 8 && (int64_t)be64toh(le64_load(data)) == WIRE_PRODUCED;
+}
+
+bool wire_is_idempotent(const void *data, size_t len)
+{
+	return len >= RECORD_WIRE_HEAD_LEN && wire_is_produced(data, len) &&
+	       (int8_t)((const uint8_t *)data)[AT_PRODUCER_ID] >= 0;
+}
+
+void wire_seal(struct buf *out, size_t start)
+{
+	uint8_t *data = out->data + start;
+	size_t len = out->len - start;
+
+	if (buf_err(out))
+		return;
+	buf_set_le32(out, start + AT_LEN, htobe32((uint32_t)(len - RECORD_WIRE_LEN_LEN)));
+	buf_set_le32(out, start + AT_CRC,
+		     htobe32(hash_crc32c(data + AT_ATTRIBUTES, len - AT_ATTRIBUTES)));
+}
+
+size_t wire_record_max(const struct record *r)
+{
+	/* A header's lengths take 8 bytes in the stored form, and up to 10 here. */
+	return 40 + (r->key_len == RECORD_NULL ? 0 : r->key_len) +
+	       (r->value_len == RECORD_NULL ? 0 : r->value_len) + 2 * (size_t)r->headers_len;
+}
+
+static uint8_t *store_bytes(uint8_t *p, const void *data, uint32_t len)
+{
+	if (len == RECORD_NULL)
+		return store_varint(p, -1);
+	p = store_varint(p, len);
+	if (len)
+		memcpy(p, data, len);
+	return p + len;
+}
+
+static uint8_t *store_headers(uint8_t *p, const struct record *r)
+{
+	const uint8_t *name, *value;
+	uint32_t name_len, value_len;
+	struct cursor c;
+	int64_t cnt = 0;
+
+	cur_init(&c, r->headers, r->headers_len);
+	while (cur_left(&c) && !record_header_next(&c, &name, &name_len, &value, &value_len))
+		cnt++;
+	p = store_varint(p, cnt);
+	cur_init(&c, r->headers, r->headers_len);
+	while (cnt-- && !record_header_next(&c, &name, &name_len, &value, &value_len)) {
+		p = store_bytes(p, name, name_len);
+		p = store_bytes(p, value, value_len);
+	}
+	return p;
+}
+
+void wire_put_record(struct wire_writer *w, const struct record *r)
+{
+	uint8_t *begin, *p;
+	size_t len, room;
+
+	if (!w->cnt) {
+		w->start = w->out->len;
+		w->base_offset = r->offset;
+		w->base_ts_ms = w->max_ts_ms = r->timestamp_ms;
+		wire_put_head(w->out, &(const struct wire_batch){ 0 });
+	}
+	if (buf_reserve(w->out, wire_record_max(r)))
+		return;
+	w->cnt++;
+	w->last_delta = (int32_t)(r->offset - w->base_offset);
+	w->max_ts_ms = MAX(w->max_ts_ms, r->timestamp_ms);
+	/* The body stands behind the longest length, and moves to where the length ends. */
+	begin = w->out->data + w->out->len;
+	room = varint_len((int64_t)wire_record_max(r));
+	p = begin + room;
+	*p++ = 0;
+	p = store_varint(p, r->timestamp_ms - w->base_ts_ms);
+	p = store_varint(p, w->last_delta);
+	p = store_bytes(p, r->key, r->key_len);
+	p = store_bytes(p, r->value, r->value_len);
+	p = store_headers(p, r);
+	len = (size_t)(p - begin) - room;
+	p = store_varint(begin, (int64_t)len);
+	if (p != begin + room)
+		memmove(p, begin + room, len);
+	w->out->len += (size_t)(p - begin) + len;
+}
+
+void wire_end(struct wire_writer *w)
+{
+	struct wire_batch b = { .base_offset = w->base_offset,
+				.leader_epoch = w->leader_epoch,
+				.last_delta = w->last_delta,
+				.base_ts_ms = w->base_ts_ms,
+				.max_ts_ms = w->max_ts_ms,
+				.producer_id = -1,
+				.producer_epoch = -1,
+				.base_sequence = -1,
+				.cnt = w->cnt };
+	size_t end;
+
+	if (!w->cnt || buf_err(w->out))
+		return;
+	end = w->out->len;
+	w->out->len = w->start;
+	wire_put_head(w->out, &b);
+	w->out->len = end;
+	wire_seal(w->out, w->start);
+	w->cnt = 0;
+}

@@ -1,0 +1,447 @@
+#include "replication/core/replica.h"
+
+#include <errno.h>
+
+/* A proposal that was not heard of for so long is told again: it may be lost. */
+#define REPEAT_MS 500
+/* So long, at most, the watermark waits for a copy that is not in sync but keeps pace. */
+#define PACE_MS 500
+
+/* -1: it is none. */
+static int find_member(const struct replica_set *s, uint32_t node)
+{
+	for (unsigned i = 0; i < s->cnt; i++)
+		if (s->v[i].node == node)
+			return (int)i;
+	return -1;
+}
+
+/* ---- Who keeps pace ---- */
+
+static bool has_goal(const struct replica_peer *p)
+{
+	return p->end >= p->goal_end && p->stable >= p->goal_stable;
+}
+
+static int64_t time_for_goal(const struct replica *r, unsigned i)
+{
+	return r->set.v[i].in_sync ? r->lag_ms : PACE_MS;
+}
+
+/* Members that are in sync in fact. The rest is dropped as soon as these are enough, and until
+ * then nothing is appended. */
+static bool is_sound(const struct replica *r, unsigned i)
+{
+	const struct replica_member *m = &r->set.v[i];
+
+	return m->in_sync &&
+	       (m->node == r->self || (m->is_live && !m->is_marked && !r->peers[i].is_late));
+}
+
+unsigned replica_sound_cnt(const struct replica *r)
+{
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < r->set.cnt; i++)
+		cnt += is_sound(r, i);
+	return cnt;
+}
+
+static bool is_full(const struct replica *r, unsigned i)
+{
+	return r->set.v[i].node == r->self ? r->is_full : r->peers[i].is_full;
+}
+
+/* Whether enough others are in sync. */
+static bool is_spare(const struct replica *r, unsigned i)
+{
+	return replica_sound_cnt(r) - is_sound(r, i) >= r->set.min_insync;
+}
+
+/* A new leader may know a lower watermark than the last one has told. It tells none until it has
+ * committed all that it began with, which takes a moment, or for ever if there are too few. */
+static int64_t told_watermark(const struct replica *r)
+{
+	if (r->watermark < r->elected_end && replica_sound_cnt(r) >= r->set.min_insync)
+		return -1;
+	return r->watermark;
+}
+
+/* Who has what he was to have is to have what there is now. */
+static void renew_goals(struct replica *r, int64_t now_ms)
+{
+	for (unsigned i = 0; i < r->set.cnt; i++) {
+		struct replica_peer *p = &r->peers[i];
+
+		if (r->set.v[i].node == r->self || !has_goal(p))
+			continue;
+		p->goal_end = r->end;
+		p->goal_stable = r->set.v[i].in_sync ? r->want_stable : r->end;
+		p->goal_ms = now_ms;
+	}
+}
+
+/* ---- What the set has in common ---- */
+
+/*
+ * Counted are the members, also one that was only proposed: it may be a member already, and lead
+ * next. And a copy that keeps pace: without waiting for it, it would be a moment behind for as long
+ * as there is load, and never be taken back. It has to be stable for that, so this counts.
+ */
+static void settle(struct replica *r)
+{
+	int64_t end = r->end, stable = r->stable;
+	unsigned in_sync = 0;
+
+	if (!replica_leads(r))
+		return;
+	for (unsigned i = 0; i < r->set.cnt; i++) {
+		const struct replica_member *m = &r->set.v[i];
+		const struct replica_peer *p = &r->peers[i];
+		bool is_member = m->in_sync || p->is_pending;
+
+		in_sync += m->in_sync;
+		if (m->node == r->self || (!is_member && (!m->is_live || p->is_late || p->is_full)))
+			continue;
+		end = MIN(end, is_member ? p->end : p->stable);
+		stable = MIN(stable, p->stable);
+	}
+	/* What the only copy has is all there is. */
+	if (in_sync < r->set.min_insync && r->set.cnt > 1)
+		return;
+	r->watermark = MAX(r->watermark, end);
+	r->synced = MAX(r->synced, MIN(r->watermark, stable));
+	POST(r->synced <= r->watermark);
+}
+
+/* ---- Events of both ---- */
+
+void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_t lag_ms)
+{
+	PRE(self);
+	*r = (struct replica){ .self = self,
+			       .incarnation = incarnation,
+			       .lag_ms = lag_ms,
+			       .set.epoch = -1,
+			       .end = -1,
+			       .proposed_ms = INT64_MIN };
+}
+
+static void begin_epoch(struct replica *r)
+{
+	r->elected_end = r->end;
+	r->synced = r->want_stable = 0;
+}
+
+void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_ms)
+{
+	static const struct replica_peer unknown = {
+		.end = -1, .stable = -1, .goal_end = -1, .goal_stable = -1
+	};
+	const struct replica_set old = r->set;
+	struct replica_peer peers[REPLICA_MAX];
+	bool is_new = s->epoch != old.epoch;
+	int me = find_member(s, r->self);
+
+	PRE(s->cnt <= REPLICA_MAX);
+	for (unsigned i = 0; i < s->cnt; i++) {
+		int was = find_member(&old, s->v[i].node);
+		struct replica_peer *p = &peers[i];
+
+		if (is_new || was < 0 || old.v[was].incarnation != s->v[i].incarnation) {
+			*p = unknown;
+			p->is_late = !s->v[i].in_sync;
+			continue;
+		}
+		*p = r->peers[was];
+		if (s->version != old.version)
+			p->is_pending = false;
+		if (s->v[i].in_sync != old.v[was].in_sync) {
+			p->goal_end = p->goal_stable = -1;
+			p->is_late = !s->v[i].in_sync;
+		}
+	}
+	for (unsigned i = 0; i < s->cnt; i++)
+		r->peers[i] = peers[i];
+	r->set = *s;
+	/* These are older than the own registration, which took the leadership away. */
+	if (replica_leads(r) && (me < 0 || s->v[me].incarnation != r->incarnation))
+		r->set.leader = 0;
+	if (is_new)
+		begin_epoch(r);
+	if (s->version != old.version)
+		r->proposed_ms = INT64_MIN;
+	settle(r);
+	renew_goals(r, now_ms);
+}
+
+void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stable)
+{
+	PRE(start >= 0 && start <= end && stable <= end);
+	/* It was elected before its log was open. */
+	if (r->elected_end < 0)
+		r->elected_end = end;
+	r->start = start;
+	r->end = end;
+	r->stable = stable;
+	/* Only what is committed is removed at the start. */
+	r->watermark = MAX(start, MIN(r->watermark, end));
+	settle(r);
+}
+
+void replica_on_watermark(struct replica *r, int64_t watermark)
+{
+	r->watermark = MAX(r->watermark, MIN(watermark, r->end));
+}
+
+void replica_on_disk(struct replica *r, bool is_full)
+{
+	r->is_full = is_full;
+}
+
+void replica_want_stable(struct replica *r, int64_t end)
+{
+	r->want_stable = MAX(r->want_stable, end);
+}
+
+bool replica_wants_sync(const struct replica *r)
+{
+	int i = find_member(&r->set, r->self);
+
+	if (i < 0)
+		return false;
+	if (!r->set.v[i].in_sync || r->set.v[i].is_marked)
+		return r->stable < r->end;
+	return r->stable < MIN(r->want_stable, r->end);
+}
+
+bool replica_is_unsure(const struct replica *r)
+{
+	if (replica_leads(r))
+		return told_watermark(r) < 0;
+	return r->watermark < r->end;
+}
+
+int replica_check(const struct replica *r, unsigned *ret_insync)
+{
+	unsigned with_room = 0, full = 0;
+
+	if (!replica_leads(r))
+		return -EHOSTUNREACH;
+	for (unsigned i = 0; i < r->set.cnt; i++) {
+		const struct replica_member *m = &r->set.v[i];
+
+		with_room += is_sound(r, i) && !is_full(r, i);
+		full += m->is_live && is_full(r, i);
+	}
+	*ret_insync = replica_sound_cnt(r);
+	if (with_room >= r->set.min_insync)
+		return r->is_full ? -EAGAIN : 0;
+	return with_room + full >= r->set.min_insync ? -ENOSPC : -EROFS;
+}
+
+/* ---- A leader ---- */
+
+/* The member who asks; -1: the fetch is void. */
+static int who_asks(const struct replica *r, const struct replica_fetch *f)
+{
+	int i = find_member(&r->set, f->node);
+
+	if (!replica_leads(r) || r->end < 0 || f->epoch != r->set.epoch || i < 0 ||
+	    f->node == r->self || f->incarnation != r->set.v[i].incarnation)
+		return -1;
+	return i;
+}
+
+/* What stood before the start of this log was committed, so it was the same. */
+static bool is_different(const struct replica *r, const struct replica_fetch *f, int32_t own_epoch)
+{
+	return f->end > r->end ||
+	       (f->end > r->start && f->last_epoch >= 0 && own_epoch != f->last_epoch);
+}
+
+bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fetch *f,
+		      int32_t own_epoch, int32_t cut_epoch, int64_t cut_end,
+		      struct replica_answer *ret)
+{
+	int i = who_asks(r, f);
+	struct replica_peer *p;
+
+	if (i < 0)
+		return false;
+	*ret = (struct replica_answer){ .epoch = f->epoch,
+					.end = f->end,
+					.last_epoch = f->last_epoch,
+					.watermark = -1,
+					.start = r->start,
+					.want_stable = r->want_stable };
+	if (is_different(r, f, own_epoch)) {
+		ret->is_cut = true;
+		ret->cut_epoch = cut_epoch;
+		ret->cut_end = cut_end;
+		return true;
+	}
+	p = &r->peers[i];
+	p->end = f->end;
+	p->stable = MIN(f->stable, f->end);
+	p->is_full = f->is_full;
+	/* Who was late has to be well in time, or the others would wait for it again and again. */
+	if (has_goal(p))
+		p->is_late =
+			now_ms - p->goal_ms >= time_for_goal(r, (unsigned)i) / (p->is_late ? 2 : 1);
+	settle(r);
+	renew_goals(r, now_ms);
+	/* There is nothing that it does not have. */
+	if (has_goal(p))
+		p->is_late = false;
+	ret->watermark = told_watermark(r);
+	return true;
+}
+
+bool replica_is_fed(const struct replica *r, const struct replica_fetch *f)
+{
+	int i = find_member(&r->set, f->node);
+
+	return !f->is_full || i < 0 || r->set.v[i].in_sync || !is_spare(r, (unsigned)i);
+}
+
+bool replica_has_news(const struct replica *r, const struct replica_fetch *f)
+{
+	return who_asks(r, f) < 0 || (r->end > f->end && replica_is_fed(r, f)) ||
+	       told_watermark(r) > f->watermark || r->want_stable > MAX(f->stable, f->want_stable);
+}
+
+bool replica_is_beside(const struct replica *r, const struct replica_fetch *f)
+{
+	return (r->end == f->end || !replica_is_fed(r, f)) &&
+	       r->want_stable <= MAX(f->stable, f->want_stable);
+}
+
+/*
+ * Everything that is committed or may be: what the log held at the election may have been
+ * committed by the last leader. Stable, since a power loss of all the others may follow.
+ */
+static bool has_caught_up(const struct replica *r, unsigned i)
+{
+	const struct replica_peer *p = &r->peers[i];
+	int64_t need = MAX(r->watermark, r->elected_end);
+
+	return p->end >= need && p->stable >= need;
+}
+
+static bool is_to_join(const struct replica *r, unsigned i)
+{
+	const struct replica_member *m = &r->set.v[i];
+	const struct replica_peer *p = &r->peers[i];
+
+	return p->is_pending || ((m->in_sync ? m->is_marked : !p->is_full || !is_spare(r, i)) &&
+				 m->is_live && has_caught_up(r, i));
+}
+
+static bool is_to_drop(const struct replica *r, unsigned i)
+{
+	return r->set.v[i].in_sync && (!is_sound(r, i) || r->peers[i].is_full) && is_spare(r, i);
+}
+
+/* Who is to lead instead; set.cnt: nobody. */
+static unsigned find_heir(const struct replica *r)
+{
+	unsigned heir = r->set.cnt, insync;
+
+	if (replica_check(r, &insync) != -EAGAIN)
+		return heir;
+	for (unsigned i = r->set.cnt; i-- > 0;)
+		if (is_sound(r, i) && !is_full(r, i) && r->peers[i].end >= 0)
+			heir = i;
+	return heir;
+}
+
+/* The member that the next change is about; set.cnt: there is none. */
+static unsigned find_change(const struct replica *r)
+{
+	unsigned i;
+
+	for (i = 0; i < r->set.cnt; i++)
+		if (r->peers[i].is_pending)
+			return i;
+	for (i = 0; i < r->set.cnt; i++)
+		if (r->set.v[i].node != r->self && (is_to_join(r, i) || is_to_drop(r, i)))
+			break;
+	return i;
+}
+
+bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal *ret)
+{
+	unsigned i;
+
+	if (!replica_leads(r) || r->end < 0)
+		return false;
+	renew_goals(r, now_ms);
+	for (i = 0; i < r->set.cnt; i++)
+		if (!has_goal(&r->peers[i]) && now_ms - r->peers[i].goal_ms >= time_for_goal(r, i))
+			r->peers[i].is_late = true;
+	settle(r);
+	if (r->proposed_ms != INT64_MIN && now_ms - r->proposed_ms < REPEAT_MS)
+		return false;
+	r->proposed_ms = INT64_MIN;
+	*ret = (struct replica_proposal){ .epoch = r->set.epoch,
+					  .version = r->set.version,
+					  .what = REPLICA_LEAD };
+	i = find_heir(r);
+	if (i == r->set.cnt) {
+		i = find_change(r);
+		if (i == r->set.cnt)
+			return false;
+		r->peers[i].is_pending = is_to_join(r, i);
+		ret->what = r->peers[i].is_pending ? REPLICA_JOIN : REPLICA_DROP;
+	}
+	ret->node = r->set.v[i].node;
+	r->proposed_ms = now_ms;
+	return true;
+}
+
+int64_t replica_deadline(const struct replica *r)
+{
+	int64_t at = r->proposed_ms == INT64_MIN ? INT64_MAX : r->proposed_ms + REPEAT_MS;
+
+	if (!replica_leads(r))
+		return INT64_MAX;
+	for (unsigned i = 0; i < r->set.cnt; i++)
+		if (!r->peers[i].is_late && !has_goal(&r->peers[i]))
+			at = MIN(at, r->peers[i].goal_ms + time_for_goal(r, i));
+	return at;
+}
+
+/* ---- A follower ---- */
+
+bool replica_fetch(const struct replica *r, int32_t last_epoch, struct replica_fetch *ret)
+{
+	if (!r->set.leader || replica_leads(r) || r->end < 0 || find_member(&r->set, r->self) < 0)
+		return false;
+	*ret = (struct replica_fetch){ .node = r->self,
+				       .incarnation = r->incarnation,
+				       .epoch = r->set.epoch,
+				       .end = r->end,
+				       .last_epoch = last_epoch,
+				       .stable = r->stable,
+				       .watermark = r->watermark,
+				       .want_stable = r->want_stable,
+				       .is_full = r->is_full };
+	return true;
+}
+
+int64_t replica_on_answer(struct replica *r, const struct replica_answer *a, int32_t last_epoch,
+			  int64_t own_end)
+{
+	int64_t to;
+
+	if (!r->set.leader || replica_leads(r) || a->epoch != r->set.epoch || a->end != r->end ||
+	    a->last_epoch != last_epoch)
+		return -1;
+	if (!a->is_cut) {
+		replica_want_stable(r, a->want_stable);
+		return MAX(a->start, r->end);
+	}
+	to = MIN(a->cut_end, own_end);
+	return to < r->start ? a->start : MAX(a->start, to);
+}

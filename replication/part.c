@@ -1,0 +1,737 @@
+/*
+ * Opening, appending, waiting: see part.h. part_read.c looks into the log.
+ *
+ * Of a partition that this broker alone keeps what is written is committed. Where others keep it,
+ * too, part_replica.c joins in.
+ */
+#include "replication/part_replica.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Logs that part_open_all() opens before others have their turn: some milliseconds. */
+#define OPENS_A_TURN 16U
+
+/* A log that is being recovered, and the requests that wait for it. */
+struct opening {
+	struct list link;	/* all->openings */
+	struct be_partition *p; /* NULL: it was deleted meanwhile */
+	struct list waiters;
+	bool has_begun; /* else it waits for its turn */
+};
+
+/* Bytes on their way into the page cache. */
+struct part_read {
+	struct disk_req req;
+	struct list link; /* all->reads */
+};
+
+int parts_new(struct store *s, struct disk *d, const struct part_events *events, struct parts **ret)
+{
+	struct parts *all = calloc(1, sizeof(*all));
+
+	if (!all)
+		return -ENOMEM;
+	all->store = s;
+	all->disk = d;
+	all->events = *events;
+	list_init(&all->openings);
+	list_init(&all->turns);
+	list_init(&all->held);
+	list_init(&all->reads);
+	list_init(&all->replicas);
+	list_init(&all->replicas_due);
+	list_init(&all->replicas_changed);
+	list_init(&all->late);
+	list_init(&all->unsure);
+	list_init(&all->trimmings);
+	list_init(&all->fars);
+	all->round = 1;
+	buf_init(&all->batches);
+	buf_init(&all->kept);
+	all->opens_left = OPENS_A_TURN;
+	*ret = all;
+	return 0;
+}
+
+void waiters_free(struct list *waiters)
+{
+	LIST_FOREACH_SAFE(pos, tmp, waiters)
+		free(LIST_ENTRY(pos, struct part_waiter, link));
+}
+
+/* It is in no list any more, or the list ends with it. */
+static void opening_free(struct opening *o)
+{
+	if (o->p)
+		o->p->opening = NULL;
+	waiters_free(&o->waiters);
+	free(o);
+}
+
+void parts_free(struct parts *all)
+{
+	if (!all)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &all->openings)
+		opening_free(LIST_ENTRY(pos, struct opening, link));
+	waiters_free(&all->turns);
+	waiters_free(&all->held);
+	/* The disk has stopped. */
+	LIST_FOREACH_SAFE(pos, tmp, &all->reads)
+		free(LIST_ENTRY(pos, struct part_read, link));
+	parts_trim_free(all);
+	serials_fini(&all->replica_serials);
+	buf_fini(&all->batches);
+	buf_fini(&all->kept);
+	free(all);
+}
+
+/* ---- Opening ---- */
+
+const struct part_view *part_view(struct be_partition *p)
+{
+	const struct plog *log = p->log;
+
+	if (p->far)
+		return part_far_view(p);
+	if (!log)
+		return &p->view;
+	if (p->replica) {
+		p->view = (struct part_view){ .start = log->start_offset,
+					      .end = MAX(p->replica->seen, log->start_offset),
+					      .start_pos = log->start_pos,
+					      .end_pos = MAX(p->replica->seen_pos, log->start_pos),
+					      .max_ts_ms = log->max_ts_ms };
+		return &p->view;
+	}
+	p->view = (struct part_view){ .start = log->start_offset,
+				      .end = log->next_offset,
+				      .start_pos = log->start_pos,
+				      .end_pos = log->end_pos,
+				      .max_ts_ms = log->max_ts_ms };
+	return &p->view;
+}
+
+/* 0: it is open. Damage is told by whoever reads what is damaged. */
+static int take_log(struct be_partition *p, struct plog *log, int err, struct be_why *why)
+{
+	struct parts *all = p->topic->all;
+
+	if (log && (!err || err == -EIO)) {
+		log->owner = p;
+		log->leader_epoch = all->leader_epoch;
+		p->log = log;
+		p->first_offset = log->next_offset;
+		p->is_open = true;
+		if (p->replica)
+			part_replica_opened(p);
+		err = all->events.on_open(all->events.ctx, p);
+		if (!err)
+			return 0;
+		p->is_open = false;
+		p->log = NULL;
+	}
+	snprintf(why->text, sizeof(why->text), "%s-%u cannot be opened: %s", p->topic->name,
+		 p->number, log_errno_name(err));
+	if (!log && *store_open_fault(all->store))
+		snprintf(why->text, sizeof(why->text), "%s", store_open_fault(all->store));
+	LOG_AT(LOG_ERROR, p->topic->name, err, "partition %u cannot be opened", p->number);
+	return err == -ESTALE ? -EIO : err;
+}
+
+int part_open_now(struct be_partition *p, struct be_why *why)
+{
+	struct parts *all = p->topic->all;
+	struct plog *log = NULL;
+	int r;
+
+	if (p->far && !part_far_has_ends(p))
+		return part_far_open(p, why);
+	if (p->is_open)
+		return 0;
+	if (p->topic->deleted)
+		return -ESTALE;
+	r = store_plog(all->store, p->topic->name, p->topic->id, p->number, p->topic->log_config,
+		       true, &log);
+	return take_log(p, log, r, why);
+}
+
+int part_open_since(struct be_partition *p, uint64_t since, struct be_why *why)
+{
+	struct parts *all = p->topic->all;
+	uint64_t was;
+	int r;
+
+	if (!p->far)
+		return part_open_now(p, why);
+	was = parts_begin(all, since);
+	r = part_far_open(p, why);
+	parts_begin(all, was);
+	return r;
+}
+
+int part_open_to_append(struct be_partition *p, struct be_why *why)
+{
+	return p->far ? 0 : part_open_now(p, why);
+}
+
+/* What the last opening failed with, told once; the next one tries again. */
+static int told(struct be_partition *p, struct be_why *why)
+{
+	int err = p->open_err;
+
+	snprintf(why->text, sizeof(why->text), "%s", p->open_why ? p->open_why : "");
+	free(p->open_why);
+	p->open_why = NULL;
+	p->open_err = 0;
+	return err;
+}
+
+static int opening_new(struct be_partition *p)
+{
+	struct opening *o = calloc(1, sizeof(*o));
+
+	if (!o)
+		return -ENOMEM;
+	o->p = p;
+	list_init(&o->waiters);
+	list_put(&p->topic->all->openings, &o->link);
+	p->opening = o;
+	return 0;
+}
+
+/* -EINPROGRESS: it is being recovered. -EAGAIN: later. Others as part_open_now(). */
+static int begin(struct be_partition *p, uint64_t token, struct be_why *why)
+{
+	struct parts *all = p->topic->all;
+	struct plog *log = NULL;
+	int r = store_plog_begin(all->store, p->topic->name, p->topic->id, p->number,
+				 p->topic->log_config, token, &log);
+
+	return r == -EINPROGRESS || r == -EAGAIN ? r : take_log(p, log, r, why);
+}
+
+int part_open(struct be_partition *p, struct be_why *why)
+{
+	if (p->far)
+		return part_far_open(p, why);
+	return p->is_open ? 0 : part_open_log(p, why);
+}
+
+int part_open_log(struct be_partition *p, struct be_why *why)
+{
+	struct parts *all = p->topic->all;
+	int r;
+
+	if (p->topic->deleted)
+		return -ESTALE;
+	if (p->open_err)
+		return told(p, why);
+	if (!p->opening) {
+		r = opening_new(p);
+		if (r)
+			return r;
+		r = begin(p, (uint64_t)(uintptr_t)p->opening, why);
+		if (r != -EINPROGRESS && r != -EAGAIN) {
+			list_remove(&p->opening->link);
+			opening_free(p->opening);
+			return r;
+		}
+		p->opening->has_begun = r == -EINPROGRESS;
+	}
+	parts_miss(all, p->opening, NULL, false);
+	return -EAGAIN;
+}
+
+int part_open_all(struct be_topic *t)
+{
+	struct be_why why;
+	int r = 0;
+
+	for (uint32_t i = 0; i < t->part_cnt; i++)
+		if (t->parts[i]->far && part_open(t->parts[i], &why) == -EAGAIN)
+			r = -EAGAIN;
+	return part_open_logs(t) ? -EAGAIN : r;
+}
+
+int part_open_logs(struct be_topic *t)
+{
+	struct parts *all = t->all;
+	struct be_why why;
+	int r = 0;
+
+	for (uint32_t i = 0; i < t->part_cnt; i++) {
+		if (t->parts[i]->is_open || t->parts[i]->open_err)
+			continue;
+		if (!all->opens_left) {
+			parts_miss(all, NULL, NULL, true);
+			return -EAGAIN;
+		}
+		all->opens_left--;
+		if (part_open(t->parts[i], &why) == -EAGAIN)
+			r = -EAGAIN;
+	}
+	return r;
+}
+
+/* Whoever waits is done again, and finds out. */
+static void waiters_done(struct parts *all, struct list *waiters)
+{
+	struct list now;
+
+	if (list_is_empty(waiters))
+		return;
+	now = *waiters;
+	now.next->prev = now.prev->next = &now;
+	list_init(waiters);
+	while (!list_is_empty(&now)) {
+		struct part_waiter *w = LIST_ENTRY(now.next, struct part_waiter, link);
+		uint64_t token = w->token;
+
+		list_remove(&w->link);
+		free(w);
+		all->events.on_done(all->events.ctx, token, 0, NULL);
+	}
+}
+
+bool parts_wait(const struct parts *all)
+{
+	return all->waiting_cnt;
+}
+
+bool parts_have_more(const struct parts *all)
+{
+	return !list_is_empty(&all->turns);
+}
+
+bool parts_step(struct parts *all)
+{
+	bool has_more = parts_have_more(all);
+
+	all->opens_left = OPENS_A_TURN;
+	waiters_done(all, &all->turns);
+	return has_more;
+}
+
+void parts_let_go(struct parts *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->held) {
+		list_remove(pos);
+		list_put(&all->turns, pos);
+	}
+}
+
+static void opening_end(struct parts *all, struct opening *o, int err, const struct be_why *why)
+{
+	struct list waiters;
+
+	if (o->p && err) {
+		o->p->open_err = err;
+		o->p->open_why = strdup(why->text);
+	}
+	if (all->missing == o)
+		all->missing = NULL;
+	list_init(&waiters);
+	if (!list_is_empty(&o->waiters)) {
+		waiters = o->waiters;
+		waiters.next->prev = waiters.prev->next = &waiters;
+		list_init(&o->waiters);
+	}
+	list_remove(&o->link);
+	opening_free(o);
+	waiters_done(all, &waiters);
+}
+
+/* The first of those that wait for their turn. False: nobody does, or it is not there yet. */
+static bool begin_one(struct parts *all)
+{
+	LIST_FOREACH(node, &all->openings) {
+		struct opening *o = LIST_ENTRY(node, struct opening, link);
+		struct be_why why = { 0 };
+		int r;
+
+		if (o->has_begun || !o->p)
+			continue;
+		r = begin(o->p, (uint64_t)(uintptr_t)o, &why);
+		if (r == -EAGAIN)
+			return false;
+		o->has_begun = r == -EINPROGRESS;
+		/* It is open, perhaps since others opened it. Its waiters may change the list. */
+		if (!o->has_begun)
+			opening_end(all, o, r, &why);
+		return true;
+	}
+	return false;
+}
+
+void part_on_opened(struct parts *all, const struct store_event *ev)
+{
+	struct opening *o = (struct opening *)(uintptr_t)ev->token;
+	struct be_why why = { 0 };
+	/* Who could not wait may have had it opened meanwhile. */
+	int r = o->p && !o->p->log ? take_log(o->p, ev->plog, ev->err, &why) : 0;
+
+	opening_end(all, o, r, &why);
+	while (begin_one(all))
+		;
+}
+
+void part_on_config(struct be_partition *p)
+{
+	if (p->log)
+		p->log->config = *p->topic->log_config;
+}
+
+void part_fini(struct be_partition *p)
+{
+	if (p->opening)
+		p->opening->p = NULL;
+	p->opening = NULL;
+	free(p->open_why);
+	p->open_why = NULL;
+	part_replica_free(p->replica, -ESTALE);
+	p->replica = NULL;
+	free(p->claims);
+	p->claims = NULL;
+	part_far_free(p);
+	part_once_forget(p);
+}
+
+void part_leave_log(struct be_partition *p)
+{
+	struct opening *o = p->opening;
+
+	p->log = NULL;
+	p->opening = NULL;
+	if (o)
+		o->p = NULL;
+	/* One that has not begun has no event to wait for. */
+	if (o && !o->has_begun)
+		opening_end(p->topic->all, o, 0, NULL);
+}
+
+void part_delete(struct be_partition *p)
+{
+	/* What may be read of it stays what it was. */
+	part_view(p);
+	p->is_open = false;
+	part_leave_log(p);
+	part_fini(p);
+	p->open_err = 0;
+}
+
+bool part_has_ends(struct be_partition *p)
+{
+	if (p->far)
+		return part_far_has_ends(p);
+	if (!p->is_open && !p->has_asked) {
+		p->has_ends = store_ends(p->topic->all->store, p->topic->name, p->topic->id,
+					 p->number, &p->view.start, &p->view.end);
+		p->has_asked = true;
+	}
+	return p->is_open || p->has_ends;
+}
+
+int waiter_put(struct list *waiters, uint64_t token)
+{
+	struct part_waiter *w = malloc(sizeof(*w));
+
+	if (!w)
+		return 0;
+	w->token = token;
+	list_init(&w->link);
+	list_put(waiters, &w->link);
+	return -EINPROGRESS;
+}
+
+int part_fetch(struct parts *all, uint64_t token)
+{
+	struct opening *o = all->missing;
+	bool is_held = all->is_held && !all->disk->cold.len;
+	struct list *waiters = o	      ? &o->waiters
+			       : all->is_turn ? &all->turns
+			       : is_held      ? &all->held
+					      : NULL;
+	struct part_read *read;
+	int r = part_far_fetch(all, token);
+
+	if (r != -ENOENT)
+		return r;
+	all->missing = NULL;
+	all->is_turn = all->is_held = false;
+	if (waiters)
+		return waiter_put(waiters, token);
+	read = calloc(1, sizeof(*read));
+	if (!read)
+		return 0;
+	list_init(&read->link);
+	read->req = (struct disk_req){ .op = DISK_OP_READ,
+				       .fd = all->disk->cold.fd,
+				       .pos = all->disk->cold.pos,
+				       .len = all->disk->cold.len,
+				       .owner = PART_OWNER,
+				       .ctx = (void *)(uintptr_t)token };
+	r = disk_submit(all->disk, &read->req);
+	if (!r) {
+		list_put(&all->reads, &read->link);
+		return -EINPROGRESS;
+	}
+	free(read);
+	return 0;
+}
+
+void part_on_disk(struct parts *all, struct disk_req *req)
+{
+	uint64_t token = (uint64_t)(uintptr_t)req->ctx;
+	struct part_read *read;
+
+	if (part_kept_on_disk(all, req))
+		return;
+	/* Whether the read went well is seen when the bytes are read again. */
+	read = LIST_ENTRY(req, struct part_read, req);
+	list_remove(&read->link);
+	free(read);
+	if (token & REPLICA_TOKEN)
+		part_replica_done(all, token);
+	else
+		all->events.on_done(all->events.ctx, token, 0, NULL);
+}
+
+bool part_may_block(struct parts *all, bool may)
+{
+	bool was = !all->disk->nowait;
+
+	all->disk->nowait = !may;
+	return was;
+}
+
+/* ---- Appending ---- */
+
+int part_check(struct be_partition *p, struct be_why *why)
+{
+	int r;
+
+	/* Another leader says so in its answer. */
+	if (p->replica && !replica_leads(&p->replica->r))
+		return 0;
+	if (p->replica) {
+		r = part_replica_check(p, why);
+		return r == -EAGAIN ? 0 : r;
+	}
+	if (p->topic->min_insync_replicas > 1) {
+		snprintf(why->text, sizeof(why->text),
+			 "1 replica is in sync, and min.insync.replicas is %u",
+			 p->topic->min_insync_replicas);
+		return -EROFS;
+	}
+	r = store_check_space(p->topic->all->store);
+	if (r)
+		snprintf(why->text, sizeof(why->text),
+			 "the disk reserve is reached: retention, or room on the disk, makes it go "
+			 "on");
+	return r;
+}
+
+static void say_why(const struct be_partition *p, int r, struct be_why *why)
+{
+	if (r && !*why->text)
+		snprintf(why->text, sizeof(why->text), "the append failed: %s",
+			 r == -EIO && *p->log->fault ? p->log->fault : log_errno_name(r));
+}
+
+/* The view rises, and who waits for more is told. is_own: the caller is in the middle of something
+ * that readers must not disturb. */
+static void appended(struct be_partition *p, const struct plog_appended *done, bool is_own,
+		     struct part_appended *ret)
+{
+	struct parts *all = p->topic->all;
+
+	*ret = (struct part_appended){ .offset = done->base_offset,
+				       .timestamp_ms = done->timestamp_ms,
+				       .is_stamped = p->log->config.log_append_time };
+	if (p->replica)
+		part_replica_appended(p);
+	else
+		all->events.on_risen(all->events.ctx, p, is_own);
+}
+
+int part_check_value(const struct be_topic *t, const void *value, size_t len, struct be_why *why)
+{
+	return t->schema ? t->all->events.check(t->all->events.ctx, t, value, len, why) : 0;
+}
+
+/* The first line may begin in the first piece. */
+int part_check_lines(const struct be_topic *t, const struct iovec *iov, int iov_cnt,
+		     struct be_why *why)
+{
+	const struct iovec *last = &iov[iov_cnt - 1];
+	const char *pos = last->iov_base, *end = pos + last->iov_len,
+		   *nl = memchr(pos, '\n', last->iov_len);
+	struct buf first;
+	int r;
+
+	buf_init(&first);
+	for (int i = 0; i < iov_cnt - 1; i++)
+		buf_put(&first, iov[i].iov_base, iov[i].iov_len);
+	if (first.len) {
+		buf_put(&first, pos, (size_t)(nl - pos));
+		pos = nl + 1;
+	}
+	r = buf_err(&first);
+	if (!r && first.len)
+		r = part_check_value(t, first.data, first.len, why);
+	buf_fini(&first);
+	for (; !r && pos < end; pos = nl + 1) {
+		nl = memchr(pos, '\n', (size_t)(end - pos));
+		r = part_check_value(t, pos, (size_t)(nl - pos), why);
+	}
+	return r;
+}
+
+int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,
+		      uint32_t cnt, bool tells, struct part_appended *ret, struct be_why *why)
+{
+	struct parts *all = p->topic->all;
+	uint64_t start = stopwatch_ticks();
+	struct plog_appended done;
+	int r = p->topic->schema ? part_check_lines(p->topic, iov, iov_cnt, why) : 0;
+
+	if (r)
+		return r;
+	if (p->replica)
+		return part_send_lines(p, iov, iov_cnt, len, cnt, ret, why);
+	r = part_check(p, why);
+	if (!r)
+		r = store_append_lines(all->store, p->log, all->events.now_ms(all->events.ctx), iov,
+				       iov_cnt, len, cnt, !tells, &done);
+	say_why(p, r, why);
+	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
+	if (r)
+		return r;
+	p->records_in += cnt;
+	p->bytes_in += len;
+	appended(p, &done, false, ret);
+	return 0;
+}
+
+/* Where nobody else keeps it. */
+static int append_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
+			  const struct plog_producer *producer, struct part_appended *ret,
+			  struct be_why *why)
+{
+	struct parts *all = p->topic->all;
+	uint64_t start = stopwatch_ticks();
+	struct plog_appended done;
+	int r = part_check(p, why);
+
+	if (!r)
+		r = store_append_records(all->store, p->log, all->events.now_ms(all->events.ctx),
+					 recs, cnt, producer, &done);
+	say_why(p, r, why);
+	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
+	if (r)
+		return r;
+	p->records_in += cnt;
+	for (uint32_t i = 0; i < cnt; i++)
+		p->bytes_in += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
+	appended(p, &done, false, ret);
+	return 0;
+}
+
+int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		struct part_appended *ret, struct be_why *why)
+{
+	return p->replica ? part_send_records(p, recs, cnt, ret, why)
+			  : append_records(p, recs, cnt, NULL, ret, why);
+}
+
+int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		     const struct part_numbers *n, struct part_appended *ret, struct be_why *why)
+{
+	struct append_head h = { .sender = n->sender,
+				 .sequence = n->sequence,
+				 .oldest = n->sequence,
+				 .cnt = cnt,
+				 .term = -1,
+				 .origin = n->is_checked ? APPEND_IDEMPOTENT : APPEND_UNCHECKED,
+				 .producer_epoch = n->epoch };
+	struct plog_producer producer;
+	struct part_stored stored;
+	int r;
+
+	if (p->replica)
+		return part_send_numbered(p, &h, recs, ret, why);
+	do
+		r = part_once_look(p, &h, &stored, why);
+	while (r == -EAGAIN);
+	say_why(p, r, why);
+	if (!r && stored.cnt < cnt) {
+		producer = part_once_producer(&h, &stored);
+		r = append_records(p, recs + stored.cnt, cnt - stored.cnt, &producer, ret, why);
+		if (!r)
+			part_once_put(p, &h, &stored, 0);
+	}
+	if (!r && stored.cnt)
+		*ret = stored.at;
+	return r;
+}
+
+int part_append_own(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		    struct part_appended *ret)
+{
+	struct parts *all = p->topic->all;
+	bool nowait = all->disk->nowait;
+	struct plog_appended done;
+	struct be_why why;
+	int r;
+
+	if (p->replica && !replica_leads(&p->replica->r))
+		return part_send_records(p, recs, cnt, ret, &why);
+	/* It may come in the middle of a read that must not wait. */
+	all->disk->nowait = false;
+	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx), recs,
+				  cnt, &done);
+	all->disk->nowait = nowait;
+	if (disk_is_full(r) && p->replica)
+		part_replica_on_full(p->replica);
+	if (!r)
+		appended(p, &done, true, ret);
+	return r;
+}
+
+int part_wait(struct be_partition *p, enum part_until until, uint64_t token)
+{
+	struct parts *all = p->topic->all;
+
+	unsigned i = (unsigned)(hash_xxh3(&token, sizeof(token)) % ARRAY_CNT(all->starts));
+	int r;
+
+	if (p->replica)
+		return part_send_wait(p, until, token);
+	if (until != PART_STABLE)
+		return 0;
+	r = store_fsync(all->store, p->log, all->events.now_ms(all->events.ctx), token);
+	if (r == -EINPROGRESS) {
+		all->starts[i].token = token;
+		all->starts[i].ticks = stopwatch_ticks();
+	}
+	return r;
+}
+
+void part_on_synced(struct parts *all, uint64_t token)
+{
+	unsigned i = (unsigned)(hash_xxh3(&token, sizeof(token)) % ARRAY_CNT(all->starts));
+
+	if (token & REPLICA_TOKEN) {
+		part_replica_done(all, token);
+		return;
+	}
+	if (all->starts[i].token == token)
+		histogram_put(&all->syncs, stopwatch_us(&all->clock, all->starts[i].ticks));
+	all->events.on_done(all->events.ctx, token, 0, NULL);
+}

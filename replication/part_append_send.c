@@ -1,0 +1,481 @@
+/*
+ * Appends of this mount to a partition that several brokers keep: each is kept until it is as safe
+ * as its writer asked for, and goes to whoever leads then, here or elsewhere.
+ */
+#include "replication/part_replica.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* An append that was not answered for so long is sent again: it may be lost. */
+#define SEND_AGAIN_MS 2000
+/* The same where the other broker did not take it: it may not know yet that it leads. */
+#define REFUSED_AGAIN_MS 20
+
+struct sending {
+	struct list link;
+	struct append_head head;
+	struct buf data;
+	int64_t since_ms;
+	int64_t due_ms; /* when it is sent, or sent again; INT64_MIN: now */
+	unsigned tries; /* without a refusal: one of them may be stored, or be stored yet */
+	int64_t end;	/* of a leader: it stands in the log before this offset; -1: not yet */
+	struct part_appended done; /* where it is stored, according to the current leader */
+	uint64_t confirmation;	   /* part_lead_confirm(), if this leader has rejected it */
+	struct list waiters;
+};
+
+struct waiter {
+	struct list link;
+	uint64_t token;
+};
+
+static struct parts *all_of(const struct part_replica *pr)
+{
+	return pr->part->topic->all;
+}
+
+static void sending_free(struct part_replica *pr, struct sending *s)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &s->waiters) {
+		free(LIST_ENTRY(pos, struct waiter, link));
+		all_of(pr)->waiting_cnt--;
+	}
+	list_remove(&s->link);
+	buf_fini(&s->data);
+	free(s);
+}
+
+/* Keeps the final offset for part_answer(). */
+static void remember(struct part_replica *pr, const struct sending *s)
+{
+	unsigned i = s->head.id % ARRAY_CNT(pr->answers);
+
+	if (!s->head.cnt || s->head.term >= 0)
+		return;
+	pr->answers[i].ticket = s->head.id;
+	pr->answers[i].done = s->done;
+}
+
+/* It is over: who waits is told, and may append again at once. */
+static void finish(struct part_replica *pr, struct sending *s, int err, const struct be_why *why)
+{
+	struct parts *all = all_of(pr);
+
+	list_remove(&s->link);
+	if (!err)
+		remember(pr, s);
+	LIST_FOREACH(pos, &s->waiters)
+		all->events.on_done(all->events.ctx, LIST_ENTRY(pos, struct waiter, link)->token,
+				    err, why);
+	sending_free(pr, s);
+}
+
+struct part_sent part_next_sent(const struct be_partition *p)
+{
+	if (!p->replica)
+		return (struct part_sent){ 0 };
+	return (struct part_sent){ all_of(p->replica)->sender, p->replica->sequence };
+}
+
+void part_send_again(struct be_partition *p, const struct part_sent *sent)
+{
+	p->topic->all->again = *sent;
+	p->topic->all->term = -1;
+}
+
+void part_send_for(struct be_partition *p, const struct part_sent *producer, int32_t term)
+{
+	p->topic->all->again = *producer;
+	p->topic->all->term = term;
+}
+
+int64_t part_done_end(const struct be_partition *p)
+{
+	return p->replica->done_end;
+}
+
+static struct sending *sending_new(struct part_replica *pr, uint32_t cnt, bool is_lines)
+{
+	struct parts *all = all_of(pr);
+	struct sending *s = calloc(1, sizeof(*s));
+
+	if (!s) {
+		all->again.sender = 0;
+		return NULL;
+	}
+	/* Answers to the process before may still come: their numbers are others. */
+	s->head = (struct append_head){ .sender = all->sender,
+					.id = (uint32_t)all->sender + ++pr->id,
+					.sequence = pr->sequence,
+					.cnt = cnt,
+					.term = -1,
+					.until = PART_COMMITTED,
+					.is_lines = is_lines };
+	s->since_ms = all->mono_ms;
+	s->due_ms = INT64_MIN;
+	s->end = -1;
+	buf_init(&s->data);
+	list_init(&s->link);
+	list_init(&s->waiters);
+	if (all->again.sender) {
+		s->head.sender = all->again.sender;
+		s->head.sequence = all->again.sequence;
+		s->head.term = all->term;
+		all->again.sender = 0;
+		return s;
+	}
+	pr->sequence = (pr->sequence + cnt) & SEQUENCE_MASK;
+	return s;
+}
+
+/* Producers have had another owner since, or this one anew: nobody takes it any more. */
+static bool is_outdated(const struct sending *s, int32_t term)
+{
+	return s->head.term >= 0 && s->head.term < term;
+}
+
+/* The oldest append of that sender that somebody, or the log, still waits for. */
+static uint32_t oldest(const struct part_replica *pr, const struct sending *s)
+{
+	LIST_FOREACH(pos, &pr->sendings) {
+		const struct sending *first = LIST_ENTRY(pos, struct sending, link);
+
+		if (first->head.sender == s->head.sender && !is_outdated(first, s->head.term))
+			return first->head.sequence;
+	}
+	return s->head.sequence;
+}
+
+/* Takes it into the own log. */
+static int take(struct part_replica *pr, struct sending *s, struct be_why *why)
+{
+	int r;
+
+	s->head.epoch = pr->r.set.epoch;
+	s->head.oldest = oldest(pr, s);
+	s->tries++;
+	r = part_lead_take(pr, &s->head, s->data.data, s->data.len, &s->done, &s->end, why);
+	if (!part_lead_must_confirm(r) || part_lead_is_confirmed(all_of(pr), s->confirmation))
+		return r;
+	if (!s->confirmation)
+		s->confirmation = part_lead_confirm(all_of(pr));
+	return -EAGAIN;
+}
+
+/* A new append: into the own log at once, or on its way at the end of the round. */
+static int begin(struct part_replica *pr, struct sending *s, struct part_appended *ret,
+		 struct be_why *why)
+{
+	int r = buf_err(&s->data);
+
+	s->done.offset = -1;
+	if (!r && replica_leads(&pr->r))
+		r = take(pr, s, why);
+	*ret = s->done;
+	ret->is_provisional = true;
+	ret->ticket = s->head.id;
+	if (r == -EAGAIN || r == -ERANGE) {
+		/* Others of this mount wait before it, or another broker is about to lead. */
+		s->tries = 0;
+		r = 0;
+	}
+	if (r) {
+		if (s->head.sender == all_of(pr)->sender)
+			pr->sequence = s->head.sequence;
+		sending_free(pr, s);
+		return r;
+	}
+	list_put(&pr->sendings, &s->link);
+	part_replica_touch(pr);
+	return 0;
+}
+
+int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,
+		    uint32_t cnt, struct part_appended *ret, struct be_why *why)
+{
+	struct sending *s = sending_new(p->replica, cnt, true);
+
+	if (!s)
+		return -ENOMEM;
+	buf_reserve(&s->data, len);
+	for (int i = 0; i < iov_cnt; i++)
+		buf_put(&s->data, iov[i].iov_base, iov[i].iov_len);
+	return begin(p->replica, s, ret, why);
+}
+
+int part_send_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		      struct part_appended *ret, struct be_why *why)
+{
+	struct sending *s = sending_new(p->replica, cnt, false);
+
+	if (!s)
+		return -ENOMEM;
+	for (uint32_t i = 0; i < cnt; i++)
+		part_put_record(&s->data, &recs[i]);
+	return begin(p->replica, s, ret, why);
+}
+
+int part_send_numbered(struct be_partition *p, const struct append_head *h,
+		       const struct record *recs, struct part_appended *ret, struct be_why *why)
+{
+	struct sending *s = sending_new(p->replica, 0, false);
+
+	if (!s)
+		return -ENOMEM;
+	s->head.sender = h->sender;
+	s->head.sequence = h->sequence;
+	s->head.cnt = h->cnt;
+	s->head.origin = h->origin;
+	s->head.producer_epoch = h->producer_epoch;
+	for (uint32_t i = 0; i < h->cnt; i++)
+		part_put_record(&s->data, &recs[i]);
+	return begin(p->replica, s, ret, why);
+}
+
+static bool is_safe(const struct part_replica *pr, const struct sending *s)
+{
+	return s->end >= 0 && replica_leads(&pr->r) &&
+	       part_replica_is_safe(pr, (enum part_until)s->head.until, s->end);
+}
+
+/* Whether what is asked of it now counts for all that was appended: it was neither sent yet nor
+ * taken into a log that has grown since. */
+static bool is_newest(const struct part_replica *pr, const struct sending *s)
+{
+	return s->end < 0 ? s->due_ms == INT64_MIN : s->end == pr->part->log->next_offset;
+}
+
+/* Until it is as safe as is asked for. */
+static int wait_for(struct part_replica *pr, struct sending *s, enum part_until until,
+		    uint64_t token)
+{
+	struct waiter *w;
+
+	if (is_safe(pr, s)) {
+		pr->done_end = s->end;
+		remember(pr, s);
+		/* Where nobody else has to have it, it need not be kept. */
+		if (until >= PART_COMMITTED && list_is_empty(&s->waiters))
+			sending_free(pr, s);
+		return 0;
+	}
+	w = malloc(sizeof(*w));
+	if (!w)
+		return -ENOMEM;
+	w->token = token;
+	list_init(&w->link);
+	list_put(&s->waiters, &w->link);
+	all_of(pr)->waiting_cnt++;
+	part_replica_touch(pr);
+	return -EINPROGRESS;
+}
+
+int part_fence(struct be_partition *p, int32_t term, uint64_t token)
+{
+	struct sending *s = sending_new(p->replica, 0, false);
+	struct part_appended done;
+	struct be_why why = { 0 };
+	int r;
+
+	if (!s)
+		return -ENOMEM;
+	s->head.term = term;
+	r = begin(p->replica, s, &done, &why);
+	return r ? r : wait_for(p->replica, s, PART_COMMITTED, token);
+}
+
+int part_send_wait(struct be_partition *p, enum part_until until, uint64_t token)
+{
+	struct part_replica *pr = p->replica;
+	struct sending *s = LIST_ENTRY(pr->sendings.prev, struct sending, link);
+	bool is_none = list_is_empty(&pr->sendings);
+
+	if (until == PART_TAKEN || (until != PART_STABLE && is_none))
+		return 0;
+	if (is_none || (until == PART_STABLE && !is_newest(pr, s))) {
+		struct part_appended done;
+		struct be_why why = { 0 };
+		int r;
+
+		s = sending_new(pr, 0, false);
+		r = s ? begin(pr, s, &done, &why) : -ENOMEM;
+		if (r)
+			return r;
+	}
+	if (until == PART_STABLE || (s->due_ms == INT64_MIN && list_is_empty(&s->waiters)))
+		s->head.until = (uint8_t)until;
+	if (until == PART_STABLE && s->end >= 0)
+		part_replica_want_stable(pr, s->end);
+	return wait_for(pr, s, until, token);
+}
+
+/* ---- Later ---- */
+
+void part_send_anew(struct part_replica *pr)
+{
+	LIST_FOREACH(pos, &pr->sendings) {
+		struct sending *s = LIST_ENTRY(pos, struct sending, link);
+
+		s->end = -1;
+		s->confirmation = 0;
+		s->due_ms = INT64_MIN;
+	}
+}
+
+void part_send_refused(struct part_replica *pr)
+{
+	LIST_FOREACH(pos, &pr->sendings) {
+		struct sending *s = LIST_ENTRY(pos, struct sending, link);
+
+		if (s->due_ms <= all_of(pr)->mono_ms + REFUSED_AGAIN_MS)
+			s->due_ms = INT64_MIN;
+	}
+	part_replica_touch(pr);
+}
+
+/* Whether that answer ends it. Where it was sent before, the first one may be stored, or be stored
+ * yet: then it goes on until that is known. */
+static bool is_final(const struct sending *s, int err)
+{
+	if (err == -EAGAIN || err == -ERANGE)
+		return false;
+	/* An idempotent producer retries by itself. */
+	return !err || s->tries < 2 || s->head.origin == APPEND_IDEMPOTENT;
+}
+
+/* Ends an append with the leader's response. After a rejection, an earlier attempt that got no
+ * response may still be stored. */
+static void conclude(struct part_replica *pr, struct sending *s, int err, const struct be_why *why)
+{
+	struct be_why unknown;
+
+	if (!err || s->tries < 2) {
+		finish(pr, s, err, why);
+		return;
+	}
+	snprintf(unknown.text, sizeof(unknown.text),
+		 "an earlier attempt may be stored, and the retry was rejected: %.300s", why->text);
+	finish(pr, s, -EHOSTUNREACH, &unknown);
+}
+
+/* That try was refused: nothing was stored by it. */
+static void retry(struct sending *s, int64_t due_ms)
+{
+	s->due_ms = due_ms;
+	s->tries -= s->tries > 0;
+}
+
+/* This broker leads: what it has not taken yet it takes, and what is safe is over. */
+static void step_leader(struct part_replica *pr, struct sending *s)
+{
+	struct be_why why = { 0 };
+	int r = 0;
+
+	if (s->end < 0 && all_of(pr)->mono_ms < s->due_ms &&
+	    !part_lead_is_confirmed(all_of(pr), s->confirmation))
+		return;
+	if (s->end < 0)
+		r = take(pr, s, &why);
+	if (!r && s->head.until == PART_STABLE)
+		part_replica_want_stable(pr, s->end);
+	pr->done_end = s->end;
+	if (!r && is_safe(pr, s))
+		finish(pr, s, 0, NULL);
+	else if (r && is_final(s, r))
+		conclude(pr, s, r, &why);
+	else if (r)
+		retry(s, all_of(pr)->mono_ms + REFUSED_AGAIN_MS);
+}
+
+static void send_out(struct part_replica *pr, struct sending *s)
+{
+	struct parts *all = all_of(pr);
+
+	s->head.epoch = pr->r.set.epoch;
+	s->head.oldest = oldest(pr, s);
+	s->due_ms = all->mono_ms + SEND_AGAIN_MS;
+	s->tries++;
+	all->events.send(all->events.ctx, pr->part, pr->r.set.leader, &s->head, s->data.data,
+			 s->data.len);
+}
+
+static void give_up(struct part_replica *pr, struct sending *s)
+{
+	struct be_why why;
+
+	snprintf(why.text, sizeof(why.text),
+		 "no leader has answered within request.timeout.ms: whether the records are stored "
+		 "is not known");
+	finish(pr, s, -EHOSTUNREACH, &why);
+}
+
+void part_send_step(struct part_replica *pr)
+{
+	struct parts *all = all_of(pr);
+
+	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
+		struct sending *s = LIST_ENTRY(pos, struct sending, link);
+
+		if (all->mono_ms - s->since_ms >= all->timeout_ms)
+			give_up(pr, s);
+		else if (replica_leads(&pr->r))
+			step_leader(pr, s);
+		else if (pr->r.set.leader && all->mono_ms >= s->due_ms)
+			send_out(pr, s);
+	}
+}
+
+bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appended *ret)
+{
+	const struct part_replica *pr = p->replica;
+	unsigned i = ticket % ARRAY_CNT(pr->answers);
+
+	if (pr->answers[i].ticket != ticket)
+		return false;
+	*ret = pr->answers[i].done;
+	return true;
+}
+
+void part_on_answer(struct be_partition *p, const struct append_answer *a)
+{
+	struct part_replica *pr = p->replica;
+	struct be_why why;
+
+	if (!pr)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
+		struct sending *s = LIST_ENTRY(pos, struct sending, link);
+
+		/* Where something is missing, all goes again. */
+		if (a->err == -ERANGE)
+			s->due_ms = INT64_MIN;
+		if (s->head.id != a->id || s->head.sender != a->sender)
+			continue;
+		if (a->err == -ERANGE) {
+			retry(s, INT64_MIN);
+			continue;
+		}
+		if (!is_final(s, a->err)) {
+			retry(s, all_of(pr)->mono_ms + REFUSED_AGAIN_MS);
+			return;
+		}
+		s->done = (struct part_appended){ .offset = a->offset,
+						  .timestamp_ms = a->timestamp_ms,
+						  .is_stamped = a->is_stamped };
+		pr->done_end = a->offset + s->head.cnt;
+		if (!a->err && s->head.until >= PART_COMMITTED)
+			part_source_on_acked(pr, pr->done_end);
+		snprintf(why.text, sizeof(why.text), "%s", a->sentence);
+		conclude(pr, s, a->err, &why);
+		return;
+	}
+	part_replica_touch(pr);
+}
+
+void part_send_free(struct part_replica *pr, int err)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings)
+		finish(pr, LIST_ENTRY(pos, struct sending, link), err, NULL);
+}

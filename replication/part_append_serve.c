@@ -1,0 +1,331 @@
+/*
+ * A leader's part in appends: its own mount's, and those of other brokers. What comes twice is
+ * stored once: replication/core/senders.h.
+ */
+#include "replication/part_replica.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* So long a disk counts as full after it was: a leader's, and that of a copy, which else came and
+ * went with each segment that retention removes. */
+#define FULL_MS 500
+#define COPY_FULL_MS 5000
+
+/* An append of another broker that waits to be answered. */
+struct answer_due {
+	struct list link;
+	uint32_t node;
+	enum part_until until;
+	int64_t end;
+	uint64_t confirmation; /* a rejection waits for this one instead */
+	struct append_answer answer;
+};
+
+static struct parts *all_of(const struct part_replica *pr)
+{
+	return pr->part->topic->all;
+}
+
+/* ---- Whether there may be appends ---- */
+
+void part_replica_look_at_disk(struct part_replica *pr)
+{
+	struct parts *all = all_of(pr);
+
+	if (store_check_space(all->store))
+		pr->full_ms = all->mono_ms;
+	replica_on_disk(&pr->r, all->mono_ms - pr->full_ms <
+					(replica_leads(&pr->r) ? FULL_MS : COPY_FULL_MS));
+}
+
+static void say_full(const struct replica *r, struct be_why *why)
+{
+	size_t len = (size_t)snprintf(why->text, sizeof(why->text), "the disk reserve is reached");
+	const char *before = " on";
+
+	for (unsigned i = 0; i < r->set.cnt; i++) {
+		uint32_t node = r->set.v[i].node;
+
+		if (!(node == r->self ? r->is_full : r->peers[i].is_full))
+			continue;
+		len += (size_t)snprintf(why->text + len, sizeof(why->text) - len, "%s broker %u",
+					before, node);
+		before = ",";
+	}
+	snprintf(why->text + len, sizeof(why->text) - len,
+		 ": retention, or room on the disk, makes it go on");
+}
+
+int part_replica_check(const struct be_partition *p, struct be_why *why)
+{
+	const struct replica *r = &p->replica->r;
+	unsigned insync;
+	int err;
+
+	part_replica_look_at_disk(p->replica);
+	err = replica_check(r, &insync);
+	if (err == -EROFS)
+		snprintf(why->text, sizeof(why->text),
+			 "%u replica%s in sync, and min.insync.replicas is %u", insync,
+			 insync == 1 ? " is" : "s are", r->set.min_insync);
+	else if (err == -ENOSPC)
+		say_full(r, why);
+	else if (err == -EAGAIN)
+		part_replica_touch(p->replica);
+	else if (err)
+		snprintf(why->text, sizeof(why->text), "another broker leads %s-%u", p->topic->name,
+			 p->number);
+	return err;
+}
+
+void part_replica_on_full(struct part_replica *pr)
+{
+	pr->full_ms = all_of(pr)->mono_ms;
+	part_replica_touch(pr);
+}
+
+/* ---- Records on their way ---- */
+
+void part_put_record(struct buf *b, const struct record *r)
+{
+	buf_put_le32(b, r->value_len);
+	buf_put_le32(b, r->key_len);
+	buf_put_le32(b, r->headers_len);
+	buf_put_le64(b, (uint64_t)r->timestamp_ms);
+	if (r->value_len != RECORD_NULL)
+		buf_put(b, r->value, r->value_len);
+	if (r->key_len != RECORD_NULL)
+		buf_put(b, r->key, r->key_len);
+	buf_put(b, r->headers, r->headers_len);
+}
+
+static bool get_record(struct cursor *c, struct record *ret)
+{
+	ret->value_len = cur_get_le32(c);
+	ret->key_len = cur_get_le32(c);
+	ret->headers_len = cur_get_le32(c);
+	ret->timestamp_ms = (int64_t)cur_get_le64(c);
+	ret->value = ret->value_len != RECORD_NULL ? cur_get(c, ret->value_len) : NULL;
+	ret->key = ret->key_len != RECORD_NULL ? cur_get(c, ret->key_len) : NULL;
+	ret->headers = cur_get(c, ret->headers_len);
+	ret->offset = -1;
+	return !c->err;
+}
+
+static int append_records(struct part_replica *pr, const struct append_head *h, const void *data,
+			  size_t len, const struct part_stored *stored, struct plog_appended *done)
+{
+	struct parts *all = all_of(pr);
+	struct plog_producer producer = part_once_producer(h, stored);
+	struct record *recs;
+	struct cursor c;
+	int r = 0;
+
+	/* Each has a head of 20 bytes. */
+	if (h->cnt > len / 20)
+		return -EBADMSG;
+	recs = calloc(h->cnt, sizeof(*recs));
+	if (!recs)
+		return -ENOMEM;
+	cur_init(&c, data, len);
+	for (uint32_t i = 0; !r && i < h->cnt; i++)
+		r = get_record(&c, &recs[i]) ? 0 : -EBADMSG;
+	if (!r && cur_left(&c))
+		r = -EBADMSG;
+	if (!r)
+		r = store_append_records(all->store, pr->part->log,
+					 all->events.now_ms(all->events.ctx), recs + stored->cnt,
+					 h->cnt - stored->cnt, &producer, done);
+	for (uint32_t i = stored->cnt; !r && i < h->cnt; i++)
+		pr->part->bytes_in += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
+	free(recs);
+	return r;
+}
+
+static int append_lines(struct part_replica *pr, const struct append_head *h, const void *data,
+			size_t len, struct plog_appended *done)
+{
+	struct iovec iov = { .iov_base = (void *)(uintptr_t)data, .iov_len = len };
+	struct parts *all = all_of(pr);
+	struct plog *log = pr->part->log;
+	int r;
+
+	log->producer = part_once_producer(h, &(struct part_stored){ 0 });
+	r = store_append_lines(all->store, log, all->events.now_ms(all->events.ctx), &iov, 1, len,
+			       h->cnt, false, done);
+	log->producer = (struct plog_producer){ -1, -1, -1, 0 };
+	if (!r)
+		pr->part->bytes_in += len;
+	return r;
+}
+
+static int store(struct part_replica *pr, const struct append_head *h, const void *data, size_t len,
+		 const struct part_stored *stored, struct part_appended *ret, struct be_why *why)
+{
+	struct plog *log = pr->part->log;
+	struct plog_appended done;
+	int r = part_replica_check(pr->part, why);
+
+	if (!r)
+		r = h->is_lines ? append_lines(pr, h, data, len, &done)
+				: append_records(pr, h, data, len, stored, &done);
+	if (disk_is_full(r) && !*why->text) {
+		part_replica_on_full(pr);
+		r = part_replica_check(pr->part, why);
+	}
+	if (r) {
+		if (!*why->text)
+			snprintf(why->text, sizeof(why->text), "the append failed: %s",
+				 r == -EIO && *log->fault ? log->fault : log_errno_name(r));
+		return r;
+	}
+	*ret = (struct part_appended){ .offset = done.base_offset,
+				       .timestamp_ms = done.timestamp_ms,
+				       .is_stamped = log->config.log_append_time };
+	pr->part->records_in += h->cnt - stored->cnt;
+	part_once_put(pr->part, h, stored, len);
+	part_replica_appended(pr->part);
+	return 0;
+}
+
+int part_lead_take(struct part_replica *pr, const struct append_head *h, const void *data,
+		   size_t len, struct part_appended *ret, int64_t *ret_end, struct be_why *why)
+{
+	struct part_stored stored;
+	int r;
+
+	if (!pr->part->log || !replica_leads(&pr->r) || h->epoch != pr->r.set.epoch)
+		return -EAGAIN;
+	/* Producers have another owner, or it is not known here yet. */
+	if (h->term >= 0 && h->term != all_of(pr)->events.term(all_of(pr)->events.ctx))
+		return -EAGAIN;
+	r = part_once_look(pr->part, h, &stored, why);
+	if (!r && stored.cnt < h->cnt)
+		r = store(pr, h, data, len, &stored, ret, why);
+	if (r)
+		return r;
+	*ret_end = h->cnt && stored.cnt == h->cnt ? stored.end : pr->part->log->next_offset;
+	if (stored.cnt)
+		*ret = stored.at;
+	else if (!h->cnt)
+		ret->offset = *ret_end;
+	return 0;
+}
+
+/* ---- Confirming leadership ---- */
+
+bool part_lead_must_confirm(int err)
+{
+	return err == -EILSEQ || err == -ESRCH;
+}
+
+uint64_t part_lead_confirm(struct parts *all)
+{
+	all->confirmations.wanted = all->confirmations.proposed + 1;
+	return all->confirmations.wanted;
+}
+
+bool part_lead_is_confirmed(const struct parts *all, uint64_t confirmation)
+{
+	return confirmation && all->confirmations.done >= confirmation;
+}
+
+void parts_confirm_step(struct parts *all)
+{
+	if (all->confirmations.is_in_flight || all->confirmations.done >= all->confirmations.wanted)
+		return;
+	all->confirmations.proposed++;
+	all->confirmations.is_in_flight = all->events.confirm(all->events.ctx);
+}
+
+void parts_on_confirmed(struct parts *all, int err)
+{
+	PRE(all->confirmations.is_in_flight);
+	all->confirmations.is_in_flight = false;
+	if (err)
+		return;
+	all->confirmations.done = all->confirmations.proposed;
+	LIST_FOREACH(pos, &all->replicas)
+		part_replica_touch(LIST_ENTRY(pos, struct part_replica, link));
+}
+
+/* ---- Other brokers ---- */
+
+static void answer(struct part_replica *pr, uint32_t node, const struct append_answer *a)
+{
+	struct parts *all = all_of(pr);
+
+	all->events.answer(all->events.ctx, pr->part, node, a);
+}
+
+static bool is_lines(const void *data, size_t len, uint32_t cnt)
+{
+	return len && ((const char *)data)[len - 1] == '\n' && hash_newline_cnt(data, len) == cnt;
+}
+
+void part_on_append(struct be_partition *p, uint32_t node, const struct append_head *h,
+		    const void *data, size_t len)
+{
+	struct append_answer a = { .sender = h->sender, .id = h->id };
+	struct part_replica *pr = p->replica;
+	struct part_appended done = { .offset = -1 };
+	struct answer_due *due;
+	struct be_why why = { 0 };
+	int64_t end = 0;
+
+	if (!pr)
+		return;
+	a.err = h->is_lines && !is_lines(data, len, h->cnt)
+			? -EBADMSG
+			: part_lead_take(pr, h, data, len, &done, &end, &why);
+	snprintf(a.sentence, sizeof(a.sentence), "%.255s", why.text);
+	due = a.err && !part_lead_must_confirm(a.err) ? NULL : malloc(sizeof(*due));
+	if (!due) {
+		/* Stored, but nobody is left to say so: it is asked again. */
+		if (!a.err || part_lead_must_confirm(a.err))
+			a.err = -EAGAIN;
+		answer(pr, node, &a);
+		return;
+	}
+	a.offset = done.offset;
+	a.timestamp_ms = done.timestamp_ms;
+	a.is_stamped = done.is_stamped;
+	*due = (struct answer_due){
+		.node = node, .until = (enum part_until)h->until, .end = end, .answer = a
+	};
+	list_init(&due->link);
+	list_put(&pr->answers_due, &due->link);
+	if (a.err)
+		due->confirmation = part_lead_confirm(all_of(pr));
+	else if (due->until == PART_STABLE)
+		part_replica_want_stable(pr, end);
+	part_replica_touch(pr);
+}
+
+void part_lead_step(struct part_replica *pr)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &pr->answers_due) {
+		struct answer_due *due = LIST_ENTRY(pos, struct answer_due, link);
+
+		if (due->answer.err ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
+				    : !part_replica_is_safe(pr, due->until, due->end))
+			continue;
+		answer(pr, due->node, &due->answer);
+		list_remove(pos);
+		free(due);
+	}
+}
+
+void part_lead_end(struct part_replica *pr)
+{
+	part_once_forget(pr->part);
+	LIST_FOREACH_SAFE(pos, tmp, &pr->answers_due) {
+		list_remove(pos);
+		free(LIST_ENTRY(pos, struct answer_due, link));
+	}
+}

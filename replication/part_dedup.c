@@ -1,0 +1,258 @@
+/*
+ * The leader's check of sequence numbers (store/sequences.h). A retried append is stored
+ * once and is acknowledged with its original offset. The table is loaded at the first numbered
+ * append of each leader epoch, and is then updated with each append.
+ */
+#include "replication/part_impl.h"
+
+#include "replication/core/senders.h"
+#include "store/sequences_log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A retry that is in none of its sender's recent ranges is searched for in the log, up to this many
+ * records before the sender's last one. Any client can cause a search, so its limit is lower. */
+#define SEARCH_MIN 1000
+#define SEARCH_MAX_CLIENT 100000
+#define SEARCH_MAX_BROKER 10000000
+
+static int load(struct be_partition *p)
+{
+	int r;
+
+	if (p->has_sequences)
+		return 0;
+	if (!p->sequences)
+		p->sequences = calloc(1, sizeof(*p->sequences));
+	r = p->sequences ? store_load_sequences(p->topic->all->store, p->log, p->sequences)
+			 : -ENOMEM;
+	if (r == -EINPROGRESS)
+		return -EAGAIN;
+	if (r) {
+		part_once_forget(p);
+		return r;
+	}
+	/* Brokers resend their pending appends to a new leader, however long the failover took. */
+	for (unsigned i = 0; i < p->sequences->cnt; i++)
+		if (!p->sequences->v[i]->is_client)
+			p->sequences->v[i]->used_ms = store_steady_ms(p->topic->all->store);
+	p->has_sequences = true;
+	return 0;
+}
+
+/* ---- Finding a stored record ---- */
+
+struct search {
+	const struct sender *sender;
+	uint32_t sequence;
+	struct part_stored found; /* its end is that of the batch */
+};
+
+/* Returns 1 if the batch has the record, and -ENOENT past the sender's last batch. */
+static int search_batch(void *search, const struct batch_head *b)
+{
+	struct search *f = search;
+	int32_t idx = sequence_diff(f->sequence, (uint32_t)b->base_sequence);
+
+	if (b->base_offset >= f->sender->end)
+		return -ENOENT;
+	if (b->producer_id != f->sender->id || idx < 0 ||
+	    (idx && (b->producer_epoch < 0 || (uint32_t)idx >= b->cnt)))
+		return 0;
+	f->found.at = (struct part_appended){ .offset = b->base_offset + idx,
+					      .timestamp_ms = b->base_ts_ms,
+					      .is_stamped = b->attr & BATCH_LOG_APPEND_TIME };
+	f->found.end = b->base_offset + b->cnt;
+	return 1;
+}
+
+static int take_timestamp(void *appended, const struct batch_head *b)
+{
+	struct part_appended *at = appended;
+
+	if (b->base_offset <= at->offset) {
+		at->timestamp_ms = b->base_ts_ms;
+		at->is_stamped = b->attr & BATCH_LOG_APPEND_TIME;
+	}
+	return 1;
+}
+
+/* Fails with -ENOENT if neither the table nor the log has the record. */
+static int locate(struct plog *log, const struct sender *s, const struct append_head *h,
+		  uint32_t sequence, struct part_stored *ret)
+{
+	int64_t max = h->origin == APPEND_IDEMPOTENT ? SEARCH_MAX_CLIENT : SEARCH_MAX_BROKER;
+	struct search f = { .sender = s, .sequence = sequence };
+	int64_t offset = h->term < 0 ? sequences_offset_of(s, sequence) : -1;
+	int r = 0;
+
+	if (offset >= 0) {
+		*ret = (struct part_stored){ .at = { .offset = offset, .timestamp_ms = -1 },
+					     .end = offset + 1 };
+		/* The timestamp is lost if the record has been removed. */
+		if (offset >= log->start_offset)
+			r = plog_walk_heads(log, offset, take_timestamp, &ret->at);
+		return r == -EIO ? 0 : MIN(r, 0);
+	}
+	for (int64_t back = SEARCH_MIN; (!r || r == -ENOENT) && back <= max; back *= 10)
+		r = plog_walk_heads(log, MAX(log->start_offset, s->end - back), search_batch, &f);
+	*ret = f.found;
+	return r ? MIN(r, 0) : -ENOENT;
+}
+
+/* Locates the first cnt records of an append. They may be spread over several batches, or be part
+ * of a larger one. */
+static int locate_stored(struct plog *log, const struct sender *s, const struct append_head *h,
+			 uint32_t cnt, struct part_stored *ret)
+{
+	struct part_stored last;
+	int r = locate(log, s, h, h->sequence, ret);
+
+	ret->cnt = cnt;
+	if (r || cnt == 1 || h->term >= 0)
+		return r;
+	r = locate(log, s, h, sequence_add(h->sequence, cnt - 1), &last);
+	if (r)
+		return r;
+	ret->end = last.end;
+	if (h->origin == APPEND_IDEMPOTENT && last.at.offset != ret->at.offset + cnt - 1)
+		ret->at.offset = -1;
+	return 0;
+}
+
+/* ---- Checking ---- */
+
+static int reject(const struct append_head *h, int err, const char *reason, struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text), "producer %lld, epoch %u, sequence %u: %s",
+		 (long long)sequence_client_id(h->sender, h->producer_epoch), h->producer_epoch,
+		 h->sequence, reason);
+	return err;
+}
+
+static int check_idempotent(struct be_partition *p, const struct append_head *h,
+			    struct part_stored *ret, struct be_why *why)
+{
+	int64_t expired_ms = store_sequences_expiry(p->topic->all->store, p->log).client_ms;
+	const struct sender *s = sequences_find(p->sequences, h->sender);
+	int r = -ENOENT;
+
+	switch (sequences_check_client(p->sequences, h->sender, h->producer_epoch, h->sequence,
+				       h->cnt, expired_ms)) {
+	case SEQUENCE_NEXT:
+		return 0;
+	case SEQUENCE_DUPLICATE:
+		r = locate_stored(p->log, s, h, h->cnt, ret);
+		break;
+	case SEQUENCE_OVERLAP:
+		/* The rest is appended only if all records end up at consecutive offsets. */
+		r = locate_stored(p->log, s, h, (uint32_t)sequence_diff(s->next, h->sequence), ret);
+		if (!r && (ret->at.offset < 0 || s->end != p->log->next_offset))
+			r = -ENOENT;
+		break;
+	case SEQUENCE_GAP:
+		break;
+	case SEQUENCE_UNKNOWN:
+		return reject(h, -ESRCH, "the producer is unknown here and must start at 0", why);
+	case SEQUENCE_FENCED:
+		return reject(h, -EIDRM, "the producer has started a later epoch", why);
+	}
+	return r == -ENOENT ? reject(h, -EILSEQ, "the sequence number is out of order", why) : r;
+}
+
+static int check_sender(struct be_partition *p, const struct append_head *h,
+			struct part_stored *ret, struct be_why *why)
+{
+	struct sender *s = sequences_find(p->sequences, h->sender);
+	enum sequence_verdict verdict = sequences_check(s, h->sequence, h->term < 0 ? h->cnt : 1);
+	int r;
+
+	if (verdict == SEQUENCE_NEXT)
+		return 0;
+	/* The sender has given up on the missing numbers, or they were lost with an old leader. */
+	if (verdict == SEQUENCE_UNKNOWN || verdict == SEQUENCE_GAP || !h->cnt)
+		return h->sequence == h->oldest ? 0 : -ERANGE;
+	if (verdict == SEQUENCE_OVERLAP) {
+		snprintf(why->text, sizeof(why->text),
+			 "the log has the first of the records already, and not the others");
+		return -EHOSTUNREACH;
+	}
+	s->used_ms = MAX(s->used_ms, p->log->mtime_ms);
+	r = locate_stored(p->log, s, h, h->cnt, ret);
+	if (r != -ENOENT)
+		return r;
+	snprintf(why->text, sizeof(why->text),
+		 "the log has later records of this sender, but these are not in it: they may have "
+		 "been stored and deleted");
+	return -EHOSTUNREACH;
+}
+
+int part_once_look(struct be_partition *p, const struct append_head *h, struct part_stored *ret,
+		   struct be_why *why)
+{
+	bool was = part_may_block(p->topic->all, true);
+	int r = load(p);
+
+	*ret = (struct part_stored){ 0 };
+	if (!r)
+		r = h->origin == APPEND_IDEMPOTENT ? check_idempotent(p, h, ret, why)
+						   : check_sender(p, h, ret, why);
+	part_may_block(p->topic->all, was);
+	POST(r || (ret->cnt <= h->cnt && ret->end <= p->log->next_offset));
+	return r;
+}
+
+/* ---- Appending ---- */
+
+static enum sequence_unit unit_of(const struct append_head *h)
+{
+	if (h->term >= 0)
+		return h->is_lines ? SEQUENCE_BYTES : SEQUENCE_LAST_BYTE;
+	return h->origin == APPEND_BROKER ? SEQUENCE_BROKER : SEQUENCE_CLIENT;
+}
+
+struct plog_producer part_once_producer(const struct append_head *h,
+					const struct part_stored *stored)
+{
+	return (struct plog_producer){
+		.id = h->sender,
+		.base_sequence = (int32_t)sequence_add(h->sequence, stored->cnt),
+		.epoch = (int16_t)unit_of(h),
+	};
+}
+
+void part_once_put(struct be_partition *p, const struct append_head *h,
+		   const struct part_stored *stored, size_t len)
+{
+	struct plog_producer producer = part_once_producer(h, stored);
+	struct batch_head b = { .cnt = h->cnt - stored->cnt,
+				.plain_len = (uint32_t)len,
+				.producer_id = producer.id,
+				.base_sequence = producer.base_sequence,
+				.producer_epoch = producer.epoch };
+	struct sequences *t = p->sequences;
+
+	PRE(p->has_sequences && b.cnt);
+	b.base_offset = p->log->next_offset - b.cnt;
+	PRE(b.base_offset >= t->offset);
+	if (sequences_is_expiry_due(t, p->log->next_offset)) {
+		struct sequences_expiry e = store_sequences_expiry(p->topic->all->store, p->log);
+
+		sequences_expire(t, &e);
+	}
+	t->offset = p->log->next_offset;
+	/* Without memory, the next append rebuilds the table from the log. */
+	if (sequences_put(t, &b, p->log->mtime_ms))
+		part_once_forget(p);
+}
+
+void part_once_forget(struct be_partition *p)
+{
+	if (p->sequences)
+		sequences_fini(p->sequences);
+	free(p->sequences);
+	p->sequences = NULL;
+	p->has_sequences = false;
+}

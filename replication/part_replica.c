@@ -1,0 +1,754 @@
+#include "replication/part_replica.h"
+
+#include "base/log.h"
+#include "store/copy.h"
+#include "store/sequences_log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A fetch that was not answered for so long is sent again: it may be lost. */
+#define ASK_AGAIN_MS 1000
+/* A partition without a leader is told to the controller that often. */
+#define CLAIM_MS 500
+#define INSYNC_TEXT_MAX (REPLICA_MAX * sizeof("4294967295,"))
+
+static struct parts *all_of(const struct part_replica *pr)
+{
+	return pr->part->topic->all;
+}
+
+void part_replica_touch(struct part_replica *pr)
+{
+	if (list_is_empty(&pr->due))
+		list_put(&all_of(pr)->replicas_due, &pr->due);
+}
+
+/* ---- What may be read ---- */
+
+static void remember_end(struct part_replica *pr)
+{
+	const struct plog *log = pr->part->log;
+	unsigned i = pr->end_cnt++ % ARRAY_CNT(pr->ends);
+
+	pr->ends[i].offset = log->next_offset;
+	pr->ends[i].pos = log->end_pos;
+}
+
+/* Where the record at the watermark begins. */
+static int find_pos(struct part_replica *pr, int64_t offset, uint64_t *ret)
+{
+	struct parts *all = all_of(pr);
+	bool was;
+	int r;
+
+	for (unsigned i = 0; i < MIN(pr->end_cnt, ARRAY_CNT(pr->ends)); i++) {
+		if (pr->ends[i].offset != offset)
+			continue;
+		*ret = pr->ends[i].pos;
+		return 0;
+	}
+	was = part_may_block(all, true);
+	r = plog_offset_to_pos(pr->part->log, offset, ret);
+	part_may_block(all, was);
+	return r;
+}
+
+/* Whether all that there is is shown from now on: who has dealt with more hears that it was lost.
+ */
+static bool tell_settled(struct part_replica *pr)
+{
+	struct parts *all = all_of(pr);
+	bool was = pr->was_settled;
+
+	if (!part_is_settled(pr->part))
+		pr->was_settled = false;
+	else if (!pr->was_settled)
+		pr->was_settled = !all->events.on_open(all->events.ctx, pr->part);
+	return pr->was_settled && !was;
+}
+
+/* The watermark may have risen: readers see it, and those who wait are told. */
+void part_replica_show(struct part_replica *pr)
+{
+	struct be_partition *p = pr->part;
+	bool has_risen, is_settled;
+	int64_t to;
+
+	/* A new leader may be unable to commit for a long time, and must not hide its own mount's
+	 * writes until then. The previous leader committed them. */
+	if (replica_leads(&pr->r))
+		replica_on_watermark(&pr->r, MIN(pr->acked_end, pr->r.elected_end));
+	to = MIN(pr->r.watermark, p->log->next_offset);
+	has_risen = to > pr->seen;
+	if (has_risen && find_pos(pr, to, &pr->seen_pos)) {
+		LOG_AT(LOG_ERROR, p->log->dir, -EIO, "what is committed cannot be found: %s",
+		       p->log->fault);
+		return;
+	}
+	pr->seen = MAX(pr->seen, to);
+	p->log->watermark = MAX(pr->seen, p->log->start_offset);
+	part_source_step(pr);
+	is_settled = tell_settled(pr);
+	part_sure_look(pr, has_risen);
+	if (has_risen || is_settled)
+		all_of(pr)->events.on_risen(all_of(pr)->events.ctx, p, true);
+}
+
+static void tell_log(struct part_replica *pr)
+{
+	const struct plog *log = pr->part->log;
+
+	replica_on_log(&pr->r, log->start_offset, log->next_offset,
+		       MIN(log->synced.next_offset, log->next_offset));
+}
+
+bool part_replica_is_safe(const struct part_replica *pr, enum part_until until, int64_t end)
+{
+	return until == PART_STABLE	 ? pr->r.synced >= end
+	       : until == PART_COMMITTED ? pr->r.watermark >= end
+					 : true;
+}
+
+uint64_t part_replica_token(const struct part_replica *pr)
+{
+	return pr->serial << 4 | REPLICA_TOKEN;
+}
+
+static void begin_sync(struct part_replica *pr)
+{
+	struct parts *all = all_of(pr);
+	int r;
+
+	if (pr->is_syncing)
+		return;
+	r = store_fsync(all->store, pr->part->log, all->events.now_ms(all->events.ctx),
+			part_replica_token(pr));
+	pr->is_syncing = r == -EINPROGRESS;
+	if (!r)
+		tell_log(pr);
+}
+
+void part_replica_want_stable(struct part_replica *pr, int64_t end)
+{
+	replica_want_stable(&pr->r, end);
+	begin_sync(pr);
+}
+
+void part_replica_appended(struct be_partition *p)
+{
+	struct part_replica *pr = p->replica;
+
+	remember_end(pr);
+	tell_log(pr);
+	part_replica_show(pr);
+	part_replica_touch(pr);
+}
+
+/* ---- A follower ---- */
+
+/* The epoch of the last record. */
+static int last_epoch(struct part_replica *pr, int32_t *ret)
+{
+	struct plog *log = pr->part->log;
+	bool was = part_may_block(all_of(pr), true);
+	int r = plog_epoch_before(log, log->next_offset, ret);
+
+	part_may_block(all_of(pr), was);
+	return r;
+}
+
+static void ask(struct part_replica *pr)
+{
+	struct parts *all = all_of(pr);
+	struct replica_fetch f;
+	int32_t last;
+
+	pr->asked_ms = all->mono_ms;
+	if (last_epoch(pr, &last) || !replica_fetch(&pr->r, last, &f))
+		return;
+	/* So it is answered at once, also where nothing is new. */
+	if (!pr->is_current)
+		f.watermark = -1;
+	pr->told_full = f.is_full;
+	all->events.ask(all->events.ctx, pr->part, pr->r.set.leader, &f);
+}
+
+static int cut(struct part_replica *pr, int64_t to)
+{
+	struct parts *all = all_of(pr);
+	struct plog *log = pr->part->log;
+	int64_t end = log->next_offset;
+	int r = store_cut(all->store, log, to, &to);
+
+	if (r)
+		return r;
+	all->copies.truncations++;
+	LOG_AT(LOG_INFO, log->dir, 0,
+	       "truncated from offset %lld to %lld: the leader of epoch %d has other records there",
+	       (long long)end, (long long)log->next_offset, pr->r.set.epoch);
+	pr->end_cnt = 0;
+	remember_end(pr);
+	tell_log(pr);
+	/* All who were in sync lost something together: less is committed than was shown. */
+	if (pr->seen > log->next_offset) {
+		pr->seen = log->next_offset;
+		pr->seen_pos = log->end_pos;
+		pr->was_settled = false;
+	}
+	return 0;
+}
+
+/* The leader has removed what comes next here. */
+static int begin_anew(struct part_replica *pr, const struct replica_answer *a, const void *senders,
+		      size_t senders_len)
+{
+	struct plog *log = pr->part->log;
+	int r;
+
+	LOG_AT(LOG_WARN, log->dir, 0,
+	       "ends at offset %lld, and the leader's log begins at %lld: it is fetched anew",
+	       (long long)log->next_offset, (long long)a->start);
+	r = senders_len ? store_restart_sequences(all_of(pr)->store, log, a->start, senders,
+						  senders_len)
+			: 0;
+	if (!r)
+		r = store_restart_log(all_of(pr)->store, log, a->start, a->start_pos);
+	if (r)
+		return r;
+	all_of(pr)->copies.truncations++;
+	pr->end_cnt = 0;
+	pr->seen = 0;
+	remember_end(pr);
+	tell_log(pr);
+	return 0;
+}
+
+int part_replica_raise_start(struct part_replica *pr, int64_t to)
+{
+	struct store_start start = { .log = pr->part->log, .offset = MIN(to, pr->r.watermark) };
+	int r;
+
+	if (start.offset <= MAX(start.log->start_offset, pr->raised_start))
+		return 0;
+	r = find_pos(pr, start.offset, &start.pos);
+	if (r)
+		return r;
+	r = store_raise_starts(all_of(pr)->store, &start, 1, part_replica_token(pr) | REPLICA_READ);
+	if (r && r != -EINPROGRESS)
+		return r;
+	pr->raised_start = start.offset;
+	return 0;
+}
+
+/* Else the leader may know less than is committed. */
+static bool can_commit(const struct replica_set *s)
+{
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < s->cnt; i++)
+		cnt += s->v[i].in_sync && s->v[i].is_live && !s->v[i].is_marked;
+	return cnt >= s->min_insync;
+}
+
+/* -EALREADY: it answers an earlier question than the last one. */
+static int take_answer(struct part_replica *pr, const struct replica_answer *a, const void *data,
+		       size_t len)
+{
+	struct parts *all = all_of(pr);
+	struct plog *log = pr->part->log;
+	int32_t last = -1, epoch;
+	int64_t own_end = log->next_offset, to;
+	size_t senders_len = sequences_encoded_len(data, len);
+	int r = last_epoch(pr, &last);
+
+	if (!r && a->is_cut)
+		r = plog_epoch_end(log, a->cut_epoch, &epoch, &own_end);
+	if (r)
+		return r;
+	to = replica_on_answer(&pr->r, a, last, own_end);
+	if (to < 0)
+		return -EALREADY;
+	/* What lies before the leader's log cannot be compared with it. */
+	if (to > log->next_offset || to < log->start_offset ||
+	    (a->is_cut && to == a->start && log->start_offset < to))
+		return begin_anew(pr, a, data, senders_len);
+	if (to < log->next_offset)
+		return cut(pr, to);
+	if (len > senders_len) {
+		r = senders_len ? store_import_sequences(all->store, log, data, senders_len) : 0;
+		if (!r)
+			r = store_import(all->store, log, all->events.now_ms(all->events.ctx),
+					 (const uint8_t *)data + senders_len, len - senders_len,
+					 pr->part->topic->internal);
+		all->copies.in_bytes += r ? 0 : len;
+		remember_end(pr);
+		tell_log(pr);
+	}
+	pr->is_far_behind = log->next_offset < a->watermark;
+	if (!r && a->watermark >= 0) {
+		replica_on_watermark(&pr->r, a->watermark);
+		pr->is_current = pr->r.watermark >= a->watermark;
+		pr->is_settled = pr->is_current && can_commit(&pr->r.set);
+	}
+	/* What the leader has removed goes here, too. */
+	return r ? r : part_replica_raise_start(pr, a->start);
+}
+
+void part_on_records(struct be_partition *p, uint32_t node, const struct replica_answer *a,
+		     const void *data, size_t len)
+{
+	struct part_replica *pr = p->replica;
+	int r;
+
+	if (!pr || !p->log || replica_leads(&pr->r) || pr->r.set.leader != node)
+		return;
+	if (a->epoch == REPLICA_NOTHING)
+		part_send_refused(pr);
+	r = take_answer(pr, a, data, len);
+	part_replica_show(pr);
+	/* To ask for each answer that comes twice would have all later ones come twice, too. */
+	if (r == -EALREADY && a->epoch != REPLICA_NOTHING)
+		return;
+	if (r == -EALREADY)
+		r = 0;
+	if (disk_is_full(r))
+		part_replica_on_full(pr);
+	/* That there is no room stands in the log already. */
+	if (r && r != -EAGAIN && r != pr->told_err &&
+	    !(disk_is_full(r) && store_check_space(all_of(pr)->store)))
+		LOG_AT(LOG_ERROR, p->log->dir, r, "records of broker %u are not taken%s%s", node,
+		       r == -EIO && *p->log->fault ? ": " : "", r == -EIO ? p->log->fault : "");
+	pr->told_err = r;
+	/* It is asked again after a while, and is out of sync until then. */
+	if (r)
+		return;
+	if (!a->is_beside)
+		ask(pr);
+	/* The leader may want it to be stable. */
+	part_replica_touch(pr);
+}
+
+static void follow(struct part_replica *pr)
+{
+	struct parts *all = all_of(pr);
+	int64_t end = pr->part->log->next_offset;
+	int32_t last;
+
+	if (!pr->r.set.leader && all->mono_ms - pr->claimed_ms >= CLAIM_MS &&
+	    !last_epoch(pr, &last)) {
+		pr->claimed_ms = all->mono_ms;
+		/* A copy that has records had somebody to fetch them from, who is waited for. */
+		all->events.claim(all->events.ctx, pr->part, last, pr->is_blank && !end ? -1 : end);
+	}
+	if (pr->asked_ms == INT64_MIN || all->mono_ms - pr->asked_ms >= ASK_AGAIN_MS ||
+	    (pr->r.is_full && !pr->told_full))
+		ask(pr);
+}
+
+/* ---- Both ---- */
+
+static void look_at(struct part_replica *pr)
+{
+	if (!pr->part->log || !replica_leads(&pr->r))
+		list_remove(&pr->late);
+	part_far_tend(pr->part);
+	if (!pr->part->log || all_of(pr)->is_rejoining) {
+		part_sure_look(pr, false);
+		part_look_step(pr);
+		part_send_step(pr);
+		return;
+	}
+	part_replica_show(pr);
+	part_replica_look_at_disk(pr);
+	if (replica_wants_sync(&pr->r))
+		begin_sync(pr);
+	if (replica_leads(&pr->r)) {
+		part_feed_step(pr);
+		/* That may have committed more, whose writers are answered below. */
+		part_replica_show(pr);
+	} else {
+		follow(pr);
+	}
+	/* Who has no copy hears of more before its writer is answered. */
+	part_look_step(pr);
+	part_lead_step(pr);
+	part_send_step(pr);
+	part_mend_step(pr);
+}
+
+uint32_t part_leader(const struct be_partition *p)
+{
+	return p->replica ? p->replica->r.set.leader : 0;
+}
+
+int32_t part_leader_epoch(const struct be_partition *p)
+{
+	return p->replica ? p->replica->r.set.epoch : -1;
+}
+
+bool part_is_blank(const struct be_partition *p)
+{
+	return p->replica && p->replica->is_blank;
+}
+
+bool part_is_led(const struct be_partition *p)
+{
+	const struct part_replica *pr = p->replica;
+
+	/* What is committed is shown a moment later. */
+	return pr && p->log && replica_leads(&pr->r) && pr->seen >= pr->r.elected_end;
+}
+
+int64_t part_written(const struct be_partition *p)
+{
+	return p->log ? p->log->next_offset : 0;
+}
+
+bool part_is_copied(const struct be_partition *p, int64_t end)
+{
+	return !p->replica || (replica_leads(&p->replica->r) && p->replica->r.watermark >= end);
+}
+
+bool part_is_current(const struct be_partition *p)
+{
+	const struct part_replica *pr = p->replica;
+
+	if (!pr || p->far)
+		return true;
+	return replica_leads(&pr->r) ? part_is_led(p) : pr->is_current;
+}
+
+bool part_may_lack(const struct be_partition *p)
+{
+	const struct part_replica *pr = p->replica;
+
+	if (!pr)
+		return false;
+	if (p->far)
+		return !can_commit(&pr->r.set) || part_far_is_unconfirmed(p);
+	if (replica_leads(&pr->r))
+		return !part_is_led(p);
+	for (unsigned i = 0; i < pr->r.set.cnt; i++)
+		if (pr->r.set.v[i].node == pr->r.self && pr->r.set.v[i].in_sync)
+			return !pr->is_current || !part_is_sure(pr);
+	return true;
+}
+
+bool part_is_settled(const struct be_partition *p)
+{
+	const struct part_replica *pr = p->replica;
+
+	if (p->far)
+		return part_far_has_ends(p) && !part_far_is_unconfirmed(p);
+	return !pr || ((replica_leads(&pr->r) || pr->is_settled) && !part_may_lack(p));
+}
+
+bool parts_are_current(const struct parts *all)
+{
+	LIST_FOREACH(pos, &all->replicas) {
+		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, link);
+
+		if (pr->r.set.leader && !part_is_current(pr->part))
+			return false;
+	}
+	return true;
+}
+
+void part_replica_done(struct parts *all, uint64_t token)
+{
+	struct part_replica *pr = serials_find(&all->replica_serials, token >> 4);
+
+	/* It was deleted meanwhile. */
+	if (!pr)
+		return;
+	part_replica_touch(pr);
+	if (token & LOOK_TOKEN) {
+		part_look_done(pr);
+		return;
+	}
+	if (token & REPLICA_READ) {
+		pr->is_cold = false;
+		/* Where it has failed, it is tried again. */
+		pr->raised_start = 0;
+		return;
+	}
+	pr->is_syncing = false;
+	if (!pr->part->log)
+		return;
+	/* Else the next question, which is due soon, tells it. */
+	if (!pr->is_far_behind)
+		pr->asked_ms = INT64_MIN;
+	tell_log(pr);
+}
+
+bool parts_are_late(const struct parts *all)
+{
+	return !list_is_empty(&all->late);
+}
+
+void parts_replica_step(struct parts *all, int64_t mono_us)
+{
+	int64_t mono_ms = mono_us / 1000;
+
+	all->mono_ms = mono_ms;
+	all->mono_us = mono_us;
+	LIST_FOREACH(pos, &all->late)
+		part_replica_touch(LIST_ENTRY(pos, struct part_replica, late));
+	part_kept_step(all);
+	part_trim_step(all);
+	if (mono_ms - all->tended_ms >= PARTS_TEND_MS) {
+		all->tended_ms = mono_ms;
+		all->tended_cnt++;
+		LIST_FOREACH(pos, &all->replicas)
+			part_replica_touch(LIST_ENTRY(pos, struct part_replica, link));
+	}
+	while (!list_is_empty(&all->replicas_due)) {
+		struct part_replica *pr =
+			LIST_ENTRY(all->replicas_due.next, struct part_replica, due);
+
+		list_remove(&pr->due);
+		look_at(pr);
+	}
+	part_far_step(all);
+	parts_confirm_step(all);
+}
+
+void part_replica_opened(struct be_partition *p)
+{
+	struct part_replica *pr = p->replica;
+	struct plog *log = p->log;
+
+	/* Its registration is void: nobody follows this log before the others know what it is. */
+	if (log->has_lost) {
+		log->has_lost = false;
+		all_of(pr)->has_lost = true;
+		pr->r.incarnation = 0;
+		if (replica_leads(&pr->r))
+			pr->r.set.leader = 0;
+	}
+	remember_end(pr);
+	tell_log(pr);
+	pr->asked_ms = INT64_MIN;
+	log->leader_epoch = pr->r.set.epoch;
+	pr->seen = log->start_offset;
+	pr->seen_pos = log->start_pos;
+	replica_on_watermark(&pr->r, part_kept_find(p));
+	part_feed_begin(pr);
+	part_source_on_opened(pr);
+	part_replica_show(pr);
+	part_replica_touch(pr);
+}
+
+static struct part_replica *replica_new(struct be_partition *p, uint32_t self, uint64_t incarnation)
+{
+	struct parts *all = p->topic->all;
+	struct part_replica *pr = calloc(1, sizeof(*pr));
+
+	if (!pr)
+		return NULL;
+	pr->part = p;
+	pr->asked_ms = INT64_MIN;
+	pr->full_ms = INT64_MIN / 2;
+	for (unsigned i = 0; i < ARRAY_CNT(pr->answers); i++)
+		pr->answers[i].ticket = i + 1; /* which has another place */
+	list_init(&pr->due);
+	list_init(&pr->changed);
+	list_init(&pr->sendings);
+	list_init(&pr->answers_due);
+	list_init(&pr->late);
+	list_init(&pr->unsure);
+	list_init(&pr->askings);
+	list_init(&pr->lookings);
+	list_put(&all->replicas, &pr->link);
+	pr->serial = serials_add(&all->replica_serials, pr);
+	replica_init(&pr->r, self, incarnation, all->lag_ms);
+	pr->is_blank = part_kept_find(p) == KEPT_BLANK;
+	return pr;
+}
+
+static unsigned insync_cnt(const struct replica_set *s)
+{
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < s->cnt; i++)
+		cnt += s->v[i].in_sync;
+	return cnt;
+}
+
+/* Their numbers, as "1,3". */
+static const char *insync_text(const struct replica_set *s, char ret[INSYNC_TEXT_MAX])
+{
+	size_t len = 0;
+
+	*ret = '\0';
+	for (unsigned i = 0; i < s->cnt; i++)
+		if (s->v[i].in_sync)
+			len += (size_t)snprintf(ret + len, INSYNC_TEXT_MAX - len, "%s%u",
+						len ? "," : "", s->v[i].node);
+	return ret;
+}
+
+/* Each change is counted, and told, by one broker: the one that leads then. */
+static void tell_change(struct part_replica *pr, const struct replica_set *old)
+{
+	const char *topic = pr->part->topic->name;
+	struct parts *all = all_of(pr);
+	unsigned was = insync_cnt(old), is = insync_cnt(&pr->r.set);
+	char before[INSYNC_TEXT_MAX], now[INSYNC_TEXT_MAX];
+
+	/* What it finds at its start is no change. */
+	if (!replica_leads(&pr->r) || old->epoch < 0)
+		return;
+	if (old->leader != pr->r.self) {
+		all->copies.elections++;
+		LOG_AT(LOG_INFO, topic, 0, "this broker leads partition %u from epoch %d on",
+		       pr->part->number, pr->r.set.epoch);
+	}
+	all->copies.shrinks += is < was;
+	all->copies.expands += is > was;
+	if (is != was)
+		LOG_AT(LOG_INFO, topic, 0, "in-sync set of partition %u: %s (before: %s)",
+		       pr->part->number, insync_text(&pr->r.set, now), insync_text(old, before));
+}
+
+/* A copy is marked until it has caught up. */
+static void look_blank(struct part_replica *pr)
+{
+	const struct replica_set *s = &pr->r.set;
+	bool was = pr->is_blank, is_marked = false;
+
+	for (unsigned i = 0; i < s->cnt; i++)
+		is_marked |= s->v[i].node == pr->r.self && s->v[i].in_sync && s->v[i].is_marked;
+	pr->is_blank = is_marked && (was || all_of(pr)->is_new);
+	/* The next life is to know. */
+	if (was && !pr->is_blank)
+		all_of(pr)->saved_ms = 0;
+	if (pr->is_blank && !was && !s->leader && insync_cnt(s) == 1)
+		LOG_AT(LOG_WARN, pr->part->topic->name, 0,
+		       "nobody leads partition %u: all of it is in the data directory that this "
+		       "broker had before. To go on without that one, write 'elect %s' to "
+		       "cluster/control",
+		       pr->part->number, pr->part->topic->name);
+}
+
+/* The copy here, if there was one, is none any more and goes: others are asked. */
+static int leave_copy(struct be_partition *p)
+{
+	struct be_topic *t = p->topic;
+	bool had_copy = p->log || p->opening;
+	struct plog *log = p->log;
+	int r = part_far_begin(p, p->log);
+
+	if (r || !had_copy)
+		return r;
+	part_leave_log(p);
+	if (p->replica)
+		p->replica->raised_start = 0;
+	LOG_AT(LOG_INFO, t->name, 0, "other brokers keep partition %u now: its copy here goes",
+	       p->number);
+	r = log ? store_forget_log(t->all->store, log) : 0;
+	if (r)
+		LOG_AT(LOG_WARN, t->name, r,
+		       "the journal still has records of the copy of partition %u", p->number);
+	r = store_delete(t->all->store, t->name, t->id, p->number);
+	if (r)
+		LOG_AT(LOG_WARN, t->name, r, "partition %u is removed at the next start",
+		       p->number);
+	return 0;
+}
+
+int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
+		const struct replica_set *s)
+{
+	struct parts *all = p->topic->all;
+	int32_t epoch = p->replica ? p->replica->r.set.epoch : -1;
+	struct replica_set old;
+	struct be_why why;
+
+	if (p->is_elsewhere && leave_copy(p))
+		return -ENOMEM;
+
+	if (!p->replica) {
+		p->replica = replica_new(p, self, incarnation);
+		if (!p->replica)
+			return -ENOMEM;
+		if (p->log)
+			part_replica_opened(p);
+	}
+	memset(p->replica->is_waiting, 0, sizeof(p->replica->is_waiting));
+	p->replica->has_invited = false;
+	p->replica->r.incarnation = incarnation;
+	old = p->replica->r.set;
+	replica_on_set(&p->replica->r, s, all->mono_ms);
+	look_blank(p->replica);
+	tell_change(p->replica, &old);
+	p->replica->asked_ms = INT64_MIN;
+	/* What the last leader has told says nothing of what is left now. */
+	p->replica->is_settled &= epoch == s->epoch;
+	if (p->log)
+		p->log->leader_epoch = s->epoch;
+	if (p->log)
+		part_replica_show(p->replica);
+	if (epoch != s->epoch) {
+		part_lead_end(p->replica);
+		part_send_anew(p->replica);
+		part_far_anew(p);
+	}
+	part_far_on_set(p);
+	part_replica_touch(p->replica);
+	if (list_is_empty(&p->replica->changed))
+		list_put(&all->replicas_changed, &p->replica->changed);
+	/* A follower cannot wait for somebody to use it. */
+	if (!p->log && !p->is_elsewhere && part_open_log(p, &why) == -EAGAIN)
+		all->missing = NULL;
+	return 0;
+}
+
+int part_restore(struct be_partition *p, uint32_t self, bool is_member)
+{
+	struct be_topic *t = p->topic;
+	bool has_log = false;
+	struct be_why why;
+
+	if (p->replica)
+		return 0;
+	p->replica = replica_new(p, self, 0);
+	if (!p->replica)
+		return -ENOMEM;
+	if (!is_member || p->replica->is_blank ||
+	    store_has(t->all->store, t->name, t->id, p->number, &has_log) || !has_log)
+		return part_far_begin(p, false);
+	if (part_open_log(p, &why) == -EAGAIN)
+		t->all->missing = NULL;
+	return 0;
+}
+
+void parts_on_everywhere(struct parts *all)
+{
+	while (!list_is_empty(&all->replicas_changed)) {
+		struct part_replica *pr =
+			LIST_ENTRY(all->replicas_changed.next, struct part_replica, changed);
+
+		list_remove(&pr->changed);
+		if (pr->part->log)
+			ask(pr);
+	}
+}
+
+void part_replica_free(struct part_replica *pr, int err)
+{
+	if (!pr)
+		return;
+	part_send_free(pr, err);
+	part_look_free(pr);
+	part_lead_end(pr);
+	part_sure_end(pr);
+	list_remove(&pr->link);
+	list_remove(&pr->due);
+	list_remove(&pr->changed);
+	list_remove(&pr->late);
+	serials_remove(&all_of(pr)->replica_serials, pr->serial);
+	free(pr);
+}

@@ -1,0 +1,377 @@
+#include "schema/avro_impl.h"
+
+#include "base/buf.h"
+#include "schema/decimal.h"
+
+#include <errno.h>
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+
+const char *const avro_kind_names[] = { "null",	  "boolean", "int",    "long",	"float",
+					"double", "bytes",   "string", "fixed", "enum",
+					"record", "array",   "map",    "union" };
+
+#define TOO_MUCH "is too much: names are too long or too many, or a default has too many ways"
+
+struct compile {
+	struct avro *a;
+	void *names;	/* tree of the types that have one: tsearch(3) */
+	uint64_t steps; /* that are left for names and defaults */
+	char *sentence;
+};
+
+/* The space of names that a type stands in: "com.example"; borrowed. */
+struct space {
+	const char *text;
+	size_t len;
+};
+
+static int refuse(struct compile *c, uint32_t at, const char *what)
+{
+	char path[JSON_PATH_LEN];
+
+	json_tree_path(&c->a->tree, at, path);
+	return sentence_refuse(c->sentence, "schema%s: %s", path, what);
+}
+
+static struct avro_type *add_type(struct compile *c, enum avro_kind kind, uint32_t at)
+{
+	struct avro *a = c->a;
+	struct avro_type *t;
+
+	if (a->type_cnt == a->type_cap) {
+		uint32_t cap = a->type_cap ? 2 * a->type_cap : 16;
+		struct avro_type **types = realloc(a->types, cap * sizeof(struct avro_type *));
+
+		if (!types)
+			return NULL;
+		a->types = types;
+		a->type_cap = cap;
+	}
+	t = calloc(1, sizeof(*t));
+	if (!t)
+		return NULL;
+	t->kind = kind;
+	t->node = at;
+	a->types[a->type_cnt++] = t;
+	return t;
+}
+
+static bool is_name(const char *text, size_t len, bool may_have_dots)
+{
+	for (size_t i = 0; i < len; i++) {
+		char c = text[i];
+		bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
+		bool is_first = !i || text[i - 1] == '.';
+
+		if (!is_letter && (is_first || c < '0' || c > '9') &&
+		    !(c == '.' && may_have_dots && !is_first))
+			return false;
+	}
+	return len && text[len - 1] != '.';
+}
+
+/* The whole name of what is called so in that space. NULL: no memory. */
+static char *whole_name(const struct json_node *n, const struct space *s)
+{
+	struct buf name;
+
+	buf_init(&name);
+	if (s->len && !memchr(n->text, '.', n->len)) {
+		buf_put(&name, s->text, s->len);
+		buf_put_str(&name, ".");
+	}
+	buf_put(&name, n->text, n->len);
+	buf_put_u8(&name, 0);
+	if (!buf_err(&name))
+		return (char *)name.data;
+	buf_fini(&name);
+	return NULL;
+}
+
+static int compare_types(const void *a, const void *b)
+{
+	const struct avro_type *x = a, *y = b;
+
+	return strcmp(x->name, y->name);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+	const struct json_node *x = *(const struct json_node *const *)a;
+	const struct json_node *y = *(const struct json_node *const *)b;
+	int r = memcmp(x->text, y->text, MIN(x->len, y->len));
+
+	return r ? r : (x->len > y->len) - (x->len < y->len);
+}
+
+static int get_type(struct compile *c, uint32_t at, struct space space, struct avro_type **ret);
+
+/* A type that needs no more than its name, or one that was described before. */
+static int get_named(struct compile *c, uint32_t at, const struct space *space,
+		     struct avro_type **ret)
+{
+	const struct json_node *n = avro_node(c->a, at);
+	struct avro_type key = { 0 }, **known;
+
+	for (unsigned i = 0; i <= AVRO_STRING; i++) {
+		if (!json_node_is(n, avro_kind_names[i]))
+			continue;
+		*ret = add_type(c, (enum avro_kind)i, at);
+		return *ret ? 0 : -ENOMEM;
+	}
+	key.name = n->len ? whole_name(n, space) : NULL;
+	if (!key.name)
+		return n->len ? -ENOMEM : refuse(c, at, "is no type");
+	steps_take(&c->steps, NAME_STEPS + strlen(key.name) / 8);
+	known = tfind(&key, &c->names, compare_types);
+	free(key.name);
+	*ret = known ? *known : NULL;
+	return known ? 0 : refuse(c, at, "is no type, and none that is described before");
+}
+
+static int get_subs(struct avro_type *t, uint32_t cnt)
+{
+	t->subs = calloc(cnt + 1, sizeof(struct avro_type *));
+	return t->subs ? 0 : -ENOMEM;
+}
+
+static int get_union(struct compile *c, uint32_t at, struct space space, struct avro_type **ret)
+{
+	uint32_t end = avro_node(c->a, at)->next;
+	struct avro_type *t = add_type(c, AVRO_UNION, at);
+	int r = t ? get_subs(t, avro_node(c->a, at)->cnt) : -ENOMEM;
+
+	for (uint32_t i = at + 1; !r && i < end; i = avro_node(c->a, i)->next) {
+		struct avro_type *sub;
+
+		r = get_type(c, i, space, &sub);
+		if (r)
+			break;
+		if (sub->kind == AVRO_UNION)
+			return refuse(c, i, "is a union within a union");
+		steps_take(&c->steps, t->sub_cnt);
+		for (uint32_t k = 0; k < t->sub_cnt; k++)
+			if (avro_has_name(sub) ? t->subs[k] == sub : t->subs[k]->kind == sub->kind)
+				return refuse(c, i, "stands in the union twice");
+		t->subs[t->sub_cnt++] = sub;
+	}
+	*ret = t;
+	return r;
+}
+
+static int put_name(struct compile *c, struct avro_type *t, struct space *space)
+{
+	uint32_t at = json_tree_find(&c->a->tree, t->node, "name");
+	uint32_t within = json_tree_find(&c->a->tree, t->node, "namespace");
+	const struct json_node *n = avro_node(c->a, at);
+	const char *dot;
+	struct avro_type **known;
+
+	if (!at || n->type != JSON_STRING || !is_name(n->text, n->len, true))
+		return refuse(c, at ? at : t->node, at ? "is no name" : "has no \"name\"");
+	if (within && avro_node(c->a, within)->type == JSON_STRING)
+		*space = (struct space){ avro_node(c->a, within)->text,
+					 avro_node(c->a, within)->len };
+	t->name = whole_name(n, space);
+	if (!t->name)
+		return -ENOMEM;
+	t->name_len = strlen(t->name);
+	dot = strrchr(t->name, '.');
+	t->short_name = dot ? dot + 1 : t->name;
+	*space = (struct space){ t->name, dot ? (size_t)(dot - t->name) : 0 };
+	/* Each keeps the space before it, too. */
+	steps_take(&c->steps, t->name_len * STEP_BYTES);
+	known = tsearch(t, &c->names, compare_types);
+	if (!known)
+		return -ENOMEM;
+	return *known == t ? 0 : refuse(c, at, "is the name of a type before");
+}
+
+static int check_fields_differ(struct compile *c, const struct avro_type *t)
+{
+	const struct json_node **names = calloc(t->sub_cnt + 1, sizeof(struct json_node *));
+	uint32_t twice = 0;
+
+	if (!names)
+		return -ENOMEM;
+	for (uint32_t i = 0; i < t->sub_cnt; i++)
+		names[i] = avro_field_name(c->a, t, i);
+	qsort(names, t->sub_cnt, sizeof(struct json_node *), compare_names);
+	for (uint32_t i = 1; i < t->sub_cnt && !twice; i++)
+		if (!compare_names(&names[i - 1], &names[i]))
+			twice = (uint32_t)(MAX(names[i - 1], names[i]) - c->a->tree.nodes);
+	free(names);
+	return twice ? refuse(c, twice, "is the name of a field before") : 0;
+}
+
+static int put_fields(struct compile *c, struct avro_type *t, struct space space)
+{
+	const struct avro *a = c->a;
+	uint32_t list = json_tree_find(&a->tree, t->node, "fields"), end = avro_node(a, list)->next;
+	int r;
+
+	if (!list || avro_node(a, list)->type != JSON_ARRAY)
+		return refuse(c, t->node, "has no array \"fields\"");
+	r = get_subs(t, avro_node(a, list)->cnt);
+	t->fields = calloc(avro_node(a, list)->cnt + 1, sizeof(*t->fields));
+	if (!t->fields)
+		r = -ENOMEM;
+	for (uint32_t i = list + 1; !r && i < end; i = avro_node(a, i)->next) {
+		uint32_t name = json_tree_find(&a->tree, i, "name");
+		uint32_t type = json_tree_find(&a->tree, i, "type");
+		struct avro_field *f = &t->fields[t->sub_cnt];
+		const struct json_node *n = avro_node(a, name);
+
+		*f = (struct avro_field){ i, name, json_tree_find(&a->tree, i, "default"),
+					  json_tree_find(&a->tree, i, "aliases") };
+		if (!name || !type || n->type != JSON_STRING || !is_name(n->text, n->len, false))
+			return refuse(c, i, "has no \"name\" and \"type\"");
+		r = get_type(c, type, space, &t->subs[t->sub_cnt]);
+		if (!r && f->def && !avro_takes_default(a, t->subs[t->sub_cnt], f->def, &c->steps))
+			r = refuse(c, f->def,
+				   c->steps ? "is no value of the field's type" : TOO_MUCH);
+		t->sub_cnt++;
+	}
+	return r ? r : check_fields_differ(c, t);
+}
+
+bool avro_has_symbol(const struct avro *a, const struct avro_type *t,
+		     const struct json_node *symbol)
+{
+	return symbol->type == JSON_STRING &&
+	       bsearch(&symbol, t->symbols, avro_node(a, t->symbols_at)->cnt,
+		       sizeof(struct json_node *), compare_names);
+}
+
+static int put_symbols(struct compile *c, struct avro_type *t)
+{
+	uint32_t list = json_tree_find(&c->a->tree, t->node, "symbols");
+	uint32_t def = json_tree_find(&c->a->tree, t->node, "default"), cnt;
+
+	if (!list || avro_node(c->a, list)->type != JSON_ARRAY || !avro_node(c->a, list)->cnt)
+		return refuse(c, t->node, "has no array \"symbols\"");
+	cnt = avro_node(c->a, list)->cnt;
+	t->symbols_at = list;
+	t->symbols = calloc(cnt, sizeof(struct json_node *));
+	if (!t->symbols)
+		return -ENOMEM;
+	for (uint32_t i = 0; i < cnt; i++) {
+		const struct json_node *n = avro_node(c->a, list + 1 + i);
+
+		if (n->type != JSON_STRING || !is_name(n->text, n->len, false))
+			return refuse(c, list + 1 + i, "is no name");
+		t->symbols[i] = n;
+	}
+	qsort(t->symbols, cnt, sizeof(struct json_node *), compare_names);
+	if (def && !avro_has_symbol(c->a, t, avro_node(c->a, def)))
+		return refuse(c, def, "is none of the symbols");
+	return 0;
+}
+
+static int put_size(struct compile *c, struct avro_type *t)
+{
+	uint32_t at = json_tree_find(&c->a->tree, t->node, "size");
+	const struct json_node *n = avro_node(c->a, at);
+	struct decimal d;
+	int64_t size;
+
+	if (!at || n->type != JSON_NUMBER)
+		return refuse(c, t->node, "has no number \"size\"");
+	decimal_get(n->text, n->len, &d);
+	if (decimal_to_i64(&d, &size) || size < 0 || size > INT32_MAX)
+		return refuse(c, at, "is no length");
+	t->size = (uint32_t)size;
+	return 0;
+}
+
+/* What has a type of several words: {"type":"array","items":…}. */
+static int get_complex(struct compile *c, uint32_t at, enum avro_kind kind, struct space space,
+		       struct avro_type **ret)
+{
+	struct avro_type *t = add_type(c, kind, at);
+	uint32_t sub;
+	int r = t ? 0 : -ENOMEM;
+
+	if (r)
+		return r;
+	*ret = t;
+	if (avro_has_name(t))
+		r = put_name(c, t, &space);
+	if (r || kind == AVRO_RECORD)
+		return r ? r : put_fields(c, t, space);
+	if (kind == AVRO_ENUM)
+		return put_symbols(c, t);
+	if (kind == AVRO_FIXED)
+		return put_size(c, t);
+	sub = json_tree_find(&c->a->tree, at, kind == AVRO_ARRAY ? "items" : "values");
+	if (!sub)
+		return refuse(c, at, kind == AVRO_ARRAY ? "has no \"items\"" : "has no \"values\"");
+	r = get_subs(t, 1);
+	t->sub_cnt = !r;
+	return r ? r : get_type(c, sub, space, &t->subs[0]);
+}
+
+static int get_type(struct compile *c, uint32_t at, struct space space, struct avro_type **ret)
+{
+	const struct json_node *n = avro_node(c->a, at);
+	uint32_t type;
+
+	if (!c->steps)
+		return refuse(c, at, TOO_MUCH);
+	if (n->type == JSON_STRING)
+		return get_named(c, at, &space, ret);
+	if (n->type == JSON_ARRAY)
+		return get_union(c, at, space, ret);
+	type = json_tree_find(&c->a->tree, at, "type");
+	if (!type)
+		return refuse(c, at, "is no type: a name, an array or an object with \"type\"");
+	for (unsigned i = AVRO_FIXED; i <= AVRO_MAP; i++)
+		if (json_node_is(avro_node(c->a, type), avro_kind_names[i]))
+			return get_complex(c, at, (enum avro_kind)i, space, ret);
+	return get_type(c, type, space, ret);
+}
+
+static void keep(void *type)
+{
+	(void)type;
+}
+
+int avro_new(struct json_tree *tree, struct avro **ret, char ret_sentence[SENTENCE_MAX])
+{
+	struct avro *a = calloc(1, sizeof(*a));
+	struct compile c = { .a = a, .steps = steps_to_compile(tree), .sentence = ret_sentence };
+	struct avro_type *whole;
+	int r;
+
+	if (!a) {
+		json_tree_fini(tree);
+		return -ENOMEM;
+	}
+	a->tree = *tree;
+	*tree = (struct json_tree){ 0 };
+	r = get_type(&c, 0, (struct space){ "", 0 }, &whole);
+	tdestroy(c.names, keep);
+	if (r)
+		avro_free(a);
+	else
+		*ret = a;
+	return r;
+}
+
+void avro_free(struct avro *a)
+{
+	if (!a)
+		return;
+	for (uint32_t i = 0; i < a->type_cnt; i++) {
+		free(a->types[i]->name);
+		free(a->types[i]->subs);
+		free(a->types[i]->fields);
+		free(a->types[i]->symbols);
+		free(a->types[i]);
+	}
+	free(a->types);
+	json_tree_fini(&a->tree);
+	free(a);
+}

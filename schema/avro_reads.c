@@ -1,0 +1,196 @@
+/*
+ * Schema resolution, as Avro's specification has it: what was written by one schema is read by
+ * another. Fields are found by their names and aliases, and what is missing has a default.
+ */
+#include "schema/avro_impl.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define DEPTH_MAX 200U
+/* A question counts as so many. */
+#define ASK_STEPS 10U
+#define TOO_MUCH "is too much to compare"
+
+/* A question that is being answered: what leads back to it adds nothing. */
+struct asked {
+	const struct avro_type *reader, *writer;
+	const struct asked *outer;
+};
+
+struct resolve {
+	const struct avro *reader, *writer;
+	const struct asked *asked;
+	uint64_t *steps; /* that are left */
+	unsigned depth;
+	char *sentence; /* the first reason; NULL: nobody asks */
+};
+
+static bool reads(struct resolve *r, const struct avro_type *t, const struct avro_type *w);
+
+static bool no(struct resolve *r, uint32_t at, const char *why)
+{
+	char path[JSON_PATH_LEN];
+
+	if (!r->sentence || *r->sentence)
+		return false;
+	json_tree_path(&r->reader->tree, at, path);
+	sentence_refuse(r->sentence, "schema%s: %s", path, why);
+	return false;
+}
+
+/* Whether it is one of the names in a list of "aliases". */
+static bool has_alias(struct resolve *r, uint32_t list, const char *name, size_t len)
+{
+	const struct avro *a = r->reader;
+
+	for (uint32_t i = list + 1; list && i < avro_node(a, list)->next; i++) {
+		const struct json_node *n = avro_node(a, i);
+
+		if (!steps_take(r->steps, 1))
+			return false;
+		if (n->type == JSON_STRING && n->len == len && !memcmp(n->text, name, len))
+			return true;
+	}
+	return false;
+}
+
+static bool is_same_name(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
+{
+	const char *name = w->short_name;
+	uint32_t aliases;
+
+	if (!steps_take(r->steps, 1 + w->name_len / STEP_BYTES))
+		return false;
+	if (!strcmp(t->short_name, name))
+		return true;
+	steps_take(r->steps, avro_node(r->reader, t->node)->cnt);
+	aliases = json_tree_find(&r->reader->tree, t->node, "aliases");
+	return has_alias(r, aliases, w->name, w->name_len) ||
+	       has_alias(r, aliases, name, strlen(name));
+}
+
+/* The writer's field that is read as f; the count of them: there is none. The way begins at `from`,
+ * where most have it. */
+static uint32_t find_field(struct resolve *r, const struct avro_field *f, const struct avro_type *w,
+			   uint32_t from)
+{
+	const struct json_node *name = avro_node(r->reader, f->name);
+	uint32_t found = w->sub_cnt, passed = 0;
+
+	for (; passed < w->sub_cnt && found == w->sub_cnt && steps_take(r->steps, 1); passed++) {
+		uint32_t k = (from + passed) % w->sub_cnt;
+		const struct json_node *other = avro_field_name(r->writer, w, k);
+
+		if (other->len == name->len && !memcmp(other->text, name->text, name->len))
+			found = k;
+	}
+	for (uint32_t k = 0; f->aliases && k < w->sub_cnt && found == w->sub_cnt; k++) {
+		const struct json_node *other = avro_field_name(r->writer, w, k);
+
+		if (has_alias(r, f->aliases, other->text, other->len))
+			found = k;
+	}
+	return found;
+}
+
+static bool reads_record(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
+{
+	for (uint32_t i = 0; i < t->sub_cnt; i++) {
+		uint32_t k = find_field(r, &t->fields[i], w, i);
+
+		if (k == w->sub_cnt && !t->fields[i].def)
+			return no(r, t->fields[i].node, "the field is new, and has no default");
+		if (k < w->sub_cnt && !reads(r, t->subs[i], w->subs[k]))
+			return false;
+	}
+	return true;
+}
+
+static bool reads_enum(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
+{
+	uint32_t end = avro_node(r->writer, w->symbols_at)->next;
+
+	if (json_tree_find(&r->reader->tree, t->node, "default"))
+		return true;
+	if (!steps_take(r->steps, (uint64_t)(end - w->symbols_at) * NAME_STEPS))
+		return no(r, t->symbols_at, TOO_MUCH);
+	for (uint32_t i = w->symbols_at + 1; i < end; i++)
+		if (!avro_has_symbol(r->reader, t, avro_node(r->writer, i)))
+			return no(r, t->symbols_at, "a symbol is missing, and there is no default");
+	return true;
+}
+
+/* Numbers become wider ones, and texts are bytes. */
+static bool is_promoted(enum avro_kind to, enum avro_kind from)
+{
+	if (from >= AVRO_INT && from <= AVRO_FLOAT)
+		return to > from && to <= AVRO_DOUBLE;
+	return (from == AVRO_STRING && to == AVRO_BYTES) ||
+	       (from == AVRO_BYTES && to == AVRO_STRING);
+}
+
+static bool reads_union(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
+{
+	struct resolve quiet = *r;
+
+	quiet.sentence = NULL;
+	for (uint32_t i = 0; i < t->sub_cnt; i++)
+		if (reads(&quiet, t->subs[i], w))
+			return true;
+	return no(r, t->node, "no type of the union reads what was written");
+}
+
+static bool reads_type(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
+{
+	if (w->kind == AVRO_UNION) {
+		for (uint32_t i = 0; i < w->sub_cnt; i++)
+			if (!reads(r, t, w->subs[i]))
+				return false;
+		return true;
+	}
+	if (t->kind == AVRO_UNION)
+		return reads_union(r, t, w);
+	if (t->kind != w->kind)
+		return is_promoted(t->kind, w->kind) || no(r, t->node, "the type is another");
+	if (avro_has_name(t) && !is_same_name(r, t, w))
+		return no(r, t->node, "the name is another");
+	if (t->kind == AVRO_RECORD)
+		return reads_record(r, t, w);
+	if (t->kind == AVRO_ENUM)
+		return reads_enum(r, t, w);
+	if (t->kind == AVRO_FIXED)
+		return t->size == w->size || no(r, t->node, "the size is another");
+	return t->kind < AVRO_ARRAY || reads(r, t->subs[0], w->subs[0]);
+}
+
+static bool reads(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
+{
+	const struct asked asked = { t, w, r->asked };
+	bool is;
+
+	for (const struct asked *a = r->asked; a; a = a->outer)
+		if (a->reader == t && a->writer == w)
+			return true;
+	if (r->depth == DEPTH_MAX || !steps_take(r->steps, ASK_STEPS + r->depth))
+		return no(r, t->node, TOO_MUCH);
+	r->depth++;
+	r->asked = &asked;
+	is = reads_type(r, t, w);
+	r->asked = asked.outer;
+	r->depth--;
+	return is;
+}
+
+int avro_reads(const struct avro *reader, const struct avro *writer, uint64_t *steps,
+	       char ret_sentence[SENTENCE_MAX])
+{
+	struct resolve r = {
+		.reader = reader, .writer = writer, .steps = steps, .sentence = ret_sentence
+	};
+
+	*ret_sentence = '\0';
+	if (reads(&r, reader->types[0], writer->types[0]))
+		return 0;
+	return *steps ? -EINVAL : sentence_refuse(ret_sentence, "schema: " TOO_MUCH);
+}

@@ -1,0 +1,581 @@
+/*
+ * Checking a value.
+ *
+ * What "unevaluatedItems" and "unevaluatedProperties" ask for is kept as one byte for each child of
+ * the value: whether a schema that the value fits has looked at it. Only who asks makes such a
+ * list, and whoever is asked on the way adds to it.
+ */
+#include "schema/json_schema_impl.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* To divide a number, for each digit. */
+#define DIGIT_STEPS 4U
+/* So many of those bytes are made, and put together, in a step. */
+#define SEEN_CNT 32U
+
+/* The roots that were entered on the way, the innermost first. */
+struct scope {
+	const struct part *root;
+	const struct scope *outer;
+};
+
+struct run {
+	const struct json_schema *s;
+	const struct json_tree *value;
+	uint64_t steps; /* that are left, */
+	uint64_t work;	/* ... and for patterns */
+	unsigned depth;
+	unsigned quiet; /* what does not fit decides nothing yet */
+	int err;	/* no answer: it ends */
+	char *sentence;
+};
+
+/* Where a value is looked at, and by which part. */
+struct look {
+	const struct part *p;
+	uint32_t at;
+	uint8_t *seen; /* by child; NULL: nobody asks */
+	const struct scope *scope;
+};
+
+static bool check(struct run *r, const struct part *p, uint32_t at, uint8_t *seen,
+		  const struct scope *scope);
+
+static const struct json_node *value_node(const struct run *r, uint32_t at)
+{
+	return &r->value->nodes[at];
+}
+
+/* Returns false. */
+PRINTF_LIKE(3, 4)
+static bool misfit(struct run *r, uint32_t at, const char *fmt, ...)
+{
+	char path[JSON_PATH_LEN], why[SENTENCE_MAX];
+	va_list ap;
+
+	if (r->quiet || r->err)
+		return false;
+	va_start(ap, fmt);
+	vsnprintf(why, sizeof(why), fmt, ap);
+	va_end(ap);
+	json_tree_path(r->value, at, path);
+	sentence_refuse(r->sentence, "value%s: %s", path, why);
+	return false;
+}
+
+static bool fail(struct run *r, int err, const char *why)
+{
+	if (!r->err && err == -EBADMSG)
+		sentence_refuse(r->sentence, "value: %s", why);
+	r->err = r->err ? r->err : err;
+	return false;
+}
+
+static bool spend(struct run *r, uint64_t steps)
+{
+	return steps_take(&r->steps, steps) || fail(r, -EBADMSG, SCHEMA_TAKES_TOO_LONG);
+}
+
+/* ---- One value ---- */
+
+static unsigned type_of(const struct run *r, uint32_t at)
+{
+	const struct json_node *n = value_node(r, at);
+	struct decimal d;
+
+	if (n->type != JSON_NUMBER)
+		return TYPE_BIT(n->type);
+	node_decimal(n, &d);
+	return decimal_is_integer(&d) ? TYPE_INTEGER : TYPE_BIT(JSON_NUMBER);
+}
+
+static bool check_type(struct run *r, const struct part *p, uint32_t at)
+{
+	const struct json_node *n, *first;
+
+	if (p->types & type_of(r, at) || r->quiet)
+		return p->types & type_of(r, at);
+	n = schema_node(r->s, json_tree_find(&r->s->tree, p->node, "type"));
+	first = n->type == JSON_ARRAY ? n + 1 : n;
+	return misfit(r, at, "is %s, where \"%.*s\"%s is wanted",
+		      json_type_name(value_node(r, at)->type), (int)first->len, first->text,
+		      n->type == JSON_ARRAY && n->cnt > 1 ? " or another type" : "");
+}
+
+static bool is_in_enum(struct run *r, const struct part *p, uint32_t at)
+{
+	const struct json_node *n = schema_node(r->s, p->enum_at);
+
+	if (p->enum_values)
+		return values_has(&r->s->tree, p->enum_values, n->cnt, r->value, at, &r->steps);
+	for (uint32_t i = p->enum_at + 1; i < n->next; i = schema_node(r->s, i)->next)
+		if (value_is_equal(r->value, at, &r->s->tree, i, &r->steps))
+			return true;
+	return false;
+}
+
+static bool check_enum(struct run *r, const struct part *p, uint32_t at)
+{
+	bool is_const =
+		!p->const_at || value_is_equal(r->value, at, &r->s->tree, p->const_at, &r->steps);
+	bool is_in = !is_const || !p->enum_at || is_in_enum(r, p, at);
+
+	if (!spend(r, 0))
+		return false;
+	if (!is_const)
+		return misfit(r, at, "is not the one value that \"const\" has");
+	return is_in || misfit(r, at, "is none of the values of \"enum\"");
+}
+
+static bool check_number(struct run *r, const struct part *p, uint32_t at)
+{
+	const struct {
+		uint32_t at;
+		int sign;     /* so is the comparison where it does not fit, */
+		bool is_open; /* ... or 0 */
+		const char *text;
+	} bounds[] = { { p->min_at, -1, false, "less than the minimum" },
+		       { p->max_at, 1, false, "more than the maximum" },
+		       { p->above_at, -1, true, "not above" },
+		       { p->below_at, 1, true, "not below" } };
+	const struct json_node *n = value_node(r, at), *bound;
+	struct decimal d, b;
+
+	if (!p->min_at && !p->max_at && !p->above_at && !p->below_at && !p->multiple_at)
+		return true;
+	node_decimal(n, &d);
+	for (unsigned i = 0; i < ARRAY_CNT(bounds); i++) {
+		int order;
+
+		if (!bounds[i].at)
+			continue;
+		bound = schema_node(r->s, bounds[i].at);
+		node_decimal(bound, &b);
+		order = decimal_compare(&d, &b) * bounds[i].sign;
+		if (order > 0 || (!order && bounds[i].is_open))
+			return misfit(r, at, "%.*s is %s %.*s", (int)MIN(n->len, 32U), n->text,
+				      bounds[i].text, (int)MIN(bound->len, 32U), bound->text);
+	}
+	if (!p->multiple_at)
+		return true;
+	if (!spend(r, (uint64_t)n->len * DIGIT_STEPS))
+		return false;
+	bound = schema_node(r->s, p->multiple_at);
+	node_decimal(bound, &b);
+	return decimal_is_multiple(&d, &b) ||
+	       misfit(r, at, "%.*s is no multiple of %.*s", (int)MIN(n->len, 32U), n->text,
+		      (int)MIN(bound->len, 32U), bound->text);
+}
+
+static bool check_count(struct run *r, uint32_t at, const struct count_span *span, uint32_t cnt,
+			const char *what)
+{
+	if (cnt >= span->min && cnt <= span->max)
+		return true;
+	return misfit(r, at, "has %u %s, and may have %s %u", cnt, what,
+		      cnt < span->min ? "no less than" : "no more than",
+		      cnt < span->min ? span->min : span->max);
+}
+
+static bool matches(struct run *r, struct pattern *pattern, const struct json_node *n)
+{
+	int found = pattern_search(pattern, n->text, n->len, &r->work);
+
+	if (found < 0)
+		return fail(r, -EBADMSG, "a pattern of its schema would take too long");
+	return spend(r, PATTERN_STEPS) && found;
+}
+
+static bool check_string(struct run *r, const struct part *p, uint32_t at)
+{
+	const struct json_node *n = value_node(r, at);
+	uint32_t cnt = 0;
+
+	/* A character has up to four bytes. */
+	if (p->length.min > n->len / 4 || p->length.max < n->len) {
+		if (!spend(r, n->len / 4))
+			return false;
+		for (uint32_t i = 0; i < n->len; i++)
+			cnt += (n->text[i] & 0xc0) != 0x80;
+		if (!check_count(r, at, &p->length, cnt, "characters"))
+			return false;
+	}
+	if (!p->pattern || matches(r, p->pattern, n))
+		return true;
+	n = schema_node(r->s, p->pattern_at);
+	return misfit(r, at, "does not match %.*s", (int)MIN(n->len, 80U), n->text);
+}
+
+/* ---- Arrays ---- */
+
+static bool check_unique(struct run *r, uint32_t at)
+{
+	const struct json_node *n = value_node(r, at);
+	struct hashed_value *all;
+	bool has_two;
+	int err;
+
+	if (n->cnt < 2)
+		return true;
+	err = values_new(r->value, at, &r->steps, &all);
+	if (err)
+		return err == -ENOMEM ? fail(r, err, "") : spend(r, 0);
+	has_two = values_repeat(r->value, all, n->cnt, &r->steps);
+	free(all);
+	return spend(r, 0) && (!has_two || misfit(r, at, "has the same element twice"));
+}
+
+/* What "contains" has found counts as looked at. */
+static bool check_contains(struct run *r, const struct look *l)
+{
+	const struct json_node *n = value_node(r, l->at);
+	uint32_t cnt = 0, idx = 0;
+
+	r->quiet++;
+	for (uint32_t i = l->at + 1; i < n->next && !r->err; i = value_node(r, i)->next, idx++) {
+		if (!check(r, l->p->contains, i, NULL, l->scope))
+			continue;
+		cnt++;
+		if (l->seen)
+			l->seen[idx] = 1;
+	}
+	r->quiet--;
+	return !r->err && check_count(r, l->at, &l->p->contains_cnt, cnt,
+				      "elements that \"contains\" looks for");
+}
+
+static bool check_array(struct run *r, const struct look *l)
+{
+	const struct part *p = l->p;
+	const struct json_node *n = value_node(r, l->at);
+	uint32_t idx = 0;
+
+	if (!check_count(r, l->at, &p->items_cnt, n->cnt, "elements"))
+		return false;
+	if (p->prefix.cnt || p->items) {
+		for (uint32_t i = l->at + 1; i < n->next; i = value_node(r, i)->next, idx++) {
+			const struct part *item = idx < p->prefix.cnt ? p->prefix.v[idx] : p->items;
+
+			if (!item)
+				break;
+			if (!check(r, item, i, NULL, l->scope))
+				return false;
+			if (l->seen)
+				l->seen[idx] = 1;
+		}
+	}
+	if (p->is_unique && !check_unique(r, l->at))
+		return false;
+	return !p->contains || check_contains(r, l);
+}
+
+/* ---- Objects ---- */
+
+/* The member of that name, looked for from *hint on: most objects have the order of their schema.
+ */
+static bool has_member(struct run *r, uint32_t at, uint32_t *hint, const struct json_node *name)
+{
+	const struct json_node *n = value_node(r, at);
+	uint64_t passed = 0, each = 1 + name->len / STEP_BYTES;
+	uint32_t i = *hint;
+	bool found = false;
+
+	for (; passed < n->cnt && !found && passed * each <= r->steps; passed++) {
+		const struct json_node *member;
+
+		if (i >= n->next)
+			i = at + 1;
+		member = value_node(r, i);
+		i = value_node(r, i + 1)->next;
+		found = member->len == name->len && !memcmp(member->text, name->text, name->len);
+	}
+	if (found)
+		*hint = i;
+	return spend(r, 1 + passed * each) && found;
+}
+
+/* Whether the object has all names of a list. */
+static bool check_required(struct run *r, uint32_t at, uint32_t list)
+{
+	uint32_t end = schema_node(r->s, list)->next, hint = at + 1;
+
+	for (uint32_t i = list + 1; i < end; i++) {
+		const struct json_node *name = schema_node(r->s, i);
+
+		if (!has_member(r, at, &hint, name))
+			return misfit(r, at, "lacks \"%.*s\"", (int)MIN(name->len, 80U),
+				      name->text);
+	}
+	return true;
+}
+
+static bool check_dependent(struct run *r, const struct look *l)
+{
+	const struct part *p = l->p;
+	uint32_t hint = l->at + 1;
+
+	if (p->dependent_at) {
+		uint32_t end = schema_node(r->s, p->dependent_at)->next;
+
+		for (uint32_t i = p->dependent_at + 1; i < end; i = schema_node(r->s, i + 1)->next)
+			if (schema_node(r->s, i + 1)->type == JSON_ARRAY &&
+			    has_member(r, l->at, &hint, schema_node(r->s, i)) &&
+			    !check_required(r, l->at, i + 1))
+				return false;
+	}
+	for (uint32_t i = 0; i < p->dependent.cnt; i++) {
+		const struct named_part *d = &p->dependent.v[i];
+		const struct json_node name = { .text = d->name, .len = d->len };
+
+		if (has_member(r, l->at, &hint, &name) &&
+		    !check(r, d->part, l->at, l->seen, l->scope))
+			return false;
+	}
+	return !r->err;
+}
+
+static bool check_member(struct run *r, const struct look *l, uint32_t i, uint32_t idx)
+{
+	const struct part *p = l->p;
+	const struct json_node *name = value_node(r, i);
+	const struct named_part *named = named_find(&p->properties, name->text, name->len);
+	bool is_known = named;
+
+	if (!spend(r, NAME_STEPS + name->len / 8))
+		return false;
+	if (named && !check(r, named->part, i + 1, NULL, l->scope))
+		return false;
+	for (uint32_t k = 0; k < p->patterns.cnt; k++) {
+		if (!matches(r, p->patterns.v[k].pattern, name))
+			continue;
+		is_known = true;
+		if (!check(r, p->patterns.v[k].part, i + 1, NULL, l->scope))
+			return false;
+	}
+	if (!is_known && p->additional && p->additional->is_false)
+		return misfit(r, i, "is not known to its schema");
+	if (!is_known && p->additional && !check(r, p->additional, i + 1, NULL, l->scope))
+		return false;
+	if (l->seen && (is_known || p->additional))
+		l->seen[idx] = 1;
+	return (!p->names || check(r, p->names, i, NULL, l->scope)) && !r->err;
+}
+
+static bool check_object(struct run *r, const struct look *l)
+{
+	const struct part *p = l->p;
+	const struct json_node *n = value_node(r, l->at);
+	uint32_t idx = 0;
+
+	if (!check_count(r, l->at, &p->members_cnt, n->cnt, "members"))
+		return false;
+	if (p->required_at && !check_required(r, l->at, p->required_at))
+		return false;
+	if (p->properties.cnt || p->patterns.cnt || p->additional || p->names)
+		for (uint32_t i = l->at + 1; i < n->next; i = value_node(r, i + 1)->next, idx++)
+			if (!check_member(r, l, i, idx))
+				return false;
+	return check_dependent(r, l);
+}
+
+/* ---- Schemas about the same value ---- */
+
+static void add_seen(uint8_t *restrict to, const uint8_t *restrict from, uint32_t cnt)
+{
+	for (uint32_t i = 0; i < cnt; i++)
+		to[i] |= from[i];
+}
+
+/* One whose misfit decides nothing by itself; what it has looked at counts where it fits. */
+static bool try_part(struct run *r, const struct look *l, const struct part *p)
+{
+	uint32_t cnt = value_node(r, l->at)->cnt;
+	uint8_t *seen = l->seen ? calloc(cnt + 1, 1) : NULL;
+	bool fits;
+
+	if (l->seen && !seen)
+		return fail(r, -ENOMEM, "");
+	r->quiet++;
+	fits = spend(r, seen ? cnt / SEEN_CNT : 0) && check(r, p, l->at, seen, l->scope);
+	r->quiet--;
+	if (fits && seen)
+		add_seen(l->seen, seen, cnt);
+	free(seen);
+	return fits && !r->err;
+}
+
+static bool check_any(struct run *r, const struct look *l)
+{
+	const struct part *p = l->p;
+	uint32_t cnt = 0;
+
+	/* Who asks what was looked at wants all of them tried. */
+	for (uint32_t i = 0; i < p->any_of.cnt && (!cnt || l->seen); i++)
+		cnt += try_part(r, l, p->any_of.v[i]);
+	if (p->any_of.cnt && !cnt)
+		return misfit(r, l->at, "fits none of the %u schemas of \"anyOf\"", p->any_of.cnt);
+	cnt = 0;
+	for (uint32_t i = 0; i < p->one_of.cnt && cnt < 2; i++)
+		cnt += try_part(r, l, p->one_of.v[i]);
+	if (p->one_of.cnt && cnt != 1)
+		return misfit(r, l->at, "fits %s of the %u schemas of \"oneOf\"",
+			      cnt ? "several" : "none", p->one_of.cnt);
+	return !r->err;
+}
+
+static const struct part *find_dynamic(struct run *r, const struct look *l)
+{
+	const struct part *found = l->p->dynamic;
+
+	for (const struct scope *s = l->scope; l->p->dynamic_name && s; s = s->outer) {
+		if (!spend(r, r->s->anchor_cnt))
+			return found;
+		const struct part *p = anchor_find(r->s, s->root, l->p->dynamic_name, true);
+
+		found = p ? p : found;
+	}
+	return found;
+}
+
+static bool check_same(struct run *r, const struct look *l)
+{
+	const struct part *p = l->p;
+	const struct part *dynamic = p->dynamic ? find_dynamic(r, l) : NULL;
+
+	if (p->ref && !check(r, p->ref, l->at, l->seen, l->scope))
+		return false;
+	if (dynamic && !check(r, dynamic, l->at, l->seen, l->scope))
+		return false;
+	for (uint32_t i = 0; i < p->all_of.cnt; i++)
+		if (!check(r, p->all_of.v[i], l->at, l->seen, l->scope))
+			return false;
+	if (!check_any(r, l))
+		return false;
+	if (p->not ) {
+		struct look alone = { p, l->at, NULL, l->scope };
+
+		if (try_part(r, &alone, p->not ))
+			return misfit(r, l->at, "fits what \"not\" excludes");
+	}
+	if (p->if_) {
+		const struct part *next = try_part(r, l, p->if_) ? p->then : p->else_;
+
+		if (!r->err && next && !check(r, next, l->at, l->seen, l->scope))
+			return false;
+	}
+	return !r->err;
+}
+
+/* What nobody has looked at. */
+static bool check_rest(struct run *r, const struct look *l)
+{
+	const struct json_node *n = value_node(r, l->at);
+	bool is_object = n->type == JSON_OBJECT;
+	const struct part *p = is_object ? l->p->unevaluated_members : l->p->unevaluated_items;
+	uint32_t idx = 0;
+
+	if (!p || n->type < JSON_ARRAY)
+		return true;
+	if (!spend(r, n->cnt))
+		return false;
+	ASSERT(l->seen);
+	for (uint32_t i = l->at + 1 + is_object; i < n->next; idx++) {
+		if (!l->seen[idx] && p->is_false)
+			return misfit(r, i, "is not known to its schema");
+		if (!l->seen[idx] && !check(r, p, i, NULL, l->scope))
+			return false;
+		l->seen[idx] = 1;
+		i = value_node(r, i)->next + is_object;
+	}
+	return true;
+}
+
+static bool check_all(struct run *r, const struct look *l)
+{
+	const struct part *p = l->p;
+	enum json_type type = value_node(r, l->at)->type;
+
+	if (p->is_false)
+		return misfit(r, l->at, "is not allowed by its schema");
+	if (p->types != TYPE_ANY && !check_type(r, p, l->at))
+		return false;
+	if ((p->enum_at || p->const_at) && !check_enum(r, p, l->at))
+		return false;
+	if (type == JSON_NUMBER && !check_number(r, p, l->at))
+		return false;
+	if (type == JSON_STRING && !check_string(r, p, l->at))
+		return false;
+	if (type == JSON_ARRAY && !check_array(r, l))
+		return false;
+	if (type == JSON_OBJECT && !check_object(r, l))
+		return false;
+	return check_same(r, l) && (!p->collects || check_rest(r, l));
+}
+
+static bool check(struct run *r, const struct part *p, uint32_t at, uint8_t *seen,
+		  const struct scope *scope)
+{
+	struct scope own = { p->root, scope };
+	struct look l = { p, at, seen, scope && scope->root == p->root ? scope : &own };
+	const struct json_node *n = value_node(r, at);
+	uint32_t cnt = n->cnt;
+	bool fits;
+
+	/* The digits of a number tell its type. */
+	if (r->err || !spend(r, LOOK_STEPS + (n->type == JSON_NUMBER ? steps_for_text(n) : 0)))
+		return false;
+	if (r->depth == JSON_SCHEMA_DEPTH_MAX)
+		return fail(r, -EBADMSG, "its schema refers to itself without end");
+	/* What those around this schema have looked at is not its own affair. */
+	if (p->collects) {
+		l.seen = spend(r, cnt / SEEN_CNT) ? calloc(cnt + 1, 1) : NULL;
+		if (!l.seen)
+			return fail(r, -ENOMEM, "");
+	}
+	r->depth++;
+	fits = check_all(r, &l) && !r->err;
+	r->depth--;
+	if (fits && seen && p->collects)
+		add_seen(seen, l.seen, cnt);
+	if (p->collects)
+		free(l.seen);
+	return fits;
+}
+
+bool part_takes(const struct json_schema *s, const struct part *p, const struct json_tree *value,
+		uint32_t at, uint64_t *steps, uint64_t *work)
+{
+	char sentence[SENTENCE_MAX];
+	struct run r = { .s = s,
+			 .value = value,
+			 .steps = *steps,
+			 .work = *work,
+			 .quiet = 1,
+			 .sentence = sentence };
+	bool takes = check(&r, p, at, NULL, NULL);
+
+	*steps = r.steps;
+	*work = r.work;
+	return takes;
+}
+
+int json_schema_check(const struct json_schema *s, const struct json_tree *value,
+		      struct schema_budget *left, char ret_sentence[SENTENCE_MAX])
+{
+	struct run r = { .s = s,
+			 .value = value,
+			 .steps = left->steps,
+			 .work = left->work,
+			 .sentence = ret_sentence };
+	bool fits = check(&r, s->parts[0], 0, NULL, NULL);
+
+	*left = (struct schema_budget){ r.steps, r.work };
+	if (fits)
+		return 0;
+	return r.err ? r.err : -EBADMSG;
+}

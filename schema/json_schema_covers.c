@@ -1,0 +1,574 @@
+/*
+ * Whether a schema takes all that another one takes.
+ *
+ * The narrow one is a list of parts that hold together: itself, what it refers to, what its "allOf"
+ * has. Each keyword of the wide one has to follow from one of them. A schema that leads back to
+ * where the question began adds nothing to it. What cannot be told that way counts as no; "oneOf"
+ * is read as "anyOf", as registries do, so that an alternative can be added to it.
+ */
+#include "schema/json_schema_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TOGETHER_MAX 32U
+#define DEPTH_MAX 100U
+/* A question counts as so many, and one more for each that is being answered. */
+#define ASK_STEPS 40U
+
+struct together {
+	const struct part *v[TOGETHER_MAX];
+	unsigned cnt;
+	unsigned split; /* those before have their alternatives chosen */
+};
+
+/* A question that is being answered. */
+struct asked {
+	const struct part *wide;
+	const struct together *narrow;
+	const struct asked *outer;
+};
+
+struct cover {
+	const struct json_schema *wide, *narrow;
+	const struct asked *asked;
+	uint64_t *steps; /* that are left, */
+	uint64_t *work;	 /* ... and for patterns */
+	unsigned *depth;
+	char *sentence; /* the first reason; NULL: nobody asks */
+};
+
+static bool covers(struct cover *c, const struct part *w, const struct together *n);
+
+/* Returns false. */
+static bool no(struct cover *c, const struct part *w, const char *keyword)
+{
+	char path[JSON_PATH_LEN];
+
+	if (!c->sentence || *c->sentence)
+		return false;
+	json_tree_path(&c->wide->tree, w->node, path);
+	sentence_refuse(c->sentence, "schema%s: \"%s\" takes less", path, keyword);
+	return false;
+}
+
+/* One that finds no room is left out: less is known then, and nothing wrong. */
+static void add(struct together *n, const struct part *p)
+{
+	if (!p || n->cnt == TOGETHER_MAX)
+		return;
+	for (unsigned i = 0; i < n->cnt; i++)
+		if (n->v[i] == p)
+			return;
+	n->v[n->cnt++] = p;
+	add(n, p->ref);
+	add(n, p->dynamic);
+	for (uint32_t i = 0; i < p->all_of.cnt && n->cnt < TOGETHER_MAX; i++)
+		add(n, p->all_of.v[i]);
+}
+
+static unsigned types_of(const struct together *n)
+{
+	unsigned types = TYPE_ANY;
+
+	for (unsigned i = 0; i < n->cnt; i++)
+		types &= n->v[i]->types;
+	return types;
+}
+
+/* ---- Numbers and counts ---- */
+
+static bool bound_of(const struct json_schema *s, uint32_t at, struct decimal *ret)
+{
+	if (at)
+		node_decimal(schema_node(s, at), ret);
+	return at;
+}
+
+/* Whether a bound of the wide one follows. sign 1: from below. */
+static bool has_bound(const struct cover *c, const struct together *n, uint32_t at, bool is_open,
+		      int sign)
+{
+	struct decimal wanted, d;
+
+	if (!bound_of(c->wide, at, &wanted))
+		return true;
+	for (unsigned i = 0; i < n->cnt; i++) {
+		const struct part *p = n->v[i];
+		uint32_t closed = sign > 0 ? p->min_at : p->max_at;
+		uint32_t open = sign > 0 ? p->above_at : p->below_at;
+
+		if (bound_of(c->narrow, closed, &d) &&
+		    decimal_compare(&d, &wanted) * sign >= (is_open ? 1 : 0))
+			return true;
+		if (bound_of(c->narrow, open, &d) && decimal_compare(&d, &wanted) * sign >= 0)
+			return true;
+	}
+	return false;
+}
+
+static bool covers_numbers(struct cover *c, const struct part *w, const struct together *n)
+{
+	struct decimal wanted, d;
+	bool has_multiple = !w->multiple_at;
+
+	if (!has_bound(c, n, w->min_at, false, 1))
+		return no(c, w, "minimum");
+	if (!has_bound(c, n, w->max_at, false, -1))
+		return no(c, w, "maximum");
+	if (!has_bound(c, n, w->above_at, true, 1))
+		return no(c, w, "exclusiveMinimum");
+	if (!has_bound(c, n, w->below_at, true, -1))
+		return no(c, w, "exclusiveMaximum");
+	for (unsigned i = 0; !has_multiple && i < n->cnt; i++)
+		has_multiple = bound_of(c->narrow, n->v[i]->multiple_at, &d) &&
+			       bound_of(c->wide, w->multiple_at, &wanted) &&
+			       decimal_is_multiple(&d, &wanted);
+	return has_multiple || no(c, w, "multipleOf");
+}
+
+/* field: where a count_span stands in a part. */
+static bool has_span(const struct part *w, const struct together *n, size_t field)
+{
+	const struct count_span *wanted = (const void *)((const char *)w + field);
+	struct count_span span = { 0, UINT32_MAX };
+
+	for (unsigned i = 0; i < n->cnt; i++) {
+		const struct count_span *s = (const void *)((const char *)n->v[i] + field);
+
+		span.min = MAX(span.min, s->min);
+		span.max = MIN(span.max, s->max);
+	}
+	return span.min >= wanted->min && span.max <= wanted->max;
+}
+
+static bool is_same_text(const struct json_node *a, const struct json_node *b)
+{
+	return a->len == b->len && !memcmp(a->text, b->text, a->len);
+}
+
+static bool covers_strings(struct cover *c, const struct part *w, const struct together *n)
+{
+	bool has_pattern = !w->pattern_at;
+
+	if (!has_span(w, n, offsetof(struct part, length)))
+		return no(c, w, "minLength or maxLength");
+	for (unsigned i = 0; !has_pattern && i < n->cnt; i++)
+		has_pattern = n->v[i]->pattern_at &&
+			      is_same_text(schema_node(c->narrow, n->v[i]->pattern_at),
+					   schema_node(c->wide, w->pattern_at));
+	return has_pattern || no(c, w, "pattern");
+}
+
+/* ---- Arrays ---- */
+
+static const struct part *item_of(const struct part *p, uint32_t idx)
+{
+	return idx < p->prefix.cnt ? p->prefix.v[idx] : p->items;
+}
+
+static bool covers_contains(struct cover *c, const struct part *w, const struct together *n)
+{
+	for (unsigned i = 0; i < n->cnt; i++) {
+		const struct part *p = n->v[i];
+		struct together inner = { 0 };
+
+		add(&inner, p->contains);
+		if (p->contains && p->contains_cnt.min >= w->contains_cnt.min &&
+		    w->contains_cnt.max == UINT32_MAX && covers(c, w->contains, &inner))
+			return true;
+	}
+	return no(c, w, "contains");
+}
+
+static bool covers_arrays(struct cover *c, const struct part *w, const struct together *n)
+{
+	uint32_t prefix = w->prefix.cnt, max = UINT32_MAX;
+	bool is_unique = !w->is_unique;
+
+	if (!has_span(w, n, offsetof(struct part, items_cnt)))
+		return no(c, w, "minItems or maxItems");
+	for (unsigned i = 0; i < n->cnt; i++) {
+		is_unique |= n->v[i]->is_unique;
+		prefix = MAX(prefix, n->v[i]->prefix.cnt);
+		max = MIN(max, n->v[i]->items_cnt.max);
+	}
+	if (!is_unique)
+		return no(c, w, "uniqueItems");
+	/* The last one stands for all behind the prefixes. */
+	for (uint32_t idx = 0; idx <= prefix && idx < max; idx++) {
+		const struct part *item = item_of(w, idx);
+		struct together inner = { 0 };
+
+		for (unsigned i = 0; i < n->cnt; i++)
+			add(&inner, item_of(n->v[i], idx));
+		if (item && !covers(c, item, &inner))
+			return no(c, w, "items");
+	}
+	return !w->contains || covers_contains(c, w, n);
+}
+
+/* ---- Objects ---- */
+
+/* As pattern_search(). */
+static int search(const struct cover *c, const struct pattern_part *p, const char *name, size_t len)
+{
+	return steps_take(c->steps, PATTERN_STEPS) ? pattern_search(p->pattern, name, len, c->work)
+						   : -E2BIG;
+}
+
+/* What holds for the member of that name. */
+static void add_member(const struct cover *c, const struct together *n, const char *name,
+		       size_t len, struct together *out)
+{
+	for (unsigned i = 0; i < n->cnt; i++) {
+		const struct part *p = n->v[i];
+		const struct named_part *named = named_find(&p->properties, name, len);
+		bool is_known = named;
+
+		steps_take(c->steps, NAME_STEPS + len / 8);
+		if (named)
+			add(out, named->part);
+		for (uint32_t k = 0; k < p->patterns.cnt; k++) {
+			int found = search(c, &p->patterns.v[k], name, len);
+
+			is_known |= found != 0;
+			if (found > 0)
+				add(out, p->patterns.v[k].part);
+		}
+		if (!is_known)
+			add(out, p->additional);
+	}
+}
+
+/* Looked for from *hint on: most lists have one order. */
+static bool has_required(const struct cover *c, const struct together *n, uint32_t *hint,
+			 const struct json_node *name)
+{
+	for (unsigned i = 0; i < n->cnt; i++) {
+		uint32_t list = n->v[i]->required_at;
+		uint32_t cnt = list ? schema_node(c->narrow, list)->cnt : 0;
+
+		for (uint32_t k = 0; k < cnt && steps_take(c->steps, 1); k++) {
+			uint32_t idx = (*hint + k) % cnt;
+
+			if (!is_same_text(schema_node(c->narrow, list + 1 + idx), name))
+				continue;
+			*hint = idx + 1;
+			return true;
+		}
+	}
+	return false;
+}
+
+static bool is_known_name(const struct cover *c, const struct part *w, const char *name, size_t len)
+{
+	if (named_find(&w->properties, name, len))
+		return true;
+	for (uint32_t i = 0; i < w->patterns.cnt; i++)
+		if (search(c, &w->patterns.v[i], name, len) > 0)
+			return true;
+	return false;
+}
+
+static bool is_known_pattern(const struct cover *c, const struct part *w,
+			     const struct json_node *text)
+{
+	steps_take(c->steps, w->patterns.cnt);
+	for (uint32_t i = 0; i < w->patterns.cnt; i++)
+		if (is_same_text(w->patterns.v[i].text, text))
+			return true;
+	return false;
+}
+
+/*
+ * What members without a name of their own in the wide schema have to fit: those that match
+ * `pattern`, or where it is NULL all that it does not know. Any member of the narrow one may be
+ * such.
+ */
+static bool covers_others(struct cover *c, const struct part *w, const struct together *n,
+			  const struct pattern_part *pattern, const struct part *wanted)
+{
+	struct together rest = { 0 };
+
+	for (unsigned i = 0; i < n->cnt; i++) {
+		const struct part *p = n->v[i];
+
+		steps_take(c->steps, p->properties.cnt + p->patterns.cnt);
+		add(&rest, p->additional);
+		for (uint32_t k = 0; k < p->properties.cnt; k++) {
+			const struct named_part *m = &p->properties.v[k];
+			struct together member = { 0 };
+
+			if (pattern ? !search(c, pattern, m->name, m->len)
+				    : is_known_name(c, w, m->name, m->len))
+				continue;
+			add_member(c, n, m->name, m->len, &member);
+			if (!covers(c, wanted, &member))
+				return false;
+		}
+		for (uint32_t k = 0; k < p->patterns.cnt; k++) {
+			const struct pattern_part *m = &p->patterns.v[k];
+			bool is_same = pattern && is_same_text(m->text, pattern->text);
+			struct together member = { 0 };
+
+			if (!pattern && is_known_pattern(c, w, m->text))
+				continue;
+			add(&member, m->part);
+			if (!covers(c, wanted, &member))
+				return false;
+			/* Then nothing else matches. */
+			if (is_same)
+				return true;
+		}
+	}
+	return covers(c, wanted, &rest);
+}
+
+static bool covers_names(struct cover *c, const struct part *w, const struct together *n)
+{
+	struct together names = { 0 };
+
+	for (unsigned i = 0; i < n->cnt; i++)
+		add(&names, n->v[i]->names);
+	return covers(c, w->names, &names);
+}
+
+static bool covers_objects(struct cover *c, const struct part *w, const struct together *n)
+{
+	uint32_t end = w->required_at ? schema_node(c->wide, w->required_at)->next : 0, hint = 0;
+
+	if (!has_span(w, n, offsetof(struct part, members_cnt)))
+		return no(c, w, "minProperties or maxProperties");
+	for (uint32_t i = w->required_at + 1; i < end; i++)
+		if (!has_required(c, n, &hint, schema_node(c->wide, i)))
+			return no(c, w, "required");
+	for (uint32_t i = 0; i < w->properties.cnt; i++) {
+		const struct named_part *m = &w->properties.v[i];
+		struct together member = { 0 };
+
+		add_member(c, n, m->name, m->len, &member);
+		if (!covers(c, m->part, &member))
+			return no(c, w, "properties");
+	}
+	for (uint32_t i = 0; i < w->patterns.cnt; i++)
+		if (!covers_others(c, w, n, &w->patterns.v[i], w->patterns.v[i].part))
+			return no(c, w, "patternProperties");
+	if (w->additional && !covers_others(c, w, n, NULL, w->additional))
+		return no(c, w, "additionalProperties");
+	return !w->names || covers_names(c, w, n) || no(c, w, "propertyNames");
+}
+
+/* ---- Schemas about the same value ---- */
+
+/* Whether both say the same, and refer to nothing. */
+static bool is_same_node(const struct cover *c, uint32_t wide, uint32_t narrow)
+{
+	steps_take(c->steps, schema_node(c->wide, wide)->next - wide);
+	for (uint32_t i = wide; i < schema_node(c->wide, wide)->next; i++)
+		if (json_node_is(schema_node(c->wide, i), "$ref") ||
+		    json_node_is(schema_node(c->wide, i), "$dynamicRef"))
+			return false;
+	return value_is_equal(&c->wide->tree, wide, &c->narrow->tree, narrow, c->steps);
+}
+
+static bool is_same_keyword(const struct cover *c, const struct part *w, const struct part *p,
+			    const char *keyword)
+{
+	uint32_t a = json_tree_find(&c->wide->tree, w->node, keyword);
+	uint32_t b = json_tree_find(&c->narrow->tree, p->node, keyword);
+
+	steps_take(c->steps, schema_node(c->wide, w->node)->cnt);
+	steps_take(c->steps, schema_node(c->narrow, p->node)->cnt);
+	return a && b ? is_same_node(c, a, b) : a == b;
+}
+
+/* Keywords that are taken only where the other schema has the same. */
+static bool covers_rest(struct cover *c, const struct part *w, const struct together *n)
+{
+	static const char *const keywords[] = {
+		"if", "then", "else", "dependentSchemas", "dependentRequired", "dependencies"
+	};
+	bool has_any = w->if_ || w->dependent.cnt || w->dependent_at;
+	bool collects = w->collects;
+
+	for (unsigned i = 0; has_any && i < n->cnt; i++) {
+		unsigned same = 0;
+
+		while (same < ARRAY_CNT(keywords) && is_same_keyword(c, w, n->v[i], keywords[same]))
+			same++;
+		has_any = same < ARRAY_CNT(keywords);
+	}
+	/* What is left over depends on all that stands beside it. */
+	for (unsigned i = 0; collects && i < n->cnt; i++)
+		collects = !is_same_node(c, w->node, n->v[i]->node);
+	return (!has_any && !collects) || no(c, w,
+					     collects ? "unevaluated…"
+					     : w->if_ ? "if"
+						      : "dependent…");
+}
+
+static bool covers_not(struct cover *c, const struct part *w, const struct together *n)
+{
+	struct together excluded = { 0 };
+	struct cover back = { .wide = c->narrow,
+			      .narrow = c->wide,
+			      .steps = c->steps,
+			      .work = c->work,
+			      .depth = c->depth };
+
+	add(&excluded, w->not );
+	if (!(types_of(n) & types_of(&excluded)))
+		return true;
+	for (unsigned i = 0; i < n->cnt; i++)
+		if (n->v[i]->not &&covers(&back, n->v[i]->not, &excluded))
+			return true;
+	return no(c, w, "not");
+}
+
+static bool covers_one(struct cover *c, const struct part_list *l, const struct together *n)
+{
+	struct cover quiet = *c;
+
+	quiet.sentence = NULL;
+	for (uint32_t i = 0; i < l->cnt; i++)
+		if (covers(&quiet, l->v[i], n))
+			return true;
+	return !l->cnt;
+}
+
+static bool covers_same(struct cover *c, const struct part *w, const struct together *n)
+{
+	if (w->ref && !covers(c, w->ref, n))
+		return false;
+	if (w->dynamic && !covers(c, w->dynamic, n))
+		return false;
+	for (uint32_t i = 0; i < w->all_of.cnt; i++)
+		if (!covers(c, w->all_of.v[i], n))
+			return false;
+	if (!covers_one(c, &w->any_of, n))
+		return no(c, w, "anyOf");
+	if (!covers_one(c, &w->one_of, n))
+		return no(c, w, "oneOf");
+	return (!w->not || covers_not(c, w, n)) && covers_rest(c, w, n);
+}
+
+static bool covers_keywords(struct cover *c, const struct part *w, const struct together *n)
+{
+	unsigned types = types_of(n);
+
+	if (w->is_false)
+		return no(c, w, "false");
+	if (types & ~(unsigned)w->types)
+		return no(c, w, "type");
+	if (w->enum_at || w->const_at)
+		return no(c, w, w->enum_at ? "enum" : "const");
+	if (types & TYPE_NUMBER && !covers_numbers(c, w, n))
+		return false;
+	if (types & TYPE_BIT(JSON_STRING) && !covers_strings(c, w, n))
+		return false;
+	if (types & TYPE_BIT(JSON_ARRAY) && !covers_arrays(c, w, n))
+		return false;
+	if (types & TYPE_BIT(JSON_OBJECT) && !covers_objects(c, w, n))
+		return false;
+	return covers_same(c, w, n);
+}
+
+/* The few values that the narrow one takes are tried one by one. 1, 0, or -1: it names none. */
+static int covers_values(struct cover *c, const struct part *w, const struct together *n)
+{
+	const struct part *p = NULL;
+	uint32_t at, end;
+
+	for (unsigned i = 0; i < n->cnt; i++)
+		if (n->v[i]->enum_at || n->v[i]->const_at)
+			p = n->v[i];
+	if (!p)
+		return -1;
+	at = p->const_at ? p->const_at : p->enum_at + 1;
+	end = schema_node(c->narrow, p->const_at ? p->const_at : p->enum_at)->next;
+	for (; at < end; at = schema_node(c->narrow, at)->next) {
+		bool is_taken = true;
+
+		for (unsigned i = 0; is_taken && i < n->cnt; i++)
+			is_taken = part_takes(c->narrow, n->v[i], &c->narrow->tree, at, c->steps,
+					      c->work);
+		if (is_taken && !part_takes(c->wide, w, &c->narrow->tree, at, c->steps, c->work))
+			return no(c, w, w->enum_at ? "enum" : "const");
+	}
+	return 1;
+}
+
+/* Where the narrow one has alternatives, each of them has to be taken. */
+static bool covers_split(struct cover *c, const struct part *w, const struct together *n)
+{
+	for (unsigned i = n->split; i < n->cnt; i++) {
+		const struct part_list *l =
+			n->v[i]->any_of.cnt ? &n->v[i]->any_of : &n->v[i]->one_of;
+		uint32_t taken = 0;
+
+		for (; taken < l->cnt; taken++) {
+			struct together one = *n;
+
+			one.split = i + 1;
+			add(&one, l->v[taken]);
+			if (!covers(c, w, &one))
+				break;
+		}
+		if (l->cnt && taken == l->cnt)
+			return true;
+	}
+	return false;
+}
+
+static bool is_asked(const struct cover *c, const struct part *w, const struct together *n)
+{
+	for (const struct asked *a = c->asked; a; a = a->outer)
+		if (a->wide == w && a->narrow->cnt == n->cnt && a->narrow->split == n->split &&
+		    !memcmp(a->narrow->v, n->v, n->cnt * sizeof(struct part *)))
+			return true;
+	return false;
+}
+
+static bool covers(struct cover *c, const struct part *w, const struct together *n)
+{
+	const struct asked asked = { w, n, c->asked };
+	int r;
+
+	for (unsigned i = 0; i < n->cnt; i++)
+		if (n->v[i]->is_false)
+			return true;
+	if (is_asked(c, w, n))
+		return true;
+	if (!steps_take(c->steps, ASK_STEPS + *c->depth) || *c->depth == DEPTH_MAX)
+		return no(c, w, "…");
+	++*c->depth;
+	c->asked = &asked;
+	r = covers_values(c, w, n);
+	if (r < 0)
+		r = covers_keywords(c, w, n) || covers_split(c, w, n);
+	c->asked = asked.outer;
+	--*c->depth;
+	return r;
+}
+
+int json_schema_covers(const struct json_schema *wide, const struct json_schema *narrow,
+		       struct schema_budget *left, char ret_sentence[SENTENCE_MAX])
+{
+	unsigned depth = 0;
+	struct cover c = { .wide = wide,
+			   .narrow = narrow,
+			   .steps = &left->steps,
+			   .work = &left->work,
+			   .depth = &depth,
+			   .sentence = ret_sentence };
+	struct together n = { 0 };
+
+	*ret_sentence = '\0';
+	add(&n, narrow->parts[0]);
+	if (covers(&c, wide->parts[0], &n))
+		return 0;
+	return left->steps ? -EINVAL
+			   : sentence_refuse(ret_sentence, "schema: is too much to compare");
+}

@@ -1,0 +1,286 @@
+/*
+ * The copies of logs in a store. Cutting one goes against everything that keeps a log from losing
+ * its end, which is made to forget that end first:
+ *
+ *   all that is under way for the log ends
+ *   the checkpoint tells the new end, where it tells that more is durable
+ *   the ring begins anew, where an entry of it speaks of the log; what others have there alone is
+ *   synced in place before
+ *   the slots of `debts` that speak of it are erased
+ *   the files are cut (plog_truncate.c)
+ *
+ * After a stop between any two of these the log has its old end, or part of what was to go.
+ */
+#include "store/copy.h"
+
+#include "base/log.h"
+#include "store/store_impl.h"
+
+#include <errno.h>
+
+int store_export(struct store *s, struct plog *p, int64_t offset, size_t max_bytes, struct buf *b,
+		 int64_t *ret_next)
+{
+	return s->failed ? -EIO : plog_export(p, offset, max_bytes, b, ret_next);
+}
+
+int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *data, size_t len,
+		 bool is_internal)
+{
+	int64_t old_end = p->next_offset;
+	int err = s->failed ? -EIO : 0;
+
+	if (!err && !is_internal)
+		err = space_check_copy(s);
+	if (!err)
+		err = store_part_make(s, p);
+	if (!err)
+		err = plog_import(p, now_ms, data, len);
+	if (err && p->sync_failed)
+		store_fail(s, err, "fsync", p->dir);
+	if (p->next_offset != old_end)
+		store_appended(s, p, len);
+	/* The next segment waits for that one to be stable. */
+	if (p->next_offset != old_end && p->segs[p->seg_cnt - 1]->generation &&
+	    store_part_of(p)->unsynced_bytes > STORE_CLEANED_BYTES)
+		sync_begin(s, store_part_of(p));
+	return err;
+}
+
+/* Nothing is under way that would write of the log, or of all. */
+static bool is_quiet(struct store *s, void *ctx)
+{
+	const struct part *part = ctx;
+
+	return !s->ring_pending && !s->ckpt_busy && !s->clean.is_busy && !part->syncing &&
+	       part->fsync == F_IDLE && list_is_empty(&part->sync_link) && part->raise == R_NONE &&
+	       !sequences_job_has(s, part);
+}
+
+/* Whether the ring may still be read as far as an entry that speaks of the log. */
+static bool is_in_ring(const struct store *s, const struct part *part)
+{
+	return s->ring == RING_ON && part->ring_named != NO_BLOCK &&
+	       part->ring_named >= s->journal.usable;
+}
+
+int store_settle_log(struct store *s, struct plog *p)
+{
+	struct part *part = store_part_of(p);
+	struct plog_point point;
+	bool has_new = false;
+	int err;
+
+	for (uint32_t i = 0; i < p->seg_cnt; i++)
+		has_new |= !p->segs[i]->head_synced;
+	s->disk->round++; /* nobody holds a descriptor of the one before */
+	err = plog_find_end(p, p->next_offset, &point);
+	if (!err)
+		err = store_plog_settle(s->disk, p);
+	if (!err && has_new)
+		err = disk_sync_dir(s->disk, ".");
+	if (!err)
+		part_synced(s, part, &point);
+	return err;
+}
+
+/* What logs have in the ring alone becomes stable in place. */
+static int leave_ring(struct store *s)
+{
+	int err = kept_settle(s);
+
+	LIST_FOREACH(node, &s->journaled) {
+		struct part *part = LIST_ENTRY(node, struct part, ring_link);
+
+		if (!err && part->plog)
+			err = store_settle_log(s, part->plog);
+	}
+	return err;
+}
+
+/* A copy of the slots that vouches for nothing does so for good. */
+static int forget_debts(struct store *s, const struct part *part)
+{
+	bool found = false;
+
+	for (size_t at = 0; s->debt_mem && at < DEBT_FILE_LEN; at += DEBT_SLOT_LEN / 2) {
+		uint8_t *copy = (uint8_t *)s->debt_mem + at;
+
+		if (memcmp(copy + 16, part->e.topic_id, 16) != 0 ||
+		    le32_load(copy + 32) != part->e.partition)
+			continue;
+		memset(copy, 0, DEBT_SLOT_LEN / 2);
+		found = true;
+	}
+	return found ? disk_fsync(s->disk, s->debt_fd) : 0;
+}
+
+/* Everything that knows of a later end forgets it. Up to there the log is known to be durable where
+ * it was known of more. */
+static int forget_end(struct store *s, struct part *part, const struct plog_point *at)
+{
+	bool in_ring = is_in_ring(s, part);
+	bool is_told = part->e.point.next_offset > at->next_offset;
+	int err = 0;
+
+	if (is_told)
+		part->e.point = *at;
+	if (part->plog->synced.next_offset > at->next_offset)
+		part->plog->synced = *at;
+	kept_part(s, part);
+	if (is_told || in_ring)
+		err = ckpt_write_now(s);
+	if (!err && in_ring)
+		err = ring_renew(s);
+	return err ? err : forget_debts(s, part);
+}
+
+/* Nothing else goes on with the log, and nothing is in the ring alone if that must go. */
+static int begin(struct store *s, struct part *part)
+{
+	struct plog_point point;
+	int err;
+
+	store_kick(s);
+	sequences_job_cancel(s, part);
+	err = store_wait(s, is_quiet, part);
+	if (s->failed)
+		return -EIO;
+	/* What it has not come to is begun anew one day. */
+	if (!err && s->clean.part == part) {
+		s->clean.is_ready = false;
+		err = clean_stop(s);
+		if (err)
+			store_fail(s, err, "cleaning", part->plog->dir);
+	}
+	if (!err)
+		err = store_part_make(s, part->plog);
+	if (!err)
+		err = plog_find_end(part->plog, part->plog->next_offset, &point);
+	if (!err && is_in_ring(s, part))
+		err = leave_ring(s);
+	return describes_later(err) ? -EAGAIN : err;
+}
+
+/* What has failed half-way leaves the log as a stop at that point does: a start finds out how. */
+static int end(struct store *s, struct plog *p, int err)
+{
+	if (err)
+		store_fail(s, err, "cutting", p->dir);
+	else
+		p->tail_missing |= !store_owns_tail(p);
+	return err ? -EIO : 0;
+}
+
+/* next: the offset at which the log continues afterwards. */
+static int truncate_at(struct store *s, struct part *part, const struct plog_point *at,
+		       int64_t next)
+{
+	int err = sequences_cut(s->disk, part->plog, next);
+
+	if (part->sequences_offset > next)
+		part->sequences_offset = 0;
+	if (!err)
+		err = forget_end(s, part, at);
+	return err ? err : plog_truncate(part->plog, at);
+}
+
+/* Takes all out of the log, which goes on at that place. */
+static int restart(struct store *s, struct part *part, int64_t offset, uint64_t pos)
+{
+	struct plog *p = part->plog;
+	struct plog_point at = { .segment_base = -1,
+				 .next_offset = p->start_offset,
+				 .end_pos = p->start_pos,
+				 .max_ts_ms = p->max_ts_ms };
+	int err = truncate_at(s, part, &at, offset);
+
+	if (err)
+		return err;
+	p->start_offset = p->next_offset = at.next_offset = offset;
+	p->start_pos = p->end_pos = at.end_pos = pos;
+	part->e.start_offset = offset;
+	part->e.start_pos = pos;
+	part->e.point = p->synced = at;
+	kept_part(s, part);
+	return ckpt_write_now(s);
+}
+
+static int cut(struct store *s, struct part *part, int64_t offset)
+{
+	struct plog *p = part->plog;
+	struct plog_point at;
+	int err = begin(s, part);
+
+	if (!err)
+		err = plog_find_end(p, offset, &at);
+	if (err)
+		return err;
+	/* Of the batch in which the log starts nothing stays. */
+	if (at.next_offset < p->start_offset)
+		return end(s, p, restart(s, part, p->start_offset, p->start_pos));
+	return end(s, p, truncate_at(s, part, &at, at.next_offset));
+}
+
+int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end)
+{
+	bool nowait = s->disk->nowait;
+	int err = 0;
+
+	if (offset < p->start_offset)
+		return -ESTALE;
+	s->disk->nowait = false;
+	if (offset < p->next_offset)
+		err = cut(s, store_part_of(p), offset);
+	s->disk->nowait = nowait;
+	if (!err)
+		*ret_end = p->next_offset;
+	return err;
+}
+
+static int empty_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos)
+{
+	struct part *part = store_part_of(p);
+	bool nowait = s->disk->nowait;
+	int err;
+
+	s->disk->nowait = false;
+	err = begin(s, part);
+	if (!err)
+		err = end(s, p, restart(s, part, offset, pos));
+	s->disk->nowait = nowait;
+	return err;
+}
+
+int store_forget_log(struct store *s, struct plog *p)
+{
+	return is_in_ring(s, store_part_of(p)) ? empty_log(s, p, 0, 0) : 0;
+}
+
+int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos)
+{
+	int err = empty_log(s, p, offset, pos);
+
+	if (!err)
+		store_tell(s, STORE_START_RAISED, p, 0, "%s", "");
+	return err;
+}
+
+int store_adopt_cluster(struct store *s, const uint8_t cluster_id[16])
+{
+	uint8_t old[16];
+	int err;
+
+	LIST_FOREACH(node, &s->parts) {
+		const struct part *part = LIST_ENTRY(node, struct part, all);
+
+		if (part->plog ? part->plog->next_offset : part->e.point.next_offset)
+			return -ENOTEMPTY;
+	}
+	memcpy(old, s->cluster_id, 16);
+	memcpy(s->cluster_id, cluster_id, 16);
+	err = store_write_meta(s);
+	if (err)
+		memcpy(s->cluster_id, old, 16);
+	return err;
+}

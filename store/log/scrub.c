@@ -1,0 +1,181 @@
+#include "store/log/scrub.h"
+
+#include "store/log/plog_impl.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Whoever waits for a sync waits for one slice at most. */
+#define SCRUB_SLICE_BYTES (4U * MIB)
+
+struct scrub {
+	struct plog log;
+	struct segment *seg; /* the log's only one */
+	bool has_begun;
+	struct disk *disk; /* the owner's */
+	struct meta_scan scan;
+	uint64_t data_end;
+	uint64_t bad_end; /* of the frame in which damage was met last */
+	struct scrub_found found;
+	char dir[]; /* log.dir */
+};
+
+int scrub_new(const struct segment *seg, struct scrub **ret)
+{
+	const struct plog *p = seg->plog;
+	size_t dir_len = strlen(p->dir) + 1;
+	struct scrub *s = calloc(1, sizeof(*s) + dir_len);
+	struct segment *n;
+
+	if (!s)
+		return -ENOMEM;
+	memcpy(s->dir, p->dir, dir_len);
+	s->disk = p->disk;
+	plog_init(&s->log, p->disk, NULL, s->dir, p->topic_id, p->partition, &p->config);
+	list_init(&s->log.store_link);
+	list_init(&s->log.debt_link);
+	n = segment_new(&s->log, seg->base_offset);
+	if (!n || plog_put_segment(&s->log, n) || !plog_cache(&s->log) ||
+	    batch_cache_scratch(s->log.cache)) {
+		if (!s->log.seg_cnt)
+			segment_unref(n);
+		scrub_free(s);
+		return -ENOMEM;
+	}
+	n->is_packed = seg->is_packed;
+	s->seg = n;
+	*ret = s;
+	return 0;
+}
+
+int scrub_new_packed(const struct segment *seg, int fd, uint64_t packed_len, struct scrub **ret)
+{
+	struct segment *n;
+	int r = scrub_new(seg, ret);
+
+	PRE(seg->loaded && !seg->bad_head && !seg->is_packed);
+	if (r)
+		return r;
+	n = (*ret)->seg;
+	n->loaded = n->sized = n->is_packed = true;
+	n->generation = seg->generation;
+	n->seed = seg->seed;
+	n->base_pos = seg->base_pos;
+	n->meta_len = seg->meta_len;
+	n->data_len = seg->data_len;
+	n->packed_len = packed_len;
+	n->data_fd = fd;
+	return 0;
+}
+
+void scrub_free(struct scrub *s)
+{
+	if (!s)
+		return;
+	s->log.disk = s->disk;
+	plog_fini(&s->log);
+	free(s);
+}
+
+struct scrub_found scrub_found(const struct scrub *s)
+{
+	return s->found;
+}
+
+int scrub_fd(const struct scrub *s)
+{
+	return s->seg->data_fd;
+}
+
+void scrub_tell(struct scrub *s, struct damage *ret)
+{
+	damage_take(ret, batch_cache_damage(s->log.cache));
+}
+
+/* 0: looked at; what was found wrong is counted. */
+static int check_values(struct scrub *s, const struct batch_head *h)
+{
+	uint64_t hash = 0;
+	int r;
+
+	s->data_end = h->data_pos + h->data_len;
+	if (s->data_end <= s->bad_end)
+		return 0;
+	r = data_hash(s->seg, s->log.cache, h->data_pos, h->data_len, &hash);
+
+	if (r == -EIO || r == -EBADMSG || (!r && hash != h->values_hash)) {
+		plog_set_fault(&s->log, s->seg, SEGMENT_DATA, h->data_pos,
+			       r == -EIO ? "the device does not give it"
+					 : "the values do not match their checksum");
+		s->found.damage++;
+		if (!s->seg->is_packed && s->found.lack_cnt < SCRUB_LACKS_MAX)
+			s->found.lacks[s->found.lack_cnt++] = h->base_offset;
+		if (s->seg->pack && h->data_pos < pack_data_len(s->seg->pack))
+			s->bad_end = pack_frame_end(s->seg->pack, h->data_pos);
+		r = 0;
+	}
+	return r;
+}
+
+/* The next batch, and whether there was one. */
+static int check_next(struct scrub *s, bool *ret_more)
+{
+	struct batch_head h;
+	int r = meta_scan_next(&s->scan, &h);
+
+	s->found.damage += s->scan.gap;
+	if (r == -EIO) {
+		/* The device does not give the descriptions: all behind it is out of reach. */
+		s->found.damage++;
+		r = 0;
+	}
+	*ret_more = r > 0;
+	if (r > 0) {
+		s->found.bytes += h.total_len + h.data_len;
+		return check_values(s, &h);
+	}
+	if (!r && !s->found.damage && s->data_end != s->seg->data_len) {
+		plog_set_fault(&s->log, s->seg, SEGMENT_META, s->seg->meta_len,
+			       "descriptions are missing behind it");
+		s->found.damage++;
+	}
+	return r;
+}
+
+/* What stands on the device is what counts, and not what is in memory of it. */
+static int begin(struct scrub *s)
+{
+	struct segment *seg = s->seg;
+	int meta = segment_fd(seg, SEGMENT_META), r;
+	int data = meta < 0 ? meta : segment_fd(seg, SEGMENT_DATA);
+
+	r = data < 0 ? data : disk_drop(s->log.disk, meta);
+	if (!r)
+		r = disk_drop(s->log.disk, data);
+	meta_scan_init(&s->scan, seg, &s->log.cache->meta, FORMAT_HEAD_LEN, seg->meta_len);
+	return r;
+}
+
+void scrub_step(struct disk *d, void *scrub)
+{
+	struct scrub *s = scrub;
+	uint64_t stop = s->found.bytes + SCRUB_SLICE_BYTES;
+	bool more = true;
+	int r = 0;
+
+	PRE(!s->found.is_done && !s->found.err);
+	s->log.disk = d;
+	if (!s->has_begun)
+		r = begin(s);
+	s->has_begun = !r;
+	/* A file is missing, or the head does not hold: the rest says nothing. */
+	if (r == -EIO || s->seg->bad_head) {
+		s->found.damage = 1;
+		s->found.is_done = true;
+		return;
+	}
+	while (!r && more && s->found.bytes < stop)
+		r = check_next(s, &more);
+	s->found.err = r;
+	s->found.is_done = !r && !more;
+}

@@ -1,0 +1,573 @@
+/*
+ * Batches on their way from one log to another: see copy.h.
+ */
+#include "store/copy.h"
+#include "store/log/plog_impl.h"
+
+#include <errno.h>
+
+/* ---- Export ---- */
+
+/* What stands before the descriptions. */
+struct copy_head {
+	uint32_t descs_len;
+	int64_t from, next;
+	uint64_t next_pos;
+	int64_t cleaned_ms;
+};
+
+static void put_head(struct buf *b, size_t at, const struct copy_head *h)
+{
+	uint8_t *p = b->data + at;
+
+	le32_store(p, h->descs_len);
+	le64_store(p + 8, (uint64_t)h->from);
+	le64_store(p + 16, (uint64_t)h->next);
+	le64_store(p + 24, h->next_pos);
+	le64_store(p + 32, (uint64_t)h->cleaned_ms);
+	le32_store(p + 4, (uint32_t)hash_xxh3(p + 8, COPY_HEAD_LEN - 8));
+}
+
+static bool is_exported(const struct plog_place *at, const struct segment *seg, int64_t offset)
+{
+	return at->offset == offset && at->seed == seg->seed && at->meta_pos < seg->meta_len;
+}
+
+/* The scan begins at a batch at or before offset. */
+static int scan_from(struct plog *p, struct segment *seg, int64_t offset, struct meta_scan *ret)
+{
+	const struct index *x = &seg->index;
+	uint64_t from = FORMAT_HEAD_LEN;
+	int r = segment_load(seg);
+
+	if (!r && !plog_cache(p))
+		r = -ENOMEM;
+	seg->used = true;
+	if (!r && is_exported(&p->exported[1], seg, offset)) {
+		from = p->exported[1].meta_pos;
+	} else if (!r && is_exported(&p->exported[0], seg, offset)) {
+		from = p->exported[0].meta_pos;
+	} else if (!r) {
+		r = segment_index(seg, seg->meta_len);
+		if (!r && x->cnt && offset > seg->base_offset)
+			from = x->entries[index_find_offset(x,
+							    (uint32_t)MIN(offset - seg->base_offset,
+									  (int64_t)UINT32_MAX))]
+				       .meta_pos;
+	}
+	if (r)
+		return r;
+	meta_scan_init(ret, seg, &p->cache->meta, from, seg->meta_len);
+	ret->strict = true;
+	return 0;
+}
+
+/* The next batch. 1; 0: the segment ends; -EIO where it does not hold. */
+static int scan_next(struct meta_scan *s, struct batch_head *ret)
+{
+	int r = meta_scan_next(s, ret);
+
+	return r == -EBADMSG ? plog_set_fault(s->seg->plog, s->seg, SEGMENT_META, s->pos,
+					      "the description does not match its checksum")
+			     : r;
+}
+
+int plog_batch_head(struct plog *p, struct segment *seg, int64_t offset, struct meta_scan *ret_scan,
+		    struct batch_head *ret)
+{
+	int r = scan_from(p, seg, offset, ret_scan);
+
+	if (r)
+		return r;
+	do
+		r = scan_next(ret_scan, ret);
+	while (r > 0 && ret->base_offset + ret->cnt <= offset);
+	return r;
+}
+
+int plog_walk_heads(struct plog *p, int64_t offset, plog_head_fn *fn, void *ctx)
+{
+	uint32_t idx = p->seg_cnt ? plog_seg_of_offset(p, offset) : 0;
+	int r = plog_describe(p);
+
+	for (; !r && idx < p->seg_cnt; idx++) {
+		struct meta_scan s;
+		struct batch_head h;
+
+		r = plog_batch_head(p, p->segs[idx], offset, &s, &h);
+		while (r > 0) {
+			r = fn(ctx, &h);
+			if (r)
+				return r;
+			r = scan_next(&s, &h);
+		}
+	}
+	return r;
+}
+
+/* Reads what belongs to the descriptions that stand at `at` in b, and checks it. */
+static int put_values(struct segment *seg, struct buf *b, size_t at, uint64_t pos, size_t len)
+{
+	int fd = segment_fd(seg, SEGMENT_DATA), r;
+	size_t end = b->len;
+	const uint8_t *values;
+
+	if (fd < 0)
+		return fd;
+	if (buf_reserve(b, len))
+		return -ENOMEM;
+	r = segment_read_full(seg, b->data + end, len, pos);
+	values = b->data + end;
+	for (const uint8_t *d = b->data + at; !r && d < b->data + end; d += le32_load(d + 16)) {
+		if (hash_xxh3(values, le32_load(d + 76)) != le64_load(d + 40))
+			r = -EBADMSG;
+		else
+			values += le32_load(d + 76);
+	}
+	if (r == -EBADMSG || r == -EIO)
+		return plog_set_fault(seg->plog, seg, SEGMENT_DATA,
+				      pos + (uint64_t)(values - b->data) - end,
+				      "the values do not match their checksum");
+	if (!r)
+		b->len += len;
+	return r;
+}
+
+/* The head of the batch that records k and on of `batch` would be. */
+static struct batch_head rest_head(const struct batch *batch, uint32_t k)
+{
+	struct batch_head h = batch->head;
+
+	h.cnt -= k;
+	h.base_offset += k;
+	h.plain_pos += batch->value_pos[k];
+	h.plain_len = h.data_len -= batch->value_pos[k];
+	h.meta_pos = h.data_pos = 0;
+	h.base_sequence = format_sequence(&batch->head, k, batch->value_pos[k]);
+	h.base_ts_ms = INT64_MAX;
+	h.max_ts_ms = INT64_MIN;
+	for (uint32_t i = k; i < batch->head.cnt; i++) {
+		h.base_ts_ms = MIN(h.base_ts_ms, batch->recs[i].timestamp_ms);
+		h.max_ts_ms = MAX(h.max_ts_ms, batch->recs[i].timestamp_ms);
+	}
+	return h;
+}
+
+/* What is left of a batch from `offset` on: another log may have been cut inside of it. */
+static int put_rest(struct plog *p, int64_t offset, struct buf *b, struct copy_head *head)
+{
+	const struct batch *batch;
+	struct batch_head h;
+	size_t at = b->len;
+	struct buf values;
+	uint32_t k;
+	int r = plog_batch(p, offset, &batch);
+
+	if (r)
+		return r;
+	k = (uint32_t)(offset - batch->head.base_offset);
+	h = rest_head(batch, k);
+	buf_init(&values);
+	for (uint32_t i = k; i < batch->head.cnt && h.data_len; i++) {
+		if (batch->recs[i].value_len != RECORD_NULL)
+			buf_put(&values, batch->recs[i].value, batch->recs[i].value_len);
+		buf_put_u8(&values, '\n');
+	}
+	h.values_hash = hash_xxh3(values.data, values.len);
+	format_put_batch(b, &h, h.attr & BATCH_PLAIN ? NULL : batch->recs + k, 0);
+	head->descs_len = (uint32_t)(b->len - at);
+	if (values.len)
+		buf_put(b, values.data, values.len);
+	r = buf_err(&values) ? -ENOMEM : buf_err(b);
+	buf_fini(&values);
+	head->next = h.base_offset + h.cnt;
+	head->next_pos = h.plain_pos + h.plain_len;
+	return r;
+}
+
+/* The batches from h, which the scan holds, on. */
+static int put_batches(struct plog *p, struct meta_scan *s, const struct batch_head *first,
+		       size_t max_bytes, struct buf *b, struct copy_head *head)
+{
+	struct segment *seg = s->seg;
+	struct batch_head h = *first;
+	uint64_t len = 0, end;
+	size_t at = b->len;
+	int r;
+
+	PRE(seg && s->desc);
+	do {
+		buf_put(b, s->desc, h.total_len);
+		if (buf_err(b))
+			return -ENOMEM;
+		format_move_batch(b->data + b->len - h.total_len, h.total_len, 0, 0, 0);
+		len += h.data_len;
+		head->next = h.base_offset + h.cnt;
+		head->next_pos = h.plain_pos + h.plain_len;
+		end = h.meta_pos + h.total_len;
+		r = end < seg->meta_len ? scan_next(s, &h) : 0;
+		/* Damage, and what is not in the page cache, is met by the next export. */
+	} while (r > 0 && b->len - at + h.total_len + len + h.data_len <= max_bytes);
+	head->descs_len = (uint32_t)(b->len - at);
+	r = put_values(seg, b, at, first->data_pos, len);
+	if (r)
+		return r;
+	p->exported[0] = (struct plog_place){ first->base_offset, seg->seed, first->meta_pos };
+	p->exported[1] = (struct plog_place){ head->next, seg->seed, end };
+	return 0;
+}
+
+/* The segment that holds offset. */
+static int find_segment(struct plog *p, int64_t offset, uint32_t *ret_idx)
+{
+	struct segment first = { .plog = p, .base_offset = p->start_offset };
+	int r = plog_describe(p);
+
+	if (r)
+		return r;
+	if (offset < p->start_offset)
+		return -ESTALE;
+	if (offset >= p->next_offset)
+		return -ENODATA;
+	if (!p->seg_cnt || offset < p->segs[0]->base_offset)
+		return plog_set_fault(p, &first, SEGMENT_META, 0, "segments are missing here");
+	*ret_idx = plog_seg_of_offset(p, offset);
+	return 0;
+}
+
+/* No batch follows in segment idx: the log goes on where the next one begins. */
+static int pass_segment(struct plog *p, uint32_t idx, struct copy_head *h)
+{
+	int r = idx + 1 < p->seg_cnt ? segment_load(p->segs[idx + 1]) : 0;
+
+	h->next = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
+	h->next_pos = plog_seg_end(p, idx);
+	return r;
+}
+
+static int export_from(struct plog *p, uint32_t idx, int64_t offset, size_t max_bytes,
+		       struct buf *b, struct copy_head *head)
+{
+	struct segment *seg = p->segs[idx];
+	struct batch_head h = { 0 };
+	struct meta_scan s = { 0 };
+	int r = plog_batch_head(p, seg, offset, &s, &h);
+
+	if (r < 0)
+		return r;
+	head->cleaned_ms = seg->generation ? seg->created_ms : COPY_WHOLE;
+	if (!seg->generation && (!r || h.base_offset > offset))
+		return plog_set_fault(p, seg, SEGMENT_META, r ? h.meta_pos : seg->meta_len,
+				      "descriptions are missing before it");
+	if (!r)
+		return pass_segment(p, idx, head);
+	if (h.base_offset < offset)
+		return put_rest(p, offset, b, head);
+	return put_batches(p, &s, &h, max_bytes, b, head);
+}
+
+int plog_export(struct plog *p, int64_t offset, size_t max_bytes, struct buf *b, int64_t *ret_next)
+{
+	struct copy_head head = { .from = offset };
+	size_t at = b->len;
+	uint32_t idx = 0;
+	int r = find_segment(p, offset, &idx);
+
+	if (r)
+		return r;
+	buf_put_zero(b, COPY_HEAD_LEN);
+	r = buf_err(b);
+	if (!r)
+		r = export_from(p, idx, offset, max_bytes, b, &head);
+	if (r) {
+		b->len = at;
+		b->err = 0;
+		/* Those before a damaged batch are good. */
+		return r == -EIO && max_bytes ? plog_export(p, offset, 0, b, ret_next) : r;
+	}
+	put_head(b, at, &head);
+	*ret_next = head.next;
+	return 0;
+}
+
+/* ---- Import ---- */
+
+struct copy_in {
+	struct copy_head head;
+	const uint8_t *descs, *values; /* borrowed */
+	size_t values_len;
+};
+
+static int get_head(const uint8_t *p, size_t len, struct copy_in *ret)
+{
+	struct copy_in in;
+
+	if (len < COPY_HEAD_LEN ||
+	    le32_load(p + 4) != (uint32_t)hash_xxh3(p + 8, COPY_HEAD_LEN - 8))
+		return -EBADMSG;
+	in.head.descs_len = le32_load(p);
+	in.head.from = (int64_t)le64_load(p + 8);
+	in.head.next = (int64_t)le64_load(p + 16);
+	in.head.next_pos = le64_load(p + 24);
+	in.head.cleaned_ms = (int64_t)le64_load(p + 32);
+	if (in.head.descs_len > len - COPY_HEAD_LEN || in.head.next <= in.head.from ||
+	    in.head.next_pos > INT64_MAX)
+		return -EBADMSG;
+	in.descs = p + COPY_HEAD_LEN;
+	in.values = in.descs + in.head.descs_len;
+	in.values_len = len - COPY_HEAD_LEN - in.head.descs_len;
+	*ret = in;
+	return 0;
+}
+
+/* The description at `at`, which is moved on behind it, and its values. */
+static int get_batch(const struct copy_in *in, size_t *at, size_t *values_at,
+		     struct batch_head *ret)
+{
+	const uint8_t *desc = in->descs + *at, *values = in->values + *values_at;
+	size_t left = in->head.descs_len - *at;
+	int r = format_get_batch(desc, left, 0, ret);
+
+	if (r || ret->total_len > left || ret->data_len > in->values_len - *values_at ||
+	    ret->data_pos)
+		return -EBADMSG;
+	r = format_check_batch(desc, ret, 0);
+	if (!r)
+		r = format_check_values(desc, values, ret);
+	*at += ret->total_len;
+	*values_at += ret->data_len;
+	return r;
+}
+
+/* Whether all of it holds, and follows on from the log's end. */
+static int check(struct plog *p, const struct copy_in *in)
+{
+	int64_t offset = p->next_offset;
+	uint64_t pos = p->end_pos;
+	bool is_whole = in->head.cleaned_ms == COPY_WHOLE;
+	int32_t epoch = p->last_epoch_end == offset ? p->last_epoch : INT32_MIN;
+	size_t at = 0, values_at = 0;
+
+	if (in->head.from != offset)
+		return -ERANGE;
+	while (at < in->head.descs_len) {
+		struct batch_head h;
+		int r = get_batch(in, &at, &values_at, &h);
+
+		if (r)
+			return r;
+		/* Where no record is missing, no byte is. */
+		if (h.base_offset < offset || h.plain_pos < pos || h.leader_epoch < epoch ||
+		    (h.base_offset == offset && h.plain_pos != pos) ||
+		    (is_whole && h.base_offset != offset))
+			return -ERANGE;
+		offset = h.base_offset + h.cnt;
+		pos = h.plain_pos + h.plain_len;
+		epoch = h.leader_epoch;
+	}
+	if (values_at != in->values_len)
+		return -EBADMSG;
+	if (in->head.descs_len)
+		return in->head.next == offset && in->head.next_pos == pos ? 0 : -EBADMSG;
+	return is_whole || in->head.next_pos < pos ? -ERANGE : 0;
+}
+
+/* Whether a batch can be told by the index of the active segment, and its files do not grow too
+ * large; run_len: bytes that come before it. */
+static bool fits(const struct plog *p, const struct batch_head *h, uint64_t run_len)
+{
+	const struct segment *seg = plog_active(p);
+	uint64_t len = seg->data_len + seg->meta_len + run_len;
+
+	return (uint64_t)(h->base_offset - seg->base_offset) + h->cnt <= UINT32_MAX &&
+	       h->plain_pos + h->plain_len - seg->base_pos <= UINT32_MAX &&
+	       (len == FORMAT_HEAD_LEN || len + h->total_len + h->data_len <= plog_segment_max(p));
+}
+
+static bool takes_cleaned(const struct plog *p, const struct segment *seg, int64_t cleaned_ms)
+{
+	return seg && !p->tail_missing && !seg->bad_head && !seg->is_packed && seg->generation &&
+	       seg->created_ms == cleaned_ms;
+}
+
+/* Begins a segment behind a gap, where the one before was cleaned. */
+static int new_behind(struct plog *p, int64_t offset, uint64_t pos, uint32_t generation,
+		      int64_t created_ms)
+{
+	int64_t old_offset = p->next_offset;
+	uint64_t old_pos = p->end_pos;
+	int r;
+
+	PRE(plog_active(p)->generation);
+	p->next_offset = offset;
+	p->end_pos = pos;
+	r = plog_new_segment(p, generation, created_ms);
+	if (r) {
+		p->next_offset = old_offset;
+		p->end_pos = old_pos;
+	}
+	return r;
+}
+
+/* Has the active segment be one for records from a cleaned one. */
+static int prepare_cleaned(struct plog *p, int64_t cleaned_ms)
+{
+	struct segment *seg = plog_active(p);
+	int r = plog_finish_undo(p);
+
+	if (!r)
+		r = plog_describe(p);
+	if (!r && seg)
+		r = segment_load(seg);
+	if (!r && !takes_cleaned(p, seg, cleaned_ms))
+		r = plog_new_segment(p, 1, cleaned_ms);
+	return r;
+}
+
+/* The batches were written behind what the active segment had: they count now. */
+static void take(struct plog *p, int64_t now_ms, const struct buf *descs)
+{
+	struct segment *seg = plog_active(p);
+	struct batch_head h = { 0 };
+
+	for (size_t at = 0; at < descs->len; at += h.total_len) {
+		int r = format_get_batch(descs->data + at, descs->len - at, seg->meta_len, &h);
+
+		ASSERT(!r);
+		seg->meta_len += h.total_len;
+		seg->data_len += h.data_len;
+		segment_index_batch(seg, &h);
+		p->next_offset = h.base_offset + h.cnt;
+		p->end_pos = h.plain_pos + h.plain_len;
+		p->max_ts_ms = MAX(p->max_ts_ms, h.max_ts_ms);
+	}
+	p->last_epoch = h.leader_epoch;
+	p->last_epoch_end = p->next_offset;
+	p->mtime_ms = now_ms;
+	p->dirty = true;
+	seg->write_seq++;
+}
+
+/* Descriptions first, then the values. */
+static int write_run(struct plog *p, int64_t now_ms, const uint8_t *values, size_t len)
+{
+	struct segment *seg = plog_active(p);
+	const struct buf *descs = &p->cache->out_desc;
+	int meta = segment_fd(seg, SEGMENT_META), data = segment_fd(seg, SEGMENT_DATA), r;
+
+	if (meta < 0 || data < 0)
+		return meta < 0 ? meta : data;
+	r = disk_write(p->disk, meta, descs->data, descs->len, seg->meta_len);
+	if (!r && len)
+		r = disk_write(p->disk, data, values, len, seg->data_len);
+	if (r)
+		return plog_undone(p, r);
+	take(p, now_ms, descs);
+	return 0;
+}
+
+/* As many batches as the segment takes, at least one. */
+static int import_run(struct plog *p, int64_t now_ms, const struct copy_in *in, size_t *at,
+		      size_t *values_at)
+{
+	const uint8_t *descs = in->descs, *values = in->values + *values_at;
+	struct buf *out = &p->cache->out_desc;
+	const struct segment *seg;
+	struct batch_head h;
+	size_t len = 0;
+	int r = format_get_batch(descs + *at, in->head.descs_len - *at, 0, &h);
+
+	ASSERT(!r);
+	if (in->head.cleaned_ms == COPY_WHOLE)
+		r = plog_prepare(p, now_ms, h.data_len, h.total_len);
+	else
+		r = prepare_cleaned(p, in->head.cleaned_ms);
+	if (!r && !fits(p, &h, 0))
+		r = new_behind(p, h.base_offset, h.plain_pos, 1, in->head.cleaned_ms);
+	if (r)
+		return r;
+	seg = plog_active(p);
+	buf_reset(out);
+	do {
+		buf_put(out, descs + *at, h.total_len);
+		if (buf_err(out))
+			return -ENOMEM;
+		format_move_batch(out->data + out->len - h.total_len, h.total_len,
+				  seg->meta_len + out->len - h.total_len, seg->data_len + len,
+				  seg->seed);
+		*at += h.total_len;
+		len += h.data_len;
+	} while (!format_get_batch(descs + *at, in->head.descs_len - *at, 0, &h) &&
+		 fits(p, &h, out->len + len));
+	*values_at += len;
+	return write_run(p, now_ms, values, len);
+}
+
+/* Nothing is there but the place where it goes on. */
+static int import_gap(struct plog *p, int64_t now_ms, const struct copy_head *h)
+{
+	int r = prepare_cleaned(p, h->cleaned_ms);
+
+	return r ? r : new_behind(p, h->next, h->next_pos, 0, now_ms);
+}
+
+int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len)
+{
+	size_t at = 0, values_at = 0;
+	struct copy_in in;
+	int r = get_head(data, len, &in);
+
+	if (!r)
+		r = check(p, &in);
+	if (!r && !plog_cache(p))
+		r = -ENOMEM;
+	if (!r && !in.head.descs_len)
+		r = import_gap(p, now_ms, &in.head);
+	while (!r && at < in.head.descs_len)
+		r = import_run(p, now_ms, &in, &at, &values_at);
+	return r;
+}
+
+/* ---- Without a log ---- */
+
+int copy_reader_init(struct copy_reader *r, const void *data, size_t len)
+{
+	struct copy_in in;
+	int err = get_head(data, len, &in);
+
+	if (err)
+		return err;
+	*r = (struct copy_reader){ .from = in.head.from,
+				   .next = in.head.next,
+				   .is_cleaned = in.head.cleaned_ms != COPY_WHOLE,
+				   .descs = in.descs,
+				   .values = in.values,
+				   .descs_len = in.head.descs_len,
+				   .values_len = in.values_len };
+	return 0;
+}
+
+int copy_reader_next(struct copy_reader *r)
+{
+	struct copy_in in = { .head = { .descs_len = (uint32_t)r->descs_len },
+			      .descs = r->descs,
+			      .values = r->values,
+			      .values_len = r->values_len };
+	int err;
+
+	if (r->at == r->descs_len)
+		return 0;
+	err = get_batch(&in, &r->at, &r->values_at, &r->head);
+	return err ? -EBADMSG : 1;
+}
+
+int copy_reader_records(const struct copy_reader *r, struct record *recs, uint32_t *value_pos)
+{
+	const struct batch_head *h = &r->head;
+	int err = format_get_records(r->descs + r->at - h->total_len,
+				     r->values + r->values_at - h->data_len, h, recs);
+
+	if (!err)
+		plog_value_positions(h, recs, value_pos);
+	return err;
+}

@@ -1,0 +1,53 @@
+/*
+ * Values that are damaged are written anew from another copy of the log (copy.h). The description
+ * here says what they must be, so nothing that comes from elsewhere is believed; and a stop in the
+ * middle leaves what is damaged as it was before: damaged.
+ */
+#include "store/copy.h"
+#include "store/log/plog_impl.h"
+
+#include <errno.h>
+
+/* The first batch of an export, and its values. */
+static int first_batch(const uint8_t *data, size_t len, struct batch_head *ret,
+		       const uint8_t **ret_values)
+{
+	const uint8_t *desc = data + COPY_HEAD_LEN;
+	size_t descs_len = len < COPY_HEAD_LEN ? SIZE_MAX : le32_load(data), left;
+	int r;
+
+	if (descs_len > len - MIN(len, COPY_HEAD_LEN))
+		return -EBADMSG;
+	left = len - COPY_HEAD_LEN - descs_len;
+	r = format_get_batch(desc, descs_len, 0, ret);
+	if (r || ret->total_len > descs_len || ret->data_len > left)
+		return -EBADMSG;
+	r = format_check_batch(desc, ret, 0);
+	*ret_values = desc + descs_len;
+	return r ? r : format_check_values(desc, *ret_values, ret);
+}
+
+int plog_mend(struct plog *p, int64_t offset, const void *data, size_t len)
+{
+	struct batch_head theirs, own;
+	const uint8_t *values;
+	struct meta_scan s;
+	struct segment *seg;
+	int fd, r = first_batch(data, len, &theirs, &values);
+
+	if (r)
+		return r;
+	if (theirs.base_offset != offset || offset < p->start_offset || offset >= p->next_offset)
+		return -ERANGE;
+	seg = p->segs[plog_seg_of_offset(p, offset)];
+	r = seg->is_packed ? -ERANGE : plog_batch_head(p, seg, offset, &s, &own);
+	if (r <= 0)
+		return r ? r : -ERANGE;
+	if (own.base_offset != offset || own.data_len != theirs.data_len ||
+	    own.values_hash != theirs.values_hash)
+		return -ERANGE;
+	fd = segment_fd(seg, SEGMENT_DATA);
+	r = fd < 0 ? fd : disk_write(p->disk, fd, values, own.data_len, own.data_pos);
+	seg->write_seq++;
+	return r;
+}

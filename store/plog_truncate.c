@@ -1,0 +1,180 @@
+/*
+ * Cutting a log. The files change in the order in which recovery cuts a torn tail (plog_open.c), so
+ * that a stop in the middle leaves what it finds the end of: indexes first, then whole segments
+ * from the last backwards, then .data before .meta.
+ */
+#include "store/copy.h"
+#include "store/log/plog_impl.h"
+
+#include <errno.h>
+
+/* The last granule that begins at or before offset; of a cleaned segment all: where the batch
+ * before ends cannot be told from the one behind. */
+static void begin_at(const struct segment *seg, int64_t offset, struct plog_point *at)
+{
+	const struct index *x = &seg->index;
+	const struct index_entry *e;
+
+	*at = (struct plog_point){
+		.segment_base = seg->base_offset,
+		.meta_len = FORMAT_HEAD_LEN,
+		.next_offset = seg->base_offset,
+		.end_pos = seg->base_pos,
+		.max_ts_ms = seg->prev_max_ts_ms,
+	};
+	if (seg->generation || !x->cnt)
+		return;
+	e = &x->entries[index_find_offset(
+		x, (uint32_t)MIN(offset - seg->base_offset, (int64_t)UINT32_MAX))];
+	at->meta_len = e->meta_pos;
+	at->data_len = e->data_pos;
+	at->next_offset += e->offset;
+	at->end_pos += e->plain_pos;
+	at->max_ts_ms = MAX(at->max_ts_ms, e->max_ts_ms);
+}
+
+int plog_find_end(struct plog *p, int64_t offset, struct plog_point *ret)
+{
+	struct plog_point at;
+	struct segment *seg;
+	struct batch_head h;
+	struct meta_scan s;
+	int r = plog_finish_undo(p);
+
+	if (!r)
+		r = plog_describe(p);
+	if (r)
+		return r;
+	if (offset < p->start_offset)
+		return -ESTALE;
+	if (offset >= p->next_offset)
+		return plog_point(p, ret);
+	if (!p->seg_cnt || offset < p->segs[0]->base_offset)
+		return -EIO;
+	seg = p->segs[plog_seg_of_offset(p, offset)];
+	r = segment_load(seg);
+	if (!r)
+		r = segment_index(seg, seg->meta_len);
+	if (r)
+		return r;
+	begin_at(seg, offset, &at);
+	meta_scan_init(&s, seg, &p->cache->meta, at.meta_len, seg->meta_len);
+	s.strict = true;
+	while ((r = meta_scan_next(&s, &h)) > 0 && h.base_offset + h.cnt <= offset) {
+		at.meta_len += h.total_len;
+		at.data_len += h.data_len;
+		at.next_offset = h.base_offset + h.cnt;
+		at.end_pos = h.plain_pos + h.plain_len;
+		at.max_ts_ms = MAX(at.max_ts_ms, h.max_ts_ms);
+	}
+	if (r == -EBADMSG)
+		return plog_set_fault(p, seg, SEGMENT_META, s.pos,
+				      "the description does not match its checksum");
+	if (r < 0)
+		return r;
+	*ret = at;
+	return 0;
+}
+
+/* Whether there are cleaned segments among those from idx on, or before them: a gap would then be
+ * taken for cleaned away. */
+static int has_cleaned(struct plog *p, uint32_t idx, bool *ret)
+{
+	*ret = false;
+	for (idx -= idx > 0; idx < p->seg_cnt; idx++) {
+		int r = segment_load(p->segs[idx]);
+
+		if (r)
+			return r;
+		*ret |= p->segs[idx]->generation || p->segs[idx]->bad_head;
+	}
+	return 0;
+}
+
+/* Nobody is given anything of it any more. in_order: it must not outlive the one before. */
+static int remove_last(struct plog *p, bool in_order)
+{
+	struct segment *seg = plog_active(p);
+	int r = segment_unlink(seg);
+
+	if (!r && in_order)
+		r = disk_sync_dir(p->disk, p->dir);
+	if (r)
+		return r;
+	p->seg_cnt--;
+	plog_retire(p, seg, seg->base_pos);
+	return 0;
+}
+
+static int truncate_last(struct plog *p, const struct plog_point *at)
+{
+	struct segment *seg = plog_active(p);
+	int r = seg->is_packed ? segment_unpack(seg, at->data_len) : 0;
+
+	if (!r)
+		r = disk_truncate(p->disk, seg->data_fd, at->data_len);
+	if (!r)
+		r = disk_truncate(p->disk, seg->meta_fd, at->meta_len);
+	if (!r)
+		r = disk_fsync(p->disk, seg->data_fd);
+	if (!r)
+		r = disk_fsync(p->disk, seg->meta_fd);
+	if (r)
+		return r;
+	seg->data_len = at->data_len;
+	seg->meta_len = at->meta_len;
+	seg->data_alloc = seg->meta_alloc = 0;
+	segment_set_synced(seg, ++seg->write_seq);
+	return 0;
+}
+
+/* Decoded batches of the segment: others are going to stand at their offsets. */
+static void forget_batches(struct plog *p, const struct segment *seg)
+{
+	for (unsigned i = 0; i < CACHE_SLOT_CNT && p->cache; i++)
+		if (p->cache->slots[i].seed == seg->seed)
+			p->cache->slots[i].valid = false;
+	if (p->cache && p->cache->last.seed == seg->seed)
+		p->cache->last.seed = 0;
+}
+
+int plog_truncate(struct plog *p, const struct plog_point *at)
+{
+	uint32_t keep = at->segment_base < 0 ? 0 : plog_seg_of_offset(p, at->segment_base) + 1;
+	struct segment *last = keep ? p->segs[keep - 1] : NULL;
+	bool in_order, has_more = p->seg_cnt > keep;
+	int r = has_cleaned(p, keep ? keep - 1 : 0, &in_order);
+
+	PRE(!plog_owes(p) && !p->undo_owed && p->leftover_base < 0);
+	PRE(!last || last->base_offset == at->segment_base);
+	/* Whatever may be missing is so before anything is touched. */
+	if (!r && last) {
+		r = segment_fd(last, SEGMENT_META);
+		if (r >= 0)
+			r = segment_fd(last, SEGMENT_DATA);
+	}
+	if (r < 0)
+		return r;
+	r = 0;
+	for (uint32_t i = keep ? keep - 1 : 0; !r && i < p->seg_cnt; i++)
+		r = segment_unlink_index(p->segs[i]);
+	while (!r && p->seg_cnt > keep)
+		r = remove_last(p, in_order);
+	if (!r && last)
+		r = truncate_last(p, at);
+	/* Names of indexes may come back: recovery does not trust them. */
+	if (!r && has_more)
+		r = disk_sync_dir(p->disk, p->dir);
+	if (r)
+		return r;
+	if (last) {
+		forget_batches(p, last);
+		segment_index_drop(last);
+	}
+	p->next_offset = at->next_offset;
+	p->end_pos = at->end_pos;
+	p->max_ts_ms = at->max_ts_ms;
+	p->last_epoch_end = -1;
+	p->exported[0].offset = p->exported[1].offset = -1;
+	return 0;
+}

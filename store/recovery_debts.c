@@ -1,0 +1,176 @@
+/*
+ * Start-up: the file debts, and what its slots say of partitions that are not opened yet.
+ */
+#include "base/log.h"
+#include "store/store_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static int newest_first(const void *a, const void *b)
+{
+	const struct debt *x = a, *y = b;
+
+	return (x->sequence < y->sequence) - (x->sequence > y->sequence);
+}
+
+/* Slots of partitions that are not opened yet stay taken until they are: all that name one, since a
+ * partition may have had several at once, and which of them say something is seen when it is
+ * opened. */
+static int keep_debts(struct store *s)
+{
+	struct debt got[2];
+
+	for (int i = 0; i < (int)DEBT_SLOT_CNT; i++) {
+		uint8_t *slot = (uint8_t *)s->debt_mem + (size_t)i * DEBT_SLOT_LEN;
+		struct part *part;
+		int err;
+
+		if (i % (int)DEBT_RUN == 0 && debt_run_is_blank(slot)) {
+			i += (int)DEBT_RUN - 1;
+			continue;
+		}
+		/* A process that was killed may have torn one; a clean stop leaves none. */
+		if (debt_clear_torn(slot) && s->clean_start)
+			LOG_AT(LOG_WARN, "debts", 0,
+			       "a copy of the slot at position %zu does not match its checksum",
+			       (size_t)i * DEBT_SLOT_LEN);
+		if (!debt_load(slot, got))
+			continue;
+		s->debts.sequence = MAX(s->debts.sequence, got[0].sequence);
+		part = store_part_find(s, got[0].topic_id, got[0].partition);
+		/* One that the checkpoint does not know was perhaps never opened by the life that
+		 * stopped cleanly, after another was killed. */
+		if (s->clean_start && part && part->exact)
+			continue;
+		err = store_part_get(s, got[0].topic_id, got[0].partition, &part);
+		if (err)
+			return err;
+		s->debt_next[i] = (int16_t)part->debt_slot;
+		part->debt_slot = i;
+		s->debts.taken[i / 64] |= 1ULL << (i % 64);
+		s->debts.free_cnt--;
+	}
+	return 0;
+}
+
+int store_debts_get(struct store *s, const struct part *part, struct debt **ret, unsigned *ret_cnt)
+{
+	unsigned slots = 0, cnt = 0;
+	struct debt *v, got[2];
+
+	for (int i = part->debt_slot; i >= 0; i = s->debt_next[i])
+		slots++;
+	*ret = NULL;
+	*ret_cnt = 0;
+	if (!slots)
+		return 0;
+	v = calloc(2 * (size_t)slots, sizeof(*v));
+	if (!v)
+		return -ENOMEM;
+	for (int i = part->debt_slot; i >= 0; i = s->debt_next[i]) {
+		unsigned n = debt_load((uint8_t *)s->debt_mem + (size_t)i * DEBT_SLOT_LEN, got);
+
+		for (unsigned k = 0; k < n; k++)
+			if (got[k].partition == part->e.partition &&
+			    !memcmp(got[k].topic_id, part->e.topic_id, 16))
+				v[cnt++] = got[k];
+	}
+	qsort(v, cnt, sizeof(*v), newest_first);
+	*ret = v;
+	*ret_cnt = cnt;
+	return 0;
+}
+
+void store_debts_give_back(struct store *s, struct part *part)
+{
+	for (int i = part->debt_slot; i >= 0; i = s->debt_next[i])
+		debt_give_back(&s->debts, i);
+	part->debt_slot = -1;
+}
+
+/* The file as it is to be: what an earlier life has put there stays. */
+static int fill_debts(struct store *s)
+{
+	struct disk_stat st = { 0 };
+	int err = disk_fstat(s->disk, s->debt_fd, &st);
+	size_t len = err ? 0 : DEBT_FILE_LEN - MIN(st.size, DEBT_FILE_LEN);
+	void *zeros;
+
+	if (!len)
+		return err;
+	/* Who wrote a checkpoint had made it before. */
+	if (s->ckpt_sequence)
+		LOG_AT(LOG_WARN, "debts", 0,
+		       "ends at position %llu: what it vouched for behind that is lost; made anew",
+		       (unsigned long long)st.size);
+	zeros = calloc(1, len);
+	err = zeros ? disk_write(s->disk, s->debt_fd, zeros, len, st.size) : -ENOMEM;
+	free(zeros);
+	/* A page that has no block yet would end the process when it is stored to. */
+	return err ? err : disk_fsync(s->disk, s->debt_fd);
+}
+
+/* A file with the same bytes takes its place, where there is room for it. */
+static int remake_debts(struct store *s)
+{
+	void *bytes = malloc(DEBT_FILE_LEN);
+	int fd = -1, err = bytes ? 0 : -ENOMEM;
+
+	if (!err)
+		err = disk_read_full(s->disk, s->debt_fd, bytes, DEBT_FILE_LEN, 0);
+	if (!err)
+		err = disk_open(s->disk, "debts.new", DISK_CREATE, &fd);
+	if (!err)
+		err = disk_write(s->disk, fd, bytes, DEBT_FILE_LEN, 0);
+	if (!err)
+		err = disk_fsync(s->disk, fd);
+	if (!err)
+		err = disk_rename(s->disk, "debts.new", "debts");
+	free(bytes);
+	if (!err) {
+		int old = s->debt_fd;
+
+		s->debt_fd = fd;
+		return disk_close(s->disk, old);
+	}
+	if (fd >= 0 && (disk_close(s->disk, fd) || disk_unlink(s->disk, "debts.new")))
+		LOG_AT(LOG_WARN, "debts", 0, "debts.new stays behind");
+	LOG_AT(LOG_WARN, "debts", err,
+	       "shares blocks with a copy, and cannot be made anew: a full disk may end the "
+	       "broker");
+	return 0;
+}
+
+/*
+ * Where there is no room for the file, or something else has its name, or it cannot be mapped here
+ * (-ENODEV), every line is described at once: slower, no less safe. Any other error may pass, and
+ * the lines that the file vouches for would be cut without it: the start fails, and the next one
+ * has them.
+ */
+int store_open_debts(struct store *s, struct store_open_report *rep)
+{
+	int err = disk_open(s->disk, "debts", DISK_CREATE, &s->debt_fd);
+
+	if (!err)
+		err = fill_debts(s);
+	if (!err && !disk_own(s->disk, s->debt_fd, 0))
+		err = remake_debts(s);
+	if (!err)
+		err = disk_map(s->disk, s->debt_fd, DEBT_FILE_LEN, &s->debt_mem);
+	if (err) {
+		s->debt_mem = NULL;
+		if (!disk_is_full(err) && !disk_is_no_file(err)) {
+			snprintf(rep->sentence, sizeof(rep->sentence),
+				 "the file debts cannot be opened, and lines that it vouches for "
+				 "would be lost: %s",
+				 log_errno_name(err));
+			return err;
+		}
+		LOG_AT(LOG_WARN, "debts", err, "not available: every line is described at once");
+		return 0;
+	}
+	debt_table_init(&s->debts, s->debt_mem);
+	return keep_debts(s);
+}

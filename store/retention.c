@@ -1,0 +1,293 @@
+/*
+ * Retention: by which clock it goes, whose log start is raised, and what is said of it. Starts that
+ * somebody asks to have raised go the same way.
+ *
+ * One wrong answer of the wall clock, days ahead, would make every record look old. So retention
+ * has a clock of its own (store_steady_ms): the wall clock, except that a jump forward counts only
+ * when the clock has been steady for STORE_STEADY_MS; until then the time goes on from where it
+ * was. A jump back counts at once: it deletes nothing.
+ *
+ * A start knows no time that went on. The modification time of meta.properties, a file that nothing
+ * else changes, is kept at what this clock said last, and a start that finds the wall clock further
+ * ahead of it than STORE_STEADY_MS takes that for a jump. The checkpoint is written by every start,
+ * so its time is what the wall clock said in the life before: where that one was ahead as well, and
+ * so long ago, the clock has been steady from one life to the next.
+ */
+#include "base/log.h"
+#include "store/store_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* How often meta.properties is told the time: it must not fall behind by STORE_STEADY_MS. */
+#define TOLD_EVERY_MS (STORE_STEADY_MS / 4)
+
+/* ---- The clock ---- */
+
+static int64_t changed_ms(struct store *s, const char *path)
+{
+	struct disk_stat st = { 0 };
+
+	return disk_stat(s->disk, path, &st) ? 0 : st.mtime_ms;
+}
+
+void steady_open(struct store *s)
+{
+	int64_t told_ms = changed_ms(s, "meta.properties");
+	int64_t last_ms = changed_ms(s, "checkpoint");
+
+	if (told_ms <= 0 || s->now_ms - told_ms < STORE_STEADY_MS)
+		return;
+	if (last_ms - told_ms >= STORE_STEADY_MS && s->now_ms - last_ms >= STORE_STEADY_MS)
+		return;
+	s->steady.told_ms = told_ms;
+	LOG_AT(LOG_WARN, "store", 0,
+	       "the clock is %lld s ahead of what the data directory saw last: what expires by "
+	       "time waits until it has been steady for an hour",
+	       (long long)((s->now_ms - told_ms) / 1000));
+}
+
+static void steady_tell(struct store *s)
+{
+	s->steady.told_ms = store_steady_ms(s);
+	disk_set_mtime(s->disk, "meta.properties", s->steady.told_ms);
+}
+
+static void steady_begin(struct store *s)
+{
+	s->steady.is_held = s->steady.told_ms > 0;
+	s->steady.skew_ms = s->steady.is_held ? s->steady.told_ms - s->mono_ms : s->skew_ms;
+	s->steady.since_ms = s->mono_ms;
+}
+
+void steady_tick(struct store *s, int64_t jump_ms)
+{
+	bool has_jumped = llabs(jump_ms) >= STORE_CLOCK_JUMP_MS;
+
+	if (!s->ticked)
+		steady_begin(s);
+	if (has_jumped) {
+		s->steady.since_ms = s->mono_ms;
+		s->steady.is_held |= jump_ms > 0;
+	}
+	if (s->steady.is_held && s->mono_ms - s->steady.since_ms >= STORE_STEADY_MS) {
+		s->steady.is_held = false;
+		LOG_AT(LOG_INFO, "store", 0,
+		       "the clock has been steady for an hour: what expires by time goes by it");
+	}
+	if (s->skew_ms < s->steady.skew_ms + STORE_CLOCK_JUMP_MS)
+		s->steady.is_held = false;
+	if (!s->steady.is_held)
+		s->steady.skew_ms = s->skew_ms;
+	if (llabs(store_steady_ms(s) - s->steady.told_ms) >= TOLD_EVERY_MS)
+		steady_tell(s);
+}
+
+void steady_close(struct store *s)
+{
+	if (s->ticked)
+		steady_tell(s);
+}
+
+int64_t store_steady_ms(const struct store *s)
+{
+	return s->mono_ms + s->steady.skew_ms;
+}
+
+/* ---- What is said of it ---- */
+
+/* What went of one partition. */
+struct removed {
+	uint8_t topic_id[16];
+	uint32_t partition;
+	bool by_size;
+	uint64_t records, bytes;
+};
+
+static int by_topic(const void *a, const void *b)
+{
+	const struct removed *x = a, *y = b;
+	int r = memcmp(x->topic_id, y->topic_id, 16);
+
+	return r ? r : x->by_size - y->by_size;
+}
+
+static void tell_topic(struct store *s, const struct removed *r)
+{
+	const struct part *part = store_part_find(s, r->topic_id, r->partition);
+	char topic[TOPIC_DIR_MAX];
+
+	/* The topic was deleted meanwhile. */
+	if (!part || !part->plog)
+		return;
+	snprintf(topic, sizeof(topic), "%s", part->plog->dir);
+	*strrchr(topic, '-') = '\0';
+	LOG_AT(LOG_INFO, topic, 0, "retention deleted %llu records, %llu bytes: %s",
+	       (unsigned long long)r->records, (unsigned long long)r->bytes,
+	       r->by_size ? "there were more than retention.bytes"
+			  : "they were older than retention.ms");
+}
+
+/* One line for each topic and reason. */
+static void tell_removed(struct store *s)
+{
+	struct removed *v = (struct removed *)s->removed.data;
+	size_t cnt = s->removed.len / sizeof(*v);
+
+	if (!cnt)
+		return;
+	qsort(v, cnt, sizeof(*v), by_topic);
+	for (size_t i = 0, sum = 0; i < cnt; i++) {
+		if (i > sum && !by_topic(&v[sum], &v[i])) {
+			v[sum].records += v[i].records;
+			v[sum].bytes += v[i].bytes;
+		} else {
+			sum = i;
+		}
+		if (i + 1 == cnt || by_topic(&v[sum], &v[i + 1]))
+			tell_topic(s, &v[sum]);
+	}
+	buf_reset(&s->removed);
+}
+
+/* ---- Raising the start ---- */
+
+void retention_done(struct store *s, struct part *part, uint64_t records, uint64_t bytes)
+{
+	const struct plog *p = part->plog;
+	struct removed r = { .partition = part->e.partition, .records = records, .bytes = bytes };
+
+	if (!part->raise_expires)
+		return;
+	part->raise_expires = false;
+	/* Both may be true: what is left says whether its size alone was enough. */
+	r.by_size = p->config.retention_bytes >= 0 &&
+		    plog_bytes(p) >= (uint64_t)p->config.retention_bytes;
+	memcpy(r.topic_id, part->e.topic_id, 16);
+	/* Without memory for it there is no line. */
+	buf_put(&s->removed, &r, sizeof(r));
+	if (buf_err(&s->removed))
+		buf_reset(&s->removed);
+	if (list_is_empty(&s->raising))
+		tell_removed(s);
+}
+
+static void raise_begin(struct store *s, struct part *part, int64_t offset, uint64_t pos)
+{
+	part->raise_offset = offset;
+	part->raise_pos = pos;
+	part->raise = R_SYNC;
+	list_put(&s->raising, &part->raise_link);
+	sync_begin(s, part);
+}
+
+void retention_check(struct store *s)
+{
+	tell_removed(s);
+	LIST_FOREACH(node, &s->parts) {
+		struct part *part = LIST_ENTRY(node, struct part, all);
+		uint64_t pos;
+		int64_t offset;
+		int due;
+
+		if (!part->plog || part->raise != R_NONE || part->cleaning)
+			continue;
+		due = plog_retention(part->plog, store_steady_ms(s), &offset, &pos);
+		if (due < 0 && due != -EAGAIN)
+			LOG_AT(LOG_WARN, part->plog->dir, due, "retention cannot be checked");
+		if (due != 1)
+			continue;
+		part->raise_expires = true;
+		raise_begin(s, part, offset, pos);
+	}
+}
+
+/* ---- Starts that somebody asks for ---- */
+
+struct ask {
+	struct list link; /* in store->asks */
+	struct part *part;
+	int64_t offset;
+	uint64_t pos;
+	struct store_note *note; /* told when the last ask that has it is done */
+};
+
+static void ask_done(struct store *s, struct ask *a)
+{
+	if (!--a->note->asks)
+		list_put(&s->notes, &a->note->link);
+	list_remove(&a->link);
+	free(a);
+}
+
+void asks_step(struct store *s)
+{
+	LIST_FOREACH_SAFE(node, tmp, &s->asks) {
+		struct ask *a = LIST_ENTRY(node, struct ask, link);
+		struct part *part = a->part;
+
+		if (part->deleted || part->plog->start_offset >= a->offset) {
+			ask_done(s, a);
+			continue;
+		}
+		/* One that is under way ends first. */
+		if (part->raise != R_NONE || part->cleaning)
+			continue;
+		/* So that the segment which is written to can go as well. On a full disk it stays,
+		 * and gives its room back when it is full. */
+		if (a->offset == part->plog->next_offset && plog_roll(part->plog, s->now_ms))
+			LOG_AT(LOG_WARN, part->plog->dir, 0, "the last segment cannot be sealed");
+		raise_begin(s, part, a->offset, a->pos);
+	}
+}
+
+int store_raise_starts(struct store *s, const struct store_start *starts, unsigned cnt,
+		       uint64_t token)
+{
+	struct store_note *note;
+	struct list asks;
+	int err = s->failed ? -EIO : store_note_new(s, STORE_SYNCED, token, &note);
+
+	if (err)
+		return err;
+	list_init(&asks);
+	for (unsigned i = 0; i < cnt && !err; i++) {
+		struct ask *a = malloc(sizeof(*a));
+
+		if (a) {
+			*a = (struct ask){ .part = store_part_of(starts[i].log),
+					   .offset = starts[i].offset,
+					   .pos = starts[i].pos,
+					   .note = note };
+			list_init(&a->link);
+			list_put(&asks, &a->link);
+		}
+		err = a ? 0 : -ENOMEM;
+	}
+	LIST_FOREACH_SAFE(node, tmp, &asks) {
+		list_remove(node);
+		if (err)
+			free(LIST_ENTRY(node, struct ask, link));
+		else
+			list_put(&s->asks, node);
+	}
+	if (err) {
+		store_note_free(s, note);
+		return err;
+	}
+	note->asks = cnt;
+	asks_step(s);
+	return -EINPROGRESS;
+}
+
+bool store_is_raising(const struct store *s)
+{
+	return !list_is_empty(&s->raising);
+}
+
+void asks_free(struct store *s)
+{
+	LIST_FOREACH_SAFE(node, tmp, &s->asks)
+		ask_done(s, LIST_ENTRY(node, struct ask, link));
+}
