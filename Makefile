@@ -131,44 +131,44 @@ http_FILES := gateway/http/openapi.json gateway/http/console/index.html gateway/
 	settings tabs topic topics value)
 
 # Tests: one program for each file, named after it, linked with its own layer and those below.
-unit_base_TESTS := tests/unit/test_blockpool.c tests/unit/test_buf.c tests/unit/test_hash.c \
-	tests/unit/test_name.c tests/unit/test_rfc3339.c tests/unit/test_serials.c \
-	tests/unit/test_utf8.c
-unit_store_TESTS := tests/unit/test_json.c tests/unit/test_json_time.c \
-	tests/unit/test_json_tree.c tests/unit/test_debt.c \
-	tests/unit/test_cleaning.c tests/unit/test_format.c tests/unit/test_plog_time.c \
-	tests/unit/test_index.c tests/unit/test_plog.c tests/unit/test_plog_damage.c \
-	tests/unit/test_clean.c tests/unit/test_journal.c tests/unit/test_owed.c \
-	tests/unit/test_checkpoint.c tests/unit/test_retention.c tests/unit/test_store.c \
-	tests/unit/test_store_end.c tests/unit/test_unopened.c tests/unit/test_opening.c \
-	tests/unit/test_clean_damage.c tests/unit/test_copy.c tests/unit/test_cut.c \
-	tests/unit/test_record_wire.c tests/unit/test_pack.c tests/unit/test_scrub.c \
-	tests/unit/test_sequences.c tests/unit/test_sequences_log.c
-unit_io_TESTS := tests/unit/test_overlay.c tests/unit/test_io_disk.c
-unit_net_TESTS := tests/unit/test_frame.c tests/unit/test_address.c tests/unit/test_contact.c \
-	tests/unit/test_greeting.c tests/unit/test_tcp.c
-unit_raft_TESTS := tests/unit/test_topic_config.c tests/unit/test_group_config.c \
-	tests/unit/test_metadata.c tests/unit/test_metadata_group.c \
-	tests/unit/test_metadata_subject.c \
-	tests/unit/test_metadata_cluster.c tests/unit/test_metadata_replica.c \
-	tests/unit/test_metadata_rescue.c tests/unit/test_placement.c tests/unit/test_raft.c \
-	tests/unit/test_raft_scenarios.c tests/unit/test_metadata_jobs.c
-unit_replication_TESTS := tests/unit/test_replica.c tests/unit/test_producer.c
-unit_groups_TESTS := tests/unit/test_assign.c tests/unit/test_assign_sticky.c \
-	tests/unit/test_group.c tests/unit/test_group_members.c tests/unit/test_group_offsets.c \
-	tests/unit/test_group_record.c tests/unit/test_pattern.c tests/unit/test_request.c
-unit_schema_TESTS := tests/unit/test_decimal.c tests/unit/test_json_schema.c tests/unit/test_avro.c
-unit_part_TESTS := tests/unit/test_part_opening.c tests/unit/test_part_send.c
-unit_fusefs_TESTS := tests/unit/test_errors.c tests/unit/test_lock.c tests/unit/test_slots.c \
-	tests/unit/test_view.c
-unit_daemon_TESTS := tests/unit/test_config.c tests/unit/test_covered.c \
-	tests/unit/test_options.c tests/unit/test_metalog.c tests/unit/test_verify.c \
-	tests/unit/test_quorum.c tests/unit/test_quorum_snapshot.c tests/unit/test_wire.c \
-	tests/unit/test_mounts.c tests/unit/test_cluster.c \
-	tests/unit/test_transactions.c
-unit_client_TESTS := tests/unit/test_scan.c
-unit_kafka_TESTS := tests/unit/test_kafka_group.c tests/unit/test_subscriber.c \
-	tests/unit/test_error.c
+unit_base_TESTS := tests/unit/base/test_blockpool.c tests/unit/base/test_buf.c tests/unit/base/test_hash.c \
+	tests/unit/base/test_name.c tests/unit/base/test_rfc3339.c tests/unit/base/test_serials.c \
+	tests/unit/base/test_utf8.c
+unit_store_TESTS := tests/unit/record/test_json.c tests/unit/record/test_json_time.c \
+	tests/unit/record/test_json_tree.c tests/unit/store/test_debt.c \
+	tests/unit/store/test_cleaning.c tests/unit/record/test_format.c tests/unit/store/test_plog_time.c \
+	tests/unit/store/test_index.c tests/unit/store/test_plog.c tests/unit/store/test_plog_damage.c \
+	tests/unit/store/test_clean.c tests/unit/store/test_journal.c tests/unit/store/test_owed.c \
+	tests/unit/store/test_checkpoint.c tests/unit/store/test_retention.c tests/unit/store/test_store.c \
+	tests/unit/store/test_store_end.c tests/unit/store/test_unopened.c tests/unit/store/test_opening.c \
+	tests/unit/store/test_clean_damage.c tests/unit/store/test_copy.c tests/unit/store/test_cut.c \
+	tests/unit/record/test_record_wire.c tests/unit/store/test_pack.c tests/unit/store/test_scrub.c \
+	tests/unit/store/test_sequences.c tests/unit/store/test_sequences_log.c
+unit_io_TESTS := tests/unit/io/test_overlay.c tests/unit/io/test_io_disk.c
+unit_net_TESTS := tests/unit/net/test_frame.c tests/unit/net/test_address.c tests/unit/net/test_contact.c \
+	tests/unit/net/test_greeting.c tests/unit/net/test_tcp.c
+unit_raft_TESTS := tests/unit/metadata/test_topic_config.c tests/unit/metadata/test_group_config.c \
+	tests/unit/metadata/test_metadata.c tests/unit/metadata/test_metadata_group.c \
+	tests/unit/metadata/test_metadata_subject.c \
+	tests/unit/metadata/test_metadata_cluster.c tests/unit/metadata/test_metadata_replica.c \
+	tests/unit/metadata/test_metadata_rescue.c tests/unit/metadata/test_placement.c tests/unit/raft/test_raft.c \
+	tests/unit/raft/test_raft_scenarios.c tests/unit/metadata/test_metadata_jobs.c
+unit_replication_TESTS := tests/unit/replication/test_replica.c tests/unit/daemon/test_producer.c
+unit_groups_TESTS := tests/unit/groups/test_assign.c tests/unit/groups/test_assign_sticky.c \
+	tests/unit/groups/test_group.c tests/unit/groups/test_group_members.c tests/unit/groups/test_group_offsets.c \
+	tests/unit/groups/test_group_record.c tests/unit/base/test_pattern.c tests/unit/groups/test_request.c
+unit_schema_TESTS := tests/unit/schema/test_decimal.c tests/unit/schema/test_json_schema.c tests/unit/schema/test_avro.c
+unit_part_TESTS := tests/unit/replication/test_part_opening.c tests/unit/replication/test_part_send.c
+unit_fusefs_TESTS := tests/unit/fusefs/test_errors.c tests/unit/fusefs/test_lock.c tests/unit/fusefs/test_slots.c \
+	tests/unit/fusefs/test_view.c
+unit_daemon_TESTS := tests/unit/daemon/test_config.c tests/unit/daemon/test_covered.c \
+	tests/unit/daemon/test_options.c tests/unit/daemon/test_metalog.c tests/unit/daemon/test_verify.c \
+	tests/unit/daemon/test_quorum.c tests/unit/daemon/test_quorum_snapshot.c tests/unit/daemon/test_wire.c \
+	tests/unit/daemon/test_mounts.c tests/unit/daemon/test_cluster.c \
+	tests/unit/daemon/test_transactions.c
+unit_client_TESTS := tests/unit/gateway/client/test_scan.c
+unit_kafka_TESTS := tests/unit/gateway/kafka/test_kafka_group.c tests/unit/gateway/kafka/test_subscriber.c \
+	tests/unit/gateway/kafka/test_error.c
 # These are linked with all layers.
 sim_TESTS := tests/sim/model_plog.c tests/sim/model_groups.c tests/sim/model_raft.c \
 	tests/sim/model_replica.c
@@ -197,28 +197,28 @@ cluster_TESTS := tests/sim/cluster.c tests/sim/cluster_net.c tests/sim/cluster_f
 	tests/sim/links.c
 sim_TESTS += $(cluster_TESTS)
 # What several tests share; linked into each that uses it.
-testlib_SRC := tests/lib/simdisk.c tests/lib/simdisk_crash.c tests/lib/simdisk_file.c \
+testlib_SRC := tests/sim/lib/simdisk.c tests/sim/lib/simdisk_crash.c tests/sim/lib/simdisk_file.c \
 	tests/lib/fuzz.c tests/lib/part.c tests/lib/seeds.c tests/lib/tracedisk.c
 # Large blocks are used again where the sanitizer would map them anew (tests/lib/blockpool.h).
 pool_SRC := tests/lib/blockpool.c
 # What stands in for io/ and the kernel under a whole broker.
-simworld_SRC := tests/lib/simmount.c tests/lib/simworld.c tests/lib/simworld_check.c \
-	tests/lib/simworld_group.c tests/lib/simworld_kept.c tests/lib/simmemory.c
+simworld_SRC := tests/sim/lib/simmount.c tests/sim/lib/simworld.c tests/sim/lib/simworld_check.c \
+	tests/sim/lib/simworld_group.c tests/sim/lib/simworld_kept.c tests/sim/lib/simmemory.c
 # Several brokers and the network between them.
-simcluster_SRC := tests/lib/simnet.c tests/lib/simnet_end.c tests/lib/simmount_co.c \
-	tests/lib/simmount_fleet.c
-simprograms_SRC := tests/lib/simcluster.c tests/lib/simcluster_check.c \
-	tests/lib/simcluster_play.c tests/lib/simcluster_program.c \
-	tests/lib/simcluster_producer.c \
-	tests/lib/simcluster_version.c tests/lib/simconsumers.c \
-	tests/lib/simconsumers_program.c tests/lib/simworkers.c \
-	tests/lib/simworkers_program.c tests/lib/simscript.c \
-	tests/lib/simshippers.c
+simcluster_SRC := tests/sim/lib/simnet.c tests/sim/lib/simnet_end.c tests/sim/lib/simmount_co.c \
+	tests/sim/lib/simmount_fleet.c
+simprograms_SRC := tests/sim/lib/simcluster.c tests/sim/lib/simcluster_check.c \
+	tests/sim/lib/simcluster_play.c tests/sim/lib/simcluster_program.c \
+	tests/sim/lib/simcluster_producer.c \
+	tests/sim/lib/simcluster_version.c tests/sim/lib/simconsumers.c \
+	tests/sim/lib/simconsumers_program.c tests/sim/lib/simworkers.c \
+	tests/sim/lib/simworkers_program.c tests/sim/lib/simscript.c \
+	tests/sim/lib/simshippers.c
 simprograms_TESTS := tests/sim/cluster.c tests/sim/known.c tests/sim/growth.c \
 	tests/sim/exactly_once.c tests/sim/coordinators.c tests/sim/steps.c \
 	tests/sim/links.c
 # What sweeps over it share.
-simsweep_SRC := tests/lib/simsweep.c
+simsweep_SRC := tests/sim/lib/simsweep.c
 # The other half of the model of a log.
 model_SRC := tests/sim/model_clean.c tests/sim/model_journal.c
 # The controller of the model of copies.
@@ -226,7 +226,7 @@ replica_SRC := tests/sim/model_controller.c
 # Programs that mount cases run beside the binary.
 mount_SRC := tests/mount/traced.c tests/mount/simulated.c tests/mount/newer.c
 # The world of a group.
-simgroup_SRC := tests/lib/simgroup.c tests/lib/simgroup_client.c
+simgroup_SRC := tests/sim/lib/simgroup.c tests/sim/lib/simgroup_client.c
 # What makes the files of tests/golden.
 golden_SRC := tests/golden/make_golden.c
 # The programs of tests/bench.
@@ -312,7 +312,7 @@ $(call bin,$(pool_TESTS)): LDFLAGS += $(addprefix -Wl$(comma)--wrap=,$(pool_WRAP
 $(call bin,$(pool_TESTS)): $(call obj,$(pool_SRC))
 endif
 
-# The same archives, but what they allocate can be refused (tests/lib/simmemory.h).
+# The same archives, but what they allocate can be refused (tests/sim/lib/simmemory.h).
 ALLOCATES := malloc calloc realloc reallocarray aligned_alloc strdup strndup
 world_archives = $(patsubst %,$(B)/world/lib%.a,$(daemon_NEEDS))
 $(B)/world/lib%.a: $(B)/lib%.a
@@ -414,18 +414,18 @@ $(AXE): $(RUFF)
 
 # Clients that `topicfs kafka` is tried with.
 KAFKA := build/kafka-clients/installed
-$(KAFKA): tests/mount/kafka_clients.txt $(RUFF)
+$(KAFKA): tests/mount/kafka/kafka_clients.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/kafka-clients -r $<
 	@touch $@
 # A client that schemas over HTTP are tried with.
 REGISTRY := build/registry-client/installed
-$(REGISTRY): tests/mount/registry_client.txt $(RUFF)
+$(REGISTRY): tests/mount/schemas/registry_client.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/registry-client -r $<
 	@touch $@
 KAFKA_JAVA := build/kafka-java/installed
-$(KAFKA_JAVA): tests/mount/kafka_java.xml
+$(KAFKA_JAVA): tests/mount/kafka/kafka_java.xml
 	@tools/setup java
 	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/build/kafka-java'
 	@touch $@
@@ -494,7 +494,7 @@ check-schemas: $(B)/tests/schemas/suite ## JSON Schema's official test suite: a 
 .PHONY: check-mount
 check-mount: $(if $(findstring console,$(or $(CASE),console)),$(AXE))
 check-mount: $(if $(findstring kafka,$(or $(CASE),kafka)),$(KAFKA))
-check-mount: $(if $(shell grep -ls 'from clients' 'tests/mount/$(CASE).py'),$(KAFKA))
+check-mount: $(if $(shell grep -ls 'from clients' tests/mount/*/'$(CASE).py'),$(KAFKA))
 check-mount: $(if $(findstring schemas,$(or $(CASE),schemas)),$(REGISTRY))
 check-mount: setup-test ## mount cases, [CASE=name] one of them, [REFUSE=io_uring,...] without these
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') \

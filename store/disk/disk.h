@@ -1,6 +1,6 @@
 /*
  * The disk, as the store sees it: the one interface behind which every system call on the data
- * directory stands. io/disk.c does it for real; tests/lib/simdisk.c does it in memory, loses
+ * directory stands. io/disk.c does it for real; tests/sim/lib/simdisk.c does it in memory, loses
  * and garbles what was not synced, and fails the n-th call.
  *
  * All paths are relative to the data directory. Descriptors are small numbers that mean something

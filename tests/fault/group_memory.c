@@ -4,7 +4,7 @@
  */
 #include "groups/group_record.h"
 #include "tests/lib/group_fixture.h"
-#include "tests/lib/simmemory.h"
+#include "tests/sim/lib/simmemory.h"
 
 /* ---- A group in the middle of its life ---- */
 

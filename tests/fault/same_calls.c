@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "daemon/metalog/metalog.h"
 #include "io/disk.h"
-#include "tests/lib/simdisk.h"
+#include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
 #include <poll.h>

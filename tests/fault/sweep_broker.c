@@ -1,10 +1,10 @@
 /*
  * The whole broker on a simulated disk: start, loop, appends, fsyncs, changes of topics and the end
  * run as in the binary; only io/, the kernel's side of the mount, and time are replaced
- * (tests/lib/simmount.h). Programs write, sync, make, change and delete (tests/lib/simworld.h); the
- * scenario is stopped at its n-th disk call by a kill, or by a power loss that loses, keeps or
- * garbles what was not synced, or some of each. Then `topicfs verify`, the broker's own recovery
- * (every third is stopped, too), and the comparison:
+ * (tests/sim/lib/simmount.h). Programs write, sync, make, change and delete
+ * (tests/sim/lib/simworld.h); the scenario is stopped at its n-th disk call by a kill, or by a
+ * power loss that loses, keeps or garbles what was not synced, or some of each. Then `topicfs
+ * verify`, the broker's own recovery (every third is stopped, too), and the comparison:
  *
  *   kill         each record whose write was answered is there
  *   power loss   each record whose fsync was answered is there
@@ -16,13 +16,13 @@
  *
  * And: the n-th call fails, with each error. EINTR and short counts nobody notices; with the others
  * answers are errors of docs/semantics.md, a refused write has stored nothing, and what was
- * answered survives. And the n-th allocation fails (tests/lib/simmemory.h): one request at most is
- * ENOMEM, the broker serves on.
+ * answered survives. And the n-th allocation fails (tests/sim/lib/simmemory.h): one request at most
+ * is ENOMEM, the broker serves on.
  *
  * `make test` looks at as many cases as fit into its time, drawn by a seed that is printed;
  * TOPICFS_LONG at all of them.
  */
-#include "tests/lib/simsweep.h"
+#include "tests/sim/lib/simsweep.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "store/copy.h"
 #include "tests/lib/part.h"
-#include "tests/lib/simdisk.h"
+#include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
 #include <setjmp.h>

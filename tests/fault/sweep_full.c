@@ -9,7 +9,7 @@
  * nothing.
  */
 #include "base/log.h"
-#include "tests/lib/simsweep.h"
+#include "tests/sim/lib/simsweep.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

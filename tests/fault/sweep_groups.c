@@ -1,7 +1,8 @@
 /*
  * Consumer groups on a simulated disk and mount: as sweep_broker.c, with programs that make, remove
- * and configure groups, read their streams, commit, seek and reject (tests/lib/simworld_group.c).
- * The scenario is stopped at its n-th disk call, and compared (tests/lib/simworld_kept.c):
+ * and configure groups, read their streams, commit, seek and reject
+ * (tests/sim/lib/simworld_group.c). The scenario is stopped at its n-th disk call, and compared
+ * (tests/sim/lib/simworld_kept.c):
  *
  *   kill         no committed offset that was seen has moved back; the generation has not fallen;
  *                deliveries are not fewer
@@ -14,7 +15,7 @@
  *
  * And the n-th call, or the n-th allocation, fails.
  */
-#include "tests/lib/simsweep.h"
+#include "tests/sim/lib/simsweep.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -13,7 +13,7 @@
 #include "store/log/segment.h"
 #include "store/store.h"
 #include "tests/lib/part.h"
-#include "tests/lib/simdisk.h"
+#include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -11,7 +11,7 @@
  */
 #include "base/log.h"
 #include "daemon/metalog/metalog.h"
-#include "tests/lib/simdisk.h"
+#include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -6,7 +6,7 @@
  * whose commit was answered. And the n-th call fails, or the disk is full from then on: each commit
  * is answered all the same.
  */
-#include "tests/lib/simmount.h"
+#include "tests/sim/lib/simmount.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /*
- * The whole broker (tests/lib/simmount.h) and requests that are made one by one, with a look at it
- * in between: what a stop does with those that wait, that none keeps the others waiting, and what
- * is left of one whose memory ran out or whose disk call failed.
+ * The whole broker (tests/sim/lib/simmount.h) and requests that are made one by one, with a look at
+ * it in between: what a stop does with those that wait, that none keeps the others waiting, and
+ * what is left of one whose memory ran out or whose disk call failed.
  */
-#include "tests/lib/simmemory.h"
-#include "tests/lib/simmount.h"
+#include "tests/sim/lib/simmemory.h"
+#include "tests/sim/lib/simmount.h"
 
 #include "fusefs/read/window.h"
 

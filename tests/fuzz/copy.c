@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "store/log/plog_impl.h"
 #include "tests/lib/fuzz.h"
-#include "tests/lib/simdisk.h"
+#include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
 #include <stdlib.h>

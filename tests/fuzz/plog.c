@@ -17,7 +17,7 @@
 #include "store/log/cleaner.h"
 #include "store/log/segment.h"
 #include "tests/lib/fuzz.h"
-#include "tests/lib/simdisk.h"
+#include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "store/journal.h"
 #include "store/store.h"
-#include "tests/lib/simdisk.h"
+#include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
 #include <setjmp.h>

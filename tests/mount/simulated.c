@@ -17,8 +17,8 @@
  *   fsync|close H
  *   stop|kill             SIGTERM, SIGKILL
  */
-#include "tests/lib/simmount.h"
 #include "tests/lib/tracedisk.h"
+#include "tests/sim/lib/simmount.h"
 
 #include "base/log.h"
 

@@ -1,13 +1,14 @@
 /*
  * Three to five whole brokers, programs on their mounts, and everything that may happen to machines
- * and networks, drawn from a seed (tests/lib/simcluster.h). Then the faults stop, all must become
- * whole again, and nothing that was answered for may be lost, doubled or in another order anywhere.
+ * and networks, drawn from a seed (tests/sim/lib/simcluster.h). Then the faults stop, all must
+ * become whole again, and nothing that was answered for may be lost, doubled or in another order
+ * anywhere.
  *
  *   cluster 1 SEED     prints the history of that seed
  */
 #include "tests/lib/seeds.h"
-#include "tests/lib/simshippers.h"
-#include "tests/lib/simworkers.h"
+#include "tests/sim/lib/simshippers.h"
+#include "tests/sim/lib/simworkers.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,8 +1,8 @@
 /*
- * Brokers side by side (tests/lib/simmount_fleet.h), each by itself: the same seed gives the same
- * run, and each keeps what it has answered for, whatever ends its lives.
+ * Brokers side by side (tests/sim/lib/simmount_fleet.h), each by itself: the same seed gives the
+ * same run, and each keeps what it has answered for, whatever ends its lives.
  */
-#include "tests/lib/simmount_fleet.h"
+#include "tests/sim/lib/simmount_fleet.h"
 
 #include <linux/fuse.h>
 #include <setjmp.h>

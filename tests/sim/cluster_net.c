@@ -1,7 +1,7 @@
 /*
- * The simulated network itself (tests/lib/simnet.h), as two or three brokers would use it.
+ * The simulated network itself (tests/sim/lib/simnet.h), as two or three brokers would use it.
  */
-#include "tests/lib/simnet.h"
+#include "tests/sim/lib/simnet.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

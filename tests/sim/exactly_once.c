@@ -1,10 +1,10 @@
 /*
- * Transactions and producers that resume, step by step on whole brokers (tests/lib/simcluster.h):
- * one function for each thing that has gone wrong elsewhere, or here.
+ * Transactions and producers that resume, step by step on whole brokers
+ * (tests/sim/lib/simcluster.h): one function for each thing that has gone wrong elsewhere, or here.
  *
  *   exactly_once NAME [SEED]     prints the history of one
  */
-#include "tests/lib/simcluster.h"
+#include "tests/sim/lib/simcluster.h"
 
 #include <errno.h>
 #include <fcntl.h>

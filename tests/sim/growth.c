@@ -1,14 +1,14 @@
 /*
- * Four whole brokers (tests/lib/simcluster.h), whose cluster is changed while programs write and
- * read: partitions move, a broker is drained and comes back, a fifth one joins and is removed. Each
- * seed brings one fault, behind so many messages of one step of that: who leads, coordinates or
- * copies is killed, cut off or held, and half of the seeds lose messages all the time. All must
+ * Four whole brokers (tests/sim/lib/simcluster.h), whose cluster is changed while programs write
+ * and read: partitions move, a broker is drained and comes back, a fifth one joins and is removed.
+ * Each seed brings one fault, behind so many messages of one step of that: who leads, coordinates
+ * or copies is killed, cut off or held, and half of the seeds lose messages all the time. All must
  * come to its end all the same, with every record that was answered for in its place.
  *
  *   growth 1 SEED     prints the history of that seed
  */
 #include "tests/lib/seeds.h"
-#include "tests/lib/simworkers.h"
+#include "tests/sim/lib/simworkers.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,11 +1,12 @@
 /*
  * Known defects of others: what went wrong there is brought about here, step by step, on whole
- * brokers (tests/lib/simcluster.h). Each is a function that has the defect's name. When its script
- * has ended, everything that was answered for must be on every mount and on every disk, once.
+ * brokers (tests/sim/lib/simcluster.h). Each is a function that has the defect's name. When its
+ * script has ended, everything that was answered for must be on every mount and on every disk,
+ * once.
  *
  *   known NAME [SEED]     prints the history of one
  */
-#include "tests/lib/simcluster.h"
+#include "tests/sim/lib/simcluster.h"
 
 #include <errno.h>
 #include <fcntl.h>

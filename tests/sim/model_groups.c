@@ -1,5 +1,5 @@
 /*
- * A consumer group against a world that knows what every process knows (tests/lib/simgroup.h),
+ * A consumer group against a world that knows what every process knows (tests/sim/lib/simgroup.h),
  * under a seed: processes join as streams and through lines, by names and patterns, as instances;
  * they die, stall and come back; topics grow, go and are made again, and who may read them changes;
  * writes fail; the broker is killed between any two steps. In the end all comes to rest.
@@ -7,7 +7,7 @@
  * tests/lib/seeds.h says which seeds. A failure prints its seed; "model_groups 1 SEED" repeats it
  * alone.
  */
-#include "tests/lib/simgroup.h"
+#include "tests/sim/lib/simgroup.h"
 
 #include "tests/lib/seeds.h"
 

@@ -8,7 +8,7 @@
 #include "store/log/cleaner.h"
 #include "store/log/plog.h"
 #include "store/log/segment.h"
-#include "tests/lib/simdisk.h"
+#include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,14 +1,14 @@
 /*
  * A broker dies at each step of a transaction, and of a write by a producer that resumes. Nothing
- * is wrong until then: three brokers, with workers on their mounts (tests/lib/simworkers.h), or
+ * is wrong until then: three brokers, with workers on their mounts (tests/sim/lib/simworkers.h), or
  * with shippers (simshippers.h). At each message that arrives between brokers a copy of the process
  * goes another way: one broker dies there, and all must become whole again and be right.
  *
  *   steps 1 SEED [STEP]     prints the history of that seed, and of its death at that step
  */
 #include "tests/lib/seeds.h"
-#include "tests/lib/simshippers.h"
-#include "tests/lib/simworkers.h"
+#include "tests/sim/lib/simshippers.h"
+#include "tests/sim/lib/simworkers.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,0 +1,43 @@
+#!/usr/bin/env python3
+# The alerts and the dashboard of examples/ name metrics that a broker has, Prometheus takes their
+# queries, each alert fires where it must, and the dashboard shows what it was about.
+from three import *
+
+SOURCE = os.environ["SOURCE"]
+ALERTS = SOURCE + "/examples/prometheus-alerts.yml"
+
+with open(SOURCE + "/examples/grafana.json") as f:
+    dashboard = json.load(f)
+queries = [t["expr"] for panel in dashboard["panels"] for t in panel.get("targets", ())]
+variables = [v["query"]["query"] for v in dashboard["templating"]["list"] if v["type"] == "query"]
+assert len(queries) > 20 and len(variables) == 2, (queries, variables)
+ids = [panel["id"] for panel in dashboard["panels"]]
+assert_eq(sorted(set(ids)), sorted(ids), "each panel has an id of its own")
+
+with open(ALERTS) as f:
+    alerts = [line.split("expr: ")[1] for line in f if "expr: " in line]
+assert_eq(10, len(alerts))
+shown, told = (set(re.findall(r"\btopicfs_\w+", " ".join(of))) for of in (queries, alerts))
+assert_eq(set(), told - shown, "not on the dashboard")
+
+with Broker():
+    make_topic("orders")
+    make_group("billing")
+    assert_errno("EPERM", os.unlink, topic("orders/0"))
+    with opened(group("billing/topics/orders"), os.O_RDONLY), open(MNT + "/metrics") as f:
+        had = set(re.findall(r"^topicfs_\w+", f.read(), re.M))
+with Cluster(nodes=(1,), listed=(1,)) as cluster:
+    had |= set(re.findall(r"^topicfs_\w+", cluster[1].read("metrics").decode(), re.M))
+for text in queries + variables + alerts:
+    names = re.findall(r"\btopicfs_\w+", text)
+    assert names, text
+    for name in names:
+        assert name in had, f"no broker has {name}: {text}"
+
+# JSON is YAML, and a recorded query is checked as an alert's is.
+with open(CASE_DIR + "/queries.yml", "w") as f:
+    json.dump({"groups": [{"name": "dashboard", "rules": [
+        {"record": f"query:{n}", "expr": query.replace("$__rate_interval", "5m")}
+        for n, query in enumerate(queries)]}]}, f)
+run("promtool", "check", "rules", ALERTS, CASE_DIR + "/queries.yml", cwd=CASE_DIR)
+run("promtool", "test", "rules", SOURCE + "/tests/mount/operations/alerts.yml", cwd=CASE_DIR)

@@ -1,0 +1,64 @@
+/*
+ * Brokers of two versions. A program that is linked with this has these functions wrapped: each
+ * broker speaks what its present life was started as, and the older version neither says nor
+ * understands a change of permissions.
+ */
+#include "tests/sim/lib/simcluster.h"
+
+#include "daemon/cluster/wire.h"
+
+#include <errno.h>
+
+#define NEWER 3U
+
+unsigned __wrap_wire_newest(void);
+unsigned __wrap_wire_since(enum metadata_kind kind);
+enum wire_link __real_wire_find_link(const void *data, size_t len, uint32_t node);
+enum wire_link __wrap_wire_find_link(const void *data, size_t len, uint32_t node);
+int __real_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret);
+int __wrap_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret);
+
+unsigned __wrap_wire_newest(void)
+{
+	const struct simcluster *c = simcluster_now();
+
+	return c && c->fleet.running && c->versions[c->fleet.running->idx]
+		       ? c->versions[c->fleet.running->idx]
+		       : NEWER;
+}
+
+unsigned __wrap_wire_since(enum metadata_kind kind)
+{
+	return kind == METADATA_PERMS ? NEWER : 1;
+}
+
+int __wrap_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
+{
+	int r = __real_metadata_cmd_decode(data, len, ret);
+
+	return !r && __wrap_wire_since(ret->kind) > __wrap_wire_newest() ? -EPROTONOSUPPORT : r;
+}
+
+enum wire_link __wrap_wire_find_link(const void *data, size_t len, uint32_t node)
+{
+	const struct simcluster *c = simcluster_now();
+
+	return c && c->has_no_relays ? WIRE_LINK_NONE : __real_wire_find_link(data, len, node);
+}
+
+/* Broker 2 is upgraded last. Until then the others go there and back. */
+void simcluster_choose_version(struct simcluster *c, unsigned i)
+{
+	bool is_last = i == 1;
+
+	if (!c->has_older)
+		return;
+	for (unsigned k = 0; k < c->cnt; k++)
+		is_last &= k == i || c->versions[k] == NEWER;
+	if (is_last) {
+		c->has_older = false;
+		c->seen.upgraded++;
+	}
+	c->versions[i] = !c->has_older || (i != 1 && fleet_rnd(&c->fleet, 4)) ? NEWER : 1;
+	simcluster_note(c, "fault", "broker %u is of version %u", i + 1, c->versions[i]);
+}

@@ -1,0 +1,132 @@
+#include "tests/sim/lib/simmount_co.h"
+
+#include "base/assert.h"
+
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#include <sanitizer/common_interface_defs.h>
+#endif
+
+#define STACK_LEN (1024UL * 1024UL)
+#define GUARD_LEN 4096UL
+
+struct co {
+	void *own, *caller; /* the stacks, where they were left */
+	uint8_t *stack;	    /* behind a guard page */
+	void (*fn)(void *ctx);
+	void *ctx;
+	/* The sanitizer's. */
+	void *fake;
+	const void *caller_stack;
+	size_t caller_len;
+};
+
+/*
+ * Puts what a function call has to keep onto the stack, goes to the other one, and takes from there
+ * what was put there. swapcontext(3) would ask the kernel for the signal mask twice, which is a
+ * third of a simulation's time.
+ */
+void co_switch(void **ret_from, void *to);
+#if defined(__x86_64__)
+#define KEPT 6 /* registers */
+__asm__(".text\n"
+	".type co_switch, @function\n"
+	"co_switch:\n"
+	"	push %rbp\n	push %rbx\n	push %r12\n"
+	"	push %r13\n	push %r14\n	push %r15\n"
+	"	mov %rsp, (%rdi)\n"
+	"	mov %rsi, %rsp\n"
+	"	pop %r15\n	pop %r14\n	pop %r13\n"
+	"	pop %r12\n	pop %rbx\n	pop %rbp\n"
+	"	ret\n"
+	".size co_switch, . - co_switch\n");
+#else
+#error "the registers of this machine that a call keeps are not known here"
+#endif
+
+/* Which one was entered last: one that begins asks. */
+static struct co *beginning;
+
+void co_enter(struct co *c)
+{
+	beginning = c;
+#ifdef __SANITIZE_ADDRESS__
+	void *fake;
+
+	__sanitizer_start_switch_fiber(&fake, c->stack, STACK_LEN);
+	co_switch(&c->caller, c->own);
+	__sanitizer_finish_switch_fiber(fake, NULL, NULL);
+#else
+	co_switch(&c->caller, c->own);
+#endif
+}
+
+void co_leave(struct co *c)
+{
+#ifdef __SANITIZE_ADDRESS__
+	__sanitizer_start_switch_fiber(&c->fake, c->caller_stack, c->caller_len);
+	co_switch(&c->own, c->caller);
+	__sanitizer_finish_switch_fiber(c->fake, &c->caller_stack, &c->caller_len);
+#else
+	co_switch(&c->own, c->caller);
+#endif
+}
+
+static void run(void)
+{
+	struct co *c = beginning;
+
+#ifdef __SANITIZE_ADDRESS__
+	__sanitizer_finish_switch_fiber(NULL, &c->caller_stack, &c->caller_len);
+#endif
+	c->fn(c->ctx);
+#ifdef __SANITIZE_ADDRESS__
+	/* It is never entered again. */
+	__sanitizer_start_switch_fiber(NULL, c->caller_stack, c->caller_len);
+#endif
+	co_switch(&c->own, c->caller);
+}
+
+void co_begin(struct co *c, void (*fn)(void *ctx), void *ctx)
+{
+	uintptr_t *top;
+
+#ifdef __SANITIZE_ADDRESS__
+	/* What the last one has left there, since its outermost function never returned. */
+	__asan_unpoison_memory_region(c->stack, STACK_LEN);
+#endif
+	c->fn = fn;
+	c->ctx = ctx;
+	/* As if run() had just been called, and had called co_switch(). */
+	top = (uintptr_t *)(void *)(c->stack + STACK_LEN) - 2;
+	memset(top - KEPT, 0, (KEPT + 2) * sizeof(*top));
+	*top = (uintptr_t)run;
+	c->own = top - KEPT;
+}
+
+struct co *co_new(void)
+{
+	struct co *c = calloc(1, sizeof(*c));
+	uint8_t *all = mmap(NULL, GUARD_LEN + STACK_LEN, PROT_READ | PROT_WRITE,
+			    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+	ASSERT(c && all != MAP_FAILED && !mprotect(all, GUARD_LEN, PROT_NONE));
+	c->stack = all + GUARD_LEN;
+	return c;
+}
+
+void co_free(struct co *c)
+{
+	int r;
+
+	if (!c)
+		return;
+	r = munmap(c->stack - GUARD_LEN, GUARD_LEN + STACK_LEN);
+	ASSERT(!r);
+	free(c);
+}
