@@ -7,7 +7,7 @@ import jsonschema
 
 from t import fail
 
-with open(os.path.join(os.environ["SOURCE"], "gateway/http/openapi.json"), encoding="utf-8") as source:
+with open(os.environ["SOURCE"] + "/gateway/http/openapi.json", encoding="utf-8") as source:
     DOC = json.load(source)
 seen = set()  # (path, method, status) of every answer
 

@@ -1,0 +1,30 @@
+# How a gateway uses the mount.
+FOLDERS += gateway/client
+gateway/client_SRC := address.c mount.c program.c refusal.c scan.c text.c user.c
+gateway/client_USES := record
+gateway/client_TESTS := test_scan.c
+
+# topicfs-http, with the console in console/.
+FOLDERS += gateway/http
+gateway/http_SRC := append.c asset.c cluster.c conns.c consume.c encoding.c errors.c feed.c \
+	follow.c group.c group_change.c guard.c member.c message.c offsets.c producer.c publish.c \
+	registry.c registry_change.c route.c server.c topic.c
+gateway/http_USES := record gateway/client
+gateway/http_LIBS := -lmicrohttpd -lz -lpthread
+# Compiled into asset.o.
+http_ASSETS := openapi.json console/api.js console/browse.js console/chart.js console/dialog.js \
+	console/dom.js console/ends.js console/format.js console/group.js console/groups.js \
+	console/icon.svg console/index.html console/json.js console/letters.js console/main.js \
+	console/overview.js console/publish.js console/record.js console/records.js \
+	console/redrive.js console/samples.js console/search.js console/searchform.js \
+	console/settings.js console/style.css console/tabs.js console/topic.js console/topics.js \
+	console/value.js
+
+# topicfs-kafka.
+FOLDERS += gateway/kafka
+gateway/kafka_SRC := admin.c call.c claim.c commit.c describe.c error.c fetch.c group.c groups.c \
+	heartbeat.c idempotent_id.c link.c login.c member.c metadata.c nodes.c offsets.c produce.c \
+	server.c subscriber.c tap.c topic.c transact.c transaction.c unpack.c
+gateway/kafka_USES := record gateway/client
+gateway/kafka_LIBS := -lgnutls -lz -lsnappy -llz4 -lzstd -lpthread
+gateway/kafka_TESTS := test_error.c test_kafka_group.c test_subscriber.c

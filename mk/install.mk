@@ -1,0 +1,35 @@
+# Installing and packaging.
+
+PREFIX := /usr/local
+DESTDIR :=
+BINDIR := $(PREFIX)/bin
+LIBEXECDIR := $(PREFIX)/libexec/topicfs
+MANDIR := $(PREFIX)/share/man
+COMPDIR := $(PREFIX)/share/bash-completion/completions
+UNITDIR := $(PREFIX)/lib/systemd/system
+
+.PHONY: install
+install: setup ## binary, man page, completion, systemd unit; PREFIX=/usr/local DESTDIR=
+	@$(MAKE) --no-print-directory -s all
+	install -D -m 755 $(B)/topicfs "$(DESTDIR)$(BINDIR)/topicfs"
+	install -D -m 755 $(B)/topicfs-http "$(DESTDIR)$(LIBEXECDIR)/topicfs-http"
+	install -D -m 755 $(B)/topicfs-kafka "$(DESTDIR)$(LIBEXECDIR)/topicfs-kafka"
+	install -D -m 644 docs/topicfs.1 "$(DESTDIR)$(MANDIR)/man1/topicfs.1"
+	install -D -m 644 docs/topicfs.bash "$(DESTDIR)$(COMPDIR)/topicfs"
+	sed 's|@BINDIR@|$(BINDIR)|g' docs/topicfs.service.in >$(B)/topicfs.service
+	install -D -m 644 $(B)/topicfs.service "$(DESTDIR)$(UNITDIR)/topicfs.service"
+
+.PHONY: uninstall
+uninstall: ## removes what install put there; data and settings stay
+	rm -f "$(DESTDIR)$(BINDIR)/topicfs" "$(DESTDIR)$(LIBEXECDIR)/topicfs-http" \
+		"$(DESTDIR)$(LIBEXECDIR)/topicfs-kafka" \
+		"$(DESTDIR)$(MANDIR)/man1/topicfs.1" \
+		"$(DESTDIR)$(COMPDIR)/topicfs" "$(DESTDIR)$(UNITDIR)/topicfs.service"
+
+DEBDIR := .
+.PHONY: deb
+deb: setup ## a Debian package, topicfs_*.deb, in DEBDIR=.
+	@tools/setup deb
+	@dh_clean
+	@DH_QUIET=1 DEB_RULES_REQUIRES_ROOT=no debian/rules binary DEBDIR='$(DEBDIR)'
+	@dh_clean

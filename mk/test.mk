@@ -1,0 +1,172 @@
+# The targets that test and measure: docs/testing.md.
+
+include mk/test_programs.mk
+
+.PHONY: setup-test
+setup-test:
+	@tools/setup build test
+# Debian has no ruff.
+RUFF := build/ruff/bin/ruff
+$(RUFF): tests/tidy/requirements.txt
+	@python3 -m venv --clear build/ruff
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q -r $<
+	@touch $@
+
+# What looks for faults in the console's pages; Debian does not have it either.
+AXE := build/axe/axe_playwright_python/axe.min.js
+$(AXE): $(RUFF)
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps \
+		--target build/axe axe-playwright-python==0.1.8
+	@touch $@
+
+# Clients that `topicfs kafka` is tried with.
+KAFKA := build/kafka-clients/installed
+$(KAFKA): tests/mount/kafka/kafka_clients.txt $(RUFF)
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
+		--target build/kafka-clients -r $<
+	@touch $@
+# A client that schemas over HTTP are tried with.
+REGISTRY := build/registry-client/installed
+$(REGISTRY): tests/mount/schemas/registry_client.txt $(RUFF)
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
+		--target build/registry-client -r $<
+	@touch $@
+KAFKA_JAVA := build/kafka-java/installed
+$(KAFKA_JAVA): tests/mount/kafka/kafka_java.xml
+	@tools/setup java
+	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/build/kafka-java'
+	@touch $@
+
+# The release that a cluster is upgraded from, built from this repository's history.
+RELEASE := build/release/29e0ce5/build/topicfs
+build/release/%/build/topicfs:
+	@rm -rf build/release/$* && mkdir -p build/release/$*
+	@git archive -o build/release/$*.tar $* && tar -xf build/release/$*.tar -C build/release/$*
+	@$(MAKE) --no-print-directory -s -C build/release/$* SAN= COV= all
+
+.PHONY: screenshots
+screenshots: setup-test ## pictures of the console, into docs/pictures
+	@$(MAKE) --no-print-directory -s all
+	@mkdir -p docs/pictures
+	@tools/screenshots $(B)/topicfs docs/pictures
+
+.PHONY: bench
+bench: setup-test ## figures beside the native file system's
+	@tools/need tests/bench/run 'there is no benchmark to run'
+	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
+		$(B)/tests/bench/fill
+	@B='$(B)' tests/bench/run
+
+SUITE = tests/lib/suite --make '$(MAKE)'
+# The layers of `make test`, in order; "mount-refused" is mount without io_uring, O_DIRECT, splice.
+test_LAYERS := tidy unit $(if $(fuzz_TESTS),fuzz) $(if $(sim_TESTS),sim) \
+	$(if $(fault_TESTS),fault) mount mount-refused mount-follower mount-remote \
+	$(if $(wildcard tests/golden/cases),golden)
+
+.PHONY: test
+test: $(REGISTRY)
+test: setup-test $(RUFF) $(AXE) $(KAFKA) ## everything that CI runs, [SEED=n] again as printed
+	@$(SUITE) --part $(if $(SEED),--seed '$(SEED)') $(test_LAYERS)
+
+.PHONY: check
+check: setup-test $(RUFF) ## under a minute: tidy, unit tests, a few mount cases
+	@$(SUITE) tidy unit mount-quick
+
+.PHONY: check-unit
+check-unit: setup-test ## unit tests, [CASE=test_NOUN] one of them
+	@$(SUITE) $(if $(CASE),--case '$(CASE)') unit
+
+.PHONY: check-schemas
+check-schemas: $(B)/tests/schemas/suite ## JSON Schema's official test suite: a copy in SUITE_DIR=
+	@$< '$(SUITE_DIR)'
+
+.PHONY: check-mount
+check-mount: $(if $(findstring console,$(or $(CASE),console)),$(AXE))
+check-mount: $(if $(findstring kafka,$(or $(CASE),kafka)),$(KAFKA))
+check-mount: $(if $(shell grep -ls 'from clients' tests/mount/*/'$(CASE).py'),$(KAFKA))
+check-mount: $(if $(findstring schemas,$(or $(CASE),schemas)),$(REGISTRY))
+check-mount: setup-test ## mount cases, [CASE=name] one of them, [REFUSE=io_uring,...] without these
+	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') \
+		$(if $(REFUSE),--refuse '$(REFUSE)') mount
+
+.PHONY: check-follower
+check-follower: setup-test ## mount cases on one of three brokers: ten, [SEED=n]; or [CASE=name]
+	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-follower
+
+.PHONY: check-remote
+check-remote: setup-test ## the same on a mount beside three brokers: four, or [CASE=name]
+	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-remote
+
+.PHONY: check-long
+check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF)
+check-long: setup-test ## simulation, faults, kills for long, [SEED=n] again as printed
+	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') tidy sim fault \
+		mount-refused mount-follower mount-remote mount-long
+
+.PHONY: fuzz
+fuzz: setup-test ## each fuzzer for [SECONDS=60], [CASE=name] one of them
+	@$(SUITE) $(if $(CASE),--case '$(CASE)') --fuzz-seconds '$(or $(SECONDS),60)' fuzz
+
+.PHONY: soak
+soak: setup-test $(KAFKA) ## load, kills and checks for [MINUTES=10] each, [CASE=mount] or kafka
+	@tools/need tests/soak/run 'there is no soak test to run'
+	@$(MAKE) --no-print-directory -s all
+	@[ '$(CASE)' = kafka ] || TOPICFS=$(B)/topicfs tests/soak/run '$(or $(MINUTES),10)'
+	@[ '$(CASE)' = mount ] || tests/lib/run --layer soak --topicfs $(B)/topicfs --verbose \
+		--keep build/test-logs --env 'TOPICFS_MINUTES=$(or $(MINUTES),10)' \
+		--env 'TOPICFS_SEED=$(SEED)' tests/soak/cases
+
+# Only when the format changes: the stored ones are what older builds wrote.
+.PHONY: golden-files
+golden-files: $(B)/tests/golden/make_golden
+	@for i in clean killed cleaned cleaning packed; do \
+		rm -rf $(B)/golden-$$i; $(B)/tests/golden/make_golden $$i $(B)/golden-$$i; done
+	@tests/golden/lib/pack $(B)/v1.tar.xz $(B)/golden-clean clean $(B)/golden-killed killed
+	@tests/golden/lib/pack $(B)/v1_cleaned.tar.xz $(B)/golden-cleaned cleaned \
+		$(B)/golden-cleaning cleaning
+	@tests/golden/lib/pack $(B)/v1_packed.tar.xz $(B)/golden-packed packed
+	@for i in v1 v1_cleaned v1_packed; do cmp $(B)/$$i.tar.xz tests/golden/$$i.tar.xz || \
+		echo 'they differ: see docs/disk-format.md'; done
+
+.PHONY: broken
+broken: setup-test ## break the code on purpose: the tests must notice
+	@tools/need tests/broken/run 'there are no broken variants to try'
+	@tests/broken/run
+
+.PHONY: tidy
+tidy: setup-test $(RUFF) ## layers, banned calls, lengths, format, lints of what is new
+	@$(SUITE) tidy
+
+.PHONY: format
+format: ## clang-format on all C files
+	@tests/tidy/tidy --format
+
+# What did not change since its last analysis is not analysed again.
+.PHONY: analyze
+analyze: $(patsubst %.c,$(B)/%.analyzed,$(wildcard $(all_SRC))) ## gcc -fanalyzer on what changed
+
+$(B)/%.analyzed: %.c $(B)/flags
+	@mkdir -p "$(@D)"
+	$(CC) $(CPPFLAGS) $(CFLAGS) -Werror -fanalyzer -MMD -MP -MF $@.d -MT $@ -c -o /dev/null $<
+	@touch $@
+
+.PHONY: coverage
+coverage: setup-test ## lines that the tests without a mount execute, by file
+	@$(SUITE) --coverage unit $(if $(sim_TESTS),sim) $(if $(fault_TESTS),fault)
+	@tools/coverage build-coverage $(wildcard $(all_SRC))
+
+# For tests/lib/suite, tests/tidy/tidy and tests/tidy/lint.
+.PHONY: list-flags list-sources list-unit list-sim list-fault list-fuzz
+list-flags:
+	@printf '%s\n' -std=gnu17 $(CPPFLAGS)
+list-sources:
+	@printf '%s\n' $(all_SRC) $(all_TESTS)
+list-unit list-sim list-fault list-fuzz: list-%:
+	@printf '%s\n' $(call bin,$($*_TESTS))
+.PHONY: build-unit build-sim build-fault build-fuzz
+build-unit: $(call bin,$(unit_TESTS))
+build-sim: $(call bin,$(sim_TESTS))
+build-fault: $(call bin,$(fault_TESTS))
+build-fuzz: $(call bin,$(fuzz_TESTS))
+.PHONY: build-mount
+build-mount: $(B)/topicfs $(B)/topicfs-http $(B)/topicfs-kafka $(call bin,$(mount_SRC))

@@ -1,0 +1,69 @@
+# How the test programs are linked.
+
+include $(patsubst %,tests/%/module.mk,lib sim fault fuzz mount golden schemas bench)
+
+unit_tests = $(addprefix tests/unit/$(1)/,$($(1)_TESTS))
+unit_TESTS := $(foreach f,$(FOLDERS),$(call unit_tests,$(f)))
+all_SRC := $(product_SRC) $(testlib_SRC) $(other_SRC)
+all_TESTS := $(unit_TESTS) $(sim_TESTS) $(fault_TESTS) $(fuzz_TESTS)
+TESTLIB := $(B)/tests/lib.a
+$(TESTLIB): $(call obj,$(testlib_SRC))
+
+# Each test file is a program. It is linked with its own folder and those that the folder uses.
+define test_rule
+$(call bin,$(2)): $(B)/%: $(B)/%.o $(TESTLIB) $(call archives,$(1))
+	$$(call link,$(1)) -lcmocka
+endef
+$(foreach f,$(FOLDERS),$(if $($(f)_TESTS),$(eval $(call test_rule,$(f),$(call unit_tests,$(f))))))
+$(eval $(call test_rule,daemon, \
+	$(filter-out $(world_TESTS) $(memory_TESTS),$(sim_TESTS) $(fault_TESTS))))
+$(call bin,$(cluster_TESTS)): $(call obj,tests/sim/lib/simmount.c $(simcluster_SRC))
+$(call bin,$(simprograms_TESTS)): $(call obj,$(simprograms_SRC))
+$(call bin,$(simprograms_TESTS)): private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
+	log_event wire_newest wire_since wire_find_link metadata_cmd_decode)
+$(B)/tests/sim/model_plog: $(call obj,$(model_SRC))
+$(B)/tests/sim/model_groups: $(call obj,$(simgroup_SRC))
+$(B)/tests/sim/model_replica: $(call obj,$(replica_SRC))
+
+pool_TESTS := $(unit_TESTS) $(sim_TESTS) $(fault_TESTS)
+pool_WRAPS := malloc calloc aligned_alloc realloc reallocarray free
+ifneq ($(findstring address,$(SAN)),)
+$(call bin,$(pool_TESTS)): private LDFLAGS += $(addprefix -Wl$(comma)--wrap=,$(pool_WRAPS))
+$(call bin,$(pool_TESTS)): $(call obj,$(pool_SRC))
+endif
+
+# The same archives, but their allocations can fail (tests/sim/lib/simmemory.h).
+ALLOCATES := malloc calloc realloc reallocarray aligned_alloc strdup strndup
+world_archives = $(patsubst %,$(B)/world/%.a,$(needs))
+$(B)/world/%.a: $(B)/%.a
+	@mkdir -p "$(@D)"
+	objcopy $(foreach f,$(ALLOCATES),--redefine-sym $(f)=simmemory_$(f)) $< $@
+
+$(call bin,$(world_TESTS)): $(call obj,$(simsweep_SRC))
+$(call bin,$(world_TESTS) tests/mount/simulated.c): $(B)/%: $(B)/%.o \
+		$(call obj,$(simworld_SRC)) $(TESTLIB) $(call world_archives,daemon)
+	$(call link,daemon) -lcmocka
+$(call bin,$(memory_TESTS)): $(B)/%: $(B)/%.o $(B)/tests/sim/lib/simmemory.o \
+		$(call world_archives,groups)
+	$(call link,groups) -lcmocka
+
+# The broker with a disk that records its calls, and the broker of the next version.
+$(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open
+$(B)/tests/mount/newer: private LDFLAGS += -Wl,--wrap=wire_newest,--wrap=wire_since
+$(B)/tests/mount/traced $(B)/tests/mount/newer: $(B)/%: $(B)/daemon/main.o $(B)/%.o $(TESTLIB) \
+		$(call archives,daemon)
+	$(call link,daemon)
+
+$(call bin,$(fuzz_TESTS)): $(B)/%: $(B)/%.o $(call obj,$(fuzz_SRC)) $(TESTLIB) \
+		$(call archives,$(fuzz_USES))
+	$(call link,$(fuzz_USES))
+
+$(B)/tests/golden/make_golden $(B)/tests/bench/fill: %: %.o $(call archives,daemon)
+	$(call link,daemon)
+$(B)/tests/schemas/suite: %: %.o $(call archives,schema)
+	$(call link,schema) -lcmocka
+$(B)/tests/bench/ref: $(B)/tests/bench/ref.o
+	$(CC) $(LDFLAGS) -o $@ $^ -lfuse3
+$(B)/tests/bench/client: $(B)/tests/bench/client.o $(B)/tests/bench/client_wake.o \
+		$(B)/tests/bench/client_group.o $(B)/tests/bench/client_web.o
+	$(CC) $(LDFLAGS) -o $@ $^ -lpthread

@@ -1,0 +1,5 @@
+# Connections between brokers: frames, TCP and TLS.
+FOLDERS += net
+net_SRC := address.c cert.c conn.c frame.c tcp.c tcp_contact.c tls.c
+net_LIBS := -lssl -lcrypto
+net_TESTS := test_address.c test_contact.c test_frame.c test_greeting.c test_tcp.c

@@ -1,0 +1,1 @@
+other_SRC += tests/golden/make_golden.c

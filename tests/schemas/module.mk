@@ -1,0 +1,1 @@
+other_SRC += tests/schemas/suite.c

@@ -1,0 +1,29 @@
+# Models of single modules.
+sim_TESTS := $(addprefix tests/sim/, model_plog.c model_groups.c model_raft.c model_replica.c)
+# Several whole brokers.
+cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c known.c growth.c \
+	exactly_once.c coordinators.c steps.c links.c)
+sim_TESTS += $(cluster_TESTS)
+# The cluster tests that run simulated programs.
+simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
+	coordinators.c steps.c links.c)
+
+# The simulated disk.
+testlib_SRC += $(addprefix tests/sim/lib/, simdisk.c simdisk_crash.c simdisk_file.c)
+# Replaces io/ and the kernel under a whole broker.
+simworld_SRC := $(addprefix tests/sim/lib/, simmount.c simworld.c simworld_check.c \
+	simworld_group.c simworld_kept.c simmemory.c)
+# Several brokers and the network between them.
+simcluster_SRC := $(addprefix tests/sim/lib/, simnet.c simnet_end.c simmount_co.c \
+	simmount_fleet.c)
+simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c simcluster_play.c \
+	simcluster_program.c simcluster_producer.c simcluster_version.c simconsumers.c \
+	simconsumers_program.c simworkers.c simworkers_program.c simscript.c simshippers.c)
+# Shared by the fault-injection tests of a whole broker.
+simsweep_SRC := tests/sim/lib/simsweep.c
+# The environment of a group, the rest of the log model, and the controller of the replica model.
+simgroup_SRC := $(addprefix tests/sim/lib/, simgroup.c simgroup_client.c)
+model_SRC := $(addprefix tests/sim/, model_clean.c model_journal.c)
+replica_SRC := tests/sim/model_controller.c
+other_SRC += $(simworld_SRC) $(simcluster_SRC) $(simprograms_SRC) $(simsweep_SRC) \
+	$(simgroup_SRC) $(model_SRC) $(replica_SRC)
