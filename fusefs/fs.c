@@ -426,7 +426,13 @@ void fs_shutdown(struct fs *fs)
 
 int fs_init(struct fs *fs, const struct backend *be)
 {
-	*fs = (struct fs){ .be = *be, .parts = be->parts };
+	*fs = (struct fs){ .be = *be,
+			   .parts = be->parts,
+			   .topics = be->topics,
+			   .groups = be->groups,
+			   .producers = be->producers,
+			   .transactions = be->transactions,
+			   .schemas = be->schemas };
 	list_init(&fs->handles);
 	list_init(&fs->idle_nodes);
 	list_init(&fs->changes);

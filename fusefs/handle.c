@@ -1,3 +1,5 @@
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -90,9 +92,9 @@ void handle_free(struct fs *fs, struct handle *h)
 		h->node->writers--;
 	node_unhold(fs, h->node);
 	if (h->topic)
-		fs->be.topic_unref(fs->be.ctx, h->topic);
+		fs->topics->unref(fs->topics->ctx, h->topic);
 	if (h->group)
-		fs->be.group_unref(fs->be.ctx, h->group);
+		fs->groups->unref(fs->groups->ctx, h->group);
 	h->magic = 0;
 	free(h);
 	fs->handle_cnt--;

@@ -1,3 +1,7 @@
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_schemas.h"
+#include "fusefs/backend_topics.h"
+#include "fusefs/backend_transactions.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"
 
@@ -39,8 +43,9 @@ uint64_t node_offsets_id(const struct be_group *g, const struct be_topic *t)
 
 static struct be_transaction *transaction_of(const struct fs *fs, uint64_t serial)
 {
-	return remote_has_transactions(fs) ? remote_transaction(fs, serial)
-					   : fs->be.transaction_by_serial(fs->be.ctx, serial);
+	return remote_has_transactions(fs)
+		       ? remote_transaction(fs, serial)
+		       : fs->transactions->by_serial(fs->transactions->ctx, serial);
 }
 
 static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
@@ -53,19 +58,19 @@ static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
 	case NODE_TOPIC:
 	case NODE_BY_KEY:
 	case NODE_PRODUCERS:
-		ret->topic = be->topic_by_serial(be->ctx, serial);
+		ret->topic = be->topics->by_serial(be->topics->ctx, serial);
 		return ret->topic != NULL;
 	case NODE_GROUP:
 	case NODE_STREAMS:
 	case NODE_OFFSETS:
 	case NODE_MEMBERS:
-		ret->group = be->group_by_serial(be->ctx, serial);
+		ret->group = be->groups->by_serial(be->groups->ctx, serial);
 		return ret->group != NULL;
 	case NODE_SUBJECT:
-		return be->subject_by_serial(be->ctx, serial, &ret->subject);
+		return be->schemas->subject_by_serial(be->schemas->ctx, serial, &ret->subject);
 	case NODE_OFFSETS_TOPIC:
-		ret->group = be->group_by_serial(be->ctx, serial >> PAIR_BITS);
-		ret->topic = be->topic_by_serial(be->ctx, serial & PAIR_MASK);
+		ret->group = be->groups->by_serial(be->groups->ctx, serial >> PAIR_BITS);
+		ret->topic = be->topics->by_serial(be->topics->ctx, serial & PAIR_MASK);
 		return ret->group && ret->topic;
 	case NODE_TRANSACTION:
 	case NODE_TRANSACTION_TOPICS:
@@ -75,7 +80,7 @@ static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
 	case NODE_TRANSACTION_TOPIC:
 	case NODE_TRANSACTION_BY_KEY:
 		ret->transaction = transaction_of(fs, serial >> PAIR_BITS);
-		ret->topic = be->topic_by_serial(be->ctx, serial & PAIR_MASK);
+		ret->topic = be->topics->by_serial(be->topics->ctx, serial & PAIR_MASK);
 		return ret->transaction && ret->topic;
 	default:
 		return false;
@@ -175,11 +180,11 @@ static void release(struct fs *fs, struct node *n)
 {
 	take_idle(fs, n);
 	if (n->topic)
-		fs->be.topic_unref(fs->be.ctx, n->topic);
+		fs->topics->unref(fs->topics->ctx, n->topic);
 	if (n->group)
-		fs->be.group_unref(fs->be.ctx, n->group);
+		fs->groups->unref(fs->groups->ctx, n->group);
 	if (n->transaction)
-		fs->be.transaction_unref(fs->be.ctx, n->transaction);
+		fs->transactions->unref(fs->transactions->ctx, n->transaction);
 	free(n->name);
 	*n = (struct node){ .idx = n->idx, .next_free = fs->node_free };
 	fs->node_free = n->idx + 1;

@@ -1,6 +1,8 @@
 /*
  * Open files: open, read, write, flush, fsync, release, poll, lseek and locks.
  */
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -171,7 +173,7 @@ static bool keep_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags
 		return true;
 	}
 	p->flags = (unsigned)flags;
-	r = fs->be.group_keep(fs->be.ctx, h->group, (uint64_t)(uintptr_t)p);
+	r = fs->groups->keep(fs->groups->ctx, h->group, (uint64_t)(uintptr_t)p);
 	if (r == -EINPROGRESS) {
 		redo_keep(fs, p);
 		return true;
@@ -369,7 +371,7 @@ static void write_control(struct fs *fs, fuse_req_t req, fuse_ino_t ino, struct 
 	token = (uint64_t)(uintptr_t)p;
 	fs_caller(req, &c);
 	if (h->kind == NODE_CONFIG)
-		r = fs->be.topic_config(fs->be.ctx, h->topic, &c, data, len, token, &why);
+		r = fs->topics->config(fs->topics->ctx, h->topic, &c, data, len, token, &why);
 	else
 		r = fs->be.cluster_control(fs->be.ctx, &c, data, len, token, &why);
 	if (r == -EAGAIN) {

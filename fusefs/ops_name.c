@@ -1,6 +1,9 @@
 /*
  * Names: look-up, attributes, directories, and everything that would make, rename or remove one.
  */
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_schemas.h"
+#include "fusefs/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
@@ -101,7 +104,7 @@ static int look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const
 		}
 	}
 	if (dir->kind == NODE_TOPICS) {
-		t = fs->be.topic_find(fs->be.ctx, name);
+		t = fs->topics->find(fs->topics->ctx, name);
 		if (!t)
 			return -ENOENT;
 		*ret_id = node_dir_id(NODE_TOPIC, t->serial);
@@ -281,14 +284,14 @@ static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, cons
 	p->flags = 1;
 	fs_caller(req, &c);
 	if (w->group)
-		r = fs->be.group_perm(fs->be.ctx, w->group, &c, &perm, (uint64_t)(uintptr_t)p,
-				      &why);
+		r = fs->groups->perm(fs->groups->ctx, w->group, &c, &perm, (uint64_t)(uintptr_t)p,
+				     &why);
 	else if (w->subject.name)
-		r = fs->be.subject_perm(fs->be.ctx, w->subject.name, &perm, (uint64_t)(uintptr_t)p,
-					&why);
+		r = fs->schemas->subject_perm(fs->schemas->ctx, w->subject.name, &perm,
+					      (uint64_t)(uintptr_t)p, &why);
 	else
-		r = fs->be.topic_perm(fs->be.ctx, w->topic, &c, &perm, (uint64_t)(uintptr_t)p,
-				      &why);
+		r = fs->topics->perm(fs->topics->ctx, w->topic, &c, &perm, (uint64_t)(uintptr_t)p,
+				     &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, (uint64_t)(uintptr_t)p, r, &why);
 }
@@ -365,11 +368,11 @@ static bool find_named(struct fs *fs, enum node_kind dir, const char *name, stru
 				       : dir == NODE_SCHEMAS ? NODE_SUBJECT
 							     : NODE_TOPIC };
 	if (dir == NODE_SCHEMAS)
-		return fs->be.subject_find(fs->be.ctx, name, &ret->subject);
+		return fs->schemas->subject_find(fs->schemas->ctx, name, &ret->subject);
 	if (dir == NODE_GROUPS)
-		ret->group = fs->be.group_find(fs->be.ctx, name);
+		ret->group = fs->groups->find(fs->groups->ctx, name);
 	else
-		ret->topic = fs->be.topic_find(fs->be.ctx, name);
+		ret->topic = fs->topics->find(fs->topics->ctx, name);
 	return ret->group || ret->topic;
 }
 
@@ -445,14 +448,14 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w.kind == NODE_GROUPS)
-		r = fs->be.group_create(fs->be.ctx, name, &c, mode & 0777, (uint64_t)(uintptr_t)p,
-					&why);
+		r = fs->groups->create(fs->groups->ctx, name, &c, mode & 0777,
+				       (uint64_t)(uintptr_t)p, &why);
 	else if (w.kind == NODE_SCHEMAS)
-		r = fs->be.subject_create(fs->be.ctx, name, &c, mode & 0777, (uint64_t)(uintptr_t)p,
-					  &why);
+		r = fs->schemas->subject_create(fs->schemas->ctx, name, &c, mode & 0777,
+						(uint64_t)(uintptr_t)p, &why);
 	else
-		r = fs->be.topic_create(fs->be.ctx, name, &c, mode & 0777, (uint64_t)(uintptr_t)p,
-					&why);
+		r = fs->topics->create(fs->topics->ctx, name, &c, mode & 0777,
+				       (uint64_t)(uintptr_t)p, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, (uint64_t)(uintptr_t)p, r, &why);
 }
@@ -484,12 +487,14 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w->group)
-		r = fs->be.group_delete(fs->be.ctx, w->group, &c, (uint64_t)(uintptr_t)p, &why);
+		r = fs->groups->delete (fs->groups->ctx, w->group, &c, (uint64_t)(uintptr_t)p,
+					&why);
 	else if (w->subject.name)
-		r = fs->be.subject_delete(fs->be.ctx, w->subject.name, (uint64_t)(uintptr_t)p,
-					  &why);
+		r = fs->schemas->subject_delete(fs->schemas->ctx, w->subject.name,
+						(uint64_t)(uintptr_t)p, &why);
 	else
-		r = fs->be.topic_delete(fs->be.ctx, w->topic, &c, (uint64_t)(uintptr_t)p, &why);
+		r = fs->topics->delete (fs->topics->ctx, w->topic, &c, (uint64_t)(uintptr_t)p,
+					&why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, (uint64_t)(uintptr_t)p, r, &why);
 }
@@ -697,9 +702,9 @@ void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w)
 	if (w->kind == NODE_SCHEMAS || w->kind == NODE_SUBJECT)
 		schema_file_list(req, l, w);
 	if (w->kind == NODE_TOPICS) {
-		struct be_topic *t = fs->be.topic_next(fs->be.ctx, "");
+		struct be_topic *t = fs->topics->next(fs->topics->ctx, "");
 
-		for (; t; t = fs->be.topic_next(fs->be.ctx, t->name)) {
+		for (; t; t = fs->topics->next(fs->topics->ctx, t->name)) {
 			struct where tw = { .kind = NODE_TOPIC, .topic = t };
 
 			ops_list_name(req, l, t->name, node_ino(&tw), true);

@@ -419,14 +419,11 @@ void broker_backend(struct broker *b, struct backend *ret)
 	*ret = (struct backend){ .ctx = b,
 				 .parts = b->parts,
 				 .now_ms = now,
-				 .topic_find = broker_topic_find,
-				 .topic_by_serial = broker_topic_by_serial,
-				 .topic_next = broker_topic_next,
-				 .topic_unref = broker_topic_unref,
-				 .topic_create = broker_topic_create,
-				 .topic_delete = topic_delete,
-				 .topic_config = topic_set_config,
-				 .topic_perm = topic_set_perm,
+				 .topics = &b->tables.topics,
+				 .groups = &b->tables.groups,
+				 .producers = &b->tables.producers,
+				 .transactions = &b->tables.transactions,
+				 .schemas = &b->tables.schemas,
 				 .cluster_control = control_write,
 				 .text = broker_text,
 				 .space = space,
@@ -434,10 +431,23 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .timeout_ms = b->options->config.request_timeout_ms,
 				 .remote = cluster_remote,
 				 .broker_is_live = cluster_is_live };
-	coordinator_backend(ret);
-	producers_backend(ret);
-	transactions_backend(ret);
-	schemas_backend(ret);
+	b->tables.topics = (struct topic_backend){ .ctx = b,
+						   .find = broker_topic_find,
+						   .by_serial = broker_topic_by_serial,
+						   .next = broker_topic_next,
+						   .unref = broker_topic_unref,
+						   .create = broker_topic_create,
+						   .delete = topic_delete,
+						   .config = topic_set_config,
+						   .perm = topic_set_perm };
+	b->tables.groups.ctx = b;
+	b->tables.producers.ctx = b;
+	b->tables.transactions.ctx = b;
+	b->tables.schemas.ctx = b;
+	coordinator_backend(&b->tables.groups);
+	producers_backend(&b->tables.producers);
+	transactions_backend(&b->tables.transactions);
+	schemas_backend(&b->tables.schemas);
 }
 
 static void on_synced(struct broker *b, const struct store_event *ev)

@@ -11,6 +11,11 @@
 #include "daemon/broker/counters.h"
 #include "daemon/config/commands.h"
 #include "daemon/metalog/metalog.h"
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_producers.h"
+#include "fusefs/backend_schemas.h"
+#include "fusefs/backend_topics.h"
+#include "fusefs/backend_transactions.h"
 #include "fusefs/fs.h"
 #include "replication/part_impl.h"
 
@@ -83,6 +88,14 @@ struct broker {
 	int64_t request_us; /* mono: when the last request came */
 	int64_t started_ms;
 	struct counters counters;
+	/* The tables that broker_backend() lends to the mount. */
+	struct {
+		struct topic_backend topics;
+		struct group_backend groups;
+		struct producer_backend producers;
+		struct transaction_backend transactions;
+		struct schema_backend schemas;
+	} tables;
 };
 
 /*
@@ -125,7 +138,7 @@ uint64_t broker_unique(const struct broker *b, uint64_t index);
 /* Checks and appends a command to the metadata log: as metalog_propose(), at the round's time. */
 MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, uint64_t token,
 			      struct be_why *why);
-/* As backend.topic_create. */
+/* As topic_backend.create. */
 MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_caller *c,
 				   uint32_t mode, uint64_t token, struct be_why *why);
 

@@ -502,7 +502,7 @@ static int schema_purge(void *ctx, const char *name, uint64_t serial, uint64_t t
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-void schemas_backend(struct backend *ret)
+void schemas_backend(struct schema_backend *ret)
 {
 	ret->subject_find = subject_find;
 	ret->subject_by_serial = subject_by_serial;

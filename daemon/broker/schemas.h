@@ -5,7 +5,7 @@
 #ifndef TOPICFS_DAEMON_SCHEMAS_H
 #define TOPICFS_DAEMON_SCHEMAS_H
 
-#include "fusefs/backend.h"
+#include "fusefs/backend_schemas.h"
 
 struct broker;
 struct schemas;
@@ -15,7 +15,7 @@ struct schemas *schemas_new(struct broker *b);
 /* Takes NULL. */
 void schemas_free(struct schemas *s);
 /* Fills in what the mount asks of them; its ctx is the broker. */
-void schemas_backend(struct backend *ret);
+void schemas_backend(struct schema_backend *ret);
 /* As part_events.check: whether a value may go into a topic that has a schema. */
 MUST_CHECK int schemas_check(struct schemas *s, const struct be_topic *t, const void *value,
 			     size_t len, struct be_why *why);

@@ -692,17 +692,17 @@ int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms)
 
 /* ---- Begin and end ---- */
 
-void coordinator_backend(struct backend *ret)
+void coordinator_backend(struct group_backend *ret)
 {
-	ret->coordinator = coordinator_node;
-	ret->group_find = find;
-	ret->group_by_serial = by_serial;
-	ret->group_next = next;
-	ret->group_unref = unref;
-	ret->group_create = create;
-	ret->group_delete = delete;
-	ret->group_config = set_config;
-	ret->group_perm = set_perm;
+	ret->node = coordinator_node;
+	ret->find = find;
+	ret->by_serial = by_serial;
+	ret->next = next;
+	ret->unref = unref;
+	ret->create = create;
+	ret->delete = delete;
+	ret->config = set_config;
+	ret->perm = set_perm;
 	coord_members_backend(ret);
 	coord_begin_backend(ret);
 	coord_offsets_backend(ret);

@@ -19,6 +19,7 @@
 #ifndef TOPICFS_DAEMON_COORDINATOR_H
 #define TOPICFS_DAEMON_COORDINATOR_H
 
+#include "fusefs/backend_groups.h"
 #include "fusefs/fs.h"
 #include "metadata/metadata.h"
 
@@ -47,7 +48,7 @@ uint32_t coordinator_node(void *ctx, bool is_asked);
 /* Takes NULL. */
 void coordinator_free(struct coordinator *c);
 /* Fills the part of the table that is about groups. */
-void coordinator_backend(struct backend *ret);
+void coordinator_backend(struct group_backend *ret);
 
 /*
  * Offsets that a transaction commits, with the same lines as `commit`; while the group has members

@@ -303,7 +303,7 @@ static int rejoin(void *ctx, struct be_group *bg, const char *id, const struct b
 	return 0;
 }
 
-void coord_begin_backend(struct backend *ret)
+void coord_begin_backend(struct group_backend *ret)
 {
 	ret->member_rejoin = rejoin;
 	ret->member_position = position;

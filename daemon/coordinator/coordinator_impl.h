@@ -260,11 +260,11 @@ void access_on_member(struct coordinator *c, struct be_member *m);
 void access_on_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *t);
 
 /* coordinator_member.c */
-void coord_members_backend(struct backend *ret);
+void coord_members_backend(struct group_backend *ret);
 void coord_on_events(struct coordinator *c, struct coord_group *g);
 void member_free(struct be_member *m);
-/* A member that the process before has had, by its id: backend.member_resume. topic NULL: it has
- * `join` open. */
+/* A member that the process before has had, by its id: group_backend.member_resume. topic NULL: it
+ * has `join` open. */
 MUST_CHECK int coord_return(void *ctx, struct be_group *bg, const char *id, const char *topic,
 			    const struct be_caller *caller, void *owner, struct be_member **ret);
 /* The stream of the caller's process. Of several the one that holds p, where p is not NULL and one
@@ -276,7 +276,7 @@ struct be_member *coord_own_member(struct coord_group *g, int32_t tgid,
 				   const struct be_partition *p);
 
 /* coordinator_begin.c */
-void coord_begin_backend(struct backend *ret);
+void coord_begin_backend(struct group_backend *ret);
 /* Whether the group has anything of the topic: what `latest` does with the others depends on it. */
 bool coord_is_begun(const struct coord_group *g, const struct be_topic *t);
 /* The group's lag in p, whose log has these ends. -EAGAIN: the log is being opened, and *ret is an
@@ -296,7 +296,7 @@ MUST_CHECK int coord_check_shares(struct coordinator *c, struct be_member *m);
 void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_partition *p);
 
 /* coordinator_offset.c */
-void coord_offsets_backend(struct backend *ret);
+void coord_offsets_backend(struct group_backend *ret);
 int coord_write(void *ctx, struct be_group *bg, enum be_group_file file, const struct be_caller *c,
 		struct be_topic *t, uint32_t partition, const char *text, size_t len,
 		uint64_t token, struct be_why *why);
@@ -327,7 +327,7 @@ MUST_CHECK int letter_resume(struct coordinator *c, struct coord_group *g, struc
 			     uint32_t partition, const struct group_intent *i);
 
 /* coordinator_text.c */
-void coord_texts_backend(struct backend *ret);
+void coord_texts_backend(struct group_backend *ret);
 /* The topics of which it has committed something or has members for, in the order of names, each
  * once; they stand in buf, which sticks an error. */
 struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,

@@ -773,7 +773,7 @@ static bool rests(void *ctx, struct be_member *m, struct be_partition *p, int64_
 	return true;
 }
 
-void coord_members_backend(struct backend *ret)
+void coord_members_backend(struct group_backend *ret)
 {
 	ret->member_open = open_stream;
 	ret->member_join = write_join;

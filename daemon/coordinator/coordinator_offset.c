@@ -767,9 +767,9 @@ static int group_fsync(void *ctx, struct be_group *bg, uint64_t token)
 	return r ? r : part_wait(home, PART_STABLE, token);
 }
 
-void coord_offsets_backend(struct backend *ret)
+void coord_offsets_backend(struct group_backend *ret)
 {
-	ret->group_write = coord_write;
-	ret->group_keep = group_keep;
-	ret->group_fsync = group_fsync;
+	ret->write = coord_write;
+	ret->keep = group_keep;
+	ret->fsync = group_fsync;
 }

@@ -426,9 +426,9 @@ static bool has_offsets(void *ctx, struct be_group *bg, struct be_topic *t)
 	return false;
 }
 
-void coord_texts_backend(struct backend *ret)
+void coord_texts_backend(struct group_backend *ret)
 {
-	ret->group_text = text;
+	ret->text = text;
 	ret->member_text = member_text;
 	ret->member_id_next = member_id_next;
 	ret->offset_text = offset_text;

@@ -553,17 +553,17 @@ static uint32_t node_of(void *ctx, bool is_asked)
 	return (node == b->options->node && all->term < 0) || cluster_is_lost(b, node) ? 0 : node;
 }
 
-void producers_backend(struct backend *ret)
+void producers_backend(struct producer_backend *ret)
 {
-	ret->producer_node = node_of;
-	ret->producer_size = size_of;
-	ret->producer_next = next;
-	ret->producer_open = open_one;
-	ret->producer_resume = resume_one;
-	ret->producer_close = close_one;
-	ret->producer_begin = make_topic;
-	ret->producer_append = append_one;
-	ret->producer_write = write_some;
+	ret->node = node_of;
+	ret->size = size_of;
+	ret->next = next;
+	ret->open = open_one;
+	ret->resume = resume_one;
+	ret->close = close_one;
+	ret->begin = make_topic;
+	ret->append = append_one;
+	ret->write = write_some;
 }
 
 /* ---- What happens by itself ---- */

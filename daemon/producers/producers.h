@@ -11,6 +11,7 @@
 #define TOPICFS_DAEMON_PRODUCERS_H
 
 #include "daemon/broker/broker.h"
+#include "fusefs/backend_producers.h"
 
 #define PRODUCERS_TOPIC "__transaction_state"
 /* Of a sync that nobody waits for. Tokens of part_wait() have this bit, and pointers never do. */
@@ -42,6 +43,6 @@ void producers_place(struct producers *all);
 /* The epoch of that; -1: nobody has yet. */
 int32_t producers_term(void *ctx);
 /* Fills in its part of the mount's table. */
-void producers_backend(struct backend *ret);
+void producers_backend(struct producer_backend *ret);
 
 #endif

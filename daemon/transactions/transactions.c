@@ -552,26 +552,26 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 	return 0;
 }
 
-void transactions_backend(struct backend *ret)
+void transactions_backend(struct transaction_backend *ret)
 {
-	ret->transaction_find = find;
-	ret->transaction_by_serial = by_serial;
-	ret->transaction_next = next;
-	ret->transaction_unref = txn_unref;
-	ret->transaction_create = create;
-	ret->transaction_delete = remove_id;
-	ret->transaction_sync = sync_ids;
-	ret->transaction_open = open_file;
-	ret->transaction_resume = resume_session;
-	ret->transaction_wait = wait_for_commit;
-	ret->transaction_end = end_session;
-	ret->transaction_check = txn_check;
-	ret->transaction_begin = begin;
-	ret->transaction_reserve = reserve;
-	ret->transaction_abort = abort_it;
-	ret->transaction_prepare = txn_prepare;
-	ret->transaction_commit = txn_commit;
-	ret->transaction_was_committed = txn_was_committed;
+	ret->find = find;
+	ret->by_serial = by_serial;
+	ret->next = next;
+	ret->unref = txn_unref;
+	ret->create = create;
+	ret->delete = remove_id;
+	ret->sync = sync_ids;
+	ret->open = open_file;
+	ret->resume = resume_session;
+	ret->wait = wait_for_commit;
+	ret->end = end_session;
+	ret->check = txn_check;
+	ret->begin = begin;
+	ret->reserve = reserve;
+	ret->abort = abort_it;
+	ret->prepare = txn_prepare;
+	ret->commit = txn_commit;
+	ret->was_committed = txn_was_committed;
 	txn_kept_backend(ret);
 }
 

@@ -17,6 +17,7 @@
 #define TOPICFS_DAEMON_TRANSACTIONS_H
 
 #include "daemon/broker/broker.h"
+#include "fusefs/backend_transactions.h"
 
 /* Tokens of store_fsync() that are a transaction's have this bit; pointers never do. Alone it is
  * that of a sync that belongs to no intent. */
@@ -54,6 +55,6 @@ int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono
 /* Appends its part of /metrics, where there are any ids. */
 void transactions_metrics(const struct transactions *all, struct buf *out);
 /* Fills in its part of the mount's table. */
-void transactions_backend(struct backend *ret);
+void transactions_backend(struct transaction_backend *ret);
 
 #endif

@@ -293,13 +293,13 @@ static int put_text(void *ctx, struct be_transaction *t, struct buf *out)
 	return buf_err(out);
 }
 
-void txn_kept_backend(struct backend *ret)
+void txn_kept_backend(struct transaction_backend *ret)
 {
-	ret->transaction_room = room;
-	ret->transaction_append = append_records;
-	ret->transaction_append_lines = append_lines;
-	ret->transaction_offsets = put_offsets;
-	ret->transaction_text = put_text;
+	ret->room = room;
+	ret->append = append_records;
+	ret->append_lines = append_lines;
+	ret->offsets = put_offsets;
+	ret->text = put_text;
 }
 
 void transactions_metrics(const struct transactions *all, struct buf *out)

@@ -222,7 +222,7 @@ void txn_drop(struct transactions *all, struct txn_session *s);
 void txn_end(struct transactions *all, struct txn_session *s);
 void txn_part_free(struct transactions *all, struct txn_part *p);
 void txn_unref(void *ctx, struct be_transaction *t);
-/* As backend.transaction_check. */
+/* As transaction_backend.check. */
 MUST_CHECK int txn_check(void *ctx, struct be_transaction *t, struct be_why *why);
 /* A commit is over: whoever waits for that goes on. */
 void txn_wake(struct transactions *all);
@@ -230,11 +230,11 @@ void txn_wake(struct transactions *all);
 void txn_clear(struct transactions *all);
 
 /* transactions_buffer.c: what is written, `state` and metrics */
-void txn_kept_backend(struct backend *ret);
+void txn_kept_backend(struct transaction_backend *ret);
 
 /* transactions_commit.c */
 MUST_CHECK int txn_home(struct transactions *all, struct be_partition **ret);
-/* As backend.transaction_prepare, _commit and _outcome. */
+/* As transaction_backend.prepare, _commit and _outcome. */
 MUST_CHECK int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret,
 			   struct be_why *why);
 MUST_CHECK int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,

@@ -4,6 +4,8 @@
  */
 #include "fusefs/forward/remote_impl.h"
 
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_producers.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -74,8 +76,8 @@ void remote_free(struct fs *fs)
 
 uint32_t remote_node(const struct fs *fs, enum remote_for what, bool is_asked)
 {
-	return what == REMOTE_FOR_GROUPS ? fs->be.coordinator(fs->be.ctx, is_asked)
-					 : fs->be.producer_node(fs->be.ctx, is_asked);
+	return what == REMOTE_FOR_GROUPS ? fs->groups->node(fs->groups->ctx, is_asked)
+					 : fs->producers->node(fs->producers->ctx, is_asked);
 }
 
 bool remote_is_away(const struct fs *fs)
@@ -589,7 +591,7 @@ static void on_write(struct remote *r, struct remote_file *f, const struct asked
 /* Who makes one of that name next does so here: it is to be gone here, too. */
 static void reply_deleted(struct fs *fs, const struct asked *a, fuse_req_t req)
 {
-	const struct be_group *g = a->group ? fs->be.group_find(fs->be.ctx, a->name) : NULL;
+	const struct be_group *g = a->group ? fs->groups->find(fs->groups->ctx, a->name) : NULL;
 	struct parked *p;
 
 	if (!g || g->serial != a->group) {

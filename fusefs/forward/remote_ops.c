@@ -3,6 +3,8 @@
  */
 #include "fusefs/forward/remote_impl.h"
 
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_topics.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
@@ -490,7 +492,7 @@ bool remote_has_size(const struct fs *fs, enum node_kind kind)
 static bool has_ids(const struct fs *fs, enum node_kind dir)
 {
 	return dir == NODE_TRANSACTIONS && remote_has_transactions(fs) &&
-	       fs->be.topic_find(fs->be.ctx, "__consumer_offsets");
+	       fs->topics->find(fs->topics->ctx, "__consumer_offsets");
 }
 
 bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *dir,
@@ -548,7 +550,8 @@ void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t 
 void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind kind, const char *name)
 {
 	struct where dir = { .kind = kind };
-	const struct be_group *g = kind == NODE_GROUPS ? fs->be.group_find(fs->be.ctx, name) : NULL;
+	const struct be_group *g =
+		kind == NODE_GROUPS ? fs->groups->find(fs->groups->ctx, name) : NULL;
 	struct asked *a = ask_path(fs, req, FUSE_RMDIR, &dir, 0, name, NULL, 0);
 
 	if (a && g)

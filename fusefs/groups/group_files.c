@@ -3,6 +3,7 @@
  * alone, and is applied whole or not at all. `join` is a conversation: requests are written, and
  * each read gives the line of one generation, which it waits for.
  */
+#include "fusefs/backend_groups.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
@@ -21,20 +22,18 @@ bool group_is_control(enum node_kind kind)
 int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
 	       struct be_why *why)
 {
-	void *ctx = fs->be.ctx;
-
 	switch (w->kind) {
 	case NODE_GROUP_CONFIG:
-		return fs->be.group_text(ctx, BE_TEXT_GROUP_CONFIG, w->group, out, why);
+		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_CONFIG, w->group, out, why);
 	case NODE_STATE:
-		return fs->be.group_text(ctx, BE_TEXT_GROUP_STATE, w->group, out, why);
+		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_STATE, w->group, out, why);
 	case NODE_LAG:
-		return fs->be.group_text(ctx, BE_TEXT_GROUP_LAG, w->group, out, why);
+		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_LAG, w->group, out, why);
 	case NODE_MEMBER:
-		return fs->be.member_text(ctx, w->group, w->node->name, c, out);
+		return fs->groups->member_text(fs->groups->ctx, w->group, w->node->name, c, out);
 	case NODE_OFFSET:
-		return fs->be.offset_text(ctx, w->group, w->topic, w->node->view.partition, out,
-					  why);
+		return fs->groups->offset_text(fs->groups->ctx, w->group, w->topic,
+					       w->node->view.partition, out, why);
 	default: /* commit, seek, reject, and join where it is not read-write */
 		return 0;
 	}
@@ -72,12 +71,12 @@ void group_write(struct fs *fs, fuse_req_t req, fuse_ino_t ino, struct handle *h
 	member_flush(fs);
 	fs_caller(req, &c);
 	if (h->kind == NODE_GROUP_CONFIG) {
-		r = fs->be.group_config(fs->be.ctx, h->group, &c, data, len, token, &why);
+		r = fs->groups->config(fs->groups->ctx, h->group, &c, data, len, token, &why);
 	} else {
 		p->syncs = flags & (O_SYNC | O_DSYNC);
 		c.tgid = handle_tgid(h, c.pid);
-		r = fs->be.group_write(fs->be.ctx, h->group, file_of(h->kind), &c, h->topic,
-				       h->view.partition, data, len, token, &why);
+		r = fs->groups->write(fs->groups->ctx, h->group, file_of(h->kind), &c, h->topic,
+				      h->view.partition, data, len, token, &why);
 	}
 	if (r == -EAGAIN) {
 		p->req = NULL;
@@ -98,7 +97,7 @@ void group_sync_parked(struct fs *fs, struct parked *p)
 	PRE(p->h && p->h->group);
 	p->kind = PARK_SYNC;
 	p->syncs = false;
-	r = fs->be.group_fsync(fs->be.ctx, p->h->group, token);
+	r = fs->groups->fsync(fs->groups->ctx, p->h->group, token);
 	p->pending = r == -EINPROGRESS ? 2 : 1;
 	if (r && r != -EINPROGRESS)
 		p->err = r;
@@ -145,7 +144,7 @@ struct kept_join {
 static void put_join(struct fs *fs, const struct handle *h)
 {
 	const struct join *j = h->join;
-	const char *id = h->member ? fs->be.member_id(fs->be.ctx, h->member) : "";
+	const char *id = h->member ? fs->groups->member_id(fs->groups->ctx, h->member) : "";
 	struct kept_join k = { .unique = j->unique,
 			       .before = j->before,
 			       .given = j->given,
@@ -190,7 +189,7 @@ static int resume_join(struct fs *fs, struct handle *h, const struct buf *b, str
 		return -ENOMEM;
 	c.pid = h->tid = k->tid;
 	c.tgid = h->tgid = k->tgid;
-	return fs->be.member_rejoin(fs->be.ctx, h->group, id, &was, &c, h, &h->member);
+	return fs->groups->member_rejoin(fs->groups->ctx, h->group, id, &was, &c, h, &h->member);
 }
 
 void group_join_text(const struct buf *kept, struct buf *out)
@@ -231,7 +230,8 @@ void group_join_write(struct fs *fs, fuse_req_t req, struct handle *h, const cha
 	text = h->member ? &h->join->last : &h->join->first;
 	r = buf_reserve(text, len);
 	if (!r)
-		r = fs->be.member_join(fs->be.ctx, h->group, data, len, &c, h, &h->member, &why);
+		r = fs->groups->member_join(fs->groups->ctx, h->group, data, len, &c, h, &h->member,
+					    &why);
 	if (r) {
 		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "the request was refused");
 		return;
@@ -285,10 +285,10 @@ void group_join_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 	}
 	buf_reset(&j->line);
 	j->given = 0;
-	r = fs->be.member_begin(fs->be.ctx, h->member, handle_tgid(h, fuse_req_ctx(req)->pid),
-				&why);
+	r = fs->groups->member_begin(fs->groups->ctx, h->member,
+				     handle_tgid(h, fuse_req_ctx(req)->pid), &why);
 	if (!r)
-		r = fs->be.member_line(fs->be.ctx, h->member, &j->line);
+		r = fs->groups->member_line(fs->groups->ctx, h->member, &j->line);
 	if (r == -ENOMSG) {
 		consume_wait(fs, req, h, size, 0, flags, p);
 		return;
@@ -307,6 +307,6 @@ bool group_join_ready(struct fs *fs, const struct handle *h)
 	if (h->join->given < h->join->line.len)
 		return true;
 	/* Who asks before it has joined is told when there is a line. */
-	return h->member && (fs->be.member_refuses(fs->be.ctx, h->member) ||
-			     fs->be.member_has_line(fs->be.ctx, h->member));
+	return h->member && (fs->groups->member_refuses(fs->groups->ctx, h->member) ||
+			     fs->groups->member_has_line(fs->groups->ctx, h->member));
 }

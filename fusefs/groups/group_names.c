@@ -10,6 +10,8 @@
 #include "fusefs/groups/group.h"
 
 #include "base/name.h"
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_topics.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/session.h"
 
@@ -70,14 +72,15 @@ static int find_stream(struct fs *fs, const struct where *dir, const char *name,
 		len = strlen(name);
 	}
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, name);
-	if (topic_name_check(topic) || (is_probe(name) && !fs->be.topic_find(fs->be.ctx, topic)))
+	if (topic_name_check(topic) ||
+	    (is_probe(name) && !fs->topics->find(fs->topics->ctx, topic)))
 		return -ENOENT;
 	return node_new(fs, &w, &view, name, ret_id);
 }
 
 static int find_offsets(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
 {
-	struct be_topic *t = fs->be.topic_find(fs->be.ctx, name);
+	struct be_topic *t = fs->topics->find(fs->topics->ctx, name);
 
 	if (!t)
 		return -ENOENT;
@@ -108,7 +111,7 @@ static int find_member(struct fs *fs, fuse_req_t req, const struct where *dir, c
 	fs_caller(req, &c);
 	c.tgid = session_tgid(c.pid);
 	buf_init(&text);
-	r = fs->be.member_text(fs->be.ctx, dir->group, name, &c, &text);
+	r = fs->groups->member_text(fs->groups->ctx, dir->group, name, &c, &text);
 	buf_fini(&text);
 	return r ? r : node_new(fs, &w, NULL, name, ret_id);
 }
@@ -120,7 +123,7 @@ int group_look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const 
 
 	switch (dir->kind) {
 	case NODE_GROUPS:
-		g = fs->be.group_find(fs->be.ctx, name);
+		g = fs->groups->find(fs->groups->ctx, name);
 		if (!g)
 			return -ENOENT;
 		*ret_id = node_dir_id(NODE_GROUP, g->serial);
@@ -142,9 +145,9 @@ int group_look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const 
 
 static void list_groups(struct fs *fs, fuse_req_t req, struct listing *l)
 {
-	struct be_group *g = fs->be.group_next(fs->be.ctx, "");
+	struct be_group *g = fs->groups->next(fs->groups->ctx, "");
 
-	for (; g; g = fs->be.group_next(fs->be.ctx, g->name)) {
+	for (; g; g = fs->groups->next(fs->groups->ctx, g->name)) {
 		struct where w = { .kind = NODE_GROUP, .group = g };
 
 		ops_list_name(req, l, g->name, node_ino(&w), true);
@@ -154,12 +157,12 @@ static void list_groups(struct fs *fs, fuse_req_t req, struct listing *l)
 /* A file's number is that of its node, whose name counts. */
 static void list_offsets(struct fs *fs, fuse_req_t req, struct listing *l, struct be_group *g)
 {
-	struct be_topic *t = fs->be.topic_next(fs->be.ctx, "");
+	struct be_topic *t = fs->topics->next(fs->topics->ctx, "");
 
-	for (; t; t = fs->be.topic_next(fs->be.ctx, t->name)) {
+	for (; t; t = fs->topics->next(fs->topics->ctx, t->name)) {
 		struct where w = { .kind = NODE_OFFSETS_TOPIC, .group = g, .topic = t };
 
-		if (fs->be.has_offsets(fs->be.ctx, g, t))
+		if (fs->groups->has_offsets(fs->groups->ctx, g, t))
 			ops_list_name(req, l, t->name, node_ino(&w), true);
 	}
 }
@@ -171,7 +174,7 @@ static void list_partitions(struct fs *fs, fuse_req_t req, struct listing *l, co
 
 	for (uint32_t i = 0; i < w->topic->part_cnt; i++) {
 		snprintf(name, sizeof(name), "%u", i);
-		if (fs->be.has_offset(fs->be.ctx, w->group, w->topic, i))
+		if (fs->groups->has_offset(fs->groups->ctx, w->group, w->topic, i))
 			ops_list_file(req, l, file, name);
 	}
 }
@@ -182,7 +185,7 @@ static void list_members(struct fs *fs, fuse_req_t req, struct listing *l, struc
 	uint32_t slot = UINT32_MAX;
 	const char *id;
 
-	while ((id = fs->be.member_id_next(fs->be.ctx, g, &slot)))
+	while ((id = fs->groups->member_id_next(fs->groups->ctx, g, &slot)))
 		ops_list_file(req, l, w, id);
 }
 

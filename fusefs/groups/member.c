@@ -1,5 +1,7 @@
 #include "fusefs/groups/member.h"
 
+#include "fusefs/backend_groups.h"
+
 #include "base/log.h"
 
 #include <errno.h>
@@ -18,7 +20,7 @@ int member_open(struct fs *fs, struct handle *h, const struct be_caller *c, stru
 	h->stream = calloc(1, sizeof(*h->stream));
 	if (!h->stream)
 		return -ENOMEM;
-	r = fs->be.member_open(fs->be.ctx, h->group, topic, c, h, &h->member, why);
+	r = fs->groups->member_open(fs->groups->ctx, h->group, topic, c, h, &h->member, why);
 	if (!r && *why->text)
 		fs_note(fs, -ENOENT, c, h, why->text);
 	return r;
@@ -56,7 +58,7 @@ void member_close(struct fs *fs, struct handle *h)
 		h->stream = NULL;
 	}
 	if (h->member)
-		fs->be.member_close(fs->be.ctx, h->member);
+		fs->groups->member_close(fs->groups->ctx, h->member);
 	h->member = NULL;
 }
 
@@ -73,15 +75,15 @@ void member_read_ends(struct fs *fs, struct handle *h)
 {
 	if (!h->member)
 		return;
-	fs->be.member_answered(fs->be.ctx, h->member);
+	fs->groups->member_answered(fs->groups->ctx, h->member);
 	if (waits(h))
-		fs->be.member_waits(fs->be.ctx, h->member);
+		fs->groups->member_waits(fs->groups->ctx, h->member);
 }
 
 void member_interrupted(struct fs *fs, struct handle *h)
 {
 	if (h->member && !waits(h))
-		fs->be.member_interrupted(fs->be.ctx, h->member);
+		fs->groups->member_interrupted(fs->groups->ctx, h->member);
 }
 
 struct handle *member_of_feed(const struct list *feed)
@@ -154,8 +156,8 @@ static int get_shares(struct fs *fs, struct handle *h)
 	struct stream *s = h->stream;
 	unsigned cnt;
 
-	while ((cnt = fs->be.member_shares(fs->be.ctx, h->member, s->shares, s->share_cap)) >
-	       s->share_cap) {
+	while ((cnt = fs->groups->member_shares(fs->groups->ctx, h->member, s->shares,
+						s->share_cap)) > s->share_cap) {
 		struct be_share *shares = realloc(s->shares, cnt * sizeof(*shares));
 
 		if (!shares)
@@ -267,11 +269,11 @@ int member_give(struct take *t, struct give *g, int64_t off, int64_t to)
 	int r;
 
 	if (h->group->counts_deliveries) {
-		r = be->member_deliver(be->ctx, h->member, g->part, off, &t->why);
+		r = be->groups->member_deliver(be->groups->ctx, h->member, g->part, off, &t->why);
 		if (r)
 			return r == -ENOMSG ? 1 : r;
 	}
-	r = be->member_given(be->ctx, h->member, g->part, to, &t->why);
+	r = be->groups->member_given(be->groups->ctx, h->member, g->part, to, &t->why);
 	if (r == -EINPROGRESS)
 		g->promised = to;
 	if (!r)
@@ -298,7 +300,7 @@ static int resume(struct take *t, struct give *g)
 		one->next = part_view(one->part)->start;
 		one->has_pos = false;
 	}
-	t->fs->be.member_resumes(t->fs->be.ctx, t->h->member, g->part, &t->why);
+	t->fs->groups->member_resumes(t->fs->groups->ctx, t->h->member, g->part, &t->why);
 	return -ESTALE;
 }
 
@@ -327,7 +329,7 @@ static int position(struct fs *fs, struct handle *h, struct give *g, struct be_w
 	if (!part_has_ends(g->part))
 		r = part_open(g->part, why);
 	if (!r)
-		r = fs->be.member_position(fs->be.ctx, h->member, g->part, &g->next, why);
+		r = fs->groups->member_position(fs->groups->ctx, h->member, g->part, &g->next, why);
 	g->positioned = !r;
 	if (!r || r == -ESTALE)
 		g->told = g->next;
@@ -347,7 +349,7 @@ static bool has_next(struct fs *fs, const struct give *g)
 
 	return has_from(g, g->next) &&
 	       !(h->group->counts_deliveries &&
-		 fs->be.member_rests(fs->be.ctx, h->member, g->part, g->next));
+		 fs->groups->member_rests(fs->groups->ctx, h->member, g->part, g->next));
 }
 
 /* The partition that is next with something to give. -ENOMSG: none has. */
@@ -410,7 +412,8 @@ static int serve_new(struct take *t)
 	while (!r) {
 		r = pick(t, &g);
 		if (r == -ENOMSG)
-			return t->fs->be.member_idle(t->fs->be.ctx, t->h->member, &t->why);
+			return t->fs->groups->member_idle(t->fs->groups->ctx, t->h->member,
+							  &t->why);
 		if (r)
 			return r;
 		r = t->h->view.format == VIEW_LINES ? lines_give(t, g) : records_give(t, g);
@@ -419,7 +422,8 @@ static int serve_new(struct take *t)
 		/* No later record will carry the commit past a gap at the end of the log. */
 		if (r > 0 && !has_from(g, g->next)) {
 			member_flush(t->fs);
-			t->fs->be.member_drained(t->fs->be.ctx, t->h->member, g->part, g->next);
+			t->fs->groups->member_drained(t->fs->groups->ctx, t->h->member, g->part,
+						      g->next);
 		}
 		/* It is counted, or committed: it is given before another partition's is. */
 		if (r == -EINPROGRESS)
@@ -449,8 +453,8 @@ static int serve(struct take *t)
 	struct stream *s = h->stream;
 	bool is_text = h->view.format != VIEW_LINES;
 	uint64_t start = is_text ? s->text_start : s->span_cnt ? s->spans[0].start : h->frontier;
-	int r = t->fs->be.member_begin(t->fs->be.ctx, h->member,
-				       handle_tgid(h, fuse_req_ctx(t->req)->pid), &t->why);
+	int r = t->fs->groups->member_begin(t->fs->groups->ctx, h->member,
+					    handle_tgid(h, fuse_req_ctx(t->req)->pid), &t->why);
 
 	/* It may have joined anew: nothing that it held before is its own. */
 	if (r == -ESTALE)
@@ -546,12 +550,12 @@ bool member_ready(struct fs *fs, struct handle *h)
 {
 	struct stream *s = h->stream;
 
-	if (member_is_half(h) || s->due || fs->be.member_refuses(fs->be.ctx, h->member) ||
+	if (member_is_half(h) || s->due || fs->groups->member_refuses(fs->groups->ctx, h->member) ||
 	    member_reconcile(fs, h) || s->due)
 		return true;
 	for (unsigned i = 0; i < s->held_cnt; i++) {
 		if (has_more(fs, h, s->held[i]))
 			return true;
 	}
-	return fs->be.member_idle(fs->be.ctx, h->member, &s->due_why) != -ENOMSG;
+	return fs->groups->member_idle(fs->groups->ctx, h->member, &s->due_why) != -ENOMSG;
 }

@@ -3,6 +3,9 @@
  */
 #include "fusefs/groups/member.h"
 
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_topics.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -23,7 +26,7 @@ void give_unref(struct fs *fs, struct stream *s, struct give *g)
 		return;
 	if (fs->late == g)
 		fs->late = NULL;
-	fs->be.topic_unref(fs->be.ctx, g->part->topic);
+	fs->topics->unref(fs->topics->ctx, g->part->topic);
 	free(g);
 }
 
@@ -134,7 +137,7 @@ void member_flush(struct fs *fs)
 
 	fs->late = NULL;
 	if (g && g->held)
-		fs->be.member_dealt(fs->be.ctx, g->h->member, g->part, g->told);
+		fs->groups->member_dealt(fs->groups->ctx, g->h->member, g->part, g->told);
 }
 
 static void tell(struct fs *fs, struct give *g, int64_t to)

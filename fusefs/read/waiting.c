@@ -2,6 +2,7 @@
  * Reads that cannot be answered yet: for want of records, of warm pages, or of a turn. Each is
  * parked, and asked again by fs.c; an interrupt ends it.
  */
+#include "fusefs/backend_groups.h"
 #include "fusefs/fs.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -109,7 +110,7 @@ void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	p->tries = 0;
 	list_put(consume_list(h), &p->wait.link);
 	if (h->member)
-		fs->be.member_waits(fs->be.ctx, h->member);
+		fs->groups->member_waits(fs->groups->ctx, h->member);
 }
 
 void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,

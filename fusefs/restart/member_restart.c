@@ -4,6 +4,8 @@
  *
  *   head | id, to 8 bytes | gives | spans | text, of json and msg
  */
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_topics.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
 
@@ -107,7 +109,7 @@ void member_put(struct fs *fs, const struct handle *h)
 	b = &fs->relay->scratch;
 	buf_reset(b);
 	buf_put(b, &head, sizeof(head));
-	id = fs->be.member_id(fs->be.ctx, h->member);
+	id = fs->groups->member_id(fs->groups->ctx, h->member);
 	head.id_len = (uint32_t)strlen(id);
 	buf_put(b, id, head.id_len);
 	buf_put_zero(b, -head.id_len & 7);
@@ -142,7 +144,7 @@ void member_put(struct fs *fs, const struct handle *h)
 static struct give *take_give(struct fs *fs, struct handle *h, const struct kept_give *k)
 {
 	const struct backend *be = &fs->be;
-	struct be_topic *t = be->topic_by_serial(be->ctx, k->topic);
+	struct be_topic *t = be->topics->by_serial(be->topics->ctx, k->topic);
 	struct be_share share = { 0 };
 	struct give *g;
 
@@ -171,8 +173,9 @@ static int tell_again(struct fs *fs, struct handle *h, struct give *g, bool is_l
 	if (!g->positioned)
 		return 0;
 	if (is_late)
-		fs->be.member_dealt(fs->be.ctx, h->member, g->part, g->told);
-	return owes ? fs->be.member_given(fs->be.ctx, h->member, g->part, g->next, &why) : 0;
+		fs->groups->member_dealt(fs->groups->ctx, h->member, g->part, g->told);
+	return owes ? fs->groups->member_given(fs->groups->ctx, h->member, g->part, g->next, &why)
+		    : 0;
 }
 
 static int take(struct fs *fs, struct handle *h, const struct kept_head *head,
@@ -226,7 +229,8 @@ static int take_all(struct fs *fs, struct handle *h, const struct kept_head *hea
 
 	snprintf(id, sizeof(id), "%.*s", (int)head->id_len, text);
 	if (!r)
-		r = fs->be.member_resume(fs->be.ctx, h->group, id, topic, c, h, &h->member);
+		r = fs->groups->member_resume(fs->groups->ctx, h->group, id, topic, c, h,
+					      &h->member);
 	if (!r)
 		r = member_reconcile(fs, h);
 	if (!r)

@@ -5,6 +5,8 @@
  * one whose OPEN was never answered is no file. At last the requests are done again: the one that
  * was under way may have been done in part, which its appends and lines tell.
  */
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -192,8 +194,8 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	bool is_gone;
 	int r = 0;
 
-	w.topic = f->topic ? be->topic_by_serial(be->ctx, f->topic) : NULL;
-	w.group = f->group ? be->group_by_serial(be->ctx, f->group) : NULL;
+	w.topic = f->topic ? be->topics->by_serial(be->topics->ctx, f->topic) : NULL;
+	w.group = f->group ? be->groups->by_serial(be->groups->ctx, f->group) : NULL;
 	is_gone = (f->topic && !w.topic) || (f->group && !w.group);
 	if (is_gone)
 		w.topic = NULL, w.group = NULL;
@@ -231,8 +233,8 @@ static int restore_nodes(struct resume *re)
 		const struct relay_node *n = &m->nodes[(m->node_next - i) % RELAY_NODE_CNT];
 		struct where w = { .kind = (enum node_kind)n->kind };
 
-		w.topic = n->topic ? be->topic_by_serial(be->ctx, n->topic) : NULL;
-		w.group = n->group ? be->group_by_serial(be->ctx, n->group) : NULL;
+		w.topic = n->topic ? be->topics->by_serial(be->topics->ctx, n->topic) : NULL;
+		w.group = n->group ? be->groups->by_serial(be->groups->ctx, n->group) : NULL;
 		if (n->nodeid && (w.topic || !n->topic) && (w.group || !n->group))
 			r = node_restore(re->fs, n->nodeid, &w, &n->view, n->name);
 	}
@@ -317,7 +319,7 @@ int resume(struct fs *fs, const struct resume_calls *calls)
 	if (!r)
 		r = restore_locks(&re);
 	if (!r)
-		fs->be.members_resumed(fs->be.ctx);
+		fs->groups->members_resumed(fs->groups->ctx);
 	/* The one that was under way first: what it has begun is known until another one begins. */
 	for (size_t i = 0; !r && i < re.cnt; i++)
 		if (re.all[i].place == IN_REQUEST)

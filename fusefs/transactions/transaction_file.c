@@ -1,5 +1,6 @@
 #include "fusefs/transactions/transaction_file.h"
 
+#include "fusefs/backend_transactions.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/produce.h"
@@ -64,10 +65,10 @@ int transaction_file_open(struct fs *fs, struct handle *h, const struct where *w
 	}
 	c->tgid = handle_tgid(h, c->pid);
 	h->is_resumed = is_owner(h) && get_session(fs, &session, &turn);
-	r = h->is_resumed ? fs->be.transaction_resume(fs->be.ctx, w->transaction->name, session,
-						      turn, c->tgid, &h->transaction)
-			  : fs->be.transaction_open(fs->be.ctx, w->transaction, c, is_owner(h),
-						    &h->transaction, why);
+	r = h->is_resumed ? fs->transactions->resume(fs->transactions->ctx, w->transaction->name,
+						     session, turn, c->tgid, &h->transaction)
+			  : fs->transactions->open(fs->transactions->ctx, w->transaction, c,
+						   is_owner(h), &h->transaction, why);
 	if (!r)
 		list_put(&h->transaction->files, &h->of_transaction);
 	return r;
@@ -77,7 +78,7 @@ void transaction_file_redo(fuse_req_t req)
 {
 	const struct backend *be = &fs_of(req)->be;
 
-	fs_redo_after(req, be->transaction_wait, be->ctx);
+	fs_redo_after(req, be->transactions->wait, be->transactions->ctx);
 }
 
 void transaction_file_close(struct fs *fs, struct handle *h)
@@ -86,9 +87,9 @@ void transaction_file_close(struct fs *fs, struct handle *h)
 	if (!h->transaction)
 		return;
 	if (is_owner(h))
-		fs->be.transaction_end(fs->be.ctx, h->transaction);
+		fs->transactions->end(fs->transactions->ctx, h->transaction);
 	list_remove(&h->of_transaction);
-	fs->be.transaction_unref(fs->be.ctx, h->transaction);
+	fs->transactions->unref(fs->transactions->ctx, h->transaction);
 	h->transaction = NULL;
 }
 
@@ -159,8 +160,8 @@ int transaction_file_resume(struct fs *fs, struct handle *h)
 			 (const char *)b.data + sizeof(*f));
 		snprintf(path, sizeof(path), "transactions/%s/control", name);
 		h->path = strdup(path);
-		r = fs->be.transaction_resume(fs->be.ctx, name, f->session, f->turn, f->tgid,
-					      &h->transaction);
+		r = fs->transactions->resume(fs->transactions->ctx, name, f->session, f->turn,
+					     f->tgid, &h->transaction);
 	}
 	buf_fini(&b);
 	if (!r)
@@ -257,7 +258,7 @@ static bool is_redone(fuse_req_t req, struct handle *h, size_t len)
 	if (!f || !f->unique || f->unique != relay_unique(fs, NULL))
 		return false;
 	reply(req, h, len,
-	      fs->be.transaction_was_committed(fs->be.ctx, h->transaction, &f->commit)
+	      fs->transactions->was_committed(fs->transactions->ctx, h->transaction, &f->commit)
 		      ? 0
 		      : -ECONNABORTED,
 	      &why);
@@ -272,7 +273,7 @@ static bool was_committed(struct fs *fs, const struct handle *h)
 				     .number = 1 };
 
 	return h->is_resumed && c.turn &&
-	       fs->be.transaction_was_committed(fs->be.ctx, h->transaction, &c);
+	       fs->transactions->was_committed(fs->transactions->ctx, h->transaction, &c);
 }
 
 static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
@@ -290,11 +291,11 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 		fuse_reply_write(req, len);
 		return;
 	}
-	r = fs->be.transaction_check(fs->be.ctx, h->transaction, &why);
+	r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);
 	if (!r)
 		r = end_tails(fs, h->transaction, &why);
 	if (!r)
-		r = fs->be.transaction_prepare(fs->be.ctx, h->transaction, &c, &why);
+		r = fs->transactions->prepare(fs->transactions->ctx, h->transaction, &c, &why);
 	if (r) {
 		reply(req, h, len, r, &why);
 		return;
@@ -307,7 +308,7 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 	p->nodeid = ino;
 	token = (uint64_t)(uintptr_t)p;
 	transaction_file_put(fs, h, &c, relay_unique(fs, NULL));
-	r = fs->be.transaction_commit(fs->be.ctx, h->transaction, &c, token, &why);
+	r = fs->transactions->commit(fs->transactions->ctx, h->transaction, &c, token, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, &why);
 }
@@ -338,15 +339,16 @@ static void command(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char
 		commit(req, ino, h, len);
 		return;
 	case COMMAND_RESERVE:
-		reply(req, h, len, fs->be.transaction_reserve(fs->be.ctx, h->transaction, &why),
-		      &why);
+		reply(req, h, len,
+		      fs->transactions->reserve(fs->transactions->ctx, h->transaction, &why), &why);
 		return;
 	case COMMAND_BEGIN:
-		r = fs->be.transaction_begin(fs->be.ctx, h->transaction, timeout_ms, &why);
+		r = fs->transactions->begin(fs->transactions->ctx, h->transaction, timeout_ms,
+					    &why);
 		break;
 	case COMMAND_ABORT:
-		r = fs->be.transaction_abort(fs->be.ctx, h->transaction, &caller, !is_owner(h),
-					     &why);
+		r = fs->transactions->abort(fs->transactions->ctx, h->transaction, &caller,
+					    !is_owner(h), &why);
 		break;
 	}
 	if (!r) {
@@ -372,10 +374,10 @@ bool transaction_file_write(fuse_req_t req, fuse_ino_t ino, struct handle *h, co
 		return true;
 	}
 	if (h->kind == NODE_TRANSACTION_GROUP)
-		r = fs->be.transaction_offsets(fs->be.ctx, h->transaction, h->group, data, len,
-					       &why);
+		r = fs->transactions->offsets(fs->transactions->ctx, h->transaction, h->group, data,
+					      len, &why);
 	else
-		r = fs->be.transaction_check(fs->be.ctx, h->transaction, &why);
+		r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);
 	if (!r && h->producer)
 		return false;
 	reply(req, h, len, r, &why);
@@ -388,7 +390,7 @@ int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out)
 	if (remote_has_transactions(fs))
 		return 0;
 	if (w->kind == NODE_TRANSACTION_STATE)
-		return fs->be.transaction_text(fs->be.ctx, w->transaction, out);
+		return fs->transactions->text(fs->transactions->ctx, w->transaction, out);
 	if (w->kind == NODE_TRANSACTION_CONTROL)
 		buf_printf(out, "%llu\n", (unsigned long long)w->transaction->current);
 	return buf_err(out);

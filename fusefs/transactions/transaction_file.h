@@ -14,6 +14,7 @@
 #ifndef TOPICFS_FUSEFS_TRANSACTION_FILE_H
 #define TOPICFS_FUSEFS_TRANSACTION_FILE_H
 
+#include "fusefs/backend_transactions.h"
 #include "fusefs/fs.h"
 
 /* transaction_names.c */

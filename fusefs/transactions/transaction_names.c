@@ -1,5 +1,9 @@
 #include "fusefs/transactions/transaction_file.h"
 
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_producers.h"
+#include "fusefs/backend_topics.h"
+#include "fusefs/backend_transactions.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"
 
@@ -35,7 +39,7 @@ mode_t transaction_file_mode(const struct where *w)
 static int find_id(struct fs *fs, const char *name, uint64_t *ret_id)
 {
 	struct be_transaction *t;
-	int r = fs->be.transaction_find(fs->be.ctx, name, &t);
+	int r = fs->transactions->find(fs->transactions->ctx, name, &t);
 
 	if (!r)
 		*ret_id = node_dir_id(NODE_TRANSACTION, t->serial);
@@ -55,7 +59,7 @@ static int find_group(struct fs *fs, const struct where *dir, const char *name, 
 {
 	struct where w = { .kind = NODE_TRANSACTION_GROUP, .transaction = dir->transaction };
 
-	w.group = fs->be.group_find(fs->be.ctx, name);
+	w.group = fs->groups->find(fs->groups->ctx, name);
 	return w.group ? node_new(fs, &w, NULL, name, ret_id) : -ENOENT;
 }
 
@@ -87,8 +91,8 @@ int transaction_look_up(struct fs *fs, const struct where *dir, const char *name
 	case NODE_TRANSACTION:
 		return ops_find_fixed(fs, dir, names, ARRAY_CNT(names), name, ret_id);
 	case NODE_TRANSACTION_TOPICS:
-		return find_pair(NODE_TRANSACTION_TOPIC, dir, fs->be.topic_find(fs->be.ctx, name),
-				 ret_id);
+		return find_pair(NODE_TRANSACTION_TOPIC, dir,
+				 fs->topics->find(fs->topics->ctx, name), ret_id);
 	case NODE_TRANSACTION_OFFSETS:
 		return find_group(fs, dir, name, ret_id);
 	case NODE_TRANSACTION_TOPIC:
@@ -109,7 +113,8 @@ void transaction_list(fuse_req_t req, struct listing *l, const struct where *w)
 		ops_list_fixed(req, l, w, names, ARRAY_CNT(names));
 	if (w->kind != NODE_TRANSACTIONS)
 		return;
-	for (t = be->transaction_next(be->ctx, ""); t; t = be->transaction_next(be->ctx, t->name)) {
+	for (t = be->transactions->next(be->transactions->ctx, ""); t;
+	     t = be->transactions->next(be->transactions->ctx, t->name)) {
 		struct where dir = { .kind = NODE_TRANSACTION, .transaction = t };
 
 		ops_list_name(req, l, t->name, node_ino(&dir), true);
@@ -135,7 +140,7 @@ static void wait_stable(fuse_req_t req, const char *name, bool is_mkdir)
 	p->is_mkdir = is_mkdir;
 	p->nodeid = NODE_TRANSACTIONS;
 	snprintf(p->name, sizeof(p->name), "%s", name);
-	r = fs->be.transaction_sync(fs->be.ctx, token);
+	r = fs->transactions->sync(fs->transactions->ctx, token);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, NULL);
 }
@@ -146,7 +151,7 @@ void transaction_mkdir_done(struct fs *fs, struct parked *p)
 	struct fuse_entry_param e = { 0 };
 
 	/* It may be removed again before this was answered. */
-	if (fs->be.transaction_find(fs->be.ctx, p->name, &w.transaction)) {
+	if (fs->transactions->find(fs->transactions->ctx, p->name, &w.transaction)) {
 		fuse_reply_err(p->req, ENOENT);
 		return;
 	}
@@ -168,9 +173,9 @@ void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode)
 		return;
 	}
 	fs_caller(req, &c);
-	r = fs->be.transaction_create(fs->be.ctx, name, &c, mode & 0777, &why);
+	r = fs->transactions->create(fs->transactions->ctx, name, &c, mode & 0777, &why);
 	if (r == -EINPROGRESS)
-		fs_redo_after(req, fs->be.producer_begin, fs->be.ctx);
+		fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
 	else if (!r || (r == -EEXIST && is_again(fs)))
 		wait_stable(req, name, true);
 	else
@@ -191,10 +196,10 @@ void transaction_rmdir(fuse_req_t req, const char *name)
 		remote_rmdir(fs, req, NODE_TRANSACTIONS, name);
 		return;
 	}
-	r = fs->be.transaction_find(fs->be.ctx, name, &t);
+	r = fs->transactions->find(fs->transactions->ctx, name, &t);
 	fs_caller(req, &c);
 	if (!r)
-		r = fs->be.transaction_delete(fs->be.ctx, t, &c, &why);
+		r = fs->transactions->delete (fs->transactions->ctx, t, &c, &why);
 	else if (is_again(fs))
 		r = 0;
 	if (r)

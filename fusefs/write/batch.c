@@ -6,6 +6,7 @@
  */
 #include "fusefs/write/produce.h"
 
+#include "fusefs/backend_transactions.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/rdwr.h"
 
@@ -241,7 +242,8 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 	int r = 0;
 
 	if (h->transaction)
-		return fs->be.transaction_append(fs->be.ctx, h->transaction, p, recs, cnt, n, why);
+		return fs->transactions->append(fs->transactions->ctx, h->transaction, p, recs, cnt,
+						n, why);
 	/* A numbered append is safe to repeat after a restart, so the relay need not know it. */
 	if (n->is_once)
 		r = part_append_once(
@@ -262,9 +264,9 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b,
 		       struct be_why *why)
 {
-	int r = h->transaction
-			? fs->be.transaction_room(fs->be.ctx, h->transaction, b->recs, b->cnt, why)
-			: 0;
+	int r = h->transaction ? fs->transactions->room(fs->transactions->ctx, h->transaction,
+							b->recs, b->cnt, why)
+			       : 0;
 
 	for (uint32_t i = 0; !r && i < b->cnt; i++) {
 		struct be_partition *p;

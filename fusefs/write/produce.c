@@ -11,6 +11,7 @@
  */
 #include "fusefs/write/produce.h"
 
+#include "fusefs/backend_transactions.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/rdwr.h"
 
@@ -94,8 +95,8 @@ static int append_lines(struct fs *fs, struct handle *h, struct be_partition *p,
 	int r = 0;
 
 	if (h->transaction)
-		return fs->be.transaction_append_lines(fs->be.ctx, h->transaction, p, iov, iov_cnt,
-						       cnt, why);
+		return fs->transactions->append_lines(fs->transactions->ctx, h->transaction, p, iov,
+						      iov_cnt, cnt, why);
 	if (!relay_append_begin(fs, p, cnt, &done))
 		r = part_append_lines(p, iov, iov_cnt, len, cnt, answers || h->producer->at_once,
 				      &done, why);

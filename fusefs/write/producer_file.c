@@ -1,5 +1,6 @@
 #include "fusefs/write/producer_file.h"
 
+#include "fusefs/backend_producers.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/produce.h"
@@ -19,7 +20,7 @@ int producer_file_look_up(struct fs *fs, const struct where *dir, const char *na
 	struct where w = { .kind = NODE_PRODUCER, .topic = dir->topic };
 	struct be_producer p;
 	struct be_why why;
-	int r = fs->be.producer_size(fs->be.ctx, dir->topic, name, &p, &why);
+	int r = fs->producers->size(fs->producers->ctx, dir->topic, name, &p, &why);
 
 	/* What else keeps its size from being told, whoever asks for that is told. */
 	return r == -ENOENT ? r : node_new(fs, &w, NULL, name, ret_id);
@@ -36,7 +37,7 @@ int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
 		st->st_size = (off_t)w->node->told_size;
 		return 0;
 	}
-	r = fs->be.producer_size(fs->be.ctx, w->topic, w->node->name, &p, &why);
+	r = fs->producers->size(fs->producers->ctx, w->topic, w->node->name, &p, &why);
 	if (r)
 		return r;
 	st->st_size = (off_t)p.size;
@@ -52,9 +53,9 @@ void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w
 	const struct backend *be = &fs_of(req)->be;
 	struct node n = { 0 };
 	struct where file = { .kind = NODE_PRODUCER, .topic = w->topic, .node = &n };
-	const char *name = be->producer_next(be->ctx, w->topic, "");
+	const char *name = be->producers->next(be->producers->ctx, w->topic, "");
 
-	for (; name; name = be->producer_next(be->ctx, w->topic, name)) {
+	for (; name; name = be->producers->next(be->producers->ctx, w->topic, name)) {
 		n.name = (char *)(uintptr_t)name;
 		ops_list_name(req, l, name, node_ino(&file), false);
 	}
@@ -83,8 +84,8 @@ int producer_file_open(struct fs *fs, struct handle *h, struct be_why *why)
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
 	uint64_t session = session_before(fs);
-	int r = f ? fs->be.producer_open(fs->be.ctx, h->topic, h->name, h->can_write, session,
-					 &f->p, why)
+	int r = f ? fs->producers->open(fs->producers->ctx, h->topic, h->name, h->can_write,
+					session, &f->p, why)
 		  : -ENOMEM;
 
 	if (r) {
@@ -129,7 +130,7 @@ int producer_file_resume(struct fs *fs, struct handle *h)
 		f->session = le64_load(b.data);
 		f->unique = le64_load(b.data + 8);
 		f->pos = le64_load(b.data + 16);
-		r = fs->be.producer_resume(fs->be.ctx, h->topic, h->name, f->session, &f->p);
+		r = fs->producers->resume(fs->producers->ctx, h->topic, h->name, f->session, &f->p);
 	}
 	buf_fini(&b);
 	if (r) {
@@ -154,7 +155,7 @@ void producer_file_redo(fuse_req_t req)
 {
 	const struct backend *be = &fs_of(req)->be;
 
-	fs_redo_after(req, be->producer_begin, be->ctx);
+	fs_redo_after(req, be->producers->begin, be->producers->ctx);
 }
 
 /* Of a write: what it has begun is stored, whatever its writer does. */
@@ -163,7 +164,7 @@ static void refuse(fuse_req_t req, int err, struct handle *h, const struct be_wh
 	const struct backend *be = &fs_of(req)->be;
 
 	if (err == -EINPROGRESS)
-		fs_redo_begun(req, be->producer_begin, be->ctx);
+		fs_redo_begun(req, be->producers->begin, be->producers->ctx);
 	else if (err == -EAGAIN)
 		fs_redo(req);
 	else
@@ -175,7 +176,7 @@ void producer_file_close(struct fs *fs, struct handle *h)
 {
 	if (!h->producer_file)
 		return;
-	fs->be.producer_close(fs->be.ctx, h->producer_file->p);
+	fs->producers->close(fs->producers->ctx, h->producer_file->p);
 	free(h->producer_file);
 	h->producer_file = NULL;
 }
@@ -228,7 +229,8 @@ static int write_some(struct fs *fs, struct handle *h, const char *data, size_t 
 		return r;
 	if (flags & O_APPEND)
 		pos = place(fs, h, relay_unique(fs, NULL));
-	return fs->be.producer_write(fs->be.ctx, f->p, f->session, pos, data, len, ret_len, why);
+	return fs->producers->write(fs->producers->ctx, f->p, f->session, pos, data, len, ret_len,
+				    why);
 }
 
 /* As above; the request is parked first: nothing is stored for one that cannot wait. */
@@ -291,7 +293,7 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 		return false;
 	if (flags & O_APPEND)
 		pos = place(fs, h, fs->relay ? unique : 0);
-	if (!fs->be.producer_append(fs->be.ctx, f->p, f->session, pos, data, len))
+	if (!fs->producers->append(fs->producers->ctx, f->p, f->session, pos, data, len))
 		return false;
 	fs->writes++;
 	return true;

@@ -1,5 +1,6 @@
 #include "fusefs/write/schema_file.h"
 
+#include "fusefs/backend_schemas.h"
 #include "fusefs/restart/relay.h"
 
 #include "record/json.h"
@@ -58,7 +59,7 @@ static bool find_deleted(struct fs *fs, const char *name, struct be_subject *ret
 	uint64_t serial = *name++ == '@' ? take_number(&name, 19) : 0;
 
 	return serial && !*name &&
-	       fs->be.schema_deleted_from(fs->be.ctx, serial, ret_subject, ret) &&
+	       fs->schemas->schema_deleted_from(fs->schemas->ctx, serial, ret_subject, ret) &&
 	       ret_subject->serial == serial;
 }
 
@@ -77,7 +78,7 @@ static const char *split(const char *path, struct version_name *ret)
 static bool find_version(struct fs *fs, const char *subject, const struct version_name *v,
 			 struct be_schema *ret)
 {
-	return fs->be.schema_from(fs->be.ctx, subject, v->version, ret) &&
+	return fs->schemas->schema_from(fs->schemas->ctx, subject, v->version, ret) &&
 	       ret->version == v->version && (!v->id || v->id == ret->id) &&
 	       (!*v->format || is_operation(v->format) || !strcmp(v->format, ret->format));
 }
@@ -102,7 +103,7 @@ int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name
 	    (!strcmp(name, DELETED_LIST) || find_deleted(fs, name, &s, &schema)))
 		return node_new(fs, &(struct where){ .kind = NODE_SCHEMA }, NULL, name, ret_id);
 	if (dir->kind == NODE_SCHEMAS) {
-		if (!fs->be.subject_find(fs->be.ctx, name, &s))
+		if (!fs->schemas->subject_find(fs->schemas->ctx, name, &s))
 			return -ENOENT;
 		*ret_id = node_dir_id(NODE_SUBJECT, s.serial);
 		return 0;
@@ -133,11 +134,12 @@ void schema_file_list(fuse_req_t req, struct listing *l, const struct where *w)
 	char name[16];
 
 	if (w->kind == NODE_SCHEMAS) {
-		for (uint32_t i = 0; be->subject_at(be->ctx, i, &dir.subject); i++)
+		for (uint32_t i = 0; be->schemas->subject_at(be->schemas->ctx, i, &dir.subject);
+		     i++)
 			ops_list_name(req, l, dir.subject.name, node_ino(&dir), true);
 		return;
 	}
-	while (be->schema_from(be->ctx, w->subject.name, s.version + 1, &s)) {
+	while (be->schemas->schema_from(be->schemas->ctx, w->subject.name, s.version + 1, &s)) {
 		snprintf(name, sizeof(name), "%u", s.version);
 		list_file(req, l, w->subject.name, name, NODE_SCHEMA);
 	}
@@ -167,7 +169,7 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 		const char *name = split(w->node->name, &v);
 
 		/* It may be gone by now. */
-		if (!fs->be.subject_find(fs->be.ctx, v.subject, &s))
+		if (!fs->schemas->subject_find(fs->schemas->ctx, v.subject, &s))
 			s = (struct be_subject){ .name = "", .mode = 0444 };
 		if (parse_version(name, &v) && find_version(fs, v.subject, &v, &schema))
 			s.changed_ms = schema.created_ms;
@@ -188,7 +190,7 @@ static uint32_t next_version(struct fs *fs, const char *subject)
 {
 	struct be_schema s = { 0 };
 
-	while (fs->be.schema_from(fs->be.ctx, subject, s.version + 1, &s))
+	while (fs->schemas->schema_from(fs->schemas->ctx, subject, s.version + 1, &s))
 		continue;
 	return s.version + 1;
 }
@@ -226,7 +228,7 @@ static int fill_deleted(struct fs *fs, const char *name, struct buf *out)
 		buf_put(out, schema.text, schema.len);
 		return buf_err(out);
 	}
-	while (fs->be.schema_deleted_from(fs->be.ctx, s.serial + 1, &s, &schema))
+	while (fs->schemas->schema_deleted_from(fs->schemas->ctx, s.serial + 1, &s, &schema))
 		buf_printf(out, "id=%u subject=%s version=%u format=%s size=%zu serial=%llu\n",
 			   schema.id, s.name, schema.version, schema.format, (size_t)schema.len,
 			   (unsigned long long)s.serial);
@@ -243,7 +245,7 @@ int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 		return fill_deleted(fs, w->node->name, out);
 	name = split(w->node->name, &v);
 	if (w->kind == NODE_SUBJECT_CONFIG)
-		return fs->be.subject_text(fs->be.ctx, v.subject, out);
+		return fs->schemas->subject_text(fs->schemas->ctx, v.subject, out);
 	if (!parse_version(name, &v) || !find_version(fs, v.subject, &v, &schema))
 		return -ENOENT;
 	buf_put(out, schema.text, schema.len);
@@ -288,12 +290,13 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	token = (uint64_t)(uintptr_t)p;
 	if (is_deleted)
-		r = fs->be.schema_purge(fs->be.ctx, deleted.name, deleted.serial, token, &why);
+		r = fs->schemas->schema_purge(fs->schemas->ctx, deleted.name, deleted.serial, token,
+					      &why);
 	else if (is_config)
-		r = fs->be.subject_config(fs->be.ctx, subject, NULL, 0, token, &why);
+		r = fs->schemas->subject_config(fs->schemas->ctx, subject, NULL, 0, token, &why);
 	else
-		r = fs->be.schema_delete(fs->be.ctx, subject, v.version, !strcmp(v.format, "purge"),
-					 token, &why);
+		r = fs->schemas->schema_delete(fs->schemas->ctx, subject, v.version,
+					       !strcmp(v.format, "purge"), token, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, &why);
 }
@@ -368,12 +371,12 @@ static int put_schema(struct fs *fs, struct handle *h, const char *data, size_t 
 	int r = parse_version(name, &v) ? add(fs, t, data, len) : -EINVAL;
 
 	if (!r && !strcmp(v.format, "check"))
-		r = be->schema_check(be->ctx, v.subject, v.version, (char *)t->text.data,
-				     t->text.len, why);
+		r = be->schemas->schema_check(be->schemas->ctx, v.subject, v.version,
+					      (char *)t->text.data, t->text.len, why);
 	else if (!r)
-		r = be->schema_put(be->ctx, v.subject, v.version, v.id,
-				   is_operation(v.format) ? "" : v.format, (char *)t->text.data,
-				   t->text.len, token, why);
+		r = be->schemas->schema_put(be->schemas->ctx, v.subject, v.version, v.id,
+					    is_operation(v.format) ? "" : v.format,
+					    (char *)t->text.data, t->text.len, token, why);
 	if (r == -EMSGSIZE && !*why->text)
 		snprintf(why->text, sizeof(why->text), "a schema has at most %u bytes",
 			 SCHEMA_LEN_MAX);
@@ -394,7 +397,7 @@ static int put(struct fs *fs, struct handle *h, const char *data, size_t len, ui
 	if (h->kind == NODE_SCHEMA)
 		return put_schema(fs, h, data, len, token, why);
 	split(h->name, &v);
-	return fs->be.subject_config(fs->be.ctx, v.subject, data, len, token, why);
+	return fs->schemas->subject_config(fs->schemas->ctx, v.subject, data, len, token, why);
 }
 
 void schema_file_write(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char *data,

@@ -6,6 +6,9 @@
  * whose commit was answered. And the n-th call fails, or the disk is full from then on: each commit
  * is answered all the same.
  */
+#include "fusefs/backend_groups.h"
+#include "fusefs/backend_topics.h"
+#include "fusefs/backend_transactions.h"
 #include "tests/sim/lib/simmount.h"
 
 #include <errno.h>
@@ -63,7 +66,7 @@ struct run {
 
 static struct be_topic *topic(const struct run *r, const char *name)
 {
-	return r->m.fs->be.topic_find(r->m.fs->be.ctx, name);
+	return r->m.fs->topics->find(r->m.fs->topics->ctx, name);
 }
 
 /* Records of a topic, which are the numbers from 1 on. -EAGAIN: its log is being recovered. */
@@ -96,13 +99,13 @@ static int count(const struct run *r, const char *name)
 static int committed(const struct run *r)
 {
 	const struct backend *be = &r->m.fs->be;
-	struct be_group *g = be->group_find(be->ctx, "g");
+	struct be_group *g = be->groups->find(be->groups->ctx, "g");
 	struct be_why why;
 	struct buf text;
 	int n;
 
 	buf_init(&text);
-	n = be->offset_text(be->ctx, g, topic(r, "in"), 0, &text, &why);
+	n = be->groups->offset_text(be->groups->ctx, g, topic(r, "in"), 0, &text, &why);
 	buf_put_u8(&text, 0);
 	n = n ? n : (int)strtol((const char *)text.data, NULL, 10);
 	buf_fini(&text);
@@ -129,7 +132,7 @@ static uint64_t node_of(const struct run *r, enum dir dir)
 	const struct backend *be = &r->m.fs->be;
 	struct be_transaction *id = NULL;
 
-	if (dir >= OF_ID && be->transaction_find(be->ctx, "x", &id))
+	if (dir >= OF_ID && be->transactions->find(be->transactions->ctx, "x", &id))
 		fail_msg("the transactional id is gone");
 	switch (dir) {
 	case TOPICS:
@@ -139,7 +142,7 @@ static uint64_t node_of(const struct run *r, enum dir dir)
 	case IDS:
 		return NODE_TRANSACTIONS;
 	case OF_GROUP:
-		return node_dir_id(NODE_GROUP, be->group_find(be->ctx, "g")->serial);
+		return node_dir_id(NODE_GROUP, be->groups->find(be->groups->ctx, "g")->serial);
 	case OF_IN:
 		return node_dir_id(NODE_TOPIC, topic(r, "in")->serial);
 	case OF_ID:

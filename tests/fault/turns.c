@@ -6,6 +6,7 @@
 #include "tests/sim/lib/simmemory.h"
 #include "tests/sim/lib/simmount.h"
 
+#include "fusefs/backend_topics.h"
 #include "fusefs/read/window.h"
 
 #include <errno.h>
@@ -210,7 +211,7 @@ static void test_lock_at_a_stop(void **state)
 static uint32_t open_cnt(const struct turns *t)
 {
 	const struct backend *be = &t->m.fs->be;
-	struct be_topic *topic = be->topic_find(be->ctx, "t");
+	struct be_topic *topic = be->topics->find(be->topics->ctx, "t");
 	uint32_t cnt = 0;
 
 	for (uint32_t i = 0; topic && i < topic->part_cnt; i++)
@@ -421,7 +422,7 @@ static int64_t end_of_log(const struct turns *t)
 {
 	const struct backend *be = &t->m.fs->be;
 
-	return part_view(be->topic_find(be->ctx, "t")->parts[0])->end;
+	return part_view(be->topics->find(be->topics->ctx, "t")->parts[0])->end;
 }
 
 static bool next_of_synced(void *ctx)

@@ -2,6 +2,7 @@
  * Brokers side by side (tests/sim/lib/simmount_fleet.h), each by itself: the same seed gives the
  * same run, and each keeps what it has answered for, whatever ends its lives.
  */
+#include "fusefs/backend_topics.h"
 #include "tests/sim/lib/simmount_fleet.h"
 
 #include <linux/fuse.h>
@@ -38,7 +39,7 @@ static unsigned count(const struct maker *m)
 	unsigned cnt = 0;
 	char name[16];
 
-	for (name_of(cnt, name); be->topic_find(be->ctx, name); name_of(cnt, name))
+	for (name_of(cnt, name); be->topics->find(be->topics->ctx, name); name_of(cnt, name))
 		cnt++;
 	return cnt;
 }

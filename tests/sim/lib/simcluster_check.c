@@ -4,6 +4,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/metalog/metalog.h"
 #include "daemon/metalog/quorum.h"
+#include "fusefs/backend_topics.h"
 #include "replication/part_replica.h"
 
 #include <errno.h>
@@ -160,7 +161,7 @@ bool simcluster_is_settled(struct simcluster *c)
 		for (unsigned i = 0; i < c->cnt; i++) {
 			const struct broker *b = broker_of(&c->fleet.v[i]);
 			struct be_topic *topic =
-				b->fs->be.topic_find(b->fs->be.ctx, simcluster_topic(t));
+				b->fs->topics->find(b->fs->topics->ctx, simcluster_topic(t));
 			const struct part_replica *pr = topic->parts[0]->replica;
 
 			if (!topic->parts[0]->log || member_of(&c->known.parts[t], i + 1) < 0)
@@ -205,7 +206,7 @@ void simcluster_describe(struct simcluster *c)
 		printf("\n");
 		for (unsigned t = 0; raft && b->fs && t < CLUSTER_ALL; t++) {
 			struct be_topic *topic =
-				b->fs->be.topic_find(b->fs->be.ctx, simcluster_topic(t));
+				b->fs->topics->find(b->fs->topics->ctx, simcluster_topic(t));
 			const struct part_replica *pr = topic ? topic->parts[0]->replica : NULL;
 			const struct metadata_partition *p =
 				find_partition(metalog_state(b->meta), t);
@@ -250,7 +251,7 @@ static void check_broker(struct simcluster *c, struct fleet_broker *b)
 		claim(c, c->controllers, raft_term(raft), b->idx + 1, "controller of term");
 	for (unsigned t = 0; own && t < CLUSTER_TOPICS; t++) {
 		struct be_topic *topic =
-			own->fs->be.topic_find(own->fs->be.ctx, simcluster_topic(t));
+			own->fs->topics->find(own->fs->topics->ctx, simcluster_topic(t));
 		const struct part_replica *pr = topic ? topic->parts[0]->replica : NULL;
 
 		if (pr && replica_leads(&pr->r))

@@ -1,3 +1,4 @@
+#include "fusefs/backend_topics.h"
 #include "tests/sim/lib/simworld_impl.h"
 
 #include <errno.h>
@@ -52,7 +53,7 @@ static size_t put_text(char *buf, const struct planned *p, bool json)
 
 static struct be_topic *find(struct world *w, const struct world_topic *t)
 {
-	struct be_topic *bt = w->m.fs->be.topic_find(w->m.fs->be.ctx, t->name);
+	struct be_topic *bt = w->m.fs->topics->find(w->m.fs->topics->ctx, t->name);
 
 	return bt && !memcmp(bt->id, t->id, 16) ? bt : NULL;
 }
@@ -380,7 +381,7 @@ static void done_change(struct world *w, struct world_client *c, int err)
 	switch (c->at->kind) {
 	case CALL_MKDIR:
 		if (!err) {
-			bt = w->m.fs->be.topic_find(w->m.fs->be.ctx, t->name);
+			bt = w->m.fs->topics->find(w->m.fs->topics->ctx, t->name);
 			assert_non_null(bt);
 			memcpy(t->id, bt->id, 16);
 			t->now = (struct world_state){ bt->part_cnt, bt->max_message_bytes,

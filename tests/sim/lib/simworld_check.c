@@ -1,3 +1,4 @@
+#include "fusefs/backend_topics.h"
 #include "tests/sim/lib/simworld_impl.h"
 
 #include <setjmp.h>
@@ -18,7 +19,8 @@ static bool is_claimed(const struct world *w, const struct be_topic *bt)
 static struct be_topic *check_state(struct world *w, unsigned k)
 {
 	struct world_topic *t = &w->topics[k];
-	struct be_topic *bt = *t->name ? w->m.fs->be.topic_find(w->m.fs->be.ctx, t->name) : NULL;
+	struct be_topic *bt =
+		*t->name ? w->m.fs->topics->find(w->m.fs->topics->ctx, t->name) : NULL;
 	bool known = t->state >= TOPIC_THERE;
 
 	if (bt && (known ? memcmp(bt->id, t->id, 16) != 0 : is_claimed(w, bt)))
