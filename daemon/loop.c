@@ -565,6 +565,7 @@ static int finish(struct server *s, int r)
 	if (s->has_fs)
 		fs_fini(&s->fs);
 	s->broker.fs = NULL;
+	parts_drop_waiters(s->broker.parts);
 	if (s->store && r != -EIO && s->session) {
 		if (s->cluster)
 			parts_keep(s->broker.parts);

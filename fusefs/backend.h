@@ -118,7 +118,7 @@ struct backend {
 
 	/* A write to cluster/control. 0, -EINPROGRESS (token), or an errno with why. */
 	int (*cluster_control)(void *ctx, const struct be_caller *c, const char *text, size_t len,
-			       uint64_t token, struct be_why *why);
+			       struct completion *token, struct be_why *why);
 
 	/* Appends the text to out. t is NULL where it is not a topic's. 0 or an errno. */
 	int (*text)(void *ctx, enum be_text what, struct be_topic *t, struct buf *out);

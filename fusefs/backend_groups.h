@@ -40,25 +40,25 @@ struct group_backend {
 	struct be_group *(*next)(void *ctx, const char *after);
 	void (*unref)(void *ctx, struct be_group *g);
 	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-		      uint64_t token, struct be_why *why);
-	int (*delete)(void *ctx, struct be_group *g, const struct be_caller *c, uint64_t token,
-		      struct be_why *why);
+		      struct completion *token, struct be_why *why);
+	int (*delete)(void *ctx, struct be_group *g, const struct be_caller *c,
+		      struct completion *token, struct be_why *why);
 	int (*config)(void *ctx, struct be_group *g, const struct be_caller *c, const char *text,
-		      size_t len, uint64_t token, struct be_why *why);
+		      size_t len, struct completion *token, struct be_why *why);
 	int (*perm)(void *ctx, struct be_group *g, const struct be_caller *c,
-		    const struct be_perm *perm, uint64_t token, struct be_why *why);
+		    const struct be_perm *perm, struct completion *token, struct be_why *why);
 	/*
 	 * A write to a control file; of BE_GROUP_OFFSET t and partition say which. Applied whole or
 	 * not at all. c->tgid must be known. 0, -EINPROGRESS (token) or an errno with why.
 	 */
 	int (*write)(void *ctx, struct be_group *g, enum be_group_file file,
 		     const struct be_caller *c, struct be_topic *t, uint32_t partition,
-		     const char *text, size_t len, uint64_t token, struct be_why *why);
+		     const char *text, size_t len, struct completion *token, struct be_why *why);
 	/* 0: what was written of the group survives this broker. -EINPROGRESS: the token comes back
 	 * when it does, or with -EHOSTUNREACH, where another broker coordinates it. -ENOMEM. */
-	int (*keep)(void *ctx, struct be_group *g, uint64_t token);
+	int (*keep)(void *ctx, struct be_group *g, struct completion *token);
 	/* Everything committed in this group on stable storage: as fsync. */
-	int (*fsync)(void *ctx, struct be_group *g, uint64_t token);
+	int (*fsync)(void *ctx, struct be_group *g, struct completion *token);
 	/* config, state and lag (-EAGAIN: logs are being recovered); and one member by id ("self":
 	 * the caller's own; c->tgid must be known). -ENOENT: no such member. */
 	int (*text)(void *ctx, enum be_text what, struct be_group *g, struct buf *out,

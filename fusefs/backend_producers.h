@@ -38,7 +38,7 @@ struct producer_backend {
 		      struct be_producer **ret);
 	void (*close)(void *ctx, struct be_producer *p);
 	/* -EINPROGRESS: the token comes back when the last call can be done again. */
-	int (*begin)(void *ctx, uint64_t token);
+	int (*begin)(void *ctx, struct completion *token);
 	/* The common case, whole lines at the end of what has come: they are stored, or nothing has
 	 * changed and write() is to be asked. */
 	bool (*append)(void *ctx, struct be_producer *p, uint64_t session, uint64_t pos,

@@ -27,13 +27,14 @@ struct schema_backend {
 	/* Changes, as of topics. Who may make them the kernel has checked, by default_permissions.
 	 */
 	int (*subject_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			      uint64_t token, struct be_why *why);
-	int (*subject_delete)(void *ctx, const char *name, uint64_t token, struct be_why *why);
-	int (*subject_perm)(void *ctx, const char *name, const struct be_perm *perm, uint64_t token,
-			    struct be_why *why);
+			      struct completion *token, struct be_why *why);
+	int (*subject_delete)(void *ctx, const char *name, struct completion *token,
+			      struct be_why *why);
+	int (*subject_perm)(void *ctx, const char *name, const struct be_perm *perm,
+			    struct completion *token, struct be_why *why);
 	/* text NULL: the file is removed. */
 	int (*subject_config)(void *ctx, const char *name, const char *text, size_t len,
-			      uint64_t token, struct be_why *why);
+			      struct completion *token, struct be_why *why);
 	/* The first version from that number on. */
 	bool (*schema_from)(void *ctx, const char *subject, uint32_t version,
 			    struct be_schema *ret);
@@ -41,21 +42,21 @@ struct schema_backend {
 	 * -EBADMSG: it is no schema; -EPERM: it does not go with the versions before; others with
 	 * why. */
 	int (*schema_put)(void *ctx, const char *subject, uint32_t version, uint32_t id,
-			  const char *format, const char *text, size_t len, uint64_t token,
-			  struct be_why *why);
+			  const char *format, const char *text, size_t len,
+			  struct completion *token, struct be_why *why);
 	/* Whether that text may follow this version, as the subject's config has it. As above. */
 	int (*schema_check)(void *ctx, const char *subject, uint32_t version, const char *text,
 			    size_t len, struct be_why *why);
 	/* Unless is_permanent, the version is soft-deleted: its id stays valid. */
 	int (*schema_delete)(void *ctx, const char *subject, uint32_t version, bool is_permanent,
-			     uint64_t token, struct be_why *why);
+			     struct completion *token, struct be_why *why);
 	/* The first soft-deleted version from this serial on. *ret_subject has that version's
 	 * serial, and the name and permissions that its subject had. */
 	bool (*schema_deleted_from)(void *ctx, uint64_t serial, struct be_subject *ret_subject,
 				    struct be_schema *ret);
 	/* Permanently deletes a soft-deleted version. */
-	int (*schema_purge)(void *ctx, const char *subject, uint64_t serial, uint64_t token,
-			    struct be_why *why);
+	int (*schema_purge)(void *ctx, const char *subject, uint64_t serial,
+			    struct completion *token, struct be_why *why);
 };
 
 #endif

@@ -18,13 +18,13 @@ struct topic_backend {
 
 	/* Changes of the metadata. 0 done, -EINPROGRESS, or an errno with why. */
 	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-		      uint64_t token, struct be_why *why);
-	int (*delete)(void *ctx, struct be_topic *t, const struct be_caller *c, uint64_t token,
-		      struct be_why *why);
+		      struct completion *token, struct be_why *why);
+	int (*delete)(void *ctx, struct be_topic *t, const struct be_caller *c,
+		      struct completion *token, struct be_why *why);
 	int (*config)(void *ctx, struct be_topic *t, const struct be_caller *c, const char *text,
-		      size_t len, uint64_t token, struct be_why *why);
+		      size_t len, struct completion *token, struct be_why *why);
 	int (*perm)(void *ctx, struct be_topic *t, const struct be_caller *c,
-		    const struct be_perm *perm, uint64_t token, struct be_why *why);
+		    const struct be_perm *perm, struct completion *token, struct be_why *why);
 };
 
 #endif

@@ -39,7 +39,7 @@ struct transaction_backend {
 	int (*delete)(void *ctx, struct be_transaction *t, const struct be_caller *c,
 		      struct be_why *why);
 	/* Has ids that were made and removed on stable storage: 0, -EINPROGRESS (token). */
-	int (*sync)(void *ctx, uint64_t token);
+	int (*sync)(void *ctx, struct completion *token);
 	/*
 	 * The session that a file of t is written through, with a ref. begins: it is a new one, the
 	 * caller's, and the one before is over. -EINPROGRESS: wait() first. c->tgid
@@ -52,7 +52,7 @@ struct transaction_backend {
 	int (*resume)(void *ctx, const char *id, uint64_t session, uint64_t turn, int32_t tgid,
 		      struct be_transaction **ret);
 	/* -EINPROGRESS: the token comes back when a commit is over. */
-	int (*wait)(void *ctx, uint64_t token);
+	int (*wait)(void *ctx, struct completion *token);
 	/* `control` was closed: the session is over. */
 	void (*end)(void *ctx, struct be_transaction *s);
 	/* Whether it takes anything now; below the same refusals. */
@@ -82,7 +82,7 @@ struct transaction_backend {
 	int (*prepare)(void *ctx, struct be_transaction *s, struct be_commit *ret,
 		       struct be_why *why);
 	int (*commit)(void *ctx, struct be_transaction *s, const struct be_commit *c,
-		      uint64_t token, struct be_why *why);
+		      struct completion *token, struct be_why *why);
 	/* Whether a commit of the process before was done. */
 	bool (*was_committed)(void *ctx, struct be_transaction *s, const struct be_commit *c);
 	/* The text of `state`. */

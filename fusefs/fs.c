@@ -108,6 +108,11 @@ const char *fs_log_fault(const struct be_partition *part, int err)
 	return log_errno_name(err);
 }
 
+static void on_parked_done(struct completion *token, int err, const struct be_why *why)
+{
+	fs_on_done(CONTAINER_OF(token, struct parked, done)->fs, token, err, why);
+}
+
 struct parked *park(struct fs *fs, fuse_req_t req, enum park_kind kind, struct handle *h)
 {
 	struct parked *p;
@@ -122,6 +127,8 @@ struct parked *park(struct fs *fs, fuse_req_t req, enum park_kind kind, struct h
 		return NULL;
 	}
 	memset(p, 0, sizeof(*p));
+	p->done.done = on_parked_done;
+	p->fs = fs;
 	p->magic = PARKED_MAGIC;
 	p->kind = kind;
 	p->req = req;
@@ -346,12 +353,12 @@ void fs_on_group_deleted(struct fs *fs, struct be_group *g)
 	}
 }
 
-void fs_on_done(struct fs *fs, uint64_t token, int err, const struct be_why *why)
+void fs_on_done(struct fs *fs, struct completion *token, int err, const struct be_why *why)
 {
-	struct parked *p = (struct parked *)(uintptr_t)token;
+	struct parked *p = CONTAINER_OF(token, struct parked, done);
 	uint64_t since;
 
-	PRE(p && p->magic == PARKED_MAGIC);
+	PRE(token && p->magic == PARKED_MAGIC);
 	switch (p->kind) {
 	case PARK_SYNC:
 		done_sync(fs, p, err, why);

@@ -216,7 +216,9 @@ enum park_kind {
 };
 
 struct parked {
-	struct waiter wait; /* first: wakers see this */
+	struct waiter wait;	/* first: wakers see this */
+	struct completion done; /* calls fs_on_done() */
+	struct fs *fs;
 	uint32_t magic;
 	enum park_kind kind;
 	fuse_req_t req; /* NULL once answered */
@@ -411,7 +413,7 @@ bool fs_has_more(const struct fs *fs);
  * with. */
 bool fs_idle(struct fs *fs);
 /* A token came back. why may be NULL. */
-void fs_on_done(struct fs *fs, uint64_t token, int err, const struct be_why *why);
+void fs_on_done(struct fs *fs, struct completion *token, int err, const struct be_why *why);
 /* The topic is gone: its waiting readers are answered with ESTALE. */
 void fs_on_topic_deleted(struct fs *fs, struct be_topic *t);
 /* Something of this member has changed (its shares, a new generation, expelled, fenced, a
@@ -437,9 +439,9 @@ void fs_process(struct fs *fs, struct fuse_session *se, void *data, size_t len);
  * and every answer is given by then. */
 void fs_redo(fuse_req_t req);
 /* The same of what bring() brings: -EINPROGRESS, and the token comes back. */
-void fs_redo_after(fuse_req_t req, int (*bring)(void *ctx, uint64_t token), void *ctx);
+void fs_redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx);
 /* The same of what has begun: no signal ends it. */
-void fs_redo_begun(fuse_req_t req, int (*bring)(void *ctx, uint64_t token), void *ctx);
+void fs_redo_begun(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx);
 /* For who tells the end of a partition: whether the request is done again when it is sure (part.h).
  * Nothing has changed yet. */
 bool fs_makes_sure(fuse_req_t req, const struct where *w);

@@ -173,7 +173,7 @@ static bool keep_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags
 		return true;
 	}
 	p->flags = (unsigned)flags;
-	r = fs->groups->keep(fs->groups->ctx, h->group, (uint64_t)(uintptr_t)p);
+	r = fs->groups->keep(fs->groups->ctx, h->group, &p->done);
 	if (r == -EINPROGRESS) {
 		redo_keep(fs, p);
 		return true;
@@ -357,7 +357,7 @@ static void write_control(struct fs *fs, fuse_req_t req, fuse_ino_t ino, struct 
 	struct be_why why = { 0 };
 	struct be_caller c;
 	struct parked *p;
-	uint64_t token;
+	struct completion *token;
 	int r;
 
 	p = park(fs, req, PARK_CHANGE, NULL);
@@ -368,7 +368,7 @@ static void write_control(struct fs *fs, fuse_req_t req, fuse_ino_t ino, struct 
 	p->nodeid = ino;
 	if (h->kind == NODE_CONTROL && be_is_unique(data, len))
 		p->reply_fh = h->fh;
-	token = (uint64_t)(uintptr_t)p;
+	token = &p->done;
 	fs_caller(req, &c);
 	if (h->kind == NODE_CONFIG)
 		r = fs->topics->config(fs->topics->ctx, h->topic, &c, data, len, token, &why);

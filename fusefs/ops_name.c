@@ -284,16 +284,14 @@ static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, cons
 	p->flags = 1;
 	fs_caller(req, &c);
 	if (w->group)
-		r = fs->groups->perm(fs->groups->ctx, w->group, &c, &perm, (uint64_t)(uintptr_t)p,
-				     &why);
+		r = fs->groups->perm(fs->groups->ctx, w->group, &c, &perm, &p->done, &why);
 	else if (w->subject.name)
-		r = fs->schemas->subject_perm(fs->schemas->ctx, w->subject.name, &perm,
-					      (uint64_t)(uintptr_t)p, &why);
+		r = fs->schemas->subject_perm(fs->schemas->ctx, w->subject.name, &perm, &p->done,
+					      &why);
 	else
-		r = fs->topics->perm(fs->topics->ctx, w->topic, &c, &perm, (uint64_t)(uintptr_t)p,
-				     &why);
+		r = fs->topics->perm(fs->topics->ctx, w->topic, &c, &perm, &p->done, &why);
 	if (r != -EINPROGRESS)
-		fs_on_done(fs, (uint64_t)(uintptr_t)p, r, &why);
+		fs_on_done(fs, &p->done, r, &why);
 }
 
 static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
@@ -448,16 +446,14 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w.kind == NODE_GROUPS)
-		r = fs->groups->create(fs->groups->ctx, name, &c, mode & 0777,
-				       (uint64_t)(uintptr_t)p, &why);
+		r = fs->groups->create(fs->groups->ctx, name, &c, mode & 0777, &p->done, &why);
 	else if (w.kind == NODE_SCHEMAS)
-		r = fs->schemas->subject_create(fs->schemas->ctx, name, &c, mode & 0777,
-						(uint64_t)(uintptr_t)p, &why);
+		r = fs->schemas->subject_create(fs->schemas->ctx, name, &c, mode & 0777, &p->done,
+						&why);
 	else
-		r = fs->topics->create(fs->topics->ctx, name, &c, mode & 0777,
-				       (uint64_t)(uintptr_t)p, &why);
+		r = fs->topics->create(fs->topics->ctx, name, &c, mode & 0777, &p->done, &why);
 	if (r != -EINPROGRESS)
-		fs_on_done(fs, (uint64_t)(uintptr_t)p, r, &why);
+		fs_on_done(fs, &p->done, r, &why);
 }
 
 static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, const struct where *w)
@@ -487,16 +483,13 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w->group)
-		r = fs->groups->delete (fs->groups->ctx, w->group, &c, (uint64_t)(uintptr_t)p,
-					&why);
+		r = fs->groups->delete (fs->groups->ctx, w->group, &c, &p->done, &why);
 	else if (w->subject.name)
-		r = fs->schemas->subject_delete(fs->schemas->ctx, w->subject.name,
-						(uint64_t)(uintptr_t)p, &why);
+		r = fs->schemas->subject_delete(fs->schemas->ctx, w->subject.name, &p->done, &why);
 	else
-		r = fs->topics->delete (fs->topics->ctx, w->topic, &c, (uint64_t)(uintptr_t)p,
-					&why);
+		r = fs->topics->delete (fs->topics->ctx, w->topic, &c, &p->done, &why);
 	if (r != -EINPROGRESS)
-		fs_on_done(fs, (uint64_t)(uintptr_t)p, r, &why);
+		fs_on_done(fs, &p->done, r, &why);
 }
 
 static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)

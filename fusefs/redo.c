@@ -78,7 +78,7 @@ void fs_process(struct fs *fs, struct fuse_session *se, void *data, size_t len)
 		on_interrupt(fs, se, ((const struct fuse_interrupt_in *)(in + 1))->unique);
 }
 
-static int fetch(void *ctx, uint64_t token)
+static int fetch(void *ctx, struct completion *token)
 {
 	int r = part_fetch(ctx, token);
 
@@ -90,7 +90,7 @@ void fs_redo(fuse_req_t req)
 	fs_redo_after(req, fetch, fs_of(req)->parts);
 }
 
-static void redo_after(fuse_req_t req, int (*bring)(void *ctx, uint64_t token), void *ctx,
+static void redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx,
 		       bool has_begun)
 {
 	struct fs *fs = fs_of(req);
@@ -108,7 +108,7 @@ static void redo_after(fuse_req_t req, int (*bring)(void *ctx, uint64_t token), 
 		return;
 	m = malloc(sizeof(*m) + b->size);
 	p->req = NULL;
-	r = m ? bring(ctx, (uint64_t)(uintptr_t)p) : -ENOMEM;
+	r = m ? bring(ctx, &p->done) : -ENOMEM;
 	if (r != -EINPROGRESS) {
 		free(m);
 		unpark(fs, p);
@@ -124,12 +124,12 @@ static void redo_after(fuse_req_t req, int (*bring)(void *ctx, uint64_t token), 
 	fuse_reply_none(req);
 }
 
-void fs_redo_after(fuse_req_t req, int (*bring)(void *ctx, uint64_t token), void *ctx)
+void fs_redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx)
 {
 	redo_after(req, bring, ctx, false);
 }
 
-void fs_redo_begun(fuse_req_t req, int (*bring)(void *ctx, uint64_t token), void *ctx)
+void fs_redo_begun(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx)
 {
 	redo_after(req, bring, ctx, true);
 }
@@ -168,7 +168,7 @@ struct ends {
 	bool is_status;
 };
 
-static int make_sure(void *ctx, uint64_t token)
+static int make_sure(void *ctx, struct completion *token)
 {
 	const struct ends *e = ctx;
 

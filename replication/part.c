@@ -44,6 +44,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->held);
 	list_init(&all->reads);
 	list_init(&all->replicas);
+	list_init(&all->retired);
 	list_init(&all->replicas_due);
 	list_init(&all->replicas_changed);
 	list_init(&all->late);
@@ -85,10 +86,18 @@ void parts_free(struct parts *all)
 	LIST_FOREACH_SAFE(pos, tmp, &all->reads)
 		free(LIST_ENTRY(pos, struct part_read, link));
 	parts_trim_free(all);
+	LIST_FOREACH_SAFE(pos, tmp, &all->retired)
+		free(LIST_ENTRY(pos, struct part_replica, link));
 	serials_fini(&all->replica_serials);
 	buf_fini(&all->batches);
 	buf_fini(&all->kept);
 	free(all);
+}
+
+void parts_drop_waiters(struct parts *all)
+{
+	if (all)
+		all->drops_waiters = true;
 }
 
 /* ---- Opening ---- */
@@ -291,11 +300,11 @@ static void waiters_done(struct parts *all, struct list *waiters)
 	list_init(waiters);
 	while (!list_is_empty(&now)) {
 		struct part_waiter *w = LIST_ENTRY(now.next, struct part_waiter, link);
-		uint64_t token = w->token;
+		struct completion *token = w->token;
 
 		list_remove(&w->link);
 		free(w);
-		all->events.on_done(all->events.ctx, token, 0, NULL);
+		part_complete(all, token, 0, NULL);
 	}
 }
 
@@ -437,7 +446,7 @@ bool part_has_ends(struct be_partition *p)
 	return p->is_open || p->has_ends;
 }
 
-int waiter_put(struct list *waiters, uint64_t token)
+int waiter_put(struct list *waiters, struct completion *token)
 {
 	struct part_waiter *w = malloc(sizeof(*w));
 
@@ -449,7 +458,7 @@ int waiter_put(struct list *waiters, uint64_t token)
 	return -EINPROGRESS;
 }
 
-int part_fetch(struct parts *all, uint64_t token)
+int part_fetch(struct parts *all, struct completion *token)
 {
 	struct opening *o = all->missing;
 	bool is_held = all->is_held && !all->disk->cold.len;
@@ -475,7 +484,7 @@ int part_fetch(struct parts *all, uint64_t token)
 				       .pos = all->disk->cold.pos,
 				       .len = all->disk->cold.len,
 				       .owner = PART_OWNER,
-				       .ctx = (void *)(uintptr_t)token };
+				       .ctx = token };
 	r = disk_submit(all->disk, &read->req);
 	if (!r) {
 		list_put(&all->reads, &read->link);
@@ -487,7 +496,7 @@ int part_fetch(struct parts *all, uint64_t token)
 
 void part_on_disk(struct parts *all, struct disk_req *req)
 {
-	uint64_t token = (uint64_t)(uintptr_t)req->ctx;
+	struct completion *token = req->ctx;
 	struct part_read *read;
 
 	if (part_kept_on_disk(all, req))
@@ -496,10 +505,7 @@ void part_on_disk(struct parts *all, struct disk_req *req)
 	read = LIST_ENTRY(req, struct part_read, req);
 	list_remove(&read->link);
 	free(read);
-	if (token & REPLICA_TOKEN)
-		part_replica_done(all, token);
-	else
-		all->events.on_done(all->events.ctx, token, 0, NULL);
+	part_complete(all, token, 0, NULL);
 }
 
 bool part_may_block(struct parts *all, bool may)
@@ -704,34 +710,45 @@ int part_append_own(struct be_partition *p, const struct record *recs, uint32_t 
 	return r;
 }
 
-int part_wait(struct be_partition *p, enum part_until until, uint64_t token)
+int part_wait_internal(struct be_partition *p, enum part_until until, struct completion *token)
 {
 	struct parts *all = p->topic->all;
-
-	unsigned i = (unsigned)(hash_xxh3(&token, sizeof(token)) % ARRAY_CNT(all->starts));
-	int r;
 
 	if (p->replica)
 		return part_send_wait(p, until, token);
 	if (until != PART_STABLE)
 		return 0;
-	r = store_fsync(all->store, p->log, all->events.now_ms(all->events.ctx), token);
-	if (r == -EINPROGRESS) {
+	return store_fsync(all->store, p->log, all->events.now_ms(all->events.ctx),
+			   completion_id(token));
+}
+
+static unsigned start_slot(const struct parts *all, struct completion *token)
+{
+	uint64_t id = completion_id(token);
+
+	return (unsigned)(hash_xxh3(&id, sizeof(id)) % ARRAY_CNT(all->starts));
+}
+
+int part_wait(struct be_partition *p, enum part_until until, struct completion *token)
+{
+	struct parts *all = p->topic->all;
+	bool is_local = !p->replica;
+	int r = part_wait_internal(p, until, token);
+
+	if (is_local && r == -EINPROGRESS) {
+		unsigned i = start_slot(all, token);
+
 		all->starts[i].token = token;
 		all->starts[i].ticks = stopwatch_ticks();
 	}
 	return r;
 }
 
-void part_on_synced(struct parts *all, uint64_t token)
+void part_on_synced(struct parts *all, struct completion *token)
 {
-	unsigned i = (unsigned)(hash_xxh3(&token, sizeof(token)) % ARRAY_CNT(all->starts));
+	unsigned i = start_slot(all, token);
 
-	if (token & REPLICA_TOKEN) {
-		part_replica_done(all, token);
-		return;
-	}
-	if (all->starts[i].token == token)
+	if (token && all->starts[i].token == token)
 		histogram_put(&all->syncs, stopwatch_us(&all->clock, all->starts[i].ticks));
-	all->events.on_done(all->events.ctx, token, 0, NULL);
+	part_complete(all, token, 0, NULL);
 }

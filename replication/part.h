@@ -22,6 +22,7 @@
 #define TOPICFS_DAEMON_PART_H
 
 #include "base/assert.h"
+#include "base/completion.h"
 #include "base/limits.h"
 #include "base/list.h"
 #include "record/batch.h"
@@ -134,9 +135,6 @@ struct part_events {
 	int64_t (*now_ms)(void *ctx); /* that of an append: not the round's, which may be older */
 	/* The newest owner of all producers that is known here; -1: none. */
 	int32_t (*term)(void *ctx);
-	/* A token of part_fetch() or part_wait() comes back. why: NULL where there is no sentence.
-	 */
-	void (*on_done)(void *ctx, uint64_t token, int err, const struct be_why *why);
 	/* The end of the view has risen. is_late: by an append in the middle of something that
 	 * readers must not disturb; they are woken afterwards. */
 	void (*on_risen)(void *ctx, struct be_partition *p, bool is_late);
@@ -192,7 +190,7 @@ void part_send_again(struct be_partition *p, const struct part_sent *sent);
 void part_send_for(struct be_partition *p, const struct part_sent *producer, int32_t term);
 /* Until all that its leader has is committed, and it takes nothing of owners before that term. 0;
  * -EINPROGRESS: the token comes back. */
-MUST_CHECK int part_fence(struct be_partition *p, int32_t term, uint64_t token);
+MUST_CHECK int part_fence(struct be_partition *p, int32_t term, struct completion *token);
 /* While the token of such an append, or of part_fence(), comes back: the offset behind what was
  * asked for. */
 int64_t part_done_end(const struct be_partition *p);
@@ -201,6 +199,8 @@ MUST_CHECK int parts_new(struct store *s, struct disk *d, const struct part_even
 			 struct parts **ret);
 /* Takes NULL. Every partition is closed already. */
 void parts_free(struct parts *all);
+/* Call this at shutdown before any waiter is freed. No token is completed afterwards. */
+void parts_drop_waiters(struct parts *all);
 /* Who leads it; 0: nobody, or it is not known. Of a broker that is alone: 0. */
 uint32_t part_leader(const struct be_partition *p);
 /* The epoch of that, also where this broker has no copy; -1: it is not known. */
@@ -221,7 +221,7 @@ bool part_is_current(const struct be_partition *p);
  */
 bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status);
 MUST_CHECK int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
-			       uint64_t token);
+			       struct completion *token);
 
 /* How far the offsets that this broker knows can be trusted, from best to worst. */
 enum part_state {
@@ -301,7 +301,7 @@ struct part_trim {
 	int64_t offset; /* of the first that stays; not beyond the view's end */
 };
 MUST_CHECK int parts_trim(struct parts *all, const struct part_trim *v, unsigned cnt,
-			  uint64_t token, struct be_why *why);
+			  struct completion *token, struct be_why *why);
 
 /* The partition has lost its topic. Requests that wait for it are told -ESTALE. */
 void part_delete(struct be_partition *p);
@@ -349,7 +349,7 @@ MUST_CHECK int part_far_kept(struct be_partition *p, int64_t offset, int32_t epo
 bool part_is_away(const struct be_partition *p);
 /* After -EAGAIN: brings what was missing. -EINPROGRESS: then the token comes back. 0: it cannot be
  * brought beside others; do it again with part_may_block(). */
-MUST_CHECK int part_fetch(struct parts *all, uint64_t token);
+MUST_CHECK int part_fetch(struct parts *all, struct completion *token);
 /* Whether the calls below may wait for the device instead of -EAGAIN. Returns what was so far. */
 bool part_may_block(struct parts *all, bool may);
 
@@ -417,7 +417,10 @@ bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appe
 int64_t part_written(const struct be_partition *p);
 bool part_is_copied(const struct be_partition *p, int64_t end);
 /* Until everything that p holds now is that safe. 0: it is; -EINPROGRESS: the token comes back. */
-MUST_CHECK int part_wait(struct be_partition *p, enum part_until until, uint64_t token);
+MUST_CHECK int part_wait(struct be_partition *p, enum part_until until, struct completion *token);
+/* The same for the broker's own records, which the sync latency metric does not include. */
+MUST_CHECK int part_wait_internal(struct be_partition *p, enum part_until until,
+				  struct completion *token);
 
 /*
  * The position of record `offset` (view.end gives end_pos; one that is gone: of the next), and the

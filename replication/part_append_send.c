@@ -28,7 +28,7 @@ struct sending {
 
 struct waiter {
 	struct list link;
-	uint64_t token;
+	struct completion *token;
 };
 
 static struct parts *all_of(const struct part_replica *pr)
@@ -67,8 +67,7 @@ static void finish(struct part_replica *pr, struct sending *s, int err, const st
 	if (!err)
 		remember(pr, s);
 	LIST_FOREACH(pos, &s->waiters)
-		all->events.on_done(all->events.ctx, LIST_ENTRY(pos, struct waiter, link)->token,
-				    err, why);
+		part_complete(all, LIST_ENTRY(pos, struct waiter, link)->token, err, why);
 	sending_free(pr, s);
 }
 
@@ -249,7 +248,7 @@ static bool is_newest(const struct part_replica *pr, const struct sending *s)
 
 /* Until it is as safe as is asked for. */
 static int wait_for(struct part_replica *pr, struct sending *s, enum part_until until,
-		    uint64_t token)
+		    struct completion *token)
 {
 	struct waiter *w;
 
@@ -272,7 +271,7 @@ static int wait_for(struct part_replica *pr, struct sending *s, enum part_until 
 	return -EINPROGRESS;
 }
 
-int part_fence(struct be_partition *p, int32_t term, uint64_t token)
+int part_fence(struct be_partition *p, int32_t term, struct completion *token)
 {
 	struct sending *s = sending_new(p->replica, 0, false);
 	struct part_appended done;
@@ -286,7 +285,7 @@ int part_fence(struct be_partition *p, int32_t term, uint64_t token)
 	return r ? r : wait_for(p->replica, s, PART_COMMITTED, token);
 }
 
-int part_send_wait(struct be_partition *p, enum part_until until, uint64_t token)
+int part_send_wait(struct be_partition *p, enum part_until until, struct completion *token)
 {
 	struct part_replica *pr = p->replica;
 	struct sending *s = LIST_ENTRY(pr->sendings.prev, struct sending, link);

@@ -42,7 +42,7 @@ static void warm(struct part_replica *pr)
 
 	/* It is the disk that is waited for, whatever somebody else has missed. */
 	parts_miss(all, NULL, NULL, false);
-	pr->is_cold = part_fetch(all, part_replica_token(pr) | REPLICA_READ) == -EINPROGRESS;
+	pr->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->read_wait.done));
 }
 
 /* What follows that offset, in all->batches. Where nothing was appended since it was read last, for

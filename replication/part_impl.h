@@ -17,7 +17,7 @@ struct question;  /* part_remote_read.c */
 /* Somebody whose token comes back. */
 struct part_waiter {
 	struct list link;
-	uint64_t token;
+	struct completion *token;
 };
 
 /* What stands in parts.batches; serial 0: nothing that is of use. */
@@ -49,11 +49,13 @@ struct parts {
 	struct list late;
 	struct list unsure; /* part_read_barrier.c's: more may be committed than is known here */
 	struct serials replica_serials;
-	bool has_lost;	    /* a replica has lost records since this broker was registered last */
-	bool is_new;	    /* cluster_begin_anew() is under way */
-	bool has_no_quorum; /* no controller was heard for broker.session.timeout.ms */
-	bool is_rejoining;  /* mounted with saved metadata, and not registered yet */
-	struct buf batches; /* on their way to another broker */
+	struct list retired; /* deleted replicas with outstanding operations */
+	bool drops_waiters;  /* parts_drop_waiters() */
+	bool has_lost;	     /* a replica has lost records since this broker was registered last */
+	bool is_new;	     /* cluster_begin_anew() is under way */
+	bool has_no_quorum;  /* no controller was heard for broker.session.timeout.ms */
+	bool is_rejoining;   /* mounted with saved metadata, and not registered yet */
+	struct buf batches;  /* on their way to another broker */
 	struct part_exported exported;
 	int64_t lag_ms, timeout_ms, mono_ms, mono_us, tended_ms;
 	unsigned tended_cnt;
@@ -89,9 +91,17 @@ struct parts {
 	uint64_t metadata_index, metadata_term; /* part_kept_set_metadata() */
 	/* When those that wait for a sync began to, by token: a small ring. */
 	struct {
-		uint64_t token, ticks;
+		struct completion *token;
+		uint64_t ticks;
 	} starts[256];
 };
+
+static inline void part_complete(struct parts *all, struct completion *token, int err,
+				 const struct be_why *why)
+{
+	if (!all->drops_waiters)
+		complete(token, err, why);
+}
 
 /* What the next -EAGAIN is about; nothing: the disk. */
 static inline void parts_miss(struct parts *all, struct opening *o, struct question *q,
@@ -119,8 +129,8 @@ void part_leave_log(struct be_partition *p);
 void part_on_config(struct be_partition *p);
 /* Frees what the partition owns. */
 void part_fini(struct be_partition *p);
-/* An event STORE_SYNCED that is for part_wait(). */
-void part_on_synced(struct parts *all, uint64_t token);
+/* Completes the token of a STORE_SYNCED event, and records the latency if part_wait() began it. */
+void part_on_synced(struct parts *all, struct completion *token);
 /* An event STORE_OPENED. */
 void part_on_opened(struct parts *all, const struct store_event *ev);
 /* A finished request whose owner is PART_OWNER. */
@@ -151,7 +161,7 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 void part_once_forget(struct be_partition *p);
 
 /* Tokens that wait for something. 0: there is no memory; else -EINPROGRESS. */
-int waiter_put(struct list *waiters, uint64_t token);
+int waiter_put(struct list *waiters, struct completion *token);
 /* The list ends with them. */
 void waiters_free(struct list *waiters);
 

@@ -113,7 +113,8 @@ bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_s
 	return true;
 }
 
-int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status, uint64_t token)
+int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
+		    struct completion *token)
 {
 	struct question *q = malloc(sizeof(*q));
 

@@ -223,7 +223,7 @@ static int ask_for(struct be_partition *p, const struct look *l, int64_t *ret)
 	return r;
 }
 
-int part_far_fetch(struct parts *all, uint64_t token)
+int part_far_fetch(struct parts *all, struct completion *token)
 {
 	struct question *q = all->far_missing;
 

@@ -183,12 +183,11 @@ static bool has_news(const struct parts *all, struct be_partition *p, const stru
 
 static void warm(struct part_replica *pr, struct looking *k)
 {
-	uint64_t token = pr->serial << 4 | REPLICA_TOKEN | LOOK_TOKEN;
 	struct parts *all = pr->part->topic->all;
 
 	/* It is the disk that is waited for, whatever somebody else has missed. */
 	parts_miss(all, NULL, NULL, false);
-	k->is_cold = part_fetch(all, token) == -EINPROGRESS;
+	k->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->look_wait.done));
 	k->may_block = !k->is_cold || ++k->warm_cnt >= WARM_TRIES_MAX;
 }
 

@@ -111,11 +111,6 @@ bool part_replica_is_safe(const struct part_replica *pr, enum part_until until, 
 					 : true;
 }
 
-uint64_t part_replica_token(const struct part_replica *pr)
-{
-	return pr->serial << 4 | REPLICA_TOKEN;
-}
-
 static void begin_sync(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
@@ -124,8 +119,8 @@ static void begin_sync(struct part_replica *pr)
 	if (pr->is_syncing)
 		return;
 	r = store_fsync(all->store, pr->part->log, all->events.now_ms(all->events.ctx),
-			part_replica_token(pr));
-	pr->is_syncing = r == -EINPROGRESS;
+			completion_id(&pr->sync_wait.done));
+	pr->is_syncing = replica_wait_begin(pr, r);
 	if (!r)
 		tell_log(pr);
 }
@@ -235,7 +230,8 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 	r = find_pos(pr, start.offset, &start.pos);
 	if (r)
 		return r;
-	r = store_raise_starts(all_of(pr)->store, &start, 1, part_replica_token(pr) | REPLICA_READ);
+	r = store_raise_starts(all_of(pr)->store, &start, 1, completion_id(&pr->read_wait.done));
+	replica_wait_begin(pr, r);
 	if (r && r != -EINPROGRESS)
 		return r;
 	pr->raised_start = start.offset;
@@ -456,24 +452,23 @@ bool parts_are_current(const struct parts *all)
 	return true;
 }
 
-void part_replica_done(struct parts *all, uint64_t token)
+static void on_looked(struct part_replica *pr)
 {
-	struct part_replica *pr = serials_find(&all->replica_serials, token >> 4);
-
-	/* It was deleted meanwhile. */
-	if (!pr)
-		return;
 	part_replica_touch(pr);
-	if (token & LOOK_TOKEN) {
-		part_look_done(pr);
-		return;
-	}
-	if (token & REPLICA_READ) {
-		pr->is_cold = false;
-		/* Where it has failed, it is tried again. */
-		pr->raised_start = 0;
-		return;
-	}
+	part_look_done(pr);
+}
+
+static void on_read(struct part_replica *pr)
+{
+	part_replica_touch(pr);
+	pr->is_cold = false;
+	/* If raising the log start has failed, it is retried. */
+	pr->raised_start = 0;
+}
+
+static void on_synced(struct part_replica *pr)
+{
+	part_replica_touch(pr);
 	pr->is_syncing = false;
 	if (!pr->part->log)
 		return;
@@ -561,6 +556,9 @@ static struct part_replica *replica_new(struct be_partition *p, uint32_t self, u
 	list_init(&pr->unsure);
 	list_init(&pr->askings);
 	list_init(&pr->lookings);
+	replica_wait_init(&pr->sync_wait, pr, on_synced);
+	replica_wait_init(&pr->read_wait, pr, on_read);
+	replica_wait_init(&pr->look_wait, pr, on_looked);
 	list_put(&all->replicas, &pr->link);
 	pr->serial = serials_add(&all->replica_serials, pr);
 	replica_init(&pr->r, self, incarnation, all->lag_ms);
@@ -750,5 +748,5 @@ void part_replica_free(struct part_replica *pr, int err)
 	list_remove(&pr->changed);
 	list_remove(&pr->late);
 	serials_remove(&all_of(pr)->replica_serials, pr->serial);
-	free(pr);
+	replica_wait_release(pr);
 }

@@ -14,9 +14,16 @@
 #include "replication/part_impl.h"
 #include "replication/part_remote_serve.h"
 
+/* A completion for one kind of disk operation. Several may be outstanding at the same time. */
+struct replica_wait {
+	struct completion done;
+	struct part_replica *pr;
+	void (*handler)(struct part_replica *pr); /* not called once the replica is deleted */
+};
+
 struct part_replica {
-	struct be_partition *part;
-	uint64_t serial; /* in all->replica_serials */
+	struct be_partition *part; /* NULL: deleted, and in all->retired */
+	uint64_t serial;	   /* in all->replica_serials */
 	struct replica r;
 	struct list link;    /* all->replicas */
 	struct list due;     /* all->replicas_due: it is looked at at the end of the round */
@@ -72,33 +79,36 @@ struct part_replica {
 	int32_t acked_epoch;
 	int64_t seen; /* the watermark that the view shows, and its position */
 	uint64_t seen_pos;
+	/* A sync; a read for a follower, or a raise of the log start; a read for a remote reader.
+	 */
+	struct replica_wait sync_wait, read_wait, look_wait;
+	unsigned wait_cnt; /* outstanding operations */
 };
 
 /* How often what is due by the clock is looked for. */
 #define PARTS_TEND_MS 200
 /* A status file waits this long for other brokers. Then it reports the partition as stale. */
 #define PARTS_STATUS_MS 1000
-/* Tokens of store_fsync() and of reads that are a copy's have the first of these bits; pointers
- * never do. */
-#define REPLICA_TOKEN 4U
-#define REPLICA_READ 8U
-/* ... and of reads for part_remote_serve.c this one. */
-#define LOOK_TOKEN 1U
 
 /* The epoch in an answer to nothing: the leader invites to ask it. */
 #define REPLICA_NOTHING (-1)
 
+/* part_replica_wait.c */
+void replica_wait_init(struct replica_wait *w, struct part_replica *pr,
+		       void (*handler)(struct part_replica *pr));
+/* Call this with the result of every operation that was given one of the replica's tokens. Returns
+ * whether the operation is outstanding. */
+bool replica_wait_begin(struct part_replica *pr, int result);
+/* Frees the replica's memory, now or when its last outstanding operation completes. */
+void replica_wait_release(struct part_replica *pr);
+
 /* part_replica.c */
 /* The watermark may have risen: readers see it, and those who wait are told. */
 void part_replica_show(struct part_replica *pr);
-/* Of syncs and reads for this copy. */
-uint64_t part_replica_token(const struct part_replica *pr);
 /* The log was opened. */
 void part_replica_opened(struct be_partition *p);
 /* Something was appended here. */
 void part_replica_appended(struct be_partition *p);
-/* A token of a replica came back. */
-void part_replica_done(struct parts *all, uint64_t token);
 /* Takes NULL. Who waits is told err. */
 void part_replica_free(struct part_replica *pr, int err);
 /* It is looked at at the end of the round. */
@@ -170,7 +180,8 @@ MUST_CHECK int part_send_records(struct be_partition *p, const struct record *re
 MUST_CHECK int part_send_numbered(struct be_partition *p, const struct append_head *h,
 				  const struct record *recs, struct part_appended *ret,
 				  struct be_why *why);
-MUST_CHECK int part_send_wait(struct be_partition *p, enum part_until until, uint64_t token);
+MUST_CHECK int part_send_wait(struct be_partition *p, enum part_until until,
+			      struct completion *token);
 /* Another broker leads now, or this one does. */
 void part_send_anew(struct part_replica *pr);
 /* The other broker knows now that it leads: what it did not take is sent again at once. */
@@ -231,7 +242,7 @@ void part_far_anew(struct be_partition *p);
 /* The metadata, or the set of reachable brokers, may have changed. */
 void part_far_on_set(struct be_partition *p);
 /* As part_fetch() where the last -EAGAIN was given here; else -ENOENT. */
-MUST_CHECK int part_far_fetch(struct parts *all, uint64_t token);
+MUST_CHECK int part_far_fetch(struct parts *all, struct completion *token);
 /* Whether a request has had no response for PARTS_STATUS_MS. */
 bool part_far_is_slow(const struct be_partition *p);
 /* Whether the view of a lagging replica has not been confirmed by a current one. */

@@ -17,7 +17,7 @@
 /* What one write wants. */
 struct trimming {
 	struct list link; /* all->trimmings */
-	uint64_t token;
+	struct completion *token;
 	int64_t since_ms, asked_ms;
 	unsigned cnt;
 	struct {
@@ -55,11 +55,11 @@ static bool is_gone(struct parts *all, uint64_t serial, int64_t offset, bool ask
 
 static void finish(struct parts *all, struct trimming *t, int err, const struct be_why *why)
 {
-	uint64_t token = t->token;
+	struct completion *token = t->token;
 
 	list_remove(&t->link);
 	free(t);
-	all->events.on_done(all->events.ctx, token, err, why);
+	part_complete(all, token, err, why);
 }
 
 static void look_at(struct parts *all, struct trimming *t)
@@ -89,7 +89,8 @@ void part_trim_step(struct parts *all)
 		look_at(all, LIST_ENTRY(pos, struct trimming, link));
 }
 
-static int begin(struct parts *all, const struct part_trim *v, unsigned cnt, uint64_t token)
+static int begin(struct parts *all, const struct part_trim *v, unsigned cnt,
+		 struct completion *token)
 {
 	struct trimming *t = calloc(1, sizeof(*t) + cnt * sizeof(t->v[0]));
 
@@ -109,8 +110,8 @@ static int begin(struct parts *all, const struct part_trim *v, unsigned cnt, uin
 }
 
 /* Of a broker that is alone. */
-static int trim_here(struct parts *all, const struct part_trim *v, unsigned cnt, uint64_t token,
-		     struct be_why *why)
+static int trim_here(struct parts *all, const struct part_trim *v, unsigned cnt,
+		     struct completion *token, struct be_why *why)
 {
 	struct store_start *starts = calloc(cnt, sizeof(*starts));
 	bool was = part_may_block(all, true);
@@ -129,12 +130,12 @@ static int trim_here(struct parts *all, const struct part_trim *v, unsigned cnt,
 	}
 	part_may_block(all, was);
 	if (!r)
-		r = store_raise_starts(all->store, starts, cnt, token);
+		r = store_raise_starts(all->store, starts, cnt, completion_id(token));
 	free(starts);
 	return r;
 }
 
-int parts_trim(struct parts *all, const struct part_trim *v, unsigned cnt, uint64_t token,
+int parts_trim(struct parts *all, const struct part_trim *v, unsigned cnt, struct completion *token,
 	       struct be_why *why)
 {
 	return v->part->replica ? begin(all, v, cnt, token) : trim_here(all, v, cnt, token, why);

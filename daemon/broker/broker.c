@@ -177,7 +177,7 @@ uint64_t broker_unique(const struct broker *b, uint64_t index)
 	return le32_load(metadata_cluster_id(metalog_state(b->meta))) + index;
 }
 
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 	struct broker *b = ctx;
 	struct be_why why = { 0 };
@@ -209,7 +209,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, uint64_t to
 	if (!token)
 		return;
 	why.unique = broker_unique(b, metadata_applied_index(metalog_state(b->meta)));
-	fs_on_done(b->fs, token, res->err, &why);
+	complete(token, res->err, &why);
 }
 
 /* What `cat config` prints is written back, also while there are brokers in the cluster that do not
@@ -229,7 +229,8 @@ static void drop_idle_schema(struct broker *b, struct metadata_cmd *cmd)
 	cmd->change_cnt = cnt;
 }
 
-int broker_propose(struct broker *b, struct metadata_cmd *cmd, uint64_t token, struct be_why *why)
+int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
+		   struct be_why *why)
 {
 	char sentence[SENTENCE_MAX] = "";
 	uint32_t node;
@@ -255,7 +256,7 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, uint64_t token, s
 }
 
 int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			uint64_t token, struct be_why *why)
+			struct completion *token, struct be_why *why)
 {
 	struct broker *b = ctx;
 	struct metadata_cmd cmd = { .kind = METADATA_CREATE,
@@ -287,8 +288,8 @@ static int refuse_internal(struct be_why *why)
 	return -EPERM;
 }
 
-static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c, uint64_t token,
-			struct be_why *why)
+static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c,
+			struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_DELETE };
 
@@ -303,7 +304,8 @@ static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c
 }
 
 static int topic_set_config(void *ctx, struct be_topic *t, const struct be_caller *c,
-			    const char *text, size_t len, uint64_t token, struct be_why *why)
+			    const char *text, size_t len, struct completion *token,
+			    struct be_why *why)
 {
 	struct broker *b = ctx;
 	struct metadata_cmd cmd = { .kind = METADATA_CONFIG };
@@ -329,7 +331,7 @@ static int topic_set_config(void *ctx, struct be_topic *t, const struct be_calle
 }
 
 static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller *c,
-			  const struct be_perm *perm, uint64_t token, struct be_why *why)
+			  const struct be_perm *perm, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_PERMS,
 				    .mode = (uint16_t)perm->mode,
@@ -354,23 +356,6 @@ static int64_t stamp(void *ctx)
 
 	b->now_ms = broker_now_ms();
 	return b->now_ms;
-}
-
-static void on_done(void *ctx, uint64_t token, int err, const struct be_why *why)
-{
-	struct broker *b = ctx;
-
-	/* At the end nobody is left who waits. */
-	if (token & COORDINATOR_TOKEN) {
-		if (b->groups)
-			coordinator_on_synced(b->groups, token, err);
-	} else if (token & PRODUCERS_TOKEN) {
-		producers_on_done(b->producers, token, err, why);
-	} else if (token & TRANSACTIONS_PART_TOKEN) {
-		transactions_on_done(b->transactions, token, err);
-	} else if (b->fs) {
-		fs_on_done(b->fs, token, err, why);
-	}
 }
 
 /* Before there is a mount nobody waits. */
@@ -450,23 +435,6 @@ void broker_backend(struct broker *b, struct backend *ret)
 	schemas_backend(&b->tables.schemas);
 }
 
-static void on_synced(struct broker *b, const struct store_event *ev)
-{
-	if (ev->token & METALOG_TOKEN) {
-		metalog_on_synced(b->meta, ev->token);
-		return;
-	}
-	if (ev->token & COORDINATOR_TOKEN) {
-		coordinator_on_synced(b->groups, ev->token, 0);
-		return;
-	}
-	/* In a cluster they have none of these, and those of copies may have that bit. */
-	if (!b->cluster && ev->token & TRANSACTIONS_TOKEN)
-		transactions_on_synced(b->transactions, ev->token);
-	else
-		part_on_synced(b->parts, ev->token);
-}
-
 static int check_value(void *ctx, const struct be_topic *t, const void *value, size_t len,
 		       struct be_why *why)
 {
@@ -492,7 +460,7 @@ int broker_step(struct broker *b)
 	     store_next_event(b->store, &ev)) {
 		switch (ev.kind) {
 		case STORE_SYNCED:
-			on_synced(b, &ev);
+			part_on_synced(b->parts, completion_of(ev.token));
 			break;
 		/* The store has written its sentences into the log. */
 		case STORE_FAILED:
@@ -611,7 +579,7 @@ static int register_broker(struct broker *b, char *sentence)
 	memcpy(cmd.directory_id, store_directory_id(b->store), 16);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", b->options->rack);
 	cmd.time_ms = broker_now_ms();
-	r = metalog_propose(b->meta, &cmd, cmd.time_ms, 0, sentence);
+	r = metalog_propose(b->meta, &cmd, cmd.time_ms, NULL, sentence);
 	if (r != -EINPROGRESS)
 		return r ? r : -EINVAL;
 	return 0;
@@ -691,7 +659,6 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	struct part_events events = { .ctx = b,
 				      .now_ms = stamp,
 				      .term = producers_term,
-				      .on_done = on_done,
 				      .on_risen = on_risen,
 				      .on_open = on_open,
 				      .check = check_value };
@@ -741,9 +708,9 @@ void broker_fini(struct broker *b)
 		LIST_FOREACH_SAFE(pos, tmp, &b->notes)
 			note_free(LIST_ENTRY(pos, struct broker_note, link));
 	counters_fini(&b->counters);
+	parts_drop_waiters(b->parts);
 	transactions_free(b->transactions);
 	b->transactions = NULL;
-	/* Tokens that come back now are nobody's any more. */
 	coordinator_free(b->groups);
 	b->groups = NULL;
 	producers_free(b->producers);

@@ -136,11 +136,11 @@ int64_t broker_mono_us(void); /* CLOCK_MONOTONIC */
 /* be_why.unique of the metadata log entry with that index. Each cluster adds its own offset. */
 uint64_t broker_unique(const struct broker *b, uint64_t index);
 /* Checks and appends a command to the metadata log: as metalog_propose(), at the round's time. */
-MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, uint64_t token,
+MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
 			      struct be_why *why);
 /* As topic_backend.create. */
 MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_caller *c,
-				   uint32_t mode, uint64_t token, struct be_why *why);
+				   uint32_t mode, struct completion *token, struct be_why *why);
 
 /* broker_topics.c; several are those of struct backend */
 MUST_CHECK int broker_topics_init(struct broker *b);

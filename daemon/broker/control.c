@@ -219,7 +219,7 @@ static int unique_beside(struct control *c, char **args)
 
 /* Commits an entry without effect. A controller accepts no NOOP from a client-only mount, but every
  * release accepts a reassignment of no partitions. */
-static int unique(struct broker *b, uint64_t token, struct be_why *why)
+static int unique(struct broker *b, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = b->cluster ? METADATA_ASSIGN : METADATA_NOOP,
 				    .assign = (const uint8_t *)"" };
@@ -354,7 +354,7 @@ static int do_lines(struct control *c, const char *text, size_t len)
 }
 
 /* What the lines have asked of the cluster. */
-static int steer(struct control *c, uint64_t token)
+static int steer(struct control *c, struct completion *token)
 {
 	bool is_assigned = c->job.assign_cnt, is_trimmed = c->trim_cnt;
 
@@ -370,7 +370,7 @@ static int steer(struct control *c, uint64_t token)
 }
 
 int control_write(void *ctx, const struct be_caller *caller, const char *text, size_t len,
-		  uint64_t token, struct be_why *why)
+		  struct completion *token, struct be_why *why)
 {
 	static const char MARK[] = "\xef\xbb\xbf"; /* some editors begin a text with it */
 	struct control c = { .b = ctx, .caller = caller, .why = why };

@@ -8,16 +8,16 @@
 
 /* As backend.cluster_control. All lines of a write are carried out, or none is. */
 MUST_CHECK int control_write(void *ctx, const struct be_caller *c, const char *text, size_t len,
-			     uint64_t token, struct be_why *why);
+			     struct completion *token, struct be_why *why);
 
 /* control_create.c: whether a write is `create TOPIC [NAME=VALUE]...`, and what becomes of it. */
 bool control_is_create(const char *text, size_t len);
 MUST_CHECK int control_create(struct broker *b, const struct be_caller *c, const char *text,
-			      size_t len, uint64_t token, struct be_why *why);
+			      size_t len, struct completion *token, struct be_why *why);
 
 /* control_elect.c: appoints leaders in a cluster; t NULL: of all topics. 0; -EINPROGRESS: the token
  * comes back. */
-MUST_CHECK int control_elect(struct broker *b, const struct be_topic *t, uint64_t token,
+MUST_CHECK int control_elect(struct broker *b, const struct be_topic *t, struct completion *token,
 			     struct be_why *why);
 
 /* What is wanted of the cluster. */
@@ -30,8 +30,8 @@ struct control_job {
 };
 
 /* control_jobs.c: as control_elect(). */
-MUST_CHECK int control_job(struct broker *b, const struct control_job *job, uint64_t token,
-			   struct be_why *why);
+MUST_CHECK int control_job(struct broker *b, const struct control_job *job,
+			   struct completion *token, struct be_why *why);
 /* A line for each that is under way. */
 void control_jobs(struct broker *b, struct buf *out);
 

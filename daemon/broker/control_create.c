@@ -36,8 +36,8 @@ static void take_partitions(struct metadata_cmd *cmd)
 }
 
 /* line: one line, NUL-terminated; its words become lines of config. */
-static int create(struct broker *b, const struct be_caller *caller, char *line, uint64_t token,
-		  struct be_why *why)
+static int create(struct broker *b, const struct be_caller *caller, char *line,
+		  struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_CREATE_SET,
 				    .partition_cnt = (uint32_t)b->topic_defaults.num_partitions,
@@ -72,7 +72,7 @@ static int create(struct broker *b, const struct be_caller *caller, char *line, 
 }
 
 int control_create(struct broker *b, const struct be_caller *caller, const char *text, size_t len,
-		   uint64_t token, struct be_why *why)
+		   struct completion *token, struct be_why *why)
 {
 	char *line;
 	int r;

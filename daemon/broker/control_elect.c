@@ -41,7 +41,7 @@ static uint32_t choose(struct broker *b, const struct metadata_partition *mp,
 /* All partitions are looked at twice, so that it is known which one is the last. */
 struct election {
 	struct broker *b;
-	uint64_t token; /* comes back when all are in force */
+	struct completion *token; /* comes back when all are in force */
 	struct be_why *why;
 	bool is_counted;
 	size_t cnt, done;
@@ -65,7 +65,7 @@ static int appoint(struct election *e, const struct metadata_topic *mt, uint32_t
 		LOG_AT(LOG_WARN, mt->name, 0,
 		       "broker %u is elected to lead partition %u: what only others had is lost",
 		       cmd.node, number);
-	r = broker_propose(e->b, &cmd, ++e->done == e->cnt ? e->token : 0, e->why);
+	r = broker_propose(e->b, &cmd, ++e->done == e->cnt ? e->token : NULL, e->why);
 	return r == -EINPROGRESS ? 0 : r;
 }
 
@@ -84,7 +84,8 @@ static int look_at(struct election *e, const struct be_topic *t)
 	return r;
 }
 
-int control_elect(struct broker *b, const struct be_topic *t, uint64_t token, struct be_why *why)
+int control_elect(struct broker *b, const struct be_topic *t, struct completion *token,
+		  struct be_why *why)
 {
 	struct election e = { .b = b, .token = token, .why = why };
 	int r = look_at(&e, t);

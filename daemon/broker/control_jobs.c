@@ -36,7 +36,8 @@ static void warn_of_one_copy(struct broker *b, uint32_t leaving)
 	fs_tell(b->fs, -ENODEV, b->fs->uid, "cluster/control", text);
 }
 
-int control_job(struct broker *b, const struct control_job *job, uint64_t token, struct be_why *why)
+int control_job(struct broker *b, const struct control_job *job, struct completion *token,
+		struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = job->kind,
 				    .node = job->node,

@@ -318,7 +318,7 @@ static void put_name(struct metadata_cmd *cmd, const char *name)
 }
 
 static int subject_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			  uint64_t token, struct be_why *why)
+			  struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_CREATE,
 				    .uid = c->uid,
@@ -331,7 +331,7 @@ static int subject_create(void *ctx, const char *name, const struct be_caller *c
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-static int subject_delete(void *ctx, const char *name, uint64_t token, struct be_why *why)
+static int subject_delete(void *ctx, const char *name, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_DELETE };
 
@@ -339,8 +339,8 @@ static int subject_delete(void *ctx, const char *name, uint64_t token, struct be
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-static int subject_perm(void *ctx, const char *name, const struct be_perm *perm, uint64_t token,
-			struct be_why *why)
+static int subject_perm(void *ctx, const char *name, const struct be_perm *perm,
+			struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_PERMS,
 				    .mode = (uint16_t)perm->mode,
@@ -393,8 +393,8 @@ static int check_unused(struct broker *b, const char *subject, struct be_why *wh
 	return 0;
 }
 
-static int subject_config(void *ctx, const char *name, const char *text, size_t len, uint64_t token,
-			  struct be_why *why)
+static int subject_config(void *ctx, const char *name, const char *text, size_t len,
+			  struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_CONFIG };
 	const struct metadata_subject *s = metadata_find_subject(state(ctx), name);
@@ -432,7 +432,7 @@ static int check_compatible(struct schemas *s, const struct metadata_subject *su
 }
 
 static int schema_put(void *ctx, const char *name, uint32_t version, uint32_t id,
-		      const char *format, const char *text, size_t len, uint64_t token,
+		      const char *format, const char *text, size_t len, struct completion *token,
 		      struct be_why *why)
 {
 	struct broker *b = ctx;
@@ -483,7 +483,7 @@ static int schema_check_follows(void *ctx, const char *name, uint32_t version, c
 }
 
 static int schema_delete(void *ctx, const char *name, uint32_t version, bool is_permanent,
-			 uint64_t token, struct be_why *why)
+			 struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = is_permanent ? METADATA_SCHEMA_DELETE
 							 : METADATA_SCHEMA_SOFT_DELETE,
@@ -493,7 +493,7 @@ static int schema_delete(void *ctx, const char *name, uint32_t version, bool is_
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-static int schema_purge(void *ctx, const char *name, uint64_t serial, uint64_t token,
+static int schema_purge(void *ctx, const char *name, uint64_t serial, struct completion *token,
 			struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SCHEMA_PURGE, .deleted_serial = serial };

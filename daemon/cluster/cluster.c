@@ -12,8 +12,6 @@
 #include <stdlib.h>
 
 #define TEND_MS 20
-/* Of the change that registers this broker; others are pointers. */
-#define REGISTER_TOKEN 1U
 
 /* ---- Peers ---- */
 
@@ -491,27 +489,32 @@ static void send_proposal(void *ctx, uint32_t node, const void *cmd, size_t len)
 	cluster_send(c, node);
 }
 
-static void answer(void *ctx, uint64_t token, uint64_t index, int err, const char *sentence)
+static void on_confirmed(struct completion *token, int err, const struct be_why *why)
+{
+	parts_on_confirmed(CONTAINER_OF(token, struct cluster, confirmed)->b->parts, err);
+}
+
+static void on_registered(struct completion *token, int err, const struct be_why *why)
+{
+	struct cluster *c = CONTAINER_OF(token, struct cluster, registered);
+
+	/* This node had a higher number before its directory was wiped: it is known now. */
+	if (err == -EPERM)
+		c->is_unregistered = true;
+	else if (err == -EINVAL)
+		snprintf(c->wrong, sizeof(c->wrong), "%.*s", SENTENCE_MAX - 1, why->text);
+	else if (err && cluster_register(c))
+		LOG_AT(LOG_WARN, "cluster", err, "this broker is not registered");
+}
+
+static void answer(void *ctx, struct completion *token, uint64_t index, int err,
+		   const char *sentence)
 {
 	struct cluster *c = ctx;
 	struct be_why why = { .unique = broker_unique(c->b, index) };
 
-	if (token == CONFIRM_TOKEN) {
-		parts_on_confirmed(c->b->parts, err);
-		return;
-	}
-	if (token == REGISTER_TOKEN) {
-		/* This node had a higher number before its directory was wiped: it is known now. */
-		if (err == -EPERM)
-			c->is_unregistered = true;
-		else if (err == -EINVAL)
-			snprintf(c->wrong, sizeof(c->wrong), "%s", sentence);
-		else if (err && cluster_register(c))
-			LOG_AT(LOG_WARN, "cluster", err, "this broker is not registered");
-		return;
-	}
 	snprintf(why.text, sizeof(why.text), "%s", sentence);
-	fs_on_done(c->b->fs, token, err, &why);
+	complete(token, err, &why);
 }
 
 static void replaced(void *ctx)
@@ -530,6 +533,8 @@ void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *r
 	int64_t session_ms = c->o->config.session_timeout_ms;
 
 	c->b = b;
+	c->registered.done = on_registered;
+	c->confirmed.done = on_confirmed;
 	/* No other life of this directory has that one, also where it is an older copy of itself.
 	 */
 	*ret = (struct quorum_options){ .node = c->self.node,
@@ -588,7 +593,7 @@ int cluster_register(struct cluster *c)
 	memcpy(cmd.directory_id, c->self.directory_id, 16);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
-	r = metalog_propose(b->meta, &cmd, b->now_ms, REGISTER_TOKEN, sentence);
+	r = metalog_propose(b->meta, &cmd, b->now_ms, &c->registered, sentence);
 	/* A disk without room has some later. */
 	c->is_unregistered = r && r != -EINPROGRESS;
 	return r == -ENOMEM ? r : 0;

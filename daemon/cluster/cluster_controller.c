@@ -62,7 +62,7 @@ static void end_sessions(struct cluster *c)
 		c->sessions_lost += p->ended != b->incarnation && !is_leaving(b, p);
 		p->ended = b->incarnation;
 		LOG_AT(LOG_WARN, b->address, 0, "the session of broker %u ends: %s", b->node, why);
-		if (broker_propose(c->b, &cmd, 0, NULL) != -EINPROGRESS)
+		if (broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
 			return;
 	}
 }
@@ -273,7 +273,7 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 	free(p->claims);
 	p->claims = NULL;
 	/* What is lost is claimed again. */
-	if (broker_propose(c->b, &cmd, 0, NULL) != -EINPROGRESS)
+	if (broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;
 }
 
@@ -324,7 +324,7 @@ static void prefer(struct cluster *c, const struct metadata_topic *mt, uint32_t 
 	if (!node || !mp->leader || mp->leader == node || !can_lead(c, mp, node))
 		return;
 	memcpy(cmd.topic_id, mt->id, 16);
-	if (broker_propose(c->b, &cmd, 0, NULL) != -EINPROGRESS)
+	if (broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;
 }
 

@@ -23,9 +23,6 @@ struct feeding {
 	uint64_t told;		/* the last index that was sent */
 };
 
-/* The token of part_events.confirm. No pointer has this value. */
-#define CONFIRM_TOKEN 2U
-
 struct peer {
 	uint32_t node;
 	char address[ADDRESS_LEN];
@@ -64,7 +61,8 @@ struct cluster {
 	const struct broker_options *o;
 	struct store *store;
 	struct net *net;
-	struct broker *b; /* NULL until broker_start() */
+	struct broker *b;			 /* NULL until broker_start() */
+	struct completion registered, confirmed; /* of cluster_register() and part_events.confirm */
 	struct net_self self;
 	struct peer peers[CLUSTER_MAX]; /* not this broker */
 	unsigned peer_cnt, listed_cnt;

@@ -259,7 +259,7 @@ static void send_propose(void *ctx, struct be_partition *p, const struct replica
 	LOG_AT(LOG_INFO, p->topic->name, 0,
 	       "the disk is full here: broker %u is to lead partition %u", what->node, p->number);
 	/* What is lost comes up again. */
-	if (broker_propose(c->b, &cmd, 0, NULL) != -EINPROGRESS)
+	if (broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;
 }
 
@@ -288,7 +288,7 @@ void parts_propose(struct cluster *c)
 		}
 		cmd.insync = mem.data;
 		/* What is lost comes up again. */
-		if (buf_err(&mem) || broker_propose(c->b, &cmd, 0, NULL) != -EINPROGRESS)
+		if (buf_err(&mem) || broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
 			break;
 	}
 	buf_fini(&mem);
@@ -305,7 +305,7 @@ static bool confirm(void *ctx)
 	struct cluster *c = cluster_of(ctx);
 	struct metadata_cmd cmd = { .kind = METADATA_INSYNC, .node = c->self.node };
 
-	return broker_propose(c->b, &cmd, CONFIRM_TOKEN, NULL) == -EINPROGRESS;
+	return broker_propose(c->b, &cmd, &c->confirmed, NULL) == -EINPROGRESS;
 }
 
 void cluster_part_events(struct part_events *events)

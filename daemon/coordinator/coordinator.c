@@ -185,7 +185,7 @@ void coordinator_on_replaced(struct coordinator *c)
 }
 
 void coordinator_on_applied(struct coordinator *c, const struct metadata_result *res,
-			    uint64_t token)
+			    struct completion *token)
 {
 	const struct metadata_group *mg =
 		metadata_find_group_id(metalog_state(c->b->meta), res->group_id);
@@ -216,7 +216,7 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 		}
 	}
 	if (token)
-		fs_on_done(c->b->fs, token, res->err, &why);
+		complete(token, res->err, &why);
 }
 
 /* ---- Changes of the metadata ---- */
@@ -227,7 +227,7 @@ static bool is_owner(const struct be_group *g, const struct be_caller *c)
 }
 
 static int propose_group(struct coordinator *c, const char *name, const struct be_caller *caller,
-			 uint32_t mode, uint64_t token, struct be_why *why)
+			 uint32_t mode, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CREATE,
 				    .uid = caller->uid,
@@ -259,7 +259,7 @@ static int propose_offsets_topic(struct coordinator *c, struct be_why *why)
 	};
 	int r = disk_random(c->b->disk, cmd.topic_id, 16);
 
-	return r ? r : broker_propose(c->b, &cmd, 0, why);
+	return r ? r : broker_propose(c->b, &cmd, NULL, why);
 }
 
 void coord_make_topic(struct coordinator *c)
@@ -272,7 +272,7 @@ void coord_make_topic(struct coordinator *c)
 
 struct coord_wait *coord_wait_new(struct list *on, struct coord_group *g, enum be_group_file file,
 				  const struct be_caller *caller, const char *text, size_t len,
-				  uint64_t token)
+				  struct completion *token)
 {
 	struct coord_wait *w = calloc(1, sizeof(*w));
 
@@ -304,7 +304,7 @@ void coord_wait_free(struct coordinator *c, struct coord_wait *w)
 }
 
 static int create(void *ctx, const char *name, const struct be_caller *caller, uint32_t mode,
-		  uint64_t token, struct be_why *why)
+		  struct completion *token, struct be_why *why)
 {
 	struct coordinator *c = coordinator_of(ctx);
 	struct coord_wait *w;
@@ -333,8 +333,8 @@ static int create(void *ctx, const char *name, const struct be_caller *caller, u
 	return r;
 }
 
-static int delete (void *ctx, struct be_group *g, const struct be_caller *caller, uint64_t token,
-		   struct be_why *why)
+static int delete (void *ctx, struct be_group *g, const struct be_caller *caller,
+		   struct completion *token, struct be_why *why)
 {
 	struct coordinator *c = coordinator_of(ctx);
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_DELETE };
@@ -357,7 +357,7 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 }
 
 static int set_config(void *ctx, struct be_group *g, const struct be_caller *caller,
-		      const char *text, size_t len, uint64_t token, struct be_why *why)
+		      const char *text, size_t len, struct completion *token, struct be_why *why)
 {
 	struct coordinator *c = coordinator_of(ctx);
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CONFIG };
@@ -380,7 +380,7 @@ static int set_config(void *ctx, struct be_group *g, const struct be_caller *cal
 }
 
 static int set_perm(void *ctx, struct be_group *g, const struct be_caller *caller,
-		    const struct be_perm *perm, uint64_t token, struct be_why *why)
+		    const struct be_perm *perm, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_PERMS,
 				    .mode = (uint16_t)perm->mode,
@@ -449,11 +449,11 @@ static void offsets_topic_made(struct coordinator *c)
 		struct coord_wait *w = LIST_ENTRY(c->new_groups.next, struct coord_wait, link);
 		struct be_why why = { 0 };
 		int r = propose_group(c, w->text, &w->caller, w->mode, w->token, &why);
-		uint64_t token = w->token;
+		struct completion *token = w->token;
 
 		coord_wait_free(c, w);
 		if (r != -EINPROGRESS)
-			fs_on_done(c->b->fs, token, r, &why);
+			complete(token, r, &why);
 	}
 }
 
@@ -476,7 +476,7 @@ void coord_retry_rejects(struct coordinator *c)
 	while (!list_is_empty(&now)) {
 		struct coord_wait *w = LIST_ENTRY(now.next, struct coord_wait, link);
 		struct be_why why = { 0 };
-		uint64_t token = w->token;
+		struct completion *token = w->token;
 		int r;
 
 		c->late_ms = w->late_ms;
@@ -485,7 +485,7 @@ void coord_retry_rejects(struct coordinator *c)
 		c->late_ms = 0;
 		coord_wait_free(c, w);
 		if (r != -EINPROGRESS)
-			fs_on_done(c->b->fs, token, r, &why);
+			complete(token, r, &why);
 	}
 }
 
@@ -554,10 +554,10 @@ void coordinator_on_topic_refused(struct coordinator *c, const struct metadata_r
 	c->making_offsets = false;
 	while (!list_is_empty(&c->new_groups)) {
 		struct coord_wait *w = LIST_ENTRY(c->new_groups.next, struct coord_wait, link);
-		uint64_t token = w->token;
+		struct completion *token = w->token;
 
 		coord_wait_free(c, w);
-		fs_on_done(c->b->fs, token, res->err, &why);
+		complete(token, res->err, &why);
 	}
 }
 

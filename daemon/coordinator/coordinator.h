@@ -29,10 +29,6 @@ struct broker;
 struct coordinator;
 struct plog_producer;
 
-/* Tokens of store_fsync() that are the coordinator's have this bit; pointers never do, nor have the
- * metadata log's (METALOG_TOKEN) only this one. */
-#define COORDINATOR_TOKEN 2U
-
 /*
  * Takes over the metadata's groups and reads __consumer_offsets. clean: nothing was lost at the
  * last stop; else committed offsets behind a log's end are lowered to it. Blocking. On an error
@@ -78,7 +74,7 @@ void coordinator_unref(struct coordinator *c, struct be_group *g);
 
 /* A command of the metadata on a group was applied. */
 void coordinator_on_applied(struct coordinator *c, const struct metadata_result *res,
-			    uint64_t token);
+			    struct completion *token);
 /* A snapshot has replaced the metadata: groups are created, updated and deleted to match it. */
 void coordinator_on_replaced(struct coordinator *c);
 /* A topic was made, grew, or is about to go (t->deleted). */
@@ -89,8 +85,6 @@ void coordinator_on_access(struct coordinator *c, const struct be_topic *t);
 MUST_CHECK int coordinator_on_opened(struct coordinator *c, struct be_partition *p);
 /* A topic could not be made after all. */
 void coordinator_on_topic_refused(struct coordinator *c, const struct metadata_result *res);
-/* A token with COORDINATOR_TOKEN came back, with 0 or an errno. */
-void coordinator_on_synced(struct coordinator *c, uint64_t token, int err);
 /* Who waited until other brokers have what was written is answered. */
 void coordinator_tell_kept(struct coordinator *c);
 /* The end of a round: what changed is settled, written and told. Cheap where nothing did. */

@@ -11,14 +11,14 @@
 struct kept_wait {
 	struct list link; /* coordinator's `kept` */
 	struct coord_group *g;
-	int64_t end;	     /* of the log of the group's home, when it began */
-	uint64_t token;	     /* of a change; 0: it is about a read */
-	struct be_member *m; /* ... of this member */
-	int64_t since_ms;    /* mono */
+	int64_t end;		  /* of the log of the group's home, when it began */
+	struct completion *token; /* of a change; NULL: it is about a read */
+	struct be_member *m;	  /* ... of this member */
+	int64_t since_ms;	  /* mono */
 };
 
-static int wait_for(struct coordinator *c, struct coord_group *g, int64_t end, uint64_t token,
-		    struct be_member *m)
+static int wait_for(struct coordinator *c, struct coord_group *g, int64_t end,
+		    struct completion *token, struct be_member *m)
 {
 	struct kept_wait *w = malloc(sizeof(*w));
 
@@ -32,7 +32,7 @@ static int wait_for(struct coordinator *c, struct coord_group *g, int64_t end, u
 	return -EINPROGRESS;
 }
 
-int coord_keep(struct coordinator *c, struct coord_group *g, uint64_t token)
+int coord_keep(struct coordinator *c, struct coord_group *g, struct completion *token)
 {
 	int64_t end = g->home ? part_written(g->home) : 0;
 
@@ -62,7 +62,7 @@ static void end(struct coordinator *c, struct kept_wait *w, int err)
 	if (was.m)
 		fs_on_member(c->b->fs, was.m->owner);
 	else
-		fs_on_done(c->b->fs, was.token, err, err == -ETIMEDOUT ? &why : NULL);
+		complete(was.token, err, err == -ETIMEDOUT ? &why : NULL);
 }
 
 void coordinator_tell_kept(struct coordinator *c)

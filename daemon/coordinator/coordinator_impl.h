@@ -88,6 +88,8 @@ enum letter_step {
 
 struct letter {
 	struct list link;
+	struct completion synced;
+	struct coordinator *c;
 	struct coord_group *g;	    /* NULL: it was deleted meanwhile */
 	struct be_topic *from, *to; /* refs */
 	uint32_t partition;
@@ -97,7 +99,7 @@ struct letter {
 	bool is_late;	/* it has failed behind the letter, which was said */
 	uint64_t since; /* parts_since(): when somebody's letter was taken up */
 	char *reason;	/* owned; any bytes without a NUL */
-	uint64_t token; /* of a write to `reject` that waits; 0: none */
+	struct completion *token; /* of a write to `reject` that waits; NULL: none */
 };
 
 /* A change that waits for a topic to be made, or for another letter. */
@@ -106,7 +108,7 @@ struct coord_wait {
 	struct coord_group *g;	 /* whose file was written; NULL: of a new group */
 	enum be_group_file file; /* which */
 	struct be_caller caller;
-	uint64_t token;
+	struct completion *token;
 	char *text; /* the new group's name, or what was written; owned */
 	size_t len;
 	uint32_t mode;
@@ -184,7 +186,7 @@ void coord_wake(struct coordinator *c, struct coord_group *g);
 /* A change that waits, put on that list; copies the text. NULL: no memory. */
 struct coord_wait *coord_wait_new(struct list *on, struct coord_group *g, enum be_group_file file,
 				  const struct be_caller *caller, const char *text, size_t len,
-				  uint64_t token);
+				  struct completion *token);
 void coord_wait_free(struct coordinator *c, struct coord_wait *w);
 
 /* coordinator_log.c */
@@ -238,7 +240,7 @@ MUST_CHECK int coord_refuse_away(const struct coordinator *c, struct be_why *why
 /* coordinator_acks.c */
 /* 0: the next coordinator will know what was written of the group; -EINPROGRESS: the token comes
  * back when it does, or with -EHOSTUNREACH. -ENOMEM. */
-MUST_CHECK int coord_keep(struct coordinator *c, struct coord_group *g, uint64_t token);
+MUST_CHECK int coord_keep(struct coordinator *c, struct coord_group *g, struct completion *token);
 /* The same for a member's read, which is done again then. has_written: for it. */
 MUST_CHECK int coord_keep_read(struct coordinator *c, struct be_member *m, bool has_written);
 void coord_kept_forget(struct coordinator *c, const struct coord_group *g, int err);
@@ -299,7 +301,7 @@ void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_pa
 void coord_offsets_backend(struct group_backend *ret);
 int coord_write(void *ctx, struct be_group *bg, enum be_group_file file, const struct be_caller *c,
 		struct be_topic *t, uint32_t partition, const char *text, size_t len,
-		uint64_t token, struct be_why *why);
+		struct completion *token, struct be_why *why);
 
 /* coordinator_letter.c */
 /*
@@ -308,8 +310,8 @@ int coord_write(void *ctx, struct be_group *bg, enum be_group_file file, const s
  * -ENOENT and others: refused, with why.
  */
 MUST_CHECK int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partition *p,
-			    int64_t off, const char *reason, size_t reason_len, uint64_t token,
-			    struct be_why *why);
+			    int64_t off, const char *reason, size_t reason_len,
+			    struct completion *token, struct be_why *why);
 bool letter_is_under_way(const struct coordinator *c, const struct coord_group *g,
 			 const struct be_partition *p);
 /* The topic for the group's letters; -EINPROGRESS where it is being made. */

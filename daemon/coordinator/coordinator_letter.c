@@ -52,7 +52,7 @@ int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic *
 		return 0;
 	if (g->asked_for_dlq)
 		return -EINPROGRESS;
-	r = broker_topic_create(c->b, name, &owner, g->be.mode & 0777, 0, why);
+	r = broker_topic_create(c->b, name, &owner, g->be.mode & 0777, NULL, why);
 	g->asked_for_dlq = r == -EINPROGRESS;
 	return r;
 }
@@ -83,6 +83,15 @@ void coord_wake_letters(struct coordinator *c, struct coord_group *g, const stru
 	coord_wake(c, g);
 }
 
+static void on_synced(struct completion *token, int err, const struct be_why *why);
+
+static int wait_stable(struct coordinator *c, struct letter *l, struct be_partition *p)
+{
+	l->c = c;
+	l->synced.done = on_synced;
+	return part_wait_internal(p, PART_STABLE, &l->synced);
+}
+
 void letter_free(struct coordinator *c, struct letter *l)
 {
 	list_remove(&l->link);
@@ -110,30 +119,29 @@ void letters_forget(struct coordinator *c, struct coord_group *g, bool has_moved
 
 	LIST_FOREACH_SAFE(pos, tmp, &c->rejects) {
 		struct coord_wait *w = LIST_ENTRY(pos, struct coord_wait, link);
-		uint64_t token = w->token;
+		struct completion *token = w->token;
 
 		if (w->g != g)
 			continue;
 		coord_wait_free(c, w);
-		fs_on_done(c->b->fs, token, has_moved ? -EHOSTUNREACH : -ESTALE,
-			   has_moved ? &moved : &gone);
+		complete(token, has_moved ? -EHOSTUNREACH : -ESTALE, has_moved ? &moved : &gone);
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &c->letters) {
 		struct letter *l = LIST_ENTRY(pos, struct letter, link);
-		uint64_t token;
+		struct completion *token;
 
 		if (l->g != g)
 			continue;
 		if (!has_moved)
 			drop_intent(c, l);
 		token = l->token;
-		l->token = 0;
+		l->token = NULL;
 		l->g = NULL; /* its sync comes back to it */
 		if (l->is_due)
 			letter_free(c, l);
 		if (token)
-			fs_on_done(c->b->fs, token, has_moved ? -EHOSTUNREACH : -ESTALE,
-				   has_moved ? &moved : &gone);
+			complete(token, has_moved ? -EHOSTUNREACH : -ESTALE,
+				 has_moved ? &moved : &gone);
 	}
 }
 
@@ -279,13 +287,15 @@ static void note_failure(const struct letter *l, int err)
 static void letter_end(struct coordinator *c, struct letter *l, int err)
 {
 	struct coord_group *g = l->g;
-	uint64_t token = l->token;
+	struct completion *token = l->token;
 	struct be_why why = { 0 };
 
 	if (g && !err && token)
 		err = coord_keep(c, g, token);
-	if (err == -EINPROGRESS)
-		token = err = 0;
+	if (err == -EINPROGRESS) {
+		token = NULL;
+		err = 0;
+	}
 	if (err && g) {
 		snprintf(why.text, sizeof(why.text), "the letter cannot be stored: %s",
 			 log_errno_name(err));
@@ -304,14 +314,14 @@ static void letter_end(struct coordinator *c, struct letter *l, int err)
 		note_failure(l, err);
 	letter_free(c, l);
 	if (token)
-		fs_on_done(c->b->fs, token, err, &why);
+		complete(token, err, &why);
 	wake_all(c, g);
 }
 
 /* The letter is there, and what comes behind it failed. */
 static void letter_delay(struct coordinator *c, struct letter *l, int err)
 {
-	uint64_t token = l->token;
+	struct completion *token = l->token;
 	struct be_why why;
 
 	if (!l->is_late)
@@ -319,14 +329,14 @@ static void letter_delay(struct coordinator *c, struct letter *l, int err)
 		       "%s %u %lld is a dead letter, and waits to be committed", l->from->name,
 		       l->partition, (long long)l->intent.offset);
 	l->is_late = l->is_due = true;
-	l->token = 0;
+	l->token = NULL;
 	c->deadline_ms = MIN(c->deadline_ms, c->b->mono_us / 1000 + RETRY_MS);
 	if (!token)
 		return;
 	snprintf(why.text, sizeof(why.text),
 		 "the letter is stored; its commit failed, and is tried again: %s",
 		 log_errno_name(err));
-	fs_on_done(c->b->fs, token, err, &why);
+	complete(token, err, &why);
 }
 
 /* Where the letter will stand at least, written and soon stable. Frees it where that fails. */
@@ -348,7 +358,7 @@ static int write_intent(struct coordinator *c, struct letter *l, struct be_why *
 	}
 	r = coord_home(c, l->g, &home);
 	if (!r)
-		r = part_wait(home, PART_STABLE, (uint64_t)(uintptr_t)l | COORDINATOR_TOKEN);
+		r = wait_stable(c, l, home);
 	if (r && r != -EINPROGRESS) {
 		drop_intent(c, l);
 		letter_free(c, l);
@@ -512,7 +522,7 @@ static void letter_step(struct coordinator *c, struct letter *l)
 		l->step = LETTER_APPENDED;
 	}
 	if (l->step == LETTER_APPENDED) {
-		r = part_wait(to, PART_STABLE, (uint64_t)(uintptr_t)l | COORDINATOR_TOKEN);
+		r = wait_stable(c, l, to);
 		if (!r || r == -EINPROGRESS)
 			l->step = LETTER_STORED;
 		if (r == -EINPROGRESS)
@@ -526,10 +536,11 @@ static void letter_step(struct coordinator *c, struct letter *l)
 		letter_end(c, l, 0);
 }
 
-void coordinator_on_synced(struct coordinator *c, uint64_t token, int err)
+static void on_synced(struct completion *token, int err, const struct be_why *why)
 {
-	struct letter *l = (struct letter *)(uintptr_t)(token & ~(uint64_t)COORDINATOR_TOKEN);
-	uint64_t waits = 0;
+	struct letter *l = CONTAINER_OF(token, struct letter, synced);
+	struct coordinator *c = l->c;
+	struct completion *waits = NULL;
 
 	if (err && err != -EHOSTUNREACH && l->g) {
 		letter_end(c, l, err);
@@ -538,13 +549,13 @@ void coordinator_on_synced(struct coordinator *c, uint64_t token, int err)
 	/* Nobody has answered: the letter may be there. */
 	if (err && l->g) {
 		waits = l->token;
-		l->token = 0;
+		l->token = NULL;
 		l->step = LETTER_LOOKS;
 		l->since = parts_since(c->b->parts);
 	}
 	letter_step(c, l);
 	if (waits)
-		fs_on_done(c->b->fs, waits, err, NULL);
+		complete(waits, err, NULL);
 }
 
 void letters_step(struct coordinator *c)
@@ -592,7 +603,8 @@ static struct letter *letter_new(struct coordinator *c, struct coord_group *g,
 }
 
 int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partition *p, int64_t off,
-		 const char *reason, size_t reason_len, uint64_t token, struct be_why *why)
+		 const char *reason, size_t reason_len, struct completion *token,
+		 struct be_why *why)
 {
 	struct be_topic *to = NULL;
 	struct record rec;

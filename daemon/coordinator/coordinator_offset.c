@@ -443,7 +443,7 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
  */
 static int write_reject(struct coordinator *c, struct coord_group *g,
 			const struct be_caller *caller, const char *text, size_t len,
-			uint64_t token, struct be_why *why)
+			struct completion *token, struct be_why *why)
 {
 	char sentence[REQUEST_SENTENCE_LEN] = "";
 	struct request_lines lines;
@@ -526,7 +526,7 @@ static int wait_for_records(struct coordinator *c, const struct coord_wait *w)
 
 int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
 		const struct be_caller *caller, struct be_topic *t, uint32_t partition,
-		const char *text, size_t len, uint64_t token, struct be_why *why)
+		const char *text, size_t len, struct completion *token, struct be_why *why)
 {
 	struct coordinator *c = coordinator_of(ctx);
 	struct coord_group *g = coord_group_of(bg);
@@ -560,7 +560,7 @@ int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
 	return r ? r : coord_keep(c, g, token);
 }
 
-static int group_keep(void *ctx, struct be_group *bg, uint64_t token)
+static int group_keep(void *ctx, struct be_group *bg, struct completion *token)
 {
 	struct coordinator *c = coordinator_of(ctx);
 
@@ -756,7 +756,7 @@ void coordinator_unref(struct coordinator *c, struct be_group *g)
 	coord_unref(c, coord_group_of(g));
 }
 
-static int group_fsync(void *ctx, struct be_group *bg, uint64_t token)
+static int group_fsync(void *ctx, struct be_group *bg, struct completion *token)
 {
 	struct coordinator *c = coordinator_of(ctx);
 	struct be_partition *home;

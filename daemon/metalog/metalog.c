@@ -28,8 +28,17 @@ static const struct plog_config log_config = { .segment_bytes = 16 * (int64_t)MI
 
 struct pending {
 	struct pending *next;
-	uint64_t index, token;
+	uint64_t index;
+	struct completion *token;
 	struct buf cmd;
+};
+
+/* Separate from struct pending, because a later sync may apply and free a command first. */
+struct sync {
+	struct completion done;
+	struct list link; /* m->syncs */
+	struct metalog *m;
+	uint64_t position;
 };
 
 void metalog_snapshot_path(uint64_t index, uint64_t term, char *path, size_t len)
@@ -162,6 +171,7 @@ int metalog_open_quorum(struct store *s, metalog_applied_fn *fn, void *ctx,
 	m->fn = fn;
 	m->ctx = ctx;
 	m->last = &m->first;
+	list_init(&m->syncs);
 	m->md = fund_fill() ? NULL : metadata_new(store_cluster_id(s));
 	r = m->md ? store_plog(s, METALOG_TOPIC, metalog_topic_id, 0, &log_config, true, &m->log)
 		  : -ENOMEM;
@@ -211,6 +221,8 @@ void metalog_free(struct metalog *m)
 		buf_fini(&p->cmd);
 		free(p);
 	}
+	LIST_FOREACH_SAFE(pos, tmp, &m->syncs)
+		free(LIST_ENTRY(pos, struct sync, link));
 	quorum_free(m);
 	metadata_free(m->md);
 	free(m);
@@ -247,7 +259,7 @@ static int check_room(struct metalog *m, const struct metadata_cmd *cmd, char *s
 }
 
 int metalog_propose(struct metalog *m, const struct metadata_cmd *cmd, int64_t now_ms,
-		    uint64_t token, char *sentence)
+		    struct completion *token, char *sentence)
 {
 	struct plog_appended done;
 	struct record rec = { .key_len = RECORD_NULL, .timestamp_ms = now_ms };
@@ -285,9 +297,7 @@ int metalog_propose(struct metalog *m, const struct metadata_cmd *cmd, int64_t n
 	*m->last = p;
 	m->last = &p->next;
 	/* An error leaves the answer to the next change, or to the end of a store that failed. */
-	r = store_fsync(m->store, m->log, now_ms, p->index << 1 | METALOG_TOKEN);
-	if (!r)
-		metalog_on_synced(m, p->index << 1 | METALOG_TOKEN);
+	metalog_sync(m, now_ms, p->index);
 	return -EINPROGRESS;
 }
 
@@ -334,15 +344,13 @@ void metalog_snapshot(struct metalog *m)
 	m->snapshot_index = index; /* or the next try comes after as many commands again */
 }
 
-void metalog_on_synced(struct metalog *m, uint64_t token)
+static void on_synced(struct metalog *m, uint64_t position)
 {
-	uint64_t index = token >> 1;
-
 	if (m->quorum) {
-		quorum_on_synced(m, token);
+		quorum_on_synced(m, position);
 		return;
 	}
-	while (m->first && m->first->index <= index) {
+	while (m->first && m->first->index <= position) {
 		struct pending *p = m->first;
 		struct metadata_result res;
 
@@ -356,4 +364,33 @@ void metalog_on_synced(struct metalog *m, uint64_t token)
 	}
 	if (!m->first)
 		metalog_snapshot(m);
+}
+
+static void on_sync_done(struct completion *token, int err, const struct be_why *why)
+{
+	struct sync *s = CONTAINER_OF(token, struct sync, done);
+
+	list_remove(&s->link);
+	on_synced(s->m, s->position);
+	free(s);
+}
+
+int metalog_sync(struct metalog *m, int64_t now_ms, uint64_t position)
+{
+	struct sync *s = fund_malloc(sizeof(*s));
+	int r;
+
+	if (!s)
+		return -ENOMEM;
+	*s = (struct sync){ .done = { on_sync_done }, .m = m, .position = position };
+	list_init(&s->link);
+	r = store_fsync(m->store, m->log, now_ms, completion_id(&s->done));
+	if (r == -EINPROGRESS) {
+		list_put(&m->syncs, &s->link);
+		return r;
+	}
+	free(s);
+	if (!r)
+		on_synced(m, position);
+	return r;
 }

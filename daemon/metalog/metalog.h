@@ -8,6 +8,7 @@
 #ifndef TOPICFS_DAEMON_METALOG_H
 #define TOPICFS_DAEMON_METALOG_H
 
+#include "base/completion.h"
 #include "metadata/metadata.h"
 #include "store/store.h"
 
@@ -15,15 +16,14 @@
 /* Kafka's id of that topic: 00000000-0000-0000-0000-000000000001. */
 extern const uint8_t metalog_topic_id[16];
 
-/* Tokens of store_fsync() that are the metadata log's have this bit; pointers never do. */
-#define METALOG_TOKEN 1U
-
 struct metalog;
 struct quorum_options;
 
 /* Called for each command that was applied after metalog_open() returned. token: that of
- * metalog_propose(); 0 in a cluster, which answers by itself when all brokers have applied it. */
-typedef void metalog_applied_fn(void *ctx, const struct metadata_result *res, uint64_t token);
+ * metalog_propose(); NULL in a cluster, which answers by itself when all brokers have applied it.
+ */
+typedef void metalog_applied_fn(void *ctx, const struct metadata_result *res,
+				struct completion *token);
 
 /* Opens the log, loads the newest snapshot that holds, replays what follows. Blocking. sentence
  * (room: SENTENCE_MAX) says why it failed; where it did not, what damage an older snapshot has made
@@ -44,9 +44,7 @@ uint64_t metalog_term(const struct metalog *m);
  * applied. 0 never; other errnos: refused, with a sentence; nothing is stored.
  */
 MUST_CHECK int metalog_propose(struct metalog *m, const struct metadata_cmd *cmd, int64_t now_ms,
-			       uint64_t token, char *sentence);
-/* STORE_SYNCED with a token that has METALOG_TOKEN. */
-void metalog_on_synced(struct metalog *m, uint64_t token);
+			       struct completion *token, char *sentence);
 /* Commands that wait to be stable. */
 bool metalog_is_idle(const struct metalog *m);
 

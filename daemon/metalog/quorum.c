@@ -23,7 +23,7 @@
 struct change {
 	struct list link;
 	struct metadata_origin origin;
-	uint64_t token;
+	struct completion *token;
 	struct buf cmd;
 	int64_t sent_ms, since_ms;
 	uint64_t index; /* where it was applied; 0: not yet */
@@ -330,7 +330,7 @@ static void send_change(struct metalog *m, struct change *c)
 		c->sent_ms = INT64_MIN;
 }
 
-int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd, uint64_t token)
+int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd, struct completion *token)
 {
 	struct quorum *q = m->quorum;
 	struct metadata_cmd own = *cmd;
@@ -374,7 +374,8 @@ void quorum_on_proposed(struct metalog *m, const void *cmd, size_t len)
 
 static void answer(struct quorum *q, struct change *c, int err, const char *sentence)
 {
-	uint64_t token = c->token, index = c->index;
+	struct completion *token = c->token;
+	uint64_t index = c->index;
 	char text[SENTENCE_MAX];
 
 	snprintf(text, sizeof(text), "%s", sentence ? sentence : "");
@@ -475,7 +476,7 @@ static int append_entry(struct metalog *m, int64_t now_ms, const struct raft_ent
 
 static int write_entries(struct metalog *m, int64_t now_ms, const struct raft_update *u)
 {
-	uint64_t from = u->write_from, to = u->write_to, token = u->write << 1 | METALOG_TOKEN;
+	uint64_t from = u->write_from, to = u->write_to;
 	struct quorum *q = m->quorum;
 	struct mark *mark = malloc(sizeof(*mark));
 	struct buf mem;
@@ -499,20 +500,18 @@ static int write_entries(struct metalog *m, int64_t now_ms, const struct raft_up
 	mark->index = to;
 	list_init(&mark->link);
 	list_put(&q->marks, &mark->link);
-	r = store_fsync(m->store, m->log, now_ms, token);
-	if (!r)
-		quorum_on_synced(m, token);
+	r = metalog_sync(m, now_ms, u->write);
 	return r == -EINPROGRESS ? 0 : r;
 }
 
 /* All that was written before it is stable with it. */
-void quorum_on_synced(struct metalog *m, uint64_t token)
+void quorum_on_synced(struct metalog *m, uint64_t write)
 {
 	struct quorum *q = m->quorum;
 
 	LIST_FOREACH_SAFE(pos, tmp, &q->marks) {
 		struct mark *mark = LIST_ENTRY(pos, struct mark, link);
-		bool is_last = mark->write == token >> 1;
+		bool is_last = mark->write == write;
 
 		raft_on_written(q->raft, mark->write, mark->index);
 		list_remove(pos);

@@ -26,7 +26,8 @@ struct quorum_options {
 	void (*propose)(void *ctx, uint32_t node, const void *cmd, size_t len);
 	/* The result of the change that metalog_propose() was given with this token. index is that
 	 * of its log entry, or 0 if this broker has not applied one. */
-	void (*answer)(void *ctx, uint64_t token, uint64_t index, int err, const char *sentence);
+	void (*answer)(void *ctx, struct completion *token, uint64_t index, int err,
+		       const char *sentence);
 	/* A snapshot has taken the place of the whole state. */
 	void (*replaced)(void *ctx);
 	/* Of a start, in order: where a broker was by the log, of which nobody has said yet how
@@ -55,8 +56,9 @@ MUST_CHECK int quorum_is_empty(struct store *s, bool *ret);
 MUST_CHECK int quorum_open(struct metalog *m, const struct quorum_options *o, int64_t mono_ms,
 			   char *sentence);
 void quorum_free(struct metalog *m);
-MUST_CHECK int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd, uint64_t token);
-void quorum_on_synced(struct metalog *m, uint64_t token);
+MUST_CHECK int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd,
+			      struct completion *token);
+void quorum_on_synced(struct metalog *m, uint64_t write);
 bool quorum_is_idle(const struct metalog *m);
 
 /* Does what is due, and all that the last calls have led to. -EIO: the process must stop. */

@@ -35,7 +35,7 @@ struct rescue {
 	unsigned cnt, whole; /* partitions; those that it was in sync for */
 };
 
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 }
 

@@ -283,7 +283,7 @@ static int on_snapshot(void *ctx, const char *name)
 	return r == -EBADF ? 0 : r;
 }
 
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 }
 

@@ -273,17 +273,17 @@ static int propose_topic(struct broker *b)
 	};
 	int r = disk_random(b->disk, cmd.topic_id, 16);
 
-	return r ? r : broker_propose(b, &cmd, 0, NULL);
+	return r ? r : broker_propose(b, &cmd, NULL, NULL);
 }
 
-static int make_topic(void *ctx, uint64_t token)
+static int make_topic(void *ctx, struct completion *token)
 {
 	struct producers *all = ((struct broker *)ctx)->producers;
 	struct buf *waiting = all->blocked ? &all->blocked->waiting : &all->waiting;
-	int r = buf_reserve(waiting, sizeof(token));
+	int r = buf_reserve(waiting, sizeof(uint64_t));
 
 	if (!r && all->blocked) {
-		buf_put_le64(waiting, token);
+		buf_put_le64(waiting, completion_id(token));
 		all->blocked = NULL;
 		return -EINPROGRESS;
 	}
@@ -294,7 +294,7 @@ static int make_topic(void *ctx, uint64_t token)
 	if (r != -EINPROGRESS)
 		return r;
 	all->is_making = true;
-	buf_put_le64(&all->waiting, token);
+	buf_put_le64(&all->waiting, completion_id(token));
 	return r;
 }
 
@@ -308,7 +308,7 @@ void producers_on_topic(struct producers *all)
 	buf_init(&all->waiting);
 	all->is_making = false;
 	for (size_t i = 0; i < tokens.len; i += sizeof(uint64_t))
-		fs_on_done(all->b->fs, le64_load(tokens.data + i), 0, NULL);
+		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
 	buf_fini(&tokens);
 }
 
@@ -327,7 +327,7 @@ int producers_begin(struct producers *all, struct producer *p)
 	r = producers_write_record(all, p, false);
 	/* It goes to stable storage with the first lines, or before. */
 	if (!r && !all->b->cluster)
-		r = store_fsync(all->b->store, all->home->log, all->b->now_ms, PRODUCERS_TOKEN);
+		r = store_fsync(all->b->store, all->home->log, all->b->now_ms, completion_id(NULL));
 	return r == -EINPROGRESS ? 0 : r;
 }
 

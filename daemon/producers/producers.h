@@ -14,8 +14,6 @@
 #include "fusefs/backend_producers.h"
 
 #define PRODUCERS_TOPIC "__transaction_state"
-/* Of a sync that nobody waits for. Tokens of part_wait() have this bit, and pointers never do. */
-#define PRODUCERS_TOKEN 8U
 
 struct producers;
 
@@ -36,8 +34,6 @@ void producers_step(struct producers *all);
 int64_t producers_tick(struct producers *all, int64_t now_ms, int64_t mono_ms);
 /* At a clean end: the next start need not look into logs. */
 void producers_keep(struct producers *all);
-/* A token with PRODUCERS_TOKEN came back. */
-void producers_on_done(struct producers *all, uint64_t token, int err, const struct be_why *why);
 /* Looks who leads __transaction_state, in a cluster. */
 void producers_place(struct producers *all);
 /* The epoch of that; -1: nobody has yet. */

@@ -43,6 +43,7 @@ struct producer {
 /* What other brokers have to take, or to say, first. Requests that wait for it are done again. */
 struct producer_step {
 	struct list link; /* all->steps */
+	struct completion done;
 	struct producers *all;
 	struct producer *p;	   /* whose write it is; NULL: a partition is looked into */
 	struct be_partition *part; /* where that is appended */
@@ -150,7 +151,6 @@ MUST_CHECK int producers_put_bytes(struct producers *all, struct producer *p, co
 				   size_t len);
 struct producer_step *producers_step_new(struct producers *all, struct producer *p,
 					 struct be_partition *part);
-uint64_t producers_token(const struct producer_step *s);
 /* Everything of it was handed over; r: what waiting gave. */
 int producers_step_begun(struct producer_step *s, int r);
 MUST_CHECK int producers_begin_look(struct producers *all, struct be_partition *part);

@@ -338,7 +338,7 @@ static void append_shares(struct producer_step *s, const struct lines *l, struct
 			continue;
 		r = append_share(s->all, p, part, l, room, &s->why);
 		if (!r)
-			r = part_wait(part, PART_COMMITTED, producers_token(s));
+			r = part_wait(part, PART_COMMITTED, &s->done);
 		if (r == -EINPROGRESS)
 			s->pending++;
 		else

@@ -51,6 +51,8 @@ int producers_own(const struct producers *all, struct be_why *why)
 
 /* ---- Steps ---- */
 
+static void on_step_done(struct completion *token, int err, const struct be_why *why);
+
 struct producer_step *producers_step_new(struct producers *all, struct producer *p,
 					 struct be_partition *part)
 {
@@ -58,6 +60,7 @@ struct producer_step *producers_step_new(struct producers *all, struct producer 
 
 	if (!s)
 		return NULL;
+	s->done.done = on_step_done;
 	s->all = all;
 	s->p = p;
 	s->part = part;
@@ -72,11 +75,6 @@ struct producer_step *producers_step_new(struct producers *all, struct producer 
 		p->opens++;
 	}
 	return s;
-}
-
-uint64_t producers_token(const struct producer_step *s)
-{
-	return (uint64_t)(uintptr_t)s | PRODUCERS_TOKEN;
 }
 
 static void step_free(struct producer_step *s)
@@ -104,7 +102,7 @@ static void wake(struct producer_step *s)
 
 	buf_init(&s->waiting);
 	for (size_t i = 0; all->b->fs && i < tokens.len; i += sizeof(uint64_t))
-		fs_on_done(all->b->fs, le64_load(tokens.data + i), 0, NULL);
+		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
 	buf_fini(&tokens);
 }
 
@@ -216,7 +214,7 @@ int producers_begin_look(struct producers *all, struct be_partition *part)
 		s = producers_step_new(all, NULL, part);
 		if (!s)
 			return -ENOMEM;
-		r = part_fence(part, all->term, producers_token(s));
+		r = part_fence(part, all->term, &s->done);
 		if (!r) {
 			s->end = part_done_end(part);
 			r = look(s);
@@ -273,7 +271,7 @@ static int send_lines(struct producers *all, struct producer *p, const char *dat
 	r = part_append_lines(s->part, joins ? iov : iov + 1, joins ? 2 : 1, s->len,
 			      (uint32_t)hash_newline_cnt(data, len), true, &done, why);
 	if (!r)
-		r = part_wait(s->part, PART_COMMITTED, producers_token(s));
+		r = part_wait(s->part, PART_COMMITTED, &s->done);
 	return producers_step_begun(s, r);
 }
 
@@ -282,11 +280,11 @@ static int send_lines(struct producers *all, struct producer *p, const char *dat
 static int wait_for_record(struct producer_step *s, bool is_first)
 {
 	struct producers *all = s->all;
-	int r = part_fence(all->home, all->term, producers_token(s)), stable;
+	int r = part_fence(all->home, all->term, &s->done), stable;
 
 	if (!is_first || (r && r != -EINPROGRESS))
 		return r;
-	stable = part_wait(all->home, PART_STABLE, producers_token(s));
+	stable = part_wait(all->home, PART_STABLE, &s->done);
 	if (!r || !stable)
 		return r ? r : stable;
 	if (stable == -EINPROGRESS)
@@ -366,13 +364,11 @@ int producers_take_step(struct producers *all, struct producer *p, const char *d
 
 /* ---- What happens by itself ---- */
 
-void producers_on_done(struct producers *all, uint64_t token, int err, const struct be_why *why)
+static void on_step_done(struct completion *token, int err, const struct be_why *why)
 {
-	struct producer_step *s = (struct producer_step *)(uintptr_t)(token - PRODUCERS_TOKEN);
+	struct producer_step *s = CONTAINER_OF(token, struct producer_step, done);
+	struct producers *all = s->all;
 
-	/* At the end nobody is left who waits. */
-	if (!all)
-		return;
 	if (err && !s->err) {
 		s->err = err;
 		s->why = why ? *why : (struct be_why){ 0 };

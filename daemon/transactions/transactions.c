@@ -229,7 +229,7 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 	return r;
 }
 
-static int sync_ids(void *ctx, uint64_t token)
+static int sync_ids(void *ctx, struct completion *token)
 {
 	struct transactions *all = transactions_of(ctx);
 	struct be_partition *home;
@@ -281,21 +281,21 @@ void txn_wake(struct transactions *all)
 
 	buf_init(&all->waiting);
 	for (size_t i = 0; all->b->fs && i < tokens.len; i += sizeof(uint64_t))
-		fs_on_done(all->b->fs, le64_load(tokens.data + i), 0, NULL);
+		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
 	buf_fini(&tokens);
 }
 
-static int wait_for_commit(void *ctx, uint64_t token)
+static int wait_for_commit(void *ctx, struct completion *token)
 {
 	struct transactions *all = transactions_of(ctx);
-	int r = buf_reserve(&all->waiting, sizeof(token));
+	int r = buf_reserve(&all->waiting, sizeof(uint64_t));
 
 	/* Or what was written down is to reach others first. */
 	if (!r && all->b->cluster && txn_keep(all, token) == -EINPROGRESS)
 		return -EINPROGRESS;
 	if (r)
 		return r;
-	buf_put_le64(&all->waiting, token);
+	buf_put_le64(&all->waiting, completion_id(token));
 	return -EINPROGRESS;
 }
 
@@ -632,6 +632,11 @@ int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono
 	return due_ms;
 }
 
+static void on_synced(struct completion *token, int err, const struct be_why *why)
+{
+	txn_wake(CONTAINER_OF(token, struct transactions, synced));
+}
+
 int transactions_open(struct broker *b, struct transactions **ret, char *sentence)
 {
 	struct transactions *all = calloc(1, sizeof(*all));
@@ -640,6 +645,7 @@ int transactions_open(struct broker *b, struct transactions **ret, char *sentenc
 	if (!all)
 		return -ENOMEM;
 	all->b = b;
+	all->synced.done = on_synced;
 	list_init(&all->open);
 	list_init(&all->intents);
 	list_init(&all->keeps);

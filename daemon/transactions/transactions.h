@@ -19,12 +19,6 @@
 #include "daemon/broker/broker.h"
 #include "fusefs/backend_transactions.h"
 
-/* Tokens of store_fsync() that are a transaction's have this bit; pointers never do. Alone it is
- * that of a sync that belongs to no intent. */
-#define TRANSACTIONS_TOKEN 8U
-/* Tokens of part_wait() that are a transaction's have this bit. */
-#define TRANSACTIONS_PART_TOKEN 4U
-
 struct transactions;
 
 /* Reads which ids there are, and finishes what a stop has interrupted. Blocking. On an error
@@ -32,8 +26,6 @@ struct transactions;
 MUST_CHECK int transactions_open(struct broker *b, struct transactions **ret, char *sentence);
 /* Takes NULL, as all below. */
 void transactions_free(struct transactions *all);
-/* A token with TRANSACTIONS_TOKEN came back. */
-void transactions_on_synced(struct transactions *all, uint64_t token);
 /* Before finished requests of the store are handled: of these one may remove records. */
 void transactions_step(struct transactions *all);
 
@@ -45,8 +37,6 @@ void transactions_step(struct transactions *all);
 MUST_CHECK int transactions_take_over(struct transactions *all, char *sentence);
 /* Another one does: all that is open here is dropped, and whoever waits asks that one. */
 void transactions_give_up(struct transactions *all);
-/* A token with TRANSACTIONS_PART_TOKEN came back. */
-void transactions_on_done(struct transactions *all, uint64_t token, int err);
 /* Goes on with what other brokers have now. */
 void transactions_look(struct transactions *all);
 /* What is due; returns when it wants to be called next. mono_ms: a clock that does not jump;

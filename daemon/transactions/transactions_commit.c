@@ -401,14 +401,14 @@ const struct be_why txn_unknown = { .text = "the other brokers have not taken it
 void txn_answer(struct transactions *all, struct txn_intent *i, int err)
 {
 	struct txn_session *s = i->session;
-	uint64_t token = i->token;
+	struct completion *token = i->token;
 
 	i->session = NULL;
-	i->token = 0;
+	i->token = NULL;
 	txn_drop(all, s);
 	txn_unref(all->b, &s->be);
 	if (token && all->b->fs)
-		fs_on_done(all->b->fs, token, err, &txn_unknown);
+		complete(token, err, &txn_unknown);
 	txn_wake(all);
 }
 
@@ -472,15 +472,11 @@ void txn_finish(struct transactions *all, struct txn_intent *i)
 	txn_done(all, i);
 }
 
-void transactions_on_synced(struct transactions *all, uint64_t token)
+static void on_intent_synced(struct completion *token, int err, const struct be_why *why)
 {
-	struct txn_intent *i =
-		(struct txn_intent *)(uintptr_t)(token & ~(uint64_t)TRANSACTIONS_TOKEN);
+	struct txn_intent *i = CONTAINER_OF(token, struct txn_intent, synced);
 
-	if (i)
-		txn_finish(all, i);
-	else if (all)
-		txn_wake(all);
+	txn_finish(i->all, i);
 }
 
 /* The transaction is as it was. */
@@ -498,7 +494,7 @@ static int give_back(struct transactions *all, struct txn_intent *i, int r)
 }
 
 static struct txn_intent *intent_new(struct transactions *all, struct txn_session *s,
-				     const struct be_commit *c, uint64_t token)
+				     const struct be_commit *c, struct completion *token)
 {
 	struct txn_intent *i = calloc(1, sizeof(*i));
 
@@ -513,6 +509,8 @@ static struct txn_intent *intent_new(struct transactions *all, struct txn_sessio
 	}
 	snprintf(i->name, sizeof(i->name), "%.*s", TOPIC_NAME_MAX, s->id->be.name);
 	i->number = c->number;
+	i->all = all;
+	i->synced.done = on_intent_synced;
 	i->token = token;
 	i->due_ms = INT64_MAX;
 	i->id = s->id;
@@ -528,7 +526,7 @@ static struct txn_intent *intent_new(struct transactions *all, struct txn_sessio
 }
 
 static int begin_intent(struct transactions *all, struct txn_session *s, const struct be_commit *c,
-			uint64_t token)
+			struct completion *token)
 {
 	struct txn_intent *i = intent_new(all, s, c, token);
 	struct be_partition *home;
@@ -543,7 +541,7 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 		r = -EINPROGRESS;
 	} else if (!r) {
 		r = store_fsync(all->b->store, home->log, all->b->now_ms,
-				(uint64_t)(uintptr_t)i | TRANSACTIONS_TOKEN);
+				completion_id(&i->synced));
 	}
 	if (r && r != -EINPROGRESS) {
 		if (remove_parts(all, i, is_any))
@@ -598,8 +596,8 @@ static int set_heads(struct transactions *all, struct txn_session *s, const stru
 	return 0;
 }
 
-int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c, uint64_t token,
-	       struct be_why *why)
+int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
+	       struct completion *token, struct be_why *why)
 {
 	struct transactions *all = transactions_of(ctx);
 	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
@@ -643,7 +641,7 @@ static void sync_parts(struct transactions *all, struct txn_intent *i)
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 		int r = is_stable(p) ? 0
 				     : store_fsync(all->b->store, p->part->log, all->b->now_ms,
-						   TRANSACTIONS_TOKEN);
+						   completion_id(&all->synced));
 
 		if (r && r != -EINPROGRESS)
 			LOG_AT(LOG_WARN, "transactions", r, "what was committed is not synced yet");

@@ -84,6 +84,7 @@ struct txn_part {
 	bool is_removed; /* from the intent: it is on stable storage */
 	/* In a cluster: */
 	struct txn_intent *intent;
+	struct completion committed;
 	bool is_sent;	/* its token is to come back */
 	bool is_unsure; /* it may be there: the owner before has sent it, or nobody has answered */
 	uint64_t since; /* ... as of then: parts_since() */
@@ -133,6 +134,8 @@ struct txn_id {
 /* A commit from its intent on. */
 struct txn_intent {
 	struct list link; /* all->intents */
+	struct transactions *all;
+	struct completion synced; /* without a cluster: the intent is durable */
 	uint32_t slot;
 	uint32_t part_cnt;
 	int64_t number;
@@ -140,7 +143,7 @@ struct txn_intent {
 	struct txn_session *session;   /* ref, until it is answered */
 	struct txn_id *id;	       /* the same */
 	char name[TOPIC_NAME_MAX + 1]; /* of a start: whose it was */
-	uint64_t token;
+	struct completion *token;
 	bool is_late;	  /* it has failed, which was said */
 	int64_t due_ms;	  /* mono: when it is looked at next */
 	int64_t done_ms;  /* mono: all parts are appended since; 0: not yet */
@@ -156,13 +159,14 @@ struct txn_intent {
 struct txn_keep {
 	struct list link;
 	int64_t end, since_ms;
-	uint64_t token;
+	struct completion *token;
 	bool is_there;
 };
 
 struct transactions {
 	struct broker *b;
-	struct txn_id **ids; /* owned; in the order of names */
+	struct completion synced; /* of syncs that belong to no intent: wakes `waiting` */
+	struct txn_id **ids;	  /* owned; in the order of names */
 	uint32_t id_cnt, id_cap;
 	struct serials serials; /* ids, and sessions that were looked up by ID@N */
 	struct list open;	/* sessions */
@@ -238,7 +242,7 @@ MUST_CHECK int txn_home(struct transactions *all, struct be_partition **ret);
 MUST_CHECK int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret,
 			   struct be_why *why);
 MUST_CHECK int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
-			  uint64_t token, struct be_why *why);
+			  struct completion *token, struct be_why *why);
 bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c);
 /* Appends what of the intent is missing, and answers. */
 void txn_finish(struct transactions *all, struct txn_intent *i);
@@ -278,7 +282,7 @@ MUST_CHECK int txn_read(struct transactions *all, struct be_partition *home);
 /* r is that of coordinator_check_offsets(). -EINPROGRESS: the records may come yet. */
 MUST_CHECK int txn_late(const struct transactions *all, struct txn_session *s, int r);
 /* Until others have all that was written: 0, -EINPROGRESS (token). */
-MUST_CHECK int txn_keep(struct transactions *all, uint64_t token);
+MUST_CHECK int txn_keep(struct transactions *all, struct completion *token);
 /* When it is to be looked at what is under way. */
 int64_t txn_due(const struct transactions *all, int64_t mono_ms);
 /* What begins now is not taken for what was committed before, by the next owner neither.

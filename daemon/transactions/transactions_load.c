@@ -171,6 +171,7 @@ static int load_head(struct transactions *all, uint32_t slot, const struct recor
 		free(i);
 		return -ENOMEM;
 	}
+	i->all = all;
 	i->slot = slot;
 	memcpy(i->name, cur_get(&c, len), len);
 	id = txn_find(all, i->name);

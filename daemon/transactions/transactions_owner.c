@@ -26,7 +26,7 @@
 
 /* ---- Waiting until others have it ---- */
 
-int txn_keep(struct transactions *all, uint64_t token)
+int txn_keep(struct transactions *all, struct completion *token)
 {
 	struct be_partition *home;
 	struct txn_keep *k;
@@ -65,11 +65,11 @@ static void tell_kept(struct transactions *all, const struct be_partition *home)
 		struct txn_keep *k = LIST_ENTRY(pos, struct txn_keep, link);
 
 		if (all->b->fs)
-			fs_on_done(all->b->fs, k->token,
-				   k->is_there ? 0
-				   : home      ? -ETIMEDOUT
-					       : -EHOSTUNREACH,
-				   &txn_unknown);
+			complete(k->token,
+				 k->is_there ? 0
+				 : home	     ? -ETIMEDOUT
+					     : -EHOSTUNREACH,
+				 &txn_unknown);
 		list_remove(pos);
 		free(k);
 	}
@@ -123,7 +123,7 @@ int txn_begin_anew(struct transactions *all, struct txn_id *id)
 		return part_is_copied(home, id->begun_end) ? 0 : -EINPROGRESS;
 	if (id->begun_end <= home->log->synced.next_offset)
 		return 0;
-	return store_fsync(all->b->store, home->log, all->b->now_ms, TRANSACTIONS_TOKEN);
+	return store_fsync(all->b->store, home->log, all->b->now_ms, completion_id(&all->synced));
 }
 
 int txn_late(const struct transactions *all, struct txn_session *s, int r)
@@ -180,6 +180,24 @@ static int look(const struct transactions *all, struct txn_part *p)
 	return 0;
 }
 
+static void on_committed(struct completion *token, int err, const struct be_why *why)
+{
+	struct txn_part *p = CONTAINER_OF(token, struct txn_part, committed);
+	struct txn_intent *i = p->intent;
+	struct transactions *all = i->all;
+
+	p->is_sent = false;
+	i->pending--;
+	if (!err || err == -ESTALE) {
+		p->end = 0;
+	} else {
+		be_unsure(all, p);
+		i->due_ms = all->b->mono_us / 1000 + RETRY_MS;
+	}
+	if (i->is_gone && !i->pending)
+		txn_intent_free(all, i);
+}
+
 /* 0: all replicas in sync have it; -EINPROGRESS: that is told. */
 static int send_records(struct txn_part *p)
 {
@@ -199,9 +217,9 @@ static int send_records(struct txn_part *p)
 		r = part_append(p->part, recs, h.cnt, &done, &why);
 	}
 	free(recs);
+	p->committed.done = on_committed;
 	if (!r)
-		r = part_wait(p->part, PART_COMMITTED,
-			      (uint64_t)(uintptr_t)p | TRANSACTIONS_PART_TOKEN);
+		r = part_wait(p->part, PART_COMMITTED, &p->committed);
 	if (!r)
 		p->end = 0;
 	if (r == -EINPROGRESS) {
@@ -247,28 +265,6 @@ static int append(struct transactions *all, struct txn_part *p)
 		return 0;
 	}
 	return p->is_unsure ? look(all, p) : send_records(p);
-}
-
-void transactions_on_done(struct transactions *all, uint64_t token, int err)
-{
-	struct txn_part *p =
-		(struct txn_part *)(uintptr_t)(token & ~(uint64_t)TRANSACTIONS_PART_TOKEN);
-	struct txn_intent *i;
-
-	/* At the end nobody is left who waits. */
-	if (!all)
-		return;
-	i = p->intent;
-	p->is_sent = false;
-	i->pending--;
-	if (!err || err == -ESTALE) {
-		p->end = 0;
-	} else {
-		be_unsure(all, p);
-		i->due_ms = all->b->mono_us / 1000 + RETRY_MS;
-	}
-	if (i->is_gone && !i->pending)
-		txn_intent_free(all, i);
 }
 
 /* ---- Intents ---- */
@@ -357,7 +353,7 @@ int64_t txn_due(const struct transactions *all, int64_t mono_ms)
 static void leave(struct transactions *all, struct txn_intent *i)
 {
 	struct txn_session *s = i->session;
-	uint64_t token = i->token;
+	struct completion *token = i->token;
 
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
@@ -367,7 +363,7 @@ static void leave(struct transactions *all, struct txn_intent *i)
 	}
 	i->session = NULL;
 	i->id = NULL;
-	i->token = 0;
+	i->token = NULL;
 	i->slot = UINT32_MAX;
 	i->is_gone = true;
 	list_remove(&i->link);
@@ -378,7 +374,7 @@ static void leave(struct transactions *all, struct txn_intent *i)
 		txn_unref(all->b, &s->be);
 	}
 	if (token && all->b->fs)
-		fs_on_done(all->b->fs, token, -EHOSTUNREACH, NULL);
+		complete(token, -EHOSTUNREACH, NULL);
 }
 
 void transactions_give_up(struct transactions *all)

@@ -58,7 +58,7 @@ void group_write(struct fs *fs, fuse_req_t req, fuse_ino_t ino, struct handle *h
 		 size_t len, int flags)
 {
 	struct parked *p = park(fs, req, PARK_CHANGE, h);
-	uint64_t token = (uint64_t)(uintptr_t)p;
+	struct completion *token = &p->done;
 	struct be_why why = { 0 };
 	struct be_caller c;
 	int r;
@@ -91,7 +91,7 @@ void group_write(struct fs *fs, fuse_req_t req, fuse_ino_t ino, struct handle *h
 
 void group_sync_parked(struct fs *fs, struct parked *p)
 {
-	uint64_t token = (uint64_t)(uintptr_t)p;
+	struct completion *token = &p->done;
 	int r;
 
 	PRE(p->h && p->h->group);

@@ -126,11 +126,11 @@ void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	if (!p || !p->req)
 		return;
 	p->since = parts_since(fs->parts);
-	r = part_fetch(fs->parts, (uint64_t)(uintptr_t)p);
+	r = part_fetch(fs->parts, &p->done);
 	if (r == -EINPROGRESS)
 		return;
 	p->tries = WARM_TRIES_MAX;
-	fs_on_done(fs, (uint64_t)(uintptr_t)p, 0, NULL);
+	fs_on_done(fs, &p->done, 0, NULL);
 }
 
 void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,

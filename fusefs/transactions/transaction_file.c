@@ -282,7 +282,7 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 	struct be_why why = { 0 };
 	struct be_commit c;
 	struct parked *p;
-	uint64_t token;
+	struct completion *token;
 	int r;
 
 	if (is_redone(req, h, len))
@@ -306,7 +306,7 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 	p->is_write = true;
 	p->size = len;
 	p->nodeid = ino;
-	token = (uint64_t)(uintptr_t)p;
+	token = &p->done;
 	transaction_file_put(fs, h, &c, relay_unique(fs, NULL));
 	r = fs->transactions->commit(fs->transactions->ctx, h->transaction, &c, token, &why);
 	if (r != -EINPROGRESS)

@@ -132,7 +132,7 @@ static void wait_stable(fuse_req_t req, const char *name, bool is_mkdir)
 {
 	struct fs *fs = fs_of(req);
 	struct parked *p = park(fs, req, PARK_CHANGE, NULL);
-	uint64_t token = (uint64_t)(uintptr_t)p;
+	struct completion *token = &p->done;
 	int r;
 
 	if (!p)

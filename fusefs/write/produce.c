@@ -230,7 +230,7 @@ static uint32_t parts_of(const struct handle *h, uint32_t *ret_end)
 
 static void wait_part(struct parked *p, struct be_partition *part)
 {
-	int r = part->is_open ? part_wait(part, p->until, (uint64_t)(uintptr_t)p) : 0;
+	int r = part->is_open ? part_wait(part, p->until, &p->done) : 0;
 
 	if (r == -EINPROGRESS)
 		p->pending++;
@@ -257,7 +257,7 @@ static void wait_parked(struct fs *fs, struct parked *p, bool is_known)
 		for (; i < end; i++)
 			wait_part(p, h->topic->parts[i]);
 	}
-	fs_on_done(fs, (uint64_t)(uintptr_t)p, 0, NULL);
+	fs_on_done(fs, &p->done, 0, NULL);
 }
 
 static int write_any(struct fs *fs, struct handle *h, const char *data, size_t len,

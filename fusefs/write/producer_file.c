@@ -183,7 +183,7 @@ void producer_file_close(struct fs *fs, struct handle *h)
 
 static void wait_part(struct parked *p, struct be_partition *part)
 {
-	int r = part && part->is_open ? part_wait(part, PART_STABLE, (uint64_t)(uintptr_t)p) : 0;
+	int r = part && part->is_open ? part_wait(part, PART_STABLE, &p->done) : 0;
 
 	if (r == -EINPROGRESS)
 		p->pending++;
@@ -204,7 +204,7 @@ static void wait_stable(struct fs *fs, struct parked *p)
 	for (uint32_t i = 0; producer->is_spread && i < t->part_cnt; i++)
 		wait_part(p, t->parts[i]);
 	wait_part(p, producer->home);
-	fs_on_done(fs, (uint64_t)(uintptr_t)p, 0, NULL);
+	fs_on_done(fs, &p->done, 0, NULL);
 }
 
 /* Where a write with O_APPEND begins. Done again it has come already, all of it or a part. */

@@ -265,7 +265,7 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 	struct be_schema schema;
 	struct version_name v;
 	struct parked *p;
-	uint64_t token;
+	struct completion *token;
 	int r;
 
 	if (is_deleted && !strcmp(name, DELETED_LIST)) {
@@ -288,7 +288,7 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 		return;
 	p->nodeid = parent;
 	snprintf(p->name, sizeof(p->name), "%s", name);
-	token = (uint64_t)(uintptr_t)p;
+	token = &p->done;
 	if (is_deleted)
 		r = fs->schemas->schema_purge(fs->schemas->ctx, deleted.name, deleted.serial, token,
 					      &why);
@@ -361,8 +361,8 @@ static int add(struct fs *fs, struct schema_text *t, const char *data, size_t le
 	return json_pieces_add(&t->pieces, data, len) ? 0 : -ENODATA;
 }
 
-static int put_schema(struct fs *fs, struct handle *h, const char *data, size_t len, uint64_t token,
-		      struct be_why *why)
+static int put_schema(struct fs *fs, struct handle *h, const char *data, size_t len,
+		      struct completion *token, struct be_why *why)
 {
 	const struct backend *be = &fs->be;
 	struct schema_text *t = &h->schema;
@@ -389,8 +389,8 @@ static int put_schema(struct fs *fs, struct handle *h, const char *data, size_t 
 	return r == -ENODATA ? 0 : r;
 }
 
-static int put(struct fs *fs, struct handle *h, const char *data, size_t len, uint64_t token,
-	       struct be_why *why)
+static int put(struct fs *fs, struct handle *h, const char *data, size_t len,
+	       struct completion *token, struct be_why *why)
 {
 	struct version_name v;
 
@@ -405,7 +405,7 @@ void schema_file_write(fuse_req_t req, fuse_ino_t ino, struct handle *h, const c
 {
 	struct fs *fs = fs_of(req);
 	struct parked *p = park(fs, req, PARK_CHANGE, h);
-	uint64_t token = (uint64_t)(uintptr_t)p;
+	struct completion *token = &p->done;
 	struct be_why why = { 0 };
 	int r;
 

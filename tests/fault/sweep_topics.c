@@ -64,12 +64,12 @@ static unsigned topic_of_id(const uint8_t id[16])
 }
 
 /* As the broker does when a command was applied. */
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 	struct run *r = ctx;
 
 	assert_int_equal(res->err, 0);
-	r->answered = token;
+	r->answered++;
 	if (res->kind != METADATA_DELETE)
 		return;
 	for (uint32_t i = 0; i < 3; i++)
@@ -129,10 +129,11 @@ static void run_events(struct run *r)
 			r->failed = true;
 		if (e.kind != STORE_SYNCED || r->failed)
 			continue;
-		if (e.token & METALOG_TOKEN) {
-			metalog_on_synced(r->meta, e.token);
+		/* A token is the index of a topic, or a completion of the metadata log. */
+		if (e.token >= ARRAY_CNT(r->topics)) {
+			complete(completion_of(e.token), 0, NULL);
 		} else {
-			struct topic *t = &r->topics[e.token >> 1];
+			struct topic *t = &r->topics[e.token];
 
 			if (!e.err)
 				t->acked = t->waiting;
@@ -171,7 +172,7 @@ static void propose(struct run *r, struct metadata_cmd *cmd)
 	buf_fini(b);
 	metadata_cmd_encode(cmd, b);
 	r->terms[r->proposed] = metalog_term(r->meta);
-	err = metalog_propose(r->meta, cmd, NOW_MS, r->proposed + 1, sentence);
+	err = metalog_propose(r->meta, cmd, NOW_MS, NULL, sentence);
 	if (err == -EINPROGRESS)
 		r->proposed++;
 	else
@@ -258,7 +259,7 @@ static void fill(struct run *r, unsigned k, uint32_t partition, unsigned cnt)
 		int err;
 
 		t->waiting = t->appended;
-		err = store_fsync(r->store, p, NOW_MS, k << 1);
+		err = store_fsync(r->store, p, NOW_MS, k);
 		if (!err)
 			t->acked = t->waiting;
 		if (err && err != -EINPROGRESS)

@@ -73,7 +73,7 @@ static int fixed_boot_id(struct disk *d, uint8_t ret[16])
 	return 0;
 }
 
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 	MUST(res->err);
 }
@@ -99,8 +99,8 @@ static void serve(struct golden *g, uint64_t token)
 				MUST(-EIO);
 			if (e.kind == STORE_SYNCED && e.token == token)
 				waiting = false;
-			if (e.kind == STORE_SYNCED && e.token & METALOG_TOKEN)
-				metalog_on_synced(g->metalog, e.token);
+			else if (e.kind == STORE_SYNCED)
+				complete(completion_of(e.token), 0, NULL);
 		}
 	} while (waiting);
 }
@@ -127,7 +127,7 @@ static void propose(struct golden *g, struct metadata_cmd *cmd)
 	int r;
 
 	cmd->time_ms = ++g->now_ms;
-	r = metalog_propose(g->metalog, cmd, g->now_ms, 2, sentence);
+	r = metalog_propose(g->metalog, cmd, g->now_ms, NULL, sentence);
 	if (r != -EINPROGRESS) {
 		fprintf(stderr, "%s\n", sentence);
 		MUST(-EINVAL);

@@ -21,11 +21,11 @@ struct fixture {
 	struct metalog *m;
 	unsigned applied;
 	int64_t mono_ms;
-	uint64_t last_token;
+	struct completion tokens[UINT8_MAX + 1], *last_token;
 	int last_err;
 };
 
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 	struct fixture *f = ctx;
 
@@ -79,8 +79,7 @@ static void pump(struct fixture *f)
 		if (e.kind == STORE_START_RAISED)
 			continue;
 		assert_int_equal(e.kind, STORE_SYNCED);
-		assert_true(e.token & METALOG_TOKEN);
-		metalog_on_synced(f->m, e.token);
+		complete(completion_of(e.token), 0, NULL);
 	}
 }
 
@@ -108,7 +107,7 @@ static int propose(struct fixture *f, const char *name, uint8_t number)
 	char sentence[SENTENCE_MAX];
 
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
-	return metalog_propose(f->m, &cmd, NOW, number, sentence);
+	return metalog_propose(f->m, &cmd, NOW, &f->tokens[number], sentence);
 }
 
 static bool is_there(struct fixture *f, const char *name)
@@ -193,7 +192,7 @@ static void test_a_change_is_answered_when_it_is_stable(void **state)
 	assert_false(metalog_is_idle(f->m));
 	pump(f);
 	assert_int_equal(f->applied, 2);
-	assert_int_equal(f->last_token, 2);
+	assert_ptr_equal(f->last_token, &f->tokens[2]);
 	assert_int_equal(f->last_err, 0);
 	assert_true(metalog_is_idle(f->m));
 	assert_true(is_there(f, "orders"));
@@ -333,7 +332,7 @@ static void take_snapshot(struct fixture *f)
 
 	for (unsigned i = 0; i < 5000; i++) {
 		cmd.mode = (uint16_t)(0700 + i % 8);
-		assert_int_equal(metalog_propose(f->m, &cmd, NOW, 1, sentence), -EINPROGRESS);
+		assert_int_equal(metalog_propose(f->m, &cmd, NOW, NULL, sentence), -EINPROGRESS);
 		if (i % 100 == 99)
 			pump_all(f);
 	}

@@ -20,19 +20,20 @@ struct fixture {
 	struct metalog *m;
 	int64_t mono_ms;
 	unsigned answer_cnt;
-	uint64_t last_token;
+	struct completion tokens[8], *last_token;
 	int last_err;
 	unsigned refused_cnt;
 };
 
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 	struct fixture *f = ctx;
 
 	f->refused_cnt += res->err != 0;
 }
 
-static void on_answer(void *ctx, uint64_t token, uint64_t index, int err, const char *sentence)
+static void on_answer(void *ctx, struct completion *token, uint64_t index, int err,
+		      const char *sentence)
 {
 	struct fixture *f = ctx;
 
@@ -112,12 +113,13 @@ static void pass(struct fixture *f, int64_t ms)
 			store_on_disk(f->s, req);
 		for (store_next_event(f->s, &e); e.kind != STORE_NONE; store_next_event(f->s, &e))
 			if (e.kind == STORE_SYNCED)
-				metalog_on_synced(f->m, e.token);
+				complete(completion_of(e.token), 0, NULL);
 	}
 }
 
-static void propose(struct fixture *f, const char *name, uint64_t token)
+static void propose(struct fixture *f, const char *name, unsigned number)
 {
+	struct completion *token = number ? &f->tokens[number] : NULL;
 	struct metadata_cmd cmd = { .kind = METADATA_CREATE,
 				    .time_ms = NOW,
 				    .topic_id = { (uint8_t)name[0], 1 },
@@ -149,7 +151,7 @@ static void test_a_change_is_answered_when_all_have_it(void **state)
 	quorum_on_everywhere(f->m, metadata_applied_index(metalog_state(f->m)));
 	pass(f, 10);
 	assert_int_equal(f->answer_cnt, 1);
-	assert_int_equal(f->last_token, 5);
+	assert_ptr_equal(f->last_token, &f->tokens[5]);
 	assert_int_equal(f->last_err, 0);
 	assert_true(quorum_is_idle(f->m));
 }

@@ -13,7 +13,7 @@ struct replica {
 	uint64_t id, acknowledged;
 };
 
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 }
 

@@ -70,7 +70,7 @@ static void append(struct fixture *f, const char *topic, const uint8_t id[16])
 	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, false, &a), 0);
 }
 
-static void on_applied(void *ctx, const struct metadata_result *res, uint64_t token)
+static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 	struct fixture *f = ctx;
 
@@ -87,7 +87,7 @@ static void change(struct fixture *f, const struct metadata_cmd *cmd)
 	struct metalog *m;
 
 	assert_int_equal(metalog_open(f->s, on_applied, f, &m, sentence), 0);
-	assert_int_equal(metalog_propose(m, cmd, NOW, 1, sentence), -EINPROGRESS);
+	assert_int_equal(metalog_propose(m, cmd, NOW, NULL, sentence), -EINPROGRESS);
 	while (!metalog_is_idle(m)) {
 		struct disk_req *req;
 
@@ -97,7 +97,7 @@ static void change(struct fixture *f, const struct metadata_cmd *cmd)
 		while ((req = disk_reap(f->d)))
 			store_on_disk(f->s, req);
 		for (store_next_event(f->s, &e); e.kind == STORE_SYNCED; store_next_event(f->s, &e))
-			metalog_on_synced(m, e.token);
+			complete(completion_of(e.token), 0, NULL);
 	}
 	metalog_free(m);
 }

@@ -7,21 +7,24 @@
 
 #define PARTS 12U
 
+struct counted {
+	struct completion token;
+	unsigned cnt;
+};
+
 struct world {
 	struct fixture *f;
 	struct parts *all;
 	struct be_topic topic;
 	struct be_partition parts[PARTS], *v[PARTS];
 	struct plog_config config;
-	unsigned done[PARTS]; /* by token */
+	struct counted done[PARTS];
 };
 
-static void on_done(void *ctx, uint64_t token, int err, const struct be_why *why)
+static void on_done(struct completion *token, int err, const struct be_why *why)
 {
-	struct world *w = ctx;
-
 	assert_int_equal(err, 0);
-	w->done[token]++;
+	CONTAINER_OF(token, struct counted, token)->cnt++;
 }
 
 static int on_open(void *ctx, struct be_partition *p)
@@ -32,7 +35,7 @@ static int on_open(void *ctx, struct be_partition *p)
 /* A line in each partition, and a kill. */
 static void begin(struct world *w, struct fixture *f)
 {
-	struct part_events events = { .ctx = w, .on_done = on_done, .on_open = on_open };
+	struct part_events events = { .ctx = w, .on_open = on_open };
 
 	*w = (struct world){ .f = f, .config = PLOG };
 	open_ok(f);
@@ -89,13 +92,14 @@ static void test_everybody_gets_what_they_wait_for(void **state)
 		begin(&w, *state);
 		for (unsigned i = 0; i < PARTS; i++) {
 			assert_int_equal(part_open(w.v[i], &why), -EAGAIN);
-			assert_int_equal(part_fetch(w.all, i), -EINPROGRESS);
+			w.done[i].token.done = on_done;
+			assert_int_equal(part_fetch(w.all, &w.done[i].token), -EINPROGRESS);
 		}
 		for (unsigned i = 0; i < others; i++)
 			assert_int_equal(part_open_now(w.v[PARTS - 2 - i], &why), 0);
 		go_on(&w);
 		for (unsigned i = 0; i < PARTS; i++) {
-			assert_int_equal(w.done[i], 1);
+			assert_int_equal(w.done[i].cnt, 1);
 			assert_true(w.v[i]->is_open);
 		}
 		end(&w);

@@ -37,19 +37,12 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 {
 }
 
-static void on_done(void *ctx, uint64_t token, int err, const struct be_why *why)
-{
-}
-
 /* This broker leads, and nobody follows. */
 static void begin(struct world *w, struct fixture *f)
 {
-	struct part_events events = { .ctx = w,
-				      .now_ms = now_ms,
-				      .term = term,
-				      .on_open = on_open,
-				      .on_risen = on_risen,
-				      .on_done = on_done };
+	struct part_events events = {
+		.ctx = w, .now_ms = now_ms, .term = term, .on_open = on_open, .on_risen = on_risen
+	};
 	struct replica_set set = { .leader = SELF,
 				   .epoch = 1,
 				   .version = 1,
