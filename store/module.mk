@@ -16,8 +16,8 @@ store/log_LIBS := -lzstd
 FOLDERS += store
 PURE += store
 store_SRC := checkpoint.c cleaning.c copy.c delete.c files.c journal.c journaling.c kept.c \
-	opening.c packing.c plog_copy.c plog_epoch.c plog_repair.c plog_truncate.c recovery.c \
-	recovery_debts.c repair.c retention.c scrubbing.c sequences.c sequences_job.c \
+	opening.c packing.c part_table.c plog_copy.c plog_epoch.c plog_repair.c plog_truncate.c \
+	recovery.c recovery_debts.c repair.c retention.c scrubbing.c sequences.c sequences_job.c \
 	sequences_log.c snapshot.c store.c sync.c texts.c unopened.c upkeep.c
 store_USES := record store/disk store/log
 store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c test_copy.c \

@@ -306,13 +306,16 @@ struct store {
 	struct store_stats stats;
 };
 
-/* store.c */
+/* part_table.c */
+MUST_CHECK int store_part_table_init(struct store *s);
 struct part *store_part_find(const struct store *s, const uint8_t topic_id[16], uint32_t partition);
 MUST_CHECK int store_part_get(struct store *s, const uint8_t topic_id[16], uint32_t partition,
 			      struct part **ret);
-void store_part_free(struct store *s, struct part *part);
 /* Takes it out of the table; it stays in memory. */
 void store_part_unlink(struct store *s, struct part *part);
+
+/* store.c */
+void store_part_free(struct store *s, struct part *part);
 struct part *store_part_of(struct plog *p);
 /* Books an append: debts, dirty bytes, the reserve. */
 void store_appended(struct store *s, struct plog *p, size_t len);
