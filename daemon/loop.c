@@ -270,7 +270,7 @@ static int open_store(struct server *s, const struct broker_options *o,
 
 static int64_t mono_ms(const struct server *s)
 {
-	return s->broker.mono_us / 1000;
+	return s->broker.host.mono_us / 1000;
 }
 
 /* Finished requests, and what the others say, until the broker is registered or has found no
@@ -287,16 +287,17 @@ static int wait_ready(struct server *s, char *sentence)
 		store_kick(s->store);
 		if (broker_step(&s->broker) || (s->cluster && cluster_step(s->cluster)))
 			return -EIO;
-		if (s->broker.ready && !s->cluster)
+		if (s->broker.host.ready && !s->cluster)
 			return 0;
-		if (s->cluster && !s->broker.ready && cluster_check_number(s->cluster, sentence))
+		if (s->cluster && !s->broker.host.ready &&
+		    cluster_check_number(s->cluster, sentence))
 			return -EINVAL;
 		if (s->cluster && cluster_start_without_quorum(s->cluster))
 			return 0;
-		if (s->broker.ready && until == INT64_MAX)
+		if (s->broker.host.ready && until == INT64_MAX)
 			until = mono_ms(s) + CURRENT_MS;
-		if (s->broker.ready && cluster_is_formed(s->cluster) &&
-		    (parts_are_current(s->broker.parts) || mono_ms(s) >= until))
+		if (s->broker.host.ready && cluster_is_formed(s->cluster) &&
+		    (parts_are_current(s->broker.host.parts) || mono_ms(s) >= until))
 			return 0;
 		if (poll(pfd, ARRAY_CNT(pfd) - !s->cluster, s->cluster ? 10 : 100) < 0 &&
 		    errno != EINTR)
@@ -377,7 +378,7 @@ static int start(struct server *s, const struct broker_options *o)
 		return r;
 	s->has_fs = true;
 	relay_take(&s->fs, o->relay);
-	s->broker.fs = &s->fs;
+	s->broker.host.fs = &s->fs;
 	r = wait_ready(s, sentence);
 	if (!r && s->cluster)
 		r = broker_take_up(&s->broker, sentence);
@@ -421,7 +422,7 @@ static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 				{ .fd = s->signal_fd, .events = POLLIN },
 				{ .fd = s->cluster ? cluster_fd(s->cluster) : -1,
 				  .events = POLLIN } };
-	int64_t left = deadline - broker_mono_us() / 1000;
+	int64_t left = deadline - host_mono_us() / 1000;
 	struct signalfd_siginfo info;
 
 	/* poll() refuses more entries than the process may have descriptors. */
@@ -441,7 +442,7 @@ static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 /* Something gave others a turn, and goes on at once. */
 static bool has_more(const struct server *s)
 {
-	return fs_has_more(&s->fs) || parts_have_more(s->broker.parts);
+	return fs_has_more(&s->fs) || parts_have_more(s->broker.host.parts);
 }
 
 /*
@@ -453,7 +454,7 @@ static bool has_more(const struct server *s)
 static unsigned spin_max(const struct server *s, unsigned vain)
 {
 	/* The other brokers may need this core to answer. */
-	if (parts_wait(s->broker.parts))
+	if (parts_wait(s->broker.host.parts))
 		return 1;
 	return vain < SPIN_VAIN || vain % SPIN_RETRY == 0 ? SPIN_MAX : 1;
 }
@@ -483,7 +484,7 @@ static int serve(struct server *s)
 				   .ctx = s };
 	broker_clock(&s->broker);
 	round_tick(&s->round);
-	while (!stop && !leaves(s) && !s->broker.is_removed) {
+	while (!stop && !leaves(s) && !s->broker.host.is_removed) {
 		r = round_turn(&s->round, &cnt);
 		if (r)
 			break;
@@ -518,7 +519,7 @@ static int serve(struct server *s)
 
 static bool something_waits(const struct server *s)
 {
-	if (!metalog_is_idle(s->broker.meta) || parts_is_keeping(s->broker.parts) ||
+	if (!metalog_is_idle(s->broker.host.meta) || parts_is_keeping(s->broker.host.parts) ||
 	    !list_is_empty(&s->fs.changes))
 		return true;
 	LIST_FOREACH(pos, &s->fs.handles) {
@@ -531,18 +532,18 @@ static bool something_waits(const struct server *s)
 /* A clean end: nothing new comes in, what was accepted is finished, what waits is answered. */
 static int stop(struct server *s)
 {
-	int64_t until = broker_mono_us() / 1000 + STOP_MS;
+	int64_t until = host_mono_us() / 1000 + STOP_MS;
 	struct pollfd pfd = { .fd = io_disk_event_fd(s->disk), .events = POLLIN };
 	unsigned cnt;
 	int r = 0;
 
 	session_detach(s->session);
-	while (!r && broker_mono_us() / 1000 < until) {
+	while (!r && host_mono_us() / 1000 < until) {
 		r = round_turn(&s->round, &cnt);
 		if (r == -ENODEV)
 			r = 0;
 		fs_shutdown(&s->fs);
-		parts_give_up(s->broker.parts);
+		parts_give_up(s->broker.host.parts);
 		if (cnt)
 			continue;
 		if (!something_waits(s))
@@ -564,12 +565,12 @@ static int finish(struct server *s, int r)
 	/* Open files hold segments, so they go before the store. */
 	if (s->has_fs)
 		fs_fini(&s->fs);
-	s->broker.fs = NULL;
-	parts_drop_waiters(s->broker.parts);
+	s->broker.host.fs = NULL;
+	parts_drop_waiters(s->broker.host.parts);
 	if (s->store && r != -EIO && s->session) {
 		if (s->cluster)
-			parts_keep(s->broker.parts);
-		producers_keep(s->broker.producers);
+			parts_keep(s->broker.host.parts);
+		producers_keep(s->broker.host.producers);
 		r2 = store_close(s->store);
 		if (r2)
 			LOG_AT(LOG_ERROR, "store", r2, "no clean end: the next start will recover");
@@ -598,7 +599,7 @@ static int finish(struct server *s, int r)
  * which is left. Nothing is given back, for that would be told to the next one, too. */
 static void leave(struct server *s)
 {
-	int64_t until = broker_mono_us() / 1000 + STOP_MS;
+	int64_t until = host_mono_us() / 1000 + STOP_MS;
 	struct pollfd pfd = { .fd = io_disk_event_fd(s->disk), .events = POLLIN };
 
 	struct buf metrics;
@@ -607,7 +608,7 @@ static void leave(struct server *s)
 	broker_metrics(&s->broker, &metrics);
 	buf_fini(&metrics);
 	member_flush(&s->fs);
-	while (!metalog_is_idle(s->broker.meta) && broker_mono_us() / 1000 < until) {
+	while (!metalog_is_idle(s->broker.host.meta) && host_mono_us() / 1000 < until) {
 		broker_clock(&s->broker);
 		store_kick(s->store);
 		if (broker_step(&s->broker))
@@ -617,7 +618,7 @@ static void leave(struct server *s)
 	}
 	/* The others need not wait to find out. */
 	if (s->cluster) {
-		parts_keep(s->broker.parts);
+		parts_keep(s->broker.host.parts);
 		cluster_leave(s->cluster);
 	}
 	LOG_AT(LOG_INFO, "broker", 0, "leaves the mount to the next one");
@@ -627,7 +628,7 @@ static void leave(struct server *s)
 int cmd_broker(const struct broker_options *o)
 {
 	struct server s = { .signal_fd = -1 };
-	int64_t began = broker_mono_us();
+	int64_t began = host_mono_us();
 	int r;
 
 	log_set_level(o->log_level);
@@ -644,7 +645,7 @@ int cmd_broker(const struct broker_options *o)
 		else
 			LOG_AT(LOG_INFO, "broker", 0,
 			       "broker %u serves %s on %s, started in %lld ms", o->node, s.data,
-			       s.mount, (long long)((broker_mono_us() - began) / 1000));
+			       s.mount, (long long)((host_mono_us() - began) / 1000));
 		LOG_AT(LOG_INFO, "broker", 0, "ready");
 		notify_manager("READY=1");
 		supervisor_ready(o, session_fd(s.session));

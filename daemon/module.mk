@@ -8,49 +8,46 @@ FOLDERS += daemon/metalog
 daemon/metalog_SRC := metalog.c quorum.c
 daemon/metalog_USES := store raft metadata
 
+# What the next four modules need from the broker: shared services, the topic table and callbacks.
+FOLDERS += daemon/host
+daemon/host_SRC := host.c host_topics.c
+daemon/host_USES := replication fusefs daemon/config daemon/metalog
+
 # The group coordinator: offsets, members and dead letters.
 FOLDERS += daemon/coordinator
 daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
 	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_letter.c \
 	coordinator_log.c coordinator_member.c coordinator_metrics.c coordinator_offset.c \
 	coordinator_text.c
-daemon/coordinator_USES := record groups metadata replication/part.h fusefs
-# These point upwards. Do not add more.
-daemon/coordinator_USES += daemon/broker/broker.h daemon/cluster/cluster.h \
-	daemon/transactions/transactions.h
+daemon/coordinator_USES := record groups metadata replication/part.h fusefs daemon/host
 
 # Resumable producers.
 FOLDERS += daemon/producers
 daemon/producers_SRC := producer.c producers.c producers_json.c producers_log.c producers_owner.c \
 	producers_refused.c
-daemon/producers_USES := record replication fusefs
-# These point upwards. Do not add more.
-daemon/producers_USES += daemon/broker/broker.h daemon/broker/schemas.h daemon/cluster/cluster.h
+daemon/producers_USES := record replication fusefs daemon/host
 
 # The transaction coordinator.
 FOLDERS += daemon/transactions
 daemon/transactions_SRC := transactions.c transactions_buffer.c transactions_commit.c \
 	transactions_load.c transactions_owner.c transactions_record.c transactions_sequence.c
-daemon/transactions_USES := record groups replication fusefs daemon/coordinator daemon/producers
-# These point upwards. Do not add more.
-daemon/transactions_USES += daemon/broker/broker.h daemon/cluster/cluster.h
+daemon/transactions_USES := record groups replication fusefs daemon/host daemon/coordinator \
+	daemon/producers
 
 # Peers, sessions, the controller and the messages between brokers.
 FOLDERS += daemon/cluster
 daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c cluster_controller.c \
 	cluster_forward.c cluster_kafka_address.c cluster_links.c cluster_metrics.c \
 	cluster_mounts.c cluster_parts.c cluster_rejoin.c wire.c
-daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog \
+daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog daemon/host \
 	daemon/coordinator daemon/producers daemon/transactions
-# These point upwards. Do not add more.
-daemon/cluster_USES += daemon/broker/broker.h
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker
-daemon/broker_SRC := broker.c broker_text.c broker_topics.c control.c control_create.c \
-	control_elect.c control_jobs.c counters.c metrics.c schemas.c
+daemon/broker_SRC := broker.c broker_host.c broker_text.c broker_topics.c control.c \
+	control_create.c control_elect.c control_jobs.c counters.c metrics.c schemas.c
 daemon/broker_USES := store net metadata schema replication fusefs daemon/config daemon/metalog \
-	daemon/coordinator daemon/producers daemon/transactions daemon/cluster
+	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/cluster
 
 # verify, dump and rescue: tools for a stopped data directory.
 FOLDERS += daemon/offline

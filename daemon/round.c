@@ -6,9 +6,9 @@ void round_tick(struct round *r)
 {
 	r->deadline_ms = broker_tick(r->broker);
 	/* What came of it is for the next round, which is not to wait for a request. */
-	if (store_has_event(r->broker->store))
-		r->deadline_ms = r->broker->mono_us / 1000;
-	r->ticked_ms = r->broker->mono_us / 1000;
+	if (store_has_event(r->broker->host.store))
+		r->deadline_ms = r->broker->host.mono_us / 1000;
+	r->ticked_ms = r->broker->host.mono_us / 1000;
 }
 
 int round_turn(struct round *r, unsigned *ret_cnt)
@@ -19,33 +19,33 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 
 	*ret_cnt = 0;
 	broker_clock(b);
-	b->disk->round++; /* what was due holds no descriptor */
-	store_update_space(b->store);
+	b->host.disk->round++; /* what was due holds no descriptor */
+	store_update_space(b->host.store);
 	while (*ret_cnt < ROUND_BURST && (err = r->next_request(r->ctx)) != 0) {
 		if (err < 0)
 			return err;
 		++*ret_cnt;
-		b->disk->round++; /* the request before holds no descriptor */
-		store_update_space(b->store);
+		b->host.disk->round++; /* the request before holds no descriptor */
+		store_update_space(b->host.store);
 	}
 	if (*ret_cnt)
-		b->request_us = b->mono_us;
-	*ret_cnt += parts_step(b->parts);
+		b->request_us = b->host.mono_us;
+	*ret_cnt += parts_step(b->host.parts);
 	*ret_cnt += fs_step(r->fs);
-	if (*ret_cnt || r->has_finished(r->ctx) || store_has_event(b->store)) {
+	if (*ret_cnt || r->has_finished(r->ctx) || store_has_event(b->host.store)) {
 		err = broker_step(b);
 		if (err)
 			return err;
 	}
-	if (b->groups)
-		coordinator_step(b->groups);
+	if (b->host.groups)
+		coordinator_step(b->host.groups);
 	/* What was appended in this round goes to the others together. */
-	if (b->cluster && cluster_step(b->cluster))
+	if (b->host.cluster && cluster_step(b->host.cluster))
 		return -EIO;
 	/* All that asked for an fsync in this round go together. */
 	if (*ret_cnt < ROUND_BURST)
-		store_kick(b->store);
-	mono_ms = b->mono_us / 1000;
+		store_kick(b->host.store);
+	mono_ms = b->host.mono_us / 1000;
 	if (mono_ms >= r->deadline_ms || (*ret_cnt && mono_ms != r->ticked_ms))
 		round_tick(r);
 	return 0;

@@ -17,28 +17,18 @@
 #include <stdlib.h>
 #include <time.h>
 
-static int64_t clock_us(clockid_t id)
+int64_t broker_now_ms(void)
 {
 	struct timespec ts;
 
-	clock_gettime(id, &ts);
-	return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
-}
-
-int64_t broker_now_ms(void)
-{
-	return clock_us(CLOCK_REALTIME) / 1000;
-}
-
-int64_t broker_mono_us(void)
-{
-	return clock_us(CLOCK_MONOTONIC);
+	clock_gettime(CLOCK_REALTIME, &ts);
+	return ts.tv_sec * 1000LL + ts.tv_nsec / 1000000;
 }
 
 void broker_clock(struct broker *b)
 {
-	b->now_ms = broker_now_ms();
-	b->mono_us = broker_mono_us();
+	b->host.now_ms = broker_now_ms();
+	b->host.mono_us = host_mono_us();
 }
 
 static void note_free(struct broker_note *n)
@@ -52,8 +42,7 @@ static void note_free(struct broker_note *n)
 }
 
 /* Without memory for it the log still has it. */
-static void note_put(struct broker *b, int err, uint32_t uid, const char *path,
-		     const char *sentence)
+void broker_note(struct broker *b, int err, uint32_t uid, const char *path, const char *sentence)
 {
 	struct broker_note *n = calloc(1, sizeof(*n));
 
@@ -69,24 +58,12 @@ static void note_put(struct broker *b, int err, uint32_t uid, const char *path,
 		note_free(n);
 }
 
-void broker_tell(struct broker *b, int err, uint32_t uid, const char *path, const char *fmt, ...)
-{
-	char text[512];
-	va_list args;
-
-	va_start(args, fmt);
-	vsnprintf(text, sizeof(text), fmt, args);
-	va_end(args);
-	LOG_AT(LOG_ERROR, path, err, "%s", text);
-	note_put(b, err, uid, path, text);
-}
-
 static void tell_notes(struct broker *b)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &b->notes) {
 		struct broker_note *n = LIST_ENTRY(pos, struct broker_note, link);
 
-		fs_tell(b->fs, n->err, n->uid, n->path, n->sentence);
+		fs_tell(b->host.fs, n->err, n->uid, n->path, n->sentence);
 		note_free(n);
 	}
 }
@@ -95,8 +72,8 @@ static void tell_notes(struct broker *b)
  */
 static void tell_groups(struct broker *b, struct be_topic *t)
 {
-	if (b->groups)
-		coordinator_on_topic(b->groups, t);
+	if (b->host.groups)
+		coordinator_on_topic(b->host.groups, t);
 }
 
 static bool creates_topic(enum metadata_kind kind)
@@ -108,19 +85,20 @@ static bool creates_topic(enum metadata_kind kind)
 static void topic_changed(struct broker *b, const struct metadata_result *res)
 {
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(b->meta), res->topic_id);
-	struct be_topic *t = broker_topic_by_id(b, res->topic_id);
+		metadata_find_topic_id(metalog_state(b->host.meta), res->topic_id);
+	struct be_topic *t = host_topic_by_id(&b->host, res->topic_id);
 
 	if (creates_topic(res->kind))
 		t = broker_topic_add(b, mt);
 	else if (res->kind == METADATA_CONFIG || res->kind == METADATA_PERMS)
 		broker_topic_refresh(b, t, mt);
 	/* Which brokers keep it is known before anybody hears of it. */
-	if (b->cluster && (b->ready || b->parts->is_rejoining) && res->kind != METADATA_DELETE)
-		cluster_on_placed(b->cluster, t);
+	if (b->host.cluster && (b->host.ready || b->host.parts->is_rejoining) &&
+	    res->kind != METADATA_DELETE)
+		cluster_on_placed(b->host.cluster, t);
 	if (creates_topic(res->kind)) {
 		/* The log has told it when it was made. */
-		if (b->ready)
+		if (b->host.ready)
 			LOG_AT(LOG_INFO, res->topic, 0, "topic created, %u partitions",
 			       res->partition_cnt);
 		tell_groups(b, t);
@@ -129,29 +107,29 @@ static void topic_changed(struct broker *b, const struct metadata_result *res)
 		LOG_AT(LOG_INFO, res->topic, 0, "topic deleted");
 	} else if (res->kind == METADATA_CONFIG) {
 		if (res->partition_cnt > res->old_partition_cnt) {
-			fs_wake_list(b->fs, &t->waiting);
+			fs_wake_list(b->host.fs, &t->waiting);
 			tell_groups(b, t);
 		}
 		LOG_AT(LOG_INFO, res->topic, 0, "configuration changed");
-	} else if (res->kind == METADATA_PERMS && b->groups) {
-		coordinator_on_access(b->groups, t);
+	} else if (res->kind == METADATA_PERMS && b->host.groups) {
+		coordinator_on_access(b->host.groups, t);
 	}
 }
 
 static bool is_registered(struct broker *b)
 {
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(b->meta), b->options->node);
+		metadata_find_broker(metalog_state(b->host.meta), b->host.options->node);
 
-	return self && self->incarnation == b->incarnation &&
-	       !memcmp(self->directory_id, store_directory_id(b->store), 16);
+	return self && self->incarnation == b->host.incarnation &&
+	       !memcmp(self->directory_id, store_directory_id(b->host.store), 16);
 }
 
 /* Of this broker in a cluster. */
 static bool on_joined(struct broker *b)
 {
 	/* Before its own registration it sees all that stands in the log before that. */
-	b->is_old_copy |= !b->ready && quorum_is_old_copy(b->meta, b->options->node);
+	b->is_old_copy |= !b->host.ready && quorum_is_old_copy(b->host.meta, b->host.options->node);
 	if (!is_registered(b))
 		return false;
 	if (b->is_old_copy) {
@@ -159,22 +137,17 @@ static bool on_joined(struct broker *b)
 		       "the data directory is older than its last registration, as a backup is: "
 		       "what it may lack is fetched");
 		/* It registers again, and says so; until then it leads nothing. */
-		b->parts->has_lost = true;
+		b->host.parts->has_lost = true;
 		b->is_old_copy = false;
 		return false;
 	}
-	if (!quorum_registration(b->meta))
-		cluster_begin_anew(b->cluster);
-	if (quorum_on_registered(b->meta, b->incarnation))
+	if (!quorum_registration(b->host.meta))
+		cluster_begin_anew(b->host.cluster);
+	if (quorum_on_registered(b->host.meta, b->host.incarnation))
 		LOG_AT(LOG_WARN, "cluster", 0,
 		       "the registration is not kept: the next one is as "
 		       "after a power loss");
 	return true;
-}
-
-uint64_t broker_unique(const struct broker *b, uint64_t index)
-{
-	return le32_load(metadata_cluster_id(metalog_state(b->meta))) + index;
 }
 
 static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
@@ -183,32 +156,32 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 	struct be_why why = { 0 };
 
 	if (metadata_kind_is_group(res->kind)) {
-		if (b->groups)
-			coordinator_on_applied(b->groups, res, token);
+		if (b->host.groups)
+			coordinator_on_applied(b->host.groups, res, token);
 		return;
 	}
 	snprintf(why.text, sizeof(why.text), "%s", res->sentence);
 	if (!res->err && !res->repeated) {
-		bool was_ready = b->ready;
+		bool was_ready = b->host.ready;
 
 		if (*res->topic)
 			topic_changed(b, res);
 		/* In a cluster's log a BROKER is from before. */
-		if ((res->kind == METADATA_BROKER && !b->cluster) ||
+		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
 		    (res->kind == METADATA_JOIN && on_joined(b)))
-			b->ready = true;
+			b->host.ready = true;
 		/* What stands in the log before this life's registration is not acted upon: it may
 		 * appoint an earlier life. */
-		if (b->cluster && b->ready && (res->placements || !was_ready))
-			cluster_on_placed(b->cluster, NULL);
+		if (b->host.cluster && b->host.ready && (res->placements || !was_ready))
+			cluster_on_placed(b->host.cluster, NULL);
 	}
-	if (res->err && creates_topic(res->kind) && b->groups)
-		coordinator_on_topic_refused(b->groups, res);
+	if (res->err && creates_topic(res->kind) && b->host.groups)
+		coordinator_on_topic_refused(b->host.groups, res);
 	if (creates_topic(res->kind))
-		producers_on_topic(b->producers);
+		producers_on_topic(b->host.producers);
 	if (!token)
 		return;
-	why.unique = broker_unique(b, metadata_applied_index(metalog_state(b->meta)));
+	why.unique = host_unique(&b->host, metadata_applied_index(metalog_state(b->host.meta)));
 	complete(token, res->err, &why);
 }
 
@@ -217,7 +190,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 static void drop_idle_schema(struct broker *b, struct metadata_cmd *cmd)
 {
 	const struct metadata_topic *t =
-		metadata_find_topic_id(metalog_state(b->meta), cmd->topic_id);
+		metadata_find_topic_id(metalog_state(b->host.meta), cmd->topic_id);
 	unsigned cnt = 0;
 
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
@@ -236,19 +209,20 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 	uint32_t node;
 	int r;
 
-	cmd->time_ms = b->now_ms;
+	cmd->time_ms = b->host.now_ms;
 	drop_idle_schema(b, cmd);
-	if (b->cluster && wire_since(cmd->kind) > cluster_version(b->cluster, &node)) {
+	if (b->host.cluster && wire_since(cmd->kind) > cluster_version(b->host.cluster, &node)) {
 		sentence_refuse(sentence,
 				"broker %u may not know this yet: all have to run this version of "
 				"topicfs first",
 				node);
 		r = -EOPNOTSUPP;
-	} else if (b->cluster && wire_since(cmd->kind) > cluster_mounts_version(b->cluster)) {
+	} else if (b->host.cluster &&
+		   wire_since(cmd->kind) > cluster_mounts_version(b->host.cluster)) {
 		sentence_refuse(sentence, "a client-only mount runs an older topicfs: upgrade it");
 		r = -EOPNOTSUPP;
 	} else {
-		r = metalog_propose(b->meta, cmd, cmd->time_ms, token, sentence);
+		r = metalog_propose(b->host.meta, cmd, cmd->time_ms, token, sentence);
 	}
 	if (why)
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
@@ -272,7 +246,7 @@ int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, 
 		return -ENAMETOOLONG;
 	}
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
-	r = disk_random(b->disk, cmd.topic_id, 16);
+	r = disk_random(b->host.disk, cmd.topic_id, 16);
 	return r ? r : broker_propose(b, &cmd, token, why);
 }
 
@@ -354,8 +328,8 @@ static int64_t stamp(void *ctx)
 {
 	struct broker *b = ctx;
 
-	b->now_ms = broker_now_ms();
-	return b->now_ms;
+	b->host.now_ms = broker_now_ms();
+	return b->host.now_ms;
 }
 
 /* Before there is a mount nobody waits. */
@@ -363,21 +337,21 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 {
 	struct broker *b = ctx;
 
-	if (b->fs)
-		fs_on_risen(b->fs, p, is_late);
+	if (b->host.fs)
+		fs_on_risen(b->host.fs, p, is_late);
 }
 
 static int on_open(void *ctx, struct be_partition *p)
 {
 	struct broker *b = ctx;
 
-	int r = coordinator_on_opened(b->groups, p);
+	int r = coordinator_on_opened(b->host.groups, p);
 
 	if (!r)
-		r = producers_on_opened(b->producers, p);
+		r = producers_on_opened(b->host.producers, p);
 	/* Who polls was told what was known without it. */
-	if (!r && b->fs)
-		fs_wake_later(b->fs, p);
+	if (!r && b->host.fs)
+		fs_wake_later(b->host.fs, p);
 	return r;
 }
 
@@ -386,7 +360,7 @@ static void space(void *ctx, uint64_t *ret_total, uint64_t *ret_free)
 	struct broker *b = ctx;
 	struct disk_space space;
 
-	if (disk_space(b->disk, &space))
+	if (disk_space(b->host.disk, &space))
 		space = (struct disk_space){ 0 };
 	*ret_total = space.total_bytes;
 	*ret_free = space.free_bytes;
@@ -396,13 +370,13 @@ static int64_t now(void *ctx)
 {
 	struct broker *b = ctx;
 
-	return b->now_ms;
+	return b->host.now_ms;
 }
 
 void broker_backend(struct broker *b, struct backend *ret)
 {
 	*ret = (struct backend){ .ctx = b,
-				 .parts = b->parts,
+				 .parts = b->host.parts,
 				 .now_ms = now,
 				 .topics = &b->tables.topics,
 				 .groups = &b->tables.groups,
@@ -412,19 +386,16 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .cluster_control = control_write,
 				 .text = broker_text,
 				 .space = space,
-				 .node = b->options->node,
-				 .timeout_ms = b->options->config.request_timeout_ms,
+				 .node = b->host.options->node,
+				 .timeout_ms = b->host.options->config.request_timeout_ms,
 				 .remote = cluster_remote,
 				 .broker_is_live = cluster_is_live };
 	b->tables.topics = (struct topic_backend){ .ctx = b,
-						   .find = broker_topic_find,
-						   .by_serial = broker_topic_by_serial,
-						   .next = broker_topic_next,
-						   .unref = broker_topic_unref,
 						   .create = broker_topic_create,
 						   .delete = topic_delete,
 						   .config = topic_set_config,
 						   .perm = topic_set_perm };
+	broker_topics_backend(&b->tables.topics);
 	b->tables.groups.ctx = b;
 	b->tables.producers.ctx = b;
 	b->tables.transactions.ctx = b;
@@ -446,31 +417,31 @@ int broker_step(struct broker *b)
 	struct disk_req *req;
 	struct store_event ev;
 
-	if (b->fs)
+	if (b->host.fs)
 		tell_notes(b);
-	producers_step(b->producers);
-	transactions_step(b->transactions);
-	while ((req = disk_reap(b->disk))) {
+	producers_step(b->host.producers);
+	transactions_step(b->host.transactions);
+	while ((req = disk_reap(b->host.disk))) {
 		if (req->owner == STORE_OWNER)
-			store_on_disk(b->store, req);
+			store_on_disk(b->host.store, req);
 		else
-			part_on_disk(b->parts, req);
+			part_on_disk(b->host.parts, req);
 	}
-	for (store_next_event(b->store, &ev); ev.kind != STORE_NONE;
-	     store_next_event(b->store, &ev)) {
+	for (store_next_event(b->host.store, &ev); ev.kind != STORE_NONE;
+	     store_next_event(b->host.store, &ev)) {
 		switch (ev.kind) {
 		case STORE_SYNCED:
-			part_on_synced(b->parts, completion_of(ev.token));
+			part_on_synced(b->host.parts, completion_of(ev.token));
 			break;
 		/* The store has written its sentences into the log. */
 		case STORE_FAILED:
 			LOG_AT(LOG_ERROR, "broker", ev.err, "stops: the store failed");
 			return -EIO;
 		case STORE_OPENED:
-			part_on_opened(b->parts, &ev);
+			part_on_opened(b->host.parts, &ev);
 			break;
 		case STORE_DAMAGED:
-			note_put(b, ev.err, 0, ev.file, ev.sentence);
+			broker_note(b, ev.err, 0, ev.file, ev.sentence);
 			break;
 		case STORE_SPACE:
 		case STORE_CLOCK:
@@ -486,21 +457,23 @@ int broker_step(struct broker *b)
  * tell. */
 static bool open_some(struct broker *b)
 {
-	int64_t share = b->mono_us - b->request_us < OPEN_QUIET_US ? OPEN_SHARE_BUSY : OPEN_SHARE;
-	struct be_topic *t = serials_from(&b->topics, b->open_serial);
+	int64_t share =
+		b->host.mono_us - b->request_us < OPEN_QUIET_US ? OPEN_SHARE_BUSY : OPEN_SHARE;
+	struct be_topic *t = serials_from(&b->host.topics, b->open_serial);
 	struct be_partition *p;
 	struct be_why why;
 	int64_t began_us;
 
 	/* Topics of which the log is still being read may be gone by its end, and others have their
 	 * names and directories. */
-	if (!b->ready)
+	if (!b->host.ready)
 		return false;
 	/* After a kill each open waits for the device: requests must not wait for thousands. */
-	if (!t || b->mono_us < b->open_due_us)
+	if (!t || b->host.mono_us < b->open_due_us)
 		return t;
-	began_us = broker_mono_us();
-	for (unsigned n = 0; n < OPEN_BATCH && t; t = serials_from(&b->topics, b->open_serial)) {
+	began_us = host_mono_us();
+	for (unsigned n = 0; n < OPEN_BATCH && t;
+	     t = serials_from(&b->host.topics, b->open_serial)) {
 		if (t->serial != b->open_serial)
 			b->open_partition = 0;
 		b->open_serial = t->serial;
@@ -514,42 +487,45 @@ static bool open_some(struct broker *b)
 		if (!p->log && part_open(p, &why))
 			continue;
 		n++;
-		if (broker_mono_us() - began_us > OPEN_SLICE_US)
+		if (host_mono_us() - began_us > OPEN_SLICE_US)
 			break;
 	}
-	b->open_due_us = began_us + share * (broker_mono_us() - began_us);
+	b->open_due_us = began_us + share * (host_mono_us() - began_us);
 	return t;
 }
 
 int64_t broker_tick(struct broker *b)
 {
-	int64_t mono = b->mono_us / 1000, began_us = broker_mono_us();
+	int64_t mono = b->host.mono_us / 1000, began_us = host_mono_us();
 	int64_t spent_us, due;
 
-	stopwatch_learn(&b->parts->clock, b->mono_us);
-	store_tick(b->store, b->now_ms, mono);
-	spent_us = broker_mono_us() - began_us;
-	if (b->mono_us - b->request_us < OPEN_QUIET_US)
-		store_rest_cleaning(b->store, mono + 1 + CLEAN_REST_BUSY * spent_us / 1000);
-	due = b->groups ? coordinator_tick(b->groups, store_steady_ms(b->store), mono) : INT64_MAX;
-	due = MIN(due, producers_tick(b->producers, store_steady_ms(b->store), mono));
-	due = MIN(due, transactions_tick(b->transactions, store_steady_ms(b->store), mono));
-	if (b->cluster)
-		due = MIN(due, cluster_deadline(b->cluster));
+	stopwatch_learn(&b->host.parts->clock, b->host.mono_us);
+	store_tick(b->host.store, b->host.now_ms, mono);
+	spent_us = host_mono_us() - began_us;
+	if (b->host.mono_us - b->request_us < OPEN_QUIET_US)
+		store_rest_cleaning(b->host.store, mono + 1 + CLEAN_REST_BUSY * spent_us / 1000);
+	due = b->host.groups
+		      ? coordinator_tick(b->host.groups, store_steady_ms(b->host.store), mono)
+		      : INT64_MAX;
+	due = MIN(due, producers_tick(b->host.producers, store_steady_ms(b->host.store), mono));
+	due = MIN(due,
+		  transactions_tick(b->host.transactions, store_steady_ms(b->host.store), mono));
+	if (b->host.cluster)
+		due = MIN(due, cluster_deadline(b->host.cluster));
 	if (open_some(b))
 		due = MIN(due, MAX(mono + 2, b->open_due_us / 1000));
-	return MIN(due, store_deadline(b->store));
+	return MIN(due, store_deadline(b->host.store));
 }
 
 static bool is_known(void *ctx, const uint8_t topic_id[16], uint32_t partition)
 {
 	struct broker *b = ctx;
-	struct be_topic *t = broker_topic_by_id(b, topic_id);
+	struct be_topic *t = host_topic_by_id(&b->host, topic_id);
 
 	if (!memcmp(topic_id, metalog_topic_id, 16))
 		return true;
 	/* Metadata that say nothing at all do not say that a topic is gone. */
-	if (!metadata_applied_index(metalog_state(b->meta))) {
+	if (!metadata_applied_index(metalog_state(b->host.meta))) {
 		b->orphans++;
 		return true;
 	}
@@ -560,7 +536,7 @@ static bool is_known(void *ctx, const uint8_t topic_id[16], uint32_t partition)
 static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
 {
 	const struct broker *b = ctx;
-	const struct metadata_topic *mt = metadata_find_topic(metalog_state(b->meta), topic);
+	const struct metadata_topic *mt = metadata_find_topic(metalog_state(b->host.meta), topic);
 
 	if (mt)
 		memcpy(ret_id, mt->id, 16);
@@ -569,17 +545,17 @@ static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
 
 static int register_broker(struct broker *b, char *sentence)
 {
-	struct metadata *md = metalog_state(b->meta);
-	const struct metadata_broker *self = metadata_find_broker(md, b->options->node);
-	struct metadata_cmd cmd = { .kind = METADATA_BROKER, .node = b->options->node };
+	struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata_broker *self = metadata_find_broker(md, b->host.options->node);
+	struct metadata_cmd cmd = { .kind = METADATA_BROKER, .node = b->host.options->node };
 	int r;
 
-	b->incarnation = self ? self->incarnation + 1 : 1;
-	cmd.incarnation = b->incarnation;
-	memcpy(cmd.directory_id, store_directory_id(b->store), 16);
-	snprintf(cmd.rack, sizeof(cmd.rack), "%s", b->options->rack);
+	b->host.incarnation = self ? self->incarnation + 1 : 1;
+	cmd.incarnation = b->host.incarnation;
+	memcpy(cmd.directory_id, store_directory_id(b->host.store), 16);
+	snprintf(cmd.rack, sizeof(cmd.rack), "%s", b->host.options->rack);
 	cmd.time_ms = broker_now_ms();
-	r = metalog_propose(b->meta, &cmd, cmd.time_ms, NULL, sentence);
+	r = metalog_propose(b->host.meta, &cmd, cmd.time_ms, NULL, sentence);
 	if (r != -EINPROGRESS)
 		return r ? r : -EINVAL;
 	return 0;
@@ -590,13 +566,13 @@ static int open_metadata(struct broker *b, char *sentence)
 	struct quorum_options quorum;
 	int r;
 
-	if (b->cluster) {
-		cluster_serve(b->cluster, b, &quorum);
-		return metalog_open_quorum(b->store, on_applied, b, &quorum, b->mono_us / 1000,
-					   &b->meta, sentence);
+	if (b->host.cluster) {
+		cluster_serve(b->host.cluster, &b->host, &quorum);
+		return metalog_open_quorum(b->host.store, on_applied, b, &quorum,
+					   b->host.mono_us / 1000, &b->host.meta, sentence);
 	}
-	r = metalog_open(b->store, on_applied, b, &b->meta, sentence);
-	if (r || metadata_members(metalog_state(b->meta))->cnt < 2)
+	r = metalog_open(b->host.store, on_applied, b, &b->host.meta, sentence);
+	if (r || metadata_members(metalog_state(b->host.meta))->cnt < 2)
 		return r;
 	snprintf(sentence, SENTENCE_MAX,
 		 "the data directory belongs to a cluster: start it with --listen, and with "
@@ -609,27 +585,27 @@ static int open_metadata(struct broker *b, char *sentence)
 static bool goes_on(struct broker *b)
 {
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(b->meta), b->options->node);
+		metadata_find_broker(metalog_state(b->host.meta), b->host.options->node);
 
-	if (b->cluster || !b->options->relay || b->options->relay->device < 0 || !self ||
-	    strcmp(self->rack, b->options->rack) != 0)
+	if (b->host.cluster || !b->host.options->relay || b->host.options->relay->device < 0 ||
+	    !self || strcmp(self->rack, b->host.options->rack) != 0)
 		return false;
-	b->incarnation = self->incarnation;
-	b->ready = true;
+	b->host.incarnation = self->incarnation;
+	b->host.ready = true;
 	return true;
 }
 
 int broker_sweep(struct broker *b)
 {
-	return store_sweep(b->store, is_known, is_named, b);
+	return store_sweep(b->host.store, is_known, is_named, b);
 }
 
 int broker_take_up(struct broker *b, char *sentence)
 {
 	bool is_same = goes_on(b);
-	int r = b->parts->is_rejoining ? 0 : broker_sweep(b);
+	int r = b->host.parts->is_rejoining ? 0 : broker_sweep(b);
 
-	serials_settle(&b->topics);
+	serials_settle(&b->host.topics);
 	if (!r && b->orphans) {
 		snprintf(sentence, SENTENCE_MAX,
 			 "the data directory has partitions, but its metadata log is empty: "
@@ -638,14 +614,15 @@ int broker_take_up(struct broker *b, char *sentence)
 		r = -EIO;
 	}
 	/* In a cluster it is registered by now. */
-	if (!r && !b->cluster && !is_same)
+	if (!r && !b->host.cluster && !is_same)
 		r = register_broker(b, sentence);
 	if (!r)
-		r = coordinator_open(b, b->report.clean || is_same, &b->groups, sentence);
+		r = coordinator_open(&b->host, b->host.report.clean || is_same, &b->host.groups,
+				     sentence);
 	if (!r)
-		r = producers_open(b, &b->producers, sentence);
+		r = producers_open(&b->host, &b->host.producers, sentence);
 	if (!r)
-		r = transactions_open(b, &b->transactions, sentence);
+		r = transactions_open(&b->host, &b->host.transactions, sentence);
 	if (r && !*sentence)
 		snprintf(sentence, SENTENCE_MAX, "the broker cannot be registered: %s",
 			 log_errno_name(r));
@@ -664,11 +641,12 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 				      .check = check_value };
 	int r;
 
-	*b = (struct broker){ .options = options,
-			      .disk = disk,
-			      .store = store,
-			      .cluster = cluster,
-			      .report = *report,
+	*b = (struct broker){ .host = { .ops = &broker_host_ops,
+					.options = options,
+					.disk = disk,
+					.store = store,
+					.cluster = cluster,
+					.report = *report },
 			      .started_ms = broker_now_ms() };
 	cluster_part_events(&events);
 	list_init(&b->notes);
@@ -679,20 +657,20 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	if (!r && !b->schemas)
 		r = -ENOMEM;
 	if (!r)
-		r = parts_new(store, disk, &events, &b->parts);
+		r = parts_new(store, disk, &events, &b->host.parts);
 	if (!r) {
 		if (cluster)
-			part_kept_load(b->parts);
-		b->parts->lag_ms = options->config.replica_lag_ms;
-		b->parts->timeout_ms = options->config.request_timeout_ms;
+			part_kept_load(b->host.parts);
+		b->host.parts->lag_ms = options->config.replica_lag_ms;
+		b->host.parts->timeout_ms = options->config.request_timeout_ms;
 		r = open_metadata(b, sentence);
 	}
 	if (!r && *sentence)
-		note_put(b, -EIO, 0, METALOG_TOPIC, sentence);
+		broker_note(b, -EIO, 0, METALOG_TOPIC, sentence);
 	if (!r)
 		*sentence = '\0';
 	if (!r)
-		b->parts->leader_epoch = (int32_t)metalog_term(b->meta);
+		b->host.parts->leader_epoch = (int32_t)metalog_term(b->host.meta);
 	if (!r)
 		r = broker_topics_init(b);
 	if (r)
@@ -708,15 +686,15 @@ void broker_fini(struct broker *b)
 		LIST_FOREACH_SAFE(pos, tmp, &b->notes)
 			note_free(LIST_ENTRY(pos, struct broker_note, link));
 	counters_fini(&b->counters);
-	parts_drop_waiters(b->parts);
-	transactions_free(b->transactions);
-	b->transactions = NULL;
-	coordinator_free(b->groups);
-	b->groups = NULL;
-	producers_free(b->producers);
-	b->producers = NULL;
+	parts_drop_waiters(b->host.parts);
+	transactions_free(b->host.transactions);
+	b->host.transactions = NULL;
+	coordinator_free(b->host.groups);
+	b->host.groups = NULL;
+	producers_free(b->host.producers);
+	b->host.producers = NULL;
 	schemas_free(b->schemas);
-	broker_topics_fini(b);
-	parts_free(b->parts);
-	metalog_free(b->meta);
+	host_topics_fini(&b->host);
+	parts_free(b->host.parts);
+	metalog_free(b->host.meta);
 }

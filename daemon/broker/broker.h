@@ -7,24 +7,16 @@
 #ifndef TOPICFS_DAEMON_BROKER_H
 #define TOPICFS_DAEMON_BROKER_H
 
-#include "base/serials.h"
 #include "daemon/broker/counters.h"
 #include "daemon/config/commands.h"
-#include "daemon/metalog/metalog.h"
+#include "daemon/host/host.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_producers.h"
 #include "fusefs/backend_schemas.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
-#include "fusefs/fs.h"
-#include "replication/part_impl.h"
 
-struct cluster;
-struct coordinator;
-struct producers;
 struct schemas;
-struct transactions;
-struct topic_map; /* broker_topics.c */
 
 /* A line for /errors that came before there was one. */
 struct broker_note {
@@ -46,45 +38,18 @@ struct broker_note {
 /* Meanwhile cleaning rests for so many times as long as it took. */
 #define CLEAN_REST_BUSY 6
 
-/* Where Kafka's clients find a broker: its `topicfs kafka` says so again and again. */
-struct kafka_place {
-	char address[METADATA_STR_MAX + 1];
-	int64_t told_ms; /* mono; 0: never */
-};
-/* How long that counts. */
-#define KAFKA_PLACE_MS 10000
-
 struct broker {
-	const struct broker_options *options; /* borrowed */
+	struct host host; /* first: one context pointer serves the broker and its modules */
 	struct topic_config topic_defaults;
-	struct disk *disk;   /* borrowed */
-	struct store *store; /* borrowed */
-	struct parts *parts;
-	struct metalog *meta;
-	struct cluster *cluster; /* borrowed; NULL: this broker is alone */
-	struct coordinator *groups;
-	struct producers *producers;
-	struct transactions *transactions;
 	struct schemas *schemas;
-	struct fs *fs; /* borrowed; NULL until the mount is there */
-	struct store_open_report report;
-	uint64_t incarnation;
-	struct serials topics; /* be_topics, also deleted ones that are referred to */
-	struct topic_map *map; /* those that are not deleted, by id */
 	/* Where the opening of logs in the background has got to. */
 	uint64_t open_serial; /* the topic's */
 	int64_t open_due_us;  /* mono: when the next of them are opened */
 	uint32_t open_partition;
-	uint32_t orphans; /* partitions that stand beside metadata that say nothing */
-	bool ready;	  /* this broker's registration was applied */
-	bool is_old_copy; /* its directory: see quorum_is_old_copy() */
-	bool leaves;	  /* the next broker is to take over the mount */
-	bool is_removed;  /* from the cluster: it ends */
-	struct kafka_place kafka;
-	struct list notes; /* broker_notes, until there is a mount */
-	/* The clocks as of broker_clock(): once for each round of the loop, since asking costs as
-	 * much as a tenth of an append. */
-	int64_t now_ms, mono_us;
+	uint32_t orphans;   /* partitions that stand beside metadata that say nothing */
+	bool is_old_copy;   /* its directory: see quorum_is_old_copy() */
+	bool leaves;	    /* the next broker is to take over the mount */
+	struct list notes;  /* broker_notes, until there is a mount */
 	int64_t request_us; /* mono: when the last request came */
 	int64_t started_ms;
 	struct counters counters;
@@ -98,6 +63,8 @@ struct broker {
 	} tables;
 };
 
+static_assert(offsetof(struct broker, host) == 0, "see broker.host");
+
 /*
  * Reads the metadata, makes the topics, and registers this broker (a new incarnation): `ready` is
  * set when that is stable. Blocking. On an error sentence (SENTENCE_MAX) says why. cluster: NULL
@@ -108,8 +75,6 @@ MUST_CHECK int broker_start(struct broker *b, const struct broker_options *optio
 			    const struct store_open_report *report, char *sentence);
 /* The broker is ready: takes up consumer groups, and removes what belongs to no topic. Blocking. */
 MUST_CHECK int broker_take_up(struct broker *b, char *sentence);
-/* Removes the partitions that the metadata does not place on this broker. Blocking. */
-MUST_CHECK int broker_sweep(struct broker *b);
 void broker_fini(struct broker *b);
 /* The table that the mount is given. */
 void broker_backend(struct broker *b, struct backend *ret);
@@ -122,29 +87,22 @@ void broker_clock(struct broker *b);
  * at which it wants to be called, on CLOCK_MONOTONIC in ms. */
 int64_t broker_tick(struct broker *b);
 
-/* What nobody has asked for, and everybody must hear of: damage. Into the log, and into /errors for
- * uid (0: root alone), there as soon as there is a mount. path: what it is about. */
-void broker_tell(struct broker *b, int err, uint32_t uid, const char *path, const char *fmt, ...)
-	PRINTF_LIKE(5, 6);
-
-/* cluster_kafka_address.c: its word in a line of cluster/brokers, where it is. */
-void kafka_place_put(const struct kafka_place *p, int64_t mono_ms, struct buf *out);
-
-int64_t broker_now_ms(void);  /* CLOCK_REALTIME */
-int64_t broker_mono_us(void); /* CLOCK_MONOTONIC */
-
-/* be_why.unique of the metadata log entry with that index. Each cluster adds its own offset. */
-uint64_t broker_unique(const struct broker *b, uint64_t index);
-/* Checks and appends a command to the metadata log: as metalog_propose(), at the round's time. */
-MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
-			      struct be_why *why);
-/* As topic_backend.create. */
+/* See host_ops.note, host_ops.sweep and host_ops.topic_create. */
+void broker_note(struct broker *b, int err, uint32_t uid, const char *path, const char *sentence);
+MUST_CHECK int broker_sweep(struct broker *b);
 MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_caller *c,
 				   uint32_t mode, struct completion *token, struct be_why *why);
 
-/* broker_topics.c; several are those of struct backend */
+int64_t broker_now_ms(void); /* CLOCK_REALTIME */
+
+/* Checks and appends a command to the metadata log: as metalog_propose(), at the round's time. */
+MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
+			      struct be_why *why);
+
+/* broker_topics.c */
+/* Fills in the lookup functions of the table. Its context must be the broker. */
+void broker_topics_backend(struct topic_backend *ret);
 MUST_CHECK int broker_topics_init(struct broker *b);
-void broker_topics_fini(struct broker *b);
 /* The topic that the metadata say is there now. */
 struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic *mt);
 /* What is in force for a topic. Borrows its text. */
@@ -152,25 +110,19 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 			 struct topic_config *ret);
 /* Takes over what the metadata say of the topic now. */
 void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct metadata_topic *mt);
+/* broker_topic_refresh() for every topic. */
+void broker_topics_refresh(struct broker *b);
 /* A snapshot has taken the place of the metadata: topics are made, changed and removed. */
 void broker_topics_replaced(struct broker *b);
 /* Its readers are woken, its logs removed. */
 void broker_topic_remove(struct broker *b, struct be_topic *t);
-struct be_topic *broker_topic_by_id(struct broker *b, const uint8_t id[16]);
-struct be_topic *broker_topic_find(void *ctx, const char *name);
-struct be_topic *broker_topic_by_serial(void *ctx, uint64_t serial);
-struct be_topic *broker_topic_next(void *ctx, const char *after);
-void broker_topic_unref(void *ctx, struct be_topic *t);
+
+/* broker_host.c */
+extern const struct host_ops broker_host_ops;
 
 /* broker_text.c */
 int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *out);
 /* metrics.c */
 void broker_metrics(struct broker *b, struct buf *out);
-/* The lines that begin a family of metrics; unit "" where it has none. */
-void metrics_family(struct buf *out, const char *name, const char *type, const char *unit,
-		    const char *help);
-/* A whole family of one number. */
-void metrics_number(struct buf *out, const char *name, const char *type, const char *unit,
-		    const char *help, uint64_t value);
 
 #endif

@@ -52,8 +52,9 @@ static int refresh(struct be_topic *t)
 /* -EAGAIN: its logs are not open yet. */
 static int put_status(struct broker *b, struct be_topic *t, const char *prefix, struct buf *out)
 {
-	const struct metadata_topic *mt = metadata_find_topic_id(metalog_state(b->meta), t->id);
-	bool is_placed = b->cluster && mt && mt->partitions;
+	const struct metadata_topic *mt =
+		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
+	bool is_placed = b->host.cluster && mt && mt->partitions;
 	struct part_size size;
 	struct be_why why;
 	int r = part_open_logs(t);
@@ -62,7 +63,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		return r;
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		struct be_partition *p = t->parts[i];
-		unsigned node = b->options->node;
+		unsigned node = b->host.options->node;
 		const struct part_view *v;
 
 		/* What telling the last records fails with the next append meets too. */
@@ -97,14 +98,16 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 /* The line of a broker that is alone. */
 static void put_self(struct broker *b, struct buf *out)
 {
-	buf_printf(out, "id=%u address= state=up rack=%s", b->options->node, b->options->rack);
-	kafka_place_put(&b->kafka, b->mono_us / 1000, out);
+	buf_printf(out, "id=%u address= state=up rack=%s", b->host.options->node,
+		   b->host.options->rack);
+	kafka_place_put(&b->host.kafka, b->host.mono_us / 1000, out);
 	buf_put_u8(out, '\n');
 }
 
 static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 {
-	const struct metadata_topic *mt = metadata_find_topic_id(metalog_state(b->meta), t->id);
+	const struct metadata_topic *mt =
+		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
 	struct topic_config c;
 
 	if (!mt)
@@ -116,7 +119,7 @@ static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *out)
 {
 	struct broker *b = ctx;
-	struct metadata *md = metalog_state(b->meta);
+	struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_topic *mt;
 	int r = 0;
 
@@ -131,21 +134,22 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 		break;
 	case BE_TEXT_PARTITIONS:
 		for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
-			r = refresh(broker_topic_find(b, mt->name)) ? -EAGAIN : r;
+			r = refresh(host_topic_find(&b->host, mt->name)) ? -EAGAIN : r;
 		for (uint32_t i = 0; !r && (mt = metadata_topic_at(md, i)); i++)
-			r = put_status(b, broker_topic_find(b, mt->name), "topic", out);
+			r = put_status(b, host_topic_find(&b->host, mt->name), "topic", out);
 		break;
 	case BE_TEXT_BROKERS:
-		if (b->cluster)
-			cluster_brokers(b->cluster, out);
+		if (b->host.cluster)
+			cluster_brokers(b->host.cluster, out);
 		else
 			put_self(b, out);
 		break;
 	case BE_TEXT_CONTROLLER:
 		buf_printf(out, "id=%u term=%llu%s\n",
-			   b->cluster ? cluster_controller(b->cluster) : b->options->node,
-			   (unsigned long long)metalog_term(b->meta),
-			   b->parts->is_rejoining ? " state=rejoining" : "");
+			   b->host.cluster ? cluster_controller(b->host.cluster)
+					   : b->host.options->node,
+			   (unsigned long long)metalog_term(b->host.meta),
+			   b->host.parts->is_rejoining ? " state=rejoining" : "");
 		break;
 	case BE_TEXT_JOBS:
 		control_jobs(b, out);

@@ -7,82 +7,12 @@
 #include "fusefs/restart/relay.h"
 
 #include "base/fund.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "base/name.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-/* Topics by id: open addressing, at most half full. */
-struct topic_map {
-	struct be_topic **slots; /* NULL: free; &removed */
-	size_t cap, used;	 /* used: also by those that were removed */
-	size_t cnt;
-};
-
-static struct be_topic removed;
-
-static struct be_topic **map_slot(const struct topic_map *m, const uint8_t id[16])
-{
-	size_t i = hash_xxh3(id, 16) & (m->cap - 1);
-
-	for (;; i = (i + 1) & (m->cap - 1)) {
-		const struct be_topic *t = m->slots[i];
-
-		if (!t || (t != &removed && !memcmp(t->id, id, 16)))
-			return &m->slots[i];
-	}
-}
-
-struct be_topic *broker_topic_by_id(struct broker *b, const uint8_t id[16])
-{
-	return b->map->cap ? *map_slot(b->map, id) : NULL;
-}
-
-/* Room for one more. Those that were removed go, and it grows where that is not enough. */
-static void map_grow(struct topic_map *m)
-{
-	struct topic_map old = *m;
-
-	if ((m->used + 1) * 2 <= m->cap)
-		return;
-	if (!old.cap)
-		m->cap = 64;
-	else if ((m->cnt + 1) * 4 > m->cap)
-		m->cap = old.cap * 2;
-	m->slots = fund_calloc(m->cap, sizeof(struct be_topic *));
-	m->used = m->cnt;
-	for (size_t i = 0; i < old.cap; i++) {
-		if (old.slots[i] && old.slots[i] != &removed)
-			*map_slot(m, old.slots[i]->id) = old.slots[i];
-	}
-	free(old.slots);
-}
-
-static void topic_free(struct broker *b, struct be_topic *t)
-{
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		part_fini(t->parts[i]);
-		free(t->parts[i]);
-	}
-	for (uint32_t i = 0; i < t->hot_key_cnt; i++)
-		free(t->hot_keys[i]);
-	free(t->hot_keys);
-	free(t->schema);
-	free(t->log_config);
-	free(t->parts);
-	serials_remove(&b->topics, t->serial);
-	free(t);
-}
-
-void broker_topic_unref(void *ctx, struct be_topic *t)
-{
-	PRE(t->refs > 0);
-	if (!--t->refs && t->deleted)
-		topic_free(ctx, t);
-}
 
 /* Each partition, with malloc()'s own and the pointer to it. */
 static_assert(PARTITION_CNT_MAX * (sizeof(struct be_partition) + 32) < FUND_BYTES, "fund.h");
@@ -148,7 +78,7 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 	/* In a cluster these follow the number of brokers where nobody has set them. */
 	if (!mt->partitions)
 		return;
-	ret->replication_factor = metadata_factor(metalog_state(b->meta), mt);
+	ret->replication_factor = metadata_factor(metalog_state(b->host.meta), mt);
 	ret->min_insync_replicas = metadata_min_insync(mt, 0);
 }
 
@@ -176,7 +106,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->wants_keys = c.cleanup_policy != CLEANUP_DELETE && !t->internal;
 	log_config(&c, t->internal, t->log_config);
 	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
-	if (b->parts->is_rejoining) {
+	if (b->host.parts->is_rejoining) {
 		t->log_config->retention_ms = t->log_config->retention_bytes = -1;
 		t->log_config->compact = t->log_config->packs = false;
 	}
@@ -188,81 +118,58 @@ struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic 
 {
 	struct be_topic *t = fund_calloc(1, sizeof(*t));
 
-	map_grow(b->map);
 	snprintf(t->name, sizeof(t->name), "%s", mt->name);
 	t->internal = topic_name_is_internal(mt->name);
-	t->all = b->parts;
+	t->all = b->host.parts;
 	t->log_config = fund_calloc(1, sizeof(*t->log_config));
 	memcpy(t->id, mt->id, 16);
-	t->serial = serials_add_id(&b->topics, t->id, t);
 	list_init(&t->waiting);
-	*map_slot(b->map, t->id) = t;
-	b->map->used++;
-	b->map->cnt++;
+	host_topic_insert(&b->host, t);
 	broker_topic_refresh(b, t, mt);
 	return t;
 }
 
 void broker_topic_remove(struct broker *b, struct be_topic *t)
 {
-	*map_slot(b->map, t->id) = &removed;
-	b->map->cnt--;
-	t->deleted = true;
-	if (b->groups)
-		coordinator_on_topic(b->groups, t);
-	producers_on_deleted(b->producers, t);
-	if (b->fs)
-		fs_on_topic_deleted(b->fs, t);
+	host_topic_unlink(&b->host, t);
+	if (b->host.groups)
+		coordinator_on_topic(b->host.groups, t);
+	producers_on_deleted(b->host.producers, t);
+	if (b->host.fs)
+		fs_on_topic_deleted(b->host.fs, t);
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		int r;
 
 		part_delete(t->parts[i]);
-		r = store_delete(b->store, t->name, t->id, i);
+		r = store_delete(b->host.store, t->name, t->id, i);
 		if (r)
 			LOG_AT(LOG_WARN, t->name, r, "partition %u is removed at the next start",
 			       i);
 	}
-	if (!t->refs)
-		topic_free(b, t);
+	host_topic_free_unused(&b->host, t);
 }
 
-struct be_topic *broker_topic_find(void *ctx, const char *name)
+void broker_topics_refresh(struct broker *b)
 {
-	struct broker *b = ctx;
-	const struct metadata_topic *mt = metadata_find_topic(metalog_state(b->meta), name);
+	const struct metadata_topic *mt;
 
-	return mt ? broker_topic_by_id(b, mt->id) : NULL;
-}
-
-struct be_topic *broker_topic_by_serial(void *ctx, uint64_t serial)
-{
-	struct broker *b = ctx;
-
-	return serials_find(&b->topics, serial);
-}
-
-struct be_topic *broker_topic_next(void *ctx, const char *after)
-{
-	struct broker *b = ctx;
-	struct metadata *md = metalog_state(b->meta);
-	const struct metadata_topic *mt = metadata_topic_at(md, metadata_topic_after(md, after));
-
-	return mt ? broker_topic_by_id(b, mt->id) : NULL;
+	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(b->host.meta), i)); i++)
+		broker_topic_refresh(b, host_topic_by_id(&b->host, mt->id), mt);
 }
 
 void broker_topics_replaced(struct broker *b)
 {
-	struct metadata *md = metalog_state(b->meta);
+	struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_topic *mt;
 
-	for (size_t i = b->topics.cnt; i-- > 0;) {
-		struct be_topic *t = b->topics.v[i].what;
+	for (size_t i = b->host.topics.cnt; i-- > 0;) {
+		struct be_topic *t = b->host.topics.v[i].what;
 
 		if (t && !t->deleted && !metadata_find_topic_id(md, t->id))
 			broker_topic_remove(b, t);
 	}
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
-		struct be_topic *t = broker_topic_by_id(b, mt->id);
+		struct be_topic *t = host_topic_by_id(&b->host, mt->id);
 
 		if (t)
 			broker_topic_refresh(b, t, mt);
@@ -273,28 +180,44 @@ void broker_topics_replaced(struct broker *b)
 
 int broker_topics_init(struct broker *b)
 {
-	struct metadata *md = metalog_state(b->meta);
+	struct metadata *md = metalog_state(b->host.meta);
 
-	b->map = calloc(1, sizeof(*b->map));
-	if (!b->map)
+	if (host_topics_init(&b->host))
 		return -ENOMEM;
-	if (b->options->relay)
-		serials_keep(&b->topics, &b->options->relay->m->topics);
+	if (b->host.options->relay)
+		serials_keep(&b->host.topics, &b->host.options->relay->m->topics);
 	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++)
 		broker_topic_add(b, metadata_topic_at(md, i));
 	/* In a cluster most of them follow. */
-	if (!b->cluster)
-		serials_settle(&b->topics);
+	if (!b->host.cluster)
+		serials_settle(&b->host.topics);
 	return 0;
 }
 
-void broker_topics_fini(struct broker *b)
+static struct be_topic *find(void *ctx, const char *name)
 {
-	serials_settle(&b->topics);
-	while (b->topics.cnt)
-		topic_free(b, b->topics.v[b->topics.cnt - 1].what);
-	serials_fini(&b->topics);
-	if (b->map)
-		free(b->map->slots);
-	free(b->map);
+	return host_topic_find(ctx, name);
+}
+
+static struct be_topic *by_serial(void *ctx, uint64_t serial)
+{
+	return host_topic_by_serial(ctx, serial);
+}
+
+static struct be_topic *next(void *ctx, const char *after)
+{
+	return host_topic_next(ctx, after);
+}
+
+static void unref(void *ctx, struct be_topic *t)
+{
+	host_topic_unref(ctx, t);
+}
+
+void broker_topics_backend(struct topic_backend *ret)
+{
+	ret->find = find;
+	ret->by_serial = by_serial;
+	ret->next = next;
+	ret->unref = unref;
 }

@@ -42,7 +42,7 @@ struct control {
 
 static int check_root(struct control *c)
 {
-	if (c->caller->uid && c->caller->uid != c->b->fs->uid)
+	if (c->caller->uid && c->caller->uid != c->b->host.fs->uid)
 		return REFUSE(c, -EACCES, "only root steers the cluster");
 	return 0;
 }
@@ -61,7 +61,7 @@ static int64_t number(const char *word)
 static int find_partition(struct control *c, const char *topic, const char *word,
 			  struct be_partition **ret)
 {
-	struct be_topic *t = broker_topic_find(c->b, topic);
+	struct be_topic *t = host_topic_find(&c->b->host, topic);
 	int64_t partition = number(word);
 
 	if (partition < 0)
@@ -78,7 +78,7 @@ static int elect(struct control *c, char **args)
 {
 	int err = check_root(c);
 
-	c->elected = broker_topic_find(c->b, args[0]);
+	c->elected = host_topic_find(&c->b->host, args[0]);
 	c->elect_cnt++;
 	if (!err && strcmp(args[0], "all") != 0 && !c->elected)
 		err = REFUSE(c, -ENOENT, "no such topic: %.250s", args[0]);
@@ -113,11 +113,11 @@ static int reassign(struct control *c, char **args)
 	}
 	if (err)
 		return err;
-	if (!c->b->cluster)
-		return a.nodes[0] == c->b->options->node && !a.nodes[1]
+	if (!c->b->host.cluster)
+		return a.nodes[0] == c->b->host.options->node && !a.nodes[1]
 			       ? 0
 			       : REFUSE(c, -EINVAL, "the cluster has one broker, %u",
-					c->b->options->node);
+					c->b->host.options->node);
 	if (c->job.assign_cnt == ASSIGNS_MAX)
 		return REFUSE(c, -EINVAL, "one write reassigns at most %u partitions", ASSIGNS_MAX);
 	memcpy(a.topic_id, p->topic->id, 16);
@@ -132,7 +132,7 @@ static int take_job(struct control *c, enum metadata_kind kind, const char *node
 {
 	int err = check_root(c);
 
-	if (!err && !c->b->cluster)
+	if (!err && !c->b->host.cluster)
 		return REFUSE(c, -EINVAL, "this broker is in no cluster: it has no --listen");
 	c->job.kind = kind;
 	c->job_cnt++;
@@ -221,7 +221,7 @@ static int unique_beside(struct control *c, char **args)
  * release accepts a reassignment of no partitions. */
 static int unique(struct broker *b, struct completion *token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = b->cluster ? METADATA_ASSIGN : METADATA_NOOP,
+	struct metadata_cmd cmd = { .kind = b->host.cluster ? METADATA_ASSIGN : METADATA_NOOP,
 				    .assign = (const uint8_t *)"" };
 
 	return broker_propose(b, &cmd, token, why);
@@ -236,7 +236,7 @@ static int kafka(struct control *c, char **args)
 
 	if (err)
 		return err;
-	if (net_is_mount(b->options->node))
+	if (net_is_mount(b->host.options->node))
 		return REFUSE(c, -EOPNOTSUPP,
 			      "this mount has no broker, and no line in cluster/brokers");
 	if (group_name_check(args[0]) || (!is_none && !strchr(args[0], ':')))
@@ -252,16 +252,16 @@ static void place_kafka(struct control *c)
 
 	if (!c->has_kafka)
 		return;
-	memcpy(b->kafka.address, c->kafka, sizeof(c->kafka));
-	b->kafka.told_ms = b->mono_us / 1000;
-	if (b->cluster)
-		cluster_tell_kafka(b->cluster);
+	memcpy(b->host.kafka.address, c->kafka, sizeof(c->kafka));
+	b->host.kafka.told_ms = b->host.mono_us / 1000;
+	if (b->host.cluster)
+		cluster_tell_kafka(b->host.cluster);
 }
 
 /* The write is answered by the broker that comes next, which finds it again. */
 static int reload(struct control *c, char **args)
 {
-	const struct relay *r = c->b->options->relay;
+	const struct relay *r = c->b->host.options->relay;
 	int err = check_root(c);
 
 	(void)args;
@@ -387,10 +387,10 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, text, len);
 	/* Where one broker leads everything, electing it is done. */
-	if (!err && c.b->cluster)
+	if (!err && c.b->host.cluster)
 		err = steer(&c, token);
 	if (!err && c.trim_cnt)
-		err = parts_trim(c.b->parts, c.trims, c.trim_cnt, token, why);
+		err = parts_trim(c.b->host.parts, c.trims, c.trim_cnt, token, why);
 	for (unsigned i = 0; i < c.trim_cnt && (!err || err == -EINPROGRESS); i++)
 		LOG_AT(LOG_INFO, c.trims[i].part->topic->name, 0,
 		       "user %u deletes the records of partition %u before offset %lld",

@@ -67,7 +67,7 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 		return r;
 	}
 	take_partitions(&cmd);
-	r = disk_random(b->disk, cmd.topic_id, 16);
+	r = disk_random(b->host.disk, cmd.topic_id, 16);
 	return r ? r : broker_propose(b, &cmd, token, why);
 }
 

@@ -13,7 +13,7 @@ static bool can_lead(struct broker *b, struct metadata_cmd *cmd, uint32_t node)
 	char sentence[SENTENCE_MAX];
 
 	cmd->node = node;
-	return !metadata_check(metalog_state(b->meta), cmd, sentence);
+	return !metadata_check(metalog_state(b->host.meta), cmd, sentence);
 }
 
 /* Whom to appoint; 0: nobody can, or need be. Without a leader this broker comes first, so that who
@@ -21,10 +21,10 @@ static bool can_lead(struct broker *b, struct metadata_cmd *cmd, uint32_t node)
 static uint32_t choose(struct broker *b, const struct metadata_partition *mp,
 		       struct metadata_cmd *cmd)
 {
-	const struct be_topic *t = broker_topic_by_id(b, cmd->topic_id);
+	const struct be_topic *t = host_topic_by_id(&b->host, cmd->topic_id);
 	bool is_blank =
 		t && cmd->partition < t->part_cnt && part_is_blank(t->parts[cmd->partition]);
-	uint32_t self = b->options->node;
+	uint32_t self = b->host.options->node;
 
 	if (mp->leader)
 		return mp->leader != mp->replicas[0] && can_lead(b, cmd, mp->replicas[0])
@@ -71,7 +71,7 @@ static int appoint(struct election *e, const struct metadata_topic *mt, uint32_t
 
 static int look_at(struct election *e, const struct be_topic *t)
 {
-	const struct metadata *md = metalog_state(e->b->meta);
+	const struct metadata *md = metalog_state(e->b->host.meta);
 	const struct metadata_topic *mt;
 	int r = 0;
 

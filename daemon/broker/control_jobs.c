@@ -16,7 +16,7 @@
  * that is allowed, and whoever steers the cluster is told. */
 static void warn_of_one_copy(struct broker *b, uint32_t leaving)
 {
-	const struct metadata *md = metalog_state(b->meta);
+	const struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_broker *m;
 	uint32_t cnt = 0, last = 0;
 	char text[200];
@@ -33,7 +33,7 @@ static void warn_of_one_copy(struct broker *b, uint32_t leaving)
 	snprintf(text, sizeof(text),
 		 "broker %u alone keeps partitions now: there is one copy of each record", last);
 	LOG_AT(LOG_WARN, "cluster", 0, "%s", text);
-	fs_tell(b->fs, -ENODEV, b->fs->uid, "cluster/control", text);
+	fs_tell(b->host.fs, -ENODEV, b->host.fs->uid, "cluster/control", text);
 }
 
 int control_job(struct broker *b, const struct control_job *job, struct completion *token,
@@ -43,7 +43,7 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 				    .node = job->node,
 				    .assign = job->assigns.data,
 				    .assign_cnt = job->assign_cnt };
-	const struct metadata *md = metalog_state(b->meta);
+	const struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_broker *known = metadata_find_broker(md, job->node);
 	char sentence[SENTENCE_MAX] = "";
 	int r;
@@ -59,13 +59,13 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 			      job->node);
 	/* One that is drained is known, and keeps partitions again. */
 	if (job->kind == METADATA_ADD && (!known || known->duty != DUTY_DRAINS)) {
-		r = cluster_meet_at(b->cluster, job->node, job->address);
+		r = cluster_meet_at(b->host.cluster, job->node, job->address);
 		if (r == -EINVAL)
 			return REFUSE(why, r,
 				      "%s is no HOST:PORT with a numeric address that this broker "
 				      "may talk to%s",
 				      job->address,
-				      b->options->certs
+				      b->host.options->certs
 					      ? ""
 					      : ": without --certs that is one of this machine");
 		if (r)
@@ -102,11 +102,11 @@ static bool is_assigned(const struct metadata *md, const struct metadata_partiti
 
 static void put_assigned(struct broker *b, const struct metadata_topic *mt, struct buf *out)
 {
-	const struct metadata *md = metalog_state(b->meta);
+	const struct metadata *md = metalog_state(b->host.meta);
 
 	for (uint32_t i = 0; i < mt->partition_cnt; i++) {
 		const struct metadata_partition *p = &mt->partitions[i];
-		const struct be_topic *t = broker_topic_by_id(b, mt->id);
+		const struct be_topic *t = host_topic_by_id(&b->host, mt->id);
 
 		if (!p->leaving || !is_assigned(md, p))
 			continue;
@@ -120,14 +120,14 @@ static void put_assigned(struct broker *b, const struct metadata_topic *mt, stru
 /* Who answers there may be somebody else. */
 static void put_awaited(struct broker *b, const struct metadata_broker *m, struct buf *out)
 {
-	const char *why = cluster_refusal(b->cluster, m->node);
+	const char *why = cluster_refusal(b->host.cluster, m->node);
 
 	buf_printf(out, "add %u@%s%s%s\n", m->node, m->address, *why ? " refused: " : "", why);
 }
 
 void control_jobs(struct broker *b, struct buf *out)
 {
-	const struct metadata *md = metalog_state(b->meta);
+	const struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_broker *m;
 	const struct metadata_topic *mt;
 

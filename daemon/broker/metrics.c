@@ -8,15 +8,7 @@
 #include "daemon/transactions/transactions.h"
 
 #include "base/log.h"
-
-void metrics_family(struct buf *out, const char *name, const char *type, const char *unit,
-		    const char *help)
-{
-	buf_printf(out, "# TYPE %s %s\n", name, type);
-	if (*unit)
-		buf_printf(out, "# UNIT %s %s\n", name, unit);
-	buf_printf(out, "# HELP %s %s\n", name, help);
-}
+#include "base/metrics.h"
 
 struct topic_sum {
 	uint64_t records_in, bytes_in, records_out, bytes_out, retained_bytes, partitions;
@@ -97,8 +89,8 @@ static void put_topics(struct broker *b, struct buf *out)
 	for (int m = 0; m < METRIC_CNT; m++) {
 		metrics_family(out, topic_metrics[m].name, topic_metrics[m].type,
 			       topic_metrics[m].unit, topic_metrics[m].help);
-		for (size_t i = 0; i < b->topics.cnt; i++) {
-			const struct be_topic *t = b->topics.v[i].what;
+		for (size_t i = 0; i < b->host.topics.cnt; i++) {
+			const struct be_topic *t = b->host.topics.v[i].what;
 			struct topic_sum sum;
 
 			if (t->deleted)
@@ -127,20 +119,12 @@ static void put_histogram(struct buf *out, const char *name, const char *help,
 		   (double)h->sum_us / 1e6);
 }
 
-void metrics_number(struct buf *out, const char *name, const char *type, const char *unit,
-		    const char *help, uint64_t value)
-{
-	metrics_family(out, name, type, unit, help);
-	buf_printf(out, "%s%s %llu\n", name, *type == 'c' ? "_total" : "",
-		   (unsigned long long)value);
-}
-
 static void put_refusals(struct broker *b, struct buf *out)
 {
 	metrics_family(out, "topicfs_refusals", "counter", "",
 		       "Requests refused since the start, by errno.");
 	for (int err = 1; err < (int)ERRORS_ERRNO_CNT; err++) {
-		uint64_t cnt = errors_cnt(b->fs->errors, err);
+		uint64_t cnt = errors_cnt(b->host.fs->errors, err);
 
 		if (cnt)
 			buf_printf(out, "topicfs_refusals_total{errno=\"%s\"} %llu\n",
@@ -152,7 +136,7 @@ static void put_store(struct broker *b, struct buf *out)
 {
 	struct store_stats st;
 
-	store_stats(b->store, &st);
+	store_stats(b->host.store, &st);
 	metrics_number(out, "topicfs_disk_bytes", "gauge", "bytes",
 		       "Size of the data directory's file system.", st.total_bytes);
 	metrics_number(out, "topicfs_disk_free_bytes", "gauge", "bytes",
@@ -217,29 +201,29 @@ void broker_metrics(struct broker *b, struct buf *out)
 	buf_printf(out, "topicfs_build_info{version=\"%s\"} 1\n", TOPICFS_VERSION);
 	put_topics(b, out);
 	put_histogram(out, "topicfs_append_seconds", "Time that appends took in the broker.",
-		      &b->parts->appends);
+		      &b->host.parts->appends);
 	put_histogram(out, "topicfs_fsync_seconds", "Time from an fsync to its answer.",
-		      &b->parts->syncs);
+		      &b->host.parts->syncs);
 	put_refusals(b, out);
 	metrics_family(out, "topicfs_requests", "counter", "", "Requests of the mount, by kind.");
 	buf_printf(out, "topicfs_requests_total{kind=\"lookup\"} %llu\n",
-		   (unsigned long long)b->fs->lookups);
+		   (unsigned long long)b->host.fs->lookups);
 	buf_printf(out, "topicfs_requests_total{kind=\"read\"} %llu\n",
-		   (unsigned long long)b->fs->reads);
+		   (unsigned long long)b->host.fs->reads);
 	buf_printf(out, "topicfs_requests_total{kind=\"write\"} %llu\n",
-		   (unsigned long long)b->fs->writes);
+		   (unsigned long long)b->host.fs->writes);
 	metrics_number(out, "topicfs_requests_parked", "gauge", "", "Requests that wait.",
-		       waiting_cnt(b->fs));
+		       waiting_cnt(b->host.fs));
 	metrics_number(out, "topicfs_files_open", "gauge", "", "Open files of the mount.",
-		       b->fs->handle_cnt);
+		       b->host.fs->handle_cnt);
 	put_store(b, out);
-	if (b->groups)
-		coordinator_metrics(b->groups, out);
-	transactions_metrics(b->transactions, out);
-	if (b->cluster)
-		cluster_metrics(b->cluster, out);
+	if (b->host.groups)
+		coordinator_metrics(b->host.groups, out);
+	transactions_metrics(b->host.transactions, out);
+	if (b->host.cluster)
+		cluster_metrics(b->host.cluster, out);
 	metrics_number(out, "topicfs_start_timestamp_seconds", "gauge", "seconds",
 		       "When this broker was started.", (uint64_t)(b->started_ms / 1000));
-	counters_go_on(&b->counters, b->options->relay, out);
+	counters_go_on(&b->counters, b->host.options->relay, out);
 	buf_put_str(out, "# EOF\n");
 }

@@ -70,7 +70,7 @@ void schemas_free(struct schemas *s)
 
 static const struct metadata *state(struct broker *b)
 {
-	return metalog_state(b->meta);
+	return metalog_state(b->host.meta);
 }
 
 static enum schema_compatibility compatibility_of(const struct metadata_subject *s)
@@ -195,9 +195,9 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 		return -EBADMSG;
 	}
 	r = get_compiled(s, m, &schema, sentence);
-	if (s->request != s->b->disk->round)
+	if (s->request != s->b->host.disk->round)
 		s->left = SCHEMA_BUDGET;
-	s->request = s->b->disk->round;
+	s->request = s->b->host.disk->round;
 	if (!r)
 		r = schema_check(schema, (const char *)value + head, len - head, is_packed,
 				 &s->left, sentence);
@@ -209,7 +209,7 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 
 bool schemas_are_short(const struct schemas *s)
 {
-	return s->request == s->b->disk->round &&
+	return s->request == s->b->host.disk->round &&
 	       (s->left.steps < STEPS_TO_CHECK || s->left.work < PATTERN_WORK);
 }
 

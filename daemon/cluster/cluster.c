@@ -241,7 +241,7 @@ static bool is_member(const struct raft_members *m, uint32_t node)
  * believes brokers alone. */
 static void tell_removed(struct cluster *c, uint32_t node)
 {
-	const struct metadata *md = c->b && c->b->meta ? metalog_state(c->b->meta) : NULL;
+	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;
 	const struct metadata_broker *known = md ? metadata_find_broker(md, node) : NULL;
 
 	if (is_mount(c) || !known || known->duty != DUTY_REMOVED ||
@@ -253,9 +253,9 @@ static void tell_removed(struct cluster *c, uint32_t node)
 
 static void end_removed(struct cluster *c)
 {
-	if (c->b->is_removed)
+	if (c->host->is_removed)
 		return;
-	c->b->is_removed = true;
+	c->host->is_removed = true;
 	LOG_AT(LOG_WARN, "cluster", 0, "this broker was removed from it, and ends");
 }
 
@@ -272,7 +272,7 @@ static void on_raft(struct cluster *c, struct peer *p, const struct raft_message
 		c->committed = MAX(c->committed, m->commit);
 	else if (m->kind == RAFT_ASK_PREVOTE)
 		tell_removed(c, p->node);
-	quorum_on_message(c->b->meta, c->mono_ms, m);
+	quorum_on_message(c->host->meta, c->mono_ms, m);
 }
 
 /* Decodes a message into c->in. False: it is dropped. */
@@ -296,7 +296,7 @@ static bool decode(struct cluster *c, const struct peer *p, const void *data, si
 
 static void dispatch(struct cluster *c, struct peer *p, const struct wire_message *m)
 {
-	struct metalog *meta = c->b ? c->b->meta : NULL;
+	struct metalog *meta = c->host ? c->host->meta : NULL;
 
 	p->is_gone = false;
 	if (m->kind == WIRE_STATE) {
@@ -373,7 +373,7 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 
 static void on_peer_refused(struct cluster *c, struct peer *p, const char *sentence)
 {
-	const struct metadata *md = c->b && c->b->meta ? metalog_state(c->b->meta) : NULL;
+	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;
 
 	snprintf(p->refused, sizeof(p->refused), "%s", sentence);
 	if (md && places_is_taken(md, p->node, p->address) && add_peer(c, p->node, "", &p))
@@ -425,8 +425,8 @@ static void on_event(struct cluster *c, const struct net_event *e)
 		p->is_gone = true;
 		p->is_met = false;
 		LOG_AT(LOG_WARN, p->address, 0, "broker %u is gone", p->node);
-		if (c->b)
-			quorum_on_gone(c->b->meta, c->mono_ms,
+		if (c->host)
+			quorum_on_gone(c->host->meta, c->mono_ms,
 				       quorum_id(p->node, p->self.directory_id));
 		break;
 	case NET_PARTS:
@@ -445,7 +445,7 @@ static void take_events(struct cluster *c)
 {
 	struct net_event e;
 
-	c->mono_ms = broker_mono_us() / 1000;
+	c->mono_ms = host_mono_us() / 1000;
 	net_step(c->net, c->mono_ms);
 	while (net_next(c->net, &e))
 		on_event(c, &e);
@@ -491,7 +491,7 @@ static void send_proposal(void *ctx, uint32_t node, const void *cmd, size_t len)
 
 static void on_confirmed(struct completion *token, int err, const struct be_why *why)
 {
-	parts_on_confirmed(CONTAINER_OF(token, struct cluster, confirmed)->b->parts, err);
+	parts_on_confirmed(CONTAINER_OF(token, struct cluster, confirmed)->host->parts, err);
 }
 
 static void on_registered(struct completion *token, int err, const struct be_why *why)
@@ -511,7 +511,7 @@ static void answer(void *ctx, struct completion *token, uint64_t index, int err,
 		   const char *sentence)
 {
 	struct cluster *c = ctx;
-	struct be_why why = { .unique = broker_unique(c->b, index) };
+	struct be_why why = { .unique = host_unique(c->host, index) };
 
 	snprintf(why.text, sizeof(why.text), "%s", sentence);
 	complete(token, err, &why);
@@ -521,18 +521,15 @@ static void replaced(void *ctx)
 {
 	struct cluster *c = ctx;
 
-	c->b->is_old_copy |= !c->b->ready && quorum_is_old_copy(c->b->meta, c->self.node);
-	broker_topics_replaced(c->b);
-	if (c->b->groups)
-		coordinator_on_replaced(c->b->groups);
+	c->host->ops->on_metadata_replaced(c->host);
 	cluster_on_placed(c, NULL);
 }
 
-void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *ret)
+void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *ret)
 {
 	int64_t session_ms = c->o->config.session_timeout_ms;
 
-	c->b = b;
+	c->host = host;
 	c->registered.done = on_registered;
 	c->confirmed.done = on_confirmed;
 	/* No other life of this directory has that one, also where it is an older copy of itself.
@@ -540,7 +537,7 @@ void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *r
 	*ret = (struct quorum_options){ .node = c->self.node,
 					.founds = c->founds,
 					.incarnation =
-						MAX((uint64_t)b->now_ms, c->self.incarnation),
+						MAX((uint64_t)host->now_ms, c->self.incarnation),
 					.election_ms = MAX(session_ms / 3, 50),
 					.heartbeat_ms = MAX(session_ms / 20, 10),
 					.timeout_ms = c->o->config.request_timeout_ms,
@@ -550,12 +547,12 @@ void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *r
 					.answer = answer,
 					.replaced = replaced,
 					.heard = places_on_heard };
-	if (disk_random(b->disk, &ret->seed, sizeof(ret->seed)))
-		ret->seed = (uint64_t)b->now_ms;
+	if (disk_random(host->disk, &ret->seed, sizeof(ret->seed)))
+		ret->seed = (uint64_t)host->now_ms;
 	/* No other life of any broker has this one, nor has it after its directory was wiped. */
-	b->parts->sender = (int64_t)((uint64_t)(c->self.node & ~NET_MOUNT_BIT) << 32 |
-				     (ret->seed & UINT32_MAX)) &
-			   PRODUCER_ID_INTERNAL_MASK;
+	host->parts->sender = (int64_t)((uint64_t)(c->self.node & ~NET_MOUNT_BIT) << 32 |
+					(ret->seed & UINT32_MAX)) &
+			      PRODUCER_ID_INTERNAL_MASK;
 }
 
 /* Records were lost in this life, and no registration that the others know has said so. */
@@ -563,21 +560,22 @@ static bool has_lost(struct cluster *c, const struct metadata_broker *self)
 {
 	if (self && self->incarnation >= c->lost)
 		c->lost = 0;
-	if (c->b->parts->has_lost)
-		c->lost = c->b->incarnation;
+	if (c->host->parts->has_lost)
+		c->lost = c->host->incarnation;
 	/* Without a quorum, this process may end before the registration reaches anybody. */
-	if (c->b->parts->has_lost && c->b->parts->is_rejoining && quorum_on_lost(c->b->meta))
+	if (c->host->parts->has_lost && c->host->parts->is_rejoining &&
+	    quorum_on_lost(c->host->meta))
 		LOG_AT(LOG_WARN, "cluster", 0, "cannot record that a replica has lost records");
-	c->b->parts->has_lost = false;
+	c->host->parts->has_lost = false;
 	return c->lost;
 }
 
 int cluster_register(struct cluster *c)
 {
-	struct broker *b = c->b;
+	struct host *host = c->host;
 	struct metadata_cmd cmd = { .kind = METADATA_JOIN, .node = c->self.node };
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(b->meta), c->self.node);
+		metadata_find_broker(metalog_state(host->meta), c->self.node);
 	char sentence[SENTENCE_MAX];
 	int r;
 
@@ -585,15 +583,16 @@ int cluster_register(struct cluster *c)
 		return 0;
 	/* Above all that it ever had, also where the log is not here yet that says so: a wiped
 	 * directory knows nothing, so the numbers are seconds of the clock where that is enough. */
-	b->incarnation = MAX(b->incarnation, quorum_registration(b->meta)) + 1;
-	b->incarnation = MAX(b->incarnation, self ? self->incarnation + 1 : 0);
-	b->incarnation = MAX(b->incarnation, (uint64_t)(b->now_ms / 1000));
-	cmd.incarnation = b->incarnation;
-	cmd.may_have_lost = has_lost(c, self) || quorum_may_have_lost(b->meta, b->report.clean);
+	host->incarnation = MAX(host->incarnation, quorum_registration(host->meta)) + 1;
+	host->incarnation = MAX(host->incarnation, self ? self->incarnation + 1 : 0);
+	host->incarnation = MAX(host->incarnation, (uint64_t)(host->now_ms / 1000));
+	cmd.incarnation = host->incarnation;
+	cmd.may_have_lost =
+		has_lost(c, self) || quorum_may_have_lost(host->meta, host->report.clean);
 	memcpy(cmd.directory_id, c->self.directory_id, 16);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
-	r = metalog_propose(b->meta, &cmd, b->now_ms, &c->registered, sentence);
+	r = metalog_propose(host->meta, &cmd, host->now_ms, &c->registered, sentence);
 	/* A disk without room has some later. */
 	c->is_unregistered = r && r != -EINPROGRESS;
 	return r == -ENOMEM ? r : 0;
@@ -601,7 +600,7 @@ int cluster_register(struct cluster *c)
 
 bool cluster_is_formed(const struct cluster *c)
 {
-	const struct raft_members *m = raft_members(quorum_raft(c->b->meta));
+	const struct raft_members *m = raft_members(quorum_raft(c->host->meta));
 	unsigned votes = 0;
 
 	for (unsigned i = 0; i < m->cnt; i++)
@@ -612,9 +611,9 @@ bool cluster_is_formed(const struct cluster *c)
 /* The controller hears from this broker, and at once when it has applied more. */
 static void tell_session(struct cluster *c, bool is_leaving)
 {
-	uint32_t node = quorum_controller(c->b->meta);
-	uint64_t applied = metadata_applied_index(metalog_state(c->b->meta));
-	struct wire_session s = { .incarnation = c->b->incarnation,
+	uint32_t node = quorum_controller(c->host->meta);
+	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
+	struct wire_session s = { .incarnation = c->host->incarnation,
 				  .applied = applied,
 				  .is_leaving = is_leaving };
 
@@ -635,23 +634,24 @@ static void tell_session(struct cluster *c, bool is_leaving)
 static bool has_to_register(const struct cluster *c)
 {
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(c->b->meta), c->self.node);
+		metadata_find_broker(metalog_state(c->host->meta), c->self.node);
 
-	return c->b->parts->has_lost ||
+	return c->host->parts->has_lost ||
 	       (self && self->duty != DUTY_REMOVED &&
-		(c->is_unregistered || (!self->is_live && self->incarnation == c->b->incarnation)));
+		(c->is_unregistered ||
+		 (!self->is_live && self->incarnation == c->host->incarnation)));
 }
 
 /* This broker was removed, and its vote is not needed any more, as its own metadata say. Those that
  * it starts with may be old: it may have been added again since. */
 static bool is_dismissed(const struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->b->meta);
+	const struct metadata *md = metalog_state(c->host->meta);
 	const struct metadata_broker *self = metadata_find_broker(md, c->self.node);
 	const struct raft_members *m = metadata_members(md);
 
 	if (!self || self->duty != DUTY_REMOVED ||
-	    (!c->b->ready && (!c->committed || metadata_applied_index(md) < c->committed)))
+	    (!c->host->ready && (!c->committed || metadata_applied_index(md) < c->committed)))
 		return false;
 	for (unsigned i = 0; i < m->cnt; i++)
 		if (quorum_node(m->v[i].id) == c->self.node && m->v[i].votes)
@@ -663,12 +663,12 @@ static bool is_dismissed(const struct cluster *c)
 static void look_removed(struct cluster *c)
 {
 	bool is_told =
-		c->removed && c->removed >= metadata_applied_index(metalog_state(c->b->meta));
+		c->removed && c->removed >= metadata_applied_index(metalog_state(c->host->meta));
 
 	if (!is_told && !is_dismissed(c))
 		return;
 	c->removed = 0;
-	if (c->b->ready)
+	if (c->host->ready)
 		end_removed(c);
 	else if (c->waits_ms != -2)
 		LOG_AT(LOG_WARN, "cluster", 0,
@@ -680,11 +680,11 @@ static void look_removed(struct cluster *c)
 
 int cluster_step(struct cluster *c)
 {
-	struct broker *b = c->b;
+	struct host *host = c->host;
 	int r;
 
 	take_events(c);
-	r = quorum_step(b->meta, b->now_ms, c->mono_ms);
+	r = quorum_step(host->meta, host->now_ms, c->mono_ms);
 	if (r)
 		return -EIO;
 	if (has_to_register(c) && cluster_register(c))
@@ -693,19 +693,19 @@ int cluster_step(struct cluster *c)
 	rejoin_step(c);
 	tell_session(c, false);
 	mounts_step(c);
-	parts_replica_step(b->parts, b->mono_us);
+	parts_replica_step(host->parts, host->mono_us);
 	groups_step(c);
 	parts_propose(c);
 	if (c->mono_ms - c->routed_ms >= TEND_MS || c->mono_ms >= links_deadline(c)) {
 		c->routed_ms = c->mono_ms;
 		links_step(c);
 	}
-	if (c->mono_ms - c->tended_ms >= TEND_MS || c->leads || quorum_leads(b->meta)) {
+	if (c->mono_ms - c->tended_ms >= TEND_MS || c->leads || quorum_leads(host->meta)) {
 		c->tended_ms = c->mono_ms;
 		lead_step(c);
 		parts_tell_moves(c);
-		if (b->groups)
-			coordinator_place(b->groups);
+		if (host->groups)
+			coordinator_place(host->groups);
 		places_step(c);
 	}
 	net_step(c->net, c->mono_ms);
@@ -714,9 +714,9 @@ int cluster_step(struct cluster *c)
 
 int64_t cluster_deadline(const struct cluster *c)
 {
-	int64_t due = MIN(quorum_deadline(c->b->meta), net_deadline(c->net));
+	int64_t due = MIN(quorum_deadline(c->host->meta), net_deadline(c->net));
 
-	if (parts_are_late(c->b->parts))
+	if (parts_are_late(c->host->parts))
 		return c->mono_ms;
 
 	due = MIN(due, links_deadline(c));
@@ -725,7 +725,7 @@ int64_t cluster_deadline(const struct cluster *c)
 
 void cluster_leave(struct cluster *c)
 {
-	if (!c->b || !c->b->meta)
+	if (!c->host || !c->host->meta)
 		return;
 	tell_session(c, true);
 	net_step(c->net, c->mono_ms);
@@ -745,7 +745,7 @@ unsigned cluster_version(const struct cluster *c, uint32_t *ret_node)
 	const struct metadata_broker *b;
 
 	*ret_node = c->self.node;
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++) {
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
 		unsigned common = cluster_peer_version(c, b->node);
 
 		if (b->node == c->self.node || common >= version)

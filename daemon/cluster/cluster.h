@@ -11,7 +11,7 @@
 #ifndef TOPICFS_DAEMON_CLUSTER_H
 #define TOPICFS_DAEMON_CLUSTER_H
 
-#include "daemon/broker/broker.h"
+#include "daemon/host/host.h"
 #include "daemon/metalog/quorum.h"
 
 struct cluster;
@@ -27,7 +27,7 @@ MUST_CHECK int cluster_meet(struct cluster *c, char *sentence);
 int cluster_fd(const struct cluster *c);
 
 /* broker_start() has begun: the quorum is asked with these. */
-void cluster_serve(struct cluster *c, struct broker *b, struct quorum_options *ret);
+void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *ret);
 /* Registers this broker, so that it may lead partitions. */
 MUST_CHECK int cluster_register(struct cluster *c);
 /* Of a start: -EINVAL with a sentence where the number is another broker's. */
@@ -49,7 +49,7 @@ void cluster_leave(struct cluster *c);
 void cluster_begin_anew(struct cluster *c);
 /* The metadata have changed who keeps what: of one topic, or of all where t is NULL. */
 void cluster_on_placed(struct cluster *c, struct be_topic *t);
-/* Sets the events that send messages to other brokers. Their context is the broker. */
+/* Sets the events that send messages to other brokers. Their context is the host. */
 void cluster_part_events(struct part_events *events);
 /* What a mount hands on about groups, and the answers. */
 void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, const void *data,
@@ -57,7 +57,7 @@ void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, co
 bool cluster_is_live(void *ctx, uint32_t node);
 /* Whether a broker has been unreachable for request.timeout.ms, or is unreachable while there is no
  * quorum to replace it. */
-bool cluster_is_lost(const struct broker *b, uint32_t node);
+bool cluster_is_lost(const struct host *host, uint32_t node);
 /* The controller's node ID; 0: there is no quorum as far as this broker knows. */
 uint32_t cluster_controller(const struct cluster *c);
 
@@ -74,6 +74,8 @@ bool cluster_can_spare(const struct metadata *md, uint32_t node);
 
 /* Why that broker does not talk to this one; "": nothing is known. */
 const char *cluster_refusal(struct cluster *c, uint32_t node);
+/* Appends the kafka= field of a line of cluster/brokers, if the address has not expired. */
+void kafka_place_put(const struct kafka_place *p, int64_t mono_ms, struct buf *out);
 /* Everybody is told where Kafka's clients find this broker. */
 void cluster_tell_kafka(struct cluster *c);
 /* The lines of cluster/brokers. */

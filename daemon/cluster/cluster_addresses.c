@@ -32,8 +32,9 @@ bool places_is_taken(const struct metadata *md, uint32_t node, const char *addre
 void places_on_met(const struct cluster *c, struct peer *p)
 {
 	const struct metadata_broker *b =
-		c->b && c->b->meta ? metadata_find_broker(metalog_state(c->b->meta), p->node)
-				   : NULL;
+		c->host && c->host->meta
+			? metadata_find_broker(metalog_state(c->host->meta), p->node)
+			: NULL;
 
 	if (b && !strcmp(p->address, p->other))
 		p->other_for = b->incarnation;
@@ -41,7 +42,7 @@ void places_on_met(const struct cluster *c, struct peer *p)
 
 void places_on_told(struct cluster *c, struct peer *from, const struct wire_message *m)
 {
-	const struct metadata *md = c->b && c->b->meta ? metalog_state(c->b->meta) : NULL;
+	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;
 	const struct metadata_broker *known = md ? metadata_find_broker(md, m->peer) : NULL;
 	char address[ADDRESS_LEN];
 
@@ -86,13 +87,14 @@ static const char *place_of(const struct cluster *c, const struct peer *p, const
 		return p->other;
 	if (!registration && p->is_met)
 		return p->address;
-	return !p->is_met && !quorum_controller(c->b->meta) && c->mono_ms / LOOK_MS % 2 ? p->other
-											: known;
+	return !p->is_met && !quorum_controller(c->host->meta) && c->mono_ms / LOOK_MS % 2
+		       ? p->other
+		       : known;
 }
 
 void places_step(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->b->meta);
+	const struct metadata *md = metalog_state(c->host->meta);
 	const struct metadata_broker *b;
 	struct peer *p;
 

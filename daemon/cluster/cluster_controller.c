@@ -46,7 +46,7 @@ static const char *why_over(const struct cluster *c, const struct metadata_broke
 
 static void end_sessions(struct cluster *c)
 {
-	struct metadata *md = metalog_state(c->b->meta);
+	struct metadata *md = metalog_state(c->host->meta);
 	const struct metadata_broker *b;
 
 	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++) {
@@ -62,7 +62,7 @@ static void end_sessions(struct cluster *c)
 		c->sessions_lost += p->ended != b->incarnation && !is_leaving(b, p);
 		p->ended = b->incarnation;
 		LOG_AT(LOG_WARN, b->address, 0, "the session of broker %u ends: %s", b->node, why);
-		if (broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
+		if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 			return;
 	}
 }
@@ -82,7 +82,8 @@ static unsigned voters(const struct raft_members *m)
  * directory, at another address. At the same address it would be the same one on a new disk. */
 static bool is_second(struct cluster *c, const struct peer *p)
 {
-	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->b->meta), p->node);
+	const struct metadata_broker *b =
+		metadata_find_broker(metalog_state(c->host->meta), p->node);
 
 	if (!b || !*b->address || !strcmp(b->address, p->address) ||
 	    cluster_is_none(b->directory_id) || !memcmp(b->directory_id, p->self.directory_id, 16))
@@ -95,7 +96,8 @@ static bool is_second(struct cluster *c, const struct peer *p)
 /* Whether that broker is to take part. */
 static bool belongs(const struct cluster *c, const struct peer *p)
 {
-	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->b->meta), p->node);
+	const struct metadata_broker *b =
+		metadata_find_broker(metalog_state(c->host->meta), p->node);
 
 	return b ? b->duty != DUTY_REMOVED : p->is_listed;
 }
@@ -129,7 +131,7 @@ static bool is_heard(struct cluster *c, uint32_t node)
 /* Who was removed loses its vote; when it has heard of that it ends, and takes part no more. */
 static bool dismiss(struct cluster *c, struct raft_members *m)
 {
-	const struct metadata *md = metalog_state(c->b->meta);
+	const struct metadata *md = metalog_state(c->host->meta);
 
 	for (unsigned i = 0; i < m->cnt; i++) {
 		uint32_t node = quorum_node(m->v[i].id);
@@ -151,7 +153,7 @@ static bool dismiss(struct cluster *c, struct raft_members *m)
  * it votes. False: nothing is to be done. */
 static bool next_members(const struct cluster *c, const struct peer *p, struct raft_members *m)
 {
-	const struct raft *raft = quorum_raft(c->b->meta);
+	const struct raft *raft = quorum_raft(c->host->meta);
 	uint64_t id = quorum_id(p->node, p->self.directory_id);
 
 	for (unsigned i = 0; i < m->cnt; i++) {
@@ -180,7 +182,7 @@ static bool next_members(const struct cluster *c, const struct peer *p, struct r
 static bool takes_vote(const struct cluster *c, struct raft_members *m)
 {
 	const struct metadata_broker *b =
-		metadata_find_broker(metalog_state(c->b->meta), c->self.node);
+		metadata_find_broker(metalog_state(c->host->meta), c->self.node);
 
 	if (!b || b->duty == DUTY_REMOVED)
 		return false;
@@ -195,7 +197,7 @@ static bool takes_vote(const struct cluster *c, struct raft_members *m)
 
 static void tend_members(struct cluster *c)
 {
-	struct raft_members m = *raft_members(quorum_raft(c->b->meta));
+	struct raft_members m = *raft_members(quorum_raft(c->host->meta));
 	bool changes = dismiss(c, &m) || takes_vote(c, &m);
 
 	for (unsigned i = 0; i < c->peer_cnt && !changes; i++) {
@@ -205,7 +207,7 @@ static void tend_members(struct cluster *c)
 			  !memcmp(p->self.cluster_id, store_cluster_id(c->store), 16) &&
 			  !is_second(c, p) && next_members(c, p, &m);
 	}
-	if (changes && !quorum_set_members(c->b->meta, &m))
+	if (changes && !quorum_set_members(c->host->meta, &m))
 		LOG_AT(LOG_INFO, "cluster", 0, "%u of %u members vote", voters(&m), m.cnt);
 }
 
@@ -247,7 +249,7 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 		   const struct wire_claim *claim)
 {
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(c->b->meta), p->topic->id);
+		metadata_find_topic_id(metalog_state(c->host->meta), p->topic->id);
 	const struct metadata_partition *mp =
 		mt && mt->partitions ? &mt->partitions[p->number] : NULL;
 	struct metadata_cmd cmd = { .kind = METADATA_LEAD, .partition = p->number };
@@ -273,7 +275,7 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 	free(p->claims);
 	p->claims = NULL;
 	/* What is lost is claimed again. */
-	if (broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
+	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;
 }
 
@@ -301,7 +303,7 @@ static unsigned bit_of(const struct metadata_partition *mp, uint32_t node)
 /* A leader that is to go elsewhere does not wait for somebody steady. */
 static bool can_lead(struct cluster *c, const struct metadata_partition *mp, uint32_t node)
 {
-	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->b->meta), node);
+	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
 	bool is_steady_now = is_steady(c, b);
 
 	return b->is_live && bit_of(mp, node) & mp->in_sync & ~(mp->marked | mp->leaving) &&
@@ -324,7 +326,7 @@ static void prefer(struct cluster *c, const struct metadata_topic *mt, uint32_t 
 	if (!node || !mp->leader || mp->leader == node || !can_lead(c, mp, node))
 		return;
 	memcpy(cmd.topic_id, mt->id, 16);
-	if (broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
+	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;
 }
 
@@ -361,7 +363,7 @@ static uint32_t common_leader(struct cluster *c, const struct metadata_topic *mt
 			led += mt->partitions[k++].leader == node;
 		if (k < mt->partition_cnt)
 			continue;
-		if (led == k || !is_catching_up(metalog_state(c->b->meta), node))
+		if (led == k || !is_catching_up(metalog_state(c->host->meta), node))
 			return node;
 		fallback = fallback ? fallback : node;
 	}
@@ -375,7 +377,7 @@ static void prefer_some(struct cluster *c)
 	if (c->mono_ms - c->preferred_ms < LOOK_MS)
 		return;
 	c->preferred_ms = c->mono_ms;
-	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(c->b->meta), i)); i++) {
+	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(c->host->meta), i)); i++) {
 		bool is_own = mt->partitions && topic_name_is_internal(mt->name);
 		uint32_t common = is_own ? common_leader(c, mt) : 0;
 
@@ -388,8 +390,8 @@ static void prefer_some(struct cluster *c)
 
 static void tell_everywhere(struct cluster *c)
 {
-	struct metadata *md = metalog_state(c->b->meta);
-	struct wire_everywhere e = { .term = raft_term(quorum_raft(c->b->meta)),
+	struct metadata *md = metalog_state(c->host->meta);
+	struct wire_everywhere e = { .term = raft_term(quorum_raft(c->host->meta)),
 				     .applied = metadata_applied_index(md) };
 	const struct metadata_broker *b;
 
@@ -418,14 +420,14 @@ static void tell_everywhere(struct cluster *c)
 
 void lead_step(struct cluster *c)
 {
-	bool leads = quorum_leads(c->b->meta);
+	bool leads = quorum_leads(c->host->meta);
 
 	if (leads && !c->leads) {
 		c->leads_since_ms = c->mono_ms;
 		c->everywhere = 0;
 		c->elections++;
 		LOG_AT(LOG_INFO, "cluster", 0, "this broker is the controller, term %llu",
-		       (unsigned long long)raft_term(quorum_raft(c->b->meta)));
+		       (unsigned long long)raft_term(quorum_raft(c->host->meta)));
 	}
 	c->leads = leads;
 	if (!leads)

@@ -12,7 +12,7 @@
 void cluster_on_remote(struct cluster *c, uint32_t node, const struct remote_head *head,
 		       const void *data, size_t len)
 {
-	struct fs *fs = c->b->fs;
+	struct fs *fs = c->host->fs;
 
 	if (!fs || !fs->remote)
 		return;
@@ -25,7 +25,7 @@ void cluster_on_remote(struct cluster *c, uint32_t node, const struct remote_hea
 void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, const void *data,
 		    size_t len)
 {
-	struct cluster *c = ((struct broker *)ctx)->cluster;
+	struct cluster *c = ((struct host *)ctx)->cluster;
 
 	/* The mount of the coordinator itself may have files that were opened when it was none. */
 	if (node == c->self.node) {
@@ -38,37 +38,37 @@ void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, co
 
 bool cluster_is_live(void *ctx, uint32_t node)
 {
-	struct broker *b = ctx;
-	const struct metadata_broker *m = metadata_find_broker(metalog_state(b->meta), node);
+	struct host *host = ctx;
+	const struct metadata_broker *m = metadata_find_broker(metalog_state(host->meta), node);
 
 	/* One that is gone is forgotten after the time that a session lasts. */
 	if (net_is_mount(node))
-		return cluster_peer(b->cluster, node);
+		return cluster_peer(host->cluster, node);
 
 	return m && m->is_live;
 }
 
-bool cluster_is_lost(const struct broker *b, uint32_t node)
+bool cluster_is_lost(const struct host *host, uint32_t node)
 {
-	const struct cluster *c = b->cluster;
+	const struct cluster *c = host->cluster;
 	const struct peer *p = c ? cluster_peer(c, node) : NULL;
 
 	if (!p || cluster_is_reachable(c, node))
 		return false;
-	return b->parts->has_no_quorum ||
+	return host->parts->has_no_quorum ||
 	       c->mono_ms - p->parted_ms >= c->o->config.request_timeout_ms;
 }
 
 void groups_step(struct cluster *c)
 {
-	struct fs *fs = c->b->fs;
+	struct fs *fs = c->host->fs;
 
 	if (!fs || !fs->remote)
 		return;
-	producers_place(c->b->producers);
-	if (c->b->groups)
-		coordinator_tell_kept(c->b->groups);
-	transactions_look(c->b->transactions);
+	producers_place(c->host->producers);
+	if (c->host->groups)
+		coordinator_tell_kept(c->host->groups);
+	transactions_look(c->host->transactions);
 	remote_step(fs, c->mono_ms);
 	guest_step(fs);
 }

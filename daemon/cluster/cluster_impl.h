@@ -61,7 +61,7 @@ struct cluster {
 	const struct broker_options *o;
 	struct store *store;
 	struct net *net;
-	struct broker *b;			 /* NULL until broker_start() */
+	struct host *host;			 /* NULL until broker_start() */
 	struct completion registered, confirmed; /* of cluster_register() and part_events.confirm */
 	struct net_self self;
 	struct peer peers[CLUSTER_MAX]; /* not this broker */

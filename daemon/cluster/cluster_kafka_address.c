@@ -20,7 +20,7 @@ void kafka_place_put(const struct kafka_place *p, int64_t mono_ms, struct buf *o
 static void tell(struct cluster *c, uint32_t node)
 {
 	wire_put_kafka(&c->out);
-	cluster_send_with(c, node, c->b->kafka.address, strlen(c->b->kafka.address));
+	cluster_send_with(c, node, c->host->kafka.address, strlen(c->host->kafka.address));
 }
 
 void cluster_tell_kafka(struct cluster *c)
@@ -31,7 +31,7 @@ void cluster_tell_kafka(struct cluster *c)
 
 void cluster_tell_kafka_to(struct cluster *c, uint32_t node)
 {
-	if (c->b && counts(&c->b->kafka, c->mono_ms))
+	if (c->host && counts(&c->host->kafka, c->mono_ms))
 		tell(c, node);
 }
 

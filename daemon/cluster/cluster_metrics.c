@@ -5,6 +5,8 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
 
+#include "base/metrics.h"
+
 /* Of the partitions that this broker leads. */
 struct led {
 	unsigned all, under_replicated, under_min_isr;
@@ -39,12 +41,12 @@ static unsigned offline_cnt(const struct parts *all)
 /* Without a quorum no session can end, so the connections are the better evidence. */
 static bool is_up(const struct cluster *c, const struct metadata_broker *b)
 {
-	return c->b->parts->has_no_quorum ? cluster_is_reachable(c, b->node) : b->is_live;
+	return c->host->parts->has_no_quorum ? cluster_is_reachable(c, b->node) : b->is_live;
 }
 
 static void put_partitions(struct cluster *c, struct buf *out)
 {
-	const struct parts *all = c->b->parts;
+	const struct parts *all = c->host->parts;
 	struct led led = count_led(all);
 
 	metrics_number(out, "topicfs_leader_partitions", "gauge", "",
@@ -81,7 +83,7 @@ static void put_brokers(struct cluster *c, struct buf *out)
 	unsigned up = 0, down = 0, connected = 0, relayed = 0;
 	uint32_t node;
 
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++) {
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
 		up += is_up(c, b);
 		down += !is_up(c, b) && b->duty != DUTY_REMOVED;
 	}
@@ -106,17 +108,17 @@ static void put_brokers(struct cluster *c, struct buf *out)
 
 static void put_metadata(struct cluster *c, struct buf *out)
 {
-	uint64_t applied = metadata_applied_index(metalog_state(c->b->meta));
+	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
 
 	metrics_number(out, "topicfs_active_controller", "gauge", "",
-		       "1 where this broker is the controller.", quorum_leads(c->b->meta));
+		       "1 where this broker is the controller.", quorum_leads(c->host->meta));
 	metrics_number(out, "topicfs_controller_node", "gauge", "",
 		       "Number of the broker that is the controller; 0: none is known.",
 		       cluster_controller(c));
 	metrics_number(
 		out, "topicfs_has_quorum", "gauge", "",
 		"1 if this broker has joined a quorum and is in contact with its controller.",
-		cluster_controller(c) && c->b->ready);
+		cluster_controller(c) && c->host->ready);
 	metrics_number(out, "topicfs_controller_elections", "counter", "",
 		       "Times that this broker became the controller.", c->elections);
 	metrics_number(out, "topicfs_metadata_applied_records", "gauge", "",
@@ -144,7 +146,7 @@ static void put_rejected(struct cluster *c, struct buf *out)
 
 static void put_certs(struct cluster *c, struct buf *out)
 {
-	int64_t own, authority, now = c->b->now_ms / 1000;
+	int64_t own, authority, now = c->host->now_ms / 1000;
 
 	if (!net_certs_end(c->net, &own, &authority))
 		return;
@@ -176,7 +178,7 @@ static void put_broker(struct cluster *c, const struct metadata_broker *b, struc
 {
 	const struct peer *p = cluster_peer(c, b->node);
 	/* A broker that is cut off keeps the others' addresses, so that clients can leave it. */
-	int64_t heard_ms = c->b->parts->has_no_quorum ? c->controller_ms : c->mono_ms;
+	int64_t heard_ms = c->host->parts->has_no_quorum ? c->controller_ms : c->mono_ms;
 
 	buf_printf(out, "id=%u address=%s state=%s rack=%s", b->node, b->address,
 		   !is_up(c, b)		    ? "down"
@@ -185,7 +187,7 @@ static void put_broker(struct cluster *c, const struct metadata_broker *b, struc
 		   b->rack);
 	/* Of one that is gone for a while, too: clients look there first, and then elsewhere. */
 	if (b->node == c->self.node)
-		kafka_place_put(&c->b->kafka, c->mono_ms, out);
+		kafka_place_put(&c->host->kafka, c->mono_ms, out);
 	else if (p)
 		kafka_place_put(&p->kafka, heard_ms, out);
 	buf_put_u8(out, '\n');
@@ -195,7 +197,7 @@ void cluster_brokers(struct cluster *c, struct buf *out)
 {
 	const struct metadata_broker *b;
 
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->b->meta), i)); i++)
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++)
 		if (b->duty != DUTY_REMOVED)
 			put_broker(c, b, out);
 }

@@ -81,14 +81,14 @@ unsigned cluster_mounts_version(const struct cluster *c)
 static void feed(struct cluster *c, struct peer *p)
 {
 	struct feeding *f = &p->feeding;
-	uint64_t applied = metadata_applied_index(metalog_state(c->b->meta));
+	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
 	bool is_due = c->mono_ms - f->sent_ms >= MAX(c->o->config.session_timeout_ms / 20, 10);
 
 	if (!f->asked_ms || c->mono_ms - f->asked_ms >= ASKS_MS || (!is_due && f->told >= applied))
 		return;
 	f->sent_ms = c->mono_ms;
 	f->told = applied;
-	quorum_feed(c->b->meta, quorum_id(p->node, p->self.directory_id), f->index, f->offset);
+	quorum_feed(c->host->meta, quorum_id(p->node, p->self.directory_id), f->index, f->offset);
 }
 
 static void serve(struct cluster *c)
@@ -146,7 +146,7 @@ static struct peer *next_feeder(struct cluster *c)
 
 static void ask(struct cluster *c)
 {
-	const struct raft *raft = quorum_raft(c->b->meta);
+	const struct raft *raft = quorum_raft(c->host->meta);
 	struct peer *p = cluster_peer(c, c->feeder);
 	struct raft_message m = { .kind = RAFT_APPENDED,
 				  .ok = true,
@@ -168,7 +168,7 @@ static void ask(struct cluster *c)
 
 void mounts_step(struct cluster *c)
 {
-	uint64_t applied = metadata_applied_index(metalog_state(c->b->meta));
+	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
 
 	if (!is_mount(c)) {
 		serve(c);
@@ -176,8 +176,8 @@ void mounts_step(struct cluster *c)
 	}
 	ask(c);
 	/* It is not registered: it begins when it knows what the others do. */
-	if (c->b->ready || !c->committed || applied < c->committed)
+	if (c->host->ready || !c->committed || applied < c->committed)
 		return;
-	c->b->ready = true;
+	c->host->ready = true;
 	cluster_on_placed(c, NULL);
 }

@@ -17,7 +17,7 @@
 
 static struct cluster *cluster_of(void *ctx)
 {
-	return ((struct broker *)ctx)->cluster;
+	return ((struct host *)ctx)->cluster;
 }
 
 static void put_partition(const struct be_partition *p, struct wire_partition *ret)
@@ -79,8 +79,8 @@ static void send_claim(void *ctx, struct be_partition *p, int32_t last_epoch, in
 {
 	struct cluster *c = cluster_of(ctx);
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(c->b->meta), p->topic->id);
-	uint32_t node = quorum_controller(c->b->meta);
+		metadata_find_topic_id(metalog_state(c->host->meta), p->topic->id);
+	uint32_t node = quorum_controller(c->host->meta);
 	struct wire_claim claim = { .last_epoch = last_epoch, .end = end };
 	struct wire_partition part;
 
@@ -192,14 +192,14 @@ static void tell_move(struct cluster *c, struct be_partition *p,
 
 void parts_tell_moves(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->b->meta);
+	const struct metadata *md = metalog_state(c->host->meta);
 	const struct metadata_topic *mt;
 
 	if (c->mono_ms - c->moves_ms < MOVES_MS)
 		return;
 	c->moves_ms = c->mono_ms;
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
-		struct be_topic *t = broker_topic_by_id(c->b, mt->id);
+		struct be_topic *t = host_topic_by_id(c->host, mt->id);
 
 		for (uint32_t k = 0; mt->partitions && t && k < MIN(t->part_cnt, mt->partition_cnt);
 		     k++)
@@ -210,7 +210,7 @@ void parts_tell_moves(struct cluster *c)
 
 void parts_on_message(struct cluster *c, uint32_t node, const struct wire_message *m)
 {
-	struct be_topic *t = broker_topic_by_id(c->b, m->part.topic_id);
+	struct be_topic *t = host_topic_by_id(c->host, m->part.topic_id);
 	struct be_partition *p;
 
 	if (!t || m->part.partition >= t->part_cnt)
@@ -259,7 +259,7 @@ static void send_propose(void *ctx, struct be_partition *p, const struct replica
 	LOG_AT(LOG_INFO, p->topic->name, 0,
 	       "the disk is full here: broker %u is to lead partition %u", what->node, p->number);
 	/* What is lost comes up again. */
-	if (broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
+	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;
 }
 
@@ -288,7 +288,7 @@ void parts_propose(struct cluster *c)
 		}
 		cmd.insync = mem.data;
 		/* What is lost comes up again. */
-		if (buf_err(&mem) || broker_propose(c->b, &cmd, NULL, NULL) != -EINPROGRESS)
+		if (buf_err(&mem) || host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 			break;
 	}
 	buf_fini(&mem);
@@ -305,7 +305,7 @@ static bool confirm(void *ctx)
 	struct cluster *c = cluster_of(ctx);
 	struct metadata_cmd cmd = { .kind = METADATA_INSYNC, .node = c->self.node };
 
-	return broker_propose(c->b, &cmd, &c->confirmed, NULL) == -EINPROGRESS;
+	return host_propose(c->host, &cmd, &c->confirmed, NULL) == -EINPROGRESS;
 }
 
 void cluster_part_events(struct part_events *events)
@@ -358,7 +358,7 @@ static bool is_member(const struct replica_set *s, uint32_t node)
 
 static void place(struct cluster *c, struct be_topic *t)
 {
-	const struct metadata *md = metalog_state(c->b->meta);
+	const struct metadata *md = metalog_state(c->host->meta);
 	const struct metadata_topic *mt = metadata_find_topic_id(md, t->id);
 
 	for (uint32_t i = 0; mt && mt->partitions && i < t->part_cnt; i++) {
@@ -367,28 +367,28 @@ static void place(struct cluster *c, struct be_topic *t)
 
 		fill_set(md, mt, i, &s);
 		/* Saved metadata may name leaders and replicas that were replaced long ago. */
-		if (c->b->parts->is_rejoining && !c->b->ready) {
+		if (c->host->parts->is_rejoining && !c->host->ready) {
 			if (part_restore(p, c->self.node, is_member(&s, c->self.node)))
 				return;
 			continue;
 		}
 		p->is_elsewhere = !is_member(&s, c->self.node);
 		/* Without memory it is out of sync until the next change. */
-		if (part_on_set(p, c->self.node, c->b->incarnation, &s))
+		if (part_on_set(p, c->self.node, c->host->incarnation, &s))
 			return;
 	}
 }
 
 void cluster_on_everywhere(struct cluster *c, uint64_t index)
 {
-	quorum_on_everywhere(c->b->meta, index);
-	if (index >= metadata_applied_index(metalog_state(c->b->meta)))
-		parts_on_everywhere(c->b->parts);
+	quorum_on_everywhere(c->host->meta, index);
+	if (index >= metadata_applied_index(metalog_state(c->host->meta)))
+		parts_on_everywhere(c->host->parts);
 }
 
 void cluster_begin_anew(struct cluster *c)
 {
-	struct parts *all = c->b->parts;
+	struct parts *all = c->host->parts;
 
 	all->is_new = true;
 	cluster_on_placed(c, NULL);
@@ -408,8 +408,8 @@ void cluster_on_placed(struct cluster *c, struct be_topic *t)
 		place(c, t);
 		return;
 	}
-	for (size_t i = 0; i < c->b->topics.cnt; i++) {
-		t = c->b->topics.v[i].what;
+	for (size_t i = 0; i < c->host->topics.cnt; i++) {
+		t = c->host->topics.v[i].what;
 		if (t && !t->deleted)
 			place(c, t);
 	}

@@ -18,9 +18,9 @@
 /* Of a start, which else would wait without a word. */
 static void tell_waiting(struct cluster *c)
 {
-	if (c->b->ready || c->waits_ms < 0)
+	if (c->host->ready || c->waits_ms < 0)
 		return;
-	if (!c->waits_ms || quorum_controller(c->b->meta))
+	if (!c->waits_ms || quorum_controller(c->host->meta))
 		c->waits_ms = c->mono_ms;
 	if (c->mono_ms - c->waits_ms < c->o->config.session_timeout_ms)
 		return;
@@ -32,7 +32,7 @@ static void tell_waiting(struct cluster *c)
 	LOG_AT(LOG_WARN, "cluster", 0,
 	       "waits for a controller: more than a half of the brokers that vote have to run, "
 	       "with the disks that they had");
-	if (!is_mount(c) && !metadata_find_broker(metalog_state(c->b->meta), c->self.node))
+	if (!is_mount(c) && !metadata_find_broker(metalog_state(c->host->meta), c->self.node))
 		LOG_AT(LOG_WARN, "cluster", 0,
 		       "where this broker is new, write 'add %u@%s' to cluster/control on a mount "
 		       "of the others",
@@ -41,22 +41,22 @@ static void tell_waiting(struct cluster *c)
 
 static void check_quorum(struct cluster *c)
 {
-	if (quorum_leads(c->b->meta) || !c->controller_ms)
+	if (quorum_leads(c->host->meta) || !c->controller_ms)
 		c->controller_ms = c->mono_ms;
-	c->b->parts->has_no_quorum =
+	c->host->parts->has_no_quorum =
 		c->mono_ms - c->controller_ms >= c->o->config.session_timeout_ms ||
-		(c->b->parts->is_rejoining && !quorum_controller(c->b->meta));
+		(c->host->parts->is_rejoining && !quorum_controller(c->host->meta));
 }
 
 uint32_t cluster_controller(const struct cluster *c)
 {
 	/* Raft on a broker without a vote remembers its last leader forever. */
-	return c->b->parts->has_no_quorum ? 0 : quorum_controller(c->b->meta);
+	return c->host->parts->has_no_quorum ? 0 : quorum_controller(c->host->meta);
 }
 
 static bool reaches_majority(const struct cluster *c)
 {
-	const struct raft_members *m = raft_members(quorum_raft(c->b->meta));
+	const struct raft_members *m = raft_members(quorum_raft(c->host->meta));
 	unsigned voters = 0, reached = 0;
 
 	for (unsigned i = 0; i < m->cnt; i++) {
@@ -71,48 +71,41 @@ static bool has_waited(const struct cluster *c)
 {
 	if (cluster_controller(c))
 		return false;
-	return c->b->parts->has_no_quorum ||
+	return c->host->parts->has_no_quorum ||
 	       (!reaches_majority(c) && c->mono_ms - c->controller_ms >= CONNECT_MS);
-}
-
-static void refresh_topics(struct broker *b)
-{
-	const struct metadata_topic *mt;
-
-	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(b->meta), i)); i++)
-		broker_topic_refresh(b, broker_topic_by_id(b, mt->id), mt);
 }
 
 bool cluster_start_without_quorum(struct cluster *c)
 {
-	struct broker *b = c->b;
+	struct host *host = c->host;
 	const struct metadata_broker *self;
 	uint64_t index, term;
 
-	if (is_mount(c) || b->ready || *c->refused || !has_waited(c) ||
-	    !part_kept_metadata(b->parts, &index, &term) || !quorum_restore(b->meta, index, term))
+	if (is_mount(c) || host->ready || *c->refused || !has_waited(c) ||
+	    !part_kept_metadata(host->parts, &index, &term) ||
+	    !quorum_restore(host->meta, index, term))
 		return false;
 	/* The entries are applied in the next step. */
-	self = metadata_find_broker(metalog_state(b->meta), c->self.node);
-	if (metadata_applied_index(metalog_state(b->meta)) < index || !self ||
+	self = metadata_find_broker(metalog_state(host->meta), c->self.node);
+	if (metadata_applied_index(metalog_state(host->meta)) < index || !self ||
 	    self->duty == DUTY_REMOVED)
 		return false;
 	LOG_AT(LOG_WARN, "cluster", 0,
 	       "no quorum: serving reads below the saved high watermarks until this broker "
 	       "rejoins");
-	b->parts->is_rejoining = true;
-	refresh_topics(b);
+	host->parts->is_rejoining = true;
+	host->ops->refresh_topics(host);
 	cluster_on_placed(c, NULL);
 	return true;
 }
 
-static void finish_rejoin(struct broker *b)
+static void finish_rejoin(struct host *host)
 {
 	int r;
 
-	b->parts->is_rejoining = false;
-	refresh_topics(b);
-	r = broker_sweep(b);
+	host->parts->is_rejoining = false;
+	host->ops->refresh_topics(host);
+	r = host->ops->sweep(host);
 	if (r)
 		LOG_AT(LOG_WARN, "cluster", r, "obsolete partitions remain until the next start");
 	LOG_AT(LOG_INFO, "cluster", 0, "this broker has rejoined the quorum");
@@ -120,19 +113,19 @@ static void finish_rejoin(struct broker *b)
 
 void rejoin_step(struct cluster *c)
 {
-	struct broker *b = c->b;
-	const struct metadata *md = metalog_state(b->meta);
+	struct host *host = c->host;
+	const struct metadata *md = metalog_state(host->meta);
 
 	check_quorum(c);
 	tell_waiting(c);
-	if (b->parts->is_rejoining && b->ready)
-		finish_rejoin(b);
-	if (b->parts->is_rejoining && *c->wrong && !b->is_removed) {
+	if (host->parts->is_rejoining && host->ready)
+		finish_rejoin(host);
+	if (host->parts->is_rejoining && *c->wrong && !host->is_removed) {
 		LOG_AT(LOG_ERROR, "cluster", 0, "%s", c->wrong);
-		b->is_removed = true;
+		host->is_removed = true;
 	}
-	if (b->ready && !is_mount(c) &&
-	    metadata_applied_index(md) <= raft_stable_index(quorum_raft(b->meta)))
-		part_kept_set_metadata(b->parts, metadata_applied_index(md),
+	if (host->ready && !is_mount(c) &&
+	    metadata_applied_index(md) <= raft_stable_index(quorum_raft(host->meta)))
+		part_kept_set_metadata(host->parts, metadata_applied_index(md),
 				       metadata_applied_term(md));
 }

@@ -157,8 +157,8 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 	g->be.deleted = true;
 	group_on_deleted(g->core);
 	coord_on_events(c, g);
-	if (c->b->fs)
-		fs_on_group_deleted(c->b->fs, &g->be);
+	if (c->host->fs)
+		fs_on_group_deleted(c->host->fs, &g->be);
 	list_remove(&g->link);
 	memmove(c->groups + at, c->groups + at + 1, (c->group_cnt - at - 1) * sizeof(*c->groups));
 	c->group_cnt--;
@@ -168,7 +168,7 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 
 void coordinator_on_replaced(struct coordinator *c)
 {
-	struct metadata *md = metalog_state(c->b->meta);
+	struct metadata *md = metalog_state(c->host->meta);
 
 	for (uint32_t i = c->group_cnt; i-- > 0;)
 		if (!metadata_find_group_id(md, c->groups[i]->be.id))
@@ -188,7 +188,7 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 			    struct completion *token)
 {
 	const struct metadata_group *mg =
-		metadata_find_group_id(metalog_state(c->b->meta), res->group_id);
+		metadata_find_group_id(metalog_state(c->host->meta), res->group_id);
 	struct coord_group *g = res->err ? NULL : coord_find(c, res->group);
 	struct be_why why = { 0 };
 
@@ -236,20 +236,20 @@ static int propose_group(struct coordinator *c, const char *name, const struct b
 	int r;
 
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
-	r = disk_random(c->b->disk, cmd.group_id, 16);
-	return r ? r : broker_propose(c->b, &cmd, token, why);
+	r = disk_random(c->host->disk, cmd.group_id, 16);
+	return r ? r : host_propose(c->host, &cmd, token, why);
 }
 
 /* The internal topic, with the settings that make it what it is. */
 static int propose_offsets_topic(struct coordinator *c, struct be_why *why)
 {
-	const struct config *conf = &c->b->options->config;
+	const struct config *conf = &c->host->options->config;
 	struct metadata_cmd cmd = {
 		.kind = METADATA_CREATE_INTERNAL,
 		.name = OFFSETS_TOPIC,
 		.partition_cnt = (uint32_t)conf->offsets_partitions,
-		.uid = c->b->fs->uid,
-		.gid = c->b->fs->gid,
+		.uid = c->host->fs->uid,
+		.gid = c->host->fs->gid,
 		.mode = 0600,
 		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
 			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
@@ -257,9 +257,9 @@ static int propose_offsets_topic(struct coordinator *c, struct be_why *why)
 			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT } },
 		.change_cnt = 4
 	};
-	int r = disk_random(c->b->disk, cmd.topic_id, 16);
+	int r = disk_random(c->host->disk, cmd.topic_id, 16);
 
-	return r ? r : broker_propose(c->b, &cmd, NULL, why);
+	return r ? r : host_propose(c->host, &cmd, NULL, why);
 }
 
 void coord_make_topic(struct coordinator *c)
@@ -298,7 +298,7 @@ void coord_wait_free(struct coordinator *c, struct coord_wait *w)
 {
 	list_remove(&w->link);
 	if (w->topic)
-		broker_topic_unref(c->b, w->topic);
+		host_topic_unref(c->host, w->topic);
 	free(w->text);
 	free(w);
 }
@@ -315,7 +315,7 @@ static int create(void *ctx, const char *name, const struct be_caller *caller, u
 			 GROUP_NAME_MAX);
 		return -ENAMETOOLONG;
 	}
-	if (broker_topic_find(c->b, OFFSETS_TOPIC))
+	if (host_topic_find(c->host, OFFSETS_TOPIC))
 		return propose_group(c, name, caller, mode, token, why);
 	/* The first group of all: its offsets need their topic. */
 	w = coord_wait_new(&c->new_groups, NULL, BE_GROUP_COMMIT, caller, name, strlen(name),
@@ -353,7 +353,7 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 		return -EBUSY;
 	}
 	memcpy(cmd.group_id, g->id, 16);
-	return broker_propose(c->b, &cmd, token, why);
+	return host_propose(c->host, &cmd, token, why);
 }
 
 static int set_config(void *ctx, struct be_group *g, const struct be_caller *caller,
@@ -376,7 +376,7 @@ static int set_config(void *ctx, struct be_group *g, const struct be_caller *cal
 	if (!cmd.group_change_cnt)
 		return 0;
 	memcpy(cmd.group_id, g->id, 16);
-	return broker_propose(c->b, &cmd, token, why);
+	return host_propose(c->host, &cmd, token, why);
 }
 
 static int set_perm(void *ctx, struct be_group *g, const struct be_caller *caller,
@@ -392,17 +392,17 @@ static int set_perm(void *ctx, struct be_group *g, const struct be_caller *calle
 		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
 			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
 	memcpy(cmd.group_id, g->id, 16);
-	return broker_propose(ctx, &cmd, token, why);
+	return host_propose(ctx, &cmd, token, why);
 }
 
 /* ---- Topics ---- */
 
 const char *coord_nearest_topic(struct coordinator *c, const char *name)
 {
-	struct be_topic *t = broker_topic_next(c->b, "");
+	struct be_topic *t = host_topic_next(c->host, "");
 	const char *nearest = NULL;
 
-	for (uint32_t n = 0; t && n < NEAREST_TOPICS; n++, t = broker_topic_next(c->b, t->name)) {
+	for (uint32_t n = 0; t && n < NEAREST_TOPICS; n++, t = host_topic_next(c->host, t->name)) {
 		const char *const names[] = { nearest ? nearest : t->name, t->name };
 
 		if (!t->internal)
@@ -432,10 +432,10 @@ void coord_tell_topics(struct coordinator *c, struct coord_group *g)
 		struct be_topic *t;
 
 		if (name) {
-			tell(c, g, name, broker_topic_find(c->b, name));
+			tell(c, g, name, host_topic_find(c->host, name));
 			continue;
 		}
-		for (t = broker_topic_next(c->b, ""); t; t = broker_topic_next(c->b, t->name)) {
+		for (t = host_topic_next(c->host, ""); t; t = host_topic_next(c->host, t->name)) {
 			if (!t->internal && group_wants(g->core, t->name))
 				tell(c, g, t->name, t);
 		}
@@ -460,7 +460,7 @@ static void offsets_topic_made(struct coordinator *c)
 void coord_wake(struct coordinator *c, struct coord_group *g)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &g->members)
-		fs_on_member(c->b->fs, LIST_ENTRY(pos, struct be_member, link)->owner);
+		fs_on_member(c->host->fs, LIST_ENTRY(pos, struct be_member, link)->owner);
 }
 
 /* Who has to wait again joins the list anew. */
@@ -480,7 +480,7 @@ void coord_retry_rejects(struct coordinator *c)
 		int r;
 
 		c->late_ms = w->late_ms;
-		r = coord_write(c->b, &w->g->be, w->file, &w->caller, w->topic, w->partition,
+		r = coord_write(c->host, &w->g->be, w->file, &w->caller, w->topic, w->partition,
 				w->text, w->len, token, &why);
 		c->late_ms = 0;
 		coord_wait_free(c, w);
@@ -579,9 +579,9 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 	if (c->is_away)
 		return coord_refuse_away(c, NULL);
 	coord_tell_topics(c, g);
-	r = group_is_unsettled(g->core) ? group_settle(g->core, c->b->mono_us / 1000) : 0;
+	r = group_is_unsettled(g->core) ? group_settle(g->core, c->host->mono_us / 1000) : 0;
 	if (had_members && !group_member_cnt(g->core))
-		g->emptied_ms = c->b->now_ms;
+		g->emptied_ms = c->host->now_ms;
 	if (!r && group_is_unwritten(g->core)) {
 		r = coord_write_state(c, g);
 		if (!r)
@@ -592,7 +592,7 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 	coord_on_events(c, g);
 	g->deadline_ms = group_deadline_ms(g->core);
 	if (r)
-		g->deadline_ms = MIN(g->deadline_ms, c->b->mono_us / 1000 + RETRY_MS);
+		g->deadline_ms = MIN(g->deadline_ms, c->host->mono_us / 1000 + RETRY_MS);
 	c->deadline_ms = MIN(c->deadline_ms, g->deadline_ms);
 	return r;
 }
@@ -640,7 +640,7 @@ static void expire_topic(struct coordinator *c, struct coord_group *g, const str
 /* Offsets of groups that have been empty for offsets.retention.minutes. */
 static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 {
-	int64_t keep_ms = c->b->options->config.offsets_retention_minutes * 60000;
+	int64_t keep_ms = c->host->options->config.offsets_retention_minutes * 60000;
 	struct be_topic **topics;
 	struct buf buf;
 	uint32_t cnt;
@@ -656,7 +656,7 @@ static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 
 int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t check_ms = c->b->options->config.offsets_retention_check_ms;
+	int64_t check_ms = c->host->options->config.offsets_retention_check_ms;
 
 	if (c->is_away)
 		return INT64_MAX;
@@ -709,15 +709,15 @@ void coordinator_backend(struct group_backend *ret)
 	coord_texts_backend(ret);
 }
 
-int coordinator_open(struct broker *b, bool clean, struct coordinator **ret, char *sentence)
+int coordinator_open(struct host *host, bool clean, struct coordinator **ret, char *sentence)
 {
 	struct coordinator *c = calloc(1, sizeof(*c));
-	struct metadata *md = metalog_state(b->meta);
+	struct metadata *md = metalog_state(host->meta);
 	int r;
 
 	if (!c)
 		return -ENOMEM;
-	c->b = b;
+	c->host = host;
 	list_init(&c->unsettled);
 	list_init(&c->letters);
 	list_init(&c->new_groups);
@@ -725,19 +725,20 @@ int coordinator_open(struct broker *b, bool clean, struct coordinator **ret, cha
 	list_init(&c->kept);
 	c->deadline_ms = c->retry_ms = INT64_MAX;
 	/* Not at once: members come back after their broker. */
-	c->expiry_ms = clock_add(b->mono_us / 1000, b->options->config.offsets_retention_check_ms);
-	b->groups = c;
-	if (b->options->relay)
-		serials_keep(&c->by_serial, &b->options->relay->m->groups);
+	c->expiry_ms =
+		clock_add(host->mono_us / 1000, host->options->config.offsets_retention_check_ms);
+	host->groups = c;
+	if (host->options->relay)
+		serials_keep(&c->by_serial, &host->options->relay->m->groups);
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++)
 		add(c, metadata_group_at(md, i));
 	serials_settle(&c->by_serial);
 	/* In a cluster that follows when it is known who coordinates them. */
-	c->is_away = b->cluster;
+	c->is_away = host->cluster;
 	r = c->is_away ? 0 : coord_load(c, clean, sentence);
 	if (r) {
 		coordinator_free(c);
-		b->groups = NULL;
+		host->groups = NULL;
 		return r;
 	}
 	*ret = c;

@@ -25,7 +25,7 @@
 
 #define OFFSETS_TOPIC "__consumer_offsets"
 
-struct broker;
+struct host;
 struct coordinator;
 struct plog_producer;
 
@@ -34,7 +34,7 @@ struct plog_producer;
  * last stop; else committed offsets behind a log's end are lowered to it. Blocking. On an error
  * sentence (SENTENCE_MAX) says why. Owned by the caller.
  */
-MUST_CHECK int coordinator_open(struct broker *b, bool clean, struct coordinator **ret,
+MUST_CHECK int coordinator_open(struct host *host, bool clean, struct coordinator **ret,
 				char *sentence);
 /* In a cluster: finds out whether this broker coordinates the groups, and takes them up, or gives
  * them up. Blocking where it takes them up. */

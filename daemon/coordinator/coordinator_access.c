@@ -86,8 +86,8 @@ static void tell(struct coordinator *c, struct be_member *m, const struct be_top
 		return;
 	/* Whoever waits for a topic that it may not read waits for ever: it is told. */
 	m->is_barred = is_barred;
-	if (c->b->fs)
-		fs_on_member(c->b->fs, m->owner);
+	if (c->host->fs)
+		fs_on_member(c->host->fs, m->owner);
 }
 
 void access_on_member(struct coordinator *c, struct be_member *m)
@@ -95,7 +95,7 @@ void access_on_member(struct coordinator *c, struct be_member *m)
 	const char *name;
 
 	for (uint32_t i = 0; (name = group_topic_at(m->g->core, m->slot, i)); i++) {
-		struct be_topic *t = broker_topic_find(c->b, name);
+		struct be_topic *t = host_topic_find(c->host, name);
 
 		if (t)
 			tell(c, m, t);

@@ -25,7 +25,7 @@ static int wait_for(struct coordinator *c, struct coord_group *g, int64_t end,
 	if (!w)
 		return -ENOMEM;
 	*w = (struct kept_wait){
-		.g = g, .end = end, .token = token, .m = m, .since_ms = c->b->mono_us / 1000
+		.g = g, .end = end, .token = token, .m = m, .since_ms = c->host->mono_us / 1000
 	};
 	list_init(&w->link);
 	list_put(&c->kept, &w->link);
@@ -60,14 +60,14 @@ static void end(struct coordinator *c, struct kept_wait *w, int err)
 	list_remove(&w->link);
 	free(w);
 	if (was.m)
-		fs_on_member(c->b->fs, was.m->owner);
+		fs_on_member(c->host->fs, was.m->owner);
 	else
 		complete(was.token, err, err == -ETIMEDOUT ? &why : NULL);
 }
 
 void coordinator_tell_kept(struct coordinator *c)
 {
-	int64_t late_ms = c->b->mono_us / 1000 - c->b->options->config.request_timeout_ms;
+	int64_t late_ms = c->host->mono_us / 1000 - c->host->options->config.request_timeout_ms;
 
 	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
 		struct kept_wait *w = LIST_ENTRY(pos, struct kept_wait, link);

@@ -144,7 +144,7 @@ void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_pa
 
 int coord_check_shares(struct coordinator *c, struct be_member *m)
 {
-	uint64_t now = parts_far_leaders(c->b->parts);
+	uint64_t now = parts_far_leaders(c->host->parts);
 	bool is_known = true;
 
 	for (unsigned i = 0; m->far_leaders != now && i < m->share_cnt; i++) {

@@ -62,8 +62,9 @@ void coord_damage_found(struct coordinator *c, struct coord_damage *d, const str
 	d->from = from;
 	d->to = to;
 	snprintf(path, sizeof(path), "topics/" OFFSETS_TOPIC "/%u", p->number);
-	broker_tell(c->b, -EIO, 0, path, "%s; the records from offset %lld to %lld are passed over",
-		    part_fault(p), (long long)from, (long long)to - 1);
+	host_tell(c->host, -EIO, 0, path,
+		  "%s; the records from offset %lld to %lld are passed over", part_fault(p),
+		  (long long)from, (long long)to - 1);
 }
 
 void coord_damage_key(struct coord_damage *d, struct coord_group *g, const struct group_key *key)
@@ -100,7 +101,7 @@ void coord_damage_mended(struct coord_damage *d, const struct coord_group *g,
 /* What counts now. */
 static void consequence(struct coordinator *c, const struct lost *l, char *ret, size_t len)
 {
-	const struct be_topic *t = l->is_any ? NULL : broker_topic_by_id(c->b, l->key.topic_id);
+	const struct be_topic *t = l->is_any ? NULL : host_topic_by_id(c->host, l->key.topic_id);
 	const char *topic = t ? t->name : "a topic that is gone";
 	const struct group_offset *o =
 		group_offset_find(l->g->core, l->key.topic_id, l->key.partition);
@@ -135,12 +136,12 @@ void coord_damage_tell(struct coordinator *c, const struct coord_damage *d)
 			continue;
 		consequence(c, l, what, sizeof(what));
 		snprintf(path, sizeof(path), "groups/%s/state", l->g->be.name);
-		broker_tell(c->b, -EIO, l->g->be.uid, path,
-			    OFFSETS_TOPIC " %u is damaged from offset %lld to %lld: %s", l->home,
-			    (long long)l->from, (long long)l->to - 1, what);
+		host_tell(c->host, -EIO, l->g->be.uid, path,
+			  OFFSETS_TOPIC " %u is damaged from offset %lld to %lld: %s", l->home,
+			  (long long)l->from, (long long)l->to - 1, what);
 	}
 	if (d->untold)
-		broker_tell(c->b, -EIO, 0, "topics/" OFFSETS_TOPIC,
-			    "%llu more keys of groups have older values, or none",
-			    (unsigned long long)d->untold);
+		host_tell(c->host, -EIO, 0, "topics/" OFFSETS_TOPIC,
+			  "%llu more keys of groups have older values, or none",
+			  (unsigned long long)d->untold);
 }

@@ -4,21 +4,19 @@
  * does so on the mount of that broker. When it changes, the new one reads the topic as a start
  * does, and members of the old one are told to go.
  */
-#include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator_impl.h"
-#include "daemon/transactions/transactions.h"
 
 #include <errno.h>
 #include <stdio.h>
 
 int coord_refuse_away(const struct coordinator *c, struct be_why *why)
 {
-	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 	uint32_t node = t ? part_leader(t->parts[0]) : 0;
 
 	if (!c->is_away)
 		return 0;
-	if (why && node && node != c->b->options->node)
+	if (why && node && node != c->host->options->node)
 		snprintf(why->text, sizeof(why->text),
 			 "broker %u coordinates the consumer groups: they are read on its mount",
 			 node);
@@ -31,15 +29,15 @@ int coord_refuse_away(const struct coordinator *c, struct be_why *why)
 uint32_t coordinator_node(void *ctx, bool is_asked)
 {
 	struct coordinator *c = coordinator_of(ctx);
-	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 	uint32_t node = t ? part_leader(t->parts[0]) : 0;
 
 	if (!t && is_asked)
 		coord_make_topic(c);
 	if (!c->is_away)
-		return c->b->options->node;
+		return c->host->options->node;
 	/* It may be about to take them up. */
-	return node == c->b->options->node || cluster_is_lost(c->b, node) ? 0 : node;
+	return node == c->host->options->node || c->host->ops->is_lost(c->host, node) ? 0 : node;
 }
 
 /* What is known of a group is its coordinator's; here it is as one that nobody has used. */
@@ -70,7 +68,7 @@ static void forget(struct coordinator *c, struct coord_group *g)
 
 static bool leads(const struct coordinator *c)
 {
-	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 
 	for (uint32_t i = 0; t && i < t->part_cnt; i++)
 		if (!part_is_led(t->parts[i]))
@@ -81,7 +79,7 @@ static bool leads(const struct coordinator *c)
 /* Each election of a leader raises it. */
 static int64_t sum_epochs(const struct coordinator *c)
 {
-	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 	int64_t sum = 0;
 
 	for (uint32_t i = 0; t && i < t->part_cnt; i++)
@@ -93,7 +91,7 @@ static void give_up(struct coordinator *c)
 {
 	/* Whoever is told is handed on to the next one. */
 	c->is_away = true;
-	transactions_give_up(c->b->transactions);
+	c->host->ops->on_groups_unloaded(c->host);
 	for (uint32_t i = 0; i < c->group_cnt; i++)
 		forget(c, c->groups[i]);
 }
@@ -101,7 +99,7 @@ static void give_up(struct coordinator *c)
 void coordinator_place(struct coordinator *c)
 {
 	char sentence[SENTENCE_MAX] = "";
-	int64_t now_ms = c->b->mono_us / 1000;
+	int64_t now_ms = c->host->mono_us / 1000;
 	bool is_away = !leads(c), was_away = c->is_away;
 	int64_t epochs = is_away ? 0 : sum_epochs(c);
 	uint64_t since;
@@ -119,15 +117,15 @@ void coordinator_place(struct coordinator *c)
 	}
 	if (!c->place_since) {
 		c->placing_ms = now_ms;
-		c->place_since = parts_since(c->b->parts);
+		c->place_since = parts_since(c->host->parts);
 	}
 	/* What the last coordinator had not told everybody yet may be lost. */
 	c->is_away = false;
-	since = parts_begin(c->b->parts, c->place_since);
+	since = parts_begin(c->host->parts, c->place_since);
 	r = coord_load(c, false, sentence);
 	if (!r)
-		r = transactions_take_over(c->b->transactions, sentence);
-	parts_begin(c->b->parts, since);
+		r = c->host->ops->on_groups_loaded(c->host, sentence);
+	parts_begin(c->host->parts, since);
 	if (!r) {
 		c->place_since = 0;
 		LOG_AT(LOG_INFO, "groups", 0, "this broker coordinates %u of them now",

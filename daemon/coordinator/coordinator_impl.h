@@ -5,8 +5,8 @@
 #define TOPICFS_DAEMON_COORDINATOR_IMPL_H
 
 #include "base/log.h"
-#include "daemon/broker/broker.h"
 #include "daemon/coordinator/coordinator.h"
+#include "daemon/host/host.h"
 #include "groups/group.h"
 #include "groups/group_record.h"
 #include "groups/request.h"
@@ -119,7 +119,7 @@ struct coord_wait {
 };
 
 struct coordinator {
-	struct broker *b;
+	struct host *host;
 	struct coord_group **groups; /* in the order of names */
 	uint32_t group_cnt, group_cap;
 	struct serials by_serial; /* also deleted ones that are referred to */
@@ -158,7 +158,7 @@ struct coord_damage {
 
 static inline struct coordinator *coordinator_of(void *ctx)
 {
-	return ((struct broker *)ctx)->groups;
+	return ((struct host *)ctx)->groups;
 }
 
 static inline struct coord_group *coord_group_of(struct be_group *g)

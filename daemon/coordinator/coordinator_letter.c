@@ -29,7 +29,7 @@ int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic *
 		 struct be_why *why)
 {
 	const struct metadata_group *mg =
-		metadata_find_group_id(metalog_state(c->b->meta), g->be.id);
+		metadata_find_group_id(metalog_state(c->host->meta), g->be.id);
 	struct be_caller owner = { .uid = g->be.uid, .gid = g->be.gid };
 	char name[TOPIC_NAME_MAX + 1], sentence[SENTENCE_MAX] = "";
 	int r;
@@ -41,7 +41,7 @@ int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic *
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
 		return r;
 	}
-	*ret = broker_topic_find(c->b, name);
+	*ret = host_topic_find(c->host, name);
 	/* The broker writes in the owner's name, or whoever makes a group could write anywhere. */
 	if (*ret && !coord_may(&owner, *ret, 02)) {
 		snprintf(why->text, sizeof(why->text),
@@ -52,7 +52,7 @@ int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic *
 		return 0;
 	if (g->asked_for_dlq)
 		return -EINPROGRESS;
-	r = broker_topic_create(c->b, name, &owner, g->be.mode & 0777, NULL, why);
+	r = c->host->ops->topic_create(c->host, name, &owner, g->be.mode & 0777, NULL, why);
 	g->asked_for_dlq = r == -EINPROGRESS;
 	return r;
 }
@@ -76,7 +76,7 @@ void coord_wake_letters(struct coordinator *c, struct coord_group *g, const stru
 
 	if (!g->asked_for_dlq)
 		return;
-	mg = metadata_find_group_id(metalog_state(c->b->meta), g->be.id);
+	mg = metadata_find_group_id(metalog_state(c->host->meta), g->be.id);
 	if (!mg || group_config_dlq(&mg->own, g->be.name, name, sentence) || strcmp(name, t->name))
 		return;
 	g->asked_for_dlq = false;
@@ -95,8 +95,8 @@ static int wait_stable(struct coordinator *c, struct letter *l, struct be_partit
 void letter_free(struct coordinator *c, struct letter *l)
 {
 	list_remove(&l->link);
-	broker_topic_unref(c->b, l->from);
-	broker_topic_unref(c->b, l->to);
+	host_topic_unref(c->host, l->from);
+	host_topic_unref(c->host, l->to);
 	free(l->reason);
 	free(l);
 	c->letter_cnt--;
@@ -238,7 +238,7 @@ static int store_letter(struct coordinator *c, struct letter *l, struct be_why *
 	r = record_copy(&rec, &copy);
 	if (!r)
 		r = make_letter(l, &rec, deliveries_of(l->g, l), &headers, &letter);
-	if (!r && c->b->cluster) {
+	if (!r && c->host->cluster) {
 		/* What the coordinator before sent may still come: one of the two is stored. */
 		part_send_again(to, &(struct part_sent){ number_of(l), 0 });
 		r = part_append(to, &letter, 1, &done, why);
@@ -330,7 +330,7 @@ static void letter_delay(struct coordinator *c, struct letter *l, int err)
 		       l->partition, (long long)l->intent.offset);
 	l->is_late = l->is_due = true;
 	l->token = NULL;
-	c->deadline_ms = MIN(c->deadline_ms, c->b->mono_us / 1000 + RETRY_MS);
+	c->deadline_ms = MIN(c->deadline_ms, c->host->mono_us / 1000 + RETRY_MS);
 	if (!token)
 		return;
 	snprintf(why.text, sizeof(why.text),
@@ -449,7 +449,7 @@ static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 		r = part_open_since(to, l->since, &why);
 	/* Nobody has answered: it is asked again. */
 	if (r == -EHOSTUNREACH)
-		l->since = parts_since(c->b->parts);
+		l->since = parts_since(c->host->parts);
 	if (r == -EAGAIN || r == -EHOSTUNREACH || part_may_lack(p) || part_may_lack(to))
 		return false;
 	if (!r && is_moot(l->g, p, &l->intent)) {
@@ -479,7 +479,7 @@ static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 static void look_later(struct coordinator *c, struct letter *l)
 {
 	l->is_due = true;
-	c->deadline_ms = MIN(c->deadline_ms, c->b->mono_us / 1000 + LATE_RETRY_MS);
+	c->deadline_ms = MIN(c->deadline_ms, c->host->mono_us / 1000 + LATE_RETRY_MS);
 }
 
 /* What its step waited for is stable, or is tried again. */
@@ -512,7 +512,7 @@ static void letter_step(struct coordinator *c, struct letter *l)
 		if (r == -EAGAIN) {
 			/* Of another broker's, and asked for. */
 			l->is_due = true;
-			c->deadline_ms = MIN(c->deadline_ms, c->b->mono_us / 1000 + 1);
+			c->deadline_ms = MIN(c->deadline_ms, c->host->mono_us / 1000 + 1);
 			return;
 		}
 		if (r) {
@@ -551,7 +551,7 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 		waits = l->token;
 		l->token = NULL;
 		l->step = LETTER_LOOKS;
-		l->since = parts_since(c->b->parts);
+		l->since = parts_since(c->host->parts);
 	}
 	letter_step(c, l);
 	if (waits)
@@ -596,7 +596,7 @@ static struct letter *letter_new(struct coordinator *c, struct coord_group *g,
 	from->refs++;
 	to->refs++;
 	l->partition = partition;
-	l->since = parts_since(c->b->parts);
+	l->since = parts_since(c->host->parts);
 	list_put(&c->letters, &l->link);
 	c->letter_cnt++;
 	return l;
@@ -645,7 +645,7 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 int letter_resume(struct coordinator *c, struct coord_group *g, struct be_topic *t,
 		  uint32_t partition, const struct group_intent *i)
 {
-	struct be_topic *to = broker_topic_by_id(c->b, i->dlq_topic_id);
+	struct be_topic *to = host_topic_by_id(c->host, i->dlq_topic_id);
 	static const char why_again[] = "the broker stopped while it was set aside";
 	struct letter *l;
 	int r;

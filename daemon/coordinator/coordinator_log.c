@@ -22,7 +22,7 @@ int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition
 	struct be_why why;
 
 	if (!g->home) {
-		struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+		struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 
 		if (!t)
 			return -ENOENT;
@@ -58,7 +58,7 @@ int coord_append(struct coordinator *c, struct coord_group *g, struct record *re
 
 	/* Who coordinates them no more, and has not noticed yet, must write nothing: it would come
 	 * behind what the next one has written. */
-	if (!r && c->b->cluster && !part_is_led(home))
+	if (!r && c->host->cluster && !part_is_led(home))
 		r = -EHOSTUNREACH;
 	return r ? r : part_append_own(home, recs, cnt, &done);
 }
@@ -82,7 +82,7 @@ static struct record record_of(const struct coordinator *c, const uint8_t *key, 
 				.key_len = (uint32_t)key_len,
 				.value = value,
 				.value_len = value ? (uint32_t)value_len : RECORD_NULL,
-				.timestamp_ms = c->b->now_ms,
+				.timestamp_ms = c->host->now_ms,
 				.offset = -1 };
 }
 
@@ -94,7 +94,7 @@ int coord_write_state(struct coordinator *c, struct coord_group *g)
 	int r;
 
 	buf_reset(&c->scratch);
-	group_state_encode(g->core, c->b->options->node, c->b->incarnation, &c->scratch);
+	group_state_encode(g->core, c->host->options->node, c->host->incarnation, &c->scratch);
 	r = buf_err(&c->scratch);
 	if (r)
 		return r;
@@ -274,7 +274,7 @@ struct group_offset coord_commit(const struct coordinator *c, const struct coord
 	struct group_offset o = { .partition = p->number,
 				  .offset = offset,
 				  .leader_epoch = coord_epoch_before(p, offset),
-				  .commit_ms = c->b->now_ms,
+				  .commit_ms = c->host->now_ms,
 				  .delivered_off = -1,
 				  .metadata = "" };
 
@@ -316,7 +316,7 @@ struct open_intent {
 
 static struct coord_group *group_of_id(struct coordinator *c, const uint8_t id[16])
 {
-	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->b->meta), id);
+	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
 
 	return mg ? coord_find(c, mg->name) : NULL;
 }
@@ -340,7 +340,7 @@ static int load_offset(struct coordinator *c, struct coord_group *g, const struc
 	r = group_offset_put(g->core, &o);
 	/* Whoever it was delivered to is gone with the broker of then. */
 	if (!r)
-		group_on_failed(g->core, c->b->mono_us / 1000, k->topic_id, k->partition);
+		group_on_failed(g->core, c->host->mono_us / 1000, k->topic_id, k->partition);
 	return r;
 }
 
@@ -350,13 +350,13 @@ static int load_state(struct coordinator *c, struct coord_group *g, const struct
 
 	if (rec->value_len == RECORD_NULL)
 		return 0;
-	if (!c->b->cluster && c->b->options->relay && c->b->options->relay->device >= 0)
+	if (!c->host->cluster && c->host->options->relay && c->host->options->relay->device >= 0)
 		group_keep_members(g->core);
-	r = group_state_load(g->core, rec->value, rec->value_len, c->b->mono_us / 1000);
+	r = group_state_load(g->core, rec->value, rec->value_len, c->host->mono_us / 1000);
 	/* Members that the stop took were there until now; else it was empty since it was written.
 	 */
 	if (!r)
-		g->emptied_ms = group_is_unsettled(g->core) ? c->b->now_ms : rec->timestamp_ms;
+		g->emptied_ms = group_is_unsettled(g->core) ? c->host->now_ms : rec->timestamp_ms;
 	return r;
 }
 
@@ -540,13 +540,13 @@ static int load_partition(struct loader *l, struct be_partition *p, char *senten
 static int64_t end_of(struct coordinator *c, const struct group_offset *o, struct be_partition *p,
 		      int64_t end)
 {
-	bool was = part_may_block(c->b->parts, true);
+	bool was = part_may_block(c->host->parts, true);
 	int64_t lost = end;
 
 	if (p->is_open && o->leader_epoch >= 0 &&
 	    part_find_lost(p, o->offset, o->leader_epoch, &lost))
 		lost = end;
-	part_may_block(c->b->parts, was);
+	part_may_block(c->host->parts, was);
 	return MIN(lost, end);
 }
 
@@ -561,7 +561,7 @@ static void seek(struct coordinator *c, struct coord_group *g, struct be_partiti
 		if (m->slot != slot || !m->is_stream)
 			continue;
 		group_on_seek(g->core, slot, p->topic->id, p->number);
-		fs_on_member_seek(c->b->fs, m->owner, p, off);
+		fs_on_member_seek(c->host->fs, m->owner, p, off);
 		return;
 	}
 }
@@ -624,7 +624,7 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 	}
 	/* The records are here, and not known to be committed; or no leader has lost any since, and
 	 * this broker does not know of all that there are. */
-	if (c->b->cluster && found->offset > end &&
+	if (c->host->cluster && found->offset > end &&
 	    (found->offset <= part_written(p) || found->leader_epoch >= part_epoch(p))) {
 		c->may_be_ahead = true;
 		return 0;
@@ -639,7 +639,8 @@ static int hear_end(const struct coordinator *c, struct be_partition *p)
 	struct be_why why;
 	int r = p->far ? part_open(p, &why) : 0;
 
-	return r == -EAGAIN && c->b->mono_us / 1000 - c->placing_ms >= PLACING_MS ? -ETIMEDOUT : r;
+	return r == -EAGAIN && c->host->mono_us / 1000 - c->placing_ms >= PLACING_MS ? -ETIMEDOUT
+										     : r;
 }
 
 /* Where a log's end is not known yet, that is done when it is opened, before anybody looks. */
@@ -648,7 +649,7 @@ static int lower_offsets(struct coordinator *c, struct coord_group *g)
 	const struct group_offset *found;
 
 	for (uint32_t i = 0; (found = group_offset_at(g->core, i)); i++) {
-		struct be_topic *t = broker_topic_by_id(c->b, found->topic_id);
+		struct be_topic *t = host_topic_by_id(c->host, found->topic_id);
 		struct be_partition *p;
 		int64_t start, end;
 		int r;
@@ -698,7 +699,7 @@ static int drop_orphans(struct coordinator *c, struct coord_group *g)
 		uint32_t partition = o->partition;
 		int r;
 
-		if (broker_topic_by_id(c->b, o->topic_id)) {
+		if (host_topic_by_id(c->host, o->topic_id)) {
 			i++;
 			continue;
 		}
@@ -716,7 +717,7 @@ static int finish_intents(struct loader *l)
 	const struct open_intent *all = (const struct open_intent *)(void *)l->intents.data;
 
 	for (size_t i = 0; i < l->intents.len / sizeof(*all); i++) {
-		struct be_topic *t = broker_topic_by_id(l->c->b, all[i].topic_id);
+		struct be_topic *t = host_topic_by_id(l->c->host, all[i].topic_id);
 		int r;
 
 		if (!*all[i].g->be.name || !t || all[i].partition >= t->part_cnt)
@@ -737,9 +738,9 @@ static int load_all(struct loader *l, struct be_topic *t, char *sentence)
 	for (uint32_t i = 0; !r && i < t->part_cnt; i++) {
 		bool is_there = false;
 
-		r = store_has(l->c->b->store, t->name, t->id, i, &is_there);
+		r = store_has(l->c->host->store, t->name, t->id, i, &is_there);
 		/* Where the directory is gone, its records are damage like any other. */
-		if (!r && (is_there || store_expects(l->c->b->store, t->id, i)))
+		if (!r && (is_there || store_expects(l->c->host->store, t->id, i)))
 			r = load_partition(l, t->parts[i], sentence);
 	}
 	return r;
@@ -755,12 +756,12 @@ static void raise_generation(const struct coordinator *c, struct coord_group *g)
 {
 	uint64_t beyond = group_generation(g->core) + GENERATIONS_PER_LIFE;
 
-	group_raise(g->core, MAX(beyond, c->b->incarnation * GENERATIONS_PER_LIFE));
+	group_raise(g->core, MAX(beyond, c->host->incarnation * GENERATIONS_PER_LIFE));
 }
 
 int coord_load(struct coordinator *c, bool clean, char *sentence)
 {
-	struct be_topic *t = broker_topic_find(c->b, OFFSETS_TOPIC);
+	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 	struct loader l = { .c = c };
 	int r = 0;
 

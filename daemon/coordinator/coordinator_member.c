@@ -11,7 +11,7 @@
 
 static int64_t mono_ms(const struct coordinator *c)
 {
-	return c->b->mono_us / 1000;
+	return c->host->mono_us / 1000;
 }
 
 void member_free(struct be_member *m)
@@ -129,7 +129,7 @@ static int join_request(struct coordinator *c, struct be_member *m, const struct
 	int r;
 
 	for (uint32_t i = 0; i < req->topic_cnt; i++) {
-		struct be_topic *t = broker_topic_find(c->b, req->topics[i]);
+		struct be_topic *t = host_topic_find(c->host, req->topics[i]);
 
 		r = t ? access_topic(m, t, why) : 0;
 		if (r)
@@ -162,7 +162,7 @@ static int open_stream(void *ctx, struct be_group *bg, const char *topic,
 		       struct be_why *why)
 {
 	struct coordinator *c = coordinator_of(ctx);
-	struct be_topic *t = broker_topic_find(c->b, topic);
+	struct be_topic *t = host_topic_find(c->host, topic);
 	struct be_member *m;
 	int r = coord_refuse_away(c, why);
 
@@ -407,7 +407,7 @@ static void tell_shares(struct coordinator *c, struct be_member *m)
 	if (cnt)
 		cnt = MIN(cnt, group_shares(m->g->core, m->slot, from, cnt));
 	for (uint32_t i = 0; i < cnt; i++) {
-		struct be_topic *t = broker_topic_by_id(c->b, from[i].topic_id);
+		struct be_topic *t = host_topic_by_id(c->host, from[i].topic_id);
 		struct be_partition *p =
 			t && from[i].partition < t->part_cnt ? t->parts[from[i].partition] : NULL;
 
@@ -449,8 +449,8 @@ void coord_on_events(struct coordinator *c, struct coord_group *g)
 		case GROUP_EVENT_NONE:
 			break;
 		}
-		if (c->b->fs)
-			fs_on_member(c->b->fs, m->owner);
+		if (c->host->fs)
+			fs_on_member(c->host->fs, m->owner);
 	}
 }
 
@@ -746,7 +746,7 @@ static int deliver(void *ctx, struct be_member *m, struct be_partition *p, int64
 	if (now && now->offset > off)
 		return -ENOMSG;
 	if (group_deliver(m->g->core, p->topic->id, p->number, off, &o)) {
-		o.commit_ms = c->b->now_ms;
+		o.commit_ms = c->host->now_ms;
 		r = coord_write_offsets(c, m->g, &o, 1);
 		m->counted = r ? NULL : p;
 		m->counted_off = off;

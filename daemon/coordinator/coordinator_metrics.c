@@ -3,6 +3,8 @@
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
+#include "base/metrics.h"
+
 /* A group's name as a label's value: of the texts that groups may have as names, what the format
  * would misread is escaped. */
 static void put_group(struct buf *out, const char *name)

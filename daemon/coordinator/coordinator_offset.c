@@ -92,7 +92,7 @@ static int pending_put(struct coordinator *c, struct coord_group *g, struct pend
 static int find_partition(struct coordinator *c, const char *topic, uint32_t partition,
 			  struct be_partition **ret, struct be_why *why)
 {
-	struct be_topic *t = broker_topic_find(c->b, topic);
+	struct be_topic *t = host_topic_find(c->host, topic);
 
 	if (!t || t->internal) {
 		const char *nearest = coord_nearest_topic(c, topic);
@@ -140,7 +140,7 @@ static bool is_of_before(const struct coordinator *c, const struct coord_group *
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 	struct group_share share;
 
-	return c->b->cluster && who->kind == GROUP_BY_MEMBER && now && offset < now->offset &&
+	return c->host->cluster && who->kind == GROUP_BY_MEMBER && now && offset < now->offset &&
 	       group_holds(g->core, who->slot, p->topic->id, p->number, &share) && share.given < 0;
 }
 
@@ -366,7 +366,7 @@ static void tell_seek(struct coordinator *c, struct coord_group *g, int32_t tgid
 		return;
 	group_on_seek(g->core, m->slot, part->topic->id, part->number);
 	if (m->is_stream)
-		fs_on_member_seek(c->b->fs, m->owner, part, off);
+		fs_on_member_seek(c->host->fs, m->owner, part, off);
 }
 
 static int write_seek(struct coordinator *c, struct coord_group *g, int32_t tgid, const char *text,
@@ -507,10 +507,10 @@ static int begin_write(struct coordinator *c, struct coord_group *g, struct be_w
 /* It is about records that this broker does not have yet. */
 static int wait_for_records(struct coordinator *c, const struct coord_wait *w)
 {
-	int64_t now_ms = c->b->mono_us / 1000, since_ms = c->late_ms ? c->late_ms : now_ms;
+	int64_t now_ms = c->host->mono_us / 1000, since_ms = c->late_ms ? c->late_ms : now_ms;
 	struct coord_wait *late;
 
-	if (now_ms - since_ms >= c->b->options->config.request_timeout_ms)
+	if (now_ms - since_ms >= c->host->options->config.request_timeout_ms)
 		return -EINVAL;
 	late = coord_wait_new(&c->rejects, w->g, w->file, &w->caller, w->text, w->len, w->token);
 	if (!late)
@@ -652,7 +652,7 @@ int coordinator_offsets_end(struct coordinator *c, struct be_group *bg, int64_t 
 
 static struct coord_group *group_by_id(struct coordinator *c, const uint8_t id[16])
 {
-	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->b->meta), id);
+	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
 
 	return mg ? coord_find(c, mg->name) : NULL;
 }
@@ -690,12 +690,12 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 		l.metadata = cur_get(cur, l.metadata_len);
 		if (cur->err)
 			return cur->err;
-		t = broker_topic_by_id(c->b, id);
+		t = host_topic_by_id(c->host, id);
 		if (!t || partition >= t->part_cnt || is_passed(g, t->parts[partition], from))
 			continue;
 		/* A log that has lost its end goes on there. In a cluster more may be there than is
 		 * known here. */
-		if (c->b->cluster)
+		if (c->host->cluster)
 			c->may_be_ahead = true;
 		else if (coord_knows_ends(t->parts[partition], &start, &end))
 			offset = MIN(offset, end);
@@ -739,7 +739,7 @@ void coordinator_hold_offsets(struct coordinator *c, struct be_group *bg, bool h
 	PRE(holds || g->held);
 	g->held += holds ? 1 : -1U;
 	if (!g->held)
-		parts_let_go(c->b->parts);
+		parts_let_go(c->host->parts);
 }
 
 int coord_wait_held(struct coordinator *c, const struct coord_group *g)
@@ -747,7 +747,7 @@ int coord_wait_held(struct coordinator *c, const struct coord_group *g)
 	if (!g->held)
 		return 0;
 	/* It takes a few milliseconds; or as long as a partition has no leader. */
-	parts_miss_held(c->b->parts);
+	parts_miss_held(c->host->parts);
 	return -EAGAIN;
 }
 

@@ -120,9 +120,9 @@ struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *
 
 	*ret_cnt = 0;
 	for (uint32_t i = 0; (o = group_offset_at(g->core, i)); i++)
-		put_topic(buf, broker_topic_by_id(c->b, o->topic_id));
+		put_topic(buf, host_topic_by_id(c->host, o->topic_id));
 	for (uint32_t i = 0; (name = group_topic_name(g->core, i)); i++)
-		put_topic(buf, broker_topic_find(c->b, name));
+		put_topic(buf, host_topic_find(c->host, name));
 	if (buf_err(buf) || !buf->len)
 		return NULL;
 	all = (struct be_topic **)(void *)buf->data;
@@ -267,7 +267,7 @@ static int put_lag(struct coordinator *c, const struct coord_group *g, struct bu
 static void put_config(struct coordinator *c, struct coord_group *g, struct buf *out)
 {
 	const struct metadata_group *mg =
-		metadata_find_group_id(metalog_state(c->b->meta), g->be.id);
+		metadata_find_group_id(metalog_state(c->host->meta), g->be.id);
 	struct group_config config;
 
 	if (!mg)

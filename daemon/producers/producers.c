@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/producer_id.h"
-#include "daemon/cluster/cluster.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -165,7 +164,7 @@ static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_pr
 		   struct be_why *why)
 {
 	struct producer *p;
-	int r = get(((struct broker *)ctx)->producers, t, name, &p, why);
+	int r = get(((struct host *)ctx)->producers, t, name, &p, why);
 
 	if (r)
 		return r;
@@ -175,7 +174,7 @@ static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_pr
 
 static const char *next(void *ctx, struct be_topic *t, const char *after)
 {
-	const struct producers *all = ((struct broker *)ctx)->producers;
+	const struct producers *all = ((struct host *)ctx)->producers;
 	uint32_t i = producers_position(all, t->id, after);
 
 	for (; i < all->cnt && all->v[i]->topic == t; i++) {
@@ -191,14 +190,14 @@ static const char *next(void *ctx, struct be_topic *t, const char *after)
 static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes, uint64_t session,
 		    struct be_producer **ret, struct be_why *why)
 {
-	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producers *all = ((struct host *)ctx)->producers;
 	struct producer *p;
 	int r = get(all, t, name, &p, why);
 
 	if (r)
 		return r;
 	/* Their topic is made for the first one. */
-	if (writes && !broker_topic_find(ctx, PRODUCERS_TOPIC))
+	if (writes && !host_topic_find(ctx, PRODUCERS_TOPIC))
 		return -EINPROGRESS;
 	if (!p)
 		p = producers_add(all, t, name, t->part_cnt);
@@ -206,7 +205,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 		return -ENOMEM;
 	p->opens++;
 	all->session = MAX(all->session, session);
-	if (writes && !session && all->b->cluster)
+	if (writes && !session && all->host->cluster)
 		r = producers_new_session(all, p, &session);
 	else if (writes && !session)
 		session = ++all->session;
@@ -224,7 +223,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 static int resume_one(void *ctx, struct be_topic *t, const char *name, uint64_t session,
 		      struct be_producer **ret)
 {
-	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producers *all = ((struct host *)ctx)->producers;
 	struct producer *p = producers_find(all, t, name);
 
 	if (!p)
@@ -242,8 +241,8 @@ void producers_release(struct producers *all, struct producer *p)
 {
 	if (--p->opens)
 		return;
-	p->expiry_ms =
-		clock_add(all->b->mono_us / 1000, all->b->options->config.producer_expiration_ms);
+	p->expiry_ms = clock_add(all->host->mono_us / 1000,
+				 all->host->options->config.producer_expiration_ms);
 	if (p->is_gone)
 		producer_free(p);
 	else if (!p->is_stored)
@@ -252,33 +251,33 @@ void producers_release(struct producers *all, struct producer *p)
 
 static void close_one(void *ctx, struct be_producer *be)
 {
-	producers_release(((struct broker *)ctx)->producers, CONTAINER_OF(be, struct producer, be));
+	producers_release(((struct host *)ctx)->producers, CONTAINER_OF(be, struct producer, be));
 }
 
-static int propose_topic(struct broker *b)
+static int propose_topic(struct host *host)
 {
 	struct metadata_cmd cmd = {
 		.kind = METADATA_CREATE_INTERNAL,
 		.name = PRODUCERS_TOPIC,
 		.partition_cnt = 1,
-		.uid = b->fs->uid,
-		.gid = b->fs->gid,
+		.uid = host->fs->uid,
+		.gid = host->fs->gid,
 		.mode = 0600,
 		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
 			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
 			     { .setting = TOPIC_SEGMENT_BYTES,
-			       .num = b->options->config.offsets_segment_bytes },
+			       .num = host->options->config.offsets_segment_bytes },
 			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT } },
 		.change_cnt = 4
 	};
-	int r = disk_random(b->disk, cmd.topic_id, 16);
+	int r = disk_random(host->disk, cmd.topic_id, 16);
 
-	return r ? r : broker_propose(b, &cmd, NULL, NULL);
+	return r ? r : host_propose(host, &cmd, NULL, NULL);
 }
 
 static int make_topic(void *ctx, struct completion *token)
 {
-	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producers *all = ((struct host *)ctx)->producers;
 	struct buf *waiting = all->blocked ? &all->blocked->waiting : &all->waiting;
 	int r = buf_reserve(waiting, sizeof(uint64_t));
 
@@ -317,7 +316,7 @@ void producers_on_topic(struct producers *all)
 /* Lines in the log mean something only while their number is known. */
 int producers_begin(struct producers *all, struct producer *p)
 {
-	int r = disk_random(all->b->disk, &p->s.number, sizeof(p->s.number));
+	int r = disk_random(all->host->disk, &p->s.number, sizeof(p->s.number));
 
 	if (r)
 		return r;
@@ -326,8 +325,9 @@ int producers_begin(struct producers *all, struct producer *p)
 	p->s.safe = p->mark = p->s.at;
 	r = producers_write_record(all, p, false);
 	/* It goes to stable storage with the first lines, or before. */
-	if (!r && !all->b->cluster)
-		r = store_fsync(all->b->store, all->home->log, all->b->now_ms, completion_id(NULL));
+	if (!r && !all->host->cluster)
+		r = store_fsync(all->host->store, all->home->log, all->host->now_ms,
+				completion_id(NULL));
 	return r == -EINPROGRESS ? 0 : r;
 }
 
@@ -336,8 +336,9 @@ void producers_set_dirty(struct producers *all, struct producer *p)
 	if (!list_is_empty(&p->dirty))
 		return;
 	if (list_is_empty(&all->dirty))
-		all->write_ms = all->b->mono_us / 1000 +
-				(all->b->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
+		all->write_ms =
+			all->host->mono_us / 1000 +
+			(all->host->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
 	list_put(&all->dirty, &p->dirty);
 }
 
@@ -496,12 +497,12 @@ static int write_by_steps(struct producers *all, struct producer *p, uint64_t se
 static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
 		      const char *data, size_t len, size_t *ret_len, struct be_why *why)
 {
-	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producers *all = ((struct host *)ctx)->producers;
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	size_t known, taken = 0;
 	int r;
 
-	if (all->b->cluster || p->is_json)
+	if (all->host->cluster || p->is_json)
 		return write_by_steps(all, p, session, pos == UINT64_MAX ? be->size : pos, data,
 				      len, ret_len, why);
 	r = check_write(p, session, pos == UINT64_MAX ? be->size : pos, data, len, &known, why);
@@ -511,7 +512,7 @@ static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint6
 		r = take_all(all, p, data + known, len - known, &taken, why);
 	be->size = p->s.at.pos + p->tail.len;
 	if (taken)
-		be->written_ms = all->b->now_ms;
+		be->written_ms = all->host->now_ms;
 	*ret_len = known + taken;
 	/* Where a part was taken the next write is told why. */
 	if (!r || *ret_len)
@@ -524,11 +525,11 @@ static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint6
 static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
 		       const char *data, size_t len)
 {
-	struct producers *all = ((struct broker *)ctx)->producers;
+	struct producers *all = ((struct host *)ctx)->producers;
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	struct be_why why;
 
-	if (all->b->cluster || p->is_json || !p->is_stored || p->tail.len || p->topic->schema ||
+	if (all->host->cluster || p->is_json || !p->is_stored || p->tail.len || p->topic->schema ||
 	    p->topic->wants_keys || session != be->session || pos != be->size || !len ||
 	    data[len - 1] != '\n' || len > p->topic->max_message_bytes)
 		return false;
@@ -536,21 +537,23 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 	if (append(all, p, data, len, &why))
 		return false;
 	be->size = p->s.at.pos;
-	be->written_ms = all->b->now_ms;
+	be->written_ms = all->host->now_ms;
 	return true;
 }
 
 /* It may be about to take them up. */
 static uint32_t node_of(void *ctx, bool is_asked)
 {
-	struct broker *b = ctx;
-	struct producers *all = b->producers;
-	struct be_topic *t = broker_topic_find(b, PRODUCERS_TOPIC);
+	struct host *host = ctx;
+	struct producers *all = host->producers;
+	struct be_topic *t = host_topic_find(host, PRODUCERS_TOPIC);
 	uint32_t node = t ? part_leader(t->parts[0]) : 0;
 
 	if (!t && is_asked && !all->is_making)
-		all->is_making = propose_topic(b) == -EINPROGRESS;
-	return (node == b->options->node && all->term < 0) || cluster_is_lost(b, node) ? 0 : node;
+		all->is_making = propose_topic(host) == -EINPROGRESS;
+	return (node == host->options->node && all->term < 0) || host->ops->is_lost(host, node)
+		       ? 0
+		       : node;
 }
 
 void producers_backend(struct producer_backend *ret)
@@ -570,7 +573,7 @@ void producers_backend(struct producer_backend *ret)
 
 void producers_step(struct producers *all)
 {
-	if (all && !list_is_empty(&all->dirty) && store_is_raising(all->b->store))
+	if (all && !list_is_empty(&all->dirty) && store_is_raising(all->host->store))
 		producers_write_dirty(all);
 }
 
@@ -606,7 +609,7 @@ void producers_keep(struct producers *all)
 
 static void expire(struct producers *all, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t keep_ms = all->b->options->config.producer_expiration_ms;
+	int64_t keep_ms = all->host->options->config.producer_expiration_ms;
 	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
 
 	for (uint32_t i = all->cnt; i--;) {
@@ -648,20 +651,20 @@ int64_t producers_tick(struct producers *all, int64_t now_ms, int64_t mono_ms)
 
 /* ---- Begin and end ---- */
 
-int producers_open(struct broker *b, struct producers **ret, char *sentence)
+int producers_open(struct host *host, struct producers **ret, char *sentence)
 {
 	struct producers *all = calloc(1, sizeof(*all));
 	int r;
 
 	if (!all)
 		return -ENOMEM;
-	all->b = b;
+	all->host = host;
 	list_init(&all->dirty);
 	list_init(&all->steps);
 	buf_init(&all->scratch);
 	buf_init(&all->waiting);
 	all->term = -1;
-	r = b->cluster ? 0 : producers_load(all, sentence);
+	r = host->cluster ? 0 : producers_load(all, sentence);
 	if (r)
 		producers_free(all);
 	else

@@ -10,7 +10,7 @@
 #ifndef TOPICFS_DAEMON_PRODUCERS_H
 #define TOPICFS_DAEMON_PRODUCERS_H
 
-#include "daemon/broker/broker.h"
+#include "daemon/host/host.h"
 #include "fusefs/backend_producers.h"
 
 #define PRODUCERS_TOPIC "__transaction_state"
@@ -18,7 +18,7 @@
 struct producers;
 
 /* Reads what is known of producers. Blocking. On an error sentence (SENTENCE_MAX) says why. */
-MUST_CHECK int producers_open(struct broker *b, struct producers **ret, char *sentence);
+MUST_CHECK int producers_open(struct host *host, struct producers **ret, char *sentence);
 /* Takes NULL, as all below. */
 void producers_free(struct producers *all);
 /* A partition is open: what the log has of its producers is looked up. */

@@ -58,7 +58,7 @@ struct producer_step {
 };
 
 struct producers {
-	struct broker *b;
+	struct host *host;
 	struct producer **v; /* owned; by topic id and name */
 	uint32_t cnt, cap;
 	struct be_partition *home; /* of __transaction_state; NULL: not found yet */

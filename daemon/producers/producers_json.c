@@ -158,7 +158,7 @@ static int check(struct producers *all, const struct producer *p, const struct l
 
 	for (uint32_t i = 0; !r && i < l->cnt; i++)
 		r = batch_check_record(p->topic, &l->recs[i], l->jsons[i].is_loose_time,
-				       all->b->now_ms, why);
+				       all->host->now_ms, why);
 	return r;
 }
 
@@ -312,7 +312,7 @@ static int append_share(struct producers *all, struct producer *p, struct be_par
 
 	for (uint32_t i = l->first[part->number]; i; i = l->next[i - 1])
 		room[cnt++] = l->recs[i - 1];
-	if (all->b->cluster) {
+	if (all->host->cluster) {
 		part_send_for(part, &sent, all->term);
 		return part_append(part, room, cnt, &done, why);
 	}
@@ -384,8 +384,8 @@ int producers_hand_on(struct producers *all, struct producer *p, struct be_why *
 			continue;
 		r = part_open(part, why);
 		if (!r)
-			r = all->b->cluster ? producers_begin_look(all, part)
-					    : producers_find_shares(all, part);
+			r = all->host->cluster ? producers_begin_look(all, part)
+					       : producers_find_shares(all, part);
 	}
 	if (r)
 		return r;

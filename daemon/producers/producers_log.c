@@ -20,7 +20,7 @@ static int find_home(struct producers *all)
 	struct be_why why;
 
 	if (!all->home) {
-		struct be_topic *t = broker_topic_find(all->b, PRODUCERS_TOPIC);
+		struct be_topic *t = host_topic_find(all->host, PRODUCERS_TOPIC);
 
 		if (!t)
 			return -ENOENT;
@@ -56,12 +56,13 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 	struct record rec = { .key = key,
 			      .key_len = (uint32_t)producer_key_encode(p->topic->id, p->name, key),
 			      .value_len = RECORD_NULL,
-			      .timestamp_ms = p->be.written_ms ? p->be.written_ms : all->b->now_ms,
+			      .timestamp_ms =
+				      p->be.written_ms ? p->be.written_ms : all->host->now_ms,
 			      .offset = -1 };
 	int r = find_home(all);
 
 	/* Who owns them no more must write nothing. */
-	if (!r && all->b->cluster && !part_is_led(all->home))
+	if (!r && all->host->cluster && !part_is_led(all->home))
 		r = -EHOSTUNREACH;
 	/* What it tells ends with a batch, to which no later line is added. */
 	if (!r && !is_end && p->be.part->is_open)
@@ -70,7 +71,7 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 		return r;
 	if (!is_end) {
 		move_safe(p);
-		if (all->b->cluster)
+		if (all->host->cluster)
 			p->s.session = MAX(p->s.session, p->be.session);
 		buf_reset(&all->scratch);
 		producer_state_encode(&p->s, NULL, 0, &all->scratch);
@@ -103,8 +104,8 @@ void producers_write_dirty(struct producers *all)
 		if (r)
 			break;
 	}
-	all->write_ms = all->b->mono_us / 1000 +
-			(all->b->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
+	all->write_ms = all->host->mono_us / 1000 +
+			(all->host->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
 }
 
 /* ---- What a start reads ---- */
@@ -126,7 +127,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	r = producer_key_decode(rec->key, rec->key_len, topic_id, name);
 	if (r)
 		return r == -ENOENT ? 0 : r;
-	t = broker_topic_by_id(all->b, topic_id);
+	t = host_topic_by_id(all->host, topic_id);
 	if (!t)
 		return 0;
 	p = producers_find(all, t, name);
@@ -155,10 +156,10 @@ static int load_record(struct producers *all, const struct record *rec)
 	p->be.size = s.at.pos + len;
 	p->be.session = s.session;
 	p->be.written_ms = rec->timestamp_ms;
-	p->expiry_ms = all->b->mono_us / 1000 +
-		       MIN(all->b->options->config.producer_expiration_ms, PRODUCERS_RETURN_MS);
+	p->expiry_ms = all->host->mono_us / 1000 +
+		       MIN(all->host->options->config.producer_expiration_ms, PRODUCERS_RETURN_MS);
 	p->is_stored = true;
-	p->is_behind = all->b->cluster;
+	p->is_behind = all->host->cluster;
 	return buf_err(&p->tail);
 }
 
@@ -171,10 +172,10 @@ static int pass_damage(struct producers *all, int64_t *off)
 
 	if (r)
 		return r;
-	broker_tell(all->b, -EIO, 0, "topics/" PRODUCERS_TOPIC "/0",
-		    "damaged from offset %lld to %lld: of producers that were written down there, "
-		    "what the log of their partition has counts",
-		    (long long)from, (long long)next);
+	host_tell(all->host, -EIO, 0, "topics/" PRODUCERS_TOPIC "/0",
+		  "damaged from offset %lld to %lld: of producers that were written down there, "
+		  "what the log of their partition has counts",
+		  (long long)from, (long long)next);
 	*off = next;
 	return 0;
 }
@@ -207,7 +208,7 @@ static int load_all(struct producers *all)
 
 int producers_load(struct producers *all, char *sentence)
 {
-	bool was = part_may_block(all->b->parts, true);
+	bool was = part_may_block(all->host->parts, true);
 	int r = find_home(all);
 
 	if (!r)
@@ -215,14 +216,14 @@ int producers_load(struct producers *all, char *sentence)
 	else if (r == -ENOENT)
 		r = 0;
 	/* Other logs may be open already. */
-	for (uint32_t i = 0; !r && !all->b->cluster && i < all->cnt; i++) {
+	for (uint32_t i = 0; !r && !all->host->cluster && i < all->cnt; i++) {
 		struct be_partition *part = all->v[i]->be.part;
 
 		/* Those of one partition are looked at together. */
 		if (part->is_open && !all->v[i]->seen_pos)
 			r = producers_look(all, part);
 	}
-	part_may_block(all->b->parts, was);
+	part_may_block(all->host->parts, was);
 	if (r)
 		snprintf(sentence, SENTENCE_MAX, PRODUCERS_TOPIC " cannot be read: %s",
 			 log_errno_name(r));
@@ -278,7 +279,7 @@ static int collect(struct producers *all, struct be_partition *part, struct in_l
 		if (p->topic != part->topic)
 			break;
 		if (p->be.part != part || !p->is_stored || p->is_json ||
-		    (all->b->cluster && !p->is_behind))
+		    (all->host->cluster && !p->is_behind))
 			continue;
 		if (producer_on_log(&p->s, part_view(part)->start, end))
 			put_dirty(all, p);
@@ -339,7 +340,7 @@ int producers_look(struct producers *all, struct be_partition *part)
 	bool was;
 	int r;
 
-	was = part_may_block(all->b->parts, true);
+	was = part_may_block(all->host->parts, true);
 	r = collect(all, part, &l);
 	if (!r && l.cnt)
 		r = read_log(part, &l);
@@ -348,7 +349,7 @@ int producers_look(struct producers *all, struct be_partition *part)
 	free(l.v);
 	if (!r)
 		r = producers_find_shares(all, part);
-	part_may_block(all->b->parts, was);
+	part_may_block(all->host->parts, was);
 	return r;
 }
 
@@ -370,7 +371,7 @@ int producers_on_opened(struct producers *all, struct be_partition *part)
 {
 	if (!all || !all->cnt || part->topic->internal)
 		return 0;
-	if (!all->b->cluster)
+	if (!all->host->cluster)
 		return producers_look(all, part);
 	look_for_loss(all, part);
 	return 0;

@@ -27,9 +27,9 @@
 
 /* ---- Who owns them ---- */
 
-static struct be_partition *home_of(struct broker *b)
+static struct be_partition *home_of(struct host *host)
 {
-	struct be_topic *t = broker_topic_find(b, PRODUCERS_TOPIC);
+	struct be_topic *t = host_topic_find(host, PRODUCERS_TOPIC);
 
 	return t ? t->parts[0] : NULL;
 }
@@ -43,7 +43,7 @@ int32_t producers_term(void *ctx)
 
 int producers_own(const struct producers *all, struct be_why *why)
 {
-	if (!all->b->cluster || all->term >= 0)
+	if (!all->host->cluster || all->term >= 0)
 		return 0;
 	snprintf(why->text, sizeof(why->text), "no broker owns the producers now; try again");
 	return -EHOSTUNREACH;
@@ -101,7 +101,7 @@ static void wake(struct producer_step *s)
 	struct buf tokens = s->waiting;
 
 	buf_init(&s->waiting);
-	for (size_t i = 0; all->b->fs && i < tokens.len; i += sizeof(uint64_t))
+	for (size_t i = 0; all->host->fs && i < tokens.len; i += sizeof(uint64_t))
 		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
 	buf_fini(&tokens);
 }
@@ -111,7 +111,7 @@ static void wake(struct producer_step *s)
 static void give_up(struct producers *all)
 {
 	all->term = -1;
-	all->place_ms = all->b->mono_us / 1000 + PLACE_MS;
+	all->place_ms = all->host->mono_us / 1000 + PLACE_MS;
 	producers_forget(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->steps) {
 		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
@@ -135,7 +135,7 @@ static void apply(struct producer_step *s, int64_t end)
 		producers_set_dirty(s->all, p);
 	}
 	p->be.size = p->s.at.pos + p->tail.len;
-	p->be.written_ms = s->all->b->now_ms;
+	p->be.written_ms = s->all->host->now_ms;
 }
 
 static void step_end(struct producer_step *s, int err, const struct be_why *why)
@@ -308,7 +308,8 @@ int producers_put_bytes(struct producers *all, struct producer *p, const char *d
 	if (!r)
 		r = p->is_stored ? producers_write_record(all, p, false) : producers_begin(all, p);
 	if (!r)
-		return producers_step_begun(s, all->b->cluster ? wait_for_record(s, is_first) : 0);
+		return producers_step_begun(s,
+					    all->host->cluster ? wait_for_record(s, is_first) : 0);
 	p->tail.len = kept;
 	p->tail.err = 0;
 	step_free(s);
@@ -449,9 +450,9 @@ void producers_place(struct producers *all)
 	int32_t term;
 	int r;
 
-	if (!all || all->b->mono_us / 1000 < all->place_ms)
+	if (!all || all->host->mono_us / 1000 < all->place_ms)
 		return;
-	home = home_of(all->b);
+	home = home_of(all->host);
 	term = home && part_is_led(home) ? part_leader_epoch(home) : -1;
 	if (term == all->term)
 		return;

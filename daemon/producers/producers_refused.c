@@ -9,7 +9,6 @@
 #include "daemon/producers/producers_impl.h"
 
 #include "base/hash.h"
-#include "daemon/broker/schemas.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -87,7 +86,7 @@ static int find_line(struct producers *all, const struct producer *p, const char
 
 		if (r == -ENOMEM)
 			return r;
-		if (r == -EBADMSG && schemas_are_short(all->b->schemas)) {
+		if (r == -EBADMSG && all->host->ops->schemas_are_short(all->host)) {
 			*ret = from;
 			return r;
 		}
@@ -188,7 +187,7 @@ void producers_on_refused(struct producers *all, struct producer *p, const char 
 	r = r == -EBADMSG ? 0 : r;
 	/* Who has written nothing yet is to be known, too, when he opens the file again. */
 	if (!r && end && !p->is_stored) {
-		p->be.written_ms = all->b->now_ms;
+		p->be.written_ms = all->host->now_ms;
 		r = producers_begin(all, p);
 	}
 	if (r || !end)

@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/name.h"
-#include "daemon/cluster/cluster.h"
 #include "fusefs/session.h"
 
 #include <errno.h>
@@ -173,7 +172,8 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 	uint32_t node;
 	int r = topic_name_check(name);
 
-	if (all->b->cluster && cluster_version(all->b->cluster, &node) < TXN_WIRE_VERSION) {
+	if (all->host->cluster &&
+	    all->host->ops->wire_version(all->host, &node) < TXN_WIRE_VERSION) {
 		snprintf(why->text, sizeof(why->text),
 			 "broker %u may not know transactions in a cluster yet: all have to run "
 			 "this version",
@@ -191,7 +191,7 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 	}
 	if (all->serials.last >= SERIAL_MAX)
 		return -EOVERFLOW;
-	if (!all->b->cluster && !broker_topic_find(ctx, "__transaction_state"))
+	if (!all->host->cluster && !host_topic_find(ctx, "__transaction_state"))
 		return -EINPROGRESS;
 	id = txn_add(all, name);
 	if (!id)
@@ -199,7 +199,7 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 	id->be.uid = c->uid;
 	id->be.gid = c->gid;
 	id->be.mode = mode;
-	id->be.changed_ms = id->created_ms = all->b->now_ms;
+	id->be.changed_ms = id->created_ms = all->host->now_ms;
 	id->be.serial = serials_add(&all->serials, &id->be);
 	r = txn_write_id(all, id, false);
 	if (r)
@@ -235,7 +235,7 @@ static int sync_ids(void *ctx, struct completion *token)
 	struct be_partition *home;
 	int r;
 
-	if (all->b->cluster)
+	if (all->host->cluster)
 		return txn_keep(all, token);
 	r = txn_home(all, &home);
 	return r ? r : part_wait(home, PART_STABLE, token);
@@ -247,9 +247,9 @@ void txn_part_free(struct transactions *all, struct txn_part *p)
 {
 	list_remove(&p->link);
 	if (p->topic)
-		broker_topic_unref(all->b, p->topic);
+		host_topic_unref(all->host, p->topic);
 	if (p->group)
-		coordinator_unref(all->b->groups, p->group);
+		coordinator_unref(all->host->groups, p->group);
 	buf_fini(&p->value);
 	buf_fini(&p->lines);
 	free(p);
@@ -271,7 +271,7 @@ void txn_drop(struct transactions *all, struct txn_session *s)
 		txn_sequences_fini(&s->sequences);
 	if (s->id) {
 		s->id->be.bytes = 0;
-		s->id->be.changed_ms = all->b->now_ms;
+		s->id->be.changed_ms = all->host->now_ms;
 	}
 }
 
@@ -280,7 +280,7 @@ void txn_wake(struct transactions *all)
 	struct buf tokens = all->waiting;
 
 	buf_init(&all->waiting);
-	for (size_t i = 0; all->b->fs && i < tokens.len; i += sizeof(uint64_t))
+	for (size_t i = 0; all->host->fs && i < tokens.len; i += sizeof(uint64_t))
 		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
 	buf_fini(&tokens);
 }
@@ -291,7 +291,7 @@ static int wait_for_commit(void *ctx, struct completion *token)
 	int r = buf_reserve(&all->waiting, sizeof(uint64_t));
 
 	/* Or what was written down is to reach others first. */
-	if (!r && all->b->cluster && txn_keep(all, token) == -EINPROGRESS)
+	if (!r && all->host->cluster && txn_keep(all, token) == -EINPROGRESS)
 		return -EINPROGRESS;
 	if (r)
 		return r;
@@ -308,10 +308,10 @@ void txn_end(struct transactions *all, struct txn_session *s)
 	if (s->be.serial)
 		serials_remove(&all->serials, s->be.serial);
 	s->id->be.bytes = 0;
-	s->id->be.changed_ms = all->b->now_ms;
+	s->id->be.changed_ms = all->host->now_ms;
 	s->id->session = NULL;
 	s->id = NULL;
-	txn_unref(all->b, &s->be);
+	txn_unref(all->host, &s->be);
 }
 
 static struct txn_session *begin_session(struct transactions *all, struct txn_id *id,
@@ -332,7 +332,7 @@ static struct txn_session *begin_session(struct transactions *all, struct txn_id
 	s->be.uid = id->be.uid;
 	s->be.gid = id->be.gid;
 	s->be.mode = id->be.mode;
-	s->be.changed_ms = all->b->now_ms;
+	s->be.changed_ms = all->host->now_ms;
 	s->be.refs = 1;
 	s->be.tgid = tgid;
 	s->id = id;
@@ -412,10 +412,11 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 	if (turn && (id->done_session != number || id->done_turn != turn))
 		s->err = -ECONNABORTED;
 	snprintf(s->why, sizeof(s->why), "%s",
-		 all->b->cluster ? "the broker that kept the transaction has ended, or keeps none "
-				   "any more: it is dropped, begin again"
-				 : "the broker was restarted, and has dropped the transaction: "
-				   "begin again");
+		 all->host->cluster
+			 ? "the broker that kept the transaction has ended, or keeps none "
+			   "any more: it is dropped, begin again"
+			 : "the broker was restarted, and has dropped the transaction: "
+			   "begin again");
 	*ret = &s->be;
 	return 0;
 }
@@ -459,7 +460,7 @@ int txn_check(void *ctx, struct be_transaction *t, struct be_why *why)
 static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct be_why *why)
 {
 	struct transactions *all = transactions_of(ctx);
-	int64_t max_ms = all->b->options->config.transaction_timeout_ms;
+	int64_t max_ms = all->host->options->config.transaction_timeout_ms;
 	struct txn_session *s = txn_session_of(t);
 	int r;
 
@@ -480,11 +481,11 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 	if (r)
 		return r;
 	s->timeout_ms = timeout_ms ? timeout_ms : MIN(TIMEOUT_DEFAULT_MS, max_ms);
-	s->deadline_ms = all->b->mono_us / 1000 + s->timeout_ms;
+	s->deadline_ms = all->host->mono_us / 1000 + s->timeout_ms;
 	s->state = TXN_OPEN;
 	s->err = 0;
 	s->be.turn++;
-	s->be.changed_ms = s->id->be.changed_ms = all->b->now_ms;
+	s->be.changed_ms = s->id->be.changed_ms = all->host->now_ms;
 	list_put(&all->open, &s->link);
 	return 0;
 }
@@ -511,7 +512,7 @@ static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
 		return check_session(s, why);
 	if (s->id->session_cnt >= PRODUCER_ID_TRANSACTIONAL_MIN)
 		return 0;
-	r = disk_random(all->b->disk, &idx, sizeof(idx));
+	r = disk_random(all->host->disk, &idx, sizeof(idx));
 	if (r)
 		return r;
 	while (is_block_taken(all, block_cnt + idx % block_cnt))
@@ -579,7 +580,7 @@ void transactions_backend(struct transaction_backend *ret)
 
 static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t keep_ms = all->b->options->config.transactional_id_expiration_ms;
+	int64_t keep_ms = all->host->options->config.transactional_id_expiration_ms;
 	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
 
 	/* Not at once: behind a start sessions go on whose ids have old records. */
@@ -624,7 +625,7 @@ int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono
 			 (long long)s->timeout_ms);
 		end_by(all, s, -ETIMEDOUT);
 	}
-	if (all->b->cluster)
+	if (all->host->cluster)
 		return MIN(due_ms, txn_due(all, mono_ms));
 	txn_remove_done(all, mono_ms);
 	LIST_FOREACH(pos, &all->intents)
@@ -637,22 +638,22 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 	txn_wake(CONTAINER_OF(token, struct transactions, synced));
 }
 
-int transactions_open(struct broker *b, struct transactions **ret, char *sentence)
+int transactions_open(struct host *host, struct transactions **ret, char *sentence)
 {
 	struct transactions *all = calloc(1, sizeof(*all));
 	int r;
 
 	if (!all)
 		return -ENOMEM;
-	all->b = b;
+	all->host = host;
 	all->synced.done = on_synced;
 	list_init(&all->open);
 	list_init(&all->intents);
 	list_init(&all->keeps);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);
-	all->is_away = b->cluster;
-	r = b->cluster ? 0 : txn_load(all, sentence);
+	all->is_away = host->cluster;
+	r = host->cluster ? 0 : txn_load(all, sentence);
 	if (r)
 		transactions_free(all);
 	else

@@ -16,14 +16,14 @@
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_H
 #define TOPICFS_DAEMON_TRANSACTIONS_H
 
-#include "daemon/broker/broker.h"
+#include "daemon/host/host.h"
 #include "fusefs/backend_transactions.h"
 
 struct transactions;
 
 /* Reads which ids there are, and finishes what a stop has interrupted. Blocking. On an error
  * sentence (SENTENCE_MAX) says why. */
-MUST_CHECK int transactions_open(struct broker *b, struct transactions **ret, char *sentence);
+MUST_CHECK int transactions_open(struct host *host, struct transactions **ret, char *sentence);
 /* Takes NULL, as all below. */
 void transactions_free(struct transactions *all);
 /* Before finished requests of the store are handled: of these one may remove records. */

@@ -5,6 +5,8 @@
 
 #include "record/json_text.h"
 
+#include "base/metrics.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,13 +51,13 @@ static struct txn_part *part_for(struct txn_session *s, struct be_partition *p)
 static int check_room(const struct transactions *all, const struct txn_session *s, size_t more,
 		      struct be_why *why)
 {
-	if (all->bytes + more > (uint64_t)all->b->options->config.transaction_bytes) {
+	if (all->bytes + more > (uint64_t)all->host->options->config.transaction_bytes) {
 		snprintf(why->text, sizeof(why->text),
 			 "what waits to be committed is more than transaction.buffer.bytes, %lld",
-			 (long long)all->b->options->config.transaction_bytes);
+			 (long long)all->host->options->config.transaction_bytes);
 		return -ENOBUFS;
 	}
-	if (all->b->cluster && s->be.bytes + more > SHARED_BYTES_MAX) {
+	if (all->host->cluster && s->be.bytes + more > SHARED_BYTES_MAX) {
 		snprintf(why->text, sizeof(why->text),
 			 "a transaction in a cluster has at most %u bytes", SHARED_BYTES_MAX);
 		return -ENOBUFS;
@@ -223,7 +225,7 @@ static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, 
 
 	buf_reset(&all->scratch);
 	if (!r)
-		r = coordinator_check_offsets(all->b->groups, g, text, len, &all->scratch, &cnt,
+		r = coordinator_check_offsets(all->host->groups, g, text, len, &all->scratch, &cnt,
 					      why);
 	r = txn_late(all, s, r);
 	if (r || !cnt)

@@ -20,14 +20,14 @@
 int txn_home(struct transactions *all, struct be_partition **ret)
 {
 	struct be_topic *t =
-		broker_topic_find(all->b, all->b->cluster ? OFFSETS_TOPIC : PRODUCERS_TOPIC);
+		host_topic_find(all->host, all->host->cluster ? OFFSETS_TOPIC : PRODUCERS_TOPIC);
 	struct be_why why;
 
 	if (!t)
 		return -ENOENT;
 	*ret = t->parts[0];
 	/* Who owns them no more must write nothing. */
-	if (all->b->cluster && (all->is_away || !part_is_led(*ret)))
+	if (all->host->cluster && (all->is_away || !part_is_led(*ret)))
 		return -EHOSTUNREACH;
 	return part_open_now(*ret, &why);
 }
@@ -43,11 +43,11 @@ static int prepare_part(struct transactions *all, struct txn_part *p, struct be_
 		buf_reset(&p->value);
 		txn_head_put(&p->value, &h);
 		p->cnt = 0;
-		return coordinator_check_offsets(all->b->groups, p->group,
+		return coordinator_check_offsets(all->host->groups, p->group,
 						 (const char *)p->lines.data, p->lines.len,
 						 &p->value, &p->cnt, why);
 	}
-	if (!p->topic->deleted && all->b->cluster) {
+	if (!p->topic->deleted && all->host->cluster) {
 		/* Its end is to be known, as of whenever. */
 		int r = part_has_ends(p->part) ? 0 : part_open(p->part, why);
 
@@ -63,7 +63,7 @@ static int prepare_part(struct transactions *all, struct txn_part *p, struct be_
  * have the reserve, as all that the broker writes for itself. */
 static int check_room(struct transactions *all, const struct txn_session *s, struct be_why *why)
 {
-	int r = store_check_room(all->b->store, 2 * s->be.bytes);
+	int r = store_check_room(all->host->store, 2 * s->be.bytes);
 
 	if (r)
 		snprintf(why->text, sizeof(why->text),
@@ -94,7 +94,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 		only = p;
 	}
 	if (only) {
-		r = disk_random(all->b->disk, &c.number, sizeof(c.number));
+		r = disk_random(all->host->disk, &c.number, sizeof(c.number));
 		/* The index of each part is added to it, and the sum has to stay in the range. */
 		c.number = (c.number & PRODUCER_ID_INTERNAL_MASK >> 1) | 1;
 	}
@@ -166,7 +166,7 @@ int txn_append_part(struct transactions *all, struct txn_part *p)
 		return 0;
 	}
 	r = coordinator_put_offsets(
-		all->b->groups, h.id, &entries, h.cnt, p->group ? INT64_MAX : h.from,
+		all->host->groups, h.id, &entries, h.cnt, p->group ? INT64_MAX : h.from,
 		&(struct plog_producer){
 			.id = h.number, .base_sequence = (int32_t)p->idx, .epoch = -1 },
 		&p->part);
@@ -174,7 +174,7 @@ int txn_append_part(struct transactions *all, struct txn_part *p)
 		return r;
 	p->end = p->part ? part_written(p->part) : 0;
 	if (p->group)
-		coordinator_hold_offsets(all->b->groups, p->group, false);
+		coordinator_hold_offsets(all->host->groups, p->group, false);
 	return 0;
 }
 
@@ -206,8 +206,8 @@ int txn_look(struct be_partition *p, int64_t from, int64_t number, uint32_t idx,
 bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c)
 {
 	const struct txn_id *id = CONTAINER_OF(t, struct txn_session, be)->id;
-	struct be_topic *topic = c->topic ? broker_topic_by_serial(ctx, c->topic) : NULL;
-	struct broker *b = ctx;
+	struct be_topic *topic = c->topic ? host_topic_by_serial(ctx, c->topic) : NULL;
+	struct host *host = ctx;
 	struct be_why why;
 	bool found = false, was;
 
@@ -215,11 +215,11 @@ bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_comm
 		return true;
 	if (!topic || c->partition >= topic->part_cnt)
 		return false;
-	was = part_may_block(b->parts, true);
+	was = part_may_block(host->parts, true);
 	if (part_open_now(topic->parts[c->partition], &why) ||
 	    txn_look(topic->parts[c->partition], c->from, c->number, 1, &found))
 		found = false;
-	part_may_block(b->parts, was);
+	part_may_block(host->parts, was);
 	return found;
 }
 
@@ -258,7 +258,7 @@ void txn_intent_free(struct transactions *all, struct txn_intent *i)
 	if (i->slot / 64 < all->slot_words)
 		all->slots[i->slot / 64] &= ~(1ULL << i->slot % 64);
 	if (i->session)
-		txn_unref(all->b, &i->session->be);
+		txn_unref(all->host, &i->session->be);
 	list_remove(&i->link);
 	free(i);
 }
@@ -273,7 +273,7 @@ struct intent_batch {
 
 static int batch_init(const struct transactions *all, struct intent_batch *b, uint32_t cnt)
 {
-	*b = (struct intent_batch){ .is_shared = all->b->cluster,
+	*b = (struct intent_batch){ .is_shared = all->host->cluster,
 				    .recs = calloc(cnt, sizeof(*b->recs)),
 				    .keys = calloc(cnt, sizeof(*b->keys)) };
 	return b->recs && b->keys ? 0 : -ENOMEM;
@@ -406,8 +406,8 @@ void txn_answer(struct transactions *all, struct txn_intent *i, int err)
 	i->session = NULL;
 	i->token = NULL;
 	txn_drop(all, s);
-	txn_unref(all->b, &s->be);
-	if (token && all->b->fs)
+	txn_unref(all->host, &s->be);
+	if (token && all->host->fs)
 		complete(token, err, &txn_unknown);
 	txn_wake(all);
 }
@@ -423,9 +423,9 @@ void txn_tell_id(struct txn_intent *i)
 
 void txn_answer_late(struct transactions *all, struct txn_intent *i)
 {
-	int64_t waited_ms = all->b->mono_us / 1000 - i->since_ms;
+	int64_t waited_ms = all->host->mono_us / 1000 - i->since_ms;
 
-	if (!i->id || waited_ms < all->b->options->config.request_timeout_ms)
+	if (!i->id || waited_ms < all->host->options->config.request_timeout_ms)
 		return;
 	if (i->is_kept)
 		txn_tell_id(i);
@@ -439,7 +439,7 @@ void txn_done(struct transactions *all, struct txn_intent *i)
 {
 	const struct txn_session *s = i->session;
 
-	i->done_ms = all->b->mono_us / 1000;
+	i->done_ms = all->host->mono_us / 1000;
 	i->due_ms = i->done_ms + LOOK_MS;
 	LIST_FOREACH(pos, &i->parts)
 		buf_fini(&LIST_ENTRY(pos, struct txn_part, link)->value);
@@ -465,7 +465,7 @@ void txn_finish(struct transactions *all, struct txn_intent *i)
 			       "is committed, and what is missing in %s is tried again",
 			       p->topic ? p->topic->name : "the offsets of a group");
 		i->is_late = true;
-		i->due_ms = all->b->mono_us / 1000 + RETRY_MS;
+		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
 		txn_answer_late(all, i);
 		return;
 	}
@@ -515,7 +515,7 @@ static struct txn_intent *intent_new(struct transactions *all, struct txn_sessio
 	i->due_ms = INT64_MAX;
 	i->id = s->id;
 	i->session = s;
-	i->since_ms = all->b->mono_us / 1000;
+	i->since_ms = all->host->mono_us / 1000;
 	s->be.refs++;
 	LIST_FOREACH_SAFE(pos, tmp, &s->parts) {
 		list_remove(pos);
@@ -535,12 +535,12 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 	if (r)
 		return i ? give_back(all, i, r) : r;
 	r = txn_home(all, &home);
-	if (!r && all->b->cluster) {
+	if (!r && all->host->cluster) {
 		i->end = part_written(home);
 		i->due_ms = 0;
 		r = -EINPROGRESS;
 	} else if (!r) {
-		r = store_fsync(all->b->store, home->log, all->b->now_ms,
+		r = store_fsync(all->host->store, home->log, all->host->now_ms,
 				completion_id(&i->synced));
 	}
 	if (r && r != -EINPROGRESS) {
@@ -560,7 +560,7 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 
 		p->intent = i;
 		if (p->group)
-			coordinator_hold_offsets(all->b->groups, p->group, true);
+			coordinator_hold_offsets(all->host->groups, p->group, true);
 	}
 	if (!r)
 		txn_finish(all, i);
@@ -586,7 +586,7 @@ static int set_heads(struct transactions *all, struct txn_session *s, const stru
 			h.from = part_view(p->part)->end;
 		} else {
 			memcpy(h.id, p->group->id, 16);
-			r = coordinator_offsets_end(all->b->groups, p->group, &h.from);
+			r = coordinator_offsets_end(all->host->groups, p->group, &h.from);
 		}
 		if (r)
 			return r;
@@ -623,8 +623,8 @@ int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 
 void transactions_step(struct transactions *all)
 {
-	if (!all || all->b->cluster || list_is_empty(&all->intents) ||
-	    !store_is_raising(all->b->store))
+	if (!all || all->host->cluster || list_is_empty(&all->intents) ||
+	    !store_is_raising(all->host->store))
 		return;
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
@@ -640,8 +640,8 @@ static void sync_parts(struct transactions *all, struct txn_intent *i)
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 		int r = is_stable(p) ? 0
-				     : store_fsync(all->b->store, p->part->log, all->b->now_ms,
-						   completion_id(&all->synced));
+				     : store_fsync(all->host->store, p->part->log,
+						   all->host->now_ms, completion_id(&all->synced));
 
 		if (r && r != -EINPROGRESS)
 			LOG_AT(LOG_WARN, "transactions", r, "what was committed is not synced yet");

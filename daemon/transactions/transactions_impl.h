@@ -164,7 +164,7 @@ struct txn_keep {
 };
 
 struct transactions {
-	struct broker *b;
+	struct host *host;
 	struct completion synced; /* of syncs that belong to no intent: wakes `waiting` */
 	struct txn_id **ids;	  /* owned; in the order of names */
 	uint32_t id_cnt, id_cap;
@@ -186,7 +186,7 @@ struct transactions {
 
 static inline struct transactions *transactions_of(void *ctx)
 {
-	return ((struct broker *)ctx)->transactions;
+	return ((struct host *)ctx)->transactions;
 }
 
 static inline struct txn_id *txn_id_of(struct be_transaction *t)
@@ -213,7 +213,7 @@ static inline bool txn_is_kafka(const struct txn_id *id, uint64_t session)
 static inline bool txn_persists_outcome(const struct transactions *all, const struct txn_id *id,
 					uint64_t session)
 {
-	return all->b->cluster || txn_is_kafka(id, session);
+	return all->host->cluster || txn_is_kafka(id, session);
 }
 
 /* transactions.c */

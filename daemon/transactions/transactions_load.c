@@ -31,7 +31,7 @@ int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end)
 		return r;
 	memcpy(k.name, id->be.name, strlen(id->be.name) + 1);
 	rec.key_len = (uint32_t)txn_key_encode(&k, key);
-	if (all->b->cluster)
+	if (all->host->cluster)
 		key[1] |= GROUP_KEY_OTHER;
 	if (!is_end) {
 		struct buf *b = &all->scratch;
@@ -55,7 +55,7 @@ int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end)
 	if (!r)
 		r = part_append_own(home, &rec, 1, &done);
 	if (!r)
-		id->kept_ms = all->b->now_ms;
+		id->kept_ms = all->host->now_ms;
 	return r;
 }
 
@@ -217,7 +217,7 @@ static int load_record(struct transactions *all, const struct record *rec)
 	int r;
 
 	if (rec->key_len < 2 || rec->key_len > sizeof(key) ||
-	    group_key_is_other(rec->key, rec->key_len) != !!all->b->cluster)
+	    group_key_is_other(rec->key, rec->key_len) != !!all->host->cluster)
 		return 0;
 	memcpy(key, rec->key, rec->key_len);
 	key[1] &= (uint8_t)~GROUP_KEY_OTHER;
@@ -267,8 +267,8 @@ static int find_log(struct transactions *all, struct txn_part *p, struct txn_hea
 		return r;
 	p->kind = ret->kind;
 	if (p->kind == TXN_OFFSETS)
-		return coordinator_offsets_log(all->b->groups, ret->id, &p->part);
-	p->topic = broker_topic_by_id(all->b, ret->id);
+		return coordinator_offsets_log(all->host->groups, ret->id, &p->part);
+	p->topic = host_topic_by_id(all->host, ret->id);
 	if (!p->topic)
 		return 0;
 	topic_ref(p->topic);
@@ -301,7 +301,7 @@ static int look_for_parts(struct transactions *all, struct txn_intent *i)
 static int finish_all(struct transactions *all, struct be_partition *home)
 {
 	unsigned cnt = 0;
-	int r = list_is_empty(&all->intents) ? 0 : store_settle_log(all->b->store, home->log);
+	int r = list_is_empty(&all->intents) ? 0 : store_settle_log(all->host->store, home->log);
 
 	LIST_FOREACH(pos, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
@@ -339,7 +339,7 @@ int txn_read(struct transactions *all, struct be_partition *home)
 
 int txn_load(struct transactions *all, char *sentence)
 {
-	bool was = part_may_block(all->b->parts, true);
+	bool was = part_may_block(all->host->parts, true);
 	struct be_partition *home;
 	int r = txn_home(all, &home);
 
@@ -347,7 +347,7 @@ int txn_load(struct transactions *all, char *sentence)
 		r = txn_read(all, home);
 	if (!r)
 		r = finish_all(all, home);
-	part_may_block(all->b->parts, was);
+	part_may_block(all->host->parts, was);
 	if (r == -ENOENT)
 		return 0;
 	if (r)

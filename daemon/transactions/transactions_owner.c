@@ -38,7 +38,7 @@ int txn_keep(struct transactions *all, struct completion *token)
 	if (!k)
 		return -ENOMEM;
 	*k = (struct txn_keep){ .end = part_written(home),
-				.since_ms = all->b->mono_us / 1000,
+				.since_ms = all->host->mono_us / 1000,
 				.token = token };
 	list_init(&k->link);
 	list_put(&all->keeps, &k->link);
@@ -48,7 +48,7 @@ int txn_keep(struct transactions *all, struct completion *token)
 /* home NULL: nobody will know. */
 static void tell_kept(struct transactions *all, const struct be_partition *home)
 {
-	int64_t late_ms = all->b->mono_us / 1000 - all->b->options->config.request_timeout_ms;
+	int64_t late_ms = all->host->mono_us / 1000 - all->host->options->config.request_timeout_ms;
 	struct list told;
 
 	list_init(&told);
@@ -64,7 +64,7 @@ static void tell_kept(struct transactions *all, const struct be_partition *home)
 	LIST_FOREACH_SAFE(pos, tmp, &told) {
 		struct txn_keep *k = LIST_ENTRY(pos, struct txn_keep, link);
 
-		if (all->b->fs)
+		if (all->host->fs)
 			complete(k->token,
 				 k->is_there ? 0
 				 : home	     ? -ETIMEDOUT
@@ -82,16 +82,16 @@ int txn_new_session(struct transactions *all, struct txn_id *id)
 
 	if (!r && !id->new_end) {
 		id->session_cnt++;
-		id->be.changed_ms = all->b->now_ms;
+		id->be.changed_ms = all->host->now_ms;
 		r = txn_write_id(all, id, false);
-		id->new_end = r || !all->b->cluster ? 0 : part_written(home);
-		id->new_ms = all->b->mono_us / 1000;
+		id->new_end = r || !all->host->cluster ? 0 : part_written(home);
+		id->new_ms = all->host->mono_us / 1000;
 	}
-	if (r || !all->b->cluster)
+	if (r || !all->host->cluster)
 		return r;
 	/* The next owner is to know which session is the newest, whoever comes first there. */
 	r = part_is_copied(home, id->new_end) ? 0
-	    : all->b->mono_us / 1000 - id->new_ms < all->b->options->config.request_timeout_ms
+	    : all->host->mono_us / 1000 - id->new_ms < all->host->options->config.request_timeout_ms
 		    ? -EINPROGRESS
 		    : -EHOSTUNREACH;
 	if (r != -EINPROGRESS)
@@ -119,22 +119,23 @@ int txn_begin_anew(struct transactions *all, struct txn_id *id)
 	}
 	if (r)
 		return r;
-	if (all->b->cluster)
+	if (all->host->cluster)
 		return part_is_copied(home, id->begun_end) ? 0 : -EINPROGRESS;
 	if (id->begun_end <= home->log->synced.next_offset)
 		return 0;
-	return store_fsync(all->b->store, home->log, all->b->now_ms, completion_id(&all->synced));
+	return store_fsync(all->host->store, home->log, all->host->now_ms,
+			   completion_id(&all->synced));
 }
 
 int txn_late(const struct transactions *all, struct txn_session *s, int r)
 {
-	int64_t now_ms = all->b->mono_us / 1000;
+	int64_t now_ms = all->host->mono_us / 1000;
 	int64_t since_ms = s->late_ms ? s->late_ms : now_ms;
 
 	s->late_ms = 0;
 	if (r != -EALREADY)
 		return r;
-	if (now_ms - since_ms >= all->b->options->config.request_timeout_ms)
+	if (now_ms - since_ms >= all->host->options->config.request_timeout_ms)
 		return -EINVAL;
 	s->late_ms = since_ms;
 	return -EINPROGRESS;
@@ -151,7 +152,7 @@ static int64_t sender_of(const struct txn_head *h, uint32_t idx)
 static void be_unsure(const struct transactions *all, struct txn_part *p)
 {
 	p->is_unsure = true;
-	p->since = parts_since(all->b->parts);
+	p->since = parts_since(all->host->parts);
 }
 
 /* Whether it is there. -EAGAIN: that is not known here yet. */
@@ -192,7 +193,7 @@ static void on_committed(struct completion *token, int err, const struct be_why 
 		p->end = 0;
 	} else {
 		be_unsure(all, p);
-		i->due_ms = all->b->mono_us / 1000 + RETRY_MS;
+		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
 	}
 	if (i->is_gone && !i->pending)
 		txn_intent_free(all, i);
@@ -272,7 +273,7 @@ static int append(struct transactions *all, struct txn_part *p)
 static void be_late(struct transactions *all, struct txn_intent *i, const struct txn_part *p,
 		    int err)
 {
-	i->due_ms = all->b->mono_us / 1000 + (err == -EAGAIN ? LOOK_MS : RETRY_MS);
+	i->due_ms = all->host->mono_us / 1000 + (err == -EAGAIN ? LOOK_MS : RETRY_MS);
 	if (err == -EAGAIN || i->is_late)
 		return;
 	i->is_late = true;
@@ -315,7 +316,7 @@ void transactions_look(struct transactions *all)
 
 	if (!all || all->is_away || txn_home(all, &home))
 		return;
-	mono_ms = all->b->mono_us / 1000;
+	mono_ms = all->host->mono_us / 1000;
 	tell_kept(all, home);
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
@@ -359,7 +360,7 @@ static void leave(struct transactions *all, struct txn_intent *i)
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
 		if (p->group && p->end < 0)
-			coordinator_hold_offsets(all->b->groups, p->group, false);
+			coordinator_hold_offsets(all->host->groups, p->group, false);
 	}
 	i->session = NULL;
 	i->id = NULL;
@@ -371,9 +372,9 @@ static void leave(struct transactions *all, struct txn_intent *i)
 		txn_intent_free(all, i);
 	if (s) {
 		txn_drop(all, s);
-		txn_unref(all->b, &s->be);
+		txn_unref(all->host, &s->be);
 	}
-	if (token && all->b->fs)
+	if (token && all->host->fs)
 		complete(token, -EHOSTUNREACH, NULL);
 }
 
@@ -404,7 +405,7 @@ static int take_part(struct transactions *all, struct txn_part *p)
 	p->kind = h.kind;
 	p->cnt = h.cnt;
 	if (p->kind == TXN_OFFSETS) {
-		r = coordinator_offsets_log(all->b->groups, h.id, &p->part);
+		r = coordinator_offsets_log(all->host->groups, h.id, &p->part);
 		if (!r && p->part)
 			r = txn_look(p->part, MAX(h.from, part_view(p->part)->start), h.number,
 				     p->idx, &is_there);
@@ -412,7 +413,7 @@ static int take_part(struct transactions *all, struct txn_part *p)
 			p->end = part_written(p->part);
 		return r || is_there ? r : txn_append_part(all, p);
 	}
-	p->topic = broker_topic_by_id(all->b, h.id);
+	p->topic = host_topic_by_id(all->host, h.id);
 	if (!p->topic) {
 		p->end = 0;
 		return 0;
@@ -434,7 +435,7 @@ static int take_intents(struct transactions *all)
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
 		i->is_kept = true;
-		i->since_ms = all->b->mono_us / 1000;
+		i->since_ms = all->host->mono_us / 1000;
 		i->id = txn_find(all, i->name);
 		if (i->id)
 			i->id->commit_cnt++;
@@ -462,13 +463,13 @@ int transactions_take_over(struct transactions *all, char *sentence)
 	if (!all)
 		return 0;
 	all->is_away = false;
-	was = part_may_block(all->b->parts, true);
+	was = part_may_block(all->host->parts, true);
 	r = txn_home(all, &home);
 	if (!r)
 		r = txn_read(all, home);
 	if (!r)
 		r = take_intents(all);
-	part_may_block(all->b->parts, was);
+	part_may_block(all->host->parts, was);
 	all->serials.last += SERIALS_GIVEN;
 	if (!r)
 		return 0;

@@ -22,14 +22,14 @@ const char *simcluster_topic(unsigned topic)
 
 /* ---- What brokers know ---- */
 
-static struct broker *broker_of(const struct fleet_broker *b)
+static struct host *host_of(const struct fleet_broker *b)
 {
 	return b->is_up && b->is_mounted && b->m.fs ? b->m.fs->be.ctx : NULL;
 }
 
 const struct metadata *simcluster_metadata_of(struct fleet_broker *b)
 {
-	return broker_of(b) ? metalog_state(broker_of(b)->meta) : NULL;
+	return host_of(b) ? metalog_state(host_of(b)->meta) : NULL;
 }
 
 static const struct metadata_partition *find_partition(const struct metadata *md, unsigned topic)
@@ -65,7 +65,7 @@ bool simcluster_has_copy(const struct simcluster *c, unsigned topic, const struc
 
 bool simcluster_is_live(struct simcluster *c, const struct fleet_broker *b)
 {
-	const struct broker *own = broker_of(b);
+	const struct host *own = host_of(b);
 	const struct metadata_broker *self =
 		own ? metadata_find_broker(metalog_state(own->meta), b->idx + 1) : NULL;
 
@@ -76,12 +76,12 @@ bool simcluster_is_live(struct simcluster *c, const struct fleet_broker *b)
 
 bool simcluster_is_controller(const struct fleet_broker *b)
 {
-	const struct broker *own = broker_of(b);
+	const struct host *own = host_of(b);
 
 	return own && quorum_leads(own->meta);
 }
 
-static bool votes(const struct metadata *md, const struct broker *b, uint32_t node)
+static bool votes(const struct metadata *md, const struct host *b, uint32_t node)
 {
 	const struct raft_members *m = metadata_members(md);
 	uint64_t id = quorum_id(node, store_directory_id(b->store));
@@ -119,7 +119,7 @@ bool simcluster_is_recovered(struct simcluster *c, struct fleet_broker *b)
 {
 	const struct metadata *md = simcluster_metadata_of(b);
 
-	if (!md || !simcluster_is_live(c, b) || !votes(md, broker_of(b), b->idx + 1) ||
+	if (!md || !simcluster_is_live(c, b) || !votes(md, host_of(b), b->idx + 1) ||
 	    (has_others(c) && !has_all(md, b->idx + 1)))
 		return false;
 	for (unsigned t = 0; t < CLUSTER_ALL; t++) {
@@ -159,7 +159,7 @@ bool simcluster_is_settled(struct simcluster *c)
 		int64_t end = -1;
 
 		for (unsigned i = 0; i < c->cnt; i++) {
-			const struct broker *b = broker_of(&c->fleet.v[i]);
+			const struct host *b = host_of(&c->fleet.v[i]);
 			struct be_topic *topic =
 				b->fs->topics->find(b->fs->topics->ctx, simcluster_topic(t));
 			const struct part_replica *pr = topic->parts[0]->replica;
@@ -192,7 +192,7 @@ void simcluster_describe(struct simcluster *c)
 	}
 	for (unsigned i = 0; i < c->cnt; i++) {
 		const struct cluster *cl = simnet_owner(c->fleet.net, i);
-		const struct broker *b = cl ? cl->b : NULL;
+		const struct host *b = cl ? cl->host : NULL;
 		const struct raft *raft = b && b->meta ? quorum_raft(b->meta) : NULL;
 
 		printf("broker %u: %s", i + 1,
@@ -244,7 +244,7 @@ static void claim(struct simcluster *c, uint8_t *who, size_t number, unsigned no
 
 static void check_broker(struct simcluster *c, struct fleet_broker *b)
 {
-	const struct broker *own = broker_of(b);
+	const struct host *own = host_of(b);
 	const struct raft *raft = own ? quorum_raft(own->meta) : NULL;
 
 	if (raft && raft_role(raft) == RAFT_LEADER)
@@ -291,7 +291,7 @@ static void look_at_metadata(struct simcluster *c)
 	for (unsigned i = 0; i < c->cnt; i++) {
 		const struct cluster *cl = simnet_owner(c->fleet.net, i);
 		const struct metadata *md =
-			cl && cl->b && cl->b->meta ? metalog_state(cl->b->meta) : NULL;
+			cl && cl->host && cl->host->meta ? metalog_state(cl->host->meta) : NULL;
 
 		if (md && metadata_applied_index(md) > c->known.index)
 			learn_metadata(c, md);

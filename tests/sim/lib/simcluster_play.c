@@ -198,8 +198,8 @@ static const struct replica *copy_of(const struct simcluster *c, const char *top
 				     unsigned partition, unsigned i)
 {
 	const struct cluster *cl = simnet_owner(c->fleet.net, i);
-	struct broker *b = cl ? cl->b : NULL;
-	struct be_topic *t = b && b->meta && b->ready ? broker_topic_find(b, topic) : NULL;
+	struct host *b = cl ? cl->host : NULL;
+	struct be_topic *t = b && b->meta && b->ready ? host_topic_find(b, topic) : NULL;
 
 	return t && t->part_cnt > partition && t->parts[partition]->log
 		       ? &t->parts[partition]->replica->r

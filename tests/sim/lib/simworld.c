@@ -116,7 +116,7 @@ void world_grow(struct world *w, unsigned k, unsigned part, int64_t by)
 
 static void observe(struct world *w)
 {
-	struct broker *b = w->m.fs->be.ctx;
+	struct host *b = w->m.fs->be.ctx;
 
 	w->grown = 0;
 	for (unsigned k = 0; k < WORLD_TOPICS; k++) {

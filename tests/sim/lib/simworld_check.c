@@ -114,7 +114,7 @@ static void sort_tails(struct world *w, unsigned k, unsigned i, struct plog *log
 
 static bool store_is_damaged(struct world *w)
 {
-	struct broker *b = w->m.fs->be.ctx;
+	struct host *b = w->m.fs->be.ctx;
 
 	store_stats(b->store, &w->stats);
 	/* What the device did not give once is told as damage, too. */

@@ -15,7 +15,7 @@
 
 #define KEYS_MAX 512U
 
-static struct broker *broker_of(struct world *w)
+static struct host *host_of(struct world *w)
 {
 	return w->m.fs->be.ctx;
 }
@@ -44,7 +44,7 @@ bool world_find_record(const struct world *w, uint32_t id, unsigned *ret_topic, 
 static struct coord_group *find_group(struct world *w, unsigned k)
 {
 	struct world_group *g = &w->groups[k];
-	struct coord_group *cg = *g->name ? coord_find(broker_of(w)->groups, g->name) : NULL;
+	struct coord_group *cg = *g->name ? coord_find(host_of(w)->groups, g->name) : NULL;
 
 	if (cg && g->state >= TOPIC_THERE && memcmp(cg->be.id, g->id, 16) != 0)
 		return NULL;
@@ -57,7 +57,7 @@ static struct coord_group *find_group(struct world *w, unsigned k)
 void world_kept_made(struct world *w, unsigned k)
 {
 	struct world_group *g = &w->groups[k];
-	struct coord_group *cg = coord_find(broker_of(w)->groups, g->name);
+	struct coord_group *cg = coord_find(host_of(w)->groups, g->name);
 
 	assert_non_null(cg);
 	memcpy(g->id, cg->be.id, 16);
@@ -89,7 +89,7 @@ static int64_t keep_ms(const struct world *w)
 /* Whether the offset's time may be up; and whether it is, so that it is not there any more. */
 static bool may_expire(struct world *w, const struct world_group *g, const struct world_commit *c)
 {
-	return broker_of(w)->now_ms - MAX(c->commit_ms, g->peopled_ms) >= keep_ms(w);
+	return host_of(w)->now_ms - MAX(c->commit_ms, g->peopled_ms) >= keep_ms(w);
 }
 
 static void check_expiry(struct world *w, unsigned k, const struct group_offset *o)
@@ -101,9 +101,9 @@ static void check_expiry(struct world *w, unsigned k, const struct group_offset 
 	/* An entry without an offset expires with the newest commit of its topic. */
 	if (o->offset < 0)
 		return;
-	if (!w->may_fail && broker_of(w)->now_ms - since > keep_ms(w) + slack)
+	if (!w->may_fail && host_of(w)->now_ms - since > keep_ms(w) + slack)
 		world_fail(w, "group %u: an offset that ended %lld ms ago is there", k,
-			   (long long)(broker_of(w)->now_ms - since - keep_ms(w)));
+			   (long long)(host_of(w)->now_ms - since - keep_ms(w)));
 }
 
 /* Whether what is there now is what was seen last, or has gone on from it. */
@@ -154,7 +154,7 @@ static void compare_generation(struct world *w, unsigned g, const struct coord_g
 
 void world_kept_observe(struct world *w)
 {
-	w->letters = broker_of(w)->groups->letters_sent;
+	w->letters = host_of(w)->groups->letters_sent;
 	for (unsigned g = 0; g < WORLD_GROUPS; g++) {
 		struct coord_group *cg =
 			w->groups[g].state == TOPIC_THERE ? find_group(w, g) : NULL;
@@ -164,8 +164,7 @@ void world_kept_observe(struct world *w)
 		compare_generation(w, g, cg);
 		w->groups[g].has_members = group_member_cnt(cg->core);
 		if (w->groups[g].has_members)
-			w->groups[g].peopled_ms = w->groups[g].peopled_max_ms =
-				broker_of(w)->now_ms;
+			w->groups[g].peopled_ms = w->groups[g].peopled_max_ms = host_of(w)->now_ms;
 		for (unsigned k = 0; k < WORLD_TOPICS; k++) {
 			for (unsigned i = 0; i < WORLD_PARTS; i++) {
 				const struct group_offset *o = entry_of(w, cg, k, i);
@@ -251,7 +250,7 @@ static void read_letters(struct world *w, unsigned g)
 	struct be_topic *t;
 
 	snprintf(name, sizeof(name), "%s.dlq", w->groups[g].name);
-	t = broker_topic_find(broker_of(w), name);
+	t = host_topic_find(host_of(w), name);
 	memset(w->groups[g].letters, 0, sizeof(w->groups[g].letters));
 	for (uint32_t i = 0; t && i < t->part_cnt; i++) {
 		struct be_why why = { 0 };
@@ -338,8 +337,8 @@ static void check_value(struct world *w, const struct record *rec)
 /* What is kept there is of groups and topics that are there. */
 static void check_keys(struct world *w)
 {
-	struct be_topic *t = broker_topic_find(broker_of(w), OFFSETS_TOPIC);
-	struct metadata *md = metalog_state(broker_of(w)->meta);
+	struct be_topic *t = host_topic_find(host_of(w), OFFSETS_TOPIC);
+	struct metadata *md = metalog_state(host_of(w)->meta);
 	struct key *keys = calloc(KEYS_MAX, sizeof(*keys));
 	unsigned cnt = 0;
 
@@ -381,7 +380,7 @@ static void check_keys(struct world *w)
 		if (!metadata_find_group_id(md, k.group_id))
 			world_fail(w, "a record of kind %d of the deleted group %02x%02x is kept",
 				   k.type, k.group_id[0], k.group_id[1]);
-		if (k.type != GROUP_KEY_STATE && !broker_topic_by_id(broker_of(w), k.topic_id))
+		if (k.type != GROUP_KEY_STATE && !host_topic_by_id(host_of(w), k.topic_id))
 			world_fail(w, "a record of kind %d of a deleted topic is kept", k.type);
 	}
 	free(keys);
@@ -456,13 +455,13 @@ void world_kept_check(struct world *w)
 		if (simdisk_is_stopped(w->sim))
 			return;
 		check_rejected(w, g);
-		w->groups[g].lost_power |= w->power && !broker_of(w)->report.clean;
+		w->groups[g].lost_power |= w->power && !host_of(w)->report.clean;
 		compare_generation(w, g, cgs[g]);
-		w->groups[g].is_line_old |= !broker_of(w)->report.clean;
+		w->groups[g].is_line_old |= !host_of(w)->report.clean;
 		/* Who was there is gone with the broker; a power loss may forget who came, and that
 		 * somebody went. */
 		if (w->groups[g].has_members || w->power)
-			w->groups[g].peopled_max_ms = broker_of(w)->now_ms;
+			w->groups[g].peopled_max_ms = host_of(w)->now_ms;
 		if (w->power)
 			w->groups[g].peopled_ms = 0;
 		if (w->power)

@@ -1,0 +1,79 @@
+/*
+ * The callbacks through which the hosted modules reach the broker and each other.
+ */
+#include "daemon/broker/broker.h"
+#include "daemon/broker/schemas.h"
+#include "daemon/cluster/cluster.h"
+#include "daemon/coordinator/coordinator.h"
+#include "daemon/transactions/transactions.h"
+
+static struct broker *broker_of(const struct host *host)
+{
+	return CONTAINER_OF(host, struct broker, host);
+}
+
+static int propose(struct host *host, struct metadata_cmd *cmd, struct completion *token,
+		   struct be_why *why)
+{
+	return broker_propose(broker_of(host), cmd, token, why);
+}
+
+static void note(struct host *host, int err, uint32_t uid, const char *path, const char *text)
+{
+	broker_note(broker_of(host), err, uid, path, text);
+}
+
+static unsigned wire_version(const struct host *host, uint32_t *ret_node)
+{
+	return cluster_version(host->cluster, ret_node);
+}
+
+static bool are_short(const struct host *host)
+{
+	return schemas_are_short(broker_of(host)->schemas);
+}
+
+/* The broker that coordinates the groups also coordinates the transactions. */
+static int on_groups_loaded(struct host *host, char *sentence)
+{
+	return transactions_take_over(host->transactions, sentence);
+}
+
+static void on_groups_unloaded(struct host *host)
+{
+	transactions_give_up(host->transactions);
+}
+
+static void on_metadata_replaced(struct host *host)
+{
+	struct broker *b = broker_of(host);
+
+	b->is_old_copy |= !host->ready && quorum_is_old_copy(host->meta, host->options->node);
+	broker_topics_replaced(b);
+	if (host->groups)
+		coordinator_on_replaced(host->groups);
+}
+
+static void refresh_topics(struct host *host)
+{
+	broker_topics_refresh(broker_of(host));
+}
+
+static int sweep(struct host *host)
+{
+	return broker_sweep(broker_of(host));
+}
+
+const struct host_ops broker_host_ops = {
+	.propose = propose,
+	.topic_create = broker_topic_create,
+	.note = note,
+	.wire_version = wire_version,
+	.is_lost = cluster_is_lost,
+	.schemas_are_short = are_short,
+	.on_groups_loaded = on_groups_loaded,
+	.on_groups_unloaded = on_groups_unloaded,
+	.on_metadata_replaced = on_metadata_replaced,
+	.refresh_topics = refresh_topics,
+	.sweep = sweep,
+};

@@ -1,0 +1,116 @@
+/*
+ * What the group coordinator, producers, transactions and the cluster need from the broker that
+ * hosts them: shared services, the topic table, and callbacks. The broker embeds one struct host
+ * and fills it in. The modules know nothing else about the broker.
+ */
+#ifndef TOPICFS_DAEMON_HOST_H
+#define TOPICFS_DAEMON_HOST_H
+
+#include "base/log.h"
+#include "base/serials.h"
+#include "daemon/config/options.h"
+#include "daemon/metalog/metalog.h"
+#include "fusefs/fs.h"
+#include "replication/part_impl.h"
+
+struct cluster;
+struct coordinator;
+struct host;
+struct producers;
+struct topic_map; /* host_topics.c */
+struct transactions;
+
+/* Where Kafka's clients find a broker: its `topicfs kafka` says so again and again. */
+struct kafka_place {
+	char address[METADATA_STR_MAX + 1];
+	int64_t told_ms; /* mono; 0: never */
+};
+/* How long that counts. */
+#define KAFKA_PLACE_MS 10000
+
+/* Callbacks that the broker registers. */
+struct host_ops {
+	/* Checks and appends a command to the metadata log, like metalog_propose(). */
+	int (*propose)(struct host *host, struct metadata_cmd *cmd, struct completion *token,
+		       struct be_why *why);
+	/* Like topic_backend.create. ctx is the host. */
+	int (*topic_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
+			    struct completion *token, struct be_why *why);
+	/* Adds a line to /errors, as soon as there is a mount. */
+	void (*note)(struct host *host, int err, uint32_t uid, const char *path, const char *text);
+	/* See cluster_version(), cluster_is_lost() and schemas_are_short(). */
+	unsigned (*wire_version)(const struct host *host, uint32_t *ret_node);
+	bool (*is_lost)(const struct host *host, uint32_t node);
+	bool (*schemas_are_short)(const struct host *host);
+	/* This broker has become the group coordinator. An error cancels the takeover. */
+	int (*on_groups_loaded)(struct host *host, char *sentence);
+	/* This broker is about to drop its state as the group coordinator. */
+	void (*on_groups_unloaded)(struct host *host);
+	/* A snapshot has replaced the metadata. */
+	void (*on_metadata_replaced)(struct host *host);
+	/* Applies the metadata to every topic again. */
+	void (*refresh_topics)(struct host *host);
+	/* Removes the partitions that the metadata does not place on this broker. Blocking. */
+	int (*sweep)(struct host *host);
+};
+
+/* The broker sets every pointer, and frees what it has created. */
+struct host {
+	const struct host_ops *ops;
+	const struct broker_options *options;
+	struct disk *disk;
+	struct store *store;
+	struct parts *parts;
+	struct metalog *meta;
+	struct fs *fs; /* NULL before the mount exists, and after it has ended */
+	/* The hosted modules. A module may call only those that its module.mk entry allows. */
+	struct cluster *cluster; /* NULL: this broker is alone */
+	struct coordinator *groups;
+	struct producers *producers;
+	struct transactions *transactions;
+	struct serials topics; /* be_topics, including deleted ones that are still referenced */
+	struct topic_map *map; /* topics that are not deleted, by id */
+	/* This broker's membership. */
+	struct store_open_report report;
+	uint64_t incarnation;
+	bool ready;	 /* its registration has been applied */
+	bool is_removed; /* it was removed from the cluster, and exits */
+	struct kafka_place kafka;
+	/* The clocks, read once per round of the loop: a read costs a tenth of an append. */
+	int64_t now_ms, mono_us;
+};
+
+/* Reads CLOCK_MONOTONIC. */
+int64_t host_mono_us(void);
+/* be_why.unique of the metadata log entry with that index. Each cluster adds its own offset. */
+uint64_t host_unique(const struct host *host, uint64_t index);
+/* Reports corruption that no request has run into: in the log, and in /errors for uid (0: only
+ * root). path names the affected file. */
+void host_tell(struct host *host, int err, uint32_t uid, const char *path, const char *fmt, ...)
+	PRINTF_LIKE(5, 6);
+
+MUST_CHECK static inline int host_propose(struct host *host, struct metadata_cmd *cmd,
+					  struct completion *token, struct be_why *why)
+{
+	return host->ops->propose(host, cmd, token, why);
+}
+
+/* host_topics.c */
+MUST_CHECK int host_topics_init(struct host *host);
+/* Frees the table and every topic. */
+void host_topics_fini(struct host *host);
+/* Takes ownership of t, whose id must be set, and assigns its serial. */
+void host_topic_insert(struct host *host, struct be_topic *t);
+/* Marks t as deleted. Afterwards only host_topic_by_serial() finds it. */
+void host_topic_unlink(struct host *host, struct be_topic *t);
+/* Frees a deleted topic if it has no references. Otherwise the last host_topic_unref() does. */
+void host_topic_free_unused(struct host *host, struct be_topic *t);
+/* Lookups return NULL if there is no such topic. They take no reference. */
+struct be_topic *host_topic_by_id(struct host *host, const uint8_t id[16]);
+struct be_topic *host_topic_find(struct host *host, const char *name);
+struct be_topic *host_topic_by_serial(struct host *host, uint64_t serial);
+/* The first topic whose name sorts after `after`. */
+struct be_topic *host_topic_next(struct host *host, const char *after);
+void host_topic_unref(struct host *host, struct be_topic *t);
+
+#endif
