@@ -1,9 +1,7 @@
-#include "fusefs/forward/remote.h"
-#include "fusefs/groups/group.h"
+#include "fusefs/file_ops.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
-#include "fusefs/write/produce.h"
 #include "fusefs/write/rdwr.h"
 
 #include "base/log.h"
@@ -188,6 +186,24 @@ void fs_wake_list(struct fs *fs, struct list *waiting)
 	parts_begin(fs->parts, since);
 }
 
+static struct handle *member_of_feed(const struct list *feed)
+{
+	return CONTAINER_OF(feed, struct give, feed)->h;
+}
+
+/* Streams that hold the partition read again: at once, or in the next fs_step(). */
+static void member_wake_feeds(struct fs *fs, struct be_partition *part, bool now)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &part->feeds) {
+		struct handle *h = member_of_feed(pos);
+
+		if (now)
+			fs_wake_list(fs, &h->waiting);
+		else
+			fs_on_member(fs, h);
+	}
+}
+
 void fs_wake(struct fs *fs, struct be_partition *part)
 {
 	fs_wake_list(fs, &part->waiting);
@@ -279,8 +295,8 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 	if (is_part)
 		p->err = -EHOSTUNREACH;
 	p->req = NULL;
-	if (p->h->topic)
-		produce_on_done(p->h, p->err);
+	if (p->h->ops->synced)
+		p->h->ops->synced(p->h, p->err);
 	relay_put_answers(fs, p->h);
 	if (p->err)
 		fs_refuse_handle(req, p->err, p->h, "%s%s",
@@ -309,30 +325,15 @@ static void done_change(struct fs *fs, struct parked *p, int err, const struct b
 			w = (struct where){ .kind = NODE_ROOT };
 		fs_refuse(req, err, &w, *p->name ? p->name : NULL, "%s",
 			  why && *why->text ? why->text : "the change failed");
-	} else if (p->syncs) {
-		group_sync_parked(fs, p);
+	} else if (p->finish) {
+		p->finish(fs, p, 0, why);
 		return;
-	} else if (p->is_mkdir) {
-		ops_mkdir_done(fs, p);
-		p->req = NULL;
 	} else {
 		p->req = NULL;
-		if (p->reply_fh)
-			text_reply_unique(fs, slots_find(&fs->files, p->reply_fh), why->unique);
-		if (p->is_write) {
+		if (p->is_write)
 			fuse_reply_write(req, p->size);
-		} else if (p->flags) { /* a setattr: it answers with the attributes */
-			struct stat st;
-
-			if (node_find(fs, p->nodeid, &w)) {
-				fs_attr(fs, &w, fuse_req_ctx(req)->uid, &st);
-				fuse_reply_attr(req, &st, 0);
-			} else {
-				fuse_reply_err(req, ESTALE);
-			}
-		} else {
+		else
 			fuse_reply_err(req, 0);
-		}
 	}
 	unpark(fs, p);
 }
@@ -381,7 +382,7 @@ void fs_on_done(struct fs *fs, struct completion *token, int err, const struct b
 		redo_on_done(fs, p);
 		break;
 	case PARK_OPEN:
-		ops_open_done(fs, p, err);
+		p->finish(fs, p, err, why);
 		break;
 	case PARK_DATA:
 	case PARK_LOCK:
@@ -397,100 +398,4 @@ void fs_on_topic_deleted(struct fs *fs, struct be_topic *t)
 			wake_later(fs, &member_of_feed(pos)->waiting);
 	}
 	fs_wake_list(fs, &t->waiting);
-}
-
-static void shutdown_handle(struct fs *fs, struct handle *h)
-{
-	struct be_caller nobody = { .uid = h->uid };
-	struct be_why why = { 0 };
-	int r = produce_close_tail(fs, h, &why);
-
-	if (r)
-		fs_note(fs, r, &nobody, h, why.text);
-	LIST_FOREACH_SAFE(pos, tmp, &h->parked) {
-		struct parked *p = LIST_ENTRY(pos, struct parked, link);
-
-		/* What waits for a sync is answered by it; the rest is told that the mount ends. */
-		if (p->kind == PARK_DATA || p->kind == PARK_LOCK) {
-			/* Who holds the lock may let go of it before the end. */
-			if (p->kind == PARK_LOCK && !lock_cancel(fs->locks, (uint64_t)(uintptr_t)p))
-				ASSERT(!"a lock that is granted is answered at once");
-			fuse_reply_err(p->req, ENOTCONN);
-			p->req = NULL;
-			unpark(fs, p);
-		}
-	}
-}
-
-void fs_shutdown(struct fs *fs)
-{
-	fs->ends = true;
-	LIST_FOREACH_SAFE(pos, tmp, &fs->handles)
-		shutdown_handle(fs, LIST_ENTRY(pos, struct handle, link));
-	redo_end(fs);
-	remote_end(fs);
-}
-
-int fs_init(struct fs *fs, const struct backend *be)
-{
-	*fs = (struct fs){ .be = *be,
-			   .parts = be->parts,
-			   .topics = be->topics,
-			   .groups = be->groups,
-			   .producers = be->producers,
-			   .transactions = be->transactions,
-			   .schemas = be->schemas };
-	list_init(&fs->handles);
-	list_init(&fs->idle_nodes);
-	list_init(&fs->changes);
-	list_init(&fs->again);
-	list_init(&fs->free_parked);
-	list_init(&fs->guests);
-	fs->born_ms = be->now_ms(be->ctx);
-	fs->scratch = malloc(SCRATCH_LEN);
-	fs->errors = errors_new();
-	fs->locks = lock_new(LOCK_CNT_MAX);
-	if (fs->scratch && fs->errors && fs->locks)
-		return 0;
-	fs_fini(fs);
-	return -ENOMEM;
-}
-
-void fs_fini(struct fs *fs)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &fs->handles) {
-		struct handle *h = LIST_ENTRY(pos, struct handle, link);
-
-		LIST_FOREACH_SAFE(pp, ptmp, &h->parked) {
-			struct parked *p = LIST_ENTRY(pp, struct parked, link);
-
-			if (p->req)
-				fuse_reply_err(p->req, ENOTCONN);
-			p->req = NULL;
-			unpark(fs, p);
-		}
-		handle_free(fs, h);
-	}
-	LIST_FOREACH_SAFE(pos, tmp, &fs->changes) {
-		struct parked *p = LIST_ENTRY(pos, struct parked, link);
-
-		if (p->req)
-			fuse_reply_err(p->req, ENOTCONN);
-		p->req = NULL;
-		unpark(fs, p);
-	}
-	remote_free(fs);
-	guest_free_all(fs);
-	ops_free_listings(fs);
-	slots_fini(&fs->files);
-	slots_fini(&fs->dirs);
-	node_fini(fs);
-	remote_transactions_free(fs);
-	LIST_FOREACH_SAFE(pos, tmp, &fs->free_parked)
-		free(LIST_ENTRY(pos, struct parked, link));
-	if (!fs->relay)
-		errors_free(fs->errors);
-	lock_free(fs->locks);
-	free(fs->scratch);
-	fs->scratch = NULL;
 }

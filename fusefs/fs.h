@@ -25,8 +25,6 @@
 #include "fusefs/slots.h"
 #include "fusefs/view.h"
 
-#include "record/json_tree.h"
-
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
 #include <sys/stat.h>
@@ -116,6 +114,7 @@ struct where {
 	struct node *node;		    /* NULL for directories and fixed files */
 };
 
+/* How an open file is read. The relay stores these values, so they must not change. */
 enum read_mode {
 	READ_NONE,
 	READ_TEXT,    /* a snapshot made at open */
@@ -129,15 +128,6 @@ enum read_mode {
 	READ_LOST,    /* nothing works: of the broker before, and what it was is not known */
 };
 
-/* What was written of a schema that is not whole yet: schema_file.c. */
-struct schema_text {
-	struct buf text;
-	uint64_t unique; /* of the last write, */
-	size_t before;	 /* ... and how long the text was before that */
-	struct json_pieces pieces, pieces_before;
-	bool is_done; /* that one was the end, and what follows begins anew */
-};
-
 #define HANDLE_MAGIC 0x68646c65U
 #define PARKED_MAGIC 0x7061726bU
 
@@ -145,6 +135,8 @@ struct waiter {
 	struct list link;
 	bool is_poll;
 };
+
+struct file_ops;
 
 struct handle {
 	uint32_t magic;
@@ -161,23 +153,14 @@ struct handle {
 	struct list link;  /* fs->handles */
 	struct node *node; /* held; NULL for what has an id of its own */
 
-	/* What each use needs is in the header or at the head of its file. Owned; NULL where it is
-	 * not used so. */
-	struct producer *producer;  /* a file of a topic that is written to: produce.h */
-	struct rdwr *rdwr;	    /* opened read-write, but for `join`: rdwr.h */
-	struct text *text;	    /* READ_TEXT: text.c */
-	struct bytes *bytes;	    /* READ_PLAIN, READ_LINES: consume.c */
-	struct window *window;	    /* READ_WINDOW: window.h */
-	struct stream *stream;	    /* READ_MEMBER: member.h */
-	struct join *join;	    /* READ_JOIN: group.h */
-	struct remote_file *remote; /* READ_REMOTE: remote.c */
-	/* NODE_PRODUCER: producer_file.c */
-	struct producer_file *producer_file;
+	const struct file_ops *ops; /* file_ops.h; never NULL */
+	void *priv;		    /* the state of this kind of file; ops->release() frees it */
+
+	/* State that several kinds share. */
+	struct rdwr *rdwr; /* the position of a file opened read-write (rdwr.h); owned, or NULL */
 	/* Below transactions/: what is written goes there; holds a ref. transaction_file.c */
 	struct be_transaction *transaction;
-	struct list of_transaction;	 /* its `files` */
-	struct transaction_file *redone; /* of a `control` of the process before */
-	struct schema_text schema;	 /* NODE_SCHEMA */
+	struct list of_transaction; /* its `files` */
 
 	/* reading */
 	enum read_mode mode;
@@ -215,6 +198,8 @@ enum park_kind {
 	PARK_OPEN, /* it is open, and what it shows is told when the next coordinator knows it */
 };
 
+struct fs;
+
 struct parked {
 	struct waiter wait;	/* first: wakers see this */
 	struct completion done; /* calls fs_on_done() */
@@ -240,9 +225,10 @@ struct parked {
 	/* Owned. PARK_REDO: NULL where it has been done again; PARK_CHANGE, PARK_OPEN: it is to be
 	 * where the groups have moved to another broker meanwhile. */
 	struct message *message;
+	/* Replaces the default reply, and unparks the request. PARK_CHANGE: optional, and called
+	 * only on success. PARK_OPEN: required. */
+	void (*finish)(struct fs *fs, struct parked *p, int err, const struct be_why *why);
 	/* PARK_CHANGE: */
-	bool is_mkdir;
-	bool syncs; /* a write to a group's file, by O_SYNC: then what it changed is made stable */
 	char name[NODE_NAME_MAX + 1];
 	uint64_t nodeid;
 	uint64_t reply_fh; /* the handle that reads the reply to `unique`; 0: none */
@@ -291,7 +277,7 @@ struct fs {
 	int remark_err;
 	struct remote *remote; /* remote.h: REMOTE_FOR_CNT of them; NULL: there is no cluster */
 	struct list guests;    /* guest.c */
-	struct list known;     /* remote_transaction.c: transactional ids, known_cnt of them */
+	struct list known;     /* remote_ids.c: transactional ids, known_cnt of them */
 	unsigned known_cnt;
 	struct errors *errors;
 	struct lock_table *locks;
@@ -424,13 +410,15 @@ void fs_on_member(struct fs *fs, void *owner);
 void fs_on_member_seek(struct fs *fs, void *owner, struct be_partition *p, int64_t off);
 /* The group is gone: waiting reads of its files are answered. */
 void fs_on_group_deleted(struct fs *fs, struct be_group *g);
+/* Errors are refused later with this text where the log itself has a sentence. */
+const char *fs_log_fault(const struct be_partition *part, int err);
+
+/* mount.c */
 /* The end of the broker: tails become records, everything that waits is answered, and later writes
  * are refused, since one may hold the rest of a line whose begin is a record now. */
 void fs_shutdown(struct fs *fs);
 MUST_CHECK int fs_init(struct fs *fs, const struct backend *be);
 void fs_fini(struct fs *fs);
-/* Errors are refused later with this text where the log itself has a sentence. */
-const char *fs_log_fault(const struct be_partition *part, int err);
 
 /* redo.c */
 /* Does one request; data is its message, se the session that it came by. */
@@ -458,6 +446,14 @@ void redo_end(struct fs *fs);
 MUST_CHECK int handle_new(struct fs *fs, const struct where *w, int flags, uint64_t fh,
 			  struct handle **ret);
 void handle_free(struct fs *fs, struct handle *h);
+/* Releases the state of the file's current kind, and makes it a file of another kind. */
+void handle_set_ops(struct fs *fs, struct handle *h, const struct file_ops *ops, void *priv);
+/* Sets h->part if the file names one partition, and opens its log. 0 or an errno with why. */
+MUST_CHECK int handle_open_part(struct handle *h, struct be_why *why);
+/* The same after a restart, without waiting for the log. -EIO: there is no such partition. */
+MUST_CHECK int handle_resume_part(struct handle *h);
+/* Whether a read at the frontier would not wait. */
+bool handle_is_readable(struct fs *fs, struct handle *h);
 /* The open file of a request. NULL: there is none, and the request is answered with EBADF. */
 struct handle *handle_of(fuse_req_t req, const struct fuse_file_info *fi);
 void handle_path(const struct handle *h, char *buf, size_t len);
@@ -487,20 +483,17 @@ uint32_t partition_of_key(const struct be_topic *t, const void *key, size_t key_
 /* The partition for a write of len bytes without keys. */
 uint32_t partition_next(struct be_topic *t, size_t len);
 
-/* consume.c */
+/* consume.c, waiting.c */
 /* So often are the pages of one read asked for; then it waits for the device. */
 #define WARM_TRIES_MAX 3U
 /* Beside the flags of open(): the kernel reads a page of a mapping. */
 #define READ_MAPPED (1U << 31)
-MUST_CHECK int consume_open(struct fs *fs, struct handle *h, struct be_why *why);
-struct relay_place;
-/* Goes on where the process before was: of READ_PLAIN and READ_LINES. -ENOMEM. */
-MUST_CHECK int consume_resume(struct handle *h, const struct relay_place *at, uint64_t frontier);
-/* Tells the next process where it stands. */
-void consume_put_place(struct fs *fs, const struct handle *h);
 /* One READ request; answers or parks. p is NULL for a new request. */
 void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);
+/* consume_read() of a new request, as file_ops.read. */
+void consume_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			unsigned flags);
 /* Parks (or keeps parked) a read until there is more, or answers EAGAIN. */
 void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);
@@ -510,14 +503,8 @@ void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 /* Parks a read that goes on when the others have had their turn. */
 void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		   unsigned flags, struct parked *p);
-/* Whether a read at the frontier would not wait. */
-bool consume_ready(struct fs *fs, struct handle *h);
-/* Before a read of a topic's file: -EAGAIN where it has to be asked elsewhere first whether there
- * is more than is known here. */
-MUST_CHECK int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t off);
 /* Where its waiting reads and poll handles stand. */
 struct list *consume_list(struct handle *h);
-void consume_close(struct handle *h);
 /* An errno for a read that was new or parked. */
 void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p, int err,
 		  const char *sentence);
@@ -538,32 +525,15 @@ MUST_CHECK int consume_position(struct be_partition *part, const struct position
 				int64_t *ret_offset);
 
 /* text.c */
-MUST_CHECK int text_open(struct fs *fs, struct handle *h, const struct where *w,
-			 const struct be_caller *c, struct be_why *why);
-/* Instead of text_open(): the process before has opened it, and its text ended at pos. -ENOMEM. */
-MUST_CHECK int text_resume(struct fs *fs, struct handle *h, uint64_t pos);
-/* Tells the next process how far it is. */
-void text_put(struct fs *fs, const struct handle *h);
-void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off);
-/* The position behind what it has of the text. */
-uint64_t text_end(const struct handle *h);
-/* Replaces the text by the reply to the command `unique`. h may be NULL or write-only. */
-void text_reply_unique(struct fs *fs, struct handle *h, uint64_t number);
-void text_close(struct handle *h);
 /* The length that stat shows. */
 uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid);
 extern const char text_readme[];
 
-/* ops_name.c, ops_dir.c, ops_file.c */
-extern const struct fuse_lowlevel_ops fs_ops;
+/* ops_name.c, ops_dir.c, ops_file.c, listing.c */
 void ops_set_names(struct fuse_lowlevel_ops *ops);
 void ops_set_dirs(struct fuse_lowlevel_ops *ops);
 void ops_set_files(struct fuse_lowlevel_ops *ops);
 void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret);
-/* The answer to a mkdir whose topic or group is there now. */
-void ops_mkdir_done(struct fs *fs, struct parked *p);
-/* PARK_OPEN. */
-void ops_open_done(struct fs *fs, struct parked *p, int err);
 struct listing;
 /* Puts the entries of a directory into its listing. */
 void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w);

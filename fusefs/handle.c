@@ -1,20 +1,16 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
-#include "fusefs/forward/remote.h"
-#include "fusefs/groups/group.h"
-#include "fusefs/groups/member.h"
-#include "fusefs/read/window.h"
+#include "fusefs/file_ops.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
-#include "fusefs/transactions/transaction_file.h"
-#include "fusefs/write/produce.h"
-#include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+const struct file_ops lost_file_ops = { 0 };
 
 static int get_key(struct fs *fs, struct handle *h, uint64_t fh)
 {
@@ -33,6 +29,7 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint64_t fh, str
 		return -ENOMEM;
 	h->magic = HANDLE_MAGIC;
 	h->kind = w->kind;
+	h->ops = &lost_file_ops;
 	h->can_read = (flags & O_ACCMODE) != O_WRONLY;
 	h->can_write = (flags & O_ACCMODE) != O_RDONLY;
 	list_init(&h->link);
@@ -63,6 +60,41 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint64_t fh, str
 	return 0;
 }
 
+void handle_set_ops(struct fs *fs, struct handle *h, const struct file_ops *ops, void *priv)
+{
+	if (h->ops->release)
+		h->ops->release(fs, h);
+	h->ops = ops;
+	h->priv = priv;
+}
+
+int handle_open_part(struct handle *h, struct be_why *why)
+{
+	if (h->kind != NODE_DATA || h->view.what != VIEW_PARTITION)
+		return 0;
+	h->part = h->topic->parts[h->view.partition];
+	return part_open(h->part, why);
+}
+
+int handle_resume_part(struct handle *h)
+{
+	struct be_why why = { 0 };
+
+	if (h->kind == NODE_DATA && h->view.what == VIEW_PARTITION &&
+	    h->view.partition >= h->topic->part_cnt)
+		return -EIO;
+	/* The first request that needs the log reports any error. */
+	if (handle_open_part(h, &why))
+		h->is_resumed = true;
+	return 0;
+}
+
+bool handle_is_readable(struct fs *fs, struct handle *h)
+{
+	return (h->topic && h->topic->deleted) || (h->group && h->group->deleted) ||
+	       !h->ops->is_readable || h->ops->is_readable(fs, h);
+}
+
 void handle_free(struct fs *fs, struct handle *h)
 {
 	if (!h)
@@ -74,17 +106,8 @@ void handle_free(struct fs *fs, struct handle *h)
 	list_remove(&h->poll_wait.link);
 	if (h->poll)
 		fuse_pollhandle_destroy(h->poll);
-	text_close(h);
-	consume_close(h);
-	window_close(h);
-	member_close(fs, h);
-	produce_close(h);
-	producer_file_close(fs, h);
-	transaction_file_close(fs, h);
+	handle_set_ops(fs, h, &lost_file_ops, NULL);
 	rdwr_close(h);
-	group_join_close(h);
-	remote_close(fs, h);
-	buf_fini(&h->schema.text);
 	free(h->lock_owners);
 	free(h->name);
 	free(h->path);

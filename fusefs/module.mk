@@ -1,14 +1,15 @@
 # The FUSE session, names, open files and parked requests.
 FOLDERS += fusefs
-fusefs_SRC := attr.c errors.c fs.c handle.c lock.c node.c ops_dir.c ops_file.c ops_name.c redo.c \
-	session.c slots.c view.c
+fusefs_SRC := attr.c errors.c file_ops.c fs.c handle.c listing.c lock.c mount.c node.c ops_dir.c \
+	ops_file.c ops_name.c redo.c session.c session_process.c slots.c view.c
 fusefs_USES := record replication/part.h fusefs
 fusefs_LIBS := -lfuse3
 fusefs_TESTS := test_errors.c test_lock.c test_slots.c test_view.c
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
-fusefs/write_SRC := batch.c partition.c produce.c producer_file.c rdwr.c refused.c schema_file.c
+fusefs/write_SRC := batch.c control_file.c partition.c produce.c producer_file.c rdwr.c \
+	refused.c schema_file.c
 fusefs/write_USES := record replication/part.h fusefs
 
 # Files that return records and status.
@@ -18,7 +19,7 @@ fusefs/read_USES := record replication/part.h fusefs
 
 # The files below groups/ in the mount.
 FOLDERS += fusefs/groups
-fusefs/groups_SRC := group_files.c group_names.c member.c member_lines.c member_span.c \
+fusefs/groups_SRC := group_files.c group_names.c join.c member.c member_lines.c member_span.c \
 	member_window.c
 fusefs/groups_USES := record replication/part.h fusefs
 
@@ -29,7 +30,7 @@ fusefs/transactions_USES := record replication/part.h fusefs
 
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
-fusefs/forward_SRC := guest.c remote.c remote_ops.c remote_transaction.c
+fusefs/forward_SRC := guest.c remote.c remote_ids.c remote_ops.c remote_transaction.c
 fusefs/forward_USES := record replication/part.h fusefs
 
 # Open files that survive a restart of the broker.

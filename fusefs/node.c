@@ -51,26 +51,25 @@ static struct be_transaction *transaction_of(const struct fs *fs, uint64_t seria
 static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
 {
 	uint64_t serial = nodeid & ((1ULL << 56) - 1);
-	const struct backend *be = &fs->be;
 
 	ret->kind = (enum node_kind)(nodeid >> 56);
 	switch (ret->kind) {
 	case NODE_TOPIC:
 	case NODE_BY_KEY:
 	case NODE_PRODUCERS:
-		ret->topic = be->topics->by_serial(be->topics->ctx, serial);
+		ret->topic = fs->topics->by_serial(fs->topics->ctx, serial);
 		return ret->topic != NULL;
 	case NODE_GROUP:
 	case NODE_STREAMS:
 	case NODE_OFFSETS:
 	case NODE_MEMBERS:
-		ret->group = be->groups->by_serial(be->groups->ctx, serial);
+		ret->group = fs->groups->by_serial(fs->groups->ctx, serial);
 		return ret->group != NULL;
 	case NODE_SUBJECT:
-		return be->schemas->subject_by_serial(be->schemas->ctx, serial, &ret->subject);
+		return fs->schemas->subject_by_serial(fs->schemas->ctx, serial, &ret->subject);
 	case NODE_OFFSETS_TOPIC:
-		ret->group = be->groups->by_serial(be->groups->ctx, serial >> PAIR_BITS);
-		ret->topic = be->topics->by_serial(be->topics->ctx, serial & PAIR_MASK);
+		ret->group = fs->groups->by_serial(fs->groups->ctx, serial >> PAIR_BITS);
+		ret->topic = fs->topics->by_serial(fs->topics->ctx, serial & PAIR_MASK);
 		return ret->group && ret->topic;
 	case NODE_TRANSACTION:
 	case NODE_TRANSACTION_TOPICS:
@@ -80,7 +79,7 @@ static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
 	case NODE_TRANSACTION_TOPIC:
 	case NODE_TRANSACTION_BY_KEY:
 		ret->transaction = transaction_of(fs, serial >> PAIR_BITS);
-		ret->topic = be->topics->by_serial(be->topics->ctx, serial & PAIR_MASK);
+		ret->topic = fs->topics->by_serial(fs->topics->ctx, serial & PAIR_MASK);
 		return ret->transaction && ret->topic;
 	default:
 		return false;

@@ -2,18 +2,11 @@
  * Open directories: their listings. What stands in which is in ops_name.c and group_names.c.
  */
 #include "fusefs/forward/remote.h"
+#include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
 
 #include <errno.h>
 #include <stdlib.h>
-
-/* It is made when it is read from its beginning (so rewinddir(3) sees what is
- * new), and given from memory. */
-struct listing {
-	uint64_t fh; /* its key in fs->dirs */
-	struct buf text;
-	size_t next; /* behind the last entry that was given */
-};
 
 static void listing_free(struct fs *fs, struct listing *l)
 {
@@ -28,58 +21,6 @@ void ops_free_listings(struct fs *fs)
 
 	for (uint32_t i = 0; (l = slots_from(&fs->dirs, &i)); i++)
 		listing_free(fs, l);
-}
-
-void ops_list_name(fuse_req_t req, struct listing *l, const char *name, uint64_t ino, bool dir)
-{
-	struct stat st = { .st_ino = ino, .st_mode = dir ? S_IFDIR : S_IFREG };
-	size_t len = fuse_add_direntry(req, NULL, 0, name, NULL, 0);
-
-	if (buf_reserve(&l->text, len))
-		return;
-	fuse_add_direntry(req, (char *)l->text.data + l->text.len, len, name, &st,
-			  (off_t)(l->text.len + len));
-	l->text.len += len;
-}
-
-void ops_list_file(fuse_req_t req, struct listing *l, struct where w, const char *name)
-{
-	struct node n = { .name = (char *)(uintptr_t)name };
-
-	w.node = &n;
-	ops_list_name(req, l, name, node_ino(&w), false);
-}
-
-int ops_find_fixed(struct fs *fs, const struct where *dir, const struct fixed_name *names,
-		   unsigned cnt, const char *name, uint64_t *ret_id)
-{
-	uint64_t serial = dir->group ? dir->group->serial : dir->transaction->serial;
-	struct where w = *dir;
-
-	for (unsigned i = 0; i < cnt; i++) {
-		if (strcmp(names[i].name, name) != 0)
-			continue;
-		w.kind = names[i].kind;
-		if (!names[i].is_dir)
-			return node_new(fs, &w, NULL, name, ret_id);
-		*ret_id = node_dir_id(w.kind, serial);
-		return 0;
-	}
-	return -ENOENT;
-}
-
-void ops_list_fixed(fuse_req_t req, struct listing *l, const struct where *dir,
-		    const struct fixed_name *names, unsigned cnt)
-{
-	struct where w = *dir;
-
-	for (unsigned i = 0; i < cnt; i++) {
-		w.kind = names[i].kind;
-		if (names[i].is_dir)
-			ops_list_name(req, l, names[i].name, node_ino(&w), true);
-		else
-			ops_list_file(req, l, w, names[i].name);
-	}
 }
 
 static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)

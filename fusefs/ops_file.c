@@ -2,16 +2,13 @@
  * Open files: open, read, write, flush, fsync, release, poll, lseek and locks.
  */
 #include "fusefs/backend_groups.h"
-#include "fusefs/backend_topics.h"
+#include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
-#include "fusefs/groups/member.h"
-#include "fusefs/read/window.h"
+#include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
-#include "fusefs/write/produce.h"
-#include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
 
@@ -35,17 +32,8 @@ static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	struct fuse_open_out out = { .fh = h->fh, .open_flags = FOPEN_DIRECT_IO };
 
-	consume_put_place(fs, h);
-	if (h->window)
-		window_put(fs, h);
-	if (h->stream)
-		member_put(fs, h);
-	if (h->text)
-		text_put(fs, h);
-	if (h->producer_file)
-		producer_file_put(fs, h);
-	if (h->kind == NODE_TRANSACTION_CONTROL)
-		transaction_file_put(fs, h, NULL, 0);
+	if (h->ops->save)
+		h->ops->save(fs, h);
 	if (h->mode == READ_JOIN)
 		out.open_flags |= FOPEN_STREAM | FOPEN_NONSEEKABLE;
 	if (fuse_reply_buf(req, (char *)&out, sizeof(out)))
@@ -137,53 +125,11 @@ static int begin(struct fs *fs, fuse_req_t req, struct handle *h, const struct w
 
 	fs_caller(req, &c);
 	h->uid = c.uid;
-	if (w->kind == NODE_MEMBER || w->kind == NODE_STREAM)
-		c.tgid = handle_tgid(h, c.pid);
-	if (w->kind == NODE_STREAM)
-		return member_open(fs, h, &c, why);
-	if (w->kind == NODE_PRODUCER)
-		return producer_file_open(fs, h, why);
-	if (w->transaction) {
-		int r = transaction_file_open(fs, h, w, &c, why);
-
-		if (r)
-			return r;
-	}
-	if (w->kind == NODE_JOIN && h->can_write)
-		return group_join_open(h);
-	if (h->can_read && h->can_write && rdwr_open(h))
-		return -ENOMEM;
-	if (is_text(w->kind))
-		return h->can_read ? text_open(fs, h, w, &c, why) : 0;
-	if (h->can_write && produce_open(h))
-		return -ENOMEM;
-	if (w->kind == NODE_DATA && h->view.what == VIEW_PARTITION)
-		h->part = w->topic->parts[h->view.partition];
-	return consume_open(fs, h, why);
+	h->ops = file_ops_choose(h, w->transaction);
+	return h->ops->open(fs, h, w, &c, why);
 }
 
-/* What was committed a moment ago is shown when that survives this broker. False: it does. */
-static bool keep_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
-{
-	struct parked *p = park(fs, req, PARK_OPEN, h);
-	int r;
-
-	if (!p) {
-		handle_free(fs, h);
-		return true;
-	}
-	p->flags = (unsigned)flags;
-	r = fs->groups->keep(fs->groups->ctx, h->group, &p->done);
-	if (r == -EINPROGRESS) {
-		redo_keep(fs, p);
-		return true;
-	}
-	p->req = NULL;
-	unpark(fs, p);
-	return false;
-}
-
-void ops_open_done(struct fs *fs, struct parked *p, int err)
+static void finish_open(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	struct handle *h = p->h;
 	fuse_req_t req = p->req;
@@ -206,10 +152,33 @@ void ops_open_done(struct fs *fs, struct parked *p, int err)
 	fuse_reply_err(req, -err);
 }
 
+/* What was committed a moment ago is shown when that survives this broker. False: it does. */
+static bool keep_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
+{
+	struct parked *p = park(fs, req, PARK_OPEN, h);
+	int r;
+
+	if (!p) {
+		handle_free(fs, h);
+		return true;
+	}
+	p->flags = (unsigned)flags;
+	p->finish = finish_open;
+	r = fs->groups->keep(fs->groups->ctx, h->group, &p->done);
+	if (r == -EINPROGRESS) {
+		redo_keep(fs, p);
+		return true;
+	}
+	p->req = NULL;
+	unpark(fs, p);
+	return false;
+}
+
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fs *fs = fs_of(req);
 	struct be_why why = { 0 };
+	const struct file_ops *ops;
 	const char *text = NULL;
 	struct handle *h;
 	struct where w;
@@ -254,13 +223,12 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 			reply_open(fs, req, h, fi->flags);
 		return;
 	}
+	ops = h->ops;
 	handle_free(fs, h);
 	if (r == -EAGAIN)
 		fs_redo(req);
-	else if (r == -EINPROGRESS && w.transaction)
-		transaction_file_redo(req);
-	else if (r == -EINPROGRESS)
-		producer_file_redo(req);
+	else if (r == -EINPROGRESS && ops->retry_open)
+		ops->retry_open(req);
 	else
 		fs_refuse(req, r == -ESTALE && !w.transaction ? -EIO : r, &w, NULL, "%s",
 			  *why.text ? why.text : "the file could not be opened");
@@ -300,48 +268,19 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	remember_reader(h, fuse_req_ctx(req)->pid);
 	if (refuse_lost(req, h))
 		return;
-	if (is_gone(h)) {
+	if (is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
-		return;
-	}
-	/* What a producer has written is read from the partition. */
-	if (h->kind == NODE_PRODUCER) {
-		fuse_reply_buf(req, NULL, 0);
-		return;
-	}
-	switch (h->mode) {
-	case READ_NONE:
-	case READ_LOST:
+	else if (h->can_read && h->ops->read)
+		h->ops->read(fs, req, h, size, (uint64_t)off, flags);
+	else
 		fuse_reply_err(req, EBADF);
-		break;
-	case READ_REMOTE:
-		remote_read(fs, req, h, size, (uint64_t)off, flags);
-		break;
-	case READ_TEXT:
-		text_read(fs, req, h, size, (uint64_t)off);
-		break;
-	case READ_ANSWERS:
-		rdwr_read_answers(req, h, size, (uint64_t)off);
-		relay_put_answers(fs, h);
-		break;
-	case READ_PLAIN:
-	case READ_LINES:
-	case READ_WINDOW:
-		if (consume_fail_offline(fs, req, h, flags, NULL))
-			break;
-		/* Only a broker with a replica knows whether there is more. A mapping ends at a
-		 * size that this mount has already reported. */
-		if (!(h->mode == READ_PLAIN && flags & READ_MAPPED) &&
-		    consume_ask(fs, h, size, (uint64_t)off) == -EAGAIN)
-			fs_redo(req);
-		else
-			consume_read(fs, req, h, size, (uint64_t)off, flags, NULL);
-		break;
-	case READ_MEMBER:
-	case READ_JOIN:
-		consume_read(fs, req, h, size, (uint64_t)off, flags, NULL);
-		break;
-	}
+}
+
+/* The table that serves a request. A file that was opened locally is forwarded from the moment
+ * that the group coordinator has moved to another broker. */
+static const struct file_ops *ops_for(fuse_req_t req, struct handle *h)
+{
+	return remote_takes(fs_of(req), req, h) ? &remote_file_ops : h->ops;
 }
 
 static struct where where_of(const struct handle *h)
@@ -349,38 +288,6 @@ static struct where where_of(const struct handle *h)
 	return (struct where){
 		.kind = h->kind, .topic = h->topic, .group = h->group, .node = h->node
 	};
-}
-
-static void write_control(struct fs *fs, fuse_req_t req, fuse_ino_t ino, struct handle *h,
-			  const char *data, size_t len)
-{
-	struct be_why why = { 0 };
-	struct be_caller c;
-	struct parked *p;
-	struct completion *token;
-	int r;
-
-	p = park(fs, req, PARK_CHANGE, NULL);
-	if (!p)
-		return;
-	p->is_write = true;
-	p->size = len;
-	p->nodeid = ino;
-	if (h->kind == NODE_CONTROL && be_is_unique(data, len))
-		p->reply_fh = h->fh;
-	token = &p->done;
-	fs_caller(req, &c);
-	if (h->kind == NODE_CONFIG)
-		r = fs->topics->config(fs->topics->ctx, h->topic, &c, data, len, token, &why);
-	else
-		r = fs->be.cluster_control(fs->be.ctx, &c, data, len, token, &why);
-	if (r == -EAGAIN) {
-		p->req = NULL;
-		unpark(fs, p);
-		fs_redo(req);
-	} else if (r != -EINPROGRESS) {
-		fs_on_done(fs, token, r, &why);
-	}
 }
 
 /* It goes by no ends, and the next broker has to answer it at once: later it would be a new one. */
@@ -393,13 +300,16 @@ static bool is_reload(const struct handle *h, const char *data, size_t len)
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t len, off_t off,
 		     struct fuse_file_info *fi)
 {
+	const struct file_write wr = { ino, data, len, (uint64_t)off, fi->flags };
 	struct handle *h = handle_of(req, fi);
+	const struct file_ops *ops;
 	struct where w;
 
 	if (!h || refuse_lost(req, h))
 		return;
 	w = where_of(h);
-	if (is_control(h->kind) && !is_reload(h, data, len) && !remote_takes(fs_of(req), req, h) &&
+	ops = ops_for(req, h);
+	if (is_control(h->kind) && !is_reload(h, data, len) && ops != &remote_file_ops &&
 	    fs_makes_sure(req, &w))
 		return;
 	rdwr_wrote(h, (uint64_t)off, len, fi->flags);
@@ -414,22 +324,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 				 "one write to a control file stands alone, and has at most %u "
 				 "bytes: the kernel splits longer ones",
 				 ATOMIC_WRITE_MAX);
-	else if (transaction_file_write(req, ino, h, data, len))
-		return;
-	else if (remote_takes(fs_of(req), req, h))
-		remote_write(fs_of(req), req, h, data, len, (uint64_t)off, fi->flags);
-	else if (h->kind == NODE_JOIN)
-		group_join_write(fs_of(req), req, h, data, len);
-	else if (group_is_control(h->kind))
-		group_write(fs_of(req), req, ino, h, data, len, fi->flags);
-	else if (h->kind == NODE_SCHEMA || h->kind == NODE_SUBJECT_CONFIG)
-		schema_file_write(req, ino, h, data, len);
-	else if (is_control(h->kind))
-		write_control(fs_of(req), req, ino, h, data, len);
-	else if (h->kind == NODE_PRODUCER)
-		producer_file_write(req, h, data, len, (uint64_t)off, fi->flags);
-	else if (h->producer)
-		produce_write(fs_of(req), req, h, data, len, fi->flags);
+	else if (ops->write)
+		ops->write(fs_of(req), req, h, &wr);
 	else
 		fuse_reply_err(req, EBADF);
 }
@@ -478,21 +374,16 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fs *fs = fs_of(req);
 	struct handle *h = handle_of(req, fi);
-	struct be_why why = { 0 };
-	int r;
 
 	(void)ino;
 	if (!h)
 		return;
 	drop_owner(fs, h, fi->lock_owner);
 	grant_locks(fs);
-	r = h->topic ? produce_check(fs, h, &why) : schema_file_check(h, &why);
-	/* Of a topic's the last close tells. */
-	if (r && !h->topic) {
-		fs_refuse_handle(req, r, h, "%s", why.text);
-		return;
-	}
-	fuse_reply_err(req, -r);
+	if (h->ops->flush)
+		h->ops->flush(fs, req, h);
+	else
+		fuse_reply_err(req, 0);
 }
 
 /*
@@ -505,18 +396,14 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	struct fs *fs = fs_of(req);
 	struct handle *h = handle_of(req, fi);
 	struct be_why why = { 0 };
-	bool was_told;
 	int r;
 
 	(void)ino;
 	if (!h)
 		return;
-	was_told = h->producer && h->producer->tail_err;
-	r = produce_close_tail(fs, h, &why);
+	r = h->ops->drain ? h->ops->drain(fs, h, &why) : 0;
 	if (r)
 		fs_note(fs, r, &(struct be_caller){ .uid = h->uid }, h, why.text);
-	if (r && !was_told && h->transaction)
-		h->transaction->lost = r;
 	lock_drop(fs->locks, lock_key(h), LOCK_SPACE_FLOCK, h->fh);
 	while (h->lock_owner_cnt)
 		drop_owner(fs, h, h->lock_owners[0]);
@@ -528,21 +415,17 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
 	struct handle *h = handle_of(req, fi);
+	const struct file_ops *ops;
 
 	(void)ino;
 	(void)datasync;
 	if (!h || refuse_lost(req, h))
 		return;
-	if (remote_takes(fs_of(req), req, h))
-		remote_fsync(fs_of(req), req, h);
-	else if (group_is_control(h->kind) && h->kind != NODE_GROUP_CONFIG)
-		group_fsync(fs_of(req), req, h);
-	else if (h->kind == NODE_PRODUCER)
-		producer_file_fsync(req, h);
-	else if (is_text(h->kind) || h->kind == NODE_STREAM)
-		fuse_reply_err(req, 0); /* changes are stable when their write returns */
+	ops = ops_for(req, h);
+	if (ops->fsync)
+		ops->fsync(fs_of(req), req, h);
 	else
-		produce_fsync(fs_of(req), req, h);
+		fuse_reply_err(req, 0);
 }
 
 static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
@@ -550,6 +433,7 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 {
 	struct fs *fs = fs_of(req);
 	struct handle *h = handle_of(req, fi);
+	const struct file_ops *ops;
 	unsigned revents;
 	bool other;
 
@@ -559,14 +443,15 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 			fuse_pollhandle_destroy(ph);
 		return;
 	}
-	if (remote_takes(fs, req, h)) {
-		remote_poll(fs, req, h, ph);
+	ops = ops_for(req, h);
+	if (ops->poll) {
+		ops->poll(fs, req, h, ph);
 		return;
 	}
 	revents = h->can_write ? POLLOUT : 0;
 	other = is_other_reader(h, fuse_req_ctx(req)->pid);
-	if (consume_ready(fs, h) || (other && h->frontier > 0))
-		revents |= h->can_read ? POLLIN : 0;
+	if (h->can_read && (handle_is_readable(fs, h) || (other && h->frontier > 0)))
+		revents |= POLLIN;
 	/* Also where it is readable now: who asked for edges asks again only when it was told. */
 	if (ph && h->can_read && (h->topic || h->mode == READ_MEMBER || h->mode == READ_JOIN)) {
 		if (h->poll)
@@ -594,8 +479,8 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 	(void)ino;
 	if (!h)
 		return;
-	if (h->remote) {
-		remote_lseek(fs_of(req), req, h, (uint64_t)off, whence);
+	if (h->ops->lseek) {
+		h->ops->lseek(fs_of(req), req, h, (uint64_t)off, whence);
 		return;
 	}
 	if (h->part && (h->is_resumed || h->part->far) && part_open(h->part, &why) == -EAGAIN) {

@@ -235,6 +235,21 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	fuse_reply_attr(req, &st, 0);
 }
 
+static void finish_setattr(struct fs *fs, struct parked *p, int err, const struct be_why *why)
+{
+	struct where w;
+	struct stat st;
+
+	if (node_find(fs, p->nodeid, &w)) {
+		fs_attr(fs, &w, fuse_req_ctx(p->req)->uid, &st);
+		fuse_reply_attr(p->req, &st, 0);
+	} else {
+		fuse_reply_err(p->req, ESTALE);
+	}
+	p->req = NULL;
+	unpark(fs, p);
+}
+
 /* chmod and chown of a topic's or a group's directory; elsewhere only what changes nothing. */
 static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, const struct stat *attr,
 		     int to_set, const struct stat *now)
@@ -281,7 +296,7 @@ static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, cons
 	if (!p)
 		return;
 	p->nodeid = ino;
-	p->flags = 1;
+	p->finish = finish_setattr;
 	fs_caller(req, &c);
 	if (w->group)
 		r = fs->groups->perm(fs->groups->ctx, w->group, &c, &perm, &p->done, &why);
@@ -382,19 +397,17 @@ static void reply_named(struct fs *fs, fuse_req_t req, const struct where *w)
 	fuse_reply_entry(req, &e);
 }
 
-void ops_mkdir_done(struct fs *fs, struct parked *p)
+static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	struct where w;
 
-	if (p->nodeid == NODE_TRANSACTIONS) {
-		transaction_mkdir_done(fs, p);
-		return;
-	}
 	/* It may be deleted again before this was answered. */
 	if (find_named(fs, (enum node_kind)p->nodeid, p->name, &w))
 		reply_named(fs, p->req, &w);
 	else
 		fuse_reply_err(p->req, ENOENT);
+	p->req = NULL;
+	unpark(fs, p);
 }
 
 /* The process before was asked for it, and may have ended between the change and its answer. */
@@ -441,7 +454,7 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->is_mkdir = true;
+	p->finish = finish_mkdir;
 	p->nodeid = parent;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);

@@ -5,8 +5,6 @@
  */
 #include "fusefs/forward/remote.h"
 #include "fusefs/session.h"
-#include "fusefs/transactions/transaction_file.h"
-#include "fusefs/write/producer_file.h"
 
 #include "base/log.h"
 
@@ -171,8 +169,8 @@ static bool is_here(const struct fs *fs, uint64_t session)
 
 static void tell_opened(const struct handle *h, struct buf *out)
 {
-	producer_file_tell(h, out);
-	transaction_file_tell(h, out);
+	if (h->ops->describe)
+		h->ops->describe(h, out);
 }
 
 /* It is answered: body is what follows the head. */

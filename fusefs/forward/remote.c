@@ -395,7 +395,7 @@ static void drop_file(struct remote *r, struct remote_file *f)
 		if (a->f == f)
 			asked_free(a);
 	}
-	h->remote = NULL;
+	h->priv = NULL;
 	remote_file_free(f);
 	handle_free(r->fs, h);
 }

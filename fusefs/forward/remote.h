@@ -14,7 +14,7 @@
 #ifndef TOPICFS_FUSEFS_REMOTE_H
 #define TOPICFS_FUSEFS_REMOTE_H
 
-#include "fusefs/fs.h"
+#include "fusefs/file_ops.h"
 
 struct remote;
 
@@ -39,17 +39,9 @@ bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h);
 void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags);
 void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags);
-void remote_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *data, size_t len,
-		  uint64_t off, int flags);
-/* SEEK_DATA and SEEK_HOLE of one that it has open there. */
-void remote_lseek(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence);
-void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h);
-void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph);
-/* The process before has opened it, here or there, and has read up to `frontier`. -ENOMEM. */
-MUST_CHECK int remote_resume(struct fs *fs, struct handle *h, const struct be_caller *c, int flags,
-			     uint64_t frontier);
-/* The last close. */
-void remote_close(struct fs *fs, struct handle *h);
+/* As file_ops.forward_read: forwards a new or parked read if remote_takes() says so. */
+bool remote_takes_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags, struct parked *p);
 /* Whether the coordinator is to be asked for what stands in that directory under that name, since
  * it knows whether it is there, or its size. */
 bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *dir,

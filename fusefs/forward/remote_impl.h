@@ -79,7 +79,7 @@ struct asked *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f
 /* Of a producer's file. */
 void remote_producer_opened(struct remote_file *f, const uint8_t *told, size_t len);
 void remote_producer_wrote(struct remote_file *f, const struct asked *a, const void *body);
-/* remote_transaction.c */
+/* remote_ids.c, remote_transaction.c */
 /* An id was looked up or made, by that answer: its node; 0: there is no memory. */
 uint64_t remote_transaction_named(struct fs *fs, const char *name, const void *body);
 bool remote_is_of_transaction(const struct handle *h);

@@ -6,7 +6,6 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/groups/group.h"
-#include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
 
 #include <errno.h>
@@ -48,9 +47,15 @@ static struct remote_file *remote_file_new(struct remote *r, struct handle *h, u
 	buf_init(&f->join);
 	list_init(&f->link);
 	list_put(&r->files, &f->link);
-	h->remote = f;
 	r->has_absent = true;
 	return f;
+}
+
+/* From now on the file is forwarded. This releases its local state. */
+static void attach(struct fs *fs, struct handle *h, struct remote_file *f)
+{
+	handle_set_ops(fs, h, &remote_file_ops, f);
+	h->mode = READ_REMOTE;
 }
 
 /* Files below groups/ that are the coordinator's. */
@@ -92,7 +97,7 @@ static bool is_member_there(const struct fs *fs, fuse_req_t req, const struct be
 
 bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	if (h->remote || is_owners(fs, h->kind) ||
+	if (h->ops == &remote_file_ops || is_owners(fs, h->kind) ||
 	    (remote_has_transactions(fs) && remote_is_of_transaction(h)))
 		return true;
 	if (!is_remote_kind(h->kind) || h->mode == READ_TEXT)
@@ -105,26 +110,22 @@ bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off)
 {
 	uint32_t flags = h->can_read && h->can_write ? O_RDWR : h->can_write ? O_WRONLY : O_RDONLY;
-	struct remote_file *f = h->remote;
+	struct handover state = { .next = off, .base = off };
+	struct remote_file *f;
 
-	if (f)
-		return f;
+	if (h->ops == &remote_file_ops)
+		return h->priv;
 	f = remote_file_new(remote_of(fs, h->kind), h, flags);
 	if (!f)
 		return NULL;
 	remote_set_who(req, &f->who);
-	f->next = h->stream ? h->frontier : off;
-	f->base = h->stream ? 0 : off;
-	f->is_stale_due = h->stream && member_is_half(h);
-	if (h->join) {
-		const struct join *j = h->join;
-		const struct buf *asked = j->last.len ? &j->last : &j->first;
-
-		buf_put(&f->join, asked->data, asked->len);
-	}
-	member_close(fs, h);
-	group_join_close(h);
-	h->mode = READ_REMOTE;
+	state.join = &f->join;
+	if (h->ops->hand_over)
+		h->ops->hand_over(h, &state);
+	f->next = state.next;
+	f->base = state.base;
+	f->is_stale_due = state.is_torn;
+	attach(fs, h, f);
 	relay_put_mode(fs, h);
 	remote_put(fs, f);
 	return f;
@@ -135,8 +136,8 @@ void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
 	struct remote *r = remote_of(fs, h->kind);
 	struct remote_file *f = remote_file_new(r, h, (uint32_t)flags);
 
-	h->mode = READ_REMOTE;
 	if (f) {
+		attach(fs, h, f);
 		remote_set_who(req, &f->who);
 		remote_transaction_who(r, f);
 	} else {
@@ -226,12 +227,12 @@ void remote_producer_wrote(struct remote_file *f, const struct asked *a, const v
 	remote_put(a->r->fs, f);
 }
 
-void remote_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *data, size_t len,
-		  uint64_t off, int flags)
+static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
+			 const struct file_write *wr)
 {
-	struct fuse_write_in in = { .offset = off,
-				    .size = (uint32_t)len,
-				    .flags = (uint32_t)flags };
+	struct fuse_write_in in = { .offset = wr->off,
+				    .size = (uint32_t)wr->len,
+				    .flags = (uint32_t)wr->flags };
 	struct remote_file *f = file_of(fs, req, h, 0);
 	struct asked *a;
 
@@ -239,22 +240,21 @@ void remote_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *d
 		fuse_reply_err(req, ENOMEM);
 		return;
 	}
-	if (h->kind == NODE_PRODUCER && flags & O_APPEND && !place(fs, req, f, &in))
+	if (h->kind == NODE_PRODUCER && wr->flags & O_APPEND && !place(fs, req, f, &in))
 		return;
 	a = remote_ask(remote_of(fs, h->kind), req, f, FUSE_WRITE, &in, sizeof(in));
 	if (a)
-		buf_put(&a->body, data, len);
+		buf_put(&a->body, wr->data, wr->len);
 }
 
-void remote_lseek(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence)
+static void remote_lseek(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence)
 {
 	struct fuse_lseek_in in = { .offset = off, .whence = (uint32_t)whence };
 
-	PRE(h->remote);
-	remote_ask(remote_of(fs, h->kind), req, h->remote, FUSE_LSEEK, &in, sizeof(in));
+	remote_ask(remote_of(fs, h->kind), req, h->priv, FUSE_LSEEK, &in, sizeof(in));
 }
 
-void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
+static void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	struct remote_file *f = file_of(fs, req, h, 0);
 	struct fuse_fsync_in in = { 0 };
@@ -265,7 +265,7 @@ void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 		fuse_reply_err(req, ENOMEM);
 }
 
-void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
+static void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
 {
 	struct fuse_poll_in in = { .kh = h->fh, .flags = ph ? FUSE_POLL_SCHEDULE_NOTIFY : 0 };
 	struct remote_file *f = file_of(fs, req, h, 0);
@@ -331,19 +331,20 @@ static int take_kept(struct fs *fs, struct remote_file *f)
 		f->pos = k->pos;
 		f->is_unsure = k->is_unsure;
 		buf_put(&f->join, k + 1, k->join_len);
-	} else if (!r && f->h->kind == NODE_JOIN) {
-		group_join_text(&b, &f->join);
-	} else if (!r) {
-		f->is_stale_due = member_was_half(&b, f->next);
+	} else if (!r && f->h->ops->hand_over_saved) {
+		struct handover state = { .next = f->next, .join = &f->join };
+
+		f->h->ops->hand_over_saved(&b, &state);
+		f->is_stale_due = state.is_torn;
 	}
 	buf_fini(&b);
 	return r == -ENODATA ? buf_err(&f->join) : r ? r : buf_err(&f->join);
 }
 
-int remote_resume(struct fs *fs, struct handle *h, const struct be_caller *c, int flags,
-		  uint64_t frontier)
+static int remote_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			 const struct be_caller *c)
 {
-	struct remote_file *f = remote_file_new(remote_of(fs, h->kind), h, (uint32_t)flags);
+	struct remote_file *f = remote_file_new(remote_of(fs, h->kind), h, (uint32_t)saved->flags);
 	int r;
 
 	if (!f)
@@ -351,7 +352,7 @@ int remote_resume(struct fs *fs, struct handle *h, const struct be_caller *c, in
 	f->who.uid = c->uid;
 	f->who.gid = c->gid;
 	f->who.pid = (uint32_t)c->tgid;
-	f->next = frontier;
+	f->next = saved->frontier;
 	r = take_kept(fs, f);
 	if (!r && remote_is_of_transaction(h) && f->join.len) {
 		char *path = strdup((char *)f->join.data);
@@ -363,22 +364,21 @@ int remote_resume(struct fs *fs, struct handle *h, const struct be_caller *c, in
 		buf_reset(&f->join);
 		r = path ? 0 : -ENOMEM;
 	}
-	h->mode = READ_REMOTE;
+	attach(fs, h, f);
 	relay_put_mode(fs, h);
 	remote_put(fs, f);
 	return r;
 }
 
-void remote_close(struct fs *fs, struct handle *h)
+static void remote_close(struct fs *fs, struct handle *h)
 {
-	struct remote_file *f = h->remote;
+	struct remote_file *f = h->priv;
 	struct fuse_release_in in = { 0 };
 	struct remote *r;
 
 	if (!f)
 		return;
 	r = remote_of(fs, h->kind);
-	h->remote = NULL;
 	in.fh = f->fh;
 	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
 		struct asked *a = LIST_ENTRY(pos, struct asked, link);
@@ -394,6 +394,40 @@ void remote_close(struct fs *fs, struct handle *h)
 		remote_ask(r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
 	remote_file_free(f);
 }
+
+bool remote_takes_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags, struct parked *p)
+{
+	if (!remote_takes(fs, req, h))
+		return false;
+	relay_hand_over(fs, p);
+	consume_unpark(fs, p);
+	remote_read(fs, req, h, size, off, flags);
+	relay_take_back(fs);
+	return true;
+}
+
+/* A producer's file always reads as empty, so its owner is not asked. */
+static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		      unsigned flags)
+{
+	if (h->kind == NODE_PRODUCER)
+		fuse_reply_buf(req, NULL, 0);
+	else
+		remote_read(fs, req, h, size, off, flags);
+}
+
+/* There is no open(): remote_open() replies later, when the other broker has answered. */
+const struct file_ops remote_file_ops = {
+	.release = remote_close,
+	.read = read_file,
+	.write = remote_write,
+	.fsync = remote_fsync,
+	.poll = remote_poll,
+	.lseek = remote_lseek,
+	.forward_read = remote_takes_read,
+	.resume = remote_resume,
+};
 
 void remote_end(struct fs *fs)
 {

@@ -1,6 +1,7 @@
 #include "fusefs/groups/member.h"
 
 #include "fusefs/backend_groups.h"
+#include "fusefs/forward/remote.h"
 
 #include "base/log.h"
 
@@ -8,7 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int member_open(struct fs *fs, struct handle *h, const struct be_caller *c, struct be_why *why)
+static int member_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		       struct be_why *why)
 {
 	char topic[NODE_NAME_MAX + 1];
 	size_t len = strlen(h->name);
@@ -16,9 +18,10 @@ int member_open(struct fs *fs, struct handle *h, const struct be_caller *c, stru
 
 	(void)view_cut_format(h->name, &len);
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, h->name);
+	c->tgid = handle_tgid(h, c->pid);
 	h->mode = READ_MEMBER;
-	h->stream = calloc(1, sizeof(*h->stream));
-	if (!h->stream)
+	h->priv = calloc(1, sizeof(struct stream));
+	if (!h->priv)
 		return -ENOMEM;
 	r = fs->groups->member_open(fs->groups->ctx, h->group, topic, c, h, &h->member, why);
 	if (!r && *why->text)
@@ -36,9 +39,9 @@ static void lose_all(struct fs *fs, struct stream *s)
 	s->held_cnt = 0;
 }
 
-void member_close(struct fs *fs, struct handle *h)
+static void member_close(struct fs *fs, struct handle *h)
 {
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	struct give *half;
 
 	if (s) {
@@ -55,8 +58,13 @@ void member_close(struct fs *fs, struct handle *h)
 		free(s->shares);
 		free(s->spans);
 		free(s);
-		h->stream = NULL;
+		h->priv = NULL;
 	}
+	member_leave(fs, h);
+}
+
+void member_leave(struct fs *fs, struct handle *h)
+{
 	if (h->member)
 		fs->groups->member_close(fs->groups->ctx, h->member);
 	h->member = NULL;
@@ -86,23 +94,6 @@ void member_interrupted(struct fs *fs, struct handle *h)
 		fs->groups->member_interrupted(fs->groups->ctx, h->member);
 }
 
-struct handle *member_of_feed(const struct list *feed)
-{
-	return CONTAINER_OF(feed, struct give, feed)->h;
-}
-
-void member_wake_feeds(struct fs *fs, struct be_partition *part, bool now)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &part->feeds) {
-		struct handle *h = member_of_feed(pos);
-
-		if (now)
-			fs_wake_list(fs, &h->waiting);
-		else
-			fs_on_member(fs, h);
-	}
-}
-
 struct give *member_find_give(const struct handle *h, const struct be_partition *part)
 {
 	LIST_FOREACH(pos, &part->feeds) {
@@ -117,7 +108,7 @@ struct give *member_find_give(const struct handle *h, const struct be_partition 
 void fs_on_member_seek(struct fs *fs, void *owner, struct be_partition *p, int64_t off)
 {
 	struct handle *h = owner;
-	struct stream *s = h->stream;
+	struct stream *s = h->ops == &stream_file_ops ? h->priv : NULL;
 	struct give *g;
 
 	PRE(h->magic == HANDLE_MAGIC);
@@ -153,7 +144,7 @@ struct give *give_new(struct handle *h, const struct be_share *share)
 /* What the member holds now, into s->shares. Negative: no memory. */
 static int get_shares(struct fs *fs, struct handle *h)
 {
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	unsigned cnt;
 
 	while ((cnt = fs->groups->member_shares(fs->groups->ctx, h->member, s->shares,
@@ -198,7 +189,7 @@ static void on_topic_gone(struct stream *s, const struct give *g)
 /* The new holdings: each is one that was held already, or new. */
 static int take_over(struct handle *h, unsigned cnt, struct give **ret_held, unsigned *ret_cnt)
 {
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 
 	*ret_cnt = 0;
 	for (unsigned i = 0; i < cnt; i++) {
@@ -225,7 +216,7 @@ static int take_over(struct handle *h, unsigned cnt, struct give **ret_held, uns
 
 int member_reconcile(struct fs *fs, struct handle *h)
 {
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	int cnt = get_shares(fs, h), r;
 	struct give **held;
 	unsigned held_cnt;
@@ -264,16 +255,16 @@ int64_t member_limit(const struct give *g)
 
 int member_give(struct take *t, struct give *g, int64_t off, int64_t to)
 {
-	const struct backend *be = &t->fs->be;
+	const struct fs *fs = t->fs;
 	struct handle *h = t->h;
 	int r;
 
 	if (h->group->counts_deliveries) {
-		r = be->groups->member_deliver(be->groups->ctx, h->member, g->part, off, &t->why);
+		r = fs->groups->member_deliver(fs->groups->ctx, h->member, g->part, off, &t->why);
 		if (r)
 			return r == -ENOMSG ? 1 : r;
 	}
-	r = be->groups->member_given(be->groups->ctx, h->member, g->part, to, &t->why);
+	r = fs->groups->member_given(fs->groups->ctx, h->member, g->part, to, &t->why);
 	if (r == -EINPROGRESS)
 		g->promised = to;
 	if (!r)
@@ -290,7 +281,7 @@ static bool is_overtaken(const struct give *g)
  * he holds, then. */
 static int resume(struct take *t, struct give *g)
 {
-	struct stream *s = t->h->stream;
+	struct stream *s = stream_of(t->h);
 
 	for (unsigned i = 0; i < s->held_cnt; i++) {
 		struct give *one = s->held[i];
@@ -355,7 +346,7 @@ static bool has_next(struct fs *fs, const struct give *g)
 /* The partition that is next with something to give. -ENOMSG: none has. */
 static int pick(struct take *t, struct give **ret)
 {
-	struct stream *s = t->h->stream;
+	struct stream *s = stream_of(t->h);
 
 	for (unsigned k = 0; k < s->held_cnt; k++) {
 		unsigned i = (s->turn + k) % s->held_cnt;
@@ -388,7 +379,7 @@ static int pick(struct take *t, struct give **ret)
 
 static int due(struct take *t)
 {
-	struct stream *s = t->h->stream;
+	struct stream *s = stream_of(t->h);
 	int r = s->due;
 
 	s->due = 0;
@@ -399,7 +390,7 @@ static int due(struct take *t)
 /* At the frontier: new records. */
 static int serve_new(struct take *t)
 {
-	struct stream *s = t->h->stream;
+	struct stream *s = stream_of(t->h);
 	struct give *g = NULL;
 	int r;
 
@@ -436,7 +427,7 @@ static int serve_new(struct take *t)
 /* Of a topic that was deleted old bytes are not given either, however they are kept. */
 static bool is_of_dead_topic(struct take *t)
 {
-	const struct stream *s = t->h->stream;
+	const struct stream *s = stream_of(t->h);
 	uint32_t i = span_find(s, t->off);
 
 	if (i == s->span_cnt || !s->spans[i].g->part->topic->deleted)
@@ -450,7 +441,7 @@ static bool is_of_dead_topic(struct take *t)
 static int serve(struct take *t)
 {
 	struct handle *h = t->h;
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	bool is_text = h->view.format != VIEW_LINES;
 	uint64_t start = is_text ? s->text_start : s->span_cnt ? s->spans[0].start : h->frontier;
 	int r = t->fs->groups->member_begin(t->fs->groups->ctx, h->member,
@@ -493,8 +484,8 @@ static const char *sentence(const struct take *t, int err)
 	}
 }
 
-void member_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		 unsigned flags, struct parked *p)
+static void member_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			unsigned flags, struct parked *p)
 {
 	struct take t = { .fs = fs,
 			  .req = req,
@@ -538,17 +529,17 @@ static bool has_more(struct fs *fs, struct handle *h, struct give *g)
 	return g->seek_to >= 0 ? has_from(g, g->seek_to) : has_next(fs, g);
 }
 
-bool member_is_half(const struct handle *h)
+static bool member_is_half(const struct handle *h)
 {
-	const struct stream *s = h->stream;
+	const struct stream *s = stream_of(h);
 
 	return s->half ||
 	       (h->view.format != VIEW_LINES && h->frontier < s->text_start + s->text.len);
 }
 
-bool member_ready(struct fs *fs, struct handle *h)
+static bool member_ready(struct fs *fs, struct handle *h)
 {
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 
 	if (member_is_half(h) || s->due || fs->groups->member_refuses(fs->groups->ctx, h->member) ||
 	    member_reconcile(fs, h) || s->due)
@@ -559,3 +550,25 @@ bool member_ready(struct fs *fs, struct handle *h)
 	}
 	return fs->groups->member_idle(fs->groups->ctx, h->member, &s->due_why) != -ENOMSG;
 }
+
+static void hand_over(const struct handle *h, struct handover *state)
+{
+	state->next = h->frontier;
+	state->base = 0;
+	state->is_torn = member_is_half(h);
+}
+
+const struct file_ops stream_file_ops = {
+	.open = member_open,
+	.release = member_close,
+	.is_readable = member_ready,
+	.read = consume_begin_read,
+	.forward_read = remote_takes_read,
+	.interrupted = member_interrupted,
+	.reopen = member_open_again,
+	.try_read = member_read,
+	.save = member_put,
+	.resume = member_resume,
+	.hand_over = hand_over,
+	.hand_over_saved = member_hand_over_saved,
+};

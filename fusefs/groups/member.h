@@ -28,6 +28,7 @@
 #ifndef TOPICFS_FUSEFS_MEMBER_H
 #define TOPICFS_FUSEFS_MEMBER_H
 
+#include "fusefs/file_ops.h"
 #include "fusefs/read/answer.h"
 
 struct give {
@@ -87,23 +88,18 @@ struct take {
 	struct be_why why;
 };
 
-MUST_CHECK int member_open(struct fs *fs, struct handle *h, const struct be_caller *c,
-			   struct be_why *why);
-/* Leaves, also of a `join`. Harmless where nothing was joined. */
-void member_close(struct fs *fs, struct handle *h);
+static inline struct stream *stream_of(const struct handle *h)
+{
+	return h->priv;
+}
+
+/* Leaves the group, for a stream or `join`. Does nothing if the file has not joined. */
+void member_leave(struct fs *fs, struct handle *h);
 /* Tells the broker what it was not told yet of what has been dealt with. */
 void member_flush(struct fs *fs);
-/* One READ of a stream; answers or parks. */
-void member_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		 unsigned flags, struct parked *p);
-bool member_ready(struct fs *fs, struct handle *h);
 /* A read of a member's file was answered; was interrupted while it waited. */
 void member_read_ends(struct fs *fs, struct handle *h);
 void member_interrupted(struct fs *fs, struct handle *h);
-/* Streams that hold the partition read again: at once, or in the next fs_step(). */
-void member_wake_feeds(struct fs *fs, struct be_partition *part, bool now);
-/* Whose feed it is. */
-struct handle *member_of_feed(const struct list *feed);
 
 /* member_span.c */
 /* Room for cnt more spans: -ENOMEM. */
@@ -136,14 +132,12 @@ int member_overtaken(struct take *t, struct give *g);
 /* Tells the next process what was given and is not dealt with: before each answer. */
 void member_put(struct fs *fs, const struct handle *h);
 /* The process before has opened it, and h is as it was there; or why not. */
-MUST_CHECK int member_resume(struct fs *fs, struct handle *h, const struct be_caller *c,
-			     uint64_t frontier);
-/* Whether a stream was given a part of a record, and not yet the rest; of a process before by what
- * it has kept. */
-bool member_is_half(const struct handle *h);
-bool member_was_half(const struct buf *kept, uint64_t frontier);
+MUST_CHECK int member_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			     const struct be_caller *c);
+/* As file_ops.hand_over_saved. */
+void member_hand_over_saved(const struct buf *kept, struct handover *state);
 /* Has the logs open of what it may ask for again. -EAGAIN. */
-MUST_CHECK int member_open_again(struct handle *h);
+MUST_CHECK int member_open_again(struct handle *h, struct be_why *why);
 
 /* member.c */
 /* Compares what it holds with what the broker says. 0 or -ENOMEM. */

@@ -80,7 +80,7 @@ static void put_spans(struct take *t, const struct piece *pc, int64_t from, int6
 		/* Between two of them a record ends, or it is all one record. */
 		if (i + 1 < pc->a.cnt && part_offset_at(pc->part, plain + e->len, &sp.to))
 			sp.to = from;
-		span_put(t->h->stream, &sp);
+		span_put(stream_of(t->h), &sp);
 		from = sp.to;
 		plain += e->len;
 		at += e->len;
@@ -200,7 +200,7 @@ static int pass_gap(struct take *t, struct piece *pc, int r, uint64_t next)
 int lines_give(struct take *t, struct give *g)
 {
 	struct piece pc = { .g = g, .part = g->part };
-	struct stream *s = t->h->stream;
+	struct stream *s = stream_of(t->h);
 	uint64_t next = 0, end;
 	int r = find_next(t, &pc);
 
@@ -242,17 +242,17 @@ int lines_give(struct take *t, struct give *g)
 /* The rest of the record that was begun is not to be had any more. */
 static int half_is_gone(struct take *t)
 {
-	struct give *g = t->h->stream->half;
+	struct give *g = stream_of(t->h)->half;
 
-	t->h->stream->half = NULL;
-	give_unref(t->fs, t->h->stream, g);
+	stream_of(t->h)->half = NULL;
+	give_unref(t->fs, stream_of(t->h), g);
 	snprintf(t->why.text, sizeof(t->why.text), "the rest of the record that was begun is gone");
 	return -ESTALE;
 }
 
 int lines_half(struct take *t)
 {
-	struct stream *s = t->h->stream;
+	struct stream *s = stream_of(t->h);
 	struct give *g = s->half;
 	struct piece pc = { .g = g, .part = g->part, .pos = s->half_pos };
 	uint64_t next, end;
@@ -278,7 +278,7 @@ int lines_half(struct take *t)
 
 int lines_old(struct take *t)
 {
-	const struct stream *s = t->h->stream;
+	const struct stream *s = stream_of(t->h);
 	struct answer a = { 0 };
 	struct be_partition *part = NULL;
 	uint64_t end = 0;

@@ -107,7 +107,7 @@ uint32_t span_find(const struct stream *s, uint64_t off)
  * the others costs little. */
 void span_cut(struct fs *fs, struct handle *h)
 {
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	bool is_text = h->view.format != VIEW_LINES, over = s->span_cnt >= SPAN_CNT_MAX;
 	uint64_t start;
 	uint32_t k = 0;
@@ -170,7 +170,7 @@ static int64_t record_at(const struct span *sp, uint64_t off)
 
 void span_deal(struct fs *fs, struct handle *h, uint64_t off)
 {
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	struct give *g = NULL;
 	int64_t to = -1;
 
@@ -202,7 +202,7 @@ static void give_back(struct give *g, int64_t from)
 
 void span_seek(struct fs *fs, struct handle *h, uint64_t off)
 {
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	bool back = off < h->frontier;
 
 	while (s->span_cnt) {

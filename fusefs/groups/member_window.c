@@ -21,10 +21,10 @@ struct rendered {
 static void take_back(struct take *t, const struct rendered *rd)
 {
 	struct handle *h = t->h;
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 
 	for (uint32_t i = 0; i < rd->cnt; i++)
-		span_drop_last(t->fs, h->stream);
+		span_drop_last(t->fs, stream_of(h));
 	s->text.len = rd->text_len;
 	s->text.err = 0;
 }
@@ -33,13 +33,13 @@ static void take_back(struct take *t, const struct rendered *rd)
 static int render(struct take *t, struct give *g, const struct record *rec, struct rendered *rd)
 {
 	struct handle *h = t->h;
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	size_t len = s->text.len;
 	struct span sp = {
 		.start = s->text_start + len, .g = g, .from = rec->offset, .to = rec->offset + 1
 	};
 
-	if (span_reserve(h->stream, 1))
+	if (span_reserve(stream_of(h), 1))
 		return -ENOMEM;
 	window_render(&s->text, h->view.format, g->part, rec);
 	if (buf_err(&s->text)) {
@@ -53,7 +53,7 @@ static int render(struct take *t, struct give *g, const struct record *rec, stru
 		return -ENOSPC;
 	}
 	sp.end = s->text_start + s->text.len;
-	span_put(h->stream, &sp);
+	span_put(stream_of(h), &sp);
 	if (!rd->cnt++)
 		rd->off = rec->offset;
 	rd->to = rec->offset + 1;
@@ -70,7 +70,7 @@ static int render_all(struct take *t, struct give *g, struct rendered *rd)
 	int r = 0;
 
 	while (!r && (!limit || rd->cnt < limit) &&
-	       t->h->stream->text.len - rd->text_len < t->size) {
+	       stream_of(t->h)->text.len - rd->text_len < t->size) {
 		const struct batch *b;
 		int64_t i;
 
@@ -88,7 +88,7 @@ static int render_all(struct take *t, struct give *g, struct rendered *rd)
 static void answer(struct take *t, size_t len)
 {
 	struct handle *h = t->h;
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 
 	consume_unpark(t->fs, t->p);
 	h->frontier = MAX(h->frontier, t->off + len);
@@ -99,7 +99,7 @@ static void answer(struct take *t, size_t len)
 int records_give(struct take *t, struct give *g)
 {
 	struct handle *h = t->h;
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	struct rendered rd = { .text_len = s->text.len };
 	size_t len;
 	int r = render_all(t, g, &rd);
@@ -135,7 +135,7 @@ int records_give(struct take *t, struct give *g)
 int records_old(struct take *t)
 {
 	struct handle *h = t->h;
-	const struct stream *s = h->stream;
+	const struct stream *s = stream_of(h);
 	uint64_t end = s->text_start + s->text.len;
 
 	if (h->view.format == VIEW_MSG) {

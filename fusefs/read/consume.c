@@ -14,13 +14,10 @@
  * A segment that cleaning replaces under a handle that holds it is read to its end by that handle:
  * a record half read is whole, and what was given can be given again.
  */
-#include "fusefs/forward/remote.h"
-#include "fusefs/groups/group.h"
-#include "fusefs/groups/member.h"
 #include "fusefs/read/answer.h"
 #include "fusefs/read/window.h"
 #include "fusefs/restart/relay.h"
-#include "fusefs/write/rdwr.h"
+#include "fusefs/write/produce.h"
 
 #include "base/log.h"
 
@@ -56,6 +53,11 @@ struct bytes {
  */
 #define FIND_RUN_WORK 50000U
 
+static struct bytes *bytes_of(const struct handle *h)
+{
+	return h->priv;
+}
+
 int consume_position(struct be_partition *part, const struct position *pos, int64_t *ret_offset)
 {
 	int64_t cnt;
@@ -90,7 +92,7 @@ bool consume_is_beyond(struct handle *h, struct be_partition *part)
  * no memory, or there are too many, the older half. */
 static int run_reserve(struct handle *h)
 {
-	struct bytes *by = h->bytes;
+	struct bytes *by = h->priv;
 	unsigned cap = by->run_cap ? by->run_cap * 2 : 4, old = 0;
 	struct run *runs;
 
@@ -118,7 +120,7 @@ static int run_reserve(struct handle *h)
 /* From this position of the stream on it goes on there. */
 static int run_begin(struct handle *h, uint64_t stream_pos, uint64_t plain_pos)
 {
-	struct bytes *by = h->bytes;
+	struct bytes *by = h->priv;
 	int r;
 
 	if (by->run_cnt && by->runs[by->run_cnt - 1].stream_pos == stream_pos)
@@ -151,7 +153,7 @@ static int resolve(struct handle *h)
 	r = part_pos_of(part, off, &plain);
 	if (!r)
 		r = run_begin(h, h->frontier, plain);
-	h->bytes->resolved = !r;
+	bytes_of(h)->resolved = !r;
 	return r;
 }
 
@@ -195,7 +197,7 @@ static int find_run(struct be_partition *part, const struct time_span *t, int64_
 /* 1: it is to be read by records. */
 static int open_lines(struct handle *h)
 {
-	struct bytes *by = h->bytes;
+	struct bytes *by = h->priv;
 	struct be_partition *part = h->part;
 	int64_t from = 0, to = part_view(part)->end;
 	struct time_span t;
@@ -243,19 +245,12 @@ static int open_lines(struct handle *h)
 	return r == -ENODATA ? 0 : r;
 }
 
-int consume_open(struct fs *fs, struct handle *h, struct be_why *why)
+static int open_reader(struct handle *h, struct be_why *why)
 {
-	int r = h->part ? part_open(h->part, why) : 0;
+	int r = handle_open_part(h, why);
 
-	/* Who writes is told by the write what is wrong with the log. */
-	if (r && (r == -EAGAIN || !h->can_write))
+	if (r)
 		return r;
-	if (!h->can_read)
-		return 0;
-	if (h->can_write || h->kind == NODE_KEY) {
-		h->mode = READ_ANSWERS;
-		return 0;
-	}
 	/* The reader would otherwise be moved back to an end that is out of date. */
 	if (h->part && h->view.from.kind == POSITION_OFFSET &&
 	    h->view.from.value > part_view(h->part)->end && part_state(h->part) != PART_ONLINE) {
@@ -264,18 +259,36 @@ int consume_open(struct fs *fs, struct handle *h, struct be_why *why)
 			 part_state_name(part_state(h->part)));
 		return -EHOSTUNREACH;
 	}
-	if (!h->view.is_plain && (h->view.format != VIEW_LINES || h->view.what == VIEW_ALL))
-		return window_open(fs, h, why);
-	h->bytes = calloc(1, sizeof(*h->bytes));
-	if (!h->bytes)
-		return -ENOMEM;
-	if (h->view.is_plain) {
-		h->mode = READ_PLAIN;
-		return 0;
-	}
+	return 0;
+}
+
+static int bytes_new(struct handle *h)
+{
+	h->priv = calloc(1, sizeof(struct bytes));
+	return h->priv ? 0 : -ENOMEM;
+}
+
+static int open_plain_file(struct fs *fs, struct handle *h, const struct where *w,
+			   struct be_caller *c, struct be_why *why)
+{
+	int r = open_reader(h, why);
+
+	h->mode = READ_PLAIN;
+	return r ? r : bytes_new(h);
+}
+
+static int open_lines_file(struct fs *fs, struct handle *h, const struct where *w,
+			   struct be_caller *c, struct be_why *why)
+{
+	int r = open_reader(h, why);
+
+	if (!r)
+		r = bytes_new(h);
+	if (r)
+		return r;
 	r = open_lines(h);
 	if (r == 1) {
-		consume_close(h);
+		handle_set_ops(fs, h, &window_file_ops, NULL);
 		return window_open(fs, h, why);
 	}
 	if (r)
@@ -283,26 +296,41 @@ int consume_open(struct fs *fs, struct handle *h, struct be_why *why)
 	return r;
 }
 
-void consume_close(struct handle *h)
+static int open_window_file(struct fs *fs, struct handle *h, const struct where *w,
+			    struct be_caller *c, struct be_why *why)
 {
-	for (unsigned i = 0; h->bytes && i < ARRAY_CNT(h->bytes->held); i++) {
-		if (h->bytes->held[i])
-			part_unhold(h->bytes->held[i]);
-	}
-	if (h->bytes)
-		free(h->bytes->runs);
-	free(h->bytes);
-	h->bytes = NULL;
+	int r = open_reader(h, why);
+
+	return r ? r : window_open(fs, h, why);
 }
 
-int consume_resume(struct handle *h, const struct relay_place *at, uint64_t frontier)
+static void consume_close(struct fs *fs, struct handle *h)
 {
-	struct bytes *by = calloc(1, sizeof(*by));
+	struct bytes *by = h->priv;
 
+	for (unsigned i = 0; by && i < ARRAY_CNT(by->held); i++) {
+		if (by->held[i])
+			part_unhold(by->held[i]);
+	}
+	if (by)
+		free(by->runs);
+	free(by);
+}
+
+static int consume_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			  const struct be_caller *c)
+{
+	const struct relay_place *at = &saved->places[saved->place];
+	int r = handle_resume_part(h);
+	struct bytes *by;
+
+	if (r)
+		return r;
+	by = calloc(1, sizeof(*by));
 	if (!by)
 		return -ENOMEM;
-	h->bytes = by;
-	h->frontier = frontier;
+	h->priv = by;
+	h->frontier = saved->frontier;
 	h->from = (struct position){ (enum position_kind)at->from_kind, at->from };
 	h->met_end = at->met_end;
 	h->is_beyond = at->is_beyond;
@@ -315,13 +343,13 @@ int consume_resume(struct handle *h, const struct relay_place *at, uint64_t fron
 	return at->has_run ? run_begin(h, at->stream_pos, at->plain_pos) : 0;
 }
 
-void consume_put_place(struct fs *fs, const struct handle *h)
+static void consume_put_place(struct fs *fs, const struct handle *h)
 {
-	const struct bytes *by = h->bytes;
-	const struct run *run = by && by->run_cnt ? &by->runs[by->run_cnt - 1] : NULL;
+	const struct bytes *by = h->priv;
+	const struct run *run = by->run_cnt ? &by->runs[by->run_cnt - 1] : NULL;
 	struct relay_place at = { 0 };
 
-	if (!fs->relay || !by)
+	if (!fs->relay)
 		return;
 	at.stream_pos = run ? run->stream_pos : 0;
 	at.plain_pos = run ? run->plain_pos : 0;
@@ -343,7 +371,7 @@ void consume_put_place(struct fs *fs, const struct handle *h)
 /* The segment being read and the one before it stay, whatever retention does. */
 static void hold(struct handle *h, struct segment *seg)
 {
-	struct bytes *by = h->bytes;
+	struct bytes *by = h->priv;
 
 	if (by->held[0] == seg)
 		return;
@@ -375,7 +403,7 @@ static void hold_all(struct handle *h, const struct answer *a)
 /* What stands at pos in a segment that was replaced since this handle read in it. */
 static int add_held(struct handle *h, struct answer *a, uint64_t pos, size_t max)
 {
-	struct bytes *by = h->bytes;
+	struct bytes *by = h->priv;
 
 	for (unsigned i = 0; i < ARRAY_CNT(by->held); i++) {
 		struct part_bytes *e = &a->extents[a->cnt];
@@ -411,7 +439,7 @@ static void finish(struct fs *fs, fuse_req_t req, struct handle *h, struct parke
 		return;
 	}
 	h->part->bytes_out += a->len;
-	if (off <= h->frontier && h->bytes->run_cnt && !(flags & READ_MAPPED))
+	if (off <= h->frontier && bytes_of(h)->run_cnt && !(flags & READ_MAPPED))
 		h->frontier = MAX(h->frontier, off + a->len);
 	consume_put_place(fs, h);
 	consume_unpark(fs, p);
@@ -422,7 +450,7 @@ static void finish(struct fs *fs, fuse_req_t req, struct handle *h, struct parke
 /* Where stream position off lies in the plain file, and how far that run goes. False: not held. */
 static bool translate(const struct handle *h, uint64_t off, uint64_t *ret_plain, uint64_t *ret_left)
 {
-	const struct bytes *by = h->bytes;
+	const struct bytes *by = h->priv;
 
 	for (unsigned i = by->run_cnt; i-- > 0;) {
 		if (off < by->runs[i].stream_pos)
@@ -453,7 +481,7 @@ static int fold(struct fs *fs, struct handle *h, struct answer *a)
 static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size_t size,
 			 uint64_t off, uint64_t *ret_plain)
 {
-	struct bytes *by = h->bytes;
+	struct bytes *by = h->priv;
 	uint64_t plain, left, next;
 	unsigned cnt = 0;
 	int r;
@@ -521,7 +549,7 @@ static int gather_plain(struct fs *fs, struct handle *h, struct answer *a, size_
 static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		       unsigned flags, struct parked *p)
 {
-	struct bytes *by = h->bytes;
+	struct bytes *by = h->priv;
 	struct answer a = { 0 };
 	uint64_t plain = off;
 	int r;
@@ -579,7 +607,7 @@ static bool has_lost_end(struct handle *h, uint64_t off)
 {
 	uint64_t plain, left, end = part_view(h->part)->end_pos;
 
-	if (!h->bytes->resolved || !translate(h, off, &plain, &left) || plain <= end ||
+	if (!bytes_of(h)->resolved || !translate(h, off, &plain, &left) || plain <= end ||
 	    !part_is_settled(h->part) || run_begin(h, off, end))
 		return false;
 	h->is_beyond = true;
@@ -590,7 +618,7 @@ static bool has_lost_end(struct handle *h, uint64_t off)
 static void read_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		       unsigned flags, struct parked *p)
 {
-	struct bytes *by = h->bytes;
+	struct bytes *by = h->priv;
 	struct answer a = { 0 };
 	uint64_t plain = 0;
 	int r = 0;
@@ -629,64 +657,8 @@ static void read_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	}
 }
 
-/* The logs of a file that the process before has opened. False: it waits for them, or was told what
- * is wrong with them. */
-static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags, struct parked *p)
-{
-	struct be_why why = { 0 };
-	int r = h->mode == READ_MEMBER ? member_open_again(h)
-		: h->part	       ? part_open(h->part, &why)
-				       : part_open_all(h->topic);
-
-	if (r == -EAGAIN)
-		consume_warm(fs, req, h, size, off, flags, p);
-	else if (r)
-		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the log cannot be opened");
-	else
-		h->is_resumed = false;
-	return !r;
-}
-
-void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		  unsigned flags, struct parked *p)
-{
-	bool was; /* one read may wake another */
-
-	fs->reads++;
-	if (h->topic && h->topic->deleted) {
-		consume_fail(fs, req, h, p, -ESTALE, "the topic was deleted");
-		return;
-	}
-	if (h->group && h->group->deleted) {
-		consume_fail(fs, req, h, p, -ESTALE, "the group was deleted");
-		return;
-	}
-	if (h->group && remote_takes(fs, req, h)) {
-		relay_hand_over(fs, p);
-		consume_unpark(fs, p);
-		remote_read(fs, req, h, size, off, flags);
-		relay_take_back(fs);
-		return;
-	}
-	if (h->is_resumed && !open_again(fs, req, h, size, off, flags, p))
-		return;
-	was = part_may_block(fs->parts, p && p->tries >= WARM_TRIES_MAX);
-	if (h->mode == READ_PLAIN)
-		read_plain(fs, req, h, MIN(size, (size_t)FUSE_WRITE_MAX), off, flags, p);
-	else if (h->mode == READ_LINES)
-		read_lines(fs, req, h, size, off, flags, p);
-	else if (h->mode == READ_MEMBER)
-		member_read(fs, req, h, size, off, flags, p);
-	else if (h->mode == READ_JOIN)
-		group_join_read(fs, req, h, size, flags, p);
-	else
-		window_read(fs, req, h, size, off, flags, p);
-	consume_put_place(fs, h);
-	part_may_block(fs->parts, was);
-}
-
-int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t off)
+/* Before a read: -EAGAIN if another broker must first be asked whether there are more records. */
+static int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t off)
 {
 	struct be_why why;
 
@@ -694,38 +666,50 @@ int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t off)
 		return 0;
 	if (h->mode == READ_PLAIN && off + size <= part_view(h->part)->end_pos)
 		return 0;
-	if (h->mode != READ_PLAIN && (h->is_range || consume_ready(fs, h)))
+	if (h->mode != READ_PLAIN && (h->is_range || handle_is_readable(fs, h)))
 		return 0;
 	return h->part ? part_open(h->part, &why) : part_open_all(h->topic);
 }
 
-bool consume_ready(struct fs *fs, struct handle *h)
+static void begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags)
 {
-	struct bytes *by = h->bytes;
-	uint64_t plain, left;
-	struct be_partition *part;
+	if (consume_fail_offline(fs, req, h, flags, NULL))
+		return;
+	/* Only a broker with a replica knows whether there is more. A mapping ends at a size that
+	 * this mount has already reported. */
+	if (!(h->mode == READ_PLAIN && flags & READ_MAPPED) &&
+	    consume_ask(fs, h, size, off) == -EAGAIN)
+		fs_redo(req);
+	else
+		consume_read(fs, req, h, size, off, flags, NULL);
+}
 
-	if ((h->topic && h->topic->deleted) || (h->group && h->group->deleted))
-		return true;
-	switch (h->mode) {
-	case READ_NONE:
-	case READ_TEXT:
-	case READ_PLAIN:
-	case READ_REMOTE: /* asked elsewhere */
-	case READ_LOST:
-		return true;
-	case READ_ANSWERS:
-		return rdwr_has_answers(h);
-	case READ_WINDOW:
-		return window_ready(fs, h);
-	case READ_MEMBER:
-		return member_ready(fs, h);
-	case READ_JOIN:
-		return group_join_ready(fs, h);
-	case READ_LINES:
-		break;
-	}
-	part = h->part;
+static int reopen_logs(struct handle *h, struct be_why *why)
+{
+	return h->part ? part_open(h->part, why) : part_open_all(h->topic);
+}
+
+static void try_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		      unsigned flags, struct parked *p)
+{
+	read_plain(fs, req, h, MIN(size, (size_t)FUSE_WRITE_MAX), off, flags, p);
+	consume_put_place(fs, h);
+}
+
+static void try_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		      unsigned flags, struct parked *p)
+{
+	read_lines(fs, req, h, size, off, flags, p);
+	consume_put_place(fs, h);
+}
+
+static bool lines_ready(struct fs *fs, struct handle *h)
+{
+	struct bytes *by = h->priv;
+	struct be_partition *part = h->part;
+	uint64_t plain, left;
+
 	if (h->is_range || by->stale_due)
 		return true;
 	if (!by->resolved) {
@@ -735,3 +719,38 @@ bool consume_ready(struct fs *fs, struct handle *h)
 	}
 	return !translate(h, h->frontier, &plain, &left) || plain < part_view(part)->end_pos;
 }
+
+const struct file_ops plain_file_ops = {
+	.open = open_plain_file,
+	.release = consume_close,
+	.read = begin_read,
+	.fsync = produce_fsync,
+	.reopen = reopen_logs,
+	.save = consume_put_place,
+	.resume = consume_resume,
+	.try_read = try_plain,
+};
+
+const struct file_ops lines_file_ops = {
+	.open = open_lines_file,
+	.release = consume_close,
+	.read = begin_read,
+	.fsync = produce_fsync,
+	.reopen = reopen_logs,
+	.save = consume_put_place,
+	.resume = consume_resume,
+	.try_read = try_lines,
+	.is_readable = lines_ready,
+};
+
+const struct file_ops window_file_ops = {
+	.open = open_window_file,
+	.release = window_close,
+	.read = begin_read,
+	.fsync = produce_fsync,
+	.reopen = reopen_logs,
+	.save = window_put,
+	.resume = window_resume,
+	.try_read = window_read,
+	.is_readable = window_ready,
+};

@@ -2,6 +2,7 @@
  * Small text files: README, config, status, metrics, errors and cluster/. A handle reads the text
  * as it was at open; of errors, what was added since is read on at the end, so that tail -f works.
  */
+#include "fusefs/read/text.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -12,21 +13,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-
-struct text {
-	struct buf buf;
-	uint64_t start; /* position of its first byte */
-	uint64_t errors_seq;
-	/* The next process goes on from here: a position in `errors`, and the number of the line
-	 * that begins there. */
-	struct {
-		uint64_t pos, seq;
-	} kept;
-	/* The process before had another text, up to here. It is made anew for who reads from the
-	 * begin. */
-	uint64_t old_end;
-	bool is_due;
-};
 
 const char text_readme[] =
 	"topicfs: a log you can cat\n"
@@ -174,22 +160,36 @@ static int fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 	return fs->be.text(fs->be.ctx, what, w->topic, out);
 }
 
-int text_open(struct fs *fs, struct handle *h, const struct where *w, const struct be_caller *c,
+static struct text *text_new(struct handle *h)
+{
+	if (!h->priv)
+		h->priv = calloc(1, sizeof(struct text));
+	return h->priv;
+}
+
+int text_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
 	      struct be_why *why)
 {
-	h->mode = READ_TEXT;
-	h->text = calloc(1, sizeof(*h->text));
-	if (!h->text)
+	struct text *t = text_new(h);
+
+	if (!t || rdwr_open(h))
 		return -ENOMEM;
+	if (h->kind == NODE_MEMBER)
+		c->tgid = handle_tgid(h, c->pid);
+	if (!h->can_read)
+		return 0;
+	h->mode = READ_TEXT;
 	if (h->kind == NODE_ERRORS)
-		h->text->kept.seq = errors_oldest(fs->errors);
-	return fill(fs, w, c, &h->text->buf, &h->text->errors_seq, why);
+		t->kept.seq = errors_oldest(fs->errors);
+	return fill(fs, w, c, &t->buf, &t->errors_seq, why);
 }
 
 void text_put(struct fs *fs, const struct handle *h)
 {
-	struct text *t = h->text;
+	struct text *t = h->priv;
 
+	if (!h->can_read)
+		return;
 	relay_put_frontier(fs, h, text_end(h));
 	if (fs->relay && h->kind == NODE_ERRORS)
 		relay_put_bytes(fs, h, &(struct iovec){ &t->kept, sizeof(t->kept) }, 1);
@@ -197,7 +197,7 @@ void text_put(struct fs *fs, const struct handle *h)
 
 static int resume_errors(struct fs *fs, struct handle *h, uint64_t pos)
 {
-	struct text *t = h->text;
+	struct text *t = h->priv;
 	struct buf b;
 	int r;
 
@@ -217,18 +217,19 @@ static int resume_errors(struct fs *fs, struct handle *h, uint64_t pos)
 	return r;
 }
 
-int text_resume(struct fs *fs, struct handle *h, uint64_t pos)
+int text_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+		const struct be_caller *c)
 {
-	struct text *t = calloc(1, sizeof(*t));
+	struct text *t = text_new(h);
 
-	if (!t)
+	if (!t || rdwr_resume(h, saved->has_answers))
 		return -ENOMEM;
-	h->mode = READ_TEXT;
-	h->text = t;
+	if (!h->can_read)
+		return 0;
 	if (h->kind == NODE_ERRORS)
-		return resume_errors(fs, h, pos);
+		return resume_errors(fs, h, saved->frontier);
 	t->is_due = true;
-	t->old_end = pos;
+	t->old_end = saved->frontier;
 	return 0;
 }
 
@@ -241,7 +242,7 @@ static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 				 .group = h->group,
 				 .transaction = h->transaction,
 				 .node = h->node };
-	struct text *t = h->text;
+	struct text *t = h->priv;
 	struct be_why why = { 0 };
 	struct be_caller c;
 	int r;
@@ -275,26 +276,31 @@ static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 
 void text_reply_unique(struct fs *fs, struct handle *h, uint64_t number)
 {
-	if (!h || !h->text)
+	struct text *t = h && h->mode == READ_TEXT ? h->priv : NULL;
+
+	if (!t)
 		return;
-	h->text->is_due = false;
-	buf_reset(&h->text->buf);
-	buf_printf(&h->text->buf, "number=%llu\n", (unsigned long long)number);
+	t->is_due = false;
+	buf_reset(&t->buf);
+	buf_printf(&t->buf, "number=%llu\n", (unsigned long long)number);
 	rdwr_rewind_text(h);
 	text_put(fs, h);
 }
 
-void text_close(struct handle *h)
+void text_close(struct fs *fs, struct handle *h)
 {
-	if (h->text)
-		buf_fini(&h->text->buf);
-	free(h->text);
-	h->text = NULL;
+	struct text *t = h->priv;
+
+	if (t)
+		buf_fini(&t->buf);
+	free(t);
 }
 
 uint64_t text_end(const struct handle *h)
 {
-	return h->text->start + h->text->buf.len;
+	const struct text *t = h->priv;
+
+	return t->start + t->buf.len;
 }
 
 /* What a handle has read of errors is kept as far as the ring itself goes back. */
@@ -302,7 +308,7 @@ static int errors_more(struct fs *fs, struct handle *h)
 {
 	struct where w = { .kind = h->kind };
 	struct be_caller c = { .uid = h->uid };
-	struct text *t = h->text;
+	struct text *t = h->priv;
 
 	if (t->buf.len >= 2 * ERRORS_BYTES) {
 		t->start += t->buf.len - ERRORS_BYTES;
@@ -313,9 +319,10 @@ static int errors_more(struct fs *fs, struct handle *h)
 	return fill(fs, &w, &c, &t->buf, &t->errors_seq, NULL);
 }
 
-void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+	       unsigned flags)
 {
-	struct text *t = h->text;
+	struct text *t = h->priv;
 	size_t len, pos;
 
 	if (t->is_due && !make_due(fs, req, h, size, off))
@@ -351,3 +358,11 @@ uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 	buf_fini(&text);
 	return len;
 }
+
+const struct file_ops text_file_ops = {
+	.open = text_open,
+	.release = text_close,
+	.read = text_read,
+	.save = text_put,
+	.resume = text_resume,
+};

@@ -3,9 +3,7 @@
  * parked, and asked again by fs.c; an interrupt ends it.
  */
 #include "fusefs/backend_groups.h"
-#include "fusefs/fs.h"
-#include "fusefs/groups/group.h"
-#include "fusefs/groups/member.h"
+#include "fusefs/file_ops.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -38,6 +36,12 @@ bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsig
 	return true;
 }
 
+static void interrupted(struct fs *fs, struct handle *h)
+{
+	if (h->ops->interrupted)
+		h->ops->interrupted(fs, h);
+}
+
 static void on_interrupt(fuse_req_t req, void *data)
 {
 	struct parked *p = data;
@@ -51,7 +55,7 @@ static void on_interrupt(fuse_req_t req, void *data)
 		struct handle *h = p->h;
 
 		unpark(fs, p);
-		member_interrupted(fs, h);
+		interrupted(fs, h);
 		return;
 	}
 	/* One that waits for pages is freed when they come; its handle may go before. */
@@ -101,7 +105,7 @@ void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	}
 	if (!p && fuse_req_interrupted(req)) {
 		fuse_reply_err(req, EINTR);
-		member_interrupted(fs, h);
+		interrupted(fs, h);
 		return;
 	}
 	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
@@ -139,4 +143,50 @@ void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
 	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
 	if (p && p->req)
 		list_put(&fs->again, &p->wait.link);
+}
+
+/* The logs of a file that the process before has opened. False: it waits for them, or was told what
+ * is wrong with them. */
+static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags, struct parked *p)
+{
+	struct be_why why = { 0 };
+	int r = h->ops->reopen(h, &why);
+
+	if (r == -EAGAIN)
+		consume_warm(fs, req, h, size, off, flags, p);
+	else if (r)
+		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the log cannot be opened");
+	else
+		h->is_resumed = false;
+	return !r;
+}
+
+void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		  unsigned flags, struct parked *p)
+{
+	bool was; /* one read may wake another */
+
+	fs->reads++;
+	if (h->topic && h->topic->deleted) {
+		consume_fail(fs, req, h, p, -ESTALE, "the topic was deleted");
+		return;
+	}
+	if (h->group && h->group->deleted) {
+		consume_fail(fs, req, h, p, -ESTALE, "the group was deleted");
+		return;
+	}
+	if (h->ops->forward_read && h->ops->forward_read(fs, req, h, size, off, flags, p))
+		return;
+	if (h->is_resumed && !open_again(fs, req, h, size, off, flags, p))
+		return;
+	was = part_may_block(fs->parts, p && p->tries >= WARM_TRIES_MAX);
+	h->ops->try_read(fs, req, h, size, off, flags, p);
+	part_may_block(fs->parts, was);
+}
+
+void consume_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			unsigned flags)
+{
+	consume_read(fs, req, h, size, off, flags, NULL);
 }

@@ -32,9 +32,9 @@
 /* A window is cut down to STREAM_WINDOW_BYTES when it has grown to this. */
 #define WINDOW_CUT (2 * STREAM_WINDOW_BYTES)
 
-void window_close(struct handle *h)
+void window_close(struct fs *fs, struct handle *h)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 
 	if (!w)
 		return;
@@ -42,7 +42,6 @@ void window_close(struct handle *h)
 	free(w->marks);
 	buf_fini(&w->text);
 	free(w);
-	h->window = NULL;
 }
 
 /* Timestamp of the record at off; -ENODATA at the end. */
@@ -73,19 +72,19 @@ static int record_before(struct be_partition *part, int64_t off, int64_t *ret_of
 
 static uint64_t work_done(const struct handle *h)
 {
-	const struct window *w = h->window;
+	const struct window *w = window_of(h);
 
 	return w->work + part_work(w->feeds[0].part);
 }
 
 static void work_begin(struct handle *h)
 {
-	h->window->work_max = work_done(h) + WORK_MAX;
+	window_of(h)->work_max = work_done(h) + WORK_MAX;
 }
 
 static bool is_tired(const struct handle *h)
 {
-	return work_done(h) >= h->window->work_max;
+	return work_done(h) >= window_of(h)->work_max;
 }
 
 /* Steps back over the records of one batch that are not before min_ts_ms, at most n of them. */
@@ -117,7 +116,7 @@ static int feed_back(struct feed *f, int64_t n, int64_t min_ts_ms, int64_t *ret_
  */
 static int feeds_last_n(struct handle *h, int64_t *n)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	int64_t off, cnt;
 	int r;
 
@@ -228,7 +227,7 @@ static int feed_find(struct handle *h, struct feed *f)
 /* -EINPROGRESS where it takes longer; it is called again then. */
 static int feeds_find(struct handle *h)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 
 	for (; w->find_left < w->feed_cnt; w->find_left++) {
 		struct feed *f = &w->feeds[w->find_left];
@@ -246,7 +245,7 @@ static int feeds_find(struct handle *h)
 
 static void find_last_n(struct handle *h)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 
 	w->finding = FIND_DONE;
 	if (h->part)
@@ -264,7 +263,7 @@ static void find_last_n(struct handle *h)
  * of the range's end, then of its beginning. */
 static int find_ends(struct handle *h)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	int r;
 
 	if (w->finding == FIND_EACH) {
@@ -297,7 +296,7 @@ static int find_ends(struct handle *h)
 
 static const char *sentence(const struct handle *h, int err)
 {
-	const struct window *w = h->window;
+	const struct window *w = window_of(h);
 
 	switch (err) {
 	case -ESPIPE:
@@ -325,7 +324,7 @@ static int begin_finding(struct fs *fs, struct handle *h, struct be_why *why)
 	if (is_at_hand(h, &h->from) && (!h->is_range || is_at_hand(h, &h->view.to)))
 		find_last_n(h);
 	else
-		h->window->finding = FIND_EACH;
+		window_of(h)->finding = FIND_EACH;
 	work_begin(h);
 	was = part_may_block(fs->parts, h->part);
 	r = find_ends(h);
@@ -345,7 +344,7 @@ int window_open(struct fs *fs, struct handle *h, struct be_why *why)
 
 	if (!w)
 		return -ENOMEM;
-	h->window = w;
+	h->priv = w;
 	h->mode = READ_WINDOW;
 	h->from = h->view.from;
 	h->is_range = h->view.is_range;
@@ -369,7 +368,7 @@ int window_open(struct fs *fs, struct handle *h, struct be_why *why)
 /* A topic that grew: a stream of `all` follows the new partitions from their start. */
 static int feeds_grow(struct handle *h)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	struct feed *feeds;
 	struct be_why why;
 	int r;
@@ -404,7 +403,7 @@ static bool feed_is_done(const struct feed *f)
 /* The next records that lie in a range that ends at a time: [next, run_end), or next is stop. */
 static int feed_run(const struct handle *h, struct feed *f, const struct time_span *t)
 {
-	const struct window *w = h->window;
+	const struct window *w = window_of(h);
 	struct be_partition *part = f->part;
 	uint64_t work_max = w->work_max - w->work;
 	int r;
@@ -477,7 +476,7 @@ static int feed_peek(struct handle *h, struct feed *f)
  * first record of the others. */
 static int feed_first(struct handle *h, struct feed **ret, int64_t *ret_second)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	struct feed *best = NULL;
 	int64_t second = INT64_MAX;
 
@@ -505,7 +504,7 @@ static int feed_first(struct handle *h, struct feed **ret, int64_t *ret_second)
 
 static int mark_put(struct handle *h, uint64_t pos)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	uint64_t *marks;
 
 	if (w->mark_cnt == w->mark_cap) {
@@ -544,7 +543,7 @@ void window_render(struct buf *out, enum view_format format, const struct be_par
 
 static bool full(const struct handle *h, size_t want)
 {
-	const struct window *w = h->window;
+	const struct window *w = window_of(h);
 
 	return w->text_start + w->text.len - h->frontier >= want;
 }
@@ -556,7 +555,7 @@ static bool full(const struct handle *h, size_t want)
  */
 static int render_run(struct handle *h, struct feed *f, int64_t second, size_t want)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	int64_t i, stop = f->stop >= 0 ? f->stop : INT64_MAX;
 	const struct batch *b;
 	struct time_span t;
@@ -602,7 +601,7 @@ static int render_run(struct handle *h, struct feed *f, int64_t second, size_t w
  * where it takes longer. */
 static int fill(struct fs *fs, struct handle *h, size_t want)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	struct feed *f;
 	int64_t second;
 	int r = feeds_grow(h);
@@ -626,7 +625,7 @@ static int fill(struct fs *fs, struct handle *h, size_t want)
 /* Forgets what lies more than a window behind. */
 static void cut_window(struct handle *h)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	size_t given = (size_t)(h->frontier - w->text_start), cut, i = 0;
 
 	if (given < WINDOW_CUT)
@@ -646,7 +645,7 @@ static void cut_window(struct handle *h)
 /* The record that begins at off; -ESPIPE where none does. */
 static int msg_len(const struct handle *h, uint64_t off, size_t *ret_len)
 {
-	const struct window *w = h->window;
+	const struct window *w = window_of(h);
 	size_t lo = 0, hi = w->mark_cnt;
 	uint64_t end;
 
@@ -668,7 +667,7 @@ static int msg_len(const struct handle *h, uint64_t off, size_t *ret_len)
 /* The answer's bytes, or the errno. */
 static int select_bytes(struct fs *fs, struct handle *h, size_t size, uint64_t off, size_t *ret_len)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	bool whole = h->view.format == VIEW_MSG || h->view.format == VIEW_BATCH;
 	uint64_t end = w->text_start + w->text.len;
 	int r;
@@ -696,7 +695,7 @@ static int select_bytes(struct fs *fs, struct handle *h, size_t size, uint64_t o
 
 static bool at_end(const struct handle *h)
 {
-	const struct window *w = h->window;
+	const struct window *w = window_of(h);
 
 	if (!h->is_range)
 		return false;
@@ -710,7 +709,7 @@ static bool at_end(const struct handle *h)
 void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags, struct parked *p)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	uint64_t end = w->text_start + w->text.len;
 	size_t len = 0;
 	int r;
@@ -760,7 +759,7 @@ static bool has_records(struct be_partition *part, int64_t from_ts_ms)
  */
 static bool has_feed(const struct handle *h, const struct feed *f)
 {
-	const struct window *w = h->window;
+	const struct window *w = window_of(h);
 	struct be_partition *part = f->part;
 
 	if (w->finding == FIND_EACH && h->from.kind == POSITION_TIME_MS)
@@ -774,7 +773,7 @@ static bool has_feed(const struct handle *h, const struct feed *f)
 
 bool window_ready(struct fs *fs, struct handle *h)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 
 	(void)fs;
 	if (h->frontier < w->text_start + w->text.len || h->is_range)

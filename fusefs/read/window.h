@@ -4,7 +4,7 @@
 #ifndef TOPICFS_FUSEFS_WINDOW_H
 #define TOPICFS_FUSEFS_WINDOW_H
 
-#include "fusefs/fs.h"
+#include "fusefs/file_ops.h"
 
 #include "record/record_wire.h"
 
@@ -37,6 +37,11 @@ struct window {
 	size_t mark_cnt, mark_cap;
 };
 
+static inline struct window *window_of(const struct handle *h)
+{
+	return h->priv;
+}
+
 MUST_CHECK int window_open(struct fs *fs, struct handle *h, struct be_why *why);
 void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags, struct parked *p);
@@ -50,12 +55,13 @@ MUST_CHECK int window_put_gap(struct handle *h, struct feed *f);
 /* Appends one record; not of the format batch. */
 void window_render(struct buf *out, enum view_format format, const struct be_partition *part,
 		   const struct record *r);
-void window_close(struct handle *h);
+void window_close(struct fs *fs, struct handle *h);
 
 /* window_restart.c */
 /* Tells the next process what stands ahead, and where the partitions go on. */
 void window_put(struct fs *fs, const struct handle *h);
 /* Goes on there. -ENODATA: that was not known yet. */
-MUST_CHECK int window_resume(struct fs *fs, struct handle *h, uint64_t frontier);
+MUST_CHECK int window_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			     const struct be_caller *c);
 
 #endif

@@ -7,7 +7,7 @@
 bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, const struct record *r,
 		     size_t want)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	struct wire_writer *b = &w->wire;
 	size_t ahead = (size_t)(w->text_start + w->text.len - h->frontier);
 
@@ -31,7 +31,7 @@ bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, cons
 /* As in Kafka, an empty batch that ends at the last offset moves a consumer to the log end. */
 int window_put_gap(struct handle *h, struct feed *f)
 {
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 	int64_t end = part_view(f->part)->end;
 	size_t start = w->text.len;
 

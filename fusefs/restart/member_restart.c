@@ -96,7 +96,7 @@ static void put_spans(struct buf *out, const struct stream *s, const struct give
 
 void member_put(struct fs *fs, const struct handle *h)
 {
-	const struct stream *s = h->stream;
+	const struct stream *s = stream_of(h);
 	const struct give **all;
 	struct kept_head head = { 0 };
 	uint8_t *text = NULL;
@@ -143,8 +143,7 @@ void member_put(struct fs *fs, const struct handle *h)
 /* The partition as it was, whether it is held still or not. */
 static struct give *take_give(struct fs *fs, struct handle *h, const struct kept_give *k)
 {
-	const struct backend *be = &fs->be;
-	struct be_topic *t = be->topics->by_serial(be->topics->ctx, k->topic);
+	struct be_topic *t = fs->topics->by_serial(fs->topics->ctx, k->topic);
 	struct be_share share = { 0 };
 	struct give *g;
 
@@ -182,7 +181,7 @@ static int take(struct fs *fs, struct handle *h, const struct kept_head *head,
 		const struct kept_give *gives, struct give **all, bool *owes)
 {
 	const struct kept_span *spans = (const void *)(gives + head->give_cnt);
-	struct stream *s = h->stream;
+	struct stream *s = stream_of(h);
 	int r = span_reserve(s, head->span_cnt);
 
 	for (uint32_t i = 0; !r && i < head->give_cnt; i++)
@@ -235,8 +234,8 @@ static int take_all(struct fs *fs, struct handle *h, const struct kept_head *hea
 		r = member_reconcile(fs, h);
 	if (!r)
 		r = take(fs, h, head, gives, all, owes);
-	for (uint32_t i = 0; !r && i < h->stream->held_cnt; i++) {
-		struct give *g = h->stream->held[i];
+	for (uint32_t i = 0; !r && i < stream_of(h)->held_cnt; i++) {
+		struct give *g = stream_of(h)->held[i];
 		uint32_t k = 0;
 
 		ASSERT(g);
@@ -250,7 +249,8 @@ static int take_all(struct fs *fs, struct handle *h, const struct kept_head *hea
 	return r;
 }
 
-int member_resume(struct fs *fs, struct handle *h, const struct be_caller *c, uint64_t frontier)
+int member_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+		  const struct be_caller *c)
 {
 	char topic[NODE_NAME_MAX + 1];
 	size_t len = strlen(h->name);
@@ -259,38 +259,36 @@ int member_resume(struct fs *fs, struct handle *h, const struct be_caller *c, ui
 
 	(void)view_cut_format(h->name, &len);
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, h->name);
-	h->mode = READ_MEMBER;
-	h->frontier = frontier;
-	h->stream = calloc(1, sizeof(*h->stream));
-	if (!h->stream)
+	h->is_resumed = true;
+	h->frontier = saved->frontier;
+	h->priv = calloc(1, sizeof(struct stream));
+	if (!h->priv)
 		return -ENOMEM;
 	buf_init(&b);
 	r = relay_get_bytes(fs->relay, h, &b);
 	if (!r)
 		r = take_all(fs, h, (const void *)b.data, topic, c);
 	buf_fini(&b);
-	if (r)
-		member_close(fs, h);
 	return r;
 }
 
-bool member_was_half(const struct buf *kept, uint64_t frontier)
+void member_hand_over_saved(const struct buf *kept, struct handover *state)
 {
 	const struct kept_head *head = (const void *)kept->data;
 
-	return head->half || frontier < head->text_start + head->text_len;
+	state->is_torn = head->half || state->next < head->text_start + head->text_len;
 }
 
-int member_open_again(struct handle *h)
+int member_open_again(struct handle *h, struct be_why *why)
 {
-	const struct stream *s = h->stream;
-	struct be_why why;
+	const struct stream *s = stream_of(h);
+	struct be_why ignored;
 	int r = 0;
 
 	for (uint32_t i = 0; i < s->span_cnt; i++)
-		if (part_open(s->spans[i].g->part, &why) == -EAGAIN)
+		if (part_open(s->spans[i].g->part, &ignored) == -EAGAIN)
 			r = -EAGAIN;
-	if (s->half && part_open(s->half->part, &why) == -EAGAIN)
+	if (s->half && part_open(s->half->part, &ignored) == -EAGAIN)
 		r = -EAGAIN;
 	return r;
 }

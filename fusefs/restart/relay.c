@@ -397,7 +397,7 @@ void relay_close(struct fs *fs, const struct handle *h)
 static int put_long_tail(struct relay *r, const struct relay_file *f, unsigned which,
 			 const struct handle *h)
 {
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 	size_t has = h->view.format == VIEW_BATCH ? pr->relayed_len[which] : 0;
 	int err = -EFBIG;
 
@@ -411,7 +411,7 @@ static int put_long_tail(struct relay *r, const struct relay_file *f, unsigned w
 
 void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_due)
 {
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 	const struct refused *m = &pr->refused;
 	struct relay *r = fs->relay;
 	struct relay_line *was, *l;
@@ -470,7 +470,7 @@ int relay_get_line(struct relay *r, struct handle *h, bool before)
 	const struct relay_file *f = &r->m->files[(uint32_t)h->fh];
 	unsigned which = (f->written & 1) ^ before;
 	const struct relay_line *l = &f->lines[which];
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 
 	free(pr->refused.why);
 	produce_tail_changed(pr);
@@ -582,7 +582,7 @@ void relay_put_mode(struct fs *fs, const struct handle *h)
 
 void relay_put_answers(struct fs *fs, const struct handle *h)
 {
-	if (fs->relay && h->rdwr && h->producer && file_of(fs, h)->fh == h->fh)
+	if (fs->relay && h->rdwr && h->ops->produces && file_of(fs, h)->fh == h->fh)
 		file_of(fs, h)->has_answers = rdwr_has_answers(h);
 }
 

@@ -7,16 +7,10 @@
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
+#include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
-#include "fusefs/groups/group.h"
-#include "fusefs/groups/member.h"
-#include "fusefs/read/window.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/transactions/transaction_file.h"
-#include "fusefs/write/produce.h"
-#include "fusefs/write/producer_file.h"
-#include "fusefs/write/rdwr.h"
-#include "fusefs/write/schema_file.h"
 
 #include "base/log.h"
 
@@ -117,85 +111,31 @@ static int find_requests(struct resume *re)
 	return 0;
 }
 
-static int begin_topic_file(struct resume *re, const struct relay_file *f, struct handle *h)
-{
-	struct be_why why = { 0 };
-	int r = 0;
-
-	if (h->can_write) {
-		r = produce_open(h);
-		if (!r)
-			r = relay_get_line(re->r, h, false);
-	}
-	if (!r && h->kind == NODE_DATA && h->view.what == VIEW_PARTITION) {
-		if (h->view.partition >= h->topic->part_cnt)
-			return -EIO;
-		h->part = h->topic->parts[h->view.partition];
-		/* It begins to be opened; what is wrong with it is told whoever uses it. */
-		if (part_open(h->part, &why))
-			h->is_resumed = true;
-	}
-	h->mode = f->mode;
-	if (!r && f->mode == READ_WINDOW) {
-		h->is_resumed = true;
-		r = window_resume(re->fs, h, f->frontier);
-	}
-	if (!r && (f->mode == READ_PLAIN || f->mode == READ_LINES))
-		r = consume_resume(h, &f->places[f->place], f->frontier);
-	return r;
-}
-
 static int begin(struct resume *re, const struct relay_file *f, struct handle *h)
 {
 	const struct be_caller c = { .uid = f->uid, .gid = f->gid, .pid = f->tid, .tgid = f->tgid };
-	int r;
 
+	h->mode = (enum read_mode)f->mode;
+	/* A range of lines may have been opened as a window. */
+	h->ops = f->mode == READ_WINDOW ? &window_file_ops : file_ops_choose(h, false);
 	/* Who coordinates the groups of a cluster now is to be found out. */
 	if (f->mode == READ_REMOTE ||
-	    (re->fs->remote && (f->mode == READ_MEMBER || f->kind == NODE_JOIN))) {
-		h->mode = (enum read_mode)f->mode;
-		return remote_resume(re->fs, h, &c, f->flags, f->frontier);
-	}
-	if (f->mode == READ_MEMBER) {
-		h->is_resumed = true;
-		return member_resume(re->fs, h, &c, f->frontier);
-	}
-	if (f->kind == NODE_PRODUCER)
-		return producer_file_resume(re->fs, h);
-	if (f->kind == NODE_SCHEMA && h->can_write) {
-		r = schema_file_resume(re->fs, h);
-		if (r)
-			return r;
-	}
-	if (f->kind == NODE_JOIN && h->can_write)
-		return group_join_resume(re->fs, h, &c);
-	if (h->can_read && h->can_write) {
-		r = rdwr_open(h);
-		if (r)
-			return r;
-		h->rdwr->is_lost = f->has_answers;
-	}
-	if (f->kind == NODE_DATA || f->kind == NODE_KEY)
-		return begin_topic_file(re, f, h);
-	if (f->kind >= NODE_TRANSACTION_CONTROL && f->kind <= NODE_TRANSACTION_GROUP) {
-		r = transaction_file_resume(re->fs, h);
-		if (r)
-			return r;
-	}
-	return f->mode == READ_TEXT ? text_resume(re->fs, h, f->frontier) : 0;
+	    (re->fs->remote && (f->mode == READ_MEMBER || f->kind == NODE_JOIN)))
+		return remote_file_ops.resume(re->fs, h, f, &c);
+	return h->ops->resume(re->fs, h, f, &c);
 }
 
 /* The kernel has it open, so it is there in any case; what cannot go on says so. */
 static int restore_file(struct resume *re, struct relay_file *f)
 {
-	const struct backend *be = &re->fs->be;
+	const struct fs *fs = re->fs;
 	struct where w = { .kind = (enum node_kind)f->kind };
 	struct handle *h;
 	bool is_gone;
 	int r = 0;
 
-	w.topic = f->topic ? be->topics->by_serial(be->topics->ctx, f->topic) : NULL;
-	w.group = f->group ? be->groups->by_serial(be->groups->ctx, f->group) : NULL;
+	w.topic = f->topic ? fs->topics->by_serial(fs->topics->ctx, f->topic) : NULL;
+	w.group = f->group ? fs->groups->by_serial(fs->groups->ctx, f->group) : NULL;
 	is_gone = (f->topic && !w.topic) || (f->group && !w.group);
 	if (is_gone)
 		w.topic = NULL, w.group = NULL;
@@ -214,6 +154,7 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	h->tgid = f->tgid;
 	r = !is_gone && f->mode != READ_LOST ? begin(re, f, h) : -ECONNABORTED;
 	if (r) {
+		handle_set_ops(re->fs, h, &lost_file_ops, NULL);
 		h->mode = f->mode = READ_LOST;
 		transaction_file_lost(re->fs, h);
 		LOG_AT(LOG_DEBUG, "mount", r, "an open file of %.200s does not go on", f->name);
@@ -225,7 +166,7 @@ static int restore_file(struct resume *re, struct relay_file *f)
  * table may have been those of older ones. */
 static int restore_nodes(struct resume *re)
 {
-	const struct backend *be = &re->fs->be;
+	const struct fs *fs = re->fs;
 	int r = 0;
 
 	for (uint32_t i = 1; (!r || r == -EEXIST) && i <= RELAY_NODE_CNT; i++) {
@@ -233,8 +174,8 @@ static int restore_nodes(struct resume *re)
 		const struct relay_node *n = &m->nodes[(m->node_next - i) % RELAY_NODE_CNT];
 		struct where w = { .kind = (enum node_kind)n->kind };
 
-		w.topic = n->topic ? be->topics->by_serial(be->topics->ctx, n->topic) : NULL;
-		w.group = n->group ? be->groups->by_serial(be->groups->ctx, n->group) : NULL;
+		w.topic = n->topic ? fs->topics->by_serial(fs->topics->ctx, n->topic) : NULL;
+		w.group = n->group ? fs->groups->by_serial(fs->groups->ctx, n->group) : NULL;
 		if (n->nodeid && (w.topic || !n->topic) && (w.group || !n->group))
 			r = node_restore(re->fs, n->nodeid, &w, &n->view, n->name);
 	}

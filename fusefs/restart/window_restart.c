@@ -25,7 +25,7 @@ struct kept_feed {
 
 void window_put(struct fs *fs, const struct handle *h)
 {
-	const struct window *w = h->window;
+	const struct window *w = window_of(h);
 	size_t given = (size_t)(h->frontier - w->text_start), back = 0;
 	struct kept_head head = { .feed_cnt = w->feed_cnt, .is_found = w->finding == FIND_DONE };
 	struct kept_feed *feeds;
@@ -57,7 +57,7 @@ static int take(struct handle *h, const struct buf *b)
 {
 	const struct kept_head *head = (const void *)b->data;
 	const struct kept_feed *feeds = (const void *)(head + 1);
-	struct window *w = h->window;
+	struct window *w = window_of(h);
 
 	if (!head->is_found || !head->feed_cnt || (!h->part && head->feed_cnt > h->topic->part_cnt))
 		return -ENODATA;
@@ -80,17 +80,21 @@ static int take(struct handle *h, const struct buf *b)
 	return buf_err(&w->text);
 }
 
-int window_resume(struct fs *fs, struct handle *h, uint64_t frontier)
+int window_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+		  const struct be_caller *c)
 {
 	struct buf b;
-	int r;
+	int r = handle_resume_part(h);
 
-	h->window = calloc(1, sizeof(*h->window));
-	if (!h->window)
+	if (r)
+		return r;
+	h->is_resumed = true;
+	h->priv = calloc(1, sizeof(struct window));
+	if (!h->priv)
 		return -ENOMEM;
 	h->from = h->view.from;
 	h->is_range = h->view.is_range;
-	h->frontier = frontier;
+	h->frontier = saved->frontier;
 	buf_init(&b);
 	r = relay_get_bytes(fs->relay, h, &b);
 	if (!r)

@@ -2,6 +2,7 @@
 
 #include "fusefs/backend_transactions.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/produce.h"
 
@@ -28,12 +29,6 @@ bool transaction_file_find(struct where *w)
 	}
 }
 
-/* Whether it is the `control` of a session, and not of who looks, or aborts. */
-static bool is_owner(const struct handle *h)
-{
-	return h->kind == NODE_TRANSACTION_CONTROL && h->can_read && h->can_write;
-}
-
 /* That of another mount's open file, which another broker has begun. */
 static bool get_session(const struct fs *fs, uint64_t *ret, uint64_t *ret_turn)
 {
@@ -46,14 +41,14 @@ static bool get_session(const struct fs *fs, uint64_t *ret, uint64_t *ret_turn)
 	return *ret;
 }
 
-void transaction_file_tell(const struct handle *h, struct buf *out)
+static void transaction_file_tell(const struct handle *h, struct buf *out)
 {
-	if (h->transaction && is_owner(h))
+	if (h->transaction && transaction_file_is_owner(h))
 		buf_put_le64(out, h->transaction->session);
 }
 
-int transaction_file_open(struct fs *fs, struct handle *h, const struct where *w,
-			  struct be_caller *c, struct be_why *why)
+static int transaction_file_open(struct fs *fs, struct handle *h, const struct where *w,
+				 struct be_caller *c, struct be_why *why)
 {
 	uint64_t session, turn;
 	int r;
@@ -64,29 +59,29 @@ int transaction_file_open(struct fs *fs, struct handle *h, const struct where *w
 		return 0;
 	}
 	c->tgid = handle_tgid(h, c->pid);
-	h->is_resumed = is_owner(h) && get_session(fs, &session, &turn);
-	r = h->is_resumed ? fs->transactions->resume(fs->transactions->ctx, w->transaction->name,
-						     session, turn, c->tgid, &h->transaction)
-			  : fs->transactions->open(fs->transactions->ctx, w->transaction, c,
-						   is_owner(h), &h->transaction, why);
+	h->is_resumed = transaction_file_is_owner(h) && get_session(fs, &session, &turn);
+	r = h->is_resumed
+		    ? fs->transactions->resume(fs->transactions->ctx, w->transaction->name, session,
+					       turn, c->tgid, &h->transaction)
+		    : fs->transactions->open(fs->transactions->ctx, w->transaction, c,
+					     transaction_file_is_owner(h), &h->transaction, why);
 	if (!r)
 		list_put(&h->transaction->files, &h->of_transaction);
 	return r;
 }
 
-void transaction_file_redo(fuse_req_t req)
+static void transaction_file_redo(fuse_req_t req)
 {
-	const struct backend *be = &fs_of(req)->be;
+	const struct fs *fs = fs_of(req);
 
-	fs_redo_after(req, be->transactions->wait, be->transactions->ctx);
+	fs_redo_after(req, fs->transactions->wait, fs->transactions->ctx);
 }
 
-void transaction_file_close(struct fs *fs, struct handle *h)
+static void transaction_file_close(struct fs *fs, struct handle *h)
 {
-	free(h->redone);
 	if (!h->transaction)
 		return;
-	if (is_owner(h))
+	if (transaction_file_is_owner(h))
 		fs->transactions->end(fs->transactions->ctx, h->transaction);
 	list_remove(&h->of_transaction);
 	fs->transactions->unref(fs->transactions->ctx, h->transaction);
@@ -103,8 +98,14 @@ struct transaction_file {
 	uint32_t name_len; /* of the id, which follows */
 };
 
-void transaction_file_put(struct fs *fs, const struct handle *h, const struct be_commit *c,
-			  uint64_t unique)
+struct transaction_control {
+	struct text text;		/* first: see text.h */
+	struct transaction_file redone; /* of the previous process; otherwise zero */
+};
+
+/* A `control` is open, or is about to commit by that request: the next process is to know. */
+static void transaction_file_put(struct fs *fs, const struct handle *h, const struct be_commit *c,
+				 uint64_t unique)
 {
 	const char *name = h->transaction->name;
 	struct transaction_file f = { .session = h->transaction->session,
@@ -113,18 +114,13 @@ void transaction_file_put(struct fs *fs, const struct handle *h, const struct be
 				      .tgid = h->transaction->tgid,
 				      .name_len = (uint32_t)strcspn(name, "@") };
 
-	if (!fs->relay || !is_owner(h))
+	if (!fs->relay || !transaction_file_is_owner(h))
 		return;
 	if (c)
 		f.commit = *c;
 	relay_put_bytes(
 		fs, h,
 		(struct iovec[]){ { &f, sizeof(f) }, { (void *)(uintptr_t)name, f.name_len } }, 2);
-}
-
-bool transaction_file_goes_on(const struct handle *h)
-{
-	return (!h->node || h->node->kind == h->kind) && (!h->transaction || is_owner(h));
 }
 
 void transaction_file_lost(struct fs *fs, struct handle *h)
@@ -142,18 +138,14 @@ void transaction_file_lost(struct fs *fs, struct handle *h)
 	buf_fini(&b);
 }
 
-int transaction_file_resume(struct fs *fs, struct handle *h)
+static int resume_session(struct fs *fs, struct handle *h, struct transaction_file *f)
 {
-	struct transaction_file *f = malloc(sizeof(*f));
 	char name[TOPIC_NAME_MAX + 1], path[sizeof(name) + 30];
 	struct buf b;
 	int r;
 
-	h->redone = f;
-	if (!f)
-		return -ENOMEM;
 	buf_init(&b);
-	r = is_owner(h) ? relay_get_bytes(fs->relay, h, &b) : -ESTALE;
+	r = transaction_file_is_owner(h) ? relay_get_bytes(fs->relay, h, &b) : -ESTALE;
 	if (!r) {
 		memcpy(f, b.data, sizeof(*f));
 		snprintf(name, sizeof(name), "%.*s", (int)f->name_len,
@@ -207,10 +199,10 @@ static void drop_tails(struct be_transaction *t)
 	LIST_FOREACH(pos, &t->files) {
 		struct handle *h = LIST_ENTRY(pos, struct handle, of_transaction);
 
-		if (!h->producer)
+		if (!h->ops->produces)
 			continue;
-		buf_reset(&h->producer->tail);
-		h->producer->tail_err = 0;
+		buf_reset(&producer_of(h)->tail);
+		producer_of(h)->tail_err = 0;
 		refused_forget(h);
 	}
 }
@@ -227,7 +219,7 @@ static int end_tails(struct fs *fs, struct be_transaction *t, struct be_why *why
 	LIST_FOREACH(pos, &t->files) {
 		struct handle *h = LIST_ENTRY(pos, struct handle, of_transaction);
 
-		if (!r && h->producer && !h->producer->tail_err)
+		if (!r && h->ops->produces && !producer_of(h)->tail_err)
 			r = produce_end_tail(fs, h, why);
 	}
 	return r;
@@ -250,12 +242,13 @@ static void reply(fuse_req_t req, const struct handle *h, size_t len, int r,
 static bool is_redone(fuse_req_t req, struct handle *h, size_t len)
 {
 	struct fs *fs = fs_of(req);
-	struct transaction_file *f = h->redone;
+	const struct transaction_control *control = h->priv;
+	const struct transaction_file *f = &control->redone;
 	struct be_why why = {
 		.text = "the broker was restarted before it committed this: it is dropped"
 	};
 
-	if (!f || !f->unique || f->unique != relay_unique(fs, NULL))
+	if (!f->unique || f->unique != relay_unique(fs, NULL))
 		return false;
 	reply(req, h, len,
 	      fs->transactions->was_committed(fs->transactions->ctx, h->transaction, &f->commit)
@@ -313,33 +306,32 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 		fs_on_done(fs, token, r, &why);
 }
 
-static void command(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char *data, size_t len)
+static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
 {
-	struct fs *fs = fs_of(req);
 	struct be_why why = { 0 };
 	struct be_caller caller;
 	int64_t timeout_ms;
 	enum command what;
-	int r = parse(data, len, &what, &timeout_ms, &why);
+	int r = parse(wr->data, wr->len, &what, &timeout_ms, &why);
 
 	fs_caller(req, &caller);
 	caller.tgid = handle_tgid(h, caller.pid);
-	if (!r && what != COMMAND_ABORT && !is_owner(h)) {
+	if (!r && what != COMMAND_ABORT && !transaction_file_is_owner(h)) {
 		snprintf(why.text, sizeof(why.text),
 			 "this counts only through the open file that has begun the session: one "
 			 "for reading and writing");
 		r = -EPERM;
 	}
 	if (r) {
-		reply(req, h, len, r, &why);
+		reply(req, h, wr->len, r, &why);
 		return;
 	}
 	switch (what) {
 	case COMMAND_COMMIT:
-		commit(req, ino, h, len);
+		commit(req, wr->ino, h, wr->len);
 		return;
 	case COMMAND_RESERVE:
-		reply(req, h, len,
+		reply(req, h, wr->len,
 		      fs->transactions->reserve(fs->transactions->ctx, h->transaction, &why), &why);
 		return;
 	case COMMAND_BEGIN:
@@ -348,7 +340,7 @@ static void command(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char
 		break;
 	case COMMAND_ABORT:
 		r = fs->transactions->abort(fs->transactions->ctx, h->transaction, &caller,
-					    !is_owner(h), &why);
+					    !transaction_file_is_owner(h), &why);
 		break;
 	}
 	if (!r) {
@@ -357,31 +349,7 @@ static void command(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char
 		h->is_resumed = false;
 	}
 	transaction_file_put(fs, h, NULL, 0);
-	reply(req, h, len, r, &why);
-}
-
-bool transaction_file_write(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char *data,
-			    size_t len)
-{
-	struct fs *fs = fs_of(req);
-	struct be_why why = { 0 };
-	int r;
-
-	if (!h->transaction)
-		return false;
-	if (h->kind == NODE_TRANSACTION_CONTROL) {
-		command(req, ino, h, data, len);
-		return true;
-	}
-	if (h->kind == NODE_TRANSACTION_GROUP)
-		r = fs->transactions->offsets(fs->transactions->ctx, h->transaction, h->group, data,
-					      len, &why);
-	else
-		r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);
-	if (!r && h->producer)
-		return false;
-	reply(req, h, len, r, &why);
-	return true;
+	reply(req, h, wr->len, r, &why);
 }
 
 int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out)
@@ -395,3 +363,140 @@ int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out)
 		buf_printf(out, "%llu\n", (unsigned long long)w->transaction->current);
 	return buf_err(out);
 }
+
+/* ---- Tables of operations ---- */
+
+static int open_text(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		     struct be_why *why)
+{
+	int r = transaction_file_open(fs, h, w, c, why);
+
+	return r ? r : text_open(fs, h, w, c, why);
+}
+
+static void close_text(struct fs *fs, struct handle *h)
+{
+	text_close(fs, h);
+	transaction_file_close(fs, h);
+}
+
+static int open_control(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+			struct be_why *why)
+{
+	h->priv = calloc(1, sizeof(struct transaction_control));
+	return h->priv ? open_text(fs, h, w, c, why) : -ENOMEM;
+}
+
+static void save_control(struct fs *fs, const struct handle *h)
+{
+	text_put(fs, h);
+	transaction_file_put(fs, h, NULL, 0);
+}
+
+static int resume_control(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			  const struct be_caller *c)
+{
+	struct transaction_control *control = calloc(1, sizeof(*control));
+	int r;
+
+	if (!control)
+		return -ENOMEM;
+	h->priv = control;
+	r = resume_session(fs, h, &control->redone);
+	return r ? r : text_resume(fs, h, saved, c);
+}
+
+/* Only the `control` that owns a session survives a restart. */
+static int resume_never(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			const struct be_caller *c)
+{
+	return -ESTALE;
+}
+
+static void write_offsets(struct fs *fs, fuse_req_t req, struct handle *h,
+			  const struct file_write *wr)
+{
+	struct be_why why = { 0 };
+	int r = fs->transactions->offsets(fs->transactions->ctx, h->transaction, h->group, wr->data,
+					  wr->len, &why);
+
+	reply(req, h, wr->len, r, &why);
+}
+
+static int open_data(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		     struct be_why *why)
+{
+	int r = transaction_file_open(fs, h, w, c, why);
+
+	return r ? r : produce_open(fs, h, w, c, why);
+}
+
+static void write_data(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+{
+	struct be_why why = { 0 };
+	int r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);
+
+	if (r)
+		reply(req, h, wr->len, r, &why);
+	else
+		produce_write(fs, req, h, wr);
+}
+
+/* If the last line is rejected and no write has reported that, the commit fails. */
+static int drain_data(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	bool was_reported = producer_of(h)->tail_err;
+	int r = produce_close_tail(fs, h, why);
+
+	if (r && !was_reported)
+		h->transaction->lost = r;
+	return r;
+}
+
+static void close_data(struct fs *fs, struct handle *h)
+{
+	produce_close(fs, h);
+	transaction_file_close(fs, h);
+}
+
+const struct file_ops transaction_control_ops = {
+	.open = open_control,
+	.retry_open = transaction_file_redo,
+	.release = close_text,
+	.read = text_read,
+	.write = command,
+	.save = save_control,
+	.resume = resume_control,
+	.describe = transaction_file_tell,
+};
+
+const struct file_ops transaction_state_ops = {
+	.open = open_text,
+	.release = close_text,
+	.read = text_read,
+	.save = text_put,
+	.resume = resume_never,
+};
+
+const struct file_ops transaction_offsets_ops = {
+	.open = open_text,
+	.retry_open = transaction_file_redo,
+	.release = close_text,
+	.read = text_read,
+	.write = write_offsets,
+	.save = text_put,
+	.resume = resume_never,
+};
+
+const struct file_ops transaction_data_ops = {
+	.produces = true,
+	.open = open_data,
+	.flush = produce_flush,
+	.drain = drain_data,
+	.release = close_data,
+	.write = write_data,
+	.fsync = produce_fsync,
+	.synced = produce_on_done,
+	.retry_open = transaction_file_redo,
+	.resume = resume_never,
+};

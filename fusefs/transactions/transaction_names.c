@@ -106,15 +106,15 @@ int transaction_look_up(struct fs *fs, const struct where *dir, const char *name
 
 void transaction_list(fuse_req_t req, struct listing *l, const struct where *w)
 {
-	const struct backend *be = &fs_of(req)->be;
+	const struct fs *fs = fs_of(req);
 	struct be_transaction *t;
 
 	if (w->kind == NODE_TRANSACTION)
 		ops_list_fixed(req, l, w, names, ARRAY_CNT(names));
 	if (w->kind != NODE_TRANSACTIONS)
 		return;
-	for (t = be->transactions->next(be->transactions->ctx, ""); t;
-	     t = be->transactions->next(be->transactions->ctx, t->name)) {
+	for (t = fs->transactions->next(fs->transactions->ctx, ""); t;
+	     t = fs->transactions->next(fs->transactions->ctx, t->name)) {
 		struct where dir = { .kind = NODE_TRANSACTION, .transaction = t };
 
 		ops_list_name(req, l, t->name, node_ino(&dir), true);
@@ -127,6 +127,23 @@ static bool is_again(const struct fs *fs)
 	return fs->relay && fs->relay->is_again;
 }
 
+static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct be_why *why)
+{
+	struct where w = { .kind = NODE_TRANSACTION };
+	struct fuse_entry_param e = { 0 };
+
+	/* The ID may have been deleted again in the meantime. */
+	if (fs->transactions->find(fs->transactions->ctx, p->name, &w.transaction)) {
+		fuse_reply_err(p->req, ENOENT);
+	} else {
+		e.ino = node_dir_id(NODE_TRANSACTION, w.transaction->serial);
+		fs_attr(fs, &w, 0, &e.attr);
+		fuse_reply_entry(p->req, &e);
+	}
+	p->req = NULL;
+	unpark(fs, p);
+}
+
 /* It is answered when the change is on stable storage. */
 static void wait_stable(fuse_req_t req, const char *name, bool is_mkdir)
 {
@@ -137,27 +154,12 @@ static void wait_stable(fuse_req_t req, const char *name, bool is_mkdir)
 
 	if (!p)
 		return;
-	p->is_mkdir = is_mkdir;
+	p->finish = is_mkdir ? finish_mkdir : NULL;
 	p->nodeid = NODE_TRANSACTIONS;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	r = fs->transactions->sync(fs->transactions->ctx, token);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, NULL);
-}
-
-void transaction_mkdir_done(struct fs *fs, struct parked *p)
-{
-	struct where w = { .kind = NODE_TRANSACTION };
-	struct fuse_entry_param e = { 0 };
-
-	/* It may be removed again before this was answered. */
-	if (fs->transactions->find(fs->transactions->ctx, p->name, &w.transaction)) {
-		fuse_reply_err(p->req, ENOENT);
-		return;
-	}
-	e.ino = node_dir_id(NODE_TRANSACTION, w.transaction->serial);
-	fs_attr(fs, &w, 0, &e.attr);
-	fuse_reply_entry(p->req, &e);
 }
 
 void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode)

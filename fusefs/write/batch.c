@@ -326,7 +326,7 @@ int batch_append_json(struct fs *fs, struct handle *h, const char *data, size_t 
 		r = append_batch(fs, h, &b, why);
 	}
 	if (!r)
-		h->producer->left_cnt += cnt - b.cnt;
+		producer_of(h)->left_cnt += cnt - b.cnt;
 	batch_fini(&b);
 	return r;
 }
@@ -549,7 +549,7 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 enum part_until batch_wire_until(const struct handle *h, const char *data, size_t len,
 				 enum part_until until)
 {
-	const struct buf *tail = &h->producer->tail;
+	const struct buf *tail = &producer_of(h)->tail;
 	const void *head = tail->len ? (const void *)tail->data : data;
 	size_t head_len = tail->len ? tail->len : len;
 
@@ -564,7 +564,7 @@ enum part_until batch_wire_until(const struct handle *h, const char *data, size_
 int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t len,
 		      struct be_why *why)
 {
-	struct buf *tail = &h->producer->tail;
+	struct buf *tail = &producer_of(h)->tail;
 	const uint8_t *all = (const uint8_t *)data;
 	size_t kept = tail->len, whole = 0;
 	uint64_t cnt = 0;
@@ -583,7 +583,7 @@ int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t 
 	if (!r && cnt)
 		r = append_wire(fs, h, all, whole, cnt, why);
 	if (r || whole)
-		produce_tail_changed(h->producer);
+		produce_tail_changed(producer_of(h));
 	if (r) {
 		/* Behind bad bytes no batch begins. */
 		tail->len = produce_is_for_bytes(r) ? 0 : kept;

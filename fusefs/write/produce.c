@@ -23,29 +23,54 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int produce_open(struct handle *h)
+static int producer_new(struct handle *h)
 {
-	h->producer = calloc(1, sizeof(*h->producer));
-	return h->producer ? 0 : -ENOMEM;
+	h->priv = calloc(1, sizeof(struct producer));
+	return h->priv ? 0 : -ENOMEM;
 }
 
-void produce_close(struct handle *h)
+int produce_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		 struct be_why *why)
 {
-	if (!h->producer)
+	if (rdwr_open(h) || producer_new(h))
+		return -ENOMEM;
+	/* Any other error of the log is reported by the first write. */
+	if (handle_open_part(h, why) == -EAGAIN)
+		return -EAGAIN;
+	if (h->can_read)
+		h->mode = READ_ANSWERS;
+	return 0;
+}
+
+static int produce_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			  const struct be_caller *c)
+{
+	int r;
+
+	if (rdwr_resume(h, saved->has_answers) || producer_new(h))
+		return -ENOMEM;
+	r = relay_get_line(fs->relay, h, false);
+	return r ? r : handle_resume_part(h);
+}
+
+void produce_close(struct fs *fs, struct handle *h)
+{
+	struct producer *pr = h->priv;
+
+	if (!pr)
 		return;
-	buf_fini(&h->producer->tail);
-	buf_fini(&h->producer->old_tail);
-	buf_fini(&h->producer->written);
-	free(h->producer->old_refused.why);
+	buf_fini(&pr->tail);
+	buf_fini(&pr->old_tail);
+	buf_fini(&pr->written);
+	free(pr->old_refused.why);
 	refused_forget(h);
-	free(h->producer);
-	h->producer = NULL;
+	free(pr);
 }
 
 /* Who only reads may ask for a sync, too. */
 static bool has_tail(const struct handle *h)
 {
-	return h->producer && h->producer->tail.len;
+	return h->ops->produces && producer_of(h)->tail.len;
 }
 
 struct be_partition *produce_open_part(struct fs *fs, struct handle *h, uint32_t number,
@@ -82,8 +107,8 @@ static bool shares(const struct handle *h)
 
 void produce_has_written(struct handle *h, const struct be_partition *p)
 {
-	if (h->producer && shares(h))
-		buf_put(&h->producer->written, &p->number, sizeof(p->number));
+	if (h->ops->produces && shares(h))
+		buf_put(&producer_of(h)->written, &p->number, sizeof(p->number));
 }
 
 static int append_lines(struct fs *fs, struct handle *h, struct be_partition *p,
@@ -98,7 +123,7 @@ static int append_lines(struct fs *fs, struct handle *h, struct be_partition *p,
 		return fs->transactions->append_lines(fs->transactions->ctx, h->transaction, p, iov,
 						      iov_cnt, cnt, why);
 	if (!relay_append_begin(fs, p, cnt, &done))
-		r = part_append_lines(p, iov, iov_cnt, len, cnt, answers || h->producer->at_once,
+		r = part_append_lines(p, iov, iov_cnt, len, cnt, answers || producer_of(h)->at_once,
 				      &done, why);
 	if (r)
 		return r;
@@ -113,7 +138,7 @@ static int append_lines(struct fs *fs, struct handle *h, struct be_partition *p,
 static int append_text(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
 		       struct be_why *why)
 {
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 	struct iovec iov[2] = { { pr->tail.data, pr->tail.len }, { (void *)data, len } };
 	bool joins = pr->tail.len > 0;
 	struct be_partition *p;
@@ -172,7 +197,7 @@ size_t produce_line_max(const struct handle *h)
 /* Whether a line, or the begin of one, is too long. */
 static bool is_too_long(const struct handle *h, const char *data, size_t len, size_t complete)
 {
-	size_t max = produce_line_max(h), kept = h->producer->tail.len, pos = 0;
+	size_t max = produce_line_max(h), kept = producer_of(h)->tail.len, pos = 0;
 
 	if (len - complete + (complete ? 0 : kept) > max)
 		return true;
@@ -194,7 +219,7 @@ int produce_text(struct fs *fs, struct handle *h, const char *data, size_t len, 
 {
 	const char *nl = memrchr(data, '\n', len);
 	size_t complete = nl ? (size_t)(nl - data) + 1 : 0;
-	struct buf *tail = &h->producer->tail;
+	struct buf *tail = &producer_of(h)->tail;
 	int r = takes_lines(h) ? produce_check_keyless(h->topic, why) : 0;
 
 	if (r)
@@ -247,7 +272,7 @@ static void wait_parked(struct fs *fs, struct parked *p, bool is_known)
 
 	p->pending = 1;
 	if (is_known) {
-		const struct buf *written = &h->producer->written;
+		const struct buf *written = &producer_of(h)->written;
 		const uint32_t *parts = (void *)written->data;
 
 		p->part_cnt = (unsigned)(written->len / sizeof(*parts));
@@ -265,14 +290,14 @@ static int write_any(struct fs *fs, struct handle *h, const char *data, size_t l
 {
 	int r;
 
-	buf_reset(&h->producer->written);
+	buf_reset(&producer_of(h)->written);
 	if (h->kind == NODE_DATA && h->view.format == VIEW_MSG)
 		return batch_append_msg(fs, h, data, len, why);
 	if (h->view.format == VIEW_BATCH)
 		return batch_append_wire(fs, h, data, len, why);
 	r = refused_write(fs, h, data, len, why);
-	h->producer->tail_err = has_tail(h) ? r : 0;
-	if (h->producer->tail_err)
+	producer_of(h)->tail_err = has_tail(h) ? r : 0;
+	if (producer_of(h)->tail_err)
 		refused_keep_why(h, why);
 	return r;
 }
@@ -303,11 +328,11 @@ static void keep_old(struct producer *pr)
 
 void produce_on_done(struct handle *h, int err)
 {
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 
 	rdwr_on_answered(h, !err);
 	/* Callers repeat what was refused. */
-	if (!err || !pr || !shares(h) || buf_err(&pr->old_tail))
+	if (!err || !shares(h) || buf_err(&pr->old_tail))
 		return;
 	produce_tail_changed(pr);
 	buf_reset(&pr->tail);
@@ -343,37 +368,37 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 	struct parked *p = park(fs, req, PARK_SYNC, h);
 	struct be_why why = { 0 };
 	int r, before = 0;
-	bool done = h->producer && is_done(fs, h, &before), stores = is_write || has_tail(h);
+	bool done = h->ops->produces && is_done(fs, h, &before), stores = is_write || has_tail(h);
 
 	if (!p) {
 		if (is_write && has_tail(h))
-			h->producer->tail_err = -ENOMEM;
+			producer_of(h)->tail_err = -ENOMEM;
 		return;
 	}
 	p->size = len;
 	p->is_write = is_write;
 	p->until = until;
-	if (h->producer && shares(h))
-		keep_old(h->producer);
+	if (h->ops->produces && shares(h))
+		keep_old(producer_of(h));
 	/* An fsync that stores nothing has nothing to take back. */
 	r = stores ? prepare_sync(h) : fund_fill();
 	if (!r && done) {
 		r = before;
 	} else if (!r && stores) {
-		h->producer->at_once = until == PART_STABLE;
-		h->producer->waits = true;
+		producer_of(h)->at_once = until == PART_STABLE;
+		producer_of(h)->waits = true;
 		r = is_write ? write_any(fs, h, data, len, &why) : produce_end_tail(fs, h, &why);
-		h->producer->at_once = h->producer->waits = false;
+		producer_of(h)->at_once = producer_of(h)->waits = false;
 		relay_put_line(fs, h, r, true);
 	}
 	if (!r) {
 		wait_parked(fs, p,
 			    is_write && !done && shares(h) && !h->transaction &&
-				    !buf_err(&h->producer->written));
+				    !buf_err(&producer_of(h)->written));
 		return;
 	}
 	if (is_write && has_tail(h))
-		h->producer->tail_err = r;
+		producer_of(h)->tail_err = r;
 	p->req = NULL;
 	unpark(fs, p);
 	fs_refuse_handle(req, r, h, "%s",
@@ -384,14 +409,14 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 
 bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t len, int flags)
 {
-	const struct producer *pr = h->producer;
+	const struct producer *pr = producer_of(h);
 	struct be_why why;
 
 	why.text[0] = 0;
-	if (!pr || shares(h) || h->kind != NODE_DATA || h->view.format != VIEW_LINES ||
-	    flags & (O_SYNC | O_DSYNC) || fs->ends || h->topic->deleted || pr->tail.len ||
-	    pr->refused.minds || !len || data[len - 1] != '\n' ||
-	    len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
+	if (!h->ops->produces || shares(h) || h->kind != NODE_DATA ||
+	    h->view.format != VIEW_LINES || flags & (O_SYNC | O_DSYNC) || fs->ends ||
+	    h->topic->deleted || pr->tail.len || pr->refused.minds || !len ||
+	    data[len - 1] != '\n' || len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
 		return false;
 	if (append_text(fs, h, data, len, (uint32_t)hash_newline_cnt(data, len), &why))
 		return false;
@@ -400,8 +425,7 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 	return true;
 }
 
-void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *data, size_t len,
-		   int flags)
+void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
 {
 	enum part_until until = shares(h) ? until_of(h->topic->acks) : PART_TAKEN;
 	struct be_why why = { 0 };
@@ -413,35 +437,36 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *
 		return;
 	}
 	if (h->view.format == VIEW_BATCH)
-		until = batch_wire_until(h, data, len, until);
-	if (flags & (O_SYNC | O_DSYNC))
+		until = batch_wire_until(h, wr->data, wr->len, until);
+	if (wr->flags & (O_SYNC | O_DSYNC))
 		until = PART_STABLE;
 	if (until != PART_TAKEN) {
-		write_and_wait(fs, req, h, data, len, true, until);
+		write_and_wait(fs, req, h, wr->data, wr->len, true, until);
 		return;
 	}
 	if (!is_done(fs, h, &r)) {
-		r = write_any(fs, h, data, len, &why);
+		r = write_any(fs, h, wr->data, wr->len, &why);
 		relay_put_line(fs, h, r, false);
 		relay_put_answers(fs, h);
 	}
 	if (r)
 		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "the write was refused");
 	else
-		fuse_reply_write(req, len);
+		fuse_reply_write(req, wr->len);
 }
 
 static int refuse_piece(const struct handle *h, struct be_why *why)
 {
 	snprintf(why->text, sizeof(why->text),
 		 "the last batch is not whole: the %zu bytes of it that were written are dropped",
-		 h->producer->tail.len);
+		 producer_of(h)->tail.len);
 	return -EINVAL;
 }
 
-int produce_check(struct fs *fs, struct handle *h, struct be_why *why)
+/* What a waiting tail would meet now. */
+static int produce_check(struct fs *fs, struct handle *h, struct be_why *why)
 {
-	const struct producer *pr = h->producer;
+	const struct producer *pr = producer_of(h);
 	struct be_partition *p;
 	int r;
 
@@ -469,7 +494,7 @@ int produce_check(struct fs *fs, struct handle *h, struct be_why *why)
 
 int produce_end_tail(struct fs *fs, struct handle *h, struct be_why *why)
 {
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 	int r;
 
 	if (!has_tail(h) || h->view.format == VIEW_BATCH)
@@ -493,11 +518,9 @@ int produce_end_tail(struct fs *fs, struct handle *h, struct be_why *why)
 /* Whoever was refused and did not repeat has given the line up: its begin is no record. */
 int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why)
 {
-	const struct producer *pr = h->producer;
+	const struct producer *pr = producer_of(h);
 	int r;
 
-	if (!pr)
-		return 0;
 	if (has_tail(h) && h->view.format == VIEW_BATCH)
 		return refuse_piece(h, why);
 	r = pr->tail_err;
@@ -520,3 +543,37 @@ void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 	else
 		write_and_wait(fs, req, h, NULL, 0, false, PART_STABLE);
 }
+
+/* The last close writes the error to `errors`. */
+void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h)
+{
+	struct be_why why = { 0 };
+
+	fuse_reply_err(req, -produce_check(fs, h, &why));
+}
+
+static void read_answers(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			 unsigned flags)
+{
+	rdwr_read_answers(req, h, size, off);
+	relay_put_answers(fs, h);
+}
+
+static bool has_answers(struct fs *fs, struct handle *h)
+{
+	return rdwr_has_answers(h);
+}
+
+const struct file_ops produce_file_ops = {
+	.produces = true,
+	.open = produce_open,
+	.flush = produce_flush,
+	.drain = produce_close_tail,
+	.release = produce_close,
+	.write = produce_write,
+	.fsync = produce_fsync,
+	.synced = produce_on_done,
+	.read = read_answers,
+	.is_readable = has_answers,
+	.resume = produce_resume,
+};

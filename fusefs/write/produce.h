@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_PRODUCE_H
 #define TOPICFS_FUSEFS_PRODUCE_H
 
-#include "fusefs/fs.h"
+#include "fusefs/file_ops.h"
 
 /* What the next write of an open file has to mind: refused.c. */
 enum mind {
@@ -51,6 +51,12 @@ struct producer {
 	size_t relayed_len[2];
 };
 
+/* Requires h->ops->produces. */
+static inline struct producer *producer_of(const struct handle *h)
+{
+	return h->priv;
+}
+
 /* The tail has changed in another way than by growing. */
 static inline void produce_tail_changed(struct producer *pr)
 {
@@ -58,12 +64,14 @@ static inline void produce_tail_changed(struct producer *pr)
 }
 
 /* produce.c */
-/* Before the first write. -ENOMEM. */
-MUST_CHECK int produce_open(struct handle *h);
-/* Frees what produce_open() has made; takes every handle. */
-void produce_close(struct handle *h);
-void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const char *data, size_t len,
-		   int flags);
+/* As in struct file_ops. */
+MUST_CHECK int produce_open(struct fs *fs, struct handle *h, const struct where *w,
+			    struct be_caller *c, struct be_why *why);
+void produce_close(struct fs *fs, struct handle *h);
+void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr);
+void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h);
+/* Also for a file that is only read. */
+void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h);
 /* A write of whole lines whose answer needs nothing but the append: done, or nothing has changed
  * and produce_write() is to be asked. */
 bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t len, int flags);
@@ -72,9 +80,6 @@ MUST_CHECK int produce_end_tail(struct fs *fs, struct handle *h, struct be_why *
 /* The same at the last close, where a tail is dropped whose line was refused since. Frees what is
  * remembered of refused writes. */
 MUST_CHECK int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why);
-/* What a waiting tail would meet now. */
-MUST_CHECK int produce_check(struct fs *fs, struct handle *h, struct be_why *why);
-void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h);
 /* A write has appended to this partition, and waits for it. */
 void produce_has_written(struct handle *h, const struct be_partition *p);
 /* What a write has waited for is over. */

@@ -50,12 +50,12 @@ int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
 
 void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w)
 {
-	const struct backend *be = &fs_of(req)->be;
+	const struct fs *fs = fs_of(req);
 	struct node n = { 0 };
 	struct where file = { .kind = NODE_PRODUCER, .topic = w->topic, .node = &n };
-	const char *name = be->producers->next(be->producers->ctx, w->topic, "");
+	const char *name = fs->producers->next(fs->producers->ctx, w->topic, "");
 
-	for (; name; name = be->producers->next(be->producers->ctx, w->topic, name)) {
+	for (; name; name = fs->producers->next(fs->producers->ctx, w->topic, name)) {
 		n.name = (char *)(uintptr_t)name;
 		ops_list_name(req, l, name, node_ino(&file), false);
 	}
@@ -80,7 +80,8 @@ static uint64_t session_before(const struct fs *fs)
 	return le64_load((const uint8_t *)fs->message->mem + at);
 }
 
-int producer_file_open(struct fs *fs, struct handle *h, struct be_why *why)
+static int producer_file_open(struct fs *fs, struct handle *h, const struct where *w,
+			      struct be_caller *c, struct be_why *why)
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
 	uint64_t session = session_before(fs);
@@ -93,30 +94,29 @@ int producer_file_open(struct fs *fs, struct handle *h, struct be_why *why)
 		return r;
 	}
 	f->session = !h->can_write ? 0 : session ? session : f->p->session;
-	h->producer_file = f;
+	h->priv = f;
 	return 0;
 }
 
-void producer_file_tell(const struct handle *h, struct buf *out)
+static void producer_file_tell(const struct handle *h, struct buf *out)
 {
-	const struct producer_file *f = h->producer_file;
+	const struct producer_file *f = h->priv;
 
-	if (!f)
-		return;
 	buf_put_le64(out, f->session);
 	buf_put_le64(out, f->p->size);
 }
 
-void producer_file_put(struct fs *fs, const struct handle *h)
+static void producer_file_put(struct fs *fs, const struct handle *h)
 {
-	const struct producer_file *f = h->producer_file;
+	const struct producer_file *f = h->priv;
 	const uint64_t kept[] = { f->session, f->unique, f->pos };
 
 	if (fs->relay)
 		relay_put_bytes(fs, h, &(struct iovec){ (void *)(uintptr_t)kept, sizeof(kept) }, 1);
 }
 
-int producer_file_resume(struct fs *fs, struct handle *h)
+static int producer_file_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+				const struct be_caller *c)
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
 	struct buf b;
@@ -137,7 +137,7 @@ int producer_file_resume(struct fs *fs, struct handle *h)
 		free(f);
 		return r;
 	}
-	h->producer_file = f;
+	h->priv = f;
 	h->is_resumed = true;
 	return 0;
 }
@@ -145,7 +145,8 @@ int producer_file_resume(struct fs *fs, struct handle *h)
 /* The log of one that the process before has opened tells how much has come. */
 static int open_again(struct handle *h, struct be_why *why)
 {
-	int r = h->is_resumed ? part_open_now(h->producer_file->p->part, why) : 0;
+	const struct producer_file *f = h->priv;
+	int r = h->is_resumed ? part_open_now(f->p->part, why) : 0;
 
 	h->is_resumed = r;
 	return r;
@@ -153,18 +154,18 @@ static int open_again(struct handle *h, struct be_why *why)
 
 void producer_file_redo(fuse_req_t req)
 {
-	const struct backend *be = &fs_of(req)->be;
+	const struct fs *fs = fs_of(req);
 
-	fs_redo_after(req, be->producers->begin, be->producers->ctx);
+	fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
 }
 
 /* Of a write: what it has begun is stored, whatever its writer does. */
 static void refuse(fuse_req_t req, int err, struct handle *h, const struct be_why *why)
 {
-	const struct backend *be = &fs_of(req)->be;
+	const struct fs *fs = fs_of(req);
 
 	if (err == -EINPROGRESS)
-		fs_redo_begun(req, be->producers->begin, be->producers->ctx);
+		fs_redo_begun(req, fs->producers->begin, fs->producers->ctx);
 	else if (err == -EAGAIN)
 		fs_redo(req);
 	else
@@ -172,13 +173,13 @@ static void refuse(fuse_req_t req, int err, struct handle *h, const struct be_wh
 				 *why->text ? why->text : "the write was refused");
 }
 
-void producer_file_close(struct fs *fs, struct handle *h)
+static void producer_file_close(struct fs *fs, struct handle *h)
 {
-	if (!h->producer_file)
-		return;
-	fs->producers->close(fs->producers->ctx, h->producer_file->p);
-	free(h->producer_file);
-	h->producer_file = NULL;
+	struct producer_file *f = h->priv;
+
+	if (f)
+		fs->producers->close(fs->producers->ctx, f->p);
+	free(f);
 }
 
 static void wait_part(struct parked *p, struct be_partition *part)
@@ -195,7 +196,8 @@ static void wait_part(struct parked *p, struct be_partition *part)
  * partition, the begin of one in the record. */
 static void wait_stable(struct fs *fs, struct parked *p)
 {
-	const struct be_producer *producer = p->h->producer_file->p;
+	const struct producer_file *f = p->h->priv;
+	const struct be_producer *producer = f->p;
 	const struct be_topic *t = p->h->topic;
 
 	p->pending = 1;
@@ -210,7 +212,7 @@ static void wait_stable(struct fs *fs, struct parked *p)
 /* Where a write with O_APPEND begins. Done again it has come already, all of it or a part. */
 static uint64_t place(struct fs *fs, struct handle *h, uint64_t unique)
 {
-	struct producer_file *f = h->producer_file;
+	struct producer_file *f = h->priv;
 
 	if (!unique || unique != f->unique)
 		f->pos = f->p->size;
@@ -222,7 +224,7 @@ static uint64_t place(struct fs *fs, struct handle *h, uint64_t unique)
 static int write_some(struct fs *fs, struct handle *h, const char *data, size_t len, uint64_t pos,
 		      int flags, size_t *ret_len, struct be_why *why)
 {
-	const struct producer_file *f = h->producer_file;
+	const struct producer_file *f = h->priv;
 	int r = open_again(h, why);
 
 	if (r)
@@ -259,10 +261,9 @@ static void write_stable(fuse_req_t req, struct handle *h, const char *data, siz
 	refuse(req, r, h, &why);
 }
 
-void producer_file_write(fuse_req_t req, struct handle *h, const char *data, size_t len,
-			 uint64_t pos, int flags)
+static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
+				const struct file_write *wr)
 {
-	struct fs *fs = fs_of(req);
 	struct be_why why = { 0 };
 	size_t taken;
 	int r;
@@ -272,11 +273,11 @@ void producer_file_write(fuse_req_t req, struct handle *h, const char *data, siz
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 		return;
 	}
-	if (flags & (O_SYNC | O_DSYNC)) {
-		write_stable(req, h, data, len, pos, flags);
+	if (wr->flags & (O_SYNC | O_DSYNC)) {
+		write_stable(req, h, wr->data, wr->len, wr->off, wr->flags);
 		return;
 	}
-	r = write_some(fs, h, data, len, pos, flags, &taken, &why);
+	r = write_some(fs, h, wr->data, wr->len, wr->off, wr->flags, &taken, &why);
 	if (r)
 		refuse(req, r, h, &why);
 	else
@@ -286,7 +287,7 @@ void producer_file_write(fuse_req_t req, struct handle *h, const char *data, siz
 bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, const char *data,
 			   size_t len, uint64_t pos, int flags)
 {
-	const struct producer_file *f = h->producer_file;
+	const struct producer_file *f = h->priv;
 
 	if (h->is_resumed || flags & (O_SYNC | O_DSYNC) || fs->ends || h->topic->deleted ||
 	    remote_takes(fs, NULL, h))
@@ -299,10 +300,29 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 	return true;
 }
 
-void producer_file_fsync(fuse_req_t req, struct handle *h)
+static void producer_file_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	if (h->topic->deleted)
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 	else
 		write_stable(req, h, NULL, 0, 0, 0);
 }
+
+/* The records of a producer are read from the partition. */
+static void read_nothing(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			 unsigned flags)
+{
+	fuse_reply_buf(req, NULL, 0);
+}
+
+const struct file_ops producer_file_ops = {
+	.open = producer_file_open,
+	.retry_open = producer_file_redo,
+	.release = producer_file_close,
+	.read = read_nothing,
+	.write = producer_file_write,
+	.fsync = producer_file_fsync,
+	.save = producer_file_put,
+	.resume = producer_file_resume,
+	.describe = producer_file_tell,
+};

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_PRODUCER_FILE_H
 #define TOPICFS_FUSEFS_PRODUCER_FILE_H
 
-#include "fusefs/fs.h"
+#include "fusefs/file_ops.h"
 
 /* A name in producers/: 0 with its node id; -ENOENT. */
 MUST_CHECK int producer_file_look_up(struct fs *fs, const struct where *dir, const char *name,
@@ -13,22 +13,9 @@ MUST_CHECK int producer_file_look_up(struct fs *fs, const struct where *dir, con
 /* -EAGAIN: after fs_redo(); -EINPROGRESS: after producer_file_redo(). */
 MUST_CHECK int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st);
 void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w);
-/* -EINPROGRESS: after producer_file_redo(). */
-MUST_CHECK int producer_file_open(struct fs *fs, struct handle *h, struct be_why *why);
 void producer_file_redo(fuse_req_t req);
-/* What another mount is to know of it, where it is one: session and size. */
-void producer_file_tell(const struct handle *h, struct buf *out);
-/* The process before has opened it. -ENOMEM. */
-MUST_CHECK int producer_file_resume(struct fs *fs, struct handle *h);
-/* It is open: the next process is to know in which session. */
-void producer_file_put(struct fs *fs, const struct handle *h);
-/* Takes every handle. */
-void producer_file_close(struct fs *fs, struct handle *h);
-void producer_file_write(fuse_req_t req, struct handle *h, const char *data, size_t len,
-			 uint64_t pos, int flags);
 /* As produce_at_once(). unique: the request's. */
 bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, const char *data,
 			   size_t len, uint64_t pos, int flags);
-void producer_file_fsync(fuse_req_t req, struct handle *h);
 
 #endif

@@ -12,8 +12,19 @@
 
 int rdwr_open(struct handle *h)
 {
+	if (!h->can_read || !h->can_write)
+		return 0;
 	h->rdwr = calloc(1, sizeof(*h->rdwr));
 	return h->rdwr ? 0 : -ENOMEM;
+}
+
+int rdwr_resume(struct handle *h, bool had_answers)
+{
+	int r = rdwr_open(h);
+
+	if (h->rdwr)
+		h->rdwr->is_lost = had_answers;
+	return r;
 }
 
 /* An append whose final offset is not known yet. */
@@ -66,7 +77,7 @@ void rdwr_answer(struct handle *h, const struct be_partition *p, const struct pa
 		return;
 	/* Answers stay in the order of the records. */
 	if (!rw->owed.len && !buf_err(&rw->owed) &&
-	    !(done->is_provisional && (done->offset < 0 || h->producer->waits))) {
+	    !(done->is_provisional && (done->offset < 0 || producer_of(h)->waits))) {
 		put_answer(h, p, done, idx, own_ms);
 		return;
 	}

@@ -26,8 +26,10 @@ struct rdwr {
 	uint64_t given;	       /* how many bytes of the answers, or of the text */
 };
 
-/* Before the first call. -ENOMEM. */
+/* Before the first call. Does nothing unless the file is open read-write. -ENOMEM. */
 MUST_CHECK int rdwr_open(struct handle *h);
+/* The same after a restart. had_answers: the previous process held unread answers. */
+MUST_CHECK int rdwr_resume(struct handle *h, bool had_answers);
 /* Frees what rdwr_open() has made; takes every handle. */
 void rdwr_close(struct handle *h);
 /* A record that was appended, the idx-th of its append; own_ms: the time that it brought, or

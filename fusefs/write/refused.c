@@ -92,10 +92,10 @@ static int judge_first(struct fs *fs, struct handle *h, const struct line *l, st
 	struct buf whole;
 	int r;
 
-	if (!h->producer->tail.len)
+	if (!producer_of(h)->tail.len)
 		return judge(fs, h, l->data, l->len, l->is_whole, why);
 	buf_init(&whole);
-	buf_put(&whole, h->producer->tail.data, h->producer->tail.len);
+	buf_put(&whole, producer_of(h)->tail.data, producer_of(h)->tail.len);
 	buf_put(&whole, l->data, l->len);
 	r = buf_err(&whole);
 	if (!r)
@@ -111,7 +111,7 @@ static bool begins_with(const char *data, size_t len, size_t begin_len, uint64_t
 
 void refused_keep_why(struct handle *h, const struct be_why *why)
 {
-	struct refused *m = &h->producer->refused;
+	struct refused *m = &producer_of(h)->refused;
 
 	free(m->why);
 	m->why = strdup(why->text);
@@ -119,7 +119,7 @@ void refused_keep_why(struct handle *h, const struct be_why *why)
 
 void refused_forget(struct handle *h)
 {
-	struct refused *m = &h->producer->refused;
+	struct refused *m = &producer_of(h)->refused;
 
 	free(m->why);
 	*m = (struct refused){ 0 };
@@ -144,7 +144,7 @@ static int find_faults(struct fs *fs, struct handle *h, const char *data, size_t
 	*ret = (struct fault){ 0 };
 	for (uint64_t i = 0; line_next(data, len, &l); i++) {
 		struct be_why why = { .text = "the rest of a line that was refused" };
-		int r = !i && is_rest ? h->producer->refused.err
+		int r = !i && is_rest ? producer_of(h)->refused.err
 			: !i	      ? judge_first(fs, h, &l, &why)
 				      : judge(fs, h, l.data, l.len, l.is_whole, &why);
 
@@ -170,7 +170,7 @@ static int find_faults(struct fs *fs, struct handle *h, const char *data, size_t
 
 void refused_tell(const struct handle *h, uint64_t line_idx, uint64_t more_cnt, struct be_why *why)
 {
-	const struct producer *pr = h->producer;
+	const struct producer *pr = producer_of(h);
 	unsigned long long stored = pr->line_cnt - pr->left_cnt, more = more_cnt;
 	const struct be_why cause = *why;
 	char before[100] = "", others[60] = "";
@@ -189,7 +189,7 @@ void refused_tell(const struct handle *h, uint64_t line_idx, uint64_t more_cnt, 
 static int refuse(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_rest,
 		  size_t told, int err, struct be_why *why)
 {
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 	struct refused *m = &pr->refused;
 	bool was_piece = m->minds & MIND_PIECE;
 	unsigned minds = MIND_REPEAT;
@@ -238,7 +238,8 @@ static int leave_out(struct fs *fs, struct handle *h, const char *data, size_t l
 			r = -EINVAL;
 		else if (l.pos >= told)
 			break;
-		else if (l.pos || !h->producer->tail.len) /* With a tail it was found to be good. */
+		else if (l.pos ||
+			 !producer_of(h)->tail.len) /* With a tail it was found to be good. */
 			r = judge(fs, h, l.data, l.len, l.is_whole, &why);
 		if (r == -ENOMEM)
 			return r;
@@ -257,7 +258,7 @@ static int leave_out(struct fs *fs, struct handle *h, const char *data, size_t l
 /* What was refused is refused once more. */
 static int refuse_again(struct handle *h, struct be_why *why)
 {
-	const struct refused *m = &h->producer->refused;
+	const struct refused *m = &producer_of(h)->refused;
 
 	snprintf(why->text, sizeof(why->text), "%s", m->why ? m->why : "refused before");
 	return m->err;
@@ -267,7 +268,7 @@ static int refuse_again(struct handle *h, struct be_why *why)
 static int write_rest(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_rest,
 		      size_t told, struct be_why *why)
 {
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 	struct refused *m = &pr->refused;
 	uint64_t left_cnt = 0;
 	bool is_within = false;
@@ -300,7 +301,7 @@ static int write_rest(struct fs *fs, struct handle *h, const char *data, size_t 
 static int write_minding(struct fs *fs, struct handle *h, const char *data, size_t len,
 			 struct be_why *why)
 {
-	struct producer *pr = h->producer;
+	struct producer *pr = producer_of(h);
 	struct refused *m = &pr->refused;
 	bool begins, repeats, is_rest;
 
@@ -328,7 +329,7 @@ static int write_minding(struct fs *fs, struct handle *h, const char *data, size
 
 int refused_write(struct fs *fs, struct handle *h, const char *data, size_t len, struct be_why *why)
 {
-	struct refused *m = &h->producer->refused;
+	struct refused *m = &producer_of(h)->refused;
 	int r;
 
 	if (m->minds & ~(unsigned)MIND_PIECE)

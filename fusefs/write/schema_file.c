@@ -1,9 +1,12 @@
 #include "fusefs/write/schema_file.h"
 
 #include "fusefs/backend_schemas.h"
+#include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 
 #include "record/json.h"
+
+#include "record/json_tree.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -128,18 +131,18 @@ static void list_file(fuse_req_t req, struct listing *l, const char *subject, co
 
 void schema_file_list(fuse_req_t req, struct listing *l, const struct where *w)
 {
-	const struct backend *be = &fs_of(req)->be;
+	const struct fs *fs = fs_of(req);
 	struct where dir = { .kind = NODE_SUBJECT };
 	struct be_schema s = { 0 };
 	char name[16];
 
 	if (w->kind == NODE_SCHEMAS) {
-		for (uint32_t i = 0; be->schemas->subject_at(be->schemas->ctx, i, &dir.subject);
+		for (uint32_t i = 0; fs->schemas->subject_at(fs->schemas->ctx, i, &dir.subject);
 		     i++)
 			ops_list_name(req, l, dir.subject.name, node_ino(&dir), true);
 		return;
 	}
-	while (be->schemas->schema_from(be->schemas->ctx, w->subject.name, s.version + 1, &s)) {
+	while (fs->schemas->schema_from(fs->schemas->ctx, w->subject.name, s.version + 1, &s)) {
 		snprintf(name, sizeof(name), "%u", s.version);
 		list_file(req, l, w->subject.name, name, NODE_SCHEMA);
 	}
@@ -301,6 +304,27 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 		fs_on_done(fs, token, r, &why);
 }
 
+/* What was written of a schema that is not whole yet. */
+struct schema_text {
+	struct buf text;
+	uint64_t unique; /* of the last write, */
+	size_t before;	 /* ... and how long the text was before that */
+	struct json_pieces pieces, pieces_before;
+	bool is_done; /* that one was the end, and what follows begins anew */
+};
+
+struct schema_file {
+	struct text text; /* first: see text.h */
+	struct schema_text written;
+};
+
+static struct schema_text *written_of(const struct handle *h)
+{
+	struct schema_file *f = h->priv;
+
+	return &f->written;
+}
+
 /* What the next process goes on with: this, and the text. */
 struct kept_schema {
 	uint64_t unique, before, is_done;
@@ -308,7 +332,7 @@ struct kept_schema {
 
 static void keep(struct fs *fs, const struct handle *h)
 {
-	const struct schema_text *t = &h->schema;
+	const struct schema_text *t = written_of(h);
 	struct kept_schema k = { t->unique, t->before, t->is_done };
 
 	if (fs->relay)
@@ -317,9 +341,9 @@ static void keep(struct fs *fs, const struct handle *h)
 			2);
 }
 
-int schema_file_resume(struct fs *fs, struct handle *h)
+static int resume_written(struct fs *fs, struct handle *h)
 {
-	struct schema_text *t = &h->schema;
+	struct schema_text *t = written_of(h);
 	struct kept_schema k;
 	int r = relay_get_bytes(fs->relay, h, &t->text);
 
@@ -364,17 +388,16 @@ static int add(struct fs *fs, struct schema_text *t, const char *data, size_t le
 static int put_schema(struct fs *fs, struct handle *h, const char *data, size_t len,
 		      struct completion *token, struct be_why *why)
 {
-	const struct backend *be = &fs->be;
-	struct schema_text *t = &h->schema;
+	struct schema_text *t = written_of(h);
 	struct version_name v;
 	const char *name = split(h->name, &v);
 	int r = parse_version(name, &v) ? add(fs, t, data, len) : -EINVAL;
 
 	if (!r && !strcmp(v.format, "check"))
-		r = be->schemas->schema_check(be->schemas->ctx, v.subject, v.version,
+		r = fs->schemas->schema_check(fs->schemas->ctx, v.subject, v.version,
 					      (char *)t->text.data, t->text.len, why);
 	else if (!r)
-		r = be->schemas->schema_put(be->schemas->ctx, v.subject, v.version, v.id,
+		r = fs->schemas->schema_put(fs->schemas->ctx, v.subject, v.version, v.id,
 					    is_operation(v.format) ? "" : v.format,
 					    (char *)t->text.data, t->text.len, token, why);
 	if (r == -EMSGSIZE && !*why->text)
@@ -400,10 +423,9 @@ static int put(struct fs *fs, struct handle *h, const char *data, size_t len,
 	return fs->schemas->subject_config(fs->schemas->ctx, v.subject, data, len, token, why);
 }
 
-void schema_file_write(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char *data,
-		       size_t len)
+static void schema_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
+			      const struct file_write *wr)
 {
-	struct fs *fs = fs_of(req);
 	struct parked *p = park(fs, req, PARK_CHANGE, h);
 	struct completion *token = &p->done;
 	struct be_why why = { 0 };
@@ -412,21 +434,68 @@ void schema_file_write(fuse_req_t req, fuse_ino_t ino, struct handle *h, const c
 	if (!p)
 		return;
 	p->is_write = true;
-	p->size = len;
-	p->nodeid = ino;
-	r = put(fs, h, data, len, token, &why);
+	p->size = wr->len;
+	p->nodeid = wr->ino;
+	r = put(fs, h, wr->data, wr->len, token, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, &why);
 }
 
-int schema_file_check(const struct handle *h, struct be_why *why)
+/* Reports an incomplete schema. */
+static void schema_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	const struct schema_text *t = &h->schema;
+	const struct schema_text *t = written_of(h);
 
 	if (t->is_done || !t->text.len || json_is_blank(t->text.data, t->text.len))
-		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "the schema is not whole: the %zu bytes of it that were written are dropped",
-		 t->text.len);
-	return -EBADMSG;
+		fuse_reply_err(req, 0);
+	else
+		fs_refuse_handle(req, -EBADMSG, h,
+				 "the schema is not whole: the %zu bytes of it that were written "
+				 "are dropped",
+				 t->text.len);
 }
+
+static int schema_file_open(struct fs *fs, struct handle *h, const struct where *w,
+			    struct be_caller *c, struct be_why *why)
+{
+	h->priv = calloc(1, sizeof(struct schema_file));
+	return h->priv ? text_open(fs, h, w, c, why) : -ENOMEM;
+}
+
+static int schema_file_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			      const struct be_caller *c)
+{
+	int r;
+
+	h->priv = calloc(1, sizeof(struct schema_file));
+	if (!h->priv)
+		return -ENOMEM;
+	r = h->can_write ? resume_written(fs, h) : 0;
+	return r ? r : text_resume(fs, h, saved, c);
+}
+
+static void schema_file_close(struct fs *fs, struct handle *h)
+{
+	if (h->priv)
+		buf_fini(&written_of(h)->text);
+	text_close(fs, h);
+}
+
+const struct file_ops schema_file_ops = {
+	.open = schema_file_open,
+	.release = schema_file_close,
+	.read = text_read,
+	.save = text_put,
+	.resume = schema_file_resume,
+	.write = schema_file_write,
+	.flush = schema_file_flush,
+};
+
+const struct file_ops subject_config_ops = {
+	.open = text_open,
+	.release = text_close,
+	.read = text_read,
+	.save = text_put,
+	.resume = text_resume,
+	.write = schema_file_write,
+};

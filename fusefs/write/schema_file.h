@@ -31,11 +31,5 @@ MUST_CHECK int schema_file_make(fuse_req_t req, const struct where *dir, const c
 void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *dir,
 			const char *name);
 MUST_CHECK int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out);
-void schema_file_write(fuse_req_t req, fuse_ino_t ino, struct handle *h, const char *data,
-		       size_t len);
-/* The process before has opened it to write. -ENOMEM. */
-MUST_CHECK int schema_file_resume(struct fs *fs, struct handle *h);
-/* Whether something was written that is no whole schema. */
-MUST_CHECK int schema_file_check(const struct handle *h, struct be_why *why);
 
 #endif

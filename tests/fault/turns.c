@@ -282,13 +282,15 @@ static void test_growth_in_turns(void **state)
 /* How many partitions the open stream has looked it up in. */
 static int64_t find_cnt(const struct turns *t)
 {
+	const struct handle *h;
 	const struct window *w;
 
 	if (list_is_empty(&t->m.fs->handles))
 		return 0;
-	w = LIST_ENTRY(t->m.fs->handles.next, struct handle, link)->window;
-	if (!w)
+	h = LIST_ENTRY(t->m.fs->handles.next, struct handle, link);
+	if (h->ops != &window_file_ops)
 		return 0;
+	w = window_of(h);
 	return w->finding == FIND_EACH ? w->find_left : w->feed_cnt;
 }
 

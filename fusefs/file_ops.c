@@ -1,0 +1,50 @@
+/*
+ * Maps each kind of file to its table of operations.
+ */
+#include "fusefs/file_ops.h"
+
+static const struct file_ops *choose_reader(const struct view *v)
+{
+	if (v->is_plain)
+		return &plain_file_ops;
+	return v->format == VIEW_LINES && v->what != VIEW_ALL ? &lines_file_ops : &window_file_ops;
+}
+
+const struct file_ops *file_ops_choose(const struct handle *h, bool in_transaction)
+{
+	switch (h->kind) {
+	case NODE_DATA:
+	case NODE_KEY:
+		if (!h->can_write)
+			return choose_reader(&h->view);
+		return in_transaction ? &transaction_data_ops : &produce_file_ops;
+	case NODE_PRODUCER:
+		return &producer_file_ops;
+	case NODE_CONFIG:
+	case NODE_CONTROL:
+		return &control_file_ops;
+	case NODE_STREAM:
+		return &stream_file_ops;
+	case NODE_JOIN:
+		return h->can_write ? &join_file_ops : &text_file_ops;
+	case NODE_COMMIT:
+	case NODE_SEEK:
+	case NODE_REJECT:
+	case NODE_OFFSET:
+		return &group_control_ops;
+	case NODE_GROUP_CONFIG:
+		return &group_config_ops;
+	case NODE_TRANSACTION_CONTROL:
+		return &transaction_control_ops;
+	case NODE_TRANSACTION_STATE:
+		return &transaction_state_ops;
+	case NODE_TRANSACTION_GROUP:
+		return &transaction_offsets_ops;
+	case NODE_SCHEMA:
+		return &schema_file_ops;
+	case NODE_SUBJECT_CONFIG:
+		return &subject_config_ops;
+	default:
+		return &text_file_ops;
+	}
+}

@@ -1,0 +1,112 @@
+/*
+ * The operations of an open file. Each kind of file has one table, which file_ops_choose() selects
+ * at open. ops_file.c makes the checks that apply to every file, and then calls the table.
+ *
+ * A kind keeps its state in handle.priv. A local kind must have open, resume and release. The
+ * other operations are optional.
+ * An operation that receives a request must reply to it, park it or forward it.
+ */
+#ifndef TOPICFS_FUSEFS_FILE_OPS_H
+#define TOPICFS_FUSEFS_FILE_OPS_H
+
+#include "fusefs/fs.h"
+
+struct relay_file;
+
+/* The arguments of a WRITE request. */
+struct file_write {
+	fuse_ino_t ino;
+	const char *data;
+	size_t len;
+	uint64_t off;
+	int flags;
+};
+
+/* What the new group coordinator needs to continue a file that was opened locally. */
+struct handover {
+	uint64_t next;	  /* the position at which the last read ended */
+	uint64_t base;	  /* the position that the new coordinator calls 0 */
+	bool is_torn;	  /* the last read ended inside a record */
+	struct buf *join; /* receives the last request that was written to `join` */
+};
+
+struct file_ops {
+	/* handle.priv is a struct producer (write/produce.h). */
+	bool produces;
+
+	/* ---- Opening and closing ---- */
+	/* Returns 0 or an errno with why. After -EAGAIN or -EINPROGRESS the request is retried. */
+	int (*open)(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		    struct be_why *why);
+	/* Schedules the retry after open() has returned -EINPROGRESS. */
+	void (*retry_open)(fuse_req_t req);
+	/* Handles close() of one descriptor. Default: success. */
+	void (*flush)(struct fs *fs, fuse_req_t req, struct handle *h);
+	/* Stores buffered data at the last close or at shutdown. Returns 0 or an errno with why. */
+	int (*drain)(struct fs *fs, struct handle *h, struct be_why *why);
+	/* Frees handle.priv. Also called after open() or resume() has failed. */
+	void (*release)(struct fs *fs, struct handle *h);
+
+	/* ---- Requests ---- */
+	/* Default for both: EBADF. */
+	void (*read)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		     unsigned flags);
+	void (*write)(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr);
+	/* Default: success, because a change is durable when its write returns. */
+	void (*fsync)(struct fs *fs, fuse_req_t req, struct handle *h);
+	/* A parked write or fsync has its result, and is about to be answered. */
+	void (*synced)(struct handle *h, int err);
+	/* Whether a read would return without waiting. Default: true. */
+	bool (*is_readable)(struct fs *fs, struct handle *h);
+	/* By default, ops_file.c answers these two from local state. */
+	void (*poll)(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph);
+	void (*lseek)(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence);
+
+	/* ---- Reads that can wait. consume_read() calls the first three in this order ---- */
+	/* Returns true if it has forwarded the read. p is NULL for a new request. */
+	bool (*forward_read)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+			     uint64_t off, unsigned flags, struct parked *p);
+	/* Opens the logs before the first read after resume(). Returns 0, -EAGAIN or an errno. */
+	int (*reopen)(struct handle *h, struct be_why *why);
+	/* One attempt, which replies or parks. Required if the kind uses consume_read(). */
+	void (*try_read)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			 unsigned flags, struct parked *p);
+	/* A signal has interrupted a waiting read. */
+	void (*interrupted)(struct fs *fs, struct handle *h);
+
+	/* ---- Restart of the broker (restart/relay.h) ---- */
+	/* Saves the initial state for the next process, before OPEN is answered. */
+	void (*save)(struct fs *fs, const struct handle *h);
+	/* Replaces open() in the next process. If it fails, the file is lost. */
+	int (*resume)(struct fs *fs, struct handle *h, const struct relay_file *saved,
+		      const struct be_caller *c);
+
+	/* ---- Forwarding (forward/remote.h) ---- */
+	/* Appends what the forwarding mount needs to know to the reply to its OPEN. */
+	void (*describe)(const struct handle *h, struct buf *out);
+	/* The coordinator has moved. Adjusts *state from the open file, or from the bytes that the
+	 * previous process saved. */
+	void (*hand_over)(const struct handle *h, struct handover *state);
+	void (*hand_over_saved)(const struct buf *saved, struct handover *state);
+};
+
+extern const struct file_ops plain_file_ops, lines_file_ops, window_file_ops; /* read/consume.c */
+extern const struct file_ops text_file_ops;				      /* read/text.c */
+extern const struct file_ops produce_file_ops;				      /* write/produce.c */
+extern const struct file_ops producer_file_ops;			  /* write/producer_file.c */
+extern const struct file_ops control_file_ops;			  /* write/control_file.c */
+extern const struct file_ops schema_file_ops, subject_config_ops; /* write/schema_file.c */
+extern const struct file_ops group_control_ops, group_config_ops; /* groups/group_files.c */
+extern const struct file_ops join_file_ops;			  /* groups/join.c */
+extern const struct file_ops stream_file_ops;			  /* groups/member.c */
+/* transactions/transaction_file.c */
+extern const struct file_ops transaction_control_ops, transaction_state_ops,
+	transaction_offsets_ops, transaction_data_ops;
+extern const struct file_ops remote_file_ops; /* forward/remote_ops.c */
+/* handle.c: a file with no operations, because it is not open yet or could not be resumed. */
+extern const struct file_ops lost_file_ops;
+
+/* The table for a file that this broker serves. */
+const struct file_ops *file_ops_choose(const struct handle *h, bool in_transaction);
+
+#endif

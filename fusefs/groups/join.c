@@ -1,0 +1,253 @@
+/*
+ * The file `join` of a group. A client writes requests to it. Each read waits for the next
+ * generation and returns its assignment as one line.
+ */
+#include "fusefs/backend_groups.h"
+#include "fusefs/forward/remote.h"
+#include "fusefs/groups/member.h"
+#include "fusefs/restart/relay.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* What reads of `join` need. */
+struct join {
+	struct buf line; /* of the last generation that was told */
+	size_t given;	 /* of it */
+	/* What the next process is to know: the last read, as far as the line was given before it,
+	 * and requests. */
+	uint64_t unique;
+	size_t before;
+	struct buf first, last;
+};
+
+static int join_new(struct handle *h)
+{
+	if (h->can_read)
+		h->mode = READ_JOIN;
+	h->priv = calloc(1, sizeof(struct join));
+	return h->priv ? 0 : -ENOMEM;
+}
+
+static int join_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		     struct be_why *why)
+{
+	return join_new(h);
+}
+
+static void join_close(struct fs *fs, struct handle *h)
+{
+	struct join *j = h->priv;
+
+	member_leave(fs, h);
+	if (j) {
+		buf_fini(&j->line);
+		buf_fini(&j->first);
+		buf_fini(&j->last);
+	}
+	free(j);
+}
+
+/* What a `join` leaves to the next process: this, its member's id, and the three texts. */
+struct kept_join {
+	uint64_t unique, before, given;
+	uint32_t id_len, first_len, last_len, line_len;
+	int32_t tid, tgid;
+};
+
+static void put_join(struct fs *fs, const struct handle *h)
+{
+	const struct join *j = h->priv;
+	const char *id = h->member ? fs->groups->member_id(fs->groups->ctx, h->member) : "";
+	struct kept_join k = { .unique = j->unique,
+			       .before = j->before,
+			       .given = j->given,
+			       .id_len = (uint32_t)strlen(id),
+			       .first_len = (uint32_t)j->first.len,
+			       .last_len = (uint32_t)j->last.len,
+			       .line_len = (uint32_t)j->line.len,
+			       .tid = h->tid,
+			       .tgid = h->tgid };
+
+	if (fs->relay)
+		relay_put_bytes(fs, h,
+				(struct iovec[]){ { &k, sizeof(k) },
+						  { (void *)(uintptr_t)id, k.id_len },
+						  { j->first.data, k.first_len },
+						  { j->last.data, k.last_len },
+						  { j->line.data, k.line_len } },
+				5);
+}
+
+static int resume_join(struct fs *fs, struct handle *h, const struct buf *b, struct be_caller c)
+{
+	const struct kept_join *k = (const void *)b->data;
+	const char *text = (const char *)(k + 1) + k->id_len;
+	struct be_joined was = { .first = text,
+				 .last = text + k->first_len,
+				 .line = text + k->first_len + k->last_len,
+				 .first_len = k->first_len,
+				 .last_len = k->last_len,
+				 .line_len = k->line_len };
+	struct join *j = h->priv;
+	char id[GROUP_NAME_MAX + 1];
+
+	snprintf(id, sizeof(id), "%.*s", (int)k->id_len, (const char *)(k + 1));
+	j->unique = k->unique;
+	j->before = k->before;
+	j->given = k->given;
+	buf_put(&j->first, was.first, was.first_len);
+	buf_put(&j->last, was.last, was.last_len);
+	buf_put(&j->line, was.line, was.line_len);
+	if (buf_err(&j->first) || buf_err(&j->last) || buf_err(&j->line))
+		return -ENOMEM;
+	c.pid = h->tid = k->tid;
+	c.tgid = h->tgid = k->tgid;
+	return fs->groups->member_rejoin(fs->groups->ctx, h->group, id, &was, &c, h, &h->member);
+}
+
+static void join_hand_over_saved(const struct buf *kept, struct handover *state)
+{
+	const struct kept_join *k = (const void *)kept->data;
+	const char *first = (const char *)(k + 1) + k->id_len;
+
+	if (k->last_len)
+		buf_put(state->join, first + k->first_len, k->last_len);
+	else
+		buf_put(state->join, first, k->first_len);
+}
+
+static int join_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+		       const struct be_caller *c)
+{
+	struct buf b;
+	int r = join_new(h);
+
+	buf_init(&b);
+	if (!r)
+		r = relay_get_bytes(fs->relay, h, &b);
+	if (!r)
+		r = resume_join(fs, h, &b, *c);
+	buf_fini(&b);
+	/* Nothing was asked for yet. */
+	return r == -ENODATA ? 0 : r;
+}
+
+static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+{
+	struct be_why why = { 0 };
+	struct join *j = h->priv;
+	struct be_caller c;
+	struct buf *text;
+	int r;
+
+	fs_caller(req, &c);
+	c.tgid = handle_tgid(h, c.pid);
+	text = h->member ? &j->last : &j->first;
+	r = buf_reserve(text, wr->len);
+	if (!r)
+		r = fs->groups->member_join(fs->groups->ctx, h->group, wr->data, wr->len, &c, h,
+					    &h->member, &why);
+	if (r) {
+		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "the request was refused");
+		return;
+	}
+	if (*why.text)
+		fs_note(fs, -ENOENT, &c, h, why.text);
+	/* An empty line is a sign of life. */
+	if (wr->len > 1 || (wr->len && *wr->data != '\n')) {
+		buf_reset(text);
+		buf_put(text, wr->data, wr->len);
+	}
+	put_join(fs, h);
+	fuse_reply_write(req, wr->len);
+}
+
+/* Gives what of the line is still to be given. */
+static void give_line(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t unique)
+{
+	struct join *j = h->priv;
+	size_t len = MIN(size, j->line.len - j->given);
+	const char *line = (const char *)j->line.data + j->given;
+
+	j->unique = unique;
+	j->before = j->given;
+	j->given += len;
+	put_join(fs, h);
+	fuse_reply_buf(req, line, len);
+}
+
+static void join_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		      unsigned flags, struct parked *p)
+{
+	uint64_t unique = relay_unique(fs, p);
+	struct be_why why = { 0 };
+	struct join *j = h->priv;
+	int r = 0;
+
+	/* The process before was killed as it answered. */
+	if (unique && unique == j->unique)
+		j->given = j->before;
+	if (j->given < j->line.len) {
+		consume_unpark(fs, p);
+		give_line(fs, req, h, size, unique);
+		return;
+	}
+	if (!h->member) {
+		consume_fail(fs, req, h, p, -EINVAL,
+			     "nothing is joined yet: write a request first, topics=A,B or "
+			     "pattern=REGEX");
+		return;
+	}
+	buf_reset(&j->line);
+	j->given = 0;
+	r = fs->groups->member_begin(fs->groups->ctx, h->member,
+				     handle_tgid(h, fuse_req_ctx(req)->pid), &why);
+	if (!r)
+		r = fs->groups->member_line(fs->groups->ctx, h->member, &j->line);
+	if (r == -ENOMSG) {
+		consume_wait(fs, req, h, size, 0, flags, p);
+		return;
+	}
+	if (r) {
+		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the read failed");
+	} else {
+		consume_unpark(fs, p);
+		give_line(fs, req, h, size, unique);
+	}
+	member_read_ends(fs, h);
+}
+
+static bool join_ready(struct fs *fs, struct handle *h)
+{
+	const struct join *j = h->priv;
+
+	if (j->given < j->line.len)
+		return true;
+	/* Who asks before it has joined is told when there is a line. */
+	return h->member && (fs->groups->member_refuses(fs->groups->ctx, h->member) ||
+			     fs->groups->member_has_line(fs->groups->ctx, h->member));
+}
+
+static void join_hand_over(const struct handle *h, struct handover *state)
+{
+	const struct join *j = h->priv;
+	const struct buf *request = j->last.len ? &j->last : &j->first;
+
+	buf_put(state->join, request->data, request->len);
+}
+
+const struct file_ops join_file_ops = {
+	.open = join_open,
+	.release = join_close,
+	.write = join_write,
+	.is_readable = join_ready,
+	.read = consume_begin_read,
+	.forward_read = remote_takes_read,
+	.interrupted = member_interrupted,
+	.try_read = join_read,
+	.resume = join_resume,
+	.hand_over = join_hand_over,
+	.hand_over_saved = join_hand_over_saved,
+};

@@ -1,0 +1,17 @@
+/*
+ * The entries of an open directory. fs.h declares the functions that add entries.
+ */
+#ifndef TOPICFS_FUSEFS_LISTING_H
+#define TOPICFS_FUSEFS_LISTING_H
+
+#include "fusefs/fs.h"
+
+/* A read at position 0 rebuilds the listing, so rewinddir(3) sees new entries. Later reads are
+ * served from memory. */
+struct listing {
+	uint64_t fh; /* its key in fs->dirs */
+	struct buf text;
+	size_t next; /* behind the last entry that was given */
+};
+
+#endif

@@ -1,0 +1,104 @@
+/*
+ * Startup and shutdown of the mount's state.
+ */
+#include "fusefs/file_ops.h"
+#include "fusefs/forward/remote.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+static void shutdown_handle(struct fs *fs, struct handle *h)
+{
+	struct be_caller nobody = { .uid = h->uid };
+	struct be_why why = { 0 };
+	int r = h->ops->drain ? h->ops->drain(fs, h, &why) : 0;
+
+	if (r)
+		fs_note(fs, r, &nobody, h, why.text);
+	LIST_FOREACH_SAFE(pos, tmp, &h->parked) {
+		struct parked *p = LIST_ENTRY(pos, struct parked, link);
+
+		/* What waits for a sync is answered by it; the rest is told that the mount ends. */
+		if (p->kind == PARK_DATA || p->kind == PARK_LOCK) {
+			/* Who holds the lock may let go of it before the end. */
+			if (p->kind == PARK_LOCK && !lock_cancel(fs->locks, (uint64_t)(uintptr_t)p))
+				ASSERT(!"a lock that is granted is answered at once");
+			fuse_reply_err(p->req, ENOTCONN);
+			p->req = NULL;
+			unpark(fs, p);
+		}
+	}
+}
+
+void fs_shutdown(struct fs *fs)
+{
+	fs->ends = true;
+	LIST_FOREACH_SAFE(pos, tmp, &fs->handles)
+		shutdown_handle(fs, LIST_ENTRY(pos, struct handle, link));
+	redo_end(fs);
+	remote_end(fs);
+}
+
+int fs_init(struct fs *fs, const struct backend *be)
+{
+	*fs = (struct fs){ .be = *be,
+			   .parts = be->parts,
+			   .topics = be->topics,
+			   .groups = be->groups,
+			   .producers = be->producers,
+			   .transactions = be->transactions,
+			   .schemas = be->schemas };
+	list_init(&fs->handles);
+	list_init(&fs->idle_nodes);
+	list_init(&fs->changes);
+	list_init(&fs->again);
+	list_init(&fs->free_parked);
+	list_init(&fs->guests);
+	fs->born_ms = be->now_ms(be->ctx);
+	fs->scratch = malloc(SCRATCH_LEN);
+	fs->errors = errors_new();
+	fs->locks = lock_new(LOCK_CNT_MAX);
+	if (fs->scratch && fs->errors && fs->locks)
+		return 0;
+	fs_fini(fs);
+	return -ENOMEM;
+}
+
+void fs_fini(struct fs *fs)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &fs->handles) {
+		struct handle *h = LIST_ENTRY(pos, struct handle, link);
+
+		LIST_FOREACH_SAFE(pp, ptmp, &h->parked) {
+			struct parked *p = LIST_ENTRY(pp, struct parked, link);
+
+			if (p->req)
+				fuse_reply_err(p->req, ENOTCONN);
+			p->req = NULL;
+			unpark(fs, p);
+		}
+		handle_free(fs, h);
+	}
+	LIST_FOREACH_SAFE(pos, tmp, &fs->changes) {
+		struct parked *p = LIST_ENTRY(pos, struct parked, link);
+
+		if (p->req)
+			fuse_reply_err(p->req, ENOTCONN);
+		p->req = NULL;
+		unpark(fs, p);
+	}
+	remote_free(fs);
+	guest_free_all(fs);
+	ops_free_listings(fs);
+	slots_fini(&fs->files);
+	slots_fini(&fs->dirs);
+	node_fini(fs);
+	remote_transactions_free(fs);
+	LIST_FOREACH_SAFE(pos, tmp, &fs->free_parked)
+		free(LIST_ENTRY(pos, struct parked, link));
+	if (!fs->relay)
+		errors_free(fs->errors);
+	lock_free(fs->locks);
+	free(fs->scratch);
+	fs->scratch = NULL;
+}

@@ -1,0 +1,41 @@
+/*
+ * Files that read as a text. Control files use these operations for reading. A kind that needs more
+ * state embeds struct text as the first member of its own struct, and allocates that struct
+ * before it calls text_open() or text_resume().
+ */
+#ifndef TOPICFS_FUSEFS_TEXT_H
+#define TOPICFS_FUSEFS_TEXT_H
+
+#include "fusefs/file_ops.h"
+
+struct text {
+	struct buf buf;
+	uint64_t start; /* position of its first byte */
+	uint64_t errors_seq;
+	/* The next process goes on from here: a position in `errors`, and the number of the line
+	 * that begins there. */
+	struct {
+		uint64_t pos, seq;
+	} kept;
+	/* The process before had another text, up to here. It is made anew for who reads from the
+	 * begin. */
+	uint64_t old_end;
+	bool is_due;
+};
+
+/* As in struct file_ops. */
+MUST_CHECK int text_open(struct fs *fs, struct handle *h, const struct where *w,
+			 struct be_caller *c, struct be_why *why);
+MUST_CHECK int text_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			   const struct be_caller *c);
+void text_put(struct fs *fs, const struct handle *h);
+void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+	       unsigned flags);
+void text_close(struct fs *fs, struct handle *h);
+
+/* The position after the last byte of the text. */
+uint64_t text_end(const struct handle *h);
+/* Replaces the text by the reply to the command `unique`. h may be NULL or write-only. */
+void text_reply_unique(struct fs *fs, struct handle *h, uint64_t number);
+
+#endif

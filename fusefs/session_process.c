@@ -1,0 +1,159 @@
+/*
+ * Looks up the process, groups and name of a caller, local or on another broker's machine.
+ */
+#include "fusefs/session.h"
+
+#include "base/buf.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static struct foreign {
+	int32_t pid;
+	char comm[17];
+	uint32_t *gids; /* owned */
+	unsigned cnt;
+} foreigners[64];
+
+static struct foreign *foreign_of(int32_t pid)
+{
+	return &foreigners[(uint32_t)pid % ARRAY_CNT(foreigners)];
+}
+
+void session_tell(int32_t pid, const char *comm, const uint32_t *gids, unsigned cnt)
+{
+	struct foreign *f = foreign_of(pid);
+	uint32_t *copy = malloc(cnt * sizeof(*gids) + 1);
+
+	/* Without memory for its groups it has none. */
+	if (copy)
+		memcpy(copy, gids, cnt * sizeof(*gids));
+	free(f->gids);
+	*f = (struct foreign){ .pid = pid, .gids = copy, .cnt = copy ? cnt : 0 };
+	snprintf(f->comm, sizeof(f->comm), "%s", comm);
+}
+
+int32_t session_tgid(int32_t tid)
+{
+	char path[64], line[128];
+	int32_t tgid = tid;
+	FILE *f;
+
+	if (tid >= SESSION_FOREIGN)
+		return tid;
+	/* Most are the first of their process, and of that the kernel says so at once. */
+	if (!syscall(SYS_tgkill, tid, tid, 0) || errno == EPERM)
+		return tid;
+	snprintf(path, sizeof(path), "/proc/%d/status", tid);
+	f = fopen(path, "re");
+	if (!f)
+		return tid;
+	while (fgets(line, sizeof(line), f)) {
+		if (sscanf(line, "Tgid: %d", &tgid) == 1)
+			break;
+	}
+	fclose(f);
+	return tgid;
+}
+
+bool session_descends(int32_t tgid, int32_t from)
+{
+	char path[64], line[512];
+
+	/* A process that waits for its parent's end may have another one meanwhile: no loop. */
+	for (int depth = 0; tgid > 0 && tgid != from && depth < 1000; depth++) {
+		const char *end;
+		FILE *f;
+		int n = 0;
+
+		snprintf(path, sizeof(path), "/proc/%d/stat", tgid);
+		f = fopen(path, "re");
+		if (!f)
+			return false;
+		/* The name in parentheses may hold anything. */
+		end = fgets(line, sizeof(line), f) ? strrchr(line, ')') : NULL;
+		fclose(f);
+		if (!end || sscanf(end + 1, " %*c %d", &n) != 1)
+			return false;
+		tgid = n;
+	}
+	return tgid > 0 && tgid == from;
+}
+
+/* The numbers of a text with blanks between. */
+static int parse_groups(const char *text, uint32_t **ret, unsigned *ret_cnt)
+{
+	/* Each takes a digit and a blank at least. */
+	uint32_t *gids = malloc((strlen(text) / 2 + 1) * sizeof(*gids));
+	unsigned cnt = 0;
+	char *end;
+
+	if (!gids)
+		return -ENOMEM;
+	for (unsigned long gid = strtoul(text, &end, 10); end != text;
+	     gid = strtoul(text, &end, 10)) {
+		gids[cnt++] = (uint32_t)gid;
+		text = end;
+	}
+	*ret = gids;
+	*ret_cnt = cnt;
+	return 0;
+}
+
+static int copy_groups(const struct foreign *f, uint32_t **ret, unsigned *ret_cnt)
+{
+	*ret = malloc(f->cnt * sizeof(**ret) + 1);
+	if (!*ret)
+		return -ENOMEM;
+	if (f->cnt)
+		memcpy(*ret, f->gids, f->cnt * sizeof(**ret));
+	*ret_cnt = f->cnt;
+	return 0;
+}
+
+int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
+{
+	char path[64], *line = NULL;
+	size_t cap = 0;
+	int r = 0;
+	FILE *f;
+
+	*ret = NULL;
+	*ret_cnt = 0;
+	if (tid >= SESSION_FOREIGN)
+		return foreign_of(tid)->pid == tid ? copy_groups(foreign_of(tid), ret, ret_cnt) : 0;
+	snprintf(path, sizeof(path), "/proc/%d/status", tid);
+	f = fopen(path, "re");
+	while (f && getline(&line, &cap, f) > 0) {
+		if (strncmp(line, "Groups:", 7) != 0)
+			continue;
+		r = parse_groups(line + 7, ret, ret_cnt);
+		break;
+	}
+	free(line);
+	if (f)
+		fclose(f);
+	return r;
+}
+
+void session_comm(int32_t tid, char *ret, size_t len)
+{
+	char path[64];
+	FILE *f;
+
+	*ret = 0;
+	if (tid >= SESSION_FOREIGN) {
+		snprintf(ret, len, "%s", foreign_of(tid)->pid == tid ? foreign_of(tid)->comm : "");
+		return;
+	}
+	snprintf(path, sizeof(path), "/proc/%d/comm", tid);
+	f = fopen(path, "re");
+	if (f && fgets(ret, (int)len, f))
+		ret[strcspn(ret, "\n")] = 0;
+	if (f)
+		fclose(f);
+}

@@ -1,0 +1,59 @@
+/*
+ * Writes to cluster/control and to a topic's config. Each write is one change of the metadata.
+ */
+#include "fusefs/backend_topics.h"
+#include "fusefs/read/text.h"
+
+#include <errno.h>
+
+static void finish_unique(struct fs *fs, struct parked *p, int err, const struct be_why *why)
+{
+	text_reply_unique(fs, slots_find(&fs->files, p->reply_fh), why->unique);
+	fuse_reply_write(p->req, p->size);
+	p->req = NULL;
+	unpark(fs, p);
+}
+
+static void write_control(struct fs *fs, fuse_req_t req, struct handle *h,
+			  const struct file_write *wr)
+{
+	struct be_why why = { 0 };
+	struct be_caller c;
+	struct parked *p;
+	struct completion *token;
+	int r;
+
+	p = park(fs, req, PARK_CHANGE, NULL);
+	if (!p)
+		return;
+	p->is_write = true;
+	p->size = wr->len;
+	p->nodeid = wr->ino;
+	if (h->kind == NODE_CONTROL && be_is_unique(wr->data, wr->len)) {
+		p->reply_fh = h->fh;
+		p->finish = finish_unique;
+	}
+	token = &p->done;
+	fs_caller(req, &c);
+	if (h->kind == NODE_CONFIG)
+		r = fs->topics->config(fs->topics->ctx, h->topic, &c, wr->data, wr->len, token,
+				       &why);
+	else
+		r = fs->be.cluster_control(fs->be.ctx, &c, wr->data, wr->len, token, &why);
+	if (r == -EAGAIN) {
+		p->req = NULL;
+		unpark(fs, p);
+		fs_redo(req);
+	} else if (r != -EINPROGRESS) {
+		fs_on_done(fs, token, r, &why);
+	}
+}
+
+const struct file_ops control_file_ops = {
+	.open = text_open,
+	.release = text_close,
+	.read = text_read,
+	.save = text_put,
+	.resume = text_resume,
+	.write = write_control,
+};
