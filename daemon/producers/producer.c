@@ -83,6 +83,12 @@ uint64_t producer_begin(uint64_t pos, int32_t base_sequence)
 	return pos - ((pos - (uint64_t)(uint32_t)base_sequence) & SEQUENCE_MASK);
 }
 
+void producer_limit(struct producer_at *place, const struct producer_at *limit)
+{
+	place->pos = MIN(place->pos, limit->pos);
+	place->end = MIN(place->end, limit->end);
+}
+
 bool producer_on_log(struct producer_state *s, int64_t start, int64_t end)
 {
 	if (s->at.end <= end)
@@ -91,8 +97,8 @@ bool producer_on_log(struct producer_state *s, int64_t start, int64_t end)
 	 * is there, and what there is counts from the first record on. */
 	if (s->safe.end > end && !start)
 		s->safe = (struct producer_at){ 0 };
+	s->safe.end = MIN(s->safe.end, end);
 	s->at = s->safe;
-	s->at.end = MIN(s->at.end, end);
 	return true;
 }
 
@@ -195,8 +201,7 @@ void producer_state_encode(const struct producer_state *s, const void *tail, siz
 static bool is_sound(const struct producer_state *s)
 {
 	return s->number >= 0 && s->part_cnt && s->part_cnt <= PARTITION_CNT_MAX &&
-	       s->safe.end >= 0 && s->at.end >= s->safe.end && s->at.pos >= s->safe.pos &&
-	       s->at.pos <= INT64_MAX;
+	       s->safe.end >= 0 && s->at.end >= 0 && s->at.pos <= INT64_MAX;
 }
 
 int producer_state_decode(const void *data, size_t len, struct producer_state *ret,

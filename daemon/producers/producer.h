@@ -78,6 +78,8 @@ size_t producer_told(struct producer_refused *m, uint64_t pos, const void *data,
 int32_t producer_sequence(uint64_t pos);
 /* Where it began, if that was the last one before pos. */
 uint64_t producer_begin(uint64_t pos, int32_t base_sequence);
+/* Moves a place back if it is past the limit. */
+void producer_limit(struct producer_at *place, const struct producer_at *limit);
 /* The log goes from start to end. True: it has lost its end, and the place is another one now, from
  * which on it is to be read. */
 bool producer_on_log(struct producer_state *s, int64_t start, int64_t end);

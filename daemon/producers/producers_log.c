@@ -71,6 +71,7 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 		return r;
 	if (!is_end) {
 		move_safe(p);
+		ASSERT(p->s.safe.pos <= p->s.at.pos && p->s.safe.end <= p->s.at.end);
 		if (all->host->cluster)
 			p->s.session = MAX(p->s.session, p->be.session);
 		buf_reset(&all->scratch);
@@ -143,6 +144,8 @@ static int load_record(struct producers *all, const struct record *rec)
 		p = producers_add(all, t, name, s.part_cnt);
 	if (!p)
 		return -ENOMEM;
+	/* Release 29e0ce5 could leave `safe` past the end of a log that had lost records. */
+	producer_limit(&s.safe, &s.at);
 	p->s = s;
 	p->mark = s.safe;
 	cur_init(&c, tail, len);

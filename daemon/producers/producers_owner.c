@@ -131,6 +131,8 @@ static void apply(struct producer_step *s, int64_t end)
 	if (s->len) {
 		p->s.at.pos += s->len;
 		p->s.at.end = end;
+		producer_limit(&p->s.safe, &p->s.at);
+		producer_limit(&p->mark, &p->s.at);
 		buf_reset(&p->tail);
 		producers_set_dirty(s->all, p);
 	}

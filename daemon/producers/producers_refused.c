@@ -158,6 +158,8 @@ int producers_pass(struct producers *all, struct producer *p, const char *data, 
 		buf_fini(&p->tail);
 		p->tail = kept;
 		p->s.at.pos = pos;
+		producer_limit(&p->s.safe, &p->s.at);
+		producer_limit(&p->mark, &p->s.at);
 		return r;
 	}
 	buf_fini(&kept);

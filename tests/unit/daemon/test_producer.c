@@ -110,6 +110,24 @@ static void test_a_log_that_lost_its_end_tells_what_there_is(void **state)
 	assert_true(producer_on_log(&s, 2, 3));
 	assert_int_equal(s.at.pos, 300);
 	assert_int_equal(s.at.end, 3);
+	assert_int_equal(s.safe.end, 3);
+}
+
+/* Release 29e0ce5 wrote such records after a log had lost its end. */
+static void test_a_safe_place_past_the_current_one_is_readable(void **state)
+{
+	struct producer_state s = { .part_cnt = 1, .at = { 300, 3 }, .safe = { 310, 12 } };
+	const void *tail;
+	size_t tail_len;
+	struct buf b;
+
+	buf_init(&b);
+	producer_state_encode(&s, NULL, 0, &b);
+	assert_int_equal(producer_state_decode(b.data, b.len, &s, &tail, &tail_len), 0);
+	producer_limit(&s.safe, &s.at);
+	assert_int_equal(s.safe.pos, 300);
+	assert_int_equal(s.safe.end, 3);
+	buf_fini(&b);
 }
 
 static void test_a_record_gives_back_what_was_put_into_it(void **state)
@@ -169,6 +187,7 @@ int main(void)
 		cmocka_unit_test(test_what_was_refused_is_known_when_it_comes_again),
 		cmocka_unit_test(test_the_log_tells_positions_of_any_size),
 		cmocka_unit_test(test_a_log_that_lost_its_end_tells_what_there_is),
+		cmocka_unit_test(test_a_safe_place_past_the_current_one_is_readable),
 		cmocka_unit_test(test_a_record_gives_back_what_was_put_into_it),
 	};
 
