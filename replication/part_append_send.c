@@ -39,6 +39,7 @@ static struct parts *all_of(const struct part_replica *pr)
 static void sending_free(struct part_replica *pr, struct sending *s)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &s->waiters) {
+		ASSERT(all_of(pr)->waiting_cnt);
 		free(LIST_ENTRY(pos, struct waiter, link));
 		all_of(pr)->waiting_cnt--;
 	}
@@ -152,6 +153,7 @@ static int take(struct part_replica *pr, struct sending *s, struct be_why *why)
 {
 	int r;
 
+	PRE(s->end < 0);
 	s->head.epoch = pr->r.set.epoch;
 	s->head.oldest = oldest(pr, s);
 	s->tries++;
@@ -392,6 +394,8 @@ static void send_out(struct part_replica *pr, struct sending *s)
 {
 	struct parts *all = all_of(pr);
 
+	/* An offset from an earlier leader epoch is void. */
+	PRE(!replica_leads(&pr->r) && s->end < 0);
 	s->head.epoch = pr->r.set.epoch;
 	s->head.oldest = oldest(pr, s);
 	s->due_ms = all->mono_ms + SEND_AGAIN_MS;

@@ -184,6 +184,8 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 				 r == -EIO && *log->fault ? log->fault : log_errno_name(r));
 		return r;
 	}
+	/* An append is atomic and contiguous. */
+	POST(done.base_offset + (h->cnt - stored->cnt) == log->next_offset);
 	*ret = (struct part_appended){ .offset = done.base_offset,
 				       .timestamp_ms = done.timestamp_ms,
 				       .is_stamped = log->config.log_append_time };
@@ -214,6 +216,9 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 		*ret = stored.at;
 	else if (!h->cnt)
 		ret->offset = *ret_end;
+	/* The acknowledgement waits for *ret_end, so that must cover the offset that it reports. */
+	POST(*ret_end <= pr->part->log->next_offset);
+	ERGO(h->cnt, ret->offset < *ret_end);
 	return 0;
 }
 
@@ -249,6 +254,7 @@ void parts_on_confirmed(struct parts *all, int err)
 	all->confirmations.is_in_flight = false;
 	if (err)
 		return;
+	ASSERT(all->confirmations.done < all->confirmations.proposed);
 	all->confirmations.done = all->confirmations.proposed;
 	LIST_FOREACH(pos, &all->replicas)
 		part_replica_touch(LIST_ENTRY(pos, struct part_replica, link));
@@ -315,6 +321,8 @@ void part_lead_step(struct part_replica *pr)
 		if (due->answer.err ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
 				    : !part_replica_is_safe(pr, due->until, due->end))
 			continue;
+		/* A follower's high watermark says nothing about records that it took as leader. */
+		ASSERT(!pr->r.set.leader || replica_leads(&pr->r));
 		answer(pr, due->node, &due->answer);
 		list_remove(pos);
 		free(due);

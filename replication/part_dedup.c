@@ -116,7 +116,7 @@ static int locate_stored(struct plog *log, const struct sender *s, const struct 
 	r = locate(log, s, h, sequence_add(h->sequence, cnt - 1), &last);
 	if (r)
 		return r;
-	ret->end = last.end;
+	ret->end = MAX(ret->end, last.end);
 	if (h->origin == APPEND_IDEMPOTENT && last.at.offset != ret->at.offset + cnt - 1)
 		ret->at.offset = -1;
 	return 0;
@@ -233,6 +233,7 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 				.base_sequence = producer.base_sequence,
 				.producer_epoch = producer.epoch };
 	struct sequences *t = p->sequences;
+	const struct sender *s;
 
 	PRE(p->has_sequences && b.cnt);
 	b.base_offset = p->log->next_offset - b.cnt;
@@ -244,8 +245,13 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 	}
 	t->offset = p->log->next_offset;
 	/* Without memory, the next append rebuilds the table from the log. */
-	if (sequences_put(t, &b, p->log->mtime_ms))
+	if (sequences_put(t, &b, p->log->mtime_ms)) {
 		part_once_forget(p);
+		return;
+	}
+	/* A table that is ahead of the log would ignore the batch, and let its retry through. */
+	s = sequences_find(t, b.producer_id);
+	ERGO(s, s->end == p->log->next_offset);
 }
 
 void part_once_forget(struct be_partition *p)

@@ -105,6 +105,9 @@ static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a
 	size_t len;
 	int r = 0;
 
+	PRE(replica_leads(&pr->r) && a->epoch == pr->r.set.epoch);
+	/* A follower that is ahead must be told to truncate. */
+	PRE(a->is_cut || f->end <= pr->r.end);
 	a->start = log->start_offset;
 	a->start_pos = log->start_pos;
 	if (has_more)

@@ -55,6 +55,7 @@ static void asking_end(struct part_replica *pr, struct asking *a)
 {
 	struct question *q = a->question;
 
+	PRE(q->left);
 	list_remove(&a->link);
 	free(a);
 	/* The caller may be in the middle of something. */

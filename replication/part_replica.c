@@ -87,6 +87,8 @@ void part_replica_show(struct part_replica *pr)
 		       p->log->fault);
 		return;
 	}
+	/* Readers use this byte position without a further check. */
+	ERGO(has_risen, pr->seen_pos <= p->log->end_pos);
 	pr->seen = MAX(pr->seen, to);
 	p->log->watermark = MAX(pr->seen, p->log->start_offset);
 	part_source_step(pr);
@@ -135,6 +137,9 @@ void part_replica_appended(struct be_partition *p)
 {
 	struct part_replica *pr = p->replica;
 
+	/* Only the leader adds records, and stamps them with its epoch. */
+	PRE(replica_leads(&pr->r) && p->log->leader_epoch == pr->r.set.epoch);
+	PRE(p->log->next_offset >= pr->r.end);
 	remember_end(pr);
 	tell_log(pr);
 	part_replica_show(pr);
@@ -175,8 +180,11 @@ static int cut(struct part_replica *pr, int64_t to)
 	struct parts *all = all_of(pr);
 	struct plog *log = pr->part->log;
 	int64_t end = log->next_offset;
-	int r = store_cut(all->store, log, to, &to);
+	int r;
 
+	/* A leader never truncates, and only a leader has a sequence table to invalidate. */
+	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
+	r = store_cut(all->store, log, to, &to);
 	if (r)
 		return r;
 	all->copies.truncations++;
@@ -192,6 +200,7 @@ static int cut(struct part_replica *pr, int64_t to)
 		pr->seen_pos = log->end_pos;
 		pr->was_settled = false;
 	}
+	POST(log->next_offset < end && pr->r.watermark <= log->next_offset);
 	return 0;
 }
 
@@ -202,6 +211,7 @@ static int begin_anew(struct part_replica *pr, const struct replica_answer *a, c
 	struct plog *log = pr->part->log;
 	int r;
 
+	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
 	LOG_AT(LOG_WARN, log->dir, 0,
 	       "ends at offset %lld, and the leader's log begins at %lld: it is fetched anew",
 	       (long long)log->next_offset, (long long)a->start);

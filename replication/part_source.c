@@ -132,6 +132,7 @@ void part_source_step(struct part_replica *pr)
 	struct be_partition *p = pr->part;
 	struct parts *all = p->topic->all;
 
+	PRE(p->log);
 	if (p->is_elsewhere)
 		return;
 	if (part_is_led(p))

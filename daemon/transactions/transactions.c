@@ -261,6 +261,7 @@ void txn_drop(struct transactions *all, struct txn_session *s)
 		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
 	all->drops += s->state == TXN_OPEN;
 	all->commits += s->state == TXN_COMMITTING;
+	ASSERT(all->bytes >= s->be.bytes);
 	all->bytes -= s->be.bytes;
 	s->be.bytes = 0;
 	s->state = TXN_NONE;
@@ -482,6 +483,8 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 		return r;
 	s->timeout_ms = timeout_ms ? timeout_ms : MIN(TIMEOUT_DEFAULT_MS, max_ms);
 	s->deadline_ms = all->host->mono_us / 1000 + s->timeout_ms;
+	/* Nothing of an aborted transaction reaches the next one. */
+	ASSERT(list_is_empty(&s->parts) && !s->be.bytes);
 	s->state = TXN_OPEN;
 	s->err = 0;
 	s->be.turn++;

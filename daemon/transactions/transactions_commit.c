@@ -157,6 +157,8 @@ int txn_append_part(struct transactions *all, struct txn_part *p)
 	struct txn_head h;
 	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
 
+	/* A part is appended once, and only after its intent is durable. */
+	PRE(p->end < 0 && (!p->intent || p->intent->is_kept));
 	if (r)
 		return r;
 	if (p->kind == TXN_RECORDS) {
@@ -403,6 +405,9 @@ void txn_answer(struct transactions *all, struct txn_intent *i, int err)
 	struct txn_session *s = i->session;
 	struct completion *token = i->token;
 
+	PRE(s->state == TXN_COMMITTING);
+	/* Success is reported only for an intent that survives a crash or a failover. */
+	PRE(err || i->is_kept);
 	i->session = NULL;
 	i->token = NULL;
 	txn_drop(all, s);
@@ -416,6 +421,7 @@ void txn_tell_id(struct txn_intent *i)
 {
 	if (!i->id)
 		return;
+	PRE(i->is_kept && i->id->commit_cnt);
 	i->id->commit_cnt--;
 	i->id->committed = i->id->done_session;
 	i->id = NULL;
@@ -441,8 +447,13 @@ void txn_done(struct transactions *all, struct txn_intent *i)
 
 	i->done_ms = all->host->mono_us / 1000;
 	i->due_ms = i->done_ms + LOOK_MS;
-	LIST_FOREACH(pos, &i->parts)
-		buf_fini(&LIST_ENTRY(pos, struct txn_part, link)->value);
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		/* A committed transaction has no holes. */
+		ASSERT(p->end >= 0);
+		buf_fini(&p->value);
+	}
 	txn_tell_id(i);
 	if (!s) {
 		txn_wake(all);
@@ -601,8 +612,10 @@ int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 {
 	struct transactions *all = transactions_of(ctx);
 	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
-	int r = c->number ? set_heads(all, s, c) : 0;
+	int r;
 
+	PRE(s->state == TXN_OPEN && s->id);
+	r = c->number ? set_heads(all, s, c) : 0;
 	if (!r && c->number && !c->topic)
 		r = begin_intent(all, s, c, token);
 	else if (!r && c->number)

@@ -187,6 +187,7 @@ static void on_committed(struct completion *token, int err, const struct be_why 
 	struct txn_intent *i = p->intent;
 	struct transactions *all = i->all;
 
+	PRE(p->is_sent && i->pending);
 	p->is_sent = false;
 	i->pending--;
 	if (!err || err == -ESTALE) {
@@ -209,6 +210,8 @@ static int send_records(struct txn_part *p)
 	struct txn_head h;
 	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
 
+	/* A part that may be stored already is searched for first. */
+	PRE(p->intent->is_kept && p->end < 0 && !p->is_sent && !p->is_unsure);
 	if (!r)
 		r = txn_records(&entries, h.cnt, &recs);
 	if (!r)

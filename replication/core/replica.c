@@ -16,6 +16,13 @@ static int find_member(const struct replica_set *s, uint32_t node)
 	return -1;
 }
 
+/* Holds after every event. */
+static void check(const struct replica *r)
+{
+	ERGO(r->end >= 0, r->start <= r->watermark && r->watermark <= r->end);
+	ERGO(replica_leads(r), find_member(&r->set, r->self) >= 0);
+}
+
 /* ---- Who keeps pace ---- */
 
 static bool has_goal(const struct replica_peer *p)
@@ -144,6 +151,9 @@ void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_
 	int me = find_member(s, r->self);
 
 	PRE(s->cnt <= REPLICA_MAX);
+	/* Epochs only rise, and each has at most one leader. */
+	PRE(s->epoch >= old.epoch);
+	ERGO(!is_new && s->leader && old.leader, s->leader == old.leader);
 	for (unsigned i = 0; i < s->cnt; i++) {
 		int was = find_member(&old, s->v[i].node);
 		struct replica_peer *p = &peers[i];
@@ -173,6 +183,7 @@ void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_
 		r->proposed_ms = INT64_MIN;
 	settle(r);
 	renew_goals(r, now_ms);
+	check(r);
 }
 
 void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stable)
@@ -187,11 +198,13 @@ void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stabl
 	/* Only what is committed is removed at the start. */
 	r->watermark = MAX(start, MIN(r->watermark, end));
 	settle(r);
+	check(r);
 }
 
 void replica_on_watermark(struct replica *r, int64_t watermark)
 {
 	r->watermark = MAX(r->watermark, MIN(watermark, r->end));
+	check(r);
 }
 
 void replica_on_disk(struct replica *r, bool is_full)
@@ -295,6 +308,7 @@ bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fe
 	if (has_goal(p))
 		p->is_late = false;
 	ret->watermark = told_watermark(r);
+	check(r);
 	return true;
 }
 
@@ -395,6 +409,8 @@ bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal 
 		r->peers[i].is_pending = is_to_join(r, i);
 		ret->what = r->peers[i].is_pending ? REPLICA_JOIN : REPLICA_DROP;
 	}
+	/* The in-sync replicas never shrink below min.insync.replicas. */
+	ERGO(ret->what == REPLICA_DROP, is_spare(r, i));
 	ret->node = r->set.v[i].node;
 	r->proposed_ms = now_ms;
 	return true;
