@@ -1,7 +1,7 @@
 # For `promtool test rules`: each alert of examples/prometheus-alerts.yml fires for the broker "over",
 # whose figures are just over the threshold, and not for "under".
 rule_files:
-  - ../../examples/prometheus-alerts.yml
+  - ../../../examples/prometheus-alerts.yml
 evaluation_interval: 1m
 tests:
   # Of 100 appends a minute 6 take between 32.8 and 65.5 ms ("over"), or 4 do.
