@@ -19,6 +19,13 @@ $(AXE): $(RUFF)
 		--target build/axe axe-playwright-python==0.1.8
 	@touch $@
 
+# Checks the alert rules. Its package is only unpacked: installing it would enable a service.
+PROMTOOL := build/prometheus/usr/bin/promtool
+$(PROMTOOL): | setup-test
+	@rm -rf build/prometheus && mkdir -p build/prometheus
+	@cd build/prometheus && apt-get -qq -o APT::Sandbox::User=root download prometheus
+	@dpkg-deb -x build/prometheus/prometheus_*.deb build/prometheus
+
 # Clients that `topicfs kafka` is tried with.
 KAFKA := build/kafka-clients/installed
 $(KAFKA): tests/mount/kafka/kafka_clients.txt $(RUFF)
@@ -59,14 +66,12 @@ bench: setup-test ## figures beside the native file system's
 
 SUITE = tests/lib/suite --make '$(MAKE)'
 # The layers of `make test`, in order; "mount-refused" is mount without io_uring, O_DIRECT, splice.
-test_LAYERS := tidy unit $(if $(fuzz_TESTS),fuzz) $(if $(sim_TESTS),sim) \
-	$(if $(fault_TESTS),fault) mount mount-refused mount-follower mount-remote \
-	$(if $(wildcard tests/golden/cases),golden)
+test_LAYERS := tidy unit fuzz sim fault mount mount-refused mount-follower mount-remote golden
 
 .PHONY: test
-test: $(REGISTRY)
-test: setup-test $(RUFF) $(AXE) $(KAFKA) ## everything that CI runs, [SEED=n] again as printed
-	@$(SUITE) --part $(if $(SEED),--seed '$(SEED)') $(test_LAYERS)
+test: $(REGISTRY) $(PROMTOOL)
+test: setup-test $(RUFF) $(AXE) $(KAFKA) ## what CI runs: a fixed set of tests; [SEED=1]
+	@$(SUITE) --short $(if $(SEED),--seed '$(SEED)') $(test_LAYERS)
 
 .PHONY: check
 check: setup-test $(RUFF) ## under a minute: tidy, unit tests, a few mount cases
@@ -85,23 +90,23 @@ check-mount: $(if $(findstring console,$(or $(CASE),console)),$(AXE))
 check-mount: $(if $(findstring kafka,$(or $(CASE),kafka)),$(KAFKA))
 check-mount: $(if $(shell grep -ls 'from clients' tests/mount/*/'$(CASE).py'),$(KAFKA))
 check-mount: $(if $(findstring schemas,$(or $(CASE),schemas)),$(REGISTRY))
+check-mount: $(if $(findstring metrics,$(or $(CASE),metrics)),$(PROMTOOL))
 check-mount: setup-test ## mount cases, [CASE=name] one of them, [REFUSE=io_uring,...] without these
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') \
-		$(if $(REFUSE),--refuse '$(REFUSE)') mount
+		$(if $(REFUSE),--refuse '$(REFUSE)') $(if $(SEED),--seed '$(SEED)') mount
 
 .PHONY: check-follower
-check-follower: setup-test ## mount cases on one of three brokers: ten, [SEED=n]; or [CASE=name]
+check-follower: setup-test ## mount cases on one of three brokers: the quick ones, or [CASE=name]
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-follower
 
 .PHONY: check-remote
-check-remote: setup-test ## the same on a mount beside three brokers: four, or [CASE=name]
+check-remote: setup-test ## the same on a mount beside three brokers, or [CASE=name]
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-remote
 
 .PHONY: check-long
-check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF)
-check-long: setup-test ## simulation, faults, kills for long, [SEED=n] again as printed
-	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') tidy sim fault \
-		mount-refused mount-follower mount-remote mount-long
+check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF) $(REGISTRY) $(PROMTOOL)
+check-long: setup-test ## every test, for hours and with a new seed; [SEED=n] repeats a run
+	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') $(test_LAYERS) mount-long
 
 .PHONY: fuzz
 fuzz: setup-test ## each fuzzer for [SECONDS=60], [CASE=name] one of them

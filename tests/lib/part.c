@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* No multiple of 2 or 3, by which sweeps choose what they do at a step. */
 #define PARTS 5U
@@ -23,7 +22,7 @@ uint64_t part_number(void)
 	if (part_cnt() > 1 && drawn == PARTS) {
 		const char *text = getenv("SWEEP_PART");
 
-		drawn = (text ? strtoull(text, NULL, 10) : (uint64_t)getpid()) % PARTS;
+		drawn = text ? strtoull(text, NULL, 10) % PARTS : 0;
 		printf("# SWEEP_PART=%llu of %u\n", (unsigned long long)drawn, PARTS);
 	}
 	return part_cnt() > 1 ? drawn : 0;

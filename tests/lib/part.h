@@ -1,7 +1,7 @@
 /*
  * Sanitizers make a test cost several times as much. The long ones that tests/lib/suite names in
- * WHOLE run whole without them, and with them a part, which is drawn and printed; with
- * TOPICFS_LONG all of it. SWEEP_PART=n asks for one.
+ * WHOLE run whole without them, and with them the first part; with
+ * TOPICFS_LONG all of it. SWEEP_PART=n asks for another part.
  */
 #ifndef TOPICFS_TESTS_LIB_PART_H
 #define TOPICFS_TESTS_LIB_PART_H

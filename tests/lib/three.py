@@ -3,8 +3,10 @@
     with Cluster() as cluster:
         os.mkdir(cluster[1].path("topics/t"))
         cluster[2].append("topics/t/0", b"one\n")
+        cluster.converge("t")
         cluster[3].kill()
 """
+import collections
 import fcntl
 import random
 import shutil
@@ -157,6 +159,7 @@ class Cluster:
             node.start()
         for node in self:
             node.wait_ready()
+        self.converge()
         return self
 
     def __exit__(self, kind, value, trace) -> None:
@@ -173,3 +176,25 @@ class Cluster:
             return all(len(part["isr"].split(",")) == cnt for node in self
                        if node.process.poll() is None for part in node.status(topic_name))
         wait_until(is_so, 20, f"{cnt} replicas of {topic_name} are in sync")
+        self.converge(topic_name)
+
+    def converge(self, *topic_names: str) -> None:
+        """Waits until every running broker shows what any of them shows now: all metadata, and the
+        records of these topics. Call it between acting on one broker and looking at another. It
+        also returns under load, but not while a running broker is paused or cut off."""
+        nodes = [node for node in self if node.process and node.process.poll() is None]
+
+        def reach(measure, what: str) -> None:
+            goal = collections.Counter()
+            for node in nodes:
+                goal |= measure(node)
+            wait_until(lambda: all(measure(node) >= goal for node in nodes), 30,
+                       f"every broker has {what}")
+
+        reach(lambda node: collections.Counter(applied=int(re.search(
+            rb"\ntopicfs_metadata_applied_records (\d+)", node.read("metrics"))[1])),
+            "applied the metadata")
+        for name in topic_names:
+            reach(lambda node: collections.Counter(
+                {part["partition"]: int(part["end"]) for part in node.status(name)}),
+                f"the records of {name}")

@@ -273,6 +273,6 @@ def one_minute(seed: int) -> None:
 
 enter_network()
 allow_log("ERROR .*ENOSPC$")
-seed = int(os.environ.get("TOPICFS_SEED") or os.environ.get("SEED") or random.randrange(1 << 30))
+seed = int(os.environ.get("TOPICFS_SEED") or random.randrange(1 << 30))
 for minute in range(int(os.environ.get("TOPICFS_MINUTES", "1"))):
     one_minute(seed + minute)

@@ -7,7 +7,7 @@ import threading
 
 from three import *
 
-seed = int(os.environ.get("SEED") or random.randrange(1 << 30))
+seed = int(os.environ.get("TOPICFS_SEED") or random.randrange(1 << 30))
 print("SEED", seed)
 rng = random.Random(seed)
 ROUNDS = 4

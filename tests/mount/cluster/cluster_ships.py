@@ -6,7 +6,7 @@ import random
 from three import *
 
 KILLS = int(os.environ.get("TOPICFS_KILLS", "3"))
-seed = int(os.environ.get("SEED") or random.randrange(1 << 30))
+seed = int(os.environ.get("TOPICFS_SEED") or random.randrange(1 << 30))
 print("SEED", seed)
 rng = random.Random(seed)
 LINES = KILLS * 1000

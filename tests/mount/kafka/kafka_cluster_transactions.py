@@ -91,7 +91,7 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
         os.mkdir(cluster[1].path("topics/" + name))
         cluster[1].append(f"topics/{name}/config", b"num.partitions=3\n")
         cluster.wait_in_sync(name)
-    wait_until(lambda: all(cluster[1].read("cluster/brokers").count(b" kafka=") == 3
+    wait_until(lambda: all(node.read("cluster/brokers").count(b" kafka=") == 3
                            for node in cluster), 30, "all are known")
     made = b""
     for node in NODES:

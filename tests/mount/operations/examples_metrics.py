@@ -4,6 +4,7 @@
 from three import *
 
 SOURCE = os.environ["SOURCE"]
+PROMTOOL = SOURCE + "/build/prometheus/usr/bin/promtool"
 ALERTS = SOURCE + "/examples/prometheus-alerts.yml"
 
 with open(SOURCE + "/examples/grafana.json") as f:
@@ -39,5 +40,5 @@ with open(CASE_DIR + "/queries.yml", "w") as f:
     json.dump({"groups": [{"name": "dashboard", "rules": [
         {"record": f"query:{n}", "expr": query.replace("$__rate_interval", "5m")}
         for n, query in enumerate(queries)]}]}, f)
-run("promtool", "check", "rules", ALERTS, CASE_DIR + "/queries.yml", cwd=CASE_DIR)
-run("promtool", "test", "rules", SOURCE + "/tests/mount/operations/alerts.yml", cwd=CASE_DIR)
+run(PROMTOOL, "check", "rules", ALERTS, CASE_DIR + "/queries.yml", cwd=CASE_DIR)
+run(PROMTOOL, "test", "rules", SOURCE + "/tests/mount/operations/alerts.yml", cwd=CASE_DIR)

@@ -495,12 +495,12 @@ static void model_step(struct model *m, struct lock_table *t, uint64_t v, uint64
 
 static void test_against_model(void **state)
 {
-	const char *text = getenv("SEED");
+	const char *text = getenv("TOPICFS_SEED");
 	uint64_t seed = text ? strtoull(text, NULL, 0) : (uint64_t)time(NULL), s = seed;
 	struct lock_table *t = lock_new(256);
 	struct model m = { 0 };
 
-	print_message("SEED=%llu\n", (unsigned long long)seed);
+	print_message("TOPICFS_SEED=%llu\n", (unsigned long long)seed);
 	for (uint64_t i = 1; i <= 30000; i++) {
 		model_step(&m, t, random_next(&s), i);
 		model_grant(&m, t);

@@ -542,10 +542,10 @@ static uint64_t random_next(uint64_t *s)
 
 static uint64_t seed_get(void)
 {
-	const char *text = getenv("SEED");
+	const char *text = getenv("TOPICFS_SEED");
 	uint64_t seed = text ? strtoull(text, NULL, 0) : (uint64_t)time(NULL);
 
-	print_message("SEED=%llu\n", (unsigned long long)seed);
+	print_message("TOPICFS_SEED=%llu\n", (unsigned long long)seed);
 	return seed;
 }
 
