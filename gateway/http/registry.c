@@ -53,9 +53,29 @@ bool registry_read_deleted(struct request *q, struct buf *list)
 	return registry_refuse(q, 0);
 }
 
-static bool read_live(struct request *q, struct buf *list)
+/* A broker that has not rejoined the quorum may have missed versions, and clients take a 404 as
+ * final. */
+static bool is_current(struct request *q)
 {
-	return mount_read(&q->http->mount, list, &q->refusal, "cluster/schemas") ||
+	struct word line;
+	struct buf text;
+	size_t pos = 0;
+	bool good;
+
+	buf_init(&text);
+	good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
+	if (good && text_line(&text, &pos, &line) &&
+	    word_is(text_value(line, "state"), "rejoining"))
+		good = refuse(&q->refusal, EHOSTUNREACH,
+			      "the broker has not rejoined the quorum, so it may lack schemas");
+	buf_fini(&text);
+	return good;
+}
+
+bool registry_read_live(struct request *q, struct buf *list)
+{
+	return (is_current(q) &&
+		mount_read(&q->http->mount, list, &q->refusal, "cluster/schemas")) ||
 	       registry_refuse(q, 0);
 }
 
@@ -103,7 +123,7 @@ static bool read_list(struct request *q, struct buf *list)
 {
 	bool is_only = registry_is_set(q, "deletedOnly");
 
-	if (!is_only && !read_live(q, list))
+	if (!is_only && !registry_read_live(q, list))
 		return false;
 	return (!is_only && !registry_is_set(q, "deleted")) ||
 	       (registry_read_deleted(q, list) && sort_list(q, list));
@@ -132,7 +152,8 @@ static bool find_version(struct request *q, const char *version, bool is_query, 
 	uint64_t wanted;
 	size_t pos = 0;
 
-	if (!take_version(q, version, &wanted) || !(is_query ? read_list : read_live)(q, list))
+	if (!take_version(q, version, &wanted) ||
+	    !(is_query ? read_list : registry_read_live)(q, list))
 		return false;
 	while (registry_next(list, &pos, &s)) {
 		if (!registry_is_of(&s, q->name) || s.version == last.version)
@@ -329,7 +350,7 @@ bool call_schema_get(struct request *q, struct answer *a)
 
 	buf_init(&live);
 	buf_init(&deleted);
-	good = read_live(q, &live) &&
+	good = registry_read_live(q, &live) &&
 	       (answer_id(q, &live, &a->body) ||
 		(registry_read_deleted(q, &deleted) && answer_id(q, &deleted, &a->body)));
 	buf_fini(&live);

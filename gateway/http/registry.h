@@ -30,6 +30,8 @@ struct registered {
 
 /* Whether the query has name=true. */
 bool registry_is_set(const struct request *q, const char *name);
+/* Appends the lines of the live versions. */
+bool registry_read_live(struct request *q, struct buf *list);
 /* Appends the lines of the soft-deleted versions, oldest deletion first. */
 bool registry_read_deleted(struct request *q, struct buf *list);
 /* The next line at *pos. */

@@ -100,7 +100,7 @@ static bool find_same(struct request *q, const struct sent *sent, struct buf *li
 	*ret_last = 0;
 	buf_reset(list);
 	buf_init(&text);
-	good = mount_read(&q->http->mount, list, &q->refusal, "cluster/schemas");
+	good = registry_read_live(q, list);
 	while (good && registry_next(list, &pos, &s)) {
 		if (!registry_is_of(&s, q->name))
 			continue;

@@ -36,6 +36,8 @@ with Cluster("--set", "broker.session.timeout.ms=1500") as cluster:
         assert_eq([NOT_LEADER] * 3, [kafka.fetch(b"t", offset)[0] for offset in (0, 10, 15)])
         assert_eq(None, kafka.ask(3, 1, struct.pack(">i", -1)), "Metadata")
         refused(503, web.get("/healthz"), "no quorum")
+        for path in ("/schemas/ids/1", "/subjects/missed/versions", "/subjects"):
+            assert_eq(504, web.get(path).status, path)
         with Child(three.append, "topics/t/0", b"waited\n") as writer, \
                 Child(three.read, "groups/g/offsets/t/0") as group:
             one.start()
