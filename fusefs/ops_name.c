@@ -57,15 +57,24 @@ static bool wait_for_producer(fuse_req_t req, const struct where *w)
  * opened there are none. */
 static bool wait_for_log(fuse_req_t req, const struct where *w)
 {
-	struct be_why why;
+	struct be_why why = { 0 };
+	struct be_partition *p;
+	int r;
 
 	if (w->kind == NODE_PRODUCER)
 		return !fs_of(req)->is_at_once && wait_for_producer(req, w);
 	if (w->kind != NODE_DATA || !w->node->view.is_plain ||
-	    w->node->view.partition >= w->topic->part_cnt ||
-	    part_open(w->topic->parts[w->node->view.partition], &why) != -EAGAIN)
+	    w->node->view.partition >= w->topic->part_cnt)
 		return false;
-	fs_redo(req);
+	p = w->topic->parts[w->node->view.partition];
+	r = part_open(p, &why);
+	/* With an old size, tar would silently archive only the start of the partition. */
+	if (r == -EHOSTUNREACH)
+		fs_refuse(req, r, w, NULL, "the size is unknown: %s", why.text);
+	else if (r == -EAGAIN)
+		fs_redo(req);
+	else
+		return false;
 	return true;
 }
 
