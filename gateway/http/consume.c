@@ -11,13 +11,10 @@
 #include "gateway/http/offsets.h"
 
 #include "base/name.h"
-#include "record/record_wire.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* What is asked for, without a group. */
 struct selection {
@@ -108,30 +105,12 @@ static bool refuse_read(struct request *q)
 	return false;
 }
 
-/* Moves the next offset of the selected partition past records that compaction removed from its
- * end. The batch stream reports them as an empty batch, which is cheaper than the topic's status.
- */
-static void skip_removed_end(struct reading *rd)
-{
-	uint32_t partition = rd->selection->partition;
-	uint8_t head[RECORD_WIRE_HEAD_LEN];
-	struct refusal ignored = { 0 };
-	int fd = mount_open(&rd->q->http->mount, O_RDONLY | O_NONBLOCK, &ignored,
-			    "topics/%s/%u@%lld.batch", rd->q->name, partition,
-			    (long long)offsets_get(&rd->next, partition));
-
-	if (fd < 0)
-		return;
-	if (read(fd, head, sizeof(head)) == sizeof(head) && wire_is_empty(head))
-		offsets_set(&rd->next, partition, wire_next_offset(head));
-	close(fd);
-}
-
 /* The stream has no more records, so the reader has reached the end of every partition. */
 static void reach_ends(struct reading *rd)
 {
 	if (rd->selection->offset >= 0)
-		skip_removed_end(rd);
+		offsets_skip_removed(&rd->next, &rd->q->http->mount, rd->q->name,
+				     rd->selection->partition);
 	for (uint32_t i = 0; i < rd->ends.cnt; i++)
 		if (offsets_get(&rd->next, i) < rd->ends.next[i])
 			offsets_set(&rd->next, i, rd->ends.next[i]);

@@ -21,7 +21,8 @@
 
 struct share {
 	uint32_t partition;
-	struct feed feed;
+	struct feed feed; /* closed while the partition is offline */
+	bool is_held;
 };
 
 struct member {
@@ -287,18 +288,53 @@ static bool find_offset(const struct mount *mount, const struct member *m, uint3
 	return good;
 }
 
-static bool open_share(const struct mount *mount, struct member *m, struct share *s,
-		       uint32_t partition, struct refusal *r)
+/* Whether a refusal only says that this partition is offline. The member's other partitions are
+ * then still read, and the refusal is cleared. */
+static bool is_offline(const struct mount *mount, const struct member *m, uint32_t partition,
+		       struct refusal *r)
 {
-	char name[64];
-	int64_t offset;
+	struct offsets ends = { 0 };
+	struct refusal status = { 0 };
 
-	if (!find_offset(mount, m, partition, &offset, r))
+	if (r->err != EHOSTUNREACH)
 		return false;
-	snprintf(name, sizeof(name), "%u@%lld", partition, (long long)offset);
-	s->partition = partition;
-	offsets_set(&m->next, partition, offset);
-	return feed_open(&s->feed, mount, m->topic, name, r);
+	offsets_read(&ends, mount, m->topic, "end", partition, &status);
+	offsets_fini(&ends);
+	if (status.err == EHOSTUNREACH)
+		*r = (struct refusal){ 0 };
+	return !r->status;
+}
+
+/* Opens the stream where the member's last response ended, or where the group is. */
+static bool open_share(const struct mount *mount, struct member *m, struct share *s,
+		       struct refusal *r)
+{
+	int64_t offset = offsets_get(&m->next, s->partition);
+	char name[64];
+
+	if (offset < 0 && !find_offset(mount, m, s->partition, &offset, r))
+		return is_offline(mount, m, s->partition, r);
+	snprintf(name, sizeof(name), "%u@%lld", s->partition, (long long)offset);
+	offsets_set(&m->next, s->partition, offset);
+	return feed_open(&s->feed, mount, m->topic, name, r) ||
+	       is_offline(mount, m, s->partition, r);
+}
+
+/* Opens the shares whose partition was offline. */
+static bool reopen_shares(const struct mount *mount, struct member *m, struct refusal *r)
+{
+	for (unsigned i = 0; i < m->cnt; i++)
+		if (!m->shares[i].feed.path && !open_share(mount, m, &m->shares[i], r))
+			return false;
+	return true;
+}
+
+static bool are_all_offline(const struct member *m)
+{
+	for (unsigned i = 0; i < m->cnt; i++)
+		if (m->shares[i].feed.path)
+			return false;
+	return m->cnt;
 }
 
 /* The stream of a partition that was held before, in ret. *at is where it is likely to be. */
@@ -308,10 +344,10 @@ static bool take_share(struct share *old, unsigned cnt, unsigned *at, uint32_t p
 	for (unsigned i = 0; i < cnt; i++) {
 		struct share *s = &old[(*at + i) % cnt];
 
-		if (s->partition != partition || !s->feed.path)
+		if (s->partition != partition || !s->is_held)
 			continue;
 		*ret = *s;
-		s->feed = (struct feed){ .fd = -1 };
+		*s = (struct share){ .feed.fd = -1 };
 		*at += i + 1;
 		return true;
 	}
@@ -331,12 +367,15 @@ static bool hold(const struct mount *mount, struct member *m, const uint32_t *pa
 	m->shares = shares;
 	m->cnt = 0;
 	for (unsigned i = 0; good && i < cnt; i++) {
+		shares[i] = (struct share){ .partition = parts[i], .feed.fd = -1, .is_held = true };
 		good = take_share(old, old_cnt, &at, parts[i], &shares[i]) ||
-		       open_share(mount, m, &shares[i], parts[i], r);
+		       open_share(mount, m, &shares[i], r);
+		if (!good)
+			offsets_set(&m->next, parts[i], -1);
 		m->cnt += good;
 	}
 	for (unsigned k = 0; k < old_cnt; k++) {
-		if (old[k].feed.path)
+		if (old[k].is_held)
 			offsets_set(&m->next, old[k].partition, -1);
 		feed_close(&old[k].feed);
 	}
@@ -442,8 +481,13 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 
 	for (unsigned i = 0; i < m->cnt; i++) {
 		struct share *s = &m->shares[m->turn % m->cnt];
-		enum feed_got got = feed_next(&s->feed, mount, &m->late, &line, &len);
+		enum feed_got got = s->feed.path ? feed_next(&s->feed, mount, &m->late, &line, &len)
+						 : FEED_NOTHING;
 
+		if (got == FEED_FAILED && is_offline(mount, m, s->partition, &m->late)) {
+			feed_close(&s->feed);
+			got = FEED_NOTHING;
+		}
 		if (got == FEED_FAILED)
 			return got;
 		if (got == FEED_NOTHING) {
@@ -480,6 +524,22 @@ static enum wait_end wait_more(struct request *q, struct member *m, int64_t dead
 	return end;
 }
 
+/* Called when no share has a record. */
+static void reach_ends(const struct mount *mount, struct member *m)
+{
+	struct refusal ignored = { 0 };
+	struct word policy = { .text = "" };
+	struct buf text;
+
+	buf_init(&text);
+	if (mount_read(mount, &text, &ignored, "topics/%s/config", m->topic))
+		policy = text_setting(&text, "cleanup.policy");
+	for (unsigned i = 0; policy.len && !word_is(policy, "delete") && i < m->cnt; i++)
+		if (m->shares[i].feed.path)
+			offsets_skip_removed(&m->next, mount, m->topic, m->shares[i].partition);
+	buf_fini(&text);
+}
+
 static bool take_records(struct request *q, struct member *m, uint64_t max, int64_t deadline_ms,
 			 struct buf *out)
 {
@@ -487,6 +547,8 @@ static bool take_records(struct request *q, struct member *m, uint64_t max, int6
 	enum feed_got got = FEED_NOTHING;
 	uint64_t cnt = 0;
 
+	if (!reopen_shares(mount, m, &q->refusal))
+		return false;
 	buf_put_str(out, "{\"messages\":[");
 	while (!m->late.status && got != FEED_FAILED) {
 		if (!take_generations(mount, m, &q->refusal))
@@ -494,6 +556,9 @@ static bool take_records(struct request *q, struct member *m, uint64_t max, int6
 		while (cnt < max && out->len < HTTP_ANSWER_BYTES &&
 		       (got = take_record(mount, m, out, !cnt)) == FEED_LINE)
 			cnt++;
+		if (!cnt && are_all_offline(m))
+			return refuse(&q->refusal, EHOSTUNREACH,
+				      "every partition that this client is assigned is offline");
 		if (cnt || (got == FEED_NOTHING && wait_more(q, m, deadline_ms) != WAIT_READY))
 			break;
 	}
@@ -502,6 +567,8 @@ static bool take_records(struct request *q, struct member *m, uint64_t max, int6
 		m->late = (struct refusal){ 0 };
 		return false;
 	}
+	if (!cnt)
+		reach_ends(mount, m);
 	buf_put_str(out, "],\"next_offsets\":");
 	offsets_put(&m->next, out);
 	buf_put_str(out, "}\n");

@@ -3,10 +3,13 @@
 #include "base/limits.h"
 #include "gateway/client/text.h"
 #include "record/json_text.h"
+#include "record/record_wire.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 void offsets_fini(struct offsets *o)
 {
@@ -86,4 +89,20 @@ bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, c
 	}
 	buf_fini(&text);
 	return good;
+}
+
+/* The batch stream reports such records as an empty batch, which is cheaper than the status. */
+void offsets_skip_removed(struct offsets *o, const struct mount *m, const char *topic,
+			  uint32_t partition)
+{
+	uint8_t head[RECORD_WIRE_HEAD_LEN];
+	struct refusal ignored = { 0 };
+	int fd = mount_open(m, O_RDONLY | O_NONBLOCK, &ignored, "topics/%s/%u@%lld.batch", topic,
+			    partition, (long long)offsets_get(o, partition));
+
+	if (fd < 0)
+		return;
+	if (read(fd, head, sizeof(head)) == sizeof(head) && wire_is_empty(head))
+		offsets_set(o, partition, wire_next_offset(head));
+	close(fd);
 }
