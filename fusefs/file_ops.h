@@ -22,7 +22,7 @@ struct file_write {
 	int flags;
 };
 
-/* What the new group coordinator needs to continue a file that was opened locally. */
+/* The state with which a new group coordinator continues a file that was opened locally. */
 struct handover {
 	uint64_t next;	  /* the position at which the last read ended */
 	uint64_t base;	  /* the position that the new coordinator calls 0 */
