@@ -20,12 +20,12 @@ struct producers;
 struct topic_map; /* host_topics.c */
 struct transactions;
 
-/* Where Kafka's clients find a broker: its `topicfs kafka` says so again and again. */
+/* The address of a broker's Kafka gateway. The gateway announces it periodically. */
 struct kafka_place {
 	char address[METADATA_STR_MAX + 1];
 	int64_t told_ms; /* mono; 0: never */
 };
-/* How long that counts. */
+/* How long an announcement is valid. */
 #define KAFKA_PLACE_MS 10000
 
 /* Callbacks that the broker registers. */
