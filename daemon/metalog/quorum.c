@@ -511,13 +511,13 @@ void quorum_on_synced(struct metalog *m, uint64_t write)
 
 	LIST_FOREACH_SAFE(pos, tmp, &q->marks) {
 		struct mark *mark = LIST_ENTRY(pos, struct mark, link);
-		bool is_last = mark->write == write;
 
+		/* An earlier sync can complete after a later one has removed its mark. */
+		if (mark->write > write)
+			return;
 		raft_on_written(q->raft, mark->write, mark->index);
 		list_remove(pos);
 		free(mark);
-		if (is_last)
-			return;
 	}
 }
 
