@@ -11,6 +11,7 @@ lost, duplicated or reordered, for a transaction that is torn or is visible afte
 acknowledged offset that is wrong, and for a consumer that saw anything but the log.
 """
 import collections
+import contextlib
 import os
 import subprocess
 import sys
@@ -57,6 +58,7 @@ class Load:
                         for role, cnt in counts.items() for i in range(cnt)]
         self.clients += [Client("writer", f"writer{i}", m) for i, m in enumerate(mounts)]
         self.logs = {}
+        self.unreliable = set()
 
     def __enter__(self):
         return self
@@ -76,6 +78,17 @@ class Load:
         for team in teams:
             wait_until(lambda team=team: any(c.has_succeeded_since(positions[c]) for c in team),
                        PROGRESS_S, f"{team[0].name} makes progress")
+
+    @contextlib.contextmanager
+    def unreliable_aborts(self):
+        """Transactions that run during this block may be reported as aborted although they were
+        committed. They must still be atomic."""
+        def tags(*kinds):
+            return {e[1] for c in self.of("transactional") for e in c.events() if e[0] in kinds}
+
+        ended = tags("committed", "aborted", "fatal")
+        yield
+        self.unreliable |= tags("begun") - ended
 
     def read_logs(self, mount):
         logs = {}
@@ -147,7 +160,10 @@ class Load:
                 sizes[tag] = int(rest[0])
                 continue
             size = sizes.get(tag, 0)
-            allowed = {"committed": (size,), "aborted": (0,), "fatal": (0, size)}[kind]
+            if kind == "aborted" and tag in self.unreliable and visible[tag]:
+                kind = "misreported"
+            allowed = {"committed": (size,), "aborted": (0,), "fatal": (0, size),
+                       "misreported": (size,)}[kind]
             if visible.pop(tag, 0) not in allowed:
                 fail(f"transaction {tag} of {size} records is {kind}, but the topic disagrees")
             outcomes[" ".join([kind, *rest])] += 1

@@ -66,7 +66,9 @@ with cluster, mount, contextlib.ExitStack() as stack:
     for each, upgrade in zip(cluster, upgrades):
         assert_eq(2, max(wire_versions()))
         install(each, TOPICFS)
-        upgrade(each)
+        # The released gateway reports a commit that its broker's restart interrupts as aborted.
+        with load.unreliable_aborts():
+            upgrade(each)
         assert_eq(os.stat(each.argv[0]).st_ino, os.stat(f"/proc/{each.pid}/exe").st_ino)
         settle()
         gateways[each].kill()
