@@ -283,6 +283,14 @@ static void settle(struct coordinator *c, struct coord_group *g)
 		coord_touch(c, g);
 }
 
+/* Only a new leader can lack the records before a committed offset. */
+static bool is_of_older_epoch(const struct coord_group *g, const struct be_partition *p)
+{
+	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
+
+	return o && o->leader_epoch < part_leader_epoch(p);
+}
+
 /* Committed offsets are not told before they are known to be no further than the logs' ends. */
 static int know_ends(struct coordinator *c, struct coord_group *g)
 {
@@ -295,12 +303,14 @@ static int know_ends(struct coordinator *c, struct coord_group *g)
 	topics = coord_topics(c, g, &buf, &cnt);
 	for (uint32_t i = 0; i < cnt; i++) {
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++) {
+			struct be_partition *p = topics[i]->parts[k];
 			int64_t start, end;
 			struct be_why why;
 
 			/* What fails is left out, or told by whoever uses it. */
-			if (part_state(topics[i]->parts[k]) < PART_STALE &&
-			    coord_ends(topics[i]->parts[k], &start, &end, &why) == -EAGAIN)
+			if (part_state(p) < PART_STALE &&
+			    (coord_ends(p, &start, &end, &why) == -EAGAIN ||
+			     (is_of_older_epoch(g, p) && coord_check_far(c, g, p) == -EAGAIN)))
 				r = -EAGAIN;
 		}
 	}

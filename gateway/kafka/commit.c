@@ -3,6 +3,7 @@
  * Kafka's consumers, too, and a group goes on where it was whatever its members are.
  */
 #include "gateway/kafka/claim.h"
+#include "gateway/kafka/committed.h"
 #include "gateway/kafka/subscriber.h"
 #include "gateway/kafka/transaction.h"
 
@@ -263,37 +264,19 @@ static int fetch_error(int err)
 							: error;
 }
 
-/* What is committed; offset -1: nothing. */
-static int read_offset(struct call *q, const char *group, const char *topic, int32_t partition,
-		       struct buf *text, int64_t *ret_offset, struct word *ret_metadata)
-{
-	struct refusal r = { 0 };
-	struct word line, offset;
-	size_t pos = 0;
-
-	if (!mount_read(&q->kafka->mount, text, &r, "groups/%s/offsets/%s/%d", group, topic,
-			partition))
-		return r.err == ENOENT ? ERROR_NONE : fetch_error(r.err);
-	if (!text_line(text, &pos, &line) || !text_word(&line, &offset))
-		return ERROR_NONE;
-	*ret_offset = (int64_t)word_uint(offset);
-	if (line.len) /* behind the blank */
-		*ret_metadata = (struct word){ line.text + 1, line.len - 1 };
-	return ERROR_NONE;
-}
-
 /* A failure is about the group. Clients retry only if the whole request reports it, and the
  * remaining partitions would fail as well. */
-static void out_offset(struct call *q, const char *group, const char *topic, int32_t partition,
+static void out_offset(struct call *q, struct committed *c, const char *topic, int32_t partition,
 		       int *error)
 {
 	struct word metadata = { .text = "" };
 	int64_t offset = -1;
-	struct buf text;
+	int err = 0;
 
-	buf_init(&text);
-	if (*group && *topic && !*error)
-		*error = read_offset(q, group, topic, partition, &text, &offset, &metadata);
+	if (*c->group && *topic && !*error)
+		err = committed_find(c, topic, partition, &offset, &metadata);
+	if (err)
+		*error = fetch_error(err);
 	out_i32(q, partition);
 	out_i64(q, offset);
 	if (q->version >= 5)
@@ -301,7 +284,6 @@ static void out_offset(struct call *q, const char *group, const char *topic, int
 	out_text(q, metadata);
 	out_error(q, *error);
 	out_tags(q);
-	buf_fini(&text);
 }
 
 /* A directory that does not exist is empty. One that cannot be read sets *error. */
@@ -318,8 +300,9 @@ static void list_offsets(const struct mount *m, const char *path, struct buf *ou
 }
 
 /* All that the group has committed. One of Kafka's errors. */
-static int out_all(struct call *q, const char *group)
+static int out_all(struct call *q, struct committed *c)
 {
+	const char *group = c->group;
 	const struct mount *m = &q->kafka->mount;
 	int error = ERROR_NONE;
 	char path[2 * TOPIC_TEXT_LEN + 32], name[TOPIC_TEXT_LEN];
@@ -340,7 +323,7 @@ static int out_all(struct call *q, const char *group)
 		list_offsets(m, path, &parts, &error);
 		out_cnt(q, (int32_t)text_line_cnt(&parts));
 		for (size_t at = 0; text_line(&parts, &at, &part);)
-			out_offset(q, group, name, (int32_t)word_uint(part), &error);
+			out_offset(q, c, name, (int32_t)word_uint(part), &error);
 		out_tags(q);
 	}
 	buf_fini(&topics);
@@ -353,6 +336,7 @@ void call_offset_fetch(struct call *q)
 	struct word name = in_text(q);
 	int32_t cnt = in_cnt(q);
 	char group[TOPIC_TEXT_LEN], topic[TOPIC_TEXT_LEN];
+	struct committed c = { .mount = &q->kafka->mount, .group = group };
 	struct refusal r = { 0 };
 	int error = ERROR_NONE;
 
@@ -368,7 +352,7 @@ void call_offset_fetch(struct call *q)
 	if (q->version >= 3)
 		out_i32(q, 0);
 	if (cnt < 0)
-		error = out_all(q, group);
+		error = out_all(q, &c);
 	else
 		out_cnt(q, cnt);
 	while (cnt-- > 0 && !q->in.err) {
@@ -380,10 +364,11 @@ void call_offset_fetch(struct call *q)
 		out_text(q, topic_name);
 		out_cnt(q, part_cnt);
 		while (part_cnt-- > 0 && !q->in.err)
-			out_offset(q, group, topic, in_i32(q), &error);
+			out_offset(q, &c, topic, in_i32(q), &error);
 		in_tags(q);
 		out_tags(q);
 	}
+	committed_fini(&c);
 	if (!error)
 		error = *group ? login_authorize_group(q, group, R_OK) : ERROR_INVALID_GROUP_ID;
 	if (q->version >= 2)
