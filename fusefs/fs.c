@@ -300,7 +300,7 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 	relay_put_answers(fs, p->h);
 	if (p->err)
 		fs_refuse_handle(req, p->err, p->h, "%s%s",
-				 is_part ? "only some partitions have taken their records: " : "",
+				 is_part ? "only some partitions stored their records: " : "",
 				 p->why ? p->why : "the sync failed; the outcome is unknown");
 	else if (p->is_write)
 		fuse_reply_write(req, p->size);
@@ -386,7 +386,7 @@ void fs_on_done(struct fs *fs, struct completion *token, int err, const struct b
 		break;
 	case PARK_DATA:
 	case PARK_LOCK:
-		ASSERT(!"no token is given for these");
+		ASSERT(!"these requests have no completion");
 	}
 }
 

@@ -369,7 +369,7 @@ void fs_note(struct fs *fs, int err, const struct be_caller *c, const struct han
 /* A line about what no request has met: for uid, by nobody. path: whatever it is about. */
 void fs_tell(struct fs *fs, int err, uint32_t uid, const char *path, const char *sentence);
 void fs_caller(fuse_req_t req, struct be_caller *ret);
-#define FS_NOT_CUT "a log is not cut: its size is %lld, and truncate to 0 does nothing"
+#define FS_NOT_CUT "cannot truncate a log: its size is %lld, and truncating to 0 has no effect"
 void topic_ref(struct be_topic *t);
 void group_ref(struct be_group *g);
 void transaction_ref(struct be_transaction *t);

@@ -65,8 +65,7 @@ static bool refuse_lost(fuse_req_t req, const struct handle *h)
 	if (h->mode != READ_LOST)
 		return false;
 	fs_refuse_handle(req, h->topic || h->group ? -ECONNABORTED : -ESTALE, h,
-			 "the broker was restarted, and what was open here is not known any more: "
-			 "open it again");
+			 "the broker restarted and could not restore this open file: reopen it");
 	return true;
 }
 
@@ -86,20 +85,20 @@ static int check_open(const struct where *w, int flags, const char **ret_why)
 	bool writes = (flags & O_ACCMODE) != O_RDONLY, reads = (flags & O_ACCMODE) != O_WRONLY;
 
 	if (w->transaction && reads && !is_text(w->kind)) {
-		*ret_why = "a transaction's files are for writing: what is committed is read in "
-			   "topics/";
+		*ret_why =
+			"a transaction's files are write-only: read committed records in topics/";
 		return -EPERM;
 	}
 	if (writes && w->kind == NODE_DATA && (w->node->view.has_at)) {
-		*ret_why = "a position is for reading: append to the name without @";
+		*ret_why = "a name with a position is read-only: append to the name without @";
 		return -EPERM;
 	}
 	if (writes && (w->kind == NODE_DATA || w->kind == NODE_KEY) && w->topic->internal) {
-		*ret_why = "the broker keeps its own state in this topic: nobody else writes to it";
+		*ret_why = "this is an internal topic: only the broker can write to it";
 		return -EPERM;
 	}
 	if (writes && w->kind == NODE_STREAM) {
-		*ret_why = "a group's stream is for reading: records are appended to the topic";
+		*ret_why = "a group's stream is read-only: append records to the topic";
 		return -EPERM;
 	}
 	if (writes && is_text(w->kind) && (!is_control(w->kind) || schema_file_is_deleted(w))) {
@@ -107,11 +106,11 @@ static int check_open(const struct where *w, int flags, const char **ret_why)
 		return -EPERM;
 	}
 	if (reads && !writes && w->kind == NODE_KEY) {
-		*ret_why = "by-key is write only: records are read from the partitions";
+		*ret_why = "by-key is write-only: read records from the partitions";
 		return -EPERM;
 	}
 	if (w->kind == NODE_KEY && !*w->node->name) {
-		*ret_why = "a key that no file name can hold goes through all.json";
+		*ret_why = "this key is not a valid file name: write the record to all.json";
 		return -ENOENT;
 	}
 	return 0;
@@ -205,7 +204,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	r = handle_new(fs, &w, fi->flags, 0, &h);
 	if (r) {
-		fs_refuse(req, r, &w, NULL, "no room for one more open file");
+		fs_refuse(req, r, &w, NULL, "out of resources for another open file");
 		return;
 	}
 	if (remote_takes(fs, req, h)) {
@@ -321,8 +320,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 		/* The first piece of a longer one is longer than that, too: none of it is applied.
 		 */
 		fs_refuse_handle(req, -EMSGSIZE, h,
-				 "one write to a control file stands alone, and has at most %u "
-				 "bytes: the kernel splits longer ones",
+				 "a write to a control file is limited to %u bytes, because the "
+				 "kernel splits longer writes",
 				 ATOMIC_WRITE_MAX);
 	else if (ops->write)
 		ops->write(fs_of(req), req, h, &wr);
@@ -528,7 +527,7 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
 	(void)len;
 	if (h)
 		fs_refuse_handle(req, -EPERM, h,
-				 "a log is not allocated ahead; it grows by what is appended");
+				 "fallocate is not supported: a log grows only by appending");
 }
 
 static void on_lock_interrupt(fuse_req_t req, void *data)

@@ -49,7 +49,7 @@ static bool wait_for_producer(fuse_req_t req, const struct where *w)
 	else if (r == -EINPROGRESS)
 		producer_file_redo(req);
 	else if (r)
-		fs_refuse(req, r, w, NULL, "the log of its partition cannot be opened");
+		fs_refuse(req, r, w, NULL, "cannot open the partition's log");
 	return r;
 }
 
@@ -162,8 +162,8 @@ static void not_found(fuse_req_t req, int err, const struct where *dir, const ch
 
 	if (err == -ENOENT && dir->kind == NODE_TOPIC && view_parse(name, &view) == -EINVAL)
 		fs_refuse(req, err, dir, name,
-			  "what stands behind the @ is no position; it takes " POSITION_FORM
-			  "; all has no offsets");
+			  "the text after @ is no position; expected " POSITION_FORM
+			  "; an offset cannot be used with all");
 	else if (err == -ENOENT && may_be_new(fs_of(req), dir, name))
 		fs_refuse(req, -EHOSTUNREACH, dir, name,
 			  "the broker has not rejoined the quorum, so it does not know whether "
@@ -195,7 +195,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		return;
 	}
 	if (!node_find(fs, id, &w))
-		ASSERT(!"a node that was just made is there");
+		ASSERT(!"a newly created node exists");
 	if (wait_for_log(req, &w)) {
 		node_forget(fs, id, 1);
 		return;
@@ -290,12 +290,12 @@ static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, cons
 	}
 	if (w->transaction) {
 		fs_refuse(req, -EPERM, w, NULL,
-			  "a transactional id keeps the owner and the mode that mkdir gave it");
+			  "the owner and mode of a transactional id cannot be changed after mkdir");
 		return;
 	}
 	if (w->kind != NODE_TOPIC && w->kind != NODE_GROUP && w->kind != NODE_SUBJECT) {
 		fs_refuse(req, -EPERM, w, NULL,
-			  "permissions are the %s's: chmod or chown its directory",
+			  "permissions belong to the %s: run chmod or chown on its directory",
 			  w->group   ? "group"
 			  : w->topic ? "topic"
 				     : "subject");
@@ -453,11 +453,11 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 	}
 	if (w.kind != NODE_TOPICS && w.kind != NODE_GROUPS && w.kind != NODE_SCHEMAS) {
 		fs_refuse(req, -EPERM, &w, name,
-			  w.group   ? "a group has no directories of your own"
-			  : w.topic ? "a topic has no directories of your own"
-				    : "directories are made in topics/, groups/, schemas/ and "
-				      "transactions/: each is a topic, a group, a subject of "
-				      "schemas, or a transactional id");
+			  w.group   ? "cannot create a directory inside a group"
+			  : w.topic ? "cannot create a directory inside a topic"
+				    : "mkdir works only in topics/, groups/, schemas/ and "
+				      "transactions/, to create a topic, a group, a schema subject "
+				      "or a transactional id");
 		return;
 	}
 	p = park(fs, req, PARK_CHANGE, NULL);
@@ -488,8 +488,8 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 
 	if (is_remover(fs, req, w)) {
 		fs_refuse(req, -ENOTEMPTY, w, NULL,
-			  "this process was refused an unlink in here less than a minute ago: rm "
-			  "-r deletes no %s, rmdir does",
+			  "this process tried to unlink a file here within the last minute: rm -r "
+			  "cannot delete a %s, use rmdir",
 			  w->group ? "group" : "topic");
 		return;
 	}
@@ -583,7 +583,7 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 	(void)newparent;
 	(void)newname;
 	(void)flags;
-	refuse_name(req, parent, name, "names here are not changed: rename does not exist");
+	refuse_name(req, parent, name, "rename is not supported");
 }
 
 static void refuse_create(fuse_req_t req, const struct where *w, const char *name)
@@ -602,15 +602,16 @@ static void refuse_create(fuse_req_t req, const struct where *w, const char *nam
 			  w->topic->part_cnt - 1);
 	else if (w->kind == NODE_PRODUCERS)
 		fs_refuse(req, -EPERM, w, name,
-			  "no producer has such a name: 1 to %d bytes of printable text, no dot "
-			  "first, no .lines, .msg or .batch last, and behind @ one of the %u "
-			  "partitions (rsync wants --append-verify, not to make a file beside it)",
+			  "invalid producer name: use 1 to %d bytes of printable text, without a "
+			  "leading dot or a .lines, .msg or .batch suffix; an @ must be followed "
+			  "by one of the %u partitions (run rsync with --append-verify to avoid "
+			  "its temporary file)",
 			  GROUP_NAME_MAX, w->topic->part_cnt);
 	else
 		fs_refuse(req, -EPERM, w, name, "%s",
 			  w->kind == NODE_TOPICS    ? "a topic is a directory: use mkdir"
 			  : w->kind == NODE_SCHEMAS ? "a subject is a directory: use mkdir"
-						    : "no files can be made here");
+						    : "cannot create files here");
 }
 
 /* Of a schema the kernel is told that there is no such call. From then on, for all names, it makes
@@ -637,7 +638,7 @@ static void reply_made(fuse_req_t req, uint64_t id)
 	struct where w;
 
 	if (!node_find(fs, id, &w))
-		ASSERT(!"a node that was just made is there");
+		ASSERT(!"a newly created node exists");
 	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &e.attr);
 	if (fuse_reply_entry(req, &e))
 		node_forget(fs, id, 1);
@@ -652,7 +653,7 @@ static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 	if (!node_find(fs_of(req), parent, &w))
 		fuse_reply_err(req, ESTALE);
 	else if (!S_ISREG(mode))
-		fs_refuse(req, -EPERM, &w, name, "no files can be made here");
+		fs_refuse(req, -EPERM, &w, name, "cannot create files here");
 	else if (w.kind != NODE_SUBJECT)
 		refuse_create(req, &w, name);
 	else if (!schema_file_make(req, &w, name, &id))
@@ -662,13 +663,13 @@ static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 static void op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name)
 {
 	(void)link;
-	refuse_name(req, parent, name, "there are no links here");
+	refuse_name(req, parent, name, "links are not supported");
 }
 
 static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newname)
 {
 	(void)ino;
-	refuse_name(req, newparent, newname, "there are no links here");
+	refuse_name(req, newparent, newname, "links are not supported");
 }
 
 static void list_topic(fuse_req_t req, struct listing *l, struct be_topic *t)

@@ -206,22 +206,21 @@ static int clear_mount_point(const char *dir, struct session_why *why)
 		}
 		if (r != -ENOTCONN)
 			break;
-		LOG_AT(LOG_INFO, dir, 0, "a mount left by a broker that died is replaced");
+		LOG_AT(LOG_INFO, dir, 0, "replacing the stale mount of a crashed broker");
 		r = detach(dir);
 		if (r) {
 			snprintf(why->text, sizeof(why->text),
-				 "%s: the mount of a broker that died cannot be taken away (%s): "
-				 "run fusermount3 -uz on it as the user who mounted it",
+				 "%s: cannot remove the stale mount of a crashed broker (%s): run "
+				 "fusermount3 -uz on it as the user who mounted it",
 				 dir, strerror(-r));
 			return r;
 		}
 	}
 	snprintf(why->text, sizeof(why->text),
-		 "%s: something of type %s is mounted there already%s; unmount it first or choose "
-		 "another directory",
+		 "%s: a file system of type %s is already mounted there%s; unmount it first or "
+		 "choose another directory",
 		 dir, type,
-		 r == -ETIMEDOUT ? ", by a process that is stopped or waits, as it does not answer"
-				 : "");
+		 r == -ETIMEDOUT ? ", and its process is not responding (stopped or blocked)" : "");
 	return -EBUSY;
 }
 
@@ -238,7 +237,7 @@ int session_prepare(const char *dir, struct session_why *why)
 		r = mkdir(dir, 0755) || stat(dir, &st) ? -errno : 0;
 	if (r || !S_ISDIR(st.st_mode)) {
 		r = r ? r : -ENOTDIR;
-		snprintf(why->text, sizeof(why->text), "%s: cannot be mounted on: %s", dir,
+		snprintf(why->text, sizeof(why->text), "%s: cannot use as a mount point: %s", dir,
 			 strerror(-r));
 		return r;
 	}
@@ -252,8 +251,8 @@ int session_prepare(const char *dir, struct session_why *why)
 		if (!is_set(timeouts[i]))
 			continue;
 		snprintf(why->text, sizeof(why->text),
-			 "the sysctl fs.fuse.%s is set: it would abort the mount under its waiting "
-			 "readers; set it to 0",
+			 "the sysctl fs.fuse.%s is set, which would abort the mount while readers "
+			 "wait for records; set it to 0",
 			 timeouts[i]);
 		return -EOPNOTSUPP;
 	}
@@ -292,7 +291,9 @@ static void why_not_mounted(const char *dir, struct session_why *why)
 			 dir);
 	else if (geteuid() && access(dir, W_OK | X_OK))
 		snprintf(why->text, sizeof(why->text),
-			 "%s: this user may not write there, as who mounts must: chmod u+wx", dir);
+			 "%s: mounting requires write permission on the directory: run chmod u+wx "
+			 "on it",
+			 dir);
 	else
 		snprintf(why->text, sizeof(why->text),
 			 "%s: the mount is not permitted here: run as root, or give the container "
@@ -394,7 +395,7 @@ static void wake_poll(void *ctx, uint64_t kh)
 
 	/* Who polled may be gone. */
 	if (write(fuse_session_fd(s->se), &out, sizeof(out)) < 0 && errno != ENOENT)
-		LOG_AT(LOG_WARN, s->dir, -errno, "a program that polls could not be woken");
+		LOG_AT(LOG_WARN, s->dir, -errno, "cannot send a poll notification");
 }
 
 /* Goes on with the mount of the broker before. */
@@ -463,8 +464,9 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 
 		if (r) {
 			snprintf(why->text, sizeof(why->text),
-				 "%s: the mount of the broker before cannot be taken over: %s", dir,
-				 strerror(-r));
+				 "%s: cannot take over the mount from the previous broker process: "
+				 "%s",
+				 dir, strerror(-r));
 			return r;
 		}
 	}
@@ -526,7 +528,7 @@ static bool write_at_once(struct session *s)
 	out.write = (struct fuse_write_out){ .size = w->size };
 	/* Who asked may be gone: then nobody waits for the answer. */
 	if (write(fuse_session_fd(s->se), &out, sizeof(out)) < 0 && errno != ENOENT)
-		LOG_AT(LOG_WARN, s->dir, -errno, "a write could not be answered");
+		LOG_AT(LOG_WARN, s->dir, -errno, "cannot send the response to a write");
 	return true;
 }
 
@@ -558,7 +560,8 @@ int session_step(struct session *s)
 		int r = answer_init(s, s->buf.size);
 
 		if (r)
-			LOG_AT(LOG_ERROR, s->dir, r, "the kernel's first request is not answered");
+			LOG_AT(LOG_ERROR, s->dir, r,
+			       "cannot respond to the kernel's FUSE_INIT request");
 		return r ? r : 1;
 	}
 	if (!write_at_once(s))
@@ -579,7 +582,7 @@ void session_detach(struct session *s)
 	}
 	r = detach(s->dir);
 	if (r)
-		LOG_AT(LOG_WARN, s->dir, r, "cannot be unmounted; it is closed all the same");
+		LOG_AT(LOG_WARN, s->dir, r, "cannot unmount; closing the FUSE connection anyway");
 	s->detached = !r;
 }
 

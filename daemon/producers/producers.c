@@ -51,7 +51,7 @@ static uint32_t partition_of(const char *name, uint32_t part_cnt)
 	uint32_t partition;
 
 	if (producer_name(name, &partition))
-		ASSERT(!"names are checked before");
+		ASSERT(!"the name was already validated");
 	return partition != UINT32_MAX ? partition : hash_partition(name, strlen(name), part_cnt);
 }
 
@@ -126,7 +126,9 @@ void producers_on_deleted(struct producers *all, struct be_topic *t)
 		struct producer *p = all->v[at];
 
 		if (p->is_stored && producers_write_record(all, p, true))
-			LOG_AT(LOG_WARN, t->name, 0, "producer %s is forgotten at the next start",
+			LOG_AT(LOG_WARN, t->name, 0,
+			       "cannot record the removal of producer %s; it will be removed at "
+			       "the next startup",
 			       p->name);
 		take_out(all, at);
 	}
@@ -436,13 +438,13 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 
 	if (session != be->session) {
 		snprintf(why->text, sizeof(why->text),
-			 "another program has opened this producer for writing since");
+			 "fenced: another process has opened this producer for writing");
 		return -ESTALE;
 	}
 	if (producer_take(be->size, pos, len, &known)) {
 		snprintf(why->text, sizeof(why->text),
-			 "the write is at %llu, and %llu bytes have come: what lies between is "
-			 "missing",
+			 "the write at position %llu would leave a gap: only %llu bytes have been "
+			 "received",
 			 (unsigned long long)pos, (unsigned long long)be->size);
 		return -EINVAL;
 	}
@@ -450,7 +452,7 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 	old = pos + len == p->new_to ? (size_t)(MAX(p->new_from, pos) - pos) : known;
 	if (old && producers_differ(p, pos, data, MIN(old, known))) {
 		snprintf(why->text, sizeof(why->text),
-			 "other bytes than these were stored from position %llu on",
+			 "the data differs from the bytes already stored from position %llu",
 			 (unsigned long long)pos);
 		return -EINVAL;
 	}

@@ -101,7 +101,7 @@ void producers_write_dirty(struct producers *all)
 
 		if (r && r != -EHOSTUNREACH)
 			LOG_AT(LOG_WARN, p->topic->name, r,
-			       "what has come from producer %s is not written down", p->name);
+			       "cannot persist the position of producer %s", p->name);
 		if (r)
 			break;
 	}
@@ -176,8 +176,8 @@ static int pass_damage(struct producers *all, int64_t *off)
 	if (r)
 		return r;
 	host_tell(all->host, -EIO, 0, "topics/" PRODUCERS_TOPIC "/0",
-		  "damaged from offset %lld to %lld: of producers that were written down there, "
-		  "what the log of their partition has counts",
+		  "corrupt from offset %lld to %lld: producers recorded in that range are "
+		  "recovered from their partitions' logs",
 		  (long long)from, (long long)next);
 	*off = next;
 	return 0;

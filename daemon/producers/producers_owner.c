@@ -45,7 +45,8 @@ int producers_own(const struct producers *all, struct be_why *why)
 {
 	if (!all->host->cluster || all->term >= 0)
 		return 0;
-	snprintf(why->text, sizeof(why->text), "no broker owns the producers now; try again");
+	snprintf(why->text, sizeof(why->text),
+		 "no broker is the producer coordinator; retry later");
 	return -EHOSTUNREACH;
 }
 
@@ -249,7 +250,7 @@ int producers_ready(struct producers *all, struct producer *p, struct be_why *wh
 	r = producers_begin_look(all, p->be.part);
 	if (r && r != -EINPROGRESS)
 		snprintf(why->text, sizeof(why->text),
-			 "what its partition has of this producer cannot be found out: %s",
+			 "cannot recover this producer's position from its partition: %s",
 			 log_errno_name(r));
 	return r;
 }
@@ -459,18 +460,19 @@ void producers_place(struct producers *all)
 	if (term == all->term)
 		return;
 	if (all->term >= 0) {
-		LOG_AT(LOG_INFO, "producers", 0, "another broker owns them now");
+		LOG_AT(LOG_INFO, "producers", 0, "another broker is now the coordinator");
 		give_up(all);
 		return;
 	}
 	r = producers_load(all, sentence);
 	if (r) {
-		LOG_AT(LOG_ERROR, "producers", r, "cannot be taken over: %s", sentence);
+		LOG_AT(LOG_ERROR, "producers", r, "cannot become the coordinator: %s", sentence);
 		give_up(all);
 		return;
 	}
 	all->term = term;
 	/* Above all that owners before have given. */
 	all->session = MAX(all->session, (uint64_t)term << 32);
-	LOG_AT(LOG_INFO, "producers", 0, "this broker owns %u of them now", all->cnt);
+	LOG_AT(LOG_INFO, "producers", 0, "this broker is now the coordinator of %u producers",
+	       all->cnt);
 }

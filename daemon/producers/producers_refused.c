@@ -195,10 +195,10 @@ void producers_on_refused(struct producers *all, struct producer *p, const char 
 	if (r || !end)
 		return;
 	producer_refuse(&p->refused, size, data, len, end);
-	snprintf(where, sizeof(where),
-		 "; bad lines: %zu, the first at byte %llu; when they come again they are passed "
-		 "over",
-		 cnt, (unsigned long long)first);
+	snprintf(
+		where, sizeof(where),
+		"; bad lines: %zu, the first at byte %llu; they are skipped if you send them again",
+		cnt, (unsigned long long)first);
 	snprintf(why->text, sizeof(why->text), "%.*s%s",
 		 (int)(sizeof(why->text) - 1 - strlen(where)), cause.text, where);
 }

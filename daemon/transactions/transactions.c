@@ -175,18 +175,19 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 	if (all->host->cluster &&
 	    all->host->ops->wire_version(all->host, &node) < TXN_WIRE_VERSION) {
 		snprintf(why->text, sizeof(why->text),
-			 "broker %u may not know transactions in a cluster yet: all have to run "
-			 "this version",
+			 "broker %u may not support transactions in a cluster: upgrade all brokers "
+			 "to this version",
 			 node);
 		return -EOPNOTSUPP;
 	}
 	if (r) {
 		snprintf(why->text, sizeof(why->text),
-			 "a transactional id is 1 to %d of A-Z a-z 0-9 . _ -", TOPIC_NAME_MAX);
+			 "a transactional id must be 1 to %d characters from A-Z a-z 0-9 . _ -",
+			 TOPIC_NAME_MAX);
 		return r;
 	}
 	if (txn_find(all, name)) {
-		snprintf(why->text, sizeof(why->text), "the transactional id is there");
+		snprintf(why->text, sizeof(why->text), "the transactional id already exists");
 		return -EEXIST;
 	}
 	if (all->serials.last >= SERIAL_MAX)
@@ -215,12 +216,13 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 	int r;
 
 	if (!id || id->session || id->commit_cnt) {
-		snprintf(why->text, sizeof(why->text), "a program has its control open");
+		snprintf(why->text, sizeof(why->text),
+			 "the transactional id is in use: a process has its control file open");
 		return -EBUSY;
 	}
 	if (c->uid && c->uid != t->uid) {
 		snprintf(why->text, sizeof(why->text),
-			 "only its owner and root remove a transactional id");
+			 "only its owner or root can remove a transactional id");
 		return -EACCES;
 	}
 	r = txn_write_id(all, id, true);
@@ -351,7 +353,7 @@ static int begins(struct transactions *all, struct be_transaction *t, const stru
 
 	if (t->session) {
 		snprintf(why->text, sizeof(why->text),
-			 "a session is begun through the control of the id itself");
+			 "to start a session, open ID/control instead of ID@N/control");
 		return -EPERM;
 	}
 	id = txn_id_of(t);
@@ -377,13 +379,13 @@ static int open_file(void *ctx, struct be_transaction *t, const struct be_caller
 		return begins(transactions_of(ctx), t, c, ret, why);
 	if (!s || !s->id) {
 		snprintf(why->text, sizeof(why->text),
-			 "no program has the id's control open: that begins a session");
+			 "no active session: open the id's control file read-write to start one");
 		return -ESTALE;
 	}
 	if (!t->session && !session_descends(c->tgid, s->be.tgid)) {
 		snprintf(why->text, sizeof(why->text),
-			 "the session is that of process %d, which this one does not descend from: "
-			 "it may use %s/",
+			 "the session belongs to process %d, which is not an ancestor of the "
+			 "caller: use %s/ instead",
 			 s->be.tgid, s->be.name);
 		return -ESTALE;
 	}
@@ -414,10 +416,9 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 		s->err = -ECONNABORTED;
 	snprintf(s->why, sizeof(s->why), "%s",
 		 all->host->cluster
-			 ? "the broker that kept the transaction has ended, or keeps none "
-			   "any more: it is dropped, begin again"
-			 : "the broker was restarted, and has dropped the transaction: "
-			   "begin again");
+			 ? "the transaction was aborted because its coordinator stopped or "
+			   "changed: begin again"
+			 : "the transaction was aborted because the broker restarted: begin again");
 	*ret = &s->be;
 	return 0;
 }
@@ -435,7 +436,7 @@ static int check_session(const struct txn_session *s, struct be_why *why)
 {
 	if (!s->id) {
 		snprintf(why->text, sizeof(why->text),
-			 "the session is over: its control was closed, or another program has "
+			 "the session has ended: its control file was closed, or another process "
 			 "opened it");
 		return -ESTALE;
 	}
@@ -469,7 +470,7 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 		return check_session(s, why);
 	if (s->state != TXN_NONE) {
 		snprintf(why->text, sizeof(why->text),
-			 "a transaction has begun already: commit or abort comes first");
+			 "a transaction is already open: commit or abort it first");
 		return -EINVAL;
 	}
 	if (timeout_ms > max_ms) {
@@ -528,7 +529,7 @@ static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
 /* Ends a transaction that its program has not ended. */
 static void end_by(struct transactions *all, struct txn_session *s, int err)
 {
-	LOG_AT(LOG_INFO, s->be.name, 0, "its transaction is dropped: %s", s->why);
+	LOG_AT(LOG_INFO, s->be.name, 0, "transaction aborted: %s", s->why);
 	txn_drop(all, s);
 	s->err = err;
 }
@@ -551,7 +552,8 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 		txn_drop(all, s);
 		return 0;
 	}
-	snprintf(s->why, sizeof(s->why), "process %d of user %u has aborted it", c->tgid, c->uid);
+	snprintf(s->why, sizeof(s->why), "process %d of user %u aborted the transaction", c->tgid,
+		 c->uid);
 	end_by(all, s, -EINVAL);
 	return 0;
 }
@@ -624,7 +626,8 @@ int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono
 			due_ms = MIN(due_ms, s->deadline_ms);
 			continue;
 		}
-		snprintf(s->why, sizeof(s->why), "it was open for longer than its timeout.ms, %lld",
+		snprintf(s->why, sizeof(s->why),
+			 "the transaction was open for longer than its timeout.ms, %lld",
 			 (long long)s->timeout_ms);
 		end_by(all, s, -ETIMEDOUT);
 	}

@@ -53,13 +53,13 @@ static int check_room(const struct transactions *all, const struct txn_session *
 {
 	if (all->bytes + more > (uint64_t)all->host->options->config.transaction_bytes) {
 		snprintf(why->text, sizeof(why->text),
-			 "what waits to be committed is more than transaction.buffer.bytes, %lld",
+			 "uncommitted data exceeds transaction.buffer.bytes, %lld",
 			 (long long)all->host->options->config.transaction_bytes);
 		return -ENOBUFS;
 	}
 	if (all->host->cluster && s->be.bytes + more > SHARED_BYTES_MAX) {
 		snprintf(why->text, sizeof(why->text),
-			 "a transaction in a cluster has at most %u bytes", SHARED_BYTES_MAX);
+			 "a transaction in a cluster is limited to %u bytes", SHARED_BYTES_MAX);
 		return -ENOBUFS;
 	}
 	return 0;
@@ -130,11 +130,9 @@ static int check_sequence(struct transactions *all, struct txn_session *s,
 		return r;
 	r = txn_sequence_check(*ret, b);
 	if (r == -ERANGE)
-		snprintf(
-			why->text, sizeof(why->text),
-			"the producer's next record for partition %u is number %u, and these begin "
-			"with %u",
-			b->partition, (*ret)->next, b->sequence);
+		snprintf(why->text, sizeof(why->text),
+			 "out-of-order sequence number for partition %u: expected %u, got %u",
+			 b->partition, (*ret)->next, b->sequence);
 	return r;
 }
 
@@ -312,12 +310,11 @@ void transactions_metrics(const struct transactions *all, struct buf *out)
 		return;
 	LIST_FOREACH(pos, &all->open)
 		open++;
-	metrics_number(out, "topicfs_transactions_open", "gauge", "",
-		       "Transactions that have begun.", open);
+	metrics_number(out, "topicfs_transactions_open", "gauge", "", "Open transactions.", open);
 	metrics_number(out, "topicfs_transaction_buffer_bytes", "gauge", "bytes",
-		       "What they keep until they are committed.", all->bytes);
+		       "Uncommitted data buffered by open transactions.", all->bytes);
 	metrics_number(out, "topicfs_transactions_committed", "counter", "",
 		       "Transactions that were committed.", all->commits);
 	metrics_number(out, "topicfs_transactions_dropped", "counter", "",
-		       "Transactions that were dropped, by whatever.", all->drops);
+		       "Transactions that were aborted for any reason.", all->drops);
 }

@@ -67,8 +67,8 @@ static int check_room(struct transactions *all, const struct txn_session *s, str
 
 	if (r)
 		snprintf(why->text, sizeof(why->text),
-			 "there is no room on the disk to commit %llu bytes, which takes twice as "
-			 "many",
+			 "not enough disk space to commit %llu bytes: a commit needs twice that "
+			 "much",
 			 (unsigned long long)s->be.bytes);
 	return r;
 }
@@ -396,9 +396,8 @@ int txn_remove_all(struct transactions *all, struct txn_intent *i)
 	return remove_parts(all, i, is_any);
 }
 
-const struct be_why txn_unknown = { .text = "the other brokers have not taken it within "
-					    "request.timeout.ms: whether it counts is not "
-					    "known" };
+const struct be_why txn_unknown = { .text = "the replicas did not acknowledge the commit within "
+					    "request.timeout.ms: the outcome is unknown" };
 
 void txn_answer(struct transactions *all, struct txn_intent *i, int err)
 {
@@ -473,7 +472,7 @@ void txn_finish(struct transactions *all, struct txn_intent *i)
 			continue;
 		if (!i->is_late)
 			LOG_AT(LOG_WARN, i->session ? i->session->be.name : "a transaction", r,
-			       "is committed, and what is missing in %s is tried again",
+			       "committed, but not fully written to %s; retrying",
 			       p->topic ? p->topic->name : "the offsets of a group");
 		i->is_late = true;
 		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
@@ -557,7 +556,8 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 	if (r && r != -EINPROGRESS) {
 		if (remove_parts(all, i, is_any))
 			LOG_AT(LOG_WARN, s->be.name, r,
-			       "what could not be committed is, at the next start");
+			       "cannot roll back the failed commit; the transaction will be "
+			       "committed at the next startup");
 		return give_back(all, i, r);
 	}
 	list_put(&all->intents, &i->link);
@@ -657,7 +657,8 @@ static void sync_parts(struct transactions *all, struct txn_intent *i)
 						   all->host->now_ms, completion_id(&all->synced));
 
 		if (r && r != -EINPROGRESS)
-			LOG_AT(LOG_WARN, "transactions", r, "what was committed is not synced yet");
+			LOG_AT(LOG_WARN, "transactions", r,
+			       "cannot sync committed transactions yet");
 	}
 }
 

@@ -317,7 +317,8 @@ static int finish_all(struct transactions *all, struct be_partition *home)
 	}
 	if (cnt)
 		LOG_AT(LOG_INFO, "transactions", 0,
-		       "%u had been committed shortly before the stop: their logs have all of it",
+		       "recovered %u transactions that were committed just before the broker "
+		       "stopped",
 		       cnt);
 	return r;
 }
@@ -351,8 +352,7 @@ int txn_load(struct transactions *all, char *sentence)
 	if (r == -ENOENT)
 		return 0;
 	if (r)
-		snprintf(sentence, SENTENCE_MAX,
-			 "what was committed in transactions cannot be brought up to date: %s",
+		snprintf(sentence, SENTENCE_MAX, "cannot recover committed transactions: %s",
 			 log_errno_name(r));
 	return r;
 }

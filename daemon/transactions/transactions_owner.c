@@ -280,7 +280,7 @@ static void be_late(struct transactions *all, struct txn_intent *i, const struct
 	if (err == -EAGAIN || i->is_late)
 		return;
 	i->is_late = true;
-	LOG_AT(LOG_WARN, i->name, err, "is committed, and what is missing in %s is tried again",
+	LOG_AT(LOG_WARN, i->name, err, "committed, but not fully written to %s; retrying",
 	       p->topic ? p->topic->name : "the offsets of a group");
 }
 
@@ -452,8 +452,7 @@ static int take_intents(struct transactions *all)
 	}
 	if (cnt && !r)
 		LOG_AT(LOG_INFO, "transactions", 0,
-		       "%u were being committed by the broker before, and are now by this one",
-		       cnt);
+		       "resuming %u commits of the previous coordinator", cnt);
 	return r;
 }
 
@@ -476,7 +475,7 @@ int transactions_take_over(struct transactions *all, char *sentence)
 	all->serials.last += SERIALS_GIVEN;
 	if (!r)
 		return 0;
-	snprintf(sentence, SENTENCE_MAX, "what was committed in transactions: %s",
+	snprintf(sentence, SENTENCE_MAX, "cannot load committed transactions: %s",
 		 log_errno_name(r));
 	transactions_give_up(all);
 	return r;

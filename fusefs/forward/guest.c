@@ -352,7 +352,7 @@ static void close_file(struct guest *g, struct guest_file *f)
 	struct fuse_release_in in = { .fh = f->fh };
 
 	if (ask(g, &nobody, FUSE_RELEASE, f->nodeid, &in, sizeof(in), NULL))
-		LOG_AT(LOG_WARN, "groups", 0, "a file of another mount is not closed");
+		LOG_AT(LOG_WARN, "groups", 0, "cannot close a file that another mount opened");
 	forget_file(g, f);
 }
 

@@ -160,10 +160,9 @@ bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off)
 const char *remote_cut_text(const struct handle *h)
 {
 	return remote_is_text(h->kind)
-		       ? "another broker coordinates the group now, and this text is its own: read "
-			 "it from its begin"
-		       : "another broker coordinates the group now: the rest of the last record "
-			 "does not come; the stream goes on at what is committed";
+		       ? "the group coordinator changed: read this file again from the start"
+		       : "the group coordinator changed in the middle of a record; the stream "
+			 "resumes at the committed offset";
 }
 
 void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
@@ -179,9 +178,9 @@ void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 	} else if (f->is_whole && off >= f->next) {
 		fuse_reply_buf(req, NULL, 0);
 	} else if (off < f->base) {
-		fs_refuse_handle(req, -ESPIPE, h,
-				 "another broker coordinates the group now, and knows nothing of "
-				 "what was read before");
+		fs_refuse_handle(
+			req, -ESPIPE, h,
+			"the group coordinator changed, so earlier data cannot be read again");
 	} else {
 		remote_ask(remote_of(fs, h->kind), req, f, FUSE_READ, &in, sizeof(in));
 	}
@@ -194,8 +193,8 @@ static bool place(struct fs *fs, fuse_req_t req, struct remote_file *f, struct f
 
 	if (f->is_unsure) {
 		fs_refuse_handle(req, -ESTALE, f->h,
-				 "whether the last write is stored is not known: the next open "
-				 "file goes on behind all that is");
+				 "the outcome of the last write is unknown: reopen the file to "
+				 "append after the stored data");
 		return false;
 	}
 	/* Done again, by the next process, it has come already, all of it or a part. */
@@ -507,11 +506,10 @@ const char *remote_why_give_up(const struct remote *r, const struct asked *a)
 	if (r->mono_ms - a->since_ms < r->fs->be.timeout_ms)
 		return NULL;
 	return r->what == REMOTE_FOR_GROUPS
-		       ? "no broker that coordinates the groups has answered within "
-			 "request.timeout.ms: whether it was done is not known"
-		       : "no broker has taken it within request.timeout.ms: ask stat how much of "
-			 "it "
-			 "is stored";
+		       ? "the group coordinator did not respond within request.timeout.ms: the "
+			 "outcome is unknown"
+		       : "no broker acknowledged the request within request.timeout.ms: use stat "
+			 "to see how many bytes are stored";
 }
 
 bool remote_has_size(const struct fs *fs, enum node_kind kind)

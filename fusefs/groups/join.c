@@ -150,7 +150,8 @@ static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const st
 		r = fs->groups->member_join(fs->groups->ctx, h->group, wr->data, wr->len, &c, h,
 					    &h->member, &why);
 	if (r) {
-		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "the request was refused");
+		fs_refuse_handle(req, r, h, "%s",
+				 *why.text ? why.text : "the request was rejected");
 		return;
 	}
 	if (*why.text)
@@ -196,8 +197,7 @@ static void join_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 	}
 	if (!h->member) {
 		consume_fail(fs, req, h, p, -EINVAL,
-			     "nothing is joined yet: write a request first, topics=A,B or "
-			     "pattern=REGEX");
+			     "not subscribed yet: first write topics=A,B or pattern=REGEX");
 		return;
 	}
 	buf_reset(&j->line);

@@ -181,7 +181,7 @@ static void on_topic_gone(struct stream *s, const struct give *g)
 		return;
 	s->due = -ESTALE;
 	snprintf(s->due_why.text, sizeof(s->due_why.text),
-		 "the topic was deleted; the stream goes on where one of its name is made");
+		 "the topic was deleted; the stream resumes if the topic is recreated");
 	if (s->half == g)
 		s->half = NULL;
 }
@@ -298,8 +298,8 @@ static int resume(struct take *t, struct give *g)
 int member_overtaken(struct take *t, struct give *g)
 {
 	snprintf(t->why.text, sizeof(t->why.text),
-		 "retention removed records of partition %u that were not read yet; the next read "
-		 "goes on at the oldest one",
+		 "retention deleted unread records of partition %u; the next read goes on at the "
+		 "oldest record",
 		 g->part->number);
 	return resume(t, g);
 }
@@ -433,7 +433,7 @@ static bool is_of_dead_topic(struct take *t)
 	if (i == s->span_cnt || !s->spans[i].g->part->topic->deleted)
 		return false;
 	snprintf(t->why.text, sizeof(t->why.text),
-		 "the topic of these records was deleted; the stream goes on behind them");
+		 "the topic of these records was deleted; the stream continues after them");
 	return true;
 }
 
@@ -472,13 +472,14 @@ static const char *sentence(const struct take *t, int err)
 		return t->why.text;
 	switch (err) {
 	case -ESPIPE:
-		return "the stream was read where the handle has not been, or no longer is";
+		return "cannot seek in a stream: the position is not reached yet or no longer "
+		       "available";
 	case -EMSGSIZE:
-		return "the buffer is smaller than the next record, which is still there";
+		return "the buffer is smaller than the next record: retry with a larger buffer";
 	case -ENODATA:
 		return "an empty record or a tombstone; the next read gives the next record";
 	case -ESTALE:
-		return "it is not a member any more";
+		return "the consumer is no longer a member of the group";
 	default:
 		return log_errno_name(err);
 	}

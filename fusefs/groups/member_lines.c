@@ -246,7 +246,8 @@ static int half_is_gone(struct take *t)
 
 	stream_of(t->h)->half = NULL;
 	give_unref(t->fs, stream_of(t->h), g);
-	snprintf(t->why.text, sizeof(t->why.text), "the rest of the record that was begun is gone");
+	snprintf(t->why.text, sizeof(t->why.text),
+		 "the rest of the partly read record is no longer available");
 	return -ESTALE;
 }
 

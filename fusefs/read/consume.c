@@ -569,8 +569,8 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 		consume_warm(fs, req, h, size, off, flags, p);
 	} else if (r) {
 		consume_fail(fs, req, h, p, r,
-			     r == -ESTALE ? "retention removed what came next; the next read goes "
-					    "on at the oldest record"
+			     r == -ESTALE ? "retention deleted the next records; the next read "
+					    "goes on at the oldest record"
 					  : fs_log_fault(h->part, r));
 	} else if (!a.len) {
 		if (!p && fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic }))
@@ -583,7 +583,7 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 }
 
 static const char stale_text[] =
-	"retention removed the asked record; the next read goes on at the oldest one";
+	"retention deleted the requested record; the next read goes on at the oldest record";
 
 void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p)
 {
@@ -594,9 +594,8 @@ void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct 
 		return;
 	}
 	snprintf(text, sizeof(text),
-		 "the log ended at %lld, before the asked offset: its topic was made anew, or it "
-		 "has "
-		 "lost its end; the next read goes on there",
+		 "the log ended at %lld, before the requested offset: the topic was recreated or "
+		 "the log lost its tail; the next read goes on from that end",
 		 (long long)h->met_end);
 	h->is_beyond = false;
 	consume_fail(fs, req, h, p, -ESTALE, text);
@@ -626,7 +625,7 @@ static void read_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	size = MIN(size, (size_t)STREAM_ANSWER_MAX);
 	if (off > h->frontier) {
 		consume_fail(fs, req, h, p, -ESPIPE,
-			     "a stream was read where the handle has not been");
+			     "cannot seek to a stream position that this file has not reached");
 		return;
 	}
 	if (by->stale_due) {
@@ -647,7 +646,7 @@ static void read_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	} else if (r) {
 		consume_fail(fs, req, h, p, r,
 			     r == -ESTALE   ? stale_text
-			     : r == -ESPIPE ? "the stream was read where the handle no longer is"
+			     : r == -ESPIPE ? "cannot seek back that far in a stream"
 					    : fs_log_fault(h->part, r));
 	} else if (!a.len) {
 		consume_unpark(fs, p);

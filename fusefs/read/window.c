@@ -300,9 +300,10 @@ static const char *sentence(const struct handle *h, int err)
 
 	switch (err) {
 	case -ESPIPE:
-		return "the stream was read where the handle has not been, or no longer is";
+		return "cannot seek in a stream: the position is not reached yet or no longer "
+		       "available";
 	case -EMSGSIZE:
-		return "the buffer is smaller than the next record, which is still there";
+		return "the buffer is smaller than the next record: retry with a larger buffer";
 	case -ENODATA:
 		return "an empty record or a tombstone; the next read gives the next record";
 	default:
@@ -537,7 +538,7 @@ void window_render(struct buf *out, enum view_format format, const struct be_par
 		buf_put(out, r->value, is_null ? 0 : r->value_len);
 		break;
 	case VIEW_BATCH:
-		ASSERT(!"it has more than one record");
+		ASSERT(!"a batch has more than one record");
 	}
 }
 

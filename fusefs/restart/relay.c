@@ -117,7 +117,7 @@ int relay_begin(struct relay *r)
 	}
 	/* Where that is not permitted they are there, and seldom go. */
 	if (mlock(r->m->request, len))
-		LOG_AT(LOG_DEBUG, "mount", -errno, "the memory of requests is not locked");
+		LOG_AT(LOG_DEBUG, "mount", -errno, "cannot lock the request buffer in memory");
 	return 0;
 }
 

@@ -157,7 +157,7 @@ static int restore_file(struct resume *re, struct relay_file *f)
 		handle_set_ops(re->fs, h, &lost_file_ops, NULL);
 		h->mode = f->mode = READ_LOST;
 		transaction_file_lost(re->fs, h);
-		LOG_AT(LOG_DEBUG, "mount", r, "an open file of %.200s does not go on", f->name);
+		LOG_AT(LOG_DEBUG, "mount", r, "cannot restore the open file %.200s", f->name);
 	}
 	return 0;
 }

@@ -189,7 +189,8 @@ static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_t
 		return 0;
 	}
 	snprintf(why->text, sizeof(why->text),
-		 "one write is one of: begin, begin timeout.ms=N, commit, abort, reserve");
+		 "expected one command per write: begin, begin timeout.ms=N, commit, abort or "
+		 "reserve");
 	return -EINVAL;
 }
 
@@ -215,7 +216,7 @@ static int end_tails(struct fs *fs, struct be_transaction *t, struct be_why *why
 
 	if (r)
 		snprintf(why->text, sizeof(why->text),
-			 "a line without newline was refused when its file was closed");
+			 "an incomplete last line was rejected when its file was closed");
 	LIST_FOREACH(pos, &t->files) {
 		struct handle *h = LIST_ENTRY(pos, struct handle, of_transaction);
 
@@ -245,7 +246,7 @@ static bool is_redone(fuse_req_t req, struct handle *h, size_t len)
 	const struct transaction_control *control = h->priv;
 	const struct transaction_file *f = &control->redone;
 	struct be_why why = {
-		.text = "the broker was restarted before it committed this: it is dropped"
+		.text = "the transaction was aborted because the broker restarted before the commit"
 	};
 
 	if (!f->unique || f->unique != relay_unique(fs, NULL))
@@ -318,8 +319,8 @@ static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 	caller.tgid = handle_tgid(h, caller.pid);
 	if (!r && what != COMMAND_ABORT && !transaction_file_is_owner(h)) {
 		snprintf(why.text, sizeof(why.text),
-			 "this counts only through the open file that has begun the session: one "
-			 "for reading and writing");
+			 "write this command to the read-write file descriptor that started the "
+			 "session");
 		r = -EPERM;
 	}
 	if (r) {

@@ -182,7 +182,7 @@ void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode)
 		wait_stable(req, name, true);
 	else
 		fs_refuse(req, r, &dir, name, "%s",
-			  *why.text ? why.text : "the transactional id cannot be made");
+			  *why.text ? why.text : "cannot create the transactional id");
 }
 
 void transaction_rmdir(fuse_req_t req, const char *name)

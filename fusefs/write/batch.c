@@ -65,8 +65,8 @@ static int check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is
 		return 0;
 	if (unit) {
 		snprintf(why->text, sizeof(why->text),
-			 "timestamp %lld is in %s, as its size tells: milliseconds since 1970 are "
-			 "wanted, now %lld",
+			 "timestamp %lld appears to be in %s: use milliseconds since 1970 (now "
+			 "%lld)",
 			 (long long)ts, unit, (long long)now);
 		return -EINVAL;
 	}
@@ -151,8 +151,9 @@ static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 	if (r->key_len == RECORD_NULL && produce_check_keyless(h->topic, why))
 		return -EINVAL;
 	if (is_placed && h->part && j->partition != h->part->number) {
-		snprintf(why->text, sizeof(why->text), "partition %u is not this file's (%u)",
-			 j->partition, h->part->number);
+		snprintf(why->text, sizeof(why->text),
+			 "partition %u does not match this file's partition (%u)", j->partition,
+			 h->part->number);
 		return -EINVAL;
 	}
 	if (is_placed && j->partition >= t->part_cnt) {
@@ -402,8 +403,7 @@ static size_t wire_max(const struct be_topic *t, const void *data, size_t len)
 static const char *unfit(const struct wire_batch *w)
 {
 	if (w->attributes & WIRE_COMPRESSION)
-		return "its records are compressed, which `topicfs kafka` takes and a mount does "
-		       "not";
+		return "compressed batches are accepted only by `topicfs kafka`, not by the mount";
 	if (w->attributes & (WIRE_CONTROL | WIRE_TRANSACTIONAL))
 		return "it is part of a transaction";
 	return NULL;
@@ -424,7 +424,7 @@ static int measure_wire(const struct be_topic *t, const uint8_t *data, size_t le
 
 		if (whole > (int64_t)max) {
 			snprintf(why->text, sizeof(why->text),
-				 "a batch of %lld bytes: at most %zu are taken", (long long)whole,
+				 "a batch of %lld bytes exceeds the limit of %zu", (long long)whole,
 				 max);
 			return -EMSGSIZE;
 		}

@@ -89,7 +89,7 @@ int produce_check_keyless(const struct be_topic *t, struct be_why *why)
 	if (!t->wants_keys)
 		return 0;
 	snprintf(why->text, sizeof(why->text),
-		 "the topic is compacted (cleanup.policy), and takes no record without a key");
+		 "the topic is compacted (cleanup.policy), so every record needs a key");
 	return -EINVAL;
 }
 
@@ -403,8 +403,8 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 	unpark(fs, p);
 	fs_refuse_handle(req, r, h, "%s",
 			 *why.text  ? why.text
-			 : is_write ? "the write was refused"
-				    : "the last line was refused");
+			 : is_write ? "the write was rejected"
+				    : "the last line was rejected");
 }
 
 bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t len, int flags)
@@ -450,7 +450,7 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct
 		relay_put_answers(fs, h);
 	}
 	if (r)
-		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "the write was refused");
+		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "the write was rejected");
 	else
 		fuse_reply_write(req, wr->len);
 }
@@ -458,7 +458,7 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct
 static int refuse_piece(const struct handle *h, struct be_why *why)
 {
 	snprintf(why->text, sizeof(why->text),
-		 "the last batch is not whole: the %zu bytes of it that were written are dropped",
+		 "the last batch is incomplete: its %zu bytes are discarded",
 		 producer_of(h)->tail.len);
 	return -EINVAL;
 }
@@ -501,7 +501,7 @@ int produce_end_tail(struct fs *fs, struct handle *h, struct be_why *why)
 		return 0;
 	if (h->topic->deleted) {
 		snprintf(why->text, sizeof(why->text),
-			 "the topic was deleted; a line without newline (%zu bytes) is dropped",
+			 "the topic was deleted; an incomplete last line (%zu bytes) is discarded",
 			 pr->tail.len);
 		return -ESTALE;
 	}
@@ -528,8 +528,8 @@ int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why)
 		r = produce_end_tail(fs, h, why);
 	else
 		snprintf(why->text, sizeof(why->text),
-			 "the begin of a line (%zu bytes) is dropped, since what follows it was "
-			 "refused%s%s",
+			 "the start of a line (%zu bytes) is discarded because the rest was "
+			 "rejected%s%s",
 			 pr->tail.len, pr->refused.why ? ": " : "",
 			 pr->refused.why ? pr->refused.why : "");
 	refused_forget(h);

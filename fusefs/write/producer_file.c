@@ -170,7 +170,7 @@ static void refuse(fuse_req_t req, int err, struct handle *h, const struct be_wh
 		fs_redo(req);
 	else
 		fs_refuse_handle(req, err, h, "%s",
-				 *why->text ? why->text : "the write was refused");
+				 *why->text ? why->text : "the write was rejected");
 }
 
 static void producer_file_close(struct fs *fs, struct handle *h)

@@ -155,9 +155,9 @@ void rdwr_read_answers(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 
 	if (rw->is_lost) {
 		rw->is_lost = false;
-		fs_refuse_handle(req, -ESTALE, h,
-				 "answers were dropped: nobody read them, or there was no "
-				 "memory for them");
+		fs_refuse_handle(
+			req, -ESTALE, h,
+			"acknowledgements were discarded: they were not read, or memory ran out");
 		return;
 	}
 	rw->given -= MIN(unused(rw, off), rw->given);

@@ -76,7 +76,7 @@ static int judge(struct fs *fs, struct handle *h, const char *data, size_t len, 
 		snprintf(why->text, sizeof(why->text),
 			 "%zu bytes%s are more than max.message.bytes (%u)%s", len,
 			 is_whole ? "" : " without a newline", h->topic->max_message_bytes,
-			 h->kind == NODE_KEY ? ", in which the key counts" : "");
+			 h->kind == NODE_KEY ? ", which includes the key" : "");
 		return -EMSGSIZE;
 	}
 	if (!is_whole)
@@ -143,7 +143,7 @@ static int find_faults(struct fs *fs, struct handle *h, const char *data, size_t
 
 	*ret = (struct fault){ 0 };
 	for (uint64_t i = 0; line_next(data, len, &l); i++) {
-		struct be_why why = { .text = "the rest of a line that was refused" };
+		struct be_why why = { .text = "the start of this line was already rejected" };
 		int r = !i && is_rest ? producer_of(h)->refused.err
 			: !i	      ? judge_first(fs, h, &l, &why)
 				      : judge(fs, h, l.data, l.len, l.is_whole, &why);
@@ -260,7 +260,8 @@ static int refuse_again(struct handle *h, struct be_why *why)
 {
 	const struct refused *m = &producer_of(h)->refused;
 
-	snprintf(why->text, sizeof(why->text), "%s", m->why ? m->why : "refused before");
+	snprintf(why->text, sizeof(why->text), "%s",
+		 m->why ? m->why : "this data was already rejected");
 	return m->err;
 }
 

@@ -207,7 +207,7 @@ int schema_file_make(fuse_req_t req, const struct where *dir, const char *name, 
 
 	if (!is_config && !parse_version(name, &v)) {
 		fs_refuse(req, -EPERM, dir, name,
-			  "a version is called by its number: the next one here is %u",
+			  "the file name must be a version number: the next version is %u",
 			  next_version(fs, dir->subject.name));
 		return -EPERM;
 	}
@@ -401,7 +401,7 @@ static int put_schema(struct fs *fs, struct handle *h, const char *data, size_t 
 					    is_operation(v.format) ? "" : v.format,
 					    (char *)t->text.data, t->text.len, token, why);
 	if (r == -EMSGSIZE && !*why->text)
-		snprintf(why->text, sizeof(why->text), "a schema has at most %u bytes",
+		snprintf(why->text, sizeof(why->text), "a schema is limited to %u bytes",
 			 SCHEMA_LEN_MAX);
 	t->is_done = r != -ENODATA;
 	if (t->is_done) {
@@ -450,8 +450,7 @@ static void schema_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 		fuse_reply_err(req, 0);
 	else
 		fs_refuse_handle(req, -EBADMSG, h,
-				 "the schema is not whole: the %zu bytes of it that were written "
-				 "are dropped",
+				 "the schema is incomplete: its %zu bytes are discarded",
 				 t->text.len);
 }
 
