@@ -88,7 +88,7 @@ int pattern_compile(const char *text, struct pattern **ret, char ret_sentence[SE
 	int r;
 
 	if (!*text || strlen(text) > GROUP_PATTERN_MAX)
-		return sentence_refuse(ret_sentence, "a pattern has 1 to %u bytes",
+		return sentence_refuse(ret_sentence, "a pattern must be 1 to %u bytes long",
 				       GROUP_PATTERN_MAX);
 	p = calloc(1, sizeof(*p));
 	if (!p)
@@ -233,7 +233,8 @@ int pattern_compile_search(const char *text, size_t len, struct pattern **ret,
 	}
 	pattern_free(p);
 	if (backref)
-		return sentence_refuse(ret_sentence, "pattern \"%.*s\": refers back to a group",
+		return sentence_refuse(ret_sentence,
+				       "pattern \"%.*s\": backreferences are not supported",
 				       (int)MIN(len, (size_t)64), text);
 	if (err == PCRE2_ERROR_HEAP_FAILED)
 		return -ENOMEM;

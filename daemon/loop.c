@@ -328,8 +328,8 @@ static void warn_covered(const char *mount)
 	covered_names(mount, names, sizeof(names));
 	if (*names)
 		LOG_AT(LOG_WARN, mount, 0,
-		       "the mount covers what was written here while no broker ran: %s; to have "
-		       "it, stop the broker and move it away",
+		       "the mount hides files written here while no broker was running: %s; to "
+		       "recover them, stop the broker and move them",
 		       names);
 }
 
@@ -345,7 +345,7 @@ static int start(struct server *s, const struct broker_options *o)
 	s->data = absolute(o->data);
 	if (!s->mount || !s->data) {
 		LOG_AT(LOG_ERROR, s->mount ? o->data : o->mount, -ENOENT,
-		       "the directory above it is not there; make that first");
+		       "the parent directory does not exist; create it first");
 		return -ENOENT;
 	}
 	r = takes_over(o) ? 0 : session_prepare(s->mount, &why);
@@ -390,7 +390,7 @@ static int start(struct server *s, const struct broker_options *o)
 	}
 	s->signal_fd = take_signals();
 	if (s->signal_fd < 0) {
-		LOG_AT(LOG_ERROR, "broker", s->signal_fd, "no signalfd");
+		LOG_AT(LOG_ERROR, "broker", s->signal_fd, "cannot create a signalfd");
 		return s->signal_fd;
 	}
 	if (!takes_over(o))
@@ -511,9 +511,9 @@ static int serve(struct server *s)
 		spins = spin_max(s, vain) - 1;
 	}
 	if (r == -ECONNABORTED)
-		LOG_AT(LOG_ERROR, "mount", r, "the kernel ended its connection; the broker ends");
+		LOG_AT(LOG_ERROR, "mount", r, "the kernel closed the FUSE connection; exiting");
 	if (r == -ENODEV)
-		LOG_AT(LOG_WARN, "mount", 0, "somebody unmounted it; the broker ends");
+		LOG_AT(LOG_WARN, "mount", 0, "unmounted by another process; exiting");
 	return r == -ENODEV ? 0 : r;
 }
 
@@ -573,7 +573,8 @@ static int finish(struct server *s, int r)
 		producers_keep(s->broker.host.producers);
 		r2 = store_close(s->store);
 		if (r2)
-			LOG_AT(LOG_ERROR, "store", r2, "no clean end: the next start will recover");
+			LOG_AT(LOG_ERROR, "store", r2,
+			       "unclean shutdown; recovery will run at the next startup");
 	} else if (s->store) {
 		/* What is under way uses the store's memory. */
 		io_disk_stop(s->disk);
@@ -621,7 +622,7 @@ static void leave(struct server *s)
 		parts_keep(s->broker.host.parts);
 		cluster_leave(s->cluster);
 	}
-	LOG_AT(LOG_INFO, "broker", 0, "leaves the mount to the next one");
+	LOG_AT(LOG_INFO, "broker", 0, "handing the mount over to the next broker process");
 	_exit(EXIT_LEAVES);
 }
 
@@ -641,7 +642,8 @@ int cmd_broker(const struct broker_options *o)
 		_exit(EXIT_FAILURE);
 	if (!r) {
 		if (o->bootstrap)
-			LOG_AT(LOG_INFO, "mount", 0, "the brokers' topics are on %s", s.mount);
+			LOG_AT(LOG_INFO, "mount", 0, "the cluster's topics are mounted on %s",
+			       s.mount);
 		else
 			LOG_AT(LOG_INFO, "broker", 0,
 			       "broker %u serves %s on %s, started in %lld ms", o->node, s.data,

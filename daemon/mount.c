@@ -66,7 +66,7 @@ int cmd_mount(const struct broker_options *options)
 	if (!r && getrandom(&o.node, sizeof(o.node), 0) != sizeof(o.node))
 		r = -errno;
 	if (r) {
-		LOG_AT(LOG_ERROR, path, r, "no directory can be made there");
+		LOG_AT(LOG_ERROR, path, r, "cannot create a directory here");
 		return EXIT_FAILURE;
 	}
 	o.data = path;
@@ -77,6 +77,6 @@ int cmd_mount(const struct broker_options *options)
 	if (fd >= 0)
 		close(fd);
 	else if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS))
-		LOG_AT(LOG_WARN, path, -errno, "is left over");
+		LOG_AT(LOG_WARN, path, -errno, "cannot be removed");
 	return r;
 }

@@ -48,7 +48,7 @@ static void tell(const char *state, const int fds[2])
 	if (fd < 0)
 		return;
 	if (sendmsg(fd, &msg, MSG_NOSIGNAL) < 0)
-		LOG_AT(LOG_WARN, "service", -errno, "the service manager was not told");
+		LOG_AT(LOG_WARN, "service", -errno, "cannot notify the service manager");
 	close(fd);
 }
 

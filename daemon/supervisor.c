@@ -85,7 +85,9 @@ void supervisor_ready(const struct broker_options *o, int device)
 			       .cmsg_len = CMSG_LEN(sizeof(int)) };
 	memcpy(CMSG_DATA(c), &device, sizeof(device));
 	if (sendmsg(o->supervisor, &msg, MSG_NOSIGNAL) != 1)
-		LOG_AT(LOG_WARN, "broker", -errno, "the mount ends with this process");
+		LOG_AT(LOG_WARN, "broker", -errno,
+		       "cannot pass the mount to the supervisor; it will close when this process "
+		       "exits");
 	close(o->supervisor);
 }
 
@@ -188,7 +190,7 @@ static void pass_on(struct supervisor *s)
 	info.si_uid = s->asked.ssi_uid;
 	s->was_asked = true;
 	if (syscall(SYS_rt_sigqueueinfo, s->child, info.si_signo, &info) && errno != ESRCH)
-		LOG_AT(LOG_WARN, "broker", -errno, "a signal could not be passed on");
+		LOG_AT(LOG_WARN, "broker", -errno, "cannot forward a signal");
 }
 
 static void take_signals(struct supervisor *s)
@@ -277,7 +279,7 @@ static int wait_for_end(struct supervisor *s)
 			tell_ready(s);
 		/* Whoever uses the mount waits for it. */
 		if ((s->moves || (starts && now_ms() > until)) && kill(s->child, SIGKILL))
-			LOG_AT(LOG_WARN, "broker", -errno, "cannot be ended");
+			LOG_AT(LOG_WARN, "broker", -errno, "cannot be stopped");
 		if (poll(pfd, ARRAY_CNT(pfd), starts ? LOOK_MS : -1) < 0 && errno != EINTR)
 			return EXIT_FAILURE << 8;
 		if (pfd[1].revents)
@@ -343,15 +345,15 @@ static bool goes_on(struct supervisor *s, int status)
 		s->failures = 0;
 	else if (!was_killed)
 		s->failures++;
-	LOG_AT(LOG_WARN, "broker", 0,
-	       "process %d ended by %s %d; the next one takes over the mount", s->child,
-	       WIFSIGNALED(status) ? "signal" : "itself with status",
+	LOG_AT(LOG_WARN, "broker", 0, "process %d %s %d; a new process takes over the mount",
+	       s->child, WIFSIGNALED(status) ? "was killed by signal" : "exited with status",
 	       WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 	if (s->failures < FAILURES_MAX &&
 	    (was_ready || now_ms() - s->since_ms < s->options->config.request_timeout_ms))
 		return true;
 	LOG_AT(LOG_ERROR, s->options->mount, 0,
-	       "no broker gets ready: the mount is given up, and answers ENOTCONN");
+	       "no broker process became ready; giving up, so calls on the mount fail with "
+	       "ENOTCONN");
 	return false;
 }
 
@@ -400,7 +402,7 @@ static int take_part(const struct broker_options *options, const char *text)
 	r = relay_map(fd, &o.relay);
 	if (r) {
 		LOG_AT(LOG_ERROR, "broker", r,
-		       "cannot go on with the open files that the one before has left");
+		       "cannot restore open files from the previous broker process");
 		return EXIT_FAILURE;
 	}
 	o.relay->device = device;
@@ -427,7 +429,7 @@ static int take_relay(const struct broker_options *o, struct relay **ret)
 			return 0;
 		}
 		LOG_AT(LOG_WARN, o->mount, r,
-		       "is mounted anew: what the process before has left is of another %s",
+		       "remounting: the state left by the previous process belongs to another %s",
 		       r ? "version" : "mount");
 		notify_forget("STATUS=");
 		close(fds[0]);

@@ -228,15 +228,16 @@ static int64_t runs_out(const struct group *g, const struct group_member *m, con
 		break;
 	case GROUP_BUSY:
 		own = clock_add(m->since_ms, poll_interval(g, m));
-		*ret_why = "it did nothing for max.poll.interval.ms";
+		*ret_why = "the member was inactive for max.poll.interval.ms";
 		break;
 	case GROUP_INTERRUPTED:
 		own = clock_add(m->since_ms, session_timeout(g, m));
-		*ret_why = "its read was interrupted and did not come back for session.timeout.ms";
+		*ret_why = "the member's read was interrupted and not retried within "
+			   "session.timeout.ms";
 		break;
 	case GROUP_AWAY:
 		own = clock_add(m->since_ms, session_timeout(g, m));
-		*ret_why = "it did not come back for session.timeout.ms";
+		*ret_why = "the member did not reconnect within session.timeout.ms";
 		break;
 	}
 	/* What nobody else could go on with stays with whoever works on it, however long he takes.
@@ -245,7 +246,8 @@ static int64_t runs_out(const struct group *g, const struct group_member *m, con
 		own = INT64_MAX;
 	if (owes < own) {
 		own = owes;
-		*ret_why = "it did not hand over a partition within rebalance.timeout.ms";
+		*ret_why = "the member did not release a revoked partition within "
+			   "rebalance.timeout.ms";
 	}
 	return own;
 }

@@ -242,14 +242,14 @@ static int check_exclusive(const struct group *g, const struct group_join *j,
 		return 0;
 	if (group_exclusive(g))
 		return group_refuse(ret_sentence, -EBUSY,
-				    "%s has this group for itself (exclusive=yes): take another "
-				    "group, or wait until it has left",
+				    "%s holds this group exclusively (exclusive=yes); use another "
+				    "group or wait until it leaves",
 				    group_exclusive(g));
 	if (group_is_exclusive(j->pattern))
-		return group_refuse(ret_sentence, -EBUSY,
-				    "exclusive=yes takes a group without members, and this one has "
-				    "%u",
-				    g->member_cnt);
+		return group_refuse(
+			ret_sentence, -EBUSY,
+			"exclusive=yes requires an empty group, but this group has members (%u)",
+			g->member_cnt);
 	return 0;
 }
 
@@ -260,7 +260,7 @@ static int check_join(const struct group *g, const struct group_join *j,
 	int r = check_text("a member's id", j->member_id, ret_sentence);
 
 	if (!r)
-		r = check_text("an instance's id", j->instance, ret_sentence);
+		r = check_text("an instance ID", j->instance, ret_sentence);
 	if (!r)
 		r = check_strategy(g, j, old, ret_sentence);
 	if (!r)
@@ -268,9 +268,10 @@ static int check_join(const struct group *g, const struct group_join *j,
 	if (r)
 		return r;
 	if (same && same != old)
-		return group_refuse(ret_sentence, -EEXIST, "there is a member %s", j->member_id);
+		return group_refuse(ret_sentence, -EEXIST, "member %s already exists",
+				    j->member_id);
 	if (!old && g->member_cnt == GROUP_MEMBER_MAX)
-		return group_refuse(ret_sentence, -ENOSPC, "a group has at most %u members",
+		return group_refuse(ret_sentence, -ENOSPC, "a group can have at most %u members",
 				    GROUP_MEMBER_MAX);
 	return 0;
 }
@@ -404,7 +405,7 @@ int group_resubscribe(struct group *g, int64_t now_ms, uint32_t slot, const stru
 
 	*ret_sentence = '\0';
 	if (!m)
-		return group_refuse(ret_sentence, -ESTALE, "this is no member any more");
+		return group_refuse(ret_sentence, -ESTALE, "this consumer is no longer a member");
 	r = check_strategy(g, j, m, ret_sentence);
 	if (!r)
 		r = check_exclusive(g, j, m, ret_sentence);

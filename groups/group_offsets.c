@@ -170,7 +170,7 @@ static const char *topic_name(const struct group *g, const uint8_t topic_id[16])
 static int check_words(const struct group *g, const struct group_who *who, char *ret_sentence)
 {
 	if (!group_find_id(g, who->member_id))
-		return group_refuse(ret_sentence, -ESTALE, "there is no member %s", who->member_id);
+		return group_refuse(ret_sentence, -ESTALE, "no such member: %s", who->member_id);
 	if (who->generation != g->written_generation)
 		return group_refuse(ret_sentence, -ESTALE,
 				    "the generation is %" PRIu64 ", not %" PRIu64,
@@ -187,7 +187,7 @@ static int check_forward(const struct group *g, const uint8_t topic_id[16], uint
 		return 0;
 	return group_refuse(ret_sentence, -ESTALE,
 			    "%s/%u is committed up to %" PRId64
-			    ": while the group has members only they move it back",
+			    "; while the group has members, only they can rewind it",
 			    topic_name(g, topic_id), partition, o->offset);
 }
 
@@ -212,11 +212,10 @@ int group_check_commit(const struct group *g, const struct group_who *who,
 	case GROUP_BY_MEMBER:
 		if (owns(g, who->slot, topic_id, partition))
 			return 0;
-		return group_refuse(ret_sentence, -ESTALE, "this member does not hold %s/%u",
+		return group_refuse(ret_sentence, -ESTALE, "%s/%u is not assigned to this member",
 				    topic_name(g, topic_id), partition);
 	case GROUP_BY_EXPELLED:
-		return group_refuse(ret_sentence, -ESTALE,
-				    "this member was expelled, or another took its place");
+		return group_refuse(ret_sentence, -ESTALE, "this member was expelled or replaced");
 	case GROUP_BY_OTHER:
 		break;
 	}

@@ -45,9 +45,9 @@ static int refuse_word(char *ret_sentence, unsigned line, const struct slice *wo
 		       const char *what, const char *form)
 {
 	if (!word->len)
-		return refuse(ret_sentence, line, "%s is missing; it takes %s", what, form);
-	return refuse(ret_sentence, line, "\"%.*s\" is no %s; it takes %s", shown(word), word->p,
-		      what, form);
+		return refuse(ret_sentence, line, "%s is missing; expected %s", what, form);
+	return refuse(ret_sentence, line, "\"%.*s\" is not a valid %s; expected %s", shown(word),
+		      word->p, what, form);
 }
 
 static bool is_blank(char c)
@@ -111,7 +111,7 @@ static int take_line(struct request_lines *l, struct slice *ret, char *ret_sente
 		if (!rest.len)
 			continue;
 		if (memchr(line.p, '\0', line.len))
-			return refuse(ret_sentence, l->line, "holds a NUL byte");
+			return refuse(ret_sentence, l->line, "contains a NUL byte");
 		*ret = line;
 		return 1;
 	}
@@ -165,7 +165,7 @@ static int parse_partition(const struct slice *word, unsigned number, const char
 	if (r == -EINVAL)
 		return refuse_word(ret_sentence, number, word, "PARTITION", form);
 	if (r) {
-		(void)refuse(ret_sentence, number, "no topic has a partition %.*s", shown(word),
+		(void)refuse(ret_sentence, number, "partition %.*s is out of range", shown(word),
 			     word->p);
 		return -ENOENT;
 	}
@@ -206,7 +206,7 @@ static int take_metadata(struct slice *line, unsigned number, struct commit_line
 	struct slice rest = take_rest(line);
 
 	if (rest.len > OFFSET_METADATA_MAX)
-		return refuse(ret_sentence, number, "METADATA has %zu bytes; %u are the most",
+		return refuse(ret_sentence, number, "METADATA is %zu bytes long; the maximum is %u",
 			      rest.len, OFFSET_METADATA_MAX);
 	ret->metadata = rest.p;
 	ret->metadata_len = rest.len;
@@ -267,14 +267,14 @@ static int take_fence(struct slice *line, unsigned number, struct commit_line *r
 			has_generation = true;
 		} else {
 			r = refuse(ret_sentence, number,
-				   "\"%.*s\" is not what it takes: " COMMIT_FORM, shown(&word),
+				   "unexpected \"%.*s\"; expected " COMMIT_FORM, shown(&word),
 				   word.p);
 		}
 		if (r)
 			return r;
 	}
 	if (has_member != has_generation)
-		return refuse(ret_sentence, number, "%s= is missing; it takes " COMMIT_FORM,
+		return refuse(ret_sentence, number, "%s= is missing; expected " COMMIT_FORM,
 			      has_member ? "generation" : "member");
 	ret->has_words = has_member;
 	return 0;
@@ -331,7 +331,7 @@ int offset_line_parse(const char *text, size_t len, struct commit_line *ret, cha
 	request_lines_init(&lines, text, len);
 	r = take_line(&lines, &line, ret_sentence);
 	if (!r)
-		r = refuse(ret_sentence, 1, "it takes " OFFSET_FORM ", and is empty");
+		r = refuse(ret_sentence, 1, "expected " OFFSET_FORM ", but the write is empty");
 	if (r < 0)
 		return r;
 	r = take_offset(&line, lines.line, OFFSET_FORM, &c.offset, ret_sentence);
@@ -340,7 +340,7 @@ int offset_line_parse(const char *text, size_t len, struct commit_line *ret, cha
 	if (!r)
 		r = take_line(&lines, &more, ret_sentence);
 	if (r > 0)
-		r = refuse(ret_sentence, lines.line, "it takes one line, " OFFSET_FORM);
+		r = refuse(ret_sentence, lines.line, "expected one line: " OFFSET_FORM);
 	if (!r)
 		*ret = c;
 	return r;
@@ -375,7 +375,7 @@ int seek_line_next(struct request_lines *l, struct seek_line *ret, char *ret_sen
 	if (!first.len)
 		return refuse_word(ret_sentence, l->line, &first, "POSITION", SEEK_FORM);
 	if (third.len)
-		return refuse(ret_sentence, l->line, "\"%.*s\" is too much; it takes " SEEK_FORM,
+		return refuse(ret_sentence, l->line, "extra argument \"%.*s\"; expected " SEEK_FORM,
 			      shown(&third), third.p);
 	s.has_partition = second.len > 0;
 	if (s.has_partition)
@@ -391,7 +391,7 @@ int seek_line_next(struct request_lines *l, struct seek_line *ret, char *ret_sen
 int seek_refuse(const struct request_lines *l, const struct seek_line *s, const char *form,
 		char *ret_sentence)
 {
-	return refuse(ret_sentence, l->line, "\"%.*s\" is no position; it takes %s",
+	return refuse(ret_sentence, l->line, "invalid position \"%.*s\"; expected %s",
 		      (int)MIN(s->position_len, (size_t)WORD_SHOWN_MAX), s->position, form);
 }
 
@@ -478,8 +478,7 @@ static int take_join_words(struct slice *line, struct join_words *w, char *ret_s
 		if (i == JOIN_WORD_CNT)
 			return refuse_join_word(&word, w->line, ret_sentence);
 		if (w->values[i].p)
-			return refuse(ret_sentence, w->line, "%s= stands there twice",
-				      join_names[i]);
+			return refuse(ret_sentence, w->line, "%s= is given twice", join_names[i]);
 		w->values[i] = value;
 	}
 }
@@ -496,10 +495,10 @@ static int check_topics(const struct join_words *w, char *ret_sentence)
 				      .len = comma ? (size_t)(comma - list.p) : list.len };
 
 		if (topic_name_check_len(item.p, item.len))
-			return refuse(ret_sentence, w->line,
-				      "topics takes names of topics with commas between, not "
-				      "\"%.*s\"",
-				      shown(&item), item.p);
+			return refuse(
+				ret_sentence, w->line,
+				"topics takes a comma-separated list of topic names, not \"%.*s\"",
+				shown(&item), item.p);
 		if (++cnt > GROUP_TOPIC_MAX)
 			return refuse(ret_sentence, w->line, "topics takes %u names at most",
 				      GROUP_TOPIC_MAX);
@@ -525,8 +524,7 @@ static int check_names(const struct join_words *w, char *ret_sentence)
 			return r;
 		if (value->p && names[i] == JOIN_MEMBER && !strcmp(name, "self"))
 			return refuse(ret_sentence, w->line,
-				      "no member is called \"self\": members/self is the reader's "
-				      "own");
+				      "the member name \"self\" is reserved for members/self");
 	}
 	return 0;
 }
@@ -651,7 +649,7 @@ static int take_exclusive(struct join_words *w, char *ret_sentence)
 			      shown(value), value->p);
 	if (w->values[JOIN_TOPICS].p || w->values[JOIN_PATTERN].p)
 		return refuse(ret_sentence, w->line,
-			      "exclusive=yes stands in place of topics= and pattern=");
+			      "exclusive=yes cannot be combined with topics= or pattern=");
 	w->values[JOIN_PATTERN] =
 		(struct slice){ .p = GROUP_EXCLUSIVE, .len = sizeof(GROUP_EXCLUSIVE) - 1 };
 	return 0;
@@ -665,7 +663,7 @@ static int parse_join(struct join_words *w, struct join_request *r, char *ret_se
 	if (err)
 		return err;
 	if (has_topics == has_pattern)
-		return refuse(ret_sentence, w->line, "it takes %s of topics=A,B and pattern=REGEX",
+		return refuse(ret_sentence, w->line, "expected %s of topics=A,B and pattern=REGEX",
 			      has_topics ? "only one" : "one");
 	err = has_topics ? check_topics(w, ret_sentence) : 0;
 	if (!err)
@@ -710,7 +708,7 @@ int join_request_parse(const char *text, size_t len, struct join_request *ret, c
 	if (!r)
 		r = take_line(&lines, &more, ret_sentence);
 	if (r > 0)
-		r = refuse(ret_sentence, lines.line, "a request is one line");
+		r = refuse(ret_sentence, lines.line, "a request must be a single line");
 	if (!r)
 		r = parse_join(&words, &request, ret_sentence);
 	if (r)

@@ -58,7 +58,7 @@ static int io_result(int r)
 static int io_told(const char *path, int err)
 {
 	if (err == -EPERM || err == -EACCES)
-		LOG_AT(LOG_ERROR, path, err, "may not be opened, renamed or removed");
+		LOG_AT(LOG_ERROR, path, err, "no permission to open, rename or remove it");
 	return err;
 }
 
@@ -73,7 +73,7 @@ static int io_check_file(struct io_disk *io, const char *path)
 	if (S_ISREG(st.st_mode))
 		return 0;
 	err = S_ISDIR(st.st_mode) ? -EISDIR : S_ISLNK(st.st_mode) ? -ELOOP : -ENODEV;
-	LOG_AT(LOG_ERROR, path, err, "is no regular file: it is not opened");
+	LOG_AT(LOG_ERROR, path, err, "cannot be opened: not a regular file");
 	return err;
 }
 
@@ -425,7 +425,7 @@ static int io_drop(struct disk *d, int fd)
 static void io_sync_all(struct disk *d)
 {
 	if (syncfs(io_disk_of(d)->dir_fd))
-		LOG_AT(LOG_WARN, "store", -errno, "the file system was not synced as a whole");
+		LOG_AT(LOG_WARN, "store", -errno, "cannot sync the file system");
 }
 
 static void io_set_mtime(struct disk *d, const char *path, int64_t ms)
@@ -434,7 +434,7 @@ static void io_set_mtime(struct disk *d, const char *path, int64_t ms)
 				     { .tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000 } };
 
 	if (utimensat(io_disk_of(d)->dir_fd, path, times, AT_SYMLINK_NOFOLLOW))
-		LOG_AT(LOG_WARN, path, -errno, "its time cannot be set");
+		LOG_AT(LOG_WARN, path, -errno, "cannot set the modification time");
 }
 
 static void io_wait(struct disk *d)
@@ -688,7 +688,7 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 		goto fail;
 	err = config->refuse_io_uring ? -EPERM : ring_open(io->event_fd, &io->ring);
 	if (err)
-		LOG_AT(LOG_WARN, "io_uring", err, "not available; a pool of threads does its work");
+		LOG_AT(LOG_WARN, "io_uring", err, "not available; using a thread pool instead");
 	*ret = &io->d;
 	return 0;
 fail:

@@ -319,7 +319,7 @@ static int get_base64_span(struct decoder *d, const struct token *t, struct buf 
 	const size_t pos = b->len;
 
 	if (t->type != TOKEN_STRING || !json_text_get_base64(b, t->text, t->len))
-		return refuse(d, "%s is no string of base64 (RFC 4648, with padding)", name);
+		return refuse(d, "%s is not a base64 string (RFC 4648, with padding)", name);
 	*ret = (struct json_span){ .pos = pos, .len = (uint32_t)(b->len - pos) };
 	return 1;
 }
@@ -335,7 +335,7 @@ static int find_member(struct decoder *d, const struct token *t, const char *con
 		if (strlen(names[i]) != t->len || memcmp(names[i], t->text, t->len))
 			continue;
 		if (*seen & 1U << i)
-			return refuse(d, "member \"%s\" is there twice", names[i]);
+			return refuse(d, "duplicate field \"%s\"", names[i]);
 		*seen |= 1U << i;
 		*ret_idx = i;
 		return 1;
@@ -343,8 +343,8 @@ static int find_member(struct decoder *d, const struct token *t, const char *con
 	snprintf(word, sizeof(word), "%.*s", QUOTE(t));
 	nearest = name_nearest(word, names, cnt);
 	if (nearest)
-		return refuse(d, "unknown member \"%s\"; did you mean \"%s\"?", word, nearest);
-	return refuse(d, "unknown member \"%s\"", word);
+		return refuse(d, "unknown field \"%s\"; did you mean \"%s\"?", word, nearest);
+	return refuse(d, "unknown field \"%s\"", word);
 }
 
 static int on_record_key(struct decoder *d, const struct token *t)
@@ -354,9 +354,9 @@ static int on_record_key(struct decoder *d, const struct token *t)
 	if (!find_member(d, t, member_names, MEMBER_CNT, &d->seen, &idx))
 		return 0;
 	if ((d->seen & 1U << MEMBER_VALUE) && (d->seen & 1U << MEMBER_VALUE_BASE64))
-		return refuse(d, "value and value_base64 exclude each other");
+		return refuse(d, "value and value_base64 are mutually exclusive");
 	if ((d->seen & 1U << MEMBER_KEY) && (d->seen & 1U << MEMBER_KEY_BASE64))
-		return refuse(d, "key and key_base64 exclude each other");
+		return refuse(d, "key and key_base64 are mutually exclusive");
 	d->member = (enum member)idx;
 	d->place = PLACE_MEMBER;
 	return 1;
@@ -365,7 +365,7 @@ static int on_record_key(struct decoder *d, const struct token *t)
 static int on_record_end(struct decoder *d)
 {
 	if (!(d->seen & (1U << MEMBER_VALUE | 1U << MEMBER_VALUE_BASE64)))
-		return refuse(d, "member \"value\" (or \"value_base64\") is missing");
+		return refuse(d, "field \"value\" (or \"value_base64\") is missing");
 	if (d->seen & 1U << MEMBER_OFFSET)
 		d->rec.is_loose_time = false;
 	d->place = PLACE_END;
@@ -389,7 +389,7 @@ static int on_partition(struct decoder *d, const struct token *t)
 
 	if (t->type != TOKEN_NUMBER ||
 	    !unsigned_number(t->text, t->len, PARTITION_CNT_MAX - 1, &partition))
-		return refuse(d, "partition is no whole number from 0 to %u",
+		return refuse(d, "partition must be an integer from 0 to %u",
 			      PARTITION_CNT_MAX - 1);
 	d->rec.has_partition = true;
 	d->rec.partition = (uint32_t)partition;
@@ -427,7 +427,7 @@ static int on_member(struct decoder *d, const struct token *t)
 		return get_base64_span(d, t, d->arena, "key_base64", &d->rec.key);
 	case MEMBER_HEADERS:
 		if (!is_nested)
-			return refuse(d, "headers is neither an object nor a list");
+			return refuse(d, "headers is neither an object nor an array");
 		d->rec.headers.pos = d->arena->len;
 		d->place = t->type == TOKEN_MAP ? PLACE_HEADERS : PLACE_HEADER_LIST;
 		return 1;
@@ -499,8 +499,8 @@ static int on_headers(struct decoder *d, const struct token *t)
 		if (distinct < 0)
 			return d->rc = distinct, 0;
 		if (!distinct)
-			return refuse(d, "headers holds a name twice; repeated headers are written "
-					 "as a list of {\"name\":…,\"value\":…}");
+			return refuse(d, "headers has a duplicate name; to repeat a header, use an "
+					 "array of {\"name\":…,\"value\":…}");
 		return on_headers_end(d);
 	default:
 		return refuse(d, "header \"%.*s\" is neither a string nor null",
@@ -514,7 +514,7 @@ static int on_header_list(struct decoder *d, const struct token *t)
 	if (t->type == TOKEN_LIST_END)
 		return on_headers_end(d);
 	if (t->type != TOKEN_MAP)
-		return refuse(d, "headers holds something else than {\"name\":…,\"value\":…}");
+		return refuse(d, "each element of headers must be {\"name\":…,\"value\":…}");
 	buf_reset(&d->scratch);
 	d->header_seen = 0;
 	d->header_value = (struct json_span){ .len = RECORD_NULL };
@@ -527,7 +527,7 @@ static int on_header_value(struct decoder *d, const struct token *t)
 	switch (d->header_member) {
 	case HEADER_NAME:
 		if (t->type != TOKEN_STRING)
-			return refuse(d, "the name of a header is no string");
+			return refuse(d, "a header name must be a string");
 		d->header_name = put_span(&d->scratch, t->text, t->len);
 		return 1;
 	case HEADER_NAME_BASE64:
@@ -564,9 +564,9 @@ static int on_header(struct decoder *d, const struct token *t)
 	if (t->type != TOKEN_MAP_END)
 		return on_header_value(d, t);
 	if (__builtin_popcount(d->header_seen & names) != 1)
-		return refuse(d, "a header has not exactly one of name and name_base64");
+		return refuse(d, "a header must have exactly one of name and name_base64");
 	if (__builtin_popcount(d->header_seen & values) != 1)
-		return refuse(d, "a header has not exactly one of value and value_base64");
+		return refuse(d, "a header must have exactly one of value and value_base64");
 	d->place = PLACE_HEADER_LIST;
 	return header_put(d);
 }
@@ -576,7 +576,7 @@ static int on_token(struct decoder *d, enum token_type type, const void *text, s
 	const struct token t = { .type = type, .text = text, .len = len };
 
 	if ((type == TOKEN_MAP || type == TOKEN_LIST) && ++d->depth > JSON_DEPTH_MAX)
-		return refuse(d, "objects and lists are nested deeper than %d", JSON_DEPTH_MAX);
+		return refuse(d, "objects and arrays are nested deeper than %d", JSON_DEPTH_MAX);
 	if (type == TOKEN_MAP_END || type == TOKEN_LIST_END)
 		d->depth--;
 	switch (d->place) {
@@ -671,9 +671,8 @@ static void refuse_syntax(struct decoder *d, size_t len)
 		text_len--;
 	/* Tools that print for people, and jq without -c, spread an object over several lines. */
 	if (text && strstr((char *)text, "premature EOF"))
-		refuse(d,
-		       "line is not a JSON object: it ends within one (each has a line of its own, "
-		       "as jq -c prints it)");
+		refuse(d, "line is not a JSON object: it is incomplete (write one object per line, "
+			  "as jq -c does)");
 	else
 		refuse(d, "line is not a JSON object: %.*s", (int)text_len,
 		       text ? (char *)text : "");
@@ -694,11 +693,11 @@ static void parse(struct decoder *d, size_t len)
 			refuse(d, "line begins with the byte-order mark of UTF-16: save the text "
 				  "as UTF-8");
 		else
-			refuse(d, "line is not UTF-8; bytes that are not go into value_base64");
+			refuse(d, "line is not UTF-8; use value_base64 for binary data");
 		return;
 	}
 	if (!json_text_is_paired(d->line, len)) {
-		refuse(d, "line has a \\u escape that is half a surrogate pair");
+		refuse(d, "line has a \\u escape that is an unpaired surrogate");
 		return;
 	}
 	d->yajl = yajl_alloc(&callbacks, NULL, d);

@@ -42,13 +42,12 @@ static int get_number(const char *text, size_t len, int64_t *ret_ms, char *why)
 
 		if (digit < 0 || digit > 9) {
 			snprintf(why, JSON_TIME_WHY_LEN,
-				 "is no whole number of milliseconds since 1970; seconds with a "
-				 "fraction are to be multiplied by 1000 and rounded");
+				 "is not an integer number of milliseconds since 1970; multiply "
+				 "fractional seconds by 1000 and round");
 			return -EINVAL;
 		}
 		if (ms > (INT64_MAX - digit) / 10) {
-			snprintf(why, JSON_TIME_WHY_LEN,
-				 "is no whole number that a time can be: it is too large");
+			snprintf(why, JSON_TIME_WHY_LEN, "is too large");
 			return -EINVAL;
 		}
 		ms = ms * 10 + digit;
@@ -87,14 +86,14 @@ static int get_text(const char *text, size_t len, int64_t *ret_ms, char *why)
 	if (!rfc3339_decode(t, strlen(t), ret_ms)) {
 		if (*ret_ms >= 0)
 			return 0;
-		snprintf(why, JSON_TIME_WHY_LEN, "lies before 1970");
+		snprintf(why, JSON_TIME_WHY_LEN, "is before 1970");
 	} else if (lacks(t, "Z") || lacks(t, ":00Z")) {
 		snprintf(why, JSON_TIME_WHY_LEN,
-			 "has no time zone or no seconds: \"2026-02-02T10:30:00Z\" is UTC, and "
-			 "+01:00 in the place of Z is another zone");
+			 "lacks a time zone or seconds; use \"2026-02-02T10:30:00Z\" for UTC, or "
+			 "replace Z with an offset such as +01:00");
 	} else if (lacks(t, "T00:00:00Z")) {
 		snprintf(why, JSON_TIME_WHY_LEN,
-			 "is a day without a time: \"2026-02-02T10:30:00Z\" has both");
+			 "is a date without a time; use a form such as \"2026-02-02T10:30:00Z\"");
 	} else {
 		snprintf(why, JSON_TIME_WHY_LEN,
 			 "is neither a number of milliseconds nor an RFC 3339 time such as "

@@ -113,7 +113,7 @@ static int on_name(void *ctx, const unsigned char *s, size_t len)
 static int begin(struct builder *b, enum json_type type)
 {
 	if (b->depth == JSON_DEPTH_MAX) {
-		b->why = "more than 128 objects and arrays are within each other";
+		b->why = "objects and arrays are nested deeper than 128";
 		return 0;
 	}
 	if (!add_value(b, type, NULL, 0))
@@ -158,7 +158,7 @@ static int refuse_syntax(struct builder *b, yajl_handle yajl, char *ret_sentence
 	size_t len = text ? strcspn((char *)text, "\n") : 0;
 	bool is_cut = text && strstr((char *)text, "premature EOF");
 
-	sentence_refuse(ret_sentence, "no JSON: %.*s",
+	sentence_refuse(ret_sentence, "invalid JSON: %.*s",
 			b->why ? (int)strlen(b->why) : (int)MIN(len, (size_t)200),
 			b->why ? b->why
 			: text ? (char *)text
@@ -180,12 +180,12 @@ int json_tree_parse(struct json_tree *t, const void *text, size_t len,
 	t->len = len;
 	t->decoded_len = 0;
 	if (len >= UINT32_MAX)
-		return sentence_refuse(ret_sentence, "no JSON: the text is too long");
+		return sentence_refuse(ret_sentence, "invalid JSON: the text is too long");
 	if (!utf8_is_valid(text, len))
-		return sentence_refuse(ret_sentence, "no JSON: the text is not UTF-8");
+		return sentence_refuse(ret_sentence, "invalid JSON: the text is not UTF-8");
 	if (!json_text_is_paired(text, len))
 		return sentence_refuse(ret_sentence,
-				       "no JSON: a \\u escape is half a surrogate pair");
+				       "invalid JSON: a \\u escape is an unpaired surrogate");
 	yajl = yajl_alloc(&callbacks, NULL, &b);
 	if (!yajl)
 		return -ENOMEM;

@@ -98,13 +98,13 @@ static const char *check_batch(const struct wire_batch *b, int magic, uint32_t c
 			       const uint8_t *data)
 {
 	if (magic != 2)
-		return "it is no record batch of magic 2";
+		return "it is not a record batch with magic 2";
 	if (crc != hash_crc32c(data + AT_ATTRIBUTES, b->len - AT_ATTRIBUTES))
 		return "its CRC-32C is wrong";
 	if (b->cnt > INT32_MAX || b->last_delta < 0)
-		return "its number of records is wrong";
+		return "its record count is wrong";
 	if (!(b->attributes & WIRE_COMPRESSION) && b->cnt > b->records_len / RECORD_WIRE_MIN)
-		return "it holds fewer records than it says";
+		return "it has fewer records than its header says";
 	return NULL;
 }
 
@@ -116,7 +116,7 @@ int wire_get_batch(const void *data, size_t len, struct wire_batch *ret, const c
 	uint32_t crc;
 	int magic;
 
-	*ret_why = "it is not whole";
+	*ret_why = "it is incomplete";
 	if (whole <= 0 || b.len > len)
 		return -EBADMSG;
 	cur_init(&c, data, b.len);

@@ -12,7 +12,8 @@ const char *const avro_kind_names[] = { "null",	  "boolean", "int",    "long",	"
 					"double", "bytes",   "string", "fixed", "enum",
 					"record", "array",   "map",    "union" };
 
-#define TOO_MUCH "is too much: names are too long or too many, or a default has too many ways"
+#define TOO_MUCH                                                                                   \
+	"is too complex: too many or too long names, or a default with too many alternatives"
 
 struct compile {
 	struct avro *a;
@@ -123,12 +124,13 @@ static int get_named(struct compile *c, uint32_t at, const struct space *space,
 	}
 	key.name = n->len ? whole_name(n, space) : NULL;
 	if (!key.name)
-		return n->len ? -ENOMEM : refuse(c, at, "is no type");
+		return n->len ? -ENOMEM : refuse(c, at, "is not a type");
 	steps_take(&c->steps, NAME_STEPS + strlen(key.name) / 8);
 	known = tfind(&key, &c->names, compare_types);
 	free(key.name);
 	*ret = known ? *known : NULL;
-	return known ? 0 : refuse(c, at, "is no type, and none that is described before");
+	return known ? 0
+		     : refuse(c, at, "is neither a built-in type nor a previously defined type");
 }
 
 static int get_subs(struct avro_type *t, uint32_t cnt)
@@ -154,7 +156,7 @@ static int get_union(struct compile *c, uint32_t at, struct space space, struct 
 		steps_take(&c->steps, t->sub_cnt);
 		for (uint32_t k = 0; k < t->sub_cnt; k++)
 			if (avro_has_name(sub) ? t->subs[k] == sub : t->subs[k]->kind == sub->kind)
-				return refuse(c, i, "stands in the union twice");
+				return refuse(c, i, "occurs twice in the union");
 		t->subs[t->sub_cnt++] = sub;
 	}
 	*ret = t;
@@ -170,7 +172,7 @@ static int put_name(struct compile *c, struct avro_type *t, struct space *space)
 	struct avro_type **known;
 
 	if (!at || n->type != JSON_STRING || !is_name(n->text, n->len, true))
-		return refuse(c, at ? at : t->node, at ? "is no name" : "has no \"name\"");
+		return refuse(c, at ? at : t->node, at ? "is not a valid name" : "has no \"name\"");
 	if (within && avro_node(c->a, within)->type == JSON_STRING)
 		*space = (struct space){ avro_node(c->a, within)->text,
 					 avro_node(c->a, within)->len };
@@ -186,7 +188,7 @@ static int put_name(struct compile *c, struct avro_type *t, struct space *space)
 	known = tsearch(t, &c->names, compare_types);
 	if (!known)
 		return -ENOMEM;
-	return *known == t ? 0 : refuse(c, at, "is the name of a type before");
+	return *known == t ? 0 : refuse(c, at, "duplicates the name of an earlier type");
 }
 
 static int check_fields_differ(struct compile *c, const struct avro_type *t)
@@ -203,7 +205,7 @@ static int check_fields_differ(struct compile *c, const struct avro_type *t)
 		if (!compare_names(&names[i - 1], &names[i]))
 			twice = (uint32_t)(MAX(names[i - 1], names[i]) - c->a->tree.nodes);
 	free(names);
-	return twice ? refuse(c, twice, "is the name of a field before") : 0;
+	return twice ? refuse(c, twice, "duplicates the name of an earlier field") : 0;
 }
 
 static int put_fields(struct compile *c, struct avro_type *t, struct space space)
@@ -227,11 +229,11 @@ static int put_fields(struct compile *c, struct avro_type *t, struct space space
 		*f = (struct avro_field){ i, name, json_tree_find(&a->tree, i, "default"),
 					  json_tree_find(&a->tree, i, "aliases") };
 		if (!name || !type || n->type != JSON_STRING || !is_name(n->text, n->len, false))
-			return refuse(c, i, "has no \"name\" and \"type\"");
+			return refuse(c, i, "must have \"name\" and \"type\"");
 		r = get_type(c, type, space, &t->subs[t->sub_cnt]);
 		if (!r && f->def && !avro_takes_default(a, t->subs[t->sub_cnt], f->def, &c->steps))
 			r = refuse(c, f->def,
-				   c->steps ? "is no value of the field's type" : TOO_MUCH);
+				   c->steps ? "is not a value of the field's type" : TOO_MUCH);
 		t->sub_cnt++;
 	}
 	return r ? r : check_fields_differ(c, t);
@@ -261,12 +263,12 @@ static int put_symbols(struct compile *c, struct avro_type *t)
 		const struct json_node *n = avro_node(c->a, list + 1 + i);
 
 		if (n->type != JSON_STRING || !is_name(n->text, n->len, false))
-			return refuse(c, list + 1 + i, "is no name");
+			return refuse(c, list + 1 + i, "is not a valid name");
 		t->symbols[i] = n;
 	}
 	qsort(t->symbols, cnt, sizeof(struct json_node *), compare_names);
 	if (def && !avro_has_symbol(c->a, t, avro_node(c->a, def)))
-		return refuse(c, def, "is none of the symbols");
+		return refuse(c, def, "is not one of the symbols");
 	return 0;
 }
 
@@ -281,7 +283,7 @@ static int put_size(struct compile *c, struct avro_type *t)
 		return refuse(c, t->node, "has no number \"size\"");
 	decimal_get(n->text, n->len, &d);
 	if (decimal_to_i64(&d, &size) || size < 0 || size > INT32_MAX)
-		return refuse(c, at, "is no length");
+		return refuse(c, at, "is not a valid size");
 	t->size = (uint32_t)size;
 	return 0;
 }
@@ -326,7 +328,9 @@ static int get_type(struct compile *c, uint32_t at, struct space space, struct a
 		return get_union(c, at, space, ret);
 	type = json_tree_find(&c->a->tree, at, "type");
 	if (!type)
-		return refuse(c, at, "is no type: a name, an array or an object with \"type\"");
+		return refuse(
+			c, at,
+			"is not a type; expected a name, an array or an object with \"type\"");
 	for (unsigned i = AVRO_FIXED; i <= AVRO_MAP; i++)
 		if (json_node_is(avro_node(c->a, type), avro_kind_names[i]))
 			return get_complex(c, at, (enum avro_kind)i, space, ret);

@@ -10,7 +10,7 @@
 #define DEPTH_MAX 200U
 /* A question counts as so many. */
 #define ASK_STEPS 10U
-#define TOO_MUCH "is too much to compare"
+#define TOO_MUCH "is too complex to compare"
 
 /* A question that is being answered: what leads back to it adds nothing. */
 struct asked {
@@ -138,7 +138,7 @@ static bool reads_union(struct resolve *r, const struct avro_type *t, const stru
 	for (uint32_t i = 0; i < t->sub_cnt; i++)
 		if (reads(&quiet, t->subs[i], w))
 			return true;
-	return no(r, t->node, "no type of the union reads what was written");
+	return no(r, t->node, "no type in the union can read the writer's type");
 }
 
 static bool reads_type(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
@@ -152,15 +152,15 @@ static bool reads_type(struct resolve *r, const struct avro_type *t, const struc
 	if (t->kind == AVRO_UNION)
 		return reads_union(r, t, w);
 	if (t->kind != w->kind)
-		return is_promoted(t->kind, w->kind) || no(r, t->node, "the type is another");
+		return is_promoted(t->kind, w->kind) || no(r, t->node, "the types differ");
 	if (avro_has_name(t) && !is_same_name(r, t, w))
-		return no(r, t->node, "the name is another");
+		return no(r, t->node, "the names differ");
 	if (t->kind == AVRO_RECORD)
 		return reads_record(r, t, w);
 	if (t->kind == AVRO_ENUM)
 		return reads_enum(r, t, w);
 	if (t->kind == AVRO_FIXED)
-		return t->size == w->size || no(r, t->node, "the size is another");
+		return t->size == w->size || no(r, t->node, "the sizes differ");
 	return t->kind < AVRO_ARRAY || reads(r, t->subs[0], w->subs[0]);
 }
 

@@ -116,9 +116,7 @@ static bool check_union(struct look *l, const struct avro_type *t, uint32_t at)
 		    n->cnt == 1 && is_named(n + 1, sub))
 			return check(l, sub, at + 2);
 	}
-	return misfit(l, at,
-		      "is of no type of the union; what is not null is written "
-		      "{\"TYPE\":…}",
+	return misfit(l, at, "matches no type in the union; write non-null values as {\"TYPE\":…}",
 		      "");
 }
 
@@ -154,7 +152,7 @@ static bool check_record(struct look *l, const struct avro_type *t, uint32_t at)
 			return false;
 	}
 	return known == nodes[at].cnt ||
-	       misfit(l, at, "has more than the fields of ", t->short_name);
+	       misfit(l, at, "has fields that are not in ", t->short_name);
 }
 
 static bool check(struct look *l, const struct avro_type *t, uint32_t at)
@@ -167,7 +165,7 @@ static bool check(struct look *l, const struct avro_type *t, uint32_t at)
 	if (t->kind == AVRO_UNION)
 		return check_union(l, t, at);
 	if (!takes_simple(l, t, &nodes[at]))
-		return misfit(l, at, "is no ",
+		return misfit(l, at, "is not of type ",
 			      avro_has_name(t) ? t->short_name : avro_kind_names[t->kind]);
 	if (t->kind == AVRO_RECORD)
 		return check_record(l, t, at);
@@ -299,7 +297,7 @@ int avro_check_bytes(const struct avro *a, const void *data, size_t len, uint64_
 	cur_init(&b.c, data, len);
 	if (get_value(&b, a->types[0]) && !cur_left(&b.c))
 		return 0;
-	sentence_refuse(ret_sentence, "value: is not what its Avro schema describes, from byte %zu",
+	sentence_refuse(ret_sentence, "value: is not valid against its Avro schema at byte %zu",
 			b.c.pos);
 	return -EBADMSG;
 }

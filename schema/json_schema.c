@@ -18,7 +18,7 @@
 #define PATTERN_BYTE_STEPS 4U
 /* Longer lists of values are sorted. */
 #define ENUM_SCAN_MAX 8U
-#define TOO_MANY_NAMES "is one too many: \"$id\" and references are too long, or too many"
+#define TOO_MANY_NAMES "exceeds the limit on the number or length of \"$id\" values and references"
 
 struct root {
 	struct part *part;
@@ -200,7 +200,7 @@ static int put_types(struct compile *c, uint32_t at, struct part *p)
 				bits = types[i].types;
 		if (!bits)
 			return refuse(c, at,
-				      "is none of null, boolean, object, array, number, "
+				      "is not one of null, boolean, object, array, number, "
 				      "integer, string");
 		p->types |= (uint8_t)bits;
 	}
@@ -214,10 +214,10 @@ static int put_count(struct compile *c, uint32_t at, uint32_t *ret)
 	int64_t v;
 
 	if (n->type != JSON_NUMBER)
-		return refuse(c, at, "is no number");
+		return refuse(c, at, "is not a number");
 	node_decimal(n, &d);
 	if (!decimal_is_integer(&d) || d.is_negative)
-		return refuse(c, at, "is no whole number from 0 on");
+		return refuse(c, at, "is not a non-negative integer");
 	*ret = decimal_to_i64(&d, &v) || v > UINT32_MAX ? UINT32_MAX : (uint32_t)v;
 	return 0;
 }
@@ -228,12 +228,12 @@ static int check_number(struct compile *c, uint32_t at, bool is_divisor)
 	struct decimal d;
 
 	if (n->type != JSON_NUMBER)
-		return refuse(c, at, "is no number");
+		return refuse(c, at, "is not a number");
 	if (n->len > NUMBER_LEN_MAX)
 		return refuse(c, at, "has more than 1000 digits");
 	node_decimal(n, &d);
 	if (is_divisor && (d.is_negative || !decimal_is_divisor(&d)))
-		return refuse(c, at, "is no number above 0 of at most 18 digits");
+		return refuse(c, at, "is not a positive number of at most 18 digits");
 	return 0;
 }
 
@@ -242,10 +242,10 @@ static int check_strings(struct compile *c, uint32_t at)
 	uint32_t end = schema_node(c->s, at)->next;
 
 	if (schema_node(c->s, at)->type != JSON_ARRAY)
-		return refuse(c, at, "is no array of names");
+		return refuse(c, at, "is not an array of names");
 	for (at++; at < end; at++)
 		if (schema_node(c->s, at)->type != JSON_STRING)
-			return refuse(c, at, "is no name");
+			return refuse(c, at, "is not a valid name");
 	return 0;
 }
 
@@ -256,10 +256,10 @@ static int compile_pattern(struct compile *c, uint32_t at, struct pattern **ret)
 	int r;
 
 	if (n->type != JSON_STRING)
-		return refuse(c, at, "is no text");
+		return refuse(c, at, "is not a string");
 	r = pattern_compile_search(n->text, n->len, ret, why);
 	if (!r && !steps_take(&c->steps, pattern_size(*ret) * PATTERN_BYTE_STEPS))
-		return refuse(c, at, "is one too many: patterns are too large, or too many");
+		return refuse(c, at, "exceeds the limit on the number or size of patterns");
 	return r == -EINVAL ? refuse(c, at, why) : r;
 }
 
@@ -270,7 +270,7 @@ static int put_list(struct compile *c, uint32_t at, struct part *p, struct part_
 	int r = 0;
 
 	if (n->type != JSON_ARRAY || !n->cnt)
-		return refuse(c, at, "is no array of schemas");
+		return refuse(c, at, "is not an array of schemas");
 	l->v = calloc(n->cnt, sizeof(struct part *));
 	if (!l->v)
 		return -ENOMEM;
@@ -288,7 +288,7 @@ static int put_named(struct compile *c, uint32_t at, struct part *p, struct name
 	int r = 0;
 
 	if (n->type != JSON_OBJECT)
-		return refuse(c, at, "is no object");
+		return refuse(c, at, "is not an object");
 	l->v = calloc(n->cnt + 1, sizeof(*l->v));
 	if (!l->v)
 		return -ENOMEM;
@@ -314,7 +314,7 @@ static int put_patterns(struct compile *c, uint32_t at, struct part *p)
 	int r = 0;
 
 	if (n->type != JSON_OBJECT)
-		return refuse(c, at, "is no object");
+		return refuse(c, at, "is not an object");
 	l->v = calloc(n->cnt + 1, sizeof(*l->v));
 	if (!l->v)
 		return -ENOMEM;
@@ -337,7 +337,7 @@ static int put_defs(struct compile *c, uint32_t at, struct part *p)
 	int r = 0;
 
 	if (schema_node(c->s, at)->type != JSON_OBJECT)
-		return refuse(c, at, "is no object");
+		return refuse(c, at, "is not an object");
 	for (at++; !r && at < end; at = schema_node(c->s, at + 1)->next)
 		r = get_part(c, at + 1, p->root, &part);
 	return r;
@@ -349,7 +349,7 @@ static int put_string_lists(struct compile *c, uint32_t at)
 	int r = 0;
 
 	if (schema_node(c->s, at)->type != JSON_OBJECT)
-		return refuse(c, at, "is no object");
+		return refuse(c, at, "is not an object");
 	for (at++; !r && at < end; at = schema_node(c->s, at + 1)->next)
 		r = check_strings(c, at + 1);
 	return r;
@@ -360,7 +360,7 @@ static int put_ref(struct compile *c, uint32_t at, struct part *p, bool is_dynam
 	int r;
 
 	if (schema_node(c->s, at)->type != JSON_STRING)
-		return refuse(c, at, "is no text");
+		return refuse(c, at, "is not a string");
 	r = grow((void **)&c->refs, c->ref_cnt, sizeof(*c->refs));
 	if (!r)
 		c->refs[c->ref_cnt++] =
@@ -381,7 +381,7 @@ static int put_enum(struct compile *c, uint32_t at, struct part *p)
 	int r = 0;
 
 	if (n->type != JSON_ARRAY)
-		return refuse(c, at, "is no array");
+		return refuse(c, at, "is not an array");
 	if (n->cnt > ENUM_SCAN_MAX)
 		r = values_new(&c->s->tree, at, &c->steps, &p->enum_values);
 	return r == -E2BIG ? refuse(c, at, "is too long") : r;
@@ -476,7 +476,7 @@ static int put_anchor(struct compile *c, struct part *p, uint32_t at, bool is_dy
 	int r;
 
 	if (schema_node(s, at)->type != JSON_STRING || !schema_node(s, at)->len)
-		return refuse(c, at, "is no name");
+		return refuse(c, at, "is not a valid name");
 	r = grow((void **)&s->anchors, s->anchor_cnt, sizeof(*s->anchors));
 	if (!r)
 		s->anchors[s->anchor_cnt++] = (struct anchor){ .root = p->root,
@@ -495,7 +495,7 @@ static int put_names(struct compile *c, struct part *p)
 	int r = 0;
 
 	if (n && n->type != JSON_STRING)
-		return refuse(c, id, "is no text");
+		return refuse(c, id, "is not a string");
 	if (n && c->is_old && n->len > 1 && *n->text == '#') {
 		n->text++;
 		n->len--;
@@ -529,7 +529,7 @@ static int walk(struct compile *c, struct part *p)
 			    (is_ref && k->kind != KEY_REF && k->kind != KEY_DEFS))
 				continue;
 			if (json_tree_find(&c->s->tree, p->node, k->name) != at + 1)
-				return refuse(c, at + 1, "stands there twice");
+				return refuse(c, at + 1, "occurs twice");
 			r = put_keyword(c, k, at + 1, p);
 		}
 	}
@@ -548,9 +548,9 @@ static int get_part(struct compile *c, uint32_t at, struct part *root, struct pa
 		return 0;
 	}
 	if (n->type != JSON_OBJECT && n->type != JSON_TRUE && n->type != JSON_FALSE)
-		return refuse(c, at, "is no schema: an object, true or false");
+		return refuse(c, at, "is not a schema; expected an object, true or false");
 	if (s->part_cnt == JSON_SCHEMA_PART_MAX)
-		return refuse(c, at, "is one schema too many: there may be 10000 within it");
+		return refuse(c, at, "exceeds the limit of 10000 subschemas");
 	p = grow((void **)&s->parts, s->part_cnt, sizeof(struct part *)) ? NULL
 									 : calloc(1, sizeof(*p));
 	if (!p)
@@ -685,9 +685,9 @@ static int find_refs(struct compile *c)
 		if (r == -E2BIG || (r == -ENOENT && !c->steps))
 			return refuse(c, ref.at, TOO_MANY_NAMES);
 		if (r == -ENOENT)
-			return refuse(c, ref.at,
-				      "refers to nothing in this schema: what it refers "
-				      "to has to stand in it");
+			return refuse(
+				c, ref.at,
+				"cannot be resolved; a reference must point within this schema");
 		if (r)
 			return r;
 		if (ref.is_dynamic)
@@ -711,7 +711,7 @@ static int find_draft(struct compile *c)
 	c->is_old = json_node_is(n, "http://json-schema.org/draft-07/schema#") ||
 		    json_node_is(n, "http://json-schema.org/draft-07/schema") ||
 		    json_node_is(n, "https://json-schema.org/draft-07/schema#");
-	return c->is_old ? 0 : refuse(c, at, "is another draft: 2020-12 is taken, and draft-07");
+	return c->is_old ? 0 : refuse(c, at, "is an unsupported draft; use 2020-12 or draft-07");
 }
 
 int json_schema_new(struct json_tree *tree, struct json_schema **ret,

@@ -102,7 +102,7 @@ static bool check_type(struct run *r, const struct part *p, uint32_t at)
 		return p->types & type_of(r, at);
 	n = schema_node(r->s, json_tree_find(&r->s->tree, p->node, "type"));
 	first = n->type == JSON_ARRAY ? n + 1 : n;
-	return misfit(r, at, "is %s, where \"%.*s\"%s is wanted",
+	return misfit(r, at, "is %s, but \"%.*s\"%s is expected",
 		      json_type_name(value_node(r, at)->type), (int)first->len, first->text,
 		      n->type == JSON_ARRAY && n->cnt > 1 ? " or another type" : "");
 }
@@ -128,8 +128,8 @@ static bool check_enum(struct run *r, const struct part *p, uint32_t at)
 	if (!spend(r, 0))
 		return false;
 	if (!is_const)
-		return misfit(r, at, "is not the one value that \"const\" has");
-	return is_in || misfit(r, at, "is none of the values of \"enum\"");
+		return misfit(r, at, "does not equal the \"const\" value");
+	return is_in || misfit(r, at, "is not one of the \"enum\" values");
 }
 
 static bool check_number(struct run *r, const struct part *p, uint32_t at)
@@ -168,7 +168,7 @@ static bool check_number(struct run *r, const struct part *p, uint32_t at)
 	bound = schema_node(r->s, p->multiple_at);
 	node_decimal(bound, &b);
 	return decimal_is_multiple(&d, &b) ||
-	       misfit(r, at, "%.*s is no multiple of %.*s", (int)MIN(n->len, 32U), n->text,
+	       misfit(r, at, "%.*s is not a multiple of %.*s", (int)MIN(n->len, 32U), n->text,
 		      (int)MIN(bound->len, 32U), bound->text);
 }
 
@@ -177,8 +177,8 @@ static bool check_count(struct run *r, uint32_t at, const struct count_span *spa
 {
 	if (cnt >= span->min && cnt <= span->max)
 		return true;
-	return misfit(r, at, "has %u %s, and may have %s %u", cnt, what,
-		      cnt < span->min ? "no less than" : "no more than",
+	return misfit(r, at, "has %u %s, but must have %s %u", cnt, what,
+		      cnt < span->min ? "at least" : "at most",
 		      cnt < span->min ? span->min : span->max);
 }
 
@@ -187,7 +187,7 @@ static bool matches(struct run *r, struct pattern *pattern, const struct json_no
 	int found = pattern_search(pattern, n->text, n->len, &r->work);
 
 	if (found < 0)
-		return fail(r, -EBADMSG, "a pattern of its schema would take too long");
+		return fail(r, -EBADMSG, "matching a pattern in the schema would take too long");
 	return spend(r, PATTERN_STEPS) && found;
 }
 
@@ -227,7 +227,7 @@ static bool check_unique(struct run *r, uint32_t at)
 		return err == -ENOMEM ? fail(r, err, "") : spend(r, 0);
 	has_two = values_repeat(r->value, all, n->cnt, &r->steps);
 	free(all);
-	return spend(r, 0) && (!has_two || misfit(r, at, "has the same element twice"));
+	return spend(r, 0) && (!has_two || misfit(r, at, "has duplicate elements"));
 }
 
 /* What "contains" has found counts as looked at. */
@@ -245,8 +245,8 @@ static bool check_contains(struct run *r, const struct look *l)
 			l->seen[idx] = 1;
 	}
 	r->quiet--;
-	return !r->err && check_count(r, l->at, &l->p->contains_cnt, cnt,
-				      "elements that \"contains\" looks for");
+	return !r->err &&
+	       check_count(r, l->at, &l->p->contains_cnt, cnt, "elements that match \"contains\"");
 }
 
 static bool check_array(struct run *r, const struct look *l)
@@ -358,7 +358,7 @@ static bool check_member(struct run *r, const struct look *l, uint32_t i, uint32
 			return false;
 	}
 	if (!is_known && p->additional && p->additional->is_false)
-		return misfit(r, i, "is not known to its schema");
+		return misfit(r, i, "is not defined in the schema");
 	if (!is_known && p->additional && !check(r, p->additional, i + 1, NULL, l->scope))
 		return false;
 	if (l->seen && (is_known || p->additional))
@@ -418,12 +418,13 @@ static bool check_any(struct run *r, const struct look *l)
 	for (uint32_t i = 0; i < p->any_of.cnt && (!cnt || l->seen); i++)
 		cnt += try_part(r, l, p->any_of.v[i]);
 	if (p->any_of.cnt && !cnt)
-		return misfit(r, l->at, "fits none of the %u schemas of \"anyOf\"", p->any_of.cnt);
+		return misfit(r, l->at, "matches none of the %u schemas of \"anyOf\"",
+			      p->any_of.cnt);
 	cnt = 0;
 	for (uint32_t i = 0; i < p->one_of.cnt && cnt < 2; i++)
 		cnt += try_part(r, l, p->one_of.v[i]);
 	if (p->one_of.cnt && cnt != 1)
-		return misfit(r, l->at, "fits %s of the %u schemas of \"oneOf\"",
+		return misfit(r, l->at, "matches %s of the %u schemas of \"oneOf\"",
 			      cnt ? "several" : "none", p->one_of.cnt);
 	return !r->err;
 }
@@ -460,7 +461,7 @@ static bool check_same(struct run *r, const struct look *l)
 		struct look alone = { p, l->at, NULL, l->scope };
 
 		if (try_part(r, &alone, p->not ))
-			return misfit(r, l->at, "fits what \"not\" excludes");
+			return misfit(r, l->at, "matches the schema in \"not\"");
 	}
 	if (p->if_) {
 		const struct part *next = try_part(r, l, p->if_) ? p->then : p->else_;
@@ -486,7 +487,7 @@ static bool check_rest(struct run *r, const struct look *l)
 	ASSERT(l->seen);
 	for (uint32_t i = l->at + 1 + is_object; i < n->next; idx++) {
 		if (!l->seen[idx] && p->is_false)
-			return misfit(r, i, "is not known to its schema");
+			return misfit(r, i, "is not defined in the schema");
 		if (!l->seen[idx] && !check(r, p, i, NULL, l->scope))
 			return false;
 		l->seen[idx] = 1;
@@ -530,7 +531,7 @@ static bool check(struct run *r, const struct part *p, uint32_t at, uint8_t *see
 	if (r->err || !spend(r, LOOK_STEPS + (n->type == JSON_NUMBER ? steps_for_text(n) : 0)))
 		return false;
 	if (r->depth == JSON_SCHEMA_DEPTH_MAX)
-		return fail(r, -EBADMSG, "its schema refers to itself without end");
+		return fail(r, -EBADMSG, "the schema has an infinite reference loop");
 	/* What those around this schema have looked at is not its own affair. */
 	if (p->collects) {
 		l.seen = spend(r, cnt / SEEN_CNT) ? calloc(cnt + 1, 1) : NULL;

@@ -49,7 +49,7 @@ static bool no(struct cover *c, const struct part *w, const char *keyword)
 	if (!c->sentence || *c->sentence)
 		return false;
 	json_tree_path(&c->wide->tree, w->node, path);
-	sentence_refuse(c->sentence, "schema%s: \"%s\" takes less", path, keyword);
+	sentence_refuse(c->sentence, "schema%s: \"%s\" is more restrictive", path, keyword);
 	return false;
 }
 
@@ -570,5 +570,5 @@ int json_schema_covers(const struct json_schema *wide, const struct json_schema 
 	if (covers(&c, wide->parts[0], &n))
 		return 0;
 	return left->steps ? -EINVAL
-			   : sentence_refuse(ret_sentence, "schema: is too much to compare");
+			   : sentence_refuse(ret_sentence, "schema: is too complex to compare");
 }

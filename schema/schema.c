@@ -140,7 +140,7 @@ int schema_reads(const struct schema *reader, const struct schema *writer,
 		 struct schema_budget *left, char ret_sentence[SENTENCE_MAX])
 {
 	if (reader->format != writer->format)
-		return sentence_refuse(ret_sentence, "schema: is %s, and the other is %s",
+		return sentence_refuse(ret_sentence, "schema: the formats differ (%s and %s)",
 				       schema_format_name(reader->format),
 				       schema_format_name(writer->format));
 	return reader->avro ? avro_reads(reader->avro, writer->avro, &left->steps, ret_sentence)
@@ -157,15 +157,15 @@ int schema_may_follow(const struct schema *new_one, const struct schema *old, ui
 
 	if (wanted & COMPATIBILITY_BACKWARD && schema_reads(new_one, old, left, why)) {
 		sentence_refuse(ret_sentence,
-				"it does not take all that fits version %u (compatibility): %.200s",
+				"the new schema is not backward compatible with version %u: %.200s",
 				version, why);
 		return -EPERM;
 	}
 	if (wanted & COMPATIBILITY_FORWARD && schema_reads(old, new_one, left, why)) {
-		sentence_refuse(ret_sentence,
-				"version %u does not take all that fits it (compatibility): in %u, "
-				"%.200s",
-				version, version, why);
+		sentence_refuse(
+			ret_sentence,
+			"the new schema is not forward compatible with version %u: in %u, %.200s",
+			version, version, why);
 		return -EPERM;
 	}
 	return 0;

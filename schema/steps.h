@@ -24,7 +24,7 @@
 /* So many bytes are compared in a step. */
 #define STEP_BYTES 64U
 
-#define SCHEMA_TAKES_TOO_LONG "to check it against its schema would take too long"
+#define SCHEMA_TAKES_TOO_LONG "validating it against the schema would take too long"
 
 /* Returns whether any are left; when there are none it stays so. */
 static inline bool steps_take(uint64_t *left, uint64_t cnt)

@@ -206,9 +206,9 @@ static void clean_end(struct store *s)
 /* What is begun is removed, and the log stays as it is. */
 static void clean_give_up(struct store *s, int err)
 {
-	static const char *const done[] = {
-		[CLEAN_RECORDS] = "cleaned", [CLEAN_PACK] = "compressed", [CLEAN_MEND] = "mended"
-	};
+	static const char *const done[] = { [CLEAN_RECORDS] = "compacted",
+					    [CLEAN_PACK] = "compressed",
+					    [CLEAN_MEND] = "repaired" };
 	const char *what = done[s->clean.job];
 	struct part *part = s->clean.part;
 
@@ -220,7 +220,7 @@ static void clean_give_up(struct store *s, int err)
 	if ((s->clean.cleaner && cleaner_stop(s->clean.cleaner)) ||
 	    (s->clean.packing && packing_forget(s->clean.packing)) ||
 	    (s->clean.mending && mending_stop(s->clean.mending)))
-		LOG_AT(LOG_WARN, part->plog->dir, 0, "files of a cleaning stay behind");
+		LOG_AT(LOG_WARN, part->plog->dir, 0, "cannot remove temporary segment files");
 	if (s->clean.job != CLEAN_MEND)
 		part->clean_after_ms = s->mono_ms + CLEAN_RETRY_MS;
 	clean_end(s);
@@ -300,9 +300,9 @@ static void clean_tell(struct store *s)
 		return;
 	}
 	LOG_AT(LOG_INFO, s->clean.part->plog->dir, 0,
-	       "cleaned: %u segments, %llu records gone, %llu bytes became %llu", st.segments,
-	       (unsigned long long)st.records_gone, (unsigned long long)st.bytes_before,
-	       (unsigned long long)st.bytes_after);
+	       "compacted: %u segments, %llu records removed, %llu bytes reduced to %llu",
+	       st.segments, (unsigned long long)st.records_gone,
+	       (unsigned long long)st.bytes_before, (unsigned long long)st.bytes_after);
 	clean_end(s);
 }
 
@@ -312,7 +312,8 @@ static void clean_later(struct store *s, int err)
 	if (err == -EIO)
 		store_fail(s, err, "rename", s->clean.part->plog->dir);
 	else
-		LOG_AT(LOG_WARN, s->clean.part->plog->dir, err, "cleaning waits for room");
+		LOG_AT(LOG_WARN, s->clean.part->plog->dir, err,
+		       "compaction is waiting for disk space");
 	s->clean.due_ms = s->mono_ms + check_ms(s);
 }
 
@@ -330,7 +331,7 @@ static void clean_step(struct store *s)
 	s->disk->nowait = nowait;
 	if (st.set_aside != before.set_aside)
 		LOG_AT(LOG_ERROR, s->clean.part->plog->dir, -EIO,
-		       "%u damaged segments are not cleaned, others are: %s",
+		       "compaction skipped %u corrupt segments: %s",
 		       st.set_aside - before.set_aside, s->clean.part->plog->fault);
 	if (err == -EAGAIN) {
 		clean_warm(s);
@@ -458,7 +459,7 @@ int clean_stop(struct store *s)
 		err = cleaner_stop(s->clean.cleaner);
 		if (err && !cleaner_is_committed(s->clean.cleaner)) {
 			LOG_AT(LOG_WARN, s->clean.part->plog->dir, err,
-			       "files of a cleaning stay behind");
+			       "cannot remove temporary segment files");
 			err = 0;
 		}
 	}
@@ -469,7 +470,8 @@ int clean_stop(struct store *s)
 	}
 	/* What stays behind is removed by the next start. */
 	if (s->clean.packing && !s->clean.part->deleted && packing_forget(s->clean.packing))
-		LOG_AT(LOG_WARN, s->clean.part->plog->dir, 0, "files of a cleaning stay behind");
+		LOG_AT(LOG_WARN, s->clean.part->plog->dir, 0,
+		       "cannot remove temporary segment files");
 	clean_end(s);
 	return err;
 }

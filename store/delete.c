@@ -67,7 +67,8 @@ static void put_unswept(struct store *s, const uint8_t topic_id[16])
 		return;
 	buf_put(ids, topic_id, 16);
 	if (buf_err(ids))
-		LOG_AT(LOG_WARN, "delete", -ENOMEM, "what stays is removed at the next start");
+		LOG_AT(LOG_WARN, "delete", -ENOMEM,
+		       "the remaining files will be removed at the next startup");
 }
 
 int store_move_deleted(struct store *s, const char *dir, const uint8_t topic_id[16],
@@ -156,7 +157,8 @@ static int sweep_name(void *ctx, const char *name)
 	err = dir_rename_gone(sw->s, name, id, partition);
 	/* A full disk keeps nobody from starting. */
 	if (disk_is_full(err)) {
-		LOG_AT(LOG_WARN, name, err, "a deleted topic's: it is removed at a later start");
+		LOG_AT(LOG_WARN, name, err,
+		       "belongs to a deleted topic; it will be removed at a later startup");
 		put_unswept(sw->s, id);
 		err = 0;
 	}

@@ -34,7 +34,7 @@ int files_read(struct disk *d, const char *path, struct buf *b)
 	if (!err && st.is_dir)
 		err = -EIO;
 	if (!err && st.size > STORE_FILE_MAX) {
-		LOG_AT(LOG_ERROR, path, 0, "is longer than any file of its kind: %llu bytes",
+		LOG_AT(LOG_ERROR, path, 0, "is too large for a file of this type: %llu bytes",
 		       (unsigned long long)st.size);
 		err = -EIO;
 	}
@@ -126,13 +126,13 @@ static int parse_meta(struct store *s, const struct buf *b, struct store_open_re
 
 	if (err == -EPROTONOSUPPORT)
 		snprintf(rep->sentence, sizeof(rep->sentence),
-			 "the data directory has format version %u, and this topicfs knows %d: it "
-			 "is left untouched; use the topicfs that wrote it, or a newer one",
+			 "the data directory has format version %u, but this topicfs supports %d; "
+			 "nothing was changed; use the topicfs that wrote it, or a newer one",
 			 m.version, STORE_FORMAT_VERSION);
 	else if (err)
 		snprintf(rep->sentence, sizeof(rep->sentence),
-			 "meta.properties is damaged at position %zu: version, cluster.id, "
-			 "directory.id or the checksum of these lines does not hold",
+			 "meta.properties is corrupt at position %zu: invalid version, cluster.id, "
+			 "directory.id or checksum",
 			 pos);
 	if (err)
 		return err;
@@ -303,10 +303,10 @@ int store_mend_partition_id(struct store *s, const char *dir, const uint8_t id[1
 	if (same || (err && err != -EIO && !store_is_missing(err)))
 		return err;
 	is_unread = err == -EIO;
-	LOG_AT(LOG_WARN, path, 0, "%s: written anew from the id of the topic",
-	       is_unread ? "the device does not give it"
+	LOG_AT(LOG_WARN, path, 0, "%s: recreated from the topic ID",
+	       is_unread ? "read error from the device"
 	       : err	 ? "missing"
-			 : "damaged at position 0");
+			 : "corrupt at position 0");
 	if (!store_put_partition_id(s, dir, id))
 		return 0;
 	/* Without it the heads of segments tell; a full disk must not keep the log from readers. */

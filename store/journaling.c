@@ -365,10 +365,11 @@ static void make_end(struct store *s, int err)
 	if (!err)
 		return;
 	s->ring = RING_NONE;
-	LOG_AT(LOG_WARN, "journal", err, "cannot be made: every fsync goes in place");
+	LOG_AT(LOG_WARN, "journal", err,
+	       "cannot be created; every fsync will sync the segment files directly");
 	err = disk_unlink(s->disk, "journal.new");
 	if (err && err != -ENOENT)
-		LOG_AT(LOG_WARN, "journal", err, "journal.new stays behind");
+		LOG_AT(LOG_WARN, "journal", err, "cannot remove journal.new");
 }
 
 static int make_submit(struct store *s)

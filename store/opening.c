@@ -94,7 +94,7 @@ static int dir_mend(struct store *s, const char *dir, const uint8_t topic_id[16]
 	int err;
 
 	LOG_AT(LOG_WARN, dir, 0,
-	       "partition.metadata is missing or damaged at position 0: written anew");
+	       "partition.metadata is missing or corrupt at position 0; recreated");
 	err = store_put_partition_id(s, dir, topic_id);
 	/* It is no directory, nor a link to one. */
 	if (err == -ENOTDIR || err == -ELOOP || err == -ENOENT) {
@@ -238,7 +238,7 @@ static void say_found(struct store *s, const struct opening *o, const struct plo
 	s->stats.cut_bytes += cut;
 	s->stats.described_records += (uint64_t)o->report.described_records;
 	if (cut)
-		LOG_AT(LOG_WARN, p->dir, 0, "recovery cut %llu bytes of a torn tail",
+		LOG_AT(LOG_WARN, p->dir, 0, "recovery truncated %llu bytes of an incomplete write",
 		       (unsigned long long)cut);
 }
 
@@ -473,7 +473,7 @@ bool store_opening_on_disk(struct store *s, struct disk_req *req)
 	if (o->deleted) {
 		n->err = -ESTALE;
 		if (store_delete_dir(s, o->box->dir, o->e.topic_id, o->e.partition, part))
-			LOG_AT(LOG_WARN, o->box->dir, 0, "is removed at the next start");
+			LOG_AT(LOG_WARN, o->box->dir, 0, "will be removed at the next startup");
 	} else {
 		n->err = opening_take(s, o);
 		n->plog = part->plog;

@@ -305,7 +305,7 @@ void packing_tell(const struct packing *k, struct store_stats *st)
 		return;
 	st->segments_packed += k->segments;
 	st->bytes_packed += k->bytes_before - k->bytes_after;
-	LOG_AT(LOG_INFO, k->p->dir, 0, "compressed: %u segments, %llu bytes became %llu",
+	LOG_AT(LOG_INFO, k->p->dir, 0, "compressed: %u segments, %llu bytes reduced to %llu",
 	       k->segments, (unsigned long long)k->bytes_before,
 	       (unsigned long long)k->bytes_after);
 }

@@ -68,7 +68,7 @@ static int scan_next(struct meta_scan *s, struct batch_head *ret)
 	int r = meta_scan_next(s, ret);
 
 	return r == -EBADMSG ? plog_set_fault(s->seg->plog, s->seg, SEGMENT_META, s->pos,
-					      "the description does not match its checksum")
+					      "the batch metadata does not match its checksum")
 			     : r;
 }
 
@@ -258,7 +258,7 @@ static int export_from(struct plog *p, uint32_t idx, int64_t offset, size_t max_
 	head->cleaned_ms = seg->generation ? seg->created_ms : COPY_WHOLE;
 	if (!seg->generation && (!r || h.base_offset > offset))
 		return plog_set_fault(p, seg, SEGMENT_META, r ? h.meta_pos : seg->meta_len,
-				      "descriptions are missing before it");
+				      "batch metadata is missing before this position");
 	if (!r)
 		return pass_segment(p, idx, head);
 	if (h.base_offset < offset)

@@ -69,7 +69,7 @@ int plog_find_end(struct plog *p, int64_t offset, struct plog_point *ret)
 	}
 	if (r == -EBADMSG)
 		return plog_set_fault(p, seg, SEGMENT_META, s.pos,
-				      "the description does not match its checksum");
+				      "the batch metadata does not match its checksum");
 	if (r < 0)
 		return r;
 	*ret = at;

@@ -97,7 +97,7 @@ void store_damage(struct store *s, struct store_open_report *rep, const char *fi
 	if (vasprintf(&text, fmt, args) < 0)
 		text = NULL;
 	va_end(args);
-	LOG_AT(LOG_ERROR, file, 0, "%s", text ? text : "is damaged");
+	LOG_AT(LOG_ERROR, file, 0, "%s", text ? text : "is corrupt");
 	if (!text || store_note_new(s, STORE_DAMAGED, 0, &n)) {
 		free(text);
 		return;
@@ -111,8 +111,7 @@ void store_damage(struct store *s, struct store_open_report *rep, const char *fi
 static void ckpt_is_lost(struct store *s, struct store_open_report *rep, const char *why)
 {
 	s->clean_start = false;
-	store_damage(s, rep, "checkpoint", "%s: all partitions are recovered from their begin",
-		     why);
+	store_damage(s, rep, "checkpoint", "%s: recovering all partitions from the beginning", why);
 }
 
 /* Whoever copies the directory of a running broker leaves out what changes all the time. */
@@ -131,8 +130,8 @@ static int ckpt_missing(struct store *s, struct store_open_report *rep)
 
 	if (r > 0 && is_copy_of_running(s))
 		LOG_AT(LOG_INFO, "checkpoint", 0,
-		       "missing, and so are journal and debts, as in a copy of a running broker: "
-		       "all partitions are recovered from their begin");
+		       "missing along with journal and debts, as in a copy of a running broker: "
+		       "recovering all partitions from the beginning");
 	else if (r > 0)
 		ckpt_is_lost(s, rep, "missing or empty");
 	s->clean_start = false;
@@ -162,12 +161,13 @@ static void tell_slot(const struct buf *b, int slot)
 
 	if (!checkpoint_is_whole(b->len))
 		LOG_AT(LOG_WARN, "checkpoint", 0,
-		       "%zu bytes are not two slots: one that is found counts, and it is made anew",
+		       "%zu bytes is not the size of two slots; using a valid slot and recreating "
+		       "the file",
 		       b->len);
 	else if (half >= sizeof(zeros) && memcmp(b->data + pos, zeros, sizeof(zeros)) != 0 &&
 		 checkpoint_get_head(b->data + pos, half, &h))
 		LOG_AT(LOG_WARN, "checkpoint", 0,
-		       "the slot at position %zu does not match its checksum; the other one counts",
+		       "the slot at position %zu does not match its checksum; using the other slot",
 		       pos);
 }
 
@@ -196,7 +196,8 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 		if (s->clean_start && !store_marker_fits(marker, h.incarnation, h.boot_id)) {
 			s->clean_start = false;
 			LOG_AT(LOG_WARN, "clean-shutdown", 0,
-			       "is not of the life that wrote the checkpoint: recovery runs");
+			       "is not from the broker run that wrote the checkpoint; running "
+			       "recovery");
 		}
 		s->ring_seed = h.ring_seed;
 		err = load_entries(s, b.data + (size_t)slot * (b.len / 2), h.cnt);
@@ -206,10 +207,10 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 			s->ckpt_slot_len = 0;
 	} else if (slot == -EPROTONOSUPPORT) {
 		snprintf(rep->sentence, sizeof(rep->sentence),
-			 "the checkpoint is of a newer version");
+			 "the checkpoint has a newer format version");
 		err = slot;
 	} else {
-		ckpt_is_lost(s, rep, "neither slot holds");
+		ckpt_is_lost(s, rep, "neither slot is valid");
 		err = 0;
 	}
 	buf_fini(&b);
@@ -310,7 +311,7 @@ static int put_back_bytes(struct put_back *pb, struct part *part, const struct j
 	if (err == -ENOENT) {
 		pb->rep->damaged++;
 		LOG_AT(LOG_ERROR, part->recover_dir, 0,
-		       "the journal names segment %lld, which is not there",
+		       "the journal refers to segment %lld, which is missing",
 		       (long long)e->segment_base);
 		return 0;
 	}
@@ -412,12 +413,12 @@ static int put_back_all(struct store *s, const uint8_t *ring, const struct journ
 		err = sync_err;
 	if (!err && scan.damaged)
 		store_damage(s, rep, "journal",
-			     "damaged at position %llu; what stands behind it was put back",
+			     "corrupt at position %llu; the later entries were replayed",
 			     (unsigned long long)scan.damage_pos);
 	if (err)
-		snprintf(rep->sentence, sizeof(rep->sentence),
-			 "the journal's entries cannot be put back%s%s: %s",
-			 *pb->path ? ", the last was for " : "", pb->path, log_errno_name(err));
+		snprintf(rep->sentence, sizeof(rep->sentence), "cannot replay the journal%s%s: %s",
+			 *pb->path ? "; the last entry was for " : "", pb->path,
+			 log_errno_name(err));
 	free(pb);
 	take_points(s);
 	return err;
@@ -442,7 +443,7 @@ static int read_ring(struct store *s, const struct journal_head *h, struct store
 }
 
 /* What a stop has left that was no clean one, and the ring is not there that it was in. */
-static const char LOST[] = "what an fsync put there alone is lost; it is begun anew";
+static const char LOST[] = "data synced only to the journal is lost; starting a new journal";
 
 /* A process that was killed may have left head and name in the cache alone, and the checkpoint is
  * to tell of them. */
@@ -468,14 +469,14 @@ static int read_head(struct store *s, struct store_open_report *rep, uint64_t *r
 		err = journal_get_head(heads, ret);
 	if (!err && memcmp(heads, heads + JOURNAL_BLOCK, JOURNAL_BLOCK) != 0)
 		LOG_AT(LOG_WARN, "journal", 0,
-		       "the copies of its head at positions 0 and %u differ; one holds",
+		       "the header copies at positions 0 and %u differ; using a valid copy",
 		       JOURNAL_BLOCK);
 	if (!err && ret->block_cnt > *ret_blocks)
 		err = -EBADMSG;
 	free(heads);
 	if (err == -EBADMSG) {
-		store_damage(s, rep, "journal", "its head at position 0 is damaged; %s",
-			     s->clean_start ? "it is begun anew" : LOST);
+		store_damage(s, rep, "journal", "the header at position 0 is corrupt; %s",
+			     s->clean_start ? "starting a new journal" : LOST);
 		*ret = (struct journal_head){ 0 };
 		err = 0;
 	}
@@ -500,16 +501,17 @@ static int recover_journal(struct store *s, struct store_open_report *rep, uint6
 		err = read_head(s, rep, ret_blocks, ret);
 	} else if (st.size) {
 		/* The file gets its name when it is whole; before, an empty one is the lock. */
-		store_damage(s, rep, "journal", "ends at position %llu; %s",
+		store_damage(s, rep, "journal", "is truncated at position %llu; %s",
 			     (unsigned long long)st.size,
-			     s->clean_start ? "it is begun anew" : LOST);
+			     s->clean_start ? "starting a new journal" : LOST);
 	} else if (s->ring_seed && !s->clean_start) {
 		store_damage(s, rep, "journal", "is missing or empty; %s", LOST);
 	}
 	if (!err && ret->block_cnt && !journal_is_of(ret, s->ring_seed)) {
 		if (!s->clean_start)
 			store_damage(s, rep, "journal",
-				     "is not the one that was in use: it is not put back, and %s",
+				     "is not the journal that was last in use, so it is not "
+				     "replayed; %s",
 				     LOST);
 		*ret = (struct journal_head){ 0 };
 	}
@@ -533,11 +535,12 @@ static int begin_ring(struct store *s, uint64_t blocks, const struct journal_hea
 		s->ring = RING_NONE;
 		if (wanted)
 			LOG_AT(LOG_WARN, "journal", 0,
-			       "O_DIRECT is refused here: every fsync goes in place");
+			       "O_DIRECT is not supported here; every fsync will sync the segment "
+			       "files directly");
 		else if (s->config.journal_bytes)
 			LOG_AT(LOG_WARN, "journal", 0,
-			       "journal.bytes is below %u: there is none, and every fsync goes in "
-			       "place",
+			       "journal.bytes is below %u, which disables the journal; every fsync "
+			       "will sync the segment files directly",
 			       JOURNAL_BYTES_MIN);
 	} else {
 		s->ring = wanted == blocks && disk_own(s->disk, s->lock_fd, 0) ? RING_ON
@@ -596,8 +599,8 @@ static int note_foreign(struct store *s)
 
 	if (!err && f.cnt)
 		LOG_AT(LOG_WARN, "store", 0,
-		       "%u foreign names in the data directory are left alone; one is \"%s\"",
-		       f.cnt, f.first);
+		       "ignoring %u unknown entries in the data directory, such as \"%s\"", f.cnt,
+		       f.first);
 	return err;
 }
 

@@ -103,7 +103,8 @@ static int fill_debts(struct store *s)
 	/* Who wrote a checkpoint had made it before. */
 	if (s->ckpt_sequence)
 		LOG_AT(LOG_WARN, "debts", 0,
-		       "ends at position %llu: what it vouched for behind that is lost; made anew",
+		       "is truncated at position %llu; records that the missing part validated are "
+		       "lost; recreating it",
 		       (unsigned long long)st.size);
 	zeros = calloc(1, len);
 	err = zeros ? disk_write(s->disk, s->debt_fd, zeros, len, st.size) : -ENOMEM;
@@ -136,9 +137,9 @@ static int remake_debts(struct store *s)
 		return disk_close(s->disk, old);
 	}
 	if (fd >= 0 && (disk_close(s->disk, fd) || disk_unlink(s->disk, "debts.new")))
-		LOG_AT(LOG_WARN, "debts", 0, "debts.new stays behind");
+		LOG_AT(LOG_WARN, "debts", 0, "cannot remove debts.new");
 	LOG_AT(LOG_WARN, "debts", err,
-	       "shares blocks with a copy, and cannot be made anew: a full disk may end the "
+	       "shares blocks with a copy and cannot be recreated; a full disk may crash the "
 	       "broker");
 	return 0;
 }
@@ -163,12 +164,13 @@ int store_open_debts(struct store *s, struct store_open_report *rep)
 		s->debt_mem = NULL;
 		if (!disk_is_full(err) && !disk_is_no_file(err)) {
 			snprintf(rep->sentence, sizeof(rep->sentence),
-				 "the file debts cannot be opened, and lines that it vouches for "
-				 "would be lost: %s",
+				 "cannot open the file debts, which is needed to recover recent "
+				 "lines: %s",
 				 log_errno_name(err));
 			return err;
 		}
-		LOG_AT(LOG_WARN, "debts", err, "not available: every line is described at once");
+		LOG_AT(LOG_WARN, "debts", err,
+		       "not available; batch metadata will be written immediately for every line");
 		return 0;
 	}
 	debt_table_init(&s->debts, s->debt_mem);

@@ -301,7 +301,7 @@ static int step_replace(struct mending *m)
 
 	if (r)
 		return r;
-	LOG_AT(LOG_INFO, m->p->dir, 0, "segment %lld is mended: %llu bytes are from another broker",
+	LOG_AT(LOG_INFO, m->p->dir, 0, "repaired segment %lld with %llu bytes from another broker",
 	       (long long)m->seg->base_offset, (unsigned long long)m->fetched);
 	return 0;
 }

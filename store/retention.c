@@ -43,8 +43,8 @@ void steady_open(struct store *s)
 		return;
 	s->steady.told_ms = told_ms;
 	LOG_AT(LOG_WARN, "store", 0,
-	       "the clock is %lld s ahead of what the data directory saw last: what expires by "
-	       "time waits until it has been steady for an hour",
+	       "the clock is %lld s ahead of the last time recorded in the data directory; "
+	       "time-based expiry is paused until the clock is steady for an hour",
 	       (long long)((s->now_ms - told_ms) / 1000));
 }
 
@@ -74,7 +74,7 @@ void steady_tick(struct store *s, int64_t jump_ms)
 	if (s->steady.is_held && s->mono_ms - s->steady.since_ms >= STORE_STEADY_MS) {
 		s->steady.is_held = false;
 		LOG_AT(LOG_INFO, "store", 0,
-		       "the clock has been steady for an hour: what expires by time goes by it");
+		       "the clock has been steady for an hour; resuming time-based expiry");
 	}
 	if (s->skew_ms < s->steady.skew_ms + STORE_CLOCK_JUMP_MS)
 		s->steady.is_held = false;
@@ -125,7 +125,7 @@ static void tell_topic(struct store *s, const struct removed *r)
 	*strrchr(topic, '-') = '\0';
 	LOG_AT(LOG_INFO, topic, 0, "retention deleted %llu records, %llu bytes: %s",
 	       (unsigned long long)r->records, (unsigned long long)r->bytes,
-	       r->by_size ? "there were more than retention.bytes"
+	       r->by_size ? "the partition exceeded retention.bytes"
 			  : "they were older than retention.ms");
 }
 

@@ -251,7 +251,8 @@ static int check_fresh(struct store *s, struct store_open_report *rep)
 	}
 	if (err >= 0) {
 		snprintf(rep->sentence, sizeof(rep->sentence),
-			 "meta.properties is missing, but there are data: restore it");
+			 "meta.properties is missing, but the directory contains data; restore the "
+			 "file");
 		err = -EBADMSG;
 	}
 	return err;
@@ -449,7 +450,7 @@ static void store_drain(struct store *s)
 		if (store_opening_on_disk(s, req))
 			continue;
 		if (req->res < 0 && req != &s->make_req && req->op != DISK_OP_READ)
-			store_fail(s, (int)req->res, "sync", "what was under way");
+			store_fail(s, (int)req->res, "sync", "in-flight writes");
 	}
 }
 
@@ -497,7 +498,8 @@ int store_close(struct store *s)
 		err = store_write_marker(s);
 	steady_close(s);
 	if (err)
-		LOG_AT(LOG_ERROR, "store", err, "no clean shutdown: the next start will recover");
+		LOG_AT(LOG_ERROR, "store", err,
+		       "unclean shutdown; recovery will run at the next startup");
 	store_free(s);
 	return err;
 }

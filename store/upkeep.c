@@ -26,7 +26,7 @@ static void space_refresh(struct store *s)
 	s->space_left = STORE_SPACE_BYTES;
 	s->space_due_ms = s->mono_ms + STORE_SPACE_AGE_MS;
 	if (err) {
-		LOG_AT(LOG_WARN, "store", err, "free space is not known");
+		LOG_AT(LOG_WARN, "store", err, "cannot determine the free disk space");
 		return;
 	}
 	reserve = reserve_bytes(s);
@@ -39,12 +39,12 @@ static void space_refresh(struct store *s)
 	if (!s->space_full && s->space.free_bytes < reserve) {
 		s->space_full = true;
 		store_tell(s, STORE_SPACE, NULL, -ENOSPC,
-			   "%llu MiB are free and the reserve is %llu MiB: writes are refused",
+			   "%llu MiB are free and the reserve is %llu MiB; rejecting writes",
 			   (unsigned long long)(s->space.free_bytes / MIB),
 			   (unsigned long long)(reserve / MIB));
 	} else if (s->space_full && s->space.free_bytes >= reserve + reserve / 8) {
 		s->space_full = false;
-		store_tell(s, STORE_SPACE, NULL, 0, "%llu MiB are free: writing goes on",
+		store_tell(s, STORE_SPACE, NULL, 0, "%llu MiB are free; accepting writes again",
 			   (unsigned long long)(s->space.free_bytes / MIB));
 	}
 }
@@ -410,7 +410,7 @@ static void watch_clock(struct store *s, int64_t now_ms, int64_t mono_ms)
 	if (llabs(jump) >= STORE_CLOCK_JUMP_MS)
 		store_tell(s, STORE_CLOCK, NULL, 0, "the clock jumped by %lld ms%s",
 			   (long long)jump,
-			   s->steady.is_held ? ": what expires by time waits until it has been "
+			   s->steady.is_held ? "; time-based expiry is paused until the clock is "
 					       "steady for an hour"
 					     : "");
 	if (s->ticked)
@@ -589,7 +589,7 @@ static void gone_remove(struct store *s)
 	if (!err)
 		return;
 	s->gone_failed = true;
-	LOG_AT(LOG_WARN, w.dir, err, "cannot be removed; the next start tries again");
+	LOG_AT(LOG_WARN, w.dir, err, "cannot be removed; retrying at the next startup");
 }
 
 void gone_step(struct store *s)

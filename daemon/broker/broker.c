@@ -134,8 +134,8 @@ static bool on_joined(struct broker *b)
 		return false;
 	if (b->is_old_copy) {
 		LOG_AT(LOG_WARN, "cluster", 0,
-		       "the data directory is older than its last registration, as a backup is: "
-		       "what it may lack is fetched");
+		       "the data directory predates this broker's last registration (restored "
+		       "backup?); missing records will be fetched from other replicas");
 		/* It registers again, and says so; until then it leads nothing. */
 		b->host.parts->has_lost = true;
 		b->is_old_copy = false;
@@ -145,8 +145,8 @@ static bool on_joined(struct broker *b)
 		cluster_begin_anew(b->host.cluster);
 	if (quorum_on_registered(b->host.meta, b->host.incarnation))
 		LOG_AT(LOG_WARN, "cluster", 0,
-		       "the registration is not kept: the next one is as "
-		       "after a power loss");
+		       "cannot save the registration; the next startup will be treated as "
+		       "following a power loss");
 	return true;
 }
 
@@ -213,8 +213,8 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 	drop_idle_schema(b, cmd);
 	if (b->host.cluster && wire_since(cmd->kind) > cluster_version(b->host.cluster, &node)) {
 		sentence_refuse(sentence,
-				"broker %u may not know this yet: all have to run this version of "
-				"topicfs first",
+				"broker %u may not support this operation; upgrade all brokers to "
+				"this version of topicfs first",
 				node);
 		r = -EOPNOTSUPP;
 	} else if (b->host.cluster &&
@@ -241,8 +241,8 @@ int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, 
 	int r;
 
 	if (strlen(name) > TOPIC_NAME_MAX) {
-		snprintf(why->text, sizeof(why->text), "a topic name has at most %d characters",
-			 TOPIC_NAME_MAX);
+		snprintf(why->text, sizeof(why->text),
+			 "a topic name must be at most %d characters long", TOPIC_NAME_MAX);
 		return -ENAMETOOLONG;
 	}
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
@@ -258,7 +258,7 @@ static bool is_owner(const struct be_topic *t, const struct be_caller *c)
 static int refuse_internal(struct be_why *why)
 {
 	snprintf(why->text, sizeof(why->text),
-		 "the broker keeps its own state in this topic: nobody else changes it");
+		 "this topic is internal; only the broker can change it");
 	return -EPERM;
 }
 
@@ -270,7 +270,7 @@ static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c
 	if (t->internal)
 		return refuse_internal(why);
 	if (!is_owner(t, c)) {
-		snprintf(why->text, sizeof(why->text), "only its owner and root delete a topic");
+		snprintf(why->text, sizeof(why->text), "only the owner or root can delete a topic");
 		return -EACCES;
 	}
 	memcpy(cmd.topic_id, t->id, 16);
@@ -289,7 +289,8 @@ static int topic_set_config(void *ctx, struct be_topic *t, const struct be_calle
 	if (t->internal)
 		return refuse_internal(why);
 	if (!is_owner(t, c)) {
-		snprintf(why->text, sizeof(why->text), "only its owner and root configure a topic");
+		snprintf(why->text, sizeof(why->text),
+			 "only the owner or root can configure a topic");
 		return -EACCES;
 	}
 	r = topic_config_parse(text, len, &b->topic_defaults, cmd.changes, &cmd.change_cnt,
@@ -435,7 +436,7 @@ int broker_step(struct broker *b)
 			break;
 		/* The store has written its sentences into the log. */
 		case STORE_FAILED:
-			LOG_AT(LOG_ERROR, "broker", ev.err, "stops: the store failed");
+			LOG_AT(LOG_ERROR, "broker", ev.err, "stopping after a storage failure");
 			return -EIO;
 		case STORE_OPENED:
 			part_on_opened(b->host.parts, &ev);
@@ -575,8 +576,8 @@ static int open_metadata(struct broker *b, char *sentence)
 	if (r || metadata_members(metalog_state(b->host.meta))->cnt < 2)
 		return r;
 	snprintf(sentence, SENTENCE_MAX,
-		 "the data directory belongs to a cluster: start it with --listen, and with "
-		 "--cluster or the addresses that it knows");
+		 "the data directory belongs to a cluster; start the broker with --listen, and "
+		 "with --cluster or the addresses that it has stored");
 	return -EINVAL;
 }
 

@@ -143,8 +143,8 @@ void broker_topic_remove(struct broker *b, struct be_topic *t)
 		part_delete(t->parts[i]);
 		r = store_delete(b->host.store, t->name, t->id, i);
 		if (r)
-			LOG_AT(LOG_WARN, t->name, r, "partition %u is removed at the next start",
-			       i);
+			LOG_AT(LOG_WARN, t->name, r,
+			       "cannot remove partition %u; retrying at the next startup", i);
 	}
 	host_topic_free_unused(&b->host, t);
 }

@@ -43,7 +43,7 @@ struct control {
 static int check_root(struct control *c)
 {
 	if (c->caller->uid && c->caller->uid != c->b->host.fs->uid)
-		return REFUSE(c, -EACCES, "only root steers the cluster");
+		return REFUSE(c, -EACCES, "only root can administer the cluster");
 	return 0;
 }
 
@@ -65,7 +65,7 @@ static int find_partition(struct control *c, const char *topic, const char *word
 	int64_t partition = number(word);
 
 	if (partition < 0)
-		return REFUSE(c, -EINVAL, "\"%.100s\" is no partition's number", word);
+		return REFUSE(c, -EINVAL, "invalid partition number \"%.100s\"", word);
 	if (!t || partition >= t->part_cnt)
 		return REFUSE(c, -ENOENT, "no such partition: %.250s %.20s", topic, word);
 	*ret = t->parts[partition];
@@ -90,7 +90,7 @@ static int find_node(struct control *c, const char *word, uint32_t *ret)
 	int64_t node = number(word);
 
 	if (node < 1 || node > INT32_MAX)
-		return REFUSE(c, -EINVAL, "\"%.100s\" is no broker's number", word);
+		return REFUSE(c, -EINVAL, "invalid node ID \"%.100s\"", word);
 	*ret = (uint32_t)node;
 	return 0;
 }
@@ -107,7 +107,7 @@ static int reassign(struct control *c, char **args)
 		err = find_partition(c, args[0], args[1], &p);
 	for (unsigned i = 0; !err && word; i++, word = strtok_r(NULL, ",", &rest)) {
 		if (i == FACTOR_MAX)
-			return REFUSE(c, -EINVAL, "a partition has at most %u replicas",
+			return REFUSE(c, -EINVAL, "a partition can have at most %u replicas",
 				      FACTOR_MAX);
 		err = find_node(c, word, &a.nodes[i]);
 	}
@@ -116,10 +116,11 @@ static int reassign(struct control *c, char **args)
 	if (!c->b->host.cluster)
 		return a.nodes[0] == c->b->host.options->node && !a.nodes[1]
 			       ? 0
-			       : REFUSE(c, -EINVAL, "the cluster has one broker, %u",
+			       : REFUSE(c, -EINVAL, "the cluster has only one broker, %u",
 					c->b->host.options->node);
 	if (c->job.assign_cnt == ASSIGNS_MAX)
-		return REFUSE(c, -EINVAL, "one write reassigns at most %u partitions", ASSIGNS_MAX);
+		return REFUSE(c, -EINVAL, "one write can reassign at most %u partitions",
+			      ASSIGNS_MAX);
 	memcpy(a.topic_id, p->topic->id, 16);
 	a.partition = p->number;
 	metadata_put_assign(&c->job.assigns, &a);
@@ -133,7 +134,8 @@ static int take_job(struct control *c, enum metadata_kind kind, const char *node
 	int err = check_root(c);
 
 	if (!err && !c->b->host.cluster)
-		return REFUSE(c, -EINVAL, "this broker is in no cluster: it has no --listen");
+		return REFUSE(c, -EINVAL,
+			      "this broker is not in a cluster: it was started without --listen");
 	c->job.kind = kind;
 	c->job_cnt++;
 	return err ? err : find_node(c, node, &c->job.node);
@@ -144,7 +146,7 @@ static int add(struct control *c, char **args)
 	char *address = strchr(args[0], '@');
 
 	if (!address || strlen(address) > METADATA_STR_MAX)
-		return REFUSE(c, -EINVAL, "it is written add ID@HOST:PORT");
+		return REFUSE(c, -EINVAL, "usage: add ID@HOST:PORT");
 	*address++ = '\0';
 	snprintf(c->job.address, sizeof(c->job.address), "%s", address);
 	return take_job(c, METADATA_ADD, args[0]);
@@ -171,9 +173,10 @@ static int check_offset(struct control *c, struct be_partition *p, const char *w
 	if (!strcmp(word, "latest"))
 		offset = end;
 	if (offset < 0)
-		return REFUSE(c, -EINVAL, "\"%.100s\" is neither an offset nor latest", word);
+		return REFUSE(c, -EINVAL, "invalid offset \"%.100s\"; expected a number or latest",
+			      word);
 	if (offset > end)
-		return REFUSE(c, -EINVAL, "%s %u ends at offset %lld: there is no %s",
+		return REFUSE(c, -EINVAL, "%s %u ends at offset %lld; offset %s is out of range",
 			      p->topic->name, p->number, (long long)end, word);
 	*ret = MAX(offset, part_view(p)->start);
 	return 0;
@@ -187,16 +190,15 @@ static int delete_records(struct control *c, char **args)
 	if (err)
 		return err;
 	if (trim.part->topic->internal)
-		return REFUSE(c, -EPERM, "the broker keeps its own state in %s",
-			      trim.part->topic->name);
+		return REFUSE(c, -EPERM, "%s is an internal topic", trim.part->topic->name);
 	if (c->caller->uid && c->caller->uid != trim.part->topic->uid)
-		return REFUSE(c, -EACCES, "only its owner and root delete records of a topic");
+		return REFUSE(c, -EACCES, "only the owner or root can delete records from a topic");
 	if (!c->trims)
 		c->trims = calloc(TRIMS_MAX, sizeof(*c->trims));
 	if (!c->trims)
 		return -ENOMEM;
 	if (c->trim_cnt == TRIMS_MAX)
-		return REFUSE(c, -EINVAL, "one write deletes records of at most %u partitions",
+		return REFUSE(c, -EINVAL, "one write can delete records from at most %u partitions",
 			      TRIMS_MAX);
 	err = check_offset(c, trim.part, args[2], &trim.offset);
 	if (!err)
@@ -208,7 +210,7 @@ static int delete_records(struct control *c, char **args)
 static int create_beside(struct control *c, char **args)
 {
 	(void)args;
-	return REFUSE(c, -EINVAL, "create is one line, alone in its write");
+	return REFUSE(c, -EINVAL, "create must be the only line in its write");
 }
 
 static int unique_beside(struct control *c, char **args)
@@ -238,9 +240,10 @@ static int kafka(struct control *c, char **args)
 		return err;
 	if (net_is_mount(b->host.options->node))
 		return REFUSE(c, -EOPNOTSUPP,
-			      "this mount has no broker, and no line in cluster/brokers");
+			      "a client-only mount has no entry in cluster/brokers");
 	if (group_name_check(args[0]) || (!is_none && !strchr(args[0], ':')))
-		return REFUSE(c, -EINVAL, "\"%.100s\" is no HOST:PORT", args[0]);
+		return REFUSE(c, -EINVAL, "invalid address \"%.100s\"; expected HOST:PORT",
+			      args[0]);
 	snprintf(c->kafka, sizeof(c->kafka), "%s", is_none ? "" : args[0]);
 	c->has_kafka = true;
 	return 0;
@@ -268,15 +271,15 @@ static int reload(struct control *c, char **args)
 	if (err)
 		return err;
 	if (!r)
-		return REFUSE(c, -EOPNOTSUPP,
-			      "this broker has no supervisor: its mount ends with it");
+		return REFUSE(
+			c, -EOPNOTSUPP,
+			"cannot reload: this broker has no supervisor to keep the mount open");
 	if (r->is_again && r->m->reload == RELAY_DONE)
 		return 0;
 	if (r->is_again && r->m->reload == RELAY_REFUSED)
-		return REFUSE(
-			c, -ENOEXEC,
-			"the binary that lies there now did not get ready, and the one before "
-			"goes on: the log says why");
+		return REFUSE(c, -ENOEXEC,
+			      "the new broker process failed to start, so the previous binary is "
+			      "still serving; see the log");
 	c->b->leaves = true;
 	return -EINPROGRESS;
 }
@@ -288,7 +291,8 @@ static const struct control_command {
 	int (*check)(struct control *c, char **args);
 } commands[] = {
 	{ "add", 1, "add ID@HOST:PORT", add },
-	{ "create", 1, "create TOPIC [NAME=VALUE]..., alone in its write", create_beside },
+	{ "create", 1, "create TOPIC [NAME=VALUE]... (as the only line in a write)",
+	  create_beside },
 	{ "delete-records", 3, "delete-records TOPIC PARTITION OFFSET|latest", delete_records },
 	{ "drain", 1, "drain ID", drain },
 	{ "elect", 1, "elect TOPIC|all", elect },
@@ -309,7 +313,7 @@ static int refuse_unknown(struct control *c, const char *name)
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
 		len += (size_t)snprintf(known + len, sizeof(known) - len, "%s%s", i ? ", " : "",
 					commands[i].usage);
-	return REFUSE(c, -EINVAL, "\"%.60s\" is no command; these are: %s", name, known);
+	return REFUSE(c, -EINVAL, "unknown command \"%.60s\"; the commands are: %s", name, known);
 }
 
 static int do_line(struct control *c, char *line)
@@ -326,7 +330,7 @@ static int do_line(struct control *c, char *line)
 		if (strcmp(commands[i].name, words[0]) != 0)
 			continue;
 		if (cnt != commands[i].arg_cnt + 1)
-			return REFUSE(c, -EINVAL, "it is written %s", commands[i].usage);
+			return REFUSE(c, -EINVAL, "usage: %s", commands[i].usage);
 		return commands[i].check(c, words + 1);
 	}
 	return refuse_unknown(c, words[0]);
@@ -343,7 +347,7 @@ static int do_lines(struct control *c, const char *text, size_t len)
 		char line[LINE_MAX_LEN + 1];
 
 		if (line_len > LINE_MAX_LEN || memchr(text + pos, '\0', line_len))
-			return REFUSE(c, -EINVAL, "a line is a text of at most %u bytes",
+			return REFUSE(c, -EINVAL, "a line must be text of at most %u bytes",
 				      LINE_MAX_LEN);
 		memcpy(line, text + pos, line_len);
 		line[line_len] = '\0';
@@ -362,9 +366,9 @@ static int steer(struct control *c, struct completion *token)
 		return 0;
 	if (c->elect_cnt + c->job_cnt + is_assigned + is_trimmed > 1)
 		return REFUSE(c, -EINVAL, "%s in its write",
-			      c->elect_cnt ? "elect is alone"
-			      : c->job_cnt ? "add, drain and remove are alone"
-					   : "reassign has no other commands beside it");
+			      c->elect_cnt ? "elect must be the only command"
+			      : c->job_cnt ? "add, drain or remove must be the only command"
+					   : "reassign cannot be combined with other commands");
 	return c->elect_cnt ? control_elect(c->b, c->elected, token, c->why)
 			    : control_job(c->b, &c->job, token, c->why);
 }
@@ -393,7 +397,7 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		err = parts_trim(c.b->host.parts, c.trims, c.trim_cnt, token, why);
 	for (unsigned i = 0; i < c.trim_cnt && (!err || err == -EINPROGRESS); i++)
 		LOG_AT(LOG_INFO, c.trims[i].part->topic->name, 0,
-		       "user %u deletes the records of partition %u before offset %lld",
+		       "user %u is deleting the records of partition %u before offset %lld",
 		       caller->uid, c.trims[i].part->number, (long long)c.trims[i].offset);
 	if (!err || err == -EINPROGRESS)
 		place_kafka(&c);

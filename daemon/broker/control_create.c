@@ -51,9 +51,7 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 	name = strtok_r(NULL, blanks, &rest);
 	if (!name || strlen(name) > TOPIC_NAME_MAX) {
 		snprintf(why->text, sizeof(why->text),
-			 "create takes the name of a topic, of at "
-			 "most %d characters",
-			 TOPIC_NAME_MAX);
+			 "create requires a topic name of at most %d characters", TOPIC_NAME_MAX);
 		return name ? -ENAMETOOLONG : -EINVAL;
 	}
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
@@ -82,7 +80,7 @@ int control_create(struct broker *b, const struct be_caller *caller, const char 
 	while (len && strchr(blanks, text[len - 1]))
 		len--;
 	if (memchr(text, '\n', len) || memchr(text, 0, len)) {
-		snprintf(why->text, sizeof(why->text), "create is one line, alone in its write");
+		snprintf(why->text, sizeof(why->text), "create must be the only line in its write");
 		return -EINVAL;
 	}
 	line = strndup(text, len);

@@ -63,7 +63,8 @@ static int appoint(struct election *e, const struct metadata_topic *mt, uint32_t
 	}
 	if (!mp->leader)
 		LOG_AT(LOG_WARN, mt->name, 0,
-		       "broker %u is elected to lead partition %u: what only others had is lost",
+		       "unclean election of broker %u as leader of partition %u; records that only "
+		       "other replicas had are lost",
 		       cmd.node, number);
 	r = broker_propose(e->b, &cmd, ++e->done == e->cnt ? e->token : NULL, e->why);
 	return r == -EINPROGRESS ? 0 : r;

@@ -31,7 +31,7 @@ static void warn_of_one_copy(struct broker *b, uint32_t leaving)
 	if (cnt != 1 || !m || m->duty != DUTY_KEEPS)
 		return;
 	snprintf(text, sizeof(text),
-		 "broker %u alone keeps partitions now: there is one copy of each record", last);
+		 "only broker %u hosts partitions now; each record has a single replica", last);
 	LOG_AT(LOG_WARN, "cluster", 0, "%s", text);
 	fs_tell(b->host.fs, -ENODEV, b->host.fs->uid, "cluster/control", text);
 }
@@ -54,22 +54,24 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 		return REFUSE(why, r, "%s", sentence);
 	if (job->kind == METADATA_REMOVE && !cluster_can_spare(md, job->node))
 		return REFUSE(why, -EBUSY,
-			      "without broker %u no majority of those that vote would be up: start "
-			      "the others, or remove them first",
+			      "removing broker %u would leave no majority of voters running; start "
+			      "or remove the stopped brokers first",
 			      job->node);
 	/* One that is drained is known, and keeps partitions again. */
 	if (job->kind == METADATA_ADD && (!known || known->duty != DUTY_DRAINS)) {
 		r = cluster_meet_at(b->host.cluster, job->node, job->address);
 		if (r == -EINVAL)
-			return REFUSE(why, r,
-				      "%s is no HOST:PORT with a numeric address that this broker "
-				      "may talk to%s",
-				      job->address,
-				      b->host.options->certs
-					      ? ""
-					      : ": without --certs that is one of this machine");
+			return REFUSE(
+				why, r,
+				"%s is not a HOST:PORT with a numeric address that this broker may "
+				"connect to%s",
+				job->address,
+				b->host.options->certs
+					? ""
+					: "; without --certs the address must be on this machine");
 		if (r)
-			return REFUSE(why, r, "a cluster cannot have more brokers");
+			return REFUSE(why, r,
+				      "the cluster already has the maximum number of brokers");
 	}
 	if (job->kind == METADATA_DRAIN || job->kind == METADATA_REMOVE)
 		warn_of_one_copy(b, job->node);

@@ -47,18 +47,19 @@ static const struct {
 	const char *name, *suffix, *type, *unit, *help;
 } topic_metrics[METRIC_CNT] = {
 	[RECORDS_IN] = { "topicfs_topic_records_in", "_total", "counter", "",
-			 "Records appended since the start." },
+			 "Records appended since startup." },
 	[BYTES_IN] = { "topicfs_topic_in_bytes", "_total", "counter", "bytes",
-		       "Bytes of values appended since the start." },
+		       "Value bytes appended since startup." },
 	[RECORDS_OUT] = { "topicfs_topic_records_out", "_total", "counter", "",
-			  "Records given one by one (json, msg, all); lines are counted in "
-			  "bytes." },
+			  "Records delivered individually (json, msg, all). Reads of lines are "
+			  "counted in bytes only." },
 	[BYTES_OUT] = { "topicfs_topic_out_bytes", "_total", "counter", "bytes",
-			"Bytes given to readers of single partitions since the start." },
+			"Bytes delivered to readers of single partitions since startup." },
 	[RETAINED] = { "topicfs_topic_retained_bytes", "", "gauge", "bytes",
-		       "Bytes of the segments of opened logs." },
+		       "Total size of the segments of open logs." },
 	[PARTITIONS] = { "topicfs_topic_partitions", "", "gauge", "", "Partitions." },
-	[SEGMENTS] = { "topicfs_topic_segments", "", "gauge", "", "Segments of opened logs." },
+	[SEGMENTS] = { "topicfs_topic_segments", "", "gauge", "",
+		       "Number of segments in open logs." },
 };
 
 static uint64_t topic_value(const struct topic_sum *s, enum topic_metric m)
@@ -122,7 +123,7 @@ static void put_histogram(struct buf *out, const char *name, const char *help,
 static void put_refusals(struct broker *b, struct buf *out)
 {
 	metrics_family(out, "topicfs_refusals", "counter", "",
-		       "Requests refused since the start, by errno.");
+		       "Requests rejected since startup, by errno.");
 	for (int err = 1; err < (int)ERRORS_ERRNO_CNT; err++) {
 		uint64_t cnt = errors_cnt(b->host.fs->errors, err);
 
@@ -140,42 +141,45 @@ static void put_store(struct broker *b, struct buf *out)
 	metrics_number(out, "topicfs_disk_bytes", "gauge", "bytes",
 		       "Size of the data directory's file system.", st.total_bytes);
 	metrics_number(out, "topicfs_disk_free_bytes", "gauge", "bytes",
-		       "Free room on the data directory's file system.", st.free_bytes);
+		       "Free space on the data directory's file system.", st.free_bytes);
 	metrics_number(out, "topicfs_disk_reserve_bytes", "gauge", "bytes",
-		       "Room that writes are refused to keep free.", st.reserve_bytes);
-	metrics_number(out, "topicfs_disk_full", "gauge", "",
-		       "1 while writes are refused with ENOSPC.", st.full);
-	metrics_number(out, "topicfs_journal_bytes", "gauge", "bytes",
-		       "Size of the journal's ring.", st.journal_bytes);
+		       "Disk space kept free by rejecting writes.", st.reserve_bytes);
+	metrics_number(out, "topicfs_disk_full", "gauge", "", "1 while writes fail with ENOSPC.",
+		       st.full);
+	metrics_number(out, "topicfs_journal_bytes", "gauge", "bytes", "Size of the journal.",
+		       st.journal_bytes);
 	metrics_number(out, "topicfs_journal_used_bytes", "gauge", "bytes",
-		       "Part of the ring that holds what is not synced in place.", st.journal_used);
-	metrics_number(out, "topicfs_journal_writes", "counter", "", "Writes of the journal.",
+		       "Journal bytes whose data is not yet synced to segment files.",
+		       st.journal_used);
+	metrics_number(out, "topicfs_journal_writes", "counter", "", "Writes to the journal.",
 		       st.journal_writes);
-	metrics_number(out, "topicfs_syncs_in_place", "counter", "", "Segments synced in place.",
+	metrics_number(out, "topicfs_syncs_in_place", "counter", "", "Syncs of segment files.",
 		       st.syncs_in_place);
 	metrics_number(out, "topicfs_checkpoints", "counter", "", "Checkpoints written.",
 		       st.checkpoints);
 	metrics_number(out, "topicfs_segments_deleted", "counter", "",
 		       "Segments that retention removed.", st.segments_deleted);
 	metrics_number(out, "topicfs_segments_cleaned", "counter", "",
-		       "Segments of compacted logs that were written anew.", st.segments_cleaned);
+		       "Segments rewritten by compaction.", st.segments_cleaned);
 	metrics_number(out, "topicfs_cleaned_bytes", "counter", "bytes",
-		       "Bytes that this has freed.", st.bytes_cleaned);
+		       "Bytes freed by compaction.", st.bytes_cleaned);
 	metrics_number(out, "topicfs_dirty_bytes", "gauge", "bytes",
-		       "Bytes of compacted logs that wait to be cleaned.", st.dirty_bytes);
+		       "Bytes waiting for compaction.", st.dirty_bytes);
 	metrics_number(out, "topicfs_segments_compressed", "counter", "",
 		       "Closed segments that were compressed.", st.segments_packed);
 	metrics_number(out, "topicfs_compressed_bytes", "counter", "bytes",
-		       "Bytes that this has freed.", st.bytes_packed);
+		       "Bytes freed by compression.", st.bytes_packed);
 	metrics_number(out, "topicfs_scrubbed_bytes", "counter", "bytes",
-		       "Bytes of closed segments that were read again.", st.bytes_scrubbed);
+		       "Bytes of closed segments checked for corruption.", st.bytes_scrubbed);
 	metrics_number(out, "topicfs_recovery_put_back_bytes", "gauge", "bytes",
-		       "Bytes that the last start put back from the journal.", st.put_back_bytes);
+		       "Bytes replayed from the journal at the last startup.", st.put_back_bytes);
 	metrics_number(out, "topicfs_recovery_cut_bytes", "gauge", "bytes",
-		       "Bytes of torn tails that recovery cut.", st.cut_bytes);
+		       "Bytes of incomplete writes truncated by recovery.", st.cut_bytes);
 	metrics_number(out, "topicfs_recovery_described_records", "gauge", "",
-		       "Records that recovery described.", st.described_records);
-	metrics_number(out, "topicfs_damage", "counter", "", "Damaged places found.", st.damaged);
+		       "Records whose batch metadata was rebuilt by recovery.",
+		       st.described_records);
+	metrics_number(out, "topicfs_damage", "counter", "", "Corrupt locations found.",
+		       st.damaged);
 	metrics_number(out, "topicfs_logs_open", "gauge", "", "Partition logs that are open.",
 		       st.plogs);
 }
@@ -200,21 +204,21 @@ void broker_metrics(struct broker *b, struct buf *out)
 	metrics_family(out, "topicfs_build_info", "gauge", "", "Version.");
 	buf_printf(out, "topicfs_build_info{version=\"%s\"} 1\n", TOPICFS_VERSION);
 	put_topics(b, out);
-	put_histogram(out, "topicfs_append_seconds", "Time that appends took in the broker.",
+	put_histogram(out, "topicfs_append_seconds", "Append latency inside the broker.",
 		      &b->host.parts->appends);
-	put_histogram(out, "topicfs_fsync_seconds", "Time from an fsync to its answer.",
+	put_histogram(out, "topicfs_fsync_seconds", "Latency of fsync requests.",
 		      &b->host.parts->syncs);
 	put_refusals(b, out);
-	metrics_family(out, "topicfs_requests", "counter", "", "Requests of the mount, by kind.");
+	metrics_family(out, "topicfs_requests", "counter", "", "File system requests, by kind.");
 	buf_printf(out, "topicfs_requests_total{kind=\"lookup\"} %llu\n",
 		   (unsigned long long)b->host.fs->lookups);
 	buf_printf(out, "topicfs_requests_total{kind=\"read\"} %llu\n",
 		   (unsigned long long)b->host.fs->reads);
 	buf_printf(out, "topicfs_requests_total{kind=\"write\"} %llu\n",
 		   (unsigned long long)b->host.fs->writes);
-	metrics_number(out, "topicfs_requests_parked", "gauge", "", "Requests that wait.",
-		       waiting_cnt(b->host.fs));
-	metrics_number(out, "topicfs_files_open", "gauge", "", "Open files of the mount.",
+	metrics_number(out, "topicfs_requests_parked", "gauge", "",
+		       "Requests that are currently blocked.", waiting_cnt(b->host.fs));
+	metrics_number(out, "topicfs_files_open", "gauge", "", "Open files on the mount.",
 		       b->host.fs->handle_cnt);
 	put_store(b, out);
 	if (b->host.groups)
@@ -223,7 +227,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 	if (b->host.cluster)
 		cluster_metrics(b->host.cluster, out);
 	metrics_number(out, "topicfs_start_timestamp_seconds", "gauge", "seconds",
-		       "When this broker was started.", (uint64_t)(b->started_ms / 1000));
+		       "Start time of this broker.", (uint64_t)(b->started_ms / 1000));
 	counters_go_on(&b->counters, b->host.options->relay, out);
 	buf_put_str(out, "# EOF\n");
 }

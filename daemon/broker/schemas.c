@@ -46,7 +46,7 @@ static const struct setting subject_settings[] = {
 	  .choices = compatibility_choices,
 	  .def = COMPATIBILITY_BACKWARD,
 	  .field = offsetof(struct subject_config, compatibility),
-	  .help = "What a new version must be able to read, or be read by" },
+	  .help = "Which earlier versions a new version must be able to read, or be readable by" },
 };
 
 struct schemas *schemas_new(struct broker *b)
@@ -326,7 +326,8 @@ static int subject_create(void *ctx, const char *name, const struct be_caller *c
 				    .mode = (uint16_t)mode };
 
 	if (strlen(name) > TOPIC_NAME_MAX)
-		return refuse(why, -ENAMETOOLONG, "a subject's name has at most 249 characters");
+		return refuse(why, -ENAMETOOLONG,
+			      "a subject name must be at most 249 characters long");
 	put_name(&cmd, name);
 	return broker_propose(ctx, &cmd, token, why);
 }
@@ -363,9 +364,10 @@ static int parse_config(const char *text, size_t len, uint8_t *compatibility, ch
 
 	while ((more = setting_next_line(text, len, &pos, &l, sentence)) > 0) {
 		if (setting_find(subject_settings, 1, l.name, l.name_len) < 0)
-			return sentence_refuse(
-				sentence, "unknown setting \"%.*s\"; a subject has compatibility",
-				(int)MIN(l.name_len, (size_t)64), l.name);
+			return sentence_refuse(sentence,
+					       "unknown setting \"%.*s\"; the only setting of a "
+					       "subject is compatibility",
+					       (int)MIN(l.name_len, (size_t)64), l.name);
 		value = METADATA_COMPATIBILITY_UNSET;
 		r = l.value_len ? setting_parse(&subject_settings[0], l.value, l.value_len, &value,
 						sentence)
@@ -471,7 +473,7 @@ static int schema_check_follows(void *ctx, const char *name, uint32_t version, c
 	int r;
 
 	if (!m || m->version != version)
-		return refuse(why, -ENOENT, "there is no such version any more");
+		return refuse(why, -ENOENT, "this version no longer exists");
 	r = schema_new(text, len, (enum schema_format)m->format, &schema, sentence);
 	if (r)
 		return refuse(why, r == -EINVAL ? -EBADMSG : r, sentence);

@@ -39,12 +39,12 @@ struct workload {
 };
 
 static const struct workload workloads[] = {
-	{ "append", "a line of 100 bytes each write()", "appends/s", 100, false, false, 1 },
-	{ "bulk", "64 KiB of lines each write()", "MB/s", 64 * KIB, false, false, 64 * KIB / 1e6 },
-	{ "read", "128 KiB each read(), from the page cache", "MB/s", 128 * KIB, true, false,
+	{ "append", "one 100-byte line per write()", "appends/s", 100, false, false, 1 },
+	{ "bulk", "64 KiB of lines per write()", "MB/s", 64 * KIB, false, false, 64 * KIB / 1e6 },
+	{ "read", "128 KiB per read(), from the page cache", "MB/s", 128 * KIB, true, false,
 	  128 * KIB / 1e6 },
-	{ "fsync", "a line of 100 bytes, then fsync(), each time", "fsyncs/s", 100, false, true,
-	  1 },
+	{ "fsync", "one 100-byte line per write(), each followed by fsync()", "fsyncs/s", 100,
+	  false, true, 1 },
 };
 
 struct bench {
@@ -310,7 +310,7 @@ static int run_all(struct bench *b, const char *dir, const struct workload *only
 
 static int refuse(const char *what, const char *arg)
 {
-	fprintf(stderr, "topicfs: bench: %s '%s'; 'topicfs bench --help' lists them\n", what, arg);
+	fprintf(stderr, "topicfs: bench: %s '%s'; see 'topicfs bench --help'\n", what, arg);
 	return EXIT_USAGE;
 }
 
@@ -336,8 +336,7 @@ static int parse(struct bench *b, int argc, char **argv, const char **ret_dir,
 		else if (option == 's')
 			b->seconds = strtod(optarg, &end);
 		else
-			return refuse("unknown option, or one without its value:",
-				      argv[optind - 1]);
+			return refuse("unknown option or missing value:", argv[optind - 1]);
 		if (*end || !b->pairs || b->pairs > PAIRS_MAX ||
 		    !(b->seconds >= 0.05 && b->seconds <= 60))
 			return refuse("out of range:", optarg);

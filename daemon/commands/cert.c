@@ -31,8 +31,7 @@ int cmd_cert(int argc, char **argv)
 		}
 	}
 	if (!is_good || !dir || first == argc) {
-		fputs("topicfs cert: it is written topicfs cert [--days N] DIR ID@HOST...\n"
-		      "Try 'topicfs cert --help'.\n",
+		fputs("Usage: topicfs cert [--days N] DIR ID@HOST...\nTry 'topicfs cert --help'.\n",
 		      stderr);
 		return EXIT_USAGE;
 	}

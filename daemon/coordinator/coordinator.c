@@ -151,7 +151,7 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 
 	if (r && r != -ENOENT)
 		LOG_AT(LOG_WARN, g->be.name, r,
-		       "the group's offsets are removed at the next start");
+		       "cannot remove the group's offsets; retrying at the next startup");
 	letters_forget(c, g, false);
 	coord_kept_forget(c, g, -ESTALE);
 	g->be.deleted = true;
@@ -311,7 +311,7 @@ static int create(void *ctx, const char *name, const struct be_caller *caller, u
 	int r;
 
 	if (strlen(name) > GROUP_NAME_MAX) {
-		snprintf(why->text, sizeof(why->text), "a group's name has at most %d bytes",
+		snprintf(why->text, sizeof(why->text), "a group name must be at most %d bytes long",
 			 GROUP_NAME_MAX);
 		return -ENAMETOOLONG;
 	}
@@ -344,7 +344,7 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 	if (r)
 		return r;
 	if (!is_owner(g, caller)) {
-		snprintf(why->text, sizeof(why->text), "only its owner and root delete a group");
+		snprintf(why->text, sizeof(why->text), "only the owner or root can delete a group");
 		return -EACCES;
 	}
 	if (group_member_cnt(coord_group_of(g)->core)) {
@@ -365,7 +365,8 @@ static int set_config(void *ctx, struct be_group *g, const struct be_caller *cal
 	int r;
 
 	if (!is_owner(g, caller)) {
-		snprintf(why->text, sizeof(why->text), "only its owner and root configure a group");
+		snprintf(why->text, sizeof(why->text),
+			 "only the owner or root can configure a group");
 		return -EACCES;
 	}
 	r = group_config_parse(text, len, cmd.group_changes, &cmd.group_change_cnt, sentence);
@@ -419,7 +420,7 @@ static void tell(struct coordinator *c, struct coord_group *g, const char *name,
 	int r = group_on_topic(g->core, name, is_there ? t->id : none, is_there ? t->part_cnt : 0);
 
 	if (r)
-		LOG_AT(LOG_WARN, g->be.name, r, "topic %s is not shared out", name);
+		LOG_AT(LOG_WARN, g->be.name, r, "cannot assign the partitions of topic %s", name);
 	if (group_is_unsettled(g->core))
 		coord_touch(c, g);
 }
@@ -495,8 +496,8 @@ static void topic_gone(struct coordinator *c, struct coord_group *g, struct be_t
 	const struct group_offset *o;
 
 	if (r && r != -ENOENT)
-		LOG_AT(LOG_WARN, g->be.name, r, "offsets of %s are removed at the next start",
-		       t->name);
+		LOG_AT(LOG_WARN, g->be.name, r,
+		       "cannot remove the offsets of %s; retrying at the next startup", t->name);
 	/* Of most groups that is nothing, and there may be thousands of them. */
 	for (uint32_t i = 0; (o = group_offset_at(g->core, i));) {
 		if (memcmp(o->topic_id, t->id, 16) != 0)

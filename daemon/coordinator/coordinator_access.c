@@ -59,7 +59,7 @@ int access_group(const struct be_member *m, struct be_why *why)
 	if (may(&m->caller, m->gids, m->gid_cnt, &on, 06))
 		return 0;
 	snprintf(why->text, sizeof(why->text),
-		 "joining a group needs to read and write it, and its mode is %03o",
+		 "joining requires read and write permission on the group, whose mode is %03o",
 		 g->mode & 0777);
 	return -EACCES;
 }
@@ -73,7 +73,7 @@ int access_topic(const struct be_member *m, const struct be_topic *t, struct be_
 {
 	if (may_read(m, t))
 		return 0;
-	snprintf(why->text, sizeof(why->text), "the topic %s may not be read", t->name);
+	snprintf(why->text, sizeof(why->text), "no permission to read topic %s", t->name);
 	return -EACCES;
 }
 

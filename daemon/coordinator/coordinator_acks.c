@@ -52,9 +52,10 @@ int coord_keep_read(struct coordinator *c, struct be_member *m, bool has_written
 
 static void end(struct coordinator *c, struct kept_wait *w, int err)
 {
-	static const struct be_why why = { .text = "the other brokers have not taken it within "
-						   "request.timeout.ms: whether it counts "
-						   "is not known" };
+	static const struct be_why why = {
+		.text = "the replicas did not acknowledge the write within request.timeout.ms; it "
+			"may or may not take effect"
+	};
 	struct kept_wait was = *w;
 
 	list_remove(&w->link);

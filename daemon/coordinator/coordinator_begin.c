@@ -127,7 +127,8 @@ void coord_begin(struct coordinator *c, struct be_member *m)
 			r = begin_topic(c, m->g, t, true);
 	}
 	if (r)
-		LOG_AT(LOG_WARN, m->g->be.name, r, "where its partitions begin is not committed");
+		LOG_AT(LOG_WARN, m->g->be.name, r,
+		       "cannot commit the initial offsets of a member's partitions");
 }
 
 void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_partition *p)
@@ -136,7 +137,7 @@ void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_pa
 	int r = o && o->offset < 0 ? begin_at_end(c, g, p) : 0;
 
 	if (r)
-		LOG_AT(LOG_WARN, g->be.name, r, "where %s %u begins is not committed",
+		LOG_AT(LOG_WARN, g->be.name, r, "cannot commit the initial offset of %s %u",
 		       p->topic->name, p->number);
 }
 
@@ -184,8 +185,8 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 		if (o->offset >= start)
 			return 0;
 		snprintf(why->text, sizeof(why->text),
-			 "retention removed what stood behind the committed offset %lld of "
-			 "partition %u; the next read goes on at the oldest record",
+			 "retention removed the records at committed offset %lld of partition %u; "
+			 "the next read goes on at the oldest record",
 			 (long long)o->offset, p->number);
 		return -ESTALE;
 	}
@@ -246,10 +247,12 @@ static void resumes(void *ctx, struct be_member *m, struct be_partition *p, stru
 	free(offsets);
 	if (r)
 		LOG_AT(LOG_WARN, m->g->be.name, r,
-		       "where %s goes on is not committed: the next reader is told, too", t->name);
+		       "cannot commit the reset offsets of %s; the next reader will get the same "
+		       "error",
+		       t->name);
 	else if (others)
 		snprintf(why->text + len, sizeof(why->text) - len,
-			 "; so it is with %u other partitions of the topic", others);
+			 "; the same applies to %u other partitions of the topic", others);
 }
 
 static void drained(void *ctx, struct be_member *m, struct be_partition *p, int64_t off)

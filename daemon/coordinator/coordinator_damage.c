@@ -62,9 +62,8 @@ void coord_damage_found(struct coordinator *c, struct coord_damage *d, const str
 	d->from = from;
 	d->to = to;
 	snprintf(path, sizeof(path), "topics/" OFFSETS_TOPIC "/%u", p->number);
-	host_tell(c->host, -EIO, 0, path,
-		  "%s; the records from offset %lld to %lld are passed over", part_fault(p),
-		  (long long)from, (long long)to - 1);
+	host_tell(c->host, -EIO, 0, path, "%s; skipping the records from offset %lld to %lld",
+		  part_fault(p), (long long)from, (long long)to - 1);
 }
 
 void coord_damage_key(struct coord_damage *d, struct coord_group *g, const struct group_key *key)
@@ -102,27 +101,26 @@ void coord_damage_mended(struct coord_damage *d, const struct coord_group *g,
 static void consequence(struct coordinator *c, const struct lost *l, char *ret, size_t len)
 {
 	const struct be_topic *t = l->is_any ? NULL : host_topic_by_id(c->host, l->key.topic_id);
-	const char *topic = t ? t->name : "a topic that is gone";
+	const char *topic = t ? t->name : "a deleted topic";
 	const struct group_offset *o =
 		group_offset_find(l->g->core, l->key.topic_id, l->key.partition);
 
 	if (l->is_any)
 		snprintf(ret, len,
-			 "what it wrote there is not known: its committed offsets are those of the "
-			 "records around, older ones perhaps");
+			 "the lost records are unknown; the group's committed offsets come from "
+			 "the remaining records and may be out of date");
 	else if (l->key.type == GROUP_KEY_STATE)
-		snprintf(ret, len, "its members are those of an older record");
+		snprintf(ret, len, "the group's members were restored from an older record");
 	else if (l->key.type == GROUP_KEY_INTENT)
 		snprintf(ret, len,
-			 "a record of %.249s %u that was being set aside is delivered again where "
-			 "that "
-			 "was not done",
+			 "a record of %.249s %u was being dead-lettered; it is redelivered if that "
+			 "did not complete",
 			 topic, l->key.partition);
 	else if (o)
-		snprintf(ret, len, "an older one counts, %.249s %u is committed up to %lld", topic,
-			 l->key.partition, (long long)o->offset);
+		snprintf(ret, len, "using an older commit: %.249s %u is committed up to %lld",
+			 topic, l->key.partition, (long long)o->offset);
 	else
-		snprintf(ret, len, "nothing is committed of %.249s %u", topic, l->key.partition);
+		snprintf(ret, len, "%.249s %u has no committed offset", topic, l->key.partition);
 }
 
 void coord_damage_tell(struct coordinator *c, const struct coord_damage *d)
@@ -137,11 +135,11 @@ void coord_damage_tell(struct coordinator *c, const struct coord_damage *d)
 		consequence(c, l, what, sizeof(what));
 		snprintf(path, sizeof(path), "groups/%s/state", l->g->be.name);
 		host_tell(c->host, -EIO, l->g->be.uid, path,
-			  OFFSETS_TOPIC " %u is damaged from offset %lld to %lld: %s", l->home,
+			  OFFSETS_TOPIC " %u is corrupt from offset %lld to %lld: %s", l->home,
 			  (long long)l->from, (long long)l->to - 1, what);
 	}
 	if (d->untold)
 		host_tell(c->host, -EIO, 0, "topics/" OFFSETS_TOPIC,
-			  "%llu more keys of groups have older values, or none",
+			  "%llu more group entries reverted to older values or were lost",
 			  (unsigned long long)d->untold);
 }

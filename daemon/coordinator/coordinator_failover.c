@@ -18,11 +18,11 @@ int coord_refuse_away(const struct coordinator *c, struct be_why *why)
 		return 0;
 	if (why && node && node != c->host->options->node)
 		snprintf(why->text, sizeof(why->text),
-			 "broker %u coordinates the consumer groups: they are read on its mount",
+			 "broker %u is the group coordinator; use consumer groups on its mount",
 			 node);
 	else if (why)
 		snprintf(why->text, sizeof(why->text),
-			 "no broker coordinates the consumer groups now; try again");
+			 "no group coordinator is available; try again");
 	return -EHOSTUNREACH;
 }
 
@@ -56,7 +56,7 @@ static void forget(struct coordinator *c, struct coord_group *g)
 		m->kept_end = 0;
 		m->expelled = true;
 		m->fenced = false;
-		m->why = "another broker coordinates the group now";
+		m->why = "the group coordinator has moved to another broker";
 	}
 	list_remove(&g->link);
 	group_free(g->core);
@@ -112,7 +112,7 @@ void coordinator_place(struct coordinator *c)
 	c->epochs = epochs;
 	if (is_away) {
 		c->place_since = 0;
-		LOG_AT(LOG_INFO, "groups", 0, "another broker coordinates them now");
+		LOG_AT(LOG_INFO, "groups", 0, "the group coordinator has moved to another broker");
 		return;
 	}
 	if (!c->place_since) {
@@ -128,12 +128,12 @@ void coordinator_place(struct coordinator *c)
 	parts_begin(c->host->parts, since);
 	if (!r) {
 		c->place_since = 0;
-		LOG_AT(LOG_INFO, "groups", 0, "this broker coordinates %u of them now",
+		LOG_AT(LOG_INFO, "groups", 0, "this broker is now the coordinator of %u groups",
 		       c->group_cnt);
 		return;
 	}
 	if (r != -EAGAIN)
-		LOG_AT(LOG_ERROR, "groups", r, "cannot be taken over: %s", sentence);
+		LOG_AT(LOG_ERROR, "groups", r, "cannot become the group coordinator: %s", sentence);
 	c->is_away = true;
 	c->epochs = 0;
 	c->place_ms = now_ms + (r == -EAGAIN ? LATE_RETRY_MS : RETRY_MS);

@@ -45,7 +45,8 @@ int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic *
 	/* The broker writes in the owner's name, or whoever makes a group could write anywhere. */
 	if (*ret && !coord_may(&owner, *ret, 02)) {
 		snprintf(why->text, sizeof(why->text),
-			 "the group's owner may not write to %s, where its dead letters go", name);
+			 "the group's owner has no write permission on the dead-letter topic %s",
+			 name);
 		return -EACCES;
 	}
 	if (*ret)
@@ -108,8 +109,7 @@ static void drop_intent(struct coordinator *c, struct letter *l)
 
 	if (r)
 		LOG_AT(LOG_WARN, l->g->be.name, r,
-		       "the letter about %s %u %lld is tried again at "
-		       "the next start",
+		       "dead-lettering %s %u %lld will be retried at the next startup",
 		       l->from->name, l->partition, (long long)l->intent.offset);
 }
 
@@ -297,12 +297,13 @@ static void letter_end(struct coordinator *c, struct letter *l, int err)
 		err = 0;
 	}
 	if (err && g) {
-		snprintf(why.text, sizeof(why.text), "the letter cannot be stored: %s",
+		snprintf(why.text, sizeof(why.text), "cannot store the dead-letter record: %s",
 			 log_errno_name(err));
-		LOG_AT(LOG_WARN, g->be.name, err, "the letter about %s %u %lld cannot be stored",
-		       l->from->name, l->partition, (long long)l->intent.offset);
+		LOG_AT(LOG_WARN, g->be.name, err,
+		       "cannot store the dead-letter record for %s %u %lld", l->from->name,
+		       l->partition, (long long)l->intent.offset);
 	} else if (g) {
-		LOG_AT(LOG_INFO, g->be.name, 0, "%s %u %lld is a dead letter in %s: %.200s",
+		LOG_AT(LOG_INFO, g->be.name, 0, "dead-lettered %s %u %lld to %s: %.200s",
 		       l->from->name, l->partition, (long long)l->intent.offset, l->to->name,
 		       l->reason);
 		c->letters_sent++;
@@ -326,7 +327,7 @@ static void letter_delay(struct coordinator *c, struct letter *l, int err)
 
 	if (!l->is_late)
 		LOG_AT(LOG_WARN, l->g->be.name, err,
-		       "%s %u %lld is a dead letter, and waits to be committed", l->from->name,
+		       "dead-lettered %s %u %lld; the offset commit is pending", l->from->name,
 		       l->partition, (long long)l->intent.offset);
 	l->is_late = l->is_due = true;
 	l->token = NULL;
@@ -334,7 +335,8 @@ static void letter_delay(struct coordinator *c, struct letter *l, int err)
 	if (!token)
 		return;
 	snprintf(why.text, sizeof(why.text),
-		 "the letter is stored; its commit failed, and is tried again: %s",
+		 "the dead-letter record is stored, but the offset commit failed and will be "
+		 "retried: %s",
 		 log_errno_name(err));
 	complete(token, err, &why);
 }
@@ -467,7 +469,7 @@ static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 	}
 	if (!r) {
 		LOG_AT(LOG_INFO, l->g->be.name, 0,
-		       "%s %u %lld was a dead letter already when the broker stopped",
+		       "%s %u %lld was already dead-lettered when the broker stopped",
 		       l->from->name, l->partition, (long long)l->intent.offset);
 		r = commit_letter(c, l->g, p, l->intent.offset);
 	}
@@ -502,7 +504,7 @@ static void letter_step(struct coordinator *c, struct letter *l)
 		}
 		if (r)
 			LOG_AT(LOG_WARN, g->be.name, r,
-			       "a letter is tried again at the next start");
+			       "dead-lettering a record will be retried at the next startup");
 		wake_all(c, g);
 		return;
 	}
@@ -625,7 +627,7 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	r = part_check(to->parts[to_part], why);
 	if (!r && to->wants_keys && rec.key_len == RECORD_NULL) {
 		snprintf(why->text, sizeof(why->text),
-			 "the record has no key, and %.250s, for dead letters, is compacted",
+			 "the record has no key, but the dead-letter topic %.250s is compacted",
 			 to->name);
 		r = -EINVAL;
 	}
@@ -646,7 +648,7 @@ int letter_resume(struct coordinator *c, struct coord_group *g, struct be_topic 
 		  uint32_t partition, const struct group_intent *i)
 {
 	struct be_topic *to = host_topic_by_id(c->host, i->dlq_topic_id);
-	static const char why_again[] = "the broker stopped while it was set aside";
+	static const char why_again[] = "the broker stopped while dead-lettering the record";
 	struct letter *l;
 	int r;
 

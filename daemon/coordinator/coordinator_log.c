@@ -579,8 +579,8 @@ static int lower_to(struct coordinator *c, struct coord_group *g, const struct g
 	group_deliveries_keep(&o, 0, end);
 	if (is_beyond) {
 		LOG_AT(LOG_WARN, g->be.name, 0,
-		       "the committed offset %lld of %s %u is behind the end of its log, which "
-		       "lost records: lowered to %lld",
+		       "committed offset %lld of %s %u is past the end of the log, which lost "
+		       "records; lowered to %lld",
 		       (long long)o.offset, p->topic->name, o.partition, (long long)end);
 		o.offset = end;
 		o.leader_epoch = coord_epoch_before(p, end);
@@ -786,7 +786,7 @@ int coord_load(struct coordinator *c, bool clean, char *sentence)
 	if (!r)
 		r = bury(&l);
 	if (r && !*sentence)
-		snprintf(sentence, SENTENCE_MAX, OFFSETS_TOPIC " cannot be brought up to date: %s",
+		snprintf(sentence, SENTENCE_MAX, OFFSETS_TOPIC " cannot be updated: %s",
 			 log_errno_name(r));
 	coord_damage_tell(c, &l.damage);
 	coord_damage_fini(&l.damage);

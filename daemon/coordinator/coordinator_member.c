@@ -278,14 +278,15 @@ static int check_same(const struct be_member *m, const struct join_request *req,
 		id = v.id;
 	if (req->member && id && strcmp(req->member, id) != 0)
 		snprintf(why->text, sizeof(why->text),
-			 "this file's member is %s, not %s: another takes another open file", id,
-			 req->member);
+			 "this file is joined as member %s, not %s; open it again for another "
+			 "member",
+			 id, req->member);
 	else if (req->instance && (!instance || strcmp(req->instance, instance) != 0))
 		snprintf(why->text, sizeof(why->text),
-			 "this file's member is %s%s, not of instance %s: another takes another "
-			 "open file",
-			 instance ? "of instance " : "of no instance", instance ? instance : "",
-			 req->instance);
+			 "this file is joined %s%s, not as instance %s; open it again for another "
+			 "member",
+			 instance ? "as instance " : "without an instance",
+			 instance ? instance : "", req->instance);
 	else
 		return 0;
 	return -EINVAL;
@@ -321,7 +322,7 @@ static int sign(struct coordinator *c, struct be_member *m, struct be_why *why)
 {
 	if (!m || m->slot == GROUP_NONE) {
 		snprintf(why->text, sizeof(why->text), "%s",
-			 m ? m->why : "nothing was asked for yet: write topics=a,b first");
+			 m ? m->why : "not joined yet; write topics=a,b first");
 		return m ? -ESTALE : -EINVAL;
 	}
 	group_on_sign(m->g->core, mono_ms(c), m->slot);
@@ -529,7 +530,7 @@ static int begin(void *ctx, struct be_member *m, int32_t tgid, struct be_why *wh
 		r = join_anew(c, m, why);
 		if (!r)
 			snprintf(why->text, sizeof(why->text),
-				 "%s; it has joined anew, and goes on at what is committed",
+				 "%s; the member has rejoined and resumes at the committed offsets",
 				 m->why);
 		return r ? r : -ESTALE;
 	}
@@ -628,7 +629,7 @@ static int idle(void *ctx, struct be_member *m, struct be_why *why)
 	(void)ctx;
 	if (!m->is_barred)
 		return -ENOMSG;
-	snprintf(why->text, sizeof(why->text), "the topic %s may not be read", m->topic);
+	snprintf(why->text, sizeof(why->text), "no permission to read topic %s", m->topic);
 	return -EACCES;
 }
 
@@ -664,7 +665,7 @@ static int given(void *ctx, struct be_member *m, struct be_partition *p, int64_t
 	int r;
 
 	if (!holds(m, p)) {
-		snprintf(why->text, sizeof(why->text), "partition %u is another member's",
+		snprintf(why->text, sizeof(why->text), "partition %u is assigned to another member",
 			 p->number);
 		return -ESTALE;
 	}
@@ -680,7 +681,7 @@ static int given(void *ctx, struct be_member *m, struct be_partition *p, int64_t
 			return r;
 		if (r) {
 			snprintf(why->text, sizeof(why->text),
-				 "the commit that goes with this read failed: %s",
+				 "the automatic commit for this read failed: %s",
 				 log_errno_name(r));
 			return r;
 		}
@@ -700,7 +701,7 @@ static void dealt(void *ctx, struct be_member *m, struct be_partition *p, int64_
 	if (group_settings(m->g->core)->commit == GROUP_NEXT_READ) {
 		r = commit_to(c, m, p, off);
 		if (r)
-			LOG_AT(LOG_WARN, m->g->be.name, r, "offset %lld of %s %u is not committed",
+			LOG_AT(LOG_WARN, m->g->be.name, r, "cannot commit offset %lld of %s %u",
 			       (long long)off, p->topic->name, p->number);
 	}
 	group_on_dealt(m->g->core, m->slot, p->topic->id, p->number, off);
@@ -719,8 +720,9 @@ static int take_failure(struct coord_group *g, const struct be_partition *p, int
 	    memcmp(f->topic_id, p->topic->id, 16) != 0)
 		return 0;
 	f->err = 0;
-	snprintf(why->text, sizeof(why->text), "the letter about offset %lld cannot be stored: %s",
-		 (long long)off, log_errno_name(r));
+	snprintf(why->text, sizeof(why->text),
+		 "cannot store the dead-letter record for offset %lld: %s", (long long)off,
+		 log_errno_name(r));
 	return r;
 }
 

@@ -86,20 +86,20 @@ void coordinator_metrics(struct coordinator *c, struct buf *out)
 {
 	put_numbers(c, out, "topicfs_group_members", "gauge", "Members of a group.", members);
 	put_numbers(c, out, "topicfs_group_rebalances", "counter",
-		    "Assignments that were computed for a group.", rebalances);
+		    "Partition assignments computed for a group.", rebalances);
 	put_numbers(c, out, "topicfs_group_commits", "counter",
-		    "Offsets that were committed in a group since the start.", commits);
+		    "Offsets committed by a group since startup.", commits);
 	put_numbers(c, out, "topicfs_group_dead_letters", "counter",
-		    "Records that a group gave up on since the start.", letters);
+		    "Records dead-lettered by a group since startup.", letters);
 	metrics_family(out, "topicfs_group_lag_records", "gauge", "records",
-		       "Records that a group is still to be given.");
+		       "Records not yet delivered to a group.");
 	for (uint32_t i = 0; i < c->group_cnt; i++)
 		put_lag(c, c->groups[i], out);
 	metrics_family(out, "topicfs_group_commits_lowered", "counter", "",
-		       "Committed offsets that stood behind a log's end at the start.");
+		       "Committed offsets that were past the end of the log at startup.");
 	buf_printf(out, "topicfs_group_commits_lowered_total %llu\n",
 		   (unsigned long long)c->rewound);
 	metrics_family(out, "topicfs_group_commits_fenced", "counter", "",
-		       "Commits refused as stale.");
+		       "Commits rejected as stale.");
 	buf_printf(out, "topicfs_group_commits_fenced_total %llu\n", (unsigned long long)c->fenced);
 }

@@ -97,7 +97,7 @@ static int find_partition(struct coordinator *c, const char *topic, uint32_t par
 	if (!t || t->internal) {
 		const char *nearest = coord_nearest_topic(c, topic);
 
-		snprintf(why->text, sizeof(why->text), "no topic of the name %.128s%s%s%s", topic,
+		snprintf(why->text, sizeof(why->text), "no such topic: %.128s%s%s%s", topic,
 			 nearest ? " (did you mean \"" : "", nearest ? nearest : "",
 			 nearest ? "\"?)" : "");
 		return -ENOENT;
@@ -172,7 +172,8 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 	r = group_check_commit(g->core, &who, part->topic->id, part->number, l->offset, sentence);
 	if (!r && is_of_before(c, g, &who, part, l->offset)) {
 		snprintf(sentence, sizeof(sentence),
-			 "more is committed already, and this member was given nothing of it yet");
+			 "a later offset is already committed, and this member has not yet "
+			 "received records from the partition");
 		r = -ESTALE;
 	}
 	if (r) {
@@ -315,8 +316,8 @@ static int check_seek(struct coord_group *g, int32_t tgid, const struct be_parti
 
 	if (r)
 		snprintf(why->text, sizeof(why->text),
-			 "the group has members (%u): only the one that holds a partition seeks in "
-			 "it",
+			 "the group has members (%u); only the member assigned to a partition can "
+			 "seek in it",
 			 group_member_cnt(g->core));
 	return r;
 }
@@ -345,7 +346,7 @@ static int seek_line(struct coordinator *c, struct coord_group *g, int32_t tgid,
 	p->seek_cnt += to - from;
 	if (p->seek_cnt > SEEKS_A_WRITE) {
 		snprintf(why->text, sizeof(why->text),
-			 "one write seeks in at most %u partitions, counted in each line",
+			 "one write can seek in at most %u partitions, summed over its lines",
 			 SEEKS_A_WRITE);
 		return -EINVAL;
 	}
@@ -414,7 +415,7 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 	end = part_view((*ret))->end;
 	/* A letter is a copy, which others may read. */
 	if (!coord_may(caller, (*ret)->topic, 04)) {
-		snprintf(why->text, sizeof(why->text), "the topic %s may not be read", l->topic);
+		snprintf(why->text, sizeof(why->text), "no permission to read topic %s", l->topic);
 		return -EACCES;
 	}
 	if (l->offset >= end || l->offset < part_view((*ret))->start) {
@@ -427,7 +428,8 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 	o = group_offset_find(g->core, (*ret)->topic->id, l->partition);
 	if (o && o->offset > l->offset) {
 		snprintf(why->text, sizeof(why->text),
-			 "the record has been dealt with: %lld is committed", (long long)o->offset);
+			 "the record is already processed: offset %lld is committed",
+			 (long long)o->offset);
 		return -ESTALE;
 	}
 	who = who_of(coord_member_of(g, caller->tgid, *ret));
@@ -457,8 +459,7 @@ static int write_reject(struct coordinator *c, struct coord_group *g,
 	if (!r)
 		return 0;
 	if (r > 0 && reject_line_next(&lines, &more, sentence)) {
-		snprintf(why->text, sizeof(why->text),
-			 "one record a write is rejected, since each letter is a step of its own");
+		snprintf(why->text, sizeof(why->text), "one write can reject only one record");
 		return -EINVAL;
 	}
 	if (r < 0) {
@@ -580,7 +581,7 @@ static int check_line(struct coordinator *c, struct coord_group *g, const struct
 	if (l->has_words || !group_member_cnt(g->core))
 		return put_commit(c, g, NULL, l, p, why);
 	snprintf(why->text, sizeof(why->text),
-		 "the group has members (%u): a transaction says member= and generation=",
+		 "the group has members (%u), so a transaction must give member= and generation=",
 		 group_member_cnt(g->core));
 	return -ESTALE;
 }
@@ -623,8 +624,8 @@ int coordinator_check_offsets(struct coordinator *c, struct be_group *bg, const 
 
 	if (!r && commits_by_reading(g)) {
 		snprintf(why->text, sizeof(why->text),
-			 "the group commits what its members read: commit=manual in its config "
-			 "leaves that to transactions");
+			 "the group commits automatically; set commit=manual in its config to "
+			 "commit in transactions");
 		r = -EINVAL;
 	}
 	request_lines_init(&lines, text, len);

@@ -526,7 +526,7 @@ static int dump_batches(struct dump *d, const struct source *s, struct walk *w, 
 	while ((r = walk_next(w, &h)) >= 0) {
 		if (w->damaged)
 			put_fault(d, meta, w->damage_pos,
-				  "the description does not match its checksum");
+				  "the batch metadata does not match its checksum");
 		if (!r)
 			return 0;
 		ok = walk_check_values(w, &h);
@@ -558,8 +558,9 @@ static int dump_segment(struct dump *d, const struct source *s, int64_t base)
 		put_fault(d, meta, 0, "the file is missing");
 	} else if (!r && w.head_err) {
 		put_fault(d, meta, 0,
-			  w.head_err == -EPROTONOSUPPORT ? "the head is of a newer version"
-							 : "the head does not match its checksum");
+			  w.head_err == -EPROTONOSUPPORT
+				  ? "the header has a newer format version"
+				  : "the header does not match its checksum");
 	} else if (!r) {
 		put_segment(d, s, &w);
 		r = dump_batches(d, s, &w, meta, data);
@@ -711,7 +712,7 @@ int cmd_dump(const char *path)
 		r = -errno;
 	/* Whoever reads may have enough: then there is nothing to say. */
 	if (r && r != -EPIPE)
-		fprintf(stderr, "topicfs: dump cannot go on: %s\n", strerror(-r));
+		fprintf(stderr, "topicfs: dump failed: %s\n", strerror(-r));
 	buf_fini(&d.out);
 	buf_fini(&d.values);
 	free(d.recs);

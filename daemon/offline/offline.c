@@ -170,9 +170,9 @@ int offline_open(struct offline *o, const char *path, char *sentence, size_t len
 	if (r == -EBUSY)
 		snprintf(sentence, len, "%s is in use by a running topicfs", path);
 	else if (o->odd)
-		snprintf(sentence, len, "%s: %s is no regular file", path, o->odd);
+		snprintf(sentence, len, "%s: %s is not a regular file", path, o->odd);
 	else if (r && o->lower && !found)
-		snprintf(sentence, len, "%s is no data directory of topicfs", path);
+		snprintf(sentence, len, "%s is not a topicfs data directory", path);
 	else if (r && o->report.sentence[0])
 		snprintf(sentence, len, "%s: %s", path, o->report.sentence);
 	else if (r)

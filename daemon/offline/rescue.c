@@ -97,7 +97,7 @@ static void tell_partition(struct rescue *r, const struct metadata_topic *t, uin
 		i++;
 	r->cnt++;
 	if (i == p->replica_cnt) {
-		printf("%s-%u: all records are lost: it was kept by ", t->name, number);
+		printf("%s-%u: all records are lost: its replicas were on ", t->name, number);
 		print_replicas(p);
 		putchar('\n');
 		return;
@@ -106,10 +106,11 @@ static void tell_partition(struct rescue *r, const struct metadata_topic *t, uin
 	memcpy(d.topic_id, t->id, 16);
 	err = look_at_log(r, &d, &end);
 	if (err)
-		printf("%s-%u: is damaged, see topicfs verify: %s\n", t->name, number,
+		printf("%s-%u: is corrupt, see topicfs verify: %s\n", t->name, number,
 		       d.plog && *d.plog->fault ? d.plog->fault : strerror(-err));
 	else if (!(p->in_sync >> i & 1) || p->marked >> i & 1)
-		printf("%s-%u: records from offset %lld on may be lost: it was not in sync\n",
+		printf("%s-%u: records from offset %lld on may be lost: this replica was not in "
+		       "sync\n",
 		       t->name, number, (long long)end);
 	else
 		r->whole++;
@@ -121,7 +122,7 @@ static void tell_brokers(const struct rescue *r, const char *path)
 	const struct metadata_broker *b;
 	const char *comma = "";
 
-	printf("%s: broker %u of the cluster of ", path, r->node);
+	printf("%s: broker %u in the cluster of brokers ", path, r->node);
 	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++) {
 		if (b->duty == DUTY_REMOVED)
 			continue;
@@ -146,9 +147,8 @@ static void tell(struct rescue *r, const char *path)
 			tell_partition(r, t, k);
 	printf("in sync: %u of %u partitions", r->whole, r->cnt);
 	if (r->newest_ms >= 0)
-		print_time("; the newest record is of ", r->newest_ms);
-	printf("\nWhat the others changed or took after that, without this broker, is lost, "
-	       "too.\n");
+		print_time("; the newest record is from ", r->newest_ms);
+	printf("\nLater changes and records that only the other brokers received are also lost.\n");
 }
 
 /* ---- The change ---- */
@@ -264,21 +264,22 @@ static int rescue(struct rescue *r, const char *path, bool is_agreed)
 	}
 	r->node = find_node(r);
 	if (!metadata_is_cluster(metalog_state(r->meta)) || !r->node) {
-		fprintf(stderr, "topicfs: %s is of no broker of a cluster\n", path);
+		fprintf(stderr, "topicfs: %s does not belong to a cluster\n", path);
 		return 2;
 	}
 	tell(r, path);
 	if (!is_agreed) {
-		printf("Nothing was changed. With --yes this broker begins a new cluster with what "
-		       "it has.\n");
+		printf("Nothing was changed. Use --yes to start a new cluster from this broker's "
+		       "data.\n");
 		return 1;
 	}
 	err = change(r);
 	if (err) {
-		fprintf(stderr, "topicfs: %s: not done: %s\n", path, strerror(-err));
+		fprintf(stderr, "topicfs: %s: rescue failed: %s\n", path, strerror(-err));
 		return 1;
 	}
-	printf("Done. Start this broker, and the others with empty directories.\n");
+	printf("Done. Start this broker, then start the other brokers with empty data "
+	       "directories.\n");
 	return 0;
 }
 
@@ -296,7 +297,7 @@ int cmd_rescue(const char *path, bool is_agreed)
 	if (offline_close(&r.o) && !status)
 		status = 1;
 	if (fflush(stdout) || ferror(stdout)) {
-		fprintf(stderr, "topicfs: what rescue found cannot be written\n");
+		fprintf(stderr, "topicfs: cannot write the rescue report\n");
 		return 1;
 	}
 	return status;

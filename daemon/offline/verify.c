@@ -47,9 +47,9 @@ int verify_read(struct verify *v, struct disk *d, const char *path, size_t max, 
 	int r = offline_read(d, path, max, b);
 
 	if (disk_is_no_file(r))
-		verify_fault(v, path, 0, "is no regular file");
+		verify_fault(v, path, 0, "is not a regular file");
 	else if (r == -EFBIG)
-		verify_fault(v, path, max, "is longer than any file of its kind");
+		verify_fault(v, path, max, "is too large for a file of this type");
 	else if (r == -EIO)
 		verify_fault(v, path, 0, "cannot be read");
 	else
@@ -109,10 +109,10 @@ static int on_top_name(void *ctx, const char *name)
 	uint32_t partition;
 
 	if (len > 5 && !strcmp(name + len - 5, ".gone"))
-		verify_note(n->v, name, "is being deleted; the next start goes on with it");
+		verify_note(n->v, name, "is being deleted; deletion resumes at the next startup");
 	else if (!is_one_of(name, KNOWN, ARRAY_CNT(KNOWN)) &&
 		 !texts_get_dir(name, topic, &partition))
-		verify_note(n->v, name, "is foreign and left alone");
+		verify_note(n->v, name, "is not a topicfs file; ignored");
 	return 0;
 }
 
@@ -131,7 +131,7 @@ static int on_dir_name(void *ctx, const char *name)
 	if (offline_get_base(name, &base) && (is_one_of(name + 20, SUFFIXES, ARRAY_CNT(SUFFIXES)) ||
 					      (dot && !strcmp(dot, ".checkpoint"))))
 		return 0;
-	verify_note(n->v, n->dir->name, "%s in it is foreign and left alone", name);
+	verify_note(n->v, n->dir->name, "%s is not a topicfs file; ignored", name);
 	return 0;
 }
 
@@ -143,11 +143,12 @@ static int on_left_name(void *ctx, const char *name)
 	int64_t base;
 
 	if (offline_get_base(name, &base) && !strcmp(name + 20, ".data.zst.new"))
-		verify_note(n->v, n->dir->name, "%s is left of a compression; recovery removes it",
-			    name);
+		verify_note(n->v, n->dir->name,
+			    "%s is left over from compression; recovery removes it", name);
 	if (plog_is_cleaning_name(name, &base, &generation))
 		verify_note(n->v, n->dir->name,
-			    "%s is left of a cleaning; recovery finishes or forgets it", name);
+			    "%s is left over from compaction; recovery completes or discards it",
+			    name);
 	return 0;
 }
 
@@ -168,7 +169,7 @@ static int on_odd_name(void *ctx, const char *name)
 	if (!r)
 		return disk_close(n->v->o.lower, fd);
 	if (disk_is_no_file(r))
-		verify_fault(n->v, path, 0, "is no regular file");
+		verify_fault(n->v, path, 0, "is not a regular file");
 	return 0;
 }
 
@@ -194,12 +195,12 @@ static int check_partition_metadata(struct verify *v, const struct offline_dir *
 		r = 0;
 	} else if (!r && (!d->was_closed || !d->plog || !d->plog->seg_cnt) &&
 		   !is_partition_metadata(&b, id)) {
-		verify_note(v, path, "is torn: recovery makes it again");
+		verify_note(v, path, "is incomplete; recovery recreates it");
 	} else if (!r && !is_partition_metadata(&b, id)) {
 		verify_fault(v, path, 0, "is malformed");
 	} else if (!r && d->has_id && memcmp(id, d->topic_id, 16) != 0) {
 		verify_fault(v, path, strlen("version: 0\ntopic_id: "),
-			     "tells another topic id than the segments do");
+			     "has a different topic ID than the segments");
 	}
 	buf_fini(&b);
 	return r == -EBADF ? 0 : r;
@@ -210,14 +211,16 @@ static void tell_recovery(struct verify *v, const struct offline_dir *d)
 {
 	if (d->cut_bytes && d->was_closed)
 		verify_fault(v, d->name, 0,
-			     "the files do not end where the checkpoint of the clean shutdown "
-			     "says: recovery cuts %llu bytes",
+			     "the files do not end at the clean shutdown's checkpoint; recovery "
+			     "truncates %llu bytes",
 			     (unsigned long long)d->cut_bytes);
 	else if (d->cut_bytes)
-		verify_note(v, d->name, "a torn tail: recovery cuts %llu bytes",
+		verify_note(v, d->name, "incomplete write; recovery truncates %llu bytes",
 			    (unsigned long long)d->cut_bytes);
 	if (d->described_records)
-		verify_note(v, d->name, "recovery describes %llu records that debts vouches for",
+		verify_note(v, d->name,
+			    "recovery rebuilds the batch metadata of %llu records validated by the "
+			    "debts file",
 			    (unsigned long long)d->described_records);
 }
 
@@ -231,7 +234,7 @@ static int check_dir(struct verify *v, struct offline_dir *d)
 	if (r == -ENOTDIR || r == -ELOOP || r == -ENOENT) {
 		/* Whatever its name says, it is not the partition's. */
 		d->has_id = false;
-		verify_note(v, d->name, "is foreign and left alone");
+		verify_note(v, d->name, "is not a topicfs file; ignored");
 		return 0;
 	}
 	if (r)
@@ -239,8 +242,7 @@ static int check_dir(struct verify *v, struct offline_dir *d)
 	v->partitions++;
 	if (!d->has_id) {
 		/* A power loss leaves it of a partition of which nothing was synced. */
-		verify_note(v, d->name,
-			    "nothing in it tells its topic, and no topic has its name: left alone");
+		verify_note(v, d->name, "has no topic ID and matches no topic name; ignored");
 		return 0;
 	}
 	offline_open_dir(&v->o, d);
@@ -272,10 +274,10 @@ static void tell_open(struct verify *v)
 	if (rep->clean)
 		return;
 	verify_note(v, "clean-shutdown",
-		    "is missing: the last stop was a kill or a crash, and what recovery would "
-		    "leave is checked");
+		    "is missing: the broker was killed or crashed; checking the state that "
+		    "recovery would produce");
 	if (rep->put_back_entries)
-		verify_note(v, "journal", "recovery puts back %llu entries, %llu bytes",
+		verify_note(v, "journal", "recovery replays %llu entries, %llu bytes",
 			    (unsigned long long)rep->put_back_entries,
 			    (unsigned long long)rep->put_back_bytes);
 }
@@ -337,19 +339,19 @@ int cmd_verify(const char *dir)
 	if (r) {
 		fprintf(stderr, "topicfs: %s\n", sentence);
 		if (v.o.odd)
-			verify_fault(&v, v.o.odd, 0, "is no regular file");
+			verify_fault(&v, v.o.odd, 0, "is not a regular file");
 		status = v.faults ? 1 : 2;
 	} else {
 		r = verify_all(&v);
 		if (r)
-			fprintf(stderr, "topicfs: verify cannot go on: %s\n", strerror(-r));
+			fprintf(stderr, "topicfs: verify failed: %s\n", strerror(-r));
 		else
 			tell_summary(&v, dir);
 		status = r || v.faults ? 1 : 0;
 	}
 	r = offline_close(&v.o);
 	if (fflush(stdout) || ferror(stdout)) {
-		fprintf(stderr, "topicfs: what verify found cannot be written\n");
+		fprintf(stderr, "topicfs: cannot write the verify report\n");
 		return 1;
 	}
 	return r ? 1 : status;

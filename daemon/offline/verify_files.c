@@ -77,7 +77,7 @@ static int check_journal(struct verify *v)
 		r = disk_fstat(v->o.lower, v->o.lock_fd, &st);
 	blocks = r ? 0 : journal_block_cnt(st.size);
 	if (!r && !blocks && st.size)
-		verify_fault(v, "journal", st.size, "the file is shorter than any journal");
+		verify_fault(v, "journal", st.size, "the file is too short to be a journal");
 	else if (!r && !st.size && in_use)
 		verify_fault(v, "journal", 0, "the file is empty, but was in use");
 	if (r || !blocks)
@@ -90,16 +90,16 @@ static int check_journal(struct verify *v)
 		memcpy(twice + JOURNAL_BLOCK, heads + i * JOURNAL_BLOCK, JOURNAL_BLOCK);
 		if (journal_get_head(twice, &one))
 			verify_fault(v, "journal", i * JOURNAL_BLOCK,
-				     "copy %u of the head does not match its checksum", i);
+				     "copy %u of the header does not match its checksum", i);
 	}
 	if (journal_get_head(heads, &h))
 		return 0;
 	if (h.block_cnt > blocks) {
-		verify_fault(v, "journal", st.size, "the file is shorter than its head says");
+		verify_fault(v, "journal", st.size, "the file is shorter than its header says");
 		return 0;
 	}
 	if (!journal_is_of(&h, in_use)) {
-		verify_fault(v, "journal", 16, "it is not the one that was in use");
+		verify_fault(v, "journal", 16, "this is not the journal that was last in use");
 		return 0;
 	}
 	return check_ring(v, &h);
@@ -116,8 +116,8 @@ static void check_slot(struct verify *v, const uint8_t *slot, size_t len, unsign
 		return;
 	/* The one that was being written when the process ended. */
 	if (!v->clean && other)
-		verify_note(v, "checkpoint", "slot %u, at position %zu, was torn off", idx,
-			    idx * len);
+		verify_note(v, "checkpoint", "slot %u, at position %zu, is incompletely written",
+			    idx, idx * len);
 	else
 		verify_fault(v, "checkpoint", idx * len, SENTENCE, idx);
 }
@@ -129,10 +129,10 @@ static void check_marker(struct verify *v, const struct buf *text, const struct 
 	if (texts_get_marker((const char *)text->data, text->len, &m))
 		verify_fault(v, "clean-shutdown", 0, "is malformed");
 	else if (m.incarnation + 1 == h->incarnation)
-		verify_note(v, "clean-shutdown", "the start after it was broken off");
+		verify_note(v, "clean-shutdown", "the following startup was interrupted");
 	else if (m.incarnation != h->incarnation || memcmp(m.boot_id, h->boot_id, 16) != 0)
 		verify_fault(v, "clean-shutdown", strlen("incarnation="),
-			     "is not of the life that wrote the checkpoint");
+			     "is not from the broker run that wrote the checkpoint");
 }
 
 static int check_checkpoint(struct verify *v)
@@ -154,7 +154,7 @@ static int check_checkpoint(struct verify *v)
 		goto out;
 	half = b.len / 2;
 	if (b.len && !checkpoint_is_whole(b.len))
-		verify_fault(v, "checkpoint", b.len, "the file is not as long as two slots");
+		verify_fault(v, "checkpoint", b.len, "the file size is not that of two slots");
 	for (unsigned i = 0; i < 2; i++)
 		check_slot(v, b.data + i * half, half, i,
 			   !checkpoint_get_head(b.data + (1 - i) * half, half, &other));
@@ -186,14 +186,15 @@ static int check_debts(struct verify *v)
 	if (!r && b.len < DEBT_FILE_LEN && v->clean)
 		verify_fault(v, "debts", b.len, "the file is shorter than %u bytes", DEBT_FILE_LEN);
 	else if (r == -ENOENT && v->clean)
-		verify_note(v, "debts", "is missing; the next start makes it");
+		verify_note(v, "debts", "is missing; the next startup creates it");
 	else if (r == -ENOENT || (!r && b.len < DEBT_FILE_LEN))
 		/* No fault: where there was no room for it that is all there ever was. */
 		verify_note(v, "debts",
-			    "ends at position %zu: what it vouched for behind that is lost", b.len);
+			    "is truncated at position %zu; records that the missing part validated "
+			    "are lost",
+			    b.len);
 	else if (!r && b.len > DEBT_FILE_LEN)
-		verify_note(v, "debts", "what stands behind position %u is nobody's",
-			    DEBT_FILE_LEN);
+		verify_note(v, "debts", "the data after position %u is unused", DEBT_FILE_LEN);
 	for (size_t pos = 0; !r && pos + len <= b.len; pos += len) {
 		if (debt_is_blank(b.data + pos))
 			continue;
@@ -204,7 +205,8 @@ static int check_debts(struct verify *v)
 		if (v->clean)
 			verify_fault(v, "debts", pos, "a copy does not match its checksum");
 		else
-			verify_note(v, "debts", "the copy at position %zu was torn off", pos);
+			verify_note(v, "debts", "the copy at position %zu is incompletely written",
+				    pos);
 	}
 	buf_fini(&b);
 	return r == -ENOENT || r == -EBADF ? 0 : r;
@@ -237,8 +239,8 @@ int verify_files(struct verify *v)
 	if (!r && v->o.lock_fd < 0 && disk_stat(v->o.lower, "checkpoint", &st) == -ENOENT &&
 	    disk_stat(v->o.lower, "debts", &st) == -ENOENT) {
 		verify_note(v, "checkpoint",
-			    "is missing, and so are journal and debts, as in a copy of a running "
-			    "broker: the next start makes them");
+			    "is missing along with journal and debts, as in a copy of a running "
+			    "broker; the next startup creates them");
 		return 0;
 	}
 	if (!r)
@@ -270,11 +272,11 @@ static int on_snapshot(void *ctx, const char *name)
 			if (!v->o.bad_properties &&
 			    memcmp(metadata_cluster_id(md), store_cluster_id(v->o.store), 16) != 0)
 				verify_fault(v, "meta.properties", 0,
-					     "the cluster id is another than that of %s", path);
+					     "the cluster ID differs from that in %s", path);
 			metadata_free(md);
 		} else if (r != -ENOMEM) {
 			verify_fault(v, path, 0, "the snapshot %s",
-				     r == -EPROTONOSUPPORT ? "is of a newer version"
+				     r == -EPROTONOSUPPORT ? "has a newer format version"
 							   : "does not match its checksum");
 			r = 0;
 		}
@@ -339,13 +341,13 @@ static void check_topics(struct verify *v, const struct metadata *md,
 		if (dirs[d].has_id && !is_metalog(dirs[d].topic_id) &&
 		    !metadata_find_topic_id(md, dirs[d].topic_id))
 			verify_note(v, dirs[d].name,
-				    "belongs to no topic; the next start removes it");
+				    "belongs to no topic; the next startup removes it");
 	while ((broker = metadata_broker_at(md, i)) &&
 	       memcmp(broker->directory_id, directory_id, 16) != 0)
 		i++;
 	if (i && !broker && !v->o.bad_properties)
 		verify_fault(v, "meta.properties", 0,
-			     "the directory id is that of no broker in the metadata");
+			     "the directory ID matches no broker in the metadata");
 }
 
 int verify_name_dir(struct verify *v, struct offline_dir *d)

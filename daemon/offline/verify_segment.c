@@ -63,7 +63,7 @@ static int side_open(struct check *c, struct side *s, const char *suffix, uint32
 	    le16_load(s->file.data + 6) != INDEX_HEAD_LEN ||
 	    le64_load(s->file.data + 8) != hash_xxh3_seed(s->file.data, 8, c->w.head.seed)) {
 		verify_fault(c->v, s->path, 0,
-			     "the head does not match its checksum; the index will be built again");
+			     "the header does not match its checksum; the index will be rebuilt");
 		return 0;
 	}
 	s->usable = true;
@@ -80,7 +80,7 @@ static const uint8_t *side_entry(const struct side *s)
 static void side_fault(struct check *c, struct side *s, const char *what)
 {
 	verify_fault(c->v, s->path, INDEX_HEAD_LEN + s->at * s->entry_len,
-		     "entry %zu %s; the index will be built again from there", s->at, what);
+		     "entry %zu %s; the index will be rebuilt from there", s->at, what);
 	s->usable = false;
 }
 
@@ -110,7 +110,7 @@ static void check_index_entry(struct check *c, const struct batch_head *h)
 	    le32_load(e) != (uint32_t)(h->base_offset - c->w.base_offset) ||
 	    le32_load(e + 8) != h->data_pos ||
 	    le32_load(e + 12) != (uint32_t)(h->plain_pos - c->w.head.base_pos)) {
-		side_fault(c, s, "points at no batch");
+		side_fault(c, s, "does not point to a batch");
 		return;
 	}
 	s->at++;
@@ -132,7 +132,7 @@ static void check_time_entry(struct check *c, const struct batch_head *h)
 	if (le32_load(e + 8) > offset)
 		return;
 	if (le32_load(e + 8) != offset || (int64_t)le64_load(e) != c->seg_max_ts_ms) {
-		side_fault(c, s, "does not tell the largest timestamp before its batch");
+		side_fault(c, s, "does not hold the largest timestamp before its batch");
 		return;
 	}
 	s->at++;
@@ -141,7 +141,7 @@ static void check_time_entry(struct check *c, const struct batch_head *h)
 static void check_side_end(struct check *c, struct side *s)
 {
 	if (s->usable && s->at < s->cnt)
-		side_fault(c, s, "points behind the last batch");
+		side_fault(c, s, "points past the last batch");
 }
 
 static void check_head(struct check *c)
@@ -151,29 +151,32 @@ static void check_head(struct check *c)
 
 	snprintf(usual, sizeof(usual), "%020lld.data", (long long)c->w.base_offset);
 	if (memcmp(h->topic_id, c->dir->topic_id, 16) != 0)
-		verify_fault(c->v, c->meta, 16, "the segment is of another topic");
+		verify_fault(c->v, c->meta, 16, "the segment belongs to another topic");
 	if (h->partition != c->dir->partition)
-		verify_fault(c->v, c->meta, 32, "the segment is of partition %u", h->partition);
+		verify_fault(c->v, c->meta, 32, "the segment belongs to partition %u",
+			     h->partition);
 	if (h->base_offset != c->w.base_offset)
-		verify_fault(c->v, c->meta, 40, "the base offset is %lld, unlike the file's name",
+		verify_fault(c->v, c->meta, 40,
+			     "the base offset is %lld, which does not match the file name",
 			     (long long)h->base_offset);
 	if (!h->generation && strcmp(h->data_name, usual) != 0)
-		verify_fault(c->v, c->meta, 80, "the name of its values is \"%s\"", h->data_name);
+		verify_fault(c->v, c->meta, 80, "unexpected values file name \"%s\"", h->data_name);
 	if (c->known && (c->after_cleaned ? c->w.base_offset < c->next_offset
 					  : c->w.base_offset != c->next_offset))
-		verify_fault(c->v, c->meta, 40,
-			     "the segment begins at offset %lld, but the one before ends at %lld",
-			     (long long)c->w.base_offset, (long long)c->next_offset);
+		verify_fault(
+			c->v, c->meta, 40,
+			"the segment begins at offset %lld, but the previous segment ends at %lld",
+			(long long)c->w.base_offset, (long long)c->next_offset);
 	if (c->known &&
 	    (c->after_cleaned ? h->base_pos < c->next_plain : h->base_pos != c->next_plain))
 		verify_fault(c->v, c->meta, 48,
-			     "the segment begins at position %llu of the plain file, but the one "
-			     "before ends at %llu",
+			     "the segment begins at byte position %llu of the partition file, but "
+			     "the previous segment ends at %llu",
 			     (unsigned long long)h->base_pos, (unsigned long long)c->next_plain);
 	if (c->ts_known &&
 	    (c->has_cleaned ? h->prev_max_ts_ms < c->max_ts_ms : h->prev_max_ts_ms != c->max_ts_ms))
 		verify_fault(c->v, c->meta, 56,
-			     "the largest timestamp before is told as %lld, and is %lld",
+			     "the largest earlier timestamp is recorded as %lld, but is %lld",
 			     (long long)h->prev_max_ts_ms, (long long)c->max_ts_ms);
 	c->known = true;
 	c->next_offset = c->w.base_offset;
@@ -197,7 +200,8 @@ static void check_order(struct check *c, const struct batch_head *h)
 			     (long long)h->base_offset, (long long)c->next_offset);
 	if (c->known && (cleaned ? h->plain_pos < c->next_plain : h->plain_pos != c->next_plain))
 		verify_fault(c->v, c->meta, at,
-			     "the batch begins at position %llu of the plain file instead of %llu",
+			     "the batch begins at byte position %llu of the partition file instead "
+			     "of %llu",
 			     (unsigned long long)h->plain_pos, (unsigned long long)c->next_plain);
 	if (c->known && h->data_pos != c->next_data)
 		verify_fault(c->v, c->meta, at, "the values begin at %llu instead of %llu",
@@ -240,7 +244,7 @@ static int check_batches(struct check *c)
 	while ((r = walk_next(&c->w, &h)) >= 0) {
 		if (c->w.damaged) {
 			verify_fault(c->v, c->meta, c->w.damage_pos,
-				     "the description does not match its checksum");
+				     "the batch metadata does not match its checksum");
 			c->known = c->ts_known = false;
 			/* What the index says of the damaged stretch cannot be compared. */
 			c->index.usable = c->times.usable = false;
@@ -252,7 +256,7 @@ static int check_batches(struct check *c)
 			return r;
 	}
 	if (r == -EIO) {
-		verify_fault(c->v, c->meta, c->w.pos, "the description cannot be read");
+		verify_fault(c->v, c->meta, c->w.pos, "the batch metadata cannot be read");
 		c->known = c->ts_known = false;
 		return 0;
 	}
@@ -261,7 +265,7 @@ static int check_batches(struct check *c)
 	check_side_end(c, &c->index);
 	check_side_end(c, &c->times);
 	if (c->known && c->w.data_fd >= 0 && c->w.data_size > c->next_data)
-		verify_fault(c->v, c->data, c->next_data, "%llu bytes that no batch describes",
+		verify_fault(c->v, c->data, c->next_data, "%llu bytes have no batch metadata",
 			     (unsigned long long)(c->w.data_size - c->next_data));
 	return 0;
 }
@@ -278,12 +282,12 @@ static int check_opened(struct check *c)
 	if (c->w.data_fd < 0)
 		verify_fault(c->v, c->data, 0, "the file is missing");
 	if (c->w.is_packed && !c->w.pack)
-		verify_fault(c->v, c->data, 0, "the table of its frames does not hold");
+		verify_fault(c->v, c->data, 0, "the frame table is corrupt");
 	if (c->w.head_err) {
 		verify_fault(c->v, c->meta, 0, "%s",
 			     c->w.head_err == -EPROTONOSUPPORT
-				     ? "the head is of a newer version"
-				     : "the head does not match its checksum");
+				     ? "the header has a newer format version"
+				     : "the header does not match its checksum");
 		c->known = c->ts_known = false;
 		return 0;
 	}

@@ -32,7 +32,7 @@ int disk_set_aside(struct disk *d, const char *path)
 		if (err == -ENOENT)
 			err = disk_rename(d, path, to);
 		if (!err)
-			LOG_AT(LOG_ERROR, path, 0, "is no regular file: it is set aside as %s", to);
+			LOG_AT(LOG_ERROR, path, 0, "is not a regular file; renamed to %s", to);
 		return err;
 	}
 	return -EEXIST;

@@ -127,8 +127,7 @@ static int check_heads(struct plog *p, uint32_t idx)
 	for (uint32_t i = idx; !r && i <= idx + 1; i++) {
 		r = segment_load(p->segs[i]);
 		if (!r && p->segs[i]->bad_head)
-			r = plog_set_fault(p, p->segs[i], SEGMENT_META, 0,
-					   "its head does not hold");
+			r = plog_set_fault(p, p->segs[i], SEGMENT_META, 0, "the header is corrupt");
 	}
 	return r;
 }
@@ -190,7 +189,7 @@ static int check_end(struct cleaner *c)
 			    : c->next_offset == c->p->segs[idx + 1]->base_offset)
 		return 0;
 	return of_segment(plog_set_fault(c->p, seg, SEGMENT_META, c->scan.pos,
-					 "descriptions are missing behind it"));
+					 "batch metadata is missing after this position"));
 }
 
 /* The next batch of the segment within this slice. 1; 0: that was all; -EAGAIN; DAMAGED.
@@ -207,7 +206,7 @@ static int next_batch(struct cleaner *c, struct batch_head *h, bool *ret_tired)
 	r = meta_scan_next(&c->scan, h);
 	if (r == -EBADMSG)
 		r = plog_set_fault(c->p, c->seg, SEGMENT_META, c->scan.pos,
-				   "the description does not match its checksum");
+				   "the batch metadata does not match its checksum");
 	if (r > 0) {
 		c->left -= MIN(c->left, h->total_len);
 		c->data_end = h->data_pos + h->data_len;
@@ -240,7 +239,7 @@ static int read_values(struct cleaner *c, const struct batch_head *h)
 		r = segment_read_full(c->seg, c->values.data, h->data_len, h->data_pos);
 	c->left -= MIN(c->left, h->data_len);
 	if (r == -EIO)
-		return bad_values(c, h, "the device does not give it");
+		return bad_values(c, h, "read error from the device");
 	if (r == -EBADMSG || (!r && hash_xxh3(c->values.data, h->data_len) != h->values_hash))
 		return bad_values(c, h, "the values do not match their checksum");
 	return r;
@@ -338,8 +337,8 @@ static int write_begin(struct cleaner *c)
 	int r;
 
 	if (seg->generation == UINT32_MAX)
-		return of_segment(
-			plog_set_fault(c->p, seg, SEGMENT_META, 36, "there is no next generation"));
+		return of_segment(plog_set_fault(c->p, seg, SEGMENT_META, 36,
+						 "the generation counter is exhausted"));
 	if (clean_is_dirty(seg->generation, seg->created_ms))
 		h.created_ms = is_partly		    ? CLEAN_PARTLY
 			       : lies_behind_damage(c, seg) ? CLEAN_NEVER_WHOLE
@@ -424,7 +423,8 @@ static int copy_batch(struct cleaner *c, const struct batch_head *h)
 		c->recs_cap = h->cnt;
 	}
 	r = clean_put_batch(&c->rule, c->scan.desc, c->values.data, h, c->recs, &c->w.out);
-	return r == -EBADMSG ? bad_values(c, h, "the records do not fit their description") : r;
+	return r == -EBADMSG ? bad_values(c, h, "the records do not match their batch metadata")
+			     : r;
 }
 
 /* Both files are written. */

@@ -160,7 +160,7 @@ static int find_in_segment(struct plog *p, uint32_t idx, const struct want *w, s
 				      !x->cnt		? FORMAT_HEAD_LEN
 				      : f->scan.bad_pos ? f->scan.bad_pos
 							: x->entries[at].meta_pos,
-				      "behind this no description holds for what is asked");
+				      "no valid batch metadata after this position");
 	return r;
 }
 

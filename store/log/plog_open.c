@@ -661,7 +661,7 @@ static int recover(struct recovery *r, const struct names *n, int64_t start_offs
 	idx = begin_at(r, start_offset, start_pos);
 	if (idx < p->seg_cnt && !fits_start(r, p->segs[idx]))
 		return plog_set_fault(p, p->segs[idx], SEGMENT_META, 48,
-				      "the position does not fit the log's start");
+				      "the position does not match the log start");
 	rc = recover_segments(r, n, idx);
 	if (!rc && (r->next_offset < start_offset || r->end_pos < start_pos)) {
 		/* What there is lies wholly below the start. */

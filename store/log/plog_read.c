@@ -17,7 +17,7 @@ struct window {
 
 static int not_given(struct segment *seg, uint64_t pos)
 {
-	return plog_set_fault(seg->plog, seg, SEGMENT_DATA, pos, "the device does not give it");
+	return plog_set_fault(seg->plog, seg, SEGMENT_DATA, pos, "read error from the device");
 }
 
 /* Checks one batch's values; bytes up to data_end may be read ahead. -EBADMSG. */
@@ -200,7 +200,7 @@ static int extent_by_batch(struct segment *seg, struct batch_cache *c, uint32_t 
 		if (gap || (!seg->generation && plain <= pos))
 			return plog_set_fault(seg->plog, seg, SEGMENT_META,
 					      s.bad_pos ? s.bad_pos : x->entries[idx].meta_pos,
-					      "behind this no description holds for the position");
+					      "no valid batch metadata after this position");
 		*ret_next = r ? h.plain_pos : end_pos;
 		return -ENXIO;
 	}
@@ -238,7 +238,7 @@ int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t m
 			return -ENXIO;
 		}
 		return plog_set_fault(p, seg, SEGMENT_META, FORMAT_HEAD_LEN,
-				      "no description holds");
+				      "no valid batch metadata");
 	}
 	idx = index_find_pos(x, rel);
 	/* An index that was built over a damaged begin starts behind it. */

@@ -57,7 +57,7 @@ static int scan_fill(struct meta_scan *s, uint64_t pos, size_t len)
 	n = disk_read(s->seg->plog->disk, fd, s->buf->data, want, pos);
 	if (n == -EIO)
 		return plog_set_fault(s->seg->plog, s->seg, SEGMENT_META, pos,
-				      "the device does not give it");
+				      "read error from the device");
 	if (n < 0)
 		return (int)n;
 	s->buf_pos = pos;
@@ -126,7 +126,7 @@ int meta_scan_next(struct meta_scan *s, struct batch_head *ret)
 	r = scan_at(s, s->pos, ret);
 	if (r == -EBADMSG && !s->strict) {
 		plog_set_fault(s->seg->plog, s->seg, SEGMENT_META, s->pos,
-			       "the description does not match its checksum");
+			       "the batch metadata does not match its checksum");
 		r = scan_pass(s, ret);
 		if (r < 0)
 			return r;

@@ -105,7 +105,7 @@ static int check_values(struct scrub *s, const struct batch_head *h)
 
 	if (r == -EIO || r == -EBADMSG || (!r && hash != h->values_hash)) {
 		plog_set_fault(&s->log, s->seg, SEGMENT_DATA, h->data_pos,
-			       r == -EIO ? "the device does not give it"
+			       r == -EIO ? "read error from the device"
 					 : "the values do not match their checksum");
 		s->found.damage++;
 		if (!s->seg->is_packed && s->found.lack_cnt < SCRUB_LACKS_MAX)
@@ -136,7 +136,7 @@ static int check_next(struct scrub *s, bool *ret_more)
 	}
 	if (!r && !s->found.damage && s->data_end != s->seg->data_len) {
 		plog_set_fault(&s->log, s->seg, SEGMENT_META, s->seg->meta_len,
-			       "descriptions are missing behind it");
+			       "batch metadata is missing after this position");
 		s->found.damage++;
 	}
 	return r;

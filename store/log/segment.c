@@ -146,7 +146,7 @@ int segment_fd(struct segment *seg, enum segment_file file)
 	if (r == -ENOENT)
 		r = plog_set_fault(seg->plog, seg, file, 0, "the file is missing");
 	else if (is_forbidden(r))
-		r = plog_set_fault(seg->plog, seg, file, 0, "the file may not be opened");
+		r = plog_set_fault(seg->plog, seg, file, 0, "no permission to open the file");
 	return r;
 }
 
@@ -259,9 +259,9 @@ static const char *bad_head_is(int err)
 	if (err == -ENOENT)
 		return "the file is missing";
 	if (err == -ESTALE)
-		return "the segment is of another partition";
-	return err == -EPROTONOSUPPORT ? "the head is of a newer version, or damaged"
-				       : "the head does not match its checksum";
+		return "the segment belongs to another partition";
+	return err == -EPROTONOSUPPORT ? "the header is corrupt or has a newer version"
+				       : "the header does not match its checksum";
 }
 
 /* The head as it stands on disk, and whether it is this segment's. */
@@ -285,9 +285,9 @@ static int load(struct segment *seg, int r, const struct segment_head *h)
 	struct plog *p = seg->plog;
 
 	if (r == -EIO)
-		plog_set_fault(p, seg, SEGMENT_META, 0, "the device does not give the head");
+		plog_set_fault(p, seg, SEGMENT_META, 0, "device error while reading the header");
 	if (is_forbidden(r))
-		r = plog_set_fault(p, seg, SEGMENT_META, 0, "the file may not be opened");
+		r = plog_set_fault(p, seg, SEGMENT_META, 0, "no permission to open the file");
 	if (r == -EBADMSG || r == -ENOENT || r == -EPROTONOSUPPORT || r == -ESTALE) {
 		plog_set_fault(p, seg, SEGMENT_META, 0, bad_head_is(r));
 		r = work_out_base_pos(seg);
@@ -585,7 +585,7 @@ int segment_index(struct segment *seg, uint64_t meta_end)
 		return r;
 	if (seg->bad_head)
 		return plog_set_fault(seg->plog, seg, SEGMENT_META, 0,
-				      "the head does not match its checksum");
+				      "the header does not match its checksum");
 	if (!c)
 		return -ENOMEM;
 	r = x->loaded ? 0 : index_load(seg);
@@ -597,9 +597,8 @@ int segment_index(struct segment *seg, uint64_t meta_end)
 
 		if (!follows(seg, &h, gap)) {
 			if (!x->flushed) /* they contradict each other */
-				return plog_set_fault(
-					seg->plog, seg, SEGMENT_META, h.meta_pos,
-					"the description does not follow those before");
+				return plog_set_fault(seg->plog, seg, SEGMENT_META, h.meta_pos,
+						      "the batch metadata is out of sequence");
 			r = index_restart(seg);
 			return r ? r : segment_index(seg, meta_end);
 		}

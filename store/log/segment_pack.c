@@ -28,7 +28,7 @@ int segment_unpacked_len(struct segment *seg)
 	r = fd < 0 ? fd : get_frames(seg, fd);
 	if (r == -EBADMSG)
 		r = plog_set_fault(seg->plog, seg, SEGMENT_DATA, seg->packed_len,
-				   "the table of its frames does not hold");
+				   "the frame table is corrupt");
 	/* Whoever reads it hears of it. */
 	if (!r || r == -EIO)
 		seg->data_len = r ? SEGMENT_BYTES_MAX : pack_data_len(seg->pack);
