@@ -150,10 +150,10 @@ static int find_mount(char *ret, size_t len)
 	if (found == 1)
 		return 0;
 	if (found)
-		fprintf(stderr, "topicfs: %u topicfs mounts are here: say which, with --mount\n",
+		fprintf(stderr, "topicfs: found %u topicfs mounts; choose one with --mount\n",
 			found);
 	else
-		fprintf(stderr, "topicfs: no topicfs is mounted here\n");
+		fprintf(stderr, "topicfs: no topicfs mount found\n");
 	return -ENOENT;
 }
 
@@ -422,11 +422,11 @@ static void show_head(const struct top *t, struct screen *s)
 		 t->totals[FILES]);
 	put_line(s, "disk %sB free (reserve %sB)%s, journal %sB of %sB%s",
 		 human(t->totals[FREE], a), human(t->totals[RESERVE], b),
-		 t->totals[FULL] > 0 ? ", FULL: writes are refused" : "",
+		 t->totals[FULL] > 0 ? ", FULL: writes are rejected" : "",
 		 human(t->totals[JOURNAL_USED], c), human(t->totals[JOURNAL], d),
-		 t->totals[DAMAGE] > 0 ? ", DAMAGE: topicfs verify says where" : "");
+		 t->totals[DAMAGE] > 0 ? ", CORRUPTION: run topicfs verify" : "");
 	put_line(s, "%s",
-		 t->totals[QUORUM] > 0 ? "" : "NO QUORUM: these figures may be out of date");
+		 t->totals[QUORUM] > 0 ? "" : "NO QUORUM: these metrics may be out of date");
 	put_line(s, "%-24s %5s %8s %8s %8s %8s %8s %8s %s", "TOPIC", "PARTS", "IN/s", "IN B/s",
 		 "OUT B/s", "RECORDS", "SIZE B", "SEGMENTS", "OUT OF SYNC");
 }
@@ -519,15 +519,15 @@ static int picture(struct top *t, int signal_fd)
 		return -ENOMEM;
 	r = wait_for(signal_fd, t->done_fd, ANSWER_MS);
 	if (r == 0)
-		return tell(t, "does not answer");
+		return tell(t, "is not responding");
 	if (r < 0)
 		return r;
 	if (pthread_join(thread, NULL) || read(t->done_fd, &cnt, sizeof(cnt)) != sizeof(cnt))
 		return -EIO;
 	if (t->err == -ENOTCONN || t->err == -ECONNABORTED)
-		return tell(t, "is dead: its broker has ended without unmounting");
+		return tell(t, "is disconnected: its broker exited without unmounting");
 	if (t->err == -ENOENT || t->err == -ENOTDIR)
-		return tell(t, "is no mount of topicfs (any more)");
+		return tell(t, "is not a topicfs mount");
 	if (t->err) {
 		fprintf(stderr, "topicfs: %s/%s: %s\n", t->mount, t->failed, strerror(-t->err));
 		return t->err;
@@ -558,7 +558,7 @@ static int run(struct top *t, int signal_fd, uint32_t cnt)
 		if (fflush(stdout)) {
 			r = errno == EPIPE ? -EINTR : -errno;
 			if (r != -EINTR)
-				fprintf(stderr, "topicfs: top cannot go on: %s\n", strerror(-r));
+				fprintf(stderr, "topicfs: top failed: %s\n", strerror(-r));
 			break;
 		}
 	}
@@ -572,7 +572,7 @@ int cmd_top(const struct top_options *options)
 	int r;
 
 	if (!t || signal_fd < 0) {
-		fprintf(stderr, "topicfs: top cannot begin\n");
+		fprintf(stderr, "topicfs: top cannot start\n");
 		free(t);
 		return 1;
 	}

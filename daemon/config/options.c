@@ -111,21 +111,24 @@ static const struct option broker_table[] = {
 };
 
 static const char broker_help[] =
-	"  --mount DIR          where the topics appear; made where it is missing\n"
-	"  --data DIR           where they are kept; made where it is missing\n"
-	"  --node ID            this broker's number, 1 to 2147483647 (default 1)\n"
-	"  --rack NAME          where this broker stands\n"
-	"  --config FILE        settings, one NAME=VALUE a line; '#' lines are comments\n"
-	"  --set NAME=VALUE     one setting; stronger than the file, may be repeated\n"
+	"  --mount DIR          mount point; created if missing\n"
+	"  --data DIR           data directory; created if missing\n"
+	"  --node ID            node ID, 1 to 2147483647 (default 1)\n"
+	"  --rack NAME          rack that this broker is in\n"
+	"  --config FILE        settings, one NAME=VALUE per line; '#' starts a comment line\n"
+	"  --set NAME=VALUE     one setting; overrides the file, may be repeated\n"
 	"  --log-level LEVEL    debug, info (default), warn or error\n"
-	"  --listen HOST:PORT   where the other brokers of a cluster reach this one: a loopback\n"
-	"                       address, or any with --certs\n"
-	"  --certs DIR          certificates by which brokers know each other: see topicfs cert\n"
-	"  --cluster LIST       all brokers that begin a cluster: ID@HOST:PORT,...\n"
+	"  --listen HOST:PORT   address that other brokers connect to; must be a loopback\n"
+	"                       address unless --certs is given\n"
+	"  --certs DIR          certificates that authenticate brokers; see topicfs cert\n"
+	"  --cluster LIST       initial brokers of a new cluster: ID@HOST:PORT,...\n"
 	"  --help\n"
 	"\n"
-	"The broker stays in the foreground, logs to stderr, prints a line 'ready' there when the\n"
-	"mount can be used, and ends on SIGTERM or SIGINT. Settings (default, bounds, meaning):\n"
+	"Example:\n"
+	"  topicfs broker --mount mnt --data data --set num.partitions=3\n"
+	"\n"
+	"The broker runs in the foreground and logs to stderr. It logs 'ready' when the mount\n"
+	"is usable, and exits on SIGTERM or SIGINT. Settings (default, range, meaning):\n"
 	"\n";
 
 static const struct option mount_table[] = {
@@ -141,19 +144,21 @@ static const struct option mount_table[] = {
 };
 
 static const char mount_help[] =
-	"  --mount DIR          where the topics appear; made where it is missing\n"
-	"  --bootstrap LIST     some brokers of the cluster: HOST:PORT,...; the others are learnt\n"
-	"  --certs DIR          certificates by which brokers and mounts know each other; without\n"
-	"                       them brokers are reached at loopback addresses only\n"
-	"  --name ID            the name in this mount's certificate: see topicfs cert\n"
-	"  --config FILE        settings, as those of topicfs broker\n"
-	"  --set NAME=VALUE     one setting; stronger than the file, may be repeated\n"
+	"  --mount DIR          mount point; created if missing\n"
+	"  --bootstrap LIST     brokers to contact first: HOST:PORT,...; the rest are discovered\n"
+	"  --certs DIR          certificates that authenticate brokers and mounts; without\n"
+	"                       them, only loopback addresses can be used\n"
+	"  --name ID            the name in this mount's certificate; see topicfs cert\n"
+	"  --config FILE        settings, as for topicfs broker\n"
+	"  --set NAME=VALUE     one setting; overrides the file, may be repeated\n"
 	"  --log-level LEVEL    debug, info (default), warn or error\n"
 	"  --help\n"
 	"\n"
-	"Nothing is stored on this host. The process stays in the foreground, logs to stderr, "
-	"prints\n"
-	"a line 'ready' there when the mount can be used, and ends on SIGTERM or SIGINT.\n";
+	"Example:\n"
+	"  topicfs mount --mount mnt --bootstrap 127.0.0.1:7001,127.0.0.1:7002\n"
+	"\n"
+	"Nothing is stored on this host. The process runs in the foreground and logs to stderr.\n"
+	"It logs 'ready' when the mount is usable, and exits on SIGTERM or SIGINT.\n";
 
 static void print_help(FILE *out, const struct subcommand *c)
 {
@@ -203,7 +208,7 @@ static bool take_broker_option(struct parse *p, int option, struct broker_source
 		b->rack = optarg;
 		if (is_rack(optarg))
 			return true;
-		refuse(p, "--rack takes at most 255 bytes of UTF-8 without blanks");
+		refuse(p, "--rack takes at most 255 bytes of UTF-8 without whitespace");
 		return false;
 	case OPT_NODE:
 		if (parse_u32(optarg, 1, INT32_MAX, &b->node))
@@ -257,7 +262,7 @@ static bool check_cluster(struct parse *p)
 	unsigned cnt = 0;
 
 	if (*b->cluster && !*b->listen) {
-		refuse(p, "--cluster needs --listen HOST:PORT, where the others reach this broker");
+		refuse(p, "--cluster requires --listen HOST:PORT, the address of this broker");
 		return false;
 	}
 	for (const char *at = b->cluster; *at;) {
@@ -285,7 +290,9 @@ static bool check_cluster(struct parse *p)
 		if (node != b->node && is_here(b, sign + 1, at + len))
 			twin = node;
 		if (node == b->node && !is_here(b, sign + 1, at + len)) {
-			refuse(p, "--cluster has this broker, %u, at another address than --listen",
+			refuse(p,
+			       "--cluster and --listen give different addresses for this broker, "
+			       "%u",
 			       node);
 			return false;
 		}
@@ -297,7 +304,7 @@ static bool check_cluster(struct parse *p)
 		return false;
 	}
 	if (twin) {
-		refuse(p, "--cluster has broker %u at the address of this one, --listen", twin);
+		refuse(p, "--cluster gives broker %u the --listen address of this broker", twin);
 		return false;
 	}
 	return true;
@@ -340,7 +347,7 @@ static bool take_broker_options(struct parse *p, const struct option *table, int
 			return false;
 	}
 	if (optind < argc) {
-		refuse(p, "'%s' is no option", argv[optind]);
+		refuse(p, "unexpected argument '%s'", argv[optind]);
 		return false;
 	}
 	return true;
@@ -366,9 +373,10 @@ static void parse_mount(struct parse *p, int argc, char **argv)
 	begin_broker(p, argc, &sources);
 	if (take_broker_options(p, mount_table, argc, argv, &sources)) {
 		if (!b->mount || !b->bootstrap || !*b->mount || !*b->bootstrap)
-			refuse(p, "--mount DIR and --bootstrap HOST:PORT,... are needed");
+			refuse(p, "--mount DIR and --bootstrap HOST:PORT,... are required");
 		else if (b->certs && !b->name)
-			refuse(p, "--certs needs --name ID, the name in this mount's certificate");
+			refuse(p,
+			       "--certs requires --name ID, the name in this mount's certificate");
 		else if (read_sources(p, &sources))
 			p->ret->command = COMMAND_MOUNT;
 	}
@@ -383,7 +391,7 @@ static void parse_broker(struct parse *p, int argc, char **argv)
 	begin_broker(p, argc, &sources);
 	if (take_broker_options(p, broker_table, argc, argv, &sources)) {
 		if (!b->mount || !b->data)
-			refuse(p, "--mount DIR and --data DIR are needed");
+			refuse(p, "--mount DIR and --data DIR are required");
 		else if (!*b->mount || !*b->data)
 			refuse(p, "--mount and --data take the name of a directory");
 		else if (check_cluster(p) && read_sources(p, &sources))
@@ -520,63 +528,84 @@ static void parse_top(struct parse *p, int argc, char **argv)
 
 static const struct subcommand subcommands[] = {
 	{ "broker", "--mount DIR --data DIR [OPTION]...",
-	  "Serve topics: mount them as directories, keep them in a data directory", broker_help,
-	  parse_broker, NULL },
+	  "Run a broker and mount its topics as directories", broker_help, parse_broker, NULL },
 	{ "mount", "--mount DIR --bootstrap HOST:PORT,... [OPTION]...",
-	  "Mount the topics of a cluster on a host that stores nothing", mount_help, parse_mount,
+	  "Mount a cluster's topics without storing data on this host", mount_help, parse_mount,
 	  NULL },
-	{ "cert", "[--days N] DIR ID@HOST...", "Make certificates for brokers and mounts",
-	  "ca.pem and ca.key are made in DIR where they are missing, and for each ID its ID.pem "
-	  "and\n"
-	  "ID.key: a number for a broker, a name that begins with a letter for a mount without "
-	  "one.\n"
-	  "Each needs ca.pem and its own two; whoever has ca.key can make more.\n"
+	{ "cert", "[--days N] DIR ID@HOST...",
+	  "Create certificates for brokers and client-only mounts",
+	  "Creates ca.pem and ca.key in DIR if they are missing, then ID.pem and ID.key for each\n"
+	  "ID. Use the node ID for a broker, and a name that starts with a letter for a\n"
+	  "client-only mount. Each host needs ca.pem and its own two files. Keep ca.key secret:\n"
+	  "anyone who has it can issue certificates.\n"
 	  "\n"
-	  "  --days N       how long they last, 0 to 3650 (default 825)\n" HELP_ONLY,
+	  "Example:\n"
+	  "  topicfs cert certs 1@10.0.0.1 2@10.0.0.2 3@10.0.0.3\n"
+	  "\n"
+	  "  --days N       validity in days, 0 to 3650 (default 825)\n" HELP_ONLY,
 	  parse_cert, NULL },
-	{ "rescue", "DIR [--yes]", "Begin a new cluster with what one broker has left of it",
-	  "For a cluster of which the majority is lost for good. Says what of it the stopped\n"
-	  "broker of that data directory has, and what may be lost. Exit status: 0 done, 1 "
-	  "nothing\n"
-	  "was changed, 2 in use, absent, or of no cluster.\n"
+	{ "rescue", "DIR [--yes]", "Start a new cluster from the data of one surviving broker",
+	  "Use this if a majority of the cluster is permanently lost. Reports what the stopped\n"
+	  "broker's data directory contains and what may be lost. Exit status: 0 done, 1 nothing\n"
+	  "changed, 2 the directory is in use, missing, or not part of a cluster.\n"
 	  "\n"
-	  "  --yes          do it\n" HELP_ONLY,
+	  "Example:\n"
+	  "  topicfs rescue data --yes\n"
+	  "\n"
+	  "  --yes          apply the change instead of only reporting\n" HELP_ONLY,
 	  parse_rescue, NULL },
-	{ "verify", "DIR", "Check every batch of a data directory that is not in use",
-	  "A line for each fault. Exit status: 0 sound, 1 faults, 2 in use or absent.\n"
+	{ "verify", "DIR", "Check the data directory of a stopped broker for corruption",
+	  "Prints one line per fault. Exit status: 0 no faults, 1 faults found, 2 the directory\n"
+	  "is in use or missing.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs verify data\n"
 	  "\n" HELP_ONLY,
 	  parse_verify, NULL },
 	{ "dump", "DIR|FILE.meta", "Print batches and records as JSON lines",
-	  "Each line is an object whose first member is its \"type\": segment, batch, record (as\n"
-	  "the mount's json form prints it), command and snapshot (of the metadata), fault.\n"
-	  "Exit status: 0, 1 faults, 2 in use or absent.\n"
+	  "Each line is an object whose first field is \"type\": segment, batch, record (in the\n"
+	  "mount's json format), command or snapshot (cluster metadata), or fault.\n"
+	  "Exit status: 0 no faults, 1 faults found, 2 the directory is in use or missing.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs dump data | jq 'select(.type == \"record\")'\n"
 	  "\n" HELP_ONLY,
 	  parse_dump, NULL },
-	{ "reload", "MOUNT", "Have the binary that lies there now take over a mount",
-	  "Returns when it serves. Open files stay open, and programs that use them wait for a\n"
-	  "moment. Where it does not get ready, the one before goes on: exit status 1.\n"
+	{ "reload", "MOUNT", "Upgrade or reconfigure a running broker without unmounting",
+	  "Restarts the broker with the installed binary and returns when it is ready. Open files\n"
+	  "stay open, and calls on them block briefly. If the new process fails to start, the\n"
+	  "previous binary keeps serving and the exit status is 1.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs reload mnt\n"
 	  "\n" HELP_ONLY,
 	  parse_reload, NULL },
-	{ "bench", "[WORKLOAD] [OPTION]...", "Figures beside the native file system's",
-	  "Workloads (all of them, where none is named):\n"
-	  "  append   a line of 100 bytes each write()\n"
-	  "  bulk     64 KiB of lines each write()\n"
-	  "  read     128 KiB each read(), from the page cache\n"
-	  "  fsync    a line of 100 bytes, then fsync(), each time\n"
+	{ "bench", "[WORKLOAD] [OPTION]...", "Compare performance with the native file system",
+	  "Workloads (default: all):\n"
+	  "  append   one 100-byte line per write()\n"
+	  "  bulk     64 KiB of lines per write()\n"
+	  "  read     128 KiB per read(), from the page cache\n"
+	  "  fsync    one 100-byte line per write(), each followed by fsync()\n"
 	  "\n"
-	  "  --dir DIR      where to work (default $TMPDIR, else /tmp)\n"
-	  "  --pairs N      runs of each side, 1 to 99 (default 5)\n"
-	  "  --seconds S    one run, 0.05 to 60 (default 0.5)\n" HELP_ONLY,
+	  "Example:\n"
+	  "  topicfs bench fsync --dir /var/tmp\n"
+	  "\n"
+	  "  --dir DIR      working directory (default $TMPDIR, or /tmp)\n"
+	  "  --pairs N      runs on each file system, 1 to 99 (default 5)\n"
+	  "  --seconds S    duration of one run, 0.05 to 60 (default 0.5)\n" HELP_ONLY,
 	  parse_bench, NULL },
 	{ "http", "--mount DIR [OPTION]...", "Serve a mount over HTTP: API, console, metrics", "",
 	  parse_beside, NULL },
-	{ "kafka", "--mount DIR [OPTION]...", "Serve a mount to Kafka's clients and tools", "",
+	{ "kafka", "--mount DIR [OPTION]...", "Serve a mount to Kafka clients and tools", "",
 	  parse_beside, NULL },
 	{ "top", "[--interval SECONDS] [--count N] [MOUNT]",
-	  "Show what flows, lags and is out of sync, live",
+	  "Show live throughput, lag and replication status",
+	  "Example:\n"
+	  "  topicfs top --interval 5 mnt\n"
+	  "\n"
 	  "  --mount DIR          the mount point; the same as MOUNT\n"
-	  "  --interval SECONDS   between two pictures (default 1)\n"
-	  "  --count N            end after N pictures (default 0: never)\n" HELP_ONLY,
+	  "  --interval SECONDS   time between refreshes (default 1)\n"
+	  "  --count N            exit after N refreshes (default 0: never)\n" HELP_ONLY,
 	  parse_top, NULL },
 };
 
@@ -587,8 +616,9 @@ static void print_global_help(FILE *out)
 	      out);
 	for (size_t i = 0; i < ARRAY_CNT(subcommands); i++)
 		fprintf(out, "  %-8s %s\n", subcommands[i].name, subcommands[i].about);
-	fputs("\n  --help     this text; 'topicfs COMMAND --help' says more\n"
-	      "  --version  the version\n",
+	fputs("\n"
+	      "  --help     show this help; see also 'topicfs COMMAND --help'\n"
+	      "  --version  show the version\n",
 	      out);
 }
 
