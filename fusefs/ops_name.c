@@ -155,15 +155,26 @@ static bool may_be_new(struct fs *fs, const struct where *dir, const char *name)
 	return dir->kind != NODE_ROOT && dir->kind != NODE_CLUSTER;
 }
 
+/* Rejects a name for which view_parse() returned -EINVAL, so the name contains an "@". */
+static void refuse_position(fuse_req_t req, const struct where *dir, const char *name)
+{
+	const char *position = strchr(name, '@') + 1;
+	size_t len = strlen(position);
+
+	view_cut_format(position, &len);
+	fs_refuse(req, -ENOENT, dir, name,
+		  "invalid position \"%.*s\" after @; expected " POSITION_FORM
+		  "; an offset cannot be used with all",
+		  (int)MIN(len, (size_t)64), position);
+}
+
 /* Programs look up many names that are not there. One with a position was typed by somebody. */
 static void not_found(fuse_req_t req, int err, const struct where *dir, const char *name)
 {
 	struct view view;
 
 	if (err == -ENOENT && dir->kind == NODE_TOPIC && view_parse(name, &view) == -EINVAL)
-		fs_refuse(req, err, dir, name,
-			  "the text after @ is no position; expected " POSITION_FORM
-			  "; an offset cannot be used with all");
+		refuse_position(req, dir, name);
 	else if (err == -ENOENT && may_be_new(fs_of(req), dir, name))
 		fs_refuse(req, -EHOSTUNREACH, dir, name,
 			  "the broker has not rejoined the quorum, so it does not know whether "

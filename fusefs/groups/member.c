@@ -298,7 +298,7 @@ static int resume(struct take *t, struct give *g)
 int member_overtaken(struct take *t, struct give *g)
 {
 	snprintf(t->why.text, sizeof(t->why.text),
-		 "retention deleted unread records of partition %u; the next read goes on at the "
+		 "retention deleted unread records of partition %u; the next read resumes at the "
 		 "oldest record",
 		 g->part->number);
 	return resume(t, g);

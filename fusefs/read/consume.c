@@ -570,7 +570,7 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	} else if (r) {
 		consume_fail(fs, req, h, p, r,
 			     r == -ESTALE ? "retention deleted the next records; the next read "
-					    "goes on at the oldest record"
+					    "resumes at the oldest record"
 					  : fs_log_fault(h->part, r));
 	} else if (!a.len) {
 		if (!p && fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic }))
@@ -583,7 +583,7 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 }
 
 static const char stale_text[] =
-	"retention deleted the requested record; the next read goes on at the oldest record";
+	"retention deleted the requested record; the next read resumes at the oldest record";
 
 void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p)
 {
@@ -595,7 +595,7 @@ void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct 
 	}
 	snprintf(text, sizeof(text),
 		 "the log ended at %lld, before the requested offset: the topic was recreated or "
-		 "the log lost its tail; the next read goes on from that end",
+		 "the log lost its tail; the next read resumes from that end",
 		 (long long)h->met_end);
 	h->is_beyond = false;
 	consume_fail(fs, req, h, p, -ESTALE, text);
