@@ -186,7 +186,7 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 			return 0;
 		snprintf(why->text, sizeof(why->text),
 			 "retention removed the records at committed offset %lld of partition %u; "
-			 "the next read goes on at the oldest record",
+			 "the next read resumes at the oldest record",
 			 (long long)o->offset, p->number);
 		return -ESTALE;
 	}
@@ -194,7 +194,7 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 		return 0;
 	snprintf(why->text, sizeof(why->text),
 		 "nothing is committed for partition %u, and auto.offset.reset is none; the next "
-		 "read goes on at the oldest record",
+		 "read starts at the oldest record",
 		 p->number);
 	return -ESTALE;
 }
