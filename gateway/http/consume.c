@@ -91,18 +91,28 @@ struct reading {
 	int64_t deadline_ms;
 };
 
-/* The mount tells an open file that its next read goes on elsewhere; here the next one is another
- * request. Returns false. */
-static bool refuse_read(struct request *q)
+/* The mount's message for ESTALE is about the next read of the same file. An HTTP client needs to
+ * know which request to send next instead. Returns false. */
+static bool refuse_read(struct reading *rd)
 {
-	static const char next[] = "; the next read goes on",
-			  from[] = "; from=earliest begins anew";
-	char *end = q->refusal.err == ESTALE ? strstr(q->refusal.detail, next) : NULL;
+	struct refusal *r = &rd->q->refusal, ignored = { 0 };
+	const struct selection *s = rd->selection;
+	struct offsets ends = { 0 };
+	int64_t end;
 
-	if (end)
-		snprintf(end, sizeof(q->refusal.detail) - (size_t)(end - q->refusal.detail), "%s",
-			 from);
-	return false;
+	if (r->err != ESTALE || feed_is_deleted(&rd->feed))
+		return false;
+	offsets_read(&ends, &rd->q->http->mount, rd->q->name, "end", OFFSETS_NONE, &ignored);
+	end = offsets_get(&ends, s->partition);
+	offsets_fini(&ends);
+	if (end >= 0 && s->offset > end)
+		return refuse(r, ESTALE,
+			      "offset %lld is past the end of the partition, which is %lld; use "
+			      "from=earliest to restart",
+			      (long long)s->offset, (long long)end);
+	return refuse(r, ESTALE,
+		      "the requested records were deleted by retention or truncation; use "
+		      "from=earliest to restart");
 }
 
 /* The stream has no more records, so the reader has reached the end of every partition. */
@@ -129,7 +139,7 @@ static bool take_records(struct reading *rd, struct buf *out)
 		enum feed_got got = feed_next(&rd->feed, &q->http->mount, &q->refusal, &line, &len);
 
 		if (got == FEED_FAILED)
-			return refuse_read(q);
+			return refuse_read(rd);
 		if (got == FEED_NOTHING) {
 			if (!cnt && wait_readable(&rd->feed.fd, 1, request_socket(q),
 						  q->http->quit_fd, rd->deadline_ms) == WAIT_READY)
@@ -182,15 +192,15 @@ static bool find_begin(struct reading *rd, const struct selection *s)
 	return read_selected(rd, "end", &rd->ends);
 }
 
-/* The mount says that there is no such file, or what stands behind an @; this speaks of arguments.
- * Returns false. */
+/* If the topic exists, ENOENT means a missing partition or an invalid position. Reports that in
+ * terms of the query parameters. Returns false. */
 static bool refuse_selection(struct request *q, const struct selection *s)
 {
-	const char *told = q->refusal.detail;
 	struct refusal ignored = { 0 };
 	struct offsets ends = { 0 };
+	const char *id = request_header(q, "Last-Event-ID"); /* overrides the selection */
 
-	if (q->refusal.err == ENOENT && (strstr(told, s->name) || strstr(told, "is no position")) &&
+	if (q->refusal.err == ENOENT && !(id && *id) &&
 	    offsets_read(&ends, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored)) {
 		if (s->has_partition && offsets_get(&ends, s->partition) < 0)
 			refuse(&q->refusal, ENOENT, "topic \"%s\" has no partition %u", q->name,

@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -100,6 +101,13 @@ enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r
 		if (got != FEED_LINE)
 			return got;
 	}
+}
+
+bool feed_is_deleted(const struct feed *f)
+{
+	struct stat st;
+
+	return fstat(f->fd, &st) && errno == ESTALE;
 }
 
 int64_t wait_now_ms(void)

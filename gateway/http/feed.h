@@ -30,6 +30,9 @@ void feed_close(struct feed *f);
  */
 enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r,
 			const char **ret_line, size_t *ret_len);
+/* Whether the topic was deleted after the feed was opened. A topic created later under the same
+ * name is a different topic. */
+bool feed_is_deleted(const struct feed *f);
 
 enum wait_end { WAIT_READY, WAIT_TIMEOUT, WAIT_GONE /* the client is, or the server ends */ };
 

@@ -222,7 +222,7 @@ static void put_record(struct stream *s, const char *line, size_t len)
 }
 
 /* What was skipped or failed is told; after ESTALE by retention a stream goes on. */
-static void put_failure(struct stream *s, const struct refusal *r)
+static void put_failure(struct stream *s, const struct feed *f, const struct refusal *r)
 {
 	struct buf text;
 
@@ -231,7 +231,7 @@ static void put_failure(struct stream *s, const struct refusal *r)
 	buf_put_str(&s->out, "event: error\n");
 	put_data(s, &text);
 	buf_fini(&text);
-	s->has_ended = r->err != ESTALE || strstr(r->detail, "deleted");
+	s->has_ended = r->err != ESTALE || feed_is_deleted(f);
 }
 
 /* One event from the next feed that has one. */
@@ -248,7 +248,7 @@ static bool take_event(struct stream *s)
 			put_record(s, line, len);
 			return true;
 		case FEED_FAILED:
-			put_failure(s, &r);
+			put_failure(s, f, &r);
 			return true;
 		case FEED_NOTHING:
 			break;

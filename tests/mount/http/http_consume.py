@@ -70,12 +70,12 @@ with Broker() as broker, Web() as web:
                       ("partition=1&offset=2&max_messages=0", "from 1 to")):
         refused(400, web.get(f"{MESSAGES}?{args}"), why)
     refused(404, web.get(MESSAGES + "?partition=2"), 'topic "t" has no partition 2')
-    refused(409, web.get(MESSAGES + "?partition=0&offset=9"), "ended at 3.*; from=earliest begins")
+    refused(409, web.get(MESSAGES + "?partition=0&offset=9"), "past the end.* 3; use from=earliest")
     make_topic("old")
     append("old/0", b"a\nb\n")
     with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
         os.write(fd, b"delete-records old 0 1\n")
-    refused(409, web.get("topics/old/messages?partition=0&offset=0"), "; from=earliest begins")
+    refused(409, web.get("topics/old/messages?partition=0&offset=0"), "retention.*; use from=earliest")
     assert_eq(["e"], values(web.get(MESSAGES + "?partition=1&from=1")))
     assert_eq(["e"], values(web.get(MESSAGES + "?partition=1&from=t2000")))
     refused(404, web.get("topics/none/messages"), 'no topic "none"')
