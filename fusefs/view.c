@@ -111,6 +111,10 @@ int view_parse(const char *name, struct view *ret_view)
 	int64_t partition = 0;
 
 	v.format = view_cut_format(name, &len);
+	/* In "0@5..json", the second dot both ends the ".." and starts the suffix. */
+	if (name[len] && len >= 2 && name[len - 1] == '.' && name[len - 2] != '.' &&
+	    memchr(name, '@', len))
+		len++;
 	at = memchr(name, '@', len);
 	what_len = at ? (size_t)(at - name) : len;
 	if (is_word(name, what_len, "all"))
