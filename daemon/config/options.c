@@ -617,7 +617,7 @@ static void print_global_help(FILE *out)
 	for (size_t i = 0; i < ARRAY_CNT(subcommands); i++)
 		fprintf(out, "  %-8s %s\n", subcommands[i].name, subcommands[i].about);
 	fputs("\n"
-	      "  --help     show this help; see also 'topicfs COMMAND --help'\n"
+	      "  --help     show this help; for one command, run 'topicfs help COMMAND'\n"
 	      "  --version  show the version\n",
 	      out);
 }
@@ -691,6 +691,21 @@ static void parse_subcommand(struct parse *p, int argc, char **argv)
 		refuse(p, "unknown command '%s'", name);
 }
 
+/* "topicfs help COMMAND" is "topicfs COMMAND --help". The gateways print their own help, so the
+ * arguments must outlive this call. */
+static void parse_help(struct parse *p, int argc, char **argv)
+{
+	if (argc > 2) {
+		refuse(p, "help takes at most one command");
+	} else if (argc == 1 || argv[1][0] == '-' || !strcmp(argv[1], "help")) {
+		print_global_help(p->out);
+	} else {
+		argv[0] = argv[1];
+		argv[1] = "--help";
+		parse_subcommand(p, argc, argv);
+	}
+}
+
 void options_parse(int argc, char **argv, const char *refuse_env, FILE *out, FILE *err,
 		   struct options *ret)
 {
@@ -703,6 +718,8 @@ void options_parse(int argc, char **argv, const char *refuse_env, FILE *out, FIL
 		refuse(&p, "a command is missing");
 	else if (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h"))
 		print_global_help(out);
+	else if (!strcmp(argv[1], "help"))
+		parse_help(&p, argc - 1, argv + 1);
 	else if (!strcmp(argv[1], "--version"))
 		fprintf(out, "topicfs %s\n", TOPICFS_VERSION);
 	else if (argv[1][0] == '-')

@@ -162,6 +162,10 @@ static void test_help_and_version(void **state)
 {
 	static const char *const lines[] = { "--help",
 					     "--version",
+					     "help",
+					     "help help",
+					     "help broker",
+					     "help top",
 					     "broker --help",
 					     "mount --help",
 					     "cert --help",
