@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -30,6 +31,7 @@
 #define METRICS_MAX (64U * MIB)
 /* Head, blank line and column titles. */
 #define HEAD_LINES 4U
+#define LAG_PREFIX "topicfs_group_lag_records{group=\""
 
 enum value { RECORDS_IN, BYTES_IN, RECORDS_OUT, BYTES_OUT, RETAINED, SEGMENTS, VALUE_CNT };
 
@@ -82,6 +84,11 @@ struct rank {
 	struct row *row;
 };
 
+struct group_lag {
+	char name[NAME_MAX + 1]; /* escaped as in the metrics */
+	double records;
+};
+
 struct top {
 	char mount[4096];
 	uint32_t interval_ms;
@@ -96,6 +103,7 @@ struct top {
 	int err;      /* what came of reading */
 	const char *failed;
 	struct buf text;
+	struct buf lags; /* of struct group_lag, largest lag first */
 };
 
 static int64_t mono_ms(void)
@@ -208,6 +216,35 @@ static struct row *row_get(struct top *t, const char *name, bool is_new)
 	return &t->rows[t->cnt++];
 }
 
+/* Adds one partition's lag to its group. The lines of a group are adjacent in the metrics. */
+static int take_lag(struct top *t, const char *labels)
+{
+	const char *end = labels, *value = strrchr(labels, ' ');
+	struct group_lag lag = { 0 }, *lags = (struct group_lag *)t->lags.data;
+	size_t cnt = t->lags.len / sizeof(lag);
+
+	while (*end && *end != '"')
+		end += end[0] == '\\' && end[1] ? 2 : 1;
+	if (!value)
+		return 0;
+	snprintf(lag.name, sizeof(lag.name), "%.*s", (int)(end - labels), labels);
+	lag.records = strtod(value, NULL);
+	if (cnt && !strcmp(lags[cnt - 1].name, lag.name))
+		lags[cnt - 1].records += lag.records;
+	else
+		buf_put(&t->lags, &lag, sizeof(lag));
+	return buf_err(&t->lags);
+}
+
+static int lag_cmp(const void *a, const void *b)
+{
+	const struct group_lag *x = a, *y = b;
+
+	if (x->records != y->records)
+		return x->records < y->records ? 1 : -1;
+	return strcmp(x->name, y->name);
+}
+
 /* One line of metrics. Lines of one family come topic after topic, so the row is near the hint. */
 static int take_line(struct top *t, const char *line, size_t *hint)
 {
@@ -215,6 +252,8 @@ static int take_line(struct top *t, const char *line, size_t *hint)
 	struct row *row = NULL;
 	double value;
 
+	if (!strncmp(line, LAG_PREFIX, strlen(LAG_PREFIX)))
+		return take_lag(t, line + strlen(LAG_PREFIX));
 	if (sscanf(line, "%127[a-z_]{topic=\"%249[^\"]\"} %lf", name, topic, &value) == 3) {
 		if (*hint < t->cnt && !strcmp(t->rows[*hint].name, topic))
 			row = &t->rows[*hint];
@@ -247,10 +286,14 @@ static int read_metrics(struct top *t)
 		memcpy(t->rows[i].before, t->rows[i].now, sizeof(t->rows[i].now));
 		t->rows[i].seen = t->rows[i].is_new = false;
 	}
+	buf_reset(&t->lags);
 	for (; !r && (end = strchr(line, '\n')); line = end + 1) {
 		*end = '\0';
 		r = take_line(t, line, &hint);
 	}
+	if (t->lags.len)
+		qsort(t->lags.data, t->lags.len / sizeof(struct group_lag),
+		      sizeof(struct group_lag), lag_cmp);
 	/* Topics that are gone. */
 	for (size_t i = 0; i < t->cnt; i++)
 		if (t->rows[i].seen)
@@ -431,11 +474,25 @@ static void show_head(const struct top *t, struct screen *s)
 		 "OUT B/s", "RECORDS", "SIZE B", "SEGMENTS", "OUT OF SYNC");
 }
 
+static void show_lags(const struct top *t, struct screen *s, size_t cnt)
+{
+	const struct group_lag *lags = (const struct group_lag *)t->lags.data;
+	char text[16];
+
+	put_line(s, "%s", "");
+	put_line(s, "%-24s %8s", "GROUP", "LAG");
+	for (size_t i = 0; i < cnt; i++)
+		put_line(s, "%-24s %8s", lags[i].name, human(lags[i].records, text));
+}
+
 static void show(const struct top *t, struct screen *s)
 {
 	unsigned before = s->lines;
-	size_t rows =
-		MIN(t->cnt, (size_t)(s->height > HEAD_LINES + 1 ? s->height - HEAD_LINES - 1 : 1));
+	size_t lines = s->height > HEAD_LINES + 1 ? s->height - HEAD_LINES - 1 : 1;
+	/* Groups get up to a third of a window. A pipe has no height, so it loses no topic to them.
+	 */
+	size_t groups = MIN(t->lags.len / sizeof(struct group_lag), lines > 3 ? lines / 3 : 0);
+	size_t rows = MIN(t->cnt, groups && s->is_tty ? lines - groups - 2 : lines);
 
 	/* Up to where the last picture began. */
 	if (s->is_tty && before)
@@ -453,6 +510,8 @@ static void show(const struct top *t, struct screen *s)
 			 human(rate(t, r, BYTES_OUT), c), human(r->records, d),
 			 human(r->now[RETAINED], e), r->now[SEGMENTS], r->out_of_sync, offline);
 	}
+	if (groups)
+		show_lags(t, s, groups);
 	if (s->is_tty)
 		fputs("\033[J", stdout);
 	else

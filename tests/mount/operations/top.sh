@@ -6,6 +6,9 @@
 start_broker
 make_topic orders
 seq 1 100 >>"$T/orders/0"
+mkdir "$MNT/groups/audit" "$MNT/groups/billing"
+echo 'orders 0 90' >"$MNT/groups/audit/commit"
+echo 'orders 0 30' >"$MNT/groups/billing/commit"
 job "$TOPICFS" top --count 2 --interval 1 "$MNT" >"$CASE_DIR/top"
 two=$JOB
 job "$TOPICFS" top --mount "$MNT" >"$CASE_DIR/live"
@@ -21,6 +24,7 @@ status=0
 assert_eq 1 "$status" "top to a full disk"
 assert_eq 1 "$(wc -l <full)" "sentences of top"
 grep -q orders "$CASE_DIR/top" || fail "$(cat "$CASE_DIR/top")"
+assert_eq 'billing 70 audit 10' "$(grep -m 1 -A 2 '^GROUP' "$CASE_DIR/top" | tail -n 2 | xargs)" lag
 ! grep -q $'\033' "$CASE_DIR/top" || fail "escape sequences into a pipe"
 wait_until test -s "$CASE_DIR/live"
 end_job "$live" INT
