@@ -19,69 +19,74 @@ const struct setting group_setting_table[GROUP_SETTING_CNT] = {
 	[GROUP_ASSIGNMENT_STRATEGY] = {
 		.name = "assignment.strategy", .type = SETTING_CHOICE,
 		.choices = strategy_choices, .def = STRATEGY_COOPERATIVE_STICKY, FIELD(strategy),
-		.help = "How partitions are shared among the members; join may ask for another" },
+		.help = "How partitions are assigned to members; a member can request another"
+			" strategy in join" },
 	[GROUP_AUTO_OFFSET_RESET] = {
 		.name = "auto.offset.reset", .type = SETTING_CHOICE, .choices = reset_choices,
 		.def = RESET_EARLIEST, FIELD(auto_offset_reset),
-		.help = "Where a partition without a committed offset is begun; none: the first"
-			" read is refused (ESTALE)" },
+		.help = "Where to start in a partition that has no committed offset; with none,"
+			" the first read fails with ESTALE" },
 	[GROUP_COMMIT] = {
 		.name = "commit", .type = SETTING_CHOICE, .choices = commit_choices,
 		.def = COMMIT_NEXT_READ, FIELD(commit),
-		.help = "What commits a record: the read behind it (at least once), the read that"
-			" gives it (at most once), or a line in commit alone" },
+		.help = "When a record is committed: at the next read (at least once), at the"
+			" read that returns it (at most once), or only by a write to the commit"
+			" file" },
 	[GROUP_SESSION_TIMEOUT_MS] = {
 		.name = "session.timeout.ms", .type = SETTING_NUM,
 		.min = GROUP_TIMEOUT_MIN_MS, .max = INT32_MAX,
 		.def = 45000, FIELD(session_timeout_ms),
-		.help = "How long a member whose waiting read was interrupted, or a static one that"
-			" closed its file, keeps its partitions" },
+		.help = "How long a member keeps its partitions after its blocking read is"
+			" interrupted or, if it is a static member, after it closes its file" },
 	[GROUP_REBALANCE_TIMEOUT_MS] = {
 		.name = "rebalance.timeout.ms", .type = SETTING_NUM,
 		.min = GROUP_TIMEOUT_MIN_MS, .max = INT32_MAX,
 		.def = 60000, FIELD(rebalance_timeout_ms),
-		.help = "How long a member may take to hand over a partition" },
+		.help = "How long a member may take to release a revoked partition" },
 	[GROUP_MAX_POLL_INTERVAL_MS] = {
 		.name = "max.poll.interval.ms", .type = SETTING_NUM,
 		.min = GROUP_TIMEOUT_MIN_MS, .max = INT32_MAX,
 		.def = 300000, FIELD(max_poll_interval_ms),
-		.help = "How long a member that was given records may work on them without a"
-			" read" },
+		.help = "How long a member may process the records it received before it must"
+			" read again" },
 	[GROUP_MAX_POLL_RECORDS] = {
 		.name = "max.poll.records", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
 		.def = 0, FIELD(max_poll_records),
-		.help = "Records that one read gives at most; 0: no limit" },
+		.help = "Maximum number of records that one read returns; 0 means no limit" },
 	[GROUP_MAX_DELIVERIES] = {
 		.name = "max.deliveries", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
 		.def = 0, FIELD(max_deliveries),
-		.help = "A record that was given so often without a commit becomes a dead letter;"
-			" then one read gives one record; 0: no limit" },
+		.help = "Deliveries without a commit after which a record goes to the"
+			" dead-letter topic; 0 means no limit. With a limit, each read returns"
+			" one record" },
 	[GROUP_REDELIVERY_BACKOFF_MS] = {
 		.name = "redelivery.backoff.ms", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
 		.def = 1000, FIELD(redelivery_backoff_ms),
-		.help = "With max.deliveries: how long a record that failed rests before it is"
-			" given again, twice as long each time, up to a minute; 0: not at all" },
+		.help = "With max.deliveries, the delay before a failed record is redelivered;"
+			" it doubles on each retry, up to one minute; 0 means no delay" },
 	[GROUP_DLQ] = {
 		.name = "dlq", .type = SETTING_TEXT, .max = TOPIC_NAME_MAX, FIELD(dlq),
-		.help = "The topic of the dead letters, made when missing; GROUP.dlq where it is"
-			" not set" },
+		.help = "The dead-letter topic, created if it does not exist; defaults to"
+			" GROUP.dlq" },
 };
 
 /* What a Kafka consumer has and a group here has elsewhere, or has no use for. */
 static const struct setting_refusal refusals[] = {
-	{ "auto.commit.interval.ms", NULL, "reading on commits; see commit" },
-	{ "consumer.heartbeat.interval.ms", NULL, "an open file needs no heartbeat" },
+	{ "auto.commit.interval.ms", NULL,
+	  "offsets are committed by the next read; see the commit setting" },
+	{ "consumer.heartbeat.interval.ms", NULL,
+	  "not needed, because an open file requires no heartbeat" },
 	{ "consumer.session.timeout.ms", NULL, "use session.timeout.ms" },
 	{ "enable.auto.commit", NULL, "use commit=next-read, or commit=manual" },
-	{ "fetch.max.bytes", NULL, "a read gives what its buffer holds" },
+	{ "fetch.max.bytes", NULL, "the size of the read buffer sets this limit" },
 	{ "fetch.max.wait.ms", NULL,
-	  "a read waits for the next record, or not at all (O_NONBLOCK)" },
-	{ "fetch.min.bytes", NULL, "a read gives what there is" },
-	{ "group.id", NULL, "is the name of the directory" },
-	{ "group.instance.id", NULL, "is given by instance=NAME in join" },
-	{ "heartbeat.interval.ms", NULL, "an open file needs no heartbeat" },
-	{ "isolation.level", NULL, "readers see committed records alone" },
-	{ "offsets.retention.minutes", NULL, "is a setting of the broker" },
+	  "a read blocks until the next record arrives, unless O_NONBLOCK is set" },
+	{ "fetch.min.bytes", NULL, "a read returns as soon as any record is available" },
+	{ "group.id", NULL, "the group ID is the name of the group's directory" },
+	{ "group.instance.id", NULL, "write instance=NAME to join instead" },
+	{ "heartbeat.interval.ms", NULL, "not needed, because an open file requires no heartbeat" },
+	{ "isolation.level", NULL, "consumers always see only committed records" },
+	{ "offsets.retention.minutes", NULL, "this is a broker setting" },
 	{ "partition.assignment.strategy", NULL, "use assignment.strategy" },
 };
 /* clang-format on */
@@ -99,7 +104,7 @@ static int check_dlq(const char *text, size_t len, char ret_sentence[SENTENCE_MA
 	if (!len)
 		return 0;
 	if (topic_name_check_len(text, len))
-		return sentence_refuse(ret_sentence, "dlq takes a topic's name, not \"%.*s\"",
+		return sentence_refuse(ret_sentence, "dlq must be a topic name, not \"%.*s\"",
 				       shown(len), text);
 	memcpy(name, text, len);
 	name[len] = '\0';
@@ -172,7 +177,7 @@ int group_change_check(const struct group_change *change, char ret_sentence[SENT
 	if (s->type == SETTING_TEXT)
 		return check_dlq(change->text, change->text_len, ret_sentence);
 	if (!change->reset && !setting_is_valid(s, change->num))
-		return sentence_refuse(ret_sentence, "%s: %lld is out of bounds", s->name,
+		return sentence_refuse(ret_sentence, "%s: %lld is out of range", s->name,
 				       (long long)change->num);
 	return 0;
 }
@@ -185,8 +190,9 @@ static int default_dlq(const char *group, char ret_topic[TOPIC_NAME_MAX + 1],
 	PRE(strlen(group) <= GROUP_NAME_MAX);
 	snprintf(name, sizeof(name), "%s.dlq", group);
 	if (topic_name_check(name) || topic_name_is_internal(name))
-		return sentence_refuse(ret_sentence, "dlq must be set: \"%s\" is no topic's name",
-				       name);
+		return sentence_refuse(
+			ret_sentence,
+			"dlq must be set: the default \"%s\" is not a valid topic name", name);
 	snprintf(ret_topic, TOPIC_NAME_MAX + 1, "%.*s", TOPIC_NAME_MAX, name);
 	return 0;
 }

@@ -54,7 +54,7 @@ struct group_config {
 	char *dlq;				  /* a topic's name; NULL: GROUP.dlq */
 };
 
-static_assert(GROUP_SETTING_CNT <= 32, "struct group_config.set has a bit for each");
+static_assert(GROUP_SETTING_CNT <= 32, "struct group_config.set needs one bit per setting");
 
 /* The table, indexed by enum group_setting. */
 extern const struct setting group_setting_table[GROUP_SETTING_CNT];

@@ -379,8 +379,8 @@ void metadata_apply(struct metadata *md, uint64_t index, uint64_t term, const vo
 	ret->err = metadata_cmd_decode(data, len, &cmd);
 	if (ret->err) {
 		snprintf(ret->sentence, SENTENCE_MAX, "%s",
-			 ret->err == -EBADMSG ? "this is no command of the metadata"
-					      : "a command that this build does not know");
+			 ret->err == -EBADMSG ? "malformed metadata command"
+					      : "metadata command not supported by this version");
 		return;
 	}
 	ret->kind = cmd.kind;

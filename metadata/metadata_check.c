@@ -12,13 +12,14 @@ int metadata_check_name(const char *name, char ret_sentence[SENTENCE_MAX])
 	int err = topic_name_check(name);
 
 	if (err == -ENAMETOOLONG)
-		sentence_refuse(ret_sentence, "a topic's name has at most %d characters",
+		sentence_refuse(ret_sentence, "a topic name is limited to %d characters",
 				TOPIC_NAME_MAX);
 	else if (err && (!*name || !strcmp(name, ".") || !strcmp(name, "..")))
-		sentence_refuse(ret_sentence, "\"%s\" is no topic's name", name);
+		sentence_refuse(ret_sentence, "\"%s\" is not a valid topic name", name);
 	else if (err)
-		sentence_refuse(ret_sentence, "a topic's name is made of letters, digits, \".\", "
-					      "\"_\" and \"-\"");
+		sentence_refuse(
+			ret_sentence,
+			"a topic name may contain only letters, digits, \".\", \"_\" and \"-\"");
 	return err;
 }
 
@@ -27,13 +28,13 @@ int metadata_check_group_name(const char *name, char ret_sentence[SENTENCE_MAX])
 	int err = group_name_check(name);
 
 	if (err == -ENAMETOOLONG)
-		sentence_refuse(ret_sentence, "a group's name has at most %d bytes",
+		sentence_refuse(ret_sentence, "a group name is limited to %d bytes",
 				GROUP_NAME_MAX);
 	else if (err && (!*name || !strcmp(name, ".") || !strcmp(name, "..")))
-		sentence_refuse(ret_sentence, "\"%s\" is no group's name", name);
+		sentence_refuse(ret_sentence, "\"%s\" is not a valid group name", name);
 	else if (err)
-		sentence_refuse(ret_sentence, "a group's name is UTF-8 without control characters "
-					      "and \"/\"");
+		sentence_refuse(ret_sentence,
+				"a group name must be UTF-8 without control characters or \"/\"");
 	return err;
 }
 
@@ -44,13 +45,13 @@ static int check_broker(const struct metadata *md, const struct metadata_cmd *cm
 
 	if (cmd->kind == METADATA_BROKER && md->is_cluster)
 		return sentence_refuse(ret_sentence,
-				       "this data directory belongs to a cluster of %u: start it"
-				       " with --listen",
+				       "this data directory belongs to a cluster of %u brokers: "
+				       "start the broker with --listen",
 				       md->broker_cnt);
 	if (cmd->kind == METADATA_JOIN && !cmd->node)
-		return sentence_refuse(ret_sentence, "a broker of a cluster without a number");
+		return sentence_refuse(ret_sentence, "a broker in a cluster requires a node ID");
 	if (metadata_is_zero(cmd->directory_id))
-		return sentence_refuse(ret_sentence, "a broker without a directory id");
+		return sentence_refuse(ret_sentence, "a broker requires a directory id");
 	if (same_node && same_node->duty == DUTY_REMOVED) {
 		sentence_refuse(ret_sentence,
 				"broker %u was removed from the cluster: add it first", cmd->node);
@@ -67,19 +68,20 @@ static int check_broker(const struct metadata *md, const struct metadata_cmd *cm
 					       b->node, cmd->node);
 		if (cmd->incarnation >= b->incarnation)
 			continue;
-		sentence_refuse(ret_sentence, "node %u has started again since", cmd->node);
+		sentence_refuse(ret_sentence, "node %u has restarted in the meantime", cmd->node);
 		return -ESTALE;
 	}
 	/* What is said of a registration must never be taken for another one. */
 	if (md->is_cluster && same_node && cmd->incarnation <= same_node->incarnation &&
 	    memcmp(same_node->directory_id, cmd->directory_id, 16) != 0) {
-		sentence_refuse(ret_sentence,
-				"node %u had another data directory until its registration %llu",
-				cmd->node, (unsigned long long)same_node->incarnation);
+		sentence_refuse(
+			ret_sentence,
+			"node %u used a different data directory up to its registration %llu",
+			cmd->node, (unsigned long long)same_node->incarnation);
 		return -ESTALE;
 	}
 	if (!same_node && md->broker_cnt == METADATA_BROKER_MAX) {
-		sentence_refuse(ret_sentence, "the cluster has %d brokers, the most it can have",
+		sentence_refuse(ret_sentence, "the cluster has reached the limit of %d brokers",
 				METADATA_BROKER_MAX);
 		return -ENOSPC;
 	}
@@ -100,18 +102,17 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 		return -EPERM;
 	}
 	if (!is_internal && cmd->kind == METADATA_CREATE_INTERNAL)
-		return sentence_refuse(ret_sentence, "\"%s\" is no topic of the broker's own",
-				       cmd->name);
+		return sentence_refuse(ret_sentence, "\"%s\" is not an internal topic", cmd->name);
 	clash = metadata_clash(md, cmd->name);
 	if (clash && !strcmp(clash->name, cmd->name)) {
 		sentence_refuse(ret_sentence, "topic %s exists", cmd->name);
 		return -EEXIST;
 	}
 	if (clash) {
-		sentence_refuse(ret_sentence,
-				"topic %s exists, and names that differ only in \".\" and \"_\""
-				" clash",
-				clash->name);
+		sentence_refuse(
+			ret_sentence,
+			"topic %s exists, and names must not differ only in \".\" and \"_\"",
+			clash->name);
 		return -EEXIST;
 	}
 	if (metadata_is_zero(cmd->topic_id) || metadata_topic(md, cmd->topic_id)) {
@@ -119,10 +120,10 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 		return -EEXIST;
 	}
 	if (!cmd->partition_cnt || cmd->partition_cnt > PARTITION_CNT_MAX || cmd->mode > 07777)
-		return sentence_refuse(ret_sentence, "a topic has 1 to %u partitions",
+		return sentence_refuse(ret_sentence, "a topic must have 1 to %u partitions",
 				       PARTITION_CNT_MAX);
 	if (metadata_topic_cnt(md) == TOPIC_CNT_MAX) {
-		sentence_refuse(ret_sentence, "there are %u topics, the most there can be",
+		sentence_refuse(ret_sentence, "the limit of %u topics has been reached",
 				TOPIC_CNT_MAX);
 		return -ENOSPC;
 	}
@@ -160,8 +161,9 @@ static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 			partition_cnt = (uint32_t)c->num;
 			continue;
 		}
-		sentence_refuse(ret_sentence, "num.partitions only grows: it is %u, and %s%lld",
-				partition_cnt, c->reset ? "the default is " : "cannot be ",
+		sentence_refuse(ret_sentence,
+				"num.partitions cannot be reduced: it is %u, and %s%lld",
+				partition_cnt, c->reset ? "the default is " : "the new value is ",
 				(long long)c->num);
 		return -EPERM;
 	}
@@ -171,9 +173,10 @@ static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 int metadata_check_perms(const struct metadata_cmd *cmd, char ret_sentence[SENTENCE_MAX])
 {
 	if (cmd->perms_mask & ~(METADATA_MODE | METADATA_UID | METADATA_GID))
-		return sentence_refuse(ret_sentence, "permissions that this build does not know");
+		return sentence_refuse(ret_sentence,
+				       "permission change not supported by this version");
 	if (cmd->perms_mask & METADATA_MODE && cmd->mode > 07777)
-		return sentence_refuse(ret_sentence, "mode %o is out of bounds",
+		return sentence_refuse(ret_sentence, "mode %o is out of range",
 				       (unsigned)cmd->mode);
 	return 0;
 }
@@ -185,11 +188,12 @@ static int check_topic(const struct metadata *md, const struct metadata_cmd *cmd
 	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
 
 	if (!t) {
-		sentence_refuse(ret_sentence, "the topic is gone");
+		sentence_refuse(ret_sentence, "the topic no longer exists");
 		return -ENOENT;
 	}
 	if (topic_name_is_internal(t->name)) {
-		sentence_refuse(ret_sentence, "topic %s is the broker's own", t->name);
+		sentence_refuse(ret_sentence, "topic %s is internal and cannot be changed",
+				t->name);
 		return -EPERM;
 	}
 	if (cmd->kind == METADATA_CONFIG)
@@ -213,10 +217,10 @@ static int check_group_create(const struct metadata *md, const struct metadata_c
 		return -EEXIST;
 	}
 	if (cmd->mode > 07777)
-		return sentence_refuse(ret_sentence, "mode %o is out of bounds",
+		return sentence_refuse(ret_sentence, "mode %o is out of range",
 				       (unsigned)cmd->mode);
 	if (metadata_group_cnt(md) == GROUP_CNT_MAX) {
-		sentence_refuse(ret_sentence, "there are %u groups, the most there can be",
+		sentence_refuse(ret_sentence, "the limit of %u groups has been reached",
 				GROUP_CNT_MAX);
 		return -ENOSPC;
 	}
@@ -230,7 +234,7 @@ static int check_group(const struct metadata *md, const struct metadata_cmd *cmd
 	const struct metadata_group *g = metadata_group(md, cmd->group_id);
 
 	if (!g) {
-		sentence_refuse(ret_sentence, "the group is gone");
+		sentence_refuse(ret_sentence, "the group no longer exists");
 		return -ENOENT;
 	}
 	if (cmd->kind == METADATA_GROUP_PERMS)
@@ -254,7 +258,8 @@ static int check_down(const struct metadata *md, const struct metadata_cmd *cmd,
 
 	if (b && b->incarnation == cmd->incarnation)
 		return 0;
-	sentence_refuse(ret_sentence, b ? "node %u has started again since" : "there is no node %u",
+	sentence_refuse(ret_sentence,
+			b ? "node %u has restarted in the meantime" : "there is no node %u",
 			cmd->node);
 	return -ESTALE;
 }
@@ -266,12 +271,13 @@ static int check_lead(const struct metadata *md, const struct metadata_cmd *cmd,
 	const struct metadata_partition *p;
 
 	if (!t || cmd->partition >= t->partition_cnt) {
-		sentence_refuse(ret_sentence, "the partition is gone");
+		sentence_refuse(ret_sentence, "the partition no longer exists");
 		return -ENOENT;
 	}
 	p = &t->partitions[cmd->partition];
 	if (p->version != cmd->version) {
-		sentence_refuse(ret_sentence, "partition %u of topic %s has changed since",
+		sentence_refuse(ret_sentence,
+				"partition %u of topic %s has changed in the meantime",
 				cmd->partition, t->name);
 		return -ESTALE;
 	}
@@ -280,10 +286,10 @@ static int check_lead(const struct metadata *md, const struct metadata_cmd *cmd,
 	if (cmd->kind == METADATA_ELECT && !p->leader && metadata_replica(p, cmd->node) &&
 	    metadata_broker(md, cmd->node)->is_live)
 		return 0;
-	return sentence_refuse(ret_sentence,
-			       "node %u cannot lead partition %u of topic %s: it is down, or lacks"
-			       " records that others have",
-			       cmd->node, cmd->partition, t->name);
+	return sentence_refuse(
+		ret_sentence,
+		"node %u cannot lead partition %u of topic %s: it is down or not in sync",
+		cmd->node, cmd->partition, t->name);
 }
 
 int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
@@ -294,7 +300,7 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 	if (metadata_kind_is_subject(cmd->kind))
 		return metadata_check_subject(md, cmd, ret_sentence);
 	if (!md->is_cluster && cmd->kind >= METADATA_DOWN && cmd->kind != METADATA_MEMBERS)
-		return sentence_refuse(ret_sentence, "this broker is in no cluster");
+		return sentence_refuse(ret_sentence, "this broker is not part of a cluster");
 	switch (cmd->kind) {
 	case METADATA_NOOP:
 	case METADATA_MEMBERS:

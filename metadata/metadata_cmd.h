@@ -172,7 +172,7 @@ struct metadata_cmd {
 	uint64_t deleted_serial; /* SCHEMA_PURGE */
 };
 
-static_assert(GROUP_NAME_MAX <= TOPIC_NAME_MAX, "struct metadata_cmd.name has room for both");
+static_assert(GROUP_NAME_MAX <= TOPIC_NAME_MAX, "struct metadata_cmd.name must fit a group name");
 
 /* As schema/schema.h numbers them, and last that nothing was set, as of a new subject. */
 #define METADATA_COMPATIBILITY_MAX 7U

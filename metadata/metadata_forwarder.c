@@ -106,7 +106,8 @@ struct metadata_forwarder *metadata_admit(struct metadata *md, const struct meta
 	}
 	f->last_index = index;
 	if (origin->incarnation < f->incarnation) {
-		sentence_refuse(ret->sentence, "the broker that asked has restarted since");
+		sentence_refuse(ret->sentence,
+				"the requesting broker has restarted in the meantime");
 		ret->err = -ESTALE;
 		return NULL;
 	}
@@ -129,7 +130,7 @@ struct metadata_forwarder *metadata_admit(struct metadata *md, const struct meta
 		return NULL;
 	}
 	if (f->floor && origin->number <= f->floor) {
-		sentence_refuse(ret->sentence, "the answer to this change is no longer kept");
+		sentence_refuse(ret->sentence, "the result of this change is no longer available");
 		ret->err = -ESTALE;
 		return NULL;
 	}

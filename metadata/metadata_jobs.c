@@ -57,11 +57,11 @@ static int check_keeper(const struct metadata *md, const struct metadata_partiti
 		return REFUSE(-ENOENT, "there is no broker %u", node);
 	if (b->duty != DUTY_KEEPS)
 		return sentence_refuse(ret_sentence, "broker %u %s", node,
-				       b->duty == DUTY_DRAINS ? "is drained"
+				       b->duty == DUTY_DRAINS ? "is draining or drained"
 							      : "has not joined yet");
 	for (unsigned i = 0; i < idx; i++)
 		if (a->nodes[i] == node)
-			return sentence_refuse(ret_sentence, "broker %u is named twice", node);
+			return sentence_refuse(ret_sentence, "broker %u is listed twice", node);
 	if (!b->is_live && !metadata_replica(p, node))
 		return sentence_refuse(ret_sentence, "broker %u is down", node);
 	return 0;
@@ -75,17 +75,18 @@ static int check_assign(const struct metadata *md, const struct metadata_assign 
 	const struct metadata_partition *p;
 
 	if (!t || a->partition >= t->partition_cnt)
-		return REFUSE(-ENOENT, "the partition is gone");
+		return REFUSE(-ENOENT, "the partition no longer exists");
 	if (topic_name_is_internal(t->name))
 		return REFUSE(-EPERM,
-			      "one broker leads all of %s: it is moved by draining that "
+			      "all partitions of %s have the same leader: to move them, drain that "
 			      "broker",
 			      t->name);
 	factor = metadata_factor(md, t);
 	if (cnt != factor)
 		return sentence_refuse(
-			ret_sentence, "replication.factor of topic %s is %u, and %u broker%s named",
-			t->name, factor, cnt, cnt == 1 ? " is" : "s are");
+			ret_sentence,
+			"replication.factor of topic %s is %u, but %u broker%s listed", t->name,
+			factor, cnt, cnt == 1 ? " is" : "s are");
 	p = &t->partitions[a->partition];
 	all = p->replica_cnt;
 	for (unsigned i = 0; i < cnt; i++) {
@@ -97,8 +98,8 @@ static int check_assign(const struct metadata *md, const struct metadata_assign 
 	}
 	if (all > REPLICA_MAX)
 		return REFUSE(-EBUSY,
-			      "partition %u of topic %s would have %u replicas while it moves, and "
-			      "%u are the most: move fewer at a time",
+			      "partition %u of topic %s would have %u replicas during the move, "
+			      "but the limit is %u: move fewer replicas at a time",
 			      a->partition, t->name, all, REPLICA_MAX);
 	return 0;
 }
@@ -144,7 +145,7 @@ static int check_rest(const struct metadata *md, uint32_t node, char ret_sentenc
 	const struct metadata_topic *t;
 
 	if (!left)
-		return REFUSE(-EBUSY, "broker %u is the last one that keeps partitions", node);
+		return REFUSE(-EBUSY, "broker %u is the last broker that can host replicas", node);
 	for (uint32_t i = 0; (t = topic_at(md, i)); i++) {
 		uint32_t wants = t->own.set >> TOPIC_REPLICATION_FACTOR & 1
 					 ? (uint32_t)t->own.replication_factor
@@ -155,8 +156,8 @@ static int check_rest(const struct metadata *md, uint32_t node, char ret_sentenc
 
 		if (wants > left || needs == left + 1)
 			return REFUSE(-EBUSY,
-				      "%s of topic %s is %u, and %u broker%s would be left: lower "
-				      "it, or add a broker first",
+				      "%s of topic %s is %u, but only %u broker%s would be left: "
+				      "lower it, or add a broker first",
 				      wants > left ? "replication.factor" : "min.insync.replicas",
 				      t->name, MAX(wants, needs), left, left == 1 ? "" : "s");
 	}
@@ -169,19 +170,20 @@ static int check_add(const struct metadata *md, const struct metadata_cmd *cmd,
 	const struct metadata_broker *b = metadata_broker(md, cmd->node);
 
 	if (!cmd->node || !*cmd->address)
-		return sentence_refuse(ret_sentence, "a broker has a number and an address");
+		return sentence_refuse(ret_sentence, "a broker requires a node ID and an address");
 	if (b && b->duty == DUTY_KEEPS)
-		return REFUSE(-EEXIST, "broker %u is in the cluster, at %s", b->node, b->address);
+		return REFUSE(-EEXIST, "broker %u is already in the cluster, at %s", b->node,
+			      b->address);
 	for (uint32_t i = 0; i < md->broker_cnt; i++) {
 		const struct metadata_broker *other = &md->brokers[i];
 
 		if (other->node != cmd->node && other->duty != DUTY_REMOVED &&
 		    !strcmp(other->address, cmd->address))
-			return REFUSE(-EEXIST, "%s is the address of broker %u", cmd->address,
-				      other->node);
+			return REFUSE(-EEXIST, "%s is already the address of broker %u",
+				      cmd->address, other->node);
 	}
 	if (!b && md->broker_cnt == METADATA_BROKER_MAX)
-		return REFUSE(-ENOSPC, "the cluster has %d brokers, the most it can have",
+		return REFUSE(-ENOSPC, "the cluster has reached the limit of %d brokers",
 			      METADATA_BROKER_MAX);
 	return 0;
 }
@@ -198,7 +200,7 @@ static int check_copies(const struct metadata *md, uint32_t node, char ret_sente
 		if (bit && !(p->in_sync & (uint8_t)~p->marked & (uint8_t)~bit))
 			return REFUSE(-EBUSY,
 				      "only broker %u has all records of partition %u of topic %s: "
-				      "start it, or give them up by %s",
+				      "start it, or discard them with %s",
 				      node, (unsigned)(p - t->partitions), t->name,
 				      p->replica_cnt > 1 ? "elect" : "rmdir");
 	}
@@ -212,8 +214,10 @@ static int check_remove(const struct metadata *md, const struct metadata_broker 
 	int err;
 
 	if (b->is_live && kept)
-		return REFUSE(-EBUSY, "broker %u is up and keeps %u partition%s: drain it first",
-			      b->node, kept, kept == 1 ? "" : "s");
+		return REFUSE(
+			-EBUSY,
+			"broker %u is up and hosts replicas of %u partition%s: drain it first",
+			b->node, kept, kept == 1 ? "" : "s");
 	err = b->duty == DUTY_KEEPS ? check_rest(md, b->node, ret_sentence) : 0;
 	return err ? err : check_copies(md, b->node, ret_sentence);
 }

@@ -435,6 +435,6 @@ void metadata_move_cluster(struct metadata *md, const struct metadata_cmd *cmd,
 		ret->placements = true;
 		break;
 	default:
-		ASSERT(!"a command of clusters");
+		ASSERT(!"not a cluster command");
 	}
 }

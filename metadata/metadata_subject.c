@@ -136,8 +136,8 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 
 	if (err) {
 		sentence_refuse(ret_sentence,
-				"a subject's name is 1 to %d letters, digits, \".\", \"_\" and "
-				"\"-\"",
+				"a subject name must consist of 1 to %d letters, digits, \".\", "
+				"\"_\" and \"-\"",
 				TOPIC_NAME_MAX);
 		return err;
 	}
@@ -146,10 +146,10 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 		return -EEXIST;
 	}
 	if (cmd->mode > 07777)
-		return sentence_refuse(ret_sentence, "mode %o is out of bounds",
+		return sentence_refuse(ret_sentence, "mode %o is out of range",
 				       (unsigned)cmd->mode);
 	if (md->subjects.cnt == SUBJECT_CNT_MAX) {
-		sentence_refuse(ret_sentence, "there are %u subjects, the most there can be",
+		sentence_refuse(ret_sentence, "the limit of %u subjects has been reached",
 				SUBJECT_CNT_MAX);
 		return -ENOSPC;
 	}
@@ -166,8 +166,7 @@ static int check_unused(const struct metadata *md, const struct metadata_subject
 		if (!t->own.schema || strcmp(t->own.schema, s->name) != 0)
 			continue;
 		sentence_refuse(ret_sentence,
-				"topic %s has schema=%s in its config, and needs it: take that out "
-				"first",
+				"topic %s has schema=%s in its config: remove that setting first",
 				t->name, s->name);
 		return -EBUSY;
 	}
@@ -240,25 +239,28 @@ static int check_put(const struct metadata *md, const struct metadata_subject *s
 	if (same && is_same_text(same, cmd))
 		return 0;
 	if (same) {
-		sentence_refuse(ret_sentence,
-				"version %u is there, and stays what it is: the next one is %u",
-				same->version, last->version + 1);
+		sentence_refuse(
+			ret_sentence,
+			"version %u already exists and cannot be changed: the next version is %u",
+			same->version, last->version + 1);
 		return -EEXIST;
 	}
 	if (!cmd->schema_version || cmd->schema_version > SCHEMA_VERSION_MAX ||
 	    (last && cmd->schema_version < last->version))
-		return sentence_refuse(ret_sentence, "the next version is %u, and the last %u",
+		return sentence_refuse(ret_sentence, "the version must be between %u and %u",
 				       last ? last->version + 1 : 1, SCHEMA_VERSION_MAX);
 	if (cmd->before_id != (last ? last->id : 0)) {
-		sentence_refuse(ret_sentence, "another version came meanwhile: try again");
+		sentence_refuse(ret_sentence,
+				"another version was registered concurrently: try again");
 		return -ESTALE;
 	}
 	if (cmd->schema_len > SCHEMA_LEN_MAX) {
-		sentence_refuse(ret_sentence, "a schema has at most %u bytes", SCHEMA_LEN_MAX);
+		sentence_refuse(ret_sentence, "a schema is limited to %u bytes", SCHEMA_LEN_MAX);
 		return -EMSGSIZE;
 	}
 	if (md->schema_bytes + cmd->schema_len > SCHEMA_BYTES_MAX || md->schema_id == UINT32_MAX) {
-		sentence_refuse(ret_sentence, "all schemas together have at most %u bytes%s",
+		sentence_refuse(ret_sentence,
+				"the total size of all schemas is limited to %u bytes%s",
 				SCHEMA_BYTES_MAX,
 				md->deleted_cnt ? ", including those in schemas/@deleted" : "");
 		return -ENOSPC;
@@ -294,7 +296,9 @@ int metadata_check_subject(const struct metadata *md, const struct metadata_cmd 
 		return -ENOENT;
 	}
 	if (cmd->kind == METADATA_SUBJECT_DELETE && s->schema_cnt) {
-		sentence_refuse(ret_sentence, "subject %s has versions: rm removes them", s->name);
+		sentence_refuse(ret_sentence,
+				"subject %s still has versions: remove them with rm first",
+				s->name);
 		return -ENOTEMPTY;
 	}
 	return 0;

@@ -108,7 +108,7 @@ int setting_parse(const struct setting *s, const char *text, size_t len, int64_t
 	}
 	buf_init(&bounds);
 	setting_print_bounds(s, &bounds);
-	sentence_refuse(ret_sentence, "%s takes %.*s, not \"%.*s\"", s->name, (int)bounds.len,
+	sentence_refuse(ret_sentence, "%s must be %.*s, not \"%.*s\"", s->name, (int)bounds.len,
 			(const char *)bounds.data, shown(len), text);
 	buf_fini(&bounds);
 	return -EINVAL;
@@ -325,7 +325,7 @@ int setting_next_line(const char *text, size_t len, size_t *pos, struct setting_
 		if (!line_len || *line == '#')
 			continue;
 		if (memchr(line, '\0', line_len))
-			return sentence_refuse(ret_sentence, "a line holds a NUL byte");
+			return sentence_refuse(ret_sentence, "a line contains a NUL byte");
 		equals = memchr(line, '=', line_len);
 		if (!equals || equals == line)
 			return sentence_refuse(ret_sentence, "\"%.*s\" is not name=value",

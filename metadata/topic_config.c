@@ -25,108 +25,115 @@ const struct setting topic_settings[TOPIC_SETTING_CNT] = {
 	[TOPIC_NUM_PARTITIONS] = {
 		.name = "num.partitions", .type = SETTING_NUM, .min = 1, .max = PARTITION_CNT_MAX,
 		.def = 1, FIELD(num_partitions),
-		.help = "How many partitions the topic has; only grows" },
+		.help = "Number of partitions; can be increased but not reduced" },
 	[TOPIC_REPLICATION_FACTOR] = {
 		.name = "replication.factor", .type = SETTING_NUM, .min = 1, .max = FACTOR_MAX,
 		.def = 1, FIELD(replication_factor),
-		.help = "On how many brokers each partition is kept; not more than there are" },
+		.help = "Number of replicas of each partition; at most the number of brokers" },
 	[TOPIC_MIN_INSYNC_REPLICAS] = {
 		.name = "min.insync.replicas", .type = SETTING_NUM, .min = 1, .max = INT32_MAX,
 		.def = 1, FIELD(min_insync_replicas),
-		.help = "Appends are refused (EROFS) while fewer replicas than this are in sync" },
+		.help = "Appends fail with EROFS while fewer than this many replicas are in"
+			" sync" },
 	[TOPIC_ACKS] = {
 		.name = "acks", .type = SETTING_CHOICE, .choices = acks_choices, .def = ACKS_ALL,
 		FIELD(acks),
-		.help = "When write() returns: 0 accepted in memory, 1 in the leader's log, all in"
-			" every in-sync replica" },
+		.help = "When write() returns: with 0, once the records are accepted in memory;"
+			" with 1, once the leader has them; with all, once every in-sync replica"
+			" has them" },
 	[TOPIC_RETENTION_MS] = {
 		.name = "retention.ms", .type = SETTING_NUM, .min = -1, .max = INT64_MAX,
 		.def = 7 * DAY_MS, FIELD(retention_ms),
-		.help = "Segments whose newest record is older are deleted; -1 keeps them" },
+		.help = "Delete a segment when its newest record is older than this; -1 means"
+			" no limit" },
 	[TOPIC_RETENTION_BYTES] = {
 		.name = "retention.bytes", .type = SETTING_NUM, .min = -1, .max = INT64_MAX,
 		.def = -1, FIELD(retention_bytes),
-		.help = "Oldest segments are deleted while a partition has more bytes than this,"
-			" .data and .meta together; -1 keeps them" },
+		.help = "Delete the oldest segments while a partition is larger than this,"
+			" counting .data and .meta; -1 means no limit" },
 	[TOPIC_SEGMENT_BYTES] = {
 		.name = "segment.bytes", .type = SETTING_NUM, .min = 1024,
 		.max = SEGMENT_BYTES_MAX, .def = GIB, FIELD(segment_bytes),
-		.help = "A segment is closed and a new one begun at this size, .data and .meta"
-			" together (Kafka 3 takes 14 and more, Kafka 4 1048576 and more)" },
+		.help = "Start a new segment at this size, counting .data and .meta (the"
+			" minimum is 14 in Kafka 3 and 1048576 in Kafka 4)" },
 	[TOPIC_SEGMENT_MS] = {
 		.name = "segment.ms", .type = SETTING_NUM, .min = 1, .max = INT64_MAX,
 		.def = 7 * DAY_MS, FIELD(segment_ms),
-		.help = "A segment is closed and a new one begun at this age" },
+		.help = "Start a new segment when the active segment reaches this age" },
 	[TOPIC_MAX_MESSAGE_BYTES] = {
 		.name = "max.message.bytes", .type = SETTING_NUM, .min = 0,
 		.max = MESSAGE_MAX_LIMIT, .def = MESSAGE_MAX_DEFAULT, FIELD(max_message_bytes),
-		.help = "A longer record is refused (EMSGSIZE)" },
+		.help = "Maximum record size; writing a larger record fails with EMSGSIZE" },
 	[TOPIC_TIMESTAMP_TYPE] = {
 		.name = "message.timestamp.type", .type = SETTING_CHOICE,
 		.choices = timestamp_choices, .def = TIMESTAMP_CREATE, FIELD(timestamp_type),
-		.help = "Whether a record keeps the timestamp that its writer gave it, or takes the"
-			" broker's clock at the append" },
+		.help = "Whether a record keeps the producer's timestamp or gets the broker's"
+			" time at the append" },
 	[TOPIC_TIMESTAMP_BEFORE_MAX_MS] = {
 		.name = "message.timestamp.before.max.ms", .type = SETTING_NUM, .min = 0,
 		.max = INT64_MAX, .def = INT64_MAX, FIELD(timestamp_before_max_ms),
-		.help = "A record whose given timestamp lies further in the past is refused" },
+		.help = "Reject a record whose timestamp is more than this far in the past" },
 	[TOPIC_TIMESTAMP_AFTER_MAX_MS] = {
 		.name = "message.timestamp.after.max.ms", .type = SETTING_NUM, .min = 0,
 		.max = INT64_MAX, .def = INT64_MAX, FIELD(timestamp_after_max_ms),
-		.help = "A record whose given timestamp lies further in the future is refused"
-			" (Kafka 3's default; Kafka 4 has 3600000)" },
+		.help = "Reject a record whose timestamp is more than this far in the future"
+			" (the default is Kafka 3's; Kafka 4 uses 3600000)" },
 	[TOPIC_INDEX_INTERVAL_BYTES] = {
 		.name = "index.interval.bytes", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
 		.def = INDEX_INTERVAL_BYTES, FIELD(index_interval_bytes),
-		.help = "One index entry for each so many bytes of a segment" },
+		.help = "Number of segment bytes between index entries" },
 	[TOPIC_HOT_KEYS] = {
 		.name = "hot.keys", .type = SETTING_TEXT, .max = HOT_KEYS_MAX, FIELD(hot_keys),
-		.help = "Keys, with commas between, whose records are spread over all partitions;"
-			" the order of those keys is given up" },
+		.help = "Comma-separated keys whose records are spread over all partitions;"
+			" these keys lose their ordering guarantee" },
 	[TOPIC_CLEANUP_POLICY] = {
 		.name = "cleanup.policy", .type = SETTING_CHOICE, .choices = topic_cleanup_choices,
 		.aliases = topic_cleanup_aliases, .def = CLEANUP_DELETE, FIELD(cleanup_policy),
-		.help = "What is done with old segments: delete removes them, compact keeps the"
-			" newest record of each key, and takes no record without a key (EINVAL)" },
+		.help = "How old segments are cleaned up: delete removes them; compact keeps"
+			" the newest record of each key and rejects records without a key"
+			" (EINVAL)" },
 	[TOPIC_DELETE_RETENTION_MS] = {
 		.name = "delete.retention.ms", .type = SETTING_NUM, .min = 0, .max = INT64_MAX,
 		.def = DAY_MS, FIELD(delete_retention_ms),
-		.help = "How long tombstones stay after they were compacted first" },
+		.help = "How long tombstones are retained after their first compaction" },
 	[TOPIC_MIN_DIRTY_RATIO] = {
 		.name = "min.cleanable.dirty.ratio", .type = SETTING_RATIO, .def = RATIO_ONE / 2,
 		FIELD(min_dirty_ratio),
-		.help = "A partition is compacted when this part of its closed segments is new" },
+		.help = "Compact a partition when this fraction of its closed segments is"
+			" uncompacted" },
 	[TOPIC_MIN_COMPACTION_LAG_MS] = {
 		.name = "min.compaction.lag.ms", .type = SETTING_NUM, .min = 0, .max = INT64_MAX,
 		.def = 0, FIELD(min_compaction_lag_ms),
-		.help = "Records that are younger than this are not compacted" },
+		.help = "Records newer than this are not compacted" },
 	[TOPIC_MAX_COMPACTION_LAG_MS] = {
 		.name = "max.compaction.lag.ms", .type = SETTING_NUM, .min = 1, .max = INT64_MAX,
 		.def = INT64_MAX, FIELD(max_compaction_lag_ms),
-		.help = "Records that are older than this are compacted, whatever"
-			" min.cleanable.dirty.ratio says" },
+		.help = "Records older than this are compacted regardless of"
+			" min.cleanable.dirty.ratio" },
 	[TOPIC_FILE_DELETE_DELAY_MS] = {
 		.name = "file.delete.delay.ms", .type = SETTING_NUM, .min = 0, .max = 0, .def = 0,
 		FIELD(file_delete_delay_ms),
-		.help = "Files of deleted segments go at once; open readers keep what they read" },
+		.help = "Files of deleted segments are removed immediately; reads in progress"
+			" are not affected" },
 	[TOPIC_COMPRESSION_TYPE] = {
 		.name = "compression.type", .type = SETTING_CHOICE,
 		.choices = topic_compression_choices, .aliases = topic_compression_aliases,
 		.def = COMPRESSION_NONE, FIELD(compression_type),
-		.help = "How closed segments are stored; gzip, snappy and lz4 are taken as zstd,"
-			" producer as uncompressed" },
+		.help = "Compression of closed segments; gzip, snappy and lz4 are treated as"
+			" zstd, and producer as uncompressed" },
 	[TOPIC_ZSTD_LEVEL] = {
 		.name = "compression.zstd.level", .type = SETTING_NUM, .min = -131072, .max = 22,
 		.def = ZSTD_LEVEL_DEFAULT, FIELD(zstd_level),
-		.help = "How hard zstd tries: higher levels are slower and smaller" },
+		.help = "The zstd compression level; higher levels are slower and compress"
+			" better" },
 	[TOPIC_UNCLEAN_LEADER_ELECTION] = {
 		.name = "unclean.leader.election.enable", .type = SETTING_CHOICE,
 		.choices = false_choices, .def = 0, FIELD(unclean_leader_election),
-		.help = "Whether a replica that lacks records may lead" },
+		.help = "Whether an out-of-sync replica can be elected leader automatically" },
 	[TOPIC_SCHEMA] = {
 		.name = "schema", .type = SETTING_TEXT, .max = TOPIC_NAME_MAX, FIELD(schema),
-		.help = "A subject of schemas/: a value that does not fit its newest version is"
-			" refused (EBADMSG)" },
+		.help = "A subject in schemas/; writing a value that is not valid against its"
+			" latest version fails with EBADMSG" },
 };
 
 static const char *const broker_names[TOPIC_SETTING_CNT] = {
@@ -151,17 +158,21 @@ static const char *const broker_names[TOPIC_SETTING_CNT] = {
 	[TOPIC_ZSTD_LEVEL] = "compression.zstd.level",
 };
 
-#define NO_CODEC "known, but closed segments are compressed with zstd; use compression.zstd.level"
-#define NOT_HERE "known, but not in this build"
+#define NO_CODEC \
+	"not supported, because segments are compressed with zstd; use compression.zstd.level"
+#define NOT_HERE "this Kafka setting is not supported"
 
 /* What Kafka or a later build knows. */
 static const struct setting_refusal refusals[] = {
 	{ "unclean.leader.election.enable", "true",
-	  "a replica that lacks records leads only at 'elect TOPIC' in cluster/control" },
+	  "not supported; to elect an out-of-sync replica, write 'elect TOPIC' to"
+	  " cluster/control" },
 	{ "compression.gzip.level", NULL, NO_CODEC },
 	{ "compression.lz4.level", NULL, NO_CODEC },
-	{ "flush.messages", NULL, "known, but not in this build; fsync a partition instead" },
-	{ "flush.ms", NULL, "known, but not in this build; fsync a partition instead" },
+	{ "flush.messages", NULL,
+	  "this Kafka setting is not supported; call fsync on the partition instead" },
+	{ "flush.ms", NULL,
+	  "this Kafka setting is not supported; call fsync on the partition instead" },
 	{ "follower.replication.throttled.replicas", NULL, NOT_HERE },
 	{ "leader.replication.throttled.replicas", NULL, NOT_HERE },
 	{ "local.retention.bytes", NULL, NOT_HERE },
@@ -169,7 +180,7 @@ static const struct setting_refusal refusals[] = {
 	{ "message.downconversion.enable", NULL, NOT_HERE },
 	{ "message.format.version", NULL, NOT_HERE },
 	{ "message.timestamp.difference.max.ms", NULL,
-	  "Kafka's older name; use message.timestamp.before.max.ms and"
+	  "deprecated in Kafka; use message.timestamp.before.max.ms and"
 	  " message.timestamp.after.max.ms" },
 	{ "preallocate", NULL, NOT_HERE },
 	{ "remote.storage.enable", NULL, NOT_HERE },
@@ -188,15 +199,16 @@ const char *topic_setting_broker_name(enum topic_setting s)
 static int check_hot_keys(const char *text, size_t len, char ret_sentence[SENTENCE_MAX])
 {
 	if (len > HOT_KEYS_MAX)
-		return sentence_refuse(ret_sentence, "hot.keys takes at most %d bytes",
+		return sentence_refuse(ret_sentence, "hot.keys is limited to %d bytes",
 				       HOT_KEYS_MAX);
 	for (size_t i = 0; i <= len && len; i++) {
 		bool ends = i == len || text[i] == ',';
 
 		if (ends && (!i || text[i - 1] == ','))
-			return sentence_refuse(ret_sentence, "hot.keys holds an empty key");
+			return sentence_refuse(ret_sentence, "hot.keys contains an empty key");
 		if (i < len && (text[i] == '\n' || !text[i]))
-			return sentence_refuse(ret_sentence, "hot.keys holds a line feed or NUL");
+			return sentence_refuse(ret_sentence,
+					       "hot.keys contains a line feed or NUL");
 	}
 	return 0;
 }
@@ -207,9 +219,7 @@ static int check_text(enum topic_setting setting, const char *text, size_t len,
 	if (setting == TOPIC_HOT_KEYS)
 		return check_hot_keys(text, len, ret_sentence);
 	if (len && topic_name_check_len(text, len))
-		return sentence_refuse(ret_sentence,
-				       "schema takes the name of a subject, not"
-				       " \"%.*s\"",
+		return sentence_refuse(ret_sentence, "schema must be a subject name, not \"%.*s\"",
 				       (int)MIN(len, (size_t)64), text);
 	return 0;
 }
@@ -290,7 +300,7 @@ int topic_change_check(const struct topic_change *change, char ret_sentence[SENT
 	if (change->reset && change->setting != TOPIC_NUM_PARTITIONS)
 		return 0;
 	if (!setting_is_valid(s, change->num))
-		return sentence_refuse(ret_sentence, "%s: %lld is out of bounds", s->name,
+		return sentence_refuse(ret_sentence, "%s: %lld is out of range", s->name,
 				       (long long)change->num);
 	return 0;
 }

@@ -76,7 +76,7 @@ struct topic_config {
 	int64_t min_compaction_lag_ms, max_compaction_lag_ms;
 };
 
-static_assert(TOPIC_SETTING_CNT <= 32, "struct topic_config.set has a bit for each");
+static_assert(TOPIC_SETTING_CNT <= 32, "struct topic_config.set needs one bit per setting");
 
 /* The table, indexed by enum topic_setting. */
 extern const struct setting topic_settings[TOPIC_SETTING_CNT];

@@ -27,7 +27,7 @@ static bool complain(const char *what)
 {
 	const char *reason = errno ? strerror(errno) : ERR_reason_error_string(ERR_peek_error());
 
-	fprintf(stderr, "topicfs cert: %s: %s\n", what, reason ? reason : "it cannot be made");
+	fprintf(stderr, "topicfs cert: %s: %s\n", what, reason ? reason : "unknown error");
 	return false;
 }
 
@@ -171,8 +171,8 @@ static bool make_one(const char *dir, const char *text, long days, const struct 
 	if (!len || !is_name(text, len) || !host[1] || host[1 + strcspn(host + 1, ",\n")] ||
 	    strlen(host) > 255) {
 		fprintf(stderr,
-			"topicfs cert: '%s' is no ID@HOST: the number of a broker, or a name for "
-			"a mount, and its host's name or address\n",
+			"topicfs cert: invalid argument '%s': expected ID@HOST, a broker's node ID "
+			"or a client-only mount's name followed by its host name or address\n",
 			text);
 		return false;
 	}

@@ -18,7 +18,7 @@
 #define FRAME_HEAD_LEN 16U
 /* What follows the head of any frame but a message, at most: a sentence is the longest. */
 #define FRAME_SMALL_MAX 512U
-static_assert(SENTENCE_MAX <= FRAME_SMALL_MAX, "a refusal has room for any sentence");
+static_assert(SENTENCE_MAX <= FRAME_SMALL_MAX, "a rejection frame must fit any error message");
 
 enum frame_kind {
 	FRAME_HELLO = 0x484e4654,   /* a greeting, by who dialled */

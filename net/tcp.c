@@ -22,7 +22,8 @@
 #define READ_MAX (256 * KIB)
 /* The same where only greetings come. */
 #define READ_SMALL_MAX (1 * KIB)
-static_assert(FRAME_HEAD_LEN + FRAME_SMALL_MAX <= READ_SMALL_MAX, "a greeting comes at once");
+static_assert(FRAME_HEAD_LEN + FRAME_SMALL_MAX <= READ_SMALL_MAX,
+	      "a handshake frame must fit in one read");
 #define EVENTS_MAX 64
 /* A message of that length does not wait for the end of the round. */
 #define SEND_NOW_LEN (16 * KIB)
@@ -218,7 +219,7 @@ static void refresh(struct tcp *t)
 	if (t->now_ms - t->refreshed_ms >= REFRESH_MS) {
 		t->refreshed_ms = t->now_ms;
 		if (!tls_refresh(t->tls, sentence))
-			LOG_AT(LOG_WARN, "network", 0, "%s; the certificates of before count",
+			LOG_AT(LOG_WARN, "network", 0, "%s; the previous certificates stay in use",
 			       sentence);
 		else if (*sentence)
 			LOG_AT(LOG_INFO, "network", 0, "%s", sentence);
@@ -496,12 +497,13 @@ int tcp_open(const char *listen, const char *certs, const char *name, const stru
 	int r;
 
 	if (listen && address_parse(listen, &a))
-		return sentence_refuse(ret_sentence, "%s is no HOST:PORT with a numeric address",
-				       listen);
+		return sentence_refuse(
+			ret_sentence,
+			"invalid address %s: expected HOST:PORT with a numeric IP address", listen);
 	if (listen && !certs && !address_is_loopback(&a))
 		return sentence_refuse(ret_sentence,
-				       "%s is no loopback address, and others need certificates: "
-				       "topicfs cert makes some, and --certs names them",
+				       "%s is not a loopback address, so it requires certificates: "
+				       "create them with topicfs cert and pass --certs",
 				       listen);
 	t = tcp_new(self, admit, admit_ctx);
 	if (t)
@@ -518,14 +520,14 @@ int tcp_open(const char *listen, const char *certs, const char *name, const stru
 	if (!r && listen)
 		r = listen_at(t, &a);
 	if (r) {
-		sentence_refuse(ret_sentence, "cannot listen at %s: %s", listen ? listen : "all",
+		sentence_refuse(ret_sentence, "cannot listen on %s: %s", listen ? listen : "all",
 				strerror(-r));
 		goto fail;
 	}
 	r = certs ? 0 : try_asking(t);
 	if (r) {
-		sentence_refuse(ret_sentence,
-				"the kernel does not say whose a connection is (sock_diag)");
+		sentence_refuse(ret_sentence, "the kernel cannot report the owner of a connection "
+					      "(sock_diag); use --certs");
 		goto fail;
 	}
 	*ret = &t->net;

@@ -62,7 +62,7 @@ static void log_unreachable(struct peer *p, int err)
 	p->is_missed = true;
 	snprintf(name, sizeof(name), p->node ? "broker %u" : "a broker", p->node);
 	address_print(&p->address, where);
-	LOG_AT(LOG_INFO, name, err, "not reached at %s", where);
+	LOG_AT(LOG_INFO, name, err, "cannot connect to %s", where);
 }
 
 /* lasted_ms: how long the connection was up; -1: it never was. */
@@ -118,7 +118,7 @@ void contact_cut(struct tcp *t, struct contact *c, enum cut reason, const char *
 
 	t->cut_cnt[reason]++;
 	address_print(&c->address, where);
-	LOG_AT(LOG_WARN, where, 0, "the connection was cut off: %s%s%s", cut_names[reason],
+	LOG_AT(LOG_WARN, where, 0, "dropped the connection: %s%s%s", cut_names[reason],
 	       why ? ": " : "", why ? why : "");
 	contact_close(t, c, 0);
 }
@@ -252,7 +252,7 @@ static void tcp_take(struct tcp *t, int fd, const struct address *a)
 	t->greeting_cnt++;
 	r = check_owner(t, c);
 	if (r == -EACCES)
-		contact_cut(t, c, CUT_STRANGER, "a program of another user");
+		contact_cut(t, c, CUT_STRANGER, "the peer process belongs to another user");
 	else if (r)
 		contact_close(t, c, r);
 	else if (t->greeting_cnt > GREETING_CNT_MAX)
@@ -276,7 +276,7 @@ void tcp_accept(struct tcp *t)
 			return;
 		if (errno != EMFILE && errno != ENFILE && errno != ENOMEM && errno != ENOBUFS)
 			continue;
-		LOG_AT(LOG_WARN, "network", -errno, "no connection is accepted for now");
+		LOG_AT(LOG_WARN, "network", -errno, "temporarily not accepting connections");
 		epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, t->listen_fd, &none);
 		t->listen_ms = t->now_ms + ACCEPT_PAUSE_MS;
 		tcp_due(t, t->listen_ms);
@@ -380,9 +380,10 @@ void contact_shake(struct tcp *t, struct contact *c)
 	int r = tls_shake(c->conn.tls, &sends, &c->certified, sentence);
 
 	if (!r && c->peer && net_is_mount(c->certified))
-		r = sentence_refuse(sentence, "the certificate there is that of a mount");
+		r = sentence_refuse(sentence,
+				    "the peer's certificate belongs to a client-only mount");
 	else if (!r && c->peer && c->peer->node && c->certified != c->peer->node)
-		r = sentence_refuse(sentence, "the certificate there is that of broker %u",
+		r = sentence_refuse(sentence, "the peer's certificate belongs to broker %u",
 				    c->certified);
 	if (r == -EAGAIN) {
 		contact_watch(t, c, sends);
@@ -476,10 +477,10 @@ static int check_hello(const struct tcp *t, const struct contact *c, const struc
 	bool is_mount = net_is_mount(g->self.node);
 
 	if (c->certified && c->certified != g->self.node && net_is_mount(c->certified))
-		return sentence_refuse(sentence, "the certificate is that of a mount, not of this "
-						 "one, and of no broker");
+		return sentence_refuse(sentence,
+				       "the certificate belongs to a different client-only mount");
 	if (c->certified && c->certified != g->self.node)
-		return sentence_refuse(sentence, "the certificate is that of broker %u, not %u",
+		return sentence_refuse(sentence, "the certificate belongs to broker %u, not %u",
 				       c->certified, g->self.node);
 	/* A mount may not know yet who is here. */
 	if (g->to != t->self.node && !(is_mount && !g->to))
@@ -495,7 +496,7 @@ static void on_hello(struct tcp *t, struct contact *c, const struct frame *f)
 	int r = frame_decode_greeting(f, &g);
 
 	if (r == -EPROTONOSUPPORT || (!r && !net_common_version(&t->self, &g.self))) {
-		sentence_refuse(sentence, "this broker speaks version %u of the protocol, not %u",
+		sentence_refuse(sentence, "this broker uses protocol version %u, not %u",
 				t->self.version, g.self.version);
 		contact_refuse(t, c, CUT_VERSION, sentence);
 		return;
@@ -546,7 +547,7 @@ static void on_welcome(struct tcp *t, struct contact *c, const struct frame *f)
 	}
 	r = c->state == CONTACT_GREETING ? check_owner(t, c) : 0;
 	if (r == -EACCES) {
-		contact_cut(t, c, CUT_STRANGER, "a program of another user listens there");
+		contact_cut(t, c, CUT_STRANGER, "the listening process belongs to another user");
 		return;
 	}
 	if (r) {
@@ -575,7 +576,7 @@ static void on_refusal(struct tcp *t, struct contact *c, const struct frame *f)
 
 	sentence_refuse(p->sentence, "%.*s", (int)f->len, (const char *)f->data);
 	snprintf(name, sizeof(name), p->node ? "broker %u" : "a broker", p->node);
-	LOG_AT(LOG_WARN, name, 0, "it refuses the connection: %s", p->sentence);
+	LOG_AT(LOG_WARN, name, 0, "rejected the connection: %s", p->sentence);
 	peer_tell(t, p, NET_REFUSED);
 	contact_close(t, c, 0);
 }

@@ -30,7 +30,7 @@ static const char *reason_of(unsigned long err)
 {
 	const char *reason = err ? ERR_reason_error_string(err) : NULL;
 
-	return reason ? reason : "no reason is known";
+	return reason ? reason : "unknown error";
 }
 
 /* ---- Certificates ---- */
@@ -106,7 +106,7 @@ bool tls_refresh(struct tls *t, char ret_sentence[SENTENCE_MAX])
 		return false;
 	SSL_CTX_free(t->ctx);
 	t->ctx = ctx;
-	snprintf(ret_sentence, SENTENCE_MAX, "%s is new, and counts from now on", t->path[OWN]);
+	snprintf(ret_sentence, SENTENCE_MAX, "reloaded %s; new connections use it", t->path[OWN]);
 	return true;
 }
 
@@ -281,7 +281,8 @@ int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
 		*ret_node = node_of(c);
 		if (*ret_node)
 			return gather_records(c->ssl);
-		sentence_refuse(ret_sentence, "its certificate is not that of a broker");
+		sentence_refuse(ret_sentence,
+				"the peer's certificate does not identify a broker or a mount");
 		return -EACCES;
 	}
 	r = why(c, r, ret_sends);

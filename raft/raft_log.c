@@ -69,7 +69,7 @@ static void find_members(struct raft *r)
 		if (e->kind != RAFT_MEMBERS)
 			continue;
 		if (raft_members_decode(e->data, e->len, &r->members))
-			ASSERT(!"members are checked before they are put into the log");
+			ASSERT(!"members are validated before they are appended to the log");
 		r->members_index = r->snap_index + 1 + i;
 		return;
 	}
@@ -177,7 +177,7 @@ void raft_compact(struct raft *r, uint64_t index)
 
 		if (e->kind == RAFT_MEMBERS &&
 		    raft_members_decode(e->data, e->len, &r->snap_members))
-			ASSERT(!"members are checked before they are put into the log");
+			ASSERT(!"members are validated before they are appended to the log");
 	}
 	drop_first(r, (size_t)(index - r->snap_index));
 	r->snap_index = index;

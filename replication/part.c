@@ -531,15 +531,14 @@ int part_check(struct be_partition *p, struct be_why *why)
 	}
 	if (p->topic->min_insync_replicas > 1) {
 		snprintf(why->text, sizeof(why->text),
-			 "1 replica is in sync, and min.insync.replicas is %u",
+			 "1 replica is in sync, but min.insync.replicas is %u",
 			 p->topic->min_insync_replicas);
 		return -EROFS;
 	}
 	r = store_check_space(p->topic->all->store);
 	if (r)
 		snprintf(why->text, sizeof(why->text),
-			 "the disk reserve is reached: retention, or room on the disk, makes it go "
-			 "on");
+			 "the disk reserve is reached: free disk space or lower retention");
 	return r;
 }
 

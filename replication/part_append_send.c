@@ -409,8 +409,8 @@ static void give_up(struct part_replica *pr, struct sending *s)
 	struct be_why why;
 
 	snprintf(why.text, sizeof(why.text),
-		 "no leader has answered within request.timeout.ms: whether the records are stored "
-		 "is not known");
+		 "no leader responded within request.timeout.ms: the records may or may not have "
+		 "been stored");
 	finish(pr, s, -EHOSTUNREACH, &why);
 }
 

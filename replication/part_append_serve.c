@@ -57,8 +57,7 @@ static void say_full(const struct replica *r, struct be_why *why)
 					before, node);
 		before = ",";
 	}
-	snprintf(why->text + len, sizeof(why->text) - len,
-		 ": retention, or room on the disk, makes it go on");
+	snprintf(why->text + len, sizeof(why->text) - len, ": free disk space or lower retention");
 }
 
 int part_replica_check(const struct be_partition *p, struct be_why *why)
@@ -71,7 +70,7 @@ int part_replica_check(const struct be_partition *p, struct be_why *why)
 	err = replica_check(r, &insync);
 	if (err == -EROFS)
 		snprintf(why->text, sizeof(why->text),
-			 "%u replica%s in sync, and min.insync.replicas is %u", insync,
+			 "%u replica%s in sync, but min.insync.replicas is %u", insync,
 			 insync == 1 ? " is" : "s are", r->set.min_insync);
 	else if (err == -ENOSPC)
 		say_full(r, why);

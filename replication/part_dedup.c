@@ -155,9 +155,12 @@ static int check_idempotent(struct be_partition *p, const struct append_head *h,
 	case SEQUENCE_GAP:
 		break;
 	case SEQUENCE_UNKNOWN:
-		return reject(h, -ESRCH, "the producer is unknown here and must start at 0", why);
+		return reject(
+			h, -ESRCH,
+			"the producer is unknown to this partition and must start at sequence 0",
+			why);
 	case SEQUENCE_FENCED:
-		return reject(h, -EIDRM, "the producer has started a later epoch", why);
+		return reject(h, -EIDRM, "the producer was fenced by a newer epoch", why);
 	}
 	return r == -ENOENT ? reject(h, -EILSEQ, "the sequence number is out of order", why) : r;
 }
@@ -176,7 +179,7 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 		return h->sequence == h->oldest ? 0 : -ERANGE;
 	if (verdict == SEQUENCE_OVERLAP) {
 		snprintf(why->text, sizeof(why->text),
-			 "the log has the first of the records already, and not the others");
+			 "the log already contains only the first part of these records");
 		return -EHOSTUNREACH;
 	}
 	s->used_ms = MAX(s->used_ms, p->log->mtime_ms);
@@ -184,8 +187,8 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 	if (r != -ENOENT)
 		return r;
 	snprintf(why->text, sizeof(why->text),
-		 "the log has later records of this sender, but these are not in it: they may have "
-		 "been stored and deleted");
+		 "the log contains later records from this sender, but not these: they may have "
+		 "been stored and then deleted");
 	return -EHOSTUNREACH;
 }
 

@@ -159,7 +159,8 @@ static void look_at_fetch(struct part_replica *pr, unsigned i)
 	int r = compare(pr, f, &own, &cut_epoch, &cut_end);
 
 	if (r) {
-		LOG_AT(LOG_ERROR, pr->part->log->dir, r, "the epochs of the log cannot be read");
+		LOG_AT(LOG_ERROR, pr->part->log->dir, r,
+		       "cannot read the leader epochs of the log");
 		return;
 	}
 	if (!replica_on_fetch(&pr->r, all->mono_ms, f, own, cut_epoch, cut_end, &a)) {

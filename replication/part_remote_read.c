@@ -181,7 +181,7 @@ static struct question *find(const struct part_far *far, const struct look *l)
 static void say_silent(struct part_far *far)
 {
 	snprintf(far->fault, sizeof(far->fault),
-		 "no broker that keeps %.150s-%u has answered within request.timeout.ms",
+		 "no replica of %.150s-%u responded within request.timeout.ms",
 		 far->part->topic->name, far->part->number);
 }
 

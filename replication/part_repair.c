@@ -91,7 +91,7 @@ void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, si
 	if (r)
 		return;
 	if (is_value)
-		LOG_AT(LOG_INFO, log->dir, 0, "damage at offset %lld is mended from broker %u",
+		LOG_AT(LOG_INFO, log->dir, 0, "repaired corruption at offset %lld from broker %u",
 		       (long long)offset, node);
 	p->replica->mend_tries = 0;
 	p->replica->mend_ms = INT64_MIN / 2;

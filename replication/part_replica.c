@@ -83,8 +83,8 @@ void part_replica_show(struct part_replica *pr)
 	to = MIN(pr->r.watermark, p->log->next_offset);
 	has_risen = to > pr->seen;
 	if (has_risen && find_pos(pr, to, &pr->seen_pos)) {
-		LOG_AT(LOG_ERROR, p->log->dir, -EIO, "what is committed cannot be found: %s",
-		       p->log->fault);
+		LOG_AT(LOG_ERROR, p->log->dir, -EIO,
+		       "cannot locate the high watermark in the log: %s", p->log->fault);
 		return;
 	}
 	/* Readers use this byte position without a further check. */
@@ -189,7 +189,7 @@ static int cut(struct part_replica *pr, int64_t to)
 		return r;
 	all->copies.truncations++;
 	LOG_AT(LOG_INFO, log->dir, 0,
-	       "truncated from offset %lld to %lld: the leader of epoch %d has other records there",
+	       "truncated from offset %lld to %lld: the log diverged from the leader of epoch %d",
 	       (long long)end, (long long)log->next_offset, pr->r.set.epoch);
 	pr->end_cnt = 0;
 	remember_end(pr);
@@ -213,7 +213,8 @@ static int begin_anew(struct part_replica *pr, const struct replica_answer *a, c
 
 	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
 	LOG_AT(LOG_WARN, log->dir, 0,
-	       "ends at offset %lld, and the leader's log begins at %lld: it is fetched anew",
+	       "the replica ends at offset %lld, but the leader's log starts at %lld: fetching it "
+	       "from scratch",
 	       (long long)log->next_offset, (long long)a->start);
 	r = senders_len ? store_restart_sequences(all_of(pr)->store, log, a->start, senders,
 						  senders_len)
@@ -324,7 +325,8 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 	/* That there is no room stands in the log already. */
 	if (r && r != -EAGAIN && r != pr->told_err &&
 	    !(disk_is_full(r) && store_check_space(all_of(pr)->store)))
-		LOG_AT(LOG_ERROR, p->log->dir, r, "records of broker %u are not taken%s%s", node,
+		LOG_AT(LOG_ERROR, p->log->dir, r,
+		       "cannot append records fetched from broker %u%s%s", node,
 		       r == -EIO && *p->log->fault ? ": " : "", r == -EIO ? p->log->fault : "");
 	pr->told_err = r;
 	/* It is asked again after a while, and is out of sync until then. */
@@ -611,13 +613,14 @@ static void tell_change(struct part_replica *pr, const struct replica_set *old)
 		return;
 	if (old->leader != pr->r.self) {
 		all->copies.elections++;
-		LOG_AT(LOG_INFO, topic, 0, "this broker leads partition %u from epoch %d on",
-		       pr->part->number, pr->r.set.epoch);
+		LOG_AT(LOG_INFO, topic, 0,
+		       "this broker is now the leader of partition %u, epoch %d", pr->part->number,
+		       pr->r.set.epoch);
 	}
 	all->copies.shrinks += is < was;
 	all->copies.expands += is > was;
 	if (is != was)
-		LOG_AT(LOG_INFO, topic, 0, "in-sync set of partition %u: %s (before: %s)",
+		LOG_AT(LOG_INFO, topic, 0, "in-sync replicas of partition %u: %s (before: %s)",
 		       pr->part->number, insync_text(&pr->r.set, now), insync_text(old, before));
 }
 
@@ -635,9 +638,9 @@ static void look_blank(struct part_replica *pr)
 		all_of(pr)->saved_ms = 0;
 	if (pr->is_blank && !was && !s->leader && insync_cnt(s) == 1)
 		LOG_AT(LOG_WARN, pr->part->topic->name, 0,
-		       "nobody leads partition %u: all of it is in the data directory that this "
-		       "broker had before. To go on without that one, write 'elect %s' to "
-		       "cluster/control",
+		       "partition %u is offline: its only in-sync replica is in this broker's "
+		       "previous data directory. To continue without those records, write 'elect "
+		       "%s' to cluster/control",
 		       pr->part->number, pr->part->topic->name);
 }
 
@@ -654,15 +657,17 @@ static int leave_copy(struct be_partition *p)
 	part_leave_log(p);
 	if (p->replica)
 		p->replica->raised_start = 0;
-	LOG_AT(LOG_INFO, t->name, 0, "other brokers keep partition %u now: its copy here goes",
-	       p->number);
+	LOG_AT(LOG_INFO, t->name, 0,
+	       "partition %u has moved to other brokers: deleting the local replica", p->number);
 	r = log ? store_forget_log(t->all->store, log) : 0;
 	if (r)
 		LOG_AT(LOG_WARN, t->name, r,
-		       "the journal still has records of the copy of partition %u", p->number);
+		       "the journal still contains records of the deleted replica of partition %u",
+		       p->number);
 	r = store_delete(t->all->store, t->name, t->id, p->number);
 	if (r)
-		LOG_AT(LOG_WARN, t->name, r, "partition %u is removed at the next start",
+		LOG_AT(LOG_WARN, t->name, r,
+		       "cannot delete partition %u now; it will be deleted at the next startup",
 		       p->number);
 	return 0;
 }

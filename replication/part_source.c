@@ -115,7 +115,7 @@ static void read_remotely(struct part_replica *pr, bool has_view)
 {
 	if (part_far_begin(pr->part, has_view))
 		LOG_AT(LOG_WARN, pr->part->log->dir, -ENOMEM,
-		       "the replica is read locally although it is behind");
+		       "cannot start remote reads: serving the local replica although it lags");
 }
 
 void part_source_on_opened(struct part_replica *pr)

@@ -76,8 +76,8 @@ static void look_at(struct parts *all, struct trimming *t)
 		finish(all, t, 0, NULL);
 	} else if (all->mono_ms - t->since_ms >= all->timeout_ms) {
 		snprintf(why.text, sizeof(why.text),
-			 "no leader has done it within request.timeout.ms: whether the records of "
-			 "%u partitions are deleted is not known",
+			 "no leader responded within request.timeout.ms: the records of %u "
+			 "partitions may or may not have been deleted",
 			 left);
 		finish(all, t, -EHOSTUNREACH, &why);
 	}

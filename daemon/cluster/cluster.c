@@ -80,7 +80,8 @@ static int add_listed(struct cluster *c, char *sentence)
 				snprintf(p->other, sizeof(p->other), "%s", address);
 			} else if (r == -EINVAL)
 				sentence_refuse(sentence,
-						"%s is no HOST:PORT with a numeric address",
+						"invalid address %s: expected HOST:PORT with a "
+						"numeric IP address",
 						address);
 		}
 		at += len + (at[len] == ',');
@@ -95,23 +96,25 @@ static bool admit(void *ctx, const struct net_self *peer, char ret_sentence[SENT
 
 	if (known && known->is_met && net_is_mount(peer->node) &&
 	    memcmp(peer->directory_id, known->self.directory_id, 16) != 0)
-		snprintf(ret_sentence, SENTENCE_MAX, "another mount of that name is connected");
+		snprintf(ret_sentence, SENTENCE_MAX,
+			 "another mount with the same name is already connected");
 	else if (peer->node == c->self.node || !peer->node)
-		snprintf(ret_sentence, SENTENCE_MAX, "this broker is node %u itself", c->self.node);
+		snprintf(ret_sentence, SENTENCE_MAX, "this broker already has node ID %u",
+			 c->self.node);
 	else if (!cluster_is_none(peer->cluster_id) && !cluster_is_none(c->self.cluster_id) &&
 		 memcmp(peer->cluster_id, c->self.cluster_id, 16) != 0)
 		snprintf(ret_sentence, SENTENCE_MAX, "%s",
 			 net_is_mount(peer->node)
-				 ? "this mount was of another cluster: start it again"
-				 : "the data directory belongs to another cluster: to join this "
-				   "one it has to be empty");
+				 ? "this mount was connected to a different cluster: restart it"
+				 : "the data directory belongs to another cluster: use an empty "
+				   "directory to join this one");
 	/* Or one with a copy of its directory. If it is the same one that has started again, that
 	 * is noticed here in a moment. */
 	else if (known && known->is_met &&
 		 (memcmp(peer->directory_id, known->self.directory_id, 16) != 0 ||
 		  peer->incarnation != known->self.incarnation))
-		snprintf(ret_sentence, SENTENCE_MAX,
-			 "another broker with the node id %u is running", peer->node);
+		snprintf(ret_sentence, SENTENCE_MAX, "another broker with node ID %u is running",
+			 peer->node);
 	else
 		return true;
 	return false;
@@ -180,8 +183,7 @@ int cluster_open(const struct broker_options *o, struct store *s, struct cluster
 		r = is_mount(c) ? mounts_dial(c, sentence) : add_listed(c, sentence);
 	}
 	if (r && !*sentence)
-		snprintf(sentence, SENTENCE_MAX, "the cluster cannot be joined: %s",
-			 log_errno_name(r));
+		snprintf(sentence, SENTENCE_MAX, "cannot join the cluster: %s", log_errno_name(r));
 	if (r)
 		cluster_free(c);
 	else
@@ -256,7 +258,8 @@ static void end_removed(struct cluster *c)
 	if (c->host->is_removed)
 		return;
 	c->host->is_removed = true;
-	LOG_AT(LOG_WARN, "cluster", 0, "this broker was removed from it, and ends");
+	LOG_AT(LOG_WARN, "cluster", 0,
+	       "this broker was removed from the cluster and is shutting down");
 }
 
 static void on_raft(struct cluster *c, struct peer *p, const struct raft_message *m)
@@ -281,13 +284,14 @@ static bool decode(struct cluster *c, const struct peer *p, const void *data, si
 	struct wire_message *m = &c->in;
 
 	if (wire_get(data, len, m)) {
-		LOG_AT(LOG_WARN, p->address, 0, "a message of %s is not understood",
-		       net_is_mount(p->node) ? "a mount" : "this broker");
+		LOG_AT(LOG_WARN, p->address, 0, "cannot decode a message from %s",
+		       net_is_mount(p->node) ? "a mount" : "the broker at this address");
 		return false;
 	}
 	if (net_is_mount(p->node) && !mounts_may_say(p, m)) {
 		LOG_AT(LOG_WARN, "cluster", 0,
-		       "a mount says what only brokers may (message of kind %d): passed over",
+		       "ignored a message of kind %d from a client-only mount: only brokers may "
+		       "send it",
 		       (int)m->kind);
 		return false;
 	}
@@ -377,7 +381,8 @@ static void on_peer_refused(struct cluster *c, struct peer *p, const char *sente
 
 	snprintf(p->refused, sizeof(p->refused), "%s", sentence);
 	if (md && places_is_taken(md, p->node, p->address) && add_peer(c, p->node, "", &p))
-		LOG_AT(LOG_WARN, p->address, 0, "broker %u is still looked for there", p->node);
+		LOG_AT(LOG_WARN, p->address, 0,
+		       "cannot stop connecting to broker %u at this address", p->node);
 }
 
 static void on_refused(struct cluster *c, const struct net_event *e)
@@ -386,10 +391,11 @@ static void on_refused(struct cluster *c, const struct net_event *e)
 		c->refused_ms = c->mono_ms;
 	/* A mount may not know yet who is there. */
 	if (e->node)
-		snprintf(c->refused, sizeof(c->refused), "broker %u says: %.280s", e->node,
-			 e->sentence);
+		snprintf(c->refused, sizeof(c->refused),
+			 "broker %u rejected the connection: %.270s", e->node, e->sentence);
 	else
-		snprintf(c->refused, sizeof(c->refused), "a broker says: %.280s", e->sentence);
+		snprintf(c->refused, sizeof(c->refused), "a broker rejected the connection: %.270s",
+			 e->sentence);
 }
 
 static void on_event(struct cluster *c, const struct net_event *e)
@@ -424,7 +430,7 @@ static void on_event(struct cluster *c, const struct net_event *e)
 	case NET_GONE:
 		p->is_gone = true;
 		p->is_met = false;
-		LOG_AT(LOG_WARN, p->address, 0, "broker %u is gone", p->node);
+		LOG_AT(LOG_WARN, p->address, 0, "broker %u is down", p->node);
 		if (c->host)
 			quorum_on_gone(c->host->meta, c->mono_ms,
 				       quorum_id(p->node, p->self.directory_id));
@@ -504,7 +510,7 @@ static void on_registered(struct completion *token, int err, const struct be_why
 	else if (err == -EINVAL)
 		snprintf(c->wrong, sizeof(c->wrong), "%.*s", SENTENCE_MAX - 1, why->text);
 	else if (err && cluster_register(c))
-		LOG_AT(LOG_WARN, "cluster", err, "this broker is not registered");
+		LOG_AT(LOG_WARN, "cluster", err, "cannot register this broker");
 }
 
 static void answer(void *ctx, struct completion *token, uint64_t index, int err,
@@ -672,8 +678,8 @@ static void look_removed(struct cluster *c)
 		end_removed(c);
 	else if (c->waits_ms != -2)
 		LOG_AT(LOG_WARN, "cluster", 0,
-		       "this broker was removed from it: to have it back, write 'add %u@%s' to "
-		       "cluster/control on a mount of the others",
+		       "this broker was removed from the cluster: to add it again, write 'add "
+		       "%u@%s' to cluster/control on another broker's mount",
 		       c->self.node, c->o->listen);
 	c->waits_ms = -2;
 }

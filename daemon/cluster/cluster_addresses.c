@@ -14,7 +14,7 @@
 static void look_at(struct cluster *c, uint32_t node, const char *address)
 {
 	if (cluster_meet_at(c, node, address))
-		LOG_AT(LOG_WARN, address, 0, "the address of broker %u is not used", node);
+		LOG_AT(LOG_WARN, address, 0, "cannot use this address for broker %u", node);
 }
 
 bool places_is_taken(const struct metadata *md, uint32_t node, const char *address)
@@ -50,10 +50,9 @@ void places_on_told(struct cluster *c, struct peer *from, const struct wire_mess
 		 (const char *)m->data);
 	if (m->peer == c->self.node)
 		snprintf(c->wrong, sizeof(c->wrong),
-			 "another broker with the node id %u belongs to this cluster, at %.50s: "
-			 "take "
-			 "another number; or, to put this one in its place, write 'remove %u' and "
-			 "then 'add %u@%.50s' to cluster/control on a mount of the others",
+			 "another broker with node ID %u belongs to this cluster, at %.50s: choose "
+			 "another ID or, to replace that broker, write 'remove %u' and then 'add "
+			 "%u@%.50s' to cluster/control on another broker's mount",
 			 m->peer, address, m->peer, m->peer, c->o->listen);
 	if (known && m->peer == from->node) {
 		memcpy(from->other, address, sizeof(address));

@@ -22,8 +22,8 @@ static void tell_unknown(struct cluster *c, const struct peer *p)
 		return;
 	c->waits_ms = -1;
 	LOG_AT(LOG_WARN, "cluster", 0,
-	       "broker %u belongs to a cluster that does not know this one: write 'add %u@%s' to "
-	       "cluster/control on a mount of it",
+	       "broker %u belongs to a cluster that does not include this broker: write 'add "
+	       "%u@%s' to cluster/control on a mount of that cluster",
 	       p->node, c->self.node, c->o->listen);
 }
 
@@ -63,7 +63,7 @@ int cluster_find(struct cluster *c, char *sentence)
 			c->is_empty = false;
 			c->waits_ms = 0;
 			cluster_introduce(c);
-			LOG_AT(LOG_INFO, "cluster", 0, "joins the cluster of broker %u", p->node);
+			LOG_AT(LOG_INFO, "cluster", 0, "joining the cluster of broker %u", p->node);
 			return 0;
 		}
 		if (p->is_met && !p->has_state && !net_is_mount(p->node) &&
@@ -79,11 +79,11 @@ int cluster_find(struct cluster *c, char *sentence)
 			missing = p;
 		else if (p->state.list_hash != c->list_hash)
 			return sentence_refuse(
-				sentence, "broker %u was given another --cluster than this one",
+				sentence, "broker %u was started with a different --cluster list",
 				p->node);
 	}
 	if (missing && missing->node != c->awaited)
-		LOG_AT(LOG_INFO, "cluster", 0, "waits for broker %u at %s", missing->node,
+		LOG_AT(LOG_INFO, "cluster", 0, "waiting for broker %u at %s", missing->node,
 		       missing->address);
 	c->awaited = missing ? missing->node : 0;
 	ask_states(c);
@@ -92,6 +92,6 @@ int cluster_find(struct cluster *c, char *sentence)
 	c->founds = true;
 	c->is_empty = false;
 	cluster_introduce(c);
-	LOG_AT(LOG_INFO, "cluster", 0, "founds a cluster of %u brokers", MAX(c->listed_cnt, 1U));
+	LOG_AT(LOG_INFO, "cluster", 0, "creating a cluster of %u brokers", MAX(c->listed_cnt, 1U));
 	return 0;
 }

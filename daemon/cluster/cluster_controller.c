@@ -33,14 +33,14 @@ static const char *why_over(const struct cluster *c, const struct metadata_broke
 	bool is_same = p->session.incarnation == b->incarnation;
 
 	if (p->is_gone)
-		return "its process is gone";
+		return "its process has exited";
 	if (is_leaving(b, p))
-		return "it stops";
+		return "it is shutting down";
 	if (p->session.incarnation && !is_same)
-		return "it has started again";
+		return "it has restarted";
 	/* Who was heard by another controller counts as alive for the full time, too. */
 	return c->mono_ms - MAX(p->session_ms, c->leads_since_ms) >= c->o->config.session_timeout_ms
-		       ? "it is silent"
+		       ? "its heartbeat timed out"
 		       : NULL;
 }
 
@@ -61,7 +61,8 @@ static void end_sessions(struct cluster *c)
 		p->ended_ms = c->mono_ms;
 		c->sessions_lost += p->ended != b->incarnation && !is_leaving(b, p);
 		p->ended = b->incarnation;
-		LOG_AT(LOG_WARN, b->address, 0, "the session of broker %u ends: %s", b->node, why);
+		LOG_AT(LOG_WARN, b->address, 0, "ending the session of broker %u: %s", b->node,
+		       why);
 		if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 			return;
 	}
@@ -208,7 +209,8 @@ static void tend_members(struct cluster *c)
 			  !is_second(c, p) && next_members(c, p, &m);
 	}
 	if (changes && !quorum_set_members(c->host->meta, &m))
-		LOG_AT(LOG_INFO, "cluster", 0, "%u of %u members vote", voters(&m), m.cnt);
+		LOG_AT(LOG_INFO, "cluster", 0, "%u of %u quorum members are voters", voters(&m),
+		       m.cnt);
 }
 
 /* ---- Partitions that all may have lost something of ---- */
@@ -269,8 +271,8 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 	memcpy(cmd.topic_id, p->topic->id, 16);
 	cmd.version = mp->version;
 	LOG_AT(LOG_WARN, p->topic->name, 0,
-	       "all replicas of partition %u in sync may have lost records: broker %u has the "
-	       "longest log and leads",
+	       "all in-sync replicas of partition %u may have lost records: electing broker %u, "
+	       "which has the longest log",
 	       p->number, cmd.node);
 	free(p->claims);
 	p->claims = NULL;

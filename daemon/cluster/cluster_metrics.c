@@ -52,24 +52,26 @@ static void put_partitions(struct cluster *c, struct buf *out)
 	metrics_number(out, "topicfs_leader_partitions", "gauge", "",
 		       "Partitions that this broker leads.", led.all);
 	metrics_number(out, "topicfs_under_replicated_partitions", "gauge", "",
-		       "Of these: not all replicas are in sync.", led.under_replicated);
+		       "Partitions led by this broker that have out-of-sync replicas.",
+		       led.under_replicated);
 	metrics_number(out, "topicfs_under_min_isr_partitions", "gauge", "",
-		       "Of these: fewer than min.insync.replicas are in sync, appends are refused.",
+		       "Partitions led by this broker that reject appends because fewer than "
+		       "min.insync.replicas are in sync.",
 		       led.under_min_isr);
 	metrics_number(out, "topicfs_offline_partitions", "gauge", "",
-		       "Partitions of the cluster that nobody leads, as this broker knows.",
+		       "Partitions in the cluster that have no leader, as seen by this broker.",
 		       offline_cnt(all));
 	metrics_number(out, "topicfs_leader_elections", "counter", "",
-		       "Times that this broker took over the lead of a partition.",
+		       "Times that this broker became the leader of a partition.",
 		       all->copies.elections);
 	metrics_number(out, "topicfs_isr_shrinks", "counter", "",
-		       "In-sync sets that shrank, of partitions that this broker leads.",
+		       "Times that the ISR shrank for a partition led by this broker.",
 		       all->copies.shrinks);
 	metrics_number(out, "topicfs_isr_expands", "counter", "",
-		       "In-sync sets that grew, of partitions that this broker leads.",
+		       "Times that the ISR expanded for a partition led by this broker.",
 		       all->copies.expands);
 	metrics_number(out, "topicfs_replica_truncations", "counter", "",
-		       "Times that a replica here was cut, or begun anew, to match its leader.",
+		       "Times that a local replica was truncated or reset to match its leader.",
 		       all->copies.truncations);
 	metrics_number(out, "topicfs_replication_in_bytes", "counter", "bytes",
 		       "Bytes of batches fetched from leaders.", all->copies.in_bytes);
@@ -91,7 +93,8 @@ static void put_brokers(struct cluster *c, struct buf *out)
 		connected += c->peers[i].is_met && !net_is_mount(c->peers[i].node);
 		relayed += c->peers[i].is_relayed;
 	}
-	metrics_family(out, "topicfs_brokers", "gauge", "", "Brokers, as in cluster/brokers.");
+	metrics_family(out, "topicfs_brokers", "gauge", "",
+		       "Brokers by state, as listed in cluster/brokers.");
 	buf_printf(out, "topicfs_brokers{state=\"up\"} %u\n", up);
 	buf_printf(out, "topicfs_brokers{state=\"down\"} %u\n", down);
 	metrics_number(out, "topicfs_peers_connected", "gauge", "",
@@ -99,10 +102,10 @@ static void put_brokers(struct cluster *c, struct buf *out)
 	metrics_number(out, "topicfs_peers_relayed", "gauge", "",
 		       "Other brokers that this one reaches only through a third broker.", relayed);
 	metrics_number(out, "topicfs_wire_version", "gauge", "",
-		       "The newest version of the protocol that all brokers are known to speak.",
+		       "The newest wire protocol version that all brokers are known to support.",
 		       cluster_version(c, &node));
 	metrics_number(out, "topicfs_sessions_lost", "counter", "",
-		       "Brokers that this one, as the controller, declared dead.",
+		       "Times that this broker, as the controller, declared a broker dead.",
 		       c->sessions_lost);
 }
 
@@ -111,10 +114,9 @@ static void put_metadata(struct cluster *c, struct buf *out)
 	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
 
 	metrics_number(out, "topicfs_active_controller", "gauge", "",
-		       "1 where this broker is the controller.", quorum_leads(c->host->meta));
+		       "1 if this broker is the controller.", quorum_leads(c->host->meta));
 	metrics_number(out, "topicfs_controller_node", "gauge", "",
-		       "Number of the broker that is the controller; 0: none is known.",
-		       cluster_controller(c));
+		       "Node ID of the controller, or 0 if none is known.", cluster_controller(c));
 	metrics_number(
 		out, "topicfs_has_quorum", "gauge", "",
 		"1 if this broker has joined a quorum and is in contact with its controller.",
@@ -122,9 +124,9 @@ static void put_metadata(struct cluster *c, struct buf *out)
 	metrics_number(out, "topicfs_controller_elections", "counter", "",
 		       "Times that this broker became the controller.", c->elections);
 	metrics_number(out, "topicfs_metadata_applied_records", "gauge", "",
-		       "Records of the metadata log that are in force here.", applied);
+		       "Metadata log records that this broker has applied.", applied);
 	metrics_number(out, "topicfs_metadata_lag_records", "gauge", "",
-		       "Records of it that the controller has told of, and that are not yet.",
+		       "Committed metadata log records that this broker has not applied yet.",
 		       MAX(c->committed, applied) - applied);
 }
 
@@ -133,7 +135,7 @@ static void put_rejected(struct cluster *c, struct buf *out)
 	const char *reason;
 
 	metrics_family(out, "topicfs_peers_rejected", "counter", "",
-		       "Connections that were cut off, by reason.");
+		       "Peer connections that this broker dropped, by reason.");
 	for (unsigned i = 0;; i++) {
 		uint64_t cnt = net_rejected(c->net, i, &reason);
 
@@ -151,7 +153,7 @@ static void put_certs(struct cluster *c, struct buf *out)
 	if (!net_certs_end(c->net, &own, &authority))
 		return;
 	metrics_family(out, "topicfs_certificate_expiry_days", "gauge", "",
-		       "Days until a certificate of this broker ends.");
+		       "Days until this broker's certificate or its CA certificate expires.");
 	buf_printf(out, "topicfs_certificate_expiry_days{of=\"broker\"} %lld\n",
 		   (long long)((own - now) / 86400));
 	buf_printf(out, "topicfs_certificate_expiry_days{of=\"authority\"} %lld\n",

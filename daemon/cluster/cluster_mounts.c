@@ -118,8 +118,11 @@ int mounts_dial(struct cluster *c, char *sentence)
 		r = len < ADDRESS_LEN ? net_peer(c->net, 0, address) : -EINVAL;
 		if (r == -EINVAL)
 			return sentence_refuse(
-				sentence, "%.200s is no HOST:PORT with a numeric address%s",
-				address, c->o->certs ? "" : ", or needs certificates: --certs");
+				sentence,
+				"invalid address %.200s: expected HOST:PORT with a numeric IP "
+				"address%s",
+				address,
+				c->o->certs ? "" : "; a non-loopback address requires --certs");
 		if (r)
 			return r;
 		at += len + (at[len] == ',');

@@ -257,7 +257,8 @@ static void send_propose(void *ctx, struct be_partition *p, const struct replica
 	}
 	memcpy(cmd.topic_id, p->topic->id, 16);
 	LOG_AT(LOG_INFO, p->topic->name, 0,
-	       "the disk is full here: broker %u is to lead partition %u", what->node, p->number);
+	       "the local disk is full: asking broker %u to lead partition %u", what->node,
+	       p->number);
 	/* What is lost comes up again. */
 	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;

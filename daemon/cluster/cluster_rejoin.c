@@ -26,16 +26,16 @@ static void tell_waiting(struct cluster *c)
 		return;
 	c->waits_ms = -1;
 	if (*c->refused) {
-		LOG_AT(LOG_WARN, "cluster", 0, "waits: %s", c->refused);
+		LOG_AT(LOG_WARN, "cluster", 0, "waiting to join: %s", c->refused);
 		return;
 	}
 	LOG_AT(LOG_WARN, "cluster", 0,
-	       "waits for a controller: more than a half of the brokers that vote have to run, "
-	       "with the disks that they had");
+	       "waiting for a controller: a majority of the voters must be running with their "
+	       "existing data directories");
 	if (!is_mount(c) && !metadata_find_broker(metalog_state(c->host->meta), c->self.node))
 		LOG_AT(LOG_WARN, "cluster", 0,
-		       "where this broker is new, write 'add %u@%s' to cluster/control on a mount "
-		       "of the others",
+		       "if this broker is new, write 'add %u@%s' to cluster/control on another "
+		       "broker's mount",
 		       c->self.node, c->o->listen);
 }
 
@@ -107,7 +107,8 @@ static void finish_rejoin(struct host *host)
 	host->ops->refresh_topics(host);
 	r = host->ops->sweep(host);
 	if (r)
-		LOG_AT(LOG_WARN, "cluster", r, "obsolete partitions remain until the next start");
+		LOG_AT(LOG_WARN, "cluster", r,
+		       "cannot delete obsolete partitions; they remain until the next startup");
 	LOG_AT(LOG_INFO, "cluster", 0, "this broker has rejoined the quorum");
 }
 

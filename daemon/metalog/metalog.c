@@ -92,14 +92,15 @@ static int load_snapshot(struct metalog *m, char *sentence)
 		if (r != -EIO) {
 			if (r)
 				snprintf(sentence, SENTENCE_MAX, "%s: %s", path,
-					 r == -EPROTONOSUPPORT ? "it is of a newer version"
-							       : log_errno_name(r));
+					 r == -EPROTONOSUPPORT
+						 ? "written by a newer version of topicfs"
+						 : log_errno_name(r));
 			return r;
 		}
 		LOG_AT(LOG_ERROR, path, r,
-		       "the snapshot is damaged; an older one or the log itself is tried");
+		       "the snapshot is corrupt; trying an older snapshot or the log");
 		if (!*sentence)
-			snprintf(sentence, SENTENCE_MAX, "%s is damaged", path);
+			snprintf(sentence, SENTENCE_MAX, "%s is corrupt", path);
 		below = index;
 	}
 }
@@ -146,8 +147,8 @@ static int replay(struct metalog *m, char *sentence)
 				       &res);
 			if (res.err == -EBADMSG || res.err == -EPROTONOSUPPORT) {
 				snprintf(sentence, SENTENCE_MAX,
-					 "metadata log at offset %lld: a command that this version "
-					 "does not know",
+					 "metadata log at offset %lld: command not supported by "
+					 "this version",
 					 (long long)rec->offset);
 				return res.err;
 			}
@@ -254,7 +255,9 @@ static int check_room(struct metalog *m, const struct metadata_cmd *cmd, char *s
 		   cmd->kind != METADATA_SUBJECT_CREATE && !metadata_kind_has_schema(cmd->kind)))
 		return 0;
 	snprintf(sentence, SENTENCE_MAX,
-		 "the metadata log has no room left but for the next start: %s", log_errno_name(r));
+		 "the remaining disk space for the metadata log is reserved for the next startup: "
+		 "%s",
+		 log_errno_name(r));
 	return r;
 }
 
@@ -333,12 +336,13 @@ void metalog_snapshot(struct metalog *m)
 		r = store_write_file(m->store, path, b.data, b.len);
 	buf_fini(&b);
 	if (r) {
-		LOG_AT(LOG_WARN, "metadata", r, "snapshot at index %llu was not taken",
+		LOG_AT(LOG_WARN, "metadata", r, "cannot write the snapshot at index %llu",
 		       (unsigned long long)index);
 	} else {
 		r = drop_before(m, m->good_index);
 		if (r)
-			LOG_AT(LOG_WARN, "metadata", r, "what is older than two snapshots stays");
+			LOG_AT(LOG_WARN, "metadata", r,
+			       "cannot delete metadata older than the last two snapshots");
 		m->good_index = index;
 	}
 	m->snapshot_index = index; /* or the next try comes after as many commands again */

@@ -77,7 +77,7 @@ static void put_entry(const struct raft_entry *e, struct buf *out)
 	if (e->kind == RAFT_MEMBERS) {
 		cmd.kind = METADATA_MEMBERS;
 		if (raft_members_decode(e->data, e->len, &cmd.members))
-			ASSERT(!"members are checked before they are put into the log");
+			ASSERT(!"members are validated before they are appended to the log");
 	}
 	metadata_cmd_encode(&cmd, out);
 }
@@ -433,8 +433,8 @@ static void tend_changes(struct metalog *m)
 			continue;
 		if (c->token && q->mono_ms - c->since_ms >= q->o.timeout_ms)
 			answer(q, c, -EHOSTUNREACH,
-			       "no controller has answered within request.timeout.ms: whether the "
-			       "change will be made is not known");
+			       "no controller responded within request.timeout.ms: the change may "
+			       "or may not take effect");
 		else if (c->sent_ms == INT64_MIN || q->mono_ms - c->sent_ms >= RETRY_MS)
 			send_change(m, c);
 	}
@@ -584,7 +584,8 @@ static int install(struct metalog *m, const struct raft_message *piece)
 	int r = metadata_decode(q->in.data, q->in.len, &md);
 
 	if (r) {
-		LOG_AT(LOG_ERROR, METALOG_TOPIC, r, "a snapshot of the controller is damaged");
+		LOG_AT(LOG_ERROR, METALOG_TOPIC, r,
+		       "the snapshot received from the controller is corrupt");
 		return r == -ENOMEM ? r : 0;
 	}
 	metalog_snapshot_path(index, term, path, sizeof(path));
@@ -598,7 +599,7 @@ static int install(struct metalog *m, const struct raft_message *piece)
 	metadata_free(m->md);
 	m->md = md;
 	m->snapshot_index = m->good_index = index;
-	LOG_AT(LOG_INFO, METALOG_TOPIC, 0, "took over a snapshot of the controller at index %llu",
+	LOG_AT(LOG_INFO, METALOG_TOPIC, 0, "installed the controller's snapshot at index %llu",
 	       (unsigned long long)index);
 	q->o.replaced(q->o.ctx);
 	raft_on_installed(q->raft, index, term, &members);
@@ -640,7 +641,7 @@ static int apply(struct metalog *m, uint64_t to)
 		metadata_apply(m->md, i, e->term, mem.data, mem.len, &res);
 		if (res.err == -EBADMSG || res.err == -EPROTONOSUPPORT) {
 			LOG_AT(LOG_ERROR, METALOG_TOPIC, res.err,
-			       "a change at index %llu that this version does not know",
+			       "the metadata change at index %llu is not supported by this version",
 			       (unsigned long long)i);
 			r = -EIO;
 			break;
@@ -660,7 +661,7 @@ static int save_vote(struct metalog *m)
 	int r = save_state(m);
 
 	if (r == -ENOSPC) {
-		LOG_AT(LOG_ERROR, STATE_PATH, r, "a vote cannot be saved");
+		LOG_AT(LOG_ERROR, STATE_PATH, r, "cannot save the Raft vote");
 		q->rests_ms = q->mono_ms + REST_MS;
 		return 0;
 	}
@@ -725,7 +726,7 @@ int quorum_step(struct metalog *m, int64_t now_ms, int64_t mono_ms)
 		answer_changes(q);
 	}
 	if (r)
-		LOG_AT(LOG_ERROR, METALOG_TOPIC, r, "the process must stop");
+		LOG_AT(LOG_ERROR, METALOG_TOPIC, r, "fatal error; the broker must exit");
 	else
 		compact(m);
 	return r;
@@ -763,7 +764,7 @@ void quorum_on_message(struct metalog *m, int64_t mono_ms, const struct raft_mes
 	}
 	/* Without memory it is as if it was lost. */
 	if (raft_on_message(q->raft, mono_ms, &kept))
-		LOG_AT(LOG_WARN, METALOG_TOPIC, -ENOMEM, "a message of the quorum is dropped");
+		LOG_AT(LOG_WARN, METALOG_TOPIC, -ENOMEM, "dropped a Raft message");
 }
 
 void quorum_on_gone(struct metalog *m, int64_t mono_ms, uint64_t id)
