@@ -18,7 +18,7 @@ struct completion {
 	void (*done)(struct completion *token, int err, const struct be_why *why);
 };
 
-/* A NULL token means that nobody waits for the result. */
+/* A NULL token means that no caller is waiting for the result. */
 static inline void complete(struct completion *token, int err, const struct be_why *why)
 {
 	if (token)

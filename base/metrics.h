@@ -6,10 +6,10 @@
 
 #include "base/buf.h"
 
-/* The lines that begin a family of metrics; unit "" where it has none. */
+/* Writes the TYPE, UNIT and HELP lines of a metric family. Pass "" if it has no unit. */
 void metrics_family(struct buf *out, const char *name, const char *type, const char *unit,
 		    const char *help);
-/* A whole family of one number. */
+/* Writes a complete family that has a single sample. */
 void metrics_number(struct buf *out, const char *name, const char *type, const char *unit,
 		    const char *help, uint64_t value);
 

@@ -1,6 +1,6 @@
 /*
- * Sequence numbers of producers. Like Kafka's they have 31 bits and wrap around to 0, so only
- * numbers that are close to each other can be compared.
+ * Producer sequence numbers. As in Kafka, they have 31 bits and wrap around to 0, so only numbers
+ * that are close to each other can be compared.
  */
 #ifndef TOPICFS_BASE_SEQUENCE_H
 #define TOPICFS_BASE_SEQUENCE_H
@@ -20,8 +20,8 @@ static inline int32_t sequence_diff(uint32_t a, uint32_t b)
 	return (int32_t)((a - b) << 1) / 2;
 }
 
-/* A log stores each epoch of an idempotent producer under an id of its own, which differs from the
- * producer id only from this bit up. */
+/* A log stores each epoch of an idempotent producer under a separate id. That id differs from the
+ * producer id only in this bit and above. */
 #define SEQUENCE_EPOCH_SHIFT 47
 
 static inline int64_t sequence_client_id(int64_t producer_id, uint16_t epoch)

@@ -13,7 +13,7 @@
 #include <sys/vfs.h>
 
 #define BLOCK 4096U
-/* Asked for at a time. */
+/* Number of extents requested per FIEMAP call. */
 #define EXTENTS 64U
 
 enum own_fs own_fs(int dir_fd)
@@ -42,12 +42,12 @@ void own_new(enum own_fs fs, int fd)
 		LOG_AT(LOG_WARN, "btrfs", -errno, "cannot allocate the first block of a file");
 }
 
-/* Whether another file has blocks of this one from pos on, too. */
+/* Whether any block at or after pos is shared with another file. */
 static bool is_shared(int fd, uint64_t pos)
 {
 	union {
 		struct fiemap map;
-		char room[sizeof(struct fiemap) + EXTENTS * sizeof(struct fiemap_extent)];
+		char storage[sizeof(struct fiemap) + EXTENTS * sizeof(struct fiemap_extent)];
 	} m;
 
 	for (;;) {

@@ -1,9 +1,10 @@
 /*
- * Blocks that can be overwritten where they stand, also on a full disk.
+ * Keeps file blocks overwritable in place, so that overwriting them works on a full disk.
  *
- * btrfs writes each block anew that is overwritten, unless its file was told otherwise while it was
- * empty; btrfs and XFS do so once with each block that a snapshot or another copy has, too. A full
- * disk has no room for that: a write fails, and a store into a mapped page ends the process.
+ * btrfs copies a block on every overwrite, unless copy-on-write was disabled while the file was
+ * empty. Both btrfs and XFS also copy a block once if it is shared with a snapshot or a reflink
+ * copy. On a full disk that copy cannot be allocated: a write fails, and a store to a mapped page
+ * kills the process.
  */
 #ifndef TOPICFS_IO_OWN_H
 #define TOPICFS_IO_OWN_H
@@ -12,17 +13,17 @@
 #include <stdint.h>
 
 enum own_fs {
-	OWN_ALWAYS, /* no two files share a block */
-	OWN_SHARES, /* XFS, and what is not known */
+	OWN_ALWAYS, /* files never share blocks */
+	OWN_SHARES, /* XFS, and any unknown file system */
 	OWN_BTRFS,
 };
 
-/* What the file system of this directory does. */
+/* Returns the copy-on-write behavior of the file system that contains the directory. */
 enum own_fs own_fs(int dir_fd);
-/* For a file that was opened to be made. What btrfs leaves out then, checksums, is done by the
- * formats themselves. */
+/* Disables copy-on-write for a newly created file. This also disables btrfs checksums, which is
+ * safe because the file formats have their own. */
 void own_new(enum own_fs fs, int fd);
-/* As disk_own(). */
+/* Implements disk_own(). */
 bool own_blocks(enum own_fs fs, int fd, uint64_t pos);
 
 #endif

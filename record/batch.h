@@ -1,6 +1,6 @@
 /*
- * Decoded records, and what is asked and told about where they stand: the words in which the log
- * answers those above it.
+ * Decoded batches, time ranges and record boundaries: the types that the log shares with the layers
+ * above it.
  */
 #ifndef TOPICFS_STORE_BATCH_H
 #define TOPICFS_STORE_BATCH_H
@@ -8,26 +8,25 @@
 #include "record/format.h"
 #include "record/record.h"
 
-/* A decoded batch; borrowed until the next call that looks into any log. */
+/* A decoded batch. It is borrowed, and valid until the next lookup in any log. */
 struct batch {
 	struct batch_head head;
-	const struct record
-		*recs; /* head.cnt, with offsets and timestamps; their bytes are borrowed too */
-	const uint32_t
-		*value_pos; /* head.cnt + 1: where each value begins, relative to head.plain_pos */
+	/* head.cnt records with offsets and timestamps. Their bytes are also borrowed. */
+	const struct record *recs;
+	/* head.cnt + 1 start positions of values, relative to head.plain_pos. */
+	const uint32_t *value_pos;
 };
 
-/* Times from from_ms on, before to_ms. */
+/* The time range [from_ms, to_ms). */
 struct time_span {
 	int64_t from_ms, to_ms;
 };
 
-/* Where bytes of the plain file are cut so that whole records are left. */
+/* A record boundary in the partition file. */
 struct batch_cut {
-	uint64_t pos; /* of the begin of record off, or the end of the log */
+	uint64_t pos; /* the start of record `off`, or the end of the log */
 	int64_t off;
-	bool is_lines; /* from pos on there are lines of one batch: what ends with '\n' is a record
-			*/
+	bool is_lines; /* the bytes from pos are lines of one batch, so each '\n' ends a record */
 };
 
 #endif

@@ -11,7 +11,7 @@
 #define MICROSECONDS_MIN 1000000000000000LL
 #define NANOSECONDS_MIN 100000000000000000LL
 
-/* Room for a time with a fraction as fine as anybody prints it. */
+/* Long enough for a timestamp with any realistic number of fractional digits. */
 #define TEXT_MAX 64
 
 const char *json_time_unit(int64_t number)
@@ -29,7 +29,7 @@ static bool is_number(const char *text, size_t len)
 		if (!strchr("0123456789+-.eE", text[i]) || !text[i])
 			return false;
 	}
-	/* A day begins with a number, too. */
+	/* A date also starts with digits. */
 	return len && !(len > 4 && text[4] == '-');
 }
 
@@ -56,13 +56,13 @@ static int get_number(const char *text, size_t len, int64_t *ret_ms, char *why)
 	return 0;
 }
 
-/* Whether text is a time once more is put behind it. */
-static bool lacks(const char *text, const char *more)
+/* Whether appending the suffix makes the text a valid timestamp. */
+static bool is_valid_with(const char *text, const char *suffix)
 {
 	char whole[2 * TEXT_MAX];
 	int64_t ms;
 
-	snprintf(whole, sizeof(whole), "%s%s", text, more);
+	snprintf(whole, sizeof(whole), "%s%s", text, suffix);
 	return !rfc3339_decode(whole, strlen(whole), &ms);
 }
 
@@ -87,11 +87,11 @@ static int get_text(const char *text, size_t len, int64_t *ret_ms, char *why)
 		if (*ret_ms >= 0)
 			return 0;
 		snprintf(why, JSON_TIME_WHY_LEN, "is before 1970");
-	} else if (lacks(t, "Z") || lacks(t, ":00Z")) {
+	} else if (is_valid_with(t, "Z") || is_valid_with(t, ":00Z")) {
 		snprintf(why, JSON_TIME_WHY_LEN,
 			 "lacks a time zone or seconds; use \"2026-02-02T10:30:00Z\" for UTC, or "
 			 "replace Z with an offset such as +01:00");
-	} else if (lacks(t, "T00:00:00Z")) {
+	} else if (is_valid_with(t, "T00:00:00Z")) {
 		snprintf(why, JSON_TIME_WHY_LEN,
 			 "is a date without a time; use a form such as \"2026-02-02T10:30:00Z\"");
 	} else {

@@ -13,10 +13,10 @@ struct builder {
 	struct json_tree *tree;
 	const char *text; /* borrowed, as in the tree */
 	size_t len;
-	uint32_t open[JSON_DEPTH_MAX]; /* arrays and objects around the next node */
+	uint32_t open[JSON_DEPTH_MAX]; /* the enclosing arrays and objects */
 	unsigned depth;
-	const char *why; /* NULL: what yajl says */
-	bool is_full;	 /* there was no memory */
+	const char *why;       /* NULL: use yajl's error message */
+	bool is_out_of_memory; /* an allocation failed */
 };
 
 static struct json_node *add(struct builder *b, enum json_type type)
@@ -27,7 +27,7 @@ static struct json_node *add(struct builder *b, enum json_type type)
 		uint32_t cap = t->cap ? t->cap * 2 : 64;
 		struct json_node *nodes = realloc(t->nodes, cap * sizeof(*nodes));
 
-		b->is_full = !nodes;
+		b->is_out_of_memory = !nodes;
 		if (!nodes)
 			return NULL;
 		t->nodes = nodes;
@@ -37,7 +37,7 @@ static struct json_node *add(struct builder *b, enum json_type type)
 	return &t->nodes[t->cnt++];
 }
 
-/* A value, which its array counts; an object counts names. */
+/* Adds a value and counts it in the enclosing array. on_name() counts the fields of objects. */
 static int add_value(struct builder *b, enum json_type type, const void *text, size_t len)
 {
 	struct json_node *n = add(b, type), *outer;
@@ -51,9 +51,10 @@ static int add_value(struct builder *b, enum json_type type, const void *text, s
 	return 1;
 }
 
-/* Where yajl has taken out escapes the bytes are its own. All of them together are shorter than the
- * text, so there is room from the first on. */
-static const char *keep(struct builder *b, const unsigned char *s, size_t len)
+/* Returns a pointer to the string that stays valid as long as the tree. yajl unescapes strings into
+ * a temporary buffer, so those are copied. Together they are shorter than the text, so one
+ * allocation is enough and the copies never move. */
+static const char *retain_text(struct builder *b, const unsigned char *s, size_t len)
 {
 	struct json_tree *t = b->tree;
 	const char *at = (const char *)s;
@@ -65,7 +66,7 @@ static const char *keep(struct builder *b, const unsigned char *s, size_t len)
 		free(t->decoded);
 		t->decoded = malloc(b->len);
 		t->decoded_cap = t->decoded ? b->len : 0;
-		b->is_full = !t->decoded;
+		b->is_out_of_memory = !t->decoded;
 		if (!t->decoded)
 			return NULL;
 	}
@@ -87,15 +88,15 @@ static int on_boolean(void *ctx, int is_true)
 
 static int on_number(void *ctx, const char *s, size_t len)
 {
-	/* One that ends with the text is given when there is no text any more. */
-	const char *text = keep(ctx, (const unsigned char *)s, len);
+	/* yajl reports a number at the very end of the text from its own buffer. */
+	const char *text = retain_text(ctx, (const unsigned char *)s, len);
 
 	return text && add_value(ctx, JSON_NUMBER, text, len);
 }
 
 static int on_string(void *ctx, const unsigned char *s, size_t len)
 {
-	const char *text = keep(ctx, s, len);
+	const char *text = retain_text(ctx, s, len);
 
 	return text && add_value(ctx, JSON_STRING, text, len);
 }
@@ -152,11 +153,11 @@ static const yajl_callbacks callbacks = {
 	.yajl_end_array = on_end,
 };
 
-static int refuse_syntax(struct builder *b, yajl_handle yajl, char *ret_sentence)
+static int syntax_error(struct builder *b, yajl_handle yajl, char *ret_sentence)
 {
 	unsigned char *text = yajl_get_error(yajl, 0, (const unsigned char *)b->text, b->len);
 	size_t len = text ? strcspn((char *)text, "\n") : 0;
-	bool is_cut = text && strstr((char *)text, "premature EOF");
+	bool is_truncated = text && strstr((char *)text, "premature EOF");
 
 	sentence_refuse(ret_sentence, "invalid JSON: %.*s",
 			b->why ? (int)strlen(b->why) : (int)MIN(len, (size_t)200),
@@ -165,7 +166,7 @@ static int refuse_syntax(struct builder *b, yajl_handle yajl, char *ret_sentence
 			       : "");
 	if (text)
 		yajl_free_error(yajl, text);
-	return is_cut && !b->why ? -ENODATA : -EINVAL;
+	return is_truncated && !b->why ? -ENODATA : -EINVAL;
 }
 
 int json_tree_parse(struct json_tree *t, const void *text, size_t len,
@@ -193,10 +194,10 @@ int json_tree_parse(struct json_tree *t, const void *text, size_t len,
 	status = yajl_parse(yajl, text, len);
 	if (status == yajl_status_ok)
 		status = yajl_complete_parse(yajl);
-	if (b.is_full)
+	if (b.is_out_of_memory)
 		r = -ENOMEM;
 	else if (status != yajl_status_ok)
-		r = refuse_syntax(&b, yajl, ret_sentence);
+		r = syntax_error(&b, yajl, ret_sentence);
 	yajl_free(yajl);
 	return r;
 }
@@ -247,7 +248,7 @@ uint32_t json_tree_child(const struct json_tree *t, uint32_t at, const char *nam
 	return at < end ? at : 0;
 }
 
-/* Down from the whole: of its children the one that holds the node, and so on. */
+/* Descends from the root, at each level into the child that contains the node. */
 void json_tree_path(const struct json_tree *t, uint32_t at, char ret_path[JSON_PATH_LEN])
 {
 	const struct json_node *nodes = t->nodes;
@@ -270,7 +271,7 @@ void json_tree_path(const struct json_tree *t, uint32_t at, char ret_path[JSON_P
 		else
 			n = snprintf(ret_path + len, JSON_PATH_LEN - len, "/%u", idx);
 		len = MIN(len + (size_t)n, (size_t)JSON_PATH_LEN - 1);
-		/* A name itself stands before its value. */
+		/* The node is a field name, which precedes its value. */
 		if (child > at)
 			return;
 		outer = child;
@@ -279,7 +280,7 @@ void json_tree_path(const struct json_tree *t, uint32_t at, char ret_path[JSON_P
 
 bool json_pieces_add(struct json_pieces *p, const char *data, size_t len)
 {
-	bool is_tried;
+	bool should_parse;
 
 	for (size_t i = 0; i < len; i++) {
 		char c = data[i];
@@ -296,10 +297,10 @@ bool json_pieces_add(struct json_pieces *p, const char *data, size_t len)
 	}
 	p->len += len;
 	p->untried += len;
-	is_tried = (p->has_begun && !p->depth && !p->is_string) || p->untried > p->len / 16;
-	if (is_tried)
+	should_parse = (p->has_begun && !p->depth && !p->is_string) || p->untried > p->len / 16;
+	if (should_parse)
 		p->untried = 0;
-	return is_tried;
+	return should_parse;
 }
 
 const char *json_type_name(enum json_type type)

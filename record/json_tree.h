@@ -1,14 +1,14 @@
 /*
- * A text of JSON as a tree, for whoever has to look at all of it. Records are read without one
- * (json.h).
+ * Parses JSON into a tree, for callers that need the whole document. Records in the JSON format are
+ * parsed without a tree (json.h).
  *
- * The nodes stand in the order of the text, each before what it holds, so a child is found by going
- * over those before it:
+ * Nodes are stored in document order, with each parent before its children. A child is found by
+ * skipping its earlier siblings:
  *
  *   {"a":[1,2],"b":null}     object "a" array 1 2 "b" null
  *
- * Of an object the name of a member is a node of its own, with the value behind it. Numbers are
- * kept as their text: none is rounded.
+ * In an object, each field name is a separate node, followed by its value. Numbers are stored as
+ * text, so they are never rounded.
  */
 #ifndef TOPICFS_STORE_JSON_TREE_H
 #define TOPICFS_STORE_JSON_TREE_H
@@ -31,53 +31,54 @@ enum json_type {
 };
 
 struct json_node {
-	const char *text; /* of a number as written, of a string without its escapes; else NULL */
+	const char *text; /* a number as written, or an unescaped string; otherwise NULL */
 	uint32_t len;
-	uint32_t cnt;  /* elements of an array, members of an object */
-	uint32_t next; /* the node behind all that it holds */
+	uint32_t cnt;  /* number of array elements or object fields */
+	uint32_t next; /* the first node after this subtree */
 	enum json_type type;
 };
 
-/* Zeroed it is empty. */
+/* A zeroed struct is an empty tree. */
 struct json_tree {
-	struct json_node *nodes; /* owned; cnt of them, the first is the whole */
+	struct json_node *nodes; /* owned; cnt nodes, the root first */
 	uint32_t cnt, cap;
-	size_t len;    /* of the text */
-	char *decoded; /* owned; strings that had escapes */
+	size_t len;    /* length of the text */
+	char *decoded; /* owned; storage for unescaped strings */
 	size_t decoded_len, decoded_cap;
 };
 
 /*
- * Reads one value, with blanks around it. The tree borrows the text; what it had before is gone,
- * its memory is used again. -ENODATA: it ends within the value; -EINVAL with a sentence; -ENOMEM.
+ * Parses one value, with optional whitespace around it. The tree borrows the text. Any previous
+ * content is discarded and its memory reused. Fails with -ENODATA if the text ends inside the
+ * value, -EINVAL with an error message, or -ENOMEM.
  */
 MUST_CHECK int json_tree_parse(struct json_tree *t, const void *text, size_t len,
 			       char ret_sentence[SENTENCE_MAX]);
 void json_tree_fini(struct json_tree *t);
-/* The value of an object's member of that name, 0: there is none. Of several the last counts. */
+/* Returns the value of the named field, or 0 if there is none. The last duplicate wins. */
 uint32_t json_tree_find(const struct json_tree *t, uint32_t object, const char *name);
-/* The child that a step of a JSON pointer leads to; 0: there is none. */
+/* Returns the child that one segment of a JSON pointer selects, or 0 if there is none. */
 uint32_t json_tree_child(const struct json_tree *t, uint32_t at, const char *name, size_t len);
-/* Whether it is a string that reads so. */
+/* Whether the node is a string equal to `text`. */
 bool json_node_is(const struct json_node *n, const char *text);
-/* Room for any path; a longer one is cut. */
+/* Size of a path buffer. Longer paths are truncated. */
 #define JSON_PATH_LEN 160
-/* Where a node stands: "/items/0/price"; "" for the whole. */
+/* Writes the path of a node, such as "/items/0/price". The path of the root is "". */
 void json_tree_path(const struct json_tree *t, uint32_t at, char ret_path[JSON_PATH_LEN]);
-/* A text that comes in pieces. Zeroed none has come. */
+/* Tracks a JSON text that arrives in chunks. Initialize it to zero. */
 struct json_pieces {
-	size_t len, untried; /* so much has come, and since it was last tried */
-	uint32_t depth;	     /* arrays and objects that are open */
+	size_t len, untried; /* bytes received in total, and since the last parse */
+	uint32_t depth;	     /* number of open arrays and objects */
 	bool has_begun, is_string, is_escaped;
 };
 
 /*
- * Whether the text is to be parsed now that this piece has come: it may be whole, or there is much
- * that was not tried. So a wrong one is known early, and all tries together go over no more than 17
- * times its length.
+ * Accounts for a chunk and returns whether to try parsing now, either because the text may be
+ * complete or because enough new input has accumulated. Syntax errors are thus found early, and all
+ * attempts together parse at most 17 times the length of the text.
  */
 bool json_pieces_add(struct json_pieces *p, const char *data, size_t len);
-/* "an array", for sentences. */
+/* Returns a name for error messages, such as "an array". */
 const char *json_type_name(enum json_type type);
 
 #endif

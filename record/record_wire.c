@@ -5,7 +5,7 @@
 #include <endian.h>
 #include <errno.h>
 
-/* Where the head has them. */
+/* Byte positions of the header fields. */
 enum {
 	AT_LEN = 8,
 	AT_EPOCH = 12,
@@ -93,7 +93,7 @@ bool wire_is_empty(const void *head)
 	return !be_at(head, RECORD_WIRE_HEAD_LEN - 4, 4);
 }
 
-/* What is wrong with a head, or NULL. */
+/* Returns the reason why a batch is invalid, or NULL if it is valid. */
 static const char *check_batch(const struct wire_batch *b, int magic, uint32_t crc,
 			       const uint8_t *data)
 {
@@ -142,7 +142,7 @@ int wire_get_batch(const void *data, size_t len, struct wire_batch *ret, const c
 	return 0;
 }
 
-/* Bytes behind their length; NULL with RECORD_NULL where that is -1. */
+/* Reads length-prefixed bytes. A length of -1 yields NULL and RECORD_NULL. */
 static const uint8_t *get_bytes(struct cursor *c, uint32_t *ret_len)
 {
 	int64_t len = cur_get_varint(c);
@@ -249,7 +249,7 @@ void wire_seal(struct buf *out, size_t start)
 
 size_t wire_record_max(const struct record *r)
 {
-	/* A header's lengths take 8 bytes in the stored form, and up to 10 here. */
+	/* The two lengths of a record header take 8 bytes when stored and up to 10 here. */
 	return 40 + (r->key_len == RECORD_NULL ? 0 : r->key_len) +
 	       (r->value_len == RECORD_NULL ? 0 : r->value_len) + 2 * (size_t)r->headers_len;
 }
@@ -286,7 +286,7 @@ static uint8_t *store_headers(uint8_t *p, const struct record *r)
 void wire_put_record(struct wire_writer *w, const struct record *r)
 {
 	uint8_t *begin, *p;
-	size_t len, room;
+	size_t len, prefix_max;
 
 	if (!w->cnt) {
 		w->start = w->out->len;
@@ -299,20 +299,21 @@ void wire_put_record(struct wire_writer *w, const struct record *r)
 	w->cnt++;
 	w->last_delta = (int32_t)(r->offset - w->base_offset);
 	w->max_ts_ms = MAX(w->max_ts_ms, r->timestamp_ms);
-	/* The body stands behind the longest length, and moves to where the length ends. */
+	/* The length prefix is not known yet. Encode the body after the longest possible prefix,
+	 * then move it back if the actual prefix is shorter. */
 	begin = w->out->data + w->out->len;
-	room = varint_len((int64_t)wire_record_max(r));
-	p = begin + room;
+	prefix_max = varint_len((int64_t)wire_record_max(r));
+	p = begin + prefix_max;
 	*p++ = 0;
 	p = store_varint(p, r->timestamp_ms - w->base_ts_ms);
 	p = store_varint(p, w->last_delta);
 	p = store_bytes(p, r->key, r->key_len);
 	p = store_bytes(p, r->value, r->value_len);
 	p = store_headers(p, r);
-	len = (size_t)(p - begin) - room;
+	len = (size_t)(p - begin) - prefix_max;
 	p = store_varint(begin, (int64_t)len);
-	if (p != begin + room)
-		memmove(p, begin + room, len);
+	if (p != begin + prefix_max)
+		memmove(p, begin + prefix_max, len);
 	w->out->len += (size_t)(p - begin) + len;
 }
 

@@ -12,28 +12,28 @@ const char *const avro_kind_names[] = { "null",	  "boolean", "int",    "long",	"
 					"double", "bytes",   "string", "fixed", "enum",
 					"record", "array",   "map",    "union" };
 
-#define TOO_MUCH                                                                                   \
+#define TOO_COMPLEX                                                                                \
 	"is too complex: too many or too long names, or a default with too many alternatives"
 
 struct compile {
 	struct avro *a;
-	void *names;	/* tree of the types that have one: tsearch(3) */
-	uint64_t steps; /* that are left for names and defaults */
-	char *sentence;
+	void *names;	/* tsearch(3) tree of the named types */
+	uint64_t steps; /* remaining budget for names and defaults */
+	char *message;
 };
 
-/* The space of names that a type stands in: "com.example"; borrowed. */
+/* The namespace of a type, such as "com.example". The text is borrowed. */
 struct space {
 	const char *text;
 	size_t len;
 };
 
-static int refuse(struct compile *c, uint32_t at, const char *what)
+static int reject(struct compile *c, uint32_t at, const char *what)
 {
 	char path[JSON_PATH_LEN];
 
 	json_tree_path(&c->a->tree, at, path);
-	return sentence_refuse(c->sentence, "schema%s: %s", path, what);
+	return sentence_refuse(c->message, "schema%s: %s", path, what);
 }
 
 static struct avro_type *add_type(struct compile *c, enum avro_kind kind, uint32_t at)
@@ -73,8 +73,8 @@ static bool is_name(const char *text, size_t len, bool may_have_dots)
 	return len && text[len - 1] != '.';
 }
 
-/* The whole name of what is called so in that space. NULL: no memory. */
-static char *whole_name(const struct json_node *n, const struct space *s)
+/* Returns the allocated full name for a name in this namespace, or NULL if out of memory. */
+static char *full_name(const struct json_node *n, const struct space *s)
 {
 	struct buf name;
 
@@ -109,7 +109,7 @@ static int compare_names(const void *a, const void *b)
 
 static int get_type(struct compile *c, uint32_t at, struct space space, struct avro_type **ret);
 
-/* A type that needs no more than its name, or one that was described before. */
+/* Resolves the name of a primitive type or of a previously defined type. */
 static int get_named(struct compile *c, uint32_t at, const struct space *space,
 		     struct avro_type **ret)
 {
@@ -122,15 +122,15 @@ static int get_named(struct compile *c, uint32_t at, const struct space *space,
 		*ret = add_type(c, (enum avro_kind)i, at);
 		return *ret ? 0 : -ENOMEM;
 	}
-	key.name = n->len ? whole_name(n, space) : NULL;
+	key.name = n->len ? full_name(n, space) : NULL;
 	if (!key.name)
-		return n->len ? -ENOMEM : refuse(c, at, "is not a type");
+		return n->len ? -ENOMEM : reject(c, at, "is not a type");
 	steps_take(&c->steps, NAME_STEPS + strlen(key.name) / 8);
 	known = tfind(&key, &c->names, compare_types);
 	free(key.name);
 	*ret = known ? *known : NULL;
 	return known ? 0
-		     : refuse(c, at, "is neither a built-in type nor a previously defined type");
+		     : reject(c, at, "is neither a built-in type nor a previously defined type");
 }
 
 static int get_subs(struct avro_type *t, uint32_t cnt)
@@ -152,11 +152,11 @@ static int get_union(struct compile *c, uint32_t at, struct space space, struct 
 		if (r)
 			break;
 		if (sub->kind == AVRO_UNION)
-			return refuse(c, i, "is a union within a union");
+			return reject(c, i, "is a union within a union");
 		steps_take(&c->steps, t->sub_cnt);
 		for (uint32_t k = 0; k < t->sub_cnt; k++)
 			if (avro_has_name(sub) ? t->subs[k] == sub : t->subs[k]->kind == sub->kind)
-				return refuse(c, i, "occurs twice in the union");
+				return reject(c, i, "occurs twice in the union");
 		t->subs[t->sub_cnt++] = sub;
 	}
 	*ret = t;
@@ -172,40 +172,40 @@ static int put_name(struct compile *c, struct avro_type *t, struct space *space)
 	struct avro_type **known;
 
 	if (!at || n->type != JSON_STRING || !is_name(n->text, n->len, true))
-		return refuse(c, at ? at : t->node, at ? "is not a valid name" : "has no \"name\"");
+		return reject(c, at ? at : t->node, at ? "is not a valid name" : "has no \"name\"");
 	if (within && avro_node(c->a, within)->type == JSON_STRING)
 		*space = (struct space){ avro_node(c->a, within)->text,
 					 avro_node(c->a, within)->len };
-	t->name = whole_name(n, space);
+	t->name = full_name(n, space);
 	if (!t->name)
 		return -ENOMEM;
 	t->name_len = strlen(t->name);
 	dot = strrchr(t->name, '.');
 	t->short_name = dot ? dot + 1 : t->name;
 	*space = (struct space){ t->name, dot ? (size_t)(dot - t->name) : 0 };
-	/* Each keeps the space before it, too. */
+	/* Each name stores its own copy of the namespace, so charge for the full length. */
 	steps_take(&c->steps, t->name_len * STEP_BYTES);
 	known = tsearch(t, &c->names, compare_types);
 	if (!known)
 		return -ENOMEM;
-	return *known == t ? 0 : refuse(c, at, "duplicates the name of an earlier type");
+	return *known == t ? 0 : reject(c, at, "duplicates the name of an earlier type");
 }
 
 static int check_fields_differ(struct compile *c, const struct avro_type *t)
 {
 	const struct json_node **names = calloc(t->sub_cnt + 1, sizeof(struct json_node *));
-	uint32_t twice = 0;
+	uint32_t duplicate = 0;
 
 	if (!names)
 		return -ENOMEM;
 	for (uint32_t i = 0; i < t->sub_cnt; i++)
 		names[i] = avro_field_name(c->a, t, i);
 	qsort(names, t->sub_cnt, sizeof(struct json_node *), compare_names);
-	for (uint32_t i = 1; i < t->sub_cnt && !twice; i++)
+	for (uint32_t i = 1; i < t->sub_cnt && !duplicate; i++)
 		if (!compare_names(&names[i - 1], &names[i]))
-			twice = (uint32_t)(MAX(names[i - 1], names[i]) - c->a->tree.nodes);
+			duplicate = (uint32_t)(MAX(names[i - 1], names[i]) - c->a->tree.nodes);
 	free(names);
-	return twice ? refuse(c, twice, "duplicates the name of an earlier field") : 0;
+	return duplicate ? reject(c, duplicate, "duplicates the name of an earlier field") : 0;
 }
 
 static int put_fields(struct compile *c, struct avro_type *t, struct space space)
@@ -215,7 +215,7 @@ static int put_fields(struct compile *c, struct avro_type *t, struct space space
 	int r;
 
 	if (!list || avro_node(a, list)->type != JSON_ARRAY)
-		return refuse(c, t->node, "has no array \"fields\"");
+		return reject(c, t->node, "has no array \"fields\"");
 	r = get_subs(t, avro_node(a, list)->cnt);
 	t->fields = calloc(avro_node(a, list)->cnt + 1, sizeof(*t->fields));
 	if (!t->fields)
@@ -229,11 +229,11 @@ static int put_fields(struct compile *c, struct avro_type *t, struct space space
 		*f = (struct avro_field){ i, name, json_tree_find(&a->tree, i, "default"),
 					  json_tree_find(&a->tree, i, "aliases") };
 		if (!name || !type || n->type != JSON_STRING || !is_name(n->text, n->len, false))
-			return refuse(c, i, "must have \"name\" and \"type\"");
+			return reject(c, i, "must have \"name\" and \"type\"");
 		r = get_type(c, type, space, &t->subs[t->sub_cnt]);
 		if (!r && f->def && !avro_takes_default(a, t->subs[t->sub_cnt], f->def, &c->steps))
-			r = refuse(c, f->def,
-				   c->steps ? "is not a value of the field's type" : TOO_MUCH);
+			r = reject(c, f->def,
+				   c->steps ? "is not a value of the field's type" : TOO_COMPLEX);
 		t->sub_cnt++;
 	}
 	return r ? r : check_fields_differ(c, t);
@@ -253,7 +253,7 @@ static int put_symbols(struct compile *c, struct avro_type *t)
 	uint32_t def = json_tree_find(&c->a->tree, t->node, "default"), cnt;
 
 	if (!list || avro_node(c->a, list)->type != JSON_ARRAY || !avro_node(c->a, list)->cnt)
-		return refuse(c, t->node, "has no array \"symbols\"");
+		return reject(c, t->node, "has no array \"symbols\"");
 	cnt = avro_node(c->a, list)->cnt;
 	t->symbols_at = list;
 	t->symbols = calloc(cnt, sizeof(struct json_node *));
@@ -263,12 +263,12 @@ static int put_symbols(struct compile *c, struct avro_type *t)
 		const struct json_node *n = avro_node(c->a, list + 1 + i);
 
 		if (n->type != JSON_STRING || !is_name(n->text, n->len, false))
-			return refuse(c, list + 1 + i, "is not a valid name");
+			return reject(c, list + 1 + i, "is not a valid name");
 		t->symbols[i] = n;
 	}
 	qsort(t->symbols, cnt, sizeof(struct json_node *), compare_names);
 	if (def && !avro_has_symbol(c->a, t, avro_node(c->a, def)))
-		return refuse(c, def, "is not one of the symbols");
+		return reject(c, def, "is not one of the symbols");
 	return 0;
 }
 
@@ -280,15 +280,15 @@ static int put_size(struct compile *c, struct avro_type *t)
 	int64_t size;
 
 	if (!at || n->type != JSON_NUMBER)
-		return refuse(c, t->node, "has no number \"size\"");
+		return reject(c, t->node, "has no number \"size\"");
 	decimal_get(n->text, n->len, &d);
 	if (decimal_to_i64(&d, &size) || size < 0 || size > INT32_MAX)
-		return refuse(c, at, "is not a valid size");
+		return reject(c, at, "is not a valid size");
 	t->size = (uint32_t)size;
 	return 0;
 }
 
-/* What has a type of several words: {"type":"array","items":…}. */
+/* Compiles a complex type other than a union, such as {"type":"array","items":…}. */
 static int get_complex(struct compile *c, uint32_t at, enum avro_kind kind, struct space space,
 		       struct avro_type **ret)
 {
@@ -309,7 +309,7 @@ static int get_complex(struct compile *c, uint32_t at, enum avro_kind kind, stru
 		return put_size(c, t);
 	sub = json_tree_find(&c->a->tree, at, kind == AVRO_ARRAY ? "items" : "values");
 	if (!sub)
-		return refuse(c, at, kind == AVRO_ARRAY ? "has no \"items\"" : "has no \"values\"");
+		return reject(c, at, kind == AVRO_ARRAY ? "has no \"items\"" : "has no \"values\"");
 	r = get_subs(t, 1);
 	t->sub_cnt = !r;
 	return r ? r : get_type(c, sub, space, &t->subs[0]);
@@ -321,14 +321,14 @@ static int get_type(struct compile *c, uint32_t at, struct space space, struct a
 	uint32_t type;
 
 	if (!c->steps)
-		return refuse(c, at, TOO_MUCH);
+		return reject(c, at, TOO_COMPLEX);
 	if (n->type == JSON_STRING)
 		return get_named(c, at, &space, ret);
 	if (n->type == JSON_ARRAY)
 		return get_union(c, at, space, ret);
 	type = json_tree_find(&c->a->tree, at, "type");
 	if (!type)
-		return refuse(
+		return reject(
 			c, at,
 			"is not a type; expected a name, an array or an object with \"type\"");
 	for (unsigned i = AVRO_FIXED; i <= AVRO_MAP; i++)
@@ -337,7 +337,7 @@ static int get_type(struct compile *c, uint32_t at, struct space space, struct a
 	return get_type(c, type, space, ret);
 }
 
-static void keep(void *type)
+static void free_nothing(void *type)
 {
 	(void)type;
 }
@@ -345,8 +345,8 @@ static void keep(void *type)
 int avro_new(struct json_tree *tree, struct avro **ret, char ret_sentence[SENTENCE_MAX])
 {
 	struct avro *a = calloc(1, sizeof(*a));
-	struct compile c = { .a = a, .steps = steps_to_compile(tree), .sentence = ret_sentence };
-	struct avro_type *whole;
+	struct compile c = { .a = a, .steps = steps_to_compile(tree), .message = ret_sentence };
+	struct avro_type *root;
 	int r;
 
 	if (!a) {
@@ -355,8 +355,8 @@ int avro_new(struct json_tree *tree, struct avro **ret, char ret_sentence[SENTEN
 	}
 	a->tree = *tree;
 	*tree = (struct json_tree){ 0 };
-	r = get_type(&c, 0, (struct space){ "", 0 }, &whole);
-	tdestroy(c.names, keep);
+	r = get_type(&c, 0, (struct space){ "", 0 }, &root);
+	tdestroy(c.names, free_nothing);
 	if (r)
 		avro_free(a);
 	else

@@ -1,8 +1,8 @@
 /*
- * Avro schemas, and values as Avro writes them: its JSON, in which a value of a union that is not
- * null says of which type it is ({"string":"a"}), and its bytes.
+ * Compiles Avro schemas and validates values in Avro's JSON and binary encodings. In the JSON
+ * encoding, a non-null value of a union names its type: {"string":"a"}.
  *
- * Logical types count as what they are made of.
+ * Logical types are treated as their underlying types.
  */
 #ifndef TOPICFS_SCHEMA_AVRO_H
 #define TOPICFS_SCHEMA_AVRO_H
@@ -11,18 +11,19 @@
 
 struct avro;
 
-/* Takes the tree, also where it fails; the text that it borrows has to stay. -EINVAL with a
- * sentence, -ENOMEM. */
+/* Compiles a schema. Takes ownership of the tree, even on failure. The text that the tree borrows
+ * must outlive the schema. Fails with -EINVAL and an error message, or with -ENOMEM. */
 MUST_CHECK int avro_new(struct json_tree *tree, struct avro **ret, char ret_sentence[SENTENCE_MAX]);
-/* Takes NULL. */
+/* Accepts NULL. */
 void avro_free(struct avro *a);
-/* -EBADMSG with a sentence: the value does not fit. *steps counts down, and at 0 none does. */
+/* These two validate a JSON-encoded and a binary value. They fail with -EBADMSG and an error
+ * message if the value is invalid or the budget in *steps runs out. */
 MUST_CHECK int avro_check(const struct avro *a, const struct json_tree *value, uint64_t *steps,
 			  char ret_sentence[SENTENCE_MAX]);
 MUST_CHECK int avro_check_bytes(const struct avro *a, const void *data, size_t len, uint64_t *steps,
 				char ret_sentence[SENTENCE_MAX]);
-/* Whether who knows `reader` can read all that is written by `writer`. -EINVAL with a sentence that
- * names the place in the reader's schema. */
+/* Checks that the `reader` schema can read all data written with the `writer` schema. Otherwise
+ * fails with -EINVAL and an error message that names the location in the reader's schema. */
 MUST_CHECK int avro_reads(const struct avro *reader, const struct avro *writer, uint64_t *steps,
 			  char ret_sentence[SENTENCE_MAX]);
 

@@ -1,4 +1,4 @@
-/* What the files avro*.c share. */
+/* Declarations private to avro*.c. */
 #ifndef TOPICFS_SCHEMA_AVRO_IMPL_H
 #define TOPICFS_SCHEMA_AVRO_IMPL_H
 
@@ -13,16 +13,16 @@ enum avro_kind {
 	AVRO_FLOAT,
 	AVRO_DOUBLE,
 	AVRO_BYTES,
-	AVRO_STRING, /* the last that needs no more than its name */
+	AVRO_STRING, /* the last primitive type */
 	AVRO_FIXED,
 	AVRO_ENUM,
-	AVRO_RECORD, /* the last that has a name of its own */
+	AVRO_RECORD, /* the last named type */
 	AVRO_ARRAY,
 	AVRO_MAP,
 	AVRO_UNION,
 };
 
-/* Of a record. Nodes of the schema; 0: it is not there. */
+/* A field of a record. Each member is a node of the schema's tree, or 0 if absent. */
 struct avro_field {
 	uint32_t node, name, def, aliases;
 };
@@ -30,20 +30,20 @@ struct avro_field {
 struct avro_type {
 	enum avro_kind kind;
 	uint32_t node;
-	char *name; /* owned: "com.example.Order"; NULL: it has none */
+	char *name; /* owned: "com.example.Order"; NULL for an unnamed type */
 	size_t name_len;
-	const char *short_name;	 /* borrowed from that: "Order" */
-	struct avro_type **subs; /* owned array: of items or values; branches; one for each field */
+	const char *short_name;	 /* points into name: "Order" */
+	struct avro_type **subs; /* owned array of item, value, branch or field types */
 	uint32_t sub_cnt;
-	struct avro_field *fields;	  /* owned: the same */
-	uint32_t symbols_at;		  /* of an enum */
-	const struct json_node **symbols; /* owned: the same, in the order of their names */
-	uint32_t size;			  /* of a fixed */
+	struct avro_field *fields;	  /* owned; parallel to subs */
+	uint32_t symbols_at;		  /* enum: node of the symbol list */
+	const struct json_node **symbols; /* enum: owned; the symbols, sorted */
+	uint32_t size;			  /* fixed: size in bytes */
 };
 
 struct avro {
 	struct json_tree tree;
-	struct avro_type **types; /* owned, as they are; the first is the whole */
+	struct avro_type **types; /* owns the array and the types; the root is first */
 	uint32_t type_cnt, type_cap;
 };
 
@@ -67,8 +67,8 @@ static inline bool avro_has_name(const struct avro_type *t)
 
 bool avro_has_symbol(const struct avro *a, const struct avro_type *t,
 		     const struct json_node *symbol);
-/* Whether a default, as a schema writes it, is one of that type. *steps counts down, and at 0 the
- * answer is no. */
+/* Whether the default at node `at` of the schema is a valid value of the type. Returns false if the
+ * budget in *steps runs out. */
 bool avro_takes_default(const struct avro *a, const struct avro_type *t, uint32_t at,
 			uint64_t *steps);
 

@@ -1,6 +1,7 @@
 /*
- * Schema resolution, as Avro's specification has it: what was written by one schema is read by
- * another. Fields are found by their names and aliases, and what is missing has a default.
+ * Schema resolution as defined by the Avro specification: checks that data written with one schema
+ * can be read with another. Fields are matched by name or alias. A field that the writer lacks must
+ * have a default.
  */
 #include "schema/avro_impl.h"
 
@@ -8,38 +9,38 @@
 #include <string.h>
 
 #define DEPTH_MAX 200U
-/* A question counts as so many. */
-#define ASK_STEPS 10U
-#define TOO_MUCH "is too complex to compare"
+/* Cost of comparing one pair of types, in steps. */
+#define COMPARE_STEPS 10U
+#define TOO_COMPLEX "is too complex to compare"
 
-/* A question that is being answered: what leads back to it adds nothing. */
-struct asked {
+/* A comparison in progress. A recursive type that reaches the same pair again is compatible. */
+struct comparison {
 	const struct avro_type *reader, *writer;
-	const struct asked *outer;
+	const struct comparison *outer;
 };
 
 struct resolve {
 	const struct avro *reader, *writer;
-	const struct asked *asked;
-	uint64_t *steps; /* that are left */
+	const struct comparison *comparison;
+	uint64_t *steps; /* remaining budget */
 	unsigned depth;
-	char *sentence; /* the first reason; NULL: nobody asks */
+	char *message; /* receives the first error; NULL: do not report */
 };
 
 static bool reads(struct resolve *r, const struct avro_type *t, const struct avro_type *w);
 
-static bool no(struct resolve *r, uint32_t at, const char *why)
+static bool incompatible(struct resolve *r, uint32_t at, const char *why)
 {
 	char path[JSON_PATH_LEN];
 
-	if (!r->sentence || *r->sentence)
+	if (!r->message || *r->message)
 		return false;
 	json_tree_path(&r->reader->tree, at, path);
-	sentence_refuse(r->sentence, "schema%s: %s", path, why);
+	sentence_refuse(r->message, "schema%s: %s", path, why);
 	return false;
 }
 
-/* Whether it is one of the names in a list of "aliases". */
+/* Whether the name is in an "aliases" list. */
 static bool has_alias(struct resolve *r, uint32_t list, const char *name, size_t len)
 {
 	const struct avro *a = r->reader;
@@ -70,8 +71,8 @@ static bool is_same_name(struct resolve *r, const struct avro_type *t, const str
 	       has_alias(r, aliases, name, strlen(name));
 }
 
-/* The writer's field that is read as f; the count of them: there is none. The way begins at `from`,
- * where most have it. */
+/* Returns the index of the writer's field that matches f, or w->sub_cnt if none does. The search
+ * starts at `from`, because fields usually keep their position. */
 static uint32_t find_field(struct resolve *r, const struct avro_field *f, const struct avro_type *w,
 			   uint32_t from)
 {
@@ -100,7 +101,8 @@ static bool reads_record(struct resolve *r, const struct avro_type *t, const str
 		uint32_t k = find_field(r, &t->fields[i], w, i);
 
 		if (k == w->sub_cnt && !t->fields[i].def)
-			return no(r, t->fields[i].node, "the field is new, and has no default");
+			return incompatible(r, t->fields[i].node,
+					    "the field is new, and has no default");
 		if (k < w->sub_cnt && !reads(r, t->subs[i], w->subs[k]))
 			return false;
 	}
@@ -114,14 +116,15 @@ static bool reads_enum(struct resolve *r, const struct avro_type *t, const struc
 	if (json_tree_find(&r->reader->tree, t->node, "default"))
 		return true;
 	if (!steps_take(r->steps, (uint64_t)(end - w->symbols_at) * NAME_STEPS))
-		return no(r, t->symbols_at, TOO_MUCH);
+		return incompatible(r, t->symbols_at, TOO_COMPLEX);
 	for (uint32_t i = w->symbols_at + 1; i < end; i++)
 		if (!avro_has_symbol(r->reader, t, avro_node(r->writer, i)))
-			return no(r, t->symbols_at, "a symbol is missing, and there is no default");
+			return incompatible(r, t->symbols_at,
+					    "a symbol is missing, and there is no default");
 	return true;
 }
 
-/* Numbers become wider ones, and texts are bytes. */
+/* Numbers can be promoted to wider types, and strings and bytes are interchangeable. */
 static bool is_promoted(enum avro_kind to, enum avro_kind from)
 {
 	if (from >= AVRO_INT && from <= AVRO_FLOAT)
@@ -134,11 +137,11 @@ static bool reads_union(struct resolve *r, const struct avro_type *t, const stru
 {
 	struct resolve quiet = *r;
 
-	quiet.sentence = NULL;
+	quiet.message = NULL;
 	for (uint32_t i = 0; i < t->sub_cnt; i++)
 		if (reads(&quiet, t->subs[i], w))
 			return true;
-	return no(r, t->node, "no type in the union can read the writer's type");
+	return incompatible(r, t->node, "no type in the union can read the writer's type");
 }
 
 static bool reads_type(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
@@ -152,45 +155,46 @@ static bool reads_type(struct resolve *r, const struct avro_type *t, const struc
 	if (t->kind == AVRO_UNION)
 		return reads_union(r, t, w);
 	if (t->kind != w->kind)
-		return is_promoted(t->kind, w->kind) || no(r, t->node, "the types differ");
+		return is_promoted(t->kind, w->kind) ||
+		       incompatible(r, t->node, "the types differ");
 	if (avro_has_name(t) && !is_same_name(r, t, w))
-		return no(r, t->node, "the names differ");
+		return incompatible(r, t->node, "the names differ");
 	if (t->kind == AVRO_RECORD)
 		return reads_record(r, t, w);
 	if (t->kind == AVRO_ENUM)
 		return reads_enum(r, t, w);
 	if (t->kind == AVRO_FIXED)
-		return t->size == w->size || no(r, t->node, "the sizes differ");
+		return t->size == w->size || incompatible(r, t->node, "the sizes differ");
 	return t->kind < AVRO_ARRAY || reads(r, t->subs[0], w->subs[0]);
 }
 
 static bool reads(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
 {
-	const struct asked asked = { t, w, r->asked };
-	bool is;
+	const struct comparison comparison = { t, w, r->comparison };
+	bool is_compatible;
 
-	for (const struct asked *a = r->asked; a; a = a->outer)
+	for (const struct comparison *a = r->comparison; a; a = a->outer)
 		if (a->reader == t && a->writer == w)
 			return true;
-	if (r->depth == DEPTH_MAX || !steps_take(r->steps, ASK_STEPS + r->depth))
-		return no(r, t->node, TOO_MUCH);
+	if (r->depth == DEPTH_MAX || !steps_take(r->steps, COMPARE_STEPS + r->depth))
+		return incompatible(r, t->node, TOO_COMPLEX);
 	r->depth++;
-	r->asked = &asked;
-	is = reads_type(r, t, w);
-	r->asked = asked.outer;
+	r->comparison = &comparison;
+	is_compatible = reads_type(r, t, w);
+	r->comparison = comparison.outer;
 	r->depth--;
-	return is;
+	return is_compatible;
 }
 
 int avro_reads(const struct avro *reader, const struct avro *writer, uint64_t *steps,
 	       char ret_sentence[SENTENCE_MAX])
 {
 	struct resolve r = {
-		.reader = reader, .writer = writer, .steps = steps, .sentence = ret_sentence
+		.reader = reader, .writer = writer, .steps = steps, .message = ret_sentence
 	};
 
 	*ret_sentence = '\0';
 	if (reads(&r, reader->types[0], writer->types[0]))
 		return 0;
-	return *steps ? -EINVAL : sentence_refuse(ret_sentence, "schema: " TOO_MUCH);
+	return *steps ? -EINVAL : sentence_refuse(ret_sentence, "schema: " TOO_COMPLEX);
 }

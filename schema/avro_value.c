@@ -10,26 +10,26 @@
 
 /* ---- JSON ---- */
 
-struct look {
+struct validator {
 	const struct avro *a;
 	const struct json_tree *value;
-	uint64_t *steps; /* that are left */
-	bool is_default; /* unions are written plainly there */
-	char *sentence;	 /* NULL: nobody asks */
+	uint64_t *steps; /* remaining budget */
+	bool is_default; /* in a default, union values do not name their type */
+	char *message;	 /* NULL: do not report errors */
 };
 
-static bool misfit(struct look *l, uint32_t at, const char *what, const char *name)
+static bool invalid(struct validator *l, uint32_t at, const char *what, const char *name)
 {
 	char path[JSON_PATH_LEN];
 
-	if (!l->sentence)
+	if (!l->message)
 		return false;
 	json_tree_path(l->value, at, path);
-	sentence_refuse(l->sentence, "value%s: %s%.80s", path, what, name);
+	sentence_refuse(l->message, "value%s: %s%.80s", path, what, name);
 	return false;
 }
 
-/* Bytes are written as letters U+0000 to U+00FF. */
+/* Bytes are encoded as the code points U+0000 to U+00FF. */
 static bool is_bytes(const struct json_node *n, uint32_t *ret_len)
 {
 	const uint8_t *p = (const uint8_t *)n->text, *end = p + n->len;
@@ -44,7 +44,7 @@ static bool is_bytes(const struct json_node *n, uint32_t *ret_len)
 	return true;
 }
 
-static bool is_whole(const struct json_node *n, int64_t min, int64_t max)
+static bool is_integer(const struct json_node *n, int64_t min, int64_t max)
 {
 	struct decimal d;
 	int64_t v;
@@ -55,7 +55,8 @@ static bool is_whole(const struct json_node *n, int64_t min, int64_t max)
 	return !decimal_to_i64(&d, &v) && v >= min && v <= max;
 }
 
-static bool takes_simple(const struct look *l, const struct avro_type *t, const struct json_node *n)
+static bool matches_kind(const struct validator *l, const struct avro_type *t,
+			 const struct json_node *n)
 {
 	uint32_t len;
 
@@ -65,9 +66,9 @@ static bool takes_simple(const struct look *l, const struct avro_type *t, const 
 	case AVRO_BOOLEAN:
 		return n->type == JSON_TRUE || n->type == JSON_FALSE;
 	case AVRO_INT:
-		return is_whole(n, INT32_MIN, INT32_MAX);
+		return is_integer(n, INT32_MIN, INT32_MAX);
 	case AVRO_LONG:
-		return is_whole(n, INT64_MIN, INT64_MAX);
+		return is_integer(n, INT64_MIN, INT64_MAX);
 	case AVRO_FLOAT:
 	case AVRO_DOUBLE:
 		return n->type == JSON_NUMBER;
@@ -90,7 +91,7 @@ static bool takes_simple(const struct look *l, const struct avro_type *t, const 
 	return false;
 }
 
-static bool check(struct look *l, const struct avro_type *t, uint32_t at);
+static bool check(struct validator *l, const struct avro_type *t, uint32_t at);
 
 static bool is_named(const struct json_node *n, const struct avro_type *t)
 {
@@ -99,16 +100,16 @@ static bool is_named(const struct json_node *n, const struct avro_type *t)
 	return n->len == t->name_len && !memcmp(n->text, t->name, n->len);
 }
 
-/* Of a union each type but null is named: {"string":"a"}. */
-static bool check_union(struct look *l, const struct avro_type *t, uint32_t at)
+/* A non-null value of a union names its type: {"string":"a"}. */
+static bool check_union(struct validator *l, const struct avro_type *t, uint32_t at)
 {
 	const struct json_node *n = &l->value->nodes[at];
 
 	for (uint32_t i = 0; i < t->sub_cnt && steps_take(l->steps, 1); i++) {
 		const struct avro_type *sub = t->subs[i];
-		struct look quiet = *l;
+		struct validator quiet = *l;
 
-		quiet.sentence = NULL;
+		quiet.message = NULL;
 		if (l->is_default ? check(&quiet, sub, at)
 				  : sub->kind == AVRO_NULL && n->type == JSON_NULL)
 			return true;
@@ -116,11 +117,11 @@ static bool check_union(struct look *l, const struct avro_type *t, uint32_t at)
 		    n->cnt == 1 && is_named(n + 1, sub))
 			return check(l, sub, at + 2);
 	}
-	return misfit(l, at, "matches no type in the union; write non-null values as {\"TYPE\":…}",
-		      "");
+	return invalid(l, at, "matches no type in the union; write non-null values as {\"TYPE\":…}",
+		       "");
 }
 
-static bool check_record(struct look *l, const struct avro_type *t, uint32_t at)
+static bool check_record(struct validator *l, const struct avro_type *t, uint32_t at)
 {
 	const struct json_node *nodes = l->value->nodes;
 	uint32_t known = 0, next = at + 1;
@@ -129,7 +130,7 @@ static bool check_record(struct look *l, const struct avro_type *t, uint32_t at)
 		const struct json_node *name = avro_field_name(l->a, t, i);
 		uint32_t member = next, left = nodes[at].cnt;
 
-		/* Most have the order of their schema. */
+		/* Start after the previous match, because fields are usually in schema order. */
 		for (; left && steps_take(l->steps, 1); left--, member = nodes[member + 1].next) {
 			member = member < nodes[at].next ? member : at + 1;
 			if (nodes[member].len != name->len)
@@ -144,7 +145,7 @@ static bool check_record(struct look *l, const struct avro_type *t, uint32_t at)
 			char field[80];
 
 			snprintf(field, sizeof(field), "%.*s", (int)name->len, name->text);
-			return misfit(l, at, "lacks the field ", field);
+			return invalid(l, at, "lacks the field ", field);
 		}
 		known++;
 		next = nodes[member + 1].next;
@@ -152,10 +153,10 @@ static bool check_record(struct look *l, const struct avro_type *t, uint32_t at)
 			return false;
 	}
 	return known == nodes[at].cnt ||
-	       misfit(l, at, "has fields that are not in ", t->short_name);
+	       invalid(l, at, "has fields that are not in ", t->short_name);
 }
 
-static bool check(struct look *l, const struct avro_type *t, uint32_t at)
+static bool check(struct validator *l, const struct avro_type *t, uint32_t at)
 {
 	const struct json_node *nodes = l->value->nodes;
 	bool is_map = t->kind == AVRO_MAP;
@@ -164,9 +165,9 @@ static bool check(struct look *l, const struct avro_type *t, uint32_t at)
 		return false;
 	if (t->kind == AVRO_UNION)
 		return check_union(l, t, at);
-	if (!takes_simple(l, t, &nodes[at]))
-		return misfit(l, at, "is not of type ",
-			      avro_has_name(t) ? t->short_name : avro_kind_names[t->kind]);
+	if (!matches_kind(l, t, &nodes[at]))
+		return invalid(l, at, "is not of type ",
+			       avro_has_name(t) ? t->short_name : avro_kind_names[t->kind]);
 	if (t->kind == AVRO_RECORD)
 		return check_record(l, t, at);
 	if (!is_map && t->kind != AVRO_ARRAY)
@@ -180,7 +181,7 @@ static bool check(struct look *l, const struct avro_type *t, uint32_t at)
 int avro_check(const struct avro *a, const struct json_tree *value, uint64_t *steps,
 	       char ret_sentence[SENTENCE_MAX])
 {
-	struct look l = { .a = a, .value = value, .steps = steps, .sentence = ret_sentence };
+	struct validator l = { .a = a, .value = value, .steps = steps, .message = ret_sentence };
 
 	if (check(&l, a->types[0], 0))
 		return 0;
@@ -192,20 +193,20 @@ int avro_check(const struct avro *a, const struct json_tree *value, uint64_t *st
 bool avro_takes_default(const struct avro *a, const struct avro_type *t, uint32_t at,
 			uint64_t *steps)
 {
-	struct look l = { .a = a, .value = &a->tree, .steps = steps, .is_default = true };
+	struct validator l = { .a = a, .value = &a->tree, .steps = steps, .is_default = true };
 
 	return check(&l, t, at);
 }
 
-/* ---- Bytes ---- */
+/* ---- Binary encoding ---- */
 
-/* Records within each other. */
+/* Maximum nesting depth of a value. */
 #define DEPTH_MAX 256U
 
 struct bytes {
 	struct cursor c;
 	const struct avro *a;
-	uint64_t *steps; /* that are left: an array of nulls takes no bytes */
+	uint64_t *steps; /* remaining budget; bounds arrays of nulls, which take no bytes */
 	unsigned depth;
 };
 
@@ -219,7 +220,8 @@ static bool get_bytes(struct cursor *c, bool is_text)
 
 static bool get_value(struct bytes *b, const struct avro_type *t);
 
-/* Blocks, the last of them empty; one with its count below 0 says how long it is, too. */
+/* Arrays and maps are a series of blocks that ends with an empty one. A negative count is followed
+ * by the block's size in bytes. */
 static bool get_blocks(struct bytes *b, const struct avro_type *t)
 {
 	for (int64_t cnt = cur_get_varint(&b->c); cnt; cnt = cur_get_varint(&b->c)) {

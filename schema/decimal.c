@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #define DIVISOR_DIGITS 18U
-/* Beyond any number of digits that a text can have. */
+/* Larger than the number of digits in any possible text. */
 #define EXP_MAX (1LL << 40)
 
 static bool is_digit(char c)
@@ -11,7 +11,7 @@ static bool is_digit(char c)
 	return c >= '0' && c <= '9';
 }
 
-/* The exponent behind the 'e', cut where it is larger than any that makes a difference. */
+/* Parses the exponent after the 'e' and clamps it to EXP_MAX. */
 static int64_t get_exp(const char *p, const char *end)
 {
 	bool is_negative = p < end && *p == '-';
@@ -26,22 +26,22 @@ static int64_t get_exp(const char *p, const char *end)
 void decimal_get(const char *text, size_t len, struct decimal *ret)
 {
 	const char *end = text + len, *p = text;
-	uint32_t zeros = 0; /* at the end, so far */
+	uint32_t zeros = 0; /* trailing zeros so far */
 	struct decimal d = { .is_negative = len && *text == '-' };
-	bool is_behind = false; /* the point */
+	bool is_fraction = false; /* past the decimal point */
 
 	for (p += d.is_negative; p < end && (is_digit(*p) || *p == '.'); p++) {
 		if (*p == '.') {
-			is_behind = true;
+			is_fraction = true;
 			continue;
 		}
 		if (!d.digits && *p == '0') {
-			d.exp -= is_behind;
+			d.exp -= is_fraction;
 			continue;
 		}
 		if (!d.digits)
 			d.digits = p;
-		d.exp += !is_behind;
+		d.exp += !is_fraction;
 		if (*p == '0') {
 			zeros++;
 			continue;
@@ -56,7 +56,7 @@ void decimal_get(const char *text, size_t len, struct decimal *ret)
 	*ret = d;
 }
 
-/* The digit at *p, which moves behind it. */
+/* Returns the digit at *p and advances *p, skipping a decimal point. */
 static int next_digit(const char **p)
 {
 	if (**p == '.')
@@ -64,7 +64,7 @@ static int next_digit(const char **p)
 	return *(*p)++ - '0';
 }
 
-static int compare_size(const struct decimal *a, const struct decimal *b)
+static int compare_magnitude(const struct decimal *a, const struct decimal *b)
 {
 	const char *p = a->digits, *q = b->digits;
 
@@ -86,7 +86,7 @@ int decimal_compare(const struct decimal *a, const struct decimal *b)
 	if (!a->cnt || !b->cnt || a->is_negative != b->is_negative)
 		return (a->cnt ? 1 - 2 * a->is_negative : 0) -
 		       (b->cnt ? 1 - 2 * b->is_negative : 0);
-	size = compare_size(a, b);
+	size = compare_magnitude(a, b);
 	return a->is_negative ? -size : size;
 }
 
@@ -100,8 +100,8 @@ bool decimal_is_divisor(const struct decimal *d)
 	return d->cnt && d->cnt <= DIVISOR_DIGITS;
 }
 
-/* The digits as a number, by the rest that it leaves. */
-static uint64_t rest_of(const struct decimal *d, uint64_t by)
+/* Returns the significant digits, read as an integer, modulo `by`. */
+static uint64_t digits_modulo(const struct decimal *d, uint64_t by)
 {
 	const char *p = d->digits;
 	unsigned __int128 rest = 0;
@@ -114,17 +114,17 @@ static uint64_t rest_of(const struct decimal *d, uint64_t by)
 bool decimal_is_multiple(const struct decimal *a, const struct decimal *b)
 {
 	int64_t shift = (a->exp - a->cnt) - (b->exp - b->cnt);
-	uint64_t by = rest_of(b, UINT64_MAX);
+	uint64_t by = digits_modulo(b, UINT64_MAX);
 	unsigned __int128 rest, power;
 
 	PRE(decimal_is_divisor(b) && by);
 	if (!a->cnt)
 		return true;
 	power = 10 % by;
-	/* Its last digit is not 0, and that of a multiple would be. */
+	/* The digits of `a` would have to end in 0, but trailing zeros have been stripped. */
 	if (shift < 0)
 		return false;
-	rest = rest_of(a, by);
+	rest = digits_modulo(a, by);
 	for (; shift; shift /= 2) {
 		if (shift % 2)
 			rest = rest * power % by;

@@ -1,7 +1,7 @@
 /*
- * Compiling a schema. A walk over its keywords makes a part of each schema in it and notes what it
- * is called ("$id", anchors). Then references are looked up, which may make parts of what stands
- * where no keyword leads.
+ * Compiles a JSON Schema in two passes. The first pass walks the keywords, creates a struct part
+ * for each subschema, and records "$id" values and anchors. The second pass resolves references. It
+ * may compile more subschemas, because a reference can point to a location that no keyword reaches.
  */
 #include "schema/json_schema_impl.h"
 #include "schema/uri.h"
@@ -10,13 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of a bound: more digits say nothing more. */
+/* Maximum length of a numeric bound. More digits have no practical use. */
 #define NUMBER_LEN_MAX 1000U
-/* To find out what a reference means, for each byte of it and of what it stands in. */
+/* Cost of resolving a reference, per byte of the reference and its base URI. */
 #define URI_STEPS 4U
-/* For each byte that patterns take: all together some megabytes. */
+/* Cost per byte of a compiled pattern. This limits all patterns together to a few megabytes. */
 #define PATTERN_BYTE_STEPS 4U
-/* Longer lists of values are sorted. */
+/* An "enum" with more values than this is sorted by hash for binary search. */
 #define ENUM_SCAN_MAX 8U
 #define TOO_MANY_NAMES "exceeds the limit on the number or length of \"$id\" values and references"
 
@@ -27,19 +27,19 @@ struct root {
 
 struct ref {
 	struct part *part;
-	uint32_t at; /* node of the text */
+	uint32_t at; /* node of the reference string */
 	bool is_dynamic;
 };
 
 struct compile {
 	struct json_schema *s;
-	struct part **part_of; /* by node; NULL: it is none yet */
+	struct part **part_of; /* indexed by node; NULL: not compiled yet */
 	struct root *roots;
 	struct ref *refs;
 	uint32_t root_cnt, ref_cnt;
-	uint64_t steps; /* that are left for names and references */
-	bool is_old;	/* draft 7 */
-	char *sentence;
+	uint64_t steps; /* remaining budget for names and references */
+	bool is_draft7; /* draft 7 */
+	char *message;
 };
 
 enum keyword_kind {
@@ -60,7 +60,7 @@ enum keyword_kind {
 	KEY_DEFS,
 	KEY_REF,
 	KEY_DYNAMIC_REF,
-	/* of draft 7 */
+	/* draft 7 only */
 	KEY_ITEMS,
 	KEY_MORE_ITEMS,
 	KEY_DEPENDENCIES,
@@ -123,9 +123,9 @@ static const struct keyword {
 };
 /* clang-format on */
 
-/* ---- Pieces ---- */
+/* ---- Helpers ---- */
 
-/* Room for one more in an array that grows by doubling, zeroed. */
+/* Appends a zeroed element to an array whose capacity doubles as needed. */
 static int grow(void **array, uint32_t cnt, size_t size)
 {
 	if (!(cnt & (cnt - 1))) {
@@ -139,12 +139,12 @@ static int grow(void **array, uint32_t cnt, size_t size)
 	return 0;
 }
 
-static int refuse(struct compile *c, uint32_t at, const char *what)
+static int reject(struct compile *c, uint32_t at, const char *what)
 {
 	char path[JSON_PATH_LEN];
 
 	json_tree_path(&c->s->tree, at, path);
-	return sentence_refuse(c->sentence, "schema%s: %s", path, what);
+	return sentence_refuse(c->message, "schema%s: %s", path, what);
 }
 
 static int compare_named(const void *a, const void *b)
@@ -175,7 +175,7 @@ struct part *anchor_find(const struct json_schema *s, const struct part *root,
 	return NULL;
 }
 
-/* ---- The walk ---- */
+/* ---- Keywords ---- */
 
 static int get_part(struct compile *c, uint32_t at, struct part *root, struct part **ret);
 
@@ -199,12 +199,12 @@ static int put_types(struct compile *c, uint32_t at, struct part *p)
 			if (json_node_is(schema_node(c->s, at), types[i].name))
 				bits = types[i].types;
 		if (!bits)
-			return refuse(c, at,
+			return reject(c, at,
 				      "is not one of null, boolean, object, array, number, "
 				      "integer, string");
 		p->types |= (uint8_t)bits;
 	}
-	return p->types ? 0 : refuse(c, end - 1, "names no type");
+	return p->types ? 0 : reject(c, end - 1, "names no type");
 }
 
 static int put_count(struct compile *c, uint32_t at, uint32_t *ret)
@@ -214,10 +214,10 @@ static int put_count(struct compile *c, uint32_t at, uint32_t *ret)
 	int64_t v;
 
 	if (n->type != JSON_NUMBER)
-		return refuse(c, at, "is not a number");
+		return reject(c, at, "is not a number");
 	node_decimal(n, &d);
 	if (!decimal_is_integer(&d) || d.is_negative)
-		return refuse(c, at, "is not a non-negative integer");
+		return reject(c, at, "is not a non-negative integer");
 	*ret = decimal_to_i64(&d, &v) || v > UINT32_MAX ? UINT32_MAX : (uint32_t)v;
 	return 0;
 }
@@ -228,12 +228,12 @@ static int check_number(struct compile *c, uint32_t at, bool is_divisor)
 	struct decimal d;
 
 	if (n->type != JSON_NUMBER)
-		return refuse(c, at, "is not a number");
+		return reject(c, at, "is not a number");
 	if (n->len > NUMBER_LEN_MAX)
-		return refuse(c, at, "has more than 1000 digits");
+		return reject(c, at, "has more than 1000 digits");
 	node_decimal(n, &d);
 	if (is_divisor && (d.is_negative || !decimal_is_divisor(&d)))
-		return refuse(c, at, "is not a positive number of at most 18 digits");
+		return reject(c, at, "is not a positive number of at most 18 digits");
 	return 0;
 }
 
@@ -242,10 +242,10 @@ static int check_strings(struct compile *c, uint32_t at)
 	uint32_t end = schema_node(c->s, at)->next;
 
 	if (schema_node(c->s, at)->type != JSON_ARRAY)
-		return refuse(c, at, "is not an array of names");
+		return reject(c, at, "is not an array of names");
 	for (at++; at < end; at++)
 		if (schema_node(c->s, at)->type != JSON_STRING)
-			return refuse(c, at, "is not a valid name");
+			return reject(c, at, "is not a valid name");
 	return 0;
 }
 
@@ -256,11 +256,11 @@ static int compile_pattern(struct compile *c, uint32_t at, struct pattern **ret)
 	int r;
 
 	if (n->type != JSON_STRING)
-		return refuse(c, at, "is not a string");
+		return reject(c, at, "is not a string");
 	r = pattern_compile_search(n->text, n->len, ret, why);
 	if (!r && !steps_take(&c->steps, pattern_size(*ret) * PATTERN_BYTE_STEPS))
-		return refuse(c, at, "exceeds the limit on the number or size of patterns");
-	return r == -EINVAL ? refuse(c, at, why) : r;
+		return reject(c, at, "exceeds the limit on the number or size of patterns");
+	return r == -EINVAL ? reject(c, at, why) : r;
 }
 
 static int put_list(struct compile *c, uint32_t at, struct part *p, struct part_list *l)
@@ -270,7 +270,7 @@ static int put_list(struct compile *c, uint32_t at, struct part *p, struct part_
 	int r = 0;
 
 	if (n->type != JSON_ARRAY || !n->cnt)
-		return refuse(c, at, "is not an array of schemas");
+		return reject(c, at, "is not an array of schemas");
 	l->v = calloc(n->cnt, sizeof(struct part *));
 	if (!l->v)
 		return -ENOMEM;
@@ -279,7 +279,8 @@ static int put_list(struct compile *c, uint32_t at, struct part *p, struct part_
 	return r;
 }
 
-/* Of "dependencies" lists of names are put elsewhere. */
+/* Compiles an object of named subschemas. With has_lists, for "dependencies", arrays of names are
+ * only validated here. The checker reads them through dependent_at. */
 static int put_named(struct compile *c, uint32_t at, struct part *p, struct named_list *l,
 		     bool has_lists)
 {
@@ -288,7 +289,7 @@ static int put_named(struct compile *c, uint32_t at, struct part *p, struct name
 	int r = 0;
 
 	if (n->type != JSON_OBJECT)
-		return refuse(c, at, "is not an object");
+		return reject(c, at, "is not an object");
 	l->v = calloc(n->cnt + 1, sizeof(*l->v));
 	if (!l->v)
 		return -ENOMEM;
@@ -314,7 +315,7 @@ static int put_patterns(struct compile *c, uint32_t at, struct part *p)
 	int r = 0;
 
 	if (n->type != JSON_OBJECT)
-		return refuse(c, at, "is not an object");
+		return reject(c, at, "is not an object");
 	l->v = calloc(n->cnt + 1, sizeof(*l->v));
 	if (!l->v)
 		return -ENOMEM;
@@ -329,7 +330,7 @@ static int put_patterns(struct compile *c, uint32_t at, struct part *p)
 	return r;
 }
 
-/* What is only referred to. */
+/* Compiles definitions, which are reachable only through references. */
 static int put_defs(struct compile *c, uint32_t at, struct part *p)
 {
 	uint32_t end = schema_node(c->s, at)->next;
@@ -337,7 +338,7 @@ static int put_defs(struct compile *c, uint32_t at, struct part *p)
 	int r = 0;
 
 	if (schema_node(c->s, at)->type != JSON_OBJECT)
-		return refuse(c, at, "is not an object");
+		return reject(c, at, "is not an object");
 	for (at++; !r && at < end; at = schema_node(c->s, at + 1)->next)
 		r = get_part(c, at + 1, p->root, &part);
 	return r;
@@ -349,7 +350,7 @@ static int put_string_lists(struct compile *c, uint32_t at)
 	int r = 0;
 
 	if (schema_node(c->s, at)->type != JSON_OBJECT)
-		return refuse(c, at, "is not an object");
+		return reject(c, at, "is not an object");
 	for (at++; !r && at < end; at = schema_node(c->s, at + 1)->next)
 		r = check_strings(c, at + 1);
 	return r;
@@ -360,7 +361,7 @@ static int put_ref(struct compile *c, uint32_t at, struct part *p, bool is_dynam
 	int r;
 
 	if (schema_node(c->s, at)->type != JSON_STRING)
-		return refuse(c, at, "is not a string");
+		return reject(c, at, "is not a string");
 	r = grow((void **)&c->refs, c->ref_cnt, sizeof(*c->refs));
 	if (!r)
 		c->refs[c->ref_cnt++] =
@@ -381,10 +382,10 @@ static int put_enum(struct compile *c, uint32_t at, struct part *p)
 	int r = 0;
 
 	if (n->type != JSON_ARRAY)
-		return refuse(c, at, "is not an array");
+		return reject(c, at, "is not an array");
 	if (n->cnt > ENUM_SCAN_MAX)
 		r = values_new(&c->s->tree, at, &c->steps, &p->enum_values);
-	return r == -E2BIG ? refuse(c, at, "is too long") : r;
+	return r == -E2BIG ? reject(c, at, "is too long") : r;
 }
 
 static int put_keyword(struct compile *c, const struct keyword *k, uint32_t at, struct part *p)
@@ -402,7 +403,7 @@ static int put_keyword(struct compile *c, const struct keyword *k, uint32_t at, 
 		*(bool *)field = n->type == JSON_TRUE;
 		return n->type == JSON_TRUE || n->type == JSON_FALSE
 			       ? 0
-			       : refuse(c, at, "is neither true nor false");
+			       : reject(c, at, "is neither true nor false");
 	case KEY_PART:
 		return get_part(c, at, p->root, field);
 	case KEY_LIST:
@@ -464,9 +465,9 @@ static int put_root(struct compile *c, struct part *p, const char *id, size_t le
 	if (len)
 		uri_resolve(outer ? (char *)outer->uri.data : "", outer ? outer->uri.len : 0, id,
 			    len, &root->uri);
-	/* Each keeps what stands before it, too. */
+	/* Each root stores its own copy of the base URI, so charge for the full length. */
 	if (!steps_take(&c->steps, c->root_cnt + root->uri.len * STEP_BYTES))
-		return refuse(c, p->node, TOO_MANY_NAMES);
+		return reject(c, p->node, TOO_MANY_NAMES);
 	return buf_err(&root->uri);
 }
 
@@ -476,7 +477,7 @@ static int put_anchor(struct compile *c, struct part *p, uint32_t at, bool is_dy
 	int r;
 
 	if (schema_node(s, at)->type != JSON_STRING || !schema_node(s, at)->len)
-		return refuse(c, at, "is not a valid name");
+		return reject(c, at, "is not a valid name");
 	r = grow((void **)&s->anchors, s->anchor_cnt, sizeof(*s->anchors));
 	if (!r)
 		s->anchors[s->anchor_cnt++] = (struct anchor){ .root = p->root,
@@ -486,7 +487,7 @@ static int put_anchor(struct compile *c, struct part *p, uint32_t at, bool is_dy
 	return r;
 }
 
-/* What the schema is called. In draft 7 "$id" may name an anchor, too. */
+/* Records the "$id" and the anchors of a subschema. In draft 7, "$id" can define an anchor. */
 static int put_names(struct compile *c, struct part *p)
 {
 	static const char *const anchors[] = { "$anchor", "$dynamicAnchor" };
@@ -495,17 +496,17 @@ static int put_names(struct compile *c, struct part *p)
 	int r = 0;
 
 	if (n && n->type != JSON_STRING)
-		return refuse(c, id, "is not a string");
-	if (n && c->is_old && n->len > 1 && *n->text == '#') {
+		return reject(c, id, "is not a string");
+	if (n && c->is_draft7 && n->len > 1 && *n->text == '#') {
 		n->text++;
 		n->len--;
 		return put_anchor(c, p, id, false);
 	}
 	if (n && uri_fragment(n->text, n->len) + 1 < n->len)
-		return refuse(c, id, "has a fragment: use \"$anchor\"");
+		return reject(c, id, "has a fragment: use \"$anchor\"");
 	if (n)
 		r = put_root(c, p, n->text, n->len);
-	for (unsigned i = 0; !r && i < ARRAY_CNT(anchors) && !c->is_old; i++) {
+	for (unsigned i = 0; !r && i < ARRAY_CNT(anchors) && !c->is_draft7; i++) {
 		at = json_tree_find(&c->s->tree, p->node, anchors[i]);
 		if (at)
 			r = put_anchor(c, p, at, i == 1);
@@ -516,20 +517,20 @@ static int put_names(struct compile *c, struct part *p)
 static int walk(struct compile *c, struct part *p)
 {
 	const struct json_node *nodes = c->s->tree.nodes;
-	/* In draft 7 nothing beside a reference counts. */
-	bool is_ref = c->is_old && json_tree_find(&c->s->tree, p->node, "$ref");
+	/* Draft 7 ignores the siblings of "$ref". */
+	bool is_ref = c->is_draft7 && json_tree_find(&c->s->tree, p->node, "$ref");
 	int r = is_ref ? 0 : put_names(c, p);
 
 	for (uint32_t at = p->node + 1; !r && at < nodes[p->node].next; at = nodes[at + 1].next) {
 		for (size_t i = 0; !r && i < ARRAY_CNT(keywords); i++) {
 			const struct keyword *k = &keywords[i];
 
-			if (!(k->drafts & (c->is_old ? OLD : NEW)) ||
+			if (!(k->drafts & (c->is_draft7 ? OLD : NEW)) ||
 			    !json_node_is(&nodes[at], k->name) ||
 			    (is_ref && k->kind != KEY_REF && k->kind != KEY_DEFS))
 				continue;
 			if (json_tree_find(&c->s->tree, p->node, k->name) != at + 1)
-				return refuse(c, at + 1, "occurs twice");
+				return reject(c, at + 1, "occurs twice");
 			r = put_keyword(c, k, at + 1, p);
 		}
 	}
@@ -548,9 +549,9 @@ static int get_part(struct compile *c, uint32_t at, struct part *root, struct pa
 		return 0;
 	}
 	if (n->type != JSON_OBJECT && n->type != JSON_TRUE && n->type != JSON_FALSE)
-		return refuse(c, at, "is not a schema; expected an object, true or false");
+		return reject(c, at, "is not a schema; expected an object, true or false");
 	if (s->part_cnt == JSON_SCHEMA_PART_MAX)
-		return refuse(c, at, "exceeds the limit of 10000 subschemas");
+		return reject(c, at, "exceeds the limit of 10000 subschemas");
 	p = grow((void **)&s->parts, s->part_cnt, sizeof(struct part *)) ? NULL
 									 : calloc(1, sizeof(*p));
 	if (!p)
@@ -585,7 +586,7 @@ static size_t unescape(char *text, size_t len)
 	return n;
 }
 
-/* Along a pointer ("/a/0"), which is changed. */
+/* Follows a JSON pointer such as "/a/0", unescaping it in place. */
 static int follow(struct compile *c, struct part *root, char *path, size_t len, struct part **ret)
 {
 	uint32_t at = root->node;
@@ -612,7 +613,7 @@ static int find_root(struct compile *c, const struct ref *ref, struct part **ret
 	struct buf uri;
 	int r;
 
-	/* Most name a place in their own. */
+	/* Most references are only a fragment, and so stay within their own root. */
 	if (!uri_fragment(n->text, n->len)) {
 		*ret = ref->part->root;
 		return 0;
@@ -663,7 +664,7 @@ static int find_ref(struct compile *c, const struct ref *ref, struct part **ret)
 		*ret = anchor_find(c->s, root, &name, false);
 		r = *ret ? 0 : -ENOENT;
 	}
-	/* Only where it names a dynamic anchor it is more than another "$ref". */
+	/* "$dynamicRef" behaves like "$ref" unless its target is a dynamic anchor. */
 	for (uint32_t i = 0; !r && ref->is_dynamic && i < c->s->anchor_cnt; i++) {
 		const struct anchor *a = &c->s->anchors[i];
 
@@ -678,14 +679,14 @@ static int find_ref(struct compile *c, const struct ref *ref, struct part **ret)
 static int find_refs(struct compile *c)
 {
 	for (uint32_t i = 0; i < c->ref_cnt; i++) {
-		struct ref ref = c->refs[i]; /* looking may make more of them */
+		struct ref ref = c->refs[i]; /* a copy, because find_ref() may grow the array */
 		struct part *to = NULL;
 		int r = c->steps ? find_ref(c, &ref, &to) : -E2BIG;
 
 		if (r == -E2BIG || (r == -ENOENT && !c->steps))
-			return refuse(c, ref.at, TOO_MANY_NAMES);
+			return reject(c, ref.at, TOO_MANY_NAMES);
 		if (r == -ENOENT)
-			return refuse(
+			return reject(
 				c, ref.at,
 				"cannot be resolved; a reference must point within this schema");
 		if (r)
@@ -698,7 +699,7 @@ static int find_refs(struct compile *c)
 	return 0;
 }
 
-/* ---- The whole ---- */
+/* ---- Entry points ---- */
 
 static int find_draft(struct compile *c)
 {
@@ -708,18 +709,18 @@ static int find_draft(struct compile *c)
 	if (!n || json_node_is(n, "https://json-schema.org/draft/2020-12/schema") ||
 	    json_node_is(n, "https://json-schema.org/draft/2020-12/schema#"))
 		return 0;
-	c->is_old = json_node_is(n, "http://json-schema.org/draft-07/schema#") ||
-		    json_node_is(n, "http://json-schema.org/draft-07/schema") ||
-		    json_node_is(n, "https://json-schema.org/draft-07/schema#");
-	return c->is_old ? 0 : refuse(c, at, "is an unsupported draft; use 2020-12 or draft-07");
+	c->is_draft7 = json_node_is(n, "http://json-schema.org/draft-07/schema#") ||
+		       json_node_is(n, "http://json-schema.org/draft-07/schema") ||
+		       json_node_is(n, "https://json-schema.org/draft-07/schema#");
+	return c->is_draft7 ? 0 : reject(c, at, "is an unsupported draft; use 2020-12 or draft-07");
 }
 
 int json_schema_new(struct json_tree *tree, struct json_schema **ret,
 		    char ret_sentence[SENTENCE_MAX])
 {
 	struct json_schema *s = calloc(1, sizeof(*s));
-	struct compile c = { .s = s, .steps = steps_to_compile(tree), .sentence = ret_sentence };
-	struct part *whole = NULL;
+	struct compile c = { .s = s, .steps = steps_to_compile(tree), .message = ret_sentence };
+	struct part *top = NULL;
 	int r = -ENOMEM;
 
 	if (!s) {
@@ -732,11 +733,11 @@ int json_schema_new(struct json_tree *tree, struct json_schema **ret,
 	if (c.part_of)
 		r = find_draft(&c);
 	if (!r)
-		r = get_part(&c, 0, NULL, &whole);
-	ASSERT(r || whole);
-	/* Without a name of its own it is the root all the same. */
-	if (!r && (!c.root_cnt || c.roots[0].part != whole))
-		r = put_root(&c, whole, "", 0);
+		r = get_part(&c, 0, NULL, &top);
+	ASSERT(r || top);
+	/* The top-level schema is a root even if it has no "$id". */
+	if (!r && (!c.root_cnt || c.roots[0].part != top))
+		r = put_root(&c, top, "", 0);
 	if (!r)
 		r = find_refs(&c);
 	for (uint32_t i = 0; i < c.root_cnt; i++)

@@ -1,12 +1,12 @@
 /*
- * JSON Schema, draft 2020-12; and draft 7, which many schemas still name in "$schema".
+ * JSON Schema draft 2020-12, and draft 7, which many schemas still name in "$schema".
  *
- * A schema is compiled once. To check a value costs time in proportion to it: what a schema could
- * make of a few bytes (references that multiply, patterns that go back and forth) has a bound, and
- * a value that would take more does not fit.
+ * A schema is compiled once. Validation takes time proportional to the size of the value. A budget
+ * bounds the work that a small schema could otherwise cause with nested references or expensive
+ * patterns. A value that exceeds the budget is rejected.
  *
- * What a schema refers to has to stand in it. "format" and the "content…" keywords say something
- * about a value and refuse none, as the draft has it.
+ * References must point within the same schema. As the draft specifies, "format" and the "content…"
+ * keywords are annotations and never reject a value.
  */
 #ifndef TOPICFS_SCHEMA_JSON_SCHEMA_H
 #define TOPICFS_SCHEMA_JSON_SCHEMA_H
@@ -14,26 +14,28 @@
 #include "record/json_tree.h"
 #include "schema/schema.h"
 
-/* Schemas within a schema. */
+/* Maximum number of subschemas. */
 #define JSON_SCHEMA_PART_MAX 10000U
-/* Schemas that lead into each other. */
+/* Maximum nesting of subschemas during validation, including references. */
 #define JSON_SCHEMA_DEPTH_MAX 1000U
 
 struct json_schema;
 
-/* Takes the tree, also where it fails; the text that it borrows has to stay. -EINVAL with a
- * sentence, -ENOMEM. */
+/* Compiles a schema. Takes ownership of the tree, even on failure. The text that the tree borrows
+ * must outlive the schema. Fails with -EINVAL and an error message, or with -ENOMEM. */
 MUST_CHECK int json_schema_new(struct json_tree *tree, struct json_schema **ret,
 			       char ret_sentence[SENTENCE_MAX]);
-/* Takes NULL. */
+/* Accepts NULL. */
 void json_schema_free(struct json_schema *s);
-/* Whether the value fits. -EBADMSG with a sentence: where in it what is wrong; -ENOMEM. *left
- * counts down, and with nothing left no value fits. */
+/* Validates a value and charges the work to *left. Fails with -EBADMSG if the value is invalid or
+ * the budget runs out. The error message gives the location and the reason. Can also fail with
+ * -ENOMEM. */
 MUST_CHECK int json_schema_check(const struct json_schema *s, const struct json_tree *value,
 				 struct schema_budget *left, char ret_sentence[SENTENCE_MAX]);
 /*
- * Whether each value that fits `narrow` fits `wide`, too. Where that cannot be told it counts as
- * no: -EINVAL with a sentence that names the place in the schema.
+ * Checks that every value that is valid against `narrow` is also valid against `wide`. If that is
+ * false or cannot be proved, fails with -EINVAL and an error message that names the location in
+ * `wide`.
  */
 MUST_CHECK int json_schema_covers(const struct json_schema *wide, const struct json_schema *narrow,
 				  struct schema_budget *left, char ret_sentence[SENTENCE_MAX]);

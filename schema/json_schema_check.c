@@ -1,9 +1,10 @@
 /*
- * Checking a value.
+ * Validates a value against a compiled JSON Schema.
  *
- * What "unevaluatedItems" and "unevaluatedProperties" ask for is kept as one byte for each child of
- * the value: whether a schema that the value fits has looked at it. Only who asks makes such a
- * list, and whoever is asked on the way adds to it.
+ * "unevaluatedItems" and "unevaluatedProperties" need to know which children of a value a matching
+ * subschema has evaluated. The `seen` array records this with one byte per child. It is allocated
+ * only for a schema that has one of these keywords, and the subschemas that apply to the same value
+ * add to it.
  */
 #include "schema/json_schema_impl.h"
 
@@ -13,12 +14,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* To divide a number, for each digit. */
+/* Cost of "multipleOf", per digit. */
 #define DIGIT_STEPS 4U
-/* So many of those bytes are made, and put together, in a step. */
+/* Number of `seen` entries that can be cleared and merged in one step. */
 #define SEEN_CNT 32U
 
-/* The roots that were entered on the way, the innermost first. */
+/* The dynamic scope: the roots entered so far, innermost first. */
 struct scope {
 	const struct part *root;
 	const struct scope *outer;
@@ -27,19 +28,19 @@ struct scope {
 struct run {
 	const struct json_schema *s;
 	const struct json_tree *value;
-	uint64_t steps; /* that are left, */
-	uint64_t work;	/* ... and for patterns */
+	uint64_t steps; /* remaining budget */
+	uint64_t work;	/* remaining budget for patterns */
 	unsigned depth;
-	unsigned quiet; /* what does not fit decides nothing yet */
-	int err;	/* no answer: it ends */
-	char *sentence;
+	unsigned quiet; /* nonzero while a mismatch is tentative and must not be reported */
+	int err;	/* a fatal error that aborts the validation */
+	char *message;
 };
 
-/* Where a value is looked at, and by which part. */
-struct look {
+/* One subschema applied to one node of the value. */
+struct visit {
 	const struct part *p;
 	uint32_t at;
-	uint8_t *seen; /* by child; NULL: nobody asks */
+	uint8_t *seen; /* one flag per child; NULL if not tracked */
 	const struct scope *scope;
 };
 
@@ -51,9 +52,9 @@ static const struct json_node *value_node(const struct run *r, uint32_t at)
 	return &r->value->nodes[at];
 }
 
-/* Returns false. */
+/* Reports why the value at a node is invalid. Always returns false. */
 PRINTF_LIKE(3, 4)
-static bool misfit(struct run *r, uint32_t at, const char *fmt, ...)
+static bool invalid(struct run *r, uint32_t at, const char *fmt, ...)
 {
 	char path[JSON_PATH_LEN], why[SENTENCE_MAX];
 	va_list ap;
@@ -64,14 +65,14 @@ static bool misfit(struct run *r, uint32_t at, const char *fmt, ...)
 	vsnprintf(why, sizeof(why), fmt, ap);
 	va_end(ap);
 	json_tree_path(r->value, at, path);
-	sentence_refuse(r->sentence, "value%s: %s", path, why);
+	sentence_refuse(r->message, "value%s: %s", path, why);
 	return false;
 }
 
 static bool fail(struct run *r, int err, const char *why)
 {
 	if (!r->err && err == -EBADMSG)
-		sentence_refuse(r->sentence, "value: %s", why);
+		sentence_refuse(r->message, "value: %s", why);
 	r->err = r->err ? r->err : err;
 	return false;
 }
@@ -81,7 +82,7 @@ static bool spend(struct run *r, uint64_t steps)
 	return steps_take(&r->steps, steps) || fail(r, -EBADMSG, SCHEMA_TAKES_TOO_LONG);
 }
 
-/* ---- One value ---- */
+/* ---- Scalars ---- */
 
 static unsigned type_of(const struct run *r, uint32_t at)
 {
@@ -102,9 +103,9 @@ static bool check_type(struct run *r, const struct part *p, uint32_t at)
 		return p->types & type_of(r, at);
 	n = schema_node(r->s, json_tree_find(&r->s->tree, p->node, "type"));
 	first = n->type == JSON_ARRAY ? n + 1 : n;
-	return misfit(r, at, "is %s, but \"%.*s\"%s is expected",
-		      json_type_name(value_node(r, at)->type), (int)first->len, first->text,
-		      n->type == JSON_ARRAY && n->cnt > 1 ? " or another type" : "");
+	return invalid(r, at, "is %s, but \"%.*s\"%s is expected",
+		       json_type_name(value_node(r, at)->type), (int)first->len, first->text,
+		       n->type == JSON_ARRAY && n->cnt > 1 ? " or another type" : "");
 }
 
 static bool is_in_enum(struct run *r, const struct part *p, uint32_t at)
@@ -128,16 +129,16 @@ static bool check_enum(struct run *r, const struct part *p, uint32_t at)
 	if (!spend(r, 0))
 		return false;
 	if (!is_const)
-		return misfit(r, at, "does not equal the \"const\" value");
-	return is_in || misfit(r, at, "is not one of the \"enum\" values");
+		return invalid(r, at, "does not equal the \"const\" value");
+	return is_in || invalid(r, at, "is not one of the \"enum\" values");
 }
 
 static bool check_number(struct run *r, const struct part *p, uint32_t at)
 {
 	const struct {
 		uint32_t at;
-		int sign;     /* so is the comparison where it does not fit, */
-		bool is_open; /* ... or 0 */
+		int sign;     /* sign of the comparison that violates the bound */
+		bool is_open; /* equality violates it too */
 		const char *text;
 	} bounds[] = { { p->min_at, -1, false, "less than the minimum" },
 		       { p->max_at, 1, false, "more than the maximum" },
@@ -158,8 +159,8 @@ static bool check_number(struct run *r, const struct part *p, uint32_t at)
 		node_decimal(bound, &b);
 		order = decimal_compare(&d, &b) * bounds[i].sign;
 		if (order > 0 || (!order && bounds[i].is_open))
-			return misfit(r, at, "%.*s is %s %.*s", (int)MIN(n->len, 32U), n->text,
-				      bounds[i].text, (int)MIN(bound->len, 32U), bound->text);
+			return invalid(r, at, "%.*s is %s %.*s", (int)MIN(n->len, 32U), n->text,
+				       bounds[i].text, (int)MIN(bound->len, 32U), bound->text);
 	}
 	if (!p->multiple_at)
 		return true;
@@ -168,8 +169,8 @@ static bool check_number(struct run *r, const struct part *p, uint32_t at)
 	bound = schema_node(r->s, p->multiple_at);
 	node_decimal(bound, &b);
 	return decimal_is_multiple(&d, &b) ||
-	       misfit(r, at, "%.*s is not a multiple of %.*s", (int)MIN(n->len, 32U), n->text,
-		      (int)MIN(bound->len, 32U), bound->text);
+	       invalid(r, at, "%.*s is not a multiple of %.*s", (int)MIN(n->len, 32U), n->text,
+		       (int)MIN(bound->len, 32U), bound->text);
 }
 
 static bool check_count(struct run *r, uint32_t at, const struct count_span *span, uint32_t cnt,
@@ -177,9 +178,9 @@ static bool check_count(struct run *r, uint32_t at, const struct count_span *spa
 {
 	if (cnt >= span->min && cnt <= span->max)
 		return true;
-	return misfit(r, at, "has %u %s, but must have %s %u", cnt, what,
-		      cnt < span->min ? "at least" : "at most",
-		      cnt < span->min ? span->min : span->max);
+	return invalid(r, at, "has %u %s, but must have %s %u", cnt, what,
+		       cnt < span->min ? "at least" : "at most",
+		       cnt < span->min ? span->min : span->max);
 }
 
 static bool matches(struct run *r, struct pattern *pattern, const struct json_node *n)
@@ -196,7 +197,7 @@ static bool check_string(struct run *r, const struct part *p, uint32_t at)
 	const struct json_node *n = value_node(r, at);
 	uint32_t cnt = 0;
 
-	/* A character has up to four bytes. */
+	/* A character has one to four bytes, so the byte length often suffices. */
 	if (p->length.min > n->len / 4 || p->length.max < n->len) {
 		if (!spend(r, n->len / 4))
 			return false;
@@ -208,7 +209,7 @@ static bool check_string(struct run *r, const struct part *p, uint32_t at)
 	if (!p->pattern || matches(r, p->pattern, n))
 		return true;
 	n = schema_node(r->s, p->pattern_at);
-	return misfit(r, at, "does not match %.*s", (int)MIN(n->len, 80U), n->text);
+	return invalid(r, at, "does not match %.*s", (int)MIN(n->len, 80U), n->text);
 }
 
 /* ---- Arrays ---- */
@@ -217,7 +218,7 @@ static bool check_unique(struct run *r, uint32_t at)
 {
 	const struct json_node *n = value_node(r, at);
 	struct hashed_value *all;
-	bool has_two;
+	bool has_duplicates;
 	int err;
 
 	if (n->cnt < 2)
@@ -225,13 +226,13 @@ static bool check_unique(struct run *r, uint32_t at)
 	err = values_new(r->value, at, &r->steps, &all);
 	if (err)
 		return err == -ENOMEM ? fail(r, err, "") : spend(r, 0);
-	has_two = values_repeat(r->value, all, n->cnt, &r->steps);
+	has_duplicates = values_repeat(r->value, all, n->cnt, &r->steps);
 	free(all);
-	return spend(r, 0) && (!has_two || misfit(r, at, "has duplicate elements"));
+	return spend(r, 0) && (!has_duplicates || invalid(r, at, "has duplicate elements"));
 }
 
-/* What "contains" has found counts as looked at. */
-static bool check_contains(struct run *r, const struct look *l)
+/* Elements that match "contains" are marked as evaluated. */
+static bool check_contains(struct run *r, const struct visit *l)
 {
 	const struct json_node *n = value_node(r, l->at);
 	uint32_t cnt = 0, idx = 0;
@@ -249,7 +250,7 @@ static bool check_contains(struct run *r, const struct look *l)
 	       check_count(r, l->at, &l->p->contains_cnt, cnt, "elements that match \"contains\"");
 }
 
-static bool check_array(struct run *r, const struct look *l)
+static bool check_array(struct run *r, const struct visit *l)
 {
 	const struct part *p = l->p;
 	const struct json_node *n = value_node(r, l->at);
@@ -276,8 +277,8 @@ static bool check_array(struct run *r, const struct look *l)
 
 /* ---- Objects ---- */
 
-/* The member of that name, looked for from *hint on: most objects have the order of their schema.
- */
+/* Whether the object has the named field. The search starts at *hint, because fields are usually in
+ * schema order. */
 static bool has_member(struct run *r, uint32_t at, uint32_t *hint, const struct json_node *name)
 {
 	const struct json_node *n = value_node(r, at);
@@ -299,7 +300,7 @@ static bool has_member(struct run *r, uint32_t at, uint32_t *hint, const struct 
 	return spend(r, 1 + passed * each) && found;
 }
 
-/* Whether the object has all names of a list. */
+/* Whether the object has every field that the list names. */
 static bool check_required(struct run *r, uint32_t at, uint32_t list)
 {
 	uint32_t end = schema_node(r->s, list)->next, hint = at + 1;
@@ -308,13 +309,13 @@ static bool check_required(struct run *r, uint32_t at, uint32_t list)
 		const struct json_node *name = schema_node(r->s, i);
 
 		if (!has_member(r, at, &hint, name))
-			return misfit(r, at, "lacks \"%.*s\"", (int)MIN(name->len, 80U),
-				      name->text);
+			return invalid(r, at, "lacks \"%.*s\"", (int)MIN(name->len, 80U),
+				       name->text);
 	}
 	return true;
 }
 
-static bool check_dependent(struct run *r, const struct look *l)
+static bool check_dependent(struct run *r, const struct visit *l)
 {
 	const struct part *p = l->p;
 	uint32_t hint = l->at + 1;
@@ -339,7 +340,7 @@ static bool check_dependent(struct run *r, const struct look *l)
 	return !r->err;
 }
 
-static bool check_member(struct run *r, const struct look *l, uint32_t i, uint32_t idx)
+static bool check_member(struct run *r, const struct visit *l, uint32_t i, uint32_t idx)
 {
 	const struct part *p = l->p;
 	const struct json_node *name = value_node(r, i);
@@ -358,7 +359,7 @@ static bool check_member(struct run *r, const struct look *l, uint32_t i, uint32
 			return false;
 	}
 	if (!is_known && p->additional && p->additional->is_false)
-		return misfit(r, i, "is not defined in the schema");
+		return invalid(r, i, "is not defined in the schema");
 	if (!is_known && p->additional && !check(r, p->additional, i + 1, NULL, l->scope))
 		return false;
 	if (l->seen && (is_known || p->additional))
@@ -366,7 +367,7 @@ static bool check_member(struct run *r, const struct look *l, uint32_t i, uint32
 	return (!p->names || check(r, p->names, i, NULL, l->scope)) && !r->err;
 }
 
-static bool check_object(struct run *r, const struct look *l)
+static bool check_object(struct run *r, const struct visit *l)
 {
 	const struct part *p = l->p;
 	const struct json_node *n = value_node(r, l->at);
@@ -383,7 +384,7 @@ static bool check_object(struct run *r, const struct look *l)
 	return check_dependent(r, l);
 }
 
-/* ---- Schemas about the same value ---- */
+/* ---- Subschemas that apply to the same value ---- */
 
 static void add_seen(uint8_t *restrict to, const uint8_t *restrict from, uint32_t cnt)
 {
@@ -391,45 +392,46 @@ static void add_seen(uint8_t *restrict to, const uint8_t *restrict from, uint32_
 		to[i] |= from[i];
 }
 
-/* One whose misfit decides nothing by itself; what it has looked at counts where it fits. */
-static bool try_part(struct run *r, const struct look *l, const struct part *p)
+/* Tries a subschema without reporting a mismatch. The children that it evaluated are merged into
+ * l->seen only if it matches. */
+static bool try_part(struct run *r, const struct visit *l, const struct part *p)
 {
 	uint32_t cnt = value_node(r, l->at)->cnt;
 	uint8_t *seen = l->seen ? calloc(cnt + 1, 1) : NULL;
-	bool fits;
+	bool is_valid;
 
 	if (l->seen && !seen)
 		return fail(r, -ENOMEM, "");
 	r->quiet++;
-	fits = spend(r, seen ? cnt / SEEN_CNT : 0) && check(r, p, l->at, seen, l->scope);
+	is_valid = spend(r, seen ? cnt / SEEN_CNT : 0) && check(r, p, l->at, seen, l->scope);
 	r->quiet--;
-	if (fits && seen)
+	if (is_valid && seen)
 		add_seen(l->seen, seen, cnt);
 	free(seen);
-	return fits && !r->err;
+	return is_valid && !r->err;
 }
 
-static bool check_any(struct run *r, const struct look *l)
+static bool check_any(struct run *r, const struct visit *l)
 {
 	const struct part *p = l->p;
 	uint32_t cnt = 0;
 
-	/* Who asks what was looked at wants all of them tried. */
+	/* If evaluated children are tracked, every alternative must be tried. */
 	for (uint32_t i = 0; i < p->any_of.cnt && (!cnt || l->seen); i++)
 		cnt += try_part(r, l, p->any_of.v[i]);
 	if (p->any_of.cnt && !cnt)
-		return misfit(r, l->at, "matches none of the %u schemas of \"anyOf\"",
-			      p->any_of.cnt);
+		return invalid(r, l->at, "matches none of the %u schemas of \"anyOf\"",
+			       p->any_of.cnt);
 	cnt = 0;
 	for (uint32_t i = 0; i < p->one_of.cnt && cnt < 2; i++)
 		cnt += try_part(r, l, p->one_of.v[i]);
 	if (p->one_of.cnt && cnt != 1)
-		return misfit(r, l->at, "matches %s of the %u schemas of \"oneOf\"",
-			      cnt ? "several" : "none", p->one_of.cnt);
+		return invalid(r, l->at, "matches %s of the %u schemas of \"oneOf\"",
+			       cnt ? "several" : "none", p->one_of.cnt);
 	return !r->err;
 }
 
-static const struct part *find_dynamic(struct run *r, const struct look *l)
+static const struct part *find_dynamic(struct run *r, const struct visit *l)
 {
 	const struct part *found = l->p->dynamic;
 
@@ -443,7 +445,7 @@ static const struct part *find_dynamic(struct run *r, const struct look *l)
 	return found;
 }
 
-static bool check_same(struct run *r, const struct look *l)
+static bool check_applicators(struct run *r, const struct visit *l)
 {
 	const struct part *p = l->p;
 	const struct part *dynamic = p->dynamic ? find_dynamic(r, l) : NULL;
@@ -458,10 +460,10 @@ static bool check_same(struct run *r, const struct look *l)
 	if (!check_any(r, l))
 		return false;
 	if (p->not ) {
-		struct look alone = { p, l->at, NULL, l->scope };
+		struct visit alone = { p, l->at, NULL, l->scope };
 
 		if (try_part(r, &alone, p->not ))
-			return misfit(r, l->at, "matches the schema in \"not\"");
+			return invalid(r, l->at, "matches the schema in \"not\"");
 	}
 	if (p->if_) {
 		const struct part *next = try_part(r, l, p->if_) ? p->then : p->else_;
@@ -472,8 +474,8 @@ static bool check_same(struct run *r, const struct look *l)
 	return !r->err;
 }
 
-/* What nobody has looked at. */
-static bool check_rest(struct run *r, const struct look *l)
+/* Applies "unevaluatedItems" or "unevaluatedProperties" to the remaining children. */
+static bool check_unevaluated(struct run *r, const struct visit *l)
 {
 	const struct json_node *n = value_node(r, l->at);
 	bool is_object = n->type == JSON_OBJECT;
@@ -487,7 +489,7 @@ static bool check_rest(struct run *r, const struct look *l)
 	ASSERT(l->seen);
 	for (uint32_t i = l->at + 1 + is_object; i < n->next; idx++) {
 		if (!l->seen[idx] && p->is_false)
-			return misfit(r, i, "is not defined in the schema");
+			return invalid(r, i, "is not defined in the schema");
 		if (!l->seen[idx] && !check(r, p, i, NULL, l->scope))
 			return false;
 		l->seen[idx] = 1;
@@ -496,13 +498,13 @@ static bool check_rest(struct run *r, const struct look *l)
 	return true;
 }
 
-static bool check_all(struct run *r, const struct look *l)
+static bool check_all(struct run *r, const struct visit *l)
 {
 	const struct part *p = l->p;
 	enum json_type type = value_node(r, l->at)->type;
 
 	if (p->is_false)
-		return misfit(r, l->at, "is not allowed by its schema");
+		return invalid(r, l->at, "is not allowed by its schema");
 	if (p->types != TYPE_ANY && !check_type(r, p, l->at))
 		return false;
 	if ((p->enum_at || p->const_at) && !check_enum(r, p, l->at))
@@ -515,49 +517,49 @@ static bool check_all(struct run *r, const struct look *l)
 		return false;
 	if (type == JSON_OBJECT && !check_object(r, l))
 		return false;
-	return check_same(r, l) && (!p->collects || check_rest(r, l));
+	return check_applicators(r, l) && (!p->collects || check_unevaluated(r, l));
 }
 
 static bool check(struct run *r, const struct part *p, uint32_t at, uint8_t *seen,
 		  const struct scope *scope)
 {
 	struct scope own = { p->root, scope };
-	struct look l = { p, at, seen, scope && scope->root == p->root ? scope : &own };
+	struct visit l = { p, at, seen, scope && scope->root == p->root ? scope : &own };
 	const struct json_node *n = value_node(r, at);
 	uint32_t cnt = n->cnt;
-	bool fits;
+	bool is_valid;
 
-	/* The digits of a number tell its type. */
+	/* Telling an integer from a fraction requires reading all digits. */
 	if (r->err || !spend(r, LOOK_STEPS + (n->type == JSON_NUMBER ? steps_for_text(n) : 0)))
 		return false;
 	if (r->depth == JSON_SCHEMA_DEPTH_MAX)
 		return fail(r, -EBADMSG, "the schema has an infinite reference loop");
-	/* What those around this schema have looked at is not its own affair. */
+	/* "unevaluated…" must not see what enclosing schemas have evaluated. */
 	if (p->collects) {
 		l.seen = spend(r, cnt / SEEN_CNT) ? calloc(cnt + 1, 1) : NULL;
 		if (!l.seen)
 			return fail(r, -ENOMEM, "");
 	}
 	r->depth++;
-	fits = check_all(r, &l) && !r->err;
+	is_valid = check_all(r, &l) && !r->err;
 	r->depth--;
-	if (fits && seen && p->collects)
+	if (is_valid && seen && p->collects)
 		add_seen(seen, l.seen, cnt);
 	if (p->collects)
 		free(l.seen);
-	return fits;
+	return is_valid;
 }
 
 bool part_takes(const struct json_schema *s, const struct part *p, const struct json_tree *value,
 		uint32_t at, uint64_t *steps, uint64_t *work)
 {
-	char sentence[SENTENCE_MAX];
+	char message[SENTENCE_MAX];
 	struct run r = { .s = s,
 			 .value = value,
 			 .steps = *steps,
 			 .work = *work,
 			 .quiet = 1,
-			 .sentence = sentence };
+			 .message = message };
 	bool takes = check(&r, p, at, NULL, NULL);
 
 	*steps = r.steps;
@@ -572,11 +574,11 @@ int json_schema_check(const struct json_schema *s, const struct json_tree *value
 			 .value = value,
 			 .steps = left->steps,
 			 .work = left->work,
-			 .sentence = ret_sentence };
-	bool fits = check(&r, s->parts[0], 0, NULL, NULL);
+			 .message = ret_sentence };
+	bool is_valid = check(&r, s->parts[0], 0, NULL, NULL);
 
 	*left = (struct schema_budget){ r.steps, r.work };
-	if (fits)
+	if (is_valid)
 		return 0;
 	return r.err ? r.err : -EBADMSG;
 }

@@ -1,10 +1,13 @@
 /*
- * Whether a schema takes all that another one takes.
+ * Checks whether one schema (wide) accepts every value that another (narrow) accepts.
  *
- * The narrow one is a list of parts that hold together: itself, what it refers to, what its "allOf"
- * has. Each keyword of the wide one has to follow from one of them. A schema that leads back to
- * where the question began adds nothing to it. What cannot be told that way counts as no; "oneOf"
- * is read as "anyOf", as registries do, so that an alternative can be added to it.
+ * The narrow schema is treated as a conjunction of subschemas: itself, the targets of its
+ * references and the elements of its "allOf". Each keyword of the wide schema must be implied by
+ * one of them. A recursive schema that reaches a comparison already in progress passes that
+ * comparison.
+ *
+ * The check is conservative: it fails if it cannot prove inclusion. The exception is "oneOf", which
+ * is treated as "anyOf", as in other schema registries, so that an alternative can be added.
  */
 #include "schema/json_schema_impl.h"
 
@@ -12,51 +15,52 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TOGETHER_MAX 32U
+#define CONJUNCTION_MAX 32U
 #define DEPTH_MAX 100U
-/* A question counts as so many, and one more for each that is being answered. */
-#define ASK_STEPS 40U
+/* Cost of one comparison, in steps. Each enclosing comparison adds one step. */
+#define COMPARE_STEPS 40U
 
-struct together {
-	const struct part *v[TOGETHER_MAX];
+struct conjunction {
+	const struct part *v[CONJUNCTION_MAX];
 	unsigned cnt;
-	unsigned split; /* those before have their alternatives chosen */
+	unsigned split; /* an alternative has been chosen for the subschemas before this index */
 };
 
-/* A question that is being answered. */
-struct asked {
+/* A comparison in progress. */
+struct comparison {
 	const struct part *wide;
-	const struct together *narrow;
-	const struct asked *outer;
+	const struct conjunction *narrow;
+	const struct comparison *outer;
 };
 
 struct cover {
 	const struct json_schema *wide, *narrow;
-	const struct asked *asked;
-	uint64_t *steps; /* that are left, */
-	uint64_t *work;	 /* ... and for patterns */
+	const struct comparison *comparison;
+	uint64_t *steps; /* remaining budget */
+	uint64_t *work;	 /* remaining budget for patterns */
 	unsigned *depth;
-	char *sentence; /* the first reason; NULL: nobody asks */
+	char *message; /* receives the first error; NULL: do not report */
 };
 
-static bool covers(struct cover *c, const struct part *w, const struct together *n);
+static bool covers(struct cover *c, const struct part *w, const struct conjunction *n);
 
-/* Returns false. */
-static bool no(struct cover *c, const struct part *w, const char *keyword)
+/* Reports that a keyword of the wide schema is more restrictive. Always returns false. */
+static bool too_strict(struct cover *c, const struct part *w, const char *keyword)
 {
 	char path[JSON_PATH_LEN];
 
-	if (!c->sentence || *c->sentence)
+	if (!c->message || *c->message)
 		return false;
 	json_tree_path(&c->wide->tree, w->node, path);
-	sentence_refuse(c->sentence, "schema%s: \"%s\" is more restrictive", path, keyword);
+	sentence_refuse(c->message, "schema%s: \"%s\" is more restrictive", path, keyword);
 	return false;
 }
 
-/* One that finds no room is left out: less is known then, and nothing wrong. */
-static void add(struct together *n, const struct part *p)
+/* Adds a subschema to the conjunction, or drops it if the array is full. Dropping a constraint can
+ * make the check fail, but never makes it pass wrongly. */
+static void add(struct conjunction *n, const struct part *p)
 {
-	if (!p || n->cnt == TOGETHER_MAX)
+	if (!p || n->cnt == CONJUNCTION_MAX)
 		return;
 	for (unsigned i = 0; i < n->cnt; i++)
 		if (n->v[i] == p)
@@ -64,11 +68,11 @@ static void add(struct together *n, const struct part *p)
 	n->v[n->cnt++] = p;
 	add(n, p->ref);
 	add(n, p->dynamic);
-	for (uint32_t i = 0; i < p->all_of.cnt && n->cnt < TOGETHER_MAX; i++)
+	for (uint32_t i = 0; i < p->all_of.cnt && n->cnt < CONJUNCTION_MAX; i++)
 		add(n, p->all_of.v[i]);
 }
 
-static unsigned types_of(const struct together *n)
+static unsigned types_of(const struct conjunction *n)
 {
 	unsigned types = TYPE_ANY;
 
@@ -86,8 +90,8 @@ static bool bound_of(const struct json_schema *s, uint32_t at, struct decimal *r
 	return at;
 }
 
-/* Whether a bound of the wide one follows. sign 1: from below. */
-static bool has_bound(const struct cover *c, const struct together *n, uint32_t at, bool is_open,
+/* Whether n implies a bound of the wide schema. sign is 1 for a lower bound, -1 for an upper. */
+static bool has_bound(const struct cover *c, const struct conjunction *n, uint32_t at, bool is_open,
 		      int sign)
 {
 	struct decimal wanted, d;
@@ -108,28 +112,28 @@ static bool has_bound(const struct cover *c, const struct together *n, uint32_t 
 	return false;
 }
 
-static bool covers_numbers(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_numbers(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	struct decimal wanted, d;
 	bool has_multiple = !w->multiple_at;
 
 	if (!has_bound(c, n, w->min_at, false, 1))
-		return no(c, w, "minimum");
+		return too_strict(c, w, "minimum");
 	if (!has_bound(c, n, w->max_at, false, -1))
-		return no(c, w, "maximum");
+		return too_strict(c, w, "maximum");
 	if (!has_bound(c, n, w->above_at, true, 1))
-		return no(c, w, "exclusiveMinimum");
+		return too_strict(c, w, "exclusiveMinimum");
 	if (!has_bound(c, n, w->below_at, true, -1))
-		return no(c, w, "exclusiveMaximum");
+		return too_strict(c, w, "exclusiveMaximum");
 	for (unsigned i = 0; !has_multiple && i < n->cnt; i++)
 		has_multiple = bound_of(c->narrow, n->v[i]->multiple_at, &d) &&
 			       bound_of(c->wide, w->multiple_at, &wanted) &&
 			       decimal_is_multiple(&d, &wanted);
-	return has_multiple || no(c, w, "multipleOf");
+	return has_multiple || too_strict(c, w, "multipleOf");
 }
 
-/* field: where a count_span stands in a part. */
-static bool has_span(const struct part *w, const struct together *n, size_t field)
+/* Whether n implies a count range of w. `field` is the offset of the range in struct part. */
+static bool has_span(const struct part *w, const struct conjunction *n, size_t field)
 {
 	const struct count_span *wanted = (const void *)((const char *)w + field);
 	struct count_span span = { 0, UINT32_MAX };
@@ -148,17 +152,17 @@ static bool is_same_text(const struct json_node *a, const struct json_node *b)
 	return a->len == b->len && !memcmp(a->text, b->text, a->len);
 }
 
-static bool covers_strings(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_strings(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	bool has_pattern = !w->pattern_at;
 
 	if (!has_span(w, n, offsetof(struct part, length)))
-		return no(c, w, "minLength or maxLength");
+		return too_strict(c, w, "minLength or maxLength");
 	for (unsigned i = 0; !has_pattern && i < n->cnt; i++)
 		has_pattern = n->v[i]->pattern_at &&
 			      is_same_text(schema_node(c->narrow, n->v[i]->pattern_at),
 					   schema_node(c->wide, w->pattern_at));
-	return has_pattern || no(c, w, "pattern");
+	return has_pattern || too_strict(c, w, "pattern");
 }
 
 /* ---- Arrays ---- */
@@ -168,59 +172,59 @@ static const struct part *item_of(const struct part *p, uint32_t idx)
 	return idx < p->prefix.cnt ? p->prefix.v[idx] : p->items;
 }
 
-static bool covers_contains(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_contains(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	for (unsigned i = 0; i < n->cnt; i++) {
 		const struct part *p = n->v[i];
-		struct together inner = { 0 };
+		struct conjunction inner = { 0 };
 
 		add(&inner, p->contains);
 		if (p->contains && p->contains_cnt.min >= w->contains_cnt.min &&
 		    w->contains_cnt.max == UINT32_MAX && covers(c, w->contains, &inner))
 			return true;
 	}
-	return no(c, w, "contains");
+	return too_strict(c, w, "contains");
 }
 
-static bool covers_arrays(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_arrays(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	uint32_t prefix = w->prefix.cnt, max = UINT32_MAX;
 	bool is_unique = !w->is_unique;
 
 	if (!has_span(w, n, offsetof(struct part, items_cnt)))
-		return no(c, w, "minItems or maxItems");
+		return too_strict(c, w, "minItems or maxItems");
 	for (unsigned i = 0; i < n->cnt; i++) {
 		is_unique |= n->v[i]->is_unique;
 		prefix = MAX(prefix, n->v[i]->prefix.cnt);
 		max = MIN(max, n->v[i]->items_cnt.max);
 	}
 	if (!is_unique)
-		return no(c, w, "uniqueItems");
-	/* The last one stands for all behind the prefixes. */
+		return too_strict(c, w, "uniqueItems");
+	/* The last index represents all elements after the prefixes. */
 	for (uint32_t idx = 0; idx <= prefix && idx < max; idx++) {
 		const struct part *item = item_of(w, idx);
-		struct together inner = { 0 };
+		struct conjunction inner = { 0 };
 
 		for (unsigned i = 0; i < n->cnt; i++)
 			add(&inner, item_of(n->v[i], idx));
 		if (item && !covers(c, item, &inner))
-			return no(c, w, "items");
+			return too_strict(c, w, "items");
 	}
 	return !w->contains || covers_contains(c, w, n);
 }
 
 /* ---- Objects ---- */
 
-/* As pattern_search(). */
+/* Calls pattern_search() and charges it to the budget. */
 static int search(const struct cover *c, const struct pattern_part *p, const char *name, size_t len)
 {
 	return steps_take(c->steps, PATTERN_STEPS) ? pattern_search(p->pattern, name, len, c->work)
 						   : -E2BIG;
 }
 
-/* What holds for the member of that name. */
-static void add_member(const struct cover *c, const struct together *n, const char *name,
-		       size_t len, struct together *out)
+/* Adds to `out` the subschemas of n that apply to the named field. */
+static void add_member(const struct cover *c, const struct conjunction *n, const char *name,
+		       size_t len, struct conjunction *out)
 {
 	for (unsigned i = 0; i < n->cnt; i++) {
 		const struct part *p = n->v[i];
@@ -242,8 +246,9 @@ static void add_member(const struct cover *c, const struct together *n, const ch
 	}
 }
 
-/* Looked for from *hint on: most lists have one order. */
-static bool has_required(const struct cover *c, const struct together *n, uint32_t *hint,
+/* Whether n requires the field. The search starts at *hint, because the two lists usually have the
+ * same order. */
+static bool has_required(const struct cover *c, const struct conjunction *n, uint32_t *hint,
 			 const struct json_node *name)
 {
 	for (unsigned i = 0; i < n->cnt; i++) {
@@ -283,14 +288,14 @@ static bool is_known_pattern(const struct cover *c, const struct part *w,
 }
 
 /*
- * What members without a name of their own in the wide schema have to fit: those that match
- * `pattern`, or where it is NULL all that it does not know. Any member of the narrow one may be
- * such.
+ * Checks `wanted` against the fields that match `pattern`. If pattern is NULL, checks it against
+ * all fields that the wide schema does not define. Any field of the narrow schema may be among
+ * them.
  */
-static bool covers_others(struct cover *c, const struct part *w, const struct together *n,
+static bool covers_others(struct cover *c, const struct part *w, const struct conjunction *n,
 			  const struct pattern_part *pattern, const struct part *wanted)
 {
-	struct together rest = { 0 };
+	struct conjunction rest = { 0 };
 
 	for (unsigned i = 0; i < n->cnt; i++) {
 		const struct part *p = n->v[i];
@@ -299,7 +304,7 @@ static bool covers_others(struct cover *c, const struct part *w, const struct to
 		add(&rest, p->additional);
 		for (uint32_t k = 0; k < p->properties.cnt; k++) {
 			const struct named_part *m = &p->properties.v[k];
-			struct together member = { 0 };
+			struct conjunction member = { 0 };
 
 			if (pattern ? !search(c, pattern, m->name, m->len)
 				    : is_known_name(c, w, m->name, m->len))
@@ -311,14 +316,14 @@ static bool covers_others(struct cover *c, const struct part *w, const struct to
 		for (uint32_t k = 0; k < p->patterns.cnt; k++) {
 			const struct pattern_part *m = &p->patterns.v[k];
 			bool is_same = pattern && is_same_text(m->text, pattern->text);
-			struct together member = { 0 };
+			struct conjunction member = { 0 };
 
 			if (!pattern && is_known_pattern(c, w, m->text))
 				continue;
 			add(&member, m->part);
 			if (!covers(c, wanted, &member))
 				return false;
-			/* Then nothing else matches. */
+			/* With an identical pattern, no other field can match. */
 			if (is_same)
 				return true;
 		}
@@ -326,43 +331,43 @@ static bool covers_others(struct cover *c, const struct part *w, const struct to
 	return covers(c, wanted, &rest);
 }
 
-static bool covers_names(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_names(struct cover *c, const struct part *w, const struct conjunction *n)
 {
-	struct together names = { 0 };
+	struct conjunction names = { 0 };
 
 	for (unsigned i = 0; i < n->cnt; i++)
 		add(&names, n->v[i]->names);
 	return covers(c, w->names, &names);
 }
 
-static bool covers_objects(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_objects(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	uint32_t end = w->required_at ? schema_node(c->wide, w->required_at)->next : 0, hint = 0;
 
 	if (!has_span(w, n, offsetof(struct part, members_cnt)))
-		return no(c, w, "minProperties or maxProperties");
+		return too_strict(c, w, "minProperties or maxProperties");
 	for (uint32_t i = w->required_at + 1; i < end; i++)
 		if (!has_required(c, n, &hint, schema_node(c->wide, i)))
-			return no(c, w, "required");
+			return too_strict(c, w, "required");
 	for (uint32_t i = 0; i < w->properties.cnt; i++) {
 		const struct named_part *m = &w->properties.v[i];
-		struct together member = { 0 };
+		struct conjunction member = { 0 };
 
 		add_member(c, n, m->name, m->len, &member);
 		if (!covers(c, m->part, &member))
-			return no(c, w, "properties");
+			return too_strict(c, w, "properties");
 	}
 	for (uint32_t i = 0; i < w->patterns.cnt; i++)
 		if (!covers_others(c, w, n, &w->patterns.v[i], w->patterns.v[i].part))
-			return no(c, w, "patternProperties");
+			return too_strict(c, w, "patternProperties");
 	if (w->additional && !covers_others(c, w, n, NULL, w->additional))
-		return no(c, w, "additionalProperties");
-	return !w->names || covers_names(c, w, n) || no(c, w, "propertyNames");
+		return too_strict(c, w, "additionalProperties");
+	return !w->names || covers_names(c, w, n) || too_strict(c, w, "propertyNames");
 }
 
-/* ---- Schemas about the same value ---- */
+/* ---- Subschemas that apply to the same value ---- */
 
-/* Whether both say the same, and refer to nothing. */
+/* Whether two nodes are equal and contain no references. */
 static bool is_same_node(const struct cover *c, uint32_t wide, uint32_t narrow)
 {
 	steps_take(c->steps, schema_node(c->wide, wide)->next - wide);
@@ -384,8 +389,8 @@ static bool is_same_keyword(const struct cover *c, const struct part *w, const s
 	return a && b ? is_same_node(c, a, b) : a == b;
 }
 
-/* Keywords that are taken only where the other schema has the same. */
-static bool covers_rest(struct cover *c, const struct part *w, const struct together *n)
+/* Checks the keywords that pass only if they are identical in both schemas. */
+static bool covers_rest(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	static const char *const keywords[] = {
 		"if", "then", "else", "dependentSchemas", "dependentRequired", "dependencies"
@@ -400,18 +405,18 @@ static bool covers_rest(struct cover *c, const struct part *w, const struct toge
 			same++;
 		has_any = same < ARRAY_CNT(keywords);
 	}
-	/* What is left over depends on all that stands beside it. */
+	/* "unevaluated…" depends on all sibling keywords, so compare whole subschemas. */
 	for (unsigned i = 0; collects && i < n->cnt; i++)
 		collects = !is_same_node(c, w->node, n->v[i]->node);
-	return (!has_any && !collects) || no(c, w,
-					     collects ? "unevaluated…"
-					     : w->if_ ? "if"
-						      : "dependent…");
+	return (!has_any && !collects) || too_strict(c, w,
+						     collects ? "unevaluated…"
+						     : w->if_ ? "if"
+							      : "dependent…");
 }
 
-static bool covers_not(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_not(struct cover *c, const struct part *w, const struct conjunction *n)
 {
-	struct together excluded = { 0 };
+	struct conjunction excluded = { 0 };
 	struct cover back = { .wide = c->narrow,
 			      .narrow = c->wide,
 			      .steps = c->steps,
@@ -424,21 +429,21 @@ static bool covers_not(struct cover *c, const struct part *w, const struct toget
 	for (unsigned i = 0; i < n->cnt; i++)
 		if (n->v[i]->not &&covers(&back, n->v[i]->not, &excluded))
 			return true;
-	return no(c, w, "not");
+	return too_strict(c, w, "not");
 }
 
-static bool covers_one(struct cover *c, const struct part_list *l, const struct together *n)
+static bool covers_one(struct cover *c, const struct part_list *l, const struct conjunction *n)
 {
 	struct cover quiet = *c;
 
-	quiet.sentence = NULL;
+	quiet.message = NULL;
 	for (uint32_t i = 0; i < l->cnt; i++)
 		if (covers(&quiet, l->v[i], n))
 			return true;
 	return !l->cnt;
 }
 
-static bool covers_same(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_applicators(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	if (w->ref && !covers(c, w->ref, n))
 		return false;
@@ -448,22 +453,22 @@ static bool covers_same(struct cover *c, const struct part *w, const struct toge
 		if (!covers(c, w->all_of.v[i], n))
 			return false;
 	if (!covers_one(c, &w->any_of, n))
-		return no(c, w, "anyOf");
+		return too_strict(c, w, "anyOf");
 	if (!covers_one(c, &w->one_of, n))
-		return no(c, w, "oneOf");
+		return too_strict(c, w, "oneOf");
 	return (!w->not || covers_not(c, w, n)) && covers_rest(c, w, n);
 }
 
-static bool covers_keywords(struct cover *c, const struct part *w, const struct together *n)
+static bool covers_keywords(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	unsigned types = types_of(n);
 
 	if (w->is_false)
-		return no(c, w, "false");
+		return too_strict(c, w, "false");
 	if (types & ~(unsigned)w->types)
-		return no(c, w, "type");
+		return too_strict(c, w, "type");
 	if (w->enum_at || w->const_at)
-		return no(c, w, w->enum_at ? "enum" : "const");
+		return too_strict(c, w, w->enum_at ? "enum" : "const");
 	if (types & TYPE_NUMBER && !covers_numbers(c, w, n))
 		return false;
 	if (types & TYPE_BIT(JSON_STRING) && !covers_strings(c, w, n))
@@ -472,11 +477,12 @@ static bool covers_keywords(struct cover *c, const struct part *w, const struct 
 		return false;
 	if (types & TYPE_BIT(JSON_OBJECT) && !covers_objects(c, w, n))
 		return false;
-	return covers_same(c, w, n);
+	return covers_applicators(c, w, n);
 }
 
-/* The few values that the narrow one takes are tried one by one. 1, 0, or -1: it names none. */
-static int covers_values(struct cover *c, const struct part *w, const struct together *n)
+/* If the narrow schema has "enum" or "const", validates each of its values against w. Returns 1 if
+ * all are valid, 0 if not, and -1 if the narrow schema lists no values. */
+static int covers_values(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	const struct part *p = NULL;
 	uint32_t at, end;
@@ -489,66 +495,66 @@ static int covers_values(struct cover *c, const struct part *w, const struct tog
 	at = p->const_at ? p->const_at : p->enum_at + 1;
 	end = schema_node(c->narrow, p->const_at ? p->const_at : p->enum_at)->next;
 	for (; at < end; at = schema_node(c->narrow, at)->next) {
-		bool is_taken = true;
+		bool is_valid = true;
 
-		for (unsigned i = 0; is_taken && i < n->cnt; i++)
-			is_taken = part_takes(c->narrow, n->v[i], &c->narrow->tree, at, c->steps,
+		for (unsigned i = 0; is_valid && i < n->cnt; i++)
+			is_valid = part_takes(c->narrow, n->v[i], &c->narrow->tree, at, c->steps,
 					      c->work);
-		if (is_taken && !part_takes(c->wide, w, &c->narrow->tree, at, c->steps, c->work))
-			return no(c, w, w->enum_at ? "enum" : "const");
+		if (is_valid && !part_takes(c->wide, w, &c->narrow->tree, at, c->steps, c->work))
+			return too_strict(c, w, w->enum_at ? "enum" : "const");
 	}
 	return 1;
 }
 
-/* Where the narrow one has alternatives, each of them has to be taken. */
-static bool covers_split(struct cover *c, const struct part *w, const struct together *n)
+/* If the narrow schema has alternatives, checks that w covers each of them. */
+static bool covers_split(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	for (unsigned i = n->split; i < n->cnt; i++) {
 		const struct part_list *l =
 			n->v[i]->any_of.cnt ? &n->v[i]->any_of : &n->v[i]->one_of;
-		uint32_t taken = 0;
+		uint32_t covered = 0;
 
-		for (; taken < l->cnt; taken++) {
-			struct together one = *n;
+		for (; covered < l->cnt; covered++) {
+			struct conjunction one = *n;
 
 			one.split = i + 1;
-			add(&one, l->v[taken]);
+			add(&one, l->v[covered]);
 			if (!covers(c, w, &one))
 				break;
 		}
-		if (l->cnt && taken == l->cnt)
+		if (l->cnt && covered == l->cnt)
 			return true;
 	}
 	return false;
 }
 
-static bool is_asked(const struct cover *c, const struct part *w, const struct together *n)
+static bool is_in_progress(const struct cover *c, const struct part *w, const struct conjunction *n)
 {
-	for (const struct asked *a = c->asked; a; a = a->outer)
+	for (const struct comparison *a = c->comparison; a; a = a->outer)
 		if (a->wide == w && a->narrow->cnt == n->cnt && a->narrow->split == n->split &&
 		    !memcmp(a->narrow->v, n->v, n->cnt * sizeof(struct part *)))
 			return true;
 	return false;
 }
 
-static bool covers(struct cover *c, const struct part *w, const struct together *n)
+static bool covers(struct cover *c, const struct part *w, const struct conjunction *n)
 {
-	const struct asked asked = { w, n, c->asked };
+	const struct comparison comparison = { w, n, c->comparison };
 	int r;
 
 	for (unsigned i = 0; i < n->cnt; i++)
 		if (n->v[i]->is_false)
 			return true;
-	if (is_asked(c, w, n))
+	if (is_in_progress(c, w, n))
 		return true;
-	if (!steps_take(c->steps, ASK_STEPS + *c->depth) || *c->depth == DEPTH_MAX)
-		return no(c, w, "…");
+	if (!steps_take(c->steps, COMPARE_STEPS + *c->depth) || *c->depth == DEPTH_MAX)
+		return too_strict(c, w, "…");
 	++*c->depth;
-	c->asked = &asked;
+	c->comparison = &comparison;
 	r = covers_values(c, w, n);
 	if (r < 0)
 		r = covers_keywords(c, w, n) || covers_split(c, w, n);
-	c->asked = asked.outer;
+	c->comparison = comparison.outer;
 	--*c->depth;
 	return r;
 }
@@ -562,8 +568,8 @@ int json_schema_covers(const struct json_schema *wide, const struct json_schema 
 			   .steps = &left->steps,
 			   .work = &left->work,
 			   .depth = &depth,
-			   .sentence = ret_sentence };
-	struct together n = { 0 };
+			   .message = ret_sentence };
+	struct conjunction n = { 0 };
 
 	*ret_sentence = '\0';
 	add(&n, narrow->parts[0]);

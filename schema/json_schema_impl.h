@@ -1,4 +1,4 @@
-/* What the files json_schema*.c share. */
+/* Declarations private to json_schema*.c. */
 #ifndef TOPICFS_SCHEMA_JSON_SCHEMA_IMPL_H
 #define TOPICFS_SCHEMA_JSON_SCHEMA_IMPL_H
 
@@ -10,11 +10,11 @@
 struct part;
 
 struct part_list {
-	struct part **v; /* owned; the parts are the schema's */
+	struct part **v; /* owned; the schema owns the parts */
 	uint32_t cnt;
 };
 
-/* A member of "properties" and the like, in the order of names. */
+/* An entry of "properties" or a similar keyword. Lists of entries are sorted by name. */
 struct named_part {
 	const char *name; /* borrowed */
 	uint32_t len;
@@ -37,7 +37,7 @@ struct pattern_list {
 	uint32_t cnt;
 };
 
-/* A node with the hash of its value: so equal ones are found among many. */
+/* A node and the hash of its value, used to find equal values quickly. */
 struct hashed_value {
 	uint64_t hash;
 	uint32_t at;
@@ -47,25 +47,26 @@ struct count_span {
 	uint32_t min, max;
 };
 
-/* Types of values, as bits: those of JSON, and whole numbers apart from the others. */
+/* Bits for value types: one per JSON type, and one that distinguishes integers. */
 #define TYPE_BIT(json) (1U << (json))
 #define TYPE_INTEGER (1U << 7)
 #define TYPE_BOOLEAN (TYPE_BIT(JSON_FALSE) | TYPE_BIT(JSON_TRUE))
 #define TYPE_NUMBER (TYPE_BIT(JSON_NUMBER) | TYPE_INTEGER)
 #define TYPE_ANY 0xffU
 
-/* One schema of those within a schema. Nodes are those of its tree; 0: the keyword is not there. */
+/* A compiled subschema. `node` and the *_at fields index the schema's tree. An *_at field is 0 if
+ * the keyword is absent. */
 struct part {
 	uint32_t node;
-	bool is_false;	   /* the schema `false`, which nothing fits */
-	bool collects;	   /* it has an "unevaluated…" */
+	bool is_false;	   /* the schema `false`, which rejects every value */
+	bool collects;	   /* has an "unevaluated…" keyword */
 	bool is_unique;	   /* uniqueItems */
 	uint8_t types;	   /* TYPE_… */
-	struct part *root; /* that with the "$id" around it, or the whole */
+	struct part *root; /* the nearest enclosing schema with "$id", or the top level */
 	uint32_t enum_at, const_at, min_at, max_at, above_at, below_at, multiple_at;
 	uint32_t required_at, dependent_at, pattern_at;
 	struct pattern *pattern;	  /* owned */
-	struct hashed_value *enum_values; /* owned; NULL: there are few */
+	struct hashed_value *enum_values; /* owned; NULL for a short "enum" */
 	struct count_span length, items_cnt, members_cnt, contains_cnt;
 	struct part_list all_of, any_of, one_of, prefix;
 	struct part * not, *if_, *then, *else_;
@@ -74,8 +75,8 @@ struct part {
 	struct named_list properties, dependent;
 	struct pattern_list patterns;
 	struct part *ref;
-	/* "$dynamicRef" to a "$dynamicAnchor": the outermost root on the way that has one of that
-	 * name counts, else this. */
+	/* Target of "$dynamicRef". If dynamic_name is set, the outermost root in the dynamic scope
+	 * that has a "$dynamicAnchor" of that name overrides it. */
 	struct part *dynamic;
 	const struct json_node *dynamic_name;
 };
@@ -88,7 +89,7 @@ struct anchor {
 
 struct json_schema {
 	struct json_tree tree;
-	struct part **parts; /* owned, as they are; the first is the whole */
+	struct part **parts; /* owns the array and the parts; the top level is first */
 	uint32_t part_cnt;
 	struct anchor *anchors; /* owned */
 	uint32_t anchor_cnt;
@@ -104,30 +105,30 @@ static inline void node_decimal(const struct json_node *n, struct decimal *ret)
 	decimal_get(n->text, n->len, ret);
 }
 
-/* The part of that name; NULL: there is none. */
+/* Returns the entry with this name, or NULL. */
 struct named_part *named_find(const struct named_list *l, const char *name, size_t len);
-/* What an anchor of that root names. */
+/* Returns the subschema that an anchor in this root names, or NULL. */
 struct part *anchor_find(const struct json_schema *s, const struct part *root,
 			 const struct json_node *name, bool is_dynamic);
 
-/* json_schema_check.c: whether a value within a tree fits a part. *steps counts down, and at 0
- * nothing does; *work as in pattern_search(). */
+/* json_schema_check.c: whether the value at node `at` is valid against a subschema. Returns false
+ * if the budget in *steps runs out. *work is the budget for pattern_search(). */
 bool part_takes(const struct json_schema *s, const struct part *p, const struct json_tree *value,
 		uint32_t at, uint64_t *steps, uint64_t *work);
 
-/* json_schema_value.c: whether two values are equal, and what equal ones have in common. *steps
- * counts down; at 0 they are not, and it stays 0. */
+/* json_schema_value.c: equality and hashing of values. Both charge their work to *steps. Once it
+ * reaches 0, it stays 0 and all values compare as unequal. */
 bool value_is_equal(const struct json_tree *a, uint32_t i, const struct json_tree *b, uint32_t j,
 		    uint64_t *steps);
 uint64_t value_hash(const struct json_tree *t, uint32_t at, uint64_t *steps);
-/* The elements of an array, in the order of their hashes, for the caller to free. -E2BIG: no steps
- * are left; -ENOMEM. */
+/* Returns the elements of an array, sorted by hash. The caller frees *ret. Fails with -E2BIG if the
+ * budget runs out, or with -ENOMEM. */
 MUST_CHECK int values_new(const struct json_tree *t, uint32_t array, uint64_t *steps,
 			  struct hashed_value **ret);
-/* Whether the value at a node of t is among those, which are of the tree `all`. */
+/* Whether v, whose nodes belong to the tree `all`, contains the value at node `at` of t. */
 bool values_has(const struct json_tree *all, const struct hashed_value *v, uint32_t cnt,
 		const struct json_tree *t, uint32_t at, uint64_t *steps);
-/* Whether two of them are equal. */
+/* Whether v contains two equal values. */
 bool values_repeat(const struct json_tree *t, const struct hashed_value *v, uint32_t cnt,
 		   uint64_t *steps);
 

@@ -1,6 +1,6 @@
 /*
- * Values that are equal as JSON Schema has it: numbers by their value, objects whatever the order
- * of their members.
+ * Equality as JSON Schema defines it: numbers are compared by value, and the order of an object's
+ * fields is ignored.
  */
 #include "schema/json_schema_impl.h"
 
@@ -15,7 +15,8 @@ static bool is_same_text(const struct json_node *a, const struct json_node *b)
 	return a->len == b->len && !memcmp(a->text, b->text, a->len);
 }
 
-/* The member of b with that name; looked for from *hint on, since most objects have one order. */
+/* Returns the value of the named field in b, or 0. The search starts at *hint, because equal
+ * objects usually have their fields in the same order. */
 static uint32_t find_member(const struct json_tree *b, uint32_t object, uint32_t *hint,
 			    const struct json_node *name, uint64_t *steps)
 {
@@ -110,7 +111,7 @@ uint64_t value_hash(const struct json_tree *t, uint32_t at, uint64_t *steps)
 	return hash;
 }
 
-/* ---- Many values ---- */
+/* ---- Sets of values ---- */
 
 static int compare_hashed(const void *a, const void *b)
 {
@@ -126,7 +127,7 @@ int values_new(const struct json_tree *t, uint32_t array, uint64_t *steps,
 	struct hashed_value *v;
 	uint32_t cnt = 0;
 
-	/* To sort them, too. */
+	/* Charge for the sort in advance. */
 	if (!steps_take(steps, n->cnt * 2 * (32 - (uint64_t)__builtin_clz(n->cnt | 1))))
 		return -E2BIG;
 	v = malloc((n->cnt + 1) * sizeof(*v));
@@ -166,7 +167,7 @@ bool values_has(const struct json_tree *all, const struct hashed_value *v, uint3
 bool values_repeat(const struct json_tree *t, const struct hashed_value *v, uint32_t cnt,
 		   uint64_t *steps)
 {
-	/* Different values may have one hash. */
+	/* Hashes can collide, so compare all values that share a hash. */
 	for (uint32_t i = 1; i < cnt; i++)
 		for (uint32_t k = i; k && v[k - 1].hash == v[i].hash && *steps; k--)
 			if (value_is_equal(t, v[i].at, t, v[k - 1].at, steps))

@@ -10,15 +10,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Values with more nodes than that give their memory back. */
-#define KEPT_CNT_MAX 65536U
+/* The value tree is freed after a check if it has grown beyond this many nodes or bytes. */
+#define REUSE_CNT_MAX 65536U
 
 struct schema {
 	enum schema_format format;
-	char *text; /* owned; borrowed by the next two, of which there is one */
+	char *text; /* owned; borrowed by `json` or `avro`, whichever is set */
 	struct json_schema *json;
 	struct avro *avro;
-	struct json_tree value; /* of the last check: its memory is used again */
+	struct json_tree value; /* the last value checked; its memory is reused */
 };
 
 static const char *const format_names[] = { "any", "json", "avro" };
@@ -36,7 +36,8 @@ enum schema_format schema_format_find(const char *name)
 	return SCHEMA_ANY;
 }
 
-/* Names and arrays are types of Avro's, and so are objects with a type that JSON does not have. */
+/* Detects the format. A string or an array is an Avro schema, and so is an object with a type that
+ * JSON Schema does not have. */
 static enum schema_format guess(const struct json_tree *t)
 {
 	static const char *const types[] = { "record", "enum", "fixed", "map",	 "bytes",
@@ -118,7 +119,7 @@ static int check(struct schema *s, const void *value, size_t len, bool packed,
 	if (!r)
 		r = s->avro ? avro_check(s->avro, &s->value, &left->steps, ret_sentence)
 			    : json_schema_check(s->json, &s->value, left, ret_sentence);
-	if (s->value.cap > KEPT_CNT_MAX || s->value.decoded_cap > KEPT_CNT_MAX)
+	if (s->value.cap > REUSE_CNT_MAX || s->value.decoded_cap > REUSE_CNT_MAX)
 		json_tree_fini(&s->value);
 	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
 }

@@ -1,10 +1,9 @@
 /*
- * A schema of either kind, compiled: whether a value fits it, and whether another schema reads what
- * it describes.
+ * A compiled JSON Schema or Avro schema: validation of values and compatibility checks.
  *
- * A value is JSON, of Avro its JSON encoding; or it is packed, as the serializers of Kafka's
- * clients write it: a byte 0, the number of the schema (big-endian, four bytes), and behind that
- * JSON, or Avro's bytes.
+ * A value is either JSON text (for Avro, its JSON encoding) or *packed*. Packed is the wire format
+ * of Kafka's schema registry serializers: a zero byte, the schema id (four bytes, big-endian), and
+ * then JSON or binary Avro.
  */
 #ifndef TOPICFS_SCHEMA_SCHEMA_H
 #define TOPICFS_SCHEMA_SCHEMA_H
@@ -15,56 +14,58 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* As the metadata keep them. */
+/* These values are persisted in the cluster metadata. */
 enum schema_format { SCHEMA_ANY, SCHEMA_JSON, SCHEMA_AVRO };
 #define SCHEMA_PACK_LEN 5U
 
 struct schema;
 
 /*
- * Compiles a text, which is copied. SCHEMA_ANY: what it is made of tells. -ENODATA: it ends before
- * it is whole; -EINVAL with a sentence; -ENOMEM.
+ * Compiles a copy of the text. SCHEMA_ANY detects the format from the content. Fails with -ENODATA
+ * if the text is incomplete, -EINVAL with an error message, or -ENOMEM.
  */
 MUST_CHECK int schema_new(const char *text, size_t len, enum schema_format format,
 			  struct schema **ret, char ret_sentence[SENTENCE_MAX]);
-/* Takes NULL. */
+/* Accepts NULL. */
 void schema_free(struct schema *s);
 enum schema_format schema_format(const struct schema *s);
-/* "json", "avro"; and back, SCHEMA_ANY: it is none. */
+/* Convert between a format and its name, "json" or "avro". An unknown name is SCHEMA_ANY. */
 const char *schema_format_name(enum schema_format format);
 enum schema_format schema_format_find(const char *name);
 
-/* Whether the value is packed; *ret: the number of its schema. */
+/* Whether the value is packed. If so, *ret receives its schema id. */
 bool schema_is_packed(const void *value, size_t len, uint32_t *ret);
-/* What checking may take: steps, and work for patterns. */
+/* Limits the cost of a check: general steps, and work for pattern matching. */
 struct schema_budget {
 	uint64_t steps, work;
 };
-/* For all values of a write together, beyond what each has for its bytes: a second or two. */
+/* Shared by all values of one write, on top of each value's per-byte allowance. It amounts to one
+ * or two seconds. */
 #define SCHEMA_BUDGET ((struct schema_budget){ 200000000U, 1U << 30 })
-/* -EBADMSG with a sentence: it does not fit, or would take more than is left of *all, which counts
- * down. packed: the value has lost its first bytes. -ENOMEM. */
+/* Validates a value and charges the work to *all. If `packed`, the caller has already removed the
+ * SCHEMA_PACK_LEN bytes of the prefix. Fails with -EBADMSG and an error message if the value is
+ * invalid or the budget runs out, or with -ENOMEM. */
 MUST_CHECK int schema_check(struct schema *s, const void *value, size_t len, bool packed,
 			    struct schema_budget *all, char ret_sentence[SENTENCE_MAX]);
-/* To compare a schema with all versions before it: half a second. */
+/* Budget for comparing a schema with all earlier versions: about half a second. */
 #define SCHEMA_COMPARE_BUDGET ((struct schema_budget){ 100000000U, 1U << 28 })
-/* Whether who knows `reader` can read all that fits `writer`. -EINVAL with a sentence: not so, or
- * it would take more than *left, which counts down. */
+/* Checks that `reader` can read every value that is valid against `writer`. Fails with -EINVAL and
+ * an error message if it cannot, or if the budget in *left runs out. */
 MUST_CHECK int schema_reads(const struct schema *reader, const struct schema *writer,
 			    struct schema_budget *left, char ret_sentence[SENTENCE_MAX]);
 
-/* What a subject asks of a new version. */
+/* The compatibility level that a subject requires of a new version. */
 enum schema_compatibility {
 	COMPATIBILITY_NONE,
-	COMPATIBILITY_BACKWARD, /* the new one reads what fits the last */
-	COMPATIBILITY_FORWARD,	/* the last reads what fits the new one */
+	COMPATIBILITY_BACKWARD, /* the new version can read the latest version's data */
+	COMPATIBILITY_FORWARD,	/* the latest version can read the new version's data */
 	COMPATIBILITY_FULL,	/* both */
 	COMPATIBILITY_BACKWARD_ALL,
 	COMPATIBILITY_FORWARD_ALL,
-	COMPATIBILITY_FULL_ALL, /* the same with all versions before */
+	COMPATIBILITY_FULL_ALL, /* *_ALL: checked against all earlier versions */
 };
-/* Whether the new one may follow the old one. -EPERM with a sentence that calls the old one
- * `version`. */
+/* Checks the new schema against an old one at this compatibility level. Fails with -EPERM and an
+ * error message that refers to the old schema as `version`. */
 MUST_CHECK int schema_may_follow(const struct schema *new_one, const struct schema *old,
 				 uint32_t version, enum schema_compatibility compatibility,
 				 struct schema_budget *left, char ret_sentence[SENTENCE_MAX]);

@@ -1,32 +1,33 @@
 /*
- * Work that a schema or a value can cause, counted down. Both come from users, and one thread
- * serves everybody: so whatever goes over a part of either says how much before it does, and at 0
- * the answer is no. A step is some five nanoseconds; what counts too little here is a way to keep
- * the broker busy.
+ * Budgets for the work that a schema or a value can cause.
+ *
+ * Both are user input, and a single thread serves all clients. Code that traverses either one must
+ * therefore charge the cost in advance, and fail when the budget reaches 0. A step is about five
+ * nanoseconds. Charging too little would let one client stall the broker.
  */
 #ifndef TOPICFS_SCHEMA_STEPS_H
 #define TOPICFS_SCHEMA_STEPS_H
 
 #include "record/json_tree.h"
 
-/* To compile a schema: for each of its bytes, and beyond that. */
+/* Budget for compiling a schema: a per-byte allowance and a fixed amount. */
 #define COMPILE_STEPS_FOR_BYTE 100U
 #define STEPS_TO_COMPILE 4000000U
-/* To check a value: for each of its bytes, and beyond that; for patterns PATTERN_WORK beyond. */
+/* Budget for validating a value: per-byte allowances and a fixed amount. The fixed amount for
+ * patterns is PATTERN_WORK. */
 #define STEPS_FOR_BYTE 64U
 #define WORK_FOR_BYTE 256U
 #define STEPS_TO_CHECK 500000U
-/* To look at a value by one schema of those within a schema, and for a pattern or a name: beside
- * the work that each has. */
+/* Fixed overhead of applying a subschema, matching a pattern and looking up a name. */
 #define LOOK_STEPS 8U
 #define PATTERN_STEPS 20U
 #define NAME_STEPS 8U
-/* So many bytes are compared in a step. */
+/* Number of bytes compared in one step. */
 #define STEP_BYTES 64U
 
 #define SCHEMA_TAKES_TOO_LONG "validating it against the schema would take too long"
 
-/* Returns whether any are left; when there are none it stays so. */
+/* Charges cnt steps and returns whether any remain. An exhausted budget stays at 0. */
 static inline bool steps_take(uint64_t *left, uint64_t cnt)
 {
 	*left = *left > cnt ? *left - cnt : 0;
@@ -38,7 +39,7 @@ static inline uint64_t steps_to_compile(const struct json_tree *schema)
 	return STEPS_TO_COMPILE + (uint64_t)schema->len * COMPILE_STEPS_FOR_BYTE;
 }
 
-/* To go over the text of a value: the digits of a number are read one by one. */
+/* Cost of scanning a value's text. Numbers cost more because they are parsed digit by digit. */
 static inline uint64_t steps_for_text(const struct json_node *n)
 {
 	return n->type == JSON_NUMBER ? n->len / 2 : n->len / STEP_BYTES;

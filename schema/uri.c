@@ -1,6 +1,6 @@
 #include "schema/uri.h"
 
-/* Borrowed; text NULL: it is not there. */
+/* A borrowed URI component. text is NULL if the component is absent. */
 struct piece {
 	const char *text;
 	size_t len;
@@ -48,7 +48,7 @@ static void parse(const char *text, size_t len, struct uri *ret)
 		ret->query = (struct piece){ text + n + 1, len - n - 1 };
 }
 
-/* Up to the slash that begins the last piece of what was put since start. */
+/* Removes the last path segment and its leading slash, but nothing before `start`. */
 static void drop_last(struct buf *out, size_t start)
 {
 	while (out->len > start && out->data[out->len - 1] != '/')
@@ -56,7 +56,7 @@ static void drop_last(struct buf *out, size_t start)
 	out->len -= out->len > start;
 }
 
-/* Appends a path without its "." and "..". */
+/* Appends a path with its "." and ".." segments resolved. */
 static void put_path(const char *path, size_t len, struct buf *out)
 {
 	size_t start = out->len;
@@ -80,7 +80,7 @@ static void put_path(const char *path, size_t len, struct buf *out)
 	}
 }
 
-/* The path of ref stands in place of the last piece of the base's. */
+/* Appends the base path with its last segment replaced by the path of ref. */
 static void put_merged(const struct uri *base, const struct uri *ref, struct buf *out)
 {
 	struct buf merged;
