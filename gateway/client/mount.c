@@ -126,12 +126,12 @@ static bool refuse_absent(const struct mount *m, struct refusal *r, const char *
 	if (!mount_answers(m, r))
 		return false;
 	if (name && !is_there(m, path, len))
-		return refuse(r, ENOENT, "there is no %s \"%.*s\"",
+		return refuse(r, ENOENT, "%s \"%.*s\" does not exist",
 			      *path == 't'   ? "topic"
 			      : *path == 's' ? "subject"
 					     : "consumer group",
 			      (int)(len - (size_t)(name + 1 - path)), name + 1);
-	return refuse(r, ENOENT, "there is no %s", path);
+	return refuse(r, ENOENT, "%s does not exist", path);
 }
 
 bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t begin_ms,
@@ -141,8 +141,8 @@ bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t beg
 
 	if (err == ENOTCONN || err == ECONNABORTED)
 		return refuse(r, err,
-			      "the broker of %s is gone; whether it did what was asked "
-			      "for is unknown",
+			      "lost the connection to the broker of %s; the request may or may not "
+			      "have taken effect",
 			      m->dir);
 	if (find_sentence(m, err, begin_ms, path, sentence, sizeof(sentence)))
 		return refuse(r, err, "%s", sentence);
@@ -156,9 +156,9 @@ bool mount_answers(const struct mount *m, struct refusal *r)
 	struct statfs st;
 
 	if (statfs(m->dir, &st))
-		return refuse_http(r, 503, "%s does not answer: %s", m->dir, strerror(errno));
+		return refuse_http(r, 503, "%s is not responding: %s", m->dir, strerror(errno));
 	if (st.f_type != FUSE_MAGIC || !is_there(m, "topics", 6))
-		return refuse_http(r, 503, "no topicfs is mounted on %s", m->dir);
+		return refuse_http(r, 503, "topicfs is not mounted on %s", m->dir);
 	return true;
 }
 
@@ -224,7 +224,7 @@ bool mount_read(const struct mount *m, struct buf *out, struct refusal *r, const
 		mount_refuse(m, r, errno, begin_ms, rel);
 	close(fd);
 	if (buf_err(out))
-		return refuse(r, ENOMEM, "there is no memory for %s", rel);
+		return refuse(r, ENOMEM, "not enough memory to read %s", rel);
 	return len == 0;
 }
 
@@ -322,5 +322,5 @@ bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const
 		free(names[i]);
 	}
 	free(names);
-	return !buf_err(out) || refuse(r, ENOMEM, "there is no memory for %s", path);
+	return !buf_err(out) || refuse(r, ENOMEM, "not enough memory to list %s", path);
 }

@@ -20,13 +20,13 @@ static const char *take_option(const struct program *p, int option, struct progr
 	switch (option) {
 	case OPT_MOUNT:
 		o->mount = optarg;
-		return *optarg ? NULL : "--mount takes the name of a directory";
+		return *optarg ? NULL : "--mount requires a directory";
 	case OPT_LISTEN:
 		o->listen = optarg;
 		o->is_default = false;
 		return address_parse(optarg, &o->address)
 			       ? NULL
-			       : "--listen takes an address of this machine and a port, such as "
+			       : "--listen requires a local address and a port, such as "
 				 "127.0.0.1:8080 or [::1]:8080";
 	case OPT_TOKENS:
 		o->tokens = optarg;
@@ -40,23 +40,23 @@ static const char *take_option(const struct program *p, int option, struct progr
 	case OPT_OWN:
 		return p->take(optarg, own);
 	case ':':
-		return "the option needs a value";
+		return "option requires a value";
 	default:
-		return "the option is unknown";
+		return "unknown option";
 	}
 }
 
 static const char *check(const struct program_options *o, int left)
 {
 	if (left)
-		return "it takes options only";
+		return "unexpected argument; only options are accepted";
 	if (!o->mount)
-		return "--mount DIR is needed";
+		return "--mount DIR is required";
 	if (!o->tls_cert != !o->tls_key)
-		return "--tls-cert and --tls-key go together";
+		return "--tls-cert and --tls-key must be used together";
 	if (!o->tokens && !address_is_loopback(&o->address))
-		return "without --tokens it listens on loopback only, since whoever reaches it "
-		       "has the rights of the user who starts it";
+		return "a non-loopback address requires --tokens: without authentication, every "
+		       "client has the permissions of the user who runs the gateway";
 	return NULL;
 }
 

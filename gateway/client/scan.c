@@ -77,14 +77,14 @@ static bool skip_escape(struct scan *s)
 		return true;
 	unit = c == 'u' ? hex4(s->pos, s->end) : -1;
 	if (unit < 0)
-		return scan_fail(s, "a string holds an escape that JSON does not have");
+		return scan_fail(s, "invalid escape sequence in a string");
 	s->pos += 4;
 	if (unit < 0xd800 || unit > 0xdfff)
 		return true;
 	if (unit < 0xdc00 && s->end - s->pos >= 2 && s->pos[0] == '\\' && s->pos[1] == 'u')
 		other = hex4(s->pos + 2, s->end);
 	if (other < 0xdc00 || other > 0xdfff)
-		return scan_fail(s, "a string has a \\u escape that is half a surrogate pair");
+		return scan_fail(s, "unpaired surrogate in a \\u escape");
 	s->pos += 6;
 	return true;
 }
@@ -114,15 +114,15 @@ static bool scan_string(struct scan *s, struct scan_value *ret)
 			continue;
 		}
 		if (c < 0x20)
-			return scan_fail(s, "a string holds a control character");
+			return scan_fail(s, "unescaped control character in a string");
 		len = c < 0x80 ? 1
 			       : utf8_char_len((const uint8_t *)s->pos, (size_t)(s->end - s->pos));
 		if (!len)
-			return scan_fail(s, "a string is not UTF-8; such bytes go into "
-					    "value_base64");
+			return scan_fail(
+				s, "a string is not valid UTF-8; use value_base64 for binary data");
 		s->pos += len;
 	}
-	return scan_fail(s, "a string has no end");
+	return scan_fail(s, "unterminated string");
 }
 
 static bool skip_digits(struct scan *s)
@@ -155,7 +155,7 @@ static bool scan_number(struct scan *s, struct scan_value *ret)
 		good = skip_digits(s);
 	}
 	if (!good)
-		return scan_fail(s, "a number is not written as JSON has them");
+		return scan_fail(s, "invalid number");
 	*ret = (struct scan_value){ .type = SCAN_NUMBER,
 				    .text = begin,
 				    .len = (size_t)(s->pos - begin) };
@@ -167,7 +167,7 @@ static bool scan_word(struct scan *s, const char *word, enum scan_type type, str
 	size_t len = strlen(word);
 
 	if ((size_t)(s->end - s->pos) < len || memcmp(s->pos, word, len))
-		return scan_fail(s, "a word is neither null, true nor false");
+		return scan_fail(s, "invalid literal; expected null, true or false");
 	*ret = (struct scan_value){ .type = type, .text = s->pos, .len = len };
 	s->pos += len;
 	return true;
@@ -177,7 +177,7 @@ static bool scan_scalar(struct scan *s, struct scan_value *ret)
 {
 	switch (scan_peek(s)) {
 	case 0:
-		return scan_fail(s, "the text ends where a value is missing");
+		return scan_fail(s, "unexpected end of input; expected a value");
 	case '"':
 		s->pos++;
 		return scan_string(s, ret);
@@ -191,17 +191,17 @@ static bool scan_scalar(struct scan *s, struct scan_value *ret)
 	case '0' ... '9':
 		return scan_number(s, ret);
 	default:
-		return scan_fail(s, "something stands where a value is missing");
+		return scan_fail(s, "unexpected character; expected a value");
 	}
 }
 
 static bool scan_name(struct scan *s, struct scan_value *ret)
 {
 	if (!take(s, '"'))
-		return scan_fail(s, "the name of a member is no string");
+		return scan_fail(s, "a field name must be a string");
 	if (!scan_string(s, ret))
 		return false;
-	return take(s, ':') || scan_fail(s, "a colon is missing behind the name of a member");
+	return take(s, ':') || scan_fail(s, "expected a colon after a field name");
 }
 
 /* Passes all of an object or array. `open` holds the brackets that are to come. */
@@ -233,7 +233,7 @@ static bool skip_nested(struct scan *s)
 		if (!depth)
 			return true;
 		if (!take(s, ','))
-			return scan_fail(s, "a comma or a closing bracket is missing");
+			return scan_fail(s, "expected a comma or a closing bracket");
 		if (open[depth - 1] == '}' && !scan_name(s, &ignored))
 			return false;
 	} while (!s->why);
@@ -262,10 +262,9 @@ bool scan_value(struct scan *s, struct scan_value *ret)
 bool scan_open(struct scan *s, char bracket)
 {
 	if (!scan_peek(s))
-		return scan_fail(s, "nothing stands where an object or array is wanted");
+		return scan_fail(s, "unexpected end of input; expected an object or array");
 	if (!take(s, bracket))
-		return scan_fail(s, bracket == '{' ? "something else than an object stands there"
-						   : "something else than an array stands there");
+		return scan_fail(s, bracket == '{' ? "expected an object" : "expected an array");
 	s->is_first = true;
 	return true;
 }
@@ -278,7 +277,7 @@ static bool goes_on(struct scan *s, char closing)
 	s->is_first = false;
 	if (s->why || take(s, closing))
 		return false;
-	return is_first || take(s, ',') || scan_fail(s, "a comma or a closing bracket is missing");
+	return is_first || take(s, ',') || scan_fail(s, "expected a comma or a closing bracket");
 }
 
 bool scan_member(struct scan *s, struct scan_value *ret_name)
@@ -295,7 +294,7 @@ bool scan_end(struct scan *s)
 {
 	scan_peek(s);
 	if (s->pos != s->end)
-		scan_fail(s, "something stands behind the end");
+		scan_fail(s, "unexpected data after the JSON value");
 	return !s->why;
 }
 

@@ -220,10 +220,10 @@ static bool put_setting(struct scan *s, const struct scan_value *name, struct bu
 	if (!scan_value(s, &value))
 		return false;
 	if (value.type == SCAN_OBJECT || value.type == SCAN_ARRAY)
-		return scan_fail(s, "a setting is neither a string nor a number");
+		return scan_fail(s, "a setting must be a string or a number");
 	scan_decode(name, out);
 	if (memchr(out->data + begin, '=', out->len - begin))
-		return scan_fail(s, "the name of a setting holds a '='");
+		return scan_fail(s, "a setting name must not contain '='");
 	buf_put_u8(out, '=');
 	/* null is the default again. */
 	if (value.type == SCAN_STRING)
@@ -231,7 +231,7 @@ static bool put_setting(struct scan *s, const struct scan_value *name, struct bu
 	else if (value.type != SCAN_NULL)
 		buf_put(out, value.text, value.len);
 	if (memchr(out->data + begin, '\n', out->len - begin))
-		return scan_fail(s, "a setting holds a line feed");
+		return scan_fail(s, "a setting must not contain a newline");
 	buf_put_u8(out, '\n');
 	return true;
 }

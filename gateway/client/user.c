@@ -76,22 +76,22 @@ static const char *take_line(struct users *all, char *line)
 	if (!token || *token == '#')
 		return NULL;
 	if (!name || strtok_r(NULL, blanks, &rest))
-		return "it is no `TOKEN USER`";
+		return "expected `TOKEN USER`";
 	if (all->token_cnt == USER_TOKENS_MAX)
-		return "there are too many tokens";
+		return "too many tokens";
 	if (strlen(token) > USER_TOKEN_LEN_MAX)
 		return "the token is too long";
 	for (unsigned i = 0; i < all->token_cnt; i++)
 		if (!strcmp(all->tokens[i].text, token))
-			return "the token is there already";
+			return "duplicate token";
 	u = get_user(all, name);
 	if (!u)
-		return "this system has no such user";
+		return "no such user on this system";
 	if (u->uid != geteuid() && geteuid())
-		return "only root can act for another user";
+		return "only root can act as another user";
 	all->tokens[all->token_cnt].text = strdup(token);
 	all->tokens[all->token_cnt].user = u;
-	return all->tokens[all->token_cnt++].text ? NULL : "there is no memory";
+	return all->tokens[all->token_cnt++].text ? NULL : "out of memory";
 }
 
 static bool get_own(struct user *own)
@@ -128,7 +128,7 @@ struct users *users_load(const char *path, char *ret_why, size_t why_len)
 	if (why)
 		snprintf(ret_why, why_len, "%s: line %u: %s", path, number, why);
 	else if (ferror(f) || !all->token_cnt)
-		snprintf(ret_why, why_len, "%s: %s", path, why = "it holds no token");
+		snprintf(ret_why, why_len, "%s: %s", path, why = "the file contains no tokens");
 	free(line);
 	fclose(f);
 	if (!why)

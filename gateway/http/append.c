@@ -145,7 +145,7 @@ struct appender *appender_get(struct appenders *all, const struct user *u, const
 	}
 	pthread_mutex_unlock(&all->lock);
 	if (!found)
-		refuse(r, ENOMEM, "there is no memory for another topic");
+		refuse(r, ENOMEM, "not enough memory to open another topic");
 	return found;
 }
 
@@ -461,7 +461,7 @@ static bool write_run(struct appender *a, struct batch *run, const void *lines, 
 		return true;
 	close_files(a);
 	run->stored = cnt;
-	refuse(&run->refusal, EHOSTUNREACH, "the broker did not say where the records are stored");
+	refuse(&run->refusal, EHOSTUNREACH, "the broker did not return the offsets of the records");
 	return refusal_set_done(&run->refusal);
 }
 
@@ -475,7 +475,7 @@ static void write_joined(struct appender *a, struct batch *run, uint32_t cnt)
 	for (struct batch *b = run; b; b = b->next)
 		buf_put(&a->joined, b->lines, b->len);
 	if (buf_err(&a->joined))
-		refuse(&run->refusal, ENOMEM, "there is no memory for a joined write");
+		refuse(&run->refusal, ENOMEM, "not enough memory to combine the writes");
 	else if (write_run(a, run, a->joined.data, a->joined.len, cnt))
 		return;
 	why = run->refusal;

@@ -44,11 +44,10 @@ static bool is_position(const char *text)
 
 static bool refuse_position(struct request *q, const char *from)
 {
-	return refuse_http(
-		&q->refusal, 400,
-		"\"%.64s\" is no position: earliest, latest, -N (the last N), a time such "
-		"as 2026-02-02T10:30:00Z",
-		from);
+	return refuse_http(&q->refusal, 400,
+			   "invalid position \"%.64s\"; expected earliest, latest, -N (the last N "
+			   "records) or a time such as 2026-02-02T10:30:00Z",
+			   from);
 }
 
 /* def is the position where none is given. */
@@ -66,7 +65,7 @@ static bool select_records(struct request *q, const char *def, struct selection 
 		snprintf(where, sizeof(where), "%u", ret->partition);
 	if (offset && (!partition || from))
 		return refuse_http(&q->refusal, 400,
-				   "offset goes with partition, and without from");
+				   "offset requires partition and cannot be combined with from");
 	if (!request_number(q, "offset", 0, INT64_MAX, 0, &number))
 		return false;
 	ret->offset = offset ? (int64_t)number : -1;
@@ -151,8 +150,7 @@ static bool take_records(struct reading *rd, struct buf *out)
 			buf_put_u8(out, ',');
 		if (!message_put_given(line, len, out, &place))
 			return refuse_http(&q->refusal, 500,
-					   "the mount gave something else than a "
-					   "record");
+					   "the mount returned a malformed record");
 		offsets_set(&rd->next, place.partition, place.offset + 1);
 	}
 	buf_put_str(out, "],\"next_offsets\":");
@@ -244,14 +242,13 @@ static bool read_as_member(struct request *q, struct answer *a, const char *grou
 
 	if (request_arg(q, "partition") || request_arg(q, "offset") || request_arg(q, "from"))
 		return refuse_http(&q->refusal, 400,
-				   "a member of a group is given its partitions, "
-				   "and goes on where it was");
+				   "group_id cannot be combined with partition, offset or from: "
+				   "the group assigns partitions and tracks positions");
 	if (group_name_check(group))
-		return refuse_http(&q->refusal, 400, "\"%.100s\" is no name for a group", group);
+		return refuse_http(&q->refusal, 400, "invalid group name \"%.100s\"", group);
 	if (client && !is_client_id(client))
 		return refuse_http(&q->refusal, 400,
-				   "client_id takes at most %u letters, digits, "
-				   "'.', '_' and '-'",
+				   "client_id must be 1 to %u letters, digits, '.', '_' or '-'",
 				   HTTP_CLIENT_ID_MAX);
 	return member_take(q, group, client ? client : "", max, deadline_ms, &a->body);
 }
@@ -273,8 +270,8 @@ bool call_consume(struct request *q, struct answer *a)
 		return read_as_member(q, a, group, max, deadline_ms);
 	if (group)
 		return refuse_http(&q->refusal, 400,
-				   "a member of a group asks for messages, and "
-				   "does not follow events");
+				   "group_id cannot be used with server-sent events; poll for "
+				   "messages instead");
 	if (!select_records(q, follows ? "latest" : "earliest", &s))
 		return false;
 	if (follows ? follow_start(q, a, s.name, s.from, !s.has_partition)

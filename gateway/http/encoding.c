@@ -56,7 +56,7 @@ static bool append(struct buf *body, const void *data, size_t len, const char *w
 		   struct refusal *r)
 {
 	if (body->len + len > HTTP_BODY_MAX)
-		return refuse_http(r, 413, "a body has at most %llu bytes%s",
+		return refuse_http(r, 413, "the request body exceeds %llu bytes%s",
 				   (unsigned long long)HTTP_BODY_MAX, when);
 	buf_put(body, data, len);
 	return true;
@@ -71,7 +71,7 @@ bool encoding_decode(struct decoder *d, const char *data, size_t len, struct buf
 		return append(body, data, len, "", r);
 	d->encoded_len += len;
 	if (d->encoded_len > HTTP_BODY_MAX)
-		return refuse_http(r, 413, "a body has at most %llu bytes",
+		return refuse_http(r, 413, "the request body exceeds %llu bytes",
 				   (unsigned long long)HTTP_BODY_MAX);
 	d->z.next_in = (const Bytef *)data;
 	d->z.avail_in = (uInt)len;

@@ -21,7 +21,7 @@ bool feed_open_path(struct feed *f, const struct mount *m, int flags, const char
 {
 	*f = (struct feed){ .fd = -1, .path = strdup(path) };
 	if (!f->path)
-		return refuse(r, ENOMEM, "there is no memory for a reader");
+		return refuse(r, ENOMEM, "not enough memory for a reader");
 	f->fd = mount_open(m, flags | O_NONBLOCK, r, "%s", path);
 	if (f->fd >= 0)
 		return true;
@@ -57,7 +57,7 @@ static enum feed_got read_more(struct feed *f, const struct mount *m, struct ref
 	f->pos = 0;
 	f->read_bytes = MIN(MAX(f->read_bytes, READ_MIN), READ_MAX);
 	if (buf_reserve(&f->buf, f->read_bytes)) {
-		refuse(r, ENOMEM, "there is no memory for a reader");
+		refuse(r, ENOMEM, "not enough memory for a reader");
 		return FEED_FAILED;
 	}
 	len = read(f->fd, f->buf.data + f->buf.len, f->read_bytes);

@@ -33,7 +33,7 @@ static struct stream *stream_new(struct request *q, unsigned cnt, bool is_all)
 		s->feeds = calloc(cnt, sizeof(*s->feeds));
 	if (!s || !s->feeds) {
 		free(s);
-		refuse(&q->refusal, ENOMEM, "there is no memory for a stream");
+		refuse(&q->refusal, ENOMEM, "not enough memory for an event stream");
 		return NULL;
 	}
 	s->http = q->http;
@@ -110,10 +110,9 @@ static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 			return false;
 		s->cnt++;
 	}
-	return s->cnt || refuse(&q->refusal, ENOENT,
-				"topic \"%s\" has none of the partitions of "
-				"Last-Event-ID",
-				q->name);
+	return s->cnt ||
+	       refuse(&q->refusal, ENOENT,
+		      "topic \"%s\" has none of the partitions in Last-Event-ID", q->name);
 }
 
 static struct stream *start_at_id(struct request *q, const char *id)
@@ -132,7 +131,8 @@ static struct stream *start_at_id(struct request *q, const char *id)
 	if (s)
 		good = parse_id(s, id) ? resume(q, s, cnt)
 				       : refuse_http(&q->refusal, 400,
-						     "Last-Event-ID is none of this server's");
+						     "invalid Last-Event-ID; send an event ID from "
+						     "this gateway");
 	if (good)
 		return s;
 	follow_free(s);

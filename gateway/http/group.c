@@ -132,7 +132,7 @@ bool call_group_list(struct request *q, struct answer *a)
 			put_short(group, &state, &lag, &a->body);
 		else if (gone.err == EHOSTUNREACH)
 			good = refuse(&q->refusal, gone.err,
-				      "no broker coordinates the groups now");
+				      "the group coordinator is unavailable");
 	}
 	buf_put_str(&a->body, "]}\n");
 	buf_fini(&names);
@@ -160,29 +160,30 @@ static bool take_offset(struct scan *s, struct commit *c)
 	while (scan_member(s, &name) && scan_value(s, &value)) {
 		if (scan_is(&name, "partition")) {
 			if (!scan_uint(&value, PARTITION_CNT_MAX - 1, &partition))
-				return scan_fail(s, "partition is no number of a partition");
+				return scan_fail(s, "partition must be a valid partition number");
 		} else if (scan_is(&name, "offset")) {
 			if (!scan_uint(&value, INT64_MAX, &offset))
-				return scan_fail(s, "offset is no whole number");
+				return scan_fail(s, "offset must be a non-negative integer");
 		} else if (scan_is(&name, "metadata")) {
 			metadata = value;
 		} else {
-			return scan_fail(s, "a partition has partition, offset and metadata");
+			return scan_fail(s,
+					 "unknown field; expected partition, offset or metadata");
 		}
 	}
 	if (s->why)
 		return false;
 	if (partition == UINT64_MAX || offset == UINT64_MAX)
-		return scan_fail(s, "partition or offset is missing");
+		return scan_fail(s, "partition and offset are required");
 	if (metadata.type != SCAN_NULL && metadata.type != SCAN_STRING)
-		return scan_fail(s, "metadata is neither a string nor null");
+		return scan_fail(s, "metadata must be a string or null");
 	buf_printf(&c->lines, "%llu %llu ", (unsigned long long)partition,
 		   (unsigned long long)offset);
 	begin = c->lines.len;
 	if (metadata.type == SCAN_STRING)
 		scan_decode(&metadata, &c->lines);
 	if (memchr(c->lines.data + begin, '\n', c->lines.len - begin))
-		return scan_fail(s, "metadata holds a line feed");
+		return scan_fail(s, "metadata must not contain a newline");
 	buf_put_u8(&c->lines, '\n');
 	buf_printf(&c->given,
 		   "%s{\"partition\":%llu,\"offset\":%llu,\"metadata\":", c->given.len ? "," : "",
@@ -211,15 +212,15 @@ static bool take_commit(struct request *q, struct commit *c)
 			if (value.type == SCAN_STRING)
 				scan_decode(&value, &c->topic);
 		} else {
-			scan_fail(&s, "a commit has topic and partitions");
+			scan_fail(&s, "unknown field; expected topic or partitions");
 		}
 	}
 	if (!scan_end(&s))
-		return refuse_http(&q->refusal, 400, "the commit is not sound: %s", s.why);
+		return refuse_http(&q->refusal, 400, "invalid commit request: %s", s.why);
 	if (!c->topic.len || !c->lines.len)
-		return refuse_http(&q->refusal, 400, "a commit needs a topic and partitions");
+		return refuse_http(&q->refusal, 400, "topic and partitions are required");
 	if (memchr(c->topic.data, '\n', c->topic.len) || memchr(c->topic.data, ' ', c->topic.len))
-		return refuse_http(&q->refusal, 400, "the topic is no name");
+		return refuse_http(&q->refusal, 400, "invalid topic name");
 	return true;
 }
 
@@ -240,7 +241,7 @@ bool call_group_commit(struct request *q, struct answer *a)
 		buf_put_u8(&lines, '\n');
 	}
 	if (good && (buf_err(&lines) || buf_err(&c.given)))
-		good = refuse(&q->refusal, ENOMEM, "there is no memory for the commit");
+		good = refuse(&q->refusal, ENOMEM, "not enough memory for the commit");
 	good = good &&
 	       mount_write(&q->http->mount, &lines, &q->refusal, "groups/%s/commit", q->name);
 	if (good) {

@@ -21,11 +21,12 @@ static bool take_text(struct scan *s, struct buf *out)
 	if (!scan_value(s, &value))
 		return false;
 	if (value.type != SCAN_STRING)
-		return scan_fail(s, "a name or position is no string");
+		return scan_fail(s, "a name or position must be a string");
 	scan_decode(&value, out);
 	for (size_t i = 0; i < out->len; i++)
 		if (out->data[i] < ' ')
-			return scan_fail(s, "a name or position holds a control character");
+			return scan_fail(s,
+					 "a name or position must not contain control characters");
 	return true;
 }
 
@@ -47,14 +48,14 @@ bool call_group_make(struct request *q, struct answer *a)
 	scan_open(&s, '{');
 	while (scan_member(&s, &member))
 		if (!scan_is(&member, "group_id"))
-			scan_fail(&s, "a group has a group_id");
+			scan_fail(&s, "unknown field; expected group_id");
 		else
 			take_text(&s, &name);
 	buf_put_u8(&name, 0);
 	if (!scan_end(&s))
-		good = refuse_http(&q->refusal, 400, "the body is not sound: %s", s.why);
+		good = refuse_http(&q->refusal, 400, "invalid request body: %s", s.why);
 	else if (buf_err(&name) || group_name_check((char *)name.data))
-		good = refuse_http(&q->refusal, 400, "group_id is no name for a group");
+		good = refuse_http(&q->refusal, 400, "group_id is not a valid group name");
 	else
 		good = mount_mkdir(&q->http->mount, &q->refusal, "groups/%s", (char *)name.data);
 	if (good) {
@@ -82,11 +83,11 @@ bool call_group_change(struct request *q, struct answer *a)
 		if (scan_is(&member, "config"))
 			text_take_settings(&s, &config);
 		else
-			scan_fail(&s, "what changes of a group is its config");
+			scan_fail(&s, "unknown field; expected config");
 	if (!scan_end(&s))
-		good = refuse_http(&q->refusal, 400, "the body is not sound: %s", s.why);
+		good = refuse_http(&q->refusal, 400, "invalid request body: %s", s.why);
 	else if (!config.len)
-		good = refuse_http(&q->refusal, 400, "the body holds no setting");
+		good = refuse_http(&q->refusal, 400, "the request body contains no settings");
 	else
 		good = mount_write(&q->http->mount, &config, &q->refusal, "groups/%s/config",
 				   q->name) &&
@@ -113,7 +114,7 @@ static void take_partition(struct scan *s, struct wish *w)
 
 	if (scan_value(s, &value) && value.type != SCAN_NULL &&
 	    !scan_uint(&value, PARTITION_CNT_MAX - 1, &w->partition))
-		scan_fail(s, "partition is no number of a partition");
+		scan_fail(s, "partition must be a valid partition number");
 }
 
 static bool take_wish(struct request *q, struct wish *w)
@@ -131,13 +132,13 @@ static bool take_wish(struct request *q, struct wish *w)
 		else if (scan_is(&member, "partition"))
 			take_partition(&s, w);
 		else
-			scan_fail(&s, "a seek has topic, partition and position");
+			scan_fail(&s, "unknown field; expected topic, partition or position");
 	}
 	if (!scan_end(&s))
-		return refuse_http(&q->refusal, 400, "the seek is not sound: %s", s.why);
+		return refuse_http(&q->refusal, 400, "invalid seek request: %s", s.why);
 	if (!w->topic.len || !w->position.len || memchr(w->topic.data, ' ', w->topic.len))
 		return refuse_http(&q->refusal, 400,
-				   "a seek needs the name of a topic, and a position");
+				   "a valid topic name and a position are required");
 	return true;
 }
 
@@ -152,8 +153,8 @@ bool call_group_seek(struct request *q, struct answer *a)
 	 * where they are. */
 	if (good && members_are_in(q->http->members, q->name))
 		good = refuse(&q->refusal, EBUSY,
-			      "clients of this server are members of the group, until they have "
-			      "not asked for its session.timeout.ms");
+			      "the group has active members on this gateway; they leave after "
+			      "session.timeout.ms without a request");
 	buf_init(&line);
 	buf_put(&line, w.topic.data, w.topic.len);
 	if (w.partition != UINT64_MAX)

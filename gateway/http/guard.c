@@ -34,8 +34,8 @@ bool guard_host(struct request *q)
 	    inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1)
 		return true;
 	return refuse_http(&q->refusal, 403,
-			   "without tokens this server is called by an address or "
-			   "as localhost, not as \"%.100s\"",
+			   "without --tokens, the Host header must be an IP address or localhost, "
+			   "not \"%.100s\"",
 			   host);
 }
 
@@ -47,7 +47,8 @@ bool guard_origin(struct request *q, const char *method)
 	if (!origin || !strcmp(method, "GET") || !strcmp(method, "HEAD") ||
 	    (at && host && !strcasecmp(at + 3, host)))
 		return true;
-	return refuse_http(&q->refusal, 403, "a page of %.100s changes nothing here", origin);
+	return refuse_http(&q->refusal, 403,
+			   "cross-origin requests from %.100s cannot make changes", origin);
 }
 
 bool guard_user(struct request *q)
@@ -58,11 +59,10 @@ bool guard_user(struct request *q)
 		return true;
 	if (!header || strncasecmp(header, "Bearer ", 7))
 		return refuse_http(&q->refusal, 401,
-				   "a header `Authorization: Bearer TOKEN` is "
-				   "needed");
+				   "authentication required: send `Authorization: Bearer TOKEN`");
 	header += 7 + strspn(header + 7, " ");
 	q->user = users_find(q->http->users, header, strcspn(header, " "));
-	return q->user || refuse_http(&q->refusal, 401, "the token stands for nobody");
+	return q->user || refuse_http(&q->refusal, 401, "invalid token");
 }
 
 bool guard_head(struct request *q, const char *method)
@@ -94,7 +94,7 @@ bool guard_body(struct request *q, const char *method, const char *path)
 	if (!takes_body(method))
 		return true;
 	if (length && strtoull(length, NULL, 10) > HTTP_BODY_MAX)
-		return refuse_http(&q->refusal, 413, "a body has at most %llu bytes",
+		return refuse_http(&q->refusal, 413, "the request body exceeds %llu bytes",
 				   (unsigned long long)HTTP_BODY_MAX);
 	/* What comes from a producer is taken as it is. */
 	if (!strcmp(method, "PATCH") && strstr(path, "/producers/"))
@@ -112,9 +112,7 @@ bool guard_body(struct request *q, const char *method, const char *path)
 		return true;
 	}
 	return refuse_http(
-		&q->refusal, 415,
-		"the Content-Type of a body is application/json%s, "
-		"not %.100s",
+		&q->refusal, 415, "Content-Type must be application/json%s, not %.100s",
 		len > 9 && !strcmp(path + len - 9, "/messages") ? " or application/x-ndjson" : "",
 		type ? type : "none");
 }
@@ -131,6 +129,6 @@ bool guard_enter(struct request *q)
 {
 	if (!q->http->users || user_enter(q->user ? q->user : users_own(q->http->users)))
 		return true;
-	return refuse_http(&q->refusal, 500, "the kernel refuses the rights of user %s",
+	return refuse_http(&q->refusal, 500, "cannot switch to the credentials of user %s",
 			   q->user ? q->user->name : "(own)");
 }

@@ -14,7 +14,8 @@
 #define HTTP_HEADER_MAX (16U * 1024U)
 /* libmicrohttpd's memory for each connection: the header, parsed, and the answer's own. */
 #define HTTP_POOL_BYTES (32U * 1024U)
-static_assert(HTTP_POOL_BYTES >= 2 * HTTP_HEADER_MAX, "a whole header and what is made of it");
+static_assert(HTTP_POOL_BYTES >= 2 * HTTP_HEADER_MAX,
+	      "the pool holds a header and its parsed form");
 
 /* Connections that are served. Each has a thread, which waits in the mount on its behalf. */
 #define HTTP_CONNECTIONS_MAX 1000U

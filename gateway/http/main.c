@@ -20,19 +20,25 @@
 
 static const char help[] =
 	"Usage: topicfs http --mount DIR [OPTION]...\n"
-	"Serve a mount over HTTP: the API, the console, the metrics.\n"
+	"Serve the HTTP API, the web console and the metrics of a mount.\n"
 	"\n"
-	"  --mount DIR           the mount of a broker\n"
-	"  --listen HOST:PORT    an address of this machine (port 0: any that is free).\n"
-	"                        Default: 127.0.0.1:8080, or another port where that is taken\n"
-	"  --tokens FILE         lines `TOKEN USER`: who asks with a token has that user's rights\n"
+	"  --mount DIR           the topicfs mount to serve\n"
+	"  --listen HOST:PORT    local address to listen on; port 0 picks a free port\n"
+	"                        (default 127.0.0.1:8080, or a free port if 8080 is in use)\n"
+	"  --tokens FILE         require bearer tokens; each line of FILE is `TOKEN USER`,\n"
+	"                        and a request with TOKEN has the permissions of USER\n"
 	"  --tls-cert FILE, --tls-key FILE\n"
-	"                        PEM files: serve HTTPS\n"
-	"  --idle-timeout S      close connections that are silent for so long (default 60)\n"
-	"  --help\n"
+	"                        serve HTTPS with this certificate and key (PEM)\n"
+	"  --idle-timeout S      close connections that are idle for S seconds (default 60)\n"
+	"  --help                show this help\n"
 	"\n"
-	"Without tokens it acts as the user who starts it, and listens on loopback only. The line\n"
-	"'ready', on stderr, has its address. docs/http.md describes the calls.\n";
+	"Without --tokens, the gateway listens only on loopback, and every request has the\n"
+	"permissions of the user who runs it. It prints its address to stderr at startup.\n"
+	"See docs/http-api.md for the API.\n"
+	"\n"
+	"Example:\n"
+	"  topicfs http --mount /mnt/topicfs &\n"
+	"  curl http://127.0.0.1:8080/api/v1/topics\n";
 
 static const char *take_idle_timeout(const char *value, void *ret)
 {
@@ -44,7 +50,7 @@ static const char *take_idle_timeout(const char *value, void *ret)
 	*timeout_ms = (uint32_t)(seconds * 1000);
 	return *value >= '0' && *value <= '9' && !*end && seconds && seconds <= IDLE_MAX_S
 		       ? NULL
-		       : "--idle-timeout takes 1 to 86400 seconds";
+		       : "--idle-timeout must be between 1 and 86400 seconds";
 }
 
 static const struct program program = {
@@ -111,7 +117,7 @@ int main(int argc, char **argv)
 	http.appenders = appenders_new(&http.mount, http.users ? users_own(http.users) : NULL);
 	http.members = members_new(&http.mount);
 	if (http.quit_fd < 0 || !http.appenders || !http.members) {
-		fprintf(stderr, "topicfs http: there is no memory\n");
+		fprintf(stderr, "topicfs http: out of memory\n");
 		return 1;
 	}
 	status = run(&http, &o, idle_timeout_ms, fd, &ends);

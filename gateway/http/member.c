@@ -150,8 +150,8 @@ static struct member *add(struct members *all, struct request *q, const char *gr
 	struct member *m = all->cnt < HTTP_MEMBERS_MAX ? calloc(1, sizeof(*m)) : NULL;
 
 	if (!m) {
-		refuse(&q->refusal, EMFILE, "this server holds no more than %u members of groups",
-		       HTTP_MEMBERS_MAX);
+		refuse(&q->refusal, EMFILE,
+		       "this gateway has reached its limit of %u group members", HTTP_MEMBERS_MAX);
 		return NULL;
 	}
 	m->user = q->user;
@@ -176,8 +176,8 @@ static struct member *get(struct members *all, struct request *q, const char *gr
 		r = pthread_cond_timedwait(&all->freed, &all->lock, &until);
 	if (m && m->is_busy) {
 		refuse(&q->refusal, EBUSY,
-		       "another request of this client waits for the same "
-		       "records; client_id= tells several clients apart");
+		       "another request from this group member is in progress; give each client "
+		       "its own client_id");
 		m = NULL;
 	} else if (!m) {
 		m = add(all, q, group, client);
@@ -277,8 +277,7 @@ static bool find_offset(const struct mount *mount, const struct member *m, uint3
 	reset = good ? text_setting(&text, "auto.offset.reset") : line;
 	if (good && word_is(reset, "none"))
 		good = refuse(r, ESTALE,
-			      "nothing is committed for partition %u, and "
-			      "auto.offset.reset is none",
+			      "partition %u has no committed offset, and auto.offset.reset is none",
 			      partition);
 	good = good && offsets_read(&known, mount, m->topic,
 				    word_is(reset, "latest") ? "end" : "start", partition, r);
@@ -363,7 +362,7 @@ static bool hold(const struct mount *mount, struct member *m, const uint32_t *pa
 	bool good = true;
 
 	if (!shares)
-		return refuse(r, ENOMEM, "there is no memory for a member");
+		return refuse(r, ENOMEM, "not enough memory for a group member");
 	m->shares = shares;
 	m->cnt = 0;
 	for (unsigned i = 0; good && i < cnt; i++) {
@@ -394,7 +393,7 @@ static void take_numbers(struct scan *s, struct buf *out)
 		uint32_t partition;
 
 		if (!scan_uint(&value, PARTITION_CNT_MAX - 1, &number))
-			scan_fail(s, "a partition is no number");
+			scan_fail(s, "invalid partition number");
 		partition = (uint32_t)number;
 		buf_put(out, &partition, sizeof(partition));
 	}
@@ -435,7 +434,7 @@ static bool take_generation(const struct mount *mount, struct member *m, const c
 	if (good)
 		good = hold(mount, m, (void *)parts.data, (unsigned)(parts.len / 4), r);
 	else
-		refuse(r, EIO, "join gave no generation");
+		refuse(r, EIO, "the mount returned a malformed group assignment");
 	buf_fini(&parts);
 	m->has_generation = good;
 	return good;
@@ -497,7 +496,7 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 		if (!is_first)
 			buf_put_u8(out, ',');
 		if (!message_put_given(line, len, out, &place)) {
-			refuse(&m->late, EIO, "the mount gave something else than a record");
+			refuse(&m->late, EIO, "the mount returned a malformed record");
 			return FEED_FAILED;
 		}
 		offsets_set(&m->next, s->partition, place.offset + 1);
@@ -558,7 +557,7 @@ static bool take_records(struct request *q, struct member *m, uint64_t max, int6
 			cnt++;
 		if (!cnt && are_all_offline(m))
 			return refuse(&q->refusal, EHOSTUNREACH,
-				      "every partition that this client is assigned is offline");
+				      "all partitions assigned to this client are offline");
 		if (cnt || (got == FEED_NOTHING && wait_more(q, m, deadline_ms) != WAIT_READY))
 			break;
 	}

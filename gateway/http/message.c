@@ -11,7 +11,7 @@ static bool refuse_message(struct refusal *r, uint32_t number, const char *why)
 {
 	if (number)
 		return refuse_http(r, 400, "message %u: %s", number, why);
-	return refuse_http(r, 400, "the message is not sound: %s", why);
+	return refuse_http(r, 400, "invalid message: %s", why);
 }
 
 static bool refuse_member(struct refusal *r, uint32_t number, const struct scan_value *name)
@@ -24,7 +24,7 @@ static bool refuse_member(struct refusal *r, uint32_t number, const struct scan_
 
 	snprintf(word, sizeof(word), "%.*s", (int)MIN(name->len, sizeof(word) - 1), name->text);
 	nearest = name_nearest(word, known, ARRAY_CNT(known));
-	snprintf(why, sizeof(why), "unknown member \"%s\"%s%s%s", word,
+	snprintf(why, sizeof(why), "unknown field \"%s\"%s%s%s", word,
 		 nearest ? "; did you mean \"" : "", nearest ? nearest : "", nearest ? "\"?" : "");
 	return refuse_message(r, number, why);
 }
@@ -60,18 +60,18 @@ static const char *fault_of(const struct message *m)
 	uint64_t number;
 
 	if (m->key.type != SCAN_NULL && m->key.type != SCAN_STRING)
-		return "key is neither a string nor null";
+		return "key must be a string or null";
 	if (m->is_value_base64 && m->value.type != SCAN_STRING)
-		return "value_base64 is no string";
+		return "value_base64 must be a string";
 	if (m->headers.type != SCAN_NULL && m->headers.type != SCAN_OBJECT &&
 	    m->headers.type != SCAN_ARRAY)
-		return "headers is neither an object nor an array nor null";
+		return "headers must be an object, an array or null";
 	if (m->timestamp.type != SCAN_NULL && m->timestamp.type != SCAN_STRING &&
 	    m->timestamp.type != SCAN_NUMBER)
-		return "timestamp is neither an RFC 3339 time nor milliseconds since 1970";
+		return "timestamp must be an RFC 3339 time or milliseconds since 1970";
 	if (m->partition.type != SCAN_NULL &&
 	    !scan_uint(&m->partition, PARTITION_CNT_MAX - 1, &number))
-		return "partition is no number that a partition can have";
+		return "partition must be a valid partition number";
 	return NULL;
 }
 
@@ -89,12 +89,12 @@ bool message_parse(struct scan *s, uint32_t number, struct message *ret, struct 
 		if (!to)
 			return refuse_member(r, number, &name);
 		if (to != &ignored && to->text)
-			return refuse_message(r, number, "a member is there twice");
+			return refuse_message(r, number, "duplicate field");
 		if (!scan_value(s, to))
 			break;
 		has_value |= to == &ret->value;
 	}
-	fault = s->why ? s->why : has_value ? fault_of(ret) : "member \"value\" is missing";
+	fault = s->why ? s->why : has_value ? fault_of(ret) : "field \"value\" is required";
 	return !fault || refuse_message(r, number, fault);
 }
 

@@ -31,7 +31,7 @@ static int open_file(struct request *q, int flags, uint64_t *ret_size)
 		*ret_size = (uint64_t)st.st_size;
 		return fd;
 	}
-	refuse(&q->refusal, errno, "the size of producer %s is unknown: %s", q->more,
+	refuse(&q->refusal, errno, "cannot get the size of producer %s: %s", q->more,
 	       strerror(errno));
 	close(fd);
 	return -1;
@@ -54,7 +54,8 @@ bool call_producer_get(struct request *q, struct answer *a)
 		return false;
 	close(fd);
 	if (q->http->users && !user_enter(users_own(q->http->users)))
-		return refuse_http(&q->refusal, 500, "the kernel refuses the server's own rights");
+		return refuse_http(&q->refusal, 500,
+				   "cannot switch to the gateway's own credentials");
 	fd = open_file(q, O_RDONLY, &size);
 	if (fd < 0)
 		return false;
@@ -100,16 +101,16 @@ bool call_producer_write(struct request *q, struct answer *a)
 	pos = text ? strtoull(text, &end, 10) : 0;
 	if (!text || *text < '0' || *text > '9' || *end)
 		return refuse_http(&q->refusal, 400,
-				   "a header `Upload-Offset: N` says where the body begins, in "
-				   "bytes of all that comes from this producer");
+				   "the header `Upload-Offset: N` is required; N is the byte "
+				   "position of the body in this producer's stream");
 	/* This ends an earlier request that is still under way. What it has stored counts. */
 	fd = open_file(q, O_WRONLY, &size);
 	if (fd < 0)
 		return false;
 	good = pos <= size ? write_body(q, fd, pos, &size)
 			   : refuse_http(&q->refusal, 409,
-					 "the body begins at %llu, and %llu bytes have come: what "
-					 "lies between is missing",
+					 "the body at position %llu would leave a gap: only %llu "
+					 "bytes have been received",
 					 (unsigned long long)pos, (unsigned long long)size);
 	/* It has nothing to add: the begin of a line is kept, too. */
 	close(fd);

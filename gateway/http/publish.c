@@ -54,8 +54,8 @@ static bool choose(struct records *rs, const struct message *m, uint32_t *ret)
 	if (has_key && !m->is_key_base64)
 		scan_decode(&m->key, &rs->scratch);
 	else if (has_key && !json_text_get_base64(&rs->scratch, m->key.text, m->key.len))
-		return refuse_http(&rs->q->refusal, 400, "message %u: key_base64 is no base64",
-				   rs->cnt + 1);
+		return refuse_http(&rs->q->refusal, 400,
+				   "message %u: key_base64 is not valid base64", rs->cnt + 1);
 	return appender_choose(rs->to, has_key ? &rs->scratch : NULL, m->value.len, ret,
 			       &rs->q->refusal);
 }
@@ -67,8 +67,8 @@ static bool take(struct records *rs, const struct message *m)
 	uint32_t part = 0;
 
 	if (rs->cnt == HTTP_RECORDS_MAX)
-		return refuse(&rs->q->refusal, EMSGSIZE, "a request holds at most %u messages",
-			      HTTP_RECORDS_MAX);
+		return refuse(&rs->q->refusal, EMSGSIZE,
+			      "a request can contain at most %u messages", HTTP_RECORDS_MAX);
 	if (!rs->is_json) {
 		/* A longer line takes several writes. If a later one fails, closing the file stores
 		 * the first part as a record, unless that part is incomplete JSON. */
@@ -109,7 +109,7 @@ static bool take_list(struct records *rs, struct scan *s)
 		if (!message_parse(s, rs->cnt + 1, &m, &rs->q->refusal) || !take(rs, &m))
 			return false;
 	if (scan_member(s, &name))
-		return refuse_http(&rs->q->refusal, 400, "nothing stands beside \"messages\"");
+		return refuse_http(&rs->q->refusal, 400, "\"messages\" must be the only field");
 	return true;
 }
 
@@ -136,13 +136,14 @@ static bool take_body(struct records *rs, bool *ret_is_list)
 				return false;
 	}
 	if (!scan_end(&s))
-		return refuse_http(&q->refusal, 400, "the body is no JSON: %s", s.why);
+		return refuse_http(&q->refusal, 400, "the request body is not valid JSON: %s",
+				   s.why);
 	if (!rs->cnt)
-		return refuse_http(&q->refusal, 400, "the body holds no message");
+		return refuse_http(&q->refusal, 400, "the request body contains no messages");
 	if (!buf_reserve(&rs->places, rs->cnt * sizeof(struct place)) && !buf_err(&rs->lines) &&
 	    !buf_err(&rs->ends) && !buf_err(&rs->parts) && !buf_err(&rs->keys))
 		return true;
-	return refuse(&q->refusal, ENOMEM, "there is no memory for so many messages");
+	return refuse(&q->refusal, ENOMEM, "not enough memory for the messages");
 }
 
 /* ---- Writing ---- */
@@ -192,7 +193,8 @@ static bool send_pieces(struct records *rs, const uint64_t *order, struct buf *l
 		    lines->len + ends[next] - next_begin <= ATOMIC_WRITE_MAX)
 			continue;
 		if (buf_err(lines))
-			return refuse(&rs->q->refusal, ENOMEM, "there is no memory for the lines");
+			return refuse(&rs->q->refusal, ENOMEM,
+				      "not enough memory for the messages");
 		if (!send_batch(rs, lines->data, lines->len, cnt, parts, places)) {
 			if (rs->bad)
 				rs->bad = (uint32_t)order[i - cnt + rs->bad] + 1;
@@ -220,7 +222,7 @@ static bool send_large(struct records *rs)
 	if (good && rs->is_json)
 		qsort(order, rs->cnt, sizeof(*order), by_value);
 	good = good ? send_pieces(rs, order, &lines, parts, places)
-		    : refuse(&rs->q->refusal, ENOMEM, "there is no memory for so many messages");
+		    : refuse(&rs->q->refusal, ENOMEM, "not enough memory for the messages");
 	buf_fini(&lines);
 	free(order);
 	free(parts);

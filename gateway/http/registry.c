@@ -67,7 +67,8 @@ static bool is_current(struct request *q)
 	if (good && text_line(&text, &pos, &line) &&
 	    word_is(text_value(line, "state"), "rejoining"))
 		good = refuse(&q->refusal, EHOSTUNREACH,
-			      "the broker has not rejoined the quorum, so it may lack schemas");
+			      "the broker has not rejoined the quorum, so its schemas may be out "
+			      "of date");
 	buf_fini(&text);
 	return good;
 }
@@ -140,8 +141,8 @@ static bool take_version(struct request *q, const char *text, uint64_t *ret)
 	*ret = strtoull(text, &end, 10);
 	if (!*end && *ret && *text != '-')
 		return true;
-	refuse_http(&q->refusal, 422, "\"%.50s\" is no version: a number from 1 on, or latest",
-		    text);
+	refuse_http(&q->refusal, 422,
+		    "invalid version \"%.50s\"; expected a positive integer or latest", text);
 	return registry_refuse(q, REGISTRY_BAD_VERSION);
 }
 
@@ -163,7 +164,7 @@ static bool find_version(struct request *q, const char *version, bool is_query, 
 			break;
 	}
 	if (!last.id) {
-		refuse_http(&q->refusal, 404, "subject \"%s\" has no version", q->name);
+		refuse_http(&q->refusal, 404, "subject \"%s\" has no versions", q->name);
 		return registry_refuse(q, REGISTRY_NO_SUBJECT);
 	}
 	*ret = last;

@@ -30,7 +30,7 @@ static bool take_type(struct scan *s, struct sent *ret)
 		return !s->why;
 	ret->is_json = value.type == SCAN_STRING && scan_is(&value, "JSON");
 	return ret->is_json || (value.type == SCAN_STRING && scan_is(&value, "AVRO")) ||
-	       scan_fail(s, "schemaType is JSON or AVRO");
+	       scan_fail(s, "schemaType must be JSON or AVRO");
 }
 
 static bool take_references(struct scan *s)
@@ -40,8 +40,7 @@ static bool take_references(struct scan *s)
 	if (!scan_value(s, &value))
 		return false;
 	return value.type == SCAN_NULL || (value.type == SCAN_ARRAY && value.len == 2) ||
-	       scan_fail(s, "references to other schemas are not taken: what a schema refers to "
-			    "has to stand in it");
+	       scan_fail(s, "schema references are not supported; inline the referenced schemas");
 }
 
 /* Clients send null, 0 or -1 for a number that they leave to the registry. Anything else that is
@@ -83,7 +82,8 @@ static bool take_sent(struct request *q, struct sent *ret)
 	}
 	if (scan_end(&s) && ret->schema.len && !buf_err(&ret->schema))
 		return true;
-	refuse_http(&q->refusal, 422, "%s", s.why ? s.why : "the body has no text \"schema\"");
+	refuse_http(&q->refusal, 422, "%s",
+		    s.why ? s.why : "field \"schema\" is required and must be a non-empty string");
 	return registry_refuse(q, REGISTRY_BAD_SCHEMA);
 }
 
@@ -160,7 +160,8 @@ static bool check_requested(struct request *q, const struct sent *sent)
 {
 	if (!sent->id || (sent->id != UINT64_MAX && sent->version != UINT64_MAX))
 		return true;
-	refuse_http(&q->refusal, 422, "id must be an integer up to %u, and version one up to %u",
+	refuse_http(&q->refusal, 422,
+		    "id must be an integer up to %u, and version an integer up to %u",
 		    SCHEMA_IMPORT_ID_MAX, SCHEMA_VERSION_MAX);
 	return refuse_import(q);
 }
@@ -188,7 +189,7 @@ static bool find_written(struct request *q, const struct sent *sent, struct buf 
 	if (find_same(q, sent, list, ret, &last)) {
 		if (ret->id && (!sent->id || sent->id == ret->id))
 			return true;
-		refuse(&q->refusal, ENOENT, "the new version is not listed any more");
+		refuse(&q->refusal, ENOENT, "the new version is no longer listed");
 	}
 	refusal_set_done(&q->refusal);
 	return registry_refuse(q, 0);
@@ -249,8 +250,8 @@ bool call_schema_find(struct request *q, struct answer *a)
 	good = take_sent(q, &sent) && find_same(q, &sent, &list, &s, &last);
 	if (good && !s.id) {
 		refuse_http(&q->refusal, 404,
-			    last ? "subject \"%s\" has no version with this text"
-				 : "there is no subject \"%s\"",
+			    last ? "subject \"%s\" has no version with this schema text"
+				 : "subject \"%s\" does not exist",
 			    q->name);
 		good = registry_refuse(q, last ? REGISTRY_NO_SCHEMA : REGISTRY_NO_SUBJECT);
 	}
@@ -423,7 +424,8 @@ static bool take_level(struct request *q, struct buf *ret)
 			scan_decode(&value, ret);
 	if (scan_end(&s) && ret->len && !buf_err(ret) && !memchr(ret->data, '\n', ret->len))
 		return true;
-	refuse_http(&q->refusal, 422, "%s", s.why ? s.why : "the body has no \"compatibility\"");
+	refuse_http(&q->refusal, 422, "%s",
+		    s.why ? s.why : "field \"compatibility\" is missing or invalid");
 	return registry_refuse(q, REGISTRY_BAD_LEVEL);
 }
 

@@ -89,11 +89,9 @@ const struct route *route_find(const char *method, const char *path, struct rout
 		snprintf(ret_allow + len, 64 - len, "%s%s", len ? ", " : "", routes[i].method);
 	}
 	if (*ret_allow)
-		refuse_http(r, 405, "%.200s takes %s, not %.20s", path, ret_allow, method);
+		refuse_http(r, 405, "%.200s allows %s, not %.20s", path, ret_allow, method);
 	else
-		refuse_http(r, 404,
-			    "there is no %.200s here; the calls are listed in " API "openapi.json",
-			    path);
+		refuse_http(r, 404, "no such endpoint: %.200s; see " API "openapi.json", path);
 	/* Clients of registries show nothing else. */
 	if (strncmp(path, API, strlen(API)) != 0)
 		r->code = (unsigned)r->status;

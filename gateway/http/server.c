@@ -70,8 +70,9 @@ bool request_number(struct request *q, const char *name, uint64_t min, uint64_t 
 	*ret = strtoull(text, &end, 10);
 	if (*text >= '0' && *text <= '9' && !*end && !errno && *ret >= min && *ret <= max)
 		return true;
-	return refuse_http(&q->refusal, 400, "%s takes a number from %llu to %llu, not \"%.50s\"",
-			   name, (unsigned long long)min, (unsigned long long)max, text);
+	return refuse_http(&q->refusal, 400,
+			   "%s must be an integer from %llu to %llu, not \"%.50s\"", name,
+			   (unsigned long long)min, (unsigned long long)max, text);
 }
 
 /* ---- Answers ---- */
@@ -183,7 +184,7 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 	good = x->route && !x->q.refusal.status && encoding_end(x->decoder, &x->q.refusal) &&
 	       guard_enter(&x->q) && x->route->call(&x->q, &a);
 	if (good && buf_err(&a.body)) {
-		good = refuse(&x->q.refusal, ENOMEM, "there is no memory for the answer");
+		good = refuse(&x->q.refusal, ENOMEM, "not enough memory for the response");
 		if (strcmp(x->route->method, "GET") != 0)
 			refusal_set_done(&x->q.refusal);
 	}
@@ -202,7 +203,7 @@ static enum MHD_Result on_arg(void *cls, enum MHD_ValueKind kind, const char *na
 
 	if (route_takes(x->route, name))
 		return MHD_YES;
-	refuse_http(&x->q.refusal, 400, "unknown argument \"%.50s\"; %s takes: %s", name,
+	refuse_http(&x->q.refusal, 400, "unknown query parameter \"%.50s\"; %s accepts: %s", name,
 		    x->route->path, *x->route->args ? x->route->args : "none");
 	return MHD_NO;
 }
@@ -238,11 +239,11 @@ static bool begin(struct server *s, struct exchange *x, const struct conn *c, co
 	struct request *q = &x->q;
 
 	if (!c || c->is_over)
-		return refuse_http(&q->refusal, 503, "%u connections are open, which are the most",
+		return refuse_http(&q->refusal, 503, "too many connections; the limit is %u",
 				   HTTP_CONNECTIONS_MAX);
 	if (MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)
 		    ->header_size > HTTP_HEADER_MAX)
-		return refuse_http(&q->refusal, 431, "a header has at most %u bytes",
+		return refuse_http(&q->refusal, 431, "the request headers exceed %u bytes",
 				   HTTP_HEADER_MAX);
 	if (!guard_host(q))
 		return false;
@@ -275,8 +276,9 @@ static bool take_body(struct server *s, struct exchange *x, const char *data, si
 	x->reserved += body->cap - cap;
 	total = atomic_fetch_add(&s->body_bytes, body->cap - cap) + body->cap - cap;
 	if (good && (total > HTTP_BODIES_MAX || buf_err(body)))
-		refuse_http(&x->q.refusal, 503,
-			    "other requests take the memory that is for bodies");
+		refuse_http(
+			&x->q.refusal, 503,
+			"the memory limit for concurrent request bodies is reached; retry later");
 	return true;
 }
 
@@ -433,7 +435,7 @@ static bool start(struct server *s, const struct program_options *o, int fd, cha
 		s->cert = read_file(o->tls_cert);
 		s->key = s->cert ? read_file(o->tls_key) : NULL;
 		if (!s->key) {
-			snprintf(ret_why, why_len, "%s cannot be read: %s",
+			snprintf(ret_why, why_len, "cannot read %s: %s",
 				 s->cert ? o->tls_key : o->tls_cert, strerror(errno));
 			return false;
 		}
@@ -442,7 +444,7 @@ static bool start(struct server *s, const struct program_options *o, int fd, cha
 	s->is_started = s->daemon;
 	if (!s->daemon) {
 		s->why[strcspn(s->why, "\n")] = 0;
-		snprintf(ret_why, why_len, "libmicrohttpd does not start%s: %s",
+		snprintf(ret_why, why_len, "cannot start libmicrohttpd%s: %s",
 			 o->tls_cert ? " with this --tls-cert and --tls-key" : "", s->why);
 	}
 	return s->daemon;
@@ -454,7 +456,7 @@ struct server *server_start(struct http *http, const struct program_options *o,
 	struct server *s = calloc(1, sizeof(*s));
 
 	if (!s) {
-		snprintf(ret_why, why_len, "there is no memory");
+		snprintf(ret_why, why_len, "out of memory");
 		return NULL;
 	}
 	s->http = http;

@@ -140,7 +140,7 @@ static void take_number(struct scan *s, const char *setting, struct buf *out)
 	if (scan_uint(&value, UINT32_MAX, &number))
 		buf_printf(out, "%s=%llu\n", setting, (unsigned long long)number);
 	else
-		scan_fail(s, "num_partitions or replication_factor is no whole number");
+		scan_fail(s, "num_partitions and replication_factor must be positive integers");
 }
 
 static void take_name(struct scan *s, struct buf *out)
@@ -152,7 +152,7 @@ static void take_name(struct scan *s, struct buf *out)
 	if (value.type == SCAN_STRING)
 		scan_decode(&value, out);
 	else
-		scan_fail(s, "name is no string");
+		scan_fail(s, "name must be a string");
 }
 
 static bool take_wish(struct request *q, struct wish *w, bool with_name)
@@ -173,20 +173,19 @@ static bool take_wish(struct request *q, struct wish *w, bool with_name)
 			take_name(&s, &w->name);
 		else
 			return refuse_http(&q->refusal, 400,
-					   "unknown member \"%.*s\"; known are %s"
-					   "num_partitions, replication_factor, "
-					   "config",
+					   "unknown field \"%.*s\"; expected one of "
+					   "%snum_partitions, replication_factor, config",
 					   (int)MIN(name.len, 50U), name.text,
 					   with_name ? "name, " : "");
 	}
 	if (!scan_end(&s))
-		return refuse_http(&q->refusal, 400, "the body is not sound: %s", s.why);
+		return refuse_http(&q->refusal, 400, "invalid request body: %s", s.why);
 	if (memchr(w->name.data ? (char *)w->name.data : "", 0, w->name.len))
-		return refuse_http(&q->refusal, 400, "the name holds a NUL");
+		return refuse_http(&q->refusal, 400, "name must not contain a NUL character");
 	buf_put_u8(&w->name, 0);
 	return !buf_err(&w->name) && !buf_err(&w->config)
 		       ? true
-		       : refuse(&q->refusal, ENOMEM, "there is no memory for the settings");
+		       : refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
 }
 
 static void wish_fini(struct wish *w)
@@ -209,13 +208,12 @@ static bool make(struct request *q, const char *name, const struct buf *config)
 		if (line.data[i] == '\n')
 			line.data[i] = ' ';
 		else if (strchr(" \t\r", line.data[i]))
-			good = refuse_http(
-				&q->refusal, 400,
-				"a setting that holds a blank is made by PATCH, when the "
-				"topic is there");
+			good = refuse_http(&q->refusal, 400,
+					   "a setting that contains whitespace must be set with "
+					   "PATCH after the topic is created");
 	}
 	if (good && buf_err(&line))
-		good = refuse(&q->refusal, ENOMEM, "there is no memory for the settings");
+		good = refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
 	good = good && mount_write(&q->http->mount, &line, &q->refusal, "cluster/control");
 	buf_fini(&line);
 	return good;
@@ -230,8 +228,8 @@ bool call_topic_make(struct request *q, struct answer *a)
 	name = (const char *)w.name.data;
 	if (good && topic_name_check(name))
 		good = refuse(&q->refusal, EINVAL,
-			      "\"%.250s\" is no name for a topic: 1 to %d "
-			      "letters, digits, '.', '_' and '-'",
+			      "invalid topic name \"%.250s\"; use 1 to %d letters, digits, '.', "
+			      "'_' or '-'",
 			      name, TOPIC_NAME_MAX);
 	good = good && make(q, name, &w.config) &&
 	       (put_topic(q, name, true, &a->body) || refusal_set_done(&q->refusal));
@@ -246,7 +244,7 @@ bool call_topic_change(struct request *q, struct answer *a)
 	bool good = take_wish(q, &w, false);
 
 	if (good && !w.config.len)
-		good = refuse_http(&q->refusal, 400, "the body holds no setting");
+		good = refuse_http(&q->refusal, 400, "the request body contains no settings");
 	good = good &&
 	       mount_write(&q->http->mount, &w.config, &q->refusal, "topics/%s/config", q->name);
 	if (good)

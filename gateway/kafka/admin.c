@@ -24,7 +24,7 @@ static void change_begin(struct change *c, struct word name)
 	if (topic_name_of(name, c->topic))
 		return;
 	c->error = ERROR_INVALID_TOPIC;
-	refuse(&c->refusal, EINVAL, "no topic can be called so");
+	refuse(&c->refusal, EINVAL, "invalid topic name");
 }
 
 static void change_refuse(struct change *c, int error, const char *sentence)
@@ -67,7 +67,8 @@ static bool is_word(struct word w)
 static void put_setting(struct buf *command, struct word name, struct word value, struct change *c)
 {
 	if (!is_word(name) || (value.len && !is_word(value)))
-		change_refuse(c, ERROR_INVALID_CONFIG, "a setting holds a blank");
+		change_refuse(c, ERROR_INVALID_CONFIG,
+			      "a setting has an empty name or contains whitespace");
 	buf_put_u8(command, ' ');
 	buf_put(command, name.text, name.len);
 	buf_put_u8(command, '=');
@@ -87,7 +88,8 @@ static struct word in_topic(struct call *q, struct change *c, struct buf *comman
 	if (replica_cnt > 0)
 		buf_printf(command, " replication.factor=%d", replica_cnt);
 	for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--) {
-		change_refuse(c, ERROR_INVALID_REQUEST, "the cluster places partitions itself");
+		change_refuse(c, ERROR_INVALID_REQUEST,
+			      "manual replica assignment is not supported");
 		in_i32(q);
 		for (int32_t left = in_cnt(q); left > 0 && !q->in.err; left--)
 			in_i32(q);
@@ -126,7 +128,7 @@ void call_create_topics(struct call *q)
 
 		if (!c.error && only_checks)
 			change_refuse(&c, ERROR_INVALID_REQUEST,
-				      "a topic cannot be checked without making it");
+				      "validate-only topic creation is not supported");
 		if (!c.error)
 			change_end(&c, mount_write(&q->kafka->mount, &command, &c.refusal,
 						   "cluster/control"));
@@ -181,7 +183,8 @@ static void grow(struct call *q, struct change *c, int32_t cnt, bool only_checks
 		return;
 	}
 	if (cnt <= t.cnt) {
-		change_refuse(c, ERROR_INVALID_PARTITIONS, "a topic has only ever more partitions");
+		change_refuse(c, ERROR_INVALID_PARTITIONS,
+			      "the number of partitions can only be increased");
 	} else if (only_checks && cnt > (int32_t)PARTITION_CNT_MAX) {
 		change_refuse(c, ERROR_INVALID_CONFIG,
 			      "the number of partitions exceeds the limit");
@@ -204,7 +207,8 @@ static struct word in_growth(struct call *q, struct change *c, int32_t *ret_part
 	*ret_part_cnt = in_i32(q);
 	change_begin(c, name);
 	for (int32_t left = in_cnt(q); left > 0 && !q->in.err; left--) {
-		change_refuse(c, ERROR_INVALID_REQUEST, "the cluster places partitions itself");
+		change_refuse(c, ERROR_INVALID_REQUEST,
+			      "manual replica assignment is not supported");
 		for (int32_t k = in_cnt(q); k > 0 && !q->in.err; k--)
 			in_i32(q);
 		in_tags(q);
@@ -419,9 +423,12 @@ static void in_settings(struct call *q, struct change *c, const struct buf *sett
 
 		in_tags(q);
 		if (operation != SET && operation != DELETE)
-			change_refuse(c, ERROR_INVALID_CONFIG, "a setting is set as a whole");
+			change_refuse(c, ERROR_INVALID_CONFIG,
+				      "only the SET and DELETE operations are supported");
 		if (!is_word(name) || (value.len && memchr(value.text, '\n', value.len)))
-			change_refuse(c, ERROR_INVALID_CONFIG, "a setting holds a line feed");
+			change_refuse(
+				c, ERROR_INVALID_CONFIG,
+				"a setting has an invalid name, or its value contains a newline");
 		if (operation == DELETE && !has_setting(settings, name))
 			continue;
 		/* An empty value is the default. */
@@ -460,10 +467,11 @@ void call_alter_configs(struct call *q)
 		buf_reset(&lines);
 		change_begin(&c, name);
 		if (kind != RESOURCE_TOPIC)
-			change_refuse(&c, ERROR_INVALID_REQUEST, "only topics have settings here");
+			change_refuse(&c, ERROR_INVALID_REQUEST,
+				      "only topic settings can be changed");
 		else if (only_checks)
 			change_refuse(&c, ERROR_INVALID_REQUEST,
-				      "settings cannot be checked without setting them");
+				      "validate-only configuration changes are not supported");
 		if (!c.error)
 			change_read(&c, mount_read(m, &settings, &c.refusal, "topics/%s/config",
 						   c.topic));
@@ -497,7 +505,7 @@ void call_describe_acls(struct call *q)
 	in_tags(q);
 	out_i32(q, 0);
 	out_error(q, ERROR_SECURITY_DISABLED);
-	out_str(q, "there are no ACLs: rights are the modes of the mount's directories");
+	out_str(q, "ACLs are not supported; use the permissions of the mount's directories");
 	out_cnt(q, 0);
 	out_tags(q);
 }

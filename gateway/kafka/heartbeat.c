@@ -160,7 +160,7 @@ static struct subscriber *join(struct call *q, struct beat *b, struct refusal *r
 		return NULL;
 	b->error = ERROR_INVALID_REQUEST;
 	if (!b->request.len || !b->id.len) {
-		refuse(r, EINVAL, "who joins has an id, and subscribes to something");
+		refuse(r, EINVAL, "a joining member must send a member ID and a subscription");
 		return NULL;
 	}
 	b->error = ERROR_NOT_COORDINATOR;

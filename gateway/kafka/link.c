@@ -19,7 +19,7 @@ struct tls *tls_load(const char *cert, const char *key, char *ret_why, size_t wh
 	int r;
 
 	if (!t) {
-		snprintf(ret_why, why_len, "there is no memory");
+		snprintf(ret_why, why_len, "out of memory");
 		return NULL;
 	}
 	r = gnutls_priority_init2(&t->priorities, PROGRAM_TLS_VERSIONS, NULL,

@@ -52,7 +52,7 @@ void call_sasl_authenticate(struct call *q)
 
 	q->is_known = u && user_enter(u);
 	out_error(q, q->is_known ? ERROR_NONE : ERROR_SASL_AUTHENTICATION_FAILED);
-	out_str(q, q->is_known ? NULL : "no user has this name and this token");
+	out_str(q, q->is_known ? NULL : "authentication failed: invalid user name or token");
 	out_bytes(q, NULL, 0);
 	if (q->version >= 1)
 		out_i64(q, 0); /* it does not end */

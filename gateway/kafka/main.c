@@ -25,21 +25,25 @@
 
 static const char help[] =
 	"Usage: topicfs kafka --mount DIR [OPTION]...\n"
-	"Serve a mount to Kafka's clients and tools.\n"
+	"Serve a mount to Kafka clients and tools.\n"
 	"\n"
-	"  --mount DIR            the mount of a broker\n"
-	"  --listen HOST:PORT     an address of this machine (port 0: any that is free).\n"
-	"                         Default: 127.0.0.1:9092, or another port where that is taken\n"
-	"  --advertise HOST:PORT  where clients are told to come to, if it is another address\n"
-	"  --tokens FILE          lines `TOKEN USER`: clients log in by SASL/PLAIN, with the "
-	"user's\n"
-	"                         name and the token as password, and have that user's rights\n"
+	"  --mount DIR            the topicfs mount to serve\n"
+	"  --listen HOST:PORT     local address to listen on; port 0 picks a free port\n"
+	"                         (default 127.0.0.1:9092, or a free port if 9092 is in use)\n"
+	"  --advertise HOST:PORT  address to advertise to clients, if it differs from --listen\n"
+	"  --tokens FILE          require SASL/PLAIN; each line of FILE is `TOKEN USER`.\n"
+	"                         A client logs in as USER with TOKEN as the password\n"
+	"                         and then has the permissions of USER\n"
 	"  --tls-cert FILE, --tls-key FILE\n"
-	"                         PEM files: clients come by TLS\n"
-	"  --help\n"
+	"                         require TLS, with this certificate and key (PEM)\n"
+	"  --help                 show this help\n"
 	"\n"
-	"Without tokens it acts as the user who starts it, and listens on loopback only. The line\n"
-	"'ready', on stderr, has its address.\n";
+	"Without --tokens, the gateway listens only on loopback, and every client has the\n"
+	"permissions of the user who runs it. It prints its address to stderr at startup.\n"
+	"\n"
+	"Example:\n"
+	"  topicfs kafka --mount /mnt/topicfs &\n"
+	"  kcat -b 127.0.0.1:9092 -L\n";
 
 /* Where clients are told to come to; they may look up the host. */
 struct advertised {
@@ -56,12 +60,12 @@ static const char *take_advertised(const char *value, void *ret)
 	long port;
 
 	if (!len || len >= sizeof(a->host) || colon[1] < '0' || colon[1] > '9')
-		return "--advertise takes HOST:PORT";
+		return "--advertise requires HOST:PORT";
 	port = strtol(colon + 1, &end, 10);
 	memcpy(a->host, value, len);
 	a->host[len] = 0;
 	a->port = (int32_t)port;
-	return !*end && port > 0 && port <= UINT16_MAX ? NULL : "--advertise takes HOST:PORT";
+	return !*end && port > 0 && port <= UINT16_MAX ? NULL : "--advertise requires HOST:PORT";
 }
 
 static const struct program program = {
@@ -129,7 +133,7 @@ static int run(struct kafka *k, const struct program_options *o, int fd)
 	name_place(k, o);
 	nodes_tell(k, false);
 	if (pthread_create(&tender, NULL, tend, k)) {
-		fprintf(stderr, "topicfs kafka: there is no memory\n");
+		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
 	address_print(&o->address, address);
@@ -163,7 +167,7 @@ int main(int argc, char **argv)
 	k.subscribers = subscribers_new();
 	k.transactions = transactions_new();
 	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.transactions) {
-		fprintf(stderr, "topicfs kafka: there is no memory\n");
+		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
 	status = run(&k, &o, fd);

@@ -142,12 +142,12 @@ static void store_batch(struct call *q, struct tap *t, const struct wire_batch *
 		wire_mark_produced(plain.data);
 		write_batch(q, t, plain.data, plain.len, o);
 	} else if (r == -EMSGSIZE) {
-		fail(o, ERROR_MESSAGE_TOO_LARGE, "the batch is too large when it is unpacked");
+		fail(o, ERROR_MESSAGE_TOO_LARGE, "the batch is too large after decompression");
 	} else if (r == -EOPNOTSUPP) {
-		fail(o, ERROR_UNSUPPORTED_COMPRESSION, "no compression of Kafka's has that number");
+		fail(o, ERROR_UNSUPPORTED_COMPRESSION, "unknown compression codec");
 	} else {
 		fail(o, r == -ENOMEM ? ERROR_NOT_LEADER : ERROR_CORRUPT_MESSAGE,
-		     "the records cannot be unpacked");
+		     "cannot decompress the records");
 	}
 	buf_fini(&plain);
 }
@@ -291,12 +291,12 @@ static void store_checked(struct call *q, const char *topic, int32_t partition,
 	struct tap *t;
 
 	if (q->transaction.len && !transaction_session(q->transaction, b->producer_id, session)) {
-		fail(o, ERROR_INVALID_REQUEST, "no transactional id can be called so");
+		fail(o, ERROR_INVALID_REQUEST, "invalid transactional ID");
 		return;
 	}
 	t = tap_get(q->taps, (struct word){ session, strlen(session) }, topic, partition);
 	if (!t)
-		fail(o, ERROR_NOT_LEADER, "there is no memory");
+		fail(o, ERROR_NOT_LEADER, "out of memory");
 	else if (b->producer_id >= 0 && b->base_sequence >= 0 && !*session)
 		store_idempotent(q, t, b, data, o);
 	else
@@ -311,17 +311,21 @@ static void store(struct call *q, const char *topic, int32_t partition, struct w
 
 	if (records.len > RECORD_WIRE_HEAD_LEN && records.text[16] < 2)
 		fail(o, ERROR_UNSUPPORTED_FOR_MESSAGE_FORMAT,
-		     "messages come in record batches, as clients since Kafka 0.11 send them");
+		     "unsupported message format; use record batches (Kafka 0.11 or later)");
 	else if (wire_get_batch(records.text, records.len, &b, &why))
 		fail(o, ERROR_CORRUPT_MESSAGE, why);
 	else if (b.len != records.len || b.attributes & WIRE_CONTROL)
-		fail(o, ERROR_INVALID_RECORD, "a producer sends one batch for each partition");
+		fail(o, ERROR_INVALID_RECORD,
+		     "expected exactly one batch per partition, and no control batch");
 	else if (!b.cnt)
 		fail(o, ERROR_INVALID_RECORD, "the batch has no records");
 	else if (!(b.attributes & WIRE_TRANSACTIONAL) != !q->transaction.len)
-		fail(o, ERROR_INVALID_REQUEST, "a transaction's batches name it, and no others");
+		fail(o, ERROR_INVALID_REQUEST,
+		     "the batch's transactional flag does not match the request's transactional "
+		     "ID");
 	else if (q->transaction.len && b.producer_epoch)
-		fail(o, ERROR_INVALID_PRODUCER_EPOCH, "the epoch of a transactional producer is 0");
+		fail(o, ERROR_INVALID_PRODUCER_EPOCH,
+		     "the epoch of a transactional producer must be 0");
 	else if (q->transaction.len && b.base_sequence < 0)
 		fail(o, ERROR_INVALID_RECORD, "a transactional batch needs a sequence number");
 	else
@@ -341,7 +345,7 @@ static void produce_part(struct call *q, struct word name)
 	if (q->in.err)
 		return;
 	if (!topic_name_of(name, topic))
-		fail(&o, ERROR_INVALID_TOPIC, "no topic can be called so");
+		fail(&o, ERROR_INVALID_TOPIC, "invalid topic name");
 	else
 		store(q, topic, partition, records, &o);
 	out_i32(q, partition);

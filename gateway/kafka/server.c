@@ -138,10 +138,13 @@ static void trim(struct buf *b)
 static void say_closed(const struct call *q)
 {
 	if (q->in.err == -EACCES)
-		fprintf(stderr, "topicfs kafka: %s has not logged in\n", q->peer);
+		fprintf(stderr,
+			"topicfs kafka: closing the connection from %s: not authenticated\n",
+			q->peer);
 	else if (q->in.err != -ENOTCONN)
 		fprintf(stderr,
-			"topicfs kafka: a request of %s is not understood (call %d, version %d)\n",
+			"topicfs kafka: malformed or unsupported request from %s (API key %d, "
+			"version %d)\n",
 			q->peer, q->key, q->version);
 }
 
@@ -199,7 +202,7 @@ static void *conn_run(void *arg)
 	if (link_open(&l, c->fd, s->tls, &why))
 		serve(c, &l);
 	else
-		fprintf(stderr, "topicfs kafka: TLS with %s: %s\n", c->peer, why);
+		fprintf(stderr, "topicfs kafka: TLS handshake with %s failed: %s\n", c->peer, why);
 	link_close(&l);
 	pthread_mutex_lock(&s->lock);
 	list_remove(&c->link);
@@ -246,8 +249,8 @@ static void conn_start(struct server *s, int fd, const struct sockaddr_storage *
 	pthread_attr_destroy(&attr);
 	if (!r)
 		return;
-	fprintf(stderr, "topicfs kafka: a connection from %s is refused: %s\n", c->peer,
-		r == EAGAIN ? "there are too many" : strerror(r));
+	fprintf(stderr, "topicfs kafka: rejected a connection from %s: %s\n", c->peer,
+		r == EAGAIN ? "too many connections" : strerror(r));
 	close(fd);
 	free(c);
 }
@@ -298,7 +301,7 @@ struct server *server_start(struct kafka *k, const struct program_options *o, in
 	struct server *s = calloc(1, sizeof(*s));
 
 	if (!s) {
-		snprintf(ret_why, why_len, "there is no memory");
+		snprintf(ret_why, why_len, "out of memory");
 		return NULL;
 	}
 	s->kafka = k;

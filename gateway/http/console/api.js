@@ -41,7 +41,7 @@ export async function request(path, options = {}) {
     const url = path.startsWith("/") ? path : API + path;
     const response = await fetch(url, { ...options, headers }).catch((error) => {
       if (error.name === "AbortError") throw error;
-      throw new Error("The server does not answer.");
+      throw new Error("Cannot reach the server.");
     });
     if (response.ok) return response;
     const problem = await problemOf(response);

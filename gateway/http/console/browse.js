@@ -41,8 +41,8 @@ function listing(topic) {
 }
 
 function summary({ found, seen }, find, isNewest) {
-  return plural(found, "record") + (find ? ` found in ${count(seen)}` : "")
-    + (isNewest && found > ROWS_MAX ? `; the newest ${ROWS_MAX} are here` : "");
+  return plural(found, "record") + (find ? ` found in ${count(seen)} scanned` : "")
+    + (isNewest && found > ROWS_MAX ? `; showing the newest ${ROWS_MAX}` : "");
 }
 
 // ---- Ways to show records. view: what browser() has; what: what is asked for ----
@@ -77,7 +77,7 @@ async function showLive(view, what) {
   view.list.clear();
   for await (const news of search(view.topic, { ...what, from: `-${PAGE}`, isLive: true })) {
     view.list.prepend(news.records.reverse(), what.find);
-    view.tell(`${summary(news, what.find, true)}; new ones come by themselves`);
+    view.tell(`${summary(news, what.find, true)}; live`);
   }
 }
 

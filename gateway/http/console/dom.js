@@ -91,7 +91,7 @@ export function say(text, isBad = false) {
 
 /** A table that scrolls within itself where the screen is narrow. Columns: texts, or
  * { text, isNumber }. */
-export function table(caption, columns, rows, whenEmpty = "There is nothing here.") {
+export function table(caption, columns, rows, whenEmpty = "Nothing to show.") {
   if (!rows.length) return el("p.empty", {}, whenEmpty);
   return el("div.scroll", { tabindex: 0, role: "region", "aria-label": caption },
     el("table", {},

@@ -31,28 +31,28 @@ function lagLines(group) {
 
 function lagTable(group) {
   return table("Lag by partition", ["Topic", "Partition", { text: "Committed", isNumber: true },
-    { text: "End", isNumber: true }, { text: "Lag", isNumber: true }, "Held by"],
+    { text: "End", isNumber: true }, { text: "Lag", isNumber: true }, "Consumer"],
   group.lag.map((row) => {
     const next = `${topicLink(row.topic)}?start=offset&partition=${row.partition}`
       + `&offset=${row.committed ?? 0}`;
     return el("tr", {},
       el("td", {}, el("a", { href: topicLink(row.topic) }, row.topic)), el("td", {}, row.partition),
       el("td.number", {}, el("a", { href: next,
-        "aria-label": `Records from ${row.committed ?? "the start"} on` }, count(row.committed))),
+        "aria-label": `Records from ${row.committed ?? "the start"}` }, count(row.committed))),
       el("td.number", {}, count(row.end)),
       el("td.number", {}, row.state ? el("span.state.bad", {}, row.state) : count(row.lag)),
-      el("td", {}, row.owner === null ? el("span.faint", {}, "nobody") : user(row.owner)));
-  }), "The group has no topics: nobody was a member, and nothing is committed.");
+      el("td", {}, row.owner === null ? el("span.faint", {}, "unassigned") : user(row.owner)));
+  }), "The group has no subscriptions and no committed offsets.");
 }
 
 function members(group) {
-  return table("Members", ["Member", "Client", "Host", "Holds"], group.members.map((member) =>
+  return table("Members", ["Member", "Client", "Host", "Assignment"], group.members.map((member) =>
     el("tr", {},
       el("th", { scope: "row" }, user(member.member_id)),
       el("td", {}, user(member.client_id)), el("td", {}, user(member.client_host)),
       el("td", {}, Object.entries(member.assignment).map(([topic, held]) =>
         el("div", {}, `${topic} ${held.join(", ")}`))))),
-  "Nobody is a member now.");
+  "The group has no active members.");
 }
 
 async function move(group, page) {
@@ -72,18 +72,18 @@ async function move(group, page) {
     }
   };
   to.onchange();
-  const isDone = await openDialog("Move offsets", [
-    el("p", {}, "The group's next member begins there."),
-    field("Topic", topic), field("Partition", partition), field("Move to", to),
+  const isDone = await openDialog("Reset offsets", [
+    el("p", {}, "The next consumer that joins the group starts at this position."),
+    field("Topic", topic), field("Partition", partition), field("Reset to", to),
     parts.offset, parts.time,
-  ], "Move", () => send("POST", `${groupPath(group.group_id)}/seek`, {
+  ], "Reset", () => send("POST", `${groupPath(group.group_id)}/seek`, {
     topic: topic.value,
     partition: partition.value === "" ? null : Number(partition.value),
     position: to.value === "offset" ? offset.value
       : to.value === "time" ? new Date(time.value).toISOString() : to.value,
   }));
   if (!isDone) return;
-  say("The offsets are moved.");
+  say("Offsets reset.");
   page.refresh();
 }
 
@@ -102,9 +102,9 @@ export async function group(page, name, tab = "lag") {
     return [
       el("div.head", {}, el("h1", {}, user(name)),
         el("button", { type: "button", disabled: !isEmpty || !told.lag.length,
-          onclick: () => move(told, page) }, "Move offsets")),
-      el("p.hint", {}, isEmpty ? "The offsets can be moved, since nobody is a member."
-        : "The offsets can be moved when the last member has left."),
+          onclick: () => move(told, page) }, "Reset offsets")),
+      el("p.hint", {}, isEmpty ? "The group has no members, so you can reset its offsets."
+        : "Stop all members of the group before you reset its offsets."),
       el("dl.tiles", {},
         tile("State", stateView(told.state), `generation ${told.generation}`),
         tile("Members", count(told.members.length)),

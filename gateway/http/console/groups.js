@@ -26,7 +26,7 @@ export async function groups({ signal }) {
         el("td.number", {}, count(group.members)),
         el("td.number", {}, count(group.lag),
           group.offline && el("span.state.bad", {}, `${group.offline} offline`)))),
-      "There is no group yet. Who reads with a group's name makes it."),
+      "No consumer groups yet. A group is created when its first consumer joins."),
     ];
   };
 }

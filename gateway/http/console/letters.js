@@ -114,7 +114,7 @@ export function letters(page) {
     const { cnt, problem } = await sendLetters(topic, back, which, (sent) => {
       if (sent % DRAWN_EACH === 0) draw();
     });
-    say(`${plural(cnt, "letter")} went back${problem ? `, not all: ${problem.message}` : ""}.`,
+    say(`Redrove ${plural(cnt, "record")}${problem ? `, but not all: ${problem.message}` : ""}.`,
       problem !== null);
     isBusy = false;
     draw();
@@ -123,17 +123,17 @@ export function letters(page) {
 
   function draw() {
     const waiting = list.filter((letter) => !isBack(back, letter));
-    const stateOf = (letter) => (isBack(back, letter) ? el("span.state.good", {}, "went back")
+    const stateOf = (letter) => (isBack(back, letter) ? el("span.state.good", {}, "redriven")
       : el("button.small", { type: "button", disabled: isBusy, onclick: () => sendBack([letter]) },
-        "Send back"));
+        "Redrive"));
     update(node,
-      el("div.head", {}, el("p.hint", {}, plural(waiting.length, "letter waits", "letters wait"),
-        waiting.length >= SHOWN ? "; more are shown when these went back. " : ". ",
-        "All are records of the topic ", el("a", { href: topicLink(topic) }, topic), "."),
+      el("div.head", {}, el("p.hint", {}, plural(waiting.length, "pending record"),
+        waiting.length >= SHOWN ? "; redrive these to see more. " : ". ",
+        "Dead-letter topic: ", el("a", { href: topicLink(topic) }, topic), "."),
       el("button", { type: "button", disabled: isBusy || !waiting.length,
-        onclick: () => sendBack(waiting) }, "Send all back")),
-      table("Dead letters", ["Letter", "Time", "Key", "Value", "Reason", "Came from", "Back"],
-        list.toReversed().map((letter) => rowsOf(letter, stateOf(letter))), "No letter waits."));
+        onclick: () => sendBack(waiting) }, "Redrive all")),
+      table("Dead letters", ["Record", "Time", "Key", "Value", "Reason", "Source", "Status"],
+        list.toReversed().map((letter) => rowsOf(letter, stateOf(letter))), "No dead letters."));
   }
 
   async function read(signal) {

@@ -37,7 +37,7 @@ function pageOf(path) {
     const found = pattern.exec(path);
     if (found) return { show, section, names: found.slice(1).map(decoded) };
   }
-  const show = async () => () => el("h1", {}, "There is no such page");
+  const show = async () => () => el("h1", {}, "Page not found");
   return { show, section: null, names: [] };
 }
 
@@ -54,7 +54,7 @@ async function keepShown(look, page) {
     } catch (error) {
       if (page.signal.aborted) return;
       if (isThere && !trouble?.isConnected) trouble = say(error.message, true);
-      if (!isThere) nodes = [el("h1", {}, "This cannot be shown"), el("p", {}, error.message)];
+      if (!isThere) nodes = [el("h1", {}, "Cannot load this page"), el("p", {}, error.message)];
     }
     if (page.signal.aborted) return;
     if (nodes) update(main, nodes);
@@ -115,7 +115,7 @@ const THEMES = ["auto", "light", "dark"];
 
 function setTheme(theme) {
   document.documentElement.dataset.theme = theme;
-  document.getElementById("theme").textContent = `Colours: ${theme}`;
+  document.getElementById("theme").textContent = `Theme: ${theme}`;
   localStorage.setItem("theme", theme);
 }
 
@@ -129,10 +129,10 @@ setTheme(localStorage.getItem("theme") ?? "auto");
 
 onTokenWanted(async (why) => {
   const token = el("input", { type: "password", required: true, autocomplete: "off" });
-  const isGiven = await openDialog("Who are you?", [
-    el("p", {}, `The server says: ${why}.`),
-    field("Token", token, "It is kept until this tab is closed."),
-  ], "Go on", async () => {});
+  const isGiven = await openDialog("Sign in", [
+    el("p", {}, `Server response: ${why}.`),
+    field("Token", token, "The token is stored until you close this tab."),
+  ], "Continue", async () => {});
   return isGiven ? token.value.trim() : null;
 });
 // What stands behind '#' is the page, so this link moves the focus by itself.

@@ -33,16 +33,17 @@ function tiles(cluster) {
     !cluster.controller.id && tile("Quorum", "lost", "this page may be out of date", true),
     offline > 0 && tile("Offline", count(offline), "partitions have no leader", true),
     tile("Under-replicated", count(under),
-      under ? "partitions lack a copy" : isOnline && "all copies are there", under > 0),
+      under ? "partitions lack a replica" : isOnline && "all replicas in sync", under > 0),
     tile("Topics", count(topics.size), plural(partitions.length, "partition")),
     tile("Stored", bytes(partitions.reduce((sum, p) => sum + Math.max(p.size, 0), 0)),
       plural(partitions.reduce((sum, p) => sum + p.end - p.start, 0), "record")),
-    tile("Disk free", bytes(sample?.disk_free_bytes), isFull ? "writes are refused"
-      : `writes are refused below ${bytes(sample?.disk_reserve_bytes)}`, isFull));
+    tile("Disk free", bytes(sample?.disk_free_bytes), isFull ? "writes are rejected"
+      : `writes are rejected below ${bytes(sample?.disk_reserve_bytes)}`, isFull));
 }
 
 function brokers(cluster) {
-  return table("Brokers", ["Broker", "State", "Address", "Rack", { text: "Leads", isNumber: true }],
+  return table("Brokers", ["Broker", "State", "Address", "Rack",
+    { text: "Leader partitions", isNumber: true }],
     cluster.brokers.map((broker) => el("tr", {},
       el("th", { scope: "row" }, broker.id,
         cluster.controller.id === broker.id && el("span.tag", {}, "controller")),
@@ -53,11 +54,11 @@ function brokers(cluster) {
 }
 
 function refusals(errors) {
-  return table("Last refusals", ["When", "Error", "Where", "Why"], errors.reverse().map((error) =>
-    el("tr", {}, el("td.mono", {}, time(error.timestamp)),
+  return table("Recent errors", ["Time", "Error", "Path", "Message"],
+    errors.reverse().map((error) => el("tr", {}, el("td.mono", {}, time(error.timestamp)),
       el("td", {}, el("span.tag", {}, error.errno)), el("td.mono", {}, el("bdi", {}, error.path)),
       el("td.wide", {}, el("bdi", {}, error.detail)))),
-  "Nothing was refused since the broker was started.");
+  "No errors since the broker started.");
 }
 
 export async function overview({ signal }) {
@@ -78,11 +79,11 @@ export async function overview({ signal }) {
       el("h1", {}, "Overview"),
       tiles(cluster),
       el("div.charts", {}, stay(records), stay(traffic)),
-      el("p.hint", {}, "The charts show what this tab has seen of the last hour. Records that are "
-        + "read as plain lines count as bytes only.", cluster.brokers.length > 1 && " Bytes, and "
-        + "records that are read, are those of this mount's broker."),
+      el("p.hint", {}, "The charts show up to an hour of samples collected by this tab. Reads in "
+        + "the lines format are counted in bytes only.", cluster.brokers.length > 1
+        && " Bytes in, bytes out and records out cover only this mount's broker."),
       el("section", {}, el("h2", {}, "Brokers"), brokers(cluster)),
-      el("section", {}, el("h2", {}, "Last refusals"), refusals(errors)),
+      el("section", {}, el("h2", {}, "Recent errors"), refusals(errors)),
     ];
   };
 }

@@ -8,7 +8,7 @@ import { el, say } from "./dom.js";
 function headersOf(text) {
   const pairs = text.split("\n").filter((line) => line.trim()).map((line) => {
     const at = line.indexOf(":");
-    if (at < 0) throw new Error(`The header "${line}" has no ':'.`);
+    if (at < 0) throw new Error(`Invalid header "${line}". Use the form name: value.`);
     return { name: line.slice(0, at).trim(), value: line.slice(at + 1).trim() };
   });
   const names = new Set(pairs.map(({ name }) => name));
@@ -25,10 +25,10 @@ export async function publish(topic, partitionCnt) {
   const isTombstone = el("input", { type: "checkbox" });
   let stored = null;
   const isDone = await openDialog(`Publish to ${topic}`, [
-    field("Key", key, "May be empty: the record has no key then."),
-    field("Value", value, "Text or JSON. It is stored as you write it."),
+    field("Key", key, "Leave empty for a record without a key."),
+    field("Value", value, "Text or JSON. Stored exactly as entered."),
     el("details", {}, el("summary", {}, "Headers, partition, tombstone"),
-      field("Headers", headers, "A line for each: name: value"),
+      field("Headers", headers, "One per line, in the form name: value"),
       field("Partition", partition),
       field("No value (a tombstone)", isTombstone)),
   ], "Publish", async () => {

@@ -17,7 +17,7 @@ function controls(query) {
     time: el("input", { type: "datetime-local", step: 1, required: true }),
     partition: el("select", {}, option("", "All")),
     find: el("input", { type: "search", placeholder: "Any text", autocomplete: "off" }),
-    where: el("select", {}, option("text", "Anywhere"), option("key", "Key, exactly")),
+    where: el("select", {}, option("text", "Anywhere"), option("key", "Exact key")),
   };
   for (const [name, control] of Object.entries(all))
     if (query.has(name)) {
@@ -67,7 +67,7 @@ export function searchForm(query, button, submit) {
       submit();
     },
   }, field("Start at", form.start), places.offset, places.time, field("Partition", form.partition),
-  field("Find", form.find), field("Where", form.where),
+  field("Find", form.find), field("Search in", form.where),
   el("button.main", { type: "submit" }, "Show"), button);
   return {
     node,

@@ -95,12 +95,12 @@ export function settingsForm(config, load, save) {
       Object.entries(changes).map(([name, value]) => [name, value || null]))));
     for (const [name, input] of inputs) input.value = input.defaultValue = config[name] ?? "";
     showHints();
-    say("The settings are changed.");
+    say("Saved the settings.");
   }
 
   async function submit() {
     const changes = edited();
-    if (!Object.keys(changes).length) throw new Error("Nothing was changed.");
+    if (!Object.keys(changes).length) throw new Error("No changes to save.");
     // Somebody else may have changed the topic since the form was filled.
     const items = warnings((await load()).config, changes);
     if (!items.length) await send(changes);

@@ -15,14 +15,14 @@ import { topicLink } from "./topics.js";
 async function remove(name) {
   const typed = el("input", { required: true, autocomplete: "off", spellcheck: "false" });
   const isGone = await openDialog(`Delete ${name}?`, [
-    el("p", {}, "All its records go with it, and nothing brings them back."),
-    field(`Type ${name} to go on`, typed),
+    el("p", {}, "This deletes the topic and all its records. You cannot undo it."),
+    field(`Type ${name} to confirm`, typed),
   ], "Delete topic", async () => {
-    if (typed.value !== name) throw new Error("This is not the topic's name.");
+    if (typed.value !== name) throw new Error("The name does not match.");
     await send("DELETE", topicPath(name));
   }, true);
   if (!isGone) return;
-  say(`Topic ${name} is deleted.`);
+  say(`Deleted topic ${name}.`);
   location.hash = "#/topics";
 }
 
@@ -30,8 +30,8 @@ function retention(config) {
   const ms = Number(config["retention.ms"]), size = Number(config["retention.bytes"]);
   if (!hasPolicy(config, "delete")) return ["Latest per key", "compacted, no time or size limit"];
   const notes = [hasPolicy(config, "compact") && "latest per key",
-    size >= 0 && `${bytes(size)} a partition at most`];
-  return [ms < 0 ? "for ever" : span(ms), notes.filter(Boolean).join(", ") || null];
+    size >= 0 && `up to ${bytes(size)} per partition`];
+  return [ms < 0 ? "Unlimited" : span(ms), notes.filter(Boolean).join(", ") || null];
 }
 
 function partitions(topic) {
@@ -70,7 +70,7 @@ export async function topic(page, name, tab = "records") {
           plural(told.num_partitions, "partition")),
         tile("Size", bytes(sum((p) => Math.max(p.size, 0)))),
         tile("Records per second", rate(rateNow(`recordsIn/${name}`))),
-        tile("Kept", kept, keptNote)),
+        tile("Retention", kept, keptNote)),
       tabs(topicLink(name), tab,
         { records: "Records", partitions: "Partitions", settings: "Settings" }),
       tab === "partitions" ? partitions(told) : stay(records?.node ?? settings),

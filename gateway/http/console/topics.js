@@ -19,23 +19,23 @@ async function make() {
   const days = el("input", { type: "number", min: 0, step: "any", placeholder: "7" });
   const isMade = await openDialog("New topic", [
     field("Name", name, "Letters, digits, '.', '_' and '-'."),
-    field("Partitions", partitions, "As many consumers of a group can share the work. There can be "
-      + "more later, and never fewer."),
-    field("Keep records for days", days),
-  ], "Make topic", () => send("POST", "topics", {
+    field("Partitions", partitions, "Up to this many consumers in a group can read in parallel. "
+      + "You can add partitions later, but not remove them."),
+    field("Retention (days)", days),
+  ], "Create topic", () => send("POST", "topics", {
     name: name.value,
     num_partitions: Number(partitions.value),
     config: days.value ? { "retention.ms": Math.round(Number(days.value) * 86400000) } : {},
   }));
   if (!isMade) return;
-  say(`Topic ${name.value} is made.`);
+  say(`Created topic ${name.value}.`);
   location.hash = topicLink(name.value);
 }
 
 function health(topic) {
   const trouble = (topic.offline && `${topic.offline} offline`)
     || (topic.stale && `${topic.stale} stale`)
-    || (topic.under_replicated && `${topic.under_replicated} lack a copy`);
+    || (topic.under_replicated && `${topic.under_replicated} under-replicated`);
   return trouble ? el("span.state.bad", {}, trouble) : el("span.state.good", {}, "in sync");
 }
 
@@ -59,12 +59,12 @@ export async function topics({ signal, refresh }) {
     return [
       el("div.head", {}, el("h1", {}, "Topics"), stay(search),
         el("button.main", { type: "button", onclick: make }, "New topic")),
-      table("Topics", ["Topic", { text: "Partitions", isNumber: true }, "Copies",
+      table("Topics", ["Topic", { text: "Partitions", isNumber: true }, "Replication",
         { text: "Records", isNumber: true }, { text: "Size", isNumber: true },
         { text: "Records/s", isNumber: true }], found.slice(0, ROWS_MAX).map(row),
-      all.length ? "No topic has this in its name." : "There is no topic yet."),
+      all.length ? "No topics match the search." : "No topics yet."),
       found.length > ROWS_MAX && el("p.hint", {},
-        `${count(found.length - ROWS_MAX)} more; the search finds them.`),
+        `${count(found.length - ROWS_MAX)} more topics. Use the search to find them.`),
     ];
   };
 }

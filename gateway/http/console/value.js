@@ -46,11 +46,11 @@ export function shortened(what, text) {
   const more = el("button.quiet.small", {
     type: "button",
     onclick: () => { node.textContent = text; more.remove(); },
-  }, `… ${count(text.length - STRING_MAX)} characters more`);
+  }, `… ${count(text.length - STRING_MAX)} more characters`);
   return [node, more];
 }
 
-/** A value as people search and read it in a line; of bytes that are no text "". */
+/** A value as people search and read it in a line; of binary data "". */
 export function textOf(record) {
   if (record.value === null || record.value === "null") return "";
   return isContainer(record.value) ? readable(record.value) : JSON.parse(record.value);
@@ -94,7 +94,7 @@ function label(name) {
 function sizeOf(text) {
   let cnt = 0;
   for (const _ of children(text)) cnt++;
-  return plural(cnt, text[0] === "{" ? "member" : "element");
+  return plural(cnt, text[0] === "{" ? "field" : "element");
 }
 
 /** One value and its name; what it holds is made when it is opened. */
@@ -134,13 +134,13 @@ export function valueView(record) {
       tree.hidden = !raw.hidden;
       button.setAttribute("aria-pressed", String(!raw.hidden));
     },
-  }, "As it is written");
+  }, "Raw");
   return el("div.json", {}, tree, raw, button);
 }
 
 /** The begin of a value in one line, or where it has what was looked for. */
 export function preview(record, find = "") {
-  if (record.value64 !== null) return el("span.faint", {}, "bytes that are no text");
+  if (record.value64 !== null) return el("span.faint", {}, "binary data");
   if (record.value === "null") return el("span.faint", {}, "tombstone");
   const text = textOf(record), dir = isContainer(record.value) ? "ltr" : "auto";
   const part = (from, to) => text.slice(from, to).replace(UNSEEN, "·");
