@@ -1,15 +1,17 @@
 /*
- * The copies of logs in a store. Cutting one goes against everything that keeps a log from losing
- * its end, which is made to forget that end first:
+ * The store's operations on replicas: export, import and truncation.
  *
- *   all that is under way for the log ends
- *   the checkpoint tells the new end, where it tells that more is durable
- *   the ring begins anew, where an entry of it speaks of the log; what others have there alone is
- *   synced in place before
- *   the slots of `debts` that speak of it are erased
- *   the files are cut (plog_truncate.c)
+ * Several mechanisms protect a log from losing its tail. Truncation must make each of them forget
+ * the old end first, in this order:
  *
- * After a stop between any two of these the log has its old end, or part of what was to go.
+ * 1. Wait for the log's requests in flight.
+ * 2. Write a checkpoint with the new end, if the current one claims that more is durable.
+ * 3. Restart the journal, if one of its entries refers to the log. Before that, data that other
+ *    logs have only in the journal is synced in place.
+ * 4. Erase the log's slots in the `debts` file.
+ * 5. Truncate the files (plog_truncate.c).
+ *
+ * After a crash between any two steps, the log ends at its old end or between that and the new end.
  */
 #include "store/copy.h"
 
@@ -40,15 +42,15 @@ int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *da
 		store_fail(s, err, "fsync", p->dir);
 	if (p->next_offset != old_end)
 		store_appended(s, p, len);
-	/* The next segment waits for that one to be stable. */
+	/* Sync compacted data early, because the next segment has to wait until it is durable. */
 	if (p->next_offset != old_end && p->segs[p->seg_cnt - 1]->generation &&
 	    store_part_of(p)->unsynced_bytes > STORE_CLEANED_BYTES)
 		sync_begin(s, store_part_of(p));
 	return err;
 }
 
-/* Nothing is under way that would write of the log, or of all. */
-static bool is_quiet(struct store *s, void *ctx)
+/* Whether nothing in flight can write state of this log, the journal or the checkpoint. */
+static bool is_idle(struct store *s, void *ctx)
 {
 	const struct part *part = ctx;
 
@@ -57,8 +59,8 @@ static bool is_quiet(struct store *s, void *ctx)
 	       !sequences_job_has(s, part);
 }
 
-/* Whether the ring may still be read as far as an entry that speaks of the log. */
-static bool is_in_ring(const struct store *s, const struct part *part)
+/* Whether recovery could still replay a journal entry that refers to the log. */
+static bool is_in_journal(const struct store *s, const struct part *part)
 {
 	return s->ring == RING_ON && part->ring_named != NO_BLOCK &&
 	       part->ring_named >= s->journal.usable;
@@ -73,7 +75,7 @@ int store_settle_log(struct store *s, struct plog *p)
 
 	for (uint32_t i = 0; i < p->seg_cnt; i++)
 		has_new |= !p->segs[i]->head_synced;
-	s->disk->round++; /* nobody holds a descriptor of the one before */
+	s->disk->round++; /* descriptors from the previous round are not in use and may be closed */
 	err = plog_find_end(p, p->next_offset, &point);
 	if (!err)
 		err = store_plog_settle(s->disk, p);
@@ -84,8 +86,8 @@ int store_settle_log(struct store *s, struct plog *p)
 	return err;
 }
 
-/* What logs have in the ring alone becomes stable in place. */
-static int leave_ring(struct store *s)
+/* Syncs in place all data that is durable only in the journal. */
+static int settle_journal(struct store *s)
 {
 	int err = kept_settle(s);
 
@@ -98,7 +100,7 @@ static int leave_ring(struct store *s)
 	return err;
 }
 
-/* A copy of the slots that vouches for nothing does so for good. */
+/* Erases the partition's slots in `debts`, durably, so that they cannot restore truncated lines. */
 static int forget_debts(struct store *s, const struct part *part)
 {
 	bool found = false;
@@ -115,38 +117,38 @@ static int forget_debts(struct store *s, const struct part *part)
 	return found ? disk_fsync(s->disk, s->debt_fd) : 0;
 }
 
-/* Everything that knows of a later end forgets it. Up to there the log is known to be durable where
- * it was known of more. */
+/* Lowers every record of the log's durable end to `at`: the checkpoint, the journal and `debts`. */
 static int forget_end(struct store *s, struct part *part, const struct plog_point *at)
 {
-	bool in_ring = is_in_ring(s, part);
-	bool is_told = part->e.point.next_offset > at->next_offset;
+	bool in_journal = is_in_journal(s, part);
+	bool is_checkpointed = part->e.point.next_offset > at->next_offset;
 	int err = 0;
 
-	if (is_told)
+	if (is_checkpointed)
 		part->e.point = *at;
 	if (part->plog->synced.next_offset > at->next_offset)
 		part->plog->synced = *at;
 	kept_part(s, part);
-	if (is_told || in_ring)
+	if (is_checkpointed || in_journal)
 		err = ckpt_write_now(s);
-	if (!err && in_ring)
+	if (!err && in_journal)
 		err = ring_renew(s);
 	return err ? err : forget_debts(s, part);
 }
 
-/* Nothing else goes on with the log, and nothing is in the ring alone if that must go. */
-static int begin(struct store *s, struct part *part)
+/* Prepares for truncation. Stops all background work on the log, and syncs the journal's contents
+ * in place if the journal must be restarted. */
+static int truncate_begin(struct store *s, struct part *part)
 {
 	struct plog_point point;
 	int err;
 
 	store_kick(s);
 	sequences_job_cancel(s, part);
-	err = store_wait(s, is_quiet, part);
+	err = store_wait(s, is_idle, part);
 	if (s->failed)
 		return -EIO;
-	/* What it has not come to is begun anew one day. */
+	/* Abort compaction. A later run handles the remaining segments. */
 	if (!err && s->clean.part == part) {
 		s->clean.is_ready = false;
 		err = clean_stop(s);
@@ -157,13 +159,14 @@ static int begin(struct store *s, struct part *part)
 		err = store_part_make(s, part->plog);
 	if (!err)
 		err = plog_find_end(part->plog, part->plog->next_offset, &point);
-	if (!err && is_in_ring(s, part))
-		err = leave_ring(s);
+	if (!err && is_in_journal(s, part))
+		err = settle_journal(s);
 	return describes_later(err) ? -EAGAIN : err;
 }
 
-/* What has failed half-way leaves the log as a stop at that point does: a start finds out how. */
-static int end(struct store *s, struct plog *p, int err)
+/* A failure halfway leaves the log as a crash would, so the store fails and recovery resolves
+ * it. */
+static int truncate_end(struct store *s, struct plog *p, int err)
 {
 	if (err)
 		store_fail(s, err, "cutting", p->dir);
@@ -172,7 +175,7 @@ static int end(struct store *s, struct plog *p, int err)
 	return err ? -EIO : 0;
 }
 
-/* next: the offset at which the log continues afterwards. */
+/* Truncates the log to `at`. `next` is the offset at which the log continues afterward. */
 static int truncate_at(struct store *s, struct part *part, const struct plog_point *at,
 		       int64_t next)
 {
@@ -185,7 +188,7 @@ static int truncate_at(struct store *s, struct part *part, const struct plog_poi
 	return err ? err : plog_truncate(part->plog, at);
 }
 
-/* Takes all out of the log, which goes on at that place. */
+/* Removes all records from the log, which then continues at the given offset and position. */
 static int restart(struct store *s, struct part *part, int64_t offset, uint64_t pos)
 {
 	struct plog *p = part->plog;
@@ -206,20 +209,20 @@ static int restart(struct store *s, struct part *part, int64_t offset, uint64_t 
 	return ckpt_write_now(s);
 }
 
-static int cut(struct store *s, struct part *part, int64_t offset)
+static int truncate_log(struct store *s, struct part *part, int64_t offset)
 {
 	struct plog *p = part->plog;
 	struct plog_point at;
-	int err = begin(s, part);
+	int err = truncate_begin(s, part);
 
 	if (!err)
 		err = plog_find_end(p, offset, &at);
 	if (err)
 		return err;
-	/* Of the batch in which the log starts nothing stays. */
+	/* The cut falls in the batch that contains the log start, so no record remains. */
 	if (at.next_offset < p->start_offset)
-		return end(s, p, restart(s, part, p->start_offset, p->start_pos));
-	return end(s, p, truncate_at(s, part, &at, at.next_offset));
+		return truncate_end(s, p, restart(s, part, p->start_offset, p->start_pos));
+	return truncate_end(s, p, truncate_at(s, part, &at, at.next_offset));
 }
 
 int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end)
@@ -231,7 +234,7 @@ int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end)
 		return -ESTALE;
 	s->disk->nowait = false;
 	if (offset < p->next_offset)
-		err = cut(s, store_part_of(p), offset);
+		err = truncate_log(s, store_part_of(p), offset);
 	s->disk->nowait = nowait;
 	if (!err)
 		*ret_end = p->next_offset;
@@ -245,16 +248,16 @@ static int empty_log(struct store *s, struct plog *p, int64_t offset, uint64_t p
 	int err;
 
 	s->disk->nowait = false;
-	err = begin(s, part);
+	err = truncate_begin(s, part);
 	if (!err)
-		err = end(s, p, restart(s, part, offset, pos));
+		err = truncate_end(s, p, restart(s, part, offset, pos));
 	s->disk->nowait = nowait;
 	return err;
 }
 
 int store_forget_log(struct store *s, struct plog *p)
 {
-	return is_in_ring(s, store_part_of(p)) ? empty_log(s, p, 0, 0) : 0;
+	return is_in_journal(s, store_part_of(p)) ? empty_log(s, p, 0, 0) : 0;
 }
 
 int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos)

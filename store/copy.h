@@ -1,24 +1,23 @@
 /*
- * A log in several copies: batches go from one to another as they are, and a copy that has other
- * records than the leader is cut.
+ * Replication support in the store. Batches are copied between replicas unchanged, and a replica
+ * that has diverged from the leader is truncated.
  *
- * Of each record all copies have the same offset, position in the plain file, timestamp, leader
- * epoch, key, headers and value. How the log is cut into segments and how far it was cleaned is
- * each copy's own affair.
+ * All replicas agree on each record's offset, position in the partition file, timestamp, leader
+ * epoch, key, headers and value. Segment boundaries and the progress of compaction can differ.
  *
- * An export is what follows a place in the log, out of one segment:
+ * An *export* holds the batches that follow an offset, all from one segment:
  *
- *    0  u32 length of all descriptions    4  u32 lower half of the XXH3-64 of bytes 8 to 40
- *    8  i64 offset: this is what follows it
- *   16  i64 offset, 24 u64 position: where the log goes on behind this
- *   32  i64 COPY_WHOLE: nothing is missing; else when the segment was cleaned first, and there may
- *           be gaps (there may even be no batch at all)
- *   40  descriptions as in .meta, but each as if it stood at position 0 of a segment with seed 0,
- *       and its values at position 0 of .data; then the values of all of them
+ *    0  u32 length of the batch metadata    4  u32 low half of the XXH3-64 of bytes 8 to 40
+ *    8  i64 offset at which the export starts
+ *   16  i64 offset and 24 u64 position at which the log continues after the export
+ *   32  i64 COPY_WHOLE if no record is missing. Otherwise the time at which the segment was first
+ *           compacted; the export may then have gaps, or no batches at all
+ *   40  batch metadata as in .meta, each entry encoded for position 0 of a segment with seed 0 and
+ *       for values at position 0 of .data; then the values of all batches
  *
- * Gaps may stand only in a segment of a generation above 0 and behind it. So what comes out of a
- * cleaned segment goes into one of generation 1 here, with the same time of cleaning; the next
- * record that does not begins another segment.
+ * Gaps are valid only within or directly after a segment whose generation is above 0. Batches from
+ * a compacted segment are therefore imported into a segment of generation 1 with the same
+ * compaction time. The next uncompacted record starts a new segment.
  */
 #ifndef TOPICFS_STORE_COPY_H
 #define TOPICFS_STORE_COPY_H
@@ -29,97 +28,101 @@
 #define COPY_WHOLE INT64_MIN
 
 /*
- * Appends to b what follows `offset`: at least one batch, then as many as fit max_bytes. *ret_next:
- * where the next export begins. -ENODATA at the end of the log; -ESTALE below its start; -EIO where
- * it is damaged; -EAGAIN: see disk.h; -ENOMEM. b is as it was then.
+ * Appends to b an export that starts at `offset`: at least one batch, and as many more as fit in
+ * max_bytes. *ret_next is the offset for the next export. Fails with -ENODATA at the end of the
+ * log, -ESTALE below its start, -EIO on corruption, -EAGAIN (see disk.h) or -ENOMEM. On failure b
+ * is unchanged.
  */
 MUST_CHECK int plog_export(struct plog *p, int64_t offset, size_t max_bytes, struct buf *b,
 			   int64_t *ret_next);
 /*
- * Appends what an export holds. Nothing of it is believed: -EBADMSG where it does not hold, -ERANGE
- * where it does not follow on from the end of this log, and nothing is appended. Errors of an
- * append, and then the log may have some of its batches: next_offset says how far it is.
+ * Validates an export and appends its batches. Fails without appending anything with -EBADMSG if
+ * the export is corrupt, or -ERANGE if it does not start at the end of this log. It can also fail
+ * like any append. Some batches may then have been appended, and next_offset shows the progress.
  */
 MUST_CHECK int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len);
 
-/* Goes through the batches of an export, which it borrows, without a log. */
+/* Iterates over the batches of an export without a log. It borrows the export. */
 struct copy_reader {
-	int64_t from, next;	/* offsets: what it follows, and where the log goes on behind it */
+	int64_t from, next;	/* the export covers the offsets [from, next) */
 	bool is_cleaned;	/* compaction may have removed records from it */
-	struct batch_head head; /* of the batch that it has come to */
+	struct batch_head head; /* header of the current batch */
 	const uint8_t *descs, *values;
 	size_t descs_len, values_len;
-	size_t at, values_at; /* of the next batch */
+	size_t at, values_at; /* positions of the next batch */
 };
 
-/* -EBADMSG: it is none. */
+/* Fails with -EBADMSG if the data is not a valid export. */
 MUST_CHECK int copy_reader_init(struct copy_reader *r, const void *data, size_t len);
-/* Comes to the next batch, the first time to the first one. 1; 0: there is none; -EBADMSG. */
+/* Advances to the next batch, or initially to the first. Returns 1, 0 at the end, or -EBADMSG. */
 MUST_CHECK int copy_reader_next(struct copy_reader *r);
-/* Decodes that batch into head.cnt records, and where their values are, as struct batch has it.
- * -EBADMSG. */
+/* Decodes the current batch into head.cnt records and their value positions, as in struct batch.
+ * Fails with -EBADMSG. */
 MUST_CHECK int copy_reader_records(const struct copy_reader *r, struct record *recs,
 				   uint32_t *value_pos);
 
-/* The leader epoch of the record before offset; where compaction has removed it, of the next one;
- * -1: the log has none. -EIO, -EAGAIN, -ENOMEM. At the end of the log it is known after the first
- * time. */
+/* Gets the leader epoch of the record before `offset`, or of the next record if compaction has
+ * removed that one. *ret is -1 if there is no such record. The result for the end of the log is
+ * cached. Fails with -EIO, -EAGAIN or -ENOMEM. */
 MUST_CHECK int plog_epoch_before(struct plog *p, int64_t offset, int32_t *ret);
-/* The newest leader epoch in the log that is not above `epoch`, and where its last record ends. -1
- * and the log's start: there is none. */
+/* Gets the newest leader epoch in the log that is not above `epoch`, and the offset after its last
+ * record. If there is no such epoch, the results are -1 and the log start offset. */
 MUST_CHECK int plog_epoch_end(struct plog *p, int32_t epoch, int32_t *ret_epoch, int64_t *ret_end);
 
-/* The place at which the log would end if it were cut at offset: where that is inside of a batch or
- * of a gap, the end of the batch before. Nothing is changed but that what is owed is described.
- * -ESTALE below the log's start; -EIO, -ENOMEM. */
+/* Finds the point at which the log would end if it were truncated at `offset`. For an offset inside
+ * a batch or a gap, that is the end of the previous batch. The only side effect is that pending
+ * batch metadata is written. Fails with -ESTALE below the log start, -EIO or -ENOMEM. */
 MUST_CHECK int plog_find_end(struct plog *p, int64_t offset, struct plog_point *ret);
 /*
- * Cuts the log there, durably; segment_base -1: all segments go. Before, nothing may be known to be
- * durable behind that place, nor anything be put back there. After an error the log is not to be
- * used any more: the next start finds it cut or not, or in part. Blocking.
+ * Truncates the log durably to `at`. A segment_base of -1 removes all segments. The caller must
+ * first ensure that nothing past that point is recorded as durable or can be replayed from the
+ * journal. After an error the log must not be used, and the next startup finds it fully, partly or
+ * not truncated. Blocking.
  */
 MUST_CHECK int plog_truncate(struct plog *p, const struct plog_point *at);
 
-/* Writes the values of the first batch of an export where those of the same batch stand here, which
- * begins at that offset, and are damaged. -EBADMSG where it does not hold; -ERANGE where it is
- * another batch than the one here, or its segment is compressed; errors of the disk. */
+/* Overwrites the corrupt values of the batch at `offset` with those of the first batch in an
+ * export. Fails with -EBADMSG if the export is corrupt, -ERANGE if the two batches differ or the
+ * segment is compressed, or a disk error. */
 MUST_CHECK int plog_mend(struct plog *p, int64_t offset, const void *data, size_t len);
-/* What another copy is to give of a log that is damaged here: what follows that offset. -1: nothing
- * now; where segments are to be written anew, that is prepared. */
+/* Returns the offset from which another replica should send records to repair this log, or -1 if
+ * none are needed now. Also starts the rewrite of a corrupt segment, if one is due. */
 int64_t store_lacks(struct store *s, struct plog *p);
-/* Takes an export from there on. Of values it is the first batch, which is synced in the
- * background, and the segment is read again behind the last one. Errors of plog_mend(). */
+/* Repairs the log with an export that starts at the offset from store_lacks(). A repair of values
+ * uses only the first batch and syncs it in the background. After the last such repair, the segment
+ * is scrubbed again. Fails like plog_mend(). */
 MUST_CHECK int store_mend(struct store *s, struct plog *p, int64_t offset, const void *data,
 			  size_t len);
 
-/* plog_export() of a log in s. */
+/* Calls plog_export() on a log of the store. */
 MUST_CHECK int store_export(struct store *s, struct plog *p, int64_t offset, size_t max_bytes,
 			    struct buf *b, int64_t *ret_next);
 /*
- * plog_import() into a log in s. A copy that stops where its disk's reserve begins would fall out
- * of sync before the leader, whose disk fills as fast, refuses to append: so it may take half of
- * the reserve. -ENOSPC behind that, but for the broker's own topics (is_internal).
+ * Calls plog_import() on a log of the store. A follower may use half of the disk reserve. Otherwise
+ * it would fall out of sync before the leader, whose disk fills at the same rate, starts to reject
+ * appends. Beyond that the import fails with -ENOSPC, except for internal topics (is_internal).
  */
 MUST_CHECK int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *data,
 			    size_t len, bool is_internal);
 
 /*
- * The log ends at offset from now on, or, where that is inside of a batch, at the begin of that
- * batch: *ret_end. When this returns, no stop brings back anything of what was cut. Those who wait
- * for an fsync of the log are answered before. Whoever holds a segment of what was cut reads no
- * more of it. -ESTALE below the log's start; -EAGAIN: not now (the disk is full, or too much is
- * under way), again after the next tick; -EIO. Blocking, for some syncs.
+ * Truncates the log at `offset`, or at the start of the batch that contains it. *ret_end is the new
+ * end. Once this returns, no crash can bring the removed records back. Pending fsyncs of the log
+ * are completed first. A reader that holds a removed segment gets no more data from it.
+ *
+ * Fails with -ESTALE below the log start, or -EIO. Fails with -EAGAIN if the disk is full or too
+ * many requests are in flight; retry after the next tick. Blocks for a few syncs.
  */
 MUST_CHECK int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end);
-/* Empties the log and lets it go on at that place, as if retention had removed all before. As
- * durable, and the same errors. */
+/* Empties the log and continues it at the given offset and position, as if retention had deleted
+ * all earlier records. Durability and errors are as for store_cut(). */
 MUST_CHECK int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos);
-/* Before a log is deleted that may come again, as a copy does: what the journal has of this one is
- * not put back into the next. The same errors. */
+/* Call this before deleting a replica that may later be recreated, so that its journal entries are
+ * not replayed into the new log. Fails like store_cut(). */
 MUST_CHECK int store_forget_log(struct store *s, struct plog *p);
 
-/* A directory in which no partition has anything takes over the id of the cluster that it joins:
- * durably. -ENOTEMPTY; errors of the disk. Blocking. */
+/* Durably sets the cluster id of a data directory that joins a cluster. Fails with -ENOTEMPTY
+ * unless all partitions are empty, or with a disk error. Blocking. */
 MUST_CHECK int store_adopt_cluster(struct store *s, const uint8_t cluster_id[16]);
 
 #endif

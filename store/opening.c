@@ -1,12 +1,12 @@
 /*
- * Opening the log of a partition, in three steps:
+ * Opens the log of a partition in three steps:
  *
- *   prepare   the directory is found or made; what the store knows of the log is put together
- *   recover   everything that may wait for the device; it touches nothing that others have
- *   take      the store takes the log over and says what was found
+ *   prepare   finds or creates the directory, and collects what the store knows about the log
+ *   recover   does all work that may block on the device; it touches no shared state
+ *   take      hands the log to the store and reports the results of recovery
  *
- * store_plog() does them one after the other. store_plog_begin() has a helper thread recover, so
- * that nobody waits for it but those who want this log.
+ * store_plog() runs all three synchronously. store_plog_begin() runs recovery in a helper thread,
+ * so that only the requests for this log wait for it.
  */
 #include "base/log.h"
 #include "store/store_impl.h"
@@ -18,17 +18,17 @@
 struct opening {
 	struct part *part;
 	struct plog_box *box;	   /* owned until the store takes it */
-	struct checkpoint_entry e; /* as it was when the opening began */
-	struct plog_point floor;   /* durable up to there, where has_floor */
+	struct checkpoint_entry e; /* a copy, made when opening started */
+	struct plog_point floor;   /* the log is durable up to here, if has_floor */
 	bool clean, made, has_floor;
-	bool goes_on; /* see kept.c */
+	bool goes_on; /* resuming after a killed process; see kept.c */
 	bool is_unsettled;
-	bool deleted;	   /* meanwhile: the partition goes when the helper thread has left it */
+	bool deleted;	   /* deleted during recovery; removed when the helper thread finishes */
 	struct debt *owed; /* owned */
 	unsigned owed_cnt;
 	struct plog_open_report report;
 	int err;
-	struct store_note *note; /* owned: what is told at its end */
+	struct store_note *note; /* owned; the event to deliver on completion */
 	struct disk_req req;
 };
 
@@ -81,32 +81,33 @@ int store_part_make(struct store *s, struct plog *p)
 	struct part *part = store_part_of(p);
 	int err = part->unmade ? dir_make(s, p->dir, p->topic_id) : 0;
 
-	/* An earlier try has made it: the heads of segments tell whose it is. */
+	/* EEXIST: an earlier attempt created it. Segment headers identify the topic. */
 	if (err && err != -EEXIST)
 		return err;
 	set_unmade(s, part, false);
 	return 0;
 }
 
-/* A directory whose partition.metadata says nothing of use. */
-static int dir_mend(struct store *s, const char *dir, const uint8_t topic_id[16])
+/* Recreates a missing or corrupt partition.metadata. */
+static int dir_repair(struct store *s, const char *dir, const uint8_t topic_id[16])
 {
 	int err;
 
 	LOG_AT(LOG_WARN, dir, 0,
 	       "partition.metadata is missing or corrupt at position 0; recreated");
 	err = store_put_partition_id(s, dir, topic_id);
-	/* It is no directory, nor a link to one. */
+	/* The name is neither a directory nor a link to one. */
 	if (err == -ENOTDIR || err == -ELOOP || err == -ENOENT) {
 		err = disk_set_aside(s->disk, dir);
 		if (!err)
 			err = dir_make(s, dir, topic_id);
 	}
-	/* It is empty, and readers need no more; the heads of segments tell. */
+	/* A full disk is tolerated. The directory has no segments, so readers need nothing more,
+	 * and later segment headers identify the topic. */
 	return disk_is_full(err) ? 0 : err;
 }
 
-/* Finds the partition's directory, or makes it; *ret_made: it was made just now. */
+/* Finds or creates the partition's directory. *ret_made is true if it is new. */
 static int dir_get(struct store *s, const char *dir, const uint8_t topic_id[16], uint32_t partition,
 		   bool create, bool *ret_made, struct part **ret)
 {
@@ -120,13 +121,13 @@ static int dir_get(struct store *s, const char *dir, const uint8_t topic_id[16],
 	if (err == -ENOENT && create) {
 		err = dir_make(s, dir, topic_id);
 		*ret_made = true;
-		/* Readers need nothing of a partition that nobody has used. */
+		/* On a full disk, an unused partition can be read without a directory. */
 		unmade = disk_is_full(err) && (!part || (!part->e.flags && !part->e.start_offset));
 		err = unmade ? 0 : err;
 	} else if (!err) {
 		err = store_get_partition_id(s, dir, id);
 		if (err == -ENOENT) {
-			err = dir_mend(s, dir, topic_id);
+			err = dir_repair(s, dir, topic_id);
 		} else if (!err && memcmp(id, topic_id, 16)) {
 			err = create ? store_move_deleted(s, dir, id, partition) : -ESTALE;
 			*ret_made = !err;
@@ -182,7 +183,8 @@ static int opening_new(struct store *s, struct part *part, const char *dir, bool
 		.clean = s->clean_start && part->exact,
 		.made = made,
 		.goes_on = s->goes_on,
-		/* One that a whole checkpoint does not know was made after it, and began empty. */
+		/* A partition that is absent from a valid checkpoint is newer, and started
+		 * empty. */
 		.has_floor = part->e.flags & CHECKPOINT_HAS_POINT ||
 			     (s->ckpt_held && !part->e.start_offset),
 	};
@@ -206,7 +208,7 @@ static void opening_recover(struct disk *d, void *arg)
 
 	p->disk = d;
 	p->syncs_late = o->goes_on;
-	/* In a directory that was just made nothing is trusted; its first segment has it synced. */
+	/* A new directory has nothing to sync yet. It is synced with its first segment. */
 	o->err = o->clean || o->made || o->goes_on ? 0 : store_settle(d, p->dir, &o->e);
 	if (!o->err)
 		o->err = plog_open(p, o->e.start_offset, o->e.start_pos,
@@ -216,22 +218,22 @@ static void opening_recover(struct disk *d, void *arg)
 		o->err = sequences_cut(d, p, p->next_offset);
 	if (!o->err && !rep->damaged)
 		plog_trim_preallocation(p);
-	/* The next append begins a segment. */
+	/* If the last segment cannot be overwritten in place, the next append starts a new one. */
 	if (!o->err)
 		p->tail_missing |= !store_owns_tail(p);
 	if (!o->err && o->goes_on) {
 		o->err = kept_unsettle(p, &o->e, &o->is_unsettled);
 		return;
 	}
-	/* What was cut or described: a later journal entry must not meet the old tail. */
+	/* Sync the changes of recovery, so that a later journal replay cannot find the old tail. */
 	if (!o->err && (rep->cut_data_bytes || rep->cut_meta_bytes || rep->described_records))
 		o->err = store_plog_settle(d, p);
 }
 
 /* ---- Take ---- */
 
-/* Damage is told with all that is met later. */
-static void say_found(struct store *s, const struct opening *o, const struct plog *p)
+/* Reports what recovery changed. Corruption is reported separately, through the store's cache. */
+static void report_recovery(struct store *s, const struct opening *o, const struct plog *p)
 {
 	uint64_t cut = o->report.cut_data_bytes + o->report.cut_meta_bytes;
 
@@ -242,9 +244,9 @@ static void say_found(struct store *s, const struct opening *o, const struct plo
 		       (unsigned long long)cut);
 }
 
-/* A log is stable as it stands when it was opened: what recovery found was synced before it was
- * trusted, and what it changed was synced by it. But where a process goes on behind another one
- * that is still to be done. */
+/* Records the end of a newly opened log as durable. Recovery has synced both the data that it found
+ * and its own changes. The exception is a process that resumes after a killed one, which syncs the
+ * log later. */
 static int take_point(struct store *s, struct part *part, const struct opening *o)
 {
 	struct plog *p = part->plog;
@@ -269,7 +271,8 @@ static int take_point(struct store *s, struct part *part, const struct opening *
 	return 0;
 }
 
-/* 0; -EIO: part->plog is there, and something in it is damaged; others: it is not. */
+/* Hands the log to the store. Returns 0, or -EIO with part->plog set if the log is open but has
+ * corruption. If recovery failed, returns its error and leaves part->plog NULL. */
 static int opening_take(struct store *s, struct opening *o)
 {
 	struct part *part = o->part;
@@ -296,7 +299,7 @@ static int opening_take(struct store *s, struct opening *o)
 	err = take_point(s, part, o);
 	if (err)
 		store_fail(s, err, "sync", p->dir);
-	say_found(s, o, p);
+	report_recovery(s, o, p);
 	return !err && o->report.damaged ? -EIO : err;
 }
 
@@ -316,7 +319,7 @@ static int opening_prepare(struct store *s, const char *topic, const uint8_t top
 	return err ? err : opening_new(s, part, dir, made, config, ret);
 }
 
-static int open_at_once(struct store *s, struct opening *o, struct plog **ret_plog)
+static int open_blocking(struct store *s, struct opening *o, struct plog **ret_plog)
 {
 	struct damage *damage = batch_cache_damage(s->cache);
 	size_t place_cnt = damage_place_cnt(damage);
@@ -360,7 +363,7 @@ int store_wait(struct store *s, store_done_fn *is_done, void *ctx)
 	return err;
 }
 
-/* Whether no log in a directory of that name is being recovered, be it of a deleted topic. */
+/* Whether no log is being recovered in this directory, including a log of a deleted topic. */
 static bool dir_is_free(struct store *s, void *dir)
 {
 	LIST_FOREACH(node, &s->opening) {
@@ -393,12 +396,13 @@ int store_plog(struct store *s, const char *topic, const uint8_t topic_id[16], u
 	s->disk->nowait = false;
 	err = opening_prepare(s, topic, topic_id, partition, config, create, &o);
 	if (!err)
-		err = open_at_once(s, o, ret_plog);
+		err = open_blocking(s, o, ret_plog);
 	s->disk->nowait = nowait;
 	return err;
 }
 
-/* An error: too much is under way, and everybody waits for this one. */
+/* Submits recovery to a helper thread. If that fails, because too many requests are in flight, the
+ * caller recovers the log synchronously. */
 static int opening_submit(struct store *s, struct opening *o, uint64_t token)
 {
 	struct part *part = o->part;
@@ -449,7 +453,7 @@ int store_plog_begin(struct store *s, const char *topic, const uint8_t topic_id[
 			return -EINPROGRESS;
 	}
 	s->disk->nowait = false;
-	err = open_at_once(s, o, ret_plog);
+	err = open_blocking(s, o, ret_plog);
 	s->disk->nowait = nowait;
 	return err;
 }

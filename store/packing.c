@@ -1,14 +1,14 @@
 /*
- * When closed segments are packed (pack.h): one log at a time, like cleaning, which makes the log
- * ready for it and has its turn first.
+ * The background job that compresses closed segments (pack.h). It handles one log at a time.
+ * cleaning.c prepares the log for it, and gives compaction priority.
  *
- *   P_LOOK    the next segment
- *   P_WRITE   its values are written as frames, beside the owner, and synced
- *   P_CHECK   they are read back, and compared with the checksums of .meta
- *   P_NAME    the file has its name, which is made stable         <- stop: .data counts
- *   P_SWITCH  when nobody uses .data any more, it goes            <- stop: either file will do
+ *   P_LOOK    picks the next segment
+ *   P_WRITE   a helper thread compresses the values into frames and syncs the file
+ *   P_CHECK   reads the file back and verifies it against the checksums in .meta
+ *   P_NAME    the file is renamed and the directory synced   <- crash: .data is used
+ *   P_SWITCH  deletes .data once it is no longer in use      <- crash: either file is valid
  *
- * What does not shrink, or does not hold, stays as it is until the next start.
+ * A segment that is incompressible or corrupt is not retried until the next startup.
  */
 #include "base/log.h"
 #include "store/log/clean.h"
@@ -19,33 +19,33 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Whoever waits for a sync waits for one slice at most. */
+/* Bytes compressed per step. This bounds how long compression can delay a sync. */
 #define SLICE_BYTES (2U * MIB)
-/* What one log may hold up: its retention waits as long. */
+/* Limits for one run, because retention of the log is paused during a run. */
 #define RUN_BYTES GIB
 #define RUN_SEGMENTS 64U
-/* So long somebody who uses .data is given. */
+/* Retry interval while .data is still in use. */
 #define SWITCH_WAIT_MS 10
 
 enum packing_state { P_LOOK, P_WRITE, P_CHECK, P_NAME, P_SWITCH };
 
 struct packing {
 	struct plog *p;
-	int64_t end; /* base offset of the segment behind the last one */
+	int64_t end; /* base offset of the first segment after this run */
 	enum packing_state state;
-	struct segment *seg; /* referred to; NULL: in P_LOOK */
+	struct segment *seg; /* holds a reference; NULL in P_LOOK */
 	struct pack_writer writer;
-	int out_fd; /* the writer's; -1 */
-	int err;    /* of its last step */
+	int out_fd; /* the writer's output file, or -1 */
+	int err;    /* result of the writer's last step */
 	uint64_t packed_len;
-	struct scrub *scrub; /* owned; it has the descriptor then */
+	struct scrub *scrub; /* owned; takes over out_fd */
 	uint32_t segments;
 	uint64_t bytes_before, bytes_after;
 };
 
-/* Whether segment idx can be packed, by what is known of it. One that is to be cleaned would be
- * written anew. */
-static bool is_wanted(const struct plog *p, uint32_t idx)
+/* Whether segment idx is eligible, judging by its state in memory. A segment that is due for
+ * compaction is not, because compaction would rewrite it. */
+static bool is_eligible(const struct plog *p, uint32_t idx)
 {
 	const struct segment *seg = p->segs[idx];
 
@@ -67,7 +67,7 @@ struct part *packing_find(struct store *s, int64_t *ret_end)
 		    s->mono_ms < part->clean_after_ms)
 			continue;
 		for (uint32_t i = 0; i + 1 < p->seg_cnt; i++) {
-			if (!is_wanted(p, i))
+			if (!is_eligible(p, i))
 				continue;
 			if (segment_size(p->segs[i]) || (cnt && bytes > RUN_BYTES) ||
 			    cnt == RUN_SEGMENTS)
@@ -93,8 +93,8 @@ int packing_new(struct plog *p, int64_t end, struct packing **ret)
 	return 0;
 }
 
-/* Lets the segment go; files stay as they are. */
-static void let_go(struct packing *k)
+/* Releases the current segment without deleting any files. */
+static void release_segment(struct packing *k)
 {
 	int r = k->out_fd < 0 ? 0 : disk_close(k->p->disk, k->out_fd);
 
@@ -112,12 +112,12 @@ void packing_free(struct packing *k)
 {
 	if (!k)
 		return;
-	let_go(k);
+	release_segment(k);
 	free(k);
 }
 
-/* What was written is removed, and .data stays what counts. What cannot be removed is so by the
- * next start. */
+/* Deletes the compressed file, so .data stays in use. If that fails, the next startup deletes
+ * it. */
 int packing_forget(struct packing *k)
 {
 	char path[SEGMENT_PATH_MAX];
@@ -127,7 +127,7 @@ int packing_forget(struct packing *k)
 		segment_path(k->seg, k->state >= P_NAME ? SEGMENT_PACKED : SEGMENT_PACKING, path);
 		r = disk_unlink(k->p->disk, path);
 	}
-	let_go(k);
+	release_segment(k);
 	return r == -ENOENT ? 0 : r;
 }
 
@@ -157,7 +157,7 @@ static int write_begin(struct packing *k)
 	return r;
 }
 
-/* Takes up the next segment. *ret_end: there is none. */
+/* Starts on the next segment, or sets *ret_end if there is none. */
 static int step_look(struct packing *k, bool *ret_end)
 {
 	struct plog *p = k->p;
@@ -166,7 +166,7 @@ static int step_look(struct packing *k, bool *ret_end)
 		struct segment *seg = p->segs[i];
 		int r;
 
-		if (!is_wanted(p, i))
+		if (!is_eligible(p, i))
 			continue;
 		r = segment_load(seg);
 		if (r && r != -EIO)
@@ -186,7 +186,7 @@ static int step_look(struct packing *k, bool *ret_end)
 
 static int step_write(struct packing *k)
 {
-	/* It cannot be read. */
+	/* The data is unreadable or incompressible. */
 	if (k->err == -EIO || k->err == -EBADMSG || k->writer.is_large)
 		return stays_plain(k);
 	if (k->err || !k->writer.is_whole)
@@ -223,13 +223,14 @@ static int step_check(struct store *s, struct packing *k)
 	return r;
 }
 
-/* Its name is stable. */
+/* Switches to the compressed file, whose name is now durable. */
 static void step_switch(struct store *s, struct packing *k)
 {
 	struct segment *seg = k->seg;
 
 	k->state = P_SWITCH;
-	/* The log's reference, and this one; those who only hold it open it again. */
+	/* The log and this job have one reference each. Readers that merely hold the segment reopen
+	 * its file, but any other user must finish first. */
 	if (seg->refs - seg->readers > 2) {
 		s->clean.due_ms = s->mono_ms + SWITCH_WAIT_MS;
 		return;
@@ -238,7 +239,7 @@ static void step_switch(struct store *s, struct packing *k)
 	k->bytes_before += seg->data_len;
 	k->bytes_after += k->packed_len;
 	segment_set_packed(seg, k->packed_len);
-	let_go(k);
+	release_segment(k);
 }
 
 static void write_slice(struct disk *d, void *arg)
@@ -248,7 +249,7 @@ static void write_slice(struct disk *d, void *arg)
 	k->err = pack_writer_step(d, &k->writer, SLICE_BYTES);
 }
 
-/* What is done beside, before the next step. */
+/* Gets the disk request that must complete before the next step, if there is one. */
 static bool get_request(struct packing *k, struct disk_req *ret)
 {
 	*ret = (struct disk_req){ .op = DISK_OP_CALL, .fd = -1 };

@@ -90,7 +90,7 @@ int store_part_get(struct store *s, const uint8_t topic_id[16], uint32_t partiti
 	return 0;
 }
 
-/* Takes it out of the table; it stays in memory. */
+/* Removes the partition from the table without freeing it. */
 void store_part_unlink(struct store *s, struct part *part)
 {
 	struct part **at =

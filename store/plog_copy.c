@@ -1,5 +1,5 @@
 /*
- * Batches on their way from one log to another: see copy.h.
+ * Exports and imports batches for replication. copy.h describes the format.
  */
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
@@ -8,7 +8,7 @@
 
 /* ---- Export ---- */
 
-/* What stands before the descriptions. */
+/* The header of an export, which precedes the batch metadata. */
 struct copy_head {
 	uint32_t descs_len;
 	int64_t from, next;
@@ -33,7 +33,7 @@ static bool is_exported(const struct plog_place *at, const struct segment *seg, 
 	return at->offset == offset && at->seed == seg->seed && at->meta_pos < seg->meta_len;
 }
 
-/* The scan begins at a batch at or before offset. */
+/* Starts a scan at a batch at or before `offset`. */
 static int scan_from(struct plog *p, struct segment *seg, int64_t offset, struct meta_scan *ret)
 {
 	const struct index *x = &seg->index;
@@ -62,7 +62,7 @@ static int scan_from(struct plog *p, struct segment *seg, int64_t offset, struct
 	return 0;
 }
 
-/* The next batch. 1; 0: the segment ends; -EIO where it does not hold. */
+/* Reads the next batch. Returns 1, 0 at the end of the segment, or -EIO if it is corrupt. */
 static int scan_next(struct meta_scan *s, struct batch_head *ret)
 {
 	int r = meta_scan_next(s, ret);
@@ -105,7 +105,7 @@ int plog_walk_heads(struct plog *p, int64_t offset, plog_head_fn *fn, void *ctx)
 	return r;
 }
 
-/* Reads what belongs to the descriptions that stand at `at` in b, and checks it. */
+/* Appends and verifies the values for the batch metadata that starts at `at` in b. */
 static int put_values(struct segment *seg, struct buf *b, size_t at, uint64_t pos, size_t len)
 {
 	int fd = segment_fd(seg, SEGMENT_DATA), r;
@@ -133,7 +133,7 @@ static int put_values(struct segment *seg, struct buf *b, size_t at, uint64_t po
 	return r;
 }
 
-/* The head of the batch that records k and on of `batch` would be. */
+/* Returns the header for a batch that consists of the records of `batch` from index k. */
 static struct batch_head rest_head(const struct batch *batch, uint32_t k)
 {
 	struct batch_head h = batch->head;
@@ -153,7 +153,7 @@ static struct batch_head rest_head(const struct batch *batch, uint32_t k)
 	return h;
 }
 
-/* What is left of a batch from `offset` on: another log may have been cut inside of it. */
+/* Exports the rest of a batch from `offset`. Another replica's log can end inside the batch. */
 static int put_rest(struct plog *p, int64_t offset, struct buf *b, struct copy_head *head)
 {
 	const struct batch *batch;
@@ -185,7 +185,7 @@ static int put_rest(struct plog *p, int64_t offset, struct buf *b, struct copy_h
 	return r;
 }
 
-/* The batches from h, which the scan holds, on. */
+/* Exports consecutive batches, starting with `first`, the scan's current batch. */
 static int put_batches(struct plog *p, struct meta_scan *s, const struct batch_head *first,
 		       size_t max_bytes, struct buf *b, struct copy_head *head)
 {
@@ -206,7 +206,7 @@ static int put_batches(struct plog *p, struct meta_scan *s, const struct batch_h
 		head->next_pos = h.plain_pos + h.plain_len;
 		end = h.meta_pos + h.total_len;
 		r = end < seg->meta_len ? scan_next(s, &h) : 0;
-		/* Damage, and what is not in the page cache, is met by the next export. */
+		/* Stop at corruption or a page cache miss. The next export handles it. */
 	} while (r > 0 && b->len - at + h.total_len + len + h.data_len <= max_bytes);
 	head->descs_len = (uint32_t)(b->len - at);
 	r = put_values(seg, b, at, first->data_pos, len);
@@ -217,7 +217,7 @@ static int put_batches(struct plog *p, struct meta_scan *s, const struct batch_h
 	return 0;
 }
 
-/* The segment that holds offset. */
+/* Finds the segment that contains `offset`. */
 static int find_segment(struct plog *p, int64_t offset, uint32_t *ret_idx)
 {
 	struct segment first = { .plog = p, .base_offset = p->start_offset };
@@ -235,8 +235,8 @@ static int find_segment(struct plog *p, int64_t offset, uint32_t *ret_idx)
 	return 0;
 }
 
-/* No batch follows in segment idx: the log goes on where the next one begins. */
-static int pass_segment(struct plog *p, uint32_t idx, struct copy_head *h)
+/* Segment idx has no more batches, so the log continues at the start of the next segment. */
+static int skip_segment(struct plog *p, uint32_t idx, struct copy_head *h)
 {
 	int r = idx + 1 < p->seg_cnt ? segment_load(p->segs[idx + 1]) : 0;
 
@@ -260,7 +260,7 @@ static int export_from(struct plog *p, uint32_t idx, int64_t offset, size_t max_
 		return plog_set_fault(p, seg, SEGMENT_META, r ? h.meta_pos : seg->meta_len,
 				      "batch metadata is missing before this position");
 	if (!r)
-		return pass_segment(p, idx, head);
+		return skip_segment(p, idx, head);
 	if (h.base_offset < offset)
 		return put_rest(p, offset, b, head);
 	return put_batches(p, &s, &h, max_bytes, b, head);
@@ -282,7 +282,8 @@ int plog_export(struct plog *p, int64_t offset, size_t max_bytes, struct buf *b,
 	if (r) {
 		b->len = at;
 		b->err = 0;
-		/* Those before a damaged batch are good. */
+		/* Retry with one batch, because the batches before a corrupt one are still
+		 * valid. */
 		return r == -EIO && max_bytes ? plog_export(p, offset, 0, b, ret_next) : r;
 	}
 	put_head(b, at, &head);
@@ -320,7 +321,7 @@ static int get_head(const uint8_t *p, size_t len, struct copy_in *ret)
 	return 0;
 }
 
-/* The description at `at`, which is moved on behind it, and its values. */
+/* Validates the batch at *at and its values, and advances both positions past them. */
 static int get_batch(const struct copy_in *in, size_t *at, size_t *values_at,
 		     struct batch_head *ret)
 {
@@ -339,7 +340,7 @@ static int get_batch(const struct copy_in *in, size_t *at, size_t *values_at,
 	return r;
 }
 
-/* Whether all of it holds, and follows on from the log's end. */
+/* Checks that the whole export is valid and continues from the end of the log. */
 static int check(struct plog *p, const struct copy_in *in)
 {
 	int64_t offset = p->next_offset;
@@ -356,7 +357,7 @@ static int check(struct plog *p, const struct copy_in *in)
 
 		if (r)
 			return r;
-		/* Where no record is missing, no byte is. */
+		/* A gap in the positions requires a gap in the offsets. */
 		if (h.base_offset < offset || h.plain_pos < pos || h.leader_epoch < epoch ||
 		    (h.base_offset == offset && h.plain_pos != pos) ||
 		    (is_whole && h.base_offset != offset))
@@ -372,8 +373,8 @@ static int check(struct plog *p, const struct copy_in *in)
 	return is_whole || in->head.next_pos < pos ? -ERANGE : 0;
 }
 
-/* Whether a batch can be told by the index of the active segment, and its files do not grow too
- * large; run_len: bytes that come before it. */
+/* Whether a batch fits in the active segment without overflowing its index entries or its size
+ * limit. run_len is the number of bytes that will be written before the batch. */
 static bool fits(const struct plog *p, const struct batch_head *h, uint64_t run_len)
 {
 	const struct segment *seg = plog_active(p);
@@ -384,15 +385,15 @@ static bool fits(const struct plog *p, const struct batch_head *h, uint64_t run_
 	       (len == FORMAT_HEAD_LEN || len + h->total_len + h->data_len <= plog_segment_max(p));
 }
 
-static bool takes_cleaned(const struct plog *p, const struct segment *seg, int64_t cleaned_ms)
+static bool accepts_compacted(const struct plog *p, const struct segment *seg, int64_t cleaned_ms)
 {
 	return seg && !p->tail_missing && !seg->bad_head && !seg->is_packed && seg->generation &&
 	       seg->created_ms == cleaned_ms;
 }
 
-/* Begins a segment behind a gap, where the one before was cleaned. */
-static int new_behind(struct plog *p, int64_t offset, uint64_t pos, uint32_t generation,
-		      int64_t created_ms)
+/* Starts a segment after a gap. The current active segment must be a compacted one. */
+static int new_segment_after_gap(struct plog *p, int64_t offset, uint64_t pos, uint32_t generation,
+				 int64_t created_ms)
 {
 	int64_t old_offset = p->next_offset;
 	uint64_t old_pos = p->end_pos;
@@ -409,8 +410,8 @@ static int new_behind(struct plog *p, int64_t offset, uint64_t pos, uint32_t gen
 	return r;
 }
 
-/* Has the active segment be one for records from a cleaned one. */
-static int prepare_cleaned(struct plog *p, int64_t cleaned_ms)
+/* Ensures that the active segment accepts batches that were compacted at cleaned_ms. */
+static int prepare_compacted(struct plog *p, int64_t cleaned_ms)
 {
 	struct segment *seg = plog_active(p);
 	int r = plog_finish_undo(p);
@@ -419,13 +420,13 @@ static int prepare_cleaned(struct plog *p, int64_t cleaned_ms)
 		r = plog_describe(p);
 	if (!r && seg)
 		r = segment_load(seg);
-	if (!r && !takes_cleaned(p, seg, cleaned_ms))
+	if (!r && !accepts_compacted(p, seg, cleaned_ms))
 		r = plog_new_segment(p, 1, cleaned_ms);
 	return r;
 }
 
-/* The batches were written behind what the active segment had: they count now. */
-static void take(struct plog *p, int64_t now_ms, const struct buf *descs)
+/* Advances the log past batches that have just been written to the active segment. */
+static void advance_log(struct plog *p, int64_t now_ms, const struct buf *descs)
 {
 	struct segment *seg = plog_active(p);
 	struct batch_head h = { 0 };
@@ -448,7 +449,7 @@ static void take(struct plog *p, int64_t now_ms, const struct buf *descs)
 	seg->write_seq++;
 }
 
-/* Descriptions first, then the values. */
+/* Writes the batch metadata first, then the values. */
 static int write_run(struct plog *p, int64_t now_ms, const uint8_t *values, size_t len)
 {
 	struct segment *seg = plog_active(p);
@@ -462,11 +463,11 @@ static int write_run(struct plog *p, int64_t now_ms, const uint8_t *values, size
 		r = disk_write(p->disk, data, values, len, seg->data_len);
 	if (r)
 		return plog_undone(p, r);
-	take(p, now_ms, descs);
+	advance_log(p, now_ms, descs);
 	return 0;
 }
 
-/* As many batches as the segment takes, at least one. */
+/* Imports as many batches as fit in one segment, and at least one. */
 static int import_run(struct plog *p, int64_t now_ms, const struct copy_in *in, size_t *at,
 		      size_t *values_at)
 {
@@ -481,9 +482,9 @@ static int import_run(struct plog *p, int64_t now_ms, const struct copy_in *in, 
 	if (in->head.cleaned_ms == COPY_WHOLE)
 		r = plog_prepare(p, now_ms, h.data_len, h.total_len);
 	else
-		r = prepare_cleaned(p, in->head.cleaned_ms);
+		r = prepare_compacted(p, in->head.cleaned_ms);
 	if (!r && !fits(p, &h, 0))
-		r = new_behind(p, h.base_offset, h.plain_pos, 1, in->head.cleaned_ms);
+		r = new_segment_after_gap(p, h.base_offset, h.plain_pos, 1, in->head.cleaned_ms);
 	if (r)
 		return r;
 	seg = plog_active(p);
@@ -503,12 +504,13 @@ static int import_run(struct plog *p, int64_t now_ms, const struct copy_in *in, 
 	return write_run(p, now_ms, values, len);
 }
 
-/* Nothing is there but the place where it goes on. */
+/* Imports an export that has no batches, only the offset and position at which the log
+ * continues. */
 static int import_gap(struct plog *p, int64_t now_ms, const struct copy_head *h)
 {
-	int r = prepare_cleaned(p, h->cleaned_ms);
+	int r = prepare_compacted(p, h->cleaned_ms);
 
-	return r ? r : new_behind(p, h->next, h->next_pos, 0, now_ms);
+	return r ? r : new_segment_after_gap(p, h->next, h->next_pos, 0, now_ms);
 }
 
 int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len)
@@ -528,7 +530,7 @@ int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len)
 	return r;
 }
 
-/* ---- Without a log ---- */
+/* ---- Reading an export without a log ---- */
 
 int copy_reader_init(struct copy_reader *r, const void *data, size_t len)
 {

@@ -1,19 +1,22 @@
 /*
- * Leader epochs of a log: they never fall from one record to the next. See copy.h.
+ * Looks up leader epochs in a log (see copy.h). Epochs never decrease from one record to the next.
  *
- * Of a record that compaction has removed the epoch is not known; that of the next one there is is
- * taken for it. A copy that still has the record, of that epoch, has it from the same leader as the
- * next one, so that both logs are the same up to there. One that has it of another epoch may have
- * written it while others went on without it, and is cut behind the last record that both have. A
- * copy that ends in a gap has got that from a leader: all of it was committed, and needs no
- * comparison (-1).
+ * The epoch of a record that compaction has removed is unknown, so the epoch of the next remaining
+ * record is used instead. This is safe in each case:
+ *
+ * - If another replica still has the record with that epoch, the record came from the same leader
+ *   as the next one. The two logs are then identical up to it.
+ * - If that replica has it with another epoch, it may have diverged. It is truncated after the last
+ *   record that both replicas have.
+ * - If a replica ends in a gap, it received the gap from a leader. Its whole log was then
+ *   committed, and needs no comparison (-1).
  */
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
 
-/* The first batch that reaches beyond offset. 1; 0: there is none. */
+/* Finds the first batch that ends after `offset`. Returns 1, or 0 if there is none. */
 static int head_at(struct plog *p, int64_t offset, struct batch_head *ret)
 {
 	uint32_t idx = p->seg_cnt ? plog_seg_of_offset(p, offset) : 0;
@@ -63,7 +66,8 @@ int plog_epoch_end(struct plog *p, int32_t epoch, int32_t *ret_epoch, int64_t *r
 		last = -1;
 	else
 		lo = hi;
-	/* The last batch that is not newer ends at lo; those that reach beyond hi are. */
+	/* Invariant: the last batch known to be at most `epoch` ends at lo. All batches that end
+	 * after hi are newer. */
 	while (lo < hi) {
 		int64_t mid = lo + (hi - lo) / 2;
 		struct batch_head h;

@@ -1,14 +1,14 @@
 /*
- * Values that are damaged are written anew from another copy of the log (copy.h). The description
- * here says what they must be, so nothing that comes from elsewhere is believed; and a stop in the
- * middle leaves what is damaged as it was before: damaged.
+ * Overwrites corrupt values with those from another replica (copy.h). The received values must
+ * match the checksum in the local batch metadata, so the other replica need not be trusted. A crash
+ * during the write is harmless, because the bytes were already corrupt.
  */
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
 
-/* The first batch of an export, and its values. */
+/* Validates and returns the first batch of an export, and its values. */
 static int first_batch(const uint8_t *data, size_t len, struct batch_head *ret,
 		       const uint8_t **ret_values)
 {

@@ -1,15 +1,15 @@
 /*
- * Cutting a log. The files change in the order in which recovery cuts a torn tail (plog_open.c), so
- * that a stop in the middle leaves what it finds the end of: indexes first, then whole segments
- * from the last backwards, then .data before .meta.
+ * Truncates a log. The files change in the same order as when recovery removes a torn tail
+ * (plog_open.c): indexes first, then whole segments from the last backward, then .data before
+ * .meta. Recovery can therefore find the end of the log after a crash at any point.
  */
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
 
-/* The last granule that begins at or before offset; of a cleaned segment all: where the batch
- * before ends cannot be told from the one behind. */
+/* Sets *at to the last index entry at or before `offset`. A compacted segment is scanned from its
+ * start instead, because after a gap an entry does not show where the previous batch ends. */
 static void begin_at(const struct segment *seg, int64_t offset, struct plog_point *at)
 {
 	const struct index *x = &seg->index;
@@ -76,8 +76,8 @@ int plog_find_end(struct plog *p, int64_t offset, struct plog_point *ret)
 	return 0;
 }
 
-/* Whether there are cleaned segments among those from idx on, or before them: a gap would then be
- * taken for cleaned away. */
+/* Whether any segment from idx - 1 onward is compacted. If so, recovery would mistake a missing
+ * segment for a compaction gap. */
 static int has_cleaned(struct plog *p, uint32_t idx, bool *ret)
 {
 	*ret = false;
@@ -91,7 +91,8 @@ static int has_cleaned(struct plog *p, uint32_t idx, bool *ret)
 	return 0;
 }
 
-/* Nobody is given anything of it any more. in_order: it must not outlive the one before. */
+/* Deletes the last segment, and readers get no more data from it. With in_order, the deletion is
+ * made durable before the previous segment is touched. */
 static int remove_last(struct plog *p, bool in_order)
 {
 	struct segment *seg = plog_active(p);
@@ -128,7 +129,7 @@ static int truncate_last(struct plog *p, const struct plog_point *at)
 	return 0;
 }
 
-/* Decoded batches of the segment: others are going to stand at their offsets. */
+/* Invalidates the segment's cached batches, because their offsets will be reused. */
 static void forget_batches(struct plog *p, const struct segment *seg)
 {
 	for (unsigned i = 0; i < CACHE_SLOT_CNT && p->cache; i++)
@@ -147,7 +148,7 @@ int plog_truncate(struct plog *p, const struct plog_point *at)
 
 	PRE(!plog_owes(p) && !p->undo_owed && p->leftover_base < 0);
 	PRE(!last || last->base_offset == at->segment_base);
-	/* Whatever may be missing is so before anything is touched. */
+	/* Open the files first, so that a failure happens before anything has changed. */
 	if (!r && last) {
 		r = segment_fd(last, SEGMENT_META);
 		if (r >= 0)
@@ -162,7 +163,7 @@ int plog_truncate(struct plog *p, const struct plog_point *at)
 		r = remove_last(p, in_order);
 	if (!r && last)
 		r = truncate_last(p, at);
-	/* Names of indexes may come back: recovery does not trust them. */
+	/* Deleted indexes need no sync. Recovery does not trust one that reappears. */
 	if (!r && has_more)
 		r = disk_sync_dir(p->disk, p->dir);
 	if (r)

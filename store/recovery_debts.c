@@ -1,5 +1,6 @@
 /*
- * Start-up: the file debts, and what its slots say of partitions that are not opened yet.
+ * Opens the `debts` file at startup. Its slots validate lines whose batch metadata is still
+ * pending, so a partition's slots are preserved until the partition is opened.
  */
 #include "base/log.h"
 #include "store/store_impl.h"
@@ -15,10 +16,9 @@ static int newest_first(const void *a, const void *b)
 	return (x->sequence < y->sequence) - (x->sequence > y->sequence);
 }
 
-/* Slots of partitions that are not opened yet stay taken until they are: all that name one, since a
- * partition may have had several at once, and which of them say something is seen when it is
- * opened. */
-static int keep_debts(struct store *s)
+/* Reserves all slots of each unopened partition. A partition may have had several at once, and only
+ * its recovery can determine which of them matter. */
+static int reserve_debts(struct store *s)
 {
 	struct debt got[2];
 
@@ -31,7 +31,7 @@ static int keep_debts(struct store *s)
 			i += (int)DEBT_RUN - 1;
 			continue;
 		}
-		/* A process that was killed may have torn one; a clean stop leaves none. */
+		/* A killed process may leave a torn slot, but a clean shutdown does not. */
 		if (debt_clear_torn(slot) && s->clean_start)
 			LOG_AT(LOG_WARN, "debts", 0,
 			       "a copy of the slot at position %zu does not match its checksum",
@@ -40,8 +40,8 @@ static int keep_debts(struct store *s)
 			continue;
 		s->debts.sequence = MAX(s->debts.sequence, got[0].sequence);
 		part = store_part_find(s, got[0].topic_id, got[0].partition);
-		/* One that the checkpoint does not know was perhaps never opened by the life that
-		 * stopped cleanly, after another was killed. */
+		/* Even after a clean shutdown, a partition without an exact checkpoint entry needs
+		 * its slots. The last run may never have opened it after an earlier crash. */
 		if (s->clean_start && part && part->exact)
 			continue;
 		err = store_part_get(s, got[0].topic_id, got[0].partition, &part);
@@ -90,7 +90,7 @@ void store_debts_give_back(struct store *s, struct part *part)
 	part->debt_slot = -1;
 }
 
-/* The file as it is to be: what an earlier life has put there stays. */
+/* Extends the file to its full length with zeros, preserving the existing content. */
 static int fill_debts(struct store *s)
 {
 	struct disk_stat st = { 0 };
@@ -100,7 +100,7 @@ static int fill_debts(struct store *s)
 
 	if (!len)
 		return err;
-	/* Who wrote a checkpoint had made it before. */
+	/* The file is created before the first checkpoint, so it must have been truncated. */
 	if (s->ckpt_sequence)
 		LOG_AT(LOG_WARN, "debts", 0,
 		       "is truncated at position %llu; records that the missing part validated are "
@@ -109,11 +109,12 @@ static int fill_debts(struct store *s)
 	zeros = calloc(1, len);
 	err = zeros ? disk_write(s->disk, s->debt_fd, zeros, len, st.size) : -ENOMEM;
 	free(zeros);
-	/* A page that has no block yet would end the process when it is stored to. */
+	/* Allocate the blocks now. A store to a mapped page without a block could kill the
+	 * process. */
 	return err ? err : disk_fsync(s->disk, s->debt_fd);
 }
 
-/* A file with the same bytes takes its place, where there is room for it. */
+/* Replaces the file with a copy that shares no blocks, if there is enough disk space. */
 static int remake_debts(struct store *s)
 {
 	void *bytes = malloc(DEBT_FILE_LEN);
@@ -145,10 +146,12 @@ static int remake_debts(struct store *s)
 }
 
 /*
- * Where there is no room for the file, or something else has its name, or it cannot be mapped here
- * (-ENODEV), every line is described at once: slower, no less safe. Any other error may pass, and
- * the lines that the file vouches for would be cut without it: the start fails, and the next one
- * has them.
+ * Opens and maps the file. The broker can run without it if the disk is full, the name belongs to
+ * something other than a regular file, or mmap is unsupported (-ENODEV). Batch metadata is then
+ * written immediately for every line, which is slower but equally safe.
+ *
+ * Any other error may be transient, and recovery without the file would truncate the lines that it
+ * validates. Startup therefore fails, so that a later startup can recover them.
  */
 int store_open_debts(struct store *s, struct store_open_report *rep)
 {
@@ -174,5 +177,5 @@ int store_open_debts(struct store *s, struct store_open_report *rep)
 		return 0;
 	}
 	debt_table_init(&s->debts, s->debt_mem);
-	return keep_debts(s);
+	return reserve_debts(s);
 }

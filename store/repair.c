@@ -1,15 +1,16 @@
 /*
- * A closed segment of which more than some plain values is damaged is written anew (rewrite.h):
- * what of it holds is copied, and what does not is asked for, from another copy of the log.
+ * Repairs a closed segment by rewriting it (rewrite.h). This is needed if the corruption affects
+ * more than some uncompressed values. Intact batches are copied, and the others are fetched from
+ * another replica.
  *
- *   M_BEGIN   what its head says, or must have said
- *   M_COPY    batch by batch, up to where something does not hold
- *   M_WAIT    for records of another copy, up to where this one holds again
- *   M_SYNC    both files are synced, and the directory
- *   M_DIR     .meta has its name, and the directory is synced
+ *   M_BEGIN   reads the segment header, or reconstructs it
+ *   M_COPY    copies batches until it reaches corruption
+ *   M_WAIT    receives records from another replica, up to the next intact batch
+ *   M_SYNC    syncs both new files and the directory
+ *   M_DIR     .meta is renamed; syncs the directory
  *
- * The other copy may be cleaned further, or less far. So the new segment has the next generation,
- * in which records may be missing, and of a compacted log it is to be cleaned anew.
+ * The other replica may be more or less compacted than this one. The new segment therefore gets the
+ * next generation, which permits gaps. In a compacted log it is also marked for another compaction.
  */
 #include "base/log.h"
 #include "store/copy.h"
@@ -20,35 +21,35 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* By then every other broker was asked, more than once. */
+/* How long to wait for records. Every other broker is asked more than once within this time. */
 #define WAIT_MS 20000
-#define LOOK_MS 1000
+#define POLL_MS 1000
 
-enum mending_state { M_BEGIN, M_COPY, M_WAIT, M_SYNC, M_DIR };
+enum repair_state { M_BEGIN, M_COPY, M_WAIT, M_SYNC, M_DIR };
 
 struct mending {
 	struct plog *p;
-	struct segment *seg; /* referred to */
-	enum mending_state state;
+	struct segment *seg; /* holds a reference */
+	enum repair_state state;
 	struct rewrite w;
 	struct clean_map no_keys;
-	struct clean_rule rule; /* all stays that lies in this segment */
+	struct clean_rule rule; /* keeps every record in the segment's range */
 	struct meta_scan scan;
-	struct buf meta, values; /* the scan's; of a batch */
+	struct buf meta, values; /* buffers for the scan and for one batch's values */
 	struct record *recs;
 	uint32_t recs_cap;
-	bool is_closed;	   /* nothing more of the old descriptions can be read */
-	bool is_lacking;   /* values behind `next` do not hold */
-	uint64_t bad_end;  /* of the frame that did not hold last */
-	int64_t next;	   /* all before it is written, or was cleaned away */
-	uint64_t pos;	   /* in the plain file: behind what is written */
-	uint64_t data_end; /* of the old values that were come to */
-	int64_t until;	   /* M_WAIT: what is asked for ends here */
-	int64_t since_ms;  /* mono: the last time that something came */
-	uint64_t fetched;  /* bytes of others */
+	bool is_meta_lost; /* the rest of the old batch metadata is unreadable */
+	bool has_skipped;  /* corrupt values were skipped after `next` */
+	uint64_t bad_end;  /* end of the last corrupt frame */
+	int64_t next;	   /* all earlier offsets are written or compacted away */
+	uint64_t pos;	   /* position in the partition file after the last batch written */
+	uint64_t data_end; /* end of the old values processed so far */
+	int64_t until;	   /* M_WAIT: end of the requested range */
+	int64_t since_ms;  /* monotonic time of the last progress */
+	uint64_t fetched;  /* bytes received from other replicas */
 };
 
-/* The first segment that is to be written anew; NULL: none. */
+/* Returns the first segment that needs a rewrite, or NULL. */
 static struct segment *find_broken(const struct plog *p)
 {
 	for (uint32_t i = 0; i + 1 < p->seg_cnt; i++)
@@ -65,7 +66,7 @@ bool mending_find(struct plog *p, int64_t *ret_end)
 	if (!seg)
 		return false;
 	*ret_end = p->segs[plog_seg_of_offset(p, seg->base_offset) + 1]->base_offset;
-	/* What lies behind the watermark may be cut yet. */
+	/* Records past the high watermark may still be truncated. */
 	return *ret_end <= p->watermark;
 }
 
@@ -78,7 +79,7 @@ int mending_new(struct plog *p, struct mending **ret)
 		return seg ? -ENOMEM : -ENOENT;
 	m->p = p;
 	m->seg = seg;
-	/* It is tried once; what stays damaged is found again. */
+	/* Make one attempt. Scrubbing finds any remaining corruption again. */
 	seg->is_broken = false;
 	segment_ref(seg);
 	buf_init(&m->meta);
@@ -112,8 +113,8 @@ bool mending_is_committed(const struct mending *m)
 	return m->state == M_DIR;
 }
 
-/* What a head that does not hold said: the segment before ends there. */
-static int work_out_head(struct mending *m, uint32_t idx, struct segment_head *h)
+/* Reconstructs a corrupt header from the end of the previous segment. */
+static int reconstruct_head(struct mending *m, uint32_t idx, struct segment_head *h)
 {
 	struct plog *p = m->p;
 	struct segment *prev = idx ? p->segs[idx - 1] : NULL;
@@ -139,14 +140,14 @@ static int step_begin(struct mending *m)
 	int r = segment_load(seg);
 
 	ASSERT(p->segs[idx] == seg && idx + 1 < p->seg_cnt);
-	m->is_closed = r == -EIO || seg->bad_head;
+	m->is_meta_lost = r == -EIO || seg->bad_head;
 	if (r && r != -EIO)
 		return r;
 	h.base_pos = seg->base_pos;
 	h.prev_max_ts_ms = seg->prev_max_ts_ms;
 	r = segment_load(p->segs[idx + 1]);
-	if (!r && m->is_closed)
-		r = work_out_head(m, idx, &h);
+	if (!r && m->is_meta_lost)
+		r = reconstruct_head(m, idx, &h);
 	if (r)
 		return r;
 	h.created_ms = CLEAN_PARTLY;
@@ -158,7 +159,7 @@ static int step_begin(struct mending *m)
 	return seg->generation == UINT32_MAX ? -EOVERFLOW : rewrite_begin(&m->w, seg, &h);
 }
 
-/* What follows on from what is written. -ERANGE: it does not. */
+/* Appends a batch to the new segment. Fails with -ERANGE if it overlaps earlier batches. */
 static int put(struct mending *m, const uint8_t *desc, const uint8_t *values,
 	       const struct batch_head *h)
 {
@@ -182,12 +183,13 @@ static int put(struct mending *m, const uint8_t *desc, const uint8_t *values,
 	return 0;
 }
 
-/* Another copy is asked for what is missing before that offset. False: nothing is. */
-static bool ask(struct mending *m, int64_t until)
+/* Requests the missing records before `until` from another replica. Returns false if none are
+ * missing. */
+static bool request_missing(struct mending *m, int64_t until)
 {
 	int64_t from = MAX(m->next, m->p->start_offset);
 
-	m->is_lacking = false;
+	m->has_skipped = false;
 	if (from >= until)
 		return false;
 	m->next = from;
@@ -196,7 +198,7 @@ static bool ask(struct mending *m, int64_t until)
 	return true;
 }
 
-/* 1: they are in m->values; 0: they do not hold. */
+/* Reads a batch's values into m->values. Returns 1, or 0 if they are corrupt. */
 static int read_values(struct mending *m, const struct batch_head *h)
 {
 	const struct pack *pack;
@@ -218,14 +220,14 @@ static int read_values(struct mending *m, const struct batch_head *h)
 	return 0;
 }
 
-/* All of the old segment was come to. */
+/* Finishes copying at the end of the old segment, unless its tail must still be fetched. */
 static int copy_end(struct mending *m, bool is_torn)
 {
 	uint32_t idx = plog_seg_of_offset(m->p, m->seg->base_offset);
 	const struct segment *next = m->p->segs[idx + 1];
 	int r;
 
-	if (is_torn && ask(m, next->base_offset))
+	if (is_torn && request_missing(m, next->base_offset))
 		return 0;
 	r = rewrite_flush(&m->w);
 	if (r)
@@ -234,36 +236,36 @@ static int copy_end(struct mending *m, bool is_torn)
 	return rewrite_end(&m->w, m->seg);
 }
 
-/* The next batch of the old segment. */
+/* Copies the next batch of the old segment. */
 static int copy_batch(struct mending *m, uint64_t *left)
 {
 	struct batch_head h = { 0 };
 	bool is_torn;
-	int r = m->is_closed ? 0 : meta_scan_next(&m->scan, &h);
+	int r = m->is_meta_lost ? 0 : meta_scan_next(&m->scan, &h);
 
-	/* The device does not give the descriptions. */
+	/* The device cannot read the batch metadata. */
 	if (r == -EIO) {
-		m->is_closed = true;
+		m->is_meta_lost = true;
 		r = 0;
 	}
 	if (r < 0)
 		return r;
-	/* Where nothing was cleaned nothing is missing. */
-	is_torn = m->is_closed || m->scan.gap || !m->seg->generation || m->is_lacking;
+	/* A gap means lost records after corruption, or in a segment that was never compacted. */
+	is_torn = m->is_meta_lost || m->scan.gap || !m->seg->generation || m->has_skipped;
 	if (!r)
 		return copy_end(m, is_torn || m->data_end != m->seg->data_len);
 	r = read_values(m, &h);
 	*left -= MIN(*left, h.total_len + h.data_len);
-	/* Once more, when its bytes are there, or those before it. */
-	if (r < 0 || (r && is_torn && ask(m, h.base_offset))) {
+	/* Retry this batch once its bytes, or the missing records before it, have arrived. */
+	if (r < 0 || (r && is_torn && request_missing(m, h.base_offset))) {
 		m->scan.pos = h.meta_pos;
 		return MIN(r, 0);
 	}
 	m->data_end = h.data_pos + h.data_len;
-	/* A batch of the other copy may reach into this one. */
+	/* A batch from the other replica may overlap this one. */
 	if (r && h.base_offset >= m->next)
 		return put(m, m->scan.desc, m->values.data, &h);
-	m->is_lacking = true;
+	m->has_skipped = true;
 	return 0;
 }
 
@@ -285,7 +287,7 @@ static int step_commit(struct mending *m)
 	int meta = segment_fd(m->seg, SEGMENT_META), data, r;
 	bool has_begun;
 
-	/* Whoever reads the old segment goes on by its descriptors; one may be missing. */
+	/* Open the old files, so that current readers can continue. Either file may be missing. */
 	data = meta < 0 && meta != -EIO ? meta : segment_fd(m->seg, SEGMENT_DATA);
 	if (data < 0 && data != -EIO)
 		return data;
@@ -323,7 +325,7 @@ int mending_step(struct store *s, struct mending *m, struct disk_req *ret_req, b
 	case M_WAIT:
 		if (s->mono_ms - m->since_ms >= WAIT_MS)
 			return -ENODATA;
-		s->clean.due_ms = s->mono_ms + LOOK_MS;
+		s->clean.due_ms = s->mono_ms + POLL_MS;
 		break;
 	case M_SYNC:
 		r = step_commit(m);
@@ -350,7 +352,7 @@ int mending_put(struct store *s, struct mending *m, const void *data, size_t len
 	PRE(m->state == M_WAIT);
 	if (err)
 		return err;
-	/* It is the answer to an earlier question. */
+	/* This is the response to an earlier request. */
 	if (r.from != m->next)
 		return -ERANGE;
 	while (!err && m->next < m->until && (err = copy_reader_next(&r)) > 0 &&
@@ -381,7 +383,7 @@ int mending_stop(struct mending *m)
 	if (r)
 		return r;
 	r = rewrite_replace(&m->w, &m->seg);
-	/* A name that is refused is given by the next start. */
+	/* If the rename fails, the next startup completes it. */
 	if (r)
 		return r == -EIO ? r : 0;
 	return disk_sync_dir(d, m->p->dir);

@@ -1,17 +1,20 @@
 /*
- * Retention: by which clock it goes, whose log start is raised, and what is said of it. Starts that
- * somebody asks to have raised go the same way.
+ * Retention: its clock, raising the log start offset, and logging the deletions. Explicit requests
+ * to raise a log start use the same steps.
  *
- * One wrong answer of the wall clock, days ahead, would make every record look old. So retention
- * has a clock of its own (store_steady_ms): the wall clock, except that a jump forward counts only
- * when the clock has been steady for STORE_STEADY_MS; until then the time goes on from where it
- * was. A jump back counts at once: it deletes nothing.
+ * A single wall clock reading that is days ahead would make every record look old. Retention
+ * therefore has its own clock, store_steady_ms(). It follows the wall clock, except that a forward
+ * jump takes effect only after the wall clock has been steady for STORE_STEADY_MS. Until then, time
+ * continues from its value before the jump. A backward jump takes effect immediately, because it
+ * deletes nothing.
  *
- * A start knows no time that went on. The modification time of meta.properties, a file that nothing
- * else changes, is kept at what this clock said last, and a start that finds the wall clock further
- * ahead of it than STORE_STEADY_MS takes that for a jump. The checkpoint is written by every start,
- * so its time is what the wall clock said in the life before: where that one was ahead as well, and
- * so long ago, the clock has been steady from one life to the next.
+ * At startup there is no monotonic time to compare with. The store therefore saves this clock in
+ * the modification time of meta.properties, which nothing else changes. If the wall clock at
+ * startup is more than STORE_STEADY_MS ahead of the saved time, that is treated as a jump.
+ *
+ * Every startup also writes the checkpoint, so its modification time shows the wall clock of the
+ * previous run. If that time was already ahead and is at least STORE_STEADY_MS old, the clock has
+ * been steady across the two runs, and the jump is accepted.
  */
 #include "base/log.h"
 #include "store/store_impl.h"
@@ -20,8 +23,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* How often meta.properties is told the time: it must not fall behind by STORE_STEADY_MS. */
-#define TOLD_EVERY_MS (STORE_STEADY_MS / 4)
+/* How often the time is saved in meta.properties. It must not lag by STORE_STEADY_MS. */
+#define SAVE_EVERY_MS (STORE_STEADY_MS / 4)
 
 /* ---- The clock ---- */
 
@@ -48,7 +51,7 @@ void steady_open(struct store *s)
 	       (long long)((s->now_ms - told_ms) / 1000));
 }
 
-static void steady_tell(struct store *s)
+static void steady_save(struct store *s)
 {
 	s->steady.told_ms = store_steady_ms(s);
 	disk_set_mtime(s->disk, "meta.properties", s->steady.told_ms);
@@ -80,14 +83,14 @@ void steady_tick(struct store *s, int64_t jump_ms)
 		s->steady.is_held = false;
 	if (!s->steady.is_held)
 		s->steady.skew_ms = s->skew_ms;
-	if (llabs(store_steady_ms(s) - s->steady.told_ms) >= TOLD_EVERY_MS)
-		steady_tell(s);
+	if (llabs(store_steady_ms(s) - s->steady.told_ms) >= SAVE_EVERY_MS)
+		steady_save(s);
 }
 
 void steady_close(struct store *s)
 {
 	if (s->ticked)
-		steady_tell(s);
+		steady_save(s);
 }
 
 int64_t store_steady_ms(const struct store *s)
@@ -95,9 +98,9 @@ int64_t store_steady_ms(const struct store *s)
 	return s->mono_ms + s->steady.skew_ms;
 }
 
-/* ---- What is said of it ---- */
+/* ---- Logging deletions ---- */
 
-/* What went of one partition. */
+/* The records deleted from one partition. */
 struct removed {
 	uint8_t topic_id[16];
 	uint32_t partition;
@@ -113,12 +116,12 @@ static int by_topic(const void *a, const void *b)
 	return r ? r : x->by_size - y->by_size;
 }
 
-static void tell_topic(struct store *s, const struct removed *r)
+static void log_topic(struct store *s, const struct removed *r)
 {
 	const struct part *part = store_part_find(s, r->topic_id, r->partition);
 	char topic[TOPIC_DIR_MAX];
 
-	/* The topic was deleted meanwhile. */
+	/* The topic has been deleted in the meantime. */
 	if (!part || !part->plog)
 		return;
 	snprintf(topic, sizeof(topic), "%s", part->plog->dir);
@@ -129,8 +132,8 @@ static void tell_topic(struct store *s, const struct removed *r)
 			  : "they were older than retention.ms");
 }
 
-/* One line for each topic and reason. */
-static void tell_removed(struct store *s)
+/* Logs one line for each topic and reason. */
+static void log_removed(struct store *s)
 {
 	struct removed *v = (struct removed *)s->removed.data;
 	size_t cnt = s->removed.len / sizeof(*v);
@@ -146,7 +149,7 @@ static void tell_removed(struct store *s)
 			sum = i;
 		}
 		if (i + 1 == cnt || by_topic(&v[sum], &v[i + 1]))
-			tell_topic(s, &v[sum]);
+			log_topic(s, &v[sum]);
 	}
 	buf_reset(&s->removed);
 }
@@ -161,16 +164,17 @@ void retention_done(struct store *s, struct part *part, uint64_t records, uint64
 	if (!part->raise_expires)
 		return;
 	part->raise_expires = false;
-	/* Both may be true: what is left says whether its size alone was enough. */
+	/* Both limits may apply. The remaining size shows whether retention.bytes alone
+	 * sufficed. */
 	r.by_size = p->config.retention_bytes >= 0 &&
 		    plog_bytes(p) >= (uint64_t)p->config.retention_bytes;
 	memcpy(r.topic_id, part->e.topic_id, 16);
-	/* Without memory for it there is no line. */
+	/* If memory runs out, the log lines are dropped. */
 	buf_put(&s->removed, &r, sizeof(r));
 	if (buf_err(&s->removed))
 		buf_reset(&s->removed);
 	if (list_is_empty(&s->raising))
-		tell_removed(s);
+		log_removed(s);
 }
 
 static void raise_begin(struct store *s, struct part *part, int64_t offset, uint64_t pos)
@@ -184,7 +188,7 @@ static void raise_begin(struct store *s, struct part *part, int64_t offset, uint
 
 void retention_check(struct store *s)
 {
-	tell_removed(s);
+	log_removed(s);
 	LIST_FOREACH(node, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
 		uint64_t pos;
@@ -203,17 +207,17 @@ void retention_check(struct store *s)
 	}
 }
 
-/* ---- Starts that somebody asks for ---- */
+/* ---- Explicit requests to raise the log start ---- */
 
-struct ask {
+struct raise_request {
 	struct list link; /* in store->asks */
 	struct part *part;
 	int64_t offset;
 	uint64_t pos;
-	struct store_note *note; /* told when the last ask that has it is done */
+	struct store_note *note; /* delivered when all requests that share it are done */
 };
 
-static void ask_done(struct store *s, struct ask *a)
+static void request_done(struct store *s, struct raise_request *a)
 {
 	if (!--a->note->asks)
 		list_put(&s->notes, &a->note->link);
@@ -224,18 +228,18 @@ static void ask_done(struct store *s, struct ask *a)
 void asks_step(struct store *s)
 {
 	LIST_FOREACH_SAFE(node, tmp, &s->asks) {
-		struct ask *a = LIST_ENTRY(node, struct ask, link);
+		struct raise_request *a = LIST_ENTRY(node, struct raise_request, link);
 		struct part *part = a->part;
 
 		if (part->deleted || part->plog->start_offset >= a->offset) {
-			ask_done(s, a);
+			request_done(s, a);
 			continue;
 		}
-		/* One that is under way ends first. */
+		/* Wait for a raise or a compaction in progress. */
 		if (part->raise != R_NONE || part->cleaning)
 			continue;
-		/* So that the segment which is written to can go as well. On a full disk it stays,
-		 * and gives its room back when it is full. */
+		/* Roll the log so that the active segment can be deleted too. If a full disk
+		 * prevents that, its space is reclaimed once the segment is full. */
 		if (a->offset == part->plog->next_offset && plog_roll(part->plog, s->now_ms))
 			LOG_AT(LOG_WARN, part->plog->dir, 0, "the last segment cannot be sealed");
 		raise_begin(s, part, a->offset, a->pos);
@@ -253,13 +257,13 @@ int store_raise_starts(struct store *s, const struct store_start *starts, unsign
 		return err;
 	list_init(&asks);
 	for (unsigned i = 0; i < cnt && !err; i++) {
-		struct ask *a = malloc(sizeof(*a));
+		struct raise_request *a = malloc(sizeof(*a));
 
 		if (a) {
-			*a = (struct ask){ .part = store_part_of(starts[i].log),
-					   .offset = starts[i].offset,
-					   .pos = starts[i].pos,
-					   .note = note };
+			*a = (struct raise_request){ .part = store_part_of(starts[i].log),
+						     .offset = starts[i].offset,
+						     .pos = starts[i].pos,
+						     .note = note };
 			list_init(&a->link);
 			list_put(&asks, &a->link);
 		}
@@ -268,7 +272,7 @@ int store_raise_starts(struct store *s, const struct store_start *starts, unsign
 	LIST_FOREACH_SAFE(node, tmp, &asks) {
 		list_remove(node);
 		if (err)
-			free(LIST_ENTRY(node, struct ask, link));
+			free(LIST_ENTRY(node, struct raise_request, link));
 		else
 			list_put(&s->asks, node);
 	}
@@ -289,5 +293,5 @@ bool store_is_raising(const struct store *s)
 void asks_free(struct store *s)
 {
 	LIST_FOREACH_SAFE(node, tmp, &s->asks)
-		ask_done(s, LIST_ENTRY(node, struct ask, link));
+		request_done(s, LIST_ENTRY(node, struct raise_request, link));
 }

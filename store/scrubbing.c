@@ -1,8 +1,10 @@
 /*
- * Closed segments are read again (scrub.h), so that damage is known before somebody needs what it
- * has taken. They are numbered through over all open logs and read in turn, one after the other, so
- * that log.scrub.interval.ms sees each of them once. The clock says with which one a start begins:
- * so a broker that is started often comes to all of them, too.
+ * Schedules the scrubbing of closed segments (scrub.h), so that corruption is found before a reader
+ * needs the data, and starts repairs.
+ *
+ * The closed segments of all open logs are numbered consecutively and scrubbed one at a time, each
+ * once per log.scrub.interval.ms. The wall clock selects the first segment after a startup, so a
+ * broker that restarts often still covers all of them.
  */
 #include "base/clock.h"
 #include "base/log.h"
@@ -14,10 +16,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Between two slices: the disk is there for others. */
-#define REST_MS 100
+/* Pause between two slices, which leaves the disk to other requests. */
+#define PAUSE_MS 100
 
-/* Of a log that may not be open. */
+/* Returns the number of closed segments. p is NULL if the log is not open. */
 static uint32_t closed_cnt(const struct plog *p)
 {
 	return p && p->seg_cnt ? p->seg_cnt - 1 : 0;
@@ -32,7 +34,7 @@ static uint64_t count_closed(const struct store *s)
 	return cnt;
 }
 
-/* The closed segment of that number; NULL: there are not so many. */
+/* Returns the closed segment with this number, or NULL if there are fewer. */
 static struct segment *find_closed(const struct store *s, uint64_t number)
 {
 	LIST_FOREACH(node, &s->parts) {
@@ -45,7 +47,7 @@ static struct segment *find_closed(const struct store *s, uint64_t number)
 	return NULL;
 }
 
-/* The one whose turn it is; NULL: there is none. The next one has its turn at scrub.due_ms. */
+/* Returns the segment to scrub now, or NULL, and schedules the next one in scrub.due_ms. */
 static struct segment *take_next(struct store *s)
 {
 	int64_t interval_ms = s->config.scrub_ms;
@@ -68,15 +70,15 @@ static void scrub_submit(struct store *s)
 	int err = store_submit(s, &s->scrub.req, s);
 
 	s->scrub.is_busy = !err;
-	/* Too much is under way. */
-	s->scrub.due_ms = s->mono_ms + REST_MS;
+	/* If too many requests were in flight, the submission is retried after the same pause. */
+	s->scrub.due_ms = s->mono_ms + PAUSE_MS;
 }
 
 static void scrub_begin(struct store *s, struct segment *seg)
 {
 	if (scrub_new(seg, &s->scrub.scrub))
 		return;
-	/* Whoever only holds a segment does not keep its files from being changed. */
+	/* Unlike a reference, a hold does not prevent the segment's files from being replaced. */
 	segment_hold(seg);
 	s->scrub.seg = seg;
 	s->scrub.was_packed = seg->is_packed;
@@ -86,7 +88,7 @@ static void scrub_begin(struct store *s, struct segment *seg)
 	scrub_submit(s);
 }
 
-/* Whether the files that were read are still those of the log. */
+/* Whether the scrubbed files still belong to the log. */
 static bool is_current(const struct store *s)
 {
 	const struct segment *seg = s->scrub.seg;
@@ -96,8 +98,8 @@ static bool is_current(const struct store *s)
 	       seg->is_packed == s->scrub.was_packed && !store_part_of(seg->plog)->deleted;
 }
 
-/* Of a copy the others have what this one lacks. */
-static void take_lacks(struct plog *p, const struct scrub_found *found)
+/* Notes the batches to fetch from another replica, if the log is replicated. */
+static void note_corrupt_batches(struct plog *p, const struct scrub_found *found)
 {
 	size_t len = found->lack_cnt * sizeof(found->lacks[0]);
 
@@ -108,8 +110,8 @@ static void take_lacks(struct plog *p, const struct scrub_found *found)
 		memcpy(p->lacks, found->lacks, len);
 }
 
-/* Values alone are mended where they stand. */
-static void take_damage(struct segment *seg, const struct scrub_found *found)
+/* Corrupt values are repaired in place. Any other corruption requires a rewrite. */
+static void note_corruption(struct segment *seg, const struct scrub_found *found)
 {
 	struct plog *p = seg->plog;
 
@@ -117,11 +119,11 @@ static void take_damage(struct segment *seg, const struct scrub_found *found)
 	seg->is_broken = found->damage > found->lack_cnt && p->watermark != INT64_MAX;
 	p->has_broken |= seg->is_broken;
 	if (found->lack_cnt && !seg->is_broken)
-		take_lacks(p, found);
+		note_corrupt_batches(p, found);
 }
 
-/* It has its turn next. */
-static void read_again(struct store *s, struct segment *seg)
+/* Schedules the segment to be scrubbed next. */
+static void scrub_next(struct store *s, struct segment *seg)
 {
 	segment_hold(seg);
 	s->scrub.again = seg;
@@ -130,15 +132,15 @@ static void read_again(struct store *s, struct segment *seg)
 		s->scrub.due_ms = s->mono_ms;
 }
 
-/* Damage that somebody has met before scrubbing did is not left until then. */
-static void look_at_met(struct store *s, struct plog *p)
+/* A reader has found corruption. Scrub that segment now instead of waiting for its turn. */
+static void scrub_reported(struct store *s, struct plog *p)
 {
 	struct segment *seg = p->seg_cnt ? p->segs[plog_seg_of_offset(p, p->met_base)] : NULL;
 
 	if (s->scrub.again)
 		return;
 	if (seg && seg != plog_active(p) && !seg->damage && s->config.scrub_ms)
-		read_again(s, seg);
+		scrub_next(s, seg);
 	p->met_base = -1;
 }
 
@@ -148,7 +150,7 @@ int64_t store_lacks(struct store *s, struct plog *p)
 	int64_t end;
 
 	if (p->met_base >= 0)
-		look_at_met(s, p);
+		scrub_reported(s, p);
 	if (p->lack_cnt)
 		return p->lacks[p->lack_cnt - 1];
 	if (!p->has_broken || s->failed)
@@ -175,7 +177,7 @@ int store_mend(struct store *s, struct plog *p, int64_t offset, const void *data
 	sync_begin(s, store_part_of(p));
 	if (--p->lack_cnt || s->scrub.again)
 		return 0;
-	read_again(s, seg);
+	scrub_next(s, seg);
 	return 0;
 }
 
@@ -188,7 +190,7 @@ void scrub_end(struct store *s)
 	s->scrub.due_ms = MAX(s->scrub.turn_ms, s->mono_ms);
 }
 
-static void scrub_go_on(struct store *s)
+static void scrub_continue(struct store *s)
 {
 	struct scrub_found found = scrub_found(s->scrub.scrub);
 
@@ -198,7 +200,7 @@ static void scrub_go_on(struct store *s)
 	}
 	s->stats.bytes_scrubbed += found.bytes;
 	if (!found.err && is_current(s)) {
-		take_damage(s->scrub.seg, &found);
+		note_corruption(s->scrub.seg, &found);
 		scrub_tell(s->scrub.scrub, batch_cache_damage(s->cache));
 	}
 	scrub_end(s);
@@ -211,7 +213,7 @@ void scrub_tick(struct store *s)
 	if (!s->config.scrub_ms || s->scrub.is_busy || s->mono_ms < s->scrub.due_ms)
 		return;
 	if (s->scrub.scrub) {
-		scrub_go_on(s);
+		scrub_continue(s);
 		return;
 	}
 	seg = s->scrub.again ? s->scrub.again : take_next(s);

@@ -20,7 +20,7 @@ void sequences_fini(struct sequences *t)
 	*t = (struct sequences){ 0 };
 }
 
-/* The sort key: the bits that hold the epoch count least. */
+/* The sort key. It makes the epoch bits the least significant ones. */
 static uint64_t key_of(int64_t id)
 {
 	return (uint64_t)id << (64 - SEQUENCE_EPOCH_SHIFT) | (uint64_t)id >> SEQUENCE_EPOCH_SHIFT;

@@ -77,7 +77,7 @@ struct sequences_expiry {
 enum sequence_verdict {
 	SEQUENCE_NEXT,	    /* the append continues the sender's sequence */
 	SEQUENCE_DUPLICATE, /* all its numbers are before the sender's next one */
-	SEQUENCE_OVERLAP,   /* only its first numbers are */
+	SEQUENCE_OVERLAP,   /* only its first numbers are duplicates */
 	SEQUENCE_GAP,	    /* numbers before it are missing */
 	SEQUENCE_UNKNOWN,   /* the table cannot tell which number is next */
 	SEQUENCE_FENCED,    /* the producer has appended in a later epoch */
@@ -96,8 +96,9 @@ void sequences_expire(struct sequences *t, const struct sequences_expiry *e);
 
 /* Compares cnt sequence numbers with the state of sender s, which may be NULL. */
 enum sequence_verdict sequences_check(const struct sender *s, uint32_t sequence, uint32_t cnt);
-/* The same by Kafka's rules: each epoch starts at 0 and fences the earlier ones. id is
- * sequence_client_id() of that epoch. State that was last used before expired_ms is ignored. */
+/* Like sequences_check(), but by Kafka's rules: each epoch starts at 0 and fences the earlier ones.
+ * id is sequence_client_id() of that epoch. State that was last used before expired_ms is
+ * ignored. */
 enum sequence_verdict sequences_check_client(const struct sequences *t, int64_t id, uint16_t epoch,
 					     uint32_t sequence, uint32_t cnt, int64_t expired_ms);
 /* The offset of a client's record, or -1 if it is in none of the recent ranges. */

@@ -111,7 +111,7 @@ struct replay {
 	int64_t bytes_left;
 };
 
-/* The table moves on to that offset without having seen the batches before it. */
+/* Advances the table to `offset`, and records the skipped batches as a hole. */
 static void skip_to(struct sequences *t, int64_t offset)
 {
 	if (t->offset < offset)

@@ -7,21 +7,21 @@ void damage_fini(struct damage *d)
 	*d = (struct damage){ 0 };
 }
 
-void damage_put(struct damage *d, uint64_t place, const char *object, const char *sentence)
+void damage_put(struct damage *d, uint64_t place, const char *object, const char *message)
 {
-	size_t len = strlen(object) + 1, sentence_len = strlen(sentence) + 1;
+	size_t len = strlen(object) + 1, message_len = strlen(message) + 1;
 
 	for (size_t i = 0; i < d->places.len; i += 8)
 		if (le64_load(d->places.data + i) == place)
 			return;
 	if (d->places.len == 8 * (size_t)DAMAGE_PLACES_MAX || buf_reserve(&d->places, 8) ||
-	    buf_reserve(&d->untold, len + sentence_len)) {
+	    buf_reserve(&d->untold, len + message_len)) {
 		d->places.err = d->untold.err = 0;
 		return;
 	}
 	buf_put_le64(&d->places, place);
 	buf_put(&d->untold, object, len);
-	buf_put(&d->untold, sentence, sentence_len);
+	buf_put(&d->untold, message, message_len);
 	d->untold_cnt++;
 }
 
@@ -33,7 +33,7 @@ void damage_forget(struct damage *d, size_t place_cnt)
 	PRE(place_cnt <= damage_place_cnt(d));
 	keep -= (unsigned)(damage_place_cnt(d) - place_cnt);
 	d->places.len = 8 * place_cnt;
-	for (unsigned i = 0; i < 2 * keep; i++) /* an object and a sentence each */
+	for (unsigned i = 0; i < 2 * keep; i++) /* each entry is an object name and a message */
 		text += strlen(text) + 1;
 	if (d->untold_cnt)
 		d->untold.len = (size_t)(text - (const char *)d->untold.data);
@@ -43,10 +43,10 @@ void damage_forget(struct damage *d, size_t place_cnt)
 void damage_take(struct damage *d, struct damage *from)
 {
 	size_t place = from->places.len - 8 * (size_t)from->untold_cnt;
-	const char *object, *sentence;
+	const char *object, *message;
 
-	for (; damage_next(from, &object, &sentence); place += 8)
-		damage_put(d, le64_load(from->places.data + place), object, sentence);
+	for (; damage_next(from, &object, &message); place += 8)
+		damage_put(d, le64_load(from->places.data + place), object, message);
 }
 
 bool damage_next(struct damage *d, const char **ret_object, const char **ret_sentence)

@@ -9,17 +9,17 @@
 #define TABLE_HEAD_LEN 8U
 #define TABLE_FOOTER_LEN 9U
 #define ENTRY_LEN 8U
-/* Of the descriptor in the footer: entries have a checksum; and what no reader knows. */
+/* Bits of the descriptor byte in the footer. */
 #define HAS_CHECKSUMS 0x80U
 #define RESERVED_BITS 0x7cU
-/* So much of the file is asked for where a frame is not in the page cache. */
+/* Bytes to prefetch if a frame is not in the page cache. */
 #define READ_AHEAD MIB
-/* A file that has not shrunk after so many bytes is given up. */
+/* Compression is abandoned if it has saved nothing after this many bytes. */
 #define TRIAL_LEN (8U * MIB)
 
-/* The table's entries, at `entry` one behind the other, as places. */
-static int take_entries(const uint8_t *entry, uint32_t entry_len, uint64_t frames_len,
-			struct pack *pk)
+/* Converts the lengths in the seek table at `entry` to frame positions. */
+static int decode_entries(const uint8_t *entry, uint32_t entry_len, uint64_t frames_len,
+			  struct pack *pk)
 {
 	uint64_t pos = 0, data_pos = 0;
 
@@ -61,7 +61,7 @@ int pack_get(struct disk *d, int fd, uint64_t file_len, struct pack **ret)
 		r = -EBADMSG;
 	if (!r) {
 		pk->cnt = cnt;
-		r = take_entries(table + TABLE_HEAD_LEN, entry_len, file_len - len, pk);
+		r = decode_entries(table + TABLE_HEAD_LEN, entry_len, file_len - len, pk);
 	}
 	free(table);
 	if (r)
@@ -71,7 +71,7 @@ int pack_get(struct disk *d, int fd, uint64_t file_len, struct pack **ret)
 	return r;
 }
 
-/* The frame that holds a position; it lies before the end. */
+/* Returns the index of the frame that contains pos, which must be before the end of the data. */
 static uint32_t find_frame(const struct pack *pk, uint64_t pos)
 {
 	uint32_t from = 0, to = pk->cnt;
@@ -93,8 +93,8 @@ uint64_t pack_frame_end(const struct pack *pk, uint64_t pos)
 	return pk->frames[find_frame(pk, pos) + 1].data_pos;
 }
 
-/* Where the pages are missing, those of the next frames are asked for as well. */
-static void ask_ahead(const struct pack_file *f)
+/* After a page cache miss, extends the requested range to cover the following frames. */
+static void extend_prefetch(const struct pack_file *f)
 {
 	struct disk *d = f->disk;
 	uint64_t end = MIN(f->pack->frames[f->pack->cnt].pos, d->cold.pos + READ_AHEAD);
@@ -118,7 +118,7 @@ static int fill(const struct pack_file *f, uint32_t idx, struct pack_slot *slot)
 	}
 	r = packed && slot->data ? disk_read_full(f->disk, f->fd, packed, len, at->pos) : -ENOMEM;
 	if (r == -EAGAIN)
-		ask_ahead(f);
+		extend_prefetch(f);
 	if (!r && ZSTD_decompress(slot->data, data_len, packed, len) != data_len)
 		r = -EBADMSG;
 	free(packed);
@@ -271,7 +271,7 @@ int pack_writer_step(struct disk *d, struct pack_writer *w, uint64_t bytes)
 	}
 	if (w->done < w->data_len)
 		return 0;
-	/* With its table it is to take less. */
+	/* The file must be smaller than the original even with its seek table. */
 	w->is_large = w->out_len + w->table.len + TABLE_FOOTER_LEN >= w->data_len;
 	return w->is_large ? 0 : write_table(d, w);
 }

@@ -1,16 +1,16 @@
 /*
- * Records by their own time, whatever order they are in.
+ * Finds records by timestamp, even if the timestamps are out of order.
  *
- * Most logs are in order but for a clock that was wrong for a moment, or producers that give times
- * of their own. So a segment is passed where its bounds (index.h) exclude it; within one, what the
- * index and the order of its batches exclude is not looked at; the rest is told by descriptions,
- * and no value is read.
+ * Most logs are in order, except after a brief clock error or if producers set their own
+ * timestamps. The search therefore skips each segment whose time bounds (index.h) exclude a match.
+ * Within a segment, it skips what the index and the order of the batches exclude. It scans the
+ * batch metadata of the rest, and never reads values.
  */
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
 
-/* What it costs to look at a segment's bounds, in descriptions. */
+/* Cost of reading a segment's bounds. The unit of work is one batch metadata entry. */
 #define BOUNDS_WORK 64U
 
 static bool is_inside(const struct time_span *t, int64_t ts_ms)
@@ -18,15 +18,16 @@ static bool is_inside(const struct time_span *t, int64_t ts_ms)
 	return ts_ms >= t->from_ms && ts_ms < t->to_ms;
 }
 
-/* Whether anything between these bounds can be what is looked for. */
+/* Whether a record with a timestamp in [min_ms, max_ms] could match. */
 static bool may_hold(int64_t min_ms, int64_t max_ms, const struct time_span *t, bool inside)
 {
 	return inside ? max_ms >= t->from_ms && min_ms < t->to_ms
 		      : min_ms < t->from_ms || max_ms >= t->to_ms;
 }
 
-/* What stands behind the entries of a sealed segment's .timeindex. 1; 0: it does not tell. After
- * -EAGAIN the descriptor stays open, for the request that warms the pages. */
+/* Reads the bounds from the end of a sealed segment's .timeindex. Returns 1, or 0 if they are
+ * unavailable. After -EAGAIN the descriptor stays open for the request that prefetches the
+ * pages. */
 static int read_bounds(struct segment *seg, struct index_times *ret)
 {
 	struct disk *d = seg->plog->disk;
@@ -53,7 +54,7 @@ static int read_bounds(struct segment *seg, struct index_times *ret)
 			       index_times_decode(mem, seg->seed, seg->meta_len, ret);
 }
 
-/* Bounds of segment idx. Where nothing tells them, its index is built anew. */
+/* Gets the time bounds of segment idx. Rebuilds its index if they are not stored anywhere. */
 static int bounds_get(struct plog *p, uint32_t idx, struct index_times *ret)
 {
 	struct segment *seg = p->segs[idx];
@@ -76,7 +77,7 @@ static int bounds_get(struct plog *p, uint32_t idx, struct index_times *ret)
 	return r;
 }
 
-/* The first record of the batch, from `off` on, that is what is looked for; -1: none. */
+/* Returns the offset of the batch's first matching record at or after `off`, or -1. */
 static int64_t find_in_batch(const struct meta_scan *s, const struct batch_head *h,
 			     const struct time_span *t, bool inside, int64_t off)
 {
@@ -95,8 +96,9 @@ static int64_t find_in_batch(const struct meta_scan *s, const struct batch_head 
 	return -1;
 }
 
-/* 1: *off is such a record; 0: the segment has none from *off on; -EINPROGRESS: none before *off,
- * which has risen. */
+/* Searches from *off. Returns 1 if *off now is a matching record, 0 if the segment has no match, or
+ * -EINPROGRESS if the work limit was reached. In that case *off is the offset at which to
+ * resume. */
 static int find_in_segment(struct plog *p, struct segment *seg, const struct index_times *b,
 			   const struct time_span *t, bool inside, uint64_t work_max, int64_t *off)
 {
@@ -111,8 +113,9 @@ static int find_in_segment(struct plog *p, struct segment *seg, const struct ind
 		return r;
 	at = *off > seg->base_offset ? index_find_offset(x, (uint32_t)(*off - seg->base_offset))
 				     : 0;
-	/* Before that granule everything is older than the window; or than its end, which is no
-	 * news while it can be older than its begin. */
+	/* All records before index entry `ahead` are older than the window's start (inside) or its
+	 * end (outside). An outside search can skip them only if none is also older than the
+	 * start. */
 	ahead = index_find_time(x, inside ? t->from_ms : t->to_ms);
 	if (inside || b->min_ms >= t->from_ms)
 		at = MAX(at, ahead);
@@ -129,7 +132,7 @@ static int find_in_segment(struct plog *p, struct segment *seg, const struct ind
 			return 1;
 		if (!b->is_mixed && inside && h.base_ts_ms >= t->to_ms)
 			return 0;
-		/* Behind a batch within the window none is older than its begin. */
+		/* In an ordered segment, no later record is older than the window's start. */
 		if (!b->is_mixed && !inside && ahead > at) {
 			at = ahead;
 			meta_scan_init(&s, seg, &p->cache->meta, x->entries[at].meta_pos,
@@ -163,7 +166,7 @@ int plog_find_time(struct plog *p, const struct time_span *t, bool inside, int64
 			r = find_in_segment(p, seg, &b, t, inside, work_max, &off);
 		if (r == 1 || r == -EINPROGRESS)
 			break;
-		/* A time is looked for in what can be read at all. */
+		/* Skip a segment with a corrupt header and search the readable ones. */
 		if (r && !(r == -EIO && seg->bad_head))
 			return r;
 		r = 0;

@@ -35,7 +35,7 @@ static int create_file(struct rewrite *w, const char *path, int *ret_fd)
 	return r ? r : disk_truncate(w->p->disk, *ret_fd, 0);
 }
 
-/* The new segment, in memory. */
+/* Creates the new segment in memory. */
 static int make_segment(struct rewrite *w, const struct segment *old, const struct segment_head *as)
 {
 	struct segment *n = segment_new(w->p, old->base_offset);
@@ -71,7 +71,7 @@ int rewrite_begin(struct rewrite *w, const struct segment *old, const struct seg
 	h.generation = n->generation;
 	h.base_offset = n->base_offset;
 	h.seed = n->seed;
-	/* The name that it will have. */
+	/* The header names the data file as it will be called after the replacement. */
 	snprintf(h.data_name, sizeof(h.data_name), "%020" PRId64 ".data", n->base_offset);
 	buf_reset(&w->out.meta);
 	buf_reset(&w->out.data);
@@ -124,13 +124,13 @@ int rewrite_commit(struct rewrite *w, const struct segment *old, bool *ret_begun
 	new_meta_path(w, from);
 	segment_path(old, SEGMENT_META, to);
 	r = disk_rename(w->p->disk, from, to);
-	/* One that is refused has done nothing; what the device did is not known. */
+	/* After EIO the outcome is unknown. Any other failure has changed nothing. */
 	*ret_begun = !r || r == -EIO;
 	return r;
 }
 
-/* They take the place of the old ones, which whoever reads has open. */
-static int name_values(struct rewrite *w, const struct segment *old)
+/* Renames the new data file over the old one, which current readers still have open. */
+static int rename_data(struct rewrite *w, const struct segment *old)
 {
 	char from[SEGMENT_PATH_MAX], to[SEGMENT_PATH_MAX];
 	struct segment *n = w->seg;
@@ -148,7 +148,7 @@ static int name_values(struct rewrite *w, const struct segment *old)
 	free(name);
 	if (!old->is_packed)
 		return 0;
-	/* Beside .data it means nothing. */
+	/* A leftover .data.zst is harmless, because .data takes precedence. */
 	segment_path(old, SEGMENT_DATA, from);
 	r = disk_unlink(w->p->disk, from);
 	ERGO(r, r != -EBADF);
@@ -158,7 +158,7 @@ static int name_values(struct rewrite *w, const struct segment *old)
 int rewrite_replace(struct rewrite *w, struct segment **seg)
 {
 	struct segment *old = *seg, *n = w->seg;
-	int r = name_values(w, old);
+	int r = rename_data(w, old);
 
 	if (r)
 		return r;

@@ -1,22 +1,22 @@
 /*
- * A closed segment that is written anew: new files beside the old ones, which take their place when
- * they are whole and stable. What stands in them is the caller's affair, and so are the syncs
- * between the steps:
+ * Rewrites a closed segment. New files are written alongside the old ones, and replace them once
+ * they are complete and durable. The caller supplies the content and performs the syncs between the
+ * steps:
  *
- *   rewrite_begin    BASE.data.N and BASE.meta.new are made, N the next generation
- *   rewrite_flush    ... and written
- *   (both are synced, and the directory)                  <- stop: forgotten by the next start
- *   rewrite_commit   BASE.meta.new is renamed to BASE.meta
- *   (the directory is synced)
- *   rewrite_replace  BASE.data.N is renamed to BASE.data  <- stop: done by the next start
+ *   rewrite_begin    creates BASE.data.N and BASE.meta.new; N is the next generation
+ *   rewrite_flush    writes to them
+ *   (sync both files and the directory)                <- crash: the next startup deletes them
+ *   rewrite_commit   renames BASE.meta.new to BASE.meta
+ *   (sync the directory)
+ *   rewrite_replace  renames BASE.data.N to BASE.data  <- crash: the next startup renames it
  *
- * The generation in the head of .meta alone says which values are the segment's, and the rename of
- * .meta is the one moment at which that changes. The log shows the new segment when that rename is
- * stable, so that nobody sees what a power loss takes back. Who has the old one open keeps it: it
- * goes to plog->gone, as what retention removes.
+ * The generation in the header of .meta alone determines which data file belongs to the segment, so
+ * the rename of .meta is the commit point. The log exposes the new segment only once that rename is
+ * durable, so readers never see a state that a power loss could undo. Readers that have the old
+ * segment open keep it. It moves to plog->gone, like a segment that retention has deleted.
  *
- * Beforehand all of the log must be synced, nothing of the segment may be put back, and no recovery
- * point lie in it: see cleaning.c.
+ * Before a rewrite, the whole log must be synced, the journal must have nothing to replay into the
+ * segment, and no recovery point may lie within it. See cleaning.c.
  */
 #ifndef TOPICFS_STORE_REWRITE_H
 #define TOPICFS_STORE_REWRITE_H
@@ -26,28 +26,30 @@
 
 struct rewrite {
 	struct plog *p;
-	struct segment *seg; /* being written; owned until it is the log's; NULL: none */
+	struct segment *seg; /* the new segment, or NULL; owned until the log takes it */
 	struct clean_out out;
 	uint64_t meta_done, data_done; /* written so far */
 };
 
 void rewrite_init(struct rewrite *w, struct plog *p);
-/* Frees memory and closes descriptors; files stay as they are. */
+/* Frees memory and closes descriptors. It does not delete any files. */
 void rewrite_fini(struct rewrite *w);
-/* Makes the files that are to take the place of old's. Of `as` base_pos, prev_max_ts_ms and
- * created_ms count. old->generation is not the last one that there can be. */
+/* Creates the files that will replace those of `old`. Takes base_pos, prev_max_ts_ms and created_ms
+ * from `as`. old->generation must be below UINT32_MAX. */
 MUST_CHECK int rewrite_begin(struct rewrite *w, const struct segment *old,
 			     const struct segment_head *as);
-/* Writes what stands in w->out. */
+/* Writes the contents of w->out to the files. */
 MUST_CHECK int rewrite_flush(struct rewrite *w);
-/* All is written: the index of the old descriptions must not stand beside the new ones. */
+/* Call this after the last flush. It deletes the old index, which does not match the new files. */
 MUST_CHECK int rewrite_end(struct rewrite *w, struct segment *old);
-/* *ret_begun: the names may have changed, and only rewrite_replace() leads on. */
+/* If *ret_begun is set, the rename may have happened. The rewrite can then no longer be abandoned,
+ * and must be finished with rewrite_replace(). */
 MUST_CHECK int rewrite_commit(struct rewrite *w, const struct segment *old, bool *ret_begun);
-/* The log has the new segment in old's place, and the caller a reference to it, instead of that to
- * old: *seg. An error of the disk: to be tried again, but for -EIO. */
+/* Replaces the old segment *seg in the log. *seg and the caller's reference move to the new
+ * segment. Retry after any disk error except -EIO. */
 MUST_CHECK int rewrite_replace(struct rewrite *w, struct segment **seg);
-/* Before rewrite_commit(): the new files go. What cannot be removed is by the next start. */
+/* Abandons a rewrite before rewrite_commit() and deletes the new files. The next startup deletes
+ * any that remain. */
 MUST_CHECK int rewrite_forget(struct rewrite *w);
 
 #endif

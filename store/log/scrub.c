@@ -5,17 +5,17 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Whoever waits for a sync waits for one slice at most. */
+/* Bytes read per step. This bounds how long a scrub can delay a sync. */
 #define SCRUB_SLICE_BYTES (4U * MIB)
 
 struct scrub {
 	struct plog log;
-	struct segment *seg; /* the log's only one */
+	struct segment *seg; /* the only segment of `log` */
 	bool has_begun;
-	struct disk *disk; /* the owner's */
+	struct disk *disk; /* the disk of the thread that owns the real log */
 	struct meta_scan scan;
 	uint64_t data_end;
-	uint64_t bad_end; /* of the frame in which damage was met last */
+	uint64_t bad_end; /* end of the last corrupt frame */
 	struct scrub_found found;
 	char dir[]; /* log.dir */
 };
@@ -92,7 +92,7 @@ void scrub_tell(struct scrub *s, struct damage *ret)
 	damage_take(ret, batch_cache_damage(s->log.cache));
 }
 
-/* 0: looked at; what was found wrong is counted. */
+/* Verifies the values of a batch. Corruption is counted in s->found and is not an error. */
 static int check_values(struct scrub *s, const struct batch_head *h)
 {
 	uint64_t hash = 0;
@@ -117,7 +117,7 @@ static int check_values(struct scrub *s, const struct batch_head *h)
 	return r;
 }
 
-/* The next batch, and whether there was one. */
+/* Verifies the next batch. *ret_more is false at the end of the segment. */
 static int check_next(struct scrub *s, bool *ret_more)
 {
 	struct batch_head h;
@@ -125,7 +125,8 @@ static int check_next(struct scrub *s, bool *ret_more)
 
 	s->found.damage += s->scan.gap;
 	if (r == -EIO) {
-		/* The device does not give the descriptions: all behind it is out of reach. */
+		/* The device cannot read the metadata, so the rest of the segment is
+		 * unreachable. */
 		s->found.damage++;
 		r = 0;
 	}
@@ -142,7 +143,7 @@ static int check_next(struct scrub *s, bool *ret_more)
 	return r;
 }
 
-/* What stands on the device is what counts, and not what is in memory of it. */
+/* Drops the files from the page cache, so that the scrub verifies the data on the device. */
 static int begin(struct scrub *s)
 {
 	struct segment *seg = s->seg;
@@ -168,7 +169,7 @@ void scrub_step(struct disk *d, void *scrub)
 	if (!s->has_begun)
 		r = begin(s);
 	s->has_begun = !r;
-	/* A file is missing, or the head does not hold: the rest says nothing. */
+	/* A file is missing or the header is corrupt, so nothing else can be verified. */
 	if (r == -EIO || s->seg->bad_head) {
 		s->found.damage = 1;
 		s->found.is_done = true;

@@ -1,7 +1,8 @@
 /*
- * Reading a closed segment again: whether its descriptions and its values hold. That waits for the
- * device, and is done beside the owner of the log (DISK_OP_CALL): on a log of its own that has this
- * segment alone, so that it touches nothing that others have.
+ * Scrubs a closed segment: rereads it and verifies the checksums of its batch metadata and values.
+ *
+ * Scrubbing blocks on the device, so it runs in a helper thread (DISK_OP_CALL). It uses a private
+ * log that contains only this segment, and shares no state with the event loop.
  */
 #ifndef TOPICFS_STORE_SCRUB_H
 #define TOPICFS_STORE_SCRUB_H
@@ -10,33 +11,33 @@
 
 struct scrub;
 
-/* So many damaged batches are told at a time. */
+/* Maximum number of corrupt batches that one scrub lists for repair. */
 #define SCRUB_LACKS_MAX 64U
 
-/* What has been found; to be read while no step is under way. */
+/* The results so far. Read them only while no step is in flight. */
 struct scrub_found {
 	bool is_done;
-	int err;	 /* it could not go on: -ENOMEM, -EMFILE, ... */
-	uint32_t damage; /* places; the log of damage has a sentence for each */
+	int err;	 /* why the scrub was aborted: -ENOMEM, -EMFILE, ... */
+	uint32_t damage; /* number of corrupt locations; scrub_tell() has their messages */
 	uint64_t bytes;	 /* read so far */
 	uint32_t lack_cnt;
-	int64_t lacks[SCRUB_LACKS_MAX]; /* offsets of batches whose values do not hold */
+	int64_t lacks[SCRUB_LACKS_MAX]; /* offsets of batches with corrupt values */
 };
 
-/* A closed segment, as its files are. -ENOMEM. */
+/* Prepares to scrub the files of a closed segment. Fails with -ENOMEM. */
 MUST_CHECK int scrub_new(const struct segment *seg, struct scrub **ret);
-/* Packed values that are to take the place of those of a segment, which is loaded: fd is their
- * file's, and taken over on success. -ENOMEM. */
+/* Prepares to verify the compressed file fd, which is to replace the values of a loaded segment.
+ * Takes ownership of fd on success. Fails with -ENOMEM. */
 MUST_CHECK int scrub_new_packed(const struct segment *seg, int fd, uint64_t packed_len,
 				struct scrub **ret);
-/* Goes on for about SCRUB_SLICE_BYTES; as disk_req.call. */
+/* Verifies about SCRUB_SLICE_BYTES more bytes. Use it as disk_req.call. */
 void scrub_step(struct disk *d, void *scrub);
 struct scrub_found scrub_found(const struct scrub *s);
-/* The descriptor of the values. */
+/* Returns the descriptor of the data file. */
 int scrub_fd(const struct scrub *s);
-/* Tells what it has found to who tells damage. */
+/* Moves the corruption reports to `ret`. */
 void scrub_tell(struct scrub *s, struct damage *ret);
-/* Closes its files, by the disk of the log's owner. Takes NULL. */
+/* Closes the files through the disk of the log's owner, and frees the scrub. Accepts NULL. */
 void scrub_free(struct scrub *s);
 
 #endif

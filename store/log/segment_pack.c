@@ -1,18 +1,19 @@
 /*
- * Values of a segment, whether they stand in .data or are packed (pack.h).
+ * Reads the values of a segment from .data or from the compressed .data.zst (pack.h), and switches
+ * between the two files.
  *
- * A segment has either file. Both are there only while one takes the place of the other, and after
- * a stop then: .data counts as long as it is there, and is whole and stable from the moment on at
- * which it has its name. So packing gives .data.zst its name, has that synced, and removes .data;
- * unpacking gives .data its name, has that synced, and removes .data.zst. Which of them goes needs
- * no sync: either says the same.
+ * A segment normally has only one of them. Both exist during a switch, or after a crash in one.
+ * .data always takes precedence, and is complete and durable from the moment it has that name.
+ * Compression renames the new file to .data.zst, syncs the directory, and deletes .data.
+ * Decompression renames the new file to .data, syncs the directory, and deletes .data.zst. The
+ * deletion needs no sync, because both files have the same content.
  */
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-/* The seek table in memory. -EBADMSG where it does not hold. */
+/* Loads the seek table. Fails with -EBADMSG if it is corrupt. */
 static int get_frames(struct segment *seg, int fd)
 {
 	return seg->pack ? 0 : pack_get(seg->plog->disk, fd, seg->packed_len, &seg->pack);
@@ -29,7 +30,7 @@ int segment_unpacked_len(struct segment *seg)
 	if (r == -EBADMSG)
 		r = plog_set_fault(seg->plog, seg, SEGMENT_DATA, seg->packed_len,
 				   "the frame table is corrupt");
-	/* Whoever reads it hears of it. */
+	/* A corrupt table is not an error here. Reads of the segment report it. */
 	if (!r || r == -EIO)
 		seg->data_len = r ? SEGMENT_BYTES_MAX : pack_data_len(seg->pack);
 	return r == -EIO ? 0 : r;
@@ -60,7 +61,7 @@ int segment_read_full(struct segment *seg, void *buf, size_t len, uint64_t pos)
 	return n < 0 ? (int)n : (size_t)n == len ? 0 : -EBADMSG;
 }
 
-/* Its descriptor is of the other file, or will be. */
+/* Switches the segment to the other data file. If fd is -1, the file is opened on first use. */
 static void change_file(struct segment *seg, int fd, bool is_packed)
 {
 	int r = seg->data_fd < 0 ? 0 : disk_close(seg->plog->disk, seg->data_fd);
@@ -81,12 +82,12 @@ void segment_set_packed(struct segment *seg, uint64_t packed_len)
 	segment_path(seg, SEGMENT_DATA, path);
 	change_file(seg, -1, true);
 	seg->packed_len = packed_len;
-	/* One that stays is what counts at the next start, and says the same. */
+	/* If the unlink fails, the next startup uses .data, which has the same content. */
 	r = disk_unlink(seg->plog->disk, path);
 	ERGO(r, r != -EBADF);
 }
 
-/* The first len bytes, as a file without a name of its own. */
+/* Decompresses the first len bytes into the temporary file fd, and syncs it. */
 static int write_plain(struct segment *seg, uint64_t len, int fd)
 {
 	struct disk *d = seg->plog->disk;
