@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What docs/operations.md says of a cluster's failures is so: each is brought about, shows the sign
-# that the page names, and is over after the page's commands.
+# Causes each cluster failure in docs/troubleshooting.md, checks the symptom that the page describes,
+# and recovers with the page's commands.
 import fcntl
 
 from three import *
@@ -14,9 +14,9 @@ PIECE = b"%s\n" % (b"-" * 999) * 500
 
 
 def commands_of_page():
-    """{heading: its commands}; "": those that stand before the first."""
-    with open(SOURCE + "/docs/operations.md", encoding="utf-8") as page:
-        section = re.search(r"^## A cluster\n(.*?)^## ", page.read(), re.M | re.S)[1]
+    """Maps each heading to its commands, and "" to the commands before the first heading."""
+    with open(SOURCE + "/docs/troubleshooting.md", encoding="utf-8") as page:
+        section = re.search(r"^## Cluster failures\n(.*?)^## ", page.read(), re.M | re.S)[1]
     found = {}
     for part in section.split("\n### "):
         heading, text = part.split("\n", 1)
@@ -72,7 +72,7 @@ def is_down():
 
 def is_full():
     """Of records, and then of something else."""
-    largest, less = commands["A disk is full"]
+    largest, less = commands["One broker's disk is full"]
     led, = [i for i, part in enumerate(one.status("orders")) if part["replicas"][0] == "3"]
     wait_until(lambda: one.status("orders")[led]["leader"] == "3", 20, "it leads again")
     name = f"topics/orders/{led}"
@@ -115,7 +115,7 @@ def is_lost():
 
 def is_led_by_nobody():
     """Of two copies the one that has everything is gone."""
-    elect, = commands["All who were in sync are lost"]
+    elect, = commands["Recover an offline partition"]
     run_on(one, "echo 'create two replication.factor=2 min.insync.replicas=1' > cluster/control")
     replicas = [cluster[int(n)] for n in one.status("two")[0]["replicas"].split(",")]
     first = cluster[int(one.status("two")[0]["leader"])]
@@ -154,7 +154,7 @@ def has_no_quorum():
 
 
 def never_has_a_quorum():
-    stop, look, rescue, start, away, again = commands["The quorum is lost"][2:]
+    stop, look, rescue, start, away, again = commands["The quorum is lost permanently"]
     wanted = [one.read(f"topics/orders/{number}") for number in range(3)]
     two.kill()
     three.kill()
