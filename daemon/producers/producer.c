@@ -13,7 +13,7 @@
 
 /* ---- Names ---- */
 
-/* Decimal, without sign and leading zeros, so that a thing has one name. */
+/* Accepts only decimal digits without leading zeros, so that each partition has one spelling. */
 static int get_partition(const char *text, const char *end, uint32_t *ret)
 {
 	uint32_t n = 0;
@@ -49,8 +49,8 @@ int producer_name(const char *name, uint32_t *ret_partition)
 	const char *at = strrchr(name, '@');
 	const char *end = name + strlen(name) - (producer_is_json(name) ? strlen(".json") : 0);
 
-	/* A program that replaces files makes one of its own first, whose name begins with a dot.
-	 */
+	/* Tools that replace a file, such as rsync, first create a temporary name with a leading
+	 * dot. */
 	if (*name == '.' || group_name_check(name) || at == name)
 		return -ENOENT;
 	for (size_t i = 0; i < ARRAY_CNT(formats); i++) {
@@ -93,8 +93,8 @@ bool producer_on_log(struct producer_state *s, int64_t start, int64_t end)
 {
 	if (s->at.end <= end)
 		return false;
-	/* Where the copies that had it on stable storage were out of sync, not even what was safe
-	 * is there, and what there is counts from the first record on. */
+	/* If the replicas that had synced the data were outside the ISR, the log may end even
+	 * before `safe`. The position is then recovered from the first record of the log. */
 	if (s->safe.end > end && !start)
 		s->safe = (struct producer_at){ 0 };
 	s->safe.end = MIN(s->safe.end, end);
@@ -104,14 +104,14 @@ bool producer_on_log(struct producer_state *s, int64_t start, int64_t end)
 
 void producer_on_batch(struct producer_state *s, int32_t base_sequence, uint32_t len, int64_t end)
 {
-	/* What lies between the two is less than 2^31 bytes. */
+	/* The distance between the known position and the batch is less than 2^31 bytes. */
 	s->at.pos += (((uint64_t)(uint32_t)base_sequence - s->at.pos) & SEQUENCE_MASK) + len;
 	s->at.end = end;
 }
 
-/* ---- What was refused ---- */
+/* ---- Rejected writes ---- */
 
-/* So much of it is compared with what comes again. */
+/* A retry of a rejected write is recognized by at most this many leading bytes. */
 #define BEGIN_MAX 4096U
 
 void producer_refuse(struct producer_refused *m, uint64_t pos, const void *data, size_t len,
@@ -129,7 +129,7 @@ size_t producer_told(struct producer_refused *m, uint64_t pos, const void *data,
 	if (pos == m->pos)
 		m->is_again = m->begin_len && m->begin_len <= len &&
 			      m->begin_hash == hash_xxh3(data, m->begin_len);
-	/* What follows its begin goes on with it, however it is cut. */
+	/* Later writes continue the retry, however the client splits the data. */
 	return m->is_again && pos >= m->pos && pos < m->end
 		       ? (size_t)MIN(m->end - pos, (uint64_t)len)
 		       : 0;

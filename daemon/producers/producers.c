@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Producers that are to expire are looked for at most once in it, and at least. */
+/* The shortest and longest interval between scans for expired producers. */
 #define EXPIRY_MIN_MS 1000
 #define EXPIRY_MAX_MS 600000
 
-/* ---- Which there are ---- */
+/* ---- The table of producers ---- */
 
 static int compare(const struct producer *p, const uint8_t topic_id[16], const char *name)
 {
@@ -94,8 +94,8 @@ static void producer_free(struct producer *p)
 	free(p);
 }
 
-/* Who has it open keeps it. */
-static void take_out(struct producers *all, uint32_t at)
+/* Removes a producer from the table. It is freed when its last open file is closed. */
+static void remove_at(struct producers *all, uint32_t at)
 {
 	struct producer *p = all->v[at];
 
@@ -109,13 +109,13 @@ static void take_out(struct producers *all, uint32_t at)
 
 void producers_drop(struct producers *all, struct producer *p)
 {
-	take_out(all, producers_position(all, p->topic->id, p->name));
+	remove_at(all, producers_position(all, p->topic->id, p->name));
 }
 
 void producers_forget(struct producers *all)
 {
 	while (all->cnt)
-		take_out(all, all->cnt - 1);
+		remove_at(all, all->cnt - 1);
 }
 
 void producers_on_deleted(struct producers *all, struct be_topic *t)
@@ -130,15 +130,15 @@ void producers_on_deleted(struct producers *all, struct be_topic *t)
 			       "cannot record the removal of producer %s; it will be removed at "
 			       "the next startup",
 			       p->name);
-		take_out(all, at);
+		remove_at(all, at);
 	}
 	if (all)
 		producers_end_steps(all, t);
 }
 
-/* ---- For the mount ---- */
+/* ---- Calls from the mount ---- */
 
-/* The name of a producer, whose log is open. */
+/* Validates the producer's name and opens the log of its partition. */
 static int look_up(struct be_topic *t, const char *name, const struct producer *p,
 		   struct be_why *why)
 {
@@ -150,7 +150,7 @@ static int look_up(struct be_topic *t, const char *name, const struct producer *
 	return part_open(p ? p->be.part : t->parts[partition_of(name, t->part_cnt)], why);
 }
 
-/* One of which all is known; *ret NULL: nobody has used it. */
+/* Finds a producer and brings its state up to date. *ret is NULL if the name was never used. */
 static int get(struct producers *all, struct be_topic *t, const char *name, struct producer **ret,
 	       struct be_why *why)
 {
@@ -182,7 +182,8 @@ static const char *next(void *ctx, struct be_topic *t, const char *after)
 	for (; i < all->cnt && all->v[i]->topic == t; i++) {
 		const struct producer *p = all->v[i];
 
-		/* An open file may be written down, too, and one whose lines were refused. */
+		/* Hide producers without data. An open or a rejected write can also create an
+		 * entry. */
 		if (p->be.size && strcmp(p->name, after) != 0)
 			return p->name;
 	}
@@ -198,7 +199,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 
 	if (r)
 		return r;
-	/* Their topic is made for the first one. */
+	/* __transaction_state is created for the first writer. */
 	if (writes && !host_topic_find(ctx, PRODUCERS_TOPIC))
 		return -EINPROGRESS;
 	if (!p)
@@ -288,13 +289,13 @@ static int make_topic(void *ctx, struct completion *token)
 		all->blocked = NULL;
 		return -EINPROGRESS;
 	}
-	if (!r && !all->is_making)
+	if (!r && !all->is_creating)
 		r = propose_topic(ctx);
 	else if (!r)
 		r = -EINPROGRESS;
 	if (r != -EINPROGRESS)
 		return r;
-	all->is_making = true;
+	all->is_creating = true;
 	buf_put_le64(&all->waiting, completion_id(token));
 	return r;
 }
@@ -303,11 +304,11 @@ void producers_on_topic(struct producers *all)
 {
 	struct buf tokens;
 
-	if (!all || !all->is_making)
+	if (!all || !all->is_creating)
 		return;
 	tokens = all->waiting;
 	buf_init(&all->waiting);
-	all->is_making = false;
+	all->is_creating = false;
 	for (size_t i = 0; i < tokens.len; i += sizeof(uint64_t))
 		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
 	buf_fini(&tokens);
@@ -315,7 +316,7 @@ void producers_on_topic(struct producers *all)
 
 /* ---- Writing ---- */
 
-/* Lines in the log mean something only while their number is known. */
+/* The number must be persisted before any line, or recovery could not attribute the lines. */
 int producers_begin(struct producers *all, struct producer *p)
 {
 	int r = disk_random(all->host->disk, &p->s.number, sizeof(p->s.number));
@@ -323,10 +324,10 @@ int producers_begin(struct producers *all, struct producer *p)
 	if (r)
 		return r;
 	p->s.number &= PRODUCER_ID_INTERNAL_MASK;
-	producers_on_seen(p);
+	producers_mark_current(p);
 	p->s.safe = p->mark = p->s.at;
 	r = producers_write_record(all, p, false);
-	/* It goes to stable storage with the first lines, or before. */
+	/* The record becomes durable no later than the first lines. */
 	if (!r && !all->host->cluster)
 		r = store_fsync(all->host->store, all->home->log, all->host->now_ms,
 				completion_id(NULL));
@@ -344,7 +345,8 @@ void producers_set_dirty(struct producers *all, struct producer *p)
 	list_put(&all->dirty, &p->dirty);
 }
 
-/* The tail and len bytes behind it, which end in a newline. One line is described late. */
+/* Appends the tail followed by len bytes that end in a newline. The batch metadata of a single line
+ * is written later. */
 static int append(struct producers *all, struct producer *p, const char *data, size_t len,
 		  struct be_why *why)
 {
@@ -364,33 +366,34 @@ static int append(struct producers *all, struct producer *p, const char *data, s
 	if (r)
 		return r;
 	p->s.at.pos += whole;
-	producers_on_seen(p);
+	producers_mark_current(p);
 	buf_reset(&p->tail);
 	producers_set_dirty(all, p);
 	return 0;
 }
 
-/* ---- New bytes ---- */
+/* ---- New data ---- */
 
-/* *ret_len: so many of them are taken; fewer where the disk is full, and around a bad line. */
+/* Stores a prefix of the data and returns its length in *ret_len. The prefix ends early if the disk
+ * is full, and at the start or end of bad lines. */
 static int take(struct producers *all, struct producer *p, const char *data, size_t len,
 		size_t *ret_len, struct be_why *why)
 {
 	size_t fit, complete, kept;
 	const char *nl;
-	bool passes;
-	int r = producers_next_lines(all, p, data, len, &fit, &passes, why);
+	bool skips;
+	int r = producers_next_lines(all, p, data, len, &fit, &skips, why);
 
 	if (r)
 		return r;
 	nl = memrchr(data, '\n', fit);
 	complete = nl ? (size_t)(nl - data) + 1 : 0;
-	/* Appending does so by itself. */
-	r = p->is_stored && complete && !passes ? 0 : part_check(p->be.part, why);
+	/* An append makes this check itself. */
+	r = p->is_stored && complete && !skips ? 0 : part_check(p->be.part, why);
 	if (!r && !p->is_stored)
 		r = producers_begin(all, p);
-	if (!r && passes) {
-		r = producers_pass(all, p, data, fit);
+	if (!r && skips) {
+		r = producers_skip(all, p, data, fit);
 		*ret_len = r ? 0 : fit;
 		return r;
 	}
@@ -402,7 +405,7 @@ static int take(struct producers *all, struct producer *p, const char *data, siz
 	kept = p->tail.len;
 	if (complete == fit)
 		return 0;
-	/* Bytes of a line that is not complete count when its producer's record has them. */
+	/* An incomplete line is acknowledged only after it is in the producer's record. */
 	buf_put(&p->tail, data + complete, fit - complete);
 	r = buf_err(&p->tail);
 	if (!r)
@@ -429,7 +432,7 @@ static int take_all(struct producers *all, struct producer *p, const char *data,
 	return r;
 }
 
-/* *ret_known bytes of the write have come before. */
+/* Checks a write's session and position. Its first *ret_known bytes are already stored. */
 static int check_write(struct producer *p, uint64_t session, uint64_t pos, const char *data,
 		       size_t len, size_t *ret_known, struct be_why *why)
 {
@@ -448,7 +451,7 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 			 (unsigned long long)pos, (unsigned long long)be->size);
 		return -EINVAL;
 	}
-	/* What it has brought itself, by steps, need not be compared. */
+	/* Do not compare the bytes that earlier steps of this same write have stored. */
 	old = pos + len == p->new_to ? (size_t)(MAX(p->new_from, pos) - pos) : known;
 	if (old && producers_differ(p, pos, data, MIN(old, known))) {
 		snprintf(why->text, sizeof(why->text),
@@ -460,7 +463,8 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 	return 0;
 }
 
-/* In a cluster, and of JSON. Done again, it finds so much stored. */
+/* The write path for clusters and JSON producers. Each retry of the request finds more of the data
+ * stored (see producers_owner.c). */
 static int write_by_steps(struct producers *all, struct producer *p, uint64_t session, uint64_t pos,
 			  const char *data, size_t len, size_t *ret_len, struct be_why *why)
 {
@@ -489,7 +493,7 @@ static int write_by_steps(struct producers *all, struct producer *p, uint64_t se
 	}
 	p->new_to = 0;
 	*ret_len = known;
-	/* Where a part was taken the next write is told why. */
+	/* Report a short write. The next write gets the error. */
 	if (!r || known)
 		return 0;
 	producers_on_refused(all, p, data, len, why);
@@ -516,7 +520,7 @@ static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint6
 	if (taken)
 		be->written_ms = all->host->now_ms;
 	*ret_len = known + taken;
-	/* Where a part was taken the next write is told why. */
+	/* Report a short write. The next write gets the error. */
 	if (!r || *ret_len)
 		return 0;
 	if (produce_is_for_bytes(r))
@@ -543,7 +547,8 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 	return true;
 }
 
-/* It may be about to take them up. */
+/* Returns the coordinator's node ID, or 0 if there is none. This broker is not the coordinator
+ * until it has loaded the producers. */
 static uint32_t node_of(void *ctx, bool is_asked)
 {
 	struct host *host = ctx;
@@ -551,8 +556,8 @@ static uint32_t node_of(void *ctx, bool is_asked)
 	struct be_topic *t = host_topic_find(host, PRODUCERS_TOPIC);
 	uint32_t node = t ? part_leader(t->parts[0]) : 0;
 
-	if (!t && is_asked && !all->is_making)
-		all->is_making = propose_topic(host) == -EINPROGRESS;
+	if (!t && is_asked && !all->is_creating)
+		all->is_creating = propose_topic(host) == -EINPROGRESS;
 	return (node == host->options->node && all->term < 0) || host->ops->is_lost(host, node)
 		       ? 0
 		       : node;
@@ -571,7 +576,7 @@ void producers_backend(struct producer_backend *ret)
 	ret->write = write_some;
 }
 
-/* ---- What happens by itself ---- */
+/* ---- Background work ---- */
 
 void producers_step(struct producers *all)
 {
@@ -579,8 +584,9 @@ void producers_step(struct producers *all)
 		producers_write_dirty(all);
 }
 
-/* Where others have written much behind what a producer's record tells. */
-static void look_behind(struct producers *all)
+/* Advances the checkpoints of idle producers whose partitions have grown a lot. This bounds the log
+ * scan during recovery. */
+static void advance_idle(struct producers *all)
 {
 	for (uint32_t i = 0; i < all->cnt; i++) {
 		struct producer *p = all->v[i];
@@ -589,7 +595,7 @@ static void look_behind(struct producers *all)
 		    p->is_behind ||
 		    part_view(p->be.part)->end_pos - p->seen_pos < PRODUCERS_BEHIND_BYTES)
 			continue;
-		producers_on_seen(p);
+		producers_mark_current(p);
 		producers_set_dirty(all, p);
 	}
 }
@@ -602,7 +608,7 @@ void producers_keep(struct producers *all)
 		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
 		    p->is_behind || part_view(p->be.part)->end == p->s.at.end)
 			continue;
-		producers_on_seen(p);
+		producers_mark_current(p);
 		producers_set_dirty(all, p);
 	}
 	if (all)
@@ -626,7 +632,7 @@ static void expire(struct producers *all, int64_t now_ms, int64_t mono_ms)
 		if (producers_write_record(all, p, true))
 			break;
 		LOG_AT(LOG_INFO, p->topic->name, 0, "producer %s expired", p->name);
-		take_out(all, i);
+		remove_at(all, i);
 	}
 	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
 }
@@ -637,11 +643,11 @@ int64_t producers_tick(struct producers *all, int64_t now_ms, int64_t mono_ms)
 
 	if (!all || !all->cnt)
 		return INT64_MAX;
-	due_ms = producers_look_again(all, mono_ms);
-	/* Appends have it called often enough. */
-	if (mono_ms >= all->look_ms) {
-		all->look_ms = mono_ms + PRODUCERS_WRITE_MS;
-		look_behind(all);
+	due_ms = producers_retry_scans(all, mono_ms);
+	/* No timer is needed for this, because appends cause ticks. */
+	if (mono_ms >= all->advance_ms) {
+		all->advance_ms = mono_ms + PRODUCERS_WRITE_MS;
+		advance_idle(all);
 	}
 	if (!list_is_empty(&all->dirty) && mono_ms >= all->write_ms)
 		producers_write_dirty(all);
@@ -651,7 +657,7 @@ int64_t producers_tick(struct producers *all, int64_t now_ms, int64_t mono_ms)
 	return list_is_empty(&all->dirty) ? due_ms : MIN(due_ms, all->write_ms);
 }
 
-/* ---- Begin and end ---- */
+/* ---- Startup and shutdown ---- */
 
 int producers_open(struct host *host, struct producers **ret, char *sentence)
 {

@@ -1,11 +1,13 @@
 /*
- * Producers of topics/T/producers/: what has come from each, checked against what comes now.
+ * The resumable producers in topics/T/producers/. This module tracks how many bytes each producer
+ * has written and checks new writes against that position.
  *
- * The log is the truth (daemon/producers/producer.h). A record in __transaction_state has what the
- * log does not: the number before the first line is appended, the tail at each write that leaves
- * one, and all of it a few seconds later, or before retention removes anything.
+ * The partition log is authoritative (see producer.h). A record in __transaction_state holds the
+ * remaining state. The record is written before the first line is appended, at each write that
+ * leaves an incomplete line, a few seconds after other writes, and before retention deletes
+ * anything.
  *
- * In a cluster one broker owns them all, the one that leads that topic (producers_owner.c).
+ * In a cluster, the leader of __transaction_state coordinates all producers (producers_owner.c).
  */
 #ifndef TOPICFS_DAEMON_PRODUCERS_H
 #define TOPICFS_DAEMON_PRODUCERS_H
@@ -17,28 +19,29 @@
 
 struct producers;
 
-/* Reads what is known of producers. Blocking. On an error sentence (SENTENCE_MAX) says why. */
+/* Loads the producers. Blocks. On failure, `sentence` (SENTENCE_MAX bytes) holds the message. */
 MUST_CHECK int producers_open(struct host *host, struct producers **ret, char *sentence);
-/* Takes NULL, as all below. */
+/* This function and those below accept a NULL `all`. */
 void producers_free(struct producers *all);
-/* A partition is open: what the log has of its producers is looked up. */
+/* Call when a partition has been opened. Recovers its producers' positions from the log. */
 MUST_CHECK int producers_on_opened(struct producers *all, struct be_partition *p);
-/* A topic was made, or refused: who waits for __transaction_state looks again. */
+/* Call when a topic creation has succeeded or failed. Retries the requests that wait for
+ * __transaction_state. */
 void producers_on_topic(struct producers *all);
-/* The topic is gone, and so are its producers. */
+/* Removes the producers of a deleted topic. */
 void producers_on_deleted(struct producers *all, struct be_topic *t);
-/* Before finished requests of the store are handled: of these one may remove records. */
+/* Call before handling the store's completed requests, because one of them may delete records. */
 void producers_step(struct producers *all);
-/* What is due; returns when it wants to be called next. mono_ms: a clock that does not jump;
- * now_ms: that by which things expire. */
+/* Does the work that is due and returns the time of the next call. mono_ms is the monotonic clock.
+ * now_ms is the wall clock, which decides expiry. */
 int64_t producers_tick(struct producers *all, int64_t now_ms, int64_t mono_ms);
-/* At a clean end: the next start need not look into logs. */
+/* Persists all positions at a clean shutdown, so that the next startup need not scan the logs. */
 void producers_keep(struct producers *all);
-/* Looks who leads __transaction_state, in a cluster. */
+/* In a cluster, takes or gives up the coordinator role when __transaction_state changes leader. */
 void producers_place(struct producers *all);
-/* The epoch of that; -1: nobody has yet. */
+/* The coordinator's term, which is the leader epoch of __transaction_state; -1 if there is none. */
 int32_t producers_term(void *ctx);
-/* Fills in its part of the mount's table. */
+/* Fills in the mount's table of producer operations. */
 void producers_backend(struct producer_backend *ret);
 
 #endif

@@ -1,177 +1,181 @@
-/* What producers*.c share. */
+/* Internal declarations shared by producers*.c. */
 #ifndef TOPICFS_DAEMON_PRODUCERS_IMPL_H
 #define TOPICFS_DAEMON_PRODUCERS_IMPL_H
 
 #include "daemon/producers/producer.h"
 #include "daemon/producers/producers.h"
 
-/* So old may the records get: as much of a log is read after a kill. */
+/* How far a producer's record may lag in time. This bounds the log scan after a crash. */
 #define PRODUCERS_WRITE_MS 5000
-/* In a cluster records may be removed at any time, without a word before. */
+/* The same in a cluster, where another broker may delete log records without notice. */
 #define PRODUCERS_SHARED_WRITE_MS 500
-/* And so much may stand in a log behind what a record tells, whoever wrote it. */
+/* How far a producer's record may lag in bytes of the log, including other writers' data. */
 #define PRODUCERS_BEHIND_BYTES (16 * MIB)
-/* A start gives everybody so long to come back before it forgets them. */
+/* After a startup, producers get this long to return before they can expire. */
 #define PRODUCERS_RETURN_MS 86400000
 
 struct producer {
 	struct be_producer be;
-	struct be_topic *topic; /* borrowed: it goes before its topic does */
-	struct list dirty;	/* all->dirty: the record is older than what is known */
+	struct be_topic *topic; /* borrowed; the producer is removed before its topic */
+	struct list dirty;	/* in all->dirty while the record is out of date */
 	struct producer_state s;
-	struct producer_at mark; /* becomes s.safe when it is on stable storage */
-	struct buf tail;	 /* PRODUCER_PASSING: of a line that is passed over */
+	struct producer_at mark; /* becomes s.safe once it is durable */
+	struct buf tail;	 /* the incomplete last line, or PRODUCER_PASSING */
 	struct producer_refused refused;
-	uint64_t seen_pos; /* of the log at s.at.end: a position in the plain file */
+	uint64_t seen_pos; /* byte position of s.at.end in the partition file */
 	unsigned opens;
-	int64_t expiry_ms; /* mono: not before, though nobody writes */
-	bool is_stored;	   /* there is a record of it */
-	bool is_gone;	   /* with its topic; only open files refer to it */
-	/* Of a cluster: what other brokers are about to take; that the log may have more than is
-	 * known here; and which bytes the write brings that is being done. */
+	int64_t expiry_ms; /* monotonic; the earliest time at which it may expire */
+	bool is_stored;	   /* it has a record */
+	bool is_gone;	   /* removed from the table; only open files refer to it */
+	/* The step in flight, or NULL. is_behind: the log may hold more than s.at shows, so it must
+	 * be scanned. */
 	struct producer_step *step;
 	bool is_behind;
-	/* Of JSON: who gets its lines that stand in the record. */
+	/* A JSON producer has a share for each partition that gets some of its pending lines. */
 	bool is_json;
 	struct producer_share *shares; /* owned */
 	uint32_t share_cnt;
-	bool is_fenced; /* no writer of before this term can take itself for the newest */
-	uint64_t new_from, new_to;
+	bool is_fenced;		   /* no writer from an earlier term can pass for the newest */
+	uint64_t new_from, new_to; /* the range that the write in progress adds */
 	char name[];
 };
 
-/* What other brokers have to take, or to say, first. Requests that wait for it are done again. */
+/* An operation that waits for other brokers. Requests that depend on it are retried afterwards. */
 struct producer_step {
 	struct list link; /* all->steps */
 	struct completion done;
 	struct producers *all;
-	struct producer *p;	   /* whose write it is; NULL: a partition is looked into */
-	struct be_partition *part; /* where that is appended */
-	size_t len;		   /* of the lines; 0: it is a record */
-	int64_t end;	 /* so far the log is to be known here; -1: its leader has not answered */
-	int32_t term;	 /* all->term of then */
-	bool has_shares; /* it hands them out; that may take several tokens: */
+	struct producer *p;	   /* the writer; NULL: the step scans a partition */
+	struct be_partition *part; /* the partition that is appended to or scanned */
+	size_t len;		   /* bytes of lines; 0: the step writes the producer's record */
+	int64_t end;	 /* scan once the local view reaches this; -1: the leader has not replied */
+	int32_t term;	 /* all->term when the step began */
+	bool has_shares; /* it appends shares, so several completions may be pending */
 	unsigned pending;
 	int err;
 	struct be_why why;
-	struct buf waiting; /* tokens (u64) */
+	struct buf waiting; /* completion tokens (u64) */
 };
 
 struct producers {
 	struct host *host;
-	struct producer **v; /* owned; by topic id and name */
+	struct producer **v; /* owned; sorted by topic id and name */
 	uint32_t cnt, cap;
-	struct be_partition *home; /* of __transaction_state; NULL: not found yet */
+	struct be_partition *home; /* the partition of __transaction_state; NULL: not found yet */
 	struct list dirty;
 	struct buf scratch;
-	struct buf waiting; /* tokens (u64) of those who wait for __transaction_state */
-	bool is_making;	    /* it */
+	struct buf waiting; /* tokens (u64) that wait for __transaction_state to exist */
+	bool is_creating;   /* __transaction_state is being created */
 	uint64_t session;
-	/* producers_owner.c's. term: the leader epoch in which this broker owns them; -1: another
-	 * one does. */
+	/* The leader epoch in which this broker is the coordinator, or -1 if it is not. Maintained
+	 * by producers_owner.c. */
 	int32_t term;
-	int64_t place_ms; /* mono: when it may change */
+	int64_t place_ms; /* monotonic; the term does not change before this time */
 	struct list steps;
-	struct producer_step *blocked; /* by which the last request was */
-	/* What came of the step whose requests are being done again. */
+	struct producer_step *blocked; /* the step that blocked the last request */
+	/* The result of the step whose requests are being retried. */
 	struct {
 		const struct producer *p;
 		const struct be_partition *part;
 		int err;
 		struct be_why why;
-	} came;
-	/* mono: when records are written, producers expire, and logs are looked at */
-	int64_t write_ms, expiry_ms, look_ms;
+	} outcome;
+	/* Monotonic times of the next record write, expiry scan and checkpoint scan. */
+	int64_t write_ms, expiry_ms, advance_ms;
 };
 
-/* The first one that is not before that name. */
+/* The index of the first producer that does not sort before this topic and name. */
 uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],
 			    const char *name);
-/* NULL: nobody has used it. */
+/* Returns NULL if there is no such producer. */
 struct producer *producers_find(const struct producers *all, const struct be_topic *t,
 				const char *name);
-/* One that is not there yet. NULL: no memory. */
+/* Adds a producer that does not exist yet. Returns NULL if out of memory. */
 struct producer *producers_add(struct producers *all, struct be_topic *t, const char *name,
 			       uint32_t part_cnt);
 void producers_drop(struct producers *all, struct producer *p);
-/* All of them; who has one open keeps that. */
+/* Empties the table. Open files keep their producers alive. */
 void producers_forget(struct producers *all);
-/* An open file less, or a step. */
+/* Drops the reference that an open file or a step holds. */
 void producers_release(struct producers *all, struct producer *p);
 void producers_set_dirty(struct producers *all, struct producer *p);
-/* Its first write: it gets a number, and a record. */
+/* Assigns the producer's number and writes its first record. */
 MUST_CHECK int producers_begin(struct producers *all, struct producer *p);
 
 /* producers_refused.c */
-/* What is next of new bytes: so many, which are to be taken or (*ret_passes) to be passed over.
- * -EMSGSIZE: a line among them is too long, which was not told yet. -EINVAL: the topic takes no
- * lines. */
+/* Finds the next run of new data. Its *ret_len bytes are to be skipped if *ret_skips, and stored
+ * otherwise. Returns -EMSGSIZE for an oversized line that was not reported yet, and -EINVAL if the
+ * topic does not accept records without a key. */
 MUST_CHECK int producers_next_lines(struct producers *all, struct producer *p, const char *data,
-				    size_t len, size_t *ret_len, bool *ret_passes,
+				    size_t len, size_t *ret_len, bool *ret_skips,
 				    struct be_why *why);
-/* They count, and are not stored. -EINPROGRESS. */
-MUST_CHECK int producers_pass(struct producers *all, struct producer *p, const char *data,
+/* Advances the position over bytes without storing them. May return -EINPROGRESS. */
+MUST_CHECK int producers_skip(struct producers *all, struct producer *p, const char *data,
 			      size_t len);
-/* A write whose first byte is new was refused: if for its lines, it is known when it comes again.
- */
+/* Call after rejecting a write whose first byte is new. If bad lines were the cause, remembers the
+ * write so that its retry skips them, and adds their location to `why`. */
 void producers_on_refused(struct producers *all, struct producer *p, const char *data, size_t len,
 			  struct be_why *why);
-/* Whether the rest of a line is to come that is passed over. */
-bool producers_is_passing(const struct producer *p);
+/* Whether the producer is in the middle of a line that is being skipped. */
+bool producers_is_skipping(const struct producer *p);
 
 /* producers_json.c */
 void producers_put_shares(const struct producer *p, struct buf *out);
-/* -EBADMSG, -ENOMEM. */
+/* Decodes the shares from the producer's record. Fails with -EBADMSG or -ENOMEM. */
 MUST_CHECK int producers_get_shares(struct producer *p, struct cursor *c);
-/* Whether that line, with its newline, can be a record. */
+/* Checks that a line, including its newline, is a valid JSON record for the topic. */
 MUST_CHECK int producers_check_json(struct producers *all, const struct producer *p,
 				    const char *line, size_t len, struct be_why *why);
-/* As producers_take_step(). -EAGAIN: a log is being recovered. */
+/* producers_take_step() for JSON. Returns -EAGAIN while a log is being recovered. */
 MUST_CHECK int producers_take_json(struct producers *all, struct producer *p, const char *data,
 				   size_t len, struct be_why *why);
-/* Which shares that log has, of those of which it is not known. */
+/* Scans the partition's log to resolve each share whose state is unknown. */
 MUST_CHECK int producers_find_shares(struct producers *all, struct be_partition *part);
-/* Hands out what has come. 0: nothing is left; -EINPROGRESS, -EAGAIN. */
-MUST_CHECK int producers_hand_on(struct producers *all, struct producer *p, struct be_why *why);
-/* err: what came of that. */
+/* Appends the pending lines to their partitions. Returns 0 if none are left, and may return
+ * -EINPROGRESS or -EAGAIN. */
+MUST_CHECK int producers_flush_shares(struct producers *all, struct producer *p,
+				      struct be_why *why);
+/* Records the result of appending the shares. */
 void producers_end_shares(struct producers *all, struct producer *p, int err);
 
-/* producers_owner.c: of a cluster; where there is none the first one gives 0 */
-/* -EHOSTUNREACH: another broker owns them. */
+/* producers_owner.c */
+/* Returns -EHOSTUNREACH if this broker is in a cluster and is not the coordinator. */
 MUST_CHECK int producers_own(const struct producers *all, struct be_why *why);
-/* Whether all is known of it. -EINPROGRESS: the request is done again after producer_begin(). */
+/* Brings the producer's state up to date. After -EINPROGRESS, the caller waits with
+ * producer_backend.begin() and retries. */
 MUST_CHECK int producers_ready(struct producers *all, struct producer *p, struct be_why *why);
-/* For who has just opened it to write: *ret is above all that were given. -EINPROGRESS. */
+/* Allocates a new writer's session, higher than all earlier ones. May return -EINPROGRESS. */
 MUST_CHECK int producers_new_session(struct producers *all, struct producer *p, uint64_t *ret);
-/* New bytes, one step further: 0: it is done; -EINPROGRESS. */
+/* Runs the next step of a write of new data. Returns 0 if the step is done, or -EINPROGRESS. */
 MUST_CHECK int producers_take_step(struct producers *all, struct producer *p, const char *data,
 				   size_t len, struct be_why *why);
-/* The tail grows by that, in the record, too. */
+/* Adds the bytes to the tail and writes the producer's record. */
 MUST_CHECK int producers_put_bytes(struct producers *all, struct producer *p, const char *data,
 				   size_t len);
 struct producer_step *producers_step_new(struct producers *all, struct producer *p,
 					 struct be_partition *part);
-/* Everything of it was handed over; r: what waiting gave. */
+/* Call once all of the step's operations are submitted. r is the result of waiting for them. */
 int producers_step_begun(struct producer_step *s, int r);
-MUST_CHECK int producers_begin_look(struct producers *all, struct be_partition *part);
-/* The topic is gone. */
+MUST_CHECK int producers_begin_scan(struct producers *all, struct be_partition *part);
+/* Fails the pending log scans of a deleted topic. */
 void producers_end_steps(struct producers *all, const struct be_topic *t);
-/* Whether a log is known now up to where it was asked for; returns when to look again. */
-int64_t producers_look_again(struct producers *all, int64_t mono_ms);
+/* Runs the log scans whose partitions have caught up. Returns the time of the next check. */
+int64_t producers_retry_scans(struct producers *all, int64_t mono_ms);
 void producers_free_steps(struct producers *all);
 
 /* producers_log.c */
-/* Everything in the log of its partition is known. */
-void producers_on_seen(struct producer *p);
-/* Writes its record, or (is_end) the end of it. */
+/* Marks the producer's state as current up to the end of its partition's log. */
+void producers_mark_current(struct producer *p);
+/* Writes the producer's record, or a tombstone if is_end. */
 MUST_CHECK int producers_write_record(struct producers *all, struct producer *p, bool is_end);
 void producers_write_dirty(struct producers *all);
-/* Reads all records. */
+/* Loads all producers from __transaction_state. */
 MUST_CHECK int producers_load(struct producers *all, char *sentence);
-/* Looks up what the log has behind what is known. -EAGAIN: it is being read. */
-MUST_CHECK int producers_look(struct producers *all, struct be_partition *part);
-/* Whether bytes that come again, [pos, pos + len), are not those that are stored. Only the last
- * ones are looked at. */
+/* Recovers the producers' positions by scanning the log past their checkpoints. Returns -EAGAIN
+ * while the log is being fetched. */
+MUST_CHECK int producers_scan(struct producers *all, struct be_partition *part);
+/* Whether the resent bytes [pos, pos + len) differ from the stored ones. Only recent data is
+ * compared. */
 bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t len);
 
 #endif

@@ -1,14 +1,14 @@
 /*
- * Producers of JSON lines, ID.json: keys pick the partition, so one write may go to several.
+ * Producers of JSON lines (ID.json). Keys select the partition, so one write may span several.
  *
- * So its lines are first written into the producer's record, whole, as the begin of a line is: from
- * then on they have come, whatever happens. Then each partition is given its *share* of them, as
- * one batch that names the producer and the position of their last byte. Whoever finds lines in a
- * record (a start, the next owner) looks which logs have their share, and hands out the others
- * before anything is told of the producer.
+ * To make such a write atomic, its lines are first stored in the producer's record, like an
+ * incomplete line. From then on they count as received. Each partition then gets its *share* of the
+ * lines as one batch, which carries the producer's number and the position of the last byte of the
+ * lines. A broker that finds lines in a record, at startup or after a failover, checks which logs
+ * have their share. It appends the missing shares before it reports anything about the producer.
  *
- * In the record stand before the bytes: u32 shares, then for each u32 partition and i64 offset,
- * from which on the log may have it.
+ * In the record, the tail is preceded by a u32 share count and, for each share, a u32 partition and
+ * the i64 offset from which to search the log for it.
  */
 #include "daemon/producers/producers_impl.h"
 
@@ -29,7 +29,7 @@ struct producer_share {
 	enum share_state state;
 };
 
-/* ---- In the record ---- */
+/* ---- Encoding ---- */
 
 void producers_put_shares(const struct producer *p, struct buf *out)
 {
@@ -74,9 +74,9 @@ int producers_get_shares(struct producer *p, struct cursor *c)
 /* ---- Lines ---- */
 
 struct lines {
-	struct record *recs; /* owned, as all */
+	struct record *recs; /* owned, like all the arrays here */
 	struct json_record *jsons;
-	uint32_t *parts; /* for each record */
+	uint32_t *parts; /* the partition of each record */
 	uint32_t cnt;
 	uint32_t *first, *next; /* see partition_chain() */
 	struct buf arena;
@@ -92,7 +92,7 @@ static void lines_fini(struct lines *l)
 	buf_fini(&l->arena);
 }
 
-/* Each counts by itself, so that a write that is cut elsewhere goes the same ways. */
+/* Depends only on the record, so a retry that is split differently picks the same partitions. */
 static uint32_t partition_for(const struct producer *p, const struct json_record *j,
 			      const struct record *r)
 {
@@ -123,7 +123,7 @@ static int parse(const char *data, size_t len, struct lines *l, struct be_why *w
 	return 0;
 }
 
-/* Whole lines. */
+/* Decodes complete lines and assigns each record to a partition. */
 static int decode(const struct producer *p, const char *data, size_t len, struct lines *ret,
 		  struct be_why *why)
 {
@@ -175,8 +175,8 @@ int producers_check_json(struct producers *all, const struct producer *p, const 
 	return r;
 }
 
-/* Who gets some of them, and from where on that is to be looked for. */
-static int share_out(struct producer *p, const struct lines *l, struct be_why *why)
+/* Creates a share for each partition that gets records, noting the current end of its log. */
+static int assign_shares(struct producer *p, const struct lines *l, struct be_why *why)
 {
 	uint32_t cnt = 0;
 	int r = reserve(p, MIN(l->cnt, p->topic->part_cnt));
@@ -219,7 +219,7 @@ int producers_take_json(struct producers *all, struct producer *p, const char *d
 	if (!r) {
 		r = check(all, p, &l, why);
 		if (!r)
-			r = share_out(p, &l, why);
+			r = assign_shares(p, &l, why);
 		lines_fini(&l);
 	}
 	buf_fini(&b);
@@ -233,7 +233,7 @@ int producers_take_json(struct producers *all, struct producer *p, const char *d
 
 /* ---- Shares ---- */
 
-/* The lines among the bytes that were not handed out yet. */
+/* The length of the complete lines in the tail, which have not been appended yet. */
 static size_t lines_len(const struct producer *p)
 {
 	const uint8_t *nl = p->tail.len ? memrchr(p->tail.data, '\n', p->tail.len) : NULL;
@@ -241,7 +241,7 @@ static size_t lines_len(const struct producer *p)
 	return nl ? (size_t)(nl - p->tail.data) + 1 : 0;
 }
 
-/* The number of their last byte. */
+/* The sequence number of the last byte of those lines. */
 static int32_t sequence_of(const struct producer *p)
 {
 	return producer_sequence(p->s.at.pos + lines_len(p) - 1);
@@ -301,7 +301,7 @@ void producers_end_shares(struct producers *all, struct producer *p, int err)
 	producers_set_dirty(all, p);
 }
 
-/* One batch, of what l has for that partition. */
+/* Appends the records of `l` that belong to this partition as one batch. */
 static int append_share(struct producers *all, struct producer *p, struct be_partition *part,
 			const struct lines *l, struct record *room, struct be_why *why)
 {
@@ -325,7 +325,7 @@ static int append_share(struct producers *all, struct producer *p, struct be_par
 	return r;
 }
 
-/* Appends all that is missing; each append may have to be waited for. */
+/* Appends the missing shares. Each append may add a pending completion to the step. */
 static void append_shares(struct producer_step *s, const struct lines *l, struct record *room)
 {
 	struct producer *p = s->p;
@@ -346,7 +346,7 @@ static void append_shares(struct producer_step *s, const struct lines *l, struct
 	}
 }
 
-static int hand_out(struct producers *all, struct producer *p, struct be_why *why)
+static int send_shares(struct producers *all, struct producer *p, struct be_why *why)
 {
 	struct producer_step *s;
 	struct record *room;
@@ -373,7 +373,7 @@ static int hand_out(struct producers *all, struct producer *p, struct be_why *wh
 	return r;
 }
 
-int producers_hand_on(struct producers *all, struct producer *p, struct be_why *why)
+int producers_flush_shares(struct producers *all, struct producer *p, struct be_why *why)
 {
 	int r = 0;
 
@@ -384,15 +384,15 @@ int producers_hand_on(struct producers *all, struct producer *p, struct be_why *
 			continue;
 		r = part_open(part, why);
 		if (!r)
-			r = all->host->cluster ? producers_begin_look(all, part)
+			r = all->host->cluster ? producers_begin_scan(all, part)
 					       : producers_find_shares(all, part);
 	}
 	if (r)
 		return r;
 	if (p->share_cnt)
-		return hand_out(all, p, why);
-	/* Blank lines are nobody's. */
-	if (lines_len(p) && !producers_is_passing(p))
+		return send_shares(all, p, why);
+	/* Blank lines belong to no share. */
+	if (lines_len(p) && !producers_is_skipping(p))
 		producers_end_shares(all, p, 0);
 	return 0;
 }

@@ -1,5 +1,5 @@
 /*
- * Producers in __transaction_state, and what the logs of their partitions have of them.
+ * Persists producers in __transaction_state, and recovers their positions from the partition logs.
  */
 #include "daemon/producers/producers_impl.h"
 
@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* So far back is looked at what is stored, to compare it with what comes again. */
+/* How far back resent data is compared with the stored data. */
 #define COMPARE_BYTES MIB
 #define COMPARE_BATCHES 64U
 
@@ -29,16 +29,16 @@ static int find_home(struct producers *all)
 	return part_open_now(all->home, &why);
 }
 
-void producers_on_seen(struct producer *p)
+void producers_mark_current(struct producer *p)
 {
 	const struct part_view *view = part_view(p->be.part);
 
-	/* What was just appended elsewhere may not be known here yet. */
+	/* The local view may not include an append that another broker has just committed. */
 	p->s.at.end = MAX(p->s.at.end, view->end);
 	p->seen_pos = view->end_pos;
 }
 
-/* A place that was read before is safe when the log up to there is on stable storage. */
+/* An earlier checkpoint becomes `safe` once the log is durable up to it. */
 static void move_safe(struct producer *p)
 {
 	const struct plog *log = p->be.part->log;
@@ -61,10 +61,10 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 			      .offset = -1 };
 	int r = find_home(all);
 
-	/* Who owns them no more must write nothing. */
+	/* A former coordinator must not write. */
 	if (!r && all->host->cluster && !part_is_led(all->home))
 		r = -EHOSTUNREACH;
-	/* What it tells ends with a batch, to which no later line is added. */
+	/* The checkpoint must be at the end of a closed batch, which no later line can extend. */
 	if (!r && !is_end && p->be.part->is_open)
 		r = part_describe(p->be.part);
 	if (r)
@@ -109,7 +109,7 @@ void producers_write_dirty(struct producers *all)
 			(all->host->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
 }
 
-/* ---- What a start reads ---- */
+/* ---- Loading ---- */
 
 static int load_record(struct producers *all, const struct record *rec)
 {
@@ -166,8 +166,8 @@ static int load_record(struct producers *all, const struct record *rec)
 	return buf_err(&p->tail);
 }
 
-/* Older records of the same producers count where the newest cannot be read. */
-static int pass_damage(struct producers *all, int64_t *off)
+/* Skips a corrupt range. Older records of the same producers then remain in effect. */
+static int skip_corruption(struct producers *all, int64_t *off)
 {
 	const struct batch *b;
 	int64_t from, next;
@@ -196,7 +196,7 @@ static int load_all(struct producers *all)
 		if (r == -ENODATA)
 			return 0;
 		if (r == -EIO) {
-			r = pass_damage(all, &off);
+			r = skip_corruption(all, &off);
 			continue;
 		}
 		for (uint32_t i = 0; !r && i < b->head.cnt; i++) {
@@ -218,13 +218,13 @@ int producers_load(struct producers *all, char *sentence)
 		r = load_all(all);
 	else if (r == -ENOENT)
 		r = 0;
-	/* Other logs may be open already. */
+	/* Scan the partitions that are already open. */
 	for (uint32_t i = 0; !r && !all->host->cluster && i < all->cnt; i++) {
 		struct be_partition *part = all->v[i]->be.part;
 
-		/* Those of one partition are looked at together. */
+		/* One scan covers all producers of a partition. */
 		if (part->is_open && !all->v[i]->seen_pos)
-			r = producers_look(all, part);
+			r = producers_scan(all, part);
 	}
 	part_may_block(all->host->parts, was);
 	if (r)
@@ -233,18 +233,18 @@ int producers_load(struct producers *all, char *sentence)
 	return r;
 }
 
-/* ---- What a log has ---- */
+/* ---- Recovery from a partition's log ---- */
 
 struct numbered {
 	int64_t number;
 	struct producer *p;
 };
 
-/* Those of one partition, by number. */
+/* The producers of one partition, sorted by number. */
 struct in_log {
 	struct numbered *v; /* owned */
 	uint32_t cnt;
-	int64_t off; /* what stands before it all of them know */
+	int64_t off; /* all of them are current up to this offset */
 };
 
 static int by_number(const void *a, const void *b)
@@ -293,8 +293,8 @@ static int collect(struct producers *all, struct be_partition *part, struct in_l
 	return 0;
 }
 
-/* What stands before that offset all of them know. */
-static void move_on(const struct in_log *l, int64_t off)
+/* Saves the progress of an interrupted scan: all the producers are current up to `off`. */
+static void save_progress(const struct in_log *l, int64_t off)
 {
 	for (uint32_t i = 0; i < l->cnt; i++)
 		l->v[i].p->s.at.end = MAX(l->v[i].p->s.at.end, off);
@@ -310,7 +310,7 @@ static int read_log(struct be_partition *part, struct in_log *l)
 		int r = part_next_batch(part, &off, &b);
 
 		if (r == -EAGAIN)
-			move_on(l, off);
+			save_progress(l, off);
 		if (r)
 			return r == -ENODATA ? 0 : r;
 		p = b && b->head.producer_id >= 0 ? find_number(l, b->head.producer_id) : NULL;
@@ -323,8 +323,8 @@ static int read_log(struct be_partition *part, struct in_log *l)
 	return 0;
 }
 
-/* The tail stands behind the position that the record had; what the log has behind that holds it.
- */
+/* Finishes the recovery of one producer. If the log holds lines past the position in the record,
+ * the saved tail is part of those lines and is dropped. */
 static void settle(struct producers *all, struct producer *p)
 {
 	if (p->s.at.pos != p->be.size - p->tail.len)
@@ -334,10 +334,10 @@ static void settle(struct producers *all, struct producer *p)
 	p->is_behind = false;
 	if (p->s.at.end != part_view(p->be.part)->end)
 		put_dirty(all, p);
-	producers_on_seen(p);
+	producers_mark_current(p);
 }
 
-int producers_look(struct producers *all, struct be_partition *part)
+int producers_scan(struct producers *all, struct be_partition *part)
 {
 	struct in_log l = { 0 };
 	bool was;
@@ -356,8 +356,9 @@ int producers_look(struct producers *all, struct be_partition *part)
 	return r;
 }
 
-/* All who were in sync may have lost the end of a log together. */
-static void look_for_loss(struct producers *all, struct be_partition *part)
+/* Flags producers whose checkpoint is past the log's end. All in-sync replicas may have lost the
+ * end together. */
+static void detect_loss(struct producers *all, struct be_partition *part)
 {
 	for (uint32_t i = producers_position(all, part->topic->id, ""); i < all->cnt; i++) {
 		struct producer *p = all->v[i];
@@ -375,14 +376,14 @@ int producers_on_opened(struct producers *all, struct be_partition *part)
 	if (!all || !all->cnt || part->topic->internal)
 		return 0;
 	if (!all->host->cluster)
-		return producers_look(all, part);
-	look_for_loss(all, part);
+		return producers_scan(all, part);
+	detect_loss(all, part);
 	return 0;
 }
 
-/* ---- What comes again ---- */
+/* ---- Comparing resent data ---- */
 
-/* Whether the bytes of a batch that begins at `start` are others than data, which begins at pos. */
+/* Whether a batch that starts at stream position `start` differs from data, which starts at pos. */
 static bool batch_differs(const struct batch *b, uint64_t start, uint64_t pos, const char *data,
 			  size_t len)
 {
@@ -426,7 +427,7 @@ bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t
 	struct parts *all = p->topic->all;
 	bool was, differs;
 
-	if (pos + len > from && !producers_is_passing(p) &&
+	if (pos + len > from && !producers_is_skipping(p) &&
 	    memcmp(p->tail.data + (from - tail_pos), data + (from - pos), pos + len - from) != 0)
 		return true;
 	if (pos >= tail_pos || tail_pos - pos > COMPARE_BYTES || p->is_json)

@@ -1,15 +1,15 @@
 /*
- * Producers in a cluster: one broker owns them all, the one that leads __transaction_state, and
- * every mount hands requests about them on to it (fusefs/forward/remote.h).
+ * The producer coordinator. In a cluster, the leader of __transaction_state coordinates all
+ * producers, and every mount forwards its producer requests there (fusefs/forward/remote.h).
  *
- * A write goes by *steps*, each of which is committed before the next one begins: the first record
- * of all; whole lines, in their partition; the begin of a line, in the record. After each one the
- * request is done again, and finds so much of it stored: that is what positions are for. What is
- * told of a producer waits for its step.
+ * A write proceeds in *steps*, each committed before the next begins: the producer's first record,
+ * the complete lines (to their partition), and the incomplete last line (to the record). After each
+ * step the request is retried from the start, and its position shows how much is already stored.
+ * Requests about a producer wait for its step in flight.
  *
- * The owner of before may live, and not know that it is none. So the log of a partition is looked
- * into only after its leader was asked once: from then on that takes nothing of older owners
- * (part_fence()), and what it has is committed. docs/decisions/producers.md has the proof.
+ * The previous coordinator may be alive and unaware of the failover. A partition's log is therefore
+ * scanned only after part_fence(). From then on the partition leader rejects older coordinators,
+ * and everything it holds is committed. docs/decisions/producers.md has the proof.
  */
 #include "daemon/producers/producers_impl.h"
 
@@ -20,12 +20,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* So long nobody owns them, at least, when another one does: requests of before find out. */
+/* After giving up the role, a broker waits this long before it takes it again, so that pending
+ * requests notice the change. */
 #define PLACE_MS 20
-/* How often is looked whether a log is known here up to where it is at its leader. */
-#define LOOK_MS 2
+/* How often to check whether the local view of a log has caught up with its leader. */
+#define SCAN_RETRY_MS 2
 
-/* ---- Who owns them ---- */
+/* ---- The coordinator role ---- */
 
 static struct be_partition *home_of(struct host *host)
 {
@@ -85,7 +86,7 @@ static void step_free(struct producer_step *s)
 	if (all->blocked == s)
 		all->blocked = NULL;
 	if (s->p) {
-		/* Its requests may have begun the next one. */
+		/* A retried request may have started the next step. */
 		if (s->p->step == s)
 			s->p->step = NULL;
 		producers_release(all, s->p);
@@ -95,7 +96,7 @@ static void step_free(struct producer_step *s)
 	free(s);
 }
 
-/* Who waits for it is done again. */
+/* Retries the requests that wait for the step. */
 static void wake(struct producer_step *s)
 {
 	struct producers *all = s->all;
@@ -107,9 +108,9 @@ static void wake(struct producer_step *s)
 	buf_fini(&tokens);
 }
 
-/* What was known of producers counts no more: another broker owns them, or __transaction_state has
- * not taken what was written. */
-static void give_up(struct producers *all)
+/* Gives up the coordinator role and discards all producer state. Either another broker has the role
+ * now, or a write to __transaction_state has failed. */
+static void resign(struct producers *all)
 {
 	all->term = -1;
 	all->place_ms = all->host->mono_us / 1000 + PLACE_MS;
@@ -118,13 +119,13 @@ static void give_up(struct producers *all)
 		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
 
 		wake(s);
-		/* The others have a token that comes back. */
+		/* The other steps are freed when their completions arrive. */
 		if (s->end >= 0)
 			step_free(s);
 	}
 }
 
-/* What a step has changed counts. */
+/* Applies a committed step to the producer's state. */
 static void apply(struct producer_step *s, int64_t end)
 {
 	struct producer *p = s->p;
@@ -145,20 +146,20 @@ static void step_end(struct producer_step *s, int err, const struct be_why *why)
 {
 	struct producers *all = s->all;
 
-	all->came.p = s->p;
-	all->came.part = s->part;
-	all->came.err = err;
-	snprintf(all->came.why.text, sizeof(all->came.why.text), "%s", why ? why->text : "");
+	all->outcome.p = s->p;
+	all->outcome.part = s->part;
+	all->outcome.err = err;
+	snprintf(all->outcome.why.text, sizeof(all->outcome.why.text), "%s", why ? why->text : "");
 	if (s->p)
 		s->p->step = NULL;
-	/* Who looks again is not to wait for this one. */
+	/* A retried request must not find this step and wait for it again. */
 	list_remove(&s->link);
 	wake(s);
-	all->came.err = 0;
+	all->outcome.err = 0;
 	step_free(s);
 }
 
-/* It is over, at once or later. */
+/* Handles the result of a write step, whether immediate or asynchronous. */
 static int finish(struct producer_step *s, int err)
 {
 	struct producer *p = s->p;
@@ -172,7 +173,7 @@ static int finish(struct producer_step *s, int err)
 	else if (s->len)
 		p->is_behind = true;
 	else
-		give_up(s->all);
+		resign(s->all);
 	return err;
 }
 
@@ -187,15 +188,15 @@ int producers_step_begun(struct producer_step *s, int r)
 	return r;
 }
 
-/* ---- What logs have ---- */
+/* ---- Log scans ---- */
 
-/* -EAGAIN: later. */
-static int look(struct producer_step *s)
+/* Returns -EAGAIN until the local view reaches s->end. */
+static int try_scan(struct producer_step *s)
 {
-	return part_view(s->part)->end < s->end ? -EAGAIN : producers_look(s->all, s->part);
+	return part_view(s->part)->end < s->end ? -EAGAIN : producers_scan(s->all, s->part);
 }
 
-static struct producer_step *find_look(const struct producers *all, const struct be_partition *part)
+static struct producer_step *find_scan(const struct producers *all, const struct be_partition *part)
 {
 	LIST_FOREACH(pos, &all->steps) {
 		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
@@ -206,13 +207,13 @@ static struct producer_step *find_look(const struct producers *all, const struct
 	return NULL;
 }
 
-int producers_begin_look(struct producers *all, struct be_partition *part)
+int producers_begin_scan(struct producers *all, struct be_partition *part)
 {
-	struct producer_step *s = find_look(all, part);
+	struct producer_step *s = find_scan(all, part);
 	int r = -EINPROGRESS;
 
-	if (all->came.err && !all->came.p && all->came.part == part)
-		return all->came.err;
+	if (all->outcome.err && !all->outcome.p && all->outcome.part == part)
+		return all->outcome.err;
 	if (!s) {
 		s = producers_step_new(all, NULL, part);
 		if (!s)
@@ -220,7 +221,7 @@ int producers_begin_look(struct producers *all, struct be_partition *part)
 		r = part_fence(part, all->term, &s->done);
 		if (!r) {
 			s->end = part_done_end(part);
-			r = look(s);
+			r = try_scan(s);
 		}
 	}
 	if (r == -EINPROGRESS || r == -EAGAIN) {
@@ -239,15 +240,15 @@ int producers_ready(struct producers *all, struct producer *p, struct be_why *wh
 		all->blocked = p->step;
 		return -EINPROGRESS;
 	}
-	if (p->is_json && all->came.err && all->came.p == p) {
-		*why = all->came.why;
-		return all->came.err;
+	if (p->is_json && all->outcome.err && all->outcome.p == p) {
+		*why = all->outcome.why;
+		return all->outcome.err;
 	}
 	if (p->is_json)
-		return producers_hand_on(all, p, why);
+		return producers_flush_shares(all, p, why);
 	if (!p->is_behind)
 		return 0;
-	r = producers_begin_look(all, p->be.part);
+	r = producers_begin_scan(all, p->be.part);
 	if (r && r != -EINPROGRESS)
 		snprintf(why->text, sizeof(why->text),
 			 "cannot recover this producer's position from its partition: %s",
@@ -278,8 +279,9 @@ static int send_lines(struct producers *all, struct producer *p, const char *dat
 	return producers_step_begun(s, r);
 }
 
-/* Until others have the record. The first one has the producer's number, by which the logs tell
- * what they have of it: that is not to be lost when all lose their power together. */
+/* Waits until the producer's record is replicated. The first record must also be synced. It holds
+ * the number that identifies the producer's batches, which must survive a power loss on all
+ * brokers. */
 static int wait_for_record(struct producer_step *s, bool is_first)
 {
 	struct producers *all = s->all;
@@ -320,15 +322,15 @@ int producers_put_bytes(struct producers *all, struct producer *p, const char *d
 }
 
 /*
- * Where another writer may live, the session is written down first: the next owner is to know which
- * one is the newest, whoever comes first there. The writer who is ended must not append behind the
- * size that the new one was told.
+ * If another writer may be alive, the new session is persisted first. The next coordinator then
+ * knows the newest session, whichever writer reaches it first. Otherwise a fenced writer could
+ * append past the size that was reported to the new one.
  */
 int producers_new_session(struct producers *all, struct producer *p, uint64_t *ret)
 {
 	int r = 0;
 
-	/* Done again, the open finds a session that was written down, and nobody has. */
+	/* A retried open finds the session that it persisted, which is still unassigned. */
 	if (p->s.session <= p->be.session && (p->opens > 1 || !p->is_fenced)) {
 		p->s.session = ++all->session;
 		r = producers_put_bytes(all, p, NULL, 0);
@@ -344,12 +346,12 @@ int producers_take_step(struct producers *all, struct producer *p, const char *d
 			struct be_why *why)
 {
 	const char *nl;
-	bool passes;
-	int r = producers_next_lines(all, p, data, len, &len, &passes, why);
+	bool skips;
+	int r = producers_next_lines(all, p, data, len, &len, &skips, why);
 
-	if (!r && all->came.err && all->came.p == p) {
-		*why = all->came.why;
-		return all->came.err;
+	if (!r && all->outcome.err && all->outcome.p == p) {
+		*why = all->outcome.why;
+		return all->outcome.err;
 	}
 	if (!r)
 		r = part_check(p->be.part, why);
@@ -357,8 +359,8 @@ int producers_take_step(struct producers *all, struct producer *p, const char *d
 		return r;
 	if (!p->is_stored)
 		return producers_put_bytes(all, p, NULL, 0);
-	if (passes)
-		return producers_pass(all, p, data, len);
+	if (skips)
+		return producers_skip(all, p, data, len);
 	if (p->is_json)
 		return producers_take_json(all, p, data, len, why);
 	nl = memrchr(data, '\n', len);
@@ -366,7 +368,7 @@ int producers_take_step(struct producers *all, struct producer *p, const char *d
 		  : producers_put_bytes(all, p, data, len);
 }
 
-/* ---- What happens by itself ---- */
+/* ---- Completions and background work ---- */
 
 static void on_step_done(struct completion *token, int err, const struct be_why *why)
 {
@@ -383,14 +385,14 @@ static void on_step_done(struct completion *token, int err, const struct be_why 
 		err = finish(s, s->err);
 	} else if (!err && s->term == all->term) {
 		s->end = part_done_end(s->part);
-		err = look(s);
+		err = try_scan(s);
 		if (err == -EAGAIN)
 			return;
 	}
 	step_end(s, err, &s->why);
 }
 
-/* Out of all->steps: who is woken by the end of one may end those there. */
+/* Ends steps that were moved off all->steps, because a retried request may modify that list. */
 static void end_all(struct list *ended)
 {
 	LIST_FOREACH_SAFE(pos, tmp, ended) {
@@ -400,7 +402,7 @@ static void end_all(struct list *ended)
 	}
 }
 
-int64_t producers_look_again(struct producers *all, int64_t mono_ms)
+int64_t producers_retry_scans(struct producers *all, int64_t mono_ms)
 {
 	int64_t due_ms = INT64_MAX;
 	struct list ended;
@@ -411,9 +413,9 @@ int64_t producers_look_again(struct producers *all, int64_t mono_ms)
 
 		if (s->end < 0)
 			continue;
-		s->err = look(s);
+		s->err = try_scan(s);
 		if (s->err == -EAGAIN) {
-			due_ms = mono_ms + LOOK_MS;
+			due_ms = mono_ms + SCAN_RETRY_MS;
 			continue;
 		}
 		list_remove(pos);
@@ -461,17 +463,17 @@ void producers_place(struct producers *all)
 		return;
 	if (all->term >= 0) {
 		LOG_AT(LOG_INFO, "producers", 0, "another broker is now the coordinator");
-		give_up(all);
+		resign(all);
 		return;
 	}
 	r = producers_load(all, sentence);
 	if (r) {
 		LOG_AT(LOG_ERROR, "producers", r, "cannot become the coordinator: %s", sentence);
-		give_up(all);
+		resign(all);
 		return;
 	}
 	all->term = term;
-	/* Above all that owners before have given. */
+	/* Sessions of this term are higher than those of all earlier coordinators. */
 	all->session = MAX(all->session, (uint64_t)term << 32);
 	LOG_AT(LOG_INFO, "producers", 0, "this broker is now the coordinator of %u producers",
 	       all->cnt);

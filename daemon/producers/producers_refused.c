@@ -1,10 +1,11 @@
 /*
- * Lines of producers that can never be stored: too long, no JSON, or without a place in the schema.
+ * Handles lines that can never be stored, because they are too long, are invalid JSON, or do not
+ * match the topic's schema.
  *
- * A write with such lines is refused, whole, and told why. When the same bytes come again, with or
- * without more behind them, what was bad is passed over: it counts in the position, and is no
- * record. So who asks for the size and goes on from there is not held up for ever. In the record
- * stands up to where that has come, before it is answered.
+ * A write that contains such lines is rejected as a whole, with an error message. If the client
+ * resends the same bytes, possibly followed by more, the bad lines are skipped. They advance the
+ * position but produce no records. A client that resumes at the file's size is therefore never
+ * stuck. The new position is written to the producer's record before the write is acknowledged.
  */
 #include "daemon/producers/producers_impl.h"
 
@@ -17,11 +18,11 @@ static size_t line_max(const struct producer *p)
 {
 	size_t max = p->topic->max_message_bytes;
 
-	/* The record counts, not how it is spelled: that is only bounded. */
+	/* max.message.bytes limits the decoded record. Its JSON text only needs some bound. */
 	return p->is_json ? MIN(8 * max + 64 * KIB, (size_t)MESSAGE_MAX_LIMIT) : max;
 }
 
-/* Whether a line is too long, or the begin of one. */
+/* Whether any line, complete or not, is too long. */
 static bool has_long(const struct producer *p, const char *data, size_t len)
 {
 	size_t kept = p->tail.len, max = line_max(p), pos = 0;
@@ -40,9 +41,10 @@ static bool has_long(const struct producer *p, const char *data, size_t len)
 	return false;
 }
 
-/* 0, or why this line can never be stored; of a begin only its length tells. */
-static int judge(struct producers *all, const struct producer *p, const char *line, size_t len,
-		 struct be_why *why)
+/* Returns 0, or the reason why the line can never be stored. An incomplete line is checked only for
+ * its length. */
+static int check_line(struct producers *all, const struct producer *p, const char *line, size_t len,
+		      struct be_why *why)
 {
 	bool is_whole = line[len - 1] == '\n';
 
@@ -54,9 +56,9 @@ static int judge(struct producers *all, const struct producer *p, const char *li
 			  : part_check_value(p->topic, line, len - 1, why);
 }
 
-/* The same of the first one of a write, whose begin may have come. */
-static int judge_first(struct producers *all, const struct producer *p, const char *line,
-		       size_t len, struct be_why *why)
+/* check_line() for the first line of a write, which may continue the tail. */
+static int check_first_line(struct producers *all, const struct producer *p, const char *line,
+			    size_t len, struct be_why *why)
 {
 	struct buf whole;
 	int r;
@@ -66,14 +68,14 @@ static int judge_first(struct producers *all, const struct producer *p, const ch
 	buf_put(&whole, line, len);
 	r = buf_err(&whole);
 	if (!r)
-		r = judge(all, p, (const char *)whole.data, whole.len, why);
+		r = check_line(all, p, (const char *)whole.data, whole.len, why);
 	buf_fini(&whole);
 	return r;
 }
 
-/* From `from` on, the begin of the first line that is bad, or (!is_bad) of the first that is not;
- * len: there is none. -EBADMSG: of the line there nobody knows, since to check those before it took
- * too long. */
+/* Finds the start of the first bad line (is_bad) or good line (!is_bad) at or after `from`. *ret is
+ * len if there is none. Returns -EBADMSG if schema validation ran out of time, in which case *ret
+ * is the first unchecked line. */
 static int find_line(struct producers *all, const struct producer *p, const char *data, size_t len,
 		     size_t from, bool is_bad, size_t *ret)
 {
@@ -81,8 +83,8 @@ static int find_line(struct producers *all, const struct producer *p, const char
 		const char *nl = memchr(data + from, '\n', len - from);
 		size_t line = nl ? (size_t)(nl - data) + 1 - from : len - from;
 		struct be_why why;
-		int r = from || !p->tail.len ? judge(all, p, data + from, line, &why)
-					     : judge_first(all, p, data, line, &why);
+		int r = from || !p->tail.len ? check_line(all, p, data + from, line, &why)
+					     : check_first_line(all, p, data, line, &why);
 
 		if (r == -ENOMEM)
 			return r;
@@ -99,14 +101,14 @@ static int find_line(struct producers *all, const struct producer *p, const char
 }
 
 int producers_next_lines(struct producers *all, struct producer *p, const char *data, size_t len,
-			 size_t *ret_len, bool *ret_passes, struct be_why *why)
+			 size_t *ret_len, bool *ret_skips, struct be_why *why)
 {
-	size_t told;
+	size_t reported;
 	int r;
 
-	*ret_passes = producers_is_passing(p);
+	*ret_skips = producers_is_skipping(p);
 	*ret_len = len;
-	if (*ret_passes) {
+	if (*ret_skips) {
 		const char *nl = memchr(data, '\n', len);
 
 		*ret_len = nl ? (size_t)(nl - data) + 1 : len;
@@ -115,12 +117,12 @@ int producers_next_lines(struct producers *all, struct producer *p, const char *
 	r = p->is_json ? 0 : produce_check_keyless(p->topic, why);
 	if (r)
 		return r;
-	told = producer_told(&p->refused, p->s.at.pos + p->tail.len, data, len);
-	if (told) {
-		r = find_line(all, p, data, told, 0, true, ret_len);
-		*ret_passes = !r && !*ret_len;
-		if (*ret_passes)
-			r = find_line(all, p, data, told, 0, false, ret_len);
+	reported = producer_told(&p->refused, p->s.at.pos + p->tail.len, data, len);
+	if (reported) {
+		r = find_line(all, p, data, reported, 0, true, ret_len);
+		*ret_skips = !r && !*ret_len;
+		if (*ret_skips)
+			r = find_line(all, p, data, reported, 0, false, ret_len);
 		return r == -EBADMSG && *ret_len ? 0 : r;
 	}
 	if (!has_long(p, data, len))
@@ -130,23 +132,23 @@ int producers_next_lines(struct producers *all, struct producer *p, const char *
 	return -EMSGSIZE;
 }
 
-/* ---- Passing over ---- */
+/* ---- Skipping ---- */
 
-static const char *passing_mark(const struct producer *p)
+static const char *skip_marker(const struct producer *p)
 {
 	return p->is_json ? PRODUCER_PASSING_JSON : PRODUCER_PASSING;
 }
 
-bool producers_is_passing(const struct producer *p)
+bool producers_is_skipping(const struct producer *p)
 {
-	const char *mark = passing_mark(p);
+	const char *mark = skip_marker(p);
 
 	return p->tail.len == strlen(mark) && !memcmp(p->tail.data, mark, p->tail.len);
 }
 
-int producers_pass(struct producers *all, struct producer *p, const char *data, size_t len)
+int producers_skip(struct producers *all, struct producer *p, const char *data, size_t len)
 {
-	const char *mark = data[len - 1] == '\n' ? "" : passing_mark(p);
+	const char *mark = data[len - 1] == '\n' ? "" : skip_marker(p);
 	uint64_t pos = p->s.at.pos;
 	struct buf kept = p->tail;
 	int r;
@@ -187,7 +189,7 @@ void producers_on_refused(struct producers *all, struct producer *p, const char 
 			       (data[end - 1] != '\n');
 	} while (!r && end < len);
 	r = r == -EBADMSG ? 0 : r;
-	/* Who has written nothing yet is to be known, too, when he opens the file again. */
+	/* A producer without data also needs a record, so that the rejection survives a reopen. */
 	if (!r && end && !p->is_stored) {
 		p->be.written_ms = all->host->now_ms;
 		r = producers_begin(all, p);

@@ -1,5 +1,5 @@
 /*
- * Transactional ids, their sessions, and what open transactions keep.
+ * Transactional ids, their sessions, and the life cycle of a transaction up to its commit.
  */
 #include "daemon/transactions/transactions_impl.h"
 
@@ -13,15 +13,15 @@
 #include <stdlib.h>
 
 #define TIMEOUT_DEFAULT_MS 60000
-/* Since which the groups' coordinator passes over records of transactions. */
+/* The first wire version whose group coordinator ignores transaction records. */
 #define TXN_WIRE_VERSION 2
-/* Two of them, or one and a topic's, are a node id. */
+/* A FUSE node id must hold two serials, such as an id's and a topic's. */
 #define SERIAL_MAX ((1ULL << 28) - 1)
-/* Ids that are to expire are looked for at most once in it, and at least. */
+/* The shortest and longest interval between scans for expired ids. */
 #define EXPIRY_MIN_MS 1000
 #define EXPIRY_MAX_MS 600000
 
-/* ---- Which there are ---- */
+/* ---- The table of ids ---- */
 
 static uint32_t position(const struct transactions *all, const char *name)
 {
@@ -70,13 +70,13 @@ struct txn_id *txn_add(struct transactions *all, const char *name)
 	return id;
 }
 
-static void take_out(struct transactions *all, struct txn_id *id)
+static void unlink_id(struct transactions *all, struct txn_id *id)
 {
 	uint32_t at = position(all, id->be.name);
 
 	memmove(all->ids + at, all->ids + at + 1, (all->id_cnt - at - 1) * sizeof(struct txn_id *));
 	all->id_cnt--;
-	/* A start that fails has not come to that. */
+	/* After a failed load, the serial may not be registered. */
 	if (serials_find(&all->serials, id->be.serial) == &id->be)
 		serials_remove(&all->serials, id->be.serial);
 	id->be.deleted = true;
@@ -96,7 +96,7 @@ void txn_unref(void *ctx, struct be_transaction *t)
 		free(txn_id_of(t));
 }
 
-/* "ID@N": a session, where it is not over. */
+/* Looks up "ID@N". Returns -ESTALE if that session has ended. */
 static int find_session(struct transactions *all, const char *name, const char *at,
 			struct be_transaction **ret)
 {
@@ -116,7 +116,7 @@ static int find_session(struct transactions *all, const char *name, const char *
 		return -ESTALE;
 	if (!s->be.serial) {
 		s->be.serial = serials_add(&all->serials, &s->be);
-		/* A start goes on behind it. */
+		/* Persist the last serial, so that it is not reused after a restart. */
 		r = s->be.serial > SERIAL_MAX ? -EOVERFLOW : txn_write_id(all, id, false);
 		if (r) {
 			serials_remove(&all->serials, s->be.serial);
@@ -204,7 +204,7 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 	id->be.serial = serials_add(&all->serials, &id->be);
 	r = txn_write_id(all, id, false);
 	if (r)
-		take_out(all, id);
+		unlink_id(all, id);
 	return r;
 }
 
@@ -227,7 +227,7 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 	}
 	r = txn_write_id(all, id, true);
 	if (!r)
-		take_out(all, id);
+		unlink_id(all, id);
 	return r;
 }
 
@@ -238,7 +238,7 @@ static int sync_ids(void *ctx, struct completion *token)
 	int r;
 
 	if (all->host->cluster)
-		return txn_keep(all, token);
+		return txn_wait_replicated(all, token);
 	r = txn_home(all, &home);
 	return r ? r : part_wait(home, PART_STABLE, token);
 }
@@ -293,8 +293,8 @@ static int wait_for_commit(void *ctx, struct completion *token)
 	struct transactions *all = transactions_of(ctx);
 	int r = buf_reserve(&all->waiting, sizeof(uint64_t));
 
-	/* Or what was written down is to reach others first. */
-	if (!r && all->host->cluster && txn_keep(all, token) == -EINPROGRESS)
+	/* If records are still being replicated, wait for that instead. */
+	if (!r && all->host->cluster && txn_wait_replicated(all, token) == -EINPROGRESS)
 		return -EINPROGRESS;
 	if (r)
 		return r;
@@ -401,7 +401,7 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 	struct txn_id *id = txn_find(all, name);
 	struct txn_session *s;
 
-	/* Of several open files only the last one's session goes on. */
+	/* If several open files try to resume, only the newest session continues. */
 	if (!id || number < id->session_cnt || number == id->sequenced_session)
 		return -ESTALE;
 	if (id->commit_cnt)
@@ -431,7 +431,7 @@ static void end_session(void *ctx, struct be_transaction *t)
 
 /* ---- Transactions ---- */
 
-/* Whether the session is over, or its transaction was ended by somebody else. */
+/* Fails if the session has ended, or if its transaction was aborted without the client asking. */
 static int check_session(const struct txn_session *s, struct be_why *why)
 {
 	if (!s->id) {
@@ -479,7 +479,7 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 			 (long long)timeout_ms, (long long)max_ms);
 		return -EINVAL;
 	}
-	r = txn_begin_anew(all, s->id);
+	r = txn_clear_outcome(all, s->id);
 	if (r)
 		return r;
 	s->timeout_ms = timeout_ms ? timeout_ms : MIN(TIMEOUT_DEFAULT_MS, max_ms);
@@ -526,8 +526,8 @@ static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
 	return 0;
 }
 
-/* Ends a transaction that its program has not ended. */
-static void end_by(struct transactions *all, struct txn_session *s, int err)
+/* Aborts a transaction that its client has not ended. The client gets err until its next begin. */
+static void force_abort(struct transactions *all, struct txn_session *s, int err)
 {
 	LOG_AT(LOG_INFO, s->be.name, 0, "transaction aborted: %s", s->why);
 	txn_drop(all, s);
@@ -554,7 +554,7 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 	}
 	snprintf(s->why, sizeof(s->why), "process %d of user %u aborted the transaction", c->tgid,
 		 c->uid);
-	end_by(all, s, -EINVAL);
+	force_abort(all, s, -EINVAL);
 	return 0;
 }
 
@@ -578,25 +578,26 @@ void transactions_backend(struct transaction_backend *ret)
 	ret->prepare = txn_prepare;
 	ret->commit = txn_commit;
 	ret->was_committed = txn_was_committed;
-	txn_kept_backend(ret);
+	txn_buffer_backend(ret);
 }
 
-/* ---- What happens by itself, begin and end ---- */
+/* ---- Background work, startup and shutdown ---- */
 
 static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 {
 	int64_t keep_ms = all->host->options->config.transactional_id_expiration_ms;
 	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
 
-	/* Not at once: behind a start sessions go on whose ids have old records. */
+	/* Skip the first scan after loading, so that sessions can resume ids with old records. */
 	for (uint32_t i = all->expiry_ms ? all->id_cnt : 0; i--;) {
 		struct txn_id *id = all->ids[i];
 		bool is_used = id->session || id->commit_cnt;
 		int64_t used_ms = is_used ? now_ms : id->be.changed_ms;
 		int64_t left_ms = clock_add(used_ms, keep_ms) - now_ms;
 
-		/* A start goes by the record. */
-		if ((left_ms <= 0 || used_ms - id->kept_ms > keep_ms / 8) &&
+		/* Refresh the record now and then, because its time decides expiry after a
+		 * restart. */
+		if ((left_ms <= 0 || used_ms - id->persisted_ms > keep_ms / 8) &&
 		    txn_write_id(all, id, left_ms <= 0))
 			break;
 		if (left_ms > 0) {
@@ -604,7 +605,7 @@ static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 			continue;
 		}
 		LOG_AT(LOG_INFO, id->be.name, 0, "the transactional id expired");
-		take_out(all, id);
+		unlink_id(all, id);
 	}
 	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
 }
@@ -629,7 +630,7 @@ int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono
 		snprintf(s->why, sizeof(s->why),
 			 "the transaction was open for longer than its timeout.ms, %lld",
 			 (long long)s->timeout_ms);
-		end_by(all, s, -ETIMEDOUT);
+		force_abort(all, s, -ETIMEDOUT);
 	}
 	if (all->host->cluster)
 		return MIN(due_ms, txn_due(all, mono_ms));
@@ -655,7 +656,7 @@ int transactions_open(struct host *host, struct transactions **ret, char *senten
 	all->synced.done = on_synced;
 	list_init(&all->open);
 	list_init(&all->intents);
-	list_init(&all->keeps);
+	list_init(&all->waiters);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);
 	all->is_away = host->cluster;
@@ -675,7 +676,7 @@ void txn_clear(struct transactions *all)
 
 		if (id->session)
 			txn_end(all, id->session);
-		take_out(all, id);
+		unlink_id(all, id);
 	}
 }
 
@@ -685,8 +686,8 @@ void transactions_free(struct transactions *all)
 		return;
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
 		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
-	LIST_FOREACH_SAFE(pos, tmp, &all->keeps)
-		free(LIST_ENTRY(pos, struct txn_keep, link));
+	LIST_FOREACH_SAFE(pos, tmp, &all->waiters)
+		free(LIST_ENTRY(pos, struct txn_waiter, link));
 	txn_clear(all);
 	serials_fini(&all->serials);
 	buf_fini(&all->waiting);

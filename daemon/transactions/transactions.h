@@ -1,17 +1,18 @@
 /*
- * Transactions (docs/decisions/transactions.md): what is written through transactions/ID/ is kept
- * here, and stands in no log, until it is committed.
+ * The transaction coordinator (docs/decisions/transactions.md). Data written through
+ * transactions/ID/ is buffered here, and reaches no log until it is committed.
  *
  *   none -- begin --> open -- commit --> committing --> none
- *                       |                 (no way back)
- *                       +-- abort, timeout, the session's end: what was kept is dropped
+ *                      |                 (cannot be aborted)
+ *                      +-- abort, timeout, end of the session: the buffer is discarded
  *
- * One batch for one partition is appended, and that is all. Everything else is first written whole
- * into __transaction_state, as an *intent*, and made stable. Then each part is appended; its batch
- * has the intent's number as producer id, by which a start finds out what the logs have, and does
- * the rest. When all of it is on stable storage the intent is removed.
+ * A transaction that consists of one batch for one partition is simply appended. Any other
+ * transaction is first written in full to __transaction_state as an *intent*, and synced. Then each
+ * part is appended, with the intent's number as the producer id of its batch. Recovery uses that
+ * number to find the parts that the logs already have, and appends the rest. The intent is removed
+ * when all parts are durable.
  *
- * In a cluster the broker that coordinates the groups owns them (transactions_owner.c).
+ * In a cluster, the group coordinator also coordinates transactions (transactions_owner.c).
  */
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_H
 #define TOPICFS_DAEMON_TRANSACTIONS_H
@@ -21,30 +22,31 @@
 
 struct transactions;
 
-/* Reads which ids there are, and finishes what a stop has interrupted. Blocking. On an error
- * sentence (SENTENCE_MAX) says why. */
+/* Loads the transactional ids and completes interrupted commits. Blocks. On failure, `sentence`
+ * (SENTENCE_MAX bytes) holds the message. */
 MUST_CHECK int transactions_open(struct host *host, struct transactions **ret, char *sentence);
-/* Takes NULL, as all below. */
+/* This function and those below accept a NULL `all`. */
 void transactions_free(struct transactions *all);
-/* Before finished requests of the store are handled: of these one may remove records. */
+/* Call before handling the store's completed requests, because one of them may delete records. */
 void transactions_step(struct transactions *all);
 
 /* ---- In a cluster ---- */
 
-/* This broker coordinates the groups from now on: reads what the one before has left, and commits
- * the offsets of what it had begun to commit. Blocking. -EAGAIN and others, with a sentence: it
- * owns none. */
+/* Call when this broker becomes the group coordinator. Loads the previous coordinator's state and
+ * commits the offsets of its unfinished commits. Blocks. On failure, including -EAGAIN, `sentence`
+ * holds the message and this broker does not coordinate transactions. */
 MUST_CHECK int transactions_take_over(struct transactions *all, char *sentence);
-/* Another one does: all that is open here is dropped, and whoever waits asks that one. */
+/* Gives up the coordinator role. Aborts all open transactions. Waiting requests are retried on the
+ * new coordinator. */
 void transactions_give_up(struct transactions *all);
-/* Goes on with what other brokers have now. */
+/* Continues the commits and requests that wait for replication. */
 void transactions_look(struct transactions *all);
-/* What is due; returns when it wants to be called next. mono_ms: a clock that does not jump;
- * now_ms: that by which things expire. */
+/* Does the work that is due and returns the time of the next call. mono_ms is the monotonic clock.
+ * now_ms is the wall clock, which decides expiry. */
 int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms);
-/* Appends its part of /metrics, where there are any ids. */
+/* Appends the transaction metrics, if any transactional id exists. */
 void transactions_metrics(const struct transactions *all, struct buf *out);
-/* Fills in its part of the mount's table. */
+/* Fills in the mount's table of transaction operations. */
 void transactions_backend(struct transaction_backend *ret);
 
 #endif

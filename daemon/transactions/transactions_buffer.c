@@ -1,5 +1,5 @@
 /*
- * What open transactions keep, and what is told of them.
+ * Buffers the records and offsets of open transactions, and renders `state` and the metrics.
  */
 #include "daemon/transactions/transactions_impl.h"
 
@@ -11,10 +11,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* An intent goes to other brokers in one message. */
+/* An intent must fit into one replication message. */
 #define SHARED_BYTES_MAX (32U * 1024U * 1024U)
 
-/* The last batch for that partition, or NULL. */
+/* The last batch for the partition, or NULL. */
 static struct txn_part *last_for(const struct txn_session *s, const struct be_partition *p)
 {
 	for (struct list *pos = s->parts.prev; pos != &s->parts; pos = pos->prev) {
@@ -26,7 +26,7 @@ static struct txn_part *last_for(const struct txn_session *s, const struct be_pa
 	return NULL;
 }
 
-/* That one, where more fits into it; else a new one. */
+/* Returns the partition's last batch if it has space left, and otherwise a new batch. */
 static struct txn_part *part_for(struct txn_session *s, struct be_partition *p)
 {
 	struct txn_head h = { .kind = TXN_RECORDS, .partition = p->number };
@@ -75,7 +75,7 @@ static int room(void *ctx, struct be_transaction *t, const struct record *recs, 
 	return check_room(transactions_of(ctx), txn_session_of(t), more, why);
 }
 
-/* It has so much more now; or too much, and then it is as before. */
+/* Accounts for the growth of b past old_len. Undoes the growth if it exceeds a limit. */
 static int grown(struct transactions *all, struct txn_session *s, struct txn_part *part,
 		 struct buf *b, size_t old_len, struct be_why *why)
 {
@@ -225,7 +225,7 @@ static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, 
 	if (!r)
 		r = coordinator_check_offsets(all->host->groups, g, text, len, &all->scratch, &cnt,
 					      why);
-	r = txn_late(all, s, r);
+	r = txn_await_records(all, s, r);
 	if (r || !cnt)
 		return r;
 	part = offsets_for(s, g);
@@ -273,7 +273,7 @@ static int put_text(void *ctx, struct be_transaction *t, struct buf *out)
 	enum txn_state state = s ? s->state : TXN_NONE;
 
 	(void)ctx;
-	/* Its program was told that nobody knows, or is gone. */
+	/* A commit can outlive its session, or be reported with an unknown outcome. */
 	if (state == TXN_NONE && id && id->commit_cnt)
 		state = TXN_COMMITTING;
 	buf_printf(out, "{\"id\":\"%.*s\"", (int)strcspn(t->name, "@"), t->name);
@@ -293,7 +293,7 @@ static int put_text(void *ctx, struct be_transaction *t, struct buf *out)
 	return buf_err(out);
 }
 
-void txn_kept_backend(struct transaction_backend *ret)
+void txn_buffer_backend(struct transaction_backend *ret)
 {
 	ret->room = room;
 	ret->append = append_records;

@@ -1,5 +1,6 @@
 /*
- * Commits: what may refuse one, its intent, and the appends from which there is no way back.
+ * Commits a transaction: validates it, writes its intent, and appends its parts. The commit cannot
+ * be undone once the intent is durable.
  */
 #include "daemon/transactions/transactions_impl.h"
 
@@ -10,11 +11,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* How long an append that failed behind its intent is left alone. */
+/* The delay before retrying an append that failed after the intent was written. */
 #define RETRY_MS 100
-/* How often it is looked whether what was committed is on stable storage, and when that is asked
- * for. */
-#define LOOK_MS 250
+/* How often to check whether committed parts are durable, and how long to wait before forcing a
+ * sync. */
+#define POLL_MS 250
 #define SYNC_MS 1000
 
 int txn_home(struct transactions *all, struct be_partition **ret)
@@ -26,13 +27,13 @@ int txn_home(struct transactions *all, struct be_partition **ret)
 	if (!t)
 		return -ENOENT;
 	*ret = t->parts[0];
-	/* Who owns them no more must write nothing. */
+	/* A former coordinator must not write. */
 	if (all->host->cluster && (all->is_away || !part_is_led(*ret)))
 		return -EHOSTUNREACH;
 	return part_open_now(*ret, &why);
 }
 
-/* ---- What may refuse it ---- */
+/* ---- Validation ---- */
 
 static int prepare_part(struct transactions *all, struct txn_part *p, struct be_why *why)
 {
@@ -48,7 +49,7 @@ static int prepare_part(struct transactions *all, struct txn_part *p, struct be_
 						 &p->value, &p->cnt, why);
 	}
 	if (!p->topic->deleted && all->host->cluster) {
-		/* Its end is to be known, as of whenever. */
+		/* The commit needs an end offset, but a stale one will do. */
 		int r = part_has_ends(p->part) ? 0 : part_open(p->part, why);
 
 		return r ? r : part_check(p->part, why);
@@ -59,8 +60,8 @@ static int prepare_part(struct transactions *all, struct txn_part *p, struct be_
 	return -ESTALE;
 }
 
-/* It is written twice, and once the intent is there it cannot be refused any more. Offsets alone
- * have the reserve, as all that the broker writes for itself. */
+/* The data is written twice, and cannot be rejected once the intent exists. A commit of offsets
+ * alone skips this check and uses the disk reserve, like all internal writes. */
 static int check_room(struct transactions *all, const struct txn_session *s, struct be_why *why)
 {
 	int r = store_check_room(all->host->store, 2 * s->be.bytes);
@@ -87,7 +88,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 	LIST_FOREACH(pos, &s->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
-		r = txn_late(all, s, prepare_part(all, p, why));
+		r = txn_await_records(all, s, prepare_part(all, p, why));
 		if (r)
 			return r;
 		has_records |= p->kind == TXN_RECORDS;
@@ -150,7 +151,7 @@ static int append_records(struct txn_part *p, const struct txn_head *h, struct c
 	return 0;
 }
 
-/* What is gone needs nothing. */
+/* A part whose topic or group was deleted succeeds without an append. */
 int txn_append_part(struct transactions *all, struct txn_part *p)
 {
 	struct cursor entries;
@@ -158,7 +159,7 @@ int txn_append_part(struct transactions *all, struct txn_part *p)
 	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
 
 	/* A part is appended once, and only after its intent is durable. */
-	PRE(p->end < 0 && (!p->intent || p->intent->is_kept));
+	PRE(p->end < 0 && (!p->intent || p->intent->is_durable));
 	if (r)
 		return r;
 	if (p->kind == TXN_RECORDS) {
@@ -185,10 +186,10 @@ static bool is_in(const struct batch *b, int64_t number, uint32_t idx)
 	return b && b->head.producer_id == number && b->head.base_sequence == (int32_t)idx;
 }
 
-int txn_look(struct be_partition *p, int64_t from, int64_t number, uint32_t idx, bool *ret)
+int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx, bool *ret)
 {
 	int64_t off = from;
-	/* Whatever came there was deleted since. */
+	/* If the log starts past `from`, whatever was appended there has since been deleted. */
 	bool found = part_view(p)->start > from;
 
 	while (!found && off < part_view(p)->end) {
@@ -219,7 +220,7 @@ bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_comm
 		return false;
 	was = part_may_block(host->parts, true);
 	if (part_open_now(topic->parts[c->partition], &why) ||
-	    txn_look(topic->parts[c->partition], c->from, c->number, 1, &found))
+	    txn_find_batch(topic->parts[c->partition], c->from, c->number, 1, &found))
 		found = false;
 	part_may_block(host->parts, was);
 	return found;
@@ -265,12 +266,12 @@ void txn_intent_free(struct transactions *all, struct txn_intent *i)
 	free(i);
 }
 
-/* One batch: the head, and each part; or nulls in their place. */
+/* One batch with the intent's head and parts, or with tombstones for them. */
 struct intent_batch {
 	struct record *recs;
 	uint8_t (*keys)[TXN_KEY_MAX];
 	uint32_t cnt;
-	bool is_shared; /* with the groups' records */
+	bool is_shared; /* the log also holds the groups' records */
 };
 
 static int batch_init(const struct transactions *all, struct intent_batch *b, uint32_t cnt)
@@ -299,7 +300,7 @@ static void batch_put(struct intent_batch *b, const struct txn_intent *i, uint32
 				 .offset = -1 };
 }
 
-/* Appends what was put. */
+/* Appends the batch unless r is an error, and frees it. */
 static int batch_end(struct transactions *all, struct intent_batch *b, int r)
 {
 	struct part_appended done;
@@ -338,7 +339,7 @@ static int write_intent(struct transactions *all, const struct txn_intent *i)
 	return batch_end(all, &b, r);
 }
 
-/* Once the intent is removed, only the id's record tells what was committed last. */
+/* Once the intent is removed, only the id's record shows what was committed last. */
 static int write_outcome(struct transactions *all, const struct txn_intent *i)
 {
 	struct txn_id *id = txn_find(all, i->name);
@@ -348,8 +349,8 @@ static int write_outcome(struct transactions *all, const struct txn_intent *i)
 	return txn_write_id(all, id, false);
 }
 
-/* Removes those parts that are on stable storage, or were never appended; and all of it behind the
- * last one. */
+/* Writes tombstones for the parts that is_over() selects, and for the head once no part is left.
+ * Returns -EBUSY if parts remain. */
 static int remove_parts(struct transactions *all, struct txn_intent *i,
 			bool (*is_over)(struct txn_part *))
 {
@@ -406,7 +407,7 @@ void txn_answer(struct transactions *all, struct txn_intent *i, int err)
 
 	PRE(s->state == TXN_COMMITTING);
 	/* Success is reported only for an intent that survives a crash or a failover. */
-	PRE(err || i->is_kept);
+	PRE(err || i->is_durable);
 	i->session = NULL;
 	i->token = NULL;
 	txn_drop(all, s);
@@ -416,11 +417,11 @@ void txn_answer(struct transactions *all, struct txn_intent *i, int err)
 	txn_wake(all);
 }
 
-void txn_tell_id(struct txn_intent *i)
+void txn_publish_commit(struct txn_intent *i)
 {
 	if (!i->id)
 		return;
-	PRE(i->is_kept && i->id->commit_cnt);
+	PRE(i->is_durable && i->id->commit_cnt);
 	i->id->commit_cnt--;
 	i->id->committed = i->id->done_session;
 	i->id = NULL;
@@ -432,11 +433,11 @@ void txn_answer_late(struct transactions *all, struct txn_intent *i)
 
 	if (!i->id || waited_ms < all->host->options->config.request_timeout_ms)
 		return;
-	if (i->is_kept)
-		txn_tell_id(i);
+	if (i->is_durable)
+		txn_publish_commit(i);
 	if (i->session)
-		txn_answer(all, i, i->is_kept ? 0 : -ETIMEDOUT);
-	else if (i->is_kept)
+		txn_answer(all, i, i->is_durable ? 0 : -ETIMEDOUT);
+	else if (i->is_durable)
 		txn_wake(all);
 }
 
@@ -445,7 +446,7 @@ void txn_done(struct transactions *all, struct txn_intent *i)
 	const struct txn_session *s = i->session;
 
 	i->done_ms = all->host->mono_us / 1000;
-	i->due_ms = i->done_ms + LOOK_MS;
+	i->due_ms = i->done_ms + POLL_MS;
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
@@ -453,7 +454,7 @@ void txn_done(struct transactions *all, struct txn_intent *i)
 		ASSERT(p->end >= 0);
 		buf_fini(&p->value);
 	}
-	txn_tell_id(i);
+	txn_publish_commit(i);
 	if (!s) {
 		txn_wake(all);
 		return;
@@ -463,7 +464,7 @@ void txn_done(struct transactions *all, struct txn_intent *i)
 
 void txn_finish(struct transactions *all, struct txn_intent *i)
 {
-	i->is_kept = true;
+	i->is_durable = true;
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 		int r = p->end < 0 ? txn_append_part(all, p) : 0;
@@ -489,8 +490,8 @@ static void on_intent_synced(struct completion *token, int err, const struct be_
 	txn_finish(i->all, i);
 }
 
-/* The transaction is as it was. */
-static int give_back(struct transactions *all, struct txn_intent *i, int r)
+/* Returns the intent's parts to the session, which leaves the transaction open and unchanged. */
+static int restore_parts(struct transactions *all, struct txn_intent *i, int r)
 {
 	struct txn_session *s = i->session;
 
@@ -543,7 +544,7 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 	int r = i ? write_intent(all, i) : -ENOMEM;
 
 	if (r)
-		return i ? give_back(all, i, r) : r;
+		return i ? restore_parts(all, i, r) : r;
 	r = txn_home(all, &home);
 	if (!r && all->host->cluster) {
 		i->end = part_written(home);
@@ -558,7 +559,7 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 			LOG_AT(LOG_WARN, s->be.name, r,
 			       "cannot roll back the failed commit; the transaction will be "
 			       "committed at the next startup");
-		return give_back(all, i, r);
+		return restore_parts(all, i, r);
 	}
 	list_put(&all->intents, &i->link);
 	s->id->done_session = s->be.session;
@@ -589,7 +590,7 @@ static int set_heads(struct transactions *all, struct txn_session *s, const stru
 		int r = 0;
 
 		p->idx = ++idx;
-		/* Its count is filled in here. */
+		/* Rewrite the head, now that the count is final. */
 		h = (struct txn_head){ .kind = p->kind, .number = c->number, .cnt = p->cnt };
 		if (p->kind == TXN_RECORDS) {
 			memcpy(h.id, p->topic->id, 16);
@@ -632,7 +633,7 @@ int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 	return r;
 }
 
-/* ---- Afterwards ---- */
+/* ---- Removing finished intents ---- */
 
 void transactions_step(struct transactions *all)
 {
@@ -647,7 +648,7 @@ void transactions_step(struct transactions *all)
 	}
 }
 
-/* Nobody else may ask for that for long. */
+/* Forces a sync of the parts, because nothing else may sync their logs for a long time. */
 static void sync_parts(struct transactions *all, struct txn_intent *i)
 {
 	LIST_FOREACH(pos, &i->parts) {
@@ -687,6 +688,6 @@ void txn_remove_done(struct transactions *all, int64_t mono_ms)
 		}
 		if (mono_ms - i->done_ms >= SYNC_MS)
 			sync_parts(all, i);
-		i->due_ms = mono_ms + LOOK_MS;
+		i->due_ms = mono_ms + POLL_MS;
 	}
 }

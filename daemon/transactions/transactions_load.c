@@ -1,6 +1,6 @@
 /*
- * Transactional ids and intents in __transaction_state: the records of ids, and what a start does
- * with all that it finds there.
+ * Writes the records of transactional ids, loads ids and intents from the log, and completes
+ * interrupted commits at startup.
  */
 #include "daemon/transactions/transactions_impl.h"
 
@@ -55,11 +55,11 @@ int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end)
 	if (!r)
 		r = part_append_own(home, &rec, 1, &done);
 	if (!r)
-		id->kept_ms = all->host->now_ms;
+		id->persisted_ms = all->host->now_ms;
 	return r;
 }
 
-/* An id that is gone stays until all is read: its sessions are none, and no file is open. */
+/* A deleted id is only flagged here, and freed by number_ids(). It has no session or open file. */
 static int load_id(struct transactions *all, const char *name, const struct record *rec)
 {
 	struct txn_id *id = txn_find(all, name);
@@ -87,7 +87,7 @@ static int load_id(struct transactions *all, const char *name, const struct reco
 	id->be.gid = cur_get_le32(&c);
 	id->be.mode = cur_get_le32(&c);
 	id->created_ms = (int64_t)cur_get_le64(&c);
-	id->be.changed_ms = id->kept_ms = rec->timestamp_ms;
+	id->be.changed_ms = id->persisted_ms = rec->timestamp_ms;
 	if (cur_left(&c)) {
 		id->done_session = cur_get_le64(&c);
 		id->done_turn = cur_get_le64(&c);
@@ -103,7 +103,7 @@ static int by_serial(const void *a, const void *b)
 	return (*x)->be.serial < (*y)->be.serial ? -1 : (*x)->be.serial > (*y)->be.serial;
 }
 
-/* The kernel knows them by the numbers that they had. */
+/* Frees deleted ids and registers the others under their old serials, which the kernel knows. */
 static int number_ids(struct transactions *all)
 {
 	struct txn_id **v = calloc(all->id_cnt + 1, sizeof(struct txn_id *));
@@ -229,7 +229,7 @@ static int load_record(struct transactions *all, const struct record *rec)
 	return k.idx ? load_part(all, &k, rec) : load_head(all, k.slot, rec);
 }
 
-/* What cannot be read has been told by producers_open(). */
+/* Skips corrupt ranges silently, because producers_open() has already reported them. */
 static int load_all(struct transactions *all, struct be_partition *home)
 {
 	int64_t off = part_view(home)->start, from, next;
@@ -256,7 +256,7 @@ static int load_all(struct transactions *all, struct be_partition *home)
 	return r;
 }
 
-/* Which log a part goes to; NULL: it is gone. */
+/* Finds and opens the log of a part. p->part stays NULL if the topic or group was deleted. */
 static int find_log(struct transactions *all, struct txn_part *p, struct txn_head *ret)
 {
 	struct cursor entries;
@@ -278,8 +278,8 @@ static int find_log(struct transactions *all, struct txn_part *p, struct txn_hea
 	return part_open_now(p->part, &why);
 }
 
-/* Whatever the logs have of it already stays. */
-static int look_for_parts(struct transactions *all, struct txn_intent *i)
+/* Marks the parts that the logs already have, so that they are not appended twice. */
+static int find_stored_parts(struct transactions *all, struct txn_intent *i)
 {
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
@@ -288,7 +288,7 @@ static int look_for_parts(struct transactions *all, struct txn_intent *i)
 		int r = find_log(all, p, &h);
 
 		if (!r && p->part)
-			r = txn_look(p->part, h.from, h.number, p->idx, &is_there);
+			r = txn_find_batch(p->part, h.from, h.number, p->idx, &is_there);
 		if (r)
 			return r;
 		if (is_there || !p->part)
@@ -297,7 +297,7 @@ static int look_for_parts(struct transactions *all, struct txn_intent *i)
 	return 0;
 }
 
-/* In the order in which they were committed. */
+/* Completes the intents in commit order. */
 static int finish_all(struct transactions *all, struct be_partition *home)
 {
 	unsigned cnt = 0;
@@ -307,7 +307,7 @@ static int finish_all(struct transactions *all, struct be_partition *home)
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
 		if (!r)
-			r = look_for_parts(all, i);
+			r = find_stored_parts(all, i);
 		if (r)
 			return r;
 		txn_finish(all, i);

@@ -1,11 +1,12 @@
 /*
- * Transactions in a cluster: the broker that coordinates the groups owns them, since offsets are
- * committed with them, and every mount hands requests below transactions/ on to it.
+ * Transactions in a cluster. The group coordinator also coordinates transactions, because they
+ * commit offsets. Every mount forwards its requests under transactions/ to that broker.
  *
- * An intent counts when all replicas in sync have it. From then on each part is appended by its own
- * number, by this owner or by the next one, and the leader of its partition stores it once
- * (replication/core/senders.h). The next owner finds out first what the logs have: a leader forgets
- * numbers after a while. Offsets are the coordinator's own, and are committed before it tells any.
+ * A transaction is committed once all in-sync replicas have its intent. This coordinator or the
+ * next one then appends each part under its own sender number, which the partition leader uses to
+ * drop duplicates (replication/core/senders.h). A leader forgets those numbers after a while, so a
+ * new coordinator first searches the logs for each part. It commits an intent's offsets locally
+ * before it reports any group's offsets.
  */
 #include "daemon/transactions/transactions_impl.h"
 
@@ -15,21 +16,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* How long an append that failed behind its intent is left alone. */
+/* The delay before retrying an append that failed after the intent was written. */
 #define RETRY_MS 100
-/* How often is looked whether what somebody waits for is there. */
-#define LOOK_MS 2
-/* The same of whether others have what was written. */
-#define COPIED_MS 20
-/* What the owner before has given, and may not have written down. */
-#define SERIALS_GIVEN 1024U
+/* How often waiting requests are retried. */
+#define POLL_MS 2
+/* How often to check whether records have been replicated. */
+#define REPLICATION_POLL_MS 20
+/* A margin for serials that the previous coordinator may have assigned without persisting them. */
+#define SERIALS_MARGIN 1024U
 
-/* ---- Waiting until others have it ---- */
+/* ---- Waiting for replication ---- */
 
-int txn_keep(struct transactions *all, struct completion *token)
+int txn_wait_replicated(struct transactions *all, struct completion *token)
 {
 	struct be_partition *home;
-	struct txn_keep *k;
+	struct txn_waiter *k;
 	int r = txn_home(all, &home);
 
 	if (r || part_is_copied(home, part_written(home)))
@@ -37,32 +38,33 @@ int txn_keep(struct transactions *all, struct completion *token)
 	k = malloc(sizeof(*k));
 	if (!k)
 		return -ENOMEM;
-	*k = (struct txn_keep){ .end = part_written(home),
-				.since_ms = all->host->mono_us / 1000,
-				.token = token };
+	*k = (struct txn_waiter){ .end = part_written(home),
+				  .since_ms = all->host->mono_us / 1000,
+				  .token = token };
 	list_init(&k->link);
-	list_put(&all->keeps, &k->link);
+	list_put(&all->waiters, &k->link);
 	return -EINPROGRESS;
 }
 
-/* home NULL: nobody will know. */
-static void tell_kept(struct transactions *all, const struct be_partition *home)
+/* Completes the waiters that are replicated or have timed out. If home is NULL, all of them
+ * fail. */
+static void complete_waiters(struct transactions *all, const struct be_partition *home)
 {
 	int64_t late_ms = all->host->mono_us / 1000 - all->host->options->config.request_timeout_ms;
-	struct list told;
+	struct list ready;
 
-	list_init(&told);
-	LIST_FOREACH_SAFE(pos, tmp, &all->keeps) {
-		struct txn_keep *k = LIST_ENTRY(pos, struct txn_keep, link);
+	list_init(&ready);
+	LIST_FOREACH_SAFE(pos, tmp, &all->waiters) {
+		struct txn_waiter *k = LIST_ENTRY(pos, struct txn_waiter, link);
 
 		k->is_there = home && part_is_copied(home, k->end);
 		if (home && !k->is_there && k->since_ms > late_ms)
 			continue;
 		list_remove(pos);
-		list_put(&told, pos);
+		list_put(&ready, pos);
 	}
-	LIST_FOREACH_SAFE(pos, tmp, &told) {
-		struct txn_keep *k = LIST_ENTRY(pos, struct txn_keep, link);
+	LIST_FOREACH_SAFE(pos, tmp, &ready) {
+		struct txn_waiter *k = LIST_ENTRY(pos, struct txn_waiter, link);
 
 		if (all->host->fs)
 			complete(k->token,
@@ -89,7 +91,7 @@ int txn_new_session(struct transactions *all, struct txn_id *id)
 	}
 	if (r || !all->host->cluster)
 		return r;
-	/* The next owner is to know which session is the newest, whoever comes first there. */
+	/* The next coordinator must know the newest session, whichever client reaches it first. */
 	r = part_is_copied(home, id->new_end) ? 0
 	    : all->host->mono_us / 1000 - id->new_ms < all->host->options->config.request_timeout_ms
 		    ? -EINPROGRESS
@@ -99,7 +101,7 @@ int txn_new_session(struct transactions *all, struct txn_id *id)
 	return r;
 }
 
-int txn_begin_anew(struct transactions *all, struct txn_id *id)
+int txn_clear_outcome(struct transactions *all, struct txn_id *id)
 {
 	uint64_t done = id->done_session;
 	struct be_partition *home;
@@ -127,7 +129,7 @@ int txn_begin_anew(struct transactions *all, struct txn_id *id)
 			   completion_id(&all->synced));
 }
 
-int txn_late(const struct transactions *all, struct txn_session *s, int r)
+int txn_await_records(const struct transactions *all, struct txn_session *s, int r)
 {
 	int64_t now_ms = all->host->mono_us / 1000;
 	int64_t since_ms = s->late_ms ? s->late_ms : now_ms;
@@ -148,15 +150,16 @@ static int64_t sender_of(const struct txn_head *h, uint32_t idx)
 	return (int64_t)(((uint64_t)h->number + idx) & INT64_MAX);
 }
 
-/* It is looked for before it is sent again: by then a new leader may have forgotten who sent it. */
-static void be_unsure(const struct transactions *all, struct txn_part *p)
+/* Requires a search of the log before the part is resent, because a new leader may have forgotten
+ * its sender number. */
+static void mark_in_doubt(const struct transactions *all, struct txn_part *p)
 {
-	p->is_unsure = true;
+	p->is_in_doubt = true;
 	p->since = parts_since(all->host->parts);
 }
 
-/* Whether it is there. -EAGAIN: that is not known here yet. */
-static int look(const struct transactions *all, struct txn_part *p)
+/* Searches the log for the part. Returns -EAGAIN if the local view is not current yet. */
+static int search_part(const struct transactions *all, struct txn_part *p)
 {
 	struct cursor entries;
 	bool is_there = false;
@@ -167,15 +170,15 @@ static int look(const struct transactions *all, struct txn_part *p)
 	if (!r)
 		r = part_open_since(p->part, p->since, &why);
 	if (r == -EHOSTUNREACH)
-		be_unsure(all, p);
+		mark_in_doubt(all, p);
 	if (!r && part_may_lack(p->part))
 		r = -EAGAIN;
 	if (!r)
-		r = txn_look(p->part, MAX(h.from, part_view(p->part)->start), sender_of(&h, p->idx),
-			     0, &is_there);
+		r = txn_find_batch(p->part, MAX(h.from, part_view(p->part)->start),
+				   sender_of(&h, p->idx), 0, &is_there);
 	if (r)
 		return r;
-	p->is_unsure = false;
+	p->is_in_doubt = false;
 	if (is_there)
 		p->end = 0;
 	return 0;
@@ -193,14 +196,15 @@ static void on_committed(struct completion *token, int err, const struct be_why 
 	if (!err || err == -ESTALE) {
 		p->end = 0;
 	} else {
-		be_unsure(all, p);
+		mark_in_doubt(all, p);
 		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
 	}
 	if (i->is_gone && !i->pending)
 		txn_intent_free(all, i);
 }
 
-/* 0: all replicas in sync have it; -EINPROGRESS: that is told. */
+/* Returns 0 if all in-sync replicas have the part, or -EINPROGRESS if on_committed() will
+ * follow. */
 static int send_records(struct txn_part *p)
 {
 	struct part_appended done;
@@ -211,7 +215,7 @@ static int send_records(struct txn_part *p)
 	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
 
 	/* A part that may be stored already is searched for first. */
-	PRE(p->intent->is_kept && p->end < 0 && !p->is_sent && !p->is_unsure);
+	PRE(p->intent->is_durable && p->end < 0 && !p->is_sent && !p->is_in_doubt);
 	if (!r)
 		r = txn_records(&entries, h.cnt, &recs);
 	if (!r)
@@ -233,8 +237,9 @@ static int send_records(struct txn_part *p)
 	return r;
 }
 
-/* Batches of a transaction for one partition go one after the other, and behind those of which it
- * was told before they are there: so they stay in order, whoever leads it. */
+/* Whether the part may be sent now. To keep their order across leader changes, a transaction's
+ * batches for one partition are sent one at a time. They also wait for the missing batches of
+ * commits that were already acknowledged. */
 static bool is_next(const struct transactions *all, const struct txn_intent *i,
 		    const struct txn_part *p)
 {
@@ -268,15 +273,15 @@ static int append(struct transactions *all, struct txn_part *p)
 		p->end = 0;
 		return 0;
 	}
-	return p->is_unsure ? look(all, p) : send_records(p);
+	return p->is_in_doubt ? search_part(all, p) : send_records(p);
 }
 
 /* ---- Intents ---- */
 
-static void be_late(struct transactions *all, struct txn_intent *i, const struct txn_part *p,
-		    int err)
+static void schedule_retry(struct transactions *all, struct txn_intent *i, const struct txn_part *p,
+			   int err)
 {
-	i->due_ms = all->host->mono_us / 1000 + (err == -EAGAIN ? LOOK_MS : RETRY_MS);
+	i->due_ms = all->host->mono_us / 1000 + (err == -EAGAIN ? POLL_MS : RETRY_MS);
 	if (err == -EAGAIN || i->is_late)
 		return;
 	i->is_late = true;
@@ -284,7 +289,7 @@ static void be_late(struct transactions *all, struct txn_intent *i, const struct
 	       p->topic ? p->topic->name : "the offsets of a group");
 }
 
-static void go_on(struct transactions *all, struct txn_intent *i, int64_t mono_ms)
+static void advance(struct transactions *all, struct txn_intent *i, int64_t mono_ms)
 {
 	bool all_over = true;
 
@@ -297,7 +302,7 @@ static void go_on(struct transactions *all, struct txn_intent *i, int64_t mono_m
 				: append(all, p);
 
 		if (r && r != -EINPROGRESS)
-			be_late(all, i, p, r);
+			schedule_retry(all, i, p, r);
 		all_over &= is_over(p);
 	}
 	if (!i->done_ms && !all_over) {
@@ -320,18 +325,18 @@ void transactions_look(struct transactions *all)
 	if (!all || all->is_away || txn_home(all, &home))
 		return;
 	mono_ms = all->host->mono_us / 1000;
-	tell_kept(all, home);
+	complete_waiters(all, home);
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
-		i->is_kept |= part_is_copied(home, i->end);
-		if (i->is_kept)
-			go_on(all, i, mono_ms);
+		i->is_durable |= part_is_copied(home, i->end);
+		if (i->is_durable)
+			advance(all, i, mono_ms);
 		else
 			txn_answer_late(all, i);
 	}
 	if (all->waiting.len && mono_ms >= all->wake_ms) {
-		all->wake_ms = mono_ms + LOOK_MS;
+		all->wake_ms = mono_ms + POLL_MS;
 		txn_wake(all);
 	}
 }
@@ -340,19 +345,20 @@ int64_t txn_due(const struct transactions *all, int64_t mono_ms)
 {
 	int64_t due_ms = all->waiting.len ? MAX(all->wake_ms, mono_ms + 1) : INT64_MAX;
 
-	/* What others have now comes as messages, behind which is looked anyway. */
-	if (!list_is_empty(&all->keeps))
-		due_ms = MIN(due_ms, mono_ms + COPIED_MS);
+	/* Replication progress arrives in messages, which trigger a check. The timer is a
+	 * fallback. */
+	if (!list_is_empty(&all->waiters))
+		due_ms = MIN(due_ms, mono_ms + REPLICATION_POLL_MS);
 	LIST_FOREACH(pos, &all->intents) {
 		const struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
-		due_ms =
-			MIN(due_ms, i->is_kept ? MAX(i->due_ms, mono_ms + 1) : mono_ms + COPIED_MS);
+		due_ms = MIN(due_ms, i->is_durable ? MAX(i->due_ms, mono_ms + 1)
+						   : mono_ms + REPLICATION_POLL_MS);
 	}
 	return due_ms;
 }
 
-/* ---- Another owner ---- */
+/* ---- Failover ---- */
 
 static void leave(struct transactions *all, struct txn_intent *i)
 {
@@ -391,11 +397,11 @@ void transactions_give_up(struct transactions *all)
 	txn_clear(all);
 	for (uint32_t i = 0; i < all->slot_words; i++)
 		all->slots[i] = 0;
-	tell_kept(all, NULL);
+	complete_waiters(all, NULL);
 	txn_wake(all);
 }
 
-/* What an intent says of a part; offsets are committed at once. */
+/* Takes over one part of a loaded intent. Offsets are committed immediately. */
 static int take_part(struct transactions *all, struct txn_part *p)
 {
 	struct cursor entries;
@@ -410,8 +416,8 @@ static int take_part(struct transactions *all, struct txn_part *p)
 	if (p->kind == TXN_OFFSETS) {
 		r = coordinator_offsets_log(all->host->groups, h.id, &p->part);
 		if (!r && p->part)
-			r = txn_look(p->part, MAX(h.from, part_view(p->part)->start), h.number,
-				     p->idx, &is_there);
+			r = txn_find_batch(p->part, MAX(h.from, part_view(p->part)->start),
+					   h.number, p->idx, &is_there);
 		if (!r && is_there)
 			p->end = part_written(p->part);
 		return r || is_there ? r : txn_append_part(all, p);
@@ -425,7 +431,7 @@ static int take_part(struct transactions *all, struct txn_part *p)
 	if (h.partition >= p->topic->part_cnt)
 		return -EBADMSG;
 	p->part = p->topic->parts[h.partition];
-	be_unsure(all, p);
+	mark_in_doubt(all, p);
 	return 0;
 }
 
@@ -437,7 +443,7 @@ static int take_intents(struct transactions *all)
 	LIST_FOREACH(pos, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
-		i->is_kept = true;
+		i->is_durable = true;
 		i->since_ms = all->host->mono_us / 1000;
 		i->id = txn_find(all, i->name);
 		if (i->id)
@@ -472,7 +478,7 @@ int transactions_take_over(struct transactions *all, char *sentence)
 	if (!r)
 		r = take_intents(all);
 	part_may_block(all->host->parts, was);
-	all->serials.last += SERIALS_GIVEN;
+	all->serials.last += SERIALS_MARGIN;
 	if (!r)
 		return 0;
 	snprintf(sentence, SENTENCE_MAX, "cannot load committed transactions: %s",

@@ -6,7 +6,7 @@
 
 #define RECORD_VERSION 1
 #define HEAD_LEN 42
-/* Before the bytes of a record. */
+/* The size of the timestamp and lengths that precede a record's bytes. */
 #define LENGTHS_LEN 20
 
 /* ---- Keys ---- */
@@ -131,8 +131,8 @@ size_t txn_record_len(const struct record *r)
 
 void txn_lines_put(struct buf *b, const struct iovec *iov, int iov_cnt)
 {
-	size_t begin =
-		0; /* of the value of a line whose end is in a later piece; 0: there is none */
+	/* The start of the current line's value if the line spans pieces; otherwise 0. */
+	size_t begin = 0;
 
 	for (int i = 0; i < iov_cnt; i++) {
 		const char *at = iov[i].iov_base, *end = at + iov[i].iov_len;

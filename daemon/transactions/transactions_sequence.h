@@ -21,7 +21,7 @@ struct txn_sequence {
 	uint32_t first, next; /* the range that the open transaction holds */
 };
 
-/* Zeros are an empty table. */
+/* A zeroed struct is an empty table. */
 struct txn_sequences {
 	struct txn_sequence *v; /* owned; sorted */
 	uint32_t cnt, cap;
@@ -36,8 +36,8 @@ struct txn_batch {
 };
 
 void txn_sequences_fini(struct txn_sequences *all);
-/* The entry for the batch, valid until the next call. A new entry expects the sequence `start`.
- * -ENOMEM, -ENOBUFS. */
+/* Finds or adds the entry for the batch, valid until the next call. A new entry expects the
+ * sequence `start`. Fails with -ENOMEM or -ENOBUFS. */
 MUST_CHECK int txn_sequences_get(struct txn_sequences *all, const struct txn_batch *b,
 				 uint32_t start, struct txn_sequence **ret);
 /* The transaction was committed or aborted. The next one continues each sequence. */
