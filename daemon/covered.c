@@ -11,17 +11,17 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* Below topics/NAME/by-key nothing is nested. */
+/* Deep enough for any path in the mount. Nothing is nested below topics/NAME/by-key. */
 #define DEPTH_MAX 8
 
-struct look {
+struct scan {
 	char *ret;
 	size_t len;
-	unsigned shown, looks;
-	char path[4096]; /* below the mount point; ends with '/' where it is not empty */
+	unsigned shown, visited;
+	char path[4096]; /* relative to the mount point; empty or ends with '/' */
 };
 
-static void tell(struct look *l, const char *name)
+static void add_name(struct scan *l, const char *name)
 {
 	size_t used = strlen(l->ret);
 
@@ -45,44 +45,44 @@ static DIR *open_below(int dir, const char *name)
 	return d;
 }
 
-/* True where something was found. */
-static bool look_into(struct look *l, DIR *d, unsigned depth)
+/* Lists the entries below d. Returns whether there were any. */
+static bool scan_dir(struct scan *l, DIR *d, unsigned depth)
 {
 	size_t path_len = strlen(l->path);
 	const struct dirent *e;
 	bool found = false;
 
-	while (l->shown <= COVERED_SHOWN && l->looks < COVERED_LOOKS_MAX && (e = readdir(d))) {
+	while (l->shown <= COVERED_SHOWN && l->visited < COVERED_LOOKS_MAX && (e = readdir(d))) {
 		DIR *below = NULL;
-		bool in_it = false;
+		bool has_entries = false;
 
 		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
 			continue;
-		l->looks++;
+		l->visited++;
 		found = true;
 		if (depth < DEPTH_MAX && (e->d_type == DT_DIR || e->d_type == DT_UNKNOWN))
 			below = open_below(dirfd(d), e->d_name);
 		if (below) {
 			snprintf(l->path + path_len, sizeof(l->path) - path_len, "%s/", e->d_name);
-			in_it = look_into(l, below, depth + 1);
+			has_entries = scan_dir(l, below, depth + 1);
 			l->path[path_len] = '\0';
 			closedir(below);
 		}
-		if (!in_it)
-			tell(l, e->d_name);
+		if (!has_entries)
+			add_name(l, e->d_name);
 	}
 	return found;
 }
 
 void covered_names(const char *dir, char *ret, size_t len)
 {
-	struct look l = { .ret = ret, .len = len };
+	struct scan l = { .ret = ret, .len = len };
 	DIR *d = opendir(dir);
 
 	PRE(len);
 	*ret = '\0';
 	if (!d)
 		return;
-	look_into(&l, d, 0);
+	scan_dir(&l, d, 0);
 	closedir(d);
 }

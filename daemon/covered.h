@@ -1,20 +1,20 @@
 /*
- * What lies in the mount point itself. Programs that make their directories write there while no
- * broker runs, and the next mount hides it.
+ * Finds files in the directory underneath the mount point. Programs that create their own
+ * directories write there while no broker is running, and the next mount hides those files.
  */
 #ifndef TOPICFS_DAEMON_COVERED_H
 #define TOPICFS_DAEMON_COVERED_H
 
 #include <stddef.h>
 
-/* Names that are told, and entries that are looked at for them. */
+/* Maximum number of names to report, and of directory entries to examine. */
 #define COVERED_SHOWN 3
 #define COVERED_LOOKS_MAX 1000
 
 /*
- * The paths below dir of the first files (and empty directories) in it, with ", " between and
- * ", ..." behind them where there are more; "" where there are none. It looks at COVERED_LOOKS_MAX
- * entries at most, and into no other file system, which might not answer.
+ * Lists the first files and empty directories below dir as relative paths separated by ", ". The
+ * list ends with ", ..." if there are more, and is "" if there are none. Examines at most
+ * COVERED_LOOKS_MAX entries, and does not enter other file systems, which could hang.
  */
 void covered_names(const char *dir, char *ret, size_t len);
 

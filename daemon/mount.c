@@ -1,7 +1,7 @@
 /*
- * `topicfs mount`: the name space on a host that stores nothing. It is the code of a broker that
- * keeps no partition (cluster_mounts.c). What that writes all the same, the metadata log and some
- * small files, is in memory and ends with the process.
+ * `topicfs mount`: a client-only mount. It runs the broker's code but hosts no partitions
+ * (cluster_mounts.c). The files that it still writes, the metadata log and a few small ones, are
+ * temporary and disappear when the process exits.
  */
 #include "base/log.h"
 #include "daemon/config/commands.h"
@@ -18,8 +18,8 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-/* A file system of this process's own, that nobody else can find. A descriptor; -EPERM: only root
- * can have one. */
+/* Creates a private tmpfs that is not attached anywhere. Returns its descriptor or a negative
+ * errno, which is -EPERM unless the process runs as root. */
 static int open_memory(void)
 {
 	int fs = fsopen("tmpfs", FSOPEN_CLOEXEC), fd = -1, err;
@@ -42,7 +42,7 @@ static int remove_one(const char *path, const struct stat *st, int flag, struct 
 	return remove(path);
 }
 
-/* Where memory is a file system, or files have their place for a while. */
+/* Creates a temporary directory, preferably in memory. */
 static int make_directory(char path[PATH_MAX])
 {
 	const char *tmp = getenv("TMPDIR");

@@ -13,17 +13,17 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* What the descriptors are called there. */
-#define KEPT_NAME "topicfs"
-/* The first that a manager passes on. */
+/* The name of the descriptors in the service manager's store. */
+#define FDSTORE_NAME "topicfs"
+/* The first descriptor that a service manager passes. */
 #define LISTEN_FDS_START 3
 
-static void tell(const char *state, const int fds[2])
+static void send_state(const char *state, const int fds[2])
 {
 	const char *path = getenv("NOTIFY_SOCKET");
 	struct sockaddr_un addr = { .sun_family = AF_UNIX };
 	size_t len = path ? strlen(path) : 0;
-	char room[CMSG_SPACE(2 * sizeof(int))] = { 0 };
+	char control[CMSG_SPACE(2 * sizeof(int))] = { 0 };
 	struct iovec iov = { (void *)(uintptr_t)state, strlen(state) };
 	struct msghdr msg = { .msg_name = &addr, .msg_iov = &iov, .msg_iovlen = 1 };
 	struct cmsghdr *c;
@@ -36,8 +36,8 @@ static void tell(const char *state, const int fds[2])
 		addr.sun_path[0] = 0;
 	msg.msg_namelen = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
 	if (fds) {
-		msg.msg_control = room;
-		msg.msg_controllen = sizeof(room);
+		msg.msg_control = control;
+		msg.msg_controllen = sizeof(control);
 		c = CMSG_FIRSTHDR(&msg);
 		*c = (struct cmsghdr){ .cmsg_level = SOL_SOCKET,
 				       .cmsg_type = SCM_RIGHTS,
@@ -54,23 +54,23 @@ static void tell(const char *state, const int fds[2])
 
 void notify_manager(const char *state)
 {
-	tell(state, NULL);
+	send_state(state, NULL);
 }
 
 void notify_keep(const char *state, const int fds[2])
 {
 	char text[100];
 
-	snprintf(text, sizeof(text), "%s\nFDSTORE=1\nFDNAME=" KEPT_NAME, state);
-	tell(text, fds);
+	snprintf(text, sizeof(text), "%s\nFDSTORE=1\nFDNAME=" FDSTORE_NAME, state);
+	send_state(text, fds);
 }
 
 void notify_forget(const char *state)
 {
 	char text[100];
 
-	snprintf(text, sizeof(text), "%s\nFDSTOREREMOVE=1\nFDNAME=" KEPT_NAME, state);
-	tell(text, NULL);
+	snprintf(text, sizeof(text), "%s\nFDSTOREREMOVE=1\nFDNAME=" FDSTORE_NAME, state);
+	send_state(text, NULL);
 }
 
 static long number_of(const char *name)
@@ -80,19 +80,19 @@ static long number_of(const char *name)
 	return text ? strtol(text, NULL, 10) : 0;
 }
 
-static long kept_cnt(void)
+static long passed_cnt(void)
 {
 	return number_of("LISTEN_PID") == getpid() ? number_of("LISTEN_FDS") : 0;
 }
 
 bool notify_has_kept(void)
 {
-	return kept_cnt() > 0;
+	return passed_cnt() > 0;
 }
 
 bool notify_kept(int ret[2])
 {
-	long cnt = kept_cnt();
+	long cnt = passed_cnt();
 	struct stat st;
 
 	ret[0] = ret[1] = -1;

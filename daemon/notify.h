@@ -1,20 +1,21 @@
 /*
- * The service manager (sd_notify(3), sd_listen_fds(3)).
+ * Communication with the service manager. See sd_notify(3) and sd_listen_fds(3).
  */
 #ifndef TOPICFS_DAEMON_NOTIFY_H
 #define TOPICFS_DAEMON_NOTIFY_H
 
 #include <stdbool.h>
 
-/* Tells it a state, "READY=1" and the like: one datagram to the socket that it named, if it did. */
+/* Sends a state such as "READY=1" to $NOTIFY_SOCKET. Does nothing if that is not set. */
 void notify_manager(const char *state);
-/* The same, with two descriptors that it keeps for the next process of the service; and to forget
- * them. */
+/* Like notify_manager(), but notify_keep() also stores two descriptors for the service's next
+ * process, and notify_forget() removes them. */
 void notify_keep(const char *state, const int fds[2]);
 void notify_forget(const char *state);
-/* The two that it has kept: of a file, and of a device. False: there are none. */
+/* Gets the two stored descriptors: a regular file and a device. Returns false if either is
+ * missing. */
 bool notify_kept(int ret[2]);
-/* Whether it has passed any on; before notify_kept(). */
+/* Whether the service manager passed any descriptors. Call it before notify_kept(). */
 bool notify_has_kept(void);
 
 #endif

@@ -22,18 +22,18 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Tells a newer binary which descriptors are its memory and the mount. */
+/* Passes the descriptors of the shared memory and the mount to a new binary. */
 #define RELAY_ENV "TOPICFS_RELAY"
-/* How often a broker may end before it serves, one after the other. */
+/* The supervisor gives up after this many consecutive brokers fail before they are ready. */
 #define FAILURES_MAX 3U
-/* What a service manager sends for a restart (docs/topicfs.service.in). */
-#define SIGNAL_MOVE SIGUSR2
-/* How often it is looked whether one serves that is being started. */
-#define LOOK_MS 20
+/* The signal that the service manager sends for a restart (docs/topicfs.service.in). */
+#define SIGNAL_RESTART SIGUSR2
+/* How often to check whether a starting broker is ready. */
+#define POLL_MS 20
 
-/* A binary, and the settings that it has read (CONFIG_KEPT_ENV). */
+/* A binary and the settings that it has read (CONFIG_KEPT_ENV). */
 struct program {
-	int fd; /* -1: there is none */
+	int fd; /* -1: none */
 	int settings;
 };
 
@@ -42,18 +42,18 @@ struct supervisor {
 	char **argv;
 	struct relay *relay;
 	int signal_fd;
-	struct program program; /* what serves; none: this binary */
-	struct program newer;	/* what is being tried */
-	char *path;		/* owned: where this one lay */
+	struct program program; /* the binary in use; none: the supervisor's own */
+	struct program newer;	/* the binary that a reload is trying */
+	char *path;		/* owned; the path of the supervisor's binary at startup */
 	pid_t child;
-	int socket; /* the child sends its mount here; -1: it is there */
+	int socket; /* receives the mount from the child; -1 afterward */
 	unsigned failures;
-	bool is_told; /* the service manager, that it can be used */
-	bool moves;   /* the next process of the service is to go on */
-	bool ends;    /* a signal has asked for it */
-	struct signalfd_siginfo asked;
-	bool was_asked;	  /* ... and the child was told */
-	int64_t since_ms; /* so long nobody serves */
+	bool is_announced;  /* the service manager has been sent READY=1 */
+	bool is_restarting; /* hand the mount over to the service's next process */
+	bool is_stopping;   /* a signal has requested a shutdown */
+	struct signalfd_siginfo stop_signal;
+	bool is_forwarded; /* that signal has been forwarded to the child */
+	int64_t since_ms;  /* when the mount last lost its broker */
 };
 
 static int64_t now_ms(void)
@@ -66,12 +66,12 @@ static int64_t now_ms(void)
 
 void supervisor_ready(const struct broker_options *o, int device)
 {
-	char room[CMSG_SPACE(sizeof(int))] = { 0 }, byte = 0;
+	char control[CMSG_SPACE(sizeof(int))] = { 0 }, byte = 0;
 	struct iovec iov = { &byte, 1 };
 	struct msghdr msg = { .msg_iov = &iov,
 			      .msg_iovlen = 1,
-			      .msg_control = room,
-			      .msg_controllen = sizeof(room) };
+			      .msg_control = control,
+			      .msg_controllen = sizeof(control) };
 	struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
 
 	if (!o->relay)
@@ -91,15 +91,15 @@ void supervisor_ready(const struct broker_options *o, int device)
 	close(o->supervisor);
 }
 
-/* The child's mount, once it serves. */
+/* Receives the mount's descriptor, which the child sends when it is ready. */
 static void take_device(struct supervisor *s)
 {
-	char room[CMSG_SPACE(sizeof(int))], byte;
+	char control[CMSG_SPACE(sizeof(int))], byte;
 	struct iovec iov = { &byte, 1 };
 	struct msghdr msg = { .msg_iov = &iov,
 			      .msg_iovlen = 1,
-			      .msg_control = room,
-			      .msg_controllen = sizeof(room) };
+			      .msg_control = control,
+			      .msg_controllen = sizeof(control) };
 	const struct cmsghdr *c;
 
 	if (recvmsg(s->socket, &msg, MSG_CMSG_CLOEXEC) == 1) {
@@ -113,8 +113,8 @@ static void take_device(struct supervisor *s)
 
 /* ---- The child ---- */
 
-/* A binary that is not this process's own. Returns where it cannot be started. */
-static void become(const struct supervisor *s, const struct program *program)
+/* Executes another binary as the broker. Returns only on failure. */
+static void exec_program(const struct supervisor *s, const struct program *program)
 {
 	char text[64], settings[16];
 
@@ -137,14 +137,14 @@ static int serve(const struct supervisor *s, pid_t parent, int socket)
 
 	sigemptyset(&children);
 	sigaddset(&children, SIGCHLD);
-	/* This process must not outlive its supervisor, whose end is that of the mount. The other
-	 * signals stay blocked until it is prepared for them. */
+	/* The child must not outlive the supervisor, whose exit ends the mount. All signals but
+	 * SIGCHLD stay blocked until the broker is ready to handle them. */
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent ||
 	    sigprocmask(SIG_UNBLOCK, &children, NULL) || unsetenv("NOTIFY_SOCKET"))
 		return EXIT_FAILURE;
 	close(s->signal_fd);
 	if (program->fd >= 0) {
-		become(s, program);
+		exec_program(s, program);
 		return EXIT_FAILURE;
 	}
 	o.relay = s->relay;
@@ -152,7 +152,7 @@ static int serve(const struct supervisor *s, pid_t parent, int socket)
 	return cmd_broker(&o);
 }
 
-static int begin(struct supervisor *s)
+static int start_child(struct supervisor *s)
 {
 	pid_t parent = getpid();
 	int fds[2] = { -1, -1 };
@@ -163,7 +163,7 @@ static int begin(struct supervisor *s)
 		s->since_ms = now_ms();
 	s->relay->m->is_ready = 0;
 	s->relay->m->lives++;
-	s->was_asked = false;
+	s->is_forwarded = false;
 	s->child = fork();
 	if (!s->child) {
 		if (fds[0] >= 0)
@@ -178,17 +178,17 @@ static int begin(struct supervisor *s)
 
 /* ---- Signals ---- */
 
-/* Told as it came, with who has sent it. Before a broker that takes over serves it could not
- * unmount. */
-static void pass_on(struct supervisor *s)
+/* Forwards the shutdown signal with its original sender. A broker that is taking over a mount gets
+ * the signal only once it is ready, because it could not unmount before that. */
+static void forward_signal(struct supervisor *s)
 {
-	siginfo_t info = { .si_signo = (int)s->asked.ssi_signo, .si_code = SI_QUEUE };
+	siginfo_t info = { .si_signo = (int)s->stop_signal.ssi_signo, .si_code = SI_QUEUE };
 
-	if (!s->ends || s->was_asked || (s->relay->device >= 0 && !s->relay->m->is_ready))
+	if (!s->is_stopping || s->is_forwarded || (s->relay->device >= 0 && !s->relay->m->is_ready))
 		return;
-	info.si_pid = (pid_t)s->asked.ssi_pid;
-	info.si_uid = s->asked.ssi_uid;
-	s->was_asked = true;
+	info.si_pid = (pid_t)s->stop_signal.ssi_pid;
+	info.si_uid = s->stop_signal.ssi_uid;
+	s->is_forwarded = true;
 	if (syscall(SYS_rt_sigqueueinfo, s->child, info.si_signo, &info) && errno != ESRCH)
 		LOG_AT(LOG_WARN, "broker", -errno, "cannot forward a signal");
 }
@@ -200,15 +200,15 @@ static void take_signals(struct supervisor *s)
 	while (read(s->signal_fd, &info, sizeof(info)) == sizeof(info)) {
 		if (info.ssi_signo == SIGCHLD)
 			continue;
-		if (info.ssi_signo == SIGNAL_MOVE && s->relay->device >= 0) {
-			s->moves = true;
+		if (info.ssi_signo == SIGNAL_RESTART && s->relay->device >= 0) {
+			s->is_restarting = true;
 			continue;
 		}
-		if (!s->ends)
+		if (!s->is_stopping)
 			notify_forget("STOPPING=1");
-		s->ends = true;
-		s->asked = info;
-		s->was_asked = false;
+		s->is_stopping = true;
+		s->stop_signal = info;
+		s->is_forwarded = false;
 	}
 }
 
@@ -224,17 +224,17 @@ static int block_signals(struct supervisor *s)
 	if (!sigaction(SIGHUP, NULL, &hup) && hup.sa_handler != SIG_IGN)
 		sigaddset(&set, SIGHUP);
 	if (getenv("NOTIFY_SOCKET"))
-		sigaddset(&set, SIGNAL_MOVE);
+		sigaddset(&set, SIGNAL_RESTART);
 	if (sigprocmask(SIG_BLOCK, &set, NULL))
 		return -errno;
 	s->signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	return s->signal_fd < 0 ? -errno : 0;
 }
 
-/* ---- One life after the other ---- */
+/* ---- Restarting the broker ---- */
 
-/* Ends as the child has ended. */
-static int end_as(int status)
+/* Mirrors the child's termination: returns its exit status, or raises the signal that killed it. */
+static int mirror_exit(int status)
 {
 	struct rlimit none = { 0 };
 	struct sigaction plain = { .sa_handler = SIG_DFL };
@@ -242,7 +242,7 @@ static int end_as(int status)
 
 	if (!WIFSIGNALED(status))
 		return WEXITSTATUS(status);
-	/* There is a core of the child, if anywhere. */
+	/* Suppress a second core dump. Only the child's is useful. */
 	if (!setrlimit(RLIMIT_CORE, &none)) {
 		sigaction(WTERMSIG(status), &plain, NULL);
 		sigemptyset(&set);
@@ -253,17 +253,17 @@ static int end_as(int status)
 	return 128 + WTERMSIG(status);
 }
 
-static void tell_ready(struct supervisor *s)
+static void announce_ready(struct supervisor *s)
 {
 	const int fds[] = { s->relay->fd, s->relay->device };
 
-	if (!s->is_told)
+	if (!s->is_announced)
 		notify_keep("READY=1", fds);
-	s->is_told = true;
+	s->is_announced = true;
 }
 
-/* Waits until the child has ended, and gives its status. */
-static int wait_for_end(struct supervisor *s)
+/* Waits until the child exits, and returns its wait status. */
+static int wait_for_exit(struct supervisor *s)
 {
 	int64_t until = s->since_ms + s->options->config.request_timeout_ms;
 	int status;
@@ -276,16 +276,17 @@ static int wait_for_end(struct supervisor *s)
 		if (waitpid(s->child, &status, WNOHANG) == s->child)
 			return status;
 		if (s->relay->device >= 0 && !starts)
-			tell_ready(s);
-		/* Whoever uses the mount waits for it. */
-		if ((s->moves || (starts && now_ms() > until)) && kill(s->child, SIGKILL))
+			announce_ready(s);
+		/* Kill the child for a service restart, or if its startup blocks clients too
+		 * long. */
+		if ((s->is_restarting || (starts && now_ms() > until)) && kill(s->child, SIGKILL))
 			LOG_AT(LOG_WARN, "broker", -errno, "cannot be stopped");
-		if (poll(pfd, ARRAY_CNT(pfd), starts ? LOOK_MS : -1) < 0 && errno != EINTR)
+		if (poll(pfd, ARRAY_CNT(pfd), starts ? POLL_MS : -1) < 0 && errno != EINTR)
 			return EXIT_FAILURE << 8;
 		if (pfd[1].revents)
 			take_device(s);
 		take_signals(s);
-		pass_on(s);
+		forward_signal(s);
 	}
 }
 
@@ -298,7 +299,7 @@ static void close_program(struct program *p)
 	p->fd = -1;
 }
 
-/* The binary that lies there now. */
+/* Opens the newly installed binary for a reload. */
 static void take_newer(struct supervisor *s)
 {
 	struct program *n = &s->newer;
@@ -310,7 +311,7 @@ static void take_newer(struct supervisor *s)
 	s->relay->m->reload = n->fd >= 0 ? RELAY_DONE : RELAY_REFUSED;
 }
 
-/* It has served, or will not: what was tried is what counts now, or is given up. */
+/* Ends a reload: adopts the new binary if it became ready, and otherwise discards it. */
 static void settle_newer(struct supervisor *s, bool is_good)
 {
 	if (s->newer.fd < 0)
@@ -325,8 +326,8 @@ static void settle_newer(struct supervisor *s, bool is_good)
 	close_program(&s->newer);
 }
 
-/* Whether another broker is to go on behind one that has ended so. */
-static bool goes_on(struct supervisor *s, int status)
+/* Whether to start another broker after one has exited with this status. */
+static bool should_restart(struct supervisor *s, int status)
 {
 	bool was_ready = s->relay->m->is_ready;
 	bool was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
@@ -335,7 +336,7 @@ static bool goes_on(struct supervisor *s, int status)
 	if (s->relay->device < 0)
 		return false;
 	settle_newer(s, was_ready);
-	if (was_ready && (s->ends || (WIFEXITED(status) && !leaves)))
+	if (was_ready && (s->is_stopping || (WIFEXITED(status) && !leaves)))
 		return false;
 	if (leaves) {
 		take_newer(s);
@@ -363,33 +364,33 @@ static int supervise(struct supervisor *s)
 
 	s->since_ms = now_ms();
 	if (!r)
-		r = begin(s);
+		r = start_child(s);
 	while (!r) {
-		status = wait_for_end(s);
+		status = wait_for_exit(s);
 		if (s->socket >= 0) {
-			/* It may have sent its mount and ended at once. */
+			/* The child may have sent its mount and exited immediately. */
 			struct pollfd pfd = { .fd = s->socket, .events = POLLIN };
 
 			if (poll(&pfd, 1, 0) > 0)
 				take_device(s);
 		}
-		if (s->moves) {
+		if (s->is_restarting) {
 			LOG_AT(LOG_INFO, "broker", 0, "the service manager keeps the mount");
 			return EXIT_SUCCESS;
 		}
-		if (!goes_on(s, status)) {
-			if (!s->ends)
+		if (!should_restart(s, status)) {
+			if (!s->is_stopping)
 				notify_forget("STOPPING=1");
-			return end_as(status);
+			return mirror_exit(status);
 		}
-		r = begin(s);
+		r = start_child(s);
 	}
 	LOG_AT(LOG_ERROR, "broker", r, "cannot be started");
 	return EXIT_FAILURE;
 }
 
-/* A broker that was started by a supervisor of another version. */
-static int take_part(const struct broker_options *options, const char *text)
+/* Runs as the child of a supervisor that executed this binary, possibly from another release. */
+static int run_supervised(const struct broker_options *options, const char *text)
 {
 	struct broker_options o = *options;
 	int fd, device, r;
@@ -397,7 +398,7 @@ static int take_part(const struct broker_options *options, const char *text)
 	if (sscanf(text, "%d,%d", &fd, &device) != 2 || fcntl(fd, F_SETFD, FD_CLOEXEC) ||
 	    fcntl(device, F_SETFD, FD_CLOEXEC) || unsetenv(RELAY_ENV))
 		return EXIT_FAILURE;
-	/* It was started by a descriptor's number. */
+	/* After fexecve(), the process name is a descriptor number. */
 	prctl(PR_SET_NAME, "topicfs");
 	r = relay_map(fd, &o.relay);
 	if (r) {
@@ -412,8 +413,8 @@ static int take_part(const struct broker_options *options, const char *text)
 	return r;
 }
 
-/* The mount of the process before this one, where a service manager has kept it; or memory for a
- * new one. */
+/* Takes over the previous process's mount and shared memory if the service manager has stored them.
+ * Otherwise creates the shared memory for a new mount. */
 static int take_relay(const struct broker_options *o, struct relay **ret)
 {
 	const char *const served[] = { o->mount, o->data, *o->listen ? "cluster" : "" };
@@ -464,7 +465,7 @@ int cmd_supervise(const struct broker_options *options, char **argv)
 
 	log_set_level(options->log_level);
 	if (text)
-		return take_part(options, text);
+		return run_supervised(options, text);
 	supervisor_mind_terminal();
 	if (options->config.io_refuse & REFUSE_SUPERVISOR || take_relay(options, &s.relay))
 		return cmd_broker(options);

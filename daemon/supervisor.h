@@ -1,32 +1,32 @@
 /*
- * `topicfs broker` is two processes: this one, which is small and does nothing but hold the mount
- * and the memory of fusefs/restart/relay.h, and the broker itself, its child. When the child ends
- * without being asked to, or to make room for a newer binary, the next one goes on with both, and
- * programs notice a pause at most.
+ * `topicfs broker` runs as two processes. The supervisor is small and only holds the mount and the
+ * shared memory of fusefs/restart/relay.h. Its child is the actual broker. If the child crashes or
+ * exits for a reload, a new child takes over both, and clients normally notice only a pause.
  *
- *   SIGTERM, SIGINT, SIGHUP   are passed on; the child's end is the end, with its exit status
- *   the child is killed       the next one
- *   it ends with EXIT_LEAVES  the next one, of the binary that lies there now; where that does not
- *                             get ready, of the one before
- *   this process is killed    the child is killed, and the mount answers ENOTCONN
+ *   SIGTERM, SIGINT, SIGHUP       forwarded; the supervisor then exits with the child's status
+ *   the child is killed           a new child starts
+ *   it exits with EXIT_LEAVES     a new child runs the newly installed binary, or the previous
+ *                                 binary if the new one does not become ready
+ *   the supervisor is killed      the child is killed, and calls on the mount fail with ENOTCONN
  *
- * Before there is a mount nothing is held: the child's end is the end.
+ * If the child exits before it has mounted, the supervisor exits too.
  */
 #ifndef TOPICFS_DAEMON_SUPERVISOR_H
 #define TOPICFS_DAEMON_SUPERVISOR_H
 
 #include "daemon/config/commands.h"
 
-/* Of a broker that leaves its mount to the next one. Only the supervisor sees it. */
+/* Exit status of a broker that hands its mount to the next one. Only the supervisor sees it. */
 #define EXIT_LEAVES 78
 
-/* As cmd_broker(), which it calls itself where the mount is to end with the broker. argv is what a
- * newer binary is started with. */
+/* Runs cmd_broker() under a supervisor, or directly if supervision is disabled or unavailable. A
+ * reload starts the new binary with argv. */
 int cmd_supervise(const struct broker_options *options, char **argv);
-/* SIGHUP ends a broker whose terminal was closed. One that never had any is a service, and whoever
- * sends it that has new certificates or settings: it goes on. */
+/* Ignores SIGHUP if the process has no terminal. With a terminal, SIGHUP means that it was closed,
+ * and the broker exits. A service gets SIGHUP from tools that announce new certificates or
+ * settings, and must keep running. */
 void supervisor_mind_terminal(void);
-/* The broker has its mount, and serves: tells the supervisor, if there is one. */
+/* Notifies the supervisor, if there is one, that the broker has mounted and is ready. */
 void supervisor_ready(const struct broker_options *options, int device);
 
 #endif

@@ -1,6 +1,6 @@
 /*
  * One consumer group: its members, who holds which partition, and its committed offsets
- * (docs/groups.md).
+ * (docs/consumer-groups.md).
  *
  * A pure state machine: events in, a queue of events out; no I/O, no clock (time is an argument, in
  * milliseconds of a clock that does not jump unless a comment says otherwise), no randomness. The

@@ -1,7 +1,7 @@
 /*
- * cluster/control. A command is a row of `commands` and its function, which checks the line and
- * notes in struct control what is to be done. Only when every line of the write has passed,
- * control_write() does what was noted.
+ * Parses and executes writes to cluster/control. Each row of `commands` has a function that
+ * validates one line and records its effect in struct control. control_write() applies the effects
+ * only after every line of the write has passed.
  */
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
@@ -17,37 +17,38 @@
 
 #define LINE_MAX_LEN 511U
 #define ARGS_MAX 3U
-/* Logs whose start one write may move: each may have to be opened first, which others wait for. */
+/* Maximum delete-records lines per write. Each may have to open a log, which blocks other
+ * clients. */
 #define TRIMS_MAX 1024U
-/* Partitions that one write moves: they are one command of the metadata. */
+/* Maximum reassign lines per write. Together they form a single metadata command. */
 #define ASSIGNS_MAX 1024U
 
 struct control {
 	struct broker *b;
 	const struct be_caller *caller;
 	struct be_why *why;
-	struct part_trim *trims; /* owned; room for TRIMS_MAX, or NULL */
+	struct part_trim *trims; /* owned; TRIMS_MAX entries, or NULL */
 	unsigned trim_cnt;
 	unsigned elect_cnt;
-	const struct be_topic *elected; /* by the last one; NULL: all */
+	const struct be_topic *elected; /* topic of the last elect line; NULL: all */
 	struct control_job job;
-	unsigned job_cnt; /* those that are alone in their write */
+	unsigned job_cnt; /* number of add, drain and remove lines */
 	char kafka[METADATA_STR_MAX + 1];
 	bool has_kafka;
 };
 
-#define REFUSE(c, err, ...) (snprintf((c)->why->text, sizeof((c)->why->text), __VA_ARGS__), (err))
+#define REJECT(c, err, ...) (snprintf((c)->why->text, sizeof((c)->why->text), __VA_ARGS__), (err))
 
-/* ---- What several commands need ---- */
+/* ---- Helpers ---- */
 
 static int check_root(struct control *c)
 {
 	if (c->caller->uid && c->caller->uid != c->b->host.fs->uid)
-		return REFUSE(c, -EACCES, "only root can administer the cluster");
+		return REJECT(c, -EACCES, "only root can administer the cluster");
 	return 0;
 }
 
-/* A whole number that is not negative; INT64_MAX where it is larger. -EINVAL: it is none. */
+/* Parses a non-negative integer, saturating at INT64_MAX. Returns -EINVAL for anything else. */
 static int64_t number(const char *word)
 {
 	size_t len = strlen(word);
@@ -65,9 +66,9 @@ static int find_partition(struct control *c, const char *topic, const char *word
 	int64_t partition = number(word);
 
 	if (partition < 0)
-		return REFUSE(c, -EINVAL, "invalid partition number \"%.100s\"", word);
+		return REJECT(c, -EINVAL, "invalid partition number \"%.100s\"", word);
 	if (!t || partition >= t->part_cnt)
-		return REFUSE(c, -ENOENT, "no such partition: %.250s %.20s", topic, word);
+		return REJECT(c, -ENOENT, "no such partition: %.250s %.20s", topic, word);
 	*ret = t->parts[partition];
 	return 0;
 }
@@ -81,7 +82,7 @@ static int elect(struct control *c, char **args)
 	c->elected = host_topic_find(&c->b->host, args[0]);
 	c->elect_cnt++;
 	if (!err && strcmp(args[0], "all") != 0 && !c->elected)
-		err = REFUSE(c, -ENOENT, "no such topic: %.250s", args[0]);
+		err = REJECT(c, -ENOENT, "no such topic: %.250s", args[0]);
 	return err;
 }
 
@@ -90,12 +91,12 @@ static int find_node(struct control *c, const char *word, uint32_t *ret)
 	int64_t node = number(word);
 
 	if (node < 1 || node > INT32_MAX)
-		return REFUSE(c, -EINVAL, "invalid node ID \"%.100s\"", word);
+		return REJECT(c, -EINVAL, "invalid node ID \"%.100s\"", word);
 	*ret = (uint32_t)node;
 	return 0;
 }
 
-/* Where there is one broker it has everything. */
+/* Without a cluster, the only valid assignment is this broker, and nothing changes. */
 static int reassign(struct control *c, char **args)
 {
 	struct metadata_assign a = { 0 };
@@ -107,7 +108,7 @@ static int reassign(struct control *c, char **args)
 		err = find_partition(c, args[0], args[1], &p);
 	for (unsigned i = 0; !err && word; i++, word = strtok_r(NULL, ",", &rest)) {
 		if (i == FACTOR_MAX)
-			return REFUSE(c, -EINVAL, "a partition can have at most %u replicas",
+			return REJECT(c, -EINVAL, "a partition can have at most %u replicas",
 				      FACTOR_MAX);
 		err = find_node(c, word, &a.nodes[i]);
 	}
@@ -116,10 +117,10 @@ static int reassign(struct control *c, char **args)
 	if (!c->b->host.cluster)
 		return a.nodes[0] == c->b->host.options->node && !a.nodes[1]
 			       ? 0
-			       : REFUSE(c, -EINVAL, "the cluster has only one broker, %u",
+			       : REJECT(c, -EINVAL, "the cluster has only one broker, %u",
 					c->b->host.options->node);
 	if (c->job.assign_cnt == ASSIGNS_MAX)
-		return REFUSE(c, -EINVAL, "one write can reassign at most %u partitions",
+		return REJECT(c, -EINVAL, "one write can reassign at most %u partitions",
 			      ASSIGNS_MAX);
 	memcpy(a.topic_id, p->topic->id, 16);
 	a.partition = p->number;
@@ -134,7 +135,7 @@ static int take_job(struct control *c, enum metadata_kind kind, const char *node
 	int err = check_root(c);
 
 	if (!err && !c->b->host.cluster)
-		return REFUSE(c, -EINVAL,
+		return REJECT(c, -EINVAL,
 			      "this broker is not in a cluster: it was started without --listen");
 	c->job.kind = kind;
 	c->job_cnt++;
@@ -146,7 +147,7 @@ static int add(struct control *c, char **args)
 	char *address = strchr(args[0], '@');
 
 	if (!address || strlen(address) > METADATA_STR_MAX)
-		return REFUSE(c, -EINVAL, "usage: add ID@HOST:PORT");
+		return REJECT(c, -EINVAL, "usage: add ID@HOST:PORT");
 	*address++ = '\0';
 	snprintf(c->job.address, sizeof(c->job.address), "%s", address);
 	return take_job(c, METADATA_ADD, args[0]);
@@ -173,10 +174,10 @@ static int check_offset(struct control *c, struct be_partition *p, const char *w
 	if (!strcmp(word, "latest"))
 		offset = end;
 	if (offset < 0)
-		return REFUSE(c, -EINVAL, "invalid offset \"%.100s\"; expected a number or latest",
+		return REJECT(c, -EINVAL, "invalid offset \"%.100s\"; expected a number or latest",
 			      word);
 	if (offset > end)
-		return REFUSE(c, -EINVAL, "%s %u ends at offset %lld; offset %s is out of range",
+		return REJECT(c, -EINVAL, "%s %u ends at offset %lld; offset %s is out of range",
 			      p->topic->name, p->number, (long long)end, word);
 	*ret = MAX(offset, part_view(p)->start);
 	return 0;
@@ -190,15 +191,15 @@ static int delete_records(struct control *c, char **args)
 	if (err)
 		return err;
 	if (trim.part->topic->internal)
-		return REFUSE(c, -EPERM, "%s is an internal topic", trim.part->topic->name);
+		return REJECT(c, -EPERM, "%s is an internal topic", trim.part->topic->name);
 	if (c->caller->uid && c->caller->uid != trim.part->topic->uid)
-		return REFUSE(c, -EACCES, "only the owner or root can delete records from a topic");
+		return REJECT(c, -EACCES, "only the owner or root can delete records from a topic");
 	if (!c->trims)
 		c->trims = calloc(TRIMS_MAX, sizeof(*c->trims));
 	if (!c->trims)
 		return -ENOMEM;
 	if (c->trim_cnt == TRIMS_MAX)
-		return REFUSE(c, -EINVAL, "one write can delete records from at most %u partitions",
+		return REJECT(c, -EINVAL, "one write can delete records from at most %u partitions",
 			      TRIMS_MAX);
 	err = check_offset(c, trim.part, args[2], &trim.offset);
 	if (!err)
@@ -206,21 +207,21 @@ static int delete_records(struct control *c, char **args)
 	return err;
 }
 
-/* A write that begins with it is control_create()'s; it has no place among others. */
-static int create_beside(struct control *c, char **args)
+/* Rejects create after another line. control_create() handles a write that starts with it. */
+static int reject_create(struct control *c, char **args)
 {
 	(void)args;
-	return REFUSE(c, -EINVAL, "create must be the only line in its write");
+	return REJECT(c, -EINVAL, "create must be the only line in its write");
 }
 
-static int unique_beside(struct control *c, char **args)
+static int reject_unique(struct control *c, char **args)
 {
 	(void)args;
-	return REFUSE(c, -EINVAL, "a write of unique must contain only that word and a newline");
+	return REJECT(c, -EINVAL, "a write of unique must contain only that word and a newline");
 }
 
-/* Commits an entry without effect. A controller accepts no NOOP from a client-only mount, but every
- * release accepts a reassignment of no partitions. */
+/* Commits a metadata entry that has no effect. A controller does not accept NOOP from a client-only
+ * mount, but every release accepts an empty reassignment. */
 static int unique(struct broker *b, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = b->host.cluster ? METADATA_ASSIGN : METADATA_NOOP,
@@ -229,7 +230,7 @@ static int unique(struct broker *b, struct completion *token, struct be_why *why
 	return broker_propose(b, &cmd, token, why);
 }
 
-/* Who says so last counts. */
+/* Sets the advertised address of the Kafka gateway. The last write wins. */
 static int kafka(struct control *c, char **args)
 {
 	struct broker *b = c->b;
@@ -239,17 +240,17 @@ static int kafka(struct control *c, char **args)
 	if (err)
 		return err;
 	if (net_is_mount(b->host.options->node))
-		return REFUSE(c, -EOPNOTSUPP,
+		return REJECT(c, -EOPNOTSUPP,
 			      "a client-only mount has no entry in cluster/brokers");
 	if (group_name_check(args[0]) || (!is_none && !strchr(args[0], ':')))
-		return REFUSE(c, -EINVAL, "invalid address \"%.100s\"; expected HOST:PORT",
+		return REJECT(c, -EINVAL, "invalid address \"%.100s\"; expected HOST:PORT",
 			      args[0]);
 	snprintf(c->kafka, sizeof(c->kafka), "%s", is_none ? "" : args[0]);
 	c->has_kafka = true;
 	return 0;
 }
 
-static void place_kafka(struct control *c)
+static void apply_kafka(struct control *c)
 {
 	struct broker *b = c->b;
 
@@ -261,7 +262,7 @@ static void place_kafka(struct control *c)
 		cluster_tell_kafka(b->host.cluster);
 }
 
-/* The write is answered by the broker that comes next, which finds it again. */
+/* The next broker process receives this write again and sends the response. */
 static int reload(struct control *c, char **args)
 {
 	const struct relay *r = c->b->host.options->relay;
@@ -271,13 +272,13 @@ static int reload(struct control *c, char **args)
 	if (err)
 		return err;
 	if (!r)
-		return REFUSE(
+		return REJECT(
 			c, -EOPNOTSUPP,
 			"cannot reload: this broker has no supervisor to keep the mount open");
 	if (r->is_again && r->m->reload == RELAY_DONE)
 		return 0;
 	if (r->is_again && r->m->reload == RELAY_REFUSED)
-		return REFUSE(c, -ENOEXEC,
+		return REJECT(c, -ENOEXEC,
 			      "the new broker process failed to start, so the previous binary is "
 			      "still serving; see the log");
 	c->b->leaves = true;
@@ -292,7 +293,7 @@ static const struct control_command {
 } commands[] = {
 	{ "add", 1, "add ID@HOST:PORT", add },
 	{ "create", 1, "create TOPIC [NAME=VALUE]... (as the only line in a write)",
-	  create_beside },
+	  reject_create },
 	{ "delete-records", 3, "delete-records TOPIC PARTITION OFFSET|latest", delete_records },
 	{ "drain", 1, "drain ID", drain },
 	{ "elect", 1, "elect TOPIC|all", elect },
@@ -300,12 +301,12 @@ static const struct control_command {
 	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
 	{ "reload", 0, "reload", reload },
 	{ "remove", 1, "remove ID", remove_broker },
-	{ "unique", 0, "unique", unique_beside },
+	{ "unique", 0, "unique", reject_unique },
 };
 
-/* ---- A write ---- */
+/* ---- Handling a write ---- */
 
-static int refuse_unknown(struct control *c, const char *name)
+static int reject_unknown(struct control *c, const char *name)
 {
 	char known[256] = "";
 	size_t len = 0;
@@ -313,7 +314,7 @@ static int refuse_unknown(struct control *c, const char *name)
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
 		len += (size_t)snprintf(known + len, sizeof(known) - len, "%s%s", i ? ", " : "",
 					commands[i].usage);
-	return REFUSE(c, -EINVAL, "unknown command \"%.60s\"; the commands are: %s", name, known);
+	return REJECT(c, -EINVAL, "unknown command \"%.60s\"; the commands are: %s", name, known);
 }
 
 static int do_line(struct control *c, char *line)
@@ -330,10 +331,10 @@ static int do_line(struct control *c, char *line)
 		if (strcmp(commands[i].name, words[0]) != 0)
 			continue;
 		if (cnt != commands[i].arg_cnt + 1)
-			return REFUSE(c, -EINVAL, "usage: %s", commands[i].usage);
+			return REJECT(c, -EINVAL, "usage: %s", commands[i].usage);
 		return commands[i].check(c, words + 1);
 	}
-	return refuse_unknown(c, words[0]);
+	return reject_unknown(c, words[0]);
 }
 
 static int do_lines(struct control *c, const char *text, size_t len)
@@ -347,7 +348,7 @@ static int do_lines(struct control *c, const char *text, size_t len)
 		char line[LINE_MAX_LEN + 1];
 
 		if (line_len > LINE_MAX_LEN || memchr(text + pos, '\0', line_len))
-			return REFUSE(c, -EINVAL, "a line must be text of at most %u bytes",
+			return REJECT(c, -EINVAL, "a line must be text of at most %u bytes",
 				      LINE_MAX_LEN);
 		memcpy(line, text + pos, line_len);
 		line[line_len] = '\0';
@@ -357,15 +358,15 @@ static int do_lines(struct control *c, const char *text, size_t len)
 	return err;
 }
 
-/* What the lines have asked of the cluster. */
-static int steer(struct control *c, struct completion *token)
+/* Submits the election, reassignment or membership change that the lines requested. */
+static int submit_cluster_change(struct control *c, struct completion *token)
 {
 	bool is_assigned = c->job.assign_cnt, is_trimmed = c->trim_cnt;
 
 	if (!c->elect_cnt && !c->job.kind)
 		return 0;
 	if (c->elect_cnt + c->job_cnt + is_assigned + is_trimmed > 1)
-		return REFUSE(c, -EINVAL, "%s in its write",
+		return REJECT(c, -EINVAL, "%s in its write",
 			      c->elect_cnt ? "elect must be the only command"
 			      : c->job_cnt ? "add, drain or remove must be the only command"
 					   : "reassign cannot be combined with other commands");
@@ -376,13 +377,13 @@ static int steer(struct control *c, struct completion *token)
 int control_write(void *ctx, const struct be_caller *caller, const char *text, size_t len,
 		  struct completion *token, struct be_why *why)
 {
-	static const char MARK[] = "\xef\xbb\xbf"; /* some editors begin a text with it */
+	static const char BOM[] = "\xef\xbb\xbf"; /* the byte order mark of some editors */
 	struct control c = { .b = ctx, .caller = caller, .why = why };
 	int err;
 
 	if (be_is_unique(text, len))
 		return unique(ctx, token, why);
-	if (len >= 3 && !memcmp(text, MARK, 3)) {
+	if (len >= 3 && !memcmp(text, BOM, 3)) {
 		text += 3;
 		len -= 3;
 	}
@@ -390,9 +391,9 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		return control_create(ctx, caller, text, len, token, why);
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, text, len);
-	/* Where one broker leads everything, electing it is done. */
+	/* Without a cluster, this broker already leads every partition. */
 	if (!err && c.b->host.cluster)
-		err = steer(&c, token);
+		err = submit_cluster_change(&c, token);
 	if (!err && c.trim_cnt)
 		err = parts_trim(c.b->host.parts, c.trims, c.trim_cnt, token, why);
 	for (unsigned i = 0; i < c.trim_cnt && (!err || err == -EINPROGRESS); i++)
@@ -400,7 +401,7 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		       "user %u is deleting the records of partition %u before offset %lld",
 		       caller->uid, c.trims[i].part->number, (long long)c.trims[i].offset);
 	if (!err || err == -EINPROGRESS)
-		place_kafka(&c);
+		apply_kafka(&c);
 	free(c.trims);
 	buf_fini(&c.job.assigns);
 	return err;

@@ -1,38 +1,38 @@
 /*
- * cluster/control: commands that a person writes there, one a line.
+ * The administrative commands that can be written to cluster/control, one per line.
  */
 #ifndef TOPICFS_DAEMON_CONTROL_H
 #define TOPICFS_DAEMON_CONTROL_H
 
 #include "daemon/broker/broker.h"
 
-/* As backend.cluster_control. All lines of a write are carried out, or none is. */
+/* Implements backend.cluster_control. Either all lines of a write are executed or none is. */
 MUST_CHECK int control_write(void *ctx, const struct be_caller *c, const char *text, size_t len,
 			     struct completion *token, struct be_why *why);
 
-/* control_create.c: whether a write is `create TOPIC [NAME=VALUE]...`, and what becomes of it. */
+/* control_create.c: recognizes and executes a write of `create TOPIC [NAME=VALUE]...`. */
 bool control_is_create(const char *text, size_t len);
 MUST_CHECK int control_create(struct broker *b, const struct be_caller *c, const char *text,
 			      size_t len, struct completion *token, struct be_why *why);
 
-/* control_elect.c: appoints leaders in a cluster; t NULL: of all topics. 0; -EINPROGRESS: the token
- * comes back. */
+/* control_elect.c: elects leaders in a cluster for topic t, or for all topics if t is NULL. Returns
+ * 0 if nothing needs to change, or -EINPROGRESS and completes the token later. */
 MUST_CHECK int control_elect(struct broker *b, const struct be_topic *t, struct completion *token,
 			     struct be_why *why);
 
-/* What is wanted of the cluster. */
+/* A requested reassignment or membership change. */
 struct control_job {
-	enum metadata_kind kind; /* METADATA_ASSIGN ADD DRAIN REMOVE; 0: none */
+	enum metadata_kind kind; /* METADATA_ASSIGN, _ADD, _DRAIN or _REMOVE; 0: none */
 	uint32_t node;
 	char address[METADATA_STR_MAX + 1];
-	struct buf assigns; /* of METADATA_ASSIGN, by metadata_put_assign() */
+	struct buf assigns; /* METADATA_ASSIGN: built by metadata_put_assign() */
 	uint16_t assign_cnt;
 };
 
-/* control_jobs.c: as control_elect(). */
+/* control_jobs.c: submits a job. It reports its result like control_elect(). */
 MUST_CHECK int control_job(struct broker *b, const struct control_job *job,
 			   struct completion *token, struct be_why *why);
-/* A line for each that is under way. */
+/* Appends one status line for each job in progress. */
 void control_jobs(struct broker *b, struct buf *out);
 
 #endif

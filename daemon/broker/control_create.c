@@ -1,6 +1,7 @@
 /*
- * `create TOPIC [NAME=VALUE]...` in cluster/control: a topic with its settings in one step, which
- * mkdir and config are not. It belongs to who writes it, with the mode that mkdir gives by default.
+ * `create TOPIC [NAME=VALUE]...` in cluster/control. It creates a topic and applies its settings
+ * atomically, which mkdir followed by a write to `config` cannot do. The writer owns the topic, and
+ * its mode is the usual default of mkdir.
  */
 #include "daemon/broker/control.h"
 
@@ -9,19 +10,19 @@
 #include <stdlib.h>
 
 #define MODE 0755
-static const char blanks[] = " \t\r\n";
+static const char whitespace[] = " \t\r\n";
 
 bool control_is_create(const char *text, size_t len)
 {
 	size_t skipped = 0;
 
-	while (skipped < len && strchr(blanks, text[skipped]) && text[skipped])
+	while (skipped < len && strchr(whitespace, text[skipped]) && text[skipped])
 		skipped++;
 	return len - skipped > 6 && !memcmp(text + skipped, "create", 6) &&
 	       (text[skipped + 6] == ' ' || text[skipped + 6] == '\t');
 }
 
-/* How many partitions it has is no change of it. */
+/* Moves num.partitions from the setting changes to the command's partition count. */
 static void take_partitions(struct metadata_cmd *cmd)
 {
 	unsigned kept = 0;
@@ -35,7 +36,7 @@ static void take_partitions(struct metadata_cmd *cmd)
 	cmd->change_cnt = kept;
 }
 
-/* line: one line, NUL-terminated; its words become lines of config. */
+/* `line` is one NUL-terminated line. Its NAME=VALUE words are parsed like the lines of `config`. */
 static int create(struct broker *b, const struct be_caller *caller, char *line,
 		  struct completion *token, struct be_why *why)
 {
@@ -44,11 +45,11 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 				    .uid = caller->uid,
 				    .gid = caller->gid,
 				    .mode = MODE };
-	char sentence[SENTENCE_MAX] = "", *rest, *name;
+	char message[SENTENCE_MAX] = "", *rest, *name;
 	int r;
 
-	strtok_r(line, blanks, &rest);
-	name = strtok_r(NULL, blanks, &rest);
+	strtok_r(line, whitespace, &rest);
+	name = strtok_r(NULL, whitespace, &rest);
 	if (!name || strlen(name) > TOPIC_NAME_MAX) {
 		snprintf(why->text, sizeof(why->text),
 			 "create requires a topic name of at most %d characters", TOPIC_NAME_MAX);
@@ -56,12 +57,12 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 	}
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
 	for (char *c = rest; *c; c++)
-		if (strchr(blanks, *c))
+		if (strchr(whitespace, *c))
 			*c = '\n';
 	r = topic_config_parse(rest, strlen(rest), &b->topic_defaults, cmd.changes, &cmd.change_cnt,
-			       sentence);
+			       message);
 	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
+		snprintf(why->text, sizeof(why->text), "%s", message);
 		return r;
 	}
 	take_partitions(&cmd);
@@ -75,9 +76,9 @@ int control_create(struct broker *b, const struct be_caller *caller, const char 
 	char *line;
 	int r;
 
-	for (; len && strchr(blanks, *text); len--)
+	for (; len && strchr(whitespace, *text); len--)
 		text++;
-	while (len && strchr(blanks, text[len - 1]))
+	while (len && strchr(whitespace, text[len - 1]))
 		len--;
 	if (memchr(text, '\n', len) || memchr(text, 0, len)) {
 		snprintf(why->text, sizeof(why->text), "create must be the only line in its write");

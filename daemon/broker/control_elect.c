@@ -1,6 +1,7 @@
 /*
- * `elect` in a cluster: the first replica of a partition leads again, where it is in sync; and a
- * partition that nobody may lead, since all who have everything are lost, is led by who is left.
+ * `elect` in a cluster. Leadership returns to the preferred (first) replica if it is in sync. An
+ * offline partition, whose in-sync replicas are all lost, gets an unclean election among the
+ * remaining replicas.
  */
 #include "daemon/broker/control.h"
 
@@ -10,14 +11,15 @@
 
 static bool can_lead(struct broker *b, struct metadata_cmd *cmd, uint32_t node)
 {
-	char sentence[SENTENCE_MAX];
+	char message[SENTENCE_MAX];
 
 	cmd->node = node;
-	return !metadata_check(metalog_state(b->host.meta), cmd, sentence);
+	return !metadata_check(metalog_state(b->host.meta), cmd, message);
 }
 
-/* Whom to appoint; 0: nobody can, or need be. Without a leader this broker comes first, so that who
- * writes the command chooses by the mount; or last, where its disk is new. */
+/* Returns the node to elect, or 0 if no election is possible or needed. For an offline partition
+ * this broker is preferred, so the operator picks the leader by choosing the mount. If this
+ * broker's disk is new, it is the last choice instead. */
 static uint32_t choose(struct broker *b, const struct metadata_partition *mp,
 		       struct metadata_cmd *cmd)
 {
@@ -38,16 +40,17 @@ static uint32_t choose(struct broker *b, const struct metadata_partition *mp,
 	return can_lead(b, cmd, self) ? self : 0;
 }
 
-/* All partitions are looked at twice, so that it is known which one is the last. */
+/* An election takes two passes. The first counts the changes, so that the second can attach the
+ * token to the last one. */
 struct election {
 	struct broker *b;
-	struct completion *token; /* comes back when all are in force */
+	struct completion *token; /* completed when all changes are applied */
 	struct be_why *why;
 	bool is_counted;
 	size_t cnt, done;
 };
 
-static int appoint(struct election *e, const struct metadata_topic *mt, uint32_t number)
+static int elect_partition(struct election *e, const struct metadata_topic *mt, uint32_t number)
 {
 	const struct metadata_partition *mp = &mt->partitions[number];
 	struct metadata_cmd cmd = { .kind = METADATA_ELECT,
@@ -70,7 +73,7 @@ static int appoint(struct election *e, const struct metadata_topic *mt, uint32_t
 	return r == -EINPROGRESS ? 0 : r;
 }
 
-static int look_at(struct election *e, const struct be_topic *t)
+static int visit_partitions(struct election *e, const struct be_topic *t)
 {
 	const struct metadata *md = metalog_state(e->b->host.meta);
 	const struct metadata_topic *mt;
@@ -80,7 +83,7 @@ static int look_at(struct election *e, const struct be_topic *t)
 		if (!mt->partitions || (t && memcmp(mt->id, t->id, 16) != 0))
 			continue;
 		for (uint32_t k = 0; !r && k < mt->partition_cnt; k++)
-			r = appoint(e, mt, k);
+			r = elect_partition(e, mt, k);
 	}
 	return r;
 }
@@ -89,10 +92,10 @@ int control_elect(struct broker *b, const struct be_topic *t, struct completion 
 		  struct be_why *why)
 {
 	struct election e = { .b = b, .token = token, .why = why };
-	int r = look_at(&e, t);
+	int r = visit_partitions(&e, t);
 
 	e.is_counted = true;
 	if (!r && e.cnt)
-		r = look_at(&e, t);
+		r = visit_partitions(&e, t);
 	return r || !e.cnt ? r : -EINPROGRESS;
 }

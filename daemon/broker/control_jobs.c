@@ -1,7 +1,8 @@
 /*
- * `reassign`, `add`, `drain` and `remove` in a cluster, and what cluster/control says of those that
- * are under way. The metadata know the rules (metadata/metadata_jobs.c); here is what they cannot
- * know: addresses, who votes, and how far copies have got.
+ * `reassign`, `add`, `drain` and `remove` in a cluster, and their progress lines in
+ * cluster/control. The metadata state machine has the rules (metadata/metadata_jobs.c). This file
+ * adds the information that it lacks: addresses, the state of the voters, and the progress of
+ * replication.
  */
 #include "base/log.h"
 #include "daemon/broker/control.h"
@@ -10,11 +11,11 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define REFUSE(why, err, ...) (snprintf((why)->text, sizeof((why)->text), __VA_ARGS__), (err))
+#define REJECT(why, err, ...) (snprintf((why)->text, sizeof((why)->text), __VA_ARGS__), (err))
 
-/* With the last but one broker the second copy goes of what says nothing of its replication.factor:
- * that is allowed, and whoever steers the cluster is told. */
-static void warn_of_one_copy(struct broker *b, uint32_t leaving)
+/* Warns if only one broker will remain. Topics without an explicit replication.factor then lose
+ * their second replica. This is allowed, but the operator should know. */
+static void warn_of_single_replica(struct broker *b, uint32_t leaving)
 {
 	const struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_broker *m;
@@ -45,23 +46,23 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 				    .assign_cnt = job->assign_cnt };
 	const struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_broker *known = metadata_find_broker(md, job->node);
-	char sentence[SENTENCE_MAX] = "";
+	char message[SENTENCE_MAX] = "";
 	int r;
 
 	snprintf(cmd.address, sizeof(cmd.address), "%s", job->address);
-	r = metadata_check(md, &cmd, sentence);
+	r = metadata_check(md, &cmd, message);
 	if (r)
-		return REFUSE(why, r, "%s", sentence);
+		return REJECT(why, r, "%s", message);
 	if (job->kind == METADATA_REMOVE && !cluster_can_spare(md, job->node))
-		return REFUSE(why, -EBUSY,
+		return REJECT(why, -EBUSY,
 			      "removing broker %u would leave no majority of voters running; start "
 			      "or remove the stopped brokers first",
 			      job->node);
-	/* One that is drained is known, and keeps partitions again. */
+	/* Adding a drained broker needs no new connection. It simply hosts replicas again. */
 	if (job->kind == METADATA_ADD && (!known || known->duty != DUTY_DRAINS)) {
 		r = cluster_meet_at(b->host.cluster, job->node, job->address);
 		if (r == -EINVAL)
-			return REFUSE(
+			return REJECT(
 				why, r,
 				"%s is not a HOST:PORT with a numeric address that this broker may "
 				"connect to%s",
@@ -70,29 +71,29 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 					? ""
 					: "; without --certs the address must be on this machine");
 		if (r)
-			return REFUSE(why, r,
+			return REJECT(why, r,
 				      "the cluster already has the maximum number of brokers");
 	}
 	if (job->kind == METADATA_DRAIN || job->kind == METADATA_REMOVE)
-		warn_of_one_copy(b, job->node);
+		warn_of_single_replica(b, job->node);
 	return broker_propose(b, &cmd, token, why);
 }
 
-/* ---- What is under way ---- */
+/* ---- Jobs in progress ---- */
 
 static void put_nodes(struct buf *out, const struct metadata_partition *p)
 {
-	char sign = ' ';
+	char separator = ' ';
 
 	for (unsigned i = 0; i < p->replica_cnt; i++) {
 		if (p->leaving >> i & 1)
 			continue;
-		buf_printf(out, "%c%u", sign, p->replicas[i]);
-		sign = ',';
+		buf_printf(out, "%c%u", separator, p->replicas[i]);
+		separator = ',';
 	}
 }
 
-/* Whether somebody wants it elsewhere, and not only a broker of it drained. */
+/* Whether the partition is moving because of a reassignment, and not just a drain. */
 static bool is_assigned(const struct metadata *md, const struct metadata_partition *p)
 {
 	for (unsigned i = 0; i < p->replica_cnt; i++)
@@ -119,7 +120,8 @@ static void put_assigned(struct broker *b, const struct metadata_topic *mt, stru
 	}
 }
 
-/* Who answers there may be somebody else. */
+/* Reports a broker that has not joined yet, with the reason if its handshake was rejected. For
+ * example, a different broker may be listening at the address. */
 static void put_awaited(struct broker *b, const struct metadata_broker *m, struct buf *out)
 {
 	const char *why = cluster_refusal(b->host.cluster, m->node);

@@ -5,15 +5,15 @@
 #include <errno.h>
 #include <stdlib.h>
 
-struct kept {
+struct saved {
 	uint32_t cnt;
 	struct counter v[];
 };
-#define KEPT_CNT_MAX ((RELAY_COUNTERS_LEN - sizeof(struct kept)) / sizeof(struct counter))
+#define SAVED_CNT_MAX ((RELAY_COUNTERS_LEN - sizeof(struct saved)) / sizeof(struct counter))
 
-static struct kept *kept_at(const struct relay *r, uint32_t which)
+static struct saved *saved_at(const struct relay *r, uint32_t which)
 {
-	return (struct kept *)r->m->counters[which];
+	return (struct saved *)r->m->counters[which];
 }
 
 static int by_name(const void *a, const void *b)
@@ -25,7 +25,7 @@ static int by_name(const void *a, const void *b)
 
 int counters_open(struct counters *c, const struct relay *r)
 {
-	const struct kept *k = r ? kept_at(r, r->m->counters_at) : NULL;
+	const struct saved *k = r ? saved_at(r, r->m->counters_at) : NULL;
 
 	*c = (struct counters){ 0 };
 	if (!k || !k->cnt)
@@ -45,8 +45,8 @@ void counters_fini(struct counters *c)
 	*c = (struct counters){ 0 };
 }
 
-/* Whether the name, which may have labels behind it, is that of a counter, or of a part of a
- * histogram. Refusals are kept by themselves (errors.h). */
+/* Whether the sample name, with optional labels, belongs to a counter or a histogram.
+ * topicfs_refusals_total is excluded because errors.h preserves it separately. */
 static bool is_counter(const char *line, size_t len)
 {
 	static const char *const ends[] = { "_total", "_bucket", "_count", "_sum" };
@@ -66,7 +66,7 @@ static bool is_counter(const char *line, size_t len)
 	return false;
 }
 
-/* Digits, perhaps a point and six more. */
+/* Parses an integer, or a number with exactly six decimals as millionths. */
 static uint64_t value_of(const char *text, const char *end, bool *ret_has_point)
 {
 	uint64_t value = 0;
@@ -90,8 +90,8 @@ static void put_value(struct buf *out, uint64_t value, bool has_point)
 		buf_printf(out, " %llu\n", (unsigned long long)value);
 }
 
-/* One line, with what was before. */
-static void put_line(const struct counters *c, struct kept *k, const char *line, const char *end,
+/* Appends one line. A counter is increased by its value from earlier processes, and saved in k. */
+static void put_line(const struct counters *c, struct saved *k, const char *line, const char *end,
 		     struct buf *out)
 {
 	const char *space = memrchr(line, ' ', (size_t)(end - line));
@@ -109,14 +109,14 @@ static void put_line(const struct counters *c, struct kept *k, const char *line,
 	now.value += before ? before->value : 0;
 	buf_put(out, line, (size_t)(space - line));
 	put_value(out, now.value, has_point);
-	if (k->cnt < KEPT_CNT_MAX)
+	if (k->cnt < SAVED_CNT_MAX)
 		k->v[k->cnt++] = now;
 }
 
 void counters_go_on(struct counters *c, struct relay *r, struct buf *text)
 {
 	const char *line = (const char *)text->data, *all_end = line + text->len, *end;
-	struct kept *k = r ? kept_at(r, !r->m->counters_at) : NULL;
+	struct saved *k = r ? saved_at(r, !r->m->counters_at) : NULL;
 	struct buf out;
 
 	if (!k || buf_err(text))

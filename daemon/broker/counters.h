@@ -1,9 +1,10 @@
 /*
- * Counters of /metrics that go on behind a restart on the same mount (relay.h): whoever reads them
- * would take one that falls for a new one.
+ * Preserves the counters in /metrics across broker restarts on the same mount (relay.h). Otherwise
+ * a scraper would see a counter reset.
  *
- * What is counted is counted from the process's start. What the text said last is kept, and added
- * to what the next process says. A kill loses what nobody was told.
+ * Each process counts from zero. The values from the last read of /metrics are saved, and the next
+ * process adds them to its own. If the broker is killed, only increments that were never scraped
+ * are lost.
  */
 #ifndef TOPICFS_DAEMON_COUNTERS_H
 #define TOPICFS_DAEMON_COUNTERS_H
@@ -12,19 +13,19 @@
 #include "fusefs/restart/relay.h"
 
 struct counter {
-	uint64_t name;	/* a hash of it, with its labels */
-	uint64_t value; /* where it has a fraction, in millionths */
+	uint64_t name;	/* hash of the name and labels */
+	uint64_t value; /* in millionths if the metric has a fraction */
 };
 
 struct counters {
-	struct counter *before; /* owned; by name: of the processes before */
+	struct counter *before; /* owned; totals of earlier processes, sorted by name */
 	size_t cnt;
 };
 
-/* What the process before has left. -ENOMEM. */
+/* Loads the values that the previous process saved. Fails with -ENOMEM. */
 MUST_CHECK int counters_open(struct counters *c, const struct relay *r);
 void counters_fini(struct counters *c);
-/* Adds that to the text, which may grow, and keeps what it says then. */
+/* Adds the earlier totals to the counters in `text`, which may grow, and saves the new values. */
 void counters_go_on(struct counters *c, struct relay *r, struct buf *text);
 
 #endif

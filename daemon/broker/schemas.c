@@ -13,14 +13,14 @@ struct compiled {
 	uint32_t id;
 	uint64_t hash;
 	struct schema *schema; /* owned */
-	bool is_live;	       /* only during evict() */
+	bool is_live;	       /* used only during evict() */
 };
 
 struct schemas {
 	struct broker *b;	   /* borrowed */
-	struct compiled *compiled; /* owned, in the order of ids */
+	struct compiled *compiled; /* owned; sorted by id */
 	uint32_t cnt;
-	/* What the values of the present request may still take, and which one that is. */
+	/* The remaining validation budget, and the request that it belongs to. */
 	struct schema_budget left;
 	uint32_t request;
 };
@@ -80,13 +80,13 @@ static enum schema_compatibility compatibility_of(const struct metadata_subject 
 		       : (enum schema_compatibility)s->compatibility;
 }
 
-/* ---- Values ---- */
+/* ---- Validating values ---- */
 
-static int compile(const struct metadata_schema *m, struct schema **ret, char *sentence)
+static int compile(const struct metadata_schema *m, struct schema **ret, char *message)
 {
-	int r = schema_new(m->text, m->len, (enum schema_format)m->format, ret, sentence);
+	int r = schema_new(m->text, m->len, (enum schema_format)m->format, ret, message);
 
-	/* It was compiled when it was registered, perhaps by another version of topicfs. */
+	/* The schema compiled when it was registered, but perhaps in another topicfs release. */
 	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
 }
 
@@ -141,7 +141,7 @@ static void evict(struct schemas *s)
 }
 
 static int get_compiled(struct schemas *s, const struct metadata_schema *m, struct schema **ret,
-			char *sentence)
+			char *message)
 {
 	struct compiled *c = find_compiled(s, m);
 	uint32_t at;
@@ -156,7 +156,7 @@ static int get_compiled(struct schemas *s, const struct metadata_schema *m, stru
 	if (!c)
 		return -ENOMEM;
 	s->compiled = c;
-	r = compile(m, ret, sentence);
+	r = compile(m, ret, message);
 	if (r)
 		return r;
 	at = compiled_idx(s, m->id);
@@ -165,7 +165,7 @@ static int get_compiled(struct schemas *s, const struct metadata_schema *m, stru
 	return 0;
 }
 
-/* Of a packed value the version that it names counts, else the newest. */
+/* A packed value is validated against the version that it names, any other against the latest. */
 static const struct metadata_schema *find_version(const struct metadata_subject *subject,
 						  bool is_packed, uint32_t id)
 {
@@ -184,7 +184,7 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 	uint32_t id = 0;
 	bool is_packed = schema_is_packed(value, len, &id);
 	const struct metadata_schema *m = subject ? find_version(subject, is_packed, id) : NULL;
-	char sentence[SENTENCE_MAX] = "";
+	char message[SENTENCE_MAX] = "";
 	struct schema *schema;
 	size_t head = is_packed ? SCHEMA_PACK_LEN : 0;
 	int r;
@@ -194,15 +194,15 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 			 t->schema, id);
 		return -EBADMSG;
 	}
-	r = get_compiled(s, m, &schema, sentence);
+	r = get_compiled(s, m, &schema, message);
 	if (s->request != s->b->host.disk->round)
 		s->left = SCHEMA_BUDGET;
 	s->request = s->b->host.disk->round;
 	if (!r)
 		r = schema_check(schema, (const char *)value + head, len - head, is_packed,
-				 &s->left, sentence);
+				 &s->left, message);
 	if (r)
-		snprintf(why->text, sizeof(why->text), "%.300s (schemas/%.60s/%u)", sentence,
+		snprintf(why->text, sizeof(why->text), "%.300s (schemas/%.60s/%u)", message,
 			 t->schema, m->version);
 	return r;
 }
@@ -213,7 +213,7 @@ bool schemas_are_short(const struct schemas *s)
 	       (s->left.steps < STEPS_TO_CHECK || s->left.work < PATTERN_WORK);
 }
 
-/* ---- Names ---- */
+/* ---- Lookups ---- */
 
 static bool put_subject(const struct metadata_subject *s, struct be_subject *ret)
 {
@@ -306,9 +306,9 @@ void schemas_text(struct broker *b, struct buf *out)
 
 /* ---- Changes ---- */
 
-static int refuse(struct be_why *why, int err, const char *sentence)
+static int reject(struct be_why *why, int err, const char *message)
 {
-	snprintf(why->text, sizeof(why->text), "%s", sentence);
+	snprintf(why->text, sizeof(why->text), "%s", message);
 	return err;
 }
 
@@ -326,7 +326,7 @@ static int subject_create(void *ctx, const char *name, const struct be_caller *c
 				    .mode = (uint16_t)mode };
 
 	if (strlen(name) > TOPIC_NAME_MAX)
-		return refuse(why, -ENAMETOOLONG,
+		return reject(why, -ENAMETOOLONG,
 			      "a subject name must be at most 249 characters long");
 	put_name(&cmd, name);
 	return broker_propose(ctx, &cmd, token, why);
@@ -355,22 +355,22 @@ static int subject_perm(void *ctx, const char *name, const struct be_perm *perm,
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-static int parse_config(const char *text, size_t len, uint8_t *compatibility, char *sentence)
+static int parse_config(const char *text, size_t len, uint8_t *compatibility, char *message)
 {
 	struct setting_line l;
 	size_t pos = 0;
 	int64_t value;
 	int more, r;
 
-	while ((more = setting_next_line(text, len, &pos, &l, sentence)) > 0) {
+	while ((more = setting_next_line(text, len, &pos, &l, message)) > 0) {
 		if (setting_find(subject_settings, 1, l.name, l.name_len) < 0)
-			return sentence_refuse(sentence,
+			return sentence_refuse(message,
 					       "unknown setting \"%.*s\"; the only setting of a "
 					       "subject is compatibility",
 					       (int)MIN(l.name_len, (size_t)64), l.name);
 		value = METADATA_COMPATIBILITY_UNSET;
 		r = l.value_len ? setting_parse(&subject_settings[0], l.value, l.value_len, &value,
-						sentence)
+						message)
 				: 0;
 		if (r)
 			return r;
@@ -379,7 +379,8 @@ static int parse_config(const char *text, size_t len, uint8_t *compatibility, ch
 	return more;
 }
 
-/* So that `rm -r`, which is refused the versions, takes nothing else. */
+/* Rejects deleting the config of a subject that a topic uses. `rm -r` cannot delete the versions of
+ * such a subject, and should not delete its config either. */
 static int check_unused(struct broker *b, const char *subject, struct be_why *why)
 {
 	const struct metadata_topic *t;
@@ -400,22 +401,22 @@ static int subject_config(void *ctx, const char *name, const char *text, size_t 
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_CONFIG };
 	const struct metadata_subject *s = metadata_find_subject(state(ctx), name);
-	char sentence[SENTENCE_MAX] = "";
+	char message[SENTENCE_MAX] = "";
 	int r;
 
 	cmd.compatibility = s && text ? s->compatibility : METADATA_COMPATIBILITY_UNSET;
 	if (!text && check_unused(ctx, name, why))
 		return -EBUSY;
-	r = parse_config(text ? text : "", len, &cmd.compatibility, sentence);
+	r = parse_config(text ? text : "", len, &cmd.compatibility, message);
 	if (r)
-		return refuse(why, r, sentence);
+		return reject(why, r, message);
 	put_name(&cmd, name);
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-/* Against the newest version, or against all where the subject asks for that. */
+/* Checks against the latest version, or against all versions at a transitive level. */
 static int check_compatible(struct schemas *s, const struct metadata_subject *subject,
-			    const struct schema *schema, char *sentence)
+			    const struct schema *schema, char *message)
 {
 	bool is_all = compatibility_of(subject) >= COMPATIBILITY_BACKWARD_ALL;
 	struct schema_budget left = SCHEMA_COMPARE_BUDGET;
@@ -425,10 +426,10 @@ static int check_compatible(struct schemas *s, const struct metadata_subject *su
 	for (uint32_t i = last; i-- > (is_all || !last ? 0 : last - 1) && !r;) {
 		struct schema *old;
 
-		r = get_compiled(s, subject->schemas[i], &old, sentence);
+		r = get_compiled(s, subject->schemas[i], &old, message);
 		if (!r)
 			r = schema_may_follow(schema, old, subject->schemas[i]->version,
-					      compatibility_of(subject), &left, sentence);
+					      compatibility_of(subject), &left, message);
 	}
 	return r;
 }
@@ -446,19 +447,19 @@ static int schema_put(void *ctx, const char *name, uint32_t version, uint32_t id
 				    .before_id = last ? last->id : 0,
 				    .schema = text,
 				    .schema_len = (uint32_t)len };
-	char sentence[SENTENCE_MAX] = "";
+	char message[SENTENCE_MAX] = "";
 	struct schema *schema;
-	int r = schema_new(text, len, schema_format_find(format), &schema, sentence);
+	int r = schema_new(text, len, schema_format_find(format), &schema, message);
 
 	if (r)
-		return refuse(why, r == -EINVAL ? -EBADMSG : r, sentence);
+		return reject(why, r == -EINVAL ? -EBADMSG : r, message);
 	cmd.format = (uint8_t)schema_format(schema);
 	put_name(&cmd, name);
-	/* What is there already has passed that before. */
+	/* Only a new latest version needs the check. Existing versions have passed it. */
 	if (last && version > last->version && compatibility_of(subject) != COMPATIBILITY_NONE)
-		r = check_compatible(b->schemas, subject, schema, sentence);
+		r = check_compatible(b->schemas, subject, schema, message);
 	schema_free(schema);
-	return r ? refuse(why, r, sentence) : broker_propose(b, &cmd, token, why);
+	return r ? reject(why, r, message) : broker_propose(b, &cmd, token, why);
 }
 
 static int schema_check_follows(void *ctx, const char *name, uint32_t version, const char *text,
@@ -468,20 +469,20 @@ static int schema_check_follows(void *ctx, const char *name, uint32_t version, c
 	const struct metadata_subject *s = metadata_find_subject(state(b), name);
 	const struct metadata_schema *m = s ? metadata_schema_from(s, version) : NULL;
 	struct schema_budget left = SCHEMA_COMPARE_BUDGET;
-	char sentence[SENTENCE_MAX] = "";
+	char message[SENTENCE_MAX] = "";
 	struct schema *schema, *old;
 	int r;
 
 	if (!m || m->version != version)
-		return refuse(why, -ENOENT, "this version no longer exists");
-	r = schema_new(text, len, (enum schema_format)m->format, &schema, sentence);
+		return reject(why, -ENOENT, "this version no longer exists");
+	r = schema_new(text, len, (enum schema_format)m->format, &schema, message);
 	if (r)
-		return refuse(why, r == -EINVAL ? -EBADMSG : r, sentence);
-	r = get_compiled(b->schemas, m, &old, sentence);
+		return reject(why, r == -EINVAL ? -EBADMSG : r, message);
+	r = get_compiled(b->schemas, m, &old, message);
 	if (!r)
-		r = schema_may_follow(schema, old, version, compatibility_of(s), &left, sentence);
+		r = schema_may_follow(schema, old, version, compatibility_of(s), &left, message);
 	schema_free(schema);
-	return r ? refuse(why, r, sentence) : 0;
+	return r ? reject(why, r, message) : 0;
 }
 
 static int schema_delete(void *ctx, const char *name, uint32_t version, bool is_permanent,

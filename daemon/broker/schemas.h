@@ -1,6 +1,6 @@
 /*
- * Schemas between the metadata, which keep their texts, and the mount: compiled when they are first
- * needed, and once.
+ * Connects the mount to the schemas, whose texts are stored in the cluster metadata. Each schema is
+ * compiled on first use and then cached.
  */
 #ifndef TOPICFS_DAEMON_SCHEMAS_H
 #define TOPICFS_DAEMON_SCHEMAS_H
@@ -10,19 +10,19 @@
 struct broker;
 struct schemas;
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 struct schemas *schemas_new(struct broker *b);
-/* Takes NULL. */
+/* Accepts NULL. */
 void schemas_free(struct schemas *s);
-/* Fills in what the mount asks of them; its ctx is the broker. */
+/* Fills in the backend table for the mount. Its ctx is the broker. */
 void schemas_backend(struct schema_backend *ret);
-/* As part_events.check: whether a value may go into a topic that has a schema. */
+/* Implements part_events.check: validates a value against the topic's schema. */
 MUST_CHECK int schemas_check(struct schemas *s, const struct be_topic *t, const void *value,
 			     size_t len, struct be_why *why);
-/* Whether a value that was refused just now may fit: those before it have taken too much of what a
- * write has for all. */
+/* Whether the value that was just rejected may in fact be valid, because earlier values of the same
+ * write used up too much of the shared budget. */
 bool schemas_are_short(const struct schemas *s);
-/* The text of cluster/schemas: a line for each version. */
+/* Appends the content of cluster/schemas: one line for each version. */
 void schemas_text(struct broker *b, struct buf *out);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * `topicfs cert`: its command line.
+ * Parses the command line of `topicfs cert`.
  */
 #include "net/cert.h"
 #include "daemon/config/commands.h"

@@ -1,7 +1,7 @@
 /*
- * `topicfs http` and `topicfs kafka` are programs of their own, gateway/http/main.c and
- * gateway/kafka/main.c: a broker starts in some milliseconds, and would need twice as long with the
- * libraries that they take.
+ * `topicfs http` and `topicfs kafka` execute separate programs (gateway/http/main.c and
+ * gateway/kafka/main.c). A broker starts in a few milliseconds, and loading the gateways' libraries
+ * would double that.
  */
 #include "daemon/config/commands.h"
 
@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Beside this binary where it was built, else where packages put what is no command of its own. */
+/* Directories to search, relative to this binary: the build tree, then the package locations. */
 static const char *const places[] = { ".", "../libexec/topicfs", "../lib/topicfs" };
 
 int cmd_beside(char **argv)

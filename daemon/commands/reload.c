@@ -1,5 +1,5 @@
 /*
- * `topicfs reload`: the command of cluster/control, and the reason where it is refused.
+ * `topicfs reload`: writes `reload` to cluster/control, and prints the reason if that fails.
  */
 #include "daemon/config/commands.h"
 
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The line of /errors about this process. False: there is none. */
+/* Prints the last message about this process in the errors file. Returns false if there is none. */
 static bool print_reason(const char *mount)
 {
 	char path[4096], mine[32], *line = NULL, *last = NULL;

@@ -1,30 +1,32 @@
 /*
- * In a cluster the next coordinator goes on with what the others have of __consumer_offsets. So
- * what is told of a group, or counts because of an answer, is told when all replicas in sync have
- * what was written of it by then. Here is who waits for that.
+ * Delays a group's responses until its state is replicated.
+ *
+ * After a failover, the new coordinator has only the replicated part of __consumer_offsets. A
+ * response that exposes or confirms a group's state therefore waits until all in-sync replicas have
+ * the records written for the group so far. This file tracks the waiting requests.
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-struct kept_wait {
-	struct list link; /* coordinator's `kept` */
+struct ack_wait {
+	struct list link; /* in coordinator.kept */
 	struct coord_group *g;
-	int64_t end;		  /* of the log of the group's home, when it began */
-	struct completion *token; /* of a change; NULL: it is about a read */
-	struct be_member *m;	  /* ... of this member */
-	int64_t since_ms;	  /* mono */
+	int64_t end;		  /* end of the group's offsets partition when the wait began */
+	struct completion *token; /* the waiting change; NULL for a read */
+	struct be_member *m;	  /* the member whose read is waiting */
+	int64_t since_ms;	  /* monotonic time */
 };
 
 static int wait_for(struct coordinator *c, struct coord_group *g, int64_t end,
 		    struct completion *token, struct be_member *m)
 {
-	struct kept_wait *w = malloc(sizeof(*w));
+	struct ack_wait *w = malloc(sizeof(*w));
 
 	if (!w)
 		return -ENOMEM;
-	*w = (struct kept_wait){
+	*w = (struct ack_wait){
 		.g = g, .end = end, .token = token, .m = m, .since_ms = c->host->mono_us / 1000
 	};
 	list_init(&w->link);
@@ -50,32 +52,32 @@ int coord_keep_read(struct coordinator *c, struct be_member *m, bool has_written
 	return part_is_copied(home, m->kept_end) ? 0 : wait_for(c, m->g, m->kept_end, 0, m);
 }
 
-static void end(struct coordinator *c, struct kept_wait *w, int err)
+static void end(struct coordinator *c, struct ack_wait *w, int err)
 {
 	static const struct be_why why = {
 		.text = "the replicas did not acknowledge the write within request.timeout.ms; it "
 			"may or may not take effect"
 	};
-	struct kept_wait was = *w;
+	struct ack_wait ended = *w;
 
 	list_remove(&w->link);
 	free(w);
-	if (was.m)
-		fs_on_member(c->host->fs, was.m->owner);
+	if (ended.m)
+		fs_on_member(c->host->fs, ended.m->owner);
 	else
-		complete(was.token, err, err == -ETIMEDOUT ? &why : NULL);
+		complete(ended.token, err, err == -ETIMEDOUT ? &why : NULL);
 }
 
 void coordinator_tell_kept(struct coordinator *c)
 {
-	int64_t late_ms = c->host->mono_us / 1000 - c->host->options->config.request_timeout_ms;
+	int64_t expired_ms = c->host->mono_us / 1000 - c->host->options->config.request_timeout_ms;
 
 	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
-		struct kept_wait *w = LIST_ENTRY(pos, struct kept_wait, link);
+		struct ack_wait *w = LIST_ENTRY(pos, struct ack_wait, link);
 
 		if (part_is_copied(w->g->home, w->end))
 			end(c, w, 0);
-		else if (w->token && w->since_ms <= late_ms)
+		else if (w->token && w->since_ms <= expired_ms)
 			end(c, w, -ETIMEDOUT);
 	}
 }
@@ -83,7 +85,7 @@ void coordinator_tell_kept(struct coordinator *c)
 void coord_kept_forget(struct coordinator *c, const struct coord_group *g, int err)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
-		struct kept_wait *w = LIST_ENTRY(pos, struct kept_wait, link);
+		struct ack_wait *w = LIST_ENTRY(pos, struct ack_wait, link);
 
 		if (w->g == g)
 			end(c, w, err);
@@ -94,14 +96,14 @@ void coord_kept_free(struct coordinator *c)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
 		list_remove(pos);
-		free(LIST_ENTRY(pos, struct kept_wait, link));
+		free(LIST_ENTRY(pos, struct ack_wait, link));
 	}
 }
 
 void coord_kept_forget_member(struct coordinator *c, const struct be_member *m)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
-		struct kept_wait *w = LIST_ENTRY(pos, struct kept_wait, link);
+		struct ack_wait *w = LIST_ENTRY(pos, struct ack_wait, link);
 
 		if (w->m != m)
 			continue;

@@ -1,19 +1,21 @@
 /*
- * Where a member begins in a partition: at what is committed, else by auto.offset.reset.
+ * Determines where a member starts to read a partition: at the committed offset if there is one,
+ * and otherwise as auto.offset.reset specifies.
  *
- * `latest` is resolved when a member is given the first partition of a topic in which the group has
- * nothing yet. Then every partition of the topic gets an entry: its end at that moment is
- * committed, or -1 where that end is not known, which becomes the end when the log is opened,
- * before anything is written to it. Where somebody commits by hand before any member has come, the
- * others have -1 until one does. So a partition without an entry beside others that have one is
- * younger than the group's first commit for the topic, and begins at its start.
+ * `latest` is resolved when a member is first assigned a partition of a topic for which the group
+ * has no offsets. Every partition of the topic then gets an entry, which commits its current end
+ * offset. If the end is not known, the entry is -1. It is replaced by the end when the log is
+ * opened, before anything is appended. If an offset is committed manually before any member has
+ * joined, the other partitions have -1 until a member joins. A partition that has no entry while
+ * others do was therefore added after the group's first commit for the topic, and is read from its
+ * start.
  *
  * With the other policies, every partition gets an entry of -1 at that moment. It commits nothing,
  * but keeps the topic in the group's lag if all members leave before their first commit.
  *
- * What retention took before the group read it, and that `none` has nothing to begin at, is told to
- * one reader. The start that he goes on at is committed then, so that nobody is told again, however
- * often files are opened and brokers started.
+ * Two conditions are reported to only one reader: retention has deleted records that the group had
+ * not read, or the policy is `none` and nothing is committed. The log start offset is then
+ * committed, so the error does not recur after a reopen or a broker restart.
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
@@ -51,8 +53,8 @@ int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun
 	int r;
 
 	*ret = end - next;
-	/* A consumer that commits for itself cannot pass offsets that compaction removed from the
-	 * end. Only the log can tell whether any record is left. */
+	/* A consumer that commits manually cannot advance past offsets that compaction removed from
+	 * the end of the log. Only the log can show whether any record is left. */
 	if (next >= end || !p->topic->wants_keys || p->far)
 		return 0;
 	r = part_open(p, &why);
@@ -63,7 +65,7 @@ int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun
 
 /* ---- latest ---- */
 
-/* The commit of its end, or of -1 where that is not known. */
+/* Returns a commit of the partition's end offset, or of -1 if the end is not known. */
 static struct group_offset at_end(struct coordinator *c, struct coord_group *g,
 				  struct be_partition *p)
 {
@@ -75,7 +77,7 @@ static struct group_offset at_end(struct coordinator *c, struct coord_group *g,
 	return coord_commit(c, g, p, -1);
 }
 
-/* Gives each partition its entry: the commit of its end, or (`later`) of -1. */
+/* Writes an entry for each partition of the topic: its end offset, or -1 if `later` is set. */
 static int begin_topic(struct coordinator *c, struct coord_group *g, struct be_topic *t, bool later)
 {
 	struct group_offset *offsets = malloc(t->part_cnt * sizeof(*offsets));
@@ -91,7 +93,7 @@ static int begin_topic(struct coordinator *c, struct coord_group *g, struct be_t
 	return r;
 }
 
-/* A member is given the partition: where it begins is settled, if it is at an end. */
+/* Resolves `latest` for a partition that has been assigned to a member. */
 static int begin_at_end(struct coordinator *c, struct coord_group *g, struct be_partition *p)
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
@@ -112,7 +114,7 @@ int coord_begin_by_hand(struct coordinator *c, struct coord_group *g, struct be_
 	return begin_topic(c, g, t, true);
 }
 
-/* What cannot be written now is resolved at the first read, which says why it cannot be. */
+/* If the offsets cannot be written now, the first read retries and reports the error. */
 void coord_begin(struct coordinator *c, struct be_member *m)
 {
 	bool is_latest = group_settings(m->g->core)->reset == GROUP_LATEST;
@@ -168,7 +170,8 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 	int64_t start, end;
 	int r = access_topic(m, p->topic, why);
 
-	/* It begins behind the record that is being set aside, also by who held it before. */
+	/* Wait for a dead-letter write in flight, which may belong to the previous owner. Reading
+	 * starts after that record. */
 	if (!r && letter_is_under_way(c, m->g, p))
 		r = -EINPROGRESS;
 	if (!r)
@@ -199,7 +202,7 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 	return -ESTALE;
 }
 
-/* Whether another member is reading the partition: then he is told what it misses. */
+/* Whether another member is reading the partition. That member then gets the error itself. */
 static bool is_read_by_another(const struct be_member *m, const struct be_partition *p)
 {
 	uint32_t holder = group_holder(m->g->core, p->topic->id, p->number);
@@ -209,15 +212,17 @@ static bool is_read_by_another(const struct be_member *m, const struct be_partit
 	       s.given >= 0;
 }
 
-/* Whether the group does not go on at what it has committed there, but at the start. */
-static bool is_passed(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
-		      int64_t *ret_start)
+/* Whether the group must be reset to the log start: its committed offset is before the start, or it
+ * has none and auto.offset.reset is `none`. */
+static bool needs_reset(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
+			int64_t *ret_start)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
 	bool is_known;
 	int64_t end;
 
-	/* Of most logs whose start is not known it is 0, and the others are told of then. */
+	/* If the start is unknown, assume 0, which is true of most logs. Any other log reports its
+	 * deleted records later. */
 	*ret_start = 0;
 	is_known = coord_knows_ends(p, ret_start, &end);
 	if (o && o->offset >= 0)
@@ -236,7 +241,7 @@ static void resumes(void *ctx, struct be_member *m, struct be_partition *p, stru
 	int r = offsets ? 0 : -ENOMEM;
 
 	for (uint32_t i = 0; !r && i < t->part_cnt; i++) {
-		if (!is_passed(c, m->g, t->parts[i], &start) ||
+		if (!needs_reset(c, m->g, t->parts[i], &start) ||
 		    (t->parts[i] != p && is_read_by_another(m, t->parts[i])))
 			continue;
 		offsets[cnt++] = coord_commit(c, m->g, t->parts[i], start);
@@ -276,13 +281,13 @@ static int rejoin(void *ctx, struct be_group *bg, const char *id, const struct b
 		  const struct be_caller *caller, void *owner, struct be_member **ret)
 {
 	struct join_request first = { 0 }, last = { 0 };
-	char sentence[REQUEST_SENTENCE_LEN];
+	char message[REQUEST_SENTENCE_LEN];
 	struct be_member *m;
 	struct buf line;
-	int r = join_request_parse(was->first, was->first_len, &first, sentence);
+	int r = join_request_parse(was->first, was->first_len, &first, message);
 
 	if (!r && was->last_len)
-		r = join_request_parse(was->last, was->last_len, &last, sentence);
+		r = join_request_parse(was->last, was->last_len, &last, message);
 	if (!r)
 		r = coord_return(ctx, bg, id, NULL, caller, owner, &m);
 	if (r) {
@@ -292,11 +297,11 @@ static int rejoin(void *ctx, struct be_group *bg, const char *id, const struct b
 	}
 	m->first = first;
 	m->request = last;
-	/* What is not said again stays. */
+	/* Fields that the last request omitted keep their values from the first. */
 	if (!last.member)
 		m->request.member = m->first.member;
 	m->request.instance = m->first.instance;
-	/* What it knows it is not told again. */
+	/* Do not resend an assignment line that the member has already read. */
 	buf_init(&line);
 	coord_line(coordinator_of(ctx), m, &line);
 	if (line.len == was->line_len && line.len && !memcmp(line.data, was->line, line.len))

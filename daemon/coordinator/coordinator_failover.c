@@ -1,8 +1,10 @@
 /*
- * In a cluster one broker coordinates all consumer groups: the one that leads __consumer_offsets.
- * Groups are made, configured and deleted on any mount, since they are metadata; who reads in them
- * does so on the mount of that broker. When it changes, the new one reads the topic as a start
- * does, and members of the old one are told to go.
+ * Failover of the group coordinator.
+ *
+ * In a cluster, the leader of __consumer_offsets coordinates all consumer groups. Groups are
+ * metadata, so any broker can create, configure and delete them, but only the coordinator serves
+ * their members. After a leader change, the new coordinator loads the topic as it does at startup,
+ * and the old one expels its members.
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
@@ -36,12 +38,12 @@ uint32_t coordinator_node(void *ctx, bool is_asked)
 		coord_make_topic(c);
 	if (!c->is_away)
 		return c->host->options->node;
-	/* It may be about to take them up. */
+	/* Report no coordinator if this broker is about to take over, or the leader is lost. */
 	return node == c->host->options->node || c->host->ops->is_lost(c->host, node) ? 0 : node;
 }
 
-/* What is known of a group is its coordinator's; here it is as one that nobody has used. */
-static void forget(struct coordinator *c, struct coord_group *g)
+/* Resets a group to its unused state, because only the coordinator has its members and offsets. */
+static void unload_group(struct coordinator *c, struct coord_group *g)
 {
 	struct group_settings set = *group_settings(g->core);
 
@@ -76,7 +78,7 @@ static bool leads(const struct coordinator *c)
 	return t;
 }
 
-/* Each election of a leader raises it. */
+/* Returns a number that increases with every leader election in __consumer_offsets. */
 static int64_t sum_epochs(const struct coordinator *c)
 {
 	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
@@ -87,28 +89,28 @@ static int64_t sum_epochs(const struct coordinator *c)
 	return sum;
 }
 
-static void give_up(struct coordinator *c)
+static void resign(struct coordinator *c)
 {
-	/* Whoever is told is handed on to the next one. */
+	/* Set this first, so that the requests woken below are forwarded to the new coordinator. */
 	c->is_away = true;
 	c->host->ops->on_groups_unloaded(c->host);
 	for (uint32_t i = 0; i < c->group_cnt; i++)
-		forget(c, c->groups[i]);
+		unload_group(c, c->groups[i]);
 }
 
 void coordinator_place(struct coordinator *c)
 {
-	char sentence[SENTENCE_MAX] = "";
+	char message[SENTENCE_MAX] = "";
 	int64_t now_ms = c->host->mono_us / 1000;
 	bool is_away = !leads(c), was_away = c->is_away;
 	int64_t epochs = is_away ? 0 : sum_epochs(c);
 	uint64_t since;
 	int r;
 
-	/* Another one may have coordinated them in between. */
+	/* If the epochs changed, another broker may have been the coordinator in between. */
 	if ((is_away == was_away && epochs == c->epochs) || now_ms < c->place_ms)
 		return;
-	give_up(c);
+	resign(c);
 	c->epochs = epochs;
 	if (is_away) {
 		c->place_since = 0;
@@ -119,12 +121,12 @@ void coordinator_place(struct coordinator *c)
 		c->placing_ms = now_ms;
 		c->place_since = parts_since(c->host->parts);
 	}
-	/* What the last coordinator had not told everybody yet may be lost. */
+	/* Load as after a crash: the previous coordinator's unreplicated writes may be lost. */
 	c->is_away = false;
 	since = parts_begin(c->host->parts, c->place_since);
-	r = coord_load(c, false, sentence);
+	r = coord_load(c, false, message);
 	if (!r)
-		r = c->host->ops->on_groups_loaded(c->host, sentence);
+		r = c->host->ops->on_groups_loaded(c->host, message);
 	parts_begin(c->host->parts, since);
 	if (!r) {
 		c->place_since = 0;
@@ -133,7 +135,7 @@ void coordinator_place(struct coordinator *c)
 		return;
 	}
 	if (r != -EAGAIN)
-		LOG_AT(LOG_ERROR, "groups", r, "cannot become the group coordinator: %s", sentence);
+		LOG_AT(LOG_ERROR, "groups", r, "cannot become the group coordinator: %s", message);
 	c->is_away = true;
 	c->epochs = 0;
 	c->place_ms = now_ms + (r == -EAGAIN ? LATE_RETRY_MS : RETRY_MS);

@@ -1,15 +1,19 @@
 /*
- * topicfs rescue: the majority of a cluster is lost for good, and a stopped survivor becomes a
- * broker that is alone. Started with --listen it is the only voter of a new cluster, which others
- * join with empty directories.
+ * `topicfs rescue` turns a stopped broker into a standalone one, after the majority of its cluster
+ * has been lost permanently. Started with --listen, the broker is then the only voter of a new
+ * cluster, which other brokers join with empty data directories.
  *
- * First it is told what may be lost: the directory is recovered in memory (offline.h), and its
- * metadata say which partitions it kept and was in sync for. Then two files change. A snapshot of
- * the metadata in which there is no cluster (metadata/metadata_rescue.c) is written beside the log,
- * one index behind its end; it counts from the moment that meta.properties has its cluster id,
- * which is new. So nobody of the old cluster is met again. A stop before that moment leaves all as
- * it was, but for the vote, which nobody asks for any more; after it only older snapshots are left
- * over, which the broker removes with its next one.
+ * The command first reports what may be lost. It recovers the directory in memory (offline.h), and
+ * the metadata shows which partitions the broker hosted and which of them were in sync.
+ *
+ * It then writes two files. The first is a metadata snapshot without the cluster
+ * (metadata/metadata_rescue.c), at the index after the end of the metadata log. The second is
+ * meta.properties with the snapshot's new cluster id, which is the commit point. The new id also
+ * keeps brokers of the old cluster from connecting.
+ *
+ * A crash before the commit point changes nothing except that the Raft vote, which is no longer
+ * needed, may be deleted. A crash after it can leave older snapshots, which the broker deletes when
+ * it writes its next one.
  */
 #include "daemon/config/commands.h"
 #include "daemon/metalog/metalog_impl.h"
@@ -29,17 +33,17 @@
 struct rescue {
 	struct offline o;
 	struct metalog *meta;
-	uint32_t node;	     /* of this directory; 0: it was never registered */
-	uint64_t term;	     /* the highest leader epoch of its records */
-	int64_t newest_ms;   /* the newest timestamp of a user's record; -1: there is none */
-	unsigned cnt, whole; /* partitions; those that it was in sync for */
+	uint32_t node;		   /* node ID of this directory; 0: never registered */
+	uint64_t term;		   /* the highest leader epoch in its logs */
+	int64_t newest_ms;	   /* the newest timestamp in a user topic; -1: none */
+	unsigned cnt, in_sync_cnt; /* number of partitions: all, and in sync here */
 };
 
 static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 }
 
-/* ---- What may be lost ---- */
+/* ---- Reporting what may be lost ---- */
 
 static uint32_t find_node(const struct rescue *r)
 {
@@ -65,8 +69,8 @@ static void print_replicas(const struct metadata_partition *p)
 		printf("%s%u", i ? "," : "", p->replicas[i]);
 }
 
-/* What the log holds; *ret_end is 0 where there is none. */
-static int look_at_log(struct rescue *r, struct offline_dir *d, int64_t *ret_end)
+/* Opens a log and notes its last epoch and newest timestamp. *ret_end is 0 if it does not exist. */
+static int inspect_log(struct rescue *r, struct offline_dir *d, int64_t *ret_end)
 {
 	int32_t epoch = -1;
 	int err;
@@ -85,7 +89,7 @@ static int look_at_log(struct rescue *r, struct offline_dir *d, int64_t *ret_end
 	return err;
 }
 
-static void tell_partition(struct rescue *r, const struct metadata_topic *t, uint32_t number)
+static void report_partition(struct rescue *r, const struct metadata_topic *t, uint32_t number)
 {
 	const struct metadata_partition *p = &t->partitions[number];
 	struct offline_dir d = { .partition = number, .has_id = true };
@@ -104,7 +108,7 @@ static void tell_partition(struct rescue *r, const struct metadata_topic *t, uin
 	}
 	snprintf(d.topic, sizeof(d.topic), "%s", t->name);
 	memcpy(d.topic_id, t->id, 16);
-	err = look_at_log(r, &d, &end);
+	err = inspect_log(r, &d, &end);
 	if (err)
 		printf("%s-%u: is corrupt, see topicfs verify: %s\n", t->name, number,
 		       d.plog && *d.plog->fault ? d.plog->fault : strerror(-err));
@@ -113,10 +117,10 @@ static void tell_partition(struct rescue *r, const struct metadata_topic *t, uin
 		       "sync\n",
 		       t->name, number, (long long)end);
 	else
-		r->whole++;
+		r->in_sync_cnt++;
 }
 
-static void tell_brokers(const struct rescue *r, const char *path)
+static void report_brokers(const struct rescue *r, const char *path)
 {
 	const struct metadata *md = metalog_state(r->meta);
 	const struct metadata_broker *b;
@@ -132,28 +136,28 @@ static void tell_brokers(const struct rescue *r, const char *path)
 	putchar('\n');
 }
 
-static void tell(struct rescue *r, const char *path)
+static void report(struct rescue *r, const char *path)
 {
 	const struct metadata *md = metalog_state(r->meta);
 	const struct metadata_topic *t;
 
-	tell_brokers(r, path);
+	report_brokers(r, path);
 	printf("metadata: up to index %llu", (unsigned long long)metadata_applied_index(md));
 	if (r->meta->log->max_ts_ms >= 0)
 		print_time(", written at ", r->meta->log->max_ts_ms);
 	putchar('\n');
 	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
 		for (uint32_t k = 0; k < t->partition_cnt; k++)
-			tell_partition(r, t, k);
-	printf("in sync: %u of %u partitions", r->whole, r->cnt);
+			report_partition(r, t, k);
+	printf("in sync: %u of %u partitions", r->in_sync_cnt, r->cnt);
 	if (r->newest_ms >= 0)
 		print_time("; the newest record is from ", r->newest_ms);
 	printf("\nLater changes and records that only the other brokers received are also lost.\n");
 }
 
-/* ---- The change ---- */
+/* ---- Changing the directory ---- */
 
-/* Whole or not at all. */
+/* Replaces a file atomically and durably. */
 static int write_file(struct disk *d, const char *dir, const char *name, const void *data,
 		      size_t len)
 {
@@ -198,7 +202,7 @@ static int write_snapshot(struct rescue *r, const uint8_t cluster_id[16])
 }
 
 struct older {
-	uint64_t index; /* of the one that stays */
+	uint64_t index; /* index of the snapshot to keep */
 	char path[128];
 };
 
@@ -214,7 +218,7 @@ static int find_older(void *ctx, const char *name)
 	return 1;
 }
 
-/* Snapshots of the old cluster. */
+/* Deletes the snapshots of the old cluster. */
 static int drop_older(struct disk *d, uint64_t index)
 {
 	struct older o = { .index = index };
@@ -249,17 +253,17 @@ static int change(struct rescue *r)
 
 /* ---- The command ---- */
 
-static int rescue(struct rescue *r, const char *path, bool is_agreed)
+static int rescue(struct rescue *r, const char *path, bool is_confirmed)
 {
-	char sentence[SENTENCE_MAX];
+	char message[SENTENCE_MAX];
 	int err;
 
 	if (r->o.bad_properties) {
 		fprintf(stderr, "topicfs: %s: meta.properties: %s\n", path, r->o.bad_sentence);
 		return 2;
 	}
-	if (metalog_open(r->o.store, on_applied, NULL, &r->meta, sentence)) {
-		fprintf(stderr, "topicfs: %s: %s\n", path, sentence);
+	if (metalog_open(r->o.store, on_applied, NULL, &r->meta, message)) {
+		fprintf(stderr, "topicfs: %s: %s\n", path, message);
 		return 2;
 	}
 	r->node = find_node(r);
@@ -267,8 +271,8 @@ static int rescue(struct rescue *r, const char *path, bool is_agreed)
 		fprintf(stderr, "topicfs: %s does not belong to a cluster\n", path);
 		return 2;
 	}
-	tell(r, path);
-	if (!is_agreed) {
+	report(r, path);
+	if (!is_confirmed) {
 		printf("Nothing was changed. Use --yes to start a new cluster from this broker's "
 		       "data.\n");
 		return 1;
@@ -283,16 +287,16 @@ static int rescue(struct rescue *r, const char *path, bool is_agreed)
 	return 0;
 }
 
-int cmd_rescue(const char *path, bool is_agreed)
+int cmd_rescue(const char *path, bool is_confirmed)
 {
 	struct rescue r = { .newest_ms = -1 };
-	char sentence[1024];
+	char message[1024];
 	int status = 2;
 
-	if (offline_open(&r.o, path, sentence, sizeof(sentence)))
-		fprintf(stderr, "topicfs: %s\n", sentence);
+	if (offline_open(&r.o, path, message, sizeof(message)))
+		fprintf(stderr, "topicfs: %s\n", message);
 	else
-		status = rescue(&r, path, is_agreed);
+		status = rescue(&r, path, is_confirmed);
 	metalog_free(r.meta);
 	if (offline_close(&r.o) && !status)
 		status = 1;
