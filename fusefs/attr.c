@@ -1,5 +1,5 @@
 /*
- * Attributes: whose a file is, who may use it, its size and times.
+ * File attributes: owner, permissions, size and times.
  */
 #include "fusefs/groups/group.h"
 #include "fusefs/transactions/transaction_file.h"
@@ -26,13 +26,13 @@ static mode_t fixed_mode(enum node_kind kind)
 		return S_IFDIR | 01777;
 	if (is_dir(kind))
 		return S_IFDIR | 0755;
-	/* Who may do what is a matter of each command. */
+	/* Each command checks the caller's permissions itself. */
 	if (kind == NODE_CONTROL)
 		return S_IFREG | 0666;
 	return S_IFREG | 0444;
 }
 
-/* The topic's bits on its files: r to consume, w to produce. config is the owner's to write. */
+/* A topic's files take its mode: r to consume, w to produce. Only the owner can write config. */
 static mode_t topic_mode(const struct where *w)
 {
 	mode_t bits = w->topic->mode & 0777;
@@ -60,7 +60,7 @@ static void plain_attr(struct fs *fs, const struct where *w, struct stat *st)
 
 	if (!p->is_open)
 		return;
-	/* What telling the time may fail with, the next append and fsync meet too. */
+	/* Ignore an error here. The next append or fsync reports it. */
 	if (!part_size(p, &size))
 		set_ms(&st->st_mtim, MAX(size.mtime_ms, w->topic->created_ms));
 	st->st_size = (off_t)part_view(p)->end_pos;
@@ -68,7 +68,7 @@ static void plain_attr(struct fs *fs, const struct where *w, struct stat *st)
 	st->st_ctim = st->st_mtim;
 }
 
-/* Whose it is: what stands below a group is the group's. */
+/* Sets the owner, mode and times. Every file under a group takes them from the group. */
 static void owner_attr(struct fs *fs, const struct where *w, struct stat *st)
 {
 	if (w->group) {
@@ -102,13 +102,13 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 	owner_attr(fs, w, &st);
 	if (is_dir(w->kind)) {
 		st.st_nlink = 2;
-		/* ls -l shows what waits to be committed. */
+		/* ls -l shows the number of uncommitted bytes. */
 		st.st_size = w->kind == NODE_TRANSACTION ? (off_t)w->transaction->bytes : 4096;
 	} else if (w->kind == NODE_DATA && w->node->view.is_plain &&
 		   w->node->view.partition < w->topic->part_cnt) {
 		plain_attr(fs, w, &st);
 	} else if (w->kind == NODE_PRODUCER) {
-		/* wait_for_log() has refused what fails. */
+		/* wait_for_log() has already reported any error. */
 		if (producer_file_attr(fs, w, &st))
 			st.st_size = 0;
 	} else if (w->kind != NODE_DATA && w->kind != NODE_KEY && w->kind != NODE_STREAM) {

@@ -20,8 +20,8 @@ struct be_caller {
 	int32_t tgid; /* its process; 0: not asked for */
 };
 
-/* A consumer group (docs/groups.md). As with topics: a pointer stays good while the holder has a
- * ref. */
+/* A consumer group (docs/consumer-groups.md). As with topics: a pointer stays good while the holder
+ * has a ref. */
 struct be_group {
 	char name[TOPIC_NAME_MAX + 1];
 	uint8_t id[16];

@@ -7,22 +7,22 @@
 
 #include "fusefs/backend.h"
 
-/* A member that is connected: an open stream, or an open `join` that was written to. The broker's.
- */
+/* A connected member: an open stream, or an open `join` that was written to. Owned by the
+ * broker. */
 struct be_member;
 
-/* A partition that a member may read. */
+/* A partition that is assigned to a member. */
 struct be_share {
-	struct be_partition *part; /* borrowed while the share is held */
-	uint64_t since; /* the generation that gave it: another number is another holding of it */
-	bool leaving;	/* nothing new is to be given; a record half given is finished */
+	struct be_partition *part; /* borrowed while the partition is assigned */
+	uint64_t since; /* the generation of the assignment; differs after a reassignment */
+	bool leaving;	/* being revoked: finish a partly read record, but deliver no more */
 };
 
-/* Control files of a group that are written. */
+/* The writable control files of a group. */
 enum be_group_file { BE_GROUP_COMMIT, BE_GROUP_SEEK, BE_GROUP_REJECT, BE_GROUP_OFFSET };
 
-/* What was written to `join` first, and last ("": nothing else), and the line that was told last.
- */
+/* The saved state of `join`: the first request, the last request ("" if there was only one), and
+ * the last assignment line that was returned. */
 struct be_joined {
 	const char *first, *last, *line;
 	size_t first_len, last_len, line_len;
@@ -31,10 +31,10 @@ struct be_joined {
 struct group_backend {
 	void *ctx;
 
-	/* The broker that coordinates the groups; 0: none does for the moment. */
+	/* The node ID of the group coordinator, or 0 if there is none at the moment. */
 	uint32_t (*node)(void *ctx, bool is_asked);
 
-	/* ---- Groups: as topics ---- */
+	/* ---- Groups. The first eight calls work like those of topic_backend ---- */
 	struct be_group *(*find)(void *ctx, const char *name);
 	struct be_group *(*by_serial)(void *ctx, uint64_t serial);
 	struct be_group *(*next)(void *ctx, const char *after);
@@ -48,57 +48,59 @@ struct group_backend {
 	int (*perm)(void *ctx, struct be_group *g, const struct be_caller *c,
 		    const struct be_perm *perm, struct completion *token, struct be_why *why);
 	/*
-	 * A write to a control file; of BE_GROUP_OFFSET t and partition say which. Applied whole or
-	 * not at all. c->tgid must be known. 0, -EINPROGRESS (token) or an errno with why.
+	 * Handles a write to a control file, atomically. For BE_GROUP_OFFSET, t and partition
+	 * select the offset. c->tgid must be set. Returns 0, -EINPROGRESS or an errno with why.
 	 */
 	int (*write)(void *ctx, struct be_group *g, enum be_group_file file,
 		     const struct be_caller *c, struct be_topic *t, uint32_t partition,
 		     const char *text, size_t len, struct completion *token, struct be_why *why);
-	/* 0: what was written of the group survives this broker. -EINPROGRESS: the token comes back
-	 * when it does, or with -EHOSTUNREACH, where another broker coordinates it. -ENOMEM. */
+	/* Waits until the group's writes would survive the loss of this broker. Returns 0, -ENOMEM
+	 * or -EINPROGRESS. The token completes with -EHOSTUNREACH if the coordinator moves. */
 	int (*keep)(void *ctx, struct be_group *g, struct completion *token);
-	/* Everything committed in this group on stable storage: as fsync. */
+	/* Syncs all of the group's commits to disk. */
 	int (*fsync)(void *ctx, struct be_group *g, struct completion *token);
-	/* config, state and lag (-EAGAIN: logs are being recovered); and one member by id ("self":
-	 * the caller's own; c->tgid must be known). -ENOENT: no such member. */
+	/* text() renders config, state or lag, and returns -EAGAIN while logs are being recovered.
+	 * member_text() renders one member, or returns -ENOENT. The id "self" means the caller's
+	 * own member, and requires c->tgid. */
 	int (*text)(void *ctx, enum be_text what, struct be_group *g, struct buf *out,
 		    struct be_why *why);
 	int (*member_text)(void *ctx, struct be_group *g, const char *id, const struct be_caller *c,
 			   struct buf *out);
-	/* The id of the member behind *slot (UINT32_MAX: of the first) in the order of joining, and
-	 * its slot; NULL: there is none. */
+	/* Iterates over the members in join order. Returns the id of the member after *slot and
+	 * updates *slot, or returns NULL at the end. Start with UINT32_MAX. */
 	const char *(*member_id_next)(void *ctx, struct be_group *g, uint32_t *slot);
-	/* The text of offsets/T/P: empty where nothing is committed. */
+	/* The text of offsets/T/P, which is empty if no offset is committed. */
 	int (*offset_text)(void *ctx, struct be_group *g, struct be_topic *t, uint32_t partition,
 			   struct buf *out, struct be_why *why);
-	/* Whether anything of the topic, or of that partition, is committed: for listings. */
+	/* Whether the topic or partition has a committed offset. Used for listings. */
 	bool (*has_offsets)(void *ctx, struct be_group *g, struct be_topic *t);
 	bool (*has_offset)(void *ctx, struct be_group *g, struct be_topic *t, uint32_t partition);
 
 	/* ---- Members ---- */
 	/*
-	 * Opens topics/T as a stream: joins. The topic need not exist: why says so then, for
-	 * /errors. owner: the mount's, given back by fs_on_member(). -EACCES, -ENOENT (the group is
-	 * gone), -ENOSPC, -ENOMEM.
+	 * Joins the group for a stream, topics/T. A missing topic is not an error, but leaves a
+	 * note for `errors` in why. `owner` is opaque, and is passed back to fs_on_member(). Fails
+	 * with -EACCES, -ENOENT (the group was deleted), -ENOSPC or -ENOMEM.
 	 */
 	int (*member_open)(void *ctx, struct be_group *g, const char *topic,
 			   const struct be_caller *c, void *owner, struct be_member **ret,
 			   struct be_why *why);
 	/*
-	 * A write to `join`. *m NULL: joins, and *m is the member then; else the subscription
-	 * changes, or (an empty line) it is a sign of life. Topics that do not exist as above.
-	 * -EINVAL, -EEXIST, -EACCES, -ESTALE.
+	 * Handles a write to `join`. If *m is NULL, joins the group and sets *m. Otherwise the text
+	 * changes the subscription, or is a heartbeat if it is an empty line. Missing topics are
+	 * noted as in member_open(). Fails with -EINVAL, -EEXIST, -EACCES or -ESTALE.
 	 */
 	int (*member_join)(void *ctx, struct be_group *g, const char *text, size_t len,
 			   const struct be_caller *c, void *owner, struct be_member **m,
 			   struct be_why *why);
-	/* Its name, until the next call of this kind; "": it is none now. */
+	/* The member's id, valid until the next call; "" if it is no longer a member. */
 	const char *(*member_id)(void *ctx, const struct be_member *m);
-	/* A stream that the process before has opened as the member of that id. -ENOENT: there is
-	 * none of it. When all are back, the others are gone: members_resumed(). */
+	/* Reattaches a stream that the previous process opened as member `id`. Returns -ENOENT if
+	 * that member does not exist. Call members_resumed() after the last file, to remove the
+	 * members that were not reattached. */
 	int (*member_resume)(void *ctx, struct be_group *g, const char *id, const char *topic,
 			     const struct be_caller *c, void *owner, struct be_member **ret);
-	/* The same of `join`. */
+	/* member_resume() for `join`. */
 	int (*member_rejoin)(void *ctx, struct be_group *g, const char *id,
 			     const struct be_joined *was, const struct be_caller *c, void *owner,
 			     struct be_member **ret);
@@ -106,56 +108,61 @@ struct group_backend {
 	/* The file was closed (RELEASE). Frees m. */
 	void (*member_close)(void *ctx, struct be_member *m);
 	/*
-	 * A read of its file begins, by that process: a sign of life, and the group is settled.
-	 * -ESTALE with why: it was expelled (once: it has joined anew by then) or fenced (each
-	 * time), or the group was deleted.
+	 * Call when process tgid starts a read. Counts as a heartbeat, and brings the group's
+	 * assignment up to date. Returns -ESTALE with why if the group was deleted, if the member
+	 * is fenced (on every read), or if it was expelled (once, after it has rejoined).
 	 */
 	int (*member_begin)(void *ctx, struct be_member *m, int32_t tgid, struct be_why *why);
-	/* Whether member_begin() would refuse: poll says readable then. */
+	/* Whether member_begin() would fail. poll then reports the file as readable. */
 	bool (*member_refuses)(void *ctx, struct be_member *m);
-	/* The read is parked; was interrupted while it was parked; is answered. */
+	/* Report that the read was parked, was interrupted while parked, or was answered. */
 	void (*member_waits)(void *ctx, struct be_member *m);
 	void (*member_interrupted)(void *ctx, struct be_member *m);
 	void (*member_answered)(void *ctx, struct be_member *m);
-	/* Of `join`: appends the line of the present generation where it was not given yet (and
-	 * counts it as given). -ENOMSG: there is none. */
+	/* For `join`: appends the current generation's assignment line and marks it as delivered.
+	 * Returns -ENOMSG if there is no new line. */
 	int (*member_line)(void *ctx, struct be_member *m, struct buf *out);
 	bool (*member_has_line)(void *ctx, struct be_member *m);
-	/* Of a stream: what it holds, up to max; returns how many there are. */
+	/* For a stream: stores up to max assigned partitions in ret, and returns the total
+	 * number. */
 	unsigned (*member_shares)(void *ctx, struct be_member *m, struct be_share *ret,
 				  unsigned max);
-	/* Nothing of what it holds is at hand: -ENOMSG, it waits; -EACCES with why: its topic may
-	 * not be read, and nothing will come. */
+	/* Call when the member has nothing to read. Returns -ENOMSG if the read should wait, or
+	 * -EACCES with why if the member may not read its topic. */
 	int (*member_idle)(void *ctx, struct be_member *m, struct be_why *why);
 	/*
-	 * Where a share that is new to this stream begins: the committed offset, or by
-	 * auto.offset.reset. 0; -ESTALE with why: retention removed it, or reset is none: said
-	 * once, *ret is where it goes on. -EINPROGRESS: the group is about to commit there, and
-	 * fs_on_member() says when it has. -EACCES, -EIO, -EAGAIN (cold).
+	 * Finds the starting offset of a newly assigned partition: the committed offset, or the one
+	 * that auto.offset.reset selects. Returns -ESTALE with why, once, if retention has deleted
+	 * the offset or the reset policy is none. *ret_offset is then the offset to resume at.
+	 * Returns -EINPROGRESS while a commit for the partition is pending, and fs_on_member()
+	 * follows. Also fails with -EACCES, -EIO or -EAGAIN (not in the page cache).
 	 */
 	int (*member_position)(void *ctx, struct be_member *m, struct be_partition *p,
 			       int64_t *ret_offset, struct be_why *why);
-	/* The reader is told now that he goes on behind records of p that the group has not read.
-	 * That counts for the group: nobody is told again. Adds to why where it is so with other
-	 * partitions, too. */
+	/* Call when reporting to the consumer that it skips unread records of p. The group gets
+	 * this error only once. If other partitions are affected too, why is extended to say so. */
 	void (*member_resumes)(void *ctx, struct be_member *m, struct be_partition *p,
 			       struct be_why *why);
-	/* Whether the record at off, which has failed, is not to be given yet, where
-	 * counts_deliveries. fs_on_member() says when to ask again. */
+	/* If counts_deliveries is set: whether the failed record at off is still in its retry
+	 * backoff. fs_on_member() signals when to ask again. */
 	bool (*member_rests)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off);
 	/*
-	 * The record at off is about to be given, where counts_deliveries. 0: it is counted;
-	 * -ENOMSG: it is a dead letter now, and is passed; -EINPROGRESS: it is counted, and
-	 * -EBUSY: it becomes a letter; fs_on_member() says when to try again; others: not given.
+	 * If counts_deliveries is set, call this before delivering the record at off.
+	 *
+	 *   0             the delivery is counted; deliver the record
+	 *   -ENOMSG       the record has become a dead-letter record; skip it
+	 *   -EINPROGRESS  the count is being recorded; retry after fs_on_member()
+	 *   -EBUSY        the record is being dead-lettered; retry after fs_on_member()
+	 *   other errors  do not deliver the record
 	 */
 	int (*member_deliver)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off,
 			      struct be_why *why);
-	/* Records before off are given now (before the answer). An error of `on-read`: not given.
-	 */
+	/* Call before the reply that delivers the records before off. In `on-read` mode this
+	 * commits them, and they must not be delivered if it fails. */
 	int (*member_given)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off,
 			    struct be_why *why);
-	/* Records before off were dealt with: committed in `next-read`, and what waits for it is
-	 * handed over. What could not be committed is tried again with the next. */
+	/* The records before off are processed. Commits them in `next-read` mode, and completes a
+	 * revocation that waits for them. A failed commit is retried with the next one. */
 	void (*member_dealt)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off);
 	/* The member has processed all of p, and compaction removed the records just before off,
 	 * the log end. Commits off unless the group commits manually. */

@@ -18,33 +18,34 @@ struct be_schema {
 struct schema_backend {
 	void *ctx;
 
-	/* Whether there is one of that name or serial; idx counts in the order of names. */
+	/* Find a subject by name, serial or index in name order. Return false if there is none. */
 	bool (*subject_find)(void *ctx, const char *name, struct be_subject *ret);
 	bool (*subject_by_serial)(void *ctx, uint64_t serial, struct be_subject *ret);
 	bool (*subject_at)(void *ctx, uint32_t idx, struct be_subject *ret);
-	/* The text of its config. */
+	/* The text of the subject's config. */
 	int (*subject_text)(void *ctx, const char *subject, struct buf *out);
-	/* Changes, as of topics. Who may make them the kernel has checked, by default_permissions.
-	 */
+	/* Changes, as in topic_backend. The kernel has already checked the caller's permissions
+	 * (default_permissions). */
 	int (*subject_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 			      struct completion *token, struct be_why *why);
 	int (*subject_delete)(void *ctx, const char *name, struct completion *token,
 			      struct be_why *why);
 	int (*subject_perm)(void *ctx, const char *name, const struct be_perm *perm,
 			    struct completion *token, struct be_why *why);
-	/* text NULL: the file is removed. */
+	/* A NULL text removes the config. */
 	int (*subject_config)(void *ctx, const char *name, const char *text, size_t len,
 			      struct completion *token, struct be_why *why);
-	/* The first version from that number on. */
+	/* Finds the first version with this number or a higher one. */
 	bool (*schema_from)(void *ctx, const char *subject, uint32_t version,
 			    struct be_schema *ret);
-	/* id 0: the broker assigns one. format "": the text tells. -ENODATA: it is not whole yet;
-	 * -EBADMSG: it is no schema; -EPERM: it does not go with the versions before; others with
-	 * why. */
+	/* Registers a version. If id is 0, the broker assigns one. If format is "", it is detected
+	 * from the text. Returns -ENODATA for incomplete text, -EBADMSG for an invalid schema,
+	 * -EPERM if it is incompatible with earlier versions, or another errno with why. */
 	int (*schema_put)(void *ctx, const char *subject, uint32_t version, uint32_t id,
 			  const char *format, const char *text, size_t len,
 			  struct completion *token, struct be_why *why);
-	/* Whether that text may follow this version, as the subject's config has it. As above. */
+	/* Checks the text against this version under the subject's compatibility setting. Fails
+	 * like schema_put(). */
 	int (*schema_check)(void *ctx, const char *subject, uint32_t version, const char *text,
 			    size_t len, struct be_why *why);
 	/* Unless is_permanent, the version is soft-deleted: its id stays valid. */

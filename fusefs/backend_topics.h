@@ -9,14 +9,15 @@
 struct topic_backend {
 	void *ctx;
 
-	/* Topics by name, serial, and in name order after a name ("" for the first). NULL: none. */
+	/* Find a topic by name or serial, or the next one in name order ("" for the first). Return
+	 * NULL if there is none. */
 	struct be_topic *(*find)(void *ctx, const char *name);
 	struct be_topic *(*by_serial)(void *ctx, uint64_t serial);
 	struct be_topic *(*next)(void *ctx, const char *after);
-	/* Gives a ref back; the last one of a deleted topic frees it. */
+	/* Drops a ref. Dropping the last ref of a deleted topic frees it. */
 	void (*unref)(void *ctx, struct be_topic *t);
 
-	/* Changes of the metadata. 0 done, -EINPROGRESS, or an errno with why. */
+	/* Metadata changes. Each returns 0, -EINPROGRESS or an errno with why. */
 	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 		      struct completion *token, struct be_why *why);
 	int (*delete)(void *ctx, struct be_topic *t, const struct be_caller *c,

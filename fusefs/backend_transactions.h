@@ -6,84 +6,85 @@
 
 #include "fusefs/backend.h"
 
-/* Which of all records that a producer sends to one partition a batch begins with. */
+/* The producer and the sequence number of a batch's first record. */
 struct be_numbered {
-	int64_t producer; /* -1: it does not say */
+	int64_t producer; /* -1: the batch has no sequence numbers */
 	uint32_t sequence;
-	uint16_t epoch;	 /* of the producer; `producer` has it mixed in */
+	uint16_t epoch;	 /* the producer epoch; also mixed into `producer` */
 	bool is_checked; /* it comes from a Kafka producer, and may not skip numbers */
-	bool is_once;	 /* also outside of transactions it is to be stored once */
+	bool is_once;	 /* drop duplicates outside transactions too */
 };
 
-/* A commit, as the next process is to find it. */
+/* Identifies a commit, so that the next process can find out whether it happened. */
 struct be_commit {
 	uint64_t session, turn;
-	int64_t number; /* of its batches; 0: it has nothing to write */
-	uint64_t topic; /* serial; 0: it is written down before it is appended */
+	int64_t number; /* the producer id of its batches; 0: nothing to write */
+	uint64_t topic; /* serial of a single batch's topic; 0: the commit has an intent */
 	uint32_t partition;
-	int64_t from; /* the log's end before */
+	int64_t from; /* the end of that partition's log before the append */
 };
 
 struct transaction_backend {
 	void *ctx;
 
-	/* -ENOENT; -ESTALE: a session that is over. */
+	/* Finds "ID" or "ID@N". Returns -ENOENT, or -ESTALE for a session that has ended. */
 	int (*find)(void *ctx, const char *name, struct be_transaction **ret);
 	struct be_transaction *(*by_serial)(void *ctx, uint64_t serial);
-	/* Ids alone. */
+	/* Iterates over the ids in name order, without their sessions. */
 	struct be_transaction *(*next)(void *ctx, const char *after);
 	void (*unref)(void *ctx, struct be_transaction *t);
-	/* -EINPROGRESS: producer_backend.begin() first. */
+	/* After -EINPROGRESS, wait with producer_backend.begin() and retry. */
 	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 		      struct be_why *why);
 	int (*delete)(void *ctx, struct be_transaction *t, const struct be_caller *c,
 		      struct be_why *why);
-	/* Has ids that were made and removed on stable storage: 0, -EINPROGRESS (token). */
+	/* Makes the creation and removal of ids durable. Returns 0 or -EINPROGRESS on success. */
 	int (*sync)(void *ctx, struct completion *token);
 	/*
-	 * The session that a file of t is written through, with a ref. begins: it is a new one, the
-	 * caller's, and the one before is over. -EINPROGRESS: wait() first. c->tgid
-	 * must be known.
+	 * Returns, with a ref, the session that a file of t writes to. If `begins` is set, starts a
+	 * new session for the caller and ends the previous one. c->tgid must be set. After
+	 * -EINPROGRESS, call wait() and retry.
 	 */
 	int (*open)(void *ctx, struct be_transaction *t, const struct be_caller *c, bool begins,
 		    struct be_transaction **ret, struct be_why *why);
-	/* One that the process before has begun, or another broker; what it kept is gone.
-	 * -EINPROGRESS as above. */
+	/* Continues a session of the previous process or coordinator. Its uncommitted data is lost.
+	 * Returns -EINPROGRESS like open(). */
 	int (*resume)(void *ctx, const char *id, uint64_t session, uint64_t turn, int32_t tgid,
 		      struct be_transaction **ret);
-	/* -EINPROGRESS: the token comes back when a commit is over. */
+	/* Returns -EINPROGRESS, and completes the token when the last call can be retried. */
 	int (*wait)(void *ctx, struct completion *token);
-	/* `control` was closed: the session is over. */
+	/* Ends the session when `control` is closed. */
 	void (*end)(void *ctx, struct be_transaction *s);
-	/* Whether it takes anything now; below the same refusals. */
+	/* Fails unless a transaction is open. The calls that add data make the same check. */
 	int (*check)(void *ctx, struct be_transaction *s, struct be_why *why);
-	/* Whether there is room for all of these records: they may go to several partitions. */
+	/* Checks that the buffer can hold all these records, which may span partitions. */
 	int (*room)(void *ctx, struct be_transaction *s, const struct record *recs, uint32_t cnt,
 		    struct be_why *why);
-	/* Numbered records that come again are not kept twice. -ERANGE: some before them are
-	 * missing. */
+	/* Buffers records. A retry of numbered records is acknowledged and dropped. Returns -ERANGE
+	 * for a gap in the sequence numbers. */
 	int (*append)(void *ctx, struct be_transaction *s, struct be_partition *p,
 		      const struct record *recs, uint32_t cnt, const struct be_numbered *n,
 		      struct be_why *why);
 	int (*append_lines)(void *ctx, struct be_transaction *s, struct be_partition *p,
 			    const struct iovec *iov, int iov_cnt, uint32_t cnt, struct be_why *why);
-	/* -EAGAIN: logs are being recovered. */
+	/* Buffers an offset commit. Returns -EAGAIN while logs are being recovered. */
 	int (*offsets)(void *ctx, struct be_transaction *s, struct be_group *g, const char *text,
 		       size_t len, struct be_why *why);
-	/* timeout_ms 0: the default. */
+	/* A timeout_ms of 0 selects the default. */
 	int (*begin)(void *ctx, struct be_transaction *s, int64_t timeout_ms, struct be_why *why);
 	/* Later sessions of the id get numbers that no other id has: base/producer_id.h. */
 	int (*reserve)(void *ctx, struct be_transaction *s, struct be_why *why);
-	/* Of the present transaction. by_other: not by the program whose it is, which is told. */
+	/* Aborts the open transaction. If by_other is set, the caller does not own the session, and
+	 * the owner gets an error. */
 	int (*abort)(void *ctx, struct be_transaction *t, const struct be_caller *c, bool by_other,
 		     struct be_why *why);
-	/* Checks everything that can be checked; -EAGAIN as above. Then commit() does it: 0,
-	 * -EINPROGRESS (token), others: the transaction is as it was. */
+	/* prepare() validates the commit, and may return -EAGAIN like offsets(). commit() performs
+	 * it and returns 0 or -EINPROGRESS. Any other result leaves the transaction unchanged. */
 	int (*prepare)(void *ctx, struct be_transaction *s, struct be_commit *ret,
 		       struct be_why *why);
 	int (*commit)(void *ctx, struct be_transaction *s, const struct be_commit *c,
 		      struct completion *token, struct be_why *why);
-	/* Whether a commit of the process before was done. */
+	/* Whether a commit that the previous process started has taken effect. */
 	bool (*was_committed)(void *ctx, struct be_transaction *s, const struct be_commit *c);
 	/* The text of `state`. */
 	int (*text)(void *ctx, struct be_transaction *t, struct buf *out);

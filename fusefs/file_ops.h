@@ -25,7 +25,7 @@ struct file_write {
 /* The state with which a new group coordinator continues a file that was opened locally. */
 struct handover {
 	uint64_t next;	  /* the position at which the last read ended */
-	uint64_t base;	  /* the position that the new coordinator calls 0 */
+	uint64_t base;	  /* the position that is 0 for the new coordinator */
 	bool is_torn;	  /* the last read ended inside a record */
 	struct buf *join; /* receives the last request that was written to `join` */
 };

@@ -4,8 +4,8 @@
  *
  * Node ids. Directories and the few fixed files have ids that follow from what they are, for a
  * directory must keep its id or the kernel loses paths. Every look-up of a topic's file makes a
- * fresh node, so that each open has a kernel inode, and so a lock, of its own (FUSE.md, "Appends to
- * one inode are serialised"):
+ * fresh node, so that each open has a kernel inode, and so a lock, of its own (the kernel
+ * serializes appends to one inode):
  *
  *   1 .. 15                    fixed: enum node_kind
  *   kind << 56 | serial        a topic's or a group's directories, by its serial
@@ -237,8 +237,7 @@ struct parked {
 		*group; /* it waits until that one is deleted; not to be looked into */
 };
 
-/* A process that was refused an unlink below a topic or a group (docs/semantics.md,
- * "Names"). */
+/* A process that was refused an unlink below a topic or a group (docs/posix.md). */
 struct remover {
 	int32_t tgid;
 	uint64_t nodeid; /* of its directory */

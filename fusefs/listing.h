@@ -11,7 +11,7 @@
 struct listing {
 	uint64_t fh; /* its key in fs->dirs */
 	struct buf text;
-	size_t next; /* behind the last entry that was given */
+	size_t next; /* the position after the last entry that was returned */
 };
 
 #endif

@@ -9,18 +9,18 @@
 
 static void shutdown_handle(struct fs *fs, struct handle *h)
 {
-	struct be_caller nobody = { .uid = h->uid };
+	struct be_caller no_caller = { .uid = h->uid };
 	struct be_why why = { 0 };
 	int r = h->ops->drain ? h->ops->drain(fs, h, &why) : 0;
 
 	if (r)
-		fs_note(fs, r, &nobody, h, why.text);
+		fs_note(fs, r, &no_caller, h, why.text);
 	LIST_FOREACH_SAFE(pos, tmp, &h->parked) {
 		struct parked *p = LIST_ENTRY(pos, struct parked, link);
 
-		/* What waits for a sync is answered by it; the rest is told that the mount ends. */
+		/* A request that waits for a sync is answered by that sync. The others fail now. */
 		if (p->kind == PARK_DATA || p->kind == PARK_LOCK) {
-			/* Who holds the lock may let go of it before the end. */
+			/* Cancel the wait, because the holder may still release the lock. */
 			if (p->kind == PARK_LOCK && !lock_cancel(fs->locks, (uint64_t)(uintptr_t)p))
 				ASSERT(!"a granted lock is acknowledged immediately");
 			fuse_reply_err(p->req, ENOTCONN);

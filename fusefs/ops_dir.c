@@ -1,5 +1,5 @@
 /*
- * Open directories: their listings. What stands in which is in ops_name.c and group_names.c.
+ * Opens and reads directories. ops_name.c and group_names.c decide which entries each one has.
  */
 #include "fusefs/forward/remote.h"
 #include "fusefs/listing.h"
@@ -57,14 +57,14 @@ static int relist(fuse_req_t req, struct listing *l, fuse_ino_t ino)
 	return buf_err(&l->text);
 }
 
-/* Where the entry behind the one at pos begins: struct fuse_dirent is u64 ino, u64 off, u32
- * namelen, u32 type, name, padding. */
+/* The position of the entry after the one at pos. A struct fuse_dirent is u64 ino, u64 off, u32
+ * namelen, u32 type, name and padding. */
 static size_t entry_next(const struct listing *l, size_t pos)
 {
 	return (size_t)le64_load(l->text.data + pos + 8);
 }
 
-/* The first entry that begins at off or behind it: a program may have sought anywhere. */
+/* The first entry that starts at or after off. A program may seek to any position. */
 static size_t entry_at(const struct listing *l, size_t off)
 {
 	size_t pos = 0;
@@ -76,13 +76,13 @@ static size_t entry_at(const struct listing *l, size_t off)
 	return pos;
 }
 
-/* Whole entries from off on: an entry's own offset is where the next one begins. */
+/* Returns complete entries from off. An entry's `off` field is the position of the next entry. */
 static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		       struct fuse_file_info *fi)
 {
 	struct listing *l = slots_find(&fs_of(req)->dirs, fi->fh);
 	struct where w;
-	struct listing once = { 0 }; /* of one that the process before has opened */
+	struct listing once = { 0 }; /* for a directory that the previous process opened */
 	size_t pos, end;
 	int r;
 
@@ -122,7 +122,7 @@ static void op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info 
 	fuse_reply_err(req, l || fs->relay ? 0 : EBADF);
 }
 
-/* Directories hold nothing that is not stable when a change returns. */
+/* There is nothing to sync: a change to a directory is durable when it returns. */
 static void op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
 	(void)ino;

@@ -1,8 +1,8 @@
 /*
- * Requests that are done again from their start: what they need is being brought (part.h), and
- * nothing has changed yet. The request's message is kept, the request itself is given up without an
- * answer, and a new one is made of the message when its token comes back. So no operation has to
- * know how to go on in its middle.
+ * Retries a request from its start once the data that it needs has been fetched (see part.h). The
+ * request must not have changed anything yet. Its FUSE message is copied, the libfuse request is
+ * released without a reply, and the copy is processed again when the token completes. No operation
+ * therefore needs a way to resume in the middle.
  */
 #include "fusefs/fs.h"
 
@@ -35,7 +35,7 @@ static void process(struct fs *fs, struct fuse_session *se, void *data, size_t l
 	*fs->remark = '\0';
 }
 
-static void again(struct fs *fs, struct message *m)
+static void retry(struct fs *fs, struct message *m)
 {
 	bool was_sure = fs->is_sure;
 
@@ -45,17 +45,17 @@ static void again(struct fs *fs, struct message *m)
 	free(m);
 }
 
-/* It is done again at once; its token may still be to come. */
+/* Retries the request now. Its token may still complete later. */
 static void redo_early(struct fs *fs, struct parked *p)
 {
 	struct message *m = p->message;
 
 	p->message = NULL;
 	m->is_sure = false;
-	again(fs, m);
+	retry(fs, m);
 }
 
-/* Who is interrupted does not wait any longer: done again, the request finds that out. */
+/* Stops the wait of an interrupted request. The retry then notices the interrupt. */
 static void on_interrupt(struct fs *fs, const struct fuse_session *se, uint64_t unique)
 {
 	LIST_FOREACH(pos, &fs->changes) {
@@ -90,8 +90,8 @@ void fs_redo(fuse_req_t req)
 	fs_redo_after(req, fetch, fs_of(req)->parts);
 }
 
-static void redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx,
-		       bool has_begun)
+static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct completion *token),
+		       void *ctx, bool has_begun)
 {
 	struct fs *fs = fs_of(req);
 	const struct fuse_buf *b = fs->message;
@@ -108,7 +108,7 @@ static void redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion
 		return;
 	m = malloc(sizeof(*m) + b->size);
 	p->req = NULL;
-	r = m ? bring(ctx, &p->done) : -ENOMEM;
+	r = m ? start_wait(ctx, &p->done) : -ENOMEM;
 	if (r != -EINPROGRESS) {
 		free(m);
 		unpark(fs, p);
@@ -124,14 +124,16 @@ static void redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion
 	fuse_reply_none(req);
 }
 
-void fs_redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx)
+void fs_redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct completion *token),
+		   void *ctx)
 {
-	redo_after(req, bring, ctx, false);
+	redo_after(req, start_wait, ctx, false);
 }
 
-void fs_redo_begun(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx)
+void fs_redo_begun(fuse_req_t req, int (*start_wait)(void *ctx, struct completion *token),
+		   void *ctx)
 {
-	redo_after(req, bring, ctx, true);
+	redo_after(req, start_wait, ctx, true);
 }
 
 void redo_keep(struct fs *fs, struct parked *p)
@@ -141,7 +143,7 @@ void redo_keep(struct fs *fs, struct parked *p)
 	if (!fs->remote || !b)
 		return;
 	p->message = malloc(sizeof(*p->message) + b->size);
-	/* Without memory its user is told. */
+	/* If out of memory, the client gets the error instead of a retry. */
 	if (!p->message)
 		return;
 	*p->message = (struct message){ .se = fs->asks ? fs->asks : fs->se, .len = b->size };
@@ -151,7 +153,7 @@ void redo_keep(struct fs *fs, struct parked *p)
 bool redo_kept(struct fs *fs, struct parked *p, int err)
 {
 	fuse_req_t req = p->req;
-	/* Other mounts ask the next coordinator themselves. */
+	/* A guest retries on the next coordinator itself. */
 	bool has_moved = err == -EHOSTUNREACH && p->message && p->message->se == fs->se;
 
 	if (!p->message || (err != -EAGAIN && !has_moved))
@@ -168,14 +170,15 @@ struct ends {
 	bool is_status;
 };
 
-static int make_sure(void *ctx, struct completion *token)
+static int wait_barrier(void *ctx, struct completion *token)
 {
 	const struct ends *e = ctx;
 
 	return parts_make_sure(e->parts, e->topic, e->is_status, token);
 }
 
-/* Whether what is done with that file tells ends, or goes by them; of which topic, NULL: of all. */
+/* Whether an operation on the file reports or depends on end offsets. *ret_topic is the topic
+ * concerned, or NULL for all topics. */
 static bool has_ends(const struct where *w, const struct be_topic **ret_topic)
 {
 	*ret_topic = w->group ? NULL : w->topic;
@@ -183,7 +186,7 @@ static bool has_ends(const struct where *w, const struct be_topic **ret_topic)
 	       w->kind == NODE_CONTROL || w->group;
 }
 
-/* The status files, and the directory that has to be passed to reach those of a group. */
+/* The status files, and the group directory that the path to a group's status files crosses. */
 static bool is_status(enum node_kind kind)
 {
 	return kind == NODE_STATUS || kind == NODE_PARTITIONS || kind == NODE_GROUP ||
@@ -198,9 +201,9 @@ bool fs_makes_sure(fuse_req_t req, const struct where *w)
 	if (fs->is_sure || !has_ends(w, &e.topic) ||
 	    parts_are_sure(fs->parts, e.topic, e.is_status))
 		return false;
-	/* It may go on as soon as that is known which was there by now. */
+	/* The retry skips the read barrier, so it waits only for records that are here now. */
 	fs->is_sure = true;
-	fs_redo_after(req, make_sure, &e);
+	fs_redo_after(req, wait_barrier, &e);
 	fs->is_sure = false;
 	return true;
 }
@@ -212,7 +215,7 @@ void redo_on_done(struct fs *fs, struct parked *p)
 	p->message = NULL;
 	unpark(fs, p);
 	if (m)
-		again(fs, m);
+		retry(fs, m);
 }
 
 void redo_end(struct fs *fs)

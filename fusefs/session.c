@@ -55,8 +55,7 @@ static void on_init(void *userdata, struct fuse_conn_info *conn)
 	conn->want = want & conn->capable;
 	conn->max_write = FUSE_WRITE_MAX;
 	conn->max_read = FUSE_WRITE_MAX; /* as the mount option says */
-	/* RELEASE is a background request: it must never queue behind others (FUSE.md, "Closing").
-	 */
+	/* RELEASE is a background request: it must never queue behind others. */
 	conn->max_background = 65535;
 	conn->congestion_threshold = 65535;
 }

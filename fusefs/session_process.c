@@ -29,7 +29,7 @@ void session_tell(int32_t pid, const char *comm, const uint32_t *gids, unsigned 
 	struct foreign *f = foreign_of(pid);
 	uint32_t *copy = malloc(cnt * sizeof(*gids) + 1);
 
-	/* Without memory for its groups it has none. */
+	/* If out of memory, the process has no supplementary groups. */
 	if (copy)
 		memcpy(copy, gids, cnt * sizeof(*gids));
 	free(f->gids);
@@ -45,7 +45,7 @@ int32_t session_tgid(int32_t tid)
 
 	if (tid >= SESSION_FOREIGN)
 		return tid;
-	/* Most are the first of their process, and of that the kernel says so at once. */
+	/* Fast path: most callers are the main thread, which tgkill() confirms without /proc. */
 	if (!syscall(SYS_tgkill, tid, tid, 0) || errno == EPERM)
 		return tid;
 	snprintf(path, sizeof(path), "/proc/%d/status", tid);
@@ -64,7 +64,7 @@ bool session_descends(int32_t tgid, int32_t from)
 {
 	char path[64], line[512];
 
-	/* A process that waits for its parent's end may have another one meanwhile: no loop. */
+	/* Bound the walk, because processes can be reparented while it runs. */
 	for (int depth = 0; tgid > 0 && tgid != from && depth < 1000; depth++) {
 		const char *end;
 		FILE *f;
@@ -74,7 +74,7 @@ bool session_descends(int32_t tgid, int32_t from)
 		f = fopen(path, "re");
 		if (!f)
 			return false;
-		/* The name in parentheses may hold anything. */
+		/* The command name in parentheses may contain any character. */
 		end = fgets(line, sizeof(line), f) ? strrchr(line, ')') : NULL;
 		fclose(f);
 		if (!end || sscanf(end + 1, " %*c %d", &n) != 1)
@@ -84,10 +84,10 @@ bool session_descends(int32_t tgid, int32_t from)
 	return tgid > 0 && tgid == from;
 }
 
-/* The numbers of a text with blanks between. */
+/* Parses whitespace-separated group IDs. */
 static int parse_groups(const char *text, uint32_t **ret, unsigned *ret_cnt)
 {
-	/* Each takes a digit and a blank at least. */
+	/* Each ID takes at least one digit and one separator. */
 	uint32_t *gids = malloc((strlen(text) / 2 + 1) * sizeof(*gids));
 	unsigned cnt = 0;
 	char *end;

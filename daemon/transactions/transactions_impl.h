@@ -107,8 +107,7 @@ struct txn_session {
 	enum txn_state state;
 	int64_t deadline_ms, timeout_ms;
 	struct list parts;
-	/* when the offsets began to wait for records that are not visible here yet; 0: not
-	 * waiting */
+	/* When the offsets began to wait for records that are not visible here, or 0. */
 	int64_t late_ms;
 	struct txn_sequences sequences;
 	bool has_lost_sequences; /* it ran transactions under another broker process */

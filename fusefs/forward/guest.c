@@ -1,7 +1,7 @@
 /*
- * Requests that other brokers' mounts hand on: see remote.h. Each such mount is a session of
- * libfuse here, whose device is the network: what it is given is a request as the kernel would send
- * it, and what it writes is the answer.
+ * Serves the requests that other brokers' mounts forward (see remote.h). Each such mount, a
+ * *guest*, gets a libfuse session whose device is the network. Its requests are fed to libfuse as
+ * if the kernel had sent them, and libfuse's replies are sent back.
  */
 #include "fusefs/forward/remote.h"
 #include "fusefs/session.h"
@@ -14,17 +14,17 @@
 #include <linux/fuse.h>
 #include <stdlib.h>
 
-/* Numbers of requests that are made here: those of mounts are smaller. */
+/* Internal requests are numbered from here. Forwarded requests have lower numbers. */
 #define OWN_SERIALS (1ULL << 62)
 
-/* An open file of the mount. */
+/* A file that the guest has open. */
 struct guest_file {
 	struct list link;
 	uint64_t fh, nodeid;
-	bool is_closed; /* by a mount that does not wait for what it has asked of it */
+	bool is_closed; /* released while a request was still in progress; close it afterwards */
 };
 
-/* A request: being done, or answered and kept until the mount knows it. */
+/* A request that is in progress, or whose reply is cached until the guest confirms receipt. */
 struct task {
 	struct list link;
 	uint64_t serial, nodeid, fh;
@@ -39,21 +39,22 @@ struct guest {
 	uint32_t node;
 	uint64_t session;
 	struct fuse_session *se;
-	int fd; /* names it where libfuse writes */
+	int fd; /* identifies the guest in on_writev() */
 	bool is_ending;
-	uint64_t oldest; /* of its requests that are not answered, as it has said last */
+	uint64_t oldest; /* the guest's oldest unanswered request, as last reported */
 	struct list files, tasks;
-	/* A request of this file's own, whose answer comes at once. */
+	/* The current internal request, which is answered synchronously. */
 	uint64_t own;
 	bool is_own_done;
 	struct buf own_answer;
 };
 
-/* ---- Requests that are made here ---- */
+/* ---- Internal requests ---- */
 
-/* What a mount would ask beside. The body of the answer stands in g->own_answer. */
-static int ask(struct guest *g, const struct fuse_in_header *who, uint32_t opcode, uint64_t nodeid,
-	       const void *body, size_t len, const char *name)
+/* Runs a request that the guest's kernel would have sent, such as a lookup. Leaves the body of the
+ * reply in g->own_answer. */
+static int run_internal(struct guest *g, const struct fuse_in_header *who, uint32_t opcode,
+			uint64_t nodeid, const void *body, size_t len, const char *name)
 {
 	size_t name_len = name ? strlen(name) + 1 : 0;
 	struct fuse_in_header head = { .len = (uint32_t)(sizeof(head) + len + name_len),
@@ -85,7 +86,7 @@ static int ask(struct guest *g, const struct fuse_in_header *who, uint32_t opcod
 	return out.error;
 }
 
-/* The node of a path below the mount: "groups/billing/members". */
+/* Resolves a path relative to the mount point, such as "groups/billing/members". */
 static int find_node(struct guest *g, const struct fuse_in_header *who, const char *path,
 		     uint64_t *ret)
 {
@@ -100,7 +101,7 @@ static int find_node(struct guest *g, const struct fuse_in_header *who, const ch
 			return -ENAMETOOLONG;
 		memcpy(part, path, len);
 		part[len] = '\0';
-		r = ask(g, who, FUSE_LOOKUP, id, NULL, 0, part);
+		r = run_internal(g, who, FUSE_LOOKUP, id, NULL, 0, part);
 		if (r)
 			return r;
 		id = le64_load(g->own_answer.data);
@@ -110,9 +111,10 @@ static int find_node(struct guest *g, const struct fuse_in_header *who, const ch
 	return 0;
 }
 
-/* ---- Answers ---- */
+/* ---- Replies ---- */
 
-static void tell(struct guest *g, enum remote_kind kind, uint64_t serial, const struct buf *b)
+static void send_to_guest(struct guest *g, enum remote_kind kind, uint64_t serial,
+			  const struct buf *b)
 {
 	struct remote_head head = { .kind = kind, .session = g->session, .serial = serial };
 
@@ -148,7 +150,7 @@ static void forget_file(struct guest *g, struct guest_file *f)
 	free(f);
 }
 
-/* The file is known until it is closed. False: there is no memory for that. */
+/* Tracks an open file until it is closed. Returns false if out of memory. */
 static bool remember_file(struct guest *g, const struct task *t, uint64_t fh)
 {
 	struct guest_file *f = malloc(sizeof(*f));
@@ -161,19 +163,19 @@ static bool remember_file(struct guest *g, const struct task *t, uint64_t fh)
 	return true;
 }
 
-/* Whether this broker does what the session is for. */
+/* Whether this broker is the coordinator that the session needs. */
 static bool is_here(const struct fs *fs, uint64_t session)
 {
 	return remote_node(fs, (enum remote_for)(session & 1), false) == fs->be.node;
 }
 
-static void tell_opened(const struct handle *h, struct buf *out)
+static void describe_file(const struct handle *h, struct buf *out)
 {
 	if (h->ops->describe)
 		h->ops->describe(h, out);
 }
 
-/* It is answered: body is what follows the head. */
+/* Caches and sends the reply to a task. body is the part after the FUSE header. */
 static void finish(struct guest *g, struct task *t, const struct fuse_out_header *head,
 		   const void *body, size_t len)
 {
@@ -182,7 +184,7 @@ static void finish(struct guest *g, struct task *t, const struct fuse_out_header
 
 	if (t->opcode == FUSE_OPEN && !err && !remember_file(g, t, le64_load(body)))
 		err = -ENOMEM;
-	/* Nobody has interrupted it there: the request is for the next coordinator. */
+	/* The client did not cause this error, so the guest must retry on the next coordinator. */
 	else if ((err == -EINTR && g->is_ending) || (err && !is_here(g->fs, g->session)))
 		err = -EHOSTUNREACH;
 	else if (t->opcode == FUSE_RELEASE && find_file(g, t->fh))
@@ -196,10 +198,10 @@ static void finish(struct guest *g, struct task *t, const struct fuse_out_header
 	*g->fs->remark = '\0';
 	buf_put(&t->answer, body, err ? 0 : len);
 	if (t->opcode == FUSE_OPEN && !err)
-		tell_opened(slots_find(&g->fs->files, le64_load(body)), &t->answer);
+		describe_file(slots_find(&g->fs->files, le64_load(body)), &t->answer);
 	t->is_done = true;
 	if (!buf_err(&t->answer))
-		tell(g, REMOTE_ANSWER, t->serial, &t->answer);
+		send_to_guest(g, REMOTE_ANSWER, t->serial, &t->answer);
 }
 
 static void on_written(struct guest *g, const void *data, size_t len)
@@ -213,9 +215,9 @@ static void on_written(struct guest *g, const void *data, size_t len)
 	if (!head.unique) {
 		struct buf b = { .data = (uint8_t *)(uintptr_t)body, .len = len };
 
-		/* Something of a file that is polled. */
+		/* A notification. Only poll wakeups are passed on. */
 		if (head.error == FUSE_NOTIFY_POLL)
-			tell(g, REMOTE_NOTICE, 0, &b);
+			send_to_guest(g, REMOTE_NOTICE, 0, &b);
 		return;
 	}
 	if (head.unique == OWN_SERIALS + g->own) {
@@ -240,8 +242,7 @@ static ssize_t on_writev(int fd, struct iovec *iov, int cnt, void *ctx)
 	LIST_FOREACH_SAFE(pos, tmp, &fs->guests) {
 		struct guest *g = LIST_ENTRY(pos, struct guest, link);
 
-		/* Without memory the request is not answered, and the mount's user interrupts it.
-		 */
+		/* If out of memory, drop the reply. The client has to interrupt the request. */
 		if (g->fd != fd || buf_err(&all))
 			continue;
 		on_written(g, all.data, all.len);
@@ -288,7 +289,7 @@ static struct guest *guest_new(struct fs *fs, uint32_t node, uint64_t session)
 	char *argv[] = { "topicfs", NULL };
 	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
 	struct fuse_lowlevel_ops ops = { 0 };
-	struct fuse_in_header nobody = { 0 };
+	struct fuse_in_header no_caller = { 0 };
 	struct guest *g = calloc(1, sizeof(*g));
 
 	if (!g)
@@ -306,7 +307,7 @@ static struct guest *guest_new(struct fs *fs, uint32_t node, uint64_t session)
 	g->se = fuse_session_new(&args, &ops, sizeof(ops), fs);
 	fuse_opt_free_args(&args);
 	if (g->fd < 0 || !g->se || fuse_session_custom_io(g->se, &io, g->fd) ||
-	    ask(g, &nobody, FUSE_INIT, 0, &init, sizeof(init), NULL)) {
+	    run_internal(g, &no_caller, FUSE_INIT, 0, &init, sizeof(init), NULL)) {
 		guest_free(g);
 		return NULL;
 	}
@@ -324,7 +325,7 @@ static void interrupt(struct guest *g, uint64_t serial)
 	fs_process(g->fs, g->se, &m, sizeof(m));
 }
 
-/* Who waits is interrupted; the rest follows when all is answered. */
+/* Interrupts the guest's requests. guest_step() frees the guest when all are answered. */
 static void guest_end(struct guest *g)
 {
 	if (g->is_ending)
@@ -348,22 +349,22 @@ static bool is_busy(const struct guest *g)
 
 static void close_file(struct guest *g, struct guest_file *f)
 {
-	struct fuse_in_header nobody = { 0 };
+	struct fuse_in_header no_caller = { 0 };
 	struct fuse_release_in in = { .fh = f->fh };
 
-	if (ask(g, &nobody, FUSE_RELEASE, f->nodeid, &in, sizeof(in), NULL))
+	if (run_internal(g, &no_caller, FUSE_RELEASE, f->nodeid, &in, sizeof(in), NULL))
 		LOG_AT(LOG_WARN, "groups", 0, "cannot close a file that another mount opened");
 	forget_file(g, f);
 }
 
-/* Its files are closed: members leave. */
+/* Closes the guest's files, which makes its members leave their groups. */
 static void close_files(struct guest *g)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &g->files)
 		close_file(g, LIST_ENTRY(pos, struct guest_file, link));
 }
 
-/* Whether something is being done with the file, that is interrupted where it waits. */
+/* Interrupts the file's waiting requests, and returns whether any is still in progress. */
 static bool is_in_use(struct guest *g, uint64_t fh)
 {
 	bool is_busy = false;
@@ -412,19 +413,20 @@ void guest_free_all(struct fs *fs)
 
 /* ---- Requests ---- */
 
-/* A listing is made when it is read from its beginning, so it is; *ret_fh is to be closed. */
+/* Opens the directory and reads at position 0, which builds the listing. The caller must close
+ * *ret_fh. */
 static int begin_listing(struct guest *g, const struct fuse_in_header *who, uint64_t nodeid,
 			 const struct fuse_read_in *in, uint64_t *ret_fh)
 {
 	struct fuse_open_in open_in = { .flags = O_RDONLY };
 	struct fuse_read_in first = *in;
-	int r = ask(g, who, FUSE_OPENDIR, nodeid, &open_in, sizeof(open_in), NULL);
+	int r = run_internal(g, who, FUSE_OPENDIR, nodeid, &open_in, sizeof(open_in), NULL);
 
 	if (r)
 		return r;
 	first.fh = *ret_fh = le64_load(g->own_answer.data);
 	first.offset = 0;
-	return ask(g, who, FUSE_READDIR, nodeid, &first, sizeof(first), NULL);
+	return run_internal(g, who, FUSE_READDIR, nodeid, &first, sizeof(first), NULL);
 }
 
 static void list_names(struct guest *g, struct task *t, const struct fuse_in_header *who,
@@ -438,10 +440,11 @@ static void list_names(struct guest *g, struct task *t, const struct fuse_in_hea
 	out.error = begin_listing(g, who, t->nodeid, in, &end.fh);
 	next.fh = end.fh;
 	if (!out.error && in->offset)
-		out.error = ask(g, who, FUSE_READDIR, t->nodeid, &next, sizeof(next), NULL);
+		out.error =
+			run_internal(g, who, FUSE_READDIR, t->nodeid, &next, sizeof(next), NULL);
 	buf_init(&names);
 	buf_put(&names, g->own_answer.data, g->own_answer.len);
-	if (end.fh && ask(g, who, FUSE_RELEASEDIR, t->nodeid, &end, sizeof(end), NULL))
+	if (end.fh && run_internal(g, who, FUSE_RELEASEDIR, t->nodeid, &end, sizeof(end), NULL))
 		out.error = -EIO;
 	if (buf_err(&names))
 		out.error = -ENOMEM;
@@ -449,7 +452,7 @@ static void list_names(struct guest *g, struct task *t, const struct fuse_in_hea
 	buf_fini(&names);
 }
 
-/* The node that the message is about, into its head: by path, or by the open file. */
+/* Sets the node id in the request's header, from the path or else from the open file. */
 static int place(struct guest *g, struct task *t, struct buf *m, const char *path)
 {
 	struct fuse_in_header *head = (void *)m->data;
@@ -470,7 +473,7 @@ static int place(struct guest *g, struct task *t, struct buf *m, const char *pat
 	return r;
 }
 
-/* Processes of different machines may have one number. */
+/* Maps the pid into a range for the guest's broker, because pids on different machines collide. */
 static uint32_t foreign_pid(const struct guest *g, uint32_t pid)
 {
 	return pid % SESSION_FOREIGN + (g->node % 511 + 1) * SESSION_FOREIGN;
@@ -485,7 +488,7 @@ static void begin(struct guest *g, struct task *t, const char *path, struct buf 
 	head->unique = t->serial;
 	out.error = place(g, t, m, path);
 	if (!out.error && t->opcode == FUSE_RELEASE && is_in_use(g, t->fh)) {
-		/* The mount has ended. */
+		/* This happens only when the guest's mount has ended. */
 		find_file(g, t->fh)->is_closed = true;
 		t->fh = 0;
 		out.error = -EINPROGRESS;
@@ -498,7 +501,7 @@ static void begin(struct guest *g, struct task *t, const char *path, struct buf 
 		fs_process(g->fs, g->se, m->data, m->len);
 }
 
-/* The mount knows the answers to what is older. */
+/* Drops the cached replies before `oldest`, which the guest has received. */
 static void forget_answered(struct guest *g, uint64_t oldest)
 {
 	g->oldest = MAX(g->oldest, oldest);
@@ -513,7 +516,7 @@ static void forget_answered(struct guest *g, uint64_t oldest)
 	}
 }
 
-/* What its own kernel says of who asks. */
+/* The caller's command name and groups, as the guest's kernel reports them. */
 struct caller {
 	char comm[17];
 	uint32_t *gids; /* owned */
@@ -546,13 +549,13 @@ static void on_request(struct guest *g, uint64_t serial, const char *path, struc
 		return;
 	}
 	if (t && t->is_done)
-		tell(g, REMOTE_ANSWER, serial, &t->answer);
-	/* A late copy of one that was answered is not done again. */
+		send_to_guest(g, REMOTE_ANSWER, serial, &t->answer);
+	/* Never run a duplicate of a request that is in progress or answered. */
 	if (t || serial < g->oldest)
 		return;
 	t = calloc(1, sizeof(*t));
 	if (!t)
-		return; /* it comes again */
+		return; /* the guest will resend it */
 	if (head->pid)
 		head->pid = foreign_pid(g, head->pid);
 	if (caller->cnt || *caller->comm)
@@ -564,7 +567,7 @@ static void on_request(struct guest *g, uint64_t serial, const char *path, struc
 	begin(g, t, path, m);
 }
 
-/* NULL: it is to begin anew, with a session above *ret_newest. */
+/* Finds or creates the guest. After NULL, the sender must start a session above *ret_newest. */
 static struct guest *find_guest(struct fs *fs, uint32_t node, const struct remote_head *head,
 				uint64_t *ret_newest)
 {
@@ -575,7 +578,7 @@ static struct guest *find_guest(struct fs *fs, uint32_t node, const struct remot
 			continue;
 		if (g->session == head->session)
 			return g;
-		/* A late message; or the clock went back before the mount began. */
+		/* Either the message is late, or the clock went back before the mount started. */
 		if (g->session > head->session) {
 			*ret_newest = g->session;
 			return NULL;
@@ -585,8 +588,8 @@ static struct guest *find_guest(struct fs *fs, uint32_t node, const struct remot
 	return head->kind == REMOTE_FIRST ? guest_new(fs, node, head->session) : NULL;
 }
 
-/* Whether it is about a file that was open in this session, which was ended since, and begun anew
- * by a late copy of its first request. */
+/* Whether the request refers to a file that was lost. That happens if the session ended and a late
+ * duplicate of its first request recreated it. */
 static bool is_torn(const struct guest *g, uint64_t serial, const char *path, const struct buf *m)
 {
 	const struct fuse_in_header *head = (const void *)m->data;
@@ -616,13 +619,13 @@ void guest_on_request(struct fs *fs, uint32_t node, const struct remote_head *he
 	path_len = cur_get_le16(&c);
 	path = cur_get(&c, path_len);
 	get_caller(&c, &caller);
-	/* A copy, since libfuse wants its structs aligned. */
+	/* Copy the request, because libfuse needs aligned structs. */
 	buf_init(&m);
 	len = cur_left(&c);
 	buf_put(&m, cur_get(&c, len), len);
 	if (c.err || !path_len || path[path_len - 1] || buf_err(&m) ||
 	    len < sizeof(struct fuse_in_header)) {
-		/* It is none. */
+		/* Ignore a malformed request. */
 	} else if (is_torn(g, head->serial, path, &m)) {
 		unknown.serial = g->session;
 		guest_end(g);

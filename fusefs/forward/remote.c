@@ -1,7 +1,4 @@
-/*
- * The mount that hands requests about groups and producers on: to whom, when, and what comes back.
- * See remote.h.
- */
+/* The sending side of forwarding (remote.h): queueing, retries, failover and replies. */
 #include "fusefs/forward/remote_impl.h"
 
 #include "fusefs/backend_groups.h"
@@ -16,14 +13,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A request that was not answered for so long is sent again: it may be lost. */
-#define AGAIN_MS 1000
-/* The same where the other broker knew nothing of this mount: it may be about to coordinate. */
-#define UNKNOWN_AGAIN_MS 20
-/* How often all requests are looked at. */
-#define LOOK_MS 250
-/* So many answers may stand at the coordinator, and twice as many as requests wait. */
-#define ANSWERS_KEPT 256
+/* An unanswered request is resent after this long, in case it was lost. */
+#define RESEND_MS 1000
+/* The delay after REMOTE_UNKNOWN. The other broker may be about to become the coordinator. */
+#define UNKNOWN_RETRY_MS 20
+/* How often all requests are checked. */
+#define CHECK_MS 250
+/* The coordinator caches at most this many replies, plus two for each pending request. */
+#define REPLIES_CACHED 256
 
 int remote_new(struct fs *fs)
 {
@@ -37,16 +34,16 @@ int remote_new(struct fs *fs)
 		r->fs = fs;
 		r->what = (enum remote_for)i;
 		list_init(&r->files);
-		list_init(&r->asked);
+		list_init(&r->requests);
 		list_init(&r->due);
 	}
 	return 0;
 }
 
-void asked_free(struct asked *a)
+void remote_req_free(struct remote_req *a)
 {
 	relay_unpark(a->r->fs, a->relay_place);
-	a->r->asked_cnt--;
+	a->r->request_cnt--;
 	list_remove(&a->link);
 	list_remove(&a->due);
 	buf_fini(&a->body);
@@ -85,7 +82,7 @@ bool remote_is_away(const struct fs *fs)
 	return fs->remote && remote_node(fs, REMOTE_FOR_GROUPS, false) != fs->be.node;
 }
 
-/* ---- Asking ---- */
+/* ---- Sending ---- */
 
 void remote_set_who(fuse_req_t req, struct fuse_in_header *ret)
 {
@@ -103,7 +100,7 @@ static void set_owner(const struct remote_file *f, struct fuse_in_header *ret)
 	ret->pid = f->who.pid;
 }
 
-static void set_due(struct remote *r, struct asked *a)
+static void set_due(struct remote *r, struct remote_req *a)
 {
 	if (list_is_empty(&a->due))
 		list_put(&r->due, &a->due);
@@ -113,9 +110,9 @@ static void on_interrupt(fuse_req_t req, void *data)
 {
 	struct remote *r = data;
 
-	/* It is looked at in the next step: this may be the middle of asking. */
-	LIST_FOREACH(pos, &r->asked) {
-		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+	/* Defer the work to the next step, because this may be called from remote_ask(). */
+	LIST_FOREACH(pos, &r->requests) {
+		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 		if (a->req != req)
 			continue;
@@ -124,26 +121,26 @@ static void on_interrupt(fuse_req_t req, void *data)
 	}
 }
 
-/* The coordinator keeps its answers from the oldest request on: a read that waits for long is ended
- * there, and asked anew. */
-static bool is_old(const struct remote *r, const struct asked *a)
+/* The coordinator caches all replies since the oldest pending request. To bound that cache, a read
+ * that has waited too long is interrupted and sent again as a new request. */
+static bool is_old(const struct remote *r, const struct remote_req *a)
 {
 	return a->head.opcode == FUSE_READ && a->req && a->sent_ms &&
-	       (r->serial - a->serial) / 2 > ANSWERS_KEPT + 2 * r->asked_cnt;
+	       (r->serial - a->serial) / 2 > REPLIES_CACHED + 2 * r->request_cnt;
 }
 
-static void look_at_oldest(struct remote *r)
+static void check_oldest(struct remote *r)
 {
-	struct asked *a = LIST_ENTRY(r->asked.next, struct asked, link);
+	struct remote_req *a = LIST_ENTRY(r->requests.next, struct remote_req, link);
 
-	if (!a->is_told && is_old(r, a))
+	if (!a->interrupt_sent && is_old(r, a))
 		set_due(r, a);
 }
 
-struct asked *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f, uint32_t opcode,
-			 const void *body, size_t len)
+struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f,
+			      uint32_t opcode, const void *body, size_t len)
 {
-	struct asked *a = calloc(1, sizeof(*a));
+	struct remote_req *a = calloc(1, sizeof(*a));
 
 	if (a) {
 		buf_init(&a->body);
@@ -155,7 +152,7 @@ struct asked *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f
 			fuse_reply_err(req, ENOMEM);
 		return NULL;
 	}
-	/* Even, as FUSE's own: the next number is that of an interrupt. */
+	/* Serials are even, as in FUSE. The following odd number is the request's interrupt. */
 	r->serial += 2;
 	a->serial = r->serial;
 	a->r = r;
@@ -170,22 +167,23 @@ struct asked *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f
 		set_owner(f, &a->head);
 	list_init(&a->link);
 	list_init(&a->due);
-	list_put(&r->asked, &a->link);
-	r->asked_cnt++;
+	list_put(&r->requests, &a->link);
+	r->request_cnt++;
 	set_due(r, a);
-	look_at_oldest(r);
+	check_oldest(r);
 	if (req)
 		fuse_req_interrupt_func(req, on_interrupt, r);
 	return a;
 }
 
-static bool opens(const struct asked *a)
+static bool opens(const struct remote_req *a)
 {
 	return a->head.opcode == FUSE_OPEN;
 }
 
-/* What the coordinator cannot ask its own kernel; it matters where something is begun. */
-static void put_caller(struct buf *b, const struct asked *a)
+/* Adds the caller's command name and groups, which the coordinator cannot get from its own kernel.
+ * Only opens and writes need them. */
+static void put_caller(struct buf *b, const struct remote_req *a)
 {
 	bool matters = a->req && (opens(a) || a->head.opcode == FUSE_WRITE);
 	uint32_t *gids = NULL;
@@ -193,9 +191,9 @@ static void put_caller(struct buf *b, const struct asked *a)
 	unsigned cnt = 0;
 
 	if (matters) {
-		/* A thread may have a name of its own. */
+		/* Use the thread's id, because a thread may have its own name. */
 		session_comm(fuse_req_ctx(a->req)->pid, comm, sizeof(comm));
-		/* Without memory its own group counts. */
+		/* If out of memory, only the primary group applies. */
 		if (session_groups((int32_t)a->head.pid, &gids, &cnt))
 			cnt = 0;
 	}
@@ -205,7 +203,7 @@ static void put_caller(struct buf *b, const struct asked *a)
 	free(gids);
 }
 
-static void put_message(const struct asked *a, struct buf *b)
+static void put_message(const struct remote_req *a, struct buf *b)
 {
 	const char *path = a->path ? a->path : "";
 	struct fuse_in_header head = a->head;
@@ -221,26 +219,28 @@ static void put_message(const struct asked *a, struct buf *b)
 	buf_put(b, a->name, name_len);
 	if (buf_err(b) || a->path || !a->f)
 		return;
-	/* All that is about an open file begins with it. */
+	/* Every request about an open file starts with the file handle. */
 	le64_store(b->data + at, a->f->fh);
 	if (a->head.opcode == FUSE_READ)
 		le64_store(b->data + at + 8, le64_load(b->data + at + 8) - a->f->base);
 }
 
-static void hand_on(struct remote *r, struct asked *a)
+static void send_request(struct remote *r, struct remote_req *a)
 {
-	struct remote_head head = { .session = r->session,
-				    .serial = a->serial,
-				    .oldest = LIST_ENTRY(r->asked.next, struct asked, link)->serial,
-				    .kind = r->is_known ? REMOTE_REQUEST : REMOTE_FIRST };
+	struct remote_head head = {
+		.session = r->session,
+		.serial = a->serial,
+		.oldest = LIST_ENTRY(r->requests.next, struct remote_req, link)->serial,
+		.kind = r->is_known ? REMOTE_REQUEST : REMOTE_FIRST
+	};
 	struct buf b;
 
 	buf_init(&b);
 	put_message(a, &b);
-	/* It waits there: it has been in good hands until now. */
+	/* The request was waiting on the coordinator, so its timeout restarts. */
 	if (a->sent_ms)
 		a->since_ms = r->mono_ms;
-	/* It may have started again since: who is not known yet cannot say so. */
+	/* The coordinator may have restarted. It cannot report that before its first reply. */
 	a->is_again |= a->sent_ms && !r->is_known;
 	a->sent_ms = MAX(r->mono_ms, 1);
 	if (!buf_err(&b))
@@ -251,7 +251,7 @@ static void hand_on(struct remote *r, struct asked *a)
 bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req)
 {
 	struct fuse_open_in in = { .flags = f->flags };
-	struct asked *a = remote_ask(r, req, f, FUSE_OPEN, &in, sizeof(in));
+	struct remote_req *a = remote_ask(r, req, f, FUSE_OPEN, &in, sizeof(in));
 
 	if (!a)
 		return false;
@@ -263,8 +263,8 @@ bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req)
 	return true;
 }
 
-/* Whether it counts for it which member the process is. */
-static bool is_of_member(const struct asked *a)
+/* Whether the result depends on which group member the calling process is. */
+static bool is_of_member(const struct remote_req *a)
 {
 	if (a->head.opcode == FUSE_LOOKUP)
 		return !strcmp(a->name, "self");
@@ -273,9 +273,9 @@ static bool is_of_member(const struct asked *a)
 	return a->head.opcode == FUSE_WRITE && group_is_control(a->f->h->kind);
 }
 
-/* A process that commits, seeks or rejects does so as the member that it is: its streams are opened
- * there before. */
-static bool waits_for_member(struct remote *r, const struct asked *a)
+/* A process commits, seeks or rejects as a group member, so its streams must first be open on the
+ * coordinator. Starts those opens, and returns whether the request must wait for them. */
+static bool waits_for_member(struct remote *r, const struct remote_req *a)
 {
 	bool waits = false;
 
@@ -297,8 +297,8 @@ static bool waits_for_member(struct remote *r, const struct asked *a)
 	return waits;
 }
 
-/* What is about an open file waits until the coordinator knows that. */
-static bool may_go(struct remote *r, const struct asked *a)
+/* Whether the request can be sent. If its file is not open on the coordinator, starts the open. */
+static bool can_send(struct remote *r, const struct remote_req *a)
 {
 	struct remote_file *f = a->f;
 
@@ -306,7 +306,7 @@ static bool may_go(struct remote *r, const struct asked *a)
 		return false;
 	if (!f || opens(a))
 		return true;
-	/* The request that is written to `join` again is what the others wait for. */
+	/* Client requests wait until the subscription has been written to `join` again. */
 	if (f->fh)
 		return !f->is_opening || !a->req;
 	if (!f->is_opening)
@@ -314,21 +314,21 @@ static bool may_go(struct remote *r, const struct asked *a)
 	return false;
 }
 
-/* What waited for the file may go. */
+/* Releases the requests that waited for the file to be opened. */
 static void file_is_open(struct remote *r, struct remote_file *f)
 {
 	f->is_opening = false;
-	LIST_FOREACH(pos, &r->asked) {
-		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+	LIST_FOREACH(pos, &r->requests) {
+		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 		if ((a->f == f || r->has_absent) && !a->sent_ms)
 			set_due(r, a);
 	}
 }
 
-/* ---- Coordinators ---- */
+/* ---- Coordinator changes ---- */
 
-/* Nothing that the last one had of us counts. */
+/* Starts a session with `node`. All state on the previous coordinator is treated as lost. */
 static void begin_session(struct remote *r, uint32_t node)
 {
 	r->node = node;
@@ -351,22 +351,22 @@ static void begin_session(struct remote *r, uint32_t node)
 		if (f->h->poll)
 			fuse_lowlevel_notify_poll(f->h->poll);
 	}
-	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
-		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
+		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 		a->is_again |= a->sent_ms != 0;
 		a->sent_ms = 0;
 		if (a->req)
 			set_due(r, a);
 		else
-			asked_free(a);
+			remote_req_free(a);
 	}
 	if (node)
 		remote_transactions_resume(r);
 }
 
-/* What the user is told; he asked at `a`. */
-static void refuse(struct asked *a, int err, const char *sentence)
+/* Replies to the client with an error, and adds any message to `errors`. */
+static void refuse(struct remote_req *a, int err, const char *sentence)
 {
 	struct where w = { .kind = NODE_GROUPS };
 	fuse_req_t req = a->req;
@@ -384,37 +384,37 @@ static void refuse(struct asked *a, int err, const char *sentence)
 		fs_refuse(req, err, &w, a->name, "%s", sentence);
 }
 
-/* An initial open has failed. */
+/* Frees a file whose first open has failed. */
 static void drop_file(struct remote *r, struct remote_file *f)
 {
 	struct handle *h = f->h;
 
-	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
-		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
+		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 		if (a->f == f)
-			asked_free(a);
+			remote_req_free(a);
 	}
 	h->priv = NULL;
 	remote_file_free(f);
 	handle_free(r->fs, h);
 }
 
-static void fail(struct remote *r, struct asked *a, int err, const char *sentence)
+static void fail(struct remote *r, struct remote_req *a, int err, const char *sentence)
 {
 	struct remote_file *f = opens(a) && a->req ? a->f : NULL;
 
 	if (a->f && a->head.opcode == FUSE_WRITE)
-		a->f->is_unsure |= err == -EHOSTUNREACH || err == -EINTR;
+		a->f->is_in_doubt |= err == -EHOSTUNREACH || err == -EINTR;
 	list_remove(&a->link);
 	refuse(a, err, sentence);
 	if (f)
 		drop_file(r, f);
-	asked_free(a);
+	remote_req_free(a);
 }
 
-/* Whether it is over: nobody waits for it, or nobody has taken it for long. */
-static bool gives_up(struct remote *r, struct asked *a)
+/* Fails an unsent request that was interrupted or has timed out. Returns true if it did. */
+static bool try_give_up(struct remote *r, struct remote_req *a)
 {
 	const char *why = a->sent_ms || !a->req ? NULL : remote_why_give_up(r, a);
 
@@ -427,17 +427,17 @@ static bool gives_up(struct remote *r, struct asked *a)
 	return why;
 }
 
-static void interrupt(struct remote *r, const struct asked *a)
+static void interrupt(struct remote *r, const struct remote_req *a)
 {
-	struct asked copy = { .serial = a->serial, .head = a->head };
+	struct remote_req copy = { .serial = a->serial, .head = a->head };
 
 	copy.head.opcode = FUSE_INTERRUPT;
 	list_init(&copy.link);
 	buf_init(&copy.body);
-	hand_on(r, &copy);
+	send_request(r, &copy);
 }
 
-static uint64_t read_offset(const struct asked *a)
+static uint64_t read_offset(const struct remote_req *a)
 {
 	struct fuse_read_in in;
 
@@ -445,9 +445,9 @@ static uint64_t read_offset(const struct asked *a)
 	return in.offset;
 }
 
-/* A coordinator's stream begins where it is read first. That may be before the end of what the last
- * one gave: bash goes back to the end of the line that it has used. */
-static void place_stream(const struct asked *a)
+/* A stream on a new coordinator starts at the position of its first read. That may be before
+ * the end of the previous read, because bash seeks back to the end of the line it has used. */
+static void place_stream(const struct remote_req *a)
 {
 	struct remote_file *f = a->f;
 
@@ -457,13 +457,13 @@ static void place_stream(const struct asked *a)
 	f->is_begun = true;
 }
 
-static void look_at(struct remote *r, struct asked *a)
+static void check_request(struct remote *r, struct remote_req *a)
 {
 	if (!a->since_ms)
 		a->since_ms = r->mono_ms;
-	if (gives_up(r, a))
+	if (try_give_up(r, a))
 		return;
-	/* It was asked for the rest of what another broker has begun to give. */
+	/* The read needs the rest of a record or text from the previous coordinator. */
 	if (a->head.opcode == FUSE_READ && a->f && remote_is_cut(r->fs, a->f, read_offset(a))) {
 		fail(r, a, -ESTALE, remote_cut_text(a->f->h));
 		return;
@@ -472,28 +472,28 @@ static void look_at(struct remote *r, struct asked *a)
 		set_due(r, a);
 		return;
 	}
-	if ((a->is_interrupted || is_old(r, a)) && !a->is_told) {
-		/* Where this broker coordinates, the answer comes at once, and ends it. */
-		a->is_told = true;
+	if ((a->is_interrupted || is_old(r, a)) && !a->interrupt_sent) {
+		/* If this broker is the coordinator, the reply arrives at once and frees `a`. */
+		a->interrupt_sent = true;
 		interrupt(r, a);
 		return;
 	}
-	if (a->sent_ms && r->mono_ms - a->sent_ms < AGAIN_MS)
+	if (a->sent_ms && r->mono_ms - a->sent_ms < RESEND_MS)
 		return;
-	/* The interrupt may be lost, too. */
-	a->is_told = false;
-	if (may_go(r, a)) {
+	/* The interrupt may have been lost too. */
+	a->interrupt_sent = false;
+	if (can_send(r, a)) {
 		place_stream(a);
-		hand_on(r, a);
+		send_request(r, a);
 	}
 }
 
-/* Looks for what is to be sent again. */
-static void look_at_all(struct remote *r)
+/* Schedules a check of every request, to find those that must be resent. */
+static void check_all(struct remote *r)
 {
-	r->looked_ms = r->mono_ms;
-	LIST_FOREACH(pos, &r->asked)
-		set_due(r, LIST_ENTRY(pos, struct asked, link));
+	r->checked_ms = r->mono_ms;
+	LIST_FOREACH(pos, &r->requests)
+		set_due(r, LIST_ENTRY(pos, struct remote_req, link));
 }
 
 static void step(struct remote *r)
@@ -506,10 +506,10 @@ static void step(struct remote *r)
 	now.next->prev = now.prev->next = &now;
 	list_init(&r->due);
 	while (!list_is_empty(&now)) {
-		struct asked *a = LIST_ENTRY(now.next, struct asked, due);
+		struct remote_req *a = LIST_ENTRY(now.next, struct remote_req, due);
 
 		list_remove(&a->due);
-		look_at(r, a);
+		check_request(r, a);
 	}
 }
 
@@ -517,26 +517,26 @@ void remote_step(struct fs *fs, int64_t mono_ms)
 {
 	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++) {
 		struct remote *r = &fs->remote[i];
-		uint32_t node = remote_node(fs, r->what, !list_is_empty(&r->asked));
+		uint32_t node = remote_node(fs, r->what, !list_is_empty(&r->requests));
 
 		r->mono_ms = mono_ms;
 		if (node != r->node)
 			begin_session(r, node);
-		if (mono_ms - r->looked_ms >= LOOK_MS)
-			look_at_all(r);
+		if (mono_ms - r->checked_ms >= CHECK_MS)
+			check_all(r);
 		step(r);
 	}
 }
 
-/* ---- Answers ---- */
+/* ---- Replies ---- */
 
-/* The coordinator knows the file now; of `join` it has to hear the request again. */
-static void on_open(struct remote *r, struct remote_file *f, const struct asked *asked,
+/* The file is open on the coordinator. For a reopened `join`, replays the last subscription. */
+static void on_open(struct remote *r, struct remote_file *f, const struct remote_req *asked,
 		    fuse_req_t req, const uint8_t *body, size_t len)
 {
 	struct fuse_write_in in = { .size = (uint32_t)f->join.len };
 	struct fuse_open_out out;
-	struct asked *a;
+	struct remote_req *a;
 
 	memcpy(&out, body, sizeof(out));
 	f->fh = out.fh;
@@ -558,7 +558,7 @@ static void on_open(struct remote *r, struct remote_file *f, const struct asked 
 		file_is_open(r, f);
 }
 
-static void on_read(struct remote *r, struct remote_file *f, const struct asked *a,
+static void on_read(struct remote *r, struct remote_file *f, const struct remote_req *a,
 		    const uint8_t *body, size_t len)
 {
 	struct fuse_read_in in;
@@ -574,8 +574,9 @@ static void on_read(struct remote *r, struct remote_file *f, const struct asked 
 	remote_put(r->fs, f);
 }
 
-/* A request that was taken is written again to the next coordinator; a sign of life is not. */
-static void on_write(struct remote *r, struct remote_file *f, const struct asked *a, bool is_own)
+/* Saves an accepted `join` request for replay on the next coordinator, unless it is a heartbeat. */
+static void on_write(struct remote *r, struct remote_file *f, const struct remote_req *a,
+		     bool is_own)
 {
 	size_t len = a->body.len - sizeof(struct fuse_write_in);
 
@@ -588,8 +589,9 @@ static void on_write(struct remote *r, struct remote_file *f, const struct asked
 	remote_put(r->fs, f);
 }
 
-/* Who makes one of that name next does so here: it is to be gone here, too. */
-static void reply_deleted(struct fs *fs, const struct asked *a, fuse_req_t req)
+/* Replies once this broker also knows that the group is deleted. A following mkdir of the same name
+ * is handled locally. */
+static void reply_deleted(struct fs *fs, const struct remote_req *a, fuse_req_t req)
 {
 	const struct be_group *g = a->group ? fs->groups->find(fs->groups->ctx, a->name) : NULL;
 	struct parked *p;
@@ -603,7 +605,7 @@ static void reply_deleted(struct fs *fs, const struct asked *a, fuse_req_t req)
 		p->group = g;
 }
 
-static void succeed(struct remote *r, struct asked *a, const uint8_t *body, size_t len)
+static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body, size_t len)
 {
 	struct remote_file *f = a->f;
 	fuse_req_t req = a->req;
@@ -641,23 +643,23 @@ static void succeed(struct remote *r, struct asked *a, const uint8_t *body, size
 		fuse_reply_err(req, 0);
 }
 
-/* A file could not be opened again: whoever waits for it is told. */
+/* A file could not be reopened. Fails all requests that wait for it. */
 static void fail_all(struct remote *r, struct remote_file *f, int err, const char *sentence)
 {
 	f->is_refused = true;
 	file_is_open(r, f);
-	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
-		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
+		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 		if (a->f != f || !a->req)
 			continue;
 		refuse(a, err, sentence);
-		asked_free(a);
+		remote_req_free(a);
 	}
 }
 
-/* It was done, and something is to be said of it. */
-static void remark(struct remote *r, const struct asked *a, int err, const char *sentence)
+/* Adds a note to `errors` about a request that succeeded. */
+static void remark(struct remote *r, const struct remote_req *a, int err, const char *sentence)
 {
 	struct be_caller c;
 
@@ -665,10 +667,10 @@ static void remark(struct remote *r, const struct asked *a, int err, const char 
 	fs_note(r->fs, err, &c, a->f->h, sentence);
 }
 
-static struct asked *find(const struct remote *r, uint64_t serial)
+static struct remote_req *find(const struct remote *r, uint64_t serial)
 {
-	LIST_FOREACH(pos, &r->asked) {
-		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+	LIST_FOREACH(pos, &r->requests) {
+		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 		if (a->serial == serial)
 			return a;
@@ -676,26 +678,26 @@ static struct asked *find(const struct remote *r, uint64_t serial)
 	return NULL;
 }
 
-static void ask_anew(struct remote *r, struct asked *a)
+static void requeue(struct remote *r, struct remote_req *a)
 {
 	list_remove(&a->link);
-	list_put(&r->asked, &a->link);
+	list_put(&r->requests, &a->link);
 	r->serial += 2;
 	a->serial = r->serial;
 	a->since_ms = r->mono_ms;
 	a->sent_ms = 0;
-	a->is_told = false;
+	a->interrupt_sent = false;
 	set_due(r, a);
 }
 
-/* A directory was made or removed by the coordinator before, which could not say so any more. */
-static bool was_done(const struct asked *a, int err)
+/* Whether the error only shows that an earlier, unacknowledged mkdir or rmdir took effect. */
+static bool was_done(const struct remote_req *a, int err)
 {
 	return a->is_again && ((a->head.opcode == FUSE_RMDIR && err == -ENOENT) ||
 			       (a->head.opcode == FUSE_MKDIR && err == -EEXIST));
 }
 
-static void on_answer(struct remote *r, struct asked *a, const void *data, size_t len)
+static void on_answer(struct remote *r, struct remote_req *a, const void *data, size_t len)
 {
 	char sentence[512] = "";
 	struct cursor c;
@@ -712,21 +714,21 @@ static void on_answer(struct remote *r, struct asked *a, const void *data, size_
 		return;
 	memcpy(sentence, text, text_len);
 	len = cur_left(&c);
-	/* It moves: the request is for the next one. */
+	/* The coordinator is moving. Resend the request to the next one. */
 	if (err == -EHOSTUNREACH) {
 		a->is_again = true;
 		a->sent_ms = 0;
 		return;
 	}
 	if (err == -EINTR && a->head.opcode == FUSE_READ && a->req && !a->is_interrupted) {
-		ask_anew(r, a);
+		requeue(r, a);
 		return;
 	}
-	/* What it is now is told instead. */
+	/* The mkdir succeeded earlier. Look up the directory to get its attributes. */
 	if (was_done(a, err) && a->head.opcode == FUSE_MKDIR) {
 		a->head.opcode = FUSE_LOOKUP;
 		buf_reset(&a->body);
-		ask_anew(r, a);
+		requeue(r, a);
 		return;
 	}
 	if (was_done(a, err)) {
@@ -738,11 +740,11 @@ static void on_answer(struct remote *r, struct asked *a, const void *data, size_
 		if (*sentence && a->req && a->f)
 			remark(r, a, note, sentence);
 		succeed(r, a, cur_get(&c, len), len);
-		asked_free(a);
+		remote_req_free(a);
 	} else if (!a->req && a->f) {
 		struct remote_file *f = a->f;
 
-		asked_free(a);
+		remote_req_free(a);
 		fail_all(r, f, err, sentence);
 	} else {
 		fail(r, a, err, sentence);
@@ -753,7 +755,7 @@ static void on_message(struct fs *fs, uint32_t node, const struct remote_head *h
 		       const void *data, size_t len)
 {
 	struct remote *r = &fs->remote[head->session & 1];
-	struct asked *a;
+	struct remote_req *a;
 	struct handle *h;
 
 	if (node != r->node || head->session != r->session)
@@ -762,7 +764,7 @@ static void on_message(struct fs *fs, uint32_t node, const struct remote_head *h
 	case REMOTE_UNKNOWN:
 		r->session = MAX(r->session, head->serial);
 		begin_session(r, node);
-		r->pause_ms = r->mono_ms + UNKNOWN_AGAIN_MS;
+		r->pause_ms = r->mono_ms + UNKNOWN_RETRY_MS;
 		break;
 	case REMOTE_NOTICE:
 		h = len >= 8 ? slots_find(&fs->files, le64_load(data)) : NULL;
@@ -787,7 +789,7 @@ void remote_on_answer(struct fs *fs, uint32_t node, const struct remote_head *he
 	const struct fuse_buf *message = fs->message;
 	struct fuse_session *asks = fs->asks;
 
-	/* Where this broker is the coordinator, its guest's request is being done meanwhile. */
+	/* If this broker is the coordinator, this runs inside the guest's request. */
 	fs->message = NULL;
 	fs->asks = NULL;
 	on_message(fs, node, head, data, len);

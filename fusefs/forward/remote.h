@@ -1,15 +1,17 @@
 /*
- * Consumer groups, and producers, on the mounts of a cluster. One broker coordinates the groups,
- * and what stands below groups/ is its; another one, or the same, owns all producers. Both can be
- * used on every mount, since the other brokers hand requests about them on, as FUSE has them.
- * remote.c is the mount that hands on; guest.c does the requests, by a session of libfuse for each
- * such mount, so that the code of a mount of its own serves both.
+ * Request forwarding between the mounts of a cluster. One broker coordinates the groups and
+ * transactions, and serves groups/ and transactions/. Another broker, or the same one, coordinates
+ * the resumable producers. These files work on every mount, because the other brokers forward the
+ * FUSE requests to the coordinator.
  *
- * A request is sent again until it is answered, and done once. An open file is opened again where
- * another broker coordinates the groups now: a stream goes on at what is committed.
+ * remote.c is the sending side. guest.c is the receiving side. It runs one libfuse session for each
+ * sending mount, so the same code serves local and forwarded requests.
  *
- * Requests about producers go this way also where their owner is this broker. A write may have to
- * be done again by another owner, so it names its position in any case.
+ * A request is resent until it is answered, and is executed only once. When the coordinator
+ * changes, open files are reopened on the new one, and a stream resumes at the committed offset.
+ *
+ * Producer requests take this path even if this broker is their coordinator. Another coordinator
+ * may have to repeat a write, so every write carries an explicit position.
  */
 #ifndef TOPICFS_FUSEFS_REMOTE_H
 #define TOPICFS_FUSEFS_REMOTE_H
@@ -18,67 +20,72 @@
 
 struct remote;
 
-/* What brokers do for all mounts. Sessions tell by their lowest bit what they are for. */
+/* The coordinator roles. The lowest bit of a session number holds the role. */
 enum remote_for { REMOTE_FOR_GROUPS, REMOTE_FOR_PRODUCERS, REMOTE_FOR_CNT };
-/* The broker that does it; 0: none for the moment. is_asked: a request waits for it. */
+/* The coordinator's node ID, or 0 if there is none at the moment. is_asked means that a request is
+ * waiting for one. */
 uint32_t remote_node(const struct fs *fs, enum remote_for what, bool is_asked);
 
-/* ---- The mount that hands on ---- */
+/* ---- The sending side ---- */
 
 MUST_CHECK int remote_new(struct fs *fs);
 void remote_free(struct fs *fs);
-/* Whether another broker coordinates the groups, or none does for the moment. */
+/* Whether this broker is in a cluster and is not the group coordinator. */
 bool remote_is_away(const struct fs *fs);
-/* Whether the coordinator says the text of such files, and how long it is. */
+/* Whether this kind is a status file whose text and size come from the coordinator. */
 bool remote_is_text(enum node_kind kind);
-/* Whether requests for this open file go there. One that was opened while this broker coordinated
- * the groups is handed over by that. What a member does that joined there goes that way also where
- * this broker coordinates since. req may be NULL for a producer's. */
+/*
+ * Whether requests for this open file must be forwarded. A file that was opened locally is handed
+ * over by its first forwarded request. If a process joined a group through forwarding, its control
+ * requests are forwarded too, even after this broker becomes the coordinator. req may be NULL for a
+ * producer's file.
+ */
 bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h);
-/* They take over the request. */
+/* These functions take ownership of the request. */
 void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags);
 void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags);
 /* As file_ops.forward_read: forwards a new or parked read if remote_takes() says so. */
 bool remote_takes_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		       unsigned flags, struct parked *p);
-/* Whether the coordinator is to be asked for what stands in that directory under that name, since
- * it knows whether it is there, or its size. */
+/* Whether a lookup must be forwarded, because only the coordinator knows whether the file exists or
+ * how large it is. */
 bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *dir,
 		       const char *name);
 void remote_look_up(struct fs *fs, fuse_req_t req, fuse_ino_t dirid, const struct where *dir,
 		    const char *name);
-/* The same for all names. */
+/* Whether a directory listing must be forwarded. */
 bool remote_lists(const struct fs *fs, enum node_kind kind);
 void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t size, uint64_t off);
-/* The same for the size of a file. */
+/* Whether only the coordinator knows the size of this kind of file. */
 bool remote_has_size(const struct fs *fs, enum node_kind kind);
 void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w);
-/* Of a producer's file: refused where it has another size. */
+/* Truncates a producer's file. Fails unless `size` is 0 or the current size. */
 void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w,
 		uint64_t size);
 void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind dir, const char *name);
-/* Of a transactional id. */
+/* Creates a transactional id. */
 void remote_mkdir(struct fs *fs, fuse_req_t req, const char *name, mode_t mode);
-/* Whether what stands below transactions/ is asked for elsewhere: on the mounts of a cluster. */
+/* Whether the current request must be forwarded if it is under transactions/. True in a cluster,
+ * except for a guest's request. */
 bool remote_has_transactions(const struct fs *fs);
-/* One that was looked up there. NULL: it is not known any more. */
+/* A transactional id that was looked up on the coordinator, or NULL if it is no longer cached. */
 struct be_transaction *remote_transaction(const struct fs *fs, uint64_t serial);
-/* No node is left. */
+/* Frees the cached ids. Call after all nodes are freed. */
 void remote_transactions_free(struct fs *fs);
 void remote_on_answer(struct fs *fs, uint32_t node, const struct remote_head *head,
 		      const void *data, size_t len);
-/* Sends what is due. */
+/* Sends the requests that are due. */
 void remote_step(struct fs *fs, int64_t mono_ms);
-/* Everything that waits is answered. */
+/* Fails all pending requests with ENOTCONN. */
 void remote_end(struct fs *fs);
 
-/* ---- The coordinator ---- */
+/* ---- The receiving side ---- */
 
-/* A request of that broker's mount. */
+/* Handles a request from the mount of broker `node`. */
 void guest_on_request(struct fs *fs, uint32_t node, const struct remote_head *head,
 		      const void *data, size_t len);
-/* Ends what dead brokers had open. */
+/* Closes the files of guests whose broker has died or whose coordinator has moved. */
 void guest_step(struct fs *fs);
 void guest_free_all(struct fs *fs);
 

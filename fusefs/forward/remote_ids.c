@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The kernel asks again for those that were forgotten. */
+/* The size of the cache. The kernel looks up an evicted ID again. */
 #define KNOWN_MAX 4096U
 #define SERIAL_BITS 56
 

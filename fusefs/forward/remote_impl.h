@@ -1,5 +1,5 @@
 /*
- * What remote.c and remote_ops.c share.
+ * Internal declarations shared by remote*.c.
  */
 #ifndef TOPICFS_FUSEFS_REMOTE_IMPL_H
 #define TOPICFS_FUSEFS_REMOTE_IMPL_H
@@ -8,99 +8,101 @@
 
 #include <linux/fuse.h>
 
-/* An open file. */
+/* An open file whose requests are forwarded. */
 struct remote_file {
 	struct list link;	   /* remote->files */
-	struct handle *h;	   /* which knows its path */
-	struct fuse_in_header who; /* opened it */
+	struct handle *h;	   /* h->path is set */
+	struct fuse_in_header who; /* the process that opened it */
 	uint32_t flags;
-	uint64_t fh;	   /* there; 0: it is not open there */
-	bool is_opening;   /* ... or what was written to `join` is being written again */
-	bool is_refused;   /* it cannot be opened there */
-	uint64_t next;	   /* where the last read of a stream ended */
-	uint64_t base;	   /* what the coordinator calls 0 */
-	bool is_begun;	   /* it is a stream, and was read there: base is known */
-	bool is_torn;	   /* the last read ended inside of a record, or of a text */
-	bool is_stale_due; /* ... and the rest of it will not come */
+	uint64_t fh;	   /* the handle on the coordinator; 0: not open there */
+	bool is_opening;   /* the open, or the replay of `join`, is in flight */
+	bool is_refused;   /* reopening it on the coordinator failed */
+	uint64_t next;	   /* the position at which the last read ended */
+	uint64_t base;	   /* the position that is 0 for the coordinator */
+	bool is_begun;	   /* the stream was read on this coordinator, so `base` is set */
+	bool is_torn;	   /* the last read ended inside a record or a text */
+	bool is_stale_due; /* the rest of that record or text is lost: ESTALE is due */
 	bool is_whole;	   /* a text was read to its end */
 	struct buf join;   /* the last request that was written to `join` */
-	/* Of a producer: the session in which it writes; `next` is the size. */
+	/* For a producer, `session` is the writer's session and `next` is the size. For a
+	 * transaction's `control`, `session` is its number and `pos` counts its transactions. */
 	uint64_t session;
-	uint64_t unique, pos; /* the last write that appended, and where */
-	/* Of a transaction's `control`: `session` is its number, `pos` counts what has begun. */
-	bool is_unsure; /* it was given up, and may be stored */
+	uint64_t unique, pos; /* the request id and position of the last O_APPEND write */
+	bool is_in_doubt;     /* a write was abandoned, and may have been stored */
 };
 
-struct asked {
+struct remote_req {
 	struct remote *r;
-	uint32_t relay_place; /* what the next process is to know of it */
-	struct list link;     /* remote->asked */
+	uint32_t relay_place; /* its slot in the relay, for the next process */
+	struct list link;     /* remote->requests */
 	struct list due;      /* remote->due */
 	uint64_t serial;
-	fuse_req_t req; /* NULL: nobody waits */
+	fuse_req_t req; /* NULL: an internal request, without a client */
 	struct remote_file *f;
-	char *path; /* owned; NULL: it is about f, or a file that was closed */
-	char *name; /* owned: of a look-up, or a group to be deleted */
+	char *path; /* owned; NULL: the request is about f, or about a closed file */
+	char *name; /* owned; for lookup, mkdir and rmdir */
 	struct fuse_in_header head;
 	struct buf body;
-	int64_t since_ms;	      /* 0: it was not looked at yet */
-	int64_t sent_ms;	      /* 0: it was not sent to this coordinator */
-	bool is_again;		      /* another one, or the same, may have done it before */
-	bool is_interrupted, is_told; /* ... and the coordinator was told so */
-	uint64_t cut;		      /* the size that the file is to have; 0: whatever it has */
-	uint64_t group;		      /* the serial of the one that is to be deleted; 0: none */
+	int64_t since_ms; /* the start of its timeout; 0: not checked yet */
+	int64_t sent_ms;  /* 0: not sent to the current coordinator */
+	bool is_again;	  /* some coordinator may have executed it already */
+	bool is_interrupted;
+	bool interrupt_sent; /* the interrupt was forwarded to the coordinator */
+	uint64_t cut;	     /* truncate: the required size; 0: any size */
+	uint64_t group;	     /* rmdir: the group's serial; 0: none */
 };
 
 struct remote {
 	struct fs *fs;
 	enum remote_for what;
 	uint32_t node;	  /* the coordinator; 0: none */
-	uint64_t session; /* another one for each coordinator, and each time it forgot us */
+	uint64_t session; /* changes when the coordinator moves or forgets this mount */
 	uint64_t serial;
-	bool is_known;	 /* it has answered in this session */
-	bool has_absent; /* a member may not be there yet */
-	int64_t mono_ms, pause_ms, looked_ms;
+	bool is_known;	 /* the coordinator has replied in this session */
+	bool has_absent; /* some stream may not be open on the coordinator yet */
+	int64_t mono_ms, pause_ms, checked_ms;
 	struct list files;
-	struct list asked; /* in the order of serials */
-	unsigned asked_cnt;
-	struct list due; /* of them: to be sent, or looked at */
+	struct list requests; /* sorted by serial */
+	unsigned request_cnt;
+	struct list due; /* the requests to send or check in the next step */
 };
 
-void asked_free(struct asked *a);
-/* Tells the next process of the file as it is. */
+void remote_req_free(struct remote_req *a);
+/* Saves the file's state for the next process. */
 void remote_put(struct fs *fs, const struct remote_file *f);
 void remote_file_free(struct remote_file *f);
-/* Who makes the request. */
+/* Sets the uid, gid and pid of the request's caller. */
 void remote_set_who(fuse_req_t req, struct fuse_in_header *ret);
-/* Puts a request on its way; req: who waits for the answer, or NULL; f: the open file that it is
- * about, or NULL. NULL: there is no memory, and the request is answered with that. */
-struct asked *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f, uint32_t opcode,
-			 const void *body, size_t len);
-/* Of a producer's file. */
-void remote_producer_opened(struct remote_file *f, const uint8_t *told, size_t len);
-void remote_producer_wrote(struct remote_file *f, const struct asked *a, const void *body);
+/* Queues a request. req is the client's request and f is the open file; either may be NULL. If out
+ * of memory, fails req with ENOMEM and returns NULL. */
+struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f,
+			      uint32_t opcode, const void *body, size_t len);
+/* Update a producer's file from the reply to an open or a write. */
+void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t len);
+void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body);
 /* remote_ids.c, remote_transaction.c */
-/* An id was looked up or made, by that answer: its node; 0: there is no memory. */
+/* Caches the id from a lookup or mkdir reply. Returns its node id, or 0 if out of memory. */
 uint64_t remote_transaction_named(struct fs *fs, const char *name, const void *body);
 bool remote_is_of_transaction(const struct handle *h);
-/* Who descends from the process that has begun the session counts as that one. */
+/* If the caller descends from the process that started the session, it acts as that process. */
 void remote_transaction_who(struct remote *r, struct remote_file *f);
-/* What else an open says, what is told to it, and what a write that was taken changes. */
-void remote_transaction_open(const struct remote_file *f, struct asked *a);
-void remote_transaction_opened(struct remote_file *f, const uint8_t *told, size_t len);
-void remote_transaction_wrote(struct remote_file *f, const struct asked *a);
-/* Another broker owns them: it is to know the sessions here. */
+/* Add the session to an open request, read it from the reply, and count accepted begin commands. */
+void remote_transaction_open(const struct remote_file *f, struct remote_req *a);
+void remote_transaction_opened(struct remote_file *f, const uint8_t *extra, size_t len);
+void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a);
+/* Reopens this mount's sessions on a new coordinator. */
 void remote_transactions_resume(struct remote *r);
-/* Whether who reads at `off` wants the rest of what was read last, which will not come: told once,
- * with this sentence. */
+/* Whether a read at `off` needs the lost rest of the previous read. Returns true only once.
+ * remote_cut_text() is the error message. */
 bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off);
 const char *remote_cut_text(const struct handle *h);
-/* The coordinator has that name: here it gets a node of its own, and the size that it has there. */
-void remote_on_name(struct remote *r, const struct asked *a, fuse_req_t req, const void *body);
-void remote_on_attr(struct remote *r, const struct asked *a, fuse_req_t req, const void *body);
-/* Has the coordinator open the file. False: there is no memory. */
+/* Reply to a lookup or getattr with a local node and the size that the coordinator reported. */
+void remote_on_name(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body);
+void remote_on_attr(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body);
+/* Opens the file on the coordinator. Returns false if out of memory. */
 bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req);
-/* For a request that no broker has taken: the message that it fails with now; NULL: it waits. */
-const char *remote_why_give_up(const struct remote *r, const struct asked *a);
+/* For a request that no broker has accepted: the message to fail it with, or NULL to keep
+ * waiting. */
+const char *remote_why_give_up(const struct remote *r, const struct remote_req *a);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * The mount that hands requests about groups on: which ones, and what they say. See remote.h.
+ * Decides which requests are forwarded to a coordinator, and builds them. See remote.h.
  */
 #include "fusefs/forward/remote_impl.h"
 
@@ -20,8 +20,8 @@ static struct remote *remote_of(const struct fs *fs, enum node_kind kind)
 	return &fs->remote[kind == NODE_PRODUCER || kind == NODE_PRODUCERS];
 }
 
-/* Whether that is the owner's of producers: all that does not come from it. */
-static bool is_owners(const struct fs *fs, enum node_kind kind)
+/* Whether the request goes to the producer coordinator. A guest's request has already arrived. */
+static bool is_for_producers(const struct fs *fs, enum node_kind kind)
 {
 	return (kind == NODE_PRODUCER || kind == NODE_PRODUCERS) && fs->remote && !fs_is_guest(fs);
 }
@@ -58,7 +58,7 @@ static void attach(struct fs *fs, struct handle *h, struct remote_file *f)
 	h->mode = READ_REMOTE;
 }
 
-/* Files below groups/ that are the coordinator's. */
+/* The files under groups/ that the coordinator serves. */
 static bool is_remote_kind(enum node_kind kind)
 {
 	switch (kind) {
@@ -77,7 +77,7 @@ static bool is_remote_kind(enum node_kind kind)
 	}
 }
 
-/* Whether the process has a stream of that group that was opened there. */
+/* Whether the calling process has a forwarded stream of this group. */
 static bool is_member_there(const struct fs *fs, fuse_req_t req, const struct be_group *g)
 {
 	const struct remote *r = fs->remote && !fs_is_guest(fs) ? remote_of(fs, NODE_STREAM) : NULL;
@@ -97,7 +97,7 @@ static bool is_member_there(const struct fs *fs, fuse_req_t req, const struct be
 
 bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	if (h->ops == &remote_file_ops || is_owners(fs, h->kind) ||
+	if (h->ops == &remote_file_ops || is_for_producers(fs, h->kind) ||
 	    (remote_has_transactions(fs) && remote_is_of_transaction(h)))
 		return true;
 	if (!is_remote_kind(h->kind) || h->mode == READ_TEXT)
@@ -106,7 +106,7 @@ bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 				      is_member_there(fs, req, h->group));
 }
 
-/* One that was opened while this broker was the coordinator. */
+/* Returns the file's forwarding state. A file that was opened locally is handed over first. */
 static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off)
 {
 	uint32_t flags = h->can_read && h->can_write ? O_RDWR : h->can_write ? O_WRONLY : O_RDONLY;
@@ -153,7 +153,8 @@ bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off)
 		return false;
 	f->is_stale_due = false;
 	remote_put(fs, f);
-	/* Who has gone back in a stream has used whole records, as bash does. */
+	/* A reader that has seeked back in a stream, as bash does, has used only complete
+	 * records. */
 	return off >= f->next || remote_is_text(f->h->kind);
 }
 
@@ -186,18 +187,19 @@ void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 	}
 }
 
-/* Where a producer's write appends: nobody else does, so that is known here. */
+/* Gives an O_APPEND write an explicit position. A producer has one writer, so the size is known
+ * locally. Returns false if it has failed the request. */
 static bool place(struct fs *fs, fuse_req_t req, struct remote_file *f, struct fuse_write_in *in)
 {
 	uint64_t unique = relay_unique(fs, NULL);
 
-	if (f->is_unsure) {
+	if (f->is_in_doubt) {
 		fs_refuse_handle(req, -ESTALE, f->h,
 				 "the outcome of the last write is unknown: reopen the file to "
 				 "append after the stored data");
 		return false;
 	}
-	/* Done again, by the next process, it has come already, all of it or a part. */
+	/* A write that is replayed after a restart keeps its position, since some may be stored. */
 	if (!unique || unique != f->unique)
 		f->pos = f->next;
 	f->unique = unique;
@@ -207,15 +209,15 @@ static bool place(struct fs *fs, fuse_req_t req, struct remote_file *f, struct f
 	return true;
 }
 
-void remote_producer_opened(struct remote_file *f, const uint8_t *told, size_t len)
+void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t len)
 {
 	if (f->h->kind != NODE_PRODUCER || len < 16 || f->session)
 		return;
-	f->session = le64_load(told);
-	f->next = le64_load(told + 8);
+	f->session = le64_load(extra);
+	f->next = le64_load(extra + 8);
 }
 
-void remote_producer_wrote(struct remote_file *f, const struct asked *a, const void *body)
+void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body)
 {
 	struct fuse_write_in in;
 	struct fuse_write_out out;
@@ -233,7 +235,7 @@ static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 				    .size = (uint32_t)wr->len,
 				    .flags = (uint32_t)wr->flags };
 	struct remote_file *f = file_of(fs, req, h, 0);
-	struct asked *a;
+	struct remote_req *a;
 
 	if (!f) {
 		fuse_reply_err(req, ENOMEM);
@@ -281,28 +283,28 @@ static void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct 
 		fuse_reply_err(req, ENOMEM);
 }
 
-/* What stands in the relay of an open file; behind it what was written to `join`. */
-struct kept_remote {
+/* The state of a forwarded file in the relay. The last `join` request follows it. */
+struct saved_remote {
 	struct fuse_in_header who;
 	uint32_t is_torn; /* 2: a text was read to its end */
 	uint32_t join_len;
-	uint64_t session, unique, pos, is_unsure;
+	uint64_t session, unique, pos, is_in_doubt;
 };
 
 void remote_put(struct fs *fs, const struct remote_file *f)
 {
-	struct kept_remote k = { .who = f->who,
-				 .is_torn = f->is_whole ? 2 : f->is_torn || f->is_stale_due,
-				 .join_len = (uint32_t)f->join.len,
-				 .session = f->session,
-				 .unique = f->unique,
-				 .pos = f->pos,
-				 .is_unsure = f->is_unsure };
+	struct saved_remote k = { .who = f->who,
+				  .is_torn = f->is_whole ? 2 : f->is_torn || f->is_stale_due,
+				  .join_len = (uint32_t)f->join.len,
+				  .session = f->session,
+				  .unique = f->unique,
+				  .pos = f->pos,
+				  .is_in_doubt = f->is_in_doubt };
 	struct iovec iov[] = { { &k, sizeof(k) }, { f->join.data, f->join.len } };
 
 	if (!fs->relay)
 		return;
-	/* The next process does not know its id. */
+	/* Save the path instead, because the next process does not know the transactional id. */
 	if (remote_is_of_transaction(f->h)) {
 		k.join_len = (uint32_t)strlen(f->h->path) + 1;
 		iov[1] = (struct iovec){ f->h->path, k.join_len };
@@ -311,10 +313,10 @@ void remote_put(struct fs *fs, const struct remote_file *f)
 	relay_put_bytes(fs, f->h, iov, 2);
 }
 
-/* One that was opened where the groups were coordinated has left that in another form. */
-static int take_kept(struct fs *fs, struct remote_file *f)
+/* Restores the saved state. A file that was opened locally has saved it in its own format. */
+static int restore_saved(struct fs *fs, struct remote_file *f)
 {
-	const struct kept_remote *k;
+	const struct saved_remote *k;
 	struct buf b;
 	int r;
 
@@ -328,7 +330,7 @@ static int take_kept(struct fs *fs, struct remote_file *f)
 		f->session = k->session;
 		f->unique = k->unique;
 		f->pos = k->pos;
-		f->is_unsure = k->is_unsure;
+		f->is_in_doubt = k->is_in_doubt;
 		buf_put(&f->join, k + 1, k->join_len);
 	} else if (!r && f->h->ops->hand_over_saved) {
 		struct handover state = { .next = f->next, .join = &f->join };
@@ -352,7 +354,7 @@ static int remote_resume(struct fs *fs, struct handle *h, const struct relay_fil
 	f->who.gid = c->gid;
 	f->who.pid = (uint32_t)c->tgid;
 	f->next = saved->frontier;
-	r = take_kept(fs, f);
+	r = restore_saved(fs, f);
 	if (!r && remote_is_of_transaction(h) && f->join.len) {
 		char *path = strdup((char *)f->join.data);
 
@@ -379,15 +381,16 @@ static void remote_close(struct fs *fs, struct handle *h)
 		return;
 	r = remote_of(fs, h->kind);
 	in.fh = f->fh;
-	LIST_FOREACH_SAFE(pos, tmp, &r->asked) {
-		struct asked *a = LIST_ENTRY(pos, struct asked, link);
+	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
+		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
-		/* Only what was to open it again: the kernel lets nobody close it under a request.
-		 * Where that is on its way the file is closed there when the answer comes. */
+		/* Only requests that reopen the file can be pending, because the kernel does not
+		 * release a file during a request. If the open is in flight, its reply closes the
+		 * file. */
 		if (a->f == f && a->head.opcode == FUSE_OPEN && a->sent_ms)
 			a->f = NULL;
 		else if (a->f == f)
-			asked_free(a);
+			remote_req_free(a);
 	}
 	if (f->fh)
 		remote_ask(r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
@@ -406,7 +409,7 @@ bool remote_takes_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	return true;
 }
 
-/* A producer's file always reads as empty, so its owner is not asked. */
+/* A producer's file always reads as empty, so the coordinator is not asked. */
 static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		      unsigned flags)
 {
@@ -431,19 +434,19 @@ const struct file_ops remote_file_ops = {
 void remote_end(struct fs *fs)
 {
 	for (unsigned i = 0; fs->remote && i < REMOTE_FOR_CNT; i++) {
-		LIST_FOREACH_SAFE(pos, tmp, &fs->remote[i].asked) {
-			struct asked *a = LIST_ENTRY(pos, struct asked, link);
+		LIST_FOREACH_SAFE(pos, tmp, &fs->remote[i].requests) {
+			struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 			if (a->req)
 				fuse_reply_err(a->req, ENOTCONN);
-			asked_free(a);
+			remote_req_free(a);
 		}
 	}
 }
 
 /* ---- Requests by name ---- */
 
-/* Whether the process before has looked it up below transactions/: its id is not known here. */
+/* Whether the previous process looked up this node, so that its transactional id is unknown. */
 static bool is_nameless(const struct where *w)
 {
 	return (w->kind == NODE_TRANSACTION_CONTROL || w->kind == NODE_TRANSACTION_STATE) &&
@@ -463,11 +466,11 @@ static void path_of(const struct remote *r, const struct where *w, char *buf, si
 	}
 }
 
-static struct asked *ask_path(struct fs *fs, fuse_req_t req, uint32_t opcode,
-			      const struct where *dir, uint64_t nodeid, const char *name,
-			      const void *body, size_t len)
+static struct remote_req *forward_path(struct fs *fs, fuse_req_t req, uint32_t opcode,
+				       const struct where *dir, uint64_t nodeid, const char *name,
+				       const void *body, size_t len)
 {
-	struct asked *a = remote_ask(remote_of(fs, dir->kind), req, NULL, opcode, body, len);
+	struct remote_req *a = remote_ask(remote_of(fs, dir->kind), req, NULL, opcode, body, len);
 	char path[PATH_LEN];
 
 	if (!a)
@@ -479,7 +482,7 @@ static struct asked *ask_path(struct fs *fs, fuse_req_t req, uint32_t opcode,
 	if (a->path && (a->name || !name))
 		return a;
 	fuse_reply_err(req, ENOMEM);
-	asked_free(a);
+	remote_req_free(a);
 	return NULL;
 }
 
@@ -488,7 +491,7 @@ bool remote_is_text(enum node_kind kind)
 	return kind == NODE_STATE || kind == NODE_LAG || kind == NODE_MEMBER || kind == NODE_OFFSET;
 }
 
-static bool reads_status(const struct asked *a)
+static bool reads_status(const struct remote_req *a)
 {
 	struct where w = { .kind = a->f ? a->f->h->kind : NODE_NONE };
 
@@ -499,7 +502,7 @@ static bool reads_status(const struct asked *a)
 	       (w.kind == NODE_GROUP && a->head.opcode == FUSE_LOOKUP);
 }
 
-const char *remote_why_give_up(const struct remote *r, const struct asked *a)
+const char *remote_why_give_up(const struct remote *r, const struct remote_req *a)
 {
 	if (!r->node && !parts_have_quorum(r->fs->parts) && reads_status(a))
 		return "the groups have no coordinator, and there is no quorum to elect one";
@@ -514,13 +517,13 @@ const char *remote_why_give_up(const struct remote *r, const struct asked *a)
 
 bool remote_has_size(const struct fs *fs, enum node_kind kind)
 {
-	return is_owners(fs, kind) || (remote_is_text(kind) && remote_is_away(fs)) ||
+	return is_for_producers(fs, kind) || (remote_is_text(kind) && remote_is_away(fs)) ||
 	       (remote_has_transactions(fs) &&
 		(kind == NODE_TRANSACTION || kind == NODE_TRANSACTION_CONTROL ||
 		 kind == NODE_TRANSACTION_STATE));
 }
 
-/* Before the first group, or id, there is nobody to ask, and no id. */
+/* __consumer_offsets is created with the first group or id. Until then there is no coordinator. */
 static bool has_ids(const struct fs *fs, enum node_kind dir)
 {
 	return dir == NODE_TRANSACTIONS && remote_has_transactions(fs) &&
@@ -530,7 +533,7 @@ static bool has_ids(const struct fs *fs, enum node_kind dir)
 bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *dir,
 		       const char *name)
 {
-	if (is_owners(fs, dir->kind))
+	if (is_for_producers(fs, dir->kind))
 		return !where_is_gone(dir);
 	if (has_ids(fs, dir->kind))
 		return true;
@@ -545,14 +548,14 @@ bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *
 void remote_look_up(struct fs *fs, fuse_req_t req, fuse_ino_t dirid, const struct where *dir,
 		    const char *name)
 {
-	ask_path(fs, req, FUSE_LOOKUP, dir, dirid, name, NULL, 0);
+	forward_path(fs, req, FUSE_LOOKUP, dir, dirid, name, NULL, 0);
 }
 
 void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w)
 {
 	struct fuse_getattr_in in = { 0 };
 
-	ask_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
+	forward_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
 }
 
 bool remote_lists(const struct fs *fs, enum node_kind kind)
@@ -560,13 +563,14 @@ bool remote_lists(const struct fs *fs, enum node_kind kind)
 	bool is_coordinators =
 		kind == NODE_MEMBERS || kind == NODE_OFFSETS || kind == NODE_OFFSETS_TOPIC;
 
-	return is_owners(fs, kind) || has_ids(fs, kind) || (is_coordinators && remote_is_away(fs));
+	return is_for_producers(fs, kind) || has_ids(fs, kind) ||
+	       (is_coordinators && remote_is_away(fs));
 }
 
 void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w, uint64_t size)
 {
 	struct fuse_getattr_in in = { 0 };
-	struct asked *a = ask_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
+	struct remote_req *a = forward_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
 
 	if (a)
 		a->cut = size;
@@ -576,7 +580,7 @@ void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t 
 {
 	struct fuse_read_in in = { .offset = off, .size = (uint32_t)size };
 
-	ask_path(fs, req, FUSE_READDIR, dir, 0, NULL, &in, sizeof(in));
+	forward_path(fs, req, FUSE_READDIR, dir, 0, NULL, &in, sizeof(in));
 }
 
 void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind kind, const char *name)
@@ -584,7 +588,7 @@ void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind kind, const char
 	struct where dir = { .kind = kind };
 	const struct be_group *g =
 		kind == NODE_GROUPS ? fs->groups->find(fs->groups->ctx, name) : NULL;
-	struct asked *a = ask_path(fs, req, FUSE_RMDIR, &dir, 0, name, NULL, 0);
+	struct remote_req *a = forward_path(fs, req, FUSE_RMDIR, &dir, 0, name, NULL, 0);
 
 	if (a && g)
 		a->group = g->serial;
@@ -595,18 +599,18 @@ void remote_mkdir(struct fs *fs, fuse_req_t req, const char *name, mode_t mode)
 	struct where dir = { .kind = NODE_TRANSACTIONS };
 	struct fuse_mkdir_in in = { .mode = mode };
 
-	ask_path(fs, req, FUSE_MKDIR, &dir, NODE_TRANSACTIONS, name, &in, sizeof(in));
+	forward_path(fs, req, FUSE_MKDIR, &dir, NODE_TRANSACTIONS, name, &in, sizeof(in));
 }
 
-/* ---- What is told of them ---- */
+/* ---- Replies to lookup and getattr ---- */
 
-/* Whose it is is known here, and the rest there. */
+/* Combines the local owner and mode with the size and times from the coordinator. */
 static void take_attr(struct fs *fs, const struct where *w, const struct fuse_attr *there,
 		      struct stat *ret)
 {
 	fs_attr(fs, w, 0, ret);
 	ret->st_size = (off_t)there->size;
-	/* With fewer `cp` would look for holes. */
+	/* `cp` looks for holes if there are too few blocks. */
 	ret->st_blocks = (blkcnt_t)there->blocks;
 	if (w->node)
 		w->node->told_size = there->size;
@@ -622,14 +626,14 @@ static void take_attr(struct fs *fs, const struct where *w, const struct fuse_at
 	ret->st_ctim = ret->st_mtim;
 }
 
-void remote_on_name(struct remote *r, const struct asked *a, fuse_req_t req, const void *body)
+void remote_on_name(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body)
 {
 	struct fuse_entry_param e = { 0 };
 	struct fuse_entry_out there;
 	struct where w;
 	int err = -ENOENT;
 
-	/* The directory may have gone meanwhile. */
+	/* The directory may have been deleted in the meantime. */
 	if (!node_find(r->fs, a->head.nodeid, &w) || where_is_gone(&w)) {
 		fuse_reply_err(req, ESTALE);
 		return;
@@ -653,7 +657,7 @@ void remote_on_name(struct remote *r, const struct asked *a, fuse_req_t req, con
 		node_forget(r->fs, e.ino, 1);
 }
 
-void remote_on_attr(struct remote *r, const struct asked *a, fuse_req_t req, const void *body)
+void remote_on_attr(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body)
 {
 	struct fuse_attr_out there;
 	struct where w;

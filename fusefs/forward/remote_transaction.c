@@ -1,7 +1,6 @@
 /*
- * The mount of a cluster, and transactions/: the broker that coordinates the groups knows which ids
- * there are, and has their sessions. This file tracks what a new coordinator needs to know to
- * continue a session.
+ * Forwarding for transactions/. The group coordinator holds the transactional ids and their
+ * sessions. This file tracks what a new coordinator needs to continue a session.
  */
 #include "fusefs/forward/remote_impl.h"
 
@@ -44,7 +43,7 @@ void remote_transaction_who(struct remote *r, struct remote_file *f)
 	}
 }
 
-void remote_transaction_open(const struct remote_file *f, struct asked *a)
+void remote_transaction_open(const struct remote_file *f, struct remote_req *a)
 {
 	if (!remote_is_of_transaction(f->h))
 		return;
@@ -55,13 +54,13 @@ void remote_transaction_open(const struct remote_file *f, struct asked *a)
 	buf_put_le64(&a->body, f->pos);
 }
 
-void remote_transaction_opened(struct remote_file *f, const uint8_t *told, size_t len)
+void remote_transaction_opened(struct remote_file *f, const uint8_t *extra, size_t len)
 {
 	if (has_session(f) && len >= 8)
-		f->session = le64_load(told);
+		f->session = le64_load(extra);
 }
 
-void remote_transaction_wrote(struct remote_file *f, const struct asked *a)
+void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a)
 {
 	static const char begin[] = "begin";
 	const char *text = (const char *)a->body.data + sizeof(struct fuse_write_in);

@@ -11,12 +11,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What reads of `join` need. */
+/* The state of an open `join`. */
 struct join {
-	struct buf line; /* of the last generation that was told */
-	size_t given;	 /* of it */
-	/* What the next process is to know: the last read, as far as the line was given before it,
-	 * and requests. */
+	struct buf line; /* the assignment line of the last generation */
+	size_t given;	 /* bytes of it that were read */
+	/* Saved for the next process: the request id of the last read, the value of `given` before
+	 * that read, and the first and last requests. */
 	uint64_t unique;
 	size_t before;
 	struct buf first, last;
@@ -49,8 +49,8 @@ static void join_close(struct fs *fs, struct handle *h)
 	free(j);
 }
 
-/* What a `join` leaves to the next process: this, its member's id, and the three texts. */
-struct kept_join {
+/* The saved state of `join`. The member id, the two requests and the line follow it. */
+struct saved_join {
 	uint64_t unique, before, given;
 	uint32_t id_len, first_len, last_len, line_len;
 	int32_t tid, tgid;
@@ -60,15 +60,15 @@ static void put_join(struct fs *fs, const struct handle *h)
 {
 	const struct join *j = h->priv;
 	const char *id = h->member ? fs->groups->member_id(fs->groups->ctx, h->member) : "";
-	struct kept_join k = { .unique = j->unique,
-			       .before = j->before,
-			       .given = j->given,
-			       .id_len = (uint32_t)strlen(id),
-			       .first_len = (uint32_t)j->first.len,
-			       .last_len = (uint32_t)j->last.len,
-			       .line_len = (uint32_t)j->line.len,
-			       .tid = h->tid,
-			       .tgid = h->tgid };
+	struct saved_join k = { .unique = j->unique,
+				.before = j->before,
+				.given = j->given,
+				.id_len = (uint32_t)strlen(id),
+				.first_len = (uint32_t)j->first.len,
+				.last_len = (uint32_t)j->last.len,
+				.line_len = (uint32_t)j->line.len,
+				.tid = h->tid,
+				.tgid = h->tgid };
 
 	if (fs->relay)
 		relay_put_bytes(fs, h,
@@ -82,7 +82,7 @@ static void put_join(struct fs *fs, const struct handle *h)
 
 static int resume_join(struct fs *fs, struct handle *h, const struct buf *b, struct be_caller c)
 {
-	const struct kept_join *k = (const void *)b->data;
+	const struct saved_join *k = (const void *)b->data;
 	const char *text = (const char *)(k + 1) + k->id_len;
 	struct be_joined was = { .first = text,
 				 .last = text + k->first_len,
@@ -109,7 +109,7 @@ static int resume_join(struct fs *fs, struct handle *h, const struct buf *b, str
 
 static void join_hand_over_saved(const struct buf *kept, struct handover *state)
 {
-	const struct kept_join *k = (const void *)kept->data;
+	const struct saved_join *k = (const void *)kept->data;
 	const char *first = (const char *)(k + 1) + k->id_len;
 
 	if (k->last_len)
@@ -130,7 +130,7 @@ static int join_resume(struct fs *fs, struct handle *h, const struct relay_file 
 	if (!r)
 		r = resume_join(fs, h, &b, *c);
 	buf_fini(&b);
-	/* Nothing was asked for yet. */
+	/* No request was written yet. */
 	return r == -ENODATA ? 0 : r;
 }
 
@@ -156,7 +156,7 @@ static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const st
 	}
 	if (*why.text)
 		fs_note(fs, -ENOENT, &c, h, why.text);
-	/* An empty line is a sign of life. */
+	/* An empty line is only a heartbeat. */
 	if (wr->len > 1 || (wr->len && *wr->data != '\n')) {
 		buf_reset(text);
 		buf_put(text, wr->data, wr->len);
@@ -165,8 +165,9 @@ static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const st
 	fuse_reply_write(req, wr->len);
 }
 
-/* Gives what of the line is still to be given. */
-static void give_line(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t unique)
+/* Replies with the unread part of the line. */
+static void reply_line(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+		       uint64_t unique)
 {
 	struct join *j = h->priv;
 	size_t len = MIN(size, j->line.len - j->given);
@@ -187,12 +188,12 @@ static void join_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 	struct join *j = h->priv;
 	int r = 0;
 
-	/* The process before was killed as it answered. */
+	/* The previous process was killed while it answered this read. */
 	if (unique && unique == j->unique)
 		j->given = j->before;
 	if (j->given < j->line.len) {
 		consume_unpark(fs, p);
-		give_line(fs, req, h, size, unique);
+		reply_line(fs, req, h, size, unique);
 		return;
 	}
 	if (!h->member) {
@@ -214,7 +215,7 @@ static void join_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the read failed");
 	} else {
 		consume_unpark(fs, p);
-		give_line(fs, req, h, size, unique);
+		reply_line(fs, req, h, size, unique);
 	}
 	member_read_ends(fs, h);
 }
@@ -225,7 +226,8 @@ static bool join_ready(struct fs *fs, struct handle *h)
 
 	if (j->given < j->line.len)
 		return true;
-	/* Who asks before it has joined is told when there is a line. */
+	/* Before the client joins, the file is not readable. Polling wakes up with the first
+	 * line. */
 	return h->member && (fs->groups->member_refuses(fs->groups->ctx, h->member) ||
 			     fs->groups->member_has_line(fs->groups->ctx, h->member));
 }

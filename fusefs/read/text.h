@@ -1,7 +1,7 @@
 /*
- * Files that read as a text. Control files use these operations for reading. A kind that needs more
- * state embeds struct text as the first member of its own struct, and allocates that struct
- * before it calls text_open() or text_resume().
+ * Files whose content is a generated text. Control files use these operations for reading. A kind
+ * that needs more state embeds struct text as the first member of its own struct, and allocates
+ * that struct before it calls text_open() or text_resume().
  */
 #ifndef TOPICFS_FUSEFS_TEXT_H
 #define TOPICFS_FUSEFS_TEXT_H
@@ -12,13 +12,13 @@ struct text {
 	struct buf buf;
 	uint64_t start; /* position of its first byte */
 	uint64_t errors_seq;
-	/* The next process goes on from here: a position in `errors`, and the number of the line
-	 * that begins there. */
+	/* The resume point for the next process: a position in `errors`, and the number of the line
+	 * that starts there. */
 	struct {
 		uint64_t pos, seq;
 	} kept;
-	/* The process before had another text, up to here. It is made anew for who reads from the
-	 * begin. */
+	/* The end of the previous process's text, which is lost. The text is regenerated when the
+	 * client reads from the start. */
 	uint64_t old_end;
 	bool is_due;
 };

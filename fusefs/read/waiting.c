@@ -1,6 +1,6 @@
 /*
- * Reads that cannot be answered yet: for want of records, of warm pages, or of a turn. Each is
- * parked, and asked again by fs.c; an interrupt ends it.
+ * Reads that cannot be answered yet, because they wait for new records, for the page cache, or for
+ * other requests to have a turn. Each is parked until fs.c retries it or a signal interrupts it.
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/file_ops.h"
@@ -58,7 +58,7 @@ static void on_interrupt(fuse_req_t req, void *data)
 		interrupted(fs, h);
 		return;
 	}
-	/* One that waits for pages is freed when they come; its handle may go before. */
+	/* The read is freed when its pages arrive, and its handle may be closed before that. */
 	list_remove(&p->link);
 	list_put(&fs->changes, &p->link);
 	p->h = NULL;
@@ -97,7 +97,7 @@ void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	if (flags & O_NONBLOCK) {
 		struct where w = { .kind = h->kind, .topic = h->topic };
 
-		/* What was just answered to its writer is there. */
+		/* Before EAGAIN, wait for records that were just acknowledged to their writer. */
 		if (!p && h->topic && fs_makes_sure(req, &w))
 			return;
 		consume_fail(fs, req, h, p, -EAGAIN, "");
@@ -109,7 +109,7 @@ void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 		return;
 	}
 	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
-	if (!p || !p->req) /* an interrupt that had come already */
+	if (!p || !p->req) /* the request was already interrupted */
 		return;
 	p->tries = 0;
 	list_put(consume_list(h), &p->wait.link);
@@ -145,8 +145,8 @@ void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
 		list_put(&fs->again, &p->wait.link);
 }
 
-/* The logs of a file that the process before has opened. False: it waits for them, or was told what
- * is wrong with them. */
+/* Opens the logs of a file that the previous process opened. Returns false if the read was parked
+ * or has failed. */
 static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		       unsigned flags, struct parked *p)
 {
@@ -165,7 +165,7 @@ static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p)
 {
-	bool was; /* one read may wake another */
+	bool was; /* saved because one read may wake another */
 
 	fs->reads++;
 	if (h->topic && h->topic->deleted) {

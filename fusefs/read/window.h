@@ -1,5 +1,5 @@
 /*
- * Reading by records. How it goes stands at the head of window.c.
+ * Reading record by record. The opening comment of window.c describes the design.
  */
 #ifndef TOPICFS_FUSEFS_WINDOW_H
 #define TOPICFS_FUSEFS_WINDOW_H
@@ -8,32 +8,31 @@
 
 #include "record/record_wire.h"
 
-/* One partition. */
+/* The read state of one partition. */
 struct feed {
 	struct be_partition *part;
-	int64_t next, stop; /* offsets; stop -1: a stream */
+	int64_t next, stop; /* offsets; stop is -1 for a stream */
 	int64_t end, back;  /* the log's end at open; how far find_ends() has walked back from it */
-	int64_t wait_ts_ms; /* records before that time are passed (a time in the future); -1: none
-			     */
-	int64_t run_end;    /* of a range that ends at a time: so far every record lies in it */
-	bool stale;	    /* ESTALE is due once */
+	int64_t wait_ts_ms; /* skip records before this time, which is in the future; -1: none */
+	int64_t run_end;    /* for a range that ends at a time: all records before this are in it */
+	bool stale;	    /* the next read fails with ESTALE */
 	bool has_ts;
-	int64_t ts_ms; /* of record `next`, where has_ts */
+	int64_t ts_ms; /* the timestamp of record `next`, if has_ts */
 };
 
-/* What an open file needs that is read by records. */
+/* The state of an open file that is read record by record. */
 struct window {
 	struct buf text;
 	uint64_t text_start; /* position of text.data[0] */
 	struct feed *feeds;
 	unsigned feed_cnt;
-	/* Times, of each partition by itself; `-N` of `all` */
+	/* The search for the start and end: times in each partition, or `-N` across `all`. */
 	enum { FIND_DONE, FIND_EACH, FIND_STOP, FIND_FROM } finding;
-	int64_t find_left; /* FIND_EACH: the next feed; else records still to step back over */
-	uint64_t work, work_max; /* a read is done in several goes */
-	struct wire_writer wire; /* batch: the one that is being written */
+	int64_t find_left;	 /* FIND_EACH: the next feed; otherwise records left to step back */
+	uint64_t work, work_max; /* a read yields to other requests at work_max */
+	struct wire_writer wire; /* batch format: the batch that is being built */
 	const struct feed *wire_feed;
-	uint64_t *marks; /* msg: mark_cnt of them */
+	uint64_t *marks; /* msg format: the start of each record */
 	size_t mark_cnt, mark_cap;
 };
 
@@ -46,21 +45,21 @@ MUST_CHECK int window_open(struct fs *fs, struct handle *h, struct be_why *why);
 void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags, struct parked *p);
 bool window_ready(struct fs *fs, struct handle *h);
-/* batch: puts a record into the Kafka batch at the window's end, or into a new one. False: with it
- * there would be more than `want` bytes ahead, or there is no memory. */
+/* Batch format: adds a record to the last Kafka batch in the window, or starts a new batch. Returns
+ * false if more than `want` bytes would be unread, or if out of memory. */
 bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, const struct record *r,
 		     size_t want);
-/* batch: tells a stream that compaction removed the records from f->next to the end of the log. */
+/* Batch format: tells a stream that compaction removed the records from f->next to the log end. */
 MUST_CHECK int window_put_gap(struct handle *h, struct feed *f);
-/* Appends one record; not of the format batch. */
+/* Appends one record in any format except batch. */
 void window_render(struct buf *out, enum view_format format, const struct be_partition *part,
 		   const struct record *r);
 void window_close(struct fs *fs, struct handle *h);
 
 /* window_restart.c */
-/* Tells the next process what stands ahead, and where the partitions go on. */
+/* Saves the unread text and each partition's next offset for the next process. */
 void window_put(struct fs *fs, const struct handle *h);
-/* Goes on there. -ENODATA: that was not known yet. */
+/* Restores that state. Returns -ENODATA if the starting offsets had not been found yet. */
 MUST_CHECK int window_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 			     const struct be_caller *c);
 

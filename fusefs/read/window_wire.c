@@ -1,6 +1,6 @@
 /*
- * The format batch: records in Kafka's record batches. What one read finds goes into as few of them
- * as can be: a batch has one partition and one leader epoch.
+ * Renders the batch format, which consists of Kafka record batches. A read packs its records into
+ * as few batches as possible. Each batch has one partition and one leader epoch.
  */
 #include "fusefs/read/window.h"
 
@@ -13,7 +13,7 @@ bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, cons
 
 	if (ahead && ahead + RECORD_WIRE_HEAD_LEN + wire_record_max(r) > want)
 		return false;
-	/* What is put then can be ended. */
+	/* Reserve space first, so that the batch can always be finished. */
 	if (buf_reserve(&w->text, RECORD_WIRE_HEAD_LEN + wire_record_max(r))) {
 		w->text.err = 0;
 		return false;

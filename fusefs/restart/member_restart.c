@@ -1,8 +1,10 @@
 /*
- * What a stream of a group leaves to the next process (relay.h): which member it is, where each
- * partition goes on, and the last answer, as far as it is not dealt with:
+ * Saves and restores a group's stream across a broker restart (relay.h). The state is the member
+ * id, the next offset of each partition, and the unprocessed part of the last reply:
  *
- *   head | id, to 8 bytes | gives | spans | text, of json and msg
+ *   head | id, padded to 8 bytes | gives | spans | text (json and msg only)
+ *
+ * groups/member.h defines gives and spans.
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
@@ -13,22 +15,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-struct kept_head {
+struct saved_head {
 	uint32_t id_len, give_cnt, span_cnt;
-	uint32_t half; /* whose record is given in parts, + 1 */
+	uint32_t half; /* 1 + the index of the give with a partly read record; 0: none */
 	int64_t half_off;
 	uint64_t half_pos, half_end;
 	uint64_t text_start, text_len;
 };
 
-struct kept_give {
+struct saved_give {
 	uint64_t topic; /* serial */
 	uint32_t partition;
-	uint16_t positioned, is_late; /* ... the broker may not have been told yet */
+	uint16_t positioned, is_late; /* is_late: member_dealt() may not have been called yet */
 	int64_t next, told;
 };
 
-struct kept_span {
+struct saved_span {
 	uint64_t start, end, plain;
 	int64_t from, to;
 	uint32_t give, is_void, is_lines, unused;
@@ -36,17 +38,17 @@ struct kept_span {
 
 static void put_give(struct buf *out, const struct fs *fs, const struct give *g)
 {
-	struct kept_give k = { .topic = g->part->topic->serial,
-			       .partition = g->part->number,
-			       .positioned = g->positioned,
-			       .is_late = fs->late == g,
-			       .next = g->seek_to >= 0 ? g->seek_to : g->next,
-			       .told = g->told };
+	struct saved_give k = { .topic = g->part->topic->serial,
+				.partition = g->part->number,
+				.positioned = g->positioned,
+				.is_late = fs->late == g,
+				.next = g->seek_to >= 0 ? g->seek_to : g->next,
+				.told = g->told };
 
 	buf_put(out, &k, sizeof(k));
 }
 
-/* Those that it holds first, then those that only spans name: each once. */
+/* Saves each give once: first the assigned ones, then those that only spans refer to. */
 static uint32_t put_gives(struct buf *out, const struct fs *fs, const struct stream *s,
 			  const struct give **all)
 {
@@ -77,15 +79,15 @@ static void put_spans(struct buf *out, const struct stream *s, const struct give
 
 	for (uint32_t i = s->dealt_cnt; i < s->span_cnt; i++) {
 		const struct span *sp = &s->spans[i];
-		struct kept_span k = { .start = sp->start,
-				       .end = sp->end,
-				       .plain = sp->plain,
-				       .from = sp->from,
-				       .to = sp->to,
-				       .is_void = sp->is_void,
-				       .is_lines = sp->is_lines };
+		struct saved_span k = { .start = sp->start,
+					.end = sp->end,
+					.plain = sp->plain,
+					.from = sp->from,
+					.to = sp->to,
+					.is_void = sp->is_void,
+					.is_lines = sp->is_lines };
 
-		/* Most are of the one before. */
+		/* Most spans have the same give as the previous span. */
 		if (all[give] != sp->g)
 			for (give = 0; all[give] != sp->g;)
 				give++;
@@ -98,7 +100,7 @@ void member_put(struct fs *fs, const struct handle *h)
 {
 	const struct stream *s = stream_of(h);
 	const struct give **all;
-	struct kept_head head = { 0 };
+	struct saved_head head = { 0 };
 	uint8_t *text = NULL;
 	const char *id;
 	struct buf *b;
@@ -140,8 +142,8 @@ void member_put(struct fs *fs, const struct handle *h)
 	free(all);
 }
 
-/* The partition as it was, whether it is held still or not. */
-static struct give *take_give(struct fs *fs, struct handle *h, const struct kept_give *k)
+/* Restores the saved state of a partition, whether or not it is still assigned. */
+static struct give *take_give(struct fs *fs, struct handle *h, const struct saved_give *k)
 {
 	struct be_topic *t = fs->topics->by_serial(fs->topics->ctx, k->topic);
 	struct be_share share = { 0 };
@@ -164,8 +166,8 @@ static struct give *take_give(struct fs *fs, struct handle *h, const struct kept
 	return g;
 }
 
-/* What the broker was told late, and what it knows of the present answer. */
-static int tell_again(struct fs *fs, struct handle *h, struct give *g, bool is_late, bool owes)
+/* Repeats the deferred member_dealt() call, and member_given() for the unprocessed reply. */
+static int repeat_progress(struct fs *fs, struct handle *h, struct give *g, bool is_late, bool owes)
 {
 	struct be_why why;
 
@@ -177,17 +179,17 @@ static int tell_again(struct fs *fs, struct handle *h, struct give *g, bool is_l
 		    : 0;
 }
 
-static int take(struct fs *fs, struct handle *h, const struct kept_head *head,
-		const struct kept_give *gives, struct give **all, bool *owes)
+static int take(struct fs *fs, struct handle *h, const struct saved_head *head,
+		const struct saved_give *gives, struct give **all, bool *owes)
 {
-	const struct kept_span *spans = (const void *)(gives + head->give_cnt);
+	const struct saved_span *spans = (const void *)(gives + head->give_cnt);
 	struct stream *s = stream_of(h);
 	int r = span_reserve(s, head->span_cnt);
 
 	for (uint32_t i = 0; !r && i < head->give_cnt; i++)
 		all[i] = take_give(fs, h, &gives[i]);
 	for (uint32_t i = 0; !r && i < head->span_cnt; i++) {
-		const struct kept_span *k = &spans[i];
+		const struct saved_span *k = &spans[i];
 		struct span sp = { .start = k->start,
 				   .end = k->end,
 				   .g = all[k->give],
@@ -197,7 +199,7 @@ static int take(struct fs *fs, struct handle *h, const struct kept_head *head,
 				   .is_lines = k->is_lines,
 				   .plain = k->plain };
 
-		/* Of a topic that is gone. */
+		/* The span's topic was deleted. */
 		if (!sp.g)
 			return -ESTALE;
 		span_put(s, &sp);
@@ -216,11 +218,11 @@ static int take(struct fs *fs, struct handle *h, const struct kept_head *head,
 	return r ? r : buf_err(&s->text);
 }
 
-static int take_all(struct fs *fs, struct handle *h, const struct kept_head *head,
+static int take_all(struct fs *fs, struct handle *h, const struct saved_head *head,
 		    const char *topic, const struct be_caller *c)
 {
 	const char *text = (const char *)(head + 1);
-	const struct kept_give *gives = (const void *)(text + ((head->id_len + 7) & ~7U));
+	const struct saved_give *gives = (const void *)(text + ((head->id_len + 7) & ~7U));
 	struct give **all = calloc(head->give_cnt + 1, sizeof(struct give *));
 	bool *owes = calloc(head->give_cnt + 1, 1);
 	char id[GROUP_NAME_MAX + 1];
@@ -242,7 +244,7 @@ static int take_all(struct fs *fs, struct handle *h, const struct kept_head *hea
 		while (k < head->give_cnt && all[k] != g)
 			k++;
 		if (k < head->give_cnt)
-			r = tell_again(fs, h, g, gives[k].is_late, owes[k]);
+			r = repeat_progress(fs, h, g, gives[k].is_late, owes[k]);
 	}
 	free(all);
 	free(owes);
@@ -274,7 +276,7 @@ int member_resume(struct fs *fs, struct handle *h, const struct relay_file *save
 
 void member_hand_over_saved(const struct buf *kept, struct handover *state)
 {
-	const struct kept_head *head = (const void *)kept->data;
+	const struct saved_head *head = (const void *)kept->data;
 
 	state->is_torn = head->half || state->next < head->text_start + head->text_len;
 }

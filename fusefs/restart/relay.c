@@ -14,15 +14,15 @@
 #include <unistd.h>
 
 #define PAGE_LEN 4096U
-/* Behind the memory that is mapped: room for each line and each message that is too long for its
- * record. What is not written takes no memory. */
+/* After the mapped region, the file has an overflow area for each line and each message that is too
+ * long for its record. The file is sparse, so unused areas take no memory. */
 #define LINES_POS ((sizeof(struct relay_memory) + MIB - 1) / MIB * MIB)
 #define MESSAGES_POS (LINES_POS + 2ULL * HANDLE_CNT_MAX * MESSAGE_MAX_LIMIT)
 #define MESSAGE_ROOM (6 * MIB)
-/* Within that room, all appends of a parked request but the first. */
+/* The position in a message's overflow area of a parked request's appends after the first. */
 #define APPENDS_POS RELAY_REQUEST_LEN
-/* So much of it an open file keeps, for what comes next, and each of the first parked requests:
- * getting pages and giving them back would take longer than the bytes. */
+/* Open files and the first PARKED_KEPT parked slots keep this much overflow memory for reuse.
+ * Allocating and freeing the pages would take longer than copying the bytes. */
 #define LONG_KEPT (256 * KIB)
 #define PARKED_KEPT 8U
 
@@ -75,15 +75,15 @@ static int get_long(struct relay *r, uint64_t pos, void *data, size_t len)
 	return 0;
 }
 
-/* Gives the memory back. It is a help only. */
+/* Frees overflow memory. Failure is harmless. */
 static void drop_long(struct relay *r, uint64_t pos, size_t len)
 {
 	if (fallocate(r->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)pos, (off_t)len))
 		return;
 }
 
-/* The rest of what stood where the present bytes do. What is at the other place stays: a request
- * that is done again may begin there. So does the memory while long ones follow each other. */
+/* Frees the current slot's overflow memory past LONG_KEPT, unless the slot still needs it. The
+ * other slot is left intact, because a replayed request may start from it. */
 static void drop_rest(struct relay *r, struct relay_file *f)
 {
 	unsigned which = f->written & 1;
@@ -103,7 +103,7 @@ int relay_begin(struct relay *r)
 	r->answered = malloc(PARKED_CNT_MAX * sizeof(*r->answered));
 	if (!r->free || !r->answered)
 		return -ENOMEM;
-	/* Low places are taken first: few pages are touched. */
+	/* Hand out low slots first, so that few pages are touched. */
 	for (uint32_t i = PARKED_CNT_MAX; i-- > 0;) {
 		if (i >= r->m->parked_top || !r->m->parked[i].unique)
 			r->free[r->free_cnt++] = i;
@@ -115,7 +115,7 @@ int relay_begin(struct relay *r)
 
 		*page = *page;
 	}
-	/* Where that is not permitted they are there, and seldom go. */
+	/* If locking is not permitted, the pages are still present and are rarely evicted. */
 	if (mlock(r->m->request, len))
 		LOG_AT(LOG_DEBUG, "mount", -errno, "cannot lock the request buffer in memory");
 	return 0;
@@ -136,7 +136,7 @@ int relay_map(int fd, struct relay **ret)
 		free(r);
 		return err;
 	}
-	/* A core dump is about a process, and would take long over the holes. */
+	/* Exclude the region from core dumps, which would take a long time over its holes. */
 	if (madvise(r->m, sizeof(*r->m), MADV_DONTDUMP))
 		err = -errno;
 	else if (r->m->magic && (r->m->magic != RELAY_MAGIC || r->m->version != RELAY_VERSION ||
@@ -215,9 +215,9 @@ void relay_end_request(struct relay *r)
 	}
 }
 
-/* ---- An append ---- */
+/* ---- Appends ---- */
 
-/* Of a request that waits for other brokers what it has appended is known until it is answered. */
+/* Saves an append with its parked request, which waits for other brokers, until it is answered. */
 static void keep_append(struct relay *r, const struct relay_append *a)
 {
 	uint64_t pos = MESSAGES_POS + r->place * MESSAGE_ROOM + APPENDS_POS;
@@ -265,7 +265,7 @@ bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 		if (a->topic != p->topic->serial || a->partition != p->number)
 			return false;
 		if (a->sent.sender) {
-			/* Whoever leads it knows whether it has come. */
+			/* Resend with the same sequence number. The leader drops a duplicate. */
 			part_send_again(p, &a->sent);
 			keep_append(r, a);
 		} else if (end > a->end) {
@@ -302,7 +302,7 @@ uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len)
 
 /* ---- Open files ---- */
 
-/* Requests of other brokers' mounts are theirs to keep. */
+/* Returns 0 for a guest's request, which the guest's own relay saves. */
 static uint64_t unique_of(const struct fs *fs)
 {
 	return fs->message && !fs_is_guest(fs)
@@ -356,7 +356,7 @@ static void put_open(struct fs *fs, const struct handle *h, const struct fuse_in
 	memcpy(f->name, h->name, strlen(h->name) + 1);
 	relay_order();
 	f->fh = h->fh;
-	/* Of a transaction's file the next process is to know nothing but its path. */
+	/* The next process cannot resume this transaction file, and needs only its path. */
 	if (!transaction_file_goes_on(h)) {
 		char path[600];
 
@@ -586,7 +586,7 @@ void relay_put_answers(struct fs *fs, const struct handle *h)
 		file_of(fs, h)->has_answers = rdwr_has_answers(h);
 }
 
-/* ---- Requests that wait ---- */
+/* ---- Parked requests ---- */
 
 uint64_t relay_unique(const struct fs *fs, const struct parked *p)
 {

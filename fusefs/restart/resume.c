@@ -1,9 +1,9 @@
 /*
- * A broker goes on where the one before it has ended (relay.h).
+ * Resumes the mount from the state that the previous broker process left in the relay (relay.h).
  *
- * First it finds out which requests still wait for their answer. Then open files are as they were;
- * one whose OPEN was never answered is no file. At last the requests are done again: the one that
- * was under way may have been done in part, which its appends and lines tell.
+ * It first finds the requests that are still unanswered. It then restores the open files, except
+ * those whose OPEN was never answered. Finally it replays the requests. The request that was in
+ * progress may be partly done, which its saved appends and lines reveal.
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
@@ -19,10 +19,10 @@
 #include <stdlib.h>
 
 #define NODE_TABLE_BIT (1ULL << 63)
-#define IN_REQUEST UINT32_MAX /* it is the one that was under way */
+#define IN_REQUEST UINT32_MAX /* the slot of the request that was in progress */
 
-/* A request that is to be done again. */
-struct again {
+/* A request to replay. */
+struct replay {
 	uint64_t unique;
 	int64_t since_ms;
 	uint32_t place;
@@ -32,20 +32,20 @@ struct resume {
 	struct fs *fs;
 	struct relay *r;
 	const struct resume_calls *calls;
-	struct again *all; /* owned; by unique */
+	struct replay *all; /* owned; sorted by unique */
 	size_t cnt;
 };
 
 static int compare_unique(const void *a, const void *b)
 {
-	const struct again *x = a, *y = b;
+	const struct replay *x = a, *y = b;
 
 	return x->unique < y->unique ? -1 : x->unique > y->unique;
 }
 
-static struct again *find(const struct resume *re, uint64_t unique)
+static struct replay *find(const struct resume *re, uint64_t unique)
 {
-	const struct again key = { .unique = unique };
+	const struct replay key = { .unique = unique };
 
 	return bsearch(&key, re->all, re->cnt, sizeof(key), compare_unique);
 }
@@ -56,14 +56,15 @@ static void forget_parked(struct relay *r, uint32_t place)
 	r->free[r->free_cnt++] = place;
 }
 
-/* The kernel gives no answer to these, so it does not know them either. */
+/* Some opcodes get no reply, so the kernel does not track them. */
 static bool has_answer(const struct fuse_in_header *in)
 {
 	return in->opcode != FUSE_FORGET && in->opcode != FUSE_BATCH_FORGET &&
 	       in->opcode != FUSE_INTERRUPT;
 }
 
-/* One that was parked may stand there twice, and as the one under way, too: once is enough. */
+/* Collects the unanswered requests without duplicates. A parked request may occupy two slots, and
+ * may also be the request that was in progress. */
 static int find_requests(struct resume *re)
 {
 	const struct fuse_in_header *in =
@@ -75,7 +76,7 @@ static int find_requests(struct resume *re)
 	if (!re->all)
 		return -ENOMEM;
 	if (in->unique && has_answer(in) && re->calls->waits(re->calls->ctx, in->unique))
-		re->all[re->cnt++] = (struct again){ in->unique, INT64_MAX, IN_REQUEST };
+		re->all[re->cnt++] = (struct replay){ in->unique, INT64_MAX, IN_REQUEST };
 	for (uint32_t i = 0; i < m->parked_top; i++) {
 		const struct relay_parked *p = &m->parked[i];
 
@@ -85,20 +86,20 @@ static int find_requests(struct resume *re)
 			re->all[0].since_ms = p->since_ms;
 			forget_parked(re->r, i);
 		} else if (re->calls->waits(re->calls->ctx, p->unique)) {
-			re->all[re->cnt++] = (struct again){ p->unique, p->since_ms, i };
+			re->all[re->cnt++] = (struct replay){ p->unique, p->since_ms, i };
 		} else {
 			forget_parked(re->r, i);
 		}
 	}
 	qsort(re->all, re->cnt, sizeof(*re->all), compare_unique);
 	for (size_t i = 0; i < re->cnt; i++) {
-		struct again *last = &re->all[cnt - 1];
+		struct replay *last = &re->all[cnt - 1];
 
 		if (!cnt || last->unique != re->all[i].unique) {
 			re->all[cnt++] = re->all[i];
 			continue;
 		}
-		/* The one that knows more of what it has appended counts. */
+		/* Keep the slot that records more of the request's appends. */
 		if (m->parked[re->all[i].place].append_cnt > m->parked[last->place].append_cnt) {
 			uint32_t place = last->place;
 
@@ -118,14 +119,15 @@ static int begin(struct resume *re, const struct relay_file *f, struct handle *h
 	h->mode = (enum read_mode)f->mode;
 	/* A range of lines may have been opened as a window. */
 	h->ops = f->mode == READ_WINDOW ? &window_file_ops : file_ops_choose(h, false);
-	/* Who coordinates the groups of a cluster now is to be found out. */
+	/* In a cluster the coordinator may have moved, so resume through forwarding. */
 	if (f->mode == READ_REMOTE ||
 	    (re->fs->remote && (f->mode == READ_MEMBER || f->kind == NODE_JOIN)))
 		return remote_file_ops.resume(re->fs, h, f, &c);
 	return h->ops->resume(re->fs, h, f, &c);
 }
 
-/* The kernel has it open, so it is there in any case; what cannot go on says so. */
+/* The kernel has the file open, so it always gets a handle. If it cannot be resumed, the handle
+ * fails every request. */
 static int restore_file(struct resume *re, struct relay_file *f)
 {
 	const struct fs *fs = re->fs;
@@ -162,8 +164,8 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	return 0;
 }
 
-/* Names that were looked up, and may be about to be opened. The newest first: their places in the
- * table may have been those of older ones. */
+/* Restores recently looked-up nodes, which may be about to be opened. The newest come first,
+ * because they may have reused the table slots of older ones. */
 static int restore_nodes(struct resume *re)
 {
 	const struct fs *fs = re->fs;
@@ -219,7 +221,7 @@ static int restore_locks(struct resume *re)
 	return r;
 }
 
-static int do_again(struct resume *re, const struct again *a)
+static int replay_request(struct resume *re, const struct replay *a)
 {
 	struct relay *r = re->r;
 	struct fuse_in_header *in = CONTAINER_OF(r->unique, struct fuse_in_header, unique);
@@ -261,16 +263,16 @@ int resume(struct fs *fs, const struct resume_calls *calls)
 		r = restore_locks(&re);
 	if (!r)
 		fs->groups->members_resumed(fs->groups->ctx);
-	/* The one that was under way first: what it has begun is known until another one begins. */
+	/* Replay the in-progress request first, because the next one overwrites its appends. */
 	for (size_t i = 0; !r && i < re.cnt; i++)
 		if (re.all[i].place == IN_REQUEST)
-			r = do_again(&re, &re.all[i]);
+			r = replay_request(&re, &re.all[i]);
 	if (!r)
 		relay_end_request(fs->relay);
 	for (size_t i = 0; !r && i < re.cnt; i++)
 		if (re.all[i].place != IN_REQUEST)
-			r = do_again(&re, &re.all[i]);
-	/* Whoever polls asks again. */
+			r = replay_request(&re, &re.all[i]);
+	/* Wake all pollers, so that they register again. */
 	for (uint32_t i = 0; !r && i < m->file_top; i++)
 		if (m->files[i].fh && m->files[i].is_polled)
 			calls->wake_poll(calls->ctx, m->files[i].poll_kh);

@@ -1,8 +1,8 @@
 /*
- * What a window leaves to the next process (relay.h). How records of several partitions were merged
- * depends on when they came, so what was rendered is kept as it is:
+ * Saves and restores a window across a broker restart (relay.h). The merge order of several
+ * partitions depends on when their records arrived, so the rendered text is saved verbatim:
  *
- *   head | feed_cnt feeds | text, from a little before the frontier on
+ *   head | feed_cnt feeds | text, starting shortly before the frontier
  */
 #include "fusefs/read/window.h"
 #include "fusefs/restart/relay.h"
@@ -10,15 +10,15 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* A reader that takes its text by blocks may seek back within the last one. */
+/* A reader that reads in blocks may seek back within the last block. */
 #define BACK_LEN 4096U
 
-struct kept_head {
+struct saved_head {
 	uint64_t start, len; /* of the text */
 	uint32_t feed_cnt, is_found;
 };
 
-struct kept_feed {
+struct saved_feed {
 	int64_t next, stop, wait_ts_ms, run_end;
 	uint64_t stale;
 };
@@ -27,8 +27,8 @@ void window_put(struct fs *fs, const struct handle *h)
 {
 	const struct window *w = window_of(h);
 	size_t given = (size_t)(h->frontier - w->text_start), back = 0;
-	struct kept_head head = { .feed_cnt = w->feed_cnt, .is_found = w->finding == FIND_DONE };
-	struct kept_feed *feeds;
+	struct saved_head head = { .feed_cnt = w->feed_cnt, .is_found = w->finding == FIND_DONE };
+	struct saved_feed *feeds;
 
 	if (!fs->relay)
 		return;
@@ -42,8 +42,8 @@ void window_put(struct fs *fs, const struct handle *h)
 	for (unsigned i = 0; i < w->feed_cnt; i++) {
 		const struct feed *f = &w->feeds[i];
 
-		feeds[i] =
-			(struct kept_feed){ f->next, f->stop, f->wait_ts_ms, f->run_end, f->stale };
+		feeds[i] = (struct saved_feed){ f->next, f->stop, f->wait_ts_ms, f->run_end,
+						f->stale };
 	}
 	relay_put_bytes(fs, h,
 			(struct iovec[]){ { &head, sizeof(head) },
@@ -55,8 +55,8 @@ void window_put(struct fs *fs, const struct handle *h)
 
 static int take(struct handle *h, const struct buf *b)
 {
-	const struct kept_head *head = (const void *)b->data;
-	const struct kept_feed *feeds = (const void *)(head + 1);
+	const struct saved_head *head = (const void *)b->data;
+	const struct saved_feed *feeds = (const void *)(head + 1);
 	struct window *w = window_of(h);
 
 	if (!head->is_found || !head->feed_cnt || (!h->part && head->feed_cnt > h->topic->part_cnt))

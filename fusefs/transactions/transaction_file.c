@@ -29,7 +29,7 @@ bool transaction_file_find(struct where *w)
 	}
 }
 
-/* That of another mount's open file, which another broker has begun. */
+/* Reads the session that a guest's OPEN continues from the previous coordinator, if any. */
 static bool get_session(const struct fs *fs, uint64_t *ret, uint64_t *ret_turn)
 {
 	size_t at = sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in);
@@ -41,7 +41,7 @@ static bool get_session(const struct fs *fs, uint64_t *ret, uint64_t *ret_turn)
 	return *ret;
 }
 
-static void transaction_file_tell(const struct handle *h, struct buf *out)
+static void transaction_file_describe(const struct handle *h, struct buf *out)
 {
 	if (h->transaction && transaction_file_is_owner(h))
 		buf_put_le64(out, h->transaction->session);
@@ -88,14 +88,14 @@ static void transaction_file_close(struct fs *fs, struct handle *h)
 	h->transaction = NULL;
 }
 
-/* ---- For the next process ---- */
+/* ---- State for the next process ---- */
 
 struct transaction_file {
 	uint64_t session, turn;
-	uint64_t unique; /* of the request that commits; 0: none did */
+	uint64_t unique; /* the request id of the commit; 0: none */
 	struct be_commit commit;
 	int32_t tgid;
-	uint32_t name_len; /* of the id, which follows */
+	uint32_t name_len; /* of the transactional id, which follows */
 };
 
 struct transaction_control {
@@ -103,7 +103,8 @@ struct transaction_control {
 	struct transaction_file redone; /* of the previous process; otherwise zero */
 };
 
-/* A `control` is open, or is about to commit by that request: the next process is to know. */
+/* Saves the session of `control`. If c is set, also saves the commit that request `unique` is about
+ * to make. */
 static void transaction_file_put(struct fs *fs, const struct handle *h, const struct be_commit *c,
 				 uint64_t unique)
 {
@@ -131,7 +132,7 @@ void transaction_file_lost(struct fs *fs, struct handle *h)
 	if (h->path || h->kind < NODE_TRANSACTION_CONTROL || h->kind > NODE_TRANSACTION_KEY)
 		return;
 	buf_init(&b);
-	/* An older version has left other bytes, or none. */
+	/* An older version may have saved other data, or none. */
 	if (!relay_get_bytes(fs->relay, h, &b) && b.len > strlen(dir) && !b.data[b.len - 1] &&
 	    !memcmp(b.data, dir, strlen(dir)))
 		h->path = strdup((const char *)b.data);
@@ -194,7 +195,7 @@ static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_t
 	return -EINVAL;
 }
 
-/* A line whose end was not written before the transaction did end is no part of the next one. */
+/* Discards incomplete lines, so that they do not leak into the next transaction. */
 static void drop_tails(struct be_transaction *t)
 {
 	LIST_FOREACH(pos, &t->files) {
@@ -208,8 +209,8 @@ static void drop_tails(struct be_transaction *t)
 	}
 }
 
-/* A program may have closed a file whose last line has no newline: the kernel tells so later. Where
- * that came first, and the line was refused, nobody was told yet. */
+/* Adds incomplete last lines to the transaction, because the RELEASE of a closed file may arrive
+ * after the commit. If an earlier RELEASE rejected such a line, the commit reports that error. */
 static int end_tails(struct fs *fs, struct be_transaction *t, struct be_why *why)
 {
 	int r = t->lost;
@@ -239,7 +240,8 @@ static void reply(fuse_req_t req, const struct handle *h, size_t len, int r,
 		fuse_reply_write(req, len);
 }
 
-/* Whether the process before was asked for it, and may have done it. */
+/* If this commit is a replay from the previous process, replies with its outcome and returns
+ * true. */
 static bool is_redone(fuse_req_t req, struct handle *h, size_t len)
 {
 	struct fs *fs = fs_of(req);
@@ -259,7 +261,7 @@ static bool is_redone(fuse_req_t req, struct handle *h, size_t len)
 	return true;
 }
 
-/* The same of the broker that has owned it before. */
+/* Whether the previous coordinator already committed this transaction. */
 static bool was_committed(struct fs *fs, const struct handle *h)
 {
 	const struct be_commit c = { .session = h->transaction->session,
@@ -355,7 +357,7 @@ static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 
 int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out)
 {
-	/* Who has to know it asks the owner. */
+	/* Requests that need the text are forwarded to the coordinator. */
 	if (remote_has_transactions(fs))
 		return 0;
 	if (w->kind == NODE_TRANSACTION_STATE)
@@ -468,7 +470,7 @@ const struct file_ops transaction_control_ops = {
 	.write = command,
 	.save = save_control,
 	.resume = resume_control,
-	.describe = transaction_file_tell,
+	.describe = transaction_file_describe,
 };
 
 const struct file_ops transaction_state_ops = {

@@ -63,7 +63,7 @@ static int find_group(struct fs *fs, const struct where *dir, const char *name, 
 	return w.group ? node_new(fs, &w, NULL, name, ret_id) : -ENOENT;
 }
 
-/* As below topics/T, but for positions, from which one only reads. */
+/* Accepts the names of topics/T, except those with a position, which are read-only. */
 static int find_of_topic(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
 {
 	struct where w = { .kind = NODE_TRANSACTION_DATA,
@@ -121,8 +121,8 @@ void transaction_list(fuse_req_t req, struct listing *l, const struct where *w)
 	}
 }
 
-/* The process before may have ended between a change and its answer. */
-static bool is_again(const struct fs *fs)
+/* Whether the request is a replay. The previous process may have made the change already. */
+static bool is_replay(const struct fs *fs)
 {
 	return fs->relay && fs->relay->is_again;
 }
@@ -144,8 +144,8 @@ static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct 
 	unpark(fs, p);
 }
 
-/* It is answered when the change is on stable storage. */
-static void wait_stable(fuse_req_t req, const char *name, bool is_mkdir)
+/* Replies when the change is durable. */
+static void wait_durable(fuse_req_t req, const char *name, bool is_mkdir)
 {
 	struct fs *fs = fs_of(req);
 	struct parked *p = park(fs, req, PARK_CHANGE, NULL);
@@ -178,8 +178,8 @@ void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode)
 	r = fs->transactions->create(fs->transactions->ctx, name, &c, mode & 0777, &why);
 	if (r == -EINPROGRESS)
 		fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
-	else if (!r || (r == -EEXIST && is_again(fs)))
-		wait_stable(req, name, true);
+	else if (!r || (r == -EEXIST && is_replay(fs)))
+		wait_durable(req, name, true);
 	else
 		fs_refuse(req, r, &dir, name, "%s",
 			  *why.text ? why.text : "cannot create the transactional id");
@@ -202,11 +202,11 @@ void transaction_rmdir(fuse_req_t req, const char *name)
 	fs_caller(req, &c);
 	if (!r)
 		r = fs->transactions->delete (fs->transactions->ctx, t, &c, &why);
-	else if (is_again(fs))
+	else if (is_replay(fs))
 		r = 0;
 	if (r)
 		fs_refuse(req, r, &dir, name, "%s",
 			  *why.text ? why.text : "no such transactional id");
 	else
-		wait_stable(req, name, false);
+		wait_durable(req, name, false);
 }

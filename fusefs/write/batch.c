@@ -1,8 +1,8 @@
 /*
- * Writes that go by record, not as plain lines: JSON, lines with a key, msg, Kafka's batches.
+ * Writes that are decoded into individual records: JSON, lines with a key, msg and Kafka batches.
  *
- * The records of one write are decoded, each is given its partition, and everything that can be
- * checked is checked before the first is appended.
+ * All records of a write are decoded, assigned to partitions and validated before the first one is
+ * appended.
  */
 #include "fusefs/write/produce.h"
 
@@ -19,17 +19,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Records of one write: a line has at least its newline. */
+/* The most records in one write. Each line takes at least its newline. */
 #define RECORD_CNT_MAX (2 * MIB)
-/* Bytes of one batch as it is stored. A replica gets it in one message (NET_MESSAGE_MAX). */
+/* The largest stored batch. A replica must receive it in one message (NET_MESSAGE_MAX). */
 #define STORED_LEN_MAX (MESSAGE_MAX_LIMIT + 3 * MIB)
 
-/* The records of one write that go by record, not as plain lines. */
+/* The decoded records of one write. */
 struct batch_of {
 	struct record *recs;
-	uint32_t *parts; /* for each record */
+	uint32_t *parts; /* the partition of each record */
 	uint32_t cnt, cap;
-	struct be_numbered number; /* of the first one */
+	struct be_numbered number; /* of the first record */
 	struct buf arena;
 	struct json_record *jsons;
 };
@@ -55,7 +55,7 @@ static int batch_init(struct batch_of *b, uint32_t cnt, bool json)
 	return -ENOMEM;
 }
 
-/* The broker's own clock counts where the topic says LogAppendTime, whatever the record says. */
+/* Validates a timestamp. With LogAppendTime the broker replaces it, so any value is accepted. */
 static int check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is_loose,
 		      struct be_why *why)
 {
@@ -80,7 +80,8 @@ static int check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is
 	return -EINVAL;
 }
 
-/* Whether the record was printed by another topic: a copy goes where its key does here. */
+/* Whether the JSON names another topic. A copied record is partitioned by its key, and its
+ * partition field is ignored. */
 static bool is_copy(const struct be_topic *t, const struct json_record *j, const struct buf *arena)
 {
 	return j->topic.len && (j->topic.len != strlen(t->name) ||
@@ -99,7 +100,7 @@ static int check_size(const struct be_topic *t, const struct record *r, struct b
 	return -EMSGSIZE;
 }
 
-/* A tombstone has no value that could fit. */
+/* A tombstone has no value to validate. */
 static int check_value(const struct be_topic *t, const struct record *r, struct be_why *why)
 {
 	return r->value_len == RECORD_NULL ? 0 : part_check_value(t, r->value, r->value_len, why);
@@ -126,7 +127,7 @@ int batch_check_record(const struct be_topic *t, const struct record *r, bool is
 	return err ? err : check_value(t, r, why);
 }
 
-/* UINT32_MAX: it has no key, and may go anywhere. */
+/* Returns UINT32_MAX for a record without a key, which may go to any partition. */
 static uint32_t part_of_key(const struct be_topic *t, const struct record *r)
 {
 	if (r->key_len == RECORD_NULL)
@@ -135,7 +136,7 @@ static uint32_t part_of_key(const struct be_topic *t, const struct record *r)
 				r->value_len == RECORD_NULL ? 0 : r->value_len);
 }
 
-/* One record that came as JSON: where it goes (UINT32_MAX: anywhere) and whether it may. */
+/* Validates a JSON record and selects its partition (UINT32_MAX: any). */
 static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 		      const struct json_record *j, struct record *r, uint32_t *ret_part,
 		      struct be_why *why)
@@ -190,7 +191,7 @@ int batch_check_json(struct fs *fs, struct handle *h, const char *line, size_t l
 	return r;
 }
 
-/* Blank lines are no records. */
+/* Blank lines are skipped. */
 static int decode_json(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
 		       struct batch_of *b, struct be_why *why)
 {
@@ -210,7 +211,7 @@ static int decode_json(struct fs *fs, struct handle *h, const char *data, size_t
 		}
 		pos += line + 1;
 	}
-	/* The arena stands still now. */
+	/* The arena no longer grows, so pointers into it stay valid. */
 	for (uint32_t i = 0; i < b->cnt; i++) {
 		r = place_json(fs, h, &b->arena, &b->jsons[i], &b->recs[i], &b->parts[i], why);
 		if (r)
@@ -219,7 +220,7 @@ static int decode_json(struct fs *fs, struct handle *h, const char *data, size_t
 	return 0;
 }
 
-/* Records without key or partition go to one partition, all of a write to the same. */
+/* Sends all records of the write that have no key and no partition to one partition. */
 static void place_others(struct fs *fs, struct be_topic *t, struct batch_of *b, size_t len)
 {
 	uint32_t part = UINT32_MAX;
@@ -237,8 +238,8 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 		       const struct record *recs, uint32_t cnt, const struct be_numbered *n,
 		       struct be_why *why)
 {
-	/* Who writes a batch knows where the others of it stand when he knows the first. */
-	uint32_t told = h->view.format == VIEW_BATCH ? 1 : cnt;
+	/* A batch gets one acknowledgement, because its other offsets follow from the first. */
+	uint32_t ack_cnt = h->view.format == VIEW_BATCH ? 1 : cnt;
 	struct part_appended done;
 	int r = 0;
 
@@ -256,12 +257,12 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 	if (r)
 		return r;
 	produce_has_written(h, p);
-	for (uint32_t i = 0; i < told && h->mode == READ_ANSWERS; i++)
+	for (uint32_t i = 0; i < ack_cnt && h->mode == READ_ANSWERS; i++)
 		rdwr_answer(h, p, &done, i, recs[i].timestamp_ms);
 	return 0;
 }
 
-/* Everything that can be checked, of each partition. */
+/* Checks that every target partition can accept its records. */
 static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b,
 		       struct be_why *why)
 {
@@ -282,8 +283,8 @@ static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b
 }
 
 /*
- * One batch for each partition, in the order of their first records. Everything that can be checked
- * is checked for all before the first is written; what fails then is EHOSTUNREACH.
+ * Appends one batch per partition, in the order of their first records. All checks come before the
+ * first append. A failure after that append is reported as EHOSTUNREACH.
  */
 static int append_batch(struct fs *fs, struct handle *h, struct batch_of *b, struct be_why *why)
 {
@@ -332,7 +333,7 @@ int batch_append_json(struct fs *fs, struct handle *h, const char *data, size_t 
 	return r;
 }
 
-/* Lines under by-key/KEY: each a record with that key. */
+/* Appends the lines written to by-key/KEY, each as a record with that key. */
 int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
 		       struct be_why *why)
 {
@@ -390,9 +391,10 @@ int batch_append_msg(struct fs *fs, struct handle *h, const char *data, size_t l
 	return p ? append_part(fs, h, p, &rec, 1, &(struct be_numbered){ .producer = -1 }, why) : r;
 }
 
-/* ---- Kafka's batches ---- */
+/* ---- Kafka batches ---- */
 
-/* A batch that is no longer than a write, or one record as large as the topic takes. */
+/* The largest batch accepted. Unless it comes from a Kafka producer, that is the size of one write
+ * or of the topic's largest record, plus overhead. */
 static size_t wire_max(const struct be_topic *t, const void *data, size_t len)
 {
 	if (wire_is_produced(data, len))
@@ -400,7 +402,7 @@ static size_t wire_max(const struct be_topic *t, const void *data, size_t len)
 	return MAX(t->max_message_bytes, ATOMIC_WRITE_MAX) + 64 * KIB;
 }
 
-static const char *unfit(const struct wire_batch *w)
+static const char *why_unsupported(const struct wire_batch *w)
 {
 	if (w->attributes & WIRE_COMPRESSION)
 		return "compressed batches are accepted only by `topicfs kafka`, not by the mount";
@@ -409,7 +411,7 @@ static const char *unfit(const struct wire_batch *w)
 	return NULL;
 }
 
-/* How many bytes of data are whole batches, and how many records they hold. */
+/* Counts the bytes of data that form complete batches, and the records in them. */
 static int measure_wire(const struct be_topic *t, const uint8_t *data, size_t len, size_t *ret_len,
 			uint64_t *ret_cnt, struct be_why *why)
 {
@@ -431,7 +433,7 @@ static int measure_wire(const struct be_topic *t, const uint8_t *data, size_t le
 		if (whole >= 0 && (!whole || (size_t)whole > len - pos))
 			break;
 		if (whole > 0 && !wire_get_batch(data + pos, len - pos, &w, &fault))
-			fault = unfit(&w);
+			fault = why_unsupported(&w);
 		if (fault) {
 			snprintf(why->text, sizeof(why->text), "the batch at byte %zu: %s", pos,
 				 fault);
@@ -444,7 +446,7 @@ static int measure_wire(const struct be_topic *t, const uint8_t *data, size_t le
 	return 0;
 }
 
-/* A producer numbers its records in each partition, and begins anew in each of its epochs. */
+/* A producer numbers its records per partition, and restarts the numbers in each epoch. */
 static struct be_numbered number_of(const struct wire_batch *w)
 {
 	if (w->producer_id < 0 || w->base_sequence < 0)
@@ -458,11 +460,11 @@ static struct be_numbered number_of(const struct wire_batch *w)
 	};
 }
 
-/* The records of one batch, which was measured. */
+/* Decodes the records of one batch that measure_wire() has accepted. */
 static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch *w,
 		       struct batch_of *b, struct be_why *why)
 {
-	/* What a log has given has its leader's epoch, and keeps its times. */
+	/* A batch copied from a log has a leader epoch, and skips the check of the time unit. */
 	bool is_new = w->leader_epoch <= 0;
 	struct cursor c;
 	int r = 0;
@@ -506,7 +508,7 @@ static int check_stored_len(const struct batch_of *b, struct be_why *why)
 	return -EMSGSIZE;
 }
 
-/* Whole batches, which hold cnt records: all or nothing. */
+/* Appends complete batches that hold cnt records. Rejects them all if one is invalid. */
 static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, size_t len,
 		       uint64_t cnt, struct be_why *why)
 {
@@ -529,7 +531,7 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 		if (!r)
 			r = decode_wire(fs, h, &w, &b, why);
 	}
-	/* The arena stands still now. */
+	/* The arena no longer grows, so pointers into it stay valid. */
 	for (uint32_t i = 0; !r && i < b.cnt; i++) {
 		b.recs[i].headers = b.arena.data + headers;
 		headers += b.recs[i].headers_len;
@@ -585,7 +587,7 @@ int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t 
 	if (r || whole)
 		produce_tail_changed(producer_of(h));
 	if (r) {
-		/* Behind bad bytes no batch begins. */
+		/* After invalid bytes, the buffered start of a batch is useless. */
 		tail->len = produce_is_for_bytes(r) ? 0 : kept;
 		tail->err = 0;
 	} else if (kept) {

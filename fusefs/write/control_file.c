@@ -1,5 +1,5 @@
 /*
- * Writes to cluster/control and to a topic's config. Each write is one change of the metadata.
+ * Writes to cluster/control and to a topic's config. Each write is one metadata change.
  */
 #include "fusefs/backend_topics.h"
 #include "fusefs/read/text.h"

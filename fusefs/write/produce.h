@@ -1,49 +1,51 @@
 /*
- * What the files of writing share: produce.c (requests, lines, tails), batch.c (records with keys,
- * JSON, msg), refused.c (writes that are refused for their bytes).
+ * Declarations shared by the write path: produce.c (requests, lines and tails), batch.c (records
+ * with keys, JSON, msg and Kafka batches) and refused.c (writes that are rejected for their
+ * content). The *tail* is an open file's buffered incomplete line or batch.
  */
 #ifndef TOPICFS_FUSEFS_PRODUCE_H
 #define TOPICFS_FUSEFS_PRODUCE_H
 
 #include "fusefs/file_ops.h"
 
-/* What the next write of an open file has to mind: refused.c. */
+/* Flags that affect the next write to an open file. See refused.c. */
 enum mind {
-	MIND_PIECE = 1 << 0,  /* the last write may be a piece of one that the kernel has split */
-	MIND_REPEAT = 1 << 1, /* a write was refused; the others are about that one: */
-	MIND_FIRST = 1 << 2,  /* its first line was bad, and the begin of it is dropped */
-	MIND_WITHIN = 1 << 3, /* it ended within a line */
-	MIND_UNTOLD = 1 << 4, /* perhaps the program was not given the errno */
-	MIND_PASS = 1 << 5,   /* the last write ended within a line that is left out */
+	MIND_PIECE = 1 << 0,  /* the last write may be a piece of one that the kernel split */
+	MIND_REPEAT = 1 << 1, /* a write was rejected; the next three flags describe it */
+	MIND_FIRST = 1 << 2,  /* its first line was bad, and that line's start was dropped */
+	MIND_WITHIN = 1 << 3, /* it ended in the middle of a line */
+	MIND_UNTOLD = 1 << 4, /* the program may not have received the errno */
+	MIND_PASS = 1 << 5,   /* the last write ended inside a line that is being skipped */
 };
 
 struct refused {
-	unsigned minds; /* 0: nothing is remembered */
+	unsigned minds; /* enum mind; 0: no state */
 	int err;
-	size_t len,
-		begin_len; /* of the bytes by which a repetition, and the begin of one, is known */
+	/* The lengths of the hashed prefixes that identify a full retry and a partial one. */
+	size_t len, begin_len;
 	uint64_t hash, begin_hash;
-	uint64_t line_cnt;  /* of the refused write */
-	size_t all_len;	    /* the same */
-	unsigned again_cnt; /* how often it came again with nothing good in it */
-	char *why;	    /* owned; NULL: none, or no memory */
+	uint64_t line_cnt;  /* lines in the rejected write */
+	size_t all_len;	    /* bytes in the rejected write */
+	unsigned again_cnt; /* retries that contained no good line */
+	char *why;	    /* owned; the error message, or NULL */
 };
 
-/* What an open file of a topic needs that is written to. */
+/* The state of a topic's file that is open for writing. */
 struct producer {
-	struct buf tail;   /* a line without its newline yet, or the begin of a Kafka batch */
-	int tail_err;	   /* the write behind it was refused with this; the last close drops it */
-	uint64_t line_cnt; /* written through this open file, and taken */
-	uint64_t left_cnt; /* of them no records: blank, or refused once and left out */
+	struct buf tail; /* an incomplete line, or the start of a Kafka batch */
+	/* The error of the write that followed the tail. The last close then drops the tail. */
+	int tail_err;
+	uint64_t line_cnt; /* lines consumed through this open file */
+	uint64_t left_cnt; /* those of them that were blank or skipped */
 	struct refused refused;
-	/* All that before the write that is under way: other brokers may refuse it yet. */
+	/* The state before the write in flight, restored if another broker rejects that write. */
 	struct buf old_tail;
 	uint64_t old_line_cnt, old_left_cnt;
 	struct refused old_refused;
-	/* uint32_t: the partitions that the write under way has gone to. */
+	/* uint32_t: the partitions that the write in flight has appended to. */
 	struct buf written;
-	/* A sync follows the append: it is described at once, since what is left to be done after
-	 * it could fail, and a write that is refused leaves no record. */
+	/* A sync follows the append, so write the batch metadata immediately. Deferred work could
+	 * fail, and a rejected write must leave no record. */
 	bool at_once;
 	bool waits; /* the write in progress is acknowledged only after part_wait() */
 	/* A large Kafka batch arrives in many writes. Each of the relay's two slots already holds
@@ -57,7 +59,7 @@ static inline struct producer *producer_of(const struct handle *h)
 	return h->priv;
 }
 
-/* The tail has changed in another way than by growing. */
+/* Call when the tail has changed other than by growing. */
 static inline void produce_tail_changed(struct producer *pr)
 {
 	pr->relayed_len[0] = pr->relayed_len[1] = 0;
@@ -70,38 +72,38 @@ MUST_CHECK int produce_open(struct fs *fs, struct handle *h, const struct where 
 void produce_close(struct fs *fs, struct handle *h);
 void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr);
 void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h);
-/* Also for a file that is only read. */
+/* Also accepts a read-only file. */
 void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h);
-/* A write of whole lines whose answer needs nothing but the append: done, or nothing has changed
- * and produce_write() is to be asked. */
+/* The fast path, for complete lines that can be acknowledged right after the append. If it returns
+ * false, nothing has changed and the caller must use produce_write(). */
 bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t len, int flags);
-/* Ends the kept tail: it becomes a record. 0 or an errno with why. */
+/* Appends the tail as a record. Returns 0 or an errno with why. */
 MUST_CHECK int produce_end_tail(struct fs *fs, struct handle *h, struct be_why *why);
-/* The same at the last close, where a tail is dropped whose line was refused since. Frees what is
- * remembered of refused writes. */
+/* produce_end_tail() for the last close. Drops the tail if the rest of its line was rejected, and
+ * frees the state about rejected writes. */
 MUST_CHECK int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why);
-/* A write has appended to this partition, and waits for it. */
+/* Notes that the current write has appended to this partition, and must wait for it. */
 void produce_has_written(struct handle *h, const struct be_partition *p);
-/* What a write has waited for is over. */
+/* Call when the wait of a write has ended. */
 void produce_on_done(struct handle *h, int err);
-/* The partition with its log open; NULL with an errno. */
+/* Returns the partition with its log open, or NULL with the errno in *ret_err. */
 struct be_partition *produce_open_part(struct fs *fs, struct handle *h, uint32_t number,
 				       struct be_why *why, int *ret_err);
-/* How long a line's text may be. */
+/* The maximum length of a line. */
 size_t produce_line_max(const struct handle *h);
-/* Appends the complete lines behind the kept tail, and keeps the rest; all of it or nothing.
- * -EMSGSIZE and -EINVAL: a line can never be stored as it is. */
+/* Appends the tail and the complete lines that follow it, and makes the rest the new tail. This is
+ * all or nothing. -EMSGSIZE and -EINVAL mean that a line can never be stored. */
 MUST_CHECK int produce_text(struct fs *fs, struct handle *h, const char *data, size_t len,
 			    struct be_why *why);
 
-/* batch.c: cnt lines (the last newline may be missing), or one record. */
+/* batch.c. These append cnt lines, of which the last may lack its newline, or one msg record. */
 MUST_CHECK int batch_append_json(struct fs *fs, struct handle *h, const char *data, size_t len,
 				 uint32_t cnt, struct be_why *why);
 MUST_CHECK int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t len,
 				  uint32_t cnt, struct be_why *why);
 MUST_CHECK int batch_append_msg(struct fs *fs, struct handle *h, const char *data, size_t len,
 				struct be_why *why);
-/* Kafka's record batches, of which the last may go on in the next write. */
+/* Appends Kafka record batches. The last batch may continue in the next write. */
 MUST_CHECK int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t len,
 				 struct be_why *why);
 /* How long a write of record batches waits, given that the topic asks for `until`. A piece that
@@ -109,20 +111,21 @@ MUST_CHECK int batch_append_wire(struct fs *fs, struct handle *h, const char *da
  * because it cannot continue after a failover has lost an acknowledged batch. */
 enum part_until batch_wire_until(const struct handle *h, const char *data, size_t len,
 				 enum part_until until);
-/* Whether one line could be appended as JSON, as far as that lies in its bytes. */
+/* Validates one line as a JSON record for this file, without appending it. */
 MUST_CHECK int batch_check_json(struct fs *fs, struct handle *h, const char *line, size_t len,
 				struct be_why *why);
 
 /* refused.c */
-/* One write of lines, json or keys: produce_text() for all that was not refused before. */
+/* Handles a write of lines, JSON or keyed lines. Calls produce_text(), skipping the bad lines that
+ * were already reported. */
 MUST_CHECK int refused_write(struct fs *fs, struct handle *h, const char *data, size_t len,
 			     struct be_why *why);
-/* Puts in front of a cause which line written through this open file it is about (line_idx: behind
- * those that were taken), and what is stored: "line 1237 written here (…): cause". */
+/* Prefixes why with the line's number in this open file and the count of stored records, as in
+ * "line 1237 written here (…): cause". line_idx counts from the last line that was consumed. */
 void refused_tell(const struct handle *h, uint64_t line_idx, uint64_t more_cnt, struct be_why *why);
-/* Keeps the sentence for the last close, which tells why it drops a tail. */
+/* Saves the error message, so that the last close can report why it drops the tail. */
 void refused_keep_why(struct handle *h, const struct be_why *why);
-/* Frees what is kept. */
+/* Clears the state about rejected writes. */
 void refused_forget(struct handle *h);
 
 #endif

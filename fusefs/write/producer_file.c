@@ -22,7 +22,7 @@ int producer_file_look_up(struct fs *fs, const struct where *dir, const char *na
 	struct be_why why;
 	int r = fs->producers->size(fs->producers->ctx, dir->topic, name, &p, &why);
 
-	/* What else keeps its size from being told, whoever asks for that is told. */
+	/* Other errors are reported when the size is requested. */
 	return r == -ENOENT ? r : node_new(fs, &w, NULL, name, ret_id);
 }
 
@@ -32,7 +32,7 @@ int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
 	struct be_why why;
 	int r;
 
-	/* Who has to know it asks the owner. */
+	/* Requests that need the current size are forwarded to the coordinator. */
 	if (remote_has_size(fs, w->kind)) {
 		st->st_size = (off_t)w->node->told_size;
 		return 0;
@@ -65,12 +65,12 @@ void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w
 
 struct producer_file {
 	struct be_producer *p;
-	uint64_t session; /* 0: it is only read */
-	/* The last write that appended, and where. */
+	uint64_t session; /* 0: the file is read-only */
+	/* The request id and position of the last O_APPEND write. */
 	uint64_t unique, pos;
 };
 
-/* That of another mount's open file, which had another owner before. */
+/* The session that a guest's OPEN continues from the previous coordinator, or 0. */
 static uint64_t session_before(const struct fs *fs)
 {
 	size_t at = sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in);
@@ -98,7 +98,7 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 	return 0;
 }
 
-static void producer_file_tell(const struct handle *h, struct buf *out)
+static void producer_file_describe(const struct handle *h, struct buf *out)
 {
 	const struct producer_file *f = h->priv;
 
@@ -142,7 +142,7 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct re
 	return 0;
 }
 
-/* The log of one that the process before has opened tells how much has come. */
+/* After a restart, opens the partition's log, which recovers the producer's size. */
 static int open_again(struct handle *h, struct be_why *why)
 {
 	const struct producer_file *f = h->priv;
@@ -159,7 +159,7 @@ void producer_file_redo(fuse_req_t req)
 	fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
 }
 
-/* Of a write: what it has begun is stored, whatever its writer does. */
+/* Retries or fails a write. A signal does not interrupt a write that has begun to store data. */
 static void refuse(fuse_req_t req, int err, struct handle *h, const struct be_why *why)
 {
 	const struct fs *fs = fs_of(req);
@@ -192,9 +192,9 @@ static void wait_part(struct parked *p, struct be_partition *part)
 		p->err = r;
 }
 
-/* The answer comes when all that has come from the producer is on stable storage: lines in their
- * partition, the begin of one in the record. */
-static void wait_stable(struct fs *fs, struct parked *p)
+/* Replies when all of the producer's data is durable: the lines in their partitions, and the
+ * incomplete line in the producer's record. */
+static void wait_durable(struct fs *fs, struct parked *p)
 {
 	const struct producer_file *f = p->h->priv;
 	const struct be_producer *producer = f->p;
@@ -209,7 +209,7 @@ static void wait_stable(struct fs *fs, struct parked *p)
 	fs_on_done(fs, &p->done, 0, NULL);
 }
 
-/* Where a write with O_APPEND begins. Done again it has come already, all of it or a part. */
+/* The position of an O_APPEND write. A replay keeps its position, since some may be stored. */
 static uint64_t place(struct fs *fs, struct handle *h, uint64_t unique)
 {
 	struct producer_file *f = h->priv;
@@ -235,9 +235,10 @@ static int write_some(struct fs *fs, struct handle *h, const char *data, size_t 
 				    why);
 }
 
-/* As above; the request is parked first: nothing is stored for one that cannot wait. */
-static void write_stable(fuse_req_t req, struct handle *h, const char *data, size_t len,
-			 uint64_t pos, int flags)
+/* Writes and syncs, or only syncs if data is NULL. The request is parked first, so that nothing is
+ * stored if it cannot wait. */
+static void write_durable(fuse_req_t req, struct handle *h, const char *data, size_t len,
+			  uint64_t pos, int flags)
 {
 	struct fs *fs = fs_of(req);
 	struct parked *p = park(fs, req, PARK_SYNC, h);
@@ -253,7 +254,7 @@ static void write_stable(fuse_req_t req, struct handle *h, const char *data, siz
 	if (!r && data)
 		r = write_some(fs, h, data, len, pos, flags, &p->size, &why);
 	if (!r) {
-		wait_stable(fs, p);
+		wait_durable(fs, p);
 		return;
 	}
 	p->req = NULL;
@@ -274,7 +275,7 @@ static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 		return;
 	}
 	if (wr->flags & (O_SYNC | O_DSYNC)) {
-		write_stable(req, h, wr->data, wr->len, wr->off, wr->flags);
+		write_durable(req, h, wr->data, wr->len, wr->off, wr->flags);
 		return;
 	}
 	r = write_some(fs, h, wr->data, wr->len, wr->off, wr->flags, &taken, &why);
@@ -305,7 +306,7 @@ static void producer_file_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 	if (h->topic->deleted)
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 	else
-		write_stable(req, h, NULL, 0, 0, 0);
+		write_durable(req, h, NULL, 0, 0, 0);
 }
 
 /* The records of a producer are read from the partition. */
@@ -324,5 +325,5 @@ const struct file_ops producer_file_ops = {
 	.fsync = producer_file_fsync,
 	.save = producer_file_put,
 	.resume = producer_file_resume,
-	.describe = producer_file_tell,
+	.describe = producer_file_describe,
 };

@@ -1,20 +1,21 @@
 /*
- * topics/T/producers/ID: files whose size is the number of bytes that have come from a producer, so
- * that a program which died asks stat(2) where to go on. Positions count here, unlike elsewhere.
+ * The files topics/T/producers/ID. The size of each is the number of bytes received from that
+ * producer, so a program can use stat(2) to find its resume position after a crash. Unlike in other
+ * files, the position of a write is significant.
  */
 #ifndef TOPICFS_FUSEFS_PRODUCER_FILE_H
 #define TOPICFS_FUSEFS_PRODUCER_FILE_H
 
 #include "fusefs/file_ops.h"
 
-/* A name in producers/: 0 with its node id; -ENOENT. */
+/* Looks up a name in producers/. Returns -ENOENT if the name is invalid. */
 MUST_CHECK int producer_file_look_up(struct fs *fs, const struct where *dir, const char *name,
 				     uint64_t *ret_id);
-/* -EAGAIN: after fs_redo(); -EINPROGRESS: after producer_file_redo(). */
+/* Retry with fs_redo() after -EAGAIN, and with producer_file_redo() after -EINPROGRESS. */
 MUST_CHECK int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st);
 void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w);
 void producer_file_redo(fuse_req_t req);
-/* As produce_at_once(). unique: the request's. */
+/* Like produce_at_once(). unique is the request id. */
 bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, const char *data,
 			   size_t len, uint64_t pos, int flags);
 

@@ -45,7 +45,7 @@ void rdwr_close(struct handle *h)
 	h->rdwr = NULL;
 }
 
-/* Whoever reads is told so, once. */
+/* Discards the acknowledgements. The next read reports the loss. */
 static void lose_answers(struct rdwr *rw)
 {
 	rw->is_lost = true;
@@ -75,7 +75,7 @@ void rdwr_answer(struct handle *h, const struct be_partition *p, const struct pa
 
 	if (!rw)
 		return;
-	/* Answers stay in the order of the records. */
+	/* Keep the acknowledgements in record order. */
 	if (!rw->owed.len && !buf_err(&rw->owed) &&
 	    !(done->is_provisional && (done->offset < 0 || producer_of(h)->waits))) {
 		put_answer(h, p, done, idx, own_ms);
@@ -130,7 +130,7 @@ bool rdwr_has_answers(const struct handle *h)
 	return h->rdwr->given < h->rdwr->answers.len || h->rdwr->is_lost;
 }
 
-/* How many bytes of the last read were sought back over. */
+/* The number of bytes of the last read that the client has seeked back over. */
 static size_t unused(const struct rdwr *rw, uint64_t off)
 {
 	return off < rw->file_pos && rw->file_pos - off < rw->read_len
@@ -140,7 +140,7 @@ static size_t unused(const struct rdwr *rw, uint64_t off)
 
 static void has_read(struct rdwr *rw, size_t len, uint64_t off)
 {
-	/* An end of file behind them leaves the last bytes what they are. */
+	/* A read at end of file does not replace the last read. */
 	if (!len && off == rw->file_pos)
 		return;
 	rw->file_pos = off + len;
@@ -166,8 +166,8 @@ void rdwr_read_answers(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 	old = rw->given;
 	rw->given += len;
 	has_read(rw, len, off);
-	/* The last read's bytes stay. Not only when all is given: who always has one write under
-	 * way never gets there. */
+	/* Drop old data, but keep the last read. Do not wait until everything is read, because that
+	 * never happens if the client always has a write in flight. */
 	if (len && old >= rw->answers.len / 2) {
 		buf_consume(&rw->answers, old);
 		rw->given -= old;
@@ -179,7 +179,7 @@ uint64_t rdwr_text_pos(struct handle *h, size_t text_len, size_t size, uint64_t 
 	struct rdwr *rw = h->rdwr;
 	uint64_t pos = rw->given + (off - rw->file_pos);
 
-	if (off == rw->file_pos - rw->written_len) /* the write was refused */
+	if (off == rw->file_pos - rw->written_len) /* the write was rejected */
 		pos = rw->given;
 	else if (off < rw->file_pos && rw->file_pos - off > rw->given)
 		pos = off;
@@ -200,8 +200,8 @@ void rdwr_wrote(struct handle *h, uint64_t off, size_t len, int flags)
 
 	if (!rw)
 		return;
-	/* A position from within the last read can be the end of the file, too: a program that
-	 * seeks there has asked for the size before. An append always comes from there. */
+	/* A position inside the last read may also be the end of the file. A program that seeks to
+	 * the end has asked for the size first, and an append always starts there. */
 	back = flags & O_APPEND || (h->node && h->node->told_size == off) ? 0 : unused(rw, off);
 	if (h->mode == READ_TEXT)
 		rw->given -= MIN(back, rw->given);

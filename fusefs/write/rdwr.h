@@ -1,12 +1,12 @@
 /*
- * Files that are opened read-write. Programs seek in them, but a write appends wherever the
- * position stands, and a read gives what comes next: the answers to what was written, or the text
- * of a control file.
+ * Files that are open read-write. A write always appends, whatever the file position. A read
+ * returns the next unread data, which is the acknowledgements ("answers") of earlier writes or the
+ * text of a control file.
  *
- * The kernel has one position for both directions. A write moves it, and so does a seek to the end
- * before it, so it says little about where reading stands. It does say one thing: who reads ahead
- * (a shell's `read`, a buffered stream) takes a line out of what it was given and seeks back over
- * the rest. So a call that comes from within the bytes of the last read gives the rest back.
+ * The kernel keeps one position for both directions. Writes and seeks to the end move it, so it
+ * says little about how far the client has read, with one exception. A client that reads ahead,
+ * such as a shell's `read` or a buffered stream, uses one line and seeks back over the rest. If a
+ * call's position is inside the last read, the rest of that read therefore counts as unread.
  *
  *      last read      |answer 1 answer 2 answer 3|
  *                               ^ the next call   ^ file_pos
@@ -17,39 +17,39 @@
 #include "fusefs/fs.h"
 
 struct rdwr {
-	uint64_t file_pos;	      /* where the kernel's position is, unless somebody sought */
-	size_t read_len, written_len; /* of the last call; 0: it was one of the other kind */
-	struct buf answers;	      /* of a file of a topic */
-	struct buf owed;       /* struct owed_answer: appends whose answer another broker gives */
-	struct buf owed_times; /* int64_t: the own timestamp of each of their records */
-	bool is_lost;	       /* answers were dropped, which is to be told */
-	uint64_t given;	       /* how many bytes of the answers, or of the text */
+	uint64_t file_pos;	      /* the kernel's position, unless the client has seeked */
+	size_t read_len, written_len; /* of the last call; the one for the other direction is 0 */
+	struct buf answers;	      /* acknowledgements, for a topic's file */
+	struct buf owed;       /* struct owed_answer: appends that await their final offset */
+	struct buf owed_times; /* int64_t: the client's timestamp for each of their records */
+	bool is_lost;	       /* acknowledgements were discarded; the next read reports it */
+	uint64_t given;	       /* bytes of the acknowledgements or text that were read */
 };
 
-/* Before the first call. Does nothing unless the file is open read-write. -ENOMEM. */
+/* Call at open. Does nothing unless the file is open read-write. Fails with -ENOMEM. */
 MUST_CHECK int rdwr_open(struct handle *h);
-/* The same after a restart. had_answers: the previous process held unread answers. */
+/* rdwr_open() after a restart. had_answers: the previous process held unread acknowledgements. */
 MUST_CHECK int rdwr_resume(struct handle *h, bool had_answers);
-/* Frees what rdwr_open() has made; takes every handle. */
+/* Frees the state. Accepts any handle. */
 void rdwr_close(struct handle *h);
-/* A record that was appended, the idx-th of its append; own_ms: the time that it brought, or
- * RECORD_NO_TIMESTAMP. Takes every handle. */
+/* Queues the acknowledgement of record idx of an append. own_ms is the client's timestamp, or
+ * RECORD_NO_TIMESTAMP. Accepts any handle. */
 void rdwr_answer(struct handle *h, const struct be_partition *p, const struct part_appended *done,
 		 uint32_t idx, int64_t own_ms);
-/* One partition has acknowledged an append. A partition keeps only its last few results, so they
- * are collected at once. Takes every handle. */
+/* Call when one partition has acknowledged an append. A partition keeps only its last few results,
+ * so they must be collected at once. Accepts any handle. */
 void rdwr_collect_offsets(struct handle *h);
-/* Other brokers have answered all that is owed, or have refused it. Takes every handle. */
+/* Call when other brokers have acknowledged or rejected all pending appends. Accepts any handle. */
 void rdwr_on_answered(struct handle *h, bool is_stored);
-/* Whether a READ gives answers, or tells that some were lost. */
+/* Whether a READ would return acknowledgements or report their loss. */
 bool rdwr_has_answers(const struct handle *h);
-/* A READ of a file that was opened for producing. */
+/* Handles a READ of a file that is open for producing. */
 void rdwr_read_answers(fuse_req_t req, struct handle *h, size_t size, uint64_t off);
-/* Which position of a control file's text, of text_len bytes, a READ of up to size is about. */
+/* Maps a READ of up to size bytes at off to a position in a control file's text. */
 uint64_t rdwr_text_pos(struct handle *h, size_t text_len, size_t size, uint64_t off);
 /* The text was replaced: the next READ starts at its first byte. */
 void rdwr_rewind_text(struct handle *h);
-/* A WRITE came, at position off. Takes every handle; once more for the same WRITE does nothing. */
+/* Notes a WRITE at position off. Accepts any handle, and may be repeated for the same WRITE. */
 void rdwr_wrote(struct handle *h, uint64_t off, size_t len, int flags);
 
 #endif

@@ -1,32 +1,32 @@
 /*
- * What an open file remembers of a write that was refused for its bytes.
+ * Handles the writes that follow a write that was rejected for its content.
  *
- * Buffered writers (of Python, Java, Rust) keep what was refused and send it again with new lines
- * behind it, for ever. So a refusal is told once. What begins with the same bytes later is a
- * repetition: its bad lines are left out, and all others are stored. Which lines are bad is looked
- * up again, so nothing needs to be kept but where the last one ends and the hash of what lies
- * before; how the write is cut behind that does not matter.
+ * Buffered writers (in Python, Java and Rust) keep the rejected data and resend it forever,
+ * followed by new lines. A bad line is therefore reported only once. A later write that starts with
+ * the same bytes is a retry: its bad lines are skipped and the others are stored. The bad lines are
+ * found again by validation, so the only state needed is the end of the last bad line and a hash of
+ * the data before it. It does not matter how the data after that point is split.
  *
- * Who sends only bad lines again, and nothing behind them, may be no buffer but a loop that takes
- * an answer without an error for a stored record: that is refused anew. A buffer that is full of
- * them looks the same, and would be stuck, so this has an end (AGAIN_MAX).
+ * A client that resends only bad lines may instead be a retry loop, which would take success to
+ * mean that the record is stored. Such a write is rejected again. A buffer full of bad lines looks
+ * the same and would be stuck, so this happens at most AGAIN_MAX times.
  *
- * Others give up what was refused (C's stdio), and what follows may begin within a line:
+ * Other writers, such as C's stdio, discard the rejected data, and their next write may start in
+ * the middle of a line:
  *
- *   the refused write       the next one             its first line
- *   ended with a newline    is something else        is a line
- *   ended within a line     is something else        is the rest of that one: refused, and told
- *   any                     repeats it               was told already: left out where it was bad
- *   any                     repeats its begin only   is tried anew (line by line, say)
+ *   the rejected write     the next write          its first line
+ *   ended with a newline   is different            is a new line
+ *   ended inside a line    is different            continues that line: rejected and reported
+ *   any                    repeats it              was reported: skipped if it was bad
+ *   any                    repeats only its start  is validated again (a line-by-line retry)
  *
- * A kept tail whose line is bad is dropped at once, and its rest counts as bad with it
- * (MIND_FIRST).
+ * A tail whose line is bad is dropped at once, and the rest of that line is bad too (MIND_FIRST).
  *
- * The kernel splits a long write. Where a later piece is refused, the program is told how much was
- * written and not the errno; then the next write begins with that piece, and is refused once more.
+ * The kernel splits a long write. If a later piece is rejected, the program sees a short write and
+ * no errno. Its next write starts with that piece, and is rejected once more.
  *
- * What passes by itself (a full disk, too few replicas) leaves nothing here: the same bytes are
- * simply tried again.
+ * Transient errors, such as a full disk or too few replicas, leave no state here. The client simply
+ * retries the same bytes.
  */
 #include "fusefs/write/produce.h"
 
@@ -36,17 +36,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The begin of a refused write is known by its first line, of a long one by so many bytes. */
+/* The start of a rejected write is identified by its first line, up to this many bytes. */
 #define BEGIN_LEN 64U
 
-/* More than loops try, and few enough for a program that logs into a full buffer. */
+/* More than a typical retry loop attempts, yet few enough for a logger with a full buffer. */
 #define AGAIN_MAX 8U
 
 /* One line of a write. */
 struct line {
 	const char *data;
 	size_t pos, len;
-	bool is_whole; /* its newline is there */
+	bool is_whole; /* it ends in a newline */
 };
 
 static bool line_next(const char *data, size_t len, struct line *l)
@@ -68,9 +68,10 @@ static size_t line_end(const struct line *l)
 	return l->pos + l->len + l->is_whole;
 }
 
-/* 0, or why this line can never be stored; of a begin only its length tells. */
-static int judge(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_whole,
-		 struct be_why *why)
+/* Returns 0, or the reason why the line can never be stored. An incomplete line is checked only for
+ * its length. */
+static int check_line(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_whole,
+		      struct be_why *why)
 {
 	if (len > produce_line_max(h)) {
 		snprintf(why->text, sizeof(why->text),
@@ -86,20 +87,21 @@ static int judge(struct fs *fs, struct handle *h, const char *data, size_t len, 
 	return batch_check_json(fs, h, data, len, why);
 }
 
-/* The same of the first line of a write, whose begin may be kept. */
-static int judge_first(struct fs *fs, struct handle *h, const struct line *l, struct be_why *why)
+/* check_line() for the first line of a write, which may continue the tail. */
+static int check_first_line(struct fs *fs, struct handle *h, const struct line *l,
+			    struct be_why *why)
 {
 	struct buf whole;
 	int r;
 
 	if (!producer_of(h)->tail.len)
-		return judge(fs, h, l->data, l->len, l->is_whole, why);
+		return check_line(fs, h, l->data, l->len, l->is_whole, why);
 	buf_init(&whole);
 	buf_put(&whole, producer_of(h)->tail.data, producer_of(h)->tail.len);
 	buf_put(&whole, l->data, l->len);
 	r = buf_err(&whole);
 	if (!r)
-		r = judge(fs, h, (const char *)whole.data, whole.len, l->is_whole, why);
+		r = check_line(fs, h, (const char *)whole.data, whole.len, l->is_whole, why);
 	buf_fini(&whole);
 	return r;
 }
@@ -125,19 +127,19 @@ void refused_forget(struct handle *h)
 	*m = (struct refused){ 0 };
 }
 
-/* What was bad in a write. */
+/* A summary of the bad lines in a write. */
 struct fault {
 	int err;
-	struct be_why why; /* of the first one that is new */
+	struct be_why why; /* for the first bad line that was not reported yet */
 	uint64_t line_idx, more_cnt;
-	size_t end; /* behind the last one; 0: there is none */
+	size_t end; /* the end of the last bad line; 0: there is none */
 	bool is_first;
 };
 
-/* Looks for what is bad in all of a write. Before `told` it is known. is_rest: the first line is
- * the rest of one that was refused. */
+/* Finds all bad lines in a write. Those before byte `reported` were already reported. is_rest means
+ * that the first line continues a rejected line. */
 static int find_faults(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_rest,
-		       size_t told, struct fault *ret)
+		       size_t reported, struct fault *ret)
 {
 	struct line l = { 0 };
 
@@ -145,17 +147,17 @@ static int find_faults(struct fs *fs, struct handle *h, const char *data, size_t
 	for (uint64_t i = 0; line_next(data, len, &l); i++) {
 		struct be_why why = { .text = "the start of this line was already rejected" };
 		int r = !i && is_rest ? producer_of(h)->refused.err
-			: !i	      ? judge_first(fs, h, &l, &why)
-				      : judge(fs, h, l.data, l.len, l.is_whole, &why);
+			: !i	      ? check_first_line(fs, h, &l, &why)
+				      : check_line(fs, h, l.data, l.len, l.is_whole, &why);
 
 		if (r == -ENOMEM)
 			return r;
 		if (!r)
 			continue;
 		ret->is_first = ret->is_first || !i;
-		/* By then it is too long, wherever the next write is cut. */
+		/* At this length the line is too long, however the next write is split. */
 		ret->end = l.is_whole ? line_end(&l) : l.pos + MIN(l.len, produce_line_max(h) + 1);
-		if (l.pos < told)
+		if (l.pos < reported)
 			continue;
 		if (ret->err) {
 			ret->more_cnt++;
@@ -185,9 +187,9 @@ void refused_tell(const struct handle *h, uint64_t line_idx, uint64_t more_cnt, 
 		 (int)sizeof(why->text) - 190, cause.text);
 }
 
-/* Remembers a write that was refused, and says why. Returns the errno. */
+/* Remembers a rejected write and fills in why. Returns the errno. */
 static int refuse(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_rest,
-		  size_t told, int err, struct be_why *why)
+		  size_t reported, int err, struct be_why *why)
 {
 	struct producer *pr = producer_of(h);
 	struct refused *m = &pr->refused;
@@ -195,7 +197,7 @@ static int refuse(struct fs *fs, struct handle *h, const char *data, size_t len,
 	unsigned minds = MIND_REPEAT;
 	const char *first;
 	struct fault f;
-	int r = find_faults(fs, h, data, len, is_rest, told, &f);
+	int r = find_faults(fs, h, data, len, is_rest, reported, &f);
 
 	if (r)
 		return r;
@@ -224,9 +226,10 @@ static int refuse(struct fs *fs, struct handle *h, const char *data, size_t len,
 	return m->err;
 }
 
-/* Copies a write without what is bad before `told`. */
-static int leave_out(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_rest,
-		     size_t told, struct buf *out, uint64_t *ret_cnt, bool *ret_within)
+/* Copies a write to out, without the bad lines before byte `reported`. */
+static int copy_good_lines(struct fs *fs, struct handle *h, const char *data, size_t len,
+			   bool is_rest, size_t reported, struct buf *out, uint64_t *ret_cnt,
+			   bool *ret_within)
 {
 	struct line l = { 0 };
 
@@ -236,11 +239,11 @@ static int leave_out(struct fs *fs, struct handle *h, const char *data, size_t l
 
 		if (!l.pos && is_rest)
 			r = -EINVAL;
-		else if (l.pos >= told)
+		else if (l.pos >= reported)
 			break;
 		else if (l.pos ||
-			 !producer_of(h)->tail.len) /* With a tail it was found to be good. */
-			r = judge(fs, h, l.data, l.len, l.is_whole, &why);
+			 !producer_of(h)->tail.len) /* a line with a tail is known to be good */
+			r = check_line(fs, h, l.data, l.len, l.is_whole, &why);
 		if (r == -ENOMEM)
 			return r;
 		if (!r) {
@@ -255,7 +258,7 @@ static int leave_out(struct fs *fs, struct handle *h, const char *data, size_t l
 	return buf_err(out);
 }
 
-/* What was refused is refused once more. */
+/* Repeats the last rejection. */
 static int refuse_again(struct handle *h, struct be_why *why)
 {
 	const struct refused *m = &producer_of(h)->refused;
@@ -265,9 +268,9 @@ static int refuse_again(struct handle *h, struct be_why *why)
 	return m->err;
 }
 
-/* A repetition, or what goes on with a line that is left out. */
+/* Handles a retry, or a write that continues a skipped line. */
 static int write_rest(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_rest,
-		      size_t told, struct be_why *why)
+		      size_t reported, struct be_why *why)
 {
 	struct producer *pr = producer_of(h);
 	struct refused *m = &pr->refused;
@@ -277,7 +280,7 @@ static int write_rest(struct fs *fs, struct handle *h, const char *data, size_t 
 	int r, err;
 
 	buf_init(&out);
-	r = leave_out(fs, h, data, len, is_rest, told, &out, &left_cnt, &is_within);
+	r = copy_good_lines(fs, h, data, len, is_rest, reported, &out, &left_cnt, &is_within);
 	if (!r && !out.len && len <= m->all_len && m->again_cnt++ < AGAIN_MAX) {
 		buf_fini(&out);
 		return refuse_again(h, why);
@@ -286,7 +289,7 @@ static int write_rest(struct fs *fs, struct handle *h, const char *data, size_t 
 		r = produce_text(fs, h, (const char *)out.data, out.len, why);
 	buf_fini(&out);
 	if (produce_is_for_bytes(r))
-		return refuse(fs, h, data, len, is_rest, told, r, why);
+		return refuse(fs, h, data, len, is_rest, reported, r, why);
 	if (r)
 		return r;
 	pr->line_cnt += left_cnt;
@@ -298,9 +301,9 @@ static int write_rest(struct fs *fs, struct handle *h, const char *data, size_t 
 	return 0;
 }
 
-/* A write while something is remembered. */
-static int write_minding(struct fs *fs, struct handle *h, const char *data, size_t len,
-			 struct be_why *why)
+/* Handles a write that follows a rejected write or a partly skipped line. */
+static int write_after_rejection(struct fs *fs, struct handle *h, const char *data, size_t len,
+				 struct be_why *why)
 {
 	struct producer *pr = producer_of(h);
 	struct refused *m = &pr->refused;
@@ -317,7 +320,7 @@ static int write_minding(struct fs *fs, struct handle *h, const char *data, size
 	is_rest = m->minds & (begins ? MIND_FIRST : MIND_WITHIN);
 	if (repeats)
 		return write_rest(fs, h, data, len, is_rest, m->len, why);
-	if (!begins) { /* It was given up, and with it the rest of a kept tail. */
+	if (!begins) { /* the client discarded the data, including the rest of the tail */
 		buf_reset(&pr->tail);
 		pr->line_cnt += m->line_cnt;
 		pr->left_cnt += m->line_cnt;
@@ -334,7 +337,7 @@ int refused_write(struct fs *fs, struct handle *h, const char *data, size_t len,
 	int r;
 
 	if (m->minds & ~(unsigned)MIND_PIECE)
-		return write_minding(fs, h, data, len, why);
+		return write_after_rejection(fs, h, data, len, why);
 	r = produce_text(fs, h, data, len, why);
 	if (produce_is_for_bytes(r))
 		return refuse(fs, h, data, len, false, 0, r, why);

@@ -66,7 +66,7 @@ static bool find_deleted(struct fs *fs, const char *name, struct be_subject *ret
 	       ret_subject->serial == serial;
 }
 
-/* The name of a node, whose version was parsed when it was made. */
+/* Splits a node's name, "SUBJECT/FILE". Stores the subject in *ret and returns the file name. */
 static const char *split(const char *path, struct version_name *ret)
 {
 	const char *slash = strchr(path, '/');
@@ -165,13 +165,13 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 	if (schema_file_is_deleted(w)) {
 		if (!find_deleted(fs, w->node->name, &s, &schema))
 			return false;
-		/* Reading it took search permission on the subject's directory, too. */
+		/* Reading the version also required search permission on its subject. */
 		s.mode &= (s.mode & 0111) << 2;
 		s.mode |= 0200; /* or rm would ask for confirmation */
 	} else if (w->kind == NODE_SCHEMA || w->kind == NODE_SUBJECT_CONFIG) {
 		const char *name = split(w->node->name, &v);
 
-		/* It may be gone by now. */
+		/* The subject may have been deleted since the lookup. */
 		if (!fs->schemas->subject_find(fs->schemas->ctx, v.subject, &s))
 			s = (struct be_subject){ .name = "", .mode = 0444 };
 		if (parse_version(name, &v) && find_version(fs, v.subject, &v, &schema))
@@ -188,7 +188,7 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 	return true;
 }
 
-/* What the next version is to be called. */
+/* The number of the next version. */
 static uint32_t next_version(struct fs *fs, const char *subject)
 {
 	struct be_schema s = { 0 };
@@ -282,7 +282,7 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 	else
 		exists = parse_version(name, &v) && find_version(fs, subject, &v, &schema);
 	if (!exists) {
-		/* It was there when this was asked first. */
+		/* If this is a replay after a restart, the original request removed the file. */
 		fuse_reply_err(req, fs->relay && fs->relay->since_ms != INT64_MAX ? 0 : ENOENT);
 		return;
 	}
@@ -304,13 +304,13 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 		fs_on_done(fs, token, r, &why);
 }
 
-/* What was written of a schema that is not whole yet. */
+/* The part of a schema that has been written so far. */
 struct schema_text {
 	struct buf text;
-	uint64_t unique; /* of the last write, */
-	size_t before;	 /* ... and how long the text was before that */
+	uint64_t unique; /* the request id of the last write */
+	size_t before;	 /* the length of the text before that write */
 	struct json_pieces pieces, pieces_before;
-	bool is_done; /* that one was the end, and what follows begins anew */
+	bool is_done; /* that write completed the schema; the next one starts a new text */
 };
 
 struct schema_file {
@@ -325,15 +325,15 @@ static struct schema_text *written_of(const struct handle *h)
 	return &f->written;
 }
 
-/* What the next process goes on with: this, and the text. */
-struct kept_schema {
+/* The state saved for the next process. The text follows it. */
+struct saved_schema {
 	uint64_t unique, before, is_done;
 };
 
 static void keep(struct fs *fs, const struct handle *h)
 {
 	const struct schema_text *t = written_of(h);
-	struct kept_schema k = { t->unique, t->before, t->is_done };
+	struct saved_schema k = { t->unique, t->before, t->is_done };
 
 	if (fs->relay)
 		relay_put_bytes(
@@ -344,7 +344,7 @@ static void keep(struct fs *fs, const struct handle *h)
 static int resume_written(struct fs *fs, struct handle *h)
 {
 	struct schema_text *t = written_of(h);
-	struct kept_schema k;
+	struct saved_schema k;
 	int r = relay_get_bytes(fs->relay, h, &t->text);
 
 	if (r)
@@ -360,8 +360,8 @@ static int resume_written(struct fs *fs, struct handle *h)
 	return 0;
 }
 
-/* Adds what is written now. One that is done again, since the process before has ended in it, takes
- * the place of what that one has added. -ENODATA: there is more to come. */
+/* Adds a write to the text. A write that is replayed after a restart replaces its first attempt.
+ * Returns -ENODATA while the schema is incomplete. */
 static int add(struct fs *fs, struct schema_text *t, const char *data, size_t len)
 {
 	uint64_t unique = relay_unique(fs, NULL);
