@@ -1,8 +1,8 @@
 /*
- * Opening, appending, waiting: see part.h. part_read.c looks into the log.
+ * Opens partitions, appends to them and waits for durability; see part.h. Reads are in part_read.c.
  *
- * Of a partition that this broker alone keeps what is written is committed. Where others keep it,
- * too, part_replica.c joins in.
+ * Without replication, a record is committed as soon as it is written. part_replica.c handles
+ * replicated partitions.
  */
 #include "replication/part_replica.h"
 
@@ -13,18 +13,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Logs that part_open_all() opens before others have their turn: some milliseconds. */
+/* The number of logs that part_open_all() opens before it yields: a few milliseconds of work. */
 #define OPENS_A_TURN 16U
 
 /* A log that is being recovered, and the requests that wait for it. */
 struct opening {
 	struct list link;	/* all->openings */
-	struct be_partition *p; /* NULL: it was deleted meanwhile */
+	struct be_partition *p; /* NULL if the partition was deleted in the meantime */
 	struct list waiters;
-	bool has_begun; /* else it waits for its turn */
+	bool has_begun; /* false while it is queued */
 };
 
-/* Bytes on their way into the page cache. */
+/* A disk read that loads bytes into the page cache. */
 struct part_read {
 	struct disk_req req;
 	struct list link; /* all->reads */
@@ -65,7 +65,7 @@ void waiters_free(struct list *waiters)
 		free(LIST_ENTRY(pos, struct part_waiter, link));
 }
 
-/* It is in no list any more, or the list ends with it. */
+/* The caller has unlinked the opening, or is discarding the whole list. */
 static void opening_free(struct opening *o)
 {
 	if (o->p)
@@ -82,7 +82,7 @@ void parts_free(struct parts *all)
 		opening_free(LIST_ENTRY(pos, struct opening, link));
 	waiters_free(&all->turns);
 	waiters_free(&all->held);
-	/* The disk has stopped. */
+	/* The disk has stopped, so these reads will never complete. */
 	LIST_FOREACH_SAFE(pos, tmp, &all->reads)
 		free(LIST_ENTRY(pos, struct part_read, link));
 	parts_trim_free(all);
@@ -126,8 +126,8 @@ const struct part_view *part_view(struct be_partition *p)
 	return &p->view;
 }
 
-/* 0: it is open. Damage is told by whoever reads what is damaged. */
-static int take_log(struct be_partition *p, struct plog *log, int err, struct be_why *why)
+/* Returns 0 if the log is now open. A corrupt log opens too; reads report the corruption. */
+static int attach_log(struct be_partition *p, struct plog *log, int err, struct be_why *why)
 {
 	struct parts *all = p->topic->all;
 
@@ -167,7 +167,7 @@ int part_open_now(struct be_partition *p, struct be_why *why)
 		return -ESTALE;
 	r = store_plog(all->store, p->topic->name, p->topic->id, p->number, p->topic->log_config,
 		       true, &log);
-	return take_log(p, log, r, why);
+	return attach_log(p, log, r, why);
 }
 
 int part_open_since(struct be_partition *p, uint64_t since, struct be_why *why)
@@ -189,8 +189,8 @@ int part_open_to_append(struct be_partition *p, struct be_why *why)
 	return p->far ? 0 : part_open_now(p, why);
 }
 
-/* What the last opening failed with, told once; the next one tries again. */
-static int told(struct be_partition *p, struct be_why *why)
+/* Reports the error of the last open once. The next call tries to open the log again. */
+static int take_open_error(struct be_partition *p, struct be_why *why)
 {
 	int err = p->open_err;
 
@@ -214,15 +214,15 @@ static int opening_new(struct be_partition *p)
 	return 0;
 }
 
-/* -EINPROGRESS: it is being recovered. -EAGAIN: later. Others as part_open_now(). */
-static int begin(struct be_partition *p, uint64_t token, struct be_why *why)
+/* Returns -EINPROGRESS if recovery has started, -EAGAIN if it must wait, or as part_open_now(). */
+static int begin_open(struct be_partition *p, uint64_t token, struct be_why *why)
 {
 	struct parts *all = p->topic->all;
 	struct plog *log = NULL;
 	int r = store_plog_begin(all->store, p->topic->name, p->topic->id, p->number,
 				 p->topic->log_config, token, &log);
 
-	return r == -EINPROGRESS || r == -EAGAIN ? r : take_log(p, log, r, why);
+	return r == -EINPROGRESS || r == -EAGAIN ? r : attach_log(p, log, r, why);
 }
 
 int part_open(struct be_partition *p, struct be_why *why)
@@ -240,12 +240,12 @@ int part_open_log(struct be_partition *p, struct be_why *why)
 	if (p->topic->deleted)
 		return -ESTALE;
 	if (p->open_err)
-		return told(p, why);
+		return take_open_error(p, why);
 	if (!p->opening) {
 		r = opening_new(p);
 		if (r)
 			return r;
-		r = begin(p, (uint64_t)(uintptr_t)p->opening, why);
+		r = begin_open(p, (uint64_t)(uintptr_t)p->opening, why);
 		if (r != -EINPROGRESS && r != -EAGAIN) {
 			list_remove(&p->opening->link);
 			opening_free(p->opening);
@@ -288,7 +288,7 @@ int part_open_logs(struct be_topic *t)
 	return r;
 }
 
-/* Whoever waits is done again, and finds out. */
+/* Completes all waiters with 0. Each request is retried and finds out the result itself. */
 static void waiters_done(struct parts *all, struct list *waiters)
 {
 	struct list now;
@@ -356,8 +356,8 @@ static void opening_end(struct parts *all, struct opening *o, int err, const str
 	waiters_done(all, &waiters);
 }
 
-/* The first of those that wait for their turn. False: nobody does, or it is not there yet. */
-static bool begin_one(struct parts *all)
+/* Starts the first queued opening. Returns false if there is none or it cannot start yet. */
+static bool begin_next_open(struct parts *all)
 {
 	LIST_FOREACH(node, &all->openings) {
 		struct opening *o = LIST_ENTRY(node, struct opening, link);
@@ -366,11 +366,11 @@ static bool begin_one(struct parts *all)
 
 		if (o->has_begun || !o->p)
 			continue;
-		r = begin(o->p, (uint64_t)(uintptr_t)o, &why);
+		r = begin_open(o->p, (uint64_t)(uintptr_t)o, &why);
 		if (r == -EAGAIN)
 			return false;
 		o->has_begun = r == -EINPROGRESS;
-		/* It is open, perhaps since others opened it. Its waiters may change the list. */
+		/* The log is open, perhaps through another caller. Waiters may change the list. */
 		if (!o->has_begun)
 			opening_end(all, o, r, &why);
 		return true;
@@ -382,11 +382,11 @@ void part_on_opened(struct parts *all, const struct store_event *ev)
 {
 	struct opening *o = (struct opening *)(uintptr_t)ev->token;
 	struct be_why why = { 0 };
-	/* Who could not wait may have had it opened meanwhile. */
-	int r = o->p && !o->p->log ? take_log(o->p, ev->plog, ev->err, &why) : 0;
+	/* A blocking caller may have opened the log in the meantime. */
+	int r = o->p && !o->p->log ? attach_log(o->p, ev->plog, ev->err, &why) : 0;
 
 	opening_end(all, o, r, &why);
-	while (begin_one(all))
+	while (begin_next_open(all))
 		;
 }
 
@@ -419,14 +419,14 @@ void part_leave_log(struct be_partition *p)
 	p->opening = NULL;
 	if (o)
 		o->p = NULL;
-	/* One that has not begun has no event to wait for. */
+	/* A queued opening gets no store event, so end it here. */
 	if (o && !o->has_begun)
 		opening_end(p->topic->all, o, 0, NULL);
 }
 
 void part_delete(struct be_partition *p)
 {
-	/* What may be read of it stays what it was. */
+	/* Freeze the view at its current value. */
 	part_view(p);
 	p->is_open = false;
 	part_leave_log(p);
@@ -501,7 +501,7 @@ void part_on_disk(struct parts *all, struct disk_req *req)
 
 	if (part_kept_on_disk(all, req))
 		return;
-	/* Whether the read went well is seen when the bytes are read again. */
+	/* A read error shows up when the request reads the bytes again. */
 	read = LIST_ENTRY(req, struct part_read, req);
 	list_remove(&read->link);
 	free(read);
@@ -522,7 +522,7 @@ int part_check(struct be_partition *p, struct be_why *why)
 {
 	int r;
 
-	/* Another leader says so in its answer. */
+	/* A remote leader reports a rejection in its response. */
 	if (p->replica && !replica_leads(&p->replica->r))
 		return 0;
 	if (p->replica) {
@@ -542,15 +542,15 @@ int part_check(struct be_partition *p, struct be_why *why)
 	return r;
 }
 
-static void say_why(const struct be_partition *p, int r, struct be_why *why)
+static void explain_error(const struct be_partition *p, int r, struct be_why *why)
 {
 	if (r && !*why->text)
 		snprintf(why->text, sizeof(why->text), "the append failed: %s",
 			 r == -EIO && *p->log->fault ? p->log->fault : log_errno_name(r));
 }
 
-/* The view rises, and who waits for more is told. is_own: the caller is in the middle of something
- * that readers must not disturb. */
+/* Advances the view and wakes readers. is_own: the caller is in an operation that readers must not
+ * interrupt. */
 static void appended(struct be_partition *p, const struct plog_appended *done, bool is_own,
 		     struct part_appended *ret)
 {
@@ -570,7 +570,7 @@ int part_check_value(const struct be_topic *t, const void *value, size_t len, st
 	return t->schema ? t->all->events.check(t->all->events.ctx, t, value, len, why) : 0;
 }
 
-/* The first line may begin in the first piece. */
+/* Only the first line may span several pieces; all other lines are in the last piece. */
 int part_check_lines(const struct be_topic *t, const struct iovec *iov, int iov_cnt,
 		     struct be_why *why)
 {
@@ -614,7 +614,7 @@ int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_c
 	if (!r)
 		r = store_append_lines(all->store, p->log, all->events.now_ms(all->events.ctx), iov,
 				       iov_cnt, len, cnt, !tells, &done);
-	say_why(p, r, why);
+	explain_error(p, r, why);
 	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
 	if (r)
 		return r;
@@ -624,7 +624,7 @@ int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_c
 	return 0;
 }
 
-/* Where nobody else keeps it. */
+/* Appends to an unreplicated partition. */
 static int append_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
 			  const struct plog_producer *producer, struct part_appended *ret,
 			  struct be_why *why)
@@ -637,7 +637,7 @@ static int append_records(struct be_partition *p, const struct record *recs, uin
 	if (!r)
 		r = store_append_records(all->store, p->log, all->events.now_ms(all->events.ctx),
 					 recs, cnt, producer, &done);
-	say_why(p, r, why);
+	explain_error(p, r, why);
 	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
 	if (r)
 		return r;
@@ -674,7 +674,7 @@ int part_append_once(struct be_partition *p, const struct record *recs, uint32_t
 	do
 		r = part_once_look(p, &h, &stored, why);
 	while (r == -EAGAIN);
-	say_why(p, r, why);
+	explain_error(p, r, why);
 	if (!r && stored.cnt < cnt) {
 		producer = part_once_producer(&h, &stored);
 		r = append_records(p, recs + stored.cnt, cnt - stored.cnt, &producer, ret, why);
@@ -697,7 +697,7 @@ int part_append_own(struct be_partition *p, const struct record *recs, uint32_t 
 
 	if (p->replica && !replica_leads(&p->replica->r))
 		return part_send_records(p, recs, cnt, ret, &why);
-	/* It may come in the middle of a read that must not wait. */
+	/* This append may block even if it is part of a non-blocking read. */
 	all->disk->nowait = false;
 	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx), recs,
 				  cnt, &done);

@@ -1,22 +1,21 @@
 /*
- * The one door to a partition: everything above the log (the mount, consumer groups, dead letters)
- * reaches its records through this, and does not know whether the log is open.
+ * The interface to a partition. Everything above the log (the mount, consumer groups, dead letters)
+ * accesses records through it, and need not know whether the log is open.
  *
- * Two ways in which a request waits.
+ * A request can wait in two ways:
  *
- *   Before it has changed anything. What it needs is not at hand: a log that has to be recovered,
- *   bytes that are not in the page cache. The answer is -EAGAIN, part_fetch() says by a token when
- *   it is there, and the request is done again from its start. One pass asks for everything that
- *   it finds missing, so it seldom comes back more than once.
+ * - Before it has changed anything, because a log needs recovery or bytes are not in the page
+ *   cache. The call returns -EAGAIN, part_fetch() completes a token when the data is available,
+ *   and the request is retried from the start. One pass requests everything that it finds
+ *   missing, so a second retry is rare.
+ * - After it has submitted an append. Such a request is never run again. It waits for the tokens
+ *   of all its partitions, until the records are as durable as it asked for (enum part_until).
  *
- *   After its append was handed over it is never done again. It waits for the tokens of all its
- *   partitions, until what it wrote is as safe as it asked for (enum part_until).
+ * The *view* is the readable range: the offsets and positions from the log start to an end that
+ * only rises, unless records are lost. Waiting readers are woken when the end rises (struct
+ * part_events).
  *
- * What may be read is the *view*: offsets and positions from the log's start to an end that only
- * rises, but for the loss of the records themselves. Whoever waits for more is woken when the end
- * rises (struct part_events).
- *
- * Two coordinates: an *offset* numbers records; a *position* is a byte of the plain file.
+ * An *offset* numbers records. A *position* is a byte position in the partition file.
  */
 #ifndef TOPICFS_DAEMON_PART_H
 #define TOPICFS_DAEMON_PART_H
@@ -36,25 +35,23 @@ struct plog_config;
 struct segment;
 struct store;
 
-/* A sentence for /errors; filled by whoever refuses. */
+/* An error message for the `errors` file, filled in by the code that rejects a request. */
 struct be_why {
 	char text[400];
-	/* Of a successful change of the metadata: a number that no other change has. */
+	/* After a successful metadata change: a number that is unique to that change. */
 	uint64_t unique;
 };
 
 struct part_view {
 	int64_t start, end; /* offsets */
 	uint64_t start_pos, end_pos;
-	int64_t max_ts_ms; /* the largest timestamp of all records ever; -1: none */
+	int64_t max_ts_ms; /* the largest timestamp ever appended; -1: none */
 };
 
 enum be_acks { BE_ACKS_0, BE_ACKS_1, BE_ACKS_ALL };
 
-/*
- * Topics and partitions are objects of the broker. A pointer to one stays good while the holder has
- * a ref of the topic; `deleted` says that the topic is gone (every later use is ESTALE).
- */
+/* The broker owns topics and partitions. A pointer to either stays valid while its holder has a
+ * reference to the topic. Once `deleted` is set, every use fails with ESTALE. */
 struct be_topic {
 	char name[TOPIC_NAME_MAX + 1];
 	uint8_t id[16];
@@ -69,18 +66,19 @@ struct be_topic {
 	uint32_t min_insync_replicas;
 	int64_t ts_before_max_ms, ts_after_max_ms; /* message.timestamp.*.max.ms */
 	bool log_append_time;			   /* message.timestamp.type */
-	char **hot_keys;			   /* hot_key_cnt of them */
+	char **hot_keys;			   /* hot_key_cnt entries */
 	uint32_t hot_key_cnt;
-	bool wants_keys; /* cleanup.policy is compact: a record without a key is refused */
-	char *schema;	 /* owned; the subject that values have to fit; NULL: they need not */
-	struct plog_config *log_config; /* part.c's; owned */
-	bool internal; /* the broker's own: nobody else writes, changes or deletes it */
+	bool wants_keys; /* cleanup.policy is compact: records without a key are rejected */
+	char *schema;	 /* owned; the subject that values are validated against, or NULL */
+	struct plog_config *log_config; /* owned; private to part.c */
+	bool internal;			/* only the broker may write, change or delete this topic */
 	bool deleted;
 	unsigned refs;
-	/* The mount's: the partition that took the last write without keys, and its turn then. */
+	/* For the mount: the partition that took the last keyless write, and its turn at that
+	 * time. */
 	uint32_t last_part;
 	uint64_t last_turn;
-	struct list waiting; /* The mount's: readers of `all`. */
+	struct list waiting; /* for the mount: waiting readers of `all` */
 };
 
 struct opening;	     /* part.c */
@@ -100,52 +98,51 @@ struct part_far;
 struct be_partition {
 	struct be_topic *topic;
 	uint32_t number;
-	bool is_open; /* part_open() gave 0, and the topic is still there */
+	bool is_open; /* part_open() succeeded, and the topic still exists */
 
-	/* part.c's */
+	/* Private to part.c. */
 	struct plog *log;
 	struct part_view view;	      /* as of the last part_view() */
-	bool has_asked, has_ends;     /* of a log that is not open: for its ends, and got them */
-	struct opening *opening;      /* it is being recovered, or NULL */
-	int open_err;		      /* why the last opening failed: whoever asks next is told */
-	char *open_why;		      /* owned; its sentence, or NULL */
-	struct part_replica *replica; /* owned; NULL: other brokers have none of it */
-	bool is_elsewhere;	      /* only they have it */
-	struct part_far *far;	      /* owned; NULL: it is read here, else where it is complete */
-	uint64_t moved_bytes, move_bytes; /* of new replicas: as its leader has told */
-	struct claims *claims; /* the controller's, owned; NULL: nobody has claimed to lead it */
-	int64_t first_offset;  /* of what is appended in this life */
+	bool has_asked, has_ends;     /* closed log: its start and end were looked up, and found */
+	struct opening *opening;      /* the recovery in progress, or NULL */
+	int open_err;		      /* error of the last open, reported to the next caller */
+	char *open_why;		      /* owned; the message for open_err, or NULL */
+	struct part_replica *replica; /* owned; NULL if no other broker has a replica */
+	bool is_elsewhere;	      /* only other brokers have replicas */
+	struct part_far *far;	      /* owned; remote read state, or NULL if reads are local */
+	uint64_t moved_bytes, move_bytes; /* reassignment progress, as the leader reports it */
+	struct claims *claims;	     /* owned; log end reports received as controller, or NULL */
+	int64_t first_offset;	     /* of the records appended in this run */
 	struct sequences *sequences; /* owned; NULL until the first numbered append as leader */
 	bool has_sequences;	     /* the table is loaded up to the end of the log */
 
-	/* The mount's: parked reads and poll handles that wait for more of it; group streams that
-	 * hold it. */
+	/* For the mount: parked reads and poll handles that wait for new records, and the group
+	 * streams that are assigned this partition. */
 	struct list waiting, feeds;
-	uint64_t
-		turn; /* The mount's: when it takes the next write without keys; see partition.c. */
+	uint64_t turn; /* for the mount: its turn for keyless writes (partition.c) */
 	/* Counters for metrics and top. */
 	uint64_t records_in, bytes_in, records_out, bytes_out;
 };
 
-/* What all partitions of a broker share. */
+/* State shared by all partitions of a broker. */
 struct parts;
 
 struct part_events {
 	void *ctx;
-	int64_t (*now_ms)(void *ctx); /* that of an append: not the round's, which may be older */
-	/* The newest owner of all producers that is known here; -1: none. */
+	int64_t (*now_ms)(void *ctx); /* the time for an append; the round's time may be older */
+	/* The newest known term of the owner of resumable producers, or -1. */
 	int32_t (*term)(void *ctx);
-	/* The end of the view has risen. is_late: by an append in the middle of something that
-	 * readers must not disturb; they are woken afterwards. */
+	/* The end of the view has risen. If is_late is set, the append is part of an operation that
+	 * readers must not interrupt, so they are woken afterwards. */
 	void (*on_risen)(void *ctx, struct be_partition *p, bool is_late);
-	/* The log was opened. An error: it counts as not open, and whoever asked for it is told. Of
-	 * a replica again, when it has caught up with what is committed. */
+	/* The log was opened. On an error the log is treated as not open, and the requester gets
+	 * the error. Called again when a replica has caught up with the committed records. */
 	int (*on_open)(void *ctx, struct be_partition *p);
-	/* Whether a value fits the schema of a topic that has one: part_check_value(). */
+	/* Validates a value against the topic's schema; see part_check_value(). */
 	int (*check)(void *ctx, const struct be_topic *t, const void *value, size_t len,
 		     struct be_why *why);
-	/* Of partitions that several brokers keep: a question to the leader, an answer to a
-	 * follower, and a change of the in-sync set that this leader wants. */
+	/* For replicated partitions: send a fetch to the leader, send a fetch response to a
+	 * follower, and propose an ISR change as the leader. */
 	void (*ask)(void *ctx, struct be_partition *p, uint32_t node,
 		    const struct replica_fetch *f);
 	void (*give)(void *ctx, struct be_partition *p, uint32_t node,
@@ -154,70 +151,73 @@ struct part_events {
 	/* Commits an empty change to the metadata log; parts_on_confirmed() follows. Returns false
 	 * if it could not be proposed. */
 	bool (*confirm)(void *ctx);
-	/* An append of this mount to the leader; what came of one to the broker that sent it. */
+	/* Send an append from this mount to the leader, and send the result of an append to its
+	 * sender. */
 	void (*send)(void *ctx, struct be_partition *p, uint32_t node, const struct append_head *h,
 		     const void *data, size_t len);
 	void (*answer)(void *ctx, struct be_partition *p, uint32_t node,
 		       const struct append_answer *a);
-	/* It has no leader, and all who were in sync may have lost something: so far goes the log
-	 * here. Told again and again. */
+	/* Reports the local log end to the controller. Called repeatedly while the partition has no
+	 * leader, as when all in-sync replicas may have lost records. */
 	void (*claim)(void *ctx, struct be_partition *p, int32_t last_epoch, int64_t end);
-	/* Of partitions that are read elsewhere: a question to a broker that has a copy, and its
-	 * answer. */
+	/* Send a remote read request to a broker that has a replica, and send the response to
+	 * one. */
 	void (*look)(void *ctx, struct be_partition *p, uint32_t node, const struct look *l);
 	void (*seen)(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
 		     const void *data, size_t len);
 	bool (*is_reachable)(void *ctx, uint32_t node);
-	/* To the leader: what lies before that offset is to be removed. */
+	/* Asks the leader to delete the records before this offset. */
 	void (*trim)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
-	/* To another copy: the batch at that offset is damaged here; and what one has of it. */
+	/* Ask another replica for the batch that is corrupt at this offset, and respond to such a
+	 * repair request. */
 	void (*lack)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
 	void (*mend)(void *ctx, struct be_partition *p, uint32_t node, const void *batches,
 		     size_t len);
 };
 
-/* By what an append to a partition that others keep, too, is known again (part_append_send.c). */
+/* Identifies an append to a replicated partition, to detect retries (part_append_send.c). */
 struct part_sent {
-	int64_t sender; /* 0: nothing */
+	int64_t sender; /* 0: none */
 	uint32_t sequence;
 };
-/* What the next append will have. */
+/* The sender and sequence number that the next append will use. */
 struct part_sent part_next_sent(const struct be_partition *p);
-/* The next append is one of the process before, which may have been stored. */
+/* Marks the next append as a retry from the previous process. It may be stored already. */
 void part_send_again(struct be_partition *p, const struct part_sent *sent);
-/* The next append is a producer's: its number, and the begin of the bytes as a sequence
- * (replication/core/senders.h). */
+/* Marks the next append as a resumable producer's. The sender is the producer's number, and the
+ * sequence is the position of the first byte (replication/core/senders.h). */
 void part_send_for(struct be_partition *p, const struct part_sent *producer, int32_t term);
-/* Until all that its leader has is committed, and it takes nothing of owners before that term. 0;
- * -EINPROGRESS: the token comes back. */
+/* Waits until the leader has committed its whole log and rejects appends from producer owners older
+ * than this term. Returns 0, or -EINPROGRESS and completes the token later. */
 MUST_CHECK int part_fence(struct be_partition *p, int32_t term, struct completion *token);
-/* While the token of such an append, or of part_fence(), comes back: the offset behind what was
- * asked for. */
+/* The offset after the records that were waited for. Valid only while the token of a producer's
+ * append, or of part_fence(), is being completed. */
 int64_t part_done_end(const struct be_partition *p);
 
 MUST_CHECK int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 			 struct parts **ret);
-/* Takes NULL. Every partition is closed already. */
+/* Accepts NULL. All partitions must be closed. */
 void parts_free(struct parts *all);
 /* Call this at shutdown before any waiter is freed. No token is completed afterwards. */
 void parts_drop_waiters(struct parts *all);
-/* Who leads it; 0: nobody, or it is not known. Of a broker that is alone: 0. */
+/* The leader's node ID. 0 if there is none, if it is unknown, or on a standalone broker. */
 uint32_t part_leader(const struct be_partition *p);
-/* The epoch of that, also where this broker has no copy; -1: it is not known. */
+/* The leader epoch, even if this broker has no replica. -1 if it is unknown. */
 int32_t part_leader_epoch(const struct be_partition *p);
-/* Whether this broker leads it, and all that it began with is committed. */
+/* Whether this broker is the leader and has committed every record that it had when elected. */
 bool part_is_led(const struct be_partition *p);
-/* Whether the copy here is on a new disk, and has not caught up with what the old one had. */
+/* Whether the local replica is on a new disk and has not yet recovered what the old disk had. */
 bool part_is_blank(const struct be_partition *p);
-/* Whether its end is that of all that is committed; of a replica it takes a moment after a start.
- */
+/* Whether the view includes all committed records. A replica needs a moment after startup. */
 bool part_is_current(const struct be_partition *p);
 /*
- * What other brokers have sent is read here when it is known to be committed, which is a moment
- * after its writer was answered. Whoever tells the end of a partition of t (NULL: of any topic of
- * users) is to be sure of it: else the token comes back when everything that was here by now is
- * known. -EINPROGRESS, -ENOMEM. is_status: the caller reports part_state(), so it does not wait for
- * partitions that are not online.
+ * Read barrier. A follower learns the high watermark just after the writer gets its
+ * acknowledgement. Before reporting the end of a partition of t (NULL: of any user topic), call
+ * parts_are_sure(). If it returns false, call parts_make_sure(), which completes the token once the
+ * records received so far are known to be committed. It returns -EINPROGRESS or -ENOMEM.
+ *
+ * is_status: the caller reports part_state(), so it does not wait for partitions that are not
+ * online.
  */
 bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status);
 MUST_CHECK int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
@@ -237,27 +237,28 @@ bool part_is_offline(const struct be_partition *p);
  * part_open(), it does not wait for brokers that are down or slow; part_state() reports that. */
 MUST_CHECK int part_refresh(struct be_partition *p);
 
-/* Whether more may be committed than its end tells here. */
+/* Whether records past the local view's end may be committed. */
 bool part_may_lack(const struct be_partition *p);
-/* Whether the end is also final: what was committed beyond it is lost. */
+/* Whether the view's end is authoritative: any record once committed past it has been lost. */
 bool part_is_settled(const struct be_partition *p);
-/* After a start: whether all that is led by somebody shows what is committed now. */
+/* After startup: whether every partition that has a leader shows all committed records. */
 bool parts_are_current(const struct parts *all);
-/* At a clean end, after !parts_is_keeping(): what was committed is shown at once after the next
- * start. Blocking. */
+/* parts_keep() saves the high watermarks at a clean shutdown, so that the next run can serve
+ * committed records at once. It blocks. Call it only when parts_is_keeping(), which reports a save
+ * in flight, is false. */
 bool parts_is_keeping(const struct parts *all);
 void parts_keep(struct parts *all);
-/* At the end: nobody waits any longer for what other brokers have. */
+/* At shutdown: fails all pending remote reads. */
 void parts_give_up(struct parts *all);
-/* Gives their turn to those who let others have theirs. False: there is nobody. */
+/* Resumes the requests that yielded to others. Returns false if there were none. */
 bool parts_step(struct parts *all);
 bool parts_have_more(const struct parts *all);
-/* What was held is so no more (parts_miss_held()): whoever waits for that goes on. */
+/* Resumes the requests that were held back with parts_miss_held(). */
 void parts_let_go(struct parts *all);
-/* Whether a writer of this mount waits for other brokers. */
+/* Whether a writer on this mount is waiting for other brokers. */
 bool parts_wait(const struct parts *all);
 
-/* What the metadata say of a partition that this broker keeps together with others. -ENOMEM. */
+/* Applies the current metadata of a replicated partition. Can fail with -ENOMEM. */
 MUST_CHECK int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 			   const struct replica_set *s);
 /* For a broker that is rejoining: makes the local replica readable, if it has one, without a leader
@@ -267,98 +268,98 @@ MUST_CHECK int part_restore(struct be_partition *p, uint32_t self, bool is_membe
 bool parts_are_rejoining(const struct parts *all);
 /* False if no controller was heard for broker.session.timeout.ms. */
 bool parts_have_quorum(const struct parts *all);
-/* Every live broker knows what this one knows of partitions: a leader that was asked before it did
- * is asked again. */
+/* All live brokers have applied the partition metadata known here. Repeats the fetches that may
+ * have reached a leader before it knew of its role. */
 void parts_on_everywhere(struct parts *all);
 /* The change of part_events.confirm is applied here, or has failed with err. */
 void parts_on_confirmed(struct parts *all, int err);
-/* A follower asks; a leader answers. */
+/* Handle a follower's fetch, and the leader's response. */
 void part_on_fetch(struct be_partition *p, const struct replica_fetch *f);
 void part_on_records(struct be_partition *p, uint32_t node, const struct replica_answer *a,
 		     const void *data, size_t len);
-/* An append of another broker's mount; the leader's answer to one of this mount. */
+/* Handle an append from another broker's mount, and the leader's response to one from this
+ * mount. */
 void part_on_append(struct be_partition *p, uint32_t node, const struct append_head *h,
 		    const void *data, size_t len);
 void part_on_answer(struct be_partition *p, const struct append_answer *a);
-/* A broker without a copy asks; one with a copy answers. */
+/* Handle a remote read request, and its response. */
 void part_on_look(struct be_partition *p, uint32_t node, const struct look *l);
 void part_on_seen(struct be_partition *p, const struct look_answer *a, const void *data,
 		  size_t len);
-/* Another broker's mount wants the records before that offset removed. */
+/* Handles another mount's request to delete the records before this offset. */
 void part_on_trim(struct be_partition *p, int64_t offset);
-/* Another copy lacks the batch at that offset; or has what this one lacks. */
+/* Handle another replica's repair request, and the response to a repair request of this one. */
 void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset);
 void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, size_t len);
-/* At the end of a round: answers those whom it has brought something, and asks. */
+/* Call at the end of each round. Sends the responses and requests that have become due. */
 void parts_replica_step(struct parts *all, int64_t mono_us);
-/* Whether something is to be told in a moment that waits for more to go with. */
+/* Whether a high watermark update is being delayed briefly, to be sent together with records. */
 bool parts_are_late(const struct parts *all);
 
-/* Removes the records at the beginning of partitions that are open. 0: they are gone; -EINPROGRESS:
- * the token comes back when they are; -EIO, -ENOSPC, -ENOMEM, with why. */
+/* parts_trim() deletes records from the start of open partitions. It returns 0 when done, or
+ * -EINPROGRESS and completes the token later. It fails with -EIO, -ENOSPC or -ENOMEM, and fills in
+ * why. */
 struct part_trim {
 	struct be_partition *part;
-	int64_t offset; /* of the first that stays; not beyond the view's end */
+	int64_t offset; /* the first record to retain; not past the view's end */
 };
 MUST_CHECK int parts_trim(struct parts *all, const struct part_trim *v, unsigned cnt,
 			  struct completion *token, struct be_why *why);
 
-/* The partition has lost its topic. Requests that wait for it are told -ESTALE. */
+/* The partition's topic was deleted. Waiting requests fail with -ESTALE. */
 void part_delete(struct be_partition *p);
 
-/*
- * Makes everything below usable. 0; -EAGAIN: its log is being recovered; -ESTALE, -EIO and others,
- * with why. Appends and reads of a log that is not open are broken calls.
- */
+/* Opens the log, which is a precondition of all appends and reads below. Returns 0, or -EAGAIN
+ * while the log is being recovered. Fails with -ESTALE, -EIO or another error, and fills in why. */
 MUST_CHECK int part_open(struct be_partition *p, struct be_why *why);
-/* The same at once: everybody waits for the device. For who is in the middle of something, and for
- * a start. -EAGAIN only of a partition that is read elsewhere, and was never asked for before. */
+/* Like part_open(), but blocks the event loop on the disk. Use it at startup and in operations that
+ * cannot be retried. Returns -EAGAIN only for a remote partition whose view was never fetched. */
 MUST_CHECK int part_open_now(struct be_partition *p, struct be_why *why);
-/* The same; of a log that is elsewhere what was known here before that does not count: it may have
- * grown. since: as parts_since() said. -EHOSTUNREACH: nobody has answered. */
+/* Like part_open_now(), but a remote partition may have grown, so a view fetched before `since`
+ * (from parts_since()) is refreshed. Fails with -EHOSTUNREACH if no replica responds. */
 MUST_CHECK int part_open_since(struct be_partition *p, uint64_t since, struct be_why *why);
-/* The same for who only appends. Never -EAGAIN. */
+/* Like part_open_now(), for a caller that only appends. Never returns -EAGAIN. */
 MUST_CHECK int part_open_to_append(struct be_partition *p, struct be_why *why);
-/*
- * When the request began that is being done: what is asked elsewhere for it is no older. 0: now.
- * Returns what was so far; a request that is done again begins when it did first (parts_since()).
- */
+/* Sets the round in which the current request began (0: now), and returns the previous value.
+ * Remote reads for the request use no older response. A retried request passes the value that
+ * parts_since() returned at its first attempt. */
 uint64_t parts_begin(struct parts *all, uint64_t since);
 uint64_t parts_since(const struct parts *all);
-/* As part_open(), of all partitions of a topic; what else fails is told by part_open(). Thousands
- * of logs take a while, in which others have their turn. */
+/* Opens all partitions of a topic. Returns 0 or -EAGAIN; part_open() reports other errors. Opening
+ * thousands of logs takes a while, so it yields to other requests. */
 MUST_CHECK int part_open_all(struct be_topic *t);
 /* The same for the local logs only. */
 MUST_CHECK int part_open_logs(struct be_topic *t);
-/* What may be read now. Of a log that is not open only start and end count, and only where
- * part_has_ends(). Borrowed until the next call. */
+/* The readable range, borrowed until the next call. If the log is not open, only start and end are
+ * valid, and only if part_has_ends(). */
 const struct part_view *part_view(struct be_partition *p);
-/* Whether they are known without opening the log for that. */
+/* Whether the start and end offsets are known without opening the log. */
 bool part_has_ends(struct be_partition *p);
-/* Rises when a log that is elsewhere is known to have another leader than it had here so far: it
- * may have lost its end since. It also rises when reads move from a local replica to the leader. */
+/* A counter that rises when a remote partition is found to have a new leader, which may have lost
+ * the end of the log. It also rises when reads move from a local replica to the leader. */
 uint64_t parts_far_leaders(const struct parts *all);
-/* The leader epoch of a log that is elsewhere, which no record before its end is above; -1: it is
- * not known, or the log is here. */
+/* The leader epoch of a remote partition; no record in its view has a higher one. -1 if the epoch
+ * is unknown or the partition is read locally. */
 int32_t part_far_epoch(const struct be_partition *p);
-/* Up to where such a log still has what it had before offset when that was its epoch. -EAGAIN;
- * -ENODATA: so much of it is not known here yet. */
+/* Finds how far a remote log still has the records that it had before `offset` in the given epoch.
+ * Returns -EAGAIN, or -ENODATA if the view does not reach that far yet. */
 MUST_CHECK int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t *ret);
-/* None of the brokers that keep it lives: whoever looks into it waits. Readers are woken when one
- * does again, as when its end rises. */
+/* Whether all brokers that could serve the partition are down, so that reads would wait. When one
+ * returns, readers are woken as if the end had risen. */
 bool part_is_away(const struct be_partition *p);
-/* After -EAGAIN: brings what was missing. -EINPROGRESS: then the token comes back. 0: it cannot be
- * brought beside others; do it again with part_may_block(). */
+/* Call after -EAGAIN to load the missing data. Returns -EINPROGRESS and completes the token later.
+ * Returns 0 if the data cannot be loaded in the background; then retry with part_may_block(). */
 MUST_CHECK int part_fetch(struct parts *all, struct completion *token);
-/* Whether the calls below may wait for the device instead of -EAGAIN. Returns what was so far. */
+/* Sets whether the calls below block on the disk or return -EAGAIN. Returns the old setting. */
 bool part_may_block(struct parts *all, bool may);
 
-/* How safe an append is when its writer is answered. With one replica the first three are one. */
+/* How durable an append is when it is acknowledged. With one replica, the first three are the
+ * same. */
 enum part_until {
 	PART_TAKEN,	/* acks=0 */
 	PART_WRITTEN,	/* acks=1: in the leader's log */
-	PART_COMMITTED, /* acks=all: in the logs of all replicas in sync */
-	PART_STABLE,	/* fsync: on their stable storage */
+	PART_COMMITTED, /* acks=all: in the logs of all in-sync replicas */
+	PART_STABLE,	/* fsync: synced to disk on all in-sync replicas */
 };
 
 struct part_appended {
@@ -370,26 +371,27 @@ struct part_appended {
 	bool is_provisional;
 	uint32_t ticket;
 	int64_t timestamp_ms; /* of the first record */
-	bool is_stamped;      /* all have that timestamp, whatever they brought */
+	bool is_stamped;      /* all records got that timestamp, replacing their own */
 };
 
-/* Whether an append would be refused now: -EROFS, -ENOSPC, with why. Nothing is stored. */
+/* Checks whether an append would be rejected now: -EROFS or -ENOSPC, with why. Stores nothing. */
 MUST_CHECK int part_check(struct be_partition *p, struct be_why *why);
-/* Whether a value may go into the topic, as far as its schema goes. -EBADMSG with why. */
+/* Validates a value against the topic's schema, if any. Fails with -EBADMSG and fills in why. */
 MUST_CHECK int part_check_value(const struct be_topic *t, const void *value, size_t len,
 				struct be_why *why);
-/* The same of lines, which are in pieces as below. */
+/* The same for lines, passed as for part_append_lines(). */
 MUST_CHECK int part_check_lines(const struct be_topic *t, const struct iovec *iov, int iov_cnt,
 				struct be_why *why);
 /*
- * Appends cnt lines: the pieces of iov together are len bytes, end in '\n' and hold exactly cnt
- * newlines. Each has to fit the topic's schema. tells: the caller is going to name offsets or times
- * of the records, or a sync follows. 0: it is written. Every error: nothing is stored.
+ * Appends cnt lines. Together, the pieces of iov are len bytes long, end in '\n' and contain
+ * exactly cnt newlines. Each line must be valid against the topic's schema. Set `tells` if the
+ * caller will report offsets or timestamps of the records, or if a sync follows. On any error,
+ * nothing is stored.
  */
 MUST_CHECK int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt,
 				 size_t len, uint32_t cnt, bool tells, struct part_appended *ret,
 				 struct be_why *why);
-/* The same of records, as one batch. */
+/* Appends records as one batch; otherwise like part_append_lines(). */
 MUST_CHECK int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
 			   struct part_appended *ret, struct be_why *why);
 /* The sequence numbers that a client has given to the records of an append. */
@@ -399,123 +401,119 @@ struct part_numbers {
 	uint16_t epoch;
 	bool is_checked; /* Kafka's rules apply; otherwise the client may skip numbers */
 };
-/*
- * The same of numbered records, which are stored once however often they are retried. If the
- * numbers are checked: -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an old
- * epoch. If not: -EHOSTUNREACH if only the first records are stored already.
- */
+/* Idempotent append: the records are stored once however often they are retried. If the numbers are
+ * checked, it fails with -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an old
+ * epoch. Otherwise it fails with -EHOSTUNREACH if only the first records are stored already. */
 MUST_CHECK int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
 				const struct part_numbers *n, struct part_appended *ret,
 				struct be_why *why);
-/* The broker's own records: past the disk reserve, which is kept for them. May block. */
+/* Appends the broker's internal records, which may use the disk reserve. May block. */
 MUST_CHECK int part_append_own(struct be_partition *p, const struct record *recs, uint32_t cnt,
 			       struct part_appended *ret);
-/* Of an append that another broker has made: how it was answered. False: that is long ago. */
+/* Gets the final result of a provisional append. Returns false if it is no longer remembered. */
 bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appended *ret);
-/* Of the broker's own records: up to where they are written, and whether this broker leads and all
- * replicas in sync have them up to there. */
+/* For internal records: the local log end, and whether this broker is the leader and all in-sync
+ * replicas have the records before `end`. */
 int64_t part_written(const struct be_partition *p);
 bool part_is_copied(const struct be_partition *p, int64_t end);
-/* Until everything that p holds now is that safe. 0: it is; -EINPROGRESS: the token comes back. */
+/* Waits until everything appended to p so far is as durable as `until`. Returns 0 if it already is,
+ * or -EINPROGRESS and completes the token later. */
 MUST_CHECK int part_wait(struct be_partition *p, enum part_until until, struct completion *token);
 /* The same for the broker's own records, which the sync latency metric does not include. */
 MUST_CHECK int part_wait_internal(struct be_partition *p, enum part_until until,
 				  struct completion *token);
 
-/*
- * The position of record `offset` (view.end gives end_pos; one that is gone: of the next), and the
- * offset of the record that holds a position. -ENODATA beyond the end, -ESTALE below the start,
- * -EIO, -EAGAIN, -ENOMEM: so all below.
- */
+/* Convert between offsets and positions. view.end maps to end_pos, and a compacted offset maps to
+ * the position of the next record. These calls and the ones below fail with -ENODATA past the end,
+ * -ESTALE before the start, -EIO, -EAGAIN or -ENOMEM. */
 MUST_CHECK int part_pos_of(struct be_partition *p, int64_t offset, uint64_t *ret_pos);
 MUST_CHECK int part_offset_at(struct be_partition *p, uint64_t pos, int64_t *ret_offset);
-/* The first record that is not older than ts_ms; view.end where there is none. */
+/* Finds the first record that is not older than ts_ms, or view.end if there is none. */
 MUST_CHECK int part_offset_of_time(struct be_partition *p, int64_t ts_ms, int64_t *ret_offset);
-/*
- * The first record from `off` on, before `stop`, whose own time is inside of t, or where `inside`
- * is false the first whose time is not; *ret_off is `stop` where there is none. -EINPROGRESS: it
- * has taken until part_work() is work_max, and there is none before *ret_off; ask again from there.
- */
+/* Finds the first record in [off, stop) whose timestamp is inside t or, if `inside` is false,
+ * outside t. *ret_off is `stop` if there is none. Returns -EINPROGRESS if part_work() reached
+ * work_max without a match before *ret_off; call again from there. */
 MUST_CHECK int part_find_time(struct be_partition *p, const struct time_span *t, bool inside,
 			      int64_t off, int64_t stop, uint64_t work_max, int64_t *ret_off);
-/* Where the last n records before `offset` begin; *ret_cnt: how many there are. */
+/* Finds the first of the last n records before `offset`. *ret_cnt is how many of them exist. */
 MUST_CHECK int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
 			 int64_t *ret_cnt);
 /* Whether no record is left from this offset on. The log must be open and local. */
 bool part_is_drained(struct be_partition *p, int64_t offset);
 
-/* Bytes that lie together in one file, or were fetched. */
+/* A contiguous byte range in one file, or in the response to a remote read. */
 struct part_bytes {
-	const uint8_t *mem;  /* NULL: in a file; else borrowed until the end of the round */
-	struct segment *seg; /* borrowed: part_hold() keeps it readable; NULL: they were fetched */
-	uint64_t file;	     /* names the file: what stands at a place in it never changes */
-	int os_fd;	     /* for splice; -1: they can only be copied */
+	const uint8_t *mem;  /* borrowed until the end of the round; NULL if in a file */
+	struct segment *seg; /* borrowed; part_hold() keeps it readable; NULL if remote */
+	uint64_t file;	     /* identifies the file, whose bytes never change once written */
+	int os_fd;	     /* for splice; -1 if the bytes can only be copied */
 	int fd;
 	uint64_t file_pos;
 	size_t len;
 };
 
-/* The bytes of the plain file at pos, at most max_len. -ENXIO in a hole and -ESTALE below the start
- * set *ret_next to where the next bytes begin; -ENODATA at the end. */
+/* Locates at most max_len bytes of the partition file at pos. Fails with -ENXIO in a hole and
+ * -ESTALE before the start; both set *ret_next to the next position that has data. Fails with
+ * -ENODATA at the end. */
 MUST_CHECK int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
 			  struct part_bytes *ret, uint64_t *ret_next);
-/* The same of a held segment that cleaning has replaced since. -ENXIO: it does not hold pos. */
+/* The same for a held segment that compaction has replaced. -ENXIO if pos is outside it. */
 MUST_CHECK int part_held_bytes(struct segment *seg, uint64_t pos, size_t max_len,
 			       struct part_bytes *ret);
-/* Copies them. -EAGAIN, -EIO. */
+/* Copies the bytes to buf. Can fail with -EAGAIN or -EIO. */
 MUST_CHECK int part_copy(const struct part_bytes *b, void *buf);
-/* Whether a splice of them would not wait; else part_fetch() brings them. */
+/* Whether the bytes can be spliced without blocking. If not, part_fetch() loads them. */
 bool part_is_warm(struct parts *all, const struct part_bytes *b);
-/* What was given to an open file stays readable for it. */
-void part_hold(struct segment *seg);   /* Takes NULL. */
-void part_unhold(struct segment *seg); /* The same. */
-/* SEEK_DATA: the first position >= pos that has bytes; -ENXIO at or beyond the end. */
+/* Keep a segment readable for an open file, even if it is deleted or replaced. */
+void part_hold(struct segment *seg);   /* Accepts NULL. */
+void part_unhold(struct segment *seg); /* Accepts NULL. */
+/* SEEK_DATA: the first position >= pos that has data. -ENXIO at or past the end. */
 MUST_CHECK int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos);
 
 /*
- * Where the bytes [from, to) of the plain file, of which record from_off is the first, are cut so
- * that whole records are left: at a position in (from, to], not always the last one; at `from`
- * where none ends there. Where they end inside of a batch of plain lines it is not looked into:
- * then pos is where the batch begins, or from, and the caller finds the last newline before `to`.
+ * Finds a record boundary in the byte range [from, to) of the partition file, which starts with
+ * record from_off. The result is in (from, to], though not always the last boundary, or is `from`
+ * if no record ends in the range.
+ *
+ * A batch of plain lines is not searched. If the range ends inside one, ret->pos is the start of
+ * that batch (or `from`), and the caller finds the last newline before `to`.
  */
 MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off, uint64_t to,
 			struct batch_cut *ret);
 
-/* The decoded batch that holds `offset`, or the next one. Borrowed until the next call that looks
- * into any partition. */
+/* Decodes the batch that contains `offset`, or the next one. The result is borrowed until the next
+ * read of any partition. */
 MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
-/* What decoding has cost so far, in records: who does much sees by it when others have their turn.
- */
+/* The decoding work done so far, in records. Long operations use it to decide when to yield. */
 uint64_t part_work(const struct be_partition *p);
-/* Where the damage begins after part_batch() gave -EIO, where the log goes on behind it, and what
- * of the batch in between is good: see plog_pass_damage(). */
+/* After part_batch() failed with -EIO: finds where the corruption starts, where the log resumes,
+ * and the intact parts of the batch in between. See plog_pass_damage(). */
 MUST_CHECK int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from,
 				int64_t *ret_next, const struct batch **ret);
-/* A step along a log, past its damage: as part_batch(), of a damaged batch what is good of it, or
- * NULL. *offset moves behind it. */
+/* Iterates over a log, skipping corruption. Like part_batch(), but a corrupt batch yields its
+ * intact parts or NULL. Advances *offset past the batch. */
 MUST_CHECK int part_next_batch(struct be_partition *p, int64_t *offset, const struct batch **ret);
-/* The record before that offset was once of that leader epoch, or an older one. *ret_from: where
- * the log has lost its end since, and a newer leader has gone on; INT64_MAX: it has not. -ENODATA:
- * no other broker keeps it. */
+/* Detects truncation. The caller saw the record before `offset` in this leader epoch or an older
+ * one. *ret_from is the offset from which a newer leader has replaced the log since then, or
+ * INT64_MAX. Fails with -ENODATA unless the partition is replicated and read locally. */
 MUST_CHECK int part_find_lost(struct be_partition *p, int64_t offset, int32_t epoch,
 			      int64_t *ret_from);
-/* Of the record before that offset; -1: it is not known. -ENODATA as above. */
+/* The leader epoch of the record before `offset`, or -1 if unknown. -ENODATA as above. */
 MUST_CHECK int part_epoch_before(struct be_partition *p, int64_t offset, int32_t *ret);
-/* Of what is appended now. */
+/* The leader epoch that new records get. */
 int32_t part_epoch(const struct be_partition *p);
 
-/* For stat and status; -EIO where the last records cannot be described. */
+/* For stat and status. part_size() fails with -EIO if pending batch metadata cannot be written. */
 struct part_size {
-	uint64_t data_bytes, bytes; /* retained: values alone, and all */
+	uint64_t data_bytes, bytes; /* retained size: of the values, and in total */
 	uint32_t segments;
 	int64_t mtime_ms;
 	int32_t leader_epoch;
 };
 MUST_CHECK int part_size(struct be_partition *p, struct part_size *ret);
-/* Describes what of the last appends is described late: a sync, or an answer with times, follows.
- */
+/* Writes the pending batch metadata. Call it before a sync, or before reporting timestamps. */
 MUST_CHECK int part_describe(struct be_partition *p);
-/* The sentence that belongs to the last -EIO; "": none. */
+/* The error message for the last -EIO, or "". */
 const char *part_fault(const struct be_partition *p);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * Appends of this mount to a partition that several brokers keep: each is kept until it is as safe
- * as its writer asked for, and goes to whoever leads then, here or elsewhere.
+ * The sender's side of appends to a replicated partition. Each append is buffered until it is as
+ * durable as its writer asked for, and is sent to the current leader, local or remote.
  */
 #include "replication/part_replica.h"
 
@@ -8,19 +8,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* An append that was not answered for so long is sent again: it may be lost. */
-#define SEND_AGAIN_MS 2000
-/* The same where the other broker did not take it: it may not know yet that it leads. */
-#define REFUSED_AGAIN_MS 20
+/* An append may be lost, so it is retried after this long without a response. */
+#define RETRY_MS 2000
+/* The retry delay if the other broker turned it away, perhaps not yet knowing that it leads. */
+#define REJECTED_RETRY_MS 20
 
-struct sending {
+struct pending_append {
 	struct list link;
 	struct append_head head;
 	struct buf data;
 	int64_t since_ms;
-	int64_t due_ms; /* when it is sent, or sent again; INT64_MIN: now */
-	unsigned tries; /* without a refusal: one of them may be stored, or be stored yet */
-	int64_t end;	/* of a leader: it stands in the log before this offset; -1: not yet */
+	int64_t due_ms; /* time of the next attempt; INT64_MIN: now */
+	unsigned tries; /* attempts that were not rejected, and so may be stored now or later */
+	int64_t end;	/* as leader: the offset after its records; -1: not appended yet */
 	struct part_appended done; /* where it is stored, according to the current leader */
 	uint64_t confirmation;	   /* part_lead_confirm(), if this leader has rejected it */
 	struct list waiters;
@@ -36,7 +36,7 @@ static struct parts *all_of(const struct part_replica *pr)
 	return pr->part->topic->all;
 }
 
-static void sending_free(struct part_replica *pr, struct sending *s)
+static void pending_free(struct part_replica *pr, struct pending_append *s)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &s->waiters) {
 		ASSERT(all_of(pr)->waiting_cnt);
@@ -49,7 +49,7 @@ static void sending_free(struct part_replica *pr, struct sending *s)
 }
 
 /* Keeps the final offset for part_answer(). */
-static void remember(struct part_replica *pr, const struct sending *s)
+static void remember(struct part_replica *pr, const struct pending_append *s)
 {
 	unsigned i = s->head.id % ARRAY_CNT(pr->answers);
 
@@ -59,8 +59,9 @@ static void remember(struct part_replica *pr, const struct sending *s)
 	pr->answers[i].done = s->done;
 }
 
-/* It is over: who waits is told, and may append again at once. */
-static void finish(struct part_replica *pr, struct sending *s, int err, const struct be_why *why)
+/* Completes the append. Its waiters may append again from their callbacks. */
+static void finish(struct part_replica *pr, struct pending_append *s, int err,
+		   const struct be_why *why)
 {
 	struct parts *all = all_of(pr);
 
@@ -69,7 +70,7 @@ static void finish(struct part_replica *pr, struct sending *s, int err, const st
 		remember(pr, s);
 	LIST_FOREACH(pos, &s->waiters)
 		part_complete(all, LIST_ENTRY(pos, struct waiter, link)->token, err, why);
-	sending_free(pr, s);
+	pending_free(pr, s);
 }
 
 struct part_sent part_next_sent(const struct be_partition *p)
@@ -96,16 +97,16 @@ int64_t part_done_end(const struct be_partition *p)
 	return p->replica->done_end;
 }
 
-static struct sending *sending_new(struct part_replica *pr, uint32_t cnt, bool is_lines)
+static struct pending_append *pending_new(struct part_replica *pr, uint32_t cnt, bool is_lines)
 {
 	struct parts *all = all_of(pr);
-	struct sending *s = calloc(1, sizeof(*s));
+	struct pending_append *s = calloc(1, sizeof(*s));
 
 	if (!s) {
 		all->again.sender = 0;
 		return NULL;
 	}
-	/* Answers to the process before may still come: their numbers are others. */
+	/* Responses for the previous process may still arrive, so IDs start at the sender ID. */
 	s->head = (struct append_head){ .sender = all->sender,
 					.id = (uint32_t)all->sender + ++pr->id,
 					.sequence = pr->sequence,
@@ -130,17 +131,17 @@ static struct sending *sending_new(struct part_replica *pr, uint32_t cnt, bool i
 	return s;
 }
 
-/* Producers have had another owner since, or this one anew: nobody takes it any more. */
-static bool is_outdated(const struct sending *s, int32_t term)
+/* The append is from an earlier term of the producers' owner, so no leader will accept it. */
+static bool is_outdated(const struct pending_append *s, int32_t term)
 {
 	return s->head.term >= 0 && s->head.term < term;
 }
 
-/* The oldest append of that sender that somebody, or the log, still waits for. */
-static uint32_t oldest(const struct part_replica *pr, const struct sending *s)
+/* The sequence number of this sender's oldest pending append. */
+static uint32_t oldest(const struct part_replica *pr, const struct pending_append *s)
 {
 	LIST_FOREACH(pos, &pr->sendings) {
-		const struct sending *first = LIST_ENTRY(pos, struct sending, link);
+		const struct pending_append *first = LIST_ENTRY(pos, struct pending_append, link);
 
 		if (first->head.sender == s->head.sender && !is_outdated(first, s->head.term))
 			return first->head.sequence;
@@ -148,8 +149,8 @@ static uint32_t oldest(const struct part_replica *pr, const struct sending *s)
 	return s->head.sequence;
 }
 
-/* Takes it into the own log. */
-static int take(struct part_replica *pr, struct sending *s, struct be_why *why)
+/* Appends to the local log, as the leader. */
+static int append_locally(struct part_replica *pr, struct pending_append *s, struct be_why *why)
 {
 	int r;
 
@@ -165,27 +166,27 @@ static int take(struct part_replica *pr, struct sending *s, struct be_why *why)
 	return -EAGAIN;
 }
 
-/* A new append: into the own log at once, or on its way at the end of the round. */
-static int begin(struct part_replica *pr, struct sending *s, struct part_appended *ret,
+/* Starts an append. A leader stores it at once; otherwise it is sent at the end of the round. */
+static int begin(struct part_replica *pr, struct pending_append *s, struct part_appended *ret,
 		 struct be_why *why)
 {
 	int r = buf_err(&s->data);
 
 	s->done.offset = -1;
 	if (!r && replica_leads(&pr->r))
-		r = take(pr, s, why);
+		r = append_locally(pr, s, why);
 	*ret = s->done;
 	ret->is_provisional = true;
 	ret->ticket = s->head.id;
 	if (r == -EAGAIN || r == -ERANGE) {
-		/* Others of this mount wait before it, or another broker is about to lead. */
+		/* Earlier appends are still pending, or another broker is about to lead. */
 		s->tries = 0;
 		r = 0;
 	}
 	if (r) {
 		if (s->head.sender == all_of(pr)->sender)
 			pr->sequence = s->head.sequence;
-		sending_free(pr, s);
+		pending_free(pr, s);
 		return r;
 	}
 	list_put(&pr->sendings, &s->link);
@@ -196,7 +197,7 @@ static int begin(struct part_replica *pr, struct sending *s, struct part_appende
 int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,
 		    uint32_t cnt, struct part_appended *ret, struct be_why *why)
 {
-	struct sending *s = sending_new(p->replica, cnt, true);
+	struct pending_append *s = pending_new(p->replica, cnt, true);
 
 	if (!s)
 		return -ENOMEM;
@@ -209,7 +210,7 @@ int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt
 int part_send_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
 		      struct part_appended *ret, struct be_why *why)
 {
-	struct sending *s = sending_new(p->replica, cnt, false);
+	struct pending_append *s = pending_new(p->replica, cnt, false);
 
 	if (!s)
 		return -ENOMEM;
@@ -221,7 +222,7 @@ int part_send_records(struct be_partition *p, const struct record *recs, uint32_
 int part_send_numbered(struct be_partition *p, const struct append_head *h,
 		       const struct record *recs, struct part_appended *ret, struct be_why *why)
 {
-	struct sending *s = sending_new(p->replica, 0, false);
+	struct pending_append *s = pending_new(p->replica, 0, false);
 
 	if (!s)
 		return -ENOMEM;
@@ -235,31 +236,31 @@ int part_send_numbered(struct be_partition *p, const struct append_head *h,
 	return begin(p->replica, s, ret, why);
 }
 
-static bool is_safe(const struct part_replica *pr, const struct sending *s)
+static bool is_durable(const struct part_replica *pr, const struct pending_append *s)
 {
 	return s->end >= 0 && replica_leads(&pr->r) &&
 	       part_replica_is_safe(pr, (enum part_until)s->head.until, s->end);
 }
 
-/* Whether what is asked of it now counts for all that was appended: it was neither sent yet nor
- * taken into a log that has grown since. */
-static bool is_newest(const struct part_replica *pr, const struct sending *s)
+/* Whether waiting for this append covers all appends so far: it is either unsent, or the last one
+ * in the local log. */
+static bool is_newest(const struct part_replica *pr, const struct pending_append *s)
 {
 	return s->end < 0 ? s->due_ms == INT64_MIN : s->end == pr->part->log->next_offset;
 }
 
-/* Until it is as safe as is asked for. */
-static int wait_for(struct part_replica *pr, struct sending *s, enum part_until until,
+/* Waits until the append is as durable as `until`. */
+static int wait_for(struct part_replica *pr, struct pending_append *s, enum part_until until,
 		    struct completion *token)
 {
 	struct waiter *w;
 
-	if (is_safe(pr, s)) {
+	if (is_durable(pr, s)) {
 		pr->done_end = s->end;
 		remember(pr, s);
-		/* Where nobody else has to have it, it need not be kept. */
+		/* A committed append needs no retry, so it can be freed. */
 		if (until >= PART_COMMITTED && list_is_empty(&s->waiters))
-			sending_free(pr, s);
+			pending_free(pr, s);
 		return 0;
 	}
 	w = malloc(sizeof(*w));
@@ -275,7 +276,7 @@ static int wait_for(struct part_replica *pr, struct sending *s, enum part_until 
 
 int part_fence(struct be_partition *p, int32_t term, struct completion *token)
 {
-	struct sending *s = sending_new(p->replica, 0, false);
+	struct pending_append *s = pending_new(p->replica, 0, false);
 	struct part_appended done;
 	struct be_why why = { 0 };
 	int r;
@@ -290,7 +291,7 @@ int part_fence(struct be_partition *p, int32_t term, struct completion *token)
 int part_send_wait(struct be_partition *p, enum part_until until, struct completion *token)
 {
 	struct part_replica *pr = p->replica;
-	struct sending *s = LIST_ENTRY(pr->sendings.prev, struct sending, link);
+	struct pending_append *s = LIST_ENTRY(pr->sendings.prev, struct pending_append, link);
 	bool is_none = list_is_empty(&pr->sendings);
 
 	if (until == PART_TAKEN || (until != PART_STABLE && is_none))
@@ -300,7 +301,7 @@ int part_send_wait(struct be_partition *p, enum part_until until, struct complet
 		struct be_why why = { 0 };
 		int r;
 
-		s = sending_new(pr, 0, false);
+		s = pending_new(pr, 0, false);
 		r = s ? begin(pr, s, &done, &why) : -ENOMEM;
 		if (r)
 			return r;
@@ -312,12 +313,12 @@ int part_send_wait(struct be_partition *p, enum part_until until, struct complet
 	return wait_for(pr, s, until, token);
 }
 
-/* ---- Later ---- */
+/* ---- Retries and responses ---- */
 
 void part_send_anew(struct part_replica *pr)
 {
 	LIST_FOREACH(pos, &pr->sendings) {
-		struct sending *s = LIST_ENTRY(pos, struct sending, link);
+		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
 
 		s->end = -1;
 		s->confirmation = 0;
@@ -328,27 +329,28 @@ void part_send_anew(struct part_replica *pr)
 void part_send_refused(struct part_replica *pr)
 {
 	LIST_FOREACH(pos, &pr->sendings) {
-		struct sending *s = LIST_ENTRY(pos, struct sending, link);
+		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
 
-		if (s->due_ms <= all_of(pr)->mono_ms + REFUSED_AGAIN_MS)
+		if (s->due_ms <= all_of(pr)->mono_ms + REJECTED_RETRY_MS)
 			s->due_ms = INT64_MIN;
 	}
 	part_replica_touch(pr);
 }
 
-/* Whether that answer ends it. Where it was sent before, the first one may be stored, or be stored
- * yet: then it goes on until that is known. */
-static bool is_final(const struct sending *s, int err)
+/* Whether this response ends the append. After an error, an earlier attempt may still be stored, so
+ * retries continue until the outcome is known. */
+static bool is_final(const struct pending_append *s, int err)
 {
 	if (err == -EAGAIN || err == -ERANGE)
 		return false;
-	/* An idempotent producer retries by itself. */
+	/* An idempotent producer does its own retries. */
 	return !err || s->tries < 2 || s->head.origin == APPEND_IDEMPOTENT;
 }
 
 /* Ends an append with the leader's response. After a rejection, an earlier attempt that got no
  * response may still be stored. */
-static void conclude(struct part_replica *pr, struct sending *s, int err, const struct be_why *why)
+static void conclude(struct part_replica *pr, struct pending_append *s, int err,
+		     const struct be_why *why)
 {
 	struct be_why unknown;
 
@@ -361,15 +363,15 @@ static void conclude(struct part_replica *pr, struct sending *s, int err, const 
 	finish(pr, s, -EHOSTUNREACH, &unknown);
 }
 
-/* That try was refused: nothing was stored by it. */
-static void retry(struct sending *s, int64_t due_ms)
+/* Schedules a retry. The rejected attempt stored nothing, so it is not counted. */
+static void retry(struct pending_append *s, int64_t due_ms)
 {
 	s->due_ms = due_ms;
 	s->tries -= s->tries > 0;
 }
 
-/* This broker leads: what it has not taken yet it takes, and what is safe is over. */
-static void step_leader(struct part_replica *pr, struct sending *s)
+/* As the leader: stores the append if necessary, and completes it once it is durable enough. */
+static void step_leader(struct part_replica *pr, struct pending_append *s)
 {
 	struct be_why why = { 0 };
 	int r = 0;
@@ -378,19 +380,19 @@ static void step_leader(struct part_replica *pr, struct sending *s)
 	    !part_lead_is_confirmed(all_of(pr), s->confirmation))
 		return;
 	if (s->end < 0)
-		r = take(pr, s, &why);
+		r = append_locally(pr, s, &why);
 	if (!r && s->head.until == PART_STABLE)
 		part_replica_want_stable(pr, s->end);
 	pr->done_end = s->end;
-	if (!r && is_safe(pr, s))
+	if (!r && is_durable(pr, s))
 		finish(pr, s, 0, NULL);
 	else if (r && is_final(s, r))
 		conclude(pr, s, r, &why);
 	else if (r)
-		retry(s, all_of(pr)->mono_ms + REFUSED_AGAIN_MS);
+		retry(s, all_of(pr)->mono_ms + REJECTED_RETRY_MS);
 }
 
-static void send_out(struct part_replica *pr, struct sending *s)
+static void send_out(struct part_replica *pr, struct pending_append *s)
 {
 	struct parts *all = all_of(pr);
 
@@ -398,13 +400,13 @@ static void send_out(struct part_replica *pr, struct sending *s)
 	PRE(!replica_leads(&pr->r) && s->end < 0);
 	s->head.epoch = pr->r.set.epoch;
 	s->head.oldest = oldest(pr, s);
-	s->due_ms = all->mono_ms + SEND_AGAIN_MS;
+	s->due_ms = all->mono_ms + RETRY_MS;
 	s->tries++;
 	all->events.send(all->events.ctx, pr->part, pr->r.set.leader, &s->head, s->data.data,
 			 s->data.len);
 }
 
-static void give_up(struct part_replica *pr, struct sending *s)
+static void time_out(struct part_replica *pr, struct pending_append *s)
 {
 	struct be_why why;
 
@@ -419,10 +421,10 @@ void part_send_step(struct part_replica *pr)
 	struct parts *all = all_of(pr);
 
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
-		struct sending *s = LIST_ENTRY(pos, struct sending, link);
+		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
 
 		if (all->mono_ms - s->since_ms >= all->timeout_ms)
-			give_up(pr, s);
+			time_out(pr, s);
 		else if (replica_leads(&pr->r))
 			step_leader(pr, s);
 		else if (pr->r.set.leader && all->mono_ms >= s->due_ms)
@@ -449,9 +451,9 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 	if (!pr)
 		return;
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
-		struct sending *s = LIST_ENTRY(pos, struct sending, link);
+		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
 
-		/* Where something is missing, all goes again. */
+		/* The leader lacks earlier records, so resend those appends too. */
 		if (a->err == -ERANGE)
 			s->due_ms = INT64_MIN;
 		if (s->head.id != a->id || s->head.sender != a->sender)
@@ -461,7 +463,7 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 			continue;
 		}
 		if (!is_final(s, a->err)) {
-			retry(s, all_of(pr)->mono_ms + REFUSED_AGAIN_MS);
+			retry(s, all_of(pr)->mono_ms + REJECTED_RETRY_MS);
 			return;
 		}
 		s->done = (struct part_appended){ .offset = a->offset,
@@ -480,5 +482,5 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 void part_send_free(struct part_replica *pr, int err)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings)
-		finish(pr, LIST_ENTRY(pos, struct sending, link), err, NULL);
+		finish(pr, LIST_ENTRY(pos, struct pending_append, link), err, NULL);
 }

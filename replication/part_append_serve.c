@@ -1,6 +1,6 @@
 /*
- * A leader's part in appends: its own mount's, and those of other brokers. What comes twice is
- * stored once: replication/core/senders.h.
+ * The leader's side of appends, from its own mount and from other brokers. Retries are
+ * deduplicated; see replication/core/senders.h.
  */
 #include "replication/part_replica.h"
 
@@ -11,18 +11,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* So long a disk counts as full after it was: a leader's, and that of a copy, which else came and
- * went with each segment that retention removes. */
+/* How long a disk is still treated as full, on a leader and on a follower. Without the longer
+ * delay, a follower would leave and rejoin the ISR with each segment that retention deletes. */
 #define FULL_MS 500
-#define COPY_FULL_MS 5000
+#define FOLLOWER_FULL_MS 5000
 
-/* An append of another broker that waits to be answered. */
-struct answer_due {
+/* A response to another broker's append that cannot be sent yet. */
+struct pending_response {
 	struct list link;
 	uint32_t node;
 	enum part_until until;
 	int64_t end;
-	uint64_t confirmation; /* a rejection waits for this one instead */
+	uint64_t confirmation; /* for a rejection: the leadership confirmation to wait for */
 	struct append_answer answer;
 };
 
@@ -31,7 +31,7 @@ static struct parts *all_of(const struct part_replica *pr)
 	return pr->part->topic->all;
 }
 
-/* ---- Whether there may be appends ---- */
+/* ---- Admission checks ---- */
 
 void part_replica_look_at_disk(struct part_replica *pr)
 {
@@ -40,10 +40,10 @@ void part_replica_look_at_disk(struct part_replica *pr)
 	if (store_check_space(all->store))
 		pr->full_ms = all->mono_ms;
 	replica_on_disk(&pr->r, all->mono_ms - pr->full_ms <
-					(replica_leads(&pr->r) ? FULL_MS : COPY_FULL_MS));
+					(replica_leads(&pr->r) ? FULL_MS : FOLLOWER_FULL_MS));
 }
 
-static void say_full(const struct replica *r, struct be_why *why)
+static void explain_full(const struct replica *r, struct be_why *why)
 {
 	size_t len = (size_t)snprintf(why->text, sizeof(why->text), "the disk reserve is reached");
 	const char *before = " on";
@@ -73,7 +73,7 @@ int part_replica_check(const struct be_partition *p, struct be_why *why)
 			 "%u replica%s in sync, but min.insync.replicas is %u", insync,
 			 insync == 1 ? " is" : "s are", r->set.min_insync);
 	else if (err == -ENOSPC)
-		say_full(r, why);
+		explain_full(r, why);
 	else if (err == -EAGAIN)
 		part_replica_touch(p->replica);
 	else if (err)
@@ -88,7 +88,7 @@ void part_replica_on_full(struct part_replica *pr)
 	part_replica_touch(pr);
 }
 
-/* ---- Records on their way ---- */
+/* ---- Encoding and storing records ---- */
 
 void part_put_record(struct buf *b, const struct record *r)
 {
@@ -125,7 +125,7 @@ static int append_records(struct part_replica *pr, const struct append_head *h, 
 	struct cursor c;
 	int r = 0;
 
-	/* Each has a head of 20 bytes. */
+	/* Each record has a 20-byte header. */
 	if (h->cnt > len / 20)
 		return -EBADMSG;
 	recs = calloc(h->cnt, sizeof(*recs));
@@ -202,7 +202,7 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 
 	if (!pr->part->log || !replica_leads(&pr->r) || h->epoch != pr->r.set.epoch)
 		return -EAGAIN;
-	/* Producers have another owner, or it is not known here yet. */
+	/* The producers' owner has changed, or this broker does not know the new one yet. */
 	if (h->term >= 0 && h->term != all_of(pr)->events.term(all_of(pr)->events.ctx))
 		return -EAGAIN;
 	r = part_once_look(pr->part, h, &stored, why);
@@ -259,9 +259,9 @@ void parts_on_confirmed(struct parts *all, int err)
 		part_replica_touch(LIST_ENTRY(pos, struct part_replica, link));
 }
 
-/* ---- Other brokers ---- */
+/* ---- Appends from other brokers ---- */
 
-static void answer(struct part_replica *pr, uint32_t node, const struct append_answer *a)
+static void respond(struct part_replica *pr, uint32_t node, const struct append_answer *a)
 {
 	struct parts *all = all_of(pr);
 
@@ -279,7 +279,7 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 	struct append_answer a = { .sender = h->sender, .id = h->id };
 	struct part_replica *pr = p->replica;
 	struct part_appended done = { .offset = -1 };
-	struct answer_due *due;
+	struct pending_response *due;
 	struct be_why why = { 0 };
 	int64_t end = 0;
 
@@ -291,16 +291,16 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 	snprintf(a.sentence, sizeof(a.sentence), "%.255s", why.text);
 	due = a.err && !part_lead_must_confirm(a.err) ? NULL : malloc(sizeof(*due));
 	if (!due) {
-		/* Stored, but nobody is left to say so: it is asked again. */
+		/* If there is no memory to defer the response, make the sender retry. */
 		if (!a.err || part_lead_must_confirm(a.err))
 			a.err = -EAGAIN;
-		answer(pr, node, &a);
+		respond(pr, node, &a);
 		return;
 	}
 	a.offset = done.offset;
 	a.timestamp_ms = done.timestamp_ms;
 	a.is_stamped = done.is_stamped;
-	*due = (struct answer_due){
+	*due = (struct pending_response){
 		.node = node, .until = (enum part_until)h->until, .end = end, .answer = a
 	};
 	list_init(&due->link);
@@ -315,14 +315,14 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 void part_lead_step(struct part_replica *pr)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &pr->answers_due) {
-		struct answer_due *due = LIST_ENTRY(pos, struct answer_due, link);
+		struct pending_response *due = LIST_ENTRY(pos, struct pending_response, link);
 
 		if (due->answer.err ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
 				    : !part_replica_is_safe(pr, due->until, due->end))
 			continue;
 		/* A follower's high watermark says nothing about records that it took as leader. */
 		ASSERT(!pr->r.set.leader || replica_leads(&pr->r));
-		answer(pr, due->node, &due->answer);
+		respond(pr, due->node, &due->answer);
 		list_remove(pos);
 		free(due);
 	}
@@ -333,6 +333,6 @@ void part_lead_end(struct part_replica *pr)
 	part_once_forget(pr->part);
 	LIST_FOREACH_SAFE(pos, tmp, &pr->answers_due) {
 		list_remove(pos);
-		free(LIST_ENTRY(pos, struct answer_due, link));
+		free(LIST_ENTRY(pos, struct pending_response, link));
 	}
 }

@@ -1,5 +1,5 @@
 /*
- * A leader's part in copies: what followers fetch, and what they are told beside.
+ * The leader's side of replication: serves fetches and sends high watermark updates.
  */
 #include "replication/part_replica.h"
 
@@ -7,19 +7,19 @@
 #include "store/copy.h"
 #include "store/sequences_log.h"
 
-/* Bytes of batches in one answer, but for a single larger one. */
-#define ANSWER_BYTES (512U * KIB)
-/* So long a new watermark waits for records to go with: who was just answered may write more. */
-#define TELL_US 50
+/* Maximum size of the batches in one response, unless a single batch is larger. */
+#define RESPONSE_BYTES (512U * KIB)
+/* How long a high watermark update waits for new records. An acknowledged writer may send more. */
+#define LINGER_US 50
 
 static struct parts *all_of(const struct part_replica *pr)
 {
 	return pr->part->topic->all;
 }
 
-static const struct replica_answer nothing = { .epoch = REPLICA_NOTHING, .watermark = -1 };
+static const struct replica_answer empty_response = { .epoch = REPLICA_NOTHING, .watermark = -1 };
 
-/* Where the follower's log and this one part, as replica_on_fetch() wants to know it. */
+/* Finds where the follower's log diverges from the local one, for replica_on_fetch(). */
 static int compare(struct part_replica *pr, const struct replica_fetch *f, int32_t *ret_own,
 		   int32_t *ret_cut_epoch, int64_t *ret_cut_end)
 {
@@ -35,18 +35,18 @@ static int compare(struct part_replica *pr, const struct replica_fetch *f, int32
 	return plog_epoch_end(log, f->last_epoch, ret_cut_epoch, ret_cut_end);
 }
 
-/* Bytes that are not in memory are read in beside; the fetch is answered then. */
-static void warm(struct part_replica *pr)
+/* Loads missing bytes into the page cache in the background. The fetch is served afterwards. */
+static void prefetch(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 
-	/* It is the disk that is waited for, whatever somebody else has missed. */
+	/* Wait for the disk, whatever caused an earlier request's -EAGAIN. */
 	parts_miss(all, NULL, NULL, false);
 	pr->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->read_wait.done));
 }
 
-/* What follows that offset, in all->batches. Where nothing was appended since it was read last, for
- * another follower, it is there already. */
+/* Exports the batches from this offset into all->batches. An export for another follower is reused
+ * if nothing was appended since. */
 static int export_batches(struct part_replica *pr, int64_t offset)
 {
 	struct parts *all = all_of(pr);
@@ -64,7 +64,7 @@ static int export_batches(struct part_replica *pr, int64_t offset)
 	all->exported.serial = 0;
 	buf_reset(&all->batches);
 	was = part_may_block(all, false);
-	r = store_export(all->store, log, offset, ANSWER_BYTES, &all->batches, &is.next);
+	r = store_export(all->store, log, offset, RESPONSE_BYTES, &all->batches, &is.next);
 	part_may_block(all, was);
 	if (!r)
 		all->exported = is;
@@ -93,12 +93,12 @@ static int put_senders(struct part_replica *pr, bool may_restart, size_t batches
 	return buf_err(out);
 }
 
-static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a)
+static void respond(struct part_replica *pr, unsigned i, struct replica_answer *a)
 {
 	struct parts *all = all_of(pr);
 	const struct replica_fetch *f = &pr->fetches[i];
 	struct plog *log = pr->part->log;
-	/* A log whose records were all removed begins at its end: only that is told. */
+	/* If all records were deleted, the response carries only the log start. */
 	int64_t from = MAX(f->end, log->start_offset);
 	bool has_more = !a->is_cut && from < log->next_offset && replica_is_fed(&pr->r, f);
 	struct buf with_senders = { 0 };
@@ -106,14 +106,14 @@ static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a
 	int r = 0;
 
 	PRE(replica_leads(&pr->r) && a->epoch == pr->r.set.epoch);
-	/* A follower that is ahead must be told to truncate. */
+	/* A follower that is ahead must get a truncation response. */
 	PRE(a->is_cut || f->end <= pr->r.end);
 	a->start = log->start_offset;
 	a->start_pos = log->start_pos;
 	if (has_more)
 		r = export_batches(pr, from);
 	if (r == -EAGAIN) {
-		warm(pr);
+		prefetch(pr);
 		return;
 	}
 	len = has_more ? all->batches.len : 0;
@@ -125,7 +125,7 @@ static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a
 		buf_fini(&with_senders);
 		return;
 	}
-	/* Whose fetch waits on is sent records as soon as there are any. */
+	/* A fetch that stays pending gets records as soon as there are any. */
 	a->is_beside = !a->is_cut && (f->watermark >= 0 || !replica_is_fed(&pr->r, f)) &&
 		       replica_is_beside(&pr->r, f);
 	pr->is_waiting[i] = a->is_beside;
@@ -137,10 +137,10 @@ static void answer(struct part_replica *pr, unsigned i, struct replica_answer *a
 			 with_senders.len ? with_senders.data : all->batches.data,
 			 MAX(with_senders.len, len));
 	buf_fini(&with_senders);
-	/* What it asks for next is read while it takes this in. */
+	/* Read ahead while the follower stores this response. */
 	if (has_more && all->exported.next < log->next_offset &&
 	    export_batches(pr, all->exported.next) == -EAGAIN)
-		warm(pr);
+		prefetch(pr);
 }
 
 static bool has_news(const struct part_replica *pr, unsigned i)
@@ -149,7 +149,7 @@ static bool has_news(const struct part_replica *pr, unsigned i)
 	       replica_has_news(&pr->r, &pr->fetches[i]);
 }
 
-static void look_at_fetch(struct part_replica *pr, unsigned i)
+static void serve_fetch(struct part_replica *pr, unsigned i)
 {
 	struct parts *all = all_of(pr);
 	const struct replica_fetch *f = &pr->fetches[i];
@@ -168,21 +168,21 @@ static void look_at_fetch(struct part_replica *pr, unsigned i)
 		return;
 	}
 	if (a.is_cut || has_news(pr, i))
-		answer(pr, i, &a);
+		respond(pr, i, &a);
 }
 
 void part_feed_begin(struct part_replica *pr)
 {
 	for (unsigned i = 0; i < pr->r.set.cnt; i++)
 		if (pr->is_waiting[i])
-			look_at_fetch(pr, i);
+			serve_fetch(pr, i);
 }
 
 void part_on_fetch(struct be_partition *p, const struct replica_fetch *f)
 {
 	struct part_replica *pr = p->replica;
 
-	/* Who asks too early asks again: parts_on_everywhere(). */
+	/* A fetch that arrives too early is repeated by parts_on_everywhere(). */
 	if (!pr)
 		return;
 	for (unsigned i = 0; i < pr->r.set.cnt; i++) {
@@ -191,28 +191,28 @@ void part_on_fetch(struct be_partition *p, const struct replica_fetch *f)
 		pr->fetches[i] = *f;
 		pr->is_waiting[i] = true;
 		if (p->log)
-			look_at_fetch(pr, i);
+			serve_fetch(pr, i);
 	}
 	if (p->log)
 		part_replica_show(pr);
 	part_replica_touch(pr);
 }
 
-/* Who heard of the present set before this leader did has asked, and sent appends, in vain. An
- * answer to nothing has it do so again at once. */
+/* A follower that saw the new metadata before this leader did has sent fetches and appends in vain.
+ * An empty response makes it retry at once. */
 static void invite(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 
 	for (unsigned i = 0; i < pr->r.set.cnt; i++)
 		if (pr->r.set.v[i].node != pr->r.self)
-			all->events.give(all->events.ctx, pr->part, pr->r.set.v[i].node, &nothing,
-					 NULL, 0);
+			all->events.give(all->events.ctx, pr->part, pr->r.set.v[i].node,
+					 &empty_response, NULL, 0);
 	pr->has_invited = true;
 }
 
-/* Whether what that follower is to be told can wait. */
-static bool may_be_late(struct part_replica *pr, unsigned i)
+/* Whether the update for this follower can be delayed. */
+static bool may_delay(struct part_replica *pr, unsigned i)
 {
 	struct parts *all = all_of(pr);
 
@@ -223,7 +223,7 @@ static bool may_be_late(struct part_replica *pr, unsigned i)
 		pr->late_us = all->mono_us;
 		list_put(&all->late, &pr->late);
 	}
-	return all->mono_us - pr->late_us < TELL_US;
+	return all->mono_us - pr->late_us < LINGER_US;
 }
 
 void part_feed_step(struct part_replica *pr)
@@ -237,10 +237,10 @@ void part_feed_step(struct part_replica *pr)
 	for (unsigned i = 0; i < pr->r.set.cnt && !pr->is_cold; i++) {
 		if (!pr->is_waiting[i] || !has_news(pr, i))
 			continue;
-		if (may_be_late(pr, i))
+		if (may_delay(pr, i))
 			is_late = true;
 		else
-			look_at_fetch(pr, i);
+			serve_fetch(pr, i);
 	}
 	if (!is_late)
 		list_remove(&pr->late);

@@ -1,5 +1,5 @@
 /*
- * What part.c and part_read.c share, and what the broker tells them of the store's events.
+ * State shared by the part*.c files, and the calls by which the broker passes them store events.
  */
 #ifndef TOPICFS_DAEMON_PART_IMPL_H
 #define TOPICFS_DAEMON_PART_IMPL_H
@@ -14,17 +14,17 @@
 struct kept_save; /* part_watermarks.c */
 struct question;  /* part_remote_read.c */
 
-/* Somebody whose token comes back. */
+/* A request that waits for its token to be completed. */
 struct part_waiter {
 	struct list link;
 	struct completion *token;
 };
 
-/* What stands in parts.batches; serial 0: nothing that is of use. */
+/* Describes the contents of parts.batches. Serial 0 means that they cannot be reused. */
 struct part_exported {
 	uint64_t serial; /* in parts.replica_serials */
 	int32_t epoch;
-	int64_t offset, next; /* from there, and up to there */
+	int64_t offset, next; /* the range of offsets */
 	int64_t end;	      /* of the log at that time */
 };
 
@@ -34,62 +34,63 @@ struct parts {
 	struct part_events events;
 	int32_t leader_epoch;
 	struct list openings;
-	/* Why the last -EAGAIN was given: a log is being recovered, it is the turn of others, or
-	 * parts_let_go() tells the end of it; else disk->cold says it. */
+	/* The cause of the last -EAGAIN: a log is being recovered, the request must yield to
+	 * others, or it is held until parts_let_go(). If none is set, disk->cold has the missed
+	 * range. */
 	struct opening *missing;
 	bool is_turn, is_held;
-	unsigned opens_left;	 /* of this turn */
-	struct list turns, held; /* waiters */
-	struct list reads;	 /* of part_fetch(), under way */
+	unsigned opens_left;	 /* logs that may be opened before yielding */
+	struct list turns, held; /* lists of struct part_waiter */
+	struct list reads;	 /* disk reads in flight for part_fetch() */
 	struct stopwatch clock;
 	struct histogram appends, syncs;
-	/* part_replica.c's */
+	/* For part_replica.c. */
 	struct list replicas, replicas_due;
-	struct list replicas_changed; /* others may not know yet what changed of them */
+	struct list replicas_changed; /* other brokers may not have seen their new metadata */
 	struct list late;
-	struct list unsure; /* part_read_barrier.c's: more may be committed than is known here */
+	struct list unsure; /* for part_read_barrier.c: replicas whose high watermark may lag */
 	struct serials replica_serials;
 	struct list retired; /* deleted replicas with outstanding operations */
 	bool drops_waiters;  /* parts_drop_waiters() */
-	bool has_lost;	     /* a replica has lost records since this broker was registered last */
-	bool is_new;	     /* cluster_begin_anew() is under way */
+	bool has_lost;	     /* a replica has lost records since this broker last registered */
+	bool is_new;	     /* cluster_begin_anew() is in progress */
 	bool has_no_quorum;  /* no controller was heard for broker.session.timeout.ms */
 	bool is_rejoining;   /* mounted with saved metadata, and not registered yet */
-	struct buf batches;  /* on their way to another broker */
+	struct buf batches;  /* batches being sent to another broker */
 	struct part_exported exported;
 	int64_t lag_ms, timeout_ms, mono_ms, mono_us, tended_ms;
 	unsigned tended_cnt;
 	struct {
 		uint64_t in_bytes, out_bytes; /* of batches, from and to other brokers */
-		uint64_t shrinks, expands;    /* of in-sync sets, while this broker leads */
-		uint64_t elections;	      /* it took over a partition */
+		uint64_t shrinks, expands;    /* ISR changes made as the leader */
+		uint64_t elections;	      /* times that this broker became a leader */
 		uint64_t truncations;
 	} copies;		/* counters for metrics */
-	int64_t sender;		/* this life of this broker, in replication/core/senders.h */
-	struct part_sent again; /* the next append has this, if anything */
-	int32_t term;		/* ... and is a producer's, by that; -1: a mount's */
-	struct list trimmings;	/* part_trim.c's */
+	int64_t sender;		/* sender ID of this run; see replication/core/senders.h */
+	struct part_sent again; /* if set, the sender and sequence of the next append */
+	int32_t term;		/* owner term if `again` is a resumable producer's; otherwise -1 */
+	struct list trimmings;	/* for part_trim.c */
 	unsigned waiting_cnt;	/* writers that wait for other brokers */
-	/* part_append_serve.c's: leadership confirmations are numbered from 1 */
+	/* For part_append_serve.c. Leadership confirmations are numbered from 1. */
 	struct {
 		uint64_t wanted, proposed, done;
 		bool is_in_flight;
 	} confirmations;
-	/* part_remote_read.c's */
-	struct list fars;	      /* partitions that are read elsewhere and in use */
-	struct question *far_missing; /* why the last -EAGAIN was given; NULL: see above */
-	uint64_t round;		      /* number of this one, from 1 on */
+	/* For part_remote_read.c. */
+	struct list fars;	      /* remote partitions that are in use */
+	struct question *far_missing; /* the request that caused the last -EAGAIN, or NULL */
+	uint64_t round;		      /* number of the current round, from 1 */
 	uint64_t since;		      /* parts_begin() */
-	size_t far_bytes;	      /* that were fetched, and are kept */
+	size_t far_bytes;	      /* size of the cached responses */
 	uint64_t far_leaders;	      /* parts_far_leaders() */
-	uint64_t look_id;	      /* of the last question */
-	unsigned looking_cnt;	      /* part_remote_serve.c: questions of others */
-	/* part_watermarks.c's */
-	struct buf kept; /* watermarks of the last life, sorted */
+	uint64_t look_id;	      /* ID of the last remote read request */
+	unsigned looking_cnt; /* for part_remote_serve.c: pending requests from other brokers */
+	/* For part_watermarks.c. */
+	struct buf kept; /* high watermarks saved by the previous run, sorted */
 	struct kept_save *saving;
 	int64_t saved_ms;
 	uint64_t metadata_index, metadata_term; /* part_kept_set_metadata() */
-	/* When those that wait for a sync began to, by token: a small ring. */
+	/* Start times of pending syncs, for the latency metric. Indexed by a hash of the token. */
 	struct {
 		struct completion *token;
 		uint64_t ticks;
@@ -103,7 +104,7 @@ static inline void part_complete(struct parts *all, struct completion *token, in
 		complete(token, err, why);
 }
 
-/* What the next -EAGAIN is about; nothing: the disk. */
+/* Records the cause of the -EAGAIN about to be returned. If none is given, it is the disk. */
 static inline void parts_miss(struct parts *all, struct opening *o, struct question *q,
 			      bool is_turn)
 {
@@ -117,29 +118,29 @@ static inline void parts_miss_held(struct parts *all)
 {
 	parts_miss(all, NULL, NULL, false);
 	all->is_held = true;
-	/* What is missed on the disk from now on is another matter. */
+	/* Clear the range, so that part_fetch() can recognize a later page-cache miss. */
 	all->disk->cold.len = 0;
 }
 
-/* part_open() of the log here, also where the partition is read elsewhere. */
+/* Like part_open(), but opens the local log even if the partition is read remotely. */
 MUST_CHECK int part_open_log(struct be_partition *p, struct be_why *why);
-/* The log is about to be deleted. */
+/* Detaches the log, which is about to be deleted. */
 void part_leave_log(struct be_partition *p);
-/* The topic's log_config has changed. */
+/* Applies a change of the topic's log_config. */
 void part_on_config(struct be_partition *p);
 /* Frees what the partition owns. */
 void part_fini(struct be_partition *p);
 /* Completes the token of a STORE_SYNCED event, and records the latency if part_wait() began it. */
 void part_on_synced(struct parts *all, struct completion *token);
-/* An event STORE_OPENED. */
+/* Handles a STORE_OPENED event. */
 void part_on_opened(struct parts *all, const struct store_event *ev);
-/* A finished request whose owner is PART_OWNER. */
+/* Handles a finished disk request whose owner is PART_OWNER. */
 void part_on_disk(struct parts *all, struct disk_req *req);
 
 /* part_dedup.c */
-/* The part of an append that the log has already. */
+/* The part of an append that is already in the log. */
 struct part_stored {
-	uint32_t cnt; /* its first records; 0: none */
+	uint32_t cnt; /* number of leading records; 0: none */
 	struct part_appended at;
 	int64_t end; /* the offset after them */
 };
@@ -154,15 +155,15 @@ MUST_CHECK int part_once_look(struct be_partition *p, const struct append_head *
 /* The producer fields for the batch that holds the rest of the append. */
 struct plog_producer part_once_producer(const struct append_head *h,
 					const struct part_stored *stored);
-/* The log now ends with that batch. len: its bytes, if it consists of lines. */
+/* Records the batch that was just appended. len is its size in bytes, if it consists of lines. */
 void part_once_put(struct be_partition *p, const struct append_head *h,
 		   const struct part_stored *stored, size_t len);
-/* The log is another one, or others have appended to it. */
+/* Drops the sequence table, because the log was replaced or another leader may append to it. */
 void part_once_forget(struct be_partition *p);
 
-/* Tokens that wait for something. 0: there is no memory; else -EINPROGRESS. */
+/* Adds a token to a list of waiters. Returns -EINPROGRESS, or 0 if out of memory. */
 int waiter_put(struct list *waiters, struct completion *token);
-/* The list ends with them. */
+/* Frees the waiters without completing them. The list must not be used afterwards. */
 void waiters_free(struct list *waiters);
 
 #endif

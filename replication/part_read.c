@@ -1,5 +1,5 @@
 /*
- * Looking into a partition: where records and bytes are, and what they are.
+ * Reads a partition, locally or remotely: maps offsets and positions, and gets bytes and batches.
  */
 #include "replication/part_replica.h"
 #include "store/copy.h"
@@ -7,7 +7,7 @@
 
 #include <errno.h>
 
-/* Of a replica only what is committed may be read: up to this offset, and position. */
+/* A replica exposes only committed records, up to this offset and position. */
 static int64_t end_of(const struct be_partition *p)
 {
 	return p->replica ? p->replica->seen : INT64_MAX;
@@ -31,8 +31,9 @@ static bool is_remote_pos(struct be_partition *p, uint64_t pos)
 			  pos >= MIN(end_pos_of(p), part_view(p)->end_pos));
 }
 
-/* A question with one result. */
-static int look_far(struct be_partition *p, enum look_what what, int64_t a, int64_t b, int64_t *ret)
+/* A remote read with a single result. */
+static int query_remote(struct be_partition *p, enum look_what what, int64_t a, int64_t b,
+			int64_t *ret)
 {
 	int64_t v[5] = { a, b }, results[3] = { 0 };
 	int r = part_far_look(p, what, v, results);
@@ -46,14 +47,14 @@ int part_pos_of(struct be_partition *p, int64_t offset, uint64_t *ret_pos)
 {
 	/* The local log also knows where its last record ends. */
 	if (is_remote_offset(p, offset) && is_remote_offset(p, offset - 1))
-		return look_far(p, LOOK_POS_OF, offset, 0, (int64_t *)ret_pos);
+		return query_remote(p, LOOK_POS_OF, offset, 0, (int64_t *)ret_pos);
 	return offset > end_of(p) ? -ENODATA : plog_offset_to_pos(p->log, offset, ret_pos);
 }
 
 int part_offset_at(struct be_partition *p, uint64_t pos, int64_t *ret_offset)
 {
 	if (is_remote_pos(p, pos))
-		return look_far(p, LOOK_OFFSET_AT, (int64_t)pos, 0, ret_offset);
+		return query_remote(p, LOOK_OFFSET_AT, (int64_t)pos, 0, ret_offset);
 	return plog_pos_to_offset(p->log, pos, ret_offset);
 }
 
@@ -62,7 +63,7 @@ int part_offset_of_time(struct be_partition *p, int64_t ts_ms, int64_t *ret_offs
 	int r;
 
 	if (p->far)
-		return look_far(p, LOOK_OFFSET_OF_TIME, ts_ms, 0, ret_offset);
+		return query_remote(p, LOOK_OFFSET_OF_TIME, ts_ms, 0, ret_offset);
 	r = plog_time_to_offset(p->log, ts_ms, ret_offset);
 	if (!r)
 		*ret_offset = MIN(*ret_offset, end_of(p));
@@ -210,7 +211,7 @@ int part_copy(const struct part_bytes *b, void *buf)
 
 bool part_is_warm(struct parts *all, const struct part_bytes *b)
 {
-	/* Who copies them finds out by himself. */
+	/* Bytes without a file descriptor are copied, and part_copy() detects a miss itself. */
 	if (b->mem || b->fd < 0 || disk_is_warm(all->disk, b->fd, b->file_pos, b->len))
 		return true;
 	parts_miss(all, NULL, NULL, false);
@@ -236,7 +237,7 @@ int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
 	int r;
 
 	if (p->far)
-		return look_far(p, LOOK_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
+		return query_remote(p, LOOK_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
 	r = pos < end_pos_of(p) ? plog_seek_data(p->log, pos, ret_pos) : -ENXIO;
 	return !r && *ret_pos >= end_pos_of(p) ? -ENXIO : r;
 }
@@ -249,7 +250,7 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 	if (is_remote_offset(p, offset))
 		return part_far_batch(p, offset, ret);
 	r = offset < end_of(p) ? plog_batch(p->log, offset, &b) : -ENODATA;
-	/* Behind what compaction left stands something that may not be read yet. */
+	/* After a gap left by compaction, the next batch may be uncommitted. */
 	if (!r && b->head.base_offset >= end_of(p))
 		r = -ENODATA;
 	if (p->far && r && r != -EAGAIN)
@@ -308,7 +309,7 @@ int part_size(struct be_partition *p, struct part_size *ret)
 		part_far_size(p, ret);
 		return 0;
 	}
-	/* A timestamp is told from here on, so what is owed is described first. */
+	/* The result includes a timestamp, so write the pending batch metadata first. */
 	r = plog_describe(p->log);
 	*ret = (struct part_size){ .data_bytes = plog_data_bytes(log),
 				   .bytes = plog_bytes(log),

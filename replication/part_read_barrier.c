@@ -1,32 +1,30 @@
 /*
- * Ends that are about to rise. What came from a leader is committed a moment before that is known
- * here, and its writer was answered by then, on whatever mount. So who is asked for an end
- * meanwhile waits until it is known.
+ * Read barrier. A follower learns the high watermark just after the writer gets its
+ * acknowledgement. A request for the end offset waits for that update, so a client sees its own
+ * write on any mount.
  */
 #include "replication/part_replica.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-/*
- * Who has heard nothing for replica.lag.time.max.ms is in sync no more, or nothing can be
- * committed: what is known counts. Rounds of tending to all partitions are counted, since time that
- * this process has not lived through says nothing.
- */
-static bool is_too_long(const struct parts *all, unsigned since)
+/* After replica.lag.time.max.ms without an update, either this replica is out of sync or nothing
+ * can be committed, so the known high watermark is used. The time is counted in periodic checks, so
+ * that a pause of this process does not cause a timeout. */
+static bool has_timed_out(const struct parts *all, unsigned since)
 {
 	return all->tended_cnt - since >= all->lag_ms / PARTS_TEND_MS;
 }
 
-struct question {
-	struct part_waiter waiter; /* first: all->turns frees it */
-	unsigned left;		   /* partitions */
+struct barrier {
+	struct part_waiter waiter; /* must be first: it is freed through all->turns */
+	unsigned left;		   /* partitions still awaited */
 	bool is_status;
 };
 
-struct asking {
+struct barrier_wait {
 	struct list link; /* pr->askings */
-	struct question *question;
+	struct barrier *barrier;
 	int64_t end;
 	unsigned since; /* all->tended_cnt */
 };
@@ -40,7 +38,7 @@ bool part_sure_is_stalled(const struct part_replica *pr)
 {
 	const struct parts *all = pr->part->topic->all;
 
-	return !list_is_empty(&pr->unsure) && !is_too_long(all, pr->unsure_since) &&
+	return !list_is_empty(&pr->unsure) && !has_timed_out(all, pr->unsure_since) &&
 	       all->tended_cnt - pr->unsure_since >= PARTS_STATUS_MS / PARTS_TEND_MS;
 }
 
@@ -48,17 +46,17 @@ bool part_sure_is_stalled(const struct part_replica *pr)
 static bool is_reported(const struct part_replica *pr)
 {
 	return part_state(pr->part) != PART_ONLINE ||
-	       is_too_long(pr->part->topic->all, pr->unsure_since);
+	       has_timed_out(pr->part->topic->all, pr->unsure_since);
 }
 
-static void asking_end(struct part_replica *pr, struct asking *a)
+static void barrier_wait_end(struct part_replica *pr, struct barrier_wait *a)
 {
-	struct question *q = a->question;
+	struct barrier *q = a->barrier;
 
 	PRE(q->left);
 	list_remove(&a->link);
 	free(a);
-	/* The caller may be in the middle of something. */
+	/* Complete the token later, because the caller may be in the middle of an operation. */
 	if (!--q->left)
 		list_put(&pr->part->topic->all->turns, &q->waiter.link);
 }
@@ -72,16 +70,16 @@ void part_sure_look(struct part_replica *pr, bool has_risen)
 	if (has_risen || list_is_empty(&pr->unsure))
 		pr->unsure_since = all->tended_cnt;
 	LIST_FOREACH_SAFE(pos, tmp, &pr->askings) {
-		struct asking *a = LIST_ENTRY(pos, struct asking, link);
+		struct barrier_wait *a = LIST_ENTRY(pos, struct barrier_wait, link);
 
-		if (!pr->is_given_up && is_too_long(all, a->since)) {
+		if (!pr->is_given_up && has_timed_out(all, a->since)) {
 			pr->is_given_up = true;
 			/* It may have to be read remotely from now on. */
 			part_replica_touch(pr);
 		}
 		if (pr->seen >= a->end || part_is_sure(pr) ||
-		    (a->question->is_status && is_reported(pr)))
-			asking_end(pr, a);
+		    (a->barrier->is_status && is_reported(pr)))
+			barrier_wait_end(pr, a);
 	}
 	if (part_is_sure(pr))
 		list_remove(&pr->unsure);
@@ -93,10 +91,10 @@ void part_sure_end(struct part_replica *pr)
 {
 	list_remove(&pr->unsure);
 	LIST_FOREACH_SAFE(pos, tmp, &pr->askings)
-		asking_end(pr, LIST_ENTRY(pos, struct asking, link));
+		barrier_wait_end(pr, LIST_ENTRY(pos, struct barrier_wait, link));
 }
 
-static bool is_asked(const struct part_replica *pr, const struct be_topic *t, bool is_status)
+static bool is_covered(const struct part_replica *pr, const struct be_topic *t, bool is_status)
 {
 	const struct be_topic *own = pr->part->topic;
 
@@ -109,7 +107,7 @@ static bool is_asked(const struct part_replica *pr, const struct be_topic *t, bo
 bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status)
 {
 	LIST_FOREACH(pos, &all->unsure)
-		if (is_asked(LIST_ENTRY(pos, struct part_replica, unsure), t, is_status))
+		if (is_covered(LIST_ENTRY(pos, struct part_replica, unsure), t, is_status))
 			return false;
 	return true;
 }
@@ -117,22 +115,23 @@ bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_s
 int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 		    struct completion *token)
 {
-	struct question *q = malloc(sizeof(*q));
+	struct barrier *q = malloc(sizeof(*q));
 
 	if (!q)
 		return -ENOMEM;
-	*q = (struct question){ .waiter.token = token, .left = 1, .is_status = is_status };
+	*q = (struct barrier){ .waiter.token = token, .left = 1, .is_status = is_status };
 	list_init(&q->waiter.link);
 	LIST_FOREACH(pos, &all->unsure) {
 		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, unsure);
-		struct asking *a = is_asked(pr, t, is_status) ? malloc(sizeof(*a)) : NULL;
+		struct barrier_wait *a = is_covered(pr, t, is_status) ? malloc(sizeof(*a)) : NULL;
 
-		/* Without memory it is not waited for. */
+		/* Without memory, the barrier skips this partition. */
 		if (!a)
 			continue;
-		*a = (struct asking){ .question = q,
-				      .end = replica_leads(&pr->r) ? pr->r.elected_end : pr->r.end,
-				      .since = all->tended_cnt };
+		*a = (struct barrier_wait){ .barrier = q,
+					    .end = replica_leads(&pr->r) ? pr->r.elected_end
+									 : pr->r.end,
+					    .since = all->tended_cnt };
 		list_init(&a->link);
 		list_put(&pr->askings, &a->link);
 		q->left++;

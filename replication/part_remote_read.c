@@ -1,17 +1,18 @@
 /*
- * A partition of which this broker has no replica, or one that is behind (part_source.c): the calls
- * of part.h are sent to a broker with a current replica (part_remote_serve.c).
+ * Remote reads. If this broker has no replica of a partition, or a lagging one (part_source.c), the
+ * calls of part.h are sent to a broker with a current replica (part_remote_serve.c).
  *
- * A question goes out at the end of the round, and again until it is answered. Whoever needs it got
- * -EAGAIN, as for bytes that are not in the page cache, waits by part_fetch(), and is done again
- * from his start: then the answer is at hand.
+ * A request (struct question) is sent at the end of the round and retried until it gets a response.
+ * The caller gets -EAGAIN, as for a page-cache miss, waits with part_fetch(), and is retried from
+ * the start when the response is available.
  *
- * What an answer counts for. Bytes and batches below the end of the view never change: they are
- * kept, FAR_BYTES_MAX of them, and what comes next is fetched ahead of who reads on. All else
- * counts for requests that began before it was asked (parts_begin()): so who looks after a write
- * was answered, on whatever mount, sees it.
+ * Bytes and batches below the view's end never change, so up to CACHE_BYTES_MAX of them are cached,
+ * and sequential readers get read-ahead. Any other response is valid only for callers that began
+ * before the request was sent (parts_begin()). A reader therefore sees every write that was
+ * acknowledged earlier, on any mount.
  *
- * While somebody here waits for more, or looks at times, one question for that is always under way.
+ * While a local reader waits for records or polls the view, one *watch* request for changes of the
+ * view is always in flight.
  */
 #include "replication/part_replica.h"
 #include "store/copy.h"
@@ -20,59 +21,59 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A question that was not answered for so long is asked again: it may be lost. */
-#define ASK_AGAIN_MS 500
-/* The same where the other broker sent us to somebody else. */
-#define REFUSED_AGAIN_MS 20
-/* One system call is several requests. So when nobody has answered the first one, those that begin
- * soon afterwards do not wait as long again. */
-#define SILENT_MS 1000
-/* The question for more is answered each second, if only by "no". */
-#define WATCH_AGAIN_MS 2000
-/* So long the view is kept up to date after somebody has looked at it. */
+/* A request may be lost, so it is retried after this long without a response. */
+#define RETRY_MS 500
+/* The retry delay after a replica has redirected the request. */
+#define REDIRECT_RETRY_MS 20
+/* After a timeout, new requests fail immediately for this long. One system call can cause several
+ * requests, and should not wait for each of them. */
+#define FAIL_FAST_MS 1000
+/* The retry delay of a watch. The replica responds every second, even if nothing has changed. */
+#define WATCH_RETRY_MS 2000
+/* How long the view is kept up to date after it was last used. */
 #define VIEWED_MS 2000
-/* Answers that nobody has used for so long are forgotten. */
+/* Responses that are unused for this long are dropped. */
 #define FORGET_MS 20000
-/* Bytes and batches that are kept; those that were just fetched come on top. */
-#define FAR_BYTES_MAX (64U * MIB)
-#define JUST_MS 2000
-/* What who looks here and there is given at once; who reads on gets LOOK_BYTES_MAX. */
+/* The cache limit for bytes and batches. Responses used within RECENT_MS may exceed it. */
+#define CACHE_BYTES_MAX (64U * MIB)
+#define RECENT_MS 2000
+/* The minimum size of a random read. Read-ahead uses LOOK_BYTES_MAX. */
 #define FIRST_BYTES (128U * KIB)
 
 struct question {
-	struct list link; /* far->questions */
+	struct list link; /* far->requests */
 	struct look look;
-	uint64_t round; /* when it was asked first; 0: it is to be */
+	uint64_t round; /* the round in which it was first sent; 0: not sent yet */
 	int64_t since_ms, due_ms;
-	int64_t used_ms; /* it is answered, and was used last */
+	int64_t used_ms; /* when the response was last used */
 	unsigned tries;
 	bool is_done;
 	bool is_slow; /* no response within PARTS_STATUS_MS */
 	struct look_answer answer;
 	struct buf data;
-	int64_t from, to; /* positions, or offsets, that it holds */
+	int64_t from, to; /* the range of positions or offsets in data */
 	struct list waiters;
 };
 
 struct part_far {
 	struct be_partition *part;
-	struct list link; /* all->fars, while there is something to do */
-	struct list questions;
-	bool is_away; /* nobody can be asked */
+	struct list link; /* all->fars, while the partition is active */
+	struct list requests;
+	bool is_away; /* no replica is available */
 	bool can_ask; /* part_source_can_ask(), as of the last check */
 	bool has_view;
 	bool is_confirmed;   /* the view came from another broker, in this leader epoch */
-	uint64_t view_round; /* when the view was asked for */
+	uint64_t view_round; /* the round in which the view was requested */
 	struct part_view view;
 	struct part_size size;
-	int64_t silent_ms; /* nobody has answered: it fails at once until then */
+	int64_t fail_fast_ms; /* after a timeout, new requests fail until then */
 	char fault[256];
-	struct look watch; /* the question for more; id 0: none */
-	int64_t watch_ms;  /* when it is to be asked (again) */
-	int64_t viewed_ms; /* somebody has looked at the view */
+	struct look watch; /* the watch in flight; id 0: none */
+	int64_t watch_ms;  /* when to send the next watch */
+	int64_t viewed_ms; /* when the view was last used */
 	unsigned watch_tries;
 	uint64_t work;
-	/* The batch that was looked at last: of that question, whose data it borrows. */
+	/* The most recently decoded batch, and the request whose data it borrows. */
 	const struct question *decoded;
 	struct copy_reader reader;
 	struct batch batch;
@@ -105,14 +106,14 @@ uint64_t parts_begin(struct parts *all, uint64_t since)
 	return was;
 }
 
-/* ---- Questions ---- */
+/* ---- Requests ---- */
 
 static bool has_data(const struct question *q)
 {
 	return q->look.what == LOOK_BYTES || q->look.what == LOOK_BATCHES;
 }
 
-static void question_free(struct part_far *far, struct question *q)
+static void request_free(struct part_far *far, struct question *q)
 {
 	struct parts *all = all_of(far);
 
@@ -127,7 +128,7 @@ static void question_free(struct part_far *far, struct question *q)
 	free(q);
 }
 
-static struct question *question_new(struct part_far *far, const struct look *l)
+static struct question *request_new(struct part_far *far, const struct look *l)
 {
 	struct parts *all = all_of(far);
 	struct question *q = calloc(1, sizeof(*q));
@@ -141,19 +142,19 @@ static struct question *question_new(struct part_far *far, const struct look *l)
 	buf_init(&q->data);
 	list_init(&q->link);
 	list_init(&q->waiters);
-	list_put(&far->questions, &q->link);
+	list_put(&far->requests, &q->link);
 	touch(far);
 	return q;
 }
 
-/* Whether what is said to it counts for the request that is being done. */
-static bool is_for_now(const struct part_far *far, const struct question *q)
+/* Whether the response to q is recent enough for the current caller. */
+static bool is_fresh(const struct part_far *far, const struct question *q)
 {
 	return !q->round || q->round >= parts_since(all_of(far)) ||
 	       (has_data(q) && !(q->is_done && q->answer.err));
 }
 
-/* Whether it asks for that place, or has been told what is there. */
+/* Whether q requests, or has received, the data that l asks for. */
 static bool covers(const struct question *q, const struct look *l)
 {
 	int64_t at = l->v[0];
@@ -169,34 +170,34 @@ static bool covers(const struct question *q, const struct look *l)
 
 static struct question *find(const struct part_far *far, const struct look *l)
 {
-	LIST_FOREACH(pos, &far->questions) {
+	LIST_FOREACH(pos, &far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		if (covers(q, l) && is_for_now(far, q))
+		if (covers(q, l) && is_fresh(far, q))
 			return q;
 	}
 	return NULL;
 }
 
-static void say_silent(struct part_far *far)
+static void explain_timeout(struct part_far *far)
 {
 	snprintf(far->fault, sizeof(far->fault),
 		 "no replica of %.150s-%u responded within request.timeout.ms",
 		 far->part->topic->name, far->part->number);
 }
 
-/* 0: *ret is answered; its error; -EAGAIN: it is asked. */
+/* Returns -EAGAIN while the request is pending. Otherwise sets *ret and returns its result. */
 static int ask(struct part_far *far, const struct look *l, struct question **ret)
 {
 	struct parts *all = all_of(far);
 	struct question *q = find(far, l);
 
-	if (!q && all->mono_ms < far->silent_ms) {
-		say_silent(far);
+	if (!q && all->mono_ms < far->fail_fast_ms) {
+		explain_timeout(far);
 		return -EHOSTUNREACH;
 	}
 	if (!q)
-		q = question_new(far, l);
+		q = request_new(far, l);
 	if (!q)
 		return -ENOMEM;
 	if (!q->is_done) {
@@ -206,13 +207,13 @@ static int ask(struct part_far *far, const struct look *l, struct question **ret
 	q->used_ms = all->mono_ms;
 	*ret = q;
 	if (q->answer.err == -EHOSTUNREACH)
-		say_silent(far);
+		explain_timeout(far);
 	else if (q->answer.err == -EIO)
 		snprintf(far->fault, sizeof(far->fault), "%s", q->answer.sentence);
 	return q->answer.err;
 }
 
-/* The same where its results are all. */
+/* Like ask(), for a request that returns only numbers. */
 static int ask_for(struct be_partition *p, const struct look *l, int64_t *ret)
 {
 	struct question *q = NULL;
@@ -231,7 +232,7 @@ int part_far_fetch(struct parts *all, struct completion *token)
 	return q && !q->is_done ? waiter_put(&q->waiters, token) : -ENOENT;
 }
 
-/* Who waits goes on in the next round. */
+/* Resumes the waiters in the next round. */
 static void wake(struct part_far *far, struct question *q)
 {
 	while (!list_is_empty(&q->waiters)) {
@@ -249,7 +250,7 @@ static void finish(struct part_far *far, struct question *q)
 	wake(far, q);
 }
 
-/* ---- Asking ---- */
+/* ---- Sending ---- */
 
 static void send_out(struct part_far *far, struct look *l, unsigned *tries)
 {
@@ -266,14 +267,14 @@ static void send_out(struct part_far *far, struct look *l, unsigned *tries)
 static void give_up(struct part_far *far, struct question *q)
 {
 	q->answer.err = -EHOSTUNREACH;
-	far->silent_ms = all_of(far)->mono_ms + SILENT_MS;
+	far->fail_fast_ms = all_of(far)->mono_ms + FAIL_FAST_MS;
 	finish(far, q);
 }
 
-static void look_at(struct part_far *far, struct question *q)
+static void step_request(struct part_far *far, struct question *q)
 {
 	struct parts *all = all_of(far);
-	bool is_just = all->mono_ms - q->used_ms < JUST_MS;
+	bool is_recent = all->mono_ms - q->used_ms < RECENT_MS;
 
 	if (!q->is_done && !q->is_slow && all->mono_ms - q->since_ms >= PARTS_STATUS_MS) {
 		q->is_slow = true;
@@ -284,15 +285,16 @@ static void look_at(struct part_far *far, struct question *q)
 	} else if (!q->is_done && all->mono_ms >= q->due_ms) {
 		if (!q->round)
 			q->round = all->round;
-		q->due_ms = all->mono_ms + ASK_AGAIN_MS;
+		q->due_ms = all->mono_ms + RETRY_MS;
 		send_out(far, &q->look, &q->tries);
-	} else if (q->is_done && (all->mono_ms - q->used_ms >= FORGET_MS ||
-				  (!is_just && (!has_data(q) || all->far_bytes > FAR_BYTES_MAX)))) {
-		question_free(far, q);
+	} else if (q->is_done &&
+		   (all->mono_ms - q->used_ms >= FORGET_MS ||
+		    (!is_recent && (!has_data(q) || all->far_bytes > CACHE_BYTES_MAX)))) {
+		request_free(far, q);
 	}
 }
 
-/* Whether somebody waits, or looks again and again, for more. */
+/* Whether a reader waits or polls for new records. */
 static bool has_readers(const struct be_partition *p)
 {
 	if (p->topic->all->mono_ms - p->far->viewed_ms < VIEWED_MS)
@@ -310,12 +312,12 @@ static void watch(struct part_far *far)
 	far->watch = (struct look){ .id = ++all->look_id,
 				    .what = LOOK_VIEW,
 				    .v = { far->view.start, far->view.end } };
-	far->watch_ms = all->mono_ms + WATCH_AGAIN_MS;
+	far->watch_ms = all->mono_ms + WATCH_RETRY_MS;
 	send_out(far, &far->watch, &far->watch_tries);
 }
 
-/* Nobody uses it. */
-static void rest(struct part_far *far)
+/* Releases the buffers of an idle partition. */
+static void deactivate(struct part_far *far)
 {
 	list_remove(&far->link);
 	free(far->recs);
@@ -331,12 +333,12 @@ void part_far_step(struct parts *all)
 		struct part_far *far = LIST_ENTRY(pos, struct part_far, link);
 		bool has_some = has_readers(far->part);
 
-		LIST_FOREACH_SAFE(at, next, &far->questions)
-			look_at(far, LIST_ENTRY(at, struct question, link));
+		LIST_FOREACH_SAFE(at, next, &far->requests)
+			step_request(far, LIST_ENTRY(at, struct question, link));
 		if (has_some)
 			watch(far);
-		else if (list_is_empty(&far->questions))
-			rest(far);
+		else if (list_is_empty(&far->requests))
+			deactivate(far);
 	}
 	/* An abandoned remote miss must not delay the next request that misses the disk. */
 	all->far_missing = NULL;
@@ -348,7 +350,7 @@ void parts_give_up(struct parts *all)
 	LIST_FOREACH(pos, &all->fars) {
 		struct part_far *far = LIST_ENTRY(pos, struct part_far, link);
 
-		LIST_FOREACH(at, &far->questions) {
+		LIST_FOREACH(at, &far->requests) {
 			struct question *q = LIST_ENTRY(at, struct question, link);
 
 			if (!q->is_done)
@@ -368,7 +370,7 @@ void part_far_anew(struct be_partition *p)
 {
 	if (!p->far)
 		return;
-	LIST_FOREACH(pos, &p->far->questions) {
+	LIST_FOREACH(pos, &p->far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		q->due_ms = INT64_MIN;
@@ -376,7 +378,7 @@ void part_far_anew(struct be_partition *p)
 	}
 	p->far->watch_ms = INT64_MIN;
 	p->far->watch_tries = 0;
-	p->far->silent_ms = INT64_MIN;
+	p->far->fail_fast_ms = INT64_MIN;
 	p->far->is_confirmed = false;
 }
 
@@ -387,13 +389,13 @@ bool part_is_away(const struct be_partition *p)
 
 bool part_far_is_slow(const struct be_partition *p)
 {
-	LIST_FOREACH(pos, &p->far->questions) {
+	LIST_FOREACH(pos, &p->far->requests) {
 		const struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		if (q->is_slow && (!q->is_done || q->answer.err == -EHOSTUNREACH))
 			return true;
 	}
-	return p->topic->all->mono_ms < p->far->silent_ms;
+	return p->topic->all->mono_ms < p->far->fail_fast_ms;
 }
 
 void part_far_on_set(struct be_partition *p)
@@ -407,17 +409,17 @@ void part_far_on_set(struct be_partition *p)
 	far->can_ask = part_source_can_ask(p);
 	if (far->is_away == was_away && far->can_ask == could_ask)
 		return;
-	/* Who has other partitions, too, goes on with those, or with this one again. */
-	LIST_FOREACH(pos, &far->questions)
+	/* Wake readers, so that they skip this partition or resume reading it. */
+	LIST_FOREACH(pos, &far->requests)
 		wake(far, LIST_ENTRY(pos, struct question, link));
 	part_far_anew(p);
 	if (was_away)
 		all_of(far)->events.on_risen(all_of(far)->events.ctx, p, true);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
-/* The view only rises, but where what was committed is lost: then a later leader says so. */
+/* The view's end only rises, unless a newer leader reports that committed records were lost. */
 static void take_view(struct part_far *far, const struct look_answer *a, uint64_t round)
 {
 	struct parts *all = all_of(far);
@@ -441,7 +443,7 @@ static void take_view(struct part_far *far, const struct look_answer *a, uint64_
 	far->size = a->size;
 	far->has_view = true;
 	if (is_first && all->events.on_open(all->events.ctx, far->part))
-		far->has_view = false; /* without memory: the next answer is the first */
+		far->has_view = false; /* out of memory: try again with the next response */
 	if (has_risen)
 		all->events.on_risen(all->events.ctx, far->part, true);
 }
@@ -459,18 +461,18 @@ static int take_data(struct question *q, const void *data, size_t len)
 		return len ? 0 : -EBADMSG;
 	if (copy_reader_init(&r, q->data.data, q->data.len))
 		return -EBADMSG;
-	/* What is not committed yet may be replaced. */
+	/* Uncommitted records may be replaced, so do not cache them. */
 	q->to = MIN(r.next, q->answer.view.end);
 	return q->to > q->from ? 0 : -EBADMSG;
 }
 
-static void take(struct part_far *far, struct question *q, const struct look_answer *a,
-		 const void *data, size_t len)
+static void take_response(struct part_far *far, struct question *q, const struct look_answer *a,
+			  const void *data, size_t len)
 {
 	struct parts *all = all_of(far);
 
 	if (a->err == -EAGAIN) {
-		q->due_ms = all->mono_ms + REFUSED_AGAIN_MS;
+		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
 		return;
 	}
 	q->answer = *a;
@@ -490,26 +492,26 @@ void part_on_seen(struct be_partition *p, const struct look_answer *a, const voi
 	if (!far)
 		return;
 	if (a->err != -EAGAIN)
-		far->silent_ms = INT64_MIN;
+		far->fail_fast_ms = INT64_MIN;
 	if (a->id == far->watch.id) {
 		far->watch.id = 0;
 		far->watch_ms = all_of(far)->mono_ms;
 		if (a->err == -EAGAIN)
-			far->watch_ms += REFUSED_AGAIN_MS;
+			far->watch_ms += REDIRECT_RETRY_MS;
 		take_view(far, a, 0);
 		return;
 	}
-	LIST_FOREACH(pos, &far->questions) {
+	LIST_FOREACH(pos, &far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		if (q->look.id != a->id || q->is_done)
 			continue;
-		take(far, q, a, data, len);
+		take_response(far, q, a, data, len);
 		return;
 	}
 }
 
-/* ---- Looking: as part.h has it ---- */
+/* ---- The calls of part.h ---- */
 
 int part_far_open(struct be_partition *p, struct be_why *why)
 {
@@ -575,16 +577,16 @@ int part_far_look(struct be_partition *p, enum look_what what, const int64_t v[5
 	return ask_for(p, &l, ret);
 }
 
-/* Who has read up to the beginning of this reads on behind it, too. */
+/* Reads ahead if q continues a sequential read. */
 static void fetch_next(struct part_far *far, const struct question *q)
 {
 	struct look l = { .what = LOOK_BYTES, .v = { q->to, LOOK_BYTES_MAX } };
 	struct look before = { .what = LOOK_BYTES, .v = { q->from - 1 } };
-	bool reads_on = (uint64_t)q->from == far->view.start_pos || find(far, &before);
+	bool is_sequential = (uint64_t)q->from == far->view.start_pos || find(far, &before);
 
-	/* Without memory it is asked for when it is needed. */
-	if (reads_on && (uint64_t)q->to < far->view.end_pos && !find(far, &l))
-		(void)question_new(far, &l);
+	/* Without memory, the data is requested on demand. */
+	if (is_sequential && (uint64_t)q->to < far->view.end_pos && !find(far, &l))
+		(void)request_new(far, &l);
 }
 
 int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part_bytes *ret,
@@ -599,7 +601,7 @@ int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct 
 
 	if (far->has_view && pos >= far->view.end_pos)
 		return -ENODATA;
-	/* Whatever is still at hand of what was removed. */
+	/* Deleted records are not served, even if they are still cached. */
 	if (far->has_view && pos < far->view.start_pos) {
 		*ret_next = far->view.start_pos;
 		return -ESTALE;
@@ -634,7 +636,7 @@ static int reserve(struct part_far *far, uint32_t cnt)
 	return 0;
 }
 
-/* Decodes the batch that the reader has come to, but for records from `end` on. */
+/* Decodes the reader's current batch, omitting the records from `end` on. */
 static int decode(struct part_far *far, int64_t end)
 {
 	const struct batch_head *h = &far->reader.head;
@@ -650,7 +652,7 @@ static int decode(struct part_far *far, int64_t end)
 	return 0;
 }
 
-/* The batch in q that holds off, or the next one. 1; 0: none comes in it. */
+/* Finds the batch in q that contains off, or the next one. Returns 1, or 0 if q has none. */
 static int find_batch(struct part_far *far, const struct question *q, int64_t off)
 {
 	struct copy_reader *r = &far->reader;
@@ -701,7 +703,7 @@ int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret
 	return far->batch.head.base_offset < far->view.end ? 0 : -ENODATA;
 }
 
-/* ---- What it has lost ---- */
+/* ---- Detecting lost records ---- */
 
 uint64_t parts_far_leaders(const struct parts *all)
 {
@@ -726,18 +728,18 @@ int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t
 
 		if (r)
 			return r;
-		/* Compaction has removed that one. */
+		/* Stop at an old epoch, or if compaction has removed the record. */
 		if (b->head.leader_epoch <= epoch || b->head.base_offset >= off)
 			break;
 		off = b->head.base_offset;
 	}
 	if (off < from)
 		*ret = off;
-	/* A leader may show less than there is. */
+	/* The view may end before the leader's log does. */
 	return off < from || from == offset ? 0 : -ENODATA;
 }
 
-/* ---- With and without a copy ---- */
+/* ---- Switching between local and remote reads ---- */
 
 int part_far_begin(struct be_partition *p, bool has_view)
 {
@@ -753,12 +755,12 @@ int part_far_begin(struct be_partition *p, bool has_view)
 		return -ENOMEM;
 	far->part = p;
 	list_init(&far->link);
-	list_init(&far->questions);
+	list_init(&far->requests);
 	far->view = *part_view(p);
 	far->size = size;
 	far->has_view = has_view;
 	far->viewed_ms = INT64_MIN / 2;
-	far->silent_ms = INT64_MIN;
+	far->fail_fast_ms = INT64_MIN;
 	p->far = far;
 	p->topic->all->far_leaders += has_view;
 	p->is_open = true;
@@ -772,12 +774,12 @@ void part_far_free(struct be_partition *p)
 
 	if (!far)
 		return;
-	/* Who waits is done again, and finds the log. */
-	LIST_FOREACH_SAFE(pos, tmp, &far->questions) {
+	/* Waiters are retried, and then read the local log. */
+	LIST_FOREACH_SAFE(pos, tmp, &far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		finish(far, q);
-		question_free(far, q);
+		request_free(far, q);
 	}
 	list_remove(&far->link);
 	free(far->recs);

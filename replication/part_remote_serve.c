@@ -1,9 +1,10 @@
 /*
- * Answers what brokers without a copy ask about a partition of which there is one here:
- * part_remote_serve.h has the questions, part_remote_read.c asks them.
+ * Serves remote reads from the local replica. part_remote_serve.h defines the requests, and
+ * part_remote_read.c sends them.
  *
- * A replica answers that knows of all that the asker has seen; else it sends him to another one. A
- * question waits here while its bytes are read in, or, where it is for more, until there is more.
+ * A replica serves a read only if it is at least as current as the requester. Otherwise it
+ * redirects to another replica. A request waits here while its bytes are read from disk, and a
+ * watch waits until the view changes.
  */
 #include "replication/part_replica.h"
 #include "store/copy.h"
@@ -12,24 +13,24 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Who waits for more hears so often that there is none: his question may have been lost. */
-#define NO_NEWS_MS 1000
-/* Questions that wait here; beyond that they are asked again. */
-#define LOOKING_CNT_MAX 65536U
-/* As part_find_time() counts: some milliseconds. */
+/* A watch gets a response after this long even without a change, so that a lost one is noticed. */
+#define KEEPALIVE_MS 1000
+/* The limit on pending requests. Further ones are dropped, and their senders retry. */
+#define PENDING_CNT_MAX 65536U
+/* The work limit for part_find_time(): a few milliseconds. */
 #define FIND_WORK 50000U
 
 /* Pages can be evicted while others are read in. After this many attempts a request blocks. */
 #define WARM_TRIES_MAX 8U
 
-struct looking {
+struct remote_read {
 	struct list link; /* replica->lookings */
 	uint32_t node;
 	struct look look;
 	int64_t since_ms;
 	unsigned warm_cnt;
-	bool is_cold;	/* its bytes are being read in */
-	bool may_block; /* ... which was not possible beside others */
+	bool is_cold;	/* its bytes are being read from disk */
+	bool may_block; /* reading in the background failed, so the next attempt blocks */
 };
 
 static int get_bytes(struct be_partition *p, uint64_t pos, uint64_t max, struct buf *out,
@@ -51,11 +52,11 @@ static int get_bytes(struct be_partition *p, uint64_t pos, uint64_t max, struct 
 			out->len += b.len;
 	}
 	*ret_next = (int64_t)next;
-	/* What comes behind them is another question. */
+	/* Return the bytes found so far. The next request gets the error. */
 	return out->len && r != -EAGAIN ? 0 : r;
 }
 
-/* An export that has batches: what compaction left may be none. */
+/* Exports until the result contains a batch. A compacted range may contain none. */
 static int get_batches(struct be_partition *p, int64_t off, struct buf *out)
 {
 	int r;
@@ -142,56 +143,56 @@ static int look(struct be_partition *p, const struct look *l, int64_t *ret, stru
 	return r;
 }
 
-static void looking_free(struct parts *all, struct looking *k)
+static void remote_read_free(struct parts *all, struct remote_read *k)
 {
 	list_remove(&k->link);
 	free(k);
 	all->looking_cnt--;
 }
 
-/* It is answered. */
-static void answer(struct be_partition *p, struct looking *k, struct look_answer *a,
-		   const struct buf *data)
+/* Sends the response and frees the request. */
+static void respond(struct be_partition *p, struct remote_read *k, struct look_answer *a,
+		    const struct buf *data)
 {
 	struct parts *all = p->topic->all;
 
 	a->id = k->look.id;
 	a->view = *part_view(p);
-	/* What it fails with is told by who reads. */
+	/* A later read reports the error. */
 	if (p->log && part_size(p, &a->size) && !a->err)
 		a->size.mtime_ms = 0;
 	if (a->err == -EIO)
 		snprintf(a->sentence, sizeof(a->sentence), "%.255s", part_fault(p));
 	all->events.seen(all->events.ctx, p, k->node, a, data->data, a->err ? 0 : data->len);
-	looking_free(all, k);
+	remote_read_free(all, k);
 }
 
-/* Whether this copy has all that the asker knows of. */
-static bool is_enough(struct be_partition *p, const struct look *l)
+/* Whether this replica has every record that the requester knows of. */
+static bool can_serve(struct be_partition *p, const struct look *l)
 {
 	return p->log && !p->far && !p->topic->all->is_rejoining &&
 	       (part_is_led(p) || (part_is_sure(p->replica) && part_view(p)->end >= l->end));
 }
 
-static bool has_news(const struct parts *all, struct be_partition *p, const struct looking *k)
+static bool has_news(const struct parts *all, struct be_partition *p, const struct remote_read *k)
 {
 	const struct part_view *v = part_view(p);
 
 	return k->look.what != LOOK_VIEW || v->start != k->look.v[0] || v->end != k->look.v[1] ||
-	       all->mono_ms - k->since_ms >= NO_NEWS_MS;
+	       all->mono_ms - k->since_ms >= KEEPALIVE_MS;
 }
 
-static void warm(struct part_replica *pr, struct looking *k)
+static void prefetch(struct part_replica *pr, struct remote_read *k)
 {
 	struct parts *all = pr->part->topic->all;
 
-	/* It is the disk that is waited for, whatever somebody else has missed. */
+	/* Wait for the disk, whatever caused an earlier request's -EAGAIN. */
 	parts_miss(all, NULL, NULL, false);
 	k->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->look_wait.done));
 	k->may_block = !k->is_cold || ++k->warm_cnt >= WARM_TRIES_MAX;
 }
 
-static void look_at(struct part_replica *pr, struct looking *k)
+static void serve(struct part_replica *pr, struct remote_read *k)
 {
 	struct parts *all = pr->part->topic->all;
 	struct look_answer a = { 0 };
@@ -199,9 +200,9 @@ static void look_at(struct part_replica *pr, struct looking *k)
 	bool was;
 
 	buf_init(&out);
-	if (!is_enough(pr->part, &k->look)) {
+	if (!can_serve(pr->part, &k->look)) {
 		a.err = -EAGAIN;
-		answer(pr->part, k, &a, &out);
+		respond(pr->part, k, &a, &out);
 		return;
 	}
 	if (!has_news(all, pr->part, k))
@@ -210,48 +211,48 @@ static void look_at(struct part_replica *pr, struct looking *k)
 	a.err = look(pr->part, &k->look, a.v, &out);
 	part_may_block(all, was);
 	if (a.err == -EAGAIN)
-		warm(pr, k);
+		prefetch(pr, k);
 	else
-		answer(pr->part, k, &a, &out);
+		respond(pr->part, k, &a, &out);
 	buf_fini(&out);
 }
 
 void part_on_look(struct be_partition *p, uint32_t node, const struct look *l)
 {
 	struct parts *all = p->topic->all;
-	struct looking *k;
+	struct remote_read *k;
 
-	/* Who asks too early, or too much, asks again. */
-	if (!p->replica || all->looking_cnt >= LOOKING_CNT_MAX)
+	/* Drop a request that comes too early or exceeds the limit. The sender retries. */
+	if (!p->replica || all->looking_cnt >= PENDING_CNT_MAX)
 		return;
 	k = malloc(sizeof(*k));
 	if (!k)
 		return;
-	*k = (struct looking){ .node = node, .look = *l, .since_ms = all->mono_ms };
+	*k = (struct remote_read){ .node = node, .look = *l, .since_ms = all->mono_ms };
 	list_init(&k->link);
 	list_put(&p->replica->lookings, &k->link);
 	all->looking_cnt++;
-	look_at(p->replica, k);
+	serve(p->replica, k);
 }
 
 void part_look_done(struct part_replica *pr)
 {
 	LIST_FOREACH(pos, &pr->lookings)
-		LIST_ENTRY(pos, struct looking, link)->is_cold = false;
+		LIST_ENTRY(pos, struct remote_read, link)->is_cold = false;
 }
 
 void part_look_step(struct part_replica *pr)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &pr->lookings) {
-		struct looking *k = LIST_ENTRY(pos, struct looking, link);
+		struct remote_read *k = LIST_ENTRY(pos, struct remote_read, link);
 
 		if (!k->is_cold)
-			look_at(pr, k);
+			serve(pr, k);
 	}
 }
 
 void part_look_free(struct part_replica *pr)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &pr->lookings)
-		looking_free(pr->part->topic->all, LIST_ENTRY(pos, struct looking, link));
+		remote_read_free(pr->part->topic->all, LIST_ENTRY(pos, struct remote_read, link));
 }

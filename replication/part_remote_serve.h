@@ -1,17 +1,17 @@
 /*
- * What a broker asks about a partition of which it has no copy, and what it is answered. A question
- * stands for the call of part.h that a broker with a copy then makes (part_remote_serve.c).
+ * Remote read requests and responses. A broker without a current replica sends a request that
+ * represents one call of part.h. A broker with a replica makes that call (part_remote_serve.c).
  */
 #ifndef TOPICFS_DAEMON_PART_REMOTE_SERVE_H
 #define TOPICFS_DAEMON_PART_REMOTE_SERVE_H
 
 #include "replication/part.h"
 
-/* Bytes in one answer, but for a single larger batch. */
+/* Maximum size of a response, unless a single batch is larger. */
 #define LOOK_BYTES_MAX (1U * MIB)
 
 enum look_what {
-	LOOK_VIEW,	     /* start, end: answered when the view has others, or after a while */
+	LOOK_VIEW,	     /* start, end: responds when the view differs, or after a timeout */
 	LOOK_POS_OF,	     /* offset */
 	LOOK_OFFSET_AT,	     /* position */
 	LOOK_OFFSET_OF_TIME, /* time */
@@ -20,25 +20,25 @@ enum look_what {
 	LOOK_SEEK_DATA,	     /* position */
 	LOOK_CUT,	     /* from, from_off, to */
 	LOOK_PASS_DAMAGE,    /* offset */
-	LOOK_BYTES,	     /* position, length: these bytes of the plain file */
-	LOOK_BATCHES,	     /* offset: an export (store/copy.h) */
+	LOOK_BYTES,	     /* position, length: returns these bytes of the partition file */
+	LOOK_BATCHES,	     /* offset: returns an export (store/copy.h) */
 	LOOK_WHAT_CNT,
 };
 
 struct look {
-	uint64_t id; /* of the question: the answer has it, too */
-	int64_t end; /* of the view that the asker has: a copy that is behind that does not count */
+	uint64_t id; /* echoed in the response */
+	int64_t end; /* the requester's view end; a replica behind it must not serve the request */
 	enum look_what what;
 	int64_t v[5];
 };
 
 struct look_answer {
 	uint64_t id;
-	int32_t err;  /* what the call has returned; -EAGAIN: somebody else is to be asked */
-	int64_t v[3]; /* its results */
+	int32_t err;  /* the call's return value; -EAGAIN: try another replica */
+	int64_t v[3]; /* the call's results */
 	struct part_view view;
 	struct part_size size;
-	char sentence[256]; /* of an -EIO */
+	char sentence[256]; /* the error message for -EIO */
 };
 
 #endif

@@ -1,7 +1,6 @@
 /*
- * Damage that scrubbing has found in this copy, or whoever reads it, is mended from another one:
- * what does not hold is asked for, piece by piece, from each of the others in turn until one has
- * it.
+ * Repairs corruption that scrubbing or a reader has found in the local replica. Each corrupt range
+ * is requested from the other replicas in turn, until one of them supplies it.
  */
 #include "replication/part_replica.h"
 
@@ -10,12 +9,12 @@
 
 #include <errno.h>
 
-/* Who has not answered after so long has none, or is gone. */
-#define ASK_NEXT_MS 1000
-/* Bytes of batches in one answer, but for a single larger one. */
-#define ANSWER_BYTES (128U * KIB)
+/* A replica that has not responded after this long lacks the data or is down. */
+#define RETRY_MS 1000
+/* Maximum size of the batches in one response, unless a single batch is larger. */
+#define RESPONSE_BYTES (128U * KIB)
 
-/* The next of the others that is alive; 0: there is none. */
+/* The next live replica on another broker, or 0. */
 static uint32_t next_node(struct part_replica *pr)
 {
 	const struct replica_set *set = &pr->r.set;
@@ -37,14 +36,14 @@ void part_mend_step(struct part_replica *pr)
 	uint32_t node;
 
 	if ((!log->lack_cnt && !log->has_broken && log->met_base < 0) ||
-	    all->mono_ms - pr->mend_ms < ASK_NEXT_MS)
+	    all->mono_ms - pr->mend_ms < RETRY_MS)
 		return;
 	node = next_node(pr);
 	offset = node ? store_lacks(all->store, log) : -1;
 	if (offset < 0)
 		return;
 	pr->mend_ms = all->mono_ms;
-	/* Nobody has it as it was here: it stays damaged. */
+	/* No replica has matching data, so the range stays corrupt. */
 	if (log->lack_cnt && pr->mend_tries++ > 2 * pr->r.set.cnt) {
 		pr->mend_tries = 0;
 		log->lack_cnt--;
@@ -64,9 +63,9 @@ void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset)
 	if (!p->replica || !p->log || offset >= p->replica->seen)
 		return;
 	buf_init(&b);
-	/* It is little, and seldom. */
+	/* Blocking is acceptable, because repair requests are small and rare. */
 	was = part_may_block(all, true);
-	r = store_export(all->store, p->log, offset, ANSWER_BYTES, &b, &next);
+	r = store_export(all->store, p->log, offset, RESPONSE_BYTES, &b, &next);
 	part_may_block(all, was);
 	if (!r)
 		all->events.mend(all->events.ctx, p, node, b.data, b.len);

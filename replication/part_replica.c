@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A fetch that was not answered for so long is sent again: it may be lost. */
-#define ASK_AGAIN_MS 1000
-/* A partition without a leader is told to the controller that often. */
-#define CLAIM_MS 500
+/* A fetch may be lost, so it is retried after this long without a response. */
+#define FETCH_RETRY_MS 1000
+/* While a partition has no leader, its log end is reported to the controller at this interval. */
+#define REPORT_MS 500
 #define INSYNC_TEXT_MAX (REPLICA_MAX * sizeof("4294967295,"))
 
 static struct parts *all_of(const struct part_replica *pr)
@@ -25,7 +25,7 @@ void part_replica_touch(struct part_replica *pr)
 		list_put(&all_of(pr)->replicas_due, &pr->due);
 }
 
-/* ---- What may be read ---- */
+/* ---- The view ---- */
 
 static void remember_end(struct part_replica *pr)
 {
@@ -36,7 +36,7 @@ static void remember_end(struct part_replica *pr)
 	pr->ends[i].pos = log->end_pos;
 }
 
-/* Where the record at the watermark begins. */
+/* Finds the position of an offset, using the recent log ends if possible. */
 static int find_pos(struct part_replica *pr, int64_t offset, uint64_t *ret)
 {
 	struct parts *all = all_of(pr);
@@ -55,9 +55,9 @@ static int find_pos(struct part_replica *pr, int64_t offset, uint64_t *ret)
 	return r;
 }
 
-/* Whether all that there is is shown from now on: who has dealt with more hears that it was lost.
- */
-static bool tell_settled(struct part_replica *pr)
+/* Calls on_open when the view's end becomes authoritative, so that consumers positioned past it
+ * learn that records were lost. Returns whether that has just happened. */
+static bool notify_settled(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 	bool was = pr->was_settled;
@@ -69,7 +69,7 @@ static bool tell_settled(struct part_replica *pr)
 	return pr->was_settled && !was;
 }
 
-/* The watermark may have risen: readers see it, and those who wait are told. */
+/* Publishes the high watermark to readers and wakes waiters, if it has risen. */
 void part_replica_show(struct part_replica *pr)
 {
 	struct be_partition *p = pr->part;
@@ -92,13 +92,13 @@ void part_replica_show(struct part_replica *pr)
 	pr->seen = MAX(pr->seen, to);
 	p->log->watermark = MAX(pr->seen, p->log->start_offset);
 	part_source_step(pr);
-	is_settled = tell_settled(pr);
+	is_settled = notify_settled(pr);
 	part_sure_look(pr, has_risen);
 	if (has_risen || is_settled)
 		all_of(pr)->events.on_risen(all_of(pr)->events.ctx, p, true);
 }
 
-static void tell_log(struct part_replica *pr)
+static void report_log(struct part_replica *pr)
 {
 	const struct plog *log = pr->part->log;
 
@@ -124,7 +124,7 @@ static void begin_sync(struct part_replica *pr)
 			completion_id(&pr->sync_wait.done));
 	pr->is_syncing = replica_wait_begin(pr, r);
 	if (!r)
-		tell_log(pr);
+		report_log(pr);
 }
 
 void part_replica_want_stable(struct part_replica *pr, int64_t end)
@@ -141,12 +141,12 @@ void part_replica_appended(struct be_partition *p)
 	PRE(replica_leads(&pr->r) && p->log->leader_epoch == pr->r.set.epoch);
 	PRE(p->log->next_offset >= pr->r.end);
 	remember_end(pr);
-	tell_log(pr);
+	report_log(pr);
 	part_replica_show(pr);
 	part_replica_touch(pr);
 }
 
-/* ---- A follower ---- */
+/* ---- Follower ---- */
 
 /* The epoch of the last record. */
 static int last_epoch(struct part_replica *pr, int32_t *ret)
@@ -159,7 +159,7 @@ static int last_epoch(struct part_replica *pr, int32_t *ret)
 	return r;
 }
 
-static void ask(struct part_replica *pr)
+static void send_fetch(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 	struct replica_fetch f;
@@ -168,14 +168,14 @@ static void ask(struct part_replica *pr)
 	pr->asked_ms = all->mono_ms;
 	if (last_epoch(pr, &last) || !replica_fetch(&pr->r, last, &f))
 		return;
-	/* So it is answered at once, also where nothing is new. */
+	/* An unknown high watermark makes the leader respond at once, even without new records. */
 	if (!pr->is_current)
 		f.watermark = -1;
 	pr->told_full = f.is_full;
 	all->events.ask(all->events.ctx, pr->part, pr->r.set.leader, &f);
 }
 
-static int cut(struct part_replica *pr, int64_t to)
+static int truncate_log(struct part_replica *pr, int64_t to)
 {
 	struct parts *all = all_of(pr);
 	struct plog *log = pr->part->log;
@@ -193,8 +193,8 @@ static int cut(struct part_replica *pr, int64_t to)
 	       (long long)end, (long long)log->next_offset, pr->r.set.epoch);
 	pr->end_cnt = 0;
 	remember_end(pr);
-	tell_log(pr);
-	/* All who were in sync lost something together: less is committed than was shown. */
+	report_log(pr);
+	/* All in-sync replicas lost these records, although readers may have seen them. */
 	if (pr->seen > log->next_offset) {
 		pr->seen = log->next_offset;
 		pr->seen_pos = log->end_pos;
@@ -204,9 +204,9 @@ static int cut(struct part_replica *pr, int64_t to)
 	return 0;
 }
 
-/* The leader has removed what comes next here. */
-static int begin_anew(struct part_replica *pr, const struct replica_answer *a, const void *senders,
-		      size_t senders_len)
+/* Empties the log and restarts it at the leader's log start, because the two do not connect. */
+static int restart_log(struct part_replica *pr, const struct replica_answer *a, const void *senders,
+		       size_t senders_len)
 {
 	struct plog *log = pr->part->log;
 	int r;
@@ -227,7 +227,7 @@ static int begin_anew(struct part_replica *pr, const struct replica_answer *a, c
 	pr->end_cnt = 0;
 	pr->seen = 0;
 	remember_end(pr);
-	tell_log(pr);
+	report_log(pr);
 	return 0;
 }
 
@@ -249,7 +249,7 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 	return 0;
 }
 
-/* Else the leader may know less than is committed. */
+/* Whether enough replicas are in sync. If not, the leader's high watermark may be too low. */
 static bool can_commit(const struct replica_set *s)
 {
 	unsigned cnt = 0;
@@ -259,9 +259,9 @@ static bool can_commit(const struct replica_set *s)
 	return cnt >= s->min_insync;
 }
 
-/* -EALREADY: it answers an earlier question than the last one. */
-static int take_answer(struct part_replica *pr, const struct replica_answer *a, const void *data,
-		       size_t len)
+/* Returns -EALREADY for a response to an outdated fetch. */
+static int apply_response(struct part_replica *pr, const struct replica_answer *a, const void *data,
+			  size_t len)
 {
 	struct parts *all = all_of(pr);
 	struct plog *log = pr->part->log;
@@ -277,12 +277,12 @@ static int take_answer(struct part_replica *pr, const struct replica_answer *a, 
 	to = replica_on_answer(&pr->r, a, last, own_end);
 	if (to < 0)
 		return -EALREADY;
-	/* What lies before the leader's log cannot be compared with it. */
+	/* Records before the leader's log start cannot be compared with the leader's. */
 	if (to > log->next_offset || to < log->start_offset ||
 	    (a->is_cut && to == a->start && log->start_offset < to))
-		return begin_anew(pr, a, data, senders_len);
+		return restart_log(pr, a, data, senders_len);
 	if (to < log->next_offset)
-		return cut(pr, to);
+		return truncate_log(pr, to);
 	if (len > senders_len) {
 		r = senders_len ? store_import_sequences(all->store, log, data, senders_len) : 0;
 		if (!r)
@@ -291,7 +291,7 @@ static int take_answer(struct part_replica *pr, const struct replica_answer *a, 
 					 pr->part->topic->internal);
 		all->copies.in_bytes += r ? 0 : len;
 		remember_end(pr);
-		tell_log(pr);
+		report_log(pr);
 	}
 	pr->is_far_behind = log->next_offset < a->watermark;
 	if (!r && a->watermark >= 0) {
@@ -299,7 +299,7 @@ static int take_answer(struct part_replica *pr, const struct replica_answer *a, 
 		pr->is_current = pr->r.watermark >= a->watermark;
 		pr->is_settled = pr->is_current && can_commit(&pr->r.set);
 	}
-	/* What the leader has removed goes here, too. */
+	/* Delete the records that the leader has deleted. */
 	return r ? r : part_replica_raise_start(pr, a->start);
 }
 
@@ -313,28 +313,28 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 		return;
 	if (a->epoch == REPLICA_NOTHING)
 		part_send_refused(pr);
-	r = take_answer(pr, a, data, len);
+	r = apply_response(pr, a, data, len);
 	part_replica_show(pr);
-	/* To ask for each answer that comes twice would have all later ones come twice, too. */
+	/* Fetching again after a duplicate response would duplicate all later responses too. */
 	if (r == -EALREADY && a->epoch != REPLICA_NOTHING)
 		return;
 	if (r == -EALREADY)
 		r = 0;
 	if (disk_is_full(r))
 		part_replica_on_full(pr);
-	/* That there is no room stands in the log already. */
+	/* A full disk has been logged already. */
 	if (r && r != -EAGAIN && r != pr->told_err &&
 	    !(disk_is_full(r) && store_check_space(all_of(pr)->store)))
 		LOG_AT(LOG_ERROR, p->log->dir, r,
 		       "cannot append records fetched from broker %u%s%s", node,
 		       r == -EIO && *p->log->fault ? ": " : "", r == -EIO ? p->log->fault : "");
 	pr->told_err = r;
-	/* It is asked again after a while, and is out of sync until then. */
+	/* The fetch is retried after its timeout. The replica falls behind until then. */
 	if (r)
 		return;
 	if (!a->is_beside)
-		ask(pr);
-	/* The leader may want it to be stable. */
+		send_fetch(pr);
+	/* The leader may have requested a sync. */
 	part_replica_touch(pr);
 }
 
@@ -344,20 +344,21 @@ static void follow(struct part_replica *pr)
 	int64_t end = pr->part->log->next_offset;
 	int32_t last;
 
-	if (!pr->r.set.leader && all->mono_ms - pr->claimed_ms >= CLAIM_MS &&
+	if (!pr->r.set.leader && all->mono_ms - pr->claimed_ms >= REPORT_MS &&
 	    !last_epoch(pr, &last)) {
 		pr->claimed_ms = all->mono_ms;
-		/* A copy that has records had somebody to fetch them from, who is waited for. */
+		/* Only an empty blank replica reports -1. One with records fetched them from
+		 * another replica, which the controller waits for. */
 		all->events.claim(all->events.ctx, pr->part, last, pr->is_blank && !end ? -1 : end);
 	}
-	if (pr->asked_ms == INT64_MIN || all->mono_ms - pr->asked_ms >= ASK_AGAIN_MS ||
+	if (pr->asked_ms == INT64_MIN || all->mono_ms - pr->asked_ms >= FETCH_RETRY_MS ||
 	    (pr->r.is_full && !pr->told_full))
-		ask(pr);
+		send_fetch(pr);
 }
 
-/* ---- Both ---- */
+/* ---- Both roles ---- */
 
-static void look_at(struct part_replica *pr)
+static void step_replica(struct part_replica *pr)
 {
 	if (!pr->part->log || !replica_leads(&pr->r))
 		list_remove(&pr->late);
@@ -374,12 +375,13 @@ static void look_at(struct part_replica *pr)
 		begin_sync(pr);
 	if (replica_leads(&pr->r)) {
 		part_feed_step(pr);
-		/* That may have committed more, whose writers are answered below. */
+		/* That may have raised the high watermark. Publish it before acknowledging
+		 * writes. */
 		part_replica_show(pr);
 	} else {
 		follow(pr);
 	}
-	/* Who has no copy hears of more before its writer is answered. */
+	/* Notify remote readers of new records before acknowledging their writers. */
 	part_look_step(pr);
 	part_lead_step(pr);
 	part_send_step(pr);
@@ -405,7 +407,7 @@ bool part_is_led(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;
 
-	/* What is committed is shown a moment later. */
+	/* Compare with the view, which follows the high watermark after a moment. */
 	return pr && p->log && replica_leads(&pr->r) && pr->seen >= pr->r.elected_end;
 }
 
@@ -484,10 +486,10 @@ static void on_synced(struct part_replica *pr)
 	pr->is_syncing = false;
 	if (!pr->part->log)
 		return;
-	/* Else the next question, which is due soon, tells it. */
+	/* Report the sync at once, unless the next fetch is about to be sent anyway. */
 	if (!pr->is_far_behind)
 		pr->asked_ms = INT64_MIN;
-	tell_log(pr);
+	report_log(pr);
 }
 
 bool parts_are_late(const struct parts *all)
@@ -516,7 +518,7 @@ void parts_replica_step(struct parts *all, int64_t mono_us)
 			LIST_ENTRY(all->replicas_due.next, struct part_replica, due);
 
 		list_remove(&pr->due);
-		look_at(pr);
+		step_replica(pr);
 	}
 	part_far_step(all);
 	parts_confirm_step(all);
@@ -527,7 +529,8 @@ void part_replica_opened(struct be_partition *p)
 	struct part_replica *pr = p->replica;
 	struct plog *log = p->log;
 
-	/* Its registration is void: nobody follows this log before the others know what it is. */
+	/* The log has lost records, which invalidates the registration. This replica must not lead
+	 * until the other brokers know of the loss. */
 	if (log->has_lost) {
 		log->has_lost = false;
 		all_of(pr)->has_lost = true;
@@ -536,7 +539,7 @@ void part_replica_opened(struct be_partition *p)
 			pr->r.set.leader = 0;
 	}
 	remember_end(pr);
-	tell_log(pr);
+	report_log(pr);
 	pr->asked_ms = INT64_MIN;
 	log->leader_epoch = pr->r.set.epoch;
 	pr->seen = log->start_offset;
@@ -559,7 +562,7 @@ static struct part_replica *replica_new(struct be_partition *p, uint32_t self, u
 	pr->asked_ms = INT64_MIN;
 	pr->full_ms = INT64_MIN / 2;
 	for (unsigned i = 0; i < ARRAY_CNT(pr->answers); i++)
-		pr->answers[i].ticket = i + 1; /* which has another place */
+		pr->answers[i].ticket = i + 1; /* belongs in another slot, so it never matches */
 	list_init(&pr->due);
 	list_init(&pr->changed);
 	list_init(&pr->sendings);
@@ -587,7 +590,7 @@ static unsigned insync_cnt(const struct replica_set *s)
 	return cnt;
 }
 
-/* Their numbers, as "1,3". */
+/* Formats the ISR's node IDs, as in "1,3". */
 static const char *insync_text(const struct replica_set *s, char ret[INSYNC_TEXT_MAX])
 {
 	size_t len = 0;
@@ -600,15 +603,15 @@ static const char *insync_text(const struct replica_set *s, char ret[INSYNC_TEXT
 	return ret;
 }
 
-/* Each change is counted, and told, by one broker: the one that leads then. */
-static void tell_change(struct part_replica *pr, const struct replica_set *old)
+/* Logs and counts a change of the leader or the ISR. Only the leader does, so it happens once. */
+static void report_change(struct part_replica *pr, const struct replica_set *old)
 {
 	const char *topic = pr->part->topic->name;
 	struct parts *all = all_of(pr);
 	unsigned was = insync_cnt(old), is = insync_cnt(&pr->r.set);
 	char before[INSYNC_TEXT_MAX], now[INSYNC_TEXT_MAX];
 
-	/* What it finds at its start is no change. */
+	/* The first metadata after startup is not a change. */
 	if (!replica_leads(&pr->r) || old->epoch < 0)
 		return;
 	if (old->leader != pr->r.self) {
@@ -624,8 +627,8 @@ static void tell_change(struct part_replica *pr, const struct replica_set *old)
 		       pr->part->number, insync_text(&pr->r.set, now), insync_text(old, before));
 }
 
-/* A copy is marked until it has caught up. */
-static void look_blank(struct part_replica *pr)
+/* A blank replica stays blank while it is marked, which is until it has caught up. */
+static void update_blank(struct part_replica *pr)
 {
 	const struct replica_set *s = &pr->r.set;
 	bool was = pr->is_blank, is_marked = false;
@@ -633,7 +636,7 @@ static void look_blank(struct part_replica *pr)
 	for (unsigned i = 0; i < s->cnt; i++)
 		is_marked |= s->v[i].node == pr->r.self && s->v[i].in_sync && s->v[i].is_marked;
 	pr->is_blank = is_marked && (was || all_of(pr)->is_new);
-	/* The next life is to know. */
+	/* Save the change now, for the next run. */
 	if (was && !pr->is_blank)
 		all_of(pr)->saved_ms = 0;
 	if (pr->is_blank && !was && !s->leader && insync_cnt(s) == 1)
@@ -644,8 +647,8 @@ static void look_blank(struct part_replica *pr)
 		       pr->part->number, pr->part->topic->name);
 }
 
-/* The copy here, if there was one, is none any more and goes: others are asked. */
-static int leave_copy(struct be_partition *p)
+/* Switches to remote reads, and deletes the local replica if there is one. */
+static int drop_local_replica(struct be_partition *p)
 {
 	struct be_topic *t = p->topic;
 	bool had_copy = p->log || p->opening;
@@ -680,7 +683,7 @@ int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 	struct replica_set old;
 	struct be_why why;
 
-	if (p->is_elsewhere && leave_copy(p))
+	if (p->is_elsewhere && drop_local_replica(p))
 		return -ENOMEM;
 
 	if (!p->replica) {
@@ -695,10 +698,10 @@ int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 	p->replica->r.incarnation = incarnation;
 	old = p->replica->r.set;
 	replica_on_set(&p->replica->r, s, all->mono_ms);
-	look_blank(p->replica);
-	tell_change(p->replica, &old);
+	update_blank(p->replica);
+	report_change(p->replica, &old);
 	p->replica->asked_ms = INT64_MIN;
-	/* What the last leader has told says nothing of what is left now. */
+	/* The previous leader's high watermark does not show which records have survived. */
 	p->replica->is_settled &= epoch == s->epoch;
 	if (p->log)
 		p->log->leader_epoch = s->epoch;
@@ -713,7 +716,7 @@ int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 	part_replica_touch(p->replica);
 	if (list_is_empty(&p->replica->changed))
 		list_put(&all->replicas_changed, &p->replica->changed);
-	/* A follower cannot wait for somebody to use it. */
+	/* A follower must open its log now, without waiting for a client. */
 	if (!p->log && !p->is_elsewhere && part_open_log(p, &why) == -EAGAIN)
 		all->missing = NULL;
 	return 0;
@@ -746,7 +749,7 @@ void parts_on_everywhere(struct parts *all)
 
 		list_remove(&pr->changed);
 		if (pr->part->log)
-			ask(pr);
+			send_fetch(pr);
 	}
 }
 

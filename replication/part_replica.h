@@ -1,10 +1,10 @@
 /*
- * A partition that is kept on several brokers: replication/core/replica.h decides, and here its
- * decisions meet the log, those who wait, and the messages to the others.
+ * A replicated partition. replication/core/replica.h makes the decisions, and this layer applies
+ * them to the log, to waiting requests and to the network.
  *
- * A follower has one fetch under way for each partition. The leader keeps it where it has nothing
- * new, and answers at the end of the round in which there is something: so all that was appended
- * in one round goes with one message.
+ * A follower has one fetch in flight per partition. If the leader has nothing new, it holds the
+ * fetch and responds at the end of the round in which something arrives. All appends of one round
+ * therefore go out in one message.
  */
 #ifndef TOPICFS_DAEMON_PART_REPLICA_H
 #define TOPICFS_DAEMON_PART_REPLICA_H
@@ -26,58 +26,59 @@ struct part_replica {
 	uint64_t serial;	   /* in all->replica_serials */
 	struct replica r;
 	struct list link;    /* all->replicas */
-	struct list due;     /* all->replicas_due: it is looked at at the end of the round */
+	struct list due;     /* all->replicas_due: to be processed at the end of the round */
 	struct list changed; /* all->replicas_changed */
-	int64_t full_ms;     /* when the disk, or an append, had no room last */
-	/* A leader's: the fetches that it has not answered yet, as replica.set.v. */
+	int64_t full_ms;     /* when the disk was last found to be full */
+	/* Leader: the pending fetches, indexed like replica.set.v. */
 	struct replica_fetch fetches[REPLICA_MAX];
 	bool is_waiting[REPLICA_MAX];
-	int64_t told_start[REPLICA_MAX]; /* where the log began when it was answered last */
-	bool has_invited;		 /* the followers of the present set */
-	struct list late;		 /* all->late: they are to be told of a watermark, */
-	int64_t late_us;		 /* since then */
-	/* A follower's: when it asked last; INT64_MIN: it has to ask. */
+	int64_t told_start[REPLICA_MAX]; /* log start in the last response to each follower */
+	bool has_invited;		 /* the current followers were prompted to fetch */
+	struct list late;		 /* all->late: a high watermark update is being delayed */
+	int64_t late_us;		 /* when that delay began */
+	/* Follower: the time of the last fetch (INT64_MIN: fetch now), and of the last log end
+	 * report. */
 	int64_t asked_ms, claimed_ms;
-	bool told_full;	      /* it has said that the disk here is */
-	int told_err;	      /* why records were not taken, as the log has it; 0: they were */
-	int64_t raised_start; /* where its log begins, or is about to */
+	bool told_full;	      /* the last fetch reported a full disk */
+	int told_err;	      /* the last logged error of appending fetched records, or 0 */
+	int64_t raised_start; /* the log start, including a raise in flight */
 	bool is_syncing;
 	bool is_far_behind; /* the leader has committed more: the next answer is due at once */
-	bool is_current;    /* a leader has told a watermark in this life, or this one leads */
-	bool is_settled;    /* ... and knew all that is committed */
+	bool is_current;    /* caught up with a high watermark in this run, or is the leader */
+	bool is_settled;    /* is_current, and that leader knew of all committed records */
 	bool was_settled;
-	bool is_cold; /* bytes that are to be sent are being read in */
-	/* Ends that the log had lately, and where they are: the watermark is one of them. */
+	bool is_cold; /* batches for a follower are being read from disk */
+	/* Recent log ends and their positions. The high watermark is usually one of them. */
 	struct {
 		int64_t offset;
 		uint64_t pos;
 	} ends[32];
 	unsigned end_cnt;
-	/* part_append_send.c: appends of this mount that are not answered, in the order of
-	 * sequences. */
+	/* For part_append_send.c: this mount's unacknowledged appends, in sequence order. */
 	struct list sendings;
 	uint32_t sequence; /* of the next record */
-	uint32_t id;	   /* of the last append, or question, that was sent */
+	uint32_t id;	   /* of the last append or wait request sent */
 	struct {
 		uint32_t ticket;
 		struct part_appended done;
-	} answers[64];		 /* what came of the last ones */
+	} answers[64];		 /* results of the most recent appends */
 	int64_t done_end;	 /* part_done_end() */
-	struct list answers_due; /* part_append_serve.c: a leader's: appends of others that wait */
+	struct list answers_due; /* for part_append_serve.c: the leader's pending responses */
 	/* part_read_barrier.c */
 	struct list unsure, askings;
-	unsigned unsure_since; /* parts.tended_cnt when it was last sure, or made progress */
-	bool is_given_up;      /* it took too long to become sure */
-	struct list lookings;  /* part_remote_serve.c: questions of brokers without a copy */
-	unsigned mend_turn, mend_tries; /* part_repair.c: whom it asked last; for the same offset */
+	unsigned unsure_since; /* parts.tended_cnt when it was last current or made progress */
+	bool is_given_up;      /* the read barrier has timed out */
+	struct list lookings;  /* for part_remote_serve.c: pending remote reads */
+	unsigned mend_turn, mend_tries; /* for part_repair.c: next peer; attempts at one offset */
 	int64_t mend_ms;
-	/* In sync was this broker with another data directory, and this one has not caught up. */
+	/* This broker was in sync with a previous data directory, and the new one has not caught
+	 * up. */
 	bool is_blank;
 	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
 	 * the leader epoch at that time. */
 	int64_t acked_end;
 	int32_t acked_epoch;
-	int64_t seen; /* the watermark that the view shows, and its position */
+	int64_t seen; /* the high watermark that the view shows, and its position */
 	uint64_t seen_pos;
 	/* A sync; a read for a follower, or a raise of the log start; a read for a remote reader.
 	 */
@@ -85,12 +86,12 @@ struct part_replica {
 	unsigned wait_cnt; /* outstanding operations */
 };
 
-/* How often what is due by the clock is looked for. */
+/* The interval at which timeouts are checked. */
 #define PARTS_TEND_MS 200
 /* A status file waits this long for other brokers. Then it reports the partition as stale. */
 #define PARTS_STATUS_MS 1000
 
-/* The epoch in an answer to nothing: the leader invites to ask it. */
+/* The epoch of an unsolicited, empty response, by which a leader prompts followers to fetch. */
 #define REPLICA_NOTHING (-1)
 
 /* part_replica_wait.c */
@@ -103,35 +104,35 @@ bool replica_wait_begin(struct part_replica *pr, int result);
 void replica_wait_release(struct part_replica *pr);
 
 /* part_replica.c */
-/* The watermark may have risen: readers see it, and those who wait are told. */
+/* Publishes the high watermark to readers and wakes waiters, if it has risen. */
 void part_replica_show(struct part_replica *pr);
-/* The log was opened. */
+/* Call after the log was opened. */
 void part_replica_opened(struct be_partition *p);
-/* Something was appended here. */
+/* Call after the leader has appended to the local log. */
 void part_replica_appended(struct be_partition *p);
-/* Takes NULL. Who waits is told err. */
+/* Accepts NULL. Waiting appends fail with err. */
 void part_replica_free(struct part_replica *pr, int err);
-/* It is looked at at the end of the round. */
+/* Schedules the replica for processing at the end of the round. */
 void part_replica_touch(struct part_replica *pr);
-/* Whether what stands before offset `end` of a leader's log is that safe. */
+/* Whether the leader's records before `end` are as durable as `until`. */
 bool part_replica_is_safe(const struct part_replica *pr, enum part_until until, int64_t end);
-/* Has the log synced, here and elsewhere, up to there. */
+/* Requests a sync up to `end` on this replica and on the followers. */
 void part_replica_want_stable(struct part_replica *pr, int64_t end);
 
-/* Removes the records before that offset, of those that are committed, from the log here. */
+/* Deletes the local records before this offset, but only committed ones. */
 MUST_CHECK int part_replica_raise_start(struct part_replica *pr, int64_t to);
 
 /* part_fetch_serve.c */
-/* The log was opened: looks at the fetches that came before. */
+/* Processes the fetches that arrived before the log was open. */
 void part_feed_begin(struct part_replica *pr);
-/* Answers those for which there is something. */
+/* Responds to the pending fetches for which there is something new. */
 void part_feed_step(struct part_replica *pr);
 
 /* part_read_barrier.c */
-/* What is known of the partition may have changed. */
+/* Reevaluates the read barrier after the partition's state may have changed. */
 void part_sure_look(struct part_replica *pr, bool has_risen);
 void part_sure_end(struct part_replica *pr);
-/* Whether the end that is known here is that of all that was answered. */
+/* Whether the view can be reported without waiting at the read barrier. */
 bool part_is_sure(const struct part_replica *pr);
 /* Whether the high watermark has been awaited for longer than a status file waits. */
 bool part_sure_is_stalled(const struct part_replica *pr);
@@ -153,21 +154,21 @@ void part_source_on_acked(struct part_replica *pr, int64_t end);
 void part_trim_step(struct parts *all);
 void parts_trim_free(struct parts *all);
 
-/* part_repair.c: asks another copy for what is damaged here. */
+/* part_repair.c: requests corrupt batches from another replica. */
 void part_mend_step(struct part_replica *pr);
 
 /* part_watermarks.c */
 void part_kept_load(struct parts *all);
-/* The watermark that was kept over the restart; 0: none; KEPT_BLANK: the copy was blank. */
+/* The high watermark saved by the previous run, 0 if none, or KEPT_BLANK for a blank replica. */
 #define KEPT_BLANK (-1)
 int64_t part_kept_find(const struct be_partition *p);
-/* The metadata log is committed and stable up to this entry. It is saved with the watermarks. */
+/* The metadata log is committed and durable up to this entry. It is saved with the watermarks. */
 void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term);
 /* The entry that the previous run saved. False: there is none. */
 bool part_kept_metadata(const struct parts *all, uint64_t *ret_index, uint64_t *ret_term);
-/* Saves them, now and then. */
+/* Saves the high watermarks periodically. */
 void part_kept_step(struct parts *all);
-/* False: the request is of another kind. */
+/* Handles a finished save. Returns false if the request is not a save. */
 bool part_kept_on_disk(struct parts *all, struct disk_req *req);
 
 /* part_append_send.c */
@@ -182,26 +183,26 @@ MUST_CHECK int part_send_numbered(struct be_partition *p, const struct append_he
 				  struct be_why *why);
 MUST_CHECK int part_send_wait(struct be_partition *p, enum part_until until,
 			      struct completion *token);
-/* Another broker leads now, or this one does. */
+/* The leader has changed: schedules all pending appends to be sent again. */
 void part_send_anew(struct part_replica *pr);
-/* The other broker knows now that it leads: what it did not take is sent again at once. */
+/* The leader now knows of its role: retries the appends that it turned away without delay. */
 void part_send_refused(struct part_replica *pr);
-/* Sends what is due, and tells those whose appends are safe here. */
+/* Sends the appends that are due, and acknowledges those that are durable enough. */
 void part_send_step(struct part_replica *pr);
 void part_send_free(struct part_replica *pr, int err);
 
 /* part_append_serve.c */
-/* As part_check(), where this broker leads. -EAGAIN: its disk is full, and another one is about to.
- */
+/* Like part_check(), for the leader. Returns -EAGAIN if its disk is full and another replica is
+ * about to take over. */
 MUST_CHECK int part_replica_check(const struct be_partition *p, struct be_why *why);
-/* Whether the disk is full. */
+/* Updates whether the local disk is considered full. */
 void part_replica_look_at_disk(struct part_replica *pr);
-/* There was no room for something. */
+/* Call after a write failed for lack of disk space. */
 void part_replica_on_full(struct part_replica *pr);
-/* A record as it is sent to a leader. */
+/* Encodes a record for sending to a leader. */
 void part_put_record(struct buf *b, const struct record *r);
-/* Takes an append into the log of this leader, or finds that it has it: *ret_end is the offset
- * behind it. Errors as struct append_answer has them. */
+/* Appends to the leader's log, or finds that the append is already stored. *ret_end is the offset
+ * after it. Errors are as in struct append_answer. */
 MUST_CHECK int part_lead_take(struct part_replica *pr, const struct append_head *h,
 			      const void *data, size_t len, struct part_appended *ret,
 			      int64_t *ret_end, struct be_why *why);
@@ -215,33 +216,33 @@ bool part_lead_must_confirm(int err);
 uint64_t part_lead_confirm(struct parts *all);
 bool part_lead_is_confirmed(const struct parts *all, uint64_t confirmation);
 void parts_confirm_step(struct parts *all);
-/* Answers those whose appends are safe. */
+/* Sends the pending responses whose appends are durable enough. */
 void part_lead_step(struct part_replica *pr);
-/* It leads no more, or anew: who waits asks the leader of now. */
+/* The leader epoch has ended: drops the pending responses. Senders retry with the new leader. */
 void part_lead_end(struct part_replica *pr);
 
 /* part_remote_serve.c */
-/* Bytes were read in. */
+/* Call after a disk read for a remote reader has finished. */
 void part_look_done(struct part_replica *pr);
-/* Answers those whose time has come. */
+/* Responds to the pending remote reads that are ready. */
 void part_look_step(struct part_replica *pr);
 void part_look_free(struct part_replica *pr);
 
-/* part_remote_read.c: what follows is for partitions with p->far */
-/* From now on it is read elsewhere; harmless where it is already. has_view: what could be read here
- * was all that is committed. -ENOMEM. */
+/* part_remote_read.c: for partitions that are read remotely (p->far) */
+/* Switches to remote reads. Harmless if repeated. has_view: the local view is valid as the initial
+ * remote view. Can fail with -ENOMEM. */
 MUST_CHECK int part_far_begin(struct be_partition *p, bool has_view);
-/* It is read here, or deleted. Harmless where it was read here. */
+/* Ends remote reads, for a switch to local reads or a deletion. Harmless if reads are local. */
 void part_far_free(struct be_partition *p);
-/* Asks what is due, and begins another round. */
+/* Sends the requests that are due, and starts a new round. */
 void part_far_step(struct parts *all);
-/* Now and then: somebody may wait for more. */
+/* Call periodically. Keeps the view up to date while readers wait for new records. */
 void part_far_tend(struct be_partition *p);
-/* Others lead, or live: all is asked anew. */
+/* The leader or the live brokers have changed: schedules all requests to be sent again. */
 void part_far_anew(struct be_partition *p);
 /* The metadata, or the set of reachable brokers, may have changed. */
 void part_far_on_set(struct be_partition *p);
-/* As part_fetch() where the last -EAGAIN was given here; else -ENOENT. */
+/* Like part_fetch() if a remote read caused the last -EAGAIN. Otherwise returns -ENOENT. */
 MUST_CHECK int part_far_fetch(struct parts *all, struct completion *token);
 /* Whether a request has had no response for PARTS_STATUS_MS. */
 bool part_far_is_slow(const struct be_partition *p);
@@ -249,7 +250,7 @@ bool part_far_is_slow(const struct be_partition *p);
 bool part_far_is_unconfirmed(const struct be_partition *p);
 /* The end of the view. Unlike part_view(), this does not start a watch for new records. */
 int64_t part_far_end(const struct be_partition *p);
-/* The calls of part.h. */
+/* The remote versions of the calls in part.h. */
 MUST_CHECK int part_far_open(struct be_partition *p, struct be_why *why);
 bool part_far_has_ends(const struct be_partition *p);
 const struct part_view *part_far_view(struct be_partition *p);
@@ -259,7 +260,7 @@ uint64_t part_far_work(const struct be_partition *p);
 MUST_CHECK int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
 			      struct part_bytes *ret, uint64_t *ret_next);
 MUST_CHECK int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret);
-/* The others, which only look. */
+/* The remaining calls, which return only numbers. */
 MUST_CHECK int part_far_look(struct be_partition *p, enum look_what what, const int64_t v[5],
 			     int64_t ret[3]);
 

@@ -1,6 +1,6 @@
 /*
  * A replica can be deleted while a sync or a read is outstanding. Those operations cannot be
- * cancelled, so the replica's memory, which holds their completions, stays until the last one ends.
+ * canceled, so the replica's memory, which holds their completions, stays until the last one ends.
  */
 #include "replication/part_replica.h"
 

@@ -1,7 +1,7 @@
 /*
- * Records that are deleted from the beginning of partitions. Where several brokers keep them the
- * leader removes them, and the others follow it. The broker that wants it asks until they are gone
- * here, too: to ask twice does no harm, so there is no answer.
+ * Deletes records from the start of partitions. In a replicated partition, the leader deletes them
+ * and the followers do the same. The request is idempotent and has no response: the requesting
+ * broker repeats it until its own view shows the new start.
  */
 #include "replication/part_replica.h"
 
@@ -11,11 +11,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A question that has had no effect for so long is asked again: it may be lost. */
-#define ASK_AGAIN_MS 200
+/* A request may be lost, so it is repeated at this interval until it takes effect. */
+#define RETRY_MS 200
 
-/* What one write wants. */
-struct trimming {
+/* The deletions that one write has requested. */
+struct trim_request {
 	struct list link; /* all->trimmings */
 	struct completion *token;
 	int64_t since_ms, asked_ms;
@@ -30,30 +30,30 @@ void part_on_trim(struct be_partition *p, int64_t offset)
 {
 	struct part_replica *pr = p->replica;
 
-	/* Who asks too early asks again. */
+	/* A request that comes too early is ignored. The sender repeats it. */
 	if (pr && part_is_led(p) && part_replica_raise_start(pr, offset))
 		pr->raised_start = 0;
 }
 
-/* Whether nothing of it is left here; else it is asked for, where that is due. */
-static bool is_gone(struct parts *all, uint64_t serial, int64_t offset, bool asks)
+/* Whether the records before offset are deleted. If not, and `sends` is set, sends the request. */
+static bool is_trimmed(struct parts *all, uint64_t serial, int64_t offset, bool sends)
 {
 	struct part_replica *pr = serials_find(&all->replica_serials, serial);
 	struct be_why why;
 
-	/* Deleted with its topic, it has no records either. */
+	/* A partition that was deleted with its topic has no records left. */
 	if (!pr || (pr->part->is_open && part_view(pr->part)->start >= offset))
 		return true;
-	if (asks && pr->part->far && part_far_open(pr->part, &why) == -EAGAIN)
+	if (sends && pr->part->far && part_far_open(pr->part, &why) == -EAGAIN)
 		all->far_missing = NULL;
-	if (asks && replica_leads(&pr->r))
+	if (sends && replica_leads(&pr->r))
 		part_on_trim(pr->part, offset);
-	else if (asks && pr->r.set.leader)
+	else if (sends && pr->r.set.leader)
 		all->events.trim(all->events.ctx, pr->part, pr->r.set.leader, offset);
 	return false;
 }
 
-static void finish(struct parts *all, struct trimming *t, int err, const struct be_why *why)
+static void finish(struct parts *all, struct trim_request *t, int err, const struct be_why *why)
 {
 	struct completion *token = t->token;
 
@@ -62,15 +62,15 @@ static void finish(struct parts *all, struct trimming *t, int err, const struct 
 	part_complete(all, token, err, why);
 }
 
-static void look_at(struct parts *all, struct trimming *t)
+static void step_request(struct parts *all, struct trim_request *t)
 {
-	bool asks = all->mono_ms - t->asked_ms >= ASK_AGAIN_MS;
+	bool sends = all->mono_ms - t->asked_ms >= RETRY_MS;
 	struct be_why why;
 	unsigned left = 0;
 
 	for (unsigned i = 0; i < t->cnt; i++)
-		left += !is_gone(all, t->v[i].serial, t->v[i].offset, asks);
-	if (asks)
+		left += !is_trimmed(all, t->v[i].serial, t->v[i].offset, sends);
+	if (sends)
 		t->asked_ms = all->mono_ms;
 	if (!left) {
 		finish(all, t, 0, NULL);
@@ -86,13 +86,13 @@ static void look_at(struct parts *all, struct trimming *t)
 void part_trim_step(struct parts *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->trimmings)
-		look_at(all, LIST_ENTRY(pos, struct trimming, link));
+		step_request(all, LIST_ENTRY(pos, struct trim_request, link));
 }
 
 static int begin(struct parts *all, const struct part_trim *v, unsigned cnt,
 		 struct completion *token)
 {
-	struct trimming *t = calloc(1, sizeof(*t) + cnt * sizeof(t->v[0]));
+	struct trim_request *t = calloc(1, sizeof(*t) + cnt * sizeof(t->v[0]));
 
 	if (!t)
 		return -ENOMEM;
@@ -109,9 +109,9 @@ static int begin(struct parts *all, const struct part_trim *v, unsigned cnt,
 	return -EINPROGRESS;
 }
 
-/* Of a broker that is alone. */
-static int trim_here(struct parts *all, const struct part_trim *v, unsigned cnt,
-		     struct completion *token, struct be_why *why)
+/* For a standalone broker. */
+static int trim_locally(struct parts *all, const struct part_trim *v, unsigned cnt,
+			struct completion *token, struct be_why *why)
 {
 	struct store_start *starts = calloc(cnt, sizeof(*starts));
 	bool was = part_may_block(all, true);
@@ -138,13 +138,13 @@ static int trim_here(struct parts *all, const struct part_trim *v, unsigned cnt,
 int parts_trim(struct parts *all, const struct part_trim *v, unsigned cnt, struct completion *token,
 	       struct be_why *why)
 {
-	return v->part->replica ? begin(all, v, cnt, token) : trim_here(all, v, cnt, token, why);
+	return v->part->replica ? begin(all, v, cnt, token) : trim_locally(all, v, cnt, token, why);
 }
 
 void parts_trim_free(struct parts *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->trimmings) {
 		list_remove(pos);
-		free(LIST_ENTRY(pos, struct trimming, link));
+		free(LIST_ENTRY(pos, struct trim_request, link));
 	}
 }

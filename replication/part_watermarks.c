@@ -1,11 +1,12 @@
 /*
- * High watermarks over a restart, in the file `watermarks`: what was committed is shown at once,
- * also where too few of the others are back to say so. Written every few seconds and at a clean
- * end; an older one shows less for a moment. -1 stands for a copy that is blank.
+ * Persists high watermarks in the file `watermarks`, so that a restarted broker can serve committed
+ * records at once, even without enough other replicas. The file is written every few seconds and at
+ * a clean shutdown. If it is outdated, the high watermark starts low and catches up. A watermark of
+ * -1 denotes a blank replica.
  *
  *    0  u32 magic "TFWM"    4  u32 version (1)    8  u32 count
  *   12  count times: u8[16] topic id, u32 partition, i64 watermark
- *       u64 XXH3-64 of all before
+ *       u64 XXH3-64 of all preceding bytes
  *
  * Two entries with a topic id of zeros describe the metadata log: partition 0 holds the index of
  * its last applied entry, and partition 1 the term of that entry.
@@ -18,10 +19,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define KEPT_MAGIC 0x4d574654U
-#define KEPT_PATH "watermarks"
-#define KEPT_ENTRY_LEN 28U
-#define KEPT_MS 5000
+#define WATERMARKS_MAGIC 0x4d574654U
+#define WATERMARKS_PATH "watermarks"
+#define ENTRY_LEN 28U
+#define SAVE_MS 5000
 /* The file is written this soon after a change of the metadata. */
 #define METADATA_MS 100
 
@@ -36,7 +37,7 @@ struct kept_save {
 
 static int write_file(struct disk *d, const struct buf *b)
 {
-	int fd, close_err, err = disk_open(d, KEPT_PATH ".new", DISK_CREATE, &fd);
+	int fd, close_err, err = disk_open(d, WATERMARKS_PATH ".new", DISK_CREATE, &fd);
 
 	if (err)
 		return err;
@@ -48,10 +49,10 @@ static int write_file(struct disk *d, const struct buf *b)
 	close_err = disk_close(d, fd);
 	if (!err)
 		err = close_err;
-	return err ? err : disk_rename(d, KEPT_PATH ".new", KEPT_PATH);
+	return err ? err : disk_rename(d, WATERMARKS_PATH ".new", WATERMARKS_PATH);
 }
 
-static void save_beside(struct disk *d, void *ctx)
+static void save_in_background(struct disk *d, void *ctx)
 {
 	struct kept_save *s = ctx;
 
@@ -75,7 +76,7 @@ static void encode(struct parts *all, struct buf *b)
 {
 	uint32_t cnt = 0;
 
-	buf_put_le32(b, KEPT_MAGIC);
+	buf_put_le32(b, WATERMARKS_MAGIC);
 	buf_put_le32(b, 1);
 	buf_put_le32(b, 0);
 	LIST_FOREACH(pos, &all->replicas) {
@@ -110,19 +111,19 @@ void part_kept_load(struct parts *all)
 	struct buf *b = &all->kept;
 	size_t len;
 
-	/* Without it less is shown for a moment. */
-	if (store_read_file(all->store, KEPT_PATH, b))
+	/* If the file cannot be read, the high watermarks start low and catch up. */
+	if (store_read_file(all->store, WATERMARKS_PATH, b))
 		return;
 	len = b->len > 20 ? b->len - 20 : 0;
-	if (len % KEPT_ENTRY_LEN || !len || le32_load(b->data) != KEPT_MAGIC ||
-	    le32_load(b->data + 4) != 1 || le32_load(b->data + 8) != len / KEPT_ENTRY_LEN ||
+	if (len % ENTRY_LEN || !len || le32_load(b->data) != WATERMARKS_MAGIC ||
+	    le32_load(b->data + 4) != 1 || le32_load(b->data + 8) != len / ENTRY_LEN ||
 	    le64_load(b->data + b->len - 8) != hash_xxh3(b->data, b->len - 8)) {
 		buf_reset(b);
 		return;
 	}
 	buf_consume(b, 12);
 	b->len = len;
-	qsort(b->data, len / KEPT_ENTRY_LEN, KEPT_ENTRY_LEN, compare);
+	qsort(b->data, len / ENTRY_LEN, ENTRY_LEN, compare);
 }
 
 static int64_t find_entry(const struct parts *all, const uint8_t id[16], uint32_t partition)
@@ -133,8 +134,7 @@ static int64_t find_entry(const struct parts *all, const uint8_t id[16], uint32_
 
 	memcpy(key, id, 16);
 	le32_store(key + 16, partition);
-	found = b->len ? bsearch(key, b->data, b->len / KEPT_ENTRY_LEN, KEPT_ENTRY_LEN, compare)
-		       : NULL;
+	found = b->len ? bsearch(key, b->data, b->len / ENTRY_LEN, ENTRY_LEN, compare) : NULL;
 	return found ? (int64_t)le64_load(found + 20) : 0;
 }
 
@@ -156,23 +156,25 @@ void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term)
 		return;
 	all->metadata_index = index;
 	all->metadata_term = term;
-	all->saved_ms = MIN(all->saved_ms, all->mono_ms - KEPT_MS + METADATA_MS);
+	all->saved_ms = MIN(all->saved_ms, all->mono_ms - SAVE_MS + METADATA_MS);
 }
 
 void part_kept_step(struct parts *all)
 {
 	struct kept_save *s;
 
-	if (all->saving || !has_news(all) || all->mono_ms - all->saved_ms < KEPT_MS)
+	if (all->saving || !has_news(all) || all->mono_ms - all->saved_ms < SAVE_MS)
 		return;
 	all->saved_ms = all->mono_ms;
 	s = calloc(1, sizeof(*s));
 	if (!s)
 		return;
 	encode(all, &s->bytes);
-	s->req = (struct disk_req){
-		.op = DISK_OP_CALL, .fd = -1, .call = save_beside, .buf = s, .owner = PART_OWNER
-	};
+	s->req = (struct disk_req){ .op = DISK_OP_CALL,
+				    .fd = -1,
+				    .call = save_in_background,
+				    .buf = s,
+				    .owner = PART_OWNER };
 	list_init(&s->req.link);
 	if (!buf_err(&s->bytes) && !disk_submit(all->disk, &s->req)) {
 		all->saving = s;
@@ -189,7 +191,7 @@ bool part_kept_on_disk(struct parts *all, struct disk_req *req)
 	if (!s || req != &s->req)
 		return false;
 	if (s->err)
-		LOG_AT(LOG_WARN, KEPT_PATH, s->err, "cannot be written");
+		LOG_AT(LOG_WARN, WATERMARKS_PATH, s->err, "cannot be written");
 	buf_fini(&s->bytes);
 	free(s);
 	all->saving = NULL;
@@ -212,8 +214,8 @@ void parts_keep(struct parts *all)
 	encode(all, &b);
 	r = buf_err(&b);
 	if (!r)
-		r = store_write_file(all->store, KEPT_PATH, b.data, b.len);
+		r = store_write_file(all->store, WATERMARKS_PATH, b.data, b.len);
 	if (r)
-		LOG_AT(LOG_WARN, KEPT_PATH, r, "cannot be written");
+		LOG_AT(LOG_WARN, WATERMARKS_PATH, r, "cannot be written");
 	buf_fini(&b);
 }

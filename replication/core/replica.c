@@ -2,12 +2,12 @@
 
 #include <errno.h>
 
-/* A proposal that was not heard of for so long is told again: it may be lost. */
+/* A proposal may be lost, so it is repeated at this interval. */
 #define REPEAT_MS 500
-/* So long, at most, the watermark waits for a copy that is not in sync but keeps pace. */
+/* The longest that the high watermark waits for a replica that keeps pace but is not in the ISR. */
 #define PACE_MS 500
 
-/* -1: it is none. */
+/* Returns the node's index, or -1 if it is not a member. */
 static int find_member(const struct replica_set *s, uint32_t node)
 {
 	for (unsigned i = 0; i < s->cnt; i++)
@@ -16,16 +16,16 @@ static int find_member(const struct replica_set *s, uint32_t node)
 	return -1;
 }
 
-/* Holds after every event. */
+/* Checks the invariants that hold after every event. */
 static void check(const struct replica *r)
 {
 	ERGO(r->end >= 0, r->start <= r->watermark && r->watermark <= r->end);
 	ERGO(replica_leads(r), find_member(&r->set, r->self) >= 0);
 }
 
-/* ---- Who keeps pace ---- */
+/* ---- Follower lag ---- */
 
-static bool has_goal(const struct replica_peer *p)
+static bool reached_goal(const struct replica_peer *p)
 {
 	return p->end >= p->goal_end && p->stable >= p->goal_stable;
 }
@@ -35,9 +35,9 @@ static int64_t time_for_goal(const struct replica *r, unsigned i)
 	return r->set.v[i].in_sync ? r->lag_ms : PACE_MS;
 }
 
-/* Members that are in sync in fact. The rest is dropped as soon as these are enough, and until
- * then nothing is appended. */
-static bool is_sound(const struct replica *r, unsigned i)
+/* Whether a member of the ISR is really in sync. The other members are dropped once there are
+ * enough healthy ones; until then, appends are rejected. */
+static bool is_healthy(const struct replica *r, unsigned i)
 {
 	const struct replica_member *m = &r->set.v[i];
 
@@ -50,7 +50,7 @@ unsigned replica_sound_cnt(const struct replica *r)
 	unsigned cnt = 0;
 
 	for (unsigned i = 0; i < r->set.cnt; i++)
-		cnt += is_sound(r, i);
+		cnt += is_healthy(r, i);
 	return cnt;
 }
 
@@ -59,28 +59,29 @@ static bool is_full(const struct replica *r, unsigned i)
 	return r->set.v[i].node == r->self ? r->is_full : r->peers[i].is_full;
 }
 
-/* Whether enough others are in sync. */
+/* Whether min.insync.replicas is met without this member. */
 static bool is_spare(const struct replica *r, unsigned i)
 {
-	return replica_sound_cnt(r) - is_sound(r, i) >= r->set.min_insync;
+	return replica_sound_cnt(r) - is_healthy(r, i) >= r->set.min_insync;
 }
 
-/* A new leader may know a lower watermark than the last one has told. It tells none until it has
- * committed all that it began with, which takes a moment, or for ever if there are too few. */
-static int64_t told_watermark(const struct replica *r)
+/* A new leader may know a lower high watermark than its predecessor reported. It reports none until
+ * it has committed its whole initial log. With too few replicas that would never happen, so it then
+ * reports the one that it knows. */
+static int64_t reported_watermark(const struct replica *r)
 {
 	if (r->watermark < r->elected_end && replica_sound_cnt(r) >= r->set.min_insync)
 		return -1;
 	return r->watermark;
 }
 
-/* Who has what he was to have is to have what there is now. */
+/* Gives each follower that has reached its target a new one: the current state of the log. */
 static void renew_goals(struct replica *r, int64_t now_ms)
 {
 	for (unsigned i = 0; i < r->set.cnt; i++) {
 		struct replica_peer *p = &r->peers[i];
 
-		if (r->set.v[i].node == r->self || !has_goal(p))
+		if (r->set.v[i].node == r->self || !reached_goal(p))
 			continue;
 		p->goal_end = r->end;
 		p->goal_stable = r->set.v[i].in_sync ? r->want_stable : r->end;
@@ -88,14 +89,15 @@ static void renew_goals(struct replica *r, int64_t now_ms)
 	}
 }
 
-/* ---- What the set has in common ---- */
+/* ---- High watermark ---- */
 
 /*
- * Counted are the members, also one that was only proposed: it may be a member already, and lead
- * next. And a copy that keeps pace: without waiting for it, it would be a moment behind for as long
- * as there is load, and never be taken back. It has to be stable for that, so this counts.
+ * The high watermark waits for the ISR, and for a replica proposed for it, which may already be a
+ * member and become the next leader. It also waits for a replica that keeps pace outside the ISR.
+ * Otherwise that replica would stay just behind under load and never rejoin. Rejoining requires
+ * synced records, so its synced offset is used.
  */
-static void settle(struct replica *r)
+static void advance_watermark(struct replica *r)
 {
 	int64_t end = r->end, stable = r->stable;
 	unsigned in_sync = 0;
@@ -113,7 +115,7 @@ static void settle(struct replica *r)
 		end = MIN(end, is_member ? p->end : p->stable);
 		stable = MIN(stable, p->stable);
 	}
-	/* What the only copy has is all there is. */
+	/* A partition with a single replica commits regardless of min.insync.replicas. */
 	if (in_sync < r->set.min_insync && r->set.cnt > 1)
 		return;
 	r->watermark = MAX(r->watermark, end);
@@ -121,7 +123,7 @@ static void settle(struct replica *r)
 	POST(r->synced <= r->watermark);
 }
 
-/* ---- Events of both ---- */
+/* ---- Events for both roles ---- */
 
 void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_t lag_ms)
 {
@@ -174,14 +176,14 @@ void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_
 	for (unsigned i = 0; i < s->cnt; i++)
 		r->peers[i] = peers[i];
 	r->set = *s;
-	/* These are older than the own registration, which took the leadership away. */
+	/* This metadata predates this broker's registration, which ended its leadership. */
 	if (replica_leads(r) && (me < 0 || s->v[me].incarnation != r->incarnation))
 		r->set.leader = 0;
 	if (is_new)
 		begin_epoch(r);
 	if (s->version != old.version)
 		r->proposed_ms = INT64_MIN;
-	settle(r);
+	advance_watermark(r);
 	renew_goals(r, now_ms);
 	check(r);
 }
@@ -189,15 +191,15 @@ void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_
 void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stable)
 {
 	PRE(start >= 0 && start <= end && stable <= end);
-	/* It was elected before its log was open. */
+	/* The replica was elected before its log was open. */
 	if (r->elected_end < 0)
 		r->elected_end = end;
 	r->start = start;
 	r->end = end;
 	r->stable = stable;
-	/* Only what is committed is removed at the start. */
+	/* Only committed records are deleted from the start of a log. */
 	r->watermark = MAX(start, MIN(r->watermark, end));
-	settle(r);
+	advance_watermark(r);
 	check(r);
 }
 
@@ -231,32 +233,32 @@ bool replica_wants_sync(const struct replica *r)
 bool replica_is_unsure(const struct replica *r)
 {
 	if (replica_leads(r))
-		return told_watermark(r) < 0;
+		return reported_watermark(r) < 0;
 	return r->watermark < r->end;
 }
 
 int replica_check(const struct replica *r, unsigned *ret_insync)
 {
-	unsigned with_room = 0, full = 0;
+	unsigned with_space = 0, full = 0;
 
 	if (!replica_leads(r))
 		return -EHOSTUNREACH;
 	for (unsigned i = 0; i < r->set.cnt; i++) {
 		const struct replica_member *m = &r->set.v[i];
 
-		with_room += is_sound(r, i) && !is_full(r, i);
+		with_space += is_healthy(r, i) && !is_full(r, i);
 		full += m->is_live && is_full(r, i);
 	}
 	*ret_insync = replica_sound_cnt(r);
-	if (with_room >= r->set.min_insync)
+	if (with_space >= r->set.min_insync)
 		return r->is_full ? -EAGAIN : 0;
-	return with_room + full >= r->set.min_insync ? -ENOSPC : -EROFS;
+	return with_space + full >= r->set.min_insync ? -ENOSPC : -EROFS;
 }
 
-/* ---- A leader ---- */
+/* ---- Leader ---- */
 
-/* The member who asks; -1: the fetch is void. */
-static int who_asks(const struct replica *r, const struct replica_fetch *f)
+/* Returns the index of the fetching member, or -1 if the fetch must be ignored. */
+static int find_fetcher(const struct replica *r, const struct replica_fetch *f)
 {
 	int i = find_member(&r->set, f->node);
 
@@ -266,8 +268,8 @@ static int who_asks(const struct replica *r, const struct replica_fetch *f)
 	return i;
 }
 
-/* What stood before the start of this log was committed, so it was the same. */
-static bool is_different(const struct replica *r, const struct replica_fetch *f, int32_t own_epoch)
+/* Records before the start of this log were committed, so they cannot have diverged. */
+static bool has_diverged(const struct replica *r, const struct replica_fetch *f, int32_t own_epoch)
 {
 	return f->end > r->end ||
 	       (f->end > r->start && f->last_epoch >= 0 && own_epoch != f->last_epoch);
@@ -277,7 +279,7 @@ bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fe
 		      int32_t own_epoch, int32_t cut_epoch, int64_t cut_end,
 		      struct replica_answer *ret)
 {
-	int i = who_asks(r, f);
+	int i = find_fetcher(r, f);
 	struct replica_peer *p;
 
 	if (i < 0)
@@ -288,7 +290,7 @@ bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fe
 					.watermark = -1,
 					.start = r->start,
 					.want_stable = r->want_stable };
-	if (is_different(r, f, own_epoch)) {
+	if (has_diverged(r, f, own_epoch)) {
 		ret->is_cut = true;
 		ret->cut_epoch = cut_epoch;
 		ret->cut_end = cut_end;
@@ -298,16 +300,17 @@ bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fe
 	p->end = f->end;
 	p->stable = MIN(f->stable, f->end);
 	p->is_full = f->is_full;
-	/* Who was late has to be well in time, or the others would wait for it again and again. */
-	if (has_goal(p))
+	/* A lagging follower must catch up in half the time, or it would stall writes
+	 * repeatedly. */
+	if (reached_goal(p))
 		p->is_late =
 			now_ms - p->goal_ms >= time_for_goal(r, (unsigned)i) / (p->is_late ? 2 : 1);
-	settle(r);
+	advance_watermark(r);
 	renew_goals(r, now_ms);
-	/* There is nothing that it does not have. */
-	if (has_goal(p))
+	/* A follower that also meets its new target has every record. */
+	if (reached_goal(p))
 		p->is_late = false;
-	ret->watermark = told_watermark(r);
+	ret->watermark = reported_watermark(r);
 	check(r);
 	return true;
 }
@@ -321,8 +324,9 @@ bool replica_is_fed(const struct replica *r, const struct replica_fetch *f)
 
 bool replica_has_news(const struct replica *r, const struct replica_fetch *f)
 {
-	return who_asks(r, f) < 0 || (r->end > f->end && replica_is_fed(r, f)) ||
-	       told_watermark(r) > f->watermark || r->want_stable > MAX(f->stable, f->want_stable);
+	return find_fetcher(r, f) < 0 || (r->end > f->end && replica_is_fed(r, f)) ||
+	       reported_watermark(r) > f->watermark ||
+	       r->want_stable > MAX(f->stable, f->want_stable);
 }
 
 bool replica_is_beside(const struct replica *r, const struct replica_fetch *f)
@@ -331,10 +335,9 @@ bool replica_is_beside(const struct replica *r, const struct replica_fetch *f)
 	       r->want_stable <= MAX(f->stable, f->want_stable);
 }
 
-/*
- * Everything that is committed or may be: what the log held at the election may have been
- * committed by the last leader. Stable, since a power loss of all the others may follow.
- */
+/* The follower needs every record that may be committed. That includes the leader's log at its
+ * election, which the previous leader may have committed. The records must be synced, because all
+ * other replicas may lose power next. */
 static bool has_caught_up(const struct replica *r, unsigned i)
 {
 	const struct replica_peer *p = &r->peers[i];
@@ -354,23 +357,23 @@ static bool is_to_join(const struct replica *r, unsigned i)
 
 static bool is_to_drop(const struct replica *r, unsigned i)
 {
-	return r->set.v[i].in_sync && (!is_sound(r, i) || r->peers[i].is_full) && is_spare(r, i);
+	return r->set.v[i].in_sync && (!is_healthy(r, i) || r->peers[i].is_full) && is_spare(r, i);
 }
 
-/* Who is to lead instead; set.cnt: nobody. */
-static unsigned find_heir(const struct replica *r)
+/* Returns the member that should take over from a leader with a full disk, or set.cnt. */
+static unsigned find_successor(const struct replica *r)
 {
-	unsigned heir = r->set.cnt, insync;
+	unsigned successor = r->set.cnt, insync;
 
 	if (replica_check(r, &insync) != -EAGAIN)
-		return heir;
+		return successor;
 	for (unsigned i = r->set.cnt; i-- > 0;)
-		if (is_sound(r, i) && !is_full(r, i) && r->peers[i].end >= 0)
-			heir = i;
-	return heir;
+		if (is_healthy(r, i) && !is_full(r, i) && r->peers[i].end >= 0)
+			successor = i;
+	return successor;
 }
 
-/* The member that the next change is about; set.cnt: there is none. */
+/* Returns the member to add to or drop from the ISR next, or set.cnt. */
 static unsigned find_change(const struct replica *r)
 {
 	unsigned i;
@@ -392,16 +395,17 @@ bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal 
 		return false;
 	renew_goals(r, now_ms);
 	for (i = 0; i < r->set.cnt; i++)
-		if (!has_goal(&r->peers[i]) && now_ms - r->peers[i].goal_ms >= time_for_goal(r, i))
+		if (!reached_goal(&r->peers[i]) &&
+		    now_ms - r->peers[i].goal_ms >= time_for_goal(r, i))
 			r->peers[i].is_late = true;
-	settle(r);
+	advance_watermark(r);
 	if (r->proposed_ms != INT64_MIN && now_ms - r->proposed_ms < REPEAT_MS)
 		return false;
 	r->proposed_ms = INT64_MIN;
 	*ret = (struct replica_proposal){ .epoch = r->set.epoch,
 					  .version = r->set.version,
 					  .what = REPLICA_LEAD };
-	i = find_heir(r);
+	i = find_successor(r);
 	if (i == r->set.cnt) {
 		i = find_change(r);
 		if (i == r->set.cnt)
@@ -423,12 +427,12 @@ int64_t replica_deadline(const struct replica *r)
 	if (!replica_leads(r))
 		return INT64_MAX;
 	for (unsigned i = 0; i < r->set.cnt; i++)
-		if (!r->peers[i].is_late && !has_goal(&r->peers[i]))
+		if (!r->peers[i].is_late && !reached_goal(&r->peers[i]))
 			at = MIN(at, r->peers[i].goal_ms + time_for_goal(r, i));
 	return at;
 }
 
-/* ---- A follower ---- */
+/* ---- Follower ---- */
 
 bool replica_fetch(const struct replica *r, int32_t last_epoch, struct replica_fetch *ret)
 {

@@ -1,24 +1,24 @@
 /*
- * One copy of a partition: leader or follower, the in-sync set, the high watermark.
+ * The state machine of one replica: its role, the in-sync replicas (ISR) and the high watermark. It
+ * does no I/O and reads no clock. The caller owns the log, and passes in the facts about it that a
+ * decision needs.
  *
- * A pure state machine, without I/O and clock. The log itself is the caller's: where a decision
- * depends on it, what the log says is an argument.
- *
- *   follower                                   leader
- *      │  fetch: my log ends at E, its last       │
- *      │  record is of epoch K, stable to S,      │  replica_on_fetch(): has it the same record
- *      │  I know the watermark W ────────────────▶│  there? No: "cut", and where epoch K ended
- *      │                                          │  here. Yes: it has all up to E, so the
- *      │◀──────────── batches from E on, watermark │  watermark may rise
+ *   follower                                  leader
+ *      │  fetch: log end E, last epoch K,       │
+ *      │  synced to S, high watermark W ───────▶│  replica_on_fetch(): do the logs match at E?
+ *      │                                        │  No: respond with where epoch K ended.
+ *      │                                        │  Yes: the follower has all records before E,
+ *      │◀────── batches from E, high watermark  │  so the high watermark may rise.
  *   replica_on_answer(), append, fetch again
  *
- * The *high watermark* is the end that may be read: the smallest end in the in-sync set. A writer
- * with acks=all is answered when it covers its records. The others have them then, and learn a
- * moment later that they are committed: who is asked for an end meanwhile waits for that
- * (replica_is_unsure()), so every mount in sync shows what was answered, and asks nobody.
+ * The *high watermark* is the end of the readable records: the smallest log end in the ISR. A write
+ * with acks=all is acknowledged when the high watermark covers it. The followers have the records
+ * by then, but learn a moment later that they are committed. A request for the end offset waits for
+ * that update (replica_is_unsure()). Every in-sync mount therefore shows all acknowledged writes
+ * without asking another broker.
  *
- * The rules were searched by a model, and each one that looks like a detail is there because a
- * record was lost or doubled without it: docs/cluster.md has them.
+ * The rules were tested with a model, which lost or duplicated a record without any one of them,
+ * however minor it looks. docs/replication.md explains them.
  */
 #ifndef TOPICFS_REPLICATION_REPLICA_H
 #define TOPICFS_REPLICATION_REPLICA_H
@@ -29,68 +29,69 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* What the metadata say of a partition. */
+/* A partition's replicas, according to the metadata. */
 struct replica_set {
 	uint32_t leader;  /* node; 0: none */
 	int32_t epoch;	  /* rises with each leader, and when a replica is added */
-	uint32_t version; /* rises with each change of v, but of is_live */
+	uint32_t version; /* rises with each change of v, except for is_live */
 	unsigned min_insync;
 	unsigned cnt;
 	struct replica_member {
 		uint32_t node;
-		uint64_t incarnation; /* of its registration: what an earlier one said is void */
+		/* of its registration; messages from earlier ones are ignored */
+		uint64_t incarnation;
 		bool in_sync;
-		bool is_marked; /* it may have lost something, and has not caught up since */
+		bool is_marked; /* it may have lost records, and has not caught up since */
 		bool is_live;
 	} v[REPLICA_MAX];
 };
 
-/* What a follower asks for. */
+/* A follower's fetch request. */
 struct replica_fetch {
 	uint32_t node;
 	uint64_t incarnation;
-	int32_t epoch; /* of the leader that it knows */
+	int32_t epoch; /* the leader epoch that the follower knows */
 	int64_t end;
 	int32_t last_epoch; /* of the record before end; -1: there is none */
-	int64_t stable;	    /* its log is on stable storage up to here */
+	int64_t stable;	    /* the follower's log is synced up to here */
 	int64_t watermark;
-	int64_t want_stable; /* it knows that somebody waits for this much to be so */
-	bool is_full;	     /* its disk is */
+	int64_t want_stable; /* the highest sync request that the follower has seen */
+	bool is_full;	     /* the follower's disk is full */
 };
 
-/* What a leader answers. */
+/* The leader's response to a fetch. */
 struct replica_answer {
-	int32_t epoch; /* as in the fetch, as are the next two: it counts for these only */
+	int32_t epoch; /* this and the next two echo the fetch, and must still match */
 	int64_t end;
 	int32_t last_epoch;
-	bool is_cut;	     /* the logs differ there: */
-	int32_t cut_epoch;   /* the newest epoch here that is not above last_epoch, */
-	int64_t cut_end;     /* and where it ended */
-	int64_t watermark;   /* -1: the leader does not tell one yet */
-	int64_t start;	     /* of the leader's log, */
-	uint64_t start_pos;  /* and its position, which the caller fills in */
-	int64_t want_stable; /* somebody waits for this much to be on stable storage; 0: nobody */
-	bool is_beside;	     /* the fetch waits on, for records: it is not to be sent again */
+	bool is_cut;	     /* the logs have diverged, so the follower must truncate */
+	int32_t cut_epoch;   /* the leader's newest epoch that is not above last_epoch */
+	int64_t cut_end;     /* the end offset of cut_epoch */
+	int64_t watermark;   /* -1: the leader does not report one yet */
+	int64_t start;	     /* of the leader's log */
+	uint64_t start_pos;  /* the position of start, filled in by the caller */
+	int64_t want_stable; /* a client waits for a sync up to here; 0: none */
+	bool is_beside;	     /* only an update: the fetch stays pending and must not be resent */
 };
 
-/* A change of the in-sync set, or of itself, that a leader wants. It is made if epoch and version
- * are still those of the set, also if the node has died meanwhile. */
+/* A leader's proposal to change the ISR or to transfer leadership. It takes effect if the epoch and
+ * version still match, even if the node has died in the meantime. */
 struct replica_proposal {
 	int32_t epoch;
-	uint32_t version; /* that it was decided on */
+	uint32_t version; /* of the set that the proposal is based on */
 	uint32_t node;
 	/* REPLICA_JOIN also says that a marked member has caught up. */
 	enum { REPLICA_JOIN, REPLICA_DROP, REPLICA_LEAD } what;
 };
 
-/* What a leader knows of a follower. */
+/* The leader's view of a follower. */
 struct replica_peer {
-	int64_t end, stable; /* as its last fetch said; -1: not known */
-	/* What it is to have next, and since when: the state of the log here at that time. */
+	int64_t end, stable; /* from its last fetch; -1: unknown */
+	/* The follower's next catch-up target: the state of the leader's log at goal_ms. */
 	int64_t goal_end, goal_stable, goal_ms;
-	bool is_late;	 /* it takes too long for that */
-	bool is_full;	 /* as its last fetch said */
-	bool is_pending; /* it was proposed to take it back, and it is counted already */
+	bool is_late;	 /* it did not reach the target in time */
+	bool is_full;	 /* from its last fetch */
+	bool is_pending; /* proposed for the ISR, and already treated as a member */
 };
 
 struct replica {
@@ -98,19 +99,19 @@ struct replica {
 	uint64_t incarnation; /* of self */
 	int64_t lag_ms;	      /* replica.lag.time.max.ms */
 	struct replica_set set;
-	struct replica_peer peers[REPLICA_MAX]; /* a leader's; as set.v */
-	int64_t start, end, stable;		/* of the own log; end -1: it is not open yet */
-	int64_t elected_end;			/* a leader's: of its log when it was elected */
+	struct replica_peer peers[REPLICA_MAX]; /* leader only; indexed like set.v */
+	int64_t start, end, stable;		/* of the local log; end is -1 until it is open */
+	int64_t elected_end;			/* leader only: the log end at its election */
 	int64_t watermark;
-	int64_t synced;	     /* a leader's: every member in sync has that much stable */
+	int64_t synced;	     /* leader only: all in-sync replicas have synced up to here */
 	int64_t want_stable; /* see struct replica_answer */
-	bool is_full;	     /* the own disk is */
-	int64_t proposed_ms; /* when the present proposal was told last; INT64_MIN: none is */
+	bool is_full;	     /* the local disk is full */
+	int64_t proposed_ms; /* when the pending proposal was last sent; INT64_MIN: none */
 };
 
-/* Nothing is known yet: neither metadata nor the log. */
+/* Initializes a replica that knows neither the metadata nor its log yet. */
 void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_t lag_ms);
-/* The metadata say something new. Sets of older versions are not given any more. */
+/* Applies new metadata. The caller must not pass an older version afterwards. */
 void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_ms);
 
 static inline bool replica_leads(const struct replica *r)
@@ -118,74 +119,83 @@ static inline bool replica_leads(const struct replica *r)
 	return r->set.leader == r->self;
 }
 
-/* The own log goes from start to end now, and is stable up to there: when it was opened, and after
- * appends, syncs, cuts and retention. */
+/* Reports the range of the local log and how far it is synced. Call it after opening the log, and
+ * after each append, sync, truncation and deletion by retention. */
 void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stable);
-/* What a leader's answer said, or what was kept over a restart: it counts as far as the own log
- * goes. */
+/* Raises the high watermark to a value from the leader or from the previous run, but not past the
+ * local log end. */
 void replica_on_watermark(struct replica *r, int64_t watermark);
-/* Whether the own log is to be synced now: somebody waits for that, or this copy is to be taken
- * back into the set, for which it has to be stable. */
+/* Whether to sync the local log now, because a client waits for that or because the replica must be
+ * synced to rejoin the ISR. */
 bool replica_wants_sync(const struct replica *r);
 
-/* Whether the own disk is full. A copy with such a disk neither leads nor is in sync, where there
- * are enough others. */
+/* Reports whether the local disk is full. A replica with a full disk gives up leadership and leaves
+ * the ISR, provided that enough others remain. */
 void replica_on_disk(struct replica *r, bool is_full);
 
-/* Whether more may be committed than the watermark says, so that a moment later it says more. */
+/* Whether records past the high watermark may be committed, so that it is about to rise. */
 bool replica_is_unsure(const struct replica *r);
 
 /*
- * Whether an append is taken now: 0; -EROFS: too few are in sync, with how many in *ret_insync;
- * -ENOSPC: there are enough, but too many disks are full; -EAGAIN: the own one is, and another
- * member is about to lead; -EHOSTUNREACH: another broker leads, or none.
+ * Checks whether an append is accepted now. Returns 0 or:
+ *
+ *   -EROFS         too few replicas are in sync; *ret_insync is their number
+ *   -ENOSPC        there are enough replicas, but too many have a full disk
+ *   -EAGAIN        the local disk is full, and another replica is about to become leader
+ *   -EHOSTUNREACH  this broker is not the leader
  */
 MUST_CHECK int replica_check(const struct replica *r, unsigned *ret_insync);
 
-/* ---- A leader ---- */
+/* ---- Leader ---- */
 
-/* Members that are in sync in fact: alive, whole and keeping pace. */
+/* The number of ISR members that are healthy: alive, not marked and not lagging. */
 unsigned replica_sound_cnt(const struct replica *r);
 /*
- * A fetch came. False: it is void (of another epoch or registration, or this one does not lead).
- * own_epoch: of this log's record before f->end, or of the next one where compaction has removed
- * that; -1: there is none, or the log ends before.
- * cut_epoch, cut_end: of f->last_epoch, as struct replica_answer has them (-1 and the log's start:
- * there is none); looked at only where own_epoch is not f->last_epoch.
- * Where the answer is no cut, the caller adds batches from f->end on, or from the log's start.
+ * Handles a fetch. Returns false if it must be ignored, because it has the wrong epoch or
+ * registration or this broker is not the leader.
+ *
+ * own_epoch is the epoch of the local record before f->end, or of the next record if compaction has
+ * removed that one. It is -1 if there is no such record or the log ends earlier. cut_epoch and
+ * cut_end describe f->last_epoch as in struct replica_answer (-1 and the log start if there is no
+ * such epoch). They are used only if own_epoch differs from f->last_epoch.
+ *
+ * Unless the response orders a truncation, the caller adds batches from f->end or from the log
+ * start.
  */
 bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fetch *f,
 		      int32_t own_epoch, int32_t cut_epoch, int64_t cut_end,
 		      struct replica_answer *ret);
-/* Whether a fetch that was kept, since there was nothing new, is to be given to replica_on_fetch()
- * again: there are batches, a watermark, something to be made stable, or it is void now. */
+/* Whether to pass a pending fetch to replica_on_fetch() again: there are new batches, a new high
+ * watermark or a sync request, or the fetch has become invalid. */
 bool replica_has_news(const struct replica *r, const struct replica_fetch *f);
-/* Whether it is sent records: for a full disk only where it is, or has to be, in sync. */
+/* Whether the follower gets records. With a full disk, only if it is in the ISR or needed there. */
 bool replica_is_fed(const struct replica *r, const struct replica_fetch *f);
-/* Whether that can be told beside, and the fetch goes on waiting: only the watermark is new. */
+/* Whether only the high watermark is new, so that it can be sent while the fetch stays pending. */
 bool replica_is_beside(const struct replica *r, const struct replica_fetch *f);
-/* The next change of the in-sync set that is wanted; each is told again every 500 ms until the
- * metadata have a newer version. Call it when something came, and at replica_deadline(). */
+/* Gets the next proposal, if any. A proposal is repeated every 500 ms until the metadata has a
+ * newer version. Call this after each event and at replica_deadline(). */
 bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal *ret);
-/* When replica_propose() wants to be asked again; INT64_MAX: not before something comes. */
+/* When to call replica_propose() again. INT64_MAX: not before the next event. */
 int64_t replica_deadline(const struct replica *r);
-/* Somebody waits until `end` is on stable storage everywhere. */
+/* Records that a client waits for all in-sync replicas to sync up to `end`. */
 void replica_want_stable(struct replica *r, int64_t end);
 
-/* ---- A follower ---- */
+/* ---- Follower ---- */
 
-/* What to ask the leader for now: after each answer, after each sync, when the metadata have
- * changed, and when no answer comes. last_epoch: of the own record before the end. False: there is
- * nobody to ask. */
+/* Builds the next fetch. Call it after each response, sync, metadata change and fetch timeout.
+ * last_epoch is the epoch of the last local record. Returns false if there is no leader to fetch
+ * from. */
 bool replica_fetch(const struct replica *r, int32_t last_epoch, struct replica_fetch *ret);
 /*
- * An answer came. -1: it is void. Else where the own log has to end first: it is cut to there. At
- * a->start nothing here is known to be the same: a log that is not empty there is emptied, and
- * begins anew there.
- * own_end is the end of the newest own epoch that is not above a->cut_epoch; the log's start: there
- * is none.
- * Then, if a->is_cut is false, the batches that came with it are appended, and replica_on_log() and
- * replica_on_watermark() called.
+ * Handles a fetch response. Returns -1 if it must be ignored, and otherwise the offset at which the
+ * local log must end; the caller truncates to it. If that is a->start, no local record is known to
+ * match the leader's, so the caller empties the log and restarts it there.
+ *
+ * own_end is the end of the newest local epoch that is not above a->cut_epoch, or the log start if
+ * there is none.
+ *
+ * If a->is_cut is false, the caller then appends the batches of the response, and calls
+ * replica_on_log() and replica_on_watermark().
  */
 int64_t replica_on_answer(struct replica *r, const struct replica_answer *a, int32_t last_epoch,
 			  int64_t own_end);

@@ -1,13 +1,13 @@
 /*
- * Appends that may come twice. The broker whose mount took a write is its *sender*, also where it
- * leads the partition itself: it keeps the append until it is answered, and sends it again where
- * the answer is lost, or another broker leads. Each sender numbers its records in a partition; the
- * log has these numbers, and by them the leader knows what it has.
+ * Deduplication of retried appends. The broker whose mount accepted a write is its *sender*, even
+ * if it is also the leader. The sender buffers the append until it is acknowledged, and retries if
+ * the response is lost or the leader changes. Each sender numbers its records per partition. The
+ * log stores these sequence numbers, so any leader can recognize a duplicate.
  *
- * A producer that resumes by `stat` (daemon/producers/producer.h) is a sender of its own, whose
- * numbers are those of its bytes. One broker speaks for all producers, and its appends name the
- * *term* for which it does; a leader that knows of a later term refuses them, so that nothing comes
- * late.
+ * A resumable producer (daemon/producers/producer.h) is a separate sender, whose sequence numbers
+ * are byte positions. One broker owns all resumable producers, and its appends carry the *term* of
+ * that ownership. A leader that knows a later term rejects them, which fences delayed appends from
+ * a previous owner.
  *
  * The leader checks sequence numbers against the table in store/sequences.h.
  */
@@ -31,30 +31,30 @@ enum append_origin {
 	APPEND_IDEMPOTENT,
 };
 
-/* An append on its way to a leader. */
+/* The header of an append that is sent to a leader. */
 struct append_head {
-	int32_t epoch;	   /* of the leader that is meant */
-	int64_t sender;	   /* a broker's life */
-	uint32_t id;	   /* of the message: the answer has it, too */
+	int32_t epoch;	   /* the leader epoch that the sender knows */
+	int64_t sender;	   /* identifies one run of a broker, or a producer */
+	uint32_t id;	   /* echoed in the response */
 	uint32_t sequence; /* of the first record */
-	uint32_t oldest;   /* what is below this the sender does not wait for any more */
-	uint32_t cnt;	   /* records; 0: only a question, whether all before it is safe */
-	int32_t term;	   /* it is about producers, by their owner of that term; -1: it is not */
+	uint32_t oldest;   /* the sender no longer waits for sequence numbers below this */
+	uint32_t cnt;	   /* number of records; 0: only wait for the earlier records */
+	int32_t term;	   /* the owner's term, for resumable producers; otherwise -1 */
 	enum append_origin origin;
 	uint16_t producer_epoch; /* of APPEND_IDEMPOTENT */
-	uint8_t until;		 /* enum part_until: when it is to be answered */
-	bool is_lines;		 /* the data is plain lines, else records */
+	uint8_t until;		 /* enum part_until: when to acknowledge */
+	bool is_lines;		 /* the data is plain lines, not encoded records */
 };
 
 struct append_answer {
 	int64_t sender;
 	uint32_t id;
-	/* 0; -EAGAIN: no leader, or another one; -ERANGE: records before it are missing; others:
-	 * refused, nothing is stored */
+	/* 0, -EAGAIN if this is not the leader, or -ERANGE if earlier records are missing. Any
+	 * other error is a rejection, and nothing was stored. */
 	int32_t err;
-	int64_t offset, timestamp_ms; /* of the first record; of a question: the log's end */
-	bool is_stamped;	      /* all have that timestamp */
-	char sentence[256];	      /* why it was refused, or "" */
+	int64_t offset, timestamp_ms; /* of the first record; if cnt was 0, offset is the log end */
+	bool is_stamped;	      /* all records got that timestamp */
+	char sentence[256];	      /* the error message, or "" */
 };
 
 #endif
