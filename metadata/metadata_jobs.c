@@ -1,6 +1,6 @@
 /*
- * What people want of a cluster: other brokers for a partition, brokers that come, are drained, or
- * go. A command is checked and noted here; what follows for the partitions is metadata_settle()'s.
+ * Administrative commands: reassign a partition, and add, drain or remove a broker. This file
+ * checks and records each command. metadata_settle() works out its effect on the partitions.
  */
 #include "base/name.h"
 #include "metadata/metadata_state.h"
@@ -8,10 +8,10 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* Refuses with another errno than EINVAL. */
+/* Rejects a command with an errno other than EINVAL. */
 #define REFUSE(err, ...) (sentence_refuse(ret_sentence, __VA_ARGS__), (err))
 
-/* What is done for each partition of all topics. */
+/* Iterates over all partitions of all topics. */
 #define EACH_PARTITION(md, t, p)                                                                   \
 	for (uint32_t t##_idx = 0; ((t) = topic_at(md, t##_idx)); t##_idx++)                       \
 		for ((p) = (t)->partitions; (p) < (t)->partitions + (t)->partition_cnt; (p)++)
@@ -35,7 +35,7 @@ uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node)
 	return cnt;
 }
 
-/* ---- Other brokers for a partition ---- */
+/* ---- Reassignment ---- */
 
 static unsigned node_cnt(const struct metadata_assign *a)
 {
@@ -46,7 +46,7 @@ static unsigned node_cnt(const struct metadata_assign *a)
 	return cnt;
 }
 
-static int check_keeper(const struct metadata *md, const struct metadata_partition *p,
+static int check_target(const struct metadata *md, const struct metadata_partition *p,
 			const struct metadata_assign *a, unsigned idx,
 			char ret_sentence[SENTENCE_MAX])
 {
@@ -90,7 +90,7 @@ static int check_assign(const struct metadata *md, const struct metadata_assign 
 	p = &t->partitions[a->partition];
 	all = p->replica_cnt;
 	for (unsigned i = 0; i < cnt; i++) {
-		int err = check_keeper(md, p, a, i, ret_sentence);
+		int err = check_target(md, p, a, i, ret_sentence);
 
 		if (err)
 			return err;
@@ -104,7 +104,7 @@ static int check_assign(const struct metadata *md, const struct metadata_assign 
 	return 0;
 }
 
-/* Puts a replica behind the others, with what was known of it. */
+/* Appends a replica to p, with the state that it had in `old`. */
 static void put_replica(struct metadata_partition *p, const struct metadata_partition *old,
 			uint32_t node, bool leaves)
 {
@@ -117,7 +117,7 @@ static void put_replica(struct metadata_partition *p, const struct metadata_part
 	p->leaving |= leaves ? bit : 0;
 }
 
-/* Those that are named in their order, and behind them the others, which are leaving. */
+/* The listed brokers come first, in order. The other replicas follow, and are leaving. */
 static void assign(struct metadata *md, const struct metadata_assign *a)
 {
 	const struct metadata_topic *t = metadata_topic(md, a->topic_id);
@@ -125,7 +125,7 @@ static void assign(struct metadata *md, const struct metadata_assign *a)
 	const struct metadata_partition old = *p;
 
 	*p = (struct metadata_partition){ .leader = old.leader,
-					  /* Who fetches must know that it is a replica. */
+					  /* A follower must know the new replica list. */
 					  .epoch = old.epoch + 1,
 					  .version = old.version + 1 };
 	for (unsigned i = 0; i < node_cnt(a); i++)
@@ -138,8 +138,9 @@ static void assign(struct metadata *md, const struct metadata_assign *a)
 
 /* ---- Brokers ---- */
 
-/* Whether all topics can have what was set for them with one broker less. */
-static int check_rest(const struct metadata *md, uint32_t node, char ret_sentence[SENTENCE_MAX])
+/* Checks that the topics' replication settings can still be met with one broker fewer. */
+static int check_remaining_brokers(const struct metadata *md, uint32_t node,
+				   char ret_sentence[SENTENCE_MAX])
 {
 	uint32_t left = metadata_keeper_cnt(md) - 1;
 	const struct metadata_topic *t;
@@ -188,8 +189,9 @@ static int check_add(const struct metadata *md, const struct metadata_cmd *cmd,
 	return 0;
 }
 
-/* Whether others have all that was acknowledged, where this broker never returns. */
-static int check_copies(const struct metadata *md, uint32_t node, char ret_sentence[SENTENCE_MAX])
+/* Checks that other replicas have every acknowledged record, in case this broker never returns. */
+static int check_other_replicas(const struct metadata *md, uint32_t node,
+				char ret_sentence[SENTENCE_MAX])
 {
 	const struct metadata_partition *p;
 	const struct metadata_topic *t;
@@ -218,8 +220,8 @@ static int check_remove(const struct metadata *md, const struct metadata_broker 
 			-EBUSY,
 			"broker %u is up and hosts replicas of %u partition%s: drain it first",
 			b->node, kept, kept == 1 ? "" : "s");
-	err = b->duty == DUTY_KEEPS ? check_rest(md, b->node, ret_sentence) : 0;
-	return err ? err : check_copies(md, b->node, ret_sentence);
+	err = b->duty == DUTY_KEEPS ? check_remaining_brokers(md, b->node, ret_sentence) : 0;
+	return err ? err : check_other_replicas(md, b->node, ret_sentence);
 }
 
 int metadata_check_job(const struct metadata *md, const struct metadata_cmd *cmd,
@@ -246,7 +248,7 @@ int metadata_check_job(const struct metadata *md, const struct metadata_cmd *cmd
 		return check_remove(md, b, ret_sentence);
 	if (b->duty == DUTY_AWAITED)
 		return sentence_refuse(ret_sentence, "broker %u has not joined yet", b->node);
-	return b->duty == DUTY_KEEPS ? check_rest(md, b->node, ret_sentence) : 0;
+	return b->duty == DUTY_KEEPS ? check_remaining_brokers(md, b->node, ret_sentence) : 0;
 }
 
 static void add(struct metadata *md, const struct metadata_cmd *cmd)
@@ -324,7 +326,8 @@ void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd)
 		struct metadata_assign a;
 
 		metadata_get_assign(cmd, i, &a);
-		/* Together they may be too much for one partition. */
+		/* Check again, because several assignments together may exceed the replica
+		 * limit. */
 		if (!check_assign(md, &a, sentence))
 			assign(md, &a);
 	}

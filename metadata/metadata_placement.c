@@ -1,10 +1,10 @@
 /*
- * Which brokers get the replicas of a partition.
+ * Chooses the brokers for a partition's replicas.
  *
- * They take turns, so that each gets its share of replicas and of leaders. Replicas stand on
- * different racks as far as there are such; a broker without a rack is taken for one of its own.
- * Those of the broker's own topics take no turns: one broker leads all partitions of one, and so
- * coordinates all consumer groups.
+ * Brokers are chosen round-robin, so that each gets its share of replicas and leaders. Replicas go
+ * to different racks if possible. A broker without a rack is treated as a rack of its own. Internal
+ * topics do not rotate: one broker leads all partitions of such a topic, and therefore coordinates
+ * all consumer groups.
  */
 #include "base/name.h"
 #include "metadata/metadata_state.h"
@@ -18,8 +18,8 @@ uint32_t metadata_keeper_cnt(const struct metadata *md)
 	return cnt;
 }
 
-/* The idx-th of those that keep partitions; idx counts round and round. */
-static const struct metadata_broker *keeper_at(const struct metadata *md, uint32_t idx)
+/* The idx-th broker that can host replicas. idx wraps around. */
+static const struct metadata_broker *eligible_at(const struct metadata *md, uint32_t idx)
 {
 	const struct metadata_broker *b = md->brokers;
 
@@ -30,7 +30,7 @@ static const struct metadata_broker *keeper_at(const struct metadata *md, uint32
 	}
 }
 
-/* With a replica that stays. */
+/* Whether b shares a rack with a replica that is not leaving. */
 static bool shares_rack(const struct metadata *md, const struct metadata_partition *p,
 			const struct metadata_broker *b)
 {
@@ -46,9 +46,9 @@ uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)
 	return topic_name_is_internal(t->name) ? 0 : md->turn++;
 }
 
-/* How little a broker suits as the next replica: 0 is best, 3 is impossible. */
-static unsigned misfit(const struct metadata *md, const struct metadata_partition *p,
-		       const struct metadata_broker *b)
+/* Rates a broker for the next replica: 0 is best, and 3 is impossible. */
+static unsigned penalty(const struct metadata *md, const struct metadata_partition *p,
+			const struct metadata_broker *b)
 {
 	uint8_t bit = metadata_replica(p, b->node);
 
@@ -57,8 +57,8 @@ static unsigned misfit(const struct metadata *md, const struct metadata_partitio
 	return shares_rack(md, p, b);
 }
 
-/* Whoever looks at n brokers in steps of that meets each once, and next to one that does not suit
- * none of its rack, which often stands together. */
+/* A step that visits each of n brokers once. It is large, because neighbors in the list often share
+ * a rack. */
 static uint32_t stride(uint32_t n)
 {
 	uint32_t step = MAX(n * 5 / 8, 1U), a, b;
@@ -84,8 +84,8 @@ uint32_t metadata_next_broker(struct metadata *md, const struct metadata_topic *
 	unsigned least = 3;
 
 	for (uint32_t i = 0; i < cnt && least; i++) {
-		const struct metadata_broker *b = keeper_at(md, turn % cnt + i * step);
-		unsigned m = misfit(md, p, b);
+		const struct metadata_broker *b = eligible_at(md, turn % cnt + i * step);
+		unsigned m = penalty(md, p, b);
 
 		if (m >= least)
 			continue;
@@ -96,10 +96,8 @@ uint32_t metadata_next_broker(struct metadata *md, const struct metadata_topic *
 	return best->node;
 }
 
-/*
- * The first replicas take turns over all brokers, and with each round the others stand in another
- * order behind them, so that what one broker led is spread when it dies.
- */
+/* The first replica rotates over all brokers. The order of the other replicas changes with each
+ * rotation, so that a failed broker's leaderships are spread over several brokers. */
 void metadata_choose_replicas(struct metadata *md, const struct metadata_topic *t,
 			      struct metadata_partition *p)
 {
@@ -110,15 +108,15 @@ void metadata_choose_replicas(struct metadata *md, const struct metadata_topic *
 	PRE(cnt);
 	first = turn % cnt;
 	round = turn / cnt;
-	step = *keeper_at(md, first)->rack ? stride(MAX(cnt - 1, 1U)) : 1;
-	p->replicas[p->replica_cnt++] = keeper_at(md, first)->node;
-	/* The second time those on racks that are taken, too. */
+	step = *eligible_at(md, first)->rack ? stride(MAX(cnt - 1, 1U)) : 1;
+	p->replicas[p->replica_cnt++] = eligible_at(md, first)->node;
+	/* The second pass also accepts racks that are already used. */
 	for (unsigned worst = 0; worst < 2; worst++)
 		for (uint32_t i = 0; i + 1 < cnt && p->replica_cnt < factor; i++) {
-			uint32_t behind = 1 + (round + i * step) % (cnt - 1);
-			const struct metadata_broker *b = keeper_at(md, first + behind);
+			uint32_t distance = 1 + (round + i * step) % (cnt - 1);
+			const struct metadata_broker *b = eligible_at(md, first + distance);
 
-			if (misfit(md, p, b) <= worst)
+			if (penalty(md, p, b) <= worst)
 				p->replicas[p->replica_cnt++] = b->node;
 		}
 }

@@ -1,20 +1,21 @@
 /*
- * Who keeps and leads which partition of a cluster.
+ * The replicas, ISR and leader of each partition in a cluster.
  *
- * Commands only say what happened: a broker has started, its session has ended, a replica has
- * caught up, a topic wants more replicas. What follows for the partitions is worked out here, and
- * so comes out the same for everybody who applies the command. The rules are in
- * metadata_settle(), which each partition that is concerned goes through.
+ * A command records only an event: a broker has started, its session has ended, a replica has
+ * caught up, or a topic needs more replicas. This file derives the effect on the partitions, so
+ * every broker that applies the command gets the same result. The rules are in metadata_settle(),
+ * which runs on each affected partition.
  *
- * A replica that is to go elsewhere is *leaving*: it stays, and may even lead, until as many others
- * are in sync as there are to be replicas.
+ * A replica that is being moved is *leaving*. It stays, and may even lead, until replication.factor
+ * other replicas are in sync.
  *
- * Who is in sync has all that was acknowledged. So leaders come from the in-sync set, and it only
- * shrinks where enough members are left that are live and unmarked. A replica is *marked* when it
- * starts and may have lost records; it is whole again when the partition's leader says that it has
- * caught up. What a leader says names the epoch and version that it knew, and is void with others.
+ * An in-sync replica has every acknowledged record. Leaders are therefore elected from the ISR, and
+ * the ISR shrinks only if enough live, unmarked members remain. A replica is *marked* if it may
+ * have lost records when it starts. The mark is cleared when the leader reports that it has caught
+ * up. A leader's report carries the epoch and version that it knew, and is ignored if either has
+ * changed.
  *
- * Some of the rules look like details: a model of all this lost records without them.
+ * Some rules look minor, but a model of this protocol lost records without them.
  */
 #include "base/fund.h"
 #include "base/name.h"
@@ -22,7 +23,7 @@
 
 #include <stdio.h>
 
-/* Replicas of a partition where neither its topic nor the number of brokers says less. */
+/* The default replication factor, if there are that many brokers. */
 #define FACTOR_DEFAULT 3U
 
 static unsigned cnt_of(uint8_t set)
@@ -35,7 +36,7 @@ static uint8_t all_of(const struct metadata_partition *p)
 	return (uint8_t)((1U << p->replica_cnt) - 1);
 }
 
-/* ---- What may be known of a partition ---- */
+/* ---- Queries ---- */
 
 unsigned metadata_factor(const struct metadata *md, const struct metadata_topic *t)
 {
@@ -52,8 +53,8 @@ static unsigned staying_cnt(const struct metadata_partition *p)
 	return cnt_of(all_of(p) & (uint8_t)~p->leaving);
 }
 
-/* More than half. A replica that was never in sync does not count, so growing never makes a topic
- * read-only; nor does one for which another one is leaving. */
+/* The default is a majority. Replicas that were never in sync are not counted, so adding replicas
+ * never makes a topic read-only. A leaving replica and its replacement count as one. */
 static unsigned min_insync(const struct metadata_topic *t, const struct metadata_partition *p)
 {
 	return t->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1
@@ -82,7 +83,7 @@ uint8_t metadata_replica(const struct metadata_partition *p, uint32_t node)
 	return 0;
 }
 
-/* Those of the set that have a session. */
+/* The members of the set whose brokers have a session. */
 static uint8_t live(const struct metadata *md, const struct metadata_partition *p, uint8_t set)
 {
 	for (unsigned i = 0; i < p->replica_cnt; i++)
@@ -99,28 +100,28 @@ uint8_t metadata_fit(const struct metadata *md, const struct metadata_partition 
 uint8_t metadata_electable(const struct metadata *md, const struct metadata_partition *p)
 {
 	uint8_t fit = metadata_fit(md, p);
-	bool has_whole = p->in_sync & ~p->marked; /* it is down, or fit */
+	bool has_unmarked = p->in_sync & ~p->marked; /* that member is either down or in `fit` */
 
-	return fit ? fit : live(md, p, has_whole ? p->in_sync : all_of(p));
+	return fit ? fit : live(md, p, has_unmarked ? p->in_sync : all_of(p));
 }
 
-/* ---- Changes of one partition ---- */
+/* ---- Changes to one partition ---- */
 
-static void appoint(struct metadata_partition *p, uint32_t node)
+static void set_leader(struct metadata_partition *p, uint32_t node)
 {
 	p->leader = node;
 	p->epoch++;
 	p->version++;
 }
 
-static void take_in(struct metadata_partition *p, uint8_t bit)
+static void add_to_isr(struct metadata_partition *p, uint8_t bit)
 {
 	p->in_sync |= bit;
 	p->joined |= bit;
 	p->marked &= (uint8_t)~bit;
 }
 
-/* The sets with a place for a replica more at idx, and without the one that stood there. */
+/* widen() inserts a clear bit at idx, and narrow() removes the bit at idx. */
 static uint8_t widen(uint8_t set, unsigned idx)
 {
 	uint8_t before = set & (uint8_t)((1U << idx) - 1);
@@ -135,7 +136,7 @@ static uint8_t narrow(uint8_t set, unsigned idx)
 	return (uint8_t)(before | (set >> (idx + 1) << idx));
 }
 
-/* The epoch rises, too: who fetches must know that it is a replica. */
+/* The epoch rises too, because a follower must know the new replica list before it fetches. */
 static void add_replica(struct metadata_partition *p, uint32_t node, unsigned idx)
 {
 	PRE(p->replica_cnt < REPLICA_MAX && idx <= p->replica_cnt);
@@ -164,8 +165,8 @@ void metadata_drop_replica(struct metadata_partition *p, unsigned idx)
 	p->version++;
 }
 
-/* Where the next of the replicas that are missing stands: in the place of one that leaves, so that
- * its share of leaders comes along. */
+/* The index for the next missing replica. It takes the position of a leaving one, and so inherits
+ * that one's share of leaders. */
 static unsigned next_place(const struct metadata_partition *p, unsigned missing)
 {
 	unsigned leaving = cnt_of(p->leaving);
@@ -176,7 +177,7 @@ static unsigned next_place(const struct metadata_partition *p, unsigned missing)
 	return p->replica_cnt;
 }
 
-/* One more that stays. False: there is no room before another one has left. */
+/* Adds one staying replica. Returns false if the list is full until another replica has left. */
 static bool add_missing(struct metadata *md, const struct metadata_topic *t,
 			struct metadata_partition *p, unsigned missing)
 {
@@ -194,7 +195,7 @@ static bool add_missing(struct metadata *md, const struct metadata_topic *t,
 	return true;
 }
 
-/* Whether a partition can do without that replica, which does not lead. */
+/* Whether the partition can do without this replica, which must not be the leader. */
 static bool is_spare(const struct metadata *md, const struct metadata_topic *t,
 		     const struct metadata_partition *p, unsigned idx)
 {
@@ -209,7 +210,7 @@ static bool is_spare(const struct metadata *md, const struct metadata_topic *t,
 	       (!(p->in_sync >> idx & 1) || fit >= min_insync(t, &without));
 }
 
-/* Gives up the last replica that is not needed. False: all are. */
+/* Drops the last replica that is not needed. Returns false if all are needed. */
 static bool drop_spare(const struct metadata *md, const struct metadata_topic *t,
 		       struct metadata_partition *p)
 {
@@ -229,21 +230,21 @@ void metadata_settle(struct metadata *md, const struct metadata_topic *t,
 	uint8_t fit = metadata_fit(md, p);
 	bool has_room = true;
 
-	/* The first replica that can leads, where the leader is gone; or nobody. */
+	/* If the leader has failed, elect the first eligible replica, or none. */
 	if (!(fit & metadata_replica(p, p->leader)) && (fit || p->leader)) {
 		uint8_t staying = fit & (uint8_t)~p->leaving;
 
-		appoint(p, fit ? p->replicas[__builtin_ctz(staying ? staying : fit)] : 0);
+		set_leader(p, fit ? p->replicas[__builtin_ctz(staying ? staying : fit)] : 0);
 	}
 
-	/* There are as many replicas as are wanted. */
+	/* Add and drop replicas to match the replication factor. */
 	do {
 		while (staying_cnt(p) < factor && has_room)
 			has_room = add_missing(md, t, p, factor - staying_cnt(p));
 		has_room = p->replica_cnt > factor && p->leader && drop_spare(md, t, p);
 	} while (has_room);
 
-	/* Who is dead or marked holds up nobody, where enough others are in sync. */
+	/* Drop dead and marked members from the ISR if enough others are in sync. */
 	fit = metadata_fit(md, p);
 	if (fit != p->in_sync && cnt_of(fit) >= min_insync(t, p)) {
 		p->in_sync = fit;
@@ -261,7 +262,7 @@ static void place(struct metadata *md, const struct metadata_topic *t, struct me
 	else
 		p->in_sync = all_of(p);
 	p->joined = p->in_sync;
-	/* Before there was a cluster records were stamped with terms, and epochs never fall. */
+	/* A standalone broker stamped records with its term, and epochs must never decrease. */
 	p->epoch = (int32_t)md->applied_term;
 }
 
@@ -283,8 +284,9 @@ static struct metadata_topic *topic_at(struct metadata *md, uint32_t idx)
 	return CONTAINER_OF(md->topics.entries[idx], struct metadata_topic, entry);
 }
 
-/* The first one: it has everything that there is. Whoever registered before kept nothing here. */
-static void found(struct metadata *md, const struct metadata_cmd *cmd)
+/* Creates the cluster with its first broker, which has all data. Earlier registrations hold no
+ * replicas, so they are dropped. */
+static void create_cluster(struct metadata *md, const struct metadata_cmd *cmd)
 {
 	md->is_cluster = true;
 	md->broker_cnt = 0;
@@ -299,13 +301,13 @@ void metadata_take_share(struct metadata *md, const struct metadata_topic *t,
 	if (b->duty != DUTY_KEEPS || staying_cnt(p) >= metadata_factor(md, t) ||
 	    p->replica_cnt == REPLICA_MAX)
 		return;
-	/* It is to lead its share of the old partitions. */
+	/* Vary the position, so that the broker leads its share of the existing partitions. */
 	add_replica(p, b->node,
 		    topic_name_is_internal(t->name) ? p->replica_cnt
 						    : md->turn++ % (p->replica_cnt + 1));
 }
 
-/* What a broker that starts means for a partition. */
+/* Updates a partition for a broker that has started. */
 static void start_replica(struct metadata *md, const struct metadata_topic *t,
 			  struct metadata_partition *p, uint32_t node, bool has_lost)
 {
@@ -315,7 +317,7 @@ static void start_replica(struct metadata *md, const struct metadata_topic *t,
 		p->version++;
 		p->marked |= has_lost ? bit : 0;
 		if (p->leader == node)
-			appoint(p, 0);
+			set_leader(p, 0);
 	} else {
 		metadata_take_share(md, t, p, metadata_broker(md, node));
 	}
@@ -334,7 +336,7 @@ static void join(struct metadata *md, const struct metadata_cmd *cmd)
 		for (uint32_t k = 0; k < t->partition_cnt; k++) {
 			struct metadata_partition *p = &t->partitions[k];
 
-			/* Nobody has what the only replica has lost. */
+			/* A sole replica is not marked, because no other has the lost records. */
 			start_replica(md, t, p, cmd->node,
 				      is_other_disk || (cmd->may_have_lost && p->replica_cnt > 1));
 		}
@@ -353,7 +355,7 @@ static void end_session(struct metadata *md, const struct metadata_cmd *cmd)
 	}
 }
 
-/* False: it is void, or would leave too few members. */
+/* Returns false if the change is outdated or would leave too few members. */
 static bool change_insync(struct metadata *md, uint32_t leader, const struct metadata_insync *c)
 {
 	struct metadata_topic *t = metadata_topic(md, c->topic_id);
@@ -368,8 +370,8 @@ static bool change_insync(struct metadata *md, uint32_t leader, const struct met
 	    c->node == leader || !bit)
 		return false;
 	if (c->what == METADATA_INSYNC_JOIN) {
-		/* Also one that has died since: the leader counts it from the proposal on. */
-		take_in(p, bit);
+		/* Accept even a replica that has died since. The leader already counts it. */
+		add_to_isr(p, bit);
 	} else {
 		if (cnt_of(metadata_fit(md, p) & (uint8_t)~bit) < min_insync(t, p))
 			return false;
@@ -386,12 +388,12 @@ static void lead(struct metadata *md, const struct metadata_cmd *cmd, struct met
 	struct metadata_partition *p = &t->partitions[cmd->partition];
 	uint8_t bit = metadata_replica(p, cmd->node);
 
-	/* The others may have what this one has not: they are copies again when they have caught
-	 * up. */
+	/* After an unclean election the other replicas may have diverged. They rejoin the ISR when
+	 * they have caught up. */
 	if (cmd->kind == METADATA_ELECT && !(metadata_fit(md, p) & bit))
 		p->in_sync = p->joined = 0;
-	take_in(p, bit);
-	appoint(p, cmd->node);
+	add_to_isr(p, bit);
+	set_leader(p, cmd->node);
 	metadata_settle(md, t, p);
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
 	ret->partition_cnt = ret->old_partition_cnt = t->partition_cnt;
@@ -407,7 +409,7 @@ void metadata_move_cluster(struct metadata *md, const struct metadata_cmd *cmd,
 		if (md->is_cluster)
 			join(md, cmd);
 		else
-			found(md, cmd);
+			create_cluster(md, cmd);
 		ret->placements = true;
 		break;
 	case METADATA_DOWN:

@@ -1,7 +1,7 @@
 /*
- * The majority of a cluster is lost for good: what one broker knows becomes the metadata of a
- * broker that is alone. Topics and groups stay, with their settings; who kept and led what is
- * forgotten, as if there had never been a cluster. So a new one grows from it as from any broker.
+ * Converts one broker's metadata to that of a standalone broker, after a cluster has permanently
+ * lost its majority. Topics, groups and their settings are retained. Replica placement and
+ * leadership are discarded, so a new cluster can grow from this broker as from any standalone one.
  */
 #include "metadata/metadata_state.h"
 
@@ -18,7 +18,7 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 		free(t->partitions);
 		t->partitions = NULL;
 	}
-	/* What comes next is stamped with a higher term, and epochs never fall. */
+	/* Continue from the highest epoch, because epochs must never decrease. */
 	md->applied_term = MAX(md->applied_term, term);
 	md->applied_index++;
 	md->generation++;

@@ -1,13 +1,15 @@
 /*
- * Subjects and the versions of their schemas. What a schema means is not known here: whoever
- * proposes one has checked it, against the newest version that he knew, and says which one that
- * was.
+ * Subjects and their schema versions. Schemas are opaque here. The proposer checks a schema against
+ * the latest version that it knows, and names that version in the command.
  *
- * In a snapshot: u32 last id, u32 count, subjects in the order of names:
+ * Snapshot format: u32 last id, u32 count, then the subjects, sorted by name:
+ *
  *     str8 name, u64 serial, u32 uid, u32 gid, u16 mode, i64 created, i64 changed,
- *     u8 compatibility, u32 count, schemas in the order of versions:
+ *     u8 compatibility, u32 count, then the schemas, sorted by version:
  *         u32 version, u32 id, u8 format, i64 created, u32 length, text
- * From snapshot version 6 on: u32 count, soft-deleted versions in the order of serials:
+ *
+ * Since snapshot version 6: u32 count, then the soft-deleted versions, sorted by serial:
+ *
  *     u64 serial, str8 subject, u32 uid, u32 gid, u16 mode, the schema as above
  */
 #include "base/fund.h"
@@ -156,7 +158,7 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 	return 0;
 }
 
-/* Values of a topic that has this schema could not be checked any more. */
+/* Fails if a topic uses the subject, because its values could no longer be validated. */
 static int check_unused(const struct metadata *md, const struct metadata_subject *s,
 			char ret_sentence[SENTENCE_MAX])
 {
@@ -318,9 +320,9 @@ int metadata_check_schema(const struct metadata *md, const char *name, size_t le
 			       subject);
 }
 
-/* ---- Moves: what was checked cannot fail ---- */
+/* ---- Applying commands, which cannot fail after their check ---- */
 
-/* The same text has one id, wherever it stands. */
+/* Identical schemas have the same id in all subjects. */
 static uint32_t id_of(struct metadata *md, const struct metadata_cmd *cmd)
 {
 	const struct metadata_schema *known;
@@ -352,7 +354,7 @@ static void free_schema(struct metadata *md, struct metadata_schema *schema)
 	free(schema);
 }
 
-/* Takes the schema, as the subject's newest version. */
+/* Takes ownership of the schema, and adds it as the subject's latest version. */
 static void add_schema(struct metadata_subject *s, struct metadata_schema *schema)
 {
 	s->schemas = fund_realloc(s->schemas, s->schema_cnt + 1, sizeof(struct metadata_schema *));
@@ -367,7 +369,7 @@ static void put_schema(struct metadata *md, struct metadata_subject *s,
 					.created_ms = cmd->time_ms,
 					.len = cmd->schema_len };
 
-	/* It was there, with the same text. */
+	/* The version already exists with the same text. */
 	if (find_schema(s, cmd->schema_version))
 		return;
 	head.id = id_of(md, cmd);

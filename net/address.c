@@ -15,7 +15,7 @@
 /* The interface lo has this index in every network namespace. */
 #define LO_INDEX 1
 
-/* "0" to "65535", nothing else. */
+/* Accepts only "0" to "65535". */
 static bool parse_port(const char *text, in_port_t *ret)
 {
 	unsigned port = 0;
@@ -117,7 +117,7 @@ static void put_address(const struct address *a, __be16 *ret_port, __be32 ret_ip
 	}
 }
 
-/* The kernel answers within send(). Orphans belong to nobody: their uid is 0, and their inode. */
+/* The kernel responds during send(). An orphaned socket has no owner: its uid and inode are 0. */
 int address_ask(int asker, const struct address *at, const struct address *to, uid_t *ret_uid)
 {
 	struct {
@@ -147,7 +147,7 @@ int address_ask(int asker, const struct address *at, const struct address *to, u
 	if ((size_t)len < NLMSG_HDRLEN + sizeof(m) || answer.head.nlmsg_type != SOCK_DIAG_BY_FAMILY)
 		return -ENOENT;
 	memcpy(&m, answer.raw + NLMSG_HDRLEN, sizeof(m));
-	/* Where the connection is gone, the kernel gives who listens there. */
+	/* If the connection no longer exists, the kernel reports the listening socket. */
 	if (!m.idiag_inode || (m.idiag_state == TCP_LISTEN) != !ask.r.id.idiag_dport)
 		return -ENOENT;
 	*ret_uid = m.idiag_uid;

@@ -23,7 +23,7 @@ static void pair_free(struct pair *p)
 	EVP_PKEY_free(p->key);
 }
 
-static bool complain(const char *what)
+static bool print_error(const char *what)
 {
 	const char *reason = errno ? strerror(errno) : ERR_reason_error_string(ERR_peek_error());
 
@@ -33,7 +33,7 @@ static bool complain(const char *what)
 
 /* ---- Files ---- */
 
-static bool put(const char *dir, const char *name, const char *ending, const struct pair *p)
+static bool write_pem(const char *dir, const char *name, const char *ending, const struct pair *p)
 {
 	bool is_key = !strcmp(ending, "key"), is_good;
 	char path[4096], new[4100];
@@ -46,15 +46,15 @@ static bool put(const char *dir, const char *name, const char *ending, const str
 	fd = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, is_key ? 0600 : 0644);
 	f = fd < 0 ? NULL : fdopen(fd, "w");
 	if (!f)
-		return complain(new);
+		return print_error(new);
 	is_good = is_key ? PEM_write_PrivateKey(f, p->key, NULL, NULL, 0, NULL, NULL)
 			 : PEM_write_X509(f, p->cert);
 	is_good = !fclose(f) && is_good;
-	/* A broker that reads it meanwhile finds the old one, or the new one. */
-	return (is_good && !rename(new, path)) || complain(path);
+	/* The rename is atomic, so a broker reads either the old file or the new one. */
+	return (is_good && !rename(new, path)) || print_error(path);
 }
 
-static bool get(const char *dir, struct pair *ret)
+static bool read_authority(const char *dir, struct pair *ret)
 {
 	char path[2][4096];
 	FILE *cert, *key;
@@ -91,7 +91,7 @@ static bool extend(X509 *cert, const X509 *issuer, int nid, const char *value)
 	return is_good;
 }
 
-static bool number(X509 *cert)
+static bool set_serial(X509 *cert)
 {
 	uint64_t serial;
 
@@ -99,9 +99,9 @@ static bool number(X509 *cert)
 	       ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1 | 1) == 1;
 }
 
-/* by NULL: it signs itself, as an authority does. */
-static bool make(struct pair *p, const char *name, const char *hosts, long days,
-		 const struct pair *by)
+/* If signer is NULL, this creates a self-signed CA certificate. */
+static bool make_pair(struct pair *p, const char *name, const char *hosts, long days,
+		      const struct pair *signer)
 {
 	X509_NAME *subject;
 
@@ -109,44 +109,44 @@ static bool make(struct pair *p, const char *name, const char *hosts, long days,
 	p->cert = X509_new();
 	if (!p->key || !p->cert)
 		return false;
-	by = by ? by : p;
+	signer = signer ? signer : p;
 	subject = X509_get_subject_name(p->cert);
-	return X509_set_version(p->cert, X509_VERSION_3) == 1 && number(p->cert) &&
-	       /* A clock that is a little behind is no reason to refuse it. */
+	return X509_set_version(p->cert, X509_VERSION_3) == 1 && set_serial(p->cert) &&
+	       /* Backdate by a day, to tolerate clock skew. */
 	       X509_gmtime_adj(X509_getm_notBefore(p->cert), -86400) &&
 	       X509_gmtime_adj(X509_getm_notAfter(p->cert), days * 86400) &&
 	       X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const uint8_t *)name, -1,
 					  -1, 0) == 1 &&
-	       X509_set_issuer_name(p->cert, X509_get_subject_name(by->cert)) == 1 &&
+	       X509_set_issuer_name(p->cert, X509_get_subject_name(signer->cert)) == 1 &&
 	       X509_set_pubkey(p->cert, p->key) == 1 &&
-	       extend(p->cert, by->cert, NID_basic_constraints,
-		      by == p ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE") &&
-	       extend(p->cert, by->cert, NID_key_usage,
-		      by == p ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
-	       extend(p->cert, by->cert, NID_subject_key_identifier, "hash") &&
-	       (!hosts || extend(p->cert, by->cert, NID_subject_alt_name, hosts)) &&
-	       X509_sign(p->cert, by->key, EVP_sha256());
+	       extend(p->cert, signer->cert, NID_basic_constraints,
+		      signer == p ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE") &&
+	       extend(p->cert, signer->cert, NID_key_usage,
+		      signer == p ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
+	       extend(p->cert, signer->cert, NID_subject_key_identifier, "hash") &&
+	       (!hosts || extend(p->cert, signer->cert, NID_subject_alt_name, hosts)) &&
+	       X509_sign(p->cert, signer->key, EVP_sha256());
 }
 
 static bool find_authority(const char *dir, struct pair *ret)
 {
-	if (get(dir, ret))
+	if (read_authority(dir, ret))
 		return true;
 	pair_free(ret);
 	*ret = (struct pair){ 0 };
-	if (!make(ret, "topicfs", NULL, CERT_DAYS_MAX, NULL))
-		return complain("ca.pem");
-	return put(dir, "ca", "key", ret) && put(dir, "ca", "pem", ret);
+	if (!make_pair(ret, "topicfs", NULL, CERT_DAYS_MAX, NULL))
+		return print_error("ca.pem");
+	return write_pem(dir, "ca", "key", ret) && write_pem(dir, "ca", "pem", ret);
 }
 
 static bool is_address(const char *host)
 {
-	uint8_t room[16];
+	uint8_t binary[16];
 
-	return inet_pton(AF_INET, host, room) == 1 || inet_pton(AF_INET6, host, room) == 1;
+	return inet_pton(AF_INET, host, binary) == 1 || inet_pton(AF_INET6, host, binary) == 1;
 }
 
-/* The number of a broker, or the name of a mount; "ca" is the authority. */
+/* Accepts a broker's node ID or a mount's name. "ca" is reserved for the CA. */
 static bool is_name(const char *text, size_t len)
 {
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
@@ -179,10 +179,10 @@ static bool make_one(const char *dir, const char *text, long days, const struct 
 	snprintf(name, sizeof(name), "%.*s", (int)len, text);
 	snprintf(hosts, sizeof(hosts), "%s:%s", is_address(host + 1) ? "IP" : "DNS", host + 1);
 	errno = 0;
-	is_good = make(&p, name, hosts, days, authority);
+	is_good = make_pair(&p, name, hosts, days, authority);
 	if (!is_good)
-		complain(text);
-	is_good = is_good && put(dir, name, "key", &p) && put(dir, name, "pem", &p);
+		print_error(text);
+	is_good = is_good && write_pem(dir, name, "key", &p) && write_pem(dir, name, "pem", &p);
 	if (is_good)
 		printf("%s/%s.pem\n%s/%s.key\n", dir, name, dir, name);
 	pair_free(&p);
@@ -196,7 +196,7 @@ bool cert_make(const char *dir, long days, char **ids, int cnt)
 
 	errno = 0;
 	if (mkdir(dir, 0700) && errno != EEXIST)
-		is_good = complain(dir);
+		is_good = print_error(dir);
 	is_good = is_good && find_authority(dir, &authority);
 	for (int i = 0; is_good && i < cnt; i++)
 		is_good = make_one(dir, ids[i], days, &authority);

@@ -1,6 +1,6 @@
 /*
- * An authority of one's own, and what it signs: certificates of brokers (tls.h). Whoever has ca.key
- * can make more; a broker needs ca.pem and its own two files.
+ * Creates a private certificate authority (CA) and certificates for brokers and mounts (tls.h).
+ * Anyone who has ca.key can issue more. A broker needs only ca.pem and its own two files.
  */
 #ifndef TOPICFS_DAEMON_NET_CERT_H
 #define TOPICFS_DAEMON_NET_CERT_H
@@ -9,11 +9,11 @@
 
 #include <stdbool.h>
 
-/* So long the authority lasts, and certificates at most. */
+/* The lifetime of the CA, and the maximum lifetime of a certificate. */
 #define CERT_DAYS_MAX 3650
 
-/* Makes those of brokers "ID@HOST", and what is missing of the authority's. The files' names go to
- * stdout. False: not all are made, which was said on stderr. */
+/* Creates a certificate for each "ID@HOST", and the CA if it is missing. Prints the file names to
+ * stdout. On failure, prints an error to stderr and returns false. */
 MUST_CHECK bool cert_make(const char *dir, long days, char **ids, int cnt);
 
 #endif

@@ -6,11 +6,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Sent by one call: a peer's large messages do not hold up the others', nor the mount. */
+/* The limit per send call, so that large messages do not delay other peers or the mount. */
 #define SEND_MAX (256 * KIB)
-/* Pieces of a message that is sent from where it is. */
+/* Maximum number of pieces for conn_send(). */
 #define SEND_PIECES 3
-/* A buffer that grew beyond that for a large message is given back when it is empty. */
+/* A buffer that has grown past this size is freed when it becomes empty. */
 #define KEEP_MAX (1 * MIB)
 
 static ssize_t conn_receive(struct conn *c, void *ret_data, size_t len)
@@ -54,7 +54,7 @@ void conn_fini(struct conn *c)
 	buf_fini(&c->out);
 }
 
-/* The first bytes of a connection always find room in the kernel. */
+/* The first bytes of a connection always fit in the socket buffer. */
 int conn_say(struct conn *c, const struct buf *frames)
 {
 	ssize_t r = conn_transmit(c, frames->data, frames->len);
@@ -64,7 +64,7 @@ int conn_say(struct conn *c, const struct buf *frames)
 	return (size_t)r == frames->len ? 0 : -ENOBUFS;
 }
 
-/* Removes what is dealt with; gives back memory that is not needed often. */
+/* Discards the consumed bytes, and frees an oversized buffer once it is empty. */
 static void trim(struct buf *b, size_t *pos)
 {
 	buf_consume(b, *pos);
@@ -111,7 +111,7 @@ int conn_flush(struct conn *c)
 	if (r < 0)
 		return (int)r;
 	c->out_pos += (size_t)r;
-	/* Moving the rest costs no more than sending what was before it did. */
+	/* Compact only when the rest is no larger than the sent part, to amortize the copy. */
 	if (c->out_pos >= c->out.len - c->out_pos)
 		trim(&c->out, &c->out_pos);
 	return (size_t)r < len || (c->tls && tls_unsent(c->tls)) ? -EAGAIN : 0;

@@ -2,9 +2,9 @@
 
 #include <errno.h>
 
-/* Version, older ones, to, node, directory id, cluster id, incarnation. */
+/* Version, number of older versions, recipient, node, directory ID, cluster ID, incarnation. */
 #define GREETING_LEN 52U
-/* Who speaks this version greets so. */
+/* A peer that supports this version uses this handshake layout. */
 #define GREETING_VERSION 1U
 
 static bool is_kind(uint32_t kind)

@@ -1,11 +1,13 @@
 /*
- * The network, as a broker sees it: the one interface behind which every socket stands.
- * net/tcp.c does it for real; a simulated one loses, delays, doubles and reorders.
+ * The network interface, through which a broker makes all use of sockets. net/tcp.c is the real
+ * implementation. The simulated one loses, delays, duplicates and reorders messages.
  *
- * Peers are brokers, known by their node ids, and mounts without a broker: these dial brokers, and
- * are answered on the same connection; nobody dials them. A message is some bytes that come whole
- * or not at all; it is lost where there is no connection, where the queue to the peer is full, or
- * when the connection breaks. Whoever needs an answer asks again. Nothing here waits.
+ * A peer is a broker, identified by its node ID, or a client-only mount. A mount connects to
+ * brokers and gets its responses on the same connection. Brokers never connect to a mount.
+ *
+ * A message is delivered whole or not at all. It is lost if there is no connection, if the peer's
+ * queue is full or if the connection breaks, so a sender that needs a response must retry. No call
+ * blocks.
  */
 #ifndef TOPICFS_DAEMON_NET_NET_H
 #define TOPICFS_DAEMON_NET_NET_H
@@ -19,7 +21,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* Numbers with this bit are those of mounts without a broker; brokers have none of them. */
+/* Set in the node IDs of client-only mounts, and never in those of brokers. */
 #define NET_MOUNT_BIT (1U << 31)
 
 static inline bool net_is_mount(uint32_t node)
@@ -27,23 +29,22 @@ static inline bool net_is_mount(uint32_t node)
 	return node & NET_MOUNT_BIT;
 }
 
-/* One message: a batch with the largest record, and what is said beside its value. */
+/* The largest message: a batch with the largest record, including its key and headers. */
 #define NET_MESSAGE_MAX (MESSAGE_MAX_LIMIT + 4U * 1024U * 1024U)
-/* What waits for one peer: beyond that, messages to it are lost. */
+/* The limit of the send queue per peer. Further messages are dropped. */
 #define NET_QUEUE_MAX (128U * 1024U * 1024U)
 
-/* What a broker says of itself when it meets another one. */
+/* The identity that a node presents in the handshake. */
 struct net_self {
-	/* The newest version of what brokers say to each other that it speaks, and how many before
-	 * that. */
+	/* The newest protocol version that it supports, and how many earlier ones it supports. */
 	uint16_t version, older;
 	uint32_t node;
 	uint8_t directory_id[16];
-	uint8_t cluster_id[16]; /* zeros: it belongs to none yet */
+	uint8_t cluster_id[16]; /* zeros: it has not joined a cluster yet */
 	uint64_t incarnation;
 };
 
-/* The newest version that both speak; 0: there is none. */
+/* The newest version that both support, or 0. */
 static inline unsigned net_common_version(const struct net_self *a, const struct net_self *b)
 {
 	unsigned common = MIN(a->version, b->version);
@@ -53,27 +54,28 @@ static inline unsigned net_common_version(const struct net_self *a, const struct
 
 enum net_kind {
 	NET_NONE,
-	/* A peer can be sent messages from now on; what went before may be lost. It may be met
-	 * anew, without parting, when it says something else of itself. */
+	/* The peer is connected; earlier messages may have been lost. The event repeats, without
+	 * NET_PARTS, if the peer's identity changes. */
 	NET_MEETS,
-	/* data. It can be answered, where the peer's address is known, even before NET_MEETS. */
+	/* A message, in data. If the peer's address is known, a response can be sent even before
+	 * NET_MEETS. */
 	NET_MESSAGE,
 	NET_PARTS,   /* the connection broke */
-	NET_GONE,    /* ... and its address refuses a new one: no process is there */
-	NET_REFUSED, /* the peer does not talk to us; sentence */
+	NET_GONE,    /* reconnecting was refused, so the process has exited */
+	NET_REFUSED, /* the peer rejected the handshake; see sentence */
 };
 
 struct net_event {
 	enum net_kind kind;
 	uint32_t node;
-	struct net_self peer; /* NET_MEETS, NET_MESSAGE: as the peer said */
+	struct net_self peer; /* NET_MEETS, NET_MESSAGE: from the peer's handshake */
 	const uint8_t *data;  /* borrowed until the next net_next() */
 	size_t len;
 	char sentence[SENTENCE_MAX];
 };
 
-/* Whether a peer that introduces itself is talked to; else false, with a sentence that it is told.
- * Certificates and the frame were checked before. */
+/* Decides whether to accept a peer's handshake. To reject it, return false with an error message,
+ * which is sent to the peer. The certificate and the frame have already been checked. */
 typedef bool net_admit_fn(void *ctx, const struct net_self *peer, char ret_sentence[SENTENCE_MAX]);
 
 struct net;
@@ -97,67 +99,66 @@ struct net {
 	void *admit_ctx;
 };
 
-/* What this broker says of itself from now on: those that it has met already are met anew. */
+/* Changes this node's identity, and repeats the handshake with connected peers. */
 static inline void net_introduce(struct net *n, const struct net_self *self)
 {
 	n->ops->introduce(n, self);
 }
 
-/* Where a peer is: "HOST:PORT"; "": it is none any more. node 0, of a mount: whatever broker is
- * there. -EINVAL: no address, or one that is not allowed. -ENOMEM. */
+/* Sets a peer's address, "HOST:PORT", or removes the peer if the address is "". A client-only mount
+ * may pass node 0 for whichever broker is at the address. Fails with -EINVAL if the address is
+ * invalid or not allowed, or with -ENOMEM. */
 MUST_CHECK static inline int net_peer(struct net *n, uint32_t node, const char *address)
 {
 	return n->ops->peer(n, node, address);
 }
 
-/* Copies the message into the queue to that peer. False: it is lost. */
+/* Copies the message into the peer's send queue. Returns false if it was dropped. */
 static inline bool net_send(struct net *n, uint32_t node, const struct iovec *iov, int cnt)
 {
 	return n->ops->send(n, node, iov, cnt);
 }
 
-/*
- * Sends what is queued, and takes what came. Once for each round of the loop; a round may leave it
- * out where net_fd() is not readable and net_deadline() is not reached.
- */
+/* Sends queued messages and polls for input. Call it once per round of the event loop. A round may
+ * skip it if net_fd() is not readable and net_deadline() has not been reached. */
 static inline void net_step(struct net *n, int64_t mono_ms)
 {
 	n->ops->step(n, mono_ms);
 }
 
-/* The next thing that happened; false: nothing more. What was queued since goes out then. */
+/* Gets the next event. If there is none, flushes the send queues and returns false. */
 static inline bool net_next(struct net *n, struct net_event *ret)
 {
 	return n->ops->next(n, ret);
 }
 
-/* When net_step() wants to be called though nothing comes, on the clock of mono_ms: at once where
- * messages are queued. */
+/* When to call net_step() even without input, on the clock of mono_ms. This is now if messages are
+ * queued. */
 static inline int64_t net_deadline(const struct net *n)
 {
 	return n->ops->deadline(n);
 }
 
-/* Readable when something came: for poll(2). */
+/* A descriptor for poll(2), which is readable when there is input. */
 static inline int net_fd(const struct net *n)
 {
 	return n->ops->fd(n);
 }
 
-/* How many connections were cut off for reason 0, 1, ...; *ret_name is NULL beyond the last. */
+/* The number of connections dropped for reason 0, 1, ... *ret_name is NULL past the last one. */
 static inline uint64_t net_rejected(const struct net *n, unsigned reason, const char **ret_name)
 {
 	return n->ops->rejected(n, reason, ret_name);
 }
 
-/* When the certificates of this broker and of the authority end: seconds since 1970. False: there
- * are none. */
+/* Gets the expiry times of this broker's certificate and the CA's, in seconds since 1970. Returns
+ * false if certificates are not in use. */
 static inline bool net_certs_end(const struct net *n, int64_t *ret_own, int64_t *ret_authority)
 {
 	return n->ops->certs_end && n->ops->certs_end(n, ret_own, ret_authority);
 }
 
-/* Takes NULL. */
+/* Accepts NULL. */
 static inline void net_free(struct net *n)
 {
 	if (n)

@@ -1,9 +1,9 @@
 /*
- * Sockets behind net.h. One epoll set holds them all; whatever there is to do is done by net_step()
- * and net_next(), and nothing waits. net_step() finds out who may be read and sends what is queued;
- * net_next() reads, so that a message is given from the buffer it came into, and sends the answers.
+ * The TCP implementation of net.h. All sockets are non-blocking and in one epoll set. net_step()
+ * finds the readable sockets and sends queued data. net_next() reads, so that it can return a
+ * message directly from the receive buffer, and then sends the responses.
  *
- * A broker sends on the connection that it dialled, and hears on the one that the peer dialled.
+ * A broker sends on the connection that it opened, and receives on the one that the peer opened.
  */
 #include "net/tcp.h"
 
@@ -18,18 +18,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* What is read of one connection in one step. */
+/* The limit on bytes read from one connection in one step. */
 #define READ_MAX (256 * KIB)
-/* The same where only greetings come. */
+/* The same limit for a connection on which only handshake frames arrive. */
 #define READ_SMALL_MAX (1 * KIB)
 static_assert(FRAME_HEAD_LEN + FRAME_SMALL_MAX <= READ_SMALL_MAX,
 	      "a handshake frame must fit in one read");
 #define EVENTS_MAX 64
-/* A message of that length does not wait for the end of the round. */
+/* A message of at least this size is sent at once, not at the end of the round. */
 #define SEND_NOW_LEN (16 * KIB)
-/* How often it is looked whether the files of certificates are new. */
+/* The interval for checking whether the certificate files have changed. */
 #define REFRESH_MS 1000
-/* Connections that wait for accept(2). */
+/* The backlog for listen(2). */
 #define BACKLOG 128
 
 static struct tcp *tcp_of(struct net *n)
@@ -48,7 +48,7 @@ struct peer *tcp_find_peer(const struct tcp *t, uint32_t node)
 	return NULL;
 }
 
-/* For net_next(): what it gave last is not borrowed any more, and no step is under way. */
+/* Called by net_next(), when its previous result is no longer borrowed and no step is running. */
 static void free_closed(struct tcp *t)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &t->closed) {
@@ -68,7 +68,7 @@ void tcp_forget_peer(struct tcp *t, struct peer *p)
 
 	if (p->out)
 		contact_close(t, p->out, 0);
-	/* A mount's was the same. */
+	/* A mount has only one contact, which was closed above. */
 	from = p->node ? tcp_find_from(t, p->node) : NULL;
 	if (from)
 		contact_close(t, from, 0);
@@ -87,7 +87,7 @@ static int tcp_peer(struct net *n, uint32_t node, const char *address)
 			tcp_forget_peer(t, p);
 		return 0;
 	}
-	/* Without certificates nobody else can listen, and nobody else is trusted. */
+	/* Without certificates, only loopback peers can listen and be trusted. */
 	if (address_parse(address, &a) || !address_port(&a) ||
 	    (!t->tls && !address_is_loopback(&a)))
 		return -EINVAL;
@@ -103,7 +103,7 @@ static int tcp_peer(struct net *n, uint32_t node, const char *address)
 	p->address = a;
 	if (p->out)
 		contact_close(t, p->out, 0);
-	/* Who is refused there has not asked at its old place. */
+	/* A refused connection at the new address does not mean that the process has exited. */
 	p->was_up = false;
 	p->dial_ms = t->now_ms;
 	p->pause_ms = 0;
@@ -129,12 +129,13 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 	struct contact *c = p ? p->out : NULL;
 	size_t len = FRAME_HEAD_LEN;
 
-	/* An answer to who has just dialled waits for the way back. */
+	/* Queue a response to a peer that has just connected, until the reverse connection is
+	 * up. */
 	if (!c || (c->state != CONTACT_UP && !tcp_find_from(t, node)))
 		return false;
 	for (int i = 0; i < cnt; i++)
 		len += iov[i].iov_len;
-	/* It is taken in there while the next one is put together here. */
+	/* Send a large message now, so that the peer processes it while the next one is built. */
 	if (len >= SEND_NOW_LEN && c->state == CONTACT_UP && !c->conn.tls &&
 	    !conn_waiting(&c->conn)) {
 		if (conn_send(&c->conn, t->hash, iov, cnt))
@@ -147,7 +148,7 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 	    frame_put(&c->conn.out, FRAME_MESSAGE, iov, cnt))
 		return false;
 	contact_send(t, c);
-	/* What fails, and what is left, is for flush(). */
+	/* flush() handles errors and any remaining data. */
 	if (len >= SEND_NOW_LEN && !list_is_empty(&c->sending) && !conn_flush(&c->conn) &&
 	    !conn_waiting(&c->conn))
 		list_remove(&c->sending);
@@ -211,7 +212,7 @@ static void resume_accepting(struct tcp *t)
 	epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, t->listen_fd, &ev);
 }
 
-/* New certificates count for new connections. */
+/* Reloads changed certificates, for new connections. */
 static void refresh(struct tcp *t)
 {
 	char sentence[SENTENCE_MAX];
@@ -227,7 +228,7 @@ static void refresh(struct tcp *t)
 	tcp_due(t, t->refreshed_ms + REFRESH_MS);
 }
 
-/* Whoever has said something that was not looked at yet is not silent. */
+/* Handles timeouts and reconnects. A contact with unread input does not time out. */
 static void tick(struct tcp *t)
 {
 	t->due_ms = INT64_MAX;
@@ -248,7 +249,7 @@ static void tick(struct tcp *t)
 		struct peer *p = LIST_ENTRY(pos, struct peer, link);
 
 		if (net_is_mount(p->node) && !p->out && !p->events)
-			tcp_forget_peer(t, p); /* it comes by itself, if at all */
+			tcp_forget_peer(t, p); /* only the mount can reconnect */
 		else if (net_is_mount(p->node))
 			continue;
 		else if (!p->out && p->dial_ms <= t->now_ms)
@@ -282,7 +283,7 @@ static int64_t tcp_deadline(const struct net *n)
 	return t->due_ms;
 }
 
-/* ---- What happened ---- */
+/* ---- Events ---- */
 
 static bool next_of_peers(struct tcp *t, struct net_event *ret)
 {
@@ -309,21 +310,21 @@ static bool next_of_peers(struct tcp *t, struct net_event *ret)
 	return false;
 }
 
-/* Whether messages come by it. */
-static bool talks(const struct tcp *t, const struct contact *c)
+/* Whether messages arrive on this contact. */
+static bool receives_messages(const struct tcp *t, const struct contact *c)
 {
 	return c->state == CONTACT_UP && (!c->peer || t->is_mount);
 }
 
-/* Nothing whole is there. Reads once a step, so that nobody is read for long. */
+/* Called when no complete frame is buffered. Reads once per step, to be fair to other peers. */
 static void read_more(struct tcp *t, struct contact *c)
 {
-	bool is_talker = talks(t, c);
+	bool is_receiver = receives_messages(t, c);
 	int r;
 
 	if (!c->was_read) {
 		c->was_read = true;
-		r = conn_read(&c->conn, is_talker ? READ_MAX : READ_SMALL_MAX);
+		r = conn_read(&c->conn, is_receiver ? READ_MAX : READ_SMALL_MAX);
 		if (r && r != -EAGAIN)
 			contact_close(t, c, r);
 		if (r != -EAGAIN)
@@ -332,12 +333,12 @@ static void read_more(struct tcp *t, struct contact *c)
 	list_remove(&c->ready);
 	if (c->state != CONTACT_UP)
 		return;
-	/* Half a frame is followed by the other one soon. */
+	/* The rest of a partial frame must arrive within the timeout. */
 	c->due_ms = conn_is_amid(&c->conn) ? t->now_ms + SILENCE_MS : INT64_MAX;
 	tcp_due(t, c->due_ms);
 }
 
-/* True: there is a message. */
+/* Returns true if *ret is a message. */
 static bool next_of_contact(struct tcp *t, struct contact *c, struct net_event *ret)
 {
 	struct frame f;
@@ -347,7 +348,7 @@ static bool next_of_contact(struct tcp *t, struct contact *c, struct net_event *
 		contact_cut_for(t, c, r);
 	} else if (!r) {
 		read_more(t, c);
-	} else if (f.kind == FRAME_MESSAGE && talks(t, c)) {
+	} else if (f.kind == FRAME_MESSAGE && receives_messages(t, c)) {
 		*ret = (struct net_event){ .kind = NET_MESSAGE,
 					   .node = c->self.node,
 					   .peer = c->self,
@@ -369,7 +370,7 @@ static bool tcp_next(struct net *n, struct net_event *ret)
 		if (t->has_news && next_of_peers(t, ret))
 			return true;
 		if (list_is_empty(&t->ready)) {
-			/* Answers need not wait for the next round. */
+			/* Send responses now, not in the next round. */
 			flush(t);
 			if (!t->has_news)
 				return false;
@@ -380,7 +381,7 @@ static bool tcp_next(struct net *n, struct net_event *ret)
 	}
 }
 
-/* ---- Begin and end ---- */
+/* ---- Opening and closing ---- */
 
 static int tcp_fd(const struct net *n)
 {
@@ -442,7 +443,7 @@ static int listen_at(struct tcp *t, const struct address *a)
 	int on = 1;
 
 	t->listen_fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	/* A broker that comes back listens although its old connections are not forgotten yet. */
+	/* A restarted broker must be able to bind while its old connections are in TIME_WAIT. */
 	if (t->listen_fd < 0 ||
 	    setsockopt(t->listen_fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) ||
 	    bind(t->listen_fd, &a->any, a->len) || listen(t->listen_fd, BACKLOG) ||
@@ -451,8 +452,8 @@ static int listen_at(struct tcp *t, const struct address *a)
 	return 0;
 }
 
-/* Whether the kernel can say whose a socket is: of the one that listens it is known. */
-static int try_asking(struct tcp *t)
+/* Opens the sock_diag socket, and tests it on the listening socket. */
+static int probe_sock_diag(struct tcp *t)
 {
 	struct address own, none;
 	uid_t uid;
@@ -524,7 +525,7 @@ int tcp_open(const char *listen, const char *certs, const char *name, const stru
 				strerror(-r));
 		goto fail;
 	}
-	r = certs ? 0 : try_asking(t);
+	r = certs ? 0 : probe_sock_diag(t);
 	if (r) {
 		sentence_refuse(ret_sentence, "the kernel cannot report the owner of a connection "
 					      "(sock_diag); use --certs");

@@ -1,5 +1,5 @@
 /*
- * The network for real: TCP sockets in one epoll set, on the thread that owns the mount.
+ * The real network: TCP sockets in one epoll set, on the thread that serves the mount.
  */
 #ifndef TOPICFS_DAEMON_NET_TCP_H
 #define TOPICFS_DAEMON_NET_TCP_H
@@ -7,16 +7,20 @@
 #include "net/net.h"
 
 /*
- * Listens at "HOST:PORT"; a mount (net_is_mount(self->node)) does not, and listen is NULL. certs: a
- * directory of certificates (tls.h), by which brokers know each other; a mount's bears its name,
- * that is NULL for brokers. Without (NULL) only a loopback address is taken, and a peer there
- * belongs to this process's user or to root. 0; -EINVAL, -EADDRINUSE and others with a sentence.
+ * Listens on "HOST:PORT". A client-only mount (net_is_mount(self->node)) does not listen, and
+ * passes NULL.
+ *
+ * certs is a directory of certificates (tls.h) for mutual authentication. name selects a mount's
+ * certificate, and is NULL for a broker. If certs is NULL, only loopback addresses are allowed, and
+ * a peer must belong to this process's user or to root.
+ *
+ * Fails with -EINVAL, -EADDRINUSE or another error, and fills in ret_sentence.
  */
 MUST_CHECK int tcp_open(const char *listen, const char *certs, const char *name,
 			const struct net_self *self, net_admit_fn *admit, void *admit_ctx,
 			struct net **ret, char ret_sentence[SENTENCE_MAX]);
 
-/* Where it listens, which the kernel chose for port 0. */
+/* The listening port. The kernel chooses it if port 0 was requested. */
 uint16_t tcp_port(const struct net *n);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * How brokers meet: dialling, accepting, introductions, and why connections end.
+ * The life cycle of a connection: connecting, accepting, the handshake and closing.
  */
 #include "net/tcp_impl.h"
 
@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Accepted in one step; the others wait for the next. */
+/* The limit on connections accepted in one step. */
 #define ACCEPT_MAX 16
 /* How long no connection is accepted after the process ran out of descriptors or memory. */
 #define ACCEPT_PAUSE_MS 100
@@ -44,15 +44,15 @@ struct contact *tcp_find_from(const struct tcp *t, uint32_t node)
 	return NULL;
 }
 
-/* ---- Ends ---- */
+/* ---- Closing ---- */
 
-static void peer_tell(struct tcp *t, struct peer *p, enum net_kind kind)
+static void peer_notify(struct tcp *t, struct peer *p, enum net_kind kind)
 {
 	p->events |= 1U << kind;
 	t->has_news = true;
 }
 
-/* Tells it once, not of each attempt. */
+/* Logs the first failure only, not every attempt. */
 static void log_unreachable(struct peer *p, int err)
 {
 	char name[32], where[ADDRESS_TEXT_MAX];
@@ -65,30 +65,30 @@ static void log_unreachable(struct peer *p, int err)
 	LOG_AT(LOG_INFO, name, err, "cannot connect to %s", where);
 }
 
-/* lasted_ms: how long the connection was up; -1: it never was. */
+/* lasted_ms is how long the connection was up, or -1 if it never was. */
 static void peer_on_close(struct tcp *t, struct peer *p, int64_t lasted_ms, int err)
 {
 	p->out = NULL;
 	if (lasted_ms >= 0) {
 		p->events &= ~(1U << NET_MEETS);
 		if (p->is_met)
-			peer_tell(t, p, NET_PARTS);
+			peer_notify(t, p, NET_PARTS);
 		p->pause_ms = lasted_ms < GOOD_MS ? REDIAL_MIN_MS : 0;
 	} else {
 		log_unreachable(p, err);
 	}
 	if (err == -ECONNREFUSED && p->was_up) {
 		p->was_up = false;
-		peer_tell(t, p, NET_GONE);
+		peer_notify(t, p, NET_GONE);
 	}
-	/* Who has waited for an answer has waited enough. */
+	/* A timeout has already delayed the retry, so it needs no backoff. */
 	p->dial_ms = clock_add(t->now_ms, err == -ETIMEDOUT ? 0 : p->pause_ms);
 	p->pause_ms = MIN(MAX(2 * p->pause_ms, REDIAL_MIN_MS), REDIAL_MAX_MS);
 	tcp_due(t, p->dial_ms);
 }
 
-/* An accepted one that has not introduced itself. */
-static bool is_unknown(const struct contact *c)
+/* Whether the handshake is still in progress. */
+static bool is_in_handshake(const struct contact *c)
 {
 	return c->state == CONTACT_SHAKING || c->state == CONTACT_GREETING;
 }
@@ -99,7 +99,7 @@ void contact_close(struct tcp *t, struct contact *c, int err)
 	struct peer *p = c->peer ? c->peer : c->mount;
 
 	PRE(c->state != CONTACT_CLOSED);
-	if (!p && is_unknown(c))
+	if (!p && is_in_handshake(c))
 		t->greeting_cnt--;
 	c->state = CONTACT_CLOSED;
 	c->peer = c->mount = NULL;
@@ -141,7 +141,7 @@ void contact_cut_for(struct tcp *t, struct contact *c, int err)
 	}
 }
 
-/* ---- Begins ---- */
+/* ---- Opening ---- */
 
 void contact_watch(struct tcp *t, struct contact *c, bool is_blocked)
 {
@@ -159,7 +159,7 @@ void contact_send(struct tcp *t, struct contact *c)
 		list_put(&t->sending, &c->sending);
 }
 
-/* Takes the descriptor. NULL: there is no memory. */
+/* Takes ownership of fd. Returns NULL if out of memory. */
 static struct contact *contact_new(struct tcp *t, int fd, const struct address *a, struct peer *p)
 {
 	struct contact *c = calloc(1, sizeof(*c));
@@ -172,10 +172,10 @@ static struct contact *contact_new(struct tcp *t, int fd, const struct address *
 		return NULL;
 	}
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-	/* Without it the kernel would repeat ever more seldom what a network has lost, and find
-	 * late that it is back. */
+	/* Otherwise the kernel's retransmission backoff would delay recovery after a network
+	 * outage. */
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof(silence_ms));
-	/* For who says nothing, since it has lost its power. */
+	/* Keepalives detect a peer that has lost power. */
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &on, sizeof(on));
 	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
@@ -192,12 +192,12 @@ static struct contact *contact_new(struct tcp *t, int fd, const struct address *
 }
 
 /*
- * Without certificates the other side must be this process's user or root. 0; -EACCES: it is not;
- * -ENOTCONN: it is not there any more.
+ * Without certificates, the peer must belong to this process's user or to root. Fails with -EACCES
+ * if it does not, or with -ENOTCONN if it has disconnected.
  *
- * Whom the kernel does not know here: of a connection that was accepted it is another network
- * namespace's, or has been closed, perhaps by somebody who must not be listened to. One that was
- * dialled only sends from now on: into the void, if nobody is there.
+ * The kernel may not find the peer's socket. An accepted connection then either comes from another
+ * network namespace, or was closed, possibly by a user whose data must not be trusted. An outgoing
+ * connection only sends from now on, so a missing peer is harmless.
  */
 static int check_owner(const struct tcp *t, const struct contact *c)
 {
@@ -217,20 +217,20 @@ static int check_owner(const struct tcp *t, const struct contact *c)
 	return -ENOTCONN;
 }
 
-/* Who has said nothing for the longest time makes room. */
-static void thin_crowd(struct tcp *t)
+/* Drops the accepted connection that has waited longest for its handshake. */
+static void evict_oldest_handshake(struct tcp *t)
 {
 	LIST_FOREACH(pos, &t->contacts) {
 		struct contact *c = LIST_ENTRY(pos, struct contact, link);
 
-		if (!c->peer && is_unknown(c)) {
+		if (!c->peer && is_in_handshake(c)) {
 			contact_cut(t, c, CUT_CROWD, NULL);
 			return;
 		}
 	}
 }
 
-static void begin_shaking(struct tcp *t, struct contact *c)
+static void begin_tls(struct tcp *t, struct contact *c)
 {
 	c->conn.tls = tls_begin(t->tls, c->conn.fd, c->peer);
 	c->state = CONTACT_SHAKING;
@@ -256,9 +256,9 @@ static void tcp_take(struct tcp *t, int fd, const struct address *a)
 	else if (r)
 		contact_close(t, c, r);
 	else if (t->greeting_cnt > GREETING_CNT_MAX)
-		thin_crowd(t);
+		evict_oldest_handshake(t);
 	else if (t->tls)
-		begin_shaking(t, c);
+		begin_tls(t, c);
 }
 
 void tcp_accept(struct tcp *t)
@@ -284,11 +284,9 @@ void tcp_accept(struct tcp *t)
 	}
 }
 
-/*
- * Who dials a port at which nobody listens can be given that very port as his own, and is connected
- * with himself. As long as that lasts, nobody else can listen there.
- */
-static bool is_own_echo(int fd, const struct address *to)
+/* A connection to a local port without a listener can be assigned that same port as its source, and
+ * so connect to itself. While it lasts, no process can listen on the port. */
+static bool is_self_connect(int fd, const struct address *to)
 {
 	struct linger abort = { .l_onoff = 1 };
 	struct address own;
@@ -299,7 +297,7 @@ static bool is_own_echo(int fd, const struct address *to)
 	return true;
 }
 
-/* A descriptor, or a negative errno. */
+/* Returns a descriptor or a negative errno. */
 static int begin_connecting(const struct address *to)
 {
 	int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -309,7 +307,7 @@ static int begin_connecting(const struct address *to)
 		return -errno;
 	if (connect(fd, &to->any, to->len) && errno != EINPROGRESS)
 		err = -errno;
-	else if (is_own_echo(fd, to))
+	else if (is_self_connect(fd, to))
 		err = -ECONNREFUSED;
 	if (err)
 		close(fd);
@@ -327,9 +325,9 @@ void tcp_dial(struct tcp *t, struct peer *p)
 		peer_on_close(t, p, -1, fd < 0 ? fd : -ENOMEM);
 }
 
-/* ---- Introductions ---- */
+/* ---- Handshake ---- */
 
-static int say_greeting(struct tcp *t, struct contact *c, enum frame_kind kind, uint32_t to)
+static int send_handshake(struct tcp *t, struct contact *c, enum frame_kind kind, uint32_t to)
 {
 	struct greeting g = { .self = t->self, .to = to };
 	struct buf b;
@@ -343,10 +341,10 @@ static int say_greeting(struct tcp *t, struct contact *c, enum frame_kind kind, 
 	return r;
 }
 
-/* The first word of who dialled. */
-static void greet(struct tcp *t, struct contact *c)
+/* Starts the handshake on an outgoing connection. */
+static void send_hello(struct tcp *t, struct contact *c)
 {
-	int r = say_greeting(t, c, FRAME_HELLO, c->peer->node);
+	int r = send_handshake(t, c, FRAME_HELLO, c->peer->node);
 
 	if (r) {
 		contact_close(t, c, r);
@@ -368,9 +366,9 @@ void contact_on_connected(struct tcp *t, struct contact *c)
 	if (err)
 		contact_close(t, c, -err);
 	else if (t->tls)
-		begin_shaking(t, c);
+		begin_tls(t, c);
 	else
-		greet(t, c);
+		send_hello(t, c);
 }
 
 void contact_shake(struct tcp *t, struct contact *c)
@@ -392,28 +390,28 @@ void contact_shake(struct tcp *t, struct contact *c)
 	} else if (r) {
 		contact_close(t, c, r);
 	} else if (c->peer) {
-		greet(t, c);
+		send_hello(t, c);
 	} else {
 		c->state = CONTACT_GREETING;
 		contact_watch(t, c, false);
 	}
 }
 
-static void contact_rise(struct tcp *t, struct contact *c)
+static void contact_set_up(struct tcp *t, struct contact *c)
 {
 	c->state = CONTACT_UP;
 	c->up_ms = t->now_ms;
 	c->due_ms = INT64_MAX;
 }
 
-/* Tells why, and cuts it off. */
-static void contact_refuse(struct tcp *t, struct contact *c, enum cut reason, const char *sentence)
+/* Sends the reason for the rejection, and drops the connection. */
+static void contact_reject(struct tcp *t, struct contact *c, enum cut reason, const char *sentence)
 {
 	struct iovec iov = { (void *)sentence, strlen(sentence) };
 	struct buf b;
 
 	buf_init(&b);
-	/* It is cut off whether it hears this or not. */
+	/* The connection is dropped even if the reason cannot be sent. */
 	if (!frame_put(&b, FRAME_REFUSAL, &iov, 1) && conn_say(&c->conn, &b))
 		iov.iov_len = 0;
 	buf_fini(&b);
@@ -426,19 +424,19 @@ void contact_introduce(struct tcp *t, struct contact *c)
 	int r = 0;
 
 	if (c->peer && c->state > CONTACT_SHAKING) {
-		/* Behind the messages of who this was before. */
+		/* Queue the hello after the messages sent under the old identity. */
 		g.to = c->peer->node;
 		r = frame_put_greeting(&c->conn.out, FRAME_HELLO, &g);
 		contact_send(t, c);
 	} else if (!c->peer && c->state == CONTACT_UP) {
-		r = say_greeting(t, c, FRAME_WELCOME, c->self.node);
+		r = send_handshake(t, c, FRAME_WELCOME, c->self.node);
 	}
 	if (r)
 		contact_close(t, c, r);
 }
 
-/* The peer is there, so it is worth to dial it now. */
-static void dial_back(struct tcp *t, uint32_t node)
+/* The peer is evidently running, so connect to it without waiting for the backoff. */
+static void connect_back(struct tcp *t, uint32_t node)
 {
 	LIST_FOREACH(pos, &t->peers) {
 		struct peer *p = LIST_ENTRY(pos, struct peer, link);
@@ -452,8 +450,8 @@ static void dial_back(struct tcp *t, uint32_t node)
 	}
 }
 
-/* A mount without a broker is answered on the connection by which it came. */
-static int take_mount(struct tcp *t, struct contact *c)
+/* Responses to a client-only mount use the connection that it has opened. */
+static int attach_mount(struct tcp *t, struct contact *c)
 {
 	struct peer *p = tcp_find_peer(t, c->self.node);
 
@@ -466,11 +464,11 @@ static int take_mount(struct tcp *t, struct contact *c)
 	}
 	p->out = c;
 	c->mount = p;
-	peer_tell(t, p, NET_MEETS);
+	peer_notify(t, p, NET_MEETS);
 	return 0;
 }
 
-/* What is wrong with who says hello. 0 or -EINVAL. */
+/* Checks a hello against the certificate and this broker's node ID. Returns 0 or -EINVAL. */
 static int check_hello(const struct tcp *t, const struct contact *c, const struct greeting *g,
 		       char *sentence)
 {
@@ -482,7 +480,7 @@ static int check_hello(const struct tcp *t, const struct contact *c, const struc
 	if (c->certified && c->certified != g->self.node)
 		return sentence_refuse(sentence, "the certificate belongs to broker %u, not %u",
 				       c->certified, g->self.node);
-	/* A mount may not know yet who is here. */
+	/* A mount may not know this broker's node ID yet. */
 	if (g->to != t->self.node && !(is_mount && !g->to))
 		return sentence_refuse(sentence, "this is broker %u, not %u", t->self.node, g->to);
 	return 0;
@@ -498,7 +496,7 @@ static void on_hello(struct tcp *t, struct contact *c, const struct frame *f)
 	if (r == -EPROTONOSUPPORT || (!r && !net_common_version(&t->self, &g.self))) {
 		sentence_refuse(sentence, "this broker uses protocol version %u, not %u",
 				t->self.version, g.self.version);
-		contact_refuse(t, c, CUT_VERSION, sentence);
+		contact_reject(t, c, CUT_VERSION, sentence);
 		return;
 	}
 	if (r) {
@@ -507,10 +505,10 @@ static void on_hello(struct tcp *t, struct contact *c, const struct frame *f)
 	}
 	r = check_hello(t, c, &g, sentence);
 	if (r || !t->net.admit(t->net.admit_ctx, &g.self, sentence)) {
-		contact_refuse(t, c, CUT_REFUSED, sentence);
+		contact_reject(t, c, CUT_REFUSED, sentence);
 		return;
 	}
-	r = say_greeting(t, c, FRAME_WELCOME, g.self.node);
+	r = send_handshake(t, c, FRAME_WELCOME, g.self.node);
 	if (r) {
 		contact_close(t, c, r);
 		return;
@@ -518,15 +516,16 @@ static void on_hello(struct tcp *t, struct contact *c, const struct frame *f)
 	c->self = g.self;
 	if (c->state == CONTACT_UP)
 		return;
-	/* It dials anew where it has lost the other one, though that may not be known here yet. */
+	/* The peer reconnected because it lost the older connection, which may still look open
+	 * here. */
 	older = tcp_find_from(t, g.self.node);
 	if (older)
 		contact_close(t, older, 0);
 	t->greeting_cnt--;
-	contact_rise(t, c);
+	contact_set_up(t, c);
 	if (!net_is_mount(g.self.node))
-		dial_back(t, g.self.node);
-	else if (take_mount(t, c))
+		connect_back(t, g.self.node);
+	else if (attach_mount(t, c))
 		contact_close(t, c, -ENOMEM);
 }
 
@@ -555,18 +554,18 @@ static void on_welcome(struct tcp *t, struct contact *c, const struct frame *f)
 		return;
 	}
 	if (!p->node && tcp_find_peer(t, g.self.node)) {
-		/* It was given by two addresses. */
+		/* Two configured addresses lead to the same broker. */
 		tcp_forget_peer(t, p);
 		return;
 	}
 	p->node = g.self.node;
 	c->self = g.self;
 	if (c->state == CONTACT_GREETING)
-		contact_rise(t, c);
+		contact_set_up(t, c);
 	contact_send(t, c);
 	p->was_up = true;
 	p->is_missed = false;
-	peer_tell(t, p, NET_MEETS);
+	peer_notify(t, p, NET_MEETS);
 }
 
 static void on_refusal(struct tcp *t, struct contact *c, const struct frame *f)
@@ -577,7 +576,7 @@ static void on_refusal(struct tcp *t, struct contact *c, const struct frame *f)
 	sentence_refuse(p->sentence, "%.*s", (int)f->len, (const char *)f->data);
 	snprintf(name, sizeof(name), p->node ? "broker %u" : "a broker", p->node);
 	LOG_AT(LOG_WARN, name, 0, "rejected the connection: %s", p->sentence);
-	peer_tell(t, p, NET_REFUSED);
+	peer_notify(t, p, NET_REFUSED);
 	contact_close(t, c, 0);
 }
 

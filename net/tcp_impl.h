@@ -1,17 +1,17 @@
 /*
- * What the files tcp*.c share: sockets, peers, and the moves of a contact.
+ * State shared by the tcp*.c files. A *contact* is one connection, with these states:
  *
- *   dialled:   CONNECTING ── connected: "hello" ──▶ GREETING ── "welcome" ──▶ UP ─▶ CLOSED
+ *   outgoing:  CONNECTING ── connected: "hello" ──▶ GREETING ── "welcome" ──▶ UP ─▶ CLOSED
  *   accepted:                                       GREETING ── "hello" ────▶ UP ─▶ CLOSED
  *
- * With certificates both are SHAKING (hands) before GREETING.
+ * With certificates, both kinds pass through SHAKING (the TLS handshake) before GREETING.
  *
- * A mount without a broker is nobody's to dial: messages go both ways on the connection that it has
- * dialled. So at a broker its accepted contact is also the one that is sent by.
+ * Brokers never connect to a client-only mount. Messages flow both ways on the connection that the
+ * mount has opened, so the broker also sends on that accepted contact.
  *
- * Each state but UP ends by itself: after CONNECT_MS or SILENCE_MS. From each a contact may be
- * closed, which happens in contact_close() alone; its memory stays until the next net_next(), since
- * what came may be borrowed and a step may still name it.
+ * Every state before UP times out, after CONNECT_MS or SILENCE_MS. contact_close() can close a
+ * contact in any state, and is the only function that does so. The memory stays valid until the
+ * next net_next(), because received data may be borrowed and a step may still refer to the contact.
  */
 #ifndef TOPICFS_DAEMON_NET_TCP_IMPL_H
 #define TOPICFS_DAEMON_NET_TCP_IMPL_H
@@ -20,18 +20,18 @@
 #include "net/address.h"
 #include "net/conn.h"
 
-/* Longer than any network between brokers needs. The kernel repeats a lost SYN after a second: a
- * new one is as good. */
+/* The connect timeout, longer than any network between brokers needs. The kernel would retransmit a
+ * lost SYN after a second, so a new attempt is just as good. */
 #define CONNECT_MS 1000
-/* A peer that says nothing, stops amid a frame, or acknowledges nothing, is cut off after that: it
- * must not last 5 s. */
+/* A peer is dropped after this long if it sends no handshake, stalls in a frame, or acknowledges no
+ * data. This must stay below 5 s. */
 #define SILENCE_MS 4000
-/* Between two attempts to dial: doubled from the one to the other. */
+/* The reconnect backoff, which doubles from the minimum to the maximum. */
 #define REDIAL_MIN_MS 50
 #define REDIAL_MAX_MS 1000
-/* A connection that lasted so long was a good one: it is dialled again at once. */
+/* If a connection that lasted this long breaks, it is reopened without backoff. */
 #define GOOD_MS 1000
-/* Accepted connections that have not introduced themselves; brokers do so at once. */
+/* The limit on accepted connections that await a handshake. Brokers send theirs at once. */
 #define GREETING_CNT_MAX 128U
 
 enum contact_state {
@@ -45,33 +45,33 @@ enum contact_state {
 struct contact {
 	struct conn conn;
 	enum contact_state state;
-	struct peer *peer;	/* that was dialled; NULL: it was accepted, or is closed */
-	struct peer *mount;	/* of an accepted one: the mount that it leads to; else NULL */
+	struct peer *peer;	/* of an outgoing contact; NULL if accepted or closed */
+	struct peer *mount;	/* the client-only mount on an accepted contact, or NULL */
 	struct address address; /* of the other side */
-	struct net_self self;	/* as the other side said; void before UP */
-	uint32_t certified;	/* the node that its certificate names; 0: there is none */
+	struct net_self self;	/* from the other side's handshake; valid once UP */
+	uint32_t certified;	/* the node ID in its certificate; 0: no certificate */
 	struct list link;	/* tcp.contacts, tcp.closed */
-	struct list ready;	/* tcp.ready: there may be something to read */
-	struct list sending;	/* tcp.sending: there is something to send, and it may go */
-	int64_t due_ms, up_ms;	/* when it is cut off; when it came UP */
+	struct list ready;	/* tcp.ready: it may have data to read */
+	struct list sending;	/* tcp.sending: it has queued data and is writable */
+	int64_t due_ms, up_ms;	/* when it times out; when it reached UP */
 	bool was_read;		/* in this step */
-	bool is_blocked;	/* the kernel takes no more to send for now */
+	bool is_blocked;	/* the socket's send buffer is full */
 };
 
 struct peer {
 	struct list link; /* tcp.peers */
 	uint32_t node;	  /* 0: not known yet */
 	struct address address;
-	struct contact *out; /* that was dialled, or a mount has dialled; NULL: none */
+	struct contact *out; /* the contact to send on, or NULL */
 	int64_t dial_ms, pause_ms;
-	unsigned events; /* 1 << enum net_kind: to be told */
-	bool is_met;	 /* as far as was told */
-	bool was_up;	 /* since it was gone last */
-	bool is_missed;	 /* it could not be reached, which was logged */
+	unsigned events; /* pending events, as 1 << enum net_kind */
+	bool is_met;	 /* connected, according to the events delivered */
+	bool was_up;	 /* connected at some time since the last NET_GONE */
+	bool is_missed;	 /* a connection failure has been logged */
 	char sentence[SENTENCE_MAX];
 };
 
-/* Why connections are cut off. */
+/* Reasons for dropping a connection. */
 enum cut {
 	CUT_GARBAGE,
 	CUT_LENGTH,
@@ -87,17 +87,16 @@ enum cut {
 struct tcp {
 	struct net net;
 	int epoll_fd, listen_fd, asker; /* owned */
-	struct tls *tls;		/* owned; NULL: there are no certificates */
+	struct tls *tls;		/* owned; NULL if certificates are not in use */
 	struct hash_run *hash;		/* owned; scratch */
 	int64_t refreshed_ms;
 	uid_t uid;
 	struct net_self self;
-	int64_t now_ms, due_ms,
-		listen_ms; /* due: for tick(); listen: accepting pauses until then */
+	int64_t now_ms, due_ms, listen_ms; /* next tick(); end of a pause in accepting */
 	struct list peers, contacts, closed, ready, sending;
-	unsigned greeting_cnt; /* accepted ones */
-	bool has_news;	       /* a peer has events */
-	bool is_mount;	       /* this process is one without a broker */
+	unsigned greeting_cnt; /* accepted connections that await a handshake */
+	bool has_news;	       /* a peer has pending events */
+	bool is_mount;	       /* this process is a client-only mount */
 	uint64_t cut_cnt[CUT_CNT];
 };
 
@@ -106,35 +105,35 @@ static inline void tcp_due(struct tcp *t, int64_t at_ms)
 	t->due_ms = MIN(t->due_ms, at_ms);
 }
 
-/* NULL: there is none of that number. */
+/* Returns NULL if no peer has this node ID. */
 struct peer *tcp_find_peer(const struct tcp *t, uint32_t node);
 void tcp_forget_peer(struct tcp *t, struct peer *p);
-/* The accepted one by which messages of that node come; NULL: none. */
+/* The accepted contact on which this node's messages arrive, or NULL. */
 struct contact *tcp_find_from(const struct tcp *t, uint32_t node);
-/* As net_rejected(). */
+/* Implements net_rejected(). */
 uint64_t tcp_rejected(const struct net *n, unsigned reason, const char **ret_name);
-/* Accepts what is there. */
+/* Accepts pending connections. */
 void tcp_accept(struct tcp *t);
-/* Begins to dial, or says when to try again. There is no contact that was dialled. */
+/* Starts connecting, or schedules a retry. The peer must have no outgoing contact. */
 void tcp_dial(struct tcp *t, struct peer *p);
 
-/* Takes note of what epoll is to tell. */
+/* Updates the epoll events. A blocked contact is also watched for writability. */
 void contact_watch(struct tcp *t, struct contact *c, bool is_blocked);
-/* What waits to be sent goes with the next step, if it may. */
+/* Schedules the queued data for the next step, if the contact can send. */
 void contact_send(struct tcp *t, struct contact *c);
-/* Says anew who this is, where it was said. */
+/* Sends the new identity, if the old one was sent on this contact. */
 void contact_introduce(struct tcp *t, struct contact *c);
-/* Goes on with getting to know the other side's certificate. */
+/* Continues the TLS handshake. */
 void contact_shake(struct tcp *t, struct contact *c);
-/* What was dialled is connected, or not. */
+/* Handles the result of a connection attempt. */
 void contact_on_connected(struct tcp *t, struct contact *c);
-/* Any frame but a message. */
+/* Handles any frame other than a message. */
 void contact_on_frame(struct tcp *t, struct contact *c, const struct frame *f);
-/* err: why, a negative errno; 0: it is known already, or not wanted any more. */
+/* err is the cause, a negative errno. Pass 0 if it is already logged or the close is deliberate. */
 void contact_close(struct tcp *t, struct contact *c, int err);
-/* The same for a peer that does what it must not. why: NULL, or a sentence. */
+/* Closes the contact of a misbehaving peer, and logs and counts that. why may be NULL. */
 void contact_cut(struct tcp *t, struct contact *c, enum cut reason, const char *why);
-/* For what frame_decode() and frame_decode_greeting() found. */
+/* Calls contact_cut() for an error of frame_decode() or frame_decode_greeting(). */
 void contact_cut_for(struct tcp *t, struct contact *c, int err);
 
 #endif

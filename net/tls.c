@@ -35,8 +35,8 @@ static const char *reason_of(unsigned long err)
 
 /* ---- Certificates ---- */
 
-/* The first error is what was found; those behind it are where. */
-static int refuse_file(const char *path, char ret_sentence[SENTENCE_MAX])
+/* The first queued OpenSSL error is the cause. Later ones only add context. */
+static int file_error(const char *path, char ret_sentence[SENTENCE_MAX])
 {
 	return sentence_refuse(ret_sentence, "%s cannot be used: %s", path,
 			       errno ? strerror(errno) : reason_of(ERR_peek_error()));
@@ -47,11 +47,11 @@ static int load(const struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MA
 	ERR_clear_error();
 	errno = 0;
 	if (SSL_CTX_use_certificate_chain_file(ctx, t->path[OWN]) != 1)
-		return refuse_file(t->path[OWN], ret_sentence);
+		return file_error(t->path[OWN], ret_sentence);
 	if (SSL_CTX_use_PrivateKey_file(ctx, t->path[KEY], SSL_FILETYPE_PEM) != 1)
-		return refuse_file(t->path[KEY], ret_sentence);
+		return file_error(t->path[KEY], ret_sentence);
 	if (SSL_CTX_load_verify_locations(ctx, t->path[AUTHORITY], NULL) != 1)
-		return refuse_file(t->path[AUTHORITY], ret_sentence);
+		return file_error(t->path[AUTHORITY], ret_sentence);
 	return 0;
 }
 
@@ -65,7 +65,7 @@ static int make_context(const struct tls *t, SSL_CTX **ret, char ret_sentence[SE
 	SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-	/* Nobody comes back to a session. */
+	/* Sessions are never resumed. */
 	SSL_CTX_set_num_tickets(ctx, 0);
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
 				      SSL_MODE_RELEASE_BUFFERS);
@@ -77,8 +77,8 @@ static int make_context(const struct tls *t, SSL_CTX **ret, char ret_sentence[SE
 	return r;
 }
 
-/* Whether they are others than last time. */
-static bool look(struct tls *t)
+/* Whether the files have changed since the last call. */
+static bool files_changed(struct tls *t)
 {
 	bool is_new = false;
 
@@ -100,7 +100,7 @@ bool tls_refresh(struct tls *t, char ret_sentence[SENTENCE_MAX])
 	SSL_CTX *ctx;
 
 	*ret_sentence = '\0';
-	if (!look(t))
+	if (!files_changed(t))
 		return true;
 	if (make_context(t, &ctx, ret_sentence))
 		return false;
@@ -144,10 +144,10 @@ int tls_open(const char *dir, uint32_t node, const char *name, struct tls **ret,
 		    ? -ENOMEM
 		    : 0;
 	if (!r) {
-		look(t);
+		files_changed(t);
 		r = make_context(t, &t->ctx, ret_sentence);
 	}
-	/* Libssl writes to sockets that may be closed. */
+	/* libssl may write to a closed socket, which would raise SIGPIPE. */
 	if (!r && sigaction(SIGPIPE, &ignore, NULL))
 		r = -errno;
 	if (r)
@@ -167,7 +167,7 @@ void tls_free(struct tls *t)
 	free(t);
 }
 
-static int64_t end_of(const X509 *cert)
+static int64_t expiry_of(const X509 *cert)
 {
 	struct tm tm;
 
@@ -179,8 +179,8 @@ void tls_ends(const struct tls *t, int64_t *ret_own, int64_t *ret_authority)
 	FILE *f = fopen(t->path[AUTHORITY], "re");
 	X509 *authority = f ? PEM_read_X509(f, NULL, NULL, NULL) : NULL;
 
-	*ret_own = end_of(SSL_CTX_get0_certificate(t->ctx));
-	*ret_authority = end_of(authority);
+	*ret_own = expiry_of(SSL_CTX_get0_certificate(t->ctx));
+	*ret_authority = expiry_of(authority);
 	X509_free(authority);
 	if (f)
 		fclose(f);
@@ -214,8 +214,8 @@ void tls_end(struct tls_conn *c)
 	free(c);
 }
 
-/* What a call of libssl came to that gave no bytes. */
-static int why(struct tls_conn *c, int r, bool *ret_sends)
+/* Maps the failure of a libssl call to a negative errno. */
+static int ssl_errno(struct tls_conn *c, int r, bool *ret_sends)
 {
 	int err = errno;
 
@@ -235,7 +235,7 @@ static int why(struct tls_conn *c, int r, bool *ret_sends)
 	}
 }
 
-/* The number that the other side's certificate names; 0: none. */
+/* The node ID in the peer's certificate, or 0. */
 static uint32_t node_of(const struct tls_conn *c)
 {
 	const X509 *cert = SSL_get0_peer_certificate(c->ssl);
@@ -253,8 +253,8 @@ static uint32_t node_of(const struct tls_conn *c)
 	return node <= INT32_MAX ? (uint32_t)node : 0;
 }
 
-/* Records are of 16 KiB at most: from now on several go, and come, by one call. */
-static int gather_records(SSL *ssl)
+/* A TLS record holds at most 16 KiB. Buffering transfers several records per system call. */
+static int enable_buffering(SSL *ssl)
 {
 	BIO *buffer = BIO_new(BIO_f_buffer()), *fd = SSL_get_wbio(ssl);
 
@@ -280,12 +280,12 @@ int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
 	if (r == 1) {
 		*ret_node = node_of(c);
 		if (*ret_node)
-			return gather_records(c->ssl);
+			return enable_buffering(c->ssl);
 		sentence_refuse(ret_sentence,
 				"the peer's certificate does not identify a broker or a mount");
 		return -EACCES;
 	}
-	r = why(c, r, ret_sends);
+	r = ssl_errno(c, r, ret_sends);
 	if (r != -EPROTO)
 		return r;
 	verified = SSL_get_verify_result(c->ssl);
@@ -310,7 +310,7 @@ ssize_t tls_read(struct tls_conn *c, void *ret_data, size_t max)
 		if (r <= 0 && len)
 			break;
 		if (r <= 0) {
-			r = why(c, r, &sends);
+			r = ssl_errno(c, r, &sends);
 			return r == -ECONNRESET ? 0 : r;
 		}
 		len += (size_t)r;
@@ -333,7 +333,7 @@ ssize_t tls_write(struct tls_conn *c, const void *data, size_t len)
 		if (r <= 0 && done)
 			break;
 		if (r <= 0)
-			return why(c, r, &sends);
+			return ssl_errno(c, r, &sends);
 		done += (size_t)r;
 	}
 	errno = 0;

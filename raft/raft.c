@@ -1,5 +1,5 @@
 /*
- * Terms, votes, and a follower's part; see raft.h. raft_lead.c has the leader's.
+ * Terms, elections and the follower's side of Raft; see raft.h. The leader is in raft_lead.c.
  */
 #include "raft/raft_impl.h"
 
@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* xorshift64*: good enough to keep two from asking for votes at the same moment. */
-static uint64_t draw(struct raft *r)
+/* xorshift64*, which is random enough to spread out election timeouts. */
+static uint64_t next_random(struct raft *r)
 {
 	r->rnd ^= r->rnd >> 12;
 	r->rnd ^= r->rnd << 25;
@@ -18,8 +18,8 @@ static uint64_t draw(struct raft *r)
 
 static void wait_for_leader(struct raft *r)
 {
-	r->deadline_ms =
-		r->now_ms + r->o.election_ms + (int64_t)(draw(r) % (uint64_t)r->o.election_ms);
+	r->deadline_ms = r->now_ms + r->o.election_ms +
+			 (int64_t)(next_random(r) % (uint64_t)r->o.election_ms);
 }
 
 struct raft *raft_new(const struct raft_options *o, int64_t now_ms, uint64_t term, uint64_t vote,
@@ -91,13 +91,13 @@ static bool votes(const struct raft_members *m, uint64_t id)
 
 bool raft_is_majority(const struct raft *r, const uint64_t *ids, unsigned cnt)
 {
-	unsigned voters = 0, those = 0;
+	unsigned voters = 0, granted = 0;
 
 	for (unsigned i = 0; i < r->members.cnt; i++)
 		voters += r->members.v[i].votes;
 	for (unsigned i = 0; i < cnt; i++)
-		those += votes(&r->members, ids[i]);
-	return voters && those * 2 > voters;
+		granted += votes(&r->members, ids[i]);
+	return voters && granted * 2 > voters;
 }
 
 static void save(struct raft *r)
@@ -130,7 +130,7 @@ void raft_follow(struct raft *r, uint64_t term, uint64_t leader)
 
 /* ---- Elections ---- */
 
-static void ask(struct raft *r, enum raft_message_kind kind, uint64_t term)
+static void request_votes(struct raft *r, enum raft_message_kind kind, uint64_t term)
 {
 	for (unsigned i = 0; i < r->members.cnt; i++) {
 		struct raft_message *m;
@@ -146,8 +146,8 @@ static void ask(struct raft *r, enum raft_message_kind kind, uint64_t term)
 	}
 }
 
-/* Begins a term of its own; others are asked when that is saved. */
-static void stand(struct raft *r)
+/* Starts a new term as a candidate. Votes are requested once the term is saved. */
+static void start_election(struct raft *r)
 {
 	r->role = RAFT_CANDIDATE;
 	r->term++;
@@ -171,24 +171,24 @@ static void on_vote(struct raft *r, uint64_t from)
 	if (!raft_is_majority(r, r->votes, r->vote_cnt))
 		return;
 	if (r->role == RAFT_PRECANDIDATE)
-		stand(r);
+		start_election(r);
 	else
 		raft_lead_begin(r);
 }
 
-/* Asks first whether it would be elected: who was cut off does not disturb the others with a new
- * term when it is back. */
-static void sound_out(struct raft *r)
+/* Pre-vote: first checks whether this node could win. A node that was partitioned then does not
+ * disrupt the others with a higher term when it returns. */
+static void start_prevote(struct raft *r)
 {
 	r->role = RAFT_PRECANDIDATE;
 	r->leader = 0;
 	r->vote_cnt = 0;
 	wait_for_leader(r);
-	ask(r, RAFT_ASK_PREVOTE, r->term + 1);
+	request_votes(r, RAFT_ASK_PREVOTE, r->term + 1);
 	on_vote(r, r->o.id);
 }
 
-/* Whether a leader is alive as far as this one knows. */
+/* Whether this node believes that a leader is alive. */
 static bool has_leader(const struct raft *r)
 {
 	return r->role == RAFT_LEADER || (r->leader && r->heard_ms != INT64_MIN &&
@@ -209,7 +209,7 @@ static void answer_prevote(struct raft *r, const struct raft_message *m)
 	if (!a)
 		return;
 	a->ok = m->term > r->term && !has_leader(r) && is_up_to_date(r, m);
-	/* Of a term that nobody has begun yet; a refusal tells ours. */
+	/* A grant echoes the proposed term. A rejection reports the current term. */
 	if (a->ok)
 		a->term = m->term;
 }
@@ -234,13 +234,13 @@ static void answer_vote(struct raft *r, const struct raft_message *m)
 			a->ok = true;
 		return;
 	}
-	/* No word is a refusal, too; this one tells a newer term. */
+	/* Silence would reject too, but a response tells the candidate the current term. */
 	raft_send(r, RAFT_VOTE, m->from);
 }
 
-/* ---- A follower's log ---- */
+/* ---- The follower's log ---- */
 
-/* Tells the leader how far its log is here, and stable. */
+/* Reports to the leader how far the local log matches and is durable. */
 static void acknowledge(struct raft *r)
 {
 	struct raft_message *a;
@@ -254,8 +254,8 @@ static void acknowledge(struct raft *r)
 	a->index = MIN(r->stable, r->matched);
 }
 
-/* Where the leader goes on looking for what both have. */
-static void refuse(struct raft *r, const struct raft_message *m, uint64_t index)
+/* Rejects an append. index is where the leader should continue searching for a match. */
+static void reject_append(struct raft *r, const struct raft_message *m, uint64_t index)
 {
 	struct raft_message *a = raft_send(r, RAFT_APPENDED, m->from);
 
@@ -291,11 +291,11 @@ static int on_append(struct raft *r, const struct raft_message *m)
 
 	raft_follow(r, m->term, m->from);
 	if (m->index > raft_last(r)) {
-		refuse(r, m, raft_last(r));
+		reject_append(r, m, raft_last(r));
 		return 0;
 	}
 	if (m->index >= r->snap_index && raft_term_at(r, m->index) != m->log_term) {
-		refuse(r, m, raft_log_find(r, m->index - 1, m->log_term));
+		reject_append(r, m, raft_log_find(r, m->index - 1, m->log_term));
 		return 0;
 	}
 	err = take_entries(r, m);
@@ -330,20 +330,20 @@ static void on_snapshot(struct raft *r, const struct raft_message *m)
 	a->offset = r->in_offset;
 }
 
-/* ---- What comes in ---- */
+/* ---- Incoming messages ---- */
 
-/* A message of a newer term. False: it is passed over. */
+/* Handles the term of a message that has a newer one. Returns false to ignore the message. */
 static bool on_newer_term(struct raft *r, const struct raft_message *m)
 {
 	switch (m->kind) {
 	case RAFT_ASK_PREVOTE:
-		return true; /* nobody has begun that term yet */
+		return true; /* the term is only proposed */
 	case RAFT_PREVOTE:
 		if (m->ok)
 			return true;
 		break;
 	case RAFT_ASK_VOTE:
-		/* While a leader is heard from nobody can take its place. */
+		/* Do not let a candidate depose a leader that is still heard from. */
 		if (has_leader(r))
 			return false;
 		break;
@@ -358,11 +358,11 @@ static bool on_newer_term(struct raft *r, const struct raft_message *m)
 	return true;
 }
 
-/* One of an older term learns the present one from any answer. */
-static void answer_old(struct raft *r, const struct raft_message *m)
+/* Responds to a message from an older term, so that its sender learns the current term. */
+static void answer_stale(struct raft *r, const struct raft_message *m)
 {
 	if (m->kind == RAFT_APPEND || m->kind == RAFT_SNAPSHOT)
-		refuse(r, m, r->commit);
+		reject_append(r, m, r->commit);
 	else if (m->kind == RAFT_ASK_PREVOTE)
 		answer_prevote(r, m);
 	else if (m->kind == RAFT_ASK_VOTE)
@@ -377,7 +377,7 @@ int raft_on_message(struct raft *r, int64_t now_ms, const struct raft_message *m
 	if (m->term > r->term && !on_newer_term(r, m))
 		return 0;
 	if (m->term < r->term) {
-		answer_old(r, m);
+		answer_stale(r, m);
 		return 0;
 	}
 	switch (m->kind) {
@@ -416,7 +416,7 @@ void raft_on_saved(struct raft *r, uint64_t number)
 	if (!raft_is_saved(r))
 		return;
 	if (r->role == RAFT_CANDIDATE && !r->vote_cnt) {
-		ask(r, RAFT_ASK_VOTE, r->term);
+		request_votes(r, RAFT_ASK_VOTE, r->term);
 		on_vote(r, r->o.id);
 	}
 	if (r->vote_for) {
@@ -446,7 +446,7 @@ void raft_on_failed(struct raft *r, int64_t now_ms)
 	r->now_ms = MAX(r->now_ms, now_ms);
 	if (r->role == RAFT_LEADER)
 		raft_follow(r, r->term, 0);
-	/* What the others have of it they send again. */
+	/* Drop the unwritten entries. A leader will resend those that others have. */
 	if (raft_last(r) > MAX(r->stable, r->commit))
 		raft_log_cut(r, MAX(r->stable, r->commit) + 1);
 	r->write_from = r->stable < r->commit ? r->stable + 1 : 0;
@@ -475,9 +475,9 @@ bool raft_restore_commit(struct raft *r, uint64_t index, uint64_t term)
 	return true;
 }
 
-/* One that was removed is needed until the others agree on that: it may be the only one who has the
- * entry that says so. */
-static bool may_stand(const struct raft *r)
+/* A removed member may campaign until its removal is committed, because it may be the only one that
+ * has that entry. */
+static bool may_campaign(const struct raft *r)
 {
 	return votes(&r->members, r->o.id) || r->members_index > r->commit;
 }
@@ -489,21 +489,21 @@ void raft_tick(struct raft *r, int64_t now_ms)
 		raft_lead_tick(r);
 	else if (r->now_ms < r->deadline_ms)
 		return;
-	else if (may_stand(r))
-		sound_out(r);
+	else if (may_campaign(r))
+		start_prevote(r);
 	else
 		wait_for_leader(r);
 }
 
 void raft_on_gone(struct raft *r, int64_t now_ms, uint64_t id)
 {
-	/* The others are to know it, too, before they are asked. */
+	/* Give the other members time to notice the exit before requesting their votes. */
 	int64_t wait_ms = r->o.heartbeat_ms / 2;
 
 	r->now_ms = MAX(r->now_ms, now_ms);
 	if (r->role != RAFT_FOLLOWER || r->leader != id)
 		return;
-	/* One after the other, as the members are listed: together they would split the votes. */
+	/* Stagger the candidates in membership order, to avoid a split vote. */
 	for (unsigned i = 0; i < r->members.cnt && r->members.v[i].id != r->o.id; i++)
 		if (r->members.v[i].votes && r->members.v[i].id != id)
 			wait_ms += r->o.heartbeat_ms;
@@ -517,10 +517,10 @@ int64_t raft_deadline(const struct raft *r)
 				      : r->deadline_ms;
 }
 
-/* ---- What is to be done ---- */
+/* ---- Output ---- */
 
-/* Fills in the entries; what was said in an earlier term, or as a leader that is none any more, is
- * not said. */
+/* Fills in a queued message's entries. Returns false to drop it, if it is from an earlier term or
+ * this node is no longer the leader. */
 static bool finish_message(struct raft *r, struct raft_message *m)
 {
 	if (m->kind == RAFT_APPEND) {

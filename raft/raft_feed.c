@@ -1,5 +1,5 @@
 /*
- * The log for those who are no members: raft_feed() in raft.h.
+ * Serves the committed log to non-members; see raft_feed() in raft.h.
  */
 #include "raft/raft_impl.h"
 
@@ -8,7 +8,7 @@ bool raft_feed(struct raft *r, uint64_t to, uint64_t index, uint64_t offset,
 {
 	size_t bytes = 0;
 
-	/* Somebody is to be their leader. */
+	/* The recipient treats the sender as its leader, so one must be known. */
 	if (!r->leader)
 		return false;
 	*ret = (struct raft_message){ .from = r->leader, .to = to, .term = r->term };

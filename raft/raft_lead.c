@@ -1,5 +1,5 @@
 /*
- * A leader's part: sending the log to the others, and finding out what a majority has.
+ * The leader's side of Raft: replicates the log and advances the commit index.
  */
 #include "raft/raft_impl.h"
 
@@ -15,8 +15,8 @@ static struct raft_peer *peer_of(struct raft *r, uint64_t id)
 	return NULL;
 }
 
-/* Members that are new are sent the end of the log first, to find out what they have. */
-static void take_members(struct raft *r)
+/* Rebuilds the peer list. A new member is first probed at the end of the log. */
+static void update_peers(struct raft *r)
 {
 	struct raft_peer peers[RAFT_MEMBER_MAX];
 	unsigned cnt = 0;
@@ -42,11 +42,11 @@ void raft_lead_begin(struct raft *r)
 	r->role = RAFT_LEADER;
 	r->leader = r->o.id;
 	r->peer_cnt = 0;
-	take_members(r);
+	update_peers(r);
 	r->peers_index = r->members_index;
 	r->deadline_ms = r->now_ms + r->o.election_ms;
 	r->noop = raft_last(r) + 1;
-	/* Only what is of this term is agreed on by counting, and so what came before it. */
+	/* Only entries of this term commit by majority. The no-op commits the earlier ones too. */
 	if (raft_log_put(r, r->term, RAFT_NOOP, NULL, 0))
 		raft_follow(r, r->term, 0);
 }
@@ -84,12 +84,12 @@ void raft_lead_commit(struct raft *r)
 	if (index <= r->commit || raft_term_at(r, index) != r->term)
 		return;
 	r->commit = index;
-	/* It has led until everybody knows that it is out. */
+	/* A removed leader steps down once its removal is committed. */
 	if (!is_member && r->commit >= r->members_index)
 		raft_follow(r, r->term, 0);
 }
 
-/* Without a majority that it hears from it is none, whether it knows of another one or not. */
+/* Steps down if a majority has not been heard from, even if no other leader is known. */
 static void check_quorum(struct raft *r)
 {
 	uint64_t heard[RAFT_MEMBER_MAX];
@@ -111,7 +111,7 @@ void raft_lead_tick(struct raft *r)
 	check_quorum(r);
 }
 
-/* How many entries go with one message. */
+/* The number of entries from index that fit in one message. */
 static unsigned entries_from(const struct raft *r, uint64_t index)
 {
 	size_t bytes = 0;
@@ -160,7 +160,7 @@ static void send_entries(struct raft *r, struct raft_peer *p)
 void raft_lead_send(struct raft *r)
 {
 	if (r->members_index != r->peers_index) {
-		take_members(r);
+		update_peers(r);
 		r->peers_index = r->members_index;
 	}
 	for (unsigned i = 0; i < r->peer_cnt; i++) {
@@ -188,7 +188,7 @@ void raft_lead_on_answer(struct raft *r, const struct raft_message *m)
 	if (m->kind == RAFT_SNAPSHOT_ACK) {
 		if (m->index != p->snap_index || m->offset == p->snap_offset)
 			return;
-		/* The next piece goes at once. One that was restarted begins anew. */
+		/* After progress, send the next piece at once. A restarted member starts over. */
 		if (m->offset > p->snap_offset)
 			p->sent_ms = INT64_MIN / 2;
 		p->snap_offset = m->offset;
@@ -197,8 +197,9 @@ void raft_lead_on_answer(struct raft *r, const struct raft_message *m)
 	if (!m->ok) {
 		uint64_t found = raft_log_find(r, m->index, m->log_term);
 
-		/* A late refusal may be about what has been mended since. One that comes again is
-		 * of an older copy: what it has acknowledged is gone there. */
+		/* A single rejection below `match` may just be late. A repeated one means that the
+		 * member was restored from an older copy, and has lost entries that it
+		 * acknowledged. */
 		if (found < p->match && m->index == p->refused)
 			p->match = found;
 		p->refused = m->index;
@@ -252,8 +253,8 @@ static bool has_voter(const struct raft_members *m, uint64_t id)
 	return false;
 }
 
-/* Voters of a that are none of b. */
-static unsigned voters_beside(const struct raft_members *a, const struct raft_members *b)
+/* The number of voters in a that are not voters in b. */
+static unsigned voters_not_in(const struct raft_members *a, const struct raft_members *b)
 {
 	unsigned cnt = 0;
 
@@ -270,12 +271,12 @@ int raft_propose_members(struct raft *r, const struct raft_members *m, uint64_t 
 
 	if (r->role != RAFT_LEADER)
 		return -EAGAIN;
-	/* Two changes under way could have majorities without a member in common, and so could one
-	 * that a leader before has left behind. */
+	/* Two uncommitted changes could have disjoint majorities. That includes a change left by a
+	 * previous leader. */
 	if (!raft_is_settled(r) || r->members_index > r->commit)
 		return -EBUSY;
-	if (m->cnt > RAFT_MEMBER_MAX || !voters_beside(m, &none) ||
-	    voters_beside(m, &r->members) + voters_beside(&r->members, m) > 1)
+	if (m->cnt > RAFT_MEMBER_MAX || !voters_not_in(m, &none) ||
+	    voters_not_in(m, &r->members) + voters_not_in(&r->members, m) > 1)
 		return -EINVAL;
 	return propose(r, RAFT_MEMBERS, data, raft_members_encode(m, data), ret_index, ret_term);
 }

@@ -1,5 +1,5 @@
 /*
- * The entries behind the snapshot, and the members that they say.
+ * The in-memory log after the snapshot, and the membership that it defines.
  */
 #include "base/buf.h"
 #include "raft/raft_impl.h"
@@ -60,7 +60,7 @@ int raft_members_decode(const void *data, size_t len, struct raft_members *ret)
 	return 0;
 }
 
-/* The newest entry that says who the members are counts from the moment when it is there. */
+/* The newest membership entry takes effect as soon as it is in the log, committed or not. */
 static void find_members(struct raft *r)
 {
 	for (size_t i = r->log_cnt; i-- > 0;) {
@@ -128,7 +128,7 @@ void raft_log_cut(struct raft *r, uint64_t index)
 		free(r->log[--r->log_cnt].data);
 	r->stable = MIN(r->stable, index - 1);
 	r->matched = MIN(r->matched, index - 1);
-	/* The files are cut when something else takes the place, which is written from there on. */
+	/* The files are truncated only when replacement entries are written. */
 	if (r->write_from > index)
 		r->write_from = index;
 	if (r->members_index >= index)
@@ -143,7 +143,7 @@ uint64_t raft_log_find(const struct raft *r, uint64_t index, uint64_t term)
 	return index;
 }
 
-/* Takes the first cnt entries away. */
+/* Removes the first cnt entries. */
 static void drop_first(struct raft *r, size_t cnt)
 {
 	for (size_t i = 0; i < cnt; i++)

@@ -1,7 +1,7 @@
 /*
- * What the group coordinator, producers, transactions and the cluster need from the broker that
- * hosts them: shared services, the topic table, and callbacks. The broker embeds one struct host
- * and fills it in. The modules know nothing else about the broker.
+ * The services that the broker provides to the group coordinator, producers, transactions and the
+ * cluster: shared state, the topic table, and callbacks. The broker embeds one struct host and
+ * fills it in. The modules know nothing else about the broker.
  */
 #ifndef TOPICFS_DAEMON_HOST_H
 #define TOPICFS_DAEMON_HOST_H
@@ -23,7 +23,7 @@ struct transactions;
 /* The address of a broker's Kafka gateway. The gateway announces it periodically. */
 struct kafka_place {
 	char address[METADATA_STR_MAX + 1];
-	int64_t told_ms; /* mono; 0: never */
+	int64_t told_ms; /* monotonic time of the last announcement; 0: never */
 };
 /* How long an announcement is valid. */
 #define KAFKA_PLACE_MS 10000
@@ -64,7 +64,7 @@ struct host {
 	struct metalog *meta;
 	struct fs *fs; /* NULL before the mount exists, and after it has ended */
 	/* The hosted modules. A module may call only those that its module.mk entry allows. */
-	struct cluster *cluster; /* NULL: this broker is alone */
+	struct cluster *cluster; /* NULL on a standalone broker */
 	struct coordinator *groups;
 	struct producers *producers;
 	struct transactions *transactions;

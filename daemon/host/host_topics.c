@@ -11,8 +11,8 @@
 
 /* Topics by id: open addressing, at most half full. */
 struct topic_map {
-	struct be_topic **slots; /* NULL: free; &removed */
-	size_t cap, used;	 /* used: also by those that were removed */
+	struct be_topic **slots; /* NULL: free; &removed: a tombstone */
+	size_t cap, used;	 /* used includes tombstones */
 	size_t cnt;
 };
 
@@ -35,7 +35,8 @@ struct be_topic *host_topic_by_id(struct host *host, const uint8_t id[16])
 	return host->map->cap ? *map_slot(host->map, id) : NULL;
 }
 
-/* Room for one more. Those that were removed go, and it grows where that is not enough. */
+/* Makes room for one more topic. Drops the tombstones, and grows the table if that is too
+ * little. */
 static void map_grow(struct topic_map *m)
 {
 	struct topic_map old = *m;

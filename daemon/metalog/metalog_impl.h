@@ -1,6 +1,6 @@
 /*
- * What metalog.c (a broker alone), quorum.c (one of a cluster) and rescue.c (from the latter to the
- * former) share.
+ * State shared by metalog.c (a standalone broker), quorum.c (a broker in a cluster) and rescue.c
+ * (which turns the latter into the former).
  */
 #ifndef TOPICFS_DAEMON_METALOG_IMPL_H
 #define TOPICFS_DAEMON_METALOG_IMPL_H
@@ -12,19 +12,19 @@ struct metalog {
 	struct store *store;
 	struct plog *log;
 	struct metadata *md;
-	uint64_t term, snapshot_index; /* the last one, or the last try */
-	uint64_t good_index;	       /* of the newest snapshot that can be read; 0: none */
+	uint64_t term, snapshot_index; /* of the last snapshot or attempt at one */
+	uint64_t good_index;	       /* of the newest readable snapshot; 0: none */
 	struct pending *first, **last;
 	struct list syncs; /* outstanding metalog_sync() calls */
 	metalog_applied_fn *fn;
 	void *ctx;
-	struct quorum *quorum; /* owned; NULL: this broker decides alone */
+	struct quorum *quorum; /* owned; NULL on a standalone broker */
 };
 
 /* Syncs the log. Then it applies the commands up to index `position`, or in a cluster passes
  * `position` to quorum_on_synced(). Returns 0 if that has happened, -EINPROGRESS, or an error. */
 int metalog_sync(struct metalog *m, int64_t now_ms, uint64_t position);
-/* Takes a snapshot where enough has changed since the last one; drops what it makes up for. */
+/* Takes a snapshot if enough has changed since the last one, and deletes what is obsolete. */
 void metalog_snapshot(struct metalog *m);
 void metalog_snapshot_path(uint64_t index, uint64_t term, char *path, size_t len);
 

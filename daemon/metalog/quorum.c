@@ -10,14 +10,14 @@
 #include <stdlib.h>
 
 #define STATE_PATH METALOG_TOPIC "-0/quorum-state"
-/* A piece of a snapshot that is sent. */
+/* The size of the pieces in which a snapshot is sent. */
 #define PIECE_LEN (256U * KIB)
-/* A change is sent again after so long: the message, or its controller, may be gone. */
+/* The retry interval of a change, in case the message was lost or the controller has failed. */
 #define RETRY_MS 300
-/* How far a life's number may lie above the one before where the clock does not tell them apart. */
+/* The range of the random increment of an incarnation, used if the clock has gone back. */
 #define INCARNATION_SPREAD (1U << 20)
-/* So long nothing is tried where the disk is full. */
-#define REST_MS 200
+/* The pause after a write has failed, as on a full disk. */
+#define BACKOFF_MS 200
 
 /* A change that this broker has proposed. */
 struct change {
@@ -26,12 +26,12 @@ struct change {
 	struct completion *token;
 	struct buf cmd;
 	int64_t sent_ms, since_ms;
-	uint64_t index; /* where it was applied; 0: not yet */
+	uint64_t index; /* of the entry that applied it; 0: not applied yet */
 	int err;
-	char *sentence; /* owned; NULL: none, or no memory */
+	char *sentence; /* owned error message; NULL if none, or out of memory */
 };
 
-/* Entries that were written, and are on their way to stable storage. */
+/* A write of entries that is waiting for its sync. */
 struct mark {
 	struct list link;
 	uint64_t write, index;
@@ -40,9 +40,9 @@ struct mark {
 /* The file quorum-state. */
 struct quorum_state {
 	uint64_t term, vote;
-	/* Where no entry and no snapshot says who votes, this broker does, and nobody else. */
+	/* This broker is the only voter, unless an entry or a snapshot defines the membership. */
 	bool alone;
-	/* When it was registered last: its number, the store's incarnation, the machine's start. */
+	/* The last registration: its number, the store's incarnation and the machine's boot ID. */
 	uint64_t number, start;
 	uint8_t boot_id[16];
 };
@@ -51,20 +51,20 @@ struct quorum {
 	struct quorum_options o;
 	struct raft *raft;
 	int64_t mono_ms;
-	int64_t rests_ms; /* until then */
+	int64_t resume_ms; /* no Raft work is done until then */
 	struct quorum_state state;
-	uint64_t unsaved; /* of the state: raft_on_saved() is owed for it; 0: nothing */
+	uint64_t unsaved; /* the save that raft_on_saved() must report; 0: none */
 	uint64_t number, everywhere;
 	struct list changes, marks;
-	struct buf out;	    /* the snapshot that is sent */
+	struct buf out;	    /* the outgoing snapshot */
 	uint64_t out_index; /* 0: none */
-	struct buf in;	    /* the one that comes in */
-	struct buf piece;   /* the newest of it, until it is there */
+	struct buf in;	    /* the incoming snapshot */
+	struct buf piece;   /* its latest piece, until that is added to `in` */
 };
 
 /* ---- Entries and records ---- */
 
-/* An entry as the metadata know it: what a record of the log holds. */
+/* Encodes a Raft entry as a metadata command, which is what a log record contains. */
 static void put_entry(const struct raft_entry *e, struct buf *out)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_NOOP };
@@ -82,7 +82,7 @@ static void put_entry(const struct raft_entry *e, struct buf *out)
 	metadata_cmd_encode(&cmd, out);
 }
 
-/* The way back. */
+/* Loads a log record as a Raft entry: the inverse of put_entry(). */
 static int load_record(struct quorum *q, uint64_t term, const struct record *rec)
 {
 	uint8_t members[RAFT_MEMBERS_LEN_MAX];
@@ -114,11 +114,11 @@ static int save_state(struct metalog *m)
 			   (unsigned long long)le64_load(st->boot_id + 8));
 	int r = store_write_file(m->store, STATE_PATH, text, (size_t)len);
 
-	/* Without its vote others may find no controller: a full disk is no reason. */
+	/* Reserve space for the next save. An election may need this vote even on a full disk. */
 	return r ? r : store_stand_by(m->store, STATE_PATH, text, (size_t)len);
 }
 
-/* -ENOENT: it was never in a cluster. */
+/* Fails with -ENOENT if this broker was never in a cluster. */
 static int load_state(struct store *s, struct quorum_state *ret)
 {
 	unsigned long long term, vote, number, start, boot[2];
@@ -149,7 +149,7 @@ bool quorum_may_have_lost(const struct metalog *m, bool clean)
 {
 	const struct quorum_state *st = &m->quorum->state;
 
-	/* Records are not marked lost of a broker that was alone: nobody else has them. */
+	/* A broker that was standalone reports no loss, because no other broker has its records. */
 	if (!st->start || !memcmp(st->boot_id, store_boot_id(m->store), 16))
 		return false;
 	return !clean || store_incarnation(m->store) != st->start + 1;
@@ -250,7 +250,7 @@ int quorum_open(struct metalog *m, const struct quorum_options *o, int64_t mono_
 	ro.id = quorum_id(o->node, store_directory_id(m->store));
 	r = load_state(m->store, &q->state);
 	if (r == -ENOENT || (!r && !q->state.term && !m->log->next_offset)) {
-		/* It was a single broker until now, or has nothing yet. */
+		/* The broker was standalone until now, or its log is empty. */
 		q->state.alone = o->founds || m->log->next_offset > 0;
 		r = plog_epoch_before(m->log, m->log->next_offset, &epoch);
 		q->state.term = MAX((uint64_t)MAX(epoch, 0), metadata_applied_term(m->md));
@@ -340,8 +340,8 @@ int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd, struct com
 
 	if (!c)
 		return -ENOMEM;
-	/* The clock has gone back since the last start. What is known may be older than that one,
-	 * which has then done the same: by chance it is another number. */
+	/* The clock has gone back since the last startup. The metadata known here may predate a run
+	 * that made the same correction, so add a random amount to avoid its number. */
 	if (known > q->o.incarnation)
 		q->o.incarnation = known + 1 + q->o.seed % INCARNATION_SPREAD;
 	list_init(&c->link);
@@ -367,12 +367,12 @@ void quorum_on_proposed(struct metalog *m, const void *cmd, size_t len)
 {
 	uint64_t index, term;
 
-	/* Where it is not taken the sender asks again. */
+	/* If the proposal is not accepted, the sender retries. */
 	if (raft_propose(m->quorum->raft, cmd, len, &index, &term))
 		return;
 }
 
-static void answer(struct quorum *q, struct change *c, int err, const char *sentence)
+static void complete_change(struct quorum *q, struct change *c, int err, const char *sentence)
 {
 	struct completion *token = c->token;
 	uint64_t index = c->index;
@@ -384,7 +384,7 @@ static void answer(struct quorum *q, struct change *c, int err, const char *sent
 		q->o.answer(q->o.ctx, token, index, err, text);
 }
 
-/* One of this broker's own was applied: what came of it is kept until all others have it, too. */
+/* If this broker proposed the applied command, saves its result until all brokers apply it. */
 static void on_own_applied(struct metalog *m, const struct metadata_cmd *cmd, uint64_t index,
 			   const struct metadata_result *res)
 {
@@ -393,7 +393,7 @@ static void on_own_applied(struct metalog *m, const struct metadata_cmd *cmd, ui
 	LIST_FOREACH(pos, &q->changes) {
 		struct change *c = LIST_ENTRY(pos, struct change, link);
 
-		/* As it was sent: the incarnation may have risen since. */
+		/* Compare with the origin as sent, because the incarnation may have risen since. */
 		if (memcmp(&c->origin, &cmd->origin, sizeof(c->origin)) != 0 || c->index)
 			continue;
 		c->index = index;
@@ -404,25 +404,25 @@ static void on_own_applied(struct metalog *m, const struct metadata_cmd *cmd, ui
 	}
 }
 
-/* What every broker has applied is answered. */
-static void answer_changes(struct quorum *q)
+/* Completes the changes that every live broker has applied. */
+static void complete_changes(struct quorum *q)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &q->changes) {
 		struct change *c = LIST_ENTRY(pos, struct change, link);
 
 		if (c->index && c->index <= q->everywhere)
-			answer(q, c, c->err, c->sentence);
+			complete_change(q, c, c->err, c->sentence);
 	}
 }
 
 void quorum_on_everywhere(struct metalog *m, uint64_t index)
 {
 	m->quorum->everywhere = MAX(m->quorum->everywhere, index);
-	answer_changes(m->quorum);
+	complete_changes(m->quorum);
 }
 
-/* Sends again what may be lost; gives up what nobody has taken for too long. */
-static void tend_changes(struct metalog *m)
+/* Resends the changes that may have been lost, and fails those that have timed out. */
+static void retry_changes(struct metalog *m)
 {
 	struct quorum *q = m->quorum;
 
@@ -432,9 +432,10 @@ static void tend_changes(struct metalog *m)
 		if (c->index)
 			continue;
 		if (c->token && q->mono_ms - c->since_ms >= q->o.timeout_ms)
-			answer(q, c, -EHOSTUNREACH,
-			       "no controller responded within request.timeout.ms: the change may "
-			       "or may not take effect");
+			complete_change(
+				q, c, -EHOSTUNREACH,
+				"no controller responded within request.timeout.ms: the change may "
+				"or may not take effect");
 		else if (c->sent_ms == INT64_MIN || q->mono_ms - c->sent_ms >= RETRY_MS)
 			send_change(m, c);
 	}
@@ -457,7 +458,7 @@ int quorum_set_members(struct metalog *m, const struct raft_members *members)
 	return r == -EBUSY ? -EAGAIN : r;
 }
 
-/* ---- What Raft asks for ---- */
+/* ---- Raft's I/O ---- */
 
 static int append_entry(struct metalog *m, int64_t now_ms, const struct raft_entry *e,
 			struct buf *mem)
@@ -493,7 +494,7 @@ static int write_entries(struct metalog *m, int64_t now_ms, const struct raft_up
 		free(mark);
 		LOG_AT(LOG_ERROR, METALOG_TOPIC, r, "the metadata log cannot be written");
 		raft_on_failed(q->raft, q->mono_ms);
-		q->rests_ms = q->mono_ms + REST_MS;
+		q->resume_ms = q->mono_ms + BACKOFF_MS;
 		return r == -EIO ? r : 0;
 	}
 	mark->write = u->write;
@@ -504,7 +505,7 @@ static int write_entries(struct metalog *m, int64_t now_ms, const struct raft_up
 	return r == -EINPROGRESS ? 0 : r;
 }
 
-/* All that was written before it is stable with it. */
+/* A sync makes all earlier writes durable too. */
 void quorum_on_synced(struct metalog *m, uint64_t write)
 {
 	struct quorum *q = m->quorum;
@@ -521,7 +522,7 @@ void quorum_on_synced(struct metalog *m, uint64_t write)
 	}
 }
 
-/* The pieces of a snapshot that a message is to carry. */
+/* Fills a message with its piece of the snapshot. */
 static int fill_piece(struct metalog *m, struct raft_message *msg)
 {
 	struct quorum *q = m->quorum;
@@ -548,7 +549,7 @@ void quorum_feed(struct metalog *m, uint64_t to, uint64_t index, uint64_t offset
 
 	if (!raft_feed(q->raft, to, index, offset, &msg))
 		return;
-	/* A snapshot that another one takes the place of is begun anew. */
+	/* If a newer snapshot has replaced the one being sent, start over. */
 	if (msg.kind == RAFT_SNAPSHOT && fill_piece(m, &msg)) {
 		msg.offset = 0;
 		if (fill_piece(m, &msg))
@@ -573,7 +574,7 @@ static void send_messages(struct metalog *m, const struct raft_update *u)
 	}
 }
 
-/* The last piece of a snapshot has come: it takes the place of state and log. */
+/* Replaces the state and the log with a snapshot whose last piece has arrived. */
 static int install(struct metalog *m, const struct raft_message *piece)
 {
 	uint64_t index = piece->index, term = piece->log_term;
@@ -637,7 +638,7 @@ static int apply(struct metalog *m, uint64_t to)
 		if (!r)
 			r = buf_err(&mem);
 		if (r)
-			break; /* later */
+			break; /* out of memory: retry later */
 		metadata_apply(m->md, i, e->term, mem.data, mem.len, &res);
 		if (res.err == -EBADMSG || res.err == -EPROTONOSUPPORT) {
 			LOG_AT(LOG_ERROR, METALOG_TOPIC, res.err,
@@ -654,7 +655,7 @@ static int apply(struct metalog *m, uint64_t to)
 	return r == -ENOMEM ? 0 : r;
 }
 
-/* Until it is saved Raft says nothing that depends on it. */
+/* Raft sends nothing that depends on the term and vote until they are saved. */
 static int save_vote(struct metalog *m)
 {
 	struct quorum *q = m->quorum;
@@ -662,7 +663,7 @@ static int save_vote(struct metalog *m)
 
 	if (r == -ENOSPC) {
 		LOG_AT(LOG_ERROR, STATE_PATH, r, "cannot save the Raft vote");
-		q->rests_ms = q->mono_ms + REST_MS;
+		q->resume_ms = q->mono_ms + BACKOFF_MS;
 		return 0;
 	}
 	if (!r)
@@ -671,8 +672,8 @@ static int save_vote(struct metalog *m)
 	return r;
 }
 
-/* One round of what Raft asks for; *ret_more: it may ask for more now. */
-static int carry_out(struct metalog *m, int64_t now_ms, bool *ret_more)
+/* Does one batch of Raft's work. *ret_more is set if there may be more. */
+static int process_update(struct metalog *m, int64_t now_ms, bool *ret_more)
 {
 	struct quorum *q = m->quorum;
 	struct raft_update u;
@@ -692,13 +693,13 @@ static int carry_out(struct metalog *m, int64_t now_ms, bool *ret_more)
 		r = save_vote(m);
 	if (!r && q->unsaved && u.write_from)
 		raft_on_failed(q->raft, q->mono_ms);
-	/* A snapshot that was installed just now has taken the place of the entries. */
+	/* Skip entries that were just replaced by a snapshot. */
 	else if (!r && u.write_from && raft_entry_at(q->raft, u.write_from))
 		r = write_entries(m, now_ms, &u);
 	return r ? r : apply(m, u.commit);
 }
 
-/* What a snapshot makes up for goes, but for what is between the newest two. */
+/* Takes a snapshot if one is due, and discards the entries before the previous snapshot. */
 static void compact(struct metalog *m)
 {
 	struct quorum *q = m->quorum;
@@ -719,11 +720,11 @@ int quorum_step(struct metalog *m, int64_t now_ms, int64_t mono_ms)
 
 	q->mono_ms = mono_ms;
 	raft_tick(q->raft, mono_ms);
-	tend_changes(m);
-	if (mono_ms >= q->rests_ms) {
-		while (!r && has_more && mono_ms >= q->rests_ms)
-			r = carry_out(m, now_ms, &has_more);
-		answer_changes(q);
+	retry_changes(m);
+	if (mono_ms >= q->resume_ms) {
+		while (!r && has_more && mono_ms >= q->resume_ms)
+			r = process_update(m, now_ms, &has_more);
+		complete_changes(q);
 	}
 	if (r)
 		LOG_AT(LOG_ERROR, METALOG_TOPIC, r, "fatal error; the broker must exit");
@@ -745,25 +746,26 @@ int64_t quorum_deadline(const struct metalog *m)
 			due = MIN(due, quorum_controller(m) ? MAX(again, q->mono_ms + 1)
 							    : c->since_ms + q->o.timeout_ms);
 	}
-	return MAX(due, q->rests_ms);
+	return MAX(due, q->resume_ms);
 }
 
 void quorum_on_message(struct metalog *m, int64_t mono_ms, const struct raft_message *msg)
 {
 	struct quorum *q = m->quorum;
-	struct raft_message kept = *msg;
+	struct raft_message copy = *msg;
 
-	/* Its data are the connection's, and raft hands it back at the end of the round. What an
-	 * old leader sends it does not take, and may still hold a piece of the new one. */
+	/* The data belongs to the connection, but Raft returns it at the end of the round, so copy
+	 * it. Raft ignores an old leader's piece, which must not overwrite a piece from the new
+	 * leader. */
 	if (msg->kind == RAFT_SNAPSHOT && msg->term >= raft_term(q->raft)) {
 		buf_reset(&q->piece);
 		buf_put(&q->piece, msg->data, msg->len);
 		if (buf_err(&q->piece))
 			return;
-		kept.data = q->piece.data;
+		copy.data = q->piece.data;
 	}
-	/* Without memory it is as if it was lost. */
-	if (raft_on_message(q->raft, mono_ms, &kept))
+	/* Without memory, the message is treated as lost. */
+	if (raft_on_message(q->raft, mono_ms, &copy))
 		LOG_AT(LOG_WARN, METALOG_TOPIC, -ENOMEM, "dropped a Raft message");
 }
 

@@ -1,11 +1,11 @@
 /*
- * The metadata log of a cluster: raft/raft.h decides what stands in it, and here that is carried
- * out on the log's files. The log is the same partition as a single broker's (metalog.h), record by
- * record, and its snapshots are the same files; beside them stands `quorum-state`: term and vote.
+ * The metadata log of a cluster. raft/raft.h decides its contents, and this module does the I/O.
+ * The log and its snapshots are the same files as on a standalone broker (metalog.h). An additional
+ * file, `quorum-state`, holds the term and the vote.
  *
- * A change is proposed by any broker: it is sent to the controller again and again until it is seen
- * in the log (the metadata answer a repetition with the first answer), and answered to the caller
- * when every live broker has applied it.
+ * Any broker can propose a change. It resends the change to the controller until the change appears
+ * in the log; the metadata gives a duplicate the result of the original. The caller gets the result
+ * when every live broker has applied the change.
  */
 #ifndef TOPICFS_DAEMON_QUORUM_H
 #define TOPICFS_DAEMON_QUORUM_H
@@ -15,27 +15,27 @@
 
 struct quorum_options {
 	uint32_t node;
-	bool founds;	      /* where the log is empty: this broker begins a cluster with itself */
-	uint64_t incarnation; /* of this life: its changes are numbered anew */
+	bool founds; /* if the log is empty, create a cluster with this broker as its only voter */
+	uint64_t incarnation; /* identifies this run; each run numbers its changes from 1 */
 	uint64_t seed;
 	int64_t election_ms, heartbeat_ms;
 	int64_t timeout_ms; /* request.timeout.ms: how long a change waits for a controller */
 	void *ctx;
-	/* A message of Raft to a peer; a change of the metadata to the controller. */
+	/* Send a Raft message to a peer, and a metadata change to the controller. */
 	void (*send)(void *ctx, uint32_t node, const struct raft_message *m);
 	void (*propose)(void *ctx, uint32_t node, const void *cmd, size_t len);
 	/* The result of the change that metalog_propose() was given with this token. index is that
 	 * of its log entry, or 0 if this broker has not applied one. */
 	void (*answer)(void *ctx, struct completion *token, uint64_t index, int err,
 		       const char *sentence);
-	/* A snapshot has taken the place of the whole state. */
+	/* A snapshot has replaced the whole state. */
 	void (*replaced)(void *ctx);
-	/* Of a start, in order: where a broker was by the log, of which nobody has said yet how
-	 * much counts. */
+	/* Called at startup for each broker address in the log, in order. The entries may not be
+	 * committed. */
 	void (*heard)(void *ctx, uint32_t node, const char *address);
 };
 
-/* Who a voter is: a node and its data directory, so that a wiped one is another. */
+/* A voter's ID combines its node ID and its data directory, so a wiped broker is a new voter. */
 static inline uint64_t quorum_id(uint32_t node, const uint8_t directory_id[16])
 {
 	uint32_t low;
@@ -49,7 +49,7 @@ static inline uint32_t quorum_node(uint64_t id)
 	return (uint32_t)(id >> 32);
 }
 
-/* Whether the data directory has no metadata at all, and may join any cluster. */
+/* Whether the data directory has no metadata, and can therefore join any cluster. */
 MUST_CHECK int quorum_is_empty(struct store *s, bool *ret);
 
 /* metalog_open() and metalog_free() call these. */
@@ -61,44 +61,43 @@ MUST_CHECK int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd,
 void quorum_on_synced(struct metalog *m, uint64_t write);
 bool quorum_is_idle(const struct metalog *m);
 
-/* Does what is due, and all that the last calls have led to. -EIO: the process must stop. */
+/* Handles timeouts and does the work that Raft has requested. On -EIO the process must exit. */
 MUST_CHECK int quorum_step(struct metalog *m, int64_t now_ms, int64_t mono_ms);
 int64_t quorum_deadline(const struct metalog *m);
 void quorum_on_message(struct metalog *m, int64_t mono_ms, const struct raft_message *msg);
-/* Sends what follows in the log to one who is no member: see raft_feed(). */
+/* Sends the next committed entries to a non-member; see raft_feed(). */
 void quorum_feed(struct metalog *m, uint64_t to, uint64_t index, uint64_t offset);
-/* The process of the broker with that quorum_id() has ended. */
+/* Reports that the process of the broker with this quorum_id() has exited. */
 void quorum_on_gone(struct metalog *m, int64_t mono_ms, uint64_t id);
-/* Another broker proposes a change; not taken where this one is no controller. */
+/* Handles another broker's proposal. It is ignored unless this broker is the controller. */
 void quorum_on_proposed(struct metalog *m, const void *cmd, size_t len);
-/* Every live broker has applied the log up to there: who waits for that is answered. */
+/* Every live broker has applied the log up to index. Completes the changes that waited for that. */
 void quorum_on_everywhere(struct metalog *m, uint64_t index);
-/* A change of the controller's own. -EAGAIN: this is none, or the change before is under way. */
+/* Proposes a membership change. Returns -EAGAIN if this broker is not the controller, or if the
+ * previous change is still pending. */
 MUST_CHECK int quorum_set_members(struct metalog *m, const struct raft_members *members);
 
-/*
- * Whether this broker may have lost records since it was registered last: the machine has started
- * since, and the stop before was not a clean one of that life. clean: the last stop was.
- */
+/* Whether this broker may have lost records since it last registered: the machine has rebooted, and
+ * the run that registered did not shut down cleanly. clean: the last shutdown was clean. */
 bool quorum_may_have_lost(const struct metalog *m, bool clean);
-/* Whether the data directory has registered as that node since it was as it is: then it is an older
- * copy of itself, a backup perhaps, and lacks what was taken since. */
+/* Whether the metadata has a newer registration of this data directory than the directory itself
+ * records. It is then an old copy, such as a restored backup, and lacks later records. */
 bool quorum_is_old_copy(const struct metalog *m, uint32_t node);
-/* Records were lost: quorum_may_have_lost() says so at the next start, unless this broker registers
- * before. Blocking, for a small file. */
+/* Records that data was lost, so that quorum_may_have_lost() is true at the next startup unless
+ * this broker registers first. Blocks to write a small file. */
 MUST_CHECK int quorum_on_lost(struct metalog *m);
 /* As raft_restore_commit(). quorum_step() then applies the entries. */
 bool quorum_restore(struct metalog *m, uint64_t index, uint64_t term);
-/* The number of its last registration; 0: none. */
+/* The number of this broker's last registration, or 0. */
 uint64_t quorum_registration(const struct metalog *m);
-/* A registration was applied. Blocking, for a small file. */
+/* Records that a registration was applied. Blocks to write a small file. */
 MUST_CHECK int quorum_on_registered(struct metalog *m, uint64_t number);
 
-/* NULL: there is none, this broker is alone. */
+/* NULL on a standalone broker. */
 const struct raft *quorum_raft(const struct metalog *m);
-/* The controller; 0: not known. */
+/* The controller's node ID, or 0 if it is unknown. */
 uint32_t quorum_controller(const struct metalog *m);
-/* This broker is the controller, and knows all that was ever agreed on. */
+/* Whether this broker is the controller and has applied all entries of earlier terms. */
 bool quorum_leads(const struct metalog *m);
 
 #endif
