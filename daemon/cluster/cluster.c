@@ -56,7 +56,7 @@ int cluster_meet_at(struct cluster *c, uint32_t node, const char *address)
 	return node == c->self.node ? 0 : add_peer(c, node, address, &p);
 }
 
-/* "11@127.0.0.1:9311,12@...": options.c has checked it. */
+/* Parses "11@127.0.0.1:9311,12@...", which options.c has validated. */
 static int add_listed(struct cluster *c, char *sentence)
 {
 	const char *at = c->o->cluster;
@@ -71,7 +71,7 @@ static int add_listed(struct cluster *c, char *sentence)
 
 		if (len >= ADDRESS_LEN || sscanf(at, "%u@%255[^,]", &node, address) != 2)
 			return -EINVAL;
-		c->list_hash += hash_xxh3(at, len); /* in any order */
+		c->list_hash += hash_xxh3(at, len); /* a sum, so that the order does not matter */
 		c->listed_cnt++;
 		if (node != c->o->node) {
 			r = add_peer(c, node, address, &p);
@@ -108,8 +108,8 @@ static bool admit(void *ctx, const struct net_self *peer, char ret_sentence[SENT
 				 ? "this mount was connected to a different cluster: restart it"
 				 : "the data directory belongs to another cluster: use an empty "
 				   "directory to join this one");
-	/* Or one with a copy of its directory. If it is the same one that has started again, that
-	 * is noticed here in a moment. */
+	/* This also catches a copy of the data directory. If the same broker has restarted, its old
+	 * connection is found to be closed in a moment. */
 	else if (known && known->is_met &&
 		 (memcmp(peer->directory_id, known->self.directory_id, 16) != 0 ||
 		  peer->incarnation != known->self.incarnation))
@@ -125,7 +125,7 @@ void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, siz
 	struct iovec iov[] = { { .iov_base = c->out.data, .iov_len = c->out.len },
 			       { .iov_base = (void *)(uintptr_t)data, .iov_len = len } };
 
-	/* What is lost is asked for, or sent, again. */
+	/* A lost message is retried by its protocol. */
 	if (!buf_err(&c->out))
 		net_send(c->net, node, iov, len ? 2 : 1);
 	buf_reset(&c->out);
@@ -146,7 +146,7 @@ void cluster_send(struct cluster *c, uint32_t node)
 	cluster_send_with(c, node, NULL, 0);
 }
 
-/* ---- A start ---- */
+/* ---- Startup ---- */
 
 void cluster_introduce(struct cluster *c)
 {
@@ -216,8 +216,9 @@ void cluster_send_state(struct cluster *c, uint32_t node)
 	cluster_send(c, node);
 }
 
-/* The controller, whom one that starts has to answer, may be none of its --cluster. */
-static void tell_peers(struct cluster *c, uint32_t node)
+/* Sends all known addresses. A starting broker must respond to the controller, which may not be in
+ * its --cluster list. */
+static void send_peer_addresses(struct cluster *c, uint32_t node)
 {
 	wire_put_peer(&c->out, c->self.node);
 	cluster_send_with(c, node, c->o->listen, strlen(c->o->listen));
@@ -239,9 +240,9 @@ static bool is_member(const struct raft_members *m, uint32_t node)
 	return false;
 }
 
-/* Who was cut off, or down, when it was removed gets no metadata any more that could say so. It
- * believes brokers alone. */
-static void tell_removed(struct cluster *c, uint32_t node)
+/* A broker that was unreachable during its removal gets no more metadata, so notify it directly. It
+ * accepts this notice only from brokers. */
+static void notify_removed(struct cluster *c, uint32_t node)
 {
 	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;
 	const struct metadata_broker *known = md ? metadata_find_broker(md, node) : NULL;
@@ -274,7 +275,7 @@ static void on_raft(struct cluster *c, struct peer *p, const struct raft_message
 	if (m->kind == RAFT_APPEND)
 		c->committed = MAX(c->committed, m->commit);
 	else if (m->kind == RAFT_ASK_PREVOTE)
-		tell_removed(c, p->node);
+		notify_removed(c, p->node);
 	quorum_on_message(c->host->meta, c->mono_ms, m);
 }
 
@@ -389,7 +390,7 @@ static void on_refused(struct cluster *c, const struct net_event *e)
 {
 	if (!*c->refused)
 		c->refused_ms = c->mono_ms;
-	/* A mount may not know yet who is there. */
+	/* A mount may not know the broker's node ID yet. */
 	if (e->node)
 		snprintf(c->refused, sizeof(c->refused),
 			 "broker %u rejected the connection: %.270s", e->node, e->sentence);
@@ -404,7 +405,7 @@ static void on_event(struct cluster *c, const struct net_event *e)
 
 	if (e->kind == NET_REFUSED)
 		on_refused(c, e);
-	/* Somebody who is added to the cluster later. */
+	/* An unknown peer may be added to the cluster later. */
 	if (!p &&
 	    ((e->kind != NET_MEETS && e->kind != NET_MESSAGE) || add_peer(c, e->node, "", &p)))
 		return;
@@ -420,8 +421,8 @@ static void on_event(struct cluster *c, const struct net_event *e)
 		c->told_node = 0;
 		cluster_send_state(c, p->node);
 		if (!is_mount(c))
-			tell_peers(c, p->node);
-		tell_removed(c, p->node);
+			send_peer_addresses(c, p->node);
+		notify_removed(c, p->node);
 		cluster_tell_kafka_to(c, p->node);
 		break;
 	case NET_MESSAGE:
@@ -457,7 +458,8 @@ static void take_events(struct cluster *c)
 		on_event(c, &e);
 }
 
-/* The others may not have noticed yet that this broker's last life has ended. */
+/* A rejection is final only after a session timeout. Until then, the peers may not have noticed
+ * that this broker's previous process has exited. */
 static bool is_refused(const struct cluster *c)
 {
 	return *c->refused && c->mono_ms - c->refused_ms > c->o->config.session_timeout_ms + 500;
@@ -504,7 +506,7 @@ static void on_registered(struct completion *token, int err, const struct be_why
 {
 	struct cluster *c = CONTAINER_OF(token, struct cluster, registered);
 
-	/* This node had a higher number before its directory was wiped: it is known now. */
+	/* Retry on other errors. A wiped broker may only now have learned its last incarnation. */
 	if (err == -EPERM)
 		c->is_unregistered = true;
 	else if (err == -EINVAL)
@@ -513,8 +515,8 @@ static void on_registered(struct completion *token, int err, const struct be_why
 		LOG_AT(LOG_WARN, "cluster", err, "cannot register this broker");
 }
 
-static void answer(void *ctx, struct completion *token, uint64_t index, int err,
-		   const char *sentence)
+static void complete_change(void *ctx, struct completion *token, uint64_t index, int err,
+			    const char *sentence)
 {
 	struct cluster *c = ctx;
 	struct be_why why = { .unique = host_unique(c->host, index) };
@@ -538,8 +540,7 @@ void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *
 	c->host = host;
 	c->registered.done = on_registered;
 	c->confirmed.done = on_confirmed;
-	/* No other life of this directory has that one, also where it is an older copy of itself.
-	 */
+	/* The incarnation is unique among this directory's runs, even after restoring a backup. */
 	*ret = (struct quorum_options){ .node = c->self.node,
 					.founds = c->founds,
 					.incarnation =
@@ -550,25 +551,26 @@ void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *
 					.ctx = c,
 					.send = send_raft,
 					.propose = send_proposal,
-					.answer = answer,
+					.answer = complete_change,
 					.replaced = replaced,
 					.heard = places_on_heard };
 	if (disk_random(host->disk, &ret->seed, sizeof(ret->seed)))
 		ret->seed = (uint64_t)host->now_ms;
-	/* No other life of any broker has this one, nor has it after its directory was wiped. */
+	/* The sender ID is unique among all runs of all brokers, even after a directory is
+	 * wiped. */
 	host->parts->sender = (int64_t)((uint64_t)(c->self.node & ~NET_MOUNT_BIT) << 32 |
 					(ret->seed & UINT32_MAX)) &
 			      PRODUCER_ID_INTERNAL_MASK;
 }
 
-/* Records were lost in this life, and no registration that the others know has said so. */
+/* Whether this run has lost records that no applied registration has reported yet. */
 static bool has_lost(struct cluster *c, const struct metadata_broker *self)
 {
 	if (self && self->incarnation >= c->lost)
 		c->lost = 0;
 	if (c->host->parts->has_lost)
 		c->lost = c->host->incarnation;
-	/* Without a quorum, this process may end before the registration reaches anybody. */
+	/* Without a quorum, this process may exit before the registration reaches a peer. */
 	if (c->host->parts->has_lost && c->host->parts->is_rejoining &&
 	    quorum_on_lost(c->host->meta))
 		LOG_AT(LOG_WARN, "cluster", 0, "cannot record that a replica has lost records");
@@ -587,8 +589,8 @@ int cluster_register(struct cluster *c)
 
 	if (is_mount(c))
 		return 0;
-	/* Above all that it ever had, also where the log is not here yet that says so: a wiped
-	 * directory knows nothing, so the numbers are seconds of the clock where that is enough. */
+	/* Exceed every earlier incarnation, even those in entries that are not replicated here yet.
+	 * A wiped directory knows none of them, so the clock in seconds is a lower bound. */
 	host->incarnation = MAX(host->incarnation, quorum_registration(host->meta)) + 1;
 	host->incarnation = MAX(host->incarnation, self ? self->incarnation + 1 : 0);
 	host->incarnation = MAX(host->incarnation, (uint64_t)(host->now_ms / 1000));
@@ -599,7 +601,7 @@ int cluster_register(struct cluster *c)
 	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
 	r = metalog_propose(host->meta, &cmd, host->now_ms, &c->registered, sentence);
-	/* A disk without room has some later. */
+	/* Retry later after a failure, because a full disk may get space again. */
 	c->is_unregistered = r && r != -EINPROGRESS;
 	return r == -ENOMEM ? r : 0;
 }
@@ -614,8 +616,8 @@ bool cluster_is_formed(const struct cluster *c)
 	return !c->founds || votes >= MIN(c->listed_cnt, CLUSTER_VOTERS);
 }
 
-/* The controller hears from this broker, and at once when it has applied more. */
-static void tell_session(struct cluster *c, bool is_leaving)
+/* Sends a session heartbeat to the controller: periodically, and after applying new entries. */
+static void send_heartbeat(struct cluster *c, bool is_leaving)
 {
 	uint32_t node = quorum_controller(c->host->meta);
 	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
@@ -635,8 +637,8 @@ static void tell_session(struct cluster *c, bool is_leaving)
 	cluster_send(c, node);
 }
 
-/* It was silent for too long, and lives: it leads only what it is appointed to from now on. Or it
- * was removed, and has been added again. */
+/* A broker registers again if it has lost records, if its session has timed out, or if it was
+ * removed and added again. It then leads only partitions for which it is newly elected. */
 static bool has_to_register(const struct cluster *c)
 {
 	const struct metadata_broker *self =
@@ -648,8 +650,8 @@ static bool has_to_register(const struct cluster *c)
 		 (!self->is_live && self->incarnation == c->host->incarnation)));
 }
 
-/* This broker was removed, and its vote is not needed any more, as its own metadata say. Those that
- * it starts with may be old: it may have been added again since. */
+/* Whether the local metadata shows that this broker is removed and no longer a voter. At startup
+ * the metadata must catch up first, because the broker may have been added again. */
 static bool is_dismissed(const struct cluster *c)
 {
 	const struct metadata *md = metalog_state(c->host->meta);
@@ -665,13 +667,13 @@ static bool is_dismissed(const struct cluster *c)
 	return true;
 }
 
-/* Others say so once, perhaps before the own metadata are there. */
-static void look_removed(struct cluster *c)
+/* Peers send a removal notice only once, perhaps before the local metadata is loaded. */
+static void check_removed(struct cluster *c)
 {
-	bool is_told =
+	bool is_notified =
 		c->removed && c->removed >= metadata_applied_index(metalog_state(c->host->meta));
 
-	if (!is_told && !is_dismissed(c))
+	if (!is_notified && !is_dismissed(c))
 		return;
 	c->removed = 0;
 	if (c->host->ready)
@@ -695,9 +697,9 @@ int cluster_step(struct cluster *c)
 		return -EIO;
 	if (has_to_register(c) && cluster_register(c))
 		return -EIO;
-	look_removed(c);
+	check_removed(c);
 	rejoin_step(c);
-	tell_session(c, false);
+	send_heartbeat(c, false);
 	mounts_step(c);
 	parts_replica_step(host->parts, host->mono_us);
 	groups_step(c);
@@ -733,7 +735,7 @@ void cluster_leave(struct cluster *c)
 {
 	if (!c->host || !c->host->meta)
 		return;
-	tell_session(c, true);
+	send_heartbeat(c, true);
 	net_step(c->net, c->mono_ms);
 }
 

@@ -1,6 +1,6 @@
 /*
- * Where the other brokers are: as --cluster says, as the metadata know, or their log before it is
- * known how much of it counts, and as a broker says of itself. Any of these may be too old.
+ * Chooses each peer's address. The sources are --cluster, the metadata, the entries of the metadata
+ * log that are not applied yet, and the peer itself. Any of them may be outdated.
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -8,10 +8,10 @@
 
 #include <stdio.h>
 
-/* So long a broker is looked for at one of two addresses, and then at the other one. */
-#define LOOK_MS 500
+/* If a broker has two possible addresses, they are tried in turn at this interval. */
+#define ALTERNATE_MS 500
 
-static void look_at(struct cluster *c, uint32_t node, const char *address)
+static void set_address(struct cluster *c, uint32_t node, const char *address)
 {
 	if (cluster_meet_at(c, node, address))
 		LOG_AT(LOG_WARN, address, 0, "cannot use this address for broker %u", node);
@@ -59,7 +59,7 @@ void places_on_told(struct cluster *c, struct peer *from, const struct wire_mess
 		from->other_for = known->incarnation;
 	}
 	if (!known)
-		look_at(c, m->peer, address);
+		set_address(c, m->peer, address);
 }
 
 void places_on_heard(void *ctx, uint32_t node, const char *address)
@@ -68,17 +68,17 @@ void places_on_heard(void *ctx, uint32_t node, const char *address)
 	struct peer *p;
 
 	if (!cluster_peer(c, node))
-		look_at(c, node, "");
+		set_address(c, node, "");
 	p = cluster_peer(c, node);
 	if (p && *address)
 		snprintf(p->heard, sizeof(p->heard), "%s", address);
 }
 
-/* Where a broker is looked for, which the metadata or their log know at one address. When all have
- * moved while they were down that one is none, and the metadata cannot change before some have met.
- */
-static const char *place_of(const struct cluster *c, const struct peer *p, const char *known,
-			    uint64_t registration)
+/* Chooses between a peer's address in the metadata or its log (`known`) and its alternative. If all
+ * brokers moved while they were down, `known` is wrong, and the metadata cannot be updated until a
+ * majority has connected. */
+static const char *choose_address(const struct cluster *c, const struct peer *p, const char *known,
+				  uint64_t registration)
 {
 	if (!p || !*p->other)
 		return known;
@@ -86,7 +86,7 @@ static const char *place_of(const struct cluster *c, const struct peer *p, const
 		return p->other;
 	if (!registration && p->is_met)
 		return p->address;
-	return !p->is_met && !quorum_controller(c->host->meta) && c->mono_ms / LOOK_MS % 2
+	return !p->is_met && !quorum_controller(c->host->meta) && c->mono_ms / ALTERNATE_MS % 2
 		       ? p->other
 		       : known;
 }
@@ -99,15 +99,15 @@ void places_step(struct cluster *c)
 
 	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++) {
 		p = cluster_peer(c, b->node);
-		/* It was met before there were metadata. */
+		/* The peer connected before the metadata was loaded. */
 		if (p && p->is_met && !p->other_for)
 			places_on_met(c, p);
 		if (*b->address && !places_is_taken(md, b->node, b->address))
-			look_at(c, b->node, place_of(c, p, b->address, b->incarnation));
+			set_address(c, b->node, choose_address(c, p, b->address, b->incarnation));
 	}
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		p = &c->peers[i];
 		if (*p->heard && !metadata_find_broker(md, p->node))
-			look_at(c, p->node, place_of(c, p, p->heard, 0));
+			set_address(c, p->node, choose_address(c, p, p->heard, 0));
 	}
 }

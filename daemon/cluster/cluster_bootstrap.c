@@ -1,6 +1,6 @@
 /*
- * A broker with an empty directory: it joins the cluster that the others have, or founds one with
- * those of its --cluster.
+ * Bootstraps a broker with an empty data directory. It joins its peers' cluster, or creates one
+ * with the brokers in its --cluster list.
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -10,11 +10,11 @@
 
 #include <errno.h>
 
-/* So often the others are asked who they are. */
-#define ASK_STATE_MS 1000
+/* The interval for requesting the peers' states. */
+#define STATE_RETRY_MS 1000
 
-/* The others have a cluster, and have not been told of this broker. */
-static void tell_unknown(struct cluster *c, const struct peer *p)
+/* Warns, after a delay, that the peers' cluster has not added this broker. */
+static void warn_not_added(struct cluster *c, const struct peer *p)
 {
 	if (!c->waits_ms)
 		c->waits_ms = c->mono_ms;
@@ -27,19 +27,20 @@ static void tell_unknown(struct cluster *c, const struct peer *p)
 	       p->node, c->self.node, c->o->listen);
 }
 
-/* Whether that peer belongs to a cluster. */
+/* Whether the peer belongs to a cluster. */
 static bool has_cluster(const struct cluster *c, const struct peer *p)
 {
-	/* A mount is not told a state, but it hears again who the broker is. */
+	/* A mount gets no WIRE_STATE, but a broker repeats its handshake when it joins a
+	 * cluster. */
 	if (is_mount(c))
 		return p->is_met && !cluster_is_none(p->self.cluster_id);
 	return p->has_state && p->is_met && !p->state.is_empty && !net_is_mount(p->node);
 }
 
-/* What was said when they met may be lost. */
-static void ask_states(struct cluster *c)
+/* The state sent after the handshake may have been lost. */
+static void request_states(struct cluster *c)
 {
-	if (is_mount(c) || c->mono_ms - c->asked_ms < ASK_STATE_MS)
+	if (is_mount(c) || c->mono_ms - c->asked_ms < STATE_RETRY_MS)
 		return;
 	c->asked_ms = c->mono_ms;
 	for (unsigned i = 0; i < c->peer_cnt; i++)
@@ -68,8 +69,8 @@ int cluster_find(struct cluster *c, char *sentence)
 		}
 		if (p->is_met && !p->has_state && !net_is_mount(p->node) &&
 		    !cluster_is_none(p->self.cluster_id)) {
-			ask_states(c);
-			tell_unknown(c, p);
+			request_states(c);
+			warn_not_added(c, p);
 			return -EAGAIN;
 		}
 		if (!p->is_listed || is_mount(c))
@@ -86,7 +87,7 @@ int cluster_find(struct cluster *c, char *sentence)
 		LOG_AT(LOG_INFO, "cluster", 0, "waiting for broker %u at %s", missing->node,
 		       missing->address);
 	c->awaited = missing ? missing->node : 0;
-	ask_states(c);
+	request_states(c);
 	if (missing || lowest != c->self.node || is_mount(c))
 		return -EAGAIN;
 	c->founds = true;

@@ -1,7 +1,7 @@
 /*
- * What a broker does while it is the controller: it ends the sessions of brokers that are silent,
- * has those vote that belong to the cluster, and tells all what everybody has applied. What follows
- * from that for partitions the metadata say themselves (metadata/metadata_replica.c).
+ * The controller's duties. It ends the sessions of unresponsive brokers, manages the Raft
+ * membership, rebalances leaders, and broadcasts the index that all brokers have applied. The
+ * metadata derives the effects on partitions (metadata/metadata_replica.c).
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -11,24 +11,24 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* A proposal that was not carried out by then is made again. */
-#define AGAIN_MS 500
-/* auto.leader.rebalance: the first replica leads again after it has been back for so long. */
+/* A proposal that has not taken effect after this long is repeated. */
+#define RETRY_MS 500
+/* Like auto.leader.rebalance: the preferred replica leads again once it has been up this long. */
 #define PREFER_MS 5000
-/* How often that is looked for. */
-#define LOOK_MS 1000
-/* Who has all but so many entries may vote: it has the rest in a moment. */
+/* The interval for checking that. */
+#define PREFER_CHECK_MS 1000
+/* A learner may become a voter when it lags by at most this many entries. */
 #define LAG_MAX 16U
 
-/* It has said so itself. */
+/* Whether the broker has announced its shutdown. */
 static bool is_leaving(const struct metadata_broker *b, const struct peer *p)
 {
 	return p->session.is_leaving && p->session.incarnation == b->incarnation;
 }
 
-/* Why the session of that registration is over; NULL: it is not. */
-static const char *why_over(const struct cluster *c, const struct metadata_broker *b,
-			    const struct peer *p)
+/* The reason to end this registration's session, or NULL if it is alive. */
+static const char *session_end_reason(const struct cluster *c, const struct metadata_broker *b,
+				      const struct peer *p)
 {
 	bool is_same = p->session.incarnation == b->incarnation;
 
@@ -38,7 +38,7 @@ static const char *why_over(const struct cluster *c, const struct metadata_broke
 		return "it is shutting down";
 	if (p->session.incarnation && !is_same)
 		return "it has restarted";
-	/* Who was heard by another controller counts as alive for the full time, too. */
+	/* A new controller gives every broker a full session timeout. */
 	return c->mono_ms - MAX(p->session_ms, c->leads_since_ms) >= c->o->config.session_timeout_ms
 		       ? "its heartbeat timed out"
 		       : NULL;
@@ -54,9 +54,9 @@ static void end_sessions(struct cluster *c)
 					    .node = b->node,
 					    .incarnation = b->incarnation };
 		struct peer *p = cluster_peer(c, b->node);
-		const char *why = p && b->is_live ? why_over(c, b, p) : NULL;
+		const char *why = p && b->is_live ? session_end_reason(c, b, p) : NULL;
 
-		if (!why || c->mono_ms - p->ended_ms < AGAIN_MS)
+		if (!why || c->mono_ms - p->ended_ms < RETRY_MS)
 			continue;
 		p->ended_ms = c->mono_ms;
 		c->sessions_lost += p->ended != b->incarnation && !is_leaving(b, p);
@@ -68,7 +68,7 @@ static void end_sessions(struct cluster *c)
 	}
 }
 
-/* ---- Who votes ---- */
+/* ---- Raft membership ---- */
 
 static unsigned voters(const struct raft_members *m)
 {
@@ -79,9 +79,10 @@ static unsigned voters(const struct raft_members *m)
 	return cnt;
 }
 
-/* Whether the number belongs to another broker, which may be down: that one has another data
- * directory, at another address. At the same address it would be the same one on a new disk. */
-static bool is_second(struct cluster *c, const struct peer *p)
+/* Whether the peer's node ID belongs to another broker, which may be down, and if so notifies the
+ * peer. That is the case if both the data directory and the address differ. With the same address,
+ * it is the same broker on a new disk. */
+static bool is_duplicate_node(struct cluster *c, const struct peer *p)
 {
 	const struct metadata_broker *b =
 		metadata_find_broker(metalog_state(c->host->meta), p->node);
@@ -94,7 +95,7 @@ static bool is_second(struct cluster *c, const struct peer *p)
 	return true;
 }
 
-/* Whether that broker is to take part. */
+/* Whether the peer should be a Raft member. */
 static bool belongs(const struct cluster *c, const struct peer *p)
 {
 	const struct metadata_broker *b =
@@ -119,7 +120,7 @@ bool cluster_can_spare(const struct metadata *md, uint32_t node)
 	return live * 2 > voters;
 }
 
-/* Whether that broker has been heard of lately by this controller. */
+/* Whether the broker's session heartbeat has not timed out. */
 static bool is_heard(struct cluster *c, uint32_t node)
 {
 	const struct peer *p = cluster_peer(c, node);
@@ -129,7 +130,8 @@ static bool is_heard(struct cluster *c, uint32_t node)
 	       (!(p && p->is_gone) && c->mono_ms - since_ms < c->o->config.session_timeout_ms);
 }
 
-/* Who was removed loses its vote; when it has heard of that it ends, and takes part no more. */
+/* Removes a removed broker from Raft in two steps. It first loses its vote. It exits when it learns
+ * of that, and is then dropped. Returns whether m has changed. */
 static bool dismiss(struct cluster *c, struct raft_members *m)
 {
 	const struct metadata *md = metalog_state(c->host->meta);
@@ -150,8 +152,8 @@ static bool dismiss(struct cluster *c, struct raft_members *m)
 	return false;
 }
 
-/* Takes the peer in, one step at a time: a directory that it had before goes, then it learns, then
- * it votes. False: nothing is to be done. */
+/* Takes one step toward adding the peer: drop its previous data directory, add it as a learner, or
+ * promote it to a voter. Returns false if there is nothing to do. */
 static bool next_members(const struct cluster *c, const struct peer *p, struct raft_members *m)
 {
 	const struct raft *raft = quorum_raft(c->host->meta);
@@ -177,10 +179,9 @@ static bool next_members(const struct cluster *c, const struct peer *p, struct r
 	return true;
 }
 
-/* Who was elected as a voter, and then found that the change which made it one was lost, votes
- * again.
- */
-static bool takes_vote(const struct cluster *c, struct raft_members *m)
+/* A controller can be elected as a voter, and then find that its promotion was lost. This proposes
+ * the promotion again. */
+static bool restore_own_vote(const struct cluster *c, struct raft_members *m)
 {
 	const struct metadata_broker *b =
 		metadata_find_broker(metalog_state(c->host->meta), c->self.node);
@@ -196,28 +197,28 @@ static bool takes_vote(const struct cluster *c, struct raft_members *m)
 	return false;
 }
 
-static void tend_members(struct cluster *c)
+static void update_members(struct cluster *c)
 {
 	struct raft_members m = *raft_members(quorum_raft(c->host->meta));
-	bool changes = dismiss(c, &m) || takes_vote(c, &m);
+	bool changes = dismiss(c, &m) || restore_own_vote(c, &m);
 
 	for (unsigned i = 0; i < c->peer_cnt && !changes; i++) {
 		const struct peer *p = &c->peers[i];
 
 		changes = p->is_met && belongs(c, p) &&
 			  !memcmp(p->self.cluster_id, store_cluster_id(c->store), 16) &&
-			  !is_second(c, p) && next_members(c, p, &m);
+			  !is_duplicate_node(c, p) && next_members(c, p, &m);
 	}
 	if (changes && !quorum_set_members(c->host->meta, &m))
 		LOG_AT(LOG_INFO, "cluster", 0, "%u of %u quorum members are voters", voters(&m),
 		       m.cnt);
 }
 
-/* ---- Partitions that all may have lost something of ---- */
+/* ---- Elections after all in-sync replicas may have lost records ---- */
 
 struct claims {
-	struct wire_claim v[REPLICA_MAX]; /* as metadata_partition.replicas */
-	uint32_t node[REPLICA_MAX];	  /* 0: it has not told */
+	struct wire_claim v[REPLICA_MAX]; /* indexed like metadata_partition.replicas */
+	uint32_t node[REPLICA_MAX];	  /* 0: no report yet */
 };
 
 static bool is_longer(const struct wire_claim *a, const struct wire_claim *b)
@@ -225,9 +226,9 @@ static bool is_longer(const struct wire_claim *a, const struct wire_claim *b)
 	return a->last_epoch > b->last_epoch || (a->last_epoch == b->last_epoch && a->end > b->end);
 }
 
-/* Whoever was in sync is waited for: any of them may have what the others have lost. */
-static bool choose(const struct metadata_partition *mp, const struct claims *all,
-		   uint32_t *ret_node)
+/* Waits for a report from every in-sync replica, because any may have records that others lost. */
+static bool choose_longest_log(const struct metadata_partition *mp, const struct claims *all,
+			       uint32_t *ret_node)
 {
 	int best = -1;
 
@@ -240,7 +241,7 @@ static bool choose(const struct metadata_partition *mp, const struct claims *all
 		if (best < 0 || is_longer(&all->v[i], &all->v[best]))
 			best = (int)i;
 	}
-	/* Nobody has anything of what was in sync: it may come back, or people give it up. */
+	/* No replica has the data. Wait for the old directory, or for an unclean election. */
 	if (best < 0 || all->v[best].end < 0)
 		return false;
 	*ret_node = mp->replicas[best];
@@ -266,7 +267,7 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 		p->claims->v[i] = *claim;
 		p->claims->node[i] = node;
 	}
-	if (!p->claims || !choose(mp, p->claims, &cmd.node))
+	if (!p->claims || !choose_longest_log(mp, p->claims, &cmd.node))
 		return;
 	memcpy(cmd.topic_id, p->topic->id, 16);
 	cmd.version = mp->version;
@@ -276,12 +277,12 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 	       p->number, cmd.node);
 	free(p->claims);
 	p->claims = NULL;
-	/* What is lost is claimed again. */
+	/* If the proposal is lost, the replicas report again. */
 	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;
 }
 
-/* Whether it has been there for a while, as far as this controller knows. */
+/* Whether the broker has been up for PREFER_MS, as far as this controller knows. */
 static bool is_steady(struct cluster *c, const struct metadata_broker *b)
 {
 	struct peer *p = cluster_peer(c, b->node);
@@ -293,7 +294,7 @@ static bool is_steady(struct cluster *c, const struct metadata_broker *b)
 	return c->mono_ms - MAX(c->leads_since_ms, p ? p->registered_ms : 0) >= PREFER_MS;
 }
 
-/* The bit of that node; 0: it is no replica. */
+/* The node's bit in the replica sets, or 0 if it has no replica. */
 static unsigned bit_of(const struct metadata_partition *mp, uint32_t node)
 {
 	for (unsigned i = 0; i < mp->replica_cnt; i++)
@@ -302,7 +303,7 @@ static unsigned bit_of(const struct metadata_partition *mp, uint32_t node)
 	return 0;
 }
 
-/* A leader that is to go elsewhere does not wait for somebody steady. */
+/* If the leader is leaving, its successor need not have been up for PREFER_MS. */
 static bool can_lead(struct cluster *c, const struct metadata_partition *mp, uint32_t node)
 {
 	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
@@ -312,11 +313,9 @@ static bool can_lead(struct cluster *c, const struct metadata_partition *mp, uin
 	       (is_steady_now || bit_of(mp, mp->leader) & mp->leaving);
 }
 
-/*
- * Leadership returns to the first replica of the list when it has been in sync for a while: so a
- * restart of one broker after the other leaves the load spread as it was. It goes there, too, from
- * a replica that is leaving.
- */
+/* Preferred leader election. Leadership returns to the first replica when it has been back for a
+ * while, so that a rolling restart leaves the load balanced. This also moves leadership away from a
+ * leaving replica. */
 static void prefer(struct cluster *c, const struct metadata_topic *mt, uint32_t number,
 		   uint32_t node)
 {
@@ -372,25 +371,26 @@ static uint32_t common_leader(struct cluster *c, const struct metadata_topic *mt
 	return fallback;
 }
 
-static void prefer_some(struct cluster *c)
+static void rebalance_leaders(struct cluster *c)
 {
 	const struct metadata_topic *mt;
 
-	if (c->mono_ms - c->preferred_ms < LOOK_MS)
+	if (c->mono_ms - c->preferred_ms < PREFER_CHECK_MS)
 		return;
 	c->preferred_ms = c->mono_ms;
 	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(c->host->meta), i)); i++) {
-		bool is_own = mt->partitions && topic_name_is_internal(mt->name);
-		uint32_t common = is_own ? common_leader(c, mt) : 0;
+		bool is_internal = mt->partitions && topic_name_is_internal(mt->name);
+		uint32_t common = is_internal ? common_leader(c, mt) : 0;
 
 		for (uint32_t k = 0; mt->partitions && k < mt->partition_cnt; k++)
-			prefer(c, mt, k, is_own ? common : metadata_preferred(&mt->partitions[k]));
+			prefer(c, mt, k,
+			       is_internal ? common : metadata_preferred(&mt->partitions[k]));
 	}
 }
 
-/* ---- What everybody has applied ---- */
+/* ---- The index applied by all brokers ---- */
 
-static void tell_everywhere(struct cluster *c)
+static void broadcast_applied(struct cluster *c)
 {
 	struct metadata *md = metalog_state(c->host->meta);
 	struct wire_everywhere e = { .term = raft_term(quorum_raft(c->host->meta)),
@@ -405,7 +405,7 @@ static void tell_everywhere(struct cluster *c)
 							   ? p->session.applied
 							   : 0);
 	}
-	/* Who waits for it hears it again, since it may be lost. */
+	/* Repeat an unchanged index periodically, because the message may be lost. */
 	if (e.applied <= c->everywhere &&
 	    c->mono_ms - c->everywhere_ms < c->o->config.session_timeout_ms / SESSION_SHARE)
 		return;
@@ -435,7 +435,7 @@ void lead_step(struct cluster *c)
 	if (!leads)
 		return;
 	end_sessions(c);
-	tend_members(c);
-	tell_everywhere(c);
-	prefer_some(c);
+	update_members(c);
+	broadcast_applied(c);
+	rebalance_leaders(c);
 }

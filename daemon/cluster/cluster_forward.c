@@ -1,6 +1,6 @@
 /*
- * Consumer groups and producers in a cluster: what the mounts hand on to the brokers that
- * coordinate the ones and own the others, and their answers (fusefs/forward/remote.h).
+ * Carries the requests that mounts forward to the group coordinator and to the owner of resumable
+ * producers, and the responses (fusefs/forward/remote.h).
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -27,7 +27,7 @@ void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, co
 {
 	struct cluster *c = ((struct host *)ctx)->cluster;
 
-	/* The mount of the coordinator itself may have files that were opened when it was none. */
+	/* The coordinator's own mount may have files that were opened before it took that role. */
 	if (node == c->self.node) {
 		cluster_on_remote(c, node, head, data, len);
 		return;
@@ -41,7 +41,7 @@ bool cluster_is_live(void *ctx, uint32_t node)
 	struct host *host = ctx;
 	const struct metadata_broker *m = metadata_find_broker(metalog_state(host->meta), node);
 
-	/* One that is gone is forgotten after the time that a session lasts. */
+	/* A disconnected mount is removed from the peers after the session timeout. */
 	if (net_is_mount(node))
 		return cluster_peer(host->cluster, node);
 

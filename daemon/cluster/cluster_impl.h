@@ -1,6 +1,6 @@
 /*
- * What cluster.c (meeting, messages, sessions), cluster_controller.c (the controller) and
- * cluster_parts.c (partitions) share.
+ * State shared by cluster.c (peers, messages, sessions), cluster_controller.c (the controller),
+ * cluster_parts.c (partitions) and the other cluster_*.c files.
  */
 #ifndef TOPICFS_DAEMON_CLUSTER_IMPL_H
 #define TOPICFS_DAEMON_CLUSTER_IMPL_H
@@ -9,48 +9,48 @@
 #include "daemon/cluster/wire.h"
 #include "net/net.h"
 
-/* Brokers of one cluster, and mounts without a broker that one of them serves at a time. */
+/* The limit on one broker's peers: other brokers plus connected client-only mounts. */
 #define CLUSTER_MAX 512U
-/* Those that vote. */
+/* The maximum number of voters. */
 #define CLUSTER_VOTERS 5U
 #define ADDRESS_LEN 256
 
-/* What a mount without a broker has of the metadata, which it gets here. */
+/* The progress of a client-only mount that fetches the metadata log from this broker. */
 struct feeding {
-	int64_t asked_ms; /* when it has told that last; 0: it does not ask here */
+	int64_t asked_ms; /* time of its last report; 0: it does not fetch from here */
 	int64_t sent_ms;
-	uint64_t index, offset; /* of a snapshot: so many bytes */
+	uint64_t index, offset; /* its last index, and the snapshot bytes that it has */
 	uint64_t told;		/* the last index that was sent */
 };
 
 struct peer {
 	uint32_t node;
 	char address[ADDRESS_LEN];
-	/* Where it was by the log of the metadata, before these are known; and where it may be
-	 * besides, as --cluster says, or itself. */
+	/* heard: its address in the metadata log, before that is applied. other: an alternative
+	 * address, from --cluster or from the peer itself. */
 	char heard[ADDRESS_LEN], other[ADDRESS_LEN];
-	/* It is there, as long as the metadata have no newer registration of it than this one. */
+	/* `other` is valid while this is the peer's latest registration in the metadata. */
 	uint64_t other_for;
 	bool is_listed; /* in --cluster */
-	bool is_met;	/* it can be sent messages */
+	bool is_met;	/* connected: messages can be sent to it */
 	bool has_state;
-	struct net_self self; /* as it said last */
+	struct net_self self; /* from its last handshake */
 	struct wire_state state;
-	char refused[SENTENCE_MAX]; /* why it does not talk to us; "": it does, or has not said */
-	/* Of its session with this broker, where this is the controller: */
+	char refused[SENTENCE_MAX]; /* why it rejected our connection, or "" */
+	/* Its session, while this broker is the controller. */
 	struct wire_session session;
-	int64_t session_ms; /* when it was heard */
-	bool is_gone;	    /* no process is there any more */
-	int64_t parted_ms;  /* since when it is not connected */
+	int64_t session_ms; /* time of its last session heartbeat */
+	bool is_gone;	    /* its process has exited */
+	int64_t parted_ms;  /* when it disconnected */
 	struct feeding feeding;
-	int64_t ended_ms; /* when the end of its session was proposed last, */
-	uint64_t ended;	  /* and of which registration */
+	int64_t ended_ms; /* when the end of its session was last proposed */
+	uint64_t ended;	  /* the registration of that session */
 	struct kafka_place kafka;
-	uint64_t registered;   /* the registration that is known, */
-	int64_t registered_ms; /* and since when */
+	uint64_t registered;   /* its latest known registration */
+	int64_t registered_ms; /* when that was first seen */
 	/* cluster_links.c */
 	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
-	struct buf links;	  /* of its last heartbeat */
+	struct buf links;	  /* the links in its last heartbeat */
 	enum wire_link link;	  /* as this broker's last heartbeat reported it */
 	uint32_t via;		  /* the broker that relays messages to it; 0: none */
 	int64_t direct_ms;	  /* when via was last 0 */
@@ -64,104 +64,107 @@ struct cluster {
 	struct host *host;			 /* NULL until broker_start() */
 	struct completion registered, confirmed; /* of cluster_register() and part_events.confirm */
 	struct net_self self;
-	struct peer peers[CLUSTER_MAX]; /* not this broker */
+	struct peer peers[CLUSTER_MAX]; /* excludes this broker */
 	unsigned peer_cnt, listed_cnt;
 	uint64_t list_hash;
 	bool is_empty, founds;
-	bool is_unregistered;	    /* it was refused: as removed, or for want of room */
-	uint32_t awaited;	    /* an empty broker's: whom it was said to wait for last */
-	char refused[SENTENCE_MAX]; /* a peer does not talk to us; "": none has said so */
-	int64_t refused_ms;	    /* since when */
-	char wrong[SENTENCE_MAX];   /* of a start: why this number is not its own; "": it may be */
+	bool is_unregistered;	    /* registration was rejected: removed, or no disk space */
+	uint32_t awaited;	    /* bootstrap: the peer last logged as awaited */
+	char refused[SENTENCE_MAX]; /* a peer's rejection of our connection, or "" */
+	int64_t refused_ms;	    /* time of the first rejection */
+	char wrong[SENTENCE_MAX];   /* startup: why this node ID cannot be used, or "" */
 	int64_t mono_ms, told_ms, tended_ms;
-	int64_t moves_ms; /* when it was told last how far moves are */
-	int64_t asked_ms; /* an empty broker's: the others for their state */
-	uint64_t removed; /* others say that it was, by metadata up to there; 0: they do not */
-	int64_t waits_ms; /* a start's: since when no controller is known; -1: that was told, -2:
-			     that it was removed */
+	int64_t moves_ms; /* when reassignment progress was last sent */
+	int64_t asked_ms; /* bootstrap: when the peers' states were last requested */
+	uint64_t removed; /* metadata index in a peer's notice of our removal; 0: none */
+	/* Startup: since when no controller is known. -1 once that is logged, and -2 once this
+	 * broker's removal is logged. */
+	int64_t waits_ms;
 	int64_t controller_ms;		 /* when a controller was last heard */
 	int64_t routed_ms, heartbeat_ms; /* when routes were last chosen, and heartbeats sent */
 	uint32_t told_node;
 	uint64_t told_applied;
-	uint64_t lost;	    /* the registration that says that records were lost; 0: none has to */
-	uint64_t committed; /* of the metadata, as controllers have told */
-	uint32_t feeder;    /* of a mount: the broker that sends it the metadata; 0: none */
-	int64_t fed_ms;	    /* ... and when it has, or was asked to */
-	/* A controller's: */
+	uint64_t lost;	    /* the registration that must report lost records; 0: none */
+	uint64_t committed; /* the metadata commit index that controllers have reported */
+	uint32_t feeder;    /* client-only mount: the broker that sends it the metadata; 0: none */
+	int64_t fed_ms;	    /* when the feeder last sent, or was chosen */
+	/* Controller only. */
 	bool leads;
 	int64_t leads_since_ms, preferred_ms;
 	uint64_t everywhere;
-	int64_t everywhere_ms;		   /* when it was told last */
+	int64_t everywhere_ms;		   /* when `everywhere` was last broadcast */
 	uint64_t elections, sessions_lost; /* counters for metrics */
 	struct buf out;
-	struct buf changes; /* struct insync_change, of this round */
+	struct buf changes; /* this round's proposals, as struct insync_change */
 	struct wire_message in;
 };
 
-/* A broker says so often that it lives; a tenth of the time after which it counts as dead. */
+/* The number of session heartbeats per broker.session.timeout.ms. */
 #define SESSION_SHARE 10
 
-/* A change of an in-sync set that this broker proposes as leader. */
+/* An ISR change that this broker proposes as the leader. */
 struct insync_change {
 	struct be_partition *p;
 	struct replica_proposal what;
 };
 
 struct peer *cluster_peer(const struct cluster *c, uint32_t node);
-/* The newest wire version that this broker and that peer both speak. */
+/* The newest wire version that this broker and the peer both support. */
 unsigned cluster_peer_version(const struct cluster *c, uint32_t node);
 /* Whether messages to that broker can be delivered now. */
 bool cluster_is_reachable(const struct cluster *c, uint32_t node);
-/* c->out, as one message. */
+/* Sends c->out as one message. */
 void cluster_send(struct cluster *c, uint32_t node);
-/* The same with data behind it. */
+/* The same, with data appended. */
 void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_t len);
 /* The same, but never through a relay. */
 void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, size_t len);
 
-/* Whether that id of a cluster, or of a data directory, is none. */
+/* Whether a cluster ID or a directory ID is unset. */
 static inline bool cluster_is_none(const uint8_t id[16])
 {
 	static const uint8_t none[16];
 
 	return !memcmp(id, none, 16);
 }
-/* Everybody is told who this broker is; that one, what it has. */
+/* Send this broker's identity to all peers, and its bootstrap state to one peer. */
 void cluster_introduce(struct cluster *c);
 void cluster_send_state(struct cluster *c, uint32_t node);
 
-/* cluster_bootstrap.c: -EAGAIN: it waits for somebody. */
+/* cluster_bootstrap.c: joins or creates a cluster. Returns -EAGAIN while waiting for a peer. */
 MUST_CHECK int cluster_find(struct cluster *c, char *sentence);
 
-/* Every live broker has applied the metadata log up to there. */
+/* Every live broker has applied the metadata log up to this index. */
 void cluster_on_everywhere(struct cluster *c, uint64_t index);
 
-/* cluster_mounts.c: mounts without a broker */
+/* cluster_mounts.c: client-only mounts */
 static inline bool is_mount(const struct cluster *c)
 {
 	return net_is_mount(c->self.node);
 }
-/* Of a mount: dials the brokers of --bootstrap. -EINVAL with a sentence. */
+/* On a mount: connects to the brokers in --bootstrap. Fails with -EINVAL and a message. */
 MUST_CHECK int mounts_dial(struct cluster *c, char *sentence);
-/* Whether a mount may say that to a broker. */
+/* Whether a mount is authorized to send this message. */
 bool mounts_may_say(const struct peer *p, const struct wire_message *m);
-/* What one says of Raft to a broker: how far it is. */
+/* Handles a mount's Raft message, which reports its progress in the metadata log. */
 void mounts_on_raft(struct cluster *c, struct peer *p, const struct raft_message *m);
-/* Sends what they lack, and forgets those that are gone; or asks for it. */
+/* On a broker: sends metadata to mounts, and forgets disconnected ones. On a mount: requests it. */
 void mounts_step(struct cluster *c);
 
 /* cluster_addresses.c */
-/* Another broker is there: who was removed, or had a wrong number, is looked for no more. */
+/* Whether a removed or unknown node's address now belongs to another broker. If so, this broker
+ * stops connecting to that node. */
 bool places_is_taken(const struct metadata *md, uint32_t node, const char *address);
-/* A peer was met at the address by which it was looked for. */
+/* Call when a peer has connected at its current address. */
 void places_on_met(const struct cluster *c, struct peer *p);
-/* A peer tells where another one is, until the metadata say so; of itself it knows better. Or the
- * controller where the one is that has the number of this broker. */
+/* Handles WIRE_PEER. A peer's address for a third broker is used until the metadata has one. Its
+ * address for itself overrides the metadata. An address for this broker's node ID comes from the
+ * controller, and means that another broker owns the ID. */
 void places_on_told(struct cluster *c, struct peer *from, const struct wire_message *m);
-/* As quorum_options.heard. */
+/* Implements quorum_options.heard. */
 void places_on_heard(void *ctx, uint32_t node, const char *address);
-/* Looks for the brokers that the metadata know of; also for who was removed, who may not have heard
- * of it. */
+/* Connects to the brokers in the metadata. This includes removed ones, which may not know of their
+ * removal yet. */
 void places_step(struct cluster *c);
 
 /* cluster_rejoin.c: tracks whether there is a quorum. Call it after quorum_step(). */
@@ -179,12 +182,12 @@ void links_send(struct cluster *c, const struct peer *p, const void *data, size_
 
 /* cluster_controller.c */
 void lead_step(struct cluster *c);
-/* A broker tells how long its log of a partition without a leader is. */
+/* Handles a broker's report of its log end for a partition that has no leader. */
 void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 		   const struct wire_claim *claim);
 
-/* cluster_kafka_address.c: another broker tells where Kafka's clients find it. */
-/* To one that has begun anew: clients who ask there are told of all. */
+/* cluster_kafka_address.c */
+/* Announces the Kafka address to a newly connected peer, so that it can list all brokers. */
 void cluster_tell_kafka_to(struct cluster *c, uint32_t node);
 void cluster_hear_kafka(struct cluster *c, struct peer *p, const struct wire_message *m);
 
@@ -195,10 +198,9 @@ void groups_step(struct cluster *c);
 
 /* cluster_parts.c */
 void parts_on_message(struct cluster *c, uint32_t node, const struct wire_message *m);
-/* Tells everybody, now and then, how far the new replicas are of partitions that this broker leads.
- */
+/* Periodically broadcasts the reassignment progress of the partitions that this broker leads. */
 void parts_tell_moves(struct cluster *c);
-/* Proposes what came up in this round. */
+/* Proposes the ISR changes collected in this round. */
 void parts_propose(struct cluster *c);
 
 #endif

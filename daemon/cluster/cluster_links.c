@@ -30,7 +30,7 @@ static bool can_relay(const struct cluster *c, const struct peer *p)
 	       net_common_version(&c->self, &p->self) >= WIRE_RELAY_SINCE;
 }
 
-/* What that peer's last heartbeat said about its link to the node. */
+/* The peer's link to the node, according to its last heartbeat. */
 static enum wire_link link_of(const struct peer *p, uint32_t node)
 {
 	return wire_find_link(p->links.data, p->links.len, node);

@@ -1,13 +1,13 @@
 /*
- * The cluster's part of /metrics. What several brokers know is counted by one of them, so that sums
- * over all brokers are right: a partition by its leader, a session by the controller.
+ * The cluster's part of /metrics. Only one broker counts each fact, so that sums over all brokers
+ * are correct: the leader counts a partition, and the controller counts a session.
  */
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
 
 #include "base/metrics.h"
 
-/* Of the partitions that this broker leads. */
+/* Counts of the partitions that this broker leads. */
 struct led {
 	unsigned all, under_replicated, under_min_isr;
 };
@@ -187,7 +187,7 @@ static void put_broker(struct cluster *c, const struct metadata_broker *b, struc
 		   : b->duty == DUTY_DRAINS ? "draining"
 					    : "up",
 		   b->rack);
-	/* Of one that is gone for a while, too: clients look there first, and then elsewhere. */
+	/* List the address of a broker that went down recently too. Clients try it, then others. */
 	if (b->node == c->self.node)
 		kafka_place_put(&c->host->kafka, c->mono_ms, out);
 	else if (p)

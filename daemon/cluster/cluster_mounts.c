@@ -1,14 +1,14 @@
 /*
- * Mounts without a broker (`topicfs mount`), from both sides.
+ * Client-only mounts (`topicfs mount`): both the broker's side and the mount's side.
  *
- * Such a process runs the code of a broker, and is none: it keeps no partition, has no vote and is
- * not registered in the metadata. All partitions are read elsewhere (part_remote_read.c), its
- * appends go to the leaders with sequences, and requests about groups to their coordinator, as
- * those of any broker's mount. So the death of any broker is a pause to it.
+ * Such a process runs the broker's code, but hosts no replica, has no vote and is not registered in
+ * the metadata. It reads every partition remotely (part_remote_read.c). Like any broker's mount, it
+ * sends numbered appends to the leaders and group requests to the coordinator. The crash of any
+ * broker therefore causes only a pause.
  *
- * It follows the metadata log without being a member: it tells one broker, its *feeder*, how far it
- * is, in Raft's words, and is sent what follows, in the name of the controller. A feeder that says
- * nothing is left for another one.
+ * The mount follows the metadata log without being a Raft member. It reports its progress to one
+ * broker, its *feeder*, in Raft messages. The feeder sends the next entries in the controller's
+ * name. If the feeder stops responding, the mount switches to another broker.
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -18,12 +18,12 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* A mount that has told nothing for so long is sent nothing. */
-#define ASKS_MS 2000
-/* So long a feeder may be silent. */
-#define SILENT_MS 700
+/* A broker stops sending to a mount that has not reported for this long. */
+#define MOUNT_IDLE_MS 2000
+/* A mount switches feeders after this long without a message. */
+#define FEEDER_TIMEOUT_MS 700
 
-/* ---- At a broker ---- */
+/* ---- The broker's side ---- */
 
 bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 {
@@ -40,7 +40,7 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 	case WIRE_REMOTE:
 		return m->remote.kind == REMOTE_REQUEST || m->remote.kind == REMOTE_FIRST;
 	case WIRE_PROPOSE:
-		/* What a user may want to change, and nothing that brokers say of themselves. */
+		/* Allow the changes that a user can request, but not a broker's own commands. */
 		if (metadata_cmd_decode(m->data, m->len, &cmd) ||
 		    memcmp(cmd.origin.directory_id, p->self.directory_id, 16) != 0)
 			return false;
@@ -63,7 +63,7 @@ void mounts_on_raft(struct cluster *c, struct peer *p, const struct raft_message
 	f->offset = is_snapshot ? m->offset : 0;
 	if (!is_snapshot)
 		f->index = m->index;
-	/* Who is where he was has not taken in yet what is on its way. */
+	/* Without progress, the entries already sent are still in flight. */
 	if (has_more)
 		f->told = 0;
 }
@@ -84,7 +84,8 @@ static void feed(struct cluster *c, struct peer *p)
 	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
 	bool is_due = c->mono_ms - f->sent_ms >= MAX(c->o->config.session_timeout_ms / 20, 10);
 
-	if (!f->asked_ms || c->mono_ms - f->asked_ms >= ASKS_MS || (!is_due && f->told >= applied))
+	if (!f->asked_ms || c->mono_ms - f->asked_ms >= MOUNT_IDLE_MS ||
+	    (!is_due && f->told >= applied))
 		return;
 	f->sent_ms = c->mono_ms;
 	f->told = applied;
@@ -105,7 +106,7 @@ static void serve(struct cluster *c)
 	}
 }
 
-/* ---- At a mount ---- */
+/* ---- The mount's side ---- */
 
 int mounts_dial(struct cluster *c, char *sentence)
 {
@@ -130,7 +131,7 @@ int mounts_dial(struct cluster *c, char *sentence)
 	return 0;
 }
 
-/* The next broker that is there. */
+/* The next connected broker, or NULL. */
 static struct peer *next_feeder(struct cluster *c)
 {
 	unsigned from = 0;
@@ -147,7 +148,7 @@ static struct peer *next_feeder(struct cluster *c)
 	return NULL;
 }
 
-static void ask(struct cluster *c)
+static void request_metadata(struct cluster *c)
 {
 	const struct raft *raft = quorum_raft(c->host->meta);
 	struct peer *p = cluster_peer(c, c->feeder);
@@ -157,7 +158,7 @@ static void ask(struct cluster *c)
 				  .term = raft_term(raft),
 				  .index = raft_stable_index(raft) };
 
-	if (p && p->is_met && c->mono_ms - c->fed_ms < SILENT_MS)
+	if (p && p->is_met && c->mono_ms - c->fed_ms < FEEDER_TIMEOUT_MS)
 		return;
 	p = next_feeder(c);
 	c->feeder = p ? p->node : 0;
@@ -177,8 +178,8 @@ void mounts_step(struct cluster *c)
 		serve(c);
 		return;
 	}
-	ask(c);
-	/* It is not registered: it begins when it knows what the others do. */
+	request_metadata(c);
+	/* A mount does not register. It is ready once it has caught up with the metadata log. */
 	if (c->host->ready || !c->committed || applied < c->committed)
 		return;
 	c->host->ready = true;

@@ -1,6 +1,6 @@
 /*
- * Partitions in a cluster: what the metadata say of them is told to part_replica.c, and its
- * messages go to other brokers and come from them.
+ * Connects replicated partitions (part_replica.c) to the cluster. Passes them their metadata, and
+ * sends and dispatches their messages.
  */
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
@@ -10,9 +10,9 @@
 
 #include <errno.h>
 
-/* Changes that go with one command. */
+/* Maximum number of ISR changes in one command. */
 #define INSYNC_MAX 1000U
-/* How often leaders tell how far moves are. */
+/* The interval at which leaders broadcast reassignment progress. */
 #define MOVES_MS 500
 
 static struct cluster *cluster_of(void *ctx)
@@ -26,8 +26,8 @@ static void put_partition(const struct be_partition *p, struct wire_partition *r
 	ret->partition = p->number;
 }
 
-static void send_ask(void *ctx, struct be_partition *p, uint32_t node,
-		     const struct replica_fetch *f)
+static void send_fetch(void *ctx, struct be_partition *p, uint32_t node,
+		       const struct replica_fetch *f)
 {
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
@@ -37,8 +37,8 @@ static void send_ask(void *ctx, struct be_partition *p, uint32_t node,
 	cluster_send(c, node);
 }
 
-static void send_give(void *ctx, struct be_partition *p, uint32_t node,
-		      const struct replica_answer *a, const void *batches, size_t len)
+static void send_records(void *ctx, struct be_partition *p, uint32_t node,
+			 const struct replica_answer *a, const void *batches, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
 	size_t table_len = sequences_encoded_len(batches, len);
@@ -64,8 +64,8 @@ static void send_append(void *ctx, struct be_partition *p, uint32_t node,
 	cluster_send_with(c, node, data, len);
 }
 
-static void send_answer_append(void *ctx, struct be_partition *p, uint32_t node,
-			       const struct append_answer *a)
+static void send_append_response(void *ctx, struct be_partition *p, uint32_t node,
+				 const struct append_answer *a)
 {
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
@@ -75,7 +75,7 @@ static void send_answer_append(void *ctx, struct be_partition *p, uint32_t node,
 	cluster_send(c, node);
 }
 
-static void send_claim(void *ctx, struct be_partition *p, int32_t last_epoch, int64_t end)
+static void send_log_end(void *ctx, struct be_partition *p, int32_t last_epoch, int64_t end)
 {
 	struct cluster *c = cluster_of(ctx);
 	const struct metadata_topic *mt =
@@ -96,7 +96,8 @@ static void send_claim(void *ctx, struct be_partition *p, int32_t last_epoch, in
 	cluster_send(c, node);
 }
 
-static void send_look(void *ctx, struct be_partition *p, uint32_t node, const struct look *l)
+static void send_read_request(void *ctx, struct be_partition *p, uint32_t node,
+			      const struct look *l)
 {
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
@@ -106,8 +107,8 @@ static void send_look(void *ctx, struct be_partition *p, uint32_t node, const st
 	cluster_send(c, node);
 }
 
-static void send_seen(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
-		      const void *data, size_t len)
+static void send_read_response(void *ctx, struct be_partition *p, uint32_t node,
+			       const struct look_answer *a, const void *data, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
@@ -127,7 +128,7 @@ static void send_trim(void *ctx, struct be_partition *p, uint32_t node, int64_t 
 	cluster_send(c, node);
 }
 
-static void send_lack(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
+static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
@@ -137,8 +138,8 @@ static void send_lack(void *ctx, struct be_partition *p, uint32_t node, int64_t 
 	cluster_send(c, node);
 }
 
-static void send_mend(void *ctx, struct be_partition *p, uint32_t node, const void *batches,
-		      size_t len)
+static void send_repair_response(void *ctx, struct be_partition *p, uint32_t node,
+				 const void *batches, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
@@ -148,7 +149,7 @@ static void send_mend(void *ctx, struct be_partition *p, uint32_t node, const vo
 	cluster_send_with(c, node, batches, len);
 }
 
-/* ---- How far moves are ---- */
+/* ---- Reassignment progress ---- */
 
 static void note_move(struct be_partition *p, const struct wire_move *m)
 {
@@ -156,8 +157,8 @@ static void note_move(struct be_partition *p, const struct wire_move *m)
 	p->move_bytes = m->of_bytes;
 }
 
-/* For each replica that is leaving another one gets all. What is missing is taken from offsets:
- * where records stand is not looked for. */
+/* Each leaving replica is replaced by a full copy of the log. The missing bytes are estimated from
+ * offsets, to avoid looking up positions. */
 static void measure_move(const struct be_partition *p, const struct metadata_partition *mp,
 			 struct wire_move *ret)
 {
@@ -175,8 +176,8 @@ static void measure_move(const struct be_partition *p, const struct metadata_par
 	*ret = (struct wire_move){ .bytes = all - MIN(missing, all), .of_bytes = all };
 }
 
-static void tell_move(struct cluster *c, struct be_partition *p,
-		      const struct metadata_partition *mp)
+static void broadcast_progress(struct cluster *c, struct be_partition *p,
+			       const struct metadata_partition *mp)
 {
 	struct wire_partition part;
 	struct wire_move m;
@@ -204,7 +205,7 @@ void parts_tell_moves(struct cluster *c)
 		for (uint32_t k = 0; mt->partitions && t && k < MIN(t->part_cnt, mt->partition_cnt);
 		     k++)
 			if (mt->partitions[k].leaving && part_is_led(t->parts[k]))
-				tell_move(c, t->parts[k], &mt->partitions[k]);
+				broadcast_progress(c, t->parts[k], &mt->partitions[k]);
 	}
 }
 
@@ -240,7 +241,7 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 		note_move(p, &m->move);
 }
 
-/* ---- In-sync sets ---- */
+/* ---- ISR changes ---- */
 
 static void send_propose(void *ctx, struct be_partition *p, const struct replica_proposal *what)
 {
@@ -259,7 +260,7 @@ static void send_propose(void *ctx, struct be_partition *p, const struct replica
 	LOG_AT(LOG_INFO, p->topic->name, 0,
 	       "the local disk is full: asking broker %u to lead partition %u", what->node,
 	       p->number);
-	/* What is lost comes up again. */
+	/* If the proposal is lost, the replica repeats it. */
 	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;
 }
@@ -288,7 +289,7 @@ void parts_propose(struct cluster *c)
 			metadata_put_insync(&mem, &i);
 		}
 		cmd.insync = mem.data;
-		/* What is lost comes up again. */
+		/* If the proposal is lost, the replicas repeat it. */
 		if (buf_err(&mem) || host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 			break;
 	}
@@ -311,22 +312,22 @@ static bool confirm(void *ctx)
 
 void cluster_part_events(struct part_events *events)
 {
-	events->ask = send_ask;
-	events->give = send_give;
+	events->ask = send_fetch;
+	events->give = send_records;
 	events->send = send_append;
-	events->answer = send_answer_append;
-	events->claim = send_claim;
-	events->look = send_look;
-	events->seen = send_seen;
+	events->answer = send_append_response;
+	events->claim = send_log_end;
+	events->look = send_read_request;
+	events->seen = send_read_response;
 	events->trim = send_trim;
-	events->lack = send_lack;
-	events->mend = send_mend;
+	events->lack = send_repair_request;
+	events->mend = send_repair_response;
 	events->propose = send_propose;
 	events->confirm = confirm;
 	events->is_reachable = is_reachable;
 }
 
-/* ---- What the metadata say ---- */
+/* ---- Applying the metadata ---- */
 
 static void fill_set(const struct metadata *md, const struct metadata_topic *mt, uint32_t number,
 		     struct replica_set *ret)
@@ -374,7 +375,7 @@ static void place(struct cluster *c, struct be_topic *t)
 			continue;
 		}
 		p->is_elsewhere = !is_member(&s, c->self.node);
-		/* Without memory it is out of sync until the next change. */
+		/* Without memory, the replica stays out of sync until the next change. */
 		if (part_on_set(p, c->self.node, c->host->incarnation, &s))
 			return;
 	}
@@ -394,7 +395,7 @@ void cluster_begin_anew(struct cluster *c)
 	all->is_new = true;
 	cluster_on_placed(c, NULL);
 	all->is_new = false;
-	/* What is being written may lack it: then the next time is now. */
+	/* A save in flight may lack the blank replicas, so schedule another one at once. */
 	if (parts_is_keeping(all))
 		all->saved_ms = 0;
 	else
@@ -403,7 +404,7 @@ void cluster_begin_anew(struct cluster *c)
 
 void cluster_on_placed(struct cluster *c, struct be_topic *t)
 {
-	/* Another broker may coordinate the groups: that is noticed before this one does more. */
+	/* The group coordinator may have changed, so check that in the next step. */
 	c->tended_ms = INT64_MIN / 2;
 	if (t) {
 		place(c, t);

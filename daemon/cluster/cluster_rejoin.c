@@ -12,11 +12,11 @@
 
 #include "base/log.h"
 
-/* How long a start waits for a majority of the voters to connect. */
+/* How long startup waits for a majority of the voters to connect. */
 #define CONNECT_MS 2000
 
-/* Of a start, which else would wait without a word. */
-static void tell_waiting(struct cluster *c)
+/* Logs once why startup is waiting. */
+static void warn_waiting(struct cluster *c)
 {
 	if (c->host->ready || c->waits_ms < 0)
 		return;
@@ -118,7 +118,7 @@ void rejoin_step(struct cluster *c)
 	const struct metadata *md = metalog_state(host->meta);
 
 	check_quorum(c);
-	tell_waiting(c);
+	warn_waiting(c);
 	if (host->parts->is_rejoining && host->ready)
 		finish_rejoin(host);
 	if (host->parts->is_rejoining && *c->wrong && !host->is_removed) {

@@ -104,7 +104,7 @@ static void get_entries(struct cursor *c, struct wire_message *ret)
 		e->term = cur_get_le64(c);
 		e->kind = (enum raft_entry_kind)cur_get_u8(c);
 		e->len = cur_get_le32(c);
-		/* Nobody writes into it. */
+		/* The cast drops const, but the data is never modified. */
 		e->data = (uint8_t *)(uintptr_t)cur_get(c, e->len);
 		if (e->kind > RAFT_MEMBERS)
 			c->err = -EBADMSG;
@@ -182,7 +182,7 @@ void wire_put_fetch(struct buf *b, const struct wire_partition *p, const struct 
 	buf_put_le32(b, (uint32_t)f->last_epoch);
 	buf_put_le64(b, (uint64_t)f->stable);
 	buf_put_le64(b, (uint64_t)f->watermark);
-	/* Who does not know that passes over it. */
+	/* A full disk is encoded as a negative value, which older brokers ignore. */
 	buf_put_le64(b, (uint64_t)(f->is_full ? ~f->want_stable : f->want_stable));
 }
 

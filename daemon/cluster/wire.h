@@ -1,13 +1,12 @@
 /*
- * What brokers say to each other, as bytes (docs/wire-format.md). All numbers are little-endian.
+ * Encodes and decodes the messages between brokers (docs/wire-format.md). All numbers are
+ * little-endian. Each message has its own encoder, and wire_get() decodes any of them. A decoded
+ * message borrows the input bytes. A malformed message fails with -EBADMSG.
  *
- * One function puts a message into a buffer, wire_get() takes any. What is taken borrows the bytes
- * that it was taken from; a message that is not sound is -EBADMSG.
- *
- * A change that a broker of the version before would not understand raises the version, which each
- * broker tells in its greeting. Messages to a broker are of the newest version that both speak, and
- * a new command of the metadata is proposed only when all brokers know it: so they can be upgraded
- * one after the other, and back.
+ * A change that the previous release would not understand raises the wire version, which each
+ * broker states in its handshake. Messages use the newest version that both sides support, and a
+ * new metadata command is proposed only when all brokers support it. This allows rolling upgrades
+ * and downgrades.
  */
 #ifndef TOPICFS_DAEMON_WIRE_H
 #define TOPICFS_DAEMON_WIRE_H
@@ -20,34 +19,34 @@
 #include "replication/core/senders.h"
 #include "replication/part_remote_serve.h"
 
-/* The oldest version that this build speaks; wire_newest() is the newest. */
+/* The oldest version that this build supports; wire_newest() is the newest. */
 #define WIRE_OLDEST 1U
 /* From this version on, an encoded sequence table may precede the batches of WIRE_RECORDS. */
 #define WIRE_SEQUENCES 3U
 
 enum wire_kind {
-	WIRE_STATE = 1, /* to whom one meets: what is here */
+	WIRE_STATE = 1, /* to a newly connected peer: the bootstrap state */
 	WIRE_RAFT,
-	WIRE_PROPOSE,	 /* to the controller: a command of the metadata */
-	WIRE_SESSION,	 /* to the controller, again and again: this broker lives */
-	WIRE_EVERYWHERE, /* of the controller: what every live broker has applied */
+	WIRE_PROPOSE,	 /* to the controller: a metadata command */
+	WIRE_SESSION,	 /* to the controller: a session heartbeat */
+	WIRE_EVERYWHERE, /* from the controller: the index that all live brokers have applied */
 	WIRE_FETCH,	 /* to the leader of a partition */
-	WIRE_RECORDS,	 /* its answer */
-	WIRE_APPEND,	 /* to the leader: records of a mount */
-	WIRE_APPENDED,	 /* its answer */
-	WIRE_CLAIM,   /* to the controller: how long the log of a partition without a leader is */
-	WIRE_TRIM,    /* to the leader: records that are to be deleted */
-	WIRE_REMOTE,  /* requests about groups, and their answers: fusefs/forward/remote.h */
-	WIRE_LOOK,    /* to who has a copy of a partition, of one who has none */
-	WIRE_SEEN,    /* the answer */
-	WIRE_PEER,    /* to whom one meets: where another broker is */
-	WIRE_LACK,    /* to another copy: a batch is damaged here */
-	WIRE_MEND,    /* its answer */
-	WIRE_MOVE,    /* of a partition's leader: how far its new replicas are */
-	WIRE_REMOVED, /* to who was removed from the cluster, and has not heard of it */
-	WIRE_KAFKA,   /* to everybody: where Kafka's clients find this broker */
-	WIRE_LINKS,   /* a heartbeat to every broker: the brokers that this one hears directly */
-	WIRE_RELAY,   /* another message, on its way through a third broker */
+	WIRE_RECORDS,	 /* the response to WIRE_FETCH */
+	WIRE_APPEND,	 /* to the leader: records written on a mount */
+	WIRE_APPENDED,	 /* the response to WIRE_APPEND */
+	WIRE_CLAIM,	 /* to the controller: the log end of a leaderless partition */
+	WIRE_TRIM,	 /* to the leader: delete the records before an offset */
+	WIRE_REMOTE,	 /* forwarded requests and responses: fusefs/forward/remote.h */
+	WIRE_LOOK,	 /* to a replica: a remote read request */
+	WIRE_SEEN,	 /* the response to WIRE_LOOK */
+	WIRE_PEER,	 /* to a newly connected peer: a broker's address */
+	WIRE_LACK,	 /* to another replica: a repair request for a corrupt batch */
+	WIRE_MEND,	 /* the response to WIRE_LACK */
+	WIRE_MOVE,	 /* from a partition's leader: reassignment progress */
+	WIRE_REMOVED,	 /* to a removed broker that may not know of its removal */
+	WIRE_KAFKA,	 /* to all peers: the address of this broker's Kafka gateway */
+	WIRE_LINKS,	 /* a heartbeat to every broker: the brokers that this one hears directly */
+	WIRE_RELAY,	 /* another message, on its way through a third broker */
 };
 
 /* The version that introduced WIRE_LINKS and WIRE_RELAY. */
@@ -66,13 +65,13 @@ struct wire_relay {
 
 struct wire_state {
 	bool is_empty;	    /* it has no metadata, and waits for a cluster */
-	uint64_t list_hash; /* of the --cluster that it was given */
+	uint64_t list_hash; /* of its --cluster list */
 };
 
 struct wire_session {
 	uint64_t incarnation;
-	uint64_t applied; /* index */
-	bool is_leaving;  /* it ends by itself: nobody need wait for its silence */
+	uint64_t applied; /* the last metadata index that it has applied */
+	bool is_leaving;  /* it is shutting down, so its session can end now */
 };
 
 struct wire_everywhere {
@@ -84,14 +83,15 @@ struct wire_partition {
 	uint32_t partition;
 };
 
-/* After a power loss of all who were in sync, the longest log of the highest epoch leads. */
+/* A log end report. If all in-sync replicas lost power, the longest log of the highest epoch wins
+ * the election. */
 struct wire_claim {
 	uint32_t version; /* of the partition's metadata */
 	int32_t last_epoch;
-	int64_t end; /* -1: this directory never had it */
+	int64_t end; /* -1: this data directory never had the replica */
 };
 
-/* Of the replicas that are on their way. */
+/* The bytes copied to new replicas so far, and the total to copy. */
 struct wire_move {
 	uint64_t bytes, of_bytes;
 };
@@ -104,31 +104,32 @@ struct wire_message {
 		struct wire_everywhere everywhere;
 		struct raft_message raft;
 	};
-	struct wire_partition part; /* of all that are about one */
+	struct wire_partition part; /* for messages about a partition */
 	struct replica_fetch fetch;
 	struct replica_answer answer;
 	struct append_head append;
 	struct append_answer appended;
 	struct wire_claim claim;
-	int64_t trim; /* the offset before which all goes */
-	int64_t lack; /* that of the batch */
+	int64_t trim; /* delete the records before this offset */
+	int64_t lack; /* the offset of the corrupt batch */
 	struct remote_head remote;
 	struct look look;
 	struct look_answer seen;
-	uint32_t peer; /* node */
+	uint32_t peer; /* a node ID */
 	struct wire_relay relay;
 	struct wire_move move;
-	uint64_t removed; /* index of the metadata that say so */
-	/* PROPOSE: the command; RECORDS, MEND: batches; APPEND: lines or records; SEEN: what was
-	 * asked; PEER, KAFKA: an address; LINKS: see wire_find_link(); RELAY: the message */
+	uint64_t removed; /* the metadata index that the notice is based on */
+	/* PROPOSE: the command; RECORDS, MEND: batches; APPEND: lines or records; SEEN: the
+	 * requested data; PEER, KAFKA: an address; LINKS: see wire_find_link(); RELAY: the
+	 * message */
 	const uint8_t *data;
 	size_t len;
-	struct raft_entry entries[RAFT_MESSAGE_ENTRIES]; /* of raft */
+	struct raft_entry entries[RAFT_MESSAGE_ENTRIES]; /* storage for raft.entries */
 };
 
-/* Functions, so that tests can link a broker of the next version. */
+/* These are functions so that tests can link a broker of the next version. */
 unsigned wire_newest(void);
-/* The version since which brokers know this kind of command. */
+/* The wire version that introduced this kind of command. */
 unsigned wire_since(enum metadata_kind kind);
 
 void wire_put_state(struct buf *b, const struct wire_state *s);
