@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # Kafka's MirrorMaker copies topics from here to Apache Kafka and back, by the lines of
-# docs/moving-from-kafka.md: records whole, settings, and what groups have committed.
+# docs/kafka-clients.md: records whole, settings, and what groups have committed.
 from t import *
 from clients import *
 
@@ -27,7 +27,7 @@ sync.group.offsets.interval.seconds = 1
 
 def documented(there, here):
     """The lines for a way from one to the other."""
-    with open(os.environ["SOURCE"] + "/docs/moving-from-kafka.md", encoding="utf-8") as f:
+    with open(os.environ["SOURCE"] + "/docs/kafka-clients.md", encoding="utf-8") as f:
         lines, = re.findall(r"```ini\n(clusters = .*?)```", f.read(), re.S)
     lines = re.sub(r"(?m)^(kafka.bootstrap.servers = ).*", r"\g<1>" + there, lines)
     lines = re.sub(r"(?m)^(topicfs.bootstrap.servers = ).*", r"\g<1>" + here, lines)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# The commands of docs/operations.md copy the data directory of a broker that is written to. A start
+# The commands of docs/backup.md copy the data directory of a broker that is written to. A start
 # on the copy has all that was there before, and of each partition nothing but its beginning.
 import shutil
 import threading
@@ -12,9 +12,9 @@ COPY, OTHER = CASE_DIR + "/copy", CASE_DIR + "/other"
 
 
 def commands():
-    with open(SOURCE + "/docs/operations.md", encoding="utf-8") as page:
-        text, = re.findall(r"^  ```sh\n(  rsync .*?)^  ```", page.read(), re.M | re.S)
-    text = text.replace("/var/lib/topicfs", f"'{DATA}'")
+    with open(SOURCE + "/docs/backup.md", encoding="utf-8") as page:
+        text, = re.findall(r"^```sh\n(rsync .*?)^```", page.read(), re.M | re.S)
+    text = text.replace("\\\n", "").replace("/var/lib/topicfs", f"'{DATA}'")
     text = text.replace("/var/backups/topicfs", f"'{COPY}'")
     return [re.sub("^topicfs", f"'{TOPICFS}'", line.strip()) for line in text.splitlines()]
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-# The logging handler of docs/log-programs.md outlives a restart of the broker, and loses only what
+# The logging handler of docs/log-shipping.md outlives a restart of the broker, and loses only what
 # was logged while there was none.
 import logging
 
 from t import *
 
-with open(os.environ["SOURCE"] + "/docs/log-programs.md", encoding="utf-8") as page:
+with open(os.environ["SOURCE"] + "/docs/log-shipping.md", encoding="utf-8") as page:
     code = re.search(r"^```python\n(.*?)^```", page.read(), re.M | re.S)[1]
 names = {"logging": logging, "os": os}
 exec(code, names)  # pylint: disable=exec-used
