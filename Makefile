@@ -12,10 +12,10 @@ CFLAGS := -std=gnu17 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing
 CPPFLAGS := -I. -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -DFUSE_USE_VERSION=314
 LDFLAGS :=
 ifneq ($(SAN),)
-# With -O2 gcc takes four times as long over the checks, which are an eighth faster then. With -Og
-# it takes variables for uninitialised that are not.
+# Sanitized builds take four times as long with -O2 and run only an eighth faster. With -Og, gcc
+# gives false warnings about uninitialized variables.
 CFLAGS += -fsanitize=$(SAN) -fno-omit-frame-pointer -Og -g1
-# clang alone minds that an empty buffer's NULL + 0 is taken; the fuzzers' inputs lie behind that.
+# Only clang reports NULL + 0 on an empty buffer, which would stop the fuzzers early.
 CFLAGS += $(if $(findstring fuzzer,$(SAN)),-fno-sanitize=pointer-overflow, \
 	-Wno-maybe-uninitialized)
 LDFLAGS += $(if $(filter fuzzer-no-link,$(subst $(comma), ,$(SAN))),-fsanitize=fuzzer) \
@@ -34,7 +34,7 @@ include $(MODULES:%=%/module.mk) mk/folders.mk
 
 .PHONY: all
 all: $(B)/topicfs-http $(B)/topicfs-kafka
-all: $(B)/topicfs ## build build/topicfs (SAN=address,undefined or SAN=thread: in build-...)
+all: $(B)/topicfs ## build the binaries; SAN=address,undefined or SAN=thread uses build-*/
 
 $(B)/%.o: %.c $(B)/flags
 	@mkdir -p "$(@D)"
@@ -53,7 +53,7 @@ $(B)/topicfs-kafka: $(B)/gateway/kafka/main.o $(call archives,gateway/kafka)
 	$(call link,gateway/kafka)
 $(B)/gateway/http/asset.o: $(http_ASSETS:%=gateway/http/%)
 
-# Other flags (CI=true, another compiler) build everything again.
+# Changing the flags (CI=true, another compiler) rebuilds everything.
 flags := $(CC) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS)
 $(B)/flags: always
 	@mkdir -p $(B)
@@ -65,33 +65,33 @@ always:
 # ---- Running ----
 
 .PHONY: setup
-setup: ## install the Debian packages that building and running need
+setup: ## install the Debian packages needed to build and run
 	@tools/setup build
 
 .PHONY: run
-run: setup ## build, then a broker in the foreground: data in ./data, mounted on ./mnt
+run: setup ## build and run a broker in the foreground, on ./mnt with data in ./data
 	@$(MAKE) --no-print-directory -s all
 	@tools/run $(B)/topicfs mnt data
 
 .PHONY: cluster
-cluster: setup ## three brokers on this machine: ./mnt/1, ./mnt/2, ./mnt/3; [PORT=9311] and up
+cluster: setup ## run three brokers on ./mnt/1 to ./mnt/3; [PORT=9311] is the first port
 	@$(MAKE) --no-print-directory -s all
 	@tools/cluster $(B)/topicfs mnt data-cluster
 
 .PHONY: demo
-demo: setup ## a guided tour on this machine's own package log
-	@tools/need examples/demo 'there is no tour to play'
+demo: setup ## play a guided tour that uses this machine's package log
+	@tools/need examples/demo 'the demo is missing'
 	@$(MAKE) --no-print-directory -s all
 	@TOPICFS=$(B)/topicfs examples/demo
 
 include mk/test.mk mk/install.mk
 
 .PHONY: clean
-clean: ## removes what was built; never ./data, and nothing through a mount
+clean: ## remove build output; keeps ./data and never descends into a mount
 	rm -rf --one-file-system build build-* topicfs_*.deb
 
 .PHONY: help
-help: ## this list
+help: ## show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' \
 		Makefile mk/test.mk mk/install.mk
 

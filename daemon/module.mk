@@ -8,7 +8,7 @@ FOLDERS += daemon/metalog
 daemon/metalog_SRC := metalog.c quorum.c
 daemon/metalog_USES := store raft metadata
 
-# What the next four modules need from the broker: shared services, the topic table and callbacks.
+# The broker's interface for the next four modules: shared services, topic table and callbacks.
 FOLDERS += daemon/host
 daemon/host_SRC := host.c host_topics.c
 daemon/host_USES := replication fusefs daemon/config daemon/metalog

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Appends the lines of its standard input to a partition, each by an open of its own, so that it
-# outlives a restart of the broker. For programs that open their log once and can write to a pipe:
+# Appends standard input to a partition. It opens the partition for each line, so it survives a
+# broker restart. Use it for programs that open their log only once but can write to a pipe:
 #
 #     PROGRAM | append.sh /srv/topicfs/topics/app/0
 #
-# While there is no broker it waits, and PROGRAM does when the pipe is full. A line that was under
-# way when the broker ended may be there twice. What is refused with a broker at work (a full disk,
-# a line that is too long) is told and passed over.
+# It waits while no broker is running, and PROGRAM blocks when the pipe is full. A line that was in
+# flight when the broker stopped may be stored twice. If a running broker rejects a line (full disk,
+# line too long), the script reports the line and skips it.
 #
 # Needs: sh, sleep.
 set -u
@@ -20,11 +20,11 @@ append() {
 	printf '%s\n' "$line" >>"$partition"
 } 2>/dev/null
 
-# A last line without its newline is one, too.
+# Also accept a last line without a trailing newline.
 while IFS= read -r line || [ -n "$line" ]; do
 	append && continue
 	until [ -e "$partition" ]; do
 		sleep 1
 	done
-	append || printf 'append.sh: not taken, errors says why: %.200s\n' "$line" >&2
+	append || printf 'append.sh: rejected (see the errors file): %.200s\n' "$line" >&2
 done

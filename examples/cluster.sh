@@ -1,11 +1,12 @@
 #!/bin/sh
-# The life of a cluster on one machine, under load: three brokers begin it, a fourth one joins, one
-# is drained and removed, and the others are upgraded, one after the other. Who writes on the mount
-# of a broker that stays up meets no error, and no line is lost.
+# Runs through a cluster's life cycle on one machine, under load. Three brokers form a cluster, a
+# fourth joins, one is drained and removed, and the rest get a rolling upgrade. Writers on the
+# brokers that stay up see no errors and lose no lines.
 #
-#     cluster.sh DIR [NEW]      DIR: a new one; NEW: the newer topicfs, without it the same again
+#     cluster.sh DIR [NEW]
 #
-# TOPICFS is the binary, and PORT the first of four ports.
+# DIR is a new directory. NEW is the binary to upgrade to, by default the same one.
+# TOPICFS is the initial binary, and PORT is the first of four ports.
 set -eu
 if [ $# -lt 1 ] || [ $# -gt 2 ]; then
 	echo "usage: cluster.sh DIR [NEW]" >&2
@@ -17,12 +18,12 @@ new=${2:-$topicfs}
 port=${PORT:-9411}
 for binary in "$topicfs" "$new"; do
 	command -v "$binary" >/dev/null || {
-		echo "cluster.sh: there is no $binary; TOPICFS=build/topicfs names another one" >&2
+		echo "cluster.sh: cannot find $binary; try TOPICFS=build/topicfs" >&2
 		exit 1
 	}
 done
 if [ -e "$dir/data.1" ]; then
-	echo "cluster.sh: $dir has a cluster already: name a new directory" >&2
+	echo "cluster.sh: $dir already contains a cluster; use a new directory" >&2
 	exit 1
 fi
 mkdir -p "$dir"
@@ -32,7 +33,7 @@ address() {
 }
 three=1@$(address 1),2@$(address 2),3@$(address 3)
 
-# start BROKER LIST: with the others that it is to meet.
+# start BROKER LIST: starts a broker with LIST as its --cluster.
 start() {
 	mkdir -p "$dir/mnt/$1"
 	"$topicfs" broker --mount "$dir/mnt/$1" --data "$dir/data.$1" --node "$1" \
@@ -40,7 +41,7 @@ start() {
 	echo $! >"$dir/pid.$1"
 }
 
-# end BROKER: and waits until it has.
+# end BROKER: stops a broker and waits for it to exit.
 end() {
 	kill "$(cat "$dir/pid.$1")"
 	wait "$(cat "$dir/pid.$1")"
@@ -57,7 +58,7 @@ end_all() {
 trap end_all EXIT
 trap 'exit 1' INT TERM
 
-# until_is COMMAND...: asks again and again.
+# until_is COMMAND...: retries the command until it succeeds.
 until_is() {
 	until "$@" 2>/dev/null; do
 		sleep 0.1
@@ -76,7 +77,7 @@ is_gone() {
 	! kill -0 "$(cat "$dir/pid.$1")"
 }
 
-# load BROKER: writes on its mount until `rest BROKER`.
+# load BROKER: writes to that broker's mount until `rest BROKER`.
 load() {
 	echo "$1" >"$dir/load.$1"
 	turn=$((${turn:-0} + 1))
@@ -101,7 +102,7 @@ rest() {
 	rm "$dir/rests.$1"
 }
 
-echo "three brokers begin a cluster"
+echo "starting a three-broker cluster"
 for i in 1 2 3; do
 	start "$i" "$three"
 done
@@ -112,7 +113,7 @@ echo 'create load num.partitions=3' >"$dir/mnt/1/cluster/control"
 load 1
 load 2
 
-echo "a fourth one joins, and gets a partition"
+echo "adding broker 4 and reassigning a partition to it"
 echo "add 4@$(address 4)" >"$dir/mnt/1/cluster/control"
 start 4 "4@$(address 4),1@$(address 1)"
 until_is [ -e "$dir/mnt/4/errors" ]
@@ -120,14 +121,14 @@ echo 'reassign load 0 4,1,2' >"$dir/mnt/1/cluster/control"
 until_is no_jobs 1
 load 4
 
-echo "broker 3 is drained and removed"
+echo "draining and removing broker 3"
 echo 'drain 3' >"$dir/mnt/1/cluster/control"
 until_is no_jobs 1
 echo 'remove 3' >"$dir/mnt/1/cluster/control"
 until_is is_gone 3
 rm "$dir/pid.3"
 
-echo "the others are upgraded"
+echo "upgrading the remaining brokers"
 topicfs=$new
 for i in 1 2 4; do
 	rest "$i"
@@ -141,8 +142,8 @@ for i in 1 2 4; do
 	rest "$i"
 done
 
-[ ! -e "$dir/refused" ] || { echo "refused:"; cat "$dir/refused"; exit 1; }
+[ ! -e "$dir/refused" ] || { echo "failed writes:"; cat "$dir/refused"; exit 1; }
 sort "$dir"/written.* >"$dir/written"
 cat "$dir"/mnt/2/topics/load/[0-2] | sort >"$dir/there"
 cmp "$dir/written" "$dir/there"
-echo "$(wc -l <"$dir/there") lines were written meanwhile; none was refused, lost or doubled"
+echo "$(wc -l <"$dir/there") lines were written meanwhile; none was rejected, lost or duplicated"

@@ -113,4 +113,4 @@ if __name__ == "__main__":
     except KeyboardInterrupt:
         sys.exit(130)
     except OSError as e:
-        sys.exit(f"consume.py: {e} (the mount's file errors may say why)")
+        sys.exit(f"consume.py: {e} (see the errors file in the mount)")

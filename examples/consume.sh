@@ -36,7 +36,7 @@ open_stream() {
 	end=$(sed -n "s/^partition=${partition##*/} .* end=\([0-9]*\) .*/\1/p" \
 		"${partition%/*}/status")
 	if [ "$next" != earliest ] && [ "$next" -gt "$end" ]; then
-		echo "consume.sh: the log ends before offset $next: reading all of it" >&2
+		echo "consume.sh: offset $next is past the end; reading from the start" >&2
 		next=earliest
 	fi
 	exec 3<"$partition@$next.json"
@@ -56,7 +56,7 @@ while [ "$left" -ne 0 ]; do
 		left=$((left - 1)) failed=0
 		continue
 	fi
-	echo "consume.sh: a read failed; the mount's file errors says why" >&2
+	echo "consume.sh: a read failed; see the errors file in the mount" >&2
 	# Records that were removed before they were read are told once, and the next read goes on.
 	# What fails each time is damage.
 	failed=$((failed + 1))

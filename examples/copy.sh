@@ -14,6 +14,6 @@
 # removed records before their turn came. Remove the copy (rmdir) and begin again; what retention
 # has removed by then is not asked for any more.
 cat "${1:?topic to copy from}/all.json" >>"${2:?topic to copy to}/all.json" || {
-	echo "copy.sh: $2 is not a whole copy; the mount's file errors says why" >&2
+	echo "copy.sh: $2 is an incomplete copy; see the errors file in the mount" >&2
 	exit 1
 }

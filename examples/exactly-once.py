@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Reads the records of a topic, makes something of them, and writes it to another topic: each
-record once, whatever is killed on the way. Several of them share the partitions.
+"""Consumes a topic, transforms each record and produces the result to another topic, exactly once
+even if the worker or a broker crashes. Several workers share the partitions.
 
     mkdir mnt/topics/orders mnt/topics/bills
     mkdir mnt/groups/billing && echo commit=manual > mnt/groups/billing/config
     examples/exactly-once.py mnt billing orders bills worker1            until Ctrl-C
 
-Output and offsets are one transaction, here of all records that one read gives. The last word is
-its id: each worker that runs has its own, and one that is started again with the same ends what is
-left of the one before. It ends with a failure when there is no broker; let a supervisor start it
-again.
+Each read becomes one transaction, which commits the output and the offsets together. The last
+argument is the transactional ID, and each running worker needs its own. Restarting a worker with
+the same ID aborts the transaction that its previous run left open. The worker fails if no broker
+is running, so run it under a service manager.
 """
 import errno
 import json
@@ -18,19 +18,19 @@ import sys
 
 
 def handle(record: dict) -> list[str]:
-    """What is to be done with a record: the lines that come of it. Change this."""
+    """Returns the output lines for one record. Replace this with your own processing."""
     return [f"done: {record['value']}"]
 
 
 def write(path: str, text: str) -> None:
-    """One write."""
+    """Appends the text with a single write()."""
     with open(path, "ab", buffering=0) as f:
         f.write(text.encode())
 
 
 def still_mine(group: str, topic: str, records: list[dict]) -> tuple[str, list[dict]]:
-    """Who this worker is, and those of the records that are its own and not dealt with. Both hold
-    as long as the generation does."""
+    """Returns this worker's member ID and generation, and the records that are still assigned to it
+    and not yet committed. Both results are valid until the generation changes."""
     with open(f"{group}/members/self", encoding="utf-8") as f:
         me = json.load(f)
     left: list[dict] = []
@@ -48,7 +48,7 @@ def main(mount: str, group_name: str, source: str, target: str, name: str) -> No
     with open(f"{work}/control", "r+b", buffering=0) as control, \
             open(f"{group}/topics/{source}.json", "rb", buffering=0) as stream:
         while True:
-            # An answer ends at the end of a record, unless one is longer than this.
+            # A read ends at a record boundary, unless one record exceeds the buffer.
             data = stream.read(1 << 20)
             while not data.endswith(b"\n"):
                 data += stream.read(1 << 20)
@@ -67,8 +67,8 @@ def main(mount: str, group_name: str, source: str, target: str, name: str) -> No
                     control.write(b"commit")
                     break
                 except OSError as e:
-                    # The partitions have moved meanwhile, or a broker has died and dropped the
-                    # transaction: what is left of them is looked at again.
+                    # A rebalance moved the partitions, or a broker crash aborted the transaction.
+                    # Retry with the records that are still ours.
                     if e.errno not in (errno.ESTALE, errno.ECONNABORTED):
                         raise
                     control.write(b"abort")
@@ -80,4 +80,4 @@ if __name__ == "__main__":
     try:
         main(*sys.argv[1:])
     except OSError as error:
-        sys.exit(f"exactly-once.py: {error}; the mount's file errors says why")
+        sys.exit(f"exactly-once.py: {error}; see the errors file in the mount")

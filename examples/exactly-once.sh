@@ -1,16 +1,17 @@
 #!/bin/sh
-# Reads the records of a topic, does something with each, and writes what comes of it to another
-# topic: each record once, whatever is killed on the way. Several of them share the partitions.
+# Consumes a topic, transforms each record and produces the result to another topic, exactly once
+# even if the worker or a broker crashes. Several workers share the partitions.
 #
 #   mkdir mnt/topics/orders mnt/topics/bills
 #   mkdir mnt/groups/billing && echo commit=manual > mnt/groups/billing/config
 #   examples/exactly-once.sh mnt billing orders bills worker1            until Ctrl-C
 #
-# Output and offset are one transaction. The last word is its id: each worker that runs has its own,
-# and one that is started again with the same ends what is left of the one before.
+# One transaction commits each record's output together with its offset. The last argument is the
+# transactional ID, and each running worker needs its own. Restarting a worker with the same ID
+# aborts the transaction that its previous run left open.
 #
-# It ends with a failure when a record cannot be handled and when there is no broker; let a
-# supervisor start it again.
+# The worker fails if a record cannot be processed or no broker is running, so run it under a
+# service manager.
 #
 # Needs: sh.
 set -eu
@@ -21,13 +22,13 @@ if [ $# -ne 5 ]; then
 fi
 group=$1/groups/$2 from=$3 to=$4 id=$1/transactions/$5
 
-# What is to be done with a record. Change this.
+# Prints the output for one record. Replace this with your own processing.
 handle() {
 	printf '%s\n' "done: $1"
 }
 
-# get_line FILE: its only line, whole; "" where it has none. The shell reads byte by byte, and a
-# broker that is restarted amid that ends the read: what came by then is no answer.
+# get_line FILE: sets $line to the file's only line, or to "" if the file is empty. The shell reads
+# byte by byte, and a broker restart can interrupt that, so an incomplete line is read again.
 get_line() {
 	while :; do
 		line=
@@ -38,8 +39,9 @@ get_line() {
 	done
 }
 
-# Whether this worker has the partition, and nobody has dealt with the record: its `who` holds as
-# long as that is so. Where that cannot be told the worker ends, and begins again with the record.
+# Succeeds if the partition is still assigned to this worker and the record is not yet committed.
+# Sets $who to the member ID and generation that the commit must name. Exits if the state cannot be
+# read; the next run then retries the record.
 is_mine() {
 	get_line "$group/members/self"
 	me=$line
@@ -54,7 +56,7 @@ is_mine() {
 }
 
 give_up() {
-	echo "exactly-once.sh: $1; the mount's file errors says why" >&2
+	echo "exactly-once.sh: $1; see the errors file in the mount" >&2
 	exit 1
 }
 
@@ -65,10 +67,10 @@ while IFS= read -r record <&4; do
 	partition=${record#*\"partition\":} offset=${record#*\"offset\":}
 	partition=${partition%%,*} offset=${offset%%,*} tries=0
 	while is_mine; do
-		[ "$tries" -lt 5 ] || give_up "offset $offset of partition $partition is refused"
+		[ "$tries" -lt 5 ] || give_up "cannot commit offset $offset of partition $partition"
 		echo begin >&3
 		handle "$record" >>"$id/topics/$to/all"
-		# Refused where the partitions have moved meanwhile: then it is looked at again.
+		# This fails if a rebalance moved the partition. The loop then checks again.
 		if echo "$who $from $partition $((offset + 1))" >"$id/offsets/${group##*/}" &&
 			echo commit >&3; then
 			break

@@ -29,7 +29,7 @@ while [ "$failed" -lt 100 ]; do
 		failed=0
 		continue
 	fi
-	echo "group.sh: a read failed; $mount/errors says why" >&2
+	echo "group.sh: a read failed; see $mount/errors" >&2
 	# The broker that had opened this file is gone.
 	[ -e /dev/fd/3 ] || exit 1
 	# What was removed before it was read, or with its topic, is told once for each partition,

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""A worker of a consumer group on a machine without a mount: does something with each record of a
-topic, at least once. Start it as often as there is work; kill it, and the others go on.
+"""A consumer group worker for a host without a mount. Runs a command for each record of a topic,
+at least once. Start as many workers as you need. If one dies, the others take over its partitions.
 
     examples/http-worker.py http://127.0.0.1:8080 GROUP TOPIC COMMAND...
 
-The record's value is the command's standard input. What it ends well with is committed. Records
-that were removed before it had them are told once, and it goes on. TOPICFS_TOKEN is sent where it
-is set. Needs: Python's standard library, and `topicfs http` somewhere.
+The command gets the record's value on standard input. The record is committed if the command
+succeeds. If retention deleted records before they were read, the worker reports that once and
+continues. TOPICFS_TOKEN, if set, is sent as the bearer token.
+Needs: Python's standard library and a running `topicfs http`.
 """
 import base64
 import json
@@ -18,21 +19,21 @@ import urllib.request
 
 
 def ask(url: str, body: object = None) -> dict:
-    """One request. Nothing where the answer is that records, or a partition, are not this worker's
-    any more; every other refusal ends the program with its sentence."""
+    """Sends one request. Returns {} on ESTALE, which means that records were deleted or a partition
+    was reassigned. Any other error exits the program with the server's message."""
     headers = {"Content-Type": "application/json"}
     if "TOPICFS_TOKEN" in os.environ:
         headers["Authorization"] = "Bearer " + os.environ["TOPICFS_TOKEN"]
     data = None if body is None else json.dumps(body).encode()
     try:
-        with urllib.request.urlopen(urllib.request.Request(url, data, headers)) as answer:
-            return json.load(answer)
-    except urllib.error.HTTPError as refusal:
-        told = json.load(refusal)
-        sentence = f"{url}: {told['detail']}"
-        if told.get("errno") != "ESTALE":
-            sys.exit(sentence)
-        print(sentence, file=sys.stderr)
+        with urllib.request.urlopen(urllib.request.Request(url, data, headers)) as response:
+            return json.load(response)
+    except urllib.error.HTTPError as error:
+        problem = json.load(error)
+        message = f"{url}: {problem['detail']}"
+        if problem.get("errno") != "ESTALE":
+            sys.exit(message)
+        print(message, file=sys.stderr)
         return {}
 
 
@@ -42,7 +43,7 @@ def value_of(record: dict) -> bytes:
     value = record["value"]
     if isinstance(value, (dict, list)):
         return json.dumps(value).encode()
-    return (value or "").encode()  # of a tombstone nothing
+    return (value or "").encode()  # empty for a tombstone
 
 
 def main() -> None:
@@ -55,7 +56,7 @@ def main() -> None:
         got = ask(f"{api}/topics/{topic}/messages?group_id={group}&client_id={me}")
         for record in got.get("messages", ()):
             if subprocess.run(command, input=value_of(record), check=False).returncode:
-                sys.exit(1)  # the record stays with the group
+                sys.exit(1)  # not committed, so the record is delivered again
             if not ask(f"{api}/consumer-groups/{group}/offsets", {"topic": topic, "partitions": [
                     {"partition": record["partition"], "offset": record["offset"] + 1}]}):
                 break

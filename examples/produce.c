@@ -25,7 +25,7 @@
 
 static void die(const char *what)
 {
-	fprintf(stderr, "produce: %s: %s (the mount's file errors says why)\n", what,
+	fprintf(stderr, "produce: %s: %s (see the errors file in the mount)\n", what,
 		strerror(errno));
 	exit(1);
 }

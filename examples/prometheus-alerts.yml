@@ -1,5 +1,5 @@
-# Alerts for Prometheus, over what a broker says in MOUNT/metrics. `topicfs http` serves it at
-# /metrics; a node exporter takes a copy of the file.
+# Prometheus alerts for the metrics in MOUNT/metrics. Scrape /metrics on `topicfs http`, or copy the
+# file for the node exporter. See docs/monitoring.md.
 groups:
   - name: topicfs
     rules:
@@ -9,10 +9,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: One append in twenty takes longer than 50 ms on {{ $labels.instance }}
+          summary: Append latency (p95) is above 50 ms on {{ $labels.instance }}
           description: >-
-            The 95th percentile is {{ $value | humanizeDuration }}. Look at the time of fsync and at
-            the disk.
+            The 95th percentile is {{ $value | humanizeDuration }}. Check fsync latency and the
+            disk.
 
       - alert: TopicfsGroupLag
         expr: sum without (topic, partition) (topicfs_group_lag_records) > 100000
@@ -22,8 +22,8 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} is more than 100,000 records behind
           description: >-
-            It is still to be given {{ $value | humanize }} records. groups/{{ $labels.group }}/lag
-            tells them by partition, with who reads it.
+            The lag is {{ $value | humanize }} records. groups/{{ $labels.group }}/lag shows the lag
+            and the consumer of each partition.
 
       - alert: TopicfsDiskUsed
         expr: 1 - topicfs_disk_free_bytes / topicfs_disk_bytes > 0.8
@@ -31,22 +31,23 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The disk of the broker on {{ $labels.instance }} is more than 80 % full
+          summary: The disk on {{ $labels.instance }} is more than 80% full
           description: >-
-            {{ $value | humanizePercentage }} are used. Writes are refused when no more than the
-            reserve is free. A smaller retention.ms or retention.bytes in a topic's config makes room.
+            {{ $value | humanizePercentage }} is used. Writes fail when free space drops below the
+            reserve. Lower retention.ms or retention.bytes in a topic's config to free space.
 
-      # Readers that wait for the next record count, too: where more than that is usual, raise it.
+      # Consumers that wait for the next record are included. Raise the threshold if you have many.
       - alert: TopicfsRequestsWaiting
         expr: topicfs_requests_parked > 500
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: More than 500 requests wait on {{ $labels.instance }}
-          description: "{{ $value | humanize }} requests to the mount wait for a record or for the disk."
+          summary: More than 500 requests are blocked on {{ $labels.instance }}
+          description: >-
+            {{ $value | humanize }} requests are waiting for a record or for the disk.
 
-  # Only brokers of a cluster have these.
+  # Only brokers in a cluster report these metrics.
   - name: topicfs-cluster
     rules:
       - alert: TopicfsBrokerDown
@@ -55,8 +56,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Brokers of the cluster that are down: {{ $value }}"
-          description: cluster/brokers on any mount names them.
+          summary: "Brokers down: {{ $value }}"
+          description: >-
+            cluster/brokers on any mount lists them.
 
       - alert: TopicfsNoController
         expr: topicfs_controller_node == 0
@@ -64,10 +66,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The broker on {{ $labels.instance }} knows no controller
+          summary: The broker on {{ $labels.instance }} has no controller
           description: >-
-            It does not reach a majority of the brokers. Nothing can be created or changed, and
-            partitions whose leader is gone take no writes.
+            The broker cannot reach a majority of the voters. Metadata changes fail, and partitions
+            that lost their leader accept no writes.
 
       - alert: TopicfsOfflinePartitions
         expr: topicfs_offline_partitions > 0 and on (instance) topicfs_active_controller == 1
@@ -75,8 +77,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Partitions without a leader: {{ $value }}"
-          description: Their writers wait until a broker that has all their records is back.
+          summary: "Offline partitions: {{ $value }}"
+          description: >-
+            These partitions have no leader. Start a broker with an in-sync replica, or force an
+            election (see docs/troubleshooting.md).
 
       - alert: TopicfsUnderMinIsr
         expr: topicfs_under_min_isr_partitions > 0
@@ -84,8 +88,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Partitions led by {{ $labels.instance }} that refuse writes: {{ $value }}"
-          description: Fewer replicas than min.insync.replicas are in sync.
+          summary: "Partitions led by {{ $labels.instance }} that reject writes: {{ $value }}"
+          description: >-
+            Fewer than min.insync.replicas replicas are in sync.
 
       - alert: TopicfsUnderReplicated
         expr: topicfs_under_replicated_partitions > 0
@@ -93,15 +98,17 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Partitions led by {{ $labels.instance }} that lack a replica in sync: {{ $value }}"
-          description: A broker is down, or does not keep pace.
+          summary: "Under-replicated partitions led by {{ $labels.instance }}: {{ $value }}"
+          description: >-
+            A broker is down or cannot keep up.
 
-      # A restart shrinks sets once; this is about replicas that fall behind again and again.
+      # A restart shrinks the ISR only once. This alert is for replicas that lag repeatedly.
       - alert: TopicfsIsrShrinks
         expr: increase(topicfs_isr_shrinks_total[5m]) > 0
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: In-sync sets led by {{ $labels.instance }} keep shrinking
-          description: Replicas fall behind again and again. Look at the disks and at the network.
+          summary: The ISR of partitions led by {{ $labels.instance }} keeps shrinking
+          description: >-
+            Replicas repeatedly fall behind. Check the disks and the network.

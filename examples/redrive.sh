@@ -36,7 +36,7 @@ while [ "$failed" -lt 100 ]; do
 		failed=0
 		continue
 	fi
-	echo "redrive.sh: a read failed; $mount/errors says why" >&2
+	echo "redrive.sh: a read failed; see $mount/errors" >&2
 	# As in group.sh: a broker that is gone, letters that were removed, damage.
 	[ -e /dev/fd/3 ] || exit 1
 	failed=$((failed + 1))

@@ -7,9 +7,8 @@
 #   echo '{"key":"anna","value":null}' >>mnt/topics/users/all.json         # delete
 #   examples/table.sh mnt/topics/users [anna]
 #
-# The broker removes older records from time to time, so a key may be there several times, its
-# newest record last. A KEY is written as JSON has it, without the quotes around it. Exit status: 1
-# where that key is not there.
+# Compaction runs only periodically, so a key may have several records, the newest last. Write KEY
+# with JSON escapes but without the surrounding quotes. The exit status is 1 if KEY is not found.
 #
 # Needs: sh, awk.
 if [ $# -lt 1 ] || [ $# -gt 2 ]; then

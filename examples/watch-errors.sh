@@ -16,7 +16,7 @@ if [ $# -ne 1 ] && [ $# -ne 3 ]; then
 fi
 mount=$1 wanted=${2-} command=${3-}
 if [ ! -r "$mount/errors" ]; then
-	echo "watch-errors.sh: $mount/errors cannot be read: no broker has its mount there" >&2
+	echo "watch-errors.sh: cannot read $mount/errors; is a broker mounted there?" >&2
 	exit 1
 fi
 

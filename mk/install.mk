@@ -9,7 +9,7 @@ COMPDIR := $(PREFIX)/share/bash-completion/completions
 UNITDIR := $(PREFIX)/lib/systemd/system
 
 .PHONY: install
-install: setup ## binary, man page, completion, systemd unit; PREFIX=/usr/local DESTDIR=
+install: setup ## install binaries, man page, completion, unit; [PREFIX=/usr/local] [DESTDIR=]
 	@$(MAKE) --no-print-directory -s all
 	install -D -m 755 $(B)/topicfs "$(DESTDIR)$(BINDIR)/topicfs"
 	install -D -m 755 $(B)/topicfs-http "$(DESTDIR)$(LIBEXECDIR)/topicfs-http"
@@ -20,7 +20,7 @@ install: setup ## binary, man page, completion, systemd unit; PREFIX=/usr/local 
 	install -D -m 644 $(B)/topicfs.service "$(DESTDIR)$(UNITDIR)/topicfs.service"
 
 .PHONY: uninstall
-uninstall: ## removes what install put there; data and settings stay
+uninstall: ## remove the installed files; keeps data and settings
 	rm -f "$(DESTDIR)$(BINDIR)/topicfs" "$(DESTDIR)$(LIBEXECDIR)/topicfs-http" \
 		"$(DESTDIR)$(LIBEXECDIR)/topicfs-kafka" \
 		"$(DESTDIR)$(MANDIR)/man1/topicfs.1" \
@@ -28,7 +28,7 @@ uninstall: ## removes what install put there; data and settings stay
 
 DEBDIR := .
 .PHONY: deb
-deb: setup ## a Debian package, topicfs_*.deb, in DEBDIR=.
+deb: setup ## build the Debian package topicfs_*.deb in [DEBDIR=.]
 	@tools/setup deb
 	@dh_clean
 	@DH_QUIET=1 DEB_RULES_REQUIRES_ROOT=no debian/rules binary DEBDIR='$(DEBDIR)'

@@ -1,4 +1,4 @@
-# The targets that test and measure: docs/testing.md.
+# Test and benchmark targets. See docs/testing.md.
 
 include mk/test_programs.mk
 
@@ -12,7 +12,7 @@ $(RUFF): tests/tidy/requirements.txt
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q -r $<
 	@touch $@
 
-# What looks for faults in the console's pages; Debian does not have it either.
+# Checks the console's accessibility. Debian does not package it either.
 AXE := build/axe/axe_playwright_python/axe.min.js
 $(AXE): $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps \
@@ -26,13 +26,13 @@ $(PROMTOOL): | setup-test
 	@cd build/prometheus && apt-get -qq -o APT::Sandbox::User=root download prometheus
 	@dpkg-deb -x build/prometheus/prometheus_*.deb build/prometheus
 
-# Clients that `topicfs kafka` is tried with.
+# Clients for testing `topicfs kafka`.
 KAFKA := build/kafka-clients/installed
 $(KAFKA): tests/mount/kafka/kafka_clients.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/kafka-clients -r $<
 	@touch $@
-# A client that schemas over HTTP are tried with.
+# A client for testing the schema registry API.
 REGISTRY := build/registry-client/installed
 $(REGISTRY): tests/mount/schemas/registry_client.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
@@ -52,13 +52,13 @@ build/release/%/build/topicfs:
 	@$(MAKE) --no-print-directory -s -C build/release/$* SAN= COV= all
 
 .PHONY: screenshots
-screenshots: setup-test ## pictures of the console, into docs/pictures
+screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 	@$(MAKE) --no-print-directory -s all
 	@mkdir -p docs/pictures
 	@tools/screenshots $(B)/topicfs docs/pictures
 
 .PHONY: bench
-bench: setup-test ## figures beside the native file system's
+bench: setup-test ## run the benchmarks and compare with the native file system
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
 		$(B)/tests/bench/fill
@@ -70,19 +70,19 @@ test_LAYERS := tidy unit fuzz sim fault mount mount-refused mount-follower mount
 
 .PHONY: test
 test: $(REGISTRY) $(PROMTOOL)
-test: setup-test $(RUFF) $(AXE) $(KAFKA) ## what CI runs: a fixed set of tests; [SEED=1]
+test: setup-test $(RUFF) $(AXE) $(KAFKA) ## run the fixed set of tests that CI runs; [SEED=1]
 	@$(SUITE) --short $(if $(SEED),--seed '$(SEED)') $(test_LAYERS)
 
 .PHONY: check
-check: setup-test $(RUFF) ## under a minute: tidy, unit tests, a few mount cases
+check: setup-test $(RUFF) ## run tidy, unit tests and a few mount cases, in under a minute
 	@$(SUITE) tidy unit mount-quick
 
 .PHONY: check-unit
-check-unit: setup-test ## unit tests, [CASE=test_NOUN] one of them
+check-unit: setup-test ## run the unit tests, or only [CASE=test_NOUN]
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') unit
 
 .PHONY: check-schemas
-check-schemas: $(B)/tests/schemas/suite ## JSON Schema's official test suite: a copy in SUITE_DIR=
+check-schemas: $(B)/tests/schemas/suite ## run the JSON Schema test suite in SUITE_DIR=
 	@$< '$(SUITE_DIR)'
 
 .PHONY: check-mount
@@ -91,29 +91,29 @@ check-mount: $(if $(findstring kafka,$(or $(CASE),kafka)),$(KAFKA))
 check-mount: $(if $(shell grep -ls 'from clients' tests/mount/*/'$(CASE).py'),$(KAFKA))
 check-mount: $(if $(findstring schemas,$(or $(CASE),schemas)),$(REGISTRY))
 check-mount: $(if $(findstring metrics,$(or $(CASE),metrics)),$(PROMTOOL))
-check-mount: setup-test ## mount cases, [CASE=name] one of them, [REFUSE=io_uring,...] without these
+check-mount: setup-test ## run the mount cases, or [CASE=name]; [REFUSE=io_uring,...] disables those
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') \
 		$(if $(REFUSE),--refuse '$(REFUSE)') $(if $(SEED),--seed '$(SEED)') mount
 
 .PHONY: check-follower
-check-follower: setup-test ## mount cases on one of three brokers: the quick ones, or [CASE=name]
+check-follower: setup-test ## run the quick mount cases, or [CASE=name], on a follower
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-follower
 
 .PHONY: check-remote
-check-remote: setup-test ## the same on a mount beside three brokers, or [CASE=name]
+check-remote: setup-test ## run the quick mount cases, or [CASE=name], on a client-only mount
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-remote
 
 .PHONY: check-long
 check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF) $(REGISTRY) $(PROMTOOL)
-check-long: setup-test ## every test, for hours and with a new seed; [SEED=n] repeats a run
+check-long: setup-test ## run every test with a new seed, for hours; [SEED=n] repeats a run
 	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') $(test_LAYERS) mount-long
 
 .PHONY: fuzz
-fuzz: setup-test ## each fuzzer for [SECONDS=60], [CASE=name] one of them
+fuzz: setup-test ## run each fuzzer, or only [CASE=name], for [SECONDS=60]
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') --fuzz-seconds '$(or $(SECONDS),60)' fuzz
 
 .PHONY: soak
-soak: setup-test $(KAFKA) ## load, kills and checks for [MINUTES=10] each, [CASE=mount] or kafka
+soak: setup-test $(KAFKA) ## run each soak test for [MINUTES=10]; [CASE=mount] or kafka
 	@tools/need tests/soak/run 'there is no soak test to run'
 	@$(MAKE) --no-print-directory -s all
 	@[ '$(CASE)' = kafka ] || TOPICFS=$(B)/topicfs tests/soak/run '$(or $(MINUTES),10)'
@@ -121,7 +121,7 @@ soak: setup-test $(KAFKA) ## load, kills and checks for [MINUTES=10] each, [CASE
 		--keep build/test-logs --env 'TOPICFS_MINUTES=$(or $(MINUTES),10)' \
 		--env 'TOPICFS_SEED=$(SEED)' tests/soak/cases
 
-# Only when the format changes: the stored ones are what older builds wrote.
+# Run this only if the format changes. The stored files must stay as older builds wrote them.
 .PHONY: golden-files
 golden-files: $(B)/tests/golden/make_golden
 	@for i in clean killed cleaned cleaning packed; do \
@@ -131,24 +131,24 @@ golden-files: $(B)/tests/golden/make_golden
 		$(B)/golden-cleaning cleaning
 	@tests/golden/lib/pack $(B)/v1_packed.tar.xz $(B)/golden-packed packed
 	@for i in v1 v1_cleaned v1_packed; do cmp $(B)/$$i.tar.xz tests/golden/$$i.tar.xz || \
-		echo 'they differ: see docs/disk-format.md'; done
+		echo 'the golden files differ; see docs/disk-format.md'; done
 
 .PHONY: broken
-broken: setup-test ## break the code on purpose: the tests must notice
+broken: setup-test ## inject known bugs and check that the tests catch them
 	@tools/need tests/broken/run 'there are no broken variants to try'
 	@tests/broken/run
 
 .PHONY: tidy
-tidy: setup-test $(RUFF) ## layers, banned calls, lengths, format, lints of what is new
+tidy: setup-test $(RUFF) ## check layering, banned calls, lengths, format and lints
 	@$(SUITE) tidy
 
 .PHONY: format
-format: ## clang-format on all C files
+format: ## run clang-format on all C files
 	@tests/tidy/tidy --format
 
-# What did not change since its last analysis is not analysed again.
+# Only files that changed since their last analysis are analyzed.
 .PHONY: analyze
-analyze: $(patsubst %.c,$(B)/%.analyzed,$(wildcard $(all_SRC))) ## gcc -fanalyzer on what changed
+analyze: $(patsubst %.c,$(B)/%.analyzed,$(wildcard $(all_SRC))) ## run gcc -fanalyzer on changes
 
 $(B)/%.analyzed: %.c $(B)/flags
 	@mkdir -p "$(@D)"
@@ -156,7 +156,7 @@ $(B)/%.analyzed: %.c $(B)/flags
 	@touch $@
 
 .PHONY: coverage
-coverage: setup-test ## lines that the tests without a mount execute, by file
+coverage: setup-test ## report line coverage per file, for the tests that need no mount
 	@$(SUITE) --coverage unit $(if $(sim_TESTS),sim) $(if $(fault_TESTS),fault)
 	@tools/coverage build-coverage $(wildcard $(all_SRC))
 

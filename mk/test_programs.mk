@@ -47,7 +47,7 @@ $(call bin,$(memory_TESTS)): $(B)/%: $(B)/%.o $(B)/tests/sim/lib/simmemory.o \
 		$(call world_archives,groups)
 	$(call link,groups) -lcmocka
 
-# The broker with a disk that records its calls, and the broker of the next version.
+# A broker that traces its disk calls, and one that simulates the next protocol version.
 $(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open
 $(B)/tests/mount/newer: private LDFLAGS += -Wl,--wrap=wire_newest,--wrap=wire_since
 $(B)/tests/mount/traced $(B)/tests/mount/newer: $(B)/%: $(B)/daemon/main.o $(B)/%.o $(TESTLIB) \

@@ -3,7 +3,7 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 	message.c metadata_cmd.c metadata_snapshot.c name.c plog.c producer.c record_wire.c \
 	request.c rfc3339.c schema.c segment_head.c sequences.c texts.c topic_config.c unpack.c \
 	view.c wire.c)
-# Decoders from folders of which the fuzzers need nothing else, because clang is slow.
+# Individual decoders, listed here because building their whole folders with clang is slow.
 fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/http/message.c \
 	net/frame.c daemon/producers/producer.c
 fuzz_USES := gateway/kafka metadata schema groups store
