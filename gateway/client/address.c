@@ -56,7 +56,7 @@ bool address_is_any(const struct sockaddr_storage *a)
 	return !((const struct sockaddr_in *)a)->sin_addr.s_addr;
 }
 
-/* It stands in the same place in addresses of both kinds. */
+/* The port has the same offset in IPv4 and IPv6 addresses. */
 unsigned address_port(const struct sockaddr_storage *a)
 {
 	return ntohs(((const struct sockaddr_in *)a)->sin_port);
@@ -67,7 +67,7 @@ static int listen_on(struct sockaddr_storage *a)
 	int fd = socket(a->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1, err;
 	socklen_t len = sizeof(*a);
 
-	/* A port whose last connections still linger is free. */
+	/* Allow binding a port that still has connections in TIME_WAIT. */
 	if (fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) &&
 	    !bind(fd, (struct sockaddr *)a, len) && !listen(fd, SOMAXCONN) &&
 	    !getsockname(fd, (struct sockaddr *)a, &len))
@@ -79,11 +79,11 @@ static int listen_on(struct sockaddr_storage *a)
 	return -1;
 }
 
-int address_listen(struct sockaddr_storage *a, bool does_another)
+int address_listen(struct sockaddr_storage *a, bool allow_other_port)
 {
 	int fd = listen_on(a);
 
-	if (fd >= 0 || errno != EADDRINUSE || !does_another)
+	if (fd >= 0 || errno != EADDRINUSE || !allow_other_port)
 		return fd;
 	((struct sockaddr_in *)a)->sin_port = 0;
 	return listen_on(a);

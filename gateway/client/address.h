@@ -1,26 +1,25 @@
-/*
- * Addresses that programs beside the broker listen on.
- */
+/* Parses, prints and listens on the socket addresses of the gateways. */
 #ifndef TOPICFS_CLIENT_ADDRESS_H
 #define TOPICFS_CLIENT_ADDRESS_H
 
 #include <netinet/in.h>
 #include <stdbool.h>
 
-/* HOST:PORT, [HOST]:PORT; localhost is a host, other names are not looked up. */
+/* Parses HOST:PORT or [HOST]:PORT. HOST is an IP address or localhost. Other names are not
+ * resolved. */
 bool address_parse(const char *text, struct sockaddr_storage *ret);
 bool address_is_loopback(const struct sockaddr_storage *a);
-/* Whether it stands for all addresses of this machine. */
+/* Whether this is the wildcard address (0.0.0.0 or ::). */
 bool address_is_any(const struct sockaddr_storage *a);
 unsigned address_port(const struct sockaddr_storage *a);
-/* A socket that listens there; where that port is taken and another does as well, on that. Port and
- * all are in a then. -1 and errno. */
-int address_listen(struct sockaddr_storage *a, bool does_another);
+/* Returns a listening socket and stores the bound address in *a. If the port is in use and
+ * allow_other_port is set, binds a free port instead. Returns -1 and sets errno on failure. */
+int address_listen(struct sockaddr_storage *a, bool allow_other_port);
 
 #define ADDRESS_TEXT_LEN (INET6_ADDRSTRLEN + 9)
-/* The address alone, without brackets. */
+/* Prints the IP address without port or brackets. */
 void address_print_host(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_LEN]);
-/* As address_parse() takes it. */
+/* Prints the form that address_parse() accepts. */
 void address_print(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_LEN]);
 
 #endif

@@ -15,9 +15,10 @@
 #include <unistd.h>
 
 #define FUSE_MAGIC 0x65735546
-/* How much of the end of /errors is searched: others may have been refused since. */
+/* How many bytes at the end of /errors are searched. Other errors may have been logged since
+ * ours. */
 #define ERRORS_TAIL (64 * 1024)
-/* The broker's clock may be read some time before the call that it is for. */
+/* The broker may have read its clock shortly before the call that it logs. */
 #define CLOCK_SLACK_MS 1000
 #define READ_BYTES (64 * 1024)
 
@@ -45,14 +46,14 @@ int64_t mount_now_ms(void)
 	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-/* ---- Why a call failed ---- */
+/* ---- Finding the error message ---- */
 
 /*
- * Whether this line is about a call of this thread, and what it says then:
+ * Returns the message in a line of /errors if the line is about this thread's call, otherwise NULL:
  *
- *	2026-02-02T10:30:00.123Z EINVAL uid=0 pid=4711 tid=4712 topics/t/config: SENTENCE
+ *	2026-02-02T10:30:00.123Z EINVAL uid=0 pid=4711 tid=4712 topics/t/config: MESSAGE
  *
- * A broker that writes no "tid=" writes the thread's number behind "pid=".
+ * A broker that does not write "tid=" puts the thread ID in "pid=".
  */
 static const char *sentence_of(const char *line, int err, int64_t begin_ms, const char *path)
 {
@@ -75,7 +76,7 @@ static const char *sentence_of(const char *line, int err, int64_t begin_ms, cons
 	return line + strlen(path) + 2;
 }
 
-/* The newest line about a call of this thread. */
+/* Copies the message from the newest line of /errors that matches this thread's call. */
 static bool find_sentence(const struct mount *m, int err, int64_t begin_ms, const char *path,
 			  char *ret, size_t ret_len)
 {
@@ -117,7 +118,7 @@ static bool is_there(const struct mount *m, const char *path, size_t len)
 	return !stat(name, &st);
 }
 
-/* A look-up that fails leaves no line. */
+/* A failed lookup is not logged in /errors, so the message is built here. */
 static bool refuse_absent(const struct mount *m, struct refusal *r, const char *path)
 {
 	const char *name = strchr(path, '/'), *rest = name ? strchr(name + 1, '/') : NULL;
@@ -162,9 +163,9 @@ bool mount_answers(const struct mount *m, struct refusal *r)
 	return true;
 }
 
-/* ---- Calls ---- */
+/* ---- File operations ---- */
 
-/* Prints a path below the mount; ret_rel is the part of it that is relative. */
+/* Formats the absolute path into full, and points rel at the part below the mount point. */
 #define PUT_PATH(m, full, rel, fmt)                                                                \
 	do {                                                                                       \
 		int head_ = snprintf(full, sizeof(full), "%s/", (m)->dir);                         \

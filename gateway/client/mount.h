@@ -1,6 +1,7 @@
 /*
- * The mount as this client uses it: whole small files, one write, and for each refusal the sentence
- * that the broker wrote to /errors. Paths are relative to the mount, and printed like printf's.
+ * File operations on the mount, for the gateways. A function that fails fills in a struct refusal
+ * with the errno and the message that the broker wrote to /errors. Paths are printf formats,
+ * relative to the mount point.
  */
 #ifndef TOPICFS_CLIENT_MOUNT_H
 #define TOPICFS_CLIENT_MOUNT_H
@@ -14,40 +15,42 @@ struct mount {
 	char dir[PATH_MAX - NAME_MAX * 4]; /* absolute */
 };
 
-/* The directory need not be there yet, nor a broker. False, and errno, where its name is too long.
- */
+/* The directory and the broker need not exist yet. Returns false and sets errno if the path is too
+ * long. */
 bool mount_init(struct mount *m, const char *dir);
 
-/* Where a call began, for finding its line in /errors. */
+/* Wall-clock time. Read it before a system call, so that mount_refuse() can find that call's line
+ * in /errors. */
 int64_t mount_now_ms(void);
 
-/* Opens a file. Its descriptor, or -1 with a refusal. */
+/* Opens a file. Returns its descriptor, or -1 with the error in *r. */
 int mount_open(const struct mount *m, int flags, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(4, 5);
-/* Appends all that a file holds. */
+/* Appends the contents of a file to out. */
 bool mount_read(const struct mount *m, struct buf *out, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(4, 5);
-/* Whether the user of this thread has the permissions in mode (R_OK, W_OK). A gateway asks before
- * it serves a request from a descriptor or from state that an earlier request left behind. */
+/* Whether this thread's user has the permissions in mode (R_OK, W_OK). A gateway checks this before
+ * it serves a request from a descriptor or state that an earlier request left behind. */
 bool mount_permits(const struct mount *m, int mode, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(4, 5);
-/* One write. */
+/* Writes text to an existing file with a single write(). */
 bool mount_write(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		 ...) PRINTF_LIKE(4, 5);
 bool mount_mkdir(const struct mount *m, struct refusal *r, const char *path, ...) PRINTF_LIKE(3, 4);
 bool mount_rmdir(const struct mount *m, struct refusal *r, const char *path, ...) PRINTF_LIKE(3, 4);
 bool mount_unlink(const struct mount *m, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(3, 4);
-/* As mount_write(), of a file that need not be there yet. */
+/* Like mount_write(), but creates the file if it does not exist. */
 bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		...) PRINTF_LIKE(4, 5);
-/* The names in a directory, in their order, each with a newline. */
+/* Appends the names in a directory, sorted, one per line. */
 bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const char *path);
 
-/* Refuses by what a call of this thread, begun at begin_ms, failed with. Returns false. */
+/* Fills in *r for a system call on path that this thread started at begin_ms and that failed with
+ * err. Returns false. */
 bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t begin_ms,
 		  const char *path);
-/* Whether a mount of topicfs is there and answers. Waits for that. */
+/* Whether topicfs is mounted and responds. Blocks until the mount responds. */
 bool mount_answers(const struct mount *m, struct refusal *r);
 
 #endif

@@ -13,7 +13,7 @@
 
 enum { OPT_HELP = 256, OPT_MOUNT, OPT_LISTEN, OPT_TOKENS, OPT_CERT, OPT_KEY, OPT_OWN };
 
-/* What is wrong with one option, NULL: nothing. */
+/* Parses one option. Returns an error message, or NULL on success. */
 static const char *take_option(const struct program *p, int option, struct program_options *o,
 			       void *own)
 {
@@ -109,12 +109,12 @@ bool program_begin(const struct program *p, struct program_options *o, struct mo
 		fprintf(stderr, "topicfs %s: --mount: %s\n", p->name, strerror(errno));
 		return false;
 	}
-	/* Each connection may hold files of the mount. */
+	/* Each connection may keep several files of the mount open. */
 	if (!getrlimit(RLIMIT_NOFILE, &files)) {
 		files.rlim_cur = files.rlim_max;
 		setrlimit(RLIMIT_NOFILE, &files);
 	}
-	/* A thousand threads that mostly wait need no memory of their own each. */
+	/* A thousand mostly idle threads do not need a malloc arena each. */
 	mallopt(M_ARENA_MAX, 4);
 	*ret_users = o->tokens ? users_load(o->tokens, why, sizeof(why)) : NULL;
 	if (o->tokens && !*ret_users) {

@@ -1,7 +1,4 @@
-/*
- * A program beside a broker, `topicfs NAME --mount DIR [OPTION]...`: what all of them are told, and
- * how they begin.
- */
+/* Common options and startup of the gateways, `topicfs NAME --mount DIR [OPTION]...`. */
 #ifndef TOPICFS_CLIENT_PROGRAM_H
 #define TOPICFS_CLIENT_PROGRAM_H
 
@@ -12,30 +9,30 @@
 
 struct program {
 	const char *name, *help;
-	const char *listen; /* where, if it is not told */
-	const char *option; /* the one that only it has */
-	/* What is wrong with its value, NULL: nothing. */
+	const char *listen; /* default address */
+	const char *option; /* name of the gateway's own option */
+	/* Parses that option's value. Returns an error message, or NULL on success. */
 	const char *(*take)(const char *value, void *ret);
 };
 
 /* GnuTLS priorities that leave TLS 1.2 and later. RFC 8996 forbids the older versions. */
 #define PROGRAM_TLS_VERSIONS "-VERS-SSL3.0:-VERS-TLS1.0:-VERS-TLS1.1"
 
-/* Texts are borrowed from argv. */
+/* Strings are borrowed from argv. */
 struct program_options {
 	const char *mount;
-	const char *listen; /* as it was given */
-	bool is_default;    /* it was not: another port does as well */
+	const char *listen; /* unparsed */
+	bool is_default;    /* no --listen was given, so any free port will do */
 	struct sockaddr_storage address;
-	const char *tokens, *tls_cert, *tls_key; /* files, or NULL */
+	const char *tokens, *tls_cert, *tls_key; /* paths, or NULL */
 };
 
-/* True: go on. False: help was printed, or a refusal, and ret_status is how to end. ret_own is for
- * take(). */
+/* Parses the command line. Returns false after printing help or an error; the caller then exits
+ * with *ret_status. ret_own is passed to take(). */
 bool program_parse(const struct program *p, int argc, char **argv, struct program_options *ret,
 		   void *ret_own, int *ret_status);
-/* Finds the mount and whom tokens stand for (NULL: there are none), and listens; o->address has the
- * port then. False: a line on stderr says what is wrong. */
+/* Initializes the mount, loads the tokens (*ret_users is NULL without --tokens) and starts
+ * listening. Stores the bound port in o->address. On failure, prints an error and returns false. */
 bool program_begin(const struct program *p, struct program_options *o, struct mount *ret_mount,
 		   struct users **ret_users, int *ret_fd);
 

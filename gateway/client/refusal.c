@@ -14,7 +14,7 @@ static const struct errno_class {
 	enum request_outcome outcome;
 	unsigned status;
 } classes[] = {
-	/* The mount decides these before it changes anything. */
+	/* The mount returns these before it changes anything. */
 	{ EINVAL, OUTCOME_NOT_DONE, 400 },
 	{ ENAMETOOLONG, OUTCOME_NOT_DONE, 400 },
 	{ EACCES, OUTCOME_NOT_DONE, 403 },

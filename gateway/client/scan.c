@@ -7,7 +7,7 @@
 void scan_init(struct scan *s, const void *text, size_t len)
 {
 	*s = (struct scan){ .pos = text, .end = (const char *)text + len };
-	/* Some editors put a mark in front of UTF-8. */
+	/* Skip the byte order mark that some editors write. */
 	if (len >= 3 && !memcmp(text, "\xef\xbb\xbf", 3))
 		s->pos += 3;
 }
@@ -48,7 +48,7 @@ static int hex_digit(char c)
 	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* The four digits behind \u; -1 where they are none. */
+/* Parses the four hex digits after \u. Returns -1 if they are invalid. */
 static int hex4(const char *p, const char *end)
 {
 	int v = 0;
@@ -65,7 +65,7 @@ static int hex4(const char *p, const char *end)
 	return v;
 }
 
-/* s->pos stands behind a backslash. */
+/* s->pos is just after a backslash. */
 static bool skip_escape(struct scan *s)
 {
 	int unit, other = -1;
@@ -89,7 +89,7 @@ static bool skip_escape(struct scan *s)
 	return true;
 }
 
-/* s->pos stands behind the opening quote. */
+/* s->pos is just after the opening quote. */
 static bool scan_string(struct scan *s, struct scan_value *ret)
 {
 	const char *begin = s->pos;
@@ -204,7 +204,7 @@ static bool scan_name(struct scan *s, struct scan_value *ret)
 	return take(s, ':') || scan_fail(s, "expected a colon after a field name");
 }
 
-/* Passes all of an object or array. `open` holds the brackets that are to come. */
+/* Skips a whole object or array. `open` is the stack of expected closing brackets. */
 static bool skip_nested(struct scan *s)
 {
 	char open[SCAN_DEPTH_MAX];
@@ -269,7 +269,7 @@ bool scan_open(struct scan *s, char bracket)
 	return true;
 }
 
-/* Whether something follows within the brackets that were opened last. */
+/* Whether the innermost object or array has another item. */
 static bool goes_on(struct scan *s, char closing)
 {
 	bool is_first = s->is_first;
@@ -318,7 +318,7 @@ static void put_utf8(struct buf *out, unsigned c)
 	buf_put_u8(out, (uint8_t)(0x80 | (c & 0x3f)));
 }
 
-/* p stands behind a backslash of a sound string; returns what follows the escape. */
+/* p is just after a backslash in a validated string. Returns the position after the escape. */
 static const char *decode_escape(const char *p, const char *end, struct buf *out)
 {
 	static const char letters[] = "bfnrt", meant[] = "\b\f\n\r\t";

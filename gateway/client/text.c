@@ -159,7 +159,7 @@ void text_put_words(struct word line, struct buf *out)
 			put_scalar(name, value, out);
 			continue;
 		}
-		/* Keys, which end the line, may hold blanks. */
+		/* The keys end the line and may contain spaces. */
 		if (word_is(name, "unordered")) {
 			value.len += line.len;
 			line.len = 0;
@@ -225,7 +225,7 @@ static bool put_setting(struct scan *s, const struct scan_value *name, struct bu
 	if (memchr(out->data + begin, '=', out->len - begin))
 		return scan_fail(s, "a setting name must not contain '='");
 	buf_put_u8(out, '=');
-	/* null is the default again. */
+	/* null becomes an empty value, which resets the setting to its default. */
 	if (value.type == SCAN_STRING)
 		scan_decode(&value, out);
 	else if (value.type != SCAN_NULL)

@@ -20,10 +20,10 @@ struct users {
 	unsigned token_cnt;
 	struct user *users[USER_TOKENS_MAX]; /* owned */
 	unsigned user_cnt;
-	struct user own; /* of the process, before any thread is another's */
+	struct user own; /* the process's credentials at startup */
 };
 
-/* ---- Whom tokens stand for ---- */
+/* ---- The token file ---- */
 
 static void user_free(struct user *u)
 {
@@ -43,7 +43,7 @@ static struct user *user_new(const char *name)
 	if (!u)
 		return NULL;
 	*u = (struct user){ .name = strdup(name), .uid = entry->pw_uid, .gid = entry->pw_gid };
-	/* The first call tells how many there are. */
+	/* The first call only gets the number of groups. */
 	getgrouplist(name, u->gid, &first, &u->group_cnt);
 	u->groups = calloc((size_t)u->group_cnt + 1, sizeof(*u->groups));
 	if (u->name && u->groups && getgrouplist(name, u->gid, u->groups, &u->group_cnt) >= 0)
@@ -65,7 +65,7 @@ static struct user *get_user(struct users *all, const char *name)
 	return u;
 }
 
-/* One line without its newline. Returns what is wrong with it, NULL: nothing. */
+/* Parses one line. Returns an error message, or NULL on success. */
 static const char *take_line(struct users *all, char *line)
 {
 	static const char blanks[] = " \t\r\n";
@@ -120,7 +120,7 @@ struct users *users_load(const char *path, char *ret_why, size_t why_len)
 		return NULL;
 	}
 	while (!why && getline(&line, &cap, f) > 0) {
-		/* Some editors put a mark in front of UTF-8. */
+		/* Skip the byte order mark that some editors write. */
 		bool is_marked = !number++ && !strncmp(line, "\xef\xbb\xbf", 3);
 
 		why = take_line(all, is_marked ? line + 3 : line);
@@ -168,15 +168,16 @@ const struct user *users_find(const struct users *all, const char *token, size_t
 	return found;
 }
 
-/* ---- Acting for them ---- */
+/* ---- Switching credentials ---- */
 
 const struct user *users_own(const struct users *all)
 {
 	return &all->own;
 }
 
-/* The C library's functions change every thread of the process. setfsuid() tells what was before,
- * so a second call tells whether the first had an effect. */
+/* Uses raw system calls, because the C library's wrappers change every thread of the process.
+ * setfsuid() returns only the previous value, so a second call checks that the first took
+ * effect. */
 bool user_enter(const struct user *u)
 {
 	bool is_other = u->uid != geteuid() || !geteuid();

@@ -1,9 +1,9 @@
 /*
- * Whom a request acts for: the user of the system that its token stands for. The mount's
- * mode bits are the only rules there are, so a thread takes on that user's rights on file systems
- * (uid, gid, groups) and the kernel and the broker decide.
+ * Token authentication. Each token maps to a system user. The mount's mode bits are the only access
+ * rules, so a thread switches to that user's file system credentials (uid, gid, groups), and the
+ * kernel and the broker check permissions.
  *
- * The file of tokens has lines `TOKEN USER`; '#' begins a comment. It is read once.
+ * Each line of the token file is `TOKEN USER`, and '#' starts a comment. The file is read once.
  */
 #ifndef TOPICFS_CLIENT_USER_H
 #define TOPICFS_CLIENT_USER_H
@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-/* Lines of --tokens. Whoever asks is compared with all of them. */
+/* Maximum number of tokens. Every authentication compares against all of them. */
 #define USER_TOKENS_MAX 1024U
 #define USER_TOKEN_LEN_MAX 512U
 
@@ -28,18 +28,19 @@ struct user {
 
 struct users;
 
-/* NULL with a sentence in ret_why. */
+/* Returns NULL on failure, with an error message in ret_why. */
 struct users *users_load(const char *path, char *ret_why, size_t why_len);
-/* Takes NULL. */
+/* Accepts NULL. */
 void users_free(struct users *u);
-/* Whom this token stands for, NULL: nobody. Takes the same time for each token of a length. */
+/* Returns the token's user, or NULL if the token is unknown. Takes the same time for all tokens of
+ * the same length. */
 const struct user *users_find(const struct users *u, const char *token, size_t len);
 
-/* The process itself: for what needs no token. */
+/* The process's own user, for operations that need no token. */
 const struct user *users_own(const struct users *u);
 
-/* From now on this thread acts with this user's rights on file systems; others are not concerned.
- * False where the kernel refuses it. */
+/* Switches the calling thread, and no other, to the user's file system credentials. Returns false
+ * if the kernel rejects the change. */
 MUST_CHECK bool user_enter(const struct user *u);
 
 #endif

@@ -15,37 +15,37 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* So many topics are kept open while nobody appends to them. */
+/* Maximum number of idle appenders that keep their files open. */
 #define KEPT_MAX 64
-/* For how long the settings of a topic are taken to be as they were. */
+/* How long a topic's settings are cached. */
 #define CONFIG_MS 1000
-/* For how long requests are written apart after some partitions refused what others took: of such a
- * write nobody is told more than that the outcome is unknown. */
+/* How long json requests are not combined after a combined write has partly failed. Such a write
+ * can only report an unknown outcome to all of its requests. */
 #define APART_MS 10000
-/* As the broker does it for records without a key (KIP-794). */
+/* The same sticky partitioning as the broker uses for records without a key (KIP-794). */
 #define STICKY_BYTES (16 * KIB)
-/* What the broker keeps of answers that nobody has read yet. */
+/* The size of the broker's buffer for unread acknowledgements. */
 #define ANSWERS_MAX MIB
 
 enum batch_state { WAITS, LEADS, DONE };
 
 struct appender {
-	struct list link; /* in appenders, the one used last at the end */
+	struct list link; /* in appenders, most recently used last */
 	const struct mount *mount;
-	const struct user *user, *own; /* NULL: there are no tokens */
+	const struct user *user, *own; /* NULL without tokens */
 	char topic[TOPIC_NAME_MAX + 1];
-	unsigned refs; /* under the lock of appenders */
+	unsigned refs; /* guarded by the lock of appenders */
 
-	pthread_mutex_t lock; /* for what follows */
+	pthread_mutex_t lock; /* guards the fields below */
 	struct batch *first, *last;
-	bool is_busy; /* somebody writes; when he is done, he hands that on to the first */
+	bool is_busy; /* a thread is writing; `first` writes next */
 	int64_t config_ms, apart_ms;
 	uint32_t part_cnt, sticky;
 	size_t sticky_bytes;
-	struct buf hot_keys; /* each with a comma behind it */
+	struct buf hot_keys; /* each followed by a comma */
 
-	/* Of the one who writes. */
-	bool was_joined; /* the last write was for several */
+	/* Used only by the writing thread. */
+	bool was_joined; /* the last write combined several batches */
 	int line_fd, json_fd;
 	struct buf joined, answers;
 };
@@ -164,18 +164,18 @@ void appender_put(struct appenders *all, struct appender *a)
 	pthread_mutex_unlock(&all->lock);
 }
 
-/* Acts for another for a moment; where there are no tokens there is nobody else. */
+/* Switches this thread to another user. Does nothing without tokens. */
 static void enter(const struct appender *a, const struct user *u)
 {
 	bool is_entered = !a->user || user_enter(u);
 
-	/* Nobody goes on with rights that are not his. */
+	/* Never continue with the wrong credentials. */
 	ASSERT(is_entered);
 }
 
-/* ---- Which partition ---- */
+/* ---- Partitioning ---- */
 
-/* Reads the settings anew where they may be old. Under the lock. */
+/* Rereads the topic's settings if the cached ones have expired. The caller holds the lock. */
 static bool refresh(struct appender *a, struct refusal *r)
 {
 	int64_t now_ms = mount_now_ms();
@@ -186,7 +186,7 @@ static bool refresh(struct appender *a, struct refusal *r)
 	if (a->part_cnt && now_ms >= a->config_ms && now_ms < a->config_ms + CONFIG_MS)
 		return true;
 	buf_init(&text);
-	/* Who may write need not be one who may read. */
+	/* A user with write permission may lack read permission. */
 	enter(a, a->own);
 	good = mount_read(a->mount, &text, r, "topics/%s/config", a->topic);
 	enter(a, a->user);
@@ -257,10 +257,11 @@ uint32_t appender_json_max(const struct appender *a)
 	return (uint32_t)(ANSWERS_MAX / (strlen(a->topic) + 96));
 }
 
-/* ---- One write, for one batch or several ---- */
+/* ---- Writing a run of one or more batches ---- */
 
-/* To write is to produce, and whoever may do that is told where his records are. The mount tells it
- * to readers, so the user opens the file to see whether he may write, and the server to use it. */
+/* Write permission is enough to produce and to learn the offsets, but the mount returns offsets
+ * only through a readable file. So the file is opened once as the user, to check the permission,
+ * and once as the gateway, to be used. */
 static int open_file(struct appender *a, bool is_json, struct refusal *r)
 {
 	int *fd = is_json ? &a->json_fd : &a->line_fd, tried = -1;
@@ -286,8 +287,8 @@ static int open_file(struct appender *a, bool is_json, struct refusal *r)
 	return *fd;
 }
 
-/* Reads the answers to cnt lines. Of plain ones the last suffices: where there are so many that the
- * broker drops some (ESTALE, once), it keeps that one. */
+/* Reads the acknowledgements for cnt lines. For plain lines the last one is enough. If the broker's
+ * buffer overflows, one read fails with ESTALE, but the last acknowledgement is kept. */
 static bool read_answers(struct appender *a, int fd, uint32_t cnt, bool is_json)
 {
 	bool was_lost = false;
@@ -312,7 +313,7 @@ static bool read_answers(struct appender *a, int fd, uint32_t cnt, bool is_json)
 	return true;
 }
 
-/* A run of batches whose records stand in one partition, one behind the other. */
+/* Fills in the places of a run whose records are consecutive in one partition. */
 static bool place_lines(struct appender *a, struct batch *run, uint32_t cnt)
 {
 	const char *text = (const char *)a->answers.data;
@@ -336,7 +337,7 @@ static int by_value(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-/* Puts the places of a run's lines where its batches want them. */
+/* Copies the places of a run's lines to its batches. */
 static void give_places(struct batch *run, const struct place *places)
 {
 	for (struct batch *b = run; b; b = b->next) {
@@ -345,8 +346,8 @@ static void give_places(struct batch *run, const struct place *places)
 	}
 }
 
-/* Which line belongs to which answer: answers come partition by partition, and within one in the
- * order of the lines; so do lines when they are sorted by partition. */
+/* Matches lines to acknowledgements. Acknowledgements are grouped by partition and are in line
+ * order within a partition, so sorting both lists by partition aligns them. */
 static bool match(const struct place *answers, uint64_t *lines, uint64_t *order, uint32_t cnt,
 		  struct place *ret)
 {
@@ -386,8 +387,8 @@ static bool place_json(struct appender *a, struct batch *run, uint32_t cnt)
 	return good;
 }
 
-/* Of a batch for one partition whose places are known but for their times: of so many answers most
- * were dropped, so the records themselves tell. */
+/* Fills in the timestamps of a large single-partition batch whose offsets are known. The broker has
+ * dropped most of its acknowledgements, so this reads the records back. */
 static bool read_times(struct appender *a, struct batch *b)
 {
 	const struct place *first = b->places, *last = &b->places[b->cnt - 1];
@@ -421,7 +422,7 @@ static bool place_run(struct appender *a, int fd, struct batch *run, uint32_t cn
 	return place_lines(a, run, cnt) && (!is_many || read_times(a, run));
 }
 
-/* What a write that failed tells about a run. */
+/* Records the error of a failed write in b. */
 static void refuse_write(struct appender *a, struct batch *b, int err, int64_t begin_ms)
 {
 	char path[TOPIC_NAME_MAX + 32];
@@ -437,7 +438,8 @@ static void refuse_write(struct appender *a, struct batch *b, int err, int64_t b
 	}
 }
 
-/* One write for cnt lines of a run, and its answers. What fails stands in the first batch. */
+/* Writes the cnt lines of a run and reads their acknowledgements. An error is stored in the run's
+ * first batch. */
 static bool write_run(struct appender *a, struct batch *run, const void *lines, size_t len,
 		      uint32_t cnt)
 {
@@ -448,7 +450,7 @@ static bool write_run(struct appender *a, struct batch *run, const void *lines, 
 
 	if (fd < 0)
 		return false;
-	/* Only a single line that is longer than ATOMIC_WRITE_MAX goes in pieces. */
+	/* Only a single line longer than ATOMIC_WRITE_MAX needs several writes. */
 	for (size_t done = 0; done < len; done += (size_t)written) {
 		written = write(fd, (const char *)lines + done, len - done);
 		if (written > 0)
@@ -465,7 +467,7 @@ static bool write_run(struct appender *a, struct batch *run, const void *lines, 
 	return refusal_set_done(&run->refusal);
 }
 
-/* Several batches in one write; where that is refused, each alone. */
+/* Writes several batches at once. If the broker rejects that write, retries each batch alone. */
 static void write_joined(struct appender *a, struct batch *run, uint32_t cnt)
 {
 	struct refusal why;
@@ -498,18 +500,19 @@ static void write_joined(struct appender *a, struct batch *run, uint32_t cnt)
 	}
 }
 
-/* ---- Whose turn it is ---- */
+/* ---- The queue ---- */
 
 static void wake(struct batch *b, enum batch_state state)
 {
 	atomic_uint *word = &b->state;
 
-	/* The batch may be gone as soon as its owner sees this: only its address is used then. */
+	/* The owner may free the batch as soon as it sees the new state. The futex call uses only
+	 * the address. */
 	atomic_store(word, state);
 	syscall(SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
 }
 
-/* Takes those that go in the next write, at least one, off the front. Under the lock. */
+/* Dequeues the batches for the next write, at least one. The caller holds the lock. */
 static struct batch *take_run(struct appender *a, uint32_t *ret_cnt)
 {
 	struct batch *run = a->first, *end = run;
@@ -533,14 +536,14 @@ static struct batch *take_run(struct appender *a, uint32_t *ret_cnt)
 	return run;
 }
 
-/* own is the first of those that wait. */
+/* Performs the next write. own is this thread's batch, which is first in the queue. */
 static void lead(struct appender *a, struct batch *own)
 {
 	struct batch *run, *next, *b;
 	uint32_t cnt;
 
-	/* Where others were there the last time, those that only wait for a processor come first:
-	 * one write for all of them leaves more of it to everybody. */
+	/* If the last write was combined, let other runnable threads enqueue first. One larger
+	 * write uses less CPU time than several small ones. */
 	if (a->was_joined)
 		sched_yield();
 	pthread_mutex_lock(&a->lock);

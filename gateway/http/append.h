@@ -1,18 +1,19 @@
 /*
- * Appends, joined. One request costs the mount two calls (a write, and a read of where the records
- * stand), however many records it has; so requests that come while a write is under way go together
- * in the next one. Each gets its own places, or its own refusal.
+ * Group commit for publish requests. A request costs two calls on the mount, however many records
+ * it has: a write, and a read of the resulting offsets. Requests that arrive while a write is in
+ * flight are therefore combined into the next write. Each request gets its own offsets or error.
  *
  *	thread 1   append(a) ── write a ── read ──┐ done
  *	thread 2      append(b) … waits …         ├─ write b c d ── read ── done
  *	thread 3        append(c) … waits …       ┘                        done
  *	thread 4          append(d) … waits …                              done
  *
- * There is no thread for it: whoever finds nobody at work does the work for all that wait. Requests
- * for one topic by one user go together, since files are opened with a user's rights.
+ * There is no dedicated writer thread. A thread that finds no write in flight writes for all
+ * waiting requests. Only requests from the same user to the same topic are combined, because files
+ * are opened with the user's permissions.
  *
- * A joined write that is refused is done again for each request alone, so nobody is refused for
- * what another one sent. Where the outcome is unknown, all of them are told so.
+ * If the broker rejects a combined write, each request is retried alone, so that no request fails
+ * because of another one's records. If the outcome is unknown, all of the requests report that.
  */
 #ifndef TOPICFS_HTTP_APPEND_H
 #define TOPICFS_HTTP_APPEND_H
@@ -23,24 +24,25 @@
 
 #include <stdatomic.h>
 
-/* Records that go in one write. */
+/* Records that are stored with one write. */
 struct batch {
-	const uint8_t *lines; /* borrowed; each with its newline */
-	size_t len;	      /* at most ATOMIC_WRITE_MAX, but for a single line */
-	uint32_t cnt;	      /* of lines, at least 1 */
-	/* Of each line, which is of the json format and says the same; of more than
-	 * appender_json_max() lines all are for one. NULL: plain lines, which the broker puts into
-	 * one partition of its choice. Borrowed. */
+	const uint8_t *lines; /* borrowed; each line ends in a newline */
+	size_t len;	      /* at most ATOMIC_WRITE_MAX, unless cnt is 1 */
+	uint32_t cnt;	      /* number of lines, at least 1 */
+	/* The partition of each line. The lines are in the json format and name the same
+	 * partitions. A batch of more than appender_json_max() lines must be for a single
+	 * partition. NULL: plain lines, which the broker appends to one partition of its choice.
+	 * Borrowed. */
 	const uint32_t *parts;
-	struct place *places; /* room for cnt; filled where it succeeds. Borrowed */
+	struct place *places; /* borrowed; cnt entries, filled in on success */
 	struct refusal refusal;
-	uint32_t stored; /* of a failed one: records that are known to be stored */
-	unsigned number; /* of a refused one: which line was bad, from 1; 0: none of them alone */
-	/* The open file was of a topic, or a broker, that is gone. Nothing was stored, and what has
-	 * its name now may take the records, though perhaps in other partitions. */
+	uint32_t stored; /* on failure: records that are known to be stored */
+	unsigned number; /* on failure: the rejected line, from 1; 0: no single line */
+	/* The open file belonged to a deleted topic or a dead broker. Nothing was stored. A retry
+	 * may succeed on the topic that has the name now, but the partitions may differ. */
 	bool is_stale;
 
-	/* Of append.c. */
+	/* Private to append.c. */
 	struct batch *next;
 	atomic_uint state;
 };
@@ -48,29 +50,30 @@ struct batch {
 struct appender;
 struct appenders;
 
-/* own: the server itself, where requests are made for others, else NULL. NULL without memory. */
+/* own is the gateway's own user if tokens are in use, otherwise NULL. Returns NULL if out of
+ * memory. */
 struct appenders *appenders_new(const struct mount *m, const struct user *own);
-/* Takes NULL. Nobody has an appender. */
+/* Accepts NULL. All appenders must have been released. */
 void appenders_free(struct appenders *all);
 
-/* A topic to append to, for this user (NULL: the process). NULL with a refusal. The caller gives it
- * back. */
+/* Gets the appender for a topic and user (NULL: the process's user). Returns NULL with the error in
+ * *r. Release it with appender_put(). */
 struct appender *appender_get(struct appenders *all, const struct user *u, const char *topic,
 			      struct refusal *r);
 void appender_put(struct appenders *all, struct appender *a);
 
-/* Which partition takes a record: Kafka's choice for its key (NULL: none). Records without one, and
- * those of hot.keys, stay in one partition for some KiB and then go to the next. False with a
- * refusal. */
+/* Chooses a record's partition with Kafka's hash of the key. Records without a key (NULL) or with a
+ * key in hot.keys stick to one partition for a few KiB and then move to the next. Returns false
+ * with the error in *r. */
 bool appender_choose(struct appender *a, const struct buf *key, size_t len, uint32_t *ret,
 		     struct refusal *r);
-/* The settings of this topic were changed. */
+/* Drops the cached settings of a topic after they have changed. */
 void appenders_forget(struct appenders *all, const char *topic);
-/* How many lines of the json format may go to several partitions in one write: the broker keeps 1
- * MiB of answers. */
+/* Maximum number of json lines in a write to several partitions. The broker buffers only 1 MiB of
+ * acknowledgements. */
 uint32_t appender_json_max(const struct appender *a);
 
-/* Returns when the records are stored or refused. */
+/* Blocks until the records are stored or the write has failed. */
 bool append(struct appender *a, struct batch *b);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-/* Puts a file, relative to the top of the tree, between two symbols. */
+/* Embeds a file between two symbols. The path is relative to the top of the source tree. */
 #define INCLUDE(name, file)                                                                        \
 	__asm__(".section .rodata\n"                                                               \
 		".global asset_" #name "\nasset_" #name ":\n"                                      \
@@ -18,7 +18,7 @@ INCLUDE(index, "gateway/http/console/index.html");
 INCLUDE(style, "gateway/http/console/style.css");
 INCLUDE(icon, "gateway/http/console/icon.svg");
 
-/* A module of the console: gateway/http/console/NAME.js is /NAME.js. */
+/* A module of the console. gateway/http/console/NAME.js is served as /NAME.js. */
 #define INCLUDE_SCRIPT(name) INCLUDE(name, "gateway/http/console/" #name ".js")
 #define SCRIPT(name)                                                                               \
 	{                                                                                          \

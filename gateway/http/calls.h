@@ -1,7 +1,4 @@
-/*
- * The calls of the API. Each is a handler of one request; gateway/http/route.c says which path is
- * whose.
- */
+/* The request handlers of the HTTP API. gateway/http/route.c maps paths to them. */
 #ifndef TOPICFS_HTTP_CALLS_H
 #define TOPICFS_HTTP_CALLS_H
 
@@ -35,7 +32,7 @@ bool call_group_change(struct request *q, struct answer *a);
 bool call_group_delete(struct request *q, struct answer *a);
 bool call_group_seek(struct request *q, struct answer *a);
 
-/* registry.c: schemas, read */
+/* registry.c: reading schemas */
 bool call_subject_list(struct request *q, struct answer *a);
 bool call_version_list(struct request *q, struct answer *a);
 bool call_version_get(struct request *q, struct answer *a);
@@ -45,7 +42,7 @@ bool call_schema_get(struct request *q, struct answer *a);
 bool call_schema_versions(struct request *q, struct answer *a);
 bool call_compatibility_get(struct request *q, struct answer *a);
 
-/* registry_change.c: registered, compared, removed */
+/* registry_change.c: registering, checking and deleting schemas */
 bool call_schema_register(struct request *q, struct answer *a);
 bool call_schema_find(struct request *q, struct answer *a);
 bool call_schema_check(struct request *q, struct answer *a);

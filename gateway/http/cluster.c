@@ -1,6 +1,4 @@
-/*
- * The calls about the whole: the cluster, its metrics, and whether the mount is healthy.
- */
+/* The cluster, metrics and health endpoints. */
 #include "gateway/client/text.h"
 #include "gateway/http/calls.h"
 
@@ -17,7 +15,7 @@ bool call_cluster(struct request *q, struct answer *a)
 		buf_reset(&text);
 		good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/%s", files[i]);
 		buf_printf(&a->body, "%s\"%s\":", i ? "," : "{", files[i]);
-		/* There is one controller. */
+		/* There is only one controller, so it is an object instead of an array. */
 		if (i == 1)
 			text_put_words(
 				(struct word){ (char *)text.data, text.len - (text.len > 0) },
@@ -32,8 +30,8 @@ bool call_cluster(struct request *q, struct answer *a)
 
 /* ---- Metrics ---- */
 
-/* The mount's text is OpenMetrics, where a family of counters has a name without "_total". In the
- * older text format of Prometheus it has the name of its samples. */
+/* Converts a metadata line from OpenMetrics, which the mount uses, to the Prometheus text format.
+ * OpenMetrics names a counter family without "_total". Prometheus uses the name of the samples. */
 static void put_family(struct word line, struct word *kind, struct buf *out)
 {
 	struct word rest = line, mark, what, name;

@@ -22,7 +22,7 @@ struct conn *conns_add(struct conns *cs, int fd)
 	if (!c)
 		return NULL;
 	*c = (struct conn){ .fd = fd, .last_ms = wait_now_ms() };
-	/* Who takes nothing of an answer for so long is as good as silent; the kernel sees that. */
+	/* A client that stops reading its response also counts as idle. The kernel detects that. */
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &cs->idle_ms, sizeof(cs->idle_ms));
 	pthread_mutex_lock(&cs->lock);
 	list_put(&cs->all, &c->link);
@@ -54,7 +54,7 @@ void conns_touch(struct conns *cs, struct conn *c, bool is_busy)
 	pthread_mutex_unlock(&cs->lock);
 }
 
-/* Its thread sees the end, and closes it. */
+/* After shutdown(), the connection's thread reads end of file and closes the socket. */
 void conns_tick(struct conns *cs)
 {
 	int64_t now_ms = wait_now_ms();

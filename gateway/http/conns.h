@@ -1,6 +1,4 @@
-/*
- * The connections that are open: how many, and since when each is silent.
- */
+/* Tracks the open connections, to limit their number and to close idle ones. */
 #ifndef TOPICFS_HTTP_CONNS_H
 #define TOPICFS_HTTP_CONNS_H
 
@@ -12,9 +10,9 @@
 struct conn {
 	struct list link;
 	int fd;		 /* borrowed while it is in the list */
-	int64_t last_ms; /* when something came, or an answer was complete */
-	bool is_busy;	 /* a request is being answered */
-	bool is_over;	 /* there were too many when it came */
+	int64_t last_ms; /* when data last arrived or a response was completed */
+	bool is_busy;	 /* a handler is running or responding */
+	bool is_over;	 /* accepted above the connection limit */
 };
 
 struct conns {
@@ -25,13 +23,13 @@ struct conns {
 };
 
 void conns_init(struct conns *cs, uint32_t idle_ms);
-/* NULL without memory. */
+/* Returns NULL if out of memory. */
 struct conn *conns_add(struct conns *cs, int fd);
-/* Takes NULL. */
+/* Accepts NULL. */
 void conns_remove(struct conns *cs, struct conn *c);
-/* Something came, or its answer is complete. Takes NULL. */
+/* Restarts the idle timer after data has arrived or a response is complete. c may be NULL. */
 void conns_touch(struct conns *cs, struct conn *c, bool is_busy);
-/* Ends those that were silent for too long. */
+/* Shuts down the connections that have been idle for too long. */
 void conns_tick(struct conns *cs);
 
 #endif

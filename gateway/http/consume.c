@@ -1,6 +1,6 @@
 /*
- * GET /api/v1/topics/T/messages: reads without leaving anything behind, follows as a stream of
- * events, or is a member of a group.
+ * GET /api/v1/topics/T/messages: a stateless read, a stream of server-sent events, or a poll by a
+ * group member.
  */
 #include "gateway/http/calls.h"
 #include "gateway/http/feed.h"
@@ -16,17 +16,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What is asked for, without a group. */
+/* The records that a request without a group asks for. */
 struct selection {
 	bool has_partition;
 	uint32_t partition;
-	int64_t offset;		      /* -1: none was given */
-	char from[65];		      /* a position as the mount has them */
-	char name[NODE_NAME_MAX + 1]; /* of the stream: "5@100", "all@latest" */
+	int64_t offset;		      /* -1: not given */
+	char from[65];		      /* a position in the mount's syntax */
+	char name[NODE_NAME_MAX + 1]; /* stream name: "5@100", "all@latest" */
 };
 
-/* A '+' in an address is a blank to who reads it, and people write a time with a blank for its 'T'.
- */
+/* Restores a time in a query. URL decoding turns '+' into a space, and people often write a space
+ * instead of the 'T'. */
 static void mend_time(char *text)
 {
 	for (size_t i = 0; text[i]; i++)
@@ -34,7 +34,7 @@ static void mend_time(char *text)
 			text[i] = i == strlen("2026-02-02") ? 'T' : '+';
 }
 
-/* Positions go into a file's name, so only what one is made of is let through. */
+/* A position becomes part of a file name, so only the characters of valid positions are allowed. */
 static bool is_position(const char *text)
 {
 	static const char letters[] = "0123456789abcdefghijklmnopqrstuvwxyzTZ:.+-";
@@ -50,7 +50,7 @@ static bool refuse_position(struct request *q, const char *from)
 			   from);
 }
 
-/* def is the position where none is given. */
+/* def is the position to use if the request has none. */
 static bool select_records(struct request *q, const char *def, struct selection *ret)
 {
 	const char *partition = request_arg(q, "partition"), *offset = request_arg(q, "offset");
@@ -84,7 +84,7 @@ struct reading {
 	struct request *q;
 	struct feed feed;
 	struct offsets next;
-	struct offsets ends; /* as they were before */
+	struct offsets ends; /* end offsets before the read */
 	const struct selection *selection;
 	uint64_t max;
 	int64_t deadline_ms;
@@ -226,7 +226,7 @@ static bool read_records(struct request *q, struct answer *a, const struct selec
 	return good;
 }
 
-/* It becomes part of a member's name. */
+/* A client ID becomes part of a member name. */
 static bool is_client_id(const char *text)
 {
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"

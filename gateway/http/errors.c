@@ -1,7 +1,7 @@
 /*
- * The last refusals of the mount, by anybody, as its file errors tells them:
+ * GET /api/v1/errors: the mount's most recent errors from all users, parsed from its errors file:
  *
- *	2026-02-02T10:30:00.123Z EINVAL uid=0 pid=4711 tid=4712 topics/t/config: SENTENCE
+ *	2026-02-02T10:30:00.123Z EINVAL uid=0 pid=4711 tid=4712 topics/t/config: MESSAGE
  */
 #include "gateway/client/text.h"
 #include "gateway/http/calls.h"
@@ -13,7 +13,7 @@
 #define ERRORS_DEFAULT 50U
 #define ERRORS_MAX 1000U
 
-/* The beginning of the last max lines. */
+/* Returns the position at which the last max lines start. */
 static size_t tail_of(const struct buf *text, uint64_t max)
 {
 	size_t pos = text->len;
@@ -26,7 +26,7 @@ static size_t tail_of(const struct buf *text, uint64_t max)
 	return pos;
 }
 
-/* A line of another form is left out. */
+/* Appends one line as a JSON object. Skips a line in any other format. */
 static void put_error(struct word line, struct buf *out)
 {
 	struct word when, err, w, name, value;

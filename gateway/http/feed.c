@@ -11,8 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-/* The kernel touches all of a buffer that the mount reads into, so streams that give a line now and
- * then get a small one. Each read that fills it makes the next four times as long. */
+/* The kernel touches every page of a buffer that is passed to a read on the mount, so quiet streams
+ * use a small buffer. Each read that fills the buffer makes the next read four times as large. */
 #define READ_MIN 4096
 #define READ_MAX (256 * 1024)
 
@@ -47,7 +47,7 @@ void feed_close(struct feed *f)
 	*f = (struct feed){ .fd = -1 };
 }
 
-/* Reads on. FEED_LINE: there is more in the buffer. */
+/* Reads more data. Returns FEED_LINE if the buffer has grown. */
 static enum feed_got read_more(struct feed *f, const struct mount *m, struct refusal *r)
 {
 	int64_t begin_ms = mount_now_ms();
@@ -71,7 +71,7 @@ static enum feed_got read_more(struct feed *f, const struct mount *m, struct ref
 		mount_refuse(m, r, errno, begin_ms, f->path);
 		return FEED_FAILED;
 	}
-	/* Thousands of streams wait: none of them keeps an empty buffer. */
+	/* Thousands of streams may be idle, so do not keep empty buffers. */
 	if (!f->buf.len)
 		buf_fini(&f->buf);
 	f->read_bytes = 0;
@@ -81,7 +81,7 @@ static enum feed_got read_more(struct feed *f, const struct mount *m, struct ref
 enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r,
 			const char **ret_line, size_t *ret_len)
 {
-	size_t seen = 0; /* of what is left, without a newline */
+	size_t seen = 0; /* unconsumed bytes already searched for a newline */
 
 	for (;;) {
 		const char *begin = (const char *)f->buf.data + f->pos, *end = NULL;

@@ -1,6 +1,6 @@
 /*
- * Records as they come: a stream of the mount's json format, read without waiting, and a wait that
- * also ends when the client is gone or the server ends.
+ * Non-blocking reads of a stream in the mount's json format, and a wait that also ends if the
+ * client disconnects or the gateway shuts down.
  */
 #ifndef TOPICFS_HTTP_FEED_H
 #define TOPICFS_HTTP_FEED_H
@@ -11,35 +11,36 @@ struct feed {
 	int fd;
 	char *path; /* owned, relative to the mount */
 	struct buf buf;
-	size_t pos;	   /* in buf, of what was not given yet */
-	size_t read_bytes; /* of the next read */
+	size_t pos;	   /* start of the unconsumed data in buf */
+	size_t read_bytes; /* size of the next read */
 };
 
 enum feed_got { FEED_LINE, FEED_NOTHING, FEED_FAILED };
 
-/* Opens topics/T/NAME.json, where name is a stream such as "5@100". False with a refusal. */
+/* Opens topics/T/NAME.json, where name is a stream such as "5@100". Returns false with the error in
+ * *r. */
 bool feed_open(struct feed *f, const struct mount *m, const char *topic, const char *name,
 	       struct refusal *r);
-/* The same for any file that gives lines. */
+/* Like feed_open(), for any file that returns lines. */
 bool feed_open_path(struct feed *f, const struct mount *m, int flags, const char *path,
 		    struct refusal *r);
-/* Takes one that was never opened, if it is zeroed or failed to open. */
+/* Also accepts a feed that is zeroed or failed to open. */
 void feed_close(struct feed *f);
-/* The next record, without its newline; borrowed until the next call. FEED_NOTHING: there is none
- * yet. FEED_FAILED: a refusal; after ESTALE a stream goes on with the oldest record that is left.
- */
+/* Gets the next record without its newline. The line is valid until the next call. Returns
+ * FEED_NOTHING if no record is available yet, or FEED_FAILED with the error in *r. After ESTALE the
+ * stream resumes at the oldest remaining record. */
 enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r,
 			const char **ret_line, size_t *ret_len);
 /* Whether the topic was deleted after the feed was opened. A topic created later under the same
  * name is a different topic. */
 bool feed_is_deleted(const struct feed *f);
 
-enum wait_end { WAIT_READY, WAIT_TIMEOUT, WAIT_GONE /* the client is, or the server ends */ };
+enum wait_end { WAIT_READY, WAIT_TIMEOUT, WAIT_GONE /* disconnect or shutdown */ };
 
-/* Waits until one of the descriptors can be read. */
+/* Waits until one of the descriptors is readable. */
 enum wait_end wait_readable(const int *fds, unsigned cnt, int client_fd, int quit_fd,
 			    int64_t deadline_ms);
-/* Of a clock that nobody sets. */
+/* Monotonic time. */
 int64_t wait_now_ms(void);
 
 #endif

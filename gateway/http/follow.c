@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A client, and what stands between, sees by this that the connection lives. */
+/* Interval of the keep-alive comments that show clients and proxies that the connection is
+ * alive. */
 #define SIGN_MS 15000
 
 struct stream {
@@ -17,11 +18,11 @@ struct stream {
 	int client_fd;
 	bool is_all;
 	bool has_ended;
-	char base[80];	    /* of the id: from where partitions go on that gave nothing yet */
+	char base[80];	    /* resume position of partitions with no record yet */
 	struct feed *feeds; /* owned */
 	unsigned cnt, turn;
 	struct offsets next;
-	struct buf out; /* what is to be sent */
+	struct buf out; /* output waiting to be sent */
 	size_t sent;
 };
 
@@ -39,7 +40,7 @@ static struct stream *stream_new(struct request *q, unsigned cnt, bool is_all)
 	s->http = q->http;
 	s->client_fd = request_socket(q);
 	s->is_all = is_all;
-	/* Sent at once, so that the client sees the answer begin. */
+	/* Sent immediately, so that the client sees the start of the response. */
 	buf_put_str(&s->out, "retry: 1000\n\n");
 	return s;
 }
@@ -56,9 +57,10 @@ void follow_free(struct stream *s)
 	free(s);
 }
 
-/* ---- Where to begin ---- */
+/* ---- Start position ---- */
 
-/* "17" or "17,5:3": the offset at p, and what follows the comma. */
+/* Parses a number that is followed by `end` or ends the string. Returns the rest of the string, or
+ * NULL on error. */
 static const char *take_number(const char *p, char end, int64_t *ret)
 {
 	char *behind;
@@ -70,7 +72,7 @@ static const char *take_number(const char *p, char end, int64_t *ret)
 	return *behind ? behind + 1 : behind;
 }
 
-/* Reads an id. False: it is none of ours. */
+/* Parses an event ID. Returns false if it is invalid. */
 static bool parse_id(struct stream *s, const char *id)
 {
 	const char *list = strchr(id, ';');
@@ -92,7 +94,7 @@ static bool parse_id(struct stream *s, const char *id)
 	return list || s->next.cnt;
 }
 
-/* A feed for each partition that the id speaks of: all, where it has a base. */
+/* Opens a feed for each partition in the event ID, or for all partitions if the ID has a base. */
 static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 {
 	char name[128];
@@ -153,7 +155,8 @@ bool follow_start(struct request *q, struct answer *a, const char *name, const c
 	s = stream_new(q, 1, is_all);
 	if (!s)
 		return false;
-	/* The newest N, or those since now: the first record says where that was. */
+	/* "latest" and -N would mean something else on resume, so they become times. For -N, the
+	 * first record supplies the time. */
 	if (!strcmp(from, "latest"))
 		snprintf(s->base, sizeof(s->base), "t%lld", (long long)mount_now_ms());
 	else if (*from != '-')
@@ -187,7 +190,7 @@ static void put_id(struct stream *s)
 	buf_put_u8(&s->out, '\n');
 }
 
-/* A line of data for each line of the text, as the format wants it. */
+/* Server-sent events need one "data:" line for each line of the text. */
 static void put_data(struct stream *s, const struct buf *text)
 {
 	const char *p = (const char *)text->data, *end = p + text->len;
@@ -221,7 +224,7 @@ static void put_record(struct stream *s, const char *line, size_t len)
 	buf_fini(&text);
 }
 
-/* What was skipped or failed is told; after ESTALE by retention a stream goes on. */
+/* Sends an error event. The stream continues only if retention caused the error (ESTALE). */
 static void put_failure(struct stream *s, const struct feed *f, const struct refusal *r)
 {
 	struct buf text;
@@ -234,7 +237,7 @@ static void put_failure(struct stream *s, const struct feed *f, const struct ref
 	s->has_ended = r->err != ESTALE || feed_is_deleted(f);
 }
 
-/* One event from the next feed that has one. */
+/* Takes one event from the next feed that has one. */
 static bool take_event(struct stream *s)
 {
 	for (unsigned i = 0; i < s->cnt; i++) {
@@ -279,7 +282,7 @@ ssize_t follow_read(struct stream *s, char *buf, size_t max)
 	size_t len;
 
 	if (s->sent == s->out.len) {
-		/* Thousands of streams wait: none of them keeps what it has sent. */
+		/* Thousands of streams may be idle, so free the buffer once it is sent. */
 		buf_fini(&s->out);
 		s->sent = 0;
 		if (s->has_ended)

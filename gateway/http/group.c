@@ -1,5 +1,6 @@
 /*
- * The calls about consumer groups. Their members are in member.c.
+ * Endpoints that list and describe consumer groups and commit offsets. See member.c for group
+ * members.
  */
 #include "gateway/client/text.h"
 #include "gateway/http/calls.h"
@@ -9,8 +10,8 @@
 
 #include <errno.h>
 
-/* "TOPIC PARTITION COMMITTED END LAG OWNER", '-' where there is none. The partition's state follows
- * if its end is unknown. */
+/* Converts the lag file to JSON. Its lines are "TOPIC PARTITION COMMITTED END LAG OWNER", with '-'
+ * for a missing value. The partition's state follows if its end offset is unknown. */
 static void put_lag(const struct buf *text, struct buf *out)
 {
 	static const char *const names[] = { "topic", "partition", "committed", "end",
@@ -19,7 +20,7 @@ static void put_lag(const struct buf *text, struct buf *out)
 	size_t pos = 0;
 	char mark = '[';
 
-	text_line(text, &pos, &line); /* the headings */
+	text_line(text, &pos, &line); /* skip the header line */
 	while (text_line(text, &pos, &line)) {
 		buf_put_u8(out, (uint8_t)mark);
 		mark = ',';
@@ -48,7 +49,7 @@ bool call_group_get(struct request *q, struct answer *a)
 	good = mount_read(m, &a->body, &q->refusal, "groups/%s/state", q->name) &&
 	       mount_read(m, &config, &q->refusal, "groups/%s/config", q->name) &&
 	       mount_read(m, &lag, &q->refusal, "groups/%s/lag", q->name);
-	/* The state is an object; what the other files say goes into it. */
+	/* The state is a JSON object. Reopen it to add the other two files as fields. */
 	if (good && a->body.len > 2) {
 		a->body.len -= 2;
 		buf_put_str(&a->body, ",\"lag\":");
@@ -62,14 +63,15 @@ bool call_group_get(struct request *q, struct answer *a)
 	return good;
 }
 
-/* Of all partitions; see put_lag(). */
+/* Sums the lag of all partitions and counts those with unknown lag. See put_lag() for the
+ * format. */
 static uint64_t lag_sum(const struct buf *text, uint64_t *ret_unknown)
 {
 	struct word line, lag = { .text = "" };
 	uint64_t sum = 0;
 	size_t pos = 0;
 
-	text_line(text, &pos, &line); /* the headings */
+	text_line(text, &pos, &line); /* skip the header line */
 	while (text_line(text, &pos, &line)) {
 		for (int i = 0; i < 5; i++)
 			text_word(&line, &lag);
@@ -79,7 +81,7 @@ static uint64_t lag_sum(const struct buf *text, uint64_t *ret_unknown)
 	return sum;
 }
 
-/* Of a state only how it is, and how many members there are. */
+/* Appends a group's summary: its state, number of members and lag. */
 static void put_short(struct word group, const struct buf *state, const struct buf *lag,
 		      struct buf *out)
 {
@@ -126,7 +128,7 @@ bool call_group_list(struct request *q, struct answer *a)
 
 		buf_reset(&state);
 		buf_reset(&lag);
-		/* One that was deleted meanwhile is not there. */
+		/* Skip a group that has been deleted since the listing. */
 		if (mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text) &&
 		    mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text))
 			put_short(group, &state, &lag, &a->body);
@@ -145,8 +147,8 @@ bool call_group_list(struct request *q, struct answer *a)
 
 struct commit {
 	struct buf topic;
-	struct buf lines; /* of the file commit, without their topic */
-	struct buf given; /* the answer */
+	struct buf lines; /* lines for the commit file, without the topic */
+	struct buf given; /* entries of the response */
 };
 
 /* {"partition":0,"offset":7,"metadata":"…"} */
@@ -224,7 +226,7 @@ static bool take_commit(struct request *q, struct commit *c)
 	return true;
 }
 
-/* All or none. */
+/* Commits all offsets or none. */
 bool call_group_commit(struct request *q, struct answer *a)
 {
 	struct commit c = { 0 };

@@ -1,6 +1,6 @@
 /*
- * The calls that make, change and delete a consumer group, and move its offsets to a position. They
- * answer with the group as it is then.
+ * Endpoints that create, configure and delete a consumer group and reset its offsets. Except for
+ * DELETE, they respond with the updated group.
  */
 #include "gateway/client/text.h"
 #include "gateway/http/calls.h"
@@ -13,7 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* A name or position. It becomes part of a path or of a line. */
+/* Parses a name or position. It becomes part of a path or line, so control characters are
+ * rejected. */
 static bool take_text(struct scan *s, struct buf *out)
 {
 	struct scan_value value;
@@ -105,7 +106,7 @@ bool call_group_delete(struct request *q, struct answer *a)
 /* {"topic":"orders","partition":0,"position":"earliest"} */
 struct wish {
 	struct buf topic, position;
-	uint64_t partition; /* UINT64_MAX: all of them */
+	uint64_t partition; /* UINT64_MAX: all partitions */
 };
 
 static void take_partition(struct scan *s, struct wish *w)
@@ -149,8 +150,8 @@ bool call_group_seek(struct request *q, struct answer *a)
 	struct buf line;
 
 	good = good && mount_permits(&q->http->mount, W_OK, &q->refusal, "groups/%s/seek", q->name);
-	/* To the broker they are this process, which may seek in what it holds; but they go on
-	 * where they are. */
+	/* The broker sees this gateway's members as this process, and lets a process seek in its
+	 * own partitions. But the members' open streams would ignore the new position. */
 	if (good && members_are_in(q->http->members, q->name))
 		good = refuse(&q->refusal, EBUSY,
 			      "the group has active members on this gateway; they leave after "

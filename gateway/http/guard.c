@@ -7,10 +7,11 @@
 #include <stdlib.h>
 #include <strings.h>
 
-/* A body that is refused is read up to this length, so that the connection can go on. */
+/* The body of a rejected request is read up to this length, so that the connection can be
+ * reused. */
 #define SHORT_BODY (64 * KIB)
 
-/* Copies a host without its port and, of an IPv6 address, its brackets. */
+/* Copies the host from a Host header, without the port or IPv6 brackets. */
 static void host_of(const char *header, char *ret, size_t len)
 {
 	bool is_v6 = *header == '[';
@@ -96,10 +97,10 @@ bool guard_body(struct request *q, const char *method, const char *path)
 	if (length && strtoull(length, NULL, 10) > HTTP_BODY_MAX)
 		return refuse_http(&q->refusal, 413, "the request body exceeds %llu bytes",
 				   (unsigned long long)HTTP_BODY_MAX);
-	/* What comes from a producer is taken as it is. */
+	/* A producer's body is passed on as raw bytes, whatever its type. */
 	if (!strcmp(method, "PATCH") && strstr(path, "/producers/"))
 		return true;
-	/* The latter two are those of a registry of schemas. */
+	/* Schema registry clients use the last two types. */
 	if (type && (is_type(type, "application/json") ||
 		     is_type(type, "application/vnd.schemaregistry.v1+json") ||
 		     is_type(type, "application/vnd.schemaregistry+json"))) {

@@ -1,15 +1,15 @@
 /*
- * Who may ask, and what a browser's pages from elsewhere may not: without tokens whoever reaches
- * this port has the rights of the user who started it, and a page in that user's browser reaches
- * it.
+ * Authentication, and protection against cross-site requests. Without tokens, anyone who can reach
+ * the port has the permissions of the user who started the gateway. That includes any web page in
+ * that user's browser. These headers are checked:
  *
- *   Host            without tokens, "localhost" or an address: a name that somebody else points to
- *                   this machine would make his page one of ours
- *   Origin          where a browser sends it with a request that changes something, it is ours
- *   Content-Type    that of JSON, which no form of another page can send
+ *   Host            without tokens, must be "localhost" or an IP address; otherwise DNS
+ *                   rebinding would give a foreign page our origin
+ *   Origin          if sent with a request that changes something, must be our own
+ *   Content-Type    must be a JSON type, which an HTML form cannot send
  *   Authorization   Bearer TOKEN
  *
- * Each function returns false with a refusal.
+ * A check that fails returns false with the error in q->refusal.
  */
 #ifndef TOPICFS_HTTP_GUARD_H
 #define TOPICFS_HTTP_GUARD_H
@@ -20,13 +20,13 @@ bool guard_host(struct request *q);
 bool guard_origin(struct request *q, const char *method);
 /* HEAD must not change anything. */
 bool guard_head(struct request *q, const char *method);
-/* Fills q->user. */
+/* Authenticates the request and sets q->user. */
 bool guard_user(struct request *q);
-/* The type and the announced length of a body. Fills q->body_type. */
+/* Checks the body's type and declared length. Sets q->body_type. */
 bool guard_body(struct request *q, const char *method, const char *path);
-/* Whether a body follows that is not worth reading only to refuse it. */
+/* Whether the body may be too long to read and discard after an error. */
 bool guard_is_long(const struct request *q);
-/* This thread takes on the rights of q->user. */
+/* Switches this thread to the credentials of q->user. */
 bool guard_enter(struct request *q);
 
 #endif

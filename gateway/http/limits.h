@@ -1,42 +1,42 @@
-/*
- * Every bound of `topicfs http`, with its reason.
- */
+/* All limits of `topicfs http`, each with its reason. */
 #ifndef TOPICFS_HTTP_LIMITS_H
 #define TOPICFS_HTTP_LIMITS_H
 
 #include "base/limits.h"
 
-/* The body of one request: the largest record that a topic can be set to take. */
+/* The body of one request. This is the largest record that a topic can be configured to accept. */
 #define HTTP_BODY_MAX MESSAGE_MAX_LIMIT
-/* All bodies at one time. Without it a thousand clients could ask for 64 GiB of memory. */
+/* All concurrent bodies together. Otherwise a thousand clients could use 64 GiB of memory. */
 #define HTTP_BODIES_MAX (4 * HTTP_BODY_MAX)
-/* Line and headers of one request. */
+/* The request line and headers of one request. */
 #define HTTP_HEADER_MAX (16U * 1024U)
-/* libmicrohttpd's memory for each connection: the header, parsed, and the answer's own. */
+/* libmicrohttpd's memory per connection, for the parsed request headers and the response
+ * headers. */
 #define HTTP_POOL_BYTES (32U * 1024U)
 static_assert(HTTP_POOL_BYTES >= 2 * HTTP_HEADER_MAX,
 	      "the pool holds a header and its parsed form");
 
-/* Connections that are served. Each has a thread, which waits in the mount on its behalf. */
+/* Connections that are served. Each has its own thread, which may block in the mount. */
 #define HTTP_CONNECTIONS_MAX 1000U
-/* So many more are taken, to be told that there are too many; the rest waits in the kernel. */
+/* Extra connections that are accepted only to respond with 503. Further ones wait in the listen
+ * backlog. */
 #define HTTP_CONNECTIONS_OVER 24U
-/* Touched is what is used: some 20 KiB. */
+/* Only touched pages use memory, about 20 KiB per thread. */
 #define HTTP_STACK_BYTES (256U * 1024U)
 
-/* Messages of one request: some 70 bytes of memory each, beside the body. */
+/* Messages per request. Each needs about 70 bytes of memory in addition to the body. */
 #define HTTP_RECORDS_MAX (1U << 20)
-/* Records of one answer, as asked for by max_messages. */
+/* Records per response (max_messages). */
 #define HTTP_MESSAGES_DEFAULT 500U
 #define HTTP_MESSAGES_MAX 10000U
-/* An answer takes no further record when it is this long. */
+/* No more records are added to a response once it has reached this size. */
 #define HTTP_ANSWER_BYTES (8 * MIB)
-/* Members of groups that this server holds for its clients, each with some open files. */
+/* Group members that the gateway maintains for its clients. Each keeps several files open. */
 #define HTTP_MEMBERS_MAX 4096U
 #define HTTP_CLIENT_ID_MAX 100U
-/* How long a reader may ask to wait. */
+/* The longest timeout that a reader may request. */
 #define HTTP_WAIT_MAX_MS (10U * 60U * 1000U)
-/* What a member of a group waits where it does not say. */
+/* The default timeout of a group member. */
 #define HTTP_WAIT_DEFAULT_MS 30000U
 
 #endif

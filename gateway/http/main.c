@@ -1,6 +1,7 @@
 /*
- * `topicfs http`: a client of a mount, and nothing else, that offers it over HTTP. The command
- * `topicfs` starts this program, so that the broker has neither its code nor its libraries.
+ * `topicfs http` serves a mount over HTTP. It is an ordinary client of the mount. It is a separate
+ * program, started by the `topicfs` command, so that the broker contains neither its code nor its
+ * libraries.
  */
 #include "gateway/client/address.h"
 #include "gateway/client/program.h"
@@ -14,7 +15,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-/* How long calls that are under way in the mount may take at the end. */
+/* How long shutdown waits for in-flight calls on the mount. */
 #define STOP_S 8
 #define IDLE_MAX_S 86400
 
@@ -61,7 +62,7 @@ static const struct program program = {
 	.take = take_idle_timeout,
 };
 
-/* A signal that ends the server; each second without one, what is due. */
+/* Runs the periodic tasks once per second until a termination signal arrives. */
 static void serve(struct server *s, struct http *http, const sigset_t *ends)
 {
 	const struct timespec second = { .tv_sec = 1 };
@@ -86,7 +87,7 @@ static int run(struct http *http, const struct program_options *o, uint32_t idle
 	address_print(&o->address, address);
 	fprintf(stderr, "topicfs http: ready: http%s://%s/\n", o->tls_cert ? "s" : "", address);
 	serve(s, http, ends);
-	/* Whoever waits is told; a call that the mount does not answer ends with the process. */
+	/* Wake all waiting requests. If a call on the mount hangs, the alarm kills the process. */
 	alarm(STOP_S);
 	if (write(http->quit_fd, &one, sizeof(one)) != sizeof(one))
 		return 1;
@@ -106,12 +107,12 @@ int main(int argc, char **argv)
 		return status;
 	if (!program_begin(&program, &o, &http.mount, &http.users, &fd))
 		return 1;
-	/* Threads inherit it. */
+	/* Threads inherit the signal mask. */
 	sigemptyset(&ends);
 	sigaddset(&ends, SIGTERM);
 	sigaddset(&ends, SIGINT);
 	sigprocmask(SIG_BLOCK, &ends, NULL);
-	/* What a large body or answer took goes back to the system. */
+	/* Return the memory of large bodies and responses to the system. */
 	mallopt(M_MMAP_THRESHOLD, 512 * 1024);
 	http.quit_fd = eventfd(0, EFD_CLOEXEC);
 	http.appenders = appenders_new(&http.mount, http.users ? users_own(http.users) : NULL);

@@ -16,7 +16,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-/* How long the first generation may take. */
+/* How long a new member waits for its first assignment. */
 #define JOIN_MS 5000
 
 struct share {
@@ -29,26 +29,26 @@ struct member {
 	struct list link;
 	const struct user *user;
 	char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1], client[HTTP_CLIENT_ID_MAX + 1];
-	bool is_busy; /* a request has it; the rest is that one's */
+	bool is_busy; /* a request owns the member and the fields below */
 	int64_t asked_ms, session_ms;
 
-	struct feed join; /* closed: it has not joined */
+	struct feed join; /* closed if the member has not joined */
 	bool has_generation;
 	struct share *shares;
 	unsigned cnt, turn;
-	struct offsets next; /* where the last answer ended, of each share */
-	struct refusal late; /* what the next request is told */
+	struct offsets next; /* where the last response ended, per partition */
+	struct refusal late; /* error deferred to the next request */
 };
 
 struct members {
 	const struct mount *mount;
 	pthread_mutex_t lock;
-	pthread_cond_t freed; /* a member is not busy any more */
+	pthread_cond_t freed; /* signaled when a member is released */
 	struct list all;
 	unsigned cnt;
 };
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 struct members *members_new(const struct mount *m)
 {
@@ -66,7 +66,7 @@ struct members *members_new(const struct mount *m)
 	return all;
 }
 
-/* Gives up everything that it holds; its next request joins anew. */
+/* Leaves the group and closes all files. The member's next request rejoins. */
 static void leave(struct member *m)
 {
 	for (unsigned i = 0; i < m->cnt; i++)
@@ -163,7 +163,8 @@ static struct member *add(struct members *all, struct request *q, const char *gr
 	return m;
 }
 
-/* Waits for its turn where another request of the same client is under way. */
+/* Finds or creates the member and marks it busy. Waits if another request from the same client is
+ * in flight. */
 static struct member *get(struct members *all, struct request *q, const char *group,
 			  const char *client, int64_t deadline_ms)
 {
@@ -204,7 +205,7 @@ static void put(struct members *all, struct member *m)
 
 /* ---- Joining ---- */
 
-/* Opens join; a group that is missing is made. */
+/* Opens the group's join file. Creates the group if it does not exist. */
 static bool open_join(const struct mount *mount, struct member *m, struct refusal *r)
 {
 	char path[GROUP_NAME_MAX + 32];
@@ -219,18 +220,18 @@ static bool open_join(const struct mount *mount, struct member *m, struct refusa
 	return feed_open_path(&m->join, mount, O_RDWR, path, r);
 }
 
-/* How long it may stay away is watched here, since the broker sees this server and not the client:
- * to the broker it may take as long as it likes. */
+/* The broker sees only the gateway, so the gateway enforces the client's session timeout. The
+ * broker's own limit, max.poll.interval.ms, is set to the maximum. */
 static bool join(const struct mount *mount, struct member *m, struct refusal *r)
 {
 	int64_t begin_ms = mount_now_ms();
 	struct buf text;
 	bool good;
 
-	/* The group's state tells it as client_id. */
+	/* The group's state reports the thread name as client_id. */
 	prctl(PR_SET_NAME, *m->client ? m->client : "topicfs-http");
 	buf_init(&text);
-	/* A member of a topic that is not there would wait for it. */
+	/* Check that the topic exists. Otherwise the member would wait for it. */
 	good = mount_read(mount, &text, r, "topics/%s/config", m->topic);
 	buf_reset(&text);
 	good = good && open_join(mount, m, r) &&
@@ -252,9 +253,9 @@ static bool join(const struct mount *mount, struct member *m, struct refusal *r)
 	return good;
 }
 
-/* ---- What it holds ---- */
+/* ---- Assigned partitions ---- */
 
-/* Where it begins: at what is committed, else where auto.offset.reset says. */
+/* Finds the start offset: the committed offset, or the one that auto.offset.reset selects. */
 static bool find_offset(const struct mount *mount, const struct member *m, uint32_t partition,
 			int64_t *ret, struct refusal *r)
 {
@@ -287,8 +288,8 @@ static bool find_offset(const struct mount *mount, const struct member *m, uint3
 	return good;
 }
 
-/* Whether a refusal only says that this partition is offline. The member's other partitions are
- * then still read, and the refusal is cleared. */
+/* Whether the error means only that this partition is offline. If so, clears the error so that the
+ * member's other partitions are still read. */
 static bool is_offline(const struct mount *mount, const struct member *m, uint32_t partition,
 		       struct refusal *r)
 {
@@ -304,7 +305,7 @@ static bool is_offline(const struct mount *mount, const struct member *m, uint32
 	return !r->status;
 }
 
-/* Opens the stream where the member's last response ended, or where the group is. */
+/* Opens the stream where the member's last response ended, or at the group's position. */
 static bool open_share(const struct mount *mount, struct member *m, struct share *s,
 		       struct refusal *r)
 {
@@ -319,7 +320,7 @@ static bool open_share(const struct mount *mount, struct member *m, struct share
 	       is_offline(mount, m, s->partition, r);
 }
 
-/* Opens the shares whose partition was offline. */
+/* Tries again to open the partitions that were offline. */
 static bool reopen_shares(const struct mount *mount, struct member *m, struct refusal *r)
 {
 	for (unsigned i = 0; i < m->cnt; i++)
@@ -336,7 +337,7 @@ static bool are_all_offline(const struct member *m)
 	return m->cnt;
 }
 
-/* The stream of a partition that was held before, in ret. *at is where it is likely to be. */
+/* Moves a partition that was already assigned from old to ret. The search starts at *at. */
 static bool take_share(struct share *old, unsigned cnt, unsigned *at, uint32_t partition,
 		       struct share *ret)
 {
@@ -353,7 +354,8 @@ static bool take_share(struct share *old, unsigned cnt, unsigned *at, uint32_t p
 	return false;
 }
 
-/* Partitions that stay go on where they are; others are closed, or opened. */
+/* Applies a new assignment. Retained partitions keep their streams, and the others are closed or
+ * opened. */
 static bool hold(const struct mount *mount, struct member *m, const uint32_t *parts, unsigned cnt,
 		 struct refusal *r)
 {
@@ -382,7 +384,7 @@ static bool hold(const struct mount *mount, struct member *m, const uint32_t *pa
 	return good;
 }
 
-/* [0,1]: appended as uint32_t. */
+/* Parses an array such as [0,1] and appends its elements as uint32_t. */
 static void take_numbers(struct scan *s, struct buf *out)
 {
 	struct scan_value value;
@@ -399,7 +401,7 @@ static void take_numbers(struct scan *s, struct buf *out)
 	}
 }
 
-/* Enters each value of this name in an object; others are passed. */
+/* Advances to the value of the next field with this name, skipping other fields. */
 static bool find_named(struct scan *s, const char *wanted)
 {
 	struct scan_value name, value;
@@ -412,8 +414,12 @@ static bool find_named(struct scan *s, const char *wanted)
 	return false;
 }
 
-/* {"group":…,"member":…,"generation":…,"strategy":…,
- *  "assignment":[{"topic":"t","partitions":[0,1]}]}, of the one topic that was asked for */
+/*
+ * Applies a line from join. Its assignment contains only the subscribed topic:
+ *
+ *	{"group":…,"member":…,"generation":…,"strategy":…,
+ *	 "assignment":[{"topic":"t","partitions":[0,1]}]}
+ */
 static bool take_generation(const struct mount *mount, struct member *m, const char *line,
 			    size_t len, struct refusal *r)
 {
@@ -440,7 +446,8 @@ static bool take_generation(const struct mount *mount, struct member *m, const c
 	return good;
 }
 
-/* Every generation that is due. The read that finds none says that what left is handed over. */
+/* Applies all pending generations. The final read, which finds none, tells the broker that the
+ * revoked partitions have been released. */
 static bool take_generations(const struct mount *mount, struct member *m, struct refusal *r)
 {
 	bool was_expelled = false;
@@ -456,7 +463,8 @@ static bool take_generations(const struct mount *mount, struct member *m, struct
 				return false;
 			break;
 		case FEED_FAILED:
-			/* It has joined anew, and begins at what is committed. */
+			/* ESTALE: the member was expelled and has rejoined. It restarts at the
+			 * committed offsets. */
 			if (r->err != ESTALE || was_expelled || !hold(mount, m, NULL, 0, r))
 				return false;
 			*r = (struct refusal){ 0 };
@@ -469,8 +477,8 @@ static bool take_generations(const struct mount *mount, struct member *m, struct
 
 /* ---- Records ---- */
 
-/* One record of the next share that has one. A stream that failed is told when nothing else is in
- * the answer, since what a stream has given it does not give again. */
+/* Appends one record from the next partition that has one. A stream error is deferred until a
+ * response has no records, because records that were already read cannot be read again. */
 static enum feed_got take_record(const struct mount *mount, struct member *m, struct buf *out,
 				 bool is_first)
 {
@@ -515,7 +523,7 @@ static enum wait_end wait_more(struct request *q, struct member *m, int64_t dead
 	fds[0] = m->join.fd;
 	for (unsigned i = 0; i < m->cnt; i++)
 		fds[i + 1] = m->shares[i].feed.fd;
-	/* Who asks for the first time gets what is there, even where he does not wait. */
+	/* A client's first request waits for the assignment even with a timeout of 0. */
 	if (!m->has_generation)
 		deadline_ms = MAX(deadline_ms, wait_now_ms() + JOIN_MS);
 	end = wait_readable(fds, m->cnt + 1, request_socket(q), q->http->quit_fd, deadline_ms);
@@ -523,7 +531,7 @@ static enum wait_end wait_more(struct request *q, struct member *m, int64_t dead
 	return end;
 }
 
-/* Called when no share has a record. */
+/* Called when no partition has a record. Skips offsets that compaction has removed. */
 static void reach_ends(const struct mount *mount, struct member *m)
 {
 	struct refusal ignored = { 0 };
@@ -601,7 +609,7 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 	was_joined = m->join.path;
 	good = (was_joined || join(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);
-	/* The broker that it was a member of is gone; another may be there. */
+	/* The member's broker has died. A new broker may be serving the mount, so rejoin. */
 	if (!good && was_joined && q->refusal.err == ENOTCONN) {
 		leave(m);
 		buf_reset(out);
@@ -609,7 +617,7 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 		good = join(all->mount, m, &q->refusal) &&
 		       take_records(q, m, max, deadline_ms, out);
 	}
-	/* After ESTALE its streams go on, where it has them. */
+	/* After ESTALE, a member that has an assignment can keep reading its streams. */
 	if (!good && (q->refusal.err != ESTALE || !m->has_generation))
 		leave(m);
 	put(all, m);

@@ -1,13 +1,13 @@
 /*
- * Members of consumer groups that are clients of HTTP. A client has no open file that the kernel
- * would close for it, so it is a member from its first request until it has not asked for the
- * group's session.timeout.ms. In between the server holds the file `join` for it, and the streams
- * of its partitions, each where the last answer ended.
+ * Consumer group members for HTTP clients. An HTTP client has no open file that the kernel would
+ * close when it exits. It is therefore a member from its first request until it has sent no request
+ * for the group's session.timeout.ms. During that time the gateway keeps the client's `join` file
+ * and partition streams open. Each stream is positioned where the last response ended.
  *
- * Nothing is committed by asking. A partition that moves is handed over when its client asks again
- * (or runs out of rebalance.timeout.ms), since it has dealt with its last answer then.
+ * Polling does not commit offsets. A revoked partition is released when the client polls again,
+ * which shows that it has processed the last response, or when rebalance.timeout.ms expires.
  *
- * Requests of one client take turns.
+ * Requests from the same client are serialized.
  */
 #ifndef TOPICFS_HTTP_MEMBER_H
 #define TOPICFS_HTTP_MEMBER_H
@@ -16,17 +16,18 @@
 
 struct members;
 
-/* NULL without memory. */
+/* Returns NULL if out of memory. */
 struct members *members_new(const struct mount *m);
-/* Takes NULL. All of them leave. */
+/* All members leave their groups. Accepts NULL. */
 void members_free(struct members *all);
-/* Whether clients of this server are members of the group. */
+/* Whether the group has members on this gateway. */
 bool members_are_in(struct members *all, const char *group);
-/* Those that have not asked for too long leave. */
+/* Removes the members whose sessions have expired. */
 void members_tick(struct members *all);
 
-/* The next records for this client of the topic q->name, as members "messages" and "next_offsets"
- * of an object. Waits for the first until the deadline (of wait_now_ms()). False with a refusal. */
+/* Appends the client's next records from the topic q->name, as an object with "messages" and
+ * "next_offsets". Waits for the first record until deadline_ms (see wait_now_ms()). Returns false
+ * with the error in q->refusal. */
 bool member_take(struct request *q, const char *group, const char *client, uint64_t max,
 		 int64_t deadline_ms, struct buf *out);
 

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-/* What may be wrong with the body as a whole is told with the number of the message. */
+/* If the request has several messages, the error names the message by its number. */
 static bool refuse_message(struct refusal *r, uint32_t number, const char *why)
 {
 	if (number)
@@ -29,7 +29,7 @@ static bool refuse_member(struct refusal *r, uint32_t number, const struct scan_
 	return refuse_message(r, number, why);
 }
 
-/* Where the value of this member goes; NULL: it is unknown. */
+/* Returns where to store the value of this field, or NULL if the field is unknown. */
 static struct scan_value *member_of(struct message *m, const struct scan_value *name,
 				    struct scan_value *ignored)
 {
@@ -51,7 +51,7 @@ static struct scan_value *member_of(struct message *m, const struct scan_value *
 		m->is_key_base64 = true;
 		return &m->key;
 	}
-	/* So that what was read can be published again. */
+	/* Ignore these, so that a consumed message can be published again unchanged. */
 	return scan_is(name, "topic") || scan_is(name, "offset") ? ignored : NULL;
 }
 
@@ -124,7 +124,7 @@ void message_put_text(const struct scan_value *v, struct buf *out)
 		buf_put_u8(out, '"');
 }
 
-/* A newline between the words of an object would end the line; it becomes a blank. */
+/* A newline between the tokens of an object would end the line, so it is replaced with a space. */
 static void put_member(struct buf *out, const char *name, const struct scan_value *v)
 {
 	size_t begin;
@@ -142,7 +142,7 @@ static void put_member(struct buf *out, const char *name, const struct scan_valu
 void message_put_json(const struct message *m, uint32_t partition, struct buf *out)
 {
 	buf_put_str(out, m->is_value_base64 ? "{\"value_base64\":" : "{\"value\":");
-	/* The bytes of the value count, its newlines too: they go as the string of its text. */
+	/* The value must be stored byte for byte, including newlines, so send it as a string. */
 	if (m->value.has_newline)
 		json_put_string(out, m->value.text, m->value.len);
 	else
@@ -155,7 +155,7 @@ void message_put_json(const struct message *m, uint32_t partition, struct buf *o
 	buf_put(out, "}\n", 2);
 }
 
-/* The members that tell where a record stands. False: it is another one. */
+/* Parses a partition, offset or timestamp field. Returns false for any other field. */
 static bool take_place(const struct scan_value *name, const struct scan_value *v,
 		       struct place *place)
 {
@@ -195,7 +195,7 @@ void message_put_time(struct buf *out, int64_t timestamp_ms)
 	buf_put_u8(out, '"');
 }
 
-/* A string, or the object or array that it is the text of. */
+/* Appends a value as a string, or as an object or array if the string contains exactly that. */
 static void put_value(struct buf *out, const struct scan_value *v)
 {
 	struct scan_value whole;

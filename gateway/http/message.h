@@ -1,15 +1,15 @@
 /*
- * One record on its way between a client and the mount's json format, both ways. Numbers and
- * objects are handed on as they are written:
+ * Converts records between the HTTP API and the mount's json format. Numbers and objects are
+ * forwarded byte for byte.
  *
  *	{"key":"k","value":{"n":1.10},"headers":{"h":"x"},"partition":null,"timestamp":null}
- *	                                                     what a client sends
+ *	                                                     sent by a client
  *	{"topic":"t","partition":0,"offset":7,"timestamp":"2026-02-02T10:30:00.123Z","key":"k",
- *	 "value":{"n":1.10},"headers":{"h":"x"}}             what a client is given
+ *	 "value":{"n":1.10},"headers":{"h":"x"}}             returned to a client
  *
- * A record holds bytes. Those that are the text of an object or an array, from the first byte to
- * the last, are given as that object or array, all others as a string ("value_base64" where they
- * are not UTF-8).
+ * A record's value is bytes. If the whole value is a JSON object or array, it is returned as that
+ * object or array. Any other value is returned as a string, or as "value_base64" if it is not valid
+ * UTF-8.
  */
 #ifndef TOPICFS_HTTP_MESSAGE_H
 #define TOPICFS_HTTP_MESSAGE_H
@@ -19,35 +19,37 @@
 
 #include <stdint.h>
 
-/* What is absent has the type SCAN_NULL. Texts are borrowed from the body. */
+/* A missing field has the type SCAN_NULL. The texts are borrowed from the request body. */
 struct message {
 	struct scan_value value, key, headers, timestamp, partition;
 	bool is_value_base64, is_key_base64;
 };
 
-/* The next value of s. False with a sentence; number (from 1) is for that, 0: there is one only. */
+/* Parses the next value of s as a message. Returns false with the error in *r. number identifies
+ * the message in errors, starting at 1. It is 0 if the request has a single message. */
 bool message_parse(struct scan *s, uint32_t number, struct message *ret, struct refusal *r);
 
-/* Whether the record is a value alone, and a line in the mount as it stands. */
+/* Whether the message has only a value that can be written unchanged as a plain line. */
 bool message_is_line(const struct message *m);
 void message_put_line(const struct message *m, struct buf *out);
-/* As a line of the mount's json format, for this partition. */
+/* Appends the message as a line in the mount's json format, addressed to this partition. */
 void message_put_json(const struct message *m, uint32_t partition, struct buf *out);
 
-/* Appends a value as it was written; NULL: null. */
+/* Appends a value's source text, or null if v is NULL. */
 void message_put_text(const struct scan_value *v, struct buf *out);
 
-/* Where a record stands, from a line of the mount's json format. */
+/* The partition, offset and timestamp of a stored record. */
 struct place {
 	uint32_t partition;
 	int64_t offset, timestamp_ms;
 };
 
-/* Reads an answer to a write. False where it is none. */
+/* Parses the acknowledgement of a write. Returns false if the line is malformed. */
 bool place_parse(const char *line, size_t len, struct place *ret);
-/* Appends a time as a string of RFC 3339. */
+/* Appends a time as an RFC 3339 string. */
 void message_put_time(struct buf *out, int64_t timestamp_ms);
-/* Appends what a client is given for a line of the mount's json format. False where it is none. */
+/* Converts a line in the mount's json format to a message for a client and appends it. Returns
+ * false if the line is malformed. */
 bool message_put_given(const char *line, size_t len, struct buf *out, struct place *ret);
 
 #endif

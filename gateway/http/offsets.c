@@ -57,7 +57,7 @@ void offsets_put(const struct offsets *o, struct buf *out)
 	buf_put_str(out, mark == '{' ? "{}" : "}");
 }
 
-/* An old start only leads to records that exist. An old end would repeat records. */
+/* A stale start offset is harmless. A stale end offset would deliver old records as new. */
 static bool is_usable(struct word line, const char *what)
 {
 	struct word state = text_status_state(line);

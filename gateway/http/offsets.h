@@ -1,23 +1,21 @@
-/*
- * The next offset of each partition, as a client is told where to go on: {"0":17,"5":3}.
- */
+/* The next offset of each partition, from which a client resumes: {"0":17,"5":3}. */
 #ifndef TOPICFS_HTTP_OFFSETS_H
 #define TOPICFS_HTTP_OFFSETS_H
 
 #include "gateway/client/mount.h"
 
-/* Zeroed: it knows none. */
+/* A zeroed struct is empty. */
 struct offsets {
 	int64_t *next; /* owned; -1: unknown */
 	uint32_t cnt;
 };
 
 void offsets_fini(struct offsets *o);
-/* Without memory the partition stays unknown. */
+/* If memory runs out, the partition's offset stays unknown. */
 void offsets_set(struct offsets *o, uint32_t partition, int64_t next);
-/* -1 where it is unknown. */
+/* Returns -1 if the offset is unknown. */
 int64_t offsets_get(const struct offsets *o, uint32_t partition);
-/* Appends the object. */
+/* Appends the known offsets as a JSON object. */
 void offsets_put(const struct offsets *o, struct buf *out);
 
 enum { OFFSETS_ALL = -1, OFFSETS_NONE = -2 };

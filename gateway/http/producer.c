@@ -1,11 +1,11 @@
 /*
- * /api/v1/topics/T/producers/ID: the mount's file of that name, which takes each byte once.
+ * /api/v1/topics/T/producers/ID: exactly-once ingestion through the mount's file of the same name.
  *
- *	GET    → Upload-Offset: 21                    its size: so many bytes have come from ID
- *	PATCH    Upload-Offset: 21, and what follows  is written there; 409 where it does not fit
+ *	GET    → Upload-Offset: 21              the number of bytes received from ID
+ *	PATCH    Upload-Offset: 21 and a body   writes at that position; 409 on a conflict
  *
- * Nothing is kept here: whatever dies on the way, the client asks, or sends the same again. The
- * header is that of resumable uploads (tus, and the draft of the IETF).
+ * The gateway keeps no state. After any failure, the client gets the size again or resends the same
+ * request. The header comes from resumable uploads (tus and the IETF draft).
  */
 #include "gateway/http/calls.h"
 
@@ -18,7 +18,7 @@
 
 #define FILE_OF_PRODUCER "topics/%s/producers/%s"
 
-/* Opens the file, and tells its size. -1 with a refusal. */
+/* Opens the producer's file and gets its size. Returns -1 with the error in q->refusal. */
 static int open_file(struct request *q, int flags, uint64_t *ret_size)
 {
 	int fd =
@@ -43,8 +43,9 @@ static void put_size(struct request *q, struct answer *a, uint64_t size)
 	buf_printf(&a->body, "{\"size\":%llu}\n", (unsigned long long)size);
 }
 
-/* Who may look is decided as for stat, by the user's rights. Then the server opens the file: a
- * producer that nobody has had open for long is forgotten, however often its client asks. */
+/* The user needs only the permissions for stat(). The gateway then opens the file as itself,
+ * because a producer expires if its file is not opened for a long time, however often it is
+ * polled. */
 bool call_producer_get(struct request *q, struct answer *a)
 {
 	uint64_t size;
@@ -64,7 +65,8 @@ bool call_producer_get(struct request *q, struct answer *a)
 	return true;
 }
 
-/* Writes the body. What lies below *size has come before, and the mount compares it. */
+/* Writes the body at pos. Bytes before *size were received earlier, and the mount verifies that
+ * they match. */
 static bool write_body(struct request *q, int fd, uint64_t pos, uint64_t *size)
 {
 	char path[PATH_MAX];
@@ -103,7 +105,8 @@ bool call_producer_write(struct request *q, struct answer *a)
 		return refuse_http(&q->refusal, 400,
 				   "the header `Upload-Offset: N` is required; N is the byte "
 				   "position of the body in this producer's stream");
-	/* This ends an earlier request that is still under way. What it has stored counts. */
+	/* Opening the file fences an earlier request that is still in flight. The size includes the
+	 * bytes that it stored. */
 	fd = open_file(q, O_WRONLY, &size);
 	if (fd < 0)
 		return false;
@@ -112,7 +115,7 @@ bool call_producer_write(struct request *q, struct answer *a)
 					 "the body at position %llu would leave a gap: only %llu "
 					 "bytes have been received",
 					 (unsigned long long)pos, (unsigned long long)size);
-	/* It has nothing to add: the begin of a line is kept, too. */
+	/* close() has no error to report, because the mount also keeps an incomplete last line. */
 	close(fd);
 	put_size(q, a, size);
 	return good;

@@ -1,10 +1,10 @@
 /*
- * POST /api/v1/topics/T/messages: one record, or many.
+ * POST /api/v1/topics/T/messages: publishes one or more records.
  *
- * All messages are parsed before the first is written. Where each is a value alone they go as plain
- * lines, of which the broker takes three times as many; one that has more makes all of them lines
- * of the json format. What fits goes in one write; more is written partition by partition, each as
- * whole as a write can be.
+ * All messages are parsed before any is written. If every message has only a value, they are
+ * written as plain lines, which the broker accepts three times as fast. Otherwise all are written
+ * in the json format. A request that fits is stored with one write. A larger request is written
+ * partition by partition, in writes that are as large as possible.
  */
 #include "gateway/http/append.h"
 #include "gateway/http/calls.h"
@@ -15,14 +15,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* The records of one request. Arrays lie in buffers. */
+/* The records of one request. The arrays are stored in buffers. */
 struct records {
 	struct request *q;
 	struct appender *to;
 	bool is_json;
 	uint32_t cnt;
 	uint64_t stored;
-	uint32_t bad; /* which one was refused, from 1; 0: none of them alone */
+	uint32_t bad; /* the rejected record, from 1; 0: no single record */
 	bool is_stale;
 	struct buf lines;
 	struct buf ends;   /* size_t: where each line ends */
@@ -60,7 +60,8 @@ static bool choose(struct records *rs, const struct message *m, uint32_t *ret)
 			       &rs->q->refusal);
 }
 
-/* False: refused; or the record is no plain line, and all have to go as JSON. */
+/* Adds a message. Returns false on error, or without an error if the message cannot be a plain line
+ * and the request must be parsed again as JSON. */
 static bool take(struct records *rs, const struct message *m)
 {
 	struct key key = { .text = m->key, .is_base64 = m->is_key_base64 };
@@ -87,7 +88,7 @@ static bool take(struct records *rs, const struct message *m)
 	return true;
 }
 
-/* {"messages":[…]}: whether it begins so. s stands at the array then. */
+/* Whether the body starts with {"messages":. If so, s is left at the array. */
 static bool is_list(struct scan *s)
 {
 	struct scan_value name;
@@ -175,7 +176,7 @@ static int by_value(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-/* One piece after the other: order holds partition << 32 | record. */
+/* Writes the records in several batches. Each entry of order is partition << 32 | record index. */
 static bool send_pieces(struct records *rs, const uint64_t *order, struct buf *lines,
 			uint32_t *parts, struct place *places)
 {
@@ -241,7 +242,7 @@ static bool send_all(struct records *rs)
 			  AT(rs->places, struct place));
 }
 
-/* ---- Answering ---- */
+/* ---- The response ---- */
 
 static void put_published(struct records *rs, uint32_t idx, struct buf *out)
 {
@@ -320,7 +321,7 @@ bool call_publish(struct request *q, struct answer *a)
 	if (!rs.to)
 		return false;
 	good = publish(&rs, a);
-	/* Files that were open from before a topic or a broker went are opened anew. */
+	/* If the open files belonged to a deleted topic or a dead broker, retry with new files. */
 	if (!good && rs.is_stale && !rs.stored) {
 		q->refusal = (struct refusal){ 0 };
 		good = publish(&rs, a);

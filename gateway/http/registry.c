@@ -80,7 +80,8 @@ bool registry_read_live(struct request *q, struct buf *list)
 	       registry_refuse(q, 0);
 }
 
-/* By subject and version. A version number can be reused: its live or newest use comes first. */
+/* Orders by subject and version. If a version number was reused, its live or newest use is
+ * first. */
 static int compare(const void *a, const void *b)
 {
 	const struct registered *x = a, *y = b;
@@ -119,7 +120,7 @@ static bool sort_list(struct request *q, struct buf *list)
 	       refuse(&q->refusal, ENOMEM, "not enough memory to list the schemas");
 }
 
-/* The versions that the request asks for, by subject and version. */
+/* Lists the versions that the request asks for, ordered by subject and version. */
 static bool read_list(struct request *q, struct buf *list)
 {
 	bool is_only = registry_is_set(q, "deletedOnly");
@@ -130,7 +131,7 @@ static bool read_list(struct request *q, struct buf *list)
 	       (registry_read_deleted(q, list) && sort_list(q, list));
 }
 
-/* A number, or "latest", which clients call -1, too. */
+/* Parses a version number, or "latest", which clients also send as -1. */
 static bool take_version(struct request *q, const char *text, uint64_t *ret)
 {
 	char *end;
@@ -190,7 +191,7 @@ static bool read_text(struct request *q, const struct registered *s, struct buf 
 	       registry_refuse(q, REGISTRY_NO_VERSION);
 }
 
-/* The last members of an object. */
+/* Appends "schemaType" and "schema" and closes the object. */
 static bool put_schema(struct request *q, const struct registered *s, struct buf *out)
 {
 	struct buf text;
@@ -220,9 +221,10 @@ void registry_comma(struct buf *out)
 	buf_put_str(out, out->len > 1 ? "," : "");
 }
 
-/* ---- Calls ---- */
+/* ---- Handlers ---- */
 
-/* Those that have a version. Others are directories of schemas/, too, and may have a config. */
+/* Lists only subjects that have a version. schemas/ may also contain subjects with just a
+ * config. */
 bool call_subject_list(struct request *q, struct answer *a)
 {
 	const char *prefix = request_arg(q, "subjectPrefix");
@@ -233,7 +235,7 @@ bool call_subject_list(struct request *q, struct answer *a)
 	bool good;
 
 	prefix = prefix ? prefix : "";
-	/* In all contexts; there is one. */
+	/* ":*:" selects all contexts, and there is only one. */
 	if (!strncmp(prefix, ":*:", 3))
 		prefix += 3;
 	len = strlen(prefix);
@@ -278,7 +280,7 @@ bool call_version_list(struct request *q, struct answer *a)
 	return good;
 }
 
-/* Of the version in the path. */
+/* Responds with the version that the path names. */
 static bool answer_version(struct request *q, struct answer *a,
 			   bool (*put)(struct request *, const struct registered *, struct buf *))
 {
@@ -309,7 +311,7 @@ bool call_schema_types(struct request *q, struct answer *a)
 	return true;
 }
 
-/* The first that has the id in the path, from *pos on. */
+/* Finds the next version from *pos that has the ID in the path. */
 static bool find_id(struct request *q, const struct buf *list, size_t *pos, struct registered *ret)
 {
 	char *end;
@@ -327,7 +329,7 @@ static bool refuse_id(struct request *q)
 	return registry_refuse(q, REGISTRY_NO_SCHEMA);
 }
 
-/* Answers with the first version in the list that has the id and can be read. */
+/* Responds with the first readable version in the list that has the ID. */
 static bool answer_id(struct request *q, const struct buf *list, struct buf *out)
 {
 	struct registered s;
@@ -382,7 +384,7 @@ bool call_schema_versions(struct request *q, struct answer *a)
 	return good;
 }
 
-/* There is a file where something was set. */
+/* A subject has a config file only if something was set. */
 static bool read_config(struct request *q, struct buf *config)
 {
 	const struct mount *m = &q->http->mount;
@@ -400,7 +402,7 @@ static bool read_config(struct request *q, struct buf *config)
 	return true;
 }
 
-/* Of no subject it is what a new one has. */
+/* Without a subject, returns the default level. */
 bool call_compatibility_get(struct request *q, struct answer *a)
 {
 	struct word level;

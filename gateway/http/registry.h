@@ -1,8 +1,8 @@
 /*
- * Schemas as registries of them offer theirs, so that existing clients work: subjects are the
- * directories of schemas/, and the ids stand in cluster/schemas.
+ * The schema registry API, compatible with existing registry clients. Subjects are the directories
+ * in schemas/, and IDs are listed in cluster/schemas.
  *
- * Refusals have the codes that such clients know, beside what the others have.
+ * In addition to the usual fields, errors have the codes that those clients expect.
  */
 #ifndef TOPICFS_HTTP_REGISTRY_H
 #define TOPICFS_HTTP_REGISTRY_H
@@ -34,19 +34,19 @@ bool registry_is_set(const struct request *q, const char *name);
 bool registry_read_live(struct request *q, struct buf *list);
 /* Appends the lines of the soft-deleted versions, oldest deletion first. */
 bool registry_read_deleted(struct request *q, struct buf *list);
-/* The next line at *pos. */
+/* Parses the line at *pos and advances *pos. Returns false at the end. */
 bool registry_next(const struct buf *list, size_t *pos, struct registered *ret);
-/* Whether it is of the subject in the path. */
+/* Whether the version belongs to this subject. */
 bool registry_is_of(const struct registered *s, const char *subject);
-/* The version that the path names, or the last where it says so; *ret borrows list, which is read.
- */
+/* Finds a live version, a number or "latest", of the subject in the path. Reads the versions into
+ * list, from which *ret borrows. */
 bool registry_find(struct request *q, const char *version, struct buf *list,
 		   struct registered *ret);
 /* Appends {"subject":…,"id":…,"version":…,"schemaType":…,"schema":…}. */
 bool registry_put(struct request *q, const struct registered *s, struct buf *out);
-/* A comma, unless the list begins. */
+/* Appends a comma, except at the start of the array. */
 void registry_comma(struct buf *out);
-/* Sets the code of a refusal, or another one by its status. Returns false. */
+/* Sets the error's registry code. If code is 0, derives it from the HTTP status. Returns false. */
 bool registry_refuse(struct request *q, enum registry_code code);
 
 #endif

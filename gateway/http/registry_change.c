@@ -1,5 +1,6 @@
 /*
- * Schemas that come from clients of a registry: they are files of the mount, written as `cp` would.
+ * The schema registry endpoints that register, check and delete schemas. Schemas are written to the
+ * mount as ordinary files, as `cp` would write them.
  */
 #include "gateway/http/calls.h"
 #include "gateway/http/registry.h"
@@ -11,13 +12,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Others may register versions of the same subject meanwhile. */
+/* Attempts per registration. Other clients may register versions of the subject concurrently. */
 #define TRIES_MAX 20U
 
-/* What a body has: {"schema":"…","schemaType":"JSON"}. */
+/* A request body: {"schema":"…","schemaType":"JSON"}. */
 struct sent {
 	struct buf schema;
-	bool is_json; /* else Avro */
+	bool is_json; /* otherwise Avro */
 	/* Requested by an import from another registry; 0: not requested. */
 	uint64_t id, version;
 };
@@ -57,7 +58,7 @@ static void take_requested(struct scan *s, uint64_t max, uint64_t *ret)
 		*ret = UINT64_MAX;
 }
 
-/* What else clients send (metadata, rules) says nothing here. */
+/* Parses the body. Other fields that clients send (metadata, rules) are ignored. */
 static bool take_sent(struct request *q, struct sent *ret)
 {
 	struct scan_value name, value = { 0 };
@@ -87,7 +88,8 @@ static bool take_sent(struct request *q, struct sent *ret)
 	return registry_refuse(q, REGISTRY_BAD_SCHEMA);
 }
 
-/* The version of the subject that has this text; the last version. False with a refusal. */
+/* Finds the subject's version with the same text (ret->id is 0 if there is none) and its latest
+ * version number. Returns false with the error in q->refusal. */
 static bool find_same(struct request *q, const struct sent *sent, struct buf *list,
 		      struct registered *ret, uint64_t *ret_last)
 {
@@ -118,7 +120,7 @@ static bool find_same(struct request *q, const struct sent *sent, struct buf *li
 
 static bool refuse_change(struct request *q)
 {
-	/* The setting `compatibility` does not permit it. */
+	/* EPERM means that the schema violates the subject's compatibility level. */
 	if (q->refusal.err == EPERM)
 		q->refusal.status = 409;
 	return registry_refuse(q, q->refusal.err == EPERM     ? REGISTRY_INCOMPATIBLE
@@ -126,7 +128,7 @@ static bool refuse_change(struct request *q)
 							      : 0);
 }
 
-/* A subject begins with its first version, or with its config. */
+/* Creates the subject if necessary, for its first version or its config. */
 static bool make_subject(struct request *q, bool *ret_is_new)
 {
 	*ret_is_new = mount_mkdir(&q->http->mount, &q->refusal, "schemas/%s", q->name);
@@ -261,7 +263,7 @@ bool call_schema_find(struct request *q, struct answer *a)
 	return good;
 }
 
-/* Whether the schema may follow that version; why not stands in the refusal. */
+/* Whether the schema is compatible with that version. If not, q->refusal has the reason. */
 static bool check_one(struct request *q, const struct sent *sent, uint64_t version)
 {
 	return mount_write(&q->http->mount, &sent->schema, &q->refusal, "schemas/%s/%llu.check",
@@ -279,7 +281,7 @@ static void put_verdict(const struct refusal *r, bool is_compatible, struct buf 
 	buf_put_str(out, "}\n");
 }
 
-/* Without a version in the path all of them count. */
+/* Checks against all versions if the path names none. */
 bool call_schema_check(struct request *q, struct answer *a)
 {
 	struct sent sent = { 0 };

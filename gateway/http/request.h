@@ -1,6 +1,6 @@
 /*
- * One request and its answer, as the handlers of the calls see them. A handler returns false where
- * it refuses; why stands in the request then.
+ * A request and its response, as seen by the handlers. A handler that fails returns false and
+ * leaves the error in the request's `refusal`.
  */
 #ifndef TOPICFS_HTTP_REQUEST_H
 #define TOPICFS_HTTP_REQUEST_H
@@ -12,48 +12,49 @@
 struct appenders;
 struct members;
 
-/* What all requests share; nothing of it changes while the server runs. */
+/* State shared by all requests. These fields are constant while the server runs. */
 struct http {
 	struct mount mount;
-	struct users *users; /* NULL: no tokens, the process's own rights count */
+	struct users *users; /* NULL: no tokens, so requests run as the process's user */
 	struct appenders *appenders;
 	struct members *members;
-	int quit_fd; /* readable when the server ends */
+	int quit_fd; /* becomes readable at shutdown */
 };
 
-enum body_type { BODY_NONE, BODY_JSON, BODY_LINES /* of JSON */ };
+enum body_type { BODY_NONE, BODY_JSON, BODY_LINES /* NDJSON */ };
 
 struct request {
 	const struct http *http;
 	void *connection;	 /* libmicrohttpd's */
-	const char *name;	 /* of the topic or group in the path; checked */
+	const char *name;	 /* the topic or group in the path; validated */
 	const char *more;	 /* the second name in the path */
-	const struct user *user; /* NULL: the process's own */
+	const struct user *user; /* NULL: the process's user */
 	enum body_type body_type;
 	struct buf body;
 	struct refusal refusal;
-	/* Goes with the answer, whether it refuses or not, where it is set: producer.c */
+	/* If set, sent as the Upload-Offset header on success and on error. See producer.c. */
 	char upload_offset[24];
 };
 
-/* Something that goes on for as long as the client listens. */
+/* A response that continues until the client disconnects. */
 struct stream;
 
 struct answer {
-	unsigned status;  /* 200 where it is not set */
-	const char *type; /* application/json where it is not set */
+	unsigned status;  /* default: 200 */
+	const char *type; /* default: application/json */
 	struct buf body;
-	struct stream *stream; /* in place of a body; owned */
+	struct stream *stream; /* replaces the body; owned */
 };
 
-/* An argument behind the '?', NULL where it is not given. */
+/* Returns a query parameter, or NULL if it is missing. */
 const char *request_arg(const struct request *q, const char *name);
-/* A number from min to max, or def where it is not given. False with a refusal. */
+/* Parses a query parameter as an integer from min to max, with the default def. Returns false with
+ * the error in q->refusal. */
 bool request_number(struct request *q, const char *name, uint64_t min, uint64_t max, uint64_t def,
 		    uint64_t *ret);
-/* A header, NULL where it is not there. */
+/* Returns a header, or NULL if it is missing. */
 const char *request_header(const struct request *q, const char *name);
-/* The client's socket, for noticing that it is gone. */
+/* The client's socket, for detecting a disconnect. */
 int request_socket(const struct request *q);
 
 #endif

@@ -28,7 +28,7 @@ static const struct route routes[] = {
 	{ "POST", API "consumer-groups/*/seek", "", false, call_group_seek },
 	{ "GET", API "cluster", "", false, call_cluster },
 	{ "GET", API "errors", "max_errors", false, call_errors },
-	/* As registries of schemas have them, whose clients send arguments of many kinds. */
+	/* The schema registry API. Its clients send many different query parameters. */
 	{ "GET", "/subjects", "*", false, call_subject_list },
 	{ "POST", "/subjects/*", "*", false, call_schema_find },
 	{ "DELETE", "/subjects/*", "*", false, call_subject_delete },
@@ -50,7 +50,7 @@ static const struct route routes[] = {
 	{ "GET", "/healthz", "", true, call_health },
 };
 
-/* Whether path fits; the names in the places of '*' are copied. */
+/* Whether path matches the pattern. Copies the names that match '*' to ret. */
 static bool is_path(const char *pattern, const char *path, struct route_names *ret)
 {
 	for (unsigned i = 0;; i++) {
@@ -64,7 +64,7 @@ static bool is_path(const char *pattern, const char *path, struct route_names *r
 		pattern += head + 1;
 		path += head;
 		len = strcspn(path, "/");
-		/* It becomes the name of a directory, so it is none that leads elsewhere. */
+		/* The name becomes a path component, so reject "." and "..". */
 		if (!len || len > ROUTE_NAME_MAX || (len <= 2 && strspn(path, ".") == len))
 			return false;
 		snprintf(ret->v[i], sizeof(ret->v[i]), "%.*s", (int)len, path);
@@ -92,7 +92,7 @@ const struct route *route_find(const char *method, const char *path, struct rout
 		refuse_http(r, 405, "%.200s allows %s, not %.20s", path, ret_allow, method);
 	else
 		refuse_http(r, 404, "no such endpoint: %.200s; see " API "openapi.json", path);
-	/* Clients of registries show nothing else. */
+	/* Registry clients display an error only if it has a code. */
 	if (strncmp(path, API, strlen(API)) != 0)
 		r->code = (unsigned)r->status;
 	return NULL;

@@ -1,6 +1,4 @@
-/*
- * Which call is meant by a method and a path.
- */
+/* Maps a method and path to a handler. */
 #ifndef TOPICFS_HTTP_ROUTE_H
 #define TOPICFS_HTTP_ROUTE_H
 
@@ -8,24 +6,25 @@
 
 struct route {
 	const char *method;
-	const char *path; /* '*' stands for a name */
-	const char *args; /* those that it knows, with blanks between; "*": any */
+	const char *path; /* '*' matches a name */
+	const char *args; /* accepted query parameters, space-separated; "*": any */
 	bool is_open;	  /* needs no token */
 	bool (*call)(struct request *q, struct answer *a);
 };
 
-/* Longer names than this name nothing. */
+/* Nothing in the mount can have a longer name. */
 #define ROUTE_NAME_MAX NAME_MAX
 
-/* The names in a path. */
+/* The names that matched '*' in a path. */
 struct route_names {
 	char v[2][ROUTE_NAME_MAX + 1];
 };
 
-/* Finds it, and the names in the path. NULL with a refusal; ret_allow is for 405 then, or empty. */
+/* Finds the route and extracts the names from the path. Returns NULL with the error in *r.
+ * ret_allow is then the Allow header for a 405, or empty. */
 const struct route *route_find(const char *method, const char *path, struct route_names *ret_names,
 			       char ret_allow[64], struct refusal *r);
-/* Whether a route knows this argument. */
+/* Whether the route accepts this query parameter. */
 bool route_takes(const struct route *route, const char *arg);
 
 #endif

@@ -20,26 +20,26 @@ struct server {
 	struct http *http; /* borrowed */
 	struct MHD_Daemon *daemon;
 	struct conns conns;
-	atomic_size_t body_bytes; /* of all requests */
+	atomic_size_t body_bytes; /* total of all requests */
 	bool is_started;
-	char why[200];	  /* what libmicrohttpd said last while it started */
+	char why[200];	  /* libmicrohttpd's last message during startup */
 	char *cert, *key; /* owned */
 };
 
-/* One request from its header to the end of its answer. */
+/* The state of one request, from its headers to the end of its response. */
 struct exchange {
 	struct request q;
 	struct route_names names;
 	char allow[64];
-	const struct route *route; /* NULL: a file, or refused */
+	const struct route *route; /* NULL for an asset or an unknown path */
 	const struct asset *asset;
 	struct decoder *decoder; /* owned; NULL: the body is not compressed */
 	bool is_bad_encoding;
-	size_t reserved; /* of server->body_bytes */
-	size_t ignored;	 /* bytes of a body that was refused */
+	size_t reserved; /* this request's share of server->body_bytes */
+	size_t ignored;	 /* body bytes discarded after an error */
 };
 
-/* ---- Requests, as the handlers see them ---- */
+/* ---- Request accessors for handlers ---- */
 
 const char *request_arg(const struct request *q, const char *name)
 {
@@ -75,11 +75,11 @@ bool request_number(struct request *q, const char *name, uint64_t min, uint64_t 
 			   (unsigned long long)min, (unsigned long long)max, text);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 static void add_header(struct MHD_Response *r, const char *name, const char *value)
 {
-	/* Only memory can be missing; the answer goes without it. */
+	/* This fails only if memory runs out. The response is then sent without the header. */
 	if (MHD_add_response_header(r, name, value) != MHD_YES)
 		return;
 }
@@ -124,7 +124,8 @@ static enum MHD_Result send_refusal(struct exchange *x)
 	return queue(x, r->status, response);
 }
 
-/* The page may load what comes with it, ask this server, and nothing else. */
+/* The content security policy lets the console load only its own assets and call only this
+ * server. */
 static enum MHD_Result send_asset(struct exchange *x)
 {
 	const struct asset *a = x->asset;
@@ -173,7 +174,7 @@ static enum MHD_Result send_answer(struct exchange *x, struct answer *a)
 	return queue(x, a->status ? a->status : 200, response);
 }
 
-/* The request is here as a whole. */
+/* Handles a request that has been received completely. */
 static enum MHD_Result answer(struct server *s, struct exchange *x)
 {
 	struct answer a = { 0 };
@@ -194,7 +195,7 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 	return send_refusal(x);
 }
 
-/* ---- Requests as they come ---- */
+/* ---- Receiving requests ---- */
 
 static enum MHD_Result on_arg(void *cls, enum MHD_ValueKind kind, const char *name,
 			      const char *value)
@@ -232,7 +233,7 @@ static bool check_encoding(struct exchange *x)
 	return !x->q.refusal.status;
 }
 
-/* What the header alone tells. */
+/* Routes the request and runs the checks that need only its headers. */
 static bool begin(struct server *s, struct exchange *x, const struct conn *c, const char *method,
 		  const char *path)
 {
@@ -298,8 +299,8 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
 		x->q.http = s->http;
 		x->q.connection = connection;
 		conns_touch(&s->conns, c, false);
-		/* What is refused before a long body comes is answered at once, which ends the
-		 * connection; a short one is read, and the connection goes on. */
+		/* If a request with a long body is rejected, respond immediately, which closes the
+		 * connection. A short body is read first, so the connection stays open. */
 		if (!begin(s, x, c, method, path) && guard_is_long(&x->q))
 			return send_refusal(x);
 		return MHD_YES;
@@ -348,7 +349,7 @@ static void on_connection(void *cls, struct MHD_Connection *connection, void **s
 				->connect_fd);
 }
 
-/* ---- Start and end ---- */
+/* ---- Startup and shutdown ---- */
 
 static int hex_digit(char c)
 {
@@ -357,7 +358,8 @@ static int hex_digit(char c)
 	return c && at ? (int)(at - digits) % 16 : -1;
 }
 
-/* %XX in paths and arguments. %00 stays as it is: a name would end there. */
+/* Decodes %XX in paths and query parameters. %00 is left as is, because it would truncate a
+ * name. */
 static size_t on_unescape(void *cls, struct MHD_Connection *connection, char *text)
 {
 	char *to = text;
@@ -381,7 +383,7 @@ static void on_log(void *cls, const char *fmt, va_list ap)
 {
 	struct server *s = cls;
 
-	/* Later it tells of connections that end early, which is nobody's fault. */
+	/* After startup the library only logs early disconnects, which are not errors. */
 	if (!s->is_started)
 		vsnprintf(s->why, sizeof(s->why), fmt, ap);
 }
@@ -404,7 +406,7 @@ static char *read_file(const char *path)
 	return NULL;
 }
 
-/* Takes the socket on success. */
+/* Takes ownership of the socket on success. */
 static struct MHD_Daemon *start_daemon(struct server *s, const struct program_options *o, int fd)
 {
 	unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION |

@@ -1,12 +1,13 @@
 /*
- * HTTP itself, by libmicrohttpd: connections, their limits, who may ask, bodies in and answers out.
+ * The HTTP server, built on libmicrohttpd: connections, limits, authentication, request bodies and
+ * responses.
  *
- * Each connection has a thread. It parses, waits in the mount, and answers, so a handler is a
- * function that reads from top to bottom, and nobody waits for a slow client or a slow call but he
- * himself. The library's own pool of threads would need each call to be cut where it waits.
+ * Each connection has a thread that parses the request, blocks in the mount and responds. Handlers
+ * are therefore straight-line code, and a slow client or call delays only its own connection. With
+ * the library's thread pool, each handler would have to be split wherever it blocks.
  *
- * The library closes no idle connections here: in the last second it would ask the clock in a loop.
- * server_tick() does it.
+ * server_tick() closes idle connections. The library's own timeout is disabled because it
+ * busy-waits during the last second.
  */
 #ifndef TOPICFS_HTTP_SERVER_H
 #define TOPICFS_HTTP_SERVER_H
@@ -16,12 +17,13 @@
 
 struct server;
 
-/* Takes connections from fd, and that itself on success. NULL with a sentence in ret_why. */
+/* Starts accepting connections on fd, and takes ownership of fd on success. Returns NULL on
+ * failure, with an error message in ret_why. */
 struct server *server_start(struct http *http, const struct program_options *o,
 			    uint32_t idle_timeout_ms, int fd, char *ret_why, size_t why_len);
-/* What is due: to be called about once a second. */
+/* Runs periodic tasks. Call it about once per second. */
 void server_tick(struct server *s);
-/* Ends all connections and waits for their threads. */
+/* Closes all connections and waits for their threads. */
 void server_stop(struct server *s);
 
 #endif

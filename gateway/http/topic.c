@@ -1,6 +1,4 @@
-/*
- * The calls about topics themselves: listed, told, made, changed, deleted.
- */
+/* Endpoints that list, describe, create, configure and delete topics. */
 #include "gateway/client/text.h"
 #include "gateway/http/append.h"
 #include "gateway/http/calls.h"
@@ -11,7 +9,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* ---- What there is ---- */
+/* ---- Listing and describing ---- */
 
 static bool put_topic(struct request *q, const char *name, bool with_config, struct buf *out)
 {
@@ -46,7 +44,7 @@ bool call_topic_get(struct request *q, struct answer *a)
 	return put_topic(q, q->name, true, &a->body);
 }
 
-/* The lines of one topic in cluster/partitions, added up. */
+/* Totals over one topic's lines in cluster/partitions. */
 struct sum {
 	struct word topic;
 	uint64_t partitions, replicas, under_replicated, offline, stale, records, appended, bytes;
@@ -124,9 +122,9 @@ bool call_topic_list(struct request *q, struct answer *a)
 
 /* ---- Changes ---- */
 
-/* What is asked for: lines of config, and a name where a topic is to be made. */
+/* A parsed request: lines for the config file, and a name if a topic is being created. */
 struct wish {
-	struct buf name; /* with a NUL */
+	struct buf name; /* NUL-terminated */
 	struct buf config;
 };
 
@@ -194,8 +192,8 @@ static void wish_fini(struct wish *w)
 	buf_fini(&w->config);
 }
 
-/* One line of cluster/control, so that it is made with its settings or not at all. There a setting
- * ends at a blank. */
+/* Creates the topic and its settings atomically with one line in cluster/control. Whitespace
+ * separates the settings in that line. */
 static bool make(struct request *q, const char *name, const struct buf *config)
 {
 	struct buf line;

@@ -1,6 +1,6 @@
 /*
- * What Kafka's tools do to topics: each is a command or a small file of the mount, and its refusal
- * the mount's sentence.
+ * Kafka's admin requests for topics. Each maps to a command or a small file of the mount, and
+ * errors carry the mount's message.
  */
 #include "gateway/kafka/topic.h"
 
@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* Kinds of what has settings. */
+/* Kafka's resource type for topics. */
 #define RESOURCE_TOPIC 2
 
-/* What a topic's name and the mount's answer make of a change. */
+/* The topic and the result of one operation. */
 struct change {
 	char topic[TOPIC_TEXT_LEN];
 	int error;
@@ -53,7 +53,7 @@ static const char *why(const struct change *c)
 	return c->error ? c->refusal.detail : NULL;
 }
 
-/* Whether it is one word: commands and settings stand in lines. */
+/* Whether w is non-empty and has no whitespace, which would break a command or config line. */
 static bool is_word(struct word w)
 {
 	for (size_t i = 0; i < w.len; i++)
@@ -75,7 +75,7 @@ static void put_setting(struct buf *command, struct word name, struct word value
 	buf_put(command, value.text, value.len);
 }
 
-/* Takes one topic apart; its command is for cluster/control. */
+/* Parses one topic, builds its command for cluster/control and returns its name. */
 static struct word in_topic(struct call *q, struct change *c, struct buf *command)
 {
 	struct word name = in_text(q);
@@ -109,7 +109,7 @@ static struct word in_topic(struct call *q, struct change *c, struct buf *comman
 void call_create_topics(struct call *q)
 {
 	int32_t cnt = in_cnt(q);
-	struct call topics = *q; /* reads them a second time, when it is known what follows them */
+	struct call topics = *q; /* for a second pass, once validate_only is known */
 	struct buf command;
 	struct change c;
 	bool only_checks;
@@ -137,7 +137,7 @@ void call_create_topics(struct call *q)
 		out_error(q, c.error);
 		out_str(q, why(&c));
 		if (q->version >= 5) {
-			out_i32(q, -1); /* partitions, replicas and settings are asked for */
+			out_i32(q, -1); /* clients must look up partitions, replicas and settings */
 			out_i16(q, -1);
 			out_cnt(q, -1);
 		}
@@ -220,7 +220,7 @@ static struct word in_growth(struct call *q, struct change *c, int32_t *ret_part
 void call_create_partitions(struct call *q)
 {
 	int32_t cnt = in_cnt(q), part_cnt;
-	struct call topics = *q; /* reads them a second time, as in call_create_topics() */
+	struct call topics = *q; /* for a second pass, as in call_create_topics() */
 	struct change c;
 	bool only_checks;
 
@@ -302,8 +302,9 @@ void call_delete_records(struct call *q)
 
 /* ---- DescribeConfigs, IncrementalAlterConfigs ---- */
 
-/* Whether Kafka's topics have it, too. Who copies a topic leaves out what is said to be read-only:
- * a Kafka refuses these, and another cluster has its own. */
+/* Whether Kafka topics also have this setting. The others are reported as read-only, so that
+ * mirroring tools do not copy them. A Kafka broker would reject them, and another topicfs cluster
+ * has its own values. */
 static bool is_known_to_kafka(struct word name)
 {
 	static const char *const own[] = { "acks", "hot.keys", "num.partitions",
@@ -323,9 +324,9 @@ static void out_setting(struct call *q, struct word line)
 	out_text(q, name);
 	out_text(q, value);
 	out_i8(q, is_known_to_kafka(name) ? 0 : 1); /* read-only */
-	out_i8(q, 1);				    /* and is the topic's own */
+	out_i8(q, 1);				    /* source: the topic's own config */
 	out_i8(q, 0);
-	out_cnt(q, 0); /* what else could have set it */
+	out_cnt(q, 0); /* synonyms */
 	if (q->version >= 3) {
 		out_i8(q, 0);
 		out_str(q, NULL);
@@ -333,7 +334,7 @@ static void out_setting(struct call *q, struct word line)
 	out_tags(q);
 }
 
-/* Settings that were asked for, or all. */
+/* Writes the requested settings, or all settings if key_cnt is negative. */
 static void out_settings(struct call *q, const struct buf *text, const struct call *keys,
 			 int32_t key_cnt)
 {
@@ -380,7 +381,7 @@ void call_describe_configs(struct call *q)
 			in_text(q);
 		in_tags(q);
 		buf_init(&text);
-		/* A broker's settings are its own affair: it has none here. */
+		/* Broker settings are not exposed, so other resources have an empty list. */
 		if (kind == RESOURCE_TOPIC)
 			change_begin(&c, name);
 		if (kind == RESOURCE_TOPIC && !c.error)
@@ -409,8 +410,8 @@ static bool has_setting(const struct buf *text, struct word wanted)
 	return false;
 }
 
-/* Takes the changes of one resource apart, as lines of `config`. What is there now is `settings`:
- * to delete another one is no change. */
+/* Parses the changes to one resource into lines for `config`. `settings` is the current config.
+ * Deleting a setting that is not in it is a no-op. */
 static void in_settings(struct call *q, struct change *c, const struct buf *settings,
 			struct buf *lines)
 {
@@ -431,7 +432,7 @@ static void in_settings(struct call *q, struct change *c, const struct buf *sett
 				"a setting has an invalid name, or its value contains a newline");
 		if (operation == DELETE && !has_setting(settings, name))
 			continue;
-		/* An empty value is the default. */
+		/* An empty value resets the setting to its default. */
 		buf_put(lines, name.text, name.len);
 		buf_put_u8(lines, '=');
 		buf_put(lines, value.text, operation == SET ? value.len : 0);
@@ -443,7 +444,7 @@ static void in_settings(struct call *q, struct change *c, const struct buf *sett
 void call_alter_configs(struct call *q)
 {
 	int32_t cnt = in_cnt(q);
-	struct call resources = *q; /* reads them a second time, as in call_create_topics() */
+	struct call resources = *q; /* for a second pass, as in call_create_topics() */
 	const struct mount *m = &q->kafka->mount;
 	struct buf settings, lines;
 	struct change c = { 0 };
@@ -492,13 +493,13 @@ void call_alter_configs(struct call *q)
 
 /* ---- DescribeAcls ---- */
 
-/* There are none: rights are those of files. */
+/* There are no ACLs. File permissions control access. */
 void call_describe_acls(struct call *q)
 {
-	in_i8(q); /* of what kind of thing */
+	in_i8(q); /* resource type */
 	in_text(q);
 	in_i8(q);
-	in_text(q); /* whose, and from where */
+	in_text(q); /* principal, then host */
 	in_text(q);
 	in_i8(q);
 	in_i8(q);

@@ -52,7 +52,7 @@ static uint32_t in_varint(struct call *q)
 	return 0;
 }
 
-/* A flexible length is one more than it says, and 0 is null. */
+/* len is negative for null. The flexible encoding stores the length plus one, with 0 for null. */
 static struct word in_word(struct call *q, int64_t len)
 {
 	const char *p;
@@ -86,7 +86,7 @@ int32_t in_cnt(struct call *q)
 {
 	int64_t cnt = q->is_flexible ? (int64_t)in_varint(q) - 1 : in_i32(q);
 
-	/* Each takes at least a byte. */
+	/* Each element takes at least one byte. */
 	if (cnt < -1 || cnt > (int64_t)cur_left(&q->in))
 		q->in.err = -EBADMSG;
 	return q->in.err ? 0 : (int32_t)cnt;
@@ -102,7 +102,7 @@ void in_tags(struct call *q)
 	}
 }
 
-/* ---- The answer ---- */
+/* ---- The response ---- */
 
 static void out_be(struct call *q, uint64_t v, unsigned len)
 {
@@ -203,16 +203,16 @@ bool group_name_of(struct word w, char ret[TOPIC_TEXT_LEN])
 	return name_of(w, ret) && !group_name_check(ret);
 }
 
-/* ---- Which there are ---- */
+/* ---- Supported APIs ---- */
 
 enum { SASL_HANDSHAKE = 17, API_VERSIONS = 18, SASL_AUTHENTICATE = 36 };
-/* Flexible in no version. */
+/* No version of the API is flexible. */
 #define NEVER INT16_MAX
 
 /*
- * Versions are those that the Java client (from 2.1 to 4) and librdkafka ask for. Where a later one
- * would add nothing here, it is not offered. librdkafka takes a broker without Produce 2 for one
- * that knows no compression, so 0 to 2 are named, too: of these only the answers differ.
+ * These are the versions that the Java client (2.1 to 4) and librdkafka use. Later versions are not
+ * offered if they add nothing here. librdkafka disables compression for a broker without Produce
+ * v2, so versions 0 to 2 are listed too. Only their responses differ.
  */
 static const struct api {
 	int16_t key, min, max, flexible;
@@ -259,7 +259,7 @@ void call_api_versions(struct call *q)
 	int16_t version = q->version;
 	bool is_known = version <= 3;
 
-	if (!is_known) /* Whoever asks for a later version is answered in the first. */
+	if (!is_known) /* Respond to an unknown version with version 0. */
 		q->version = 0;
 	q->is_flexible = q->version >= 3;
 	out_error(q, is_known ? ERROR_NONE : ERROR_UNSUPPORTED_VERSION);
@@ -284,7 +284,7 @@ static const struct api *find_api(int16_t key, int16_t version)
 	return NULL;
 }
 
-/* With tokens, whoever has not said who he is. */
+/* With tokens, a client may send only ApiVersions and SASL requests until it has authenticated. */
 static bool may_ask(const struct call *q)
 {
 	return !q->kafka->users || q->is_known || q->key == API_VERSIONS ||
@@ -325,7 +325,7 @@ bool call_do(struct call *q, const void *data, size_t len)
 	*q->taps->permitted = 0;
 	if (q->key != API_VERSIONS) {
 		in_tags(q);
-		out_tags(q); /* the answer's header has them, too, but for that one */
+		out_tags(q); /* the response header has tags too, except in ApiVersions */
 	}
 	api->handler(q);
 	return !q->in.err && !buf_err(q->out);

@@ -1,12 +1,12 @@
 /*
- * One request of Kafka's protocol and its answer. A handler takes the request apart and puts the
- * answer together, member by member, in the order of the message schemas in Apache Kafka
- * (clients/src/main/resources/common/message): `if (q->version >= 3)` is what they call "3+".
+ * One Kafka request and its response. A handler decodes the request and encodes the response field
+ * by field, in the order of Apache Kafka's message schemas
+ * (clients/src/main/resources/common/message). `if (q->version >= 3)` corresponds to their "3+".
  *
- * From some version on each message is *flexible*: lengths are varints, and each structure ends
- * with tagged members (in_tags, out_tags). The functions below know which form the request has.
+ * Later versions of each message are *flexible*: lengths are varints, and each structure ends with
+ * tagged fields (in_tags, out_tags). The functions below handle both encodings.
  *
- * What is read past the end is zero and sticks (q->in.err): the connection is closed then.
+ * A read past the end returns zero and sets the sticky q->in.err, which closes the connection.
  */
 #ifndef TOPICFS_KAFKA_CALL_H
 #define TOPICFS_KAFKA_CALL_H
@@ -24,19 +24,19 @@ struct transactions;
 struct user;
 struct users;
 
-/* What all connections share. */
+/* State shared by all connections. */
 struct kafka {
 	struct mount mount;
-	const char *host; /* where clients are told to come to; "": where each came to */
+	const char *host; /* advertised host; "": the address that each client connected to */
 	int32_t port;
-	char place[512];     /* HOST:PORT, by which other servers know this one */
-	bool is_placed;	     /* ... and clients may be told it */
-	atomic_int node;     /* the broker in whose line it stands; 0: none */
-	struct users *users; /* NULL: no tokens, the process's own rights count */
+	char place[512];     /* HOST:PORT that identifies this gateway to other gateways */
+	bool is_placed;	     /* whether `place` may be advertised to clients */
+	atomic_int node;     /* the broker that this gateway is registered with; 0: none */
+	struct users *users; /* NULL: no tokens, so requests run as the process's user */
 	struct groups *groups;
 	struct subscribers *subscribers;
 	struct transactions *transactions;
-	int quit_fd; /* readable when the server ends */
+	int quit_fd; /* becomes readable at shutdown */
 };
 
 /* The response that is already known for the next batch of an idempotent producer. */
@@ -44,56 +44,57 @@ struct pipeline {
 	int64_t producer_id;
 	int16_t producer_epoch;
 	int32_t sequence;
-	unsigned stored_cnt; /* batches from here on that were stored along with an earlier one */
-	int64_t offset;	     /* of the first of them */
+	unsigned stored_cnt; /* upcoming batches that were stored with an earlier one */
+	int64_t offset;	     /* base offset of the first of those batches */
 	int error;	     /* retriable, because the previous batch failed; 0: none */
 };
 
-/* A partition that a connection has open. */
+/* A partition that a connection has open, with its files and read position. */
 struct tap {
-	char *topic, *transaction; /* owned; the latter is its session, "": of none */
+	char *topic, *transaction; /* owned; transaction is the session, or "" */
 	int32_t partition;
 	int read_fd, write_fd; /* -1: not open */
-	int64_t next;	       /* the offset at which read_fd stands */
+	int64_t next;	       /* the next offset that read_fd returns */
 	int32_t epoch;	       /* the leader epoch of the last batch that was read */
-	int64_t start, end;    /* of the log, when they were looked up last */
+	int64_t start, end;    /* log start and end offsets as of looked_ms */
 	int64_t looked_ms;
-	struct buf data; /* what was read for the answer that is made now, or the next one */
-	int64_t ahead;	 /* the offset at which that begins, of the next one; -1: it is of this */
+	struct buf data; /* batches for the current response, or prefetched for the next */
+	int64_t ahead;	 /* first offset of data if it was prefetched; otherwise -1 */
 	int64_t ahead_ms;
 	struct pipeline pipeline;
 };
 
 struct taps {
-	struct tap **v; /* owned, each too */
+	struct tap **v; /* owns the array and its elements */
 	unsigned cnt, cap, last;
-	struct tap *behind; /* has more for its reader than one answer holds; NULL: none */
+	struct tap *behind; /* the tap to prefetch, because its reader lags; or NULL */
 	/* With tokens, each request checks the permissions again on this mount. NULL: no tokens. */
 	const struct mount *guard;
 	char permitted[TOPIC_NAME_MAX + 1]; /* the topic that this request checked last */
 	int permitted_mode;
-	size_t behind_max;  /* bytes that such an answer may have */
-	bool was_sent_away; /* it got NOT_LEADER for a read since it last asked for metadata */
+	size_t behind_max;  /* bytes to prefetch */
+	bool was_sent_away; /* a read got NOT_LEADER since the last metadata request */
 };
 
 struct call {
 	struct kafka *kafka;
-	struct taps *taps; /* of the connection */
-	const char *peer;  /* its address */
-	const char *host;  /* where it finds this server */
+	struct taps *taps; /* the connection's open partitions */
+	const char *peer;  /* the client's address */
+	const char *host;  /* this gateway's address, as seen by the client */
 	int32_t port;
 	int16_t key, version;
 	bool is_flexible;
-	bool is_silent; /* there is no answer */
-	bool is_known;	/* of the connection: it has said who it is */
-	/* The first user who logged in on the connection; NULL: nobody yet, or no tokens. */
+	bool is_silent; /* no response is sent */
+	bool is_known;	/* the connection has authenticated */
+	/* The first user that authenticated on the connection. NULL before that, or without
+	 * tokens. */
 	const struct user *user;
 	struct word client_id;
-	struct word transaction; /* of Produce: its id */
+	struct word transaction; /* Produce only: the transactional ID */
 	struct cursor in;
 	struct buf *out;
-	struct word later;  /* what has come behind this request */
-	unsigned ahead_cnt; /* requests of it that are done already, and have to be answered */
+	struct word later;  /* bytes received after this request */
+	unsigned ahead_cnt; /* later requests that are done and only need a response */
 };
 
 /* ---- The request ---- */
@@ -101,25 +102,25 @@ int8_t in_i8(struct call *q);
 int16_t in_i16(struct call *q);
 int32_t in_i32(struct call *q);
 int64_t in_i64(struct call *q);
-/* Borrowed; text NULL: null. */
+/* The result borrows from the request. Its text is NULL for a null value. */
 struct word in_text(struct call *q);
 struct word in_bytes(struct call *q);
-/* Of a topic. */
+/* Reads a topic ID. */
 void in_id(struct call *q, uint8_t ret[16]);
-/* How many elements follow; -1: null. */
+/* Reads the length of an array, or -1 for null. */
 int32_t in_cnt(struct call *q);
-/* Tagged members, of which none has a meaning here. */
+/* Skips the tagged fields. The gateway uses none of them. */
 void in_tags(struct call *q);
 
-/* ---- The answer ---- */
+/* ---- The response ---- */
 void out_i8(struct call *q, int8_t v);
 void out_i16(struct call *q, int16_t v);
-/* One of enum kafka_error. */
+/* error is an enum kafka_error. */
 void out_error(struct call *q, int error);
 void out_i32(struct call *q, int32_t v);
 void out_i64(struct call *q, int64_t v);
 void out_text(struct call *q, struct word w);
-/* NULL: null. */
+/* NULL is encoded as null. */
 void out_str(struct call *q, const char *s);
 void out_bytes(struct call *q, const void *data, size_t len);
 void out_cnt(struct call *q, int32_t cnt);
@@ -127,13 +128,13 @@ void out_tags(struct call *q);
 
 /* ---- Names ---- */
 #define TOPIC_TEXT_LEN (TOPIC_NAME_MAX + 1)
-/* False where no topic can be called so. */
+/* Copy a name as a C string. They return false if the name is invalid. */
 MUST_CHECK bool topic_name_of(struct word w, char ret[TOPIC_TEXT_LEN]);
 MUST_CHECK bool group_name_of(struct word w, char ret[TOPIC_TEXT_LEN]);
 
 /* ---- Permissions ---- */
-/* Whether the caller has mode (R_OK, W_OK) on the group. Every request asks before it uses the
- * gateway's own state of a group. One of Kafka's errors. */
+/* Checks that the caller has mode (R_OK, W_OK) on the group. Every request must check this before
+ * it uses the gateway's own state of a group. Returns a Kafka error code. */
 int login_authorize_group(const struct call *q, const char *group, int mode);
 
 /* ---- The handlers ---- */
@@ -147,12 +148,13 @@ call_handler call_api_versions, call_metadata, call_produce, call_fetch, call_li
 	call_add_partitions, call_add_offsets, call_end_transaction, call_commit_in_transaction,
 	call_epoch_ends, call_describe_cluster;
 
-/* Whether the request that begins at next->in is of q's kind and version; takes its head. */
+/* Consumes the request header at next->in. Returns whether it has the same API key and version as
+ * q. */
 MUST_CHECK bool call_is_alike(struct call *next, const struct call *q);
-/* Reads on for the next Fetch, while the client is busy with the last one. */
+/* Prefetches records for the next Fetch while the client processes the last response. */
 void fetch_ahead(struct taps *taps);
-/* Answers one request, whose bytes begin behind the length. False: the connection is to be closed.
- * Where q->is_silent nothing is to be sent. */
+/* Handles one request. data excludes the length prefix. Returns false if the connection must be
+ * closed. If q->is_silent is set afterwards, no response must be sent. */
 MUST_CHECK bool call_do(struct call *q, const void *data, size_t len);
 
 #endif

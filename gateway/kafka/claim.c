@@ -8,13 +8,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Members of the mount's groups that are servers: "kafka@127.0.0.1:9092". */
+/* Prefix of a gateway's member name in the mount's groups: "kafka@127.0.0.1:9092". */
 #define PREFIX "kafka@"
-/* The broker hears of a file's end some moments after it. */
+/* The broker learns of a close() a moment later, so a join may need retries. */
 #define AGAIN_MS 20
 #define AGAIN_CNT 100
 
-/* Appends the place of the server that has the group; nothing: none. One of Kafka's errors. */
+/* Appends the address of the gateway that holds the group, if any. Returns a Kafka error code. */
 static int look(const struct kafka *k, const char *group, struct buf *ret_place, struct refusal *r)
 {
 	static const char name[] = "\"exclusive\":\"" PREFIX;
@@ -24,7 +24,7 @@ static int look(const struct kafka *k, const char *group, struct buf *ret_place,
 	buf_init(&text);
 	if (!mount_read(&k->mount, &text, r, "groups/%s/state", group)) {
 		buf_fini(&text);
-		/* Who may do what is decided where it is done. */
+		/* Permissions are enforced later, by the operation itself. */
 		return r->err == ENOENT || r->err == EACCES || r->err == EPERM
 			       ? ERROR_NONE
 			       : ERROR_COORDINATOR_NOT_AVAILABLE;
@@ -69,7 +69,7 @@ bool claim_is_elsewhere(struct call *q, const char *group)
 	return is_known && n.id != nodes.self;
 }
 
-/* A value of the group's state; "" where it has none. */
+/* Finds a value in the group's state. Returns an empty word if it is missing. */
 static struct word find_value(const struct buf *state, const char *name)
 {
 	const char *at = memmem(state->data, state->len, name, strlen(name));
@@ -104,9 +104,9 @@ static int find_words(const struct kafka *k, const char *group, struct word memb
 	return ERROR_NONE;
 }
 
-/* ---- Taking ---- */
+/* ---- Acquiring ---- */
 
-/* The open file that has the group, or -1 with a refusal. */
+/* Joins exclusively. Returns the descriptor that holds the group, or -1 with the error in *r. */
 static int join(const struct kafka *k, const char *group, struct refusal *r)
 {
 	char request[sizeof(k->place) + 64], path[TOPIC_TEXT_LEN + 16];
@@ -126,8 +126,8 @@ static int join(const struct kafka *k, const char *group, struct refusal *r)
 	return -1;
 }
 
-/* What it means to a client that the group is somebody else's; or it was this server's a moment ago
- * (*ret_again). */
+/* Returns the Kafka error for a group that is already in use. Sets *ret_again if the holder is this
+ * gateway, whose close() the broker has not seen yet. */
 static int why_taken(const struct kafka *k, const char *group, bool *ret_again)
 {
 	struct refusal r = { 0 };
@@ -179,9 +179,9 @@ int claim_take(struct kafka *k, struct held_group *h)
 	return error;
 }
 
-/* ---- Keeping ---- */
+/* ---- Maintaining ---- */
 
-/* Whether the mount says that it is not this server's any more: after an end of the broker. */
+/* Whether the mount no longer lists this gateway as a member, as happens after a broker exits. */
 static bool is_lost(const struct kafka *k, const char *group)
 {
 	char path[PATH_MAX];
@@ -192,7 +192,7 @@ static bool is_lost(const struct kafka *k, const char *group)
 	return stat(path, &st) && errno == ENOENT;
 }
 
-/* Where somebody else was faster, the members here have lost it. */
+/* Reacquires a lost hold. If another consumer got the group first, drops the local members. */
 static void keep(struct kafka *k, struct held_group *h)
 {
 	int fd = h->claim_fd, now_fd = fd, error = ERROR_NONE;
@@ -230,7 +230,7 @@ int claim_words(struct kafka *k, const char *group, struct word member, char *re
 
 	if (error || *ret)
 		return error;
-	/* The end of a broker may have taken the group from those who are members here. */
+	/* The group has local members but no hold. A broker restart may have dropped it. */
 	h = groups_hold(k->groups, group, &now_ms);
 	is_lost = h && h->group.cnt && !h->is_claiming;
 	if (is_lost)

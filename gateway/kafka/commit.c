@@ -1,6 +1,7 @@
 /*
- * Committed offsets: those of the mount's group of that name, so that `lag` and `state` show
- * Kafka's consumers, too, and a group goes on where it was whatever its members are.
+ * OffsetCommit, TxnOffsetCommit and OffsetFetch. Offsets are stored in the mount's group of the
+ * same name. `lag` and `state` therefore cover Kafka consumers too, and a group keeps its position
+ * whichever interface its members use.
  */
 #include "gateway/kafka/claim.h"
 #include "gateway/kafka/committed.h"
@@ -13,7 +14,7 @@
 
 /* ---- OffsetCommit ---- */
 
-/* Whether the one who commits may: anybody where the group has no members. */
+/* Checks that the sender may commit. Anyone may commit to a group without members. */
 static int check(struct call *q, const char *name, const struct group_who *who)
 {
 	struct held_group *h;
@@ -32,20 +33,21 @@ static int check(struct call *q, const char *name, const struct group_who *who)
 	if (h->group.cnt || who->generation >= 0)
 		error = group_check(&h->group, now_ms, who);
 	groups_unhold(q->kafka->groups, h);
-	/* A producer goes on asking the server that it once found, until it hears this. */
+	/* A producer keeps using its cached coordinator until it gets NOT_COORDINATOR. */
 	if (error == ERROR_UNKNOWN_MEMBER_ID && claim_is_elsewhere(q, name))
 		error = ERROR_NOT_COORDINATOR;
 	return error;
 }
 
-/* Where offsets of a group are written to, and what stands before each line. */
+/* The file that a group's offsets are written to, and the prefix of each line. */
 struct target {
 	char group[TOPIC_TEXT_LEN], path[SESSION_TEXT_LEN + TOPIC_TEXT_LEN + 32],
 		words[TOPIC_TEXT_LEN + 64];
 	bool is_in_transaction;
 };
 
-/* One that no reader commits for, where a transaction does. */
+/* Creates the group. If a transaction creates it, sets commit=manual so that readers do not
+ * commit. */
 static bool make_group(const struct mount *m, const struct target *to, struct refusal *r)
 {
 	struct buf config;
@@ -103,7 +105,7 @@ static int commit(struct call *q, const struct target *to, const struct buf *lin
 		good = mount_write(m, lines, &r, "%s", to->path);
 	if (good)
 		return ERROR_NONE;
-	/* A broker has dropped it, or somebody else is about to have the group. */
+	/* The broker has aborted the transaction, or the group is changing hands. */
 	if (to->is_in_transaction &&
 	    (r.err == ECONNABORTED || r.err == EINVAL || r.err == ETIMEDOUT || r.err == ENOBUFS))
 		return ERROR_TRANSACTION_ABORTABLE;
@@ -200,7 +202,7 @@ void call_offset_commit(struct call *q)
 	if (q->version >= 7)
 		who.instance = in_text(q);
 	if (q->version <= 4)
-		in_i64(q); /* how long they are kept: the group's `config` says it */
+		in_i64(q); /* retention time: the group's `config` decides instead */
 	cnt = in_cnt(q);
 	if (q->in.err)
 		return;
@@ -264,7 +266,7 @@ static int fetch_error(int err)
 							: error;
 }
 
-/* A failure is about the group. Clients retry only if the whole request reports it, and the
+/* An error applies to the whole group. Clients retry only if the whole request reports it, and the
  * remaining partitions would fail as well. */
 static void out_offset(struct call *q, struct committed *c, const char *topic, int32_t partition,
 		       int *error)
@@ -299,7 +301,7 @@ static void list_offsets(const struct mount *m, const char *path, struct buf *ou
 		*error = fetch_error(r.err);
 }
 
-/* All that the group has committed. One of Kafka's errors. */
+/* Writes all committed offsets of the group. Returns a Kafka error code. */
 static int out_all(struct call *q, struct committed *c)
 {
 	const char *group = c->group;
@@ -345,7 +347,8 @@ void call_offset_fetch(struct call *q)
 	if (!group_name_of(name, group))
 		*group = 0;
 	if (!mount_answers(&q->kafka->mount, &r)) {
-		/* Clients would begin anew where nothing is said to be committed. */
+		/* Close the connection. A response without offsets would make the client reset its
+		 * position. */
 		q->in.err = -ENOTCONN;
 		return;
 	}

@@ -11,13 +11,13 @@
 #include "gateway/client/mount.h"
 #include "gateway/client/text.h"
 
-/* Zeroed except for mount and group. */
+/* Initialize mount and group, and zero the rest. */
 struct committed {
 	const struct mount *mount;
 	const char *group;
 	unsigned lookups;
-	struct buf state;   /* the text of the file */
-	struct buf entries; /* point into it; sorted */
+	struct buf state;   /* contents of the state file */
+	struct buf entries; /* sorted; they point into `state` */
 	struct buf text;    /* holds the metadata of the last lookup */
 };
 

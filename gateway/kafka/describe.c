@@ -1,6 +1,6 @@
 /*
- * What Kafka's tools are told of groups, and their end. Members are those that joined here; of a
- * group that has none of them, the mount says how it is.
+ * DescribeGroups, ListGroups and DeleteGroups. A group is described from its members on this
+ * gateway or, if it has none, from the mount.
  */
 #include "gateway/kafka/call.h"
 #include "gateway/kafka/groups.h"
@@ -25,7 +25,8 @@ static const char *state_name(enum group_state state)
 	return "Dead";
 }
 
-/* What the group's `state` says; "Dead" where there is none. One of Kafka's errors. */
+/* Reads the group's `state` file into text and its state name into ret ("Dead" if the group does
+ * not exist). Returns a Kafka error code. */
 static int mount_state(struct call *q, const char *group, char *ret, size_t len, struct buf *text)
 {
 	static const char name[] = "\"state\":\"";
@@ -56,9 +57,9 @@ static void out_described_member(struct call *q, const struct group *g, const st
 	out_tags(q);
 }
 
-/* ---- Members that the mount knows: shell loops, and those of subscriber.h ---- */
+/* ---- Members that the mount manages: file system consumers and subscriber.h ---- */
 
-/* {"orders":[0,1]} as clients know an assignment: version, topics, data of its own. */
+/* Converts {"orders":[0,1]} to Kafka's assignment encoding: version, topics, user data. */
 static void take_assignment(struct scan *text, struct buf *ret)
 {
 	struct scan_value topic, number;
@@ -101,7 +102,7 @@ static void out_value(struct call *q, const struct scan_value *v)
 	buf_fini(&text);
 }
 
-/* One of `members` in the group's state. */
+/* Writes one element of `members` in the group's state. */
 static void out_mount_member(struct call *q, struct scan *text)
 {
 	struct scan_value name, value, id = { 0 }, instance = { 0 }, client = { 0 }, host = { 0 };
@@ -143,7 +144,7 @@ static void out_mount_members(struct call *q, const struct buf *state)
 	scan_init(&text, state->data, state->len);
 	if (state->len && scan_open(&text, '{'))
 		while (scan_member(&text, &name)) {
-			/* A server has it for its own members: who asks is to ask that one. */
+			/* A gateway holds the group, and only that gateway knows the members. */
 			if (scan_is(&name, "exclusive"))
 				break;
 			if (!scan_is(&name, "members")) {
@@ -172,7 +173,7 @@ static void describe(struct call *q, struct word name)
 	int64_t now_ms;
 
 	buf_init(&text);
-	/* The mount is not asked while all groups wait. */
+	/* Read the mount before taking the lock that all groups share. */
 	if (group_name_of(name, group))
 		error = mount_state(q, group, state, sizeof(state), &text);
 	if (!error)
@@ -192,7 +193,7 @@ static void describe(struct call *q, struct word name)
 	for (unsigned i = 0; g && i < g->cnt; i++)
 		out_described_member(q, g, g->v[i]);
 	if (q->version >= 3)
-		out_i32(q, INT32_MIN); /* what the caller may do is not said */
+		out_i32(q, INT32_MIN); /* authorized operations: not reported */
 	out_tags(q);
 	if (h)
 		groups_unhold(q->kafka->groups, h);
@@ -211,7 +212,7 @@ void call_describe_groups(struct call *q)
 	out_tags(q);
 }
 
-/* One line each: the mount's groups, and those that have committed nothing yet. */
+/* Lists the mount's groups, and local groups that have not committed yet, one per line. */
 static int list_groups(struct call *q, struct buf *out)
 {
 	struct groups *all = q->kafka->groups;
@@ -235,7 +236,7 @@ static int list_groups(struct call *q, struct buf *out)
 	return ERROR_NONE;
 }
 
-/* How one of them is, by its members here or by the mount. */
+/* Gets a group's state from its local members or, if it has none, from the mount. */
 static void find_state(struct call *q, struct word name, char *ret, size_t len)
 {
 	struct groups *all = q->kafka->groups;
@@ -272,7 +273,7 @@ void call_list_groups(struct call *q)
 	int32_t filter_cnt = q->version >= 4 ? in_cnt(q) : 0;
 	struct call filter = *q;
 	struct word name, state;
-	struct buf groups, chosen; /* chosen: a state and a name in each line */
+	struct buf groups, chosen; /* chosen: "STATE NAME" lines */
 	char text[64] = "-";
 	int error;
 

@@ -1,6 +1,4 @@
-/*
- * Kafka's error codes, and which of them an errno of the mount is.
- */
+/* Kafka's error codes, and their mapping from the mount's errnos. */
 #ifndef TOPICFS_KAFKA_ERROR_H
 #define TOPICFS_KAFKA_ERROR_H
 
@@ -65,7 +63,7 @@ enum kafka_error {
 	ERROR_INVALID_REGULAR_EXPRESSION = 128,
 };
 
-/* In all three, err is an errno, negative or not, or 0 if nothing is mounted. */
+/* In the three functions below, err is an errno of either sign, or 0 if nothing is mounted. */
 
 /* For a call that cannot have changed anything: an open, a read, a stat. */
 int error_of(int err);

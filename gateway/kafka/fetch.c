@@ -1,10 +1,10 @@
 /*
- * Fetch: what is there now of the asked partitions, or else what comes first within the client's
- * patience. A connection keeps each partition's stream open and goes on where the last answer
- * ended; a client that asks for another offset gets another stream.
+ * Fetch. Returns the available records of the requested partitions, or waits for some until the
+ * client's timeout. A connection keeps each partition's stream open and continues where the last
+ * response ended. A request for a different offset reopens the stream.
  *
- * Fetch sessions are declined (session 0), so a client names all partitions each time, which costs
- * little beside a file that is open already.
+ * Fetch sessions are declined (session ID 0), so a client lists all partitions in every request.
+ * That is cheap because the files are already open.
  */
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/tap.h"
@@ -19,14 +19,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* What is asked for of one partition. */
+/* The request for one partition. */
 struct wish {
 	struct word topic; /* borrowed from the request */
 	int32_t partition;
 	int32_t epoch; /* the leader epoch that the client knows; -1: none */
 	int64_t offset;
 	size_t max;
-	struct tap *tap; /* NULL where there is an error */
+	struct tap *tap; /* may be NULL after an error */
 	int error;
 };
 
@@ -34,14 +34,14 @@ struct fetch {
 	struct wish *v; /* owned */
 	int32_t cnt, cap;
 	int64_t until_ms;
-	size_t min, max, len; /* bytes: wanted, at most, at hand */
-	struct topic status;  /* the one that was read last, owned */
+	size_t min, max, len; /* bytes: minimum, maximum, read so far */
+	struct topic status;  /* the status that was read last; owned */
 };
 
 /* ---- The files ---- */
 
-/* NULL: the status cannot be read. Requests list partitions by topic, so it is read once for each.
- */
+/* Returns NULL if the status cannot be read. Requests group partitions by topic, so the status is
+ * read once per topic. */
 static const struct topic_part *find_status(struct call *q, struct fetch *f, const struct tap *t)
 {
 	struct refusal r = { 0 };
@@ -70,7 +70,8 @@ static int open_stream(struct call *q, struct tap *t, int64_t offset)
 	return t->read_fd < 0 ? error_of(r.err) : ERROR_NONE;
 }
 
-/* Moves *end behind the batches that are whole; how many bytes the last one lacks. */
+/* Advances *end past the complete batches. Returns the number of bytes missing from the last
+ * batch. */
 static size_t pass_whole(struct tap *t, size_t *end)
 {
 	while (*end < t->data.len) {
@@ -89,8 +90,8 @@ static size_t pass_whole(struct tap *t, size_t *end)
 	return 0;
 }
 
-/* Reads up to max bytes; where a large record makes that end within a batch, the rest of it, too.
- * 0 or an errno. */
+/* Reads up to max bytes. If a large record makes the read end inside a batch, reads the rest of
+ * that batch too. Returns 0 or an errno. */
 static int read_stream(struct tap *t, size_t max)
 {
 	size_t end = t->data.len;
@@ -108,7 +109,7 @@ static int read_stream(struct tap *t, size_t max)
 	return 0;
 }
 
-/* What a failed read means to the client. */
+/* Resets the tap after a failed read and returns the Kafka error. */
 static int read_error(struct call *q, struct tap *t, int err)
 {
 	struct refusal r = { 0 };
@@ -122,7 +123,7 @@ static int read_error(struct call *q, struct tap *t, int err)
 		return ERROR_NOT_LEADER;
 	if (err != ESTALE)
 		return error_of(err);
-	/* The log begins later or ends sooner, or the topic is gone. */
+	/* Retention or truncation has removed the offset, or the topic was deleted. */
 	if (!topic_read(&q->kafka->mount, t->topic, &now, &r))
 		return error_of(r.err);
 	p = topic_part(&now, t->partition);
@@ -136,13 +137,13 @@ static bool has_room(const struct wish *w)
 	return w->tap && !w->error && w->tap->data.len < w->max;
 }
 
-/* Adds what there is of one partition. */
+/* Reads the available records of one partition. */
 static void take(struct call *q, struct fetch *f, struct wish *w)
 {
 	size_t have, room = MIN(w->max, f->max - MIN(f->len, f->max));
 	int err;
 
-	/* Whatever was asked for, the first record is given. */
+	/* The first record is always returned, even if it exceeds the size limits. */
 	if (!has_room(w) || (!room && f->len))
 		return;
 	have = w->tap->data.len;
@@ -155,7 +156,7 @@ static void take(struct call *q, struct fetch *f, struct wish *w)
 	f->len += w->tap->data.len - MIN(have, w->tap->data.len);
 }
 
-/* Until one of them has more, the time is over, or the client or the server is gone. */
+/* Waits until a partition is readable. Returns false on timeout or shutdown. */
 static bool wait_for_more(struct call *q, const struct fetch *f, int64_t now_ms)
 {
 	struct pollfd *wait = calloc((size_t)f->cnt + 1, sizeof(*wait));
@@ -184,14 +185,15 @@ static void fetch_all(struct call *q, struct fetch *f)
 			has_error = has_error || f->v[i].error;
 		}
 		now_ms = mount_now_ms();
-		/* A client that is about to leave asks for nothing, and waits for the answer. */
+		/* A closing client fetches no partitions and waits for the response, so do not
+		 * block. */
 	} while (f->cnt && f->len < f->min && !has_error && now_ms < f->until_ms &&
 		 wait_for_more(q, f, now_ms));
 }
 
 /* ---- The request ---- */
 
-/* Whether what was read ahead is what is wanted now. */
+/* Whether the prefetched data is recent and starts at this offset. Otherwise discards it. */
 static bool has_ahead(struct tap *t, int64_t offset)
 {
 	bool fits = t->ahead == offset && mount_now_ms() - t->ahead_ms < KAFKA_LOOK_MS;
@@ -236,7 +238,7 @@ static bool add_wish(struct fetch *f, const struct wish *w)
 	return true;
 }
 
-/* A number of bytes; at least one is wanted. */
+/* Reads a byte count and raises it to at least 1. */
 static size_t in_size(struct call *q)
 {
 	int32_t len = in_i32(q);
@@ -252,7 +254,7 @@ static void in_partition(struct call *q, struct wish *w)
 	if (q->version >= 12)
 		in_i32(q); /* the last record's epoch */
 	if (q->version >= 5)
-		in_i64(q); /* where a follower's log begins */
+		in_i64(q); /* a follower's log start offset */
 	w->max = in_size(q);
 	in_tags(q);
 }
@@ -281,7 +283,7 @@ static void in_topics(struct call *q, struct fetch *f)
 	}
 }
 
-/* ---- The answer ---- */
+/* ---- The response ---- */
 
 /*
  * Finds the offsets that the response reports. Clients compute their lag from the end, so it must
@@ -349,7 +351,7 @@ static void out_partition(struct call *q, struct fetch *f, struct wish *w)
 		out_i64(q, t ? t->start : -1);
 	out_cnt(q, -1); /* aborted transactions */
 	if (q->version >= 11)
-		out_i32(q, -1); /* a better replica to read */
+		out_i32(q, -1); /* preferred read replica */
 	out_bytes(q, t ? t->data.data : NULL, t ? t->data.len : 0);
 	out_tags(q);
 	if (t && t->data.len > w->max / 2) {
@@ -359,7 +361,7 @@ static void out_partition(struct call *q, struct fetch *f, struct wish *w)
 		buf_fini(&t->data);
 }
 
-/* Partitions stand by topic, as they were asked for. */
+/* Partitions are grouped by topic, in request order. */
 static void out_topics(struct call *q, struct fetch *f)
 {
 	int32_t topic_cnt = 0;
@@ -394,7 +396,7 @@ void fetch_ahead(struct taps *taps)
 		t->ahead = begin;
 		t->ahead_ms = mount_now_ms();
 	} else if (err != EAGAIN) {
-		/* The next request meets the same. */
+		/* The next request will hit the same error and report it. */
 		buf_reset(&t->data);
 		tap_reset(t);
 	}
@@ -405,15 +407,15 @@ void call_fetch(struct call *q)
 	struct fetch f = { 0 };
 	int32_t wait_ms;
 
-	in_i32(q); /* replica */
+	in_i32(q); /* replica ID */
 	wait_ms = in_i32(q);
 	f.until_ms = mount_now_ms() + MIN(MAX(wait_ms, 0), KAFKA_IDLE_S * 1000);
 	f.min = in_size(q);
 	f.max = in_size(q);
 	f.min = MIN(f.min, f.max);
-	in_i8(q); /* isolation level: records are seen when they are committed */
+	in_i8(q); /* isolation level: only committed records are ever visible */
 	if (q->version >= 7) {
-		in_i32(q); /* session, and its epoch */
+		in_i32(q); /* session ID and epoch */
 		in_i32(q);
 	}
 	in_topics(q, &f);

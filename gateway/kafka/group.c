@@ -86,7 +86,8 @@ static struct member *find_instance(const struct group *g, struct word instance)
 	return NULL;
 }
 
-/* Who is meant: a static member by its instance, which has one id at a time. */
+/* Finds the sender. A static member is found by its instance ID, which has one member ID at a
+ * time. */
 static int find_member(const struct group *g, const struct group_who *who, struct member **ret)
 {
 	struct member *m = find_instance(g, who->instance);
@@ -142,7 +143,7 @@ static void remove_member(struct group *g, struct member *m)
 
 /* ---- States ---- */
 
-/* Everybody has to join again. */
+/* Starts a rebalance. All members must rejoin. */
 static void begin_joining(struct group *g, int64_t now_ms)
 {
 	int32_t longest = 0;
@@ -157,8 +158,8 @@ static void begin_joining(struct group *g, int64_t now_ms)
 	g->state = GROUP_JOINING;
 }
 
-/* The first protocol of the leader's that all others know, too. NULL: there is none, or no memory.
- */
+/* Returns a copy of the first protocol in list that all members support. Returns NULL if there is
+ * none or memory runs out. */
 static char *choose_protocol(const struct group *g, const struct buf *list)
 {
 	const uint8_t *at, *value;
@@ -181,7 +182,7 @@ static char *choose_protocol(const struct group *g, const struct buf *list)
 
 static void end_joining(struct group *g, int64_t now_ms)
 {
-	/* A static member may come back to what it has until its session is over. */
+	/* A static member keeps its place until its session expires. */
 	for (unsigned i = g->cnt; i-- > 0;)
 		if (g->v[i]->waits != MEMBER_JOINS && !g->v[i]->instance)
 			remove_member(g, g->v[i]);
@@ -250,9 +251,9 @@ int64_t group_due_ms(const struct group *g)
 	return due_ms;
 }
 
-/* ---- Calls ---- */
+/* ---- Requests ---- */
 
-/* Whether there is a protocol that the new one shares with all others. */
+/* Whether the joining member shares a protocol with all other members. */
 static bool fits(const struct group *g, const struct group_join *j, const struct member *old)
 {
 	bool is_alone = !g->cnt || (g->cnt == 1 && old);
@@ -267,8 +268,8 @@ static bool fits(const struct group *g, const struct group_join *j, const struct
 	return protocol;
 }
 
-/* Whether a member that is there goes on as it is: it was not told of this generation, or has come
- * back from a restart. */
+/* Whether an existing member can rejoin without a rebalance, because it only missed the response
+ * for this generation or is a static member that has restarted. */
 static bool goes_on(const struct group *g, const struct group_join *j, const struct member *m,
 		    bool is_back)
 {
@@ -388,7 +389,7 @@ int group_leave(struct group *g, int64_t now_ms, const struct group_who *who)
 	struct member *m = find_instance(g, who->instance);
 	int error = ERROR_NONE;
 
-	/* An operator may take a static member out by its instance alone. */
+	/* An operator may remove a static member by its instance ID alone. */
 	if (!m || who->member.len)
 		error = find_member(g, who, &m);
 	if (!error)

@@ -1,15 +1,15 @@
 /*
- * The members of a consumer group, by Kafka's classic protocol: a client computes who gets which
- * partition, and the group carries it to the others. Committed offsets are the mount's (commit.c).
+ * The state machine of a consumer group in Kafka's classic protocol. One client, the leader,
+ * computes the assignment, and the group distributes it. The mount stores the offsets (commit.c).
  *
- *                     the first joins                  all have joined again, or the time is over
+ *                     first member joins               all have rejoined, or timeout
  *        GROUP_EMPTY ────────────────> GROUP_JOINING ───────────────────> GROUP_SYNCING
  *             ^                         ^    ^                                  │ the leader's
- *             │ the last has left       │    │ one joins, leaves or is silent   v assignment
+ *             │ last member leaves      │    │ a member joins, leaves, expires  v assignment
  *             └─────────────────────────┘    └────────────────────────── GROUP_STABLE
  *
- * Who joins waits in GROUP_JOINING, who syncs in GROUP_SYNCING; what ends the state ends the wait.
- * Time is an argument, and a group looks at it when it is asked: nothing else has to wake it.
+ * JoinGroup waits until GROUP_JOINING ends, and SyncGroup until GROUP_SYNCING ends. The caller
+ * passes in the time, and timeouts are evaluated on each call, so a group needs no timer.
  */
 #ifndef TOPICFS_KAFKA_GROUP_H
 #define TOPICFS_KAFKA_GROUP_H
@@ -21,37 +21,37 @@
 enum group_state { GROUP_EMPTY, GROUP_JOINING, GROUP_SYNCING, GROUP_STABLE };
 enum member_wait { MEMBER_FREE, MEMBER_JOINS, MEMBER_SYNCS };
 
-/* Lists of names and what belongs to them (protocols and their metadata, members and their
- * assignment) are as headers of a record: record_header_put(), record_header_next(). */
+/* Name-value lists (protocols with their metadata, members with their assignments) are encoded like
+ * record headers. See record_header_put() and record_header_next(). */
 struct member {
-	char *id, *instance; /* owned; instance NULL: it is not static */
+	char *id, *instance; /* owned; instance is NULL unless the member is static */
 	char *client_id, *host;
 	int32_t session_ms, rebalance_ms;
 	struct buf protocols, assignment;
-	int64_t seen_ms; /* its last sign of life */
+	int64_t seen_ms; /* time of the last heartbeat */
 	enum member_wait waits;
 };
 
 struct group {
 	enum group_state state;
 	int32_t generation;
-	char *type;	   /* owned; what its members are: "consumer" */
-	char *protocol;	   /* owned; the strategy that all know */
-	struct member **v; /* owned, each too; the first has been there longest */
+	char *type;	   /* owned; protocol type, such as "consumer" */
+	char *protocol;	   /* owned; the assignor that all members support */
+	struct member **v; /* owns the array and its elements; oldest first */
 	unsigned cnt, cap;
 	struct member *leader;
-	int64_t until_ms; /* GROUP_JOINING: who has not joined by then has left */
+	int64_t until_ms; /* in GROUP_JOINING: the deadline for rejoining */
 };
 
-/* Who asks. */
+/* The sender of a request. */
 struct group_who {
-	struct word member, instance; /* instance.text NULL: it is not static */
+	struct word member, instance; /* instance.text is NULL unless the member is static */
 	int32_t generation;
 };
 
 struct group_join {
-	struct group_who who; /* without a generation */
-	bool is_new;	      /* it had no id, and who.member was made for it */
+	struct group_who who; /* generation is unused */
+	bool is_new;	      /* who.member was generated, because the client sent no ID */
 	struct word type, client_id, host;
 	int32_t session_ms, rebalance_ms;
 	const struct buf *protocols;
@@ -59,23 +59,23 @@ struct group_join {
 
 void group_init(struct group *g);
 void group_fini(struct group *g);
-/* What is due by the clock. Before every other call. */
+/* Applies expired timeouts. Call it before any other function. */
 void group_step(struct group *g, int64_t now_ms);
-/* When something is due next; INT64_MAX: never. */
+/* The time of the next timeout, or INT64_MAX if there is none. */
 int64_t group_due_ms(const struct group *g);
 
-/* Each returns one of Kafka's errors. *ret is answered when it does not wait any more. */
+/* These return a Kafka error code. The caller responds once the member *ret has stopped waiting. */
 int group_join(struct group *g, int64_t now_ms, const struct group_join *j, struct member **ret);
 int group_sync(struct group *g, int64_t now_ms, const struct group_who *who,
 	       const struct buf *assignments, struct member **ret);
 int group_heartbeat(struct group *g, int64_t now_ms, const struct group_who *who);
 int group_leave(struct group *g, int64_t now_ms, const struct group_who *who);
-/* Whether he may commit. */
+/* Checks that the member may commit offsets. */
 int group_check(struct group *g, int64_t now_ms, const struct group_who *who);
 
-/* NULL: there is none of that id. */
+/* Returns NULL if no member has this ID. */
 struct member *group_find(const struct group *g, const char *id);
-/* What a member has sent with the chosen protocol. */
+/* The metadata that the member sent for the chosen protocol. */
 struct word member_metadata(const struct group *g, const struct member *m);
 
 #endif

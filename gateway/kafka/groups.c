@@ -131,7 +131,7 @@ void groups_claimed(struct held_group *h, int fd)
 	pthread_cond_broadcast(&h->changed);
 }
 
-/* Others may have the group on the mount now. Closing may wait for the broker. */
+/* Releases the exclusive hold. Drops the lock, because close() may block on the broker. */
 static void give_back(struct groups *all, struct held_group *h)
 {
 	int fd = h->claim_fd;

@@ -1,6 +1,6 @@
 /*
- * The groups that have members here. One lock guards all of them: what it is held for is short, and
- * waiting lets it go.
+ * The table of groups that have members on this gateway. One lock guards all groups. It is held
+ * only briefly and is released while a thread waits.
  */
 #ifndef TOPICFS_KAFKA_GROUPS_H
 #define TOPICFS_KAFKA_GROUPS_H
@@ -11,7 +11,7 @@
 
 struct groups {
 	pthread_mutex_t lock;
-	struct held_group **v; /* owned, each too */
+	struct held_group **v; /* owns the array and its elements */
 	unsigned cnt, cap;
 	bool ends;
 };
@@ -19,28 +19,29 @@ struct groups {
 struct held_group {
 	struct group group;
 	char *name;		/* owned */
-	pthread_cond_t changed; /* somebody does not wait any more */
-	unsigned users;		/* threads that have it; without any it goes with its last member */
-	int claim_fd;		/* claim.h: the file that has it on the mount; -1: none */
-	bool is_claiming;	/* somebody is about to open or close that */
+	pthread_cond_t changed; /* a waiting thread may be able to continue */
+	unsigned users;		/* threads using the group; freed with no users and no members */
+	int claim_fd;		/* the exclusive hold on the mount (claim.h), or -1 */
+	bool is_claiming;	/* a thread is opening or closing claim_fd */
 };
 
 struct groups *groups_new(void);
 void groups_free(struct groups *all);
-/* Whoever waits is let go. */
+/* Wakes all waiting threads for shutdown. */
 void groups_end(struct groups *all);
 
-/* Takes the lock, and brings the group up to date. NULL without memory, and without the lock. */
+/* Takes the lock, finds or creates the group and applies its timeouts. If memory runs out, releases
+ * the lock and returns NULL. */
 struct held_group *groups_hold(struct groups *all, const char *name, int64_t *ret_now_ms);
-/* Tells the others that something has changed, and gives the lock back. */
+/* Wakes the group's waiting threads and releases the lock. */
 void groups_unhold(struct groups *all, struct held_group *h);
-/* The next one, from 0 on, as groups_hold(); NULL: there is none. */
+/* Like groups_hold(), for the group at index idx. Returns NULL past the end. */
 struct held_group *groups_hold_at(struct groups *all, unsigned idx);
-/* Whether the caller is to take the group on the mount, and to end that by groups_claimed(): one at
- * a time. False: that is done. */
+/* Returns true if the caller must acquire the exclusive hold and then call groups_claimed(). Only
+ * one thread does so at a time. Returns false if the group is already held. */
 bool groups_claim(struct groups *all, struct held_group *h);
 void groups_claimed(struct held_group *h, int fd);
-/* Waits as long as that member does. Gives the member, or NULL where it is gone. */
+/* Blocks while the member is waiting. Returns the member, or NULL if it was removed. */
 struct member *groups_wait(struct groups *all, struct held_group *h, const char *id);
 
 #endif

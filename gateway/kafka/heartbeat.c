@@ -1,6 +1,6 @@
 /*
- * ConsumerGroupHeartbeat: the one request by which a member of subscriber.h joins, tells what it
- * has, is told what it gets, and leaves.
+ * ConsumerGroupHeartbeat (KIP-848). A member uses this one request to join, report its partitions,
+ * receive its assignment and leave. See subscriber.h.
  */
 #include "gateway/kafka/claim.h"
 #include "gateway/kafka/limits.h"
@@ -10,14 +10,14 @@
 #include <errno.h>
 #include <unistd.h>
 
-/* What a member says in place of an epoch. */
+/* Member epochs with a special meaning. */
 enum { EPOCH_JOINS = 0, EPOCH_LEAVES = -1, EPOCH_COMES_BACK = -2 };
 
 struct beat {
 	char group[TOPIC_TEXT_LEN];
 	struct word id, instance;
 	int32_t epoch;
-	struct buf request; /* of `join`; empty: nothing has changed */
+	struct buf request; /* line for `join`; empty if the subscription is unchanged */
 	bool has_shares;
 	struct buf shares;
 	int error;
@@ -25,7 +25,7 @@ struct beat {
 
 /* ---- The request ---- */
 
-/* Whether it stays one word in a line of `join`. */
+/* Whether w has no whitespace, which would split it in a line for `join`. */
 static bool is_one_word(struct word w)
 {
 	for (size_t i = 0; i < w.len; i++)
@@ -108,7 +108,7 @@ static void in_beat(struct call *q, struct beat *b)
 		q->in.err = -ENOMEM;
 }
 
-/* ---- The answer ---- */
+/* ---- The response ---- */
 
 static void out_shares(struct call *q, const struct buf *shares)
 {
@@ -146,14 +146,14 @@ static void out_beat(struct call *q, const struct beat *b, const struct refusal 
 	out_tags(q);
 }
 
-/* ---- What it does ---- */
+/* ---- Handling ---- */
 
 static struct subscriber *join(struct call *q, struct beat *b, struct refusal *r)
 {
 	struct subscribers *all = q->kafka->subscribers;
 	struct subscriber *s = subscriber_get(q, b->group, b->id, &b->error);
 
-	/* He has lost what he had, and begins anew. */
+	/* A known member that rejoins has lost its partitions and starts from scratch. */
 	if (s)
 		subscriber_put(all, s, true);
 	else if (b->error != ERROR_UNKNOWN_MEMBER_ID)
@@ -178,7 +178,7 @@ static struct subscriber *go_on(struct call *q, struct beat *b, struct refusal *
 		b->error = ERROR_NOT_COORDINATOR;
 	if (!s || b->epoch < 0)
 		return s;
-	/* The last answer may have been lost. */
+	/* The previous epoch is accepted, because the last response may have been lost. */
 	*ret_is_again = b->epoch == s->epoch - 1;
 	if (b->epoch != s->epoch && !*ret_is_again)
 		b->error = ERROR_FENCED_MEMBER_EPOCH;

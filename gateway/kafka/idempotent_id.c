@@ -21,7 +21,7 @@ static struct {
 	atomic_uint failure_cnt; /* of reservations */
 } block = { .lock = PTHREAD_MUTEX_INITIALIZER };
 
-/* Returns 0 or an errno. EINVAL: the mount is of a release without the command. */
+/* Returns 0 or an errno. EINVAL means that the broker is too old to have the command. */
 static int read_unique(const struct mount *m, uint64_t *ret)
 {
 	static const char command[] = "unique\n", prefix[] = "number=";
@@ -51,7 +51,7 @@ static bool reserve_locked(const struct mount *m)
 	err = read_unique(m, &block.number);
 	if (!err)
 		block.left = BLOCK_LEN;
-	/* One random id. The next producer may find the mount upgraded. */
+	/* Fall back to one random ID. The broker may have been upgraded by the next request. */
 	if (err == EINVAL && getrandom(&block.number, sizeof(block.number), 0) > 0)
 		block.left = 1;
 	return block.left;

@@ -1,6 +1,4 @@
-/*
- * One connection's bytes, in the clear or by TLS.
- */
+/* The byte stream of one connection, in plaintext or over TLS. */
 #ifndef TOPICFS_KAFKA_LINK_H
 #define TOPICFS_KAFKA_LINK_H
 
@@ -10,20 +8,20 @@
 
 /* A certificate and its key. */
 struct tls;
-/* PEM files. NULL with a sentence. */
+/* Loads PEM files. Returns NULL on failure, with an error message in ret_why. */
 struct tls *tls_load(const char *cert, const char *key, char *ret_why, size_t why_len);
-/* Takes NULL. */
+/* Accepts NULL. */
 void tls_free(struct tls *t);
 
 struct link {
 	int fd;	       /* borrowed */
-	void *session; /* owned; NULL: in the clear */
+	void *session; /* owned; NULL for plaintext */
 };
 
-/* Greets the client by TLS, where t is not NULL. False with a sentence. */
+/* Performs the TLS handshake unless t is NULL. Returns false with an error message in *ret_why. */
 bool link_open(struct link *l, int fd, const struct tls *t, const char **ret_why);
 void link_close(struct link *l);
-/* As recv() and send(); they go on after signals. */
+/* Like recv() and send(), but they retry after EINTR. */
 ssize_t link_recv(struct link *l, void *data, size_t len);
 ssize_t link_send(struct link *l, const void *data, size_t len);
 

@@ -1,6 +1,7 @@
 /*
- * SASL/PLAIN: with --tokens a connection begins by the name of a user and his token, and has his
- * rights on the mount then. Whatever else it asks before that ends it.
+ * SASL/PLAIN authentication. With --tokens, a client must first send a user name and token. The
+ * connection then has that user's permissions on the mount. Any earlier request other than
+ * ApiVersions closes the connection.
  */
 #include "gateway/kafka/call.h"
 
@@ -21,7 +22,7 @@ void call_sasl_handshake(struct call *q)
 	out_str(q, MECHANISM);
 }
 
-/* What comes is: for whom | NUL | name | NUL | token. */
+/* The message is: authorization ID, NUL, user name, NUL, token. */
 static const struct user *find_user(const struct users *all, struct word sent)
 {
 	const char *name = sent.text ? memchr(sent.text, 0, sent.len) : NULL, *token;
@@ -55,7 +56,7 @@ void call_sasl_authenticate(struct call *q)
 	out_str(q, q->is_known ? NULL : "authentication failed: invalid user name or token");
 	out_bytes(q, NULL, 0);
 	if (q->version >= 1)
-		out_i64(q, 0); /* it does not end */
+		out_i64(q, 0); /* session lifetime: unlimited */
 	out_tags(q);
 }
 

@@ -1,7 +1,7 @@
 /*
- * `topicfs kafka`: a client of a mount, and nothing else, that lets Kafka's clients and tools use
- * it. The command `topicfs` starts this program, so that the broker has neither its code nor its
- * libraries.
+ * `topicfs kafka` serves a mount to Kafka clients and tools. It is an ordinary client of the mount.
+ * It is a separate program, started by the `topicfs` command, so that the broker contains neither
+ * its code nor its libraries.
  */
 #include "gateway/client/address.h"
 #include "gateway/client/program.h"
@@ -20,7 +20,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-/* How long calls that are under way in the mount may take at the end. */
+/* How long shutdown waits for in-flight calls on the mount. */
 #define STOP_S 8
 
 static const char help[] =
@@ -45,9 +45,9 @@ static const char help[] =
 	"  topicfs kafka --mount /mnt/topicfs &\n"
 	"  kcat -b 127.0.0.1:9092 -L\n";
 
-/* Where clients are told to come to; they may look up the host. */
+/* The advertised address. The host may be a name, which clients resolve. */
 struct advertised {
-	char host[256]; /* "": the address they came to */
+	char host[256]; /* "": the address that each client connected to */
 	int32_t port;
 };
 
@@ -76,7 +76,7 @@ static const struct program program = {
 	.take = take_advertised,
 };
 
-/* SIGTERM and SIGINT make a descriptor readable. */
+/* Returns a descriptor that becomes readable on SIGTERM or SIGINT. */
 static int catch_end(void)
 {
 	sigset_t ends;
@@ -88,8 +88,8 @@ static int catch_end(void)
 	return signalfd(-1, &ends, SFD_CLOEXEC);
 }
 
-/* By what other servers know this one. One that listens at every address has none of its own that
- * clients could be told, but its name is as good between servers. */
+/* Sets the address that identifies this gateway to other gateways. A wildcard address cannot be
+ * advertised to clients, but the host name still works as an identifier. */
 static void name_place(struct kafka *k, const struct program_options *o)
 {
 	char text[ADDRESS_TEXT_LEN], host[HOST_NAME_MAX + 1] = "";
@@ -139,8 +139,7 @@ static int run(struct kafka *k, const struct program_options *o, int fd)
 	address_print(&o->address, address);
 	fprintf(stderr, "topicfs kafka: ready: %s\n", address);
 	server_accept(s);
-	/* Whoever waits is answered; a call that the mount does not answer ends with the process.
-	 */
+	/* Wake all waiting requests. If a call on the mount hangs, the alarm kills the process. */
 	alarm(STOP_S);
 	groups_end(k->groups);
 	pthread_join(tender, NULL);

@@ -1,6 +1,4 @@
-/*
- * JoinGroup, SyncGroup, Heartbeat, LeaveGroup. What they do to a group stands in group.h.
- */
+/* JoinGroup, SyncGroup, Heartbeat and LeaveGroup. The state machine is in group.h. */
 #include "gateway/kafka/claim.h"
 
 #include <errno.h>
@@ -8,7 +6,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-/* Names and what belongs to each, as group.h has them. */
+/* Parses a name-value list into the encoding of group.h. */
 static void in_list(struct call *q, struct buf *out)
 {
 	for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--) {
@@ -21,7 +19,7 @@ static void in_list(struct call *q, struct buf *out)
 	}
 }
 
-/* Holds the group that a request is about. NULL with an error. */
+/* Checks permissions and locks the request's group. Returns NULL with the error in *ret_error. */
 static struct held_group *hold(struct call *q, struct word name, int64_t *ret_now_ms,
 			       int *ret_error)
 {
@@ -43,7 +41,7 @@ static struct held_group *hold(struct call *q, struct word name, int64_t *ret_no
 
 #define ID_LEN 300
 
-/* A name that nobody has had. */
+/* Generates a unique member ID. */
 static void make_id(struct call *q, char ret[ID_LEN])
 {
 	uint64_t chance[2] = { 0 };
@@ -71,11 +69,12 @@ static void out_members(struct call *q, const struct group *g, const struct memb
 	}
 }
 
-/* m: NULL where there is an error. */
+/* m is NULL on error. */
 static void out_joined(struct call *q, int error, const struct group *g, const struct member *m,
 		       const char *id)
 {
-	/* Who goes on with what it has is not asked to compute an assignment, also if it leads. */
+	/* A member that rejoins without a rebalance must not compute an assignment, even if it is
+	 * the leader. */
 	bool is_led = m && g->leader && (g->leader != m || g->state == GROUP_SYNCING);
 
 	if (q->version >= 2)
@@ -143,7 +142,8 @@ void call_join_group(struct call *q)
 	} else if (j.session_ms <= 0 || j.rebalance_ms < 0) {
 		out_joined(q, ERROR_INVALID_SESSION_TIMEOUT, NULL, NULL, id);
 	} else if (j.is_new && q->version >= 4 && !j.who.instance.text) {
-		/* He comes again with that id: whose answer was lost would be a member twice. */
+		/* The client retries with this ID. Otherwise a lost response would create a
+		 * duplicate member. */
 		out_joined(q, ERROR_MEMBER_ID_REQUIRED, NULL, NULL, id);
 	} else {
 		join(q, name, &j, id);
@@ -151,7 +151,7 @@ void call_join_group(struct call *q)
 	buf_fini(&protocols);
 }
 
-/* ---- The others ---- */
+/* ---- SyncGroup, Heartbeat, LeaveGroup ---- */
 
 static struct group_who in_who(struct call *q, int since)
 {
@@ -218,7 +218,7 @@ void call_sync_group(struct call *q)
 	int error;
 
 	if (q->version >= 5) {
-		in_text(q); /* type and protocol: the generation tells them */
+		in_text(q); /* protocol type and name: implied by the generation */
 		in_text(q);
 	}
 	buf_init(&assignments);

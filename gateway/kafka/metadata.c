@@ -1,7 +1,7 @@
 /*
- * Which topics there are, and where: a client sees the servers of nodes.h as its brokers. A
- * partition whose leader has none is led by the one that was asked, since any mount serves all of
- * them.
+ * Metadata, DescribeCluster and FindCoordinator. Clients see the gateways of nodes.h as brokers. If
+ * a partition's leader has no gateway, the responding gateway reports itself as the leader, because
+ * any mount can serve any partition.
  */
 #include "gateway/kafka/claim.h"
 #include "gateway/kafka/nodes.h"
@@ -12,7 +12,7 @@
 #include <errno.h>
 
 #define CLUSTER_NAME "topicfs"
-/* Of what is not said. */
+/* Authorized operations are not reported. */
 #define NO_OPERATIONS INT32_MIN
 
 static void out_replicas(struct call *q, const struct nodes *nodes, const struct topic_nodes *r)
@@ -83,7 +83,7 @@ static void out_all(struct call *q, const struct nodes *nodes)
 	struct topics all;
 
 	if (!topics_read(&q->kafka->mount, &all, &r)) {
-		/* Clients would take an empty list for the truth. */
+		/* Close the connection. Clients would believe an empty list. */
 		q->in.err = -ENOTCONN;
 		return;
 	}
@@ -106,11 +106,11 @@ static void out_named(struct call *q, const struct nodes *nodes, struct word nam
 		error = ERROR_INVALID_TOPIC;
 	} else if (!topic_read(m, text, &t, &r)) {
 		error = error_of(r.err);
-		/* Another client may have made it meanwhile. */
+		/* Another client may have created the topic concurrently. */
 		if (creates && r.err == ENOENT && (topic_make(m, text, &r) || r.err == EEXIST))
 			error = topic_read(m, text, &t, &r) ? ERROR_NONE : error_of(r.err);
-		/* The broker ends. A client that is told of no partitions drops those that it has,
-		 * and begins anew with them: it asks another server instead. */
+		/* The broker is stopping. A client that receives no partitions drops its positions
+		 * and starts over. Close the connection, so that it asks another gateway. */
 		else if (error == ERROR_NOT_LEADER || error == ERROR_REQUEST_TIMED_OUT)
 			q->in.err = -ENOTCONN;
 	}
@@ -118,7 +118,7 @@ static void out_named(struct call *q, const struct nodes *nodes, struct word nam
 	topic_fini(&t);
 }
 
-/* Of a topic that is asked for. False: by its id alone. */
+/* Parses a requested topic. Returns false if the topic is identified only by its ID. */
 static bool in_topic(struct call *q, struct word *ret_name, uint8_t ret_id[16])
 {
 	if (q->version >= 10)
@@ -138,7 +138,7 @@ static void out_unknown(struct call *q, const uint8_t id[16])
 	out_tags(q);
 }
 
-/* names: of all topics, which the first one reads. */
+/* names caches the list of all topics. The first call fills it. */
 static void out_by_id(struct call *q, const struct nodes *nodes, const uint8_t id[16],
 		      struct buf *names)
 {
@@ -179,17 +179,17 @@ static void out_brokers(struct call *q, const struct nodes *nodes)
 	if (q->version >= 2)
 		out_str(q, CLUSTER_NAME);
 	if (q->version >= 1)
-		out_i32(q, nodes->self); /* the controller: any mount takes what is for it */
+		out_i32(q, nodes->self); /* controller ID: any mount accepts admin requests */
 }
 
 void call_describe_cluster(struct call *q)
 {
 	struct nodes nodes;
 	int32_t cnt = 0;
-	int8_t type = 1; /* brokers; there are no controllers beside them */
+	int8_t type = 1; /* endpoint type: brokers; there are no separate controllers */
 	struct node n;
 
-	in_i8(q); /* whether what the client may do is asked for */
+	in_i8(q); /* whether to include authorized operations */
 	if (q->version >= 1)
 		type = in_i8(q);
 	out_i32(q, 0);
@@ -208,7 +208,7 @@ void call_describe_cluster(struct call *q)
 			continue;
 		out_node(q, &n, true);
 		if (q->version >= 2)
-			out_i8(q, 0); /* it is not fenced */
+			out_i8(q, 0); /* not fenced */
 		out_tags(q);
 	}
 	nodes_fini(&nodes);
@@ -216,7 +216,7 @@ void call_describe_cluster(struct call *q)
 	out_tags(q);
 }
 
-/* The topics that are asked for; they are read a second time, now that all behind them is known. */
+/* Writes the requested topics. This is the second pass, after the later fields have been parsed. */
 static void out_asked(struct call *q, struct call *asked, const struct nodes *nodes, int32_t cnt,
 		      bool creates)
 {

@@ -5,13 +5,13 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* Numbers of servers that stand with no broker: no broker has one so large. */
+/* Base of the node IDs of unregistered gateways. No broker has an ID this large. */
 #define OTHER_ID (1U << 30)
 
-/* Stands behind the place of a server that has ended, for as long as the broker tells it. */
+/* Suffix of the address of a gateway that has exited, for as long as the broker still lists it. */
 #define ENDED ",ended"
 
-/* Of a broker's line. */
+/* Gets the gateway address from a line of cluster/brokers. */
 static struct word place_of(struct word line, bool *ret_is_down)
 {
 	struct word place = text_value(line, "kafka");
@@ -83,8 +83,7 @@ int32_t nodes_id(const struct nodes *all, struct word place)
 	return other_id(place);
 }
 
-/* Each takes part with a number of its own for each group: so one that comes or goes moves only its
- * groups. */
+/* Rendezvous hashing: if a gateway joins or leaves, only its own groups move. */
 struct node nodes_choose(const struct nodes *all, const char *group)
 {
 	struct node n, best = { 0 };
@@ -101,7 +100,7 @@ struct node nodes_choose(const struct nodes *all, const char *group)
 	return best;
 }
 
-/* This server alone, where the client has found it. */
+/* Lists only this gateway, at the address that the client used. */
 static void only_self(struct call *q, struct nodes *ret)
 {
 	char place[512];
@@ -115,9 +114,9 @@ static void only_self(struct call *q, struct nodes *ret)
 }
 
 /*
- * Whether a client must get its metadata from another broker. A rejoining broker has only what it
- * saved before its start. Without a quorum the metadata is good enough for reading old records, but
- * it would lead a client that was just sent away straight back here.
+ * Whether a client must get its metadata from another broker. A rejoining broker has only the
+ * metadata that it saved before it restarted. Without a quorum the metadata is good enough for
+ * reading old records, but it would send a client that just got NOT_LEADER straight back here.
  */
 static bool is_outdated(const struct kafka *k, bool was_sent_away)
 {
@@ -135,8 +134,8 @@ static bool is_outdated(const struct kafka *k, bool was_sent_away)
 	return ret;
 }
 
-/* False: they cannot be read, or this one has stood there, and is about to again: its broker has
- * begun anew. */
+/* Returns false if the list cannot be read, or if this gateway's broker has restarted and the
+ * gateway has not registered again yet. */
 static bool read_all(const struct kafka *k, struct nodes *ret)
 {
 	struct refusal r = { 0 };
@@ -173,7 +172,8 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 
 void nodes_read(struct call *q, struct nodes *ret)
 {
-	/* A client that was told of this one alone would not find the others again. */
+	/* Close the connection. A client that learned only of this gateway would never find the
+	 * others again. */
 	if (!read_all(q->kafka, ret) || is_outdated(q->kafka, q->taps->was_sent_away))
 		q->in.err = -ENOTCONN;
 	q->taps->was_sent_away = false;
@@ -204,8 +204,8 @@ void out_place(struct call *q, struct word place)
 	out_i32(q, (int32_t)word_uint(port));
 }
 
-/* The number of the broker in whose line this server stands; 0: none. *ret_is_taken: another one
- * has its place there. */
+/* Returns the node ID of the broker that this gateway is registered with, or 0. Sets *ret_is_taken
+ * if another gateway has replaced it there. */
 static int32_t find_self(const struct kafka *k, const struct buf *brokers, bool *ret_is_taken)
 {
 	struct word line;
@@ -247,7 +247,7 @@ void nodes_tell(struct kafka *k, bool ends)
 	bool is_taken;
 	int32_t self = look(k, &is_taken);
 
-	/* Who came last has the broker's place, until he ends. */
+	/* The gateway that registered last keeps the broker's slot until it exits. */
 	if (!k->is_placed || (!self && (ends || is_taken)))
 		return;
 	buf_init(&line);

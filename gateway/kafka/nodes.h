@@ -1,12 +1,15 @@
 /*
- * The servers that clients are told of. Each `topicfs kafka` says in cluster/control where it is,
- * again and again, and cluster/brokers shows that to all: so leaders are named as they are, and the
- * members of a group come to one server. One that does not stand there (it may not, another one of
- * its broker does, or it has no address of its own) names itself alone, as the leader of
- * everything: any mount serves any partition.
+ * The gateways that are advertised to clients as brokers. Each `topicfs kafka` periodically
+ * registers its address through cluster/control, and cluster/brokers lists the addresses. Clients
+ * therefore see the real leaders, and all members of a group reach the same gateway.
  *
- * One that has ended, or whose broker is down, stays among them for some seconds, without a leader
- * or a group: librdkafka 2.16 waits for ever for a group's server that it is not told of any more.
+ * A gateway is unregistered if it lacks the permission, if another gateway is registered with its
+ * broker, or if it listens on a wildcard address. It then advertises only itself, as the leader of
+ * every partition. This works because any mount can serve any partition.
+ *
+ * A gateway that has exited, or whose broker is down, stays listed for a few seconds but leads no
+ * partitions and coordinates no groups. librdkafka 2.16 waits forever for a group coordinator that
+ * disappears from the metadata.
  */
 #ifndef TOPICFS_KAFKA_NODES_H
 #define TOPICFS_KAFKA_NODES_H
@@ -16,36 +19,37 @@
 struct node {
 	int32_t id;
 	struct word place; /* HOST:PORT */
-	bool is_down;	   /* or its broker is, since a moment ago */
+	bool is_down;	   /* the gateway or its broker went down recently */
 };
 
 struct nodes {
-	struct buf text; /* a line for each: number and place, and perhaps " down" */
+	struct buf text; /* one line per gateway: "ID HOST:PORT", optionally " down" */
 	struct buf down; /* the node IDs (int32_t) of the brokers that are down */
 	int32_t self;
-	bool is_alone; /* it stands in no broker's line */
+	bool is_alone; /* this gateway is unregistered */
 };
 
-/* Those of now, this one among them. */
+/* Reads the current gateways, including this one. */
 void nodes_read(struct call *q, struct nodes *ret);
-/* The same for no call. False: they cannot be read, or this one does not stand there. */
+/* Like nodes_read(), outside a request. Returns false if the list cannot be read or this gateway is
+ * unregistered. */
 MUST_CHECK bool nodes_look(const struct kafka *k, struct nodes *ret);
 void nodes_fini(struct nodes *all);
-/* The next one, from *pos 0 on. False at the end. */
+/* Iterates over the gateways, starting with *pos at 0. Returns false at the end. */
 bool nodes_next(const struct nodes *all, size_t *pos, struct node *ret);
-/* And is not down. */
+/* Whether the gateway is listed and not down. */
 bool nodes_has(const struct nodes *all, int32_t id);
 bool nodes_is_broker_down(const struct nodes *all, int32_t id);
 struct node nodes_self(const struct nodes *all);
-/* Who stands there, whether or not he is among them. */
+/* The node ID of the gateway at this address, whether or not it is listed. */
 int32_t nodes_id(const struct nodes *all, struct word place);
-/* Who has the members of a group that has none yet. */
+/* Chooses the coordinator for a group that has no members yet. */
 struct node nodes_choose(const struct nodes *all, const char *group);
-/* Host and port. */
+/* Writes HOST:PORT as a host and a port field. */
 void out_place(struct call *q, struct word place);
 
-/* Tells everybody where this server is; or, at its end, that it is not there any more. Of one
- * thread. */
+/* Registers this gateway's address or, if `ends` is set, announces its shutdown. Not
+ * thread-safe. */
 void nodes_tell(struct kafka *k, bool ends);
 
 #endif

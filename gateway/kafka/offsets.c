@@ -1,7 +1,7 @@
 /*
- * ListOffsets: where a partition begins and ends, and which record is the first of a time.
- * OffsetForLeaderEpoch: where the records of a leader end. By that a consumer finds out, after a
- * change of the leader, whether the log still has what it was given.
+ * ListOffsets returns a partition's start or end offset, or the first offset at a given time.
+ * OffsetForLeaderEpoch returns the end offset of a leader epoch. A consumer uses it after a leader
+ * change to detect log truncation.
  */
 #include "gateway/kafka/topic.h"
 
@@ -14,10 +14,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* What a client asks for in place of a time. */
+/* Timestamps with a special meaning. */
 enum { LATEST = -1, EARLIEST = -2 };
 
-/* Later ones cannot be written as a date, and no record has them. */
+/* Later times cannot be formatted as a date, and no record has them. */
 #define YEAR_9999_MS 253402300799999
 
 struct found {
@@ -25,7 +25,8 @@ struct found {
 	int32_t epoch;
 };
 
-/* The head of the batch that such a name begins with. *ret_is_there: there is one. */
+/* Reads the header of the first batch at the position `from`. Sets *ret_is_there if there is
+ * one. */
 static int read_head(struct call *q, const char *topic, int32_t partition, const char *from,
 		     uint8_t ret[RECORD_WIRE_HEAD_LEN], bool *ret_is_there)
 {
@@ -45,7 +46,8 @@ static int read_head(struct call *q, const char *topic, int32_t partition, const
 	return error;
 }
 
-/* The first record of that time or later: its batch begins with it. */
+/* Finds the first record at or after that time. The stream's first batch starts with that
+ * record. */
 static int find_time(struct call *q, const char *topic, int32_t partition, int64_t ts_ms,
 		     struct found *ret)
 {
@@ -87,7 +89,7 @@ static int find(struct call *q, const struct topic *t, int32_t partition, int64_
 	return ERROR_NONE;
 }
 
-/* The next topic of the request, and how many partitions of it follow. */
+/* Parses and echoes the request's next topic and partition count, and reads the topic's status. */
 static int in_topic(struct call *q, struct topic *ret, int32_t *ret_cnt)
 {
 	struct word name = in_text(q);
@@ -140,7 +142,7 @@ void call_list_offsets(struct call *q)
 {
 	int32_t cnt;
 
-	in_i32(q); /* replica */
+	in_i32(q); /* replica ID */
 	if (q->version >= 2)
 		in_i8(q); /* isolation level */
 	if (q->version >= 2)
@@ -153,10 +155,10 @@ void call_list_offsets(struct call *q)
 	out_tags(q);
 }
 
-/* ---- Leaders ---- */
+/* ---- OffsetForLeaderEpoch ---- */
 
-/* Where what follows that epoch begins: the epochs of a log only rise. Gives the last one that has
- * records before that, too. */
+/* Finds the first offset with a later epoch, by binary search, since epochs never decrease along a
+ * log. Also returns the last epoch that has records before that offset. */
 static int find_end(struct call *q, const struct topic *t, const struct topic_part *p,
 		    int32_t epoch, struct found *ret)
 {
@@ -188,8 +190,8 @@ static int find_end(struct call *q, const struct topic *t, const struct topic_pa
 	return ERROR_NONE;
 }
 
-/* A new leader may not know yet that all it has is committed, and its mount shows less than that of
- * the one before: but who asks for a file's size waits until that is sure. */
+/* A new leader's high watermark can briefly be lower than the previous leader's. fstat() waits
+ * until it has caught up, so call that before reading the end offset. */
 static int find_log_end(struct call *q, const struct topic *t, int32_t partition, int64_t *ret)
 {
 	const struct mount *m = &q->kafka->mount;
@@ -261,7 +263,7 @@ void call_epoch_ends(struct call *q)
 	int32_t cnt;
 
 	if (q->version >= 3)
-		in_i32(q); /* replica */
+		in_i32(q); /* replica ID */
 	out_i32(q, 0);
 	cnt = in_cnt(q);
 	out_cnt(q, cnt);

@@ -1,7 +1,7 @@
 /*
- * Produce. The batch of each partition is unpacked and written to the partition's file in the
+ * Produce. The batch of each partition is decompressed and written to the partition's file in the
  * mount, where it becomes one atomic append. The partition leader checks the sequence numbers of
- * idempotent producers. Nothing that this file remembers decides whether a record is stored.
+ * idempotent producers. No state in this file decides whether a record is stored.
  */
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/tap.h"
@@ -22,7 +22,7 @@
 struct outcome {
 	int error;
 	int64_t offset;
-	struct refusal refusal; /* its sentence is told to newer clients */
+	struct refusal refusal; /* newer clients receive its message */
 };
 
 static void fail(struct outcome *o, int error, const char *sentence)
@@ -33,7 +33,7 @@ static void fail(struct outcome *o, int error, const char *sentence)
 
 /* ---- The mount ---- */
 
-/* The offset that the answer of a write has. */
+/* Reads the base offset from the acknowledgement of a write. */
 static bool read_answer(int fd, int64_t *ret_offset)
 {
 	static const char name[] = "\"offset\":";
@@ -56,8 +56,8 @@ static int why_refused(const struct call *q, const struct tap *t, int err)
 			       : error_of(err);
 }
 
-/* The kernel would split a longer write by itself, but it would hide the errno of a later piece
- * behind a short count. */
+/* The kernel would split a longer write automatically, but it would return a short count instead of
+ * the errno of a later piece. */
 static bool write_pieces(int fd, const uint8_t *data, size_t len)
 {
 	for (size_t pos = 0; pos < len;) {
@@ -76,7 +76,7 @@ static void write_batch(struct call *q, struct tap *t, const void *data, size_t 
 			struct outcome *o)
 {
 	const struct mount *m = &q->kafka->mount;
-	/* It has no offset before its transaction is committed. */
+	/* A transactional batch has no offset until the commit. */
 	bool is_new = t->write_fd < 0, waits = *t->transaction, is_written;
 	char path[SESSION_TEXT_LEN + TOPIC_TEXT_LEN + 48];
 	int64_t begin_ms = mount_now_ms();
@@ -154,7 +154,7 @@ static void store_batch(struct call *q, struct tap *t, const struct wire_batch *
 
 /* ---- Pipelined batches of idempotent producers ---- */
 
-/* What stands before the topics. Whether an answer is wanted. */
+/* Parses the fields before the topics. Returns whether the client wants a response. */
 static bool in_head(struct call *q)
 {
 	bool is_wanted;
@@ -163,7 +163,7 @@ static bool in_head(struct call *q)
 	if (q->version >= 3)
 		q->transaction = in_text(q);
 	is_wanted = in_i16(q);
-	in_i32(q); /* how long replicas may take: the topic's `acks` decides */
+	in_i32(q); /* timeout: the topic's `acks` decides instead */
 	return is_wanted;
 }
 
@@ -173,8 +173,8 @@ static bool is_small(const struct wire_batch *b)
 	return b->len <= ATOMIC_WRITE_MAX / 2 && !(b->attributes & WIRE_COMPRESSION);
 }
 
-/* The next request's batch, where that is all that it asks for, and of the same partition. Cuts the
- * request off *later. */
+/* Removes the next request from *later. Returns true if that request contains only one small batch
+ * for the same partition. */
 static bool next_batch(const struct call *q, const struct tap *t, struct word *later,
 		       struct wire_batch *ret, struct word *ret_bytes)
 {
@@ -352,13 +352,13 @@ static void produce_part(struct call *q, struct word name)
 	out_error(q, o.error);
 	out_i64(q, o.error ? -1 : o.offset);
 	if (q->version >= 2)
-		out_i64(q, -1); /* the time of the append, where that counts */
+		out_i64(q, -1); /* log append time: not reported */
 	/* A lower bound on the log start offset. With -1, the Java client would retry a batch of an
 	 * unknown producer forever. */
 	if (q->version >= 5)
 		out_i64(q, o.error && o.error != ERROR_UNKNOWN_PRODUCER_ID ? -1 : 0);
 	if (q->version >= 8) {
-		out_cnt(q, 0); /* bad records one by one */
+		out_cnt(q, 0); /* per-record errors */
 		out_str(q, o.error ? o.refusal.detail : NULL);
 	}
 	out_tags(q);

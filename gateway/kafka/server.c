@@ -19,9 +19,9 @@
 
 struct server {
 	struct kafka *kafka; /* borrowed */
-	struct tls *tls;     /* owned; NULL: in the clear */
+	struct tls *tls;     /* owned; NULL for plaintext */
 	int fd;
-	pthread_mutex_t lock; /* guards what follows */
+	pthread_mutex_t lock; /* guards the fields below */
 	pthread_cond_t gone;
 	struct list conns;
 	unsigned conn_cnt;
@@ -31,12 +31,12 @@ struct conn {
 	struct list link;
 	struct server *server;
 	int fd;
-	char peer[ADDRESS_TEXT_LEN], own[ADDRESS_TEXT_LEN]; /* both ends */
+	char peer[ADDRESS_TEXT_LEN], own[ADDRESS_TEXT_LEN]; /* remote and local address */
 };
 
 /* ---- One connection ---- */
 
-/* What has come, and how much of it was dealt with: clients send on before they are answered. */
+/* Received bytes, and how many have been processed. Clients pipeline their requests. */
 struct input {
 	struct buf data;
 	size_t pos;
@@ -47,8 +47,8 @@ static size_t input_len(const struct input *in)
 	return in->data.len - in->pos;
 }
 
-/* Waits until so many bytes are there. Memory grows with what has come, not with what was
- * announced. */
+/* Waits until len bytes are buffered. The buffer grows with the data received, not with the
+ * declared length. */
 static bool receive(struct link *l, struct input *in, size_t len)
 {
 	struct buf *b = &in->data;
@@ -81,7 +81,7 @@ static size_t announced_len(const struct input *in)
 	return be32toh(len);
 }
 
-/* The next request, which stays until the one behind it is received. */
+/* Receives the next request. It stays valid until the next call. */
 static bool receive_request(struct link *l, struct input *in, uint32_t max, struct word *ret)
 {
 	size_t len;
@@ -109,7 +109,7 @@ static bool send_answers(struct link *l, struct buf *out)
 	return true;
 }
 
-/* One request, whose answer is put behind those that are there. */
+/* Handles one request and appends its response to the output buffer. */
 static bool answer(struct call *q, struct word request)
 {
 	size_t begin = q->out->len;
@@ -127,14 +127,14 @@ static bool answer(struct call *q, struct word request)
 	return true;
 }
 
-/* What one large request took is not kept for all small ones behind it. */
+/* Frees a buffer that a large request has grown, so that it is not kept for later small ones. */
 static void trim(struct buf *b)
 {
 	if (b->cap > KAFKA_KEPT_BYTES)
 		buf_fini(b);
 }
 
-/* Why a connection is closed that somebody may wonder about. */
+/* Logs why a connection is being closed, unless the reason is an unavailable broker. */
 static void say_closed(const struct call *q)
 {
 	if (q->in.err == -EACCES)
@@ -171,7 +171,7 @@ static void serve(struct conn *c, struct link *l)
 			say_closed(&q);
 			break;
 		}
-		/* What is done already is answered in one piece. */
+		/* Send the responses to requests that were stored together in one write. */
 		if (q.ahead_cnt) {
 			q.ahead_cnt--;
 			continue;
@@ -255,7 +255,7 @@ static void conn_start(struct server *s, int fd, const struct sockaddr_storage *
 	free(c);
 }
 
-/* ---- All of them ---- */
+/* ---- The server ---- */
 
 void server_accept(struct server *s)
 {

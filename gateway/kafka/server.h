@@ -1,6 +1,6 @@
 /*
- * Connections: each has a thread, which answers one request after the other, as Kafka does, and
- * may wait in the mount.
+ * Accepts connections. Each has a thread that handles requests in order, as Kafka does, and may
+ * block in the mount.
  */
 #ifndef TOPICFS_KAFKA_SERVER_H
 #define TOPICFS_KAFKA_SERVER_H
@@ -10,12 +10,13 @@
 
 struct server;
 
-/* Takes fd, on which it listens. NULL with a sentence. */
+/* Takes ownership of the listening socket fd. Returns NULL on failure, with an error message in
+ * ret_why. */
 struct server *server_start(struct kafka *k, const struct program_options *o, int fd, char *ret_why,
 			    size_t why_len);
-/* Takes connections until k->quit_fd is readable. */
+/* Accepts connections until k->quit_fd is readable. */
 void server_accept(struct server *s);
-/* Returns when the last of them has ended. Frees s. */
+/* Closes all connections, waits for their threads and frees s. */
 void server_stop(struct server *s);
 
 #endif

@@ -15,7 +15,7 @@
 
 struct subscribers {
 	pthread_mutex_t lock;
-	struct subscriber **v; /* owned, each too */
+	struct subscriber **v; /* owns the array and its elements */
 	unsigned cnt, cap;
 };
 
@@ -28,7 +28,7 @@ struct subscribers *subscribers_new(void)
 	return all;
 }
 
-/* Leaves, too. */
+/* Closing the file also leaves the group. */
 static void subscriber_free(struct subscriber *s)
 {
 	if (s->fd >= 0)
@@ -52,7 +52,7 @@ void subscribers_free(struct subscribers *all)
 	free(all);
 }
 
-/* Out of the table; the lock is held. */
+/* Removes the member from the table. The caller holds the lock. */
 static void take_out(struct subscribers *all, const struct subscriber *s)
 {
 	unsigned i = 0;
@@ -62,7 +62,7 @@ static void take_out(struct subscribers *all, const struct subscriber *s)
 	all->v[i] = all->v[--all->cnt];
 }
 
-/* nodes: NULL where this server stands alone. */
+/* nodes is NULL if this gateway is unregistered. */
 static bool is_over(const struct subscriber *s, const struct nodes *nodes)
 {
 	struct node n = { 0 };
@@ -112,7 +112,7 @@ struct subscriber *subscriber_get(const struct call *q, const char *group, struc
 
 	pthread_mutex_lock(&all->lock);
 	s = find(all, group, id);
-	/* A request that came before on another connection is not done yet. */
+	/* is_busy means that an earlier request on another connection is still in flight. */
 	*ret_error = !s			  ? ERROR_UNKNOWN_MEMBER_ID
 		     : s->user != q->user ? ERROR_GROUP_AUTHORIZATION_FAILED
 		     : s->is_busy	  ? ERROR_COORDINATOR_NOT_AVAILABLE
@@ -163,7 +163,7 @@ bool subscriber_name(struct subscribers *all, const char *group, struct word id,
 
 /* ---- Joining ---- */
 
-/* Another member is that instance, and has not said that it goes. */
+/* Whether another member has this instance ID and has not left. */
 static bool is_taken(struct subscribers *all, const char *group, struct word instance)
 {
 	bool taken = false;
@@ -216,7 +216,7 @@ int subscriber_ask(struct subscriber *s, const struct mount *m, const struct buf
 						     : error_of_group(r->err);
 }
 
-/* The group is made where it is missing. */
+/* Creates the group if it does not exist. */
 static int open_join(const struct mount *m, const char *group, struct refusal *r)
 {
 	int flags = O_RDWR | O_NONBLOCK, fd = mount_open(m, flags, r, "groups/%s/join", group);
@@ -264,7 +264,7 @@ static int by_bytes(const void *a, const void *b)
 	return memcmp(a, b, SHARE_LEN);
 }
 
-/* Each is there once then. */
+/* Sorts the partitions and removes duplicates. */
 static void sort(struct buf *shares)
 {
 	size_t len = MIN(shares->len, (size_t)SHARE_LEN);
@@ -283,14 +283,15 @@ static void sort(struct buf *shares)
 
 void subscriber_own(struct subscriber *s, int32_t epoch, struct buf *shares)
 {
-	/* He has not seen the last assignment yet, and may have taken something of those before. */
+	/* A client with an older epoch may since have acquired partitions from later assignments,
+	 * so those are kept. */
 	if (epoch == s->epoch)
 		buf_reset(&s->owned);
 	buf_put(&s->owned, shares->data, shares->len);
 	sort(&s->owned);
 }
 
-/* Whether he has nothing but what he was told last. */
+/* Whether the client owns only partitions of its last assignment. */
 static bool is_released(const struct subscriber *s)
 {
 	for (size_t pos = 0; pos < s->owned.len; pos += SHARE_LEN)
@@ -300,7 +301,7 @@ static bool is_released(const struct subscriber *s)
 	return true;
 }
 
-/* One topic of an assignment, {"topic":"orders","partitions":[0,1]}. */
+/* Parses one topic of an assignment: {"topic":"orders","partitions":[0,1]}. */
 static void take_topic(struct scan *text, struct buf *ret)
 {
 	uint8_t share[SHARE_LEN] = { 0 };
@@ -330,7 +331,7 @@ static void take_topic(struct scan *text, struct buf *ret)
 	}
 }
 
-/* A line of `join`. */
+/* Applies a line from `join`. */
 static bool take_line(struct subscribers *all, struct subscriber *s, const struct buf *line)
 {
 	struct scan_value name, value, member = { 0 };
@@ -360,7 +361,7 @@ static bool take_line(struct subscribers *all, struct subscriber *s, const struc
 	return scan_end(&text) && !buf_err(&s->shares) && !buf_err(&s->owned);
 }
 
-/* All of a line; EAGAIN: there is none. */
+/* Reads a whole line. Returns 0 or an errno, which is EAGAIN if no line is available. */
 static int read_line(int fd, struct buf *ret)
 {
 	do {
@@ -382,7 +383,7 @@ int subscriber_step(struct subscribers *all, struct subscriber *s, int wait_ms, 
 	int err;
 
 	*ret_is_new = false;
-	/* An empty line is a sign of life. */
+	/* An empty line is a heartbeat. */
 	if (!is_released(s))
 		return write(s->fd, "\n", 1) == 1 ? ERROR_NONE : ERROR_FENCED_MEMBER_EPOCH;
 	buf_init(&line);

@@ -77,7 +77,8 @@ struct tap *tap_get(struct taps *all, struct word transaction, const char *topic
 {
 	struct tap *t;
 
-	/* Clients name their partitions in the same order each time. */
+	/* Clients list their partitions in the same order each time, so start after the last
+	 * hit. */
 	for (unsigned i = 0; i < all->cnt; i++) {
 		unsigned at = (all->last + 1 + i) % all->cnt;
 

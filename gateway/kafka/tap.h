@@ -1,17 +1,17 @@
 /*
- * What a connection has open of a partition: between two requests of a client, its streams stay
- * where they stand.
+ * A connection's open partitions ("taps"). Their files stay open and keep their positions between
+ * requests.
  */
 #ifndef TOPICFS_KAFKA_TAP_H
 #define TOPICFS_KAFKA_TAP_H
 
 #include "gateway/kafka/call.h"
 
-/* The one of that partition, and of that session of transactions/ (empty: of none), which is made
- * where it is missing. NULL without memory. It stays until KAFKA_TAPS_MAX others were asked for. */
+/* Finds or creates the tap for a partition and a session in transactions/ (empty for none). Returns
+ * NULL if out of memory. A tap may be evicted once the connection has KAFKA_TAPS_MAX taps. */
 struct tap *tap_get(struct taps *all, struct word transaction, const char *topic,
 		    int32_t partition);
-/* Closes its files. */
+/* Closes the tap's files. */
 void tap_reset(struct tap *t);
 void taps_fini(struct taps *all);
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Numbers with commas between. */
+/* Parses a comma-separated list of node IDs. */
 static struct topic_nodes take_nodes(struct word list)
 {
 	struct topic_nodes nodes = { 0 };
@@ -30,12 +30,12 @@ static enum topic_state take_state(struct word name)
 	return word_is(name, "offline") ? TOPIC_OFFLINE : TOPIC_STALE;
 }
 
-/* One line of a status. */
+/* Adds the partition that a status line describes. */
 static bool put_part(struct topic *t, struct word line)
 {
 	struct topic_part *parts = t->parts;
 
-	/* Grows at each power of two. */
+	/* The array doubles whenever the count is a power of two. */
 	if (!(t->cnt & (t->cnt - 1)))
 		parts = reallocarray(parts, t->cnt ? 2 * (size_t)t->cnt : 1, sizeof(*parts));
 	if (!parts)
@@ -82,7 +82,7 @@ void topic_fini(struct topic *t)
 void topic_id(struct word name, uint8_t ret[16])
 {
 	for (uint64_t i = 0; i < 2; i++) {
-		uint64_t h = hash_xxh3_seed(name.text, name.len, i) | 1; /* 0 is no id */
+		uint64_t h = hash_xxh3_seed(name.text, name.len, i) | 1; /* 0 is not a valid ID */
 
 		memcpy(ret + i * 8, &h, 8);
 	}
@@ -95,7 +95,7 @@ bool topic_make(const struct mount *m, const char *name, struct refusal *r)
 
 const struct topic_part *topic_part(const struct topic *t, int32_t number)
 {
-	/* All are there but where a log cannot be opened. */
+	/* The index equals the partition number unless a log could not be opened. */
 	if (number >= 0 && number < t->cnt && t->parts[number].number == number)
 		return &t->parts[number];
 	for (int32_t i = 0; i < t->cnt; i++)

@@ -1,12 +1,10 @@
-/*
- * What the mount says of topics: their partitions, and from where to where their logs go.
- */
+/* Reads topic metadata from the mount: partitions, replicas, and start and end offsets. */
 #ifndef TOPICFS_KAFKA_TOPIC_H
 #define TOPICFS_KAFKA_TOPIC_H
 
 #include "gateway/kafka/call.h"
 
-/* Brokers by their numbers. */
+/* A list of node IDs. */
 struct topic_nodes {
 	int32_t v[REPLICA_MAX];
 	int32_t cnt;
@@ -34,17 +32,17 @@ struct topics {
 	int32_t cnt;
 };
 
-/* One topic. False with a refusal. */
+/* Reads one topic. Returns false with the error in *r. */
 MUST_CHECK bool topic_read(const struct mount *m, const char *name, struct topic *ret,
 			   struct refusal *r);
 void topic_fini(struct topic *t);
-/* Clients know topics by an id, too, which is made of the name here. */
+/* Derives Kafka's topic ID from the topic's name. */
 void topic_id(struct word name, uint8_t ret[16]);
-/* Makes it with the broker's own settings. */
+/* Creates a topic with the broker's default settings. */
 MUST_CHECK bool topic_make(const struct mount *m, const char *name, struct refusal *r);
-/* NULL: it has no such partition. */
+/* Returns NULL if the topic has no such partition. */
 const struct topic_part *topic_part(const struct topic *t, int32_t number);
-/* All that there are. */
+/* Reads all topics. */
 MUST_CHECK bool topics_read(const struct mount *m, struct topics *ret, struct refusal *r);
 void topics_fini(struct topics *all);
 

@@ -1,6 +1,4 @@
-/*
- * The calls of transactional producers, and the numbers of all that are idempotent.
- */
+/* The requests of transactional producers, and InitProducerId for all idempotent producers. */
 #include "gateway/kafka/groups.h"
 #include "gateway/kafka/idempotent_id.h"
 #include "gateway/kafka/transaction.h"
@@ -25,17 +23,17 @@ void call_init_producer_id(struct call *q)
 	out_i32(q, 0);
 	out_error(q, error);
 	out_i64(q, error ? -1 : id);
-	out_i16(q, 0); /* a new id takes the place of a new epoch */
+	out_i16(q, 0); /* the epoch: a producer gets a new ID instead */
 	out_tags(q);
 }
 
-/* Who asks, and whether there is a transaction for it from now on. */
+/* Parses the producer's identity and begins a transaction if none is open. */
 static int in_producer(struct call *q, bool is_for_offsets)
 {
 	struct word id = in_text(q);
 	int64_t producer = in_i64(q);
 
-	in_i16(q); /* the epoch: each session has a number of its own */
+	in_i16(q); /* the epoch: unused, since each session has its own producer ID */
 	return q->in.err ? ERROR_INVALID_REQUEST
 			 : transaction_begin(q, id, producer, is_for_offsets);
 }

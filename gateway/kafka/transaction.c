@@ -29,19 +29,19 @@ enum notice { NOTICE_NONE, NOTICE_SENT, NOTICE_DEFERRED };
 
 struct transaction {
 	char id[TOPIC_TEXT_LEN];
-	int64_t producer, before; /* before: what the same producer was until then; -1: it is new */
-	int fd;			  /* its `control` */
+	int64_t producer, before; /* before: the previous producer ID, or -1 */
+	int fd;			  /* its `control` file */
 	int32_t timeout_ms;
-	uint64_t used;		 /* when it was asked for last, in calls */
+	uint64_t used;		 /* value of `calls` at the last use */
 	const struct user *user; /* who opened `fd` */
 	enum phase phase;
-	atomic_bool is_lost;  /* `fd` and `phase` are of no use; get() does not wait for `lock` */
+	atomic_bool is_lost;  /* `fd` and `phase` are invalid; get() reads this without `lock` */
 	pthread_mutex_t lock; /* guards `phase`, and is held during a command */
 	/* Guarded by the table's lock. The session may have been another gateway's. */
 	enum notice notice;
 	int64_t notified; /* the producer that `notice` is about */
 	unsigned users;
-	bool is_gone; /* out of the table */
+	bool is_gone; /* removed from the table */
 };
 
 struct transactions {
@@ -100,7 +100,7 @@ static struct transaction *find(struct transactions *all, const char *id)
 	return NULL;
 }
 
-/* Without users it ends at once, else with the last of them. */
+/* Drops a reference. The last reference to a removed session frees it. */
 static void put(struct transactions *all, struct transaction *t)
 {
 	bool is_last;
@@ -122,7 +122,7 @@ static void take_out(struct transactions *all, struct transaction *t)
 	t->is_gone = true;
 }
 
-/* Takes the place of the one of that id, or of the longest unused where there are too many. */
+/* Adds a session. It replaces the one with the same ID, or evicts another if the table is full. */
 static void add(struct transactions *all, struct transaction *t)
 {
 	struct transaction *old;
@@ -195,7 +195,7 @@ static enum notice get_notice(struct transactions *all, const char *id, int64_t 
 	return notice;
 }
 
-/* ---- What the mount knows ---- */
+/* ---- State on the mount ---- */
 
 bool transaction_session(struct word id, int64_t producer, char ret[SESSION_TEXT_LEN])
 {
@@ -215,7 +215,7 @@ static int error_of_id(int err)
 		       : ERROR_COORDINATOR_NOT_AVAILABLE;
 }
 
-/* The `state` of an id or of a session. A number that it does not have is 0. */
+/* The `state` file of an ID or a session. Missing numbers are 0. */
 struct state {
 	int64_t session, committed;
 	bool is_open, is_committing;
@@ -228,7 +228,8 @@ static int64_t find_number(const char *text, const char *name)
 	return at ? strtoll(at + strlen(name), NULL, 10) : 0;
 }
 
-/* A file of the id, with a NUL. UNKNOWN_PRODUCER_ID: the id does not exist. */
+/* Reads a file of the ID and appends a NUL. Returns UNKNOWN_PRODUCER_ID if the ID does not
+ * exist. */
 static int read_file(const struct kafka *k, const char *id, const char *name, struct buf *ret)
 {
 	struct refusal r = { 0 };
@@ -266,9 +267,9 @@ static int read_newest(const struct kafka *k, const char *id, int64_t *ret)
 	return error;
 }
 
-/* Why a producer has no session. Sessions count up, and only producers begin them: so there was
- * another one since if the newest has a higher number, also when that is over, too. Else it was
- * lost, with a broker or a server. */
+/* Finds out why a producer has no session. Session numbers increase, and only producers start
+ * sessions. If the newest session has a higher number, even one that has ended, the producer was
+ * fenced. Otherwise its session was lost with a broker or gateway. */
 static int why_over(const struct kafka *k, const char *id, int64_t producer)
 {
 	int64_t newest = 0;
@@ -408,7 +409,7 @@ int transaction_open(const struct call *q, struct word id, int32_t timeout_ms, i
 /* ---- Transactions ---- */
 
 /* The functions that take a locked session return UNKNOWN_PRODUCER_ID if it is lost. Their callers
- * then ask the mount what became of it. */
+ * then get the outcome from the mount. */
 static int lose(struct transaction *t)
 {
 	t->is_lost = true;
@@ -460,7 +461,7 @@ int transaction_begin(const struct call *q, struct word id, int64_t producer, bo
 	return defers ? ERROR_NONE : error;
 }
 
-/* Whether a record was refused for itself, and not since somebody has ended the transaction. */
+/* Whether the transaction is still open. If so, EINVAL was about the record itself. */
 static bool is_open(const struct kafka *k, const char *session)
 {
 	struct state state = { 0 };
@@ -474,8 +475,8 @@ int transaction_why_refused(const struct kafka *k, const char *session, int err)
 	char id[TOPIC_TEXT_LEN];
 	int error;
 
-	/* A batch has no effect before the commit, so an abort is safe whatever became of it. To
-	 * send it again does not help: the next transaction does. */
+	/* A batch has no effect before the commit, so an abort is safe whatever its outcome.
+	 * Resending the batch would not help, but a new transaction will. */
 	if (err == ECONNABORTED || err == ETIMEDOUT || err == ENOBUFS ||
 	    (err == EINVAL && !is_open(k, session)))
 		return ERROR_TRANSACTION_ABORTABLE;
@@ -523,9 +524,9 @@ static int abort_locked(struct transaction *t)
 }
 
 /* Finds the outcome of the last transaction of a session that this gateway does not have, or has
- * lost. Another gateway may still hold the session, so an open transaction is aborted first. NONE:
- * it is committed. UNKNOWN_PRODUCER_ID: it is not, and never will be. Other errors leave that open.
- */
+ * lost. Another gateway may still hold the session, so an open transaction is aborted first.
+ * Returns NONE if the transaction is committed, and UNKNOWN_PRODUCER_ID if it is not and never will
+ * be. After any other error the outcome is unknown. */
 static int settle(const struct kafka *k, const char *id, int64_t producer)
 {
 	struct refusal r = { 0 };

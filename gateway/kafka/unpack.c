@@ -8,7 +8,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
-/* Room for so much more is made at a time. */
+/* The output buffer grows by this many bytes at a time. */
 #define STEP (256U * 1024U)
 
 static int make_room(struct buf *out, size_t len)
@@ -52,7 +52,7 @@ static int unpack_snappy_block(const char *data, size_t len, struct buf *out)
 	return 0;
 }
 
-/* Java's stream: 8 bytes of magic, two versions, then blocks behind their lengths. */
+/* Java's framing is 8 magic bytes, two version numbers, and then length-prefixed blocks. */
 static int unpack_snappy(const uint8_t *data, size_t len, struct buf *out)
 {
 	static const uint8_t magic[] = { 0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0 };

@@ -1,10 +1,10 @@
-// The server's calls. An answer that refuses becomes an Error with the server's sentence.
+// Client for the HTTP API. An error response is thrown as an Error with the server's message.
 
 export const API = "/api/v1/";
 
 let askForToken = async () => null;
 
-/** How a person is asked for a token, when the server wants one. */
+/* Sets the function that prompts for a token when the server requires one. */
 export function onTokenWanted(ask) {
   askForToken = ask;
 }
@@ -23,16 +23,16 @@ async function problemOf(response) {
   try {
     detail = JSON.parse(text).detail ?? detail;
   } catch {
-    // Something between us and the server answered.
+    // Not JSON, so the response came from a proxy.
   }
   return Object.assign(new Error(detail), { status: response.status });
 }
 
 let asking = null;
-/** Where somebody did not want to give a token: he is asked again on the next page. */
+/* The URL at which the user canceled the token prompt. The next page prompts again. */
 let declinedOn = null;
 
-/** fetch() with the token; path is below the API, or from the root. */
+/* fetch() with the token. path is relative to the API, or absolute. */
 export async function request(path, options = {}) {
   for (;;) {
     const token = sessionStorage.getItem("token");
@@ -48,7 +48,7 @@ export async function request(path, options = {}) {
     if (response.status !== 401) throw problem;
     if (token !== sessionStorage.getItem("token")) continue;
     if (declinedOn === location.href) throw problem;
-    // Several requests may find out at once; a person is asked once.
+    // Several requests may get a 401 at once. They share one prompt.
     asking ??= askForToken(problem.message).finally(() => { asking = null; });
     const given = await asking;
     if (!given) {
@@ -63,7 +63,7 @@ export async function get(path, signal) {
   return (await request(path, { signal })).json();
 }
 
-/** body: an object, or a text that is JSON already. */
+/* body is an object, or a string that is already JSON. */
 export async function send(method, path, body) {
   const response = await request(path, {
     method,

@@ -1,4 +1,4 @@
-// The records of a topic: from a position on, by text or key, or live.
+// The record browser: reads a topic from a position, searches by text or key, or follows it live.
 
 import { el } from "./dom.js";
 import { count, plural } from "./format.js";
@@ -8,10 +8,11 @@ import { searchForm } from "./searchform.js";
 
 const PAGE = 50;
 const ROWS_MAX = 500;
-/** How far back a search begins to look; each further step looks ten times as far. */
+/* How many of the newest records a search scans at first. Each further step scans ten times as
+ * many. */
 const SEARCH_BACK = 10000;
 
-/** The table. Rows of records that it has stay as they are, unfolded or not. */
+/* The record table. replace() reuses existing rows, so they stay expanded or collapsed. */
 function listing(topic) {
   const body = el("tbody");
   let known = new Map();
@@ -45,9 +46,9 @@ function summary({ found, seen }, find, isNewest) {
     + (isNewest && found > ROWS_MAX ? `; showing the newest ${ROWS_MAX}` : "");
 }
 
-// ---- Ways to show records. view: what browser() has; what: what is asked for ----
+// ---- Display modes. view comes from browser(), and what is the query ----
 
-/** The newest first. back: how many of them are looked at. */
+/* Shows the newest records first. back is the number of records to scan. */
 async function showNewest(view, what, back) {
   let newest = [], news;
   for await (news of search(view.topic, { ...what, from: `-${back}`, max: Infinity })) {
@@ -61,7 +62,7 @@ async function showNewest(view, what, back) {
     showNewest(view, { ...what, signal }, back * (what.find ? 10 : 2)));
 }
 
-/** From a position on. after: where the page before ended. */
+/* Shows records from a position. after is where the previous page ended. */
 async function showFrom(view, what, after) {
   let news;
   for await (news of search(view.topic, { ...what, from: what.position, after, max: PAGE })) {
@@ -72,7 +73,7 @@ async function showFrom(view, what, after) {
     view.offerMore("Show more", (signal) => showFrom(view, { ...what, signal }, news.after));
 }
 
-/** The newest, and those that come. */
+/* Shows the newest records and adds new ones as they arrive. */
 async function showLive(view, what) {
   view.list.clear();
   for await (const news of search(view.topic, { ...what, from: `-${PAGE}`, isLive: true })) {
@@ -87,7 +88,7 @@ function showNew(view, what) {
     : showFrom(view, what, null);
 }
 
-/** node: the form and the records; again(): reads anew; setPartitions(cnt). */
+/* Returns node (the form and the records), again() to reload, and setPartitions(cnt). */
 export function browser(topic, page) {
   const status = el("p.hint", { role: "status" });
   const more = el("button", { type: "button", hidden: true });
@@ -104,7 +105,7 @@ export function browser(topic, page) {
     },
   };
 
-  /** Ends what is under way, and begins something else, which is given a signal for its end. */
+  /* Cancels the read in flight and starts how(), which receives an abort signal. */
   async function run(how) {
     stop.abort();
     stop = new AbortController();

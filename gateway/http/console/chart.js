@@ -1,15 +1,15 @@
-// A chart of lines over time. The lines are drawn in a box of 1000 × 100 that is stretched to the
-// room there is; the texts around it are HTML and are not.
+// A line chart over time. The lines are drawn in a 1000 × 100 box that is stretched to the
+// available space. The labels are HTML, so they are not stretched.
 
 import { el } from "./dom.js";
 import { bytes, clock } from "./format.js";
 
 const WIDTH = 1000, HEIGHT = 100;
 const MINUTE_MS = 60000;
-/** What is drawn at least, so that two samples are no mountain, and at most. */
+/* Bounds of the time window. The minimum keeps two samples from filling the chart. */
 const WINDOW_MIN_MS = 2 * MINUTE_MS, WINDOW_MAX_MS = 60 * MINUTE_MS;
 
-/** A short number that is not below the highest value; of bytes one of KiB, MiB and so on. */
+/* A round number at or above the highest value. For bytes it is round in KiB, MiB and so on. */
 function niceTop(highest, isBytes) {
   if (isBytes && highest >= 1024) return 1024 * niceTop(highest / 1024, true);
   const unit = 10 ** Math.floor(Math.log10(Math.max(highest, 1)));
@@ -38,8 +38,9 @@ function legend(series, format, when) {
     el("b", {}, format((when === null ? points.at(-1) : nearest(points, when))?.[1]))));
 }
 
-/** series: [{ name, points: [[time in ms, value or null], …] }], at most 8; format makes texts of
- * values. A chart stays on its page and is drawn anew by its method draw(series). */
+/* Creates a chart. format converts a value to text. The chart stays on its page, and its
+ * draw(series) method redraws it. series has at most 8 entries of the form { name, points: [[time
+ * in ms, value or null], …] }. */
 export function chart(title, format) {
   const svg = el("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none",
     "aria-hidden": "true" });

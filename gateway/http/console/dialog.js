@@ -1,11 +1,10 @@
-// Dialogs that ask before something is done. The browser keeps the keyboard inside of one, and
-// Escape closes it.
+// Modal dialogs. The browser keeps the focus inside a dialog, and Escape closes it.
 
 import { el } from "./dom.js";
 
 let cnt = 0;
 
-/** A labelled field. control: an input, select or textarea; hint: a sentence below it. */
+/* A labeled field. control is an input, select or textarea, and hint is shown below it. */
 export function field(text, control, hint = null) {
   control.id ||= `field${++cnt}`;
   if (hint) control.setAttribute("aria-describedby", `${control.id}-hint`);
@@ -13,8 +12,8 @@ export function field(text, control, hint = null) {
     hint && el("p.hint", { id: `${control.id}-hint` }, hint));
 }
 
-/** Shows a form. submit() does what it is for; where it throws, the sentence is shown and the form
- * stays. Gives true when it was done, false when it was closed. */
+/* Shows a form and calls submit() when it is submitted. If submit() throws, the dialog shows the
+ * error and stays open. Resolves to true on success and to false if the user cancels. */
 export function openDialog(title, parts, action, submit, isDangerous = false) {
   return new Promise((resolve) => {
     const problem = el("p.bad", { role: "alert" });

@@ -1,11 +1,12 @@
-// Elements, and how a page changes in place: what it should look like is built anew, and only what
-// differs is touched, so that focus, selection and scrolling stay. Text is always text, never HTML.
+// Creates elements and updates pages in place. A page is rebuilt and only the differences are
+// applied, which preserves focus, selection and scroll position. Text is never parsed as HTML.
 
 const SVG = "http://www.w3.org/2000/svg";
 const SVG_NAMES = new Set(["svg", "path", "line", "title"]);
 
-/** An element. what: "button" or "button.quiet.small". Attributes that are functions are handlers
- * (onclick), and false, null or undefined leaves one out. Children are nodes, texts, or lists. */
+/* Creates an element. `what` is a tag and classes, such as "button.quiet.small". A function
+ * attribute is an event handler (onclick). An attribute that is false, null or undefined is
+ * omitted. Children are nodes, strings or arrays. */
 export function el(what, attributes = {}, ...children) {
   const [name, ...classes] = what.split(".");
   const node = SVG_NAMES.has(name)
@@ -20,7 +21,7 @@ export function el(what, attributes = {}, ...children) {
   return node;
 }
 
-/** Stands in a page that is built anew for a node that stays as it is: a form, a chart. */
+/* Returns a placeholder for a node that must survive rebuilds, such as a form or a chart. */
 export function stay(node) {
   const mark = document.createComment("");
   mark.real = node;
@@ -28,7 +29,7 @@ export function stay(node) {
   return mark;
 }
 
-/** A node as it goes into the page: what stays takes its places in it. */
+/* Replaces the placeholders in a node before it is inserted into the page. */
 function settled(node) {
   if (node.real) return node.real;
   const walk = document.createTreeWalker(node, NodeFilter.SHOW_COMMENT);
@@ -50,7 +51,7 @@ function change(old, wanted) {
     return;
   }
   for (const { name } of [...old.attributes])
-    // What somebody unfolded, or is at, stays so.
+    // Keep an element expanded or focusable.
     if (!wanted.hasAttribute(name) && name !== "open" && name !== "tabindex")
       old.removeAttribute(name);
   for (const { name, value } of wanted.attributes)
@@ -59,7 +60,7 @@ function change(old, wanted) {
   update(old, ...wanted.childNodes);
 }
 
-/** Makes these nodes and texts the children of parent. */
+/* Updates the children of parent to match these nodes and strings. */
 export function update(parent, ...children) {
   const wanted = children.flat(Infinity).filter((child) => child != null && child !== false)
     .map((child) => (child instanceof Node ? child : document.createTextNode(child)));
@@ -73,12 +74,14 @@ export function update(parent, ...children) {
   while (parent.childNodes.length > wanted.length) parent.lastChild.remove();
 }
 
-/** Names, keys and values of users: their direction is their own, and they stay in their place. */
+/* Isolates user-supplied text, so that its writing direction does not reorder the surrounding
+ * text. */
 export function user(text) {
   return el("bdi", {}, text);
 }
 
-/** Tells people who do not see the page, too. Gives the note, which stays where it is bad. */
+/* Shows a notification, which screen readers also announce, and returns its element. An error stays
+ * until it is closed. */
 export function say(text, isBad = false) {
   const box = document.getElementById("said");
   const note = el(isBad ? "p.bad" : "p", {}, text,
@@ -89,8 +92,8 @@ export function say(text, isBad = false) {
   return note;
 }
 
-/** A table that scrolls within itself where the screen is narrow. Columns: texts, or
- * { text, isNumber }. */
+/* A table that scrolls horizontally on narrow screens. A column is a string or { text, isNumber
+ * }. */
 export function table(caption, columns, rows, whenEmpty = "Nothing to show.") {
   if (!rows.length) return el("p.empty", {}, whenEmpty);
   return el("div.scroll", { tabindex: 0, role: "region", "aria-label": caption },

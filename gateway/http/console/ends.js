@@ -1,11 +1,11 @@
-// When a reader has seen all that there was: a stream of records has no end of its own.
+// Detects when a reader has reached the end of a topic, because an event stream never ends.
 
 import { get, topicPath } from "./api.js";
 
 const SILENCES = 5;
 
-/** Where a topic (or one partition, else null) ends now, for who reads from a position. next: where
- * partitions go on of which something was read before. */
+/* Gets the current end offsets of a topic, or of one partition unless that is null, for a read that
+ * starts at `from`. next has the resume offsets of partitions that were already partly read. */
 export async function endsOf(topic, partition, from, signal, next = new Map()) {
   const partitions = (await get(topicPath(topic), signal)).partitions
     .filter((p) => partition === null || p.partition === partition);
@@ -16,7 +16,7 @@ export async function endsOf(topic, partition, from, signal, next = new Map()) {
     .map((p) => [p.partition, p.end]));
   let seen = 0, silences = 0;
 
-  /** Whether a partition has nothing more behind what was seen of it. */
+  /* Whether a partition has no records after those already seen. */
   async function isEmpty(number) {
     const where = new URLSearchParams({ partition: number, from: next.get(number) ?? from,
       max_messages: 1 });
@@ -31,7 +31,8 @@ export async function endsOf(topic, partition, from, signal, next = new Map()) {
       if (record.offset + 1 >= left.get(record.partition)) left.delete(record.partition);
     },
     isReached: () => seen >= wanted || !left.size,
-    /** After a silence: partitions may have nothing from that time on, or may have been emptied. */
+    /* Call this when the stream is idle. A partition may have no records after the start time, or
+     * its records may have been deleted. */
     async isSilent() {
       if (wanted < Infinity) return ++silences >= SILENCES;
       for (const number of [...left.keys()]) if (await isEmpty(number)) left.delete(number);

@@ -1,4 +1,4 @@
-// Numbers, sizes and times as people read them.
+// Formats numbers, sizes and times for display.
 
 const whole = new Intl.NumberFormat("en");
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
@@ -22,7 +22,7 @@ export function bytes(number) {
 
 const SPANS = [["day", 86400000], ["hour", 3600000], ["minute", 60000], ["second", 1000]];
 
-/** "7 days", "1.5 hours"; of what is no time "". */
+/* Formats a duration, such as "7 days" or "1.5 hours". */
 export function span(ms) {
   const [name, size] = SPANS.find(([, one]) => ms >= one) ?? ["ms", 1];
   const cnt = Math.round((ms / size) * 10) / 10;
@@ -33,7 +33,7 @@ function padded(number, digits = 2) {
   return String(number).padStart(digits, "0");
 }
 
-/** "2026-11-30 16:21:05.516" by this computer's clock. */
+/* Formats a time as "2026-11-30 16:21:05.516" in the browser's time zone. */
 export function time(when) {
   const t = new Date(when);
   return `${t.getFullYear()}-${padded(t.getMonth() + 1)}-${padded(t.getDate())} `

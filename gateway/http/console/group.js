@@ -1,4 +1,4 @@
-// One consumer group: who holds what, how far behind it is, its dead letters.
+// The page of one consumer group: assignments, lag and dead letters.
 
 import { get, groupPath, send } from "./api.js";
 import { chart } from "./chart.js";
@@ -14,7 +14,7 @@ import { topicLink } from "./topics.js";
 
 const LINES_MAX = 8;
 
-/** The partitions with the most lag as lines; the others are added up. */
+/* One line for each of the partitions with the most lag, and one for the sum of the others. */
 function lagLines(group) {
   const highest = (points) => points.reduce((top, [, lag]) => Math.max(top, lag), 0);
   const all = Object.entries(lagPoints(group))

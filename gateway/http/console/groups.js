@@ -8,7 +8,7 @@ export function groupLink(name) {
   return `#/groups/${encodeURIComponent(name)}`;
 }
 
-/** "Stable" is good, "Empty" is neither, the rest goes by. */
+/* Only "Stable" is highlighted as good. "Empty" is neutral, and the other states are transient. */
 export function stateView(state) {
   return el(state === "Stable" ? "span.state.good" : "span.state", {}, state);
 }

@@ -1,5 +1,5 @@
-// JSON as it is written. JSON.parse() rounds numbers and sorts members whose names are digits; here
-// a value is a piece of text, and what it holds is looked up when somebody wants to see it.
+// Navigates JSON source text without converting it. JSON.parse() would round large numbers and
+// reorder fields with numeric names. Here a value is a substring that is parsed on demand.
 
 const BLANKS = /[ \t\r\n]*/y;
 const SCALAR = /[^,\]}\s]*/y;
@@ -21,7 +21,7 @@ function endOfString(text, at) {
   }
 }
 
-/** Where the value that begins at `at` ends. */
+/* Returns the end of the value that starts at `at`. */
 function endOf(text, at) {
   if (text[at] === '"') return endOfString(text, at);
   if (text[at] !== "{" && text[at] !== "[") return match(SCALAR, text, at);
@@ -37,7 +37,7 @@ function endOf(text, at) {
   }
 }
 
-/** With letters in the place of \u05e9, for people and for searching. */
+/* Decodes printable escapes such as \u05e9, for display and search. */
 export function readable(text) {
   return text.replace(/\\u([\da-f]{4})/gi, (written, code) => {
     const letter = String.fromCharCode(parseInt(code, 16));
@@ -49,7 +49,7 @@ export function isContainer(text) {
   return text[0] === "{" || text[0] === "[";
 }
 
-/** What an object or array holds, each as [name, text]; names of an array are null. */
+/* Yields [name, text] for each child of an object or array. In an array the names are null. */
 export function* children(text) {
   const isObject = text[0] === "{";
   for (let at = match(BLANKS, text, 1); at < text.length - 1; ) {

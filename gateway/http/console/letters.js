@@ -1,4 +1,4 @@
-// Dead letters of a group, each with its reason, and sending them back to where they came from.
+// Lists a group's dead-letter records with their reasons, and redrives them to their source topics.
 
 import { get, send, topicPath } from "./api.js";
 import { el, say, stay, table, update } from "./dom.js";
@@ -11,14 +11,14 @@ import { commit, isBack, pass, readBack } from "./redrive.js";
 import { topicLink } from "./topics.js";
 
 const SHOWN = 500;
-/** While many go back the list is drawn anew behind so many. */
+/* During a redrive, the list is redrawn after this many records. */
 const DRAWN_EACH = 25;
 
 function header(letter, name) {
   return letter.headers.findLast((pair) => pair[0] === `dlq.${name}`)?.[1] ?? null;
 }
 
-/** The headers as they are written, without those that say why it is a letter. */
+/* The record's original headers as JSON text, without the dlq.* headers. */
 function ownHeaders(letter) {
   const text = letter.headersText;
   const end = letter.headers.findIndex(([name]) => name === "dlq.topic");
@@ -27,7 +27,7 @@ function ownHeaders(letter) {
     : `{${kept.map(([name, value]) => `${JSON.stringify(name)}:${value}`)}}`;
 }
 
-/** The message that a letter was: value and key byte for byte. */
+/* Rebuilds the original message, with the value and key byte for byte. */
 function messageOf(letter) {
   const value = letter.value64 === null ? `"value":${letter.value}`
     : `"value_base64":${JSON.stringify(letter.value64)}`;
@@ -36,7 +36,7 @@ function messageOf(letter) {
   return `{${value},${key},"headers":${ownHeaders(letter)}}`;
 }
 
-/** The oldest letters that did not go back, and what stands between them. */
+/* Reads records from the oldest one that has not been redriven. */
 async function findWaiting(topic, back, signal) {
   const next = new Map([...back].map(([partition, { offset }]) => [partition, offset]));
   const after = `earliest;${[...next].map((pair) => pair.join(":"))}`;
@@ -52,8 +52,7 @@ async function findWaiting(topic, back, signal) {
   return found;
 }
 
-/** Sends letters back one after the other, as long as that works. Gives how many went, and why not
- * all did. */
+/* Redrives records in order until one fails. Returns the number redriven and the error, if any. */
 async function sendLetters(topic, back, which, onSent) {
   let cnt = 0, problem = null;
   for (const letter of which) {
@@ -61,7 +60,7 @@ async function sendLetters(topic, back, which, onSent) {
       await send("POST", `${topicPath(header(letter, "topic"))}/messages`, messageOf(letter));
     } catch (error) {
       problem = error;
-      // A topic that is gone keeps only its own letters.
+      // If the source topic was deleted, skip only its records.
       if (error.status === 404) continue;
       break;
     }
@@ -78,32 +77,32 @@ async function sendLetters(topic, back, which, onSent) {
   return { cnt, problem };
 }
 
-/** What went back while the page is open stays in the list, and what was found comes to it. */
+/* Merges newly read records into the list. Records redriven while the page is open stay listed. */
 function merged(list, found, back) {
   const idOf = (letter) => `${letter.partition}:${letter.offset}`;
   const all = new Map(list.filter((letter) => isBack(back, letter)).slice(-SHOWN)
     .map((letter) => [idOf(letter), letter]));
   const old = new Map(list.map((letter) => [idOf(letter), letter]));
   for (const letter of found) {
-    // What else is in this topic came from nowhere.
+    // A record without a source topic is not a dead letter, so skip it.
     if (header(letter, "topic")) all.set(idOf(letter), old.get(idOf(letter)) ?? letter);
     else pass(back, letter);
   }
   return [...all.values()].sort((a, b) => a.timestamp.localeCompare(b.timestamp));
 }
 
-/** The rows of a letter; state: what stands in its last column. */
+/* The table rows of a record. state is the content of the last column. */
 function rowsOf(letter, state) {
   const [from, partition, offset] = ["topic", "partition", "offset"].map((n) => header(letter, n));
   const cells = [el("td.wide", {}, el("bdi", {}, header(letter, "reason"))),
     el("td.mono", {}, `${from} ${partition}:${offset}`), el("td", {}, state)];
-  // What is unfolded stays so, while its last cells change.
+  // Update only the last cells, so that an expanded row stays expanded.
   if (letter.row) update(letter.row[0], [...letter.row[0].childNodes].slice(0, 4), cells);
   else letter.row = recordRow(letter, { cells });
   return letter.row.map(stay);
 }
 
-/** node: the part of the page; look(topic) shows the letters of that topic. */
+/* Returns the node to display, and look(topic), which loads that dead-letter topic. */
 export function letters(page) {
   const node = el("div");
   let topic = null, list = [], back = new Map(), seen = null, isBusy = false, sendings = 0;
@@ -140,10 +139,10 @@ export function letters(page) {
     const begun = sendings;
     const { partitions } = await get(topicPath(topic), signal);
     const now = await readBack(topic, partitions, signal);
-    // Letters may be long: they are read again only where something has changed.
+    // Records may be large, so reread them only if an offset has changed.
     const state = partitions.map((p) => `${p.end} ${now.get(p.partition).offset}`).join();
     const found = state === seen ? null : await findWaiting(topic, now, signal);
-    // What was sent meanwhile is not in these answers.
+    // A redrive has started since, so these responses are stale.
     if (sendings !== begun) return;
     back = now;
     if (found) list = merged(list, found, back);
@@ -157,7 +156,7 @@ export function letters(page) {
       await read(page.signal);
     } catch (error) {
       if (page.signal.aborted) return;
-      // The topic is made with its first letter.
+      // The topic does not exist until the first dead letter is written.
       if (error.status !== 404) say(error.message, true);
       list = [];
     }

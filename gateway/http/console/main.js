@@ -1,5 +1,5 @@
-// Which page is shown: the part of the address behind '#' says it, so the browser's own buttons and
-// bookmarks work.
+// The console's entry point and router. The URL fragment selects the page, so the browser's history
+// and bookmarks work.
 
 import { onTokenWanted } from "./api.js";
 import { field, openDialog } from "./dialog.js";
@@ -23,7 +23,7 @@ const AGAIN_MS = 5000;
 const main = document.querySelector("main");
 let leave = new AbortController();
 
-/** A name in an address. One that somebody typed may have a '%' that stands for itself. */
+/* Decodes a name in a URL. A hand-typed name may contain a literal '%'. */
 function decoded(name) {
   try {
     return name && decodeURIComponent(name);
@@ -41,7 +41,7 @@ function pageOf(path) {
   return { show, section: null, names: [] };
 }
 
-/** Shows what a page gives, again and again until it is left: each call of look() gives nodes. */
+/* Renders the nodes that look() returns, and refreshes them until the user leaves the page. */
 async function keepShown(look, page) {
   let trouble = null, isThere = false;
   for (let isFirst = true; !page.signal.aborted; isFirst = false) {
@@ -60,19 +60,19 @@ async function keepShown(look, page) {
     if (nodes) update(main, nodes);
     if (isFirst) {
       main.inert = false;
-      // A screen reader reads the heading of the new page.
+      // Focus the heading, so that a screen reader announces the new page.
       const heading = main.querySelector("h1");
       heading.setAttribute("tabindex", "-1");
       if (document.activeElement === document.body) heading.focus({ preventScroll: true });
     }
-    // Where there is so much that it takes long, the server has most of the time for others.
+    // Refresh a slow page less often, to limit the load on the server.
     await page.rest(Math.max(AGAIN_MS, 5 * (performance.now() - begin)));
   }
   trouble?.remove();
 }
 
-/** What a page's function is given: its arguments behind '?', a signal for when it is left, and
- * refresh(), which shows it anew at once and not some seconds later. */
+/* The context passed to a page: its query parameters, a signal that aborts when the user leaves,
+ * and refresh(), which reloads the page immediately. */
 function pageFor(signal, query) {
   let isAsked = false, wake = () => {};
   const refresh = () => {
@@ -96,7 +96,7 @@ async function go() {
   leave.abort();
   leave = new AbortController();
   const { signal } = leave;
-  // What is still seen of the page before cannot be used any more.
+  // Disable the previous page while it is still visible.
   main.inert = true;
   const [path, query] = location.hash.replace(/^#\/?/, "").split("?");
   const { show, section, names } = pageOf(path);
@@ -109,7 +109,7 @@ async function go() {
   await keepShown(await show(page, ...names), page);
 }
 
-// ---- Light and dark ----
+// ---- Theme ----
 
 const THEMES = ["auto", "light", "dark"];
 
@@ -125,7 +125,7 @@ document.getElementById("theme").onclick = () => {
 };
 setTheme(localStorage.getItem("theme") ?? "auto");
 
-// ---- Start ----
+// ---- Startup ----
 
 onTokenWanted(async (why) => {
   const token = el("input", { type: "password", required: true, autocomplete: "off" });
@@ -135,7 +135,7 @@ onTokenWanted(async (why) => {
   ], "Continue", async () => {});
   return isGiven ? token.value.trim() : null;
 });
-// What stands behind '#' is the page, so this link moves the focus by itself.
+// The fragment selects the page, so the skip link must move the focus without changing it.
 document.querySelector(".skip").onclick = (event) => {
   event.preventDefault();
   main.focus();

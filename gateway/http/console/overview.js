@@ -1,4 +1,4 @@
-// The first page: whether all is well, and how much is going on.
+// The overview page: cluster health and throughput.
 
 import { get } from "./api.js";
 import { chart } from "./chart.js";
@@ -8,13 +8,13 @@ import { lastSample, onSample, ratePoints } from "./samples.js";
 
 const ERRORS = 12;
 
-/** A figure with its name. */
+/* A tile that shows one labeled value. */
 export function tile(name, figure, note = null, isBad = false) {
   return el(isBad ? "div.tile.bad" : "div.tile", {}, el("dt", {}, name), el("dd", {}, figure),
     note && el("dd.note", {}, note));
 }
 
-/** Without the broker's own topics. */
+/* Excludes internal topics. */
 function usersPartitions(cluster) {
   return cluster.partitions.filter((p) => !p.topic.startsWith("__"));
 }

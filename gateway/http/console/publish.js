@@ -4,7 +4,7 @@ import { send, topicPath } from "./api.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say } from "./dom.js";
 
-/** "name: value" lines as an object, or as a list where a name comes twice. */
+/* Parses "name: value" lines into an object, or into a list if a name is repeated. */
 function headersOf(text) {
   const pairs = text.split("\n").filter((line) => line.trim()).map((line) => {
     const at = line.indexOf(":");

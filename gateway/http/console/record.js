@@ -1,4 +1,4 @@
-// One record as a row of a table, which unfolds to all that it holds.
+// One record as a table row that expands to show its details.
 
 import { el, table, user } from "./dom.js";
 import { time } from "./format.js";
@@ -25,7 +25,7 @@ function details(record) {
       headers(record)));
 }
 
-/** cells: what a table shows of a record behind the usual columns; find: what was looked for. */
+/* cells are extra columns after the usual ones. find is the search text to highlight. */
 export function recordRow(record, { cells = [], find = "" } = {}) {
   const name = `${record.partition}:${record.offset}`;
   const row = el("tr.record", { "data-record": name });
@@ -41,7 +41,7 @@ export function recordRow(record, { cells = [], find = "" } = {}) {
   row.append(el("td", {}, button), el("td.mono.time", {}, time(record.timestamp)),
     el("td.key", {}, keyView(record)), el("td.preview", {}, preview(record, find)), ...cells);
   row.onclick = (event) => {
-    // Who marks a text to copy it, or uses a button of the row, does not mean the row.
+    // Selecting text or clicking another control does not toggle the row.
     if (event.target.closest("button") === button
       || (!event.target.closest("button, a") && !String(getSelection()))) turn();
   };

@@ -1,5 +1,5 @@
-// Records as the server gives them, as a stream of events: browsing, searching and following are
-// one thing, which ends at a different moment.
+// Reads records from the server's event stream. Browsing, searching and following all use it, and
+// differ only in when they stop.
 
 import { request, topicPath } from "./api.js";
 import { children } from "./json.js";
@@ -11,8 +11,8 @@ function pause(ms) {
   return new Promise((done) => { setTimeout(done, ms, null); });
 }
 
-/** Headers as [name, value] with the bytes in base64 told apart. They are an object, or a list
- * where a name comes twice. */
+/* Converts headers to [name, value] pairs, with a "base64:" prefix for binary data. The server
+ * sends an object, or a list if a name is repeated. */
 function headersOf(text) {
   const text64 = (data) => `base64:${data}`;
   if (text[0] === "{") return [...children(text)].map(([name, value]) => [name, JSON.parse(value)]);
@@ -21,7 +21,7 @@ function headersOf(text) {
     header.value !== undefined ? header.value : text64(header.value_base64)]);
 }
 
-/** A message as an object, whose value is the text of JSON as it is written. */
+/* Parses a message. Its value is kept as JSON source text. */
 export function parseRecord(text) {
   const member = Object.fromEntries(children(text));
   return {
@@ -38,7 +38,7 @@ export function parseRecord(text) {
   };
 }
 
-/** The lines of an event, by their names. */
+/* Parses the lines of an event into fields. */
 function parseEvent(text) {
   const event = { data: [] };
   for (const line of text.split("\n")) {
@@ -49,10 +49,10 @@ function parseEvent(text) {
   return event;
 }
 
-/** Whole events of a stream, and null when nothing has come for a moment. */
+/* Yields the events of a stream, and null whenever the stream is briefly idle. */
 async function* events(response) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-  // A connection that breaks is an end, too: the next request tells why.
+  // Treat a broken connection as the end of the stream. The next request reports the reason.
   const read = () => reader.read().catch(() => ({ done: true }));
   let text = "", looked = 0, next = read();
   try {
@@ -76,15 +76,15 @@ async function* events(response) {
   }
 }
 
-/** Whether it is worth to go on. Records that retention removed before their turn are gone as any
- * older ones are, and the stream goes on behind them. */
+/* Whether to continue after an error. If retention deleted unread records, the stream resumes after
+ * them. */
 function mayPass(problem, isLive) {
   return problem.errno === "ESTALE" || (isLive && !(problem.status < 500));
 }
 
-/** Records of a topic one after the other: { text, id }. `from` is a position (-50, earliest, a
- * time) and `after` the id of the last record that was seen. Gives null when there is none for a
- * moment. One that isLive waits for a server or broker that is gone. */
+/* Yields a topic's records as { text, id }, and null whenever the stream is briefly idle. `from` is
+ * a position (-50, earliest, a time), and `after` is the ID of the last record seen. If isLive is
+ * set, retries while the gateway or broker is unavailable. */
 export async function* follow(topic, { partition, from, after, signal, isLive = false }) {
   const where = new URLSearchParams({ from });
   if (partition !== null) where.set("partition", partition);
@@ -107,7 +107,7 @@ export async function* follow(topic, { partition, from, after, signal, isLive = 
         yield { text: event.data.join("\n"), id: event.id };
       }
     }
-    // The server was stopped, or the topic was deleted; the next request tells which.
+    // The gateway stopped or the topic was deleted. The next request shows which.
     signal.throwIfAborted();
     yield null;
     await pause(AGAIN_MS);

@@ -1,6 +1,6 @@
-// Which dead letters went back to where they came from. That is kept as the offsets of a group of
-// its own, LETTERS.redrive, which examples/redrive.sh uses, too; those that went before their turn
-// stand in its metadata ("sent 7 9").
+// Tracks which dead-letter records have been redriven. Progress is stored in the offsets of the
+// group TOPIC.redrive, which examples/redrive.sh also uses. Records redriven out of order are
+// listed in the commit metadata ("sent 7 9").
 
 import { get, groupPath, send } from "./api.js";
 
@@ -17,7 +17,8 @@ async function offsetsOf(topic, signal) {
   }
 }
 
-/** By partition: { offset: all before it went back, sent: a set of those behind it that did }. */
+/* Returns { offset, sent } for each partition. All records before offset are redriven, and sent is
+ * the set of later offsets that are. */
 export async function readBack(topic, partitions, signal) {
   const offsets = await offsetsOf(topic, signal);
   return new Map(partitions.map(({ partition, start }) => {
@@ -33,14 +34,14 @@ export function isBack(back, { partition, offset }) {
   return offset < kept.offset || kept.sent.has(offset);
 }
 
-/** A letter went back, or never was one. */
+/* Marks a record as done, because it was redriven or is not a dead letter. */
 export function pass(back, { partition, offset }) {
   const kept = back.get(partition);
   if (offset >= kept.offset) kept.sent.add(offset);
   while (kept.sent.delete(kept.offset)) kept.offset++;
 }
 
-/** Keeps what pass() said of a partition. */
+/* Commits the progress that pass() recorded for a partition. */
 export async function commit(topic, back, partition) {
   const { offset, sent } = back.get(partition);
   const metadata = sent.size ? `sent ${[...sent].sort((a, b) => a - b).join(" ")}` : null;

@@ -1,14 +1,13 @@
-// What was counted in the last hour, while this page was open: the server is asked every few
-// seconds. A reload of the tab goes on with what it had; a new tab begins anew.
-//
-// /metrics are those of one broker. Of a cluster the records that came in, and the lag of groups,
-// are told by files that all brokers have.
+// Polls the server every few seconds and keeps the last hour of samples. The samples survive a
+// reload of the tab, but a new tab starts empty. /metrics covers only one broker, so cluster-wide
+// incoming records and group lag come from files that every broker has.
 
 import { get, request } from "./api.js";
 
 const EVERY_MS = 5000;
 const KEPT_MS = 3600000;
-/** Series that are kept for the hour; of more than these only the last minute is, beside totals. */
+/* With more series than this, only the last minute of each is kept. Totals are kept for the
+ * hour. */
 const SERIES_MAX = 300;
 const KEPT_SHORT = 12;
 const TOTALS = ["recordsIn", "recordsOut", "bytesIn", "bytesOut"];
@@ -20,8 +19,8 @@ const FAMILIES = {
 };
 const PLAIN = /^topicfs_(disk_free_bytes|disk_reserve_bytes|disk_full) (.*)$/;
 
-/** Each has a time, the totals, what else is counted once, and `series`: "recordsIn/orders" or
- * "lag/billing/orders/0", with its number. No name holds a '/'. */
+/* A sample has a time, the totals, the disk gauges and `series`, which maps names such as
+ * "recordsIn/orders" or "lag/billing/orders/0" to values. Topic and group names contain no '/'. */
 let samples = [];
 const heard = new EventTarget();
 
@@ -61,7 +60,7 @@ async function take() {
     add(parse(await metrics.text(), topics, Date.now()));
     heard.dispatchEvent(new Event("sample"));
   } catch {
-    // The pages say that the server does not answer; the charts have a gap.
+    // The page itself reports that the server is unreachable. The charts get a gap.
   }
 }
 
@@ -75,21 +74,21 @@ export function startSampling() {
     try {
       sessionStorage.setItem("samples", JSON.stringify(samples));
     } catch {
-      // There is no room for them; the charts begin anew.
+      // The storage is full, so the charts will start empty.
     }
   });
   const loop = () => take().then(() => setTimeout(loop, EVERY_MS));
   loop();
 }
 
-/** The lag of a group as its page has it, where the last sample lacks it. */
+/* Adds the lag from a group's page to the last sample if the sample lacks it. */
 export function addLag(group, rows) {
   const series = samples.at(-1)?.series ?? {};
   for (const { topic, partition, lag } of rows)
     series[`lag/${group}/${topic}/${partition}`] ??= lag ?? 0;
 }
 
-/** Calls back after each sample until the signal. */
+/* Calls `call` after each sample until the signal aborts. */
 export function onSample(call, signal) {
   heard.addEventListener("sample", call, { signal });
 }
@@ -102,19 +101,19 @@ function valueOf(sample, name) {
   return sample[name] ?? sample.series[name];
 }
 
-/** What a counter grew by in a second, as points of a chart. */
+/* The per-second rate of a counter, as chart points. */
 export function ratePoints(name) {
   const points = [];
   for (let i = 1; i < samples.length; i++) {
     const [a, b] = [samples[i - 1], samples[i]];
     const grown = valueOf(b, name) - valueOf(a, name);
-    // A broker that was started anew counts from 0.
+    // Counters restart at 0 when the broker restarts.
     points.push([b.time, grown >= 0 ? (grown * 1000) / (b.time - a.time) : null]);
   }
   return points;
 }
 
-/** The same now, null where it is not known yet. */
+/* The current per-second rate of a counter, or null if it is not known yet. */
 export function rateNow(name) {
   const [a, b] = samples.slice(-2);
   const grown = b ? valueOf(b, name) - valueOf(a, name) : -1;

@@ -1,4 +1,4 @@
-// Looks for records among those of a topic.
+// Searches the records of a topic.
 
 import { endsOf } from "./ends.js";
 import { follow, parseRecord } from "./records.js";
@@ -6,7 +6,7 @@ import { textOf } from "./value.js";
 
 const TOLD_EACH_MS = 100;
 
-/** Whether a record has a text in its key, headers or value, or is one of a key. */
+/* Returns a predicate that matches an exact key, or text in the key, headers or value. */
 export function matcher(find, where) {
   if (!find) return () => true;
   if (where === "key") return (record) => record.key === find;
@@ -16,9 +16,9 @@ export function matcher(find, where) {
     || holds(textOf(record));
 }
 
-/** Reads on until max records are found, or all has been seen; one that isLive goes on for ever.
- * after: where an earlier reading ended. Tells what was found since it told last, how many were
- * seen and found in all, where it is, and how many there are. */
+/* Reads until max records match or the topic ends, or forever if isLive is set. after is where an
+ * earlier search ended. Periodically yields the new matches, the counts of records seen and found,
+ * the current position and the total number of records. */
 export async function* search(topic, what) {
   const { partition, from, signal, isWanted, isLive, max } = what;
   const ends = await endsOf(topic, partition, from, signal);

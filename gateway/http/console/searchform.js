@@ -1,5 +1,5 @@
-// The form above records: where to begin, in which partition, and what to look for. The address
-// keeps it, so that a search can be bookmarked.
+// The form above the record table: start position, partition and search text. Its state is stored
+// in the URL, so a search can be bookmarked.
 
 import { field } from "./dialog.js";
 import { el } from "./dom.js";
@@ -8,7 +8,7 @@ function option(value, text) {
   return el("option", { value }, text);
 }
 
-/** The fields, by their names in the address. */
+/* The form's controls, keyed by their names in the URL. */
 function controls(query) {
   const all = {
     start: el("select", {}, option("newest", "Newest"), option("earliest", "Oldest"),
@@ -22,7 +22,7 @@ function controls(query) {
   for (const [name, control] of Object.entries(all))
     if (query.has(name)) {
       const value = query.get(name);
-      // How many partitions there are is known later.
+      // The partition count is not known yet.
       if (name === "partition" && value) control.append(option(value, value));
       control.value = value;
     }
@@ -36,7 +36,7 @@ function remember(form) {
   history.replaceState(null, "", `${location.hash.split("?")[0]}?${query}`);
 }
 
-/** Where to begin, as the server takes it; null: at the newest. */
+/* The start position in the API's syntax, or null for the newest records. */
 function positionOf(form) {
   if (form.start.value === "newest") return null;
   if (form.start.value === "offset") return form.offset.value;
@@ -45,7 +45,7 @@ function positionOf(form) {
   return new Date(form.time.value).toISOString();
 }
 
-/** node: the form, with a further button; read(): what it says; setPartitions(cnt). */
+/* Returns node (the form with an extra button), read() for its values, and setPartitions(cnt). */
 export function searchForm(query, button, submit) {
   const form = controls(query);
   const places = { offset: field("At offset", form.offset), time: field("At time", form.time) };
@@ -54,7 +54,7 @@ export function searchForm(query, button, submit) {
       place.hidden = form.start.value !== name;
       form[name].disabled = place.hidden;
     }
-    // An offset is one of a partition.
+    // An offset requires a partition.
     if (!places.offset.hidden && !form.partition.value && form.partition.length > 1)
       form.partition.value = "0";
   };

@@ -101,7 +101,7 @@ export function settingsForm(config, load, save) {
   async function submit() {
     const changes = edited();
     if (!Object.keys(changes).length) throw new Error("No changes to save.");
-    // Somebody else may have changed the topic since the form was filled.
+    // Another user may have changed the topic since the form was loaded.
     const items = warnings((await load()).config, changes);
     if (!items.length) await send(changes);
     else await openDialog("These changes can delete records",

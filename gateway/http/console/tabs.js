@@ -1,8 +1,8 @@
-// Links to the parts of one thing.
+// The tab bar of a page.
 
 import { el } from "./dom.js";
 
-/** names: { part: text }; the first part is what the link without one shows. */
+/* names maps each tab to its label. The first tab is the default. */
 export function tabs(link, shown, names) {
   return el("nav.tabs", { "aria-label": "Sections" }, Object.entries(names).map(([part, text], i) =>
     el("a", { href: i ? `${link}/${part}` : link, "aria-current": part === shown ? "page" : null },

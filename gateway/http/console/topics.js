@@ -1,4 +1,4 @@
-// The list of topics, and making one.
+// The list of topics and the dialog that creates one.
 
 import { get, send } from "./api.js";
 import { field, openDialog } from "./dialog.js";

@@ -1,5 +1,5 @@
-// Shows what a record holds: JSON folded, text as it is, bytes as hex. Long ones are shown bit by
-// bit, since a value may have megabytes.
+// Displays a record's value: JSON as a collapsible tree, text as is, and binary data as hex. Long
+// values are shown incrementally, because a value can be megabytes long.
 
 import { el } from "./dom.js";
 import { count, plural } from "./format.js";
@@ -11,13 +11,13 @@ const CHILDREN_MAX = 100;
 const HEX_ROWS = 64;
 const ROW = 16;
 const PREVIEW_MAX = 200, PREVIEW_BEFORE = 30;
-// Letters that nobody types: with one of them, bytes are text by chance. Logs have colours (\x1b).
+// Control characters that mark a value as binary. \x1b is allowed because logs contain colors.
 const BINARY = /[\0-\x08\x0b\x0e-\x1a\x1c-\x1f\x7f]/;
 const UNSEEN = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f]/g;
-// These turn the direction of what stands around them.
+// Bidirectional controls, which would reorder the surrounding text.
 const TURNS = /[\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
 
-/** Puts what give(from, to) makes into a box, and a button for the rest. */
+/* Fills a box with the nodes from give(from, to), and adds a button that shows more. */
 function inParts(box, total, size, what, give) {
   let shown = 0;
   const more = el("button.quiet.small", { type: "button", onclick: () => add() });
@@ -39,7 +39,7 @@ function longText(text) {
     (from, to) => document.createTextNode(text.slice(from, to)));
 }
 
-/** A text, and a button for the rest of a long one. */
+/* Shows a text. A long text is truncated, with a button for the rest. */
 export function shortened(what, text) {
   const node = el(what, {}, text.slice(0, STRING_MAX));
   if (text.length <= STRING_MAX) return node;
@@ -50,7 +50,7 @@ export function shortened(what, text) {
   return [node, more];
 }
 
-/** A value as people search and read it in a line; of binary data "". */
+/* The value as text for searches and previews, or "" for binary data and tombstones. */
 export function textOf(record) {
   if (record.value === null || record.value === "null") return "";
   return isContainer(record.value) ? readable(record.value) : JSON.parse(record.value);
@@ -83,7 +83,7 @@ function quoted(text) {
 
 function scalar(written) {
   const kind = written[0] === '"' ? "string" : /^[-\d]/.test(written) ? "digits" : "word";
-  // Letters that were written as \u05e9 are read as letters; numbers stay to the digit.
+  // Decode escapes such as \u05e9 in strings. Numbers keep their exact digits.
   return shortened(`bdi.${kind}`, kind === "string" ? quoted(JSON.parse(written)) : written);
 }
 
@@ -97,7 +97,7 @@ function sizeOf(text) {
   return plural(cnt, text[0] === "{" ? "field" : "element");
 }
 
-/** One value and its name; what it holds is made when it is opened. */
+/* One named value in the tree. Its children are built when it is first expanded. */
 function branch([name, text], isOpen) {
   if (!isContainer(text)) return el("div.leaf", {}, label(name), scalar(text));
   const fold = el("details", { open: isOpen },
@@ -138,7 +138,7 @@ export function valueView(record) {
   return el("div.json", {}, tree, raw, button);
 }
 
-/** The begin of a value in one line, or where it has what was looked for. */
+/* A one-line preview: the start of the value, or the part that matches the search. */
 export function preview(record, find = "") {
   if (record.value64 !== null) return el("span.faint", {}, "binary data");
   if (record.value === "null") return el("span.faint", {}, "tombstone");
@@ -152,7 +152,7 @@ export function preview(record, find = "") {
     el("mark", {}, part(at, end)), part(end, end + PREVIEW_MAX));
 }
 
-/** show: shortened, where a long one would be in the way. */
+/* Pass shortened as `show` to truncate a long key. */
 export function keyView(record, show = (what, text) => el(what, {}, text)) {
   if (record.key64 !== null) return show("span.mono", `base64:${record.key64}`);
   if (!record.key) return el("span.faint", {}, record.key === null ? "–" : "empty");
