@@ -16,4 +16,4 @@ for dir in cleaned cleaning; do
 	assert_ok sha256sum --quiet -c before
 done
 assert_ok cmp records.cleaned records.cleaning
-assert_eq 3 "$(grep -c '^note: .* is left of a cleaning' verify)"
+assert_eq 3 "$(grep -c '^note: .* is left over from compaction' verify)"

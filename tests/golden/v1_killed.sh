@@ -7,7 +7,7 @@ need python3 xz tar
 tar -xJf "$SOURCE/tests/golden/v1.tar.xz"
 find killed -type f -exec sha256sum {} + >before
 "$TOPICFS" verify killed >verify
-grep -q '^note: torn-0: .* cuts 126 bytes' verify || fail "$(cat verify)"
+grep -q '^note: torn-0: .* truncates 126 bytes' verify || fail "$(cat verify)"
 grep -q '^note: owed-0: .* 2 records' verify || fail "$(cat verify)"
 "$TOPICFS" dump killed >dump
 python3 -B "$SOURCE/tests/golden/lib/reader.py" killed >reader

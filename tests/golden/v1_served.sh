@@ -7,7 +7,7 @@ need xz tar
 tar -xJf "$SOURCE/tests/golden/v1.tar.xz"
 rm -rf "$DATA"
 cp -r killed "$DATA"
-allow_log 'recovery cut 126 bytes of a torn tail'
+allow_log 'recovery truncated 126 bytes of an incomplete write'
 start_broker
 assert_eq "$(printf 'described\nowed 1\nowed 2')" "$(cat "$T/owed/0")"
 assert_eq whole "$(cat "$T/torn/0")"

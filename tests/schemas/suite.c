@@ -93,7 +93,7 @@ static void try_group(const struct json_tree *suite, uint32_t group, const char 
 	snprintf(name, sizeof(name), "%.40s: %.*s", file, (int)about->len, about->text);
 	assert_int_equal(json_tree_parse(&tree, text.data, text.len, sentence), 0);
 	r = json_schema_new(&tree, &s, sentence);
-	if (r && (strstr(sentence, "refers to nothing") || strstr(sentence, "another draft") ||
+	if (r && (strstr(sentence, "cannot be resolved") || strstr(sentence, "unsupported draft") ||
 		  strstr(sentence, "unknown property"))) {
 		outside_cnt++;
 		buf_fini(&text);

@@ -314,7 +314,7 @@ static void leader_paused_with_an_append_in_hand(struct program *p)
  * notice. */
 static void two_brokers_with_one_number(struct program *p)
 {
-	static const char sentence[] = "another broker with the node id 2 is running";
+	static const char sentence[] = "another broker with node ID 2 is running";
 	struct simcluster *c = p->c;
 	struct fleet_broker *second = &c->fleet.v[ALL];
 	uint64_t incarnation = c->known.incarnations[A];
@@ -334,8 +334,7 @@ static void two_brokers_with_one_number(struct program *p)
  * disk, since it is elsewhere. */
 static void second_broker_while_the_first_restarts(struct program *p)
 {
-	static const char sentence[] =
-		"another broker with the node id 2 belongs to this cluster, at ";
+	static const char sentence[] = "another broker with node ID 2 belongs to this cluster, at ";
 	struct simcluster *c = p->c;
 	struct fleet_broker *second = &c->fleet.v[ALL];
 

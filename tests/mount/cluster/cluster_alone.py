@@ -5,7 +5,7 @@ import threading
 
 from three import *
 
-allow_log("waits for a controller")
+allow_log("waiting for a controller")
 
 
 def try_all(node, control):

@@ -29,8 +29,8 @@ def write_and_read(text, numbers=NODES):
 
 make_certs(CERTS)
 make_certs(OTHERS)
-allow_log("cut off: stranger: ")
-allow_log("waits for a controller")
+allow_log("dropped the connection: stranger: ")
+allow_log("waiting for a controller")
 with Cluster("--certs", CERTS) as cluster:
     os.mkdir(cluster[1].path("topics/t"))
     cluster.wait_in_sync("t")
@@ -82,11 +82,11 @@ with Cluster("--certs", CERTS) as cluster:
             f.write(text)
     with open(f"{CERTS}/1.pem", "w") as f:
         f.write("no certificate\n")
-    wait_until(lambda: "/1.pem cannot be used: no start line; the certificates of before count"
+    wait_until(lambda: "/1.pem cannot be used: no start line; the previous certificates stay in use"
                in cluster[1].said(), 10)
     make_certs(CERTS, "--days", "100")
     wait_until(lambda: days(cluster[1]) in (99, 100), 10, "new files count")
-    assert "/1.pem is new, and counts from now on" in cluster[1].said()
+    assert re.search(r"reloaded .*/1\.pem; new connections use it", cluster[1].said())
     third.start()
     third.wait_ready()
     cluster.wait_in_sync("t")

@@ -37,7 +37,7 @@ for node in cluster:
     assert_eq("anna", json.loads(node.read("topics/old/1.json").splitlines()[0])["key"])
     node.append("topics/old/1", b"from %d\n" % node.number)
 assert_eq(b"three\nfrom 1\nfrom 2\nfrom 3\n", cluster[3].read("topics/old/1"))
-wait_until(lambda: "this broker coordinates 1 of them" in cluster[1].said(), 10,
+wait_until(lambda: "is now the coordinator of 1 groups" in cluster[1].said(), 10,
            "groups are served")
 for node in cluster:
     assert_eq(b"1\n", node.read("groups/workers/offsets/old/0"))

@@ -60,9 +60,9 @@ with Cluster(*OPTIONS) as cluster:
     writer = threading.Thread(target=write, daemon=True)
     writer.start()
 
-    is_refused("EEXIST", "broker 2 is in the cluster", "add 2@127.0.0.1:1")
-    is_refused("EEXIST", "is the address of broker 3", f"add 4@127.0.0.1:{three.port}")
-    is_refused("EINVAL", "no HOST:PORT", "add 4@somewhere:1")
+    is_refused("EEXIST", "broker 2 is already in the cluster", "add 2@127.0.0.1:1")
+    is_refused("EEXIST", "is already the address of broker 3", f"add 4@127.0.0.1:{three.port}")
+    is_refused("EINVAL", "not a HOST:PORT", "add 4@somewhere:1")
     assert "without --certs" in one.read("errors").decode().splitlines()[-1]
     control(f"add 5@127.0.0.1:{port}")
     assert_eq([f"add 5@127.0.0.1:{port}"], jobs())
@@ -83,7 +83,7 @@ with Cluster(*OPTIONS) as cluster:
     assert_eq(("4", "4,2,3", "4,2,3"),
               tuple(one.status("t")[0][word] for word in ("leader", "replicas", "isr")))
 
-    is_refused("EBUSY", "is up and keeps", "remove 3")
+    is_refused("EBUSY", "is up and hosts replicas", "remove 3")
     control("drain 3")
     assert_eq("draining", state(3))
     wait_until(lambda: not keeps(3), 30, "it keeps nothing")
@@ -105,6 +105,6 @@ with Cluster(*OPTIONS) as cluster:
 
     control("drain 3")
     control("drain 4")
-    assert "one copy" not in one.read("errors").decode()
+    assert "a single replica" not in one.read("errors").decode()
     control("drain 2")
-    assert "broker 1 alone keeps partitions now" in one.read("errors").decode()
+    assert "only broker 1 hosts partitions now" in one.read("errors").decode()

@@ -27,6 +27,6 @@ with Cluster("--set", "log.scrub.interval.ms=1000") as cluster:
         with open(path, "rb") as f:
             return f.read() == sound
     wait_until(is_mended, 60, "the file is as it was")
-    assert "is mended from broker" in node.said()
+    assert re.search(r"repaired corruption at offset \d+ from broker", node.said())
     wait_until(lambda: "damaged" not in node.status("t")[0], 60, "status tells no damage")
     assert_eq(b"".join(LINES), node.read("topics/t/0"))

@@ -44,7 +44,7 @@ with Cluster(*OPTIONS) as cluster:
         wait_until(read_on, 60, "all is read")
     assert_eq(b"".join(LINES) + b"the end\n", got)
     assert_eq(got, node.read("topics/t/0"))
-    wait_until(lambda: len(set(re.findall(r"segment (\d+) is mended", node.said()))) == len(places),
+    wait_until(lambda: len(set(re.findall(r"repaired segment (\d+)", node.said()))) == len(places),
                60, "all are mended")
     wait_until(lambda: "damaged" not in node.status("t")[0], 60, "status tells no damage")
 run(TOPICFS, "verify", node.data, cwd=CASE_DIR)

@@ -79,9 +79,9 @@ with Cluster() as cluster:
     assert_eq(2, total("peers_connected"))
     # With too few left the set is kept: nobody else has all that was acknowledged.
     assert_eq(1, total("isr_shrinks_total") - before["isr_shrinks_total"])
-    assert_eq(led, count_told(rest, r" this broker leads partition \d from epoch [2-9] on$"))
+    assert_eq(led, count_told(rest, r" is now the leader of partition \d, epoch [2-9]$"))
     left = rest[0].status("two")[0]["isr"]
-    line = rf" two: in-sync set of partition 0: {left} \(before: {in_sync}\)$"
+    line = rf" two: in-sync replicas of partition 0: {left} \(before: {in_sync}\)$"
     assert_eq(1, count_told(rest, line))
     victim.start()
     victim.wait_ready()

@@ -6,7 +6,8 @@ from three import *
 
 LINES = 400
 
-expect_log("ERROR cluster: a broker says: another mount of that name is connected")
+expect_log("ERROR cluster: a broker rejected the connection: "
+           "another mount with the same name is already connected")
 
 with Cluster() as cluster, Mount("web", [cluster[1].port, cluster[2].port]) as web:
     os.mkdir(web.path("topics/t"))
@@ -31,7 +32,8 @@ with Cluster() as cluster, Mount("web", [cluster[1].port, cluster[2].port]) as w
         second = Mount("second", [cluster[1].port], "--name", "twin")
         second.start()
         assert_eq(1, second.process.wait(30))
-        assert "another mount of that name is connected" in second.said(), second.said()
+        assert "another mount with the same name is already connected" in second.said(), \
+            second.said()
 
     # One broker after the other dies, and comes back, while a program writes and another follows.
     def write_all():
@@ -72,7 +74,7 @@ with Cluster() as cluster, Mount("web", [cluster[1].port, cluster[2].port]) as w
                    and "state=down" in web.read("cluster/brokers").decode(), 20, "it is down")
         os.write(control, b"remove 3")
     dead.start()
-    wait_until(lambda: "was removed from it: to have it back" in dead.said(), 20)
+    wait_until(lambda: "was removed from the cluster: to add it again" in dead.said(), 20)
     pause(1)
     dead.stop()
     for node in cluster:

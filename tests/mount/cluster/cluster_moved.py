@@ -3,14 +3,15 @@
 # ones, --cluster the new ones. A list that is too old harms nobody while the metadata know better.
 from three import *
 
-allow_log("waits for a controller")
+allow_log("waiting for a controller")
 
 
 def start(cluster):
     for node in cluster:
         node.start()
         if node is not cluster[3]:
-            wait_until(lambda node=node: "not reached" in node.said(), 20, "it looks for others")
+            wait_until(lambda node=node: "cannot connect to" in node.said(), 20,
+                       "it looks for others")
     for node in cluster:
         node.wait_ready()
 

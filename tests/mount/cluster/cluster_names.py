@@ -35,17 +35,17 @@ with Cluster() as cluster:
     twin.argv = [TOPICFS, "broker", "--mount", CASE_DIR + "/twin.mnt", "--data", twin.data,
                  "--node", "2", "--listen", f"127.0.0.1:{port}", "--cluster",
                  cluster.list.replace(cluster.list.split(",")[1], f"2@127.0.0.1:{port}")]
-    expect_log("ERROR cluster: .*another broker with the node id 2 is running")
+    expect_log("ERROR cluster: .*another broker with node ID 2 is running")
     twin.start()
     assert_eq(1, twin.process.wait(READY_S))
-    assert "another broker with the node id 2 is running" in twin.said(), twin.said()
+    assert "another broker with node ID 2 is running" in twin.said(), twin.said()
 
     # Nor does one with a copy of the directory get in.
     two.append("topics/t/0", b"before\n")
     shutil.copytree(two.data, CASE_DIR + "/copy")
     twin.argv[twin.argv.index("--data") + 1] = CASE_DIR + "/copy"
     twin.start()
-    wait_until(lambda: all(f"broker {n}: it refuses the connection: another broker with the node id"
+    wait_until(lambda: all(f"broker {n}: rejected the connection: another broker with node ID"
                            " 2 is running" in twin.said() for n in (1, 3)), 20, "both refuse it")
     assert b"state=down" not in one.read("cluster/brokers")
     two.append("topics/t/0", b"after\n")

@@ -59,5 +59,5 @@ with Cluster("--set", "request.timeout.ms=1000000", "--set",
         assert b"\ntopicfs_offline_partitions 2\n" in two.read("metrics")
         assert_eq(2, two.read("cluster/brokers").count(b"state=down"))
         assert_errno("EHOSTUNREACH", two.read, "groups/g/lag")
-        refused(504, web.get("consumer-groups"), "no broker coordinates")
+        refused(504, web.get("consumer-groups"), "coordinator is unavailable")
         assert "NO QUORUM" in top(two)

@@ -62,20 +62,20 @@ with cluster:
     before = digest()
     said = rescue(status=1)
     assert_eq(before, digest(), "it only says")
-    assert said.startswith(f"{one.data}: broker 1 of the cluster of 1,2,3\n"), said
-    wanted = rf"^pair-{lost}: all records are lost: it was kept by (2,3|3,2)$"
+    assert said.startswith(f"{one.data}: broker 1 in the cluster of brokers 1,2,3\n"), said
+    wanted = rf"^pair-{lost}: all records are lost: its replicas were on (2,3|3,2)$"
     assert re.search(wanted, said, re.M), said
     assert_eq(1, said.count("lost:"), said)
     told, _ = said.split("Nothing was changed.")
     assert rescue("--yes", status=0).startswith(told)
-    assert "no broker of a cluster" in rescue(status=2)
+    assert "does not belong to a cluster" in rescue(status=2)
     run(TOPICFS, "verify", one.data, cwd="/")
 
     is_alone()
     one.start()
     three.start()
     one.wait_ready()
-    wait_until(lambda: "of another cluster: start it again" in web.said(), 20, "the mount is told")
+    wait_until(lambda: "a different cluster: restart it" in web.said(), 20, "the mount is told")
     web.kill()
     wait_until(lambda: "belongs to another cluster" in three.said(), 20, "the old one is refused")
     three.kill()

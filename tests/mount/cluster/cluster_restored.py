@@ -28,7 +28,7 @@ with Cluster() as cluster:
     leader.kill()
     restored.start()
     restored.wait_ready()
-    assert "is older than its last registration" in restored.said(), restored.said()
+    assert "predates this broker's last registration" in restored.said(), restored.said()
     assert_eq("0", restored.status("pair")[0]["leader"])
     leader.start()
     leader.wait_ready()

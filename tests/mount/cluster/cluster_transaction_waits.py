@@ -3,7 +3,7 @@
 # committed, its program goes on, and that partition has the records when its broker is back.
 from three import *
 
-allow_log("what is missing in b is tried again")
+allow_log("not fully written to b; retrying")
 
 
 def begin(control, name, *topics):

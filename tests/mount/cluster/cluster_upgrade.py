@@ -51,7 +51,7 @@ with cluster:
     for node in (one, two):
         exchange(node, NEWER)
         assert_errno("ENOTSUP", change, node)
-        assert re.search("broker [23] may not know this yet", node.read("errors").decode())
+        assert re.search("broker [23] may not support this operation", node.read("errors").decode())
         change(three)
     exchange(three, NEWER)
     for node in cluster:

@@ -52,7 +52,7 @@ with Cluster() as cluster:
                10, "it is known that a broker is gone")
     assert_errno("EROFS", three.append, "topics/t/0", b"refused\n")
     assert_errno("EROFS", one.append, "topics/t/0", b"refused\n")
-    assert b"2 replicas are in sync, and min.insync.replicas is 3" in one.read("errors")
+    assert b"2 replicas are in sync, but min.insync.replicas is 3" in one.read("errors")
     two.start()
     two.wait_ready()
     cluster.wait_in_sync("t")

@@ -30,7 +30,7 @@ with Broker() as broker:
     with opened(file, os.O_WRONLY) as fd:
         assert_errno("EMSGSIZE", os.pwrite, fd, mixed, start)
         assert_errors_line(" EMSGSIZE .*producers/host7: .* bad lines: 3, the first at byte "
-                           f"{start + 2}; .* passed over")
+                           f"{start + 2}; .* skipped")
         assert_eq(start, os.stat(file).st_size)
         put_at(fd, start, mixed)
         assert_eq(start + len(mixed), os.stat(file).st_size)

@@ -44,7 +44,7 @@ with Broker() as broker:
     for name in ("a@3", "a@", "a@02", ".a", ".json", "a.msg", 250 * "a"):
         assert_errno("ENOENT", os.stat, topic("t/producers/" + name))
         assert_errno("EPERM", os.open, topic("t/producers/" + name), os.O_WRONLY | os.O_CREAT)
-        assert_errors_line(rf" EPERM .*t/producers/{name}: no producer has such a name: "
+        assert_errors_line(rf" EPERM .*t/producers/{name}: invalid producer name: use "
                            "1 to 249 bytes of ")
     # The second writer ends the first.
     with opened(file, os.O_WRONLY) as first, opened(file, os.O_WRONLY) as second:

@@ -74,7 +74,8 @@ def aborted_by_an_operator():
         put("a/0", b"never\n")
         operator = run(f"echo abort > '{ID}/control'; echo $$").decode().strip()
         assert_errno("EINVAL", os.write, control, b"commit")
-        assert_errors_line(f"EINVAL.*process {operator} of user {os.getuid()} has aborted it")
+        assert_errors_line(f"EINVAL.*process {operator} of user {os.getuid()} "
+                           "aborted the transaction")
         say(control, "begin")
         say(control, "abort")
 
@@ -97,7 +98,7 @@ def broker_forgets_the_beginning(broker):
         assert_errno("ESTALE", os.write, operator, b"abort")
         assert_errno("ECONNABORTED", os.write, control, b"commit")
         for name in ("topics/a/0", "offsets/g", "control"):
-            assert_errors_line(f"uid=.* transactions/pay/{name}: the broker was restarted")
+            assert_errors_line(f"uid=.* transactions/pay/{name}: .*the broker restarted")
         say(control, "begin")
         put("a/0", b"anew\n")
         say(control, "commit")
@@ -136,7 +137,7 @@ def more_than_memory():
         say(control, "abort")
 
 
-allow_log("process .* ended by signal 9")
+allow_log("process .* was killed by signal 9")
 with Broker("--set", "transaction.buffer.bytes=5500000") as broker:
     make_topic("a", 2)
     make_topic("b")

@@ -12,13 +12,13 @@ with Broker() as broker:
     with opened(group("g/topics/t"), os.O_RDONLY):
         with opened(group("g/join"), os.O_RDWR) as fd:
             assert_errno("EBUSY", os.write, fd, b"exclusive=yes\n")
-            assert_errors_line(" EBUSY .*groups/g/join: exclusive=yes takes a group without ")
+            assert_errors_line(" EBUSY .*groups/g/join: exclusive=yes requires an empty group")
     with opened(group("g/join"), os.O_RDWR) as fd:
         os.write(fd, b"exclusive=yes member=me\n")
         assert_eq({"me": {}}, shares("g"))
         assert_eq("me", state("g")["exclusive"])
         assert_errno("EBUSY", os.open, group("g/topics/t"), os.O_RDONLY)
-        assert_errors_line(" EBUSY .*groups/g/topics/t: me has this group for itself")
+        assert_errors_line(" EBUSY .*groups/g/topics/t: me holds this group exclusively")
         put("g/commit", "t 0 3\nt 1 2\n")
         put("g/commit", "t 0 1\n")
         assert_eq([1, 2], [committed("g", "t", p) for p in (0, 1)])

@@ -63,11 +63,11 @@ with Broker():
             append("t/0.msg", b"\x00binary\n")
             assert_eq(b"\x00binary\n", child.result())
 
-    # A stream is for reading.
+    # A stream is read-only.
     for how in (os.O_WRONLY, os.O_RDWR, os.O_WRONLY | os.O_APPEND):
         assert_errno("EPERM", os.open, group("msg/topics/t"), how)
     assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ groups/msg/topics/t: "
-                       "a group's stream is for reading")
+                       "a group's stream is read-only")
     assert_errno("ENOENT", os.open, group("nobody/topics/t"), os.O_RDONLY)
     for name in ("a b", "über", "t@latest", ".", ".json", "x" * 250):
         assert_errno("ENOENT" if name != "." else "EISDIR", os.open,

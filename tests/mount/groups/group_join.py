@@ -97,8 +97,10 @@ with Broker():
         first = line(fd)["member"]
         for what in (b"topics=b member=other\n", b"topics=b instance=i\n"):
             assert_errno("EINVAL", os.write, fd, what)
-        assert_errors_line(f" EINVAL .*groups/g/join: this file.s member is {first}, not other")
-        assert_errors_line(" EINVAL .*groups/g/join: .* is of no instance, not of instance i")
+        assert_errors_line(f" EINVAL .*groups/g/join: this file is joined as member {first}, "
+                           "not other")
+        assert_errors_line(" EINVAL .*groups/g/join: .* joined without an instance, "
+                           "not as instance i")
         assert_eq({first: {"a": [0, 1]}}, shares("g"))
         os.write(fd, b"topics=b member=%s\n" % first.encode())
         assert_eq({"b": [0, 1, 2, 3]}, held(line(fd)))

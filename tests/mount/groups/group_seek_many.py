@@ -34,5 +34,5 @@ with Broker() as broker:
         put("g/seek", f"t {what}\n" * LINES_MAX)
         assert_eq(offset, committed("g", "t", PARTS - 1))
         assert_errno("EINVAL", put, "g/seek", "t 0 1\n" + f"t {what}\n" * (LINES_MAX + 1))
-        assert_errors_line(" EINVAL .*seeks in at most 262144 partitions")
+        assert_errors_line(" EINVAL .*can seek in at most 262144 partitions")
         assert_eq(offset, committed("g", "t", 0))

@@ -38,10 +38,10 @@ with Broker():
     for what in ("2026-02-02T10:30:00", "2026-02-02 10:30:00", "2026-02-02", "yesterday"):
         for partition in "", "1 ":
             refuse("EINVAL", "seek", f"orders {partition}{what}",
-                   f'"{what}" is no position; .* a time with its zone .2026-02-02T10:30:00Z')
+                   f'invalid position "{what}"; .* a time with its zone .2026-02-02T10:30:00Z')
 
     for what in "t1770028200", "t1770028200123456":
-        refuse("EINVAL", "seek", f"orders {what}", "is no position; .* milliseconds since 1970")
+        refuse("EINVAL", "seek", f"orders {what}", "invalid position .* milliseconds since 1970")
 
     # Names that nobody has yet.
     for file in ("commit", "seek", "reject"):

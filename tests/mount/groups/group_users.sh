@@ -52,13 +52,14 @@ assert_eq EACCES "$(user2 open "$G/mine/join" rdwr , write 'topics=t\n')" "nor b
 # Nor copied: a letter can be read by whoever may read the topic of letters.
 echo two >>"$T/t/0"
 assert_eq EACCES "$(user2 open "$G/mine/reject" wronly , write 't 0 1\n')" "rejected unread"
-assert_errors_line ' EACCES uid=1002 pid=[0-9]+ .* groups/mine/reject: the topic t may not be read'
+assert_errors_line \
+	' EACCES uid=1002 pid=[0-9]+ .* groups/mine/reject: no permission to read topic t'
 # Letters are written in the name of the group's owner.
 chmod 755 "$T/t"
 make_topic closed
 as_user 1001 bash -c 'echo dlq=closed >"$1/mine/config"' - "$G"
 assert_eq EACCES "$(user2 open "$G/mine/reject" wronly , write 't 0 1\n')" "a letter to a topic"
-assert_errors_line ' EACCES uid=1002 pid=[0-9]+ .* groups/mine/reject: .* may not write to closed'
+assert_errors_line ' EACCES uid=1002 pid=[0-9]+ .* groups/mine/reject: .* no write .* topic closed'
 assert_eq "" "$(cat "$T/closed/0")"
 chgrp 4444 "$T/closed"
 chmod 775 "$T/closed"

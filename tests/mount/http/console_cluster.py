@@ -39,4 +39,4 @@ with Cluster() as cluster:
                    or cell(page, "orders", 5) not in (None, "–", "0"), 30, "records come in")
         page.js("location.hash = '#/'")
         page.see("2 of 3")
-        page.see("partitions lack a copy")
+        page.see("partitions lack a replica")

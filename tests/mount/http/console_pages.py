@@ -13,7 +13,7 @@ with open(AXE_FILE) as axe_file:
 PAGES = {"": "Overview", "#/topics": "Topics", "#/topics/orders": "orders",
          "#/topics/orders/partitions": "orders", "#/topics/orders/settings": "orders",
          "#/groups": "Consumer groups", "#/groups/billing": "billing",
-         "#/groups/billing/letters": "billing", "#/nothing": "There is no such page"}
+         "#/groups/billing/letters": "billing", "#/nothing": "Page not found"}
 TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
 
 
@@ -66,13 +66,13 @@ with Broker(), Web() as web:
         assert_eq("main", page.js("return document.activeElement.id"))
         page.js("document.querySelector('input[type=search]').focus()")
         page.keys("nothing")
-        page.see("No topic has this in its name")
+        page.see("No topics match the search")
         assert_eq("nothing", page.js("return document.activeElement.value"), "the focus stays")
         page.js("document.activeElement.select()")
         page.keys("ord" + TAB + ENTER)
-        page.see("Make topic")
+        page.see("Create topic")
         page.keys(ESCAPE)
-        page.miss("Make topic")
+        page.miss("Create topic")
         assert_eq("New topic", page.js("return document.activeElement.textContent"))
 
         page.js("location.hash = '#/'")
@@ -102,9 +102,9 @@ with Broker(), Web() as web:
                 Browser(guarded.port) as page:
             page.go("#/topics")
             page.fill("Token", "wrong")
-            page.click("Go on")
-            page.see("the token stands for nobody")
+            page.click("Continue")
+            page.see("invalid token")
             page.fill("Token", "open-sesame")
-            page.click("Go on")
+            page.click("Continue")
             page.see("orders")
-            page.miss("Who are you?")
+            page.miss("Sign in")

@@ -66,7 +66,7 @@ with Broker() as broker, Web() as web:
                       ("from=a/b", "position"), ("from=1..2", "position"),
                       ("from=soon", "position"), ("from=2026-02-30T00:00:00Z", "position"),
                       ("from=5", "position"), ("partition=0&from=-", "position"),
-                      ("fro=1", 'unknown argument "fro"'),
+                      ("fro=1", 'unknown query parameter "fro"'),
                       ("partition=1&offset=2&max_messages=0", "from 1 to")):
         refused(400, web.get(f"{MESSAGES}?{args}"), why)
     refused(404, web.get(MESSAGES + "?partition=2"), 'topic "t" has no partition 2')
@@ -75,10 +75,11 @@ with Broker() as broker, Web() as web:
     append("old/0", b"a\nb\n")
     with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
         os.write(fd, b"delete-records old 0 1\n")
-    refused(409, web.get("topics/old/messages?partition=0&offset=0"), "retention.*; use from=earliest")
+    refused(409, web.get("topics/old/messages?partition=0&offset=0"),
+            "retention.*; use from=earliest")
     assert_eq(["e"], values(web.get(MESSAGES + "?partition=1&from=1")))
     assert_eq(["e"], values(web.get(MESSAGES + "?partition=1&from=t2000")))
-    refused(404, web.get("topics/none/messages"), 'no topic "none"')
+    refused(404, web.get("topics/none/messages"), 'topic "none" does not exist')
 
     # Who waits is answered as soon as there is something.
     asked = []

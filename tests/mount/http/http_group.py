@@ -111,10 +111,10 @@ with Broker(), Web() as web:
                        f"http://127.0.0.1:{web.port}/", "v", "late", "sh", "-c",
                        'v=$(cat); echo "$v" >>rest; [ "$v" != fail ]', status=None, cwd=CASE_DIR)
     assert_eq((1, "c\nfail\n"), (status, open(CASE_DIR + "/rest").read()), told)
-    assert_eq(1, len(re.findall(b"removed the asked record", told)), told)
+    assert_eq(1, len(re.findall(b"deleted the requested record", told)), told)
 
-    refused(400, web.get("topics/t/messages?group_id=g&partition=1"), "is given its partitions")
-    refused(400, web.get("topics/t/messages?group_id=a%2Fb"), "no name for a group")
+    refused(400, web.get("topics/t/messages?group_id=g&partition=1"), "group assigns partitions")
+    refused(400, web.get("topics/t/messages?group_id=a%2Fb"), "invalid group name")
     refused(400, web.get("topics/t/messages?group_id=g&client_id=a%20b"), "client_id")
-    refused(404, web.get("topics/none/messages?group_id=g"), 'no topic "none"')
+    refused(404, web.get("topics/none/messages?group_id=g"), 'topic "none" does not exist')
     assert not os.path.exists(group("none"))

@@ -17,11 +17,12 @@ with Broker(), Web() as web:
     name = 'a "group" <b>'
     answer = web.post("consumer-groups", {"group_id": name})
     assert_eq((201, name), (answer.status, answer.json["group_id"]))
-    refused(409, web.post("consumer-groups", {"group_id": name}), "exists|there")
+    refused(409, web.post("consumer-groups", {"group_id": name}), "exists")
     for body, why in (
-            ({}, "no name"), ({"group_id": "a/b"}, "no name"), ({"group_id": ".."}, "no name"),
-            ({"group_id": "a\0b"}, "control character"), ({"group_id": 5}, "no string"),
-            ({"name": "g"}, "has a group_id"), ("[]", "not sound")):
+            ({}, "not a valid group name"), ({"group_id": "a/b"}, "not a valid group name"),
+            ({"group_id": ".."}, "not a valid group name"),
+            ({"group_id": "a\0b"}, "control character"), ({"group_id": 5}, "must be a string"),
+            ({"name": "g"}, "expected group_id"), ("[]", "invalid request body")):
         refused(400, web.post("consumer-groups", body), why)
 
     path = "consumer-groups/a%20%22group%22%20%3Cb%3E/seek"
@@ -30,27 +31,28 @@ with Broker(), Web() as web:
     assert_eq([2, 0], lag(web.post(path, {"topic": "orders", "partition": 0, "position": "1"})))
     assert_eq([3, 1], lag(web.post(path, {"topic": "orders", "partition": None,
                                           "position": "2020-02-02 10:30:00+01:00"})))
-    for body, why in (({"topic": "orders"}, "position"), ({"position": "1"}, "name of a topic"),
-                      ({"topic": "orders 0", "position": "1"}, "name of a topic"),
+    for body, why in (({"topic": "orders"}, "position"), ({"position": "1"}, "valid topic name"),
+                      ({"topic": "orders 0", "position": "1"}, "valid topic name"),
                       ({"topic": "orders", "position": "1\norders 1 0"}, "control character"),
-                      ({"topic": "orders", "position": "9", "partition": -1}, "no number"),
+                      ({"topic": "orders", "position": "9", "partition": -1},
+                       "valid partition number"),
                       ({"topic": "orders", "position": "9", "partition": 0}, "beyond the end"),
-                      ({"topic": "orders", "offset": 9}, "a seek has")):
+                      ({"topic": "orders", "offset": 9}, "expected topic, partition or position")):
         refused(400, web.post(path, body), why)
     refused(404, web.post("consumer-groups/none/seek", {"topic": "orders", "position": "1"}),
-            "no consumer group")
+            "consumer group .* does not exist")
     with opened(group(f"{name}/topics/orders"), os.O_RDONLY) as fd:
         os.read(fd, 100)
         refused(409, web.post(path, {"topic": "orders", "position": "earliest"}), "member")
 
     for body, why in (({"config": {"session.timeout": 1}}, 'did you mean "session.timeout.ms"'),
-                      ({}, "no setting"), ({"session.timeout.ms": 1}, "is its config")):
+                      ({}, "no setting"), ({"session.timeout.ms": 1}, "expected config")):
         refused(400, web.ask("PATCH", path.removesuffix("/seek"), body), why)
 
     # A client of HTTP that is a member goes on where it is, so nobody moves it by a seek.
     seek = {"topic": "orders", "position": "latest"}
     assert_eq(200, web.get("topics/orders/messages?group_id=long").status)
-    refused(409, web.post("consumer-groups/long/seek", seek), "members of the group")
+    refused(409, web.post("consumer-groups/long/seek", seek), "active members on this gateway")
     refused(409, web.ask("DELETE", "consumer-groups/long"), "has members")
     make_group("short")
     answer = web.ask("PATCH", "consumer-groups/short", {"config": {"session.timeout.ms": 1000}})
@@ -59,7 +61,7 @@ with Broker(), Web() as web:
     wait_until(lambda: web.post("consumer-groups/short/seek", seek).status == 200)
     wait_until(lambda: not state("short")["members"])
     assert_eq(204, web.ask("DELETE", "consumer-groups/short").status)
-    refused(404, web.ask("DELETE", "consumer-groups/short"), "no consumer group")
+    refused(404, web.ask("DELETE", "consumer-groups/short"), "consumer group .* does not exist")
 
     assert_errno("EPERM", os.unlink, topic("orders/0"))
     told = web.get("errors").json["errors"]

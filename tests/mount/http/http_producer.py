@@ -70,9 +70,9 @@ with Broker() as broker:
     size_is(14, send(web, 4, b"two\nthree\n"))
     size_is(14, send(web, 14, b""))
     assert_eq(b"one\ntwo\nthree\n", read("t/0"))
-    refused_at(14, 409, send(web, 15, b"x\n"), "begins at 15, and 14 bytes have come")
-    refused_at(14, 409, send(web, 15, b""), "is missing")
-    refused_at(14, 409, send(web, 4, b"twO\nthree\nfour\n"), "other bytes than these")
+    refused_at(14, 409, send(web, 15, b"x\n"), "position 15 .* only 14 bytes have been received")
+    refused_at(14, 409, send(web, 15, b""), "would leave a gap")
+    refused_at(14, 409, send(web, 4, b"twO\nthree\nfour\n"), "differs from the bytes already")
     # A bad line is refused once, as everywhere.
     bad = b"four\n" + b"x" * 2000 + b"\nfive\n"
     refused_at(14, 413, send(web, 14, bad), "max.message.bytes.* at byte 19")
@@ -90,8 +90,8 @@ with Broker() as broker:
     for offset in (None, "", "-1", "1x", "?1"):
         headers = {} if offset is None else {"Upload-Offset": offset}
         refused(400, web.ask("PATCH", HOST7, b"x\n", headers), "Upload-Offset: N")
-    refused(404, send(web, 0, b"x\n", "topics/none/producers/a"), 'no topic "none"')
-    refused(404, web.get("topics/t/producers/a.msg"), "no topics/t/producers/a.msg")
+    refused(404, send(web, 0, b"x\n", "topics/none/producers/a"), 'topic "none" does not exist')
+    refused(404, web.get("topics/t/producers/a.msg"), "topics/t/producers/a.msg does not exist")
 
     make_topic("k")
     writer = Child(ship, 0)

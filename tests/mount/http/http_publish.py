@@ -83,16 +83,16 @@ with Broker(), Web() as web:
     for body, why in (('{"messages":[{"value":1},{"valeu":2}]}', 'message 2: unknown member "valeu"'
                        '; did you mean "value"'),
                       ('{"messages":[{"value":1},{"value":2,"partition":3}]}', "no partition 3"),
-                      ('{"messages":[]}', "no message"), ('{"value":tru}', "neither null, true"),
+                      ('{"messages":[]}', "no message"), ('{"value":tru}', "expected null, true"),
                       ('{"value":"\\ud800"}', "surrogate"), (b'{"value":"\xff"}', "not UTF-8"),
-                      ('{"value":1} x', "behind the end"), ('{"value":1', "closing bracket"),
-                      ('{"value":01}', "comma"), ("", "object"), ('{"key":"k"}', "is missing"),
+                      ('{"value":1} x', "after the JSON value"), ('{"value":1', "closing bracket"),
+                      ('{"value":01}', "comma"), ("", "object"), ('{"key":"k"}', "is required"),
                       ('{"value":' + "[" * 200 + "]" * 200 + "}", "nested"),
-                      ('{"value":1,"key":5}', "key is neither"),
+                      ('{"value":1,"key":5}', "key must be a string or null"),
                       ('{"value":1,"timestamp":"soon"}', "timestamp")):
         refused(400, web.post(MESSAGES, body), why)
     assert_eq(end, read("orders/status"))
-    refused(404, web.post("topics/none/messages", {"value": 1}), 'no topic "none"')
+    refused(404, web.post("topics/none/messages", {"value": 1}), 'topic "none" does not exist')
 
     # What the mount says about its lines is told about the messages of the request: its number in a
     # batch, and nothing of other requests.

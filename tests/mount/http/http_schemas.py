@@ -93,7 +93,7 @@ with Broker(), Web() as web:
     os.rmdir(MNT + "/schemas/new")
     assert_eq("AVRO", web.get("/subjects/key/versions/1").json["schemaType"])
     make_topic("t", 1, "schema=s")
-    problem = refused(422, web.post("topics/t/messages", {"value": {"c": 1}}), "is not known to")
+    problem = refused(422, web.post("topics/t/messages", {"value": {"c": 1}}), "is not defined in")
     assert_eq("EBADMSG", problem["errno"])
     refused(409, web.ask("DELETE", "/subjects/s"), "topic t has schema=s")
     configure("t", "schema=")

@@ -19,14 +19,16 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
 
     # What is refused leaves nothing.
     for wish, status, why in (
-            ({"name": "orders"}, 409, "exists|there"),
+            ({"name": "orders"}, 409, "exists"),
             ({"name": "bad", "config": {"retention.m": 1}}, 400, 'did you mean "retention.ms"'),
             ({"name": "bad", "num_partitions": 0}, 400, "num.partitions"),
             ({"name": "bad", "replication_factor": 3}, 400, "replication.factor"),
-            ({"name": "bad", "config": {"retention.ms": "1\nretention.bytes=1"}}, 400, "line feed"),
-            ({"name": "bad", "partitions": 1}, 400, 'unknown member "partitions"'),
-            ({"name": "../bad"}, 400, "no name for a topic"), ({"name": ".."}, 400, "no name"),
-            ({"name": ""}, 400, "no name"), ({}, 400, "no name"), ({"name": 5}, 400, "no string"),
+            ({"name": "bad", "config": {"retention.ms": "1\nretention.bytes=1"}}, 400, "newline"),
+            ({"name": "bad", "partitions": 1}, 400, 'unknown field "partitions"'),
+            ({"name": "../bad"}, 400, "invalid topic name"),
+            ({"name": ".."}, 400, "invalid topic name"),
+            ({"name": ""}, 400, "invalid topic name"), ({}, 400, "invalid topic name"),
+            ({"name": 5}, 400, "must be a string"),
             ({"name": "__consumer_offsets"}, 403, "")):
         refused(status, web.post("topics", wish), why)
     assert_eq(["orders"], os.listdir(MNT + "/topics"))
@@ -35,7 +37,8 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     assert_eq("604800000", web.get("topics/orders").json["config"]["retention.ms"])
     refused(400, web.ask("PATCH", "topics/orders", {"config": {"segment.ms": 5, "x": 1}}), '"x"')
     refused(403, web.ask("PATCH", "topics/orders", {"num_partitions": 1}), "partitions")
-    refused(404, web.ask("PATCH", "topics/none", {"num_partitions": 1}), 'no topic "none"')
+    refused(404, web.ask("PATCH", "topics/none", {"num_partitions": 1}),
+            'topic "none" does not exist')
     # A key goes where it belongs also right after that.
     assert_eq(201, web.post("topics/orders/messages", {"key": "k", "value": 1}).status)
     assert_eq(200, web.ask("PATCH", "topics/orders", {"num_partitions": 5}).status)
@@ -78,10 +81,10 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
         for method in operations.keys() - {"parameters"}:
             answer = web.ask(method.upper(), re.sub(r"\{\w+\}", "x", path),
                              None if method in ("get", "delete") else "{}")
-            assert answer.status != 405 and b"calls are listed" not in answer.body, f"{answer!r}"
+            assert answer.status != 405 and b"no such endpoint" not in answer.body, f"{answer!r}"
 
     assert_eq(204, web.ask("DELETE", "topics/orders").status)
-    refused(404, web.ask("DELETE", "topics/orders"), 'no topic "orders"')
+    refused(404, web.ask("DELETE", "topics/orders"), 'topic "orders" does not exist')
     for name in ("%2e", "%2e%2e", "...", "a%00b"):
         refused(404, web.get("topics/" + name))
         refused(404, web.ask("DELETE", "topics/" + name))
@@ -99,11 +102,11 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
 
     # The broker dies, and another one comes.
     broker.kill()
-    refused(504, web.post("topics/orders/messages", {"value": "x"}), "unknown")
+    refused(504, web.post("topics/orders/messages", {"value": "x"}), "may or may not")
     refused(504, web.get("topics/orders"))
-    refused(503, web.get("/healthz"), "does not answer")
+    refused(503, web.get("/healthz"), "is not responding")
     run("umount", "-l", MNT, cwd="/")
-    assert_eq("1", refused(503, web.get("/healthz"), "no topicfs is mounted") and
+    assert_eq("1", refused(503, web.get("/healthz"), "topicfs is not mounted") and
               web.get("topics").headers["Retry-After"])
     broker.start()
     assert_eq(1, web.post("topics/orders/messages", {"value": "back"}).json["offset"])

@@ -75,8 +75,8 @@ with Broker(), Web("--tokens", "tokens", token="user-token") as web:
         for path in ("/healthz", "/", "openapi.json"):
             assert_eq(200, stranger.get(path, **headers).status)
 
-for text, why in (("a b c\n", "line 1"), ("\n\na nosuchuser\n", "line 3: this system has no"),
-                  ("a root\na root\n", "line 2: the token is there"), ("", "no token")):
+for text, why in (("a b c\n", "line 1"), ("\n\na nosuchuser\n", "line 3: no such user"),
+                  ("a root\na root\n", "line 2: duplicate token"), ("", "no token")):
     with open("bad", "w") as f:
         f.write(text)
     done = subprocess.run([TOPICFS, "http", "--mount", MNT, "--tokens", "bad", "--listen",
@@ -86,14 +86,14 @@ for text, why in (("a b c\n", "line 1"), ("\n\na nosuchuser\n", "line 3: this sy
 done = subprocess.run([TOPICFS, "http", "--mount", MNT, "--listen", "0.0.0.0:0"],
                       stderr=subprocess.PIPE, text=True, timeout=10)
 assert_eq(2, done.returncode)
-assert "loopback only" in done.stderr, done.stderr
+assert "non-loopback address requires --tokens" in done.stderr, done.stderr
 
 with Broker(), Web() as web:
     post = {"value": "x"}
     assert_eq(201, web.post(MESSAGES, post, Origin=f"http://127.0.0.1:{web.port}").status)
     for origin in ("http://example.org", "null", "http://127.0.0.1:1"):
-        refused(403, web.post(MESSAGES, post, Origin=origin), "a page of")
-        refused(403, web.ask("DELETE", "topics/t", headers={"Origin": origin}), "a page of")
+        refused(403, web.post(MESSAGES, post, Origin=origin), "cross-origin")
+        refused(403, web.ask("DELETE", "topics/t", headers={"Origin": origin}), "cross-origin")
         refused(403, web.ask("PATCH", "topics/t/producers/b", "x\n", {"Origin": origin}))
     refused(415, web.post(MESSAGES, "value=x",
                           **{"Content-Type": "application/x-www-form-urlencoded"}))

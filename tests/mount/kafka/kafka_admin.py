@@ -41,7 +41,7 @@ with Broker(), Kafka() as kafka:
     refused("INVALID_CONFIG", "blank", client.create_topics(
         [admin.NewTopic("v", 1, config={"retention.ms": "5\ndelete-records t 0 latest"})]))
     assert_eq({"t": None}, done(client.create_partitions([admin.NewPartitions("t", 5)])))
-    refused("INVALID_PARTITIONS", "more partitions",
+    refused("INVALID_PARTITIONS", "can only be increased",
             client.create_partitions([admin.NewPartitions("t", 2)]))
     assert_eq(5, len(read("t/status").splitlines()))
 

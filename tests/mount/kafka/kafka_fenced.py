@@ -32,7 +32,7 @@ def aborted():
     assert_eq(TO_ABORT, p.produce(kafka))
 
 
-allow_log("process .* ended by signal 9")
+allow_log("process .* was killed by signal 9")
 with Broker() as broker, Kafka() as kafka:
     make_topic("in")
     make_topic("out")

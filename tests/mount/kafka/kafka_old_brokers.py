@@ -57,7 +57,7 @@ def interrupt_abort(cluster: Cluster, fault: Callable[[Node], None], is_local: b
 
 if not os.path.exists(OLD):
     skip("make check-long builds release 29e0ce5")
-allow_log("process .* ended by signal 9")
+allow_log("process .* (ended|was killed) by signal 9")  # The old release logs "ended".
 three = Cluster()
 for broker in three:
     broker.argv[0] = OLD

@@ -15,11 +15,11 @@ def refused_options(sentence, *options):
     assert sentence in done.stderr, done.stderr
 
 
-refused_options("--mount DIR is needed")
-refused_options("loopback only", "--mount", MNT, "--listen", "0.0.0.0:0")
-refused_options("loopback only", "--mount", MNT, "--listen", "[::]:0")
-refused_options("--listen takes", "--mount", MNT, "--listen", "9092")
-refused_options("--advertise takes", "--mount", MNT, "--advertise", "host")
+refused_options("--mount DIR is required")
+refused_options("non-loopback address requires --tokens", "--mount", MNT, "--listen", "0.0.0.0:0")
+refused_options("non-loopback address requires --tokens", "--mount", MNT, "--listen", "[::]:0")
+refused_options("--listen requires", "--mount", MNT, "--listen", "9092")
+refused_options("--advertise requires", "--mount", MNT, "--advertise", "host")
 refused_options("unknown", "--mount", MNT, "--lisen", "127.0.0.1:0")
 
 with Broker(), Kafka() as kafka:

@@ -24,7 +24,7 @@ with Broker():
         os.write(again, numbered(5, 3))
         os.write(again, numbered(6))
         assert_errno("ERANGE", os.write, fd, numbered(9))
-        assert_errors_line(" ERANGE .*next record for partition 0 is number 8, .* begin with 9")
+        assert_errors_line(" ERANGE .*sequence number for partition 0: expected 8, got 9")
         assert_errno("ERANGE", os.write, fd, numbered(4))
         assert_errno("ERANGE", os.write, fd, numbered(7, 2))
         os.write(again, numbered(8))
@@ -47,7 +47,7 @@ with Broker():
         append("t/1.batch", once(numbered(20, 3)))
     assert_eq(b"5\n6\n20\n21\n22\n6\n", read("t/1"))
     assert_errno("EHOSTUNREACH", append, "t/1.batch", once(numbered(22, 2)))
-    assert_errors_line(" EHOSTUNREACH .*the log has the first of the records already")
+    assert_errors_line(" EHOSTUNREACH .*the log already contains only the first part")
     with opened(topic("t/1.batch"), os.O_RDWR) as fd:
         for first, offset in ((21, 3), (23, 6)):
             os.write(fd, once(numbered(first)))

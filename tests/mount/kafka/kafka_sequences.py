@@ -106,4 +106,4 @@ with Broker(*FAST) as broker, Kafka() as kafka:
     test_removed_records()
 with Broker("--set", "producer.id.expiration.ms=2000"), Kafka() as kafka:
     test_librdkafka_recovers()
-assert b"foreign" not in run(TOPICFS, "verify", DATA, cwd=CASE_DIR)
+assert b"is not a topicfs file" not in run(TOPICFS, "verify", DATA, cwd=CASE_DIR)

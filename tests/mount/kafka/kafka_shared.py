@@ -32,7 +32,7 @@ with Broker() as broker, Kafka() as kafka:
     assert_eq(b"one", next_value(client))
     assert_eq("kafka@" + kafka.address, state("g")["exclusive"])
     assert_errno("EBUSY", os.open, group("g/topics/t"), os.O_RDONLY)
-    assert_errors_line(" EBUSY .*groups/g/topics/t: kafka@.* has this group for itself")
+    assert_errors_line(" EBUSY .*groups/g/topics/t: kafka@.* holds this group exclusively")
     assert_eq(b"two", next_value(client))
     client.commit(asynchronous=False)
     assert_eq(2, committed("g", "t"))

@@ -67,7 +67,7 @@ with Broker(), Kafka() as kafka:
         assert_eq([0, 1, 2, 3], sorted(p.partition for m in members
                                        for p in m.assignment.topic_partitions))
         with open(LOG, encoding="utf-8") as f:
-            assert " is not understood" not in f.read()
+            assert "malformed or unsupported request" not in f.read()
     two.close()
     wait_until(lambda: held([one]) == [[0, 1, 2, 3]], 60, "who stays has all again")
     for i in range(40, 80):

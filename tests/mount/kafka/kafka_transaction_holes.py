@@ -80,7 +80,7 @@ def failover_forces_new_id(cluster: Cluster) -> None:
     assert_eq(b"0\n1\n", node.read("topics/t/0"))
 
 
-allow_log("process .* ended by signal 9")
+allow_log("process .* was killed by signal 9")
 with Broker() as single:
     make_topic("t", 2)
     with Kafka() as kafka:

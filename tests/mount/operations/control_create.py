@@ -33,8 +33,8 @@ with Broker() as broker:
             ("create a/b", "EINVAL", ""), ("create ..", "EINVAL", ""),
             ("create __consumer_offsets retention.ms=5", "EPERM", "reserved"),
             ("create " + "x" * 250, "ENAMETOOLONG", "249"),
-            ("create bad\ncreate worse\n", "EINVAL", "alone in its write"),
-            ("elect all\ncreate bad\n", "EINVAL", "alone in its write")):
+            ("create bad\ncreate worse\n", "EINVAL", "only line in its write"),
+            ("elect all\ncreate bad\n", "EINVAL", "only line in its write")):
         assert_errno(errno_name, control, what)
         assert_errors_line(f" {errno_name} .*cluster/control: .*{why}")
     assert_eq(["orders", "plain"], sorted(os.listdir(MNT + "/topics")))

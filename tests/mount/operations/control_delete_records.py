@@ -61,7 +61,7 @@ for name, text in (("EINVAL", b"delete-records t 0 1001"), ("EINVAL", b"delete-r
                    ("EINVAL", b"delete-records t 0 99999999999999999999"),
                    ("EINVAL", b"delete-records t 0 latest\ndelete-records t 1 2\n")):
     assert_errno(name, control, text)
-assert_errors_line(r" EINVAL .* cluster/control: t 1 ends at offset 1: there is no 2$")
+assert_errors_line(r" EINVAL .* cluster/control: t 1 ends at offset 1; offset 2 is out of range$")
 control(b"delete-records t 0 5\n")
 assert_eq((777, 1000), start("t"))
 for end in (broker.kill, broker.stop):

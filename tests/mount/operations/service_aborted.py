@@ -4,8 +4,8 @@
 # manager start it again; that of a broker whose mount somebody took away does not.
 from t import *
 
-expect_log("the kernel ended its connection")
-expect_log("somebody unmounted it")
+expect_log("the kernel closed the FUSE connection")
+expect_log("unmounted by another process")
 with Broker() as broker:
     make_topic("t")
     append("t/0", b"one\n")

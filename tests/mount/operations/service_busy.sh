@@ -14,7 +14,7 @@ assert_refuses 'in use'
 MNT=$first
 first=$DATA
 DATA=$CASE_DIR/other
-assert_refuses 'mounted there already|mounted already'
+assert_refuses 'already mounted there|mounted already'
 DATA=$first
 assert_eq one "$(cat "$T/t/0")"
 echo two >>"$T/t/0"
@@ -24,7 +24,7 @@ stop_broker
 first=$MNT
 MNT=$CASE_DIR/file
 echo x >"$MNT"
-assert_refuses 'cannot be mounted on|[Nn]ot a directory'
+assert_refuses 'cannot use as a mount point|[Nn]ot a directory'
 MNT=$first
 first=$DATA
 DATA=$CASE_DIR/file

@@ -35,7 +35,7 @@ with Broker() as broker:
     append("t/0", b"one\n")
     stopped = broker.pid
     os.kill(stopped, signal.SIGSTOP)
-    expect_log("ERROR mount: .*is stopped or waits")
+    expect_log("ERROR mount: .*stopped or blocked")
     assert_eq(1, second(MNT + "/.", CASE_DIR + "/other").wait(20), "exit status")
     for number in (signal.SIGTERM, signal.SIGINT):
         start = second(MNT, CASE_DIR + "/other")

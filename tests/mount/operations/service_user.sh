@@ -56,7 +56,7 @@ stop_broker
 # A directory that is closed while no broker runs.
 chmod 0 "$MNT"
 assert_fails mkdir -p "$T/t"
-assert_refuses "may not write there.* chmod u.wx"
+assert_refuses "requires write permission.* chmod u.wx"
 chmod 700 "$MNT"
 start_broker
 assert_eq "one two" "$(echo $(cat "$T/t/0"))"

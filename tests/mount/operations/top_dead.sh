@@ -29,4 +29,4 @@ kill_broker
 status=0
 "$TOPICFS" top --mount "$MNT" 2>err || status=$?
 assert_eq 1 "$status"
-assert_match 'dead|no mount' "$(cat err)"
+assert_match 'is disconnected|not a topicfs mount' "$(cat err)"

@@ -43,7 +43,7 @@ with Broker() as broker:
             replace(bad)
             status, _ = run(TOPICFS, "reload", MNT, cwd="/", status=None)
             assert_eq(1, status, "a reload that fails")
-            assert_errors_line("ENOEXEC .*cluster/control: the binary .*did not get ready")
+            assert_errors_line("ENOEXEC .*cluster/control: the new broker process failed to start")
             assert_eq(second, serves(), "after a reload that failed")
         os.write(fd, b"still open\n")
         # Nobody else may have it reloaded.
@@ -55,7 +55,7 @@ with Broker() as broker:
     with open(DATA, "w"):
         pass
     expect_log("ERROR .*the data directory cannot be opened")
-    expect_log("ERROR .*the mount is given up")
+    expect_log("ERROR .*no broker process became ready; giving up")
     os.kill(broker.pid, signal.SIGKILL)
     assert broker.process.wait(30), "exit status"
     broker.process = None

@@ -48,7 +48,7 @@ with Broker() as broker:
         with open(LOG, "rb") as f:
             f.seek(end)
             said = f.read()
-        assert b"unclean" not in said and b"cut" not in said, said
+        assert b"unclean" not in said and b"truncated" not in said, said
     # An empty data directory is not needed, nor a mount point that exists.
     broker.stop()
     os.rmdir(MNT)

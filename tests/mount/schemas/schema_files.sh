@@ -21,37 +21,38 @@ assert_eq 1 "$(ls "$S/order")"
 # The same again changes nothing, and another text is refused.
 cp v1.json "$S/order/1"
 assert_fails cp wider.json "$S/order/1"
-assert_errors_line 'EEXIST .* schemas/order/1: version 1 is there, .*the next one is 2'
+assert_errors_line 'EEXIST .* schemas/order/1: version 1 already exists .*the next version is 2'
 
 assert_fails cp narrower.json "$S/order/2"
-assert_errors_line 'EPERM .* schemas/order/2: .*all that fits version 1 .*"required" takes less'
+assert_errors_line \
+	'EPERM .* schemas/order/2: .*not backward compatible with version 1: .*"required" is more restrictive'
 assert_fails cp "$LIB/lib.sh" "$S/order/2"
-assert_errors_line 'EBADMSG .* schemas/order/2: no JSON: '
+assert_errors_line 'EBADMSG .* schemas/order/2: invalid JSON: '
 echo '{"type":"strng"}' >bad.json
 assert_fails cp bad.json "$S/order/2"
-assert_errors_line 'EBADMSG .* schemas/order/2: schema/type: is none of null, boolean'
+assert_errors_line 'EBADMSG .* schemas/order/2: schema/type: is not one of null, boolean'
 assert_fails cp narrower.json "$S/order/1.check"
-assert_errors_line 'EPERM .* schemas/order/1.check: .*"required" takes less'
+assert_errors_line 'EPERM .* schemas/order/1.check: .*"required" is more restrictive'
 cp wider.json "$S/order/1.check"
 assert_eq 1 "$(ls "$S/order")"
 cp wider.json "$S/order/2"
 echo compatibility=full >"$S/order/config"
 assert_eq compatibility=full "$(cat "$S/order/config")"
 assert_fails cp v1.json "$S/order/3"
-assert_errors_line 'EPERM .* schemas/order/3: .*does not take'
+assert_errors_line 'EPERM .* schemas/order/3: .*not (backward|forward) compatible'
 assert_fails tee "$S/order/config" <<<compatibility=some
-assert_errors_line 'EINVAL .* schemas/order/config: compatibility takes none'
+assert_errors_line 'EINVAL .* schemas/order/config: compatibility must be none'
 assert_fails tee "$S/order/config" <<<compat=full
 assert_errors_line 'EINVAL .* schemas/order/config: unknown setting "compat"; .* compatibility$'
 assert_fails touch "$S/order/three"
-assert_errors_line 'EPERM .* schemas/order/three: .*the next one here is 3'
+assert_errors_line 'EPERM .* schemas/order/three: .*the next version is 3'
 
 # In pieces it counts when it is whole, which is before the newline.
 (head -c 30 wider.json && tail -c +31 wider.json) | dd bs=1 of="$S/order/3" status=none
 head -c -1 wider.json | cmp - "$S/order/3"
 assert_errno ENOENT stat "$S/order/4"
 head -c 30 wider.json | dd of="$S/order/4" status=none 2>err || :
-assert_errors_line 'EBADMSG .* schemas/order/4: .*not whole: the 30 bytes'
+assert_errors_line 'EBADMSG .* schemas/order/4: .*incomplete: its 30 bytes'
 assert_errno ENOENT stat "$S/order/4"
 
 # Avro is told from its text, or by the name.

@@ -33,8 +33,8 @@ def check_offline():
 
 def lost():
     """What the errors of this life say of damage: which offsets."""
-    return [re.search(r"offset (\d+) to (\d+) are passed over", line).groups()
-            for line in errors_lines("are passed over")]
+    return [re.search(r"skipping the records from offset (\d+) to (\d+)", line).groups()
+            for line in errors_lines("skipping the records")]
 
 
 allow_log("ERROR")

@@ -87,7 +87,7 @@ def damaged(what, hurt, told, wanted=None):
     hurt()
     verify_says(r"fault: " + LOG_DIR)
     with Broker(*OPTIONS) as broker:
-        assert_errors_line(rf" EIO uid=0 pid=0 tid=0 {PATH}: {told}.* are passed over")
+        assert_errors_line(rf" EIO uid=0 pid=0 tid=0 {PATH}: {told}.* skipping the records")
         got = offsets()
         if wanted:
             assert_eq(wanted, got, what)
@@ -96,7 +96,7 @@ def damaged(what, hurt, told, wanted=None):
             assert state("g")["generation"] > generation, what
         # The stream has read nothing, and so committed nothing.
         assert_eq(got, offsets(), what)
-        lines = errors_lines(r"groups/[gh]/state: __consumer_offsets 0 is damaged from offset \d+")
+        lines = errors_lines(r"groups/[gh]/state: __consumer_offsets 0 is corrupt from offset \d+")
         go_on(broker, got)
     verify_says(r"fault: " + LOG_DIR)
     return lines
@@ -115,7 +115,7 @@ TELLS = rf"{FIRST}\.data at {data_at}: the values do not match"
 lines = damaged("values of a newest commit", lambda: flip(FIRST + ".data", data_at), TELLS,
                 last | {"g0": 80})
 assert len(lines) == 1 and re.search(
-    r" EIO uid=0 pid=0 tid=0 groups/g/state: .* an older one counts, t 0 is committed up to 80$",
+    r" EIO uid=0 pid=0 tid=0 groups/g/state: .* using an older commit: t 0 is committed up to 80$",
     lines[0]), lines
 meta_at, data_at, _ = batches()[4 * 8 + 3]
 lines = damaged("values of another one's", lambda: flip(FIRST + ".data", data_at),

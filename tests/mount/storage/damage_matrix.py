@@ -281,7 +281,7 @@ def parts(base):
     begin = os.path.getsize(LOG)
     assert_eq(1, end_of("verify", DATA))
     assert end_of("dump", DATA) in (0, 1)
-    assert "cannot go on" not in log_since(begin), log_since(begin)
+    assert not re.search("(verify|dump) failed", log_since(begin)), log_since(begin)
     with Broker(*OPTIONS) as broker:
         for part, how in tried:
             look_at_part(base, part, how, "first")
@@ -360,7 +360,7 @@ def verifies(file, how, verdict):
     begin = os.path.getsize(LOG)
     status = end_of("verify", DATA)
     said = log_since(begin)
-    assert "cannot go on" not in said and status in (0, 1), f"verify: {status} {said}"
+    assert "verify failed" not in said and status in (0, 1), f"verify: {status} {said}"
     if verdict != "whole" and how != "immutable":
         place = re.escape(file.removesuffix(".meta"))
         assert re.search(f"(?m)^fault: .*{place}", said), f"verify: {said}"

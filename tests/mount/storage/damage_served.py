@@ -251,7 +251,7 @@ def segments(base):
                       (".data", "cut"), (".meta", "cut")):
         case(base, k + file, how, None, ["k/0"], rf"fault: {k}{file}: position \d+", False)
     for file in ("hello", "t-0/hello", "t-0/" + "9" * 19 + "0.index"):
-        case(base, file, "foreign", "foreign" if file == "hello" else None)
+        case(base, file, "foreign", "unknown entries" if file == "hello" else None)
 
 
 def others(base):
@@ -262,13 +262,13 @@ def others(base):
     slots = os.path.getsize(f"{CASE_DIR}/{base}/checkpoint") // 2
     for slot in (0, slots):
         case(base, "checkpoint", slot + 20, rf"WARN checkpoint: the slot at position {slot} ")
-    lost = r"ERROR checkpoint: .*recovered from their begin"
+    lost = r"ERROR checkpoint: .*recovering all partitions from the beginning"
     case(base, "checkpoint", (20, slots + 20), lost, (), "fault: checkpoint: position 0")
     case(base, "checkpoint", "empty", lost, (), "fault: checkpoint: ")
     case(base, "checkpoint", "gone", lost, (), "fault: checkpoint: ")
     case(base, "debts", 20, "WARN debts: .*position 0 " if clean else None)
     for how in ("cut", "empty", "gone"):
-        case(base, "debts", how, r"WARN debts: ends at position \d+")
+        case(base, "debts", how, r"WARN debts: is truncated at position \d+")
     for how in (3, 15, "cut", "empty"):
         refused(base, "meta.properties", how, r"meta\.properties")
     if HAS_RING:
@@ -281,14 +281,15 @@ def others(base):
         # Groups go on from the records around it.
         log = f"__consumer_offsets-0/{FIRST}"
         case(base, log + file, how,
-             rf"ERROR topics/__consumer_offsets/0: {log}\.\w+ at \d+: .* passed over", (),
+             rf"ERROR topics/__consumer_offsets/0: {log}\.\w+ at \d+: .* skipping the records", (),
              rf"fault: {log}\{file}: pos", False)
 
 
 def ring_itself(base):
-    case(base, "journal", 24, r"WARN journal: .*head at positions 0 and 4096")
-    case(base, "journal", (24, BLOCK + 24), "ERROR journal: its head", (), "fault: journal: pos")
-    case(base, "journal", "cut", r"ERROR journal: ends at position \d+", (), "fault: journal: pos")
+    case(base, "journal", 24, r"WARN journal: .*header copies at positions 0 and 4096")
+    case(base, "journal", (24, BLOCK + 24), "ERROR journal: the header", (), "fault: journal: pos")
+    case(base, "journal", "cut", r"ERROR journal: is truncated at position \d+", (),
+         "fault: journal: pos")
 
 
 def journals():
@@ -299,9 +300,9 @@ def journals():
     with open(CASE_DIR + "/foreign", "wb") as f:
         f.write(b"not of topicfs\n" * (1 << 17))
     for how, told in (("gone", "is missing or empty"), ("empty", "is missing or empty"),
-                      ("older", "is not the one that was in use"),
-                      ("foreign", "its head at position 0 is damaged")):
-        case("killed", file, how, rf"ERROR journal: {told}.* is lost; it is begun anew", (),
+                      ("older", "is not the journal that was last in use"),
+                      ("foreign", "the header at position 0 is corrupt")):
+        case("killed", file, how, rf"ERROR journal: {told}.* is lost; starting a new journal", (),
              "fault: journal: position", True, rf" EIO uid=0 pid=0 tid=0 journal: {told}")
     case("clean", file, "gone", None)
     case("clean", file, "empty", None)
@@ -324,7 +325,7 @@ def ring_block(number, lost):
     with Broker(*OPTIONS) as broker:
         wanted = LINES["j/0"] + LATE
         if lost:
-            assert re.search(rf"ERROR journal: damaged at position {at}; .*put back",
+            assert re.search(rf"ERROR journal: corrupt at position {at}; .*replayed",
                              log_since(begin)), log_since(begin)
             got, bad = pieces("j/0")
             assert bad and wanted[:len(got.splitlines())] == got.splitlines(True), got
@@ -355,8 +356,8 @@ def snapshots():
     shutil.copytree(DATA, CASE_DIR + "/clean")
     file = "__cluster_metadata-0/" + names[0]
     for how in (3, 40, "cut", "empty"):
-        case("clean", file, how, f"ERROR {file}: the snapshot is damaged", (), "fault: " + file,
-             False, rf" EIO uid=0 pid=0 tid=0 __cluster_metadata: {file} is damaged")
+        case("clean", file, how, f"ERROR {file}: the snapshot is corrupt", (), "fault: " + file,
+             False, rf" EIO uid=0 pid=0 tid=0 __cluster_metadata: {file} is corrupt")
 
 
 allow_log("ERROR")

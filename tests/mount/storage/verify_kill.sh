@@ -18,7 +18,7 @@ kill_broker
 printf 'half a li' >>"$DATA/orders-0/00000000000000000000.data"
 find "$DATA" -type f -exec sha256sum {} + >before
 "$TOPICFS" verify "$DATA" >out || fail "$(cat out)"
-assert_match '^note: orders-0: a torn tail: recovery cuts 9 bytes' "$(cat out)"
+assert_match '^note: orders-0: incomplete write; recovery truncates 9 bytes' "$(cat out)"
 "$TOPICFS" dump "$DATA" >dump
 assert_ok sha256sum --quiet -c before
 python3 - dump >values <<'END'
@@ -28,7 +28,7 @@ for line in open(sys.argv[1]):
     if r["type"] == "record" and r["topic"] == "orders":
         print(r["value"])
 END
-allow_log 'recovery cut 9 bytes'
+allow_log 'recovery truncated 9 bytes'
 start_broker
 assert_same values "$T/orders/0"
 stop_broker

@@ -25,7 +25,7 @@ meta=$DATA/orders-0/00000000000000000000.meta
 "$TOPICFS" dump "$meta" >out 2>err && fail 'dump of a .meta in use'
 assert_match 'in use' "$(cat err)"
 refused "$CASE_DIR/absent" 'No such file'
-refused nothing 'no data directory'
+refused nothing 'not a topicfs data directory'
 stop_broker
 sed -i s/version=1/version=2/ "$DATA/meta.properties"
 find "$DATA" -type f -exec sha256sum {} + >before

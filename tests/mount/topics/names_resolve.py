@@ -34,7 +34,8 @@ with Broker():
         assert_errno("ENOENT", os.open, topic("t/" + name), os.O_RDONLY)
     told = set(re.findall(r" ENOENT .* topics/t/(.*?): ", "\n".join(errors_lines())))
     assert_eq({n for n in BAD if re.match(r"(0|all)@", n)} | set(NOT_MILLISECONDS), told)
-    assert_errors_line(r" ENOENT .* topics/t/0@2026-02-02T10:00:00: .*no position.*with its zone")
+    assert_errors_line(r" ENOENT .* topics/t/0@2026-02-02T10:00:00: "
+                       ".*invalid position.*with its zone")
     assert_errors_line(r" ENOENT .* topics/t/0@t1770028200: .*milliseconds since 1970")
     for name in ("nope", "README", "groups/nope", "topics/nope/0", "cluster/nope"):
         if name != "README":

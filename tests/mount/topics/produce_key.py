@@ -54,7 +54,7 @@ with Broker():
 
     assert_eq([], os.listdir(by_key))
     assert_errno("EPERM", os.open, by_key + b"k", os.O_RDONLY)
-    assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ topics/t/by-key/k: .*write only")
+    assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ topics/t/by-key/k: .*write-only")
     assert_errno("ENAMETOOLONG", os.open, by_key + b"l" * 256, os.O_WRONLY)
     # A key with a slash is no file name.
     assert_errno("ENOTDIR", os.open, by_key + b"a/b", os.O_WRONLY)

@@ -10,12 +10,12 @@ LONG = b"L" * 101
 # A bad line, its errno, and what errors says, for each way to write.
 CAUSES = {
     "t/0": [(LONG, "EMSGSIZE", r"101 bytes .*max\.message\.bytes")],
-    "t/by-key/k": [(LONG, "EMSGSIZE", r"101 bytes .*in which the key counts")],
+    "t/by-key/k": [(LONG, "EMSGSIZE", r"101 bytes .*which includes the key")],
     "t/0.json": [(b'{"valeu":1}', "EINVAL", "valeu"),
                  (b"hello", "EINVAL", "not a JSON object"),
                  (b'{"value":"%s"}' % LONG, "EMSGSIZE", r"max\.message\.bytes"),
                  (b'{"value":1,"timestamp":"now"}', "EINVAL", "timestamp now"),
-                 (b'{"value":1,"partition":1}', "EINVAL", "partition 1 is not")],
+                 (b'{"value":1,"partition":1}', "EINVAL", "partition 1 does not match")],
     "t/all.json": [(b'{"value":1,"partition":7}', "EINVAL", "no partition 7")],
 }
 

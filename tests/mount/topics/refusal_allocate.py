@@ -10,4 +10,4 @@ with Broker():
         with opened(topic("t/0"), how) as fd:
             assert_errno("EPERM", os.posix_fallocate, fd, 0, 8192)
     assert_eq(b"one\n", read("t/0"))
-    assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ topics/t/0: .*allocated")
+    assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ topics/t/0: .*fallocate")

@@ -3,7 +3,7 @@
 # not skipped in silence; what is good is served, and verify names the fault.
 from t import *
 
-expect_log(r"damage|checksum|does not match|do not match")
+expect_log(r"corrupt|checksum|does not match|do not match")
 allow_log(r"ERROR")
 
 with Broker() as broker:

@@ -48,4 +48,4 @@ with Broker():
             assert_eq(errno.ESTALE, e.errno)
     assert_eq(b"new\n", read("t/0"))
     assert_eq(b"", read("t/1"))
-    assert_errors_line(r" ESTALE uid=\d+ pid=\d+ tid=\d+ topics/t/1: .*without newline")
+    assert_errors_line(r" ESTALE uid=\d+ pid=\d+ tid=\d+ topics/t/1: .*incomplete last line")

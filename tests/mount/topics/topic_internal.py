@@ -16,7 +16,8 @@ with Broker("--set", "offsets.topic.num.partitions=2") as broker:
                  "by-key/k"):
         for how in (os.O_WRONLY, os.O_RDWR, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND):
             assert_errno("EPERM", os.open, topic(f"{STATE}/{name}"), how)
-    assert_errors_line(rf" EPERM uid=\d+ pid=\d+ .* topics/{STATE}/0\.json: .*nobody else writes")
+    assert_errors_line(rf" EPERM uid=\d+ pid=\d+ .* topics/{STATE}/0\.json: "
+                       ".*only the broker can write")
     assert_errno("EPERM", append, STATE + "/config", b"retention.ms=1\n")
     assert_errno("EPERM", os.rmdir, topic(STATE))
     status, _ = run("for t in *; do echo careless >> $t/all; done", status=None)

@@ -334,18 +334,18 @@ void simcluster_on_log(struct simcluster *c, enum log_level level, const char *t
 		count_truncated(c, text);
 	if (c->consumers && strstr(text, "lowered to"))
 		simcluster_fail(c, "an offset is lowered although no records were lost: %s", text);
-	if (strstr(text, "this broker coordinates 1"))
+	if (strstr(text, "is now the coordinator of 1 groups"))
 		c->seen.coordinated++;
-	if (strstr(text, "were being committed by the broker before"))
+	if (strstr(text, "commits of the previous coordinator"))
 		c->seen.inherited++;
-	if (strstr(text, "took over a snapshot"))
+	if (strstr(text, "installed the controller's snapshot"))
 		c->seen.snapshots++;
 	if (strstr(text, "has rejoined the quorum"))
 		c->seen.rejoined++;
-	if (strstr(text, "is not understood"))
+	if (strstr(text, "cannot decode a message"))
 		simcluster_fail(c, "brokers do not understand each other");
 	/* The others have not noticed yet that the machine which it was is gone. */
-	if (strstr(text, "another broker with the node id"))
+	if (strstr(text, "another broker with node ID"))
 		c->again_us[i] = c->fleet.now_us + AGAIN_US;
 	else if (level == LOG_ERROR && c->is_flipped[i] && !c->is_told[i])
 		c->is_told[i] = ++c->seen.told;
@@ -547,7 +547,7 @@ static void check_values(struct simcluster *c, unsigned topic)
  * directory that was made on a full disk has half a partition.metadata until the next start. */
 static bool has_fault(const char *report)
 {
-	static const char *const mended[] = { "the index will be built again",
+	static const char *const mended[] = { "the index will be rebuilt",
 					      "/partition.metadata: position 0: is malformed" };
 
 	for (const char *line = strstr(report, "fault: "), *end; line;

@@ -54,7 +54,7 @@ static void test_what_is_no_expression_is_refused(void **state)
 {
 	char pattern[GROUP_PATTERN_MAX + 2];
 
-	refused("", "a pattern has 1 to 1024 bytes");
+	refused("", "a pattern must be 1 to 1024 bytes long");
 	refused("(a", "pattern=(a: missing closing parenthesis (at byte 2)");
 	refused("[a", "pattern=[a: ");
 	refused("[[:no:]]", "pattern=[[:no:]]: unknown POSIX class name");
@@ -65,7 +65,7 @@ static void test_what_is_no_expression_is_refused(void **state)
 	refused("(*UTF)a", "using UTF is disabled");
 	memset(pattern, 'a', sizeof(pattern));
 	pattern[GROUP_PATTERN_MAX + 1] = '\0';
-	refused(pattern, "a pattern has 1 to 1024 bytes");
+	refused(pattern, "a pattern must be 1 to 1024 bytes long");
 	pattern[GROUP_PATTERN_MAX] = '\0';
 	assert_true(!matches(pattern, "a"));
 }

@@ -79,11 +79,11 @@ static void test_milliseconds_count_before_minutes_before_hours(void **state)
 static void test_records_are_not_kept_for_no_time(void **state)
 {
 	refused("log.retention.hours=0",
-		"log.retention.hours takes -1 or 1 to 2147483647, not \"0\"");
+		"log.retention.hours must be -1 or 1 to 2147483647, not \"0\"");
 	refused("log.retention.minutes=0",
-		"log.retention.minutes takes -1 or 1 to 2147483647, not \"0\"");
+		"log.retention.minutes must be -1 or 1 to 2147483647, not \"0\"");
 	refused("log.retention.ms=0",
-		"log.retention.ms takes -1 or 1 to 9223372036854775807, not \"0\"");
+		"log.retention.ms must be -1 or 1 to 9223372036854775807, not \"0\"");
 	assert_int_equal(topic_defaults().retention_ms, 604800000);
 	assert_int_equal(set("log.retention.ms=1"), 0);
 	assert_int_equal(topic_defaults().retention_ms, 1);
@@ -95,10 +95,10 @@ static void test_refusals_name_the_nearest(void **state)
 		"unknown setting \"log.retention.m\" (did you mean \"log.retention.ms\"?)");
 	refused("io.refuze=splice", "unknown setting \"io.refuze\" (did you mean \"io.refuse\"?)");
 	refused("zzz=5", "unknown setting \"zzz\"; topicfs broker --help lists the settings");
-	refused("io.threads=0", "io.threads takes 1 to 64, not \"0\"");
-	refused("log.dirs=/x", "log.dirs: is given by --data");
-	refused("default.replication.factor=3",
-		"default.replication.factor=3: is so in a cluster without being set");
+	refused("io.threads=0", "io.threads must be 1 to 64, not \"0\"");
+	refused("log.dirs=/x", "log.dirs: use --data instead");
+	refused("default.replication.factor=3", "default.replication.factor=3: 3 is already the "
+						"default in a cluster; leave this unset");
 	refused("num.partitions", "\"num.partitions\" is not name=value");
 	refused("", "\"\" is not NAME=VALUE");
 	refused("num.partitions=1\nio.threads=1",

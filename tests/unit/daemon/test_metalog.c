@@ -318,7 +318,7 @@ static void test_a_damaged_snapshot_that_nothing_makes_up_for_is_named(void **st
 	assert_int_equal(store_close(f->s), 0);
 	assert_int_equal(store_open(f->d, &config, NOW, &f->s, &rep), 0);
 	assert_int_equal(metalog_open(f->s, on_applied, f, &f->m, sentence), -EIO);
-	assert_non_null(strstr(sentence, "-0000000001.checkpoint is damaged"));
+	assert_non_null(strstr(sentence, "-0000000001.checkpoint is corrupt"));
 	f->m = NULL;
 }
 

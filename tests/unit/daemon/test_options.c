@@ -93,18 +93,18 @@ static void test_the_environment_adds_refusals(void **state)
 
 static void test_broker_refusals(void **state)
 {
-	refused("broker --mount m", "topicfs broker: --mount DIR and --data DIR are needed");
+	refused("broker --mount m", "topicfs broker: --mount DIR and --data DIR are required");
 	refused("broker --mount m --data", "topicfs broker: option '--data' needs a value");
 	refused("broker --colour=red", "topicfs broker: unknown option '--colour'");
 	refused("broker -x", "topicfs broker: unknown option '-x'");
-	refused("broker m d", "topicfs broker: 'm' is no option");
-	refused("broker --mount m extra --data d", "topicfs broker: 'extra' is no option");
+	refused("broker m d", "topicfs broker: unexpected argument 'm'");
+	refused("broker --mount m extra --data d", "topicfs broker: unexpected argument 'extra'");
 	refused("broker --mount m --data d --node 0",
 		"topicfs broker: --node takes a number from 1 to 2147483647, not '0'");
 	refused("broker --mount m --data d --rack=a\nid=2",
-		"topicfs broker: --rack takes at most 255 bytes of UTF-8 without blanks");
+		"topicfs broker: --rack takes at most 255 bytes of UTF-8 without whitespace");
 	refused("broker --mount m --data d --rack=\xff",
-		"topicfs broker: --rack takes at most 255 bytes of UTF-8 without blanks");
+		"topicfs broker: --rack takes at most 255 bytes of UTF-8 without whitespace");
 	refused("broker --mount m --data d --log-level loud",
 		"topicfs broker: --log-level takes debug, info, warn or error, not 'loud'");
 	refused("broker --mount m --data d --set num.partition=3",
@@ -113,7 +113,7 @@ static void test_broker_refusals(void **state)
 	refused("broker --mount m --data d --config /nonexistent/file",
 		"topicfs broker: cannot read /nonexistent/file: No such file or directory");
 	refused("broker --mount m --data d --cluster 1@localhost:9",
-		"topicfs broker: --cluster needs --listen HOST:PORT, where the others reach this "
+		"topicfs broker: --cluster requires --listen HOST:PORT, the address of this "
 		"broker");
 	refused("broker --mount m --data d --listen localhost:9 --cluster 1@localhost:9,x",
 		"topicfs broker: --cluster takes ID@HOST:PORT,..., not 'x'");
@@ -122,12 +122,14 @@ static void test_broker_refusals(void **state)
 	refused("broker --mount m --data d --listen localhost:9 --cluster 2@localhost:9",
 		"topicfs broker: --cluster does not name this broker, 1 (--node)");
 	refused("broker --mount m --data d --listen localhost:9 --cluster 1@localhost:8",
-		"topicfs broker: --cluster has this broker, 1, at another address than --listen");
+		"topicfs broker: --cluster and --listen give different addresses for this broker, "
+		"1");
 	refused("broker --mount m --data d --listen localhost:98 --cluster 1@localhost:9",
-		"topicfs broker: --cluster has this broker, 1, at another address than --listen");
+		"topicfs broker: --cluster and --listen give different addresses for this broker, "
+		"1");
 	refused("broker --mount m --data d --listen localhost:9 --cluster "
 		"1@localhost:9,2@localhost:9",
-		"topicfs broker: --cluster has broker 2 at the address of this one, --listen");
+		"topicfs broker: --cluster gives broker 2 the --listen address of this broker");
 }
 
 static void test_unknown_commands(void **state)
@@ -139,11 +141,11 @@ static void test_unknown_commands(void **state)
 	refused("rescue --yes", "topicfs rescue: takes exactly one data directory");
 	refused("rescue d --no", "topicfs rescue: unknown option '--no'");
 	refused("mount --mount m",
-		"topicfs mount: --mount DIR and --bootstrap HOST:PORT,... are needed");
+		"topicfs mount: --mount DIR and --bootstrap HOST:PORT,... are required");
 	refused("mount --mount m --bootstrap h:1 --data d",
 		"topicfs mount: unknown option '--data'");
 	refused("mount --mount m --bootstrap h:1 --certs c",
-		"topicfs mount: --certs needs --name ID, the name in this mount's certificate");
+		"topicfs mount: --certs requires --name ID, the name in this mount's certificate");
 }
 
 static void test_a_mount_without_a_broker(void **state)

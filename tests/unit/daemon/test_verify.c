@@ -188,7 +188,8 @@ static void test_a_torn_tail_that_is_still_to_be_cut(void **state)
 	open_ok(f);
 	stop(f);
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: t-0: a torn tail: recovery cuts 100 bytes"));
+	assert_non_null(
+		strstr(f->said, "note: t-0: incomplete write; recovery truncates 100 bytes"));
 }
 
 static void test_bytes_behind_what_a_clean_stop_closed(void **state)
@@ -199,7 +200,7 @@ static void test_bytes_behind_what_a_clean_stop_closed(void **state)
 	stop(f);
 	garble(f, "t-0/" SEGMENT ".data", "ab");
 	assert_int_equal(verify(f), 1);
-	assert_non_null(strstr(f->said, "fault: t-0: position 0: the files do not end where"));
+	assert_non_null(strstr(f->said, "fault: t-0: position 0: the files do not end at"));
 }
 
 /* Nothing of the partition was synced, neither its head nor the file of its id. */
@@ -223,7 +224,7 @@ static void test_nothing_that_tells_the_topic(void **state)
 
 	lose(f, "t", ID);
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: t-0: nothing in it tells its topic"));
+	assert_non_null(strstr(f->said, "note: t-0: has no topic ID"));
 }
 
 static void test_the_metadata_tell_the_topic(void **state)
@@ -233,8 +234,8 @@ static void test_the_metadata_tell_the_topic(void **state)
 	make_topic(f);
 	lose(f, "made", f->topic_id);
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: made-0: a torn tail: recovery cuts "));
-	assert_non_null(strstr(f->said, "note: made-0/partition.metadata: is torn"));
+	assert_non_null(strstr(f->said, "note: made-0: incomplete write; recovery truncates "));
+	assert_non_null(strstr(f->said, "note: made-0/partition.metadata: is incomplete"));
 }
 
 /* A link stands in the name's place. */
@@ -278,7 +279,7 @@ static void test_what_is_no_file_hides_nothing_else(void **state)
 	for (unsigned i = 0; i < ARRAY_CNT(NAMES); i++) {
 		put_link(f, NAMES[i]);
 		assert_int_equal(verify(f), 1);
-		assert_told(f, NAMES[i], "position 0: is no regular file");
+		assert_told(f, NAMES[i], "position 0: is not a regular file");
 		assert_non_null(strstr(f->said, " 1 records,"));
 		put_back(f, NAMES[i]);
 	}
@@ -287,7 +288,7 @@ static void test_what_is_no_file_hides_nothing_else(void **state)
 		garble(f, "t-0/partition.metadata", "ab");
 	assert_int_equal(verify(f), 1);
 	assert_told(f, "t-0/partition.metadata",
-		    "position 4096: is longer than any file of its kind");
+		    "position 4096: is too large for a file of this type");
 	assert_non_null(strstr(f->said, " 1 records,"));
 }
 
@@ -304,7 +305,7 @@ static void test_a_segments_file_that_is_no_file_after_a_kill(void **state)
 	for (unsigned i = 0; i < ARRAY_CNT(NAMES); i++) {
 		put_link(f, NAMES[i]);
 		assert_int_equal(verify(f), 1);
-		assert_told(f, NAMES[i], "position 0: is no regular file");
+		assert_told(f, NAMES[i], "position 0: is not a regular file");
 		snprintf(path, sizeof(path), "%s/%s", f->dir, NAMES[i]);
 		assert_int_equal(unlink(path), 0);
 		if (i >= 2)
@@ -330,7 +331,7 @@ static void test_a_checkpoint_that_is_not_two_slots(void **state)
 	stop(f);
 	set_len(f, "checkpoint", 2 * CHECKPOINT_SLOT_MIN + 1000);
 	assert_int_equal(verify(f), 1);
-	assert_told(f, "checkpoint", "position 132072: the file is not as long as two slots");
+	assert_told(f, "checkpoint", "position 132072: the file size is not that of two slots");
 	open_ok(f);
 	append(f, "t", ID);
 	stop(f);
@@ -368,7 +369,7 @@ static void test_what_is_too_long_to_be_read_is_named(void **state)
 	stop(f);
 	for (unsigned i = 0; i < ARRAY_CNT(NAMES); i++) {
 		snprintf(unread, sizeof(unread), "the file %s cannot be read", NAMES[i]);
-		snprintf(longer, sizeof(longer), "%s: is longer than any file of its kind: %s",
+		snprintf(longer, sizeof(longer), "%s: is too large for a file of this type: %s",
 			 NAMES[i], "3221225472 bytes");
 		set_len(f, NAMES[i], (off_t)3 << 30);
 		assert_int_equal(verify(f), 2);
@@ -389,19 +390,21 @@ static void test_debts_that_are_gone(void **state)
 	die(f);
 	set_len(f, "debts", 8192);
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: debts: ends at position 8192: what it vouched"));
+	assert_non_null(strstr(f->said, "note: debts: is truncated at position 8192; records that "
+					"the missing part validated"));
 	snprintf(path, sizeof(path), "%s/debts", f->dir);
 	assert_int_equal(unlink(path), 0);
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: debts: ends at position 0: what it vouched"));
+	assert_non_null(strstr(f->said, "note: debts: is truncated at position 0; records that the "
+					"missing part validated"));
 	open_ok(f);
 	stop(f);
 	set_len(f, "debts", (1 << 20) + 7);
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: debts: what stands behind position 1048576"));
+	assert_non_null(strstr(f->said, "note: debts: the data after position 1048576"));
 	assert_int_equal(unlink(path), 0);
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: debts: is missing; the next start makes it"));
+	assert_non_null(strstr(f->said, "note: debts: is missing; the next startup creates it"));
 }
 
 static void test_dump_tells_what_happened_in_a_cluster(void **state)
@@ -469,7 +472,7 @@ static void test_a_snapshot_that_is_no_file(void **state)
 	put_link(f, METALOG_TOPIC "-0/00000000000000000001.checkpoint");
 	assert_int_equal(verify(f), 1);
 	assert_told(f, METALOG_TOPIC "-0/00000000000000000001.checkpoint",
-		    "position 0: is no regular file");
+		    "position 0: is not a regular file");
 	assert_non_null(strstr(f->said, " 2 records,"));
 }
 
@@ -484,7 +487,7 @@ static void test_what_is_no_file_and_keeps_all_shut_is_named(void **state)
 	for (unsigned i = 0; i < ARRAY_CNT(NAMES); i++) {
 		put_link(f, NAMES[i]);
 		assert_int_equal(verify(f), 1);
-		assert_told(f, NAMES[i], "position 0: is no regular file");
+		assert_told(f, NAMES[i], "position 0: is not a regular file");
 		assert_int_equal(run(f, cmd_dump), 2);
 		assert_non_null(strstr(f->said, NAMES[i]));
 		put_back(f, NAMES[i]);
@@ -500,7 +503,7 @@ static void test_a_link_that_is_named_like_a_partition(void **state)
 	stop(f);
 	put_link(f, "a-0");
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: a-0: is foreign"));
+	assert_non_null(strstr(f->said, "note: a-0: is not a topicfs file"));
 	assert_int_equal(run(f, cmd_dump), 0);
 	assert_non_null(strstr(f->said, "\"value\":\"line\""));
 }
@@ -532,7 +535,8 @@ static void test_a_name_that_no_segment_has(void **state)
 	stop(f);
 	garble(f, "t-0/99999999999999999999.meta", "wb");
 	assert_int_equal(verify(f), 0);
-	assert_non_null(strstr(f->said, "note: t-0: 99999999999999999999.meta in it is foreign"));
+	assert_non_null(
+		strstr(f->said, "note: t-0: 99999999999999999999.meta is not a topicfs file"));
 	assert_int_equal(run(f, cmd_dump), 0);
 	assert_null(strstr(f->said, "fault"));
 }

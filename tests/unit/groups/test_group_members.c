@@ -12,7 +12,7 @@ static void test_joins_that_are_refused_change_nothing(void **state_)
 	join('a', JOIN_BY(ASSIGN_RANGE, -1, .member_id = "worker"));
 	settle();
 	assert_int_equal(try_join('b', JOIN(.member_id = "worker"), &slot), -EEXIST);
-	assert_string_equal(sentence, "there is a member worker");
+	assert_string_equal(sentence, "member worker already exists");
 	assert_int_equal(try_join('b', JOIN_BY(ASSIGN_STICKY, -1), &slot), -EINVAL);
 	assert_string_equal(sentence, "member worker asked for the strategy range");
 	assert_int_equal(
@@ -33,8 +33,8 @@ static void test_who_has_a_group_for_itself_is_alone_in_it(void **state_)
 
 	topic("orders", orders, 2);
 	assert_int_equal(try_join('b', JOIN(.pattern = GROUP_EXCLUSIVE), &b), -EBUSY);
-	assert_string_equal(sentence, "exclusive=yes takes a group without members, and this one "
-				      "has 1");
+	assert_string_equal(
+		sentence, "exclusive=yes requires an empty group, but this group has members (1)");
 	assert_null(group_exclusive(g));
 	group_leave(g, 0, a);
 	b = join('b', JOIN(.pattern = GROUP_EXCLUSIVE, .member_id = "b"));
@@ -42,8 +42,8 @@ static void test_who_has_a_group_for_itself_is_alone_in_it(void **state_)
 	assert_string_equal(group_exclusive(g), "b");
 	assert_string_equal(held(b), "");
 	assert_int_equal(try_join('a', JOIN(), &a), -EBUSY);
-	assert_string_equal(sentence, "b has this group for itself (exclusive=yes): take another "
-				      "group, or wait until it has left");
+	assert_string_equal(sentence, "b holds this group exclusively (exclusive=yes); use another "
+				      "group or wait until it leaves");
 	assert_int_equal(try_join('a', JOIN(.pattern = GROUP_EXCLUSIVE), &a), -EBUSY);
 
 	/* It commits what it likes, also back; others only forward. */
@@ -76,7 +76,7 @@ static void test_a_group_has_no_more_members_than_its_record_holds(void **state_
 	for (uint32_t i = 0; i < GROUP_MEMBER_MAX; i++)
 		stream('a');
 	assert_int_equal(try_join('b', JOIN(), &slot), -ENOSPC);
-	assert_string_equal(sentence, "a group has at most 4096 members");
+	assert_string_equal(sentence, "a group can have at most 4096 members");
 }
 
 static void test_subscriptions_have_a_bound_together(void **state_)
@@ -196,7 +196,7 @@ static void test_a_second_holder_fences_the_first(void **state_)
 	assert_string_equal(event(), "a fenced");
 	assert_string_equal(event(), "b assigned");
 	assert_int_equal(group_check_commit(g, &who, orders, 0, 1, sentence), -ESTALE);
-	assert_string_equal(sentence, "there is no member m-1");
+	assert_string_equal(sentence, "no such member: m-1");
 }
 
 static void test_a_chosen_id_is_fenced_by_the_generation(void **state_)

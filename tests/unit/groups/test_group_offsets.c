@@ -71,7 +71,7 @@ static void test_words_name_a_member_and_the_present_generation(void **state_)
 	who.generation = 1;
 	who.member_id = "m-2";
 	assert_int_equal(group_check_commit(g, &who, orders, 0, 15, sentence), -ESTALE);
-	assert_string_equal(sentence, "there is no member m-2");
+	assert_string_equal(sentence, "no such member: m-2");
 }
 
 static void test_a_member_commits_what_it_holds(void **state_)
@@ -90,7 +90,7 @@ static void test_a_member_commits_what_it_holds(void **state_)
 	settle();
 	assert_int_equal(group_check_commit(g, &who, orders, 0, 5, sentence), 0);
 	assert_int_equal(group_check_commit(g, &who, orders, 1, 5, sentence), -ESTALE);
-	assert_string_equal(sentence, "this member does not hold orders/1");
+	assert_string_equal(sentence, "orders/1 is not assigned to this member");
 	who.slot = b;
 	assert_int_equal(group_check_commit(g, &who, orders, 1, 0, sentence), 0);
 	who.kind = GROUP_BY_EXPELLED;
@@ -107,8 +107,8 @@ static void test_others_move_forward_only(void **state_)
 	topic("orders", orders, 1);
 	settle();
 	assert_int_equal(group_check_commit(g, &who, orders, 0, 5, sentence), -ESTALE);
-	assert_string_equal(sentence, "orders/0 is committed up to 10: while the group has "
-				      "members only they move it back");
+	assert_string_equal(sentence, "orders/0 is committed up to 10; while the group has "
+				      "members, only they can rewind it");
 	assert_int_equal(group_check_commit(g, &who, orders, 0, 10, sentence), 0);
 	assert_int_equal(group_check_commit(g, &who, orders, 0, 11, sentence), 0);
 	assert_int_equal(group_check_commit(g, &who, bills, 0, 0, sentence), 0);

@@ -71,9 +71,9 @@ static void test_a_commit_line(void **state)
 	expect_commit("o 1 2 member=m generation=1", "o", 1, 2, "member=m generation=1");
 	/* A number that no partition has is not there, as others are. */
 	assert_int_equal(first_commit("o 65536 2"), -ENOENT);
-	assert_string_equal(sentence, "line 1: no topic has a partition 65536");
+	assert_string_equal(sentence, "line 1: partition 65536 is out of range");
 	assert_int_equal(first_commit("o 99999999999999999999999 2"), -ENOENT);
-	assert_string_equal(sentence, "line 1: no topic has a partition 99999999999999999999999");
+	assert_string_equal(sentence, "line 1: partition 99999999999999999999999 is out of range");
 	expect_commit("o 65535 2", "o", 65535, 2, "");
 }
 
@@ -95,7 +95,7 @@ static void test_words_stand_in_either_order(void **state)
 	assert_string_equal(commit.member, "");
 }
 
-#define COMMIT_TAKES "it takes [member=NAME generation=N] TOPIC PARTITION OFFSET [METADATA]"
+#define COMMIT_TAKES "expected [member=NAME generation=N] TOPIC PARTITION OFFSET [METADATA]"
 
 static void test_commit_refusals_name_the_line(void **state)
 {
@@ -105,13 +105,13 @@ static void test_commit_refusals_name_the_line(void **state)
 	commit_refused("o 1", "line 1: OFFSET is missing; " COMMIT_TAKES);
 	commit_refused("member=m generation=1", "line 1: TOPIC is missing; " COMMIT_TAKES);
 	commit_refused("a/b 1 2", "line 1: \"a/b\" is no TOPIC; " COMMIT_TAKES);
-	commit_refused("o -1 2", "line 1: \"-1\" is no PARTITION; " COMMIT_TAKES);
-	commit_refused("o 01 2", "line 1: \"01\" is no PARTITION; " COMMIT_TAKES);
-	commit_refused("o 1 +2", "line 1: \"+2\" is no OFFSET; " COMMIT_TAKES);
-	commit_refused("o 1 00", "line 1: \"00\" is no OFFSET; " COMMIT_TAKES);
-	commit_refused("o 1 2x", "line 1: \"2x\" is no OFFSET; " COMMIT_TAKES);
+	commit_refused("o -1 2", "line 1: \"-1\" is not a valid PARTITION; " COMMIT_TAKES);
+	commit_refused("o 01 2", "line 1: \"01\" is not a valid PARTITION; " COMMIT_TAKES);
+	commit_refused("o 1 +2", "line 1: \"+2\" is not a valid OFFSET; " COMMIT_TAKES);
+	commit_refused("o 1 00", "line 1: \"00\" is not a valid OFFSET; " COMMIT_TAKES);
+	commit_refused("o 1 2x", "line 1: \"2x\" is not a valid OFFSET; " COMMIT_TAKES);
 	commit_refused("o 1 9223372036854775808",
-		       "line 1: \"9223372036854775808\" is no OFFSET; " COMMIT_TAKES);
+		       "line 1: \"9223372036854775808\" is not a valid OFFSET; " COMMIT_TAKES);
 	commit_refused("member=m o 1 2", "line 1: generation= is missing; " COMMIT_TAKES);
 	commit_refused("generation=1 o 1 2", "line 1: member= is missing; " COMMIT_TAKES);
 	commit_refused("generation=-1 member=m o 1 2",
@@ -119,11 +119,10 @@ static void test_commit_refusals_name_the_line(void **state)
 	commit_refused("generation=18446744073709551616 member=m o 1 2",
 		       "line 1: generation takes a number, not \"18446744073709551616\"");
 	commit_refused("member=m member=n generation=1 o 1 2",
-		       "line 1: \"member=n\" is not what it takes: [member=NAME generation=N] "
-		       "TOPIC PARTITION OFFSET [METADATA]");
-	commit_refused("group=g o 1 2",
-		       "line 1: \"group=g\" is not what it takes: [member=NAME generation=N] "
-		       "TOPIC PARTITION OFFSET [METADATA]");
+		       "line 1: unexpected \"member=n\"; expected [member=NAME generation=N] TOPIC "
+		       "PARTITION OFFSET [METADATA]");
+	commit_refused("group=g o 1 2", "line 1: unexpected \"group=g\"; expected [member=NAME "
+					"generation=N] TOPIC PARTITION OFFSET [METADATA]");
 	commit_refused("member= generation=1 o 1 2",
 		       "line 1: member takes 1 to 249 bytes of printable text without \"/\", not "
 		       "\"\"");
@@ -137,7 +136,7 @@ static void test_commit_refusals_name_the_line(void **state)
 	assert_int_equal(first_commit(name), 1);
 	begin("o 1 2 a\0b", 9);
 	assert_int_equal(commit_line_next(&lines, &commit, sentence), -EINVAL);
-	assert_string_equal(sentence, "line 1: holds a NUL byte");
+	assert_string_equal(sentence, "line 1: contains a NUL byte");
 }
 
 static void test_metadata_is_bounded(void **state)
@@ -146,7 +145,7 @@ static void test_metadata_is_bounded(void **state)
 
 	memset(text + 6, 'm', OFFSET_METADATA_MAX + 1);
 	assert_int_equal(first_commit(text), -EINVAL);
-	assert_string_equal(sentence, "line 1: METADATA has 4097 bytes; 4096 are the most");
+	assert_string_equal(sentence, "line 1: METADATA is 4097 bytes long; the maximum is 4096");
 	text[6 + OFFSET_METADATA_MAX] = '\n';
 	assert_int_equal(first_commit(text), 1);
 	assert_int_equal(commit.metadata_len, OFFSET_METADATA_MAX);
@@ -197,11 +196,11 @@ static void test_an_offset(void **state)
 	assert_int_equal(commit.offset, 7);
 	assert_int_equal(commit.metadata_len, 11);
 	assert_memory_equal(commit.metadata, " up to noon", 11);
-	offset_refused("", "line 1: it takes OFFSET [METADATA], and is empty");
-	offset_refused("\n\n", "line 1: it takes OFFSET [METADATA], and is empty");
-	offset_refused("7\n\n8\n", "line 3: it takes one line, OFFSET [METADATA]");
-	offset_refused("\nx", "line 2: \"x\" is no OFFSET; it takes OFFSET [METADATA]");
-	offset_refused("-1", "line 1: \"-1\" is no OFFSET; it takes OFFSET [METADATA]");
+	offset_refused("", "line 1: expected OFFSET [METADATA], but the write is empty");
+	offset_refused("\n\n", "line 1: expected OFFSET [METADATA], but the write is empty");
+	offset_refused("7\n\n8\n", "line 3: expected one line: OFFSET [METADATA]");
+	offset_refused("\nx", "line 2: \"x\" is not a valid OFFSET; expected OFFSET [METADATA]");
+	offset_refused("-1", "line 1: \"-1\" is not a valid OFFSET; expected OFFSET [METADATA]");
 }
 
 /* ---- seek ---- */
@@ -239,13 +238,14 @@ static void test_a_seek_line(void **state)
 	expect_seek("\xef\xbb\xbf\r\norders 3 2026-02-02 10:30\r\n", "orders", 3,
 		    "2026-02-02 10:30");
 	seek_refused("orders 2026-02-02 10:30:00 +0100 x",
-		     "line 1: \"x\" is too much; it takes TOPIC[ PARTITION] POSITION");
-	seek_refused("orders", "line 1: POSITION is missing; it takes TOPIC[ PARTITION] POSITION");
+		     "line 1: extra argument \"x\"; expected TOPIC[ PARTITION] POSITION");
+	seek_refused("orders", "line 1: POSITION is missing; expected TOPIC[ PARTITION] POSITION");
 	seek_refused("\norders 1 2 3",
-		     "line 2: \"3\" is too much; it takes TOPIC[ PARTITION] POSITION");
-	seek_refused("orders earliest 2",
-		     "line 1: \"earliest\" is no PARTITION; it takes TOPIC[ PARTITION] POSITION");
-	seek_refused("@ 1", "line 1: \"@\" is no TOPIC; it takes TOPIC[ PARTITION] POSITION");
+		     "line 2: extra argument \"3\"; expected TOPIC[ PARTITION] POSITION");
+	seek_refused("orders earliest 2", "line 1: \"earliest\" is not a valid PARTITION; expected "
+					  "TOPIC[ PARTITION] POSITION");
+	seek_refused("@ 1",
+		     "line 1: \"@\" is not a valid TOPIC; expected TOPIC[ PARTITION] POSITION");
 }
 
 /* ---- reject ---- */
@@ -266,8 +266,8 @@ static void test_a_reject_line(void **state)
 	assert_int_equal(reject.reason_len, 17);
 	assert_memory_equal(reject.reason, "no such customer ", 17);
 	assert_int_equal(reject_line_next(&lines, &reject, sentence), -EINVAL);
-	assert_string_equal(sentence, "line 4: OFFSET is missing; it takes TOPIC PARTITION OFFSET "
-				      "[REASON]");
+	assert_string_equal(sentence,
+			    "line 4: OFFSET is missing; expected TOPIC PARTITION OFFSET [REASON]");
 }
 
 /* ---- join ---- */
@@ -336,28 +336,28 @@ static void test_a_request(void **state)
 
 static void test_join_refusals_name_the_line(void **state)
 {
-	join_refused("topics=a\n\ntopics=b\n", "line 3: a request is one line");
-	join_refused("\nmember=m", "line 2: it takes one of topics=A,B and pattern=REGEX");
+	join_refused("topics=a\n\ntopics=b\n", "line 3: a request must be a single line");
+	join_refused("\nmember=m", "line 2: expected one of topics=A,B and pattern=REGEX");
 	join_refused("topics=a pattern=b",
-		     "line 1: it takes only one of topics=A,B and pattern=REGEX");
-	join_refused("topics=a topics=b", "line 1: topics= stands there twice");
+		     "line 1: expected only one of topics=A,B and pattern=REGEX");
+	join_refused("topics=a topics=b", "line 1: topics= is given twice");
 	join_refused("exclusive=no", "line 1: exclusive takes yes, not \"no\"");
 	join_refused("exclusive=yes topics=a",
-		     "line 1: exclusive=yes stands in place of topics= and pattern=");
+		     "line 1: exclusive=yes cannot be combined with topics= or pattern=");
 	join_refused("topics=a b", "line 1: \"b\" is not NAME=VALUE");
 	join_refused("topic=a", "line 1: \"topic\" is unknown (did you mean \"topics\"?)");
 	join_refused("topics=a session.timeout=5",
 		     "line 1: \"session.timeout\" is unknown (did you mean "
 		     "\"session.timeout.ms\"?)");
 	join_refused("topics=a colour=blue", "line 1: \"colour\" is unknown");
-	join_refused("topics=", "line 1: topics takes names of topics with commas between, not "
-				"\"\"");
-	join_refused("topics=a,,b", "line 1: topics takes names of topics with commas between, not "
-				    "\"\"");
-	join_refused("topics=a,b/c", "line 1: topics takes names of topics with commas between, "
-				     "not \"b/c\"");
-	join_refused("topics=a member=self", "line 1: no member is called \"self\": members/self "
-					     "is the reader's own");
+	join_refused("topics=",
+		     "line 1: topics takes a comma-separated list of topic names, not \"\"");
+	join_refused("topics=a,,b",
+		     "line 1: topics takes a comma-separated list of topic names, not \"\"");
+	join_refused("topics=a,b/c",
+		     "line 1: topics takes a comma-separated list of topic names, not \"b/c\"");
+	join_refused("topics=a member=self",
+		     "line 1: the member name \"self\" is reserved for members/self");
 	join_refused("topics=a member=..", "line 1: member takes 1 to 249 bytes of printable text "
 					   "without \"/\", not \"..\"");
 	join_refused("topics=a instance=", "line 1: instance takes 1 to 249 bytes of printable "
@@ -372,7 +372,7 @@ static void test_join_refusals_name_the_line(void **state)
 	join_refused("topics=a rebalance.timeout.ms=",
 		     "line 1: rebalance.timeout.ms takes 100 to 2147483647, not \"\"");
 	join_refused("pattern=(a", "line 1: pattern=(a: missing closing parenthesis (at byte 2)");
-	join_refused("pattern=", "line 1: a pattern has 1 to 1024 bytes");
+	join_refused("pattern=", "line 1: a pattern must be 1 to 1024 bytes long");
 }
 
 static void test_topics_of_a_request_are_bounded(void **state)

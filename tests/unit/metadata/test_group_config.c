@@ -87,23 +87,23 @@ static void test_refusals_say_what_is_wrong(void **state)
 		"unknown setting \"session.timeout.m\"; settings are listed by cat config"
 		" (did you mean \"session.timeout.ms\"?)");
 	refused("colour=blue", "unknown setting \"colour\"; settings are listed by cat config");
-	refused("group.id=a", "group.id: is the name of the directory");
+	refused("group.id=a", "group.id: the group ID is the name of the group's directory");
 	refused("enable.auto.commit=true",
 		"enable.auto.commit: use commit=next-read, or commit=manual");
-	refused("session.timeout.ms=99", "session.timeout.ms takes 100 to 2147483647, not \"99\"");
+	refused("session.timeout.ms=99",
+		"session.timeout.ms must be 100 to 2147483647, not \"99\"");
 	refused("rebalance.timeout.ms=99",
-		"rebalance.timeout.ms takes 100 to 2147483647, not \"99\"");
+		"rebalance.timeout.ms must be 100 to 2147483647, not \"99\"");
 	refused("max.poll.interval.ms=2147483648",
-		"max.poll.interval.ms takes 100 to 2147483647, not \"2147483648\"");
-	refused("max.poll.records=-1", "max.poll.records takes 0 to 2147483647, not \"-1\"");
-	refused("assignment.strategy=fair",
-		"assignment.strategy takes range | roundrobin | sticky | cooperative-sticky, not"
-		" \"fair\"");
+		"max.poll.interval.ms must be 100 to 2147483647, not \"2147483648\"");
+	refused("max.poll.records=-1", "max.poll.records must be 0 to 2147483647, not \"-1\"");
+	refused("assignment.strategy=fair", "assignment.strategy must be range | roundrobin | "
+					    "sticky | cooperative-sticky, not \"fair\"");
 	refused("auto.offset.reset=newest",
-		"auto.offset.reset takes earliest | latest | none, not \"newest\"");
-	refused("commit=always", "commit takes next-read | on-read | manual, not \"always\"");
-	refused("dlq=a b", "dlq takes a topic's name, not \"a b\"");
-	refused("dlq=..", "dlq takes a topic's name, not \"..\"");
+		"auto.offset.reset must be earliest | latest | none, not \"newest\"");
+	refused("commit=always", "commit must be next-read | on-read | manual, not \"always\"");
+	refused("dlq=a b", "dlq must be a topic name, not \"a b\"");
+	refused("dlq=..", "dlq must be a topic name, not \"..\"");
 	refused("dlq=__consumer_offsets", "dlq: \"__consumer_offsets\" is reserved for the broker");
 	refused("commit", "\"commit\" is not name=value");
 	memset(long_dlq + 4, 'd', TOPIC_NAME_MAX + 1);
@@ -184,7 +184,8 @@ static void test_dead_letters_need_a_topic(void **state)
 	assert_int_equal(group_config_dlq(&own, "billing", topic, sentence), 0);
 	assert_string_equal(topic, "billing.dlq");
 	assert_int_equal(group_config_dlq(&own, "grün", topic, sentence), -EINVAL);
-	assert_string_equal(sentence, "dlq must be set: \"grün.dlq\" is no topic's name");
+	assert_string_equal(sentence,
+			    "dlq must be set: the default \"grün.dlq\" is not a valid topic name");
 	memset(name, 'g', GROUP_NAME_MAX);
 	name[GROUP_NAME_MAX] = '\0';
 	assert_int_equal(group_config_dlq(&own, name, topic, sentence), -EINVAL);
@@ -194,7 +195,8 @@ static void test_dead_letters_need_a_topic(void **state)
 	assert_int_equal(parse("max.deliveries=3"), 0);
 	assert_int_equal(group_changes_fit("billing", &own, changes, change_cnt, sentence), 0);
 	assert_int_equal(group_changes_fit("a b", &own, changes, change_cnt, sentence), -EINVAL);
-	assert_string_equal(sentence, "dlq must be set: \"a b.dlq\" is no topic's name");
+	assert_string_equal(sentence,
+			    "dlq must be set: the default \"a b.dlq\" is not a valid topic name");
 	assert_int_equal(parse("max.deliveries=3\ndlq=dead"), 0);
 	assert_int_equal(group_changes_fit("a b", &own, changes, change_cnt, sentence), 0);
 	put_all(&own);
@@ -214,7 +216,7 @@ static void test_a_stored_change_is_checked(void **state)
 	struct group_change c = { .setting = GROUP_SESSION_TIMEOUT_MS, .num = 99 };
 
 	assert_int_equal(group_change_check(&c, sentence), -EINVAL);
-	assert_string_equal(sentence, "session.timeout.ms: 99 is out of bounds");
+	assert_string_equal(sentence, "session.timeout.ms: 99 is out of range");
 	c.reset = true;
 	assert_int_equal(group_change_check(&c, sentence), 0);
 	c = (struct group_change){ .setting = GROUP_COMMIT, .num = COMMIT_MANUAL + 1 };

@@ -115,8 +115,9 @@ static void test_names_are_refused(void **state)
 	assert_int_equal(create(md, "a.b_c", 3), -EEXIST);
 	assert_string_equal(result.sentence, "topic a.b_c exists");
 	assert_int_equal(create(md, "a_b.c", 3), -EEXIST);
-	assert_string_equal(result.sentence, "topic a.b_c exists, and names that differ only in "
-					     "\".\" and \"_\" clash");
+	assert_string_equal(
+		result.sentence,
+		"topic a.b_c exists, and names must not differ only in \".\" and \"_\"");
 	assert_int_equal(create(md, "other", 2), -EEXIST);
 	assert_int_equal(metadata_generation(md), 2);
 	metadata_free(md);
@@ -132,7 +133,8 @@ static void test_partitions_only_grow(void **state)
 	assert_int_equal(result.old_partition_cnt, 1);
 	assert_int_equal(result.partition_cnt, 4);
 	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, false, 3), -EPERM);
-	assert_string_equal(result.sentence, "num.partitions only grows: it is 4, and cannot be 3");
+	assert_string_equal(result.sentence,
+			    "num.partitions cannot be reduced: it is 4, and the new value is 3");
 	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, true, 1), -EPERM);
 	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, false, 1 << 20), -EINVAL);
 	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, true, 4), 0);

@@ -84,11 +84,11 @@ static void test_names_are_refused(void **state)
 
 	assert_int_equal(create(md, "", 1), -EINVAL);
 	assert_int_equal(create(md, "..", 1), -EINVAL);
-	assert_string_equal(result.sentence, "\"..\" is no group's name");
+	assert_string_equal(result.sentence, "\"..\" is not a valid group name");
 	assert_int_equal(create(md, "a/b", 1), -EINVAL);
 	assert_int_equal(create(md, "new\nline", 1), -EINVAL);
 	assert_string_equal(result.sentence,
-			    "a group's name is UTF-8 without control characters and \"/\"");
+			    "a group name must be UTF-8 without control characters or \"/\"");
 	assert_int_equal(create(md, "\xff", 1), -EINVAL);
 	assert_int_equal(create(md, "a.b", 1), 0);
 	assert_int_equal(create(md, "a.b", 2), -EEXIST);
@@ -119,7 +119,7 @@ static void test_a_deleted_group_is_gone(void **state)
 	assert_null(metadata_find_group(md, "g"));
 	assert_null(metadata_find_group_id(md, cmd.group_id));
 	assert_int_equal(apply(md, &cmd), -ENOENT);
-	assert_string_equal(result.sentence, "the group is gone");
+	assert_string_equal(result.sentence, "the group no longer exists");
 	assert_int_equal(create(md, "g", 2), 0);
 	assert_int_equal(metadata_find_group(md, "g")->own.set, 0);
 	assert_int_equal(apply(md, &cmd), -ENOENT);
@@ -179,7 +179,8 @@ static void test_dead_letters_need_a_topic(void **state)
 	cmd.group_change_cnt = 1;
 	cmd.group_changes[0] = (struct group_change){ .setting = GROUP_MAX_DELIVERIES, .num = 3 };
 	assert_int_equal(apply(md, &cmd), -EINVAL);
-	assert_string_equal(result.sentence, "dlq must be set: \"a b.dlq\" is no topic's name");
+	assert_string_equal(result.sentence,
+			    "dlq must be set: the default \"a b.dlq\" is not a valid topic name");
 	cmd.group_change_cnt = 2;
 	cmd.group_changes[1] =
 		(struct group_change){ .setting = GROUP_DLQ, .text = "dead", .text_len = 4 };
@@ -404,7 +405,7 @@ static void test_an_internal_topic_comes_with_its_settings_and_stays(void **stat
 		cmd = topic_cmd(copy, "__consumer_offsets", changes[i]);
 		assert_int_equal(apply(copy, &cmd), -EPERM);
 		assert_string_equal(result.sentence,
-				    "topic __consumer_offsets is the broker's own");
+				    "topic __consumer_offsets is internal and cannot be changed");
 	}
 	metadata_free(copy);
 }
@@ -415,7 +416,7 @@ static void test_internal_topics_have_names_of_their_own(void **state)
 	struct metadata_cmd cmd = internal_cmd("orders", 1);
 
 	assert_int_equal(apply(md, &cmd), -EINVAL);
-	assert_string_equal(result.sentence, "\"orders\" is no topic of the broker's own");
+	assert_string_equal(result.sentence, "\"orders\" is not an internal topic");
 	cmd = internal_cmd("__consumer_offsets", 2);
 	cmd.changes[0].num = -2;
 	assert_int_equal(apply(md, &cmd), -EINVAL);

@@ -133,9 +133,9 @@ static void test_what_cannot_be_assigned(void **state)
 	goes_down(md, 5);
 	assert_int_equal(tell(md, METADATA_ADD, 6), 0);
 	is_refused(assign(md, "t", 1, 2, 0), -EINVAL,
-		   "replication.factor of topic t is 3, and 2 brokers are named");
+		   "replication.factor of topic t is 3, but 2 brokers are listed");
 	is_refused(assign(md, "t", 1, 2, 9), -ENOENT, "there is no broker 9");
-	is_refused(assign(md, "t", 1, 2, 2), -EINVAL, "broker 2 is named twice");
+	is_refused(assign(md, "t", 1, 2, 2), -EINVAL, "broker 2 is listed twice");
 	is_refused(assign(md, "t", 1, 2, 5), -EINVAL, "broker 5 is down");
 	is_refused(assign(md, "t", 1, 2, 6), -EINVAL, "broker 6 has not joined yet");
 	assert_int_equal(tell(md, METADATA_DRAIN, 4), 0);
@@ -189,20 +189,20 @@ static void test_drains_that_would_leave_too_few(void **state)
 
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 3), 0);
 	is_refused(tell(md, METADATA_DRAIN, 3), -EBUSY,
-		   "replication.factor of topic t is 3, and 2 brokers would be left: lower it, or "
-		   "add a broker first");
+		   "replication.factor of topic t is 3, but only 2 brokers would be left: lower "
+		   "it, or add a broker first");
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 0), 0);
 	assert_int_equal(set(md, "t", TOPIC_MIN_INSYNC_REPLICAS, 3), 0);
 	is_refused(tell(md, METADATA_DRAIN, 3), -EBUSY,
-		   "min.insync.replicas of topic t is 3, and 2 brokers would be left: lower it, or "
-		   "add a broker first");
+		   "min.insync.replicas of topic t is 3, but only 2 brokers would be left: lower "
+		   "it, or add a broker first");
 	assert_int_equal(set(md, "t", TOPIC_MIN_INSYNC_REPLICAS, 0), 0);
 	is_refused(tell(md, METADATA_DRAIN, 9), -ENOENT, "there is no broker 9");
 	assert_int_equal(tell(md, METADATA_DRAIN, 3), 0);
 	assert_int_equal(tell(md, METADATA_DRAIN, 3), 0);
 	assert_int_equal(tell(md, METADATA_DRAIN, 2), 0);
 	is_refused(tell(md, METADATA_DRAIN, 1), -EBUSY,
-		   "broker 1 is the last one that keeps partitions");
+		   "broker 1 is the last broker that can host replicas");
 	metadata_free(md);
 }
 
@@ -233,9 +233,9 @@ static void test_a_number_or_an_address_is_added_once(void **state)
 	struct metadata *md = three();
 	struct metadata_cmd cmd = { .kind = METADATA_ADD, .node = 5, .address = "127.0.0.1:9004" };
 
-	is_refused(tell(md, METADATA_ADD, 2), -EEXIST, "broker 2 is in the cluster, at ");
+	is_refused(tell(md, METADATA_ADD, 2), -EEXIST, "broker 2 is already in the cluster, at ");
 	assert_int_equal(tell(md, METADATA_ADD, 4), 0);
-	is_refused(apply(md, &cmd), -EEXIST, "127.0.0.1:9004 is the address of broker 4");
+	is_refused(apply(md, &cmd), -EEXIST, "127.0.0.1:9004 is already the address of broker 4");
 	metadata_free(md);
 }
 
@@ -247,7 +247,7 @@ static void test_a_live_broker_is_drained_before_it_is_removed(void **state)
 	struct metadata_cmd again;
 
 	is_refused(tell(md, METADATA_REMOVE, 3), -EBUSY,
-		   "broker 3 is up and keeps 1 partition: drain it first");
+		   "broker 3 is up and hosts replicas of 1 partition: drain it first");
 	assert_int_equal(tell(md, METADATA_DRAIN, 3), 0);
 	assert_true(caught_up(md, "t", 4));
 	assert_int_equal(tell(md, METADATA_REMOVE, 3), 0);
@@ -285,16 +285,16 @@ static void test_the_only_copy_is_not_removed(void **state)
 	joins_after_power_loss(md, 1);
 	is_shown(md, "t", 0, "leader=0 replicas=1,2,3 isr=1,3 marked=1");
 	is_refused(tell(md, METADATA_REMOVE, 3), -EBUSY,
-		   "only broker 3 has all records of partition 0 of topic t: start it, or give "
-		   "them up by elect");
+		   "only broker 3 has all records of partition 0 of topic t: start it, or discard "
+		   "them with elect");
 	assert_int_equal(appoint_by(md, METADATA_ELECT, "t", 2), 0);
 	assert_int_equal(tell(md, METADATA_REMOVE, 3), 0);
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 1), 0);
 	is_shown(md, "t", 0, "leader=2 replicas=2 isr=2");
 	goes_down(md, 2);
 	is_refused(tell(md, METADATA_REMOVE, 2), -EBUSY,
-		   "only broker 2 has all records of partition 0 of topic t: start it, or give "
-		   "them up by rmdir");
+		   "only broker 2 has all records of partition 0 of topic t: start it, or discard "
+		   "them with rmdir");
 	metadata_free(md);
 }
 

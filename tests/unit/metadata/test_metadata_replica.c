@@ -41,8 +41,8 @@ static void test_the_first_to_join_has_everything(void **state)
 	/* There is no way back: epochs have parted from terms. */
 	cmd.incarnation = ++incarnations[1];
 	assert_int_equal(apply(md, &cmd), -EINVAL);
-	assert_string_equal(result.sentence, "this data directory belongs to a cluster of 1: start"
-					     " it with --listen");
+	assert_string_equal(result.sentence, "this data directory belongs to a cluster of 1 "
+					     "brokers: start the broker with --listen");
 	metadata_free(md);
 }
 
@@ -269,8 +269,7 @@ static void test_where_all_are_marked_the_controller_appoints_one(void **state)
 	is_shown(md, "t", 0, "leader=0 replicas=1,2,3 isr=2,3 marked=1,2");
 	assert_int_equal(appoint(md, "t", 1), -EINVAL);
 	assert_string_equal(result.sentence,
-			    "node 1 cannot lead partition 0 of topic t: it is down, or lacks"
-			    " records that others have");
+			    "node 1 cannot lead partition 0 of topic t: it is down or not in sync");
 	joins_after_power_loss(md, 3);
 	assert_int_equal(appoint(md, "t", 3), 0);
 	is_shown(md, "t", 0, "leader=3 replicas=1,2,3 isr=2,3 marked=1,2");
@@ -324,7 +323,7 @@ static void test_registrations_are_never_taken_for_each_other(void **state)
 	cmd.incarnation = 1;
 	assert_int_equal(apply(md, &cmd), -ESTALE);
 	assert_string_equal(result.sentence,
-			    "node 2 had another data directory until its registration 1");
+			    "node 2 used a different data directory up to its registration 1");
 	cmd.incarnation = 2;
 	assert_int_equal(apply(md, &cmd), 0);
 	metadata_free(md);
@@ -429,7 +428,7 @@ static void test_leadership_returns_when_the_controller_says_so(void **state)
 	assert_true(partition(md, "t", 0)->epoch > epoch);
 	memcpy(cmd.topic_id, metadata_find_topic(md, "t")->id, 16);
 	assert_int_equal(apply(md, &cmd), -ESTALE);
-	assert_string_equal(result.sentence, "partition 0 of topic t has changed since");
+	assert_string_equal(result.sentence, "partition 0 of topic t has changed in the meantime");
 	cmd.partition = 1;
 	assert_int_equal(apply(md, &cmd), -ENOENT);
 	metadata_free(md);

@@ -61,8 +61,9 @@ static void test_versions_are_written_once_and_upwards(void **state)
 	assert_int_equal(put(md, "s", 2, "{}"), 0);
 	assert_int_equal(put(md, "s", 2, "{}"), 0);
 	assert_int_equal(put(md, "s", 2, "true"), -EEXIST);
-	assert_string_equal(result.sentence,
-			    "version 2 is there, and stays what it is: the next one is 3");
+	assert_string_equal(
+		result.sentence,
+		"version 2 already exists and cannot be changed: the next version is 3");
 	assert_int_equal(put(md, "s", 1, "{}"), -EINVAL);
 	assert_int_equal(put(md, "s", 3, "true"), 0);
 	assert_int_equal(metadata_find_subject(md, "s")->schema_cnt, 2);

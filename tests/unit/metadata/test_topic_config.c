@@ -116,28 +116,29 @@ static void test_refusals_say_what_is_wrong(void **state)
 		" (did you mean \"retention.ms\"?)");
 	refused("colour=blue", "unknown setting \"colour\"; settings are listed by cat config");
 	refused("acks=1\nretention.ms=soon",
-		"retention.ms takes -1 to 9223372036854775807, not \"soon\"");
-	refused("retention.ms=-2", "retention.ms takes -1 to 9223372036854775807, not \"-2\"");
+		"retention.ms must be -1 to 9223372036854775807, not \"soon\"");
+	refused("retention.ms=-2", "retention.ms must be -1 to 9223372036854775807, not \"-2\"");
 	refused("retention.ms=9223372036854775808",
-		"retention.ms takes -1 to 9223372036854775807, not \"9223372036854775808\"");
-	refused("retention.ms=5x", "retention.ms takes -1 to 9223372036854775807, not \"5x\"");
-	refused("acks=2", "acks takes 0 | 1 | all, not \"2\"");
-	refused("segment.bytes=1023", "segment.bytes takes 1024 to 2147483647, not \"1023\"");
-	refused("replication.factor=6", "replication.factor takes 1 to 5, not \"6\"");
-	refused("num.partitions=65537", "num.partitions takes 1 to 65536, not \"65537\"");
+		"retention.ms must be -1 to 9223372036854775807, not \"9223372036854775808\"");
+	refused("retention.ms=5x", "retention.ms must be -1 to 9223372036854775807, not \"5x\"");
+	refused("acks=2", "acks must be 0 | 1 | all, not \"2\"");
+	refused("segment.bytes=1023", "segment.bytes must be 1024 to 2147483647, not \"1023\"");
+	refused("replication.factor=6", "replication.factor must be 1 to 5, not \"6\"");
+	refused("num.partitions=65537", "num.partitions must be 1 to 65536, not \"65537\"");
 	refused("cleanup.policy=shred",
-		"cleanup.policy takes delete | compact | compact,delete, not \"shred\"");
+		"cleanup.policy must be delete | compact | compact,delete, not \"shred\"");
 	refused("min.cleanable.dirty.ratio=half",
-		"min.cleanable.dirty.ratio takes 0 to 1, not \"half\"");
+		"min.cleanable.dirty.ratio must be 0 to 1, not \"half\"");
 	refused("compression.type=brotli",
-		"compression.type takes uncompressed | zstd, not \"brotli\"");
-	refused("compression.gzip.level=9", "compression.gzip.level: known, but closed segments are"
-					    " compressed with zstd; use compression.zstd.level");
-	refused("schema=a b", "schema takes the name of a subject, not \"a b\"");
+		"compression.type must be uncompressed | zstd, not \"brotli\"");
+	refused("compression.gzip.level=9",
+		"compression.gzip.level: not supported, because segments are compressed with zstd; "
+		"use compression.zstd.level");
+	refused("schema=a b", "schema must be a subject name, not \"a b\"");
 	refused("retention.ms", "\"retention.ms\" is not name=value");
 	refused("=5", "\"=5\" is not name=value");
-	refused("hot.keys=a,,b", "hot.keys holds an empty key");
-	refused("hot.keys=,", "hot.keys holds an empty key");
+	refused("hot.keys=a,,b", "hot.keys contains an empty key");
+	refused("hot.keys=,", "hot.keys contains an empty key");
 	refused("a\x01\xff=1", "unknown setting \"a??\"; settings are listed by cat config");
 }
 

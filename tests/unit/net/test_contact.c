@@ -54,7 +54,7 @@ static void test_another_version_is_told_so(void **state)
 	UNTIL((len = (int)recv(fd, answer, sizeof(answer), MSG_DONTWAIT)) > 0);
 	assert_int_equal(frame_decode(answer, (size_t)len, &f), len);
 	assert_int_equal(f.kind, FRAME_REFUSAL);
-	assert_non_null(memmem(f.data, f.len, "version 1 of the protocol, not 2", 32));
+	assert_non_null(memmem(f.data, f.len, "protocol version 1, not 2", 25));
 	UNTIL(is_closed(fd));
 	assert_int_equal(cut_cnt(0, "version"), 1);
 	close(fd);

@@ -50,15 +50,15 @@ static void check(const char *schema, const char *value, const char *expected)
 
 static void test_a_schema_is_refused_with_the_place(void **state)
 {
-	refused("\"strng\"", "schema: is no type, and none that is described before");
+	refused("\"strng\"", "schema: is neither a built-in type nor a previously defined type");
 	refused("{\"type\":\"record\",\"name\":\"a\",\"fields\":[{\"name\":\"b\",\"type\":\"c\"}]}",
-		"schema/fields/0/type: is no type, and none that is described before");
+		"schema/fields/0/type: is neither a built-in type nor a previously defined type");
 	refused("{\"type\":\"record\",\"name\":\"a\",\"fields\":["
 		"{\"name\":\"b\",\"type\":\"int\",\"default\":\"x\"}]}",
-		"schema/fields/0/default: is no value of the field's type");
-	refused("[\"int\",\"int\"]", "schema/1: stands in the union twice");
+		"schema/fields/0/default: is not a value of the field's type");
+	refused("[\"int\",\"int\"]", "schema/1: occurs twice in the union");
 	refused("{\"type\":\"enum\",\"name\":\"1\",\"symbols\":[\"a\"]}",
-		"schema/name: is no name");
+		"schema/name: is not a valid name");
 }
 
 /* Each value within it could be one of either record. */
@@ -77,8 +77,8 @@ static void test_a_default_has_not_too_many_ways(void **state)
 	*end++ = '5';
 	memset(end, '}', 61);
 	strcpy(end + 61, "]}");
-	refused(text, "schema/fields/1/default: is too much: names are too long or too many, or a "
-		      "default has too many ways");
+	refused(text, "schema/fields/1/default: is too complex: too many or too long names, or a "
+		      "default with too many alternatives");
 }
 
 static void test_values_as_json(void **state)
@@ -89,18 +89,18 @@ static void test_values_as_json(void **state)
 	check(ORDER,
 	      "{\"item\":\"a\",\"n\":2,\"to\":\"NORTH\",\"note\":{\"shop.Order\":"
 	      "{\"item\":\"b\",\"n\":2.5,\"note\":null,\"to\":\"NORTH\"}}}",
-	      "value/note/shop.Order/n: is no int");
+	      "value/note/shop.Order/n: is not of type int");
 	check(ORDER, "{\"item\":\"a\",\"n\":2,\"to\":\"NORTH\"}", "value: lacks the field note");
 	check(ORDER, "{\"item\":\"a\",\"n\":2,\"to\":\"EAST\",\"note\":null}",
-	      "value/to: is no To");
+	      "value/to: is not of type To");
 	check(ORDER, "{\"item\":\"a\",\"n\":2,\"to\":\"NORTH\",\"note\":null,\"x\":1}",
-	      "value: has more than the fields of Order");
+	      "value: has fields that are not in Order");
 	check("{\"type\":\"map\",\"values\":\"long\"}", "{\"a\":9223372036854775807}", NULL);
 	check("{\"type\":\"map\",\"values\":\"long\"}", "{\"a\":9223372036854775808}",
-	      "value/a: is no long");
+	      "value/a: is not of type long");
 	check("{\"type\":\"fixed\",\"name\":\"f\",\"size\":2}", "\"\\u00ff\\u0000\"", NULL);
 	check("{\"type\":\"fixed\",\"name\":\"f\",\"size\":2}", "\"\\u0100\\u0000\"",
-	      "value: is no f");
+	      "value: is not of type f");
 }
 
 static void test_values_as_bytes(void **state)
@@ -160,10 +160,10 @@ static void test_who_reads_what(void **state)
 	      RECORD("{\"name\":\"a\",\"type\":\"string\"},{\"name\":\"c\",\"type\":\"int\"}"),
 	      NULL);
 	reads("\"double\"", "\"int\"", NULL);
-	reads("\"int\"", "\"long\"", "schema: the type is another");
+	reads("\"int\"", "\"long\"", "schema: the types differ");
 	reads("\"string\"", "\"bytes\"", NULL);
 	reads("[\"null\",\"string\"]", "\"string\"", NULL);
-	reads("\"string\"", "[\"null\",\"string\"]", "schema: the type is another");
+	reads("\"string\"", "[\"null\",\"string\"]", "schema: the types differ");
 	reads("{\"type\":\"enum\",\"name\":\"e\",\"symbols\":[\"a\"]}",
 	      "{\"type\":\"enum\",\"name\":\"e\",\"symbols\":[\"a\",\"b\"]}",
 	      "schema/symbols: a symbol is missing, and there is no default");
@@ -194,15 +194,16 @@ static void test_one_of_many_symbols_is_found(void **state)
 		end += sprintf(end, "%s\"s7999\"", i ? "," : "[");
 	strcpy(end, "]");
 	check(items, value, NULL);
-	check(items, "[\"s0\",\"s8000\"]", "value/1: is no e");
+	check(items, "[\"s0\",\"s8000\"]", "value/1: is not of type e");
 }
 
 static void test_a_name_is_taken_once(void **state)
 {
-	refused(RECORD(A "," B "," A), "schema/fields/2/name: is the name of a field before");
+	refused(RECORD(A "," B "," A),
+		"schema/fields/2/name: duplicates the name of an earlier field");
 	refused("[{\"type\":\"fixed\",\"name\":\"n.f\",\"size\":1},"
 		"{\"type\":\"fixed\",\"namespace\":\"n\",\"name\":\"f\",\"size\":2}]",
-		"schema/1/name: is the name of a type before");
+		"schema/1/name: duplicates the name of an earlier type");
 }
 
 static void test_the_format_is_told_from_the_text(void **state)
@@ -237,13 +238,12 @@ static void test_what_may_follow(void **state)
 		schema_may_follow(more, old, 1, COMPATIBILITY_FORWARD_ALL, &budget, sentence), 0);
 	assert_int_equal(schema_may_follow(more, old, 1, COMPATIBILITY_BACKWARD, &budget, sentence),
 			 -EPERM);
-	assert_string_equal(sentence, "it does not take all that fits version 1 (compatibility): "
+	assert_string_equal(sentence, "the new schema is not backward compatible with version 1: "
 				      "schema/fields/1: the field is new, and has no default");
 	assert_int_equal(schema_may_follow(old, more, 2, COMPATIBILITY_FULL, &budget, sentence),
 			 -EPERM);
-	assert_string_equal(sentence,
-			    "version 2 does not take all that fits it (compatibility): in "
-			    "2, schema/fields/1: the field is new, and has no default");
+	assert_string_equal(sentence, "the new schema is not forward compatible with version 2: in "
+				      "2, schema/fields/1: the field is new, and has no default");
 	schema_free(old);
 	schema_free(more);
 }

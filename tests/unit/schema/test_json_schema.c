@@ -60,35 +60,35 @@ static void test_a_misfit_names_place_and_reason(void **state)
 		"}";
 
 	check(order, "{\"item\":\"chair\",\"n\":2,\"to\":[\"north\"]}", NULL);
-	check(order, "7", "value: is a number, where \"object\" is wanted");
+	check(order, "7", "value: is a number, but \"object\" is expected");
 	check(order, "{\"item\":\"chair\"}", "value: lacks \"n\"");
 	check(order, "{\"item\":\"chair\",\"n\":0}", "value/n: 0 is less than the minimum 1");
 	check(order, "{\"item\":\"chair\",\"n\":1.5}",
-	      "value/n: is a number, where \"integer\" is wanted");
+	      "value/n: is a number, but \"integer\" is expected");
 	check(order, "{\"item\":\"Chair\",\"n\":1}", "value/item: does not match ^[a-z ]+$");
 	check(order, "{\"item\":\"chair\",\"n\":1,\"to\":[\"north\",\"east\"]}",
-	      "value/to/1: is none of the values of \"enum\"");
-	check(order, "{\"item\":\"chair\",\"n\":1,\"m\":1}", "value/m: is not known to its schema");
+	      "value/to/1: is not one of the \"enum\" values");
+	check(order, "{\"item\":\"chair\",\"n\":1,\"m\":1}",
+	      "value/m: is not defined in the schema");
 }
 
 static void test_a_schema_is_refused_with_the_place(void **state)
 {
-	refused("[1]", "schema: is no schema: an object, true or false");
+	refused("[1]", "schema: is not a schema; expected an object, true or false");
 	refused("{\"properties\":{\"a\":{\"type\":\"strng\"}}}",
-		"schema/properties/a/type: is none of null, boolean, object, array, number, "
+		"schema/properties/a/type: is not one of null, boolean, object, array, number, "
 		"integer, string");
-	refused("{\"minLength\":-1}", "schema/minLength: is no whole number from 0 on");
+	refused("{\"minLength\":-1}", "schema/minLength: is not a non-negative integer");
 	refused("{\"pattern\":\"(a\"}", "schema/pattern: pattern \"(a\": missing closing "
 					"parenthesis (at byte 2)");
 	refused("{\"pattern\":\"a)(b\"}", "schema/pattern: pattern \"a)(b\": unmatched closing "
 					  "parenthesis (at byte 1)");
 	refused("{\"pattern\":\"(a)\\\\1\"}",
-		"schema/pattern: pattern \"(a)\\1\": refers back to a "
-		"group");
-	refused("{\"$ref\":\"other.json\"}", "schema/$ref: refers to nothing in this schema: what "
-					     "it refers to has to stand in it");
+		"schema/pattern: pattern \"(a)\\1\": backreferences are not supported");
+	refused("{\"$ref\":\"other.json\"}",
+		"schema/$ref: cannot be resolved; a reference must point within this schema");
 	refused("{\"$schema\":\"http://json-schema.org/draft-04/schema#\"}",
-		"schema/$schema: is another draft: 2020-12 is taken, and draft-07");
+		"schema/$schema: is an unsupported draft; use 2020-12 or draft-07");
 }
 
 static void test_nothing_stands_still(void **state)
@@ -103,8 +103,8 @@ static void test_nothing_stands_still(void **state)
 			       "{\"$ref\":\"#/$defs/a%d\"}]}",
 			       i, i - 1, i - 1);
 	sprintf(end, "},\"$ref\":\"#/$defs/a59\"}");
-	check(text, "1", "value: to check it against its schema would take too long");
-	check("{\"$ref\":\"#\"}", "1", "value: its schema refers to itself without end");
+	check(text, "1", "value: validating it against the schema would take too long");
+	check("{\"$ref\":\"#\"}", "1", "value: the schema has an infinite reference loop");
 	check("{\"pattern\":\"^(a|a)*$\"}", "\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab\"",
 	      "value: does not match ^(a|a)*$");
 	/* From each letter on to the end. */
@@ -114,15 +114,16 @@ static void test_nothing_stands_still(void **state)
 	a[999999] = '\0';
 	check("{\"pattern\":\"a*b\"}", a, "value: does not match a*b");
 	check("{\"pattern\":\"(a*){9}b\"}", a,
-	      "value: a pattern of its schema would take too long");
+	      "value: matching a pattern in the schema would take too long");
 	check("{\"pattern\":\"(?=a*b)a\"}", a,
-	      "value: a pattern of its schema would take too long");
-	check("{\"pattern\":\"a{999}b\"}", a, "value: a pattern of its schema would take too long");
+	      "value: matching a pattern in the schema would take too long");
+	check("{\"pattern\":\"a{999}b\"}", a,
+	      "value: matching a pattern in the schema would take too long");
 	check("{\"pattern\":\"^a+$\"}", a, NULL);
 	free(a);
 	/* PCRE2 has no room for it with the calls by which it is counted. */
 	check("{\"pattern\":\"(?=x)(?:a?b?c?){4000}[yz]\"}", "\"x\"",
-	      "value: a pattern of its schema would take too long");
+	      "value: matching a pattern in the schema would take too long");
 }
 
 /* The text with n times `what` at its "%". */
@@ -156,7 +157,8 @@ static void test_values_of_a_write_have_a_bound_together(void **state)
 			 0);
 	while (!schema_check(s, "1", 1, false, &all, sentence))
 		assert_true(++cnt < 10000);
-	assert_string_equal(sentence, "value: to check it against its schema would take too long");
+	assert_string_equal(sentence,
+			    "value: validating it against the schema would take too long");
 	assert_true(cnt > 10);
 	assert_int_equal(schema_check(plain, "1", 1, false, &all, sentence), 0);
 	all = SCHEMA_BUDGET;
@@ -177,7 +179,7 @@ static void test_patterns_have_a_bound_together(void **state)
 		end += sprintf(end, ",\"aaaaaaaa\"");
 	strcpy(end, "]");
 	check("{\"items\":{\"not\":{\"pattern\":\"(a?){200}[bc]\"}}}", text,
-	      "value: a pattern of its schema would take too long");
+	      "value: matching a pattern in the schema would take too long");
 	check("{\"items\":{\"pattern\":\"^(a|b|aa|aab|c|d|e|f|g|h|i|j|k|l|m)+$\"}}", text, NULL);
 	check("{\"items\":{\"pattern\":\"^(?:(?!ab).)*$\"}}", text, NULL);
 }
@@ -193,13 +195,13 @@ static void test_long_lists_are_counted(void **state)
 	char *ids = repeat("%}}", "\"d\":{\"$id\":\"n\",\"$ref\":\"n\"}", 3000);
 	char *both = malloc(strlen(long_id) + strlen(ids));
 
-	check(names, objects, "value: to check it against its schema would take too long");
+	check(names, objects, "value: validating it against the schema would take too long");
 	check(others, numbers, NULL);
 	assert_non_null(both);
 	*strchr(long_id, '^') = '\0';
 	sprintf(both, "%s%s", long_id, ids);
-	refused(both, "schema/$defs/d: is one too many: \"$id\" and references are too long, or "
-		      "too many");
+	refused(both, "schema/$defs/d: exceeds the limit on the number or length of \"$id\" values "
+		      "and references");
 	free(names);
 	free(objects);
 	free(others);
@@ -223,11 +225,11 @@ static void test_looks_ahead_are_counted(void **state)
 	strcat(letters, "]");
 	check("{\"items\":{\"pattern\":\"^(?:(?!ab).)*$\"}}", letters, NULL);
 	check("{\"items\":{\"not\":{\"pattern\":\"(?=(a?){20}[bc])a\"}}}", letters,
-	      "value: a pattern of its schema would take too long");
+	      "value: matching a pattern in the schema would take too long");
 	check("{\"items\":{\"not\":{\"pattern\":\"(?=a{1000}[bc])a\"}}}", letters,
-	      "value: a pattern of its schema would take too long");
+	      "value: matching a pattern in the schema would take too long");
 	check("{\"items\":{\"not\":{\"pattern\":\"(?=a*+[bc])a\"}}}", letters,
-	      "value: a pattern of its schema would take too long");
+	      "value: matching a pattern in the schema would take too long");
 	free(letters);
 }
 
@@ -245,7 +247,7 @@ static void covers(const char *wide, const char *narrow, bool yes)
 	json_schema_free(n);
 }
 
-#define TOO_LONG "value: to check it against its schema would take too long"
+#define TOO_LONG "value: validating it against the schema would take too long"
 
 /* The text with a number of n digits at its "%". */
 static char *put_digits(const char *text, unsigned n)
@@ -295,7 +297,7 @@ static void test_one_of_many_values_is_found(void **state)
 		end += sprintf(end, "%s\"v%d\"", i ? "," : "", i);
 	strcpy(end, "]}}");
 	check(all, last, NULL);
-	check(all, "[\"v0\",\"v17\",\"v5000\"]", "value/2: is none of the values of \"enum\"");
+	check(all, "[\"v0\",\"v17\",\"v5000\"]", "value/2: is not one of the \"enum\" values");
 	other = strdup(all);
 	assert_non_null(other);
 	strstr(other, "v4999")[4] = '8';
@@ -318,7 +320,7 @@ static void test_values_with_one_hash_are_told_apart(void **state)
 	snprintf(text, sizeof(text), "[%s,%s]", a, b);
 	check("{\"uniqueItems\":true}", text, NULL);
 	snprintf(text, sizeof(text), "[%s,%s,%s]", a, b, a);
-	check("{\"uniqueItems\":true}", text, "value: has the same element twice");
+	check("{\"uniqueItems\":true}", text, "value: has duplicate elements");
 }
 
 static void test_a_long_schema_is_compiled_in_steps(void **state)
@@ -332,11 +334,10 @@ static void test_a_long_schema_is_compiled_in_steps(void **state)
 	assert_non_null(both);
 	*strchr(long_id, '^') = '\0';
 	sprintf(both, "%s%s", long_id, refs);
-	refused(both, "schema/$defs/d/$ref: is one too many: \"$id\" and references are too long, "
-		      "or too many");
+	refused(both, "schema/$defs/d/$ref: exceeds the limit on the number or length of \"$id\" "
+		      "values and references");
 	refused(patterns,
-		"schema/properties/a/pattern: is one too many: patterns are too large, or too "
-		"many");
+		"schema/properties/a/pattern: exceeds the limit on the number or size of patterns");
 	free(long_id);
 	free(refs);
 	free(patterns);
@@ -372,8 +373,8 @@ static void test_to_compare_is_counted(void **state)
 	for (; !schema_may_follow(s, s, 7, COMPATIBILITY_BACKWARD_ALL, &left, sentence); cnt++)
 		assert_true(cnt < 100);
 	assert_true(cnt > 0);
-	assert_string_equal(sentence, "it does not take all that fits version 7 (compatibility): "
-				      "schema: is too much to compare");
+	assert_string_equal(sentence, "the new schema is not backward compatible with version 7: "
+				      "schema: is too complex to compare");
 	schema_free(s);
 	free(wide);
 	free(narrow);
@@ -425,7 +426,7 @@ static void test_an_object_covers_another(void **state)
 	covers("{\"type\":\"object\",\"required\":[\"a\"],\"properties\":"
 	       "{\"a\":{\"type\":\"integer\"},\"b\":{\"type\":\"string\"}}}",
 	       a, false);
-	assert_string_equal(sentence, "schema/properties/b: \"type\" takes less");
+	assert_string_equal(sentence, "schema/properties/b: \"type\" is more restrictive");
 	is_wider(more, closed);
 	is_wider("{\"patternProperties\":{\"^x\":{\"type\":\"number\"}}}",
 		 "{\"patternProperties\":{\"^x\":{\"type\":\"integer\"}}}");

@@ -361,7 +361,7 @@ static void check_missed(struct fixture *f, bool is_missed)
 	events(f);
 	assert_int_equal(rep.damaged, is_missed);
 	assert_int_equal(f->damaged, is_missed);
-	assert_true(!is_missed || strstr(f->sentence, "begun anew"));
+	assert_true(!is_missed || strstr(f->sentence, "starting a new journal"));
 	tick(f, 1); /* a ring is made where none can be used */
 	close_ok(f);
 	assert_int_equal(open_ok(f).damaged, 0);
