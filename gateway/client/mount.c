@@ -55,7 +55,7 @@ int64_t mount_now_ms(void)
  *
  * A broker that does not write "tid=" puts the thread ID in "pid=".
  */
-static const char *sentence_of(const char *line, int err, int64_t begin_ms, const char *path)
+static const char *message_of(const char *line, int err, int64_t begin_ms, const char *path)
 {
 	int thread, taken = 0, more = 0;
 	char name[32];
@@ -77,8 +77,8 @@ static const char *sentence_of(const char *line, int err, int64_t begin_ms, cons
 }
 
 /* Copies the message from the newest line of /errors that matches this thread's call. */
-static bool find_sentence(const struct mount *m, int err, int64_t begin_ms, const char *path,
-			  char *ret, size_t ret_len)
+static bool find_message(const struct mount *m, int err, int64_t begin_ms, const char *path,
+			 char *ret, size_t ret_len)
 {
 	char name[PATH_MAX], *text = malloc(ERRORS_TAIL + 1), *end;
 	const char *found = NULL;
@@ -97,7 +97,7 @@ static bool find_sentence(const struct mount *m, int err, int64_t begin_ms, cons
 			*--end = 0;
 			begin = memrchr(text, '\n', (size_t)(end - text));
 			begin = begin ? begin + 1 : text;
-			found = sentence_of(begin, err, begin_ms, path);
+			found = message_of(begin, err, begin_ms, path);
 			end = begin;
 		}
 	}
@@ -109,7 +109,7 @@ static bool find_sentence(const struct mount *m, int err, int64_t begin_ms, cons
 	return found;
 }
 
-static bool is_there(const struct mount *m, const char *path, size_t len)
+static bool path_exists(const struct mount *m, const char *path, size_t len)
 {
 	char name[PATH_MAX];
 	struct stat st;
@@ -126,7 +126,7 @@ static bool refuse_absent(const struct mount *m, struct refusal *r, const char *
 
 	if (!mount_answers(m, r))
 		return false;
-	if (name && !is_there(m, path, len))
+	if (name && !path_exists(m, path, len))
 		return refuse(r, ENOENT, "%s \"%.*s\" does not exist",
 			      *path == 't'   ? "topic"
 			      : *path == 's' ? "subject"
@@ -138,15 +138,15 @@ static bool refuse_absent(const struct mount *m, struct refusal *r, const char *
 bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t begin_ms,
 		  const char *path)
 {
-	char sentence[sizeof(r->detail)];
+	char message[sizeof(r->detail)];
 
 	if (err == ENOTCONN || err == ECONNABORTED)
 		return refuse(r, err,
 			      "lost the connection to the broker of %s; the request may or may not "
 			      "have taken effect",
 			      m->dir);
-	if (find_sentence(m, err, begin_ms, path, sentence, sizeof(sentence)))
-		return refuse(r, err, "%s", sentence);
+	if (find_message(m, err, begin_ms, path, message, sizeof(message)))
+		return refuse(r, err, "%s", message);
 	if (err == ENOENT || err == ENOTDIR)
 		return refuse_absent(m, r, path);
 	return refuse(r, err, "%s: %s", path, strerror(err));
@@ -158,7 +158,7 @@ bool mount_answers(const struct mount *m, struct refusal *r)
 
 	if (statfs(m->dir, &st))
 		return refuse_http(r, 503, "%s is not responding: %s", m->dir, strerror(errno));
-	if (st.f_type != FUSE_MAGIC || !is_there(m, "topics", 6))
+	if (st.f_type != FUSE_MAGIC || !path_exists(m, "topics", 6))
 		return refuse_http(r, 503, "topicfs is not mounted on %s", m->dir);
 	return true;
 }
@@ -187,7 +187,7 @@ static int open_at(const struct mount *m, int flags, struct refusal *r, const ch
 	if (fd < 0 && err == ENOENT) {
 		if (!mount_answers(m, r))
 			return -1;
-		if (is_there(m, rel, strlen(rel))) {
+		if (path_exists(m, rel, strlen(rel))) {
 			fd = open(full, flags | O_CLOEXEC, 0666);
 			err = errno;
 		}

@@ -270,7 +270,7 @@ bool scan_open(struct scan *s, char bracket)
 }
 
 /* Whether the innermost object or array has another item. */
-static bool goes_on(struct scan *s, char closing)
+static bool has_next(struct scan *s, char closing)
 {
 	bool is_first = s->is_first;
 
@@ -282,12 +282,12 @@ static bool goes_on(struct scan *s, char closing)
 
 bool scan_member(struct scan *s, struct scan_value *ret_name)
 {
-	return goes_on(s, '}') && scan_name(s, ret_name);
+	return has_next(s, '}') && scan_name(s, ret_name);
 }
 
 bool scan_element(struct scan *s)
 {
-	return goes_on(s, ']');
+	return has_next(s, ']');
 }
 
 bool scan_end(struct scan *s)
@@ -321,12 +321,12 @@ static void put_utf8(struct buf *out, unsigned c)
 /* p is just after a backslash in a validated string. Returns the position after the escape. */
 static const char *decode_escape(const char *p, const char *end, struct buf *out)
 {
-	static const char letters[] = "bfnrt", meant[] = "\b\f\n\r\t";
+	static const char letters[] = "bfnrt", decoded[] = "\b\f\n\r\t";
 	const char *letter = strchr(letters, *p);
 	unsigned c;
 
 	if (*p != 'u') {
-		buf_put_u8(out, (uint8_t)(letter ? meant[letter - letters] : *p));
+		buf_put_u8(out, (uint8_t)(letter ? decoded[letter - letters] : *p));
 		return p + 1;
 	}
 	c = (unsigned)hex4(p + 1, end);
@@ -354,17 +354,17 @@ void scan_decode(const struct scan_value *string, struct buf *out)
 
 bool scan_is(const struct scan_value *string, const char *word)
 {
-	struct buf meant;
+	struct buf decoded;
 	bool is;
 
 	if (string->type != SCAN_STRING)
 		return false;
 	if (!string->has_escape)
 		return strlen(word) == string->len && !memcmp(word, string->text, string->len);
-	buf_init(&meant);
-	scan_decode(string, &meant);
-	is = meant.len == strlen(word) && !memcmp(word, meant.data, meant.len);
-	buf_fini(&meant);
+	buf_init(&decoded);
+	scan_decode(string, &decoded);
+	is = decoded.len == strlen(word) && !memcmp(word, decoded.data, decoded.len);
+	buf_fini(&decoded);
 	return is;
 }
 

@@ -68,14 +68,14 @@ static struct user *get_user(struct users *all, const char *name)
 /* Parses one line. Returns an error message, or NULL on success. */
 static const char *take_line(struct users *all, char *line)
 {
-	static const char blanks[] = " \t\r\n";
-	char *rest, *token = strtok_r(line, blanks, &rest);
-	char *name = token ? strtok_r(NULL, blanks, &rest) : NULL;
+	static const char whitespace[] = " \t\r\n";
+	char *rest, *token = strtok_r(line, whitespace, &rest);
+	char *name = token ? strtok_r(NULL, whitespace, &rest) : NULL;
 	struct user *u;
 
 	if (!token || *token == '#')
 		return NULL;
-	if (!name || strtok_r(NULL, blanks, &rest))
+	if (!name || strtok_r(NULL, whitespace, &rest))
 		return "expected `TOKEN USER`";
 	if (all->token_cnt == USER_TOKENS_MAX)
 		return "too many tokens";
@@ -121,9 +121,9 @@ struct users *users_load(const char *path, char *ret_why, size_t why_len)
 	}
 	while (!why && getline(&line, &cap, f) > 0) {
 		/* Skip the byte order mark that some editors write. */
-		bool is_marked = !number++ && !strncmp(line, "\xef\xbb\xbf", 3);
+		bool has_bom = !number++ && !strncmp(line, "\xef\xbb\xbf", 3);
 
-		why = take_line(all, is_marked ? line + 3 : line);
+		why = take_line(all, has_bom ? line + 3 : line);
 	}
 	if (why)
 		snprintf(ret_why, why_len, "%s: line %u: %s", path, number, why);

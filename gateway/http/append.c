@@ -16,16 +16,16 @@
 #include <unistd.h>
 
 /* Maximum number of idle appenders that keep their files open. */
-#define KEPT_MAX 64
+#define IDLE_APPENDERS_MAX 64
 /* How long a topic's settings are cached. */
 #define CONFIG_MS 1000
 /* How long json requests are not combined after a combined write has partly failed. Such a write
  * can only report an unknown outcome to all of its requests. */
-#define APART_MS 10000
+#define UNCOMBINED_MS 10000
 /* The same sticky partitioning as the broker uses for records without a key (KIP-794). */
 #define STICKY_BYTES (16 * KIB)
 /* The size of the broker's buffer for unread acknowledgements. */
-#define ANSWERS_MAX MIB
+#define ACKS_MAX MIB
 
 enum batch_state { WAITS, LEADS, DONE };
 
@@ -39,15 +39,15 @@ struct appender {
 	pthread_mutex_t lock; /* guards the fields below */
 	struct batch *first, *last;
 	bool is_busy; /* a thread is writing; `first` writes next */
-	int64_t config_ms, apart_ms;
+	int64_t config_ms, uncombined_until_ms;
 	uint32_t part_cnt, sticky;
 	size_t sticky_bytes;
 	struct buf hot_keys; /* each followed by a comma */
 
 	/* Used only by the writing thread. */
-	bool was_joined; /* the last write combined several batches */
+	bool was_combined; /* the last write combined several batches */
 	int line_fd, json_fd;
-	struct buf joined, answers;
+	struct buf combined, acks;
 };
 
 struct appenders {
@@ -89,8 +89,8 @@ static void appender_free(struct appenders *all, struct appender *a)
 	all->cnt--;
 	close_files(a);
 	buf_fini(&a->hot_keys);
-	buf_fini(&a->joined);
-	buf_fini(&a->answers);
+	buf_fini(&a->combined);
+	buf_fini(&a->acks);
 	pthread_mutex_destroy(&a->lock);
 	free(a);
 }
@@ -156,7 +156,7 @@ void appender_put(struct appenders *all, struct appender *a)
 	LIST_FOREACH_SAFE(pos, tmp, &all->all) {
 		struct appender *old = LIST_ENTRY(pos, struct appender, link);
 
-		if (all->cnt <= KEPT_MAX)
+		if (all->cnt <= IDLE_APPENDERS_MAX)
 			break;
 		if (!old->refs)
 			appender_free(all, old);
@@ -165,7 +165,7 @@ void appender_put(struct appenders *all, struct appender *a)
 }
 
 /* Switches this thread to another user. Does nothing without tokens. */
-static void enter(const struct appender *a, const struct user *u)
+static void switch_user(const struct appender *a, const struct user *u)
 {
 	bool is_entered = !a->user || user_enter(u);
 
@@ -187,9 +187,9 @@ static bool refresh(struct appender *a, struct refusal *r)
 		return true;
 	buf_init(&text);
 	/* A user with write permission may lack read permission. */
-	enter(a, a->own);
+	switch_user(a, a->own);
 	good = mount_read(a->mount, &text, r, "topics/%s/config", a->topic);
-	enter(a, a->user);
+	switch_user(a, a->user);
 	if (good) {
 		a->config_ms = now_ms;
 		a->part_cnt = (uint32_t)MAX(word_uint(text_setting(&text, "num.partitions")), 1U);
@@ -254,7 +254,7 @@ uint32_t appender_json_max(const struct appender *a)
 {
 	/* {"topic":"T","partition":65535,"offset":N,"timestamp":N}, numbers of at most 19 digits.
 	 */
-	return (uint32_t)(ANSWERS_MAX / (strlen(a->topic) + 96));
+	return (uint32_t)(ACKS_MAX / (strlen(a->topic) + 96));
 }
 
 /* ---- Writing a run of one or more batches ---- */
@@ -279,9 +279,9 @@ static int open_file(struct appender *a, bool is_json, struct refusal *r)
 		tried = mount_open(a->mount, O_WRONLY, r, "topics/%s/all%s", a->topic, format);
 	if (a->user && tried < 0)
 		return -1;
-	enter(a, a->own);
+	switch_user(a, a->own);
 	*fd = mount_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
-	enter(a, a->user);
+	switch_user(a, a->user);
 	if (tried >= 0)
 		close(tried);
 	return *fd;
@@ -289,26 +289,26 @@ static int open_file(struct appender *a, bool is_json, struct refusal *r)
 
 /* Reads the acknowledgements for cnt lines. For plain lines the last one is enough. If the broker's
  * buffer overflows, one read fails with ESTALE, but the last acknowledgement is kept. */
-static bool read_answers(struct appender *a, int fd, uint32_t cnt, bool is_json)
+static bool read_acks(struct appender *a, int fd, uint32_t cnt, bool is_json)
 {
 	bool was_lost = false;
 	size_t found = 0;
 
-	buf_reset(&a->answers);
+	buf_reset(&a->acks);
 	while (found < cnt) {
 		ssize_t len;
 
-		if (buf_reserve(&a->answers, MIN((size_t)cnt * 128 + 512, ANSWERS_MAX / 2)))
+		if (buf_reserve(&a->acks, MIN((size_t)cnt * 128 + 512, ACKS_MAX / 2)))
 			return false;
-		len = read(fd, a->answers.data + a->answers.len, a->answers.cap - a->answers.len);
+		len = read(fd, a->acks.data + a->acks.len, a->acks.cap - a->acks.len);
 		if (len < 0 && errno == ESTALE && !is_json && !was_lost) {
 			was_lost = true;
 			continue;
 		}
 		if (len <= 0)
-			return !len && was_lost && a->answers.len;
-		found += hash_newline_cnt(a->answers.data + a->answers.len, (size_t)len);
-		a->answers.len += (size_t)len;
+			return !len && was_lost && a->acks.len;
+		found += hash_newline_cnt(a->acks.data + a->acks.len, (size_t)len);
+		a->acks.len += (size_t)len;
 	}
 	return true;
 }
@@ -316,12 +316,12 @@ static bool read_answers(struct appender *a, int fd, uint32_t cnt, bool is_json)
 /* Fills in the places of a run whose records are consecutive in one partition. */
 static bool place_lines(struct appender *a, struct batch *run, uint32_t cnt)
 {
-	const char *text = (const char *)a->answers.data;
-	const char *before = a->answers.len < 2 ? NULL : memrchr(text, '\n', a->answers.len - 1);
+	const char *text = (const char *)a->acks.data;
+	const char *before = a->acks.len < 2 ? NULL : memrchr(text, '\n', a->acks.len - 1);
 	const char *last = before ? before + 1 : text;
 	struct place place;
 
-	if (!place_parse(last, a->answers.len - (size_t)(last - text), &place))
+	if (!place_parse(last, a->acks.len - (size_t)(last - text), &place))
 		return false;
 	place.offset -= cnt - 1;
 	for (struct batch *b = run; cnt; b = b->next)
@@ -338,7 +338,7 @@ static int by_value(const void *a, const void *b)
 }
 
 /* Copies the places of a run's lines to its batches. */
-static void give_places(struct batch *run, const struct place *places)
+static void copy_places(struct batch *run, const struct place *places)
 {
 	for (struct batch *b = run; b; b = b->next) {
 		memcpy(b->places, places, b->cnt * sizeof(*places));
@@ -348,27 +348,27 @@ static void give_places(struct batch *run, const struct place *places)
 
 /* Matches lines to acknowledgements. Acknowledgements are grouped by partition and are in line
  * order within a partition, so sorting both lists by partition aligns them. */
-static bool match(const struct place *answers, uint64_t *lines, uint64_t *order, uint32_t cnt,
+static bool match(const struct place *acks, uint64_t *lines, uint64_t *order, uint32_t cnt,
 		  struct place *ret)
 {
 	bool good = true;
 
 	for (uint32_t i = 0; i < cnt; i++)
-		order[i] = (uint64_t)answers[i].partition << 32 | i;
+		order[i] = (uint64_t)acks[i].partition << 32 | i;
 	qsort(lines, cnt, sizeof(*lines), by_value);
 	qsort(order, cnt, sizeof(*order), by_value);
 	for (uint32_t i = 0; good && i < cnt; i++) {
 		good = lines[i] >> 32 == order[i] >> 32;
-		ret[(uint32_t)lines[i]] = answers[(uint32_t)order[i]];
+		ret[(uint32_t)lines[i]] = acks[(uint32_t)order[i]];
 	}
 	return good;
 }
 
 static bool place_json(struct appender *a, struct batch *run, uint32_t cnt)
 {
-	struct place *answers = calloc(2 * (size_t)cnt, sizeof(*answers));
+	struct place *acks = calloc(2 * (size_t)cnt, sizeof(*acks));
 	uint64_t *lines = calloc(2 * (size_t)cnt, sizeof(*lines));
-	bool good = answers && lines;
+	bool good = acks && lines;
 	uint32_t i = 0;
 	struct word line;
 	size_t pos = 0;
@@ -376,13 +376,13 @@ static bool place_json(struct appender *a, struct batch *run, uint32_t cnt)
 	for (struct batch *b = run; good && b; b = b->next)
 		for (uint32_t k = 0; good && k < b->cnt; k++, i++) {
 			lines[i] = (uint64_t)b->parts[k] << 32 | i;
-			good = text_line(&a->answers, &pos, &line) &&
-			       place_parse(line.text, line.len, &answers[i]);
+			good = text_line(&a->acks, &pos, &line) &&
+			       place_parse(line.text, line.len, &acks[i]);
 		}
-	good = good && match(answers, lines, lines + cnt, cnt, answers + cnt);
+	good = good && match(acks, lines, lines + cnt, cnt, acks + cnt);
 	if (good)
-		give_places(run, answers + cnt);
-	free(answers);
+		copy_places(run, acks + cnt);
+	free(acks);
 	free(lines);
 	return good;
 }
@@ -401,12 +401,12 @@ static bool read_times(struct appender *a, struct batch *b)
 
 	snprintf(name, sizeof(name), "%u@%lld..%lld", first->partition, (long long)first->offset,
 		 (long long)last->offset + 1);
-	enter(a, a->own);
+	switch_user(a, a->own);
 	if (feed_open(&f, a->mount, a->topic, name, &ignored))
 		while (i < b->cnt && feed_next(&f, a->mount, &ignored, &line, &len) == FEED_LINE &&
 		       place_parse(line, len, &b->places[i]))
 			i++;
-	enter(a, a->user);
+	switch_user(a, a->user);
 	feed_close(&f);
 	return i == b->cnt;
 }
@@ -415,7 +415,7 @@ static bool place_run(struct appender *a, int fd, struct batch *run, uint32_t cn
 {
 	bool is_many = run->parts && cnt > appender_json_max(a);
 
-	if (!read_answers(a, fd, cnt, run->parts && !is_many))
+	if (!read_acks(a, fd, cnt, run->parts && !is_many))
 		return false;
 	if (run->parts && !is_many)
 		return place_json(a, run, cnt);
@@ -468,23 +468,23 @@ static bool write_run(struct appender *a, struct batch *run, const void *lines, 
 }
 
 /* Writes several batches at once. If the broker rejects that write, retries each batch alone. */
-static void write_joined(struct appender *a, struct batch *run, uint32_t cnt)
+static void write_combined(struct appender *a, struct batch *run, uint32_t cnt)
 {
 	struct refusal why;
 	bool is_stale;
 
-	buf_reset(&a->joined);
+	buf_reset(&a->combined);
 	for (struct batch *b = run; b; b = b->next)
-		buf_put(&a->joined, b->lines, b->len);
-	if (buf_err(&a->joined))
+		buf_put(&a->combined, b->lines, b->len);
+	if (buf_err(&a->combined))
 		refuse(&run->refusal, ENOMEM, "not enough memory to combine the writes");
-	else if (write_run(a, run, a->joined.data, a->joined.len, cnt))
+	else if (write_run(a, run, a->combined.data, a->combined.len, cnt))
 		return;
 	why = run->refusal;
 	is_stale = run->is_stale;
 	run->stored = run->number = 0;
 	if (why.outcome != OUTCOME_NOT_DONE)
-		a->apart_ms = wait_now_ms() + APART_MS;
+		a->uncombined_until_ms = wait_now_ms() + UNCOMBINED_MS;
 	for (struct batch *b = run; b; b = b->next) {
 		struct batch *next = b->next;
 
@@ -519,7 +519,7 @@ static struct batch *take_run(struct appender *a, uint32_t *ret_cnt)
 	uint32_t cnt = run->cnt, max = run->parts ? appender_json_max(a) : UINT32_MAX;
 	size_t len = run->len;
 
-	if (run->parts && wait_now_ms() < a->apart_ms)
+	if (run->parts && wait_now_ms() < a->uncombined_until_ms)
 		max = cnt;
 	for (; end->next; end = end->next) {
 		struct batch *b = end->next;
@@ -544,15 +544,15 @@ static void lead(struct appender *a, struct batch *own)
 
 	/* If the last write was combined, let other runnable threads enqueue first. One larger
 	 * write uses less CPU time than several small ones. */
-	if (a->was_joined)
+	if (a->was_combined)
 		sched_yield();
 	pthread_mutex_lock(&a->lock);
 	run = take_run(a, &cnt);
-	a->was_joined = run->next;
+	a->was_combined = run->next;
 	pthread_mutex_unlock(&a->lock);
 	ASSERT(run == own);
 	if (run->next)
-		write_joined(a, run, cnt);
+		write_combined(a, run, cnt);
 	else
 		write_run(a, run, run->lines, run->len, cnt);
 

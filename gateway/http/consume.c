@@ -27,7 +27,7 @@ struct selection {
 
 /* Restores a time in a query. URL decoding turns '+' into a space, and people often write a space
  * instead of the 'T'. */
-static void mend_time(char *text)
+static void restore_time(char *text)
 {
 	for (size_t i = 0; text[i]; i++)
 		if (text[i] == ' ')
@@ -71,7 +71,7 @@ static bool select_records(struct request *q, const char *def, struct selection 
 	ret->offset = offset ? (int64_t)number : -1;
 	from = offset ? offset : from ? from : def;
 	snprintf(ret->from, sizeof(ret->from), "%s", from);
-	mend_time(ret->from);
+	restore_time(ret->from);
 	if (strlen(from) >= sizeof(ret->from) || !is_position(ret->from))
 		return refuse_position(q, ret->from);
 	snprintf(ret->name, sizeof(ret->name), "%s@%s", where, ret->from);
@@ -177,7 +177,7 @@ static bool read_selected(struct reading *rd, const char *field, struct offsets 
 }
 
 /* Finds the offsets at which to resume in partitions that return no records. */
-static bool find_begin(struct reading *rd, const struct selection *s)
+static bool find_start(struct reading *rd, const struct selection *s)
 {
 	if (s->offset >= 0) {
 		offsets_set(&rd->next, s->partition, s->offset);
@@ -214,7 +214,7 @@ static bool read_records(struct request *q, struct answer *a, const struct selec
 			 uint64_t max, int64_t deadline_ms)
 {
 	struct reading rd = { .q = q, .selection = s, .max = max, .deadline_ms = deadline_ms };
-	bool good = find_begin(&rd, s) &&
+	bool good = find_start(&rd, s) &&
 		    feed_open(&rd.feed, &q->http->mount, q->name, s->name, &q->refusal);
 
 	if (good) {

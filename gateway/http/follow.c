@@ -11,7 +11,7 @@
 
 /* Interval of the keep-alive comments that show clients and proxies that the connection is
  * alive. */
-#define SIGN_MS 15000
+#define KEEPALIVE_MS 15000
 
 struct stream {
 	const struct http *http;
@@ -63,13 +63,13 @@ void follow_free(struct stream *s)
  * NULL on error. */
 static const char *take_number(const char *p, char end, int64_t *ret)
 {
-	char *behind;
+	char *after;
 
 	errno = 0;
-	*ret = *p >= '0' && *p <= '9' ? strtoll(p, &behind, 10) : -1;
-	if (*ret < 0 || errno || (*behind != end && *behind))
+	*ret = *p >= '0' && *p <= '9' ? strtoll(p, &after, 10) : -1;
+	if (*ret < 0 || errno || (*after != end && *after))
 		return NULL;
-	return *behind ? behind + 1 : behind;
+	return *after ? after + 1 : after;
 }
 
 /* Parses an event ID. Returns false if it is invalid. */
@@ -269,7 +269,8 @@ static bool wait_event(struct stream *s)
 		return false;
 	for (unsigned i = 0; i < s->cnt; i++)
 		fds[i] = s->feeds[i].fd;
-	end = wait_readable(fds, s->cnt, s->client_fd, s->http->quit_fd, wait_now_ms() + SIGN_MS);
+	end = wait_readable(fds, s->cnt, s->client_fd, s->http->quit_fd,
+			    wait_now_ms() + KEEPALIVE_MS);
 	if (fds != few)
 		free(fds);
 	if (end == WAIT_TIMEOUT)

@@ -82,8 +82,8 @@ static uint64_t lag_sum(const struct buf *text, uint64_t *ret_unknown)
 }
 
 /* Appends a group's summary: its state, number of members and lag. */
-static void put_short(struct word group, const struct buf *state, const struct buf *lag,
-		      struct buf *out)
+static void put_summary(struct word group, const struct buf *state, const struct buf *lag,
+			struct buf *out)
 {
 	struct scan_value name, value;
 	uint64_t members = 0, unknown = 0;
@@ -131,7 +131,7 @@ bool call_group_list(struct request *q, struct answer *a)
 		/* Skip a group that has been deleted since the listing. */
 		if (mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text) &&
 		    mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text))
-			put_short(group, &state, &lag, &a->body);
+			put_summary(group, &state, &lag, &a->body);
 		else if (gone.err == EHOSTUNREACH)
 			good = refuse(&q->refusal, gone.err,
 				      "the group coordinator is unavailable");
@@ -147,8 +147,8 @@ bool call_group_list(struct request *q, struct answer *a)
 
 struct commit {
 	struct buf topic;
-	struct buf lines; /* lines for the commit file, without the topic */
-	struct buf given; /* entries of the response */
+	struct buf lines;    /* lines for the commit file, without the topic */
+	struct buf response; /* entries of the response */
 };
 
 /* {"partition":0,"offset":7,"metadata":"…"} */
@@ -187,14 +187,14 @@ static bool take_offset(struct scan *s, struct commit *c)
 	if (memchr(c->lines.data + begin, '\n', c->lines.len - begin))
 		return scan_fail(s, "metadata must not contain a newline");
 	buf_put_u8(&c->lines, '\n');
-	buf_printf(&c->given,
-		   "%s{\"partition\":%llu,\"offset\":%llu,\"metadata\":", c->given.len ? "," : "",
-		   (unsigned long long)partition, (unsigned long long)offset);
+	buf_printf(&c->response, "%s{\"partition\":%llu,\"offset\":%llu,\"metadata\":",
+		   c->response.len ? "," : "", (unsigned long long)partition,
+		   (unsigned long long)offset);
 	if (metadata.type == SCAN_STRING)
-		json_put_string(&c->given, c->lines.data + begin, c->lines.len - 1 - begin);
+		json_put_string(&c->response, c->lines.data + begin, c->lines.len - 1 - begin);
 	else
-		buf_put_str(&c->given, "null");
-	buf_put_u8(&c->given, '}');
+		buf_put_str(&c->response, "null");
+	buf_put_u8(&c->response, '}');
 	return true;
 }
 
@@ -242,18 +242,18 @@ bool call_group_commit(struct request *q, struct answer *a)
 		buf_put(&lines, line.text, line.len);
 		buf_put_u8(&lines, '\n');
 	}
-	if (good && (buf_err(&lines) || buf_err(&c.given)))
+	if (good && (buf_err(&lines) || buf_err(&c.response)))
 		good = refuse(&q->refusal, ENOMEM, "not enough memory for the commit");
 	good = good &&
 	       mount_write(&q->http->mount, &lines, &q->refusal, "groups/%s/commit", q->name);
 	if (good) {
 		buf_put_str(&a->body, "{\"committed\":[");
-		buf_put(&a->body, c.given.data, c.given.len);
+		buf_put(&a->body, c.response.data, c.response.len);
 		buf_put_str(&a->body, "]}\n");
 	}
 	buf_fini(&lines);
 	buf_fini(&c.topic);
 	buf_fini(&c.lines);
-	buf_fini(&c.given);
+	buf_fini(&c.response);
 	return good;
 }

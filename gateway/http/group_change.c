@@ -104,12 +104,12 @@ bool call_group_delete(struct request *q, struct answer *a)
 }
 
 /* {"topic":"orders","partition":0,"position":"earliest"} */
-struct wish {
+struct seek_request {
 	struct buf topic, position;
 	uint64_t partition; /* UINT64_MAX: all partitions */
 };
 
-static void take_partition(struct scan *s, struct wish *w)
+static void take_partition(struct scan *s, struct seek_request *w)
 {
 	struct scan_value value;
 
@@ -118,7 +118,7 @@ static void take_partition(struct scan *s, struct wish *w)
 		scan_fail(s, "partition must be a valid partition number");
 }
 
-static bool take_wish(struct request *q, struct wish *w)
+static bool parse_seek(struct request *q, struct seek_request *w)
 {
 	struct scan_value member;
 	struct scan s;
@@ -145,8 +145,8 @@ static bool take_wish(struct request *q, struct wish *w)
 
 bool call_group_seek(struct request *q, struct answer *a)
 {
-	struct wish w = { .partition = UINT64_MAX };
-	bool good = take_wish(q, &w);
+	struct seek_request w = { .partition = UINT64_MAX };
+	bool good = parse_seek(q, &w);
 	struct buf line;
 
 	good = good && mount_permits(&q->http->mount, W_OK, &q->refusal, "groups/%s/seek", q->name);

@@ -19,7 +19,7 @@
 /* How long a new member waits for its first assignment. */
 #define JOIN_MS 5000
 
-struct share {
+struct assigned {
 	uint32_t partition;
 	struct feed feed; /* closed while the partition is offline */
 	bool is_held;
@@ -30,14 +30,14 @@ struct member {
 	const struct user *user;
 	char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1], client[HTTP_CLIENT_ID_MAX + 1];
 	bool is_busy; /* a request owns the member and the fields below */
-	int64_t asked_ms, session_ms;
+	int64_t last_request_ms, session_ms;
 
 	struct feed join; /* closed if the member has not joined */
 	bool has_generation;
-	struct share *shares;
+	struct assigned *assignment;
 	unsigned cnt, turn;
-	struct offsets next; /* where the last response ended, per partition */
-	struct refusal late; /* error deferred to the next request */
+	struct offsets next;	       /* where the last response ended, per partition */
+	struct refusal deferred_error; /* error deferred to the next request */
 };
 
 struct members {
@@ -70,13 +70,13 @@ struct members *members_new(const struct mount *m)
 static void leave(struct member *m)
 {
 	for (unsigned i = 0; i < m->cnt; i++)
-		feed_close(&m->shares[i].feed);
-	free(m->shares);
-	m->shares = NULL;
+		feed_close(&m->assignment[i].feed);
+	free(m->assignment);
+	m->assignment = NULL;
 	m->cnt = 0;
 	offsets_fini(&m->next);
 	feed_close(&m->join);
-	m->late = (struct refusal){ 0 };
+	m->deferred_error = (struct refusal){ 0 };
 	m->has_generation = false;
 }
 
@@ -120,7 +120,7 @@ void members_tick(struct members *all)
 	LIST_FOREACH_SAFE(pos, tmp, &all->all) {
 		struct member *m = LIST_ENTRY(pos, struct member, link);
 
-		if (m->is_busy || now_ms - m->asked_ms < m->session_ms)
+		if (m->is_busy || now_ms - m->last_request_ms < m->session_ms)
 			continue;
 		list_remove(pos);
 		list_put(&gone, pos);
@@ -193,7 +193,7 @@ static void put(struct members *all, struct member *m)
 {
 	pthread_mutex_lock(&all->lock);
 	m->is_busy = false;
-	m->asked_ms = wait_now_ms();
+	m->last_request_ms = wait_now_ms();
 	if (!m->join.path) {
 		list_remove(&m->link);
 		all->cnt--;
@@ -306,8 +306,8 @@ static bool is_offline(const struct mount *mount, const struct member *m, uint32
 }
 
 /* Opens the stream where the member's last response ended, or at the group's position. */
-static bool open_share(const struct mount *mount, struct member *m, struct share *s,
-		       struct refusal *r)
+static bool open_assigned(const struct mount *mount, struct member *m, struct assigned *s,
+			  struct refusal *r)
 {
 	int64_t offset = offsets_get(&m->next, s->partition);
 	char name[64];
@@ -321,10 +321,10 @@ static bool open_share(const struct mount *mount, struct member *m, struct share
 }
 
 /* Tries again to open the partitions that were offline. */
-static bool reopen_shares(const struct mount *mount, struct member *m, struct refusal *r)
+static bool reopen_offline(const struct mount *mount, struct member *m, struct refusal *r)
 {
 	for (unsigned i = 0; i < m->cnt; i++)
-		if (!m->shares[i].feed.path && !open_share(mount, m, &m->shares[i], r))
+		if (!m->assignment[i].feed.path && !open_assigned(mount, m, &m->assignment[i], r))
 			return false;
 	return true;
 }
@@ -332,22 +332,22 @@ static bool reopen_shares(const struct mount *mount, struct member *m, struct re
 static bool are_all_offline(const struct member *m)
 {
 	for (unsigned i = 0; i < m->cnt; i++)
-		if (m->shares[i].feed.path)
+		if (m->assignment[i].feed.path)
 			return false;
 	return m->cnt;
 }
 
 /* Moves a partition that was already assigned from old to ret. The search starts at *at. */
-static bool take_share(struct share *old, unsigned cnt, unsigned *at, uint32_t partition,
-		       struct share *ret)
+static bool move_assigned(struct assigned *old, unsigned cnt, unsigned *at, uint32_t partition,
+			  struct assigned *ret)
 {
 	for (unsigned i = 0; i < cnt; i++) {
-		struct share *s = &old[(*at + i) % cnt];
+		struct assigned *s = &old[(*at + i) % cnt];
 
 		if (s->partition != partition || !s->is_held)
 			continue;
 		*ret = *s;
-		*s = (struct share){ .feed.fd = -1 };
+		*s = (struct assigned){ .feed.fd = -1 };
 		*at += i + 1;
 		return true;
 	}
@@ -356,21 +356,22 @@ static bool take_share(struct share *old, unsigned cnt, unsigned *at, uint32_t p
 
 /* Applies a new assignment. Retained partitions keep their streams, and the others are closed or
  * opened. */
-static bool hold(const struct mount *mount, struct member *m, const uint32_t *parts, unsigned cnt,
-		 struct refusal *r)
+static bool apply_assignment(const struct mount *mount, struct member *m, const uint32_t *parts,
+			     unsigned cnt, struct refusal *r)
 {
-	struct share *shares = calloc(cnt + 1, sizeof(*shares)), *old = m->shares;
+	struct assigned *assignment = calloc(cnt + 1, sizeof(*assignment)), *old = m->assignment;
 	unsigned old_cnt = m->cnt, at = 0;
 	bool good = true;
 
-	if (!shares)
+	if (!assignment)
 		return refuse(r, ENOMEM, "not enough memory for a group member");
-	m->shares = shares;
+	m->assignment = assignment;
 	m->cnt = 0;
 	for (unsigned i = 0; good && i < cnt; i++) {
-		shares[i] = (struct share){ .partition = parts[i], .feed.fd = -1, .is_held = true };
-		good = take_share(old, old_cnt, &at, parts[i], &shares[i]) ||
-		       open_share(mount, m, &shares[i], r);
+		assignment[i] =
+			(struct assigned){ .partition = parts[i], .feed.fd = -1, .is_held = true };
+		good = move_assigned(old, old_cnt, &at, parts[i], &assignment[i]) ||
+		       open_assigned(mount, m, &assignment[i], r);
 		if (!good)
 			offsets_set(&m->next, parts[i], -1);
 		m->cnt += good;
@@ -438,7 +439,7 @@ static bool take_generation(const struct mount *mount, struct member *m, const c
 	}
 	good = scan_end(&s) && !buf_err(&parts);
 	if (good)
-		good = hold(mount, m, (void *)parts.data, (unsigned)(parts.len / 4), r);
+		good = apply_assignment(mount, m, (void *)parts.data, (unsigned)(parts.len / 4), r);
 	else
 		refuse(r, EIO, "the mount returned a malformed group assignment");
 	buf_fini(&parts);
@@ -465,7 +466,8 @@ static bool take_generations(const struct mount *mount, struct member *m, struct
 		case FEED_FAILED:
 			/* ESTALE: the member was expelled and has rejoined. It restarts at the
 			 * committed offsets. */
-			if (r->err != ESTALE || was_expelled || !hold(mount, m, NULL, 0, r))
+			if (r->err != ESTALE || was_expelled ||
+			    !apply_assignment(mount, m, NULL, 0, r))
 				return false;
 			*r = (struct refusal){ 0 };
 			was_expelled = true;
@@ -487,11 +489,12 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 	size_t len;
 
 	for (unsigned i = 0; i < m->cnt; i++) {
-		struct share *s = &m->shares[m->turn % m->cnt];
-		enum feed_got got = s->feed.path ? feed_next(&s->feed, mount, &m->late, &line, &len)
-						 : FEED_NOTHING;
+		struct assigned *s = &m->assignment[m->turn % m->cnt];
+		enum feed_got got =
+			s->feed.path ? feed_next(&s->feed, mount, &m->deferred_error, &line, &len)
+				     : FEED_NOTHING;
 
-		if (got == FEED_FAILED && is_offline(mount, m, s->partition, &m->late)) {
+		if (got == FEED_FAILED && is_offline(mount, m, s->partition, &m->deferred_error)) {
 			feed_close(&s->feed);
 			got = FEED_NOTHING;
 		}
@@ -504,7 +507,7 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 		if (!is_first)
 			buf_put_u8(out, ',');
 		if (!message_put_given(line, len, out, &place)) {
-			refuse(&m->late, EIO, "the mount returned a malformed record");
+			refuse(&m->deferred_error, EIO, "the mount returned a malformed record");
 			return FEED_FAILED;
 		}
 		offsets_set(&m->next, s->partition, place.offset + 1);
@@ -522,7 +525,7 @@ static enum wait_end wait_more(struct request *q, struct member *m, int64_t dead
 		return WAIT_TIMEOUT;
 	fds[0] = m->join.fd;
 	for (unsigned i = 0; i < m->cnt; i++)
-		fds[i + 1] = m->shares[i].feed.fd;
+		fds[i + 1] = m->assignment[i].feed.fd;
 	/* A client's first request waits for the assignment even with a timeout of 0. */
 	if (!m->has_generation)
 		deadline_ms = MAX(deadline_ms, wait_now_ms() + JOIN_MS);
@@ -542,8 +545,8 @@ static void reach_ends(const struct mount *mount, struct member *m)
 	if (mount_read(mount, &text, &ignored, "topics/%s/config", m->topic))
 		policy = text_setting(&text, "cleanup.policy");
 	for (unsigned i = 0; policy.len && !word_is(policy, "delete") && i < m->cnt; i++)
-		if (m->shares[i].feed.path)
-			offsets_skip_removed(&m->next, mount, m->topic, m->shares[i].partition);
+		if (m->assignment[i].feed.path)
+			offsets_skip_removed(&m->next, mount, m->topic, m->assignment[i].partition);
 	buf_fini(&text);
 }
 
@@ -554,10 +557,10 @@ static bool take_records(struct request *q, struct member *m, uint64_t max, int6
 	enum feed_got got = FEED_NOTHING;
 	uint64_t cnt = 0;
 
-	if (!reopen_shares(mount, m, &q->refusal))
+	if (!reopen_offline(mount, m, &q->refusal))
 		return false;
 	buf_put_str(out, "{\"messages\":[");
-	while (!m->late.status && got != FEED_FAILED) {
+	while (!m->deferred_error.status && got != FEED_FAILED) {
 		if (!take_generations(mount, m, &q->refusal))
 			return false;
 		while (cnt < max && out->len < HTTP_ANSWER_BYTES &&
@@ -569,9 +572,9 @@ static bool take_records(struct request *q, struct member *m, uint64_t max, int6
 		if (cnt || (got == FEED_NOTHING && wait_more(q, m, deadline_ms) != WAIT_READY))
 			break;
 	}
-	if (!cnt && m->late.status) {
-		q->refusal = m->late;
-		m->late = (struct refusal){ 0 };
+	if (!cnt && m->deferred_error.status) {
+		q->refusal = m->deferred_error;
+		m->deferred_error = (struct refusal){ 0 };
 		return false;
 	}
 	if (!cnt)

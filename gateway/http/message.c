@@ -14,7 +14,7 @@ static bool refuse_message(struct refusal *r, uint32_t number, const char *why)
 	return refuse_http(r, 400, "invalid message: %s", why);
 }
 
-static bool refuse_member(struct refusal *r, uint32_t number, const struct scan_value *name)
+static bool refuse_field(struct refusal *r, uint32_t number, const struct scan_value *name)
 {
 	static const char *const known[] = { "value",	  "key",	"headers",
 					     "timestamp", "partition",	"value_base64",
@@ -30,8 +30,8 @@ static bool refuse_member(struct refusal *r, uint32_t number, const struct scan_
 }
 
 /* Returns where to store the value of this field, or NULL if the field is unknown. */
-static struct scan_value *member_of(struct message *m, const struct scan_value *name,
-				    struct scan_value *ignored)
+static struct scan_value *field_of(struct message *m, const struct scan_value *name,
+				   struct scan_value *ignored)
 {
 	if (scan_is(name, "value"))
 		return &m->value;
@@ -55,7 +55,7 @@ static struct scan_value *member_of(struct message *m, const struct scan_value *
 	return scan_is(name, "topic") || scan_is(name, "offset") ? ignored : NULL;
 }
 
-static const char *fault_of(const struct message *m)
+static const char *validate(const struct message *m)
 {
 	uint64_t number;
 
@@ -84,17 +84,17 @@ bool message_parse(struct scan *s, uint32_t number, struct message *ret, struct 
 	*ret = (struct message){ 0 };
 	scan_open(s, '{');
 	while (scan_member(s, &name)) {
-		struct scan_value *to = member_of(ret, &name, &ignored);
+		struct scan_value *to = field_of(ret, &name, &ignored);
 
 		if (!to)
-			return refuse_member(r, number, &name);
+			return refuse_field(r, number, &name);
 		if (to != &ignored && to->text)
 			return refuse_message(r, number, "duplicate field");
 		if (!scan_value(s, to))
 			break;
 		has_value |= to == &ret->value;
 	}
-	fault = s->why ? s->why : has_value ? fault_of(ret) : "field \"value\" is required";
+	fault = s->why ? s->why : has_value ? validate(ret) : "field \"value\" is required";
 	return !fault || refuse_message(r, number, fault);
 }
 
@@ -125,7 +125,7 @@ void message_put_text(const struct scan_value *v, struct buf *out)
 }
 
 /* A newline between the tokens of an object would end the line, so it is replaced with a space. */
-static void put_member(struct buf *out, const char *name, const struct scan_value *v)
+static void put_field(struct buf *out, const char *name, const struct scan_value *v)
 {
 	size_t begin;
 
@@ -147,9 +147,9 @@ void message_put_json(const struct message *m, uint32_t partition, struct buf *o
 		json_put_string(out, m->value.text, m->value.len);
 	else
 		message_put_text(&m->value, out);
-	put_member(out, m->is_key_base64 ? ",\"key_base64\":" : ",\"key\":", &m->key);
-	put_member(out, ",\"headers\":", &m->headers);
-	put_member(out, ",\"timestamp\":", &m->timestamp);
+	put_field(out, m->is_key_base64 ? ",\"key_base64\":" : ",\"key\":", &m->key);
+	put_field(out, ",\"headers\":", &m->headers);
+	put_field(out, ",\"timestamp\":", &m->timestamp);
 	buf_put_str(out, ",\"partition\":");
 	json_text_put_i64(out, partition);
 	buf_put(out, "}\n", 2);
@@ -199,21 +199,21 @@ void message_put_time(struct buf *out, int64_t timestamp_ms)
 static void put_value(struct buf *out, const struct scan_value *v)
 {
 	struct scan_value whole;
-	struct buf meant;
+	struct buf decoded;
 	struct scan s;
 
 	if (v->type != SCAN_STRING || !v->len || (*v->text != '{' && *v->text != '[')) {
 		message_put_text(v, out);
 		return;
 	}
-	buf_init(&meant);
-	scan_decode(v, &meant);
-	scan_init(&s, meant.data, meant.len);
-	if (!buf_err(&meant) && scan_value(&s, &whole) && whole.len == meant.len)
-		buf_put(out, meant.data, meant.len);
+	buf_init(&decoded);
+	scan_decode(v, &decoded);
+	scan_init(&s, decoded.data, decoded.len);
+	if (!buf_err(&decoded) && scan_value(&s, &whole) && whole.len == decoded.len)
+		buf_put(out, decoded.data, decoded.len);
 	else
 		message_put_text(v, out);
-	buf_fini(&meant);
+	buf_fini(&decoded);
 }
 
 bool message_put_given(const char *line, size_t len, struct buf *out, struct place *ret)

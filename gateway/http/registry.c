@@ -281,8 +281,8 @@ bool call_version_list(struct request *q, struct answer *a)
 }
 
 /* Responds with the version that the path names. */
-static bool answer_version(struct request *q, struct answer *a,
-			   bool (*put)(struct request *, const struct registered *, struct buf *))
+static bool respond_version(struct request *q, struct answer *a,
+			    bool (*put)(struct request *, const struct registered *, struct buf *))
 {
 	struct registered s;
 	struct buf list;
@@ -296,12 +296,12 @@ static bool answer_version(struct request *q, struct answer *a,
 
 bool call_version_get(struct request *q, struct answer *a)
 {
-	return answer_version(q, a, registry_put);
+	return respond_version(q, a, registry_put);
 }
 
 bool call_version_text(struct request *q, struct answer *a)
 {
-	return answer_version(q, a, read_text);
+	return respond_version(q, a, read_text);
 }
 
 bool call_schema_types(struct request *q, struct answer *a)
@@ -330,7 +330,7 @@ static bool refuse_id(struct request *q)
 }
 
 /* Responds with the first readable version in the list that has the ID. */
-static bool answer_id(struct request *q, const struct buf *list, struct buf *out)
+static bool respond_id(struct request *q, const struct buf *list, struct buf *out)
 {
 	struct registered s;
 	size_t pos = 0;
@@ -354,8 +354,8 @@ bool call_schema_get(struct request *q, struct answer *a)
 	buf_init(&live);
 	buf_init(&deleted);
 	good = registry_read_live(q, &live) &&
-	       (answer_id(q, &live, &a->body) ||
-		(registry_read_deleted(q, &deleted) && answer_id(q, &deleted, &a->body)));
+	       (respond_id(q, &live, &a->body) ||
+		(registry_read_deleted(q, &deleted) && respond_id(q, &deleted, &a->body)));
 	buf_fini(&live);
 	buf_fini(&deleted);
 	return good || (!q->refusal.status && refuse_id(q));

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 /* Attempts per registration. Other clients may register versions of the subject concurrently. */
-#define TRIES_MAX 20U
+#define ATTEMPTS_MAX 20U
 
 /* A request body: {"schema":"…","schemaType":"JSON"}. */
 struct sent {
@@ -129,7 +129,7 @@ static bool refuse_change(struct request *q)
 }
 
 /* Creates the subject if necessary, for its first version or its config. */
-static bool make_subject(struct request *q, bool *ret_is_new)
+static bool create_subject(struct request *q, bool *ret_is_new)
 {
 	*ret_is_new = mount_mkdir(&q->http->mount, &q->refusal, "schemas/%s", q->name);
 	if (*ret_is_new || q->refusal.err == EEXIST) {
@@ -139,8 +139,8 @@ static bool make_subject(struct request *q, bool *ret_is_new)
 	return registry_refuse(q, 0);
 }
 
-/* Undoes make_subject() after a later step has failed. */
-static void unmake_subject(struct request *q, bool is_new)
+/* Undoes create_subject() after a later step has failed. */
+static void undo_create_subject(struct request *q, bool is_new)
 {
 	struct refusal r = { 0 };
 
@@ -202,7 +202,7 @@ static bool register_next(struct request *q, const struct sent *sent, struct buf
 {
 	uint64_t last;
 
-	for (unsigned i = 0; i < TRIES_MAX; i++) {
+	for (unsigned i = 0; i < ATTEMPTS_MAX; i++) {
 		if (!find_same(q, sent, list, ret, &last))
 			return false;
 		if (ret->id && (!sent->id || sent->id == ret->id))
@@ -229,12 +229,12 @@ bool call_schema_register(struct request *q, struct answer *a)
 	struct buf list;
 
 	buf_init(&list);
-	good = take_sent(q, &sent) && check_requested(q, &sent) && make_subject(q, &is_new) &&
+	good = take_sent(q, &sent) && check_requested(q, &sent) && create_subject(q, &is_new) &&
 	       register_next(q, &sent, &list, &s);
 	if (good)
 		buf_printf(&a->body, "{\"id\":%llu}\n", (unsigned long long)s.id);
 	else
-		unmake_subject(q, is_new);
+		undo_create_subject(q, is_new);
 	buf_fini(&sent.schema);
 	buf_fini(&list);
 	return good;
@@ -444,13 +444,13 @@ bool call_compatibility_put(struct request *q, struct answer *a)
 		buf_put_u8(&config, level.data[i] >= 'A' && level.data[i] <= 'Z'
 					    ? level.data[i] + 32
 					    : level.data[i]);
-	good = good && make_subject(q, &is_new);
+	good = good && create_subject(q, &is_new);
 	if (good &&
 	    !mount_make(&q->http->mount, &config, &q->refusal, "schemas/%s/config", q->name)) {
 		if (q->refusal.err == EINVAL)
 			q->refusal.status = 422;
 		good = registry_refuse(q, q->refusal.err == EINVAL ? REGISTRY_BAD_LEVEL : 0);
-		unmake_subject(q, is_new);
+		undo_create_subject(q, is_new);
 	}
 	buf_put_str(&a->body, "{\"compatibility\":");
 	word_put((struct word){ (char *)level.data, level.len }, &a->body);

@@ -98,7 +98,7 @@ static enum MHD_Result queue(struct exchange *x, unsigned status, struct MHD_Res
 	return result;
 }
 
-static enum MHD_Result send_refusal(struct exchange *x)
+static enum MHD_Result send_error(struct exchange *x)
 {
 	const struct refusal *r = &x->q.refusal;
 	struct MHD_Response *response;
@@ -156,7 +156,7 @@ static void on_stream_end(void *cls)
 	follow_free(cls);
 }
 
-static enum MHD_Result send_answer(struct exchange *x, struct answer *a)
+static enum MHD_Result send_response(struct exchange *x, struct answer *a)
 {
 	struct MHD_Response *response;
 
@@ -190,9 +190,9 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 			refusal_set_done(&x->q.refusal);
 	}
 	if (good)
-		return send_answer(x, &a);
+		return send_response(x, &a);
 	buf_fini(&a.body);
-	return send_refusal(x);
+	return send_error(x);
 }
 
 /* ---- Receiving requests ---- */
@@ -302,7 +302,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
 		/* If a request with a long body is rejected, respond immediately, which closes the
 		 * connection. A short body is read first, so the connection stays open. */
 		if (!begin(s, x, c, method, path) && guard_is_long(&x->q))
-			return send_refusal(x);
+			return send_error(x);
 		return MHD_YES;
 	}
 	if (*data_len) {

@@ -123,7 +123,7 @@ bool call_topic_list(struct request *q, struct answer *a)
 /* ---- Changes ---- */
 
 /* A parsed request: lines for the config file, and a name if a topic is being created. */
-struct wish {
+struct topic_request {
 	struct buf name; /* NUL-terminated */
 	struct buf config;
 };
@@ -153,7 +153,7 @@ static void take_name(struct scan *s, struct buf *out)
 		scan_fail(s, "name must be a string");
 }
 
-static bool take_wish(struct request *q, struct wish *w, bool with_name)
+static bool parse_request(struct request *q, struct topic_request *w, bool with_name)
 {
 	struct scan_value name;
 	struct scan s;
@@ -186,7 +186,7 @@ static bool take_wish(struct request *q, struct wish *w, bool with_name)
 		       : refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
 }
 
-static void wish_fini(struct wish *w)
+static void topic_request_fini(struct topic_request *w)
 {
 	buf_fini(&w->name);
 	buf_fini(&w->config);
@@ -194,7 +194,7 @@ static void wish_fini(struct wish *w)
 
 /* Creates the topic and its settings atomically with one line in cluster/control. Whitespace
  * separates the settings in that line. */
-static bool make(struct request *q, const char *name, const struct buf *config)
+static bool create_topic(struct request *q, const char *name, const struct buf *config)
 {
 	struct buf line;
 	bool good = true;
@@ -219,9 +219,9 @@ static bool make(struct request *q, const char *name, const struct buf *config)
 
 bool call_topic_make(struct request *q, struct answer *a)
 {
-	struct wish w = { 0 };
+	struct topic_request w = { 0 };
 	const char *name;
-	bool good = take_wish(q, &w, true);
+	bool good = parse_request(q, &w, true);
 
 	name = (const char *)w.name.data;
 	if (good && topic_name_check(name))
@@ -229,17 +229,17 @@ bool call_topic_make(struct request *q, struct answer *a)
 			      "invalid topic name \"%.250s\"; use 1 to %d letters, digits, '.', "
 			      "'_' or '-'",
 			      name, TOPIC_NAME_MAX);
-	good = good && make(q, name, &w.config) &&
+	good = good && create_topic(q, name, &w.config) &&
 	       (put_topic(q, name, true, &a->body) || refusal_set_done(&q->refusal));
 	a->status = 201;
-	wish_fini(&w);
+	topic_request_fini(&w);
 	return good;
 }
 
 bool call_topic_change(struct request *q, struct answer *a)
 {
-	struct wish w = { 0 };
-	bool good = take_wish(q, &w, false);
+	struct topic_request w = { 0 };
+	bool good = parse_request(q, &w, false);
 
 	if (good && !w.config.len)
 		good = refuse_http(&q->refusal, 400, "the request body contains no settings");
@@ -248,7 +248,7 @@ bool call_topic_change(struct request *q, struct answer *a)
 	if (good)
 		appenders_forget(q->http->appenders, q->name);
 	good = good && (put_topic(q, q->name, true, &a->body) || refusal_set_done(&q->refusal));
-	wish_fini(&w);
+	topic_request_fini(&w);
 	return good;
 }
 

@@ -27,10 +27,10 @@ static void change_begin(struct change *c, struct word name)
 	refuse(&c->refusal, EINVAL, "invalid topic name");
 }
 
-static void change_refuse(struct change *c, int error, const char *sentence)
+static void change_refuse(struct change *c, int error, const char *message)
 {
 	c->error = error;
-	refuse(&c->refusal, EINVAL, "%s", sentence);
+	refuse(&c->refusal, EINVAL, "%s", message);
 }
 
 /* Records the result of a call that changes something. */
@@ -48,7 +48,7 @@ static void change_read(struct change *c, bool is_done)
 		c->error = error_of(c->refusal.err);
 }
 
-static const char *why(const struct change *c)
+static const char *error_message(const struct change *c)
 {
 	return c->error ? c->refusal.detail : NULL;
 }
@@ -112,7 +112,7 @@ void call_create_topics(struct call *q)
 	struct call topics = *q; /* for a second pass, once validate_only is known */
 	struct buf command;
 	struct change c;
-	bool only_checks;
+	bool validate_only;
 
 	buf_init(&command);
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
@@ -120,13 +120,13 @@ void call_create_topics(struct call *q)
 		buf_reset(&command);
 	}
 	in_i32(q); /* the timeout */
-	only_checks = in_i8(q);
+	validate_only = in_i8(q);
 	out_i32(q, 0);
 	out_cnt(q, cnt);
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
 		struct word name = in_topic(&topics, &c, &command);
 
-		if (!c.error && only_checks)
+		if (!c.error && validate_only)
 			change_refuse(&c, ERROR_INVALID_REQUEST,
 				      "validate-only topic creation is not supported");
 		if (!c.error)
@@ -135,7 +135,7 @@ void call_create_topics(struct call *q)
 		buf_reset(&command);
 		out_text(q, name);
 		out_error(q, c.error);
-		out_str(q, why(&c));
+		out_str(q, error_message(&c));
 		if (q->version >= 5) {
 			out_i32(q, -1); /* clients must look up partitions, replicas and settings */
 			out_i16(q, -1);
@@ -166,13 +166,13 @@ void call_delete_topics(struct call *q)
 		out_text(q, name);
 		out_error(q, c.error);
 		if (q->version >= 5)
-			out_str(q, why(&c));
+			out_str(q, error_message(&c));
 		out_tags(q);
 	}
 	out_tags(q);
 }
 
-static void grow(struct call *q, struct change *c, int32_t cnt, bool only_checks)
+static void grow(struct call *q, struct change *c, int32_t cnt, bool validate_only)
 {
 	const struct mount *m = &q->kafka->mount;
 	struct buf line;
@@ -185,10 +185,10 @@ static void grow(struct call *q, struct change *c, int32_t cnt, bool only_checks
 	if (cnt <= t.cnt) {
 		change_refuse(c, ERROR_INVALID_PARTITIONS,
 			      "the number of partitions can only be increased");
-	} else if (only_checks && cnt > (int32_t)PARTITION_CNT_MAX) {
+	} else if (validate_only && cnt > (int32_t)PARTITION_CNT_MAX) {
 		change_refuse(c, ERROR_INVALID_CONFIG,
 			      "the number of partitions exceeds the limit");
-	} else if (only_checks) {
+	} else if (validate_only) {
 		change_read(c, mount_permits(m, W_OK, &c->refusal, "topics/%s/config", c->topic));
 	} else {
 		buf_init(&line);
@@ -222,22 +222,22 @@ void call_create_partitions(struct call *q)
 	int32_t cnt = in_cnt(q), part_cnt;
 	struct call topics = *q; /* for a second pass, as in call_create_topics() */
 	struct change c;
-	bool only_checks;
+	bool validate_only;
 
 	for (int32_t i = 0; i < cnt && !q->in.err; i++)
 		in_growth(q, &c, &part_cnt);
 	in_i32(q); /* the timeout */
-	only_checks = in_i8(q);
+	validate_only = in_i8(q);
 	out_i32(q, 0);
 	out_cnt(q, cnt);
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
 		struct word name = in_growth(&topics, &c, &part_cnt);
 
 		if (!c.error)
-			grow(q, &c, part_cnt, only_checks);
+			grow(q, &c, part_cnt, validate_only);
 		out_text(q, name);
 		out_error(q, c.error);
-		out_str(q, why(&c));
+		out_str(q, error_message(&c));
 		out_tags(q);
 	}
 	out_tags(q);
@@ -388,7 +388,7 @@ void call_describe_configs(struct call *q)
 			change_read(&c, mount_read(&q->kafka->mount, &text, &c.refusal,
 						   "topics/%s/config", c.topic));
 		out_error(q, c.error);
-		out_str(q, why(&c));
+		out_str(q, error_message(&c));
 		out_i8(q, kind);
 		out_text(q, name);
 		out_settings(q, &text, &keys, key_cnt);
@@ -448,7 +448,7 @@ void call_alter_configs(struct call *q)
 	const struct mount *m = &q->kafka->mount;
 	struct buf settings, lines;
 	struct change c = { 0 };
-	bool only_checks;
+	bool validate_only;
 
 	buf_init(&settings);
 	buf_init(&lines);
@@ -457,7 +457,7 @@ void call_alter_configs(struct call *q)
 		in_text(q);
 		in_settings(q, &c, &settings, &lines);
 	}
-	only_checks = in_i8(q);
+	validate_only = in_i8(q);
 	out_i32(q, 0);
 	out_cnt(q, cnt);
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
@@ -470,7 +470,7 @@ void call_alter_configs(struct call *q)
 		if (kind != RESOURCE_TOPIC)
 			change_refuse(&c, ERROR_INVALID_REQUEST,
 				      "only topic settings can be changed");
-		else if (only_checks)
+		else if (validate_only)
 			change_refuse(&c, ERROR_INVALID_REQUEST,
 				      "validate-only configuration changes are not supported");
 		if (!c.error)
@@ -481,7 +481,7 @@ void call_alter_configs(struct call *q)
 			change_end(&c,
 				   mount_write(m, &lines, &c.refusal, "topics/%s/config", c.topic));
 		out_error(q, c.error);
-		out_str(q, why(&c));
+		out_str(q, error_message(&c));
 		out_i8(q, kind);
 		out_text(q, name);
 		out_tags(q);

@@ -285,7 +285,7 @@ static const struct api *find_api(int16_t key, int16_t version)
 }
 
 /* With tokens, a client may send only ApiVersions and SASL requests until it has authenticated. */
-static bool may_ask(const struct call *q)
+static bool is_allowed(const struct call *q)
 {
 	return !q->kafka->users || q->is_known || q->key == API_VERSIONS ||
 	       q->key == SASL_HANDSHAKE || q->key == SASL_AUTHENTICATE;
@@ -316,7 +316,7 @@ bool call_do(struct call *q, const void *data, size_t len)
 	api = find_api(q->key, q->version);
 	if (q->in.err || !api)
 		return false;
-	if (!may_ask(q)) {
+	if (!is_allowed(q)) {
 		q->in.err = -EACCES;
 		return false;
 	}

@@ -11,11 +11,12 @@
 /* Prefix of a gateway's member name in the mount's groups: "kafka@127.0.0.1:9092". */
 #define PREFIX "kafka@"
 /* The broker learns of a close() a moment later, so a join may need retries. */
-#define AGAIN_MS 20
-#define AGAIN_CNT 100
+#define RETRY_MS 20
+#define RETRY_CNT 100
 
 /* Appends the address of the gateway that holds the group, if any. Returns a Kafka error code. */
-static int look(const struct kafka *k, const char *group, struct buf *ret_place, struct refusal *r)
+static int find_holder(const struct kafka *k, const char *group, struct buf *ret_place,
+		       struct refusal *r)
 {
 	static const char name[] = "\"exclusive\":\"" PREFIX;
 	const char *at;
@@ -39,7 +40,7 @@ static int look(const struct kafka *k, const char *group, struct buf *ret_place,
 int claim_server(const struct kafka *k, const struct nodes *nodes, const char *group,
 		 struct buf *place, struct node *ret, struct refusal *r)
 {
-	int error = look(k, group, place, r);
+	int error = find_holder(k, group, place, r);
 	struct word at = { (const char *)place->data, place->len };
 
 	if (error)
@@ -78,8 +79,8 @@ static struct word find_value(const struct buf *state, const char *name)
 	return (struct word){ at, strcspn(at, "\",}") };
 }
 
-static int find_words(const struct kafka *k, const char *group, struct word member, char *ret,
-		      size_t len)
+static int find_commit_prefix(const struct kafka *k, const char *group, struct word member,
+			      char *ret, size_t len)
 {
 	struct refusal r = { 0 };
 	struct word holder, generation;
@@ -128,14 +129,14 @@ static int join(const struct kafka *k, const char *group, struct refusal *r)
 
 /* Returns the Kafka error for a group that is already in use. Sets *ret_again if the holder is this
  * gateway, whose close() the broker has not seen yet. */
-static int why_taken(const struct kafka *k, const char *group, bool *ret_again)
+static int conflict_error(const struct kafka *k, const char *group, bool *ret_again)
 {
 	struct refusal r = { 0 };
 	struct buf place;
 	int error;
 
 	buf_init(&place);
-	error = look(k, group, &place, &r);
+	error = find_holder(k, group, &place, &r);
 	*ret_again =
 		!error && place.len == strlen(k->place) && !memcmp(place.data, k->place, place.len);
 	if (!error)
@@ -160,8 +161,8 @@ static int try_join(const struct kafka *k, const char *group, int *ret_fd)
 			return ERROR_GROUP_AUTHORIZATION_FAILED;
 		if (r.err != EBUSY && r.err != EEXIST)
 			return ERROR_COORDINATOR_NOT_AVAILABLE;
-		error = why_taken(k, group, &is_own);
-		if (!is_own || tries == AGAIN_CNT || poll(&end, 1, AGAIN_MS))
+		error = conflict_error(k, group, &is_own);
+		if (!is_own || tries == RETRY_CNT || poll(&end, 1, RETRY_MS))
 			return error;
 	}
 }
@@ -193,7 +194,7 @@ static bool is_lost(const struct kafka *k, const char *group)
 }
 
 /* Reacquires a lost hold. If another consumer got the group first, drops the local members. */
-static void keep(struct kafka *k, struct held_group *h)
+static void reacquire(struct kafka *k, struct held_group *h)
 {
 	int fd = h->claim_fd, now_fd = fd, error = ERROR_NONE;
 
@@ -216,14 +217,14 @@ void claims_tend(struct kafka *k)
 
 	for (unsigned i = 0; (h = groups_hold_at(k->groups, i)); i++) {
 		if (h->group.cnt && !h->is_claiming)
-			keep(k, h);
+			reacquire(k, h);
 		groups_unhold(k->groups, h);
 	}
 }
 
 int claim_words(struct kafka *k, const char *group, struct word member, char *ret, size_t len)
 {
-	int error = find_words(k, group, member, ret, len);
+	int error = find_commit_prefix(k, group, member, ret, len);
 	struct held_group *h;
 	bool is_lost;
 	int64_t now_ms;
@@ -234,8 +235,8 @@ int claim_words(struct kafka *k, const char *group, struct word member, char *re
 	h = groups_hold(k->groups, group, &now_ms);
 	is_lost = h && h->group.cnt && !h->is_claiming;
 	if (is_lost)
-		keep(k, h);
+		reacquire(k, h);
 	if (h)
 		groups_unhold(k->groups, h);
-	return is_lost ? find_words(k, group, member, ret, len) : error;
+	return is_lost ? find_commit_prefix(k, group, member, ret, len) : error;
 }

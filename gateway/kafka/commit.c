@@ -42,13 +42,13 @@ static int check(struct call *q, const char *name, const struct group_who *who)
 /* The file that a group's offsets are written to, and the prefix of each line. */
 struct target {
 	char group[TOPIC_TEXT_LEN], path[SESSION_TEXT_LEN + TOPIC_TEXT_LEN + 32],
-		words[TOPIC_TEXT_LEN + 64];
+		prefix[TOPIC_TEXT_LEN + 64];
 	bool is_in_transaction;
 };
 
 /* Creates the group. If a transaction creates it, sets commit=manual so that readers do not
  * commit. */
-static bool make_group(const struct mount *m, const struct target *to, struct refusal *r)
+static bool create_group(const struct mount *m, const struct target *to, struct refusal *r)
 {
 	struct buf config;
 	bool good = mount_mkdir(m, r, "groups/%s", to->group);
@@ -87,7 +87,7 @@ static bool put_line(const struct target *to, const char *topic, const struct co
 {
 	if (e->metadata.len && memchr(e->metadata.text, '\n', e->metadata.len))
 		return false;
-	buf_printf(out, "%s%s %d %lld%s", to->words, topic, e->partition, (long long)e->offset,
+	buf_printf(out, "%s%s %d %lld%s", to->prefix, topic, e->partition, (long long)e->offset,
 		   e->metadata.len ? " " : "");
 	buf_put(out, e->metadata.text, e->metadata.len);
 	buf_put_u8(out, '\n');
@@ -101,7 +101,7 @@ static int commit(struct call *q, const struct target *to, const struct buf *lin
 	struct refusal r = { 0 };
 	bool good = !buf_err(lines) && mount_write(m, lines, &r, "%s", to->path);
 
-	if (!good && r.err == ENOENT && make_group(m, to, &r))
+	if (!good && r.err == ENOENT && create_group(m, to, &r))
 		good = mount_write(m, lines, &r, "%s", to->path);
 	if (good)
 		return ERROR_NONE;
@@ -195,7 +195,7 @@ void call_offset_commit(struct call *q)
 	struct word name = in_text(q);
 	struct group_who who = { .generation = in_i32(q) };
 	struct target to = { 0 };
-	int refused;
+	int error_code;
 	int32_t cnt;
 
 	who.member = in_text(q);
@@ -206,14 +206,14 @@ void call_offset_commit(struct call *q)
 	cnt = in_cnt(q);
 	if (q->in.err)
 		return;
-	refused = group_name_of(name, to.group) ? login_authorize_group(q, to.group, W_OK)
-						: ERROR_INVALID_GROUP_ID;
-	if (!refused)
-		refused = check(q, to.group, &who);
+	error_code = group_name_of(name, to.group) ? login_authorize_group(q, to.group, W_OK)
+						   : ERROR_INVALID_GROUP_ID;
+	if (!error_code)
+		error_code = check(q, to.group, &who);
 	snprintf(to.path, sizeof(to.path), "groups/%s/commit", to.group);
 	if (q->version >= 3)
 		out_i32(q, 0);
-	commit_topics(q, &to, cnt, refused, 6);
+	commit_topics(q, &to, cnt, error_code, 6);
 	out_tags(q);
 }
 
@@ -224,7 +224,7 @@ void call_commit_in_transaction(struct call *q)
 	int64_t producer = in_i64(q);
 	char session[SESSION_TEXT_LEN] = "";
 	struct target to = { .is_in_transaction = true };
-	int refused = ERROR_NONE;
+	int error_code = ERROR_NONE;
 	int32_t cnt;
 
 	in_i16(q); /* the producer's epoch */
@@ -237,20 +237,21 @@ void call_commit_in_transaction(struct call *q)
 	if (q->in.err)
 		return;
 	if (!transaction_session(id, producer, session))
-		refused = ERROR_INVALID_REQUEST;
+		error_code = ERROR_INVALID_REQUEST;
 	else if (!group_name_of(name, to.group))
-		refused = ERROR_INVALID_GROUP_ID;
-	if (!refused)
-		refused = transaction_authorize(q, id);
-	if (!refused)
-		refused = login_authorize_group(q, to.group, W_OK);
-	if (!refused && who.generation >= 0)
-		refused = check(q, to.group, &who);
-	if (!refused)
-		refused = claim_words(q->kafka, to.group, who.member, to.words, sizeof(to.words));
+		error_code = ERROR_INVALID_GROUP_ID;
+	if (!error_code)
+		error_code = transaction_authorize(q, id);
+	if (!error_code)
+		error_code = login_authorize_group(q, to.group, W_OK);
+	if (!error_code && who.generation >= 0)
+		error_code = check(q, to.group, &who);
+	if (!error_code)
+		error_code =
+			claim_words(q->kafka, to.group, who.member, to.prefix, sizeof(to.prefix));
 	snprintf(to.path, sizeof(to.path), "transactions/%s/offsets/%s", session, to.group);
 	out_i32(q, 0);
-	commit_topics(q, &to, cnt, refused, 2);
+	commit_topics(q, &to, cnt, error_code, 2);
 	out_tags(q);
 }
 

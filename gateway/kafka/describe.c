@@ -225,11 +225,11 @@ static int list_groups(struct call *q, struct buf *out)
 	pthread_mutex_lock(&all->lock);
 	for (unsigned i = 0; i < all->cnt; i++) {
 		struct word line;
-		bool is_there = !all->v[i]->group.cnt;
+		bool is_listed = !all->v[i]->group.cnt;
 
-		for (size_t pos = 0; !is_there && text_line(out, &pos, &line);)
-			is_there = word_is(line, all->v[i]->name);
-		if (!is_there)
+		for (size_t pos = 0; !is_listed && text_line(out, &pos, &line);)
+			is_listed = word_is(line, all->v[i]->name);
+		if (!is_listed)
 			buf_printf(out, "%s\n", all->v[i]->name);
 	}
 	pthread_mutex_unlock(&all->lock);

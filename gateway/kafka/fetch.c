@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 /* The request for one partition. */
-struct wish {
+struct fetch_part {
 	struct word topic; /* borrowed from the request */
 	int32_t partition;
 	int32_t epoch; /* the leader epoch that the client knows; -1: none */
@@ -31,7 +31,7 @@ struct wish {
 };
 
 struct fetch {
-	struct wish *v; /* owned */
+	struct fetch_part *v; /* owned */
 	int32_t cnt, cap;
 	int64_t until_ms;
 	size_t min, max, len; /* bytes: minimum, maximum, read so far */
@@ -72,7 +72,7 @@ static int open_stream(struct call *q, struct tap *t, int64_t offset)
 
 /* Advances *end past the complete batches. Returns the number of bytes missing from the last
  * batch. */
-static size_t pass_whole(struct tap *t, size_t *end)
+static size_t skip_complete(struct tap *t, size_t *end)
 {
 	while (*end < t->data.len) {
 		const uint8_t *batch = t->data.data + *end;
@@ -96,7 +96,7 @@ static int read_stream(struct tap *t, size_t max)
 {
 	size_t end = t->data.len;
 
-	for (size_t want = max; want; want = pass_whole(t, &end)) {
+	for (size_t want = max; want; want = skip_complete(t, &end)) {
 		ssize_t got;
 
 		if (buf_reserve(&t->data, want))
@@ -132,19 +132,19 @@ static int read_error(struct call *q, struct tap *t, int err)
 	return error;
 }
 
-static bool has_room(const struct wish *w)
+static bool wants_more(const struct fetch_part *w)
 {
 	return w->tap && !w->error && w->tap->data.len < w->max;
 }
 
 /* Reads the available records of one partition. */
-static void take(struct call *q, struct fetch *f, struct wish *w)
+static void take(struct call *q, struct fetch *f, struct fetch_part *w)
 {
 	size_t have, room = MIN(w->max, f->max - MIN(f->len, f->max));
 	int err;
 
 	/* The first record is always returned, even if it exceeds the size limits. */
-	if (!has_room(w) || (!room && f->len))
+	if (!wants_more(w) || (!room && f->len))
 		return;
 	have = w->tap->data.len;
 	if (have && f->len >= f->min)
@@ -166,7 +166,7 @@ static bool wait_for_more(struct call *q, const struct fetch *f, int64_t now_ms)
 		return false;
 	wait[0] = (struct pollfd){ q->kafka->quit_fd, POLLIN, 0 };
 	for (int32_t i = 0; i < f->cnt; i++)
-		wait[i + 1] = (struct pollfd){ has_room(&f->v[i]) ? f->v[i].tap->read_fd : -1,
+		wait[i + 1] = (struct pollfd){ wants_more(&f->v[i]) ? f->v[i].tap->read_fd : -1,
 					       POLLIN, 0 };
 	r = poll(wait, (nfds_t)f->cnt + 1, (int)(f->until_ms - now_ms));
 	r = r > 0 && !wait[0].revents;
@@ -194,7 +194,7 @@ static void fetch_all(struct call *q, struct fetch *f)
 /* ---- The request ---- */
 
 /* Whether the prefetched data is recent and starts at this offset. Otherwise discards it. */
-static bool has_ahead(struct tap *t, int64_t offset)
+static bool use_prefetched(struct tap *t, int64_t offset)
 {
 	bool fits = t->ahead == offset && mount_now_ms() - t->ahead_ms < KAFKA_LOOK_MS;
 
@@ -204,7 +204,7 @@ static bool has_ahead(struct tap *t, int64_t offset)
 	return fits;
 }
 
-static int find_tap(struct call *q, struct fetch *f, struct wish *w)
+static int find_tap(struct call *q, struct fetch *f, struct fetch_part *w)
 {
 	const struct topic_part *p;
 	char topic[TOPIC_TEXT_LEN];
@@ -216,16 +216,17 @@ static int find_tap(struct call *q, struct fetch *f, struct wish *w)
 	w->tap = tap_get(q->taps, (struct word){ 0 }, topic, w->partition);
 	if (!w->tap)
 		return ERROR_NOT_LEADER;
-	if (has_ahead(w->tap, w->offset) || (w->tap->read_fd >= 0 && w->tap->next == w->offset))
+	if (use_prefetched(w->tap, w->offset) ||
+	    (w->tap->read_fd >= 0 && w->tap->next == w->offset))
 		return ERROR_NONE;
 	/* Opening it could wait for a leader, and delay the request's other partitions. */
 	p = find_status(q, f, w->tap);
 	return p && p->state >= TOPIC_STALE ? ERROR_NOT_LEADER : open_stream(q, w->tap, w->offset);
 }
 
-static bool add_wish(struct fetch *f, const struct wish *w)
+static bool add_part(struct fetch *f, const struct fetch_part *w)
 {
-	struct wish *v = f->v;
+	struct fetch_part *v = f->v;
 
 	if (f->cnt == f->cap) {
 		f->cap = f->cap ? f->cap * 2 : 16;
@@ -246,7 +247,7 @@ static size_t in_size(struct call *q)
 	return len > 0 ? (size_t)len : 1;
 }
 
-static void in_partition(struct call *q, struct wish *w)
+static void in_partition(struct call *q, struct fetch_part *w)
 {
 	w->partition = in_i32(q);
 	w->epoch = q->version >= 9 ? in_i32(q) : -1;
@@ -267,7 +268,7 @@ static void in_topics(struct call *q, struct fetch *f)
 		struct word topic = in_text(q);
 
 		for (int32_t i = in_cnt(q); i > 0 && !q->in.err; i--) {
-			struct wish w = { .topic = topic };
+			struct fetch_part w = { .topic = topic };
 
 			in_partition(q, &w);
 			if (q->in.err)
@@ -276,7 +277,7 @@ static void in_topics(struct call *q, struct fetch *f)
 			w.error = f->cnt < (int32_t)KAFKA_TAPS_MAX ? find_tap(q, f, &w)
 								   : ERROR_NOT_LEADER;
 			f->len += w.tap ? w.tap->data.len : 0;
-			if (!add_wish(f, &w))
+			if (!add_part(f, &w))
 				q->in.err = -ENOMEM;
 		}
 		in_tags(q);
@@ -290,7 +291,7 @@ static void in_topics(struct call *q, struct fetch *f)
  * not be a stale one: NOT_LEADER then makes them refresh their metadata and try another broker.
  * Without a quorum the committed records are still served, but not the end of the log.
  */
-static int look(struct call *q, struct fetch *f, struct tap *t)
+static int refresh_offsets(struct call *q, struct fetch *f, struct tap *t)
 {
 	const struct topic_part *p;
 	int64_t now_ms = mount_now_ms();
@@ -318,7 +319,7 @@ static int look(struct call *q, struct fetch *f, struct tap *t)
  * As in Kafka, a client gets no records of a later leader epoch than it knows. librdkafka would
  * accept them while it validates its older position, and would then report a truncated log.
  */
-static int check_epoch(struct call *q, struct fetch *f, const struct wish *w)
+static int check_epoch(struct call *q, struct fetch *f, const struct fetch_part *w)
 {
 	const struct topic_part *p;
 
@@ -333,14 +334,14 @@ static int check_epoch(struct call *q, struct fetch *f, const struct wish *w)
 	return ERROR_FENCED_LEADER_EPOCH;
 }
 
-static void out_partition(struct call *q, struct fetch *f, struct wish *w)
+static void out_partition(struct call *q, struct fetch *f, struct fetch_part *w)
 {
 	struct tap *t;
 
 	if (!w->error)
 		w->error = check_epoch(q, f, w);
 	if (!w->error)
-		w->error = look(q, f, w->tap);
+		w->error = refresh_offsets(q, f, w->tap);
 	t = w->error ? NULL : w->tap;
 	q->taps->was_sent_away |= w->error == ERROR_NOT_LEADER;
 	out_i32(q, w->partition);

@@ -228,7 +228,7 @@ static void leave(struct group *g, int64_t now_ms, struct member *m)
 	try_end_joining(g, now_ms);
 }
 
-static bool is_silent(const struct member *m, int64_t now_ms)
+static bool is_expired(const struct member *m, int64_t now_ms)
 {
 	return m->waits == MEMBER_FREE && now_ms - m->seen_ms >= m->session_ms;
 }
@@ -236,7 +236,7 @@ static bool is_silent(const struct member *m, int64_t now_ms)
 void group_step(struct group *g, int64_t now_ms)
 {
 	for (unsigned i = g->cnt; i-- > 0;)
-		if (i < g->cnt && is_silent(g->v[i], now_ms))
+		if (i < g->cnt && is_expired(g->v[i], now_ms))
 			leave(g, now_ms, g->v[i]);
 	try_end_joining(g, now_ms);
 }
@@ -254,7 +254,8 @@ int64_t group_due_ms(const struct group *g)
 /* ---- Requests ---- */
 
 /* Whether the joining member shares a protocol with all other members. */
-static bool fits(const struct group *g, const struct group_join *j, const struct member *old)
+static bool is_compatible(const struct group *g, const struct group_join *j,
+			  const struct member *old)
 {
 	bool is_alone = !g->cnt || (g->cnt == 1 && old);
 	char *protocol;
@@ -270,12 +271,12 @@ static bool fits(const struct group *g, const struct group_join *j, const struct
 
 /* Whether an existing member can rejoin without a rebalance, because it only missed the response
  * for this generation or is a static member that has restarted. */
-static bool goes_on(const struct group *g, const struct group_join *j, const struct member *m,
-		    bool is_back)
+static bool can_skip_rebalance(const struct group *g, const struct group_join *j,
+			       const struct member *m, bool has_restarted)
 {
 	return is_same(&m->protocols, j->protocols) &&
 	       (g->state == GROUP_SYNCING ||
-		(g->state == GROUP_STABLE && (is_back || m != g->leader)));
+		(g->state == GROUP_STABLE && (has_restarted || m != g->leader)));
 }
 
 static int take_join(struct group *g, const struct group_join *j, struct member *m)
@@ -298,19 +299,19 @@ static int take_join(struct group *g, const struct group_join *j, struct member 
 int group_join(struct group *g, int64_t now_ms, const struct group_join *j, struct member **ret)
 {
 	struct member *m = find_instance(g, j->who.instance);
-	bool is_back = m && !word_is(j->who.member, m->id);
+	bool has_restarted = m && !word_is(j->who.member, m->id);
 	int error;
 
-	if (is_back && !j->is_new)
+	if (has_restarted && !j->is_new)
 		return ERROR_FENCED_INSTANCE_ID;
 	for (unsigned i = 0; !m && i < g->cnt; i++)
 		if (word_is(j->who.member, g->v[i]->id))
 			m = g->v[i];
-	if (!fits(g, j, m))
+	if (!is_compatible(g, j, m))
 		return ERROR_INCONSISTENT_GROUP_PROTOCOL;
 	if (!m && g->cnt == KAFKA_MEMBERS_MAX)
 		return ERROR_GROUP_MAX_SIZE_REACHED;
-	if (is_back) {
+	if (has_restarted) {
 		char *id = copy_word(j->who.member);
 
 		if (!id)
@@ -318,7 +319,7 @@ int group_join(struct group *g, int64_t now_ms, const struct group_join *j, stru
 		free(m->id);
 		m->id = id;
 	}
-	if (m && goes_on(g, j, m, is_back)) {
+	if (m && can_skip_rebalance(g, j, m, has_restarted)) {
 		m->seen_ms = now_ms;
 		*ret = m;
 		return ERROR_NONE;

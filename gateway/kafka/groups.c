@@ -132,7 +132,7 @@ void groups_claimed(struct held_group *h, int fd)
 }
 
 /* Releases the exclusive hold. Drops the lock, because close() may block on the broker. */
-static void give_back(struct groups *all, struct held_group *h)
+static void release_claim(struct groups *all, struct held_group *h)
 {
 	int fd = h->claim_fd;
 
@@ -150,7 +150,7 @@ void groups_unhold(struct groups *all, struct held_group *h)
 	pthread_cond_broadcast(&h->changed);
 	h->users--;
 	if (!h->users && !h->group.cnt && h->claim_fd >= 0)
-		give_back(all, h);
+		release_claim(all, h);
 	if (!h->users && !h->group.cnt) {
 		unsigned i = 0;
 

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 /* Member epochs with a special meaning. */
-enum { EPOCH_JOINS = 0, EPOCH_LEAVES = -1, EPOCH_COMES_BACK = -2 };
+enum { EPOCH_JOINS = 0, EPOCH_LEAVES = -1, EPOCH_STATIC_LEAVES = -2 };
 
-struct beat {
+struct heartbeat {
 	char group[TOPIC_TEXT_LEN];
 	struct word id, instance;
 	int32_t epoch;
@@ -34,7 +34,7 @@ static bool is_one_word(struct word w)
 	return true;
 }
 
-static void in_subscription(struct call *q, struct beat *b)
+static void in_subscription(struct call *q, struct heartbeat *b)
 {
 	int32_t timeout_ms = in_i32(q), cnt = in_cnt(q);
 	struct word regex = { 0 }, assignor;
@@ -72,7 +72,7 @@ static void in_subscription(struct call *q, struct beat *b)
 	buf_put_u8(&b->request, '\n');
 }
 
-static void in_shares(struct call *q, struct beat *b)
+static void in_shares(struct call *q, struct heartbeat *b)
 {
 	int32_t topic_cnt = in_cnt(q);
 
@@ -91,9 +91,9 @@ static void in_shares(struct call *q, struct beat *b)
 	}
 }
 
-static void in_beat(struct call *q, struct beat *b)
+static void in_heartbeat(struct call *q, struct heartbeat *b)
 {
-	*b = (struct beat){ 0 };
+	*b = (struct heartbeat){ 0 };
 	buf_init(&b->request);
 	buf_init(&b->shares);
 	if (!group_name_of(in_text(q), b->group))
@@ -131,8 +131,8 @@ static void out_shares(struct call *q, const struct buf *shares)
 	out_tags(q);
 }
 
-static void out_beat(struct call *q, const struct beat *b, const struct refusal *r,
-		     const struct subscriber *s, bool has_shares)
+static void out_heartbeat(struct call *q, const struct heartbeat *b, const struct refusal *r,
+			  const struct subscriber *s, bool has_shares)
 {
 	out_i32(q, 0);
 	out_error(q, b->error);
@@ -148,7 +148,7 @@ static void out_beat(struct call *q, const struct beat *b, const struct refusal 
 
 /* ---- Handling ---- */
 
-static struct subscriber *join(struct call *q, struct beat *b, struct refusal *r)
+static struct subscriber *join(struct call *q, struct heartbeat *b, struct refusal *r)
 {
 	struct subscribers *all = q->kafka->subscribers;
 	struct subscriber *s = subscriber_get(q, b->group, b->id, &b->error);
@@ -169,8 +169,8 @@ static struct subscriber *join(struct call *q, struct beat *b, struct refusal *r
 	return subscriber_new(q, b->group, b->id, b->instance, &b->request, &b->error, r);
 }
 
-static struct subscriber *go_on(struct call *q, struct beat *b, struct refusal *r,
-				bool *ret_is_again)
+static struct subscriber *continue_member(struct call *q, struct heartbeat *b, struct refusal *r,
+					  bool *ret_is_retry)
 {
 	struct subscriber *s = subscriber_get(q, b->group, b->id, &b->error);
 
@@ -179,8 +179,8 @@ static struct subscriber *go_on(struct call *q, struct beat *b, struct refusal *
 	if (!s || b->epoch < 0)
 		return s;
 	/* The previous epoch is accepted, because the last response may have been lost. */
-	*ret_is_again = b->epoch == s->epoch - 1;
-	if (b->epoch != s->epoch && !*ret_is_again)
+	*ret_is_retry = b->epoch == s->epoch - 1;
+	if (b->epoch != s->epoch && !*ret_is_retry)
 		b->error = ERROR_FENCED_MEMBER_EPOCH;
 	else if (b->request.len)
 		b->error = subscriber_ask(s, &q->kafka->mount, &b->request, r);
@@ -191,21 +191,22 @@ static struct subscriber *go_on(struct call *q, struct beat *b, struct refusal *
 
 void call_consumer_heartbeat(struct call *q)
 {
-	bool is_new = false, is_again = false;
+	bool is_new = false, is_retry = false;
 	struct subscriber *s = NULL;
 	struct refusal r = { 0 };
-	struct beat b;
+	struct heartbeat b;
 
-	in_beat(q, &b);
+	in_heartbeat(q, &b);
 	if (!q->in.err && !b.error)
 		b.error = login_authorize_group(q, b.group, W_OK);
 	if (!q->in.err && !b.error)
-		s = b.epoch == EPOCH_JOINS ? join(q, &b, &r) : go_on(q, &b, &r, &is_again);
+		s = b.epoch == EPOCH_JOINS ? join(q, &b, &r)
+					   : continue_member(q, &b, &r, &is_retry);
 	if (s && b.epoch >= 0 && !b.error)
 		b.error = subscriber_step(q->kafka->subscribers, s, b.epoch ? 0 : KAFKA_BEAT_MS,
 					  &is_new);
 	if (!q->in.err)
-		out_beat(q, &b, &r, b.epoch < 0 || b.error ? NULL : s, is_new || is_again);
+		out_heartbeat(q, &b, &r, b.epoch < 0 || b.error ? NULL : s, is_new || is_retry);
 	if (s)
 		subscriber_put(q->kafka->subscribers, s,
 			       b.epoch < 0 || b.error == ERROR_FENCED_MEMBER_EPOCH);

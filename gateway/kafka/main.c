@@ -77,7 +77,7 @@ static const struct program program = {
 };
 
 /* Returns a descriptor that becomes readable on SIGTERM or SIGINT. */
-static int catch_end(void)
+static int catch_signals(void)
 {
 	sigset_t ends;
 
@@ -107,7 +107,7 @@ static void name_place(struct kafka *k, const struct program_options *o)
 	}
 }
 
-static void *tend(void *arg)
+static void *maintain(void *arg)
 {
 	struct kafka *k = arg;
 	struct pollfd end = { k->quit_fd, POLLIN, 0 };
@@ -124,7 +124,7 @@ static int run(struct kafka *k, const struct program_options *o, int fd)
 {
 	char why[512], address[ADDRESS_TEXT_LEN];
 	struct server *s = server_start(k, o, fd, why, sizeof(why));
-	pthread_t tender;
+	pthread_t maintainer;
 
 	if (!s) {
 		fprintf(stderr, "topicfs kafka: %s\n", why);
@@ -132,7 +132,7 @@ static int run(struct kafka *k, const struct program_options *o, int fd)
 	}
 	name_place(k, o);
 	nodes_tell(k, false);
-	if (pthread_create(&tender, NULL, tend, k)) {
+	if (pthread_create(&maintainer, NULL, maintain, k)) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
@@ -142,7 +142,7 @@ static int run(struct kafka *k, const struct program_options *o, int fd)
 	/* Wake all waiting requests. If a call on the mount hangs, the alarm kills the process. */
 	alarm(STOP_S);
 	groups_end(k->groups);
-	pthread_join(tender, NULL);
+	pthread_join(maintainer, NULL);
 	nodes_tell(k, true);
 	server_stop(s);
 	return 0;
@@ -161,7 +161,7 @@ int main(int argc, char **argv)
 		return 1;
 	k.host = to.host;
 	k.port = *to.host ? to.port : (int32_t)address_port(&o.address);
-	k.quit_fd = catch_end();
+	k.quit_fd = catch_signals();
 	k.groups = groups_new();
 	k.subscribers = subscribers_new();
 	k.transactions = transactions_new();

@@ -44,13 +44,13 @@ static struct held_group *hold(struct call *q, struct word name, int64_t *ret_no
 /* Generates a unique member ID. */
 static void make_id(struct call *q, char ret[ID_LEN])
 {
-	uint64_t chance[2] = { 0 };
+	uint64_t random_bits[2] = { 0 };
 
-	if (getrandom(chance, sizeof(chance), 0) != sizeof(chance))
+	if (getrandom(random_bits, sizeof(random_bits), 0) != sizeof(random_bits))
 		q->in.err = -EIO;
 	snprintf(ret, ID_LEN, "%.*s-%016llx%016llx", (int)MIN(q->client_id.len, 200U),
-		 q->client_id.text ? q->client_id.text : "", (unsigned long long)chance[0],
-		 (unsigned long long)chance[1]);
+		 q->client_id.text ? q->client_id.text : "", (unsigned long long)random_bits[0],
+		 (unsigned long long)random_bits[1]);
 }
 
 static void out_members(struct call *q, const struct group *g, const struct member *m)

@@ -217,8 +217,8 @@ void call_describe_cluster(struct call *q)
 }
 
 /* Writes the requested topics. This is the second pass, after the later fields have been parsed. */
-static void out_asked(struct call *q, struct call *asked, const struct nodes *nodes, int32_t cnt,
-		      bool creates)
+static void out_requested(struct call *q, struct call *requested, const struct nodes *nodes,
+			  int32_t cnt, bool creates)
 {
 	struct buf names;
 	struct word name;
@@ -227,11 +227,11 @@ static void out_asked(struct call *q, struct call *asked, const struct nodes *no
 	buf_init(&names);
 	out_cnt(q, cnt);
 	for (int32_t i = 0; i < cnt; i++) {
-		if (in_topic(asked, &name, id))
+		if (in_topic(requested, &name, id))
 			out_named(q, nodes, name, creates);
 		else
 			out_by_id(q, nodes, id, &names);
-		in_tags(asked);
+		in_tags(requested);
 	}
 	buf_fini(&names);
 }
@@ -242,7 +242,7 @@ void call_metadata(struct call *q)
 	struct word name;
 	uint8_t id[16];
 	int32_t cnt = in_cnt(q);
-	struct call asked = *q;
+	struct call requested = *q;
 	bool creates = true;
 
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
@@ -260,7 +260,7 @@ void call_metadata(struct call *q)
 	if (cnt < 0 || (!cnt && !q->version))
 		out_all(q, &nodes);
 	else
-		out_asked(q, &asked, &nodes, cnt, creates);
+		out_requested(q, &requested, &nodes, cnt, creates);
 	nodes_fini(&nodes);
 	if (q->version >= 8 && q->version <= 10)
 		out_i32(q, NO_OPERATIONS);

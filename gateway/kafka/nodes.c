@@ -226,7 +226,7 @@ static int32_t find_self(const struct kafka *k, const struct buf *brokers, bool 
 	return self;
 }
 
-static int32_t look(struct kafka *k, bool *ret_is_taken)
+static int32_t read_self(struct kafka *k, bool *ret_is_taken)
 {
 	struct refusal r = { 0 };
 	struct buf brokers;
@@ -245,7 +245,7 @@ void nodes_tell(struct kafka *k, bool ends)
 	struct refusal r = { 0 };
 	struct buf line;
 	bool is_taken;
-	int32_t self = look(k, &is_taken);
+	int32_t self = read_self(k, &is_taken);
 
 	/* The gateway that registered last keeps the broker's slot until it exits. */
 	if (!k->is_placed || (!self && (ends || is_taken)))
@@ -253,7 +253,7 @@ void nodes_tell(struct kafka *k, bool ends)
 	buf_init(&line);
 	buf_printf(&line, "kafka %s%s\n", k->place, ends ? ENDED : "");
 	if (!buf_err(&line) && mount_write(&k->mount, &line, &r, "cluster/control")) {
-		k->node = ends ? 0 : look(k, &is_taken);
+		k->node = ends ? 0 : read_self(k, &is_taken);
 	} else if (r.err == EACCES || r.err == EPERM || r.err == EINVAL || r.err == EOPNOTSUPP) {
 		k->is_placed = false;
 		k->node = 0;

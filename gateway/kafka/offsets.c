@@ -25,10 +25,10 @@ struct found {
 	int32_t epoch;
 };
 
-/* Reads the header of the first batch at the position `from`. Sets *ret_is_there if there is
+/* Reads the header of the first batch at the position `from`. Sets *ret_exists if there is
  * one. */
 static int read_head(struct call *q, const char *topic, int32_t partition, const char *from,
-		     uint8_t ret[RECORD_WIRE_HEAD_LEN], bool *ret_is_there)
+		     uint8_t ret[RECORD_WIRE_HEAD_LEN], bool *ret_exists)
 {
 	struct refusal r = { 0 };
 	int error = ERROR_NONE;
@@ -42,7 +42,7 @@ static int read_head(struct call *q, const char *topic, int32_t partition, const
 	if (len < 0 && errno != EAGAIN)
 		error = error_of(errno);
 	close(fd);
-	*ret_is_there = len == RECORD_WIRE_HEAD_LEN && !wire_is_empty(ret);
+	*ret_exists = len == RECORD_WIRE_HEAD_LEN && !wire_is_empty(ret);
 	return error;
 }
 
@@ -53,19 +53,19 @@ static int find_time(struct call *q, const char *topic, int32_t partition, int64
 {
 	char when[RFC3339_LEN + 1];
 	uint8_t head[RECORD_WIRE_HEAD_LEN];
-	bool is_there = false;
+	bool exists = false;
 	int error;
 
 	if (ts_ms > YEAR_9999_MS)
 		return ERROR_NONE;
 	rfc3339_encode(ts_ms, when);
-	error = read_head(q, topic, partition, when, head, &is_there);
-	if (is_there)
+	error = read_head(q, topic, partition, when, head, &exists);
+	if (exists)
 		wire_first(head, &ret->offset, &ret->timestamp_ms, &ret->epoch);
 	return error;
 }
 
-static int send_away(struct call *q)
+static int redirect(struct call *q)
 {
 	q->taps->was_sent_away = true;
 	return ERROR_NOT_LEADER;
@@ -79,7 +79,7 @@ static int find(struct call *q, const struct topic *t, int32_t partition, int64_
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	if (p->state >= TOPIC_STALE || (p->state != TOPIC_ONLINE && ts_ms != EARLIEST))
-		return send_away(q);
+		return redirect(q);
 	if (ts_ms >= 0)
 		return find_time(q, t->name, partition, ts_ms, ret);
 	if (ts_ms != LATEST && ts_ms != EARLIEST)
@@ -168,24 +168,24 @@ static int find_end(struct call *q, const struct topic *t, const struct topic_pa
 	while (lo < hi) {
 		int64_t mid = lo + (hi - lo) / 2, first, ts_ms;
 		uint8_t head[RECORD_WIRE_HEAD_LEN];
-		bool is_there = false;
+		bool exists = false;
 		char from[24];
 		int32_t its;
 		int error;
 
 		snprintf(from, sizeof(from), "%lld", (long long)mid);
-		error = read_head(q, t->name, p->number, from, head, &is_there);
+		error = read_head(q, t->name, p->number, from, head, &exists);
 		if (error)
 			return error;
-		if (is_there)
+		if (exists)
 			wire_first(head, &first, &ts_ms, &its);
-		if (is_there && its <= epoch) {
+		if (exists && its <= epoch) {
 			lo = wire_next_offset(head);
 			ret->epoch = its;
 			continue;
 		}
 		hi = mid;
-		ret->offset = is_there ? first : p->end;
+		ret->offset = exists ? first : p->end;
 	}
 	return ERROR_NONE;
 }
@@ -211,7 +211,7 @@ static int find_log_end(struct call *q, const struct topic *t, int32_t partition
 		return error_of(r.err);
 	p = topic_part(&now, partition);
 	*ret = p ? p->end : *ret;
-	error = p && p->state != TOPIC_ONLINE ? send_away(q) : ERROR_NONE;
+	error = p && p->state != TOPIC_ONLINE ? redirect(q) : ERROR_NONE;
 	topic_fini(&now);
 	return error;
 }
@@ -225,7 +225,7 @@ static int find_epoch(struct call *q, const struct topic *t, int32_t partition, 
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	if (p->state != TOPIC_ONLINE)
-		return send_away(q);
+		return redirect(q);
 	if (current >= 0 && current != p->epoch)
 		return current < p->epoch ? ERROR_FENCED_LEADER_EPOCH : ERROR_UNKNOWN_LEADER_EPOCH;
 	if (epoch > p->epoch)

@@ -25,16 +25,16 @@ struct outcome {
 	struct refusal refusal; /* newer clients receive its message */
 };
 
-static void fail(struct outcome *o, int error, const char *sentence)
+static void fail(struct outcome *o, int error, const char *message)
 {
 	o->error = error;
-	refuse(&o->refusal, EINVAL, "%s", sentence);
+	refuse(&o->refusal, EINVAL, "%s", message);
 }
 
 /* ---- The mount ---- */
 
 /* Reads the base offset from the acknowledgement of a write. */
-static bool read_answer(int fd, int64_t *ret_offset)
+static bool read_ack(int fd, int64_t *ret_offset)
 {
 	static const char name[] = "\"offset\":";
 	char text[4096];
@@ -50,7 +50,7 @@ static bool read_answer(int fd, int64_t *ret_offset)
 	return at;
 }
 
-static int why_refused(const struct call *q, const struct tap *t, int err)
+static int write_error(const struct call *q, const struct tap *t, int err)
 {
 	return *t->transaction ? transaction_why_refused(q->kafka, t->transaction, err)
 			       : error_of(err);
@@ -86,11 +86,11 @@ static void write_batch(struct call *q, struct tap *t, const void *data, size_t 
 	if (is_new)
 		t->write_fd = mount_open(m, waits ? O_WRONLY : O_RDWR, &o->refusal, "%s", path);
 	if (t->write_fd < 0) {
-		o->error = why_refused(q, t, o->refusal.err);
+		o->error = write_error(q, t, o->refusal.err);
 		return;
 	}
 	is_written = write_pieces(t->write_fd, data, len);
-	if (is_written && (waits || read_answer(t->write_fd, &o->offset)))
+	if (is_written && (waits || read_ack(t->write_fd, &o->offset)))
 		return;
 	if (!is_written && !is_new &&
 	    (errno == ESTALE || errno == ENOTCONN || (waits && errno == ECONNABORTED))) {
@@ -99,7 +99,7 @@ static void write_batch(struct call *q, struct tap *t, const void *data, size_t 
 		return;
 	}
 	mount_refuse(m, &o->refusal, is_written ? EHOSTUNREACH : errno, begin_ms, path);
-	o->error = waits ? why_refused(q, t, o->refusal.err) : error_of_change(o->refusal.err);
+	o->error = waits ? write_error(q, t, o->refusal.err) : error_of_change(o->refusal.err);
 	/* Closing the file drops an incomplete batch. */
 	tap_reset(t);
 }

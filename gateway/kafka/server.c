@@ -73,7 +73,7 @@ static bool receive(struct link *l, struct input *in, size_t len)
 	return true;
 }
 
-static size_t announced_len(const struct input *in)
+static size_t declared_len(const struct input *in)
 {
 	uint32_t len;
 
@@ -88,7 +88,7 @@ static bool receive_request(struct link *l, struct input *in, uint32_t max, stru
 
 	if (!receive(l, in, 4))
 		return false;
-	len = announced_len(in);
+	len = declared_len(in);
 	if (len > max || !receive(l, in, 4 + len))
 		return false;
 	*ret = (struct word){ (const char *)in->data.data + in->pos + 4, len };
@@ -96,7 +96,7 @@ static bool receive_request(struct link *l, struct input *in, uint32_t max, stru
 	return true;
 }
 
-static bool send_answers(struct link *l, struct buf *out)
+static bool send_responses(struct link *l, struct buf *out)
 {
 	for (size_t pos = 0; pos < out->len;) {
 		ssize_t sent = link_send(l, out->data + pos, out->len - pos);
@@ -110,7 +110,7 @@ static bool send_answers(struct link *l, struct buf *out)
 }
 
 /* Handles one request and appends its response to the output buffer. */
-static bool answer(struct call *q, struct word request)
+static bool handle_request(struct call *q, struct word request)
 {
 	size_t begin = q->out->len;
 	uint32_t len;
@@ -135,7 +135,7 @@ static void trim(struct buf *b)
 }
 
 /* Logs why a connection is being closed, unless the reason is an unavailable broker. */
-static void say_closed(const struct call *q)
+static void log_close(const struct call *q)
 {
 	if (q->in.err == -EACCES)
 		fprintf(stderr,
@@ -167,8 +167,8 @@ static void serve(struct conn *c, struct link *l)
 	while (receive_request(
 		l, &in, k->users && !q.is_known ? KAFKA_LOGIN_MAX : KAFKA_REQUEST_MAX, &request)) {
 		q.later = (struct word){ (const char *)in.data.data + in.pos, input_len(&in) };
-		if (!answer(&q, request)) {
-			say_closed(&q);
+		if (!handle_request(&q, request)) {
+			log_close(&q);
 			break;
 		}
 		/* Send the responses to requests that were stored together in one write. */
@@ -176,7 +176,7 @@ static void serve(struct conn *c, struct link *l)
 			q.ahead_cnt--;
 			continue;
 		}
-		if (!send_answers(l, &out))
+		if (!send_responses(l, &out))
 			break;
 		if (!input_len(&in)) {
 			buf_reset(&in.data);

@@ -53,7 +53,7 @@ void subscribers_free(struct subscribers *all)
 }
 
 /* Removes the member from the table. The caller holds the lock. */
-static void take_out(struct subscribers *all, const struct subscriber *s)
+static void remove_locked(struct subscribers *all, const struct subscriber *s)
 {
 	unsigned i = 0;
 
@@ -63,7 +63,7 @@ static void take_out(struct subscribers *all, const struct subscriber *s)
 }
 
 /* nodes is NULL if this gateway is unregistered. */
-static bool is_over(const struct subscriber *s, const struct nodes *nodes)
+static bool should_remove(const struct subscriber *s, const struct nodes *nodes)
 {
 	struct node n = { 0 };
 
@@ -85,10 +85,10 @@ void subscribers_tend(const struct kafka *k)
 		gone = NULL;
 		pthread_mutex_lock(&all->lock);
 		for (unsigned i = 0; i < all->cnt && !gone; i++)
-			if (is_over(all->v[i], has_nodes ? &nodes : NULL))
+			if (should_remove(all->v[i], has_nodes ? &nodes : NULL))
 				gone = all->v[i];
 		if (gone)
-			take_out(all, gone);
+			remove_locked(all, gone);
 		pthread_mutex_unlock(&all->lock);
 		if (gone)
 			subscriber_free(gone);
@@ -129,7 +129,7 @@ void subscriber_put(struct subscribers *all, struct subscriber *s, bool is_gone)
 	s->is_busy = false;
 	s->seen_ms = mount_now_ms();
 	if (is_gone)
-		take_out(all, s);
+		remove_locked(all, s);
 	pthread_mutex_unlock(&all->lock);
 	if (is_gone)
 		subscriber_free(s);

@@ -41,7 +41,7 @@ struct transaction {
 	enum notice notice;
 	int64_t notified; /* the producer that `notice` is about */
 	unsigned users;
-	bool is_gone; /* removed from the table */
+	bool is_removed; /* removed from the table */
 };
 
 struct transactions {
@@ -106,20 +106,20 @@ static void put(struct transactions *all, struct transaction *t)
 	bool is_last;
 
 	pthread_mutex_lock(&all->lock);
-	is_last = !--t->users && t->is_gone;
+	is_last = !--t->users && t->is_removed;
 	pthread_mutex_unlock(&all->lock);
 	if (is_last)
 		transaction_free(t);
 }
 
-static void take_out(struct transactions *all, struct transaction *t)
+static void remove_locked(struct transactions *all, struct transaction *t)
 {
 	unsigned i = 0;
 
 	while (all->v[i] != t)
 		i++;
 	all->v[i] = all->v[--all->cnt];
-	t->is_gone = true;
+	t->is_removed = true;
 }
 
 /* Adds a session. It replaces the one with the same ID, or evicts another if the table is full. */
@@ -134,7 +134,7 @@ static void add(struct transactions *all, struct transaction *t)
 			old = all->v[i];
 	if (old) {
 		old->users++;
-		take_out(all, old);
+		remove_locked(all, old);
 	}
 	t->used = ++all->calls;
 	all->v[all->cnt++] = t;
@@ -270,7 +270,7 @@ static int read_newest(const struct kafka *k, const char *id, int64_t *ret)
 /* Finds out why a producer has no session. Session numbers increase, and only producers start
  * sessions. If the newest session has a higher number, even one that has ended, the producer was
  * fenced. Otherwise its session was lost with a broker or gateway. */
-static int why_over(const struct kafka *k, const char *id, int64_t producer)
+static int session_end_error(const struct kafka *k, const char *id, int64_t producer)
 {
 	int64_t newest = 0;
 	int error = read_newest(k, id, &newest);
@@ -453,7 +453,7 @@ int transaction_begin(const struct call *q, struct word id, int64_t producer, bo
 		put(all, t);
 	}
 	if (error == ERROR_UNKNOWN_PRODUCER_ID)
-		error = why_over(q->kafka, name, producer);
+		error = session_end_error(q->kafka, name, producer);
 	if (error != ERROR_UNKNOWN_PRODUCER_ID)
 		return error;
 	defers = is_for_offsets && get_notice(all, name, producer) != NOTICE_NONE;
@@ -489,7 +489,8 @@ int transaction_why_refused(const struct kafka *k, const char *session, int err)
 	 * alive. */
 	if (err != ESTALE)
 		return err == ENOTCONN ? error_of(err) : error_of_change(err);
-	return why_over(k, id, strtoll(session + len + 1, NULL, 10)) == ERROR_PRODUCER_FENCED
+	return session_end_error(k, id, strtoll(session + len + 1, NULL, 10)) ==
+			       ERROR_PRODUCER_FENCED
 		       ? ERROR_INVALID_PRODUCER_EPOCH
 		       : ERROR_TRANSACTION_ABORTABLE;
 }

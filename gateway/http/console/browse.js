@@ -53,10 +53,10 @@ async function showNewest(view, what, back) {
   let newest = [], news;
   for await (news of search(view.topic, { ...what, from: `-${back}`, max: Infinity })) {
     newest = newest.concat(news.records).slice(-ROWS_MAX);
-    view.tell(`${summary(news, what.find, true)} …`);
+    view.setStatus(`${summary(news, what.find, true)} …`);
   }
   view.list.replace(newest.reverse(), what.find);
-  view.tell(summary(news, what.find, true));
+  view.setStatus(summary(news, what.find, true));
   if (back >= news.total || newest.length === ROWS_MAX) return;
   view.offerMore(what.find ? "Search further back" : "Show more", (signal) =>
     showNewest(view, { ...what, signal }, back * (what.find ? 10 : 2)));
@@ -67,7 +67,7 @@ async function showFrom(view, what, after) {
   let news;
   for await (news of search(view.topic, { ...what, from: what.position, after, max: PAGE })) {
     view.list.append(news.records, what.find);
-    view.tell(summary(news, what.find, false));
+    view.setStatus(summary(news, what.find, false));
   }
   if (news.found >= PAGE)
     view.offerMore("Show more", (signal) => showFrom(view, { ...what, signal }, news.after));
@@ -78,7 +78,7 @@ async function showLive(view, what) {
   view.list.clear();
   for await (const news of search(view.topic, { ...what, from: `-${PAGE}`, isLive: true })) {
     view.list.prepend(news.records.reverse(), what.find);
-    view.tell(`${summary(news, what.find, true)}; live`);
+    view.setStatus(`${summary(news, what.find, true)}; live`);
   }
 }
 
@@ -97,7 +97,7 @@ export function browser(topic, page) {
   const view = {
     topic,
     list: listing(topic),
-    tell: (text) => { status.textContent = text; },
+    setStatus: (text) => { status.textContent = text; },
     offerMore(text, how) {
       more.hidden = false;
       more.textContent = text;
@@ -112,12 +112,12 @@ export function browser(topic, page) {
     const { signal } = stop;
     more.hidden = true;
     live.setAttribute("aria-pressed", "false");
-    view.tell("Reading …");
+    view.setStatus("Reading …");
     try {
       await how(signal);
     } catch (error) {
       if (signal.aborted) return;
-      view.tell(error.message);
+      view.setStatus(error.message);
       live.setAttribute("aria-pressed", "false");
     }
   }
@@ -135,7 +135,7 @@ export function browser(topic, page) {
     } else {
       stop.abort();
       live.setAttribute("aria-pressed", "false");
-      view.tell(`Stopped. ${status.textContent.split(";")[0]}`);
+      view.setStatus(`Stopped. ${status.textContent.split(";")[0]}`);
     }
   };
   page.signal.addEventListener("abort", () => stop.abort());

@@ -55,7 +55,7 @@ function members(group) {
   "The group has no active members.");
 }
 
-async function move(group, page) {
+async function resetOffsets(group, page) {
   const topics = [...new Set(group.lag.map((row) => row.topic))];
   const topic = el("select", {}, topics.map((name) => el("option", {}, name)));
   const partition = el("input", { type: "number", min: 0, placeholder: "all" });
@@ -94,27 +94,27 @@ export async function group(page, name, tab = "lag") {
   draw();
   const dead = tab === "letters" ? letters(page) : null;
   return async () => {
-    const told = await get(groupPath(name), page.signal);
-    addLag(name, told.lag);
+    const details = await get(groupPath(name), page.signal);
+    addLag(name, details.lag);
     draw();
-    const isEmpty = !told.members.length;
-    dead?.look(told.config.dlq);
+    const isEmpty = !details.members.length;
+    dead?.look(details.config.dlq);
     return [
       el("div.head", {}, el("h1", {}, user(name)),
-        el("button", { type: "button", disabled: !isEmpty || !told.lag.length,
-          onclick: () => move(told, page) }, "Reset offsets")),
+        el("button", { type: "button", disabled: !isEmpty || !details.lag.length,
+          onclick: () => resetOffsets(details, page) }, "Reset offsets")),
       el("p.hint", {}, isEmpty ? "The group has no members, so you can reset its offsets."
         : "Stop all members of the group before you reset its offsets."),
       el("dl.tiles", {},
-        tile("State", stateView(told.state), `generation ${told.generation}`),
-        tile("Members", count(told.members.length)),
-        tile("Lag", count(told.lag.reduce((sum, row) => sum + (row.lag ?? 0), 0)),
-          plural(told.lag.length, "partition"))),
+        tile("State", stateView(details.state), `generation ${details.generation}`),
+        tile("Members", count(details.members.length)),
+        tile("Lag", count(details.lag.reduce((sum, row) => sum + (row.lag ?? 0), 0)),
+          plural(details.lag.length, "partition"))),
       tabs(groupLink(name), tab, { lag: "Lag and members", letters: "Dead letters" }),
       dead ? stay(dead.node) : [
         el("div.charts", {}, stay(lag)),
-        el("section", {}, el("h2", {}, "Partitions"), lagTable(told)),
-        el("section", {}, el("h2", {}, "Members"), members(told)),
+        el("section", {}, el("h2", {}, "Partitions"), lagTable(details)),
+        el("section", {}, el("h2", {}, "Members"), members(details)),
       ],
     ];
   };

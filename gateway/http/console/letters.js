@@ -53,7 +53,7 @@ async function findWaiting(topic, back, signal) {
 }
 
 /* Redrives records in order until one fails. Returns the number redriven and the error, if any. */
-async function sendLetters(topic, back, which, onSent) {
+async function redriveAll(topic, back, which, onSent) {
   let cnt = 0, problem = null;
   for (const letter of which) {
     try {
@@ -107,10 +107,10 @@ export function letters(page) {
   const node = el("div");
   let topic = null, list = [], back = new Map(), seen = null, isBusy = false, sendings = 0;
 
-  async function sendBack(which) {
+  async function redrive(which) {
     isBusy = true;
     sendings++;
-    const { cnt, problem } = await sendLetters(topic, back, which, (sent) => {
+    const { cnt, problem } = await redriveAll(topic, back, which, (sent) => {
       if (sent % DRAWN_EACH === 0) draw();
     });
     say(`Redrove ${plural(cnt, "record")}${problem ? `, but not all: ${problem.message}` : ""}.`,
@@ -123,14 +123,14 @@ export function letters(page) {
   function draw() {
     const waiting = list.filter((letter) => !isBack(back, letter));
     const stateOf = (letter) => (isBack(back, letter) ? el("span.state.good", {}, "redriven")
-      : el("button.small", { type: "button", disabled: isBusy, onclick: () => sendBack([letter]) },
+      : el("button.small", { type: "button", disabled: isBusy, onclick: () => redrive([letter]) },
         "Redrive"));
     update(node,
       el("div.head", {}, el("p.hint", {}, plural(waiting.length, "pending record"),
         waiting.length >= SHOWN ? "; redrive these to see more. " : ". ",
         "Dead-letter topic: ", el("a", { href: topicLink(topic) }, topic), "."),
       el("button", { type: "button", disabled: isBusy || !waiting.length,
-        onclick: () => sendBack(waiting) }, "Redrive all")),
+        onclick: () => redrive(waiting) }, "Redrive all")),
       table("Dead letters", ["Record", "Time", "Key", "Value", "Reason", "Source", "Status"],
         list.toReversed().map((letter) => rowsOf(letter, stateOf(letter))), "No dead letters."));
   }

@@ -18,7 +18,7 @@ const PAGES = [
   [/^groups$/, groups, "groups"],
   [/^groups\/([^/]+)(?:\/(letters))?$/, group, "groups"],
 ];
-const AGAIN_MS = 5000;
+const REFRESH_MS = 5000;
 
 const main = document.querySelector("main");
 let leave = new AbortController();
@@ -66,7 +66,7 @@ async function keepShown(look, page) {
       if (document.activeElement === document.body) heading.focus({ preventScroll: true });
     }
     // Refresh a slow page less often, to limit the load on the server.
-    await page.rest(Math.max(AGAIN_MS, 5 * (performance.now() - begin)));
+    await page.rest(Math.max(REFRESH_MS, 5 * (performance.now() - begin)));
   }
   trouble?.remove();
 }

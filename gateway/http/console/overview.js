@@ -53,7 +53,7 @@ function brokers(cluster) {
         usersPartitions(cluster).filter((p) => p.leader === broker.id).length)))));
 }
 
-function refusals(errors) {
+function errorTable(errors) {
   return table("Recent errors", ["Time", "Error", "Path", "Message"],
     errors.reverse().map((error) => el("tr", {}, el("td.mono", {}, time(error.timestamp)),
       el("td", {}, el("span.tag", {}, error.errno)), el("td.mono", {}, el("bdi", {}, error.path)),
@@ -83,7 +83,7 @@ export async function overview({ signal }) {
         + "the lines format are counted in bytes only.", cluster.brokers.length > 1
         && " Bytes in, bytes out and records out cover only this mount's broker."),
       el("section", {}, el("h2", {}, "Brokers"), brokers(cluster)),
-      el("section", {}, el("h2", {}, "Recent errors"), refusals(errors)),
+      el("section", {}, el("h2", {}, "Recent errors"), errorTable(errors)),
     ];
   };
 }

@@ -5,7 +5,7 @@ import { request, topicPath } from "./api.js";
 import { children } from "./json.js";
 
 const IDLE_MS = 400;
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
 function pause(ms) {
   return new Promise((done) => { setTimeout(done, ms, null); });
@@ -78,7 +78,7 @@ async function* events(response) {
 
 /* Whether to continue after an error. If retention deleted unread records, the stream resumes after
  * them. */
-function mayPass(problem, isLive) {
+function isRecoverable(problem, isLive) {
   return problem.errno === "ESTALE" || (isLive && !(problem.status < 500));
 }
 
@@ -94,14 +94,14 @@ export async function* follow(topic, { partition, from, after, signal, isLive = 
     try {
       response = await request(`${topicPath(topic)}/messages?${where}`, { headers, signal });
     } catch (error) {
-      if (error.name === "AbortError" || !mayPass(error, isLive)) throw error;
+      if (error.name === "AbortError" || !isRecoverable(error, isLive)) throw error;
     }
     for await (const event of response ? events(response) : []) {
       if (!event) {
         yield null;
       } else if (event.event === "error") {
         const problem = JSON.parse(event.data.join("\n"));
-        if (!mayPass(problem, isLive)) throw new Error(problem.detail);
+        if (!isRecoverable(problem, isLive)) throw new Error(problem.detail);
       } else if (event.data.length) {
         after = event.id;
         yield { text: event.data.join("\n"), id: event.id };
@@ -110,6 +110,6 @@ export async function* follow(topic, { partition, from, after, signal, isLive = 
     // The gateway stopped or the topic was deleted. The next request shows which.
     signal.throwIfAborted();
     yield null;
-    await pause(AGAIN_MS);
+    await pause(RETRY_MS);
   }
 }

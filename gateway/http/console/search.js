@@ -4,7 +4,7 @@ import { endsOf } from "./ends.js";
 import { follow, parseRecord } from "./records.js";
 import { textOf } from "./value.js";
 
-const TOLD_EACH_MS = 100;
+const REPORT_EVERY_MS = 100;
 
 /* Returns a predicate that matches an exact key, or text in the key, headers or value. */
 export function matcher(find, where) {
@@ -22,11 +22,11 @@ export function matcher(find, where) {
 export async function* search(topic, what) {
   const { partition, from, signal, isWanted, isLive, max } = what;
   const ends = await endsOf(topic, partition, from, signal);
-  let records = [], seen = 0, found = 0, after = what.after, told = 0;
-  const tell = () => {
+  let records = [], seen = 0, found = 0, after = what.after, reportedAt = 0;
+  const report = () => {
     const news = { records, seen, found, after, total: ends.total };
     records = [];
-    told = performance.now();
+    reportedAt = performance.now();
     return news;
   };
   if (isLive || !ends.isReached())
@@ -42,7 +42,7 @@ export async function* search(topic, what) {
         }
       }
       if (!isLive && (found >= max || ends.isReached() || (!item && await ends.isSilent()))) break;
-      if (!item || performance.now() - told > TOLD_EACH_MS) yield tell();
+      if (!item || performance.now() - reportedAt > REPORT_EVERY_MS) yield report();
     }
-  yield tell();
+  yield report();
 }

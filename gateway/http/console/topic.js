@@ -51,29 +51,29 @@ export async function topic(page, name, tab = "records") {
   const records = tab === "records" ? browser(name, page) : null;
   let settings = null;
   return async () => {
-    const told = await get(topicPath(name), page.signal);
-    const [kept, keptNote] = retention(told.config);
-    const sum = (of) => told.partitions.reduce((all, p) => all + of(p), 0);
-    const offline = told.partitions.filter((p) => p.state === "offline").length;
-    records?.setPartitions(told.num_partitions);
-    if (tab === "settings") settings ??= settingsForm(told.config, () => get(topicPath(name)),
+    const details = await get(topicPath(name), page.signal);
+    const [kept, keptNote] = retention(details.config);
+    const sum = (of) => details.partitions.reduce((all, p) => all + of(p), 0);
+    const offline = details.partitions.filter((p) => p.state === "offline").length;
+    records?.setPartitions(details.num_partitions);
+    if (tab === "settings") settings ??= settingsForm(details.config, () => get(topicPath(name)),
       (changes) => send("PATCH", topicPath(name), { config: changes }));
     return [
       el("div.head", {}, el("h1", {}, name),
         el("button.main", { type: "button", onclick: async () => {
-          if (await publish(name, told.num_partitions)) { page.refresh(); records?.again(); }
+          if (await publish(name, details.num_partitions)) { page.refresh(); records?.again(); }
         } }, "Publish"),
         el("button.danger", { type: "button", onclick: () => remove(name) }, "Delete")),
       el("dl.tiles", {},
         offline > 0 && tile("Offline", count(offline), "partitions have no leader", true),
         tile("Records", count(sum((p) => p.end - p.start)),
-          plural(told.num_partitions, "partition")),
+          plural(details.num_partitions, "partition")),
         tile("Size", bytes(sum((p) => Math.max(p.size, 0)))),
         tile("Records per second", rate(rateNow(`recordsIn/${name}`))),
         tile("Retention", kept, keptNote)),
       tabs(topicLink(name), tab,
         { records: "Records", partitions: "Partitions", settings: "Settings" }),
-      tab === "partitions" ? partitions(told) : stay(records?.node ?? settings),
+      tab === "partitions" ? partitions(details) : stay(records?.node ?? settings),
     ];
   };
 }

@@ -12,12 +12,12 @@ export function topicLink(name) {
   return `#/topics/${encodeURIComponent(name)}`;
 }
 
-async function make() {
+async function create() {
   const name = el("input", {
     required: true, pattern: "[A-Za-z0-9._\\-]{1,249}", autocomplete: "off" });
   const partitions = el("input", { type: "number", min: 1, value: 1, required: true });
   const days = el("input", { type: "number", min: 0, step: "any", placeholder: "7" });
-  const isMade = await openDialog("New topic", [
+  const isCreated = await openDialog("New topic", [
     field("Name", name, "Letters, digits, '.', '_' and '-'."),
     field("Partitions", partitions, "Up to this many consumers in a group can read in parallel. "
       + "You can add partitions later, but not remove them."),
@@ -27,7 +27,7 @@ async function make() {
     num_partitions: Number(partitions.value),
     config: days.value ? { "retention.ms": Math.round(Number(days.value) * 86400000) } : {},
   }));
-  if (!isMade) return;
+  if (!isCreated) return;
   say(`Created topic ${name.value}.`);
   location.hash = topicLink(name.value);
 }
@@ -58,7 +58,7 @@ export async function topics({ signal, refresh }) {
     const found = all.filter(({ topic }) => topic.toLowerCase().includes(wanted));
     return [
       el("div.head", {}, el("h1", {}, "Topics"), stay(search),
-        el("button.main", { type: "button", onclick: make }, "New topic")),
+        el("button.main", { type: "button", onclick: create }, "New topic")),
       table("Topics", ["Topic", { text: "Partitions", isNumber: true }, "Replication",
         { text: "Records", isNumber: true }, { text: "Size", isNumber: true },
         { text: "Records/s", isNumber: true }], found.slice(0, ROWS_MAX).map(row),
