@@ -34,7 +34,10 @@ assert_same wanted files
 
 # The programs run where they lie, and the page has every option of `topicfs http`.
 dpkg-deb -x "$package" root
-for file in README.md docs/operations.md docs/decisions/README.md examples/prometheus-alerts.yml; do
+mapfile -t images < <(sed -n 's/.*!\[.*\](\(.*\)).*/\1/p' "$SOURCE/README.md")
+[ "${#images[@]}" -gt 0 ] || fail "the README has no image"
+for file in README.md "${images[@]}" docs/README.md docs/deploy.md docs/decisions/README.md \
+	examples/prometheus-alerts.yml; do
 	assert_same "$SOURCE/$file" "root/usr/share/doc/topicfs/$file"
 done
 assert_eq "$version" "$(root/usr/bin/topicfs --version)"
