@@ -1,0 +1,8 @@
+#!/usr/bin/env python3
+# The examples of each guide run as written on a new broker, and print what the page shows.
+from transcript import *
+
+for name in ("producing", "consuming", "consumer-groups", "dead-letters", "exactly-once", "schemas",
+             "retention"):
+    with make_run() as directory:
+        check_page(f"docs/{name}.md", directory)
