@@ -117,16 +117,23 @@ static int forget_debts(struct store *s, const struct part *part)
 	return found ? disk_fsync(s->disk, s->debt_fd) : 0;
 }
 
+/* An empty segment has no later offset than `at`, but it is deleted too if it comes after it. */
+static bool is_after(const struct plog_point *point, const struct plog_point *at)
+{
+	return point->next_offset > at->next_offset ||
+	       (point->next_offset == at->next_offset && point->segment_base > at->segment_base);
+}
+
 /* Lowers every record of the log's durable end to `at`: the checkpoint, the journal and `debts`. */
 static int forget_end(struct store *s, struct part *part, const struct plog_point *at)
 {
 	bool in_journal = is_in_journal(s, part);
-	bool is_checkpointed = part->e.point.next_offset > at->next_offset;
+	bool is_checkpointed = is_after(&part->e.point, at);
 	int err = 0;
 
 	if (is_checkpointed)
 		part->e.point = *at;
-	if (part->plog->synced.next_offset > at->next_offset)
+	if (is_after(&part->plog->synced, at))
 		part->plog->synced = *at;
 	kept_part(s, part);
 	if (is_checkpointed || in_journal)

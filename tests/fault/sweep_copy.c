@@ -204,12 +204,13 @@ static bool went_well(struct run *r, int err)
 static void step_cut(struct run *r, unsigned i)
 {
 	struct model *m = &r->model[i];
-	int64_t span = m->end - m->start, end = -1;
+	int64_t span = m->end - m->start, end = -1, reach;
 
 	if (span < 3)
 		return;
 	/* Mostly near to the end. */
-	m->cut = m->end - (int64_t)(rnd(r) % (uint64_t)(rnd(r) % 4 ? MIN(span, 12) : span + 1));
+	reach = rnd(r) % 4 ? MIN(span, 12) : span + 1;
+	m->cut = m->end - (int64_t)(rnd(r) % (uint64_t)reach);
 	if (!went_well(r, store_cut(r->store, r->plogs[i], m->cut, &end))) {
 		m->cut = r->failed ? m->cut : -1;
 		return;
@@ -460,29 +461,42 @@ static uint64_t env_number(const char *name, uint64_t otherwise)
 	return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
+/* Stops the scenario after n disk calls and checks recovery. Returns whether it had ended. */
+static bool run_case(uint64_t seed, uint64_t n, bool power_loss)
+{
+	struct run *r = malloc(sizeof(*r));
+	bool ended;
+
+	assert_non_null(r);
+	run_init(r, seed);
+	r->label = n;
+	simdisk_stop_after(r->sim, n);
+	ended = scenario(r);
+	if (ended)
+		assert_true(r->cuts > 3);
+	recover_and_check(r, power_loss, seed * 1000 + n, n % 3 ? 0 : 1 + n % 97);
+	simdisk_free(r->sim);
+	free(r);
+	return ended;
+}
+
 static void sweep_seed(uint64_t seed, bool power_loss, uint64_t stride)
 {
 	/* Each seed has its share of the calls. */
 	uint64_t first = 1 + seed % stride + part_number() * stride;
 
 	printf("# seed %llu\n", (unsigned long long)seed);
-	for (uint64_t n = env_number("SWEEP_CASE", first);; n += stride * part_cnt()) {
-		struct run *r = malloc(sizeof(*r));
-		bool ended;
-
-		assert_non_null(r);
-		run_init(r, seed);
-		r->label = n;
-		simdisk_stop_after(r->sim, n);
-		ended = scenario(r);
-		if (ended)
-			assert_true(r->cuts > 3);
-		recover_and_check(r, power_loss, seed * 1000 + n, n % 3 ? 0 : 1 + n % 97);
-		simdisk_free(r->sim);
-		free(r);
-		if (ended || getenv("SWEEP_CASE"))
+	for (uint64_t n = env_number("SWEEP_CASE", first);; n += stride * part_cnt())
+		if (run_case(seed, n, power_loss) || getenv("SWEEP_CASE"))
 			return;
-	}
+}
+
+/* Power fails while a log with one empty segment is being restarted, and again before the header of
+ * its next segment is synced. The checkpoint must not vouch for that header. */
+static void test_checkpoint_forgets_a_deleted_empty_segment(void **state)
+{
+	for (uint64_t n = 335; n < 365; n++)
+		run_case(20261444, n, true);
 }
 
 static void sweep(uint64_t cnt, bool power_loss)
@@ -537,6 +551,7 @@ static void test_each_call_fails(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_checkpoint_forgets_a_deleted_empty_segment),
 		cmocka_unit_test(test_kill_after_each_call),
 		cmocka_unit_test(test_power_loss_after_each_call),
 		cmocka_unit_test(test_each_call_fails),
