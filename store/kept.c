@@ -1,6 +1,6 @@
 /*
  * Going on behind a process that was killed, while the machine has not stopped: nothing that it has
- * written is lost, so nothing has to be synced, put back or begun anew before it can be used. What
+ * written is lost, so no log has to be synced, put back or begun anew before it can be used. What
  * that process knew of what is durable stands in memory that outlives it (store_config.kept):
  *
  *   the place of the journal's writer, which goes on in the same ring

@@ -623,7 +623,11 @@ int store_recover(struct store *s, struct store_open_report *rep)
 		err = kept_resume(s, &goes_on);
 	if (goes_on) {
 		s->goes_on = rep->goes_on = true;
-		return store_open_debts(s, rep);
+		/* The previous process may have been killed between writing and syncing the
+		 * checkpoint. This one acts on it, for example by deleting segments below the log
+		 * start. */
+		err = s->ckpt_fd < 0 ? 0 : disk_fsync(s->disk, s->ckpt_fd);
+		return err ? err : store_open_debts(s, rep);
 	}
 	if (!err)
 		err = recover_journal(s, rep, &blocks, &old);

@@ -593,27 +593,32 @@ static void take_over(struct run *r, uint64_t calls)
 		step(r);
 }
 
+/* Stops the scenario after n disk calls and checks recovery. Returns whether it had ended. */
+static bool run_case(bool (*run_scenario)(struct run *), uint64_t seed, uint64_t n, bool power_loss)
+{
+	struct run *r = malloc(sizeof(*r));
+	bool ended;
+
+	assert_non_null(r);
+	run_init(r, seed);
+	r->label = (unsigned)n;
+	simdisk_stop_after(r->sim, n);
+	ended = run_scenario(r);
+	if (r->is_relayed)
+		take_over(r, 1 + (seed * 31 + n * 7) % 150);
+	recover_and_check(r, power_loss, seed * 1000 + n, n % 3 ? 0 : 1 + n % 97);
+	simdisk_free(r->sim);
+	free(r);
+	return ended;
+}
+
 static void sweep(bool (*run_scenario)(struct run *), uint64_t seed, bool power_loss,
 		  uint64_t stride)
 {
 	printf("# seed %llu\n", (unsigned long long)seed);
-	for (uint64_t n = 1 + part_number() * stride;; n += stride * part_cnt()) {
-		struct run *r = malloc(sizeof(*r));
-		bool ended;
-
-		assert_non_null(r);
-		run_init(r, seed);
-		r->label = (unsigned)n;
-		simdisk_stop_after(r->sim, n);
-		ended = run_scenario(r);
-		if (r->is_relayed)
-			take_over(r, 1 + (seed * 31 + n * 7) % 150);
-		recover_and_check(r, power_loss, seed * 1000 + n, n % 3 ? 0 : 1 + n % 97);
-		simdisk_free(r->sim);
-		free(r);
-		if (ended)
+	for (uint64_t n = 1 + part_number() * stride;; n += stride * part_cnt())
+		if (run_case(run_scenario, seed, n, power_loss))
 			return;
-	}
 }
 
 static uint64_t env_number(const char *name, uint64_t otherwise)
@@ -660,6 +665,13 @@ static void test_what_is_noted_for_the_next_process(void **state)
 {
 	sweep_seeds(scenario_relayed, 1, false, 2);
 	sweep_seeds(scenario_relayed, 3, true, 1);
+}
+
+/* A process is killed before its checkpoint, which raises the log start, is synced. The next one
+ * deletes the expired segment, and then power fails. */
+static void test_next_process_syncs_the_checkpoint(void **state)
+{
+	run_case(scenario_relayed, 20261264, 808, true);
 }
 
 static void test_without_a_journal(void **state)
@@ -726,6 +738,7 @@ static void test_each_call_fails_with_emfile(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_next_process_syncs_the_checkpoint),
 		cmocka_unit_test(test_kill_after_each_call),
 		cmocka_unit_test(test_what_is_noted_for_the_next_process),
 		cmocka_unit_test(test_power_loss_after_each_call),
