@@ -176,6 +176,7 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 	if (disk_is_full(r) && !*why->text) {
 		part_replica_on_full(pr);
 		r = part_replica_check(pr->part, why);
+		ASSERT(r); /* a replica with a full disk accepts no append */
 	}
 	if (r) {
 		if (!*why->text)

@@ -32,22 +32,25 @@ struct part_replica {
 	/* Leader: the pending fetches, indexed like replica.set.v. */
 	struct replica_fetch fetches[REPLICA_MAX];
 	bool is_waiting[REPLICA_MAX];
-	int64_t told_start[REPLICA_MAX]; /* log start in the last response to each follower */
 	bool has_invited;		 /* the current followers were prompted to fetch */
+	int64_t told_start[REPLICA_MAX]; /* log start in the last response to each follower */
 	struct list late;		 /* all->late: a high watermark update is being delayed */
 	int64_t late_us;		 /* when that delay began */
 	/* Follower: the time of the last fetch (INT64_MIN: fetch now), and of the last log end
 	 * report. */
 	int64_t asked_ms, claimed_ms;
-	bool told_full;	      /* the last fetch reported a full disk */
 	int told_err;	      /* the last logged error of appending fetched records, or 0 */
 	int64_t raised_start; /* the log start, including a raise in flight */
+	bool told_full;	      /* the last fetch reported a full disk */
 	bool is_syncing;
 	bool is_far_behind; /* the leader has committed more: the next answer is due at once */
 	bool is_current;    /* caught up with a high watermark in this run, or is the leader */
 	bool is_settled;    /* is_current, and that leader knew of all committed records */
 	bool was_settled;
 	bool is_cold; /* batches for a follower are being read from disk */
+	/* This broker was in sync with a previous data directory, and the new one has not caught
+	 * up. */
+	bool is_blank;
 	/* Recent log ends and their positions. The high watermark is usually one of them. */
 	struct {
 		int64_t offset;
@@ -71,9 +74,6 @@ struct part_replica {
 	struct list lookings;  /* for part_remote_serve.c: pending remote reads */
 	unsigned mend_turn, mend_tries; /* for part_repair.c: next peer; attempts at one offset */
 	int64_t mend_ms;
-	/* This broker was in sync with a previous data directory, and the new one has not caught
-	 * up. */
-	bool is_blank;
 	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
 	 * the leader epoch at that time. */
 	int64_t acked_end;
