@@ -124,14 +124,26 @@ static bool make_pair(struct pair *p, const char *name, const char *hosts, long 
 	       extend(p->cert, signer->cert, NID_key_usage,
 		      signer == p ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
 	       extend(p->cert, signer->cert, NID_subject_key_identifier, "hash") &&
+	       extend(p->cert, signer->cert, NID_authority_key_identifier, "keyid") &&
 	       (!hosts || extend(p->cert, signer->cert, NID_subject_alt_name, hosts)) &&
 	       X509_sign(p->cert, signer->key, EVP_sha256());
 }
 
 static bool find_authority(const char *dir, struct pair *ret)
 {
+	char path[4096];
+
 	if (read_authority(dir, ret))
 		return true;
+	/* A new CA would invalidate every certificate that the existing one has signed. */
+	snprintf(path, sizeof(path), "%s/ca.pem", dir);
+	if (!access(path, F_OK)) {
+		fprintf(stderr,
+			"topicfs cert: %s exists, but it or ca.key cannot be read; use the "
+			"directory that has both, or an empty one for a new CA\n",
+			path);
+		return false;
+	}
 	pair_free(ret);
 	*ret = (struct pair){ 0 };
 	if (!make_pair(ret, "topicfs", NULL, CERT_DAYS_MAX, NULL))

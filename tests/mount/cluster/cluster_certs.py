@@ -5,7 +5,7 @@
 from openmetrics import read_metrics
 from three import *
 
-CERTS, OTHERS = CASE_DIR + "/certs", CASE_DIR + "/others"
+CERTS, OTHERS, BROKER = CASE_DIR + "/certs", CASE_DIR + "/others", CASE_DIR + "/broker"
 
 
 def make_certs(where, *options):
@@ -29,6 +29,13 @@ def write_and_read(text, numbers=NODES):
 
 make_certs(CERTS)
 make_certs(OTHERS)
+run("openssl", "verify", "-x509_strict", "-CAfile", CERTS + "/ca.pem", CERTS + "/1.pem", cwd=CASE_DIR)
+# A broker's directory has ca.pem without ca.key. Replacing that CA would lock the broker out.
+os.mkdir(BROKER)
+shutil.copy(CERTS + "/ca.pem", BROKER)
+run(TOPICFS, "cert", BROKER, "4@127.0.0.1", status=1, cwd=CASE_DIR)
+assert_eq(["ca.pem"], os.listdir(BROKER))
+run("cmp", CERTS + "/ca.pem", BROKER + "/ca.pem", cwd=CASE_DIR)
 allow_log("dropped the connection: stranger: ")
 allow_log("waiting for a controller")
 with Cluster("--certs", CERTS) as cluster:
