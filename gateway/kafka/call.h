@@ -61,12 +61,14 @@ struct tap {
 	struct buf data; /* batches for the current response, or prefetched for the next */
 	int64_t ahead;	 /* first offset of data if it was prefetched; otherwise -1 */
 	int64_t ahead_ms;
+	uint64_t used; /* taps.uses at its last use */
 	struct pipeline pipeline;
 };
 
 struct taps {
 	struct tap **v; /* owns the array and its elements */
 	unsigned cnt, cap, last;
+	uint64_t uses;
 	struct tap *behind; /* the tap to prefetch, because its reader lags; or NULL */
 	/* With tokens, each request checks the permissions again on this mount. NULL: no tokens. */
 	const struct mount *guard;

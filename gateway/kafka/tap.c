@@ -86,6 +86,7 @@ struct tap *tap_get(struct taps *all, struct word transaction, const char *topic
 		if (t->partition == partition && !strcmp(t->topic, topic) &&
 		    word_is(transaction, t->transaction)) {
 			all->last = at;
+			t->used = ++all->uses;
 			check_permission(all, t);
 			return t;
 		}
@@ -105,11 +106,15 @@ struct tap *tap_get(struct taps *all, struct word transaction, const char *topic
 	if (all->cnt < all->cap) {
 		all->last = all->cnt++;
 	} else {
-		all->last = (all->last + 1) % all->cnt;
+		/* The current request still points to the taps that it has used. */
+		for (unsigned i = 0; i < all->cnt; i++)
+			if (all->v[i]->used < all->v[all->last]->used)
+				all->last = i;
 		if (all->behind == all->v[all->last])
 			all->behind = NULL;
 		tap_free(all->v[all->last]);
 	}
 	all->v[all->last] = t;
+	t->used = ++all->uses;
 	return t;
 }

@@ -8,7 +8,7 @@
 #include "gateway/kafka/call.h"
 
 /* Finds or creates the tap for a partition and a session in transactions/ (empty for none). Returns
- * NULL if out of memory. A tap may be evicted once the connection has KAFKA_TAPS_MAX taps. */
+ * NULL if out of memory. With KAFKA_TAPS_MAX taps, the least recently used one is evicted. */
 struct tap *tap_get(struct taps *all, struct word transaction, const char *topic,
 		    int32_t partition);
 /* Closes the tap's files. */

@@ -122,16 +122,20 @@ static void remove_locked(struct transactions *all, struct transaction *t)
 	t->is_removed = true;
 }
 
-/* Adds a session. It replaces the one with the same ID, or evicts another if the table is full. */
+/* Adds a session. It replaces the one with the same ID, or the least recently used one if the table
+ * is full. */
 static void add(struct transactions *all, struct transaction *t)
 {
 	struct transaction *old;
 
 	pthread_mutex_lock(&all->lock);
 	old = find(all, t->id);
-	for (unsigned i = 0; !old && all->cnt == KAFKA_TRANSACTIONS_MAX && i < all->cnt; i++)
-		if (!old || all->v[i]->used < old->used)
-			old = all->v[i];
+	if (!old && all->cnt == KAFKA_TRANSACTIONS_MAX) {
+		old = all->v[0];
+		for (unsigned i = 1; i < all->cnt; i++)
+			if (all->v[i]->used < old->used)
+				old = all->v[i];
+	}
 	if (old) {
 		old->users++;
 		remove_locked(all, old);
