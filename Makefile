@@ -4,6 +4,7 @@
 # Every path is relative, so the tree may be in a directory with spaces in its name.
 
 MAKEFLAGS += --no-builtin-rules
+.DEFAULT_GOAL := all
 comma := ,
 B := build$(if $(COV),-coverage)$(if $(SAN),-$(subst $(comma),-,$(SAN)))
 CC := gcc
