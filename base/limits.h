@@ -67,7 +67,7 @@ static_assert(ATOMIC_WRITE_MAX == 255 * 4096, "255 pages");
 /* One index entry for each so many bytes of .data and .meta (Kafka's index.interval.bytes). */
 #define INDEX_INTERVAL_BYTES 4096U
 
-/* What a waiting stream gives at once; see FUSE.md: a full answer of max_read makes the kernel ask
+/* What a waiting stream gives at once: a full answer of max_read makes the kernel ask
  * again inside one read(2). */
 #define STREAM_ANSWER_MAX ATOMIC_WRITE_MAX
 /* How far a stream's handle can seek back. */

@@ -2,7 +2,7 @@
  * `topicfs broker`: start, the one thread's loop, and the end.
  *
  * The thread that owns the mount owns everything. It reads /dev/fuse without waiting, spins a
- * little while requests keep coming (FUSE.md: one thread that spins a little beats many that
+ * little while requests keep coming (one thread that spins a little beats many that
  * sleep), and sleeps in poll on the mount, the disk's finished requests, and signals.
  */
 #include "daemon/cluster/cluster.h"
@@ -30,7 +30,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-/* Empty reads of /dev/fuse before the thread sleeps; measured in FUSE.md. */
+/* Empty reads of /dev/fuse before the thread sleeps; see docs/decisions/one-thread.md. */
 #define SPIN_MAX 200
 /* Sleeps one after the other from which on it does so at once; and how often it still spins. */
 #define SPIN_VAIN 8U
