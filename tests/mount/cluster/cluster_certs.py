@@ -29,7 +29,8 @@ def write_and_read(text, numbers=NODES):
 
 make_certs(CERTS)
 make_certs(OTHERS)
-run("openssl", "verify", "-x509_strict", "-CAfile", CERTS + "/ca.pem", CERTS + "/1.pem", cwd=CASE_DIR)
+run("openssl", "verify", "-x509_strict", "-CAfile", CERTS + "/ca.pem", CERTS + "/1.pem",
+    cwd=CASE_DIR)
 # A broker's directory has ca.pem without ca.key. Replacing that CA would lock the broker out.
 os.mkdir(BROKER)
 shutil.copy(CERTS + "/ca.pem", BROKER)

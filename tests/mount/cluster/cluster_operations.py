@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Causes each cluster failure in docs/troubleshooting.md, checks the symptom that the page describes,
-# and recovers with the page's commands.
+# Causes each cluster failure in docs/troubleshooting.md, checks the symptom that the page
+# describes, and recovers with the page's commands.
 import fcntl
 
 from three import *
