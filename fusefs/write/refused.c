@@ -28,6 +28,7 @@
  * Transient errors, such as a full disk or too few replicas, leave no state here. The client simply
  * retries the same bytes.
  */
+#include "base/line_error.h"
 #include "fusefs/write/produce.h"
 
 #include "base/hash.h"
@@ -178,11 +179,11 @@ void refused_tell(const struct handle *h, uint64_t line_idx, uint64_t more_cnt, 
 	char before[100] = "", others[60] = "";
 
 	if (stored)
-		snprintf(before, sizeof(before), " (records stored before: %llu, up to line %llu)",
-			 stored, (unsigned long long)pr->line_cnt);
+		snprintf(before, sizeof(before), LINE_ERROR_STORED, stored,
+			 (unsigned long long)pr->line_cnt);
 	if (more)
-		snprintf(others, sizeof(others), " and %llu more of this write", more);
-	snprintf(why->text, sizeof(why->text), "line %llu written here%s%s: %.*s",
+		snprintf(others, sizeof(others), LINE_ERROR_MORE, more);
+	snprintf(why->text, sizeof(why->text), LINE_ERROR_AT "%s%s: %.*s",
 		 (unsigned long long)(pr->line_cnt + line_idx + 1), others, before,
 		 (int)sizeof(why->text) - 190, cause.text);
 }

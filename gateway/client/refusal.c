@@ -1,5 +1,6 @@
 #include "gateway/client/refusal.h"
 
+#include "base/line_error.h"
 #include "base/log.h"
 #include "record/json_text.h"
 
@@ -140,16 +141,16 @@ void refusal_set_partial(struct refusal *r)
 
 unsigned refusal_take_line(struct refusal *r)
 {
-	unsigned long long line, before = 0;
+	unsigned long long line, cnt, before = 0;
 	int taken = 0, others = 0, stored = 0;
 	const char *rest = r->detail;
 
-	if (sscanf(rest, "line %llu written here%n", &line, &taken) != 1 || !taken)
+	if (sscanf(rest, LINE_ERROR_AT "%n", &line, &taken) != 1 || !taken)
 		return 0;
 	rest += taken;
-	sscanf(rest, " and %*u more of this write%n", &others);
+	sscanf(rest, LINE_ERROR_MORE "%n", &cnt, &others);
 	rest += others;
-	sscanf(rest, " (records stored before: %*u, up to line %llu)%n", &before, &stored);
+	sscanf(rest, LINE_ERROR_STORED "%n", &cnt, &before, &stored);
 	rest += stored;
 	if (strncmp(rest, ": ", 2) || line <= before)
 		return 0;
