@@ -1,4 +1,4 @@
-/* The controller of the model: docs/cluster.md has its rules. */
+/* The controller of the model: docs/replication.md has its rules. */
 #include "tests/sim/model_replica.h"
 
 #define SESSION_MS 60 /* of silence, and a broker counts as dead */

@@ -2,8 +2,8 @@
  * Copies of one partition in virtual time. Fetches, answers and proposals are lost, late, doubled
  * and out of order; brokers are killed, lose their power with what they had not synced, stand
  * still, have a full disk, or are cut off and go on leading; leaders and replicas change without
- * need. A controller here keeps the metadata by the rules of docs/cluster.md; each broker learns of
- * them late.
+ * need. A controller here keeps the metadata by the rules of docs/replication.md; each broker
+ * learns of them late.
  *
  * All along: what stands below a watermark is the same everywhere and stays so; a new leader has
  * all of it; what was answered to a writer is shown by every member in sync, or it is not sure of

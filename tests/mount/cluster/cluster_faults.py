@@ -148,7 +148,7 @@ def make_disk() -> None:
 def whole_since(programs: Run) -> float | None:
     """All are in sync, as each mount says. A broker that could not write its vote has ended."""
     third = programs.cluster[3]
-    if third.process.poll() == 1 and "the process must stop: ENOSPC" in third.said():
+    if third.process.poll() == 1 and "the broker must exit: ENOSPC" in third.said():
         third.kill()
         start(programs, third)
     try:

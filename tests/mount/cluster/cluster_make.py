@@ -26,15 +26,15 @@ with open("log.cluster", "wb") as log:
                                env={**os.environ, "PORT": str(ports_in_a_row(3))})
 again = None
 try:
-    wait_until(lambda: "Ctrl-C ends them" in said(), READY_S, "three brokers are ready")
+    wait_until(lambda: "Ctrl-C stops the brokers" in said(), READY_S, "three brokers are ready")
     os.mkdir("made/1/topics/t")
     refused = subprocess.run([f"{ROOT}/tools/cluster", TOPICFS, "made/1", "other"],
                              stderr=subprocess.PIPE, timeout=READY_S, check=False)
     assert_eq(1, refused.returncode, "status where a broker serves the directory")
-    assert b"end that first" in refused.stderr, refused.stderr
+    assert b"stop it first" in refused.stderr, refused.stderr
     kill(1)
     wait_until(lambda: "--cluster" in said(), READY_S, "the command is told")
-    command = said().split("To start it again, here:")[1].split("\n\n")[1].strip()
+    command = said().split("in the same directory:")[1].split("\n\n")[1].strip()
     command = command.replace(TOPICFS, shlex.quote(TOPICFS))
     with open("log.again", "wb") as log:
         again = subprocess.Popen(["sh", "-c", f"exec {command}"], stderr=log)

@@ -43,5 +43,5 @@ wait_until cmp -s "$CASE_DIR/f" "$T/t/0"
 # Another file that has taken the name is told, and not waited for.
 echo anew >"$CASE_DIR/f"
 end_job "$JOB"
-assert_match 'f is shorter than what has come from it' "$(cat shipper)"
+assert_match 'f is shorter than the data already shipped' "$(cat shipper)"
 stop_broker

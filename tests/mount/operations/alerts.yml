@@ -25,9 +25,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: over}
             exp_annotations:
-              summary: One append in twenty takes longer than 50 ms on over
+              summary: Append latency (p95) is above 50 ms on over
               description: >-
-                The 95th percentile is 53.25ms. Look at the time of fsync and at the disk.
+                The 95th percentile is 53.25ms. Check fsync latency and the disk.
 
   # A group's partitions are added up.
   - interval: 1m
@@ -49,8 +49,8 @@ tests:
             exp_annotations:
               summary: Group over is more than 100,000 records behind
               description: >-
-                It is still to be given 100k records. groups/over/lag tells them by partition, with
-                who reads it.
+                The lag is 100k records. groups/over/lag shows the lag and the consumer of each
+                partition.
 
   - interval: 1m
     input_series:
@@ -68,10 +68,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: over}
             exp_annotations:
-              summary: The disk of the broker on over is more than 80 % full
+              summary: The disk on over is more than 80% full
               description: >-
-                81% are used. Writes are refused when no more than the reserve is free. A smaller
-                retention.ms or retention.bytes in a topic's config makes room.
+                81% is used. Writes fail when free space drops below the reserve. Lower retention.ms
+                or retention.bytes in a topic's config to free space.
 
   - interval: 1m
     input_series:
@@ -85,8 +85,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: over}
             exp_annotations:
-              summary: More than 500 requests wait on over
-              description: 501 requests to the mount wait for a record or for the disk.
+              summary: More than 500 requests are blocked on over
+              description: >-
+                501 requests are waiting for a record or for the disk.
 
   # The controller tells what all know; "other" is none.
   - interval: 1m
@@ -109,15 +110,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: over, state: down}
             exp_annotations:
-              summary: "Brokers of the cluster that are down: 1"
-              description: cluster/brokers on any mount names them.
+              summary: "Brokers down: 1"
+              description: >-
+                cluster/brokers on any mount lists them.
       - alertname: TopicfsOfflinePartitions
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, instance: over}
             exp_annotations:
-              summary: "Partitions without a leader: 2"
-              description: Their writers wait until a broker that has all their records is back.
+              summary: "Offline partitions: 2"
+              description: >-
+                These partitions have no leader. Start a broker with an in-sync replica, or force an
+                election (see docs/troubleshooting.md).
 
   - interval: 1m
     input_series:
@@ -151,24 +155,26 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: over}
             exp_annotations:
-              summary: The broker on over knows no controller
+              summary: The broker on over has no controller
               description: >-
-                It does not reach a majority of the brokers. Nothing can be created or changed, and
-                partitions whose leader is gone take no writes.
+                The broker cannot reach a majority of the voters. Metadata changes fail, and
+                partitions that lost their leader accept no writes.
       - alertname: TopicfsUnderMinIsr
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: critical, instance: over}
             exp_annotations:
-              summary: "Partitions led by over that refuse writes: 1"
-              description: Fewer replicas than min.insync.replicas are in sync.
+              summary: "Partitions led by over that reject writes: 1"
+              description: >-
+                Fewer than min.insync.replicas replicas are in sync.
       - alertname: TopicfsUnderReplicated
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: warning, instance: over}
             exp_annotations:
-              summary: "Partitions led by over that lack a replica in sync: 1"
-              description: A broker is down, or does not keep pace.
+              summary: "Under-replicated partitions led by over: 1"
+              description: >-
+                A broker is down or cannot keep up.
 
   # Every fourth minute a set shrinks ("over"), or each did once.
   - interval: 1m
@@ -186,5 +192,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: over}
             exp_annotations:
-              summary: In-sync sets led by over keep shrinking
-              description: Replicas fall behind again and again. Look at the disks and at the network.
+              summary: The ISR of partitions led by over keeps shrinking
+              description: >-
+                Replicas repeatedly fall behind. Check the disks and the network.

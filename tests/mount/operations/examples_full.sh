@@ -25,7 +25,7 @@ assert_fails "$SOURCE/examples/ship-log.sh" sys.log "$T/log"
 assert_fails "$SOURCE/examples/copy.sh" "$T/t" "$T/log"
 assert_fails "$SOURCE/examples/redrive.sh" "$MNT" letters
 printf 'a line\n' | "$SOURCE/examples/append.sh" "$T/log/0" 2>append.err
-assert_match 'not taken.*: a line$' "$(cat append.err)"
+assert_match 'rejected .*: a line$' "$(cat append.err)"
 assert_eq 0 "$(wc -l <"$T/log/0")"
 
 job "$SOURCE/examples/group.sh" "$MNT" g t sh -c 'echo "$1" >>"$0"' "$CASE_DIR/did"

@@ -47,14 +47,14 @@ mkdir "$MNT/groups/plain"
 make_topic bills
 for kind in sh py; do
 	assert_fails timeout 20 "$SOURCE/examples/exactly-once.$kind" "$MNT" plain jobs bills w
-	assert_match 'file errors says why' "$(cat "$CASE_DIR/stderr")"
+	assert_match 'see the errors file' "$(cat "$CASE_DIR/stderr")"
 	assert_errors_line ' EINVAL .*offsets/plain: .*commit=manual in its config'
 done
 
 # copy.sh says that a copy is not whole.
 make_topic small 1 max.message.bytes=100
 assert_fails "$SOURCE/examples/copy.sh" "$T/log" "$T/small"
-assert_match 'not a whole copy' "$(cat "$CASE_DIR/stderr")"
+assert_match 'an incomplete copy' "$(cat "$CASE_DIR/stderr")"
 
 # Where the offset cannot be written, the old one stays.
 make_topic t

@@ -19,7 +19,7 @@ with open("log.run", "wb") as log:
     made = subprocess.Popen([f"{ROOT}/tools/run", TOPICFS, "made", "kept"], stderr=log)
 try:
     ready = wait_until(lambda: re.search(r"http://127\.0\.0\.1:(\d+)/\n", said()), READY_S, "URL")
-    wait_until(lambda: "Ctrl-C ends it" in said(), READY_S, "the broker is ready")
+    wait_until(lambda: "Ctrl-C stops it" in said(), READY_S, "the broker is ready")
     client = Client(int(ready[1]))
     os.makedirs("made/topics/hello")
     assert_eq(201, client.post("topics/hello/messages", {"value": "hello, world"}).status)

@@ -3,8 +3,8 @@
 # they were too old or too many. What it tells is what is gone.
 from t import *
 
-LINE = re.compile(r" INFO (\w+): retention deleted (\d+) records, (\d+) bytes: .*(older|more) than "
-                  r"retention\.(ms|bytes)$", re.M)
+LINE = re.compile(r" INFO (\w+): retention deleted (\d+) records, (\d+) bytes: "
+                  r".*(older than|exceeded) retention\.(ms|bytes)$", re.M)
 
 
 def told(name):

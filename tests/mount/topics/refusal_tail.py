@@ -26,10 +26,10 @@ with Broker() as broker:
     for name in REST:
         for flags in (0, os.O_SYNC):
             fd = refused(name, flags)
-            dropped = len(errors_lines(" EROFS .* dropped"))
+            dropped = len(errors_lines(" EROFS .* discarded"))
             assert_errno("EROFS", os.close, fd)
             assert_eq(b"one\n", read("t/0"), name)
-            assert_eq(dropped + 1, len(errors_lines(" EROFS .* dropped")), name)
+            assert_eq(dropped + 1, len(errors_lines(" EROFS .* discarded")), name)
     # Repeated, it is one record; what is written then ends as ever.
     with opened(topic("t/0"), os.O_WRONLY) as fd:
         os.write(fd, b"ha")

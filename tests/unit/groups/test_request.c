@@ -104,7 +104,7 @@ static void test_commit_refusals_name_the_line(void **state)
 	commit_refused("o 1 2\n\n \nx\n", "line 4: PARTITION is missing; " COMMIT_TAKES);
 	commit_refused("o 1", "line 1: OFFSET is missing; " COMMIT_TAKES);
 	commit_refused("member=m generation=1", "line 1: TOPIC is missing; " COMMIT_TAKES);
-	commit_refused("a/b 1 2", "line 1: \"a/b\" is no TOPIC; " COMMIT_TAKES);
+	commit_refused("a/b 1 2", "line 1: \"a/b\" is not a valid TOPIC; " COMMIT_TAKES);
 	commit_refused("o -1 2", "line 1: \"-1\" is not a valid PARTITION; " COMMIT_TAKES);
 	commit_refused("o 01 2", "line 1: \"01\" is not a valid PARTITION; " COMMIT_TAKES);
 	commit_refused("o 1 +2", "line 1: \"+2\" is not a valid OFFSET; " COMMIT_TAKES);

@@ -139,7 +139,7 @@ static void test_what_cannot_be_assigned(void **state)
 	is_refused(assign(md, "t", 1, 2, 5), -EINVAL, "broker 5 is down");
 	is_refused(assign(md, "t", 1, 2, 6), -EINVAL, "broker 6 has not joined yet");
 	assert_int_equal(tell(md, METADATA_DRAIN, 4), 0);
-	is_refused(assign(md, "t", 1, 2, 4), -EINVAL, "broker 4 is drained");
+	is_refused(assign(md, "t", 1, 2, 4), -EINVAL, "broker 4 is draining or drained");
 	/* In another order it may be down: it is a replica already. */
 	goes_down(md, 2);
 	assert_int_equal(assign(md, "t", 3, 2, 1), 0);

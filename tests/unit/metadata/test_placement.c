@@ -1,6 +1,6 @@
 /*
  * Who keeps and leads what in a large cluster: a hundred brokers in ten racks, with ten thousand
- * partitions. What it prints is in docs/capacity.md.
+ * partitions.
  */
 #include "tests/lib/metadata_fixture.h"
 
