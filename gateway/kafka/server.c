@@ -202,7 +202,7 @@ static void *conn_run(void *arg)
 	if (link_open(&l, c->fd, s->tls, &why))
 		serve(c, &l);
 	else
-		fprintf(stderr, "topicfs kafka: TLS handshake with %s failed: %s\n", c->peer, why);
+		fprintf(stderr, "topicfs kafka: TLS handshake error from %s: %s\n", c->peer, why);
 	link_close(&l);
 	pthread_mutex_lock(&s->lock);
 	list_remove(&c->link);
