@@ -62,7 +62,7 @@ with Broker() as broker, Web() as web:
                                                               {"0": 3, "1": 2}),
                          ("partition=1&from=-1", {"1": 2}), ("from=-4&max_messages=1", {"1": 2})):
         assert_eq(wanted, web.get(f"{MESSAGES}?{args}").json["next_offsets"], args)
-    for args, why in (("offset=1", "partition"), ("partition=x", "number"),
+    for args, why in (("offset=1", "partition"), ("partition=x", "must be an integer"),
                       ("from=a/b", "position"), ("from=1..2", "position"),
                       ("from=soon", "position"), ("from=2026-02-30T00:00:00Z", "position"),
                       ("from=5", "position"), ("partition=0&from=-", "position"),

@@ -80,7 +80,7 @@ with Broker(), Web() as web:
 
     # One bad message refuses all of them, and the sentence tells which.
     end = read("orders/status")
-    for body, why in (('{"messages":[{"value":1},{"valeu":2}]}', 'message 2: unknown member "valeu"'
+    for body, why in (('{"messages":[{"value":1},{"valeu":2}]}', 'message 2: unknown field "valeu"'
                        '; did you mean "value"'),
                       ('{"messages":[{"value":1},{"value":2,"partition":3}]}', "no partition 3"),
                       ('{"messages":[]}', "no message"), ('{"value":tru}', "expected null, true"),

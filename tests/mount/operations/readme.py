@@ -20,4 +20,5 @@ with Broker():
         if "tail -f" in command or "@latest" in command:
             continue
         run(command + " ", cwd=MNT)
-    assert_eq(["__consumer_offsets"], os.listdir(topic("")), "the tour ends with rmdir")
+    assert_eq(["__consumer_offsets", "chairs"], sorted(os.listdir(topic(""))),
+              "the examples create chairs, and create and delete orders")

@@ -16,5 +16,5 @@ for name in default_request_timeout max_request_timeout; do
 		exec timeout 20 "$TOPICFS" broker --mount "$1" --data "$2"
 		' - "$MNT" "$DATA" </dev/null 2>&1) || status=$?
 	assert_eq 1 "$status" "$name"
-	assert_match "fs.fuse.$name is set: .* set it to 0" "$said"
+	assert_match "fs.fuse.$name is set, .* set it to 0" "$said"
 done

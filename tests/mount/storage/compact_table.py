@@ -33,7 +33,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
                        ("t/producers/p", b"a line\n"), ("t/producers/p@1", b"half a line"),
                        ("t/all.json", b'{"key":"k","value":"x"}\n{"value":"y"}\n')):
         assert_errno("EINVAL", append, name, what)
-    assert_errors_line(r" EINVAL uid=\d+ pid=\d+ tid=\d+ topics/t/1: .*compacted.*without a key")
+    assert_errors_line(r" EINVAL uid=\d+ pid=\d+ tid=\d+ topics/t/1: .*compacted.*needs a key")
     with opened(topic("t/0"), os.O_WRONLY) as fd:
         for _ in range(20):
             assert_errno("EINVAL", os.write, fd, b"again\n")

@@ -36,6 +36,6 @@ rm "$DATA/$s.index" "$DATA/$s.timeindex"
 told ': no fault$' 0
 echo hello >"$DATA/hello"
 echo hello >"$DATA/orders-0/hello"
-told '^note: hello: .*foreign' 0
+told '^note: hello: is not a topicfs file' 0
 mv "$DATA/orders-0" "$DATA/orders-0.x.gone"
 told '^note: orders-0.x.gone: ' 1
