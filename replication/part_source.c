@@ -183,6 +183,14 @@ bool part_is_offline(const struct be_partition *p)
 	       (all->has_no_quorum && p->is_elsewhere && !part_source_can_ask(p));
 }
 
+/* A new leader learns the high watermark by replicating. With too few replicas it cannot, so its
+ * view may end before records that an earlier leader committed. */
+static bool is_unconfirmed_leader(const struct part_replica *pr)
+{
+	return replica_leads(&pr->r) && !part_is_led(pr->part) &&
+	       replica_sound_cnt(&pr->r) < pr->r.set.min_insync;
+}
+
 enum part_state part_state(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;
@@ -195,7 +203,8 @@ enum part_state part_state(const struct be_partition *p)
 	if (all->is_rejoining)
 		return PART_STALE;
 	if (p->far ? !part_source_can_ask(p) || part_far_is_slow(p)
-		   : !p->log || is_behind(pr) || part_sure_is_stalled(pr))
+		   : !p->log || is_behind(pr) || part_sure_is_stalled(pr) ||
+			     is_unconfirmed_leader(pr))
 		return PART_STALE;
 	return all->has_no_quorum ? PART_NO_QUORUM : PART_ONLINE;
 }
