@@ -608,7 +608,7 @@ static void refuse_create(fuse_req_t req, const struct where *w, const char *nam
 		group_refuse_create(req, w, name);
 	else if (w->kind == NODE_TOPIC)
 		fs_refuse(req, -EPERM, w, name,
-			  "no partition or view of this name; the topic has partitions 0 to %u, "
+			  "cannot create files in a topic; it has partitions 0 to %u, "
 			  "and num.partitions in config adds more",
 			  w->topic->part_cnt - 1);
 	else if (w->kind == NODE_PRODUCERS)

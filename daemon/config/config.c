@@ -28,7 +28,7 @@ static const struct setting settings[] = {
 	{ "default.replication.factor", SETTING_NUM, 1, 1, 1, NULL, FIELD(replication_factor),
 	  "replicas on a single broker; a cluster uses 3 unless the topic overrides it" },
 	{ "min.insync.replicas", SETTING_NUM, 1, INT32_MAX, 1, NULL, FIELD(min_insync_replicas),
-	  "appends fail while fewer replicas than this are in sync" },
+	  "in-sync replicas that an append requires; a cluster ignores this and requires a majority" },
 	{ "log.retention.ms", SETTING_NUM, -1, INT64_MAX, -1, NULL, FIELD(retention_ms),
 	  "delete segments older than this (-1: never); if unset,"
 	  " log.retention.minutes applies", .is_nonzero = true },
@@ -86,7 +86,7 @@ static const struct setting settings[] = {
 	  FIELD(scrub_ms),
 	  "check each closed segment for corruption once per interval (0: never)" },
 	{ "request.timeout.ms", SETTING_NUM, 1, INT32_MAX, 30000, NULL,
-	  FIELD(request_timeout_ms), "how long a write waits for acknowledgment" },
+	  FIELD(request_timeout_ms), "how long a call waits for other brokers or a restart" },
 	{ "replica.lag.time.max.ms", SETTING_NUM, 1, INT32_MAX, 10000, NULL,
 	  FIELD(replica_lag_ms), "remove a replica from the ISR after it lags for this long" },
 	{ "broker.session.timeout.ms", SETTING_NUM, 100, INT32_MAX, 3000, NULL,

@@ -155,7 +155,7 @@ static const char mount_help[] =
 	"  --help\n"
 	"\n"
 	"Example:\n"
-	"  topicfs mount --mount mnt --bootstrap 127.0.0.1:7001,127.0.0.1:7002\n"
+	"  topicfs mount --mount mnt --bootstrap 127.0.0.1:9311,127.0.0.1:9312\n"
 	"\n"
 	"Nothing is stored on this host. The process runs in the foreground and logs to stderr.\n"
 	"It logs 'ready' when the mount is usable, and exits on SIGTERM or SIGINT.\n";
@@ -533,7 +533,7 @@ static const struct subcommand subcommands[] = {
 	  "Mount a cluster's topics without storing data on this host", mount_help, parse_mount,
 	  NULL },
 	{ "cert", "[--days N] DIR ID@HOST...",
-	  "Create certificates for brokers and client-only mounts",
+	  "Create certificates for brokers, gateways and client-only mounts",
 	  "Creates ca.pem and ca.key in DIR if they are missing, then ID.pem and ID.key for each\n"
 	  "ID. Use the node ID for a broker, and a name that starts with a letter for a\n"
 	  "client-only mount. Each host needs ca.pem and its own two files. Keep ca.key secret:\n"
@@ -550,6 +550,7 @@ static const struct subcommand subcommands[] = {
 	  "changed, 2 the directory is in use, missing, or not part of a cluster.\n"
 	  "\n"
 	  "Example:\n"
+	  "  topicfs rescue data          # report only\n"
 	  "  topicfs rescue data --yes\n"
 	  "\n"
 	  "  --yes          apply the change instead of only reporting\n" HELP_ONLY,

@@ -594,8 +594,8 @@ void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct 
 		return;
 	}
 	snprintf(text, sizeof(text),
-		 "the log ended at %lld, before the requested offset: the topic was recreated or "
-		 "the log lost its tail; the next read resumes from that end",
+		 "the log ended at %lld, before the requested offset: the offset is wrong, the "
+		 "topic was recreated, or records were lost; the next read resumes from that end",
 		 (long long)h->met_end);
 	h->is_beyond = false;
 	consume_fail(fs, req, h, p, -ESTALE, text);

@@ -37,7 +37,6 @@ const char text_readme[] =
 	"  echo retention.ms=86400000 > topics/orders/config            change a setting\n"
 	"  echo 'delete-records orders 0 latest' > cluster/control      delete the records and "
 	"keep the topic\n"
-	"  rmdir topics/orders                 delete the topic (rm -r fails and deletes nothing)\n"
 	"\n"
 	"Files in a topic\n"
 	"  0 1 2 ...       The partitions.\n"
@@ -86,8 +85,7 @@ const char text_readme[] =
 	"offsets/orders/0\n"
 	"  echo 'orders 0 earliest' > groups/billing/seek      reset an offset (stop the consumers "
 	"first)\n"
-	"  echo 'orders 0 1' > groups/billing/commit           commit manually; reject "
-	"dead-letters a record\n"
+	"  echo 'orders 0 1' > groups/billing/commit           commit an offset manually\n"
 	"\n"
 	"Transactions\n"
 	"  A transaction commits records and consumer offsets together. Create the directory "
@@ -102,11 +100,12 @@ const char text_readme[] =
 	"  With schema=order in its config, a topic rejects records that are not valid against the "
 	"latest version.\n"
 	"\n"
-	"Errors and monitoring\n"
-	"  tail errors            why your recent calls failed; for a write, the line and the "
-	"records stored before it\n"
+	"Errors, monitoring and cleanup\n"
+	"  tail errors            why your recent calls failed, and how much of a failed "
+	"write was stored\n"
 	"  cat metrics            metrics in OpenMetrics format\n"
-	"  cat cluster/brokers    the brokers that serve this mount\n";
+	"  cat cluster/brokers    the brokers, and whether each is up\n"
+	"  rmdir topics/orders    delete the topic (rm -r fails and deletes nothing)\n";
 
 static int fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
 		uint64_t *ret_seq, struct be_why *why)

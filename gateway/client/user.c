@@ -86,7 +86,7 @@ static const char *take_line(struct users *all, char *line)
 			return "duplicate token";
 	u = get_user(all, name);
 	if (!u)
-		return "no such user on this system";
+		return "no such user on this system; expected TOKEN USER";
 	if (u->uid != geteuid() && geteuid())
 		return "only root can act as another user";
 	all->tokens[all->token_cnt].text = strdup(token);

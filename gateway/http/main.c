@@ -38,7 +38,7 @@ static const char help[] =
 	"See docs/http-api.md for the API.\n"
 	"\n"
 	"Example:\n"
-	"  topicfs http --mount /mnt/topicfs &\n"
+	"  topicfs http --mount mnt &\n"
 	"  curl http://127.0.0.1:8080/api/v1/topics\n";
 
 static const char *take_idle_timeout(const char *value, void *ret)

@@ -42,7 +42,7 @@ static const char help[] =
 	"permissions of the user who runs it. It prints its address to stderr at startup.\n"
 	"\n"
 	"Example:\n"
-	"  topicfs kafka --mount /mnt/topicfs &\n"
+	"  topicfs kafka --mount mnt &\n"
 	"  kcat -b 127.0.0.1:9092 -L\n";
 
 /* The advertised address. The host may be a name, which clients resolve. */

@@ -15,7 +15,6 @@ with Broker():
     commands = re.findall(r"^  ((?:mkdir|echo|cat|tail|rmdir|ls|grep) .*?)(?:  +\S.*)?$", text,
                           re.M)
     assert len(commands) >= 6, commands
-    commands.sort(key=lambda c: c.startswith("rmdir"))
     for command in commands:
         if "tail -f" in command or "@latest" in command:
             continue

@@ -238,14 +238,14 @@ static void test_a_seek_line(void **state)
 	expect_seek("\xef\xbb\xbf\r\norders 3 2026-02-02 10:30\r\n", "orders", 3,
 		    "2026-02-02 10:30");
 	seek_refused("orders 2026-02-02 10:30:00 +0100 x",
-		     "line 1: extra argument \"x\"; expected TOPIC[ PARTITION] POSITION");
-	seek_refused("orders", "line 1: POSITION is missing; expected TOPIC[ PARTITION] POSITION");
+		     "line 1: extra argument \"x\"; expected TOPIC [PARTITION] POSITION");
+	seek_refused("orders", "line 1: POSITION is missing; expected TOPIC [PARTITION] POSITION");
 	seek_refused("\norders 1 2 3",
-		     "line 2: extra argument \"3\"; expected TOPIC[ PARTITION] POSITION");
+		     "line 2: extra argument \"3\"; expected TOPIC [PARTITION] POSITION");
 	seek_refused("orders earliest 2", "line 1: \"earliest\" is not a valid PARTITION; expected "
-					  "TOPIC[ PARTITION] POSITION");
+					  "TOPIC [PARTITION] POSITION");
 	seek_refused("@ 1",
-		     "line 1: \"@\" is not a valid TOPIC; expected TOPIC[ PARTITION] POSITION");
+		     "line 1: \"@\" is not a valid TOPIC; expected TOPIC [PARTITION] POSITION");
 }
 
 /* ---- reject ---- */
