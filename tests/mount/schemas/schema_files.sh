@@ -24,8 +24,8 @@ assert_fails cp wider.json "$S/order/1"
 assert_errors_line 'EEXIST .* schemas/order/1: version 1 already exists .*the next version is 2'
 
 assert_fails cp narrower.json "$S/order/2"
-assert_errors_line \
-	'EPERM .* schemas/order/2: .*not backward compatible with version 1: .*"required" is more restrictive'
+reason='not backward compatible with version 1: .*"required" is more restrictive'
+assert_errors_line "EPERM .* schemas/order/2: .*$reason"
 assert_fails cp "$LIB/lib.sh" "$S/order/2"
 assert_errors_line 'EBADMSG .* schemas/order/2: invalid JSON: '
 echo '{"type":"strng"}' >bad.json
