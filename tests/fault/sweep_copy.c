@@ -1,12 +1,13 @@
 /*
- * Copies of logs on a simulated disk: what they hold is cut and appended anew under another leader
- * epoch, or they begin anew further on, between appends, fsyncs, rolls and a journal. The scenario
- * is stopped after its n-th disk call, for every n, by a kill or by a power loss; or that call
- * fails. Then recovery, and what is there is compared with what was appended last at each offset.
+ * Fault-injection test of replica logs on a simulated disk. The scenario truncates logs and appends
+ * under a new leader epoch, or restarts them at a higher offset, between appends, fsyncs, segment
+ * rolls and journal writes. For every n, it is stopped after its n-th disk call by a kill or a
+ * power loss, or that call fails. After recovery, each offset must hold the record that was last
+ * appended there.
  *
- *   a cut that returned      nothing of what was cut is there, and all before it is
- *   one that was under way   the log ends where it ended, at the cut, or between them
- *   everything else          as in sweep_store.c
+ * - After a completed truncation, all truncated records are gone and all earlier ones remain.
+ * - After an interrupted truncation, the log ends between the truncation point and its old end.
+ * - All other rules are those of sweep_store.c.
  */
 #include "base/log.h"
 #include "store/copy.h"
@@ -24,7 +25,7 @@
 #define PARTS 2
 #define RECORDS_MAX 2048
 #define STEPS 70
-/* Lines of one millisecond: so many may be in one batch. */
+/* The most lines that share a millisecond, and so a batch. */
 #define BATCH_MAX 4
 
 struct rec {
@@ -33,15 +34,15 @@ struct rec {
 };
 
 struct model {
-	struct rec recs[RECORDS_MAX]; /* by offset; what was appended last */
-	int64_t start, end;	      /* appends that returned */
-	int64_t tried;	 /* with the one that may have been under way, or is being cut */
-	int64_t acked;	 /* an fsync of these was answered */
-	int64_t cut;	 /* being cut to this offset; -1: no */
-	int64_t restart; /* being restarted there; -1: no */
+	struct rec recs[RECORDS_MAX]; /* the record last appended at each offset */
+	int64_t start, end;	      /* range of the completed appends */
+	int64_t tried;		      /* also covers an append or truncation in flight */
+	int64_t acked;		      /* an fsync up to here was acknowledged */
+	int64_t cut;		      /* target of a truncation in flight, or -1 */
+	int64_t restart;	      /* target of a log restart in flight, or -1 */
 	uint64_t restart_pos;
 	uint64_t start_pos, end_pos;
-	int32_t epoch, life; /* rise with each cut and stop; with each stop */
+	int32_t epoch, life; /* both rise at each stop; epoch also at a truncation */
 };
 
 struct run {
@@ -50,12 +51,12 @@ struct run {
 	struct store *store;
 	struct plog *plogs[PARTS];
 	struct model model[PARTS];
-	int64_t waiting[PARTS]; /* appended when the fsync was asked for; -1: none */
+	int64_t waiting[PARTS]; /* log end at the pending fsync, or -1 */
 	uint64_t rnd, seed, label;
 	int64_t now_ms, mono_ms;
 	unsigned cuts, restarts;
-	bool failed;   /* a call failed: the process would stop */
-	bool in_place; /* there is no journal */
+	bool failed;   /* a call failed, so the process would exit */
+	bool in_place; /* run without a journal */
 };
 
 static const uint8_t TOPIC_ID[16] = { 7, 1, 2, 3 };
@@ -66,8 +67,10 @@ static uint64_t rnd(struct run *r)
 	return r->rnd >> 33;
 }
 
-/* At some offsets the same bytes are written before and after a cut: who mixes them up is found out
- * by the epoch. */
+/*
+ * Builds a record's value. Some offsets get the same bytes before and after a truncation, so that
+ * only the epoch tells the two records apart.
+ */
 static uint32_t value_make(const struct rec *rec, int64_t offset, char *buf)
 {
 	int32_t told = offset % 3 ? rec->epoch : rec->life;
@@ -188,7 +191,7 @@ static void step_fsync(struct run *r, unsigned i)
 	r->waiting[i] = -1;
 }
 
-/* Where a broker would stop, or try again later. */
+/* Returns false for an error on which a broker would exit or retry later. */
 static bool went_well(struct run *r, int err)
 {
 	run_events(r);
@@ -208,7 +211,7 @@ static void step_cut(struct run *r, unsigned i)
 
 	if (span < 3)
 		return;
-	/* Mostly near to the end. */
+	/* Truncate near the end most of the time. */
 	reach = rnd(r) % 4 ? MIN(span, 12) : span + 1;
 	m->cut = m->end - (int64_t)(rnd(r) % (uint64_t)reach);
 	if (!went_well(r, store_cut(r->store, r->plogs[i], m->cut, &end))) {
@@ -285,7 +288,7 @@ static void run_init(struct run *r, uint64_t seed)
 		r->model[i].cut = r->model[i].restart = -1;
 }
 
-/* Two lives with a clean stop in between. True: it came to its end. */
+/* Two runs with a clean shutdown in between. Returns true if the scenario completed. */
 static bool scenario(struct run *r)
 {
 	struct store_open_report rep;
@@ -348,7 +351,7 @@ static void check_records(struct run *r, unsigned i)
 	assert_int_equal(pos, p->end_pos);
 }
 
-/* A log that was being emptied is there up to some place, or is at the new one. */
+/* Whether the log is in a valid state for an interrupted restart: a prefix, or the new start. */
 static bool is_restarting(const struct model *m, const struct plog *p)
 {
 	return m->restart >= 0 && ((p->start_offset == m->restart && p->next_offset == m->restart &&
@@ -395,7 +398,7 @@ static void dead_unmap(struct disk *d, void *mem, size_t len)
 {
 }
 
-/* Frees what the stopped process had in memory; its descriptors are gone already. */
+/* Frees the memory of the stopped process. Its file descriptors are already gone. */
 static void run_bury(struct run *r)
 {
 	static const struct disk_ops DEAD = { .close = dead_close, .unmap = dead_unmap };
@@ -417,8 +420,11 @@ static void stop(struct run *r, bool power_loss, uint64_t seed)
 	run_bury(r);
 }
 
-/* What comes after a stop: recovery (itself stopped once, after `again` calls, where that is not
- * 0), the comparison, some more steps, another stop, a clean one, each with its comparison. */
+/*
+ * Stops the process, recovers and checks the logs. If `again` is not 0, the first recovery is
+ * itself stopped after that many calls. More steps, another crash and a clean shutdown follow, each
+ * with a check.
+ */
 static void recover_and_check(struct run *r, bool power_loss, uint64_t seed, uint64_t again)
 {
 	struct store_open_report rep;
@@ -461,7 +467,7 @@ static uint64_t env_number(const char *name, uint64_t otherwise)
 	return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
-/* Stops the scenario after n disk calls and checks recovery. Returns whether it had ended. */
+/* Stops the scenario after n disk calls and checks recovery. Returns whether it had completed. */
 static bool run_case(uint64_t seed, uint64_t n, bool power_loss)
 {
 	struct run *r = malloc(sizeof(*r));
@@ -482,7 +488,7 @@ static bool run_case(uint64_t seed, uint64_t n, bool power_loss)
 
 static void sweep_seed(uint64_t seed, bool power_loss, uint64_t stride)
 {
-	/* Each seed has its share of the calls. */
+	/* Each seed covers a different subset of the calls. */
 	uint64_t first = 1 + seed % stride + part_number() * stride;
 
 	printf("# seed %llu\n", (unsigned long long)seed);
@@ -491,8 +497,10 @@ static void sweep_seed(uint64_t seed, bool power_loss, uint64_t stride)
 			return;
 }
 
-/* Power fails while a log with one empty segment is being restarted, and again before the header of
- * its next segment is synced. The checkpoint must not vouch for that header. */
+/*
+ * Power fails while a log with one empty segment is being restarted, and again before the header of
+ * its next segment is synced. The checkpoint must not declare that header valid.
+ */
 static void test_checkpoint_forgets_a_deleted_empty_segment(void **state)
 {
 	for (uint64_t n = 335; n < 365; n++)

@@ -1,15 +1,15 @@
 /*
- * A broker copies a log that another one has cleaned, with an fsync or a cut now and then. It is
- * stopped after its n-th disk call, for every n, by a kill or by a power loss, or that call fails.
- * What it has then is what the other one has, up to some place: behind a kill all that was
- * imported, behind a power loss all whose fsync was answered. Then it copies the rest.
+ * Fault-injection test of replicating a compacted log, with occasional fsyncs and truncations. For
+ * every n, the follower is stopped after its n-th disk call by a kill or a power loss, or that call
+ * fails. Its log must then be a prefix of the leader's. After a kill it has all imported records,
+ * and after a power loss all records whose fsync was acknowledged. Finally, it replicates the rest.
  */
 #include "store/copy.h"
 #include "store/log/segment.h"
 #include "tests/lib/copy_fixture.h"
 
 #define STEPS 150
-#define BATCH_MAX 4 /* records of the leader's batches */
+#define BATCH_MAX 4 /* most records in a batch of the leader */
 
 struct run {
 	struct fixture *f;
@@ -19,7 +19,7 @@ struct run {
 	struct fixture *from;
 	uint64_t rnd, label;
 	int64_t end, acked;
-	int64_t cut; /* being cut to this offset; -1: no */
+	int64_t cut; /* target of a truncation in flight, or -1 */
 	unsigned cuts, gaps;
 };
 
@@ -68,7 +68,7 @@ static int step_cut(struct run *r)
 	if (err)
 		return err;
 	r->cuts += end < r->end;
-	/* Those who waited were answered before. */
+	/* Pending fsyncs were acknowledged before the truncation. */
 	step_pump(r, false);
 	r->acked = MIN(r->acked, end);
 	r->cut = -1;
@@ -83,7 +83,7 @@ static int step_fsync(struct run *r)
 	return err == -EINPROGRESS ? 0 : err;
 }
 
-/* True: it came to its end. */
+/* Returns true if the scenario completed. */
 static bool scenario(struct run *r)
 {
 	for (unsigned i = 0; i < STEPS; i++) {
@@ -106,7 +106,7 @@ static bool scenario(struct run *r)
 	return true;
 }
 
-/* The first record of a log from `at` on, or its end. */
+/* Returns the offset of the first record at or after `at`, or the log end offset. */
 static int64_t find(struct plog *p, int64_t at, const struct batch **ret)
 {
 	int err = at < p->next_offset ? plog_batch(p, at, ret) : -ENODATA;
@@ -144,7 +144,7 @@ static void check(struct run *r, bool power_loss)
 	r->cut = -1;
 }
 
-/* All that the log got goes into the leader's place once more, with the rest. */
+/* Imports the remaining records, and checks that the log equals the leader's. */
 static void copy_rest(struct run *r)
 {
 	int err;
@@ -178,7 +178,7 @@ static void recover_and_check(struct run *r, bool power_loss)
 		simdisk_stop_after(r->f->sim, ~0ULL);
 		reopen(r);
 		check(r, power_loss);
-		/* What is imported now stands behind what the stop has left. */
+		/* Import more records on top of the recovered log. */
 		if (!i)
 			assert_true(scenario(r));
 	}
@@ -188,7 +188,7 @@ static void recover_and_check(struct run *r, bool power_loss)
 	check_same(r->leader, r->log);
 }
 
-/* It ends at its n-th call; or that one fails, where fail is not 0. */
+/* For each n, stops the process at its n-th disk call, or fails that call if fail is not 0. */
 static void sweep_seed(struct fixture *from, struct plog *leader, uint64_t seed, bool power_loss,
 		       int fail, uint64_t stride)
 {
@@ -222,7 +222,7 @@ static void sweep_seed(struct fixture *from, struct plog *leader, uint64_t seed,
 	}
 }
 
-/* A log with gaps in segments and between them, and what was not cleaned yet. */
+/* Builds a log with gaps within and between segments, and an uncompacted tail. */
 static struct plog *make_leader(struct fixture *f)
 {
 	struct plog_config config = PLOG;
@@ -263,7 +263,7 @@ static void test_power_loss_after_each_call(void **state)
 	sweep(*state, 4, true, 0);
 }
 
-/* The process stops where it does not know what the disk has. */
+/* The process exits if it cannot know the state of the disk. */
 static void test_each_call_fails(void **state)
 {
 	sweep(*state, 2, true, -EIO);

@@ -1,10 +1,11 @@
 /*
- * Transactions on a simulated disk and mount: each appends its number to two topics, and commits an
- * offset of a group. The broker is stopped at its n-th disk call, by a kill and by each kind of
- * power loss, and sometimes once more as it starts. What is there then are the first m
- * transactions, whole: as many records in each topic, in order, and the offset m. None is missing
- * whose commit was answered. And the n-th call fails, or the disk is full from then on: each commit
- * is answered all the same.
+ * Fault-injection test of transactions on a simulated disk and mount. Each transaction appends its
+ * number to two topics and commits a group's offset. The broker is stopped at its n-th disk call by
+ * a kill or by each kind of power loss, and sometimes again during startup.
+ *
+ * After recovery, exactly the first m transactions must be present: m records in each topic, in
+ * order, and the offset m. They must include every acknowledged commit. If the n-th call fails
+ * instead, or the disk is full from then on, every commit must still get a response.
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
@@ -23,16 +24,16 @@
 #include <cmocka.h>
 
 #define TRANSACTIONS 6
-/* Nobody waits longer for an answer: twice request.timeout.ms. */
+/* The longest wait for a response: twice request.timeout.ms. */
 #define ANSWER_MAX_US 60000000
 
 enum dir { TOPICS, GROUPS, IDS, OF_GROUP, OF_IN, OF_ID, OF_A, OF_B, OF_OFFSETS, OF_CONTROL };
 
-/* One thing that the program does: a directory that it makes, or a file that it writes to. */
+/* One operation of the client: create a directory, or write to a file. */
 struct op {
 	enum dir dir;
 	const char *name;
-	const char *text; /* NULL: mkdir; "%d": the number of the transaction */
+	const char *text; /* NULL for mkdir; "%d" expands to the transaction number */
 };
 
 static const struct op setup[] = { { TOPICS, "in", NULL },
@@ -54,22 +55,22 @@ struct run {
 	struct simmount m;
 	struct simdisk *sim;
 	struct broker_options options;
-	const struct op *at; /* NULL: it only looks */
-	unsigned step;	     /* look-up, open, write, release */
+	const struct op *at; /* NULL if this run only checks */
+	unsigned step;	     /* lookup, open, write, release */
 	uint64_t unique, node, fh, control_node, control_fh;
 	int64_t sent_us;
 	unsigned number, asked, answered;
 	bool is_first, is_checked, may_fail;
 };
 
-/* ---- What is there ---- */
+/* ---- Checks ---- */
 
 static struct be_topic *topic(const struct run *r, const char *name)
 {
 	return r->m.fs->topics->find(r->m.fs->topics->ctx, name);
 }
 
-/* Records of a topic, which are the numbers from 1 on. -EAGAIN: its log is being recovered. */
+/* Counts a topic's records, which must be 1, 2, 3, ... Returns -EAGAIN during log recovery. */
 static int count(const struct run *r, const char *name)
 {
 	struct be_topic *t = topic(r, name);
@@ -193,7 +194,7 @@ static uint64_t send(struct run *r)
 	}
 }
 
-/* The next operation; one of `control` finds it open. */
+/* Advances to the next operation. The file `control` stays open between operations. */
 static void go_on(struct run *r)
 {
 	r->at++;
@@ -262,14 +263,14 @@ static bool next(void *ctx)
 			fail_msg("%s, step %u, is not answered", r->at->name, r->step);
 		return false;
 	}
-	/* The answer may come before this returns. */
+	/* The response may arrive before send() returns. */
 	r->unique = UINT64_MAX;
 	r->sent_us = r->m.now_us;
 	send(r);
 	return true;
 }
 
-/* ---- Lives ---- */
+/* ---- Broker runs ---- */
 
 static int live(struct run *r, const struct op *program)
 {
@@ -282,7 +283,7 @@ static int live(struct run *r, const struct op *program)
 	return simmount_run(&r->m, &r->options);
 }
 
-/* The mount's functions know it after a failure, too. */
+/* The run is on the heap, so that it stays valid for the mount's callbacks after a failure. */
 static struct run *run_new(uint64_t seed, const char *settings)
 {
 	struct run *r = calloc(1, sizeof(*r));
@@ -353,7 +354,7 @@ static void one_case(uint64_t seed, uint64_t n, const char *settings)
 	goes_on(r);
 }
 
-/* The n-th call fails. Whoever is refused gives up. */
+/* Fails the n-th disk call. The client gives up on an error. */
 static void one_fault(uint64_t seed, uint64_t n, const char *settings)
 {
 	struct run *r = run_new(seed, settings);
@@ -367,7 +368,7 @@ static void one_fault(uint64_t seed, uint64_t n, const char *settings)
 	goes_on(r);
 }
 
-/* Nothing more has room, until the next life. */
+/* The disk is full from the n-th call until the next run. */
 static void one_full(uint64_t seed, uint64_t n, const char *settings)
 {
 	struct run *r = run_new(seed, settings);

@@ -1,11 +1,11 @@
 /*
- * What another broker sends as a copy of a log. The input is
+ * Fuzzes the import of log data that another broker sends for replication. The input is
  *
  *   u8 flags (FROM_CLEANED, HASHES), u8 batches, for each: u8 kind, u8 records, u8 length
  *   then patches of the export: le16 position, le32 value
  *
- * With HASHES they are made to fit after the patches. What is refused leaves the log as it was.
- * What is taken can be read, is there after a stop as it was, and can be sent on.
+ * With HASHES, the hashes are recomputed after patching. A rejected import must leave the log
+ * unchanged. Accepted records must be readable, survive a restart, and be exportable again.
  */
 #include "store/copy.h"
 #include "base/log.h"
@@ -72,7 +72,7 @@ static void append(struct plog *p, struct fuzz_input *in)
 	CHECK(!plog_append_records(p, 1000, recs, cnt, NULL, &a));
 }
 
-/* Makes the hashes fit of what still has the form of an export. */
+/* Recomputes the hashes of the part that still parses as an export. */
 static void fix_hashes(struct buf *b)
 {
 	uint8_t *d = b->data + COPY_HEAD_LEN, *v = d + le32_load(b->data);
@@ -90,7 +90,7 @@ static void fix_hashes(struct buf *b)
 	}
 }
 
-/* An export of what the script appends, with its patches. */
+/* Builds an export of the records that the input describes, and applies the patches. */
 static void make_export(struct fuzz_input *in, struct buf *b)
 {
 	uint8_t flags = fuzz_u8(in), cnt = fuzz_u8(in) % BATCHES_MAX + 1;
@@ -137,7 +137,7 @@ static uint64_t read_all(struct plog *p)
 	return cnt;
 }
 
-/* A third log gets the same. */
+/* Checks that the log can be replicated to a third log. */
 static void send_on(struct plog *p, uint64_t cnt)
 {
 	struct log to;

@@ -1,6 +1,6 @@
 /*
- * Frames between brokers: what came, as it is and with hashes made to fit. What is taken encodes to
- * the same bytes, and a part of it is neither taken nor refused.
+ * Fuzzes the frames between brokers, both unmodified and with recomputed hashes. An accepted frame
+ * must encode to the same bytes. A prefix of it must be neither accepted nor rejected.
  */
 #include "net/frame.h"
 
@@ -57,7 +57,7 @@ static void fit_hash(uint8_t *data, size_t len)
 		le64_store(data + 8, hash_xxh3_seed(p, body, le64_load(data)));
 }
 
-/* Frame after frame, as a connection takes them. */
+/* Decodes one frame after another, as a connection does. */
 static void take(uint8_t *data, size_t len, bool is_forged)
 {
 	while (len) {

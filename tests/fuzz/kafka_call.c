@@ -1,7 +1,6 @@
 /*
- * Requests of Kafka's protocol, as a connection brings them, to a server whose mount is missing and
- * which is about to end, so that nothing waits. What is answered is answered whole: the answer has
- * the number of the request.
+ * Fuzzes Kafka protocol requests. The server has no mount and is shutting down, so no request
+ * blocks. Every response must be complete and carry the request's correlation ID.
  */
 #include "gateway/kafka/call.h"
 

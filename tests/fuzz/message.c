@@ -1,6 +1,7 @@
 /*
- * A message as a client sends it: what is taken, the mount's json format takes, too, as the same
- * bytes; and what a client is given for the record can be sent again, and is the same record.
+ * Fuzzes the messages that HTTP clients send. The mount's json format must accept a valid message
+ * with the same bytes. The JSON that a client receives for the record must be valid input that
+ * yields the same record.
  */
 #include "gateway/http/message.h"
 
@@ -9,7 +10,7 @@
 
 #include <stdlib.h>
 
-/* Decodes a line of the mount's format; false where it is refused. */
+/* Decodes a line of the mount's json format. Returns false if it is rejected. */
 static bool decode(const struct buf *line, struct buf *arena, struct record *ret)
 {
 	struct json_record jr;
@@ -44,7 +45,7 @@ static void check_value(const struct message *m, const struct record *r)
 	buf_fini(&meant);
 }
 
-/* What a client is given for a record, sent again. */
+/* Checks that the JSON which a client receives for a record can be sent again. */
 static void check_again(struct record *r)
 {
 	struct buf stored, given, line, arena;
@@ -96,7 +97,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	CHECK(is_sound || refusal.status || s.why);
 	if (is_sound) {
 		message_put_json(&m, 3, &line);
-		/* What stands in headers and times, and whether base64 is some, the broker says. */
+		/* Only the broker validates headers, timestamps and base64. */
 		if (decode(&line, &arena, &r)) {
 			check_value(&m, &r);
 			check_again(&r);

@@ -1,4 +1,6 @@
-/* Names of producers, and keys and values of their records: what decodes encodes to the same. */
+/*
+ * Fuzzes producer names and the keys and values of producer records. Valid input must round-trip.
+ */
 #include "daemon/producers/producer.h"
 #include "tests/lib/fuzz.h"
 

@@ -1,6 +1,6 @@
 /*
- * Kafka's record batches, as they came and with a CRC made to fit. The records of one that is taken
- * are the same after they were written again.
+ * Fuzzes Kafka record batches, both unmodified and with a recomputed CRC. The records of an
+ * accepted batch must be unchanged after they are encoded again.
  */
 #include "record/record_wire.h"
 

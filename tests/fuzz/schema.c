@@ -1,9 +1,9 @@
 /*
- * Schemas and values, which come from users both. The input is up to three texts with a line feed
- * between: a schema, another one, and a value, which is also tried as bytes of Avro's.
+ * Fuzzes schemas and values, which both come from users. The input is up to three texts separated
+ * by newlines: a schema, a second schema, and a value. The value is also tried as Avro binary data.
  *
- * All of it ends, in a time that goes with the length of the texts, and what is refused has a
- * sentence.
+ * Every call must finish in time proportional to the length of the input, and every rejection must
+ * have an error message.
  */
 #include "schema/schema.h"
 #include "base/utf8.h"
@@ -22,7 +22,7 @@ static void check_refused(int err)
 	CHECK(utf8_is_valid(sentence, strlen(sentence)));
 }
 
-/* Up to the next line feed. */
+/* Parses a schema from the text up to the next newline. */
 static struct schema *take_schema(const char **text, size_t *len)
 {
 	const char *end = memchr(*text, '\n', *len);

@@ -1,4 +1,4 @@
-/* Compressed records: the first byte says how, the rest is what a client sent. */
+/* Fuzzes the decompression of records. The first byte selects the codec; the rest is the data. */
 #include "gateway/kafka/unpack.h"
 
 #include "gateway/kafka/limits.h"

@@ -1,6 +1,6 @@
 /*
- * Messages between brokers. What is taken is the same message after it was encoded, and it is taken
- * only with all of its fields.
+ * Fuzzes the messages between brokers. An accepted message must round-trip, and must be rejected if
+ * any field is missing.
  */
 #include "daemon/cluster/wire.h"
 #include "tests/lib/fuzz.h"
@@ -47,7 +47,7 @@ static void put_partition(const struct wire_message *m, struct buf *b)
 	}
 }
 
-/* All but the data that follows. */
+/* Encodes the message without its trailing data. */
 static void put(const struct wire_message *m, struct buf *b)
 {
 	switch (m->kind) {

@@ -1,10 +1,10 @@
 /*
- * Three to five whole brokers, programs on their mounts, and everything that may happen to machines
- * and networks, drawn from a seed (tests/sim/lib/simcluster.h). Then the faults stop, all must
- * become whole again, and nothing that was answered for may be lost, doubled or in another order
- * anywhere.
+ * Randomized cluster test (tests/sim/lib/simcluster.h). Three to five complete brokers serve
+ * programs on their mounts while a seed injects machine and network faults. When the faults stop,
+ * the cluster must recover. No acknowledged record may be lost, duplicated or reordered on any
+ * broker.
  *
- *   cluster 1 SEED     prints the history of that seed
+ *   cluster 1 SEED      prints the history of that seed
  */
 #include "tests/lib/seeds.h"
 #include "tests/sim/lib/simshippers.h"
@@ -18,18 +18,18 @@
 #include <sys/mman.h>
 
 #define BATCH 500
-/* Sanitizers make a seed cost six times as much; the suite runs the batch without them, too. */
+/* Sanitizers make a seed six times slower. The suite also runs the full batch without them. */
 #ifdef __SANITIZE_ADDRESS__
 #define SEEDS 90
 #else
 #define SEEDS BATCH
 #endif
 #define CHANGERS 12
-#define CHANGES_EACH 1000 /* so that there are two snapshots (daemon/metalog/metalog.c) */
-#define DARK_EACH 16	  /* in one seed of so many all lose their power at once */
-#define AGAIN_EACH 64	  /* one in so many is played twice */
-#define OLDER_EACH 8	  /* one in so many is upgraded by and by */
-#define KINDS 5		  /* of programs: of so many seeds in turn */
+#define CHANGES_EACH 1000 /* enough for two snapshots (daemon/metalog/metalog.c) */
+#define DARK_EACH 16	  /* one seed in this many has a blackout */
+#define AGAIN_EACH 64	  /* one seed in this many runs twice */
+#define OLDER_EACH 8	  /* one seed in this many has a rolling upgrade */
+#define KINDS 5		  /* workloads, which the seeds use in rotation */
 #define FAULTS_US 8000000
 
 static bool never(struct simcluster *c)
@@ -40,7 +40,7 @@ static bool never(struct simcluster *c)
 
 /* ---- Faults ---- */
 
-/* Whether a disk may lose what it has: all others have everything. */
+/* Whether the victim's disk may lose data, which requires that all other disks are complete. */
 static bool may_lose(struct simcluster *c, unsigned victim)
 {
 	for (unsigned i = 0; i < c->cnt; i++) {
@@ -118,7 +118,7 @@ static void hold_one(struct simcluster *c, unsigned i)
 	c->seen.held++;
 }
 
-/* A disk that is slow or full, or is so no more. */
+/* Makes a disk slow or full, or restores it. */
 static void spoil_disk(struct simcluster *c, unsigned i)
 {
 	struct fleet_broker *b = &c->fleet.v[i];
@@ -137,7 +137,7 @@ static void spoil_disk(struct simcluster *c, unsigned i)
 	}
 }
 
-/* By up to three minutes ahead, or two hours back. */
+/* Moves a broker's clock up to three minutes ahead or two hours back. */
 static void jump_clock(struct simcluster *c, unsigned i)
 {
 	bool is_back = fleet_rnd(&c->fleet, 2);
@@ -150,7 +150,7 @@ static void jump_clock(struct simcluster *c, unsigned i)
 	c->seen.jumped++;
 }
 
-/* Everybody's at once. */
+/* Cuts the power of all brokers at once. */
 static void lose_all_power(struct simcluster *c)
 {
 	for (unsigned i = 0; i < c->cnt; i++) {
@@ -206,7 +206,7 @@ static void trouble(struct program *p)
 	}
 }
 
-/* ---- A seed ---- */
+/* ---- One seed ---- */
 
 static void changer(struct program *p)
 {
@@ -219,8 +219,10 @@ static void changer(struct program *p)
 	}
 }
 
-/* So much changes while a broker is away that the others have dropped what it needs next: it gets
- * a snapshot. */
+/*
+ * Changes the metadata so often while a broker is down that the other brokers drop the log entries
+ * that it needs. The broker must catch up from a snapshot.
+ */
 static void miss_much(struct simcluster *c)
 {
 	simcluster_kill(c, 2, false);
@@ -231,7 +233,7 @@ static void miss_much(struct simcluster *c)
 	simcluster_must(c, simcluster_is_whole, "a broker that was away long does not catch up");
 }
 
-/* Two seeds in five have nothing but writers and readers. */
+/* Chooses the workload. Two seeds in five have only writers and readers. */
 static void choose_programs(struct simcluster *c)
 {
 	bool goes_dark = c->seed % DARK_EACH == 9;
@@ -305,9 +307,9 @@ static void play(struct simcluster *c)
 	simcluster_finish(c);
 }
 
-/* ---- A batch ---- */
+/* ---- A batch of seeds ---- */
 
-/* What every batch must have met: a seed that is easier than it looks shows nothing. */
+/* Events that every batch must cover. Seeds that miss the hard cases prove nothing. */
 struct wanted {
 	const char *what;
 	size_t offset;
@@ -357,9 +359,9 @@ static const struct wanted wanted[] = {
 };
 
 static bool prints;
-static atomic_ullong *totals; /* as wanted; shared by the processes of the batch */
+static atomic_ullong *totals; /* indexed like `wanted`; shared by all processes */
 
-/* ret_history: owned by the caller then. */
+/* Runs one seed. The caller owns ret_history afterward. */
 static void play_one(uint64_t seed, struct buf *ret_history)
 {
 	struct simcluster *c = calloc(1, sizeof(*c));

@@ -1,6 +1,6 @@
 /*
- * Brokers side by side (tests/sim/lib/simmount_fleet.h), each by itself: the same seed gives the
- * same run, and each keeps what it has answered for, whatever ends its lives.
+ * Tests the fleet (tests/sim/lib/simmount_fleet.h) with independent brokers. The same seed must
+ * reproduce the same run, and each broker must keep all acknowledged changes however it is stopped.
  */
 #include "fusefs/backend_topics.h"
 #include "tests/sim/lib/simmount_fleet.h"
@@ -17,14 +17,14 @@
 #define LIVES 10U
 #define LIFE_US 3000000
 
-/* Makes one topic after the other. */
+/* A client that creates topics one at a time. */
 struct maker {
 	struct fleet_broker *b;
-	uint64_t unique; /* under way; 0: nothing */
-	unsigned made;	 /* that many were answered for */
-	unsigned found;	 /* when the present life began */
-	bool looks;	 /* ... for those of the life before */
-	unsigned left;	 /* that it makes before it rests */
+	uint64_t unique; /* the request in flight; 0 if none */
+	unsigned made;	 /* topics acknowledged */
+	unsigned found;	 /* topics found at the start of this run */
+	bool looks;	 /* it has yet to count the topics of the previous run */
+	unsigned left;	 /* topics to create before it stops */
 	struct buf *told;
 };
 
@@ -53,7 +53,7 @@ static bool next(void *ctx)
 	if (m->looks) {
 		m->looks = false;
 		m->found = count(m);
-		/* One may have been made and not answered for. */
+		/* One topic may have been created but not acknowledged. */
 		assert_in_range(m->found, m->made, m->made + 1);
 		m->made = m->found;
 	}

@@ -1,6 +1,4 @@
-/*
- * The simulated network itself (tests/sim/lib/simnet.h), as two or three brokers would use it.
- */
+/* Tests the simulated network (tests/sim/lib/simnet.h) as two or three brokers would use it. */
 #include "tests/sim/lib/simnet.h"
 
 #include <setjmp.h>
@@ -17,7 +15,7 @@ struct fixture {
 	struct simnet *all;
 	struct net *v[CNT];
 	bool refuses[CNT];
-	/* What each was told of each other since the last look. */
+	/* The events that each host has received about each other host since the last check. */
 	unsigned told[CNT][CNT][NET_REFUSED + 1];
 	unsigned last[CNT][CNT]; /* number of the last message */
 	unsigned swapped;
@@ -168,7 +166,7 @@ static void test_kill_and_restart(void **state)
 	assert_true(send(f, 0, 1, 1));
 }
 
-/* Nobody says so, and it takes a while to be noticed. */
+/* A power loss is silent, so the peer notices it only after a timeout. */
 static void test_power_loss(void **state)
 {
 	struct fixture *f = *state;
@@ -205,7 +203,7 @@ static void test_short_cut(void **state)
 	assert_int_equal(f->told[1][0][NET_PARTS] + f->told[0][1][NET_PARTS], 0);
 }
 
-/* What goes one way only is not acknowledged: it ends both ways. */
+/* A cut in one direction also blocks the ACKs, so both connections break. */
 static void test_long_cut(void **state)
 {
 	struct fixture *f = *state;
@@ -239,7 +237,7 @@ static void test_refusal(void **state)
 	assert_string_equal(f->sentence, "no word with 1");
 	assert_int_equal(f->told[0][1][NET_PARTS], 1);
 	assert_false(send(f, 0, 1, 1));
-	/* The others meet it anew. */
+	/* The other hosts connect to it again. */
 	assert_int_equal(f->told[0][2][NET_MEETS], 1);
 	assert_int_equal(f->told[2][0][NET_MEETS], 1);
 	f->refuses[1] = false;

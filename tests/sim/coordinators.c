@@ -1,8 +1,8 @@
 /*
- * Consumer groups in a cluster, step by step on whole brokers (tests/sim/lib/simcluster.h): one
- * function for each thing that has gone wrong.
+ * Scripted regression tests for consumer groups in a cluster of complete brokers
+ * (tests/sim/lib/simcluster.h). Each script reproduces one defect.
  *
- *   coordinators NAME [SEED]     prints the history of one
+ *   coordinators NAME [SEED]      prints the history of one script
  */
 #include "tests/sim/lib/simcluster.h"
 
@@ -11,7 +11,7 @@
 #include <linux/fuse.h>
 #include <stdio.h>
 
-/* Nobody waits for what comes of it. */
+/* Rejects the second record and ignores the result. */
 static void reject_second(struct program *p)
 {
 	struct fleet_broker *b = &p->c->fleet.v[p->number];
@@ -21,7 +21,7 @@ static void reject_second(struct program *p)
 	program_close(p);
 }
 
-/* What a member was given. */
+/* The records that a member has received. */
 static char given[80];
 
 static void consume(struct program *p)
@@ -50,8 +50,11 @@ static void consume(struct program *p)
 	program_close(p);
 }
 
-/* The next one goes on with it. Until it is stored no member is given the record, nor what stands
- * before it; of other partitions it is given what there is. */
+/*
+ * The coordinator crashes while it writes a dead-letter record, and its successor finishes the
+ * write. Until then, no member receives that record or the ones before it. Other partitions are
+ * delivered as usual.
+ */
 static void letter_of_the_coordinator_before(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -66,7 +69,7 @@ static void letter_of_the_coordinator_before(struct program *p)
 	script_put(p, "in/1", "other\n");
 	own = script_coordinator(c);
 	to = script_leader(c, "g.dlq", 0);
-	/* Who keeps the letters is needed for nothing else. */
+	/* The leader of the dead-letter topic must have no other role. */
 	MUST(p, !script_copy(c, "__consumer_offsets", 0, to));
 	for (unsigned i = 0; i < 3; i++)
 		MUST(p, script_leader(c, "in", i) != to);
@@ -95,7 +98,7 @@ static void sit(struct program *p)
 	program_close(p);
 }
 
-/* Requests in each round, so that its broker looks around less often than that. */
+/* While this is set, be_busy() sends requests continuously, so that its broker polls less often. */
 static bool is_busy;
 
 static void be_busy(struct program *p)
@@ -118,7 +121,7 @@ static void commit_three(struct program *p)
 	program_close(p);
 }
 
-/* Whether that broker knows that it coordinates the groups no more. */
+/* Whether the broker knows that it is no longer the group coordinator. */
 static bool knows_of_another(struct simcluster *c, unsigned broker)
 {
 	const struct metadata *md = simcluster_metadata_of(&c->fleet.v[broker]);
@@ -126,8 +129,10 @@ static bool knows_of_another(struct simcluster *c, unsigned broker)
 	return metadata_find_topic(md, "__consumer_offsets")->partitions[0].leader != broker + 1;
 }
 
-/* The coordinator was cut off, and is another one now. What it is asked to write just then does not
- * come behind what the new one has written. */
+/*
+ * The coordinator is isolated and replaced. A commit that it receives at that moment must not be
+ * stored after the commits of the new coordinator.
+ */
 static void commit_at_the_last_coordinator(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -165,8 +170,10 @@ static void commit_at_the_last_coordinator(struct program *p)
 	script_start(p, next);
 }
 
-/* Nobody else keeps it. Members are given what other partitions have, and go on with this one when
- * its broker is back. */
+/*
+ * The only replica of a partition is down. Members receive the records of other partitions, and
+ * resume this partition when its broker returns.
+ */
 static void partition_that_is_away(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -190,7 +197,7 @@ static void partition_that_is_away(struct program *p)
 	UNTIL(p, !strcmp(given, "other\nthree\n"));
 }
 
-/* One that is refused reads on by the same open file. */
+/* A consumer that retries failed reads on the same open file. */
 static void insist(struct program *p)
 {
 	struct fleet_broker *b = &p->c->fleet.v[p->number];
@@ -202,8 +209,10 @@ static void insist(struct program *p)
 	program_close(p);
 }
 
-/* The only broker that keeps a log has lost its end, and is not heard when the group reads on. What
- * came in place of the end is given when it is. */
+/*
+ * The only replica of a log has lost its tail, and is unreachable when the group resumes reading.
+ * Once it is reachable, the group must receive the records that replaced the tail.
+ */
 static void lost_end_that_nobody_tells(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -214,7 +223,7 @@ static void lost_end_that_nobody_tells(struct program *p)
 	MUST(p, !program_config(p, program_mount(p), "in", "replication.factor=1\n"));
 	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
 	UNTIL(p, script_coordinator(c) < c->cnt);
-	/* It gets the groups back, and is the controller no more, who would miss the keeper. */
+	/* Restart the coordinator so that it is not the controller, which would notice the cut. */
 	own = script_coordinator(c);
 	simcluster_kill(c, own, false);
 	UNTIL(p, script_coordinator(c) < c->cnt && script_coordinator(c) != own);
@@ -239,8 +248,10 @@ static void lost_end_that_nobody_tells(struct program *p)
 	UNTIL(p, reads->is_done);
 }
 
-/* Creates the topic "in" with a follower on the coordinator, and a leader that the groups do not
- * need. Returns the leader. */
+/*
+ * Creates the topic "in" with a follower on the coordinator, and a leader that the groups do not
+ * need. Returns the leader.
+ */
 static unsigned make_lagging_topic(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -394,7 +405,7 @@ static void groups_in_a_snapshot(struct program *p)
 	script_isolate(c, 2, true);
 	MUST(p, !program_make(p, one, NODE_GROUPS, "created"));
 	MUST(p, !program_remove(p, one, NODE_GROUPS, "deleted"));
-	/* The log is kept back to the snapshot before the newest one. */
+	/* The log is retained back to the second-newest snapshot. */
 	for (unsigned i = 0; i < 10100; i++)
 		MUST(p, !program_chmod(p, one, simcluster_topic(0), 0700 + i % 64));
 	script_isolate(c, 2, false);
@@ -404,7 +415,7 @@ static void groups_in_a_snapshot(struct program *p)
 	program_close(p);
 }
 
-/* ---- All of them ---- */
+/* ---- All scripts ---- */
 
 #define SCRIPT(name, brokers)                                                                      \
 	{                                                                                          \

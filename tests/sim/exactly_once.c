@@ -1,8 +1,8 @@
 /*
- * Transactions and producers that resume, step by step on whole brokers
- * (tests/sim/lib/simcluster.h): one function for each thing that has gone wrong elsewhere, or here.
+ * Scripted tests for transactions and resumable producers in a cluster of complete brokers
+ * (tests/sim/lib/simcluster.h). Each script reproduces a defect of topicfs or of another system.
  *
- *   exactly_once NAME [SEED]     prints the history of one
+ *   exactly_once NAME [SEED]      prints the history of one script
  */
 #include "tests/sim/lib/simcluster.h"
 
@@ -12,15 +12,15 @@
 #include <stdlib.h>
 
 #define CLIENTS 3U
-/* At a clock, in 300 ms: of a broker that has nothing to do but wait. */
+/* The most clock reads that an idle broker may make in 300 ms. */
 #define LOOKS_MAX 600U
 
-/* ---- Who does what ---- */
+/* ---- Clients and helpers ---- */
 
-/* A program with a session of the transactional id x. It is told what to write. */
+/* A program with a session of the transactional ID x. The script tells it what to write. */
 static struct client {
 	unsigned mount;
-	const char *path; /* below x/; NULL: to its open file of `control` */
+	const char *path; /* below x/; NULL for the open file `control` */
 	const char *text;
 	int r;
 	enum { RESTS, ASKED, ENDS, ENDED } state;
@@ -46,7 +46,7 @@ static void serve(struct program *p)
 	k->state = ENDED;
 }
 
-/* It does so meanwhile. */
+/* Makes client n write text, without waiting for the result. */
 static void ask(struct program *p, unsigned n, const char *path, const char *text)
 {
 	UNTIL(p, clients[n].state == RESTS);
@@ -55,7 +55,7 @@ static void ask(struct program *p, unsigned n, const char *path, const char *tex
 	clients[n].state = ASKED;
 }
 
-/* What came of it. */
+/* Waits for the result of client n's last request. */
 static int result(struct program *p, unsigned n)
 {
 	UNTIL(p, clients[n].state == RESTS);
@@ -68,7 +68,7 @@ static int tell(struct program *p, unsigned n, const char *path, const char *tex
 	return result(p, n);
 }
 
-/* Begins a session on that mount. */
+/* Begins a session for client n on that mount. */
 static void enter(struct program *p, unsigned n, unsigned mount)
 {
 	clients[n] = (struct client){ .mount = mount, .state = ASKED };
@@ -83,7 +83,7 @@ static void leave(struct program *p, unsigned n)
 	UNTIL(p, clients[n].state == ENDED);
 }
 
-/* The topic `out`, with a partition for each broker; the id x; and the group g, on any mount. */
+/* Creates the topic `out` with one partition per broker, the group g and the ID x. */
 static void found(struct program *p)
 {
 	struct fleet_broker *b;
@@ -96,8 +96,10 @@ static void found(struct program *p)
 	UNTIL(p, script_coordinator(p->c) < p->c->cnt);
 }
 
-/* A partition of `out` that another broker leads; and one that is led where nobody has a copy of
- * the owner's log. */
+/*
+ * Returns a partition of `out` that another broker leads. If far is set, that leader also has no
+ * replica of the coordinator's log.
+ */
 static unsigned led_elsewhere(struct simcluster *c, unsigned broker, bool far)
 {
 	for (unsigned i = 0; i < c->cnt; i++)
@@ -107,7 +109,7 @@ static unsigned led_elsewhere(struct simcluster *c, unsigned broker, bool far)
 	simcluster_fail(c, "there is no such partition");
 }
 
-/* That partition of `out`, as those lines would go to x. */
+/* Returns the path, relative to x/, of that partition of `out`. */
 static const char *path_of(unsigned partition)
 {
 	static char path[CLIENTS][40];
@@ -118,7 +120,7 @@ static const char *path_of(unsigned partition)
 	return path[next];
 }
 
-/* To the end: what others have stored a moment ago comes there at the latest. */
+/* Reads to the end of the file, where the read waits for records that were just committed. */
 static void read_out(struct program *p, struct fleet_broker *b, unsigned partition, char ret[80])
 {
 	size_t len = 0;
@@ -136,7 +138,7 @@ static void read_out(struct program *p, struct fleet_broker *b, unsigned partiti
 	MUST(p, !r && !program_close(p));
 }
 
-/* All mounts whose copy is not behind show that, and nothing else. */
+/* Checks that every live mount without a lagging replica shows exactly `want`. */
 static void expect(struct program *p, unsigned partition, const char *want)
 {
 	struct open_file own = program_put_aside(p);
@@ -171,7 +173,7 @@ static void look_at_offset(struct program *p)
 	MUST(p, !strcmp(text, "0\n"));
 }
 
-/* Who asks for the group's offset meanwhile is told the new one, and keeps no broker busy. */
+/* A read of the group's offset waits for the commit, without spinning, and sees the new value. */
 static void offset_asked_for_while_a_commit_waits(struct program *p)
 {
 	struct program *looks;
@@ -195,9 +197,9 @@ static void offset_asked_for_while_a_commit_waits(struct program *p)
 	leave(p, 0);
 }
 
-/* ---- Commits that come late (KIP-890) ---- */
+/* ---- Delayed commits (KIP-890) ---- */
 
-/* It is under way while another program begins, and comes when that one has begun. */
+/* A commit is delayed in the network until a new session has begun a transaction. */
 static void delayed_commit_and_a_later_transaction(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -222,7 +224,9 @@ static void delayed_commit_and_a_later_transaction(struct program *p)
 	leave(p, 1);
 }
 
-/* Each message comes twice, and many late: also a commit when its session has begun anew. */
+/*
+ * Every message is duplicated and many are delayed, so a commit can arrive in a later transaction.
+ */
 static void repeated_commit_and_a_later_transaction(struct program *p)
 {
 	unsigned own;
@@ -243,9 +247,9 @@ static void repeated_commit_and_a_later_transaction(struct program *p)
 	leave(p, 0);
 }
 
-/* ---- Another broker owns them ---- */
+/* ---- Coordinator failover ---- */
 
-/* It knows nothing of what was open: no half of that is ever committed. */
+/* The new coordinator does not know the open transaction, and must not commit a part of it. */
 static void coordinator_that_forgets_the_beginning(struct program *p)
 {
 	unsigned own;
@@ -266,7 +270,7 @@ static void coordinator_that_forgets_the_beginning(struct program *p)
 	leave(p, 0);
 }
 
-/* It dies when there is no way back, and one part is not stored yet. */
+/* The coordinator crashes after the commit point, with one partition not yet written. */
 static void coordinator_that_changes_in_the_middle(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -290,7 +294,7 @@ static void coordinator_that_changes_in_the_middle(struct program *p)
 	leave(p, 0);
 }
 
-/* Whether all copies of that partition of `out` have so many records. */
+/* Whether all replicas of that partition of `out` have cnt records. */
 static bool is_everywhere(struct simcluster *c, unsigned partition, int64_t cnt)
 {
 	for (unsigned i = 0; i < c->cnt; i++)
@@ -300,7 +304,7 @@ static bool is_everywhere(struct simcluster *c, unsigned partition, int64_t cnt)
 	return true;
 }
 
-/* What takes a minute takes seconds: giving up, and cleaning away what was committed. */
+/* Restarts the brokers so that request timeouts and offset compaction take only seconds. */
 static void hurry(struct program *p)
 {
 	for (unsigned i = 0; i < p->c->cnt; i++) {
@@ -315,8 +319,10 @@ static void hurry(struct program *p)
 	UNTIL(p, simcluster_is_whole(p->c));
 }
 
-/* Nobody else has the intent in time, so the program is told that nobody knows. When it is
- * committed after all, `state` says so: who asks does not write it again. */
+/*
+ * The intent is not replicated in time, so the client learns that the outcome is unknown. When the
+ * transaction commits later, `state` reports it, so the client need not write the records again.
+ */
 static void commit_that_nobody_knew_of(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -347,9 +353,11 @@ static void commit_that_nobody_knew_of(struct program *p)
 	leave(p, 0);
 }
 
-/* One part waits for brokers while the group goes on, so far that the commit of the transaction
- * is cleaned away. The next owner goes on with the transaction, and not with what was committed by
- * it long ago. */
+/*
+ * One partition of a transaction waits for replicas. Meanwhile, the group commits so often that
+ * compaction removes the transaction's offset commit. The next coordinator must finish the
+ * transaction without applying that old offset again.
+ */
 static void offsets_since(struct program *p, const char *line, const char *offset)
 {
 	struct simcluster *c = p->c;
@@ -395,8 +403,11 @@ static void offsets_moved_back_since(struct program *p)
 	offsets_since(p, "in 0 0\n", "0\n");
 }
 
-/* All who keep a partition die when they have stored its part, and before the owner hears of it.
- * When they are back after a long while they do not know any more who has sent it. */
+/*
+ * All replicas of a partition crash after they store the transaction's records, but before the
+ * coordinator gets the acknowledgment. They return so much later that they have forgotten the
+ * sender.
+ */
 static void part_stored_long_ago(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -426,7 +437,7 @@ static void part_stored_long_ago(struct program *p)
 	leave(p, 0);
 }
 
-/* KIP-1228: what the owner of before has sent comes when the next one is done. */
+/* KIP-1228: an append from the previous coordinator arrives after the new one has finished. */
 static void part_from_an_old_coordinator(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -452,10 +463,13 @@ static void part_from_an_old_coordinator(struct program *p)
 	leave(p, 0);
 }
 
-/* ---- A log that loses its end ---- */
+/* ---- A log that loses its tail ---- */
 
-/* A part is stored by its leader alone, who dies. Nobody has seen it there, and it is sent to the
- * next one; here that is the end that readers know (of Kafka's: the last stable offset). */
+/*
+ * Only the leader stores a transaction's records, and then it crashes. No reader has seen them, and
+ * they are sent again to the next leader. The high watermark serves as Kafka's last stable offset
+ * here.
+ */
 static void part_that_is_cut_off_again(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -486,9 +500,9 @@ static void part_that_is_cut_off_again(struct program *p)
 	leave(p, 0);
 }
 
-/* ---- Producers that resume ---- */
+/* ---- Resumable producers ---- */
 
-/* As a shipper asks that has nothing to ship. */
+/* Reads the producer's size, as a shipper with no new data does. */
 static int64_t size_of_producer(struct program *p, struct fleet_broker *b)
 {
 	int64_t size;
@@ -500,9 +514,11 @@ static int64_t size_of_producer(struct program *p, struct fleet_broker *b)
 	return size;
 }
 
-/* One that is open is not forgotten however long it rests, nor when it is closed then, or all
- * brokers were away for long. One that was is refused what it sends again, instead of storing it a
- * second time. */
+/*
+ * An open producer never expires, however long it is idle. It also does not expire right after it
+ * is closed, or after a long outage of all brokers. If a producer has expired, its retry is
+ * rejected instead of stored twice.
+ */
 static void producer_that_expires_in_the_middle_of_a_retry(struct program *p)
 {
 	struct fleet_broker *b = program_mount(p);
@@ -532,7 +548,7 @@ static void producer_that_expires_in_the_middle_of_a_retry(struct program *p)
 	program_close(p);
 }
 
-/* All lose their power when its lines are on stable storage, and nothing else was to be. */
+/* All brokers lose power after the producer's lines were synced, but nothing else was. */
 static void producer_whose_brokers_lose_their_power(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -558,7 +574,7 @@ static void producer_whose_brokers_lose_their_power(struct program *p)
 	program_close(p);
 }
 
-/* A partition of `ship` of which that broker has no copy. */
+/* Returns a partition of `ship` of which the broker has no replica. */
 static unsigned find_far(struct simcluster *c, unsigned broker)
 {
 	unsigned i = 0;
@@ -568,8 +584,10 @@ static unsigned find_far(struct simcluster *c, unsigned broker)
 	return i;
 }
 
-/* Its owner compares what comes again with a log that is elsewhere, of which it is given the last
- * records of a batch alone. */
+/*
+ * The producer's owner compares repeated data with a remote log, and the remote read returns only
+ * the last records of a batch.
+ */
 static void write_that_overlaps_a_log_elsewhere(struct program *p)
 {
 	struct fleet_broker *b = program_mount(p);
@@ -584,14 +602,14 @@ static void write_that_overlaps_a_log_elsewhere(struct program *p)
 		 find_far(p->c, script_leader(p->c, "__transaction_state", 0)));
 	MUST(p, !program_open_at(p, b, NODE_TOPICS, path, O_WRONLY));
 	MUST(p, program_write_at(p, "one\ntwo\nthree\n", 14, 0) == 14);
-	/* What is elsewhere is compared as soon as it is known here. */
+	/* The comparison with a remote log happens once its data has arrived. */
 	for (unsigned i = 0; i < 3; i++)
 		MUST(p, program_write_at(p, "two\nthree\nfour\n", 15, 4) == 15);
 	MUST(p, program_size(p) == 19);
 	program_close(p);
 }
 
-/* ---- All of them ---- */
+/* ---- All scripts ---- */
 
 #define SCRIPT(name, brokers)                                                                      \
 	{                                                                                          \

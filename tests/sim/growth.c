@@ -1,11 +1,13 @@
 /*
- * Four whole brokers (tests/sim/lib/simcluster.h), whose cluster is changed while programs write
- * and read: partitions move, a broker is drained and comes back, a fifth one joins and is removed.
- * Each seed brings one fault, behind so many messages of one step of that: who leads, coordinates
- * or copies is killed, cut off or held, and half of the seeds lose messages all the time. All must
- * come to its end all the same, with every record that was answered for in its place.
+ * Reconfigures a cluster of four complete brokers (tests/sim/lib/simcluster.h) while programs write
+ * and read. Partitions move, a broker is drained and returns, and a fifth broker joins and is
+ * removed.
  *
- *   growth 1 SEED     prints the history of that seed
+ * Each seed injects one fault, some number of messages into one of these steps: a leader, the
+ * controller or another broker is killed, isolated or paused. Half of the seeds also lose messages
+ * throughout. Every step must still complete, and no acknowledged record may be lost or moved.
+ *
+ *   growth 1 SEED      prints the history of that seed
  */
 #include "tests/lib/seeds.h"
 #include "tests/sim/lib/simworkers.h"
@@ -23,27 +25,27 @@
 #else
 #define SEEDS BATCH
 #endif
-/* The machine of the fifth broker, which nobody was told of. */
+/* The slot of the fifth broker, which is not in the initial cluster. */
 #define GUEST 4U
 #define STEPS 6U
-#define GROUP_EACH 4 /* one seed in so many has a consumer group, one has workers */
+#define GROUP_EACH 4 /* one seed in this many has a group, and one has workers */
 #define MESSAGES 800U
 
 static struct growth {
 	struct simcluster c;
-	unsigned step;	/* of what is wanted, from 1 on */
-	uint64_t begun; /* messages that had been sent when it began */
-	bool is_over;	/* all that was wanted is done */
-	bool is_quiet;	/* the fault has come and gone */
+	unsigned step;	/* the current step, starting at 1 */
+	uint64_t begun; /* messages sent before the step began */
+	bool is_over;	/* all steps are complete */
+	bool is_quiet;	/* the fault is over */
 	enum { CONTROLLER, LEADER, ANY, VICTIM_CNT } who;
-	/* What happened: a batch must have met all of it. */
+	/* Event counts. A batch of seeds must cover every event. */
 	struct growth_seen {
 		unsigned moved, drained, joined, removed, repeated;
 		unsigned controllers, leaders, others, cut;
 	} seen;
 } * g;
 
-/* ---- What is wanted ---- */
+/* ---- Reconfiguration steps ---- */
 
 static uint64_t sent(void)
 {
@@ -53,7 +55,7 @@ static uint64_t sent(void)
 	return counts.sent;
 }
 
-/* A mount whose broker knows what the others know. */
+/* Waits for a mount whose broker has a session, and so has current metadata. */
 static struct fleet_broker *mount(struct program *p)
 {
 	struct fleet_broker *b = program_mount(p);
@@ -65,8 +67,10 @@ static struct fleet_broker *mount(struct program *p)
 	return b;
 }
 
-/* One write to cluster/control, on one mount after the other until it is answered. is_done: the
- * error of a command that was carried out before, and not answered. */
+/*
+ * Writes a command to cluster/control, and retries on any mount until it succeeds. is_done is the
+ * error which shows that an earlier, unacknowledged attempt took effect.
+ */
 static void tell(struct program *p, const char *text, int is_done)
 {
 	int r = -EAGAIN;
@@ -88,7 +92,7 @@ static void tell(struct program *p, const char *text, int is_done)
 	}
 }
 
-/* Nothing is under way. */
+/* Whether no job is pending. */
 static bool is_quiet(struct program *p)
 {
 	int r = program_open_at(p, mount(p), NODE_CLUSTER, "control", O_RDONLY);
@@ -117,7 +121,7 @@ static void wait_quiet(struct program *p)
 	}
 }
 
-/* To three brokers from this one on. */
+/* Reassigns the topic's partition to three consecutive brokers, starting at `first`. */
 static void move(struct program *p, unsigned topic, unsigned first, unsigned cnt)
 {
 	char text[80];
@@ -162,7 +166,7 @@ static void host(struct program *p)
 	move(p, 0, GUEST, GUEST + 1);
 	drain(p, GUEST);
 	next_step();
-	/* It ends by itself. */
+	/* A removed broker exits on its own. */
 	c->is_wanted[GUEST] = false;
 	tell(p, "remove 5", -ENOENT);
 	UNTIL(p, !c->fleet.v[GUEST].is_up);
@@ -188,7 +192,7 @@ static void steer(struct program *p)
 	g->is_over = true;
 }
 
-/* ---- What comes in between ---- */
+/* ---- Faults ---- */
 
 static unsigned choose(struct program *p)
 {
@@ -220,7 +224,7 @@ static void bring_fault(struct program *p)
 	while (!g->is_over && (g->step < step || (g->step == step && sent() < g->begun + messages)))
 		program_sleep(p, 20);
 	i = choose(p);
-	/* One that was removed does not start again by itself. */
+	/* A removed broker must not be restarted. */
 	if (g->is_over || !c->fleet.v[i].is_up || !c->is_wanted[i])
 		return;
 	count(i);
@@ -243,7 +247,7 @@ static void interrupt(struct program *p)
 	g->is_quiet = true;
 }
 
-/* ---- A seed ---- */
+/* ---- One seed ---- */
 
 static bool are_mounted(struct simcluster *c)
 {
@@ -300,7 +304,7 @@ static void play(uint64_t seed, bool prints)
 	simcluster_fini(c);
 }
 
-/* ---- A batch ---- */
+/* ---- A batch of seeds ---- */
 
 #define WANTED(what, field)                                                                        \
 	{                                                                                          \
@@ -322,7 +326,7 @@ static const struct {
 };
 
 static bool prints_all;
-static atomic_ullong *totals; /* as wanted; shared by the processes of the batch */
+static atomic_ullong *totals; /* indexed like `wanted`; shared by all processes */
 
 static void run_seed(uint64_t seed)
 {

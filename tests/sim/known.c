@@ -1,10 +1,9 @@
 /*
- * Known defects of others: what went wrong there is brought about here, step by step, on whole
- * brokers (tests/sim/lib/simcluster.h). Each is a function that has the defect's name. When its
- * script has ended, everything that was answered for must be on every mount and on every disk,
- * once.
+ * Reproduces known defects of other systems, step by step, in a cluster of complete brokers
+ * (tests/sim/lib/simcluster.h). Each script is named after its defect. After a script, every
+ * acknowledged record must be on every mount and every replica's disk exactly once.
  *
- *   known NAME [SEED]     prints the history of one
+ *   known NAME [SEED]      prints the history of one script
  */
 #include "tests/sim/lib/simcluster.h"
 
@@ -13,8 +12,10 @@
 #include <linux/fuse.h>
 #include <stdio.h>
 
-/* The topic of the scripts: A, B and C keep it, and A leads. The other two of five brokers are
- * there for a quorum: what is done to the three keeps no change of the metadata waiting. */
+/*
+ * The topic that the scripts use. A, B and C host its replicas, and A is the leader. The other two
+ * brokers keep up the quorum, so that faults on A, B and C do not delay metadata changes.
+ */
 #define T 1U
 enum { CONTROLLER, A, B, C, WITNESS, ALL };
 
@@ -45,7 +46,7 @@ static bool knows_dead(struct simcluster *c, unsigned i, unsigned dead)
 	return !metadata_find_broker(simcluster_metadata_of(&c->fleet.v[i]), dead + 1)->is_live;
 }
 
-/* Just after a change too few may be in sync. */
+/* Appends a record, and retries because the ISR may be too small right after a change. */
 static void append(struct program *p, unsigned mount, unsigned number)
 {
 	script_append(p->c, T, mount, number);
@@ -56,7 +57,7 @@ static void append(struct program *p, unsigned mount, unsigned number)
 	append(p, mount, number);
 }
 
-/* Its leader has it as its last one, and nobody else. */
+/* Appends a record that only the leader stores, as the last record of its log. */
 static void append_alone(struct program *p, unsigned mount, unsigned number, int64_t end)
 {
 	script_append(p->c, T, mount, number);
@@ -67,10 +68,13 @@ static void append_alone(struct program *p, unsigned mount, unsigned number, int
 	append_alone(p, mount, number, end);
 }
 
-/* ---- KIP-101: logs are compared by epochs, and the watermark is no place to cut at ---- */
+/* ---- KIP-101: truncate by leader epoch, not to the high watermark ---- */
 
-/* A follower has a committed record and does not know yet that it is committed. It starts again,
- * and the leader dies: whoever cuts to his watermark then leads without the record. */
+/*
+ * A follower has a committed record, but does not know yet that it is committed. The follower
+ * restarts and the leader crashes. If the follower truncated to its high watermark, it would become
+ * the leader without the record.
+ */
 static void kip_101_truncated_to_the_watermark(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -89,8 +93,11 @@ static void kip_101_truncated_to_the_watermark(struct program *p)
 	UNTIL(p, script_end(c, T, B) == 2);
 }
 
-/* All lose their power, and two of them the last record. If one of these led at once, it would take
- * another record in that place, and the logs would have the same length. */
+/*
+ * All replicas lose power, and two of them lose the last record. If one of those two became the
+ * leader immediately, it would accept a different record at that offset. The logs would diverge but
+ * have the same length.
+ */
 static void kip_101_diverged_after_a_restart(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -115,10 +122,13 @@ static void kip_101_diverged_after_a_restart(struct program *p)
 	append(p, A, 4);
 }
 
-/* ---- KIP-279: leaders change fast, and each has records that no other has ---- */
+/* ---- KIP-279: fast leader changes, each leaving unreplicated records ---- */
 
-/* A and B both have an uncommitted record in the second place, of different epochs. B's epoch is
- * not in the log of A, who leads then: where it ended there says nothing of where B has to cut. */
+/*
+ * A and B each have an uncommitted second record, from different epochs. A becomes the leader, and
+ * its log does not contain B's epoch. The end of that epoch on A therefore does not show where B
+ * must truncate.
+ */
 static void kip_279_fast_changes_of_leaders(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -140,10 +150,12 @@ static void kip_279_fast_changes_of_leaders(struct program *p)
 	UNTIL(p, script_end(c, T, B) == 2);
 }
 
-/* ---- KIP-207: what was shown as the end stays there ---- */
+/* ---- KIP-207: a reported end offset never decreases ---- */
 
-/* B becomes leader with a watermark that has fallen behind what C has shown. C starts again, and
- * asks B where the end is, before B has heard of D, the fourth replica. */
+/*
+ * B becomes the leader with a high watermark below the end that C has shown. C restarts and asks B
+ * for the end offset before B has heard from D, the fourth replica.
+ */
 static void kip_207_ends_that_go_back(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -170,10 +182,12 @@ static void kip_207_ends_that_go_back(struct program *p)
 	script_read(p, T, C, 2);
 }
 
-/* ---- KAFKA-7164: a follower that has missed a leader ---- */
+/* ---- KAFKA-7164: a follower that has missed a leader change ---- */
 
-/* C follows A, is cut off, and hears of nothing until A leads again. In between B led, and A has
- * cut what only C has now. */
+/*
+ * C follows A, and is isolated until A is the leader again. In between, B was the leader, and A
+ * truncated a record that now only C has.
+ */
 static void kafka_7164_missed_change_of_leaders(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -196,10 +210,12 @@ static void kafka_7164_missed_change_of_leaders(struct program *p)
 	script_isolate(c, C, false);
 }
 
-/* ---- KAFKA-10706: elections without a record ---- */
+/* ---- KAFKA-10706: epochs without records ---- */
 
-/* A comes back with a record that nobody has, after several leaders who have written nothing. That
- * is cut once, and the copies are the same then. */
+/*
+ * A returns with an unreplicated record after several leaders that wrote nothing. A must truncate
+ * the record once, and the replicas must then be identical.
+ */
 static void kafka_10706_epochs_without_records(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -228,8 +244,10 @@ static void kafka_10706_epochs_without_records(struct program *p)
 
 /* ---- KIP-966: the last replica standing ---- */
 
-/* A is the last one in sync that lives, and loses its power and what was acknowledged. It must not
- * lead before B is back, who has it all. */
+/*
+ * A is the last live in-sync replica, and loses acknowledged records in a power loss. It must not
+ * become the leader before B, which has all records, returns.
+ */
 static void kip_966_last_replica_standing(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -261,8 +279,10 @@ static int take_values(void *ctx, const char *name)
 	return 0;
 }
 
-/* B is killed, and of its last record a bit changes. It looks as if the record had never been
- * written whole; but A has told that it is committed, and dies before B can fetch it again. */
+/*
+ * B is killed, and a bit flips in its last record, which now looks like a torn write. But A has
+ * acknowledged that record, and crashes before B can fetch it again.
+ */
 static void bit_flip_on_a_replica_that_leads(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -289,8 +309,11 @@ static void bit_flip_on_a_replica_that_leads(struct program *p)
 
 /* ---- A leader that was paused ---- */
 
-/* It is stopped for longer than its session lasts, each time a little later in its handling of an
- * append. Another one leads when it wakes, and the record must be there once. */
+/*
+ * The leader is paused for longer than its session timeout, each time a little later in its
+ * handling of an append. Another broker is the leader when it resumes. The record must be stored
+ * exactly once.
+ */
 static void leader_paused_with_an_append_in_hand(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -310,8 +333,7 @@ static void leader_paused_with_an_append_in_hand(struct program *p)
 
 /* ---- Identity ---- */
 
-/* Somebody starts another broker with a number that is taken. It ends, and the first one does not
- * notice. */
+/* A second broker starts with a node ID that is in use. It exits, and the first is unaffected. */
 static void two_brokers_with_one_number(struct program *p)
 {
 	static const char sentence[] = "another broker with node ID 2 is running";
@@ -330,8 +352,10 @@ static void two_brokers_with_one_number(struct program *p)
 	append(p, A, 3);
 }
 
-/* The same while the first one is down, as for a restart: it is not taken for that one on a new
- * disk, since it is elsewhere. */
+/*
+ * A second broker starts while the first is down for a restart. Its address differs, so it must not
+ * be mistaken for the first broker with a new disk.
+ */
 static void second_broker_while_the_first_restarts(struct program *p)
 {
 	static const char sentence[] = "another broker with node ID 2 belongs to this cluster, at ";
@@ -351,7 +375,7 @@ static void second_broker_while_the_first_restarts(struct program *p)
 	append(p, A, 2);
 }
 
-/* All three have the first record, and A alone is in sync. */
+/* Replicates the first record to all three brokers, and then leaves only A in the ISR. */
 static void leave_a_alone(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -363,8 +387,10 @@ static void leave_a_alone(struct program *p)
 	UNTIL(p, !in_sync(c, B) && !in_sync(c, C));
 }
 
-/* It comes back with an empty disk: it must not lead, or the others would cut what they have. When
- * its old disk is there again nothing is lost. */
+/*
+ * The last in-sync replica returns with an empty disk. It must not become the leader, or the other
+ * replicas would truncate their logs. When its old disk is restored, nothing is lost.
+ */
 static void empty_disk_of_the_last_in_sync(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -389,8 +415,7 @@ static void empty_disk_of_the_last_in_sync(struct program *p)
 	append(p, A, 3);
 }
 
-/* The old disk is given up, on the mount of the broker that has the empty one: another one leads.
- */
+/* The operator runs `elect` on the broker with the empty disk. Another broker must be elected. */
 static void elect_beside_an_empty_disk(struct program *p)
 {
 	static const char command[] = "elect kept-b\n";
@@ -403,7 +428,7 @@ static void elect_beside_an_empty_disk(struct program *p)
 	script_start(p, A);
 	UNTIL(p, c->fleet.v[A].is_mounted);
 	MUST(p, !program_open_at(p, &c->fleet.v[A], NODE_CLUSTER, "control", O_WRONLY));
-	/* It is refused where the partition changes meanwhile. */
+	/* The command fails if the partition changes concurrently. */
 	while (program_write(p, command, strlen(command)))
 		program_sleep(p, 1000);
 	program_close(p);
@@ -419,8 +444,10 @@ static bool has_topic(struct simcluster *c, unsigned i, const char *name)
 	return md && metadata_find_topic(md, name);
 }
 
-/* Two of three have agreed on a topic. One of them is away, the other has lost its disk: with the
- * third, who has not heard of the topic, it must not be a majority. */
+/*
+ * Two of three voters have committed a topic. Then one goes down and the other loses its disk. The
+ * wiped voter must not form a majority with the third, which has never heard of the topic.
+ */
 static void wiped_voter_votes_again(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -450,7 +477,7 @@ static void put(struct program *p, struct fleet_broker *b, const char *topic, co
 	program_close(p);
 }
 
-/* The old records are as long as the new ones. */
+/* A topic is recreated while a replica is down. The old and new records have the same length. */
 static void topic_made_again_while_a_replica_was_away(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -477,8 +504,10 @@ static void make_late(struct program *p)
 	MUST(p, !program_mkdir(p, &p->c->fleet.v[2], "late"));
 }
 
-/* A broker that does not hear what became of its change asks for it again and again, and messages
- * come twice, also late: it is made once, and not again when it is deleted. */
+/*
+ * A broker that gets no response retries its metadata change, and messages are duplicated and
+ * delayed. The topic must be created once, and must not reappear after it is deleted.
+ */
 static void mkdir_repeated_after_a_lost_answer(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -502,8 +531,10 @@ static void mkdir_repeated_after_a_lost_answer(struct program *p)
 		MUST(p, !has_topic(c, i, "late"));
 }
 
-/* Whoever changes something hears that all others know it, though any message may be lost and
- * nothing else happens that would be told. */
+/*
+ * A change is acknowledged once all brokers have it. That must happen even if messages are lost and
+ * no later change triggers another notification.
+ */
 static void change_answered_though_messages_are_lost(struct program *p)
 {
 	simnet_set_faults(p->c->fleet.net, &(struct simnet_faults){ .lose = 10 });
@@ -515,7 +546,7 @@ static void change_answered_though_messages_are_lost(struct program *p)
 
 /* ---- KIP-266: calls that wait for several times their timeout ---- */
 
-/* The partition that only the last broker keeps. */
+/* Returns the name of the partition whose only replica is on the last broker. */
 static const char *kept_by_last(struct simcluster *c, const char *topic)
 {
 	static const char *const names[] = { "0", "1", "2" };
@@ -528,7 +559,7 @@ static const char *kept_by_last(struct simcluster *c, const char *topic)
 	simcluster_fail(c, "broker %u keeps nothing of %s", c->cnt, topic);
 }
 
-/* To open a file is several requests, and each needs to know its end. */
+/* An open takes several requests that each need the end offset. They must share one timeout. */
 static void kip_266_reader_of_a_broker_that_is_gone(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -546,7 +577,7 @@ static void kip_266_reader_of_a_broker_that_is_gone(struct program *p)
 	MUST(p, program_open(p, first, "single", name, O_RDONLY) == -EHOSTUNREACH);
 	MUST(p, c->fleet.now_us - since_us >= timeout_us);
 	MUST(p, c->fleet.now_us - since_us < timeout_us + 1000000);
-	/* It is there again as soon as the broker is. */
+	/* The partition is available as soon as its broker returns. */
 	script_start(p, 2);
 	MUST(p, !program_open(p, first, "single", name, O_RDONLY));
 	MUST(p, program_read(p, 0) == 2);
@@ -555,7 +586,7 @@ static void kip_266_reader_of_a_broker_that_is_gone(struct program *p)
 
 /* ---- Consumer groups ---- */
 
-/* On the mount on which groups are read now. */
+/* Opens a group's file on any mount that can serve it now. */
 static void open_group(struct program *p, const char *path, int flags)
 {
 	for (unsigned i = 0;; i = (i + 1) % p->c->cnt) {
@@ -567,7 +598,7 @@ static void open_group(struct program *p, const char *path, int flags)
 	}
 }
 
-/* The first record that the group is given is the sixth that was written. */
+/* Checks that the first record that the group receives is the sixth that was written. */
 static void read_sixth(struct program *p)
 {
 	char path[40];
@@ -587,15 +618,17 @@ static void commit_five(struct program *p, unsigned group)
 	MUST(p, !program_make(p, &p->c->fleet.v[A], NODE_GROUPS, path));
 	snprintf(path, sizeof(path), "g%u/commit", group);
 	open_group(p, path, O_WRONLY);
-	/* Just after the first group is made its coordinator is not there yet. */
+	/* The coordinator is not available right after the first group is created. */
 	while (program_write(p, "kept-b 0 5\n", 11))
 		program_sleep(p, 1000);
 	MUST(p, !program_fsync(p));
 	program_close(p);
 }
 
-/* Two groups have dealt with five records, of which a power loss of all who have them takes two.
- * is_far: their coordinator is not among those. */
+/*
+ * Two groups have committed five records, and a power loss on all replicas loses the last two. If
+ * is_far is set, the coordinator is not one of those replicas.
+ */
 static void lose_two_of_five(struct program *p, bool is_far)
 {
 	struct simcluster *c = p->c;
@@ -626,8 +659,10 @@ static void lose_two_of_five(struct program *p, bool is_far)
 	simcluster_on_blackout(c);
 }
 
-/* Three more come. The groups must be given all of them, also where the log is longer than it was
- * before somebody compares it with what is committed. */
+/*
+ * Appends three more records. The groups must receive all three, even if the log has grown past its
+ * old end before the coordinator compares it with the committed offset.
+ */
 static void append_three(struct program *p)
 {
 	UNTIL(p, script_end(p->c, T, A) >= 0);
@@ -645,7 +680,9 @@ static void commit_ahead_of_a_log_that_grew_again(struct program *p)
 	append_three(p);
 }
 
-/* The coordinator has no copy, and lives on. One group has a member who waits all the time. */
+/*
+ * The coordinator has no replica and stays up. One group has a member that is blocked throughout.
+ */
 static void commit_ahead_of_a_log_that_is_elsewhere(struct program *p)
 {
 	lose_two_of_five(p, true);
@@ -654,7 +691,7 @@ static void commit_ahead_of_a_log_that_is_elsewhere(struct program *p)
 	append_three(p);
 }
 
-/* One group waits for records already, while nobody knows yet what the log has lost. */
+/* One group is already waiting for records before the loss is detected. */
 static void commit_ahead_of_a_log_that_is_waited_for(struct program *p)
 {
 	struct program *waits;
@@ -668,10 +705,12 @@ static void commit_ahead_of_a_log_that_is_waited_for(struct program *p)
 	append_three(p);
 }
 
-/* ---- Clocks that differ ---- */
+/* ---- Clock skew ---- */
 
-/* A dies before C hears that its record is stored, and C sends it again. To B, whose clock is
- * ahead, the records that it has look too old for that. */
+/*
+ * A crashes before C gets the acknowledgment for its record, so C retries. The clock of the new
+ * leader B is ahead, which makes its records look too old to be checked for duplicates.
+ */
 static void append_repeated_to_a_clock_that_is_ahead(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -687,7 +726,7 @@ static void append_repeated_to_a_clock_that_is_ahead(struct program *p)
 	MUST(p, leader(c) == B && script_end(c, T, B) == 2);
 }
 
-/* ---- All of them ---- */
+/* ---- All scripts ---- */
 
 #define KNOWN(name, brokers)                                                                       \
 	{                                                                                          \
@@ -718,7 +757,7 @@ static const struct script all[] = {
 	KNOWN(append_repeated_to_a_clock_that_is_ahead, 5),
 };
 
-/* A, B and C are who they should be, with five brokers. */
+/* With five brokers, checks that A, B and C have the roles that the scripts assume. */
 static void check_roles(struct simcluster *c)
 {
 	const struct metadata_partition *mp = &c->known.parts[T];

@@ -1,14 +1,14 @@
-/* The controller of the model: docs/replication.md has its rules. */
+/* The controller of the replication model. docs/replication.md describes its rules. */
 #include "tests/sim/model_replica.h"
 
-#define SESSION_MS 60 /* of silence, and a broker counts as dead */
+#define SESSION_MS 60 /* a broker that is silent for this long is considered dead */
 
 struct replica_set *controller_set(struct world *w)
 {
 	return &w->sets[w->set_cnt - 1];
 }
 
-/* A copy of the present set, to be changed. */
+/* Appends a copy of the current replica set, and returns it for modification. */
 static struct replica_set *new_set(struct world *w, bool is_new_version)
 {
 	CHECK(w->set_cnt < SETS);
@@ -26,7 +26,7 @@ struct replica_member *controller_member(struct replica_set *s, uint32_t node)
 	return NULL;
 }
 
-/* Members that may lead: neither dead nor marked. */
+/* Counts the members that are eligible to lead: in sync, alive and not flagged as incomplete. */
 static unsigned good_cnt(const struct replica_set *s, const struct replica_member *without)
 {
 	unsigned cnt = 0;
@@ -37,7 +37,7 @@ static unsigned good_cnt(const struct replica_set *s, const struct replica_membe
 	return cnt;
 }
 
-/* A copy that is new does not count, so growing never makes a partition read-only. */
+/* A new replica does not raise the minimum, so adding one never makes a partition read-only. */
 static void set_min(struct world *w, struct replica_set *s)
 {
 	unsigned cnt = 0;
@@ -63,7 +63,7 @@ void controller_begin(struct world *w)
 	set_min(w, s);
 }
 
-/* All have lost their power, and some of what was agreed on may be gone. What was synced is not. */
+/* Updates the model after all replicas lost power. Only unsynced records may be lost. */
 static void forget_lost(struct world *w, struct node *leader)
 {
 	int64_t end = MIN(leader->start, w->agreed_cnt);
@@ -84,7 +84,9 @@ static void forget_lost(struct world *w, struct node *leader)
 	}
 }
 
-/* All members are marked, and back: the longest log of the highest epoch leads. */
+/*
+ * Once all in-sync replicas are flagged and back up, elects the longest log of the highest epoch.
+ */
 static uint32_t find_longest(struct world *w)
 {
 	const struct replica_set *s = controller_set(w);
@@ -185,7 +187,7 @@ void controller_on_proposal(struct world *w, const struct replica_proposal *p)
 	set_min(w, s);
 }
 
-/* A replica goes, or comes: then the epoch rises, so that it asks only when it knows that. */
+/* Removes or adds a replica. Adding raises the epoch, so the replica fetches only once it knows. */
 static void reassign(struct world *w)
 {
 	uint32_t id = 1 + (uint32_t)below(w, NODES);
@@ -209,7 +211,9 @@ static void reassign(struct world *w)
 	}
 }
 
-/* Who is dead or marked is dropped here, too, so that a dead leader is. */
+/*
+ * The controller also removes dead or flagged members from the ISR, such as a dead former leader.
+ */
 static void drop_one(struct world *w)
 {
 	struct replica_set *s = controller_set(w);

@@ -1,8 +1,10 @@
 /*
- * A cluster of rafts in virtual time: messages are lost, late, doubled and out of order, links are
- * cut one way and both ways, processes die and lose what was not saved, members come and go, logs
- * are compacted. All along: one leader a term, and one order of entries for everybody. When the
- * faults stop, the members agree on something new.
+ * Model test of a Raft cluster in virtual time. Messages are lost, delayed, duplicated and
+ * reordered. Links are cut in one or both directions. Processes crash and lose unsaved state, the
+ * membership changes, and logs are compacted.
+ *
+ * At all times, there must be at most one leader per term, and all nodes must apply the same
+ * entries in the same order. When the faults stop, the members must commit a new entry.
  */
 #include "base/hash.h"
 #include "raft/raft.h"
@@ -21,10 +23,10 @@
 #define ENTRIES 8192U
 #define ELECTION_MS 100
 #define HEARTBEAT_MS 20
-#define SNAP_LEN 24U /* of a snapshot: the sum of all that was applied, three times */
+#define SNAP_LEN 24U /* a snapshot is the checksum of all applied entries, three times */
 #define PIECE_LEN 8U
 
-/* What a batch of seeds must have come by, or the checks above say little. */
+/* Rare events that a batch of seeds must cover for the checks to be meaningful. */
 enum rare {
 	RARE_ELECTION,
 	RARE_TRUNCATION,
@@ -47,20 +49,20 @@ struct stored {
 	uint64_t term;
 	enum raft_entry_kind kind;
 	uint32_t len;
-	uint8_t data[4 + 9 * NODES]; /* members are the longest */
+	uint8_t data[4 + 9 * NODES]; /* a membership entry is the longest */
 };
 
-/* A write on its way to a disk. */
+/* A disk write in flight. */
 struct job {
 	struct job *next;
 	int64_t at_ms;
-	uint64_t save, term, vote; /* save: 0 where it is of entries */
+	uint64_t save, term, vote; /* save is 0 for a write of entries */
 	uint64_t write, from, cnt;
 	struct stored entries[];
 };
 
 struct node {
-	struct raft *raft; /* NULL: dead */
+	struct raft *raft; /* NULL while the node is down */
 	int64_t deadline_ms;
 	struct job *jobs, **last_job;
 	int64_t busy_until_ms;
@@ -68,7 +70,7 @@ struct node {
 	uint64_t term, vote, snap_index, snap_term, snap_sum, cnt;
 	struct raft_members snap_members;
 	struct stored *log;
-	/* What it has applied, and what is coming in of a snapshot. */
+	/* The applied state, and a partially received snapshot. */
 	uint64_t applied, sum;
 	uint8_t coming[SNAP_LEN];
 	bool was_leader;
@@ -85,15 +87,15 @@ struct packet {
 struct world {
 	uint64_t rnd;
 	int64_t now_ms;
-	struct node nodes[NODES + 1]; /* by id */
+	struct node nodes[NODES + 1]; /* indexed by node ID */
 	bool cut[NODES + 1][NODES + 1];
 	struct packet *packets;
 	bool is_calm;
-	uint64_t disk_ms, fault_one_in; /* of this seed: how slow, how often */
-	uint64_t leader_of[ENTRIES];	/* by term */
+	uint64_t disk_ms, fault_one_in; /* this seed's disk latency and fault rate */
+	uint64_t leader_of[ENTRIES];	/* indexed by term */
 	struct {
 		uint64_t term, sum;
-	} agreed[ENTRIES]; /* by index; sum: of all up to it */
+	} agreed[ENTRIES]; /* by log index; sum covers all entries up to it */
 	uint64_t agreed_cnt, proposed;
 };
 
@@ -138,7 +140,7 @@ static void job_do(struct node *n, const struct job *j)
 		n->vote = j->vote;
 		return;
 	}
-	/* Behind a snapshot that came in meanwhile nothing of it counts. */
+	/* A snapshot that was installed in the meantime makes the write obsolete. */
 	if (j->from <= n->snap_index || j->from > n->snap_index + n->cnt + 1)
 		return;
 	n->cnt = j->from - n->snap_index - 1;
@@ -163,7 +165,7 @@ static void disk_step(struct world *w, struct node *n)
 		struct job *j = job_take(n);
 
 		if (!j->save && !w->is_calm && !below(w, 400)) {
-			/* Nothing of it is there, nor of what was to come behind it. */
+			/* The write is lost, and so are the writes of entries queued after it. */
 			while (n->jobs && !n->jobs->save)
 				free(job_take(n));
 			raft_on_failed(n->raft, w->now_ms);
@@ -180,7 +182,7 @@ static void disk_step(struct world *w, struct node *n)
 	}
 }
 
-/* ---- What a raft asks for ---- */
+/* ---- Actions that Raft requests ---- */
 
 static void send(struct world *w, const struct raft_message *m)
 {
@@ -222,7 +224,7 @@ static uint64_t sum_of(uint64_t sum, const struct raft_entry *e)
 	return hash_xxh3(v, sizeof(v));
 }
 
-/* Everybody applies the same entries in the same order. */
+/* Applies the committed entries, and checks that all nodes apply the same sequence. */
 static void apply(struct world *w, struct node *n, uint64_t commit)
 {
 	while (n->applied < commit) {
@@ -327,7 +329,7 @@ static void serve(struct world *w, struct node *n, uint64_t id)
 	n->deadline_ms = raft_deadline(n->raft);
 }
 
-/* ---- Lives ---- */
+/* ---- Starting and stopping nodes ---- */
 
 static void start(struct world *w, uint64_t id)
 {
@@ -352,7 +354,7 @@ static void start(struct world *w, uint64_t id)
 
 static void die(struct world *w, struct node *n)
 {
-	/* Some of what was under way is there, in its order. */
+	/* A prefix of the writes in flight reaches the disk. */
 	for (uint64_t keep = below(w, 4); n->jobs; keep -= keep > 0) {
 		struct job *j = job_take(n);
 
@@ -364,7 +366,7 @@ static void die(struct world *w, struct node *n)
 	}
 	raft_free(n->raft);
 	n->raft = NULL;
-	/* The others may notice. */
+	/* Some of the other nodes notice the crash. */
 	for (uint64_t id = 1; id <= NODES; id++)
 		if (w->nodes[id].raft && below(w, 2)) {
 			raft_on_gone(w->nodes[id].raft, w->now_ms, (uint64_t)(n - w->nodes));
@@ -453,7 +455,7 @@ static void deliver(struct world *w)
 		for (unsigned i = 0; i < p->m.entry_cnt; i++)
 			free(p->entries[i].data);
 		free(p);
-		at = &w->packets; /* what was sent meanwhile stands at the front */
+		at = &w->packets; /* new packets were inserted at the front */
 	}
 }
 
@@ -469,7 +471,7 @@ static void fault(struct world *w)
 		break;
 	case 8:
 	case 9:
-		/* Back at once: it must remember what it has promised. */
+		/* An immediate restart: the node must remember its term and vote. */
 		if (n->raft) {
 			die(w, n);
 			start(w, a);
@@ -516,7 +518,7 @@ static void step(struct world *w)
 	deliver(w);
 }
 
-/* Everybody who is a member agrees on what was proposed after the last fault. */
+/* Checks that all members apply an entry that is proposed after the last fault. */
 static void check_progress(struct world *w)
 {
 	struct node *leader = NULL;
@@ -600,7 +602,7 @@ int main(int argc, char **argv)
 	r = seeds_main(argc, argv, SEEDS, run_seed);
 	for (unsigned i = 0; i < RARE_CNT; i++) {
 		printf("# %s: %llu\n", rare_names[i], (unsigned long long)rare[i]);
-		/* A single seed need not come by all of them. */
+		/* A single seed need not cover every event. */
 		if (!rare[i] && argc < 2)
 			r = 1;
 	}

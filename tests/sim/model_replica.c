@@ -1,14 +1,17 @@
 /*
- * Copies of one partition in virtual time. Fetches, answers and proposals are lost, late, doubled
- * and out of order; brokers are killed, lose their power with what they had not synced, stand
- * still, have a full disk, or are cut off and go on leading; leaders and replicas change without
- * need. A controller here keeps the metadata by the rules of docs/replication.md; each broker
- * learns of them late.
+ * Model test of the replicas of one partition in virtual time. Fetches, responses and proposals are
+ * lost, delayed, duplicated and reordered. Brokers are killed, lose power and their unsynced data,
+ * pause, run out of disk space, or keep leading while isolated. Leaders and replicas also change at
+ * random. A model controller maintains the metadata by the rules of docs/replication.md, and each
+ * broker learns of changes with a delay.
  *
- * All along: what stands below a watermark is the same everywhere and stays so; a new leader has
- * all of it; what was answered to a writer is shown by every member in sync, or it is not sure of
- * the end yet; what was answered to fsync is there after all have lost their power. When the faults
- * stop, appends go on, and all copies are in sync again although the load does not pause.
+ * These invariants must hold at all times:
+ * - Records below a high watermark are the same on all replicas, and never change.
+ * - A new leader has all of those records.
+ * - Every in-sync replica shows all acknowledged records, unless its read barrier is pending.
+ * - Records acknowledged by fsync survive a power loss on all replicas.
+ *
+ * When the faults stop, appends must succeed, and all replicas must rejoin the ISR under load.
  */
 #include "tests/sim/model_replica.h"
 #include "tests/lib/seeds.h"
@@ -20,7 +23,7 @@
 #define STEPS 3000U
 #define CALM_STEPS 1500U
 #define LAG_MS 300
-#define ASK_MS 1000 /* without an answer, and a follower asks again */
+#define ASK_MS 1000 /* a follower repeats a fetch after this long without a response */
 
 static const char *const rare_names[RARE_CNT] = {
 	"logs cut",
@@ -55,7 +58,7 @@ static void send(struct world *w, uint32_t from, const struct packet *p)
 		if (q->at_ms)
 			continue;
 		*q = *p;
-		/* In the order in which they were sent, as soon as it is calm. */
+		/* After the faults stop, messages arrive in order. */
 		q->at_ms = w->now_ms + 3;
 		if (!w->is_calm)
 			q->at_ms += (int64_t)below(w, below(w, 10) ? 6 : 200);
@@ -64,10 +67,12 @@ static void send(struct world *w, uint32_t from, const struct packet *p)
 	CHECK(!copies || !w->is_calm);
 }
 
-/* ---- What must be so ---- */
+/* ---- Invariants ---- */
 
-/* Whoever asks this one for the end is told of all that was answered. While nothing can be
- * committed a leader tells what it knows. */
+/*
+ * Whether the end offset that this replica reports covers all acknowledged records. A leader that
+ * cannot commit reports the high watermark that it has.
+ */
 static bool shows_answered(const struct world *w, const struct replica *r)
 {
 	return r->watermark >= w->answered || replica_is_unsure(r) ||
@@ -123,7 +128,7 @@ static void check_told(struct world *w, const struct node *n, int64_t watermark)
 	if (n->is_stale || watermark < 0)
 		return;
 	if (watermark < n->r.elected_end) {
-		/* Only while nothing can be committed. */
+		/* This is allowed only while nothing can be committed. */
 		CHECK(replica_sound_cnt(&n->r) < n->r.set.min_insync);
 		return;
 	}
@@ -147,7 +152,7 @@ static void on_log(struct world *w, struct node *n)
 	check_node(w, n);
 }
 
-/* The log ends there. What is beyond it now was never synced. */
+/* Truncates the log to `end`. Records appended after it start out unsynced. */
 static void cut_log(struct node *n, int64_t end)
 {
 	n->end = end;
@@ -156,7 +161,7 @@ static void cut_log(struct node *n, int64_t end)
 	n->sync_ms = -1;
 }
 
-/* Where the newest epoch that is not above this one ends. */
+/* Finds the newest epoch that is not above `epoch`, and its end offset. */
 static void find_epoch_end(const struct node *n, int32_t epoch, int32_t *ret_epoch,
 			   int64_t *ret_end)
 {
@@ -196,7 +201,7 @@ static void append(struct world *w, struct node *n)
 	if (n->end >= RECORDS - 1 || w->number >= RECORDS - 1)
 		return;
 	if (replica_check(&n->r, &insync)) {
-		/* Another one may have to lead. */
+		/* The leader may have to step down. */
 		n->is_touched = true;
 		return;
 	}
@@ -221,7 +226,7 @@ static void answer(struct world *w, struct node *n, const struct replica_fetch *
 	if (!replica_on_fetch(&n->r, w->now_ms, f, epoch_before(n, f->end), cut_epoch, cut_end, a))
 		return;
 	n->is_touched = true;
-	/* They were compared. */
+	/* The follower's log has been compared with the leader's. */
 	if (!a->is_cut && f->end > n->start && f->epoch >= w->lost_epoch)
 		w->nodes[f->node - 1].is_stale = false;
 	check_node(w, n);
@@ -247,7 +252,7 @@ static void lead(struct world *w, struct node *n)
 		if (n->is_kept[i] && replica_has_news(&n->r, &n->kept[i]))
 			answer(w, n, &n->kept[i]);
 	if (!below(w, 500)) {
-		/* Retention. */
+		/* Apply retention. */
 		int64_t to = MIN(n->r.watermark, n->stable) - (int64_t)below(w, 50);
 
 		n->start = MAX(n->start, to);
@@ -293,11 +298,11 @@ static void on_answer(struct world *w, struct node *n, const struct packet *p)
 		n->stable = to;
 	} else if (to < n->end) {
 		model_count(RARE_CUT);
-		/* What was shown is gone only where all have lost it. */
+		/* Visible records may be truncated only if all replicas have lost them. */
 		CHECK(to >= n->r.watermark || n->is_stale);
 		cut_log(n, to);
 	}
-	/* For a while there may be room for a copy. */
+	/* A full disk may still accept a few records. */
 	for (unsigned i = 0; i < p->cnt && (!is_full(w, n) || below(w, 4)); i++)
 		n->log[n->end++] = p->records[i];
 	if (!a->is_cut && a->epoch >= w->lost_epoch)
@@ -310,7 +315,7 @@ static void on_answer(struct world *w, struct node *n, const struct packet *p)
 	n->asked_ms = INT64_MIN;
 }
 
-/* ---- Lives ---- */
+/* ---- Starting and stopping brokers ---- */
 
 static void learn(struct world *w, struct node *n)
 {
@@ -366,7 +371,7 @@ static void node_step(struct world *w, struct node *n)
 	if (w->now_ms >= n->away_ms) {
 		n->silent_ms = w->now_ms;
 		while (n->known < w->set_cnt - 1 && !below(w, 3)) {
-			/* One after the other, or from a snapshot. */
+			/* Learn the next version, or skip to the newest as with a snapshot. */
 			n->known = below(w, 10) ? n->known + 1 : w->set_cnt - 1;
 			learn(w, n);
 		}
@@ -386,7 +391,7 @@ static void node_step(struct world *w, struct node *n)
 		ask(w, n);
 }
 
-/* The next message that is due; NULL: there is none. */
+/* Returns the next message that is due, or NULL if there is none. */
 static struct packet *next_packet(struct world *w)
 {
 	struct packet *next = NULL;
@@ -423,7 +428,7 @@ static void fault(struct world *w)
 	uint64_t a = below(w, NODES + 1), b = below(w, NODES + 1);
 
 	if (!below(w, w->power_one_in)) {
-		/* Of one, or of a building. */
+		/* A power loss of one broker, or of all brokers. */
 		for (unsigned i = 0, all = !below(w, 3); i < NODES; i++)
 			if ((all || n == &w->nodes[i]) && !w->nodes[i].has_lost)
 				die(w, &w->nodes[i], false);
@@ -479,7 +484,10 @@ static void step(struct world *w)
 	check_shown(w);
 }
 
-/* Who is dead comes back. Or stays away, if enough are left, and one of them can lead. */
+/*
+ * Stops the faults and restarts dead brokers. Some may stay down if enough replicas remain and one
+ * of them is eligible to lead.
+ */
 static void begin_calm(struct world *w)
 {
 	struct replica_set *s;
@@ -493,7 +501,7 @@ static void begin_calm(struct world *w)
 		w->packets[i].at_ms = 0;
 	}
 	s = controller_set(w);
-	/* It may rise with who is taken in yet. */
+	/* The minimum may still rise as replicas join the ISR. */
 	enough = w->is_min_set ? s->min_insync : s->cnt / 2 + 1;
 	for (unsigned i = 0; i < s->cnt; i++) {
 		bool is_up = w->nodes[s->v[i].node - 1].is_up;
@@ -517,8 +525,10 @@ static void run_ms(struct world *w, int64_t ms)
 		step(w);
 }
 
-/* All that are up are in sync. What is appended now is shown by them, and stable when somebody
- * waits for that, sooner than a lost message would be sent again: nobody waits without need. */
+/*
+ * Checks that all live replicas are in sync. A new append must be committed, and synced on request,
+ * well within the retry interval. This shows that no step waits for a timer.
+ */
 static void check_progress(struct world *w)
 {
 	const struct replica_set *s = controller_set(w);
@@ -582,7 +592,7 @@ int main(int argc, char **argv)
 	r = seeds_main(argc, argv, SEEDS, run_seed);
 	for (unsigned i = 0; i < RARE_CNT; i++) {
 		printf("# %s: %llu\n", rare_names[i], (unsigned long long)rare[i]);
-		/* A single seed need not come by all of them. */
+		/* A single seed need not cover every event. */
 		if (!rare[i] && argc < 2)
 			r = 1;
 	}

@@ -1,6 +1,6 @@
 /*
- * What the files of the model share. model_replica.c is the program; model_controller.c keeps the
- * metadata.
+ * Shared declarations of the replication model. model_replica.c is the test program, and
+ * model_controller.c maintains the metadata.
  */
 #ifndef TOPICFS_TESTS_SIM_MODEL_REPLICA_H
 #define TOPICFS_TESTS_SIM_MODEL_REPLICA_H
@@ -16,7 +16,7 @@
 #define PACKETS 40U
 #define BATCH 16U
 
-/* What a batch of seeds must have come by, or the checks say little. */
+/* Rare events that a batch of seeds must cover for the checks to be meaningful. */
 enum rare {
 	RARE_CUT,
 	RARE_ANEW,
@@ -33,36 +33,36 @@ enum rare {
 
 struct record {
 	int32_t epoch;
-	uint32_t number; /* of the append */
+	uint32_t number; /* identifies the append */
 };
 
 struct node {
 	struct replica r;
 	uint64_t incarnation;
 	bool is_up, is_open;
-	bool has_lost;	   /* power, and not registered since */
-	bool is_stale;	   /* it may show what was lost by all */
-	int64_t open_ms;   /* its log is opened then */
-	int64_t still_ms;  /* it stands still until then, */
-	int64_t full_ms;   /* its disk is full until then, */
-	int64_t away_ms;   /* hears nothing of the metadata until then, */
-	int64_t silent_ms; /* and was heard of last then */
-	int64_t asked_ms;  /* INT64_MIN: it has to ask */
-	int64_t sync_ms;   /* a sync ends then, of the log up to sync_end; -1: none */
+	bool has_lost;	   /* it lost power and has not registered since */
+	bool is_stale;	   /* it may show records that all replicas have lost */
+	int64_t open_ms;   /* when its log opens */
+	int64_t still_ms;  /* it is paused until then */
+	int64_t full_ms;   /* its disk is full until then */
+	int64_t away_ms;   /* it receives no metadata until then */
+	int64_t silent_ms; /* when the controller last heard from it */
+	int64_t asked_ms;  /* time of the last fetch; INT64_MIN if one is due */
+	int64_t sync_ms;   /* when the sync up to sync_end completes; -1 if none */
 	int64_t sync_end;
-	unsigned known;	     /* the newest set that it knows */
-	bool is_touched;     /* something came */
-	bool is_kept[NODES]; /* fetches that wait for something new */
+	unsigned known;	     /* index of the newest replica set that it knows */
+	bool is_touched;     /* an event has arrived */
+	bool is_kept[NODES]; /* fetches that wait for new data */
 	struct replica_fetch kept[NODES];
-	/* On its disk, which has everything up to stable for certain: */
+	/* On its disk, which is durable up to `stable`: */
 	int64_t start, end, stable, watermark;
 	struct record log[RECORDS];
-	int64_t checked; /* up to here the log is the one that was agreed on */
+	int64_t checked; /* the log matches the committed log up to here */
 };
 
 struct packet {
-	int64_t at_ms; /* 0: this place is free */
-	uint32_t to;   /* 0: the controller */
+	int64_t at_ms; /* 0 if this slot is free */
+	uint32_t to;   /* 0 for the controller */
 	enum { FETCH, ANSWER, PROPOSAL } kind;
 	struct replica_fetch fetch;
 	struct replica_proposal proposal;
@@ -74,23 +74,23 @@ struct packet {
 struct world {
 	uint64_t seed, rnd;
 	int64_t now_ms;
-	struct node nodes[NODES]; /* node id 1 is the first */
+	struct node nodes[NODES]; /* index 0 is node ID 1 */
 	bool cut[NODES + 1][NODES + 1];
 	struct packet packets[PACKETS];
-	struct replica_set sets[SETS]; /* as they came */
+	struct replica_set sets[SETS]; /* all versions, in order */
 	unsigned set_cnt;
-	bool was_in_sync[NODES]; /* since it has a copy */
-	bool is_min_set;	 /* else it is more than half of these */
-	bool is_calm;		 /* no more faults */
-	bool is_quiet;		 /* nor writers */
-	bool is_exact;		 /* a kill keeps the watermark as it was */
+	bool was_in_sync[NODES]; /* at any time since it got its replica */
+	bool is_min_set;	 /* min_insync is fixed, not a majority of was_in_sync */
+	bool is_calm;		 /* the faults have stopped */
+	bool is_quiet;		 /* the writers have stopped, too */
+	bool is_exact;		 /* the high watermark survives a kill unchanged */
 	uint64_t fault_one_in, power_one_in, sync_ms;
 	uint32_t number;
-	int64_t place[RECORDS]; /* by number: the offset that it was appended at */
-	/* What was agreed on, and what was promised of it. */
+	int64_t place[RECORDS]; /* by append number: the offset of the record */
+	/* The committed log, and how much was acknowledged, synced and shown by a leader. */
 	struct record agreed[RECORDS];
 	int64_t agreed_cnt, answered, synced, told;
-	int32_t lost_epoch; /* of the first leader after the last loss of all */
+	int32_t lost_epoch; /* of the first leader after the last total power loss */
 };
 
 #define CHECK(what)                                                                                \
@@ -122,15 +122,15 @@ static inline bool is_same(const struct record *a, const struct record *b)
 
 void model_count(enum rare what);
 
-/* The metadata as they are now; what each broker knows of them is older. */
+/* Returns the current metadata. The brokers learn of changes with a delay. */
 struct replica_set *controller_set(struct world *w);
-/* NULL: that broker has no copy. */
+/* Returns NULL if the broker has no replica. */
 struct replica_member *controller_member(struct replica_set *s, uint32_t node);
 void controller_begin(struct world *w);
 void controller_step(struct world *w);
-/* A broker has started. */
+/* Registers a broker that has started. */
 void controller_on_start(struct world *w, struct node *n);
-/* What a leader wants counts if nothing has changed since. */
+/* Applies a leader's proposal, unless the metadata has changed since it was made. */
 void controller_on_proposal(struct world *w, const struct replica_proposal *p);
 
 #endif

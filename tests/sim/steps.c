@@ -1,10 +1,10 @@
 /*
- * A broker dies at each step of a transaction, and of a write by a producer that resumes. Nothing
- * is wrong until then: three brokers, with workers on their mounts (tests/sim/lib/simworkers.h), or
- * with shippers (simshippers.h). At each message that arrives between brokers a copy of the process
- * goes another way: one broker dies there, and all must become whole again and be right.
+ * Crashes a broker at each step of a transaction, and of a write by a resumable producer. Three
+ * brokers run without faults, with workers (tests/sim/lib/simworkers.h) or shippers (simshippers.h)
+ * on their mounts. When a message arrives between brokers, the process forks. In the child, one
+ * broker crashes at that point, and the cluster must recover with correct data.
  *
- *   steps 1 SEED [STEP]     prints the history of that seed, and of its death at that step
+ *   steps 1 SEED [STEP]      prints the history of that seed, with the crash at that step
  */
 #include "tests/lib/seeds.h"
 #include "tests/sim/lib/simshippers.h"
@@ -19,10 +19,10 @@
 #include <unistd.h>
 
 #define SEEDS 2
-#define DEATHS 12U /* of a seed: each at so many messages behind the one before */
+#define DEATHS 12U /* crashes per seed, APART messages apart */
 #define APART 7U
-#define DEATHS_LONG 400U /* one at each message */
-#define BEFORE_US 300000 /* it runs so long before the first one */
+#define DEATHS_LONG 400U /* one crash at every message */
+#define BEFORE_US 300000 /* run time before the first crash */
 
 static struct steps {
 	struct simcluster c;
@@ -41,7 +41,7 @@ static uint64_t arrived(void)
 	return counts.arrived;
 }
 
-/* Whether a copy of the process has gone another way, to its end. */
+/* Forks. Returns false in the child, and true in the parent once the child has passed. */
 static bool has_gone(struct simcluster *c)
 {
 	int status = 0;
@@ -66,7 +66,7 @@ static bool has_gone(struct simcluster *c)
 	return true;
 }
 
-/* All three ways of a death: at once, at the next call of its disk, and without power. */
+/* Crashes a broker in one of three ways: a kill, a kill at its next disk call, or a power loss. */
 static void die(struct simcluster *c)
 {
 	unsigned victim = (unsigned)fleet_rnd(&c->fleet, c->cnt);
@@ -84,7 +84,7 @@ static void die(struct simcluster *c)
 	}
 }
 
-/* Called between any two things that happen. */
+/* Called between any two events of the simulation. */
 static bool at_step(struct simcluster *c)
 {
 	if (arrived() == g->arrived)
@@ -93,7 +93,7 @@ static bool at_step(struct simcluster *c)
 	g->number++;
 	if (only_step ? g->number != only_step : g->number % apart || has_gone(c))
 		return g->number == g->cnt;
-	/* Or each would die the same way. */
+	/* Reseed, or every child would crash in the same way. */
 	c->fleet.rnd += g->number * 0x9e3779b97f4a7c15ULL;
 	die(c);
 	return true;
@@ -127,7 +127,7 @@ static void play(uint64_t seed, bool prints)
 	g->cnt = only_step ? only_step + 1 : deaths * apart;
 	g->arrived = arrived();
 	simcluster_run(c, CLUSTER_HEAL_US, at_step);
-	/* Those who live find out, or it returns before they have. */
+	/* The broker may return before or after the other brokers notice the crash. */
 	if (g->has_died)
 		simcluster_run(c, (int64_t)fleet_rnd(&c->fleet, 2000000), never);
 	simcluster_finish(c);

@@ -8,12 +8,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Of the history, where something is wrong. */
+/* Bytes of the history that are printed on a failure. */
 #define SHOWN_LEN 12000
-/* So long a broker may go on for that there is room on its disk again. */
+/* How long a broker may take to notice that its disk has space again. */
 #define ROOM_AGAIN_US 1000000
 
-/* ---- The history ---- */
+/* ---- History ---- */
 
 static struct simcluster *cluster_now;
 
@@ -61,8 +61,7 @@ _Noreturn void simcluster_fail(struct simcluster *c, const char *fmt, ...)
 	abort();
 }
 
-/* The program is linked with this in place of log_event(): lines are of the history, and need no
- * file. */
+/* Replaces log_event() at link time, so that log lines go to the history instead of a file. */
 void __wrap_log_event(struct log_site *site, enum log_level level, const char *object, int err,
 		      const char *fmt, ...) PRINTF_LIKE(5, 6);
 
@@ -361,7 +360,7 @@ int program_fsync(struct program *p)
 
 int program_read(struct program *p, uint64_t pos)
 {
-	/* Without a lock owner it would be a page fault, not a read(). */
+	/* Without a lock owner, the mount would treat this as a page fault, not a read(). */
 	struct fuse_read_in in = { .fh = p->fh,
 				   .offset = pos,
 				   .size = CLUSTER_ANSWER,
@@ -438,7 +437,7 @@ struct program *simcluster_program(struct simcluster *c, void (*fn)(struct progr
 	return p;
 }
 
-/* Whose broker is gone is told so. */
+/* Fails the pending requests of programs whose broker is gone. */
 static void look_for_orphans(struct simcluster *c)
 {
 	for (unsigned i = 0; i < c->program_cnt; i++) {
@@ -571,7 +570,7 @@ void simcluster_fill(struct simcluster *c, unsigned i, bool is_full)
 			!is_full ? "has room"
 			: kind	 ? "is nearly full"
 				 : "is full");
-	/* Others have taken the room: all of it, or so much that the reserve is left, or half. */
+	/* Other users have taken all the space, or all except the reserve or half of it. */
 	simdisk_set_free(sim, is_full && kind ? kind * 5 * GIB : 1ULL << 40);
 	simdisk_fill_after(sim, is_full && !kind ? after : UINT64_MAX, after & 1);
 	c->full_until_us[i] = is_full ? INT64_MAX : c->fleet.now_us + ROOM_AGAIN_US;

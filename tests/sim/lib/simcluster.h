@@ -1,13 +1,14 @@
 /*
- * A cluster of whole brokers (simmount_fleet.h) with programs on its mounts, and what they may
- * expect of it.
+ * A simulated cluster of complete brokers (simmount_fleet.h), client programs on its mounts, and
+ * the guarantees that the programs check.
  *
- * A program is a function in a coroutine; its system calls return when the mount has answered, or
- * with -ENOTCONN where the broker is gone. Every call and answer, every fault and every line of the
- * brokers' logs is a line of the history; a seed gives the same history again.
+ * A program is a function that runs in a coroutine. Its system calls return when the mount has
+ * responded, or with -ENOTCONN if the broker is gone. The history has one line for each call,
+ * response, fault and broker log line. The same seed reproduces the same history.
  *
- * Two kinds of truth are kept. Of a partition: the records that anybody was shown, in their order;
- * all later readers on all mounts must see the same. Of each record: what its writer was told.
+ * The model tracks two things. For each partition, it has the records that any reader has seen, in
+ * order. All later readers on all mounts must see the same records. For each record, it has the
+ * result that its writer received.
  */
 #ifndef TOPICFS_TESTS_SIMCLUSTER_H
 #define TOPICFS_TESTS_SIMCLUSTER_H
@@ -17,15 +18,15 @@
 #include "daemon/broker/broker.h"
 
 #define CLUSTER_PROGRAMS 15
-#define CLUSTER_TOPICS 2	     /* of one partition each, which keep what is written */
-#define CLUSTER_SHORT CLUSTER_TOPICS /* one more, of which retention keeps little */
+#define CLUSTER_TOPICS 2	     /* single-partition topics that retain every record */
+#define CLUSTER_SHORT CLUSTER_TOPICS /* index of one more topic, with short retention */
 #define CLUSTER_ALL (CLUSTER_TOPICS + 1)
 #define CLUSTER_WRITERS 5
-#define CLUSTER_NUMBERS 8192 /* of one writer */
+#define CLUSTER_NUMBERS 8192 /* record numbers per writer */
 #define CLUSTER_RECORDS 16384
 /* "WRITER NUMBER\n" */
 #define CLUSTER_LINE 9
-#define CLUSTER_ANSWER 65547 /* of whole lines */
+#define CLUSTER_ANSWER 65547 /* response buffer size; a multiple of CLUSTER_LINE */
 #define CLUSTER_HEAL_US 60000000
 
 struct simcluster;
@@ -33,30 +34,30 @@ struct consumers;
 struct workers;
 struct shippers;
 
-/* What its writer knows of a record. */
+/* The result that a writer has received for a record. */
 enum told { TOLD_NOTHING, TOLD_ASKED, TOLD_REFUSED, TOLD_WRITTEN, TOLD_SYNCED };
 
 struct record_truth {
 	unsigned writer, number;
 };
 
-/* Of a record that somebody wants to write. */
+/* The state of a record that a program writes. */
 struct writing {
 	uint8_t told, topic;
-	bool is_there;	/* somebody has read it */
-	uint8_t broker; /* whose mount it was given to, */
-	uint16_t life;	/* and in which life */
-	uint16_t acked; /* 1 + the offset that the acknowledgement named; 0: none */
+	bool is_there;	/* a reader has seen it */
+	uint8_t broker; /* the broker whose mount received the write */
+	uint16_t life;	/* the run of that broker */
+	uint16_t acked; /* acknowledged offset + 1; 0 if none */
 };
 
 struct part_truth {
 	struct record_truth v[CLUSTER_RECORDS];
 	unsigned cnt;
-	unsigned last[CLUSTER_WRITERS]; /* the newest number of each */
-	bool is_copied[FLEET_MAX];	/* that broker has all of it, as of the end */
-	/* By broker: what its mount has shown in this life. */
+	unsigned last[CLUSTER_WRITERS]; /* highest record number of each writer */
+	bool is_copied[FLEET_MAX];	/* the broker has every record at the end of the test */
+	/* Per broker: the number of records that its mount has shown in this run. */
 	unsigned shown[FLEET_MAX], shown_life[FLEET_MAX];
-	uint64_t shown_answer[FLEET_MAX]; /* ... by which answer */
+	uint64_t shown_answer[FLEET_MAX]; /* the response that reported that number */
 };
 
 enum asking { ASKING_NOTHING, ASKING_ASKED, ASKING_SENT, ASKING_ANSWERED };
@@ -66,23 +67,23 @@ struct program {
 	struct co *co;
 	void (*fn)(struct program *p);
 	unsigned idx;
-	unsigned number; /* the program's own, as its starter says */
+	unsigned number; /* chosen by the caller of simcluster_program() */
 	struct {
 		unsigned topic, mount, number;
-	} order; /* script_append() */
+	} order; /* arguments of script_append() */
 	bool is_done;
-	int64_t due_us; /* it goes on then */
-	/* The mount that its file is of. */
+	int64_t due_us; /* when the program resumes */
+	/* The mount of the program's open file. */
 	struct fleet_broker *b;
 	unsigned life;
 	uint64_t dir, file, fh;
 	int flags;
-	/* Its request. */
+	/* The current request. */
 	enum asking asking;
 	bool is_interrupted;
 	int64_t asked_us;
-	uint64_t answer; /* they are counted */
-	char path[40];	 /* of what it has opened last */
+	uint64_t answer; /* sequence number of the response */
+	char path[40];	 /* the file that was opened last */
 	uint32_t op;
 	uint64_t node, unique;
 	const void *body, *more;
@@ -96,104 +97,112 @@ struct simcluster {
 	struct fleet fleet;
 	uint64_t seed, answer_cnt;
 	unsigned cnt;
-	char list[400];		   /* --cluster */
-	bool is_wanted[FLEET_MAX]; /* that the broker runs */
-	bool has_lost[FLEET_MAX];  /* something, perhaps, and is not whole again */
-	/* There is no room on its disk, or was none until a moment ago: what it logs then, and that
-	 * it ends, is no fault. 0: there is. */
+	char list[400];		   /* the value of --cluster */
+	bool is_wanted[FLEET_MAX]; /* the broker should be running */
+	bool has_lost[FLEET_MAX];  /* it may have lost data and has not recovered yet */
+	/*
+	 * Until this time the broker's disk is full, or has just been full, so errors in its log
+	 * and an exit are expected. 0 if the disk is not full.
+	 */
 	int64_t full_until_us[FLEET_MAX];
-	/* It ended with a sentence that time mends: whoever runs it starts it again then. */
+	/* When to restart a broker that exited with a transient error, as a supervisor would. */
 	int64_t again_us[FLEET_MAX];
 	struct program programs[CLUSTER_PROGRAMS];
 	unsigned program_cnt;
-	bool stops; /* programs are to come to their end */
+	bool stops; /* asks the programs to finish */
 	struct part_truth parts[CLUSTER_TOPICS];
 	struct writing writings[CLUSTER_WRITERS][CLUSTER_NUMBERS];
-	/* Who led which epoch, and was controller in which term: node ids, 0: nobody yet. */
+	/*
+	 * The node ID of the leader of each epoch and the controller of each term; 0 if none yet.
+	 */
 	uint8_t leaders[CLUSTER_TOPICS][1024], controllers[1024];
 	struct buf history;
-	bool prints; /* the history, as it comes */
-	/* The newest metadata that any broker has had, also one that is gone. */
+	bool prints; /* print the history as it is recorded */
+	/* The newest metadata that any broker has had, including brokers that are now down. */
 	struct {
 		uint64_t index;
-		uint64_t incarnations[FLEET_MAX]; /* of sessions; 0: it has none */
+		uint64_t incarnations[FLEET_MAX]; /* of each broker's session; 0 if it has none */
 		struct metadata_partition parts[CLUSTER_ALL];
 	} known;
 	bool is_cut, has_wiped[FLEET_MAX];
 	bool has_no_relays; /* brokers find no route around a cut link, as in wire version 2 */
-	/* Some brokers are of the version before; 0: not started yet. */
+	/*
+	 * Whether some brokers run the previous version, and the version of each (0: not started).
+	 */
 	bool has_older;
 	uint8_t versions[FLEET_MAX];
-	/* A bit of its disk has flipped at rest; its log has told so. */
+	/* A bit has flipped on the broker's disk; the broker has logged the corruption. */
 	bool is_flipped[FLEET_MAX], is_told[FLEET_MAX];
-	bool is_dark;		     /* less may be committed than a mount has shown */
-	struct consumers *consumers; /* simconsumers.h; NULL: there is no group */
-	struct workers *workers;     /* simworkers.h; NULL: there are none */
-	struct shippers *shippers;   /* simshippers.h; the same */
-	/* What happened in this seed: a batch must have met all of it. */
+	bool is_dark;		     /* after a blackout, visible records may be lost */
+	struct consumers *consumers; /* simconsumers.h; NULL if there is no group */
+	struct workers *workers;     /* simworkers.h; NULL if there are no workers */
+	struct shippers *shippers;   /* simshippers.h; NULL if there are no shippers */
+	/* Event counts for this seed. A batch of seeds must cover every event. */
 	struct simcluster_seen {
 		unsigned written, refused, killed, lost_power, held;
-		unsigned slowed, filled, no_room; /* disks, and appends that met a full one */
-		unsigned elected, elected_in_cut; /* leaders of partitions, controllers */
-		unsigned truncated;		  /* logs */
-		unsigned truncated_leaders;	  /* of who had led the epoch before */
-		unsigned wiped_returned;	  /* voters that came back with a new disk */
-		unsigned shrank, grew;		  /* in-sync sets */
-		unsigned snapshots;		  /* of the metadata, that a broker took over */
+		unsigned slowed, filled, no_room; /* slow disks, full disks, ENOSPC appends */
+		unsigned elected, elected_in_cut; /* partition leaders and controllers */
+		unsigned truncated;		  /* log truncations */
+		unsigned truncated_leaders;	  /* those on the leader of the previous epoch */
+		unsigned wiped_returned;	  /* voters that returned with a new disk */
+		unsigned shrank, grew;		  /* ISR changes */
+		unsigned snapshots;		  /* metadata snapshots that a broker installed */
 		unsigned rejoined;		  /* brokers that had mounted without a quorum */
-		unsigned jumped;		  /* clocks */
-		unsigned flipped, told;		  /* bits at rest; of these, found by a broker */
-		unsigned held_back, permitted; /* changes that the version before does not know */
-		unsigned upgraded;	       /* clusters, to the last broker */
-		/* Of consumer groups: records given to members, also again; commits, seeks and
-		 * dead letters that were answered; who has a partition in a generation; brokers
-		 * that took the groups over. */
-		unsigned given, given_again, committed, sought, rejected, claimed, coordinated;
-		/* Transactions: committed, dropped; commits that nobody was told the end of; the
-		 * same that another broker found, and went on with. */
-		unsigned transacted, dropped, unsure, inherited;
-		/* Of producers that resume: writes that were taken; that somebody else had ended.
+		unsigned jumped;		  /* clock jumps */
+		unsigned flipped, told;		  /* bit flips; those that a broker detected */
+		unsigned held_back, permitted;	  /* changes that need the newer version */
+		unsigned upgraded;		  /* clusters whose last broker was upgraded */
+		/*
+		 * Consumer groups: records delivered and redelivered; acknowledged commits, seeks
+		 * and rejections; partition assignments observed; coordinator takeovers.
 		 */
+		unsigned given, given_again, committed, sought, rejected, claimed, coordinated;
+		/*
+		 * Transactions: committed; aborted; commits with an unknown outcome; commits that
+		 * another broker took over.
+		 */
+		unsigned transacted, dropped, unsure, inherited;
+		/* Resumable producers: writes that were accepted, and writes that were fenced. */
 		unsigned shipped, fenced;
 		unsigned retried; /* batches of idempotent producers whose outcome was unknown */
 	} seen;
 };
 
-/* The one that there is. */
+/* Returns the current cluster. Only one exists at a time. */
 struct simcluster *simcluster_now(void);
-/* cnt brokers on empty disks, which do not run yet. */
+/* Sets up cnt brokers with empty disks, but does not start them. */
 void simcluster_init(struct simcluster *c, uint64_t seed, unsigned cnt, bool prints);
 void simcluster_fini(struct simcluster *c);
-/* Prints the end of the history and what is wrong, and aborts. */
+/* Prints the end of the history and the failure message, and aborts. */
 _Noreturn void simcluster_fail(struct simcluster *c, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void simcluster_note(struct simcluster *c, const char *who, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
 void simcluster_start(struct simcluster *c, unsigned i);
 void simcluster_kill(struct simcluster *c, unsigned i, bool power);
 void simcluster_end(struct simcluster *c, unsigned i);
-/* Its directory is empty when it starts next. */
+/* Empties the broker's data directory for its next start. */
 void simcluster_wipe(struct simcluster *c, unsigned i);
-/* Its disk has no room left from about now on, or has it again. */
+/* Makes the broker's disk run out of space soon, or frees the space again. */
 void simcluster_fill(struct simcluster *c, unsigned i, bool is_full);
-/* One bit of a partition's values is another one. The broker is down. */
+/* Flips one bit in a partition's values. The broker must be down. */
 void simcluster_flip(struct simcluster *c, unsigned i);
-/* Whoever runs a broker that has told of damage, or may have some, gives it a new disk. */
+/* Restarts a broker on a new disk, as an operator would after suspected corruption. */
 void simcluster_replace(struct simcluster *c, unsigned i);
-/* simcluster_version.c: of the life that begins. */
+/* Chooses the version for the broker's next run (simcluster_version.c). */
 void simcluster_choose_version(struct simcluster *c, unsigned i);
 
 struct program *simcluster_program(struct simcluster *c, void (*fn)(struct program *p),
 				   unsigned number);
-/* Until done() is true or so much time has passed; false: it was not. */
+/* Runs the cluster until done() is true. Returns false if for_us passes first. */
 bool simcluster_run(struct simcluster *c, int64_t for_us, bool (*done)(struct simcluster *c));
 
-/* ---- Of programs: system calls, 0 or more, or a negative errno ---- */
+/* ---- System calls for programs. They return 0 or more, or a negative errno. ---- */
 
 void program_sleep(struct program *p, int64_t us);
 uint64_t program_rnd(struct program *p, uint64_t n);
-/* A broker whose mount is there; NULL: there is none now. */
+/* Returns a broker that is mounted, or NULL if there is none. */
 struct fleet_broker *program_mount(struct program *p);
-/* Of a topic; and in one of the fixed directories (NODE_GROUPS, ...). */
+/* program_mkdir() creates a topic; program_make(), an entry in a fixed directory (NODE_*). */
 int program_mkdir(struct program *p, struct fleet_broker *b, const char *name);
 int program_make(struct program *p, struct fleet_broker *b, uint64_t dir, const char *name);
 int program_rmdir(struct program *p, struct fleet_broker *b, const char *name);
@@ -201,25 +210,25 @@ int program_remove(struct program *p, struct fleet_broker *b, uint64_t dir, cons
 int program_chmod(struct program *p, struct fleet_broker *b, const char *topic, unsigned mode);
 int program_open(struct program *p, struct fleet_broker *b, const char *topic, const char *name,
 		 int flags);
-/* The same by a path below one of the fixed directories. */
+/* Like program_open(), with a path below one of the fixed directories. */
 int program_open_at(struct program *p, struct fleet_broker *b, uint64_t dir, const char *path,
 		    int flags);
-/* One write to the topic's config. */
+/* Writes text to the topic's config file in one write. */
 int program_config(struct program *p, struct fleet_broker *b, const char *topic, const char *text);
 int program_write(struct program *p, const char *text, size_t len);
-/* The same at a position, which counts for producers. How much was taken. */
+/* Writes at a position, as producer files require. Returns the number of bytes accepted. */
 int program_write_at(struct program *p, const char *text, size_t len, uint64_t pos);
 int program_fsync(struct program *p);
-/* Into p->data, up to CLUSTER_ANSWER. */
+/* Reads up to CLUSTER_ANSWER bytes into p->data. */
 int program_read(struct program *p, uint64_t pos);
 int64_t program_size(struct program *p);
 int program_close(struct program *p);
-/* A signal: its call returns -EINTR, if it waits for something. */
+/* Simulates a signal: if the program is blocked in a call, the call returns -EINTR. */
 void program_interrupt(struct program *p);
 
 /* ---- simcluster_program.c ---- */
 
-/* A program has one open file. It may put that aside, and go on with it later. */
+/* A program has one open file at a time. It can save that file here and resume it later. */
 struct open_file {
 	uint64_t file, fh;
 	int flags;
@@ -228,49 +237,56 @@ struct open_file {
 };
 struct open_file program_put_aside(const struct program *p);
 void program_take_up(struct program *p, const struct open_file *f);
-/* They use another file of the same mount, and put the own one aside for so long. What stands there
- * at pos, with a NUL behind it; "" where there is nothing. */
+/*
+ * Reads from another file on the same mount at pos, and keeps the program's own file open. ret is
+ * NUL-terminated, and empty if there is no data.
+ */
 int program_look(struct program *p, uint64_t dir, const char *path, uint64_t pos, char *ret,
 		 size_t len);
-/* One write. */
+/* Like program_look(), but writes text in one write. */
 int program_tell(struct program *p, uint64_t dir, const char *path, const char *text);
 
-/* Programs, until c->stops: */
+/* Programs that run until c->stops is set: */
 
-/* Writes as writer number p->number, and looks whether others see it. */
+/* Writes records as writer p->number, and checks that other mounts show them. */
 void simcluster_writer(struct program *p);
-/* The same as an idempotent Kafka producer (simcluster_producer.c). */
+/* Writes records as an idempotent Kafka producer (simcluster_producer.c). */
 void simcluster_producer(struct program *p);
 void simcluster_reader(struct program *p);
-/* Records from `number` on, in one write to the open file. False: there is none any more. */
+/*
+ * Writes cnt records, starting with `number`, to the open file in one write. Returns false if the
+ * mount is gone.
+ */
 bool simcluster_write(struct program *p, unsigned topic, unsigned number, unsigned cnt);
-/* Waits for what comes, as `tail -f` does. */
+/* Follows a partition, as `tail -f` does. */
 void simcluster_follower(struct program *p);
-/* One record for each topic, so that those return who wait for more. */
+/* Writes one record to each topic, to wake blocked readers. */
 void simcluster_waker(struct program *p);
-/* Writes much to CLUSTER_SHORT. */
+/* Writes a large volume to CLUSTER_SHORT. */
 void simcluster_spender(struct program *p);
-/* Makes, grows and deletes topics of its own. */
+/* Creates, grows and deletes its own topics. */
 void simcluster_administrator(struct program *p);
-/* Of the open file: all behind that record. */
+/* Reads and checks the open file from record `from` to the end. */
 void simcluster_read(struct program *p, unsigned topic, unsigned from);
 
-/* ---- simcluster_play.c: how a history begins and ends ---- */
+/* ---- simcluster_play.c: the start and the end of a test run ---- */
 
-/* Fails if it is not so within a minute. */
+/* Runs the cluster until done() is true. Fails after one minute of virtual time. */
 void simcluster_must(struct simcluster *c, bool (*done)(struct simcluster *c), const char *what);
-/* All programs have ended. */
+/* Returns true if all programs have finished. */
 bool simcluster_is_idle(struct simcluster *c);
 bool simcluster_are_mounted(struct simcluster *c);
-/* The brokers have been started: the topics are made that are written to. */
+/* Creates the test topics. Call it after starting the brokers. */
 void simcluster_found(struct simcluster *c);
-/* There are no more faults: all must become whole again, and everywhere must be what was answered
- * for. Then the brokers end. */
+/*
+ * Stops the faults, waits for the cluster to recover, and checks that every acknowledged record is
+ * on every replica. Then it stops the brokers.
+ */
 void simcluster_finish(struct simcluster *c);
 
 /*
- * Words of a script: a program that has things happen in a certain order. It numbers its
- * records, and has each written by the writer of that mount.
+ * Helpers for scripts. A script is a program that causes events in a fixed order. It numbers its
+ * records, and a separate writer on the chosen mount writes each record.
  */
 
 #define SCRIPT_SESSION_MS 700
@@ -281,18 +297,20 @@ struct script {
 	unsigned brokers;
 };
 
-/* simscript.c: a program of scripts. Each has a cluster of its own, at which ready() may look
- * first, and which must be whole again when it has ended. argv: NAME [SEED] prints one's history.
+/*
+ * The main() of a test that consists of scripts (simscript.c). Each script gets its own cluster,
+ * which ready() may inspect first. The cluster must recover fully after the script. The arguments
+ * NAME [SEED] print the history of one script.
  */
 int script_main(int argc, char **argv, const struct script *all, unsigned cnt,
 		void (*ready)(struct simcluster *c));
 
-/* Waits until it is so, and looks often enough to act between two messages. */
+/* Waits until the condition holds. It polls often enough to act between two messages. */
 #define UNTIL(p, what)                                                                             \
 	for (int64_t until_us = (p)->c->fleet.now_us + CLUSTER_HEAL_US; !(what);                   \
 	     script_wait(p, until_us, #what)) {                                                    \
 	}
-/* It has to stay so for a while. */
+/* Fails unless the condition holds for ms milliseconds. */
 #define WHILE_MS(p, ms, what)                                                                      \
 	for (int64_t until_us = (p)->c->fleet.now_us + (ms)*1000LL;                                \
 	     (p)->c->fleet.now_us < until_us; program_sleep(p, 500))                               \
@@ -304,70 +322,70 @@ int script_main(int argc, char **argv, const struct script *all, unsigned cnt,
 	} while (0)
 
 void script_wait(struct program *p, int64_t until_us, const char *what);
-/* Of that broker's copy; -1: it has none, or does not live. */
+/* Returns the log end offset of broker i's replica, or -1 if it has none or is down. */
 int64_t script_end(const struct simcluster *c, unsigned topic, unsigned i);
 int64_t script_end_of(const struct simcluster *c, const char *topic, unsigned partition,
 		      unsigned i);
 int64_t script_watermark(const struct simcluster *c, unsigned topic, unsigned i);
-/* One way, and all ways of a broker. */
+/* script_cut() cuts a link in one direction. script_isolate() cuts all links of a broker. */
 void script_cut(struct simcluster *c, unsigned from, unsigned to, bool is_cut);
 void script_isolate(struct simcluster *c, unsigned i, bool is_cut);
-/* Until it has a session. */
+/* Starts broker i and waits until it has a session. */
 void script_start(struct program *p, unsigned i);
-/* A program of its own does so, and waits for the answer: script_told() has it. */
+/* Starts a program that appends the record. script_told() returns the result so far. */
 void script_append(struct simcluster *c, unsigned topic, unsigned mount, unsigned number);
 enum told script_told(const struct simcluster *c, unsigned number);
-/* That mount shows so many records, and they are those that others have seen. */
+/* Checks that mount i shows cnt records, and that they match what other readers have seen. */
 void script_read(struct program *p, unsigned topic, unsigned i, int64_t cnt);
-/* The newest that any broker has. */
+/* Returns the newest metadata that any broker has. */
 const struct metadata *script_metadata(struct simcluster *c);
-/* Which broker leads that partition; c->cnt: none does. */
+/* Returns the index of the partition's leader, or c->cnt if the partition is offline. */
 unsigned script_leader(struct simcluster *c, const char *topic, unsigned partition);
-/* Who coordinates the groups, and owns all transactions. */
+/* Returns the index of the broker that coordinates the groups and all transactions. */
 unsigned script_coordinator(struct simcluster *c);
 enum script_copy { NO_COPY, OLD_COPY, IN_SYNC };
-/* What that broker has of the partition. */
+/* Returns the state of that broker's replica of the partition. */
 enum script_copy script_copy(struct simcluster *c, const char *topic, unsigned partition,
 			     unsigned broker);
 void script_make_topic(struct program *p, const char *name, unsigned partitions);
-/* Appends that to a file below topics/, on any mount. */
+/* Appends text to a file below topics/, on any mount. */
 void script_put(struct program *p, const char *path, const char *text);
-/* A broker that is neither of these. */
+/* Returns a broker other than a and b. */
 unsigned script_another(const struct simcluster *c, unsigned a, unsigned b);
 
 /* ---- simcluster_check.c ---- */
 
-/* What the brokers say of themselves at any time; fails. */
+/* Checks the invariants that the brokers' state must satisfy at all times. */
 void simcluster_check(struct simcluster *c);
-/* Prints what each broker thinks. */
+/* Prints the state of each broker. */
 void simcluster_describe(struct simcluster *c);
-/* A line of a log. */
+/* Counts and checks one line of a broker's log. */
 void simcluster_on_log(struct simcluster *c, enum log_level level, const char *text);
-/* The mount has this size of the topic's partition now. */
+/* Checks the size that the program's mount has reported for the topic's partition. */
 void simcluster_on_size(struct program *p, unsigned topic, int64_t size);
-/* These bytes stand at pos there. */
+/* Checks the len bytes in p->data that were read at pos. */
 void simcluster_on_read(struct program *p, unsigned topic, uint64_t pos, size_t len);
-/* All brokers have lost their power at once: what was not synced may be gone. */
+/* Records a blackout: all brokers have lost power at once, so unsynced records may be lost. */
 void simcluster_on_blackout(struct simcluster *c);
-/* From here on the records stay as they are. */
+/* Ends the blackout. From now on, the records that readers see must not change. */
 void simcluster_end_blackout(struct simcluster *c);
-/* All have ended: each disk is sound and has what the mounts have shown. */
+/* After all brokers have stopped, checks that each disk is valid and matches the mounts. */
 void simcluster_check_disks(struct simcluster *c);
-/* NULL: it has no mount. */
+/* Returns the broker's metadata, or NULL if it is not mounted. */
 const struct metadata *simcluster_metadata_of(struct fleet_broker *b);
-/* Whether that broker is in sync there, by the newest metadata; and the partition's version. */
+/* Whether the broker is in the ISR, by the newest metadata. Also returns the partition version. */
 bool simcluster_is_insync(struct simcluster *c, unsigned topic, const struct fleet_broker *b,
 			  uint32_t *ret_version);
-/* Whether that broker keeps the partition, by the newest metadata. */
+/* Whether the broker hosts a replica of the partition, by the newest metadata. */
 bool simcluster_has_copy(const struct simcluster *c, unsigned topic, const struct fleet_broker *b);
-/* Whether the others count on that broker: it has a session, by the newest metadata. */
+/* Whether the broker has a session, by the newest metadata. */
 bool simcluster_is_live(struct simcluster *c, const struct fleet_broker *b);
 bool simcluster_is_controller(const struct fleet_broker *b);
-/* Whether it votes, and has all that a disk may have lost. */
+/* Whether the broker votes again and has recovered all data that its disk may have lost. */
 bool simcluster_is_recovered(struct simcluster *c, struct fleet_broker *b);
-/* All are back, in sync and of one mind. */
+/* Whether all brokers are up, are in sync and have the same metadata. */
 bool simcluster_is_whole(struct simcluster *c);
-/* ... and show all that they have. */
+/* Like simcluster_is_whole(), and every high watermark has reached the log end offset. */
 bool simcluster_is_settled(struct simcluster *c);
 const char *simcluster_topic(unsigned topic);
 

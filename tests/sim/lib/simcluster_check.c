@@ -20,7 +20,7 @@ const char *simcluster_topic(unsigned topic)
 	return names[topic];
 }
 
-/* ---- What brokers know ---- */
+/* ---- Broker state ---- */
 
 static struct host *host_of(const struct fleet_broker *b)
 {
@@ -69,7 +69,7 @@ bool simcluster_is_live(struct simcluster *c, const struct fleet_broker *b)
 	const struct metadata_broker *self =
 		own ? metadata_find_broker(metalog_state(own->meta), b->idx + 1) : NULL;
 
-	/* One that has registered anew knows all when it knows of that. */
+	/* A broker that has registered again is current once it has applied that registration. */
 	return self && self->is_live && self->incarnation == own->incarnation &&
 	       own->incarnation == c->known.incarnations[b->idx];
 }
@@ -92,13 +92,13 @@ static bool votes(const struct metadata *md, const struct host *b, uint32_t node
 	return false;
 }
 
-/* Whether others are written to than those of CLUSTER_TOPICS. */
+/* Whether programs write to topics other than the CLUSTER_TOPICS. */
 static bool has_others(const struct simcluster *c)
 {
 	return c->consumers || c->shippers;
 }
 
-/* Of what a group needs, too: its topic, its letters, and __consumer_offsets. */
+/* Whether the node is in sync in all topics, including dead-letter and internal topics. */
 static bool has_all(const struct metadata *md, uint32_t node)
 {
 	for (uint32_t t = 0; t < metadata_topic_cnt(md); t++) {
@@ -225,7 +225,7 @@ void simcluster_describe(struct simcluster *c)
 	}
 }
 
-/* ---- One leader for each epoch, one controller for each term ---- */
+/* ---- One leader per epoch, one controller per term ---- */
 
 static void claim(struct simcluster *c, uint8_t *who, size_t number, unsigned node,
 		  const char *what)
@@ -310,7 +310,7 @@ void simcluster_check(struct simcluster *c)
 			check_broker(c, &c->fleet.v[i]);
 }
 
-/* ---- Logs ---- */
+/* ---- Log lines ---- */
 
 static void count_truncated(struct simcluster *c, const char *text)
 {
@@ -344,7 +344,7 @@ void simcluster_on_log(struct simcluster *c, enum log_level level, const char *t
 		c->seen.rejoined++;
 	if (strstr(text, "cannot decode a message"))
 		simcluster_fail(c, "brokers do not understand each other");
-	/* The others have not noticed yet that the machine which it was is gone. */
+	/* The other brokers have not yet noticed that its previous run is gone. */
 	if (strstr(text, "another broker with node ID"))
 		c->again_us[i] = c->fleet.now_us + AGAIN_US;
 	else if (level == LOG_ERROR && c->is_flipped[i] && !c->is_told[i])
@@ -366,7 +366,7 @@ void simcluster_on_size(struct program *p, unsigned topic, int64_t size)
 	if (size % CLUSTER_LINE)
 		simcluster_fail(p->c, "%s has %lld bytes on mount %u", simcluster_topic(topic),
 				(long long)size, i + 1);
-	/* Programs do not go on in the order in which they are answered. */
+	/* Programs do not resume in the order of their responses. */
 	if (p->c->is_dark || (t->shown_life[i] == p->life && p->answer < t->shown_answer[i]))
 		return;
 	if (t->shown_life[i] == p->life && size / CLUSTER_LINE < t->shown[i])
@@ -378,14 +378,16 @@ void simcluster_on_size(struct program *p, unsigned topic, int64_t size)
 	t->shown_answer[i] = p->answer;
 }
 
-/* Whether a may stand behind b, which its writer has asked for later: what came to an end without
- * an answer may still be under way when another mount takes the next one. */
+/*
+ * Whether record a may be stored after b, although its writer submitted b later. A write that ended
+ * without a response can still be in flight when another mount accepts the next write.
+ */
 static bool may_be_late(const struct writing *a, const struct writing *b)
 {
 	return a->told < TOLD_WRITTEN && (a->broker != b->broker || a->life != b->life);
 }
 
-/* Nobody has seen this one before. */
+/* Checks a record that is seen for the first time, and adds it to the model. */
 static void learn(struct program *p, unsigned topic, struct record_truth r)
 {
 	struct part_truth *t = &p->c->parts[topic];
@@ -485,7 +487,7 @@ static int take_name(void *ctx, const char *name)
 	return 0;
 }
 
-/* The values in the files of a partition, one behind the other. */
+/* Concatenates the values in all segments of a partition. */
 static void get_values(struct simcluster *c, unsigned i, unsigned topic, struct buf *ret)
 {
 	struct simdisk *sim = c->fleet.v[i].sim;
@@ -494,7 +496,7 @@ static void get_values(struct simcluster *c, unsigned i, unsigned topic, struct 
 
 	buf_init(ret);
 	snprintf(dir, sizeof(dir), "%s-0", simcluster_topic(topic));
-	/* Then nobody writes there, and a new disk may have nothing of it. */
+	/* In runs with other topics this one is unused, so a new disk may not have it. */
 	if (disk_list(simdisk_disk(sim), dir, take_name, &s) && !has_others(c))
 		simcluster_fail(c, "disk %u has no %s", i + 1, dir);
 	for (unsigned k = 0; k < s.cnt; k++) {
@@ -507,13 +509,13 @@ static void get_values(struct simcluster *c, unsigned i, unsigned topic, struct 
 	}
 }
 
-/* Of what retention has left they have the same end. */
+/* Checks that two replicas end with the same bytes, as far as retention has left any. */
 static void compare_ends(struct simcluster *c, unsigned topic, const struct buf *a, unsigned i,
 			 const struct buf *b)
 {
 	size_t len = MIN(a->len, b->len);
 
-	/* Of a copy that has kept more over a power loss retention may have taken all. */
+	/* Retention may have emptied a replica that kept more data across a power loss. */
 	if (len && memcmp(a->data + a->len - len, b->data + b->len - len, len) != 0)
 		simcluster_fail(c, "the last %zu bytes of %s are others on disk %u", len,
 				simcluster_topic(topic), i + 1);
@@ -543,8 +545,11 @@ static void check_values(struct simcluster *c, unsigned topic)
 	buf_fini(&all);
 }
 
-/* After a power loss an index may have to be built again, when somebody looks for something; and a
- * directory that was made on a full disk has half a partition.metadata until the next start. */
+/*
+ * Whether the report has a fault other than two harmless ones. After a power loss, an index may be
+ * stale until a lookup rebuilds it. A directory that was created on a full disk has an incomplete
+ * partition.metadata until the next startup.
+ */
 static bool has_fault(const char *report)
 {
 	static const char *const mended[] = { "the index will be rebuilt",

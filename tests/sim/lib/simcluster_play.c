@@ -1,4 +1,4 @@
-/* How a history begins and ends, whatever happens in between; and words for what is to happen. */
+/* Setup and final checks that all cluster tests share, and the helpers for scripts. */
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -16,9 +16,9 @@ void simcluster_must(struct simcluster *c, bool (*done)(struct simcluster *c), c
 		simcluster_fail(c, "%s in %d s", what, CLUSTER_HEAL_US / 1000000);
 }
 
-/* ---- Beginning ---- */
+/* ---- Setup ---- */
 
-/* Makes the topics that are written to. */
+/* Creates the test topics. */
 static void founder(struct program *p)
 {
 	for (unsigned t = 0; t < CLUSTER_ALL; t++) {
@@ -61,7 +61,7 @@ void simcluster_found(struct simcluster *c)
 	simcluster_must(c, is_founded, "no cluster is founded");
 }
 
-/* ---- End ---- */
+/* ---- Final checks ---- */
 
 static bool are_ended(struct simcluster *c)
 {
@@ -82,7 +82,7 @@ static void heal(struct simcluster *c)
 		simdisk_stop_after(c->fleet.v[i].sim, UINT64_MAX);
 		simcluster_fill(c, i, false);
 		fleet_slow_disk(&c->fleet.v[i], 1);
-		/* It is on its way out. */
+		/* The broker is already shutting down. */
 		if (c->fleet.v[i].is_up && !c->is_wanted[i])
 			simcluster_kill(c, i, false);
 		if (c->is_flipped[i])
@@ -92,7 +92,7 @@ static void heal(struct simcluster *c)
 	}
 }
 
-/* ... and all brokers have noticed. */
+/* Whether all disks have free space, and all brokers have had time to notice. */
 static bool have_room(struct simcluster *c)
 {
 	for (unsigned i = 0; i < c->cnt; i++)
@@ -101,7 +101,7 @@ static bool have_room(struct simcluster *c)
 	return true;
 }
 
-/* Reads all of a partition on a mount whose copy, if it has one, is in sync. */
+/* Reads a whole partition on mount i, unless that broker's replica is out of sync. */
 static void read_all(struct program *p, unsigned topic, unsigned i, bool knows_all)
 {
 	struct simcluster *c = p->c;
@@ -123,7 +123,7 @@ static void read_all(struct program *p, unsigned topic, unsigned i, bool knows_a
 				simcluster_topic(topic));
 }
 
-/* Each mount shows the same: the first round finds out what. */
+/* Checks that all mounts show the same records. The first pass collects the records. */
 static void last_reader(struct program *p)
 {
 	for (unsigned t = 0; t < CLUSTER_TOPICS; t++) {
@@ -185,7 +185,7 @@ void simcluster_finish(struct simcluster *c)
 	simcluster_check_disks(c);
 }
 
-/* ---- Words of a script ---- */
+/* ---- Helpers for scripts ---- */
 
 void script_wait(struct program *p, int64_t until_us, const char *what)
 {

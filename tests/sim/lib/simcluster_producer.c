@@ -23,7 +23,7 @@ struct model_producer {
 	unsigned topic;
 	uint16_t epoch;
 	uint32_t sequence;
-	unsigned number, cnt; /* of the batch's first record; its records */
+	unsigned number, cnt; /* the batch's first record number and record count */
 	bool has_seen_blackout;
 };
 
@@ -78,7 +78,7 @@ static bool is_sequence_error(int64_t r)
 	return r == -EILSEQ || r == -ESRCH || r == -EIDRM;
 }
 
-/* Returns false if the batch was given up. */
+/* Sends the batch until it is acknowledged. Returns false if the producer gives up. */
 static bool deliver(struct program *p, struct model_producer *m)
 {
 	struct writing *w = &p->c->writings[p->number][m->number];

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#define LINES_MAX 12U /* in one write */
+#define LINES_MAX 12U /* per write */
 
 /* ---- A second file ---- */
 
@@ -57,7 +57,7 @@ int program_tell(struct program *p, uint64_t dir, const char *path, const char *
 
 /* ---- Writers and readers ---- */
 
-/* Whether the open file has that line behind so many records. */
+/* Whether the open file has the line at or after record `from`. A read error counts as true. */
 static bool has_line(struct program *p, unsigned from, const char *line)
 {
 	uint64_t pos = (uint64_t)from * CLUSTER_LINE;
@@ -71,7 +71,7 @@ static bool has_line(struct program *p, unsigned from, const char *line)
 	return len < 0;
 }
 
-/* What was acknowledged is there on every mount in sync. */
+/* Checks that an acknowledged record is visible on the mount of an in-sync replica. */
 static void check_written(struct program *p, unsigned topic, unsigned from, unsigned number)
 {
 	struct fleet_broker *b = program_mount(p);
@@ -85,8 +85,10 @@ static void check_written(struct program *p, unsigned topic, unsigned from, unsi
 	snprintf(line, sizeof(line), "%02u %05u\n", p->number, number);
 	found = has_line(p, from, line);
 	program_close(p);
-	/* It may have left the set, and this is not known to all yet; or lead, and not show all
-	 * that it has, since too few are left to commit anything. */
+	/*
+	 * The broker may have left the ISR, and the change has not spread yet. Or it may be a
+	 * leader that does not show all its records, because too few replicas remain to commit.
+	 */
 	if (!found)
 		program_sleep(p, 2000000);
 	if (!found && !p->c->is_dark && simcluster_is_insync(p->c, topic, b, &later) &&
@@ -137,7 +139,7 @@ static void check_own_write(struct program *p, unsigned topic, unsigned from, un
 				CLUSTER_LINE - 1, line);
 }
 
-/* The same, and now and then a look whether others see them. */
+/* Like simcluster_write(), but sometimes also checks that the records are visible. */
 static bool write_some(struct program *p, unsigned topic, unsigned number, unsigned cnt)
 {
 	const struct writing *w = &p->c->writings[p->number][number];
@@ -152,7 +154,7 @@ static bool write_some(struct program *p, unsigned topic, unsigned number, unsig
 	return false;
 }
 
-/* All that this program was told is written there survives from now on whatever happens. */
+/* Calls fsync. If that succeeds, this writer's acknowledged records must survive any fault. */
 static void sync_all(struct program *p, unsigned topic, unsigned end)
 {
 	if (program_fsync(p))
@@ -245,7 +247,7 @@ void simcluster_reader(struct program *p)
 	}
 }
 
-/* Until its mount is gone, or has not got as far as another one. */
+/* Follows the partition until the mount is gone or turns out to lag behind another mount. */
 static void follow(struct program *p, unsigned topic, unsigned from)
 {
 	uint64_t given = 0;
@@ -292,9 +294,9 @@ void simcluster_waker(struct program *p)
 	}
 }
 
-/* ---- Who makes and deletes topics ---- */
+/* ---- Creating and deleting topics ---- */
 
-/* A change that was answered is in force on every live mount. */
+/* Checks that an acknowledged change is in effect on every live mount. */
 static void check_changed(struct program *p, const char *name, unsigned partitions)
 {
 	struct simcluster *c = p->c;
@@ -308,7 +310,7 @@ static void check_changed(struct program *p, const char *name, unsigned partitio
 
 		if (!simcluster_is_live(c, b) || has == partitions)
 			continue;
-		/* Its session may have ended, and this is not known to all yet. */
+		/* The broker's session may have ended, and the change has not spread yet. */
 		program_sleep(p, 3000000);
 		if (b->is_up && b->lives == life && c->known.incarnations[i] == incarnation)
 			simcluster_fail(c, "topic %s has %u partitions, and %u on mount %u", name,
@@ -324,7 +326,7 @@ static bool grow(struct program *p, const char *name)
 	return b && !program_config(p, b, name, "num.partitions=2\n");
 }
 
-/* What the version before does not know waits until all brokers are of the newer one. */
+/* Tries a chmod, which must fail while any broker runs the previous version. */
 static void permit(struct program *p, const char *name)
 {
 	struct fleet_broker *b = program_mount(p);
@@ -336,8 +338,10 @@ static void permit(struct program *p, const char *name)
 		simcluster_fail(p->c, "a broker is given what it does not know");
 }
 
-/* One broker knows which transactional ids there are, and may die, or be another one, before it has
- * answered. Who has no session may take itself for that one still. */
+/*
+ * Creates or removes a transactional ID. One broker owns the IDs, and it may crash or be replaced
+ * before it responds. A broker without a session may still believe that it is the owner.
+ */
 static int change_id(struct program *p, const char *name, bool is_there)
 {
 	struct fleet_broker *b = program_mount(p);
@@ -380,12 +384,12 @@ void simcluster_administrator(struct program *p)
 		is_live = simcluster_is_live(p->c, b);
 		snprintf(name, sizeof(name), "x%u-%u", p->number, number);
 		r = is_there ? program_rmdir(p, b, name) : program_mkdir(p, b, name);
-		/* Who has no session may have an older state. */
+		/* A broker without a session may have stale metadata. */
 		if ((r == -ENOENT || r == -EEXIST) && is_live && simcluster_is_live(p->c, b))
 			simcluster_fail(p->c, "topic %s is %s", name,
 					is_there ? "there" : "not there");
 		if (r) {
-			/* Whether it is done is not known, and may not be decided yet. */
+			/* The outcome is unknown, and may not be decided yet. */
 			number++;
 			is_there = false;
 			continue;

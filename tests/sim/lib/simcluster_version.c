@@ -1,6 +1,6 @@
 /*
- * Brokers of two versions. A program that is linked with this has these functions wrapped: each
- * broker speaks what its present life was started as, and the older version neither says nor
+ * Simulates a cluster with two broker versions by wrapping functions at link time. Each broker
+ * speaks the version that its current run was started with. The older version neither sends nor
  * understands a change of permissions.
  */
 #include "tests/sim/lib/simcluster.h"
@@ -46,7 +46,7 @@ enum wire_link __wrap_wire_find_link(const void *data, size_t len, uint32_t node
 	return c && c->has_no_relays ? WIRE_LINK_NONE : __real_wire_find_link(data, len, node);
 }
 
-/* Broker 2 is upgraded last. Until then the others go there and back. */
+/* Broker 2 is upgraded last. Until then, the other brokers are upgraded and downgraded. */
 void simcluster_choose_version(struct simcluster *c, unsigned i)
 {
 	bool is_last = i == 1;

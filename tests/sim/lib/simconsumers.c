@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What a dead mount has asked for may still be under way for so long. */
+/* A request from a dead mount may still be in flight for this long. */
 #define LATE_US 10000000
 
 void consumers_init(struct simcluster *c)
@@ -45,8 +45,10 @@ void consumed_learn(struct simcluster *c, unsigned partition, int64_t off, unsig
 	part->is_there[number] = true;
 }
 
-/* A mount that was without a session is still given what was on its way, though others have dealt
- * with it. */
+/*
+ * Whether the mount had lost its session. Such a mount still receives records that were in flight,
+ * although other members have processed them.
+ */
 static bool was_cut_off(const struct program *p, const struct consumed *part)
 {
 	int64_t session_us = p->b->options.config.session_timeout_ms * 1000;
@@ -62,7 +64,7 @@ void consumed_give(struct program *p, unsigned partition, int64_t off, unsigned 
 	bool is_once = c->consumers->commits == BY_READ;
 
 	consumed_learn(c, partition, off, number);
-	/* Where reads commit, that comes first. */
+	/* With commit=on-read, the commit precedes the delivery. */
 	if (!is_once && off < part->committed && !was_cut_off(p, part))
 		simcluster_fail(c, "%u %lld is given to p%u, and %lld was committed", partition,
 				(long long)off, p->idx, (long long)part->committed);
@@ -132,8 +134,10 @@ void consumers_claim(struct simcluster *c, uint64_t generation, unsigned partiti
 	c->seen.claimed++;
 }
 
-/* Where reads commit, a record is lost with the answer to its read: what is left is that they have
- * been committed. */
+/*
+ * Whether all acknowledged records were consumed. With commit=on-read, a record is lost if the
+ * response to its read is lost, so only the committed offset can be checked.
+ */
 static bool is_consumed(const struct consumers *all, const struct consumed *part)
 {
 	unsigned written = 0;

@@ -1,4 +1,4 @@
-/* The programs of a consumer group: who writes for it, its members, and who looks at it. */
+/* The programs of a consumer group: producers, members and an observer. */
 #include "tests/sim/lib/simworkers.h"
 
 #include <errno.h>
@@ -10,10 +10,10 @@
 #define FEEDERS 2U
 #define STREAMS 3U
 #define JOINERS 2U
-/* Lines that a member of `join` deals with before it looks whether its partitions are its own. */
+/* Records that a member with `join` processes before it checks its assignment again. */
 #define DEALT_MAX 5U
 
-/* ---- Who writes ---- */
+/* ---- Producers ---- */
 
 static void feed(struct program *p, unsigned partition)
 {
@@ -51,9 +51,9 @@ static void feeder(struct program *p)
 	}
 }
 
-/* ---- Members with a stream ---- */
+/* ---- Members that read a stream ---- */
 
-/* What an answer has given: records of one partition. */
+/* The records that one read returned, all from one partition. */
 struct taken {
 	unsigned partition;
 	int64_t from, to;
@@ -99,7 +99,7 @@ static struct taken take(struct program *p, int len)
 	return t;
 }
 
-/* What may come of a commit, a seek or a rejection by a member. */
+/* Checks that r is a permitted result of a member's commit, seek or rejection. */
 static void check_told(struct program *p, int r)
 {
 	if (r && r != -ESTALE && r != -ENOTCONN && r != -ENOSPC)
@@ -175,7 +175,7 @@ static void stream(struct program *p)
 		int len = program_read(p, pos);
 		struct taken t;
 
-		/* It has joined anew, or was interrupted. */
+		/* The member has rejoined, or was interrupted. */
 		if (len == -ESTALE || len == -EINTR)
 			continue;
 		if (len <= 0)
@@ -201,9 +201,9 @@ static void streamer(struct program *p)
 	p->c->consumers->running--;
 }
 
-/* ---- Members that ask for their partitions ---- */
+/* ---- Members that read their assignment from `join` ---- */
 
-/* "work":[0,2] or "partitions":[0,2]: bits. */
+/* Converts the list in "work":[0,2] or "partitions":[0,2] to a bit mask. */
 static unsigned parse_partitions(const char *list)
 {
 	unsigned bits = 0;
@@ -230,7 +230,7 @@ void consumers_take_line(struct program *p, int len, struct member_line *ret)
 			consumers_claim(p->c, ret->generation, i, ret->member);
 }
 
-/* The records from there on that it deals with; how many. */
+/* Reads up to DEALT_MAX records, starting at `from`. Returns their number. */
 static unsigned read_some(struct program *p, unsigned partition, int64_t from)
 {
 	char name[12], text[DEALT_MAX * CONSUMED_LINE + 1];
@@ -247,7 +247,7 @@ static unsigned read_some(struct program *p, unsigned partition, int64_t from)
 	return cnt;
 }
 
-/* -ESTALE: the partition is another's by now. */
+/* Processes some records and commits. The commit gets -ESTALE if the partition has moved. */
 static void deal_partition(struct program *p, const struct member_line *line, unsigned partition)
 {
 	struct consumed *part = consumed_of(p->c, partition);
@@ -262,13 +262,12 @@ static void deal_partition(struct program *p, const struct member_line *line, un
 	cnt = read_some(p, partition, from);
 	if (!cnt)
 		return;
-	/* It works on them, whoever has the partition by now. */
+	/* The member processes the records even if it has lost the partition by now. */
 	part->given = MAX(part->given, from + cnt);
 	program_sleep(p, (int64_t)program_rnd(p, 20000));
 	snprintf(words, sizeof(words), "member=%s generation=%llu ", line->member,
 		 line->generation);
-	/* Also where it is refused: the last coordinator may have taken it, and not lived to say
-	 * so. */
+	/* Even a failed commit may have been stored by a coordinator that then crashed. */
 	commit(p, partition, from + cnt, words);
 	for (unsigned i = 0; i < cnt; i++)
 		part->is_given[part->at[from + i] - 1] = true;
@@ -306,9 +305,9 @@ static void joiner(struct program *p)
 	}
 }
 
-/* ---- Who looks ---- */
+/* ---- The observer ---- */
 
-/* What somebody was shown as committed stays so. Only who has no session may be behind. */
+/* Checks that a committed offset never regresses, except on a mount without a session. */
 static void look_at_offset(struct program *p, struct fleet_broker *b, unsigned partition)
 {
 	struct consumed *part = consumed_of(p->c, partition);
@@ -348,7 +347,7 @@ static void look_at_state(struct program *p, struct fleet_broker *b)
 		at += 13;
 		snprintf(member, sizeof(member), "%.*s", (int)strcspn(at, "\""), at);
 		list = strstr(at, "\"assignment\":{");
-		/* There are more members than fit into the text. */
+		/* The members do not all fit into the buffer. */
 		if (!list)
 			return;
 		for (unsigned i = 0, bits = parse_partitions(list + 14); i < CONSUMED_PARTS; i++)
@@ -357,7 +356,7 @@ static void look_at_state(struct program *p, struct fleet_broker *b)
 	}
 }
 
-/* Interrupts whoever waits for a record, too: all of them when it is over. */
+/* Checks offsets and assignments. It also interrupts blocked readers, so that all can finish. */
 static void onlooker(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -378,7 +377,7 @@ static void onlooker(struct program *p)
 	}
 }
 
-/* ---- Beginning and end ---- */
+/* ---- Setup and final checks ---- */
 
 static void founder(struct program *p)
 {

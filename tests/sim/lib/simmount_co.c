@@ -16,24 +16,24 @@
 #define GUARD_LEN 4096UL
 
 struct co {
-	void *own, *caller; /* the stacks, where they were left */
-	uint8_t *stack;	    /* behind a guard page */
+	void *own, *caller; /* saved stack pointers */
+	uint8_t *stack;	    /* after a guard page */
 	void (*fn)(void *ctx);
 	void *ctx;
-	/* The sanitizer's. */
+	/* State for AddressSanitizer. */
 	void *fake;
 	const void *caller_stack;
 	size_t caller_len;
 };
 
 /*
- * Puts what a function call has to keep onto the stack, goes to the other one, and takes from there
- * what was put there. swapcontext(3) would ask the kernel for the signal mask twice, which is a
- * third of a simulation's time.
+ * Pushes the callee-saved registers, switches stacks, and pops the registers that were saved there.
+ * swapcontext(3) would make two system calls for the signal mask, which take a third of a
+ * simulation's time.
  */
 void co_switch(void **ret_from, void *to);
 #if defined(__x86_64__)
-#define KEPT 6 /* registers */
+#define KEPT 6 /* callee-saved registers */
 __asm__(".text\n"
 	".type co_switch, @function\n"
 	"co_switch:\n"
@@ -49,7 +49,7 @@ __asm__(".text\n"
 #error "the registers of this machine that a call keeps are not known here"
 #endif
 
-/* Which one was entered last: one that begins asks. */
+/* The coroutine that was entered last. A new coroutine uses this to find itself. */
 static struct co *beginning;
 
 void co_enter(struct co *c)
@@ -86,7 +86,7 @@ static void run(void)
 #endif
 	c->fn(c->ctx);
 #ifdef __SANITIZE_ADDRESS__
-	/* It is never entered again. */
+	/* The coroutine is never entered again. */
 	__sanitizer_start_switch_fiber(NULL, c->caller_stack, c->caller_len);
 #endif
 	co_switch(&c->own, c->caller);
@@ -97,12 +97,12 @@ void co_begin(struct co *c, void (*fn)(void *ctx), void *ctx)
 	uintptr_t *top;
 
 #ifdef __SANITIZE_ADDRESS__
-	/* What the last one has left there, since its outermost function never returned. */
+	/* Clear the poison left by the previous run, whose outermost function never returned. */
 	__asan_unpoison_memory_region(c->stack, STACK_LEN);
 #endif
 	c->fn = fn;
 	c->ctx = ctx;
-	/* As if run() had just been called, and had called co_switch(). */
+	/* Lay out the stack as if run() had just been called and had called co_switch(). */
 	top = (uintptr_t *)(void *)(c->stack + STACK_LEN) - 2;
 	memset(top - KEPT, 0, (KEPT + 2) * sizeof(*top));
 	*top = (uintptr_t)run;

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <signal.h>
 
-/* A slow disk is done with a request by then, or the kernel would give it up. */
+/* The longest latency of a slow disk. The kernel would time out a slower request. */
 #define SLOWEST_US 3000000
 
 /* ---- Time ---- */
@@ -17,7 +17,7 @@ uint64_t fleet_rnd(struct fleet *f, uint64_t n)
 	return n ? (z ^ (z >> 31)) % n : 0;
 }
 
-/* Mostly an SSD's time, and now and then that of one which has much to do. */
+/* Returns a typical SSD latency, or occasionally that of a busy SSD. */
 static int64_t disk_time_us(struct fleet_broker *b)
 {
 	int64_t us = 30 + (int64_t)fleet_rnd(b->fleet, 400);
@@ -37,7 +37,7 @@ static bool is_gone(const struct fleet_broker *b)
 	return b->is_dead || simdisk_is_stopped(b->sim);
 }
 
-/* What the disk was asked for takes its time. */
+/* Whether the pending disk requests have completed. They take virtual time. */
 static bool finished(void *ctx)
 {
 	struct fleet_broker *b = ctx;
@@ -49,7 +49,7 @@ static bool finished(void *ctx)
 	}
 	if (!b->disk_us) {
 		b->disk_us = b->m.now_us + disk_time_us(b);
-		/* Whoever looks before may find it, too; who waits for it blocks all others. */
+		/* An early poll may see them complete. A blocking wait stalls all brokers. */
 		simdisk_set_lazy(b->sim, 2);
 	}
 	if (b->m.now_us < b->disk_us)
@@ -58,7 +58,7 @@ static bool finished(void *ctx)
 	return true;
 }
 
-/* The others have their turn until fleet_step() finds this one due. */
+/* Yields to the other brokers until fleet_step() finds this one due. */
 static void rest(struct fleet_broker *b)
 {
 	co_leave(b->co);
@@ -98,7 +98,7 @@ static int wait_for(struct simmount *m, struct pollfd *fds, nfds_t cnt, int time
 	struct fleet_broker *b = broker_of(m);
 
 	if (is_gone(b)) {
-		/* Nobody is served any more, and time is its own. */
+		/* A dead broker serves no requests, and advances only its own clock. */
 		m->now_us += 1000LL * MAX(timeout_ms, 1);
 		errno = EBADF;
 		return -1;
@@ -124,7 +124,7 @@ static void looked(struct simmount *m)
 	rest(b);
 }
 
-/* When the broker wants its turn. */
+/* Returns the time at which the broker next wants to run. */
 static int64_t due_us(struct fleet_broker *b)
 {
 	int64_t due = b->until_us;
@@ -182,7 +182,7 @@ bool fleet_step(struct fleet *f, int64_t until_us)
 	return true;
 }
 
-/* ---- Lives ---- */
+/* ---- Starting and stopping brokers ---- */
 
 static bool next(void *ctx)
 {
@@ -303,7 +303,7 @@ void fleet_init(struct fleet *f, uint64_t seed, unsigned cnt)
 						      .cluster = "",
 						      .log_level = LOG_NONE };
 		config_init(&b->options.config);
-		b->options.config.journal_bytes = 1024 * 1024; /* the disk is memory */
+		b->options.config.journal_bytes = 1024 * 1024; /* the disk is in memory */
 	}
 }
 

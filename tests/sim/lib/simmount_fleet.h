@@ -1,19 +1,20 @@
 /*
- * Several whole brokers (simmount.h) in one process and one virtual time.
+ * Runs several complete brokers (simmount.h) in one process, on a shared virtual clock.
  *
- * Each runs in a coroutine of its own, with its own disk, mount and clocks, and gives the others
- * their turn where it waits in poll(2). Who is next, how long a disk or a look around takes, and
- * how fast time passes is drawn from one seed: the same seed gives the same run.
+ * Each broker runs in its own coroutine, with its own disk, mount and clocks, and yields when it
+ * waits in poll(2). One seed determines the scheduling, the duration of disk requests and polls,
+ * and the speed of time. The same seed reproduces the same run.
  *
- * A broker can be held (as by SIGSTOP, also between a look at the clock and what it does then),
- * killed at any moment or at any call of its disk, lose its power, and begin again on its disk. One
- * that was killed comes to its end at once, without effect: its disk, its network and its mount are
- * gone, and what it owned is freed.
+ * A broker can be paused as by SIGSTOP, even between reading the clock and acting on the value. It
+ * can be killed at any moment or at any disk call, lose power, and restart on its disk. A killed
+ * broker runs to its exit immediately and without side effects: its disk, network and mount are
+ * disconnected, and its memory is freed.
  *
- * What brokers of one process share, and why that is harmless: the log level; the fund of memory,
- * which is only touched where malloc() fails; how often each line of the log was written lately;
- * signals, since SIGTERM is raised where the broker reads its signalfd next, and each coroutine has
- * its own mask.
+ * The brokers share some process-wide state, which is harmless:
+ * - the log level and the log's rate limits;
+ * - the emergency memory reserve, which is used only if malloc() fails;
+ * - signals, because SIGTERM is raised just before the broker reads its signalfd, and each
+ *   coroutine has its own signal mask.
  */
 #ifndef TOPICFS_TESTS_SIMMOUNT_FLEET_H
 #define TOPICFS_TESTS_SIMMOUNT_FLEET_H
@@ -26,7 +27,7 @@
 
 struct fleet;
 
-/* One slot: a machine with its disk, and the broker that runs there, if one does. */
+/* One slot: a machine with its disk, and the broker that may be running on it. */
 struct fleet_broker {
 	struct simmount m;
 	struct broker_options options;
@@ -34,19 +35,19 @@ struct fleet_broker {
 	struct simdisk *sim; /* owned */
 	struct co *co;
 	unsigned idx;
-	bool is_up;	   /* cmd_broker() runs */
-	bool is_mounted;   /* ... and takes requests */
-	bool is_dead;	   /* it was killed, and is on its way out */
-	bool loses_power;  /* ... when its disk stops */
-	bool has_requests; /* next() may have some: its mount is readable */
-	int status;	   /* of the last life that ended by itself */
+	bool is_up;	   /* cmd_broker() is running */
+	bool is_mounted;   /* it accepts requests */
+	bool is_dead;	   /* it was killed and is unwinding */
+	bool loses_power;  /* the disk's scheduled stop is a power loss */
+	bool has_requests; /* next() may have requests, so the mount is readable */
+	int status;	   /* exit status of the last run that was not killed */
 	unsigned lives;
-	uint64_t looks;	   /* at a clock, since the beginning: a measure of what it does */
-	int64_t until_us;  /* its poll(2) ends then at the latest */
-	int64_t held_us;   /* it does nothing before */
-	int64_t disk_us;   /* what its disk was asked for is done then; 0: nothing was */
-	unsigned slowness; /* its disk takes so many times as long; 0: as others */
-	uint32_t hold_at;  /* the look at a clock behind which it is held; 0: none */
+	uint64_t looks;	   /* total clock reads, as a measure of its activity */
+	int64_t until_us;  /* when its poll(2) times out */
+	int64_t held_us;   /* it is paused until then */
+	int64_t disk_us;   /* when the pending disk requests complete; 0 if none */
+	unsigned slowness; /* disk latency multiplier; 0 for normal speed */
+	uint32_t hold_at;  /* it is paused after this clock read; 0 for never */
 	int64_t hold_for_us;
 	const struct pollfd *fds;
 	nfds_t fd_cnt;
@@ -58,35 +59,35 @@ struct fleet_broker {
 
 struct fleet {
 	uint64_t rnd;
-	int64_t now_us;	    /* virtual time since the beginning */
+	int64_t now_us;	    /* virtual time since the start */
 	struct simnet *net; /* owned */
 	struct fleet_broker v[FLEET_MAX];
-	struct fleet_broker *running; /* NULL: none does just now */
+	struct fleet_broker *running; /* NULL if no broker is executing */
 	unsigned cnt;
 };
 
 void fleet_init(struct fleet *f, uint64_t seed, unsigned cnt);
-/* All lives have ended. */
+/* All brokers must have exited. */
 void fleet_fini(struct fleet *f);
-/* A number below n, from the seed. */
+/* Returns a pseudorandom number below n, derived from the seed. */
 uint64_t fleet_rnd(struct fleet *f, uint64_t n);
 
-/* Begins a life on the slot's disk. next, answered, ctx and options were set. */
+/* Starts a broker on the slot's disk. Set next, answered, ctx and options first. */
 void fleet_start(struct fleet_broker *b);
-/* SIGTERM. Before it has its mount that is the end at once. */
+/* Sends SIGTERM. A broker that is not mounted yet dies immediately. */
 void fleet_end(struct fleet_broker *b);
-/* SIGKILL; or the machine loses its power. What was not synced is lost by the fate of simdisk.h. */
+/* Sends SIGKILL, or cuts the power. The disk's fate (simdisk.h) applies to unsynced data. */
 void fleet_kill(struct fleet_broker *b, bool power);
-/* The same amid its so many next calls of the disk. */
+/* Like fleet_kill(), but after that many more disk calls. */
 void fleet_stop_after(struct fleet_broker *b, uint64_t calls, bool power);
-/* Stops it for so long, from its looks-th look at a clock on; 0: at once. */
+/* Pauses the broker for for_us, after `looks` more clock reads, or immediately if that is 0. */
 void fleet_hold(struct fleet_broker *b, unsigned looks, int64_t for_us);
-/* Its disk takes so many times as long as others from now on; 1: no longer. */
+/* Multiplies the latency of the broker's disk by `times`. 1 restores normal speed. */
 void fleet_slow_disk(struct fleet_broker *b, unsigned times);
-/* next() has something. */
+/* Signals that next() has a request. */
 void fleet_wake(struct fleet_broker *b);
 
-/* Gives the next broker its turn, if one wants it before until_us. False: time is until_us now. */
+/* Runs the next broker that is due before until_us. Returns false once time reaches until_us. */
 bool fleet_step(struct fleet *f, int64_t until_us);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-/* Between two attempts to send what did not arrive. */
+/* The retransmission interval. */
 #define REPEAT_US 200000
 
 static struct simnet *net_now;
@@ -66,7 +66,7 @@ void simnet_post(struct simnet *n, struct packet *p)
 	put_sorted(n, p);
 }
 
-/* A word back about p, by the machine itself. */
+/* Posts a response to p from the destination machine itself, without involving a process. */
 void simnet_post_back(struct simnet *n, const struct packet *p, enum packet_kind kind)
 {
 	struct packet *back = calloc(1, sizeof(*back));
@@ -88,7 +88,7 @@ void simnet_packet_free(struct packet *p)
 	free(p);
 }
 
-/* True: nothing was acknowledged for so long that the sender gives the connection up. */
+/* Returns true if the sender has waited so long for an ACK that it drops the connection. */
 static bool is_silent(struct simnet *n, const struct packet *p)
 {
 	struct way *w = &n->ways[p->from][p->to];
@@ -103,10 +103,10 @@ static void give_up(struct simnet *n, const struct packet *p)
 	struct end *e = n->ends[p->from];
 	struct packet *told;
 
-	/* Who dials waits for an answer no longer than it wants to. */
+	/* The connecting side has its own timeout for the handshake. */
 	if (!e || p->kind == PACKET_HELLO || p->kind == PACKET_CLOSED || p->kind == PACKET_ABSENT)
 		return;
-	/* Its own machine tells it. */
+	/* The sender's own machine reports the broken connection. */
 	told = simnet_packet(e, p->from, PACKET_CLOSED, p->conn, 0);
 	told->from = p->to;
 	told->dialler = p->dialler;
@@ -181,7 +181,7 @@ bool simnet_is_readable(const struct simnet *n, unsigned host)
 	return e && (!list_is_empty(&e->inbox) || e->told_cnt);
 }
 
-/* ---- What a test calls ---- */
+/* ---- Interface for tests ---- */
 
 const char *simnet_address(unsigned host)
 {
@@ -251,7 +251,7 @@ void simnet_die(struct simnet *n, unsigned host, bool power)
 		simnet_end_fini(e);
 	if (!power)
 		return;
-	/* What it had sent and the wire had not taken. */
+	/* Drop the packets that had not left the machine yet. */
 	LIST_FOREACH_SAFE(pos, tmp, &n->packets) {
 		struct packet *p = LIST_ENTRY(pos, struct packet, link);
 

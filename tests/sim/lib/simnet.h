@@ -1,13 +1,14 @@
 /*
- * The network between brokers (net/net.h) in memory and in virtual time. tcp_open() is
- * defined here, so a program that is linked with this has no sockets.
+ * An in-memory implementation of the network between brokers (net/net.h), in virtual time. It
+ * defines tcp_open(), so a program that links it uses no sockets.
  *
- * As with TCP, a broker sends on the connection that it has dialled. What a link that is cut has
- * taken arrives when it is whole again, unless the connection breaks before: nothing acknowledged
- * for 4 s. A process that ends has its connections closed; a machine without power says nothing.
- * Beyond what TCP does, messages may be lost, doubled and overtaken (struct simnet_faults).
+ * As with TCP, a broker sends on the connection that it opened. Data sent on a cut link arrives
+ * when the link is restored, unless the connection breaks first, after 4 s without an
+ * acknowledgment. When a process exits, its connections are closed. A machine without power is
+ * silent. Unlike with TCP, messages can also be lost, duplicated and reordered (struct
+ * simnet_faults).
  *
- * Host number i has the address simnet_address(i).
+ * Host i has the address simnet_address(i).
  */
 #ifndef TOPICFS_TESTS_SIMNET_H
 #define TOPICFS_TESTS_SIMNET_H
@@ -18,38 +19,38 @@
 
 struct simnet;
 
-/* In how many messages it happens once; 0: never. */
+/* Fault rates: each fault hits one message in that many. 0 disables it. */
 struct simnet_faults {
 	unsigned lose, twice, overtake;
-	unsigned slow;	 /* it takes up to 200 ms */
-	unsigned breaks; /* its connection does */
+	unsigned slow;	 /* the message takes up to 200 ms */
+	unsigned breaks; /* the message's connection breaks */
 };
 
-/* now_us: the time, borrowed. */
+/* Borrows now_us, the virtual clock. */
 struct simnet *simnet_new(uint64_t seed, const int64_t *now_us);
 void simnet_free(struct simnet *n);
-/* tcp_open() opens there from now on. */
+/* Makes later calls of tcp_open() use this network. */
 void simnet_use(struct simnet *n);
 void simnet_set_faults(struct simnet *n, const struct simnet_faults *f);
-/* "127.0.0.1:PORT"; a constant. */
+/* Returns the constant string "127.0.0.1:PORT". */
 const char *simnet_address(unsigned host);
 
-/* The machine has power; what was sent to a process before it is refused. */
+/* Powers the machine on. Packets for a previous process on it are rejected. */
 void simnet_boot(struct simnet *n, unsigned host);
-/* The process there is gone, or the whole machine: what it still sends goes nowhere. */
+/* Kills the host's process, or cuts its power. Anything that it still sends is dropped. */
 void simnet_die(struct simnet *n, unsigned host, bool power);
-/* Nothing goes from the one to the other. */
+/* Cuts or restores the link in one direction. */
 void simnet_cut(struct simnet *n, unsigned from, unsigned to, bool is_cut);
 bool simnet_is_cut(const struct simnet *n, unsigned from, unsigned to);
 
-/* When something arrives anywhere next; INT64_MAX: nothing is under way. */
+/* Returns the time of the next arrival, or INT64_MAX if no packet is in flight. */
 int64_t simnet_next_us(const struct simnet *n);
-/* Lets arrive what is due. */
+/* Delivers the packets that are due. */
 void simnet_step(struct simnet *n);
-/* Whether net_fd() of the process there is readable. */
+/* Whether net_fd() of the host's process is readable. */
 bool simnet_is_readable(const struct simnet *n, unsigned host);
 
-/* What the process there gave tcp_open() as admit_ctx; NULL: there is none. */
+/* Returns the admit_ctx that the host's process passed to tcp_open(); NULL without a process. */
 void *simnet_owner(const struct simnet *n, unsigned host);
 
 struct simnet_counts {

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* As net/tcp.c has them. */
+/* The same values as in net/tcp.c. */
 #define CONNECT_US 1000000
 #define REDIAL_MIN_US 50000
 #define REDIAL_MAX_US 1000000
@@ -16,7 +16,7 @@ static struct end *end_of(const struct net *n)
 	return CONTAINER_OF(n, struct end, net);
 }
 
-/* Whether the process still has any effect. */
+/* Whether the process can still have side effects. */
 static bool lives(const struct end *e)
 {
 	return e->all->ends[e->host] == e && !simmount_is_gone();
@@ -31,7 +31,7 @@ static struct net_event *tell(struct end *e, const struct line *l, enum net_kind
 	return ev;
 }
 
-/* is_absent: nobody listens there. */
+/* Closes an outgoing connection. is_absent means that no process is listening at the peer. */
 static void line_down(struct end *e, struct line *l, bool is_absent)
 {
 	struct simnet *n = e->all;
@@ -198,7 +198,7 @@ static uint64_t end_rejected(const struct net *net, unsigned reason, const char 
 	return reason ? 0 : end_of(net)->refused;
 }
 
-/* ---- What came ---- */
+/* ---- Incoming packets ---- */
 
 static void on_hello(struct end *e, const struct packet *p)
 {
@@ -210,7 +210,7 @@ static void on_hello(struct end *e, const struct packet *p)
 	    e->net.admit(e->net.admit_ctx, &p->self, sentence)) {
 		*h = (struct heard){ .conn = p->conn, .is_up = true, .self = p->self };
 		say(e, p->from, PACKET_WELCOME, p->conn, p->self.node);
-		/* The peer is there, so it is worth to dial it now. */
+		/* The peer is up, so connect to it without further delay. */
 		if (e->lines[p->from].state == LINE_DOWN)
 			e->lines[p->from].due_us = *e->all->now_us;
 		return;
@@ -262,7 +262,7 @@ static void on_closed(struct end *e, const struct packet *p)
 	line_down(e, l, p->kind == PACKET_ABSENT);
 }
 
-/* True: it is a message for the broker. */
+/* Handles a packet. Returns true if it is a message for the broker. */
 static bool take(struct end *e, struct packet *p)
 {
 	const struct heard *h = &e->heard[p->from];
@@ -277,7 +277,7 @@ static bool take(struct end *e, struct packet *p)
 	case PACKET_MESSAGE:
 		if (h->is_up && h->conn == p->conn)
 			return true;
-		/* Of a connection that nobody here knows (any more). */
+		/* The connection is unknown here, or already closed. */
 		if (h->conn != p->conn)
 			simnet_post_back(e->all, p, PACKET_CLOSED);
 		break;
@@ -321,9 +321,9 @@ static bool end_next(struct net *net, struct net_event *ret)
 	return true;
 }
 
-/* ---- Begin and end ---- */
+/* ---- Opening and closing ---- */
 
-/* The machine closes what a process had. */
+/* Closes the connections of a process, as the kernel does at exit. */
 void simnet_close_all(struct simnet *n, struct end *e)
 {
 	for (unsigned i = 0; i < SIMNET_HOSTS; i++) {

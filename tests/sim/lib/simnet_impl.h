@@ -1,6 +1,6 @@
 /*
- * What the files of the simulated network share: simnet.c carries packets from host to host,
- * simnet_end.c is what a broker calls.
+ * Internals of the simulated network. simnet.c carries packets between hosts, and simnet_end.c
+ * implements the interface that a broker calls.
  */
 #ifndef TOPICFS_TESTS_SIMNET_IMPL_H
 #define TOPICFS_TESTS_SIMNET_IMPL_H
@@ -10,22 +10,22 @@
 #include "base/list.h"
 
 #define PORT 9301U
-#define SILENCE_US 4000000 /* nothing is acknowledged: the connection breaks */
+#define SILENCE_US 4000000 /* a connection breaks after this long without an ACK */
 
 enum packet_kind {
-	PACKET_HELLO,	/* of who dials; the first one of a connection opens it */
-	PACKET_WELCOME, /* back */
-	PACKET_REFUSAL, /* back, with a sentence */
+	PACKET_HELLO,	/* from the connecting side; opens the connection */
+	PACKET_WELCOME, /* response: accepted */
+	PACKET_REFUSAL, /* response: rejected, with an error message */
 	PACKET_MESSAGE,
-	PACKET_CLOSED, /* either way: no such connection, or not any more */
-	PACKET_ABSENT, /* back: no process listens there */
+	PACKET_CLOSED, /* either direction: the connection is unknown or closed */
+	PACKET_ABSENT, /* response: no process is listening */
 };
 
 struct packet {
 	struct list link;
 	enum packet_kind kind;
 	unsigned from, to; /* hosts */
-	unsigned dialler;  /* ... whose connection it is */
+	unsigned dialler;  /* the host that opened the connection */
 	uint64_t conn;
 	int64_t due_us, sent_us;
 	struct net_self self;
@@ -34,30 +34,30 @@ struct packet {
 	uint8_t data[];
 };
 
-/* One way between two hosts. */
+/* One direction of the link between two hosts. */
 struct way {
 	bool is_cut;
-	int64_t last_us;    /* when the last that was sent arrives */
-	int64_t blocked_us; /* what did not arrive is sent again then, and nothing before it */
-	int64_t silent_us;  /* since when nothing is acknowledged; 0: all is */
+	int64_t last_us;    /* arrival time of the last packet sent */
+	int64_t blocked_us; /* time of the retransmission; nothing arrives earlier */
+	int64_t silent_us;  /* no ACK since this time; 0 if all is acknowledged */
 };
 
 enum line_state { LINE_NONE, LINE_DOWN, LINE_DIALLED, LINE_UP };
 
-/* To a peer that this broker knows by its address. */
+/* An outgoing connection to a peer whose address is known. */
 struct line {
 	enum line_state state;
 	uint32_t node;
 	uint64_t conn;
-	int64_t due_us; /* DOWN: it is dialled then; DIALLED: that was in vain then */
+	int64_t due_us; /* DOWN: when to connect; DIALLED: when the attempt times out */
 	int64_t pause_us, up_us;
-	bool was_up; /* since it was gone last */
+	bool was_up; /* it has been up since the last NET_GONE */
 	bool is_met;
 };
 
-/* What a peer has dialled. */
+/* An incoming connection. */
 struct heard {
-	uint64_t conn; /* 0: none */
+	uint64_t conn; /* 0 if none */
 	bool is_up;
 	struct net_self self;
 };
@@ -70,12 +70,12 @@ struct end {
 	struct line lines[SIMNET_HOSTS];
 	struct heard heard[SIMNET_HOSTS];
 	struct list inbox;
-	struct packet *given; /* borrowed by whoever called next() last */
+	struct packet *given; /* borrowed by the last caller of next() */
 	struct net_event told[4 * SIMNET_HOSTS];
 	unsigned told_cnt;
 	int64_t mono_ms, step_us;
 	uint64_t refused;
-	bool is_left; /* the process has freed it on its way out: simnet_die() does */
+	bool is_left; /* released by a dying process; simnet_die() frees it */
 };
 
 struct simnet {
@@ -84,8 +84,8 @@ struct simnet {
 	struct simnet_faults faults;
 	struct way ways[SIMNET_HOSTS][SIMNET_HOSTS];
 	bool has_power[SIMNET_HOSTS];
-	struct end *ends[SIMNET_HOSTS]; /* of processes that live; owned by them */
-	struct list packets;		/* by time */
+	struct end *ends[SIMNET_HOSTS]; /* of running processes, which own them */
+	struct list packets;		/* sorted by arrival time */
 	struct simnet_counts counts;
 };
 
@@ -93,11 +93,11 @@ bool simnet_happens(struct simnet *n, unsigned one_in);
 struct packet *simnet_packet(struct end *e, unsigned to, enum packet_kind kind, uint64_t conn,
 			     size_t len);
 void simnet_post(struct simnet *n, struct packet *p);
-/* A word back about p, by the machine itself. */
+/* Posts a response to p from the destination machine itself, without involving a process. */
 void simnet_post_back(struct simnet *n, const struct packet *p, enum packet_kind kind);
-/* Takes NULL. */
+/* Accepts NULL. */
 void simnet_packet_free(struct packet *p);
-/* The machine closes what a process had. */
+/* Closes the connections of a process, as the kernel does at exit. */
 void simnet_close_all(struct simnet *n, struct end *e);
 void simnet_end_fini(struct end *e);
 struct simnet *simnet_used(void);

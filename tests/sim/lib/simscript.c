@@ -17,17 +17,17 @@ static void play(void **state)
 	const struct script *s = *state;
 	struct simcluster *c = test_calloc(1, sizeof(*c));
 
-	/* One slot more, for whoever does not belong to them. */
+	/* One extra slot, for a broker that is not a member of the cluster. */
 	simcluster_init(c, seed, s->brokers + 1, prints);
 	c->cnt = s->brokers;
-	/* A script cuts a link in order to lose its messages. */
+	/* A script cuts a link to lose its messages, so they must not be relayed. */
 	c->has_no_relays = true;
 	*strrchr(c->list, ',') = '\0';
 	for (unsigned i = 0; i <= c->cnt; i++)
 		c->fleet.v[i].options.config.session_timeout_ms = SCRIPT_SESSION_MS;
 	for (unsigned i = 0; i < c->cnt; i++)
 		simcluster_start(c, i);
-	/* Then the topics get the replicas that the scripts expect. */
+	/* Wait for all brokers, so that the topics get the replicas that the scripts expect. */
 	simcluster_must(c, simcluster_are_mounted, "a broker does not start");
 	simcluster_found(c);
 	if (look)

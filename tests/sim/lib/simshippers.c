@@ -7,11 +7,11 @@
 
 #define SHIPPERS 5U
 #define WRITE_MAX 300U
-/* So much they have to ship when the faults are over. */
+/* Bytes that each shipper must ship after the faults stop. */
 #define MORE 500U
 #define TOPIC "ship"
 
-/* The first two go to a partition each, the last one's lines where their keys pick. */
+/* The first two texts go to one partition each. The last is partitioned by key. */
 static const char *const names[SHIPPED_TEXTS] = { "a@1", "b", "c.json" };
 enum { JSON = SHIPPED_TEXTS - 1 };
 
@@ -80,9 +80,9 @@ void shippers_describe(const struct simcluster *c)
 	}
 }
 
-/* ---- Who ships ---- */
+/* ---- Shippers ---- */
 
-/* The open file's size: where to go on. */
+/* Returns the size of the open file, which is the position to resume at. */
 static int64_t find_size(struct program *p, unsigned number)
 {
 	struct shipped *s = &p->c->shippers->texts[number];
@@ -94,7 +94,7 @@ static int64_t find_size(struct program *p, unsigned number)
 		return size;
 	simcluster_note(p->c, "size", "%s has %lld on mount %u", names[number], (long long)size,
 			p->b->idx + 1);
-	/* One that is cut off may still take itself for the owner. */
+	/* An isolated broker may still believe that it is the owner. */
 	if (p->c->is_dark == was_dark && (uint64_t)size < taken && simcluster_is_live(p->c, p->b))
 		simcluster_fail(p->c, "%s has size %lld, and had taken %llu", names[number],
 				(long long)size, (unsigned long long)taken);
@@ -104,7 +104,7 @@ static int64_t find_size(struct program *p, unsigned number)
 	return size;
 }
 
-/* Now and then some of it once more. How many bytes were taken; a negative errno. */
+/* Writes a piece at pos, which may repeat data. Returns the bytes accepted or a negative errno. */
 static int write_some(struct program *p, unsigned number, uint64_t pos)
 {
 	struct shipped *s = &p->c->shippers->texts[number];
@@ -131,7 +131,7 @@ static void sync_all(struct program *p, unsigned number)
 	bool was_dark = p->c->is_dark;
 	unsigned lines = 0;
 
-	/* The begin of a line may be asked for again. */
+	/* An incomplete last line may have to be sent again. */
 	while (lines < SHIPPED_LINES && s->ends[lines] <= s->taken)
 		lines++;
 	if (!program_fsync(p) && p->c->is_dark == was_dark && lines)
@@ -173,7 +173,7 @@ static void shipper(struct program *p)
 	}
 }
 
-/* ---- The end ---- */
+/* ---- Final checks ---- */
 
 static void take_line(struct program *p, const char *line, unsigned last[SHIPPED_TEXTS])
 {
@@ -183,7 +183,7 @@ static void take_line(struct program *p, const char *line, unsigned last[SHIPPED
 	if (sscanf(line, "%1u %5u", &number, &n) != 2 || number >= SHIPPED_TEXTS ||
 	    n >= SHIPPED_LINES)
 		simcluster_fail(p->c, "a line is \"%.30s\"", line);
-	/* Of JSON each partition has some. */
+	/* The JSON lines are spread over all partitions. */
 	if (number == JSON ? n < last[number] : n != all->texts[number].seen)
 		simcluster_fail(p->c, "%s has line %u behind %u of them", names[number], n,
 				all->texts[number].seen);
@@ -241,7 +241,7 @@ void shippers_check(struct program *p)
 	}
 }
 
-/* ---- Beginning ---- */
+/* ---- Setup ---- */
 
 static void founder(struct program *p)
 {

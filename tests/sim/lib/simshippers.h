@@ -1,11 +1,10 @@
 /*
- * Programs on the mounts of a cluster (simcluster.h) that ship a text each by
- * topics/T/producers/ID, and ask for the file's size where to go on. What they may expect, whatever
- * becomes of them, of brokers and networks:
+ * Shippers are programs on the mounts of a simulated cluster (simcluster.h). Each ships one text
+ * through topics/T/producers/ID, and reads that file's size to learn where to resume. These
+ * guarantees must hold under any shipper, broker or network fault:
  *
- * - The size is what has come, on every mount: all that was answered for, and nothing that was
- *   never written.
- * - The topic has each whole line up to there once, in order.
+ * - On every mount, the size covers all acknowledged bytes, and no bytes that were never written.
+ * - The topic has each complete line up to that size exactly once, in order.
  */
 #ifndef TOPICFS_TESTS_SIMSHIPPERS_H
 #define TOPICFS_TESTS_SIMSHIPPERS_H
@@ -18,12 +17,12 @@
 
 struct shipped {
 	struct buf text;
-	uint64_t ends[SHIPPED_LINES]; /* of its lines */
-	uint64_t asked;		      /* somebody has written up to there, */
-	uint64_t taken;		      /* ... was answered, */
-	uint64_t synced;	      /* ... and that it is on stable storage */
-	uint64_t goal; /* it is to get there when the faults are over; 0: no matter */
-	unsigned seen; /* lines, at the end */
+	uint64_t ends[SHIPPED_LINES]; /* end position of each line */
+	uint64_t asked;		      /* bytes submitted */
+	uint64_t taken;		      /* bytes acknowledged */
+	uint64_t synced;	      /* bytes known to be durable */
+	uint64_t goal;		      /* position to reach after the faults stop; 0 if not set */
+	unsigned seen;		      /* lines found by the final check */
 };
 
 struct shippers {
@@ -31,16 +30,18 @@ struct shippers {
 	unsigned cnt;
 };
 
-/* Before the brokers start. What all have lost together of JSON is not asked for again: then nobody
- * writes any. */
+/*
+ * Call this before the brokers start. Pass has_json = false if the run has a blackout, because JSON
+ * records that all brokers have lost are not requested again.
+ */
 void shippers_init(struct simcluster *c, bool has_json);
 void shippers_fini(struct simcluster *c);
 void shippers_begin(struct simcluster *c);
-/* They go on. */
+/* Whether every shipper has made progress since the first call. */
 bool shippers_are_done(struct simcluster *c);
-/* What was not synced may be gone. */
+/* Records that unsynced data may be lost. */
 void shippers_on_blackout(struct simcluster *c);
-/* A program: all mounts tell the same sizes, and the topic has those lines. */
+/* A program that checks that all mounts report the same sizes, and that the topic matches. */
 void shippers_check(struct program *p);
 void shippers_describe(const struct simcluster *c);
 

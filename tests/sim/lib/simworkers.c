@@ -42,7 +42,7 @@ void work_settle(struct simcluster *c, struct work *w, enum fate fate)
 	w->fate = (uint8_t)fate;
 }
 
-/* Whether nothing of a comes any more when b has begun. */
+/* Whether the start of session b fences all commits of a. */
 static bool is_before(const struct worker *a, const struct worker *b)
 {
 	return a->generation < b->generation || (a->id == b->id && a->session < b->session);
@@ -55,7 +55,7 @@ void worked_find(struct simcluster *c, unsigned partition, const struct worker *
 	for (unsigned i = 0; i < c->workers->work_cnt; i++) {
 		struct work *w = &c->workers->works[i];
 
-		/* Behind its end somebody else may have committed the same records. */
+		/* If off is past its end, another worker may have committed the same records. */
 		if (w->fate == FATE_UNKNOWN && w->partition == partition && is_before(&w->by, by) &&
 		    w->to > off)
 			work_settle(c, w, FATE_DROPPED);
@@ -89,7 +89,7 @@ void worked_see(struct simcluster *c, unsigned out, unsigned at, struct worked_l
 	if (w->fate == FATE_OPEN)
 		simcluster_fail(c, "transaction %u is seen before its commit", line.work);
 	work_settle(c, w, FATE_COMMITTED);
-	/* Its lines stand together. */
+	/* The lines of a transaction must be contiguous. */
 	if (w->seen[out] && all->outs[out][at - 1].work != line.work)
 		simcluster_fail(c, "transaction %u is twice in output %u, or in pieces", line.work,
 				out);

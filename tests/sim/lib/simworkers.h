@@ -1,36 +1,40 @@
 /*
- * Workers on the mounts of a cluster (simcluster.h): they read the records of a group's topic
- * (simconsumers.h), write what comes of them to several partitions of another topic, and commit
- * both in one transaction. What they may expect, whatever becomes of them, of brokers and networks:
+ * Workers are consume-transform-produce programs on the mounts of a simulated cluster
+ * (simcluster.h). They read a group's topic (simconsumers.h), write results to several partitions
+ * of another topic, and commit the output and the offsets in one transaction. These guarantees must
+ * hold under any worker, broker or network fault:
  *
- * - What was committed is there whole, and once. Nobody ever sees anything of the rest.
- * - Output and offsets go together: each record of the group's topic has one line in the output.
- * - Who begins a session knows what became of the one before, also where that was told nothing: no
- *   commit comes to its end behind that.
+ * - A committed transaction is visible completely and exactly once. No other is ever visible.
+ * - Output and offsets are atomic: each input record has exactly one line in the output.
+ * - A new session sees the final outcome of the previous one, even if that session received no
+ *   response. No older commit completes after the new session has begun.
  */
 #ifndef TOPICFS_TESTS_SIMWORKERS_H
 #define TOPICFS_TESTS_SIMWORKERS_H
 
 #include "tests/sim/lib/simconsumers.h"
 
-#define WORKED_OUTS 3U	   /* partitions of the output */
+#define WORKED_OUTS 3U	   /* output partitions */
 #define WORKED_MAX 4096U   /* transactions */
-#define WORKED_LINES 8192U /* of a partition */
+#define WORKED_LINES 8192U /* lines per output partition */
 /* "TRANSACTION PARTITION OFFSET\n" */
 #define WORKED_LINE 14
 #define WORKED_TOPIC "done"
 
 enum fate { FATE_OPEN, FATE_UNKNOWN, FATE_DROPPED, FATE_COMMITTED };
 
-/* Who commits. Either each partition has a transactional id, whose newest session deals with it; or
- * each worker has one, is a member of the group, and is given its partitions. */
+/*
+ * The identity under which a worker commits. In one mode, each partition has a transactional ID
+ * whose newest session processes it. In the other, each worker has its own ID, joins the group, and
+ * is assigned partitions.
+ */
 struct worker {
 	unsigned id;
 	uint64_t session, generation;
-	char words[60]; /* that say which member it is; "" where the group has none */
+	char words[60]; /* identifies the member in a commit; "" without members */
 };
 
-/* One transaction: it deals with records [from, to) of a partition. */
+/* One transaction, which processes records [from, to) of a partition. */
 struct work {
 	uint8_t fate;
 	unsigned partition;
@@ -51,23 +55,23 @@ struct workers {
 	unsigned out_cnts[WORKED_OUTS];
 };
 
-/* Before the brokers start, in place of consumers_init(). */
+/* Call this before the brokers start, instead of consumers_init(). */
 void workers_init(struct simcluster *c);
 void workers_fini(struct simcluster *c);
-/* Makes the output, and transactional ids. */
+/* Creates the output topic and the transactional IDs. */
 bool workers_found(struct program *p);
 void workers_begin(struct simcluster *c);
-/* A program: all mounts show the same output, and it is right. */
+/* A program that checks that all mounts show the same, correct output. */
 void workers_check(struct program *p);
 void workers_describe(const struct simcluster *c);
 
-/* ---- simworkers.c: what is known; each fails where that cannot be ---- */
+/* ---- simworkers.c: the model. Each function fails the test on a violation. ---- */
 
 struct work *work_new(struct simcluster *c, const struct work *w);
 void work_settle(struct simcluster *c, struct work *w, enum fate fate);
-/* That one finds this offset committed. */
+/* Records that worker `by` has read off as the committed offset. */
 void worked_find(struct simcluster *c, unsigned partition, const struct worker *by, int64_t off);
-/* A mount shows that line there. */
+/* Records that a mount shows this line at index `at` of output partition `out`. */
 void worked_see(struct simcluster *c, unsigned out, unsigned at, struct worked_line line);
 void worked_check(struct simcluster *c);
 

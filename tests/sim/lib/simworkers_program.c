@@ -1,4 +1,4 @@
-/* Workers, and who looks at what comes of them. */
+/* The worker programs, and the checks of their output. */
 #include "tests/sim/lib/simworkers.h"
 
 #include <errno.h>
@@ -8,11 +8,11 @@
 #include <stdlib.h>
 
 #define WORKERS 5U
-#define DEALT_MAX 6U /* records in one transaction */
+#define DEALT_MAX 6U /* records per transaction */
 
 /* ---- One transaction ---- */
 
-/* Up to which one there are records to be dealt with. */
+/* Reads the next input records, and returns the offset after the last one. */
 static int64_t take_records(struct program *p, unsigned partition, int64_t from)
 {
 	char name[12], text[DEALT_MAX * CONSUMED_LINE + 1];
@@ -30,7 +30,7 @@ static int64_t take_records(struct program *p, unsigned partition, int64_t from)
 	return to;
 }
 
-/* One line for each record, in any partition. */
+/* Writes one line for each record to a random output partition. */
 static int write_output(struct program *p, struct work *w)
 {
 	char texts[WORKED_OUTS][DEALT_MAX * WORKED_LINE + 1] = { "" }, path[40];
@@ -61,7 +61,7 @@ static int write_offset(struct program *p, const struct work *w)
 	return program_tell(p, NODE_TRANSACTIONS, path, text);
 }
 
-/* Whether an answer says that nothing of it is committed, or will be. */
+/* Whether the error guarantees that the transaction is not and will not be committed. */
 static bool is_refused(struct program *p, int r)
 {
 	switch (r) {
@@ -79,7 +79,7 @@ static bool is_refused(struct program *p, int r)
 	}
 }
 
-/* Reads a file of the transactional id into p->data, with a NUL. */
+/* Reads a file of the transactional ID into p->data, and terminates it with a NUL. */
 static bool read_of_id(struct program *p, struct fleet_broker *b, unsigned id, const char *name)
 {
 	char path[40];
@@ -94,8 +94,10 @@ static bool read_of_id(struct program *p, struct fleet_broker *b, unsigned id, c
 	return len > 0;
 }
 
-/* Finds the outcome of a commit through any mount, by the steps of the Kafka gateway
- * (gateway/kafka/transaction.c). The checks of the output then hold the answer against the logs. */
+/*
+ * Finds the outcome of a commit through any mount, with the same steps as the Kafka gateway
+ * (gateway/kafka/transaction.c). The output checks later compare the result with the logs.
+ */
 static enum fate find_outcome(struct program *p, const struct worker *by)
 {
 	struct fleet_broker *b = program_mount(p);
@@ -132,7 +134,10 @@ static void settle(struct program *p, struct work *w)
 		work_settle(p->c, w, fate);
 }
 
-/* What was refused is as it was, and may be tried again. False: the session is over. */
+/*
+ * Commits. EROFS and ENOSPC leave the transaction open, so the commit may be retried. Returns false
+ * if the session is over.
+ */
 static bool commit(struct program *p, struct work *w)
 {
 	unsigned seeks = consumed_of(p->c, w->partition)->seeks;
@@ -157,7 +162,7 @@ static bool commit(struct program *p, struct work *w)
 	return !r;
 }
 
-/* The group's offset. A negative errno. */
+/* Returns the group's committed offset or a negative errno. */
 static int64_t find_offset(struct program *p, unsigned partition, const struct worker *by)
 {
 	struct consumed *part = consumed_of(p->c, partition);
@@ -176,7 +181,7 @@ static int64_t find_offset(struct program *p, unsigned partition, const struct w
 	return off;
 }
 
-/* False: the session is over. */
+/* Runs one transaction. Returns false if the session is over. */
 static bool work(struct program *p, unsigned partition, const struct worker *by)
 {
 	int64_t from = find_offset(p, partition, by);
@@ -197,11 +202,11 @@ static bool work(struct program *p, unsigned partition, const struct worker *by)
 	if (!r && program_rnd(p, 6))
 		return commit(p, w);
 	work_settle(p->c, w, FATE_DROPPED);
-	/* Else it is the end of the program that drops it. */
+	/* Without an explicit abort, the end of the session aborts the transaction. */
 	return !r && program_rnd(p, 2) && !program_write(p, "abort", 5);
 }
 
-/* Begins a session of that transactional id. */
+/* Begins a session of the worker's transactional ID. */
 static bool enter(struct program *p, struct fleet_broker *b, struct worker *by)
 {
 	char path[20];
@@ -230,9 +235,9 @@ static void worker(struct program *p)
 	}
 }
 
-/* ---- Workers that are members ---- */
+/* ---- Workers that are group members ---- */
 
-/* The next line of its open file `join`, if there is one. False: that file is gone. */
+/* Reads the next line of the open file `join`, if any. Returns false if the file is gone. */
 static bool find_partitions(struct program *p, struct open_file *join, struct member_line *ret)
 {
 	struct open_file control = program_put_aside(p);
@@ -284,9 +289,9 @@ static void member(struct program *p)
 	}
 }
 
-/* ---- The output ---- */
+/* ---- Output ---- */
 
-/* From there on; to the end that the mount shows. */
+/* Reads and checks the output from line `at` to the end that the mount shows. */
 static void read_output(struct program *p, unsigned out, unsigned at)
 {
 	int len;
@@ -325,7 +330,7 @@ static void inspector(struct program *p)
 	}
 }
 
-/* Reads until the mount shows so much; returns how much it does. */
+/* Waits until mount i shows cnt lines, and reads them. Returns the number of lines seen. */
 static unsigned read_all(struct program *p, unsigned i, unsigned out, unsigned cnt)
 {
 	int64_t until_us = p->c->fleet.now_us + CLUSTER_HEAL_US;
@@ -355,7 +360,7 @@ void workers_check(struct program *p)
 	worked_check(p->c);
 }
 
-/* ---- Beginning ---- */
+/* ---- Setup ---- */
 
 bool workers_found(struct program *p)
 {

@@ -1,10 +1,8 @@
-/*
- * Whose vote a cluster can do without.
- */
+/* Tests which voters a cluster can lose and still have a quorum. */
 #include "daemon/cluster/cluster.h"
 #include "tests/lib/metadata_brokers.h"
 
-/* Brokers 1 to 4, of which so many vote, from the first on. */
+/* Returns metadata with brokers 1 to 4, of which the first cnt are voters. */
 static struct metadata *voting(unsigned cnt)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_MEMBERS, .members.cnt = 4 };
@@ -25,10 +23,10 @@ static void test_who_is_needed_for_a_majority_stays(void **state)
 
 	assert_true(cluster_can_spare(md, 1));
 	goes_down(md, 3);
-	/* Of 1 and 3 one would be up, which is no majority. */
+	/* Only one of the voters 1 and 3 would be up, which is not a majority. */
 	assert_false(cluster_can_spare(md, 2));
 	assert_true(cluster_can_spare(md, 3));
-	/* It has no vote. */
+	/* Broker 4 is not a voter. */
 	assert_true(cluster_can_spare(md, 4));
 	metadata_free(md);
 }

@@ -13,7 +13,7 @@
 
 #include "daemon/covered.h"
 
-/* The runner's directory is the test's own, and goes with it. */
+/* The test runner provides a private working directory and deletes it afterward. */
 static char names[1000];
 
 static const char *covered(const char *dir)
@@ -40,7 +40,7 @@ static void test_files_are_told_by_their_paths(void **state)
 	assert_int_equal(mkdir("some/topics/h", 0700), 0);
 	put("some/topics/h/0");
 	assert_string_equal(covered("some"), "topics/h/0");
-	/* What a link leads to lies elsewhere. */
+	/* A symbolic link is listed but not followed. */
 	assert_int_equal(symlink("..", "some/topics/h/link"), 0);
 	put("some/topics/h/1");
 	covered("some");
@@ -61,7 +61,7 @@ static void test_many_and_deep_ones_are_bounded(void **state)
 		snprintf(path, sizeof(path), "many/%0250u", i);
 		put(path);
 	}
-	/* Cut, with room for its end. */
+	/* The list is truncated, with space for the terminating NUL. */
 	covered_names("many", names, 300);
 	assert_int_equal(strlen(names), 299);
 	*path = '\0';

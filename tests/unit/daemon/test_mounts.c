@@ -1,4 +1,4 @@
-/* What a mount without a broker may say to one. */
+/* Tests which messages a client-only mount may send to a broker. */
 #include "daemon/cluster/cluster_impl.h"
 
 #include <errno.h>
@@ -85,7 +85,7 @@ static void test_it_changes_what_users_change(void **state)
 	assert_true(may_propose(METADATA_DELETE, "a mount"));
 	assert_true(may_propose(METADATA_GROUP_CREATE, "a mount"));
 	assert_true(may_propose(METADATA_ELECT, "a mount"));
-	/* In nobody else's name. */
+	/* A mount cannot propose under another name. */
 	assert_false(may_propose(METADATA_CREATE, "another"));
 	assert_false(may_propose(METADATA_JOIN, "a mount"));
 	assert_false(may_propose(METADATA_BROKER, "a mount"));

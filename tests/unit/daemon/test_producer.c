@@ -1,4 +1,4 @@
-/* What a write at a position means, how far a log has a producer's lines, and the record of it. */
+/* Tests resumable producers: positioned writes, recovery from the log, and the state record. */
 #include "daemon/producers/producer.h"
 
 #include <errno.h>
@@ -54,24 +54,24 @@ static void test_what_was_refused_is_known_when_it_comes_again(void **state)
 
 	assert_int_equal(producer_told(&m, 0, bytes, 9), 0);
 	producer_refuse(&m, 100, bytes, 18, 18);
-	/* Elsewhere, other bytes, or not all of them: that is another write. */
+	/* A different position, different bytes or a shorter length make it a different write. */
 	assert_int_equal(producer_told(&m, 99, bytes, 18), 0);
 	assert_int_equal(producer_told(&m, 105, bytes + 5, 13), 0);
 	assert_int_equal(producer_told(&m, 100, bytes + 1, 18), 0);
 	assert_int_equal(producer_told(&m, 100, bytes, 17), 0);
-	/* What stands behind it was not told. */
+	/* Bytes after the rejected part have not been reported. */
 	assert_int_equal(producer_told(&m, 100, bytes, 30), 18);
 	assert_int_equal(producer_told(&m, 105, bytes + 5, 25), 13);
 	assert_int_equal(producer_told(&m, 105, bytes + 5, 2), 2);
 	assert_int_equal(producer_told(&m, 118, bytes + 18, 5), 0);
-	/* Of a long one only the begin is compared. */
+	/* Only the start of a long write is compared. */
 	producer_refuse(&m, 0, bytes, sizeof(bytes), 5000);
 	assert_int_equal(producer_told(&m, 0, bytes, 4095), 0);
 	assert_int_equal(producer_told(&m, 0, bytes, 4096), 4096);
 	assert_int_equal(producer_told(&m, 0, bytes, sizeof(bytes)), 5000);
 }
 
-/* Of a position only 31 bits stand in the log. */
+/* The log stores only 31 bits of a position. */
 static void test_the_log_tells_positions_of_any_size(void **state)
 {
 	struct producer_state s = { .at = { .pos = (1ULL << 31) - 10, .end = 3 } };
@@ -82,7 +82,7 @@ static void test_the_log_tells_positions_of_any_size(void **state)
 		assert_int_equal(s.at.end, 9);
 		assert_int_equal(producer_begin(s.at.pos, producer_sequence(pos)), pos);
 	}
-	/* One in between could not be read. */
+	/* A batch in between could not be read. */
 	s.at.pos = 100;
 	producer_on_batch(&s, producer_sequence(150), 7, 10);
 	assert_int_equal(s.at.pos, 157);
@@ -98,14 +98,14 @@ static void test_a_log_that_lost_its_end_tells_what_there_is(void **state)
 	assert_true(producer_on_log(&s, 0, 15));
 	assert_int_equal(s.at.pos, 300);
 	assert_int_equal(s.at.end, 12);
-	/* What was safe is gone, too: of five records of 20 bytes in front of it three are left. */
+	/* The safe point is lost too. Three of the five 20-byte records before it remain. */
 	s = known;
 	assert_true(producer_on_log(&s, 0, 3));
 	assert_int_equal(s.at.end, 0);
 	for (int64_t end = 1; end <= 3; end++)
 		producer_on_batch(&s, producer_sequence((uint64_t)end * 20 - 20), 20, end);
 	assert_int_equal(s.at.pos, 60);
-	/* Retention took the first ones: there the record is all that tells. */
+	/* Retention has deleted the first records, so only the state record has the position. */
 	s = known;
 	assert_true(producer_on_log(&s, 2, 3));
 	assert_int_equal(s.at.pos, 300);
@@ -113,7 +113,7 @@ static void test_a_log_that_lost_its_end_tells_what_there_is(void **state)
 	assert_int_equal(s.safe.end, 3);
 }
 
-/* Release 29e0ce5 wrote such records after a log had lost its end. */
+/* Release 29e0ce5 wrote such records after a log had lost its tail. */
 static void test_a_safe_place_past_the_current_one_is_readable(void **state)
 {
 	struct producer_state s = { .part_cnt = 1, .at = { 300, 3 }, .safe = { 310, 12 } };
@@ -167,7 +167,7 @@ static void test_a_record_gives_back_what_was_put_into_it(void **state)
 	b.data[0] = 3;
 	assert_int_equal(producer_state_decode(b.data, b.len, &got, &tail, &tail_len),
 			 -EPROTONOSUPPORT);
-	/* Of a cluster. */
+	/* In a cluster, the record also has a session. */
 	s.session = 1ULL << 40;
 	buf_reset(&b);
 	producer_state_encode(&s, "begin", 5, &b);

@@ -1,4 +1,4 @@
-/* The metadata log of a cluster, at one of its brokers. */
+/* Tests the cluster's metadata log on one of its brokers. */
 #include "base/log.h"
 #include "daemon/metalog/quorum.h"
 #include "tests/sim/lib/simdisk.h"
@@ -99,7 +99,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-/* Lets so much time pass, with all that the disk has to do in it. */
+/* Advances the time by ms, and completes all disk requests along the way. */
 static void pass(struct fixture *f, int64_t ms)
 {
 	struct disk *d = simdisk_disk(f->sim);
@@ -162,7 +162,7 @@ static void test_without_a_controller_a_change_is_given_up(void **state)
 
 	start(f, false);
 	propose(f, "own", 0);
-	assert_true(quorum_is_idle(f->m)); /* nobody waits for that */
+	assert_true(quorum_is_idle(f->m)); /* no client waits for that proposal */
 	propose(f, "orders", 5);
 	assert_false(quorum_is_idle(f->m));
 	pass(f, TIMEOUT_MS - 100);
@@ -174,7 +174,7 @@ static void test_without_a_controller_a_change_is_given_up(void **state)
 	assert_true(quorum_is_idle(f->m));
 }
 
-/* Topics of the broker's own are made so: whoever needs them looks again when that is over. */
+/* Internal topics are created this way. The code that needs one checks again afterward. */
 static void test_what_nobody_waits_for_is_made_or_refused_later(void **state)
 {
 	struct fixture *f = *state;
@@ -212,7 +212,7 @@ static void test_what_was_agreed_on_is_there_after_a_kill(void **state)
 	assert_true(raft_term(quorum_raft(f->m)) > term);
 }
 
-/* The log tells of that life only when a controller says what of it counts. */
+/* The broker learns of its earlier run only when a controller commits those log entries. */
 static void test_changes_of_a_life_that_looks_older_are_answered(void **state)
 {
 	struct fixture *f = *state;

@@ -1,4 +1,4 @@
-/* What Raft asks for is done on the metadata log, however much has come at once. */
+/* Tests that the metadata log applies Raft's updates correctly when several arrive together. */
 #include "daemon/metalog/quorum.h"
 #include "metadata/metadata.h"
 #include "tests/lib/store_fixture.h"
@@ -56,7 +56,7 @@ static void hear(struct replica *r, struct raft_message m)
 	quorum_on_message(r->m, 0, &m);
 }
 
-/* A snapshot of two entries. */
+/* Encodes a snapshot of two entries. */
 static void put_snapshot(struct buf *b)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_NOOP };
@@ -73,8 +73,10 @@ static void put_snapshot(struct buf *b)
 	metadata_free(md);
 }
 
-/* The follower has two entries, and its leader has not heard so: it sends them again with two more,
- * and then a snapshot of the first two. */
+/*
+ * The follower has two entries, but the leader has missed the acknowledgment. The leader sends them
+ * again with two more, followed by a snapshot of the first two.
+ */
 static void test_entries_and_a_snapshot_that_come_together(void **state)
 {
 	struct raft_entry e[4] = {

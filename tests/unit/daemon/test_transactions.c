@@ -1,5 +1,4 @@
-/* The records of transactions: what was put into one comes out of it, and nothing else is believed.
- */
+/* Tests that transaction records round-trip, and that malformed records are rejected. */
 #include "daemon/transactions/transactions_impl.h"
 
 #include <errno.h>
@@ -22,7 +21,7 @@ static void test_keys(void **state)
 	assert_int_equal(txn_key_decode(key, 2, &got), -EBADMSG);
 	key[4] = '/';
 	assert_int_equal(txn_key_decode(key, len, &got), -EBADMSG);
-	/* A producer's. */
+	/* The key of a producer record. */
 	key[1] = 1;
 	assert_int_equal(txn_key_decode(key, len, &got), -ENOENT);
 	key[0] = 2;
@@ -83,7 +82,7 @@ static void test_lines_and_records(void **state)
 	assert_int_equal(r.timestamp_ms, 12);
 	assert_int_equal(cur_left(&c), 0);
 	assert_int_equal(txn_record_get(&c, &r), -EBADMSG);
-	/* Cut anywhere it is known to be. */
+	/* Truncation at any length is detected. */
 	for (size_t len = 0; len < b.len; len++) {
 		int err = txn_head_decode(b.data, len, &got, &c);
 
@@ -94,7 +93,7 @@ static void test_lines_and_records(void **state)
 	buf_fini(&b);
 }
 
-/* Checks a batch and, if it comes next, adds it. */
+/* Checks a batch, and adds it if it is next in sequence. */
 static int offer(struct txn_sequences *all, struct txn_batch b, uint32_t start)
 {
 	struct txn_sequence *s;

@@ -1,4 +1,4 @@
-/* What brokers say to each other, there and back; what is not sound is refused. */
+/* Tests that the messages between brokers round-trip, and that malformed ones are rejected. */
 #include "daemon/cluster/wire.h"
 
 #include <errno.h>
@@ -28,7 +28,7 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* The copy has no byte too much, so that a sanitizer sees what is read beyond it. */
+/* Decodes an exact-size copy of the first len bytes, so that a sanitizer detects overreads. */
 static int get_part(size_t len)
 {
 	uint8_t *copy = malloc(len + !len);
@@ -41,7 +41,7 @@ static int get_part(size_t len)
 	return r;
 }
 
-/* Whatever the message in b is cut to, at least from `fixed` bytes on, is refused. */
+/* Decodes the message in b, and checks that every prefix shorter than `fixed` is rejected. */
 static void get(size_t fixed)
 {
 	assert_int_equal(buf_err(&b), 0);
@@ -50,7 +50,7 @@ static void get(size_t fixed)
 	assert_int_equal(wire_get(b.data, b.len, &got), 0);
 }
 
-/* The same of one that ends where its fields do. */
+/* Like get(), for a message without trailing data. An extra byte must be rejected too. */
 static void get_whole(void)
 {
 	get(b.len);
@@ -60,7 +60,7 @@ static void get_whole(void)
 	assert_int_equal(wire_get(b.data, b.len, &got), 0);
 }
 
-/* With another byte or number at that place it is refused. */
+/* Checks that the message is rejected with this value at pos. */
 static void assert_refuses_u8(size_t pos, uint8_t value)
 {
 	uint8_t was = b.data[pos];
@@ -190,7 +190,7 @@ static void test_entries(void **state)
 				  .index = 4,
 				  .entries = entries,
 				  .entry_cnt = 2 };
-	/* Behind the kinds, ok and six numbers stands the count, then term, kind and length. */
+	/* The count follows the two kinds, ok and six numbers. Then come term, kind and length. */
 	size_t cnt_at = 3 + 6 * 8, kind_at = cnt_at + 4 + 8, len_at = kind_at + 1;
 
 	wire_put_raft(&b, &m);
@@ -252,7 +252,7 @@ static void test_a_piece_of_a_snapshot(void **state)
 	assert_int_equal(got.raft.len, 5);
 	assert_memory_equal(got.raft.data, "piece", 5);
 
-	assert_refuses_le64(total_at, 104); /* it goes beyond the end */
+	assert_refuses_le64(total_at, 104); /* the piece extends past the end */
 	assert_refuses_le64(total_at, 99);
 	assert_refuses_le64(offset_at, -1);
 	assert_refuses_le32(members_at, 0);
@@ -268,7 +268,7 @@ static void test_a_piece_of_a_snapshot(void **state)
 
 /* ---- Partitions ---- */
 
-/* Where what follows kind and partition begins. */
+/* Offset of the fields that follow the kind and the partition. */
 #define FIELDS_AT (1 + 16 + 4)
 
 static void test_a_fetch(void **state)
@@ -343,7 +343,7 @@ static void test_its_answer(void **state)
 	assert_int_equal(got.answer.want_stable, 7);
 	assert_refuses_le64(end_at, -1);
 	assert_refuses_le64(cut_end_at, -1);
-	assert_refuses_le64(cut_end_at + 8, -2); /* watermark; -1 is none */
+	assert_refuses_le64(cut_end_at + 8, -2); /* high watermark; -1 means none */
 	assert_refuses_le64(cut_end_at + 16, -1);
 }
 
@@ -463,7 +463,7 @@ static void test_what_was_seen_there(void **state)
 	assert_string_equal(got.seen.sentence, a.sentence);
 	assert_refuses_le32(err_at, 1);
 	assert_refuses_le64(view_at, -1);
-	assert_refuses_le64(view_at, 7); /* behind its end */
+	assert_refuses_le64(view_at, 7); /* past its end */
 	assert_refuses_le64(view_at + 16, 9);
 }
 

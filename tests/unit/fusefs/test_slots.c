@@ -37,13 +37,13 @@ static void test_a_stale_key_finds_nothing(void **state)
 	slots_remove(&s, old);
 	assert_null(slots_find(&s, old));
 	assert_int_equal(slots_add(&s, &objects[1], &now), 0);
-	assert_int_equal((uint32_t)now, (uint32_t)old); /* the same place */
+	assert_int_equal((uint32_t)now, (uint32_t)old); /* the same slot */
 	assert_null(slots_find(&s, old));
 	assert_ptr_equal(slots_find(&s, now), &objects[1]);
 	slots_fini(&s);
 }
 
-/* After the last generation comes the first again, and not that of key 0. */
+/* The generation wraps around to 1, so that the key is never 0. */
 static void test_generations_go_round(void **state)
 {
 	struct slots s = { 0 };
@@ -62,7 +62,7 @@ static void test_generations_go_round(void **state)
 	slots_fini(&s);
 }
 
-/* As files that are opened and closed for ever. */
+/* Simulates files that are opened and closed indefinitely. */
 static void test_what_is_gone_takes_no_memory(void **state)
 {
 	struct slots s = { 0 };
@@ -78,7 +78,7 @@ static void test_what_is_gone_takes_no_memory(void **state)
 	slots_fini(&s);
 }
 
-/* Those that are there, each once, also while they are removed. */
+/* Iteration visits each entry once, even if entries are removed along the way. */
 static void test_walking(void **state)
 {
 	struct slots s = { 0 };

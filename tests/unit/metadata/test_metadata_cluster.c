@@ -1,9 +1,9 @@
 /*
- * Random events in a cluster, and what holds after each of them.
+ * Applies random cluster events to the metadata, and checks the invariants after each one.
  *
- * Beside the state stands who truly has all records of a partition that were acknowledged: all that
- * were in sync at the last write, but for those that lost their page cache or disk since. Only
- * these may lead, unless the controller had to appoint another one because nobody was left.
+ * The test also tracks which brokers really have all acknowledged records of a partition: those
+ * that were in sync at the last write and have not lost their page cache or disk since. Only these
+ * brokers may lead, unless none was left and the controller had to appoint another.
  */
 #include "tests/lib/metadata_fixture.h"
 
@@ -13,11 +13,11 @@
 #define STEP_CNT 4000U
 
 static struct world {
-	struct metadata *md, *twin; /* the twin is restored from snapshots now and then */
+	struct metadata *md, *twin; /* the twin is occasionally restored from a snapshot */
 	uint64_t dice;
 	uint64_t incarnations[NODE_CNT + 1];
 	uint8_t disks[NODE_CNT + 1];
-	uint8_t has_all[TOPIC_CNT][PARTITION_CNT]; /* bit: node */
+	uint8_t has_all[TOPIC_CNT][PARTITION_CNT]; /* one bit per node */
 	unsigned leaders, writes, losses;
 	struct jobs {
 		unsigned drained, removed, moved; /* brokers, brokers, partitions */
@@ -73,7 +73,7 @@ static uint8_t live_nodes(void)
 	return ret;
 }
 
-/* ---- What holds ---- */
+/* ---- Invariants ---- */
 
 static bool is_same(const struct metadata_partition *a, const struct metadata_partition *b)
 {
@@ -96,7 +96,7 @@ static void check_partition(const struct metadata_topic *t, uint32_t idx,
 		assert_non_null(metadata_find_broker(w.md, p->replicas[i]));
 	assert_true(p->replica_cnt >= metadata_factor(w.md, t));
 	assert_true(in_sync && !(p->in_sync & ~p->joined));
-	/* Somebody leads wherever one can. */
+	/* The partition has a leader whenever a replica is eligible. */
 	assert_int_equal(p->leader != 0, fit != 0);
 	assert_true(!p->leader || fit >> p->leader & 1);
 	if (!old || is_same(old, p))
@@ -105,7 +105,7 @@ static void check_partition(const struct metadata_topic *t, uint32_t idx,
 	assert_true(p->epoch >= old->epoch);
 	assert_true(p->leader == old->leader || p->epoch > old->epoch);
 	assert_true(!(all & ~nodes_of(old, 0xff)) || p->epoch > old->epoch);
-	/* The set never shrinks below what appends need, but for a broker that was removed. */
+	/* The ISR never shrinks below min.insync.replicas, except when a broker is removed. */
 	gone = nodes_of(old, old->in_sync) & (uint8_t)~in_sync;
 	for (unsigned node = 1; node <= NODE_CNT; node++)
 		if (gone >> node & 1 && metadata_find_broker(w.md, node)->duty == DUTY_REMOVED)
@@ -199,12 +199,12 @@ static void broker_starts(uint32_t node)
 		const struct metadata_topic *t = topic_of(w.md, i);
 
 		for (uint32_t k = 0; t && k < t->partition_cnt; k++)
-			/* What the only copy loses is lost, and so no longer missed. */
+			/* Records that the only replica loses are gone and no longer expected. */
 			if (is_other_disk || (cmd.may_have_lost && t->partitions &&
 					      t->partitions[k].replica_cnt > 1))
 				w.has_all[i][k] &= (uint8_t) ~(1U << node);
 	}
-	/* It was removed. */
+	/* The join fails only if the broker was removed. */
 	if (happens(&cmd))
 		assert_int_equal(result.err, -EPERM);
 }
@@ -238,7 +238,7 @@ static void topic_changes(uint32_t topic)
 	happens(&cmd);
 }
 
-/* All in sync have the record before it is acknowledged. */
+/* All in-sync replicas have the record before it is acknowledged. */
 static void write_is_acknowledged(void)
 {
 	uint32_t topic, idx;
@@ -266,7 +266,7 @@ static void leader_wants_a_change(void)
 	memcpy(c.topic_id, topic_of(w.md, topic)->id, 16);
 	c.epoch = p->epoch - !dice(9);
 	c.version = p->version - !dice(9);
-	/* What is live gets everything from the leader; what has died since, had it. */
+	/* A live replica catches up with the leader. A dead one may have done so earlier. */
 	if (live_nodes() >> node & 1 && nodes_of(p, 0xff) >> node & 1 && dice(4))
 		w.has_all[topic][idx] |= (uint8_t)(1U << node);
 	if (!(w.has_all[topic][idx] >> node & 1) || !dice(3))

@@ -1,6 +1,6 @@
 /*
- * What people want of a cluster: other brokers for a partition, brokers that come, are drained, or
- * go; what is refused, and that no copy goes before others have what it has.
+ * Tests the operator's commands: reassign, add, drain and remove. It checks which commands are
+ * rejected, and that no replica is dropped before other replicas have its records.
  */
 #include "tests/lib/metadata_brokers.h"
 
@@ -35,7 +35,7 @@ static void is_refused(int got, int err, const char *sentence)
 	assert_string_equal(result.sentence, sentence);
 }
 
-/* Three brokers with the topic t, and a fourth one that keeps nothing of it. */
+/* Returns three brokers with the topic t, and a fourth that hosts no replica of it. */
 static struct metadata *four(void)
 {
 	struct metadata *md = three();
@@ -61,7 +61,7 @@ static void test_a_replica_goes_when_the_new_one_is_in_sync(void **state)
 	metadata_free(md);
 }
 
-/* The lead is handed over by the controller, and until then the replica stays. */
+/* A leader's replica stays until the controller has transferred the leadership. */
 static void test_a_leader_goes_when_another_one_leads(void **state)
 {
 	struct metadata *md = four();
@@ -75,7 +75,7 @@ static void test_a_leader_goes_when_another_one_leads(void **state)
 	metadata_free(md);
 }
 
-/* It needs no more members in sync than before, and no fewer. */
+/* A reassignment does not change the number of in-sync replicas required. */
 static void test_a_move_leaves_min_insync_as_it_is(void **state)
 {
 	struct metadata *md = four();
@@ -107,7 +107,7 @@ static void test_a_move_is_called_off_by_the_old_list(void **state)
 	metadata_free(md);
 }
 
-/* A copy that is all there is of what was acknowledged does not go, whoever else comes. */
+/* An old replica that is needed for acknowledged records stays until the new ones are in sync. */
 static void test_nothing_goes_while_a_new_replica_is_down(void **state)
 {
 	struct metadata *md = four();
@@ -140,7 +140,7 @@ static void test_what_cannot_be_assigned(void **state)
 	is_refused(assign(md, "t", 1, 2, 6), -EINVAL, "broker 6 has not joined yet");
 	assert_int_equal(tell(md, METADATA_DRAIN, 4), 0);
 	is_refused(assign(md, "t", 1, 2, 4), -EINVAL, "broker 4 is draining or drained");
-	/* In another order it may be down: it is a replica already. */
+	/* A reordering may name a broker that is down, because it already hosts a replica. */
 	goes_down(md, 2);
 	assert_int_equal(assign(md, "t", 3, 2, 1), 0);
 	is_shown(md, "t", 0, "leader=1 replicas=3,2,1 isr=3,1");
@@ -155,7 +155,7 @@ static void test_a_drained_broker_gives_its_replicas_to_others(void **state)
 
 	assert_int_equal(tell(md, METADATA_DRAIN, 1), 0);
 	assert_int_equal(metadata_find_broker(md, 1)->drain_cnt, 1);
-	/* The new one takes its place, and so its share of leaders. */
+	/* The new replica takes the old one's position, and so its share of leadership. */
 	is_shown(md, "t", 0, "leader=1 replicas=4,1,2,3 isr=1,2,3 leaving=1");
 	create(md, "u", 8);
 	assert_int_equal(metadata_kept_cnt(md, 1), 1);
@@ -164,13 +164,13 @@ static void test_a_drained_broker_gives_its_replicas_to_others(void **state)
 	is_shown(md, "t", 0, "leader=4 replicas=4,2,3 isr=4,2,3");
 	assert_int_equal(metadata_kept_cnt(md, 1), 0);
 	assert_int_equal(snapshot_version(md), 4);
-	/* It keeps that over a start. */
+	/* The broker stays drained across a restart. */
 	joins(md, 1);
 	assert_int_equal(metadata_find_broker(md, 1)->duty, DUTY_DRAINS);
 	metadata_free(md);
 }
 
-/* Where nobody set a factor it follows the number of brokers. */
+/* The default replication factor follows the number of brokers. */
 static void test_a_drained_one_of_three_leaves_two_replicas(void **state)
 {
 	struct metadata *md = three();
@@ -220,7 +220,7 @@ static void test_an_added_broker_counts_when_it_has_joined(void **state)
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 3), -EINVAL);
 	assert_int_equal(snapshot_version(md), 4);
 	is_refused(tell(md, METADATA_DRAIN, 3), -EINVAL, "broker 3 has not joined yet");
-	/* A wrong address can be mended. */
+	/* Adding it again can correct a wrong address. */
 	assert_int_equal(tell(md, METADATA_ADD, 3), 0);
 	joins(md, 3);
 	assert_int_equal(partition(md, "t", 0)->replica_cnt, 3);
@@ -253,7 +253,7 @@ static void test_a_live_broker_is_drained_before_it_is_removed(void **state)
 	assert_int_equal(tell(md, METADATA_REMOVE, 3), 0);
 	is_refused(tell(md, METADATA_REMOVE, 3), -ENOENT, "there is no broker 3");
 	assert_int_equal(snapshot_version(md), 4);
-	/* It does not come back by itself. */
+	/* A removed broker cannot rejoin until it is added again. */
 	again = join_cmd(3, "disk");
 	is_refused(apply(md, &again), -EPERM,
 		   "broker 3 was removed from the cluster: add it first");
@@ -338,7 +338,7 @@ static void test_replicas_stand_on_different_racks(void **state)
 	}
 	for (uint32_t node = 1; node <= 6; node++)
 		assert_int_equal(led[node], 5);
-	/* Also those that come for one that goes, as far as there are any. */
+	/* Replacement replicas are also spread over the racks, as far as possible. */
 	assert_int_equal(tell(md, METADATA_DRAIN, 4), 0);
 	for (uint32_t i = 0; i < 30; i++)
 		assert_true(rack_cnt(md, partition(md, "t", i)) == 3);

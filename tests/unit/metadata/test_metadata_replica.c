@@ -1,6 +1,4 @@
-/*
- * Who keeps and leads which partition of a cluster: what follows from each event.
- */
+/* Tests how each cluster event changes the replicas and the leader of a partition. */
 #include "tests/lib/metadata_brokers.h"
 
 /* ---- From one broker to several ---- */
@@ -35,10 +33,10 @@ static void test_the_first_to_join_has_everything(void **state)
 	assert_true(metadata_is_cluster(md));
 	is_shown(md, "old", 0, "leader=1 replicas=1 isr=1");
 	is_shown(md, "old", 1, "leader=1 replicas=1 isr=1");
-	/* Its records so far have the terms before that. */
+	/* Its existing records have lower terms as their epochs. */
 	assert_int_equal(partition(md, "old", 1)->epoch, 7);
 	assert_int_equal(snapshot_version(md), 3);
-	/* There is no way back: epochs have parted from terms. */
+	/* There is no way back to a single broker, because epochs no longer equal terms. */
 	cmd.incarnation = ++incarnations[1];
 	assert_int_equal(apply(md, &cmd), -EINVAL);
 	assert_string_equal(result.sentence, "this data directory belongs to a cluster of 1 "
@@ -67,7 +65,7 @@ static void test_new_brokers_get_replicas_up_to_three(void **state)
 	metadata_free(md);
 }
 
-/* Or all would be led by the first broker for ever. */
+/* Otherwise, the first broker would lead all partitions forever. */
 static void test_new_brokers_are_preferred_for_their_share(void **state)
 {
 	struct metadata *md = no_cluster();
@@ -86,7 +84,7 @@ static void test_new_brokers_are_preferred_for_their_share(void **state)
 	metadata_free(md);
 }
 
-/* A replica that is being made counts for nothing, so growing never makes a topic read-only. */
+/* A replica that is still catching up is ignored, so growth never makes a topic read-only. */
 static void test_more_than_half_of_the_finished_replicas_must_be_in_sync(void **state)
 {
 	struct metadata *md = no_cluster();
@@ -131,7 +129,7 @@ static void test_leaders_and_replicas_are_spread(void **state)
 		assert_int_equal(led[node], 3);
 		assert_int_equal(kept[node], 9);
 	}
-	/* What the dead one led is spread, too. */
+	/* The dead broker's leaderships are spread evenly, too. */
 	goes_down(md, 1);
 	memset(led, 0, sizeof(led));
 	for (uint32_t i = 0; i < 12; i++)
@@ -150,7 +148,7 @@ static void test_dead_brokers_get_replicas_that_are_not_in_sync(void **state)
 	is_shown(md, "u", 0, "leader=3 replicas=2,3,1 isr=3,1");
 	is_shown(md, "u", 1, "leader=3 replicas=3,1,2 isr=3,1");
 	is_shown(md, "u", 2, "leader=1 replicas=1,3,2 isr=1,3");
-	/* Where none is live, there is nothing that one of them could lack. */
+	/* If no broker is alive, all replicas are in sync, because no record exists yet. */
 	goes_down(md, 1);
 	goes_down(md, 3);
 	create(md, "v", 1);
@@ -172,7 +170,7 @@ static void test_the_factor_can_be_changed(void **state)
 	is_shown(md, "t", 0, "leader=1 replicas=1,2,3,4 isr=1,2,3");
 	assert_true(partition(md, "t", 0)->epoch > before.epoch);
 	assert_int_equal(appoint(md, "t", 3), 0);
-	/* The last ones go, but for the leader. */
+	/* The last replicas are dropped, except for the leader. */
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 2), 0);
 	is_shown(md, "t", 0, "leader=3 replicas=1,3 isr=1,3");
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 1), 0);
@@ -196,7 +194,7 @@ static void test_replicas_that_are_needed_stay_until_others_are_in_sync(void **s
 	metadata_free(md);
 }
 
-/* ---- Brokers come and go ---- */
+/* ---- Broker failures and restarts ---- */
 
 static void test_leadership_moves_when_a_session_ends(void **state)
 {
@@ -207,23 +205,23 @@ static void test_leadership_moves_when_a_session_ends(void **state)
 	goes_down(md, 1);
 	is_shown(md, "t", 0, "leader=2 replicas=1,2,3 isr=2,3");
 	assert_true(partition(md, "t", 0)->epoch > before.epoch);
-	/* The last two have to be there: the set does not shrink below that. */
+	/* Two replicas are required, so the ISR does not shrink further. */
 	goes_down(md, 2);
 	is_shown(md, "t", 0, "leader=3 replicas=1,2,3 isr=2,3");
 	goes_down(md, 3);
 	is_shown(md, "t", 0, "leader=0 replicas=1,2,3 isr=2,3");
-	/* 1 may lack something; 2 does not. */
+	/* Broker 1 may be missing records, but broker 2 is not. */
 	joins(md, 1);
 	is_shown(md, "t", 0, "leader=0 replicas=1,2,3 isr=2,3");
 	joins(md, 2);
 	is_shown(md, "t", 0, "leader=2 replicas=1,2,3 isr=2,3");
-	/* What was said of a session before the present one is void. */
+	/* A command about an earlier session is rejected. */
 	assert_int_equal(apply(md, &late), -ESTALE);
 	assert_true(metadata_find_broker(md, 1)->is_live);
 	metadata_free(md);
 }
 
-/* Nothing that was known of a broker holds when it starts: how far it was, or that it leads. */
+/* A restart invalidates what was known about a broker: its log end offset and its leadership. */
 static void test_a_start_begins_a_new_version(void **state)
 {
 	struct metadata *md = three();
@@ -239,19 +237,19 @@ static void test_a_start_begins_a_new_version(void **state)
 	metadata_free(md);
 }
 
-/* KIP-966; whole brokers: tests/sim/known.c. */
+/* KIP-966. tests/sim/known.c tests the same with complete brokers. */
 static void test_who_may_have_lost_records_does_not_lead(void **state)
 {
 	struct metadata *md = three();
 
 	joins_after_power_loss(md, 1);
 	is_shown(md, "t", 0, "leader=2 replicas=1,2,3 isr=2,3 marked=1");
-	/* Another start does not bring them back. */
+	/* Another restart does not clear the flag. */
 	joins(md, 1);
 	is_shown(md, "t", 0, "leader=2 replicas=1,2,3 isr=2,3 marked=1");
 	assert_true(caught_up(md, "t", 1));
 	is_shown(md, "t", 0, "leader=2 replicas=1,2,3 isr=1,2,3");
-	/* So it is with an empty disk. */
+	/* The same applies to an empty disk. */
 	joins_with_another_disk(md, 3);
 	is_shown(md, "t", 0, "leader=2 replicas=1,2,3 isr=1,2 marked=3");
 	metadata_free(md);
@@ -273,13 +271,13 @@ static void test_where_all_are_marked_the_controller_appoints_one(void **state)
 	joins_after_power_loss(md, 3);
 	assert_int_equal(appoint(md, "t", 3), 0);
 	is_shown(md, "t", 0, "leader=3 replicas=1,2,3 isr=2,3 marked=1,2");
-	/* It stays in the set until it has caught up, as one alone is too few. */
+	/* Broker 2 stays in the ISR while it catches up, because one replica is too few. */
 	assert_true(caught_up(md, "t", 2));
 	is_shown(md, "t", 0, "leader=3 replicas=1,2,3 isr=2,3 marked=1");
 	metadata_free(md);
 }
 
-/* The set's only member comes back with an empty disk: the others have more, though not all. */
+/* The only in-sync replica returns with an empty disk. The others have some of the records. */
 static void test_where_nobody_is_whole_any_replica_may_be_appointed(void **state)
 {
 	struct metadata *md = three();
@@ -307,7 +305,7 @@ static void test_the_only_replica_leads_with_what_is_left(void **state)
 	create(md, "t", 1);
 	joins_after_power_loss(md, 1);
 	is_shown(md, "t", 0, "leader=1 replicas=1 isr=1");
-	/* An empty disk may be the wrong one: that is for people to say. */
+	/* An empty disk may be the wrong disk, so an operator must decide. */
 	joins_with_another_disk(md, 1);
 	is_shown(md, "t", 0, "leader=0 replicas=1 isr=1 marked=1");
 	assert_int_equal(appoint(md, "t", 1), 0);
@@ -329,7 +327,7 @@ static void test_registrations_are_never_taken_for_each_other(void **state)
 	metadata_free(md);
 }
 
-/* ---- What leaders and the controller want ---- */
+/* ---- Proposals from leaders and the controller ---- */
 
 static void test_a_change_that_was_decided_on_another_version_is_void(void **state)
 {
@@ -337,7 +335,7 @@ static void test_a_change_that_was_decided_on_another_version_is_void(void **sta
 	struct metadata_insync drop = insync(md, "t", 3), other;
 
 	drop.what = METADATA_INSYNC_DROP;
-	assert_false(says(md, 2, &drop)); /* no leader */
+	assert_false(says(md, 2, &drop)); /* not the leader */
 	other = drop;
 	other.epoch--;
 	assert_false(says(md, 1, &other));
@@ -369,7 +367,7 @@ static void test_the_set_keeps_enough_members(void **state)
 	assert_true(lags(md, "t", 3));
 	assert_false(lags(md, "t", 2));
 	is_shown(md, "t", 0, "leader=1 replicas=1,2,3 isr=1,2");
-	/* 2 dies, and 3 has caught up: now it can go. */
+	/* Broker 2 dies, and can leave the ISR once broker 3 has caught up. */
 	goes_down(md, 2);
 	is_shown(md, "t", 0, "leader=1 replicas=1,2,3 isr=1,2");
 	assert_true(caught_up(md, "t", 3));
@@ -377,7 +375,7 @@ static void test_the_set_keeps_enough_members(void **state)
 	metadata_free(md);
 }
 
-/* The leader has counted it since it said so. */
+/* The leader has treated the replica as in sync ever since it made the proposal. */
 static void test_a_member_is_taken_back_though_it_has_died_since(void **state)
 {
 	struct metadata *md = three();
@@ -460,7 +458,7 @@ static void test_the_quorum_is_in_the_snapshot(void **state)
 				    .members = { .cnt = 2, .v = { { 11, true }, { 12, false } } } };
 	struct buf b;
 
-	/* Before anybody has joined, too. */
+	/* This also works before any broker has joined. */
 	assert_int_equal(apply(md, &cmd), 0);
 	assert_int_equal(snapshot_version(md), 3);
 	buf_init(&b);

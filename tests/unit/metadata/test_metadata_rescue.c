@@ -1,7 +1,4 @@
-/*
- * What is left of a cluster's metadata when one broker goes on alone, and that a new cluster grows
- * from it.
- */
+/* Tests the metadata of a broker that is rescued from a cluster, and growing a new cluster. */
 #include "tests/lib/metadata_fixture.h"
 
 static void joins(struct metadata *md, uint32_t node, uint64_t incarnation)
@@ -23,7 +20,7 @@ static void create(struct metadata *md, const char *name)
 	assert_int_equal(apply(md, &cmd), 0);
 }
 
-/* A cluster of two in which the leader of a topic has changed so often. */
+/* Returns a cluster of two brokers in which a topic's leader has changed that many times. */
 static struct metadata *cluster(unsigned changes)
 {
 	struct metadata *md = fresh();
@@ -37,7 +34,7 @@ static struct metadata *cluster(unsigned changes)
 	return md;
 }
 
-/* As it is read after a start. */
+/* Encodes and decodes the metadata, as a restart does. */
 static struct metadata *read_again(struct metadata *md)
 {
 	struct metadata *ret;
@@ -70,7 +67,7 @@ static void test_topics_stay_and_brokers_go(void **state)
 	metadata_free(md);
 }
 
-/* Epochs never fall, also where they had risen above the term, or a log knows of a higher one. */
+/* Epochs never decrease, even if they were above the term or a log has a higher one. */
 static void test_a_cluster_grows_from_it(void **state)
 {
 	struct metadata *md = cluster(10);

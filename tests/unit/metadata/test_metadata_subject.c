@@ -1,4 +1,4 @@
-/* Subjects and their schemas as objects of the metadata. */
+/* Tests subjects and their schemas in the metadata. */
 #include "tests/lib/metadata_fixture.h"
 
 static struct metadata_cmd subject_cmd(const char *name, enum metadata_kind kind)
@@ -70,7 +70,7 @@ static void test_versions_are_written_once_and_upwards(void **state)
 	metadata_free(md);
 }
 
-/* Whoever has checked a version against another one than the newest has to check it again. */
+/* A schema that was checked against an outdated version must be checked again. */
 static void test_a_version_that_was_checked_too_early(void **state)
 {
 	struct metadata *md = fresh();
@@ -99,7 +99,7 @@ static void test_a_text_has_one_id(void **state)
 	id = id_of(md, "a", 2);
 	assert_int_not_equal(id, id_of(md, "a", 1));
 	assert_int_equal(id, id_of(md, "b", 1));
-	/* What was removed keeps its number for itself. */
+	/* The ID of a deleted schema is not reused. */
 	assert_int_equal(drop(md, "b", 1), 0);
 	assert_int_equal(drop(md, "a", 2), 0);
 	assert_int_equal(put(md, "a", 2, "false"), 0);
@@ -188,7 +188,7 @@ static void test_a_soft_deleted_id_survives_a_snapshot(void **state)
 	cmd.schema_version = 1;
 	assert_int_equal(apply(md, &cmd), 0);
 	assert_int_equal(apply(md, &cmd), -ENOENT);
-	/* The same text has the same id, and deleting it again adds no entry. */
+	/* The same text has the same ID, and deleting it again adds no entry. */
 	assert_int_equal(put(md, "s", 1, "{}"), 0);
 	assert_int_equal(id_of(md, "s", 1), 1);
 	assert_int_equal(apply(md, &cmd), 0);

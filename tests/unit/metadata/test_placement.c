@@ -1,6 +1,6 @@
 /*
- * Who keeps and leads what in a large cluster: a hundred brokers in ten racks, with ten thousand
- * partitions.
+ * Tests replica and leader placement in a large cluster: 100 brokers in 10 racks, with 10,000
+ * partitions. docs/performance.md has the results that it prints.
  */
 #include "tests/lib/metadata_fixture.h"
 
@@ -9,7 +9,7 @@
 #define BROKERS 100U
 #define RACK_SIZE 10U
 #define TOPICS 100U
-#define PARTITIONS 100U /* of each topic */
+#define PARTITIONS 100U /* per topic */
 #define ALL (TOPICS * PARTITIONS)
 
 static struct metadata *md;
@@ -51,7 +51,7 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* By node. */
+/* Leader and replica counts, indexed by node ID. */
 struct load {
 	unsigned leads[BROKERS + 1], keeps[BROKERS + 1];
 	unsigned leaderless, read_only; /* partitions */
@@ -123,7 +123,7 @@ static void test_all_have_the_same_share(void **state)
 	assert_true(min >= 3 * ALL / BROKERS * 9 / 10 && max <= 3 * ALL / BROKERS * 11 / 10);
 }
 
-/* What it led is led by many others, and every partition takes appends. */
+/* A dead broker's leaderships spread over many brokers, and all partitions stay writable. */
 static void test_the_death_of_one_is_spread(void **state)
 {
 	struct load before = load(), after;
@@ -155,7 +155,7 @@ static void test_the_death_of_a_rack(void **state)
 		goes_down(node);
 	l = load();
 	tell("a rack dead", &l);
-	/* Whoever had no replica there goes on. */
+	/* Partitions without a replica in that rack are unaffected. */
 	assert_true(l.leaderless <= l.read_only);
 	assert_true(l.read_only <= ALL * RACK_SIZE / BROKERS);
 }

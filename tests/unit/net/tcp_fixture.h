@@ -1,6 +1,4 @@
-/*
- * Brokers' sockets in one process, for the unit tests of net/.
- */
+/* Runs the sockets of several brokers in one process, for the unit tests of net/. */
 #ifndef TOPICFS_TESTS_LIB_TCP_FIXTURE_H
 #define TOPICFS_TESTS_LIB_TCP_FIXTURE_H
 
@@ -27,7 +25,7 @@
 
 #define UNUSED __attribute__((unused))
 #define NODES 3U
-/* Longer than anything takes that does not hang. */
+/* Only a hang takes longer than this. */
 #define PATIENCE_MS 30000
 
 struct node {
@@ -35,16 +33,16 @@ struct node {
 	struct net_self self;
 	uint16_t port;
 	bool is_paused, refuses, echoes;
-	/* What happened, by the other one's index. */
+	/* Event counts, indexed by peer. */
 	unsigned meets[NODES], parts[NODES], gone[NODES], refused[NODES], messages[NODES];
-	struct net_self met[NODES], said[NODES]; /* as of NET_MEETS, NET_MESSAGE */
+	struct net_self met[NODES], said[NODES]; /* from the last NET_MEETS and NET_MESSAGE */
 	char sentence[SENTENCE_MAX], data[64];
 	void (*on_message)(const struct net_event *ev);
 };
 
 static struct node nodes[NODES];
 static int64_t skipped_ms;
-static const char *certs; /* where their certificates are; NULL: they talk in the clear */
+static const char *certs; /* certificate directory; NULL for plaintext */
 
 UNUSED static int64_t now_ms(void)
 {
@@ -133,7 +131,7 @@ UNUSED static void take(struct node *n, const struct net_event *ev)
 	}
 }
 
-/* One round of each node that runs. */
+/* Runs one event loop iteration on each running node. */
 UNUSED static void turn(void)
 {
 	struct net_event ev;
@@ -149,7 +147,7 @@ UNUSED static void turn(void)
 	}
 }
 
-/* Until something comes to one of them, or is due; not for long, since others act, too. */
+/* Waits for input or a deadline on any node, but only briefly, since other clients act too. */
 UNUSED static void rest(void)
 {
 	struct pollfd fds[NODES];
@@ -219,7 +217,7 @@ UNUSED static int teardown(void **state)
 	return 0;
 }
 
-/* ---- Others who connect ---- */
+/* ---- Raw clients ---- */
 
 UNUSED static int dial(unsigned to)
 {
@@ -238,7 +236,7 @@ UNUSED static void say(int fd, const void *data, size_t len)
 	assert_int_equal(send(fd, data, len, MSG_NOSIGNAL), len);
 }
 
-/* Whatever it was answered is passed over. */
+/* Whether the peer has closed the connection. Discards any response. */
 UNUSED static bool is_closed(int fd)
 {
 	char answer[512];
@@ -247,7 +245,7 @@ UNUSED static bool is_closed(int fd)
 	return !r || (r < 0 && errno != EAGAIN);
 }
 
-/* How a broker with the number 3 begins to talk to the first one. */
+/* Builds the handshake that broker 3 sends to broker 1. */
 UNUSED static void begin_talk(struct buf *b)
 {
 	struct greeting g = { .self = { .version = 1, .node = 3 }, .to = 1 };

@@ -1,4 +1,4 @@
-/* Where brokers are, and whose sockets. */
+/* Tests broker addresses, and finding the user who owns a socket. */
 #include "net/address.h"
 
 #include <errno.h>
@@ -91,7 +91,7 @@ static void test_the_kernel_says_whose_a_socket_is(void **state)
 	uid = 1234;
 	assert_int_equal(address_ask(asker, &from, &at, &uid), 0);
 	assert_int_equal(uid, geteuid());
-	/* Nobody has accepted it yet. */
+	/* The connection has not been accepted yet. */
 	assert_int_equal(address_ask(asker, &at, &from, &uid), -ENOENT);
 	two = accept(listener, NULL, NULL);
 	assert_int_equal(address_ask(asker, &at, &from, &uid), 0);
@@ -100,7 +100,7 @@ static void test_the_kernel_says_whose_a_socket_is(void **state)
 	close(one);
 	assert_int_equal(address_ask(asker, &from, &at, &uid), -ENOENT);
 	close(two);
-	/* Who listens there is not who was connected. */
+	/* The listening socket must not be mistaken for the closed connection. */
 	assert_int_equal(address_ask(asker, &at, &from, &uid), -ENOENT);
 	close(listener);
 	close(asker);

@@ -1,4 +1,4 @@
-/* Who should not talk to a broker, and how he is cut off. */
+/* Tests that a broker disconnects peers that are invalid or unauthorized. */
 #include "net/tcp_impl.h"
 #include "tests/unit/net/tcp_fixture.h"
 
@@ -28,12 +28,12 @@ static void test_nonsense_is_cut_off_at_once(void **state)
 	begin_talk(&b);
 	b.data[30] ^= 1;
 	cut_off_for("checksum", b.data, b.len);
-	/* A message of somebody who has not introduced himself. */
+	/* A message before the handshake. */
 	buf_reset(&b);
 	assert_int_equal(frame_put(&b, FRAME_MESSAGE, &iov, 1), 0);
 	cut_off_for("garbage", b.data, b.len);
 	buf_fini(&b);
-	/* And after he has. */
+	/* A bad length after the handshake. */
 	begin_talk(&b);
 	buf_put(&b, "TFNM\xff\xff\xff\xff", 8);
 	cut_off_for("length", b.data, b.len);
@@ -68,7 +68,7 @@ static struct contact *last_contact(unsigned i)
 	return LIST_ENTRY(t->contacts.prev, struct contact, link);
 }
 
-/* After that much time it is cut off, and not before. */
+/* Checks that a silent connection is closed after SILENCE_MS, and not earlier. */
 static void silent_after(int fd, struct buf *said)
 {
 	uint64_t before = cut_cnt(0, "silence");
@@ -99,7 +99,7 @@ static void test_who_stays_silent_is_cut_off(void **state)
 	begin_talk(&b);
 	buf_put(&b, "TFNM\0\0\0\1 half a message", 23);
 	silent_after(dial(0), &b);
-	/* Between messages it may be silent. */
+	/* A connection may be idle between messages. */
 	skipped_ms += 10 * SILENCE_MS;
 	assert_true(send_text(1, 0, "still there"));
 	UNTIL(nodes[0].messages[1]);
@@ -137,7 +137,7 @@ static void test_a_crowd_does_not_keep_brokers_out(void **state)
 		close(fds[i]);
 }
 
-/* The kernel would tell of the connection that waits again and again. */
+/* Without free descriptors, the pending connection must not make the event loop spin. */
 static void test_without_descriptors_it_waits(void **state)
 {
 	int fd = dial(0), next = dup(fd);
@@ -167,7 +167,7 @@ static _Noreturn void stranger(void (*act)(int fd), int fd)
 	_exit(0);
 }
 
-/* Runs act() as another user beside the nodes until it ends. */
+/* Runs act() in a process of another user, and serves the nodes until that process exits. */
 static void run_stranger(void (*act)(int fd), int fd)
 {
 	pid_t pid = fork();
@@ -201,7 +201,7 @@ static void talk_and_wait(int fd)
 		_exit(1);
 }
 
-/* Of what nobody has open any more the kernel says that it is root's. */
+/* The kernel reports root as the owner of a socket that has been closed. */
 static void talk_and_go(int fd)
 {
 	close(talk());
@@ -229,12 +229,12 @@ static void test_other_users_are_not_listened_to(void **state)
 	for (int i = 0; i < 5; i++)
 		turn();
 	assert_int_equal(nodes[0].messages[2], 0);
-	/* But the other broker is. */
+	/* The other broker is still accepted. */
 	join(1, 0);
 	UNTIL(nodes[1].meets[0]);
 }
 
-/* Answers as the broker that should be there. */
+/* Impersonates the expected broker in the handshake. */
 static void answer_as_broker(int listen_fd)
 {
 	struct greeting g = { .self = { .version = 1, .node = 3 }, .to = 1 };

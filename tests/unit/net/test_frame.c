@@ -1,4 +1,4 @@
-/* What brokers exchange, as bytes. */
+/* Tests the byte format of the frames between brokers. */
 #include "net/frame.h"
 
 #include "base/hash.h"
@@ -41,7 +41,7 @@ static void put(enum frame_kind kind, const char *text)
 	assert_int_equal(frame_put(&b, kind, iov, 2), 0);
 }
 
-/* As docs/wire-format.md has it; the hash was computed by another program. */
+/* The bytes follow docs/wire-format.md. An independent program computed the hash. */
 static void test_a_hello_is_these_bytes(void **state)
 {
 	static const uint8_t expected[] = "TFNH"
@@ -111,7 +111,7 @@ static void test_a_head_is_the_same_for_pieces_that_are_elsewhere(void **state)
 	hash_run_free(h);
 }
 
-/* The copies have no byte too much, so that a sanitizer sees what is read beyond them. */
+/* Each copy has the exact size, so that a sanitizer detects overreads. */
 static void test_a_part_is_waited_for(void **state)
 {
 	struct frame f = { 0 };
@@ -135,7 +135,7 @@ static void test_no_flipped_bit_is_taken(void **state)
 	put(FRAME_MESSAGE, "message");
 	for (size_t bit = 0; bit < 8 * b.len; bit++) {
 		b.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-		/* A length can be shorter, longer or too long. */
+		/* A corrupt length can be shorter, longer or above the limit. */
 		assert_true(frame_decode(b.data, b.len, &f) <= 0);
 		b.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
 	}
@@ -163,7 +163,7 @@ static void test_what_is_wrong_is_told_from_the_head(void **state)
 	assert_int_equal(frame_decode(b.data, b.len, &f), -EBADMSG);
 }
 
-/* What comes behind the versions of who speaks no older ones is not looked at. */
+/* If the peer supports only newer versions, the fields after its versions are ignored. */
 static void test_newer_versions_are_told(void **state)
 {
 	struct frame f = { .kind = FRAME_HELLO, .data = (const uint8_t *)"\x05\x01\2\0", .len = 4 };
@@ -176,7 +176,7 @@ static void test_newer_versions_are_told(void **state)
 	assert_int_equal(frame_decode_greeting(&f, &g), -EPROTO);
 }
 
-/* Of versions FROM-TO on both sides. */
+/* Returns the version that two peers with these version ranges agree on. */
 static unsigned common(unsigned from, unsigned to, unsigned other_from, unsigned other_to)
 {
 	struct net_self one = { .version = (uint16_t)to, .older = (uint16_t)(to - from) };

@@ -1,13 +1,13 @@
-/* What a broker says in which order. The other one, broker 3, is played by hand. */
+/* Tests the order of a broker's handshake and messages. The test itself acts as broker 3. */
 #include "net/tcp_impl.h"
 #include "tests/unit/net/tcp_fixture.h"
 
 #include <unistd.h>
 
 static int listen_fd;
-static struct buf came; /* on the connection that is looked at */
+static struct buf came; /* bytes received on the connection under test */
 
-/* It is known where broker 3 would listen. */
+/* Starts broker 1 and gives it the address of broker 3, which is not listening yet. */
 static int setup_played(void **state)
 {
 	struct sockaddr_in a = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -50,7 +50,7 @@ static bool has_frame(int fd, struct frame *ret)
 	return frame_decode(came.data, came.len, ret) > 0;
 }
 
-/* The next frame is of that kind; what it says of its sender. */
+/* Checks that the next frame is a handshake of that kind. Returns the sender's incarnation. */
 static uint64_t take_greeting(int fd, enum frame_kind kind)
 {
 	struct greeting g;
@@ -87,7 +87,7 @@ static void welcome(int fd)
 	buf_fini(&b);
 }
 
-/* Connects, greets, and says something at once. */
+/* Connects, and sends the handshake and a message together. */
 static int call(const char *text)
 {
 	struct iovec iov = { (void *)text, strlen(text) };
@@ -101,8 +101,10 @@ static int call(const char *text)
 	return fd;
 }
 
-/* The way back is dialled at once, whenever its turn would have been; what is sent meanwhile waits
- * until it is known who is there. */
+/*
+ * The reverse connection is opened immediately, regardless of the reconnect backoff. Outgoing
+ * messages are queued until its handshake has identified the peer.
+ */
 static void test_an_answer_waits_for_the_way_back(void **state)
 {
 	struct peer *p = LIST_ENTRY(CONTAINER_OF(nodes[0].net, struct tcp, net)->peers.next,
@@ -159,7 +161,7 @@ static void test_who_changes_before_the_answer_says_so_after_it(void **state)
 	close(fd);
 }
 
-/* A broker that was stopped for a while finds what came meanwhile. */
+/* A broker that was paused reads pending input before it times out a connection. */
 static void test_who_was_not_listened_to_is_not_silent(void **state)
 {
 	int fd = dial(0);

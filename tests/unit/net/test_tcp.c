@@ -1,4 +1,4 @@
-/* Brokers that meet over loopback sockets, all in this process. */
+/* Tests connections between brokers over loopback sockets, all in one process. */
 #include "net/cert.h"
 #include "net/tcp_impl.h"
 #include "tests/unit/net/tcp_fixture.h"
@@ -20,7 +20,7 @@ static void test_two_meet_and_talk(void **state)
 	UNTIL(nodes[0].meets[1]);
 	assert_int_equal(nodes[0].met[1].node, 2);
 	assert_int_equal(nodes[0].met[1].incarnation, 1);
-	/* It can answer at once, whether it has met this one yet or not. */
+	/* The peer can respond even if its own connection is not established yet. */
 	assert_true(send_text(0, 1, "hello"));
 	UNTIL(nodes[0].messages[1]);
 	assert_string_equal(nodes[0].data, "hello");
@@ -46,7 +46,7 @@ static void test_three_talk_each_to_each(void **state)
 		UNTIL(nodes[i].messages[(i + 1) % NODES] && nodes[i].messages[(i + 2) % NODES]);
 }
 
-/* It dials, does not listen, and is answered by the same connection. */
+/* A client-only mount does not listen, and gets responses on the connection that it opened. */
 static void test_a_mount_talks_to_whoever_is_there(void **state)
 {
 	struct net_self self = { .version = 1,
@@ -96,14 +96,14 @@ static void test_nobody_is_sent_to_before_he_is_met(void **state)
 	assert_true(send_text(0, 1, "y"));
 	UNTIL(nodes[1].messages[0]);
 	assert_string_equal(nodes[1].data, "y");
-	/* Whose address is not known. */
+	/* Sending fails if the peer's address is unknown. */
 	assert_false(send_text(1, 0, "x"));
 }
 
 #define STREAM_CNT 100000U
 static uint32_t streamed;
 
-/* From none to some kilobytes, a few much longer. */
+/* Returns a message length: usually up to a few kilobytes, and occasionally much more. */
 static size_t stream_len(uint32_t number)
 {
 	return 4 + (number % 10000 == 9999 ? 1000000 + number : number % 97 * (number % 23));
@@ -247,8 +247,10 @@ static void test_a_peer_moves_and_is_removed(void **state)
 	assert_int_equal(net_peer(nodes[0].net, 2, ""), 0);
 }
 
-/* Broker 2 takes nothing. The kernel cuts off who does that for seconds, and these pass on a busy
- * machine before all is sent: here it has as much patience as the test. */
+/*
+ * Makes broker 2 stop reading. The kernel drops such a connection after a few seconds, which can
+ * pass on a busy machine before everything is sent. So raise that timeout to the test's own.
+ */
 static void pause_second(void)
 {
 	struct tcp *t = CONTAINER_OF(nodes[0].net, struct tcp, net);
@@ -274,7 +276,7 @@ static void test_a_slow_peer_slows_nobody(void **state)
 	for (; net_send(nodes[0].net, 2, &iov, 1); sent++)
 		turn();
 	free(iov.iov_base);
-	/* The kernel takes some, too. */
+	/* The kernel's buffers take some messages, too. */
 	assert_in_range(sent, NET_QUEUE_MAX / MIB - 1, NET_QUEUE_MAX / MIB + 64);
 	nodes[2].echoes = true;
 	assert_true(send_text(0, 2, "quick"));
@@ -285,7 +287,7 @@ static void test_a_slow_peer_slows_nobody(void **state)
 	UNTIL(nodes[1].messages[0] == sent + 1);
 }
 
-/* Where that is not seen to, the first cannot be bound, and the second is this machine. */
+/* Even if the check is broken, the first address cannot be bound and the second is local. */
 static void test_only_loopback_addresses_are_taken(void **state)
 {
 	char sentence[SENTENCE_MAX];
@@ -336,7 +338,7 @@ static void test_brokers_meet_over_ipv6(void **state)
 	UNTIL(nodes[0].meets[1]);
 }
 
-/* A network of this process alone, in which who dials is always given the same port. */
+/* Enters a private network namespace in which outgoing connections always get the same port. */
 static bool enter_network(const char *port)
 {
 	struct ifreq lo = { .ifr_name = "lo", .ifr_flags = IFF_UP };
@@ -350,7 +352,7 @@ static bool enter_network(const char *port)
 	return is_done;
 }
 
-/* The kernel connects a socket with itself that dials its own port. */
+/* If a socket connects to its own port, the kernel connects it to itself. */
 static void test_nobody_takes_himself_for_who_is_not_there_yet(void **state)
 {
 	int before = open("/proc/self/ns/net", O_RDONLY);
@@ -379,7 +381,7 @@ static int setup_met_with_tls(void **state)
 	char *ids[] = { "1@127.0.0.1", "2@127.0.0.1", "3@127.0.0.1" };
 	int out = dup(STDOUT_FILENO), null = open("/dev/null", O_WRONLY);
 
-	/* What is made is named on stdout, where the results go. */
+	/* cert_make() lists the files on stdout, which is reserved for the test results. */
 	dup2(null, STDOUT_FILENO);
 	assert_true(mkdtemp(dir) && cert_make(dir, 1, ids, NODES));
 	fflush(stdout);
@@ -407,8 +409,10 @@ static int teardown_tls(void **state)
 	return 0;
 }
 
-/* All of a message is encrypted, and the kernel takes a part of it: nobody sends more, and the rest
- * follows all the same. */
+/*
+ * A message is fully encrypted, but the kernel accepts only a part of it. The rest must be sent
+ * even if no further message follows.
+ */
 static void test_what_is_encrypted_and_not_taken_follows(void **state)
 {
 	struct tcp *t = CONTAINER_OF(nodes[0].net, struct tcp, net);

@@ -1,6 +1,4 @@
-/*
- * Rules of consensus that chance seldom comes by: one raft, whose others are played by the test.
- */
+/* Tests Raft rules that random tests rarely reach. The test acts as the peers of one node. */
 #include "raft/raft.h"
 
 #include <errno.h>
@@ -33,7 +31,7 @@ static int setup(void **state)
 
 	f = (struct fixture){ .r = raft_new(&o, 0, 3, 0, 0, 0, &FIVE) };
 	assert_non_null(f.r);
-	/* Entry 2 is of a term in which its leader died before anybody else had it. */
+	/* Entry 2 is from a leader that crashed before replicating it. */
 	assert_int_equal(raft_load(f.r, 1, RAFT_COMMAND, "a", 1), 0);
 	assert_int_equal(raft_load(f.r, 2, RAFT_COMMAND, "b", 1), 0);
 	*state = &f;
@@ -46,7 +44,7 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* Does what it asks for at once, and keeps the last update. */
+/* Completes the node's disk writes immediately, and keeps the last update. */
 static void settle(struct fixture *f)
 {
 	for (unsigned i = 0; i < 4; i++) {
@@ -96,8 +94,7 @@ static void have(struct fixture *f, uint64_t from, uint64_t index)
 			.kind = RAFT_APPENDED, .from = from, .ok = true, .index = index });
 }
 
-/* Figure 8 of the paper: a majority has entry 2, and a leader of term 3 could still overwrite it.
- */
+/* Figure 8 of the Raft paper: a majority has entry 2, but a leader of term 3 could overwrite it. */
 static void test_an_old_entry_is_agreed_on_with_one_of_the_term(void **state)
 {
 	struct fixture *f = *state;
@@ -148,7 +145,7 @@ static void test_a_leader_that_is_removed_leads_until_that_is_agreed_on(void **s
 	settle(f);
 	have(f, 2, index);
 	have(f, 3, index);
-	/* Two of four are no majority, and its own copy does not count. */
+	/* Two of four are not a majority, and the leader's own replica is not counted. */
 	assert_int_equal(raft_role(f->r), RAFT_LEADER);
 	have(f, 4, index);
 	assert_int_equal(f->u.commit, index);
@@ -208,7 +205,7 @@ static void test_a_vote_is_given_when_it_is_saved_and_once(void **state)
 	assert_false(f->u.messages[0].ok);
 }
 
-/* What it acknowledges last, or 0. */
+/* Returns the last index that the node acknowledges, or 0. */
 static uint64_t acknowledged(struct fixture *f)
 {
 	uint64_t index = 0;
@@ -220,8 +217,10 @@ static uint64_t acknowledged(struct fixture *f)
 	return index;
 }
 
-/* Its disk is slow: a snapshot, or a write that fails, comes before it has written two entries, and
- * the leader sends them again. */
+/*
+ * With a slow disk, a snapshot arrives or a write fails before two entries are written. The leader
+ * then sends those entries again.
+ */
 static void take_again_what_is_being_written(struct fixture *f, bool fails)
 {
 	struct raft_entry e[2] = { { .term = 4 }, { .term = 4 } };
@@ -282,7 +281,7 @@ static void test_a_leader_without_a_majority_steps_down(void **state)
 	assert_int_not_equal(raft_role(f->r), RAFT_LEADER);
 }
 
-/* Who is no member is told what is agreed on, and nothing else, in the name of the leader. */
+/* A non-member receives only committed entries, on behalf of the leader. */
 static void test_others_are_fed_what_is_agreed_on(void **state)
 {
 	struct fixture *f = *state;
@@ -305,7 +304,7 @@ static void test_others_are_fed_what_is_agreed_on(void **state)
 	assert_int_equal(m.commit, 3);
 	assert_int_equal(m.entry_cnt, 2);
 	assert_int_equal(m.entries[0].term, 2);
-	/* It may have heard more from somebody else. */
+	/* It may have received more entries from another node. */
 	assert_true(raft_feed(f->r, 99, 7, 0, &m));
 	assert_int_equal(m.index, 3);
 	assert_int_equal(m.entry_cnt, 0);

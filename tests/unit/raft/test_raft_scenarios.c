@@ -1,12 +1,11 @@
 /*
- * Situations that every Raft has to get out of, played by up to seven rafts whose messages are
- * delivered, lost or held back one by one. They are those of the test data of etcd's Raft, which
- * say what comes out.
+ * Standard Raft scenarios with up to seven nodes, whose messages are delivered, lost or delayed one
+ * at a time. The scenarios and their expected results come from the test data of etcd's Raft.
  *
- * Not here, since topicfs has none of it: joint consensus (members change one by one), the transfer
- * of a lead, reads under a lease, leaders without check-quorum, and followers that go on without
- * what they have acknowledged (a directory that was wiped is another member).
- * Disks are fast here; what comes of writes that end late is in test_raft.c.
+ * Scenarios for features that topicfs lacks are omitted: joint consensus (members change one at a
+ * time), leadership transfer, lease reads, leaders without check-quorum, and followers that lose
+ * acknowledged entries (a wiped directory is a new member). Disk writes complete immediately here.
+ * test_raft.c covers slow writes.
  */
 #include "raft/raft.h"
 
@@ -21,32 +20,32 @@
 #define NODES 7U
 #define ELECTION_MS 100
 #define HEARTBEAT_MS 20
-#define FIRST 10U /* all logs begin behind a snapshot up to here, of term 1 */
+#define FIRST 10U /* all logs start after a snapshot at this index, in term 1 */
 #define PACKETS 256U
 #define ENTRIES 16U
 #define INDEXES 64U
 
 struct node {
-	struct raft *r; /* NULL: there is none yet */
-	int64_t now_ms; /* each has a clock, so that one can miss a leader that others hear */
+	struct raft *r; /* NULL if not started */
+	int64_t now_ms; /* per node, so that one node can time out alone */
 	uint64_t commit;
-	bool is_mute, is_deaf; /* what it sends, or what it is sent, is lost */
-	unsigned refused;      /* appends */
-	unsigned installed;    /* snapshots */
+	bool is_mute, is_deaf; /* its outgoing or incoming messages are lost */
+	unsigned refused;      /* appends rejected */
+	unsigned installed;    /* snapshots installed */
 };
 
 struct packet {
 	struct raft_message m;
 	struct raft_entry entries[ENTRIES];
-	uint8_t data[ENTRIES][4 + 9 * NODES]; /* members are the longest */
+	uint8_t data[ENTRIES][4 + 9 * NODES]; /* a membership entry is the longest */
 };
 
 struct group {
-	struct node nodes[NODES + 1]; /* by id */
+	struct node nodes[NODES + 1]; /* indexed by node ID */
 	struct packet packets[PACKETS];
 	unsigned packet_cnt;
-	bool holds_snapshots;	  /* they stay on their way */
-	uint64_t agreed[INDEXES]; /* the term of each index that anybody takes as agreed on */
+	bool holds_snapshots;	  /* snapshots stay in flight */
+	uint64_t agreed[INDEXES]; /* the term of each index that any node has committed */
 };
 
 /* ---- The group ---- */
@@ -68,7 +67,7 @@ static void send(struct group *g, const struct raft_message *m)
 		if (m->entries[i].len)
 			memcpy(p->data[i], m->entries[i].data, m->entries[i].len);
 	}
-	if (m->kind == RAFT_SNAPSHOT) { /* it is one byte long */
+	if (m->kind == RAFT_SNAPSHOT) { /* the snapshot is one byte long */
 		p->m.data = (const uint8_t *)"s";
 		p->m.total = 1;
 		p->m.len = m->offset ? 0 : 1;
@@ -90,7 +89,7 @@ static void note_agreed(struct group *g, struct node *n, uint64_t commit)
 	n->commit = commit;
 }
 
-/* Does what it asks for, at once. */
+/* Carries out the node's updates immediately. */
 static void serve(struct group *g, uint64_t id)
 {
 	struct node *n = &g->nodes[id];
@@ -161,21 +160,21 @@ static void tick(struct group *g, uint64_t id, int64_t ms)
 	serve(g, id);
 }
 
-/* A leader's next heartbeat, and all that comes of it. */
+/* Sends the leader's next heartbeat, and delivers all resulting messages. */
 static void beat(struct group *g, uint64_t id)
 {
 	tick(g, id, HEARTBEAT_MS);
 	deliver(g);
 }
 
-/* This one misses a leader and stands, if the others let it. */
+/* Expires the node's election timeout, so that it starts a pre-vote. */
 static void campaign(struct group *g, uint64_t id)
 {
 	tick(g, id, 2 * ELECTION_MS);
 	deliver(g);
 }
 
-/* The others miss their leader, too, and this one is the first to stand. */
+/* Elects this node: the other nodes also miss the leader, but this one campaigns first. */
 static void elect(struct group *g, uint64_t id)
 {
 	for (uint64_t i = 1; i <= NODES; i++)
@@ -195,7 +194,7 @@ static uint64_t propose(struct group *g, uint64_t id)
 	return index;
 }
 
-/* Members as a text: voters, then learners behind a '+'. */
+/* Parses a member list: the voters, then a '+' and the learners. */
 static struct raft_members members_of(const char *text)
 {
 	struct raft_members m = { 0 };
@@ -223,7 +222,9 @@ static uint64_t change_members(struct group *g, uint64_t id, const char *text)
 	return index;
 }
 
-/* With a log whose entries have these terms, a digit each. NULL: it has nothing, no members either.
+/*
+ * Starts a node. `log` has one digit per entry, which is its term. If log is NULL, the node is
+ * empty and knows no members.
  */
 static void start(struct group *g, uint64_t id, const char *members, uint64_t term, const char *log)
 {
@@ -240,7 +241,7 @@ static void start(struct group *g, uint64_t id, const char *members, uint64_t te
 		assert_int_equal(raft_load(n->r, (uint64_t)(*log - '0'), RAFT_COMMAND, "x", 1), 0);
 }
 
-/* Three voters, the first leads, and all have its first entry. */
+/* Starts three voters. Node 1 is the leader, and all have its first entry. */
 static void start_three(struct group *g)
 {
 	for (uint64_t id = 1; id <= 3; id++)
@@ -248,7 +249,7 @@ static void start_three(struct group *g)
 	elect(g, 1);
 }
 
-/* These have all that the leader has, and know that it is agreed on. */
+/* Checks that these nodes have the leader's whole log, and know that it is committed. */
 static void assert_alike(struct group *g, uint64_t leader, const char *ids)
 {
 	struct raft *l = g->nodes[leader].r;
@@ -319,7 +320,7 @@ static void test_who_is_behind_is_not_elected_and_disturbs_nobody(void **state)
 	set_cut(g, 3, true);
 	propose(g, 1);
 	set_cut(g, 3, false);
-	g->nodes[2].now_ms += ELECTION_MS; /* it would vote for anybody else */
+	g->nodes[2].now_ms += ELECTION_MS; /* it would vote for any other node */
 	campaign(g, 3);
 	assert_int_equal(raft_role(g->nodes[3].r), RAFT_PRECANDIDATE);
 	assert_int_equal(raft_term(g->nodes[2].r), 2);
@@ -339,7 +340,7 @@ static void test_nobody_is_elected_by_those_who_hear_a_leader(void **state)
 	assert_int_equal(raft_role(g->nodes[1].r), RAFT_LEADER);
 	g->nodes[2].now_ms += ELECTION_MS;
 	campaign(g, 3);
-	/* The leader before has not taken part, and hears of it from the new one. */
+	/* The old leader took no part in the election, and learns of it from the new leader. */
 	assert_alike(g, 3, "12");
 }
 
@@ -390,7 +391,7 @@ static void test_a_leader_that_hears_nobody_steps_down(void **state)
 	assert_alike(g, 2, "13");
 }
 
-/* Its term is newer than the leader's, whose entries it cannot take any more. */
+/* The candidate's term is above the leader's, so it cannot accept the leader's entries. */
 static void test_a_candidate_that_was_cut_off_comes_back(void **state)
 {
 	struct group *g = *state;
@@ -400,7 +401,7 @@ static void test_a_candidate_that_was_cut_off_comes_back(void **state)
 	tick(g, 3, 2 * ELECTION_MS);
 	while (raft_role(g->nodes[3].r) != RAFT_CANDIDATE)
 		assert_true(deliver_one(g));
-	g->packet_cnt = 0; /* nobody hears that it stands */
+	g->packet_cnt = 0; /* its vote requests are lost */
 	assert_int_equal(raft_term(g->nodes[3].r), 3);
 	beat(g, 1);
 	assert_int_equal(raft_role(g->nodes[1].r), RAFT_FOLLOWER);
@@ -409,9 +410,9 @@ static void test_a_candidate_that_was_cut_off_comes_back(void **state)
 	assert_alike(g, 1, "23");
 }
 
-/* ---- Logs that differ ---- */
+/* ---- Divergent logs ---- */
 
-/* Figure 7 of the paper, with a longer end of the fifth. */
+/* Figure 7 of the Raft paper, with a longer tail on the fifth log. */
 static void test_a_new_leader_mends_every_log(void **state)
 {
 	static const char *const logs[] = { "1114455666",  "111445566",	   "1114",
@@ -428,12 +429,12 @@ static void test_a_new_leader_mends_every_log(void **state)
 	elect(g, 1);
 	assert_int_equal(raft_last_index(g->nodes[1].r), FIRST + 11);
 	assert_alike(g, 1, "234567");
-	/* One refusal says enough to find what both have. */
+	/* One rejection is enough to find the common prefix. */
 	for (uint64_t id = 2; id <= NODES; id++)
 		assert_int_equal(g->nodes[id].refused, id != 4);
 }
 
-/* The first has an entry of term 2, the second another one of term 3 in its place. */
+/* At the same index, node 1 has an entry of term 2 and node 2 has one of term 3. */
 static void test_an_old_entry_that_is_agreed_on_with_a_new_one_stays(void **state)
 {
 	struct group *g = *state;
@@ -453,7 +454,7 @@ static void test_an_old_entry_that_is_agreed_on_with_a_new_one_stays(void **stat
 	assert_int_equal(g->agreed[FIRST + 1], 2);
 }
 
-/* ---- Messages that are lost ---- */
+/* ---- Lost messages ---- */
 
 static void test_a_heartbeat_takes_up_what_was_lost(void **state)
 {
@@ -464,7 +465,7 @@ static void test_a_heartbeat_takes_up_what_was_lost(void **state)
 	propose(g, 1);
 	propose(g, 1);
 	set_cut(g, 3, false);
-	/* What is on its way is waited for. */
+	/* The leader waits for the append that it believes is in flight. */
 	propose(g, 1);
 	assert_int_equal(raft_match(g->nodes[1].r, 3), FIRST + 1);
 	beat(g, 1);
@@ -507,7 +508,7 @@ static void test_who_missed_what_is_compacted_is_sent_a_snapshot(void **state)
 	assert_alike(g, 1, "23");
 }
 
-/* No entry follows that would tell the leader that it is done. */
+/* No later entry tells the leader that the snapshot was installed. */
 static void test_a_snapshot_of_all_there_is_brings_a_new_directory_up_to_date(void **state)
 {
 	struct group *g = *state;
@@ -547,7 +548,7 @@ static void test_a_snapshot_that_is_old_when_it_comes_is_gone_on_from(void **sta
 
 /* ---- Members ---- */
 
-/* It counts from the moment when a log has it, and so before it is agreed on. */
+/* A membership change takes effect when it is appended, before it is committed. */
 static void test_a_new_voter_is_brought_up_to_date(void **state)
 {
 	struct group *g = *state;
@@ -578,7 +579,7 @@ static void test_a_learner_has_everything_and_counts_for_nothing(void **state)
 	assert_int_equal(raft_role(g->nodes[2].r), RAFT_FOLLOWER);
 }
 
-/* Else two of three voters could not elect a leader. */
+/* Otherwise, two of three voters could not elect a leader. */
 static void test_a_voter_that_takes_itself_for_a_learner_votes(void **state)
 {
 	struct group *g = *state;

@@ -686,8 +686,7 @@ static void mutate(uint64_t *s, uint8_t *p, size_t *len)
 	}
 }
 
-/* Whatever comes in, it is a record or a refusal with a sentence; and a record prints and reads as
- * itself. Each line stands in memory of its own size, for the sanitizer's sake. */
+/* Any input is rejected with a message or round-trips. Exact-size buffers expose overreads. */
 static void test_mutations(void **state)
 {
 	uint64_t s = seed_get();

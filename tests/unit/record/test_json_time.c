@@ -1,4 +1,4 @@
-/* Times in JSON as people and programs write them; which numbers are taken for which unit. */
+/* Tests the timestamp formats that JSON input accepts, and how the unit of a number is guessed. */
 #include "record/json.h"
 #include "record/json_time.h"
 
@@ -69,7 +69,7 @@ static void test_refused_with_the_cause(void **state)
 		if (!strstr(why, cases[i].why))
 			fail_msg("%s %s", cases[i].text, why);
 	}
-	/* Text behind a NUL counts, too. */
+	/* Text after a NUL is not ignored. */
 	assert_int_equal(json_time_get("2026-02-02T10:30:00Z\0x", 22, &ms, &is_number, why),
 			 -EINVAL);
 	memset(longest, 'x', sizeof(longest));
@@ -99,7 +99,7 @@ static void test_units(void **state)
 	assert_unit(INT64_MAX, "nanoseconds");
 }
 
-/* Only a number that somebody made may be in another unit: what was printed has an offset. */
+/* Only a user's numeric timestamp may have another unit. Lines from topicfs have an offset. */
 static void test_loose(void **state)
 {
 	static const struct {

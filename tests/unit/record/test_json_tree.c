@@ -1,5 +1,4 @@
-/* Texts that come in pieces. What the trees hold is seen by whoever uses them: test_json_schema.c.
- */
+/* Tests JSON texts that arrive in pieces. test_json_schema.c covers the contents of the trees. */
 #include "record/json_tree.h"
 
 #include "base/buf.h"
@@ -10,7 +9,7 @@
 
 #include <cmocka.h>
 
-/* Byte by byte: the end is not missed, and all tries together stay in proportion to the text. */
+/* With one byte at a time, the end is still detected, and the total parsing work is linear. */
 static void test_pieces_are_tried_when_it_pays(void **state)
 {
 	static const char begin[] = "{\"a\":\"}]\\\\\\\"}\",\"b\":[", more[] = "{\"c\":[1,2]},",
@@ -31,7 +30,7 @@ static void test_pieces_are_tried_when_it_pays(void **state)
 	p.untried = 0;
 	assert_true(json_pieces_add(&p, (char *)text.data + text.len - 1, 1));
 	buf_fini(&text);
-	/* Within a string nothing ends it. */
+	/* Braces inside a string do not end the text. */
 	p = (struct json_pieces){ .len = 1000 };
 	assert_false(json_pieces_add(&p, "{\"}\\\"}\\\\", 8));
 	assert_false(json_pieces_add(&p, "}\"", 2));

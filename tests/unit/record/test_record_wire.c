@@ -1,4 +1,4 @@
-/* Kafka's record batches: the bytes that a Kafka client makes, and every record there and back. */
+/* Tests Kafka record batches: the bytes that a Kafka client produces, and round trips. */
 #include "record/record_wire.h"
 
 #include <errno.h>
@@ -7,8 +7,10 @@
 
 #include <cmocka.h>
 
-/* Two records as a producer sends them, but for length and CRC: ("k", "one", header h=1) and (no
- * key, tombstone). */
+/*
+ * Two records as a producer sends them, except for the length and CRC: ("k", "one", header h=1) and
+ * (no key, tombstone).
+ */
 static const uint8_t sent[] = {
 	0,    0,    0,	  0,	0,    0,    0,	  0,	0,    0,    0,	  0x4c, 0,    0,
 	0,    0,    2,	  0,	0,    0,    0,	  0,	0,    0,    0,	  0,	1,    0,
@@ -58,7 +60,7 @@ static void test_decode(void **state)
 	buf_fini(&headers);
 }
 
-/* Lengths and times whose varints are of every size, and offsets with gaps. */
+/* Covers lengths and timestamps of every varint size, and offsets with gaps. */
 static void test_round_trip(void **state)
 {
 	static uint8_t bytes[70000];

@@ -1,6 +1,6 @@
 /*
- * After a kill logs are recovered some at a time, and the others wait for their turn: whoever asked
- * for one gets it, also when somebody who could not wait has opened others meanwhile.
+ * After a kill, logs are recovered a few at a time while the rest are queued. Every request for a
+ * log must complete, even if a caller that cannot wait opens queued logs in the meantime.
  */
 #include "replication/part_impl.h"
 #include "tests/lib/store_fixture.h"
@@ -32,7 +32,7 @@ static int on_open(void *ctx, struct be_partition *p)
 	return 0;
 }
 
-/* A line in each partition, and a kill. */
+/* Appends one line to each partition, then kills and reopens the store. */
 static void begin(struct world *w, struct fixture *f)
 {
 	struct part_events events = { .ctx = w, .on_open = on_open };
@@ -66,7 +66,7 @@ static void end(struct world *w)
 	parts_free(w->all);
 }
 
-/* Until nothing is under way. */
+/* Processes disk completions and events until none is pending. */
 static void go_on(struct world *w)
 {
 	struct fixture *f = w->f;
@@ -87,7 +87,7 @@ static void test_everybody_gets_what_they_wait_for(void **state)
 	struct be_why why;
 	struct world w;
 
-	/* So many of those that wait for their turn are opened by others meanwhile. */
+	/* `others` is the number of queued logs that another caller opens in the meantime. */
 	for (unsigned others = 0; others < PARTS; others++) {
 		begin(&w, *state);
 		for (unsigned i = 0; i < PARTS; i++) {

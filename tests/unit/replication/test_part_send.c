@@ -1,6 +1,6 @@
 /*
- * Appends of a producer that were sent for its owner of an older term: nobody takes them any more,
- * and what the next owner sends does not wait for them, though it is the same broker.
+ * Tests appends that were sent for a producer's owner in an older term. They must be dropped, and
+ * must not block the appends of the next owner, even if that is the same broker.
  */
 #include "replication/part_replica.h"
 #include "tests/lib/store_fixture.h"
@@ -37,7 +37,7 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 {
 }
 
-/* This broker leads, and nobody follows. */
+/* Sets up a partition that this broker leads, without followers. */
 static void begin(struct world *w, struct fixture *f)
 {
 	struct part_events events = {
@@ -77,7 +77,7 @@ static void end(struct world *w)
 	close_ok(w->f);
 }
 
-/* A record whose last byte is that one of its producer. */
+/* Appends a record whose last byte has this sequence number, as the owner in as_term. */
 static void send(struct world *w, uint32_t sequence, int32_t as_term)
 {
 	struct record rec = { .value = (const uint8_t *)"x",
@@ -100,13 +100,13 @@ static void test_an_older_term_holds_up_nothing(void **state)
 	w.term = 1;
 	send(&w, 10, 1);
 	assert_int_equal(w.part.log->next_offset, 1);
-	/* Another broker owned producers meanwhile. */
+	/* Another broker owned the producers in between. */
 	w.term = 3;
 	send(&w, 20, 1);
 	assert_int_equal(w.part.log->next_offset, 1);
 	send(&w, 30, 3);
 	assert_int_equal(w.part.log->next_offset, 2);
-	/* What came too late does not come later. */
+	/* A dropped append is not retried. */
 	for (unsigned i = 1; i < 100; i++)
 		parts_replica_step(w.all, i * 10000);
 	assert_int_equal(w.part.log->next_offset, 2);

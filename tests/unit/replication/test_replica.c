@@ -1,6 +1,6 @@
 /*
- * The rules of replication/core/replica.h, one by one. Node 1 is the replica; of the others the
- * test plays what they say.
+ * Tests each rule of replication/core/replica.h. Node 1 is the replica under test, and the test
+ * supplies the messages of the other nodes.
  */
 #include "replication/core/replica.h"
 
@@ -21,8 +21,10 @@ static struct replica r;
 static struct replica_set set;
 static int64_t now_ms;
 
-/* Three members in sync, of which the replica leads; its log has 10 records, none of them known to
- * be committed. */
+/*
+ * Sets up three in-sync replicas, with node 1 as the leader. Its log has 10 records, none of which
+ * is known to be committed.
+ */
 static int setup(void **state)
 {
 	now_ms = 1000;
@@ -38,7 +40,7 @@ static int setup(void **state)
 	return 0;
 }
 
-/* The metadata change as `set` was changed. */
+/* Applies `set` as a new version of the metadata. */
 static void apply(void)
 {
 	set.version++;
@@ -56,7 +58,7 @@ static struct replica_fetch fetch_of(uint32_t node, int64_t end, int64_t stable,
 				       .watermark = watermark };
 }
 
-/* A follower, whose log is the same as here, says how far it is; the watermark that it is told. */
+/* Handles a fetch from a follower with a matching log. Returns the response's high watermark. */
 static int64_t hear(uint32_t node, int64_t end, int64_t stable, int64_t watermark)
 {
 	struct replica_fetch f = fetch_of(node, end, stable, watermark);
@@ -67,7 +69,7 @@ static int64_t hear(uint32_t node, int64_t end, int64_t stable, int64_t watermar
 	return a.watermark;
 }
 
-/* Both followers have everything, and know it. */
+/* Brings both followers up to date, including the high watermark. */
 static void agree(void)
 {
 	for (unsigned i = 0; i < 2; i++)
@@ -99,7 +101,7 @@ static void assert_proposes_nothing(void)
 	assert_false(replica_propose(&r, now_ms, &p));
 }
 
-/* ---- The watermark ---- */
+/* ---- The high watermark ---- */
 
 static void test_the_watermark_is_the_smallest_end_in_sync(void **state)
 {
@@ -107,7 +109,7 @@ static void test_the_watermark_is_the_smallest_end_in_sync(void **state)
 	assert_int_equal(r.watermark, 0);
 	hear(3, 8, 0, 0);
 	assert_int_equal(r.watermark, 8);
-	/* An old fetch comes late. */
+	/* An old fetch arrives late. */
 	hear(2, 3, 0, 0);
 	assert_int_equal(r.watermark, 8);
 }
@@ -133,7 +135,7 @@ static void test_what_the_only_copy_has_is_committed(void **state)
 	assert_int_equal(r.synced, 11);
 }
 
-/* They have what was answered to a writer, and are told a moment later that it is committed. */
+/* Followers have an acknowledged record shortly before they learn that it is committed. */
 static void test_a_follower_is_sure_when_it_knows_that_all_is_committed(void **state)
 {
 	set.leader = 2;
@@ -154,10 +156,10 @@ static void test_a_new_leader_is_sure_when_all_that_it_began_with_is_committed(v
 	hear(2, 10, 10, 0);
 	hear(3, 10, 10, 0);
 	assert_false(replica_is_unsure(&r));
-	/* Nobody was answered for this. */
+	/* This record has not been acknowledged. */
 	append(1);
 	assert_false(replica_is_unsure(&r));
-	/* Nor is anything committed while too few are left. */
+	/* There is no barrier either while too few replicas remain to commit. */
 	set.epoch++;
 	set.v[1].is_live = set.v[2].is_live = false;
 	apply();
@@ -184,7 +186,7 @@ static void test_a_fetch_of_another_epoch_or_registration_is_void(void **state)
 	f = fetch_of(2, 10, 10, 0);
 	f.incarnation--;
 	assert_false(replica_on_fetch(&r, now_ms, &f, EPOCH - 1, 0, 0, &a));
-	/* One that was kept is looked at again, and found to be so. */
+	/* A waiting fetch is woken, so that it is found to be obsolete. */
 	assert_true(replica_has_news(&r, &f));
 }
 
@@ -227,10 +229,10 @@ static void test_a_start_leads_only_what_it_is_appointed_to_since(void **state)
 	assert_true(replica_leads(&r));
 }
 
-/* KIP-207; whole brokers: tests/sim/known.c. */
+/* KIP-207. tests/sim/known.c tests the same with complete brokers. */
 static void test_a_new_leader_tells_no_end_that_is_too_low(void **state)
 {
-	/* The last one may have told 10 already. */
+	/* The previous leader may already have reported 10. */
 	assert_int_equal(hear(2, 4, 0, 0), -1);
 	assert_int_equal(hear(3, 10, 0, 0), -1);
 	assert_int_equal(r.watermark, 4);
@@ -262,7 +264,7 @@ static void test_a_leader_whose_log_is_not_open_knows_nothing(void **state)
 	assert_int_equal(r.elected_end, 10);
 }
 
-/* ---- The in-sync set ---- */
+/* ---- The ISR ---- */
 
 static void test_a_copy_is_taken_back_when_it_has_everything(void **state)
 {
@@ -272,14 +274,14 @@ static void test_a_copy_is_taken_back_when_it_has_everything(void **state)
 	hear(2, 10, 10, 10);
 	hear(3, 9, 9, 9);
 	assert_proposes_nothing();
-	/* A power loss of the others would take it. */
+	/* The last record is not synced, so a power loss could still lose it. */
 	hear(3, 10, 9, 10);
 	assert_proposes_nothing();
 	hear(3, 10, 10, 9);
 	assert_proposes(REPLICA_JOIN, 3);
 }
 
-/* What the last leader had committed is in the log of the next, which need not know that. */
+/* A new leader has all that its predecessor committed, but may not know how much that is. */
 static void test_it_has_everything_up_to_the_end_at_the_election(void **state)
 {
 	set.v[1].is_live = set.v[2].in_sync = false;
@@ -297,7 +299,7 @@ static void test_who_was_proposed_is_counted_until_the_answer_is_known(void **st
 	hear(2, 10, 10, 0);
 	hear(3, 10, 10, 10);
 	assert_proposes(REPLICA_JOIN, 3);
-	/* It may be a member already, and the next leader. */
+	/* Broker 3 may already be in the ISR, and so could become the next leader. */
 	append(1);
 	assert_proposes_nothing();
 	now_ms += LAG_MS;
@@ -306,7 +308,7 @@ static void test_who_was_proposed_is_counted_until_the_answer_is_known(void **st
 	assert_proposes(REPLICA_JOIN, 3);
 	hear(2, 11, 11, 10);
 	assert_int_equal(r.watermark, 10);
-	/* Another change came first. */
+	/* Another change was applied first. */
 	apply();
 	assert_int_equal(r.watermark, 11);
 }
@@ -334,7 +336,7 @@ static void test_a_marked_member_is_dropped_or_catches_up(void **state)
 	set.v[1].is_marked = true;
 	apply();
 	assert_proposes(REPLICA_DROP, 2);
-	/* Without it there would be too few: it has to catch up. */
+	/* Without broker 2 the ISR would be too small, so it stays and must catch up. */
 	set.v[2].in_sync = false;
 	apply();
 	assert_proposes_nothing();
@@ -348,7 +350,7 @@ static void test_a_marked_member_is_dropped_or_catches_up(void **state)
 static void test_a_member_is_dropped_that_lags_for_too_long(void **state)
 {
 	agree();
-	/* Nothing came for long, so nobody lags. */
+	/* An idle partition has no lagging followers. */
 	now_ms += 5 * LAG_MS;
 	assert_proposes_nothing();
 	append(1);
@@ -385,7 +387,7 @@ static void test_appends_are_refused_while_too_few_are_in_sync(void **state)
 	apply();
 	assert_int_equal(replica_check(&r, &insync), -EROFS);
 	assert_int_equal(insync, 1);
-	/* The set keeps both: what is in it is the least that a new leader has. */
+	/* Both stay in the ISR, which bounds what a new leader is guaranteed to have. */
 	assert_proposes_nothing();
 }
 
@@ -409,7 +411,7 @@ static void test_who_lagged_and_has_everything_is_in_sync_again(void **state)
 	assert_int_equal(replica_check(&r, &insync), 0);
 }
 
-/* A follower has everything up to there, and says that its disk is full. */
+/* Handles a fetch from a follower that has all records up to `end` and a full disk. */
 static void hear_full(uint32_t node, int64_t end)
 {
 	struct replica_fetch f = fetch_of(node, end, end, end);
@@ -427,7 +429,7 @@ static void test_a_full_disk_is_in_sync_only_where_it_has_to_be(void **state)
 	agree();
 	hear_full(3, 10);
 	assert_proposes(REPLICA_DROP, 3);
-	/* Until that is known it is sent records. */
+	/* The follower still receives records until the change is applied. */
 	append(1);
 	assert_true(replica_has_news(&r, &f));
 	set.v[2].in_sync = false;
@@ -438,12 +440,12 @@ static void test_a_full_disk_is_in_sync_only_where_it_has_to_be(void **state)
 	assert_true(replica_is_beside(&r, &f));
 	hear_full(3, 11);
 	assert_proposes_nothing();
-	/* Nobody waits for it, although it has kept pace. */
+	/* The high watermark does not wait for it, although it has kept up. */
 	append(1);
 	hear(2, 12, 12, 11);
 	assert_int_equal(r.watermark, 12);
 	hear_full(3, 12);
-	/* Too few others are left. */
+	/* Too few other replicas remain. */
 	set.v[1].is_live = false;
 	apply();
 	assert_false(replica_is_beside(&r, &f));
@@ -459,7 +461,7 @@ static void test_a_leader_whose_disk_is_full_has_another_one_lead(void **state)
 
 	replica_on_disk(&r, true);
 	assert_int_equal(replica_check(&r, &insync), -EAGAIN);
-	/* Nobody was heard yet. */
+	/* No follower has fetched yet. */
 	assert_proposes_nothing();
 	agree();
 	assert_proposes(REPLICA_LEAD, 2);
@@ -485,13 +487,13 @@ static void test_appends_are_refused_where_too_many_disks_are_full(void **state)
 	hear(2, 10, 10, 10);
 	replica_on_disk(&r, true);
 	assert_int_equal(replica_check(&r, &insync), -ENOSPC);
-	/* Room would not do. */
+	/* Free disk space would not help here. */
 	set.v[1].is_live = set.v[2].is_live = false;
 	apply();
 	assert_int_equal(replica_check(&r, &insync), -EROFS);
 }
 
-/* Else a copy that comes back under load would be a moment behind for ever. */
+/* Otherwise, a replica that returns under load would stay slightly behind forever. */
 static void test_the_watermark_waits_for_a_copy_that_keeps_pace(void **state)
 {
 	set.v[2].in_sync = false;
@@ -500,13 +502,13 @@ static void test_the_watermark_waits_for_a_copy_that_keeps_pace(void **state)
 	hear(2, 11, 0, 0);
 	assert_int_equal(r.watermark, 11);
 	hear(3, 10, 10, 0);
-	/* What it has not synced does not count: that is what it is short of. */
+	/* Unsynced records are not counted, because joining the ISR requires a sync. */
 	append(1);
 	hear(2, 12, 0, 11);
 	hear(3, 12, 10, 11);
 	assert_proposes_nothing();
 	assert_int_equal(r.watermark, 11);
-	/* But the others do not wait for long. */
+	/* The high watermark waits only for PACE_MS. */
 	now_ms += PACE_MS;
 	assert_proposes_nothing();
 	assert_int_equal(r.watermark, 12);
@@ -528,9 +530,9 @@ static void test_it_does_not_wait_for_a_slow_one(void **state)
 	assert_int_equal(r.watermark, 11);
 }
 
-/* ---- Answers ---- */
+/* ---- Fetch responses ---- */
 
-/* KIP-101, KAFKA-7164; whole brokers: tests/sim/known.c. */
+/* KIP-101, KAFKA-7164. tests/sim/known.c tests the same with complete brokers. */
 static void test_logs_that_differ_are_compared_by_epochs(void **state)
 {
 	struct replica_fetch f = fetch_of(2, 8, 8, 3);
@@ -541,10 +543,10 @@ static void test_logs_that_differ_are_compared_by_epochs(void **state)
 	assert_int_equal(a.cut_epoch, EPOCH - 3);
 	assert_int_equal(a.cut_end, 5);
 	assert_int_equal(a.watermark, -1);
-	/* It has nothing of this log yet. */
+	/* The divergent follower counts as having no records yet. */
 	hear(3, 10, 10, 0);
 	assert_int_equal(r.watermark, 0);
-	/* What was removed here had been committed, and was the same. */
+	/* Records that the leader has deleted were committed, so they matched. */
 	replica_on_log(&r, 8, 10, 10);
 	assert_true(replica_on_fetch(&r, now_ms, &f, -1, -1, 8, &a));
 	assert_false(a.is_cut);
@@ -560,14 +562,14 @@ static void test_a_fetch_waits_until_there_is_something_new(void **state)
 	assert_false(replica_has_news(&r, &f));
 	replica_want_stable(&r, 10);
 	assert_true(replica_has_news(&r, &f));
-	/* It knows that, and is about it. */
+	/* The follower already knows about the sync request. */
 	f.want_stable = 10;
 	assert_false(replica_has_news(&r, &f));
-	/* A watermark is told while it waits on, */
+	/* A new high watermark is sent while the fetch keeps waiting. */
 	f.watermark = 9;
 	assert_true(replica_has_news(&r, &f));
 	assert_true(replica_is_beside(&r, &f));
-	/* records are what it waits for. */
+	/* New records complete the fetch. */
 	f.watermark = 10;
 	append(1);
 	assert_true(replica_has_news(&r, &f));
@@ -601,7 +603,7 @@ static void test_an_answer_counts_for_what_was_asked(void **state)
 	assert_int_equal(replica_on_answer(&r, &a, 5, 10), -1);
 }
 
-/* KIP-279; whole brokers: tests/sim/known.c. */
+/* KIP-279. tests/sim/known.c tests the same with complete brokers. */
 static void test_a_log_is_cut_to_what_both_have_of_an_epoch(void **state)
 {
 	struct replica_answer a = follow();
@@ -624,7 +626,7 @@ static void test_who_ends_before_the_leader_begins_begins_anew(void **state)
 	assert_int_equal(replica_on_answer(&r, &a, 5, 10), 20);
 	replica_on_log(&r, 20, 20, 20);
 	assert_int_equal(r.watermark, 20);
-	/* Or has removed what would have to be cut. */
+	/* The follower also restarts if it has deleted the records at the truncation point. */
 	replica_on_log(&r, 8, 10, 10);
 	a.start = 3;
 	a.is_cut = true;

@@ -1,4 +1,4 @@
-/* Avro: schemas, values in both encodings, and who reads what. */
+/* Tests Avro schemas, values in both encodings, and reader-writer compatibility. */
 #include "schema/schema.h"
 
 #include <errno.h>
@@ -61,7 +61,7 @@ static void test_a_schema_is_refused_with_the_place(void **state)
 		"schema/name: is not a valid name");
 }
 
-/* Each value within it could be one of either record. */
+/* Each nested value of the default could match either record type. */
 static void test_a_default_has_not_too_many_ways(void **state)
 {
 	char text[1000] =
@@ -120,7 +120,7 @@ static void test_values_as_bytes(void **state)
 		assert_int_equal(schema_check(s, good, len, true, &budget, sentence), -EBADMSG);
 	assert_int_equal(schema_check(s, good, sizeof(good), true, &budget, sentence), -EBADMSG);
 	schema_free(s);
-	/* More elements than there is time for. */
+	/* More elements than the budget allows. */
 	array = compile("{\"type\":\"array\",\"items\":\"null\"}");
 	assert_int_equal(schema_check(array, nulls, sizeof(nulls) - 1, true, &budget, sentence),
 			 -EBADMSG);
@@ -155,7 +155,7 @@ static void test_who_reads_what(void **state)
 	reads(RECORD(A "," B), RECORD(A), "schema/fields/1: the field is new, and has no default");
 	reads(RECORD(A), RECORD(A "," B), NULL);
 	reads(RECORD(C_WAS_A), RECORD(A), NULL);
-	/* Its own name counts more than one that it had. */
+	/* A field's name takes precedence over its aliases. */
 	reads(RECORD(C_WAS_A),
 	      RECORD("{\"name\":\"a\",\"type\":\"string\"},{\"name\":\"c\",\"type\":\"int\"}"),
 	      NULL);
@@ -171,7 +171,7 @@ static void test_who_reads_what(void **state)
 	      "{\"type\":\"enum\",\"name\":\"e\",\"symbols\":[\"a\",\"b\"]}", NULL);
 }
 
-/* It takes as long to find a symbol among many as among few. */
+/* The cost of finding a symbol does not grow with the number of symbols. */
 static void test_one_of_many_symbols_is_found(void **state)
 {
 	static char e[100000], back[100000], items[100100], value[200000];

@@ -1,4 +1,4 @@
-/* Numbers as they are written. */
+/* Tests decimal numbers in their textual form. */
 #include "schema/decimal.h"
 
 #include <errno.h>

@@ -1,5 +1,7 @@
-/* What the official suite (tests/schemas/suite.c) does not ask: sentences, bounds, and whether one
- * schema takes all that another one takes. */
+/*
+ * Tests what the official suite (tests/schemas/suite.c) does not cover: error messages, work
+ * limits, and whether one schema accepts all values of another.
+ */
 #include "schema/json_schema.h"
 
 #include <errno.h>
@@ -35,7 +37,7 @@ static void refused(const char *text, const char *expected)
 	assert_string_equal(sentence, expected);
 }
 
-/* expected NULL: it fits. */
+/* expected is the error message, or NULL if the value is valid. */
 static void check(const char *schema, const char *text, const char *expected)
 {
 	struct schema_budget budget = SCHEMA_BUDGET;
@@ -96,7 +98,7 @@ static void test_nothing_stands_still(void **state)
 	char text[20000] = "{\"$defs\":{\"a0\":{\"type\":\"string\"}", *end = text + strlen(text);
 	char *a = malloc(1000000);
 
-	/* Each refers twice to the one before. */
+	/* Each definition refers twice to the previous one. */
 	for (int i = 1; i < 60; i++)
 		end += sprintf(end,
 			       ",\"a%d\":{\"anyOf\":[{\"$ref\":\"#/$defs/a%d\"},"
@@ -107,7 +109,7 @@ static void test_nothing_stands_still(void **state)
 	check("{\"$ref\":\"#\"}", "1", "value: the schema has an infinite reference loop");
 	check("{\"pattern\":\"^(a|a)*$\"}", "\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab\"",
 	      "value: does not match ^(a|a)*$");
-	/* From each letter on to the end. */
+	/* The match scans from each letter to the end of the string. */
 	assert_non_null(a);
 	memset(a, 'a', 999999);
 	a[0] = a[999998] = '"';
@@ -121,12 +123,12 @@ static void test_nothing_stands_still(void **state)
 	      "value: matching a pattern in the schema would take too long");
 	check("{\"pattern\":\"^a+$\"}", a, NULL);
 	free(a);
-	/* PCRE2 has no room for it with the calls by which it is counted. */
+	/* The pattern is too large for PCRE2 with the callouts that count its work. */
 	check("{\"pattern\":\"(?=x)(?:a?b?c?){4000}[yz]\"}", "\"x\"",
 	      "value: matching a pattern in the schema would take too long");
 }
 
-/* The text with n times `what` at its "%". */
+/* Returns the text with "%" replaced by n comma-separated copies of `what`. */
 static char *repeat(const char *text, const char *what, unsigned n)
 {
 	size_t begin = strcspn(text, "%"), len = strlen(what);
@@ -140,7 +142,7 @@ static char *repeat(const char *text, const char *what, unsigned n)
 	return all;
 }
 
-/* Each value needs more than its one byte gives, and takes it from what all of them have. */
+/* Each value costs more than its one byte earns, and draws on the budget that all share. */
 static void test_values_of_a_write_have_a_bound_together(void **state)
 {
 	static const char text[] =
@@ -168,7 +170,7 @@ static void test_values_of_a_write_have_a_bound_together(void **state)
 	free(costly);
 }
 
-/* Many branches, and many texts. */
+/* The limit covers many branches and many strings together. */
 static void test_patterns_have_a_bound_together(void **state)
 {
 	char text[100000] = "[\"aaaaaaaa\"", *end = text + strlen(text);
@@ -184,7 +186,7 @@ static void test_patterns_have_a_bound_together(void **state)
 	check("{\"items\":{\"pattern\":\"^(?:(?!ab).)*$\"}}", text, NULL);
 }
 
-/* Lists in a schema are gone through for each value, and names for each other name. */
+/* A schema's lists are scanned for each value, and its names for each other name. */
 static void test_long_lists_are_counted(void **state)
 {
 	char *names = repeat("{\"items\":{\"required\":[%]}}", "\"a\"", 120000);
@@ -211,7 +213,7 @@ static void test_long_lists_are_counted(void **state)
 	free(both);
 }
 
-/* By what it reads, which no count of them tells. */
+/* A lookahead is charged for the text that it reads, which a count of lookaheads would miss. */
 static void test_looks_ahead_are_counted(void **state)
 {
 	char text[2001], *letters = malloc(50 * (sizeof(text) + 3));
@@ -233,7 +235,7 @@ static void test_looks_ahead_are_counted(void **state)
 	free(letters);
 }
 
-/* yes: what fits `narrow` fits `wide`. */
+/* Checks whether every value that is valid against `narrow` is valid against `wide`. */
 static void covers(const char *wide, const char *narrow, bool yes)
 {
 	struct json_schema *w = compile(wide), *n = compile(narrow);
@@ -249,7 +251,7 @@ static void covers(const char *wide, const char *narrow, bool yes)
 
 #define TOO_LONG "value: validating it against the schema would take too long"
 
-/* The text with a number of n digits at its "%". */
+/* Returns the text with "%" replaced by a number of n digits. */
 static char *put_digits(const char *text, unsigned n)
 {
 	size_t begin = strcspn(text, "%");
@@ -262,7 +264,7 @@ static char *put_digits(const char *text, unsigned n)
 	return all;
 }
 
-/* Each look at a value costs what it reads of it, however few nodes that has. */
+/* Each access to a value is charged for the bytes that it reads, however few nodes it has. */
 static void test_looks_are_counted_by_their_work(void **state)
 {
 	char *uniques = repeat("{\"allOf\":[%]}", "{\"uniqueItems\":true}", 500);
@@ -286,7 +288,7 @@ static void test_looks_are_counted_by_their_work(void **state)
 	free(number);
 }
 
-/* It takes as long to find a value among many as among few. */
+/* The cost of finding an enum value does not grow with the number of values. */
 static void test_one_of_many_values_is_found(void **state)
 {
 	char *all = malloc(100000), *end = all, *other, *last = repeat("[%]", "\"v4999\"", 20000);
@@ -308,7 +310,7 @@ static void test_one_of_many_values_is_found(void **state)
 	free(last);
 }
 
-/* 1 and 2 in the order of Thue and Morse, and the other way round: their hashes agree. */
+/* The Thue-Morse sequence of 1 and 2 has the same hash as its complement. */
 static void test_values_with_one_hash_are_told_apart(void **state)
 {
 	char a[1025] = "", b[1025] = "", text[4000];
@@ -344,8 +346,10 @@ static void test_a_long_schema_is_compiled_in_steps(void **state)
 	free(both);
 }
 
-/* Keywords are looked for among all that stands beside them, and names among all others; and all
- * versions before are compared with one budget. */
+/*
+ * The comparison is charged for searching keywords and names among their siblings. All earlier
+ * versions are compared within one budget.
+ */
 static void test_to_compare_is_counted(void **state)
 {
 	char *wide = malloc(200000), *end = wide;
@@ -381,7 +385,7 @@ static void test_to_compare_is_counted(void **state)
 	free(required);
 }
 
-/* The same, and not the other way round. */
+/* Checks that `wide` covers `narrow`, but not the reverse. */
 static void is_wider(const char *wide, const char *narrow)
 {
 	covers(wide, narrow, true);
@@ -422,7 +426,7 @@ static void test_an_object_covers_another(void **state)
 		"\"properties\":{\"a\":{\"type\":\"integer\"},\"b\":{\"type\":\"string\"}}}";
 
 	is_wider("{\"type\":\"object\",\"properties\":{\"a\":{\"type\":\"integer\"}}}", a);
-	/* Where anything else may stand, b has been anything. */
+	/* If additional properties were allowed, b could have had any value. */
 	covers("{\"type\":\"object\",\"required\":[\"a\"],\"properties\":"
 	       "{\"a\":{\"type\":\"integer\"},\"b\":{\"type\":\"string\"}}}",
 	       a, false);

@@ -1,6 +1,4 @@
-/*
- * Batches of one store's log in another store.
- */
+/* Tests exporting batches from one store's log and importing them into another store. */
 #include "store/copy.h"
 #include "store/log/cleaner.h"
 #include "store/log/plog_impl.h"
@@ -8,7 +6,7 @@
 
 #include <stdlib.h>
 
-/* Two brokers with a copy each. */
+/* Two brokers with one replica each. */
 struct pair {
 	struct fixture *from, *to;
 	struct plog *a, *b;
@@ -44,7 +42,7 @@ static int tear_down_pair(void **state)
 
 #define PAIR(t) cmocka_unit_test_setup_teardown(t, set_up_pair, tear_down_pair)
 
-/* Moves what is there; each export has at most so many bytes, or one batch. */
+/* Replicates all records. Each export has at most max_bytes, or one batch. */
 static void copy_all(struct pair *t, size_t max_bytes)
 {
 	int64_t next;
@@ -62,7 +60,7 @@ static void copy_all(struct pair *t, size_t max_bytes)
 	buf_fini(&b);
 }
 
-/* The batches of an export say the same as those of its log. */
+/* Checks that the batches of an export equal those of the source log. */
 static void check_reader(struct plog *p, const struct buf *b)
 {
 	struct copy_reader r;
@@ -99,7 +97,7 @@ static void test_an_export_is_read_without_a_log(void **state)
 		assert_int_equal(store_export(t->from->s, t->a, off, 2000, &b, &off), 0);
 		check_reader(t->a, &b);
 	}
-	/* Nothing of it is believed. */
+	/* A corrupt export is rejected. */
 	b.data[b.len - 2] ^= 1;
 	assert_int_equal(copy_reader_init(&r, b.data, b.len), 0);
 	while ((off = copy_reader_next(&r)) > 0)
@@ -160,7 +158,7 @@ static void test_segments_are_those_of_the_copy(void **state)
 	check_same(t->a, t->b);
 }
 
-/* A leader does this for each line that is written alone. */
+/* A leader pays this cost for every line that is written on its own. */
 static void test_one_line_costs_two_reads(void **state)
 {
 	struct pair *t = *state;
@@ -181,7 +179,7 @@ static void test_one_line_costs_two_reads(void **state)
 	}
 }
 
-/* A leader waits for no device: it asks for the bytes and tries again. */
+/* A leader never blocks on the disk. It requests the cold bytes and retries. */
 static void test_bytes_that_are_not_in_memory(void **state)
 {
 	struct pair *t = *state;
@@ -265,7 +263,7 @@ static bool has_cleaned(struct plog *p)
 	return found;
 }
 
-/* Some of them between segments. */
+/* Some of the gaps are between segments. */
 static void test_gaps_are_the_same(void **state)
 {
 	struct pair *t = *state;
@@ -286,7 +284,7 @@ static void test_gaps_are_the_same(void **state)
 	check_reopened(t);
 }
 
-/* One pass over all sealed segments, whether it is time or not. */
+/* Forces one compaction pass over all closed segments. */
 static void clean_at(struct plog *p, int64_t now_ms)
 {
 	enum cleaner_need need = CLEANER_STEP;
@@ -311,7 +309,10 @@ static void copy_one(struct pair *t, int64_t want_end)
 	buf_fini(&b);
 }
 
-/* The last record of a segment is gone: for a moment the copy ends there, perhaps for good. */
+/*
+ * Compaction has removed the last record of a segment. The replica ends at that gap, perhaps
+ * permanently.
+ */
 static void end_at_gap(struct pair *t)
 {
 	make_compact(t);
@@ -428,7 +429,7 @@ static void test_epochs(void **state)
 	int32_t got;
 
 	check_epoch(t->a, 5, -1, 0);
-	/* Others may have more. */
+	/* Other replicas may have more records. */
 	assert_int_equal(plog_epoch_before(t->a, 6, &got), 0);
 	assert_int_equal(got, -1);
 	for (unsigned i = 0; i < 500; i++) {
@@ -455,8 +456,10 @@ static void test_epochs(void **state)
 	}
 }
 
-/* Copies that still have them are compared by the next record, and cut where that is of another
- * leader. */
+/*
+ * A replica that still has the compacted records is compared by the epoch of the next record, and
+ * is truncated if that record is from another leader.
+ */
 static void test_epochs_of_records_that_are_gone(void **state)
 {
 	static const int32_t want[] = { -1, 3, 3, 3, 3, 3, 3, 5 };

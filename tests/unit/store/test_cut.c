@@ -1,6 +1,6 @@
 /*
- * A copy that is cut, or begins anew further on. What a stop in the middle leaves is the affair of
- * tests/fault/sweep_copy.c.
+ * Tests truncating a replica, and restarting it at a higher offset. tests/fault/sweep_copy.c covers
+ * crashes during these operations.
  */
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
@@ -33,7 +33,7 @@ static void fill(struct fixture *f, struct plog *p, int32_t epoch, unsigned cnt)
 	}
 }
 
-/* That each line says its offset, and up to `from` the one epoch, then the other. */
+/* Checks that each line names its offset and epoch: `before` below `from`, and then `after`. */
 static void check_lines(struct plog *p, int64_t from, int32_t before, int32_t after)
 {
 	for (int64_t at = p->start_offset; at < p->next_offset; at++) {
@@ -95,7 +95,7 @@ static void test_inside_of_a_batch_it_goes_whole(void **state)
 	assert_int_equal(store_cut(f->s, p, -1, &a.base_offset), -ESTALE);
 }
 
-/* What was decoded, exported or looked up before is not taken for what stands there now. */
+/* Cached batches, exports and lookups must not survive a truncation. */
 static void test_nothing_remembers_what_was_cut(void **state)
 {
 	struct fixture *f = *state;
@@ -219,7 +219,7 @@ static void test_a_log_begins_anew_further_on(void **state)
 	assert_int_equal(p->next_offset, 1000);
 }
 
-/* Whether retention, or a pass of cleaning, has changed something. */
+/* Runs maintenance, and returns whether retention or compaction has changed a segment. */
 static bool is_removed(struct fixture *f, struct plog *p)
 {
 	struct store_stats before, after;

@@ -1,10 +1,10 @@
 /*
- * Logs that are opened beside the owner: what must be recovered is recovered by a helper thread,
- * and found as if the owner had opened it; a deletion and a stop in between lose nothing.
+ * Tests opening logs in the background. A helper thread recovers the log, with the same result as
+ * if the owner thread had opened it. A concurrent deletion or shutdown must lose nothing.
  */
 #include "tests/lib/store_fixture.h"
 
-/* What the event STORE_OPENED said. */
+/* The STORE_OPENED events received. */
 struct opened {
 	unsigned cnt;
 	struct store_event last;
@@ -29,7 +29,7 @@ static struct opened wait_opened(struct fixture *f)
 	return o;
 }
 
-/* A log with three lines of which a kill left the last one to recovery. */
+/* Appends three lines and kills the store, so that the last line needs recovery. */
 static void killed_with_lines(struct fixture *f)
 {
 	struct plog *p;
@@ -92,7 +92,7 @@ static void test_one_that_is_deleted_meanwhile_goes_after_that(void **state)
 	killed_with_lines(f);
 	assert_int_equal(begin(f, ID, 7, &p), -EINPROGRESS);
 	assert_int_equal(store_delete(f->s, "orders", ID, 0), 0);
-	/* Whoever makes the topic anew finds the name taken until then. */
+	/* A recreated topic cannot use the name until the pending open completes. */
 	assert_int_equal(begin(f, OTHER_ID, 8, &p), -EAGAIN);
 	o = wait_opened(f);
 	assert_int_equal(o.cnt, 1);

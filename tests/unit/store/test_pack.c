@@ -27,7 +27,7 @@ static int setup_pack(void **state)
 
 #define PACK_CASE(test) cmocka_unit_test_setup_teardown(test, setup_pack, teardown)
 
-/* Line n, of LINE_LEN bytes: much of it is in all of them. */
+/* Builds line n, of LINE_LEN bytes. The lines are mostly identical, so they compress well. */
 static void line_make(int64_t n, char ret[LINE_LEN + 1])
 {
 	snprintf(ret, LINE_LEN + 1, "%-*s%08u\n", (int)LINE_LEN - 9,
@@ -53,7 +53,7 @@ static uint32_t packed_cnt(const struct plog *p)
 	return cnt;
 }
 
-/* Until there is nothing to do but what waits for the next look. */
+/* Runs the store until no more segments are compressed. */
 static void rest(struct fixture *f)
 {
 	struct store_stats before, after;
@@ -67,7 +67,7 @@ static void rest(struct fixture *f)
 	assert_int_equal(f->failed, 0);
 }
 
-/* By offset, by position, and as another broker is given it. */
+/* Checks the records by offset, by byte position and through an export. */
 static void check(struct plog *p)
 {
 	char want[LINE_LEN + 1], got[LINE_LEN];
@@ -114,7 +114,7 @@ static void test_closed_segments_are_read_as_before(void **state)
 
 	check(p);
 	assert_null(simdisk_bytes(f->sim, "orders-0/00000000000000000000.data", &len));
-	/* What it takes is what counts, also when that is asked for first. */
+	/* The compressed size is reported, even if it is the first thing requested. */
 	assert_true(plog_data_bytes(p) < 500 * LINE_LEN / 2);
 	close_ok(f);
 	open_ok(f);
@@ -139,7 +139,7 @@ static void test_any_zstd_reads_the_file(void **state)
 	ZSTD_outBuffer to = { out, data_len, 0 };
 
 	assert_non_null(file);
-	/* Its frames, and the one that it passes. */
+	/* Plain zstd reads the data frames and skips the seek table. */
 	while (in.pos < in.size)
 		assert_false(ZSTD_isError(ZSTD_decompressStream(zstd, &to, &in)));
 	assert_int_equal(to.pos, data_len);
@@ -229,12 +229,12 @@ static void test_retention_removes_them(void **state)
 	assert_int_equal(p->seg_cnt, 1);
 	assert_int_equal(packed_cnt(p), 0);
 	assert_int_equal(disk_list(f->d, "orders-0", count_name, &files), 0);
-	/* partition.metadata, .meta and .data; indexes, where there are any. */
+	/* partition.metadata, .meta and .data, plus any indexes. */
 	assert_true(files <= 5);
 	check(p);
 }
 
-/* The checkpoint is lost: recovery reads all of it, and cuts behind what does not hold. */
+/* Without the checkpoint, recovery reads all segments and truncates at the first corruption. */
 static void test_recovery_reads_them(void **state)
 {
 	struct fixture *f = *state;
@@ -281,7 +281,7 @@ static void test_damage_is_met_by_who_reads_there(void **state)
 	assert_int_equal(plog_batch(p, second, &b), 0);
 }
 
-/* A file of one frame whose entry in the table says something. */
+/* Reads a file of one frame whose seek table has the given length and frame count. */
 static int get(struct fixture *f, uint32_t data_len, uint32_t cnt)
 {
 	static const char VALUE[] = "some values\n";

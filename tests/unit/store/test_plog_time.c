@@ -11,7 +11,9 @@ static uint32_t rng(uint32_t below)
 	return (uint32_t)(rng_state >> 33) % below;
 }
 
-/* Batches of one to four records, a segment for about a hundred; `jitter` is how far records stray.
+/*
+ * Appends batches of one to four records, with about 100 records per segment. `jitter` is the
+ * spread of the timestamps.
  */
 static void fill_times(struct bench *b, uint32_t jitter)
 {
@@ -76,7 +78,7 @@ static void check_windows(struct bench *b)
 	}
 }
 
-/* As after idle times: indexes are on disk only. */
+/* Closes the segments as an idle period does, so that the indexes are only on disk. */
 static void close_all(struct bench *b)
 {
 	plog_close_idle(&b->log);
@@ -125,8 +127,7 @@ static void test_missing_indexes(void **state)
 	check_windows(b);
 }
 
-/* What lies behind a window is excluded by the bounds of its segments: their descriptions are not
- * read. */
+/* Time bounds exclude the segments after the window, so their batch metadata is not read. */
 static void test_bounds_exclude_segments(void **state)
 {
 	struct time_span t = { .from_ms = 1000, .to_ms = 1500 };
@@ -139,7 +140,7 @@ static void test_bounds_exclude_segments(void **state)
 	close_all(b);
 	calls = simdisk_call_cnt(b->sd);
 	assert_int_equal(found(b, &t, true, 100, CNT, 1000000), CNT);
-	/* Of each segment: open, size, read, close. */
+	/* Four calls per segment: open, size, read, close. */
 	assert_true(simdisk_call_cnt(b->sd) - calls <= 4 * b->log.seg_cnt + 20);
 	for (uint32_t i = 2; i + 1 < b->log.seg_cnt; i++)
 		assert_false(b->log.segs[i]->index.loaded);

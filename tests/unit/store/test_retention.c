@@ -1,17 +1,17 @@
-/* Retention by time, and a wall clock that is not to be trusted; starts that somebody raises. */
+/* Tests retention by time with an unreliable wall clock, and advancing the log start offset. */
 #include "tests/lib/store_fixture.h"
 
 #define MINUTE 60000LL
 #define DAY (24 * 60 * MINUTE)
 
-/* Records of a week are kept, in a segment that is full. */
+/* One week of retention, with segments small enough for the test to fill one. */
 static const struct plog_config WEEK = { .segment_bytes = 4000,
 					 .segment_ms = -1,
 					 .retention_ms = 7 * DAY,
 					 .retention_bytes = -1,
 					 .index_interval_bytes = 4096 };
 
-/* Both clocks go on by ms, and the wall clock is ahead of where it was by skew_ms. */
+/* Advances both clocks by ms. The wall clock is skew_ms ahead of the true time. */
 static void pass(struct fixture *f, int64_t ms, int64_t skew_ms)
 {
 	f->mono_ms += ms;
@@ -67,7 +67,7 @@ static void test_a_clock_that_is_ahead_for_a_moment_deletes_nothing(void **state
 	pass(f, 2000, 0);
 	assert_int_equal(f->clock, 2);
 	assert_int_equal(p->start_offset, 0);
-	/* It goes on as ever: days later they are old. */
+	/* Retention continues as usual, and deletes the records days later. */
 	for (unsigned i = 0; i < 8; i++)
 		pass(f, DAY, 0);
 	assert_int_equal(p->start_offset, 100);
@@ -83,7 +83,7 @@ static void test_a_clock_that_jumped_counts_after_an_hour(void **state)
 	p = fill(f);
 	for (unsigned i = 0; i < 59; i++)
 		pass(f, MINUTE, 8 * DAY);
-	/* It jumps once more, and so the hour begins anew. */
+	/* The clock jumps again, which restarts the one-hour wait. */
 	for (unsigned i = 0; i < 60; i++)
 		pass(f, MINUTE, 9 * DAY);
 	assert_int_equal(p->start_offset, 0);
@@ -113,7 +113,7 @@ static void test_a_start_with_a_clock_that_is_ahead_waits(void **state)
 	start(f, 0);
 	fill(f);
 	close_ok(f);
-	/* Who starts it again and again does not make the clock right. */
+	/* Repeated restarts do not make the clock trusted. */
 	for (unsigned i = 0; i < 5; i++) {
 		start(f, 8 * DAY);
 		assert_int_equal(fill(f)->start_offset, 0);
@@ -134,7 +134,7 @@ static void test_a_start_with_a_clock_that_is_ahead_waits(void **state)
 	close_ok(f);
 }
 
-/* As on a machine that is on for some minutes a day. */
+/* Simulates a machine that runs for a few minutes a day. */
 static void test_short_lives_far_apart_agree_on_the_time(void **state)
 {
 	struct fixture *f = *state;
@@ -171,7 +171,7 @@ static void test_starts_that_are_asked_for_at_once_are_raised_in_turn(void **sta
 	p = fill(f);
 	pump(f);
 	f->synced = 0;
-	/* Nothing of the first is on disk yet; the last one asks for what the second has done. */
+	/* The first request is not on disk yet, and the second already covers the third. */
 	assert_int_equal(ask(f, p, 10, 4), -EINPROGRESS);
 	assert_int_equal(ask(f, p, 50, 8), -EINPROGRESS);
 	assert_int_equal(ask(f, p, 20, 12), -EINPROGRESS);
@@ -180,7 +180,7 @@ static void test_starts_that_are_asked_for_at_once_are_raised_in_turn(void **sta
 		pump(f);
 	assert_int_equal(f->synced, 3);
 	assert_int_equal(p->start_offset, 50);
-	/* What was answered outlasts the machine. */
+	/* An acknowledged start offset survives a power loss. */
 	bury(f);
 	simdisk_crash(f->sim, 7);
 	start(f, 0);

@@ -37,7 +37,7 @@ static struct plog *fill(struct fixture *f, const struct plog_config *config)
 	return p;
 }
 
-/* Until each closed segment was read. */
+/* Runs the store until the scrubber has read every closed segment. */
 static void pass(struct fixture *f)
 {
 	for (unsigned i = 0; i < 2 * INTERVAL_MS / 50; i++)
@@ -77,7 +77,7 @@ static void damage_is_found(struct fixture *f, const char *path, size_t pos)
 	assert_int_equal(plog_damaged(p), 1);
 	assert_int_equal(p->segs[0]->damage > 0, true);
 	assert_int_equal(stats(f).damaged, 1);
-	/* It is told once, and mended once it holds again. */
+	/* The corruption is reported once, and cleared when the segment is valid again. */
 	pass(f);
 	assert_int_equal(stats(f).damaged, 1);
 	simdisk_flip(f->sim, path, pos, 1);
@@ -134,7 +134,7 @@ static void test_damaged_frames_are_found(void **state)
 	damage_is_found(f, "orders-0/00000000000000000000.data.zst", 20);
 }
 
-/* Logs are cut, cleaned away and deleted while they are read. */
+/* Segments and logs are deleted while the scrubber reads them. */
 static void test_what_goes_meanwhile_is_no_damage(void **state)
 {
 	struct fixture *f = *state;
@@ -152,7 +152,7 @@ static void test_what_goes_meanwhile_is_no_damage(void **state)
 	assert_int_equal(stats(f).damaged, 0);
 }
 
-/* A step of what is done beside is under way when the store ends. */
+/* Closes the store while a step of background work is in flight. */
 static void stop_meanwhile(struct fixture *f, const struct plog_config *config)
 {
 	for (unsigned steps = 0; steps < 10; steps++) {
@@ -192,13 +192,13 @@ static void test_another_copy_mends_what_is_lacking(void **state)
 	buf_init(&wrong);
 	assert_int_equal(plog_export(p, 0, 0, &other, &next), 0);
 	assert_int_equal(plog_export(p, next, 0, &wrong, &next), 0);
-	/* It is one of several. */
+	/* Make the log one of several replicas. */
 	p->watermark = p->next_offset;
 	simdisk_flip(f->sim, "orders-0/00000000000000000000.data", 20, 1);
 	pass(f);
 	assert_int_equal(p->lack_cnt, 1);
 	assert_int_equal(p->lacks[0], 0);
-	/* An answer that comes late is about another batch. */
+	/* A late response refers to a different batch. */
 	assert_int_equal(store_mend(f->s, p, 0, wrong.data, wrong.len), -ERANGE);
 	assert_int_equal(p->lack_cnt, 1);
 	wrong.data[wrong.len - 2] ^= 1;
@@ -240,7 +240,7 @@ static void all_is_there(struct plog *p)
 	assert_int_equal(w.next, 100);
 }
 
-/* Gives what is asked for, until nothing is any more, or the process has stopped. */
+/* Serves repair requests from `other` until none is left or the process has stopped. */
 static void mend_from(struct fixture *f, struct plog *p, struct plog *other)
 {
 	struct buf b;
@@ -265,7 +265,7 @@ static void mend_from(struct fixture *f, struct plog *p, struct plog *other)
 	buf_fini(&b);
 }
 
-/* Two lines as one batch. */
+/* Appends two lines as one batch. */
 static void append_two(struct fixture *f, struct plog *p)
 {
 	char text[] = "a line that is in all of them, and in each of them\n"
@@ -276,7 +276,7 @@ static void append_two(struct fixture *f, struct plog *p)
 	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 2, false, &a), 0);
 }
 
-/* A byte of a file flips in one of two copies, which have other segments. */
+/* Corrupts a file in one of two replicas with different segment sizes, and checks the repair. */
 static void is_mended(struct fixture *f, const char *file, int64_t pos)
 {
 	struct plog_config other_config = CLOSED, config = CLOSED;
@@ -313,7 +313,7 @@ static void is_mended(struct fixture *f, const char *file, int64_t pos)
 	all_is_there(p);
 }
 
-/* Who reads there need not wait until the segment has its turn. */
+/* Corruption that a reader finds is repaired without waiting for the scrubber. */
 static void test_damage_that_a_reader_meets_is_mended_soon(void **state)
 {
 	struct fixture *f = *state;
@@ -343,7 +343,7 @@ static void test_damage_that_a_reader_meets_is_mended_soon(void **state)
 	}
 }
 
-/* Records that cannot be read: of the damaged batch, which has two at most. */
+/* Counts the unreadable records. The corrupt batch has at most two. */
 static unsigned bad_cnt(struct plog *p)
 {
 	const struct batch *b;
@@ -391,7 +391,7 @@ static void test_a_stop_while_a_segment_is_mended(void **state)
 		p = plog_ok(f, 0, &CLOSED);
 		p->watermark = p->next_offset;
 		assert_int_equal(p->next_offset, 100);
-		/* What was damaged is so yet, or mended. */
+		/* The corrupt batch is either still corrupt or repaired. */
 		assert_true(bad_cnt(p) <= (is_stopped ? 2 : 0));
 		pass(f);
 		mend_from(f, p, plog_ok(f, 1, &CLOSED));

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-/* Producer ids of older releases use all 63 bits. */
+/* Producer IDs of older releases use all 63 bits. */
 #define PRODUCER 0x5a5a123456789abcLL
 
 static const uint8_t topic_id[16] = { 1 };

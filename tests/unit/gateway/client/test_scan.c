@@ -1,4 +1,4 @@
-/* JSON is read where it stands: what is sound, what is not, and what its strings mean. */
+/* Tests the in-place JSON scanner: valid and invalid input, and string decoding. */
 #include "gateway/client/scan.h"
 
 #include <setjmp.h>
@@ -100,7 +100,7 @@ static void test_members(void **state)
 	buf_fini(&meant);
 }
 
-/* A value is given as it is written, and whether a line feed stands between its words. */
+/* The scanner returns a value's source text, and whether it has a newline between tokens. */
 static void test_text(void **state)
 {
 	const char *text = " {\"a\" : [ 1.10,\n2 ] } ";

@@ -1,4 +1,4 @@
-/* The errors that the gateways derive from an errno never claim more than is known. */
+/* Tests that the errors which the gateways derive from an errno never claim more than is known. */
 #include "gateway/kafka/error.h"
 
 #include "gateway/client/refusal.h"

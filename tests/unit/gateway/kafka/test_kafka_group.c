@@ -1,4 +1,4 @@
-/* A group by Kafka's classic protocol, call by call; time is given. */
+/* Tests Kafka's classic group protocol, one request at a time, with a simulated clock. */
 #include "gateway/kafka/group.h"
 
 #include <setjmp.h>
@@ -15,7 +15,7 @@ static struct word word(const char *text)
 	return (struct word){ text, text ? strlen(text) : 0 };
 }
 
-/* protocols: names with commas, each with its own name as metadata. */
+/* protocols is a comma-separated list of names. Each name is also that protocol's metadata. */
 static int join(struct group *g, int64_t now_ms, const char *id, const char *instance,
 		const char *protocols, bool is_new, struct member **ret)
 {
@@ -40,7 +40,7 @@ static int join(struct group *g, int64_t now_ms, const char *id, const char *ins
 	return error;
 }
 
-/* assignments: "ID=what", or NULL. */
+/* assignments holds cnt pairs of a member ID and its assignment, or is NULL. */
 static int sync_as(struct group *g, int64_t now_ms, const char *id, int32_t generation,
 		   const char *const assignments[][2], unsigned cnt, struct member **ret)
 {
@@ -73,7 +73,7 @@ static void assert_assigned(const struct member *m, const char *what)
 	assert_memory_equal(m->assignment.data, what, strlen(what));
 }
 
-/* Two members that have their halves; generation 2. */
+/* Sets up a stable group in generation 2, with two members that have one half each. */
 static void settle(struct group *g, struct member **a, struct member **b)
 {
 	static const char *const halves[][2] = { { "a", "left" }, { "b", "right" } };
@@ -88,7 +88,7 @@ static void settle(struct group *g, struct member **a, struct member **b)
 	assert_int_equal(g->state, GROUP_SYNCING);
 	assert_int_equal(g->generation, 2);
 	assert_ptr_equal(g->leader, *a);
-	/* Who syncs before the leader waits for it. */
+	/* A member that syncs before the leader has to wait for it. */
 	assert_int_equal(sync_as(g, 0, "b", 2, NULL, 0, b), 0);
 	assert_int_equal((*b)->waits, MEMBER_SYNCS);
 	assert_int_equal(sync_as(g, 0, "a", 2, halves, 2, a), 0);
@@ -106,7 +106,7 @@ static void test_two_share(void **state)
 	assert_int_equal(beat(&g, 500, "a", 2), 0);
 	assert_int_equal(beat(&g, 500, "a", 1), ERROR_ILLEGAL_GENERATION);
 	assert_int_equal(beat(&g, 500, "c", 2), ERROR_UNKNOWN_MEMBER_ID);
-	/* Whose answer was lost asks again, and nobody else notices. */
+	/* A member whose response was lost joins again without causing a rebalance. */
 	assert_int_equal(join(&g, 500, "b", NULL, "range", false, &b), 0);
 	assert_int_equal(g.state, GROUP_STABLE);
 	assert_int_equal(sync_as(&g, 500, "b", 2, NULL, 0, &b), 0);
@@ -122,19 +122,19 @@ static void test_one_is_silent(void **state)
 	settle(&g, &a, &b);
 	assert_int_equal(beat(&g, 900, "b", 2), 0);
 	assert_int_equal(group_due_ms(&g), SESSION_MS);
-	/* The leader's session is over, and b is to join again. */
+	/* The leader's session expires, so b must rejoin. */
 	assert_int_equal(beat(&g, SESSION_MS, "b", 2), ERROR_REBALANCE_IN_PROGRESS);
 	assert_int_equal(join(&g, SESSION_MS, "b", NULL, "range", false, &b), 0);
 	assert_int_equal(b->waits, MEMBER_FREE);
 	assert_ptr_equal(g.leader, b);
 	assert_int_equal(g.cnt, 1);
-	/* The last one goes. */
+	/* The last member expires. */
 	group_step(&g, 3 * SESSION_MS);
 	assert_int_equal(g.state, GROUP_EMPTY);
 	group_fini(&g);
 }
 
-/* One that gives signs of life but does not join again holds nobody up for ever. */
+/* A member that sends heartbeats but does not rejoin is removed after the rebalance timeout. */
 static void test_one_is_late(void **state)
 {
 	struct member *a, *b, *c;
@@ -153,7 +153,7 @@ static void test_one_is_late(void **state)
 	group_fini(&g);
 }
 
-/* A leader that dies before it has told the assignment: who waits for it is let go. */
+/* If the leader dies before it sends the assignment, the waiting members are released. */
 static void test_leader_dies(void **state)
 {
 	struct member *a, *b;
@@ -187,7 +187,7 @@ static void test_protocols(void **state)
 	group_fini(&g);
 }
 
-/* A static member is back under another id, and keeps what it had; the old one is fenced. */
+/* A static member returns with a new member ID and keeps its assignment. The old ID is fenced. */
 static void test_static(void **state)
 {
 	static const char *const all[][2] = { { "a", "all" } };

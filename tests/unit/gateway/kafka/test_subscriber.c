@@ -1,4 +1,4 @@
-/* What a member of Kafka's newer group protocol may have. */
+/* Tests which partitions a member may own under Kafka's newer consumer group protocol. */
 #include "gateway/kafka/subscriber.h"
 
 #include <setjmp.h>
@@ -22,7 +22,7 @@ static void own(struct subscriber *s, int32_t epoch, const char *topics)
 	buf_fini(&shares);
 }
 
-/* He has not seen the newest assignment, and says so again and again. */
+/* The member has not seen the newest assignment, and keeps reporting what it owns. */
 static void test_each_partition_counts_once(void **state)
 {
 	struct subscriber s = { .epoch = 2 };
