@@ -28,7 +28,7 @@ static const struct setting settings[] = {
 	{ "default.replication.factor", SETTING_NUM, 1, 1, 1, NULL, FIELD(replication_factor),
 	  "replicas on a single broker; a cluster uses 3 unless the topic overrides it" },
 	{ "min.insync.replicas", SETTING_NUM, 1, INT32_MAX, 1, NULL, FIELD(min_insync_replicas),
-	  "in-sync replicas that an append requires; a cluster ignores this and requires a majority" },
+	  "in-sync replicas that an append requires; ignored in a cluster" },
 	{ "log.retention.ms", SETTING_NUM, -1, INT64_MAX, -1, NULL, FIELD(retention_ms),
 	  "delete segments older than this (-1: never); if unset,"
 	  " log.retention.minutes applies", .is_nonzero = true },
