@@ -1,6 +1,6 @@
 /*
- * Requests over HTTP: connections that are kept, each with one request under way. One thread serves
- * all of them, so that the client takes as little of the machine as it can.
+ * The HTTP load generator. It uses keep-alive connections with one request in flight on each. One
+ * thread serves all connections, so that the client uses as little CPU as possible.
  */
 #include "tests/bench/client.h"
 
@@ -18,7 +18,7 @@ enum { ANSWER_MAX = 4 << 20 };
 struct link {
 	int fd;
 	uint64_t begin_ns;
-	char *answer; /* as far as it has come */
+	char *answer; /* the bytes received so far */
 	size_t len;
 };
 
@@ -27,7 +27,7 @@ struct post {
 	size_t len, cnt;
 };
 
-/* --size bytes of lines of --line bytes as messages; one message where it is less. */
+/* Builds a request with --size bytes of messages of --line bytes each, and at least one message. */
 static struct post post_new(const struct opts *opts, const char *path)
 {
 	size_t cnt = opts->size > opts->line_len ? opts->size / opts->line_len : 1;
@@ -81,7 +81,7 @@ static void link_ask(struct link *l, const struct post *p)
 	}
 }
 
-/* Reads on; whether the answer is complete. */
+/* Reads more of the response. Returns true if the response is complete. */
 static bool link_read(struct link *l)
 {
 	ssize_t n = recv(l->fd, l->answer + l->len, ANSWER_MAX - l->len, 0);

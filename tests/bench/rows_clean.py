@@ -1,4 +1,4 @@
-"""The rows about compaction: how fast a topic is cleaned, and what appends to another one lose."""
+"""Compaction benchmarks: compaction throughput, and its effect on appends to another topic."""
 import os
 import shutil
 import sys
@@ -9,7 +9,7 @@ FILL_MB = 64
 KEYS = 20000
 LIMIT_S = 300
 
-# Appends so many MB of records of 90 bytes, over whose keys they go again and again.
+# Appends the given number of MB of 90-byte records, cycling through a fixed set of keys.
 FILL = """
 import os, sys
 topic, size, keys = sys.argv[1], int(sys.argv[2]) << 20, int(sys.argv[3])
@@ -22,8 +22,8 @@ for first in range(0, size // 91, 7000):
                           for n in range(first, first + 7000)))
 """
 
-# Has the topic compacted, and waits until all of it is clean but the last segment; prints how long
-# that took, and how much that was.
+# Enables compaction and waits until every segment except the last is compacted. Prints the elapsed
+# time and the amount of data.
 CLEAN = """
 import os, re, sys, time
 topic = sys.argv[1]
@@ -48,7 +48,7 @@ def python(program, *args):
 
 
 class Table:
-    """A broker with a topic that has much to be cleaned, for one run."""
+    """A broker with a large uncompacted topic. It lasts for one run."""
 
     def __init__(self, bench):
         argv = bench.broker_argv("clean-mnt", "clean-data") + ["--set", "log.cleaner.backoff.ms=10"]
@@ -87,7 +87,7 @@ def cat(bench):
 
 
 def append(bench, is_cleaned):
-    """To another topic; the cleaning takes longer than that."""
+    """Appends to another topic. Compaction runs for longer than the appends."""
     def run():
         with Table(bench) as table:
             other = os.path.join(table.mount.dir, "topics", "other")

@@ -1,4 +1,4 @@
-"""The rows about three brokers that keep copies of each topic, beside the one that runs alone."""
+"""Benchmarks of a three-broker cluster with replicated topics, compared with a single broker."""
 import os
 import select
 import shutil
@@ -10,13 +10,13 @@ from sides import MOUNTS, TOUCH_LIMIT_S, Changes, Failed, Mount, Topicfs, call, 
 
 NODES = (1, 2, 3)
 KILLS = 10
-COMMITS = 10000  # so many are needed for a p99
-MEMBER_KILLS = 6  # each broker twice: among them are who leads and who coordinates
+COMMITS = 10000  # enough samples for a p99
+MEMBER_KILLS = 6  # each broker twice, which includes the leader and the coordinator
 COPY_LIMIT_S = 60
 
 
 class Cluster:
-    """Three brokers, which run from the first row that needs them on."""
+    """Three brokers. They start when the first benchmark needs them, and keep running."""
 
     def __init__(self, bench, name):
         sockets = [socket.create_server(("127.0.0.1", 0)) for _ in NODES]
@@ -32,7 +32,7 @@ class Cluster:
         MOUNTS.extend(self.nodes.values())
 
     def start(self):
-        """Those that do not run; they wait for each other."""
+        """Starts the brokers that are not running, together, because they wait for each other."""
         down = [node for node in self.nodes.values() if not node.alive()]
         for data in self.data_dirs:
             os.makedirs(data, exist_ok=True)
@@ -49,7 +49,7 @@ class Cluster:
             shutil.rmtree(data, ignore_errors=True)
 
     def status(self, node, topic):
-        """Of each partition."""
+        """Returns the status of each partition."""
         code, out, err = call(["cat", os.path.join(node.dir, "topics", topic, "status")],
                               TOUCH_LIMIT_S)
         if code != 0:
@@ -57,7 +57,7 @@ class Cluster:
         return [dict(word.split("=", 1) for word in line.split()) for line in out.splitlines()]
 
     def wait_in_sync(self, topic):
-        """Until each mount says that all replicas are; gives the number of the leader."""
+        """Waits until every mount reports all replicas in sync. Returns the leader's node ID."""
         limit = time.monotonic() + TOUCH_LIMIT_S
         pids = [node.proc.pid for node in self.nodes.values()]
         with Changes() as changes:
@@ -72,7 +72,7 @@ class Cluster:
 
 
 class Copied(Topicfs):
-    """Topics with a copy on each broker, on the mount of the one that leads them or of another."""
+    """Topics with a replica on each broker, used through the leader's or a follower's mount."""
 
     def __init__(self, bench, name, cluster, leads):
         self.cluster, self.leads = cluster, leads
@@ -101,7 +101,7 @@ def sides(bench):
 
 
 def idle(bench):
-    """Resident memory of the largest of three that were just started on empty directories."""
+    """Measures the largest resident memory of three brokers started on empty directories."""
     def run():
         cluster = Cluster(bench, "idle")
         try:
@@ -113,8 +113,8 @@ def idle(bench):
 
 
 def kills(bench):
-    """Four writers on a follower's mount; the leader is killed under them. What counts is the
-    longest time that one of them waits for its append."""
+    """Kills the leader while four writers use a follower's mount. The result is the longest time
+    that a writer waits for an append."""
     def run():
         side, pauses = bench.sides["follower"], []
         for _ in range(KILLS):
@@ -132,8 +132,8 @@ def kills(bench):
 
 
 class Return:
-    """A follower was killed, and comes back when there is more: what it missed, from its start
-    until it is in sync; beside cp of the same files."""
+    """Measures how long a killed follower takes, from startup until it is in sync, to fetch the
+    records that it missed. The baseline is cp of the same files."""
 
     def __init__(self, bench):
         self.bench = bench
@@ -174,7 +174,7 @@ class Return:
 
 
 def commit(bench):
-    """Transactions of one line on the mount of the broker that leads its partition."""
+    """Measures one-line transactions on the mount of the partition's leader."""
     def run():
         side = bench.sides["leader"]
         side.check()
@@ -192,7 +192,7 @@ def commit(bench):
 
 
 def group_wake(bench):
-    """From an append on one mount until a member of a group has the record on another."""
+    """Measures the latency from an append on one mount to a group member on another mount."""
     def run():
         side = bench.sides["follower"]
         side.check()
@@ -218,7 +218,7 @@ def append(mount, topic, part, line):
 
 
 class Members:
-    """Two members of a group on the mounts of two brokers; they share the partitions of a topic."""
+    """Two group members on the mounts of two brokers. They share the partitions of a topic."""
 
     def __init__(self, topic, mounts):
         self.topic = topic
@@ -226,7 +226,7 @@ class Members:
                                        stdout=subprocess.PIPE) for m in mounts]
 
     def wait_for(self, wanted):
-        """Until one of them tells that record; which one."""
+        """Waits until a member prints the wanted record. Returns that member's index."""
         limit = time.monotonic() + TOUCH_LIMIT_S
         pipes = {proc.stdout: who for who, proc in enumerate(self.procs)}
         while time.monotonic() < limit:
@@ -239,7 +239,8 @@ class Members:
         raise Failed("no member is given \"%s\" of %s" % (wanted, self.topic))
 
     def find_partition(self, who, mount):
-        """One that is that member's, when each of them has one."""
+        """Waits until each member is assigned a partition. Returns the partition of member
+        `who`."""
         for serial in range(200):
             owners = {}
             for part in range(len(self.procs)):
@@ -258,8 +259,8 @@ class Members:
 
 
 class MemberKills:
-    """A member of a group is killed together with the broker whose mount it reads on. What counts
-    is the time until the next record of its partition is another member's, on another mount."""
+    """Kills a group member together with the broker whose mount it reads. The result is the time
+    until a member on another mount receives the next record of its partition."""
 
     def __init__(self, bench):
         self.bench = bench
@@ -298,7 +299,7 @@ class MemberKills:
 
 
 class HalfRate:
-    """Sixteen writers that together make half of what they can make on the leader's mount."""
+    """Sixteen writers, limited to half of their maximum throughput on the leader's mount."""
 
     def __init__(self, bench):
         self.bench, self.rate = bench, None

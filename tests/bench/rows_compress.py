@@ -1,4 +1,4 @@
-"""The rows about compression: how much smaller closed segments get, and how fast they are read."""
+"""Compression benchmarks: the compression ratio and the read throughput of closed segments."""
 import glob
 import os
 import random
@@ -14,8 +14,8 @@ WAIT_S = 60
 
 
 def make_logs(path):
-    """The machine's own logs, again and again until there are so many of them, each time with other
-    numbers and names in the places where they have some."""
+    """Builds the input by repeating this machine's logs up to the required size. Each repetition
+    has different numbers and names."""
     lines = []
     for name in sorted(glob.glob("/var/log/**/*.log", recursive=True)):
         if os.access(name, os.R_OK):
@@ -39,7 +39,7 @@ def run_shell(script, *args):
 
 
 class Logs:
-    """A broker with a topic whose one closed segment is compressed, for one run."""
+    """A broker with a topic that has one compressed, closed segment. It lasts for one run."""
 
     def __init__(self, bench):
         argv = bench.broker_argv("zst-mnt", "zst-data") + ["--set", "log.cleaner.backoff.ms=10"]
@@ -77,7 +77,7 @@ def logs_of(bench):
 
 
 def whole(bench):
-    """zstd -3, one thread, over all of it."""
+    """Runs single-threaded zstd -3 over the whole input."""
     def run():
         plain = logs_of(bench)
         run_shell('zstd -q -3 --single-thread -f "$1" -o "$1.zst"', plain)

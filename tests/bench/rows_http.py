@@ -1,4 +1,4 @@
-"""The rows about `topicfs http`: requests on kept connections, and what streams of events cost."""
+"""Benchmarks of `topicfs http`: requests on keep-alive connections, and event stream costs."""
 import os
 import re
 import socket
@@ -10,7 +10,7 @@ LIMIT_S = 30
 
 
 class Web:
-    """The server, started for one run on the broker's mount."""
+    """The HTTP gateway, started on the broker's mount for one run."""
 
     def __init__(self, bench, preexec):
         side = bench.sides["topicfs"]
@@ -40,7 +40,7 @@ class Web:
 
 
 def posts(bench, preexec, connections, records=1):
-    """Requests of so many records, one under way on each connection."""
+    """Posts requests of `records` records each, with one request in flight per connection."""
     def run():
         with Web(bench, preexec) as web:
             return bench.client("post", "--path", f"{web.port}/{web.path()}", "--writers",
@@ -49,7 +49,7 @@ def posts(bench, preexec, connections, records=1):
 
 
 def streams(bench, preexec):
-    """The memory of the server with many streams of events, each of which has given one."""
+    """Measures the gateway's memory with many event streams that have each delivered one event."""
     def run():
         with Web(bench, preexec) as web:
             before = web.rss_kib()

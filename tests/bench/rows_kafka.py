@@ -1,5 +1,5 @@
-"""The rows about `topicfs kafka`, beside Apache Kafka itself, by the tools that Kafka's own figures
-are made with. They are there where `make check-long` has installed them (build/kafka-java)."""
+"""Benchmarks that compare `topicfs kafka` with Apache Kafka, using Kafka's own performance tools.
+They are available after `make check-long` has installed the tools (build/kafka-java)."""
 import contextlib
 import os
 import re
@@ -7,14 +7,14 @@ import shutil
 import subprocess
 import time
 
-from sides import Failed  # which finds tests/lib, too
+from sides import Failed  # this import also makes tests/lib importable
 import apache
 
 JARS = "build/kafka-java"
 TOOLS = "org.apache.kafka.tools."
 RECORDS, SINGLES = 3000000, 20000
 LIMIT_S = 300
-# As Kafka's own start script has them.
+# The JVM options of Kafka's own start script.
 HEAP = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
 
 
@@ -25,19 +25,19 @@ def java(name, *argv, **how):
 
 
 class Server:
-    """Who serves at self.address, for one run with one topic."""
+    """A server with one topic that listens at self.address for one run."""
 
     topic, process, address = "bench", None, None
 
     def produce(self, cnt, *settings):
-        """Records a second."""
+        """Returns records per second."""
         said = java(TOOLS + "ProducerPerformance", "--topic", self.topic, "--num-records", cnt,
                     "--record-size", 100, "--throughput", -1, "--producer-props",
                     "bootstrap.servers=" + self.address, *settings)
         return float(re.findall(r"([\d.]+) records/sec", said)[-1])
 
     def consume(self, cnt):
-        """Records a second, without the time until the group has its partitions."""
+        """Returns records per second, excluding the time that the group takes to rebalance."""
         said = java(TOOLS + "ConsumerPerformance", "--bootstrap-server", self.address, "--topic",
                     self.topic, "--messages", cnt)
         return float(said.splitlines()[-1].split(",")[-1])
@@ -70,7 +70,7 @@ class Topicfs(Server):
 
 
 class Kafka(Server):
-    """Apache Kafka, alone, on the same disk."""
+    """A single Apache Kafka broker on the same disk."""
 
     def __init__(self, bench, preexec):
         self.dir = bench.sub("kafka")
@@ -81,7 +81,7 @@ class Kafka(Server):
                 raise Failed("Kafka does not start")
 
     def _has_topic(self):
-        """Kafka's tool waits for the server itself."""
+        """Kafka's tool waits for the server to start, so no separate wait is needed."""
         with contextlib.suppress(subprocess.CalledProcessError):
             java(TOOLS + "TopicCommand", "--bootstrap-server", self.address, "--create", "--topic",
                  self.topic, "--if-not-exists")

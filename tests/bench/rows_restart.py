@@ -1,4 +1,4 @@
-"""The rows about restarts: how long an append takes during which the broker is another one."""
+"""Restart benchmarks: the latency of an append during which the broker process is replaced."""
 import os
 import random
 import signal
@@ -9,9 +9,9 @@ import time
 from sides import READY_LIMIT_S, Failed, die_with_parent, touch
 
 RESTARTS = 100
-GAP_S = 0.05  # at least, between two of them: the one before is over
+GAP_S = 0.05  # minimum time between restarts, so that the previous one has finished
 
-# Appends until its input ends, then prints when those began that took long, and how long.
+# Appends until its input ends, then prints the start time and duration of each slow append.
 WRITER = """
 import os, select, sys, time
 fd = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND)
@@ -33,7 +33,7 @@ for began, took in long:
 
 
 def server_of(pid):
-    """The process that serves: the supervisor's child."""
+    """Returns the broker process, which is the supervisor's child."""
     with open("/proc/%d/task/%d/children" % (pid, pid)) as children:
         return int((children.read().split() or [0])[0])
 
@@ -53,7 +53,7 @@ def reload(side):
 
 
 def pauses(begins, printed):
-    """Of each restart the longest append that was under way, or began, behind it."""
+    """Returns, for each restart, the longest append that was in flight or started after it."""
     longest = [0] * len(begins)
     for line in printed.splitlines():
         began, took = map(int, line.split())

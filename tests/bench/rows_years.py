@@ -1,4 +1,4 @@
-"""The rows about what years leave behind: a hundred thousand partitions, and one of 1 TiB."""
+"""Benchmarks of large data directories: 100,000 partitions, and one partition of 1 TiB."""
 import os
 import subprocess
 
@@ -6,7 +6,7 @@ from rows_clean import LIMIT_S
 from sides import Failed, Mount, call, touch, unmount
 
 PARTITIONS = 100000
-TOPICS = 2  # one has 65,536 partitions at most
+TOPICS = 2  # a topic has at most 65,536 partitions
 TIB = 1 << 40
 
 MAKE = """cd "$1"; shift
@@ -18,8 +18,8 @@ done"""
 
 
 class Data:
-    """A data directory whose partitions hold so many bytes each, in sparse files. It is made when
-    it is needed first."""
+    """A data directory whose partitions each hold a given number of bytes, in sparse files. It is
+    created on first use."""
 
     def __init__(self, bench, name, partitions, size):
         self.bench, self.partitions, self.size = bench, partitions, size
@@ -47,7 +47,7 @@ class Data:
         return mount
 
     def start(self):
-        """From exec to the first append."""
+        """Measures the time from exec to the first append."""
         mount = self.broker()
         path = os.path.join(mount.dir, "topics", next(iter(self.partitions)), "0")
         try:
@@ -57,7 +57,7 @@ class Data:
             unmount(mount.dir)
 
     def rss(self):
-        """Behind a start, and when all logs have been opened."""
+        """Measures resident memory after startup, and again after all logs have been opened."""
         mount = self.broker()
         self.bench.mounts.append(mount)
         try:

@@ -1,5 +1,5 @@
-"""What is measured: a mount point with the program that serves it, and the files that a run has on
-each side."""
+"""The systems under test. Each is a mount point, the program that serves it, and the files that a
+benchmark run uses on it."""
 import ctypes
 import os
 import re
@@ -15,15 +15,15 @@ TOUCH_LIMIT_S = 30
 READY_LIMIT_S = 30
 
 
-MOUNTS = []  # all that may be there: a call that hangs ends the one it waits in
+MOUNTS = []  # every possible mount, so that a call that hangs can abort its mount
 
 
 class Failed(Exception):
-    """A run that gave no figure; the text says why."""
+    """A run produced no result. The message gives the reason."""
 
 
 def die_with_parent():
-    """In a child: SIGTERM when this program dies, however it dies."""
+    """Call this in a child. The child gets SIGTERM when this program exits for any reason."""
     ctypes.CDLL(None).prctl(1, signal.SIGTERM)
 
 
@@ -32,7 +32,7 @@ def log(text):
 
 
 class Mount:
-    """A program that serves a mount point: started, waited for, stopped, its mount removed."""
+    """A program that serves a mount point. The methods start it, stop it and unmount it."""
 
     def __init__(self, argv, mount_dir, log_path):
         self.argv, self.dir, self.log_path = argv, mount_dir, log_path
@@ -43,7 +43,7 @@ class Mount:
         self.wait_ready()
 
     def spawn(self):
-        unmount(self.dir)  # of a life that was killed
+        unmount(self.dir)  # a killed run may have left its mount
         os.makedirs(self.dir, exist_ok=True)
         with open(self.log_path, "ab") as out:
             self.proc = subprocess.Popen(self.argv, stdin=subprocess.DEVNULL, stdout=out,
@@ -51,7 +51,7 @@ class Mount:
                                          preexec_fn=die_with_parent)
 
     def wait_ready(self):
-        """Returns when it has mounted: it does so when it is ready to serve."""
+        """Waits for the mount to appear. The program mounts only when it is ready to serve."""
         limit = time.monotonic() + READY_LIMIT_S
         with Changes() as changes:
             while self.alive() and time.monotonic() < limit:
@@ -69,7 +69,7 @@ class Mount:
             return (text.read().strip().splitlines() or ["no output"])[-1][:200]
 
     def pids(self):
-        """Of the program and its child: a broker is two processes."""
+        """Returns the pids of the program and its child, because a broker is two processes."""
         pid = self.proc.pid
         with open("/proc/%d/task/%d/children" % (pid, pid)) as children:
             return [pid, *map(int, children.read().split())]
@@ -79,7 +79,7 @@ class Mount:
             try:
                 os.sched_setaffinity(int(task), cpus)
             except ProcessLookupError:
-                continue  # the thread has ended
+                continue  # the thread has exited
 
     def rss_kib(self):
         rss = 0
@@ -89,7 +89,7 @@ class Mount:
         return rss
 
     def abort(self):
-        """Ends every request that waits in the mount, so that the processes behind them can end."""
+        """Aborts every request that is blocked in the mount, so that the callers can exit."""
         minor = mount_minor(self.dir)
         try:
             with open("/sys/fs/fuse/connections/%s/abort" % minor, "w") as control:
@@ -112,13 +112,13 @@ class Mount:
 
 
 def mounts_below(path):
-    """Mount points at or below path: [(path, minor device number, is FUSE)], the deepest first."""
+    """Returns the mounts at or below path as [(path, minor device, is FUSE)], deepest first."""
     path = os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
     found = []
     with open("/proc/self/mountinfo", errors="surrogateescape") as table:
         for line in table:
             field = line.split(" ")
-            # Spaces, tabs, newlines and backslashes in it are written in octal.
+            # The kernel escapes spaces, tabs, newlines and backslashes in the path as octal.
             where = re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), field[4])
             if where == path or where.startswith(path + "/"):
                 found.append((where, int(field[2].split(":")[1]), " - fuse" in line))
@@ -126,7 +126,7 @@ def mounts_below(path):
 
 
 def mount_minor(path):
-    """The minor device number of the FUSE mount at path, or None where there is none."""
+    """Returns the minor device number of the FUSE mount at path, or None if there is none."""
     base = os.path.basename(path)
     return next((minor for where, minor, fuse in mounts_below(path)
                  if fuse and os.path.basename(where) == base), None)
@@ -141,15 +141,15 @@ def unmount(path):
 
 
 def call(argv, limit_s):
-    """Runs a child that touches mounts; its stdout, or Failed."""
+    """Runs a child process that accesses mounts. Returns its stdout, or raises Failed."""
     proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                             stderr=subprocess.PIPE, start_new_session=True, text=True,
                             preexec_fn=die_with_parent)
     try:
         out, err = proc.communicate(timeout=limit_s)
     except BaseException as why:
-        # A child that waits in a mount ends at SIGKILL only where the mount lets it; and a mount
-        # that let one child wait so long is of no use to the next.
+        # A child that is blocked in a mount exits at SIGKILL only if the mount releases it. A mount
+        # that blocked one child for this long is also useless for the next child.
         late = isinstance(why, subprocess.TimeoutExpired)
         os.killpg(proc.pid, signal.SIGKILL)
         for mount in MOUNTS:
@@ -172,7 +172,7 @@ def touch(argv):
 
 
 class Side:
-    """One file system under test. `fresh` gives a path pattern of files; `drop` removes them."""
+    """One file system under test. `fresh` returns a path pattern, and `drop` removes its files."""
 
     def __init__(self, bench, name):
         self.bench, self.name = bench, name
@@ -224,13 +224,13 @@ class Topicfs(Side):
         super().__init__(bench, name)
         self.mount = mount
         self.data_dirs = [bench.sub("data")]
-        self.absent = None  # a sentence, when there is no broker to measure
+        self.absent = None  # the reason, if there is no broker to measure
         self.kept = False
         if not os.access(mount.argv[0], os.X_OK):
             self.absent = "%s is not built" % mount.argv[0]
 
     def check(self):
-        """Starts the broker, or starts it again after it died; its death failed a row already."""
+        """Starts or restarts the broker. If it crashed, a benchmark has already failed for that."""
         if self.absent:
             raise Failed(self.absent)
         if self.mount.alive():
@@ -254,8 +254,9 @@ class Topicfs(Side):
         return os.path.join(topic, "{}")
 
     def drop(self, pattern, files=1):
-        """A topic that cannot be deleted spoils no figure, but is told, once. Its files go behind
-        the answer: that is waited for, or it would slow down whatever is measured next."""
+        """Deletes the topic. A failure does not affect the results, but is reported once. The
+        broker removes the files in the background, so wait for that, or it would slow down the next
+        measurement."""
         if not self.mount.alive():
             return
         try:

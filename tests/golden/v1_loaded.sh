@@ -1,12 +1,14 @@
 #!/bin/bash
-# Directories of format version 1 that kill -9 left while many partitions were written and fsynced:
-# each write that had returned is there, with the journal, and without it where the debts vouch for
-# the lines; a second reader sees the same, and so does who reads from a broker.
+# Checks data directories of format version 1 that kill -9 left while many partitions were being
+# written and fsynced. Every write that had returned is present: with the journal, and also without
+# it if the pending metadata validates the lines. An independent reader and a broker both see the
+# same records.
 #
-# They were left by a broker that put descriptions of fsynced lines into the journal first, and into
-# .meta some lines later: several debts of a partition stand one behind the other. "lines" has a
-# line with its fsync at a time in 12 partitions, "mixed" also JSON with keys, several lines at
-# once, lines without an fsync, and small segments; "twice" was killed, served and killed again.
+# The broker that wrote them put the metadata of fsynced lines into the journal first, and into
+# .meta a few lines later. A partition therefore has several consecutive entries of pending
+# metadata. In "lines", each line was written and fsynced separately, in 12 partitions. "mixed" adds
+# JSON with keys, multi-line writes, lines without an fsync, and small segments. "twice" was killed,
+# restarted and killed again.
 . "$LIB/lib.sh"
 
 need python3 xz tar

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A directory of format version 1 with compressed segments is sound to verify, a second reader sees
-# the same in it, and a broker serves it.
+# A data directory of format version 1 with compressed segments passes verify. An independent reader
+# sees the same records, and a broker serves them.
 . "$LIB/lib.sh"
 
 need python3 xz tar zstd

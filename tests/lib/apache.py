@@ -1,5 +1,5 @@
-"""Apache Kafka itself, one broker on loopback, to try and to measure topicfs beside it. It is there
-where `make check-long` has installed it (build/kafka-java)."""
+"""Runs one Apache Kafka broker on loopback, to test and benchmark topicfs against it. It is
+available after `make check-long` has installed it (build/kafka-java)."""
 import contextlib
 import os
 import socket
@@ -17,8 +17,8 @@ log.dirs={dir}/logs
 
 
 def start(directory, jars, *heap, preexec=None):
-    """Makes the directory for its data. Gives the process and its address; clients wait until it
-    answers."""
+    """Creates the data directory and starts Kafka. Returns the process and its address. Kafka may
+    not be ready yet, so clients must wait for it."""
     os.makedirs(directory)
     with contextlib.ExitStack() as stack:
         port, controller = (stack.enter_context(socket.create_server(("127.0.0.1", 0)))

@@ -1,4 +1,4 @@
-"""Programs that run beside a broker, for tests/lib/web.py and tests/lib/clients.py."""
+"""Runs a gateway alongside a broker. Used by tests/lib/web.py and tests/lib/clients.py."""
 import re
 import signal
 import subprocess
@@ -7,7 +7,7 @@ from t import CASE_DIR, LOG, MNT, READY_S, STOP_S, TOPICFS, assert_eq, fail, wai
 
 
 class Beside:
-    """`topicfs NAME` on the mount of the case, on a port of its own."""
+    """Runs `topicfs NAME` on the test case's mount, on its own port."""
 
     def __init__(self, name, *options, listen="127.0.0.1:0", mount=MNT, binary=TOPICFS):
         self.name = name

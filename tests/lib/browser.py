@@ -1,14 +1,15 @@
-"""A headless Chromium for the console's tests and pictures, driven by WebDriver.
+"""A headless Chromium for the console's tests and screenshots, driven by WebDriver.
 
     with Browser(web.port) as page:
         page.go("#/topics")
         page.click("New topic")
         page.fill("Name", "orders")
-        page.see("Topic orders is made")
+        page.see("Created topic orders")
 
-What people see names things: buttons and links by their text, fields by their label. Each of these
-waits until it is there. The browser knows no host but this machine, and a message of its console
-(an error, something that the Content-Security-Policy refuses) fails the test when it ends.
+Elements are identified by what a user sees: buttons and links by their text, fields by their label.
+Each method waits until its element appears. The browser can reach no host except this machine. Any
+message in the browser's console, such as an error or a Content-Security-Policy violation, fails the
+test when it ends.
 """
 import base64
 import http.client
@@ -30,7 +31,8 @@ ARGS = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-us
         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--lang=en",
         "--force-color-profile=srgb", "--hide-scrollbars"]
 
-# The smallest element that is seen and has this text, label or name; what a dialog covers is not.
+# Finds the smallest visible element with this text, label or name. If a dialog is open, only the
+# dialog is searched.
 FIND = r"""
 const [kind, name] = arguments;
 const top = [...document.querySelectorAll("dialog[open]")].at(-1) ?? document;
@@ -56,7 +58,7 @@ class Browser:
         self.driver = subprocess.Popen(
             ["chromedriver", "--port=0"], stdin=subprocess.DEVNULL, stdout=self.log,
             stderr=self.log, start_new_session=True, cwd=self.home,
-            # It makes a socket in its TMPDIR, whose name must be short.
+            # It creates a socket in TMPDIR, and a socket path must be short.
             env=os.environ | {"HOME": self.home, "TMPDIR": "/proc/self/cwd"})
         self.session = ""
         try:
@@ -90,10 +92,10 @@ class Browser:
         return answer
 
     def command(self, name: str, params: Any) -> Any:
-        """One of Chromium's own commands."""
+        """Runs a Chromium-specific command."""
         return self._ask("POST", "/goog/cdp/execute", {"cmd": name, "params": params})
 
-    # ---- What a person does ----
+    # ---- User actions ----
 
     def go(self, where: str = "") -> None:
         self._ask("POST", "/url", {"url": self.base + where})
@@ -105,21 +107,21 @@ class Browser:
         return self._ask("POST", "/execute/sync", {"script": script, "args": args})
 
     def js_async(self, script: str, *args: Any) -> Any:
-        """Its last argument is a function that takes the result."""
+        """Runs a script whose last argument is a callback that receives the result."""
         return self._ask("POST", "/execute/async", {"script": script, "args": args})
 
     def find(self, kind: str, name: str) -> Any:
         return wait_for(lambda: self.js(FIND, kind, name), f"{kind} {name!r} is there", self.text)
 
     def click(self, name: str) -> None:
-        """A button or link. The page may change in between, so the click is the page's own."""
+        """Clicks a button or link. The click runs inside the page, which may change at any time."""
         def clicked() -> Any:
             return self.js("const e = (function () {" + FIND + "})(...arguments);"
                            "e?.click(); return !!e;", "button", name)
         wait_for(clicked, f"button {name!r} can be used", self.text)
 
     def fill(self, name: str, value: str) -> None:
-        """A field by its label; of a list the text of the choice."""
+        """Fills in the field with this label. For a drop-down, `value` is the option's text."""
         self.js("""const [e, value] = arguments;
             if (e.type === "checkbox") e.checked = Boolean(value);
             else if (e.nodeName === "SELECT")
@@ -130,12 +132,12 @@ class Browser:
                 self.find("field", name), value)
 
     def keys(self, text: str) -> None:
-        """Types where the focus is; WebDriver's "\\ue004" is the tabulator, "\\ue007" enter."""
+        """Types into the focused element. In WebDriver, "\ue004" is Tab and "\ue007" is Enter."""
         strokes = [{"type": kind, "value": c} for c in text for kind in ("keyDown", "keyUp")]
         self._ask("POST", "/actions", {
             "actions": [{"type": "key", "id": "keys", "actions": strokes}]})
 
-    # ---- What a person sees ----
+    # ---- Page contents ----
 
     def text(self) -> str:
         return self.js("return document.body.innerText")
@@ -151,8 +153,8 @@ class Browser:
             f.write(base64.b64decode(self._ask("GET", "/screenshot")))
 
     def complaints(self) -> list[str]:
-        """What the browser's console has said since the last time, but for requests that the server
-        refused, which is for the page to tell."""
+        """Returns the browser's console messages since the last call. Requests that the server
+        rejected are omitted, because the page itself must report those."""
         return [entry["message"] for entry in self._ask("POST", "/se/log", {"type": "browser"})
                 if entry["level"] in ("SEVERE", "WARNING")
                 and "the server responded with a status of" not in entry["message"]]
@@ -162,7 +164,7 @@ class Browser:
             if self.session:
                 self._ask("DELETE", "")
         finally:
-            # The driver and all that it started are a process group of their own.
+            # The driver and all of its descendants form their own process group.
             try:
                 os.killpg(self.driver.pid, signal.SIGKILL)
             except ProcessLookupError:
@@ -184,7 +186,7 @@ class Browser:
 
 
 def wait_for(look: Any, what: str, tell: Any = None, limit_s: float = LIMIT_S) -> Any:
-    """Looks until look() gives something; returns that."""
+    """Calls look() until it returns a true value, and returns that value."""
     end = time.monotonic() + limit_s
     while True:
         found = look()

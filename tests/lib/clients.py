@@ -1,4 +1,5 @@
-"""For mount cases about Kafka's clients: `from clients import *`, beside `from t import *`.
+"""Utilities for mount cases that use Kafka clients. Use `from clients import *` together with `from
+t import *`.
 
     with Broker(), Kafka() as kafka:
         kcat("-P", "-t", "t", stdin=b"one\\n", kafka=kafka)
@@ -13,7 +14,7 @@ import time
 from beside import Beside
 from t import CASE_DIR, assert_eq, fail, opened
 
-# `make` puts kafka-python and confluent-kafka there.
+# `make` installs kafka-python and confluent-kafka in this directory.
 CLIENTS = os.environ["SOURCE"] + "/build/kafka-clients"
 sys.path.insert(0, CLIENTS)
 
@@ -21,14 +22,14 @@ from kafka.record.default_records import DefaultRecordBatchBuilder
 
 
 class Kafka(Beside):
-    """`topicfs kafka` on the mount of the case."""
+    """Runs `topicfs kafka` on the test case's mount."""
 
     def __init__(self, *options, **where):
         super().__init__("kafka", *options, **where)
         self.address = f"127.0.0.1:{self.port}"
 
     def kcat(self, *argv, stdin=b"", status=0, limit_s=40):
-        """Runs kcat to its end, gives its stdout."""
+        """Runs kcat until it exits, and returns its stdout."""
         done = subprocess.run(["kcat", "-b", self.address, *argv], input=stdin, cwd=CASE_DIR,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=limit_s,
                               check=False)
@@ -37,12 +38,12 @@ class Kafka(Beside):
         return done.stdout
 
     def ask(self, key, version, body):
-        """One request, written by hand, on a connection of its own; what came back behind its
-        number, or None."""
+        """Sends one raw request on a new connection. Returns the response after the correlation ID,
+        or None."""
         return self.ask_all(key, version, [body])[0]
 
     def ask_all(self, key, version, bodies):
-        """The same of several that do not wait for each other."""
+        """Like ask(), but pipelines several requests."""
         requests = [struct.pack(">hhi", key, version, 77) + short(b"c") + b for b in bodies]
         with socket.create_connection(("127.0.0.1", self.port), 10) as s:
             s.sendall(b"".join(struct.pack(">i", len(r)) + r for r in requests))
@@ -50,21 +51,21 @@ class Kafka(Beside):
                 return [answer_of(answers) for _ in requests]
 
     def produce(self, name, *batches):
-        """Batches of partition 0, each in a request; what each is answered: (error, offset)."""
+        """Sends each batch to partition 0 in its own request. Returns (error, offset) for each."""
         told = self.ask_all(0, 3, [
             struct.pack(">hhii", -1, -1, 30000, 1) + short(name) +
             struct.pack(">iii", 1, 0, len(b)) + b for b in batches])
         return [struct.unpack(">hq", t[-22:-12]) for t in told]
 
     def fetch(self, name, offset, partition=0):
-        """One Fetch that does not wait: (error, high watermark, bytes of records)."""
+        """Sends a Fetch that does not wait. Returns (error, high watermark, record bytes)."""
         answer = self.ask(1, 4, struct.pack(">iiiibi", -1, 0, 1, 1 << 20, 0, 1) + short(name) +
                           struct.pack(">iiqi", 1, partition, offset, 1 << 20))
         error, watermark, _, _, size = struct.unpack_from(">hqqii", answer, 18 + len(name))
         return error, watermark, max(size, 0)
 
     def latest(self, name, partition=0):
-        """One ListOffsets: (error, end offset)."""
+        """Sends a ListOffsets request. Returns (error, end offset)."""
         answer = self.ask(2, 1, struct.pack(">ii", -1, 1) + short(name) +
                           struct.pack(">iiq", 1, partition, -1))
         error, _, offset = struct.unpack_from(">hqq", answer, 14 + len(name))
@@ -73,15 +74,14 @@ class Kafka(Beside):
 
 NOT_LEADER = 6
 
-# Errors of Produce.
+# Error codes of Produce.
 NOT_LEADER, TOO_LARGE, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER, UNKNOWN_PRODUCER = 6, 10, 19, 45, 59
-# What transactional producers are told.
+# Error codes that transactional producers receive.
 OLD_EPOCH, LOST, FENCED, TO_ABORT = 47, 59, 90, 120
 
 
 class Asker:
-    """A transactional producer whose requests are written by hand, each to the server of one's
-    choice."""
+    """A transactional producer that sends raw requests. The caller picks the gateway for each."""
 
     def __init__(self, kafka):
         answer = kafka.ask(22, 0, short(b"q") + struct.pack(">i", 60000))
@@ -89,7 +89,7 @@ class Asker:
         assert_eq(0, error)
 
     def begin_anew(self, kafka):
-        """As a producer does that has lost its transaction: the error."""
+        """Reinitializes the producer, as after a lost transaction. Returns the error code."""
         answer = kafka.ask(22, 3, b"\0\2q" + struct.pack(">iqhb", 60000, self.number, 0, 0))
         error, number = struct.unpack(">hq", answer[5:15])
         self.number = self.number if error else number
@@ -99,7 +99,7 @@ class Asker:
         return short(b"q") + struct.pack(">qh", self.number, 0)
 
     def begin(self, kafka, mount, value):
-        """A transaction, with a line through that mount."""
+        """Begins a transaction and writes one line to it through the given mount."""
         answer = kafka.ask(24, 0, self.who() + struct.pack(">i", 1) + short(b"out") +
                            struct.pack(">ii", 1, 0))
         assert_eq(0, struct.unpack(">h", answer[-2:])[0])
@@ -107,7 +107,7 @@ class Asker:
             assert_eq(len(value), os.write(fd, value))
 
     def produce(self, kafka):
-        """The error that a record is answered with."""
+        """Produces one record. Returns the error code."""
         batch = DefaultRecordBatchBuilder(2, 0, 1, self.number, 0, 0, 4096)
         batch.append(0, int(time.time() * 1000), None, b"by hand", [])
         records = bytes(batch.build())
@@ -116,7 +116,7 @@ class Asker:
         return struct.unpack(">h", kafka.ask(0, 3, short(b"q") + body)[17:19])[0]
 
     def commit(self, kafka, commits=True):
-        """The error that it is answered with."""
+        """Commits or aborts the transaction. Returns the error code."""
         return struct.unpack(">ih", kafka.ask(26, 0, self.who() + bytes([commits])))[1]
 
     def abort(self, kafka):
@@ -132,12 +132,12 @@ def answer_of(answers):
         assert_eq(77, number)
         answer = answers.read(size - 4)
         return answer if len(answer) == size - 4 else None
-    except ConnectionResetError:  # It was closed before all was read.
+    except ConnectionResetError:  # The gateway closed it with data still unread.
         return None
 
 
 def batch_of(values, producer=-1, epoch=0, first=-1, key=None, age_ms=0, compression=0):
-    """A record batch with these values."""
+    """Returns a record batch with these values."""
     b = DefaultRecordBatchBuilder(2, compression, 0, producer, epoch, first, 1 << 30)
     for i, value in enumerate(values):
         b.append(i, int(time.time() * 1000) - age_ms, key, value, [])
@@ -145,10 +145,10 @@ def batch_of(values, producer=-1, epoch=0, first=-1, key=None, age_ms=0, compres
 
 
 def numbered(first, cnt=1, producer=7, epoch=0, **more):
-    """A batch of a producer that numbers its records, which have their numbers as values."""
+    """Returns an idempotent producer's batch. Each record's value is its sequence number."""
     return batch_of([b"%d" % (first + i) for i in range(cnt)], producer, epoch, first, **more)
 
 
 def short(what):
-    """A string as requests have it."""
+    """Encodes a string for a Kafka request."""
     return struct.pack(">h", len(what)) + what

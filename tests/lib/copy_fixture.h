@@ -1,6 +1,6 @@
 /*
- * What tests of copied logs share: a log with some of everything, one with gaps, and whether two
- * logs are the same.
+ * Shared code for tests of replicated logs. It builds a log with every kind of record and a log
+ * with gaps, and checks that two logs are identical.
  */
 #ifndef TOPICFS_TESTS_LIB_COPY_FIXTURE_H
 #define TOPICFS_TESTS_LIB_COPY_FIXTURE_H
@@ -26,7 +26,7 @@ static inline void append_late(struct fixture *f, struct plog *p, const char *li
 	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1, true, &a), 0);
 }
 
-/* Some of everything; the last lines are owed. */
+/* Appends every kind of record. The metadata of the last lines is still pending. */
 static inline void fill(struct fixture *f, struct plog *p, unsigned times)
 {
 	static const uint8_t newlines[] = "two\nlines";
@@ -87,7 +87,7 @@ static inline void fill_keys(struct fixture *f, struct plog *p, unsigned cnt)
 	}
 }
 
-/* Until nothing is left to be cleaned; returns how many segments were. */
+/* Runs compaction to completion. Returns the number of segments compacted. */
 static inline uint64_t clean(struct fixture *f)
 {
 	struct store_stats before, after;
@@ -125,7 +125,7 @@ static inline void check_same_record(const struct batch *x, const struct batch *
 				 ((uint32_t)y->head.base_sequence + k) & INT32_MAX);
 }
 
-/* Holes and bytes of both plain files. */
+/* Checks that both partition files have the same holes and the same bytes. */
 static inline void check_same_bytes(struct plog *a, struct plog *b)
 {
 	uint64_t pos = a->start_pos;

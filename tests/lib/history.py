@@ -1,29 +1,29 @@
-"""A history of what programs did on the mounts of a cluster, and its judge: judge() is pure, and
-tests/lib/history_selftest shows that it finds each fault that it knows.
+"""Records what programs did on the mounts of a cluster, and checks that history for anomalies.
+judge() is a pure function. tests/lib/history_selftest shows that it detects each of these:
 
     lost       an acknowledged line is missing
-    doubled    a line stands there twice
-    reordered  lines of one client stand in another order than it wrote them, or a line stands
+    doubled    a line is stored twice
+    reordered  a client's lines are not in the order in which it wrote them, or a line is stored
                before one that was acknowledged before it was written
-    torn       a line is there that nobody wrote so; or one write is there in part, or in pieces
-    refused    a line is there whose write was refused
+    torn       a stored line was never written, or a write is incomplete or not contiguous
+    refused    a line is stored although its write was rejected
     split      mounts show different records
-    vanished   a reader was given what is not there any more
-    stale      somebody was shown an older end than was acknowledged or shown before
+    vanished   a reader received data that is no longer in the log
+    stale      a reader saw an older end than was already acknowledged or seen
 """
 import bisect
 import itertools
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-# After these nothing is stored; after any other error nobody knows.
+# After these errors nothing is stored. After any other error the outcome is unknown.
 REFUSALS = {"EROFS", "ENOSPC"}
 SHOWN_MAX = 5
 
 
 @dataclass(frozen=True)
 class Where:
-    """A partition as one broker's mount shows it in one life of the broker."""
+    """A partition as seen on one broker's mount during one run of that broker."""
     node: int
     life: int
     partition: int
@@ -31,20 +31,20 @@ class Where:
 
 @dataclass(frozen=True)
 class Write:
-    """One write() of whole lines, none of which anybody writes again. Times are seconds of one
-    clock."""
+    """One write() of complete lines, which are never retried. Times are in seconds, all from the
+    same clock."""
     client: str
     where: Where
     began: float
     ended: float
     lines: tuple[bytes, ...]
-    error: str = ""  # "": it is acknowledged
+    error: str = ""  # empty if the write was acknowledged
 
 
 @dataclass(frozen=True)
 class Read:
-    """What a reader was given, from the begin of a record on; it may end within one. With `size`
-    the end of the partition was there, at so many bytes."""
+    """The data that a reader received. It starts at a record boundary and may end within a record.
+    If `size` is set, the reader saw the end of the partition at that byte position."""
     where: Where
     began: float
     ended: float
@@ -57,9 +57,9 @@ class Read:
 class History:
     writes: list[Write] = field(default_factory=list)
     reads: list[Read] = field(default_factory=list)
-    # When a broker's mount had to show all that was acknowledged: spans of time.
+    # For each broker, the intervals in which its mount had to show every acknowledged write.
     in_sync: dict[int, list[tuple[float, float]]] = field(default_factory=dict)
-    # In the end, of each mount: the lines of each partition.
+    # For each mount, the final lines of each partition.
     final: dict[int, list[list[bytes]]] = field(default_factory=dict)
 
     def is_in_sync(self, read: Read) -> bool:
@@ -68,7 +68,7 @@ class History:
 
 
 class Partition:
-    """One partition in the end, and how it came to be."""
+    """The final contents of one partition, and the operations that produced them."""
 
     def __init__(self, history: History, number: int) -> None:
         self.number = number
@@ -114,8 +114,8 @@ class Partition:
         return found
 
     def reordered(self) -> list[str]:
-        """What came to an end without an answer may still be under way when another life of the
-        broker takes the next one."""
+        """Finds reordered lines. A write that failed with an unknown outcome may still be in flight
+        when a later run of the broker accepts the client's next write."""
         found = []
         last: dict[str, Write] = {}
         there = [w for w in self.writes if w.lines[0] in self.offsets]
@@ -170,14 +170,14 @@ class Partition:
         return found
 
     def end_of(self, r: Read) -> int:
-        """The offset up to which it has seen records, whole ones."""
+        """Returns the offset after the last complete record that the read saw."""
         size = r.size if r.size is not None else \
             self.positions[min(r.offset, len(self.lines))] + len(r.data)
         return bisect.bisect_right(self.positions, size) - 1
 
 
 class Ends:
-    """The highest of some ends that were known at a time."""
+    """Looks up the highest end of a partition that was known at a given time."""
 
     def __init__(self, ends: Iterable[tuple[float, int]]) -> None:
         ordered = sorted(ends)
@@ -193,7 +193,7 @@ FAULTS = (Partition.split, Partition.lost, Partition.doubled, Partition.refused,
 
 
 def judge(history: History) -> list[str]:
-    """A sentence for each fault, "WORD: partition N: …"; of many of one kind the first few."""
+    """Returns a message "WORD: partition N: …" per anomaly, limited to the first few per kind."""
     found = []
     for number in range(len(next(iter(history.final.values())))):
         partition = Partition(history, number)

@@ -1,14 +1,14 @@
-"""The network between the brokers of a test: one of its own, where nftables loses what one broker
-sends to another.
+"""An isolated network for the brokers of a test, in which nftables can drop the packets from one
+broker to another.
 
     links = Links(cluster)          # in a network namespace, before the brokers start
-    links.cut((1, 2), (2, 1))       # nothing comes from 1 to 2, nor back
+    links.cut((1, 2), (2, 1))       # drop packets from 1 to 2 and from 2 to 1
     links.heal()
 
-A broker sends on the connection that it dialled, and who dials shows by the group of its process.
-So the first packet marks the connection, and what follows is lost or not by mark and direction,
-also on connections that were there before. Where one way is cut, TCP gives up the other one, too,
-after some seconds without an answer.
+A broker sends on the connection that it opened, and the group ID of its process identifies it. The
+first packet therefore marks the connection. Later packets are dropped by mark and direction, which
+also works for existing connections. If only one direction is cut, TCP gives up the other direction
+too after a few seconds without an acknowledgment.
 """
 import ctypes
 import fcntl
@@ -18,7 +18,7 @@ from three import *
 
 CLONE_NEWNET = 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
-GROUP = 7000  # and the number of the broker
+GROUP = 7000  # a broker's group ID is this plus its node ID
 RULES = """
 table inet links
 delete table inet links
@@ -39,7 +39,7 @@ table inet links {{
 
 
 def enter_network() -> None:
-    """One of this process and of those that it starts, with nothing in it but lo."""
+    """Moves this process and its future children into a network namespace that has only lo."""
     if os.geteuid():
         skip("only root makes a network of its own")
     if not shutil.which("nft"):
@@ -68,8 +68,9 @@ class Links:
         run("nft", "-f", "-", stdin=text.encode(), cwd="/")
 
     def cut(self, *ways: tuple[int, int], clients: bool = False) -> None:
-        """Nothing comes any more from the first to the second of each pair. What belongs to no
-        connection, since its end was lost, is lost, too, unless clients are to keep working."""
+        """Drops packets from the first to the second broker of each pair. Packets that belong to no
+        connection, because its close was lost, are also dropped, unless `clients` must keep
+        working."""
         forth = ", ".join(str(mark_of(a, b)) for a, b in ways)
         back = ", ".join(str(mark_of(b, a)) for a, b in ways)
         unmarked = "" if clients else "0, "
@@ -80,6 +81,6 @@ class Links:
         self.rule("flush set inet links forth\nflush set inet links back\n")
 
     def lost(self) -> int:
-        """Packets so far."""
+        """Returns the number of packets dropped so far."""
         rules = run("nft", "list", "chain", "inet", "links", "heard", cwd="/").decode()
         return sum(map(int, re.findall(r"counter packets (\d+)", rules)))

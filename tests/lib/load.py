@@ -72,7 +72,7 @@ class Load:
         return [c for c in self.clients if c.role in roles]
 
     def wait_for_progress(self):
-        """Until every client has had another success. A group member may lack an assignment."""
+        """Waits until every client succeeds again. A group member may lack an assignment."""
         positions = {c: os.path.getsize(c.journal) for c in self.clients}
         teams = [[c] for c in self.clients if c.role != "member"] + [self.of("member")]
         for team in teams:
@@ -99,7 +99,7 @@ class Load:
         return logs
 
     def finish(self):
-        """Call it when the cluster is healthy. Prints a summary."""
+        """Checks the result and prints a summary. Call it when the cluster is healthy."""
         for client in self.of("idempotent", "transactional", "writer"):
             client.finish()
         self.logs = self.read_logs(self.mount)

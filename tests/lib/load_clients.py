@@ -1,6 +1,6 @@
 """The client processes of tests/lib/load.py: `load_clients.py ROLE NAME TARGET JOURNAL`.
 
-Each one appends to its journal what it was told, one event per line, and finishes its work at
+Each client appends its results to its journal, one event per line, and finishes its work at
 SIGTERM. TARGET is a list of gateways, or a mount for the role `writer`.
 """
 import json

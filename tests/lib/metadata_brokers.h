@@ -1,6 +1,7 @@
 /*
- * Brokers of a cluster that come and go, and what the metadata say of a partition then, for unit
- * tests. A partition is shown as in the file `status`, with the marked and leaving replicas behind.
+ * A unit test fixture in which brokers join and leave a cluster, and tests check the resulting
+ * metadata of a partition. A partition is formatted as in the `status` file, followed by the
+ * replicas that are flagged as possibly incomplete and those that are leaving.
  */
 #ifndef TOPICFS_TESTS_LIB_METADATA_BROKERS_H
 #define TOPICFS_TESTS_LIB_METADATA_BROKERS_H
@@ -93,7 +94,7 @@ static inline const struct metadata_partition *partition(const struct metadata *
 	return &t->partitions[idx];
 }
 
-/* What the leader of a topic's only partition would say now. */
+/* Returns the ISR change that the leader of a topic's only partition would propose now. */
 static inline struct metadata_insync insync(const struct metadata *md, const char *topic,
 					    uint32_t node)
 {
@@ -104,7 +105,7 @@ static inline struct metadata_insync insync(const struct metadata *md, const cha
 	return ret;
 }
 
-/* Whether anything came of it. */
+/* Applies an ISR change. Returns true if it took effect. */
 static inline bool says(struct metadata *md, uint32_t leader, const struct metadata_insync *change)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_INSYNC, .node = leader, .insync_cnt = 1 };
@@ -149,7 +150,7 @@ static inline int appoint(struct metadata *md, const char *topic, uint32_t node)
 	return appoint_by(md, METADATA_LEAD, topic, node);
 }
 
-/* ---- What is seen ---- */
+/* ---- Inspecting the state ---- */
 
 static inline void put_nodes(struct buf *b, const char *name, const struct metadata_partition *p,
 			     uint8_t nodes)
@@ -185,7 +186,7 @@ static inline void is_shown(const struct metadata *md, const char *topic, uint32
 	buf_fini(&b);
 }
 
-/* Three brokers that keep a topic with one partition, which 1 leads. */
+/* Creates three brokers and a topic with one replicated partition, which broker 1 leads. */
 static inline struct metadata *three(void)
 {
 	struct metadata *md = no_cluster();

@@ -1,12 +1,12 @@
-"""Reads the mount's file `metrics`, and checks that it is OpenMetrics text: every sample belongs to
-a family that is described once."""
+"""Reads the mount's `metrics` file and checks that it is valid OpenMetrics text: every sample
+belongs to a family that is declared once."""
 import re
 
 NAME = r"[a-zA-Z_:][a-zA-Z0-9_:]*"
 SAMPLE = re.compile(rf'({NAME})(\{{(?:{NAME}="(?:[^"\\\n]|\\[\\"n])*",?)*\}})? '
                     r"(-?[0-9.]+(?:e[+-]?\d+)?|\+Inf|-Inf|NaN)")
-# Of the types of OpenMetrics those that the older text format has, too: a node exporter and
-# telegraf drop a file with any other.
+# Only the OpenMetrics types that the older text format also has. The node exporter and telegraf
+# drop a file that uses any other type.
 SUFFIXES = {"counter": ("_total", "_created"), "gauge": ("",),
             "histogram": ("_bucket", "_count", "_sum")}
 
@@ -20,7 +20,7 @@ def check_histogram(name, values):
 
 
 def read_metrics(mnt):
-    """{sample with its labels: value}, {family: type}."""
+    """Returns {sample with its labels: value} and {family: type}."""
     with open(mnt + "/metrics", encoding="utf-8") as f:
         text = f.read()
     assert text.endswith("\n# EOF\n") and text.count("# EOF") == 1, text[-100:]

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* No multiple of 2 or 3, by which sweeps choose what they do at a step. */
+/* Not a multiple of 2 or 3, because fault-injection tests pick each step's action modulo those. */
 #define PARTS 5U
 
 uint64_t part_cnt(void)

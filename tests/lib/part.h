@@ -1,17 +1,17 @@
 /*
- * Sanitizers make a test cost several times as much. The long ones that tests/lib/suite names in
- * WHOLE run whole without them, and with them the first part; with
- * TOPICFS_LONG all of it. SWEEP_PART=n asks for another part.
+ * Splits long tests into parts, because sanitizers make a test several times slower. The tests that
+ * tests/lib/suite lists in WHOLE run in full without sanitizers. With sanitizers they run only the
+ * first part, unless TOPICFS_LONG is set. SWEEP_PART=n selects another part.
  */
 #ifndef TOPICFS_TESTS_LIB_PART_H
 #define TOPICFS_TESTS_LIB_PART_H
 
 #include <stdint.h>
 
-/* One part in so many is to be done; 1: all. */
+/* Returns the number of parts, of which one is run. 1 means that the whole test runs. */
 uint64_t part_cnt(void);
 
-/* Which, from 0 on; the same for the whole process. */
+/* Returns the part to run, starting at 0. It is constant for the process. */
 uint64_t part_number(void);
 
 #endif

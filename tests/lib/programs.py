@@ -1,5 +1,5 @@
-"""Programs on the mounts of a cluster whose brokers meet faults: `from programs import *`. Each
-runs in a process of its own, until the run is over, and gives what it did, for history.py.
+"""Workloads for the mounts of a cluster under fault injection: `from programs import *`. Each runs
+in its own process until the run ends, and returns its operations for history.py.
 
     run = Run(cluster, "load", partitions=2)
     with Child(write_lines, run, node, seed) as child:
@@ -13,20 +13,21 @@ import random
 from history import *
 from three import *
 
-# The mount's broker is gone, or does not reach the others.
+# The mount's broker is down, or cannot reach the other brokers.
 SILENCE = {"EHOSTUNREACH", "ECONNABORTED", "ENOTCONN"}
-# And no mount is there; or one whose broker has not fetched yet what an earlier one has shown.
+# In addition: nothing is mounted, or the broker has not yet fetched records that an earlier run
+# showed.
 AWAY = SILENCE | {"ENOENT", "ESTALE"}
 LAST = b"the last line\n"
 PIECE = 1 << 20
 
 
 class Run:
-    """What the programs know of it while it lasts."""
+    """The state of a run, shared between the workload processes."""
 
     def __init__(self, cluster: Cluster, topic_name: str, partitions: int) -> None:
         self.cluster, self.topic, self.partitions = cluster, topic_name, partitions
-        self.shared = mmap.mmap(-1, 1 + max(NODES) + 1)  # Is it over? Then the lives of each node.
+        self.shared = mmap.mmap(-1, 1 + max(NODES) + 1)  # an end flag, then each node's run count
 
     def is_over(self) -> bool:
         return bool(self.shared[0])
@@ -35,7 +36,7 @@ class Run:
         self.shared[0] = 1
 
     def begin_life(self, node: Node) -> None:
-        """Before its broker starts."""
+        """Counts a new run of the node. Call it before the broker starts."""
         self.shared[1 + node.number] += 1
 
     def where(self, node: Node, partition: int) -> Where:
@@ -46,7 +47,7 @@ class Run:
 
 
 def pass_over(e: OSError, expected: set[str]) -> str:
-    """Its name, which must be one of these."""
+    """Returns the name of the errno. Raises the error again if it is not in `expected`."""
     name = errno.errorcode[e.errno]
     if name not in expected:
         raise e
@@ -54,8 +55,9 @@ def pass_over(e: OSError, expected: set[str]) -> str:
 
 
 def write_lines(run: Run, node: Node, seed: int) -> tuple[list[Write], list[Read]]:
-    """Numbered lines, some in one write, some long; each open file takes some writes and fsyncs.
-    Sometimes it looks at once whether another mount shows what was acknowledged."""
+    """Writes numbered lines. Some writes have several lines, and some lines are long. Each open
+    file gets a few writes and fsyncs. Sometimes checks immediately that another mount shows an
+    acknowledged write."""
     rng = random.Random(seed)
     client = f"writer-{node.number}-{seed}"
     writes: list[Write] = []
@@ -94,7 +96,7 @@ def write_once(fd: int, client: str, where: Where, lines: tuple[bytes, ...]) -> 
 
 
 def look(run: Run, node: Node, partition: int, reads: list[Read], is_whole: bool = False) -> None:
-    """How long it is there; or all of it, up to its end."""
+    """Records the partition's size on this node or, with `is_whole`, its entire contents."""
     try:
         with opened(run.path(node, partition), os.O_RDONLY) as fd:
             where, began = run.where(node, partition), time.monotonic()
@@ -106,7 +108,7 @@ def look(run: Run, node: Node, partition: int, reads: list[Read], is_whole: bool
 
 
 def read_all(run: Run, node: Node, seed: int) -> list[Read]:
-    """From the begin to the end, again and again."""
+    """Repeatedly reads a partition from start to end."""
     rng = random.Random(seed)
     reads: list[Read] = []
     while not run.is_over():
@@ -116,7 +118,7 @@ def read_all(run: Run, node: Node, seed: int) -> list[Read]:
 
 
 def follow(run: Run, node: Node, partition: int) -> list[Read]:
-    """A waiting stream, anew from where it was whenever the mount is; up to the last line."""
+    """Follows a blocking stream to the last line. Resumes at its position after each remount."""
     reads: list[Read] = []
     offset = 0
     while True:
@@ -139,7 +141,7 @@ def follow(run: Run, node: Node, partition: int) -> list[Read]:
 
 
 def tail(run: Run, node: Node, partition: int) -> list[Read]:
-    """`tail -f` from the first line on, begun anew whenever the mount is; up to the last line."""
+    """Runs `tail -f` from the first line to the last, and restarts it after each remount."""
     reads: list[Read] = []
     while True:
         data, where, began = b"", run.where(node, partition), time.monotonic()

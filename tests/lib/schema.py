@@ -1,4 +1,4 @@
-"""Holds answers of `topicfs http` against its description, gateway/http/openapi.json."""
+"""Validates responses of `topicfs http` against its specification, gateway/http/openapi.json."""
 import json
 import os
 import re
@@ -9,7 +9,7 @@ from t import fail
 
 with open(os.environ["SOURCE"] + "/gateway/http/openapi.json", encoding="utf-8") as source:
     DOC = json.load(source)
-seen = set()  # (path, method, status) of every answer
+seen = set()  # (path, method, status) of every response
 
 
 def resolved(part):
@@ -22,13 +22,13 @@ def resolved(part):
 
 
 def fault(schema, value):
-    """What is wrong with a value, or None."""
+    """Returns the reason why the value is invalid, or None."""
     checker = jsonschema.Draft202012Validator({**schema, "components": DOC["components"]})
     return jsonschema.exceptions.best_match(checker.iter_errors(value))
 
 
 def path_of(path):
-    """The described path that this one is an example of, or None."""
+    """Returns the path template of the specification that matches this path, or None."""
     path = path.split("?")[0]
     for pattern in DOC["paths"]:
         if re.fullmatch(re.sub(r"\{\w+\}", "[^/]+", pattern), path):
@@ -37,12 +37,12 @@ def path_of(path):
 
 
 def check(method, path, answer):
-    """An answer is described: its status, its type, and what it holds."""
+    """Checks the status, content type and body of a response against the specification."""
     pattern = path_of(path)
     operation = DOC["paths"][pattern].get(method.lower()) if pattern else None
     what = f"{method} {path}: {answer!r}"
     if operation is None:
-        # A file of the console, or a problem.
+        # The response must be a console file or a problem document.
         if answer.status < 400 and path.startswith("/api/"):
             fail(f"{what}: the call is not described")
         if answer.status >= 400 and fault({"$ref": "#/components/schemas/Problem"}, answer.json):

@@ -1,4 +1,4 @@
-"""Three brokers of one cluster, for mount cases: `from three import *`, which has t.py's words too.
+"""A three-broker cluster for mount cases. `from three import *` also imports all of t.py.
 
     with Cluster() as cluster:
         os.mkdir(cluster[1].path("topics/t"))
@@ -15,7 +15,7 @@ import socket
 from t import *
 
 NODES = (1, 2, 3)
-PORTS = range(12000, 32000)  # below those that the system gives out
+PORTS = range(12000, 32000)  # below the ephemeral port range
 
 
 def is_free(port: int) -> bool:
@@ -27,8 +27,8 @@ def is_free(port: int) -> bool:
 
 
 def ports_in_a_row(cnt: int) -> int:
-    """The first of them. No other case of this run gets them, and no program that leaves the choice
-    to the system: a broker may end and come back to its port."""
+    """Reserves `cnt` consecutive ports and returns the first. No other case of this test run gets
+    them, and they are not ephemeral ports, so a broker can restart on its port."""
     with open(os.path.dirname(CASE_DIR) + "/ports", "a+", encoding="utf-8") as f:
         fcntl.flock(f, fcntl.LOCK_EX)
         f.seek(0)
@@ -45,7 +45,7 @@ def free_ports(cnt: int) -> list[int]:
 
 
 class Node:
-    """One broker. What it says on stderr is in CASE_DIR/log.N."""
+    """One broker. Its stderr goes to CASE_DIR/log.N."""
 
     def __init__(self, number: int, cluster: str, options: tuple[str, ...]) -> None:
         self.number = number
@@ -53,7 +53,7 @@ class Node:
         self.log = f"{CASE_DIR}/log.{number}"
         listen = dict(entry.split("@") for entry in cluster.split(","))[str(number)]
         self.port = int(listen.rsplit(":", 1)[1])
-        self.group = None  # of its process; None: as of this one
+        self.group = None  # group ID of its process; None to inherit it
         self.argv = [TOPICFS, "broker", "--mount", self.mnt, "--data", self.data, "--node",
                      str(number), "--listen", listen, "--cluster", cluster, *options]
         self.process = None
@@ -84,11 +84,11 @@ class Node:
 
     @property
     def pid(self) -> int:
-        """The process that serves: the child of its supervisor."""
+        """Returns the pid of the broker process, which is the supervisor's child."""
         return serving(self.process.pid)
 
     def kill(self) -> None:
-        """All of it: the mount stays behind, and goes."""
+        """Kills the supervisor and the broker, and removes the mount that they leave."""
         pid = self.pid
         self.process.kill()
         self.process.wait()
@@ -103,7 +103,7 @@ class Node:
         shutil.rmtree(self.data)
 
     def append(self, name: str, what: bytes) -> None:
-        """One write."""
+        """Appends with a single write."""
         with opened(self.path(name), os.O_WRONLY | os.O_APPEND) as fd:
             assert_eq(len(what), os.write(fd, what), "bytes written")
 
@@ -117,7 +117,7 @@ class Node:
 
 
 class Mount(Node):
-    """A mount without a broker, of the brokers at these ports."""
+    """A client-only mount of the brokers at these ports."""
 
     def __init__(self, name: str, ports: list[int], *options: str) -> None:
         # pylint: disable=super-init-not-called
@@ -171,7 +171,7 @@ class Cluster:
                     node.stop()
 
     def wait_in_sync(self, topic_name: str, cnt: int = 3) -> None:
-        """On all mounts."""
+        """Waits until every mount reports `cnt` in-sync replicas."""
         def is_so() -> bool:
             return all(len(part["isr"].split(",")) == cnt for node in self
                        if node.process.poll() is None for part in node.status(topic_name))

@@ -46,9 +46,9 @@ def comparable(output):
 
 
 def checkout():
-    """Returns a new directory that has what the examples use of a built source tree.
+    """Returns a new directory with the parts of a built source tree that the examples use.
 
-    The examples name the default ports, so they get a network namespace of their own.
+        The examples name the default ports, so they get a network namespace of their own.
     """
     for program in ("curl", "kcat"):
         if not shutil.which(program):

@@ -1,10 +1,10 @@
-"""For mount cases about HTTP: `from web import *`, beside `from t import *`.
+"""Utilities for HTTP mount cases. Use `from web import *` together with `from t import *`.
 
     with Broker(), Web() as web:
         assert_eq(201, web.post("topics/t/messages", {"value": "x"}).status)
         assert_eq("x", web.get("topics/t/messages").json["messages"][0]["value"])
 
-Each answer is held against the description of the API (tests/lib/schema.py).
+Every response is validated against the API specification (tests/lib/schema.py).
 """
 import http.client
 import json
@@ -31,7 +31,7 @@ class Answer:
 
 
 class Client:
-    """One kept connection."""
+    """One keep-alive connection."""
 
     def __init__(self, port, token=None, tls=None):
         self.token = token
@@ -42,8 +42,8 @@ class Client:
             self.http = http.client.HTTPConnection("127.0.0.1", port, timeout=40)
 
     def ask(self, method, path, body=None, headers=None, check=True):
-        """path: below the API, or from the root where it begins with '/'. A body that is no text
-        goes as JSON. Where it is large, holding it against the description takes seconds."""
+        """Sends a request. `path` is relative to the API prefix unless it starts with '/'. A body
+        that is not text is sent as JSON. Validating a large response (`check`) takes seconds."""
         headers = dict(headers or {})
         path = path if path.startswith("/") else API + path
         if body is not None:
@@ -70,7 +70,7 @@ class Client:
 
 
 class Web(Beside, Client):
-    """`topicfs http` on the mount of the case, and a client of it."""
+    """Runs `topicfs http` on the test case's mount, and acts as its client."""
 
     def __init__(self, *options, token=None, tls=None, listen="127.0.0.1:0", mount=MNT):
         Beside.__init__(self, "http", *options, listen=listen, mount=mount)
@@ -78,7 +78,7 @@ class Web(Beside, Client):
         self.tls = tls
 
     def another(self, token=None):
-        """Another connection."""
+        """Returns a client with a new connection."""
         return Client(self.port, token or self.token, self.tls)
 
     def stop(self):
@@ -87,7 +87,7 @@ class Web(Beside, Client):
 
 
 def refused(status, answer, regex=""):
-    """It is a problem of this status, whose sentence matches. Returns it."""
+    """Checks for a problem response with this status and a matching message, and returns it."""
     assert_eq(status, answer.status, f"{answer!r}")
     problem = answer.json
     if not re.search(regex, problem["detail"]):

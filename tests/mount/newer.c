@@ -1,6 +1,6 @@
 /*
- * The binary as the next version will be: it speaks one more version of the protocol between
- * brokers, in which changing permissions is new. It is linked with these functions wrapped.
+ * Simulates the next release. It supports one more version of the inter-broker protocol, in which
+ * changing permissions is a new feature. The binary is linked with these functions wrapped.
  */
 #include "daemon/cluster/wire.h"
 

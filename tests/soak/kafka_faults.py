@@ -16,7 +16,7 @@ def start_gateway(node):
 
 
 def paused(*pids):
-    """Sometimes for longer than a broker's session, sometimes not."""
+    """Pauses the processes, sometimes for longer than a broker's session timeout."""
     for pid in pids:
         os.kill(pid, signal.SIGSTOP)
     try:
@@ -33,7 +33,7 @@ def restart_later(node):
 
 
 def kill_broker(node):
-    """Its supervisor starts the next one."""
+    """Kills the broker process. Its supervisor starts a new one."""
     ready_cnt = node.said().count(": ready")
     os.kill(node.pid, signal.SIGKILL)
     wait_until(lambda: node.said().count(": ready") > ready_cnt, 120, "the next broker is ready")

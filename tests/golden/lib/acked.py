@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-"""Whether the records of a dump are those that were answered: acked.py ANSWERED DUMP.
+"""Checks that a dump has exactly the acknowledged records: acked.py ANSWERED DUMP.
 
-A line of ANSWERED is a write that had returned when the broker was killed, in the order of its
-partition: "KIND PARTITION life N number N". The write that was under way at a kill may be there,
-too.
+Each line of ANSWERED is a write that had returned when the broker was killed. The lines are in
+partition order, and have the form "KIND PARTITION life N number N". The dump may also contain the
+write that was in flight at a kill.
 """
 import json
 import sys
 
 
 def records(text):
-    """The key, the value and the header "n" of what one write appended."""
+    """Returns the key, the value and the header "n" of the records that one write appended."""
     kind, number = text.split()[0], text.split()[-1]
     if kind == "json":
         return [(f"k{int(number) % 3}", text, number)]

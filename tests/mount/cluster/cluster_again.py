@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A copy that went and came again has nothing of its first life after a kill.
+# A replica that is removed and added again restores none of its earlier state after a kill.
 from three import *
 
 with Cluster() as cluster:

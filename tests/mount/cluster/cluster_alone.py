@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# With one broker left of three nothing waits for ever: what needs the others is EHOSTUNREACH after
-# request.timeout.ms, whether it is the broker that coordinates groups and transactions or not.
+# With only one of three brokers left, no call blocks forever. A call that needs the other brokers
+# fails with EHOSTUNREACH after request.timeout.ms, whether or not the survivor is the group and
+# transaction coordinator.
 import threading
 
 from three import *
@@ -9,7 +10,7 @@ allow_log("waiting for a controller")
 
 
 def try_all(node, control):
-    """What becomes of each; all at a time."""
+    """Tries all operations concurrently, and returns the outcome of each."""
     tasks = {
         "commit": lambda: os.write(control, b"commit"),
         "mkdir": lambda: os.mkdir(node.path("transactions/new")),

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Who writes while a leader falls is told the offsets that his records have.
+# During a leader failover, a writer's acknowledgments report the true offsets of its records.
 from three import *
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# With certificates brokers know each other: one without, with one that has ended, of another
-# authority, or of another number does not come in, is counted and harms nobody. New files count
-# without a restart.
+# Brokers authenticate each other with certificates. A broker is rejected if its certificate is
+# missing, expired, from another CA or for another node ID. The rejection is counted and does not
+# disturb the cluster. New certificate files take effect without a restart.
 from openmetrics import read_metrics
 from three import *
 
@@ -45,7 +45,7 @@ with Cluster("--certs", CERTS) as cluster:
     write_and_read(b"%s\n" % (b"x" * 500000))
     assert 820 <= days(cluster[2]) <= 825, days(cluster[2])
 
-    # A mount has a name, and is no broker.
+    # A client-only mount's certificate has a name, and does not identify a broker.
     run(TOPICFS, "cert", CERTS, "web@127.0.0.1", cwd=CASE_DIR)
     with Mount("web", [cluster[2].port], "--certs", CERTS, "--name", "web") as web:
         web.append("topics/t/0", b"from a mount\n")
@@ -74,7 +74,7 @@ with Cluster("--certs", CERTS) as cluster:
         assert ": ready" not in third.said(), what
         third.kill()
         third.argv = argv
-    # Who has none says something else than TLS does.
+    # A peer without a certificate does not speak TLS.
     with socket.create_connection(("127.0.0.1", int(cluster[1].argv[cluster[1].argv.index(
             "--listen") + 1].split(":")[1])), 5) as s:
         s.settimeout(5)

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# Each of three brokers compacts its own copy of a partition: the table is the same on every mount,
-# also on a broker that was away meanwhile, and whoever leads.
+# Each of three brokers compacts its own replica of a partition. The resulting table is the same on
+# every mount, whichever broker leads, and also on a broker that was down during compaction.
 from three import *
 
 KEYS = 30
 
 
 def write(node, first, last):
-    """Each key once a turn; one write for each."""
+    """Writes every key once per round, with one write per round."""
     for turn in range(first, last):
         node.append("topics/t/0.json", b"".join(
             b'{"key":"%d","value":"%d of %d %s"}\n' % (key, turn, key, b"." * 40)
@@ -15,7 +15,7 @@ def write(node, first, last):
 
 
 def table(node):
-    """The newest record of each key: (offset, value)."""
+    """Returns (offset, value) of the newest record of each key."""
     lines = [json.loads(line) for line in node.read("topics/t/0.json").splitlines()]
     return {r["key"]: (r["offset"], r["value"]) for r in lines}
 
@@ -42,7 +42,7 @@ with Cluster("--set", "log.cleaner.backoff.ms=50", "--set", "request.timeout.ms=
     cluster.wait_in_sync("t")
     write(cluster[1], 0, 40)
     same_everywhere(40 * KEYS)
-    # One has older records when it goes, and fetches what is sparse when it comes back.
+    # One broker goes down with older records, and fetches a compacted log when it returns.
     cluster[3].kill()
     write(cluster[2], 40, 80)
     wait_until(lambda: count(cluster[1]) < 12 * KEYS, 60, "it is cleaned")
@@ -54,7 +54,7 @@ with Cluster("--set", "log.cleaner.backoff.ms=50", "--set", "request.timeout.ms=
     for node in cluster:
         wait_until(lambda n=node: count(n) < 12 * KEYS, 60, f"broker {node.number} has cleaned")
     same_everywhere(100 * KEYS)
-    # Whoever leads now, another one does then.
+    # Force a change of leader.
     leader = int(cluster[1].status("t")[0]["leader"])
     cluster[leader].kill()
     other = cluster[leader % 3 + 1]

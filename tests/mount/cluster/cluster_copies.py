@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# Every file of groups/, transactions/, schemas/ and cluster/ is the same on all mounts of a
-# cluster, for `cat`, `cp -r`, `ls -l`, `stat` and `truncate`.
+# Every file in groups/, transactions/, schemas/ and cluster/ is the same on all mounts of a
+# cluster, as seen by `cat`, `cp -r`, `ls -l`, `stat` and `truncate`.
 from three import *
 
 STARTS = ("groups", "transactions", "schemas", "cluster")
 
 
 def looks(path: str) -> tuple:
-    """What stat says of it, and SEEK_DATA and SEEK_HOLE."""
+    """Returns the results of stat, SEEK_DATA and SEEK_HOLE for the path."""
     st = os.stat(path)
     what = [oct(st.st_mode), st.st_size, st.st_blocks, st.st_ino, st.st_mtime > 0]
     if os.path.isfile(path):
@@ -54,10 +54,10 @@ with Cluster() as cluster, Mount("m", [node.port for node in cluster]) as mount:
             got = walk(node)
             assert_eq(sorted(wanted), sorted(got), f"names on {node.mnt}")
             for path, what in wanted.items():
-                if path != "cluster/partitions":  # Each tells how far it is.
+                if path != "cluster/partitions":  # Each broker shows its own progress.
                     assert_eq(what, got[path], f"{path} on {node.mnt}")
 
-    # What is open is still the same file when its broker was killed.
+    # An open file is still the same file after its broker is killed.
     for node in cluster:
         with opened(node.path("transactions/x/state"), os.O_RDONLY) as fd:
             mode, pid = os.fstat(fd).st_mode, node.pid

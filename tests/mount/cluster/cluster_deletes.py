@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# delete-records on any mount, of partitions that several brokers lead, holds there when the write
-# returns, and on every mount soon, also when other brokers lead; while nobody leads it waits.
+# delete-records works on any mount, for partitions with different leaders. It is in effect on that
+# mount when the write returns, and soon after on every mount, also after a change of leader. It
+# waits while a partition is offline.
 from three import *
 
 LINES = [b"%d\n" % i for i in range(10)]
@@ -17,7 +18,7 @@ def fields(node, name):
 
 
 def wait_deleted(cnt):
-    """On all mounts."""
+    """Waits until every mount shows the deletion."""
     for node in cluster:
         if node.process.poll() is None:
             wait_until(lambda node=node: fields(node, "start") == [cnt] * 3, 10, "they follow")
@@ -39,7 +40,7 @@ with Cluster("--set", "request.timeout.ms=8000") as cluster:
         wait_deleted(cnt)
 
     cluster[3].kill()
-    # While nobody leads what broker 3 led, it waits.
+    # The command waits while the partitions that broker 3 led are offline.
     control(cluster[2], b"".join(b"delete-records t %d 7\n" % i for i in PARTS))
     assert_eq([7] * 3, fields(cluster[2], "start"))
     wait_deleted(7)
@@ -48,6 +49,6 @@ with Cluster("--set", "request.timeout.ms=8000") as cluster:
 
     other = fields(cluster[1], "leader").index(2)
     cluster[2].kill()
-    # Without a majority nobody leads it any more.
+    # Without a majority, the partition stays offline.
     assert_errno("EHOSTUNREACH", control, cluster[1], b"delete-records t %d 8\n" % other)
     assert_eq(7, fields(cluster[1], "start")[other])

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# With max.deliveries a record is counted before it is given, and the other brokers have to know
-# that first. A member that has records of several partitions to read is given each, once.
+# With max.deliveries, a delivery is counted, and the count is replicated, before the record is
+# delivered. A member that reads several partitions still receives each record once.
 from three import *
 
 CNT = 30

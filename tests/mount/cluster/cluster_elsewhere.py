@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Partitions that one broker of three keeps can be used on every mount, for everything.
+# A partition with a single replica supports every operation on every mount of the cluster.
 import threading
 
 from three import *
@@ -8,7 +8,7 @@ PARTS = range(3)
 
 
 def on_each(check):
-    """All at once: each has to ask another broker."""
+    """Runs the check on all mounts concurrently. Each has to contact another broker."""
     failed = []
 
     def one(node):
@@ -45,7 +45,7 @@ def check_reads(node):
 
 
 def check_follow(node):
-    """Who waits at the end is given what is written on another mount."""
+    """A reader that waits at the end receives records written on another mount."""
     writer = cluster[node.number % 3 + 1]
     part = node.number - 1
     with opened(node.path(f"topics/t/{part}@latest"), os.O_RDONLY) as fd, \
@@ -81,7 +81,7 @@ with Cluster() as cluster:
         assert_eq(1, len({r["partition"] for r in of_anna}))
         assert_eq(["18"], [str(sum(int(part["end"]) for part in reading.status("t")))])
 
-    # In large pieces, and from anywhere.
+    # Large reads, from any position.
     big = b"".join(b"%0*d\n" % (n % 900 + 1, n) for n in range(20000))
     with opened(cluster[1].path("topics/t/0"), os.O_WRONLY) as out:
         begin = os.fstat(out).st_size
@@ -97,7 +97,7 @@ with Cluster() as cluster:
         assert_eq(big.splitlines()[-1], last.strip())
     on_each(check_big)
 
-    # A group's coordinator need not have them either.
+    # The group coordinator does not need a replica either.
     os.mkdir(cluster[1].path("groups/g"))
     got = 0
     with opened(cluster[2].path("groups/g/topics/t"), os.O_RDONLY) as stream:
@@ -105,7 +105,7 @@ with Cluster() as cluster:
             got += os.read(stream, 1 << 20).count(b"\n")
     assert_eq(20018, got)
 
-    # The leader dies while a mount without a copy writes and reads.
+    # The leader crashes while a mount without a replica writes and reads.
     with opened(cluster[1].path("cluster/control"), os.O_WRONLY) as control:
         os.write(control, b"create two replication.factor=2 min.insync.replicas=1")
     placed, = cluster[1].status("two")

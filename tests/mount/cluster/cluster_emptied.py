@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A broker that has lost its disk gets in sync also where all records of a partition were removed,
-# so that appends go on when another one dies.
+# A broker that lost its disk rejoins the ISR even if all records of the partition were deleted, so
+# appends continue when another broker crashes.
 from three import *
 
 with Cluster() as cluster:

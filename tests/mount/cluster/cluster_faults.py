@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-# Three brokers in a network of their own are killed, held, cut off from each other and run out of
-# disk, while programs write and read on all mounts. Then all is in sync again, and the history of
-# what the programs did holds (tests/lib/history.py). TOPICFS_MINUTES says how many clusters meet
-# that, one a minute; TOPICFS_SEED repeats the choices of one.
+# Three brokers in an isolated network are killed, paused, partitioned and run out of disk space
+# while programs write and read on all mounts. Afterward all replicas are in sync again, and the
+# history of operations has no anomalies (tests/lib/history.py). TOPICFS_MINUTES sets the number of
+# clusters to test, one per minute. TOPICFS_SEED repeats the random choices of one run.
 import collections
 import itertools
 import random
@@ -32,7 +32,7 @@ def start(programs: Run, *nodes: Node) -> None:
 
 
 class Faults:
-    """Each harms for a while, and ends with all brokers running and connected."""
+    """Each fault lasts for a while, and ends with all brokers running and connected."""
 
     def __init__(self, programs: Run, rng: random.Random) -> None:
         self.programs, self.rng = programs, rng
@@ -40,7 +40,7 @@ class Faults:
         self.links = Links(self.cluster)
 
     def leader(self) -> Node:
-        """Of some partition; where none is known, anybody."""
+        """Returns the leader of some partition, or any broker if no leader is known."""
         part = self.rng.choice(self.cluster[1].status(self.programs.topic))
         return self.known(int(part["leader"]))
 
@@ -61,7 +61,7 @@ class Faults:
         pause(self.rng.uniform(0, longest))
 
     def wait_down(self, node: Node) -> None:
-        """Its session has ended."""
+        """Waits until the broker's session has expired."""
         other = self.rng.choice(self.others(node))
         line = f"id={node.number} .* state=down".encode()
         wait_until(lambda: re.search(line, other.read("cluster/brokers")), 20, "it is missed")
@@ -102,20 +102,20 @@ class Faults:
         self.links.heal()
 
     def cut_from(self, node: Node) -> None:
-        """Another one does not hear it any more."""
+        """Drops the packets from this broker to one other broker."""
         self.cut((node, self.rng.choice(self.others(node))))
 
     def cut_between(self, one: Node, other: Node) -> None:
         self.cut((one, other), (other, one))
 
     def isolate(self, node: Node) -> None:
-        """It is not heard, or does not hear, or neither."""
+        """Drops the broker's outgoing packets, its incoming packets, or both."""
         to = [(node, other) for other in self.others(node)]
         back = [(other, node) for other in self.others(node)]
         self.cut(*self.rng.choice((to, back, to + back)))
 
     def fill(self) -> None:
-        """The third broker's disk, to its reserve or to the last byte."""
+        """Fills the third broker's disk, either up to its reserve or completely."""
         left = self.rng.choice((0, 6 << 20))
         say(f"full: 3, but for {left} bytes")
         room = os.statvfs(DISK)
@@ -127,7 +127,7 @@ class Faults:
         os.unlink(f"{DISK}/eaten")
 
     def all(self) -> list[Callable[[], None]]:
-        """In some order."""
+        """Returns all faults in random order."""
         deck = [lambda: self.kill(self.leader()), lambda: self.kill(self.controller()),
                 lambda: self.kill(*self.two()), lambda: self.hold(self.leader()),
                 lambda: self.hold(self.controller()), lambda: self.hold(*self.two()),
@@ -139,14 +139,15 @@ class Faults:
 
 
 def make_disk() -> None:
-    """A small one, for the third broker."""
+    """Creates a small file system for the third broker."""
     os.makedirs(DISK, exist_ok=True)
     run(f"truncate -s 64M image && mkfs.ext4 -q -F -b 4096 -m 0 image && "
         f"mount -o loop image '{DISK}'", cwd=CASE_DIR)
 
 
 def whole_since(programs: Run) -> float | None:
-    """All are in sync, as each mount says. A broker that could not write its vote has ended."""
+    """Returns the current time if every mount reports all replicas in sync, or else None. Restarts
+    a broker that exited because it could not persist its vote."""
     third = programs.cluster[3]
     if third.process.poll() == 1 and "the broker must exit: ENOSPC" in third.said():
         third.kill()
@@ -154,7 +155,7 @@ def whole_since(programs: Run) -> float | None:
     try:
         is_whole = all(len(part["isr"].split(",")) == len(NODES) for node in programs.cluster
                        for part in node.status(programs.topic))
-    except OSError:  # It ends just now.
+    except OSError:  # The broker is exiting.
         return None
     return time.monotonic() if is_whole else None
 
@@ -164,7 +165,8 @@ def wait_whole(programs: Run) -> float:
 
 
 def gone(node: Node) -> list[tuple[float, int]]:
-    """When, as the metadata say, a broker began or ended a session or left a set; and which."""
+    """Returns (time, node ID) for each session start, session end and ISR removal in the metadata
+    log."""
     skew = time.time() - time.monotonic()
     found = []
     for name in sorted(os.listdir(f"{node.data}/__cluster_metadata-0")):
@@ -182,13 +184,13 @@ def gone(node: Node) -> list[tuple[float, int]]:
 
 
 def spans(wholes: list[float], ends: list[float]) -> list[tuple[float, float]]:
-    """From when all were in sync to the next end."""
+    """Returns the intervals from each time that all replicas were in sync to the next end."""
     return [(begin, min((end for end in ends if end > begin - 1), default=float("inf")))
             for begin in wholes]
 
 
 def final(programs: Run, node: Node) -> list[list[bytes]]:
-    """The lines of each partition there; their offsets are their numbers."""
+    """Returns the lines of each partition on this node. A line's index is its offset."""
     logs = []
     for partition in range(programs.partitions):
         name = f"topics/{programs.topic}/{partition}"
@@ -200,8 +202,9 @@ def final(programs: Run, node: Node) -> list[list[bytes]]:
 
 
 def meet(programs: Run, faults: Faults, history: History) -> tuple[list[float], list[float]]:
-    """The programs meet the faults. When all were in sync, and from when on mounts may go by what
-    they know, since they may have heard nothing of a leader for so long."""
+    """Runs the programs through the faults. Returns the times at which all replicas were in sync,
+    and the times after which a mount may serve its local state because it may have lost contact
+    with a leader for too long."""
     seeds = itertools.count(faults.rng.randrange(1 << 20))
     wholes, alone = [wait_whole(programs)], []
     with contextlib.ExitStack() as stack:
@@ -214,7 +217,7 @@ def meet(programs: Run, faults: Faults, history: History) -> tuple[list[float], 
         for fault in faults.all():
             began = time.monotonic()
             fault()
-            # What was lost on the way is sent again only after as long a time.
+            # TCP backs off, so it may take as long again to retransmit the lost packets.
             if time.monotonic() - began > LAG_S / 2:
                 alone.append(began + LAG_S)
             if faults.rng.randrange(2) or fault == faults.fill:

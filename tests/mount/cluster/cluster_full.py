@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-# The disk of one broker of three gets full: of the one that decides on the metadata, coordinates
-# the groups, and leads partitions. Programs go on at once on all mounts, since others lead. What it
-# alone keeps is refused, with its number. When there is room again it catches up, and leads again.
+# The disk fills up on the broker that is the controller, the group coordinator and a partition
+# leader. Other brokers take over, so programs continue immediately on all mounts. Writes to a
+# partition that only this broker hosts fail, and the error names its node ID. When disk space is
+# available again, the broker catches up and leads again.
 from three import *
 
 PARTITIONS = 6
-# Nobody is to wait until silence says that a copy is behind.
+# The long lag time ensures that recovery does not depend on a lagging replica timing out.
 SETTINGS = ("replica.lag.time.max.ms=300000", "offsets.topic.num.partitions=1",
             "disk.reserve.percent=0", "disk.reserve.bytes=8388608")
 cluster = Cluster(*(word for setting in SETTINGS for word in ("--set", setting)))
@@ -13,7 +14,7 @@ one = cluster[1]
 
 
 def fill(left: int) -> None:
-    """All but so many bytes."""
+    """Fills the disk until `left` bytes are free."""
     room = os.statvfs(one.data)
     with open(f"{one.data}/eaten", "wb") as f:
         os.posix_fallocate(f.fileno(), 0, room.f_bavail * room.f_frsize - left)

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-# One broker's disk is full, so partitions that it alone keeps refuse. On another mount a refusal
-# comes at once, also where several write, and means that nothing was stored; of a write that others
-# took in part the outcome is unknown. Requests over HTTP that come at a time are stored once.
+# One broker's disk is full, so partitions that only it hosts reject writes. On another mount the
+# error comes immediately, even with several writers, and means that nothing was stored. If other
+# brokers stored part of a write, its outcome is reported as unknown. Concurrent HTTP requests are
+# stored once.
 import collections
 import threading
 
@@ -23,7 +24,7 @@ def lines_of(name: str, partitions: list[int]) -> bytes:
 
 
 def try_write(name: str, what: bytes) -> str:
-    """The errno's name, or nothing."""
+    """Returns the name of the errno, or "" on success."""
     try:
         cluster[1].append(name, what)
         return ""

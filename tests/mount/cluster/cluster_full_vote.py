@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A broker without a free byte on its disk still votes: when the controller dies the other two elect
-# one, and go on with groups.
+# A broker whose disk is completely full can still vote. When the controller crashes, the other two
+# brokers elect a new one, and groups keep working.
 from three import *
 
 SETTINGS = ("offsets.topic.num.partitions=1", "disk.reserve.percent=0",

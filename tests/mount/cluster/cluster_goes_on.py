@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# An open file of producers/ goes on when the process behind its mount is killed, and that of the
-# owner, and its writer notices nothing: what it appends is stored once.
+# An open file in producers/ keeps working when its mount's broker process is killed, and when the
+# broker that owns the producers is killed. The writer sees no error, and its data is stored once.
 import random
 
 from three import *
@@ -22,7 +22,7 @@ def write_all(node, number):
     with opened(node.path(f"topics/t/producers/{number}"), os.O_WRONLY | os.O_APPEND) as fd:
         for i in range(LINES):
             what = line(number, i)
-            # Some lines in two pieces.
+            # Write some lines in two pieces.
             for piece in [what[:5], what[5:]] if i % 7 == 0 else [what]:
                 assert_eq(len(piece), os.write(fd, piece))
         return os.fstat(fd).st_size

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-# Who asks for a name below a topic that is deleted meanwhile is told that it is not there, also
-# where the answer of the broker that coordinates the groups is older than the deletion.
+# A lookup under a topic that is deleted concurrently completes, and may fail only with ENOENT, even
+# if the group coordinator's response predates the deletion.
 from three import *
 
 
 def controls() -> tuple[int, int]:
-    """The controller, and its term."""
+    """Returns the controller and its term."""
     number, term = re.findall(rb"\d+", other.read("cluster/controller"))
     return int(number), int(term)
 
@@ -18,7 +18,7 @@ def leads_again() -> bool:
 with Cluster() as cluster:
     coordinator, other, _ = cluster
     os.mkdir(other.path("groups/g"))
-    # Another broker than the controller is to coordinate the groups.
+    # The group coordinator must be a different broker than the controller.
     while controls()[0] == coordinator.number:
         term = controls()[1]
         os.kill(coordinator.pid, signal.SIGKILL)
@@ -35,6 +35,7 @@ with Cluster() as cluster:
                 wait_until(lambda: "t" not in os.listdir(mount.path("topics")), 20, "it is gone")
                 os.kill(coordinator.pid, signal.SIGCONT)
                 removes.result()
-                # On a slow machine another broker may have been asked, before it was gone.
+                # On a slow machine, the request may have gone to another broker before the
+                # deletion.
                 with contextlib.suppress(FileNotFoundError):
                     looks.result()

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# Members of one group on three mounts share the partitions. The death of a member's broker, and of
-# the one that coordinates the group, hand over what they held: every record is given, and the
-# members elsewhere meet no error.
+# Members of one group on three mounts share the partitions. Partitions are reassigned when a
+# member's broker crashes and when the group coordinator crashes. Every record is delivered, and
+# members on other mounts see no error.
 import threading
 
 from three import *
@@ -10,7 +10,7 @@ PARTITIONS = 6
 
 
 class Worker(threading.Thread):
-    """Reads until its mount ends, or it is told to."""
+    """Reads until its mount fails or it is asked to stop."""
 
     def __init__(self, node):
         super().__init__(daemon=True)
@@ -31,7 +31,7 @@ def shares(node):
 
 
 def produce(node, cnt):
-    """Some records on each partition; they are given somewhere."""
+    """Appends records to each partition. Some member must receive them."""
     global made
     new = [b"%d" % i for i in range(made, made + cnt)]
     made += cnt
@@ -59,7 +59,7 @@ with Cluster() as cluster:
     cluster[1].append("topics/t/config", b"num.partitions=%d\n" % PARTITIONS)
     os.mkdir(cluster[2].path("groups/g"))
     cluster.wait_in_sync("t")
-    # Whoever coordinates the group, a refusal stands where the program is.
+    # An error appears on the caller's mount, whichever broker coordinates the group.
     for node in cluster:
         assert_errno("EINVAL", node.append, "groups/g/seek", b"nonsense\n")
     for node in cluster:
@@ -79,7 +79,7 @@ with Cluster() as cluster:
         wait_until(lambda node=node: shares(node) == [3, 3], 20, "two share")
     produce(rest[0], 60)
 
-    # The broker of a member that does not coordinate.
+    # Next, kill a member's broker that is not the coordinator.
     cluster[first].start()
     cluster[first].wait_ready()
     cluster.wait_in_sync("t")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The data directory of a single broker grows into a cluster as it is: the others get copies of all
-# that is there, and its groups go on.
+# A single broker's data directory becomes part of a cluster without conversion. The other brokers
+# replicate all existing data, and its groups keep working.
 from three import *
 
 with Broker() as broker:
@@ -18,7 +18,7 @@ cluster[1].append("topics/old/0", b"alone\n")
 assert_eq(b"one\ntwo\nalone\n", cluster[1].read("topics/old/0"))
 cluster[1].stop()
 
-# Its number is its own. (Of a start with another one nothing is kept.)
+# The directory is bound to its node ID. A startup with another ID persists nothing.
 expect_log("ERROR broker: this data directory belongs to node 1, not 4: EINVAL")
 address = cluster.list.split(",")[0].split("@")[1]
 argv = [TOPICFS, "broker", "--mount", MNT, "--data", cluster[1].data, "--node", "4", "--listen",
@@ -44,7 +44,7 @@ for node in cluster:
 for node in cluster:
     node.stop()
 
-# Nobody takes it for a single broker's again.
+# The directory can no longer be used by a single broker.
 os.rename(cluster[1].data, DATA)
 argv = [TOPICFS, "broker", "--mount", MNT, "--data", DATA]
 done = subprocess.run(argv, stderr=subprocess.PIPE, timeout=READY_S, check=False)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# A member waits for records while others of its mount are busy: the coordinator keeps no answers
-# for it that have come, and when it dies the member goes on waiting, however long it has waited.
+# A member waits for records while other requests from its mount keep the coordinator busy. The
+# coordinator does not accumulate responses that were already delivered. When it crashes, the member
+# keeps waiting, however long it has already waited.
 from concurrent.futures import ThreadPoolExecutor
 
 from three import *

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# A broker joins three others that were never told of it, takes over a partition, and another one is
-# drained and removed, while somebody writes; what an operator does wrong is refused with a reason.
+# While a writer runs, a new broker joins three brokers that were not configured with it and takes
+# over a partition. Another broker is drained and removed. Operator mistakes are rejected with a
+# reason.
 import glob
 import threading
 
@@ -25,7 +26,7 @@ def jobs():
 
 
 def keeps(number):
-    """Partitions that this broker has a replica of."""
+    """Returns the partitions of which this broker hosts a replica."""
     return sum(str(number) in re.search(r"replicas=(\S+)", line)[1].split(",")
                for line in one.read("cluster/partitions").decode().splitlines())
 
@@ -36,7 +37,7 @@ def state(number):
 
 
 def nobody_is_refused():
-    """For longer than brokers wait before they dial each other again."""
+    """True if no connection was rejected for longer than the brokers' reconnect delay."""
     metrics = four.read("metrics").decode()
     refused.setdefault(re.search(r'rejected_total{reason="refused"} .*', metrics)[0],
                        time.monotonic())
@@ -49,7 +50,7 @@ def write():
         two.append("topics/t/0", lines[-1])
 
 
-refused = {}  # how often, since when
+refused = {}  # rejection count: time first seen
 lines, is_over = [], threading.Event()
 with Cluster(*OPTIONS) as cluster:
     one, two, three = cluster

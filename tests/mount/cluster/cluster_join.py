@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-# Who has `join` open goes on to be told of generations when another broker begins to coordinate the
-# group, and when that of its mount is killed and comes back; so does a member over HTTP.
+# A reader of `join` keeps receiving generations after the group coordinator changes, and after its
+# mount's broker is killed and restarts. The same applies to an HTTP member.
 from three import *
 from web import Web
 
 
 def read_generation(fd: int) -> dict:
-    """The next one, past what is told once about the last."""
+    """Returns the next generation, skipping the one ESTALE that reports the loss of the last."""
     try:
         return json.loads(os.read(fd, 1 << 16).splitlines()[-1])
     except OSError as e:

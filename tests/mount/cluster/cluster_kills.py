@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# Brokers are killed while nine writers write on all mounts: on the others' mounts there is a pause
-# and no error, and what was acknowledged is there once, in its order, the same on each mount. One
-# comes back with an empty disk.
+# Brokers are killed while nine writers use all mounts. Writers on the surviving mounts see a pause
+# but no error. Acknowledged records are stored once, in order, and are the same on every mount. One
+# broker returns with an empty disk.
 import random
 import threading
 
@@ -14,8 +14,8 @@ ROUNDS = 4
 
 
 class Writer(threading.Thread):
-    """Lines "MOUNT-PARTITION-N" with rising N; after an error, which only its own broker's end may
-    bring, it goes on with the next number."""
+    """Writes lines "MOUNT-PARTITION-N" with increasing N. Only a crash of its own broker may cause
+    an error, after which the writer continues with the next number."""
 
     def __init__(self, node, number):
         super().__init__(daemon=True)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# A broker whose replica is behind reads through the leader: its mount shows the writes that it
+# A broker whose replica lags reads through the leader. Its mount shows the writes that it
 # acknowledged, and Kafka consumers get current records and offsets. If no current replica is left,
-# the mount serves what it has, and Kafka consumers are sent away.
+# the mount serves its local data, and Kafka consumers get an error.
 from three import *
 from clients import *
 

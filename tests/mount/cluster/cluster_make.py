@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What `make cluster` runs makes its directories, and says how a broker that was killed comes back.
-# At its end it leaves none of its mounts, nor what they stood on: `make run` takes the place.
+# The script behind `make cluster` creates its directories and explains how to restart a killed
+# broker. On exit it removes its mounts and mount points, so that `make run` can use the same path.
 import shlex
 import signal
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-# What members have in hand when the broker that coordinates their groups dies, or their own: who is
-# amid a record or a text is told so, and never given the rest of another one; who has a whole
-# record is still a member, and members/self says what it holds, before it reads again.
+# Checks the state of group members when the coordinator or their own broker crashes. A member in
+# the middle of a record or a status file gets an error, and never the remainder of a different one.
+# A member that has read a complete record stays in the group, and members/self shows its assignment
+# before it reads again.
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -26,7 +27,7 @@ def holds(node, group):
 
 
 def check_own_broker():
-    """It coordinates the first time, and another one the second time."""
+    """The member's broker is the coordinator in the first round, but not in the second."""
     node = coordinator()
     fd = join(node, "own", "t.json")
     for _ in range(2):
@@ -65,7 +66,7 @@ with ThreadPoolExecutor() as pool, Cluster() as cluster:
             files[n] = os.open(n.path(f"groups/g{n.number}/lag"), os.O_RDONLY)
             assert_eq(b"TOPIC", os.read(files[n], size)[:5])
     torn = [join_amid(n) for n in left]
-    # These reads are on their way to the one that dies.
+    # These reads are in flight to the broker that is killed.
     os.kill(dying.pid, signal.SIGSTOP)
     for done in [pool.submit(assert_errno, "ESTALE", os.read, fd, 1 << 16) for fd in torn]:
         done.result()
@@ -73,7 +74,7 @@ with ThreadPoolExecutor() as pool, Cluster() as cluster:
         assert_eq({"t": [0]}, holds(n, f"groups/g{n.number}"))
         assert_eq(b"", os.read(whole[n], 1 << 16))
         assert_errno("ESTALE", os.read, half[n], 1 << 16)
-        # It is not committed, and comes again.
+        # The record is not committed, so it is delivered again.
         assert_eq(b"one\n", os.read(streams[n], 4))
         n.append(f"groups/g{n.number}/commit", b"t 0 1\n")
         assert_eq(b"1\n", n.read(f"groups/g{n.number}/offsets/t/0"))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What is damaged in a closed segment of one broker is mended from another one, before anybody reads
-# it there.
+# Corruption in one broker's closed segment is repaired from another replica before any client reads
+# it.
 from three import *
 
 LINES = [b"line %d of many lines\n" % n for n in range(400)]

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# One damaged byte of a head, of a description, of compressed values and of their table: each of
-# these segments of one broker is written anew from another one. Who reads there meanwhile may be
-# refused, and reads on then.
+# Corrupts one byte each in a segment header, batch metadata, compressed values and their seek
+# table. Each of these segments is rewritten from another replica. A reader may get an error during
+# the repair, and can then continue.
 from three import *
 
 LINES = [b"10.0.%d.%d GET /api/orders/%d HTTP/1.1 200\n" % (n % 7, n % 250, n) for n in range(3000)]

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The metrics of a cluster say which replicas and brokers are missing, and count what was lost and
-# won; sums over all brokers count each partition once. The log names what was counted.
+# The cluster metrics show which replicas and brokers are missing, and count losses and recoveries.
+# A sum over all brokers counts each partition once. The log names each counted event.
 import signal
 
 from openmetrics import read_metrics
@@ -38,7 +38,7 @@ def stop_all_but(node):
 with Cluster() as cluster:
     os.mkdir(cluster[1].path("topics/t"))
     cluster[1].append("topics/t/config", b"num.partitions=3\nmin.insync.replicas=3\n")
-    os.mkdir(cluster[1].path("topics/two"))  # are enough for it
+    os.mkdir(cluster[1].path("topics/two"))  # two replicas are enough
     cluster.wait_in_sync("t")
     cluster.wait_in_sync("two")
     parts = len(cluster[1].read("cluster/partitions").splitlines())
@@ -61,7 +61,7 @@ with Cluster() as cluster:
     for was, now in zip(before, after):
         assert 20000 <= now - was < 25000, "two copies"
 
-    # One that is not the controller dies, and comes back.
+    # A broker that is not the controller crashes and returns.
     victim = cluster[number % 3 + 1]
     led = get(victim, "leader_partitions")
     assert led > 0
@@ -77,7 +77,8 @@ with Cluster() as cluster:
     assert_eq(led, total("leader_elections_total") - before["leader_elections_total"])
     assert_eq(1, get(cluster[number], "sessions_lost_total"))
     assert_eq(2, total("peers_connected"))
-    # With too few left the set is kept: nobody else has all that was acknowledged.
+    # With too few replicas left, the ISR does not shrink, because no other broker has every
+    # acknowledged record.
     assert_eq(1, total("isr_shrinks_total") - before["isr_shrinks_total"])
     assert_eq(led, count_told(rest, r" is now the leader of partition \d, epoch [2-9]$"))
     left = rest[0].status("two")[0]["isr"]
@@ -89,13 +90,13 @@ with Cluster() as cluster:
     assert total("isr_expands_total") >= before["isr_expands_total"] + parts - 3
     assert_eq(0, total("under_min_isr_partitions"))
 
-    # A leader has what nobody else has, and dies: its log is cut when it comes back.
+    # A leader crashes with unreplicated records. Its log is truncated when it returns.
     cluster[1].append("topics/t/config", b"acks=1\nmin.insync.replicas=2\n")
     cluster.wait_in_sync("t")
     leader = cluster[int(cluster[1].status("t")[0]["leader"])]
     stop_all_but(leader)
-    # The first go to those who have asked already: what came within a turn or two of the leader's
-    # loop, each of up to 64 requests.
+    # The first records still answer fetches that are pending: those that arrived within one or two
+    # iterations of the leader's event loop, each of which handles up to 64 requests.
     for i in range(70):
         leader.append("topics/t/0", b"alone %d\n" % i)
     leader.kill()
@@ -110,7 +111,7 @@ with Cluster() as cluster:
     assert_eq(1, get(leader, "replica_truncations_total"))
     assert_eq(rest[0].read("topics/t/0"), leader.read("topics/t/0"))
 
-    # Two die: no controller is left.
+    # Two brokers crash, so there is no controller.
     rest[0].kill()
     rest[1].kill()
     wait_until(lambda: get(leader, "controller_node") == 0, 20, "the controller is gone")

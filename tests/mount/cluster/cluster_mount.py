@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A mount without a broker: all of the name space, whichever of the brokers die.
+# A client-only mount serves the whole namespace, whichever broker crashes.
 import threading
 
 from three import *
@@ -27,7 +27,7 @@ with Cluster() as cluster, Mount("web", [cluster[1].port, cluster[2].port]) as w
         assert_eq(b"from 1\n", os.read(stream, 1000)[:7])
         assert_eq("Stable", json.loads(cluster[3].read("groups/g/state"))["state"])
 
-    # Two of one name would take each other's place.
+    # Two mounts with the same name would displace each other.
     with Mount("first", [cluster[1].port], "--name", "twin"):
         second = Mount("second", [cluster[1].port], "--name", "twin")
         second.start()
@@ -35,7 +35,7 @@ with Cluster() as cluster, Mount("web", [cluster[1].port, cluster[2].port]) as w
         assert "another mount with the same name is already connected" in second.said(), \
             second.said()
 
-    # One broker after the other dies, and comes back, while a program writes and another follows.
+    # Each broker in turn crashes and returns, while one program writes and another follows.
     def write_all():
         for n in range(LINES):
             web.append("topics/t/1", b"line %d\n" % n)
@@ -66,7 +66,7 @@ with Cluster() as cluster, Mount("web", [cluster[1].port, cluster[2].port]) as w
     os.rmdir(web.path("topics/t"))
     assert_eq(False, os.path.exists(cluster[1].path("topics/t")))
 
-    # One that was removed while it was down is told so by the others.
+    # A broker that was removed while it was down learns that from the other brokers.
     dead = cluster[3]
     dead.kill()
     with opened(web.path("cluster/control"), os.O_WRONLY) as control:

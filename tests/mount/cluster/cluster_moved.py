@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# All brokers of a cluster start at new addresses, one after the other: the metadata have the old
-# ones, --cluster the new ones. A list that is too old harms nobody while the metadata know better.
+# The brokers of a cluster restart at new addresses, one at a time. The metadata has the old
+# addresses, and --cluster has the new ones. An outdated list is harmless if the metadata is
+# current.
 from three import *
 
 allow_log("waiting for a controller")

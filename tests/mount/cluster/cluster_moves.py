@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A partition stays where it is until all who are to keep it have it; a broker that never returns is
-# removed, and others get its copies.
+# A partition keeps its old replicas until all new replicas have caught up. A broker that never
+# returns can be removed, and its replicas move to other brokers.
 from three import *
 
 LINES = b"a line\n" * 1000

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Three brokers show one name space: a change on any mount is in force on all when it returns, also
-# after the controller was killed.
+# Three brokers show one namespace. A change on any mount is in effect on all mounts when the call
+# returns, also after the controller was killed.
 from three import *
 
 with Cluster() as cluster:
@@ -21,14 +21,14 @@ with Cluster() as cluster:
     assert_errno("EEXIST", os.mkdir, three.path("topics/t"))
     assert_eq([], os.listdir(one.path("transactions")))
 
-    # A name can be used again as soon as it is free, also where another broker has the groups.
+    # A deleted name can be reused immediately, even if another broker coordinates the groups.
     with Mount("m", [node.port for node in cluster]) as mount:
         for node in (*cluster, mount):
             for _ in range(50):
                 os.mkdir(node.path("groups/g"))
                 os.rmdir(node.path("groups/g"))
 
-    # A second broker of that number ends with a sentence.
+    # A second broker with the same node ID exits with an error message.
     twin = Node(2, cluster.list, ())
     twin.data, twin.log = CASE_DIR + "/twin", CASE_DIR + "/log.twin"
     port, = free_ports(1)
@@ -40,7 +40,7 @@ with Cluster() as cluster:
     assert_eq(1, twin.process.wait(READY_S))
     assert "another broker with node ID 2 is running" in twin.said(), twin.said()
 
-    # Nor does one with a copy of the directory get in.
+    # A broker with a copy of the data directory is rejected too.
     two.append("topics/t/0", b"before\n")
     shutil.copytree(two.data, CASE_DIR + "/copy")
     twin.argv[twin.argv.index("--data") + 1] = CASE_DIR + "/copy"

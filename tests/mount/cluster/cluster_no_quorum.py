@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A broker that starts without a quorum mounts, and serves plain reads of what it had. Nothing else
-# sees its old end or its old list of topics. Requests that waited succeed once it has rejoined.
+# A broker that starts without a quorum mounts, and serves plain reads of its local data. No other
+# operation sees its stale end offset or topic list. Blocked requests succeed once it has rejoined.
 from three import *
 from clients import *
 from web import *

@@ -6,7 +6,7 @@ from web import *
 
 
 def drain(name, cnt):
-    """The values of the next records. No more than these may be available."""
+    """Returns the values of the next `cnt` records. No more than these may be available."""
     values = []
 
     def has_all():

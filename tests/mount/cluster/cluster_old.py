@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Records whose own time is long ago are stored once, too, when their leader dies under way.
+# Records with old timestamps are also stored once if the leader crashes while they are in flight.
 import threading
 
 from three import *

@@ -26,7 +26,8 @@ def commands_of_page():
 
 
 def run_on(node, command):
-    """As somebody at that broker's machine would; its output. This case plays systemd."""
+    """Runs a command as an operator on that broker would, and returns its output. The test stands
+    in for systemd."""
     if command == "systemctl start topicfs":
         node.start()
     elif command == "systemctl stop topicfs":
@@ -71,7 +72,7 @@ def is_down():
 
 
 def is_full():
-    """Of records, and then of something else."""
+    """The disk fills up, first with records and then with other files."""
     largest, less = commands["One broker's disk is full"]
     led, = [i for i, part in enumerate(one.status("orders")) if part["replicas"][0] == "3"]
     wait_until(lambda: one.status("orders")[led]["leader"] == "3", 20, "it leads again")
@@ -114,7 +115,7 @@ def is_lost():
 
 
 def is_led_by_nobody():
-    """Of two copies the one that has everything is gone."""
+    """Of two replicas, the only one that has all records is lost."""
     elect, = commands["Recover an offline partition"]
     run_on(one, "echo 'create two replication.factor=2 min.insync.replicas=1' > cluster/control")
     replicas = [cluster[int(n)] for n in one.status("two")[0]["replicas"].split(",")]
@@ -138,7 +139,7 @@ def is_led_by_nobody():
 
 
 def has_no_quorum():
-    """For a while."""
+    """The quorum is lost temporarily."""
     start = commands["The quorum is lost"][1]
     two.kill()
     three.kill()

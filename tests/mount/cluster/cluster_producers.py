@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# producers/ID is one file on all mounts of a cluster: whoever writes there, its size is the same
-# everywhere, and the second writer ends the first, on whatever mount.
+# producers/ID is the same file on all mounts of a cluster. Its size is the same everywhere,
+# whichever mount is written to. A second writer on any mount fences the first.
 from three import *
 
 
@@ -13,7 +13,7 @@ def put_at(fd, pos, what):
 
 
 def push_in(path):
-    """Writes that end within a line, again and again, also after another writer has come."""
+    """Keeps making writes that end within a line, even after another writer opens the file."""
     while not os.path.exists(CASE_DIR + "/end"):
         with opened(path, os.O_WRONLY | os.O_APPEND) as fd:
             try:
@@ -38,7 +38,7 @@ with Cluster() as cluster:
         assert_errno("EINVAL", os.pwrite, fd, b"onE", 0)
         put_at(fd, 4, b"two\nthree\nfo")
         assert_eq(16, os.fstat(fd).st_size)
-    # Whoever goes on elsewhere ends it, and needs no position.
+    # A writer on another mount fences the first, and can append without knowing the position.
     with opened(file[0], os.O_WRONLY) as first, \
             opened(file[1], os.O_WRONLY | os.O_APPEND) as second:
         assert_errno("ESTALE", os.write, first, b"ur\n")
@@ -54,7 +54,7 @@ with Cluster() as cluster:
         assert node.read("topics/t/2").endswith(b"a\n")
         for name in ("a@3", "a@", ".a", "a.msg"):
             assert_errno("ENOENT", os.stat, node.path("topics/t/producers/" + name))
-    # When a file is open, what the writer before had under way has come, or never will.
+    # When open returns, the previous writer's in-flight writes are either stored or never will be.
     pusher = Child(push_in, cluster[1].path("topics/t/producers/b"))
     for _ in range(15):
         with opened(cluster[2].path("topics/t/producers/b"), os.O_WRONLY) as fd:
@@ -67,7 +67,7 @@ with Cluster() as cluster:
     with open(CASE_DIR + "/end", "w"):
         pass
     pusher.result(20)
-    # The next owner knows which writer is the newest, also where the other one comes first there.
+    # The next owner knows which writer is the newest, even if the older one reaches it first.
     parts = cluster[1].read("cluster/partitions").decode()
     owner = int(re.search(r"topic=__transaction_state partition=0 leader=(\d+)", parts)[1])
     rest = [node for node in cluster if node.number != owner]

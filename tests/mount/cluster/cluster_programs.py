@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# cp, dd, rsync and the loop of examples/ ship a file through any mount of a cluster, each byte
-# once, over the death of the broker that owns the producers.
+# cp, dd, rsync and the shell loop in examples/ ship a file exactly once through any mount of a
+# cluster, even if the broker that owns the producers crashes.
 from three import *
 
 SHIPPERS = (
@@ -25,7 +25,7 @@ with Cluster() as cluster:
                 env={"FROM": file, "TO": node.path(f"topics/t{number}/producers/f")})
             with open(file, "rb") as f:
                 assert f.read() == node.read(f"topics/t{number}/0"), shipper
-    # A mount without a broker asks the owner, too.
+    # A client-only mount also forwards to the owner.
     with Mount("web", [node.port for node in cluster]) as web:
         web.append("topics/t0/producers/web.json", b'{"value":"one"}\n{"val')
         assert_eq(21, os.stat(cluster[1].path("topics/t0/producers/web.json")).st_size)

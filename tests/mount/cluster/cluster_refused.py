@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# A bad line holds nobody up who ships a file to a cluster: it is told once, and passed over when
-# the same bytes come again. The size counts it, also for the next owner of the producers.
+# An invalid line does not block a producer that ships a file to a cluster. It is reported once, and
+# skipped when the same bytes are sent again. The producer's size includes it, also after the
+# producers move to another broker.
 from three import *
 
 LONG = b"L" * 1001
@@ -9,7 +10,7 @@ RECORDS = b'{"value":"one"}\nno json\n{"value":"' + LONG + b'"}\n{"value":"two"}
 
 
 def ship(node, name, source):
-    """As a shell's loop does: each turn opens the file, asks for its size, and goes on there."""
+    """Ships like a shell loop: each iteration opens the file and resumes at its size."""
     refusals = 0
     while True:
         with opened(node.path("topics/t/producers/" + name), os.O_WRONLY) as fd:
@@ -31,7 +32,7 @@ with Cluster() as cluster:
     cluster.wait_in_sync("t")
     assert_eq(1, ship(cluster[1], "a", LINES))
     assert_eq(1, ship(cluster[2], "a.json", RECORDS))
-    # What is left of the last line goes with it, though another broker owns the producers by then.
+    # The rest of the invalid last line is skipped too, although the owner has changed.
     parts = cluster[1].read("cluster/partitions").decode()
     owner = int(re.search(r"topic=__transaction_state partition=0 leader=(\d+)", parts)[1])
     cluster[owner].kill()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A broker of a cluster that is killed, or reloaded, comes back to its mount: open files, unfinished
-# lines, streams and those who wait go on, and what was under way is stored once.
+# A cluster broker that is killed or reloaded takes over its mount again. Open files, incomplete
+# lines, streams and blocked calls continue, and in-flight writes are stored once.
 import mmap
 from three import *
 
@@ -8,7 +8,7 @@ stop = mmap.mmap(-1, 1)
 
 
 def write(path, who):
-    """Numbered lines, some in two halves, through one open file. How many there were."""
+    """Writes numbered lines, some in two halves, through one open file. Returns their count."""
     number = 0
     with opened(path, os.O_WRONLY | os.O_APPEND) as fd:
         while not stop[0]:
@@ -29,7 +29,7 @@ def follow(path):
 
 
 def work(path, ret):
-    """A member of a group that takes one record after the other."""
+    """A group member that reads one record at a time."""
     with opened(path, os.O_RDONLY) as fd, open(ret, "wb", buffering=0) as done:
         while True:
             done.write(os.read(fd, 10000))
@@ -77,7 +77,7 @@ with Cluster() as cluster:
             with open(f"{CASE_DIR}/worker{n}", "rb") as f:
                 lines.update(f.read().splitlines())
         return lines
-    # What was given last may come again, where another broker coordinates the group.
+    # The last records may be delivered again if the group coordinator changes.
     wait_until(lambda: worked() >= set(wanted.splitlines()), 40, "the group has all")
     for worker in workers:
         assert worker.status is None and not worker.kill()

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-# A long line in two writes: the broker is killed while the second one waits for the other brokers,
-# and the record is whole.
+# A long line is sent in two writes, and the broker is killed while the second write waits for the
+# other brokers. The record is stored intact.
 from three import *
 
 BEGIN, END = b"a" * 700000, b"b\n"
-# So much more is under way that the kernel does not hold all of it for a broker that is stopped.
+# Enough additional data in flight that the kernel cannot buffer it all for a stopped broker.
 OTHER, OTHER_CNT = b"c" * 1000000 + b"\n", 12
 
 
@@ -29,7 +29,7 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
         wait_until(lambda: sleep_in_mount(writer.pid), 10, "a write waits")
     writers.append(stack.enter_context(Child(os.write, fd, END)))
     wait_until(lambda: sleep_in_mount(writers[-1].pid), 10, "the line's end waits")
-    os.statvfs(cluster[1].mnt)  # What was asked before has come.
+    os.statvfs(cluster[1].mnt)  # Earlier requests have now reached the broker.
     os.kill(cluster[1].pid, signal.SIGKILL)
     for pid in others:
         os.kill(pid, signal.SIGCONT)

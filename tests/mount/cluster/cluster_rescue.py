@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Where two brokers of three are lost for good, `topicfs rescue` says what the third has of it, and
-# makes a new cluster of that: first alone, then with the others, whose old directories are refused.
+# If two of three brokers are permanently lost, `topicfs rescue` reports the data that the third
+# has, and turns it into a new cluster. That broker first runs alone, then with the others. Their
+# old data directories are rejected.
 import hashlib
 
 from three import *
@@ -9,7 +10,7 @@ OPTIONS = ("--set", "journal.bytes=1048576", "--set", "offsets.topic.num.partiti
 
 
 def rescue(*words: str, status: int) -> str:
-    """What it prints; errors, too."""
+    """Returns the command's stdout and stderr."""
     done = subprocess.run([TOPICFS, "rescue", one.data, *words], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, encoding="utf-8", check=False)
     assert_eq(status, done.returncode, done.stdout)
@@ -26,7 +27,7 @@ def digest() -> dict[str, str]:
 
 
 def is_alone() -> None:
-    """It needs no cluster, and what is written then goes into the next one."""
+    """The broker runs without a cluster, and new records carry over into the next cluster."""
     with_listen, one.argv = one.argv, one.argv[:6]
     one.start()
     one.wait_ready()

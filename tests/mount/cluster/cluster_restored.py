@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# An older copy of a broker's directory that is put back into its cluster is found out: it does not
-# lead where it lacks what its broker had acknowledged, and fetches it. So it is while the
-# controller goes on, who knows that its broker had more.
+# The cluster detects a broker whose data directory was restored from an older copy. The broker does
+# not lead a partition for which it lacks acknowledged records, and it fetches those records. This
+# relies on the controller, which knows that the broker had more data, staying up.
 import shutil
 
 from three import *

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# What a follower missed is sent to it once, however long that takes.
+# The records that a follower missed are sent to it only once, however long the transfer takes.
 from openmetrics import read_metrics
 from three import *
 

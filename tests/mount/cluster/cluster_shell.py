@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Bash reads a block of a group's stream, and goes back to the end of each line. Its loop goes on,
-# at what is committed, when the broker that coordinates the group dies, also where that is its own.
+# Bash reads a group's stream in blocks, and seeks back to the end of each line. Its loop resumes at
+# the committed offset when the group coordinator crashes, even if that is the mount's own broker.
 import signal
 
 from three import *
@@ -20,7 +20,7 @@ class Worker:
         os.close(go)
 
     def next(self):
-        """The number of the line that it deals with then."""
+        """Lets the loop continue. Returns the number of the line that it processes next."""
         os.write(self.go, b"\n")
         return self.process.stdout.readline().strip()
 
@@ -28,7 +28,7 @@ class Worker:
 with Cluster() as cluster:
     os.mkdir(cluster[1].path("topics/t"))
     cluster.wait_in_sync("t")
-    # The first block ends amid a line.
+    # The first block ends in the middle of a line.
     cluster[1].append("topics/t/0", "".join(f"{i} {'x' * 500}\n" for i in LINES).encode())
     workers = [Worker(node) for node in cluster]
     dealt = [[w.process.stdout.readline().strip(), w.next(), w.next()] for w in workers]

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A program that asks stat where to go on ships each byte once, whatever kill -9 ends: itself, the
-# broker whose mount it uses, the one that leads the partition, the one that owns the producers.
+# A program that resumes at the size from stat ships each byte exactly once, whichever process is
+# killed: the program, its mount's broker, the partition leader or the owner of the producers.
 import random
 
 from three import *
@@ -10,17 +10,17 @@ seed = int(os.environ.get("TOPICFS_SEED") or random.randrange(1 << 30))
 print("SEED", seed)
 rng = random.Random(seed)
 LINES = KILLS * 1000
-# By name: lines of one partition, and records whose keys pick it.
+# The data by producer name: lines for one partition, and records that are partitioned by key.
 SOURCES = {
     "a log": b"".join(b"%d %s\n" % (i, b"#" * rng.randrange(300)) for i in range(LINES)),
     "keys.json": b"".join(b'{"key":"%d","value":"%d"}\n' % (i % 7, i) for i in range(LINES))}
-# Without a mount there is no such file.
+# While nothing is mounted, the file does not exist.
 GONE = (errno.ENOTCONN, errno.ECONNABORTED, errno.EIO, errno.EINTR, errno.ENOENT,
         errno.EHOSTUNREACH)
 
 
 def ship(name, number, chance):
-    """All that is missing, in writes that end anywhere, on one mount after the other."""
+    """Ships the remaining data in writes of random length, using each mount in turn."""
     source = SOURCES[name]
     while True:
         number = number % len(NODES) + 1
@@ -56,7 +56,7 @@ def has_come(part):
 
 
 def records(node):
-    """The lines of "a log", and the values by key of the others."""
+    """Returns the lines of "a log", and the other producers' values by key."""
     lines, keys = [], {}
     for number in range(2):
         for text in node.read(f"topics/t/{number}.json").splitlines():
@@ -75,7 +75,7 @@ with Cluster() as cluster:
     writers = {name: Child(ship, name, 1, random.Random(seed)) for name in SOURCES}
     for kill in range(KILLS):
         wait_until(lambda kill=kill: has_come((kill + 1) / (KILLS + 2)), 60, "it goes on")
-        # Somebody else's line in the same partition.
+        # Another writer appends to the same partition.
         cluster[rng.choice(NODES)].append("topics/t/0", b"other\n")
         victim = cluster[[leader("t"), leader("__transaction_state"), rng.choice(NODES)][kill % 3]]
         victim.kill()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The first append to a new topic is answered at once, whichever broker leads it: no copy waits
-# until it is time to ask again.
+# The first append to a new topic is acknowledged immediately, whichever broker leads it. No
+# follower waits for its fetch retry interval.
 from three import *
 
 

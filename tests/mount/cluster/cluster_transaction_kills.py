@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# The broker that owns transactions dies: what was not to be committed yet is dropped, and its
-# program is told; what was, the next owner finishes, also where the leader of a part is gone, too.
+# The broker that owns transactions crashes. A transaction without a commit decision is aborted, and
+# its program gets an error. The next owner completes a decided transaction, even if the leader of
+# one of its partitions is down too.
 import threading
 
 from three import *
@@ -52,7 +53,7 @@ with Cluster() as cluster:
         done = []
         thread = threading.Thread(target=commit, args=(control, done))
         thread.start()
-        # Then there is no way back, and one part cannot be stored yet.
+        # The commit is now irrevocable, but one partition cannot be written yet.
         wait_until(lambda: rest.read("topics/a/0") == b"1\n2\n", 20, "a part is committed")
         assert_eq([], done)
         owner.kill()
@@ -67,7 +68,7 @@ with Cluster() as cluster:
         owner.wait_ready()
         cluster.wait_in_sync("a")
         cluster.wait_in_sync("__consumer_offsets")
-        # Leadership may go back where it was: that ends a transaction, too.
+        # Leadership may return to the earlier broker, which also aborts a transaction.
         owner = cluster[leader(rest, "__consumer_offsets")]
     rest = next(node for node in cluster if node is not owner)
     with opened(rest.path(ID + "/control"), os.O_RDWR) as control:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A commit whose parts for one partition wait for its only broker is answered all the same: it is
-# committed, its program goes on, and that partition has the records when its broker is back.
+# A commit is acknowledged even if one of its partitions waits for its only broker. The transaction
+# is committed, the program continues, and the partition gets the records when its broker returns.
 from three import *
 
 allow_log("not fully written to b; retrying")
@@ -18,7 +18,7 @@ def owner():
 
 
 def has_both(node):
-    """What begins within a second behind a request that nobody has answered fails at once."""
+    """A request fails immediately if it starts within a second after one that got no response."""
     try:
         return sorted(node.read(f"topics/{place}").splitlines()) == [b"t0", b"t1"]
     except OSError as e:
@@ -35,7 +35,7 @@ with Cluster("--set", "request.timeout.ms=2000") as cluster:
     place = next(f"b/{i}" for i, part in enumerate(node.status("b"))
                  if part["leader"] == str(away.number))
     cluster.wait_in_sync("__consumer_offsets")
-    # On the mount of the broker that owns transactions, and on another one.
+    # Use the mount of the broker that owns transactions, and another mount.
     here = [n for n in cluster if n is not away]
     controls = []
     for i, node in enumerate(here):

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# A transaction of a cluster is there whole on every mount when its commit is answered, or never:
-# also where the broker that owns transactions dies behind the intent, or the leader of a part.
+# In a cluster, a transaction is fully visible on every mount when its commit is acknowledged, or it
+# is never visible. This also holds if the owner of transactions crashes after writing the intent,
+# or if the leader of one of the partitions crashes.
 from three import *
 
 ID = "transactions/pay"
@@ -8,7 +9,7 @@ PLACES = ("topics/a/0", "topics/a/1", "topics/b/0")
 
 
 def put(node, name, what):
-    """As a program does that is no child of this one's session."""
+    """Writes the way a program outside this process's session does."""
     with opened(node.path(f"{ID}/{name}"), os.O_WRONLY) as fd:
         assert_eq(len(what), os.write(fd, what))
 
@@ -62,19 +63,19 @@ with Cluster() as cluster:
             begin(node, control, 99)
             os.write(control, b"abort")
             assert_errno("EINVAL", os.write, control, b"commit")
-    # The newest session ends the others, on whatever mount.
+    # The newest session fences the others, on any mount.
     with opened(one.path(ID + "/control"), os.O_RDWR) as old, \
             opened(two.path(ID + "/control"), os.O_RDWR) as new:
         os.write(new, b"begin")
         assert_errno("ESTALE", os.write, old, b"begin")
     check(cluster, [1, 2, 3])
-    # Copies that remove records are no business of transactions.
+    # Replicas that delete records do not affect transactions.
     pids = [node.pid for node in cluster]
     one.append("cluster/control", b"delete-records a 0 latest\n")
     for node in cluster:
         wait_until(lambda node=node: node.status("a")[0]["start"] == "3", 10, "records are gone")
     assert_eq(pids, [node.pid for node in cluster])
-    # Who goes on behind a broker's death is told of the file by the name that he has opened.
+    # After a broker crash, the error names the file by the path that the writer opened.
     with opened(two.path(ID + "/control"), os.O_RDWR) as control, \
             opened(two.path(ID + "/offsets/g"), os.O_WRONLY) as offsets:
         os.write(control, b"begin")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The brokers of a cluster are upgraded one after the other, and back, while programs write and read
-# on all mounts. What is new is refused until all brokers know it.
+# The brokers of a cluster are upgraded one at a time, and downgraded again, while programs write
+# and read on all mounts. A new feature is rejected until all brokers support it.
 from openmetrics import read_metrics
 from three import *
 
@@ -9,7 +9,7 @@ TOPIC = "topics/t"
 
 
 def write_some() -> None:
-    """One line from each mount."""
+    """Writes one line on each mount."""
     global cnt
     for node in cluster:
         node.append(TOPIC + "/0", b"%d\n" % cnt)
@@ -17,7 +17,7 @@ def write_some() -> None:
 
 
 def exchange(node: Node, binary: str) -> None:
-    """The two others take writes while it is away."""
+    """Replaces the broker's binary. The other two brokers accept writes while it is down."""
     node.stop()
     cluster.wait_in_sync("t", 2)
     for other in cluster:
@@ -31,7 +31,7 @@ def exchange(node: Node, binary: str) -> None:
 
 
 def version(node: Node) -> float:
-    """Of the protocol, which all are known to speak."""
+    """Returns the protocol version that all brokers are known to support."""
     return read_metrics(node.mnt)[0]["topicfs_wire_version"]
 
 

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# The owner of producers is stopped amid their writes, another broker owns them, and the first one
-# goes on where it was: what it still has under way is stored by neither of the two twice.
+# The owner of the producers is paused during their writes, and another broker takes over. The old
+# owner then resumes. Neither broker stores its in-flight writes a second time.
 from three import *
 
 SOURCE = b"".join(b"%d %s\n" % (i, b"#" * (i % 100)) for i in range(100000))
 
 
 def ship(node):
-    """Until it is told to end. How much was written."""
+    """Writes until it is asked to stop. Returns the amount written."""
     path, pos = node.path("topics/t/producers/a"), 0
     with opened(path, os.O_WRONLY | os.O_APPEND) as fd:
         while not os.path.exists(CASE_DIR + "/end"):

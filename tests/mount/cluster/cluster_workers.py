@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# The workers of examples/ on one mount of a cluster, while each broker's process dies in turn, also
-# their own: the output has each input once. The one in Python sees pauses, and no end.
+# The workers in examples/ run on one mount of a cluster while each broker process crashes in turn,
+# including their own. The output has each input record once. The Python worker pauses but never
+# exits.
 import signal
 
 from three import *
@@ -15,7 +16,7 @@ class Worker:
         self.starts, self.process = 0, None
 
     def keep(self):
-        """As a supervisor does."""
+        """Restarts the worker whenever it exits, like a supervisor."""
         if self.process is None or self.process.poll() is not None:
             with open(CASE_DIR + "/workers", "ab") as log:
                 self.process = subprocess.Popen(self.argv, stdin=subprocess.DEVNULL, stdout=log,
@@ -51,7 +52,7 @@ with Cluster() as cluster:
         for i, line in enumerate(part):
             one.append(f"topics/in/{i % 3}", line + b"\n")
         wait_until(lambda cnt=RECORDS * kill // KILLS + 9: are_done(cnt), 60)
-        # With another one still out of sync all writes would be refused.
+        # If another broker were still out of sync, all writes would be rejected.
         for name in ("in", "out", "__consumer_offsets"):
             cluster.wait_in_sync(name)
         os.kill(cluster[kill % 3 + 1].pid, signal.SIGKILL)

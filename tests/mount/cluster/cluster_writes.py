@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Any mount takes a write to any partition, and when it returns every mount reads the records and
-# counts their bytes; with too few replicas in sync it is EROFS. No clock is waited for.
+# Any mount accepts a write to any partition. When the write returns, every mount shows the records
+# and the new size. With too few in-sync replicas, the write fails with EROFS. None of this waits
+# for a timer.
 from three import *
 
 with Cluster() as cluster:
@@ -16,7 +17,7 @@ with Cluster() as cluster:
             assert_eq(len(wanted[number]), os.stat(node.path(f"topics/t/{number}")).st_size)
             assert_eq(wanted[number], node.read(f"topics/t/{number}"))
 
-    # Who leads says where a record stands, whatever mount was written to.
+    # The leader assigns a record's offset, whichever mount it was written to.
     for node in cluster:
         with opened(node.path("topics/t/by-key/anna"), os.O_RDWR) as fd:
             os.write(fd, b"a chair\n")
@@ -39,7 +40,7 @@ with Cluster() as cluster:
         one.append(f"topics/new{i}/0", b"first\n")
     assert time.monotonic() - began < 4, f"12 new topics: {time.monotonic() - began:.1f} s"
 
-    # A reader that waits on another mount is woken.
+    # A reader that is blocked on another mount wakes up.
     end = three.read("topics/t/2").count(b"\n")
     waits_at = three.path(f"topics/t/2@{end}")
     with Child(lambda: os.read(os.open(waits_at, os.O_RDONLY), 100)) as child:
@@ -60,7 +61,7 @@ with Cluster() as cluster:
     assert two.read("topics/t/0").endswith(b"\ntaken\n")
     assert b"refused" not in two.read("topics/t/0")
 
-    # Nobody is left who could agree on that they go.
+    # All brokers stop together, so no quorum is left to approve their shutdown.
     began = time.monotonic()
     for node in cluster:
         node.process.terminate()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# producers/ID.json takes lines of JSON, whose keys pick the partition; they count in its size as
-# they came, and each is stored once, whatever kill -9 ends.
+# producers/ID.json accepts JSON lines and partitions them by key. Its size counts the bytes as they
+# were written. Each record is stored once, whichever process is killed.
 import random
 from t import *
 
@@ -18,7 +18,7 @@ SOURCE = b"".join(line(i) for i in range(KILLS * 1500))
 
 
 def ship(seed):
-    """All that is missing, in writes that end anywhere."""
+    """Ships the remaining data in writes of random length."""
     chance = random.Random(seed)
     while True:
         try:
@@ -35,7 +35,7 @@ def ship(seed):
 
 
 def stored(name):
-    """Key and value of each record, by partition."""
+    """Returns the key and value of each record, by partition."""
     return [[(r["key"], r["value"]) for r in map(json.loads, read(f"{name}/{p}.json").splitlines())]
             for p in range(4)]
 
@@ -43,7 +43,8 @@ def stored(name):
 with Broker() as broker:
     make_topic("t", 4)
     make_topic("plain", 4)
-    # One bad line refuses all of the write; what is blank is no record; a key picks as elsewhere.
+    # One invalid line fails the whole write. Blank lines are ignored. Keys are partitioned as
+    # usual.
     with opened(FILE, os.O_WRONLY) as fd:
         assert_errno("EINVAL", os.pwrite, fd, line(0) + b"no json\n", 0)
         assert_eq(0, os.fstat(fd).st_size)

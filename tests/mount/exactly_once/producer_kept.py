@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What is known of a producer: it survives kill -9 behind much that others have written, and expires
-# only while nobody has it open.
+# A producer's state survives kill -9, even after other writers have appended a lot of data. It
+# expires only while its file is not open.
 from t import *
 
 
@@ -12,7 +12,7 @@ with Broker() as broker:
     make_topic("t", 1, "segment.bytes=4000000")
     append("t/producers/a", b"one\ntw")
     append("t/producers/b", b"begin")
-    # The end of a line takes its begin with it.
+    # Completing a line also clears its buffered first part.
     append("t/producers/d", b"li")
     append("t/producers/d", b"ne\n")
     for turn in range(3):
@@ -22,7 +22,7 @@ with Broker() as broker:
         broker.start()
         assert_eq((6 + turn, 5, 5), (size("a"), size("b"), size("d")))
         append("t/producers/a", b"o")
-    # Lines of one moment, of which one came in two writes.
+    # Several lines in quick succession, one of them split across two writes.
     for number in range(30):
         with opened(topic(f"t/producers/e{number}"), os.O_WRONLY | os.O_APPEND) as fd:
             for piece in (b"one\n", b"two\n", b"thr", b"ee\n", b"four\n"):
@@ -30,7 +30,7 @@ with Broker() as broker:
     broker.kill()
     broker.start()
     assert_eq([19] * 30, [size(f"e{number}") for number in range(30)])
-    # What was written just now, and nothing of it is in the log any more.
+    # A recent write whose records have already been deleted from the log.
     append("t/producers/d", b"gone\n")
     with open(MNT + "/cluster/control", "w") as f:
         f.write("delete-records t 0 latest\n")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# A program that asks stat where to go on ships each byte once, whatever kill -9 ends (the broker,
-# the program, both), and whatever was deleted of the log before. Lines that are too long hold it up
-# for a moment, and nothing else of them is seen.
+# A program that resumes at the size from stat ships each byte exactly once, even if the broker, the
+# program or both are killed, and even if earlier records were deleted. Lines that are too long
+# delay it briefly, and have no other effect.
 import random
 from t import *
 
@@ -12,12 +12,12 @@ LINES = [b"%d %s\n" % (i, b"#" * CHANCE.randrange(300 if i % 100 else 3 * LONGES
          for i in range(KILLS * 2000)]
 SOURCE = b"".join(LINES)
 FILE = topic("t/producers/a log")
-# Without a mount there is no such file.
+# While nothing is mounted, the file does not exist.
 GONE = (errno.ENOTCONN, errno.ECONNABORTED, errno.EIO, errno.EINTR, errno.ENOENT)
 
 
 def ship(seed):
-    """All that is missing, in writes that end anywhere."""
+    """Ships the remaining data in writes of random length."""
     chance = random.Random(seed)
     while True:
         try:
@@ -38,12 +38,12 @@ def ship(seed):
 
 
 def others():
-    """Somebody else's lines in the same partition."""
+    """Appends another writer's lines to the same partition."""
     append("t/0", b"other\n" * CHANCE.randrange(3))
 
 
 def take_away():
-    """What the log holds, which is deleted then."""
+    """Collects the records in the log, and then deletes them."""
     what = read("t/0")
     offset = int(re.search(r" start=(\d+) ", read("t/status").decode())[1]) + what.count(b"\n")
     with open(MNT + "/cluster/control", "w") as f:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# A line of a producer that cannot be stored is told once, and passed over when the same bytes come
-# again: they count, and what stands around them is stored. So who asks for the size and goes on is
-# not held up for ever.
+# A producer's line that cannot be stored is reported once, and skipped when the same bytes are sent
+# again. The size includes the skipped bytes, and the surrounding lines are stored. A producer that
+# resumes at the size is therefore never stuck.
 from t import *
 
 TYPE = b'{"type": "integer"}'
@@ -12,7 +12,7 @@ def put_at(fd, pos, what, stored=None):
 
 
 def ship(name, source, err):
-    """As a shell's loop does: each turn opens the file, and goes on at its size."""
+    """Ships like a shell loop: each iteration opens the file and resumes at its size."""
     path = topic("t/producers/" + name)
     assert_errno(err, append, "t/producers/" + name, source)
     with opened(path, os.O_WRONLY) as fd:
@@ -35,7 +35,7 @@ with Broker() as broker:
         put_at(fd, start, mixed)
         assert_eq(start + len(mixed), os.stat(file).st_size)
     assert read("t/0").endswith(b"one\na\nb\nc\n")
-    # The rest of the last one goes, too, over the broker's death, and a retry is one still.
+    # The rest of the last line is skipped too, even after a crash. Retries are still recognized.
     broker.kill()
     broker.start()
     assert_eq(start + len(mixed), os.stat(file).st_size)
@@ -46,10 +46,10 @@ with Broker() as broker:
         assert_errno("EINVAL", os.pwrite, fd, b"A\n", start)
         assert_errno("EMSGSIZE", os.pwrite, fd, mixed, start + len(mixed) + 9)
     assert read("t/0").endswith(b"one\na\nb\nc\nd\ne\n")
-    # So it is with the first write of a producer, with JSON, and with values that do not fit.
+    # The same applies to a producer's first write, to JSON, and to values that fail validation.
     before = read("t/0")
     ship("new", b"e\n" + b"L" * 11 + b"\nf\n", "EMSGSIZE")
-    # One that nobody was told of is not passed over with them.
+    # An invalid line that has not been reported yet is not skipped along with them.
     assert_errno("EMSGSIZE", append, "t/producers/new", b"L" * 12 + b"\n")
     ship("a.json", b'{"value":"g"}\n{"val\n{"value":"h"}\n', "EINVAL")
     ship("b.json", b'{"value":"i"}\n{"value":"LLLLLLLLLLL"}\n' + b"L" * 70000, "EMSGSIZE")

@@ -1,6 +1,6 @@
 #!/bin/bash
-# ship-once.sh that is killed may leave a program behind that still writes. Started again, it stores
-# nothing twice, though that one has gone on since it asked for the size first.
+# A killed ship-once.sh may leave a child process that is still writing. A new ship-once.sh stores
+# no duplicates, even if that child writes more after the script first reads the size.
 . "$LIB/lib.sh"
 
 cd "$CASE_DIR"
@@ -9,7 +9,7 @@ make_topic t
 seq 1 2000 >f
 mkdir bin
 mkfifo go over
-# The first tail stops half way.
+# The first tail pauses halfway.
 cat >bin/tail <<'EOF'
 #!/bin/sh
 PATH=$REAL
@@ -23,7 +23,7 @@ cat go
 tail -n +1001 f
 : >over
 EOF
-# It goes on behind the first look at the size that the second shipper takes.
+# That tail resumes after the second shipper first reads the size.
 cat >bin/stat <<'EOF'
 #!/bin/sh
 PATH=$REAL

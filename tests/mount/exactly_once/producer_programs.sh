@@ -1,13 +1,14 @@
 #!/bin/bash
-# cp, dd and rsync ship what is missing of a file and nothing twice, and so does the shell's loop
-# over the death of the broker.
+# cp, dd and rsync ship only the missing part of a file, without duplicates. So does the shell loop,
+# even across a broker crash.
 . "$LIB/lib.sh"
 
 need rsync
 start_broker
 P=$T/t/producers
 
-# What grew is shipped by the program, which is given the file and the producer.
+# Grows a file and ships the new part with the given command, which gets the file and the producer
+# as arguments.
 ship() {
 	make_topic t
 	: >"$CASE_DIR/f"
@@ -40,7 +41,7 @@ kill_broker
 start_broker
 echo line >>"$CASE_DIR/f"
 wait_until cmp -s "$CASE_DIR/f" "$T/t/0"
-# Another file that has taken the name is told, and not waited for.
+# If a different file takes the name, the shipper reports that instead of waiting.
 echo anew >"$CASE_DIR/f"
 end_job "$JOB"
 assert_match 'f is shorter than the data already shipped' "$(cat shipper)"

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# The size of producers/ID is what has come from ID: a write at it appends, one below it is a retry,
-# one beyond it is refused, and the begin of a line waits for its rest, whoever brings that.
+# The size of producers/ID is the number of bytes received from ID. A write at that position
+# appends, a write before it is a retry, and a write after it fails. An incomplete line is buffered
+# until any writer completes it.
 from t import *
 
 
@@ -20,11 +21,11 @@ with Broker() as broker:
         put_at(fd, 8, b"thr")
         assert_eq(11, os.fstat(fd).st_size)
         assert_errno("EINVAL", os.pwrite, fd, b"x\n", 12)
-        # A retry, wholly and in part.
+        # A full retry and a partial retry.
         put_at(fd, 0, b"one\ntwo\nth")
         put_at(fd, 4, b"two\nthree\nfo")
         assert_eq(16, os.stat(file).st_size)
-        # Other bytes than those that were stored.
+        # A retry whose bytes differ from the stored ones.
         assert_errno("EINVAL", os.pwrite, fd, b"onE", 0)
         assert_errno("EINVAL", os.pwrite, fd, b"one two\n", 0)
         assert_errno("EINVAL", os.pwrite, fd, b"fu", 14)
@@ -32,11 +33,11 @@ with Broker() as broker:
     partition = [p for p in range(3) if read(f"t/{p}")]
     assert_eq(1, len(partition))
     assert_eq(b"one\ntwo\nthree\n", read(f"t/{partition[0]}"))
-    # Who never retries appends; and the shell's > destroys nothing, but it writes at 0.
+    # A writer that never retries can append. The shell's > deletes nothing, but it writes at 0.
     run("echo ur >> t/producers/host7; echo one > t/producers/host7")
     assert_eq(b"one\ntwo\nthree\nfour\n", read(f"t/{partition[0]}"))
     assert_eq(b"", read("t/producers/host7"))
-    # A partition by its number.
+    # An explicit partition number.
     append("t/producers/a@2", b"a\n")
     assert read("t/2").endswith(b"a\n")
     assert_eq(["a@2", "host7"], sorted(os.listdir(topic("t/producers"))))
@@ -46,7 +47,7 @@ with Broker() as broker:
         assert_errno("EPERM", os.open, topic("t/producers/" + name), os.O_WRONLY | os.O_CREAT)
         assert_errors_line(rf" EPERM .*t/producers/{name}: invalid producer name: use "
                            "1 to 249 bytes of ")
-    # The second writer ends the first.
+    # The second writer fences the first.
     with opened(file, os.O_WRONLY) as first, opened(file, os.O_WRONLY) as second:
         assert_errno("ESTALE", os.write, first, b"one\n")
         put_at(second, 19, b"five\n")
@@ -55,7 +56,7 @@ with Broker() as broker:
             os.fsync(third)
         put_at(second, 24, b"six\n")
         os.fsync(second)
-    # A line that is too long is refused with all of its write, and what was kept stays.
+    # A line that is too long fails its whole write. The buffered incomplete line is preserved.
     configure("t", "max.message.bytes=10")
     with opened(file, os.O_WRONLY | os.O_APPEND) as fd:
         assert_eq(5, os.write(fd, b"seven"))
@@ -64,7 +65,7 @@ with Broker() as broker:
         assert_eq(5, os.write(fd, b"12345"))
         assert_eq(1, os.write(fd, b"\n"))
     assert read(f"t/{partition[0]}").endswith(b"six\nseven12345\n")
-    # With O_SYNC, and a topic that goes.
+    # O_SYNC, and a topic that is deleted.
     with opened(file, os.O_WRONLY | os.O_APPEND | os.O_SYNC) as fd:
         assert_eq(4, os.write(fd, b"8\n9\n"))
         os.rmdir(topic("t"))
@@ -72,7 +73,7 @@ with Broker() as broker:
     make_topic("t")
     assert_eq(0, os.stat(file).st_size)
     assert_eq([], os.listdir(topic("t/producers")))
-    # A compacted one takes no lines, since they have no key.
+    # A compacted topic rejects plain lines, because they have no key.
     append("t/producers/a", b"one\n")
     configure("t", "cleanup.policy=compact")
     for _ in range(3):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What is written through transactions/ID/ is in no log before `commit`, and all of it behind that;
-# abort, close and timeout leave nothing.
+# Records written through transactions/ID/ are in no log before `commit`, and all are there after
+# it. An abort, a close or a timeout leaves no records.
 from t import *
 
 ID = MNT + "/transactions/pay"
@@ -37,7 +37,8 @@ with Broker() as broker:
         say(control, "abort\n")
         say(control, "begin\n")
         assert_errno("EINVAL", os.write, control, b"begin\n")
-        # Lines, one without its end, with a key, as JSON, and to partitions of two topics.
+        # Plain lines, a line without a newline, a keyed record and JSON, to partitions of two
+        # topics.
         put("a/0", b"one\ntwo\n")
         put("a/1", b"three")
         put("b/by-key/k", b"four\n")
@@ -64,10 +65,10 @@ with Broker() as broker:
         put("a/0", b"four\n")
         say(control, "commit")
         assert_eq(b"one\ntwo\nthree\nfour\n", read("a/0"))
-        # Nothing at all.
+        # An empty transaction.
         say(control, "begin")
         say(control, "commit")
-        # Dropped; also the begin of a line.
+        # An abort discards the records, including an incomplete line.
         say(control, "begin")
         with opened(ID + "/topics/a/0", os.O_WRONLY) as fd:
             os.write(fd, b"gone\nbegin of ")
@@ -77,7 +78,7 @@ with Broker() as broker:
             os.write(fd, b"five\n")
             say(control, "commit")
         assert_eq(b"one\ntwo\nthree\nfour\nfive\n", read("a/0"))
-        # Too long.
+        # Timeouts.
         assert_errno("EINVAL", os.write, control, b"begin timeout.ms=900001")
         say(control, "begin timeout.ms=20")
         with contextlib.suppress(TimeoutError):

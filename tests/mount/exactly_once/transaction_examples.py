@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Workers that read, process and write, in the shell and in Python, killed at random beside their
-# broker: the output has each input once.
+# Shell and Python consume-transform-produce workers and their broker are killed at random. The
+# output has each input record once.
 import random
 from t import *
 
@@ -12,7 +12,7 @@ KINDS = ["sh", "py"]
 
 
 class Worker:
-    """A worker under a supervisor: started again when it ends."""
+    """A supervised worker, which is restarted when it exits."""
 
     def __init__(self, kind):
         self.kind, self.process = kind, None

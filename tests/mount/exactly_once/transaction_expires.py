@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# A transactional id that nobody uses goes by itself, and never under a session. In a cluster it
-# goes on all mounts.
+# An unused transactional ID expires automatically, but never while a session is open. In a cluster,
+# it disappears from all mounts.
 from three import *
 
 LIMIT = ("--set", "transactional.id.expiration.ms=500")
 
 
 def make(directory):
-    """It may have gone before that is answered."""
+    """Creates the ID's directory, which may expire before mkdir returns."""
     with contextlib.suppress(FileExistsError, FileNotFoundError):
         os.mkdir(directory)
 

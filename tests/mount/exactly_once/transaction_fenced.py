@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Whose transaction it is: a later session ends the one before with all that it has open, others
-# need its number, and whoever aborts it is named. What was dropped is never committed in part.
+# Checks transaction ownership. A new session fences the previous one and all of its open files.
+# Other processes need the transaction's number, and an abort names the process that requested it.
+# An aborted transaction is never partly committed.
 from t import *
 
 ID = MNT + "/transactions/pay"
@@ -21,18 +22,18 @@ def is_open():
 
 
 def work(go_on):
-    """A transaction of another process, which waits in its middle."""
+    """Runs a transaction in another process, and pauses in the middle of it."""
     with opened(ID + "/control", os.O_RDWR) as control:
         say(control, "begin")
         put("a/0", b"its own\n")
-        # A process that it has started.
+        # A child process of the owner.
         run(f"echo 'of a child' >> '{ID}/topics/a/0'")
         os.read(go_on, 1)
         say(control, "commit")
 
 
 def delayed_commit():
-    """It would complete a later transaction."""
+    """A late commit from a fenced session must not commit a later transaction."""
     with opened(ID + "/control", os.O_RDWR) as old:
         say(old, "begin")
         with opened(ID + "/topics/a/0", os.O_WRONLY) as file:
@@ -59,7 +60,7 @@ def other_processes():
         put("a/0", b"by its number\n", f"{ID}@{number}")
         assert_errno("ESTALE", put, "a/0", b"x\n", f"{ID}@{number - 1}")
         assert_errno("ENOENT", put, "a/0", b"x\n", f"{ID}@{number + 1}")
-        # Only who has begun it ends it so.
+        # Only the session that began the transaction can commit it.
         with opened(ID + "/control", os.O_WRONLY) as fd:
             assert_errno("EPERM", os.write, fd, b"commit")
         os.write(go_on, b"x")
@@ -81,7 +82,7 @@ def aborted_by_an_operator():
 
 
 def broker_forgets_the_beginning(broker):
-    """The next one takes over the mount, and does not commit what is left."""
+    """The next broker process takes over the mount, and does not commit a partial transaction."""
     with opened(ID + "/control", os.O_RDWR) as control, \
             opened(ID + "/topics/a/0", os.O_WRONLY) as file, \
             opened(ID + "/offsets/g", os.O_WRONLY) as offsets, \
@@ -126,7 +127,7 @@ def more_than_memory():
             put("b/0", line)
             put("a/1", line)
         assert_errno("ENOBUFS", put, "b/0", line * 2)
-        # Of one write for two partitions neither has a part, though the first one's would fit.
+        # A write to two partitions is stored in neither, although the first part would fit.
         both = "".join(json.dumps({"partition": p, "value": "y" * 300000}) + "\n" for p in (0, 1))
         assert_errno("ENOBUFS", put, "a/all.json", both.encode())
         # Several batches in each partition.

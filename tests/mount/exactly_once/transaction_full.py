@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A transaction for which the disk has too little room is refused before any of it is stored, and
-# can be committed when there is room.
+# If there is too little disk space for a transaction, its commit fails before anything is stored.
+# It can be committed once there is enough space.
 import t as lib
 from t import *
 
@@ -63,7 +63,7 @@ try:
             os.unlink(DISK + "/eaten")
             wait_until(lambda: commits(control), 20)
             assert_eq((len(LINES), len(LINES), 0), seen())
-            # Offsets alone have the reserve, as they have without a transaction.
+            # An offsets-only transaction may use the disk reserve, like any other offset commit.
             leave(500000)
             wait_until(is_full)
             control.write(b"begin")

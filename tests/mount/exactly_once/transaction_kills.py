@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Whatever kill -9 ends (the broker, whose successor takes over the mount; all of it; the program),
-# a transaction is there as a whole or not at all, and one whose commit was answered is there once.
+# A transaction is atomic whichever process is killed: the broker (its successor takes over the
+# mount), the broker with its supervisor, or the program. An acknowledged commit is stored once.
 import itertools
 import random
 from t import *
@@ -9,13 +9,13 @@ KILLS = int(os.environ.get("TOPICFS_KILLS", "12"))
 CHANCE = random.Random(5)
 ID = MNT + "/transactions/pay"
 PLACES = ["a/0", "a/1", "b/0"]
-# Without a mount, or behind a restart.
+# The errors seen while nothing is mounted, or after a restart.
 GONE = (errno.ENOTCONN, errno.ECONNABORTED, errno.EIO, errno.EINTR, errno.ENOENT, errno.ESTALE,
         errno.EBADF)
 
 
 def one(control, number, places):
-    """One transaction. Whether its commit was answered."""
+    """Runs one transaction. Returns whether its commit was acknowledged."""
     os.write(control, b"begin")
     for place in places:
         with opened(f"{ID}/topics/{place}", os.O_WRONLY) as fd:
@@ -24,7 +24,7 @@ def one(control, number, places):
 
 
 def work(seed, told):
-    """Transactions one after the other, until it is killed. What was answered goes to a pipe."""
+    """Runs transactions until it is killed. Reports the acknowledged ones to a pipe."""
     chance = random.Random(seed)
     numbers = itertools.count(seed * 1000000)
     while True:
@@ -41,7 +41,7 @@ def work(seed, told):
 
 
 def hear(fd, cnt):
-    """What the worker says, so many lines at least."""
+    """Returns at least `cnt` lines of the worker's output."""
     said = b""
     while said.count(b"\n") < cnt:
         more = os.read(fd, 65536)
@@ -51,7 +51,7 @@ def hear(fd, cnt):
 
 
 def check(answered):
-    """{number: how often it is there, and how often it should be}"""
+    """Checks that each transaction is stored completely and once. Returns how many are stored."""
     found = {}
     for place in PLACES:
         for line in read(place).splitlines():
@@ -78,7 +78,7 @@ with Broker() as broker:
         pause(CHANCE.random() * 0.01)
         if kill % 3 == 0:
             os.kill(broker.pid, signal.SIGKILL)
-            # It goes on by itself.
+            # The worker continues without a restart.
             said += hear(from_worker, 3)
         elif kill % 3 == 1:
             broker.kill()
@@ -93,7 +93,7 @@ with Broker() as broker:
     print(there, "transactions,", len(answered), "answered")
     broker.restart()
     assert_eq(there, check(answered))
-    # What is deleted right behind its commit does not come back.
+    # Records that are deleted right after their commit do not reappear.
     with opened(ID + "/control", os.O_RDWR) as control:
         one(control, 0, PLACES)
     with open(MNT + "/cluster/control", "w") as f:

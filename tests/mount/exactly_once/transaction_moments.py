@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# A broker that is killed within a system call of a commit, or of the start behind it, leaves the
-# whole transaction or nothing of it. strace makes the n-th call of a kind the last one:
-# TOPICFS_MOMENTS of them, chosen by TOPICFS_SEED.
+# If the broker is killed in a system call during a commit, or during the following startup, the
+# transaction is stored completely or not at all. strace kills it at the n-th call of one kind.
+# TOPICFS_MOMENTS sets the number of kill points, and TOPICFS_SEED selects them.
 import random
 from t import *
 
@@ -10,12 +10,12 @@ SEED = int(os.environ.get("TOPICFS_SEED", "3"))
 GONE = (errno.ENOTCONN, errno.ECONNABORTED, errno.EINTR)
 ID = MNT + "/transactions/pay"
 PLACES = ["a/0", "a/1", "b/0"]
-# What is hit, and how far into a life of the broker.
+# The system calls to kill the broker in, and the highest call number for each kind.
 CALLS = [("pwrite64,pwritev2,pwritev,write", 60), ("fdatasync,fsync", 6), ("io_uring_enter", 8)]
 
 
 def a_life(told, life):
-    """Transactions until the broker ends."""
+    """Runs transactions until the broker exits."""
     with opened(ID + "/control", os.O_RDWR) as control:
         for turn in range(6):
             told.append((life * 100 + turn, False))
@@ -28,11 +28,11 @@ def a_life(told, life):
 
 
 def live(told, life, calls, n):
-    """One life that ends within a call, or is stopped."""
+    """Runs the broker once, until it is killed in a system call or stopped."""
     broker = Broker.__new__(Broker)
     how = "strace -f -qq -o /dev/null".split()
     broker.under = how + ["-e", f"trace={calls}", "-e", f"inject={calls}:signal=KILL:when={n}"]
-    # Its end is to be the end.
+    # Run without a supervisor, so that the broker is not restarted.
     broker.options = ("--set", "io.refuse=supervisor")
     broker.env, broker.process = {}, None
     try:
@@ -51,7 +51,7 @@ def live(told, life, calls, n):
 
 
 def check(told):
-    """How many of those that were not answered are there."""
+    """Checks the logs. Returns the number of unacknowledged transactions that were stored."""
     held = [read(place).split() for place in PLACES]
     late = 0
     for number, is_answered in told:
@@ -75,7 +75,7 @@ with Broker() as broker:
 for life in range(MOMENTS):
     calls, most = CALLS[life % len(CALLS)]
     live(told, life, calls, rng.randrange(1, most + 1))
-    # The next start may be killed, too, as it finishes what was committed.
+    # The next startup may be killed too, while it completes committed transactions.
     if rng.randrange(2):
         live(None, life, "pwrite64,pwritev2,pwritev", rng.randrange(1, 12))
     with Broker():

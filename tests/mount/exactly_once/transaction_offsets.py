@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-# Offsets of a group move with what a transaction appends, for who still has its partitions.
+# A transaction commits a group's offsets together with its records, provided that the member is
+# still assigned the partitions.
 from t import *
 
 ID = MNT + "/transactions/copy"
@@ -39,7 +40,7 @@ with Broker() as broker:
         say(control, "commit")
         assert_eq("2 some words\n", get("g/offsets/in/0"))
         assert_eq((1, 3), (committed("g", "in", 1), committed("h", "in")))
-        # Offsets alone, and back again: the group has no members.
+        # Offsets only. They can also move backward, because the group has no members.
         say(control, "begin")
         write("offsets/g", "in 0 1")
         say(control, "commit")
@@ -52,7 +53,7 @@ with Broker() as broker:
             who = f"member=m generation={line['generation']} "
             write("offsets/g", who + "in 0 2\n")
             write("topics/out/0", "C\n")
-            # Another one comes, and it may be his partition now.
+            # Another member joins, and may now be assigned the partition.
             with opened(group("g/join"), os.O_RDWR) as other:
                 os.write(other, b"topics=in member=n\n")
                 assert json.loads(os.read(join, 4096))["generation"] > line["generation"]

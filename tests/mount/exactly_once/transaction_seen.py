@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Who looks while others commit sees each transaction whole: records of two topics, and the offset.
+# A concurrent reader sees each transaction atomically: the records of two topics, and the offset.
 from t import *
 
 ID = MNT + "/transactions/pay"
@@ -30,7 +30,7 @@ with Broker() as broker:
     with Child(work) as worker, opened(topic("b/0@earliest"), os.O_RDONLY) as stream:
         seen = 0
         while seen < CNT:
-            # A reader that waits is told when all of it is there.
+            # A blocked reader wakes up only when the whole transaction is visible.
             seen += len(os.read(stream, 1 << 20)) // 2
             found = [seen, size("a"), committed("g", "in"), size("b"), size("a"),
                      committed("g", "in")]

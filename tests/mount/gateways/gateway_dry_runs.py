@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A request that only validates or only looks changes nothing.
+# A validate-only or read-only request changes nothing.
 import os
 
 from clients import Kafka, short

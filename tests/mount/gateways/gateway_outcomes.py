@@ -134,7 +134,7 @@ def mount_dies_during_the_call(cluster: Cluster) -> None:
 
 
 def writes_in_progress(pid: int) -> int:
-    """Threads of the process that wait for a mount."""
+    """Returns the number of the process's threads that are blocked in a mount."""
     return sum(is_waiting(int(tid)) for tid in os.listdir(f"/proc/{pid}/task"))
 
 

@@ -69,7 +69,7 @@ def join_group(member: bytes) -> bytes:
 
 
 def kafka_requests(p: Transactional, member: bytes) -> list[Request]:
-    """In an order in which the owner can send them, too."""
+    """Returns the requests, in an order in which the owner can also send them."""
     who = G + pack("i", 1) + short(member)
     first = array(T + array(pack("i", 0)))
     offsets = array(T + array(pack("iq", 0, 1) + short(b"")))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# A group that was away for longer than the retention is told so once, whoever opens what, and over
-# the broker's death; then it goes on at the oldest records. So is one whose auto.offset.reset is
-# none told once that nothing is committed.
+# A group that was inactive for longer than the retention gets one error, whichever member opens
+# whichever file, even across a broker crash. It then resumes at the oldest records. Likewise, a
+# group with auto.offset.reset=none gets one error if it has no committed offset.
 from t import *
 
 CNT = 3
@@ -18,13 +18,13 @@ def fill():
 
 
 def is_at_rest():
-    """Retention has nothing more to remove: a segment is some 1,300 bytes long."""
+    """True if retention has nothing more to delete. A segment is about 1,300 bytes long."""
     sizes = re.findall(r"\bsize=(\d+)", read("t/status").decode())
     return all(int(n) < 2048 + 1400 for n in sizes)
 
 
 def overtake():
-    """Retention passes everybody."""
+    """Makes retention delete records that no group has read yet."""
     before = starts()
     fill()
     wait_until(lambda: all(a > b for a, b in zip(starts(), before)))
@@ -32,7 +32,7 @@ def overtake():
 
 
 def everything(name):
-    """What a new member is given, and how often it is refused."""
+    """Returns the records that a new member receives, and the number of errors that it gets."""
     got, stale = b"", 0
     with opened(group(name), os.O_RDONLY | os.O_NONBLOCK) as fd:
         while True:
@@ -46,7 +46,7 @@ def everything(name):
 
 
 def kept():
-    """Records that are there."""
+    """Returns the retained records."""
     ends = re.findall(r"\bend=(\d+)", read("t/status").decode())
     return sum(int(n) for n in ends) - sum(starts())
 
@@ -56,7 +56,7 @@ def lag(name):
 
 
 def one_is_told(name, file="t"):
-    """Whoever closes at the refusal leaves it to nobody to be told again."""
+    """A member gets the error and closes its file. No later member gets the error again."""
     with opened(group(f"{name}/topics/{file}"), os.O_RDONLY) as fd:
         p = select.poll()
         p.register(fd, select.POLLIN)
@@ -86,8 +86,8 @@ with Broker("--set", "log.retention.check.interval.ms=20") as broker:
         assert_eq((kept(), 0), everything(f"{name}/topics/t"), name)
         assert_eq(0, lag(name))
 
-    # A member that is overtaken while it reads: once, for all that it holds; and not again by
-    # whoever comes next.
+    # If retention deletes records ahead of an active member, that member gets one error for all of
+    # its partitions. The next member gets none.
     for name in ("lines", "json"):
         put(name + "/seek", "t latest\n")
         append("t/0", b"x\n")
@@ -99,7 +99,7 @@ with Broker("--set", "log.retention.check.interval.ms=20") as broker:
             assert os.read(fd, 10000)
         assert_eq((kept(), 0), everything(f"{name}/topics/t"))
 
-    # What another member is reading is his to be told.
+    # Each member gets the error for its own partitions.
     put("lines/seek", "t latest\n")
     with opened(group("lines/topics/t"), os.O_RDONLY) as one, \
             opened(group("lines/topics/t"), os.O_RDONLY) as two:

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# exclusive=yes: one member has a group for itself and commits what it likes; others are refused
-# with a sentence until it has left, and it is refused where there are others.
+# With exclusive=yes, one member holds the group and may commit any offset. Other members are
+# rejected with an error message until it leaves. The request fails if the group already has
+# members.
 from t import *
 
 
@@ -22,7 +23,7 @@ with Broker() as broker:
         put("g/commit", "t 0 3\nt 1 2\n")
         put("g/commit", "t 0 1\n")
         assert_eq([1, 2], [committed("g", "t", p) for p in (0, 1)])
-        # Also with the next broker.
+        # The hold survives a broker restart.
         killed = broker.pid
         os.kill(killed, signal.SIGKILL)
         wait_until(lambda: broker.pid not in (killed, broker.process.pid))

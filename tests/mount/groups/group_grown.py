@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-# Partitions that a topic is given while its group is away are read from their start, also where
-# auto.offset.reset is latest, and over the broker's death; lag counts what a member would be given,
-# before the first commit, too, and /metrics agrees.
+# Partitions that are added while a group is inactive are read from their start, even with
+# auto.offset.reset=latest and across a broker crash. The lag counts the records that a member would
+# receive, even before the first commit, and /metrics agrees.
 from t import *
 
 
 def rows(name):
-    """{(topic, partition): (committed, end, lag)}"""
+    """Returns {(topic, partition): (committed, end, lag)}."""
     return {(row.split()[0], int(row.split()[1])): tuple(row.split()[2:5])
             for row in get(name + "/lag").splitlines()[1:]}
 
@@ -29,7 +29,7 @@ def given(name):
 
 
 def assert_lag(name, *want):
-    """want: lag by partition of t."""
+    """`want` is the expected lag of each partition of t."""
     assert_eq(want, tuple(int(row[2]) for row in rows(name).values()), name)
     assert_eq(want, tuple(measured(name).values()), name)
 
@@ -58,19 +58,19 @@ with Broker() as broker:
             assert_eq([b"a", b"b", b"c", b"d"], given(name))
             assert_lag(name, 0, 0, 0)
 
-    # Two members that come at once: whatever one holds is no younger for the other's sake.
+    # Two members join together. One member's offsets do not make the other's partitions look new.
     make_group("two", "auto.offset.reset=latest")
     with opened(group("two/topics/t"), os.O_RDONLY | os.O_NONBLOCK) as one, \
             opened(group("two/topics/t"), os.O_RDONLY | os.O_NONBLOCK) as two:
         for fd in one, two:
             assert_errno("EAGAIN", os.read, fd, 100)
         assert_lag("two", 0, 0, 0)
-    # Who commits by hand before any member comes does not make the other partitions younger.
+    # A manual commit before the first member joins does not make the other partitions look new.
     make_group("hand", "auto.offset.reset=latest")
     put("hand/commit", "t 0 1\n")
     assert_lag("hand", 1, 0, 0)
     assert_eq([b"a"], given("hand"))
-    # Where the ends are not known since the broker was killed they are found later.
+    # If the end offsets are unknown because the broker was killed, they are determined later.
     make_group("late", "auto.offset.reset=latest")
     broker.kill()
     broker.start()

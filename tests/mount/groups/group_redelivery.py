@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-# With max.deliveries a record that failed rests before it is given again, so that an outage makes
-# no dead letters; its partition waits with it, in order, and others go on. Who waits can be
-# interrupted, and poll tells when the time has come.
+# With max.deliveries, a failed record waits for a backoff before it is redelivered, so that an
+# outage creates no dead-letter records. Its partition waits too, which preserves the order, and
+# other partitions continue. A blocked read can be interrupted, and poll reports when the backoff
+# has elapsed.
 from t import *
 
 
@@ -23,7 +24,7 @@ def interrupted(fd):
 
 
 def work(until):
-    """A worker that fails while there is an outage, and is started again at once."""
+    """A worker that fails during an outage, and is restarted immediately."""
     done = []
     while len(done) < 3:
         with opened(group("g/topics/t"), os.O_RDONLY) as fd:
@@ -32,7 +33,7 @@ def work(until):
                 if time.monotonic() < until:
                     break
                 done.append(what)
-            # The read that follows commits.
+            # The next read commits.
             os.set_blocking(fd, False)
             if done:
                 assert_errno("EAGAIN", os.read, fd, 100)
@@ -47,7 +48,7 @@ with Broker() as broker:
     assert_eq(3, committed("g", "t"))
     assert "g.dlq" not in os.listdir(topic(""))
 
-    # Another partition goes on, and its records say nothing of this one.
+    # Another partition continues, and its records do not affect this partition's backoff.
     configure("t", "num.partitions=2")
     append("t/0", b"bad\nnext\n")
     put("g/config", "redelivery.backoff.ms=600000\n")
@@ -65,12 +66,12 @@ with Broker() as broker:
             assert not ready(fd)
             with Child(interrupted, fd) as child:
                 wait_until(child.is_waiting)
-                # Its read commits the record before, a moment later where another broker does that.
+                # The read commits the previous record, slightly later on a remote coordinator.
                 wait_until(lambda: committed("g", "t", 1) == 1 + restarts)
                 child.kill(signal.SIGUSR1)
                 assert_eq("EINTR", child.result())
             assert_eq(3, committed("g", "t"))
-    # Who waits hears of another setting, and of the time that has come.
+    # A blocked reader wakes up when the setting changes, and when the backoff elapses.
     with opened(group("g/topics/t.json"), os.O_RDONLY) as fd, Child(os.read, fd, 1000) as child:
         wait_until(child.is_waiting)
         put("g/config", "redelivery.backoff.ms=0\n")
@@ -79,7 +80,7 @@ with Broker() as broker:
     with opened(group("g/topics/t"), os.O_RDONLY) as fd:
         assert ready(fd, 10000)
         assert_eq([b"bad\n", b"next\n"], [os.read(fd, 100) for _ in range(2)])
-    # A seek asks for the records at once.
+    # A seek cancels the backoff.
     put("g/config", "redelivery.backoff.ms=600000\n")
     put("g/seek", "t 0 3\n")
     with opened(group("g/topics/t"), os.O_RDONLY) as fd:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What people type or save into a group's files works with a byte-order mark, CRLF and blank lines,
-# and a refusal names the cause; a topic that does not exist is waited for, and errors says so.
+# A group's files accept typed or saved text with a byte-order mark, CRLF and blank lines, and
+# errors name the cause. A member waits for a topic that does not exist, and `errors` reports that.
 from t import *
 
 BOM = "\ufeff"
@@ -28,7 +28,7 @@ with Broker():
         assert_eq([{"orders": [0, 1]}], list(shares("g").values()))
         os.write(fd, (BOM + "\r\n").encode())
 
-    # Positions, by time too: as `date` and people write it.
+    # Positions, including times in the formats that `date` and people write.
     for what in ("orders earliest", "orders 0 2026-02-02T10:30:00Z",
                  "orders 0 2026-02-02 10:30:00Z", "orders 2026-02-02 10:30:00+01:00",
                  "orders 2026-02-02T10:30:00+0100", "orders 2026-02-02T10:30:00,123456789+01:00"):
@@ -43,7 +43,7 @@ with Broker():
     for what in "t1770028200", "t1770028200123456":
         refuse("EINVAL", "seek", f"orders {what}", "invalid position .* milliseconds since 1970")
 
-    # Names that nobody has yet.
+    # Names that do not exist yet.
     for file in ("commit", "seek", "reject"):
         refuse("ENOENT", file, "ordres 0 1", r'ordres .did you mean "orders"')
     with opened(group("g/topics/ordres"), os.O_RDONLY) as fd, Child(os.read, fd, 10) as child:

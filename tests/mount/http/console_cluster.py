@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# On the mount of any broker the console tells of the whole cluster: what comes in, how far groups
-# are behind, and what is missing when a broker is down.
+# On any broker's mount, the console shows the whole cluster: the incoming throughput, the lag of
+# groups, and what is unavailable when a broker is down.
 from browser import Browser
 from three import *
 from web import *
@@ -30,7 +30,7 @@ with Cluster() as cluster:
         legend = "return [...document.querySelectorAll('.legend li')].map((e) => e.textContent)"
         wait_until(lambda: page.js(legend) == [f"orders {p} 10" for p in range(3)], 20, "a chart")
 
-        # Another broker leads this partition, and counts what comes in there.
+        # Another broker leads this partition, and counts its incoming records.
         page.js("location.hash = '#/topics'")
         dead.kill()
         part = next(part["partition"] for part in here.status("orders")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# In a browser the lag of a group falls as it reads, its offsets are moved while it is empty, and
-# its dead letters go back to where they came from, once.
+# In the console, a group's lag falls as the group reads. Its offsets can be reset while it is
+# empty, and its dead-letter records are redriven to their source exactly once.
 from browser import Browser
 from t import *
 from web import *
@@ -19,7 +19,7 @@ def tile_is(page, name, wanted):
 
 
 def take():
-    """A member that reads all there is, and waits for more."""
+    """A member that reads all records and waits for more."""
     with open(group(NAME + "/topics/orders"), "rb", buffering=0) as f:
         while f.read(1000):
             pass
@@ -36,7 +36,7 @@ with Broker(), Web() as web, Browser(web.port) as page:
     tile_is(page, "Lag", "41")
     tile_is(page, "State", "Empty")
 
-    # A member reads, and the page sees it.
+    # A member reads, and the page shows the progress.
     with Child(take):
         tile_is(page, "Members", "1")
         tile_is(page, "Lag", "0")
@@ -62,7 +62,7 @@ with Broker(), Web() as web, Browser(web.port) as page:
     page.click("Reset")
     tile_is(page, "Lag", "41")
 
-    # Letters go back byte for byte, and each once.
+    # Dead-letter records are redriven byte for byte, and each only once.
     page.click("Dead letters")
     page.see("No dead letters")
     put(NAME + "/reject", "orders 1 0 no <i>such</i> customer\n")
@@ -75,10 +75,10 @@ with Broker(), Web() as web, Browser(web.port) as page:
     page.see("3 pending records")
     back, = [r for r in records("orders/all.json") if r["key"] == "anna" and r["offset"] > 0]
     assert_eq(('{"n":1.10,"m":2}', {"a": "b"}), (back["value"], back["headers"]))
-    # The newest alone: who sends all does not send it again.
+    # Redrive only the newest record. "Redrive all" must not send it again.
     page.js("document.querySelector('tr.record td:last-child button').click()")
     page.see("2 pending records")
-    # Something else in the topic is in nobody's way.
+    # Other records in the dead-letter topic do not block the redrive.
     append("letters/0", b"no letter\n")
     make_topic("gone")
     append("gone/0", b"x\n")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Every page of the console can be used with a keyboard and a screen reader (axe-core finds
-# nothing), dark or light, on a wide screen and on a narrow one; the charts go on after a reload.
+# Every console page works with a keyboard and a screen reader (axe-core finds no violations), in
+# the dark and light themes, on wide and narrow screens. The charts continue after a reload.
 from browser import Browser
 from t import *
 from web import *
@@ -18,7 +18,7 @@ TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
 
 
 def faults(page):
-    """What axe-core finds, as [rule, element]."""
+    """Returns the axe-core violations as [rule, element]."""
     return page.js_async("""const done = arguments[0];
         axe.run().then(({ violations }) => done(violations.flatMap((found) =>
             found.nodes.map((node) => [found.id, node.html.slice(0, 200)]))))""")
@@ -58,7 +58,8 @@ with Broker(), Web() as web:
         page.js("""document.querySelector("main").append(document.createElement("button"))""")
         assert_eq(["button-name"], [rule for rule, _ in faults(page)], "axe-core works")
 
-        # The keyboard alone: from the top of the page to the topic, and a form that Escape closes.
+        # Keyboard only: navigate from the top of the page to the topic, and close a form with
+        # Escape.
         page.go("?keyboard#/topics")
         page.see("orders")
         page.js("document.querySelector('.skip').focus()")
@@ -80,7 +81,7 @@ with Broker(), Web() as web:
         count = """const line = document.querySelector("path.line");
             return line?.getAttribute("d").split("L").length ?? 0"""
         wait_until(lambda: page.js(count) > 1, 40, "the chart has a line")
-        # The broker's own topics are in neither figure.
+        # Neither count includes the internal topics.
         page.see("3 partitions")
         leads = page.js("return document.querySelector('section td:last-child').textContent")
         assert_eq("3", leads)
@@ -94,7 +95,7 @@ with Broker(), Web() as web:
         colour = page.js("return getComputedStyle(document.body).backgroundColor")
         assert_eq("rgb(17, 23, 22)", colour)
         look_at_all(page)
-    # A token is asked for once, and again where it is wrong.
+    # The console asks for a token once, and again if the token is wrong.
     if os.geteuid() == 0:
         with open(CASE_DIR + "/tokens", "w") as f:
             f.write("open-sesame root\n")

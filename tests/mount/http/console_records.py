@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# In a browser a topic is made, filled, searched by text, key and time, followed, configured and
-# deleted; whatever users wrote is text on the page, to the digit.
+# In the console, a topic is created, written to, searched by text, key and time, followed,
+# configured and deleted. User data is always rendered as text, and numbers keep every digit.
 from browser import Browser
 from t import *
 from web import *
@@ -10,7 +10,7 @@ HEBREW = "שלום \u202eolleh"
 
 
 def rows(page):
-    """[record, key, preview] of each row."""
+    """Returns [record, key, preview] for each row."""
     return page.js("""return [...document.querySelectorAll("tr.record")].map((row) => [
         row.dataset.record, row.children[2].textContent, row.children[3].textContent])""")
 
@@ -32,7 +32,7 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.see("Created topic orders")
     assert_eq(2, web.get("topics/orders").json["num_partitions"])
 
-    # Published in the page, byte for byte.
+    # A record that is published from the page is stored byte for byte.
     page.click("Publish")
     page.fill("Key", "anna")
     page.fill("Value", '{"n": 12345678901234567890, "price": 1.10, "2": 0, "1": 0}')
@@ -50,7 +50,7 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     text = page.text()
     assert text.index('"2"') < text.index('"1"'), "members stand as they were written"
 
-    # What looks like a page, runs the other way, is long, or is no text.
+    # Values that look like HTML, are right-to-left, are long, or are binary.
     big = json.dumps([{"i": i, "text": "x" * 79} for i in range(10000)]).encode()
     assert len(big) > 1000000
     many = web.post("topics/orders/messages", {"messages": [
@@ -73,12 +73,12 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     assert_eq(EVIL, page.js("return document.querySelector('pre.value:not(.hex)').firstChild.data"))
     assert_eq(0, page.js("return document.querySelectorAll('main img, main script').length"))
     assert_eq("orders · topics · topicfs", page.js("return document.title"))
-    # A name that turns the direction of writing does so within its own box.
+    # A name that reverses the text direction affects only its own element.
     assert_eq("BDI", page.js("""return document.querySelector('[data-record="0:1"] .key').firstChild
                                        .nodeName"""))
 
-    # An object reads from left to right; bytes that are text by chance are bytes; what is empty is
-    # not nothing; a long key does not fill the page.
+    # An object is shown left to right. Binary data that happens to be valid text is shown as bytes.
+    # An empty value differs from null. A long key does not fill the page.
     make_topic("odd")
     web.post("topics/odd/messages", {"messages": [
         {"key": "k" * 3000, "value": {HEBREW: HEBREW}}, {"key": "", "value": ""},
@@ -100,7 +100,7 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.js("location.hash = '#/topics/orders'")
     shown(page, ["0:4", "0:3", "0:2", "0:1", "0:0", "1:0"])
 
-    # By key, by text, by time, by offset.
+    # Search by key, text, time and offset.
     page.fill("Find", "anna")
     page.fill("Search in", "Exact key")
     page.click("Show")
@@ -147,7 +147,7 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     wait_until(lambda: len(rows(page)) == 120, 20, "the last 20 records")
     assert_eq(120, len({row[0] for row in rows(page)}), "each record once")
 
-    # New records come by themselves.
+    # New records appear automatically.
     page.click("Follow live")
     page.see("; live")
     append("history/0", b"live one\n")
@@ -162,7 +162,7 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.click("Follow live")
     page.see("Stopped")
 
-    # Settings, all or none; and the end.
+    # Settings change atomically. Finally, the topic is deleted.
     page.click("Settings")
     page.fill("retention.ms", "86400000")
     page.click("Save changes")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# In a cluster a producer goes on over HTTP at whatever server answers, each byte once, also when
-# the broker dies that leads the partition, and the one that owns the producers.
+# In a cluster, an HTTP producer can resume at any gateway and ships each byte exactly once, even if
+# the partition leader or the owner of the producers crashes.
 import http.client
 import random
 
@@ -12,7 +12,7 @@ PRODUCER = "topics/t/producers/a.log"
 
 
 def ship():
-    """After a failure it sends the same again, to the next server."""
+    """After a failure, sends the same data to the next gateway."""
     chance, pos, number = random.Random(1), 0, 0
     while pos < len(SOURCE):
         number = number % len(NODES) + 1

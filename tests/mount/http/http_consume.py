@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Reading over HTTP: from an offset, a time, the newest; waiting; and as events, which go on where
-# they were.
+# Reading over HTTP: from an offset, from a time, the newest records, long polling, and event
+# streams that resume at their last position.
 import threading
 
 from t import *
@@ -15,7 +15,7 @@ def values(answer):
 
 
 class Events:
-    """An event stream as a browser reads it: next() gives (id, data)."""
+    """An event stream, read as a browser reads it. next() returns (id, data)."""
 
     def __init__(self, path, **headers):
         self.http = http.client.HTTPConnection("127.0.0.1", web.port, timeout=10)
@@ -57,7 +57,7 @@ with Broker() as broker, Web() as web:
     assert_eq((["d"], {"0": 0, "1": 1}), (values(answer), answer.json["next_offsets"]))
     answer = web.get(MESSAGES + "?from=latest")
     assert_eq(([], {"0": 3, "1": 2}), (values(answer), answer.json["next_offsets"]))
-    # Also in partitions that gave nothing; those that were not reached yet are left out.
+    # next_offsets includes partitions that returned nothing, but not those that were not reached.
     for args, wanted in (("from=-1", {"0": 3, "1": 2}), ("from=2001-01-01T00:00:00Z",
                                                               {"0": 3, "1": 2}),
                          ("partition=1&from=-1", {"1": 2}), ("from=-4&max_messages=1", {"1": 2})):
@@ -81,7 +81,7 @@ with Broker() as broker, Web() as web:
     assert_eq(["e"], values(web.get(MESSAGES + "?partition=1&from=t2000")))
     refused(404, web.get("topics/none/messages"), 'topic "none" does not exist')
 
-    # Who waits is answered as soon as there is something.
+    # A long poll returns as soon as a record arrives.
     asked = []
     waiter = threading.Thread(
         target=lambda: asked.append(web.another().get(MESSAGES + "?from=latest&timeout=30000")))
@@ -92,7 +92,7 @@ with Broker() as broker, Web() as web:
         waiter.join(0.05)
     assert_eq("f", values(asked[0])[0])
 
-    # Events follow the topic; one that is asked for again goes on behind the last one seen.
+    # An event stream follows the topic. After a reconnect it resumes after the last event seen.
     events = Events(MESSAGES + "?from=-1")
     events.next()
     for where, line, wanted in (("t/0", b"one\n", "one"), ("t/0", b"three\n", "three"),
@@ -115,11 +115,11 @@ with Broker() as broker, Web() as web:
     refused(400, web.get(MESSAGES, Accept="text/event-stream", **{"Last-Event-ID": "5:x"}),
             "Last-Event-ID")
 
-    # A stream that nobody listens to is closed, and one that is open does not hold up the end.
+    # A stream without a client is closed, and an open stream does not delay shutdown.
     def open_streams():
         links, files = [], f"/proc/{web.process.pid}/fd"
         for name in os.listdir(files):
-            with contextlib.suppress(FileNotFoundError):  # It was closed meanwhile.
+            with contextlib.suppress(FileNotFoundError):  # It was closed in the meantime.
                 links.append(os.readlink(f"{files}/{name}"))
         return [link for link in links if "@" in link]
     wait_until(lambda: not open_streams())

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Clients of HTTP are members of a group: they share its partitions, go on behind their last answer,
-# commit what they have dealt with, and leave when they stop asking.
+# HTTP clients are group members. They share the partitions, continue after their last response,
+# commit the records that they have processed, and leave when they stop polling.
 from t import *
 from web import *
 
@@ -22,7 +22,7 @@ with Broker(), Web() as web:
     for p in range(4):
         append(f"t/{p}", f"{p}a\n{p}b\n".encode())
 
-    # The group is made. Nothing is given twice, and nothing is committed by asking.
+    # The group is created. No record is delivered twice, and polling commits nothing.
     got = []
     while len(got) < 8:
         got += ask(web, "one", more="&max_messages=3")[0]
@@ -38,7 +38,7 @@ with Broker(), Web() as web:
     refused(404, web.post("consumer-groups/none/offsets",
                           {"topic": "t", "partitions": [{"partition": 0, "offset": 0}]}))
 
-    # A second client takes its share when the first has asked again, from what is committed.
+    # A second client gets its partitions after the first polls again, at the committed offsets.
     two = web.another()
     first = ask(two, "two", 0)
     wait_until(lambda: len(state("g")["members"]) == 2)
@@ -52,7 +52,7 @@ with Broker(), Web() as web:
     while len(got) < len(wanted):
         got += ask(two, "two")[0]
     assert_eq(sorted(wanted), sorted(got))
-    # What comes now goes to who holds its partition, and to nobody else.
+    # New records go only to the member that is assigned their partition.
     for p in range(4):
         append(f"t/{p}", f"{p}c\n".encode())
     for client, name in ((web, "one"), (two, "two")):
@@ -62,7 +62,7 @@ with Broker(), Web() as web:
             got += ask(client, name)[0]
         assert_eq(sorted(wanted), sorted(got + ask(client, name, 0)[0]))
 
-    # The API tells the same as the files.
+    # The API reports the same state as the files.
     group_told = web.get("consumer-groups/g").json
     assert_eq({("one@t", "one"), ("two@t", "two")},
               {(m["member_id"], m["client_id"]) for m in group_told["members"]})
@@ -70,7 +70,7 @@ with Broker(), Web() as web:
     assert_eq([{"group_id": "g", "state": "Stable", "members": 2, "lag": 9}],
               web.get("consumer-groups").json["consumer_groups"])
 
-    # Without an id there is one client; a second request of it waits for the first.
+    # Requests without an ID belong to one client, so the second request waits for the first.
     make_topic("u")
     make_group("h")
     other = web.another()
@@ -81,12 +81,12 @@ with Broker(), Web() as web:
     assert_eq(["x"], [m["value"] for m in json.loads(other.http.getresponse().read())["messages"]])
     other.close()
 
-    # Who does not ask for session.timeout.ms has left.
+    # A client that does not poll for session.timeout.ms leaves the group.
     put("h/config", "session.timeout.ms=1000\n")
     assert_eq(200, web.get("topics/u/messages?group_id=h&client_id=x&timeout=0").status)
     wait_until(lambda: not [m for m in state("h")["members"] if m["member_id"] == "x@u"])
 
-    # The example does each record, whatever it holds, and stops at the one that it fails with.
+    # The example processes each record, whatever it contains, and stops at the first failure.
     make_topic("jobs", 2)
     large = "x" * 200000
     append("jobs/0.json", ('{"value":"a"}\n{"value_base64":"AP8="}\n{"value":"%s"}\n'
@@ -99,7 +99,7 @@ with Broker(), Web() as web:
         assert_eq(b"a\0\xff" + large.encode() + b"fail", f.read())
     assert_eq((1, 3), (status, committed("w", "jobs")))
 
-    # Told that records were removed before it had them, it goes on at the oldest.
+    # After the error that unread records were deleted, it resumes at the oldest record.
     make_topic("late")
     append("late/0", b"a\nb\nc\nfail\n")
     make_group("v")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Over HTTP a group is made, changed and deleted, and its offsets are moved to a position while it
-# has no members; the last refusals of the mount are told as its file errors has them.
+# Over HTTP, a group is created, changed and deleted, and its offsets are reset while it has no
+# members. The API returns the mount's recent errors as they appear in the `errors` file.
 from t import *
 from web import *
 
@@ -49,7 +49,7 @@ with Broker(), Web() as web:
                       ({}, "no setting"), ({"session.timeout.ms": 1}, "expected config")):
         refused(400, web.ask("PATCH", path.removesuffix("/seek"), body), why)
 
-    # A client of HTTP that is a member goes on where it is, so nobody moves it by a seek.
+    # An active HTTP member keeps its position, so a seek is rejected.
     seek = {"topic": "orders", "position": "latest"}
     assert_eq(200, web.get("topics/orders/messages?group_id=long").status)
     refused(409, web.post("consumer-groups/long/seek", seek), "active members on this gateway")

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
-# Requests that come at the same time are joined into one write; each gets its own answer, or its
-# own refusal, and what was refused was not stored. A full disk and too few replicas have their
-# statuses.
+# Concurrent requests are combined into one write. Each request gets its own result or error, and a
+# rejected request stores nothing. A full disk and too few replicas have their own status codes.
 import threading
 
 from t import *
@@ -13,7 +12,7 @@ MESSAGES = "topics/t/messages"
 
 
 def publish(client, number, what, found):
-    """Every third message is bad in one way or another."""
+    """Every third message is invalid in some way."""
     for i in range(EACH):
         name = f"{number}-{i}"
         bad = what(name)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What is too long or too much is refused at once, idle connections end, and a client that is slow
-# or silent is in nobody's way. HTTPS serves the same.
+# Requests that exceed a limit are rejected immediately, and idle connections are closed. A slow or
+# silent client does not delay others. HTTPS serves the same API.
 import socket
 import time
 
@@ -20,7 +20,7 @@ def send(s, text, body=b""):
 
 
 def status_of(s):
-    """Of the next answer; None where the connection ends."""
+    """Returns the status of the next response, or None if the connection is closed."""
     head = s.recv(1000)
     return int(head.split()[1]) if head else None
 
@@ -30,7 +30,7 @@ POST = f"POST {API}{MESSAGES} HTTP/1.1\nHost: localhost\nContent-Type: applicati
 with Broker(), Web("--idle-timeout", "4") as web:
     make_topic("t")
 
-    # A long body is refused before it comes.
+    # An oversized body is rejected before it is sent.
     with connect() as s:
         send(s, POST + f"Content-Length: {64 * MIB + 1}\n\n")
         assert_eq(413, status_of(s))
@@ -41,14 +41,14 @@ with Broker(), Web("--idle-timeout", "4") as web:
         send(s, f"GET /healthz HTTP/1.1\nHost: localhost\nX: {'x' * 15000}\n\n")
         assert_eq(200, status_of(s))
 
-    # Records as long as the topic takes them; one more byte has the broker's sentence.
+    # Records up to the topic's limit are accepted. One more byte gets the broker's error message.
     for size in (MIB, 1048588):
         assert_eq(201, web.post(MESSAGES, {"value": "x" * size}).status)
         assert_eq(size, len(web.get(MESSAGES + "?from=-1").json["messages"][0]["value"]))
     refused(413, web.post(MESSAGES, {"value": "x" * 1048589}), "max.message.bytes")
     assert_eq(0, web.get(MESSAGES + "?from=-1&max_messages=1").json["messages"][0]["offset"] - 1)
 
-    # A large batch goes in pieces, and an error tells how many records were stored.
+    # A large batch is written in pieces, and an error reports how many records were stored.
     lines = "".join(f'{{"value":"{i:01000}"}}\n' for i in range(1500))
     answer = web.ask("POST", MESSAGES, lines, {"Content-Type": "application/x-ndjson"})
     assert_eq([i + 2 for i in range(1500)], [r["offset"] for r in answer.json["results"]])
@@ -58,7 +58,7 @@ with Broker(), Web("--idle-timeout", "4") as web:
     assert 1000 < problem["stored"] <= 1500, problem
     assert_eq(problem["stored"] + 1502, web.get("topics").json["topics"][0]["records"])
 
-    # The silent and the slow wait for themselves only. Then they are gone.
+    # Silent and slow clients delay only themselves, and are eventually disconnected.
     silent = [connect() for _ in range(200)]
     for s in silent[:100]:
         send(s, POST + "Content-Length: 100\n\n", b"{")
@@ -70,7 +70,7 @@ with Broker(), Web("--idle-timeout", "4") as web:
         assert_eq(None, status_of(s))
         s.close()
 
-    # A thousand connections, and no more.
+    # The limit is a thousand connections.
     many = []
     for _ in range(1010):
         many.append(connect())

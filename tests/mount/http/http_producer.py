@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Who asks where to go on, or sends the same again, ships each byte once over HTTP, whatever kill -9
-# ends: the client, the server, the broker. What does not fit is refused, and told where it would.
+# An HTTP producer that asks for its position, or resends the same data, ships each byte exactly
+# once, even if the client, the gateway or the broker is killed. A request at the wrong position is
+# rejected, and the response gives the right one.
 import http.client
 import random
 
@@ -29,8 +30,8 @@ def refused_at(size, status, answer, why):
 
 
 def ship(seed):
-    """All of the source, in requests that end anywhere. After a failure it asks, or just sends the
-    same again, perhaps with more behind it."""
+    """Ships the whole source in requests of random length. After a failure, it either asks for its
+    position or resends the same data, possibly with more appended."""
     chance = random.Random(seed)
     pos = None
     while pos != len(SOURCE):
@@ -73,7 +74,7 @@ with Broker() as broker:
     refused_at(14, 409, send(web, 15, b"x\n"), "position 15 .* only 14 bytes have been received")
     refused_at(14, 409, send(web, 15, b""), "would leave a gap")
     refused_at(14, 409, send(web, 4, b"twO\nthree\nfour\n"), "differs from the bytes already")
-    # A bad line is refused once, as everywhere.
+    # An invalid line is rejected once, as on the mount.
     bad = b"four\n" + b"x" * 2000 + b"\nfive\n"
     refused_at(14, 413, send(web, 14, bad), "max.message.bytes.* at byte 19")
     size_is(14 + len(bad), send(web, 14, bad))
@@ -82,7 +83,7 @@ with Broker() as broker:
     refused_at(0, 400, send(web, 0, lines, HOST7 + ".json"), "at byte 31")
     size_is(len(lines), send(web, 0, lines, HOST7 + ".json"))
     assert_eq(("k", '{"n":1.50}'), tuple(records("t/0.json")[-1][k] for k in ("key", "value")))
-    # Another writer ends the one before, whatever each of them is.
+    # A new writer fences the previous one, whether each uses HTTP or the mount.
     with opened(topic("t/producers/host7"), os.O_WRONLY | os.O_APPEND) as fd:
         at = os.fstat(fd).st_size
         size_is(at + 4, send(web, at, b"six\n"))

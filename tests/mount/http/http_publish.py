@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-# What is posted is in the mount, byte for byte, and comes back as it was; each answer says where.
+# Posted records appear in the mount byte for byte, and are read back unchanged. Each response
+# reports where they were stored.
 from t import *
 from web import *
 
@@ -7,7 +8,7 @@ MESSAGES = "topics/orders/messages"
 
 
 def value(text):
-    """Posts a value as it is written; gives what the mount and the API have of it."""
+    """Posts a value verbatim. Returns the value as the mount and the API show it."""
     where = web.post(MESSAGES, '{"value":%s}' % text)
     assert_eq(201, where.status, f"{where!r}")
     at = f"{where.json['partition']}@{where.json['offset']}"
@@ -19,7 +20,7 @@ def value(text):
 with Broker(), Web() as web:
     make_topic("orders", 3)
 
-    # One message, with everything that it may have.
+    # One message with every optional field.
     sent = {"key": "anna", "value": {"item": "chair"}, "headers": {"shop": "north"},
             "timestamp": "2026-02-02T10:30:00.5Z"}
     answer = web.post(MESSAGES, sent)
@@ -31,7 +32,7 @@ with Broker(), Web() as web:
                 "offset": 0}], got["messages"])
     assert_eq({"1": 1}, got["next_offsets"])
 
-    # Bytes are kept: numbers are not rounded, blanks and line feeds stay.
+    # Bytes are preserved: numbers are not rounded, and whitespace and newlines are kept.
     for text in ('{"n":1.10,"big":12345678901234567890.000,"e":1E400}', '[1, 2 ,\t3]',
                  '{\n  "pretty": [\n    true\n  ]\n}', '{"a":"\\u00e9\\n","a":2}'):
         stored, got = value(text)
@@ -50,7 +51,7 @@ with Broker(), Web() as web:
     answer = web.post(MESSAGES, {"key_base64": "AP8=", "value": "x"}).json
     assert_eq(("AP8=", False), (answer["key_base64"], "key" in answer))
 
-    # Many, in the order of the request, wherever they go.
+    # The results of a batch are in request order, whichever partitions the messages go to.
     many = [{"key": f"k{i}", "value": str(i)} for i in range(50)] + \
            [{"value": "x", "partition": 2}, {"value": "y"}]
     for body, kind in ((json.dumps({"messages": many}), "application/json"),
@@ -65,7 +66,7 @@ with Broker(), Web() as web:
             record = records(f"orders/{r['partition']}@{r['offset']}..{r['offset'] + 1}.json")[0]
             assert_eq((message.get("key"), message["value"]), (record["key"], record["value"]))
 
-    # So many small ones that the mount does not keep all answers, whole for their partition.
+    # More small messages for one partition than the mount buffers acknowledgments for.
     make_topic("small")
     lines = "".join(f'{{"key":"k","value":{i}}}\n' for i in range(20000))
     answer = web.ask("POST", "topics/small/messages", lines[:-2] + ',"timestamp":5}',
@@ -78,7 +79,7 @@ with Broker(), Web() as web:
                          {"Content-Type": "application/x-ndjson"}), "timestamp")
     assert_eq(20000, web.get("topics/small").json["partitions"][0]["end"])
 
-    # One bad message refuses all of them, and the sentence tells which.
+    # One invalid message fails the whole request, and the error identifies it.
     end = read("orders/status")
     for body, why in (('{"messages":[{"value":1},{"valeu":2}]}', 'message 2: unknown field "valeu"'
                        '; did you mean "value"'),
@@ -95,15 +96,15 @@ with Broker(), Web() as web:
     assert_eq(end, read("orders/status"))
     refused(404, web.post("topics/none/messages", {"value": 1}), 'topic "none" does not exist')
 
-    # What the mount says about its lines is told about the messages of the request: its number in a
-    # batch, and nothing of other requests.
+    # The mount's errors refer to lines. The gateway reports the message's number in its batch
+    # instead, and reveals nothing about other requests.
     late = {"value": 1, "timestamp": "soon"}
     for before in range(3):
         refused(400, web.post(MESSAGES, late), "^timestamp soon")
         body = {"messages": [{"key": "k", "value": 1}] * before + [late, {"value": 2}]}
         refused(400, web.post(MESSAGES, body), f"^message {before + 1}: timestamp soon")
         assert_eq(201, web.post(MESSAGES, {"key": "k", "value": 1}).status)
-    # Of a large batch, whose messages go partition by partition.
+    # The same for a large batch, whose messages are written one partition at a time.
     large = [{"value": "x" * 100000, "partition": i % 3} for i in range(30)]
     large[16] = {**late, "partition": 1}
     refused(400, web.post(MESSAGES, {"messages": large}), "^message 17: timestamp soon")

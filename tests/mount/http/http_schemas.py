@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Schemas over HTTP, in the form that clients of existing registries speak; what they register are
-# files of the mount, and hold there. A real client does the same where it is installed.
+# The schema API is compatible with existing schema registry clients. Registered schemas are files
+# in the mount, and are enforced there. A real client is also tested if it is installed.
 import sys
 
 from t import *
@@ -82,7 +82,7 @@ with Broker(), Web() as web:
     assert_eq(["s"], web.get("/subjects").json)
     assert_eq({"compatibilityLevel": "BACKWARD"}, web.ask("DELETE", "/config/s").json)
 
-    # A string is a schema of both kinds; a topic that needs one keeps it.
+    # A string type is valid in both schema languages. A schema that a topic uses is not deleted.
     assert_eq({"id": 4}, web.post("/subjects/key/versions", {"schema": '{"type":"string"}'}).json)
     for wish, subjects in (("", ["key", "s"]), ("subjectPrefix=k&deleted=false", ["key"]),
                            ("subjectPrefix=keys", []), ("subjectPrefix=:*:", ["key", "s"]),

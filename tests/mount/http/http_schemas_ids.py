@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A schema id stays valid until a permanent delete, and a requested id is honoured or rejected.
+# A schema ID stays valid until a permanent delete, and a requested ID is honored or rejected.
 from t import *
 from web import *
 

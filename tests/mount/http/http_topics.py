@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Topics are made, changed and deleted over HTTP, all or nothing; what is told is what the files
-# say, and every refusal has the sentence of the mount's file errors.
+# Topics are created, changed and deleted atomically over HTTP. Responses match the files, and every
+# error has the same message as the mount's `errors` file.
 from t import *
 from web import *
 
@@ -17,7 +17,7 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     assert_eq(("1000000", "a=b,c"), (config["retention.ms"], config["hot.keys"]))
     assert_eq(read("orders/config").decode(), "".join(f"{k}={v}\n" for k, v in config.items()))
 
-    # What is refused leaves nothing.
+    # A rejected request leaves nothing behind.
     for wish, status, why in (
             ({"name": "orders"}, 409, "exists"),
             ({"name": "bad", "config": {"retention.m": 1}}, 400, 'did you mean "retention.ms"'),
@@ -39,7 +39,7 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     refused(403, web.ask("PATCH", "topics/orders", {"num_partitions": 1}), "partitions")
     refused(404, web.ask("PATCH", "topics/none", {"num_partitions": 1}),
             'topic "none" does not exist')
-    # A key goes where it belongs also right after that.
+    # Keys are partitioned correctly immediately after a change in the number of partitions.
     assert_eq(201, web.post("topics/orders/messages", {"key": "k", "value": 1}).status)
     assert_eq(200, web.ask("PATCH", "topics/orders", {"num_partitions": 5}).status)
     append("orders/by-key/anna", b"z\n")
@@ -57,7 +57,7 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     assert_eq({"id": 1, "term": 1}, cluster["controller"])
     assert_eq(5, len([p for p in cluster["partitions"] if p["topic"] == "orders"]))
 
-    # A name is one, also where it looks like a number; what status adds for some topics is there.
+    # A name stays a string even if it looks like a number. Optional status fields are included.
     assert_eq(201, web.post("topics", {"name": "2026", "config": {
         "cleanup.policy": "compact", "segment.ms": 1}}).status)
     for key in "abc":
@@ -68,14 +68,14 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     assert_eq([["1", "two words"]], [p["unordered"] for p in told])
     os.rmdir(topic("2026"))
 
-    # Both forms of the metrics.
+    # Both formats of the metrics.
     text = web.get("/metrics").body.decode()
     assert "\n# TYPE topicfs_topic_records_in_total counter\n" in text, text[:500]
     assert '\ntopicfs_topic_records_in_total{topic="orders"} 7\n' in text and "# EOF" not in text
     answer = web.get("/metrics", Accept="application/openmetrics-text; version=1.0.0")
     assert answer.body.endswith(b"\n# EOF\n") and "version=1.0.0" in answer.headers["Content-Type"]
     assert_eq({"status": "ok"}, web.get("/healthz").json)
-    # Every call that is described is there.
+    # Every operation in the specification exists.
     assert_eq(web.get("openapi.json").json, schema.DOC)
     for path, operations in schema.DOC["paths"].items():
         for method in operations.keys() - {"parameters"}:
@@ -92,7 +92,7 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     refused(404, web.get("topic"))
     assert_eq("GET, POST", web.ask("PUT", "topics", "").headers["Allow"])
 
-    # A topic of the same name is another one.
+    # A recreated topic with the same name is a different topic.
     assert_eq(201, web.post("topics", {"name": "orders"}).status)
     assert_eq(0, web.post("topics/orders/messages", {"value": "new"}).json["offset"])
     os.rmdir(topic("orders"))
@@ -100,7 +100,7 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     assert_eq(0, web.post("topics/orders/messages", {"value": "newer"}).json["offset"])
     assert_eq(b"newer\n", read("orders/0"))
 
-    # The broker dies, and another one comes.
+    # The broker crashes and restarts.
     broker.kill()
     refused(504, web.post("topics/orders/messages", {"value": "x"}), "may or may not")
     refused(504, web.get("topics/orders"))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# A token stands for a user of the system: the mode bits of topics decide what it may, for each
-# request, whoever asked before on the same connection. Without tokens pages from elsewhere and
-# other names than this machine's are refused.
+# A token maps to a system user. The mode bits of topics authorize each request, whichever user sent
+# earlier requests on the connection. Without tokens, cross-origin requests and host names other
+# than this machine's are rejected.
 import pwd
 import socket
 
@@ -16,14 +16,14 @@ MESSAGES = "topics/t/messages"
 
 
 def raw(text):
-    """What a request written by hand is answered: its status."""
+    """Sends a raw request. Returns the status of the response."""
     with socket.create_connection(("127.0.0.1", web.port), 10) as s:
         s.sendall(text.replace("\n", "\r\n").encode())
         return int(s.recv(100).split()[1])
 
 
 os.chmod(CASE_DIR, 0o755)
-# As editors save it.
+# The file as some editors save it.
 with open("tokens", "wb") as f:
     f.write(b"\xef\xbb\xbf# who may\r\n\r\nroot-token root\r\n\tuser-token \t " + USER.encode() +
             b"  \r\n")
@@ -41,7 +41,7 @@ with Broker(), Web("--tokens", "tokens", token="user-token") as web:
     refused(403, web.get(MESSAGES + "?group_id=g"))
     refused(403, web.ask("DELETE", "topics/t"))
     refused(403, web.ask("PATCH", "topics/t", {"config": {"retention.ms": 1}}))
-    # To write is to produce, and takes no more than that.
+    # Write permission is enough to produce.
     os.chmod(topic("t"), 0o733)
     assert_eq(2, web.post(MESSAGES, {"value": "x"}).json["offset"])
     assert_eq(3, web.post(MESSAGES, {"key": "k", "value": "x"}).json["offset"])
@@ -57,7 +57,7 @@ with Broker(), Web("--tokens", "tokens", token="user-token") as web:
     os.chmod(topic("t"), 0o777)
     assert_eq(201, web.post(MESSAGES, {"value": "y"}).status)
 
-    # What a user makes is his; so are his refusals.
+    # A user owns the topics that it creates, and its errors are attributed to it.
     assert_eq(201, web.post("topics", {"name": "mine"}).status)
     assert_eq(uid, os.stat(topic("mine")).st_uid)
     refused(400, web.ask("PATCH", "topics/mine", {"config": {"retention.m": 1}}), "retention.ms")

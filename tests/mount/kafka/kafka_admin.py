@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Kafka's admin calls make, change and delete topics and groups of the mount; what the mount refuses
-# it explains to them, too.
+# Kafka admin requests create, change and delete the mount's topics and groups. Clients receive the
+# mount's error messages.
 from t import *
 from clients import *
 
@@ -9,7 +9,7 @@ from confluent_kafka import admin
 
 
 def done(futures):
-    """What each of some calls gave, by its subject; a refusal is its error."""
+    """Returns the result or the error of each call, by resource."""
     def one(future):
         try:
             return future.result(20)
@@ -55,8 +55,8 @@ with Broker(), Kafka() as kafka:
     settings, = done(client.describe_configs([admin.ConfigResource("topic", "t")])).values()
     assert_eq(("5000", "604800000"),
               (settings["max.message.bytes"].value, settings["retention.ms"].value))
-    # Whoever copies a topic to Kafka leaves out what that does not know, and the other way round
-    # deletes what is not known here.
+    # Settings that Kafka lacks are read-only, so tools omit them when they copy a topic to Kafka.
+    # In the other direction, deleting a setting that topicfs lacks succeeds.
     assert_eq(["acks", "hot.keys", "num.partitions", "replication.factor", "schema"],
               sorted(name for name, s in settings.items() if s.is_read_only))
     resource = admin.ConfigResource("topic", "t", incremental_configs=[
@@ -67,7 +67,7 @@ with Broker(), Kafka() as kafka:
         "retention.mss", "5", incremental_operation=admin.AlterConfigOpType.SET)])
     refused("INVALID_CONFIG", "retention.mss", client.incremental_alter_configs([resource]))
 
-    # Who copies rights learns that there are none of this kind (DescribeAcls: SECURITY_DISABLED).
+    # A tool that copies ACLs learns that there are none (DescribeAcls: SECURITY_DISABLED).
     any_acl = struct.pack(">bhbhhbb", 1, -1, 1, -1, -1, 1, 1)
     assert_eq(54, struct.unpack_from(">h", kafka.ask(29, 1, any_acl), 4)[0])
 
@@ -77,7 +77,7 @@ with Broker(), Kafka() as kafka:
     assert_eq(2, done(client.delete_records([part]))[part].low_watermark)
     assert_eq(b"three\n", read("t/2"))
 
-    # Groups: with members, those of a shell, and none.
+    # Groups with Kafka members, with shell members, and without members.
     consumer = confluent_kafka.Consumer({"bootstrap.servers": kafka.address, "group.id": "g",
                                          "client.id": "me", "auto.offset.reset": "earliest"})
     consumer.subscribe(["t"])

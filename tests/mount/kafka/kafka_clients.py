@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# confluent-kafka and kafka-python work unchanged: what one produces the other and `cat` read, with
-# every compression, idempotent or not, as members of groups and by time.
+# confluent-kafka and kafka-python work unchanged. Records from either client can be read by the
+# other and by `cat`: with every compression type, with and without idempotence, in groups, and by
+# timestamp.
 from t import *
 from clients import *
 
@@ -78,10 +79,10 @@ with Broker(), Kafka() as kafka:
     assert_eq(b"".join(value + b"\n" for _, value, _, _ in want), read("t/0"))
     assert_eq(want, python_consume(kafka.address, "t", len(want)))
     assert_eq(want, confluent_consume(kafka.address, "t", len(want)))
-    # Closing commits; the mount shows it.
+    # Closing a consumer commits, and the mount shows the offsets.
     assert_eq([500, 500], [committed(name, "t") for name in ("python", "confluent")])
 
-    # By time, and metadata beside an offset.
+    # Lookup by timestamp, and metadata stored with an offset.
     consumer = kafka_python.KafkaConsumer(bootstrap_servers=kafka.address, group_id="python")
     part = kafka_python.TopicPartition("t", 0)
     found = consumer.offsets_for_times({part: 1770028200007})[part]
@@ -93,13 +94,13 @@ with Broker(), Kafka() as kafka:
     consumer.seek(part, 7)
     assert_eq(b"none 7", next(consumer).value)
     consumer.close()
-    # The Java client's last Fetch names no partition: it is not kept for the minute that it allows.
+    # The Java client's last Fetch names no partition. It returns without its one-minute wait.
     assert kafka.ask(1, 4, struct.pack(">iiiibi", -1, 60000, 1, 1 << 20, 0, 0))
 
-    # A topic's settings decide, and the client is told the sentence of the mount.
+    # The topic's settings apply, and the client receives the mount's error message.
     configure("t", "max.message.bytes=1000")
     refused(kafka.address, kafka_python.errors.MessageSizeTooLargeError, "max.message.bytes",
             b"x" * 2000)
-    # With a time in seconds a record would be as old as 1970, and gone at the next check.
+    # A timestamp in seconds would date the record to 1970, and retention would soon delete it.
     refused(kafka.address, kafka_python.errors.InvalidRecordError, "in seconds", b"x",
             timestamp_ms=1770028200)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Of several brokers each has its own `topicfs kafka`: clients see all of them, with the leaders as
-# they are; the members of a group meet at one, wherever they came, and at the next when it ends.
+# Each broker of a cluster runs its own `topicfs kafka`. Clients see all brokers and the true
+# leaders. The members of a group use one gateway, whichever they connected to first, and move to
+# another when that gateway stops.
 from three import *
 from clients import *
 
@@ -18,7 +19,7 @@ def consumer(kafka, group_id="g", **settings):
 
 
 def take(consumers, cnt):
-    """So many values more, whoever is given them."""
+    """Returns `cnt` more values, from any of the consumers."""
     deadline = time.monotonic() + 60
     got = []
     while len(got) < cnt:
@@ -32,7 +33,7 @@ def take(consumers, cnt):
 
 
 def share(consumers):
-    """The partitions of each."""
+    """Returns the partitions of each consumer."""
     for c in consumers:
         c.poll(0.1)
     return [sorted(p.partition for p in c.assignment()) for c in consumers]
@@ -43,24 +44,24 @@ def state_of(node, name):
 
 
 def holder(node):
-    """The server that has the members."""
+    """Returns the gateway that holds the group."""
     return state_of(node, "g").get("exclusive", "").removeprefix("kafka@") or None
 
 
 def seen(server):
-    """Brokers and leaders, as clients are told."""
+    """Returns the brokers and leaders that the gateway reports to clients."""
     listed = json.loads(server.kcat("-L", "-J", "-t", "t"))
     return ({b["id"]: b["name"] for b in listed["brokers"]},
             [p["leader"] for p in listed["topics"][0]["partitions"]])
 
 
 def place_of(server, name, kind):
-    """The broker whose server has a group (0) or a transaction (1), as that server says."""
+    """Asks `server` which broker's gateway coordinates a group (0) or a transaction (1)."""
     return struct.unpack(">i", server.ask(10, 1, short(name.encode()) + kind)[8:12])[0]
 
 
 def producer(servers, place):
-    """A transactional one, which has another server for that than the one at `place`."""
+    """Returns a transactional producer whose coordinator is not the gateway at `place`."""
     for name in (f"p{i}" for i in range(99)):
         node = place_of(next(iter(servers.values())), name, b"\1")
         if servers[node].address != place:
@@ -73,7 +74,7 @@ def producer(servers, place):
 
 
 def sends_offsets(p, member):
-    """Whether the group takes them; it may not know the member yet."""
+    """Returns whether the group accepts the offsets. It may not know the member yet."""
     p.begin_transaction()
     try:
         p.send_offsets_to_transaction([confluent_kafka.TopicPartition("t", 0, 1)],
@@ -86,7 +87,7 @@ def sends_offsets(p, member):
 
 
 def refusal(server):
-    """What it says to a member that nobody knows, who commits."""
+    """Returns the gateway's error code for a commit from an unknown member."""
     answer = server.ask(8, 2, short(b"g") + struct.pack(">i", 1) + short(b"nobody") +
                         struct.pack(">qi", -1, 1) + short(b"t") +
                         struct.pack(">iiq", 1, 0, 0) + short(b""))
@@ -94,8 +95,8 @@ def refusal(server):
 
 
 def comes_back(cluster, kafka, stack):
-    """Members of the newer protocol, and who sends offsets for them, meet again where clients are
-    told to go, also when a server has come back."""
+    """Members of the newer group protocol, and producers that send offsets for them, follow the
+    advertised coordinator, also after a gateway returns."""
     first = place_of(kafka[1], "n", b"\0")
     other, place = kafka[first % 3 + 1], kafka[first].address
     member = consumer(other, "n", **{"group.protocol": "consumer"})
@@ -115,8 +116,8 @@ def comes_back(cluster, kafka, stack):
 
 
 def begins_anew(node, server):
-    """Clients are never told of fewer servers while a broker begins anew below its own: librdkafka
-    drops what it has asked the others, and waits for that."""
+    """A gateway never advertises fewer brokers while its own broker restarts. Otherwise librdkafka
+    drops its pending requests to the others, and keeps waiting for the responses."""
     def cnt():
         answer = server.ask(3, 1, struct.pack(">i", 0))
         return answer and struct.unpack(">i", answer[:4])[0]
@@ -144,15 +145,15 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     assert_eq([b"by 1", b"by 2", b"by 3"], take(members, 3))
     wait_until(lambda: sorted(share(members)) == [[0], [1], [2]], 60, "each has a partition")
 
-    # They commit back, too, wherever the groups are coordinated.
+    # Members can also commit an earlier offset, whichever broker coordinates the groups.
     for member in members:
         place, = member.assignment()
         for offset in (1, 0, 1):
             member.commit(asynchronous=False, offsets=[
                 confluent_kafka.TopicPartition("t", place.partition, offset)])
 
-    # The one that they met at is gone. Who sends offsets for them asks where they are now:
-    # librdkafka 2.16 would wait for ever for one that it is not told of any more.
+    # The members' gateway stops. A producer that sends offsets for them must look up the new
+    # coordinator. librdkafka 2.16 would wait forever for a broker that is no longer advertised.
     place = holder(cluster[1])
     assert_eq({k.address: UNKNOWN_MEMBER_ID if k.address == place else NOT_COORDINATOR
                for k in kafka.values()}, {k.address: refusal(k) for k in kafka.values()})

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What a program consumes and what it produces of it go together, once, also when brokers die with
-# their `topicfs kafka`: it is told to abort, or that its call may be tried again.
+# Consume-transform-produce is atomic and exactly-once, even if brokers crash together with their
+# `topicfs kafka`. The program's errors require either an abort or a retry.
 import threading
 
 from three import *
@@ -12,7 +12,7 @@ PARTS = range(3)
 
 
 class Copier(threading.Thread):
-    """Copies from `in` to `out` in transactions, as Kafka's documentation says it."""
+    """Copies from `in` to `out` in transactions, as Kafka's documentation describes."""
 
     def __init__(self, servers):
         super().__init__(daemon=True)
@@ -79,7 +79,8 @@ def lines(node, name):
 
 
 def places(cluster, kafka):
-    """The brokers whose servers have the transaction and the group, and the owner of both."""
+    """Returns the brokers whose gateways coordinate the transaction and the group, and the broker
+    that owns both."""
     found = {struct.unpack(">i", kafka[1].ask(10, 1, short(name) + kind)[8:12])[0]
              for name, kind in ((b"p", b"\1"), (b"g", b"\0"))}
     owner = re.search(rb"topic=__consumer_offsets partition=0 leader=(\d+)",

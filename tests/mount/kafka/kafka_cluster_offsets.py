@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The broker that coordinates the groups dies, and its successor knows no member of Kafka's own
-# protocol for the moment: the next transaction commits the offsets of one all the same.
+# The group coordinator crashes, and at first its successor knows none of the Kafka members. The
+# next transaction still commits a member's offsets.
 from three import *
 from clients import *
 
@@ -8,7 +8,7 @@ import confluent_kafka
 
 
 def coordinator(node):
-    """Its number, or None."""
+    """Returns the coordinator's node ID, or None."""
     found = re.search(rb"topic=__consumer_offsets partition=0 leader=([1-9])",
                       node.read("cluster/partitions"))
     return found and int(found[1])

@@ -38,7 +38,7 @@ with Cluster("--set", "log.cleaner.backoff.ms=20", "--set", "request.timeout.ms=
     cluster[3].wait_ready()
     for name in NAMES:
         cluster.wait_in_sync(name)
-    # What it got from the leader must be on its disk.
+    # The state that it got from the leader must be on its disk.
     cluster[3].kill()
     cluster[3].start()
     cluster[3].wait_ready()

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# Transactional producers of a cluster, where each broker has its own `topicfs kafka`: their calls
-# go to several of them, and are one transaction. Whoever dies, what is consumed and what is
-# produced of it go together, once.
+# Transactional producers in a cluster in which each broker has its own `topicfs kafka`. Requests to
+# several gateways form one transaction. Whichever process crashes, consumed offsets and produced
+# records are committed together, exactly once.
 import concurrent.futures
 
 from three import *
@@ -27,7 +27,7 @@ def outs(node):
 
 
 def commits_again(cluster, kafka):
-    """A commit whose answer was lost is asked for at the server that is the coordinator now."""
+    """A commit whose response was lost is retried at the gateway that is now the coordinator."""
     made = outs(cluster[1])[0]
     p = Asker(kafka[1])
     for number in (1, 2):
@@ -35,7 +35,7 @@ def commits_again(cluster, kafka):
         made += b"again %d\n" % number
         assert_eq([0] * 4, [p.commit(kafka[n]) for n in (1, 2, 3, 1)])
         assert_eq(made, outs(cluster[2])[0])
-    # It was not committed, and is never.
+    # This transaction was not committed, and never will be.
     p.begin(kafka[1], cluster[3].mnt, b"never\n")
     assert_eq(0, p.produce(kafka[3]))
     assert_eq([LOST, TO_ABORT], [p.commit(kafka[n]) for n in (2, 1)])
@@ -47,7 +47,7 @@ def commits_again(cluster, kafka):
     p.begin(kafka[1], cluster[3].mnt, b"once more\n")
     assert_eq(0, p.commit(kafka[1]))
     p.begin(kafka[1], cluster[3].mnt, b"never\n")
-    # The next owner of transactions does not take it for the one before.
+    # The next owner of transactions does not confuse it with the previous transaction.
     owner = leader_of(cluster, "__consumer_offsets")
     cluster[owner].kill()
     rest = [n for n in NODES if n != owner]
@@ -61,8 +61,8 @@ def leader_of(cluster, name):
 
 
 def asked_twice(cluster, kafka):
-    """A commit that is under way is asked for at another server, too: it is done once, and the
-    producer goes on where it was."""
+    """An in-flight commit is also sent to another gateway. It is applied once, and the producer
+    continues normally."""
     owner = leader_of(cluster, "__consumer_offsets")
     stopped, first = (n for n in NODES if n != owner)
     made = outs(cluster[1])[0]
@@ -76,7 +76,7 @@ def asked_twice(cluster, kafka):
             wait_until(lambda: asked.done() or
                        b"committing" in cluster[owner].read("transactions/q/state"))
             again = pool.submit(wait_until, lambda: p.commit(kafka[owner]) == 0, 30)
-            pause(0.2)  # It is asked, and cannot be told yet.
+            pause(0.2)  # Let the request arrive. It cannot be answered yet.
         finally:
             os.kill(pid, signal.SIGCONT)
         assert_eq([0, True], [asked.result(), again.result()])

@@ -10,7 +10,7 @@ OUT_OF_RANGE = 1
 
 
 def commit(offsets):
-    """The error of each partition."""
+    """Returns the error code of each partition."""
     entries = [pack("iq", p, offset) + short(b"") for p, offset in enumerate(offsets)]
     request = short(b"g") + pack("i", -1) + short(b"") + pack("q", -1) + \
         array(short(b"t") + array(*entries))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# After a change of the leader consumers ask where the records of the one before end: so they know
-# that the log still has what they were given. An idempotent producer goes on when the first one
-# leads again, and what it sends again to another server is stored once. Tools see all servers.
+# After a leader change, consumers ask where the previous epoch ends, to verify that the log still
+# has the records that they received. An idempotent producer continues when the first leader
+# returns, and a retry at another gateway is stored once. Tools see all gateways.
 import logging
 
 from three import *
@@ -14,14 +14,14 @@ FENCED, UNKNOWN = 74, 75
 
 
 def ends(kafka, epoch, current=-1):
-    """Where an epoch ends: (error, epoch, offset)."""
+    """Asks where an epoch ends. Returns (error, epoch, offset)."""
     body = struct.pack(">i", 1) + short(b"t") + struct.pack(">iiii", 1, 0, current, epoch)
     error, _, found, offset = struct.unpack(">hiiq", kafka.ask(23, 2, body)[-18:])
     return error, found, offset
 
 
 def fetch_error(kafka, current):
-    """Of a Fetch from offset 11, by a client that knows this leader epoch."""
+    """Returns the error code of a Fetch from offset 11 with this current leader epoch."""
     body = struct.pack(">iiiibiii", -1, 10000, 1, 1 << 20, 0, 0, -1, 1) + short(b"t") + \
         struct.pack(">iiiqqii", 1, 0, current, 11, -1, 1 << 20, 0)
     return struct.unpack_from(">h", kafka.ask(1, 9, body), 25)[0]
@@ -33,14 +33,14 @@ def leader(node):
 
 
 def send(producer, value, cnt):
-    """Each alone."""
+    """Sends each record separately."""
     for _ in range(cnt):
         producer.produce("t", value=value, on_delivery=lambda error, _: assert_eq(None, error))
         assert_eq(0, producer.flush(30))
 
 
 class Told(logging.Handler):
-    """What kafka-python asks for."""
+    """Captures from kafka-python's log the epochs that it asks about."""
 
     def __init__(self):
         super().__init__(logging.DEBUG)
@@ -51,7 +51,8 @@ class Told(logging.Handler):
 
 
 def has_asked():
-    """It asks before a fetch, once it has heard of the new leader. What it is given counts, too."""
+    """The consumer asks before a fetch, once it knows the new leader. Records that arrive in the
+    meantime are collected too."""
     got.extend(record.value for batch in consumer.poll(100).values() for record in batch)
     return told.epochs
 
@@ -84,7 +85,7 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     for n in rest:
         assert_eq([(0, 10)], kafka[n].produce(b"t", numbered(0)))
         assert_eq((0, epoch, 11), ends(kafka[n], epoch))
-    # Records of the new leader would tell it as much.
+    # Wait before producing, because the new leader's records would give the same information.
     wait_until(has_asked, 30, "the consumer asks where the records of the first one end")
     send(producer, b"two", 5)
     while len(got) < 16:
@@ -102,7 +103,7 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     cluster.wait_in_sync("t")
     cluster[first].append("cluster/control", b"elect t\n")
     wait_until(lambda: leader(cluster[first])[0] == first, 30, "the first one leads again")
-    # The producer hears of that some time later.
+    # The producer learns of the change a little later.
     wait_until(lambda: producer.list_topics("t", 10).topics["t"].partitions[0].leader == first, 30)
     send(producer, b"three", 5)
     assert_eq(b"one\n" * 10 + b"0\n" + b"two\n" * 5 + b"three\n" * 5,

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A connection keeps at most 16,384 partitions open. Making room for another one must not close a
+# A connection keeps at most 16,384 partitions open. Evicting one to open another must not close a
 # partition that the same Fetch still uses.
 import struct
 

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-# A transactional producer is told that it is fenced when another one of its id has begun, and only
-# then: whatever else refuses its commit, it aborts, and goes on with the next transaction.
+# A transactional producer gets a fencing error only if another producer with its ID has started.
+# After any other commit error, it aborts and continues with the next transaction.
 from t import *
 from clients import *
 
 
 def moved():
-    """A partition is another member's when its offset is to be committed."""
+    """The partition is assigned to another member before its offset is committed."""
     with opened(group("g/join"), os.O_RDWR) as join:
         os.write(join, b"topics=in member=m\n")
         line = json.loads(os.read(join, 4096))
@@ -48,7 +48,7 @@ with Broker() as broker, Kafka() as kafka:
         assert_eq(0, p.commit(kafka), event.__name__)
         assert_eq(b"".join(b"%d\n" % i for i in range(turn + 1)), read("out/0"))
     p.begin(kafka, MNT, b"never\n")
-    # It is over, and was there all the same.
+    # A newer session fences the producer even if that session has already ended.
     with opened(MNT + "/transactions/q/control", os.O_RDWR):
         pass
     assert_eq([OLD_EPOCH, FENCED, FENCED], [p.produce(kafka), p.commit(kafka), p.abort(kafka)])

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Members share the partitions of a topic: one that dies loses them to the others, which go on where
-# it committed; a static one comes back to what it had; the mount's group has their offsets.
+# Members share the partitions of a topic. If a member crashes, the others resume its partitions at
+# the committed offsets. A static member gets its partitions back. The mount shows the group's
+# offsets.
 from t import *
 from clients import *
 
@@ -8,7 +9,7 @@ SESSION_MS = 3000
 
 
 class Member:
-    """A process that consumes t, one record at a time, and prints each when it has committed it."""
+    """A process that consumes t one record at a time, and prints each after committing it."""
 
     def __init__(self, kafka, *options):
         self.out = f"{CASE_DIR}/member-{time.monotonic_ns()}"
@@ -18,12 +19,12 @@ class Member:
                 stderr=subprocess.DEVNULL, env=os.environ | {"PYTHONPATH": CLIENTS})
 
     def said(self):
-        """Its whole lines."""
+        """Returns the complete lines that the member has printed."""
         with open(self.out, encoding="utf-8") as f:
             return f.read().split("\n")[:-1]
 
     def assigned(self):
-        """Its partitions, by its last assignment."""
+        """Returns the partitions of the member's latest assignment."""
         held = [line.split()[1:] for line in self.said() if line.startswith("assigned")]
         return held[-1] if held else None
 
@@ -65,7 +66,7 @@ def put_records(first, cnt):
 
 
 def all_read(*members):
-    """On a slow machine a member may be taken for dead, and what it was busy with is read again."""
+    """On a slow machine a member may time out, and its current record is then delivered again."""
     return sorted({int(r) for m in members for r in m.records()})
 
 
@@ -77,7 +78,7 @@ with Broker(), Kafka() as kafka:
     assert_eq(["0", "1", "2", "3"], one.assigned())
     assert_eq([10] * 4, [committed("g", "t", p) for p in range(4)])
 
-    # Another takes a half, and all of it when the first is killed.
+    # A second member gets half of the partitions, and all of them when the first is killed.
     two = Member(kafka)
     wait_until(lambda: two.assigned() and len(one.assigned()) == 2, 30, "both have a half")
     assert_eq(["0", "1", "2", "3"], sorted(one.assigned() + two.assigned()))
@@ -89,14 +90,15 @@ with Broker(), Kafka() as kafka:
     wait_until(lambda: len(all_read(one, two)) == 120, 60, "the other goes on")
     assert_eq(list(range(120)), all_read(one, two))
     assert_eq(["0", "1", "2", "3"], two.assigned())
-    # One that ends says so, and nobody waits for its session.
+    # A member that exits leaves the group, so the others do not wait for its session timeout.
     two.end()
 
-    # The mount moves a group that has stopped, and its next members begin there.
+    # An inactive group's offsets are reset through the mount, and new members start there.
     wait_until(lambda: "exclusive" not in state("g"), 10, "the mount has the group back")
     put("g/seek", "t earliest\n")
 
-    # A static member that is back before its session ends has what it had, and the other keeps his.
+    # A static member that returns within its session gets its partitions back, and the other member
+    # keeps its own.
     static = [Member(kafka, f"group.instance.id=i{i}", "session.timeout.ms=60000") for i in (0, 1)]
     wait_until(lambda: all(m.assigned() and len(m.assigned()) == 2 for m in static), 40,
                "the static members have a half each")
@@ -111,7 +113,7 @@ with Broker(), Kafka() as kafka:
     for m in static:
         m.end(signal.SIGKILL)
 
-    # Cooperative ones.
+    # Cooperative rebalancing.
     again = Member(kafka, "group.id=g2", "partition.assignment.strategy=cooperative-sticky")
     wait_until(lambda: len(all_read(again)) == 120, 30, "a group of its own reads all")
     more = Member(kafka, "group.id=g2", "partition.assignment.strategy=cooperative-sticky")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Kafka's console tools, and so its Java client, work unchanged: idempotent producers, groups,
-# every compression, the admin calls.
+# Kafka's command-line tools, and therefore its Java client, work unchanged: idempotent producers,
+# groups, every compression type, and admin requests.
 from t import *
 from clients import *
 
@@ -9,7 +9,7 @@ JARS = os.environ["SOURCE"] + "/build/kafka-java/*"
 
 
 def java(name, *argv, stdin=b"", status=0):
-    """Runs one of Kafka's tools to its end, gives its stdout."""
+    """Runs a Kafka tool until it exits, and returns its stdout."""
     return run("java", "-cp", JARS, TOOLS + name, *argv, stdin=stdin, status=status, cwd=CASE_DIR,
                limit_s=120).decode()
 
@@ -43,7 +43,7 @@ with Broker(), Kafka() as kafka:
     assert_eq(5000, read("whole/0").count(b"\n"))
     assert_eq("none", json.loads(read("../transactions/p/state"))["state"])
 
-    # By the newer protocol, in which the broker computes the assignment.
+    # The newer group protocol, in which the broker computes the assignment.
     got = tool(kafka, "consumer.ConsoleConsumer", "--topic", "t", "--group", "newer",
                "--from-beginning", "--max-messages", "5000", "--consumer-property",
                "group.protocol=consumer")

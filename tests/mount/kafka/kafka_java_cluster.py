@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The Java client on a cluster, where each broker has its own `topicfs kafka`: transactions whose
-# records go to all of them, and what its tools say of the cluster.
+# Runs the Java client on a cluster in which each broker has its own `topicfs kafka`. Checks
+# transactions that span all brokers, and the description of the cluster in Kafka's tools.
 from three import *
 from clients import *
 
@@ -10,7 +10,7 @@ RECORDS = 20000
 
 
 def java(name, *argv):
-    """Runs one of Kafka's tools to its end, gives its stdout."""
+    """Runs a Kafka tool until it exits, and returns its stdout."""
     return run("java", "-cp", JARS, TOOLS + name, *argv, cwd=CASE_DIR, limit_s=120).decode()
 
 

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-# kcat works unchanged: what it produces `cat` shows, and the other way round.
+# kcat works unchanged. `cat` reads the records that kcat produces, and kcat reads the mount's.
 from t import *
 from clients import *
 
 
 def consumed(kafka, *argv):
-    """What kcat prints of a topic up to its end."""
+    """Returns kcat's output for a topic, up to its end."""
     return kafka.kcat("-C", "-q", "-e", *argv).decode().splitlines()
 
 
 with Broker(), Kafka() as kafka:
-    # The first record makes the topic, as clients expect.
+    # The first record creates the topic, as clients expect.
     kafka.kcat("-P", "-t", "made", stdin=b"one\ntwo\n")
     assert_eq(b"one\ntwo\n", read("made/0"))
 
@@ -25,14 +25,14 @@ with Broker(), Kafka() as kafka:
     assert_eq(["0 NULL 7 by hand", "1 anna 5 chair", "2 gone -1 NULL"],
               consumed(kafka, "-t", "t", "-p", "1", "-Z", "-f", "%o %k %S %s\n"))
 
-    # Lists, and where partitions begin and end.
+    # Metadata listings, and the start and end offsets of partitions.
     listed = json.loads(kafka.kcat("-L", "-J"))
     assert_eq([{"name": "127.0.0.1:%d" % kafka.port, "id": 1}], listed["brokers"])
     assert_eq({"made": 1, "t": 2}, {t["topic"]: len(t["partitions"]) for t in listed["topics"]})
     assert_eq(b"t [1] offset 0\n", kafka.kcat("-Q", "-t", "t:1:-2"))
     assert_eq(b"t [1] offset 3\n", kafka.kcat("-Q", "-t", "t:1:-1"))
 
-    # All four compressions, also of batches that are larger than one write when they are unpacked.
+    # All four compression types, with batches that exceed one write after decompression.
     lines = b"".join(b"%06d %s\n" % (i, b"x" * 100) for i in range(15000))
     for kind in ("none", "gzip", "snappy", "lz4", "zstd"):
         make_topic(kind)
@@ -51,7 +51,7 @@ with Broker(), Kafka() as kafka:
                                         "e@1770028206000"))
     assert_eq(b"times [0] offset 5\n", kafka.kcat("-Q", "-t", "times:0:1770028205000"))
 
-    # Large records, up to what the topic takes.
+    # Large records, up to the topic's limit.
     make_topic("large", 1, "max.message.bytes=4000000")
     large = b"y" * 3000000
     big = ("-X", "message.max.bytes=10000000")

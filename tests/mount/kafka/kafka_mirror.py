@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Kafka's MirrorMaker copies topics from here to Apache Kafka and back, by the lines of
-# docs/kafka-clients.md: records whole, settings, and what groups have committed.
+# Kafka's MirrorMaker copies topics from topicfs to Apache Kafka and back, using the configuration
+# in docs/kafka-clients.md. Records, settings and committed offsets are preserved.
 from t import *
 from clients import *
 
@@ -9,7 +9,7 @@ import confluent_kafka
 
 JARS = os.environ["SOURCE"] + "/build/kafka-java"
 LIMIT_S = 500
-# Topics on their way back get a name of their own. The rest is for not waiting long.
+# Topics that are mirrored back get a different name. The other settings shorten the waits.
 FLOWS = """
 {there}
 topicfs->kafka.topics = orders, state
@@ -26,7 +26,7 @@ sync.group.offsets.interval.seconds = 1
 
 
 def documented(there, here):
-    """The lines for a way from one to the other."""
+    """Returns the documented configuration for one direction."""
     with open(os.environ["SOURCE"] + "/docs/kafka-clients.md", encoding="utf-8") as f:
         lines, = re.findall(r"```ini\n(clusters = .*?)```", f.read(), re.S)
     lines = re.sub(r"(?m)^(kafka.bootstrap.servers = ).*", r"\g<1>" + there, lines)
@@ -35,8 +35,8 @@ def documented(there, here):
 
 
 def all_of(address, name, partitions):
-    """Its records, by partition: key, value, headers and timestamp. MirrorMaker may copy one twice,
-    and no two of ours are alike."""
+    """Returns the key, value, headers and timestamp of the topic's records, by partition.
+    MirrorMaker may copy a record twice, and the test's records are all distinct."""
     consumer = confluent_kafka.Consumer({"bootstrap.servers": address, "group.id": "reader",
                                          "enable.partition.eof": True,
                                          "enable.auto.commit": False})
@@ -66,7 +66,7 @@ def produce(address):
 
 
 def commit(address, offset):
-    """Of all partitions of orders, for the group billing."""
+    """Commits the offset for all partitions of orders, in the group billing."""
     consumer = confluent_kafka.Consumer({"bootstrap.servers": address, "group.id": "billing"})
     consumer.commit(offsets=[confluent_kafka.TopicPartition("orders", p, offset)
                              for p in range(3)], asynchronous=False)
@@ -99,7 +99,7 @@ with Broker(), Kafka() as kafka:
         wait_for(lambda: os.path.exists(topic(back)) and
                  want == all_of(kafka.address, back, partitions), name + " is back")
         assert_eq(want, all_of(address, name, partitions))
-    # Settings, by way of those that Kafka has, too.
+    # The settings that Kafka also has survive the round trip.
     for name, setting in ("orders", b"retention.ms=-1\n"), ("state", b"cleanup.policy=compact\n"):
         assert setting in read(f"kafka.{name}/config"), read(f"kafka.{name}/config")
     wait_for(lambda: all((committed("billing", "kafka.orders", p) or 0) >= 1000 for p in range(3)),

@@ -14,7 +14,7 @@ def lookups():
 
 
 def offset(name, p):
-    """Every third partition has none."""
+    """Every third partition has no committed offset."""
     return -1 if p % 3 == 2 else (p + len(name)) % 4
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A batch of an idempotent producer is stored once, also where the server that stored it was killed
-# before it could say so, and another one gets it again.
+# An idempotent producer's batch is stored once, even if the gateway that stored it is killed before
+# it responds and the batch is retried at another gateway.
 from t import *
 from clients import *
 
@@ -11,7 +11,7 @@ CNT = 3000
 
 
 def ship():
-    """Produces while its server dies again and again."""
+    """Produces while its gateway is killed repeatedly."""
     kafka = Kafka()
     producer = confluent_kafka.Producer({"bootstrap.servers": kafka.address, "linger.ms": 0,
                                          "enable.idempotence": True, "batch.num.messages": 2,
@@ -41,7 +41,7 @@ with Broker() as broker:
     stored = read("t/0")
     kafka.kill()
     with Kafka() as kafka:
-        # What may have been under way comes again, with what is new behind it.
+        # The batches that may have been in flight are resent, followed by new ones.
         assert_eq(told[6:] + [(0, 23)], kafka.produce(NAME, *sent[6:11]))
         assert_eq(stored + b"20\n21\n", read("t/0"))
     broker.restart()
@@ -50,7 +50,7 @@ with Broker() as broker:
         # A new epoch starts at 0.
         assert_eq([(0, 27)], kafka.produce(NAME, numbered(0, epoch=1)))
         assert_eq(stored + b"20\n21\n22\n23\n0\n", read("t/0"))
-        # Behind one that could not be stored they are to come again, with the same numbers.
+        # Batches after a failed one must be retried, with the same sequence numbers.
         make_topic("small", 1, "max.message.bytes=3")
         assert_eq([TOO_LARGE, NOT_LEADER, NOT_LEADER], [error for error, _ in kafka.produce(
             b"small", *map(numbered, range(1000, 1003)))])

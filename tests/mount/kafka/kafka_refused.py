@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What is no request of Kafka's ends its connection and nothing else; names reach nothing but topics
-# and groups.
+# Input that is not a Kafka request closes its connection and has no other effect. Names in requests
+# can refer only to topics and groups.
 import socket
 import struct
 
@@ -26,7 +26,7 @@ with Broker(), Kafka() as kafka:
     make_topic("t")
     append("t/0", b"one\n")
 
-    # A later ApiVersions is answered with what there is; no other call is.
+    # An ApiVersions request of an unsupported version gets a response. Other such requests do not.
     assert_eq(35, struct.unpack(">h", kafka.ask(18, 99, b"")[:2])[0])
     assert kafka.ask(18, 0, b"")
     produce = b"\xff\xff\0\1\0\0\0\1\0\0\0\1" + short(b"t")
@@ -38,12 +38,12 @@ with Broker(), Kafka() as kafka:
         s.sendall(b"GET ")  # a length of more than a gigabyte
         assert_eq(b"", s.recv(10))
 
-    # Metadata, version 1, of names that are no topics.
+    # A Metadata request, version 1, with names that are not topics.
     os.mkdir(CASE_DIR + "/outside")
     for name in (b"../../outside", b"..", b".", b"", b"t/0", b"a\0b", b"x" * 250):
         answer = kafka.ask(3, 4, struct.pack(">i", 1) + short(name) + b"\1")
         assert struct.pack(">h", 17) + short(name) in answer, (name, answer)
-    # Topics by their ids, of which one is nobody's.
+    # Topics by ID, with one unknown ID.
     ids = []
     for name in (b"u", b"t"):
         answer = kafka.ask(3, 12, b"\0\2" + b"\0" * 16 + b"\2" + name + b"\0\1\0\0")
@@ -53,13 +53,13 @@ with Broker(), Kafka() as kafka:
     found = [answer.find(what + i) for what, i in zip((b"\0\0\2u", b"\0\x64\0", b"\0\0\2t"), ids)]
     assert 0 < found[0] < found[1] < found[2], answer
     os.rmdir(f"{MNT}/topics/u")
-    # An offset of a group that is called like a path.
+    # An offset of a group whose name looks like a path.
     answer = kafka.ask(9, 1, short(b"../../outside") + struct.pack(">i", 1) + short(b"t") +
                  struct.pack(">ii", 1, 0))
     assert struct.pack(">iq", 0, -1) in answer, answer
     assert_eq(["t"], os.listdir(f"{MNT}/topics"))
     assert_eq([], os.listdir(f"{MNT}/groups"))
-    # A record batch whose CRC is wrong, by Produce.
+    # A Produce request with a wrong CRC in its record batch.
     answer = kafka.ask(0, 3, produce + struct.pack(">iii", 1, 0, 70) + b"\0" * 11 + b"\x3a" +
                  b"\0" * 4 + b"\2" + b"\0" * 53)
     assert struct.pack(">ih", 0, 2) in answer, answer

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# Batches that a producer has numbered are in a transaction once, however often they come, and only
-# in their order: a program that does not know whether a write was taken does it again. In a
-# partition they are once where the program asks for it.
+# A transaction stores batches with sequence numbers once and only in order, however often they are
+# written. A program can therefore retry a write whose outcome is unknown. Writes directly to a
+# partition are deduplicated if the program requests it.
 from t import *
 from clients import *
 
@@ -9,7 +9,7 @@ ID = MNT + "/transactions/pay"
 
 
 def once(batch):
-    """The leader epoch says so."""
+    """Requests deduplication, by setting the batch's leader epoch to -2."""
     return batch[:12] + struct.pack(">i", -2) + batch[16:]
 
 
@@ -29,7 +29,7 @@ with Broker():
         assert_errno("ERANGE", os.write, fd, numbered(7, 2))
         os.write(again, numbered(8))
         os.write(fd, numbered(8))
-        # Of another producer, and of none.
+        # Batches of another producer, and without a producer.
         os.write(fd, numbered(0, producer=8))
         for _ in range(2):
             os.write(fd, numbered(-1, producer=-1))
@@ -41,7 +41,7 @@ with Broker():
         os.write(fd, numbered(9))
         os.write(control, b"commit")
         assert read("t/0").endswith(b"-1\n9\n")
-    # Elsewhere the numbers say nothing, unless the writer asks for that.
+    # Outside a transaction, sequence numbers are ignored unless the writer requests deduplication.
     for _ in range(2):
         append("t/1.batch", numbered(6))
         append("t/1.batch", once(numbered(20, 3)))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Consumers and producers outlast the end of the broker, and that of the server in front of it.
+# Consumers and producers survive a restart of the broker and a restart of its gateway.
 import threading
 
 from t import *
@@ -11,7 +11,7 @@ told = []
 
 
 def next_value(consumer):
-    """What consumers are told of meanwhile, errors too, passes by itself."""
+    """Returns the next value. Errors that the consumer reports until then are transient."""
     deadline = time.monotonic() + 60
     while time.monotonic() < deadline:
         message = consumer.poll(1)
@@ -26,8 +26,8 @@ def send(producer, value):
 
 
 def commits(consumer):
-    """What it has committed now. A member that is new to the server is given again what it had not
-    committed."""
+    """Commits, and returns the committed offset. A member that is new to the gateway receives its
+    uncommitted records again."""
     consumer.poll(0.1)
     try:
         consumer.commit(asynchronous=False)
@@ -37,7 +37,7 @@ def commits(consumer):
 
 
 def ask_on(kafka):
-    """Asks for a topic as long as there are answers: the errors in them."""
+    """Requests a topic's metadata until the gateway stops responding, and collects the errors."""
     while answer := kafka.ask(3, 4, struct.pack(">i", 1) + short(b"t") + b"\0"):
         errors.add(answer[:answer.index(short(b"t"))][-2:])
 
@@ -65,8 +65,8 @@ with Broker() as broker:
     assert_eq(b"one\ntwo\nthree\n", read("t/0"))
     assert_eq(3, committed("g", "t"))
 
-# A client that is told of a topic without partitions drops those that it reads, and begins anew
-# with them later. So a server whose broker ends says nothing.
+# A client that sees a topic without partitions drops the ones that it reads, and later restarts
+# them from scratch. A gateway whose broker is stopping must therefore not respond.
 errors = set()
 with Broker() as broker, Kafka() as kafka:
     askers = [threading.Thread(target=ask_on, args=(kafka,)) for _ in range(4)]

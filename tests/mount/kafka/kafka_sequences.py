@@ -11,7 +11,7 @@ FAST = ("--set", "log.cleaner.backoff.ms=20", "--set", "log.retention.check.inte
 
 
 def send(name, batch):
-    """On a new connection, so that the gateway knows nothing about earlier batches."""
+    """Sends on a new connection, so that the gateway knows nothing about earlier batches."""
     return kafka.produce(name, batch)[0]
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A group has members of one kind at a time: shell loops are refused while Kafka's clients have it,
-# and these while there are loops. What either has committed the other goes on at.
+# A group has one kind of member at a time. Shell loops are rejected while Kafka clients hold the
+# group, and the reverse. Each kind resumes at the offsets that the other committed.
 from t import *
 from clients import *
 
@@ -16,7 +16,7 @@ def consumer(kafka, **settings):
 
 
 def next_value(c, limit_s=40):
-    """Of a record, or of an error."""
+    """Returns the next record's value, or the next error code."""
     deadline = time.monotonic() + limit_s
     while time.monotonic() < deadline:
         message = c.poll(1)
@@ -36,7 +36,7 @@ with Broker() as broker, Kafka() as kafka:
     assert_eq(b"two", next_value(client))
     client.commit(asynchronous=False)
     assert_eq(2, committed("g", "t"))
-    # Its members commit back, too.
+    # Kafka members can also commit an earlier offset.
     client.commit(offsets=[confluent_kafka.TopicPartition("t", 0, 1)], asynchronous=False)
     assert_eq(1, committed("g", "t"))
     client.close()
@@ -45,9 +45,9 @@ with Broker() as broker, Kafka() as kafka:
         client = consumer(kafka)
         assert_eq(confluent_kafka.KafkaError.INCONSISTENT_GROUP_PROTOCOL, next_value(client))
         client.close()
-        # Who is no member may look, and commit forward.
+        # A non-member may read the offsets and commit later ones.
         assert_eq(1, committed("g", "t"))
-    # A member that dies gives the group back when its session is over.
+    # A crashed member releases the group when its session expires.
     with Child(lambda: (next_value(consumer(kafka, session_timeout_ms=3000,
                                             heartbeat_interval_ms=200)),
                         signal.pause())) as dies:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Members by Kafka's newer group protocol, in which the broker computes the assignment: they share
-# partitions with each other and with shell loops, and hand over what moves.
+# Members that use Kafka's newer group protocol, in which the broker computes the assignment, share
+# partitions with each other and with shell loops. They release the partitions that are reassigned.
 from t import *
 from clients import *
 
@@ -18,7 +18,7 @@ def consumer(kafka, topics=("t",), **settings):
 
 
 def take(consumers, cnt, limit_s=60):
-    """So many values, whoever is given them."""
+    """Returns `cnt` values, from any of the consumers."""
     deadline = time.monotonic() + limit_s
     got = []
     while len(got) < cnt:
@@ -46,7 +46,7 @@ with Broker(), Kafka() as kafka:
     assert_eq(list(range(40)), take([one], 40))
     assert_eq([10] * 4, [committed("g", "t", p) for p in range(4)])
     assert "exclusive" not in state("g")
-    # Its own partitions a member commits back, too.
+    # A member can also commit an earlier offset for its own partitions.
     one.commit(offsets=[confluent_kafka.TopicPartition("t", 0, 9)], asynchronous=False)
     assert_eq(9, committed("g", "t"))
     one.commit(offsets=[confluent_kafka.TopicPartition("t", 0, 10)], asynchronous=False)
@@ -59,7 +59,7 @@ with Broker(), Kafka() as kafka:
                 os.read(loop, 100)
             return sum(map(len, held([one, two]))) < 4
         wait_until(has_share, 60, "a shell loop has a share, too")
-        # Kafka's tools see all of them.
+        # Kafka's tools see all members.
         admin = AdminClient({"bootstrap.servers": kafka.address})
         members = admin.describe_consumer_groups(["g"])["g"].result(30).members
         assert_eq(sorted(state("g")["members"][i]["member_id"] for i in range(3)),
@@ -76,7 +76,7 @@ with Broker(), Kafka() as kafka:
     one.close()
     wait_until(lambda: state("g")["state"] == "Empty", 10, "all have left")
 
-    # A pattern is the broker's, and an assignor that it does not know is refused.
+    # The broker evaluates a subscription pattern, and rejects an unknown assignor.
     other = consumer(kafka, ["^t.*"], group_id="h")
     assert_eq(list(range(80)), take([other], 80))
     other.close()
@@ -84,7 +84,7 @@ with Broker(), Kafka() as kafka:
     message = wait_until(lambda: wrong.poll(1), 30, "it is told")
     assert "assignor" in str(message.error()), message.error()
     wrong.close()
-    # What a client is called says nothing else to the mount.
+    # A client's name cannot inject options into the mount's join request.
     wrong = consumer(kafka, group_id="i", group_instance_id="one\tmember=other")
     assert wait_until(lambda: wrong.poll(1), 30, "it is told").error()
     wrong.close()

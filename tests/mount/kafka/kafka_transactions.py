@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Transactional producers: what they produce, and the offsets that they commit with it, is there
-# when they commit, for every reader, or never. One that begins anew fences the one before.
+# The records and offsets of a transactional producer become visible to every reader at the commit,
+# or never. A new producer with the same ID fences the previous one.
 from t import *
 from clients import *
 
@@ -29,7 +29,7 @@ def next_message(c):
 
 
 def copies(kafka, group_name, protocol):
-    """What the group is given goes on in transactions."""
+    """Copies the records that the group receives, in transactions."""
     c = confluent_kafka.Consumer({"bootstrap.servers": kafka.address, "group.id": group_name,
                                   "group.protocol": protocol, "enable.auto.commit": False,
                                   "auto.offset.reset": "earliest",
@@ -57,7 +57,7 @@ def copies(kafka, group_name, protocol):
 
 
 def chosen(kafka):
-    """Who has chosen its partitions itself is no member of its group."""
+    """A consumer that assigns its own partitions is not a member of its group."""
     c = confluent_kafka.Consumer({"bootstrap.servers": kafka.address, "group.id": "chosen"})
     c.assign([confluent_kafka.TopicPartition("in", 0, 0)])
     assert_eq(b"one", next_message(c).value())
@@ -71,7 +71,7 @@ def chosen(kafka):
 
 
 def next_one(p, value):
-    """What was open is lost: the producer is told to abort, and goes on."""
+    """The open transaction is lost. The producer is asked to abort, and continues."""
     try:
         p.commit_transaction(60)
         fail("a transaction that was lost is committed")
@@ -113,7 +113,7 @@ with Broker() as broker, Kafka() as kafka:
 
     chosen(kafka)
 
-    # Another client.
+    # Another client library.
     other = KafkaProducer(bootstrap_servers=kafka.address, transactional_id="python")
     other.init_transactions()
     for end in (other.abort_transaction, other.commit_transaction):

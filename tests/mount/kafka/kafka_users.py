@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# With tokens a client logs in, by TLS or without, and has that user's rights on the mount, whatever
-# others do at the same time; who does not log in gets nothing.
+# With tokens, a client authenticates with or without TLS, and gets that user's permissions on the
+# mount regardless of concurrent clients. An unauthenticated client gets no access.
 import pwd
 
 from t import *
@@ -21,18 +21,18 @@ def settings(name, token, **more):
 
 
 def produced(client, name, value):
-    """How one record went: None, or the name of the error."""
+    """Produces one record. Returns None, or the name of the error."""
     told = []
     try:
         client.produce(name, value=value, on_delivery=lambda error, _: told.append(error))
-    except confluent_kafka.KafkaException as e:  # It remembers what it was refused.
+    except confluent_kafka.KafkaException as e:  # The client caches the rejection.
         return e.args[0].name()
     assert_eq(0, client.flush(30))
     return told[0] and told[0].name()
 
 
 def refused(*words):
-    """kcat gets nothing of the topics."""
+    """Checks that kcat gets no information about the topics."""
     assert b"topic" not in kafka.kcat("-L", "-m", "2", *words, status=1)
 
 
@@ -54,12 +54,12 @@ with Broker():
         assert_eq(None, produced(root, "t", b"two"))
         assert_eq("TOPIC_AUTHORIZATION_FAILED", produced(user, "t", b"x"))
         assert_eq(b"one\ntwo\n", read("t/0"))
-        # What a user makes is his.
+        # A user owns the topics that it creates.
         client = admin.AdminClient(settings(USER, "user-token"))
         client.create_topics([admin.NewTopic("mine", 1)])["mine"].result(20)
         assert_eq(uid, os.stat(topic("mine")).st_uid)
         assert_eq(None, produced(user, "mine", b"x"))
-        # Nobody joins a group in which he may not commit.
+        # A user cannot join a group without permission to commit in it.
         make_group("g")
         os.chmod(group("g"), 0o755)
         consumer = confluent_kafka.Consumer(settings(USER, "user-token", **{"group.id": "g"}))

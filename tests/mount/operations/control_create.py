@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-# `create TOPIC NAME=VALUE...` in cluster/control makes a topic with its settings in one step, or
-# not at all; it belongs to who writes it, and is there after a restart.
+# `create TOPIC NAME=VALUE...` in cluster/control atomically creates a topic with its settings. The
+# writer owns the topic, and the topic survives a restart.
 from t import *
 
 
 def control(text, user=None):
-    """One write, by this user."""
+    """Makes one write to the control file as this user."""
     def write():
         if user:
             os.setgid(user)

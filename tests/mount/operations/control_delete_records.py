@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# delete-records in cluster/control moves a partition's start to an offset, or to its end: at once,
-# for good, and for everybody; the topic, its other partitions and what comes later stay.
+# delete-records in cluster/control advances a partition's start to an offset or to its end. The
+# change is immediate, durable and visible to all readers. The topic, its other partitions and later
+# records are unaffected.
 from t import *
 
 
@@ -41,7 +42,7 @@ with opened(topic("t/0@0"), os.O_RDONLY) as reader, \
     assert_eq(lines(777, 1000), read("t/0@earliest..1000"))
     assert_eq(lines(777, 1000), read("t/0").lstrip(b"\0"))
     assert_eq(777, records("t/0@earliest..1000.json")[0]["offset"])
-    # Who stands below it is told once.
+    # A reader that is positioned before the new start gets one error.
     for fd in (reader, json_reader):
         def again():
             for _ in range(1000):
@@ -50,10 +51,10 @@ with opened(topic("t/0@0"), os.O_RDONLY) as reader, \
     assert_eq(lines(777, 778), os.read(reader, 100))
 assert_errno("ESTALE", read, "t/0@5..6")
 assert_eq(b"other\n", read("t/1"))
-# A replica removes its files when it hears of the new start.
+# A replica deletes its files when it learns the new start offset.
 wait_until(lambda: sum(name.endswith(".data") for name in os.listdir(DATA + "/t-0")) < 6)
 
-# What is wrong moves nothing, also beside what is right; a start never goes back.
+# An invalid command changes nothing, even next to a valid one. The start never moves backward.
 for name, text in (("EINVAL", b"delete-records t 0 1001"), ("EINVAL", b"delete-records t 0 -5"),
                    ("EINVAL", b"delete-records t 0"), ("EINVAL", b"delete-records t 0 1 2"),
                    ("ENOENT", b"delete-records t 2 0"), ("ENOENT", b"delete-records u 0 0"),
@@ -71,7 +72,7 @@ for end in (broker.kill, broker.stop):
     assert_eq(lines(777, 1000), read("t/0@earliest..1000"))
     append("t/1", b"more\n")
 
-# To the end, of several at once; the files go as well.
+# Delete to the end of several partitions in one write. The files are deleted too.
 control(b"delete-records t 0 latest\ndelete-records t 1 latest\n")
 assert_eq(((1000, 1000), (3, 3)), (start("t"), start("t", 1)))
 assert_eq(b"", read("t/0@earliest..latest"))
@@ -86,7 +87,7 @@ broker.start()
 assert_eq(((1000, 1001), (3, 3)), (start("t"), start("t", 1)))
 assert_eq(b"new\n", read("t/0@earliest..latest"))
 
-# Its owner and root may, and nobody else.
+# Only the topic's owner and root may delete records.
 if not os.geteuid():
     os.chown(topic("t"), 1234, 1234)
     assert_errno("EACCES", as_user, 4321, b"delete-records t 0 latest")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The example of a cluster's life runs to its end: no line that was written meanwhile is refused,
-# lost or doubled. Where it cannot begin it says why, and does not wait.
+# The cluster lifecycle example runs to completion, and no line that is written during it is
+# rejected, lost or duplicated. If the example cannot start, it reports why instead of waiting.
 from three import *
 
 LIFE = [os.environ["SOURCE"] + "/examples/cluster.sh", CASE_DIR + "/life"]

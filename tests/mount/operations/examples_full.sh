@@ -1,6 +1,6 @@
 #!/bin/bash
-# On a full disk the producers in examples/ end with a failure and lose nothing, and the consumers
-# go on; when there is room again, the next run goes on where the last one was.
+# On a full disk, the producers in examples/ exit with an error and lose nothing, and the consumers
+# keep working. Once there is disk space, the next run resumes where the last one stopped.
 . "$LIB/lib.sh"
 
 need_root

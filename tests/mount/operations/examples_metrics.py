@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The alerts and the dashboard of examples/ name metrics that a broker has, Prometheus takes their
-# queries, each alert fires where it must, and the dashboard shows what it was about.
+# The alerts and the dashboard in examples/ use only metrics that a broker has, and Prometheus
+# accepts their queries. Each alert fires when it should, and the dashboard shows its subject.
 from three import *
 
 SOURCE = os.environ["SOURCE"]
@@ -35,7 +35,7 @@ for text in queries + variables + alerts:
     for name in names:
         assert name in had, f"no broker has {name}: {text}"
 
-# JSON is YAML, and a recorded query is checked as an alert's is.
+# JSON is valid YAML, and a recording rule's query is checked like an alert's.
 with open(CASE_DIR + "/queries.yml", "w") as f:
     json.dump({"groups": [{"name": "dashboard", "rules": [
         {"record": f"query:{n}", "expr": query.replace("$__rate_interval", "5m")}

@@ -1,6 +1,6 @@
 #!/bin/bash
-# What a topic refuses stops no example for ever, and takes nothing with it: bytes that are no
-# UTF-8, long lines, letters without a topic, and a full disk for the offset file.
+# A rejected write neither blocks an example forever nor loses other data. Covers invalid UTF-8,
+# long lines, dead-letter records without a topic, and a full disk for the offset file.
 . "$LIB/lib.sh"
 
 cd "$CASE_DIR"
@@ -16,7 +16,7 @@ assert_eq 'a log: 4 lines' "$(cat shipped)"
 assert_eq 'user  tried|nul ? byte|last|' "$(sed '/xxx/d' "$T/log/0" | tr '\n' '|')"
 assert_eq 500000 "$(sed -n '/^x*$/p' "$T/log/0" | tr -d '\n' | wc -c)"
 
-# A letter of a topic that is gone, one that is none, and one that can go home.
+# A dead-letter record of a deleted topic, an ordinary record, and one that can be redriven.
 make_topic letters
 make_topic back
 {
@@ -29,20 +29,20 @@ wait_until grep -qx ' c ' "$T/back/0"
 assert_eq 2 "$(grep -c 'no topic "' redrive.err)"
 assert_match '"headers":\{"shop":"north"\}' "$(cat "$T/back/0.json")"
 
-# A worker gets each record as it is, with the blanks at its ends and its backslashes.
+# A worker receives each record unchanged, including surrounding whitespace and backslashes.
 make_topic jobs
 printf '  a\\b  \n' >>"$T/jobs/0"
 job "$SOURCE/examples/group.sh" "$MNT" g jobs sh -c 'printf "<%s>\n" "$1" >>"$0"' "$CASE_DIR/did"
 wait_until test -s did
 assert_eq '<  a\b  >' "$(cat did)"
 
-# One that fails gives its status, and the record stays with the group.
+# A failing worker returns its exit status, and the record stays uncommitted.
 status=0
 "$SOURCE/examples/group.sh" "$MNT" h jobs sh -c 'exit 7' || status=$?
 assert_eq 7 "$status"
 assert_eq '' "$(cat "$MNT/groups/h/offsets/jobs/0")"
 
-# A worker whose offsets are refused for good ends, and says where the reason is.
+# A worker whose commits are permanently rejected exits, and says where to find the reason.
 mkdir "$MNT/groups/plain"
 make_topic bills
 for kind in sh py; do
@@ -51,12 +51,12 @@ for kind in sh py; do
 	assert_errors_line ' EINVAL .*offsets/plain: .*commit=manual in its config'
 done
 
-# copy.sh says that a copy is not whole.
+# copy.sh reports an incomplete copy.
 make_topic small 1 max.message.bytes=100
 assert_fails "$SOURCE/examples/copy.sh" "$T/log" "$T/small"
 assert_match 'an incomplete copy' "$(cat "$CASE_DIR/stderr")"
 
-# Where the offset cannot be written, the old one stays.
+# If the offset cannot be written, the old offset is preserved.
 make_topic t
 seq 3 >>"$T/t/0"
 "$SOURCE/examples/consume.sh" "$T/t/0" offset 2 >/dev/null
@@ -64,7 +64,7 @@ mkdir offset.new
 assert_fails "$SOURCE/examples/consume.sh" "$T/t/0" offset 1
 assert_eq 2 "$(cat offset)"
 
-# The producer says what is safe, and ends with a failure at what is refused.
+# The producer prints the acknowledged records, and exits with an error if one is rejected.
 need gcc
 gcc -o produce "$SOURCE/examples/produce.c"
 assert_eq 2 "$(printf 'one\ntwo\n' | ./produce "$T/t/0" | wc -l)"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# When the broker goes away, what runs of examples/ ends with a failure, so that a supervisor starts
-# it again, and the next run goes on where it was; watch-errors.sh waits for the next broker.
+# When the broker stops, running examples exit with an error, so that a supervisor restarts them.
+# The next run resumes where the last one stopped. watch-errors.sh waits for the next broker.
 . "$LIB/lib.sh"
 
 cd "$CASE_DIR"
@@ -35,16 +35,16 @@ wait_until has_lines 3 consumed
 wait_until has_lines 3 python
 wait_until has_lines 1 shipped
 wait_until has_lines 1 sys.log.place
-# The third is dealt with when the worker waits for a fourth.
+# The third record is committed when the worker waits for a fourth.
 wait_until grep -qx 3 "$MNT/groups/g/offsets/t/0"
 assert_errno EPERM unlink "$T/t/0"
 wait_until has_lines 1 mail
 
-# Open for both at first, or each end would wait for the other.
+# Open the FIFO read-write first. Otherwise each end would wait for the other.
 mkfifo lines
 make_topic app
 exec 3<>lines
-# A job's own input is /dev/null.
+# A job's stdin is /dev/null, so redirect inside it.
 job sh -c 'exec "$1" "$2" <lines' - "$SOURCE/examples/append.sh" "$T/app/0" 3>&-
 append=$JOB
 exec 4>lines
@@ -61,7 +61,7 @@ for pid in $running; do
 done
 
 start_broker
-# What came in while there was no broker is appended; a line without its end is one, too.
+# Input that arrived while the broker was down is appended, even a line without a newline.
 printf 'five' >&4
 exec 4>&-
 end_job "$append"
@@ -77,7 +77,7 @@ assert_eq "1 2 3 4 " "$(tr '\n' ' ' <did)"
 assert_eq 4 "$(wc -l <consumed)"
 assert_eq "line more " "$(tr '\n' ' ' <"$T/log/0")"
 
-# The watcher has found the new file, and nothing of it stays behind when it is ended.
+# The watcher has opened the new file, and it leaves no process behind when it is stopped.
 assert_errno EPERM unlink "$T/log/0"
 wait_until grep -q 'topics/log/0: ' mail
 assert_eq 2 "$(wc -l <mail)"

@@ -1,13 +1,13 @@
 #!/bin/bash
-# Every consumer in examples/ is told once that records were removed before it read them, and goes
-# on. Those of a whole topic have partitions that are added, too.
+# Every consumer in examples/ gets one error if records were deleted before it read them, and then
+# continues. Consumers of a whole topic also read partitions that are added later.
 . "$LIB/lib.sh"
 
 start_broker --set log.retention.check.interval.ms=50
-# They take the directory of the case, whose name holds a blank, as any other.
+# The examples must work in the case's directory, whose name contains a space.
 cd "$CASE_DIR"
 
-# fill TOPIC WHAT: a group and a consumer that were at offset 1 are overtaken.
+# fill TOPIC WHAT: deletes records ahead of a group and a consumer that are at offset 1.
 fill() {
 	seq -f "{\"value\":\"$2 %g\",\"headers\":{\"dlq.topic\":\"back\"}}" 200 >>"$T/$1/0.json"
 	wait_until sh -c '[ "$(wc -l <"$1")" -lt 150 ]' - "$T/$1/0"
@@ -39,7 +39,7 @@ for name in group redrive consume python; do
 done
 assert_eq "$(wc -l <"$T/t/0")" "$(wc -l <group)" "records of group.sh"
 
-# The topic is deleted and made anew while they wait, and ends before the offsets that they noted.
+# The topic is recreated while the consumers wait, and now ends before their saved offsets.
 rmdir "$T/t"
 make_topic t
 seq -f 'new %g' 30 >>"$T/t/0"

@@ -1,9 +1,9 @@
 #!/bin/bash
-# The Debian package holds what it must, lintian finds nothing in it, systemd takes its units, the
-# broker its settings, and a purge deletes no data without an answer.
+# The Debian package has the required files and passes lintian. systemd accepts its units, and the
+# broker accepts its settings. A purge deletes no data without confirmation.
 . "$LIB/lib.sh"
 
-# It is the same whatever a broker is refused.
+# The result does not depend on TOPICFS_REFUSE, so run only once.
 [ -z "${TOPICFS_REFUSE-}" ] || exit 0
 need lintian
 
@@ -32,7 +32,7 @@ dpkg-deb -I "$package" conffiles >files
 printf '%s\n' /etc/topicfs/broker.conf /etc/topicfs/tokens >wanted
 assert_same wanted files
 
-# The programs run where they lie, and the page has every option of `topicfs http`.
+# The unpacked programs run, and the man page has every option of `topicfs http`.
 dpkg-deb -x "$package" root
 mapfile -t images < <(sed -n 's/.*!\[.*\](\(.*\)).*/\1/p' "$SOURCE/README.md")
 [ "${#images[@]}" -gt 0 ] || fail "the README has no image"
@@ -48,18 +48,18 @@ while read -r option; do
 	[ "$option" = --help ] || grep -q -e "$option" page || fail "the page lacks $option"
 done <options
 
-# The broker's unit is that of `make install`, with a file of settings.
+# The broker's unit is the one from `make install`, plus a configuration file.
 sed 's|@BINDIR@|/usr/bin|; s|--data /var/lib/topicfs|& --config /etc/topicfs/broker.conf|' \
 	"$SOURCE/docs/topicfs.service.in" >wanted
 assert_same wanted root/lib/systemd/system/topicfs.service
-# The programs that they name are not installed here.
+# The programs that the units name are not installed here.
 mkdir units
 for unit in topicfs.service topicfs-http.service; do
 	sed 's|/usr/bin/topicfs|/bin/true|' "root/lib/systemd/system/$unit" >"units/$unit"
 	assert_eq '' "$(systemd-analyze verify --man=no "units/$unit" 2>&1)" "$unit"
 done
 
-# All settings are there. They are accepted as they stand, and with their defaults written out.
+# The file lists all settings. It is accepted as shipped, and with the defaults uncommented.
 assert_eq "$("$TOPICFS" broker --help | grep -c '^  [a-z.]*=')" \
 	"$(grep -c '^#[a-z.]*=' root/etc/topicfs/broker.conf)" settings
 start_broker --config root/etc/topicfs/broker.conf
@@ -70,7 +70,7 @@ restart_broker --config root/etc/topicfs/broker.conf
 assert_same wanted "$T/t/config"
 stop_broker
 
-# purge ANSWER: what postrm does where debconf has this answer. "none": debconf is not there.
+# purge ANSWER: runs postrm with this debconf answer. "none" means that debconf is not installed.
 purge() {
 	mkdir -p data mnt
 	touch data/journal

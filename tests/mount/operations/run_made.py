@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What `make run` runs prints the address of the API and the console, which answer there, and ends
-# as a whole.
+# The script behind `make run` prints working addresses for the API and the console, and all of its
+# processes stop together.
 from links import enter_network
 from t import *
 from web import Client
@@ -13,7 +13,7 @@ def said() -> str:
         return log.read()
 
 
-enter_network()  # Its ports are the ones that others on this machine may have.
+enter_network()  # Its default ports may be in use on this machine.
 os.chdir(CASE_DIR)
 with open("log.run", "wb") as log:
     made = subprocess.Popen([f"{ROOT}/tools/run", TOPICFS, "made", "kept"], stderr=log)

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-# Each of the broker's settings can have its least and its largest value: a broker starts with it,
-# takes records and commits where the setting does not forbid that, and stops.
+# Every broker setting works at its minimum and its maximum. The broker starts, accepts records and
+# commits unless the setting prevents that, and stops.
 import shutil
 
 from t import *
 
 SETTING = re.compile(r"^  ([a-z.]+)=\S*  \[(-?\d+)(?: to (-?\d+))?", re.M)
-# A reserve as large as the disk, no byte in a record, more replicas than there are.
+# Expected errors: a reserve as large as the disk, a record limit of zero, and too few replicas.
 REFUSALS = {"disk.reserve.percent": "ENOSPC", "disk.reserve.bytes": "ENOSPC",
             "message.max.bytes": "EMSGSIZE", "min.insync.replicas": "EROFS"}
 

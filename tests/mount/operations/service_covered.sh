@@ -1,6 +1,6 @@
 #!/bin/bash
-# What was written into the mount point while no broker ran is named by the next start, which hides
-# it; a directory that was closed by then takes no such writes, and the mount all the same.
+# If files were written into the mount point while no broker ran, the next startup names them, and
+# the mount hides them. An immutable mount point rejects such writes, and can still be mounted.
 . "$LIB/lib.sh"
 
 need_root
@@ -16,7 +16,7 @@ assert_eq "" "$(cat "$T/orders/0")"
 stop_broker
 assert_eq lost "$(cat "$T/orders/0")"
 
-# As the systemd unit does it.
+# Make the mount point immutable, as the systemd unit does.
 rm -r "$T"
 old=$(wc -l <"$LOG")
 if chattr +i "$MNT"; then

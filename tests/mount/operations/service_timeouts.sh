@@ -1,11 +1,11 @@
 #!/bin/bash
-# A start is refused where either sysctl bounds the age of FUSE requests: the kernel would abort the
-# mount under a reader that waits for the next record.
+# The broker does not start if either sysctl sets a timeout for FUSE requests. The kernel would
+# abort the mount while a reader waits for the next record.
 . "$LIB/lib.sh"
 
 need_root
 need unshare
-# Not every kernel has these, so they are files here.
+# Not every kernel has these sysctls, so ordinary files replace them.
 mkdir -p "$CASE_DIR/fs/fuse"
 for name in default_request_timeout max_request_timeout; do
 	printf '0\n' | tee "$CASE_DIR/fs/fuse/"{default,max}_request_timeout >/dev/null

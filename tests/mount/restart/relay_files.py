@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# What is open goes on when the broker is killed or reloaded: half a line, a position in each kind
-# of file, who waits for a record or a lock, a bind mount, a working directory. What cannot go on
-# says so.
+# Open state survives a kill or a reload of the broker: an incomplete line, the position in each
+# kind of file, calls that wait for a record or a lock, a bind mount, and a working directory. State
+# that cannot be restored causes an error.
 import fcntl
 from t import *
 
 
 def kill(broker):
-    """Returns when there is the next one."""
+    """Kills the broker process, and waits for its successor."""
     killed = broker.pid
     os.kill(killed, signal.SIGKILL)
     wait_until(lambda: broker.pid not in (killed, broker.process.pid))
@@ -18,7 +18,7 @@ def reload(_):
 
 
 def interrupted(fd):
-    """A read that Ctrl-C ends."""
+    """A read that Ctrl-C interrupts."""
     try:
         return os.read(fd, 10)
     except KeyboardInterrupt:
@@ -26,7 +26,7 @@ def interrupted(fd):
 
 
 def over(next_broker, broker):
-    """Everything of which a part is done before, and the rest after it."""
+    """Starts each kind of operation before the restart, and finishes it afterward."""
     name = next_broker.__name__
     os.mkdir(topic(name))
     append(name + "/0", b"one\ntwo\nthree\n")
@@ -81,7 +81,7 @@ def over(next_broker, broker):
 
 @contextlib.contextmanager
 def assert_locked(name):
-    """Another open meets the lock before, and none after."""
+    """Checks that another open file cannot take the lock, and then runs the block."""
     with opened(topic(name + "/0"), os.O_WRONLY) as fd:
         assert_errno("EAGAIN", fcntl.flock, fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     yield
@@ -91,7 +91,7 @@ with Broker() as broker:
     for next_broker in (kill, reload, kill):
         over(next_broker, broker)
         run("rmdir", topic(next_broker.__name__), cwd="/")
-    # A group's stream goes on behind what it was given, whatever was committed of that.
+    # A group's stream resumes after the delivered records, whether or not they were committed.
     make_topic("g")
     append("g/0", b"1\n2\n")
     make_group("workers")
@@ -107,7 +107,7 @@ with Broker() as broker:
             reload(broker)
             append("g/0", b"3\n")
             assert_eq(b"3\n", child.result())
-    # Answers that nobody has read are gone, and whoever reads is told so before the next ones.
+    # Unread acknowledgments are lost. The reader gets an error before the next ones.
     for how in (0, os.O_SYNC):
         with opened(topic("g/0"), os.O_RDWR | how) as fd:
             os.write(fd, b"4\n")
@@ -115,7 +115,7 @@ with Broker() as broker:
             os.write(fd, b"5\n")
             assert_errno("ESTALE", os.read, fd, 1000)
             assert_eq(len(records("g/0.json")) - 1, json.loads(os.read(fd, 1000))["offset"])
-    # Elsewhere, too.
+    # A bind mount survives too.
     if not os.geteuid():
         os.mkdir(CASE_DIR + "/bound")
         run("mount", "--bind", topic("g"), CASE_DIR + "/bound", cwd="/")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Programs notice nothing of 20 kills of the broker and 20 reloads (TOPICFS_RELAYS each): no call
-# fails, and what they write is there once and in order, in halves of lines, too.
+# Programs are unaffected by 20 kills and 20 reloads of the broker (TOPICFS_RELAYS of each). No call
+# fails, and lines are stored once and in order, even if they are written in two halves.
 import fcntl
 import logging
 import mmap
@@ -20,7 +20,7 @@ def line_of(file, who, number):
 
 
 def write(who, file, how=0):
-    """Lines until it is told to stop, half of them in two writes. How many there were."""
+    """Writes lines until it is asked to stop, half of them in two writes. Returns their count."""
     rng, number = random.Random(SEED + who), 0
     with opened(topic("t/" + file), os.O_WRONLY | os.O_APPEND | how) as fd:
         while not stop[0]:
@@ -35,7 +35,7 @@ def write(who, file, how=0):
 
 
 def write_log(who):
-    """The same by Python's logging."""
+    """Like write(), but through Python's logging module."""
     log, number = logging.Logger("x"), 0
     logging.raiseExceptions = True
     handler = logging.FileHandler(topic("t/2"))
@@ -49,7 +49,7 @@ def write_log(who):
 
 
 def write_shell(who):
-    """A shell whose working directory is in the mount: an open for each line."""
+    """Runs a shell whose working directory is in the mount. It opens the file for each line."""
     done = subprocess.run(["bash", "-euc", """
         n=0
         while [ ! -e "$CASE_DIR/stopped" ]; do
@@ -62,7 +62,7 @@ def write_shell(who):
 
 
 def follow(file):
-    """All of a partition, as it grows."""
+    """Reads a whole partition as it grows."""
     got = bytearray()
     with opened(topic("t/" + file), os.O_RDONLY) as fd:
         while not got.endswith(END):
@@ -74,7 +74,7 @@ def follow(file):
 
 
 def follow_json(file, ends):
-    """Of one partition or all: [partition, offset, value] of each record."""
+    """Returns [partition, offset, value] for each record of one partition or of all."""
     got = bytearray()
     with opened(topic("t/" + file), os.O_RDONLY) as fd:
         while got.count(b'"value":"end"') < ends or not got.endswith(b"\n"):
@@ -84,7 +84,7 @@ def follow_json(file, ends):
 
 
 def work(who, file):
-    """A member of the group. What it has got is in its file."""
+    """A group member. It saves the records that it receives in its file."""
     with opened(group("g/topics/" + file), os.O_RDONLY) as fd, \
             open(f"{CASE_DIR}/worker{who}", "wb", buffering=0) as done:
         while True:
@@ -92,7 +92,7 @@ def work(who, file):
 
 
 def worked():
-    """What all members have got."""
+    """Returns the records that all members have received."""
     lines = []
     for who in range(4):
         with open(f"{CASE_DIR}/worker{who}", "rb") as f:
@@ -115,7 +115,7 @@ def follow_by_epoll(file):
 
 
 def count_locked(how):
-    """Counts in a file outside of the mount, which a lock of the mount guards."""
+    """Increments a counter in a file outside the mount, guarded by a lock in the mount."""
     number = 0
     with opened(topic("t/0"), os.O_WRONLY) as fd, open(CASE_DIR + "/" + how, "r+") as f:
         while not stop[0]:
@@ -132,7 +132,7 @@ def count_locked(how):
 
 
 def kill_server(broker):
-    """Returns when there is the next one."""
+    """Kills the broker process, and waits for its successor."""
     killed = broker.pid
     os.kill(killed, signal.SIGKILL)
     wait_until(lambda: broker.pid not in (killed, broker.process.pid))
@@ -145,7 +145,7 @@ def tail(option):
 
 
 def check(counts):
-    """What each writer has written is there once, and in order in each partition."""
+    """Checks that each writer's lines are stored once, and in order within each partition."""
     seen = {who: [] for who in counts}
     for part in range(3):
         last = {}

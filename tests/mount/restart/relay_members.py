@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-# Members by `join`, files of producers, `errors` and counters go on when the broker is killed or
-# reloaded.
+# Members that use `join`, producer files, `errors` and counters survive a kill or a reload of the
+# broker.
 from t import *
 
 
 def kill(broker):
-    """Returns when there is the next one."""
+    """Kills the broker process, and waits for its successor."""
     killed = broker.pid
     os.kill(killed, signal.SIGKILL)
     wait_until(lambda: broker.pid not in (killed, broker.process.pid))
@@ -48,7 +48,8 @@ with Broker() as broker:
             sent += b"half of %d a line\n" % turn
             for name in "pq":
                 assert_eq(len(sent), os.path.getsize(topic("t/producers/" + name)))
-            # What it was told it is not told again; then another member comes, and goes.
+            # The member does not receive the same generation again. Then another member joins and
+            # leaves.
             with Child(os.read, one, 10000) as reader:
                 wait_until(reader.is_waiting)
                 with opened(group("g/topics/t"), os.O_RDONLY) as other, Child(os.read, other, 1):

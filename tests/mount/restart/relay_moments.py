@@ -1,19 +1,19 @@
 #!/usr/bin/env python3
-# The broker is killed within a chosen system call: before it has stored an append, before it has
-# answered it, in the middle of a read, a sync or a change. Each call of a client does once what it
-# says, and none fails.
+# The broker is killed in a chosen system call: before it stores an append, before it acknowledges
+# it, or during a read, a sync or a metadata change. Each client call takes effect exactly once, and
+# none fails.
 import random
 from t import *
 
 SEED = int(os.environ.get("TOPICFS_SEED", "0")) or int.from_bytes(os.urandom(3), "little")
-# What is killed, and within how many of these calls.
+# The system calls to kill the broker in, and the highest call number for each kind.
 CALLS = (("write", 30), ("write", 30), ("writev", 20), ("pwrite64,pwritev,pwritev2", 30),
          ("read", 60), ("splice", 3), ("io_uring_enter", 6), ("openat", 10), ("mkdir,mkdirat", 2),
          ("unlink,unlinkat,rename,renameat,renameat2", 4), ("fallocate,ftruncate", 6))
 
 
 def kill_within(broker, calls, n):
-    """A program that does so: it ends with the broker."""
+    """Attaches strace to kill the broker in the n-th call. strace exits with the broker."""
     killer = subprocess.Popen(
         ["strace", "-f", "-o", "/dev/null", "-p", str(broker.pid), "-e", f"trace={calls}", "-e",
          f"inject={calls}:signal=KILL:when={n}"], stderr=subprocess.PIPE)
@@ -22,7 +22,7 @@ def kill_within(broker, calls, n):
 
 
 def work(turn, step):
-    """One of each kind of call. Gives the lines that it has written."""
+    """Makes one call of each kind. Returns the lines written."""
     line = b"turn %d step %d" % (turn, step)
     name = f"new-{turn}-{step}"
     assert_eq(len(line) + 1, os.write(whole, line + b"\n"))

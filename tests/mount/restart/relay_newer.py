@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# A reload starts the binary that lies there now, and a kill the one that served last. One that does
-# not get ready is told, and the one before goes on. Where none does the mount is given up.
+# A reload starts the newly installed binary, and a kill restarts the binary that ran last. If the
+# new binary does not become ready, that is reported and the previous one continues. If neither
+# becomes ready, the mount is shut down.
 import shutil
 from t import *
 
@@ -8,14 +9,14 @@ BINARY = CASE_DIR + "/topicfs"
 
 
 def replace(what):
-    """As a package does it: the old file stays what it is for who runs it."""
+    """Replaces the binary as a package does. Running processes keep the old file."""
     shutil.copyfile(what, BINARY + ".new")
     os.chmod(BINARY + ".new", 0o755)
     os.rename(BINARY + ".new", BINARY)
 
 
 def serves():
-    """The binary of the process that serves: one that was killed answers nobody."""
+    """Returns the inode of the serving binary. The append ensures that the broker is alive."""
     append("t/0", b"x\n")
     return os.stat(f"/proc/{broker.pid}/exe").st_ino
 
@@ -35,7 +36,7 @@ with Broker() as broker:
         assert_eq(second, serves(), "after a reload")
         os.kill(broker.pid, signal.SIGKILL)
         assert_eq(second, serves(), "after a kill behind it")
-        # No program at all, and one that ends at once.
+        # A file that is not a program, and a program that exits immediately.
         with open(CASE_DIR + "/text", "w") as f:
             f.write("no program\n")
         expect_log("ERROR .*cannot be started")
@@ -46,11 +47,11 @@ with Broker() as broker:
             assert_errors_line("ENOEXEC .*cluster/control: the new broker process failed to start")
             assert_eq(second, serves(), "after a reload that failed")
         os.write(fd, b"still open\n")
-        # Nobody else may have it reloaded.
+        # Other users may not request a reload.
         if not os.geteuid():
             run("setpriv", "--reuid=1000", "--clear-groups", TOPICFS, "reload", MNT, cwd="/",
                 status=1)
-    # The data directory is gone.
+    # The data directory is missing.
     os.rename(DATA, DATA + ".away")
     with open(DATA, "w"):
         pass

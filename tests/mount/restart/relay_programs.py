@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# Writers in C, Go, Java, Node and a shell, each with a file that stays open, notice nothing of
-# kills and reloads of the broker: no write fails, and each line is there once and in order.
+# Writers in C, Go, Java, Node and a shell each keep a file open across kills and reloads of the
+# broker. No write fails, and each line is stored once and in order.
 import shutil
 from t import *
 
 RESTARTS = 12
 
-# Each is called with a partition, its own name and a file that ends it; prints how many lines it
-# wrote.
+# Each program takes a partition, its own name, and the path of a file that signals it to stop. It
+# prints the number of lines that it wrote.
 C = r"""
 #include <stdio.h>
 #include <time.h>
@@ -114,7 +114,7 @@ def built(*argv):
 
 
 def programs():
-    """Those whose language is here: {name: argv}."""
+    """Returns {name: argv} for the programs whose language is installed."""
     found = {"shell": ["bash", "-eu", source("writer.sh", SHELL)]}
     if shutil.which("cc"):
         built("cc", "-o", "c", source("writer.c", C))

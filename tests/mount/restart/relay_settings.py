@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A reload reads the settings anew. A wrong one, or one that nobody has asked to be read yet, ends
-# nothing: those of the process before stay in force.
+# A reload rereads the settings. An invalid setting does not stop the broker, and neither does a
+# change that has not been reloaded yet. The previous process's settings stay in effect.
 from t import *
 
 CONFIG = CASE_DIR + "/broker.conf"
@@ -12,7 +12,7 @@ def write_config(text):
 
 
 def partitions():
-    """What a new topic gets."""
+    """Returns the number of partitions that a new topic gets."""
     make_topic("t")
     cnt = sum(name.isdigit() for name in os.listdir(topic("t")))
     os.rmdir(topic("t"))

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-# Who reads `errors` when the broker is killed or reloaded is given each line once, and a schema
+# A reader of `errors` receives each line once across a kill or a reload of the broker. A schema
 # that is open for reading and writing can still be read.
 from t import *
 
 
 def kill(broker):
-    """Returns when there is the next one."""
+    """Kills the broker process, and waits for its successor."""
     killed = broker.pid
     os.kill(killed, signal.SIGKILL)
     wait_until(lambda: broker.pid not in (killed, broker.process.pid))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A service manager that keeps descriptors restarts the broker, also one that was killed whole, and
-# programs notice nothing; a stop ends the mount.
+# A service manager with a file descriptor store restarts the broker without affecting programs,
+# even if the supervisor was killed too. Stopping the service removes the mount.
 import array
 import mmap
 import socket
@@ -11,7 +11,7 @@ stop = mmap.mmap(-1, 1)
 
 
 class Manager:
-    """What of systemd is needed: its notification socket, and the descriptors of the service."""
+    """A minimal systemd: the notification socket and the service's file descriptor store."""
 
     def __init__(self):
         os.chdir(CASE_DIR)
@@ -21,7 +21,7 @@ class Manager:
         self.kept, self.process = [], None
 
     def hear(self):
-        """One message of the service; its descriptors are kept, or forgotten."""
+        """Handles one notification from the service, and stores or drops its descriptors."""
         room = socket.CMSG_SPACE(2 * array.array("i").itemsize)
         said, control, _, _ = self.socket.recvmsg(1000, room)
         fds = array.array("i")
@@ -41,7 +41,7 @@ class Manager:
         self.kept = []
 
     def start(self):
-        """As systemd does: the descriptors from number 3 on, in any order."""
+        """Passes the descriptors as systemd does: starting at number 3, in any order."""
         kept = self.kept[::-1]
         script = """
             export LISTEN_PID=$$ LISTEN_FDS=%d LISTEN_FDNAMES=topicfs:topicfs
@@ -59,7 +59,7 @@ class Manager:
 
 
 def follow():
-    """All of a partition, as it grows."""
+    """Reads a whole partition as it grows."""
     got = b""
     with opened(topic("t/0@earliest"), os.O_RDONLY) as fd:
         while not got.endswith(b"last\n"):
@@ -68,7 +68,7 @@ def follow():
 
 
 def write():
-    """Lines in two halves each, until it is told to stop."""
+    """Writes each line in two halves until it is asked to stop."""
     what = b""
     with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         while not stop[0]:
@@ -84,7 +84,7 @@ manager.start()
 make_topic("t")
 modes = sorted(stat.S_IFMT(os.fstat(fd).st_mode) for fd in manager.kept)
 assert_eq([stat.S_IFCHR, stat.S_IFREG], modes, "what is kept")
-# Whoever starts a broker must not have a file of its mount open.
+# The process that starts a broker must not have a file of that mount open.
 with Child(follow) as reader, Child(write) as writer:
     for number, status in ((signal.SIGUSR2, 0), (signal.SIGKILL, -9), (signal.SIGUSR2, 0)):
         size = os.path.getsize(topic("t/0"))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Schemas are the same on every mount of a cluster: registered on one they hold on all when cp
-# returns, also for who writes to a partition that another broker leads, and behind a death.
+# Schemas are the same on every mount of a cluster. A schema that is registered on one mount is
+# enforced on all when cp returns, also for partitions that another broker leads, and after a crash.
 from three import *
 
 ORDER = b'{"type":"object","required":["n"],"properties":{"n":{"type":"integer"}}}\n'
@@ -19,7 +19,7 @@ with Cluster() as cluster:
         for part in range(3):
             assert_errno("EBADMSG", node.append, f"topics/t/{part}", b'{"n":"1"}\n')
             node.append(f"topics/t/{part}", b'{"n":1}\n')
-    # What a schema may be long.
+    # A schema close to the maximum size.
     os.mkdir(one.path("schemas/long"))
     text = b'{"enum":[%s]}' % b",".join(b'"%0100d"' % i for i in range(4900))
     with open(one.path("schemas/long/1"), "wb", buffering=1 << 20) as f:

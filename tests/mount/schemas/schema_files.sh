@@ -1,6 +1,7 @@
 #!/bin/bash
-# A subject is a directory, and cp writes a version of it once. What is no schema, or does not go
-# with the version before, is refused with a sentence; rm -r removes a subject that no topic needs.
+# A subject is a directory, and cp writes each version once. An invalid schema, or one that is
+# incompatible with the previous version, is rejected with an error message. rm -r removes a subject
+# that no topic uses.
 . "$LIB/lib.sh"
 
 start_broker
@@ -18,7 +19,7 @@ cp v1.json "$S/order/1"
 cmp v1.json "$S/order/1"
 assert_eq "$(stat -c %s v1.json)" "$(stat -c %s "$S/order/1")"
 assert_eq 1 "$(ls "$S/order")"
-# The same again changes nothing, and another text is refused.
+# Writing the same text again changes nothing, and a different text is rejected.
 cp v1.json "$S/order/1"
 assert_fails cp wider.json "$S/order/1"
 assert_errors_line 'EEXIST .* schemas/order/1: version 1 already exists .*the next version is 2'
@@ -47,7 +48,7 @@ assert_errors_line 'EINVAL .* schemas/order/config: unknown setting "compat"; .*
 assert_fails touch "$S/order/three"
 assert_errors_line 'EPERM .* schemas/order/three: .*the next version is 3'
 
-# In pieces it counts when it is whole, which is before the newline.
+# A schema that is written in pieces takes effect once it is complete, before the final newline.
 (head -c 30 wider.json && tail -c +31 wider.json) | dd bs=1 of="$S/order/3" status=none
 head -c -1 wider.json | cmp - "$S/order/3"
 assert_errno ENOENT stat "$S/order/4"
@@ -55,7 +56,7 @@ head -c 30 wider.json | dd of="$S/order/4" status=none 2>err || :
 assert_errors_line 'EBADMSG .* schemas/order/4: .*incomplete: its 30 bytes'
 assert_errno ENOENT stat "$S/order/4"
 
-# Avro is told from its text, or by the name.
+# Avro is detected from the text or from the file name.
 mkdir "$S/shop.order-value" "$S/key"
 cp order.avsc "$S/shop.order-value/1"
 echo '{"type":"string"}' >"$S/key/1.avro"
@@ -66,7 +67,7 @@ echo compatibility=none >copy/again/config
 cp -r copy/again "$S/again"
 diff -r copy/again "$S/again"
 rm -r "$S/again"
-# Copied versions go back in their order, which is not that of cp -r.
+# Copied versions must be restored in numeric order, which cp -r does not use.
 for n in 2 10 11; do
 	echo "{\"const\":$n}" >"copy/again/$n"
 done

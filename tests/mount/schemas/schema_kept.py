@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A schema that is half written when the broker is killed goes on in the next one, and so do open
-# files and the directory of a subject.
+# A half-written schema can be completed after the broker is killed. Open files and the subject's
+# directory survive too.
 from t import *
 
 TEXT = b'{"type":"object","required":["n"]}\n'

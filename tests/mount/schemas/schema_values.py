@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# A value that does not fit its topic's schema is EBADMSG, whatever way it comes; nothing of its
-# write is stored, and errors has the place. What a buffered writer repeats is stored without it.
+# A value that is not valid against its topic's schema fails with EBADMSG, in every format. Nothing
+# of that write is stored, and `errors` gives the location. If a buffered writer resends the data,
+# everything except the invalid value is stored.
 import json
 import struct
 
@@ -68,7 +69,7 @@ with Broker() as broker:
     append("t/all.json", b'{"key":"k","value":%s}\n{"key":"k","value":null}\n' % GOOD)
     assert_eq(7, len(read("t/all.json").splitlines()))
 
-    # What does not fit is no part of a transaction, which goes on without it.
+    # An invalid value is not added to a transaction, which continues without it.
     paid = "../transactions/pay"
     os.mkdir(topic(paid))
     with opened(topic(paid + "/control"), os.O_RDWR) as control:
@@ -78,8 +79,8 @@ with Broker() as broker:
         append(f"{paid}/topics/t/0", GOOD)
         os.write(control, b"commit")
         assert_eq(8, len(read("t/all.json").splitlines()))
-        # Of a last line without newline only the close tells, to which a shell does not listen. So
-        # commit is refused, also a second time.
+        # If a last line without a newline is invalid, only close() returns the error, and shells
+        # ignore that. The commit therefore fails, and so does a second attempt.
         os.write(control, b"begin")
         run(f"printf x >> {paid}/topics/t/0")
         # The error of a last close names no process, whichever pid the kernel sends with RELEASE.
@@ -91,7 +92,7 @@ with Broker() as broker:
             os.write(control, command)
     assert_eq(8, len(read("t/all.json").splitlines()))
 
-    # The rest of a line counts with its begin; a buffer that comes again loses its bad line alone.
+    # A line in two writes is validated as a whole. A resent buffer loses only its invalid line.
     fd = os.open(topic("t/1"), os.O_WRONLY)
     os.write(fd, GOOD[:9])
     os.write(fd, GOOD[9:] + b"\n")
@@ -104,7 +105,7 @@ with Broker() as broker:
     assert_errno("EBADMSG", os.fsync, fd)
     assert_errno("EBADMSG", os.close, fd)
 
-    # The newest version counts for what does not say its own; serializers of Kafka's clients do.
+    # The newest version applies unless the value names one, as Kafka serializers do.
     wider = json.loads(json.dumps(ORDER))
     del wider["properties"]["n"]["minimum"]
     register("order", 2, wider)
@@ -121,7 +122,8 @@ with Broker() as broker:
     append("t/0.msg", packed(number_of("avro", 1), b"\x0achair\x04"))
     refused("t/0.msg", packed(number_of("avro", 1), b"\x0achair"))
 
-    # What takes long has a bound for all values of a write together; the next one begins anew.
+    # The validation cost is limited per write, across all of its values. The next write starts with
+    # a new budget.
     register("costly", 1, {"allOf": [{"$ref": "#/$defs/many"}] * 3, "$defs": {
         "one": {"type": "integer"}, "many": {"allOf": [{"$ref": "#/$defs/one"}] * 3000}}})
     make_topic("c", 1, "schema=costly")
@@ -129,13 +131,13 @@ with Broker() as broker:
     assert_errno("EBADMSG", append, "c/0", b"1\n" * 5000)
     assert_errors_line(r" EBADMSG .*topics/c/0: .*would take too long \(schemas/costly/1\)")
     append("c/0", b"1\n")
-    # Lines for which nothing is left are not bad, and none is passed over when it comes again.
+    # Lines that exceed the budget are not marked invalid, so a retry does not skip them.
     with opened(topic("c/producers/x"), os.O_WRONLY) as fd:
         assert_errno("EBADMSG", os.write, fd, b"x\n" + b"1\n" * 5000)
         assert_errors_line(r" EBADMSG .*producers/x: .*; bad lines: 1, the first at byte 0; ")
     assert_eq(51, len(read("c/0").splitlines()))
 
-    # All that holds behind a kill, too.
+    # Schemas are still enforced after a kill.
     broker.kill()
     broker.start()
     refused("t/0", b'{"item":"chair"}\n')

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# The commands of docs/backup.md copy the data directory of a broker that is written to. A start
-# on the copy has all that was there before, and of each partition nothing but its beginning.
+# The commands in docs/backup.md copy the data directory of a broker that is being written to. A
+# broker started on the copy has all earlier records, and each partition is a prefix of the
+# original.
 import shutil
 import threading
 
@@ -20,7 +21,7 @@ def commands():
 
 
 def write(partition):
-    """A line that tells its number, again and again."""
+    """Keeps writing numbered lines."""
     with opened(topic(f"t/{partition}"), os.O_WRONLY | os.O_APPEND) as fd:
         while not ends.is_set():
             os.write(fd, b"%0100d\n" % written[partition])

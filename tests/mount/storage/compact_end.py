@@ -8,7 +8,7 @@ from web import *
 
 
 def lag(name):
-    """COMMITTED, END and LAG."""
+    """Returns the columns COMMITTED, END and LAG."""
     return get(name + "/lag").splitlines()[1].split()[2:5]
 
 

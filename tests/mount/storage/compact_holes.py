@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# What compaction removes leaves holes: every other record keeps its offset, its position and its
-# order, for whatever way it is read; streams pass the holes, at true positions they are newlines.
+# Compaction leaves holes. Every remaining record keeps its offset, byte position and order in every
+# format. Streams skip the holes, and reads by byte position return them as newlines.
 import mmap
 
 from t import *
@@ -18,7 +18,7 @@ def masked(alive):
 
 
 def read_group(name, suffix, size):
-    """All that a new group is given."""
+    """Returns everything that a new group receives."""
     make_group(name)
     what = b""
     with opened(group(f"{name}/topics/t{suffix}"), os.O_RDONLY) as fd:
@@ -82,7 +82,7 @@ def check(turn):
 
 
 def is_cleaned():
-    """All but the last segment."""
+    """True if every segment except the last is compacted."""
     said = re.search(rb" cleaned=(\d+)", read("t/status"))
     return said and int(said[1]) == max(int(name[:20]) for name in os.listdir(DATA + "/t-0")
                                         if name.endswith(".meta"))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Who reads a topic while it is compacted gets whole records in their order, and of each key the
-# newest one last, in whatever way he reads.
+# During compaction, every kind of reader gets complete records in order, and ends with the newest
+# record of each key.
 from t import *
 
 KEYS, TURNS = 25, 120
@@ -15,7 +15,7 @@ def write():
 
 
 def check_lines(text, before=()):
-    """The newest turn of each key."""
+    """Checks the lines, and returns the newest round of each key."""
     newest = dict(before)
     for line in text.decode().splitlines():
         key, turn, dots = re.fullmatch(r"(\d+)=(\d+) (\.*)", line).groups()
@@ -34,7 +34,7 @@ def check_records(text):
 
 
 def read_again(name, check):
-    """Again and again, and once more when all is written."""
+    """Reads repeatedly, and once more after all writes have finished."""
     ended = False
     while not ended:
         ended = os.path.exists(DONE)
@@ -44,7 +44,7 @@ def read_again(name, check):
 
 
 def read_on(path):
-    """One stream, from the begin to the newest record of every key."""
+    """Reads one stream from the start until it has the newest record of every key."""
     with opened(path, os.O_RDONLY) as fd:
         rest, newest = b"", {}
         while list(newest.values()) != [TURNS - 1] * KEYS:

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# A compacted topic is a table: of each key the newest record stays, what was deleted goes, also
-# when nobody writes any more, and a record without a key is refused.
+# A compacted topic is a table. The newest record of each key is retained, and deleted keys are
+# removed, even if no more records are written. A record without a key is rejected.
 from t import *
 
 KEYS = [f"user-{i}" for i in range(40)]
 
 
 def write(name, values):
-    """One write."""
+    """Appends the values with a single write."""
     lines = [json.dumps({"key": key, "value": value}) for key, value in values.items()]
     append(f"{name}/all.json", ("\n".join(lines) + "\n").encode())
 
@@ -51,7 +51,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
     wait_until(lambda: re.search(rb" cleaned=[1-9]\d*$", read("t/status"), re.M), 60, "status")
     wait_until(lambda: re.search(r"^topicfs_cleaned_bytes_total [1-9]", metrics(), re.M), 60)
 
-    # What is deleted is told to who reads on, and gone after delete.retention.ms.
+    # A reader sees the tombstones, which are removed after delete.retention.ms.
     gone = {key: None for key in KEYS[::2]}
     write("t", gone)
     seen = table("t")
@@ -67,7 +67,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
     broker.start()
     assert_eq(want, table("t"))
 
-    # By its age alone a segment is closed and cleaned, however little of it is new.
+    # A segment is closed and compacted because of its age alone, however little of it is new.
     make_topic("aged", 1, "cleanup.policy=compact", "min.cleanable.dirty.ratio=1",
                "max.compaction.lag.ms=200")
     for value in "1", "2", "3":
@@ -75,7 +75,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
         wait_until(lambda: count("aged") == len(table("aged")), 60, "the older one is gone")
     assert_eq({"k": "3", "other 1": "1", "other 2": "2", "other 3": "3"}, table("aged"))
 
-    # As in Kafka: what a topic has without a key goes with the first cleaning.
+    # As in Kafka, the first compaction removes existing records that have no key.
     make_topic("later", 1, "segment.ms=300")
     append("later/0", b"plain\n")
     write("later", {"k": "1"})

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Closed segments of a topic with compression.type=zstd take less room, and are read as before in
-# every way, after a kill too; `zstdcat` reads them, and so do the offline tools.
+# With compression.type=zstd, closed segments use less disk space and every kind of read returns the
+# same data, also after a kill. `zstdcat` and the offline tools can read them.
 from t import *
 
 LINES = [b"10.0.%d.%d GET /api/orders/%d HTTP/1.1 200 %d ms\n" % (n % 7, n % 250, n, n * 7 % 900)
@@ -13,7 +13,7 @@ def files(suffix):
 
 
 def is_compressed():
-    """All but the last segment; what is there of .data besides is about to go."""
+    """True if every segment except the last is compressed, and its .data file is deleted."""
     return len(files(".data")) == 1 and len(files(".data.zst")) == len(files(".meta")) - 1
 
 
@@ -36,7 +36,7 @@ def check():
 with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
     make_topic("t", 1, "segment.bytes=2500000", "compression.type=gzip")
     assert b"compression.type=zstd\n" in read("t/config")
-    # One with several frames, and then small ones.
+    # One segment with several frames, followed by small segments.
     for first in range(0, len(LINES), 5000):
         append("t/0", b"".join(LINES[first:first + 5000]))
         if first == 40000:
@@ -53,7 +53,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
     broker.start()
     check()
 
-    # What is compressed stays so, and what comes does not.
+    # Compressed segments stay compressed, and new segments are not compressed.
     configure("t", "compression.type=producer")
     assert b"compression.type=uncompressed\n" in read("t/config")
     broker.stop()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Whoever meets damage that nobody has met before makes an ERROR in the log and counts it, in
-# whatever way it is read; whoever meets it again adds nothing.
+# The first read that hits a corruption logs an ERROR and increments the metric, for every kind of
+# read. Later reads of the same corruption add nothing.
 from t import *
 
 allow_log("ERROR")
@@ -43,7 +43,7 @@ with Broker() as broker:
     broker.stop()
     for way, file in hurt.values():
         with open(f"{DATA}/{file}", "r+b") as f:
-            # The last record's value, and the hash of its description.
+            # Corrupt the last record's value, or the hash of its batch metadata.
             f.seek(-10 if file.endswith("data") else -100, os.SEEK_END)
             byte = f.read(1)[0]
             f.seek(-1, os.SEEK_CUR)
@@ -51,13 +51,13 @@ with Broker() as broker:
     broker.start()
     for i, (name, (way, file)) in enumerate(hurt.items()):
         if i % 10 == 9:
-            broker.restart()  # Of more lines that are alike in ten seconds the log tells how many.
+            broker.restart()  # The log only counts further similar lines within ten seconds.
         before = damage_total()
         assert_eq([], logged(file), f"{way}: before it is read")
         for _ in range(3):
             assert_errno("EIO", meet, name, way)
             assert_eq(1, damage_total() - before, f"{way}: places of {file}")
-            # Its line is written once the requests that have come are answered.
+            # The broker writes the log line after it has answered the pending requests.
             wait_until(lambda: logged(file), what=f"{way}: a line about {file}")
         for other in WAYS:
             try:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-# On file systems that write elsewhere what is overwritten (btrfs, also of a snapshot; XFS, of a
-# copy by `cp -a`) somebody else fills the disk to the last byte: the broker serves on, writers are
-# served or get ENOSPC, and nothing that was acknowledged is lost, also by a kill.
+# Another process completely fills a copy-on-write file system (btrfs, with and without a snapshot,
+# and XFS after `cp -a`). The broker keeps serving, and writes either succeed or fail with ENOSPC.
+# No acknowledged record is lost, even after a kill.
 import shutil
 
 import t as lib
@@ -11,12 +11,12 @@ DISK = CASE_DIR + "/disk"
 OPTIONS = ("--set", "journal.bytes=4194304", "--set", "offsets.topic.num.partitions=1",
            "--set", "disk.reserve.percent=0", "--set", "disk.reserve.bytes=0")
 
-# Without O_DIRECT every fsync goes in place.
+# Without O_DIRECT there is no journal, so every fsync goes to the partition's own files.
 HAS_RING = "o_direct" not in os.environ.get("TOPICFS_REFUSE", "")
 
 
 def eat():
-    """Whoever else fills the disk."""
+    """Fills the disk, as an unrelated process would."""
     with open(DISK + "/eaten", "ab", buffering=0) as f:
         for size in (1 << 20, 1 << 12, 1 << 12, 1):
             try:
@@ -28,7 +28,7 @@ def eat():
 
 
 def put_lines(name, done, cnt):
-    """Fsynced one by one; notes those that are acknowledged."""
+    """Writes and fsyncs one line at a time, and records the acknowledged lines."""
     refused = 0
     with opened(topic(name), os.O_WRONLY | os.O_APPEND) as fd:
         for _ in range(cnt):
@@ -56,7 +56,7 @@ def use(broker, done):
         put_lines(name, done[name], 20)
     put("g/commit", "t 0 1\n")
     eat()
-    # Longer than until the next checkpoint.
+    # Long enough to include the next checkpoint.
     end = time.monotonic() + 7
     while time.monotonic() < end:
         for name in done:
@@ -76,7 +76,7 @@ def use(broker, done):
 
 
 def one(size, make, copy):
-    """copy: the broker goes on with a copy of its data directory that shares blocks with it."""
+    """With `copy`, the broker continues on a copy of its data directory that shares blocks."""
     print("----", make, copy, flush=True)
     run(f"truncate -s {size} image && {make} image >mkfs", cwd=CASE_DIR)
     if run("mount", "-o", "loop", "image", DISK, cwd=CASE_DIR, status=None)[0]:

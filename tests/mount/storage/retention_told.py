@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The log tells what retention deletes, in one line a topic: how many records and bytes, and whether
-# they were too old or too many. What it tells is what is gone.
+# Retention logs one line per topic, with the number of records and bytes deleted and whether the
+# time limit or the size limit applied. The numbers match what was deleted.
 from t import *
 
 LINE = re.compile(r" INFO (\w+): retention deleted (\d+) records, (\d+) bytes: "
@@ -8,7 +8,7 @@ LINE = re.compile(r" INFO (\w+): retention deleted (\d+) records, (\d+) bytes: "
 
 
 def told(name):
-    """Lines of this topic, and their sums."""
+    """Returns this topic's number of log lines, the records deleted, and the reasons."""
     with open(LOG, encoding="utf-8") as f:
         found = [m for m in LINE.findall(f.read()) if m[0] == name]
     return len(found), sum(int(m[1]) for m in found), {m[4] for m in found}
@@ -31,5 +31,5 @@ with Broker("--set", "log.retention.check.interval.ms=300"):
     wait_until(lambda: told("large")[1] == gone("large"))
     assert_eq({"ms"}, told("old")[2])
     assert_eq({"bytes"}, told("large")[2])
-    # For each check that deletes something, not for each of some 60 segments.
+    # One line per check that deletes something, not one for each of about 60 segments.
     assert told("old")[0] <= 12 and told("large")[0] <= 12, (told("old"), told("large"))

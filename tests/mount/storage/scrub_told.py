@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Closed segments are read again: damage is in status, metrics and the log before anybody reads
-# there, and what is sound is served.
+# The scrubber rereads closed segments. Corruption appears in status, metrics and the log before a
+# client reads it, and intact data is still served.
 from t import *
 from web import Web
 

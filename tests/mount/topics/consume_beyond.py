@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# An offset behind the end of the log is of another log, or of records that are lost: ESTALE once,
-# with a sentence, then on at the end, in every format. The end itself is waited at.
+# An offset past the end of the log belongs to another log or to lost records. In every format, the
+# read fails once with ESTALE and an error message, and then resumes at the end. A read exactly at
+# the end waits.
 from t import *
 
 with Broker():
@@ -22,7 +23,7 @@ with Broker():
             got = os.read(fd, 1000)
             assert b"next" in got, got
             assert_eq(got, os.read(at_end, 1000))
-        # What was appended between the open and the first read is given, too.
+        # Records appended between the open and the first read are delivered too.
         with opened(topic(f"t/0@{end + 100}{suffix}"), os.O_RDONLY | os.O_NONBLOCK) as fd:
             append("t/0", b"x\n" * 200)
             assert_errno("ESTALE", os.read, fd, 1000)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# The logging handler of docs/log-shipping.md outlives a restart of the broker, and loses only what
-# was logged while there was none.
+# The logging handler in docs/log-shipping.md survives a broker restart, and loses only the messages
+# that were logged while the broker was down.
 import logging
 
 from t import *

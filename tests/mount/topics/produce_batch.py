@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# .batch takes and gives Kafka's record batches: keys, headers, times and any bytes pass unchanged;
-# what is read from one topic can be written to another, in whatever pieces.
+# .batch files accept and return Kafka record batches. Keys, headers, timestamps and binary values
+# are preserved. Data read from one topic can be written to another in pieces of any size.
 import struct
 
 from t import *
@@ -31,8 +31,8 @@ def field(data):
 
 
 def batch(*records, now=None, attributes=0, crc=0, epoch=-1):
-    """records: (key, value, [(name, value), ...]), a millisecond after the other. Producers do not
-    know the leader's epoch, and say -1 or 0."""
+    """Builds a batch from records (key, value, [(name, value), ...]), one millisecond apart.
+    Producers do not know the leader epoch, and send -1 or 0."""
     now, body = now or int(time.time() * 1000), b""
     for i, (key, value, headers) in enumerate(records):
         record = b"\0" + varint(i) + varint(i) + field(key) + field(value) + varint(len(headers))
@@ -45,7 +45,7 @@ def batch(*records, now=None, attributes=0, crc=0, epoch=-1):
 
 
 def heads(data):
-    """(base offset, number of records, bytes) of each batch; they must be whole."""
+    """Returns (base offset, record count, bytes) for each batch. Batches must be complete."""
     found = []
     while data:
         length = struct.unpack(">i", data[8:12])[0] + 12
@@ -66,7 +66,7 @@ with Broker():
     with opened(topic("t/0.batch"), os.O_RDWR) as fd:
         os.write(fd, batch(*RECORDS, now=now))
         os.write(fd, batch(*RECORDS[:2]) + batch(RECORDS[3]))
-        # One answer for each write: where its first record stands.
+        # Each write gets one acknowledgment, with the offset of its first record.
         answers = [json.loads(line) for line in os.read(fd, 4096).splitlines()]
     assert_eq([0, 4], [a["offset"] for a in answers])
     assert_eq(now, answers[0]["timestamp"])
@@ -77,7 +77,7 @@ with Broker():
     assert_eq((None, ""), (got[1]["key"], got[1]["value"]))
     assert_eq(("", None, now + 2), (got[2]["key"], got[2]["value"], got[2]["timestamp"]))
 
-    # A read gives whole batches, as the buffer has room; a record that is larger comes in parts.
+    # A read returns as many whole batches as fit the buffer. A larger record is returned in parts.
     whole = read("t/0.batch")
     assert_eq([(0, 7, len(whole))], heads(whole))
     with opened(topic("t/0@1.batch"), os.O_RDONLY | os.O_NONBLOCK) as fd:
@@ -90,7 +90,7 @@ with Broker():
         assert_eq([(4, 3)], [h[:2] for h in heads(os.read(fd, 8000))])
         assert_errno("EAGAIN", os.read, fd, 8000)
 
-    # All of it can be written elsewhere, in pieces that end anywhere.
+    # The data can be written to another topic, in pieces of any size.
     make_topic("u", 3)
     for size in (100, 1500, 100000):
         with opened(topic("u/1.batch"), os.O_WRONLY) as fd:
@@ -100,7 +100,7 @@ with Broker():
     want = [{k: v for k, v in r.items() if k not in drop} for r in got]
     assert_eq(want * 3, [{k: v for k, v in r.items() if k not in drop}
                          for r in records("u/1.json")])
-    # In `all` a record goes where its key says.
+    # In `all`, a record's key selects its partition.
     run("cat t/all.batch >> u/all.batch")
     make_topic("v", 3)
     append("v/all.json", read("t/0.json"))
@@ -109,7 +109,7 @@ with Broker():
                  for name in (records(f"v/{p}.json"), records(f"u/{p}.json")[21 * (p == 1):])]
         assert_eq(*keyed)
 
-    # What is no batch is refused whole, and the next write begins anew.
+    # An invalid batch is rejected entirely, and the next write starts a new batch.
     configure("t", "message.timestamp.after.max.ms=3600000")
     end = read("t/status")
     good = batch(*RECORDS)
@@ -128,11 +128,11 @@ with Broker():
         assert_errno("EMSGSIZE", os.write, fd, good)
         assert_eq(end, read("t/status"))
         os.write(fd, batch(RECORDS[0]))
-        # What a log has given is a copy, whatever its time.
+        # A batch that was read from a log is treated as a copy, so any timestamp is accepted.
         os.write(fd, batch(RECORDS[0], now=1770028200, epoch=1))
     assert_eq(9, len(records("t/0.json")))
 
-    # Half a batch is no record, and close() says so.
+    # An incomplete batch is not stored, and close() fails.
     fd = os.open(topic("t/0.batch"), os.O_WRONLY)
     os.write(fd, good[:-1])
     assert_errno("EINVAL", os.close, fd)

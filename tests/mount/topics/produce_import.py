@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-# Files of JSON as people save them are taken, a copy of a topic fits into one with other
-# partitions, and an import that stops says at which line of its file, and what was stored before.
+# JSON files are accepted as editors save them, and a topic can be copied into one with a different
+# number of partitions. A failed import reports the line number in its file and the records stored
+# before it.
 from t import *
 
 
 def homes(name):
-    """The partitions in which each key stands."""
+    """Returns the partitions that contain each key."""
     found = {}
     for r in records(name + "/all.json"):
         found.setdefault(r["key"], set()).add(r["partition"])
@@ -13,14 +14,14 @@ def homes(name):
 
 
 def import_file(name, lines):
-    """What `cat FILE >>NAME` does. Returns its exit status."""
+    """Runs the equivalent of `cat FILE >>NAME`. Returns its exit status."""
     with open(CASE_DIR + "/file", "wb") as f:
         f.write(b"".join(lines))
     return run("sh", "-c", f'cat "$1" >>{name}', "-", CASE_DIR + "/file", status=None)[0]
 
 
 with Broker():
-    # Blank lines, a byte-order mark, the line ends of Windows, no newline at the end.
+    # Blank lines, a byte-order mark, CRLF line endings, and no final newline.
     make_topic("t")
     for i, text in enumerate((b'{"value":"a"}\n{"value":"b"}\n\n',
                               b'\n \t\r\n{"value":"a"}\n\n\n{"value":"b"}',
@@ -40,7 +41,7 @@ with Broker():
     assert_errno("EINVAL", append, "t/0.json", '\ufeff{"value":"a"}\r\n'.encode("utf-16-le"))
     assert_errors_line(r" EINVAL .*byte-order mark of UTF-16")
 
-    # A copy goes where its keys do in the new topic, in order. Within a topic `partition` counts.
+    # Copied records are repartitioned by key, in order. Within one topic, `partition` applies.
     make_topic("old", 5)
     make_topic("new", 3)
     append("old/all.json", b"".join(b'{"key":"k%d","value":"%d"}\n' % (i % 40, i)
@@ -58,7 +59,7 @@ with Broker():
     assert_errno("EINVAL", append, "new/0.json", b'{"topic":"new","partition":1,"value":"x"}\n')
     assert_errno("EINVAL", append, "new/all.json", b'{"topic":"new","partition":3,"value":"x"}\n')
 
-    # An import of several writes, the last of which has a bad line; each write ends within a line.
+    # An import of several writes that each end within a line. The last write has an invalid line.
     make_topic("import")
     lines = [b'{"value":"%d %s"}\n' % (i, b"x" * 100) for i in range(5000)]
     lines[10] = b"\n"
@@ -70,10 +71,10 @@ with Broker():
     assert_eq(2, len(told), told)
     for line in told:
         assert "line 4991 written here" in line and "valeu" in line, line
-        # The file has one blank line before.
+        # One blank line precedes it in the file.
         assert f"(records stored before: {stored}, up to line {stored + 1})" in line, line
 
-    # The broker's clock counts with LogAppendTime: no bound is about what the record says.
+    # LogAppendTime uses the broker's clock, so no limit applies to the record's own timestamp.
     make_topic("u", 1, "message.timestamp.type=LogAppendTime",
                "message.timestamp.before.max.ms=1000", "message.timestamp.after.max.ms=1000")
     for ts in (b"5", b"1770028200", b"99999999999999", b'"2026-02-02T10:30:00Z"'):

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# A refusal for what stands in the bytes is told once: buffered writers send the same bytes again
-# with new ones behind them, and then what was bad is left out and all else is stored, nothing
-# twice. Who gives the refused bytes up loses nothing else without an error.
+# An error that is caused by the data is reported once. Buffered writers resend the same bytes with
+# new ones appended. The broker then skips the invalid line and stores everything else exactly once.
+# A writer that discards the rejected bytes loses no other data without an error.
 import io
 
 from t import *
 
 LONG = b"L" * 101
-# A bad line, its errno, and what errors says, for each way to write.
+# For each write format: an invalid line, its errno, and the message in `errors`.
 CAUSES = {
     "t/0": [(LONG, "EMSGSIZE", r"101 bytes .*max\.message\.bytes")],
     "t/by-key/k": [(LONG, "EMSGSIZE", r"101 bytes .*which includes the key")],
@@ -29,8 +29,8 @@ def values():
 
 
 def log(path, lines, **how):
-    """What a logger does: each line is flushed, and an error is no reason to stop. Returns the
-    numbers of the lines that met one."""
+    """Writes like a logger, which flushes each line and continues after an error. Returns the
+    numbers of the lines that got an error."""
     failed = []
     with open(path, "ab", **how) as f:
         for i, line in enumerate(lines):
@@ -54,21 +54,22 @@ with Broker():
                     assert_errno(number, os.write, fd, refused)
                     assert_errors_line(rf" {number} .*: line 3 written here "
                                        rf"\(records stored before: 1, up to line 1\): .*{said}")
-                    # Twice the same line: each is told, and the second refusal counts for both.
+                    # The same invalid line twice. Each is reported, and the second error covers
+                    # both.
                     more = refused + bad + b"\n" + good(name, b"d")
                     assert_errno(number, os.write, fd, more)
                     assert_errors_line(rf" {number} .*: line 5 written here .*{said}")
                     again = more + good(name, b"e")
                     assert_eq(len(again), os.write(fd, again))
                     os.write(fd, good(name, b"f"))
-                    # What was taken is forgotten: the same bytes are new ones. A loop that tries
-                    # one record again and again never takes it for stored.
+                    # A successful write clears that state, so the same bytes are new again. A loop
+                    # that keeps retrying one invalid record never sees a success.
                     for _ in range(5):
                         assert_errno(number, os.write, fd, bad + b"\n")
                     os.write(fd, bad + b"\n" + good(name, b"g"))
                 assert_eq(sorted("abcdefg"), sorted(values()[before:]), f"{name} {bad[:30]}")
 
-    # The buffers of real programs, also where the bad line is cut by them.
+    # The buffer sizes of real programs, including ones that split the invalid line.
     for size in (16, 64, 150, 4096, 131072):
         for length in (101, 150, 5000, 200000):
             before = read("t/0").splitlines()
@@ -88,7 +89,7 @@ with Broker():
         assert_errno("EINVAL", f.flush)
     assert_eq(999, len(values()) - before, "a buffer with one bad line, written out by close")
 
-    # A line that goes on is left out up to its newline once it was told.
+    # Once it is reported, an overlong line is skipped up to its newline.
     before = len(read("t/0"))
     with opened(topic("t/0"), os.O_WRONLY) as fd:
         os.write(fd, b"x" * 60)
@@ -96,24 +97,24 @@ with Broker():
         assert_eq(61, os.write(fd, b"y" * 60 + b"y"))
         assert_eq(5, os.write(fd, b"yyyyy"))
         assert_eq(12, os.write(fd, b"yyyy\nbehind\n"))
-        # Given up within a line: what follows is the rest of it, and that is told.
+        # The writer discards data that ends within a line. The rest of that line fails too.
         assert_errno("EMSGSIZE", os.write, fd, LONG + b"\nhalf a l")
         assert_errno("EMSGSIZE", os.write, fd, b"ine\nlost with it\n")
         os.write(fd, b"whole\n")
-        # Line by line, after all of them were refused.
+        # The writer resends the lines one at a time after all of them were rejected.
         os.write(fd, b"be")
         assert_errno("EMSGSIZE", os.write, fd, b"gun\none\n" + LONG + b"\ntwo\n")
         os.write(fd, b"gun\n")
         os.write(fd, b"one\n")
         assert_errno("EMSGSIZE", os.write, fd, LONG + b"\n")
         os.write(fd, b"two\n")
-        # A begin whose rest was given up does not become one with what follows.
+        # If the rest of a buffered line is discarded, its start is not joined to the next line.
         os.write(fd, b"be")
         assert_errno("EMSGSIZE", os.write, fd, b"gun\n" + LONG + b"\n")
         os.write(fd, b"new\n")
     assert_eq(b"behind\nwhole\nbegun\none\ntwo\nnew\n", read("t/0")[before:])
 
-    # What passes by itself is tried again as it is.
+    # After a transient error, the same bytes can be retried unchanged.
     with opened(topic("t/0"), os.O_WRONLY) as fd:
         before = len(read("t/0"))
         assert_errno("EMSGSIZE", os.write, fd, b"1\n" + LONG + b"\n")
@@ -124,7 +125,7 @@ with Broker():
         os.write(fd, b"3\n")
         assert_eq(b"1\n2\n3\n", read("t/0")[before:])
 
-    # The errno of a later piece of a long write is lost in the kernel: the rest is refused again.
+    # The kernel drops the errno of a later piece of a long write, so the remainder fails again.
     make_topic("u")
     with opened(topic("u/0.json"), os.O_WRONLY) as fd:
         line = b'{"value":"%s"}\n' % (b"v" * 1000)

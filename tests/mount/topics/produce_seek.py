@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Files opened read-write may seek: every write appends wherever the position stands, the end is
-# where stat says, and reads go on with the answers, also for who reads ahead and seeks back.
+# Files that are opened read-write can seek. Every write appends regardless of the position, and
+# SEEK_END agrees with stat. Reads continue with the next acknowledgment, even if the reader reads
+# ahead and seeks back.
 import io
 from t import *
 
@@ -14,7 +15,7 @@ with Broker():
     path = topic("t/0")
     with open(path, "a+", encoding="utf-8") as f:
         f.write("by a+\n")
-    # As Java's RandomAccessFile does it: the length, a seek there, a write.
+    # Like Java's RandomAccessFile: get the length, seek there, and write.
     with opened(path, os.O_RDWR) as fd:
         for i in range(1, 40):
             size = os.fstat(fd).st_size
@@ -32,7 +33,7 @@ with Broker():
     given = read("t/0").splitlines()
     assert_eq(39 + 20, given.count(b"here"))
 
-    # Whatever the position, nothing is given twice and nothing left out.
+    # No acknowledgment is repeated or skipped, whatever the position.
     make_topic("u")
     path = topic("u/0")
     with opened(path, os.O_RDWR) as fd:
@@ -45,7 +46,7 @@ with Broker():
         assert_eq(list(range(200)), got)
         assert_eq(b"", os.pread(fd, 100, 0))
 
-    # Who reads ahead seeks back, and has each line once; also with a write in between.
+    # A reader that reads ahead and seeks back gets each line once, even with a write in between.
     run("""exec 3<>u/0; printf 'a\\nb\\nc\\n' >&3
            read -r x <&3; read -r y <&3; printf 'd\\n' >&3; read -r z <&3; read -r v <&3
            [[ $x == *:200,* && $y == *:201,* && $z == *:202,* && $v == *:203,* ]]
