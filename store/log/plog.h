@@ -217,6 +217,8 @@ MUST_CHECK int plog_append_records(struct plog *p, int64_t now_ms, const struct 
  * appends that a full disk must not refuse; asks for `ahead`. 0 where there is no segment. -ENOSPC,
  * and other errors of an append. */
 MUST_CHECK int plog_keep_room(struct plog *p, uint64_t least, uint64_t ahead);
+/* Returns that space to the file system. Best effort. */
+void plog_release_room(struct plog *p);
 /* Describes what is owed; 0 where nothing is. -ENOSPC cannot be (room
  * is allocated beforehand), -EIO. */
 MUST_CHECK int plog_describe(struct plog *p);

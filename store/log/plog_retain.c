@@ -212,7 +212,7 @@ unsigned plog_relieve(struct plog *p)
 	return cnt;
 }
 
-static int trim_file(struct segment *seg, enum segment_file file)
+static int trim_file(struct segment *seg, enum segment_file file, bool is_forced)
 {
 	struct disk *d = seg->plog->disk;
 	char path[SEGMENT_PATH_MAX];
@@ -221,7 +221,7 @@ static int trim_file(struct segment *seg, enum segment_file file)
 
 	segment_path(seg, file, path);
 	r = disk_stat(d, path, &st);
-	if (r || st.blocks * 512 <= 2 * st.size + PREALLOCATION_SLACK)
+	if (r || (!is_forced && st.blocks * 512 <= 2 * st.size + PREALLOCATION_SLACK))
 		return r;
 	r = disk_open(d, path, 0, &fd);
 	if (r)
@@ -232,13 +232,23 @@ static int trim_file(struct segment *seg, enum segment_file file)
 	return r ? r : close_err;
 }
 
-void plog_trim_preallocation(struct plog *p)
+static void trim_active(struct plog *p, bool is_forced)
 {
 	struct segment *seg = plog_active(p);
 
 	if (!seg)
 		return;
 	seg->meta_alloc = seg->data_alloc = 0;
-	if (!trim_file(seg, SEGMENT_META))
-		(void)trim_file(seg, SEGMENT_DATA);
+	if (!trim_file(seg, SEGMENT_META, is_forced))
+		(void)trim_file(seg, SEGMENT_DATA, is_forced);
+}
+
+void plog_trim_preallocation(struct plog *p)
+{
+	trim_active(p, false);
+}
+
+void plog_release_room(struct plog *p)
+{
+	trim_active(p, true);
 }
