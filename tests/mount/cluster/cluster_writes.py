@@ -61,6 +61,9 @@ with Cluster() as cluster:
     assert two.read("topics/t/0").endswith(b"\ntaken\n")
     assert b"refused" not in two.read("topics/t/0")
 
+    # Shutdown waits for metadata changes in flight, such as broker 2 rejoining these ISRs.
+    for i in range(12):
+        cluster.wait_in_sync(f"new{i}")
     # All brokers stop together, so no quorum is left to approve their shutdown.
     began = time.monotonic()
     for node in cluster:
