@@ -18,6 +18,9 @@ with Broker() as broker:
             append(f"{name}/{part}", b"old\n")
     broker.restart()
     append("written/0", b"more\n")
+    # The journal is created in the background, which opens and closes descriptors of its own.
+    if "o_direct" not in os.environ.get("TOPICFS_REFUSE", ""):
+        wait_until(lambda: os.path.getsize(DATA + "/journal"), 60)
     for turn in (b"one\n", b"two\n"):
         limit(broker.pid, 3)
         for name in ("written", "unopened", "again"):
