@@ -27,7 +27,8 @@ CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
 
-MODULES := base record store io net raft metadata groups schema replication fusefs daemon gateway
+MODULES := base record protocol store io net raft metadata groups schema replication fusefs \
+	daemon gateway
 include $(MODULES:%=%/module.mk) mk/folders.mk
 
 # A failed recipe leaves no half-written target.

@@ -25,6 +25,6 @@ FOLDERS += gateway/kafka
 gateway/kafka_SRC := admin.c call.c claim.c commit.c committed.c describe.c error.c fetch.c \
 	group.c groups.c heartbeat.c idempotent_id.c link.c login.c member.c metadata.c nodes.c \
 	offsets.c produce.c server.c subscriber.c tap.c topic.c transact.c transaction.c unpack.c
-gateway/kafka_USES := record gateway/client
+gateway/kafka_USES := record protocol gateway/client
 gateway/kafka_LIBS := -lgnutls -lz -lsnappy -llz4 -lzstd -lpthread
 gateway/kafka_TESTS := test_error.c test_kafka_group.c test_subscriber.c

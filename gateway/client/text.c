@@ -90,11 +90,6 @@ struct word text_setting(const struct buf *text, const char *name)
 	return (struct word){ .text = "" };
 }
 
-bool word_is(struct word w, const char *text)
-{
-	return strlen(text) == w.len && (!w.len || !memcmp(text, w.text, w.len));
-}
-
 uint64_t word_uint(struct word w)
 {
 	uint64_t v = 0;

@@ -6,13 +6,8 @@
 #define TOPICFS_CLIENT_TEXT_H
 
 #include "base/buf.h"
+#include "base/word.h"
 #include "gateway/client/scan.h"
-
-/* Borrowed bytes. */
-struct word {
-	const char *text;
-	size_t len;
-};
 
 /* Gets the line at *pos without its newline and advances *pos. Returns false at the end. */
 bool text_line(const struct buf *text, size_t *pos, struct word *ret);
@@ -27,7 +22,6 @@ struct word text_value(struct word line, const char *name);
 struct word text_status_state(struct word line);
 /* The value of a line `name=value`. */
 struct word text_setting(const struct buf *text, const char *name);
-bool word_is(struct word w, const char *text);
 /* Returns 0 if the word is not an unsigned integer. */
 uint64_t word_uint(struct word w);
 /* Whether the word is a JSON integer, such as 0, -1 or 86400000. */

@@ -130,8 +130,8 @@ void call_create_topics(struct call *q)
 			change_refuse(&c, ERROR_INVALID_REQUEST,
 				      "validate-only topic creation is not supported");
 		if (!c.error)
-			change_end(&c, mount_write(&q->kafka->mount, &command, &c.refusal,
-						   "cluster/control"));
+			change_end(&c, mount_write(&client_of(q)->kafka->mount, &command,
+						   &c.refusal, "cluster/control"));
 		buf_reset(&command);
 		out_text(q, name);
 		out_error(q, c.error);
@@ -161,8 +161,8 @@ void call_delete_topics(struct call *q)
 
 		change_begin(&c, name);
 		if (!c.error)
-			change_end(&c,
-				   mount_rmdir(&q->kafka->mount, &c.refusal, "topics/%s", c.topic));
+			change_end(&c, mount_rmdir(&client_of(q)->kafka->mount, &c.refusal,
+						   "topics/%s", c.topic));
 		out_text(q, name);
 		out_error(q, c.error);
 		if (q->version >= 5)
@@ -174,7 +174,7 @@ void call_delete_topics(struct call *q)
 
 static void grow(struct call *q, struct change *c, int32_t cnt, bool validate_only)
 {
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	struct buf line;
 	struct topic t;
 
@@ -246,7 +246,7 @@ void call_create_partitions(struct call *q)
 static void delete_records(struct call *q, struct change *c, int32_t partition, int64_t offset,
 			   int64_t *ret_start)
 {
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	const struct topic_part *p;
 	struct buf line;
 	struct topic t;
@@ -385,7 +385,7 @@ void call_describe_configs(struct call *q)
 		if (kind == RESOURCE_TOPIC)
 			change_begin(&c, name);
 		if (kind == RESOURCE_TOPIC && !c.error)
-			change_read(&c, mount_read(&q->kafka->mount, &text, &c.refusal,
+			change_read(&c, mount_read(&client_of(q)->kafka->mount, &text, &c.refusal,
 						   "topics/%s/config", c.topic));
 		out_error(q, c.error);
 		out_str(q, error_message(&c));
@@ -445,7 +445,7 @@ void call_alter_configs(struct call *q)
 {
 	int32_t cnt = in_cnt(q);
 	struct call resources = *q; /* for a second pass, as in call_create_topics() */
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	struct buf settings, lines;
 	struct change c = { 0 };
 	bool validate_only;

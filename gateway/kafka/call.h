@@ -1,13 +1,4 @@
-/*
- * One Kafka request and its response. A handler decodes the request and encodes the response field
- * by field, in the order of Apache Kafka's message schemas
- * (clients/src/main/resources/common/message). `if (q->version >= 3)` corresponds to their "3+".
- *
- * Later versions of each message are *flexible*: lengths are varints, and each structure ends with
- * tagged fields (in_tags, out_tags). The functions below handle both encodings.
- *
- * A read past the end returns zero and sets the sticky q->in.err, which closes the connection.
- */
+/* The gateway's state for a request, and the handlers of the requests that it serves. */
 #ifndef TOPICFS_KAFKA_CALL_H
 #define TOPICFS_KAFKA_CALL_H
 
@@ -15,6 +6,7 @@
 #include "gateway/client/mount.h"
 #include "gateway/client/text.h"
 #include "gateway/kafka/error.h"
+#include "protocol/api.h"
 
 #include <stdatomic.h>
 
@@ -78,61 +70,27 @@ struct taps {
 	bool was_sent_away; /* a read got NOT_LEADER since the last metadata request */
 };
 
-struct call {
+/* A client's connection. */
+struct client {
 	struct kafka *kafka;
 	struct taps *taps; /* the connection's open partitions */
 	const char *peer;  /* the client's address */
 	const char *host;  /* this gateway's address, as seen by the client */
 	int32_t port;
-	int16_t key, version;
-	bool is_flexible;
 	bool is_silent; /* no response is sent */
 	bool is_known;	/* the connection has authenticated */
 	/* The first user that authenticated on the connection. NULL before that, or without
 	 * tokens. */
 	const struct user *user;
-	struct word client_id;
 	struct word transaction; /* Produce only: the transactional ID */
-	struct cursor in;
-	struct buf *out;
-	struct word later;  /* bytes received after this request */
-	unsigned ahead_cnt; /* later requests that are done and only need a response */
+	struct word later;	 /* bytes received after this request */
+	unsigned ahead_cnt;	 /* later requests that are done and only need a response */
 };
 
-/* ---- The request ---- */
-int8_t in_i8(struct call *q);
-int16_t in_i16(struct call *q);
-int32_t in_i32(struct call *q);
-int64_t in_i64(struct call *q);
-/* The result borrows from the request. Its text is NULL for a null value. */
-struct word in_text(struct call *q);
-struct word in_bytes(struct call *q);
-/* Reads a topic ID. */
-void in_id(struct call *q, uint8_t ret[16]);
-/* Reads the length of an array, or -1 for null. */
-int32_t in_cnt(struct call *q);
-/* Skips the tagged fields. The gateway uses none of them. */
-void in_tags(struct call *q);
-
-/* ---- The response ---- */
-void out_i8(struct call *q, int8_t v);
-void out_i16(struct call *q, int16_t v);
-/* error is an enum kafka_error. */
-void out_error(struct call *q, int error);
-void out_i32(struct call *q, int32_t v);
-void out_i64(struct call *q, int64_t v);
-void out_text(struct call *q, struct word w);
-/* NULL is encoded as null. */
-void out_str(struct call *q, const char *s);
-void out_bytes(struct call *q, const void *data, size_t len);
-void out_cnt(struct call *q, int32_t cnt);
-void out_tags(struct call *q);
-
-/* ---- Names ---- */
-#define TOPIC_TEXT_LEN (TOPIC_NAME_MAX + 1)
-/* Copy a name as a C string. They return false if the name is invalid. */
-MUST_CHECK bool topic_name_of(struct word w, char ret[TOPIC_TEXT_LEN]);
-MUST_CHECK bool group_name_of(struct word w, char ret[TOPIC_TEXT_LEN]);
+static inline struct client *client_of(const struct call *q)
+{
+	return q->ctx;
+}
 
 /* ---- Permissions ---- */
 /* Checks that the caller has mode (R_OK, W_OK) on the group. Every request must check this before
@@ -141,14 +99,14 @@ int login_authorize_group(const struct call *q, const char *group, int mode);
 
 /* ---- The handlers ---- */
 typedef void call_handler(struct call *q);
-call_handler call_api_versions, call_metadata, call_produce, call_fetch, call_list_offsets,
-	call_find_coordinator, call_join_group, call_sync_group, call_heartbeat, call_leave_group,
-	call_sasl_handshake, call_sasl_authenticate, call_offset_commit, call_offset_fetch,
-	call_init_producer_id, call_create_topics, call_delete_topics, call_create_partitions,
-	call_delete_records, call_describe_configs, call_alter_configs, call_describe_acls,
-	call_describe_groups, call_list_groups, call_delete_groups, call_consumer_heartbeat,
-	call_add_partitions, call_add_offsets, call_end_transaction, call_commit_in_transaction,
-	call_epoch_ends, call_describe_cluster;
+call_handler call_metadata, call_produce, call_fetch, call_list_offsets, call_find_coordinator,
+	call_join_group, call_sync_group, call_heartbeat, call_leave_group, call_sasl_handshake,
+	call_sasl_authenticate, call_offset_commit, call_offset_fetch, call_init_producer_id,
+	call_create_topics, call_delete_topics, call_create_partitions, call_delete_records,
+	call_describe_configs, call_alter_configs, call_describe_acls, call_describe_groups,
+	call_list_groups, call_delete_groups, call_consumer_heartbeat, call_add_partitions,
+	call_add_offsets, call_end_transaction, call_commit_in_transaction, call_epoch_ends,
+	call_describe_cluster;
 
 /* Consumes the request header at next->in. Returns whether it has the same API key and version as
  * q. */

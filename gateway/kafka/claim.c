@@ -64,7 +64,7 @@ bool claim_is_elsewhere(struct call *q, const char *group)
 
 	buf_init(&place);
 	nodes_read(q, &nodes);
-	is_known = !claim_server(q->kafka, &nodes, group, &place, &n, &r) && n.id;
+	is_known = !claim_server(client_of(q)->kafka, &nodes, group, &place, &n, &r) && n.id;
 	buf_fini(&place);
 	nodes_fini(&nodes);
 	return is_known && n.id != nodes.self;

@@ -22,17 +22,18 @@ static int check(struct call *q, const char *name, const struct group_who *who)
 	int64_t now_ms;
 
 	if (who->generation >= 0) {
-		error = subscriber_check(q->kafka->subscribers, name, who->member, who->generation);
+		error = subscriber_check(client_of(q)->kafka->subscribers, name, who->member,
+					 who->generation);
 		if (error != ERROR_UNKNOWN_MEMBER_ID)
 			return error;
 		error = ERROR_NONE;
 	}
-	h = groups_hold(q->kafka->groups, name, &now_ms);
+	h = groups_hold(client_of(q)->kafka->groups, name, &now_ms);
 	if (!h)
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
 	if (h->group.cnt || who->generation >= 0)
 		error = group_check(&h->group, now_ms, who);
-	groups_unhold(q->kafka->groups, h);
+	groups_unhold(client_of(q)->kafka->groups, h);
 	/* A producer keeps using its cached coordinator until it gets NOT_COORDINATOR. */
 	if (error == ERROR_UNKNOWN_MEMBER_ID && claim_is_elsewhere(q, name))
 		error = ERROR_NOT_COORDINATOR;
@@ -97,7 +98,7 @@ static bool put_line(const struct target *to, const char *topic, const struct co
 /* Commits all lines or none. Creates the group if it is missing. */
 static int commit(struct call *q, const struct target *to, const struct buf *lines)
 {
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	struct refusal r = { 0 };
 	bool good = !buf_err(lines) && mount_write(m, lines, &r, "%s", to->path);
 
@@ -247,8 +248,8 @@ void call_commit_in_transaction(struct call *q)
 	if (!error_code && who.generation >= 0)
 		error_code = check(q, to.group, &who);
 	if (!error_code)
-		error_code =
-			claim_words(q->kafka, to.group, who.member, to.prefix, sizeof(to.prefix));
+		error_code = claim_words(client_of(q)->kafka, to.group, who.member, to.prefix,
+					 sizeof(to.prefix));
 	snprintf(to.path, sizeof(to.path), "transactions/%s/offsets/%s", session, to.group);
 	out_i32(q, 0);
 	commit_topics(q, &to, cnt, error_code, 2);
@@ -306,7 +307,7 @@ static void list_offsets(const struct mount *m, const char *path, struct buf *ou
 static int out_all(struct call *q, struct committed *c)
 {
 	const char *group = c->group;
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	int error = ERROR_NONE;
 	char path[2 * TOPIC_TEXT_LEN + 32], name[TOPIC_TEXT_LEN];
 	struct buf topics, parts;
@@ -339,7 +340,7 @@ void call_offset_fetch(struct call *q)
 	struct word name = in_text(q);
 	int32_t cnt = in_cnt(q);
 	char group[TOPIC_TEXT_LEN], topic[TOPIC_TEXT_LEN];
-	struct committed c = { .mount = &q->kafka->mount, .group = group };
+	struct committed c = { .mount = &client_of(q)->kafka->mount, .group = group };
 	struct refusal r = { 0 };
 	int error = ERROR_NONE;
 
@@ -347,7 +348,7 @@ void call_offset_fetch(struct call *q)
 		return;
 	if (!group_name_of(name, group))
 		*group = 0;
-	if (!mount_answers(&q->kafka->mount, &r)) {
+	if (!mount_answers(&client_of(q)->kafka->mount, &r)) {
 		/* Close the connection. A response without offsets would make the client reset its
 		 * position. */
 		q->in.err = -ENOTCONN;

@@ -32,7 +32,7 @@ static int mount_state(struct call *q, const char *group, char *ret, size_t len,
 	static const char name[] = "\"state\":\"";
 	struct refusal r = { 0 };
 	const char *at = NULL;
-	bool is_read = mount_read(&q->kafka->mount, text, &r, "groups/%s/state", group);
+	bool is_read = mount_read(&client_of(q)->kafka->mount, text, &r, "groups/%s/state", group);
 
 	if (is_read)
 		at = memmem(text->data, text->len, name, sizeof(name) - 1);
@@ -177,7 +177,7 @@ static void describe(struct call *q, struct word name)
 	if (group_name_of(name, group))
 		error = mount_state(q, group, state, sizeof(state), &text);
 	if (!error)
-		h = groups_hold(q->kafka->groups, group, &now_ms);
+		h = groups_hold(client_of(q)->kafka->groups, group, &now_ms);
 	if (!error && !h)
 		error = ERROR_COORDINATOR_NOT_AVAILABLE;
 	g = h && h->group.cnt ? &h->group : NULL;
@@ -196,7 +196,7 @@ static void describe(struct call *q, struct word name)
 		out_i32(q, INT32_MIN); /* authorized operations: not reported */
 	out_tags(q);
 	if (h)
-		groups_unhold(q->kafka->groups, h);
+		groups_unhold(client_of(q)->kafka->groups, h);
 	buf_fini(&text);
 }
 
@@ -215,10 +215,10 @@ void call_describe_groups(struct call *q)
 /* Lists the mount's groups, and local groups that have not committed yet, one per line. */
 static int list_groups(struct call *q, struct buf *out)
 {
-	struct groups *all = q->kafka->groups;
+	struct groups *all = client_of(q)->kafka->groups;
 	struct refusal r = { 0 };
 
-	if (!mount_list(&q->kafka->mount, out, &r, "groups")) {
+	if (!mount_list(&client_of(q)->kafka->mount, out, &r, "groups")) {
 		buf_reset(out);
 		return error_of_group(r.err);
 	}
@@ -239,7 +239,7 @@ static int list_groups(struct call *q, struct buf *out)
 /* Gets a group's state from its local members or, if it has none, from the mount. */
 static void find_state(struct call *q, struct word name, char *ret, size_t len)
 {
-	struct groups *all = q->kafka->groups;
+	struct groups *all = client_of(q)->kafka->groups;
 	char group[TOPIC_TEXT_LEN];
 	struct buf text;
 
@@ -317,14 +317,14 @@ static int delete_group(struct call *q, struct word name)
 	error = login_authorize_group(q, group, R_OK);
 	if (error)
 		return error;
-	h = groups_hold(q->kafka->groups, group, &now_ms);
+	h = groups_hold(client_of(q)->kafka->groups, group, &now_ms);
 	if (!h)
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
 	has_members = h->group.cnt;
-	groups_unhold(q->kafka->groups, h);
+	groups_unhold(client_of(q)->kafka->groups, h);
 	if (has_members)
 		return ERROR_NON_EMPTY_GROUP;
-	if (mount_rmdir(&q->kafka->mount, &r, "groups/%s", group))
+	if (mount_rmdir(&client_of(q)->kafka->mount, &r, "groups/%s", group))
 		return ERROR_NONE;
 	return r.err == ENOENT			      ? ERROR_GROUP_ID_NOT_FOUND
 	       : r.err == EBUSY || r.err == ENOTEMPTY ? ERROR_NON_EMPTY_GROUP

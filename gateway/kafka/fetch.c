@@ -48,7 +48,7 @@ static const struct topic_part *find_status(struct call *q, struct fetch *f, con
 
 	if (!f->status.cnt || strcmp(f->status.name, t->topic) != 0) {
 		topic_fini(&f->status);
-		if (!topic_read(&q->kafka->mount, t->topic, &f->status, &r))
+		if (!topic_read(&client_of(q)->kafka->mount, t->topic, &f->status, &r))
 			return NULL;
 	}
 	return topic_part(&f->status, t->partition);
@@ -61,8 +61,8 @@ static int open_stream(struct call *q, struct tap *t, int64_t offset)
 	if (t->read_fd >= 0)
 		close(t->read_fd);
 	t->read_fd =
-		mount_open(&q->kafka->mount, O_RDONLY | O_NONBLOCK, &r, "topics/%s/%d@%lld.batch",
-			   t->topic, t->partition, (long long)offset);
+		mount_open(&client_of(q)->kafka->mount, O_RDONLY | O_NONBLOCK, &r,
+			   "topics/%s/%d@%lld.batch", t->topic, t->partition, (long long)offset);
 	t->next = offset;
 	/* The partition's state does not allow this broker to serve the offset. */
 	if (t->read_fd < 0 && r.err == EHOSTUNREACH)
@@ -124,7 +124,7 @@ static int read_error(struct call *q, struct tap *t, int err)
 	if (err != ESTALE)
 		return error_of(err);
 	/* Retention or truncation has removed the offset, or the topic was deleted. */
-	if (!topic_read(&q->kafka->mount, t->topic, &now, &r))
+	if (!topic_read(&client_of(q)->kafka->mount, t->topic, &now, &r))
 		return error_of(r.err);
 	p = topic_part(&now, t->partition);
 	error = p && p->state != TOPIC_ONLINE ? ERROR_NOT_LEADER : ERROR_OFFSET_OUT_OF_RANGE;
@@ -164,7 +164,7 @@ static bool wait_for_more(struct call *q, const struct fetch *f, int64_t now_ms)
 
 	if (!wait)
 		return false;
-	wait[0] = (struct pollfd){ q->kafka->quit_fd, POLLIN, 0 };
+	wait[0] = (struct pollfd){ client_of(q)->kafka->quit_fd, POLLIN, 0 };
 	for (int32_t i = 0; i < f->cnt; i++)
 		wait[i + 1] = (struct pollfd){ wants_more(&f->v[i]) ? f->v[i].tap->read_fd : -1,
 					       POLLIN, 0 };
@@ -213,7 +213,7 @@ static int find_tap(struct call *q, struct fetch *f, struct fetch_part *w)
 		return ERROR_INVALID_TOPIC;
 	if (w->partition < 0 || w->offset < 0)
 		return ERROR_OFFSET_OUT_OF_RANGE;
-	w->tap = tap_get(q->taps, (struct word){ 0 }, topic, w->partition);
+	w->tap = tap_get(client_of(q)->taps, (struct word){ 0 }, topic, w->partition);
 	if (!w->tap)
 		return ERROR_NOT_LEADER;
 	if (use_prefetched(w->tap, w->offset) ||
@@ -343,7 +343,7 @@ static void out_partition(struct call *q, struct fetch *f, struct fetch_part *w)
 	if (!w->error)
 		w->error = refresh_offsets(q, f, w->tap);
 	t = w->error ? NULL : w->tap;
-	q->taps->was_sent_away |= w->error == ERROR_NOT_LEADER;
+	client_of(q)->taps->was_sent_away |= w->error == ERROR_NOT_LEADER;
 	out_i32(q, w->partition);
 	out_error(q, w->error);
 	out_i64(q, t ? MAX(t->end, t->next) : -1);
@@ -356,8 +356,8 @@ static void out_partition(struct call *q, struct fetch *f, struct fetch_part *w)
 	out_bytes(q, t ? t->data.data : NULL, t ? t->data.len : 0);
 	out_tags(q);
 	if (t && t->data.len > w->max / 2) {
-		q->taps->behind = t;
-		q->taps->behind_max = w->max;
+		client_of(q)->taps->behind = t;
+		client_of(q)->taps->behind_max = w->max;
 	} else if (t && t->data.cap > KAFKA_KEPT_BYTES / 16)
 		buf_fini(&t->data);
 }

@@ -150,7 +150,7 @@ static void out_heartbeat(struct call *q, const struct heartbeat *b, const struc
 
 static struct subscriber *join(struct call *q, struct heartbeat *b, struct refusal *r)
 {
-	struct subscribers *all = q->kafka->subscribers;
+	struct subscribers *all = client_of(q)->kafka->subscribers;
 	struct subscriber *s = subscriber_get(q, b->group, b->id, &b->error);
 
 	/* A known member that rejoins has lost its partitions and starts from scratch. */
@@ -183,7 +183,7 @@ static struct subscriber *continue_member(struct call *q, struct heartbeat *b, s
 	if (b->epoch != s->epoch && !*ret_is_retry)
 		b->error = ERROR_FENCED_MEMBER_EPOCH;
 	else if (b->request.len)
-		b->error = subscriber_ask(s, &q->kafka->mount, &b->request, r);
+		b->error = subscriber_ask(s, &client_of(q)->kafka->mount, &b->request, r);
 	if (b->has_shares)
 		subscriber_own(s, b->epoch, &b->shares);
 	return s;
@@ -203,12 +203,12 @@ void call_consumer_heartbeat(struct call *q)
 		s = b.epoch == EPOCH_JOINS ? join(q, &b, &r)
 					   : continue_member(q, &b, &r, &is_retry);
 	if (s && b.epoch >= 0 && !b.error)
-		b.error = subscriber_step(q->kafka->subscribers, s, b.epoch ? 0 : KAFKA_BEAT_MS,
-					  &is_new);
+		b.error = subscriber_step(client_of(q)->kafka->subscribers, s,
+					  b.epoch ? 0 : KAFKA_BEAT_MS, &is_new);
 	if (!q->in.err)
 		out_heartbeat(q, &b, &r, b.epoch < 0 || b.error ? NULL : s, is_new || is_retry);
 	if (s)
-		subscriber_put(q->kafka->subscribers, s,
+		subscriber_put(client_of(q)->kafka->subscribers, s,
 			       b.epoch < 0 || b.error == ERROR_FENCED_MEMBER_EPOCH);
 	buf_fini(&b.request);
 	buf_fini(&b.shares);

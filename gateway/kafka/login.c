@@ -43,17 +43,19 @@ static const struct user *find_user(const struct users *all, struct word sent)
 void call_sasl_authenticate(struct call *q)
 {
 	struct word sent = in_bytes(q);
-	const struct user *u = q->kafka->users ? find_user(q->kafka->users, sent) : NULL;
+	const struct user *u =
+		client_of(q)->kafka->users ? find_user(client_of(q)->kafka->users, sent) : NULL;
 
 	/* The connection's open files belong to the user who logged in first. */
-	if (q->user && u != q->user)
+	if (client_of(q)->user && u != client_of(q)->user)
 		u = NULL;
-	q->taps->guard = q->kafka->users ? &q->kafka->mount : NULL;
-	q->user = u ? u : q->user;
+	client_of(q)->taps->guard = client_of(q)->kafka->users ? &client_of(q)->kafka->mount : NULL;
+	client_of(q)->user = u ? u : client_of(q)->user;
 
-	q->is_known = u && user_enter(u);
-	out_error(q, q->is_known ? ERROR_NONE : ERROR_SASL_AUTHENTICATION_FAILED);
-	out_str(q, q->is_known ? NULL : "authentication failed: invalid user name or token");
+	client_of(q)->is_known = u && user_enter(u);
+	out_error(q, client_of(q)->is_known ? ERROR_NONE : ERROR_SASL_AUTHENTICATION_FAILED);
+	out_str(q, client_of(q)->is_known ? NULL
+					  : "authentication failed: invalid user name or token");
 	out_bytes(q, NULL, 0);
 	if (q->version >= 1)
 		out_i64(q, 0); /* session lifetime: unlimited */
@@ -65,8 +67,8 @@ int login_authorize_group(const struct call *q, const char *group, int mode)
 	struct refusal r = { 0 };
 
 	/* Anyone may create a group. */
-	if (!q->user ||
-	    mount_permits(&q->kafka->mount, mode, &r, "groups/%s/%s", group,
+	if (!client_of(q)->user ||
+	    mount_permits(&client_of(q)->kafka->mount, mode, &r, "groups/%s/%s", group,
 			  mode & W_OK ? "commit" : "state") ||
 	    r.err == ENOENT)
 		return ERROR_NONE;

@@ -32,7 +32,7 @@ static struct held_group *hold(struct call *q, struct word name, int64_t *ret_no
 	*ret_error = login_authorize_group(q, text, W_OK);
 	if (*ret_error)
 		return NULL;
-	h = groups_hold(q->kafka->groups, text, ret_now_ms);
+	h = groups_hold(client_of(q)->kafka->groups, text, ret_now_ms);
 	*ret_error = h ? ERROR_NONE : ERROR_COORDINATOR_NOT_AVAILABLE;
 	return h;
 }
@@ -98,11 +98,11 @@ static void join(struct call *q, struct word name, struct group_join *j, const c
 	struct held_group *h = hold(q, name, &now_ms, &error);
 
 	if (h)
-		error = claim_take(q->kafka, h);
+		error = claim_take(client_of(q)->kafka, h);
 	if (h && !error)
 		error = group_join(&h->group, now_ms, j, &m);
 	if (h && !error) {
-		m = groups_wait(q->kafka->groups, h, id);
+		m = groups_wait(client_of(q)->kafka->groups, h, id);
 		if (!m || m->waits != MEMBER_FREE) {
 			error = m ? ERROR_COORDINATOR_NOT_AVAILABLE : ERROR_UNKNOWN_MEMBER_ID;
 			m = NULL;
@@ -110,12 +110,13 @@ static void join(struct call *q, struct word name, struct group_join *j, const c
 	}
 	out_joined(q, error, h ? &h->group : NULL, m, id);
 	if (h)
-		groups_unhold(q->kafka->groups, h);
+		groups_unhold(client_of(q)->kafka->groups, h);
 }
 
 void call_join_group(struct call *q)
 {
-	struct group_join j = { .client_id = q->client_id, .host = { q->peer, strlen(q->peer) } };
+	struct group_join j = { .client_id = q->client_id,
+				.host = { client_of(q)->peer, strlen(client_of(q)->peer) } };
 	struct word name = in_text(q);
 	struct buf protocols;
 	char id[ID_LEN];
@@ -203,7 +204,8 @@ static void report_assigned(struct call *q, struct word name, const struct buf *
 	char group[TOPIC_TEXT_LEN];
 
 	if (lines->len && !buf_err(lines) && group_name_of(name, group))
-		(void)!mount_write(&q->kafka->mount, lines, &ignored, "groups/%s/commit", group);
+		(void)!mount_write(&client_of(q)->kafka->mount, lines, &ignored, "groups/%s/commit",
+				   group);
 }
 
 void call_sync_group(struct call *q)
@@ -229,7 +231,7 @@ void call_sync_group(struct call *q)
 		error = group_sync(&h->group, now_ms, &who, &assignments, &m);
 	if (h && !error) {
 		snprintf(id, sizeof(id), "%s", m->id);
-		m = groups_wait(q->kafka->groups, h, id);
+		m = groups_wait(client_of(q)->kafka->groups, h, id);
 		if (!m)
 			error = ERROR_UNKNOWN_MEMBER_ID;
 		else if (h->group.state != GROUP_STABLE || h->group.generation != who.generation)
@@ -239,7 +241,7 @@ void call_sync_group(struct call *q)
 	if (h && !error && !strcmp(h->group.type, "consumer"))
 		list_assigned(&m->assignment, &assigned);
 	if (h)
-		groups_unhold(q->kafka->groups, h);
+		groups_unhold(client_of(q)->kafka->groups, h);
 	report_assigned(q, name, &assigned);
 	buf_fini(&assigned);
 	buf_fini(&assignments);
@@ -255,7 +257,7 @@ void call_heartbeat(struct call *q)
 
 	if (h) {
 		error = group_heartbeat(&h->group, now_ms, &who);
-		groups_unhold(q->kafka->groups, h);
+		groups_unhold(client_of(q)->kafka->groups, h);
 	}
 	if (q->version >= 1)
 		out_i32(q, 0);
@@ -272,7 +274,7 @@ static int leave(struct call *q, struct word name, const struct group_who *who)
 	if (!h)
 		return error;
 	error = group_leave(&h->group, now_ms, who);
-	groups_unhold(q->kafka->groups, h);
+	groups_unhold(client_of(q)->kafka->groups, h);
 	return error;
 }
 

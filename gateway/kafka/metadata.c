@@ -82,7 +82,7 @@ static void out_all(struct call *q, const struct nodes *nodes)
 	struct refusal r = { 0 };
 	struct topics all;
 
-	if (!topics_read(&q->kafka->mount, &all, &r)) {
+	if (!topics_read(&client_of(q)->kafka->mount, &all, &r)) {
 		/* Close the connection. Clients would believe an empty list. */
 		q->in.err = -ENOTCONN;
 		return;
@@ -96,7 +96,7 @@ static void out_all(struct call *q, const struct nodes *nodes)
 
 static void out_named(struct call *q, const struct nodes *nodes, struct word name, bool creates)
 {
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	char text[TOPIC_TEXT_LEN];
 	struct refusal r = { 0 };
 	struct topic t = { 0 };
@@ -147,7 +147,7 @@ static void out_by_id(struct call *q, const struct nodes *nodes, const uint8_t i
 	struct word name;
 	uint8_t its[16];
 
-	if (!names->len && !mount_list(&q->kafka->mount, names, &r, "topics"))
+	if (!names->len && !mount_list(&client_of(q)->kafka->mount, names, &r, "topics"))
 		q->in.err = -ENOTCONN;
 	for (size_t pos = 0; !is_found && text_line(names, &pos, &name);) {
 		topic_id(name, its);
@@ -283,7 +283,7 @@ void call_find_coordinator(struct call *q)
 	buf_init(&holder);
 	nodes_read(q, &nodes);
 	if (is_group && group_name_of(key, group)) {
-		error = claim_server(q->kafka, &nodes, group, &holder, &n, &r);
+		error = claim_server(client_of(q)->kafka, &nodes, group, &holder, &n, &r);
 	} else if (!is_group && topic_name_of(key, group)) {
 		error = ERROR_NONE;
 		n = nodes_choose(&nodes, group);

@@ -105,8 +105,8 @@ static void only_self(struct call *q, struct nodes *ret)
 {
 	char place[512];
 
-	snprintf(place, sizeof(place), strchr(q->host, ':') ? "[%s]:%d" : "%s:%d", q->host,
-		 q->port);
+	snprintf(place, sizeof(place), strchr(client_of(q)->host, ':') ? "[%s]:%d" : "%s:%d",
+		 client_of(q)->host, client_of(q)->port);
 	ret->is_alone = true;
 	ret->self = other_id((struct word){ place, strlen(place) });
 	buf_reset(&ret->text);
@@ -174,9 +174,10 @@ void nodes_read(struct call *q, struct nodes *ret)
 {
 	/* Close the connection. A client that learned only of this gateway would never find the
 	 * others again. */
-	if (!read_all(q->kafka, ret) || is_outdated(q->kafka, q->taps->was_sent_away))
+	if (!read_all(client_of(q)->kafka, ret) ||
+	    is_outdated(client_of(q)->kafka, client_of(q)->taps->was_sent_away))
 		q->in.err = -ENOTCONN;
-	q->taps->was_sent_away = false;
+	client_of(q)->taps->was_sent_away = false;
 	if (!ret->self || buf_err(&ret->text))
 		only_self(q, ret);
 }

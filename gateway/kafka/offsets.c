@@ -33,8 +33,8 @@ static int read_head(struct call *q, const char *topic, int32_t partition, const
 	struct refusal r = { 0 };
 	int error = ERROR_NONE;
 	ssize_t len;
-	int fd = mount_open(&q->kafka->mount, O_RDONLY | O_NONBLOCK, &r, "topics/%s/%d@%s.batch",
-			    topic, partition, from);
+	int fd = mount_open(&client_of(q)->kafka->mount, O_RDONLY | O_NONBLOCK, &r,
+			    "topics/%s/%d@%s.batch", topic, partition, from);
 
 	if (fd < 0)
 		return error_of(r.err);
@@ -67,7 +67,7 @@ static int find_time(struct call *q, const char *topic, int32_t partition, int64
 
 static int redirect(struct call *q)
 {
-	q->taps->was_sent_away = true;
+	client_of(q)->taps->was_sent_away = true;
 	return ERROR_NOT_LEADER;
 }
 
@@ -100,7 +100,7 @@ static int in_topic(struct call *q, struct topic *ret, int32_t *ret_cnt)
 	*ret = (struct topic){ 0 };
 	if (!topic_name_of(name, text))
 		error = ERROR_INVALID_TOPIC;
-	else if (!topic_read(&q->kafka->mount, text, ret, &r))
+	else if (!topic_read(&client_of(q)->kafka->mount, text, ret, &r))
 		error = error_of(r.err);
 	out_text(q, name);
 	*ret_cnt = in_cnt(q);
@@ -194,7 +194,7 @@ static int find_end(struct call *q, const struct topic *t, const struct topic_pa
  * until it has caught up, so call that before reading the end offset. */
 static int find_log_end(struct call *q, const struct topic *t, int32_t partition, int64_t *ret)
 {
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	const struct topic_part *p;
 	struct refusal r = { 0 };
 	struct topic now = { 0 };

@@ -52,7 +52,7 @@ static bool read_ack(int fd, int64_t *ret_offset)
 
 static int write_error(const struct call *q, const struct tap *t, int err)
 {
-	return *t->transaction ? transaction_why_refused(q->kafka, t->transaction, err)
+	return *t->transaction ? transaction_why_refused(client_of(q)->kafka, t->transaction, err)
 			       : error_of(err);
 }
 
@@ -75,7 +75,7 @@ static bool write_pieces(int fd, const uint8_t *data, size_t len)
 static void write_batch(struct call *q, struct tap *t, const void *data, size_t len,
 			struct outcome *o)
 {
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	/* A transactional batch has no offset until the commit. */
 	bool is_new = t->write_fd < 0, waits = *t->transaction, is_written;
 	char path[SESSION_TEXT_LEN + TOPIC_TEXT_LEN + 48];
@@ -159,9 +159,9 @@ static bool in_head(struct call *q)
 {
 	bool is_wanted;
 
-	q->transaction = (struct word){ 0 };
+	client_of(q)->transaction = (struct word){ 0 };
 	if (q->version >= 3)
-		q->transaction = in_text(q);
+		client_of(q)->transaction = in_text(q);
 	is_wanted = in_i16(q);
 	in_i32(q); /* timeout: the topic's `acks` decides instead */
 	return is_wanted;
@@ -178,17 +178,19 @@ static bool is_small(const struct wire_batch *b)
 static bool next_batch(const struct call *q, const struct tap *t, struct word *later,
 		       struct wire_batch *ret, struct word *ret_bytes)
 {
-	struct call next = *q;
+	struct client its = *client_of(q);
+	struct call next = { .ctx = &its };
 	struct word topic;
 	const char *why;
 	size_t len;
 
+	next.version = q->version;
 	cur_init(&next.in, later->text, later->len);
 	len = (uint32_t)in_i32(&next);
 	if (next.in.err || len > cur_left(&next.in))
 		return false;
 	*later = (struct word){ later->text + 4 + len, later->len - 4 - len };
-	if (!call_is_alike(&next, q) || !in_head(&next) || next.transaction.len ||
+	if (!call_is_alike(&next, q) || !in_head(&next) || its.transaction.len ||
 	    in_cnt(&next) != 1)
 		return false;
 	topic = in_text(&next);
@@ -221,7 +223,7 @@ static void set_next(struct pipeline *p, const struct wire_batch *previous)
 static bool store_pipelined(struct call *q, struct tap *t, const struct wire_batch *first,
 			    const void *data, struct outcome *o)
 {
-	struct word later = q->later, bytes;
+	struct word later = client_of(q)->later, bytes;
 	struct buf all = { 0 };
 	struct pipeline end;
 	struct wire_batch b;
@@ -248,7 +250,7 @@ static bool store_pipelined(struct call *q, struct tap *t, const struct wire_bat
 		*o = (struct outcome){ .offset = -1 };
 		return false;
 	}
-	t->pipeline.stored_cnt = q->ahead_cnt = cnt;
+	t->pipeline.stored_cnt = client_of(q)->ahead_cnt = cnt;
 	return true;
 }
 
@@ -290,11 +292,13 @@ static void store_checked(struct call *q, const char *topic, int32_t partition,
 	char session[SESSION_TEXT_LEN] = "";
 	struct tap *t;
 
-	if (q->transaction.len && !transaction_session(q->transaction, b->producer_id, session)) {
+	if (client_of(q)->transaction.len &&
+	    !transaction_session(client_of(q)->transaction, b->producer_id, session)) {
 		fail(o, ERROR_INVALID_REQUEST, "invalid transactional ID");
 		return;
 	}
-	t = tap_get(q->taps, (struct word){ session, strlen(session) }, topic, partition);
+	t = tap_get(client_of(q)->taps, (struct word){ session, strlen(session) }, topic,
+		    partition);
 	if (!t)
 		fail(o, ERROR_NOT_LEADER, "out of memory");
 	else if (b->producer_id >= 0 && b->base_sequence >= 0 && !*session)
@@ -319,14 +323,14 @@ static void store(struct call *q, const char *topic, int32_t partition, struct w
 		     "expected exactly one batch per partition, and no control batch");
 	else if (!b.cnt)
 		fail(o, ERROR_INVALID_RECORD, "the batch has no records");
-	else if (!(b.attributes & WIRE_TRANSACTIONAL) != !q->transaction.len)
+	else if (!(b.attributes & WIRE_TRANSACTIONAL) != !client_of(q)->transaction.len)
 		fail(o, ERROR_INVALID_REQUEST,
 		     "the batch's transactional flag does not match the request's transactional "
 		     "ID");
-	else if (q->transaction.len && b.producer_epoch)
+	else if (client_of(q)->transaction.len && b.producer_epoch)
 		fail(o, ERROR_INVALID_PRODUCER_EPOCH,
 		     "the epoch of a transactional producer must be 0");
-	else if (q->transaction.len && b.base_sequence < 0)
+	else if (client_of(q)->transaction.len && b.base_sequence < 0)
 		fail(o, ERROR_INVALID_RECORD, "a transactional batch needs a sequence number");
 	else
 		store_checked(q, topic, partition, &b, records.text, o);
@@ -368,7 +372,7 @@ void call_produce(struct call *q)
 {
 	int32_t topic_cnt;
 
-	q->is_silent = !in_head(q);
+	client_of(q)->is_silent = !in_head(q);
 	topic_cnt = in_cnt(q);
 	out_cnt(q, topic_cnt);
 	for (int32_t i = 0; i < topic_cnt && !q->in.err; i++) {

@@ -118,7 +118,7 @@ static bool handle_request(struct call *q, struct word request)
 	buf_put_zero(q->out, 4);
 	if (!call_do(q, request.text, request.len))
 		return false;
-	if (q->is_silent) {
+	if (client_of(q)->is_silent) {
 		q->out->len = begin;
 		return true;
 	}
@@ -140,12 +140,12 @@ static void log_close(const struct call *q)
 	if (q->in.err == -EACCES)
 		fprintf(stderr,
 			"topicfs kafka: closing the connection from %s: not authenticated\n",
-			q->peer);
+			client_of(q)->peer);
 	else if (q->in.err != -ENOTCONN)
 		fprintf(stderr,
 			"topicfs kafka: malformed or unsupported request from %s (API key %d, "
 			"version %d)\n",
-			q->peer, q->key, q->version);
+			client_of(q)->peer, q->key, q->version);
 }
 
 static void serve(struct conn *c, struct link *l)
@@ -155,25 +155,26 @@ static void serve(struct conn *c, struct link *l)
 	struct word request;
 	struct buf out;
 	struct kafka *k = c->server->kafka;
-	struct call q = { .kafka = k,
-			  .taps = &taps,
-			  .peer = c->peer,
-			  .host = *k->host ? k->host : c->own,
-			  .port = k->port,
-			  .out = &out };
+	struct client client = { .kafka = k,
+				 .taps = &taps,
+				 .peer = c->peer,
+				 .host = *k->host ? k->host : c->own,
+				 .port = k->port };
+	struct call q = { .ctx = &client, .out = &out };
 
 	buf_init(&in.data);
 	buf_init(&out);
-	while (receive_request(
-		l, &in, k->users && !q.is_known ? KAFKA_LOGIN_MAX : KAFKA_REQUEST_MAX, &request)) {
-		q.later = (struct word){ (const char *)in.data.data + in.pos, input_len(&in) };
+	while (receive_request(l, &in,
+			       k->users && !client.is_known ? KAFKA_LOGIN_MAX : KAFKA_REQUEST_MAX,
+			       &request)) {
+		client.later = (struct word){ (const char *)in.data.data + in.pos, input_len(&in) };
 		if (!handle_request(&q, request)) {
 			log_close(&q);
 			break;
 		}
 		/* Send the responses to requests that were stored together in one write. */
-		if (q.ahead_cnt) {
-			q.ahead_cnt--;
+		if (client.ahead_cnt) {
+			client.ahead_cnt--;
 			continue;
 		}
 		if (!send_responses(l, &out))

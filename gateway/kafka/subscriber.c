@@ -107,16 +107,16 @@ static struct subscriber *find(const struct subscribers *all, const char *group,
 struct subscriber *subscriber_get(const struct call *q, const char *group, struct word id,
 				  int *ret_error)
 {
-	struct subscribers *all = q->kafka->subscribers;
+	struct subscribers *all = client_of(q)->kafka->subscribers;
 	struct subscriber *s;
 
 	pthread_mutex_lock(&all->lock);
 	s = find(all, group, id);
 	/* is_busy means that an earlier request on another connection is still in flight. */
-	*ret_error = !s			  ? ERROR_UNKNOWN_MEMBER_ID
-		     : s->user != q->user ? ERROR_GROUP_AUTHORIZATION_FAILED
-		     : s->is_busy	  ? ERROR_COORDINATOR_NOT_AVAILABLE
-					  : ERROR_NONE;
+	*ret_error = !s				     ? ERROR_UNKNOWN_MEMBER_ID
+		     : s->user != client_of(q)->user ? ERROR_GROUP_AUTHORIZATION_FAILED
+		     : s->is_busy		     ? ERROR_COORDINATOR_NOT_AVAILABLE
+						     : ERROR_NONE;
 	if (!*ret_error)
 		s->is_busy = true;
 	pthread_mutex_unlock(&all->lock);
@@ -231,18 +231,18 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 				  struct word instance, const struct buf *request, int *ret_error,
 				  struct refusal *r)
 {
-	const struct mount *m = &q->kafka->mount;
+	const struct mount *m = &client_of(q)->kafka->mount;
 	struct subscriber *s;
 
 	*ret_error = ERROR_UNRELEASED_INSTANCE_ID;
-	if (is_taken(q->kafka->subscribers, group, instance))
+	if (is_taken(client_of(q)->kafka->subscribers, group, instance))
 		return NULL;
 	*ret_error = ERROR_COORDINATOR_NOT_AVAILABLE;
 	s = calloc(1, sizeof(*s));
 	if (!s)
 		return NULL;
 	s->is_busy = true;
-	s->user = q->user;
+	s->user = client_of(q)->user;
 	s->group = strdup(group);
 	s->id = copy_word(id);
 	s->instance = copy_word(instance);
@@ -251,7 +251,7 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 		*ret_error = subscriber_ask(s, m, request, r);
 	else
 		*ret_error = error_of_group(r->err);
-	if (!*ret_error && add(q->kafka->subscribers, s))
+	if (!*ret_error && add(client_of(q)->kafka->subscribers, s))
 		return s;
 	subscriber_free(s);
 	return NULL;

@@ -19,7 +19,7 @@ void call_init_producer_id(struct call *q)
 	if (transactional.text)
 		error = transaction_open(q, transactional, timeout_ms, id, &id);
 	else
-		error = idempotent_id_next(&q->kafka->mount, &id);
+		error = idempotent_id_next(&client_of(q)->kafka->mount, &id);
 	out_i32(q, 0);
 	out_error(q, error);
 	out_i64(q, error ? -1 : id);

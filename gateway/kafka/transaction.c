@@ -299,19 +299,19 @@ static int check_permission(const struct kafka *k, const char *id)
 
 int transaction_authorize(const struct call *q, struct word id)
 {
-	struct transactions *all = q->kafka->transactions;
+	struct transactions *all = client_of(q)->kafka->transactions;
 	const struct transaction *t;
 	char name[TOPIC_TEXT_LEN];
 	bool is_own;
 
-	if (!q->user || !topic_name_of(id, name))
+	if (!client_of(q)->user || !topic_name_of(id, name))
 		return ERROR_NONE;
 	/* An id keeps its owner and mode, and cannot be removed while it has a session. */
 	pthread_mutex_lock(&all->lock);
 	t = find(all, name);
-	is_own = t && !t->is_lost && t->user == q->user;
+	is_own = t && !t->is_lost && t->user == client_of(q)->user;
 	pthread_mutex_unlock(&all->lock);
-	return is_own ? ERROR_NONE : check_permission(q->kafka, name);
+	return is_own ? ERROR_NONE : check_permission(client_of(q)->kafka, name);
 }
 
 /* ---- Sessions ---- */
@@ -380,7 +380,7 @@ static int open_unique_session(const struct kafka *k, struct transaction *t)
 int transaction_open(const struct call *q, struct word id, int32_t timeout_ms, int64_t before,
 		     int64_t *ret_producer)
 {
-	const struct kafka *k = q->kafka;
+	const struct kafka *k = client_of(q)->kafka;
 	struct refusal r = { 0 };
 	char name[TOPIC_TEXT_LEN];
 	struct transaction *t;
@@ -399,7 +399,7 @@ int transaction_open(const struct call *q, struct word id, int32_t timeout_ms, i
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
 	t->timeout_ms = timeout_ms;
 	t->before = before;
-	t->user = q->user;
+	t->user = client_of(q)->user;
 	error = open_unique_session(k, t);
 	if (error) {
 		transaction_free(t);
@@ -441,7 +441,7 @@ static int begin_locked(struct transaction *t)
 
 int transaction_begin(const struct call *q, struct word id, int64_t producer, bool is_for_offsets)
 {
-	struct transactions *all = q->kafka->transactions;
+	struct transactions *all = client_of(q)->kafka->transactions;
 	int error = transaction_authorize(q, id);
 	char name[TOPIC_TEXT_LEN];
 	struct transaction *t;
@@ -457,7 +457,7 @@ int transaction_begin(const struct call *q, struct word id, int64_t producer, bo
 		put(all, t);
 	}
 	if (error == ERROR_UNKNOWN_PRODUCER_ID)
-		error = session_end_error(q->kafka, name, producer);
+		error = session_end_error(client_of(q)->kafka, name, producer);
 	if (error != ERROR_UNKNOWN_PRODUCER_ID)
 		return error;
 	defers = is_for_offsets && get_notice(all, name, producer) != NOTICE_NONE;
@@ -585,7 +585,7 @@ static int abort_lost(const struct kafka *k, const char *id, int64_t producer)
 
 int transaction_end(const struct call *q, struct word id, int64_t producer, bool commits)
 {
-	const struct kafka *k = q->kafka;
+	const struct kafka *k = client_of(q)->kafka;
 	int error = transaction_authorize(q, id);
 	char name[TOPIC_TEXT_LEN];
 	struct transaction *t;

@@ -22,9 +22,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	struct kafka k = { .host = "", .groups = groups_new() };
 	struct taps taps = { 0 };
 	struct buf out;
-	struct call q = {
-		.kafka = &k, .taps = &taps, .peer = "127.0.0.1", .host = "localhost", .out = &out
-	};
+	struct client c = { .kafka = &k, .taps = &taps, .peer = "127.0.0.1", .host = "localhost" };
+	struct call q = { .ctx = &c, .out = &out };
 
 	if (!quit_fd)
 		quit_fd = eventfd(1, 0);

@@ -1,0 +1,30 @@
+/* The user of a request that did not pass through the kernel, and the check of its permissions. */
+#ifndef TOPICFS_BASE_IDENTITY_H
+#define TOPICFS_BASE_IDENTITY_H
+
+#include "base/assert.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The most supplementary groups; the same as the kernel's limit. */
+#define IDENTITY_GROUPS_MAX 65536U
+
+enum { MAY_SEARCH = 1, MAY_WRITE = 2, MAY_READ = 4 };
+
+struct identity {
+	uint32_t uid, gid;
+	uint32_t *groups; /* owned; the supplementary groups */
+	uint32_t group_cnt;
+};
+
+/* Copies an identity. Fails with -ENOMEM. */
+MUST_CHECK int identity_copy(const struct identity *who, struct identity *ret);
+void identity_fini(struct identity *who);
+bool identity_is_in_group(const struct identity *who, uint32_t gid);
+/* Whether the user has all the MAY_* permissions in `want` on an object with that owner, group and
+ * mode. As in POSIX, only the first class that matches applies. Root has every permission. */
+bool identity_may(const struct identity *who, uint32_t uid, uint32_t gid, uint32_t mode,
+		  unsigned want);
+
+#endif

@@ -1,0 +1,57 @@
+/* The Kafka requests that topicfs supports, and the request and response headers. */
+#ifndef TOPICFS_PROTOCOL_API_H
+#define TOPICFS_PROTOCOL_API_H
+
+#include "protocol/call.h"
+#include "protocol/error.h"
+
+enum api_key {
+	API_PRODUCE = 0,
+	API_FETCH = 1,
+	API_LIST_OFFSETS = 2,
+	API_METADATA = 3,
+	API_OFFSET_COMMIT = 8,
+	API_OFFSET_FETCH = 9,
+	API_FIND_COORDINATOR = 10,
+	API_JOIN_GROUP = 11,
+	API_HEARTBEAT = 12,
+	API_LEAVE_GROUP = 13,
+	API_SYNC_GROUP = 14,
+	API_DESCRIBE_GROUPS = 15,
+	API_LIST_GROUPS = 16,
+	API_SASL_HANDSHAKE = 17,
+	API_VERSIONS = 18,
+	API_CREATE_TOPICS = 19,
+	API_DELETE_TOPICS = 20,
+	API_DELETE_RECORDS = 21,
+	API_INIT_PRODUCER_ID = 22,
+	API_OFFSET_FOR_LEADER_EPOCH = 23,
+	API_ADD_PARTITIONS_TO_TXN = 24,
+	API_ADD_OFFSETS_TO_TXN = 25,
+	API_END_TXN = 26,
+	API_TXN_OFFSET_COMMIT = 28,
+	API_DESCRIBE_ACLS = 29,
+	API_DESCRIBE_CONFIGS = 32,
+	API_SASL_AUTHENTICATE = 36,
+	API_CREATE_PARTITIONS = 37,
+	API_DELETE_GROUPS = 42,
+	API_INCREMENTAL_ALTER_CONFIGS = 44,
+	API_DESCRIBE_CLUSTER = 60,
+	API_CONSUMER_GROUP_HEARTBEAT = 68,
+	API_KEY_CNT,
+};
+
+struct api {
+	int16_t key, min, max;
+	int16_t flexible; /* the first flexible version */
+	bool is_brokers;  /* the broker serves it on its socket; otherwise the gateway does */
+};
+
+/* Parses the header of a request, which excludes the length prefix, and writes the response header
+ * to q->out unless that is NULL. Returns NULL if the request is malformed or unsupported. Any
+ * version of ApiVersions is accepted. */
+const struct api *api_begin(struct call *q, const void *data, size_t len);
+/* Writes the body of the ApiVersions response. */
+void api_put_versions(struct call *q);
+
+#endif

@@ -1,0 +1,78 @@
+/*
+ * The protocol of the broker's Unix socket. docs/decisions/socket.md has the reasons.
+ *
+ * Both sides send *frames*: a big-endian 32-bit length, followed by that many bytes. The client's
+ * first frame is a struct socket_hello, which selects a service and fixes the user for the whole
+ * connection. The broker responds with a welcome. The client need not wait for the welcome before
+ * it sends requests. After a welcome with an error, the broker closes the connection.
+ *
+ * The broker sends exactly one frame for each request, in the order of the requests. Two negative
+ * lengths are signals without a body; see below.
+ *
+ * SOCKET_KAFKA carries Kafka requests and responses for the APIs with api.is_brokers. A frame of
+ * length 0 stands for no response, as after acks=0. Record batches differ from Kafka's, so that the
+ * broker's thread computes no CRC and runs no codec:
+ *
+ * - The records of every batch are uncompressed, in both directions.
+ * - In Produce, the gateway has verified the CRC, and the broker ignores that field. The codec bits
+ *   name the codec that the producer used. The gateway always overwrites the base offset, with 0
+ *   for a plain batch, with the length as sent for a compressed batch, or with the negated Kafka
+ *   error code for a batch that it rejects. Only the first 8 bytes of a rejected batch matter.
+ * - In Fetch, the CRC is not set. The codec bits name the codec that the gateway should apply.
+ */
+#ifndef TOPICFS_PROTOCOL_SOCKET_H
+#define TOPICFS_PROTOCOL_SOCKET_H
+
+#include "base/buf.h"
+#include "base/identity.h"
+#include "base/word.h"
+
+/* The socket's default name in the data directory. */
+#define SOCKET_NAME "socket"
+/* The longest request frame. It fits a Produce request after decompression. */
+#define SOCKET_FRAME_MAX (256U * 1024U * 1024U)
+/* The longest hello. */
+#define SOCKET_HELLO_MAX (4U * IDENTITY_GROUPS_MAX + 2048U)
+/* The longest address in a hello, including the NUL. */
+#define SOCKET_ADDRESS_LEN 512U
+
+/* The broker process is being replaced or is stopping. It has not started any request that it has
+ * not responded to, so the client can send those again on a new connection. If a connection ends
+ * without this signal, the outcome of such requests is unknown. */
+#define SOCKET_GOODBYE (-1)
+/* The oldest pending request is malformed, or this broker must not respond to it. A gateway closes
+ * its client's connection. */
+#define SOCKET_HANG_UP (-2)
+
+enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_SERVICE_CNT };
+
+struct socket_hello {
+	enum socket_service service;
+	/* The socket that the client expects, as cluster/socket names it; 0: any. A path can lead
+	 * to another broker in another mount namespace. */
+	uint64_t socket_id;
+	/* Whether the connection acts as `user` instead of the peer. Only root and the broker's
+	 * user may set it. */
+	bool has_user;
+	struct identity user;
+	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, and
+	 * HOST:PORT at which this client reached the gateway. */
+	char place[SOCKET_ADDRESS_LEN], address[SOCKET_ADDRESS_LEN];
+};
+
+/* Appends a length prefix and returns its position. socket_frame_end() fills it in. */
+size_t socket_frame_begin(struct buf *out);
+void socket_frame_end(struct buf *out, size_t start);
+/* Decodes the 4 bytes of a length prefix. */
+int32_t socket_frame_len(const void *prefix);
+
+/* These two append a whole frame. err is 0 or a negative errno. */
+void socket_put_hello(struct buf *out, const struct socket_hello *hello);
+void socket_put_welcome(struct buf *out, int err, const char *message);
+/* Decodes the body of a hello. The caller frees ret->user. Fails with -EBADMSG, -EPROTONOSUPPORT or
+ * -ENOMEM. */
+MUST_CHECK int socket_get_hello(const void *data, size_t len, struct socket_hello *ret);
+/* Decodes the body of a welcome. Returns its error, or -EBADMSG. The message is borrowed. */
+MUST_CHECK int socket_get_welcome(const void *data, size_t len, struct word *ret_message);
+
+#endif

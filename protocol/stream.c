@@ -1,0 +1,335 @@
+#include "protocol/stream.h"
+
+#include "base/limits.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <stdlib.h>
+
+/* Requests are held back while a stream has this much unsent output or this many pending
+ * requests. */
+#define OUTPUT_MAX (1U * MIB)
+#define PENDING_MAX 256U
+/* stream_room() is for requests that lack at least this many bytes. */
+#define ROOM_MIN (16U * KIB)
+
+static void mark_changed(struct stream *s)
+{
+	if (list_is_empty(&s->change_link))
+		list_put(&s->streams->changed, &s->change_link);
+}
+
+/* ---- Output ---- */
+
+static void end_with(struct stream *s, int32_t signal)
+{
+	if (s->is_ending)
+		return;
+	buf_put_le32(&s->out, htobe32((uint32_t)signal));
+	s->is_ending = true;
+	mark_changed(s);
+}
+
+static void end_if_drained(struct stream *s)
+{
+	if (s->streams->is_draining && !s->pending_cnt)
+		end_with(s, SOCKET_GOODBYE);
+}
+
+struct word stream_output(const struct stream *s)
+{
+	if (buf_err(&s->out) || !s->out.len)
+		return (struct word){ 0 };
+	return (struct word){ (const char *)s->out.data + s->out_pos, s->out.len - s->out_pos };
+}
+
+bool stream_is_over(const struct stream *s)
+{
+	return buf_err(&s->out) || buf_err(&s->in) || (s->is_ending && !s->out.len);
+}
+
+/* ---- Input ---- */
+
+/* The length of the first frame with its prefix, or 0 if the prefix is incomplete. */
+static size_t frame_len(const uint8_t *data, size_t len)
+{
+	return len < 4 ? 0 : 4 + (size_t)(uint32_t)socket_frame_len(data);
+}
+
+static size_t buffered_frame_len(const struct stream *s)
+{
+	return s->in.len ? frame_len(s->in.data + s->in_pos, s->in.len - s->in_pos) : 0;
+}
+
+static bool has_frame(const struct stream *s)
+{
+	size_t len = buffered_frame_len(s);
+
+	return len && len <= s->in.len - s->in_pos;
+}
+
+static bool may_dispatch(const struct stream *s)
+{
+	return !s->is_paused && !s->is_ending && !s->streams->is_draining &&
+	       s->pending_cnt < PENDING_MAX && s->out.len - s->out_pos < OUTPUT_MAX;
+}
+
+static void mark_runnable(struct stream *s)
+{
+	if (s->in.len && may_dispatch(s) && list_is_empty(&s->run_link))
+		list_put(&s->streams->runnable, &s->run_link);
+}
+
+/* Returns the reason for rejecting a hello, or NULL. */
+static const char *check_hello(const struct stream *s, const struct socket_hello *h, int *ret_err)
+{
+	const struct streams *all = s->streams;
+
+	*ret_err = -EXDEV;
+	if (h->socket_id && h->socket_id != all->socket_id)
+		return "the socket belongs to another broker";
+	*ret_err = -EPERM;
+	if (h->has_user && s->who.uid && s->who.uid != all->own_uid)
+		return "only root and the broker's user may act as another user";
+	*ret_err = all->services[h->service].open ? 0 : -EPROTONOSUPPORT;
+	return *ret_err ? "the broker does not offer this service" : NULL;
+}
+
+static void on_hello(struct stream *s, const uint8_t *data, size_t len)
+{
+	const char *why = "the hello is malformed, or is from a newer version of topicfs";
+	struct socket_hello h;
+	int r = socket_get_hello(data, len, &h);
+
+	if (!r)
+		why = check_hello(s, &h, &r);
+	if (!r && h.has_user) {
+		identity_fini(&s->who);
+		s->who = h.user;
+		h.user.groups = NULL;
+	}
+	if (!r) {
+		const struct stream_service *service = &s->streams->services[h.service];
+
+		r = service->open(service->ctx, s, &h);
+		s->service = r ? NULL : service;
+		why = r ? "the broker cannot open the connection" : "";
+	}
+	identity_fini(&h.user);
+	socket_put_welcome(&s->out, r, why);
+	s->is_ending = r;
+	mark_changed(s);
+}
+
+/* Dispatches complete frames. Returns the number of bytes that it has consumed. */
+static size_t dispatch(struct stream *s, const uint8_t *data, size_t len)
+{
+	size_t pos = 0, whole;
+
+	while (may_dispatch(s) && (whole = frame_len(data + pos, len - pos))) {
+		if (whole - 4 > (s->service ? SOCKET_FRAME_MAX : SOCKET_HELLO_MAX)) {
+			end_with(s, SOCKET_HANG_UP);
+			break;
+		}
+		if (whole > len - pos)
+			break;
+		if (s->service) {
+			s->pending_cnt++;
+			s->service->request(s, data + pos + 4, whole - 4);
+		} else {
+			on_hello(s, data + pos + 4, whole - 4);
+		}
+		pos += whole;
+	}
+	return pos;
+}
+
+static void dispatch_buffered(struct stream *s)
+{
+	if (!s->in.len || buf_err(&s->in))
+		return;
+	s->in_pos += dispatch(s, s->in.data + s->in_pos, s->in.len - s->in_pos);
+	/* An idle connection holds no buffer. */
+	if (s->in_pos == s->in.len) {
+		buf_fini(&s->in);
+		s->in_pos = 0;
+	} else if (s->in_pos && !has_frame(s)) {
+		buf_consume(&s->in, s->in_pos);
+		s->in_pos = 0;
+	}
+}
+
+bool stream_wants_input(const struct stream *s)
+{
+	return !s->is_ending && !s->streams->is_draining && !has_frame(s) &&
+	       buffered_frame_len(s) <= 4 + (size_t)SOCKET_FRAME_MAX;
+}
+
+void *stream_room(struct stream *s, size_t *ret_len)
+{
+	size_t whole = buffered_frame_len(s), have = s->in.len - s->in_pos;
+
+	if (whole < have + ROOM_MIN)
+		return NULL;
+	/* The buffer grows with the data received, not with the declared length. */
+	*ret_len = MIN(whole - have, MAX(have, (size_t)MIB));
+	return buf_reserve(&s->in, *ret_len) ? NULL : s->in.data + s->in.len;
+}
+
+void stream_receive(struct stream *s, const void *data, size_t len)
+{
+	if (s->is_ending || !len)
+		return;
+	if (!s->in.len) {
+		size_t used = dispatch(s, data, len);
+
+		buf_put(&s->in, (const uint8_t *)data + used, len - used);
+	} else {
+		if (data == s->in.data + s->in.len)
+			s->in.len += len;
+		else
+			buf_put(&s->in, data, len);
+		dispatch_buffered(s);
+	}
+	if (!stream_wants_input(s) || stream_is_over(s))
+		mark_changed(s);
+}
+
+void stream_sent(struct stream *s, size_t len)
+{
+	PRE(len <= s->out.len - s->out_pos);
+	s->out_pos += len;
+	if (s->out_pos == s->out.len && !buf_err(&s->out)) {
+		buf_fini(&s->out);
+		s->out_pos = 0;
+	} else if (s->out_pos >= OUTPUT_MAX && s->out_pos > s->out.len / 4 * 3) {
+		buf_consume(&s->out, s->out_pos);
+		s->out_pos = 0;
+	}
+	mark_runnable(s);
+}
+
+/* ---- Services ---- */
+
+void stream_respond(struct stream *s, struct buf *frame)
+{
+	PRE(s->pending_cnt);
+	s->pending_cnt--;
+	socket_frame_end(frame, 0);
+	if (buf_err(frame))
+		end_with(s, SOCKET_HANG_UP);
+	if (!s->is_ending && !s->out.cap && !buf_err(&s->out)) {
+		s->out = *frame;
+		buf_init(frame);
+	} else if (!s->is_ending) {
+		buf_put(&s->out, frame->data, frame->len);
+	}
+	buf_fini(frame);
+	end_if_drained(s);
+	mark_runnable(s);
+	mark_changed(s);
+}
+
+void stream_withdraw(struct stream *s)
+{
+	PRE(s->pending_cnt && s->streams->is_draining);
+	s->pending_cnt--;
+	end_if_drained(s);
+}
+
+void stream_hang_up(struct stream *s)
+{
+	end_with(s, SOCKET_HANG_UP);
+}
+
+void stream_pause(struct stream *s, bool is_paused)
+{
+	s->is_paused = is_paused;
+	mark_runnable(s);
+}
+
+/* ---- All streams ---- */
+
+struct stream *stream_new(struct streams *all, const struct identity *peer, int32_t pid)
+{
+	struct stream *s = calloc(1, sizeof(*s));
+
+	if (!s || identity_copy(peer, &s->who)) {
+		free(s);
+		return NULL;
+	}
+	s->pid = pid;
+	s->streams = all;
+	list_init(&s->run_link);
+	list_init(&s->change_link);
+	list_put(&all->all, &s->link);
+	end_if_drained(s);
+	return s;
+}
+
+void stream_free(struct stream *s)
+{
+	s->is_ending = true;
+	if (s->service)
+		s->service->close(s);
+	list_remove(&s->link);
+	list_remove(&s->run_link);
+	list_remove(&s->change_link);
+	identity_fini(&s->who);
+	buf_fini(&s->in);
+	buf_fini(&s->out);
+	free(s);
+}
+
+void streams_init(struct streams *all, uint64_t socket_id, uint32_t own_uid)
+{
+	*all = (struct streams){ .socket_id = socket_id, .own_uid = own_uid };
+	list_init(&all->all);
+	list_init(&all->runnable);
+	list_init(&all->changed);
+}
+
+bool streams_step(struct streams *all)
+{
+	size_t cnt = 0;
+
+	/* A stream that becomes runnable again waits for the next call. */
+	LIST_FOREACH(pos, &all->runnable)
+		cnt++;
+	for (size_t i = 0; i < cnt && !list_is_empty(&all->runnable); i++) {
+		struct stream *s = LIST_ENTRY(all->runnable.next, struct stream, run_link);
+
+		list_remove(&s->run_link);
+		dispatch_buffered(s);
+		mark_changed(s);
+	}
+	return cnt;
+}
+
+void streams_flush(struct streams *all)
+{
+	while (!list_is_empty(&all->changed)) {
+		struct stream *s = LIST_ENTRY(all->changed.next, struct stream, change_link);
+
+		list_remove(&s->change_link);
+		s->on_change(s);
+	}
+}
+
+bool streams_have_more(const struct streams *all)
+{
+	return !list_is_empty(&all->runnable) || !list_is_empty(&all->changed);
+}
+
+void streams_drain(struct streams *all)
+{
+	all->is_draining = true;
+	LIST_FOREACH(pos, &all->all) {
+		struct stream *s = LIST_ENTRY(pos, struct stream, link);
+
+		if (s->service)
+			s->service->drain(s);
+		end_if_drained(s);
+		mark_changed(s);
+	}
+}

@@ -1,0 +1,103 @@
+/*
+ * The broker's side of the connections to its socket (socket.h), without I/O: framing, the hello,
+ * flow control and dispatch to a service.
+ *
+ * A *transport* moves the bytes: the Unix socket, a file in the mount, or a test. A *service*
+ * handles the requests. A service's callbacks run only inside stream_receive(), stream_free() and
+ * streams_step(). A transport's callback runs only inside streams_flush().
+ */
+#ifndef TOPICFS_PROTOCOL_STREAM_H
+#define TOPICFS_PROTOCOL_STREAM_H
+
+#include "base/list.h"
+#include "protocol/socket.h"
+
+struct stream;
+
+struct stream_service {
+	void *ctx;
+	/* A client has selected this service. May set s->session. Returns 0 or a negative errno. */
+	int (*open)(void *ctx, struct stream *s, const struct socket_hello *hello);
+	/* Handles a request, whose bytes are valid only during the call. The service must call
+	 * stream_respond() once for each request, in order, now or later. */
+	void (*request)(struct stream *s, const uint8_t *data, size_t len);
+	/* The process is about to end. The service responds to the pending requests that it can
+	 * finish, and calls stream_withdraw() for those that have changed nothing. */
+	void (*drain)(struct stream *s);
+	/* The connection has ended. The stream is freed after the call. */
+	void (*close)(struct stream *s);
+};
+
+/* All connections of one broker. */
+struct streams {
+	struct stream_service services[SOCKET_SERVICE_CNT]; /* open is NULL if it is not offered */
+	uint64_t socket_id;
+	uint32_t own_uid; /* the broker's user */
+	bool is_draining;
+	struct list all;
+	struct list runnable; /* streams that may be able to dispatch buffered requests */
+	struct list changed;  /* streams whose transport must be notified */
+};
+
+struct stream {
+	/* For the service. */
+	struct identity who; /* the peer, or the user that its hello has named */
+	int32_t pid;	     /* the peer's process */
+	void *session;
+
+	/* For the transport: called if there is new output, or if stream_wants_input() or
+	 * stream_is_over() may have changed. It may free the stream. */
+	void (*on_change)(struct stream *s);
+	void *transport;
+
+	/* Private. */
+	struct streams *streams;
+	const struct stream_service *service; /* NULL before the hello */
+	struct buf in, out;
+	size_t in_pos, out_pos; /* bytes that were dispatched, and sent */
+	unsigned pending_cnt;	/* requests without a response */
+	bool is_paused, is_ending;
+	struct list link, run_link, change_link;
+};
+
+void streams_init(struct streams *all, uint64_t socket_id, uint32_t own_uid);
+/* Dispatches the requests that were held back. Returns whether there were any. */
+bool streams_step(struct streams *all);
+/* Notifies the transports. Call it at the end of a round, so that one write carries all the
+ * responses of the round. */
+void streams_flush(struct streams *all);
+/* Whether streams_step() or streams_flush() has work to do. */
+bool streams_have_more(const struct streams *all);
+/* Stops dispatching. Each stream sends SOCKET_GOODBYE as soon as it has no pending request. */
+void streams_drain(struct streams *all);
+
+/* ---- For transports ---- */
+
+/* Copies the peer's identity. Returns NULL if there is no memory. */
+struct stream *stream_new(struct streams *all, const struct identity *peer, int32_t pid);
+void stream_free(struct stream *s);
+bool stream_wants_input(const struct stream *s);
+/* Consumes received bytes, and dispatches the requests that they complete. */
+void stream_receive(struct stream *s, const void *data, size_t len);
+/* Saves a copy while a large request arrives: returns the place for its next *ret_len bytes, or
+ * NULL. Pass that pointer to stream_receive(). */
+void *stream_room(struct stream *s, size_t *ret_len);
+/* The bytes to send. Report progress with stream_sent(). */
+struct word stream_output(const struct stream *s);
+void stream_sent(struct stream *s, size_t len);
+/* Whether the transport must close the connection now. */
+bool stream_is_over(const struct stream *s);
+
+/* ---- For services ---- */
+
+/* Responds to the oldest pending request. `frame` starts with socket_frame_begin(). The stream
+ * fills in the length and takes the contents, which leaves the buffer empty. */
+void stream_respond(struct stream *s, struct buf *frame);
+/* Takes back the newest pending request during a drain. The client will send it again. */
+void stream_withdraw(struct stream *s);
+/* Sends SOCKET_HANG_UP and ends the connection. Later responses are dropped. */
+void stream_hang_up(struct stream *s);
+/* Stops or resumes the dispatch of requests. */
+void stream_pause(struct stream *s, bool is_paused);
+
+#endif
