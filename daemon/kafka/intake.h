@@ -1,0 +1,24 @@
+/* Decodes and validates the batch that a Produce request has for one partition. */
+#ifndef TOPICFS_DAEMON_KAFKA_INTAKE_H
+#define TOPICFS_DAEMON_KAFKA_INTAKE_H
+
+#include "daemon/kafka/request.h"
+#include "record/record_wire.h"
+
+/* Zero-initialize it. It can be used for one batch after another. */
+struct intake {
+	struct wire_batch head;
+	/* head.cnt records. They borrow from the batch and from `headers`. */
+	struct record *recs;
+	uint32_t cap;
+	struct buf headers;
+};
+
+/* `batch` is in the form that protocol/socket.h describes. Checks the encoding, the size limits,
+ * keys, timestamps and the topic's schema, and that the batch is transactional if and only if
+ * is_transactional is set. Returns a Kafka error code, with a message in why. */
+int intake_decode(struct intake *in, const struct request *r, const struct be_topic *t,
+		  struct word batch, bool is_transactional, struct be_why *why);
+void intake_fini(struct intake *in);
+
+#endif

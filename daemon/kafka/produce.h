@@ -1,0 +1,38 @@
+/* Produce. The encoding is shared by plain and transactional requests. */
+#ifndef TOPICFS_DAEMON_KAFKA_PRODUCE_H
+#define TOPICFS_DAEMON_KAFKA_PRODUCE_H
+
+#include "daemon/kafka/request.h"
+
+/* One partition of the request, and its result. */
+struct produce_part {
+	struct topic_key topic; /* the name is owned by the struct produce */
+	int32_t partition;
+	bool is_first;		     /* of its topic in the request */
+	size_t batch_pos, batch_len; /* in request.bytes */
+	int error;
+	char *message;				   /* owned; may be NULL */
+	int64_t offset, append_time_ms, log_start; /* -1 until they are set */
+};
+
+struct produce {
+	bool is_transactional;
+	size_t id_pos, id_len; /* the transactional ID in request.bytes */
+	int16_t acks;
+	struct produce_part *parts;
+	uint32_t cnt;
+	struct buf names;
+};
+
+/* Decodes the whole request and sets r->is_silent. On failure, sets r->q.in.err. */
+void produce_decode(struct request *r, struct produce *ret);
+/* Sets the error of a partition. message may be NULL. */
+void produce_fail(struct produce_part *part, int error, const char *message);
+/* Writes the response from the results of the partitions. */
+void produce_respond(struct request *r, const struct produce *p);
+void produce_fini(struct produce *p);
+
+/* The handler. It passes a request with a transactional ID to transact_produce(). */
+request_step produce_handle;
+
+#endif

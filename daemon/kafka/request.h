@@ -1,0 +1,124 @@
+/*
+ * The life cycle of one Kafka request in the broker.
+ *
+ * A request runs as a sequence of *steps*. The first step is the handler of its API. If a step
+ * returns without having called request_then(), the response in r->q.out is complete. Otherwise the
+ * next step runs once every token from request_token() has been completed. Steps run only inside
+ * request_start() and kafka_step(), never inside a completion.
+ *
+ * A step rejects a malformed request by leaving r->q.in.err set, which closes the client's
+ * connection. It must decode the whole request before it changes anything.
+ */
+#ifndef TOPICFS_DAEMON_KAFKA_REQUEST_H
+#define TOPICFS_DAEMON_KAFKA_REQUEST_H
+
+#include "base/identity.h"
+#include "daemon/host/host.h"
+#include "protocol/api.h"
+
+struct connection;
+struct kafka_front;
+struct request;
+
+typedef void request_step(struct request *r);
+
+/* The sender of a request: a connection, or another broker that has forwarded the request. */
+struct request_owner {
+	/* The request is finished, or r->is_submitted has become true. */
+	void (*on_progress)(struct request_owner *owner, struct request *r);
+};
+
+struct request {
+	struct kafka_front *front;
+	struct host *host;
+	struct identity who;
+	struct connection
+		*connection; /* NULL if the request was forwarded, or the client has left */
+	/* The whole request. Unless request_keep() was called, it is valid only in the first step.
+	 */
+	struct word bytes;
+	struct call q;	     /* q.in starts after the header; q.out is &response */
+	struct buf response; /* a frame: a length prefix, the response header, and the body */
+	/* For the handler. on_free, if set, is called when the request is freed, finished or not.
+	 */
+	void *state;
+	request_step *on_free;
+	/* Set if the request is only waiting for its changes to become durable. The connection's
+	 * next request may then start. */
+	bool is_submitted;
+	bool is_silent;	  /* the client expects no response */
+	bool is_changing; /* it may have changed something, so it cannot be withdrawn */
+	/* The first error that a token has reported since the last step began. */
+	int err;
+	struct be_why why;
+
+	/* For the owner. */
+	struct list link;
+	bool is_finished;
+	bool is_rejected; /* finished without a response; the connection must be closed */
+
+	/* Private. */
+	struct request_owner *owner;
+	request_step *next;
+	struct completion token;
+	unsigned wait_cnt;
+	struct buf copy;
+	size_t body_pos, header_len;
+	uint64_t since;
+	bool may_block;
+	struct list all_link, run_link;
+};
+
+/* ---- For owners ---- */
+
+/* Creates a request and runs its first step. owner->on_progress is called only for later steps.
+ * Returns NULL if there is no memory. */
+struct request *request_start(struct kafka_front *front, struct request_owner *owner,
+			      struct connection *c, const struct identity *who, const void *data,
+			      size_t len);
+/* Gives up the request. It is freed now if it is finished. Otherwise it runs to its end first. */
+void request_release(struct request *r);
+
+/* ---- For handlers ---- */
+
+/* Returns a token for an operation that may return -EINPROGRESS. Pass the result of the operation
+ * to request_count(), which returns it. */
+struct completion *request_token(struct request *r);
+int request_count(struct request *r, int result);
+/* Sets the next step. If no token is outstanding, the step runs in the next round. */
+void request_then(struct request *r, request_step *next);
+/* Delays the next step like an outstanding token, until request_resume() is called once. */
+void request_suspend(struct request *r);
+void request_resume(struct request *r);
+/* Copies the request, so that r->bytes and r->q.in stay valid in later steps. Pointers that were
+ * taken from them before still point to the original. On failure, sets r->q.in.err. */
+void request_keep(struct request *r);
+/* Rewinds r->q to the start of the request's body and of the response's body. */
+void request_rewind(struct request *r);
+/* Runs the handler again from the start, after the outstanding tokens have been completed. */
+void request_restart(struct request *r);
+/* After -EAGAIN from a partition: loads the missing data and then runs `next`. A NULL `next` means
+ * request_restart(). */
+void request_load(struct request *r, request_step *next);
+
+/* ---- Topics ---- */
+
+/* A topic as a request names it: by name, or by id if name.text is NULL. */
+struct topic_key {
+	struct word name;
+	uint8_t id[16];
+};
+
+void in_topic_key(struct call *q, bool is_id, struct topic_key *ret);
+void out_topic_key(struct call *q, bool is_id, const struct topic_key *key);
+/* Finds the topic and checks that the user may read (MAY_READ) or write (MAY_WRITE) its partitions.
+ * Returns a Kafka error code. Takes no reference. */
+int request_topic(const struct request *r, const struct topic_key *key, unsigned want,
+		  struct be_topic **ret);
+
+/* The Kafka error for a negative errno from an operation that has changed nothing. */
+int request_error(int err);
+/* The same for an operation that may have taken effect. An unknown outcome is REQUEST_TIMED_OUT. */
+int request_change_error(int err);
+
+#endif
