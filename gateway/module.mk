@@ -1,6 +1,6 @@
 # How a gateway uses the mount.
 FOLDERS += gateway/client
-gateway/client_SRC := address.c mount.c program.c refusal.c scan.c text.c user.c
+gateway/client_SRC := address.c connect.c mount.c program.c refusal.c scan.c text.c user.c
 gateway/client_USES := record
 gateway/client_TESTS := test_scan.c
 

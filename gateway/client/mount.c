@@ -26,6 +26,7 @@ bool mount_init(struct mount *m, const char *dir)
 {
 	size_t len = 0;
 
+	m->is_socket = false;
 	if (*dir != '/') {
 		if (!getcwd(m->dir, sizeof(m->dir)))
 			return false;
@@ -36,6 +37,14 @@ bool mount_init(struct mount *m, const char *dir)
 		return true;
 	errno = ENAMETOOLONG;
 	return false;
+}
+
+bool mount_init_socket(struct mount *m, const char *path)
+{
+	if (!mount_init(m, path))
+		return false;
+	m->is_socket = true;
+	return true;
 }
 
 int64_t mount_now_ms(void)

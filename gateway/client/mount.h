@@ -12,12 +12,18 @@
 #include <stdint.h>
 
 struct mount {
-	char dir[PATH_MAX - NAME_MAX * 4]; /* absolute */
+	char dir[PATH_MAX - NAME_MAX * 4]; /* absolute path of the mount point, or of the socket */
+	bool is_socket;			   /* file operations use the broker's socket */
 };
 
 /* The directory and the broker need not exist yet. Returns false and sets errno if the path is too
  * long. */
 bool mount_init(struct mount *m, const char *dir);
+/* The same for a broker that is reached through its socket. */
+bool mount_init_socket(struct mount *m, const char *path);
+/* Connects to the broker's socket. On a mount, cluster/socket names it. Returns a blocking
+ * descriptor or a negative errno, and stores the ID for the hello. */
+int mount_connect(const struct mount *m, uint64_t *ret_socket_id);
 
 /* Wall-clock time. Read it before a system call, so that mount_refuse() can find that call's line
  * in /errors. */
