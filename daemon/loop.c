@@ -7,6 +7,7 @@
  */
 #include "daemon/cluster/cluster.h"
 #include "daemon/covered.h"
+#include "daemon/listener.h"
 #include "daemon/notify.h"
 #include "daemon/producers/producers.h"
 #include "daemon/round.h"
@@ -62,14 +63,17 @@ struct server {
 	struct fs fs;
 	struct disk *disk;
 	struct store *store;
-	struct session *session;
+	struct session *session;   /* NULL: there is no mount */
+	struct listener *listener; /* NULL: there is no socket */
+	bool may_have_input;	   /* on the socket's connections */
+	bool is_serving;
 	struct cluster *cluster; /* NULL: this broker is alone */
 	int signal_fd;
 	struct round round;
 	int64_t looked_ms; /* when signals were looked for last, on the monotonic clock */
 	int64_t leave_ms;  /* when it leaves in any case; 0: it was not asked to */
 	bool has_fs;
-	char *mount, *data;
+	char *mount, *data, *socket;
 };
 
 /* Nothing is served yet, and recovery bears an end at any point. */
@@ -333,21 +337,20 @@ static void warn_covered(const char *mount)
 		       names);
 }
 
-static int start(struct server *s, const struct broker_options *o)
+static int check_paths(struct server *s, const struct broker_options *o)
 {
-	struct store_open_report report = { 0 };
-	char sentence[SENTENCE_MAX] = "";
 	struct session_why why = { 0 };
-	struct backend be;
 	int r;
 
-	s->mount = canonical(o->mount);
+	s->mount = o->mount ? canonical(o->mount) : NULL;
 	s->data = absolute(o->data);
-	if (!s->mount || !s->data) {
-		LOG_AT(LOG_ERROR, s->mount ? o->data : o->mount, -ENOENT,
+	if ((o->mount && !s->mount) || !s->data) {
+		LOG_AT(LOG_ERROR, s->data ? o->mount : o->data, -ENOENT,
 		       "the parent directory does not exist; create it first");
 		return -ENOENT;
 	}
+	if (!s->mount)
+		return 0;
 	r = takes_over(o) ? 0 : session_prepare(s->mount, &why);
 	if (r) {
 		LOG_AT(LOG_ERROR, "mount", r, "%s", why.text);
@@ -358,7 +361,55 @@ static int start(struct server *s, const struct broker_options *o)
 		       s->mount);
 		return -EINVAL;
 	}
-	r = open_store(s, o, &report);
+	return 0;
+}
+
+/* The default socket is as private as the data. With --socket, its directory restricts access. */
+static int open_socket(struct server *s, const struct broker_options *o)
+{
+	int r;
+
+	s->socket = o->socket ? absolute(o->socket) : join(s->data, SOCKET_NAME);
+	if (!s->socket)
+		return -ENOMEM;
+	r = o->has_listener ? o->listener : listener_bind(s->socket, o->socket ? 0666 : 0660);
+	if (r >= 0)
+		r = listener_new(r, &s->broker.streams, &s->listener);
+	if (!r) {
+		s->broker.socket_path = s->socket;
+		return 0;
+	}
+	if (o->socket || !s->mount) {
+		LOG_AT(LOG_ERROR, s->socket, r, "cannot listen on this socket; see --socket");
+		return r;
+	}
+	LOG_AT(LOG_WARN, s->socket, r,
+	       "cannot listen on this socket, so the Kafka gateway will be slower; see --socket");
+	return 0;
+}
+
+static int open_mount(struct server *s, const struct broker_options *o)
+{
+	struct session_why why = { 0 };
+	int r;
+
+	if (!takes_over(o))
+		warn_covered(s->mount);
+	r = session_mount(&s->fs, s->mount, o->config.io_refuse & REFUSE_SPLICE, &s->session, &why);
+	if (r)
+		LOG_AT(LOG_ERROR, "mount", r, "%s", why.text);
+	return r;
+}
+
+static int start(struct server *s, const struct broker_options *o)
+{
+	struct store_open_report report = { 0 };
+	char sentence[SENTENCE_MAX] = "";
+	struct backend be;
+	int r = check_paths(s, o);
+
+	if (!r)
+		r = open_store(s, o, &report);
 	if (r)
 		return r;
 	if (*o->listen || o->bootstrap)
@@ -377,7 +428,7 @@ static int start(struct server *s, const struct broker_options *o)
 	if (r)
 		return r;
 	s->has_fs = true;
-	relay_take(&s->fs, o->relay);
+	relay_take(&s->fs, s->mount ? o->relay : NULL);
 	s->broker.host.fs = &s->fs;
 	r = wait_ready(s, sentence);
 	if (!r && s->cluster)
@@ -393,11 +444,10 @@ static int start(struct server *s, const struct broker_options *o)
 		LOG_AT(LOG_ERROR, "broker", s->signal_fd, "cannot create a signalfd");
 		return s->signal_fd;
 	}
-	if (!takes_over(o))
-		warn_covered(s->mount);
-	r = session_mount(&s->fs, s->mount, o->config.io_refuse & REFUSE_SPLICE, &s->session, &why);
-	if (r)
-		LOG_AT(LOG_ERROR, "mount", r, "%s", why.text);
+	r = open_socket(s, o);
+	if (!r && s->mount)
+		r = open_mount(s, o);
+	s->is_serving = !r;
 	return r;
 }
 
@@ -405,7 +455,17 @@ static int next_request(void *ctx)
 {
 	struct server *s = ctx;
 
-	return session_step(s->session);
+	return s->session ? session_step(s->session) : 0;
+}
+
+/* An unused socket costs the mount's requests no system call. */
+static unsigned read_sockets(void *ctx)
+{
+	struct server *s = ctx;
+	unsigned cnt = s->may_have_input ? listener_step(s->listener) : 0;
+
+	s->may_have_input = s->listener && listener_connection_cnt(s->listener);
+	return cnt;
 }
 
 static bool has_finished(void *ctx)
@@ -417,11 +477,13 @@ static bool has_finished(void *ctx)
 
 static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 {
-	struct pollfd pfd[] = { { .fd = session_fd(s->session), .events = POLLIN },
-				{ .fd = io_disk_event_fd(s->disk), .events = POLLIN },
-				{ .fd = s->signal_fd, .events = POLLIN },
-				{ .fd = s->cluster ? cluster_fd(s->cluster) : -1,
-				  .events = POLLIN } };
+	struct pollfd pfd[] = {
+		{ .fd = s->session ? session_fd(s->session) : -1, .events = POLLIN },
+		{ .fd = io_disk_event_fd(s->disk), .events = POLLIN },
+		{ .fd = s->signal_fd, .events = POLLIN },
+		{ .fd = s->listener ? listener_fd(s->listener) : -1, .events = POLLIN },
+		{ .fd = s->cluster ? cluster_fd(s->cluster) : -1, .events = POLLIN }
+	};
 	int64_t left = deadline - host_mono_us() / 1000;
 	struct signalfd_siginfo info;
 
@@ -429,6 +491,7 @@ static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 	if (poll(pfd, ARRAY_CNT(pfd) - !s->cluster, (int)MAX(MIN(left, 1000), 0)) < 0 &&
 	    errno != EINTR)
 		return -errno;
+	s->may_have_input = pfd[3].revents;
 	if (pfd[1].revents)
 		io_disk_ack(s->disk);
 	if (pfd[2].revents && read(s->signal_fd, &info, sizeof(info)) == sizeof(info)) {
@@ -437,12 +500,6 @@ static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 		*ret_stop = true;
 	}
 	return 0;
-}
-
-/* Something gave others a turn, and goes on at once. */
-static bool has_more(const struct server *s)
-{
-	return fs_has_more(&s->fs) || parts_have_more(s->broker.host.parts);
 }
 
 /*
@@ -454,9 +511,22 @@ static bool has_more(const struct server *s)
 static unsigned spin_max(const struct server *s, unsigned vain)
 {
 	/* The other brokers may need this core to answer. */
-	if (parts_wait(s->broker.host.parts))
+	if (parts_wait(s->broker.host.parts) || !s->session)
 		return 1;
 	return vain < SPIN_VAIN || vain % SPIN_RETRY == 0 ? SPIN_MAX : 1;
+}
+
+/* Finishes the socket's pending requests, and then tells its clients to connect again. */
+static void drain_socket(struct server *s)
+{
+	if (s->listener)
+		listener_stop_accepting(s->listener);
+	streams_drain(&s->broker.streams);
+}
+
+static bool has_connections(const struct server *s)
+{
+	return s->listener && listener_connection_cnt(s->listener);
 }
 
 /* The next broker is to take over the mount: after what is under way on the disk, since everybody
@@ -465,9 +535,11 @@ static bool leaves(struct server *s)
 {
 	if (!s->broker.leaves)
 		return false;
-	if (!s->leave_ms)
+	if (!s->leave_ms) {
 		s->leave_ms = mono_ms(s) + LEAVE_MS;
-	return store_is_idle(s->store) || mono_ms(s) >= s->leave_ms;
+		drain_socket(s);
+	}
+	return (store_is_idle(s->store) && !has_connections(s)) || mono_ms(s) >= s->leave_ms;
 }
 
 static int serve(struct server *s)
@@ -481,6 +553,7 @@ static int serve(struct server *s)
 				   .fs = &s->fs,
 				   .next_request = next_request,
 				   .has_finished = has_finished,
+				   .read_sockets = read_sockets,
 				   .ctx = s };
 	broker_clock(&s->broker);
 	round_tick(&s->round);
@@ -502,7 +575,8 @@ static int serve(struct server *s)
 			continue;
 		if (!cnt)
 			round_tick(&s->round);
-		r = sleep_until(s, cnt || has_more(s) ? 0 : s->round.deadline_ms, &stop);
+		r = sleep_until(s, cnt || round_has_more(&s->round) ? 0 : s->round.deadline_ms,
+				&stop);
 		if (r)
 			break;
 		broker_clock(&s->broker);
@@ -520,7 +594,7 @@ static int serve(struct server *s)
 static bool something_waits(const struct server *s)
 {
 	if (!metalog_is_idle(s->broker.host.meta) || parts_is_keeping(s->broker.host.parts) ||
-	    !list_is_empty(&s->fs.changes))
+	    !list_is_empty(&s->fs.changes) || has_connections(s))
 		return true;
 	LIST_FOREACH(pos, &s->fs.handles) {
 		if (!list_is_empty(&LIST_ENTRY(pos, struct handle, link)->parked))
@@ -537,7 +611,9 @@ static int stop(struct server *s)
 	unsigned cnt;
 	int r = 0;
 
-	session_detach(s->session);
+	if (s->session)
+		session_detach(s->session);
+	drain_socket(s);
 	while (!r && host_mono_us() / 1000 < until) {
 		r = round_turn(&s->round, &cnt);
 		if (r == -ENODEV)
@@ -558,16 +634,19 @@ static int finish(struct server *s, int r)
 {
 	int r2 = 0;
 
-	if (s->session && r != -EIO)
+	if (s->is_serving && r != -EIO)
 		r = stop(s) ? -EIO : r;
 	else if (s->session)
 		session_detach(s->session);
+	if (s->listener && unlink(s->socket) && errno != ENOENT)
+		LOG_AT(LOG_WARN, s->socket, -errno, "cannot be removed");
+	listener_free(s->listener);
 	/* Open files hold segments, so they go before the store. */
 	if (s->has_fs)
 		fs_fini(&s->fs);
 	s->broker.host.fs = NULL;
 	parts_drop_waiters(s->broker.host.parts);
-	if (s->store && r != -EIO && s->session) {
+	if (s->store && r != -EIO && s->is_serving) {
 		if (s->cluster)
 			parts_keep(s->broker.host.parts);
 		producers_keep(s->broker.host.producers);
@@ -591,6 +670,7 @@ static int finish(struct server *s, int r)
 	io_disk_free(s->disk);
 	free(s->mount);
 	free(s->data);
+	free(s->socket);
 	if (s->signal_fd >= 0)
 		close(s->signal_fd);
 	return r || r2 ? 1 : 0;
@@ -638,7 +718,7 @@ int cmd_broker(const struct broker_options *o)
 	if (!r)
 		r = start(&s, o);
 	/* What was left is for the next one that tries. */
-	if (r && takes_over(o))
+	if (r && (takes_over(o) || o->has_listener))
 		_exit(EXIT_FAILURE);
 	if (!r) {
 		if (o->bootstrap)
@@ -647,10 +727,12 @@ int cmd_broker(const struct broker_options *o)
 		else
 			LOG_AT(LOG_INFO, "broker", 0,
 			       "broker %u serves %s on %s, started in %lld ms", o->node, s.data,
-			       s.mount, (long long)((host_mono_us() - began) / 1000));
+			       s.mount ? s.mount : s.socket,
+			       (long long)((host_mono_us() - began) / 1000));
 		LOG_AT(LOG_INFO, "broker", 0, "ready");
 		notify_manager("READY=1");
-		supervisor_ready(o, session_fd(s.session));
+		supervisor_ready(o, s.session ? session_fd(s.session) : -1,
+				 s.listener ? listener_socket(s.listener) : -1);
 		r = serve(&s);
 		if (!r && s.broker.leaves)
 			leave(&s);

@@ -46,7 +46,8 @@ daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog
 FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_text.c broker_topics.c control.c \
 	control_create.c control_elect.c control_jobs.c counters.c metrics.c schemas.c
-daemon/broker_USES := store net metadata schema replication fusefs daemon/config daemon/metalog \
+daemon/broker_USES := protocol store net metadata schema replication fusefs daemon/config \
+	daemon/metalog \
 	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/cluster
 
 # verify, dump and rescue: tools for a stopped data directory.
@@ -61,8 +62,8 @@ daemon/commands_USES := net daemon/config
 
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon
-daemon_SRC := covered.c loop.c mount.c notify.c round.c supervisor.c
-daemon_USES := io net fusefs daemon
+daemon_SRC := covered.c listener.c loop.c mount.c notify.c round.c supervisor.c
+daemon_USES := protocol io net fusefs daemon
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_metalog.c test_mounts.c \
 	test_options.c test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \
 	test_verify.c test_wire.c

@@ -11,9 +11,16 @@ void round_tick(struct round *r)
 	r->ticked_ms = r->broker->host.mono_us / 1000;
 }
 
+bool round_has_more(const struct round *r)
+{
+	return fs_has_more(r->fs) || parts_have_more(r->broker->host.parts) ||
+	       streams_have_more(&r->broker->streams);
+}
+
 int round_turn(struct round *r, unsigned *ret_cnt)
 {
 	struct broker *b = r->broker;
+	unsigned socket_cnt;
 	int64_t mono_ms;
 	int err;
 
@@ -28,11 +35,13 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		b->host.disk->round++; /* the request before holds no descriptor */
 		store_update_space(b->host.store);
 	}
-	if (*ret_cnt)
+	socket_cnt = r->read_sockets ? r->read_sockets(r->ctx) : 0;
+	socket_cnt += streams_step(&b->streams);
+	if (*ret_cnt || socket_cnt)
 		b->request_us = b->host.mono_us;
 	*ret_cnt += parts_step(b->host.parts);
 	*ret_cnt += fs_step(r->fs);
-	if (*ret_cnt || r->has_finished(r->ctx) || store_has_event(b->host.store)) {
+	if (*ret_cnt || socket_cnt || r->has_finished(r->ctx) || store_has_event(b->host.store)) {
 		err = broker_step(b);
 		if (err)
 			return err;
@@ -42,6 +51,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	/* What was appended in this round goes to the others together. */
 	if (b->host.cluster && cluster_step(b->host.cluster))
 		return -EIO;
+	streams_flush(&b->streams);
 	/* All that asked for an fsync in this round go together. */
 	if (*ret_cnt < ROUND_BURST)
 		store_kick(b->host.store);

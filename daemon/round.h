@@ -17,6 +17,8 @@ struct round {
 	int (*next_request)(void *ctx);
 	/* Whether disk_reap() may have something. */
 	bool (*has_finished)(void *ctx);
+	/* Reads from the socket's connections, and returns the number of events. May be NULL. */
+	unsigned (*read_sockets)(void *ctx);
 	void *ctx;
 	/* On the monotonic clock: when the next tick is due, when the last was. */
 	int64_t deadline_ms, ticked_ms;
@@ -24,8 +26,10 @@ struct round {
 
 /* Does what is due, and learns when something is due next. */
 void round_tick(struct round *r);
-/* One round; *ret_cnt: what was handled in it. 0; -ENODEV, -ECONNABORTED: the mount has ended, as
- * session_step() says; -EIO: the process must stop. */
+/* Whether the next round has work to do without any new input. */
+bool round_has_more(const struct round *r);
+/* One round; *ret_cnt: what was handled in it, except for the socket's requests. 0; -ENODEV,
+ * -ECONNABORTED: the mount has ended, as session_step() says; -EIO: the process must stop. */
 MUST_CHECK int round_turn(struct round *r, unsigned *ret_cnt);
 
 #endif

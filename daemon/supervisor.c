@@ -17,12 +17,14 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
-/* Passes the descriptors of the shared memory and the mount to a new binary. */
+/* Passes the descriptors of the shared memory, the mount and the listening socket to a new binary.
+ */
 #define RELAY_ENV "TOPICFS_RELAY"
 /* The supervisor gives up after this many consecutive brokers fail before they are ready. */
 #define FAILURES_MAX 3U
@@ -46,7 +48,8 @@ struct supervisor {
 	struct program newer;	/* the binary that a reload is trying */
 	char *path;		/* owned; the path of the supervisor's binary at startup */
 	pid_t child;
-	int socket; /* receives the mount from the child; -1 afterward */
+	int socket;   /* receives the mount and the listener from the child; -1 afterward */
+	int listener; /* -1: none */
 	unsigned failures;
 	bool is_announced;  /* the service manager has been sent READY=1 */
 	bool is_restarting; /* hand the mount over to the service's next process */
@@ -64,14 +67,16 @@ static int64_t now_ms(void)
 	return ts.tv_sec * 1000LL + ts.tv_nsec / 1000000;
 }
 
-void supervisor_ready(const struct broker_options *o, int device)
+void supervisor_ready(const struct broker_options *o, int device, int listener)
 {
-	char control[CMSG_SPACE(sizeof(int))] = { 0 }, byte = 0;
+	const int fds[] = { device < 0 ? listener : device, listener };
+	size_t len = (device >= 0 && listener >= 0 ? 2 : 1) * sizeof(int);
+	char control[CMSG_SPACE(sizeof(fds))] = { 0 }, byte = 0;
 	struct iovec iov = { &byte, 1 };
 	struct msghdr msg = { .msg_iov = &iov,
 			      .msg_iovlen = 1,
 			      .msg_control = control,
-			      .msg_controllen = sizeof(control) };
+			      .msg_controllen = CMSG_SPACE(len) };
 	struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
 
 	if (!o->relay)
@@ -82,8 +87,8 @@ void supervisor_ready(const struct broker_options *o, int device)
 		return;
 	*c = (struct cmsghdr){ .cmsg_level = SOL_SOCKET,
 			       .cmsg_type = SCM_RIGHTS,
-			       .cmsg_len = CMSG_LEN(sizeof(int)) };
-	memcpy(CMSG_DATA(c), &device, sizeof(device));
+			       .cmsg_len = CMSG_LEN(len) };
+	memcpy(CMSG_DATA(c), fds, len);
 	if (sendmsg(o->supervisor, &msg, MSG_NOSIGNAL) != 1)
 		LOG_AT(LOG_WARN, "broker", -errno,
 		       "cannot pass the mount to the supervisor; it will close when this process "
@@ -91,38 +96,64 @@ void supervisor_ready(const struct broker_options *o, int device)
 	close(o->supervisor);
 }
 
-/* Receives the mount's descriptor, which the child sends when it is ready. */
+/* Whether clients wait for the next broker process if this one exits. */
+static bool is_holding(const struct supervisor *s)
+{
+	return s->relay->device >= 0 || s->listener >= 0;
+}
+
+/* Keeps the first descriptor of each kind that it receives. */
+static void keep_descriptor(struct supervisor *s, int fd)
+{
+	struct stat st;
+	int *place = !fstat(fd, &st) && S_ISSOCK(st.st_mode) ? &s->listener : &s->relay->device;
+
+	if (*place < 0)
+		*place = fd;
+	else
+		close(fd);
+}
+
+/* Receives the mount and the listening socket, which the child sends when it is ready. */
 static void take_device(struct supervisor *s)
 {
-	char control[CMSG_SPACE(sizeof(int))], byte;
+	int fds[2];
+	char control[CMSG_SPACE(sizeof(fds))], byte;
 	struct iovec iov = { &byte, 1 };
 	struct msghdr msg = { .msg_iov = &iov,
 			      .msg_iovlen = 1,
 			      .msg_control = control,
 			      .msg_controllen = sizeof(control) };
-	const struct cmsghdr *c;
+	const struct cmsghdr *c =
+		recvmsg(s->socket, &msg, MSG_CMSG_CLOEXEC) == 1 ? CMSG_FIRSTHDR(&msg) : NULL;
+	size_t len = c && c->cmsg_type == SCM_RIGHTS ? c->cmsg_len - CMSG_LEN(0) : 0;
 
-	if (recvmsg(s->socket, &msg, MSG_CMSG_CLOEXEC) == 1) {
-		c = CMSG_FIRSTHDR(&msg);
-		if (c && c->cmsg_type == SCM_RIGHTS)
-			memcpy(&s->relay->device, CMSG_DATA(c), sizeof(int));
-	}
+	if (len)
+		memcpy(fds, CMSG_DATA(c), MIN(len, sizeof(fds)));
+	for (size_t i = 0; i < MIN(len, sizeof(fds)) / sizeof(int); i++)
+		keep_descriptor(s, fds[i]);
 	close(s->socket);
 	s->socket = -1;
 }
 
 /* ---- The child ---- */
 
+/* Sets the flags of a descriptor, unless it is -1. */
+static int set_flags(int fd, int flags)
+{
+	return fd < 0 ? 0 : fcntl(fd, F_SETFD, flags);
+}
+
 /* Executes another binary as the broker. Returns only on failure. */
 static void exec_program(const struct supervisor *s, const struct program *program)
 {
 	char text[64], settings[16];
 
-	snprintf(text, sizeof(text), "%d,%d", s->relay->fd, s->relay->device);
+	snprintf(text, sizeof(text), "%d,%d,%d", s->relay->fd, s->relay->device, s->listener);
 	snprintf(settings, sizeof(settings), "%d", program->settings);
-	if (fcntl(s->relay->fd, F_SETFD, 0) || fcntl(s->relay->device, F_SETFD, 0) ||
-	    fcntl(program->settings, F_SETFD, 0) || setenv(RELAY_ENV, text, 1) ||
-	    setenv(CONFIG_KEPT_ENV, settings, 1))
+	if (set_flags(s->relay->fd, 0) || set_flags(s->relay->device, 0) ||
+	    set_flags(s->listener, 0) || set_flags(program->settings, 0) ||
+	    setenv(RELAY_ENV, text, 1) || setenv(CONFIG_KEPT_ENV, settings, 1))
 		return;
 	fexecve(program->fd, s->argv, environ);
 	LOG_AT(LOG_ERROR, s->path, -errno, "cannot be started");
@@ -149,6 +180,8 @@ static int serve(const struct supervisor *s, pid_t parent, int socket)
 	}
 	o.relay = s->relay;
 	o.supervisor = socket;
+	o.has_listener = s->listener >= 0;
+	o.listener = s->listener;
 	return cmd_broker(&o);
 }
 
@@ -157,7 +190,8 @@ static int start_child(struct supervisor *s)
 	pid_t parent = getpid();
 	int fds[2] = { -1, -1 };
 
-	if (s->relay->device < 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds))
+	if (s->listener < 0 && s->program.fd < 0 && s->newer.fd < 0 &&
+	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds))
 		return -errno;
 	if (s->relay->m->is_ready || !s->relay->m->lives)
 		s->since_ms = now_ms();
@@ -184,7 +218,7 @@ static void forward_signal(struct supervisor *s)
 {
 	siginfo_t info = { .si_signo = (int)s->stop_signal.ssi_signo, .si_code = SI_QUEUE };
 
-	if (!s->is_stopping || s->is_forwarded || (s->relay->device >= 0 && !s->relay->m->is_ready))
+	if (!s->is_stopping || s->is_forwarded || (is_holding(s) && !s->relay->m->is_ready))
 		return;
 	info.si_pid = (pid_t)s->stop_signal.ssi_pid;
 	info.si_uid = s->stop_signal.ssi_uid;
@@ -257,8 +291,10 @@ static void announce_ready(struct supervisor *s)
 {
 	const int fds[] = { s->relay->fd, s->relay->device };
 
-	if (!s->is_announced)
+	if (!s->is_announced && s->relay->device >= 0)
 		notify_keep("READY=1", fds);
+	else if (!s->is_announced)
+		notify_manager("READY=1");
 	s->is_announced = true;
 }
 
@@ -271,11 +307,11 @@ static int wait_for_exit(struct supervisor *s)
 	for (;;) {
 		struct pollfd pfd[] = { { .fd = s->signal_fd, .events = POLLIN },
 					{ .fd = s->socket, .events = POLLIN } };
-		bool starts = s->relay->device >= 0 && !s->relay->m->is_ready;
+		bool starts = is_holding(s) && !s->relay->m->is_ready;
 
 		if (waitpid(s->child, &status, WNOHANG) == s->child)
 			return status;
-		if (s->relay->device >= 0 && !starts)
+		if (is_holding(s) && !starts)
 			announce_ready(s);
 		/* Kill the child for a service restart, or if its startup blocks clients too
 		 * long. */
@@ -333,7 +369,7 @@ static bool should_restart(struct supervisor *s, int status)
 	bool was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
 	bool leaves = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_LEAVES;
 
-	if (s->relay->device < 0)
+	if (!is_holding(s))
 		return false;
 	settle_newer(s, was_ready);
 	if (was_ready && (s->is_stopping || (WIFEXITED(status) && !leaves)))
@@ -352,7 +388,7 @@ static bool should_restart(struct supervisor *s, int status)
 	if (s->failures < FAILURES_MAX &&
 	    (was_ready || now_ms() - s->since_ms < s->options->config.request_timeout_ms))
 		return true;
-	LOG_AT(LOG_ERROR, s->options->mount, 0,
+	LOG_AT(LOG_ERROR, s->options->mount ? s->options->mount : s->options->data, 0,
 	       "no broker process became ready; giving up, so calls on the mount fail with "
 	       "ENOTCONN");
 	return false;
@@ -395,9 +431,13 @@ static int run_supervised(const struct broker_options *options, const char *text
 	struct broker_options o = *options;
 	int fd, device, r;
 
-	if (sscanf(text, "%d,%d", &fd, &device) != 2 || fcntl(fd, F_SETFD, FD_CLOEXEC) ||
-	    fcntl(device, F_SETFD, FD_CLOEXEC) || unsetenv(RELAY_ENV))
+	/* The supervisor of an older release passes no listener. */
+	o.listener = -1;
+	if (sscanf(text, "%d,%d,%d", &fd, &device, &o.listener) < 2 || set_flags(fd, FD_CLOEXEC) ||
+	    set_flags(device, FD_CLOEXEC) || set_flags(o.listener, FD_CLOEXEC) ||
+	    unsetenv(RELAY_ENV))
 		return EXIT_FAILURE;
+	o.has_listener = o.listener >= 0;
 	/* After fexecve(), the process name is a descriptor number. */
 	prctl(PR_SET_NAME, "topicfs");
 	r = relay_map(fd, &o.relay);
@@ -417,7 +457,8 @@ static int run_supervised(const struct broker_options *options, const char *text
  * Otherwise creates the shared memory for a new mount. */
 static int take_relay(const struct broker_options *o, struct relay **ret)
 {
-	const char *const served[] = { o->mount, o->data, *o->listen ? "cluster" : "" };
+	const char *const served[] = { o->mount ? o->mount : "", o->data,
+				       *o->listen ? "cluster" : "" };
 	uint64_t number = 0;
 	int fds[2], r;
 
@@ -429,7 +470,7 @@ static int take_relay(const struct broker_options *o, struct relay **ret)
 			(*ret)->device = fds[1];
 			return 0;
 		}
-		LOG_AT(LOG_WARN, o->mount, r,
+		LOG_AT(LOG_WARN, o->mount ? o->mount : o->data, r,
 		       "remounting: the state left by the previous process belongs to another %s",
 		       r ? "version" : "mount");
 		notify_forget("STATUS=");
@@ -460,6 +501,7 @@ int cmd_supervise(const struct broker_options *options, char **argv)
 				.program = { .fd = -1 },
 				.newer = { .fd = -1 },
 				.socket = -1,
+				.listener = -1,
 				.signal_fd = -1 };
 	int r;
 

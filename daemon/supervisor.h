@@ -1,7 +1,8 @@
 /*
- * `topicfs broker` runs as two processes. The supervisor is small and only holds the mount and the
- * shared memory of fusefs/restart/relay.h. Its child is the actual broker. If the child crashes or
- * exits for a reload, a new child takes over both, and clients normally notice only a pause.
+ * `topicfs broker` runs as two processes. The supervisor is small and only holds the mount, the
+ * listening socket and the shared memory of fusefs/restart/relay.h. Its child is the actual broker.
+ * If the child crashes or exits for a reload, a new child takes them over, and clients normally
+ * notice only a pause.
  *
  *   SIGTERM, SIGINT, SIGHUP       forwarded; the supervisor then exits with the child's status
  *   the child is killed           a new child starts
@@ -9,7 +10,7 @@
  *                                 binary if the new one does not become ready
  *   the supervisor is killed      the child is killed, and calls on the mount fail with ENOTCONN
  *
- * If the child exits before it has mounted, the supervisor exits too.
+ * If the child exits before it is ready, the supervisor exits too.
  */
 #ifndef TOPICFS_DAEMON_SUPERVISOR_H
 #define TOPICFS_DAEMON_SUPERVISOR_H
@@ -26,7 +27,8 @@ int cmd_supervise(const struct broker_options *options, char **argv);
  * and the broker exits. A service gets SIGHUP from tools that announce new certificates or
  * settings, and must keep running. */
 void supervisor_mind_terminal(void);
-/* Notifies the supervisor, if there is one, that the broker has mounted and is ready. */
-void supervisor_ready(const struct broker_options *options, int device);
+/* Notifies the supervisor, if there is one, that the broker is ready. Passes it the mount and the
+ * listening socket, either of which may be -1. */
+void supervisor_ready(const struct broker_options *options, int device, int listener);
 
 #endif

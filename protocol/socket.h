@@ -55,8 +55,9 @@ struct socket_hello {
 	 * user may set it. */
 	bool has_user;
 	struct identity user;
-	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, and
-	 * HOST:PORT at which this client reached the gateway. */
+	uint16_t umask; /* SOCKET_KAFKA: for the topics that Metadata creates */
+	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
+	 * if it does not register, and HOST:PORT at which this client reached the gateway. */
 	char place[SOCKET_ADDRESS_LEN], address[SOCKET_ADDRESS_LEN];
 };
 

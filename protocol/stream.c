@@ -13,7 +13,7 @@
 /* stream_room() is for requests that lack at least this many bytes. */
 #define ROOM_MIN (16U * KIB)
 
-static void mark_changed(struct stream *s)
+static void mark_changed(struct socket_stream *s)
 {
 	if (list_is_empty(&s->change_link))
 		list_put(&s->streams->changed, &s->change_link);
@@ -21,7 +21,7 @@ static void mark_changed(struct stream *s)
 
 /* ---- Output ---- */
 
-static void end_with(struct stream *s, int32_t signal)
+static void end_with(struct socket_stream *s, int32_t signal)
 {
 	if (s->is_ending)
 		return;
@@ -30,20 +30,20 @@ static void end_with(struct stream *s, int32_t signal)
 	mark_changed(s);
 }
 
-static void end_if_drained(struct stream *s)
+static void end_if_drained(struct socket_stream *s)
 {
 	if (s->streams->is_draining && !s->pending_cnt)
 		end_with(s, SOCKET_GOODBYE);
 }
 
-struct word stream_output(const struct stream *s)
+struct word stream_output(const struct socket_stream *s)
 {
 	if (buf_err(&s->out) || !s->out.len)
 		return (struct word){ 0 };
 	return (struct word){ (const char *)s->out.data + s->out_pos, s->out.len - s->out_pos };
 }
 
-bool stream_is_over(const struct stream *s)
+bool stream_is_over(const struct socket_stream *s)
 {
 	return buf_err(&s->out) || buf_err(&s->in) || (s->is_ending && !s->out.len);
 }
@@ -56,32 +56,33 @@ static size_t frame_len(const uint8_t *data, size_t len)
 	return len < 4 ? 0 : 4 + (size_t)(uint32_t)socket_frame_len(data);
 }
 
-static size_t buffered_frame_len(const struct stream *s)
+static size_t buffered_frame_len(const struct socket_stream *s)
 {
 	return s->in.len ? frame_len(s->in.data + s->in_pos, s->in.len - s->in_pos) : 0;
 }
 
-static bool has_frame(const struct stream *s)
+static bool has_frame(const struct socket_stream *s)
 {
 	size_t len = buffered_frame_len(s);
 
 	return len && len <= s->in.len - s->in_pos;
 }
 
-static bool may_dispatch(const struct stream *s)
+static bool may_dispatch(const struct socket_stream *s)
 {
 	return !s->is_paused && !s->is_ending && !s->streams->is_draining &&
 	       s->pending_cnt < PENDING_MAX && s->out.len - s->out_pos < OUTPUT_MAX;
 }
 
-static void mark_runnable(struct stream *s)
+static void mark_runnable(struct socket_stream *s)
 {
 	if (s->in.len && may_dispatch(s) && list_is_empty(&s->run_link))
 		list_put(&s->streams->runnable, &s->run_link);
 }
 
 /* Returns the reason for rejecting a hello, or NULL. */
-static const char *check_hello(const struct stream *s, const struct socket_hello *h, int *ret_err)
+static const char *check_hello(const struct socket_stream *s, const struct socket_hello *h,
+			       int *ret_err)
 {
 	const struct streams *all = s->streams;
 
@@ -95,7 +96,7 @@ static const char *check_hello(const struct stream *s, const struct socket_hello
 	return *ret_err ? "the broker does not offer this service" : NULL;
 }
 
-static void on_hello(struct stream *s, const uint8_t *data, size_t len)
+static void on_hello(struct socket_stream *s, const uint8_t *data, size_t len)
 {
 	const char *why = "the hello is malformed, or is from a newer version of topicfs";
 	struct socket_hello h;
@@ -122,7 +123,7 @@ static void on_hello(struct stream *s, const uint8_t *data, size_t len)
 }
 
 /* Dispatches complete frames. Returns the number of bytes that it has consumed. */
-static size_t dispatch(struct stream *s, const uint8_t *data, size_t len)
+static size_t dispatch(struct socket_stream *s, const uint8_t *data, size_t len)
 {
 	size_t pos = 0, whole;
 
@@ -144,7 +145,7 @@ static size_t dispatch(struct stream *s, const uint8_t *data, size_t len)
 	return pos;
 }
 
-static void dispatch_buffered(struct stream *s)
+static void dispatch_buffered(struct socket_stream *s)
 {
 	if (!s->in.len || buf_err(&s->in))
 		return;
@@ -159,13 +160,13 @@ static void dispatch_buffered(struct stream *s)
 	}
 }
 
-bool stream_wants_input(const struct stream *s)
+bool stream_wants_input(const struct socket_stream *s)
 {
 	return !s->is_ending && !s->streams->is_draining && !has_frame(s) &&
 	       buffered_frame_len(s) <= 4 + (size_t)SOCKET_FRAME_MAX;
 }
 
-void *stream_room(struct stream *s, size_t *ret_len)
+void *stream_room(struct socket_stream *s, size_t *ret_len)
 {
 	size_t whole = buffered_frame_len(s), have = s->in.len - s->in_pos;
 
@@ -176,7 +177,7 @@ void *stream_room(struct stream *s, size_t *ret_len)
 	return buf_reserve(&s->in, *ret_len) ? NULL : s->in.data + s->in.len;
 }
 
-void stream_receive(struct stream *s, const void *data, size_t len)
+void stream_receive(struct socket_stream *s, const void *data, size_t len)
 {
 	if (s->is_ending || !len)
 		return;
@@ -195,7 +196,7 @@ void stream_receive(struct stream *s, const void *data, size_t len)
 		mark_changed(s);
 }
 
-void stream_sent(struct stream *s, size_t len)
+void stream_sent(struct socket_stream *s, size_t len)
 {
 	PRE(len <= s->out.len - s->out_pos);
 	s->out_pos += len;
@@ -211,7 +212,7 @@ void stream_sent(struct stream *s, size_t len)
 
 /* ---- Services ---- */
 
-void stream_respond(struct stream *s, struct buf *frame)
+void stream_respond(struct socket_stream *s, struct buf *frame)
 {
 	PRE(s->pending_cnt);
 	s->pending_cnt--;
@@ -230,19 +231,19 @@ void stream_respond(struct stream *s, struct buf *frame)
 	mark_changed(s);
 }
 
-void stream_withdraw(struct stream *s)
+void stream_withdraw(struct socket_stream *s)
 {
 	PRE(s->pending_cnt && s->streams->is_draining);
 	s->pending_cnt--;
 	end_if_drained(s);
 }
 
-void stream_hang_up(struct stream *s)
+void stream_hang_up(struct socket_stream *s)
 {
 	end_with(s, SOCKET_HANG_UP);
 }
 
-void stream_pause(struct stream *s, bool is_paused)
+void stream_pause(struct socket_stream *s, bool is_paused)
 {
 	s->is_paused = is_paused;
 	mark_runnable(s);
@@ -250,9 +251,9 @@ void stream_pause(struct stream *s, bool is_paused)
 
 /* ---- All streams ---- */
 
-struct stream *stream_new(struct streams *all, const struct identity *peer, int32_t pid)
+struct socket_stream *stream_new(struct streams *all, const struct identity *peer, int32_t pid)
 {
-	struct stream *s = calloc(1, sizeof(*s));
+	struct socket_stream *s = calloc(1, sizeof(*s));
 
 	if (!s || identity_copy(peer, &s->who)) {
 		free(s);
@@ -267,7 +268,7 @@ struct stream *stream_new(struct streams *all, const struct identity *peer, int3
 	return s;
 }
 
-void stream_free(struct stream *s)
+void stream_free(struct socket_stream *s)
 {
 	s->is_ending = true;
 	if (s->service)
@@ -297,7 +298,8 @@ bool streams_step(struct streams *all)
 	LIST_FOREACH(pos, &all->runnable)
 		cnt++;
 	for (size_t i = 0; i < cnt && !list_is_empty(&all->runnable); i++) {
-		struct stream *s = LIST_ENTRY(all->runnable.next, struct stream, run_link);
+		struct socket_stream *s =
+			LIST_ENTRY(all->runnable.next, struct socket_stream, run_link);
 
 		list_remove(&s->run_link);
 		dispatch_buffered(s);
@@ -309,7 +311,8 @@ bool streams_step(struct streams *all)
 void streams_flush(struct streams *all)
 {
 	while (!list_is_empty(&all->changed)) {
-		struct stream *s = LIST_ENTRY(all->changed.next, struct stream, change_link);
+		struct socket_stream *s =
+			LIST_ENTRY(all->changed.next, struct socket_stream, change_link);
 
 		list_remove(&s->change_link);
 		s->on_change(s);
@@ -325,7 +328,7 @@ void streams_drain(struct streams *all)
 {
 	all->is_draining = true;
 	LIST_FOREACH(pos, &all->all) {
-		struct stream *s = LIST_ENTRY(pos, struct stream, link);
+		struct socket_stream *s = LIST_ENTRY(pos, struct socket_stream, link);
 
 		if (s->service)
 			s->service->drain(s);

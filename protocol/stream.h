@@ -12,20 +12,20 @@
 #include "base/list.h"
 #include "protocol/socket.h"
 
-struct stream;
+struct socket_stream;
 
 struct stream_service {
 	void *ctx;
 	/* A client has selected this service. May set s->session. Returns 0 or a negative errno. */
-	int (*open)(void *ctx, struct stream *s, const struct socket_hello *hello);
+	int (*open)(void *ctx, struct socket_stream *s, const struct socket_hello *hello);
 	/* Handles a request, whose bytes are valid only during the call. The service must call
 	 * stream_respond() once for each request, in order, now or later. */
-	void (*request)(struct stream *s, const uint8_t *data, size_t len);
+	void (*request)(struct socket_stream *s, const uint8_t *data, size_t len);
 	/* The process is about to end. The service responds to the pending requests that it can
 	 * finish, and calls stream_withdraw() for those that have changed nothing. */
-	void (*drain)(struct stream *s);
+	void (*drain)(struct socket_stream *s);
 	/* The connection has ended. The stream is freed after the call. */
-	void (*close)(struct stream *s);
+	void (*close)(struct socket_stream *s);
 };
 
 /* All connections of one broker. */
@@ -39,7 +39,7 @@ struct streams {
 	struct list changed;  /* streams whose transport must be notified */
 };
 
-struct stream {
+struct socket_stream {
 	/* For the service. */
 	struct identity who; /* the peer, or the user that its hello has named */
 	int32_t pid;	     /* the peer's process */
@@ -47,7 +47,7 @@ struct stream {
 
 	/* For the transport: called if there is new output, or if stream_wants_input() or
 	 * stream_is_over() may have changed. It may free the stream. */
-	void (*on_change)(struct stream *s);
+	void (*on_change)(struct socket_stream *s);
 	void *transport;
 
 	/* Private. */
@@ -74,30 +74,30 @@ void streams_drain(struct streams *all);
 /* ---- For transports ---- */
 
 /* Copies the peer's identity. Returns NULL if there is no memory. */
-struct stream *stream_new(struct streams *all, const struct identity *peer, int32_t pid);
-void stream_free(struct stream *s);
-bool stream_wants_input(const struct stream *s);
+struct socket_stream *stream_new(struct streams *all, const struct identity *peer, int32_t pid);
+void stream_free(struct socket_stream *s);
+bool stream_wants_input(const struct socket_stream *s);
 /* Consumes received bytes, and dispatches the requests that they complete. */
-void stream_receive(struct stream *s, const void *data, size_t len);
+void stream_receive(struct socket_stream *s, const void *data, size_t len);
 /* Saves a copy while a large request arrives: returns the place for its next *ret_len bytes, or
  * NULL. Pass that pointer to stream_receive(). */
-void *stream_room(struct stream *s, size_t *ret_len);
+void *stream_room(struct socket_stream *s, size_t *ret_len);
 /* The bytes to send. Report progress with stream_sent(). */
-struct word stream_output(const struct stream *s);
-void stream_sent(struct stream *s, size_t len);
+struct word stream_output(const struct socket_stream *s);
+void stream_sent(struct socket_stream *s, size_t len);
 /* Whether the transport must close the connection now. */
-bool stream_is_over(const struct stream *s);
+bool stream_is_over(const struct socket_stream *s);
 
 /* ---- For services ---- */
 
 /* Responds to the oldest pending request. `frame` starts with socket_frame_begin(). The stream
  * fills in the length and takes the contents, which leaves the buffer empty. */
-void stream_respond(struct stream *s, struct buf *frame);
+void stream_respond(struct socket_stream *s, struct buf *frame);
 /* Takes back the newest pending request during a drain. The client will send it again. */
-void stream_withdraw(struct stream *s);
+void stream_withdraw(struct socket_stream *s);
 /* Sends SOCKET_HANG_UP and ends the connection. Later responses are dropped. */
-void stream_hang_up(struct stream *s);
+void stream_hang_up(struct socket_stream *s);
 /* Stops or resumes the dispatch of requests. */
-void stream_pause(struct stream *s, bool is_paused);
+void stream_pause(struct socket_stream *s, bool is_paused);
 
 #endif

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 int64_t broker_now_ms(void)
 {
@@ -651,6 +652,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 			      .started_ms = broker_now_ms() };
 	cluster_part_events(&events);
 	list_init(&b->notes);
+	streams_init(&b->streams, hash_xxh3(store_directory_id(store), 16) | 1, geteuid());
 	broker_clock(b);
 	config_topic_defaults(&options->config, &b->topic_defaults);
 	r = counters_open(&b->counters, options->relay);

@@ -15,6 +15,7 @@
 #include "fusefs/backend_schemas.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
+#include "protocol/stream.h"
 
 struct schemas;
 
@@ -53,6 +54,8 @@ struct broker {
 	int64_t request_us; /* mono: when the last request came */
 	int64_t started_ms;
 	struct counters counters;
+	struct streams streams;	 /* the connections to the socket */
+	const char *socket_path; /* borrowed; NULL if there is no socket */
 	/* The tables that broker_backend() lends to the mount. */
 	struct {
 		struct topic_backend topics;

@@ -60,6 +60,7 @@ enum long_option {
 	OPT_INTERVAL,
 	OPT_COUNT,
 	OPT_YES,
+	OPT_SOCKET,
 };
 
 /* What getopt answered with '?' or ':'. A getopt_long that saw an unknown long option leaves
@@ -99,6 +100,7 @@ static const struct option broker_table[] = {
 	{ "help", no_argument, NULL, OPT_HELP },
 	{ "mount", required_argument, NULL, OPT_MOUNT },
 	{ "data", required_argument, NULL, OPT_DATA },
+	{ "socket", required_argument, NULL, OPT_SOCKET },
 	{ "node", required_argument, NULL, OPT_NODE },
 	{ "listen", required_argument, NULL, OPT_LISTEN },
 	{ "cluster", required_argument, NULL, OPT_CLUSTER },
@@ -111,8 +113,10 @@ static const struct option broker_table[] = {
 };
 
 static const char broker_help[] =
-	"  --mount DIR          mount point; created if missing\n"
 	"  --data DIR           data directory; created if missing\n"
+	"  --mount DIR          mount point; created if missing. Without it, the broker needs\n"
+	"                       neither /dev/fuse nor privileges, and serves only its socket\n"
+	"  --socket PATH        Unix socket for the gateways (default: socket in --data)\n"
 	"  --node ID            node ID, 1 to 2147483647 (default 1)\n"
 	"  --rack NAME          rack that this broker is in\n"
 	"  --config FILE        settings, one NAME=VALUE per line; '#' starts a comment line\n"
@@ -127,7 +131,7 @@ static const char broker_help[] =
 	"Example:\n"
 	"  topicfs broker --mount mnt --data data --set num.partitions=3\n"
 	"\n"
-	"The broker runs in the foreground and logs to stderr. It logs 'ready' when the mount\n"
+	"The broker runs in the foreground and logs to stderr. It logs 'ready' when it\n"
 	"is usable, and exits on SIGTERM or SIGINT. Settings (default, range, meaning):\n"
 	"\n";
 
@@ -203,6 +207,9 @@ static bool take_broker_option(struct parse *p, int option, struct broker_source
 		return true;
 	case OPT_DATA:
 		b->data = optarg;
+		return true;
+	case OPT_SOCKET:
+		b->socket = optarg;
 		return true;
 	case OPT_RACK:
 		b->rack = optarg;
@@ -390,10 +397,12 @@ static void parse_broker(struct parse *p, int argc, char **argv)
 
 	begin_broker(p, argc, &sources);
 	if (take_broker_options(p, broker_table, argc, argv, &sources)) {
-		if (!b->mount || !b->data)
-			refuse(p, "--mount DIR and --data DIR are required");
-		else if (!*b->mount || !*b->data)
+		if (!b->data)
+			refuse(p, "--data DIR is required");
+		else if ((b->mount && !*b->mount) || !*b->data)
 			refuse(p, "--mount and --data take the name of a directory");
+		else if (b->socket && !*b->socket)
+			refuse(p, "--socket takes the name of a file");
 		else if (check_cluster(p) && read_sources(p, &sources))
 			p->ret->command = COMMAND_BROKER;
 	}
@@ -527,7 +536,7 @@ static void parse_top(struct parse *p, int argc, char **argv)
 #define HELP_ONLY "  --help\n"
 
 static const struct subcommand subcommands[] = {
-	{ "broker", "--mount DIR --data DIR [OPTION]...",
+	{ "broker", "--data DIR [--mount DIR] [OPTION]...",
 	  "Run a broker and mount its topics as directories", broker_help, parse_broker, NULL },
 	{ "mount", "--mount DIR --bootstrap HOST:PORT,... [OPTION]...",
 	  "Mount a cluster's topics without storing data on this host", mount_help, parse_mount,

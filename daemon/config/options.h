@@ -32,7 +32,12 @@ enum command {
 
 /* Strings are borrowed from argv and live as long as the process. */
 struct broker_options {
-	const char *mount, *data;
+	const char *mount; /* NULL: the broker has no mount */
+	const char *data;
+	const char *socket; /* NULL: SOCKET_NAME in the data directory */
+	/* The addresses of the gateways that the supervisor runs; NULL: it does not run that one.
+	 */
+	const char *kafka, *http;
 	uint32_t node;	  /* 1 where it is not given */
 	const char *rack; /* "" where it is not given */
 	/* "HOST:PORT", and "ID@HOST:PORT,..." of all brokers, checked; "": this broker is alone. */
@@ -47,6 +52,9 @@ struct broker_options {
 	 * and the socket for its mount, -1: it is there. NULL: the mount ends with it. */
 	struct relay *relay;
 	int supervisor;
+	/* The listening socket of the previous process, if has_listener is set. */
+	bool has_listener;
+	int listener;
 };
 
 struct top_options {

@@ -93,7 +93,7 @@ static void test_the_environment_adds_refusals(void **state)
 
 static void test_broker_refusals(void **state)
 {
-	refused("broker --mount m", "topicfs broker: --mount DIR and --data DIR are required");
+	refused("broker --mount m", "topicfs broker: --data DIR is required");
 	refused("broker --mount m --data", "topicfs broker: option '--data' needs a value");
 	refused("broker --colour=red", "topicfs broker: unknown option '--colour'");
 	refused("broker -x", "topicfs broker: unknown option '-x'");

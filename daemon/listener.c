@@ -1,0 +1,337 @@
+#include "daemon/listener.h"
+
+#include "base/limits.h"
+#include "base/log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define EVENTS_MAX 64
+#define READ_BYTES (64U * KIB)
+/* Lets one write carry a typical Fetch response. The kernel allocates only what is in use. */
+#define SEND_BUFFER_BYTES (4 * MIB)
+/* Connections leave this share of the process's descriptors to the logs and the cluster. */
+#define SPARE_DESCRIPTOR_SHARE 4
+
+struct listener {
+	struct streams *streams;
+	int fd, epoll;
+	int spare; /* closed to accept, and then drop, a connection if descriptors have run out */
+	struct list peers;
+	unsigned cnt, max;
+	bool is_rejecting; /* the last connection was dropped, and that has been logged */
+	uint8_t scratch[READ_BYTES];
+};
+
+struct peer {
+	struct list link;
+	struct listener *listener;
+	struct socket_stream *stream;
+	int fd;
+	uint32_t events; /* 0: not in the epoll set */
+	/* The peer no longer reads. The requests that it has sent are still handled. */
+	bool is_deaf;
+};
+
+/* ---- The socket ---- */
+
+/* sun_path is short, so a long path is reached through a descriptor of its directory. *ret_dir is
+ * that descriptor, or -1. */
+static int address_of(const char *path, struct sockaddr_un *ret, int *ret_dir)
+{
+	const char *slash = strrchr(path, '/');
+	char dir[PATH_MAX];
+
+	*ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
+	*ret_dir = -1;
+	if (strlen(path) < sizeof(ret->sun_path)) {
+		memcpy(ret->sun_path, path, strlen(path));
+		return 0;
+	}
+	if (!slash || strlen(path) >= sizeof(dir))
+		return -ENAMETOOLONG;
+	snprintf(dir, sizeof(dir), "%.*s/", (int)(slash - path), path);
+	*ret_dir = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (*ret_dir < 0)
+		return -errno;
+	return snprintf(ret->sun_path, sizeof(ret->sun_path), "/proc/self/fd/%d%s", *ret_dir,
+			slash) < (int)sizeof(ret->sun_path)
+		       ? 0
+		       : -ENAMETOOLONG;
+}
+
+static bool is_abandoned(const struct sockaddr_un *address)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	struct stat st;
+	bool ret = fd >= 0 && !lstat(address->sun_path, &st) && S_ISSOCK(st.st_mode) &&
+		   connect(fd, (const struct sockaddr *)address, sizeof(*address)) &&
+		   errno == ECONNREFUSED;
+
+	if (fd >= 0)
+		close(fd);
+	return ret;
+}
+
+int listener_bind(const char *path, unsigned mode)
+{
+	struct sockaddr_un address;
+	int dir, fd = -1, r = address_of(path, &address, &dir);
+
+	if (!r && is_abandoned(&address) && unlink(path))
+		r = -errno;
+	if (!r)
+		fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (!r && (fd < 0 || bind(fd, (const struct sockaddr *)&address, sizeof(address)) ||
+		   chmod(path, mode) || listen(fd, INT_MAX)))
+		r = -errno;
+	if (dir >= 0)
+		close(dir);
+	if (r && fd >= 0)
+		close(fd);
+	return r ? r : fd;
+}
+
+/* ---- One connection ---- */
+
+static void peer_free(struct peer *p)
+{
+	if (p->stream)
+		stream_free(p->stream);
+	close(p->fd);
+	list_remove(&p->link);
+	p->listener->cnt--;
+	free(p);
+}
+
+static void send_output(struct peer *p)
+{
+	struct word out = stream_output(p->stream);
+	ssize_t sent = 0;
+
+	if (out.len && !p->is_deaf)
+		sent = send(p->fd, out.text, out.len, MSG_NOSIGNAL);
+	if (sent < 0 && errno != EAGAIN && errno != EINTR)
+		p->is_deaf = true;
+	if (out.len && (sent > 0 || p->is_deaf))
+		stream_sent(p->stream, p->is_deaf ? out.len : (size_t)sent);
+}
+
+/* Sends what it can, and then updates the epoll set or closes the connection. */
+static void on_change(struct socket_stream *s)
+{
+	struct peer *p = s->transport;
+	struct epoll_event ev = { .data.ptr = p };
+	int op;
+
+	send_output(p);
+	ev.events = (stream_wants_input(s) ? EPOLLIN : 0) | (stream_output(s).len ? EPOLLOUT : 0);
+	/* epoll reports a hang-up even without events, so such a connection leaves the set. */
+	op = !p->events ? EPOLL_CTL_ADD : ev.events ? EPOLL_CTL_MOD : EPOLL_CTL_DEL;
+	if (stream_is_over(s) ||
+	    (ev.events != p->events && epoll_ctl(p->listener->epoll, op, p->fd, &ev)))
+		peer_free(p);
+	else
+		p->events = ev.events;
+}
+
+/* Returns false at the end of the connection. */
+static bool receive(struct peer *p)
+{
+	/* The first read finds the length of a large request, and the second reads the rest. */
+	for (int i = 0; i < 2 && stream_wants_input(p->stream); i++) {
+		size_t len = sizeof(p->listener->scratch);
+		void *room = stream_room(p->stream, &len);
+		ssize_t got;
+
+		if (!room) {
+			room = p->listener->scratch;
+			len = sizeof(p->listener->scratch);
+		}
+		got = recv(p->fd, room, len, 0);
+		if (got <= 0)
+			return got && (errno == EAGAIN || errno == EINTR);
+		stream_receive(p->stream, room, (size_t)got);
+		if ((size_t)got < len)
+			break;
+	}
+	return true;
+}
+
+/* The caller frees *ret. */
+static int identify(int fd, struct identity *ret, int32_t *ret_pid)
+{
+	struct ucred cred;
+	socklen_t len = sizeof(cred);
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len))
+		return -errno;
+	*ret = (struct identity){ .uid = cred.uid, .gid = cred.gid };
+	*ret_pid = cred.pid;
+	len = 0;
+	if (!getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, NULL, &len))
+		return 0;
+	if (errno != ERANGE)
+		return -errno;
+	ret->groups = malloc(len);
+	if (!ret->groups)
+		return -ENOMEM;
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, ret->groups, &len))
+		return -errno;
+	ret->group_cnt = len / sizeof(*ret->groups);
+	return 0;
+}
+
+/* Takes ownership of fd. */
+static int peer_new(struct listener *l, int fd)
+{
+	struct peer *p = l->cnt < l->max ? calloc(1, sizeof(*p)) : NULL;
+	int size = SEND_BUFFER_BYTES, r;
+	struct identity who = { 0 };
+	int32_t pid = 0;
+
+	if (!p) {
+		close(fd);
+		return l->cnt < l->max ? -ENOMEM : -EMFILE;
+	}
+	*p = (struct peer){ .listener = l, .fd = fd };
+	list_put(&l->peers, &p->link);
+	l->cnt++;
+	r = identify(fd, &who, &pid);
+	if (!r)
+		p->stream = stream_new(l->streams, &who, pid);
+	identity_fini(&who);
+	if (!p->stream) {
+		peer_free(p);
+		return r ? r : -ENOMEM;
+	}
+	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof(size)))
+		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
+	p->stream->transport = p;
+	p->stream->on_change = on_change;
+	on_change(p->stream);
+	return 0;
+}
+
+/* Without a free descriptor, a pending connection would keep the socket readable forever. */
+static void drop_pending(struct listener *l)
+{
+	int fd;
+
+	if (l->spare >= 0)
+		close(l->spare);
+	fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC);
+	if (fd >= 0)
+		close(fd);
+	l->spare = fcntl(l->fd, F_DUPFD_CLOEXEC, 0);
+}
+
+static void accept_some(struct listener *l)
+{
+	for (int i = 0; i < EVENTS_MAX; i++) {
+		int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		int r = fd < 0 ? -errno : peer_new(l, fd);
+
+		if (fd < 0 && r != -EMFILE && r != -ENFILE)
+			return;
+		if (r && !l->is_rejecting)
+			LOG_AT(LOG_WARN, "socket", r, "rejecting connections; %u are open", l->cnt);
+		l->is_rejecting = r;
+		if (fd < 0) {
+			drop_pending(l);
+			return;
+		}
+	}
+}
+
+/* ---- The listener ---- */
+
+unsigned listener_step(struct listener *l)
+{
+	struct epoll_event events[EVENTS_MAX];
+	int cnt = epoll_wait(l->epoll, events, EVENTS_MAX, 0);
+
+	for (int i = 0; i < cnt; i++) {
+		struct peer *p = events[i].data.ptr;
+
+		if (!p)
+			accept_some(l);
+		else if ((events[i].events & ~(uint32_t)EPOLLOUT) && !receive(p))
+			peer_free(p);
+		else if (events[i].events != EPOLLIN)
+			on_change(p->stream);
+	}
+	return (unsigned)MAX(cnt, 0);
+}
+
+int listener_new(int fd, struct streams *streams, struct listener **ret)
+{
+	struct listener *l = malloc(sizeof(*l));
+	struct rlimit limit = { .rlim_cur = 1024 };
+	int r;
+
+	if (!l) {
+		close(fd);
+		return -ENOMEM;
+	}
+	getrlimit(RLIMIT_NOFILE, &limit);
+	l->streams = streams;
+	l->fd = fd;
+	l->cnt = 0;
+	l->max = (unsigned)MIN(limit.rlim_cur - limit.rlim_cur / SPARE_DESCRIPTOR_SHARE, UINT_MAX);
+	l->is_rejecting = false;
+	list_init(&l->peers);
+	l->spare = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	l->epoll = epoll_create1(EPOLL_CLOEXEC);
+	if (l->epoll < 0 ||
+	    epoll_ctl(l->epoll, EPOLL_CTL_ADD, fd, &(struct epoll_event){ .events = EPOLLIN })) {
+		r = -errno;
+		listener_free(l);
+		return r;
+	}
+	*ret = l;
+	return 0;
+}
+
+void listener_free(struct listener *l)
+{
+	if (!l)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &l->peers)
+		peer_free(LIST_ENTRY(pos, struct peer, link));
+	if (l->epoll >= 0)
+		close(l->epoll);
+	if (l->spare >= 0)
+		close(l->spare);
+	close(l->fd);
+	free(l);
+}
+
+int listener_socket(const struct listener *l)
+{
+	return l->fd;
+}
+
+int listener_fd(const struct listener *l)
+{
+	return l->epoll;
+}
+
+unsigned listener_connection_cnt(const struct listener *l)
+{
+	return l->cnt;
+}
+
+void listener_stop_accepting(struct listener *l)
+{
+	epoll_ctl(l->epoll, EPOLL_CTL_DEL, l->fd, NULL);
+}
