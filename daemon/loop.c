@@ -16,6 +16,7 @@
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "fusefs/socket/service.h"
 #include "io/disk.h"
 
 #include "base/log.h"
@@ -377,7 +378,12 @@ static int open_socket(struct server *s, const struct broker_options *o)
 		r = listener_new(r, &s->broker.streams, &s->listener);
 	if (!r) {
 		s->broker.socket_path = s->socket;
-		return 0;
+		s->fs.uid = geteuid();
+		s->fs.gid = getegid();
+		r = files_start(&s->fs, &s->broker.streams);
+		if (r)
+			LOG_AT(LOG_ERROR, s->socket, r, "cannot serve files on this socket");
+		return r;
 	}
 	if (o->socket || !s->mount) {
 		LOG_AT(LOG_ERROR, s->socket, r, "cannot listen on this socket; see --socket");

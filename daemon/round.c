@@ -1,6 +1,7 @@
 #include "daemon/round.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
+#include "fusefs/socket/service.h"
 
 void round_tick(struct round *r)
 {
@@ -14,7 +15,7 @@ void round_tick(struct round *r)
 bool round_has_more(const struct round *r)
 {
 	return fs_has_more(r->fs) || parts_have_more(r->broker->host.parts) ||
-	       streams_have_more(&r->broker->streams);
+	       streams_have_more(&r->broker->streams) || files_have_more(r->fs);
 }
 
 int round_turn(struct round *r, unsigned *ret_cnt)
@@ -37,6 +38,11 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	}
 	socket_cnt = r->read_sockets ? r->read_sockets(r->ctx) : 0;
 	socket_cnt += streams_step(&b->streams);
+	for (unsigned i = 0; i < ROUND_BURST && files_have_more(r->fs); i++, socket_cnt++) {
+		b->host.disk->round++;
+		store_update_space(b->host.store);
+		files_step(r->fs);
+	}
 	if (*ret_cnt || socket_cnt)
 		b->request_us = b->host.mono_us;
 	*ret_cnt += parts_step(b->host.parts);

@@ -40,10 +40,10 @@ static void put_error(struct fs *fs, int err, const struct be_caller *c, const c
 		      const char *sentence)
 {
 	int32_t pid = c->tgid || !c->pid ? c->tgid : session_tgid(c->pid);
-	struct errors_who who = { c->uid, (uint32_t)pid, (uint32_t)c->pid };
+	struct errors_who who = { c->uid, (uint32_t)pid, (uint32_t)(c->pid < 0 ? pid : c->pid) };
 
 	/* Who is on another mount reads it there. */
-	if (c->pid < SESSION_FOREIGN)
+	if (pid < SESSION_FOREIGN)
 		errors_put(fs->errors, fs->be.now_ms(fs->be.ctx), err, &who, path, sentence);
 	snprintf(fs->remark, sizeof(fs->remark), "%s", sentence);
 	fs->remark_err = err;

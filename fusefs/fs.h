@@ -276,7 +276,9 @@ struct fs {
 	int remark_err;
 	struct remote *remote; /* remote.h: REMOTE_FOR_CNT of them; NULL: there is no cluster */
 	struct list guests;    /* guest.c */
-	struct list known;     /* remote_ids.c: transactional ids, known_cnt of them */
+	struct files *socket_files;	/* socket/service.h; NULL: the service is not offered */
+	struct fuse_session *socket_se; /* the session of its clients */
+	struct list known;		/* remote_ids.c: transactional ids, known_cnt of them */
 	unsigned known_cnt;
 	struct errors *errors;
 	struct lock_table *locks;
@@ -315,7 +317,13 @@ static inline struct fs *fs_of(fuse_req_t req)
 /* Whether the request that is being done is one of another mount (guest.c). */
 static inline bool fs_is_guest(const struct fs *fs)
 {
-	return fs->asks && fs->asks != fs->se;
+	return fs->asks && fs->asks != fs->se && fs->asks != fs->socket_se;
+}
+
+/* Whether the current request comes from a client of the broker's socket. */
+static inline bool fs_is_from_socket(const struct fs *fs)
+{
+	return fs->asks && fs->asks == fs->socket_se;
 }
 
 /* node.c */
@@ -418,6 +426,10 @@ const char *fs_log_fault(const struct be_partition *part, int err);
 void fs_shutdown(struct fs *fs);
 MUST_CHECK int fs_init(struct fs *fs, const struct backend *be);
 void fs_fini(struct fs *fs);
+/* Creates a session without a kernel. Its requests are passed to fs_process(), and its replies to
+ * writev(), which gets fs as its last argument. */
+MUST_CHECK int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, void *),
+			      struct fuse_session **ret);
 
 /* redo.c */
 /* Does one request; data is its message, se the session that it came by. */

@@ -1,6 +1,6 @@
 # The FUSE session, names, open files and parked requests.
 FOLDERS += fusefs
-fusefs_SRC := attr.c errors.c file_ops.c fs.c handle.c listing.c lock.c mount.c node.c ops_dir.c \
+fusefs_SRC := attr.c caller.c errors.c file_ops.c fs.c handle.c listing.c lock.c mount.c node.c ops_dir.c \
 	ops_file.c ops_name.c redo.c session.c session_process.c slots.c view.c
 fusefs_USES := record replication/part.h fusefs
 fusefs_LIBS := -lfuse3
@@ -32,6 +32,11 @@ fusefs/transactions_USES := record replication/part.h fusefs
 FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c remote.c remote_ids.c remote_ops.c remote_transaction.c
 fusefs/forward_USES := record replication/part.h fusefs
+
+# File operations for the clients of the broker's socket.
+FOLDERS += fusefs/socket
+fusefs/socket_SRC := open_file.c path.c service.c
+fusefs/socket_USES := record replication/part.h protocol fusefs
 
 # Open files that survive a restart of the broker.
 FOLDERS += fusefs/restart

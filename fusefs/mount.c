@@ -3,9 +3,12 @@
  */
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/session.h"
+#include "fusefs/socket/service.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static void shutdown_handle(struct fs *fs, struct handle *h)
 {
@@ -64,6 +67,39 @@ int fs_init(struct fs *fs, const struct backend *be)
 	return -ENOMEM;
 }
 
+static ssize_t no_read(int fd, void *buf, size_t len, void *ctx)
+{
+	errno = EAGAIN;
+	return -1;
+}
+
+int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, void *),
+		   struct fuse_session **ret)
+{
+	const struct fuse_custom_io io = { .writev = writev, .read = no_read };
+	char *argv[] = { "topicfs", NULL };
+	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
+	struct fuse_lowlevel_ops ops = { 0 };
+	struct fuse_session *se;
+	int fd = session_null_fd();
+
+	if (fd < 0)
+		return fd;
+	ops_set_names(&ops);
+	ops_set_dirs(&ops);
+	ops_set_files(&ops);
+	se = fuse_session_new(&args, &ops, sizeof(ops), fs);
+	fuse_opt_free_args(&args);
+	if (se && !fuse_session_custom_io(se, &io, fd)) {
+		*ret = se;
+		return 0;
+	}
+	if (se)
+		fuse_session_destroy(se);
+	close(fd);
+	return -ENOMEM;
+}
+
 void fs_fini(struct fs *fs)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &fs->handles) {
@@ -89,6 +125,7 @@ void fs_fini(struct fs *fs)
 	}
 	remote_free(fs);
 	guest_free_all(fs);
+	files_free(fs);
 	ops_free_listings(fs);
 	slots_fini(&fs->files);
 	slots_fini(&fs->dirs);

@@ -154,7 +154,8 @@ bool redo_kept(struct fs *fs, struct parked *p, int err)
 {
 	fuse_req_t req = p->req;
 	/* A guest retries on the next coordinator itself. */
-	bool has_moved = err == -EHOSTUNREACH && p->message && p->message->se == fs->se;
+	bool has_moved = err == -EHOSTUNREACH && p->message &&
+			 (p->message->se == fs->se || p->message->se == fs->socket_se);
 
 	if (!p->message || (err != -EAGAIN && !has_moved))
 		return false;

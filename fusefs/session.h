@@ -45,10 +45,8 @@ bool session_descends(int32_t tgid, int32_t from);
  */
 MUST_CHECK int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt);
 void session_comm(int32_t tid, char *ret, size_t len);
-/* A process of another broker's machine, by a number that none has here: what the two above say of
- * it for a while. */
+/* Processes on other brokers' machines get IDs from here on. No local process has such an ID. */
 #define SESSION_FOREIGN (1 << 22)
-void session_tell(int32_t pid, const char *comm, const uint32_t *gids, unsigned cnt);
 /* Detaches the mount: no new opens; what is open goes on until session_free(). */
 void session_detach(struct session *s);
 /* Ends it. Takes NULL. */

@@ -4,6 +4,7 @@
 #include "fusefs/session.h"
 
 #include "base/buf.h"
+#include "fusefs/caller.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -12,37 +13,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static struct foreign {
-	int32_t pid;
-	char comm[17];
-	uint32_t *gids; /* owned */
-	unsigned cnt;
-} foreigners[64];
-
-static struct foreign *foreign_of(int32_t pid)
-{
-	return &foreigners[(uint32_t)pid % ARRAY_CNT(foreigners)];
-}
-
-void session_tell(int32_t pid, const char *comm, const uint32_t *gids, unsigned cnt)
-{
-	struct foreign *f = foreign_of(pid);
-	uint32_t *copy = malloc(cnt * sizeof(*gids) + 1);
-
-	/* If out of memory, the process has no supplementary groups. */
-	if (copy)
-		memcpy(copy, gids, cnt * sizeof(*gids));
-	free(f->gids);
-	*f = (struct foreign){ .pid = pid, .gids = copy, .cnt = copy ? cnt : 0 };
-	snprintf(f->comm, sizeof(f->comm), "%s", comm);
-}
-
 int32_t session_tgid(int32_t tid)
 {
 	char path[64], line[128];
 	int32_t tgid = tid;
 	FILE *f;
 
+	if (tid < 0)
+		return caller_find(tid) ? caller_find(tid)->tgid : 0;
 	if (tid >= SESSION_FOREIGN)
 		return tid;
 	/* Fast path: most callers are the main thread, which tgkill() confirms without /proc. */
@@ -104,15 +82,14 @@ static int parse_groups(const char *text, uint32_t **ret, unsigned *ret_cnt)
 	return 0;
 }
 
-static int copy_groups(const struct foreign *f, uint32_t **ret, unsigned *ret_cnt)
+static int copy_groups(const struct caller *c, uint32_t **ret, unsigned *ret_cnt)
 {
-	*ret = malloc(f->cnt * sizeof(**ret) + 1);
-	if (!*ret)
-		return -ENOMEM;
-	if (f->cnt)
-		memcpy(*ret, f->gids, f->cnt * sizeof(**ret));
-	*ret_cnt = f->cnt;
-	return 0;
+	struct identity copy;
+	int r = identity_copy(&c->who, &copy);
+
+	*ret = copy.groups;
+	*ret_cnt = copy.group_cnt;
+	return r;
 }
 
 int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
@@ -124,8 +101,8 @@ int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 
 	*ret = NULL;
 	*ret_cnt = 0;
-	if (tid >= SESSION_FOREIGN)
-		return foreign_of(tid)->pid == tid ? copy_groups(foreign_of(tid), ret, ret_cnt) : 0;
+	if (tid < 0 || tid >= SESSION_FOREIGN)
+		return caller_find(tid) ? copy_groups(caller_find(tid), ret, ret_cnt) : 0;
 	snprintf(path, sizeof(path), "/proc/%d/status", tid);
 	f = fopen(path, "re");
 	while (f && getline(&line, &cap, f) > 0) {
@@ -146,8 +123,8 @@ void session_comm(int32_t tid, char *ret, size_t len)
 	FILE *f;
 
 	*ret = 0;
-	if (tid >= SESSION_FOREIGN) {
-		snprintf(ret, len, "%s", foreign_of(tid)->pid == tid ? foreign_of(tid)->comm : "");
+	if (tid < 0 || tid >= SESSION_FOREIGN) {
+		snprintf(ret, len, "%s", caller_find(tid) ? caller_find(tid)->comm : "");
 		return;
 	}
 	snprintf(path, sizeof(path), "/proc/%d/comm", tid);

@@ -262,7 +262,8 @@ static void apply_kafka(struct control *c)
 		cluster_tell_kafka(b->host.cluster);
 }
 
-/* The next broker process receives this write again and sends the response. */
+/* The next broker process receives this write again and sends the response. A client of the socket
+ * gets its response at once, because its connection ends with this process. */
 static int reload(struct control *c, char **args)
 {
 	const struct relay *r = c->b->host.options->relay;
@@ -282,7 +283,7 @@ static int reload(struct control *c, char **args)
 			      "the new broker process failed to start, so the previous binary is "
 			      "still serving; see the log");
 	c->b->leaves = true;
-	return -EINPROGRESS;
+	return fs_is_from_socket(c->b->host.fs) ? 0 : -EINPROGRESS;
 }
 
 static const struct control_command {

@@ -3,6 +3,7 @@
  * *guest*, gets a libfuse session whose device is the network. Its requests are fed to libfuse as
  * if the kernel had sent them, and libfuse's replies are sent back.
  */
+#include "fusefs/caller.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/session.h"
 
@@ -31,6 +32,7 @@ struct task {
 	uint32_t opcode;
 	bool is_done;
 	struct buf answer;
+	struct caller caller; /* registered if the request came with a name or groups */
 };
 
 struct guest {
@@ -252,27 +254,20 @@ static ssize_t on_writev(int fd, struct iovec *iov, int cnt, void *ctx)
 	return (ssize_t)len;
 }
 
-static ssize_t no_read(int fd, void *buf, size_t len, void *ctx)
-{
-	(void)fd;
-	(void)buf;
-	(void)len;
-	(void)ctx;
-	errno = EAGAIN;
-	return -1;
-}
-
 /* ---- Sessions ---- */
+
+static void task_free(struct task *t)
+{
+	list_remove(&t->link);
+	buf_fini(&t->answer);
+	caller_fini(&t->caller);
+	free(t);
+}
 
 static void guest_free(struct guest *g)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &g->tasks) {
-		struct task *t = LIST_ENTRY(pos, struct task, link);
-
-		list_remove(&t->link);
-		buf_fini(&t->answer);
-		free(t);
-	}
+	LIST_FOREACH_SAFE(pos, tmp, &g->tasks)
+		task_free(LIST_ENTRY(pos, struct task, link));
 	LIST_FOREACH_SAFE(pos, tmp, &g->files)
 		forget_file(g, LIST_ENTRY(pos, struct guest_file, link));
 	list_remove(&g->link);
@@ -284,30 +279,21 @@ static void guest_free(struct guest *g)
 
 static struct guest *guest_new(struct fs *fs, uint32_t node, uint64_t session)
 {
-	static const struct fuse_custom_io io = { .writev = on_writev, .read = no_read };
 	struct fuse_init_in init = { .major = FUSE_KERNEL_VERSION, .minor = 31 };
-	char *argv[] = { "topicfs", NULL };
-	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
-	struct fuse_lowlevel_ops ops = { 0 };
 	struct fuse_in_header no_caller = { 0 };
 	struct guest *g = calloc(1, sizeof(*g));
 
 	if (!g)
 		return NULL;
-	*g = (struct guest){ .fs = fs, .node = node, .session = session };
+	*g = (struct guest){ .fs = fs, .node = node, .session = session, .fd = -1 };
 	list_init(&g->link);
 	list_init(&g->files);
 	list_init(&g->tasks);
 	buf_init(&g->own_answer);
 	list_put(&fs->guests, &g->link);
-	ops_set_names(&ops);
-	ops_set_dirs(&ops);
-	ops_set_files(&ops);
-	g->fd = session_null_fd();
-	g->se = fuse_session_new(&args, &ops, sizeof(ops), fs);
-	fuse_opt_free_args(&args);
-	if (g->fd < 0 || !g->se || fuse_session_custom_io(g->se, &io, g->fd) ||
-	    run_internal(g, &no_caller, FUSE_INIT, 0, &init, sizeof(init), NULL)) {
+	if (!fs_session_new(fs, on_writev, &g->se))
+		g->fd = fuse_session_fd(g->se);
+	if (!g->se || run_internal(g, &no_caller, FUSE_INIT, 0, &init, sizeof(init), NULL)) {
 		guest_free(g);
 		return NULL;
 	}
@@ -508,38 +494,30 @@ static void forget_answered(struct guest *g, uint64_t oldest)
 	LIST_FOREACH_SAFE(pos, tmp, &g->tasks) {
 		struct task *t = LIST_ENTRY(pos, struct task, link);
 
-		if (t->serial >= oldest || !t->is_done)
-			continue;
-		list_remove(&t->link);
-		buf_fini(&t->answer);
-		free(t);
+		if (t->serial < oldest && t->is_done)
+			task_free(t);
 	}
 }
 
-/* The caller's command name and groups, as the guest's kernel reports them. */
-struct caller {
-	char comm[17];
-	uint32_t *gids; /* owned */
-	unsigned cnt;
-};
-
+/* Decodes the caller's command name and groups. If out of memory, the caller has no groups. */
 static void get_caller(struct cursor *c, struct caller *ret)
 {
-	const void *comm = cur_get(c, sizeof(ret->comm)), *gids;
+	const void *comm = cur_get(c, sizeof(ret->comm));
+	uint32_t cnt = cur_get_le32(c);
+	size_t len = cnt * sizeof(*ret->who.groups);
+	const void *gids = cnt <= NGROUPS_MAX ? cur_get(c, len) : NULL;
 
-	*ret = (struct caller){ .cnt = cur_get_le32(c) };
-	gids = ret->cnt <= NGROUPS_MAX ? cur_get(c, ret->cnt * sizeof(*ret->gids)) : NULL;
+	*ret = (struct caller){ .who.groups = gids && cnt ? malloc(len) : NULL };
 	if (comm)
 		memcpy(ret->comm, comm, sizeof(ret->comm) - 1);
-	ret->gids = gids ? malloc(ret->cnt * sizeof(*ret->gids) + 1) : NULL;
-	if (ret->gids)
-		memcpy(ret->gids, gids, ret->cnt * sizeof(*ret->gids));
-	else
-		ret->cnt = 0;
+	if (!ret->who.groups)
+		return;
+	memcpy(ret->who.groups, gids, len);
+	ret->who.group_cnt = cnt;
 }
 
 static void on_request(struct guest *g, uint64_t serial, const char *path, struct buf *m,
-		       const struct caller *caller)
+		       struct caller *caller)
 {
 	struct task *t = find_task(g, serial);
 	struct fuse_in_header *head = (void *)m->data;
@@ -558,8 +536,13 @@ static void on_request(struct guest *g, uint64_t serial, const char *path, struc
 		return; /* the guest will resend it */
 	if (head->pid)
 		head->pid = foreign_pid(g, head->pid);
-	if (caller->cnt || *caller->comm)
-		session_tell((int32_t)head->pid, caller->comm, caller->gids, caller->cnt);
+	if (caller->who.group_cnt || *caller->comm) {
+		t->caller = *caller;
+		caller->who.groups = NULL;
+		t->caller.tgid = (int32_t)head->pid;
+		caller_register(&t->caller);
+		head->pid = (uint32_t)t->caller.tid;
+	}
 	t->serial = serial;
 	buf_init(&t->answer);
 	list_init(&t->link);
@@ -635,5 +618,5 @@ void guest_on_request(struct fs *fs, uint32_t node, const struct remote_head *he
 		forget_answered(g, head->oldest);
 	}
 	buf_fini(&m);
-	free(caller.gids);
+	caller_fini(&caller);
 }

@@ -56,6 +56,7 @@ void remote_file_free(struct remote_file *f)
 {
 	list_remove(&f->link);
 	buf_fini(&f->join);
+	buf_fini(&f->caller);
 	free(f);
 }
 
@@ -181,28 +182,6 @@ static bool opens(const struct remote_req *a)
 	return a->head.opcode == FUSE_OPEN;
 }
 
-/* Adds the caller's command name and groups, which the coordinator cannot get from its own kernel.
- * Only opens and writes need them. */
-static void put_caller(struct buf *b, const struct remote_req *a)
-{
-	bool matters = a->req && (opens(a) || a->head.opcode == FUSE_WRITE);
-	uint32_t *gids = NULL;
-	char comm[17] = "";
-	unsigned cnt = 0;
-
-	if (matters) {
-		/* Use the thread's id, because a thread may have its own name. */
-		session_comm(fuse_req_ctx(a->req)->pid, comm, sizeof(comm));
-		/* If out of memory, only the primary group applies. */
-		if (session_groups((int32_t)a->head.pid, &gids, &cnt))
-			cnt = 0;
-	}
-	buf_put(b, comm, sizeof(comm));
-	buf_put_le32(b, cnt);
-	buf_put(b, gids, cnt * sizeof(*gids));
-	free(gids);
-}
-
 static void put_message(const struct remote_req *a, struct buf *b)
 {
 	const char *path = a->path ? a->path : "";
@@ -212,7 +191,7 @@ static void put_message(const struct remote_req *a, struct buf *b)
 	head.len = (uint32_t)(sizeof(head) + a->body.len + name_len);
 	buf_put_le16(b, (uint16_t)(strlen(path) + 1));
 	buf_put(b, path, strlen(path) + 1);
-	put_caller(b, a);
+	remote_put_caller(b, a);
 	buf_put(b, &head, sizeof(head));
 	at = b->len;
 	buf_put(b, a->body.data, a->body.len);

@@ -13,6 +13,7 @@ struct remote_file {
 	struct list link;	   /* remote->files */
 	struct handle *h;	   /* h->path is set */
 	struct fuse_in_header who; /* the process that opened it */
+	struct buf caller;	   /* its name and groups, as last sent; empty: not known */
 	uint32_t flags;
 	uint64_t fh;	   /* the handle on the coordinator; 0: not open there */
 	bool is_opening;   /* the open, or the replay of `join`, is in flight */
@@ -73,6 +74,8 @@ void remote_put(struct fs *fs, const struct remote_file *f);
 void remote_file_free(struct remote_file *f);
 /* Sets the uid, gid and pid of the request's caller. */
 void remote_set_who(fuse_req_t req, struct fuse_in_header *ret);
+/* Appends the caller's name and groups, which the coordinator cannot get from its own kernel. */
+void remote_put_caller(struct buf *b, const struct remote_req *a);
 /* Queues a request. req is the client's request and f is the open file; either may be NULL. If out
  * of memory, fails req with ENOMEM and returns NULL. */
 struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f,

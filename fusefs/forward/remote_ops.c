@@ -7,6 +7,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/session.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +25,38 @@ static struct remote *remote_of(const struct fs *fs, enum node_kind kind)
 static bool is_for_producers(const struct fs *fs, enum node_kind kind)
 {
 	return (kind == NODE_PRODUCER || kind == NODE_PRODUCERS) && fs->remote && !fs_is_guest(fs);
+}
+
+/* Only opens and writes need the caller. A file that is reopened on another coordinator has the
+ * caller of its first open. */
+void remote_put_caller(struct buf *b, const struct remote_req *a)
+{
+	bool is_open = a->head.opcode == FUSE_OPEN;
+	bool matters = is_open || a->head.opcode == FUSE_WRITE;
+	size_t start = b->len;
+	uint32_t *gids = NULL;
+	char comm[17] = "";
+	unsigned cnt = 0;
+
+	if (matters && !a->req && a->f && a->f->caller.len) {
+		buf_put(b, a->f->caller.data, a->f->caller.len);
+		return;
+	}
+	if (matters && a->req) {
+		/* Each thread may have its own name and groups. */
+		int32_t tid = fuse_req_ctx(a->req)->pid;
+
+		session_comm(tid, comm, sizeof(comm));
+		/* If out of memory, only the primary group applies. */
+		if (session_groups(tid, &gids, &cnt))
+			cnt = 0;
+	}
+	buf_put(b, comm, sizeof(comm));
+	buf_put_le32(b, cnt);
+	buf_put(b, gids, cnt * sizeof(*gids));
+	free(gids);
+	if (is_open && a->req && a->f && !a->f->caller.len && !buf_err(b))
+		buf_put(&a->f->caller, b->data + start, b->len - start);
 }
 
 /* ---- Requests for open files ---- */

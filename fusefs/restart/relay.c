@@ -257,7 +257,7 @@ bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 	struct relay_append *a;
 	int64_t end;
 
-	if (!r || r->m->append_cnt >= ARRAY_CNT(r->m->appends))
+	if (!r || fs_is_from_socket(fs) || r->m->append_cnt >= ARRAY_CNT(r->m->appends))
 		return false;
 	end = part_view(p)->end;
 	if (r->again_idx < r->again_cnt) {
@@ -289,7 +289,7 @@ bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 
 uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len)
 {
-	struct relay *r = fs->relay;
+	struct relay *r = fs_is_from_socket(fs) ? NULL : fs->relay;
 	uint32_t chosen;
 
 	if (r && r->again_cnt && r->m->chosen)
@@ -302,12 +302,17 @@ uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len)
 
 /* ---- Open files ---- */
 
-/* Returns 0 for a guest's request, which the guest's own relay saves. */
+/* Only the kernel's requests are saved. A guest's own relay saves its requests, and the clients of
+ * the socket lose their files with the connection. */
+static bool is_from_kernel(const struct fs *fs)
+{
+	return fs->message && !fs_is_guest(fs) && !fs_is_from_socket(fs);
+}
+
+/* Returns 0 for a request that is not saved. */
 static uint64_t unique_of(const struct fs *fs)
 {
-	return fs->message && !fs_is_guest(fs)
-		       ? ((const struct fuse_in_header *)fs->message->mem)->unique
-		       : 0;
+	return is_from_kernel(fs) ? ((const struct fuse_in_header *)fs->message->mem)->unique : 0;
 }
 
 void relay_put_node(struct fs *fs, uint64_t nodeid, const struct node *n)
@@ -368,7 +373,7 @@ static void put_open(struct fs *fs, const struct handle *h, const struct fuse_in
 
 void relay_open(struct fs *fs, const struct handle *h, int flags)
 {
-	if (fs->relay && fs->message && !fs_is_guest(fs))
+	if (fs->relay && is_from_kernel(fs))
 		put_open(fs, h, fs->message->mem, flags);
 }
 
@@ -421,7 +426,7 @@ void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_d
 	if (!r)
 		return;
 	f = file_of(fs, h);
-	if (f->mode == READ_LOST)
+	if (f->fh != h->fh || f->mode == READ_LOST)
 		return;
 	was = &f->lines[f->written & 1];
 	if (!is_due && !pr->tail.len && !m->minds && !was->tail_len && !was->minds)
@@ -607,7 +612,7 @@ uint32_t relay_park(struct fs *fs)
 		r->handed = UINT32_MAX;
 		return place;
 	}
-	if (!r || !r->free_cnt || !fs->message || fs_is_guest(fs))
+	if (!r || !r->free_cnt || !is_from_kernel(fs))
 		return UINT32_MAX;
 	place = r->free[r->free_cnt - 1];
 	p = &r->m->parked[place];

@@ -1,6 +1,7 @@
 #include "tests/sim/lib/simmount.h"
 
 #include "daemon/config/commands.h"
+#include "fusefs/caller.h"
 #include "fusefs/session.h"
 #include "io/disk.h"
 
@@ -181,10 +182,6 @@ int session_step(struct session *s)
 	return 1;
 }
 
-void session_tell(int32_t pid, const char *comm, const uint32_t *gids, unsigned cnt)
-{
-}
-
 int session_null_fd(void)
 {
 	return open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -192,7 +189,7 @@ int session_null_fd(void)
 
 int32_t session_tgid(int32_t tid)
 {
-	return tid;
+	return caller_find(tid) ? caller_find(tid)->tgid : tid;
 }
 
 bool session_descends(int32_t tgid, int32_t from)
@@ -210,7 +207,7 @@ int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 
 void session_comm(int32_t tid, char *ret, size_t len)
 {
-	snprintf(ret, len, "sim%d", tid);
+	snprintf(ret, len, "sim%d", session_tgid(tid));
 }
 
 void session_detach(struct session *s)

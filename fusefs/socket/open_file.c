@@ -1,0 +1,322 @@
+/*
+ * A socket client's open file: open, read, write, poll and close. Also lists directories.
+ */
+#include "fusefs/socket/service_impl.h"
+
+#include <fcntl.h>
+#include <poll.h>
+
+/* The flags of open() that reach the file system. */
+#define OPEN_FLAGS (O_ACCMODE | O_APPEND | O_NONBLOCK | O_TRUNC | O_SYNC | O_DSYNC)
+/* The size of one FUSE request of FILES_GET and FILES_LIST. */
+#define CHUNK_LEN (128U * KIB)
+
+static void ask(struct client *c, uint32_t opcode, const void *in, size_t len, client_step *next)
+{
+	client_ask(c, opcode, c->node.id, in, len, (struct word){ 0 }, next);
+}
+
+/* Each client owns its locks. A read without an owner would be taken for a page fault. */
+static uint64_t lock_owner(const struct client *c)
+{
+	return (uint32_t)c->caller.tid;
+}
+
+static void on_done(struct client *c)
+{
+	client_take(c, NULL, 0);
+	client_finish(c, 0);
+}
+
+/* ---- Closing ---- */
+
+static void on_released(struct client *c)
+{
+	c->is_open = false;
+	c->fh = 0;
+	client_finish(c, 0);
+}
+
+static void on_flushed(struct client *c)
+{
+	struct fuse_release_in in = { .fh = c->fh, .flags = c->flags };
+
+	client_take(c, NULL, 0);
+	ask(c, FUSE_RELEASE, &in, sizeof(in), on_released);
+}
+
+void open_file_close(struct client *c)
+{
+	struct fuse_flush_in in = { .fh = c->fh, .lock_owner = lock_owner(c) };
+
+	if (c->fh)
+		ask(c, FUSE_FLUSH, &in, sizeof(in), on_flushed);
+	else
+		on_released(c);
+}
+
+/* ---- Reading and writing ---- */
+
+static bool uses_position(const struct client *c)
+{
+	return c->q.pos == FILES_POS_CURRENT || files_op_has_path(c->q.op);
+}
+
+static uint64_t position(const struct client *c)
+{
+	return uses_position(c) ? c->pos : c->q.pos;
+}
+
+static void move_to(struct client *c, uint64_t pos)
+{
+	if (uses_position(c) && c->is_seekable)
+		c->pos = pos;
+}
+
+static int check_transfer(const struct client *c, uint32_t wrong_access)
+{
+	if (c->flags & O_PATH || (c->flags & O_ACCMODE) == wrong_access)
+		return -EBADF;
+	if (!c->fh)
+		return -EISDIR;
+	return uses_position(c) || c->is_seekable ? 0 : -ESPIPE;
+}
+
+static void ask_read(struct client *c, size_t size, client_step *next)
+{
+	struct fuse_read_in in = { .fh = c->fh,
+				   .offset = position(c),
+				   .size = (uint32_t)size,
+				   .read_flags = FUSE_READ_LOCKOWNER,
+				   .lock_owner = lock_owner(c),
+				   .flags = c->flags };
+
+	ask(c, FUSE_READ, &in, sizeof(in), next);
+}
+
+/* Returns false after an error, and at the end of the file. */
+static bool take_data(struct client *c)
+{
+	if (!client_take(c, NULL, 0) || !c->reply.len)
+		return false;
+	move_to(c, position(c) + c->reply.len);
+	buf_put(&c->data, c->reply.data, c->reply.len);
+	return !buf_err(&c->data);
+}
+
+static void on_read(struct client *c)
+{
+	take_data(c);
+	client_finish(c, 0);
+}
+
+static void on_got(struct client *c)
+{
+	if (!take_data(c)) {
+		open_file_close(c);
+	} else if (c->data.len < FILES_DATA_MAX) {
+		ask_read(c, MIN(FILES_DATA_MAX - c->data.len, (size_t)CHUNK_LEN), on_got);
+	} else {
+		c->a.value = 1;
+		client_finish(c, 0);
+	}
+}
+
+static uint64_t write_position(const struct client *c)
+{
+	return c->flags & O_APPEND ? c->node.size : position(c);
+}
+
+static void end_write(struct client *c)
+{
+	if (c->q.op == FILES_PUT)
+		open_file_close(c);
+	else
+		client_finish(c, 0);
+}
+
+static void on_written(struct client *c)
+{
+	struct fuse_write_out out;
+
+	if (client_take(c, &out, sizeof(out))) {
+		uint64_t end = write_position(c) + out.size;
+
+		c->a.value = out.size;
+		c->node.size = MAX(c->node.size, end);
+		move_to(c, end);
+	}
+	end_write(c);
+}
+
+static void write_data(struct client *c)
+{
+	struct fuse_write_in in = { .fh = c->fh,
+				    .offset = write_position(c),
+				    .size = (uint32_t)c->q.data.len,
+				    .flags = c->flags };
+
+	if (in.size)
+		client_ask(c, FUSE_WRITE, c->node.id, &in, sizeof(in), c->q.data, on_written);
+	else
+		end_write(c);
+}
+
+/* ---- Waiting ---- */
+
+/* Unless this finishes the request, the client stays busy without a pending FUSE request. */
+static void on_polled(struct client *c)
+{
+	struct fuse_poll_out out;
+
+	if (!client_take(c, &out, sizeof(out)) || out.revents & ~(uint32_t)POLLOUT)
+		client_finish(c, 0);
+}
+
+void open_file_wait(struct client *c)
+{
+	struct fuse_poll_in in = { .fh = c->fh,
+				   .kh = (uint32_t)c->caller.tid,
+				   .flags = FUSE_POLL_SCHEDULE_NOTIFY,
+				   .events = POLLIN };
+
+	c->is_notified = false;
+	if (c->queued.len || !c->fh)
+		client_finish(c, 0);
+	else
+		ask(c, FUSE_POLL, &in, sizeof(in), on_polled);
+}
+
+/* ---- Requests ---- */
+
+static void on_attr(struct client *c)
+{
+	path_take_attr(c);
+	path_finish_stat(c);
+}
+
+void open_file_begin(struct client *c)
+{
+	struct fuse_fsync_in sync = { .fh = c->fh };
+	enum files_op op = c->q.op;
+	int r = 0;
+
+	if (op == FILES_READ || op == FILES_WRITE)
+		r = check_transfer(c, op == FILES_READ ? O_WRONLY : O_RDONLY);
+	else if (op == FILES_FSYNC && c->flags & O_PATH)
+		r = -EBADF;
+	if (r || (op == FILES_READ && !c->q.size) || (op == FILES_FSYNC && !c->fh))
+		client_finish(c, r);
+	else if (op == FILES_READ)
+		ask_read(c, c->q.size, on_read);
+	else if (op == FILES_WRITE)
+		write_data(c);
+	else if (op == FILES_FSYNC)
+		ask(c, FUSE_FSYNC, &sync, sizeof(sync), on_done);
+	else if (op == FILES_FSTAT)
+		path_ask_attr(c, on_attr);
+	else if (op == FILES_WAIT)
+		open_file_wait(c);
+	else
+		open_file_close(c);
+}
+
+static void on_opened(struct client *c)
+{
+	struct fuse_open_out out;
+
+	if (path_retry(c))
+		return;
+	if (!client_take(c, &out, sizeof(out))) {
+		client_finish(c, 0);
+		return;
+	}
+	c->is_open = true;
+	c->fh = out.fh;
+	c->is_seekable = !(out.open_flags & FOPEN_NONSEEKABLE);
+	c->flags &= ~(uint32_t)O_TRUNC;
+	if (c->q.op == FILES_GET)
+		ask_read(c, CHUNK_LEN, on_got);
+	else if (c->q.op == FILES_PUT)
+		write_data(c);
+	else
+		client_finish(c, 0);
+}
+
+void open_file_open(struct client *c)
+{
+	struct fuse_open_in in = { .flags = c->q.flags & OPEN_FLAGS };
+
+	c->flags = c->q.flags & O_PATH ? O_PATH : in.flags;
+	c->pos = c->fh = 0;
+	if (!(c->flags & O_PATH) && !S_ISDIR(c->node.mode)) {
+		ask(c, FUSE_OPEN, &in, sizeof(in), on_opened);
+		return;
+	}
+	c->is_open = c->q.op == FILES_OPEN;
+	client_finish(c, c->is_open ? 0 : -EISDIR);
+}
+
+/* ---- Directories ---- */
+
+static void on_listed(struct client *c);
+
+static void ask_entries(struct client *c)
+{
+	struct fuse_read_in in = { .fh = c->fh, .offset = c->pos, .size = CHUNK_LEN };
+
+	ask(c, FUSE_READDIR, &in, sizeof(in), on_listed);
+}
+
+/* Returns false if the reply has no entry. */
+static bool take_entries(struct client *c)
+{
+	size_t pos = 0;
+
+	while (pos + FUSE_NAME_OFFSET <= c->reply.len) {
+		const struct fuse_dirent *e = (const void *)(c->reply.data + pos);
+		struct word name = { e->name, e->namelen };
+
+		if (name.len > c->reply.len - pos - FUSE_NAME_OFFSET)
+			break;
+		if (!word_is(name, ".") && !word_is(name, "..")) {
+			buf_put(&c->data, name.text, name.len);
+			buf_put_u8(&c->data, 0);
+		}
+		c->pos = e->off;
+		pos += FUSE_DIRENT_SIZE(e);
+	}
+	return pos;
+}
+
+static void on_listed(struct client *c)
+{
+	struct fuse_release_in in = { .fh = c->fh };
+
+	if (client_take(c, NULL, 0) && take_entries(c))
+		ask_entries(c);
+	else
+		ask(c, FUSE_RELEASEDIR, &in, sizeof(in), on_released);
+}
+
+static void on_directory_opened(struct client *c)
+{
+	struct fuse_open_out out;
+
+	if (path_retry(c))
+		return;
+	if (!client_take(c, &out, sizeof(out))) {
+		client_finish(c, 0);
+		return;
+	}
+	c->fh = out.fh;
+	c->pos = 0;
+	ask_entries(c);
+}
+
+void open_file_list(struct client *c)
+{
+	struct fuse_open_in in = { .flags = O_RDONLY };
+
+	ask(c, FUSE_OPENDIR, &in, sizeof(in), on_directory_opened);
+}

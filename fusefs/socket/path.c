@@ -1,0 +1,320 @@
+/*
+ * Resolves paths, and makes the permission checks that the kernel makes on a mount with the option
+ * default_permissions. The checks come in the kernel's order, so that the errnos are the same.
+ */
+#include "fusefs/socket/service_impl.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+static void walk(struct client *c);
+
+static bool may(const struct client *c, const struct client_node *n, unsigned want)
+{
+	/* Even root can execute only a file that has an x bit. */
+	if (want & MAY_SEARCH && !S_ISDIR(n->mode) && !(n->mode & 0111))
+		return false;
+	return identity_may(&c->caller.who, n->uid, n->gid, n->mode, want);
+}
+
+static bool owns(const struct client *c, const struct client_node *n)
+{
+	return !c->caller.who.uid || c->caller.who.uid == n->uid;
+}
+
+void path_forget(struct client *c, struct client_node *n)
+{
+	if (n->id)
+		node_forget(c->fs, n->id, 1);
+	n->id = 0;
+}
+
+/* Sends a FUSE request about c->name in c->dir. */
+static void ask_name(struct client *c, uint32_t opcode, const void *in, size_t len,
+		     client_step *next)
+{
+	client_ask(c, opcode, c->dir.id, in, len, (struct word){ c->name, strlen(c->name) + 1 },
+		   next);
+}
+
+static void set_attr(struct client_node *n, const struct fuse_attr *attr)
+{
+	n->mode = attr->mode;
+	n->uid = attr->uid;
+	n->gid = attr->gid;
+	n->size = attr->size;
+}
+
+static bool take_entry(struct client *c)
+{
+	struct fuse_entry_out out;
+
+	if (!client_take(c, &out, sizeof(out)))
+		return false;
+	c->node.id = out.nodeid;
+	set_attr(&c->node, &out.attr);
+	return true;
+}
+
+void path_ask_attr(struct client *c, client_step *next)
+{
+	struct fuse_getattr_in in = { 0 };
+
+	client_ask(c, FUSE_GETATTR, c->node.id, &in, sizeof(in), (struct word){ 0 }, next);
+}
+
+bool path_take_attr(struct client *c)
+{
+	struct fuse_attr_out out;
+
+	if (!client_take(c, &out, sizeof(out)))
+		return false;
+	set_attr(&c->node, &out.attr);
+	return true;
+}
+
+void path_finish_stat(struct client *c)
+{
+	c->a.mode = c->node.mode;
+	c->a.uid = c->node.uid;
+	c->a.gid = c->node.gid;
+	c->a.value = c->node.size;
+	client_finish(c, 0);
+}
+
+bool path_retry(struct client *c)
+{
+	if (c->err != -ESTALE || c->is_retry)
+		return false;
+	c->is_retry = true;
+	path_begin(c);
+	return true;
+}
+
+/* ---- The last name of a path ---- */
+
+static void on_changed(struct client *c)
+{
+	client_take(c, NULL, 0);
+	client_finish(c, 0);
+}
+
+static void on_directory_made(struct client *c)
+{
+	take_entry(c);
+	client_finish(c, 0);
+}
+
+/* The creator of a file may open it, whatever its mode. */
+static void on_file_made(struct client *c)
+{
+	if (take_entry(c))
+		open_file_open(c);
+	else
+		client_finish(c, 0);
+}
+
+static bool creates_file(const struct client *c)
+{
+	return (c->q.op == FILES_OPEN || c->q.op == FILES_PUT) &&
+	       (c->q.flags & (O_CREAT | O_PATH)) == O_CREAT;
+}
+
+static void create(struct client *c)
+{
+	struct fuse_mkdir_in dir = { .mode = c->q.mode & 01777 };
+	struct fuse_mknod_in file = { .mode = S_IFREG | (c->q.mode & 0777) };
+
+	if (!may(c, &c->dir, MAY_WRITE | MAY_SEARCH))
+		client_finish(c, -EACCES);
+	else if (c->q.op == FILES_MKDIR)
+		ask_name(c, FUSE_MKDIR, &dir, sizeof(dir), on_directory_made);
+	else
+		ask_name(c, FUSE_MKNOD, &file, sizeof(file), on_file_made);
+}
+
+static int check_open(const struct client *c)
+{
+	uint32_t flags = c->q.flags, access = flags & O_ACCMODE;
+	unsigned want = (access != O_WRONLY ? MAY_READ : 0) |
+			(access != O_RDONLY || flags & O_TRUNC ? MAY_WRITE : 0);
+
+	if (creates_file(c) && flags & O_EXCL)
+		return -EEXIST;
+	if (flags & O_DIRECTORY && !S_ISDIR(c->node.mode))
+		return -ENOTDIR;
+	if (flags & O_PATH)
+		return 0;
+	if (S_ISDIR(c->node.mode) && (want & MAY_WRITE || flags & O_CREAT))
+		return -EISDIR;
+	return may(c, &c->node, want) ? 0 : -EACCES;
+}
+
+static int check_remove(const struct client *c)
+{
+	if (!c->dir.id)
+		return c->q.op == FILES_RMDIR ? -EBUSY : -EISDIR;
+	if (!may(c, &c->dir, MAY_WRITE | MAY_SEARCH))
+		return -EACCES;
+	if (c->dir.mode & S_ISVTX && !owns(c, &c->node) && !owns(c, &c->dir))
+		return -EPERM;
+	if (c->q.op == FILES_RMDIR)
+		return S_ISDIR(c->node.mode) ? 0 : -ENOTDIR;
+	return S_ISDIR(c->node.mode) ? -EISDIR : 0;
+}
+
+/* Only root can give a file away. The owner can choose any of their own groups. */
+static int check_chown(const struct client *c)
+{
+	const struct identity *who = &c->caller.who;
+	bool sets_uid = c->q.uid != FILES_ID_KEEP, sets_gid = c->q.gid != FILES_ID_KEEP;
+
+	if (!who->uid || (!sets_uid && !sets_gid))
+		return 0;
+	if (who->uid != c->node.uid || (sets_uid && c->q.uid != c->node.uid))
+		return -EPERM;
+	return !sets_gid || c->q.gid == c->node.gid || identity_is_in_group(who, c->q.gid) ? 0
+											   : -EPERM;
+}
+
+/* Whether the request is allowed on the existing file c->node. */
+static int check(const struct client *c)
+{
+	enum files_op op = c->q.op;
+
+	if (op == FILES_MKDIR)
+		return -EEXIST;
+	if (c->q.path.len && c->q.path.text[c->q.path.len - 1] == '/' && !S_ISDIR(c->node.mode))
+		return -ENOTDIR;
+	if (op == FILES_ACCESS && c->q.mode & ~(uint32_t)(R_OK | W_OK | X_OK))
+		return -EINVAL;
+	if (op == FILES_ACCESS)
+		return may(c, &c->node, c->q.mode) ? 0 : -EACCES;
+	if (op == FILES_RMDIR || op == FILES_UNLINK)
+		return check_remove(c);
+	if (op == FILES_CHMOD)
+		return owns(c, &c->node) ? 0 : -EPERM;
+	if (op == FILES_CHOWN)
+		return check_chown(c);
+	return op == FILES_STAT ? 0 : check_open(c);
+}
+
+static void set_owner_or_mode(struct client *c)
+{
+	struct fuse_setattr_in in = { .mode = (c->node.mode & S_IFMT) | (c->q.mode & 07777),
+				      .uid = c->q.uid,
+				      .gid = c->q.gid };
+
+	if (c->q.op == FILES_CHMOD)
+		in.valid = FATTR_MODE;
+	else
+		in.valid = (in.uid == FILES_ID_KEEP ? 0 : FATTR_UID) |
+			   (in.gid == FILES_ID_KEEP ? 0 : FATTR_GID);
+	client_ask(c, FUSE_SETATTR, c->node.id, &in, sizeof(in), (struct word){ 0 }, on_changed);
+}
+
+static void on_resolved(struct client *c)
+{
+	enum files_op op = c->q.op;
+	int r = check(c);
+
+	if (r || op == FILES_ACCESS)
+		client_finish(c, r);
+	else if (op == FILES_STAT)
+		path_finish_stat(c);
+	else if (op == FILES_RMDIR || op == FILES_UNLINK)
+		ask_name(c, op == FILES_RMDIR ? FUSE_RMDIR : FUSE_UNLINK, NULL, 0, on_changed);
+	else if (op == FILES_CHMOD || op == FILES_CHOWN)
+		set_owner_or_mode(c);
+	else if (op == FILES_LIST)
+		open_file_list(c);
+	else
+		open_file_open(c);
+}
+
+/* ---- The walk ---- */
+
+/* Skips slashes, and returns whether the path has no further name. */
+static bool is_at_end(struct client *c)
+{
+	while (c->path_pos < c->q.path.len && c->q.path.text[c->path_pos] == '/')
+		c->path_pos++;
+	return c->path_pos == c->q.path.len;
+}
+
+static void on_attr(struct client *c)
+{
+	if (path_retry(c))
+		return;
+	if (path_take_attr(c))
+		walk(c);
+	else
+		client_finish(c, 0);
+}
+
+static void on_lookup(struct client *c)
+{
+	enum files_op op = c->q.op;
+
+	if (path_retry(c))
+		return;
+	if (c->err == -ENOENT && is_at_end(c) && (op == FILES_MKDIR || creates_file(c)))
+		create(c);
+	else if (!take_entry(c))
+		client_finish(c, 0);
+	else if (is_at_end(c) && (op == FILES_MKDIR || op == FILES_RMDIR || op == FILES_UNLINK))
+		on_resolved(c);
+	else /* As on a mount, this passes the read barrier, which a lookup does not. */
+		path_ask_attr(c, on_attr);
+}
+
+/* Looks up the next name in c->node. */
+static void walk(struct client *c)
+{
+	struct word name;
+	const char *slash;
+
+	if (is_at_end(c)) {
+		on_resolved(c);
+		return;
+	}
+	name = (struct word){ c->q.path.text + c->path_pos, c->q.path.len - c->path_pos };
+	slash = memchr(name.text, '/', name.len);
+	if (slash)
+		name.len = (size_t)(slash - name.text);
+	if (!S_ISDIR(c->node.mode)) {
+		client_finish(c, -ENOTDIR);
+	} else if (!may(c, &c->node, MAY_SEARCH)) {
+		client_finish(c, -EACCES);
+	} else if (name.len > NODE_NAME_MAX) {
+		client_finish(c, -ENAMETOOLONG);
+	} else if (word_is(name, ".") || word_is(name, "..")) {
+		client_finish(c, -EINVAL);
+	} else {
+		memcpy(c->name, name.text, name.len);
+		c->name[name.len] = '\0';
+		c->path_pos += name.len;
+		path_forget(c, &c->dir);
+		c->dir = c->node;
+		c->node.id = 0;
+		ask_name(c, FUSE_LOOKUP, NULL, 0, on_lookup);
+	}
+}
+
+void path_begin(struct client *c)
+{
+	uint32_t *flags = &c->q.flags;
+
+	if (c->q.op == FILES_GET || c->q.op == FILES_LIST)
+		*flags = c->q.op == FILES_LIST ? O_RDONLY | O_DIRECTORY : O_RDONLY;
+	if (c->q.op == FILES_PUT)
+		*flags = (*flags & ~(uint32_t)(O_ACCMODE | O_PATH)) | O_WRONLY;
+	path_forget(c, &c->dir);
+	path_forget(c, &c->node);
+	c->node.id = FUSE_ROOT_ID;
+	c->path_pos = 0;
+	if ((*flags & O_ACCMODE) == O_ACCMODE)
+		client_finish(c, -EINVAL);
+	else
+		path_ask_attr(c, on_attr);
+}

@@ -1,0 +1,366 @@
+/*
+ * Connects the clients' streams to one libfuse session, whose device is this file.
+ */
+#include "fusefs/socket/service.h"
+
+#include "fusefs/session.h"
+#include "fusefs/socket/service_impl.h"
+#include "protocol/stream.h"
+
+#include <stdlib.h>
+
+/* A peer in another PID namespace has the process ID 0. It gets one of this many IDs instead, which
+ * are the highest that the kernel could assign. */
+#define HIDDEN_PID_CNT 65536U
+
+struct files {
+	struct list clients, runnable;
+	struct stream_service *service; /* borrowed */
+};
+
+static void set_runnable(struct client *c)
+{
+	if (list_is_empty(&c->run_link))
+		list_put(&c->fs->socket_files->runnable, &c->run_link);
+}
+
+/* ---- FUSE requests ---- */
+
+/* The ID of the client's last FUSE request. The following odd number is its interrupt. */
+static uint64_t unique_of(const struct client *c)
+{
+	return (uint64_t)(uint32_t)c->caller.tid << 32 | (uint32_t)(c->serial << 1);
+}
+
+/* Returns NULL for an ID that belongs to no client. Only clients use IDs on this session. */
+static struct client *client_find(uint64_t tid)
+{
+	struct caller *caller = caller_find((int32_t)(uint32_t)tid);
+
+	return caller ? CONTAINER_OF(caller, struct client, caller) : NULL;
+}
+
+void client_ask(struct client *c, uint32_t opcode, uint64_t nodeid, const void *in, size_t in_len,
+		struct word more, client_step *next)
+{
+	struct fuse_in_header head = { .len = (uint32_t)(sizeof(head) + in_len + more.len),
+				       .opcode = opcode,
+				       .nodeid = nodeid,
+				       .uid = c->caller.who.uid,
+				       .gid = c->caller.who.gid,
+				       .pid = (uint32_t)c->caller.tid };
+	/* A request that releases something fits here, so it cannot fail. */
+	uint64_t small[64];
+	uint8_t *m = head.len <= sizeof(small) ? (uint8_t *)small : malloc(head.len);
+	bool releases = opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR;
+
+	PRE(!c->next && c->is_busy);
+	c->next = next;
+	c->serial++;
+	c->is_interrupted = false;
+	free(c->remark);
+	c->remark = NULL;
+	buf_reset(&c->reply);
+	c->err = !m ? -ENOMEM : c->is_gone && !releases ? -EINTR : 0;
+	c->is_answered = c->err;
+	if (m && !c->err) {
+		head.unique = unique_of(c);
+		memcpy(m, &head, sizeof(head));
+		if (in_len)
+			memcpy(m + sizeof(head), in, in_len);
+		if (more.len)
+			memcpy(m + sizeof(head) + in_len, more.text, more.len);
+		fs_process(c->fs, c->fs->socket_se, m, head.len);
+	}
+	if (m != (uint8_t *)small)
+		free(m);
+}
+
+static void interrupt(struct client *c)
+{
+	struct {
+		struct fuse_in_header head;
+		struct fuse_interrupt_in in;
+	} m = { .head = { .len = sizeof(m), .opcode = FUSE_INTERRUPT, .unique = unique_of(c) | 1 },
+		.in = { .unique = unique_of(c) } };
+
+	c->is_interrupted = true;
+	fs_process(c->fs, c->fs->socket_se, &m, sizeof(m));
+}
+
+static void on_reply(struct fs *fs, const struct fuse_out_header *head, const struct iovec *body,
+		     int cnt)
+{
+	struct client *c = client_find(head->unique >> 32);
+
+	if (!c || !c->next || c->is_answered || head->unique != unique_of(c))
+		return;
+	for (int i = 0; i < cnt; i++)
+		buf_put(&c->reply, body[i].iov_base, body[i].iov_len);
+	c->err = head->error ? head->error : buf_err(&c->reply);
+	if (c->err && c->err == fs->remark_err && *fs->remark)
+		c->remark = strdup(fs->remark);
+	c->is_answered = true;
+	set_runnable(c);
+}
+
+/* libfuse passes the header as the first element. */
+static ssize_t on_writev(int fd, struct iovec *iov, int cnt, void *ctx)
+{
+	const struct fuse_out_header *head = iov[0].iov_base;
+	struct client *c;
+
+	PRE(iov[0].iov_len == sizeof(*head));
+	if (head->unique) {
+		on_reply(ctx, head, iov + 1, cnt - 1);
+	} else if (head->error == FUSE_NOTIFY_POLL) {
+		c = client_find(le64_load(iov[1].iov_base));
+		if (c) {
+			c->is_notified = true;
+			set_runnable(c);
+		}
+	}
+	return head->len;
+}
+
+bool client_take(struct client *c, void *ret, size_t len)
+{
+	if (!c->err && c->reply.len < len)
+		c->err = -EIO;
+	if (!c->err && len)
+		memcpy(ret, c->reply.data, len);
+	if (c->err && !c->a.err) {
+		c->a.err = c->err;
+		c->message = c->remark;
+		c->remark = NULL;
+	}
+	return !c->err;
+}
+
+/* ---- Requests ---- */
+
+/* An idle client holds no buffers. */
+static void free_request(struct client *c)
+{
+	buf_fini(&c->frame);
+	buf_fini(&c->data);
+	buf_fini(&c->reply);
+	free(c->message);
+	free(c->remark);
+	c->message = c->remark = NULL;
+	c->a = (struct files_response){ 0 };
+}
+
+void client_finish(struct client *c, int err)
+{
+	struct buf frame = { 0 };
+
+	PRE(c->is_busy && !c->next);
+	if (!c->a.err)
+		c->a.err = err ? err : buf_err(&c->data);
+	if (c->message)
+		c->a.message = (struct word){ c->message, strlen(c->message) };
+	if (!c->a.err)
+		c->a.data = (struct word){ (const char *)c->data.data, c->data.len };
+	if (!c->is_gone) {
+		files_put_response(&frame, &c->a);
+		stream_respond(c->stream, &frame);
+		stream_pause(c->stream, c->queued.len);
+	}
+	path_forget(c, &c->dir);
+	if (!c->is_open)
+		path_forget(c, &c->node);
+	free_request(c);
+	c->is_busy = false;
+}
+
+static void begin_queued(struct client *c)
+{
+	c->frame = c->queued;
+	buf_init(&c->queued);
+	if (files_get_request(c->frame.data, c->frame.len, &c->q))
+		ASSERT(!"the request was validated when it arrived");
+	c->is_busy = true;
+	c->is_retry = false;
+	/* Only a wait must see the next request. */
+	stream_pause(c->stream, c->q.op != FILES_WAIT);
+	memcpy(c->caller.comm, c->q.name, sizeof(c->q.name));
+	if (!c->caller.tgid)
+		c->caller.tgid = SESSION_FOREIGN - 1 - (int32_t)(c->q.process % HIDDEN_PID_CNT);
+	if (files_op_has_path(c->q.op) == c->is_open)
+		client_finish(c, c->is_open ? -EBUSY : -EBADF);
+	else if (c->is_open)
+		open_file_begin(c);
+	else
+		path_begin(c);
+}
+
+/* Runs one step. Returns false if the client has to wait. */
+static bool advance(struct client *c)
+{
+	client_step *next = c->next;
+
+	if (next && c->is_answered) {
+		c->next = NULL;
+		next(c);
+	} else if (next) {
+		if (!c->is_gone || c->is_interrupted)
+			return false;
+		interrupt(c);
+	} else if (c->is_busy) {
+		ASSERT(c->q.op == FILES_WAIT);
+		if (!c->is_notified && !c->is_gone && !c->queued.len)
+			return false;
+		open_file_wait(c);
+	} else if (c->is_gone && c->is_open) {
+		c->is_busy = true;
+		open_file_close(c);
+	} else if (!c->is_gone && c->queued.len) {
+		begin_queued(c);
+	} else {
+		return false;
+	}
+	return true;
+}
+
+static void client_free(struct client *c)
+{
+	if (c->stream)
+		c->stream->session = NULL;
+	list_remove(&c->link);
+	list_remove(&c->run_link);
+	caller_fini(&c->caller);
+	free_request(c);
+	buf_fini(&c->queued);
+	free(c);
+}
+
+static void run(struct client *c)
+{
+	while (advance(c))
+		continue;
+	list_remove(&c->run_link);
+	if (c->is_gone && !c->is_busy)
+		client_free(c);
+}
+
+bool files_have_more(const struct fs *fs)
+{
+	return fs->socket_files && !list_is_empty(&fs->socket_files->runnable);
+}
+
+void files_step(struct fs *fs)
+{
+	PRE(files_have_more(fs));
+	run(LIST_ENTRY(fs->socket_files->runnable.next, struct client, run_link));
+}
+
+/* ---- The service ---- */
+
+static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello *hello)
+{
+	struct client *c = calloc(1, sizeof(*c));
+
+	if (!c || identity_copy(&s->who, &c->caller.who)) {
+		free(c);
+		return -ENOMEM;
+	}
+	c->fs = ctx;
+	c->stream = s;
+	c->caller.tgid = s->pid;
+	caller_register(&c->caller);
+	list_init(&c->run_link);
+	list_put(&c->fs->socket_files->clients, &c->link);
+	s->session = c;
+	return 0;
+}
+
+/* Only queues the request, because a transport may call this inside a FUSE request. */
+static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
+{
+	struct client *c = s->session;
+	struct files_request q;
+
+	if (!c || files_get_request(data, len, &q)) {
+		stream_hang_up(s);
+		return;
+	}
+	PRE(!c->queued.len);
+	buf_put(&c->queued, data, len);
+	if (buf_err(&c->queued))
+		stream_hang_up(s);
+	stream_pause(s, true);
+	set_runnable(c);
+}
+
+/* A change that has started gets its response. Any other client closes its file now, so that an
+ * incomplete last line is stored and a group member leaves. */
+static void on_drain(struct socket_stream *s)
+{
+	struct client *c = s->session;
+
+	if (!c)
+		return;
+	if (c->queued.len)
+		stream_withdraw(s);
+	buf_fini(&c->queued);
+	if (c->is_busy && files_is_change(&c->q))
+		return;
+	if (c->is_busy && !c->is_gone)
+		stream_withdraw(s);
+	c->is_gone = true;
+	run(c);
+}
+
+static void on_close(struct socket_stream *s)
+{
+	struct client *c = s->session;
+
+	if (!c)
+		return;
+	c->stream = NULL;
+	c->is_gone = true;
+	set_runnable(c);
+}
+
+int files_start(struct fs *fs, struct streams *streams)
+{
+	struct fuse_init_in init = { .major = FUSE_KERNEL_VERSION, .minor = 31 };
+	struct {
+		struct fuse_in_header head;
+		struct fuse_init_in in;
+	} m = { { .len = sizeof(m), .opcode = FUSE_INIT, .unique = 2 }, init };
+	int r;
+
+	fs->socket_files = calloc(1, sizeof(*fs->socket_files));
+	if (!fs->socket_files)
+		return -ENOMEM;
+	list_init(&fs->socket_files->clients);
+	list_init(&fs->socket_files->runnable);
+	r = fs_session_new(fs, on_writev, &fs->socket_se);
+	if (r)
+		return r;
+	fs_process(fs, fs->socket_se, &m, sizeof(m));
+	streams->services[SOCKET_FILES] = (struct stream_service){ .ctx = fs,
+								   .open = on_open,
+								   .request = on_request,
+								   .drain = on_drain,
+								   .close = on_close };
+	fs->socket_files->service = &streams->services[SOCKET_FILES];
+	return 0;
+}
+
+void files_free(struct fs *fs)
+{
+	if (!fs->socket_files)
+		return;
+	if (fs->socket_files->service)
+		fs->socket_files->service->open = NULL;
+	LIST_FOREACH_SAFE(pos, tmp, &fs->socket_files->clients)
+		client_free(LIST_ENTRY(pos, struct client, link));
+	if (fs->socket_se)
+		fuse_session_destroy(fs->socket_se);
+	free(fs->socket_files);
+	fs->socket_files = NULL;
+	fs->socket_se = NULL;
+}

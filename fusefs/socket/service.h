@@ -1,0 +1,27 @@
+/*
+ * The service SOCKET_FILES (protocol/files.h). For the clients of the broker's socket, it does the
+ * job that the kernel does for a mount: it walks paths, checks permissions, keeps file positions,
+ * and turns each request into FUSE requests. The code that serves the mount handles those, so both
+ * kinds of client see the same files, also in a cluster.
+ *
+ * Open files do not survive the broker process.
+ */
+#ifndef TOPICFS_FUSEFS_SOCKET_SERVICE_H
+#define TOPICFS_FUSEFS_SOCKET_SERVICE_H
+
+#include "base/assert.h"
+
+#include <stdbool.h>
+
+struct fs;
+struct streams;
+
+/* Offers the service. Fails with -ENOMEM, or if there is no descriptor left. */
+MUST_CHECK int files_start(struct fs *fs, struct streams *streams);
+/* Whether a client's request can continue. files_step() then continues one. */
+bool files_have_more(const struct fs *fs);
+void files_step(struct fs *fs);
+/* Frees the clients. Call it when no FUSE request is pending. Their streams may still exist. */
+void files_free(struct fs *fs);
+
+#endif

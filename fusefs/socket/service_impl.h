@@ -1,0 +1,101 @@
+/*
+ * A client's request runs as a chain of *steps*. A step either ends the request with
+ * client_finish(), or sends one FUSE request with client_ask() and names the step that handles the
+ * reply. A reply can arrive in the middle of other work, so it is only stored. files_step() then
+ * runs the next step.
+ *
+ * If a client has gone, its chain continues, but every FUSE request that does not release something
+ * fails with EINTR. The ordinary error paths therefore clean up.
+ */
+#ifndef TOPICFS_FUSEFS_SOCKET_SERVICE_IMPL_H
+#define TOPICFS_FUSEFS_SOCKET_SERVICE_IMPL_H
+
+#include "fusefs/caller.h"
+#include "fusefs/fs.h"
+#include "protocol/files.h"
+
+#include <linux/fuse.h>
+
+struct client;
+
+typedef void client_step(struct client *c);
+
+/* A node that the client has looked up, and must forget. */
+struct client_node {
+	uint64_t id; /* 0: none */
+	uint32_t mode, uid, gid;
+	uint64_t size;
+};
+
+struct client {
+	struct caller caller;
+	struct fs *fs;
+	struct socket_stream *stream; /* NULL: the connection has ended */
+	bool is_gone;		      /* the connection has ended, or is about to */
+	struct list link, run_link;
+
+	/* The current request, and the frame that it points into. */
+	bool is_busy;
+	struct files_request q;
+	struct buf frame;
+	struct buf queued;	 /* the frame of the next request, if its length is not 0 */
+	struct files_response a; /* so far; without the next two */
+	char *message;		 /* owned, or NULL */
+	struct buf data;
+
+	/* The last FUSE request. */
+	client_step *next; /* NULL: nothing is pending */
+	uint32_t serial;
+	bool is_answered, is_interrupted;
+	int err;
+	char *remark; /* owned; the message for err, or NULL */
+	struct buf reply;
+
+	/* The path walk. `node` is also the node of the open file. */
+	struct client_node dir, node;
+	size_t path_pos;
+	char name[NODE_NAME_MAX + 1];
+	bool is_retry; /* the walk was repeated after ESTALE */
+
+	/* The open file. */
+	bool is_open, is_seekable;
+	bool is_notified; /* it may have become readable since the last FUSE_POLL */
+	uint32_t flags;
+	uint64_t fh; /* 0: a directory or O_PATH, which have no handle */
+	uint64_t pos;
+};
+
+/* service.c */
+/* Sends a FUSE request about a node. Its body is `in`, followed by `more`. */
+void client_ask(struct client *c, uint32_t opcode, uint64_t nodeid, const void *in, size_t in_len,
+		struct word more, client_step *next);
+/* Copies the start of the reply. Returns false if the FUSE request has failed, and makes its error
+ * the client's unless there already is one. */
+bool client_take(struct client *c, void *ret, size_t len);
+/* Responds. err is used unless the request has already failed. */
+void client_finish(struct client *c, int err);
+
+/* path.c */
+/* Starts a request that has a path. */
+void path_begin(struct client *c);
+/* Gets the attributes of c->node. The next step calls path_take_attr(). */
+void path_ask_attr(struct client *c, client_step *next);
+bool path_take_attr(struct client *c);
+/* Responds with the attributes of c->node. */
+void path_finish_stat(struct client *c);
+/* Repeats the request once if the last FUSE request failed with ESTALE, as the kernel does. */
+bool path_retry(struct client *c);
+void path_forget(struct client *c, struct client_node *n);
+
+/* open_file.c */
+/* These two continue a request whose path was resolved, and whose permissions were checked. */
+void open_file_open(struct client *c);
+void open_file_list(struct client *c);
+/* Starts a request about the open file. */
+void open_file_begin(struct client *c);
+/* Continues FILES_WAIT after a notification, or when it must end. */
+void open_file_wait(struct client *c);
+/* Closes the file and finishes the request. */
+void open_file_close(struct client *c);
+
+#endif
