@@ -1,7 +1,8 @@
-# How a gateway uses the mount.
+# How a gateway uses the broker's files, on a mount or through the socket.
 FOLDERS += gateway/client
-gateway/client_SRC := address.c connect.c mount.c program.c refusal.c scan.c text.c user.c
-gateway/client_USES := record
+gateway/client_SRC := address.c connect.c mount.c mount_kernel.c mount_socket.c \
+	program.c refusal.c scan.c text.c user.c
+gateway/client_USES := record protocol
 gateway/client_TESTS := test_scan.c
 
 # topicfs-http, with the console in console/.

@@ -66,7 +66,8 @@ bench: setup-test ## run the benchmarks and compare with the native file system
 
 SUITE = tests/lib/suite --make '$(MAKE)'
 # The layers of `make test`, in order; "mount-refused" is mount without io_uring, O_DIRECT, splice.
-test_LAYERS := tidy unit fuzz sim fault mount mount-refused mount-follower mount-remote golden
+test_LAYERS := tidy unit fuzz sim fault mount mount-refused mount-follower mount-remote \
+	mount-socket golden
 
 .PHONY: test
 test: $(REGISTRY) $(PROMTOOL)
@@ -102,6 +103,11 @@ check-follower: setup-test ## run the quick mount cases, or [CASE=name], on a fo
 .PHONY: check-remote
 check-remote: setup-test ## run the quick mount cases, or [CASE=name], on a client-only mount
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-remote
+
+.PHONY: check-socket
+check-socket: $(KAFKA) $(AXE) $(REGISTRY)
+check-socket: setup-test ## run the quick gateway cases, or [CASE=name], over the broker's socket
+	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') mount-socket
 
 .PHONY: check-long
 check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF) $(REGISTRY) $(PROMTOOL)

@@ -1,26 +1,13 @@
-#include "gateway/client/mount.h"
+#include "gateway/client/mount_impl.h"
 
-#include "base/log.h"
-#include "base/rfc3339.h"
-
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
-#include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
-
-#define FUSE_MAGIC 0x65735546
-/* How many bytes at the end of /errors are searched. Other errors may have been logged since
- * ours. */
-#define ERRORS_TAIL (64 * 1024)
-/* The broker may have read its clock shortly before the call that it logs. */
-#define CLOCK_SLACK_MS 1000
-#define READ_BYTES (64 * 1024)
 
 bool mount_init(struct mount *m, const char *dir)
 {
@@ -44,7 +31,11 @@ bool mount_init_socket(struct mount *m, const char *path)
 	if (!mount_init(m, path))
 		return false;
 	m->is_socket = true;
-	return true;
+	m->umask = umask(0);
+	umask(m->umask);
+	m->own_pool = (struct mount_pool){ .lock = PTHREAD_MUTEX_INITIALIZER };
+	m->pool = &m->own_pool;
+	return getrandom(&m->process, sizeof(m->process), 0) == sizeof(m->process);
 }
 
 int64_t mount_now_ms(void)
@@ -55,85 +46,51 @@ int64_t mount_now_ms(void)
 	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-/* ---- Finding the error message ---- */
+/* ---- Calls and their errors ---- */
 
-/*
- * Returns the message in a line of /errors if the line is about this thread's call, otherwise NULL:
- *
- *	2026-02-02T10:30:00.123Z EINVAL uid=0 pid=4711 tid=4712 topics/t/config: MESSAGE
- *
- * A broker that does not write "tid=" puts the thread ID in "pid=".
- */
-static const char *message_of(const char *line, int err, int64_t begin_ms, const char *path)
+static int call(struct mount_call *c)
 {
-	int thread, taken = 0, more = 0;
-	char name[32];
-	int64_t when;
+	int r;
 
-	if (strlen(line) <= RFC3339_LEN || rfc3339_decode(line, RFC3339_LEN, &when) ||
-	    when < begin_ms - CLOCK_SLACK_MS)
-		return NULL;
-	line += RFC3339_LEN;
-	if (sscanf(line, " %31s uid=%*u pid=%d%n", name, &thread, &taken) != 2)
-		return NULL;
-	line += taken;
-	if (sscanf(line, " tid=%d%n", &thread, &more) == 1)
-		line += more;
-	if (thread != gettid() || strcmp(name, log_errno_name(err)) || *line++ != ' ' ||
-	    strncmp(line, path, strlen(path)) || strncmp(line + strlen(path), ": ", 2))
-		return NULL;
-	return line + strlen(path) + 2;
+	c->begin_ms = mount_now_ms();
+	r = c->mount->is_socket ? mount_socket_call(c) : mount_kernel_call(c);
+	return r || !c->out ? r : buf_err(c->out);
 }
 
-/* Copies the message from the newest line of /errors that matches this thread's call. */
-static bool find_message(const struct mount *m, int err, int64_t begin_ms, const char *path,
-			 char *ret, size_t ret_len)
+static bool refuse_unreachable(const struct mount *m, struct refusal *r, int err)
 {
-	char name[PATH_MAX], *text = malloc(ERRORS_TAIL + 1), *end;
-	const char *found = NULL;
-	struct stat st;
-	ssize_t len;
-	int fd;
+	return refuse_http(r, 503, "no broker is listening on %s: %s", m->dir, strerror(err));
+}
 
-	snprintf(name, sizeof(name), "%s/errors", m->dir);
-	fd = text ? open(name, O_RDONLY | O_CLOEXEC) : -1;
-	if (fd >= 0 && !fstat(fd, &st)) {
-		len = pread(fd, text, ERRORS_TAIL, MAX(st.st_size - ERRORS_TAIL, 0));
-		end = text + MAX(len, 0);
-		while (!found && end > text) {
-			char *begin;
+bool mount_answers(const struct mount *m, struct refusal *r)
+{
+	struct mount_call c = { .mount = m, .path = "", .q.op = FILES_STAT };
+	int err;
 
-			*--end = 0;
-			begin = memrchr(text, '\n', (size_t)(end - text));
-			begin = begin ? begin + 1 : text;
-			found = message_of(begin, err, begin_ms, path);
-			end = begin;
-		}
-	}
-	if (found)
-		snprintf(ret, ret_len, "%s", found);
-	if (fd >= 0)
-		close(fd);
-	free(text);
-	return found;
+	if (!m->is_socket)
+		return mount_kernel_answers(m, r);
+	err = -call(&c);
+	if (*c.message)
+		return refuse_http(r, 503, "%s: %s", m->dir, c.message);
+	return !err || refuse_unreachable(m, r, err);
 }
 
 static bool path_exists(const struct mount *m, const char *path, size_t len)
 {
-	char name[PATH_MAX];
-	struct stat st;
+	char name[FILES_PATH_LEN];
+	struct mount_call c = { .mount = m, .path = name, .q.op = FILES_STAT };
 
-	snprintf(name, sizeof(name), "%s/%.*s", m->dir, (int)len, path);
-	return !stat(name, &st);
+	snprintf(name, sizeof(name), "%.*s", (int)len, path);
+	return !call(&c);
 }
 
-/* A failed lookup is not logged in /errors, so the message is built here. */
+/* The broker has no message for a failed lookup, so it is built here. */
 static bool refuse_absent(const struct mount *m, struct refusal *r, const char *path)
 {
 	const char *name = strchr(path, '/'), *rest = name ? strchr(name + 1, '/') : NULL;
 	size_t len = rest ? (size_t)(rest - path) : strlen(path);
 
-	if (!mount_answers(m, r))
+	if (!m->is_socket && !mount_answers(m, r))
 		return false;
 	if (name && !path_exists(m, path, len))
 		return refuse(r, ENOENT, "%s \"%.*s\" does not exist",
@@ -144,193 +101,263 @@ static bool refuse_absent(const struct mount *m, struct refusal *r, const char *
 	return refuse(r, ENOENT, "%s does not exist", path);
 }
 
-bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t begin_ms,
-		  const char *path)
+/* Fills in *r for a call that has failed with the positive errno err. Returns false. */
+static bool refuse_call(struct mount_call *c, int err, struct refusal *r)
 {
-	char message[sizeof(r->detail)];
+	const struct mount *m = c->mount;
 
+	if (c->is_unreachable)
+		return refuse_unreachable(m, r, err);
 	if (err == ENOTCONN || err == ECONNABORTED)
 		return refuse(r, err,
 			      "lost the connection to the broker of %s; the request may or may not "
 			      "have taken effect",
 			      m->dir);
-	if (find_message(m, err, begin_ms, path, message, sizeof(message)))
-		return refuse(r, err, "%s", message);
+	if (!m->is_socket)
+		mount_kernel_find_message(c, err);
+	if (*c->message)
+		return refuse(r, err, "%s", c->message);
 	if (err == ENOENT || err == ENOTDIR)
-		return refuse_absent(m, r, path);
-	return refuse(r, err, "%s: %s", path, strerror(err));
+		return refuse_absent(m, r, c->path);
+	return refuse(r, err, "%s: %s", c->path, strerror(err));
 }
 
-bool mount_answers(const struct mount *m, struct refusal *r)
+static bool try_call(struct mount_call *c, struct refusal *r)
 {
-	struct statfs st;
+	int err = -call(c);
 
-	if (statfs(m->dir, &st))
-		return refuse_http(r, 503, "%s is not responding: %s", m->dir, strerror(errno));
-	if (st.f_type != FUSE_MAGIC || !path_exists(m, "topics", 6))
-		return refuse_http(r, 503, "topicfs is not mounted on %s", m->dir);
-	return true;
+	return !err || refuse_call(c, err, r);
 }
 
-/* ---- File operations ---- */
+/* ---- Operations by path ---- */
 
-/* Formats the absolute path into full, and points rel at the part below the mount point. */
-#define PUT_PATH(m, full, rel, fmt)                                                                \
+/* Formats the function's variable arguments. A longer path is cut inside a name, which is then
+ * longer than any valid one. */
+#define FORMAT_PATH(to, fmt)                                                                       \
 	do {                                                                                       \
-		int head_ = snprintf(full, sizeof(full), "%s/", (m)->dir);                         \
 		va_list ap_;                                                                       \
 		va_start(ap_, fmt);                                                                \
-		vsnprintf((full) + head_, sizeof(full) - (size_t)head_, fmt, ap_);                 \
+		vsnprintf(to, sizeof(to), fmt, ap_);                                               \
 		va_end(ap_);                                                                       \
-		(rel) = (full) + head_;                                                            \
 	} while (0)
 
-static int open_at(const struct mount *m, int flags, struct refusal *r, const char *full,
-		   const char *rel)
+static bool call_path(const struct mount *m, const char *path, struct files_request q,
+		      struct buf *out, struct refusal *r)
 {
-	int64_t begin_ms = mount_now_ms();
-	int fd = open(full, flags | O_CLOEXEC, 0666);
-	int err = errno;
+	struct mount_call c = { .mount = m, .path = path, .q = q, .out = out };
 
-	/* The directory may have been empty because the mount was restarting. */
-	if (fd < 0 && err == ENOENT) {
-		if (!mount_answers(m, r))
-			return -1;
-		if (path_exists(m, rel, strlen(rel))) {
-			fd = open(full, flags | O_CLOEXEC, 0666);
-			err = errno;
-		}
-	}
-	if (fd < 0)
-		mount_refuse(m, r, err, begin_ms, rel);
-	return fd;
-}
-
-int mount_open(const struct mount *m, int flags, struct refusal *r, const char *path, ...)
-{
-	char full[PATH_MAX], *rel;
-
-	PUT_PATH(m, full, rel, path);
-	return open_at(m, flags, r, full, rel);
+	c.q.pos = FILES_POS_CURRENT;
+	return try_call(&c, r);
 }
 
 bool mount_read(const struct mount *m, struct buf *out, struct refusal *r, const char *path, ...)
 {
-	char full[PATH_MAX], *rel;
-	int64_t begin_ms = mount_now_ms();
-	ssize_t len;
-	int fd;
+	char name[FILES_PATH_LEN];
 
-	PUT_PATH(m, full, rel, path);
-	fd = open_at(m, O_RDONLY, r, full, rel);
-	if (fd < 0)
-		return false;
-	do {
-		len = buf_reserve(out, READ_BYTES) ? 0 : read(fd, out->data + out->len, READ_BYTES);
-		if (len > 0)
-			out->len += (size_t)len;
-	} while (len > 0);
-	if (len < 0)
-		mount_refuse(m, r, errno, begin_ms, rel);
-	close(fd);
-	if (buf_err(out))
-		return refuse(r, ENOMEM, "not enough memory to read %s", rel);
-	return len == 0;
+	FORMAT_PATH(name, path);
+	return call_path(m, name, (struct files_request){ .op = FILES_GET }, out, r);
 }
 
-static bool write_at(const struct mount *m, int flags, const struct buf *text, struct refusal *r,
-		     const char *full, const char *rel)
+static bool put(const struct mount *m, const char *path, int flags, const struct buf *text,
+		struct refusal *r)
 {
-	int64_t begin_ms = mount_now_ms();
-	int fd = open_at(m, O_WRONLY | flags, r, full, rel);
-	bool good = false;
+	struct files_request q = { .op = FILES_PUT,
+				   .flags = (uint32_t)(O_WRONLY | flags),
+				   .mode = 0666,
+				   .data = { (const char *)text->data, text->len } };
 
-	if (fd < 0)
-		return false;
-	if (write(fd, text->data, text->len) < 0)
-		mount_refuse(m, r, errno, begin_ms, rel);
-	else
-		good = true;
-	if (close(fd) && good)
-		return mount_refuse(m, r, errno, begin_ms, rel);
-	return good;
+	return call_path(m, path, q, NULL, r);
 }
 
 bool mount_write(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		 ...)
 {
-	char full[PATH_MAX], *rel;
+	char name[FILES_PATH_LEN];
 
-	PUT_PATH(m, full, rel, path);
-	return write_at(m, 0, text, r, full, rel);
+	FORMAT_PATH(name, path);
+	return put(m, name, 0, text, r);
 }
 
 bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		...)
 {
-	char full[PATH_MAX], *rel;
+	char name[FILES_PATH_LEN];
 
-	PUT_PATH(m, full, rel, path);
-	return write_at(m, O_CREAT, text, r, full, rel);
+	FORMAT_PATH(name, path);
+	return put(m, name, O_CREAT, text, r);
 }
 
 bool mount_permits(const struct mount *m, int mode, struct refusal *r, const char *path, ...)
 {
-	int64_t begin_ms = mount_now_ms();
-	char full[PATH_MAX], *rel;
+	struct files_request q = { .op = FILES_ACCESS, .mode = (uint32_t)mode };
+	char name[FILES_PATH_LEN];
 
-	PUT_PATH(m, full, rel, path);
-	/* The C library's fallback would check the user of the process, not that of the thread. */
-	return !syscall(SYS_faccessat2, AT_FDCWD, full, mode, AT_EACCESS) ||
-	       mount_refuse(m, r, errno, begin_ms, rel);
+	FORMAT_PATH(name, path);
+	return call_path(m, name, q, NULL, r);
 }
 
 bool mount_unlink(const struct mount *m, struct refusal *r, const char *path, ...)
 {
-	int64_t begin_ms = mount_now_ms();
-	char full[PATH_MAX], *rel;
+	char name[FILES_PATH_LEN];
 
-	PUT_PATH(m, full, rel, path);
-	return !unlink(full) || mount_refuse(m, r, errno, begin_ms, rel);
+	FORMAT_PATH(name, path);
+	return call_path(m, name, (struct files_request){ .op = FILES_UNLINK }, NULL, r);
 }
 
 bool mount_mkdir(const struct mount *m, struct refusal *r, const char *path, ...)
 {
-	int64_t begin_ms = mount_now_ms();
-	char full[PATH_MAX], *rel;
+	struct files_request q = { .op = FILES_MKDIR, .mode = 0777 };
+	char name[FILES_PATH_LEN];
 
-	PUT_PATH(m, full, rel, path);
-	return !mkdir(full, 0777) || mount_refuse(m, r, errno, begin_ms, rel);
+	FORMAT_PATH(name, path);
+	return call_path(m, name, q, NULL, r);
 }
 
 bool mount_rmdir(const struct mount *m, struct refusal *r, const char *path, ...)
 {
-	int64_t begin_ms = mount_now_ms();
-	char full[PATH_MAX], *rel;
+	char name[FILES_PATH_LEN];
 
-	PUT_PATH(m, full, rel, path);
-	return !rmdir(full) || mount_refuse(m, r, errno, begin_ms, rel);
+	FORMAT_PATH(name, path);
+	return call_path(m, name, (struct files_request){ .op = FILES_RMDIR }, NULL, r);
+}
+
+bool mount_chmod(const struct mount *m, mode_t mode, struct refusal *r, const char *path)
+{
+	struct files_request q = { .op = FILES_CHMOD, .mode = mode };
+
+	return call_path(m, path, q, NULL, r);
+}
+
+bool mount_chown(const struct mount *m, uid_t uid, gid_t gid, struct refusal *r, const char *path)
+{
+	struct files_request q = { .op = FILES_CHOWN, .uid = uid, .gid = gid };
+
+	return call_path(m, path, q, NULL, r);
+}
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const char *path)
 {
-	int64_t begin_ms = mount_now_ms();
-	char full[PATH_MAX];
-	struct dirent **names;
-	int cnt;
+	struct buf text = { 0 }, index = { 0 };
+	bool good = call_path(m, path, (struct files_request){ .op = FILES_LIST }, &text, r);
+	const char **names;
+	size_t cnt;
 
-	snprintf(full, sizeof(full), "%s/%s", m->dir, path);
-	cnt = scandir(full, &names, NULL, alphasort);
-	if (cnt < 0)
-		return mount_refuse(m, r, errno, begin_ms, path);
-	for (int i = 0; i < cnt; i++) {
-		if (*names[i]->d_name != '.' ||
-		    names[i]->d_name[1 + (names[i]->d_name[1] == '.')]) {
-			buf_put_str(out, names[i]->d_name);
-			buf_put_u8(out, '\n');
-		}
-		free(names[i]);
+	for (size_t pos = 0; good && pos < text.len;) {
+		const char *name = (const char *)text.data + pos;
+
+		pos += strnlen(name, text.len - pos) + 1;
+		if (pos <= text.len)
+			buf_put(&index, (const void *)&name, sizeof(name));
 	}
-	free(names);
-	return !buf_err(out) || refuse(r, ENOMEM, "not enough memory to list %s", path);
+	names = (const char **)index.data;
+	cnt = index.len / sizeof(*names);
+	if (cnt)
+		qsort((void *)names, cnt, sizeof(*names), by_name);
+	for (size_t i = 0; i < cnt; i++)
+		buf_printf(out, "%s\n", names[i]);
+	if (good && (buf_err(&index) || buf_err(out)))
+		good = refuse(r, ENOMEM, "not enough memory to list %s", path);
+	buf_fini(&index);
+	buf_fini(&text);
+	return good;
+}
+
+/* ---- Open files ---- */
+
+struct mount_file *mount_file_open(const struct mount *m, int flags, struct refusal *r,
+				   const char *path, ...)
+{
+	struct mount_call c = { .mount = m,
+				.q = { .op = FILES_OPEN, .flags = (uint32_t)flags, .mode = 0666 } };
+	char name[FILES_PATH_LEN];
+
+	FORMAT_PATH(name, path);
+	c.file = malloc(sizeof(*c.file) + strlen(name) + 1);
+	if (!c.file) {
+		refuse(r, ENOMEM, "not enough memory to open %s", name);
+		return NULL;
+	}
+	*c.file = (struct mount_file){ .mount = m, .fd = -1 };
+	c.path = memcpy(c.file->path, name, strlen(name) + 1);
+	if (try_call(&c, r))
+		return c.file;
+	free(c.file);
+	return NULL;
+}
+
+/* Returns the response's value, or a negative errno. */
+static int64_t call_file(struct mount_file *f, struct files_request q, struct buf *out,
+			 struct refusal *r)
+{
+	struct mount_call c = { .mount = f->mount, .file = f, .path = f->path, .q = q, .out = out };
+	int err = -call(&c);
+
+	/* Callers repeat a short write, so a write must make progress. */
+	if (!err && q.data.len && !c.value)
+		err = EIO;
+	if (err && r && !(q.op == FILES_READ && (err == EAGAIN || err == EINTR)))
+		refuse_call(&c, err, r);
+	return err ? -err : (int64_t)c.value;
+}
+
+void mount_file_close(struct mount_file *f)
+{
+	if (f)
+		call_file(f, (struct files_request){ .op = FILES_CLOSE }, NULL, NULL);
+	free(f);
+}
+
+ssize_t mount_file_read(struct mount_file *f, struct buf *out, size_t max, struct refusal *r)
+{
+	struct files_request q = { .op = FILES_READ,
+				   .pos = FILES_POS_CURRENT,
+				   .size = (uint32_t)MIN(max, (size_t)FILES_DATA_MAX) };
+
+	return call_file(f, q, out, r);
+}
+
+ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uint64_t pos,
+			 struct refusal *r)
+{
+	struct files_request q = { .op = FILES_WRITE, .pos = pos, .data = { data, len } };
+
+	return call_file(f, q, NULL, r);
+}
+
+int64_t mount_file_size(struct mount_file *f, struct refusal *r)
+{
+	return call_file(f, (struct files_request){ .op = FILES_FSTAT }, NULL, r);
+}
+
+int mount_file_poll_fd(struct mount_file *f)
+{
+	if (f && f->mount->is_socket)
+		mount_socket_wait(f);
+	return f ? f->fd : -1;
+}
+
+int mount_open(const struct mount *m, int flags, struct refusal *r, const char *path, ...)
+{
+	char name[FILES_PATH_LEN];
+	struct mount_file *f;
+	int fd;
+
+	FORMAT_PATH(name, path);
+	f = mount_file_open(m, flags, r, "%s", name);
+	fd = f ? f->fd : -1;
+	free(f);
+	return fd;
+}
+
+bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t begin_ms,
+		  const char *path)
+{
+	struct mount_call c = { .mount = m, .path = path, .begin_ms = begin_ms };
+
+	return refuse_call(&c, err, r);
 }

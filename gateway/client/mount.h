@@ -1,7 +1,10 @@
 /*
- * File operations on the mount, for the gateways. A function that fails fills in a struct refusal
- * with the errno and the message that the broker wrote to /errors. Paths are printf formats,
- * relative to the mount point.
+ * File operations for the gateways, either on a mount or through the broker's socket. A function
+ * that fails fills in a struct refusal with the errno and the broker's error message. Paths are
+ * printf formats, relative to the root of the mount.
+ *
+ * Operations by path act as the user that the thread has last selected with user_enter(). An open
+ * file keeps the permissions that it was opened with.
  */
 #ifndef TOPICFS_CLIENT_MOUNT_H
 #define TOPICFS_CLIENT_MOUNT_H
@@ -9,34 +12,53 @@
 #include "gateway/client/refusal.h"
 
 #include <limits.h>
+#include <pthread.h>
 #include <stdint.h>
+#include <sys/types.h>
 
+/* The most idle connections to the socket that are kept for reuse. */
+#define MOUNT_IDLE_MAX 64U
+
+struct mount_pool {
+	pthread_mutex_t lock;
+	struct {
+		int fd;
+		const struct user *user;
+	} idle[MOUNT_IDLE_MAX]; /* the most recently used one is last */
+	unsigned cnt;
+};
+
+/* Must not be copied. */
 struct mount {
 	char dir[PATH_MAX - NAME_MAX * 4]; /* absolute path of the mount point, or of the socket */
 	bool is_socket;			   /* file operations use the broker's socket */
+	/* Private; for the socket. */
+	uint32_t umask, process;
+	struct mount_pool *pool, own_pool;
 };
 
 /* The directory and the broker need not exist yet. Returns false and sets errno if the path is too
  * long. */
 bool mount_init(struct mount *m, const char *dir);
-/* The same for a broker that is reached through its socket. */
+/* The same for a broker that is reached through its socket. Call it before starting threads. */
 bool mount_init_socket(struct mount *m, const char *path);
 /* Connects to the broker's socket. On a mount, cluster/socket names it. Returns a blocking
  * descriptor or a negative errno, and stores the ID for the hello. */
 int mount_connect(const struct mount *m, uint64_t *ret_socket_id);
+/* Whether a broker serves the files. Blocks until it responds. */
+bool mount_answers(const struct mount *m, struct refusal *r);
 
-/* Wall-clock time. Read it before a system call, so that mount_refuse() can find that call's line
- * in /errors. */
+/* Wall-clock time. */
 int64_t mount_now_ms(void);
 
-/* Opens a file. Returns its descriptor, or -1 with the error in *r. */
-int mount_open(const struct mount *m, int flags, struct refusal *r, const char *path, ...)
-	PRINTF_LIKE(4, 5);
+/* ---- Operations by path ---- */
+
 /* Appends the contents of a file to out. */
 bool mount_read(const struct mount *m, struct buf *out, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(4, 5);
-/* Whether this thread's user has the permissions in mode (R_OK, W_OK). A gateway checks this before
- * it serves a request from a descriptor or state that an earlier request left behind. */
+/* Whether this thread's user has the permissions in mode (R_OK, W_OK), or with F_OK whether the
+ * file exists. A gateway checks this before it serves a request from a file or state that an
+ * earlier request left behind. */
 bool mount_permits(const struct mount *m, int mode, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(4, 5);
 /* Writes text to an existing file with a single write(). */
@@ -51,12 +73,43 @@ bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r
 		...) PRINTF_LIKE(4, 5);
 /* Appends the names in a directory, sorted, one per line. */
 bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const char *path);
+bool mount_chmod(const struct mount *m, mode_t mode, struct refusal *r, const char *path);
+/* An ID of -1 is not changed. */
+bool mount_chown(const struct mount *m, uid_t uid, gid_t gid, struct refusal *r, const char *path);
 
-/* Fills in *r for a system call on path that this thread started at begin_ms and that failed with
- * err. Returns false. */
+/*
+ * ---- Open files ----
+ *
+ * One thread at a time may use a file. The functions that return a number return a negative errno
+ * on failure, and r may then be NULL. A file that was opened through the socket does not survive
+ * the broker process. A call then fails with ENOTCONN if it had no effect, and with ECONNABORTED if
+ * its outcome is unknown.
+ */
+struct mount_file;
+
+/* As `pos`: use and advance the file position. */
+#define MOUNT_POS_CURRENT UINT64_MAX
+
+/* Returns NULL with the error in *r. */
+struct mount_file *mount_file_open(const struct mount *m, int flags, struct refusal *r,
+				   const char *path, ...) PRINTF_LIKE(4, 5);
+/* Accepts NULL. */
+void mount_file_close(struct mount_file *f);
+/* Appends up to max bytes to out, and returns their number. Leaves *r unchanged for EAGAIN and
+ * EINTR. */
+ssize_t mount_file_read(struct mount_file *f, struct buf *out, size_t max, struct refusal *r);
+/* Returns the number of bytes written. Up to ATOMIC_WRITE_MAX bytes are written as a whole. */
+ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uint64_t pos,
+			 struct refusal *r);
+int64_t mount_file_size(struct mount_file *f, struct refusal *r);
+/* Returns a descriptor to poll for POLLIN, which means that a read may not block. Call it again
+ * after any other use of the file. Returns -1 for NULL. */
+int mount_file_poll_fd(struct mount_file *f);
+
+/* For callers that use the descriptors of a mount directly. */
+int mount_open(const struct mount *m, int flags, struct refusal *r, const char *path, ...)
+	PRINTF_LIKE(4, 5);
 bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t begin_ms,
 		  const char *path);
-/* Whether topicfs is mounted and responds. Blocks until the mount responds. */
-bool mount_answers(const struct mount *m, struct refusal *r);
 
 #endif

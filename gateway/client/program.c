@@ -1,6 +1,7 @@
 #include "gateway/client/program.h"
 
 #include "gateway/client/address.h"
+#include "protocol/socket.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -11,7 +12,17 @@
 
 #define EXIT_USAGE 2
 
-enum { OPT_HELP = 256, OPT_MOUNT, OPT_LISTEN, OPT_TOKENS, OPT_CERT, OPT_KEY, OPT_OWN };
+enum {
+	OPT_HELP = 256,
+	OPT_MOUNT,
+	OPT_SOCKET,
+	OPT_DATA,
+	OPT_LISTEN,
+	OPT_TOKENS,
+	OPT_CERT,
+	OPT_KEY,
+	OPT_OWN
+};
 
 /* Parses one option. Returns an error message, or NULL on success. */
 static const char *take_option(const struct program *p, int option, struct program_options *o,
@@ -21,6 +32,12 @@ static const char *take_option(const struct program *p, int option, struct progr
 	case OPT_MOUNT:
 		o->mount = optarg;
 		return *optarg ? NULL : "--mount requires a directory";
+	case OPT_SOCKET:
+		o->socket = optarg;
+		return *optarg ? NULL : "--socket requires a path";
+	case OPT_DATA:
+		o->data = optarg;
+		return *optarg ? NULL : "--data requires a directory";
 	case OPT_LISTEN:
 		o->listen = optarg;
 		o->is_default = false;
@@ -50,8 +67,10 @@ static const char *check(const struct program_options *o, int left)
 {
 	if (left)
 		return "unexpected argument; only options are accepted";
-	if (!o->mount)
-		return "--mount DIR is required";
+	if (!o->mount && !o->socket && !o->data)
+		return "--data DIR, --socket PATH or --mount DIR is required";
+	if (o->mount ? o->socket || o->data : o->socket && o->data)
+		return "only one of --data, --socket and --mount can be used";
 	if (!o->tls_cert != !o->tls_key)
 		return "--tls-cert and --tls-key must be used together";
 	if (!o->tokens && !address_is_loopback(&o->address))
@@ -66,6 +85,8 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 	const struct option table[] = {
 		{ "help", no_argument, NULL, OPT_HELP },
 		{ "mount", required_argument, NULL, OPT_MOUNT },
+		{ "socket", required_argument, NULL, OPT_SOCKET },
+		{ "data", required_argument, NULL, OPT_DATA },
 		{ "listen", required_argument, NULL, OPT_LISTEN },
 		{ "tokens", required_argument, NULL, OPT_TOKENS },
 		{ "tls-cert", required_argument, NULL, OPT_CERT },
@@ -99,14 +120,30 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 	return false;
 }
 
+static bool init_mount(const struct program_options *o, struct mount *ret)
+{
+	char path[PATH_MAX];
+
+	if (o->mount)
+		return mount_init(ret, o->mount);
+	/* A truncated path is too long for mount_init_socket() as well. */
+	if (o->data)
+		snprintf(path, sizeof(path), "%s/" SOCKET_NAME, o->data);
+	return mount_init_socket(ret, o->data ? path : o->socket);
+}
+
 bool program_begin(const struct program *p, struct program_options *o, struct mount *ret_mount,
 		   struct users **ret_users, int *ret_fd)
 {
 	struct rlimit files;
 	char why[512];
 
-	if (!mount_init(ret_mount, o->mount)) {
-		fprintf(stderr, "topicfs %s: --mount: %s\n", p->name, strerror(errno));
+	if (!init_mount(o, ret_mount)) {
+		fprintf(stderr, "topicfs %s: %s: %s\n", p->name,
+			o->mount  ? "--mount"
+			: o->data ? "--data"
+				  : "--socket",
+			strerror(errno));
 		return false;
 	}
 	/* Each connection may keep several files of the mount open. */
@@ -116,7 +153,7 @@ bool program_begin(const struct program *p, struct program_options *o, struct mo
 	}
 	/* A thousand mostly idle threads do not need a malloc arena each. */
 	mallopt(M_ARENA_MAX, 4);
-	*ret_users = o->tokens ? users_load(o->tokens, why, sizeof(why)) : NULL;
+	*ret_users = o->tokens ? users_load(o->tokens, !o->mount, why, sizeof(why)) : NULL;
 	if (o->tokens && !*ret_users) {
 		fprintf(stderr, "topicfs %s: --tokens %s\n", p->name, why);
 		return false;

@@ -1,4 +1,4 @@
-/* Common options and startup of the gateways, `topicfs NAME --mount DIR [OPTION]...`. */
+/* Common options and startup of the gateways, `topicfs NAME [OPTION]...`. */
 #ifndef TOPICFS_CLIENT_PROGRAM_H
 #define TOPICFS_CLIENT_PROGRAM_H
 
@@ -20,9 +20,9 @@ struct program {
 
 /* Strings are borrowed from argv. */
 struct program_options {
-	const char *mount;
-	const char *listen; /* unparsed */
-	bool is_default;    /* no --listen was given, so any free port will do */
+	const char *mount, *socket, *data; /* exactly one is set */
+	const char *listen;		   /* unparsed */
+	bool is_default;		   /* no --listen was given, so any free port will do */
 	struct sockaddr_storage address;
 	const char *tokens, *tls_cert, *tls_key; /* paths, or NULL */
 };

@@ -23,6 +23,8 @@ struct users {
 	struct user own; /* the process's credentials at startup */
 };
 
+static _Thread_local const struct user *named;
+
 /* ---- The token file ---- */
 
 static void user_free(struct user *u)
@@ -60,8 +62,10 @@ static struct user *get_user(struct users *all, const char *name)
 		if (!strcmp(all->users[i]->name, name))
 			return all->users[i];
 	u = user_new(name);
-	if (u)
-		all->users[all->user_cnt++] = u;
+	if (!u)
+		return NULL;
+	u->is_named = all->own.is_named;
+	all->users[all->user_cnt++] = u;
 	return u;
 }
 
@@ -87,7 +91,8 @@ static const char *take_line(struct users *all, char *line)
 	u = get_user(all, name);
 	if (!u)
 		return "no such user on this system; expected TOKEN USER";
-	if (u->uid != geteuid() && geteuid())
+	/* On the socket, the broker decides who may act as another user. */
+	if (!u->is_named && u->uid != geteuid() && geteuid())
 		return "only root can act as another user";
 	all->tokens[all->token_cnt].text = strdup(token);
 	all->tokens[all->token_cnt].user = u;
@@ -103,7 +108,7 @@ static bool get_own(struct user *own)
 	return own->groups && getgroups(own->group_cnt, own->groups) == own->group_cnt;
 }
 
-struct users *users_load(const char *path, char *ret_why, size_t why_len)
+struct users *users_load(const char *path, bool uses_socket, char *ret_why, size_t why_len)
 {
 	struct users *all = calloc(1, sizeof(*all));
 	FILE *f = all ? fopen(path, "re") : NULL;
@@ -119,6 +124,7 @@ struct users *users_load(const char *path, char *ret_why, size_t why_len)
 		users_free(all);
 		return NULL;
 	}
+	all->own.is_named = uses_socket;
 	while (!why && getline(&line, &cap, f) > 0) {
 		/* Skip the byte order mark that some editors write. */
 		bool has_bom = !number++ && !strncmp(line, "\xef\xbb\xbf", 3);
@@ -175,6 +181,11 @@ const struct user *users_own(const struct users *all)
 	return &all->own;
 }
 
+const struct user *user_named(void)
+{
+	return named;
+}
+
 /* Uses raw system calls, because the C library's wrappers change every thread of the process.
  * setfsuid() returns only the previous value, so a second call checks that the first took
  * effect. */
@@ -182,6 +193,10 @@ bool user_enter(const struct user *u)
 {
 	bool is_other = u->uid != geteuid() || !geteuid();
 
+	if (u->is_named) {
+		named = u->name && is_other ? u : NULL;
+		return true;
+	}
 	if (is_other && syscall(SYS_setgroups, u->group_cnt, u->groups))
 		return false;
 	syscall(SYS_setfsgid, u->gid);

@@ -1,7 +1,8 @@
 /*
  * Token authentication. Each token maps to a system user. The mount's mode bits are the only access
  * rules, so a thread switches to that user's file system credentials (uid, gid, groups), and the
- * kernel and the broker check permissions.
+ * kernel and the broker check permissions. If the gateway uses the broker's socket, the thread
+ * keeps its credentials, and its connections name the user instead.
  *
  * Each line of the token file is `TOKEN USER`, and '#' starts a comment. The file is read once.
  */
@@ -24,12 +25,13 @@ struct user {
 	gid_t gid;
 	gid_t *groups; /* owned */
 	int group_cnt;
+	bool is_named; /* the gateway uses the socket */
 };
 
 struct users;
 
 /* Returns NULL on failure, with an error message in ret_why. */
-struct users *users_load(const char *path, char *ret_why, size_t why_len);
+struct users *users_load(const char *path, bool uses_socket, char *ret_why, size_t why_len);
 /* Accepts NULL. */
 void users_free(struct users *u);
 /* Returns the token's user, or NULL if the token is unknown. Takes the same time for all tokens of
@@ -42,5 +44,8 @@ const struct user *users_own(const struct users *u);
 /* Switches the calling thread, and no other, to the user's file system credentials. Returns false
  * if the kernel rejects the change. */
 MUST_CHECK bool user_enter(const struct user *u);
+/* The user that this thread's connections to the socket must name, or NULL if the thread acts as
+ * the process. */
+const struct user *user_named(void);
 
 #endif

@@ -45,8 +45,8 @@ struct appender {
 	struct buf hot_keys; /* each followed by a comma */
 
 	/* Used only by the writing thread. */
-	bool was_combined; /* the last write combined several batches */
-	int line_fd, json_fd;
+	bool was_combined;		 /* the last write combined several batches */
+	struct mount_file *lines, *json; /* NULL: not open */
 	struct buf combined, acks;
 };
 
@@ -75,11 +75,9 @@ struct appenders *appenders_new(const struct mount *m, const struct user *own)
 
 static void close_files(struct appender *a)
 {
-	if (a->line_fd >= 0)
-		close(a->line_fd);
-	if (a->json_fd >= 0)
-		close(a->json_fd);
-	a->line_fd = a->json_fd = -1;
+	mount_file_close(a->lines);
+	mount_file_close(a->json);
+	a->lines = a->json = NULL;
 }
 
 static void appender_free(struct appenders *all, struct appender *a)
@@ -114,7 +112,6 @@ static struct appender *appender_new(struct appenders *all, const struct user *u
 	a->mount = all->mount;
 	a->user = u;
 	a->own = all->own;
-	a->line_fd = a->json_fd = -1;
 	snprintf(a->topic, sizeof(a->topic), "%s", topic);
 	pthread_mutex_init(&a->lock, NULL);
 	list_init(&a->link);
@@ -262,53 +259,48 @@ uint32_t appender_json_max(const struct appender *a)
 /* Write permission is enough to produce and to learn the offsets, but the mount returns offsets
  * only through a readable file. So the file is opened once as the user, to check the permission,
  * and once as the gateway, to be used. */
-static int open_file(struct appender *a, bool is_json, struct refusal *r)
+static struct mount_file *open_file(struct appender *a, bool is_json, struct refusal *r)
 {
-	int *fd = is_json ? &a->json_fd : &a->line_fd, tried = -1;
+	struct mount_file **f = is_json ? &a->json : &a->lines, *tried = NULL;
 	const char *format = is_json ? ".json" : "";
 
 	/* The user may have lost the permission since an earlier request opened the file. */
-	if (*fd >= 0 && a->user &&
-	    !mount_permits(a->mount, W_OK | X_OK, r, "topics/%s", a->topic)) {
+	if (*f && a->user && !mount_permits(a->mount, W_OK | X_OK, r, "topics/%s", a->topic)) {
 		close_files(a);
-		return -1;
+		return NULL;
 	}
-	if (*fd >= 0)
-		return *fd;
+	if (*f)
+		return *f;
 	if (a->user)
-		tried = mount_open(a->mount, O_WRONLY, r, "topics/%s/all%s", a->topic, format);
-	if (a->user && tried < 0)
-		return -1;
+		tried = mount_file_open(a->mount, O_WRONLY, r, "topics/%s/all%s", a->topic, format);
+	if (a->user && !tried)
+		return NULL;
 	switch_user(a, a->own);
-	*fd = mount_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
+	*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
 	switch_user(a, a->user);
-	if (tried >= 0)
-		close(tried);
-	return *fd;
+	mount_file_close(tried);
+	return *f;
 }
 
 /* Reads the acknowledgements for cnt lines. For plain lines the last one is enough. If the broker's
  * buffer overflows, one read fails with ESTALE, but the last acknowledgement is kept. */
-static bool read_acks(struct appender *a, int fd, uint32_t cnt, bool is_json)
+static bool read_acks(struct appender *a, struct mount_file *f, uint32_t cnt, bool is_json)
 {
 	bool was_lost = false;
 	size_t found = 0;
 
 	buf_reset(&a->acks);
 	while (found < cnt) {
-		ssize_t len;
+		size_t max = MIN((size_t)cnt * 128 + 512, ACKS_MAX / 2);
+		ssize_t len = mount_file_read(f, &a->acks, max, NULL);
 
-		if (buf_reserve(&a->acks, MIN((size_t)cnt * 128 + 512, ACKS_MAX / 2)))
-			return false;
-		len = read(fd, a->acks.data + a->acks.len, a->acks.cap - a->acks.len);
-		if (len < 0 && errno == ESTALE && !is_json && !was_lost) {
+		if (len == -ESTALE && !is_json && !was_lost) {
 			was_lost = true;
 			continue;
 		}
 		if (len <= 0)
 			return !len && was_lost && a->acks.len;
-		found += hash_newline_cnt(a->acks.data + a->acks.len, (size_t)len);
-		a->acks.len += (size_t)len;
+		found += hash_newline_cnt(a->acks.data + a->acks.len - len, (size_t)len);
 	}
 	return true;
 }
@@ -403,7 +395,7 @@ static bool read_times(struct appender *a, struct batch *b)
 		 (long long)last->offset + 1);
 	switch_user(a, a->own);
 	if (feed_open(&f, a->mount, a->topic, name, &ignored))
-		while (i < b->cnt && feed_next(&f, a->mount, &ignored, &line, &len) == FEED_LINE &&
+		while (i < b->cnt && feed_next(&f, &ignored, &line, &len) == FEED_LINE &&
 		       place_parse(line, len, &b->places[i]))
 			i++;
 	switch_user(a, a->user);
@@ -411,24 +403,20 @@ static bool read_times(struct appender *a, struct batch *b)
 	return i == b->cnt;
 }
 
-static bool place_run(struct appender *a, int fd, struct batch *run, uint32_t cnt)
+static bool place_run(struct appender *a, struct mount_file *f, struct batch *run, uint32_t cnt)
 {
 	bool is_many = run->parts && cnt > appender_json_max(a);
 
-	if (!read_acks(a, fd, cnt, run->parts && !is_many))
+	if (!read_acks(a, f, cnt, run->parts && !is_many))
 		return false;
 	if (run->parts && !is_many)
 		return place_json(a, run, cnt);
 	return place_lines(a, run, cnt) && (!is_many || read_times(a, run));
 }
 
-/* Records the error of a failed write in b. */
-static void refuse_write(struct appender *a, struct batch *b, int err, int64_t begin_ms)
+/* Completes the error of a failed write, which is in b->refusal. */
+static void refuse_write(struct appender *a, struct batch *b, int err)
 {
-	char path[TOPIC_NAME_MAX + 32];
-
-	snprintf(path, sizeof(path), "topics/%s/all%s", a->topic, b->parts ? ".json" : "");
-	mount_refuse(a->mount, &b->refusal, err, begin_ms, path);
 	b->number = refusal_take_line(&b->refusal);
 	b->is_stale = err == ESTALE || err == ENOTCONN;
 	if (b->is_stale) {
@@ -444,22 +432,22 @@ static bool write_run(struct appender *a, struct batch *run, const void *lines, 
 		      uint32_t cnt)
 {
 	bool is_json = run->parts;
-	int64_t begin_ms = mount_now_ms();
-	int fd = open_file(a, is_json, &run->refusal);
+	struct mount_file *f = open_file(a, is_json, &run->refusal);
 	ssize_t written = 0;
 
-	if (fd < 0)
+	if (!f)
 		return false;
 	/* Only a single line longer than ATOMIC_WRITE_MAX needs several writes. */
 	for (size_t done = 0; done < len; done += (size_t)written) {
-		written = write(fd, (const char *)lines + done, len - done);
+		written = mount_file_write(f, (const char *)lines + done, len - done,
+					   MOUNT_POS_CURRENT, &run->refusal);
 		if (written > 0)
 			continue;
-		refuse_write(a, run, written ? errno : EIO, begin_ms);
+		refuse_write(a, run, (int)-written);
 		close_files(a);
 		return false;
 	}
-	if (place_run(a, fd, run, cnt))
+	if (place_run(a, f, run, cnt))
 		return true;
 	close_files(a);
 	run->stored = cnt;

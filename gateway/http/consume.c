@@ -135,13 +135,15 @@ static bool take_records(struct reading *rd, struct buf *out)
 		struct place place = { 0 };
 		const char *line;
 		size_t len;
-		enum feed_got got = feed_next(&rd->feed, &q->http->mount, &q->refusal, &line, &len);
+		enum feed_got got = feed_next(&rd->feed, &q->refusal, &line, &len);
 
 		if (got == FEED_FAILED)
 			return refuse_read(rd);
 		if (got == FEED_NOTHING) {
-			if (!cnt && wait_readable(&rd->feed.fd, 1, request_socket(q),
-						  q->http->quit_fd, rd->deadline_ms) == WAIT_READY)
+			int fd = cnt ? -1 : mount_file_poll_fd(rd->feed.file);
+
+			if (!cnt && wait_readable(&fd, 1, request_socket(q), q->http->quit_fd,
+						  rd->deadline_ms) == WAIT_READY)
 				continue;
 			reach_ends(rd);
 			break;

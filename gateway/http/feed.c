@@ -7,9 +7,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
 /* The kernel touches every page of a buffer that is passed to a read on the mount, so quiet streams
  * use a small buffer. Each read that fills the buffer makes the next read four times as large. */
@@ -19,14 +17,8 @@
 bool feed_open_path(struct feed *f, const struct mount *m, int flags, const char *path,
 		    struct refusal *r)
 {
-	*f = (struct feed){ .fd = -1, .path = strdup(path) };
-	if (!f->path)
-		return refuse(r, ENOMEM, "not enough memory for a reader");
-	f->fd = mount_open(m, flags | O_NONBLOCK, r, "%s", path);
-	if (f->fd >= 0)
-		return true;
-	feed_close(f);
-	return false;
+	*f = (struct feed){ .file = mount_file_open(m, flags | O_NONBLOCK, r, "%s", path) };
+	return f->file;
 }
 
 bool feed_open(struct feed *f, const struct mount *m, const char *topic, const char *name,
@@ -40,37 +32,27 @@ bool feed_open(struct feed *f, const struct mount *m, const char *topic, const c
 
 void feed_close(struct feed *f)
 {
-	if (f->path && f->fd >= 0)
-		close(f->fd);
-	free(f->path);
+	mount_file_close(f->file);
 	buf_fini(&f->buf);
-	*f = (struct feed){ .fd = -1 };
+	*f = (struct feed){ 0 };
 }
 
 /* Reads more data. Returns FEED_LINE if the buffer has grown. */
-static enum feed_got read_more(struct feed *f, const struct mount *m, struct refusal *r)
+static enum feed_got read_more(struct feed *f, struct refusal *r)
 {
-	int64_t begin_ms = mount_now_ms();
 	ssize_t len;
 
 	buf_consume(&f->buf, f->pos);
 	f->pos = 0;
 	f->read_bytes = MIN(MAX(f->read_bytes, READ_MIN), READ_MAX);
-	if (buf_reserve(&f->buf, f->read_bytes)) {
-		refuse(r, ENOMEM, "not enough memory for a reader");
-		return FEED_FAILED;
-	}
-	len = read(f->fd, f->buf.data + f->buf.len, f->read_bytes);
+	len = mount_file_read(f->file, &f->buf, f->read_bytes, r);
 	if (len > 0) {
-		f->buf.len += (size_t)len;
 		if ((size_t)len == f->read_bytes)
 			f->read_bytes *= 4;
 		return FEED_LINE;
 	}
-	if (len < 0 && errno != EAGAIN && errno != EINTR) {
-		mount_refuse(m, r, errno, begin_ms, f->path);
+	if (len < 0 && len != -EAGAIN && len != -EINTR)
 		return FEED_FAILED;
-	}
 	/* Thousands of streams may be idle, so do not keep empty buffers. */
 	if (!f->buf.len)
 		buf_fini(&f->buf);
@@ -78,8 +60,7 @@ static enum feed_got read_more(struct feed *f, const struct mount *m, struct ref
 	return FEED_NOTHING;
 }
 
-enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r,
-			const char **ret_line, size_t *ret_len)
+enum feed_got feed_next(struct feed *f, struct refusal *r, const char **ret_line, size_t *ret_len)
 {
 	size_t seen = 0; /* unconsumed bytes already searched for a newline */
 
@@ -97,7 +78,7 @@ enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r
 			return FEED_LINE;
 		}
 		seen = left;
-		got = read_more(f, m, r);
+		got = read_more(f, r);
 		if (got != FEED_LINE)
 			return got;
 	}
@@ -105,9 +86,7 @@ enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r
 
 bool feed_is_deleted(const struct feed *f)
 {
-	struct stat st;
-
-	return fstat(f->fd, &st) && errno == ESTALE;
+	return mount_file_size(f->file, NULL) == -ESTALE;
 }
 
 int64_t wait_now_ms(void)

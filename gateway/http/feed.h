@@ -8,8 +8,7 @@
 #include "gateway/client/mount.h"
 
 struct feed {
-	int fd;
-	char *path; /* owned, relative to the mount */
+	struct mount_file *file; /* NULL: closed */
 	struct buf buf;
 	size_t pos;	   /* start of the unconsumed data in buf */
 	size_t read_bytes; /* size of the next read */
@@ -29,8 +28,7 @@ void feed_close(struct feed *f);
 /* Gets the next record without its newline. The line is valid until the next call. Returns
  * FEED_NOTHING if no record is available yet, or FEED_FAILED with the error in *r. After ESTALE the
  * stream resumes at the oldest remaining record. */
-enum feed_got feed_next(struct feed *f, const struct mount *m, struct refusal *r,
-			const char **ret_line, size_t *ret_len);
+enum feed_got feed_next(struct feed *f, struct refusal *r, const char **ret_line, size_t *ret_len);
 /* Whether the topic was deleted after the feed was opened. A topic created later under the same
  * name is a different topic. */
 bool feed_is_deleted(const struct feed *f);

@@ -246,7 +246,7 @@ static bool take_event(struct stream *s)
 		const char *line;
 		size_t len;
 
-		switch (feed_next(f, &s->http->mount, &r, &line, &len)) {
+		switch (feed_next(f, &r, &line, &len)) {
 		case FEED_LINE:
 			put_record(s, line, len);
 			return true;
@@ -268,7 +268,7 @@ static bool wait_event(struct stream *s)
 	if (!fds)
 		return false;
 	for (unsigned i = 0; i < s->cnt; i++)
-		fds[i] = s->feeds[i].fd;
+		fds[i] = mount_file_poll_fd(s->feeds[i].file);
 	end = wait_readable(fds, s->cnt, s->client_fd, s->http->quit_fd,
 			    wait_now_ms() + KEEPALIVE_MS);
 	if (fds != few)

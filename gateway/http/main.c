@@ -1,5 +1,5 @@
 /*
- * `topicfs http` serves a mount over HTTP. It is an ordinary client of the mount. It is a separate
+ * `topicfs http` serves a broker's files over HTTP, from a mount or the socket. It is a separate
  * program, started by the `topicfs` command, so that the broker contains neither its code nor its
  * libraries.
  */
@@ -20,10 +20,12 @@
 #define IDLE_MAX_S 86400
 
 static const char help[] =
-	"Usage: topicfs http --mount DIR [OPTION]...\n"
-	"Serve the HTTP API, the web console and the metrics of a mount.\n"
+	"Usage: topicfs http (--data DIR | --socket PATH | --mount DIR) [OPTION]...\n"
+	"Serve the HTTP API, the web console and the metrics of a broker.\n"
 	"\n"
-	"  --mount DIR           the topicfs mount to serve\n"
+	"  --data DIR            the broker's data directory; connects to DIR/socket\n"
+	"  --socket PATH         the broker's socket, if the broker was given --socket\n"
+	"  --mount DIR           the topicfs mount to serve, instead of a socket\n"
 	"  --listen HOST:PORT    local address to listen on; port 0 picks a free port\n"
 	"                        (default 127.0.0.1:8080, or a free port if 8080 is in use)\n"
 	"  --tokens FILE         require bearer tokens; each line of FILE is `TOKEN USER`,\n"
@@ -38,7 +40,7 @@ static const char help[] =
 	"See docs/http-api.md for the API.\n"
 	"\n"
 	"Example:\n"
-	"  topicfs http --mount mnt &\n"
+	"  topicfs http --data data &\n"
 	"  curl http://127.0.0.1:8080/api/v1/topics\n";
 
 static const char *take_idle_timeout(const char *value, void *ret)

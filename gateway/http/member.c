@@ -194,7 +194,7 @@ static void put(struct members *all, struct member *m)
 	pthread_mutex_lock(&all->lock);
 	m->is_busy = false;
 	m->last_request_ms = wait_now_ms();
-	if (!m->join.path) {
+	if (!m->join.file) {
 		list_remove(&m->link);
 		all->cnt--;
 		free(m);
@@ -224,7 +224,6 @@ static bool open_join(const struct mount *mount, struct member *m, struct refusa
  * broker's own limit, max.poll.interval.ms, is set to the maximum. */
 static bool join(const struct mount *mount, struct member *m, struct refusal *r)
 {
-	int64_t begin_ms = mount_now_ms();
 	struct buf text;
 	bool good;
 
@@ -244,8 +243,8 @@ static bool join(const struct mount *mount, struct member *m, struct refusal *r)
 		if (*m->client)
 			buf_printf(&text, " member=%s@%s", m->client, m->topic);
 		buf_put_u8(&text, '\n');
-		good = write(m->join.fd, text.data, text.len) == (ssize_t)text.len ||
-		       mount_refuse(mount, r, errno, begin_ms, m->join.path);
+		good = mount_file_write(m->join.file, text.data, text.len, MOUNT_POS_CURRENT, r) >=
+		       0;
 	}
 	buf_fini(&text);
 	if (!good)
@@ -324,7 +323,7 @@ static bool open_assigned(const struct mount *mount, struct member *m, struct as
 static bool reopen_offline(const struct mount *mount, struct member *m, struct refusal *r)
 {
 	for (unsigned i = 0; i < m->cnt; i++)
-		if (!m->assignment[i].feed.path && !open_assigned(mount, m, &m->assignment[i], r))
+		if (!m->assignment[i].feed.file && !open_assigned(mount, m, &m->assignment[i], r))
 			return false;
 	return true;
 }
@@ -332,7 +331,7 @@ static bool reopen_offline(const struct mount *mount, struct member *m, struct r
 static bool are_all_offline(const struct member *m)
 {
 	for (unsigned i = 0; i < m->cnt; i++)
-		if (m->assignment[i].feed.path)
+		if (m->assignment[i].feed.file)
 			return false;
 	return m->cnt;
 }
@@ -347,7 +346,7 @@ static bool move_assigned(struct assigned *old, unsigned cnt, unsigned *at, uint
 		if (s->partition != partition || !s->is_held)
 			continue;
 		*ret = *s;
-		*s = (struct assigned){ .feed.fd = -1 };
+		*s = (struct assigned){ 0 };
 		*at += i + 1;
 		return true;
 	}
@@ -368,8 +367,7 @@ static bool apply_assignment(const struct mount *mount, struct member *m, const 
 	m->assignment = assignment;
 	m->cnt = 0;
 	for (unsigned i = 0; good && i < cnt; i++) {
-		assignment[i] =
-			(struct assigned){ .partition = parts[i], .feed.fd = -1, .is_held = true };
+		assignment[i] = (struct assigned){ .partition = parts[i], .is_held = true };
 		good = move_assigned(old, old_cnt, &at, parts[i], &assignment[i]) ||
 		       open_assigned(mount, m, &assignment[i], r);
 		if (!good)
@@ -456,7 +454,7 @@ static bool take_generations(const struct mount *mount, struct member *m, struct
 	size_t len;
 
 	for (;;) {
-		switch (feed_next(&m->join, mount, r, &line, &len)) {
+		switch (feed_next(&m->join, r, &line, &len)) {
 		case FEED_NOTHING:
 			return true;
 		case FEED_LINE:
@@ -490,9 +488,9 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 
 	for (unsigned i = 0; i < m->cnt; i++) {
 		struct assigned *s = &m->assignment[m->turn % m->cnt];
-		enum feed_got got =
-			s->feed.path ? feed_next(&s->feed, mount, &m->deferred_error, &line, &len)
-				     : FEED_NOTHING;
+		enum feed_got got = s->feed.file
+					    ? feed_next(&s->feed, &m->deferred_error, &line, &len)
+					    : FEED_NOTHING;
 
 		if (got == FEED_FAILED && is_offline(mount, m, s->partition, &m->deferred_error)) {
 			feed_close(&s->feed);
@@ -523,9 +521,9 @@ static enum wait_end wait_more(struct request *q, struct member *m, int64_t dead
 
 	if (!fds)
 		return WAIT_TIMEOUT;
-	fds[0] = m->join.fd;
+	fds[0] = mount_file_poll_fd(m->join.file);
 	for (unsigned i = 0; i < m->cnt; i++)
-		fds[i + 1] = m->assignment[i].feed.fd;
+		fds[i + 1] = mount_file_poll_fd(m->assignment[i].feed.file);
 	/* A client's first request waits for the assignment even with a timeout of 0. */
 	if (!m->has_generation)
 		deadline_ms = MAX(deadline_ms, wait_now_ms() + JOIN_MS);
@@ -545,7 +543,7 @@ static void reach_ends(const struct mount *mount, struct member *m)
 	if (mount_read(mount, &text, &ignored, "topics/%s/config", m->topic))
 		policy = text_setting(&text, "cleanup.policy");
 	for (unsigned i = 0; policy.len && !word_is(policy, "delete") && i < m->cnt; i++)
-		if (m->assignment[i].feed.path)
+		if (m->assignment[i].feed.file)
 			offsets_skip_removed(&m->next, mount, m->topic, m->assignment[i].partition);
 	buf_fini(&text);
 }
@@ -605,11 +603,11 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 	if (!m)
 		return false;
 	/* Joining again gives the error, or succeeds if the group was only deleted. */
-	if (m->join.path && !is_permitted(q, m)) {
+	if (m->join.file && !is_permitted(q, m)) {
 		leave(m);
 		q->refusal = (struct refusal){ 0 };
 	}
-	was_joined = m->join.path;
+	was_joined = m->join.file;
 	good = (was_joined || join(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);
 	/* The member's broker has died. A new broker may be serving the mount, so rejoin. */

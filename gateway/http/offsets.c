@@ -95,14 +95,15 @@ bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, c
 void offsets_skip_removed(struct offsets *o, const struct mount *m, const char *topic,
 			  uint32_t partition)
 {
-	uint8_t head[RECORD_WIRE_HEAD_LEN];
 	struct refusal ignored = { 0 };
-	int fd = mount_open(m, O_RDONLY | O_NONBLOCK, &ignored, "topics/%s/%u@%lld.batch", topic,
-			    partition, (long long)offsets_get(o, partition));
+	struct mount_file *f =
+		mount_file_open(m, O_RDONLY | O_NONBLOCK, &ignored, "topics/%s/%u@%lld.batch",
+				topic, partition, (long long)offsets_get(o, partition));
+	struct buf head = { 0 };
 
-	if (fd < 0)
-		return;
-	if (read(fd, head, sizeof(head)) == sizeof(head) && wire_is_empty(head))
-		offsets_set(o, partition, wire_next_offset(head));
-	close(fd);
+	if (f && mount_file_read(f, &head, RECORD_WIRE_HEAD_LEN, NULL) == RECORD_WIRE_HEAD_LEN &&
+	    wire_is_empty(head.data))
+		offsets_set(o, partition, wire_next_offset(head.data));
+	buf_fini(&head);
+	mount_file_close(f);
 }

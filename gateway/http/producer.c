@@ -13,28 +13,22 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #define FILE_OF_PRODUCER "topics/%s/producers/%s"
 
-/* Opens the producer's file and gets its size. Returns -1 with the error in q->refusal. */
-static int open_file(struct request *q, int flags, uint64_t *ret_size)
+/* Opens the producer's file and gets its size. Returns NULL with the error in q->refusal. */
+static struct mount_file *open_file(struct request *q, int flags, uint64_t *ret_size)
 {
-	int fd =
-		mount_open(&q->http->mount, flags, &q->refusal, FILE_OF_PRODUCER, q->name, q->more);
-	struct stat st;
+	struct mount_file *f = mount_file_open(&q->http->mount, flags, &q->refusal,
+					       FILE_OF_PRODUCER, q->name, q->more);
+	int64_t size = f ? mount_file_size(f, &q->refusal) : -1;
 
-	if (fd < 0)
-		return -1;
-	if (!fstat(fd, &st)) {
-		*ret_size = (uint64_t)st.st_size;
-		return fd;
+	if (size < 0) {
+		mount_file_close(f);
+		return NULL;
 	}
-	refuse(&q->refusal, errno, "cannot get the size of producer %s: %s", q->more,
-	       strerror(errno));
-	close(fd);
-	return -1;
+	*ret_size = (uint64_t)size;
+	return f;
 }
 
 static void put_size(struct request *q, struct answer *a, uint64_t size)
@@ -49,38 +43,32 @@ static void put_size(struct request *q, struct answer *a, uint64_t size)
 bool call_producer_get(struct request *q, struct answer *a)
 {
 	uint64_t size;
-	int fd = open_file(q, O_PATH, &size);
+	struct mount_file *f = open_file(q, O_PATH, &size);
 
-	if (fd < 0)
+	if (!f)
 		return false;
-	close(fd);
+	mount_file_close(f);
 	if (q->http->users && !user_enter(users_own(q->http->users)))
 		return refuse_http(&q->refusal, 500,
 				   "cannot switch to the gateway's own credentials");
-	fd = open_file(q, O_RDONLY, &size);
-	if (fd < 0)
+	f = open_file(q, O_RDONLY, &size);
+	if (!f)
 		return false;
-	close(fd);
+	mount_file_close(f);
 	put_size(q, a, size);
 	return true;
 }
 
 /* Writes the body at pos. Bytes before *size were received earlier, and the mount verifies that
  * they match. */
-static bool write_body(struct request *q, int fd, uint64_t pos, uint64_t *size)
+static bool write_body(struct request *q, struct mount_file *f, uint64_t pos, uint64_t *size)
 {
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof(path), FILE_OF_PRODUCER, q->name, q->more);
 	for (size_t done = 0; done < q->body.len;) {
 		size_t len = q->body.len - done, known = pos < *size ? *size - pos : 0;
-		int64_t begin_ms = mount_now_ms();
-		ssize_t taken =
-			pwrite(fd, q->body.data + done, known ? MIN(known, len) : len, (off_t)pos);
+		ssize_t taken = mount_file_write(f, q->body.data + done,
+						 known ? MIN(known, len) : len, pos, &q->refusal);
 
-		if (taken <= 0) {
-			mount_refuse(&q->http->mount, &q->refusal, taken ? errno : EIO, begin_ms,
-				     path);
+		if (taken < 0) {
 			if (known && q->refusal.err == EINVAL)
 				q->refusal.status = 409;
 			return false;
@@ -98,7 +86,7 @@ bool call_producer_write(struct request *q, struct answer *a)
 	uint64_t pos, size;
 	char *end;
 	bool good;
-	int fd;
+	struct mount_file *f;
 
 	pos = text ? strtoull(text, &end, 10) : 0;
 	if (!text || *text < '0' || *text > '9' || *end)
@@ -107,16 +95,16 @@ bool call_producer_write(struct request *q, struct answer *a)
 				   "position of the body in this producer's stream");
 	/* Opening the file fences an earlier request that is still in flight. The size includes the
 	 * bytes that it stored. */
-	fd = open_file(q, O_WRONLY, &size);
-	if (fd < 0)
+	f = open_file(q, O_WRONLY, &size);
+	if (!f)
 		return false;
-	good = pos <= size ? write_body(q, fd, pos, &size)
+	good = pos <= size ? write_body(q, f, pos, &size)
 			   : refuse_http(&q->refusal, 409,
 					 "the body at position %llu would leave a gap: only %llu "
 					 "bytes have been received",
 					 (unsigned long long)pos, (unsigned long long)size);
 	/* close() has no error to report, because the mount also keeps an incomplete last line. */
-	close(fd);
+	mount_file_close(f);
 	put_size(q, a, size);
 	return good;
 }

@@ -5,7 +5,6 @@
 #include "record/json_text.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -388,16 +387,11 @@ bool call_schema_versions(struct request *q, struct answer *a)
 static bool read_config(struct request *q, struct buf *config)
 {
 	const struct mount *m = &q->http->mount;
-	int fd;
 
 	if (!*q->name || mount_read(m, config, &q->refusal, "schemas/%s/config", q->name))
 		return true;
-	fd = q->refusal.err == ENOENT
-		     ? mount_open(m, O_RDONLY | O_DIRECTORY, &q->refusal, "schemas/%s", q->name)
-		     : -1;
-	if (fd < 0)
+	if (q->refusal.err != ENOENT || !mount_permits(m, R_OK, &q->refusal, "schemas/%s", q->name))
 		return registry_refuse(q, q->refusal.err == ENOENT ? REGISTRY_NO_SUBJECT : 0);
-	close(fd);
 	q->refusal = (struct refusal){ 0 };
 	return true;
 }

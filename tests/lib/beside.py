@@ -1,4 +1,5 @@
 """Runs a gateway alongside a broker. Used by tests/lib/web.py and tests/lib/clients.py."""
+import os
 import re
 import signal
 import subprocess
@@ -6,15 +7,25 @@ import subprocess
 from t import CASE_DIR, LOG, MNT, READY_S, STOP_S, TOPICFS, assert_eq, fail, wait_until
 
 
+def source_of(mount):
+    """The options that point a gateway at this mount. With TOPICFS_SOCKET=1 they name the socket
+    of its broker instead: the data directory of mnt is data, and that of mntN is dataN."""
+    head, name = os.path.split(mount)
+    if os.environ.get("TOPICFS_SOCKET") and re.fullmatch(r"mnt\d*", name):
+        return ["--data", f"{head}/data{name[3:]}"]
+    return ["--mount", mount]
+
+
 class Beside:
-    """Runs `topicfs NAME` on the test case's mount, on its own port."""
+    """Runs `topicfs NAME` on the test case's mount, on its own port. With mount=None, the options
+    must name the broker."""
 
     def __init__(self, name, *options, listen="127.0.0.1:0", mount=MNT, binary=TOPICFS):
         self.name = name
         with open(LOG, "ab") as log:
             begin = log.tell()
             self.process = subprocess.Popen(
-                [binary, name, "--mount", mount, "--listen", listen, *options],
+                [binary, name, *(source_of(mount) if mount else ()), "--listen", listen, *options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=CASE_DIR)
         self.port = wait_until(lambda: self._ready(begin), READY_S, f"topicfs {name} is ready")
 

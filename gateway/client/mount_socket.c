@@ -1,0 +1,320 @@
+/*
+ * The backend of mount.h that sends requests to the broker's socket (protocol/files.h).
+ *
+ * A call by path borrows a connection from the pool, and an open file keeps one until it is closed.
+ * A connection acts as one user for its whole life, and the pool hands it out only for that user.
+ */
+#include "gateway/client/mount_impl.h"
+
+#include "gateway/client/user.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* How often a call by path is tried if its connection ends. Each further try needs another broker
+ * process to end. */
+#define TRIES_MAX 4U
+
+/* ---- Frames ---- */
+
+/* Fails with -ENOTCONN. The broker never starts a request that it has not received completely. */
+static int send_all(int fd, const struct buf *frame)
+{
+	for (size_t pos = 0; pos < frame->len;) {
+		ssize_t len = send(fd, frame->data + pos, frame->len - pos, MSG_NOSIGNAL);
+
+		if (len < 0 && errno != EINTR)
+			return -ENOTCONN;
+		pos += (size_t)MAX(len, 0);
+	}
+	return 0;
+}
+
+static bool receive_all(int fd, void *data, size_t len)
+{
+	for (size_t pos = 0; pos < len;) {
+		ssize_t got = recv(fd, (char *)data + pos, len - pos, MSG_WAITALL);
+
+		if (!got || (got < 0 && errno != EINTR))
+			return false;
+		pos += (size_t)MAX(got, 0);
+	}
+	return true;
+}
+
+/* Replaces the contents of body. Fails with -ENOTCONN after SOCKET_GOODBYE, and otherwise with
+ * -ECONNABORTED. */
+static int receive_frame(int fd, struct buf *body)
+{
+	uint8_t prefix[4];
+	int32_t len;
+
+	buf_reset(body);
+	if (!receive_all(fd, prefix, sizeof(prefix)))
+		return -ECONNABORTED;
+	len = socket_frame_len(prefix);
+	if (len == SOCKET_GOODBYE)
+		return -ENOTCONN;
+	if (len < 0 || buf_reserve(body, (size_t)len) || !receive_all(fd, body->data, (size_t)len))
+		return -ECONNABORTED;
+	body->len = (size_t)len;
+	return 0;
+}
+
+static void set_message(struct mount_call *c, struct word w)
+{
+	snprintf(c->message, sizeof(c->message), "%.*s", (int)w.len, w.len ? w.text : "");
+}
+
+/* ---- Connections ---- */
+
+/* Waits for the welcome, so that no request has an unknown outcome if the broker drops the
+ * connection at once. */
+static int greet(struct mount_call *c, const struct mount_file *f)
+{
+	struct socket_hello hello = { .service = SOCKET_FILES, .has_user = f->user };
+	struct word message = { 0 };
+	struct buf frame = { 0 };
+	int r;
+
+	if (f->user)
+		hello.user = (struct identity){ f->user->uid, f->user->gid, f->user->groups,
+						(uint32_t)f->user->group_cnt };
+	socket_put_hello(&frame, &hello);
+	r = buf_err(&frame);
+	if (!r && (send_all(f->fd, &frame) || receive_frame(f->fd, &frame)))
+		r = -ENOTCONN;
+	if (!r)
+		r = socket_get_welcome(frame.data, frame.len, &message);
+	set_message(c, message);
+	buf_fini(&frame);
+	return r;
+}
+
+static int take_idle(struct mount_pool *p, const struct user *user)
+{
+	int fd = -1;
+
+	pthread_mutex_lock(&p->lock);
+	for (unsigned i = p->cnt; fd < 0 && i-- > 0;) {
+		if (p->idle[i].user != user)
+			continue;
+		fd = p->idle[i].fd;
+		memmove(&p->idle[i], &p->idle[i + 1], (--p->cnt - i) * sizeof(*p->idle));
+	}
+	pthread_mutex_unlock(&p->lock);
+	return fd;
+}
+
+/* Returns a connection without an open file to the pool. */
+static void put_idle(struct mount_file *f)
+{
+	struct mount_pool *p = f->mount->pool;
+	int oldest = -1;
+
+	pthread_mutex_lock(&p->lock);
+	if (p->cnt == MOUNT_IDLE_MAX) {
+		oldest = p->idle[0].fd;
+		memmove(&p->idle[0], &p->idle[1], --p->cnt * sizeof(*p->idle));
+	}
+	p->idle[p->cnt].fd = f->fd;
+	p->idle[p->cnt++].user = f->user;
+	pthread_mutex_unlock(&p->lock);
+	f->fd = -1;
+	if (oldest >= 0)
+		close(oldest);
+}
+
+static void disconnect(struct mount_file *f)
+{
+	close(f->fd);
+	f->fd = -1;
+}
+
+static int get_connection(struct mount_call *c, struct mount_file *f)
+{
+	uint64_t socket_id;
+	int r;
+
+	f->user = user_named();
+	/* An idle connection is readable only if it has ended. */
+	while ((f->fd = take_idle(c->mount->pool, f->user)) >= 0) {
+		if (!poll(&(struct pollfd){ .fd = f->fd, .events = POLLIN }, 1, 0))
+			return 0;
+		disconnect(f);
+	}
+	r = mount_connect(c->mount, &socket_id);
+	if (r >= 0) {
+		f->fd = r;
+		r = greet(c, f);
+	}
+	if (r && f->fd >= 0)
+		disconnect(f);
+	c->is_unreachable = r && !*c->message && r != -EMFILE && r != -ENFILE && r != -ENOMEM;
+	return r;
+}
+
+/* ---- Requests ---- */
+
+static int send_request(const struct mount_file *f, struct files_request q, struct buf *frame)
+{
+	q.process = f->mount->process;
+	prctl(PR_GET_NAME, q.name);
+	if (q.op == FILES_MKDIR || q.op == FILES_OPEN || q.op == FILES_PUT)
+		q.mode &= ~f->mount->umask;
+	files_put_request(frame, &q);
+	return buf_err(frame) ? -ENOMEM : send_all(f->fd, frame);
+}
+
+/* Sends one request and waits for its response. If the connection fails, it stays readable, and
+ * later requests fail with -ENOTCONN. */
+static int exchange(struct mount_call *c, struct mount_file *f, struct files_request q)
+{
+	struct files_response a;
+	struct buf frame = { 0 };
+	int r = send_request(f, q, &frame);
+
+	/* The request has ended the wait. */
+	if (!r && f->is_waiting)
+		r = receive_frame(f->fd, &frame);
+	if (!r)
+		r = receive_frame(f->fd, &frame);
+	if (!r && files_get_response(frame.data, frame.len, &a))
+		r = -ECONNABORTED;
+	f->is_waiting = false;
+	f->is_broken |= r != 0;
+	if (r) {
+		shutdown(f->fd, SHUT_RDWR);
+	} else {
+		r = a.err;
+		c->value = q.op == FILES_READ ? a.data.len : a.value;
+		if (r)
+			set_message(c, a.message);
+		if (c->out)
+			buf_put(c->out, a.data.text, a.data.len);
+	}
+	buf_fini(&frame);
+	return r;
+}
+
+void mount_socket_wait(struct mount_file *f)
+{
+	struct buf frame = { 0 };
+
+	if (f->is_waiting)
+		return;
+	f->is_waiting = !send_request(f, (struct files_request){ .op = FILES_WAIT }, &frame);
+	if (!f->is_waiting)
+		shutdown(f->fd, SHUT_RDWR);
+	buf_fini(&frame);
+}
+
+/* Splits a long write, as the kernel does. Stores the number of bytes written in c->value. */
+static int write_all(struct mount_call *c, struct mount_file *f)
+{
+	struct files_request q = { .op = FILES_WRITE, .pos = c->q.pos };
+	size_t done = 0;
+	int r;
+
+	do {
+		q.data = (struct word){ c->q.data.text + done,
+					MIN(c->q.data.len - done, (size_t)FILES_DATA_MAX) };
+		r = exchange(c, f, q);
+		done += r ? 0 : c->value;
+		if (q.pos != FILES_POS_CURRENT)
+			q.pos = c->q.pos + done;
+	} while (!r && c->value == q.data.len && done < c->q.data.len);
+	c->value = done;
+	/* A caller may repeat a request after -ENOTCONN, but this one has had an effect. */
+	return r == -ENOTCONN && done ? -ECONNABORTED : r;
+}
+
+/* Finishes a FILES_GET or FILES_PUT that is too long for one request. The file is open. */
+static int finish_long(struct mount_call *c, struct mount_file *f)
+{
+	struct files_request more = { .op = FILES_READ,
+				      .pos = FILES_POS_CURRENT,
+				      .size = FILES_DATA_MAX };
+	int r, closed;
+
+	do
+		r = c->q.op == FILES_PUT ? write_all(c, f) : exchange(c, f, more);
+	while (!r && c->q.op == FILES_GET && c->value && !buf_err(c->out));
+	closed = exchange(c, f, (struct files_request){ .op = FILES_CLOSE });
+	if (r || c->q.op == FILES_GET)
+		return r;
+	return closed == -ENOTCONN ? -ECONNABORTED : closed;
+}
+
+static int try_path(struct mount_call *c, struct mount_file *f)
+{
+	bool is_long = c->q.data.len > FILES_DATA_MAX;
+	struct files_request q = c->q;
+	int r;
+
+	q.path = (struct word){ c->path, strlen(c->path) };
+	if (is_long) {
+		q.op = FILES_OPEN;
+		q.data.len = 0;
+	}
+	r = exchange(c, f, q);
+	if (!r && (is_long || (q.op == FILES_GET && c->value)))
+		r = finish_long(c, f);
+	return r;
+}
+
+static void release(struct mount_file *f)
+{
+	if (f->is_broken)
+		disconnect(f);
+	else
+		put_idle(f);
+}
+
+static int call_path(struct mount_call *c)
+{
+	struct mount_file own = { .mount = c->mount };
+	struct mount_file *f = c->file ? c->file : &own;
+	size_t out_len = c->out ? c->out->len : 0;
+
+	if (strlen(c->path) >= FILES_PATH_LEN)
+		return -ENAMETOOLONG;
+	for (unsigned tries = 1;; tries++) {
+		int r = get_connection(c, f);
+		bool may_repeat = r == -ENOTCONN;
+
+		f->is_broken = false;
+		if (!r) {
+			r = try_path(c, f);
+			may_repeat =
+				r && f->is_broken && (r == -ENOTCONN || !files_is_change(&c->q));
+			if (r || !c->file)
+				release(f);
+		}
+		if (!may_repeat || tries == TRIES_MAX)
+			return r;
+		if (c->out)
+			c->out->len = out_len;
+		c->is_unreachable = false;
+	}
+}
+
+int mount_socket_call(struct mount_call *c)
+{
+	int r;
+
+	if (files_op_has_path(c->q.op))
+		return call_path(c);
+	if (c->q.op == FILES_WRITE) {
+		r = write_all(c, c->file);
+		return c->value && !c->file->is_broken ? 0 : r;
+	}
+	r = exchange(c, c->file, c->q);
+	if (c->q.op == FILES_CLOSE)
+		release(c->file);
+	return r;
+}
