@@ -23,9 +23,10 @@ http_ASSETS := openapi.json console/api.js console/browse.js console/chart.js co
 
 # topicfs-kafka.
 FOLDERS += gateway/kafka
-gateway/kafka_SRC := admin.c call.c claim.c commit.c committed.c describe.c error.c fetch.c \
-	group.c groups.c heartbeat.c idempotent_id.c link.c login.c member.c metadata.c nodes.c \
-	offsets.c produce.c server.c subscriber.c tap.c topic.c transact.c transaction.c unpack.c
+gateway/kafka_SRC := admin.c batches.c call.c claim.c codec.c commit.c committed.c conn.c \
+	coordinator.c describe.c error.c frame.c group.c groups.c heartbeat.c link.c login.c loop.c \
+	member.c nodes.c relay.c route.c server.c subscriber.c topic.c topic_id.c uplink.c workers.c
 gateway/kafka_USES := record protocol gateway/client
 gateway/kafka_LIBS := -lgnutls -lz -lsnappy -llz4 -lzstd -lpthread
-gateway/kafka_TESTS := test_error.c test_kafka_group.c test_subscriber.c
+gateway/kafka_TESTS := test_batches.c test_error.c test_kafka_group.c test_relay.c \
+	test_subscriber.c

@@ -9,7 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-static int connect_path(const char *path)
+int mount_connect_path(const char *path, int flags)
 {
 	struct sockaddr_un to = { .sun_family = AF_UNIX };
 	int fd, path_fd = -1, r;
@@ -21,7 +21,7 @@ static int connect_path(const char *path)
 			return -errno;
 		snprintf(to.sun_path, sizeof(to.sun_path), "/proc/self/fd/%d", path_fd);
 	}
-	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | flags, 0);
 	r = fd < 0 || TEMP_FAILURE_RETRY(connect(fd, (struct sockaddr *)&to, sizeof(to))) ? -errno
 											  : fd;
 	if (r < 0 && fd >= 0)
@@ -31,15 +31,17 @@ static int connect_path(const char *path)
 	return r;
 }
 
-int mount_connect(const struct mount *m, uint64_t *ret_socket_id)
+int mount_find_socket(const struct mount *m, char ret_path[PATH_MAX], uint64_t *ret_socket_id)
 {
 	char name[PATH_MAX], line[PATH_MAX + 64];
 	int fd, err, path_pos = 0;
 	ssize_t len;
 
 	*ret_socket_id = 0;
-	if (m->is_socket)
-		return connect_path(m->dir);
+	if (m->is_socket) {
+		snprintf(ret_path, PATH_MAX, "%s", m->dir);
+		return 0;
+	}
 	snprintf(name, sizeof(name), "%s/cluster/socket", m->dir);
 	fd = open(name, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
@@ -54,5 +56,13 @@ int mount_connect(const struct mount *m, uint64_t *ret_socket_id)
 	if (sscanf(line, "id=%" SCNx64 " path=%n", ret_socket_id, &path_pos) != 1 || !path_pos ||
 	    !line[path_pos])
 		return -ENOENT;
-	return connect_path(line + path_pos);
+	return snprintf(ret_path, PATH_MAX, "%s", line + path_pos) < PATH_MAX ? 0 : -ENAMETOOLONG;
+}
+
+int mount_connect(const struct mount *m, uint64_t *ret_socket_id)
+{
+	char path[PATH_MAX];
+	int r = mount_find_socket(m, path, ret_socket_id);
+
+	return r ? r : mount_connect_path(path, 0);
 }

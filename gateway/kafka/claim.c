@@ -46,7 +46,7 @@ int claim_server(const struct kafka *k, const struct nodes *nodes, const char *g
 	if (error)
 		return error;
 	if (!at.len)
-		*ret = nodes_choose(nodes, group);
+		*ret = nodes_choose(nodes, (struct word){ group, strlen(group) });
 	else if (word_is(at, k->place))
 		*ret = nodes_self(nodes);
 	else
@@ -68,41 +68,6 @@ bool claim_is_elsewhere(struct call *q, const char *group)
 	buf_fini(&place);
 	nodes_fini(&nodes);
 	return is_known && n.id != nodes.self;
-}
-
-/* Finds a value in the group's state. Returns an empty word if it is missing. */
-static struct word find_value(const struct buf *state, const char *name)
-{
-	const char *at = memmem(state->data, state->len, name, strlen(name));
-
-	at = at ? at + strlen(name) : "";
-	return (struct word){ at, strcspn(at, "\",}") };
-}
-
-static int find_commit_prefix(const struct kafka *k, const char *group, struct word member,
-			      char *ret, size_t len)
-{
-	struct refusal r = { 0 };
-	struct word holder, generation;
-	char name[TOPIC_TEXT_LEN];
-	struct buf state;
-
-	*ret = 0;
-	buf_init(&state);
-	if (!mount_read(&k->mount, &state, &r, "groups/%s/state", group)) {
-		buf_fini(&state);
-		return r.err == ENOENT ? ERROR_NONE : ERROR_COORDINATOR_NOT_AVAILABLE;
-	}
-	buf_put_u8(&state, 0);
-	holder = find_value(&state, "\"exclusive\":\"");
-	generation = find_value(&state, "\"generation\":");
-	if (!holder.len && subscriber_name(k->subscribers, group, member, name))
-		holder = (struct word){ name, strlen(name) };
-	if (holder.len)
-		snprintf(ret, len, "member=%.*s generation=%.*s ", (int)holder.len, holder.text,
-			 (int)generation.len, generation.text);
-	buf_fini(&state);
-	return ERROR_NONE;
 }
 
 /* ---- Acquiring ---- */
@@ -222,21 +187,37 @@ void claims_tend(struct kafka *k)
 	}
 }
 
-int claim_words(struct kafka *k, const char *group, struct word member, char *ret, size_t len)
+/* Returns a Kafka error code, which is retriable unless this gateway holds the group. */
+static int check_held(const struct kafka *k, const char *group)
 {
-	int error = find_commit_prefix(k, group, member, ret, len);
+	bool is_own;
+
+	conflict_error(k, group, &is_own);
+	return is_own ? ERROR_NONE : ERROR_COORDINATOR_NOT_AVAILABLE;
+}
+
+int claim_confirm(struct kafka *k, const char *group, struct word member)
+{
+	char name[TOPIC_TEXT_LEN];
+	struct refusal r = { 0 };
 	struct held_group *h;
-	bool is_lost;
+	bool has_members;
 	int64_t now_ms;
 
-	if (error || *ret)
-		return error;
-	/* The group has local members but no hold. A broker restart may have dropped it. */
+	if (subscriber_name(k->subscribers, group, member, name)) {
+		if (mount_permits(&k->mount, F_OK, &r, "groups/%s/members/%s", group, name))
+			return ERROR_NONE;
+		return r.err == ENOENT ? ERROR_UNKNOWN_MEMBER_ID : error_of_group(r.err);
+	}
+	if (!check_held(k, group))
+		return ERROR_NONE;
+	/* A broker restart may have dropped the hold. */
 	h = groups_hold(k->groups, group, &now_ms);
-	is_lost = h && h->group.cnt && !h->is_claiming;
-	if (is_lost)
+	if (!h)
+		return ERROR_COORDINATOR_NOT_AVAILABLE;
+	if (h->group.cnt && !h->is_claiming)
 		reacquire(k, h);
-	if (h)
-		groups_unhold(k->groups, h);
-	return is_lost ? find_commit_prefix(k, group, member, ret, len) : error;
+	has_members = h->group.cnt;
+	groups_unhold(k->groups, h);
+	return has_members ? check_held(k, group) : ERROR_UNKNOWN_MEMBER_ID;
 }

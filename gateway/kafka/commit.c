@@ -6,7 +6,6 @@
 #include "gateway/kafka/claim.h"
 #include "gateway/kafka/committed.h"
 #include "gateway/kafka/subscriber.h"
-#include "gateway/kafka/transaction.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -40,29 +39,6 @@ static int check(struct call *q, const char *name, const struct group_who *who)
 	return error;
 }
 
-/* The file that a group's offsets are written to, and the prefix of each line. */
-struct target {
-	char group[TOPIC_TEXT_LEN], path[SESSION_TEXT_LEN + TOPIC_TEXT_LEN + 32],
-		prefix[TOPIC_TEXT_LEN + 64];
-	bool is_in_transaction;
-};
-
-/* Creates the group. If a transaction creates it, sets commit=manual so that readers do not
- * commit. */
-static bool create_group(const struct mount *m, const struct target *to, struct refusal *r)
-{
-	struct buf config;
-	bool good = mount_mkdir(m, r, "groups/%s", to->group);
-
-	if (!good || !to->is_in_transaction)
-		return good || r->err == EEXIST;
-	buf_init(&config);
-	buf_put_str(&config, "commit=manual\n");
-	good = !buf_err(&config) && mount_write(m, &config, r, "groups/%s/config", to->group);
-	buf_fini(&config);
-	return good;
-}
-
 struct commit_entry {
 	int32_t partition;
 	int64_t offset;
@@ -83,12 +59,12 @@ static struct commit_entry in_entry(struct call *q, int epoch_since)
 }
 
 /* Returns false if the entry cannot be written as one line. */
-static bool put_line(const struct target *to, const char *topic, const struct commit_entry *e,
+static bool put_line(const char *topic, const struct commit_entry *e,
 		     struct buf *out)
 {
 	if (e->metadata.len && memchr(e->metadata.text, '\n', e->metadata.len))
 		return false;
-	buf_printf(out, "%s%s %d %lld%s", to->prefix, topic, e->partition, (long long)e->offset,
+	buf_printf(out, "%s %d %lld%s", topic, e->partition, (long long)e->offset,
 		   e->metadata.len ? " " : "");
 	buf_put(out, e->metadata.text, e->metadata.len);
 	buf_put_u8(out, '\n');
@@ -96,20 +72,16 @@ static bool put_line(const struct target *to, const char *topic, const struct co
 }
 
 /* Commits all lines or none. Creates the group if it is missing. */
-static int commit(struct call *q, const struct target *to, const struct buf *lines)
+static int commit(struct call *q, const char *group, const struct buf *lines)
 {
 	const struct mount *m = &client_of(q)->kafka->mount;
 	struct refusal r = { 0 };
-	bool good = !buf_err(lines) && mount_write(m, lines, &r, "%s", to->path);
+	bool good = !buf_err(lines) && mount_write(m, lines, &r, "groups/%s/commit", group);
 
-	if (!good && r.err == ENOENT && create_group(m, to, &r))
-		good = mount_write(m, lines, &r, "%s", to->path);
+	if (!good && r.err == ENOENT && (mount_mkdir(m, &r, "groups/%s", group) || r.err == EEXIST))
+		good = mount_write(m, lines, &r, "groups/%s/commit", group);
 	if (good)
 		return ERROR_NONE;
-	/* The broker has aborted the transaction, or the group is changing hands. */
-	if (to->is_in_transaction &&
-	    (r.err == ECONNABORTED || r.err == EINVAL || r.err == ETIMEDOUT || r.err == ENOBUFS))
-		return ERROR_TRANSACTION_ABORTABLE;
 	if (!r.err || r.err == ENOTCONN || r.err == ECONNABORTED)
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
 	return r.err == EMSGSIZE		   ? ERROR_OFFSET_METADATA_TOO_LARGE
@@ -123,7 +95,7 @@ static int commit(struct call *q, const struct target *to, const struct buf *lin
  * Commits the whole request with one write, which takes one round trip to the replicas. Returns
  * false if the partitions must be committed one by one, so that each gets its own result.
  */
-static bool commit_together(struct call *q, const struct target *to, int32_t topic_cnt,
+static bool commit_together(struct call *q, const char *group, int32_t topic_cnt,
 			    int epoch_since, int *ret_error)
 {
 	struct call ahead = *q;
@@ -138,19 +110,19 @@ static bool commit_together(struct call *q, const struct target *to, int32_t top
 		for (int32_t i = in_cnt(&ahead); is_valid && i > 0 && !ahead.in.err; i--) {
 			struct commit_entry e = in_entry(&ahead, epoch_since);
 
-			is_valid = put_line(to, topic, &e, &lines) && lines.len <= ATOMIC_WRITE_MAX;
+			is_valid = put_line(topic, &e, &lines) && lines.len <= ATOMIC_WRITE_MAX;
 			line_cnt++;
 		}
 		in_tags(&ahead);
 	}
 	is_valid = is_valid && line_cnt > 1 && !ahead.in.err;
-	*ret_error = is_valid ? commit(q, to, &lines) : ERROR_NONE;
+	*ret_error = is_valid ? commit(q, group, &lines) : ERROR_NONE;
 	buf_fini(&lines);
 	return is_valid && (!*ret_error || *ret_error == ERROR_COORDINATOR_NOT_AVAILABLE ||
 			    *ret_error == ERROR_REQUEST_TIMED_OUT);
 }
 
-static int commit_alone(struct call *q, const struct target *to, struct word name,
+static int commit_alone(struct call *q, const char *group, struct word name,
 			const struct commit_entry *e)
 {
 	char topic[TOPIC_TEXT_LEN];
@@ -159,16 +131,16 @@ static int commit_alone(struct call *q, const struct target *to, struct word nam
 
 	if (!topic_name_of(name, topic))
 		return ERROR_INVALID_TOPIC;
-	error = put_line(to, topic, e, &line) ? commit(q, to, &line) : ERROR_INVALID_REQUEST;
+	error = put_line(topic, e, &line) ? commit(q, group, &line) : ERROR_INVALID_REQUEST;
 	buf_fini(&line);
 	return error;
 }
 
 /* error: the result of all partitions, if the request has already failed. */
-static void commit_topics(struct call *q, const struct target *to, int32_t topic_cnt, int error,
+static void commit_topics(struct call *q, const char *group, int32_t topic_cnt, int error,
 			  int epoch_since)
 {
-	bool is_done = error || commit_together(q, to, topic_cnt, epoch_since, &error);
+	bool is_done = error || commit_together(q, group, topic_cnt, epoch_since, &error);
 
 	out_cnt(q, topic_cnt);
 	while (topic_cnt-- > 0 && !q->in.err) {
@@ -183,7 +155,7 @@ static void commit_topics(struct call *q, const struct target *to, int32_t topic
 			if (q->in.err)
 				return;
 			out_i32(q, e.partition);
-			out_error(q, is_done ? error : commit_alone(q, to, name, &e));
+			out_error(q, is_done ? error : commit_alone(q, group, name, &e));
 			out_tags(q);
 		}
 		in_tags(q);
@@ -195,7 +167,7 @@ void call_offset_commit(struct call *q)
 {
 	struct word name = in_text(q);
 	struct group_who who = { .generation = in_i32(q) };
-	struct target to = { 0 };
+	char group[TOPIC_TEXT_LEN] = "";
 	int error_code;
 	int32_t cnt;
 
@@ -207,28 +179,35 @@ void call_offset_commit(struct call *q)
 	cnt = in_cnt(q);
 	if (q->in.err)
 		return;
-	error_code = group_name_of(name, to.group) ? login_authorize_group(q, to.group, W_OK)
+	error_code = group_name_of(name, group) ? login_authorize_group(q, group, W_OK)
 						   : ERROR_INVALID_GROUP_ID;
 	if (!error_code)
-		error_code = check(q, to.group, &who);
-	snprintf(to.path, sizeof(to.path), "groups/%s/commit", to.group);
+		error_code = check(q, group, &who);
 	if (q->version >= 3)
 		out_i32(q, 0);
-	commit_topics(q, &to, cnt, error_code, 6);
+	commit_topics(q, group, cnt, error_code, 6);
 	out_tags(q);
 }
 
+/* ---- TxnOffsetCommit ---- */
+
+/*
+ * The broker stages the offsets in the transaction, but only the gateway knows the members. This
+ * check runs before and after the broker's step. A member that passes both still had its partitions
+ * when the offsets became pending, so its successor waits for them in OffsetFetch.
+ */
 void call_commit_in_transaction(struct call *q)
 {
-	struct word id = in_text(q), name = in_text(q);
+	char group[TOPIC_TEXT_LEN] = "";
 	struct group_who who = { .generation = -1 };
-	int64_t producer = in_i64(q);
-	char session[SESSION_TEXT_LEN] = "";
-	struct target to = { .is_in_transaction = true };
-	int error_code = ERROR_NONE;
+	struct word name;
+	int error;
 	int32_t cnt;
 
-	in_i16(q); /* the producer's epoch */
+	in_text(q); /* the transactional ID */
+	name = in_text(q);
+	in_i64(q); /* the producer's ID and epoch */
+	in_i16(q);
 	if (q->version >= 3) {
 		who.generation = in_i32(q);
 		who.member = in_text(q);
@@ -237,22 +216,17 @@ void call_commit_in_transaction(struct call *q)
 	cnt = in_cnt(q);
 	if (q->in.err)
 		return;
-	if (!transaction_session(id, producer, session))
-		error_code = ERROR_INVALID_REQUEST;
-	else if (!group_name_of(name, to.group))
-		error_code = ERROR_INVALID_GROUP_ID;
-	if (!error_code)
-		error_code = transaction_authorize(q, id);
-	if (!error_code)
-		error_code = login_authorize_group(q, to.group, W_OK);
-	if (!error_code && who.generation >= 0)
-		error_code = check(q, to.group, &who);
-	if (!error_code)
-		error_code = claim_words(client_of(q)->kafka, to.group, who.member, to.prefix,
-					 sizeof(to.prefix));
-	snprintf(to.path, sizeof(to.path), "transactions/%s/offsets/%s", session, to.group);
+	error = group_name_of(name, group) ? login_authorize_group(q, group, W_OK)
+					   : ERROR_INVALID_GROUP_ID;
+	if (!error && who.generation >= 0)
+		error = check(q, group, &who);
+	if (!error && who.generation >= 0)
+		error = claim_confirm(client_of(q)->kafka, group, who.member);
+	client_of(q)->is_approved = !error;
+	if (!error)
+		return;
 	out_i32(q, 0);
-	commit_topics(q, &to, cnt, error_code, 2);
+	commit_topics(q, group, cnt, error, 2);
 	out_tags(q);
 }
 
@@ -273,11 +247,12 @@ static int fetch_error(int err)
 static void out_offset(struct call *q, struct committed *c, const char *topic, int32_t partition,
 		       int *error)
 {
+	bool is_pending = !*error && committed_is_pending(c, topic, partition);
 	struct word metadata = { .text = "" };
 	int64_t offset = -1;
 	int err = 0;
 
-	if (*c->group && *topic && !*error)
+	if (*c->group && *topic && !*error && !is_pending)
 		err = committed_find(c, topic, partition, &offset, &metadata);
 	if (err)
 		*error = fetch_error(err);
@@ -286,7 +261,7 @@ static void out_offset(struct call *q, struct committed *c, const char *topic, i
 	if (q->version >= 5)
 		out_i32(q, -1);
 	out_text(q, metadata);
-	out_error(q, *error);
+	out_error(q, is_pending ? ERROR_UNSTABLE_OFFSET_COMMIT : *error);
 	out_tags(q);
 }
 
@@ -335,6 +310,22 @@ static int out_all(struct call *q, struct committed *c)
 	return error;
 }
 
+/* Looks ahead, past cnt topics, at the field require_stable. */
+static bool requires_stable(const struct call *q, int32_t cnt)
+{
+	struct call ahead = *q;
+
+	if (q->version < 7)
+		return false;
+	for (; cnt > 0 && !ahead.in.err; cnt--) {
+		in_text(&ahead);
+		for (int32_t left = in_cnt(&ahead); left > 0; left--)
+			in_i32(&ahead);
+		in_tags(&ahead);
+	}
+	return in_i8(&ahead);
+}
+
 void call_offset_fetch(struct call *q)
 {
 	struct word name = in_text(q);
@@ -342,7 +333,7 @@ void call_offset_fetch(struct call *q)
 	char group[TOPIC_TEXT_LEN], topic[TOPIC_TEXT_LEN];
 	struct committed c = { .mount = &client_of(q)->kafka->mount, .group = group };
 	struct refusal r = { 0 };
-	int error = ERROR_NONE;
+	int err, error;
 
 	if (q->in.err)
 		return;
@@ -354,12 +345,14 @@ void call_offset_fetch(struct call *q)
 		q->in.err = -ENOTCONN;
 		return;
 	}
+	err = *group && requires_stable(q, cnt) ? committed_read_pending(&c) : 0;
+	error = err ? fetch_error(err) : ERROR_NONE;
 	if (q->version >= 3)
 		out_i32(q, 0);
-	if (cnt < 0)
+	if (cnt < 0 && !error)
 		error = out_all(q, &c);
 	else
-		out_cnt(q, cnt);
+		out_cnt(q, MAX(cnt, 0));
 	while (cnt-- > 0 && !q->in.err) {
 		struct word topic_name = in_text(q);
 		int32_t part_cnt = in_cnt(q);

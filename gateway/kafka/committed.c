@@ -65,29 +65,74 @@ static void scan_topic(struct scan *s, const struct scan_value *topic, struct bu
 	}
 }
 
-static int read_state(struct committed *c)
+static void scan_offsets(struct scan *s, struct buf *entries)
+{
+	struct scan_value topic;
+
+	if (scan_open(s, '{'))
+		while (scan_member(s, &topic))
+			scan_topic(s, &topic, entries);
+}
+
+/* [{"topic":"t","partition":0},...] */
+static void scan_pending(struct scan *s, struct buf *entries)
+{
+	struct scan_value name, value;
+
+	scan_open(s, '[');
+	while (scan_element(s) && scan_open(s, '{')) {
+		struct entry e = { .topic = { "", 0 } };
+
+		while (scan_member(s, &name) && scan_value(s, &value)) {
+			struct word text = { value.text, value.len };
+
+			if (scan_is(&name, "topic"))
+				e.topic = text;
+			else if (scan_is(&name, "partition"))
+				e.partition = (int64_t)word_uint(text);
+		}
+		buf_put(entries, &e, sizeof(e));
+	}
+}
+
+/* Reads the group's state into `state`, and the sorted entries of one of its fields. */
+static int read_state(const struct committed *c, const char *field,
+		      void (*scan_field)(struct scan *s, struct buf *entries), struct buf *state,
+		      struct buf *entries)
 {
 	struct scan_value name, value;
 	struct refusal r = { 0 };
 	struct scan s;
 
-	if (!mount_read(c->mount, &c->state, &r, "groups/%s/state", c->group))
+	if (!mount_read(c->mount, state, &r, "groups/%s/state", c->group))
 		return r.err == ENOENT ? 0 : r.err;
-	scan_init(&s, c->state.data, c->state.len);
+	scan_init(&s, state->data, state->len);
 	scan_open(&s, '{');
 	while (scan_member(&s, &name)) {
-		if (!scan_is(&name, "offsets"))
+		if (scan_is(&name, field))
+			scan_field(&s, entries);
+		else
 			scan_value(&s, &value);
-		else if (scan_open(&s, '{'))
-			while (scan_member(&s, &value))
-				scan_topic(&s, &value, &c->entries);
 	}
-	if (!scan_end(&s) || buf_err(&c->entries))
+	if (!scan_end(&s) || buf_err(entries))
 		return EIO;
-	if (c->entries.len)
-		qsort(c->entries.data, c->entries.len / sizeof(struct entry), sizeof(struct entry),
+	if (entries->len)
+		qsort(entries->data, entries->len / sizeof(struct entry), sizeof(struct entry),
 		      compare);
 	return 0;
+}
+
+int committed_read_pending(struct committed *c)
+{
+	return read_state(c, "pending", scan_pending, &c->pending_state, &c->pending);
+}
+
+bool committed_is_pending(const struct committed *c, const char *topic, int32_t partition)
+{
+	const struct entry key = { .topic = { topic, strlen(topic) }, .partition = partition };
+
+	return c->pending.len &&
+	       bsearch(&key, c->pending.data, c->pending.len / sizeof(key), sizeof(key), compare);
 }
 
 static bool is_ascii(const struct buf *b)
@@ -107,7 +152,7 @@ int committed_find(struct committed *c, const char *topic, int32_t partition, in
 	/* Unlike `state`, this file waits for a transaction that is committing offsets. */
 	if (!c->lookups++)
 		return read_file(c, topic, partition, ret_offset, ret_metadata);
-	err = c->lookups == 2 ? read_state(c) : 0;
+	err = c->lookups == 2 ? read_state(c, "offsets", scan_offsets, &c->state, &c->entries) : 0;
 	if (err || !c->entries.len)
 		return err;
 	e = bsearch(&key, c->entries.data, c->entries.len / sizeof(key), sizeof(key), compare);
@@ -128,5 +173,7 @@ void committed_fini(struct committed *c)
 {
 	buf_fini(&c->state);
 	buf_fini(&c->entries);
+	buf_fini(&c->pending_state);
+	buf_fini(&c->pending);
 	buf_fini(&c->text);
 }

@@ -18,6 +18,7 @@ struct committed {
 	unsigned lookups;
 	struct buf state;   /* contents of the state file */
 	struct buf entries; /* sorted; they point into `state` */
+	struct buf pending_state, pending; /* the same for the offsets of open transactions */
 	struct buf text;    /* holds the metadata of the last lookup */
 };
 
@@ -25,6 +26,11 @@ struct committed {
  * valid until the next call. */
 int committed_find(struct committed *c, const char *topic, int32_t partition, int64_t *ret_offset,
 		   struct word *ret_metadata);
+/* Learns which partitions have offsets in an open transaction. Call it before committed_find(), so
+ * that a transaction that commits in between is seen by one of the two. Returns 0 or a positive
+ * errno. */
+int committed_read_pending(struct committed *c);
+bool committed_is_pending(const struct committed *c, const char *topic, int32_t partition);
 void committed_fini(struct committed *c);
 
 #endif

@@ -8,30 +8,44 @@
 #define KAFKA_REQUEST_MAX (100U * 1024U * 1024U)
 /* One request from a client that has not authenticated yet. */
 #define KAFKA_LOGIN_MAX (16U * 1024U)
-/* Minimum size of a socket read, so that pipelined requests arrive together. */
-#define KAFKA_AHEAD_BYTES (64U * 1024U)
-/* The capacity that a connection's empty buffer may keep. It fits a typical request. */
-#define KAFKA_KEPT_BYTES (4U * 1024U * 1024U)
-/* Connections. Each has a thread, and a client typically opens two or three. */
-#define KAFKA_CONNECTIONS_MAX 2000U
+/* A read between two frames takes at most this many bytes, which are then copied. */
+#define KAFKA_SCRATCH_BYTES (64U * 1024U)
+/* A connection's next request waits while this much is in flight to the broker. A Java producer
+ * pipelines five requests of 1 MiB. */
+#define KAFKA_IN_FLIGHT_MAX 256U
+#define KAFKA_IN_FLIGHT_BYTES (8U * MIB)
+/* A connection's next response waits while the client has not read this much. */
+#define KAFKA_UNREAD_BYTES (1U * MIB)
+/* The send buffer of a connection to the broker. A typical request fits into one write. */
+#define KAFKA_SEND_BUFFER_BYTES (4 * 1024 * 1024)
+/* How often a request is sent again after a crash. The request may be causing the crashes. */
+#define KAFKA_RESENDS_MAX 3U
+/* The pause between attempts to connect to the broker, and how many in a row may end without a
+ * welcome. */
+#define KAFKA_RETRY_MS 50
+#define KAFKA_DIALS_MAX 100U
+/* Descriptors that the connection limit leaves for the event loops and the files of the mount. */
+#define KAFKA_SPARE_FILES 128U
+/* Event loops. One broker thread cannot keep more of them busy. */
+#define KAFKA_LOOPS_MAX 16U
+/* Worker threads. A JoinGroup occupies one until all members of its group have joined. */
+#define KAFKA_WORKERS_MAX (2U * KAFKA_MEMBERS_MAX)
+#define KAFKA_WORKERS_IDLE_MAX 8U
+#define KAFKA_WORKER_IDLE_S 10
 #define KAFKA_STACK_BYTES (256U * 1024U)
+/* Freed memory that malloc keeps for the next large request, and how often it is released. */
+#define KAFKA_KEPT_BYTES (32 * 1024 * 1024)
+#define KAFKA_TRIM_MS 10000
 /* Kafka's connections.max.idle.ms. */
 #define KAFKA_IDLE_S 600
 /* Decompressed size of one batch: the largest record plus its framing. */
 #define KAFKA_UNPACKED_MAX (MESSAGE_MAX_LIMIT + MIB)
-/* Open partitions per connection. Above the limit, an open partition is evicted. */
-#define KAFKA_TAPS_MAX 16384U
-/* Maximum age of the cached log end offset that is sent with fetched records. */
-#define KAFKA_LOOK_MS 1000
 /* How often the gateway registers its address and maintains its groups. */
 #define KAFKA_TEND_MS 2000
 /* Heartbeat interval and session timeout of KIP-848 members. The timeout is Kafka's
  * group.consumer.session.timeout.ms. */
 #define KAFKA_BEAT_MS 1000
 #define KAFKA_SESSION_MS 45000
-/* Transactional IDs with a session on this gateway. Each keeps a file open. Above the limit, a
- * session is evicted. */
-#define KAFKA_TRANSACTIONS_MAX 4096U
 /* Members per group. The group leader receives the list of all members. */
 #define KAFKA_MEMBERS_MAX 4096U
 

@@ -6,6 +6,7 @@
 #include <gnutls/gnutls.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 
 struct tls {
@@ -45,61 +46,116 @@ void tls_free(struct tls *t)
 	free(t);
 }
 
-bool link_open(struct link *l, int fd, const struct tls *t, const char **ret_why)
+bool link_init(struct link *l, int fd, const struct tls *t)
 {
 	gnutls_session_t session;
-	int r;
 
-	*l = (struct link){ .fd = fd };
+	*l = (struct link){ .fd = fd, .is_open = !t };
 	if (!t)
 		return true;
-	r = gnutls_init(&session, GNUTLS_SERVER | GNUTLS_NO_SIGNAL);
-	if (r) {
-		*ret_why = gnutls_strerror(r);
+	if (gnutls_init(&session, GNUTLS_SERVER | GNUTLS_NO_SIGNAL | GNUTLS_NONBLOCK))
 		return false;
-	}
-	gnutls_priority_set(session, t->priorities);
-	gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, t->credentials);
+	l->session = session;
 	gnutls_transport_set_int(session, fd);
-	do
-		r = gnutls_handshake(session);
-	while (r < 0 && !gnutls_error_is_fatal(r) && r != GNUTLS_E_AGAIN);
-	if (!r) {
-		l->session = session;
-		return true;
-	}
-	*ret_why = gnutls_strerror(r);
-	gnutls_deinit(session);
-	return false;
+	return !gnutls_priority_set(session, t->priorities) &&
+	       !gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, t->credentials);
 }
 
-void link_close(struct link *l)
+void link_fini(struct link *l)
 {
 	if (!l->session)
 		return;
-	gnutls_bye(l->session, GNUTLS_SHUT_WR);
+	if (l->is_open)
+		gnutls_bye(l->session, GNUTLS_SHUT_WR);
 	gnutls_deinit(l->session);
 	l->session = NULL;
 }
 
-ssize_t link_recv(struct link *l, void *data, size_t len)
+int link_handshake(struct link *l, const char **ret_why)
 {
-	ssize_t got;
+	int r;
 
 	do
-		got = l->session ? gnutls_record_recv(l->session, data, len)
-				 : recv(l->fd, data, len, 0);
-	while (got < 0 && (l->session ? got == GNUTLS_E_INTERRUPTED : errno == EINTR));
-	return got;
+		r = gnutls_handshake(l->session);
+	while (r < 0 && !gnutls_error_is_fatal(r) && r != GNUTLS_E_AGAIN);
+	if (r == GNUTLS_E_AGAIN)
+		return gnutls_record_get_direction(l->session) ? EPOLLOUT : EPOLLIN;
+	l->is_open = !r;
+	*ret_why = gnutls_strerror(r);
+	return r ? -1 : 0;
 }
 
-ssize_t link_send(struct link *l, const void *data, size_t len)
+bool link_has_pending(const struct link *l)
 {
-	ssize_t sent;
+	return l->session && (l->is_ended || gnutls_record_check_pending(l->session));
+}
 
-	do
-		sent = l->session ? gnutls_record_send(l->session, data, len)
-				  : send(l->fd, data, len, MSG_NOSIGNAL);
-	while (sent < 0 && (l->session ? sent == GNUTLS_E_INTERRUPTED : errno == EINTR));
-	return sent;
+static bool must_wait(ssize_t r)
+{
+	return r == GNUTLS_E_AGAIN || r == GNUTLS_E_INTERRUPTED;
+}
+
+/* A read that starts with pending bytes takes only those, so the caller's loop over them ends. */
+static ssize_t read_tls(struct link *l, const struct iovec *v, int cnt)
+{
+	bool only_pending = link_has_pending(l);
+	size_t pos = 0;
+	ssize_t len = 0;
+
+	while (cnt && !l->is_ended && (!only_pending || link_has_pending(l))) {
+		ssize_t r =
+			gnutls_record_recv(l->session, (char *)v->iov_base + pos, v->iov_len - pos);
+
+		if (must_wait(r))
+			return len ? len : -EAGAIN;
+		l->is_ended = r <= 0;
+		len += MAX(r, 0);
+		pos += (size_t)MAX(r, 0);
+		if (pos == v->iov_len) {
+			v++;
+			cnt--;
+			pos = 0;
+		}
+	}
+	return len;
+}
+
+ssize_t link_read(struct link *l, const struct iovec *v, int cnt)
+{
+	struct msghdr m = { .msg_iov = (struct iovec *)v, .msg_iovlen = (size_t)cnt };
+	ssize_t len;
+
+	if (l->session)
+		return read_tls(l, v, cnt);
+	len = recvmsg(l->fd, &m, 0);
+	return len < 0 ? -errno : len;
+}
+
+static ssize_t write_tls(struct link *l, const struct iovec *v, int cnt)
+{
+	ssize_t len = 0;
+
+	for (; cnt; v++, cnt--) {
+		for (size_t pos = 0; pos < v->iov_len;) {
+			ssize_t r = gnutls_record_send(l->session, (char *)v->iov_base + pos,
+						       v->iov_len - pos);
+
+			if (r <= 0)
+				return !must_wait(r) ? -EPIPE : len ? len : -EAGAIN;
+			pos += (size_t)r;
+			len += r;
+		}
+	}
+	return len;
+}
+
+ssize_t link_write(struct link *l, const struct iovec *v, int cnt)
+{
+	struct msghdr m = { .msg_iov = (struct iovec *)v, .msg_iovlen = (size_t)cnt };
+	ssize_t len;
+
+	if (l->session)
+		return write_tls(l, v, cnt);
+	len = sendmsg(l->fd, &m, MSG_NOSIGNAL);
+	return len < 0 ? -errno : len;
 }

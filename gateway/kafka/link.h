@@ -2,9 +2,11 @@
 #ifndef TOPICFS_KAFKA_LINK_H
 #define TOPICFS_KAFKA_LINK_H
 
+#include "base/assert.h"
+
 #include <stdbool.h>
 #include <stddef.h>
-#include <sys/types.h>
+#include <sys/uio.h>
 
 /* A certificate and its key. */
 struct tls;
@@ -14,15 +16,23 @@ struct tls *tls_load(const char *cert, const char *key, char *ret_why, size_t wh
 void tls_free(struct tls *t);
 
 struct link {
-	int fd;	       /* borrowed */
+	int fd;	       /* borrowed; non-blocking */
 	void *session; /* owned; NULL for plaintext */
+	bool is_open;  /* the TLS handshake, if any, has finished */
+	bool is_ended; /* TLS: the next read reports the end */
 };
 
-/* Performs the TLS handshake unless t is NULL. Returns false with an error message in *ret_why. */
-bool link_open(struct link *l, int fd, const struct tls *t, const char **ret_why);
-void link_close(struct link *l);
-/* Like recv() and send(), but they retry after EINTR. */
-ssize_t link_recv(struct link *l, void *data, size_t len);
-ssize_t link_send(struct link *l, const void *data, size_t len);
+/* t is NULL for plaintext. Returns false if there is no memory. */
+MUST_CHECK bool link_init(struct link *l, int fd, const struct tls *t);
+void link_fini(struct link *l);
+/* Continues the TLS handshake. Returns 0 when it has finished, the epoll event that it waits for, or
+ * -1 with an error message in *ret_why. */
+int link_handshake(struct link *l, const char **ret_why);
+/* Like readv() and writev(), but they return a negative errno. After -EAGAIN, the next write must
+ * start with the same bytes. */
+ssize_t link_read(struct link *l, const struct iovec *v, int cnt);
+ssize_t link_write(struct link *l, const struct iovec *v, int cnt);
+/* Whether a read would make progress although the descriptor may not be readable. */
+bool link_has_pending(const struct link *l);
 
 #endif

@@ -46,13 +46,12 @@ void call_sasl_authenticate(struct call *q)
 	const struct user *u =
 		client_of(q)->kafka->users ? find_user(client_of(q)->kafka->users, sent) : NULL;
 
-	/* The connection's open files belong to the user who logged in first. */
+	/* The connection to the broker belongs to the user who logged in first. */
 	if (client_of(q)->user && u != client_of(q)->user)
 		u = NULL;
-	client_of(q)->taps->guard = client_of(q)->kafka->users ? &client_of(q)->kafka->mount : NULL;
 	client_of(q)->user = u ? u : client_of(q)->user;
 
-	client_of(q)->is_known = u && user_enter(u);
+	client_of(q)->is_known = u;
 	out_error(q, client_of(q)->is_known ? ERROR_NONE : ERROR_SASL_AUTHENTICATION_FAILED);
 	out_str(q, client_of(q)->is_known ? NULL
 					  : "authentication failed: invalid user name or token");
@@ -60,6 +59,11 @@ void call_sasl_authenticate(struct call *q)
 	if (q->version >= 1)
 		out_i64(q, 0); /* session lifetime: unlimited */
 	out_tags(q);
+}
+
+bool login_is_missing(const struct client *c)
+{
+	return c->kafka->users && !c->is_known;
 }
 
 int login_authorize_group(const struct call *q, const char *group, int mode)

@@ -1,6 +1,7 @@
 /*
- * `topicfs kafka` serves a mount to Kafka clients and tools. It is an ordinary client of the mount.
- * It is a separate program, started by the `topicfs` command, so that the broker contains neither
+ * `topicfs kafka` is the broker's network edge for Kafka clients. It handles TLS, SASL and
+ * compression, relays the data path to the broker's socket, and serves groups and administration
+ * with file operations. It is a separate program, so that the broker contains neither
  * its code nor its libraries.
  */
 #include "gateway/client/address.h"
@@ -8,26 +9,30 @@
 #include "gateway/kafka/claim.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/nodes.h"
+#include "gateway/kafka/route.h"
 #include "gateway/kafka/server.h"
 #include "gateway/kafka/subscriber.h"
-#include "gateway/kafka/transaction.h"
 
+#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* How long shutdown waits for in-flight calls on the mount. */
 #define STOP_S 8
 
 static const char help[] =
-	"Usage: topicfs kafka --mount DIR [OPTION]...\n"
-	"Serve a mount to Kafka clients and tools.\n"
+	"Usage: topicfs kafka --data DIR | --socket PATH | --mount DIR [OPTION]...\n"
+	"Serve a broker to Kafka clients and tools.\n"
 	"\n"
-	"  --mount DIR            the topicfs mount to serve\n"
+	"  --data DIR             the data directory of the broker to serve\n"
+	"  --socket PATH          the socket of the broker to serve\n"
+	"  --mount DIR            a mount of the broker or cluster to serve\n"
 	"  --listen HOST:PORT     local address to listen on; port 0 picks a free port\n"
 	"                         (default 127.0.0.1:9092, or a free port if 9092 is in use)\n"
 	"  --advertise HOST:PORT  address to advertise to clients, if it differs from --listen\n"
@@ -81,6 +86,7 @@ static int catch_signals(void)
 {
 	sigset_t ends;
 
+	signal(SIGPIPE, SIG_IGN);
 	sigemptyset(&ends);
 	sigaddset(&ends, SIGTERM);
 	sigaddset(&ends, SIGINT);
@@ -112,7 +118,9 @@ static void *maintain(void *arg)
 	struct kafka *k = arg;
 	struct pollfd end = { k->quit_fd, POLLIN, 0 };
 
-	while (!poll(&end, 1, KAFKA_TEND_MS)) {
+	for (unsigned round = 1; !poll(&end, 1, KAFKA_TEND_MS); round++) {
+		if (round % (KAFKA_TRIM_MS / KAFKA_TEND_MS) == 0)
+			malloc_trim(0);
 		nodes_tell(k, false);
 		claims_tend(k);
 		subscribers_tend(k);
@@ -159,20 +167,26 @@ int main(int argc, char **argv)
 		return status;
 	if (!program_begin(&program, &o, &k.mount, &k.users, &fd))
 		return 1;
+	/* Reusing the memory of large frames saves a page fault for every 4 KiB. */
+	mallopt(M_MMAP_THRESHOLD, KAFKA_KEPT_BYTES / 2);
+	mallopt(M_TRIM_THRESHOLD, KAFKA_KEPT_BYTES);
+	mallopt(M_ARENA_MAX, KAFKA_LOOPS_MAX + 1);
+	k.umask = (uint16_t)umask(0);
+	umask(k.umask);
 	k.host = to.host;
 	k.port = *to.host ? to.port : (int32_t)address_port(&o.address);
 	k.quit_fd = catch_signals();
 	k.groups = groups_new();
 	k.subscribers = subscribers_new();
-	k.transactions = transactions_new();
-	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.transactions) {
+	k.route = route_new();
+	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.route) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
 	status = run(&k, &o, fd);
 	groups_free(k.groups);
 	subscribers_free(k.subscribers);
-	transactions_free(k.transactions);
+	route_free(k.route);
 	users_free(k.users);
 	close(k.quit_fd);
 	return status;

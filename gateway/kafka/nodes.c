@@ -30,7 +30,8 @@ static int32_t other_id(struct word place)
 	return (int32_t)(OTHER_ID | (hash_xxh3(place.text, place.len) & (OTHER_ID - 1)));
 }
 
-bool nodes_next(const struct nodes *all, size_t *pos, struct node *ret)
+/* Iterates over the gateways, starting with *pos at 0. Returns false at the end. */
+static bool nodes_next(const struct nodes *all, size_t *pos, struct node *ret)
 {
 	struct word line, id;
 
@@ -46,21 +47,6 @@ static bool find(const struct nodes *all, int32_t id, struct node *ret)
 {
 	for (size_t pos = 0; nodes_next(all, &pos, ret);)
 		if (ret->id == id)
-			return true;
-	return false;
-}
-
-bool nodes_has(const struct nodes *all, int32_t id)
-{
-	struct node n;
-
-	return find(all, id, &n) && !n.is_down;
-}
-
-bool nodes_is_broker_down(const struct nodes *all, int32_t id)
-{
-	for (size_t pos = 0; pos < all->down.len; pos += sizeof(id))
-		if ((int32_t)le32_load(all->down.data + pos) == id)
 			return true;
 	return false;
 }
@@ -84,13 +70,13 @@ int32_t nodes_id(const struct nodes *all, struct word place)
 }
 
 /* Rendezvous hashing: if a gateway joins or leaves, only its own groups move. */
-struct node nodes_choose(const struct nodes *all, const char *group)
+struct node nodes_choose(const struct nodes *all, struct word key)
 {
 	struct node n, best = { 0 };
 	uint64_t most = 0;
 
 	for (size_t pos = 0; nodes_next(all, &pos, &n);) {
-		uint64_t h = hash_xxh3_seed(group, strlen(group), (uint64_t)n.id);
+		uint64_t h = hash_xxh3_seed(key.text, key.len, (uint64_t)n.id);
 
 		if (n.is_down || h < most)
 			continue;
@@ -103,22 +89,17 @@ struct node nodes_choose(const struct nodes *all, const char *group)
 /* Lists only this gateway, at the address that the client used. */
 static void only_self(struct call *q, struct nodes *ret)
 {
-	char place[512];
+	char place[SOCKET_ADDRESS_LEN];
 
-	snprintf(place, sizeof(place), strchr(client_of(q)->host, ':') ? "[%s]:%d" : "%s:%d",
-		 client_of(q)->host, client_of(q)->port);
-	ret->is_alone = true;
+	client_print_address(client_of(q), place);
 	ret->self = other_id((struct word){ place, strlen(place) });
 	buf_reset(&ret->text);
 	buf_printf(&ret->text, "%d %s\n", ret->self, place);
 }
 
-/*
- * Whether a client must get its metadata from another broker. A rejoining broker has only the
- * metadata that it saved before it restarted. Without a quorum the metadata is good enough for
- * reading old records, but it would send a client that just got NOT_LEADER straight back here.
- */
-static bool is_outdated(const struct kafka *k, bool was_sent_away)
+/* Whether a client must ask another broker. A rejoining broker has only the metadata that it saved
+ * before it restarted. */
+static bool is_outdated(const struct kafka *k)
 {
 	struct refusal r = { 0 };
 	struct buf text;
@@ -128,8 +109,7 @@ static bool is_outdated(const struct kafka *k, bool was_sent_away)
 
 	buf_init(&text);
 	if (mount_read(&k->mount, &text, &r, "cluster/controller") && text_line(&text, &pos, &line))
-		ret = word_is(text_value(line, "state"), "rejoining") ||
-		      (was_sent_away && !word_uint(text_value(line, "id")));
+		ret = word_is(text_value(line, "state"), "rejoining");
 	buf_fini(&text);
 	return ret;
 }
@@ -145,7 +125,6 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 
 	*ret = (struct nodes){ 0 };
 	buf_init(&ret->text);
-	buf_init(&ret->down);
 	buf_init(&brokers);
 	good = mount_read(&k->mount, &brokers, &r, "cluster/brokers");
 	if (!good)
@@ -154,8 +133,6 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 		struct word id = text_value(line, "id"), place;
 		bool is_down;
 
-		if (word_is(text_value(line, "state"), "down"))
-			buf_put_le32(&ret->down, (uint32_t)word_uint(id));
 		place = place_of(line, &is_down);
 		if (!place.len) {
 			is_new = is_new || (int32_t)word_uint(id) == k->node;
@@ -175,22 +152,20 @@ void nodes_read(struct call *q, struct nodes *ret)
 	/* Close the connection. A client that learned only of this gateway would never find the
 	 * others again. */
 	if (!read_all(client_of(q)->kafka, ret) ||
-	    is_outdated(client_of(q)->kafka, client_of(q)->taps->was_sent_away))
+	    is_outdated(client_of(q)->kafka))
 		q->in.err = -ENOTCONN;
-	client_of(q)->taps->was_sent_away = false;
 	if (!ret->self || buf_err(&ret->text))
 		only_self(q, ret);
 }
 
 bool nodes_look(const struct kafka *k, struct nodes *ret)
 {
-	return read_all(k, ret) && !is_outdated(k, false) && ret->self && !buf_err(&ret->text);
+	return read_all(k, ret) && !is_outdated(k) && ret->self && !buf_err(&ret->text);
 }
 
 void nodes_fini(struct nodes *all)
 {
 	buf_fini(&all->text);
-	buf_fini(&all->down);
 }
 
 void out_place(struct call *q, struct word place)

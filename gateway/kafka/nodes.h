@@ -24,9 +24,7 @@ struct node {
 
 struct nodes {
 	struct buf text; /* one line per gateway: "ID HOST:PORT", optionally " down" */
-	struct buf down; /* the node IDs (int32_t) of the brokers that are down */
 	int32_t self;
-	bool is_alone; /* this gateway is unregistered */
 };
 
 /* Reads the current gateways, including this one. */
@@ -35,16 +33,11 @@ void nodes_read(struct call *q, struct nodes *ret);
  * unregistered. */
 MUST_CHECK bool nodes_look(const struct kafka *k, struct nodes *ret);
 void nodes_fini(struct nodes *all);
-/* Iterates over the gateways, starting with *pos at 0. Returns false at the end. */
-bool nodes_next(const struct nodes *all, size_t *pos, struct node *ret);
-/* Whether the gateway is listed and not down. */
-bool nodes_has(const struct nodes *all, int32_t id);
-bool nodes_is_broker_down(const struct nodes *all, int32_t id);
 struct node nodes_self(const struct nodes *all);
 /* The node ID of the gateway at this address, whether or not it is listed. */
 int32_t nodes_id(const struct nodes *all, struct word place);
-/* Chooses the coordinator for a group that has no members yet. */
-struct node nodes_choose(const struct nodes *all, const char *group);
+/* Chooses the coordinator for a transactional ID, or for a group that has no members yet. */
+struct node nodes_choose(const struct nodes *all, struct word key);
 /* Writes HOST:PORT as a host and a port field. */
 void out_place(struct call *q, struct word place);
 

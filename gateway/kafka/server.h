@@ -1,7 +1,4 @@
-/*
- * Accepts connections. Each has a thread that handles requests in order, as Kafka does, and may
- * block in the mount.
- */
+/* Accepts connections and spreads them over the event loops. */
 #ifndef TOPICFS_KAFKA_SERVER_H
 #define TOPICFS_KAFKA_SERVER_H
 
@@ -16,7 +13,7 @@ struct server *server_start(struct kafka *k, const struct program_options *o, in
 			    size_t why_len);
 /* Accepts connections until k->quit_fd is readable. */
 void server_accept(struct server *s);
-/* Closes all connections, waits for their threads and frees s. */
+/* Closes all connections, waits for their workers and frees s. */
 void server_stop(struct server *s);
 
 #endif

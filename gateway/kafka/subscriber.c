@@ -2,7 +2,7 @@
 
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/nodes.h"
-#include "gateway/kafka/topic.h"
+#include "gateway/kafka/topic_id.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -38,6 +38,7 @@ static void subscriber_free(struct subscriber *s)
 	free(s->instance);
 	buf_fini(&s->shares);
 	buf_fini(&s->owned);
+	buf_fini(&s->line);
 	free(s);
 }
 
@@ -70,7 +71,7 @@ static bool should_remove(const struct subscriber *s, const struct nodes *nodes)
 	if (s->is_busy)
 		return false;
 	if (nodes)
-		n = nodes_choose(nodes, s->group);
+		n = nodes_choose(nodes, (struct word){ s->group, strlen(s->group) });
 	return s->seen_ms < mount_now_ms() - KAFKA_SESSION_MS || (n.id && n.id != nodes->self);
 }
 
@@ -301,64 +302,113 @@ static bool is_released(const struct subscriber *s)
 	return true;
 }
 
+/* An assignment whose topic IDs are not known yet. */
+struct draft {
+	struct buf names;  /* one topic per line */
+	struct buf shares; /* the place of each topic ID holds the index of its name */
+	uint32_t topic_cnt;
+	struct scan_value member;
+};
+
 /* Parses one topic of an assignment: {"topic":"orders","partitions":[0,1]}. */
-static void take_topic(struct scan *text, struct buf *ret)
+static void take_topic(struct scan *text, struct draft *d)
 {
 	uint8_t share[SHARE_LEN] = { 0 };
-	struct scan_value name, value;
+	struct scan_value name, value, topic = { 0 };
 
 	if (!scan_open(text, '{'))
 		return;
+	le32_store(share, d->topic_cnt++);
 	while (scan_member(text, &name)) {
 		uint64_t number;
 
 		if (scan_is(&name, "topic")) {
-			if (scan_value(text, &value))
-				topic_id((struct word){ value.text, value.len }, share);
+			scan_value(text, &topic);
 			continue;
 		}
 		if (!scan_open(text, '['))
-			return;
+			break;
 		while (scan_element(text) && scan_value(text, &value)) {
-			uint32_t be;
-
 			if (!scan_uint(&value, INT32_MAX, &number))
 				continue;
-			be = htobe32((uint32_t)number);
-			memcpy(share + 16, &be, sizeof(be));
-			buf_put(ret, share, sizeof(share));
+			le32_store(share + TOPIC_ID_LEN, htobe32((uint32_t)number));
+			buf_put(&d->shares, share, sizeof(share));
 		}
 	}
+	buf_put(&d->names, topic.text, topic.len);
+	buf_put_u8(&d->names, '\n');
 }
 
-/* Applies a line from `join`. */
-static bool take_line(struct subscribers *all, struct subscriber *s, const struct buf *line)
+static bool take_draft(const struct buf *line, struct draft *d)
 {
-	struct scan_value name, value, member = { 0 };
+	struct scan_value name, value;
 	struct scan text;
 
-	buf_reset(&s->shares);
 	scan_init(&text, line->data, line->len);
 	if (!scan_open(&text, '{'))
 		return false;
 	while (scan_member(&text, &name)) {
 		if (scan_is(&name, "member"))
-			scan_value(&text, &member);
+			scan_value(&text, &d->member);
 		else if (!scan_is(&name, "assignment"))
 			scan_value(&text, &value);
 		else if (scan_open(&text, '['))
 			while (scan_element(&text))
-				take_topic(&text, &s->shares);
+				take_topic(&text, d);
 	}
-	sort(&s->shares);
-	buf_put(&s->owned, s->shares.data, s->shares.len);
-	sort(&s->owned);
-	pthread_mutex_lock(&all->lock);
-	if (member.text)
-		snprintf(s->name, sizeof(s->name), "%.*s", (int)member.len, member.text);
-	s->epoch++;
-	pthread_mutex_unlock(&all->lock);
-	return scan_end(&text) && !buf_err(&s->shares) && !buf_err(&s->owned);
+	return scan_end(&text) && !buf_err(&d->names) && !buf_err(&d->shares);
+}
+
+/* Fills in the topic IDs, and leaves out the topics that have none. Sets *ret_is_whole if no
+ * partition was left out. */
+static bool resolve(const struct client *c, struct draft *d, bool *ret_is_whole)
+{
+	static const uint8_t none[TOPIC_ID_LEN];
+	struct buf ids = { 0 };
+	bool good = !d->topic_cnt || (topic_ids_find(c, &d->names, &ids) &&
+				      ids.len == (size_t)d->topic_cnt * TOPIC_ID_LEN);
+	size_t len = 0;
+
+	for (size_t pos = 0; good && pos < d->shares.len; pos += SHARE_LEN) {
+		const uint8_t *id = ids.data + (size_t)le32_load(d->shares.data + pos) * TOPIC_ID_LEN;
+
+		if (!memcmp(id, none, TOPIC_ID_LEN))
+			continue;
+		memmove(d->shares.data + len, d->shares.data + pos, SHARE_LEN);
+		memcpy(d->shares.data + len, id, TOPIC_ID_LEN);
+		len += SHARE_LEN;
+	}
+	*ret_is_whole = len == d->shares.len;
+	d->shares.len = len;
+	sort(&d->shares);
+	buf_fini(&ids);
+	return good;
+}
+
+/* Applies s->line. On a later attempt, a new epoch starts only if more topics have become known. */
+static bool take_line(const struct client *c, struct subscriber *s, bool is_first, bool *ret_is_new)
+{
+	struct subscribers *all = c->kafka->subscribers;
+	struct draft d = { 0 };
+	bool is_whole = false, good = take_draft(&s->line, &d) && resolve(c, &d, &is_whole);
+
+	*ret_is_new = good && (is_first || d.shares.len > s->shares.len);
+	if (*ret_is_new) {
+		buf_reset(&s->shares);
+		buf_put(&s->shares, d.shares.data, d.shares.len);
+		buf_put(&s->owned, s->shares.data, s->shares.len);
+		sort(&s->owned);
+		pthread_mutex_lock(&all->lock);
+		if (d.member.text)
+			snprintf(s->name, sizeof(s->name), "%.*s", (int)d.member.len, d.member.text);
+		s->epoch++;
+		pthread_mutex_unlock(&all->lock);
+	}
+	if (is_whole)
+		buf_fini(&s->line);
+	buf_fini(&d.names);
+	buf_fini(&d.shares);
+	return good && !buf_err(&s->shares) && !buf_err(&s->owned);
 }
 
 /* Reads a whole line. Returns 0 or an errno, which is EAGAIN if no line is available. */
@@ -376,7 +426,7 @@ static int read_line(int fd, struct buf *ret)
 	return 0;
 }
 
-int subscriber_step(struct subscribers *all, struct subscriber *s, int wait_ms, bool *ret_is_new)
+int subscriber_step(const struct client *c, struct subscriber *s, int wait_ms, bool *ret_is_new)
 {
 	struct pollfd wait = { s->fd, POLLIN, 0 };
 	struct buf line;
@@ -390,8 +440,13 @@ int subscriber_step(struct subscribers *all, struct subscriber *s, int wait_ms, 
 	if (wait_ms)
 		poll(&wait, 1, wait_ms);
 	err = read_line(s->fd, &line);
-	if (!err)
-		*ret_is_new = take_line(all, s, &line);
-	buf_fini(&line);
-	return err == EAGAIN || (!err && *ret_is_new) ? ERROR_NONE : ERROR_FENCED_MEMBER_EPOCH;
+	if (err) {
+		buf_fini(&line);
+	} else {
+		buf_fini(&s->line);
+		s->line = line;
+	}
+	if ((err && err != EAGAIN) || (s->line.len && !take_line(c, s, !err, ret_is_new)))
+		return ERROR_FENCED_MEMBER_EPOCH;
+	return ERROR_NONE;
 }

@@ -25,6 +25,8 @@ struct subscriber {
 	int32_t epoch;		     /* epoch of the last assignment sent, from 1 */
 	struct buf shares;	     /* that assignment, sorted */
 	struct buf owned;	     /* partitions that the client may still own */
+	/* The last line from `join`, for as long as the broker reports no ID for one of its topics. */
+	struct buf line;
 	int64_t seen_ms;
 	bool is_busy; /* a thread is using it */
 };
@@ -55,7 +57,7 @@ int subscriber_ask(struct subscriber *s, const struct mount *m, const struct buf
 void subscriber_own(struct subscriber *s, int32_t epoch, struct buf *shares);
 /* Reads the next assignment if the client is ready for one, waiting up to wait_ms. Sets *ret_is_new
  * if s->shares was replaced. Returns a Kafka error code. */
-int subscriber_step(struct subscribers *all, struct subscriber *s, int wait_ms, bool *ret_is_new);
+int subscriber_step(const struct client *c, struct subscriber *s, int wait_ms, bool *ret_is_new);
 /* Gets the member's name on the mount. Returns false if there is no such member. */
 bool subscriber_name(struct subscribers *all, const char *group, struct word id,
 		     char ret[TOPIC_TEXT_LEN]);

@@ -1,13 +1,13 @@
 /*
- * Fuzzes Kafka protocol requests. The server has no mount and is shutting down, so no request
- * blocks. Every response must be complete and carry the request's correlation ID.
+ * Fuzzes Kafka protocol requests. The gateway has no mount and is shutting down, so no request
+ * blocks. Every response must be complete and carry the request's correlation ID. A Produce request
+ * is converted for the broker. The body of a Fetch request is converted as if it were the response.
  */
 #include "gateway/kafka/call.h"
 
+#include "gateway/kafka/batches.h"
 #include "gateway/kafka/groups.h"
 #include "gateway/kafka/subscriber.h"
-#include "gateway/kafka/tap.h"
-#include "gateway/kafka/transaction.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>
@@ -16,33 +16,75 @@
 /* Shared by all inputs. */
 static int quit_fd;
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
+static void serve(const uint8_t *data, size_t len)
 {
-	uint8_t *copy = fuzz_copy(data, len);
-	struct kafka k = { .host = "", .groups = groups_new() };
-	struct taps taps = { 0 };
-	struct buf out;
-	struct client c = { .kafka = &k, .taps = &taps, .peer = "127.0.0.1", .host = "localhost" };
+	struct kafka k = { .host = "", .groups = groups_new(), .subscribers = subscribers_new() };
+	struct client c = { .kafka = &k, .peer = "127.0.0.1", .host = "localhost" };
+	struct buf out = { 0 };
 	struct call q = { .ctx = &c, .out = &out };
 
 	if (!quit_fd)
 		quit_fd = eventfd(1, 0);
-	k.subscribers = subscribers_new();
-	k.transactions = transactions_new();
 	k.quit_fd = quit_fd;
-	CHECK(k.groups && k.subscribers && k.transactions && quit_fd >= 0 &&
-	      mount_init(&k.mount, "/nonexistent"));
+	CHECK(k.groups && k.subscribers && quit_fd >= 0 && mount_init(&k.mount, "/nonexistent"));
 	groups_end(k.groups);
-	buf_init(&out);
-	if (call_do(&q, copy, len)) {
+	if (call_do(&q, data, len)) {
 		CHECK(out.len >= 4 && len >= 10);
-		CHECK(!memcmp(out.data, copy + 4, 4));
+		CHECK(!memcmp(out.data, data + 4, 4));
 	}
 	buf_fini(&out);
-	taps_fini(&taps);
 	groups_free(k.groups);
 	subscribers_free(k.subscribers);
-	transactions_free(k.transactions);
+}
+
+/* The frame's memory has its exact length, so that the sanitizer sees any overrun. */
+static struct frame *frame_of(const uint8_t *data, size_t len)
+{
+	struct frame *f = frame_new();
+
+	CHECK(f);
+	f->bytes.data = malloc(FRAME_PREFIX_LEN + len);
+	CHECK(f->bytes.data);
+	f->bytes.len = f->bytes.cap = FRAME_PREFIX_LEN + len;
+	memcpy(f->bytes.data + FRAME_PREFIX_LEN, data, len);
+	socket_frame_end(&f->bytes, 0);
+	return f;
+}
+
+static bool is_whole(const struct frame *f)
+{
+	return (size_t)frame_declared(f) == frame_body(f).len;
+}
+
+static void convert(const struct call *q, const uint8_t *data, size_t len)
+{
+	const struct frame fetch = { .version = q->version, .is_flexible = q->is_flexible };
+	size_t skipped = q->key == API_FETCH ? q->in.pos : 0;
+	struct frame *f = frame_of(data + skipped, len - skipped);
+	struct codecs *codecs = codecs_new();
+
+	CHECK(codecs);
+	if (q->key == API_FETCH && !batches_pack(codecs, &fetch, f))
+		CHECK(is_whole(f) && frame_body(f).len <= len - skipped);
+	if (q->key == API_PRODUCE && !batches_unpack(codecs, f)) {
+		CHECK(is_whole(f) && frame_body(f).len <= SOCKET_FRAME_MAX);
+		/* This parses the converted request again. */
+		CHECK(!batches_time_out(f) && is_whole(f));
+		CHECK(!memcmp(frame_body(f).text, data + 4, 4));
+	}
+	codecs_free(codecs);
+	frame_free(f);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
+{
+	uint8_t *copy = fuzz_copy(data, len);
+	struct call q = { 0 };
+
+	if (api_begin(&q, copy, len) && call_place(q.key) == CALL_BROKER)
+		convert(&q, copy, len);
+	else
+		serve(copy, len);
 	free(copy);
 	return 0;
 }

@@ -1,26 +1,45 @@
-/* Fuzzes the decompression of records. The first byte selects the codec; the rest is the data. */
-#include "gateway/kafka/unpack.h"
+/*
+ * Fuzzes the codecs. The first byte selects the codec; the rest is the data. It is decompressed as it
+ * is, and must then survive a round trip through the same contexts.
+ */
+#include "gateway/kafka/codec.h"
 
-#include "gateway/kafka/limits.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
+#define UNPACKED_MAX (1U * MIB)
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
-	struct buf out;
+	struct buf out = { 0 }, packed = { 0 };
+	enum wire_compression kind;
+	struct codecs *codecs;
+	struct word input;
 	uint8_t *copy;
 	int r;
 
 	if (!len)
 		return 0;
+	kind = *data & WIRE_COMPRESSION;
 	copy = fuzz_copy(data + 1, len - 1);
-	buf_init(&out);
-	r = unpack(*data & WIRE_COMPRESSION, copy, len - 1, &out);
+	input = (struct word){ (const char *)copy, len - 1 };
+	codecs = codecs_new();
+	CHECK(codecs);
+	r = codec_unpack(codecs, kind, input, UNPACKED_MAX, &out);
 	CHECK(!r || r == -EBADMSG || r == -EMSGSIZE || r == -EOPNOTSUPP);
-	CHECK(out.len <= KAFKA_UNPACKED_MAX);
+	CHECK(out.len <= UNPACKED_MAX + (r ? 1 : 0));
+	if (r != -EOPNOTSUPP && input.len) {
+		buf_reset(&out);
+		CHECK(codec_pack(codecs, kind, input, &packed));
+		r = codec_unpack(codecs, kind, (struct word){ (const char *)packed.data, packed.len },
+				 input.len, &out);
+		CHECK(!r && out.len == input.len && !memcmp(out.data, copy, out.len));
+	}
+	codecs_free(codecs);
 	buf_fini(&out);
+	buf_fini(&packed);
 	free(copy);
 	return 0;
 }

@@ -1,0 +1,387 @@
+#include "gateway/kafka/batches.h"
+
+#include "gateway/kafka/limits.h"
+#include "protocol/api.h"
+#include "protocol/socket.h"
+
+#include <endian.h>
+#include <errno.h>
+
+/* Byte positions in a batch header; see record/record_wire.h. */
+enum { AT_LEN = 8, AT_MAGIC = 16, AT_CODEC = 22 };
+#define VERDICT_LEN 8U
+#define VARINT_MAX_LEN 5U
+/* The first versions that identify topics by ID, and that allow zstd. */
+enum { TOPIC_ID_SINCE = 13, PRODUCE_ZSTD_SINCE = 7, FETCH_ZSTD_SINCE = 10 };
+
+/* The bytes that the cursor has passed since `begin`. */
+static struct word since(const struct call *q, size_t begin)
+{
+	return (struct word){ (const char *)q->in.data + begin, q->in.pos - begin };
+}
+
+/* Returns the encoded name or ID of a topic. */
+static struct word in_topic(struct call *q)
+{
+	size_t begin = q->in.pos;
+
+	if (q->version >= TOPIC_ID_SINCE)
+		cur_get(&q->in, 16);
+	else
+		in_text(q);
+	return since(q, begin);
+}
+
+/* ---- Produce ---- */
+
+/* A request is patched in place until a batch changes its size. It is then copied to `out`. */
+struct unpacking {
+	struct codecs *codecs;
+	struct call q;
+	uint8_t *body; /* the bytes of q.in */
+	struct buf out;
+	size_t copied; /* bytes of the body that `out` replaces */
+	/* The bytes that decompression may still produce. Rejected batches use it up too, which
+	 * bounds the time for one request. */
+	size_t budget;
+	bool is_idempotent; /* all accepted batches have sequence numbers */
+};
+
+/* Parses the fields before the topics. Returns acks. */
+static int16_t in_produce_head(struct call *q)
+{
+	int16_t acks;
+
+	if (q->version >= 3)
+		in_text(q); /* transactional ID */
+	acks = in_i16(q);
+	in_i32(q); /* timeout */
+	return acks;
+}
+
+static int check_batch(const struct call *q, struct word records, struct wire_batch *ret)
+{
+	const char *why;
+
+	if (records.len > RECORD_WIRE_HEAD_LEN && records.text[AT_MAGIC] < 2)
+		return ERROR_UNSUPPORTED_FOR_MESSAGE_FORMAT;
+	if (wire_get_batch(records.text, records.len, ret, &why))
+		return ERROR_CORRUPT_MESSAGE;
+	if (ret->len != records.len)
+		return ERROR_INVALID_RECORD;
+	if ((ret->attributes & WIRE_COMPRESSION) == WIRE_ZSTD && q->version < PRODUCE_ZSTD_SINCE)
+		return ERROR_UNSUPPORTED_COMPRESSION;
+	return ERROR_NONE;
+}
+
+static void store_verdict(uint8_t *batch, int64_t verdict)
+{
+	le64_store(batch, htobe64((uint64_t)verdict));
+}
+
+/* Appends the decompressed batch to u->out. Returns a Kafka error code. */
+static int put_unpacked(struct unpacking *u, struct word records, const struct wire_batch *b)
+{
+	size_t start = u->out.len, max = MIN(u->budget, (size_t)KAFKA_UNPACKED_MAX), len;
+	struct word packed = { (const char *)b->records, b->records_len };
+	int r;
+
+	buf_put(&u->out, records.text, RECORD_WIRE_HEAD_LEN);
+	if (!max || buf_reserve(&u->out, MIN(max, 4 * packed.len)))
+		return ERROR_NOT_LEADER;
+	r = codec_unpack(u->codecs, b->attributes & WIRE_COMPRESSION, packed, max, &u->out);
+	len = u->out.len - start;
+	u->budget -= MIN(u->budget, len - RECORD_WIRE_HEAD_LEN);
+	if (r == -EMSGSIZE && max == KAFKA_UNPACKED_MAX)
+		return ERROR_MESSAGE_TOO_LARGE;
+	/* The batch may fit when the producer sends it again, without the earlier ones. */
+	if (r == -EMSGSIZE || r == -ENOMEM)
+		return ERROR_NOT_LEADER;
+	if (r)
+		return r == -EOPNOTSUPP ? ERROR_UNSUPPORTED_COMPRESSION : ERROR_CORRUPT_MESSAGE;
+	buf_set_le32(&u->out, start + AT_LEN, htobe32((uint32_t)(len - RECORD_WIRE_LEN_LEN)));
+	return ERROR_NONE;
+}
+
+/* The varint is padded to its full width, so that it can be filled in after the batch. */
+static void store_padded_len(const struct call *q, uint8_t *p, uint32_t len)
+{
+	if (!q->is_flexible) {
+		le32_store(p, htobe32(len));
+		return;
+	}
+	for (unsigned i = 0; i < VARINT_MAX_LEN; i++)
+		p[i] = (uint8_t)(((uint64_t)len + 1) >> 7 * i & 0x7f) |
+		       (i + 1 < VARINT_MAX_LEN ? 0x80 : 0);
+}
+
+/* Replaces the records field that starts at `field`. b is valid unless there is an error. */
+static int replace_batch(struct unpacking *u, size_t field, struct word records,
+			 const struct wire_batch *b, int error)
+{
+	size_t prefix_len = u->q.is_flexible ? VARINT_MAX_LEN : 4, start;
+
+	if (!u->out.len)
+		socket_frame_begin(&u->out);
+	buf_put(&u->out, u->body + u->copied, field - u->copied);
+	u->copied = u->q.in.pos;
+	buf_put_zero(&u->out, prefix_len);
+	start = u->out.len;
+	if (!error)
+		error = put_unpacked(u, records, b);
+	if (error) {
+		u->out.len = start;
+		buf_put_zero(&u->out, VERDICT_LEN);
+	}
+	if (buf_err(&u->out) || u->out.len > FRAME_PREFIX_LEN + SOCKET_FRAME_MAX) {
+		u->q.in.err = buf_err(&u->out) ? -ENOMEM : -EBADMSG;
+		return error;
+	}
+	store_verdict(u->out.data + start, error ? -error : (int64_t)records.len);
+	store_padded_len(&u->q, u->out.data + start - prefix_len, (uint32_t)(u->out.len - start));
+	return error;
+}
+
+static void unpack_partition(struct unpacking *u)
+{
+	struct wire_batch b = { 0 };
+	struct word records;
+	size_t field;
+	int error;
+
+	in_i32(&u->q);
+	field = u->q.in.pos;
+	records = in_bytes(&u->q);
+	if (u->q.in.err)
+		return;
+	error = check_batch(&u->q, records, &b);
+	if (error ? records.len < VERDICT_LEN : b.attributes & WIRE_COMPRESSION)
+		error = replace_batch(u, field, records, &b, error);
+	else
+		store_verdict(u->body + u->q.in.pos - records.len, -error);
+	if (!error && (b.producer_id < 0 || b.base_sequence < 0))
+		u->is_idempotent = false;
+	in_tags(&u->q);
+}
+
+int batches_unpack(struct codecs *codecs, struct frame *request)
+{
+	struct word body = frame_body(request);
+	struct unpacking u = { .codecs = codecs,
+			       .body = request->bytes.data + FRAME_PREFIX_LEN,
+			       .budget = SOCKET_FRAME_MAX - MIB - body.len,
+			       .is_idempotent = true };
+	struct call *q = &u.q;
+	int16_t acks;
+	int r;
+
+	static_assert(KAFKA_REQUEST_MAX + KAFKA_UNPACKED_MAX + MIB <= SOCKET_FRAME_MAX,
+		      "the first batch of a request always fits");
+	PRE(body.len <= KAFKA_REQUEST_MAX);
+	if (!api_begin(q, body.text, body.len))
+		return -EBADMSG;
+	acks = in_produce_head(q);
+	for (int32_t topic_cnt = in_cnt(q); topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		in_topic(q);
+		for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--)
+			unpack_partition(&u);
+		in_tags(q);
+	}
+	if (u.out.len && !q->in.err)
+		buf_put(&u.out, u.body + u.copied, body.len - u.copied);
+	r = buf_err(&u.out) ? buf_err(&u.out) : q->in.err;
+	if (!r && u.out.len > FRAME_PREFIX_LEN + SOCKET_FRAME_MAX)
+		r = -EBADMSG;
+	if (!r && u.out.len) {
+		socket_frame_end(&u.out, 0);
+		buf_fini(&request->bytes);
+		request->bytes = u.out;
+	} else {
+		buf_fini(&u.out);
+	}
+	request->recovery = !acks	      ? RECOVERY_DROP
+			    : u.is_idempotent ? RECOVERY_RESEND
+					      : RECOVERY_TIME_OUT;
+	return r;
+}
+
+static void time_out_partition(struct call *q)
+{
+	out_i32(q, in_i32(q));
+	in_bytes(q);
+	in_tags(q);
+	out_error(q, ERROR_REQUEST_TIMED_OUT);
+	out_i64(q, -1); /* base offset */
+	if (q->version >= 2)
+		out_i64(q, -1); /* log append time */
+	if (q->version >= 5)
+		out_i64(q, -1); /* log start offset */
+	if (q->version >= 8) {
+		out_cnt(q, 0); /* per-record errors */
+		out_str(q, "lost the connection to the broker; the records may have been stored");
+	}
+	out_tags(q);
+}
+
+int batches_time_out(struct frame *request)
+{
+	struct word body = frame_body(request);
+	struct buf out = { 0 };
+	struct call q = { .out = &out };
+	int32_t topic_cnt;
+
+	socket_frame_begin(&out);
+	api_begin(&q, body.text, body.len);
+	in_produce_head(&q);
+	topic_cnt = in_cnt(&q);
+	out_cnt(&q, MAX(topic_cnt, 0));
+	for (; topic_cnt > 0; topic_cnt--) {
+		struct word topic = in_topic(&q);
+		int32_t cnt = in_cnt(&q);
+
+		buf_put(&out, topic.text, topic.len);
+		out_cnt(&q, MAX(cnt, 0));
+		for (; cnt > 0; cnt--)
+			time_out_partition(&q);
+		in_tags(&q);
+		out_tags(&q);
+	}
+	if (q.version >= 1)
+		out_i32(&q, 0); /* throttle time */
+	out_tags(&q);
+	socket_frame_end(&out, 0);
+	POST(!q.in.err);
+	buf_fini(&request->bytes);
+	request->bytes = out;
+	return buf_err(&out);
+}
+
+/* ---- Fetch ---- */
+
+/* A batch never grows, so the response is compacted in place: writing never overtakes reading. */
+struct packing {
+	struct codecs *codecs;
+	struct call q;
+	uint8_t *body; /* the bytes of q.in */
+	size_t read, written;
+	struct buf packed;
+};
+
+/* Keeps the input up to `end` as it is. */
+static void keep(struct packing *p, size_t end)
+{
+	if (p->written != p->read)
+		memmove(p->body + p->written, p->body + p->read, end - p->read);
+	p->written += end - p->read;
+	p->read = end;
+}
+
+static void pack_batch(struct packing *p, size_t len)
+{
+	uint8_t *head = p->body + p->read;
+	enum wire_compression kind = head[AT_CODEC] & WIRE_COMPRESSION;
+	struct word plain = { (const char *)head + RECORD_WIRE_HEAD_LEN,
+			      len - RECORD_WIRE_HEAD_LEN };
+	size_t start = p->written;
+
+	if (kind == WIRE_ZSTD && p->q.version < FETCH_ZSTD_SINCE)
+		kind = WIRE_LZ4;
+	buf_reset(&p->packed);
+	if (!codec_pack(p->codecs, kind, plain, &p->packed) || p->packed.len >= plain.len)
+		kind = WIRE_PLAIN;
+	head[AT_CODEC] = (uint8_t)((head[AT_CODEC] & ~WIRE_COMPRESSION) | kind);
+	keep(p, p->read + (kind == WIRE_PLAIN ? len : RECORD_WIRE_HEAD_LEN));
+	if (kind != WIRE_PLAIN) {
+		memcpy(p->body + p->written, p->packed.data, p->packed.len);
+		p->written += p->packed.len;
+		p->read += plain.len;
+	}
+	wire_seal(&(struct buf){ .data = p->body, .len = p->written, .cap = p->written }, start);
+}
+
+/* Corrects the length prefix at `field`, for the records from `start` to p->written. */
+static void shorten_field(struct packing *p, size_t field, size_t start)
+{
+	size_t len = p->written - start;
+	uint8_t prefix[2 * VARINT_MAX_LEN];
+	struct buf out = { .data = prefix, .cap = sizeof(prefix) };
+	struct call q = { .out = &out };
+
+	if (p->q.is_flexible)
+		out_varint(&q, len + 1);
+	else
+		out_i32(&q, (int32_t)len);
+	memcpy(p->body + field, prefix, out.len);
+	if (field + out.len != start)
+		memmove(p->body + field + out.len, p->body + start, len);
+	p->written = field + out.len + len;
+}
+
+static void pack_records(struct packing *p)
+{
+	size_t begin = p->q.in.pos, field, start;
+	struct word records = in_bytes(&p->q);
+	size_t end = p->q.in.pos;
+
+	if (!records.len)
+		return;
+	keep(p, begin);
+	field = p->written;
+	keep(p, end - records.len);
+	start = p->written;
+	while (p->read < end) {
+		int64_t len = wire_batch_len(p->body + p->read, end - p->read);
+
+		if (len <= 0 || (size_t)len > end - p->read) {
+			p->q.in.err = -EBADMSG;
+			return;
+		}
+		pack_batch(p, (size_t)len);
+	}
+	if (p->written - start != records.len)
+		shorten_field(p, field, start);
+}
+
+static void pack_partition(struct packing *p)
+{
+	struct call *q = &p->q;
+
+	/* Index, error, high watermark, last stable offset and log start offset. */
+	cur_get(&q->in, 4 + 2 + 8 + 8 + (q->version >= 5 ? 8 : 0));
+	for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--) {
+		cur_get(&q->in, 8 + 8); /* an aborted transaction */
+		in_tags(q);
+	}
+	if (q->version >= 11)
+		in_i32(q); /* preferred read replica */
+	pack_records(p);
+	in_tags(q);
+}
+
+int batches_pack(struct codecs *codecs, const struct frame *request, struct frame *response)
+{
+	struct packing p = { .codecs = codecs,
+			     .q = { .version = request->version,
+				    .is_flexible = request->is_flexible },
+			     .body = response->bytes.data + FRAME_PREFIX_LEN };
+	struct call *q = &p.q;
+
+	cur_init(&q->in, p.body, frame_body(response).len);
+	in_i32(q); /* correlation ID */
+	in_tags(q);
+	/* Throttle time, error and session ID. */
+	cur_get(&q->in, 4 + (q->version >= 7 ? 2 + 4 : 0));
+	for (int32_t topic_cnt = in_cnt(q); topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		in_topic(q);
+		for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--)
+			pack_partition(&p);
+		in_tags(q);
+	}
+	buf_fini(&p.packed);
+	if (q->in.err)
+		return -EBADMSG;
+	keep(&p, q->in.len);
+	response->bytes.len = FRAME_PREFIX_LEN + p.written;
+	socket_frame_end(&response->bytes, 0);
+	return 0;
+}

@@ -1,0 +1,448 @@
+#include "gateway/kafka/conn.h"
+
+#include "gateway/client/address.h"
+#include "gateway/client/user.h"
+#include "gateway/kafka/limits.h"
+#include "gateway/kafka/uplink.h"
+
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+struct conn {
+	struct conns *all;
+	struct loop *loop;
+	struct client client;
+	struct link link;
+	struct watch watch;
+	struct timer idle;
+	struct splitter splitter;
+	struct frames in, out; /* requests that have not started, and unsent responses */
+	struct uplink uplink;
+	/* Starts the connection, runs the gateway's own requests, and frees the connection. */
+	struct job job;
+	/* The request that a handler is serving, and its result. A worker owns both until it posts
+	 * the job back. */
+	struct frame *request, *result;
+	/* While the broker serves a request that a handler has approved, its response goes here. */
+	struct frames unapproved;
+	bool is_working;   /* a worker has the job */
+	bool is_blocked;   /* waits until the socket is writable */
+	bool is_input_over;
+	bool is_output_over; /* a write has failed; responses are dropped */
+	bool is_closed;
+	char peer[ADDRESS_TEXT_LEN], own[ADDRESS_TEXT_LEN]; /* remote and local address */
+};
+
+static void step(struct conn *c);
+
+/* ---- Closing ---- */
+
+static void on_free(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+	struct conns *all = c->all;
+
+	free(c);
+	pthread_mutex_lock(&all->lock);
+	if (!--all->cnt)
+		pthread_cond_signal(&all->is_empty);
+	pthread_mutex_unlock(&all->lock);
+}
+
+/* Frees a closed connection, unless a worker still uses it. */
+static void free_if_unused(struct conn *c)
+{
+	if (c->is_working || c->uplink.state == UPLINK_LOCATING)
+		return;
+	frames_clear(&c->out);
+	frames_clear(&c->unapproved);
+	frame_free(c->request);
+	relay_clear(&c->uplink.relay);
+	c->job.run = on_free;
+	loop_post(c->loop, &c->job);
+}
+
+/* Ignores all further requests. Those that have started still get their responses. */
+static void end_input(struct conn *c)
+{
+	c->is_input_over = true;
+	frames_clear(&c->in);
+	splitter_fini(&c->splitter);
+}
+
+static void close_conn(struct conn *c)
+{
+	c->is_closed = true;
+	end_input(c);
+	uplink_close(&c->uplink);
+	list_remove(&c->idle.link);
+	loop_watch(c->loop, &c->watch, 0);
+	link_fini(&c->link);
+	close(c->watch.fd);
+	free_if_unused(c);
+}
+
+/* Logs why a request closes the connection, unless the reason is an unavailable broker. */
+static void log_close(const struct conn *c, const struct call *q)
+{
+	if (q->in.err == -EACCES || q->in.err == -ENOMEM)
+		fprintf(stderr, "topicfs kafka: closing the connection from %s: %s\n", c->peer,
+			q->in.err == -EACCES ? "not authenticated" : "out of memory");
+	else if (q->in.err != -ENOTCONN)
+		fprintf(stderr,
+			"topicfs kafka: malformed or unsupported request from %s (API key %d, "
+			"version %d)\n",
+			c->peer, q->key, q->version);
+}
+
+static void reject(struct conn *c, const struct call *q)
+{
+	log_close(c, q);
+	end_input(c);
+}
+
+/* ---- Requests that the gateway serves ---- */
+
+/* Runs the handler. Leaves c->result NULL if the connection must be closed. */
+static void serve(struct conn *c)
+{
+	struct word body = frame_body(c->request);
+	struct buf out = { 0 };
+	struct call q = { .ctx = &c->client, .out = &out };
+
+	socket_frame_begin(&out);
+	if (call_do(&q, body.text, body.len))
+		c->result = frame_new();
+	else
+		log_close(c, &q);
+	socket_frame_end(&out, 0);
+	if (c->result)
+		c->result->bytes = out;
+	else
+		buf_fini(&out);
+}
+
+/* Sends a copy of the request to the broker. The handler needs the request again afterwards. */
+static bool forward(struct conn *c, struct frame *copy)
+{
+	buf_reset(&copy->bytes);
+	buf_put(&copy->bytes, c->request->bytes.data, c->request->bytes.len);
+	if (buf_err(&copy->bytes))
+		return false;
+	copy->key = c->request->key;
+	c->uplink.out = &c->unapproved;
+	frames_put(&c->uplink.relay.unsent, copy);
+	return true;
+}
+
+static void take_result(struct conn *c)
+{
+	struct frame *result = c->result;
+
+	c->result = NULL;
+	if (result && !c->client.is_approved) {
+		frames_put(&c->out, result);
+	} else if (result && c->unapproved.cnt) {
+		frames_put(&c->out, frames_take(&c->unapproved));
+		frame_free(result);
+	} else if (result && forward(c, result)) {
+		return;
+	} else {
+		frame_free(result);
+		end_input(c);
+	}
+	c->uplink.out = &c->out;
+	frames_clear(&c->unapproved);
+	frame_free(c->request);
+	c->request = NULL;
+}
+
+static void on_worked(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	c->is_working = false;
+	take_result(c);
+	step(c);
+}
+
+/* Runs on a worker. */
+static void work(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	if (!c->client.user || user_enter(c->client.user))
+		serve(c);
+	else
+		fprintf(stderr, "topicfs kafka: cannot act as user %s\n", c->client.user->name);
+	job->run = on_worked;
+	loop_post(c->loop, job);
+}
+
+static void start_own(struct conn *c, enum call_place place)
+{
+	c->job.run = work;
+	if (place == CALL_INLINE)
+		serve(c);
+	else
+		c->is_working = workers_submit(c->all->workers, &c->job);
+	if (!c->is_working)
+		take_result(c);
+}
+
+/* ---- Dispatch ---- */
+
+static void start_relayed(struct conn *c, struct call *q)
+{
+	struct frame *f = frames_take(&c->in);
+
+	f->key = q->key;
+	f->version = q->version;
+	f->is_flexible = q->is_flexible;
+	q->in.err = q->key == API_PRODUCE ? batches_unpack(loop_codecs(c->loop), f) : 0;
+	if (q->in.err) {
+		frame_free(f);
+		reject(c, q);
+	} else {
+		frames_put(&c->uplink.relay.unsent, f);
+	}
+}
+
+static bool is_too_long(const struct conn *c, size_t len)
+{
+	return len > (login_is_missing(&c->client) ? KAFKA_LOGIN_MAX : KAFKA_REQUEST_MAX);
+}
+
+static bool has_room(const struct conn *c)
+{
+	return c->out.len - c->out.pos < KAFKA_UNREAD_BYTES;
+}
+
+/* Starts the next request. Returns false if there is none, or if it must wait. */
+static bool dispatch(struct conn *c)
+{
+	const struct frame *f = frames_first(&c->in);
+	enum call_place place;
+	struct call q = { 0 };
+
+	/* The limit depends on the login, so it applies only after all earlier requests. */
+	if (is_too_long(c, f ? (uint32_t)frame_declared(f) : splitter_declared(&c->splitter))) {
+		end_input(c);
+		return false;
+	}
+	if (!f || c->request || !has_room(c) || relay_is_full(&c->uplink.relay))
+		return false;
+	if (!api_begin(&q, frame_body(f).text, frame_body(f).len)) {
+		reject(c, &q);
+		return false;
+	}
+	place = call_place(q.key);
+	if (place != CALL_INLINE && login_is_missing(&c->client)) {
+		q.in.err = -EACCES;
+		reject(c, &q);
+	} else if (place == CALL_BROKER) {
+		start_relayed(c, &q);
+	} else if (relay_is_empty(&c->uplink.relay)) {
+		c->request = frames_take(&c->in);
+		c->request->key = q.key;
+		start_own(c, place);
+	} else {
+		return false;
+	}
+	return true;
+}
+
+/* ---- The client's socket ---- */
+
+static bool wants_input(const struct conn *c)
+{
+	return !c->is_input_over && !c->in.cnt;
+}
+
+static void receive(struct conn *c)
+{
+	struct iovec room[2];
+	int cnt = splitter_room(&c->splitter, loop_scratch(c->loop), room);
+	ssize_t len = cnt < 0 ? cnt : link_read(&c->link, room, cnt);
+
+	if (len != -EAGAIN &&
+	    (len <= 0 || splitter_received(&c->splitter, room, (size_t)len, &c->in)))
+		end_input(c);
+}
+
+/* Returns whether the queue of responses has become shorter. */
+static bool send_responses(struct conn *c)
+{
+	size_t before = c->out.len - c->out.pos;
+
+	while (c->out.cnt && !c->is_blocked && !c->is_output_over) {
+		struct iovec v[FRAMES_GATHER_MAX];
+		int cnt = frames_gather(&c->out, v, FRAMES_GATHER_MAX);
+		ssize_t sent = link_write(&c->link, v, cnt);
+		size_t len = 0;
+
+		for (int i = 0; i < cnt; i++)
+			len += v[i].iov_len;
+		c->is_output_over = sent < 0 && sent != -EAGAIN;
+		c->is_blocked = sent < (ssize_t)len && !c->is_output_over;
+		frames_sent(&c->out, (size_t)MAX(sent, 0), NULL);
+	}
+	if (c->is_output_over)
+		frames_clear(&c->out);
+	return c->out.len - c->out.pos < before;
+}
+
+/* A client that has left may have sent requests that must still take effect, as with acks=0. Only
+ * waiting fetches are abandoned. */
+static bool is_finished(const struct conn *c)
+{
+	return c->is_input_over && !c->in.cnt && !c->is_working && !c->out.cnt &&
+	       relay_only_fetches(&c->uplink.relay);
+}
+
+/* Does all the work that is possible without waiting. Every event ends with this call. */
+static void step(struct conn *c)
+{
+	if (c->is_closed) {
+		free_if_unused(c);
+		return;
+	}
+	for (bool has_more = true; has_more;) {
+		unsigned waiting_cnt;
+
+		if (c->uplink.state == UPLINK_FAILED)
+			end_input(c);
+		if (c->unapproved.cnt && !c->is_working)
+			start_own(c, CALL_WORKER);
+		while (dispatch(c))
+			;
+		uplink_flush(&c->uplink);
+		waiting_cnt = c->in.cnt;
+		has_more = send_responses(c) && waiting_cnt;
+		/* A write to the broker that failed may have emptied the relay. */
+		if (c->uplink.state == UPLINK_FAILED)
+			end_input(c);
+		else if (waiting_cnt && dispatch(c))
+			has_more = true;
+		if (wants_input(c) && link_has_pending(&c->link)) {
+			receive(c);
+			has_more = true;
+		}
+	}
+	loop_set_timer(c->loop, &c->idle, TIMER_IDLE);
+	if (is_finished(c) || !uplink_watch(&c->uplink, has_room(c)) ||
+	    !loop_watch(c->loop, &c->watch,
+			(wants_input(c) ? EPOLLIN : 0) | (c->is_blocked ? EPOLLOUT : 0)))
+		close_conn(c);
+}
+
+static void shake_hands(struct conn *c)
+{
+	const char *why = "out of memory";
+	int r = link_handshake(&c->link, &why);
+
+	if (!r) {
+		step(c);
+	} else if (r < 0 || !loop_watch(c->loop, &c->watch, (uint32_t)r)) {
+		fprintf(stderr, "topicfs kafka: TLS handshake error from %s: %s\n", c->peer, why);
+		close_conn(c);
+	}
+}
+
+static void on_event(struct watch *w, uint32_t events)
+{
+	struct conn *c = CONTAINER_OF(w, struct conn, watch);
+
+	if (!c->link.is_open) {
+		shake_hands(c);
+		return;
+	}
+	if (events & ~(uint32_t)EPOLLIN)
+		c->is_blocked = false;
+	if (wants_input(c) && events & ~(uint32_t)EPOLLOUT)
+		receive(c);
+	step(c);
+}
+
+static void on_uplink(struct uplink *u)
+{
+	step(CONTAINER_OF(u, struct conn, uplink));
+}
+
+/* A client that is waiting for a response is not idle. */
+static void on_idle(struct timer *t)
+{
+	struct conn *c = CONTAINER_OF(t, struct conn, idle);
+
+	if (!loop_is_ending(c->loop) && !c->is_input_over && !c->is_blocked &&
+	    (c->is_working || !relay_is_empty(&c->uplink.relay)))
+		loop_set_timer(c->loop, t, TIMER_IDLE);
+	else
+		close_conn(c);
+}
+
+/* ---- Starting ---- */
+
+static void on_start(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	loop_set_timer(c->loop, &c->idle, TIMER_IDLE);
+	if (!link_init(&c->link, c->watch.fd, c->all->tls) ||
+	    !loop_watch(c->loop, &c->watch, EPOLLIN))
+		close_conn(c);
+}
+
+static void conn_init(struct conn *c, int fd)
+{
+	struct kafka *k = c->all->kafka;
+	struct sockaddr_storage own;
+	socklen_t len = sizeof(own);
+	const int one = 1;
+
+	if (!getsockname(fd, (struct sockaddr *)&own, &len))
+		address_print_host(&own, c->own);
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+	c->client = (struct client){
+		.kafka = k, .peer = c->peer, .host = *k->host ? k->host : c->own, .port = k->port
+	};
+	c->watch = (struct watch){ .fd = fd, .on_event = on_event };
+	c->idle.on_due = on_idle;
+	list_init(&c->idle.link);
+	frames_init(&c->in);
+	frames_init(&c->out);
+	frames_init(&c->unapproved);
+	c->uplink = (struct uplink){ .client = &c->client,
+				     .loop = c->loop,
+				     .workers = c->all->workers,
+				     .out = &c->out,
+				     .on_change = on_uplink };
+	uplink_init(&c->uplink);
+}
+
+const char *conn_start(struct conns *all, struct loop *loop, int fd, const char *peer)
+{
+	struct conn *c = calloc(1, sizeof(*c));
+	bool is_full;
+
+	if (!c)
+		return "out of memory";
+	pthread_mutex_lock(&all->lock);
+	is_full = all->cnt >= all->max;
+	all->cnt += !is_full;
+	pthread_mutex_unlock(&all->lock);
+	if (is_full) {
+		free(c);
+		return "too many connections";
+	}
+	c->all = all;
+	c->loop = loop;
+	snprintf(c->peer, sizeof(c->peer), "%s", peer);
+	conn_init(c, fd);
+	c->job.run = on_start;
+	loop_post(loop, &c->job);
+	return NULL;
+}

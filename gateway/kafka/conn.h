@@ -1,0 +1,32 @@
+/*
+ * A client's connection, on one event loop. Requests for the broker are pipelined through an uplink.
+ * A request that the gateway serves starts only after all earlier requests have their responses, and
+ * holds back all later ones. Responses are therefore in request order, as Kafka requires.
+ *
+ * Each direction stops reading while the other side is behind, so a connection's memory is bounded
+ * and a slow client delays only itself.
+ */
+#ifndef TOPICFS_KAFKA_CONN_H
+#define TOPICFS_KAFKA_CONN_H
+
+#include "gateway/kafka/call.h"
+#include "gateway/kafka/link.h"
+#include "gateway/kafka/loop.h"
+
+#include <pthread.h>
+
+/* Shared by all connections. */
+struct conns {
+	struct kafka *kafka; /* borrowed */
+	struct tls *tls;     /* NULL for plaintext */
+	struct workers *workers;
+	pthread_mutex_t lock; /* guards cnt */
+	pthread_cond_t is_empty;
+	unsigned cnt, max;
+};
+
+/* Hands an accepted, non-blocking socket to the loop. Takes fd on success. Returns an error message,
+ * or NULL on success. */
+const char *conn_start(struct conns *all, struct loop *loop, int fd, const char *peer);
+
+#endif

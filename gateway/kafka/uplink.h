@@ -1,0 +1,63 @@
+/*
+ * One client's connection to the broker. It is opened for the first request, and opened again after
+ * the broker has ended it, as soon as a request is pending.
+ *
+ *	State     Waits for                      Next
+ *	DOWN      a request                      GREETING, LOCATING, PAUSED
+ *	LOCATING  a worker that asks the mount   GREETING, PAUSED
+ *	PAUSED    the retry timer                DOWN
+ *	GREETING  the welcome                    OPEN, LOCATING, PAUSED
+ *	OPEN      the end of the connection      DOWN
+ *
+ * Any state can lead to FAILED, which is final and closes the client's connection. Requests are sent
+ * only after the welcome, so a failed attempt to connect never leaves an outcome unknown.
+ */
+#ifndef TOPICFS_KAFKA_UPLINK_H
+#define TOPICFS_KAFKA_UPLINK_H
+
+#include "gateway/kafka/loop.h"
+#include "gateway/kafka/relay.h"
+#include "gateway/kafka/route.h"
+
+enum uplink_state {
+	UPLINK_DOWN,
+	UPLINK_LOCATING,
+	UPLINK_PAUSED,
+	UPLINK_GREETING,
+	UPLINK_OPEN,
+	UPLINK_FAILED
+};
+
+struct uplink {
+	/* Set before uplink_init(). All are borrowed. */
+	const struct client *client;
+	struct loop *loop;
+	struct workers *workers;
+	struct frames *out; /* receives the responses */
+	/* Called from the loop after any event. */
+	void (*on_change)(struct uplink *u);
+
+	struct relay relay; /* the owner adds requests to relay.unsent */
+	enum uplink_state state;
+
+	/* Private. */
+	struct watch watch;
+	struct splitter splitter;
+	struct timer retry;
+	struct job job;
+	struct dial dial;
+	int located; /* the worker's result */
+	unsigned dial_cnt; /* attempts since the last response */
+	bool is_blocked, is_broken, is_cancelled;
+};
+
+void uplink_init(struct uplink *u);
+/* Closes the connection and drops the requests. The memory must stay valid for as long as the state
+ * is UPLINK_LOCATING; on_change() reports the end of that. */
+void uplink_close(struct uplink *u);
+/* Connects if necessary, and sends the unsent requests. */
+void uplink_flush(struct uplink *u);
+/* Registers the events to wait for. Returns false on failure. */
+MUST_CHECK bool uplink_watch(struct uplink *u, bool wants_responses);
+
+#endif

@@ -1,0 +1,20 @@
+/* Threads for jobs that may block. They are created on demand and exit when they are idle. */
+#ifndef TOPICFS_KAFKA_WORKERS_H
+#define TOPICFS_KAFKA_WORKERS_H
+
+#include "base/assert.h"
+#include "base/list.h"
+
+struct job {
+	struct list link;
+	void (*run)(struct job *job);
+};
+
+struct workers;
+struct workers *workers_new(void);
+/* Waits for all jobs and threads. Accepts NULL. */
+void workers_free(struct workers *w);
+/* Borrows the job until run() is called. Returns false if no thread exists or can be created. */
+MUST_CHECK bool workers_submit(struct workers *w, struct job *job);
+
+#endif
