@@ -38,6 +38,18 @@ static inline void list_remove(struct list *node)
 	list_init(node);
 }
 
+/* Moves all nodes of `from` to the end of `head`. */
+static inline void list_put_all(struct list *head, struct list *from)
+{
+	if (list_is_empty(from))
+		return;
+	from->next->prev = head->prev;
+	from->prev->next = head;
+	head->prev->next = from->next;
+	head->prev = from->prev;
+	list_init(from);
+}
+
 #define LIST_ENTRY(ptr, type, member) ((type *)((char *)(ptr)-offsetof(type, member)))
 #define LIST_FOREACH(pos, head)                                                                    \
 	for (struct list *pos = (head)->next; pos != (head); pos = pos->next)

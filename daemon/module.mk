@@ -42,13 +42,20 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c cluster_
 daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog daemon/host \
 	daemon/coordinator daemon/producers daemon/transactions
 
+# The Kafka requests that the broker serves on its socket.
+FOLDERS += daemon/kafka
+daemon/kafka_SRC := connection.c describe.c fetch.c fetch_records.c fetch_session.c fetch_wait.c \
+	front.c gateways.c intake.c offsets.c produce.c produce_codec.c producer_id.c request.c \
+	transact.c
+daemon/kafka_USES := record protocol metadata replication fusefs daemon/host
+
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_text.c broker_topics.c control.c \
 	control_create.c control_elect.c control_jobs.c counters.c metrics.c schemas.c
 daemon/broker_USES := protocol store net metadata schema replication fusefs daemon/config \
-	daemon/metalog \
-	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/cluster
+	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
+	daemon/cluster daemon/kafka
 
 # verify, dump and rescue: tools for a stopped data directory.
 FOLDERS += daemon/offline

@@ -14,8 +14,9 @@ void round_tick(struct round *r)
 
 bool round_has_more(const struct round *r)
 {
-	return fs_has_more(r->fs) || parts_have_more(r->broker->host.parts) ||
-	       streams_have_more(&r->broker->streams) || files_have_more(r->fs);
+	return fs_has_more(r->fs) || parts_have_more(r->broker->host.parts) || r->has_kafka_work ||
+	       kafka_has_more(&r->broker->front) || streams_have_more(&r->broker->streams) ||
+	       files_have_more(r->fs);
 }
 
 int round_turn(struct round *r, unsigned *ret_cnt)
@@ -54,9 +55,12 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	}
 	if (b->host.groups)
 		coordinator_step(b->host.groups);
+	kafka_step(&b->front);
 	/* What was appended in this round goes to the others together. */
 	if (b->host.cluster && cluster_step(b->host.cluster))
 		return -EIO;
+	/* Other brokers may have acknowledged appends, or sent records. */
+	r->has_kafka_work = kafka_step(&b->front);
 	streams_flush(&b->streams);
 	/* All that asked for an fsync in this round go together. */
 	if (*ret_cnt < ROUND_BURST)
@@ -64,5 +68,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	mono_ms = b->host.mono_us / 1000;
 	if (mono_ms >= r->deadline_ms || (*ret_cnt && mono_ms != r->ticked_ms))
 		round_tick(r);
+	/* A fetch may have begun to wait in this round. */
+	r->deadline_ms = MIN(r->deadline_ms, kafka_tick(&b->front, mono_ms));
 	return 0;
 }

@@ -22,6 +22,7 @@ struct round {
 	void *ctx;
 	/* On the monotonic clock: when the next tick is due, when the last was. */
 	int64_t deadline_ms, ticked_ms;
+	bool has_kafka_work; /* a Kafka request may have started work after cluster_step() */
 };
 
 /* Does what is due, and learns when something is due next. */

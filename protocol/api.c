@@ -6,10 +6,10 @@
 /* librdkafka disables compression for a broker without Produce v2, so versions 0 to 2 are listed
  * too. Only their responses differ. */
 static const struct api apis[] = {
-	{ API_PRODUCE, 0, 9, 9, true },
-	{ API_FETCH, 4, 12, 12, true },
-	{ API_LIST_OFFSETS, 1, 6, 6, true },
-	{ API_METADATA, 0, 12, 9, true },
+	{ API_PRODUCE, 0, 13, 9, true },
+	{ API_FETCH, 4, 18, 12, true },
+	{ API_LIST_OFFSETS, 1, 10, 6, true },
+	{ API_METADATA, 0, 13, 9, true },
 	{ API_OFFSET_COMMIT, 2, 8, 8, false },
 	{ API_OFFSET_FETCH, 1, 7, 6, false },
 	{ API_FIND_COORDINATOR, 0, 3, 3, false },

@@ -67,4 +67,7 @@ enum kafka_error {
 	ERROR_INVALID_REGULAR_EXPRESSION = 128,
 };
 
+/* The error for an errno of either sign from an operation on a topic, or `otherwise`. */
+int error_of_errno(int err, int otherwise);
+
 #endif

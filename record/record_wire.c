@@ -95,20 +95,22 @@ bool wire_is_empty(const void *head)
 
 /* Returns the reason why a batch is invalid, or NULL if it is valid. */
 static const char *check_batch(const struct wire_batch *b, int magic, uint32_t crc,
-			       const uint8_t *data)
+			       const uint8_t *data, bool is_unpacked)
 {
 	if (magic != 2)
 		return "it is not a record batch with magic 2";
-	if (crc != hash_crc32c(data + AT_ATTRIBUTES, b->len - AT_ATTRIBUTES))
+	if (!is_unpacked && crc != hash_crc32c(data + AT_ATTRIBUTES, b->len - AT_ATTRIBUTES))
 		return "its CRC-32C is wrong";
 	if (b->cnt > INT32_MAX || b->last_delta < 0)
 		return "its record count is wrong";
-	if (!(b->attributes & WIRE_COMPRESSION) && b->cnt > b->records_len / RECORD_WIRE_MIN)
+	if ((is_unpacked || !(b->attributes & WIRE_COMPRESSION)) &&
+	    b->cnt > b->records_len / RECORD_WIRE_MIN)
 		return "it has fewer records than its header says";
 	return NULL;
 }
 
-int wire_get_batch(const void *data, size_t len, struct wire_batch *ret, const char **ret_why)
+static int get_batch(const void *data, size_t len, bool is_unpacked, struct wire_batch *ret,
+		     const char **ret_why)
 {
 	int64_t whole = wire_batch_len(data, len);
 	struct wire_batch b = { .len = (size_t)MAX(whole, 0) };
@@ -135,11 +137,21 @@ int wire_get_batch(const void *data, size_t len, struct wire_batch *ret, const c
 	b.cnt = (uint32_t)get_be(&c, 4);
 	b.records_len = cur_left(&c);
 	b.records = cur_get(&c, b.records_len);
-	*ret_why = check_batch(&b, magic, crc, data);
+	*ret_why = check_batch(&b, magic, crc, data, is_unpacked);
 	if (*ret_why)
 		return -EBADMSG;
 	*ret = b;
 	return 0;
+}
+
+int wire_get_batch(const void *data, size_t len, struct wire_batch *ret, const char **ret_why)
+{
+	return get_batch(data, len, false, ret, ret_why);
+}
+
+int wire_get_unpacked(const void *data, size_t len, struct wire_batch *ret, const char **ret_why)
+{
+	return get_batch(data, len, true, ret, ret_why);
 }
 
 /* Reads length-prefixed bytes. A length of -1 yields NULL and RECORD_NULL. */
@@ -321,6 +333,7 @@ void wire_end(struct wire_writer *w)
 {
 	struct wire_batch b = { .base_offset = w->base_offset,
 				.leader_epoch = w->leader_epoch,
+				.attributes = w->attributes,
 				.last_delta = w->last_delta,
 				.base_ts_ms = w->base_ts_ms,
 				.max_ts_ms = w->max_ts_ms,
@@ -336,6 +349,10 @@ void wire_end(struct wire_writer *w)
 	w->out->len = w->start;
 	wire_put_head(w->out, &b);
 	w->out->len = end;
-	wire_seal(w->out, w->start);
+	if (w->omits_crc)
+		buf_set_le32(w->out, w->start + AT_LEN,
+			     htobe32((uint32_t)(end - w->start - RECORD_WIRE_LEN_LEN)));
+	else
+		wire_seal(w->out, w->start);
 	w->cnt = 0;
 }

@@ -34,6 +34,7 @@
 
 enum wire_compression { WIRE_PLAIN, WIRE_GZIP, WIRE_SNAPPY, WIRE_LZ4, WIRE_ZSTD };
 #define WIRE_COMPRESSION 7U /* mask for the attributes */
+#define WIRE_APPEND_TIME 0x08U
 #define WIRE_TRANSACTIONAL 0x10U
 #define WIRE_CONTROL 0x20U
 /* Special leader epoch that requests an idempotent append: the log drops duplicates by the
@@ -71,6 +72,10 @@ bool wire_is_empty(const void *head);
  * if the batch is invalid or incomplete. */
 MUST_CHECK int wire_get_batch(const void *data, size_t len, struct wire_batch *ret,
 			      const char **ret_why);
+/* Like wire_get_batch(), for a batch that a gateway has verified and decompressed. It ignores the
+ * CRC and the codec bits. */
+MUST_CHECK int wire_get_unpacked(const void *data, size_t len, struct wire_batch *ret,
+				 const char **ret_why);
 /*
  * Decodes the next record of an uncompressed batch from the cursor. The record's headers are
  * appended to `headers` in their stored form. ret->headers is NULL, and the headers are the last
@@ -92,6 +97,8 @@ struct wire_writer {
 	size_t start;	 /* position of the batch in `out` */
 	int64_t base_offset, base_ts_ms, max_ts_ms;
 	int32_t last_delta, leader_epoch;
+	uint16_t attributes;
+	bool omits_crc;
 	uint32_t cnt; /* number of records; 0: no batch is open */
 };
 

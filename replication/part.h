@@ -72,6 +72,8 @@ struct be_topic {
 	char *schema;	 /* owned; the subject that values are validated against, or NULL */
 	struct plog_config *log_config; /* owned; private to part.c */
 	bool internal;			/* only the broker may write, change or delete this topic */
+	bool compresses;		/* compression.type is set */
+	uint64_t listed;		/* for Kafka's Metadata: the pass that has listed it last */
 	bool deleted;
 	unsigned refs;
 	/* For the mount: the partition that took the last keyless write, and its turn at that
@@ -120,6 +122,10 @@ struct be_partition {
 	 * streams that are assigned this partition. */
 	struct list waiting, feeds;
 	uint64_t turn; /* for the mount: its turn for keyless writes (partition.c) */
+	/* For Kafka clients: the entries of fetch sessions, and the codec of the last batch that
+	 * this process has received from a producer (enum wire_compression). */
+	struct list fetchers;
+	uint8_t codec;
 	/* Counters for metrics and top. */
 	uint64_t records_in, bytes_in, records_out, bytes_out;
 };

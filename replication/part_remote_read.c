@@ -300,7 +300,7 @@ static bool has_readers(const struct be_partition *p)
 	if (p->topic->all->mono_ms - p->far->viewed_ms < VIEWED_MS)
 		return true;
 	return !list_is_empty(&p->waiting) || !list_is_empty(&p->feeds) ||
-	       !list_is_empty(&p->topic->waiting);
+	       !list_is_empty(&p->fetchers) || !list_is_empty(&p->topic->waiting);
 }
 
 static void watch(struct part_far *far)

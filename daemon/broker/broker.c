@@ -339,6 +339,7 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 {
 	struct broker *b = ctx;
 
+	kafka_on_change(p);
 	if (b->host.fs)
 		fs_on_risen(b->host.fs, p, is_late);
 }
@@ -351,6 +352,7 @@ static int on_open(void *ctx, struct be_partition *p)
 
 	if (!r)
 		r = producers_on_opened(b->host.producers, p);
+	kafka_on_change(p);
 	/* Who polls was told what was known without it. */
 	if (!r && b->host.fs)
 		fs_wake_later(b->host.fs, p);
@@ -514,6 +516,7 @@ int64_t broker_tick(struct broker *b)
 		  transactions_tick(b->host.transactions, store_steady_ms(b->host.store), mono));
 	if (b->host.cluster)
 		due = MIN(due, cluster_deadline(b->host.cluster));
+	due = MIN(due, kafka_tick(&b->front, mono));
 	if (open_some(b))
 		due = MIN(due, MAX(mono + 2, b->open_due_us / 1000));
 	return MIN(due, store_deadline(b->host.store));
@@ -653,6 +656,8 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	cluster_part_events(&events);
 	list_init(&b->notes);
 	streams_init(&b->streams, hash_xxh3(store_directory_id(store), 16) | 1, geteuid());
+	b->host.front = &b->front;
+	kafka_init(&b->front, &b->host, &b->streams);
 	broker_clock(b);
 	config_topic_defaults(&options->config, &b->topic_defaults);
 	r = counters_open(&b->counters, options->relay);
@@ -690,6 +695,7 @@ void broker_fini(struct broker *b)
 			note_free(LIST_ENTRY(pos, struct broker_note, link));
 	counters_fini(&b->counters);
 	parts_drop_waiters(b->host.parts);
+	kafka_fini(&b->front);
 	transactions_free(b->host.transactions);
 	b->host.transactions = NULL;
 	coordinator_free(b->host.groups);

@@ -10,6 +10,7 @@
 #include "daemon/broker/counters.h"
 #include "daemon/config/commands.h"
 #include "daemon/host/host.h"
+#include "daemon/kafka/front.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_producers.h"
 #include "fusefs/backend_schemas.h"
@@ -54,6 +55,7 @@ struct broker {
 	int64_t request_us; /* mono: when the last request came */
 	int64_t started_ms;
 	struct counters counters;
+	struct kafka_front front;
 	struct streams streams;	 /* the connections to the socket */
 	const char *socket_path; /* borrowed; NULL if there is no socket */
 	/* The tables that broker_backend() lends to the mount. */

@@ -28,6 +28,18 @@ static unsigned wire_version(const struct host *host, uint32_t *ret_node)
 	return cluster_version(host->cluster, ret_node);
 }
 
+static const char *gateway(const struct host *host, uint32_t node, bool *ret_is_down)
+{
+	*ret_is_down = false;
+	return host->cluster ? cluster_gateway(host->cluster, node, ret_is_down)
+			     : kafka_place_get(&host->kafka, host->mono_us / 1000);
+}
+
+static uint32_t controller(const struct host *host)
+{
+	return cluster_controller(host->cluster);
+}
+
 static bool are_short(const struct host *host)
 {
 	return schemas_are_short(broker_of(host)->schemas);
@@ -69,6 +81,8 @@ const struct host_ops broker_host_ops = {
 	.topic_create = broker_topic_create,
 	.note = note,
 	.wire_version = wire_version,
+	.gateway = gateway,
+	.controller = controller,
 	.is_lost = cluster_is_lost,
 	.schemas_are_short = are_short,
 	.on_groups_loaded = on_groups_loaded,

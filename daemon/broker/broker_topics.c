@@ -29,6 +29,7 @@ static void topic_grow(struct be_topic *t, uint32_t cnt)
 		p->number = t->part_cnt;
 		list_init(&p->waiting);
 		list_init(&p->feeds);
+		list_init(&p->fetchers);
 		t->parts[t->part_cnt] = p;
 	}
 }
@@ -100,6 +101,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->ts_before_max_ms = c.timestamp_before_max_ms;
 	t->ts_after_max_ms = c.timestamp_after_max_ms;
 	t->log_append_time = c.timestamp_type == TIMESTAMP_LOG_APPEND;
+	t->compresses = c.compression_type != COMPRESSION_NONE;
 	set_hot_keys(t, c.hot_keys);
 	free(t->schema);
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;
@@ -135,6 +137,7 @@ void broker_topic_remove(struct broker *b, struct be_topic *t)
 	if (b->host.groups)
 		coordinator_on_topic(b->host.groups, t);
 	producers_on_deleted(b->host.producers, t);
+	kafka_on_deleted(t);
 	if (b->host.fs)
 		fs_on_topic_deleted(b->host.fs, t);
 	for (uint32_t i = 0; i < t->part_cnt; i++) {

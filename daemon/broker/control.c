@@ -220,16 +220,6 @@ static int reject_unique(struct control *c, char **args)
 	return REJECT(c, -EINVAL, "a write of unique must contain only that word and a newline");
 }
 
-/* Commits a metadata entry that has no effect. A controller does not accept NOOP from a client-only
- * mount, but every release accepts an empty reassignment. */
-static int unique(struct broker *b, struct completion *token, struct be_why *why)
-{
-	struct metadata_cmd cmd = { .kind = b->host.cluster ? METADATA_ASSIGN : METADATA_NOOP,
-				    .assign = (const uint8_t *)"" };
-
-	return broker_propose(b, &cmd, token, why);
-}
-
 /* Sets the advertised address of the Kafka gateway. The last write wins. */
 static int kafka(struct control *c, char **args)
 {
@@ -383,7 +373,7 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 	int err;
 
 	if (be_is_unique(text, len))
-		return unique(ctx, token, why);
+		return host_propose_unique(ctx, token, why);
 	if (len >= 3 && !memcmp(text, BOM, 3)) {
 		text += 3;
 		len -= 3;

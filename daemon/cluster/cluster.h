@@ -77,6 +77,8 @@ bool cluster_can_spare(const struct metadata *md, uint32_t node);
 const char *cluster_refusal(struct cluster *c, uint32_t node);
 /* Appends the kafka= field of a line of cluster/brokers, if the address has not expired. */
 void kafka_place_put(const struct kafka_place *p, int64_t mono_ms, struct buf *out);
+/* See host_ops.gateway. */
+const char *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down);
 /* Announces the address of this broker's Kafka gateway to all peers. */
 void cluster_tell_kafka(struct cluster *c);
 /* Appends the lines of cluster/brokers. */

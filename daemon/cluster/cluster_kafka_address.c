@@ -9,7 +9,7 @@
 
 static bool is_valid(const struct kafka_place *p, int64_t mono_ms)
 {
-	return *p->address && mono_ms - p->told_ms < KAFKA_PLACE_MS;
+	return *kafka_place_get(p, mono_ms);
 }
 
 void kafka_place_put(const struct kafka_place *p, int64_t mono_ms, struct buf *out)

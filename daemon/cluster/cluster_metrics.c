@@ -176,22 +176,32 @@ const char *cluster_refusal(struct cluster *c, uint32_t node)
 	return p ? p->refused : "";
 }
 
-static void put_broker(struct cluster *c, const struct metadata_broker *b, struct buf *out)
+/* The address of a broker that went down recently is listed too. Clients try it, then others. */
+const char *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down)
 {
-	const struct peer *p = cluster_peer(c, b->node);
+	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
+	const struct peer *p = cluster_peer(c, node);
 	/* A broker that is cut off keeps the others' addresses, so that clients can leave it. */
 	int64_t heard_ms = c->host->parts->has_no_quorum ? c->controller_ms : c->mono_ms;
 
+	*ret_is_down = !b || !is_up(c, b);
+	if (node == c->self.node)
+		return kafka_place_get(&c->host->kafka, c->mono_ms);
+	return p ? kafka_place_get(&p->kafka, heard_ms) : "";
+}
+
+static void put_broker(struct cluster *c, const struct metadata_broker *b, struct buf *out)
+{
+	bool is_down;
+	const char *gateway = cluster_gateway(c, b->node, &is_down);
+
 	buf_printf(out, "id=%u address=%s state=%s rack=%s", b->node, b->address,
-		   !is_up(c, b)		    ? "down"
+		   is_down		    ? "down"
 		   : b->duty == DUTY_DRAINS ? "draining"
 					    : "up",
 		   b->rack);
-	/* List the address of a broker that went down recently too. Clients try it, then others. */
-	if (b->node == c->self.node)
-		kafka_place_put(&c->host->kafka, c->mono_ms, out);
-	else if (p)
-		kafka_place_put(&p->kafka, heard_ms, out);
+	if (*gateway)
+		buf_printf(out, " kafka=%s", gateway);
 	buf_put_u8(out, '\n');
 }
 

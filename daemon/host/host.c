@@ -28,3 +28,13 @@ void host_tell(struct host *host, int err, uint32_t uid, const char *path, const
 	LOG_AT(LOG_ERROR, path, err, "%s", text);
 	host->ops->note(host, err, uid, path, text);
 }
+
+/* A controller does not accept NOOP from a client-only mount, but every release accepts an empty
+ * reassignment. */
+int host_propose_unique(struct host *host, struct completion *token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = host->cluster ? METADATA_ASSIGN : METADATA_NOOP,
+				    .assign = (const uint8_t *)"" };
+
+	return host_propose(host, &cmd, token, why);
+}

@@ -16,6 +16,7 @@
 struct cluster;
 struct coordinator;
 struct host;
+struct kafka_front;
 struct producers;
 struct topic_map; /* host_topics.c */
 struct transactions;
@@ -27,6 +28,12 @@ struct kafka_place {
 };
 /* How long an announcement is valid. */
 #define KAFKA_PLACE_MS 10000
+
+/* The address, or "" if the announcement has expired. */
+static inline const char *kafka_place_get(const struct kafka_place *p, int64_t mono_ms)
+{
+	return mono_ms - p->told_ms < KAFKA_PLACE_MS ? p->address : "";
+}
 
 /* Callbacks that the broker registers. */
 struct host_ops {
@@ -42,6 +49,10 @@ struct host_ops {
 	unsigned (*wire_version)(const struct host *host, uint32_t *ret_node);
 	bool (*is_lost)(const struct host *host, uint32_t node);
 	bool (*schemas_are_short)(const struct host *host);
+	/* The address of a broker's Kafka gateway, or "", and whether that broker is down. */
+	const char *(*gateway)(const struct host *host, uint32_t node, bool *ret_is_down);
+	/* See cluster_controller(). */
+	uint32_t (*controller)(const struct host *host);
 	/* This broker has become the group coordinator. An error cancels the takeover. */
 	int (*on_groups_loaded)(struct host *host, char *sentence);
 	/* This broker is about to drop its state as the group coordinator. */
@@ -68,6 +79,7 @@ struct host {
 	struct coordinator *groups;
 	struct producers *producers;
 	struct transactions *transactions;
+	struct kafka_front *front;
 	struct serials topics; /* be_topics, including deleted ones that are still referenced */
 	struct topic_map *map; /* topics that are not deleted, by id */
 	/* This broker's membership. */
@@ -94,6 +106,9 @@ MUST_CHECK static inline int host_propose(struct host *host, struct metadata_cmd
 {
 	return host->ops->propose(host, cmd, token, why);
 }
+
+/* Commits a metadata entry that has no effect. The token receives be_why.unique. */
+MUST_CHECK int host_propose_unique(struct host *host, struct completion *token, struct be_why *why);
 
 /* host_topics.c */
 MUST_CHECK int host_topics_init(struct host *host);

@@ -16,6 +16,9 @@
 #include "daemon/host/host.h"
 #include "protocol/api.h"
 
+/* The most partitions or topics that one request may name. */
+#define REQUEST_PARTITIONS_MAX 131072U
+
 struct connection;
 struct kafka_front;
 struct request;
@@ -51,10 +54,11 @@ struct request {
 	/* The first error that a token has reported since the last step began. */
 	int err;
 	struct be_why why;
+	struct list wait_link; /* for a handler's own list of suspended requests */
 
 	/* For the owner. */
 	struct list link;
-	bool is_finished;
+	bool is_finished, waits_for_turn;
 	bool is_rejected; /* finished without a response; the connection must be closed */
 
 	/* Private. */
@@ -65,7 +69,8 @@ struct request {
 	struct buf copy;
 	size_t body_pos, header_len;
 	uint64_t since;
-	bool may_block;
+	bool may_block, is_sure;
+	unsigned open_cnt, load_cnt; /* in the current step */
 	struct list all_link, run_link;
 };
 
@@ -78,6 +83,10 @@ struct request *request_start(struct kafka_front *front, struct request_owner *o
 			      size_t len);
 /* Gives up the request. It is freed now if it is finished. Otherwise it runs to its end first. */
 void request_release(struct request *r);
+/* Runs no further step. The request must still be released. */
+void request_cancel(struct request *r);
+/* Frees all requests at shutdown. */
+void requests_free(struct kafka_front *front);
 
 /* ---- For handlers ---- */
 
@@ -85,6 +94,8 @@ void request_release(struct request *r);
  * to request_count(), which returns it. */
 struct completion *request_token(struct request *r);
 int request_count(struct request *r, int result);
+/* Whether a token or a request_suspend() is outstanding. Call it only in a step. */
+bool request_is_waiting(const struct request *r);
 /* Sets the next step. If no token is outstanding, the step runs in the next round. */
 void request_then(struct request *r, request_step *next);
 /* Delays the next step like an outstanding token, until request_resume() is called once. */
@@ -97,6 +108,14 @@ void request_keep(struct request *r);
 void request_rewind(struct request *r);
 /* Runs the handler again from the start, after the outstanding tokens have been completed. */
 void request_restart(struct request *r);
+/* After -EAGAIN from a partition: starts to load the missing data, which delays the next step. */
+void request_miss(struct request *r);
+/* Like part_open(), but calls request_miss() itself, and opens only a few logs in one step. After
+ * -EAGAIN, call it again in the next step. */
+MUST_CHECK int request_open(struct request *r, struct be_partition *p, struct be_why *why);
+/* Call before reporting the end of a partition. Returns true if the request must first wait for the
+ * read barrier of part.h, which delays the next step. That happens at most once. */
+bool request_barrier(struct request *r, const struct be_partition *p);
 /* After -EAGAIN from a partition: loads the missing data and then runs `next`. A NULL `next` means
  * request_restart(). */
 void request_load(struct request *r, request_step *next);
@@ -111,10 +130,14 @@ struct topic_key {
 
 void in_topic_key(struct call *q, bool is_id, struct topic_key *ret);
 void out_topic_key(struct call *q, bool is_id, const struct topic_key *key);
-/* Finds the topic and checks that the user may read (MAY_READ) or write (MAY_WRITE) its partitions.
- * Returns a Kafka error code. Takes no reference. */
+/* Finds the topic and checks that the user may read (MAY_READ) or write (MAY_WRITE) its partitions,
+ * or either if want is 0. Returns a Kafka error code. Takes no reference. */
 int request_topic(const struct request *r, const struct topic_key *key, unsigned want,
 		  struct be_topic **ret);
+/* Returns NULL if there is no such partition. */
+struct be_partition *topic_partition(const struct be_topic *t, int32_t number);
+/* The leader epoch that Metadata reports. */
+int32_t request_leader_epoch(const struct request *r, const struct be_partition *p);
 
 /* The Kafka error for a negative errno from an operation that has changed nothing. */
 int request_error(int err);

@@ -19,8 +19,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The most records in one write. Each line takes at least its newline. */
-#define RECORD_CNT_MAX (2 * MIB)
 /* The largest stored batch. A replica must receive it in one message (NET_MESSAGE_MAX). */
 #define STORED_LEN_MAX (MESSAGE_MAX_LIMIT + 3 * MIB)
 
@@ -44,7 +42,7 @@ static void batch_fini(struct batch_of *b)
 
 static int batch_init(struct batch_of *b, uint32_t cnt, bool json)
 {
-	PRE(cnt <= RECORD_CNT_MAX);
+	PRE(cnt <= BATCH_RECORD_CNT_MAX);
 	*b = (struct batch_of){ .cap = cnt, .number.producer = -1 };
 	b->recs = calloc(cnt, sizeof(*b->recs));
 	b->parts = calloc(cnt, sizeof(*b->parts));
@@ -88,15 +86,15 @@ static bool is_copy(const struct be_topic *t, const struct json_record *j, const
 				memcmp(arena->data + j->topic.pos, t->name, j->topic.len) != 0);
 }
 
-static int check_size(const struct be_topic *t, const struct record *r, struct be_why *why)
+int batch_check_size(const struct record *r, uint32_t max, struct be_why *why)
 {
 	size_t key_len = r->key_len == RECORD_NULL ? 0 : r->key_len;
 	size_t value_len = r->value_len == RECORD_NULL ? 0 : r->value_len;
 
-	if (value_len + key_len + r->headers_len <= t->max_message_bytes)
+	if (value_len + key_len + r->headers_len <= max)
 		return 0;
 	snprintf(why->text, sizeof(why->text), "the record is larger than max.message.bytes (%u)",
-		 t->max_message_bytes);
+		 max);
 	return -EMSGSIZE;
 }
 
@@ -115,16 +113,22 @@ static int check_values(const struct be_topic *t, const struct batch_of *b, stru
 	return r;
 }
 
-int batch_check_record(const struct be_topic *t, const struct record *r, bool is_loose_time,
-		       int64_t now_ms, struct be_why *why)
+int batch_check_content(const struct be_topic *t, const struct record *r, bool is_loose_time,
+			int64_t now_ms, struct be_why *why)
 {
-	int err = check_size(t, r, why);
+	int err = r->key_len == RECORD_NULL ? produce_check_keyless(t, why) : 0;
 
-	if (!err && r->key_len == RECORD_NULL)
-		err = produce_check_keyless(t, why);
 	if (!err)
 		err = check_time(t, now_ms, r->timestamp_ms, is_loose_time, why);
 	return err ? err : check_value(t, r, why);
+}
+
+int batch_check_record(const struct be_topic *t, const struct record *r, bool is_loose_time,
+		       int64_t now_ms, struct be_why *why)
+{
+	int err = batch_check_size(r, t->max_message_bytes, why);
+
+	return err ? err : batch_check_content(t, r, is_loose_time, now_ms, why);
 }
 
 /* Returns UINT32_MAX for a record without a key, which may go to any partition. */
@@ -146,7 +150,7 @@ static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 	int err;
 
 	json_record_view(j, arena, r);
-	err = check_size(t, r, why);
+	err = batch_check_size(r, t->max_message_bytes, why);
 	if (err)
 		return err;
 	if (r->key_len == RECORD_NULL && produce_check_keyless(h->topic, why))
@@ -475,7 +479,7 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 
 		r = wire_get_record(&c, w, &b->arena, rec);
 		if (!r)
-			r = check_size(h->topic, rec, why);
+			r = batch_check_size(rec, h->topic->max_message_bytes, why);
 		if (!r && rec->key_len == RECORD_NULL)
 			r = produce_check_keyless(h->topic, why);
 		if (!r)
@@ -489,12 +493,12 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 	return -EINVAL;
 }
 
-static int check_stored_len(const struct batch_of *b, struct be_why *why)
+int batch_check_stored_len(const struct record *recs, uint32_t cnt, struct be_why *why)
 {
 	uint64_t len = 0;
 
-	for (uint32_t i = 0; i < b->cnt; i++) {
-		const struct record *r = &b->recs[i];
+	for (uint32_t i = 0; i < cnt; i++) {
+		const struct record *r = &recs[i];
 
 		len += FORMAT_ENTRY_LEN + 1 + (uint64_t)r->headers_len;
 		len += r->key_len == RECORD_NULL ? 0 : r->key_len;
@@ -518,7 +522,7 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 	size_t headers = 0;
 	int r;
 
-	if (cnt > RECORD_CNT_MAX) {
+	if (cnt > BATCH_RECORD_CNT_MAX) {
 		snprintf(why->text, sizeof(why->text), "%llu records are too many for one write",
 			 (unsigned long long)cnt);
 		return -EMSGSIZE;
@@ -537,7 +541,7 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 		headers += b.recs[i].headers_len;
 	}
 	if (!r)
-		r = check_stored_len(&b, why);
+		r = batch_check_stored_len(b.recs, b.cnt, why);
 	if (!r)
 		r = check_values(h->topic, &b, why);
 	if (!r && b.cnt) {

@@ -128,4 +128,13 @@ void refused_keep_why(struct handle *h, const struct be_why *why);
 /* Clears the state about rejected writes. */
 void refused_forget(struct handle *h);
 
+/* The most records in one write or batch. Each line takes at least its newline. */
+#define BATCH_RECORD_CNT_MAX (2 * MIB)
+/* The two halves of batch_check_record(): the size, and the key, timestamp and schema. */
+MUST_CHECK int batch_check_size(const struct record *r, uint32_t max, struct be_why *why);
+MUST_CHECK int batch_check_content(const struct be_topic *t, const struct record *r,
+				   bool is_loose_time, int64_t now_ms, struct be_why *why);
+/* Checks that the records fit into one stored batch. Fails with -EMSGSIZE. */
+MUST_CHECK int batch_check_stored_len(const struct record *recs, uint32_t cnt, struct be_why *why);
+
 #endif

@@ -1,0 +1,148 @@
+#include "daemon/kafka/connection.h"
+
+#include "daemon/kafka/fetch.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Requests in progress per connection. Each may hold a copy of its records. */
+#define PIPELINE_MAX 16U
+
+static struct request *request_at(struct list *link)
+{
+	return LIST_ENTRY(link, struct request, link);
+}
+
+static void drop(struct connection *c, struct request *r)
+{
+	list_remove(&r->link);
+	c->request_cnt--;
+	request_release(r);
+}
+
+static void respond(struct connection *c, struct request *r)
+{
+	if (r->is_rejected)
+		stream_hang_up(c->stream);
+	if (r->is_silent)
+		r->response.len = MIN(r->response.len, (size_t)4);
+	stream_respond(c->stream, &r->response);
+	drop(c, r);
+}
+
+/* Sends the responses that are due, and decides whether the next request may start. */
+static void advance(struct connection *c)
+{
+	const struct request *last;
+	struct request *first;
+
+	while (c->request_cnt && request_at(c->requests.next)->is_finished)
+		respond(c, request_at(c->requests.next));
+	if (!c->request_cnt) {
+		stream_pause(c->stream, false);
+		return;
+	}
+	first = request_at(c->requests.next);
+	last = request_at(c->requests.prev);
+	if (first->waits_for_turn) {
+		first->waits_for_turn = false;
+		request_resume(first);
+	}
+	stream_pause(c->stream, c->request_cnt >= PIPELINE_MAX || last->is_rejected ||
+					!(last->is_submitted || last->is_finished));
+}
+
+static void on_progress(struct request_owner *owner, struct request *r)
+{
+	advance(CONTAINER_OF(owner, struct connection, owner));
+}
+
+bool connection_wait_turn(struct request *r)
+{
+	struct connection *c = r->connection;
+
+	if (!c || !c->request_cnt || c->requests.next == &r->link)
+		return false;
+	r->waits_for_turn = true;
+	request_suspend(r);
+	return true;
+}
+
+static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
+{
+	struct connection *c = s->session;
+	struct request *r = request_start(c->front, &c->owner, c, &s->who, data, len);
+
+	if (!r) {
+		stream_hang_up(s);
+		return;
+	}
+	list_put(&c->requests, &r->link);
+	c->request_cnt++;
+	advance(c);
+}
+
+/* Only the newest request can be one that has not been submitted. */
+static void on_drain(struct socket_stream *s)
+{
+	struct connection *c = s->session;
+	struct request *r = c->request_cnt ? request_at(c->requests.prev) : NULL;
+
+	if (!r || r->is_changing || r->is_submitted || r->is_finished)
+		return;
+	request_cancel(r);
+	fetch_close(c);
+	drop(c, r);
+	stream_withdraw(s);
+}
+
+static void on_close(struct socket_stream *s)
+{
+	struct connection *c = s->session;
+
+	/* A producer with acks=0 may leave at once, so only a Fetch is cancelled. */
+	LIST_FOREACH(pos, &c->requests)
+		if (request_at(pos)->q.key == API_FETCH)
+			request_cancel(request_at(pos));
+	fetch_close(c);
+	while (c->request_cnt) {
+		struct request *r = request_at(c->requests.next);
+
+		if (r->waits_for_turn)
+			request_resume(r);
+		drop(c, r);
+	}
+	buf_fini(&c->failures);
+	free(c->place);
+	free(c->address);
+	free(c);
+}
+
+static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello *hello)
+{
+	struct connection *c = malloc(sizeof(*c));
+
+	if (!c)
+		return -ENOMEM;
+	*c = (struct connection){ .owner.on_progress = on_progress,
+				  .front = ctx,
+				  .stream = s,
+				  .place = strdup(hello->place),
+				  .address = strdup(hello->address),
+				  .umask = hello->umask };
+	list_init(&c->requests);
+	s->session = c;
+	if (c->place && c->address)
+		return 0;
+	on_close(s);
+	return -ENOMEM;
+}
+
+void connection_service(struct kafka_front *front, struct stream_service *ret)
+{
+	*ret = (struct stream_service){ .ctx = front,
+					.open = on_open,
+					.request = on_request,
+					.drain = on_drain,
+					.close = on_close };
+}

@@ -1,0 +1,30 @@
+/*
+ * One Kafka client's connection. Its responses are sent in the order of its requests. A request
+ * starts when all earlier ones have finished or are only waiting for replication, so that a
+ * producer's batches are replicated in a pipeline.
+ */
+#ifndef TOPICFS_DAEMON_KAFKA_CONNECTION_H
+#define TOPICFS_DAEMON_KAFKA_CONNECTION_H
+
+#include "daemon/kafka/front.h"
+#include "daemon/kafka/request.h"
+
+struct connection {
+	struct request_owner owner;
+	struct kafka_front *front;
+	struct socket_stream *stream;
+	struct list requests; /* without a response so far, oldest first */
+	unsigned request_cnt;
+	char *place, *address; /* owned; as in struct socket_hello */
+	uint16_t umask;
+	bool was_redirected; /* a read has got NOT_LEADER since the last Metadata request */
+	struct fetch *fetch; /* owned; NULL before the first Fetch */
+	struct buf failures; /* produce.c */
+};
+
+void connection_service(struct kafka_front *front, struct stream_service *ret);
+/* If an earlier request of the connection has no response yet, delays r's next step until it has,
+ * and returns true. */
+bool connection_wait_turn(struct request *r);
+
+#endif

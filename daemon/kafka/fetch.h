@@ -1,0 +1,115 @@
+/*
+ * Fetch. The partitions of a request form a *session*. With KIP-227 the session outlives the
+ * request, and later requests name only the changes. Otherwise it ends with the response.
+ *
+ * Each entry of a session is linked to its partition, which marks it *dirty* when records arrive. A
+ * fetch examines only dirty entries, and a waiting fetch does no work until one becomes dirty.
+ *
+ * A session belongs to one connection. After a reconnect the client gets
+ * FETCH_SESSION_ID_NOT_FOUND, and starts a new session.
+ */
+#ifndef TOPICFS_DAEMON_KAFKA_FETCH_H
+#define TOPICFS_DAEMON_KAFKA_FETCH_H
+
+#include "daemon/kafka/connection.h"
+
+/* A topic as the client has named it. Several entries share it. */
+struct fetch_topic {
+	struct topic_key key; /* its name points to `name` */
+	uint64_t hash;
+	unsigned refs;
+	/* The result of request_topic(), valid during pass number `pass`. */
+	uint64_t pass;
+	struct be_topic *found;
+	int error;
+	char name[];
+};
+
+struct fetch_entry {
+	struct fetch_session *session;
+	struct fetch_topic *topic;
+	int32_t number;
+	/* From the client. */
+	int32_t epoch; /* the leader epoch that it knows; -1: none */
+	int64_t offset;
+	uint32_t max_bytes;
+	/* From the last examination. */
+	struct be_partition *part; /* NULL if it is not found or not open */
+	int error;
+	int32_t preferred; /* the replica that the client should read instead; -1: none */
+	int64_t start, end;
+	uint64_t end_pos;
+	bool is_new;		     /* it has not been examined yet */
+	bool is_news;		     /* an incremental response must include it */
+	size_t read_cnt, read_bytes; /* in the response that is being written */
+	int64_t sent_start, sent_end;
+	struct list link, dirty_link, watch_link; /* session.entries, .dirty, part->fetchers */
+	struct fetch_entry *next_in_bucket;
+};
+
+struct fetch_session {
+	struct fetch *fetch;
+	int32_t id, epoch; /* the ID is 0 if the session ends with its request */
+	bool has_topic_ids;
+	struct list entries, dirty;
+	uint32_t cnt;
+	struct fetch_entry **buckets; /* only if it has an ID */
+	uint32_t bucket_cnt;
+	uint64_t pass;
+	int64_t checked_ms; /* when all entries were last made dirty */
+};
+
+/* A connection's state. It has at most one Fetch in progress. */
+struct fetch {
+	struct kafka_front *front;
+	struct fetch_session *kept;    /* owned; the one with an ID, or NULL */
+	struct fetch_session *session; /* of the current request; owned unless it is `kept` */
+	/* The current request. */
+	bool is_full; /* its response lists all entries */
+	size_t min_bytes, max_bytes;
+	int64_t deadline_ms;
+	char *rack; /* owned; the client's, or NULL */
+	/* While it waits. */
+	struct request *waiter;
+	uint32_t heap_pos;
+	int64_t lacking; /* the estimated bytes that must still arrive */
+};
+
+/* ---- fetch.c ---- */
+request_step fetch_handle;
+/* Frees the connection's fetch state. A Fetch in progress must have been cancelled. */
+void fetch_close(struct connection *c);
+
+/* ---- fetch_session.c ---- */
+/* Returns NULL if there is no memory. */
+struct fetch_session *fetch_session_new(struct fetch *f, int32_t id, bool has_topic_ids);
+/* Accepts NULL. */
+void fetch_session_free(struct fetch_session *s);
+/* Applies the lists of topics and of forgotten topics in a request. Sets q->in.err on failure. */
+void fetch_session_update(struct fetch_session *s, struct call *q);
+void fetch_entry_touch(struct fetch_entry *e);
+/* Links the entry to its partition, or unlinks it if p is NULL. */
+void fetch_entry_watch(struct fetch_entry *e, struct be_partition *p);
+bool fetch_topic_equals(const struct fetch_topic *a, const struct fetch_topic *b);
+
+/* ---- fetch_wait.c ---- */
+/* Suspends the request until `lacking` bytes have arrived, or until the deadline. Fails with
+ * -ENOMEM. */
+MUST_CHECK int fetch_wait(struct fetch *f, struct request *r, int64_t lacking);
+/* Resumes the waiting request, if there is one. */
+void fetch_wake(struct fetch *f);
+
+/* ---- fetch_records.c ---- */
+struct fetched {
+	int32_t epoch;	 /* the leader epoch of the last record */
+	uint32_t cnt;	 /* records */
+	bool is_limited; /* more records are available */
+};
+
+/* Appends the records from `offset` as Kafka batches, in the form that protocol/socket.h describes.
+ * They take at most `max` bytes. If takes_first is set, the first record is appended even if it is
+ * larger. An error, including -EAGAIN, is returned only if nothing was appended. */
+MUST_CHECK int fetch_records(struct be_partition *p, int64_t offset, size_t max, bool takes_first,
+			     struct buf *out, struct fetched *ret);
+
+#endif

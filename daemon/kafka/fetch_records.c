@@ -1,0 +1,108 @@
+/* Renders the records of one partition for a Fetch response. */
+#include "daemon/kafka/fetch.h"
+
+#include "record/record_wire.h"
+
+#include <errno.h>
+
+/* Small stored batches are merged into Kafka batches of about this size. */
+#define MERGED_BYTES (256U * KIB)
+
+struct rendering {
+	struct wire_writer writer;
+	size_t start, limit; /* positions in the output */
+	bool takes_first;
+	uint16_t codec;
+	int64_t offset, end;
+	struct fetched done;
+};
+
+/* All records of a Kafka batch have one leader epoch. With LogAppendTime they also have one
+ * timestamp. */
+static void begin_batch(struct rendering *x, const struct batch_head *h)
+{
+	struct wire_writer *w = &x->writer;
+	uint16_t attributes = x->codec | (h->attr & BATCH_LOG_APPEND_TIME ? WIRE_APPEND_TIME : 0);
+
+	if (w->cnt && (w->leader_epoch != h->leader_epoch || w->attributes != attributes ||
+		       (attributes & WIRE_APPEND_TIME && w->max_ts_ms != h->max_ts_ms) ||
+		       w->out->len - w->start >= MERGED_BYTES ||
+		       h->base_offset + h->cnt - w->base_offset > INT32_MAX))
+		wire_end(w);
+	w->leader_epoch = h->leader_epoch;
+	w->attributes = attributes;
+}
+
+/* Returns false if a record did not fit. */
+static bool put_batch(struct rendering *x, const struct batch *b)
+{
+	struct wire_writer *w = &x->writer;
+	int64_t cnt = MIN((int64_t)b->head.cnt, x->end - b->head.base_offset);
+
+	begin_batch(x, &b->head);
+	for (int64_t i = MAX(x->offset - b->head.base_offset, 0); i < cnt; i++) {
+		const struct wire_writer before = *w;
+		size_t len = w->out->len;
+
+		wire_put_record(w, &b->recs[i]);
+		if (w->out->len > x->limit && (x->done.cnt || !x->takes_first)) {
+			*w = before;
+			w->out->len = len;
+			return false;
+		}
+		x->done.cnt++;
+		x->done.epoch = b->head.leader_epoch;
+	}
+	x->offset = b->head.base_offset + b->head.cnt;
+	return true;
+}
+
+/* Compaction has removed the last records. As in Kafka, an empty batch that ends at the last offset
+ * moves the consumer to the end of the log. */
+static void put_gap(struct rendering *x, struct be_partition *p)
+{
+	struct buf *out = x->writer.out;
+	size_t start = out->len;
+
+	x->done.epoch = part_epoch(p);
+	wire_put_head(out, &(struct wire_batch){ .base_offset = x->end - 1,
+						 .leader_epoch = x->done.epoch,
+						 .base_ts_ms = -1,
+						 .max_ts_ms = -1,
+						 .producer_id = -1,
+						 .producer_epoch = -1,
+						 .base_sequence = -1 });
+	wire_seal(out, start);
+	x->offset = x->end;
+}
+
+int fetch_records(struct be_partition *p, int64_t offset, size_t max, bool takes_first,
+		  struct buf *out, struct fetched *ret)
+{
+	struct rendering x = { .writer = { .out = out, .omits_crc = true },
+			       .start = out->len,
+			       .limit = out->len + max,
+			       .takes_first = takes_first,
+			       .codec = p->topic->compresses ? WIRE_ZSTD : p->codec,
+			       .offset = offset,
+			       .end = part_view(p)->end,
+			       .done.epoch = -1 };
+	int r = 0;
+
+	while (x.offset < x.end && !buf_err(out)) {
+		size_t before = out->len;
+		const struct batch *b;
+
+		r = part_batch(p, x.offset, &b);
+		/* Stop before a batch that will probably not fit, because the next fetch would have
+		 * to decode it again. */
+		if (r || !put_batch(&x, b) || out->len + (out->len - before) > x.limit)
+			break;
+	}
+	wire_end(&x.writer);
+	if (r == -ENODATA && out->len == x.start)
+		put_gap(&x, p);
+	x.done.is_limited = x.offset < x.end;
+	*ret = x.done;
+	return out->len == x.start ? r : 0;
+}

@@ -1,0 +1,219 @@
+/* The entries of a fetch session, and the changes that a request makes to them. */
+#include "daemon/kafka/fetch.h"
+
+#include "base/hash.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* ---- Topics ---- */
+
+static struct fetch_topic *in_topic(struct call *q, bool is_id)
+{
+	struct fetch_topic *t;
+	struct topic_key key;
+
+	in_topic_key(q, is_id, &key);
+	t = q->in.err ? NULL : malloc(sizeof(*t) + key.name.len);
+	if (!t) {
+		q->in.err = -EBADMSG;
+		return NULL;
+	}
+	*t = (struct fetch_topic){ .key = key, .refs = 1 };
+	if (!is_id) {
+		memcpy(t->name, key.name.text, key.name.len);
+		t->key.name.text = t->name;
+	}
+	t->hash = is_id ? hash_xxh3(key.id, sizeof(key.id)) : hash_xxh3(t->name, key.name.len);
+	return t;
+}
+
+static void topic_unref(struct fetch_topic *t)
+{
+	if (!--t->refs)
+		free(t);
+}
+
+bool fetch_topic_equals(const struct fetch_topic *a, const struct fetch_topic *b)
+{
+	return a == b || (a->hash == b->hash && a->key.name.len == b->key.name.len &&
+			  !memcmp(a->key.id, b->key.id, sizeof(a->key.id)) &&
+			  !memcmp(a->name, b->name, a->key.name.len));
+}
+
+/* ---- Entries ---- */
+
+static struct fetch_entry **bucket_of(const struct fetch_session *s, const struct fetch_topic *t,
+				      int32_t number)
+{
+	return &s->buckets[hash_xxh3_seed(&number, sizeof(number), t->hash) & (s->bucket_cnt - 1)];
+}
+
+/* Returns the pointer to the entry, or the NULL pointer at the end of its bucket. */
+static struct fetch_entry **slot_of(const struct fetch_session *s, const struct fetch_topic *t,
+				    int32_t number)
+{
+	struct fetch_entry **slot = bucket_of(s, t, number);
+
+	while (*slot && ((*slot)->number != number || !fetch_topic_equals((*slot)->topic, t)))
+		slot = &(*slot)->next_in_bucket;
+	return slot;
+}
+
+static bool grow_buckets(struct fetch_session *s)
+{
+	uint32_t cnt = MAX(2 * s->bucket_cnt, 4U);
+	struct fetch_entry **buckets = calloc(cnt, sizeof(struct fetch_entry *));
+
+	if (!buckets)
+		return false;
+	free(s->buckets);
+	s->buckets = buckets;
+	s->bucket_cnt = cnt;
+	LIST_FOREACH(pos, &s->entries) {
+		struct fetch_entry *e = LIST_ENTRY(pos, struct fetch_entry, link);
+		struct fetch_entry **bucket = bucket_of(s, e->topic, e->number);
+
+		e->next_in_bucket = *bucket;
+		*bucket = e;
+	}
+	return true;
+}
+
+static void entry_free(struct fetch_entry *e)
+{
+	list_remove(&e->link);
+	list_remove(&e->dirty_link);
+	list_remove(&e->watch_link);
+	e->session->cnt--;
+	topic_unref(e->topic);
+	free(e);
+}
+
+/* Finds or creates an entry. Returns NULL if the session is full or there is no memory. */
+static struct fetch_entry *entry_get(struct fetch_session *s, struct fetch_topic *t, int32_t number)
+{
+	struct fetch_entry **slot = NULL, *e;
+
+	if (s->id && s->cnt == s->bucket_cnt && !grow_buckets(s))
+		return NULL;
+	if (s->id)
+		slot = slot_of(s, t, number);
+	if (slot && *slot)
+		return *slot;
+	e = s->cnt < REQUEST_PARTITIONS_MAX ? malloc(sizeof(*e)) : NULL;
+	if (!e)
+		return NULL;
+	*e = (struct fetch_entry){ .session = s,
+				   .topic = t,
+				   .number = number,
+				   .is_new = true,
+				   .sent_start = -1,
+				   .sent_end = -1 };
+	t->refs++;
+	list_put(&s->entries, &e->link);
+	list_init(&e->dirty_link);
+	list_init(&e->watch_link);
+	s->cnt++;
+	if (slot)
+		*slot = e;
+	return e;
+}
+
+void fetch_entry_touch(struct fetch_entry *e)
+{
+	if (list_is_empty(&e->dirty_link))
+		list_put(&e->session->dirty, &e->dirty_link);
+}
+
+void fetch_entry_watch(struct fetch_entry *e, struct be_partition *p)
+{
+	if (e->part == p)
+		return;
+	list_remove(&e->watch_link);
+	e->part = p;
+	if (p)
+		list_put(&p->fetchers, &e->watch_link);
+}
+
+/* ---- Requests ---- */
+
+static void in_partition(struct fetch_session *s, struct fetch_topic *t, struct call *q)
+{
+	struct fetch_entry *e = entry_get(s, t, in_i32(q));
+	int32_t max_bytes;
+
+	if (!e) {
+		q->in.err = -ENOMEM;
+		return;
+	}
+	e->epoch = q->version >= 9 ? in_i32(q) : -1;
+	e->offset = in_i64(q);
+	if (q->version >= 12)
+		in_i32(q); /* the epoch of the last fetched record */
+	if (q->version >= 5)
+		in_i64(q); /* a follower's log start offset */
+	max_bytes = in_i32(q);
+	e->max_bytes = (uint32_t)MAX(max_bytes, 0);
+	in_tags(q);
+	fetch_entry_touch(e);
+}
+
+static void in_forgotten(struct fetch_session *s, struct fetch_topic *t, struct call *q)
+{
+	int32_t number = in_i32(q);
+	struct fetch_entry **slot = s->bucket_cnt ? slot_of(s, t, number) : NULL;
+	struct fetch_entry *e = slot ? *slot : NULL;
+
+	if (!e)
+		return;
+	*slot = e->next_in_bucket;
+	entry_free(e);
+}
+
+static void in_topics(struct fetch_session *s, struct call *q,
+		      void (*each)(struct fetch_session *s, struct fetch_topic *t, struct call *q))
+{
+	for (int32_t topic_cnt = in_cnt(q); topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		struct fetch_topic *t = in_topic(q, s->has_topic_ids);
+
+		if (!t)
+			return;
+		for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--)
+			each(s, t, q);
+		in_tags(q);
+		topic_unref(t);
+	}
+}
+
+void fetch_session_update(struct fetch_session *s, struct call *q)
+{
+	in_topics(s, q, in_partition);
+	if (q->version >= 7)
+		in_topics(s, q, in_forgotten);
+}
+
+struct fetch_session *fetch_session_new(struct fetch *f, int32_t id, bool has_topic_ids)
+{
+	struct fetch_session *s = malloc(sizeof(*s));
+
+	if (!s)
+		return NULL;
+	*s = (struct fetch_session){ .fetch = f,
+				     .id = id,
+				     .has_topic_ids = has_topic_ids,
+				     .checked_ms = f->front->host->mono_us / 1000 };
+	list_init(&s->entries);
+	list_init(&s->dirty);
+	return s;
+}
+
+void fetch_session_free(struct fetch_session *s)
+{
+	if (!s)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &s->entries)
+		entry_free(LIST_ENTRY(pos, struct fetch_entry, link));
+	free(s->buckets);
+	free(s);
+}

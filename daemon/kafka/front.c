@@ -1,0 +1,41 @@
+#include "daemon/kafka/front.h"
+
+#include "daemon/kafka/connection.h"
+#include "daemon/kafka/fetch.h"
+#include "daemon/kafka/handlers.h"
+#include "daemon/kafka/produce.h"
+#include "daemon/kafka/transact.h"
+
+#include <stdlib.h>
+
+static request_step *const handlers[API_KEY_CNT] = {
+	[API_PRODUCE] = produce_handle,
+	[API_FETCH] = fetch_handle,
+	[API_LIST_OFFSETS] = offsets_list,
+	[API_METADATA] = describe_metadata,
+	[API_INIT_PRODUCER_ID] = producer_id_init,
+	[API_OFFSET_FOR_LEADER_EPOCH] = offsets_epoch_end,
+	[API_ADD_PARTITIONS_TO_TXN] = transact_add_partitions,
+	[API_ADD_OFFSETS_TO_TXN] = transact_add_offsets,
+	[API_END_TXN] = transact_end,
+	[API_TXN_OFFSET_COMMIT] = transact_commit_offsets,
+	[API_DESCRIBE_CLUSTER] = describe_cluster,
+};
+
+void kafka_init(struct kafka_front *front, struct host *host, struct streams *streams)
+{
+	*front = (struct kafka_front){ .host = host, .handlers = handlers };
+	list_init(&front->requests);
+	list_init(&front->runnable);
+	list_init(&front->ids.waiting);
+	connection_service(front, &streams->services[SOCKET_KAFKA]);
+}
+
+void kafka_fini(struct kafka_front *front)
+{
+	if (!front->host)
+		return;
+	PRE(!front->waiting_cnt);
+	requests_free(front);
+	free(front->waiting);
+}

@@ -1,0 +1,54 @@
+/*
+ * The broker's Kafka front end: the service SOCKET_KAFKA of protocol/socket.h. It does no I/O, so
+ * it also runs in the simulation.
+ *
+ *   connection.c   a client's requests, in order
+ *   request.c      the life cycle of one request
+ *   other files    the handlers
+ */
+#ifndef TOPICFS_DAEMON_KAFKA_FRONT_H
+#define TOPICFS_DAEMON_KAFKA_FRONT_H
+
+#include "daemon/kafka/request.h"
+#include "protocol/stream.h"
+
+struct fetch;
+
+/* The reserved IDs for idempotent producers; see base/producer_id.h. */
+struct id_block {
+	uint64_t number;
+	uint32_t pos, left;
+	bool is_reserving;
+	struct completion reserved;
+	struct list waiting; /* request.wait_link */
+};
+
+struct kafka_front {
+	struct host *host;
+	request_step *const *handlers; /* by API key */
+	struct list requests;	       /* all of them */
+	struct list runnable;	       /* requests whose next step can run */
+	/* The waiting fetches: a binary heap by deadline. */
+	struct fetch **waiting;
+	uint32_t waiting_cnt, waiting_cap;
+	uint32_t last_session_id;
+	uint64_t metadata_cnt; /* Metadata passes so far; see be_topic.listed */
+	struct id_block ids;
+};
+
+/* Initializes the front end and offers its service. */
+void kafka_init(struct kafka_front *front, struct host *host, struct streams *streams);
+/* Frees the remaining requests. All streams must be closed, and no token may be completed later. */
+void kafka_fini(struct kafka_front *front);
+/* Runs the steps that are ready. Returns whether one of them has left its request unfinished, and
+ * so may have started work for the rest of the round. */
+bool kafka_step(struct kafka_front *front);
+bool kafka_has_more(const struct kafka_front *front);
+/* Ends the waits that have expired. Returns the next deadline. Times are monotonic. */
+int64_t kafka_tick(struct kafka_front *front, int64_t mono_ms);
+/* The partition has new records, or its state has changed. */
+void kafka_on_change(struct be_partition *p);
+/* Call before the partitions of a deleted topic are closed. */
+void kafka_on_deleted(struct be_topic *t);
+
+#endif

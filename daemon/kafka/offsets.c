@@ -1,0 +1,270 @@
+/*
+ * ListOffsets returns a partition's start or end offset, or the first offset at a given time.
+ * OffsetForLeaderEpoch returns the end offset of a leader epoch. A consumer uses it after a leader
+ * change to detect log truncation.
+ *
+ * Both run again from the start if a partition lacks data. One pass requests all that is missing.
+ */
+#include "daemon/kafka/connection.h"
+#include "daemon/kafka/handlers.h"
+
+#include <errno.h>
+
+/* Timestamps with a special meaning. */
+enum {
+	LATEST = -1,
+	EARLIEST = -2,
+	MAX_TIMESTAMP = -3,
+	EARLIEST_LOCAL = -4,
+	LATEST_TIERED = -5,
+};
+
+/* In place of a Kafka error: the request must run again. */
+#define AGAIN INT16_MAX
+
+struct found {
+	int64_t timestamp_ms, offset;
+	int32_t epoch;
+};
+
+static const struct found nothing = { -1, -1, -1 };
+
+static int error_of_read(struct request *r, int err)
+{
+	if (err != -EAGAIN)
+		return err ? request_error(err) : ERROR_NONE;
+	request_miss(r);
+	return AGAIN;
+}
+
+/* Opens a partition whose offsets must be at least as reliable as `worst`. */
+static int open_partition(struct request *r, struct be_partition *p, enum part_state worst)
+{
+	struct be_why why;
+	int err = 0;
+
+	if (!p)
+		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	/* A remote partition in a bad state could delay the request's other partitions. */
+	if (!p->far || part_state(p) <= worst)
+		err = request_open(r, p, &why);
+	if (err)
+		return err == -EAGAIN ? AGAIN : request_error(err);
+	if (part_state(p) <= worst)
+		return request_barrier(r, p) ? AGAIN : ERROR_NONE;
+	if (r->connection)
+		r->connection->was_redirected = true;
+	return ERROR_NOT_LEADER;
+}
+
+/* Finds the first record at or after the offset. Fails with -ENODATA if there is none. *ret_next is
+ * the offset after its batch. */
+static int record_at(struct be_partition *p, int64_t offset, struct found *ret, int64_t *ret_next)
+{
+	const struct record *rec;
+	const struct batch *b;
+	int r = offset < part_view(p)->end ? part_batch(p, offset, &b) : -ENODATA;
+
+	if (r)
+		return r;
+	rec = &b->recs[MAX(offset - b->head.base_offset, 0)];
+	*ret = (struct found){ rec->timestamp_ms, rec->offset, b->head.leader_epoch };
+	*ret_next = b->head.base_offset + b->head.cnt;
+	return 0;
+}
+
+/* ---- ListOffsets ---- */
+
+/* Leaves *ret unchanged and fails with -ENODATA if all records are older. */
+static int find_time(struct be_partition *p, int64_t ts_ms, struct found *ret)
+{
+	int64_t offset, next;
+	int r = part_offset_of_time(p, ts_ms, &offset);
+
+	return r ? r : record_at(p, MAX(offset, part_view(p)->start), ret, &next);
+}
+
+/* The view's largest timestamp may belong to a record that is deleted or not committed yet. In that
+ * case a binary search finds the largest timestamp that some record still reaches. */
+static int find_max_time(struct be_partition *p, struct found *ret)
+{
+	int64_t lo = 0, hi = part_view(p)->max_ts_ms;
+	int r = hi < 0 ? 0 : find_time(p, hi, ret);
+
+	if (r != -ENODATA)
+		return r;
+	while (lo < hi) {
+		int64_t mid = lo + (hi - lo) / 2;
+
+		r = find_time(p, mid, ret);
+		if (r && r != -ENODATA)
+			return r;
+		if (r)
+			hi = mid;
+		else if (ret->timestamp_ms >= hi)
+			break;
+		else
+			lo = MAX(mid, ret->timestamp_ms) + 1;
+	}
+	return 0;
+}
+
+static bool is_supported(int64_t ts_ms, int16_t version)
+{
+	return ts_ms >= EARLIEST || (ts_ms == MAX_TIMESTAMP && version >= 7) ||
+	       (ts_ms == EARLIEST_LOCAL && version >= 8) ||
+	       (ts_ms == LATEST_TIERED && version >= 9);
+}
+
+static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms, struct found *ret)
+{
+	bool is_start = ts_ms == EARLIEST || ts_ms == EARLIEST_LOCAL;
+	int err = open_partition(r, p, is_start ? PART_NO_QUORUM : PART_ONLINE);
+
+	if (err)
+		return err;
+	if (!is_supported(ts_ms, r->q.version))
+		return ERROR_UNSUPPORTED_VERSION;
+	if (is_start || ts_ms == LATEST) {
+		ret->offset = is_start ? part_view(p)->start : part_view(p)->end;
+		ret->epoch = request_leader_epoch(r, p);
+	} else if (ts_ms != LATEST_TIERED) {
+		err = ts_ms == MAX_TIMESTAMP ? find_max_time(p, ret) : find_time(p, ts_ms, ret);
+	}
+	return error_of_read(r, err == -ENODATA ? 0 : err);
+}
+
+static int list_partition(struct request *r, const struct be_topic *t, int error)
+{
+	struct call *q = &r->q;
+	struct found f = nothing;
+	int32_t number = in_i32(q);
+	int64_t ts_ms;
+
+	if (q->version >= 4)
+		in_i32(q); /* the leader epoch that the client knows */
+	ts_ms = in_i64(q);
+	in_tags(q);
+	if (!error && !q->in.err)
+		error = find_offset(r, topic_partition(t, number), ts_ms, &f);
+	f = error ? nothing : f;
+	out_i32(q, number);
+	out_error(q, error);
+	out_i64(q, f.timestamp_ms);
+	out_i64(q, f.offset);
+	if (q->version >= 4)
+		out_i32(q, f.epoch);
+	out_tags(q);
+	return error;
+}
+
+/* Both requests have the same outline. `each` handles one partition, and returns its error. */
+static void for_each_partition(struct request *r,
+			       int (*each)(struct request *r, const struct be_topic *t, int error))
+{
+	struct call *q = &r->q;
+	int32_t topic_cnt = in_cnt(q);
+	uint32_t total = 0;
+	bool is_again = false;
+
+	out_cnt(q, MAX(topic_cnt, 0));
+	for (; topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		struct topic_key key;
+		struct be_topic *t;
+		int32_t cnt;
+		int error;
+
+		in_topic_key(q, false, &key);
+		error = request_topic(r, &key, MAY_READ, &t);
+		cnt = in_cnt(q);
+		total += (uint32_t)MAX(cnt, 1);
+		if (total > REQUEST_PARTITIONS_MAX)
+			q->in.err = -EMSGSIZE;
+		out_topic_key(q, false, &key);
+		out_cnt(q, MAX(cnt, 0));
+		for (; cnt > 0 && !q->in.err; cnt--)
+			is_again = each(r, t, error) == AGAIN || is_again;
+		in_tags(q);
+		out_tags(q);
+	}
+	out_tags(q);
+	if (is_again)
+		request_restart(r);
+}
+
+void offsets_list(struct request *r)
+{
+	in_i32(&r->q); /* replica ID */
+	if (r->q.version >= 2) {
+		in_i8(&r->q);	   /* isolation level */
+		out_i32(&r->q, 0); /* throttle time */
+	}
+	for_each_partition(r, list_partition);
+}
+
+/* ---- OffsetForLeaderEpoch ---- */
+
+/* Finds the first offset with a later epoch, by binary search, since epochs never decrease along a
+ * log. Also returns the last epoch that has records before that offset. */
+static int find_epoch_end(struct be_partition *p, int32_t epoch, struct found *ret)
+{
+	int64_t lo = part_view(p)->start, end = part_view(p)->end, hi = end;
+
+	*ret = (struct found){ .offset = end, .epoch = epoch };
+	while (lo < hi) {
+		int64_t mid = lo + (hi - lo) / 2, next;
+		struct found at;
+		int r = record_at(p, mid, &at, &next);
+
+		if (r && r != -ENODATA)
+			return r;
+		if (!r && at.epoch <= epoch) {
+			lo = next;
+			ret->epoch = at.epoch;
+			continue;
+		}
+		hi = mid;
+		ret->offset = r ? end : at.offset;
+	}
+	return 0;
+}
+
+static int find_epoch(struct request *r, struct be_partition *p, int32_t known, int32_t epoch,
+		      struct found *ret)
+{
+	int error = open_partition(r, p, PART_ONLINE);
+	int32_t current;
+
+	if (error)
+		return error;
+	current = request_leader_epoch(r, p);
+	if (known >= 0 && known != current)
+		return known < current ? ERROR_FENCED_LEADER_EPOCH : ERROR_UNKNOWN_LEADER_EPOCH;
+	return epoch > current ? ERROR_NONE : error_of_read(r, find_epoch_end(p, epoch, ret));
+}
+
+static int end_partition(struct request *r, const struct be_topic *t, int error)
+{
+	struct call *q = &r->q;
+	struct found f = nothing;
+	int32_t number = in_i32(q), known = in_i32(q), epoch = in_i32(q);
+
+	in_tags(q);
+	if (!error && !q->in.err)
+		error = find_epoch(r, topic_partition(t, number), known, epoch, &f);
+	f = error ? nothing : f;
+	out_error(q, error);
+	out_i32(q, number);
+	out_i32(q, f.epoch);
+	out_i64(q, f.offset);
+	out_tags(q);
+	return error;
+}
+
+void offsets_epoch_end(struct request *r)
+{
+	if (r->q.version >= 3)
+		in_i32(&r->q); /* replica ID */
+	out_i32(&r->q, 0);     /* throttle time */
+	for_each_partition(r, end_partition);
+}

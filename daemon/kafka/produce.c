@@ -1,0 +1,334 @@
+/*
+ * Produce without a transaction. Each batch is one atomic append. The partition leader checks the
+ * sequence numbers of idempotent producers, so no state in this file decides what is stored.
+ *
+ *   prepare   opens the logs, and may run several times
+ *   submit    appends every batch
+ *   conclude  runs when the batches are as durable as required
+ */
+#include "daemon/kafka/produce.h"
+
+#include "base/sequence.h"
+#include "daemon/kafka/connection.h"
+#include "daemon/kafka/intake.h"
+#include "daemon/kafka/transact.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The partitions for which a connection remembers a failed batch. */
+#define FAILURES_MAX 16384U
+
+/* The append for one struct produce_part. */
+struct append {
+	struct completion done;
+	struct request *request;
+	struct produce_part *part;
+	struct be_partition *partition; /* valid during a step, and until the append has failed */
+	uint64_t topic;			/* its serial */
+	uint32_t ticket;
+	int64_t sender; /* sequence_client_id(); -1: the batch is not idempotent */
+	uint32_t sequence, next_sequence;
+};
+
+struct job {
+	struct produce produce;
+	struct append appends[];
+};
+
+/* ---- Batches that follow a failed one ---- */
+
+/* An element of connection.failures, which is sorted by topic and partition. */
+struct failure {
+	uint64_t topic;
+	int32_t partition;
+	int error;
+	int64_t sender;
+	uint32_t next_sequence;
+};
+
+static bool is_sequence_error(int error)
+{
+	return error == ERROR_OUT_OF_ORDER_SEQUENCE || error == ERROR_UNKNOWN_PRODUCER_ID;
+}
+
+/* Removes the partition's entry, if it has one. Returns the position for a new entry. */
+static size_t take_failure(struct buf *all, const struct append *a, struct failure *ret)
+{
+	struct failure *v = (struct failure *)all->data;
+	size_t cnt = all->len / sizeof(*v), lo = 0, hi = cnt;
+
+	*ret = (struct failure){ .sender = -1 };
+	while (lo < hi) {
+		size_t mid = (lo + hi) / 2;
+
+		if (v[mid].topic != a->topic ? v[mid].topic < a->topic
+					     : v[mid].partition < a->part->partition)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	if (lo < cnt && v[lo].topic == a->topic && v[lo].partition == a->part->partition) {
+		*ret = v[lo];
+		memmove(v + lo, v + lo + 1, (cnt - lo - 1) * sizeof(*v));
+		all->len -= sizeof(*v);
+	}
+	return lo;
+}
+
+/*
+ * The leader rejects the batches in flight after a failed one as out of order. They get a retriable
+ * error instead. Otherwise librdkafka would start a new epoch and renumber the failed batch too,
+ * which duplicates that batch if an earlier attempt has stored it.
+ */
+static void track_failure(struct buf *all, const struct append *a)
+{
+	struct produce_part *part = a->part;
+	struct failure f, *v;
+	size_t pos = take_failure(all, a, &f), cnt = all->len / sizeof(f);
+
+	if (is_sequence_error(part->error) && f.sender == a->sender &&
+	    f.next_sequence == a->sequence)
+		produce_fail(part, f.error, "the previous batch of this producer failed");
+	if (!part->error || is_sequence_error(part->error) ||
+	    part->error == ERROR_INVALID_PRODUCER_EPOCH || cnt == FAILURES_MAX ||
+	    buf_reserve(all, sizeof(f)))
+		return;
+	v = (struct failure *)all->data;
+	memmove(v + pos + 1, v + pos, (cnt - pos) * sizeof(f));
+	v[pos] = (struct failure){
+		.topic = a->topic,
+		.partition = part->partition,
+		.error = part->error == ERROR_REQUEST_TIMED_OUT ? part->error : ERROR_NOT_LEADER,
+		.sender = a->sender,
+		.next_sequence = a->next_sequence,
+	};
+	all->len += sizeof(f);
+}
+
+/* ---- Steps ---- */
+
+static void conclude(struct request *r)
+{
+	struct job *job = r->state;
+	bool has_failed = false;
+
+	for (uint32_t i = 0; i < job->produce.cnt; i++)
+		has_failed =
+			has_failed || (job->appends[i].sender >= 0 && job->appends[i].part->error);
+	/* Failures are tracked in the order of the requests. */
+	if (has_failed && connection_wait_turn(r)) {
+		request_then(r, conclude);
+		return;
+	}
+	for (uint32_t i = 0; r->connection && i < job->produce.cnt; i++)
+		if (job->appends[i].sender >= 0 && (has_failed || r->connection->failures.len))
+			track_failure(&r->connection->failures, &job->appends[i]);
+	produce_respond(r, &job->produce);
+}
+
+static void set_result(struct append *a, const struct part_appended *done)
+{
+	a->part->offset = done->offset;
+	a->part->append_time_ms = done->is_stamped ? done->timestamp_ms : -1;
+}
+
+/* A failover may have stored the records at another offset than the first attempt did. */
+static void take_result(struct append *a, int err, const struct be_why *why)
+{
+	struct part_appended done;
+
+	if (err)
+		produce_fail(a->part, request_change_error(err), why ? why->text : NULL);
+	else if (part_answer(a->partition, a->ticket, &done))
+		set_result(a, &done);
+	else
+		a->part->offset = -1;
+}
+
+static void on_replicated(struct completion *token, int err, const struct be_why *why)
+{
+	struct append *a = CONTAINER_OF(token, struct append, done);
+
+	take_result(a, err, why);
+	request_resume(a->request);
+}
+
+/* The stricter one of the topic's and the producer's `acks` applies. */
+static void await_replicas(struct append *a, int16_t acks)
+{
+	bool needs_all = acks < 0 || a->sender >= 0 || a->partition->topic->acks == BE_ACKS_ALL;
+	int err = part_wait(a->partition, needs_all ? PART_COMMITTED : PART_WRITTEN, &a->done);
+
+	if (err == -EINPROGRESS)
+		request_suspend(a->request);
+	else
+		take_result(a, err ? -EHOSTUNREACH : 0, NULL);
+}
+
+static int append(struct append *a, const struct intake *in, struct part_appended *ret,
+		  struct be_why *why)
+{
+	const struct part_numbers numbers = { .sender = a->sender,
+					      .sequence = a->sequence,
+					      .epoch = (uint16_t)in->head.producer_epoch,
+					      .is_checked = true };
+
+	if (a->sender < 0)
+		return part_append(a->partition, in->recs, in->head.cnt, ret, why);
+	return part_append_once(a->partition, in->recs, in->head.cnt, &numbers, ret, why);
+}
+
+static void take_numbers(struct append *a, const struct wire_batch *b)
+{
+	if (b->producer_id < 0 || b->base_sequence < 0 || !b->cnt)
+		return;
+	a->sender = sequence_client_id(b->producer_id, (uint16_t)b->producer_epoch);
+	a->sequence = (uint32_t)b->base_sequence;
+	a->next_sequence = sequence_add(a->sequence, b->cnt);
+}
+
+/* Also lists the rejection in the mount's `errors`. */
+static void reject(struct append *a, int error, int err, const struct be_why *why)
+{
+	const struct request *r = a->request;
+	char path[TOPIC_TEXT_LEN + 32];
+
+	produce_fail(a->part, error, why->text);
+	snprintf(path, sizeof(path), "topics/%s/%u.batch", a->partition->topic->name,
+		 a->partition->number);
+	if (r->host->fs)
+		fs_tell(r->host->fs, err, r->who.uid, path, why->text);
+}
+
+static void submit_one(struct append *a, struct intake *in, int16_t acks)
+{
+	const struct request *r = a->request;
+	struct word batch = { r->bytes.text + a->part->batch_pos, a->part->batch_len };
+	struct be_partition *p = a->partition;
+	struct part_appended done;
+	struct be_why why;
+	int error, err;
+
+	*why.text = 0;
+	in->head.cnt = 0;
+	error = intake_decode(in, r, p->topic, batch, false, &why);
+	take_numbers(a, &in->head);
+	if (error) {
+		reject(a, error, error == ERROR_MESSAGE_TOO_LARGE ? -EMSGSIZE : -EINVAL, &why);
+		return;
+	}
+	err = append(a, in, &done, &why);
+	if (err) {
+		reject(a, request_change_error(err), err, &why);
+		return;
+	}
+	p->codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
+	set_result(a, &done);
+	a->ticket = done.ticket;
+	if (done.is_provisional)
+		await_replicas(a, acks);
+}
+
+static void submit(struct request *r)
+{
+	struct job *job = r->state;
+	struct intake in = { 0 };
+
+	r->is_changing = r->is_submitted = true;
+	for (uint32_t i = 0; i < job->produce.cnt; i++)
+		if (job->appends[i].partition)
+			submit_one(&job->appends[i], &in, job->produce.acks);
+	intake_fini(&in);
+	if (request_is_waiting(r))
+		request_then(r, conclude);
+	else
+		conclude(r);
+}
+
+/* Finds and opens a partition. Returns false if that must be tried again. */
+static bool find_partition(struct append *a, const struct be_topic *t, int error)
+{
+	struct be_partition *p = error ? NULL : topic_partition(t, a->part->partition);
+	struct be_why why;
+	int err;
+
+	a->partition = NULL;
+	if (!p) {
+		produce_fail(a->part, error ? error : ERROR_UNKNOWN_TOPIC_OR_PARTITION, NULL);
+		return true;
+	}
+	*why.text = 0;
+	/* An append needs no view of a remote log. */
+	err = p->far ? 0 : request_open(a->request, p, &why);
+	if (err == -EAGAIN)
+		return false;
+	produce_fail(a->part, err ? request_error(err) : ERROR_NONE, why.text);
+	a->partition = err ? NULL : p;
+	a->topic = t->serial;
+	a->part->log_start = err || p->far ? -1 : part_view(p)->start;
+	return true;
+}
+
+static void prepare(struct request *r)
+{
+	struct job *job = r->state;
+	int16_t acks = job->produce.acks;
+	struct be_topic *t = NULL;
+	bool is_ready = true;
+	int error = ERROR_INVALID_REQUIRED_ACKS;
+
+	for (uint32_t i = 0; i < job->produce.cnt; i++) {
+		struct append *a = &job->appends[i];
+
+		if (a->part->is_first && acks >= -1 && acks <= 1)
+			error = request_topic(r, &a->part->topic, MAY_WRITE, &t);
+		is_ready = find_partition(a, t, error) && is_ready;
+	}
+	if (is_ready) {
+		submit(r);
+		return;
+	}
+	request_keep(r);
+	request_then(r, prepare);
+}
+
+static void job_free(struct request *r)
+{
+	struct job *job = r->state;
+
+	produce_fini(&job->produce);
+	free(job);
+}
+
+static bool is_transactional(struct call q)
+{
+	return q.version >= 3 && in_text(&q).len;
+}
+
+void produce_handle(struct request *r)
+{
+	struct produce p;
+	struct job *job;
+
+	if (is_transactional(r->q)) {
+		transact_produce(r);
+		return;
+	}
+	produce_decode(r, &p);
+	job = r->q.in.err ? NULL : malloc(sizeof(*job) + p.cnt * sizeof(*job->appends));
+	if (!job) {
+		r->q.in.err = -EBADMSG;
+		produce_fini(&p);
+		return;
+	}
+	job->produce = p;
+	for (uint32_t i = 0; i < p.cnt; i++)
+		job->appends[i] = (struct append){
+			.done.done = on_replicated, .request = r, .part = &p.parts[i], .sender = -1
+		};
+	r->state = job;
+	r->on_free = job_free;
+	prepare(r);
+}

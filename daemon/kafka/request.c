@@ -1,0 +1,338 @@
+#include "daemon/kafka/request.h"
+
+#include "daemon/kafka/front.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* The logs that one step opens, and the loads that it starts. The rest wait for its next run. */
+#define OPENS_MAX 16U
+#define LOADS_MAX 64U
+
+/* ---- Steps ---- */
+
+static void request_free(struct request *r)
+{
+	if (r->on_free)
+		r->on_free(r);
+	list_remove(&r->all_link);
+	list_remove(&r->run_link);
+	list_remove(&r->wait_link);
+	identity_fini(&r->who);
+	buf_fini(&r->response);
+	buf_fini(&r->copy);
+	free(r);
+}
+
+/* The last reference to a request is either its owner or a token. */
+static void free_if_unused(struct request *r)
+{
+	if (r->is_finished && !r->owner && !r->wait_cnt)
+		request_free(r);
+}
+
+static void schedule(struct request *r)
+{
+	if (!r->wait_cnt && r->next && list_is_empty(&r->run_link))
+		list_put(&r->front->runnable, &r->run_link);
+}
+
+static void run(struct request *r, request_step *step)
+{
+	struct parts *parts = r->host->parts;
+	uint64_t since = parts_begin(parts, r->since);
+	bool could_block = part_may_block(parts, r->may_block);
+
+	r->since = parts_since(parts);
+	r->next = NULL;
+	r->may_block = false;
+	r->open_cnt = r->load_cnt = 0;
+	/* A token that is completed during the step must not schedule the next one yet. */
+	r->wait_cnt++;
+	step(r);
+	r->wait_cnt--;
+	part_may_block(parts, could_block);
+	parts_begin(parts, since);
+	r->is_rejected = r->q.in.err || buf_err(&r->response);
+	if (r->is_rejected)
+		r->next = NULL;
+	r->is_finished = !r->next;
+	schedule(r);
+}
+
+static void on_token(struct completion *token, int err, const struct be_why *why)
+{
+	struct request *r = CONTAINER_OF(token, struct request, token);
+
+	if (why && !r->err)
+		r->why = *why;
+	if (!r->err)
+		r->err = err;
+	request_resume(r);
+}
+
+static void handle(struct request *r)
+{
+	request_rewind(r);
+	r->front->handlers[r->q.key](r);
+}
+
+struct request *request_start(struct kafka_front *front, struct request_owner *owner,
+			      struct connection *c, const struct identity *who, const void *data,
+			      size_t len)
+{
+	struct request *r = calloc(1, sizeof(*r));
+	const struct api *api;
+
+	if (!r || identity_copy(who, &r->who)) {
+		free(r);
+		return NULL;
+	}
+	r->front = front;
+	r->host = front->host;
+	r->owner = owner;
+	r->connection = c;
+	r->bytes = (struct word){ data, len };
+	r->token.done = on_token;
+	r->q.out = &r->response;
+	list_init(&r->link);
+	list_init(&r->run_link);
+	list_init(&r->wait_link);
+	list_put(&front->requests, &r->all_link);
+	socket_frame_begin(&r->response);
+	api = api_begin(&r->q, data, len);
+	r->body_pos = r->q.in.pos;
+	r->header_len = r->response.len;
+	if (api && api->is_brokers)
+		run(r, handle);
+	else
+		r->is_finished = r->is_rejected = true;
+	return r;
+}
+
+void request_release(struct request *r)
+{
+	r->owner = NULL;
+	r->connection = NULL;
+	free_if_unused(r);
+}
+
+void request_cancel(struct request *r)
+{
+	PRE(r->owner);
+	list_remove(&r->run_link);
+	r->next = NULL;
+	r->is_finished = true;
+}
+
+bool kafka_step(struct kafka_front *front)
+{
+	bool is_any_unfinished = false;
+	size_t cnt = 0;
+
+	/* A request that is runnable again afterwards waits for the next call. */
+	LIST_FOREACH(pos, &front->runnable)
+		cnt++;
+	for (; cnt && !list_is_empty(&front->runnable); cnt--) {
+		struct request *r = LIST_ENTRY(front->runnable.next, struct request, run_link);
+
+		list_remove(&r->run_link);
+		run(r, r->next);
+		r->err = 0;
+		is_any_unfinished = is_any_unfinished || !r->is_finished;
+		if (!r->owner)
+			free_if_unused(r);
+		else if (r->is_finished || r->is_submitted)
+			r->owner->on_progress(r->owner, r);
+	}
+	return is_any_unfinished;
+}
+
+bool kafka_has_more(const struct kafka_front *front)
+{
+	return !list_is_empty(&front->runnable);
+}
+
+void requests_free(struct kafka_front *front)
+{
+	while (!list_is_empty(&front->requests))
+		request_free(LIST_ENTRY(front->requests.next, struct request, all_link));
+}
+
+/* ---- Waiting ---- */
+
+struct completion *request_token(struct request *r)
+{
+	return &r->token;
+}
+
+int request_count(struct request *r, int result)
+{
+	r->wait_cnt += result == -EINPROGRESS;
+	return result;
+}
+
+bool request_is_waiting(const struct request *r)
+{
+	/* The running step counts too. */
+	return r->wait_cnt > 1;
+}
+
+void request_then(struct request *r, request_step *next)
+{
+	r->next = next;
+}
+
+void request_suspend(struct request *r)
+{
+	r->wait_cnt++;
+}
+
+void request_resume(struct request *r)
+{
+	PRE(r->wait_cnt);
+	r->wait_cnt--;
+	schedule(r);
+	free_if_unused(r);
+}
+
+void request_keep(struct request *r)
+{
+	if (r->copy.len)
+		return;
+	buf_put(&r->copy, r->bytes.text, r->bytes.len);
+	if (buf_err(&r->copy)) {
+		r->q.in.err = -ENOMEM;
+		return;
+	}
+	if (r->q.client_id.text)
+		r->q.client_id.text =
+			(const char *)r->copy.data + (r->q.client_id.text - r->bytes.text);
+	r->bytes.text = (const char *)r->copy.data;
+	r->q.in.data = r->copy.data;
+}
+
+void request_rewind(struct request *r)
+{
+	r->q.in.pos = r->body_pos;
+	r->response.len = r->header_len;
+}
+
+void request_restart(struct request *r)
+{
+	request_keep(r);
+	request_then(r, handle);
+}
+
+void request_miss(struct request *r)
+{
+	if (r->load_cnt++ < LOADS_MAX && !request_count(r, part_fetch(r->host->parts, &r->token)))
+		r->may_block = true;
+}
+
+void request_load(struct request *r, request_step *next)
+{
+	request_miss(r);
+	if (next)
+		request_then(r, next);
+	else
+		request_restart(r);
+}
+
+int request_open(struct request *r, struct be_partition *p, struct be_why *why)
+{
+	int err;
+
+	if (!p->is_open && !p->far && r->open_cnt++ >= OPENS_MAX)
+		return -EAGAIN;
+	err = part_open(p, why);
+	if (err == -EAGAIN)
+		request_miss(r);
+	return err;
+}
+
+bool request_barrier(struct request *r, const struct be_partition *p)
+{
+	struct parts *parts = r->host->parts;
+
+	if (r->is_sure || !p->replica || part_is_led(p) || parts_are_sure(parts, p->topic, true))
+		return false;
+	/* One barrier covers the request's other topics too. */
+	r->is_sure = true;
+	if (request_count(r, parts_make_sure(parts, p->topic->internal ? p->topic : NULL, true,
+					     &r->token)) != -EINPROGRESS)
+		r->q.in.err = -ENOMEM;
+	return true;
+}
+
+/* ---- Topics ---- */
+
+void in_topic_key(struct call *q, bool is_id, struct topic_key *ret)
+{
+	*ret = (struct topic_key){ 0 };
+	if (is_id)
+		in_id(q, ret->id);
+	else
+		ret->name = in_text(q);
+	if (!is_id && !ret->name.text)
+		ret->name.text = "";
+}
+
+void out_topic_key(struct call *q, bool is_id, const struct topic_key *key)
+{
+	if (is_id)
+		buf_put(q->out, key->id, sizeof(key->id));
+	else
+		out_text(q, key->name);
+}
+
+/* The same checks as the kernel makes for topics/TOPIC/PARTITION in the mount. */
+static bool is_permitted(const struct identity *who, const struct be_topic *t, unsigned want)
+{
+	if (want == MAY_WRITE && t->internal)
+		return false;
+	if (!want)
+		return is_permitted(who, t, MAY_READ) || is_permitted(who, t, MAY_WRITE);
+	return identity_may(who, t->uid, t->gid, t->mode, want | MAY_SEARCH);
+}
+
+int request_topic(const struct request *r, const struct topic_key *key, unsigned want,
+		  struct be_topic **ret)
+{
+	char name[TOPIC_TEXT_LEN];
+	struct be_topic *t;
+
+	*ret = NULL;
+	if (key->name.text && !topic_name_of(key->name, name))
+		return ERROR_INVALID_TOPIC;
+	t = key->name.text ? host_topic_find(r->host, name) : host_topic_by_id(r->host, key->id);
+	if (!t)
+		return key->name.text ? ERROR_UNKNOWN_TOPIC_OR_PARTITION : ERROR_UNKNOWN_TOPIC_ID;
+	if (!is_permitted(&r->who, t, want))
+		return ERROR_TOPIC_AUTHORIZATION_FAILED;
+	*ret = t;
+	return ERROR_NONE;
+}
+
+struct be_partition *topic_partition(const struct be_topic *t, int32_t number)
+{
+	return number >= 0 && (uint32_t)number < t->part_cnt ? t->parts[number] : NULL;
+}
+
+int32_t request_leader_epoch(const struct request *r, const struct be_partition *p)
+{
+	return p->replica ? part_leader_epoch(p) : r->host->parts->leader_epoch;
+}
+
+/* ---- Errors ---- */
+
+int request_error(int err)
+{
+	/* Consumers retry after NOT_LEADER, but pass UNKNOWN on to the application. */
+	return error_of_errno(err, ERROR_NOT_LEADER);
+}
+
+int request_change_error(int err)
+{
+	return err == -EIO ? ERROR_REQUEST_TIMED_OUT : error_of_errno(err, ERROR_REQUEST_TIMED_OUT);
+}
