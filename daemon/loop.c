@@ -532,7 +532,7 @@ static void drain_socket(struct server *s)
 
 static bool has_connections(const struct server *s)
 {
-	return s->listener && listener_connection_cnt(s->listener);
+	return !list_is_empty(&s->broker.streams.all);
 }
 
 /* The next broker is to take over the mount: after what is under way on the disk, since everybody

@@ -27,7 +27,7 @@ static mode_t fixed_mode(enum node_kind kind)
 	if (is_dir(kind))
 		return S_IFDIR | 0755;
 	/* Each command checks the caller's permissions itself. */
-	if (kind == NODE_CONTROL)
+	if (kind == NODE_CONTROL || kind == NODE_SOCKET)
 		return S_IFREG | 0666;
 	return S_IFREG | 0444;
 }

@@ -72,6 +72,7 @@ enum be_text {
 	BE_TEXT_PARTITIONS,
 	BE_TEXT_JOBS, /* cluster/control, read */
 	BE_TEXT_SCHEMAS,
+	BE_TEXT_SOCKET,
 	BE_TEXT_METRICS,
 	BE_TEXT_GROUP_CONFIG,
 	BE_TEXT_GROUP_STATE,
@@ -114,6 +115,7 @@ struct backend {
 	const struct transaction_backend *transactions;
 	const struct schema_backend *schemas;
 	struct parts *parts;
+	struct streams *streams;      /* protocol/stream.h */
 	int64_t (*now_ms)(void *ctx); /* CLOCK_REALTIME */
 
 	/* A write to cluster/control. 0, -EINPROGRESS (token), or an errno with why. */

@@ -45,6 +45,7 @@ enum node_kind {
 	NODE_TRANSACTIONS,
 	NODE_SCHEMAS,
 	NODE_SCHEMA_LIST, /* cluster/schemas */
+	NODE_SOCKET,
 	NODE_FIXED_END,
 	NODE_TOPIC = 16, /* by serial */
 	NODE_BY_KEY,

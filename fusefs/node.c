@@ -347,6 +347,8 @@ static const char *fixed_path(enum node_kind kind)
 	case NODE_SCHEMA:
 	case NODE_SUBJECT_CONFIG:
 		return "schemas";
+	case NODE_SOCKET:
+		return "cluster/socket";
 	case NODE_SCHEMA_LIST:
 		return "cluster/schemas";
 	default:

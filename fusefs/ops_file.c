@@ -34,7 +34,7 @@ static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
 
 	if (h->ops->save)
 		h->ops->save(fs, h);
-	if (h->mode == READ_JOIN)
+	if (h->mode == READ_JOIN || h->ops == &tunnel_file_ops)
 		out.open_flags |= FOPEN_STREAM | FOPEN_NONSEEKABLE;
 	if (fuse_reply_buf(req, (char *)&out, sizeof(out)))
 		handle_free(fs, h);
@@ -101,7 +101,8 @@ static int check_open(const struct where *w, int flags, const char **ret_why)
 		*ret_why = "a group's stream is read-only: append records to the topic";
 		return -EPERM;
 	}
-	if (writes && is_text(w->kind) && (!is_control(w->kind) || schema_file_is_deleted(w))) {
+	if (writes && is_text(w->kind) && w->kind != NODE_SOCKET &&
+	    (!is_control(w->kind) || schema_file_is_deleted(w))) {
 		*ret_why = "this file is read only";
 		return -EPERM;
 	}

@@ -36,6 +36,7 @@ static const struct {
 	{ NODE_CLUSTER, NODE_PARTITIONS, "partitions", false },
 	{ NODE_CLUSTER, NODE_SCHEMA_LIST, "schemas", false },
 	{ NODE_CLUSTER, NODE_CONTROL, "control", false },
+	{ NODE_CLUSTER, NODE_SOCKET, "socket", false },
 };
 
 /* A size that is not known must not be taken for another one. */

@@ -290,6 +290,12 @@ void streams_init(struct streams *all, uint64_t socket_id, uint32_t own_uid)
 	list_init(&all->changed);
 }
 
+void streams_fini(struct streams *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->all)
+		stream_free(LIST_ENTRY(pos, struct socket_stream, link));
+}
+
 bool streams_step(struct streams *all)
 {
 	size_t cnt = 0;

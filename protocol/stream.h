@@ -61,6 +61,8 @@ struct socket_stream {
 };
 
 void streams_init(struct streams *all, uint64_t socket_id, uint32_t own_uid);
+/* Frees the streams that their transports have left behind. */
+void streams_fini(struct streams *all);
 /* Dispatches the requests that were held back. Returns whether there were any. */
 bool streams_step(struct streams *all);
 /* Notifies the transports. Call it at the end of a round, so that one write carries all the

@@ -381,6 +381,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 {
 	*ret = (struct backend){ .ctx = b,
 				 .parts = b->host.parts,
+				 .streams = &b->streams,
 				 .now_ms = now,
 				 .topics = &b->tables.topics,
 				 .groups = &b->tables.groups,
@@ -695,6 +696,8 @@ void broker_fini(struct broker *b)
 			note_free(LIST_ENTRY(pos, struct broker_note, link));
 	counters_fini(&b->counters);
 	parts_drop_waiters(b->host.parts);
+	if (b->front.host)
+		streams_fini(&b->streams);
 	kafka_fini(&b->front);
 	transactions_free(b->host.transactions);
 	b->host.transactions = NULL;

@@ -7,6 +7,7 @@
 #include "replication/part_replica.h"
 
 #include <errno.h>
+#include <unistd.h>
 
 static void put_nodes(struct buf *out, const char *name, const struct metadata_partition *mp,
 		      unsigned which)
@@ -104,6 +105,21 @@ static void put_self(struct broker *b, struct buf *out)
 	buf_put_u8(out, '\n');
 }
 
+/* A client-only mount has its files below /proc/self, which other processes cannot use. */
+static void put_socket(const struct broker *b, struct buf *out)
+{
+	static const char self[] = "/proc/self";
+	const char *path = b->socket_path;
+
+	if (!path)
+		return;
+	buf_printf(out, "id=%016llx path=", (unsigned long long)b->streams.socket_id);
+	if (!strncmp(path, self, strlen(self)))
+		buf_printf(out, "/proc/%d%s\n", getpid(), path + strlen(self));
+	else
+		buf_printf(out, "%s\n", path);
+}
+
 static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 {
 	const struct metadata_topic *mt =
@@ -156,6 +172,9 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 		break;
 	case BE_TEXT_SCHEMAS:
 		schemas_text(b, out);
+		break;
+	case BE_TEXT_SOCKET:
+		put_socket(b, out);
 		break;
 	case BE_TEXT_METRICS:
 		broker_metrics(b, out);

@@ -65,7 +65,7 @@ static int open_tunnel(const struct kafka *k, struct dial *d)
 	int fd;
 
 	*d = (struct dial){ .is_tunnel = true };
-	snprintf(path, sizeof(path), "%s/cluster/tunnel", k->mount.dir);
+	snprintf(path, sizeof(path), "%s/cluster/socket", k->mount.dir);
 	fd = open(path, O_RDWR | O_NONBLOCK | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
 }

@@ -1,0 +1,135 @@
+/*
+ * cluster/socket. Opened read-only, it names the broker's socket. Opened read-write, it is a
+ * *tunnel*: a connection with the protocol of that socket, for a gateway that can reach the mount
+ * but not the socket, such as one in another container.
+ */
+#include "fusefs/file_ops.h"
+
+#include "fusefs/restart/relay.h"
+#include "fusefs/session.h"
+#include "protocol/stream.h"
+
+#include <poll.h>
+#include <stdio.h>
+
+/* h->priv is the stream, or NULL after the connection has ended. */
+
+static void wake_poller(struct handle *h)
+{
+	if (!h->poll)
+		return;
+	fuse_lowlevel_notify_poll(h->poll);
+	fuse_pollhandle_destroy(h->poll);
+	h->poll = NULL;
+}
+
+static void on_change(struct socket_stream *s)
+{
+	struct handle *h = s->transport;
+
+	/* After the file is closed, the stream stays until it has dispatched all its requests. */
+	if (!h && stream_output(s).len)
+		stream_sent(s, stream_output(s).len);
+	if (h)
+		wake_poller(h);
+	if (!stream_is_over(s) && (h || !stream_wants_input(s)))
+		return;
+	if (h)
+		h->priv = NULL;
+	stream_free(s);
+}
+
+static int tunnel_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		       struct be_why *why)
+{
+	struct identity who = { .uid = c->uid, .gid = c->gid };
+	struct socket_stream *s = NULL;
+
+	if (!h->can_read || fs_is_from_socket(fs)) {
+		snprintf(
+			why->text, sizeof(why->text),
+			"only a gateway on the mount writes to this file, and opens it read-write");
+		return -EPERM;
+	}
+	if (!session_groups(c->pid, &who.groups, &who.group_cnt))
+		s = stream_new(fs->be.streams, &who, c->pid);
+	identity_fini(&who);
+	if (!s)
+		return -ENOMEM;
+	s->transport = h;
+	s->on_change = on_change;
+	h->priv = s;
+	return 0;
+}
+
+/* The connection has ended with the previous process. */
+static int tunnel_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			 const struct be_caller *c)
+{
+	return 0;
+}
+
+static void tunnel_close(struct fs *fs, struct handle *h)
+{
+	struct socket_stream *s = h->priv;
+
+	if (!s)
+		return;
+	s->transport = NULL;
+	on_change(s);
+}
+
+/* A read never waits, because a gateway polls. */
+static void tunnel_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			unsigned flags)
+{
+	struct socket_stream *s = h->priv;
+	struct word out = s ? stream_output(s) : (struct word){ 0 };
+	size_t len = MIN(size, out.len);
+
+	if (s && !out.len) {
+		fuse_reply_err(req, EAGAIN);
+		return;
+	}
+	if (fuse_reply_buf(req, out.text, len) || !s)
+		return;
+	stream_sent(s, len);
+	if (stream_is_over(s))
+		on_change(s);
+}
+
+static void tunnel_write(struct fs *fs, fuse_req_t req, struct handle *h,
+			 const struct file_write *wr)
+{
+	struct socket_stream *s = h->priv;
+
+	if (!s || !stream_wants_input(s)) {
+		fuse_reply_err(req, s ? EAGAIN : EPIPE);
+		return;
+	}
+	stream_receive(s, wr->data, wr->len);
+	fuse_reply_write(req, wr->len);
+}
+
+static void tunnel_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
+{
+	const struct socket_stream *s = h->priv;
+
+	if (ph) {
+		if (h->poll)
+			fuse_pollhandle_destroy(h->poll);
+		h->poll = ph;
+		relay_put_poll(fs, h);
+	}
+	fuse_reply_poll(req, (!s || stream_output(s).len ? POLLIN : 0) |
+				     (!s || stream_wants_input(s) ? POLLOUT : 0));
+}
+
+const struct file_ops tunnel_file_ops = {
+	.open = tunnel_open,
+	.resume = tunnel_resume,
+	.release = tunnel_close,
+	.read = tunnel_read,
+	.write = tunnel_write,
+	.poll = tunnel_poll,
+};
