@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "daemon/gateway_process.h"
 #include "daemon/notify.h"
 #include "fusefs/restart/relay.h"
 
@@ -50,6 +51,7 @@ struct supervisor {
 	pid_t child;
 	int socket;   /* receives the mount and the listener from the child; -1 afterward */
 	int listener; /* -1: none */
+	struct gateway_processes gateways;
 	unsigned failures;
 	bool is_announced;  /* the service manager has been sent READY=1 */
 	bool is_restarting; /* hand the mount over to the service's next process */
@@ -220,6 +222,9 @@ static void forward_signal(struct supervisor *s)
 
 	if (!s->is_stopping || s->is_forwarded || (is_holding(s) && !s->relay->m->is_ready))
 		return;
+	/* The gateways go first, so that they can announce their exit through the broker. */
+	if (!gateway_processes_stop(&s->gateways))
+		return;
 	info.si_pid = (pid_t)s->stop_signal.ssi_pid;
 	info.si_uid = s->stop_signal.ssi_uid;
 	s->is_forwarded = true;
@@ -298,6 +303,20 @@ static void announce_ready(struct supervisor *s)
 	s->is_announced = true;
 }
 
+/* Returns the timeout for the next poll. A gateway that cannot start stops the broker too. */
+static int tend_gateways(struct supervisor *s)
+{
+	int timeout_ms = s->is_stopping ? -1 : gateway_processes_run(&s->gateways, now_ms());
+
+	if (!s->gateways.has_failed || s->is_stopping)
+		return timeout_ms;
+	notify_forget("STOPPING=1");
+	s->is_stopping = true;
+	s->stop_signal =
+		(struct signalfd_siginfo){ .ssi_signo = SIGTERM, .ssi_pid = (uint32_t)getpid() };
+	return 0;
+}
+
 /* Waits until the child exits, and returns its wait status. */
 static int wait_for_exit(struct supervisor *s)
 {
@@ -308,16 +327,19 @@ static int wait_for_exit(struct supervisor *s)
 		struct pollfd pfd[] = { { .fd = s->signal_fd, .events = POLLIN },
 					{ .fd = s->socket, .events = POLLIN } };
 		bool starts = is_holding(s) && !s->relay->m->is_ready;
+		int timeout_ms = starts ? POLL_MS : -1;
 
 		if (waitpid(s->child, &status, WNOHANG) == s->child)
 			return status;
-		if (is_holding(s) && !starts)
+		if (is_holding(s) && !starts) {
 			announce_ready(s);
+			timeout_ms = tend_gateways(s);
+		}
 		/* Kill the child for a service restart, or if its startup blocks clients too
 		 * long. */
 		if ((s->is_restarting || (starts && now_ms() > until)) && kill(s->child, SIGKILL))
 			LOG_AT(LOG_WARN, "broker", -errno, "cannot be stopped");
-		if (poll(pfd, ARRAY_CNT(pfd), starts ? POLL_MS : -1) < 0 && errno != EINTR)
+		if (poll(pfd, ARRAY_CNT(pfd), timeout_ms) < 0 && errno != EINTR)
 			return EXIT_FAILURE << 8;
 		if (pfd[1].revents)
 			take_device(s);
@@ -417,7 +439,7 @@ static int supervise(struct supervisor *s)
 		if (!should_restart(s, status)) {
 			if (!s->is_stopping)
 				notify_forget("STOPPING=1");
-			return mirror_exit(status);
+			return s->gateways.has_failed ? EXIT_FAILURE : mirror_exit(status);
 		}
 		r = start_child(s);
 	}
@@ -509,8 +531,14 @@ int cmd_supervise(const struct broker_options *options, char **argv)
 	if (text)
 		return run_supervised(options, text);
 	supervisor_mind_terminal();
-	if (options->config.io_refuse & REFUSE_SUPERVISOR || take_relay(options, &s.relay))
-		return cmd_broker(options);
+	if (options->config.io_refuse & REFUSE_SUPERVISOR || take_relay(options, &s.relay)) {
+		if (!options->kafka && !options->http)
+			return cmd_broker(options);
+		LOG_AT(LOG_ERROR, "broker", 0,
+		       "--kafka and --http need the supervisor, which is unavailable");
+		return EXIT_FAILURE;
+	}
+	gateway_processes_init(&s.gateways, options);
 	s.path = realpath("/proc/self/exe", NULL);
 	r = supervise(&s);
 	free(s.path);

@@ -10,6 +10,8 @@
  *                                 binary if the new one does not become ready
  *   the supervisor is killed      the child is killed, and calls on the mount fail with ENOTCONN
  *
+ * The supervisor also runs the gateways of --kafka and --http (gateway_process.h).
+ *
  * If the child exits before it is ready, the supervisor exits too.
  */
 #ifndef TOPICFS_DAEMON_SUPERVISOR_H

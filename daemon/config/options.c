@@ -61,6 +61,12 @@ enum long_option {
 	OPT_COUNT,
 	OPT_YES,
 	OPT_SOCKET,
+	OPT_KAFKA,
+	OPT_HTTP,
+	OPT_TOKENS,
+	OPT_TLS_CERT,
+	OPT_TLS_KEY,
+	OPT_ADVERTISE,
 };
 
 /* What getopt answered with '?' or ':'. A getopt_long that saw an unknown long option leaves
@@ -101,6 +107,12 @@ static const struct option broker_table[] = {
 	{ "mount", required_argument, NULL, OPT_MOUNT },
 	{ "data", required_argument, NULL, OPT_DATA },
 	{ "socket", required_argument, NULL, OPT_SOCKET },
+	{ "kafka", required_argument, NULL, OPT_KAFKA },
+	{ "http", required_argument, NULL, OPT_HTTP },
+	{ "tokens", required_argument, NULL, OPT_TOKENS },
+	{ "tls-cert", required_argument, NULL, OPT_TLS_CERT },
+	{ "tls-key", required_argument, NULL, OPT_TLS_KEY },
+	{ "advertise", required_argument, NULL, OPT_ADVERTISE },
 	{ "node", required_argument, NULL, OPT_NODE },
 	{ "listen", required_argument, NULL, OPT_LISTEN },
 	{ "cluster", required_argument, NULL, OPT_CLUSTER },
@@ -117,6 +129,10 @@ static const char broker_help[] =
 	"  --mount DIR          mount point; created if missing. Without it, the broker needs\n"
 	"                       neither /dev/fuse nor privileges, and serves only its socket\n"
 	"  --socket PATH        Unix socket for the gateways (default: socket in --data)\n"
+	"  --kafka HOST:PORT    also run the Kafka gateway; 'default' is 127.0.0.1:9092\n"
+	"  --http HOST:PORT     also run the HTTP gateway; 'default' is 127.0.0.1:8080\n"
+	"  --tokens FILE, --tls-cert FILE, --tls-key FILE, --advertise HOST:PORT\n"
+	"                       passed to these gateways; see topicfs help kafka\n"
 	"  --node ID            node ID, 1 to 2147483647 (default 1)\n"
 	"  --rack NAME          rack that this broker is in\n"
 	"  --config FILE        settings, one NAME=VALUE per line; '#' starts a comment line\n"
@@ -130,6 +146,7 @@ static const char broker_help[] =
 	"\n"
 	"Example:\n"
 	"  topicfs broker --mount mnt --data data --set num.partitions=3\n"
+	"  topicfs broker --data data --kafka default --http default\n"
 	"\n"
 	"The broker runs in the foreground and logs to stderr. It logs 'ready' when it\n"
 	"is usable, and exits on SIGTERM or SIGINT. Settings (default, range, meaning):\n"
@@ -196,21 +213,35 @@ static bool is_rack(const char *text)
 	return len <= 255 && utf8_is_valid(text, len);
 }
 
+/* The field for an option whose value needs no parsing, or NULL. */
+static const char **text_option(struct broker_options *b, int option)
+{
+	const struct {
+		int option;
+		const char **field;
+	} fields[] = {
+		{ OPT_MOUNT, &b->mount },	  { OPT_DATA, &b->data },
+		{ OPT_SOCKET, &b->socket },	  { OPT_LISTEN, &b->listen },
+		{ OPT_CLUSTER, &b->cluster },	  { OPT_CERTS, &b->certs },
+		{ OPT_BOOTSTRAP, &b->bootstrap }, { OPT_NAME, &b->name },
+		{ OPT_KAFKA, &b->kafka },	  { OPT_HTTP, &b->http },
+		{ OPT_TOKENS, &b->tokens },	  { OPT_TLS_CERT, &b->tls_cert },
+		{ OPT_TLS_KEY, &b->tls_key },	  { OPT_ADVERTISE, &b->advertise },
+	};
+
+	for (size_t i = 0; i < ARRAY_CNT(fields); i++)
+		if (fields[i].option == option)
+			return fields[i].field;
+	return NULL;
+}
+
 /* One option of broker. False: refused. */
 static bool take_broker_option(struct parse *p, int option, struct broker_sources *sources)
 {
 	struct broker_options *b = &p->ret->broker;
+	const char **field = text_option(b, option);
 
 	switch (option) {
-	case OPT_MOUNT:
-		b->mount = optarg;
-		return true;
-	case OPT_DATA:
-		b->data = optarg;
-		return true;
-	case OPT_SOCKET:
-		b->socket = optarg;
-		return true;
 	case OPT_RACK:
 		b->rack = optarg;
 		if (is_rack(optarg))
@@ -233,23 +264,10 @@ static bool take_broker_option(struct parse *p, int option, struct broker_source
 			return true;
 		refuse(p, "--log-level takes debug, info, warn or error, not '%s'", optarg);
 		return false;
-	case OPT_LISTEN:
-		b->listen = optarg;
-		return true;
-	case OPT_CLUSTER:
-		b->cluster = optarg;
-		return true;
-	case OPT_CERTS:
-		b->certs = optarg;
-		return true;
-	case OPT_BOOTSTRAP:
-		b->bootstrap = optarg;
-		return true;
-	case OPT_NAME:
-		b->name = optarg;
-		return true;
 	default:
-		return false;
+		if (field)
+			*field = optarg;
+		return field;
 	}
 }
 
@@ -403,6 +421,10 @@ static void parse_broker(struct parse *p, int argc, char **argv)
 			refuse(p, "--mount and --data take the name of a directory");
 		else if (b->socket && !*b->socket)
 			refuse(p, "--socket takes the name of a file");
+		else if (b->advertise && !b->kafka)
+			refuse(p, "--advertise requires --kafka");
+		else if ((b->tokens || b->tls_cert || b->tls_key) && !b->kafka && !b->http)
+			refuse(p, "--tokens, --tls-cert and --tls-key require --kafka or --http");
 		else if (check_cluster(p) && read_sources(p, &sources))
 			p->ret->command = COMMAND_BROKER;
 	}

@@ -38,8 +38,9 @@ struct broker_options {
 	/* The addresses of the gateways that the supervisor runs; NULL: it does not run that one.
 	 */
 	const char *kafka, *http;
-	uint32_t node;	  /* 1 where it is not given */
-	const char *rack; /* "" where it is not given */
+	const char *tokens, *tls_cert, *tls_key, *advertise; /* for those gateways, or NULL */
+	uint32_t node;					     /* 1 where it is not given */
+	const char *rack;				     /* "" where it is not given */
 	/* "HOST:PORT", and "ID@HOST:PORT,..." of all brokers, checked; "": this broker is alone. */
 	const char *listen, *cluster;
 	/* Of a mount without a broker: "HOST:PORT,..." of brokers, and its name; NULL: a broker's.
