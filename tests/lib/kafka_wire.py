@@ -5,7 +5,7 @@ import struct
 import time
 
 from clients import answer_of, short
-from kafka.record.default_records import DefaultRecordBatchBuilder
+from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
 from t import assert_eq, fail
 
 NOT_AVAILABLE, TIMED_OUT, NOT_LEADER, OUT_OF_ORDER, INVALID_STATE = 15, 7, 6, 45, 48
@@ -39,14 +39,37 @@ def batch(
 
 
 def produce_body(
-    topic: bytes, records: bytes, transaction: bytes = b"", partition: int = 0
+    topic: bytes, records: bytes, transaction: bytes = b"", partition: int = 0, acks: int = -1
 ) -> bytes:
     """Version 3. The error is 22 bytes before the end of the response."""
     return (
         (short(transaction) if transaction else pack("h", -1))
-        + pack("hi", -1, 30000)
+        + pack("hi", acks, 30000)
         + array(short(topic) + array(pack("i", partition) + sized(records)))
     )
+
+
+def fetch_body(topic: bytes, offset: int, version: int = 4, wait_ms: int = 0) -> bytes:
+    """Version 4 or 10, for partition 0."""
+    head = pack("iiiib", -1, wait_ms, 1, 1 << 20, 0)
+    if version == 4:
+        return head + array(short(topic) + array(pack("iqi", 0, offset, 1 << 20)))
+    partition = pack("iiqqi", 0, -1, offset, -1, 1 << 20)
+    return head + pack("ii", 0, -1) + array(short(topic) + array(partition)) + array()
+
+
+def fetched(response: bytes, version: int = 4) -> list[DefaultRecordBatch]:
+    """The batches in the response to fetch_body()."""
+    position = 8 if version == 4 else 14
+    position += 2 + struct.unpack_from(">h", response, position)[0] + 8
+    assert_eq(0, error_at(response, position), "Fetch")
+    position += 26 if version == 4 else 34
+    batches = []
+    while position < len(response):
+        end = position + 12 + struct.unpack_from(">i", response, position + 8)[0]
+        batches.append(DefaultRecordBatch(response[position:end]))
+        position = end
+    return batches
 
 
 class Connection:
@@ -55,6 +78,10 @@ class Connection:
         self.responses = self.socket.makefile("rb")
         if user:
             assert_eq(0, self.log_in(user, token))
+
+    def close(self) -> None:
+        self.responses.close()
+        self.socket.close()
 
     def log_in(self, user: str, token: str) -> int:
         self.ask(17, 1, short(b"PLAIN"))
@@ -73,8 +100,10 @@ class Connection:
         self.send(key, version, body)
         return self.receive()
 
-    def produce(self, topic: bytes, records: bytes) -> int:
-        return error_at(self.ask(0, 3, produce_body(topic, records)), -22)
+    def produce(self, topic: bytes, records: bytes, version: int = 3) -> int:
+        """Version 3 to 7."""
+        response = self.ask(0, version, produce_body(topic, records))
+        return error_at(response, -22 if version < 5 else -30)
 
     def new_producer_id(self, transaction: bytes = b"") -> int:
         name = short(transaction) if transaction else pack("h", -1)

@@ -16,6 +16,7 @@ def refused_options(sentence, *options):
 
 
 refused_options("--mount DIR is required")
+refused_options("only one of", "--mount", MNT, "--data", DATA)
 refused_options("non-loopback address requires --tokens", "--mount", MNT, "--listen", "0.0.0.0:0")
 refused_options("non-loopback address requires --tokens", "--mount", MNT, "--listen", "[::]:0")
 refused_options("--listen requires", "--mount", MNT, "--listen", "9092")

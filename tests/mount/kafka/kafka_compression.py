@@ -1,0 +1,34 @@
+#!/usr/bin/env python3
+# Consumers receive batches that are compressed with the producer's codec, and clients can read them.
+from t import *
+from clients import *
+from kafka_wire import Connection, fetch_body, fetched
+
+import confluent_kafka
+
+CODECS = {"gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
+# More than one block of lz4 and of snappy.
+VALUES = [b"%d " % i * 1000 for i in range(50)]
+
+with Broker(), Kafka() as kafka:
+    via = Connection(kafka.port)
+    for name, codec in CODECS.items():
+        make_topic(name)
+        records = batch_of(VALUES, compression=codec)
+        if name == "zstd":
+            assert_eq(76, via.produce(b"zstd", records), "zstd in Produce v3")
+        assert_eq(0, via.produce(name.encode(), records, version=7))
+        for version in (4, 10):
+            batches = fetched(via.ask(1, version, fetch_body(name.encode(), 0, version)), version)
+            wanted = CODECS["lz4"] if name == "zstd" and version < 10 else codec
+            assert_eq({wanted}, {b.compression_type for b in batches}, name)
+            assert all(b.validate_crc() for b in batches)
+            assert_eq(VALUES, [r.value for b in batches for r in b])
+
+    consumer = confluent_kafka.Consumer({"bootstrap.servers": kafka.address, "group.id": "g",
+                                         "check.crcs": True, "fetch.wait.max.ms": 10})
+    consumer.assign([confluent_kafka.TopicPartition(name, 0, 0) for name in CODECS])
+    got = consumer.consume(len(CODECS) * len(VALUES), 20)
+    consumer.close()
+    for name in CODECS:
+        assert_eq(VALUES, [m.value() for m in got if m.topic() == name], name)
