@@ -44,7 +44,6 @@ bool call_do(struct call *q, const void *data, size_t len)
 {
 	if (!api_begin(q, data, len) || !handlers[q->key])
 		return false;
-	client_of(q)->is_approved = false;
 	handlers[q->key](q);
 	return !q->in.err && !buf_err(q->out);
 }

@@ -43,8 +43,8 @@ struct client {
 	/* The first user that authenticated on the connection. NULL before that, or without
 	 * tokens. */
 	const struct user *user;
-	/* A handler sets this instead of responding if the broker must serve the request. The handler
-	 * then runs a second time, and sets it again to accept the broker's response. */
+	/* Set by a handler that has replaced its output with a request frame for the broker. The
+	 * handler then runs again, and clears this to replace the broker's response with its own. */
 	bool is_approved;
 };
 

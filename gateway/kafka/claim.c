@@ -70,6 +70,41 @@ bool claim_is_elsewhere(struct call *q, const char *group)
 	return is_known && n.id != nodes.self;
 }
 
+/* Finds a value in the group's state. Returns an empty word if it is missing. */
+static struct word find_value(const struct buf *state, const char *name)
+{
+	const char *at = memmem(state->data, state->len, name, strlen(name));
+
+	at = at ? at + strlen(name) : "";
+	return (struct word){ at, strcspn(at, "\",}") };
+}
+
+static int find_commit_prefix(const struct kafka *k, const char *group, struct word member,
+			      char *ret, size_t len)
+{
+	struct refusal r = { 0 };
+	struct word holder, generation;
+	char name[TOPIC_TEXT_LEN];
+	struct buf state;
+
+	*ret = 0;
+	buf_init(&state);
+	if (!mount_read(&k->mount, &state, &r, "groups/%s/state", group)) {
+		buf_fini(&state);
+		return r.err == ENOENT ? ERROR_NONE : ERROR_COORDINATOR_NOT_AVAILABLE;
+	}
+	buf_put_u8(&state, 0);
+	holder = find_value(&state, "\"exclusive\":\"");
+	generation = find_value(&state, "\"generation\":");
+	if (!holder.len && subscriber_name(k->subscribers, group, member, name))
+		holder = (struct word){ name, strlen(name) };
+	if (holder.len)
+		snprintf(ret, len, "member=%.*s generation=%.*s ", (int)holder.len, holder.text,
+			 (int)generation.len, generation.text);
+	buf_fini(&state);
+	return ERROR_NONE;
+}
+
 /* ---- Acquiring ---- */
 
 /* Joins exclusively. Returns the descriptor that holds the group, or -1 with the error in *r. */
@@ -187,37 +222,21 @@ void claims_tend(struct kafka *k)
 	}
 }
 
-/* Returns a Kafka error code, which is retriable unless this gateway holds the group. */
-static int check_held(const struct kafka *k, const char *group)
+int claim_words(struct kafka *k, const char *group, struct word member, char *ret, size_t len)
 {
-	bool is_own;
-
-	conflict_error(k, group, &is_own);
-	return is_own ? ERROR_NONE : ERROR_COORDINATOR_NOT_AVAILABLE;
-}
-
-int claim_confirm(struct kafka *k, const char *group, struct word member)
-{
-	char name[TOPIC_TEXT_LEN];
-	struct refusal r = { 0 };
+	int error = find_commit_prefix(k, group, member, ret, len);
 	struct held_group *h;
-	bool has_members;
+	bool is_lost;
 	int64_t now_ms;
 
-	if (subscriber_name(k->subscribers, group, member, name)) {
-		if (mount_permits(&k->mount, F_OK, &r, "groups/%s/members/%s", group, name))
-			return ERROR_NONE;
-		return r.err == ENOENT ? ERROR_UNKNOWN_MEMBER_ID : error_of_group(r.err);
-	}
-	if (!check_held(k, group))
-		return ERROR_NONE;
-	/* A broker restart may have dropped the hold. */
+	if (error || *ret)
+		return error;
+	/* The group has local members but no hold. A broker restart may have dropped it. */
 	h = groups_hold(k->groups, group, &now_ms);
-	if (!h)
-		return ERROR_COORDINATOR_NOT_AVAILABLE;
-	if (h->group.cnt && !h->is_claiming)
+	is_lost = h && h->group.cnt && !h->is_claiming;
+	if (is_lost)
 		reacquire(k, h);
-	has_members = h->group.cnt;
-	groups_unhold(k->groups, h);
-	return has_members ? check_held(k, group) : ERROR_UNKNOWN_MEMBER_ID;
+	if (h)
+		groups_unhold(k->groups, h);
+	return is_lost ? find_commit_prefix(k, group, member, ret, len) : error;
 }

@@ -17,9 +17,10 @@ MUST_CHECK int claim_server(const struct kafka *k, const struct nodes *nodes, co
 			    struct buf *place, struct node *ret, struct refusal *r);
 /* Whether FindCoordinator for this group returns another gateway. */
 bool claim_is_elsewhere(struct call *q, const char *group);
-/* Checks that the mount's group still agrees with this gateway about a member that it knows. Returns
- * a Kafka error code. */
-MUST_CHECK int claim_confirm(struct kafka *k, const char *group, struct word member);
+/* Gets the prefix `member=… generation=… ` that a member needs to commit offsets in a transaction.
+ * The prefix is empty if the group has no members. Returns a Kafka error code. */
+MUST_CHECK int claim_words(struct kafka *k, const char *group, struct word member, char *ret,
+			   size_t len);
 /* Acquires the exclusive hold, unless this gateway already has it. h comes from groups_hold(), and
  * the lock is released temporarily. Returns a Kafka error code. */
 MUST_CHECK int claim_take(struct kafka *k, struct held_group *h);

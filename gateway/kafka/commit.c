@@ -191,6 +191,25 @@ void call_offset_commit(struct call *q)
 
 /* ---- TxnOffsetCommit ---- */
 
+/* Builds the request for the broker. Its client ID is replaced with the member and the generation
+ * in the mount's group, which the broker checks. Returns a Kafka error code. */
+static int put_fenced(struct call *q, const char *group, struct word member)
+{
+	/* The client ID follows the API key, the version and the correlation ID. */
+	const size_t id_pos = 8, rest_pos = id_pos + 2 + q->client_id.len;
+	char fence[SOCKET_ADDRESS_LEN + 64];
+	int error = claim_words(client_of(q)->kafka, group, member, fence, sizeof(fence));
+
+	if (error)
+		return error;
+	buf_reset(q->out);
+	socket_frame_begin(q->out);
+	buf_put(q->out, q->in.data, id_pos);
+	out_str(&(struct call){ .out = q->out }, fence);
+	buf_put(q->out, q->in.data + rest_pos, q->in.len - rest_pos);
+	return ERROR_NONE;
+}
+
 /*
  * The broker stages the offsets in the transaction, but only the gateway knows the members. This
  * check runs before and after the broker's step. A member that passes both still had its partitions
@@ -220,8 +239,8 @@ void call_commit_in_transaction(struct call *q)
 					   : ERROR_INVALID_GROUP_ID;
 	if (!error && who.generation >= 0)
 		error = check(q, group, &who);
-	if (!error && who.generation >= 0)
-		error = claim_confirm(client_of(q)->kafka, group, who.member);
+	if (!error && !client_of(q)->is_approved)
+		error = put_fenced(q, group, who.member);
 	client_of(q)->is_approved = !error;
 	if (!error)
 		return;

@@ -125,19 +125,6 @@ static void serve(struct conn *c)
 		buf_fini(&out);
 }
 
-/* Sends a copy of the request to the broker. The handler needs the request again afterwards. */
-static bool forward(struct conn *c, struct frame *copy)
-{
-	buf_reset(&copy->bytes);
-	buf_put(&copy->bytes, c->request->bytes.data, c->request->bytes.len);
-	if (buf_err(&copy->bytes))
-		return false;
-	copy->key = c->request->key;
-	c->uplink.out = &c->unapproved;
-	frames_put(&c->uplink.relay.unsent, copy);
-	return true;
-}
-
 static void take_result(struct conn *c)
 {
 	struct frame *result = c->result;
@@ -148,12 +135,15 @@ static void take_result(struct conn *c)
 	} else if (result && c->unapproved.cnt) {
 		frames_put(&c->out, frames_take(&c->unapproved));
 		frame_free(result);
-	} else if (result && forward(c, result)) {
+	} else if (result) {
+		result->key = c->request->key;
+		c->uplink.out = &c->unapproved;
+		frames_put(&c->uplink.relay.unsent, result);
 		return;
 	} else {
-		frame_free(result);
 		end_input(c);
 	}
+	c->client.is_approved = false;
 	c->uplink.out = &c->out;
 	frames_clear(&c->unapproved);
 	frame_free(c->request);

@@ -1,6 +1,7 @@
 /* FindCoordinator. The coordinators are the gateways of nodes.h. */
 #include "gateway/kafka/claim.h"
 #include "gateway/kafka/nodes.h"
+#include "protocol/place.h"
 
 void call_find_coordinator(struct call *q)
 {
@@ -30,7 +31,7 @@ void call_find_coordinator(struct call *q)
 	if (q->version >= 1)
 		out_str(q, error ? r.detail : NULL);
 	out_i32(q, n.id);
-	out_place(q, n.place);
+	place_put(q, n.place);
 	out_tags(q);
 	nodes_fini(&nodes);
 	buf_fini(&holder);

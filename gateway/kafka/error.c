@@ -5,43 +5,12 @@
 #include <errno.h>
 #include <stdlib.h>
 
-static const struct {
-	int err;
-	int error;
-} errors[] = {
-	{ ENOENT, ERROR_UNKNOWN_TOPIC_OR_PARTITION },
-	{ ENOTDIR, ERROR_UNKNOWN_TOPIC_OR_PARTITION },
-	{ ESTALE, ERROR_UNKNOWN_TOPIC_OR_PARTITION },
-	{ EINVAL, ERROR_INVALID_RECORD },
-	{ EBADMSG, ERROR_INVALID_RECORD },
-	{ EMSGSIZE, ERROR_MESSAGE_TOO_LARGE },
-	{ ERANGE, ERROR_OUT_OF_ORDER_SEQUENCE },
-	{ EILSEQ, ERROR_OUT_OF_ORDER_SEQUENCE },
-	{ ESRCH, ERROR_UNKNOWN_PRODUCER_ID },
-	{ EIDRM, ERROR_INVALID_PRODUCER_EPOCH },
-	{ EACCES, ERROR_TOPIC_AUTHORIZATION_FAILED },
-	{ EPERM, ERROR_TOPIC_AUTHORIZATION_FAILED },
-	{ EEXIST, ERROR_TOPIC_ALREADY_EXISTS },
-	/* Clients retry after all of the following. */
-	{ EROFS, ERROR_NOT_ENOUGH_REPLICAS },
-	{ ENOSPC, ERROR_KAFKA_STORAGE },
-	{ EDQUOT, ERROR_KAFKA_STORAGE },
-	{ EIO, ERROR_KAFKA_STORAGE },
-	{ 0, ERROR_NOT_LEADER },
-	{ ENOMEM, ERROR_NOT_LEADER },
-	{ EMFILE, ERROR_NOT_LEADER },
-	{ ENFILE, ERROR_NOT_LEADER },
-	{ EAGAIN, ERROR_NOT_LEADER },
-};
-
 int error_of(int err)
 {
-	for (size_t i = 0; i < ARRAY_CNT(errors); i++)
-		if (errors[i].err == abs(err))
-			return errors[i].error;
-	/* The mount died or the cluster did not respond. Consumers retry after this error, but they
+	/* The mount died or the cluster did not respond. Consumers retry after NOT_LEADER, but they
 	 * pass REQUEST_TIMED_OUT and UNKNOWN on to the application. */
-	return refusal_outcome(err) == OUTCOME_UNKNOWN ? ERROR_NOT_LEADER : ERROR_UNKNOWN;
+	return error_of_errno(err, !err || refusal_outcome(err) == OUTCOME_UNKNOWN ? ERROR_NOT_LEADER
+										   : ERROR_UNKNOWN);
 }
 
 int error_of_change(int err)

@@ -1,33 +1,18 @@
 #include "gateway/kafka/nodes.h"
 
 #include "base/hash.h"
+#include "protocol/place.h"
 
 #include <errno.h>
 #include <stdio.h>
-
-/* Base of the node IDs of unregistered gateways. No broker has an ID this large. */
-#define OTHER_ID (1U << 30)
-
-/* Suffix of the address of a gateway that has exited, for as long as the broker still lists it. */
-#define ENDED ",ended"
 
 /* Gets the gateway address from a line of cluster/brokers. */
 static struct word place_of(struct word line, bool *ret_is_down)
 {
 	struct word place = text_value(line, "kafka");
-	size_t len = strlen(ENDED);
 
-	*ret_is_down = word_is(text_value(line, "state"), "down");
-	if (place.len > len && !memcmp(place.text + place.len - len, ENDED, len)) {
-		place.len -= len;
-		*ret_is_down = true;
-	}
+	*ret_is_down = place_take_ended(&place) || word_is(text_value(line, "state"), "down");
 	return place;
-}
-
-static int32_t other_id(struct word place)
-{
-	return (int32_t)(OTHER_ID | (hash_xxh3(place.text, place.len) & (OTHER_ID - 1)));
 }
 
 /* Iterates over the gateways, starting with *pos at 0. Returns false at the end. */
@@ -66,7 +51,7 @@ int32_t nodes_id(const struct nodes *all, struct word place)
 	for (size_t pos = 0; nodes_next(all, &pos, &n);)
 		if (n.place.len == place.len && !memcmp(n.place.text, place.text, place.len))
 			return n.id;
-	return other_id(place);
+	return place_node_id(place);
 }
 
 /* Rendezvous hashing: if a gateway joins or leaves, only its own groups move. */
@@ -92,7 +77,7 @@ static void only_self(struct call *q, struct nodes *ret)
 	char place[SOCKET_ADDRESS_LEN];
 
 	client_print_address(client_of(q), place);
-	ret->self = other_id((struct word){ place, strlen(place) });
+	ret->self = place_node_id((struct word){ place, strlen(place) });
 	buf_reset(&ret->text);
 	buf_printf(&ret->text, "%d %s\n", ret->self, place);
 }
@@ -168,18 +153,6 @@ void nodes_fini(struct nodes *all)
 	buf_fini(&all->text);
 }
 
-void out_place(struct call *q, struct word place)
-{
-	const char *colon = memrchr(place.text, ':', place.len);
-	struct word host = { place.text, colon ? (size_t)(colon - place.text) : place.len };
-	struct word port = { colon ? colon + 1 : "", place.len - host.len - (colon ? 1 : 0) };
-
-	if (host.len > 2 && *host.text == '[')
-		host = (struct word){ host.text + 1, host.len - 2 };
-	out_text(q, host);
-	out_i32(q, (int32_t)word_uint(port));
-}
-
 /* Returns the node ID of the broker that this gateway is registered with, or 0. Sets *ret_is_taken
  * if another gateway has replaced it there. */
 static int32_t find_self(const struct kafka *k, const struct buf *brokers, bool *ret_is_taken)
@@ -227,7 +200,7 @@ void nodes_tell(struct kafka *k, bool ends)
 	if (!k->is_placed || (!self && (ends || is_taken)))
 		return;
 	buf_init(&line);
-	buf_printf(&line, "kafka %s%s\n", k->place, ends ? ENDED : "");
+	buf_printf(&line, "kafka %s%s\n", k->place, ends ? PLACE_ENDED : "");
 	if (!buf_err(&line) && mount_write(&k->mount, &line, &r, "cluster/control")) {
 		k->node = ends ? 0 : read_self(k, &is_taken);
 	} else if (r.err == EACCES || r.err == EPERM || r.err == EINVAL || r.err == EOPNOTSUPP) {

@@ -38,8 +38,6 @@ struct node nodes_self(const struct nodes *all);
 int32_t nodes_id(const struct nodes *all, struct word place);
 /* Chooses the coordinator for a transactional ID, or for a group that has no members yet. */
 struct node nodes_choose(const struct nodes *all, struct word key);
-/* Writes HOST:PORT as a host and a port field. */
-void out_place(struct call *q, struct word place);
 
 /* Registers this gateway's address or, if `ends` is set, announces its shutdown. Not
  * thread-safe. */

@@ -28,7 +28,7 @@ static void serve(const uint8_t *data, size_t len)
 	k.quit_fd = quit_fd;
 	CHECK(k.groups && k.subscribers && quit_fd >= 0 && mount_init(&k.mount, "/nonexistent"));
 	groups_end(k.groups);
-	if (call_do(&q, data, len)) {
+	if (call_do(&q, data, len) && !c.is_approved) {
 		CHECK(out.len >= 4 && len >= 10);
 		CHECK(!memcmp(out.data, data + 4, 4));
 	}

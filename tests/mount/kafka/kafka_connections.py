@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # Waiting clients need no threads and little memory. A client that does not read its responses holds
 # up nobody else. Responses keep the order of the requests, and requests outlive their connection.
+import pathlib
 import resource
 
 from t import *
@@ -95,6 +96,6 @@ with Broker() as broker, Kafka() as kafka:
     # Without free descriptors, a new connection waits in the backlog.
     resource.prlimit(kafka.process.pid, resource.RLIMIT_NOFILE, (3, hard))
     late = Connection(kafka.port)
-    wait_until(lambda: b"cannot accept connections" in get(LOG))
+    wait_until(lambda: "cannot accept connections" in pathlib.Path(LOG).read_text("utf-8"))
     resource.prlimit(kafka.process.pid, resource.RLIMIT_NOFILE, (hard, hard))
     assert late.ask(18, 0, b"")

@@ -62,7 +62,7 @@ def numbers(name):
 def crash(broker):
     pid = broker.pid
     os.kill(pid, signal.SIGKILL)
-    wait_until(lambda: has_ended(pid))
+    wait_until(lambda: broker.pid not in (pid, broker.process.pid))
 
 
 def check(broker, kafka, disturb, name, errors):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # A gateway with --mount uses the broker's socket. If that path leads nowhere or to another broker, as
-# in another container, the gateway reaches its own broker through cluster/tunnel.
+# in another container, the gateway reaches its own broker through cluster/socket.
 from t import *
 from clients import *
 from kafka_wire import Connection, batch, fetch_body, fetched
@@ -13,7 +13,7 @@ def tunnel_cnt(kafka):
     cnt = 0
     for fd in os.listdir(f"/proc/{kafka.process.pid}/fd"):
         try:
-            cnt += os.readlink(f"/proc/{kafka.process.pid}/fd/{fd}").endswith("/cluster/tunnel")
+            cnt += os.readlink(f"/proc/{kafka.process.pid}/fd/{fd}").endswith("/cluster/socket")
         except FileNotFoundError:
             pass
     return cnt
