@@ -9,10 +9,11 @@
 #ifndef TOPICFS_DAEMON_KAFKA_FRONT_H
 #define TOPICFS_DAEMON_KAFKA_FRONT_H
 
-#include "daemon/kafka/request.h"
+#include "daemon/host/host.h"
 #include "protocol/stream.h"
 
 struct fetch;
+struct request;
 
 /* The reserved IDs for idempotent producers; see base/producer_id.h. */
 struct id_block {
@@ -25,9 +26,9 @@ struct id_block {
 
 struct kafka_front {
 	struct host *host;
-	request_step *const *handlers; /* by API key */
-	struct list requests;	       /* all of them */
-	struct list runnable;	       /* requests whose next step can run */
+	void (*const *handlers)(struct request *r); /* by API key */
+	struct list requests;			    /* all of them */
+	struct list runnable;			    /* requests whose next step can run */
 	/* The waiting fetches: a binary heap by deadline. */
 	struct fetch **waiting;
 	uint32_t waiting_cnt, waiting_cap;
