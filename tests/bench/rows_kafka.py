@@ -1,9 +1,14 @@
-"""Benchmarks that compare `topicfs kafka` with Apache Kafka, using Kafka's own performance tools.
-They are available after `make check-long` has installed the tools (build/kafka-java)."""
+"""Benchmarks that compare topicfs with Apache Kafka, as Kafka clients see them. They need Kafka,
+which `make check-long` installs (build/kafka-java). The franz-go rows also need Go."""
 import contextlib
+import json
 import os
 import re
+import resource
+import select
 import shutil
+import socket
+import struct
 import subprocess
 import time
 
@@ -12,106 +17,211 @@ import apache
 
 JARS = "build/kafka-java"
 TOOLS = "org.apache.kafka.tools."
+TOPIC = "bench"
 RECORDS, SINGLES = 3000000, 20000
-LIMIT_S = 300
+LIMIT_S = 600
 # The JVM options of Kafka's own start script.
 HEAP = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
+BULK = {"small": "100 B, 1 partition", "plain": "1 KB, 16 partitions",
+        "lz4": "1 KB, 16 partitions, lz4", "zstd": "1 KB, 100 partitions, zstd"}
+WAITING, IDLE_S = 10000, 10
 
 
-def java(name, *argv, **how):
-    return subprocess.run(["java", "-cp", JARS + "/*", name, *map(str, argv)],
-                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
-                          timeout=LIMIT_S, check=True, **how).stdout
+def output_of(*argv, **how):
+    done = subprocess.run([*map(str, argv)], capture_output=True, text=True, timeout=LIMIT_S,
+                          check=False, **how)
+    if done.returncode:
+        raise Failed(f"{os.path.basename(argv[0])}: {done.stderr.strip()[-200:]}")
+    return done.stdout
+
+
+def java(name, *argv):
+    return output_of("java", "-cp", JARS + "/*", name, *argv)
 
 
 class Server:
-    """A server with one topic that listens at self.address for one run."""
+    """A cluster with the topic TOPIC, for one run."""
 
-    topic, process, address = "bench", None, None
+    def __init__(self, directory, size):
+        self.dirs = [f"{directory}{node}" for node in range(1, size + 1)]
+        self.processes, self.addresses = [], []
+
+    def wait_ready(self):
+        """Kafka's tool retries until the cluster has started."""
+        begin = time.monotonic()
+        while all(p.poll() is None for p in self.processes) and time.monotonic() - begin < LIMIT_S:
+            with contextlib.suppress(Failed):
+                java(TOOLS + "TopicCommand", "--bootstrap-server", self.addresses[0], "--create",
+                     "--topic", TOPIC, "--if-not-exists", "--replication-factor", len(self.dirs))
+                return
+        raise Failed("the server does not start")
+
+    def pids(self):
+        """Includes the children, which are a topicfs supervisor's broker and gateway."""
+        pids = [process.pid for process in self.processes]
+        for pid in list(pids):
+            with open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as children:
+                pids += map(int, children.read().split())
+        return pids
+
+    def franz_go(self, client, seconds):
+        return json.loads(output_of(client, "-brokers", ",".join(self.addresses), "-replicas",
+                                    len(self.dirs), "-seconds", seconds, "-pids",
+                                    ",".join(map(str, self.pids()))))
 
     def produce(self, cnt, *settings):
         """Returns records per second."""
-        said = java(TOOLS + "ProducerPerformance", "--topic", self.topic, "--num-records", cnt,
+        said = java(TOOLS + "ProducerPerformance", "--topic", TOPIC, "--num-records", cnt,
                     "--record-size", 100, "--throughput", -1, "--producer-props",
-                    "bootstrap.servers=" + self.address, *settings)
+                    "bootstrap.servers=" + self.addresses[0], *settings)
         return float(re.findall(r"([\d.]+) records/sec", said)[-1])
 
     def consume(self, cnt):
         """Returns records per second, excluding the time that the group takes to rebalance."""
-        said = java(TOOLS + "ConsumerPerformance", "--bootstrap-server", self.address, "--topic",
-                    self.topic, "--messages", cnt)
+        said = java(TOOLS + "ConsumerPerformance", "--bootstrap-server", self.addresses[0],
+                    "--topic", TOPIC, "--messages", cnt)
         return float(said.splitlines()[-1].split(",")[-1])
 
     def __enter__(self):
         return self
 
     def __exit__(self, *why):
-        self.process.terminate()
-        self.process.wait()
+        # A Kafka broker that has lost its quorum takes minutes to shut down.
+        for process in self.processes:
+            process.kill()
+        for process in self.processes:
+            process.wait()
+        for directory in self.dirs:
+            shutil.rmtree(directory, ignore_errors=True)
 
 
 class Topicfs(Server):
-    """`topicfs kafka` on the broker's mount."""
+    """`topicfs broker --kafka`, without a mount."""
 
-    def __init__(self, bench, preexec):
-        side = bench.sides["topicfs"]
-        side.check()
-        self.side, self.pattern = side, side.fresh()
-        self.topic = os.path.basename(os.path.dirname(self.pattern))
-        self.process = subprocess.Popen(
-            [bench.broker_path, "kafka", "--mount", side.mount.dir, "--listen", "127.0.0.1:0"],
-            stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, preexec_fn=preexec)
-        self.address = self.process.stderr.readline().split()[-1]
-
-    def __exit__(self, *why):
-        super().__exit__(*why)
-        self.process.stderr.close()
-        self.side.drop(self.pattern)
+    def __init__(self, bench, preexec, size):
+        super().__init__(bench.sub("kafka-topicfs"), size)
+        with contextlib.ExitStack() as stack:
+            places = [["127.0.0.1:%d" % stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+                       .getsockname()[1] for _ in range(2)] for _ in self.dirs]
+        voters = ",".join(f"{i + 1}@{listen}" for i, (listen, _) in enumerate(places))
+        for i, (listen, kafka) in enumerate(places):
+            cluster = ["--node", str(i + 1), "--listen", listen, "--cluster", voters]
+            self.addresses.append(kafka)
+            self.processes.append(subprocess.Popen(
+                [bench.broker_path, "broker", "--data", self.dirs[i], "--kafka", kafka,
+                 *(cluster if size > 1 else [])],
+                stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=preexec))
+        self.wait_ready()
 
 
 class Kafka(Server):
-    """A single Apache Kafka broker on the same disk."""
+    """Apache Kafka on the same disk."""
 
-    def __init__(self, bench, preexec):
-        self.dir = bench.sub("kafka")
-        self.process, self.address = apache.start(self.dir, JARS, *HEAP, preexec=preexec)
-        begin = time.monotonic()
-        while not self._has_topic():
-            if self.process.poll() is not None or time.monotonic() - begin > LIMIT_S:
-                raise Failed("Kafka does not start")
+    def __init__(self, bench, preexec, size):
+        super().__init__(bench.sub("kafka-apache"), size)
+        self.processes, self.addresses = zip(
+            *apache.start_cluster(self.dirs, JARS, *HEAP, preexec=preexec), strict=True)
+        self.wait_ready()
 
-    def _has_topic(self):
-        """Kafka's tool waits for the server to start, so no separate wait is needed."""
-        with contextlib.suppress(subprocess.CalledProcessError):
-            java(TOOLS + "TopicCommand", "--bootstrap-server", self.address, "--create", "--topic",
-                 self.topic, "--if-not-exists")
-            return True
-        return False
 
-    def __exit__(self, *why):
-        super().__exit__(*why)
-        shutil.rmtree(self.dir)
+def usage(pids):
+    """Returns the CPU seconds and the resident KiB of these processes."""
+    seconds = kib = 0
+    for pid in pids:
+        with open(f"/proc/{pid}/stat", encoding="ascii") as stat:
+            fields = stat.read().rsplit(")", 1)[1].split()
+        seconds += (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        kib += int(fields[21]) * resource.getpagesize() // 1024
+    return seconds, kib
+
+
+def waiting_fetches(server, cnt):
+    """Opens cnt connections. On each, one Fetch is answered and the next one waits."""
+    host, port = server.addresses[0].split(":")
+    name = struct.pack(">h", len(TOPIC)) + TOPIC.encode()
+
+    def fetch(wait_ms):
+        body = (struct.pack(">hhihiiiibi", 1, 4, 1, 0, -1, wait_ms, 1, 1 << 20, 0, 1) + name +
+                struct.pack(">iiqi", 1, 0, 0, 1 << 20))
+        return struct.pack(">i", len(body)) + body
+
+    with contextlib.ExitStack() as stack:
+        poller = select.poll()
+        for _ in range(cnt):
+            client = stack.enter_context(socket.create_connection((host, int(port)), LIMIT_S))
+            client.sendall(fetch(0) + fetch(LIMIT_S * 1000))
+            if not client.recv(4096):
+                raise Failed("a connection was closed")
+            poller.register(client, select.POLLIN)
+        before, _ = usage(server.pids())
+        if poller.poll(IDLE_S * 1000):
+            raise Failed("a fetch did not wait")
+        after, kib = usage(server.pids())
+    return {"rss": kib, "idle": (after - before) / IDLE_S * 100}
+
+
+def franz_go_metrics(Metric, prefix):
+    def against_kafka(title, key, unit, **target):
+        return Metric(prefix + title, key, unit, under="Kafka", **target)
+
+    metrics = []
+    for key, title in BULK.items():
+        least = 1.3 if key in ("small", "plain") else 1
+        metrics += [against_kafka(f"{way} {title}", f"{way}_{key}", "/s", least=least)
+                    for way in ("produce", "consume")]
+    metrics += [against_kafka(f"one record per call, {n} clients", f"single{n}", "/s", least=2)
+                for n in (1, 16)]
+    metrics += [against_kafka(f"end-to-end p50, {n} partitions", f"latency{n}", "ns", most=0.5)
+                for n in (1, 100, 1000)]
+    metrics += [Metric(f"{prefix}  {n} partitions / 1 partition", f"growth{n}", "", limit=1.5)
+                for n in (100, 1000)]
+    return metrics + [
+        against_kafka("server CPU per 1 KB record, produce", "produce_plain_cpu", "ns", most=0.5),
+        against_kafka("server CPU per 1 KB record, consume", "consume_plain_cpu", "ns", most=2)]
 
 
 def rows(bench, preexec, Row, Metric):
+    client = os.path.join(bench.build, "tests", "bench", "kafka_client")
+
+    def franz_go(kind, size):
+        output_of("go", "build", "-buildvcs=false", "-o", client, ".",
+                  cwd=os.path.join(os.path.dirname(os.path.abspath(__file__)), "kafka_client"))
+        with kind(bench, preexec, size) as server:
+            server.franz_go(client, 3)  # warms up the JVM and the page cache
+            run = server.franz_go(client, 3)
+        return run | {f"growth{n}": run[f"latency{n}"] / run["latency1"] for n in (100, 1000)}
+
     def batches(kind):
-        with kind(bench, preexec) as server:
+        with kind(bench, preexec, 1) as server:
             return {"produce": server.produce(RECORDS, "batch.size=65536", "linger.ms=5"),
                     "consume": server.consume(RECORDS)}
 
     def singles(kind):
-        with kind(bench, preexec) as server:
+        with kind(bench, preexec, 1) as server:
             return {"singles": server.produce(SINGLES, "batch.size=1", "linger.ms=0")}
 
-    def arms(run):
-        return {"topicfs": lambda: run(Topicfs), "Kafka": lambda: run(Kafka)}
+    def waiting():
+        with Topicfs(bench, preexec, 1) as server:
+            return waiting_fetches(server, waiting_cnt)
+
+    def arms(run, *args):
+        return {"topicfs": lambda: run(Topicfs, *args), "Kafka": lambda: run(Kafka, *args)}
 
     if not os.path.isdir(JARS):
         return []
-    return [Row("kafka-batches", "kafka", arms(batches), [
-                Metric("Java producer, batches of 64 KiB", "produce", "/s", under="Kafka",
-                       least=1.5),
-                Metric("Java consumer", "consume", "/s", under="Kafka", least=2)], rounds=1),
-            Row("kafka-singles", "kafka", arms(singles), [
-                Metric("Java producer, single records", "singles", "/s", under="Kafka", least=2)],
-                rounds=1)]
+    # The gateway needs two descriptors for each connection.
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+    waiting_cnt = min(WAITING, (limit - 200) // 2)
+    with_go = [Row(key, "kafka", arms(franz_go, size), franz_go_metrics(Metric, prefix), rounds=1)
+               for key, size, prefix in (("kafka-one", 1, ""), ("kafka-three", 3, "3 brokers: "))]
+    return (with_go if shutil.which("go") else []) + [
+        Row("kafka-waiting", "kafka", {"topicfs": waiting}, [
+            Metric(f"{waiting_cnt:,} waiting fetches, RSS", "rss", "KiB", limit=150 * 1024),
+            Metric("  idle CPU, % of a core", "idle", "", limit=5)], rounds=1),
+        Row("kafka-batches", "kafka", arms(batches), [
+            Metric("Java producer, batches of 64 KiB", "produce", "/s", under="Kafka", least=1.5),
+            Metric("Java consumer", "consume", "/s", under="Kafka", least=2)], rounds=1),
+        Row("kafka-singles", "kafka", arms(singles), [
+            Metric("Java producer, single records", "singles", "/s", under="Kafka", least=2)],
+            rounds=1)]

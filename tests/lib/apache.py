@@ -1,13 +1,13 @@
-"""Runs one Apache Kafka broker on loopback, to test and benchmark topicfs against it. It is
-available after `make check-long` has installed it (build/kafka-java)."""
+"""Runs Apache Kafka on loopback, to test and benchmark topicfs against it. It is available after
+`make check-long` has installed it (build/kafka-java)."""
 import contextlib
 import os
 import socket
 import subprocess
 
 PROPERTIES = """process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@127.0.0.1:{controller}
+node.id={node}
+controller.quorum.voters={voters}
 listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}
 controller.listener.names=CONTROLLER
 offsets.topic.replication.factor=1
@@ -16,20 +16,29 @@ log.dirs={dir}/logs
 """
 
 
-def start(directory, jars, *heap, preexec=None):
-    """Creates the data directory and starts Kafka. Returns the process and its address. Kafka may
-    not be ready yet, so clients must wait for it."""
-    os.makedirs(directory)
+def start_cluster(directories, jars, *heap, preexec=None):
+    """Starts one broker for each data directory, which it creates. Returns each broker's process
+    and address. Kafka may not be ready yet, so clients must wait for it."""
     with contextlib.ExitStack() as stack:
-        port, controller = (stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-                            .getsockname()[1] for _ in range(2))
-    settings = directory + "/properties"
-    with open(settings, "w", encoding="utf-8") as f:
-        f.write(PROPERTIES.format(port=port, controller=controller, dir=directory))
+        ports = [[stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+                  for _ in range(2)] for _ in directories]
+    voters = ",".join(f"{i + 1}@127.0.0.1:{controller}" for i, (_, controller) in enumerate(ports))
     classes = ["java", *heap, "-cp", jars + "/*"]
     quiet = {"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL,
              "stderr": subprocess.DEVNULL}
-    subprocess.run([*classes, "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qk",
-                    "-c", settings], check=True, timeout=120, **quiet)
-    return (subprocess.Popen([*classes, "kafka.Kafka", settings], preexec_fn=preexec, **quiet),
-            f"127.0.0.1:{port}")
+    for i, (directory, (port, controller)) in enumerate(zip(directories, ports, strict=True)):
+        os.makedirs(directory)
+        with open(directory + "/properties", "w", encoding="utf-8") as f:
+            f.write(PROPERTIES.format(node=i + 1, voters=voters, port=port, controller=controller,
+                                      dir=directory))
+        subprocess.run([*classes, "kafka.tools.StorageTool", "format", "-t",
+                        "MkU3OEVBNTcwNTJENDM2Qk", "-c", directory + "/properties"],
+                       check=True, timeout=120, **quiet)
+    return [(subprocess.Popen([*classes, "kafka.Kafka", directory + "/properties"],
+                              preexec_fn=preexec, **quiet), f"127.0.0.1:{port}")
+            for directory, (port, _) in zip(directories, ports, strict=True)]
+
+
+def start(directory, jars, *heap, preexec=None):
+    """Like start_cluster(), for a single broker."""
+    return start_cluster([directory], jars, *heap, preexec=preexec)[0]
