@@ -64,8 +64,8 @@ daemon/offline_USES := record store io metadata daemon/config daemon/metalog
 
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += daemon/commands
-daemon/commands_SRC := bench.c cert.c gateway.c reload.c top.c
-daemon/commands_USES := net daemon/config
+daemon/commands_SRC := bench.c cert.c file.c gateway.c reload.c top.c
+daemon/commands_USES := net daemon/config gateway/client
 
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon

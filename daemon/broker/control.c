@@ -252,6 +252,19 @@ static void apply_kafka(struct control *c)
 		cluster_tell_kafka(b->host.cluster);
 }
 
+/* Fails if the last reload has failed. */
+static int reload_result(struct control *c, char **args)
+{
+	const struct relay *r = c->b->host.options->relay;
+
+	(void)args;
+	if (!r || r->m->reload != RELAY_REFUSED)
+		return 0;
+	return REJECT(c, -ENOEXEC,
+		      "the new broker process failed to start, so the previous binary is still "
+		      "serving; see the log");
+}
+
 /* The next broker process receives this write again and sends the response. A client of the socket
  * gets its response at once, because its connection ends with this process. */
 static int reload(struct control *c, char **args)
@@ -266,12 +279,8 @@ static int reload(struct control *c, char **args)
 		return REJECT(
 			c, -EOPNOTSUPP,
 			"cannot reload: this broker has no supervisor to keep the mount open");
-	if (r->is_again && r->m->reload == RELAY_DONE)
-		return 0;
-	if (r->is_again && r->m->reload == RELAY_REFUSED)
-		return REJECT(c, -ENOEXEC,
-			      "the new broker process failed to start, so the previous binary is "
-			      "still serving; see the log");
+	if (r->is_again && (r->m->reload == RELAY_DONE || r->m->reload == RELAY_REFUSED))
+		return reload_result(c, args);
 	c->b->leaves = true;
 	return fs_is_from_socket(c->b->host.fs) ? 0 : -EINPROGRESS;
 }
@@ -291,6 +300,7 @@ static const struct control_command {
 	{ "kafka", 1, "kafka HOST:PORT|none", kafka },
 	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
 	{ "reload", 0, "reload", reload },
+	{ "reload-result", 0, "reload-result", reload_result },
 	{ "remove", 1, "remove ID", remove_broker },
 	{ "unique", 0, "unique", reject_unique },
 };

@@ -2,50 +2,33 @@
  * `topicfs reload`: writes `reload` to cluster/control, and prints the reason if that fails.
  */
 #include "daemon/config/commands.h"
+#include "gateway/client/mount.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <unistd.h>
 
-/* Prints the last message about this process in the errors file. Returns false if there is none. */
-static bool print_reason(const char *mount)
+static bool control(const struct mount *m, const char *command, struct refusal *r)
 {
-	char path[4096], mine[32], *line = NULL, *last = NULL;
-	size_t cap = 0;
-	FILE *f;
+	struct buf text = { 0 };
+	bool good;
 
-	snprintf(path, sizeof(path), "%s/errors", mount);
-	snprintf(mine, sizeof(mine), " pid=%d ", getpid());
-	f = fopen(path, "re");
-	while (f && getline(&line, &cap, f) > 0) {
-		if (!strstr(line, mine) || !strstr(line, ": "))
-			continue;
-		free(last);
-		last = strdup(strstr(line, ": ") + 2);
-	}
-	if (f)
-		fclose(f);
-	free(line);
-	if (last)
-		fprintf(stderr, "topicfs reload: %s", last);
-	free(last);
-	return last;
+	buf_printf(&text, "%s\n", command);
+	good = buf_err(&text) ? refuse(r, ENOMEM, "out of memory")
+			      : mount_write(m, &text, r, "cluster/control");
+	buf_fini(&text);
+	return good;
 }
 
-int cmd_reload(const char *mount)
+int cmd_reload(const char *broker)
 {
-	static const char command[] = "reload\n";
-	char path[4096];
-	int fd, r = 0;
+	struct refusal r = { 0 };
+	struct mount m;
 
-	snprintf(path, sizeof(path), "%s/cluster/control", mount);
-	fd = open(path, O_WRONLY | O_CLOEXEC);
-	if (fd < 0 || write(fd, command, sizeof(command) - 1) < 0)
-		r = errno;
-	if (r && (fd < 0 || !print_reason(mount)))
-		fprintf(stderr, "topicfs reload: %s: %s\n", path, strerror(r));
-	if (fd >= 0 && close(fd) && !r)
-		fprintf(stderr, "topicfs reload: %s: %s\n", path, strerror(errno));
-	return r ? EXIT_FAILURE : EXIT_SUCCESS;
+	/* On the socket, `reload` returns at once, and the next process knows the result. */
+	if (!mount_init_any(&m, broker))
+		refuse(&r, errno, "%s: %s", broker, strerror(errno));
+	else if (control(&m, "reload", &r) && (!m.is_socket || control(&m, "reload-result", &r)))
+		return EXIT_SUCCESS;
+	fprintf(stderr, "topicfs reload: %s\n", r.detail);
+	return EXIT_FAILURE;
 }

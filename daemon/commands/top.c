@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/limits.h"
 #include "daemon/config/commands.h"
+#include "gateway/client/mount.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -91,6 +92,8 @@ struct group_lag {
 
 struct top {
 	char mount[4096];
+	struct mount broker; /* initialized by the first read, which may block */
+	bool has_broker;
 	uint32_t interval_ms;
 	struct row *rows; /* owned */
 	size_t cnt, cap;
@@ -167,6 +170,16 @@ static int find_mount(char *ret, size_t len)
 
 /* ---- Reading ---- */
 
+static int read_from_socket(struct top *t, const char *name)
+{
+	struct refusal r = { 0 };
+
+	if (!mount_read(&t->broker, &t->text, &r, "%s", name))
+		return r.err ? -r.err : -ECONNREFUSED;
+	buf_put_u8(&t->text, 0);
+	return buf_err(&t->text);
+}
+
 static int read_text(struct top *t, const char *name)
 {
 	char path[sizeof(t->mount) + TOPIC_NAME_MAX + 32];
@@ -174,6 +187,10 @@ static int read_text(struct top *t, const char *name)
 
 	snprintf(path, sizeof(path), "%s/%s", t->mount, name);
 	buf_reset(&t->text);
+	if (!t->has_broker)
+		t->has_broker = mount_init_any(&t->broker, t->mount);
+	if (t->broker.is_socket)
+		return read_from_socket(t, name);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return -errno;

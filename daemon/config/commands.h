@@ -19,11 +19,13 @@ int cmd_dump(const char *path);
  * nothing was changed; 2: the directory is in use, absent, or of no cluster. */
 int cmd_rescue(const char *dir, bool is_agreed);
 /* The binary that lies there now takes over the mount. 0, or 1 with a sentence on stderr. */
-int cmd_reload(const char *mount);
+int cmd_reload(const char *broker);
 /* Figures beside the native file system's. argv[0] is "bench"; parses its own arguments. */
 int cmd_bench(int argc, char **argv);
 /* Certificates for brokers. argv[0] is "cert"; parses its own arguments. */
 int cmd_cert(int argc, char **argv);
+/* File operations without a mount. argv[0] is "file"; parses its own arguments. */
+int cmd_file(int argc, char **argv);
 /* What flows, live. */
 int cmd_top(const struct top_options *options);
 /* A mount over HTTP, or for Kafka's clients. argv[0] is "http" or "kafka"; becomes the program

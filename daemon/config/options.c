@@ -503,6 +503,12 @@ static void parse_cert(struct parse *p, int argc, char **argv)
 	p->ret->command = COMMAND_CERT;
 }
 
+static void parse_file(struct parse *p, int argc, char **argv)
+{
+	parse_bench(p, argc, argv);
+	p->ret->command = COMMAND_FILE;
+}
+
 /* The program behind it parses the rest, --help too. */
 static void parse_beside(struct parse *p, int argc, char **argv)
 {
@@ -603,10 +609,19 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs dump data | jq 'select(.type == \"record\")'\n"
 	  "\n" HELP_ONLY,
 	  parse_dump, NULL },
+	{ "file", "BROKER ACTION [ARGUMENT] PATH", "Read and write a broker's files without a mount",
+	  "BROKER is a data directory, a socket or a mount point. ACTION is cat, write (standard\n"
+	  "input, as one write), ls, mkdir, rmdir, rm, chmod MODE or chown [USER][:GROUP].\n"
+	  "\n"
+	  "Example:\n"
+	  "  echo 'drain 3' | topicfs file data write cluster/control\n"
+	  "\n" HELP_ONLY,
+	  parse_file, NULL },
 	{ "reload", "MOUNT", "Upgrade or reconfigure a running broker without unmounting",
 	  "Restarts the broker with the installed binary and returns when it is ready. Open files\n"
 	  "stay open, and calls on them block briefly. If the new process fails to start, the\n"
-	  "previous binary keeps serving and the exit status is 1.\n"
+	  "previous binary keeps serving and the exit status is 1. For a broker without a mount,\n"
+	  "pass its data directory or socket.\n"
 	  "\n"
 	  "Example:\n"
 	  "  topicfs reload mnt\n"
@@ -635,7 +650,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs top --interval 5 mnt\n"
 	  "\n"
-	  "  --mount DIR          the mount point; the same as MOUNT\n"
+	  "  --mount DIR          a mount point, data directory or socket; the same as MOUNT\n"
 	  "  --interval SECONDS   time between refreshes (default 1)\n"
 	  "  --count N            exit after N refreshes (default 0: never)\n" HELP_ONLY,
 	  parse_top, NULL },
@@ -667,7 +682,7 @@ static bool wants_help(int argc, char **argv, const struct subcommand *c)
 
 	if (c->parse == parse_beside)
 		return false;
-	if (c->parse == parse_bench || c->parse == parse_cert) {
+	if (c->parse == parse_bench || c->parse == parse_cert || c->parse == parse_file) {
 		for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
 			found |= !strcmp(argv[i], "--help");
 		return found;

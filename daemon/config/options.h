@@ -28,6 +28,7 @@ enum command {
 	COMMAND_BESIDE,
 	COMMAND_RELOAD,
 	COMMAND_RESCUE,
+	COMMAND_FILE,
 };
 
 /* Strings are borrowed from argv and live as long as the process. */

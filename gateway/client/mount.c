@@ -38,6 +38,19 @@ bool mount_init_socket(struct mount *m, const char *path)
 	return getrandom(&m->process, sizeof(m->process), 0) == sizeof(m->process);
 }
 
+bool mount_init_any(struct mount *m, const char *path)
+{
+	char inside[PATH_MAX];
+	struct stat st;
+
+	snprintf(inside, sizeof(inside), "%s/" SOCKET_NAME, path);
+	if (!stat(inside, &st) && S_ISSOCK(st.st_mode))
+		return mount_init_socket(m, inside);
+	if (!stat(path, &st) && S_ISSOCK(st.st_mode))
+		return mount_init_socket(m, path);
+	return mount_init(m, path);
+}
+
 int64_t mount_now_ms(void)
 {
 	struct timespec t;

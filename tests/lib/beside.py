@@ -6,12 +6,14 @@ import subprocess
 
 from t import CASE_DIR, LOG, MNT, READY_S, STOP_S, TOPICFS, assert_eq, fail, wait_until
 
+USES_SOCKET = bool(os.environ.get("TOPICFS_SOCKET"))
+
 
 def source_of(mount):
     """The options that point a gateway at this mount. With TOPICFS_SOCKET=1 they name the socket
     of its broker instead: the data directory of mnt is data, and that of mntN is dataN."""
     head, name = os.path.split(mount)
-    if os.environ.get("TOPICFS_SOCKET") and re.fullmatch(r"mnt\d*", name):
+    if USES_SOCKET and re.fullmatch(r"mnt\d*", name):
         return ["--data", f"{head}/data{name[3:]}"]
     return ["--mount", mount]
 
