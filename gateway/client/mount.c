@@ -353,24 +353,3 @@ int mount_file_poll_fd(struct mount_file *f)
 		mount_socket_wait(f);
 	return f ? f->fd : -1;
 }
-
-int mount_open(const struct mount *m, int flags, struct refusal *r, const char *path, ...)
-{
-	char name[FILES_PATH_LEN];
-	struct mount_file *f;
-	int fd;
-
-	FORMAT_PATH(name, path);
-	f = mount_file_open(m, flags, r, "%s", name);
-	fd = f ? f->fd : -1;
-	free(f);
-	return fd;
-}
-
-bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t begin_ms,
-		  const char *path)
-{
-	struct mount_call c = { .mount = m, .path = path, .begin_ms = begin_ms };
-
-	return refuse_call(&c, err, r);
-}

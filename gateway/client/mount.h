@@ -112,10 +112,4 @@ int64_t mount_file_size(struct mount_file *f, struct refusal *r);
  * after any other use of the file. Returns -1 for NULL. */
 int mount_file_poll_fd(struct mount_file *f);
 
-/* For callers that use the descriptors of a mount directly. */
-int mount_open(const struct mount *m, int flags, struct refusal *r, const char *path, ...)
-	PRINTF_LIKE(4, 5);
-bool mount_refuse(const struct mount *m, struct refusal *r, int err, int64_t begin_ms,
-		  const char *path);
-
 #endif

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 /* Prefix of a gateway's member name in the mount's groups: "kafka@127.0.0.1:9092". */
@@ -107,24 +106,21 @@ static int find_commit_prefix(const struct kafka *k, const char *group, struct w
 
 /* ---- Acquiring ---- */
 
-/* Joins exclusively. Returns the descriptor that holds the group, or -1 with the error in *r. */
-static int join(const struct kafka *k, const char *group, struct refusal *r)
+/* Joins exclusively. Returns the file that holds the group, or NULL with the error in *r. */
+static struct mount_file *join(const struct kafka *k, const char *group, struct refusal *r)
 {
-	char request[sizeof(k->place) + 64], path[TOPIC_TEXT_LEN + 16];
+	char request[sizeof(k->place) + 64];
 	int len =
 		snprintf(request, sizeof(request), "exclusive=yes member=" PREFIX "%s\n", k->place);
-	int64_t begin_ms = mount_now_ms();
-	int fd = mount_open(&k->mount, O_RDWR, r, "groups/%s/join", group);
+	struct mount_file *f = mount_file_open(&k->mount, O_RDWR, r, "groups/%s/join", group);
 
-	if (fd < 0 && r->err == ENOENT &&
+	if (!f && r->err == ENOENT &&
 	    (mount_mkdir(&k->mount, r, "groups/%s", group) || r->err == EEXIST))
-		fd = mount_open(&k->mount, O_RDWR, r, "groups/%s/join", group);
-	if (fd < 0 || write(fd, request, (size_t)len) == len)
-		return fd;
-	snprintf(path, sizeof(path), "groups/%s/join", group);
-	mount_refuse(&k->mount, r, errno, begin_ms, path);
-	close(fd);
-	return -1;
+		f = mount_file_open(&k->mount, O_RDWR, r, "groups/%s/join", group);
+	if (!f || mount_file_write(f, request, (size_t)len, MOUNT_POS_CURRENT, r) == len)
+		return f;
+	mount_file_close(f);
+	return NULL;
 }
 
 /* Returns the Kafka error for a group that is already in use. Sets *ret_again if the holder is this
@@ -145,7 +141,7 @@ static int conflict_error(const struct kafka *k, const char *group, bool *ret_ag
 	return error;
 }
 
-static int try_join(const struct kafka *k, const char *group, int *ret_fd)
+static int try_join(const struct kafka *k, const char *group, struct mount_file **ret)
 {
 	struct pollfd end = { k->quit_fd, POLLIN, 0 };
 
@@ -154,8 +150,8 @@ static int try_join(const struct kafka *k, const char *group, int *ret_fd)
 		bool is_own = false;
 		int error;
 
-		*ret_fd = join(k, group, &r);
-		if (*ret_fd >= 0)
+		*ret = join(k, group, &r);
+		if (*ret)
 			return ERROR_NONE;
 		if (r.err == EACCES || r.err == EPERM)
 			return ERROR_GROUP_AUTHORIZATION_FAILED;
@@ -169,14 +165,15 @@ static int try_join(const struct kafka *k, const char *group, int *ret_fd)
 
 int claim_take(struct kafka *k, struct held_group *h)
 {
-	int error, fd;
+	struct mount_file *f;
+	int error;
 
 	if (!groups_claim(k->groups, h))
 		return ERROR_NONE;
 	pthread_mutex_unlock(&k->groups->lock);
-	error = try_join(k, h->name, &fd);
+	error = try_join(k, h->name, &f);
 	pthread_mutex_lock(&k->groups->lock);
-	groups_claimed(h, fd);
+	groups_claimed(h, f);
 	return error;
 }
 
@@ -185,28 +182,26 @@ int claim_take(struct kafka *k, struct held_group *h)
 /* Whether the mount no longer lists this gateway as a member, as happens after a broker exits. */
 static bool is_lost(const struct kafka *k, const char *group)
 {
-	char path[PATH_MAX];
-	struct stat st;
+	struct refusal r = { 0 };
 
-	snprintf(path, sizeof(path), "%s/groups/%s/members/" PREFIX "%s", k->mount.dir, group,
-		 k->place);
-	return stat(path, &st) && errno == ENOENT;
+	return !mount_permits(&k->mount, F_OK, &r, "groups/%s/members/" PREFIX "%s", group, k->place) &&
+	       r.err == ENOENT;
 }
 
 /* Reacquires a lost hold. If another consumer got the group first, drops the local members. */
 static void reacquire(struct kafka *k, struct held_group *h)
 {
-	int fd = h->claim_fd, now_fd = fd, error = ERROR_NONE;
+	struct mount_file *f = h->claim;
+	int error = ERROR_NONE;
 
 	h->is_claiming = true;
 	pthread_mutex_unlock(&k->groups->lock);
-	if (fd < 0 || is_lost(k, h->name)) {
-		if (fd >= 0)
-			close(fd);
-		error = try_join(k, h->name, &now_fd);
+	if (!f || is_lost(k, h->name)) {
+		mount_file_close(f);
+		error = try_join(k, h->name, &f);
 	}
 	pthread_mutex_lock(&k->groups->lock);
-	groups_claimed(h, now_fd);
+	groups_claimed(h, f);
 	if (error == ERROR_NOT_COORDINATOR || error == ERROR_INCONSISTENT_GROUP_PROTOCOL)
 		group_fini(&h->group);
 }

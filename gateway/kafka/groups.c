@@ -24,8 +24,7 @@ struct groups *groups_new(void)
 
 static void held_free(struct held_group *h)
 {
-	if (h->claim_fd >= 0)
-		close(h->claim_fd);
+	mount_file_close(h->claim);
 	group_fini(&h->group);
 	pthread_cond_destroy(&h->changed);
 	free(h->name);
@@ -73,7 +72,6 @@ static struct held_group *add_group(struct groups *all, const char *name)
 		free(h);
 		return NULL;
 	}
-	h->claim_fd = -1;
 	group_init(&h->group);
 	pthread_cond_init(&h->changed, NULL);
 	all->v[all->cnt++] = h;
@@ -118,15 +116,15 @@ bool groups_claim(struct groups *all, struct held_group *h)
 {
 	while (h->is_claiming && !all->ends)
 		pthread_cond_wait(&h->changed, &all->lock);
-	if (h->is_claiming || h->claim_fd >= 0)
+	if (h->is_claiming || h->claim)
 		return false;
 	h->is_claiming = true;
 	return true;
 }
 
-void groups_claimed(struct held_group *h, int fd)
+void groups_claimed(struct held_group *h, struct mount_file *claim)
 {
-	h->claim_fd = fd;
+	h->claim = claim;
 	h->is_claiming = false;
 	pthread_cond_broadcast(&h->changed);
 }
@@ -134,22 +132,22 @@ void groups_claimed(struct held_group *h, int fd)
 /* Releases the exclusive hold. Drops the lock, because close() may block on the broker. */
 static void release_claim(struct groups *all, struct held_group *h)
 {
-	int fd = h->claim_fd;
+	struct mount_file *claim = h->claim;
 
 	h->is_claiming = true;
 	h->users++;
 	pthread_mutex_unlock(&all->lock);
-	close(fd);
+	mount_file_close(claim);
 	pthread_mutex_lock(&all->lock);
 	h->users--;
-	groups_claimed(h, -1);
+	groups_claimed(h, NULL);
 }
 
 void groups_unhold(struct groups *all, struct held_group *h)
 {
 	pthread_cond_broadcast(&h->changed);
 	h->users--;
-	if (!h->users && !h->group.cnt && h->claim_fd >= 0)
+	if (!h->users && !h->group.cnt && h->claim)
 		release_claim(all, h);
 	if (!h->users && !h->group.cnt) {
 		unsigned i = 0;

@@ -5,6 +5,7 @@
 #ifndef TOPICFS_KAFKA_GROUPS_H
 #define TOPICFS_KAFKA_GROUPS_H
 
+#include "gateway/client/mount.h"
 #include "gateway/kafka/group.h"
 
 #include <pthread.h>
@@ -21,8 +22,8 @@ struct held_group {
 	char *name;		/* owned */
 	pthread_cond_t changed; /* a waiting thread may be able to continue */
 	unsigned users;		/* threads using the group; freed with no users and no members */
-	int claim_fd;		/* the exclusive hold on the mount (claim.h), or -1 */
-	bool is_claiming;	/* a thread is opening or closing claim_fd */
+	struct mount_file *claim;	/* the exclusive hold on the mount (claim.h), or NULL */
+	bool is_claiming;	/* a thread is opening or closing it */
 };
 
 struct groups *groups_new(void);
@@ -40,7 +41,7 @@ struct held_group *groups_hold_at(struct groups *all, unsigned idx);
 /* Returns true if the caller must acquire the exclusive hold and then call groups_claimed(). Only
  * one thread does so at a time. Returns false if the group is already held. */
 bool groups_claim(struct groups *all, struct held_group *h);
-void groups_claimed(struct held_group *h, int fd);
+void groups_claimed(struct held_group *h, struct mount_file *claim);
 /* Blocks while the member is waiting. Returns the member, or NULL if it was removed. */
 struct member *groups_wait(struct groups *all, struct held_group *h, const char *id);
 

@@ -31,8 +31,7 @@ struct subscribers *subscribers_new(void)
 /* Closing the file also leaves the group. */
 static void subscriber_free(struct subscriber *s)
 {
-	if (s->fd >= 0)
-		close(s->fd);
+	mount_file_close(s->join);
 	free(s->group);
 	free(s->id);
 	free(s->instance);
@@ -201,16 +200,10 @@ static char *copy_word(struct word w)
 	return w.text ? strndup(w.text, w.len) : NULL;
 }
 
-int subscriber_ask(struct subscriber *s, const struct mount *m, const struct buf *request,
-		   struct refusal *r)
+int subscriber_ask(struct subscriber *s, const struct buf *request, struct refusal *r)
 {
-	int64_t begin_ms = mount_now_ms();
-	char path[TOPIC_TEXT_LEN + 16];
-
-	if (write(s->fd, request->data, request->len) == (ssize_t)request->len)
+	if (mount_file_write(s->join, request->data, request->len, MOUNT_POS_CURRENT, r) >= 0)
 		return ERROR_NONE;
-	snprintf(path, sizeof(path), "groups/%s/join", s->group);
-	mount_refuse(m, r, errno, begin_ms, path);
 	return r->err == ESTALE			     ? ERROR_FENCED_MEMBER_EPOCH
 	       : r->err == EINVAL || r->err == EBUSY ? ERROR_INVALID_REQUEST
 	       : r->err == ENOSPC		     ? ERROR_GROUP_MAX_SIZE_REACHED
@@ -218,14 +211,14 @@ int subscriber_ask(struct subscriber *s, const struct mount *m, const struct buf
 }
 
 /* Creates the group if it does not exist. */
-static int open_join(const struct mount *m, const char *group, struct refusal *r)
+static struct mount_file *open_join(const struct mount *m, const char *group, struct refusal *r)
 {
-	int flags = O_RDWR | O_NONBLOCK, fd = mount_open(m, flags, r, "groups/%s/join", group);
+	int flags = O_RDWR | O_NONBLOCK;
+	struct mount_file *f = mount_file_open(m, flags, r, "groups/%s/join", group);
 
-	if (fd < 0 && r->err == ENOENT &&
-	    (mount_mkdir(m, r, "groups/%s", group) || r->err == EEXIST))
-		fd = mount_open(m, flags, r, "groups/%s/join", group);
-	return fd;
+	if (!f && r->err == ENOENT && (mount_mkdir(m, r, "groups/%s", group) || r->err == EEXIST))
+		f = mount_file_open(m, flags, r, "groups/%s/join", group);
+	return f;
 }
 
 struct subscriber *subscriber_new(struct call *q, const char *group, struct word id,
@@ -247,9 +240,9 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 	s->group = strdup(group);
 	s->id = copy_word(id);
 	s->instance = copy_word(instance);
-	s->fd = s->group && s->id ? open_join(m, group, r) : -1;
-	if (s->fd >= 0)
-		*ret_error = subscriber_ask(s, m, request, r);
+	s->join = s->group && s->id ? open_join(m, group, r) : NULL;
+	if (s->join)
+		*ret_error = subscriber_ask(s, request, r);
 	else
 		*ret_error = error_of_group(r->err);
 	if (!*ret_error && add(client_of(q)->kafka->subscribers, s))
@@ -412,34 +405,30 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 }
 
 /* Reads a whole line. Returns 0 or an errno, which is EAGAIN if no line is available. */
-static int read_line(int fd, struct buf *ret)
+static int read_line(struct mount_file *f, struct buf *ret)
 {
 	do {
-		ssize_t got = buf_reserve(ret, STREAM_ANSWER_MAX)
-				      ? -1
-				      : read(fd, ret->data + ret->len, STREAM_ANSWER_MAX);
+		ssize_t got = mount_file_read(f, ret, STREAM_ANSWER_MAX, NULL);
 
 		if (got <= 0)
-			return got ? errno : EIO;
-		ret->len += (size_t)got;
+			return got ? (int)-got : EIO;
 	} while (ret->data[ret->len - 1] != '\n');
 	return 0;
 }
 
 int subscriber_step(const struct client *c, struct subscriber *s, int wait_ms, bool *ret_is_new)
 {
-	struct pollfd wait = { s->fd, POLLIN, 0 };
 	struct buf line;
 	int err;
 
 	*ret_is_new = false;
 	/* An empty line is a heartbeat. */
 	if (!is_released(s))
-		return write(s->fd, "\n", 1) == 1 ? ERROR_NONE : ERROR_FENCED_MEMBER_EPOCH;
+		return mount_file_write(s->join, "\n", 1, MOUNT_POS_CURRENT, NULL) == 1 ? ERROR_NONE : ERROR_FENCED_MEMBER_EPOCH;
 	buf_init(&line);
 	if (wait_ms)
-		poll(&wait, 1, wait_ms);
-	err = read_line(s->fd, &line);
+		poll(&(struct pollfd){ mount_file_poll_fd(s->join), POLLIN, 0 }, 1, wait_ms);
+	err = read_line(s->join, &line);
 	if (err) {
 		buf_fini(&line);
 	} else {

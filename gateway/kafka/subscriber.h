@@ -20,8 +20,8 @@
 struct subscriber {
 	char *group, *id, *instance; /* owned; instance is NULL unless the member is static */
 	char name[TOPIC_TEXT_LEN];   /* member name on the mount */
-	const struct user *user;     /* who opened `fd`; no other user may act through it */
-	int fd;			     /* its `join` file */
+	const struct user *user;     /* who opened `join`; no other user may act through it */
+	struct mount_file *join;
 	int32_t epoch;		     /* epoch of the last assignment sent, from 1 */
 	struct buf shares;	     /* that assignment, sorted */
 	struct buf owned;	     /* partitions that the client may still own */
@@ -51,7 +51,7 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 				  struct word instance, const struct buf *request, int *ret_error,
 				  struct refusal *r);
 /* Changes the subscription. Returns a Kafka error code. */
-int subscriber_ask(struct subscriber *s, const struct mount *m, const struct buf *request,
+int subscriber_ask(struct subscriber *s, const struct buf *request,
 		   struct refusal *r);
 /* Records the partitions that the client reports as owned at that epoch. */
 void subscriber_own(struct subscriber *s, int32_t epoch, struct buf *shares);
