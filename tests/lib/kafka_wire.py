@@ -1,11 +1,14 @@
 """Hand-written Kafka requests on a connection that stays open, for mount cases."""
 
+import dataclasses
+import io
 import socket
 import struct
 import time
 
 from clients import answer_of, short
 from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
+from kafka.record.memory_records import MemoryRecords
 from t import assert_eq, fail
 
 NOT_AVAILABLE, TIMED_OUT, NOT_LEADER, OUT_OF_ORDER, INVALID_STATE = 15, 7, 6, 45, 48
@@ -149,3 +152,55 @@ class Transactional:
     def abort(self) -> int:
         self.send_end(False)
         return self.ended()
+
+
+@dataclasses.dataclass
+class Fetched:
+    """One partition of a Fetch response."""
+
+    error: int
+    end: int
+    preferred: int
+    values: list[bytes]
+
+
+class Fetcher:
+    """Sends Fetch version 11 within a fetch session. `wanted` maps (topic, partition) to the fetch
+    offset, and so does the result to a Fetched."""
+
+    def __init__(self, via: Connection, rack: bytes = b"") -> None:
+        self.via, self.rack = via, rack
+        self.session = self.epoch = self.error = 0
+
+    def send(self, wanted=None, forget=(), wait_ms=0, min_bytes=1, max_bytes=1 << 20) -> None:
+        topics = [short(name) + array(pack("iiqqi", number, -1, offset, -1, 1 << 20))
+                  for (name, number), offset in (wanted or {}).items()]
+        forgotten = [short(name) + array(pack("i", number)) for name, number in forget]
+        self.via.send(1, 11, pack("iiiibii", -1, wait_ms, min_bytes, max_bytes, 0, self.session,
+                                  self.epoch)
+                      + array(*topics) + array(*forgotten) + short(self.rack))
+
+    def receive(self) -> dict[tuple[bytes, int], Fetched]:
+        response = io.BytesIO(self.via.receive())
+
+        def take(form: str) -> tuple[int, ...]:
+            return struct.unpack(">" + form, response.read(struct.calcsize(">" + form)))
+
+        _, self.error, session, topic_cnt = take("ihii")
+        if not self.error:
+            self.session, self.epoch = session, self.epoch + 1 if session else self.epoch
+        result = {}
+        for _ in range(topic_cnt):
+            name = response.read(take("h")[0])
+            for _ in range(take("i")[0]):
+                number, error, end, _, _, _, preferred, size = take("ihqqqiii")
+                batches, values = MemoryRecords(response.read(size)), []
+                while batches.has_next():
+                    values += [record.value for record in batches.next_batch()]
+                result[name, number] = Fetched(error, end, preferred, values)
+        assert_eq(b"", response.read(), "bytes after the response")
+        return result
+
+    def fetch(self, *args, **options) -> dict[tuple[bytes, int], Fetched]:
+        self.send(*args, **options)
+        return self.receive()
