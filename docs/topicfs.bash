@@ -46,7 +46,7 @@ _topicfs()
 	esac
 
 	case $command in
-	broker) options='--mount --data --node --rack --listen --cluster --certs --config --set --log-level --help' ;;
+	broker) options='--mount --data --socket --kafka --http --tokens --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --help' ;;
 	mount) options='--mount --bootstrap --certs --name --config --set --log-level --help' ;;
 	cert) options='--days --help' ;;
 	rescue) options='--yes --help' ;;
