@@ -656,6 +656,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 			      .started_ms = broker_now_ms() };
 	cluster_part_events(&events);
 	list_init(&b->notes);
+	b->has_failed_reload = options->relay && options->relay->m->reload == RELAY_REFUSED;
 	streams_init(&b->streams, hash_xxh3(store_directory_id(store), 16) | 1, geteuid());
 	b->host.front = &b->front;
 	kafka_init(&b->front, &b->host, &b->streams);

@@ -51,6 +51,7 @@ struct broker {
 	uint32_t orphans;   /* partitions that stand beside metadata that say nothing */
 	bool is_old_copy;   /* its directory: see quorum_is_old_copy() */
 	bool leaves;	    /* the next broker is to take over the mount */
+	bool has_failed_reload; /* this process runs because the new binary did not start */
 	struct list notes;  /* broker_notes, until there is a mount */
 	int64_t request_us; /* mono: when the last request came */
 	int64_t started_ms;

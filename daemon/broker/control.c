@@ -252,13 +252,11 @@ static void apply_kafka(struct control *c)
 		cluster_tell_kafka(b->host.cluster);
 }
 
-/* Fails if the last reload has failed. */
+/* Fails if this process was started because a reload has failed. */
 static int reload_result(struct control *c, char **args)
 {
-	const struct relay *r = c->b->host.options->relay;
-
 	(void)args;
-	if (!r || r->m->reload != RELAY_REFUSED)
+	if (!c->b->has_failed_reload)
 		return 0;
 	return REJECT(c, -ENOEXEC,
 		      "the new broker process failed to start, so the previous binary is still "

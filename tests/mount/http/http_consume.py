@@ -116,12 +116,9 @@ with Broker() as broker, Web() as web:
             "Last-Event-ID")
 
     # A stream without a client is closed, and an open stream does not delay shutdown.
-    def open_streams():
-        links, files = [], f"/proc/{web.process.pid}/fd"
-        for name in os.listdir(files):
-            with contextlib.suppress(FileNotFoundError):  # It was closed in the meantime.
-                links.append(os.readlink(f"{files}/{name}"))
-        return [link for link in links if "@" in link]
-    wait_until(lambda: not open_streams())
+    def open_files():
+        with open(MNT + "/metrics", encoding="utf-8") as f:
+            return int(re.search(r"^topicfs_files_open (\d+)", f.read(), re.M)[1])
+    wait_until(lambda: open_files() == 1)  # the metrics file
     events = Events(MESSAGES)
-    assert_eq(1, len(open_streams()))
+    assert_eq(2, open_files())
