@@ -10,7 +10,7 @@ _topicfs()
 	local cur prev command commands options
 	cur=${COMP_WORDS[COMP_CWORD]}
 	prev=${COMP_WORDS[COMP_CWORD - 1]}
-	commands='broker mount cert rescue verify dump reload bench top http kafka'
+	commands='broker mount cert rescue verify dump file reload bench top http kafka'
 	COMPREPLY=()
 
 	if ((COMP_CWORD == 1)); then
@@ -51,7 +51,7 @@ _topicfs()
 	cert) options='--days --help' ;;
 	rescue) options='--yes --help' ;;
 	top) options='--mount --interval --count --help' ;;
-	http) options='--mount --listen --tokens --tls-cert --tls-key --idle-timeout --help' ;;
+	http) options='--data --socket --mount --listen --tokens --tls-cert --tls-key --idle-timeout --help' ;;
 	kafka) options='--mount --listen --advertise --tokens --tls-cert --tls-key --help' ;;
 	bench) options='--dir --pairs --seconds --help' ;;
 	*) options='--help' ;;
@@ -64,6 +64,14 @@ _topicfs()
 	reload)
 		compopt -o filenames 2>/dev/null
 		mapfile -t COMPREPLY < <(compgen -d -- "$cur")
+		;;
+	file)
+		if ((COMP_CWORD == 2)); then
+			compopt -o filenames 2>/dev/null
+			mapfile -t COMPREPLY < <(compgen -d -- "$cur")
+		elif ((COMP_CWORD == 3)); then
+			mapfile -t COMPREPLY < <(compgen -W 'cat write ls mkdir rmdir rm chmod chown' -- "$cur")
+		fi
 		;;
 	bench)
 		mapfile -t COMPREPLY < <(compgen -W 'append bulk read fsync' -- "$cur")

@@ -12,6 +12,8 @@
 /* A peer in another PID namespace has the process ID 0. It gets one of this many IDs instead, which
  * are the highest that the kernel could assign. */
 #define HIDDEN_PID_CNT 65536U
+/* A client runs at most this many steps before the others have a turn. */
+#define STEPS_MAX 32U
 
 struct files {
 	struct list clients, runnable;
@@ -172,6 +174,7 @@ void client_finish(struct client *c, int err)
 		path_forget(c, &c->node);
 	free_request(c);
 	c->is_busy = false;
+	c->is_gone |= c->is_draining;
 }
 
 static void begin_queued(struct client *c)
@@ -237,10 +240,14 @@ static void client_free(struct client *c)
 
 static void run(struct client *c)
 {
-	while (advance(c))
-		continue;
+	unsigned cnt = 0;
+
+	while (cnt < STEPS_MAX && advance(c))
+		cnt++;
 	list_remove(&c->run_link);
-	if (c->is_gone && !c->is_busy)
+	if (cnt == STEPS_MAX)
+		set_runnable(c);
+	else if (c->is_gone && !c->is_busy)
 		client_free(c);
 }
 
@@ -304,6 +311,7 @@ static void on_drain(struct socket_stream *s)
 	if (c->queued.len)
 		stream_withdraw(s);
 	buf_fini(&c->queued);
+	c->is_draining = true;
 	if (c->is_busy && files_is_change(&c->q))
 		return;
 	if (c->is_busy && !c->is_gone)

@@ -23,7 +23,9 @@ struct users {
 	struct user own; /* the process's credentials at startup */
 };
 
-static _Thread_local const struct user *named;
+/* For the socket: the user that this thread has entered, and the one of a thread that has not. */
+static _Thread_local const struct user *entered;
+static const struct user *initial;
 
 /* ---- The token file ---- */
 
@@ -108,6 +110,16 @@ static bool get_own(struct user *own)
 	return own->groups && getgroups(own->group_cnt, own->groups) == own->group_cnt;
 }
 
+/* On a mount, a gateway that acts as other users is root, and opens some files as root on their
+ * behalf. On the socket, it names root for those. */
+static void set_initial(struct users *all)
+{
+	for (unsigned i = 0; i < all->user_cnt; i++)
+		if (all->users[i]->uid != geteuid())
+			all->own.uid = 0;
+	initial = &all->own;
+}
+
 struct users *users_load(const char *path, bool uses_socket, char *ret_why, size_t why_len)
 {
 	struct users *all = calloc(1, sizeof(*all));
@@ -137,10 +149,13 @@ struct users *users_load(const char *path, bool uses_socket, char *ret_why, size
 		snprintf(ret_why, why_len, "%s: %s", path, why = "the file contains no tokens");
 	free(line);
 	fclose(f);
-	if (!why)
-		return all;
-	users_free(all);
-	return NULL;
+	if (why) {
+		users_free(all);
+		return NULL;
+	}
+	if (uses_socket)
+		set_initial(all);
+	return all;
 }
 
 void users_free(struct users *all)
@@ -151,6 +166,8 @@ void users_free(struct users *all)
 		free(all->tokens[i].text);
 	for (unsigned i = 0; i < all->user_cnt; i++)
 		user_free(all->users[i]);
+	if (initial == &all->own)
+		initial = NULL;
 	free(all->own.groups);
 	free(all);
 }
@@ -183,7 +200,10 @@ const struct user *users_own(const struct users *all)
 
 const struct user *user_named(void)
 {
-	return named;
+	const struct user *u = entered ? entered : initial;
+
+	/* Root's token may have other groups than the process. */
+	return u && (u->uid != geteuid() || (!u->uid && u->name)) ? u : NULL;
 }
 
 /* Uses raw system calls, because the C library's wrappers change every thread of the process.
@@ -194,7 +214,7 @@ bool user_enter(const struct user *u)
 	bool is_other = u->uid != geteuid() || !geteuid();
 
 	if (u->is_named) {
-		named = u->name && is_other ? u : NULL;
+		entered = u;
 		return true;
 	}
 	if (is_other && syscall(SYS_setgroups, u->group_cnt, u->groups))

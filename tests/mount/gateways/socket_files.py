@@ -146,6 +146,8 @@ def restarts(broker, web):
 
     make_topic("r")
     publish("before")
+    member = "topics/r/messages?group_id=h&client_id=c&timeout=10"
+    assert_eq(["before"], [m["value"] for m in web.get(member).json["messages"]])
     before = broker.pid
     with opened("topics/r/0@latest", os.O_RDONLY) as reader, \
             opened("topics/t/0", os.O_WRONLY) as writer:
@@ -159,6 +161,8 @@ def restarts(broker, web):
     assert read("t/0").endswith(b"\nat the reload\n")
     # The gateway's idle connections and open files belonged to the previous process.
     publish("reloaded")
+    # The member joins again, and had not committed its first record.
+    assert_eq(["before", "reloaded"], [m["value"] for m in web.get(member).json["messages"]])
     before = broker.pid
     os.kill(before, signal.SIGKILL)
     wait_until(lambda: broker.pid not in (before, broker.process.pid))
