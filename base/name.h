@@ -12,6 +12,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* The internal topic that holds the batches of large Kafka transactions until they end. */
+#define TRANSACTION_DATA_TOPIC "__topicfs_transaction_data"
+
 /*
  * A topic's name is 1 to TOPIC_NAME_MAX of [A-Za-z0-9._-], and neither "." nor "..". 0;
  * -ENAMETOOLONG where it is too long, whatever it holds; else -EINVAL.

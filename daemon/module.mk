@@ -18,7 +18,7 @@ FOLDERS += daemon/coordinator
 daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
 	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_letter.c \
 	coordinator_log.c coordinator_member.c coordinator_metrics.c coordinator_offset.c \
-	coordinator_text.c
+	coordinator_pending.c coordinator_text.c
 daemon/coordinator_USES := record groups metadata replication/part.h fusefs daemon/host
 
 # Resumable producers.
@@ -30,7 +30,9 @@ daemon/producers_USES := record replication fusefs daemon/host
 # The transaction coordinator.
 FOLDERS += daemon/transactions
 daemon/transactions_SRC := transactions.c transactions_buffer.c transactions_commit.c \
-	transactions_load.c transactions_owner.c transactions_record.c transactions_sequence.c
+	transactions_copy.c transactions_kafka.c transactions_load.c transactions_owner.c \
+	transactions_record.c transactions_recover.c transactions_sequence.c transactions_stage.c \
+	transactions_stage_record.c
 daemon/transactions_USES := record groups replication fusefs daemon/host daemon/coordinator \
 	daemon/producers
 
@@ -45,9 +47,10 @@ daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
 daemon/kafka_SRC := connection.c describe.c fetch.c fetch_records.c fetch_session.c fetch_wait.c \
-	front.c gateways.c intake.c offsets.c produce.c produce_codec.c producer_id.c request.c \
-	transact.c
-daemon/kafka_USES := record protocol metadata replication fusefs daemon/host
+	forward.c front.c gateways.c intake.c offsets.c produce.c produce_codec.c producer_id.c request.c \
+	transact.c transact_job.c transact_offsets.c transact_produce.c
+daemon/kafka_USES := record protocol groups metadata replication fusefs daemon/host \
+	daemon/coordinator daemon/transactions
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker

@@ -1,6 +1,7 @@
 #include "daemon/round.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
+#include "daemon/transactions/transactions.h"
 #include "fusefs/socket/service.h"
 
 void round_tick(struct round *r)
@@ -70,5 +71,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		round_tick(r);
 	/* A fetch may have begun to wait in this round. */
 	r->deadline_ms = MIN(r->deadline_ms, kafka_tick(&b->front, mono_ms));
+	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
+	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
 	return 0;
 }

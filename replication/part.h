@@ -406,6 +406,7 @@ struct part_numbers {
 	uint32_t sequence;
 	uint16_t epoch;
 	bool is_checked; /* Kafka's rules apply; otherwise the client may skip numbers */
+	bool is_commit;	 /* the sender is the commit of a Kafka transaction */
 };
 /* Idempotent append: the records are stored once however often they are retried. If the numbers are
  * checked, it fails with -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an old

@@ -183,6 +183,13 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 		return -EHOSTUNREACH;
 	}
 	s->used_ms = MAX(s->used_ms, p->log->mtime_ms);
+	if (h->origin == APPEND_COMMIT) {
+		*ret = (struct part_stored){ .at = { .offset = MAX(s->end - h->cnt, (int64_t)0),
+						     .timestamp_ms = -1 },
+					     .cnt = h->cnt,
+					     .end = s->end };
+		return 0;
+	}
 	r = locate_stored(p->log, s, h, h->cnt, ret);
 	if (r != -ENOENT)
 		return r;
@@ -213,7 +220,7 @@ static enum sequence_unit unit_of(const struct append_head *h)
 {
 	if (h->term >= 0)
 		return h->is_lines ? SEQUENCE_BYTES : SEQUENCE_LAST_BYTE;
-	return h->origin == APPEND_BROKER ? SEQUENCE_BROKER : SEQUENCE_CLIENT;
+	return h->origin == APPEND_BROKER || h->origin == APPEND_COMMIT ? SEQUENCE_BROKER : SEQUENCE_CLIENT;
 }
 
 struct plog_producer part_once_producer(const struct append_head *h,

@@ -40,6 +40,17 @@ static uint32_t controller(const struct host *host)
 	return cluster_controller(host->cluster);
 }
 
+static unsigned mounts_version(const struct host *host)
+{
+	return cluster_mounts_version(host->cluster);
+}
+
+static void on_forwarded(struct host *host, uint32_t node, const struct forwarded *head,
+			 const void *data, size_t len)
+{
+	forwarder_receive(host->front, node, head, data, len);
+}
+
 static bool are_short(const struct host *host)
 {
 	return schemas_are_short(broker_of(host)->schemas);
@@ -83,6 +94,9 @@ const struct host_ops broker_host_ops = {
 	.wire_version = wire_version,
 	.gateway = gateway,
 	.controller = controller,
+	.mounts_version = mounts_version,
+	.forward = cluster_forward,
+	.on_forwarded = on_forwarded,
 	.is_lost = cluster_is_lost,
 	.schemas_are_short = are_short,
 	.on_groups_loaded = on_groups_loaded,

@@ -1,12 +1,12 @@
 /*
  * Carries the requests that mounts forward to the group coordinator and to the owner of resumable
- * producers, and the responses (fusefs/forward/remote.h).
+ * producers, and the responses (fusefs/forward/remote.h, daemon/kafka/forward.h).
  */
 #include "daemon/cluster/cluster_impl.h"
 
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
-#include "daemon/transactions/transactions.h"
+#include "daemon/transactions/transactions_kafka.h"
 #include "fusefs/forward/remote.h"
 
 void cluster_on_remote(struct cluster *c, uint32_t node, const struct remote_head *head,
@@ -34,6 +34,19 @@ void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, co
 	}
 	wire_put_remote(&c->out, head);
 	cluster_send_with(c, node, data, len);
+}
+
+bool cluster_forward(struct host *host, uint32_t node, const struct forwarded *head,
+		     const void *data, size_t len)
+{
+	struct cluster *c = host->cluster;
+	const struct peer *p = cluster_peer(c, node);
+
+	if (p && p->self.version && cluster_peer_version(c, node) < TXN_KAFKA_WIRE_VERSION)
+		return false;
+	wire_put_forwarded(&c->out, head);
+	cluster_send_with(c, node, data, len);
+	return true;
 }
 
 bool cluster_is_live(void *ctx, uint32_t node)

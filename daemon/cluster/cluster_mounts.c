@@ -39,6 +39,8 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 		return m->raft.kind == RAFT_APPENDED || m->raft.kind == RAFT_SNAPSHOT_ACK;
 	case WIRE_REMOTE:
 		return m->remote.kind == REMOTE_REQUEST || m->remote.kind == REMOTE_FIRST;
+	case WIRE_FORWARDED:
+		return m->forwarded.kind == FORWARDED_REQUEST;
 	case WIRE_PROPOSE:
 		/* Allow the changes that a user can request, but not a broker's own commands. */
 		if (metadata_cmd_decode(m->data, m->len, &cmd) ||

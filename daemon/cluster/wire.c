@@ -1,10 +1,12 @@
 #include "daemon/cluster/wire.h"
 
+#include "base/identity.h"
+
 #include <errno.h>
 
 unsigned wire_newest(void)
 {
-	return 3;
+	return 4;
 }
 
 unsigned wire_since(enum metadata_kind kind)
@@ -244,11 +246,14 @@ static void get_answer(struct cursor *c, struct replica_answer *ret)
 #define TERM_UNCHECKED (-1)
 #define TERM_BROKER (-2)
 #define TERM_IDEMPOTENT (-3) /* minus the producer epoch */
+#define TERM_COMMIT INT32_MIN /* since version 4 */
 
 static int32_t encode_term(const struct append_head *h)
 {
 	if (h->term >= 0)
 		return h->term;
+	if (h->origin == APPEND_COMMIT)
+		return TERM_COMMIT;
 	if (h->origin == APPEND_IDEMPOTENT)
 		return TERM_IDEMPOTENT - h->producer_epoch;
 	return h->origin == APPEND_BROKER ? TERM_BROKER : TERM_UNCHECKED;
@@ -259,6 +264,11 @@ static void decode_term(struct cursor *c, struct append_head *ret)
 	int32_t term = (int32_t)cur_get_le32(c);
 
 	ret->term = MAX(term, -1);
+	if (term == TERM_COMMIT) {
+		ret->origin = APPEND_COMMIT;
+		ret->producer_epoch = 0;
+		return;
+	}
 	ret->origin = term == TERM_UNCHECKED	? APPEND_UNCHECKED
 		      : term <= TERM_IDEMPOTENT ? APPEND_IDEMPOTENT
 						: APPEND_BROKER;
@@ -530,11 +540,40 @@ void wire_put_relay(struct buf *b, const struct wire_relay *r)
 	buf_put_le32(b, r->to);
 }
 
+void wire_put_forwarded(struct buf *b, const struct forwarded *h)
+{
+	buf_put_u8(b, WIRE_FORWARDED);
+	buf_put_u8(b, (uint8_t)h->kind);
+	buf_put_le64(b, h->id);
+	buf_put_le32(b, (uint32_t)h->epoch);
+	buf_put_le64(b, (uint64_t)h->offset);
+	buf_put_le32(b, h->uid);
+	buf_put_le32(b, h->gid);
+	buf_put_le16(b, h->umask);
+	buf_put_le32(b, h->group_cnt);
+	buf_put(b, h->groups, h->group_cnt * sizeof(uint32_t));
+}
+
+static void get_forwarded(struct cursor *c, struct forwarded *ret)
+{
+	ret->kind = (enum forwarded_kind)cur_get_u8(c);
+	ret->id = cur_get_le64(c);
+	ret->epoch = (int32_t)cur_get_le32(c);
+	ret->offset = (int64_t)cur_get_le64(c);
+	ret->uid = cur_get_le32(c);
+	ret->gid = cur_get_le32(c);
+	ret->umask = cur_get_le16(c);
+	ret->group_cnt = cur_get_le32(c);
+	ret->groups = cur_get(c, ret->group_cnt * sizeof(uint32_t));
+	if (ret->kind > FORWARDED_MALFORMED || ret->group_cnt > IDENTITY_GROUPS_MAX)
+		c->err = -EBADMSG;
+}
+
 static bool has_data(enum wire_kind kind)
 {
 	return kind == WIRE_PROPOSE || kind == WIRE_RECORDS || kind == WIRE_APPEND ||
 	       kind == WIRE_REMOTE || kind == WIRE_SEEN || kind == WIRE_PEER || kind == WIRE_MEND ||
-	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY;
+	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY || kind == WIRE_FORWARDED;
 }
 
 static int get_of_partition(struct cursor *c, struct wire_message *ret)
@@ -613,6 +652,9 @@ int wire_get(const void *data, size_t len, struct wire_message *ret)
 	case WIRE_RELAY:
 		ret->relay.from = cur_get_le32(&c);
 		ret->relay.to = cur_get_le32(&c);
+		break;
+	case WIRE_FORWARDED:
+		get_forwarded(&c, &ret->forwarded);
 		break;
 	case WIRE_PROPOSE:
 	case WIRE_KAFKA:

@@ -12,6 +12,7 @@
 #define TOPICFS_DAEMON_WIRE_H
 
 #include "base/buf.h"
+#include "daemon/host/forwarded.h"
 #include "fusefs/backend.h"
 #include "metadata/metadata_cmd.h"
 #include "raft/raft.h"
@@ -47,6 +48,7 @@ enum wire_kind {
 	WIRE_KAFKA,	 /* to all peers: the address of this broker's Kafka gateway */
 	WIRE_LINKS,	 /* a heartbeat to every broker: the brokers that this one hears directly */
 	WIRE_RELAY,	 /* another message, on its way through a third broker */
+	WIRE_FORWARDED,	 /* a Kafka request for the transaction coordinator, or its response */
 };
 
 /* The version that introduced WIRE_LINKS and WIRE_RELAY. */
@@ -117,11 +119,12 @@ struct wire_message {
 	struct look_answer seen;
 	uint32_t peer; /* a node ID */
 	struct wire_relay relay;
+	struct forwarded forwarded;
 	struct wire_move move;
 	uint64_t removed; /* the metadata index that the notice is based on */
 	/* PROPOSE: the command; RECORDS, MEND: batches; APPEND: lines or records; SEEN: the
 	 * requested data; PEER, KAFKA: an address; LINKS: see wire_find_link(); RELAY: the
-	 * message */
+	 * message; FORWARDED: the request, or the body of the response */
 	const uint8_t *data;
 	size_t len;
 	struct raft_entry entries[RAFT_MESSAGE_ENTRIES]; /* storage for raft.entries */
@@ -166,6 +169,8 @@ void wire_put_link(struct buf *b, uint32_t node, enum wire_link link);
 enum wire_link wire_find_link(const void *data, size_t len, uint32_t node);
 /* The message follows. */
 void wire_put_relay(struct buf *b, const struct wire_relay *r);
+/* The data follows. */
+void wire_put_forwarded(struct buf *b, const struct forwarded *h);
 void wire_put_trim(struct buf *b, const struct wire_partition *p, int64_t offset);
 void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset);
 /* Batches follow. */

@@ -136,6 +136,7 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 	settings_of(&config, &set);
 	g->core = group_new(mg->name, mg->id, &set);
 	list_init(&g->members);
+	list_init(&g->pending);
 	list_init(&g->link);
 	g->deadline_ms = g->retry_ms = INT64_MAX;
 	/* Where no record says otherwise it never had a member. */

@@ -19,6 +19,7 @@
 #ifndef TOPICFS_DAEMON_COORDINATOR_H
 #define TOPICFS_DAEMON_COORDINATOR_H
 
+#include "base/word.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/fs.h"
 #include "metadata/metadata.h"
@@ -71,6 +72,31 @@ void coordinator_hold_offsets(struct coordinator *c, struct be_group *g, bool ho
 MUST_CHECK int coordinator_offsets_log(struct coordinator *c, const uint8_t group_id[16],
 				       struct be_partition **ret);
 void coordinator_unref(struct coordinator *c, struct be_group *g);
+
+/* ---- Offsets of Kafka transactions (coordinator_pending.c) ---- */
+
+/* The offsets that an unfinished transaction holds for one group. */
+struct pending_offsets {
+	struct list link;
+	struct buf entries; /* from coordinator_encode_offset() */
+	uint32_t cnt;
+};
+
+/* Takes no reference. Returns NULL if there is no such group. */
+struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16]);
+/* Appends one entry for coordinator_put_offsets(). */
+void coordinator_encode_offset(const struct be_topic *t, uint32_t partition, int64_t offset,
+			       struct word metadata, struct buf *out);
+/* Checks the sender of a transactional commit. `words` are "member=NAME generation=N", or empty if
+ * the sender is no member. In that case, claims_to_be_member says whether it thinks that it is.
+ * Fails with -ESRCH if it is none, -ESTALE if the words are outdated, or -EHOSTUNREACH. */
+MUST_CHECK int coordinator_check_member(struct coordinator *c, struct be_group *g,
+					struct word words, bool claims_to_be_member);
+/* Until coordinator_settle_offsets(), the group's state lists the partitions as pending, and a
+ * member that is assigned one of them waits for its position. The caller holds a reference. */
+void coordinator_announce_offsets(struct be_group *g, struct pending_offsets *p);
+/* Harmless if the offsets are not announced. */
+void coordinator_settle_offsets(struct coordinator *c, struct pending_offsets *p);
 
 /* A command of the metadata on a group was applied. */
 void coordinator_on_applied(struct coordinator *c, const struct metadata_result *res,

@@ -177,6 +177,8 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 	if (!r)
 		r = coord_wait_held(c, m->g);
 	if (!r)
+		r = coord_wait_pending(c, m->g, p);
+	if (!r)
 		r = coord_ends(p, &start, &end, why);
 	if (!r)
 		r = begin_at_end(c, m->g, p);

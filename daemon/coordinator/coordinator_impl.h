@@ -49,6 +49,7 @@ struct coord_group {
 	struct letter_failed failed;
 	uint64_t commits, letters;
 	unsigned held; /* commits of transactions that are under way, and have offsets of it */
+	struct list pending; /* struct pending_offsets */
 };
 
 struct be_member {
@@ -223,6 +224,11 @@ MUST_CHECK int coord_load(struct coordinator *c, bool clean, char *sentence);
 void coord_make_topic(struct coordinator *c);
 /* Before its offsets are told: -EAGAIN while a transaction is committing some. */
 MUST_CHECK int coord_wait_held(struct coordinator *c, const struct coord_group *g);
+/* Returns -EAGAIN while an unfinished Kafka transaction holds an offset for the partition. */
+MUST_CHECK int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
+				  const struct be_partition *p);
+/* Appends the "pending" field of `state`, if there are such offsets. */
+void coord_put_pending(struct coordinator *c, const struct coord_group *g, struct buf *out);
 /* Leader epoch of the record before offset; -1: not known. */
 int32_t coord_epoch_before(struct be_partition *p, int64_t offset);
 /* Of a log of which there is no copy here: what is committed is lowered to where it has lost its

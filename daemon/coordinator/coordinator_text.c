@@ -202,7 +202,9 @@ static void put_state(struct coordinator *c, struct coord_group *g, struct buf *
 	}
 	buf_put_str(out, "],\"offsets\":{");
 	put_offsets(c, g, out);
-	buf_put_str(out, "}}\n");
+	buf_put_str(out, "}");
+	coord_put_pending(c, g, out);
+	buf_put_str(out, "}\n");
 }
 
 /* -EAGAIN: the log is being recovered. One that cannot be opened is left out. */

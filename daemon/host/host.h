@@ -15,6 +15,7 @@
 
 struct cluster;
 struct coordinator;
+struct forwarded;
 struct host;
 struct kafka_front;
 struct producers;
@@ -45,14 +46,22 @@ struct host_ops {
 			    struct completion *token, struct be_why *why);
 	/* Adds a line to /errors, as soon as there is a mount. */
 	void (*note)(struct host *host, int err, uint32_t uid, const char *path, const char *text);
-	/* See cluster_version(), cluster_is_lost() and schemas_are_short(). */
+	/* See cluster_version(), cluster_mounts_version(), cluster_is_lost() and
+	 * schemas_are_short(). */
 	unsigned (*wire_version)(const struct host *host, uint32_t *ret_node);
+	unsigned (*mounts_version)(const struct host *host);
 	bool (*is_lost)(const struct host *host, uint32_t node);
 	bool (*schemas_are_short)(const struct host *host);
 	/* The address of a broker's Kafka gateway, or "", and whether that broker is down. */
 	const char *(*gateway)(const struct host *host, uint32_t node, bool *ret_is_down);
 	/* See cluster_controller(). */
 	uint32_t (*controller)(const struct host *host);
+	/* Sends a forwarded Kafka request or its response; see cluster_forward(). */
+	bool (*forward)(struct host *host, uint32_t node, const struct forwarded *head,
+			const void *data, size_t len);
+	/* Such a message has arrived. */
+	void (*on_forwarded)(struct host *host, uint32_t node, const struct forwarded *head,
+			     const void *data, size_t len);
 	/* This broker has become the group coordinator. An error cancels the takeover. */
 	int (*on_groups_loaded)(struct host *host, char *sentence);
 	/* This broker is about to drop its state as the group coordinator. */

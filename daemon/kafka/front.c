@@ -28,6 +28,7 @@ void kafka_init(struct kafka_front *front, struct host *host, struct streams *st
 	list_init(&front->requests);
 	list_init(&front->runnable);
 	list_init(&front->ids.waiting);
+	forwarder_init(&front->forwarder);
 	connection_service(front, &streams->services[SOCKET_KAFKA]);
 }
 
@@ -37,5 +38,6 @@ void kafka_fini(struct kafka_front *front)
 		return;
 	PRE(!front->waiting_cnt);
 	requests_free(front);
+	forwarder_fini(&front->forwarder);
 	free(front->waiting);
 }

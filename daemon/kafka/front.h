@@ -10,6 +10,8 @@
 #define TOPICFS_DAEMON_KAFKA_FRONT_H
 
 #include "daemon/host/host.h"
+#include "daemon/kafka/forward.h"
+#include "daemon/kafka/request.h"
 #include "protocol/stream.h"
 
 struct fetch;
@@ -35,6 +37,7 @@ struct kafka_front {
 	uint32_t last_session_id;
 	uint64_t metadata_cnt; /* Metadata passes so far; see be_topic.listed */
 	struct id_block ids;
+	struct forwarder forwarder;
 };
 
 /* Initializes the front end and offers its service. */

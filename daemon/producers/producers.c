@@ -300,6 +300,11 @@ static int make_topic(void *ctx, struct completion *token)
 	return r;
 }
 
+int producers_create_topic(struct producers *all, struct completion *token)
+{
+	return make_topic(all->host, token);
+}
+
 void producers_on_topic(struct producers *all)
 {
 	struct buf tokens;

@@ -43,5 +43,7 @@ void producers_place(struct producers *all);
 int32_t producers_term(void *ctx);
 /* Fills in the mount's table of producer operations. */
 void producers_backend(struct producer_backend *ret);
+/* Creates PRODUCERS_TOPIC. Returns -EINPROGRESS or an error. */
+MUST_CHECK int producers_create_topic(struct producers *all, struct completion *token);
 
 #endif

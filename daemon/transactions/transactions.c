@@ -79,6 +79,8 @@ static void unlink_id(struct transactions *all, struct txn_id *id)
 	/* After a failed load, the serial may not be registered. */
 	if (serials_find(&all->serials, id->be.serial) == &id->be)
 		serials_remove(&all->serials, id->be.serial);
+	txn_producer_free(id->producer);
+	id->producer = NULL;
 	id->be.deleted = true;
 	if (!id->be.refs)
 		free(id);
@@ -164,6 +166,30 @@ static struct be_transaction *next(void *ctx, const char *after)
 
 /* ---- Ids ---- */
 
+int txn_create(struct transactions *all, const char *name, const struct be_caller *c, uint32_t mode,
+	       struct txn_id **ret)
+{
+	struct txn_id *id;
+	int r;
+
+	if (all->serials.last >= SERIAL_MAX)
+		return -EOVERFLOW;
+	id = txn_add(all, name);
+	if (!id)
+		return -ENOMEM;
+	id->be.uid = c->uid;
+	id->be.gid = c->gid;
+	id->be.mode = mode;
+	id->be.changed_ms = id->created_ms = all->host->now_ms;
+	id->be.serial = serials_add(&all->serials, &id->be);
+	r = txn_write_id(all, id, false);
+	if (r)
+		unlink_id(all, id);
+	else
+		*ret = id;
+	return r;
+}
+
 static int create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 		  struct be_why *why)
 {
@@ -190,22 +216,9 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 		snprintf(why->text, sizeof(why->text), "the transactional id already exists");
 		return -EEXIST;
 	}
-	if (all->serials.last >= SERIAL_MAX)
-		return -EOVERFLOW;
 	if (!all->host->cluster && !host_topic_find(ctx, "__transaction_state"))
 		return -EINPROGRESS;
-	id = txn_add(all, name);
-	if (!id)
-		return -ENOMEM;
-	id->be.uid = c->uid;
-	id->be.gid = c->gid;
-	id->be.mode = mode;
-	id->be.changed_ms = id->created_ms = all->host->now_ms;
-	id->be.serial = serials_add(&all->serials, &id->be);
-	r = txn_write_id(all, id, false);
-	if (r)
-		unlink_id(all, id);
-	return r;
+	return txn_create(all, name, c, mode, &id);
 }
 
 static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller *c,
@@ -215,6 +228,11 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 	struct txn_id *id = t->session ? NULL : txn_id_of(t);
 	int r;
 
+	if (id && txn_producer_is_open(id)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the transactional id is in use: a Kafka producer has an open transaction");
+		return -EBUSY;
+	}
 	if (!id || id->session || id->commit_cnt) {
 		snprintf(why->text, sizeof(why->text),
 			 "the transactional id is in use: a process has its control file open");
@@ -402,7 +420,7 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 	struct txn_session *s;
 
 	/* If several open files try to resume, only the newest session continues. */
-	if (!id || number < id->session_cnt || number == id->sequenced_session)
+	if (!id || number < id->session_cnt || number == id->sequenced_session || id->producer)
 		return -ESTALE;
 	if (id->commit_cnt)
 		return -EINPROGRESS;
@@ -504,26 +522,29 @@ static bool is_block_taken(const struct transactions *all, uint64_t block)
 
 /* The search starts at a random block, so that an id that was removed and created again does not
  * repeat its numbers. The next session persists the choice. */
-static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
+int txn_reserve_block(struct transactions *all, struct txn_id *id)
 {
 	const uint64_t block_cnt = PRODUCER_ID_TRANSACTIONAL_MIN >> PRODUCER_ID_BLOCK_BITS;
-	struct transactions *all = transactions_of(ctx);
-	struct txn_session *s = txn_session_of(t);
 	uint64_t idx;
 	int r;
 
-	if (!s->id)
-		return check_session(s, why);
-	if (s->id->session_cnt >= PRODUCER_ID_TRANSACTIONAL_MIN)
+	if (id->session_cnt >= PRODUCER_ID_TRANSACTIONAL_MIN)
 		return 0;
 	r = disk_random(all->host->disk, &idx, sizeof(idx));
 	if (r)
 		return r;
 	while (is_block_taken(all, block_cnt + idx % block_cnt))
 		idx++;
-	s->id->session_cnt = (block_cnt + idx % block_cnt) << PRODUCER_ID_BLOCK_BITS;
-	s->id->new_end = 0;
+	id->session_cnt = (block_cnt + idx % block_cnt) << PRODUCER_ID_BLOCK_BITS;
+	id->new_end = 0;
 	return 0;
+}
+
+static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
+{
+	struct txn_session *s = txn_session_of(t);
+
+	return s->id ? txn_reserve_block(transactions_of(ctx), s->id) : check_session(s, why);
 }
 
 /* Aborts a transaction that its client has not ended. The client gets err until its next begin. */
@@ -542,6 +563,8 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 
 	if (t->session && !s->id)
 		return check_session(s, why);
+	if (!s && txn_id_of(t)->producer)
+		return txn_producer_fail(all, txn_id_of(t), "abort was written to its control file");
 	if (!s || s->state == TXN_NONE)
 		return 0;
 	if (s->state == TXN_COMMITTING) {
@@ -591,7 +614,7 @@ static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 	/* Skip the first scan after loading, so that sessions can resume ids with old records. */
 	for (uint32_t i = all->expiry_ms ? all->id_cnt : 0; i--;) {
 		struct txn_id *id = all->ids[i];
-		bool is_used = id->session || id->commit_cnt;
+		bool is_used = id->session || id->commit_cnt || txn_producer_is_open(id);
 		int64_t used_ms = is_used ? now_ms : id->be.changed_ms;
 		int64_t left_ms = clock_add(used_ms, keep_ms) - now_ms;
 
@@ -616,10 +639,11 @@ int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono
 
 	if (!all)
 		return due_ms;
+	due_ms = txn_kafka_step(all, mono_ms);
 	if (all->id_cnt && mono_ms >= all->expiry_ms)
 		expire(all, now_ms, mono_ms);
 	if (all->id_cnt)
-		due_ms = all->expiry_ms;
+		due_ms = MIN(due_ms, all->expiry_ms);
 	LIST_FOREACH_SAFE(pos, tmp, &all->open) {
 		struct txn_session *s = LIST_ENTRY(pos, struct txn_session, link);
 
@@ -642,7 +666,10 @@ int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono
 
 static void on_synced(struct completion *token, int err, const struct be_why *why)
 {
-	txn_wake(CONTAINER_OF(token, struct transactions, synced));
+	struct transactions *all = CONTAINER_OF(token, struct transactions, synced);
+
+	txn_wake(all);
+	txn_kafka_step(all, all->host->mono_us / 1000);
 }
 
 int transactions_open(struct host *host, struct transactions **ret, char *sentence)
@@ -657,6 +684,7 @@ int transactions_open(struct host *host, struct transactions **ret, char *senten
 	list_init(&all->open);
 	list_init(&all->intents);
 	list_init(&all->waiters);
+	txn_kafka_init(&all->kafka);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);
 	all->is_away = host->cluster;
@@ -688,6 +716,7 @@ void transactions_free(struct transactions *all)
 		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
 	LIST_FOREACH_SAFE(pos, tmp, &all->waiters)
 		free(LIST_ENTRY(pos, struct txn_waiter, link));
+	txn_kafka_clear(all, true);
 	txn_clear(all);
 	serials_fini(&all->serials);
 	buf_fini(&all->waiting);

@@ -12,6 +12,8 @@
  * number to find the parts that the logs already have, and appends the rest. The intent is removed
  * when all parts are durable.
  *
+ * Kafka producers share the ids, but their transactions are durable (transactions_kafka.h).
+ *
  * In a cluster, the group coordinator also coordinates transactions (transactions_owner.c).
  */
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_H
@@ -44,6 +46,8 @@ void transactions_look(struct transactions *all);
 /* Does the work that is due and returns the time of the next call. mono_ms is the monotonic clock.
  * now_ms is the wall clock, which decides expiry. */
 int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms);
+/* When transactions_tick() is due because of the Kafka requests since its last call. */
+int64_t transactions_deadline(const struct transactions *all);
 /* Appends the transaction metrics, if any transactional id exists. */
 void transactions_metrics(const struct transactions *all, struct buf *out);
 /* Fills in the mount's table of transaction operations. */

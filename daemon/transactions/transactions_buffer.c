@@ -243,6 +243,19 @@ static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, 
 
 /* ---- The text of `state` ---- */
 
+void txn_put_part_text(const struct be_partition *p, uint32_t cnt, struct buf *out)
+{
+	buf_printf(out, "{\"topic\":\"%s\",\"partition\":%u,\"records\":%u}", p->topic->name,
+		   p->number, cnt);
+}
+
+void txn_put_group_text(const struct be_group *g, uint32_t cnt, struct buf *out)
+{
+	buf_put_str(out, "{\"group\":");
+	json_put_string(out, g->name, strlen(g->name));
+	buf_printf(out, ",\"offsets\":%u}", cnt);
+}
+
 static void put_parts(const struct txn_session *s, struct buf *out)
 {
 	bool is_first = true;
@@ -251,16 +264,12 @@ static void put_parts(const struct txn_session *s, struct buf *out)
 	LIST_FOREACH(pos, &s->parts) {
 		const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
-		buf_put_str(out, is_first ? "{" : ",{");
+		buf_put_str(out, is_first ? "" : ",");
 		is_first = false;
-		if (p->topic) {
-			buf_printf(out, "\"topic\":\"%s\",\"partition\":%u,\"records\":%u}",
-				   p->topic->name, p->part->number, p->cnt);
-			continue;
-		}
-		buf_put_str(out, "\"group\":");
-		json_put_string(out, p->group->name, strlen(p->group->name));
-		buf_printf(out, ",\"offsets\":%u}", p->cnt);
+		if (p->topic)
+			txn_put_part_text(p->part, p->cnt, out);
+		else
+			txn_put_group_text(p->group, p->cnt, out);
 	}
 	buf_put_str(out, "]");
 }
@@ -273,6 +282,10 @@ static int put_text(void *ctx, struct be_transaction *t, struct buf *out)
 	enum txn_state state = s ? s->state : TXN_NONE;
 
 	(void)ctx;
+	if (!s && id->producer) {
+		txn_producer_text(id, out);
+		return buf_err(out);
+	}
 	/* A commit can outlive its session, or be reported with an unknown outcome. */
 	if (state == TXN_NONE && id && id->commit_cnt)
 		state = TXN_COMMITTING;
@@ -310,9 +323,13 @@ void transactions_metrics(const struct transactions *all, struct buf *out)
 		return;
 	LIST_FOREACH(pos, &all->open)
 		open++;
+	LIST_FOREACH(pos, &all->kafka.open)
+		open++;
 	metrics_number(out, "topicfs_transactions_open", "gauge", "", "Open transactions.", open);
 	metrics_number(out, "topicfs_transaction_buffer_bytes", "gauge", "bytes",
 		       "Uncommitted data buffered by open transactions.", all->bytes);
+	metrics_number(out, "topicfs_transaction_staged_bytes", "gauge", "bytes",
+		       "Data of Kafka transactions that is staged on disk.", all->kafka.bytes);
 	metrics_number(out, "topicfs_transactions_committed", "counter", "",
 		       "Transactions that were committed.", all->commits);
 	metrics_number(out, "topicfs_transactions_dropped", "counter", "",

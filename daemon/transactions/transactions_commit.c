@@ -246,7 +246,13 @@ int txn_take_slot(struct transactions *all, uint32_t slot)
 	return 0;
 }
 
-static uint32_t free_slot(const struct transactions *all)
+void txn_put_slot(struct transactions *all, uint32_t slot)
+{
+	if (slot / 64 < all->slot_words)
+		all->slots[slot / 64] &= ~(1ULL << slot % 64);
+}
+
+uint32_t txn_free_slot(const struct transactions *all)
 {
 	for (uint32_t i = 0; i < all->slot_words; i++)
 		if (~all->slots[i])
@@ -258,8 +264,7 @@ void txn_intent_free(struct transactions *all, struct txn_intent *i)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &i->parts)
 		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
-	if (i->slot / 64 < all->slot_words)
-		all->slots[i->slot / 64] &= ~(1ULL << i->slot % 64);
+	txn_put_slot(all, i->slot);
 	if (i->session)
 		txn_unref(all->host, &i->session->be);
 	list_remove(&i->link);
@@ -303,13 +308,8 @@ static void batch_put(struct intent_batch *b, const struct txn_intent *i, uint32
 /* Appends the batch unless r is an error, and frees it. */
 static int batch_end(struct transactions *all, struct intent_batch *b, int r)
 {
-	struct part_appended done;
-	struct be_partition *home;
-
 	if (!r)
-		r = txn_home(all, &home);
-	if (!r && b->cnt)
-		r = part_append_own(home, b->recs, b->cnt, &done);
+		r = txn_append_home(all, b->recs, b->cnt, NULL);
 	free(b->recs);
 	free(b->keys);
 	return r;
@@ -513,7 +513,7 @@ static struct txn_intent *intent_new(struct transactions *all, struct txn_sessio
 		return NULL;
 	list_init(&i->link);
 	list_init(&i->parts);
-	i->slot = free_slot(all);
+	i->slot = txn_free_slot(all);
 	if (txn_take_slot(all, i->slot)) {
 		free(i);
 		return NULL;

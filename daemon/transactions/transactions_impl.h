@@ -21,6 +21,8 @@
  *
  * In a cluster, the records are in partition 0 of __consumer_offsets, whose leader is the group
  * coordinator, and 8 (GROUP_KEY_OTHER) is added to their types.
+ *
+ * transactions_stage.h has the records of Kafka producers.
  */
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
 #define TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
@@ -35,7 +37,7 @@
 #define TXN_BATCH_BYTES MIB
 #define TXN_KEY_MAX (2 + TOPIC_NAME_MAX + 1)
 
-enum txn_key_type { TXN_KEY_ID = 2, TXN_KEY_PART };
+enum txn_key_type { TXN_KEY_ID = 2, TXN_KEY_PART, TXN_KEY_STAGE };
 
 struct txn_key {
 	enum txn_key_type type;
@@ -97,6 +99,7 @@ struct txn_part {
 };
 
 struct txn_id;
+struct txn_producer;
 
 enum txn_state { TXN_NONE, TXN_OPEN, TXN_COMMITTING };
 
@@ -118,7 +121,9 @@ struct txn_session {
 
 struct txn_id {
 	struct be_transaction be; /* first */
+	/* The newest session, through the files or of a Kafka producer. At most one is set. */
 	struct txn_session *session;
+	struct txn_producer *producer; /* owned */
 	uint64_t session_cnt;
 	int64_t created_ms;
 	int64_t persisted_ms; /* when its record was written; restores be.changed_ms */
@@ -170,6 +175,23 @@ struct txn_waiter {
 	bool is_there;
 };
 
+/* The transactions of Kafka producers (transactions_stage.h). */
+struct txn_kafka {
+	/* struct txn_stage, in the order of its life. `abandoned` are those of an earlier term as
+	 * the coordinator that still have appends in flight. */
+	struct list open, commits, copied, discarded, abandoned;
+	struct list uploads;
+	uint64_t bytes, memory;
+	int64_t timeout_ms, retire_ms, trim_ms; /* monotonic; when these jobs are due */
+	int64_t due_ms; /* the earliest of all jobs */
+	bool may_trim, is_trimming;
+	int64_t trim_to;
+	struct completion trimmed;
+	/* While the log is loaded: the stages by slot, and the end of the last corrupt range. */
+	struct buf loading;
+	int64_t corrupt_end;
+};
+
 struct transactions {
 	struct host *host;
 	struct completion synced; /* for syncs that belong to no intent; wakes `waiting` */
@@ -185,6 +207,7 @@ struct transactions {
 	int64_t expiry_ms;  /* monotonic; the next expiry scan; 0: none has run yet */
 	struct buf waiting; /* tokens (u64) of requests that wait for a commit */
 	struct buf scratch;
+	struct txn_kafka kafka;
 	/* In a cluster: */
 	bool is_away;	     /* this broker is not the coordinator */
 	struct list waiters; /* struct txn_waiter: requests that wait for replication */
@@ -230,6 +253,11 @@ static inline bool txn_persists_outcome(const struct transactions *all, const st
 struct txn_id *txn_find(const struct transactions *all, const char *name);
 /* Adds an id that does not exist yet. Returns NULL if out of memory. */
 struct txn_id *txn_add(struct transactions *all, const char *name);
+/* Adds a new id and writes its record. */
+MUST_CHECK int txn_create(struct transactions *all, const char *name, const struct be_caller *c,
+			  uint32_t mode, struct txn_id **ret);
+/* Moves the id's session numbers to its own block of producer ids, unless they are there. */
+MUST_CHECK int txn_reserve_block(struct transactions *all, struct txn_id *id);
 /* Frees the session's buffered data after a commit or an abort. */
 void txn_drop(struct transactions *all, struct txn_session *s);
 /* Ends the session. A commit that is in progress continues. */
@@ -245,6 +273,9 @@ void txn_clear(struct transactions *all);
 
 /* transactions_buffer.c: writes, `state` and metrics */
 void txn_buffer_backend(struct transaction_backend *ret);
+/* One element of "participants". */
+void txn_put_part_text(const struct be_partition *p, uint32_t cnt, struct buf *out);
+void txn_put_group_text(const struct be_group *g, uint32_t cnt, struct buf *out);
 
 /* transactions_commit.c */
 MUST_CHECK int txn_home(struct transactions *all, struct be_partition **ret);
@@ -276,7 +307,9 @@ void txn_answer_late(struct transactions *all, struct txn_intent *i);
 /* Writes tombstones for the whole intent. */
 MUST_CHECK int txn_remove_all(struct transactions *all, struct txn_intent *i);
 void txn_intent_free(struct transactions *all, struct txn_intent *i);
+uint32_t txn_free_slot(const struct transactions *all);
 MUST_CHECK int txn_take_slot(struct transactions *all, uint32_t slot);
+void txn_put_slot(struct transactions *all, uint32_t slot);
 /* Retries failed appends, and removes the intents whose parts are all durable. */
 void txn_remove_done(struct transactions *all, int64_t mono_ms);
 /* Sets *ret to whether the log has or once had the batch. Fails with -EIO or another errno. */
@@ -284,7 +317,13 @@ MUST_CHECK int txn_find_batch(struct be_partition *p, int64_t from, int64_t numb
 			      bool *ret);
 
 /* transactions_load.c */
+/* Appends one batch to the log. ret_offset may be NULL. */
+MUST_CHECK int txn_append_home(struct transactions *all, const struct record *recs, uint32_t cnt,
+			       int64_t *ret_offset);
 MUST_CHECK int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end);
+/* Writes the id's record and `more`, which may be NULL, atomically. */
+MUST_CHECK int txn_write_id_with(struct transactions *all, struct txn_id *id,
+				 const struct record *more);
 MUST_CHECK int txn_load(struct transactions *all, char *sentence);
 /* Loads the ids and intents from the log. */
 MUST_CHECK int txn_read(struct transactions *all, struct be_partition *home);
@@ -303,5 +342,34 @@ int64_t txn_due(const struct transactions *all, int64_t mono_ms);
 MUST_CHECK int txn_clear_outcome(struct transactions *all, struct txn_id *id);
 /* Persists the id's next session number. Returns -EINPROGRESS until it is replicated. */
 MUST_CHECK int txn_new_session(struct transactions *all, struct txn_id *id);
+
+/* transactions_kafka.c */
+/* Accepts NULL. Discards the open transaction. */
+void txn_producer_free(struct txn_producer *p);
+/* Appends the producer's fields of the ID record. */
+void txn_producer_put(struct buf *b, const struct txn_producer *p);
+bool txn_producer_is_open(const struct txn_id *id);
+/* Aborts the open transaction, if any. The producer must then abort it too. */
+MUST_CHECK int txn_producer_fail(struct transactions *all, struct txn_id *id, const char *why);
+void txn_producer_text(const struct txn_id *id, struct buf *out);
+/* Does the work that is due, and returns the time of the next call. */
+int64_t txn_kafka_step(struct transactions *all, int64_t mono_ms);
+
+/* transactions_stage.c */
+/* Writes a record without meaning. Its replication proves that this broker is the coordinator. */
+MUST_CHECK int txn_write_marker(struct transactions *all);
+
+/* transactions_recover.c */
+void txn_kafka_init(struct txn_kafka *k);
+/* Loads the rest of an ID record that ends at offset `end`. */
+MUST_CHECK int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end);
+MUST_CHECK int txn_load_stage(struct transactions *all, const struct txn_key *k,
+			      const struct record *rec);
+/* Whether the loaded records include a decision to commit. */
+bool txn_kafka_has_decisions(const struct transactions *all);
+/* Call after txn_read(). */
+MUST_CHECK int txn_kafka_recover(struct transactions *all);
+/* Removes all transactions from memory. */
+void txn_kafka_clear(struct transactions *all, bool is_shutdown);
 
 #endif

@@ -15,48 +15,76 @@
 
 /* ---- Ids ---- */
 
-int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end)
+int txn_append_home(struct transactions *all, const struct record *recs, uint32_t cnt,
+		    int64_t *ret_offset)
 {
-	struct txn_key k = { .type = TXN_KEY_ID };
-	struct part_appended done;
+	struct part_appended done = { 0 };
 	struct be_partition *home;
-	uint8_t key[TXN_KEY_MAX];
-	struct record rec = { .key = key,
-			      .value_len = RECORD_NULL,
-			      .timestamp_ms = RECORD_NO_TIMESTAMP,
-			      .offset = -1 };
 	int r = txn_home(all, &home);
 
-	if (r)
-		return r;
+	if (!r && cnt)
+		r = part_append_own(home, recs, cnt, &done);
+	if (!r && ret_offset)
+		*ret_offset = done.offset;
+	return r;
+}
+
+static void put_id(const struct transactions *all, const struct txn_id *id, struct buf *b)
+{
+	buf_put_u8(b, RECORD_VERSION);
+	buf_put_le64(b, id->be.serial);
+	buf_put_le64(b, all->serials.last);
+	buf_put_le64(b, id->session_cnt);
+	buf_put_le32(b, id->be.uid);
+	buf_put_le32(b, id->be.gid);
+	buf_put_le32(b, id->be.mode);
+	buf_put_le64(b, (uint64_t)id->created_ms);
+	buf_put_le64(b, id->done_session);
+	buf_put_le64(b, id->done_turn);
+	buf_put_le64(b, id->sequenced_session);
+	if (id->producer)
+		txn_producer_put(b, id->producer);
+}
+
+static int write_id(struct transactions *all, struct txn_id *id, bool is_end,
+		    const struct record *more)
+{
+	struct txn_key k = { .type = TXN_KEY_ID };
+	uint8_t key[TXN_KEY_MAX];
+	struct record recs[2] = { { .key = key,
+				    .value_len = RECORD_NULL,
+				    .timestamp_ms = RECORD_NO_TIMESTAMP,
+				    .offset = -1 } };
+	int r = 0;
+
 	memcpy(k.name, id->be.name, strlen(id->be.name) + 1);
-	rec.key_len = (uint32_t)txn_key_encode(&k, key);
+	recs[0].key_len = (uint32_t)txn_key_encode(&k, key);
 	if (all->host->cluster)
 		key[1] |= GROUP_KEY_OTHER;
 	if (!is_end) {
-		struct buf *b = &all->scratch;
-
-		buf_reset(b);
-		buf_put_u8(b, RECORD_VERSION);
-		buf_put_le64(b, id->be.serial);
-		buf_put_le64(b, all->serials.last);
-		buf_put_le64(b, id->session_cnt);
-		buf_put_le32(b, id->be.uid);
-		buf_put_le32(b, id->be.gid);
-		buf_put_le32(b, id->be.mode);
-		buf_put_le64(b, (uint64_t)id->created_ms);
-		buf_put_le64(b, id->done_session);
-		buf_put_le64(b, id->done_turn);
-		buf_put_le64(b, id->sequenced_session);
-		r = buf_err(b);
-		rec.value = b->data;
-		rec.value_len = (uint32_t)b->len;
+		buf_reset(&all->scratch);
+		put_id(all, id, &all->scratch);
+		r = buf_err(&all->scratch);
+		recs[0].value = all->scratch.data;
+		recs[0].value_len = (uint32_t)all->scratch.len;
 	}
+	if (more)
+		recs[1] = *more;
 	if (!r)
-		r = part_append_own(home, &rec, 1, &done);
+		r = txn_append_home(all, recs, more ? 2 : 1, NULL);
 	if (!r)
 		id->persisted_ms = all->host->now_ms;
 	return r;
+}
+
+int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end)
+{
+	return write_id(all, id, is_end, NULL);
+}
+
+int txn_write_id_with(struct transactions *all, struct txn_id *id, const struct record *more)
+{
+	return write_id(all, id, false, more);
 }
 
 /* A deleted id is only flagged here, and freed by number_ids(). It has no session or open file. */
@@ -93,7 +121,7 @@ static int load_id(struct transactions *all, const char *name, const struct reco
 		id->done_turn = cur_get_le64(&c);
 	}
 	id->sequenced_session = cur_left(&c) ? cur_get_le64(&c) : 0;
-	return c.err;
+	return c.err ? c.err : txn_load_producer(id, &c, rec->offset + 1);
 }
 
 static int by_serial(const void *a, const void *b)
@@ -116,6 +144,7 @@ static int number_ids(struct transactions *all)
 		struct txn_id *id = all->ids[i];
 
 		if (id->be.deleted) {
+			txn_producer_free(id->producer);
 			free(id);
 			continue;
 		}
@@ -226,6 +255,8 @@ static int load_record(struct transactions *all, const struct record *rec)
 		return r == -ENOENT ? 0 : r;
 	if (k.type == TXN_KEY_ID)
 		return load_id(all, k.name, rec);
+	if (k.type == TXN_KEY_STAGE)
+		return txn_load_stage(all, &k, rec);
 	return k.idx ? load_part(all, &k, rec) : load_head(all, k.slot, rec);
 }
 
@@ -243,7 +274,7 @@ static int load_all(struct transactions *all, struct be_partition *home)
 			return 0;
 		if (r == -EIO) {
 			r = part_pass_damage(home, off, &from, &next, &b);
-			off = next;
+			off = all->kafka.corrupt_end = next;
 			continue;
 		}
 		for (uint32_t i = 0; !r && i < b->head.cnt; i++) {
@@ -301,7 +332,8 @@ static int find_stored_parts(struct transactions *all, struct txn_intent *i)
 static int finish_all(struct transactions *all, struct be_partition *home)
 {
 	unsigned cnt = 0;
-	int r = list_is_empty(&all->intents) ? 0 : store_settle_log(all->host->store, home->log);
+	bool has_commits = !list_is_empty(&all->intents) || txn_kafka_has_decisions(all);
+	int r = has_commits ? store_settle_log(all->host->store, home->log) : 0;
 
 	LIST_FOREACH(pos, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
@@ -348,6 +380,8 @@ int txn_load(struct transactions *all, char *sentence)
 		r = txn_read(all, home);
 	if (!r)
 		r = finish_all(all, home);
+	if (!r)
+		r = txn_kafka_recover(all);
 	part_may_block(all->host->parts, was);
 	if (r == -ENOENT)
 		return 0;

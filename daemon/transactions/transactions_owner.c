@@ -83,9 +83,17 @@ int txn_new_session(struct transactions *all, struct txn_id *id)
 	int r = txn_home(all, &home);
 
 	if (!r && !id->new_end) {
+		struct txn_producer *fenced = id->producer;
+
+		id->producer = NULL;
 		id->session_cnt++;
 		id->be.changed_ms = all->host->now_ms;
 		r = txn_write_id(all, id, false);
+		if (r)
+			id->producer = fenced;
+		else
+			txn_producer_free(fenced);
+		id->be.bytes = fenced && !r ? 0 : id->be.bytes;
 		id->new_end = r || !all->host->cluster ? 0 : part_written(home);
 		id->new_ms = all->host->mono_us / 1000;
 	}
@@ -326,6 +334,7 @@ void transactions_look(struct transactions *all)
 		return;
 	mono_ms = all->host->mono_us / 1000;
 	complete_waiters(all, home);
+	txn_kafka_step(all, mono_ms);
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
@@ -394,6 +403,7 @@ void transactions_give_up(struct transactions *all)
 	all->is_away = true;
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
 		leave(all, LIST_ENTRY(pos, struct txn_intent, link));
+	txn_kafka_clear(all, false);
 	txn_clear(all);
 	for (uint32_t i = 0; i < all->slot_words; i++)
 		all->slots[i] = 0;
@@ -477,6 +487,8 @@ int transactions_take_over(struct transactions *all, char *sentence)
 		r = txn_read(all, home);
 	if (!r)
 		r = take_intents(all);
+	if (!r)
+		r = txn_kafka_recover(all);
 	part_may_block(all->host->parts, was);
 	all->serials.last += SERIALS_MARGIN;
 	if (!r)

@@ -35,7 +35,7 @@ int txn_key_decode(const void *data, size_t len, struct txn_key *ret)
 		return -EBADMSG;
 	if (bytes[0] != RECORD_VERSION)
 		return -EPROTONOSUPPORT;
-	if (bytes[1] != TXN_KEY_ID && bytes[1] != TXN_KEY_PART)
+	if (bytes[1] < TXN_KEY_ID || bytes[1] > TXN_KEY_STAGE)
 		return -ENOENT;
 	k.type = (enum txn_key_type)bytes[1];
 	if (k.type == TXN_KEY_ID) {

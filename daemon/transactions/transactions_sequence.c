@@ -1,6 +1,6 @@
 #include "daemon/transactions/transactions_sequence.h"
 
-#include "base/limits.h"
+#include "base/name.h"
 #include "replication/core/senders.h"
 
 #include <errno.h>
@@ -17,11 +17,15 @@ void txn_sequences_fini(struct txn_sequences *all)
 
 static int compare(const struct txn_sequence *s, const struct txn_batch *b)
 {
+	int r = strcmp(s->topic, b->topic);
+
+	if (r)
+		return r;
 	if (s->partition != b->partition)
 		return s->partition < b->partition ? -1 : 1;
 	if (s->producer != b->producer)
 		return s->producer < b->producer ? -1 : 1;
-	return strcmp(s->topic, b->topic);
+	return 0;
 }
 
 static uint32_t position(const struct txn_sequences *all, const struct txn_batch *b)
@@ -84,6 +88,49 @@ void txn_sequences_on_end(struct txn_sequences *all)
 {
 	for (uint32_t i = 0; i < all->cnt; i++)
 		all->v[i].first = all->v[i].next;
+}
+
+void txn_sequences_encode(const struct txn_sequences *all, bool is_ended, struct buf *out)
+{
+	buf_put_le32(out, all->cnt);
+	for (uint32_t i = 0; i < all->cnt; i++) {
+		const struct txn_sequence *s = &all->v[i];
+		size_t len = i && !strcmp(s->topic, all->v[i - 1].topic) ? 0 : strlen(s->topic);
+
+		PRE(!s->producer);
+		buf_put_u8(out, (uint8_t)len);
+		buf_put(out, s->topic, len);
+		buf_put_le64(out, s->topic_serial);
+		buf_put_le32(out, s->partition);
+		buf_put_le32(out, is_ended ? s->next : s->first);
+	}
+}
+
+int txn_sequences_decode(struct cursor *c, struct txn_sequences *all)
+{
+	char topic[TOPIC_NAME_MAX + 1] = "";
+	int r = 0;
+
+	for (uint32_t cnt = cur_get_le32(c); !r && cnt; cnt--) {
+		struct txn_batch b = { .topic = topic };
+		size_t len = cur_get_u8(c);
+		const char *name = cur_get(c, len);
+
+		b.topic_serial = cur_get_le64(c);
+		b.partition = cur_get_le32(c);
+		b.sequence = cur_get_le32(c);
+		if (c->err || b.sequence > SEQUENCE_MASK ||
+		    (len ? topic_name_check_len(name, len) : !*topic))
+			return -EBADMSG;
+		if (len) {
+			memcpy(topic, name, len);
+			topic[len] = '\0';
+		}
+		if (all->cnt && compare(&all->v[all->cnt - 1], &b) >= 0)
+			return -EBADMSG;
+		r = insert(all, all->cnt, &b, b.sequence);
+	}
+	return r ? r : c->err;
 }
 
 int txn_sequence_check(const struct txn_sequence *s, const struct txn_batch *b)

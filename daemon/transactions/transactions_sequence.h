@@ -1,14 +1,14 @@
 /*
  * The next sequence number of each producer in each partition, for one session of a transactional
  * id. Aborted batches never reach a log, so no partition leader can check these numbers: the
- * transaction coordinator does. The table has no I/O and is not persisted.
+ * transaction coordinator does. The table has no I/O.
  *
  * Entries are keyed by topic name, because clients keep counting when a topic is recreated.
  */
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_SEQUENCE_H
 #define TOPICFS_DAEMON_TRANSACTIONS_SEQUENCE_H
 
-#include "base/assert.h"
+#include "base/buf.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -42,6 +42,12 @@ MUST_CHECK int txn_sequences_get(struct txn_sequences *all, const struct txn_bat
 				 uint32_t start, struct txn_sequence **ret);
 /* The transaction was committed or aborted. The next one continues each sequence. */
 void txn_sequences_on_end(struct txn_sequences *all);
+
+/* Encodes a table that has only producer 0, as transactions_stage.h describes. Unless is_ended is
+ * set, the open transaction's batches are left out. */
+void txn_sequences_encode(const struct txn_sequences *all, bool is_ended, struct buf *out);
+/* Fills an empty table, which the caller frees even after -EBADMSG, -ENOBUFS or -ENOMEM. */
+MUST_CHECK int txn_sequences_decode(struct cursor *c, struct txn_sequences *all);
 
 /* 0: the batch comes next. -EALREADY: the open transaction holds it. -ERANGE: accepting it would
  * leave a gap, or it overlaps records that were accepted earlier. */

@@ -29,6 +29,9 @@ enum append_origin {
 	APPEND_UNCHECKED,
 	/* An idempotent Kafka producer. It must not skip any number. */
 	APPEND_IDEMPOTENT,
+	/* The commit of a Kafka transaction. It sends no number before the earlier ones are stored,
+	 * so a duplicate is acknowledged even if its records have since been deleted. */
+	APPEND_COMMIT,
 };
 
 /* The header of an append that is sent to a leader. */

@@ -1,0 +1,124 @@
+/*
+ * Offsets that unfinished Kafka transactions hold.
+ *
+ * Membership is checked when the offsets join the transaction, and not at its commit, which must
+ * succeed even after a restart. The next owner of a partition therefore must not start from the
+ * committed offset until that transaction has ended.
+ */
+#include "daemon/coordinator/coordinator_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16])
+{
+	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
+	struct coord_group *g = mg ? coord_find(c, mg->name) : NULL;
+
+	return g ? &g->be : NULL;
+}
+
+void coordinator_encode_offset(const struct be_topic *t, uint32_t partition, int64_t offset,
+			       struct word metadata, struct buf *out)
+{
+	buf_put(out, t->id, 16);
+	buf_put_le32(out, partition);
+	buf_put_le64(out, (uint64_t)offset);
+	buf_put_le32(out, (uint32_t)metadata.len);
+	buf_put(out, metadata.text, metadata.len);
+}
+
+int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct word words,
+			     bool claims_to_be_member)
+{
+	static const char member[] = "member=", generation[] = " generation=";
+	struct group_who who = { .kind = GROUP_BY_WORDS };
+	char text[GROUP_NAME_MAX + 64], sentence[GROUP_SENTENCE_LEN], *end;
+	struct coord_group *g = coord_group_of(bg);
+	int r = coord_settle(c, g);
+
+	if (r)
+		return -EHOSTUNREACH;
+	snprintf(text, sizeof(text), "%.*s", (int)words.len, words.len ? words.text : "");
+	end = strstr(text, generation);
+	if (!end || strncmp(text, member, strlen(member)) != 0)
+		return claims_to_be_member && group_member_cnt(g->core) ? -ESRCH : 0;
+	*end = '\0';
+	who.member_id = text + strlen(member);
+	who.generation = strtoull(end + strlen(generation), NULL, 10);
+	return group_check_commit(g->core, &who, bg->id, 0, 0, sentence);
+}
+
+void coordinator_announce_offsets(struct be_group *g, struct pending_offsets *p)
+{
+	list_put(&coord_group_of(g)->pending, &p->link);
+}
+
+void coordinator_settle_offsets(struct coordinator *c, struct pending_offsets *p)
+{
+	if (list_is_empty(&p->link))
+		return;
+	list_remove(&p->link);
+	parts_let_go(c->host->parts);
+}
+
+/* Reads the next entry. Returns its topic id, or NULL at the end. */
+static const uint8_t *next_entry(struct cursor *entries, uint32_t *ret_partition)
+{
+	const uint8_t *id = cur_get(entries, 16);
+
+	*ret_partition = cur_get_le32(entries);
+	cur_get_le64(entries);
+	cur_get(entries, cur_get_le32(entries));
+	return entries->err ? NULL : id;
+}
+
+static struct cursor entries_of(const struct list *link)
+{
+	const struct buf *b = &LIST_ENTRY(link, struct pending_offsets, link)->entries;
+	struct cursor entries;
+
+	cur_init(&entries, b->data, b->len);
+	return entries;
+}
+
+int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
+		       const struct be_partition *p)
+{
+	LIST_FOREACH(pos, &g->pending) {
+		struct cursor entries = entries_of(pos);
+		const uint8_t *id;
+		uint32_t partition;
+
+		while ((id = next_entry(&entries, &partition))) {
+			if (partition != p->number || memcmp(id, p->topic->id, 16) != 0)
+				continue;
+			parts_miss_held(c->host->parts);
+			return -EAGAIN;
+		}
+	}
+	return 0;
+}
+
+void coord_put_pending(struct coordinator *c, const struct coord_group *g, struct buf *out)
+{
+	bool is_first = true;
+
+	LIST_FOREACH(pos, &g->pending) {
+		struct cursor entries = entries_of(pos);
+		const uint8_t *id;
+		uint32_t partition;
+
+		while ((id = next_entry(&entries, &partition))) {
+			const struct be_topic *t = host_topic_by_id(c->host, id);
+
+			if (!t)
+				continue;
+			buf_printf(out, "%s{\"topic\":\"%s\",\"partition\":%u}",
+				   is_first ? ",\"pending\":[" : ",", t->name, partition);
+			is_first = false;
+		}
+	}
+	buf_put_str(out, is_first ? "" : "]");
+}

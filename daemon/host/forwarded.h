@@ -1,0 +1,28 @@
+/* The header of a Kafka request that is forwarded to the transaction coordinator, and of its
+ * response (daemon/kafka/forward.h). */
+#ifndef TOPICFS_DAEMON_HOST_FORWARDED_H
+#define TOPICFS_DAEMON_HOST_FORWARDED_H
+
+#include <stdint.h>
+
+enum forwarded_kind {
+	FORWARDED_REQUEST,
+	FORWARDED_RESPONSE,
+	FORWARDED_ELSEWHERE, /* the receiver is not the coordinator */
+	FORWARDED_OUTDATED,  /* the transactional id has changed since the request's moment */
+	FORWARDED_MALFORMED,
+};
+
+struct forwarded {
+	enum forwarded_kind kind;
+	uint64_t id; /* echoed in the response */
+	/* A struct txn_moment: the coordinator's current one, or the last that the sender knew. */
+	int32_t epoch;
+	int64_t offset;
+	/* Requests only: the user. `groups` are borrowed little-endian u32 values. */
+	uint32_t uid, gid, group_cnt;
+	const uint8_t *groups;
+	uint16_t umask;
+};
+
+#endif

@@ -1,0 +1,271 @@
+#include "daemon/kafka/forward.h"
+
+#include "daemon/coordinator/coordinator.h"
+#include "daemon/kafka/connection.h"
+#include "daemon/kafka/front.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* A message may be lost, so a request is resent after this long without a response. */
+#define RESEND_MS 2000
+/* How often to look for a coordinator, or to ask one that has not taken over yet. */
+#define POLL_MS 20
+
+/* A request from another broker. */
+struct guest {
+	struct request_owner owner;
+	struct list link;
+	struct kafka_front *front;
+	uint32_t node;
+	uint64_t id;
+	struct forward_origin origin;
+};
+
+void forwarder_init(struct forwarder *f)
+{
+	*f = (struct forwarder){ .known.epoch = -1 };
+	list_init(&f->sent);
+	list_init(&f->guests);
+}
+
+void forwarder_fini(struct forwarder *f)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &f->guests)
+		free(LIST_ENTRY(pos, struct guest, link));
+}
+
+static bool send_message(struct kafka_front *front, uint32_t node, const struct forwarded *head,
+			 const void *data, size_t len)
+{
+	front->forwarder.has_output = true;
+	return front->host->ops->forward(front->host, node, head, data, len);
+}
+
+/* ---- The sender ---- */
+
+static void finish(struct forward *f, enum forward_result result)
+{
+	f->result = result;
+	list_remove(&f->link);
+	request_resume(f->request);
+}
+
+/* An attempt gets its own number unless it is an exact repetition. The response to an earlier
+ * attempt is then ignored, because the later one may have superseded it. */
+static void renew(struct forward *f)
+{
+	struct forwarder *all = &f->request->front->forwarder;
+
+	/* Responses for the previous process may still arrive. */
+	if (!all->last_id)
+		all->last_id = (uint64_t)f->request->host->now_ms << 20;
+	f->id = ++all->last_id;
+	f->moment = all->known;
+	f->due_ms = 0;
+}
+
+static bool send_request(const struct forward *f)
+{
+	const struct request *r = f->request;
+	const struct forwarded head = { .kind = FORWARDED_REQUEST,
+					.id = f->id,
+					.epoch = f->moment.epoch,
+					.offset = f->moment.offset,
+					.uid = r->who.uid,
+					.gid = r->who.gid,
+					.group_cnt = r->who.group_cnt,
+					.groups = (const uint8_t *)r->who.groups,
+					.umask = r->connection->umask };
+
+	return send_message(r->front, f->node, &head, r->bytes.text, r->bytes.len);
+}
+
+static void advance(struct forward *f, int64_t mono_ms)
+{
+	struct host *host = f->request->host;
+	const struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
+	uint32_t node = host->groups ? coordinator_node(host, true) : 0;
+	int32_t epoch = t ? part_leader_epoch(t->parts[0]) : -1;
+	struct txn_moment now;
+
+	/* Without a quorum, another broker serves the client better. */
+	if (!f->request->connection || (!node && !parts_have_quorum(host->parts)) ||
+	    mono_ms - f->since_ms >= host->options->config.request_timeout_ms) {
+		finish(f, FORWARD_FAILED);
+		return;
+	}
+	if (!transactions_now(host->transactions, &now)) {
+		finish(f, FORWARD_LOCAL);
+		return;
+	}
+	if (node != f->node || epoch != f->leader_epoch)
+		renew(f);
+	f->node = node;
+	f->leader_epoch = epoch;
+	if (!node || node == host->options->node || mono_ms < f->due_ms)
+		return;
+	f->due_ms = mono_ms + RESEND_MS;
+	if (!send_request(f))
+		finish(f, FORWARD_FAILED);
+}
+
+void forward_start(struct forward *f, struct request *r)
+{
+	PRE(r->bytes.len <= FORWARD_BYTES_MAX && !forward_origin(r));
+	*f = (struct forward){ .request = r, .since_ms = r->host->mono_us / 1000 };
+	renew(f);
+	list_put(&r->front->forwarder.sent, &f->link);
+	request_suspend(r);
+	advance(f, f->since_ms);
+}
+
+void forward_fini(struct forward *f)
+{
+	if (f->request)
+		list_remove(&f->link);
+}
+
+int64_t forwarder_tick(struct kafka_front *front, int64_t mono_ms)
+{
+	struct forwarder *all = &front->forwarder;
+	bool has_output;
+
+	LIST_FOREACH_SAFE(pos, tmp, &all->sent)
+		advance(LIST_ENTRY(pos, struct forward, link), mono_ms);
+	has_output = all->has_output;
+	all->has_output = false;
+	if (has_output)
+		return mono_ms;
+	return list_is_empty(&all->sent) ? INT64_MAX : mono_ms + POLL_MS;
+}
+
+static void on_response(struct forward *f, const struct forwarded *head, const void *data,
+			size_t len)
+{
+	struct request *r = f->request;
+
+	if (head->kind == FORWARDED_ELSEWHERE) {
+		f->due_ms = MIN(f->due_ms, r->host->mono_us / 1000 + POLL_MS);
+		return;
+	}
+	r->front->forwarder.known = (struct txn_moment){ head->epoch, head->offset };
+	if (head->kind == FORWARDED_OUTDATED) {
+		renew(f);
+		return;
+	}
+	request_rewind(r);
+	buf_put(&r->response, data, len);
+	if (head->kind == FORWARDED_MALFORMED)
+		r->q.in.err = -EBADMSG;
+	finish(f, FORWARD_ANSWERED);
+}
+
+/* ---- The coordinator ---- */
+
+static void respond(struct guest *g, struct request *r)
+{
+	struct forwarded head = { .kind = r->is_rejected ? FORWARDED_MALFORMED : g->origin.verdict,
+				  .id = g->id };
+	size_t len = head.kind == FORWARDED_RESPONSE ? r->response.len - r->header_len : 0;
+	struct txn_moment now = { .epoch = -1 };
+
+	if (transactions_now(g->front->host->transactions, &now) && head.kind == FORWARDED_OUTDATED)
+		head.kind = FORWARDED_ELSEWHERE;
+	head.epoch = now.epoch;
+	head.offset = now.offset;
+	send_message(g->front, g->node, &head, len ? r->response.data + r->header_len : NULL, len);
+	request_release(r);
+	list_remove(&g->link);
+	free(g);
+}
+
+static void on_progress(struct request_owner *owner, struct request *r)
+{
+	if (r->is_finished)
+		respond(CONTAINER_OF(owner, struct guest, owner), r);
+}
+
+struct forward_origin *forward_origin(const struct request *r)
+{
+	return r->owner && r->owner->on_progress == on_progress
+		       ? &CONTAINER_OF(r->owner, struct guest, owner)->origin
+		       : NULL;
+}
+
+/* The other handlers need a connection. */
+static bool is_transactional(const void *data, size_t len)
+{
+	struct call q = { 0 };
+
+	if (!api_begin(&q, data, len))
+		return false;
+	if (q.key == API_PRODUCE)
+		return q.version >= 3 && in_text(&q).len;
+	if (q.key == API_INIT_PRODUCER_ID)
+		return in_text(&q).text;
+	return q.key == API_ADD_PARTITIONS_TO_TXN || q.key == API_ADD_OFFSETS_TO_TXN ||
+	       q.key == API_END_TXN || q.key == API_TXN_OFFSET_COMMIT;
+}
+
+static bool is_running(const struct forwarder *all, uint32_t node, uint64_t id)
+{
+	LIST_FOREACH(pos, &all->guests) {
+		const struct guest *g = LIST_ENTRY(pos, struct guest, link);
+
+		if (g->node == node && g->id == id)
+			return true;
+	}
+	return false;
+}
+
+/* If memory is short, the request is dropped and the sender repeats it. */
+static void on_request(struct kafka_front *front, uint32_t node, const struct forwarded *head,
+		       const void *data, size_t len)
+{
+	struct identity who = { .uid = head->uid, .gid = head->gid, .group_cnt = head->group_cnt };
+	struct request *r = NULL;
+	struct guest *g;
+
+	if (is_running(&front->forwarder, node, head->id) || !is_transactional(data, len))
+		return;
+	g = malloc(sizeof(*g));
+	who.groups = calloc(who.group_cnt + 1, sizeof(*who.groups));
+	if (g && who.groups) {
+		for (uint32_t i = 0; i < who.group_cnt; i++)
+			who.groups[i] = le32_load(head->groups + i * sizeof(uint32_t));
+		*g = (struct guest){ .owner.on_progress = on_progress,
+				     .front = front,
+				     .node = node,
+				     .id = head->id,
+				     .origin = { .moment = { head->epoch, head->offset },
+						 .umask = head->umask,
+						 .verdict = FORWARDED_RESPONSE } };
+		r = request_start(front, &g->owner, NULL, &who, data, len);
+	}
+	identity_fini(&who);
+	if (!r) {
+		free(g);
+		return;
+	}
+	front->forwarder.has_output = true;
+	list_put(&front->forwarder.guests, &g->link);
+	on_progress(&g->owner, r);
+}
+
+void forwarder_receive(struct kafka_front *front, uint32_t node, const struct forwarded *head,
+		       const void *data, size_t len)
+{
+	if (head->kind == FORWARDED_REQUEST) {
+		on_request(front, node, head, data, len);
+		return;
+	}
+	LIST_FOREACH(pos, &front->forwarder.sent) {
+		struct forward *f = LIST_ENTRY(pos, struct forward, link);
+
+		if (f->id != head->id || f->node != node)
+			continue;
+		on_response(f, head, data, len);
+		return;
+	}
+}

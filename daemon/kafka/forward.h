@@ -1,0 +1,72 @@
+/*
+ * Forwards transactional requests to the coordinator, and runs them there.
+ *
+ * A connection has one forwarded request at a time, which keeps its batches in order. A request is
+ * resent until it gets a response, also to a new coordinator.
+ *
+ * A delayed or duplicated message must not act on a later transaction. A request therefore carries
+ * the last *moment* of the coordinator's history that the sender knew while its client was still
+ * waiting. If the transactional id has changed since then, the coordinator responds with its current
+ * moment, and the sender tries again only if the client is still there. Batches need no such check,
+ * because they have sequence numbers.
+ */
+#ifndef TOPICFS_DAEMON_KAFKA_FORWARD_H
+#define TOPICFS_DAEMON_KAFKA_FORWARD_H
+
+#include "daemon/host/forwarded.h"
+#include "daemon/kafka/request.h"
+#include "daemon/transactions/transactions_kafka.h"
+
+/* The longest request that can be forwarded. It leaves room for the user's groups in a message. */
+#define FORWARD_BYTES_MAX (MESSAGE_MAX_LIMIT + 3U * 1024U * 1024U)
+
+struct forwarder {
+	struct list sent;   /* struct forward */
+	struct list guests; /* requests from other brokers */
+	struct txn_moment known;
+	uint64_t last_id;
+	bool has_output; /* messages were queued after the network's turn */
+};
+
+enum forward_result {
+	FORWARD_ANSWERED, /* the request's response is complete */
+	FORWARD_LOCAL,	  /* this broker has become the coordinator */
+	FORWARD_FAILED,	  /* the outcome is unknown */
+};
+
+struct forward {
+	enum forward_result result;
+
+	/* Private. */
+	struct list link;
+	struct request *request;
+	uint64_t id;
+	uint32_t node;
+	int32_t leader_epoch;
+	struct txn_moment moment;
+	int64_t since_ms, due_ms;
+};
+
+/* What the coordinator knows about the sender of a forwarded request. */
+struct forward_origin {
+	struct txn_moment moment;
+	uint16_t umask;
+	enum forwarded_kind verdict; /* the handler may replace FORWARDED_RESPONSE */
+};
+
+void forwarder_init(struct forwarder *f);
+/* Call after all requests are freed. */
+void forwarder_fini(struct forwarder *f);
+/* Sends what is due. Returns the next deadline. */
+int64_t forwarder_tick(struct kafka_front *front, int64_t mono_ms);
+void forwarder_receive(struct kafka_front *front, uint32_t node, const struct forwarded *head,
+		       const void *data, size_t len);
+
+/* Delays the request's next step until f->result is set. */
+void forward_start(struct forward *f, struct request *r);
+/* Accepts a zeroed struct. */
+void forward_fini(struct forward *f);
+/* Returns NULL unless another broker has forwarded the request. */
+struct forward_origin *forward_origin(const struct request *r);
+
+#endif

@@ -1,0 +1,206 @@
+#include "daemon/kafka/transact_job.h"
+
+#include "daemon/kafka/connection.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+static void job_free(struct request *r)
+{
+	struct transact_job *job = r->state;
+
+	forward_fini(&job->forward);
+	if (job->ops->fini)
+		job->ops->fini(r, job);
+	free(job);
+}
+
+void *transact_job_new(struct request *r, size_t size, const struct transact_ops *ops)
+{
+	const struct forward_origin *origin = forward_origin(r);
+	struct transact_job *job = calloc(1, size);
+
+	if (!job) {
+		r->q.in.err = -ENOMEM;
+		return NULL;
+	}
+	job->ops = ops;
+	job->client = (struct txn_client){ .producer = -1, .epoch = -1, .who = &r->who };
+	job->umask = origin ? origin->umask : r->connection ? r->connection->umask : 0077;
+	r->state = job;
+	r->on_free = job_free;
+	return job;
+}
+
+void transact_in_id(struct request *r, struct transact_job *job)
+{
+	struct word id = in_text(&r->q);
+
+	txn_name_of(id.text ? id : (struct word){ "", 0 }, job->client.name);
+}
+
+void transact_in_producer(struct request *r, struct transact_job *job)
+{
+	job->client.producer = in_i64(&r->q);
+	job->client.epoch = in_i16(&r->q);
+}
+
+/* ---- Steps ---- */
+
+static void respond(struct request *r, int err)
+{
+	struct transact_job *job = r->state;
+
+	job->err = err;
+	request_rewind(r);
+	job->ops->respond(r, job);
+}
+
+static void on_confirmed(struct request *r)
+{
+	const struct transact_job *job = r->state;
+
+	respond(r, r->err ? -ETIMEDOUT : job->err);
+}
+
+static void confirm(struct request *r, const struct txn_moment *began)
+{
+	struct transactions *all = r->host->transactions;
+	const struct transact_job *job = r->state;
+	/* A single broker syncs what decides the outcome of a transaction, but not its contents. */
+	bool adds = r->q.key == API_PRODUCE || r->q.key == API_TXN_OFFSET_COMMIT;
+	int err = request_count(r, transactions_confirm(all, adds ? NULL : job->client.name, began,
+							request_token(r)));
+
+	if (!job->err && r->q.key == API_END_TXN && (!err || err == -EINPROGRESS))
+		err = request_count(
+			r, transactions_await_commit(all, job->client.name, request_token(r)));
+	if (err && err != -EINPROGRESS) {
+		respond(r, -ETIMEDOUT);
+	} else if (request_is_waiting(r)) {
+		r->is_submitted = r->q.key == API_PRODUCE;
+		request_then(r, on_confirmed);
+	} else {
+		respond(r, job->err);
+	}
+}
+
+/* The request was not run. Another broker that has forwarded it sends it again. */
+static void turn_away(struct request *r, enum forwarded_kind verdict)
+{
+	struct forward_origin *origin = forward_origin(r);
+
+	if (origin)
+		origin->verdict = verdict;
+	else
+		respond(r, verdict == FORWARDED_OUTDATED ? -EBUSY : -EHOSTUNREACH);
+}
+
+static void run(struct request *r)
+{
+	struct transactions *all = r->host->transactions;
+	struct transact_job *job = r->state;
+	struct txn_moment began;
+
+	if (transactions_now(all, &began)) {
+		turn_away(r, FORWARDED_ELSEWHERE);
+		return;
+	}
+	if (r->q.key != API_PRODUCE && transactions_changed_since(all, job->client.name, &job->since)) {
+		turn_away(r, FORWARDED_OUTDATED);
+		return;
+	}
+	request_rewind(r);
+	job->err = job->ops->run(r, job);
+	if (job->err == -EINPROGRESS) {
+		request_then(r, run);
+		return;
+	}
+	PRE(!request_is_waiting(r));
+	confirm(r, &began);
+}
+
+static void on_forwarded(struct request *r)
+{
+	const struct transact_job *job = r->state;
+
+	if (job->forward.result == FORWARD_LOCAL && r->connection)
+		transact_start(r);
+	else if (job->forward.result != FORWARD_ANSWERED)
+		respond(r, -ETIMEDOUT);
+}
+
+void transact_start(struct request *r)
+{
+	const struct forward_origin *origin = forward_origin(r);
+	struct transact_job *job = r->state;
+	bool is_local = !transactions_now(r->host->transactions, &job->since);
+
+	/* Produce copies its batches only if it has to. */
+	if (r->q.key != API_PRODUCE || !(is_local || origin))
+		request_keep(r);
+	if (r->q.in.err)
+		return;
+	r->is_changing = true;
+	if (origin)
+		job->since = origin->moment;
+	if (is_local || origin || !r->host->cluster) {
+		run(r);
+	} else if (r->bytes.len > FORWARD_BYTES_MAX) {
+		respond(r, -EMSGSIZE);
+	} else {
+		forward_start(&job->forward, r);
+		request_then(r, on_forwarded);
+	}
+}
+
+/* ---- Errors ---- */
+
+/* The first version of each request that has PRODUCER_FENCED and TRANSACTION_ABORTABLE. */
+static const struct {
+	int16_t fenced, abortable;
+} versions[API_KEY_CNT] = {
+	[API_PRODUCE] = { INT16_MAX, 11 },	   [API_INIT_PRODUCER_ID] = { 4, 5 },
+	[API_ADD_PARTITIONS_TO_TXN] = { 2, 5 },	   [API_ADD_OFFSETS_TO_TXN] = { 2, 4 },
+	[API_TXN_OFFSET_COMMIT] = { INT16_MAX, 4 }, [API_END_TXN] = { 2, 4 },
+};
+
+/* An error after which the client aborts the transaction and continues. */
+static int abortable_error(const struct call *q)
+{
+	if (q->version >= versions[q->key].abortable)
+		return ERROR_TRANSACTION_ABORTABLE;
+	if (q->key == API_PRODUCE)
+		return ERROR_INVALID_TXN_STATE;
+	return q->key == API_TXN_OFFSET_COMMIT && q->version >= 3 ? ERROR_ILLEGAL_GENERATION
+								  : ERROR_UNKNOWN_PRODUCER_ID;
+}
+
+int transact_error(const struct request *r, int err)
+{
+	const struct call *q = &r->q;
+	bool adds = q->key == API_PRODUCE || q->key == API_TXN_OFFSET_COMMIT;
+
+	switch (err) {
+	case 0:
+		return ERROR_NONE;
+	case -EACCES:
+		return ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+	case -EIDRM:
+		return q->version >= versions[q->key].fenced ? ERROR_PRODUCER_FENCED
+							     : ERROR_INVALID_PRODUCER_EPOCH;
+	case -ESRCH:
+		return adds ? abortable_error(q) : ERROR_UNKNOWN_PRODUCER_ID;
+	case -ECONNABORTED:
+		return abortable_error(q);
+	case -EPROTO:
+		return ERROR_INVALID_TXN_STATE;
+	default:
+		break;
+	}
+	/* NOT_LEADER makes the client refresh its metadata, and so leave an isolated broker. */
+	if (q->key == API_PRODUCE)
+		return request_error(err);
+	return err == -EBUSY && !adds ? ERROR_CONCURRENT_TRANSACTIONS
+				      : ERROR_COORDINATOR_NOT_AVAILABLE;
+}

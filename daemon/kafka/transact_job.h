@@ -1,0 +1,46 @@
+/*
+ * The steps that all transactional requests share.
+ *
+ *   route     forwards the request, unless this broker is the coordinator
+ *   run       does the request's work, and may be repeated after it has waited
+ *   confirm   waits until the result survives a crash or a failover
+ *   respond   also if the request has failed at an earlier step
+ */
+#ifndef TOPICFS_DAEMON_KAFKA_TRANSACT_JOB_H
+#define TOPICFS_DAEMON_KAFKA_TRANSACT_JOB_H
+
+#include "daemon/kafka/forward.h"
+
+struct transact_job;
+
+struct transact_ops {
+	/* Returns 0, an error of transactions_kafka.h, or -EINPROGRESS to be called again. */
+	int (*run)(struct request *r, struct transact_job *job);
+	/* Writes the response. job->err is the result. */
+	void (*respond)(struct request *r, struct transact_job *job);
+	void (*fini)(struct request *r, struct transact_job *job); /* may be NULL */
+};
+
+/* The first member of a handler's state. */
+struct transact_job {
+	const struct transact_ops *ops;
+	struct txn_client client;
+	uint16_t umask;
+	int err;
+
+	/* Private. */
+	struct txn_moment since;
+	struct forward forward;
+};
+
+/* Allocates `size` zeroed bytes as the request's state. On failure, sets r->q.in.err. */
+void *transact_job_new(struct request *r, size_t size, const struct transact_ops *ops);
+/* Reads the transactional ID, and the producer's ID and epoch. */
+void transact_in_id(struct request *r, struct transact_job *job);
+void transact_in_producer(struct request *r, struct transact_job *job);
+/* Call once the whole request is decoded. */
+void transact_start(struct request *r);
+/* The error code for a result, among those that the request's version has. */
+int transact_error(const struct request *r, int err);
+
+#endif

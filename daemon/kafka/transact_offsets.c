@@ -1,0 +1,197 @@
+/*
+ * TxnOffsetCommit. The gateway has checked the member of the Kafka group. It passes that member's
+ * name and generation in the broker's group as the client ID.
+ */
+#include "daemon/coordinator/coordinator.h"
+#include "daemon/kafka/transact.h"
+#include "daemon/kafka/transact_job.h"
+#include "groups/request.h"
+
+#include <errno.h>
+
+struct offsets_job {
+	struct transact_job job;
+	char group[TOPIC_TEXT_LEN]; /* empty if the name is invalid */
+	bool is_member;
+	enum { GROUP_UNCHANGED, GROUP_CREATED, GROUP_CONFIGURED } progress;
+	int error;	   /* for all partitions */
+	struct buf errors; /* otherwise: one byte for each */
+	struct buf entries;
+	uint32_t cnt;
+};
+
+struct offset_entry {
+	struct topic_key topic;
+	int32_t partition;
+	int64_t offset;
+	struct word metadata;
+};
+
+/* Returns the entry's error code. idx counts the entries of the request. */
+typedef int visit_fn(struct request *r, const struct offset_entry *e, size_t idx);
+
+/* Decodes the request, and writes a response with the errors that `visit` returns. */
+static void walk(struct request *r, visit_fn *visit)
+{
+	struct offsets_job *o = r->state;
+	struct call *q = &r->q;
+	struct offset_entry e;
+	int32_t topic_cnt;
+	size_t idx = 0;
+
+	transact_in_id(r, &o->job);
+	if (!group_name_of(in_text(q), o->group))
+		*o->group = '\0';
+	transact_in_producer(r, &o->job);
+	if (q->version >= 3) {
+		o->is_member = in_i32(q) >= 0;
+		in_text(q); /* the member and instance IDs */
+		in_text(q);
+	}
+	topic_cnt = in_cnt(q);
+	out_i32(q, 0); /* throttle time */
+	out_cnt(q, topic_cnt);
+	for (; topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		int32_t cnt;
+
+		in_topic_key(q, false, &e.topic);
+		out_topic_key(q, false, &e.topic);
+		cnt = in_cnt(q);
+		out_cnt(q, cnt);
+		for (; cnt > 0 && !q->in.err; cnt--) {
+			e.partition = in_i32(q);
+			e.offset = in_i64(q);
+			if (q->version >= 2)
+				in_i32(q); /* the leader epoch */
+			e.metadata = in_text(q);
+			in_tags(q);
+			out_i32(q, e.partition);
+			out_error(q, visit ? visit(r, &e, idx++) : ERROR_NONE);
+			out_tags(q);
+		}
+		in_tags(q);
+		out_tags(q);
+	}
+	out_tags(q);
+}
+
+static int check_entry(const struct request *r, const struct offset_entry *e, struct be_topic **ret)
+{
+	int error = request_topic(r, &e->topic, MAY_READ, ret);
+
+	if (error)
+		return error;
+	if ((*ret)->internal || !topic_partition(*ret, e->partition))
+		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	if (e->metadata.len > OFFSET_METADATA_MAX)
+		return ERROR_OFFSET_METADATA_TOO_LARGE;
+	/* The mount shows an offset and its metadata as one line. */
+	if (e->metadata.len && memchr(e->metadata.text, '\n', e->metadata.len))
+		return ERROR_INVALID_REQUEST;
+	return e->offset < 0 ? ERROR_OFFSET_OUT_OF_RANGE : ERROR_NONE;
+}
+
+static int collect(struct request *r, const struct offset_entry *e, size_t idx)
+{
+	struct offsets_job *o = r->state;
+	struct be_topic *t;
+	int error = check_entry(r, e, &t);
+
+	buf_put_u8(&o->errors, (uint8_t)error);
+	if (!error)
+		coordinator_encode_offset(t, (uint32_t)e->partition, e->offset, e->metadata,
+					  &o->entries);
+	o->cnt += !error;
+	return error;
+}
+
+/* A missing group is created with commit=manual, so that reading its files commits nothing. Returns
+ * -EINPROGRESS until that is done. */
+static int find_group(struct request *r, struct offsets_job *o, struct be_group **ret)
+{
+	static const char config[] = "commit=manual\n";
+	const struct be_caller caller = { .uid = r->who.uid, .gid = r->who.gid };
+	struct group_backend groups;
+	struct be_why why;
+	int err = 0;
+
+	coordinator_backend(&groups);
+	*ret = groups.find(r->host, o->group);
+	if (!*ret && o->progress == GROUP_UNCHANGED) {
+		o->progress = GROUP_CREATED;
+		err = groups.create(r->host, o->group, &caller, 0777U & ~(uint32_t)o->job.umask,
+				    request_token(r), &why);
+	} else if (*ret && o->progress == GROUP_CREATED && !r->err) {
+		o->progress = GROUP_CONFIGURED;
+		err = groups.config(r->host, *ret, &caller, config, strlen(config), request_token(r),
+				    &why);
+	}
+	if (request_count(r, err) == -EINPROGRESS)
+		return err;
+	return *ret ? 0 : -EHOSTUNREACH;
+}
+
+static int reject(struct offsets_job *o, int error)
+{
+	o->error = error;
+	return 0;
+}
+
+static int run_offsets(struct request *r, struct transact_job *job)
+{
+	struct offsets_job *o = CONTAINER_OF(job, struct offsets_job, job);
+	struct be_group *g;
+	int err = transactions_check_open(r->host->transactions, &job->client);
+
+	if (!err && !*o->group)
+		return reject(o, ERROR_INVALID_GROUP_ID);
+	if (!err)
+		err = find_group(r, o, &g);
+	if (err)
+		return err;
+	if (!identity_may(&r->who, g->uid, g->gid, g->mode, MAY_WRITE | MAY_SEARCH))
+		return reject(o, ERROR_GROUP_AUTHORIZATION_FAILED);
+	err = coordinator_check_member(r->host->groups, g, r->q.client_id, o->is_member);
+	if (err == -ESRCH || err == -ESTALE)
+		return r->q.version < 3 ? -ECONNABORTED : reject(o, ERROR_UNKNOWN_MEMBER_ID);
+	if (err)
+		return err;
+	walk(r, collect);
+	if (buf_err(&o->errors) || buf_err(&o->entries))
+		return -ENOMEM;
+	return o->cnt ? transactions_stage_offsets(r->host->transactions, &job->client, g,
+						   &o->entries, o->cnt)
+		      : 0;
+}
+
+static int result_of(struct request *r, const struct offset_entry *e, size_t idx)
+{
+	const struct offsets_job *o = r->state;
+
+	if (o->job.err)
+		return transact_error(r, o->job.err);
+	return o->error ? o->error : o->errors.data[idx];
+}
+
+static void respond_offsets(struct request *r, struct transact_job *job)
+{
+	walk(r, result_of);
+}
+
+static void offsets_fini(struct request *r, struct transact_job *job)
+{
+	struct offsets_job *o = CONTAINER_OF(job, struct offsets_job, job);
+
+	buf_fini(&o->errors);
+	buf_fini(&o->entries);
+}
+
+void transact_commit_offsets(struct request *r)
+{
+	static const struct transact_ops ops = { run_offsets, respond_offsets, offsets_fini };
+
+	if (!transact_job_new(r, sizeof(struct offsets_job), &ops))
+		return;
+	walk(r, NULL);
+	transact_start(r);
+}

@@ -1,0 +1,555 @@
+/*
+ * Commits a Kafka transaction: writes the decision, and once that is durable, copies the staged
+ * batches to their partitions.
+ *
+ * The batches of a partition are appended in *chunks*, one at a time, with the producer's own
+ * sequence numbers and the transaction's sender. Every coordinator forms the same chunks, so the
+ * partition leader drops a chunk that is sent twice. A leader forgets idle senders, so after a
+ * restart, a failover or an unknown outcome the log is first searched for the stored chunks.
+ *
+ * Each call does at most one slice of work. The decision is removed when all chunks are durable.
+ */
+#include "daemon/transactions/transactions_stage.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/name.h"
+#include "base/sequence.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The bytes that are copied or searched before the event loop continues. */
+#define SLICE_BYTES (4 * MIB)
+/* Each read counts as at least this many bytes. */
+#define READ_COST 1024U
+/* The most batches in a chunk, which bounds the reads for one append. */
+#define CHUNK_BATCHES_MAX 1024U
+/* No further chunk of a transaction is sent while this many bytes are unacknowledged. */
+#define IN_FLIGHT_BYTES (8 * MIB)
+/* The delay before a failed step is retried, and before a pending read is. */
+#define RETRY_MS 100
+#define POLL_MS 1
+/* How often to check for progress that triggers a step anyway. */
+#define FALLBACK_MS 20
+/* On a single broker: how long to wait for the copies to be synced before forcing that. */
+#define SYNC_MS 1000
+#define SYNC_POLL_MS 250
+
+static int64_t now_of(const struct txn_stage *st)
+{
+	return st->all->host->mono_us / 1000;
+}
+
+/* ---- The decision ---- */
+
+static void begin_commit(struct txn_stage *st, const struct stage_head *h, int64_t end)
+{
+	memcpy(st->name, h->name, sizeof(st->name));
+	st->sender = h->sender;
+	st->end = end;
+	st->since_ms = now_of(st);
+	st->due_ms = 0;
+	if (st->id)
+		st->id->commit_cnt++;
+	list_remove(&st->link);
+	list_put(&st->all->kafka.commits, &st->link);
+}
+
+static int put_groups(const struct txn_stage *st, struct buf *out)
+{
+	for (uint32_t i = 0; i < st->lane_cnt; i++) {
+		struct be_group *g = st->lanes[i]->group;
+		int64_t end;
+		int r;
+
+		if (!g || g->deleted)
+			continue;
+		r = coordinator_offsets_end(st->all->host->groups, g, &end);
+		if (r)
+			return r;
+		buf_put(out, g->id, 16);
+		buf_put_le64(out, (uint64_t)end);
+	}
+	return buf_err(out);
+}
+
+int stage_commit(struct transactions *all, struct txn_id *id)
+{
+	struct txn_stage *st = id->producer->stage;
+	struct txn_status s = id->producer->s;
+	struct stage_head h = { .sender = s.sender, .cnt = st->cnt };
+	struct be_partition *home;
+	uint8_t key[TXN_KEY_MAX];
+	struct buf value = { 0 };
+	struct record head;
+	int r = txn_home(all, &home);
+
+	snprintf(h.name, sizeof(h.name), "%.*s", TOPIC_NAME_MAX, id->be.name);
+	stage_head_put(&value, &h);
+	if (!r)
+		r = put_groups(st, &value);
+	head = stage_keyed(all, st->slot, 0, &value, key);
+	s.phase = PHASE_COMMITTED;
+	if (!r)
+		r = txn_set_status(all, id, &s, &head);
+	buf_fini(&value);
+	if (r)
+		return r;
+	begin_commit(st, &h, part_written(home));
+	/* If the sync cannot be started now, advance() starts it. */
+	if (!all->host->cluster && part_wait_internal(home, PART_STABLE, &all->synced) == -EINPROGRESS)
+		st->due_ms = now_of(st) + RETRY_MS;
+	return 0;
+}
+
+int transactions_await_commit(struct transactions *all, const char *name, struct completion *token)
+{
+	const struct txn_id *id = txn_find(all, name);
+
+	LIST_FOREACH(pos, &all->kafka.commits) {
+		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+
+		if (!id || st->id != id)
+			continue;
+		if (buf_reserve(&st->waiting, sizeof(uint64_t))) {
+			st->waiting.err = 0;
+			return -ENOMEM;
+		}
+		buf_put_le64(&st->waiting, completion_id(token));
+		return -EINPROGRESS;
+	}
+	return 0;
+}
+
+void stage_wake(struct txn_stage *st, int err)
+{
+	for (size_t i = 0; i < st->waiting.len; i += sizeof(uint64_t))
+		complete(completion_of(le64_load(st->waiting.data + i)), err, NULL);
+	buf_reset(&st->waiting);
+}
+
+/* ---- Offsets ---- */
+
+/* They are committed as soon as the decision is durable, and stay announced as pending until the
+ * records are visible. */
+static int put_offsets(struct txn_lane *l)
+{
+	const struct plog_producer none = { -1, -1, -1, 0 };
+	struct cursor entries;
+	int r;
+
+	if (l->is_put)
+		return 0;
+	cur_init(&entries, l->offsets.entries.data, l->offsets.entries.len);
+	r = coordinator_put_offsets(l->stage->all->host->groups, l->id, &entries, l->offsets.cnt,
+				    l->from, &none, &l->part);
+	l->is_put = !r;
+	l->end = !r && l->part ? part_written(l->part) : 0;
+	return r;
+}
+
+/* ---- Chunks ---- */
+
+/* The number of batches in the chunk that starts with batch `first`. */
+static uint32_t chunk_cnt(const struct txn_lane *l, uint32_t first)
+{
+	uint64_t len = l->batches[first].len;
+	uint32_t cnt = 1;
+
+	for (; first + cnt < l->cnt && cnt < CHUNK_BATCHES_MAX; cnt++) {
+		len += l->batches[first + cnt].len;
+		if (len > TXN_BATCH_BYTES)
+			break;
+	}
+	return cnt;
+}
+
+static void mark_in_doubt(struct txn_lane *l)
+{
+	l->is_in_doubt = true;
+	l->since = parts_since(l->stage->all->host->parts);
+}
+
+static void drop_chunk(struct txn_stage *st)
+{
+	buf_reset(&st->chunk);
+	st->chunk_cnt = 0;
+}
+
+/* Advances copied_cnt past the chunks that the log has. Returns -EINPROGRESS if the slice is used
+ * up, and -EAGAIN if the local view is not current yet. */
+static int search(struct txn_lane *l, int64_t *budget)
+{
+	struct be_partition *p = l->part;
+	struct be_why why;
+	int r = part_open_since(p, l->since, &why);
+
+	if (!r && part_may_lack(p))
+		r = -EAGAIN;
+	if (!r)
+		l->searched = MAX(l->searched, MAX(l->batches[0].offset, part_view(p)->start));
+	while (!r && l->copied_cnt < l->cnt && l->searched < part_view(p)->end) {
+		const struct batch *b;
+
+		if (*budget <= 0)
+			return -EINPROGRESS;
+		r = part_next_batch(p, &l->searched, &b);
+		if (r || !b)
+			continue;
+		*budget -= READ_COST + (int64_t)b->head.plain_len;
+		while (b->head.producer_id == l->stage->sender && l->copied_cnt < l->cnt &&
+		       sequence_diff((uint32_t)b->head.base_sequence,
+				     l->batches[l->copied_cnt].sequence) >= 0)
+			l->copied_cnt += chunk_cnt(l, l->copied_cnt);
+	}
+	if (r == -EHOSTUNREACH)
+		mark_in_doubt(l);
+	if (r && r != -ENODATA)
+		return r;
+	l->is_in_doubt = false;
+	l->end = part_view(p)->end;
+	return 0;
+}
+
+/* Appends a batch's entries to st->chunk. Fails with -EBADMSG if the log has something else. */
+static int read_batch(struct txn_stage *st, const struct staged_batch *sb)
+{
+	struct be_partition *log = txn_data_log(st->all);
+	struct stage_record staged;
+	const struct record *rec;
+	const struct batch *b;
+	struct be_why why;
+	int r = sb->is_home ? txn_home(st->all, &log) : log ? part_open_now(log, &why) : -EBADMSG;
+
+	if (!r)
+		r = part_batch(log, sb->at, &b);
+	if (r)
+		return r;
+	rec = &b->recs[0];
+	if (rec->offset != sb->at || rec->value_len == RECORD_NULL)
+		return -EBADMSG;
+	staged = (struct stage_record){ .entries = rec->value, .len = rec->value_len };
+	if (sb->is_home && stage_record_decode(rec->value, rec->value_len, &staged))
+		return -EBADMSG;
+	if (!staged.entries || staged.len != sb->len ||
+	    hash_xxh3(staged.entries, staged.len) != sb->hash)
+		return -EBADMSG;
+	buf_put(&st->chunk, staged.entries, staged.len);
+	return buf_err(&st->chunk);
+}
+
+/* Whether a read error means that staged records are gone for good. That takes corruption that no
+ * replica repairs, or the loss of acknowledged records on all replicas. */
+static bool is_lost(struct txn_stage *st, int err)
+{
+	const struct be_partition *data = txn_data_log(st->all);
+
+	if (err != -EBADMSG && err != -EIO && err != -ESTALE && err != -ENODATA)
+		return false;
+	if (data && part_may_lack(data))
+		st->unreadable_ms = 0;
+	if (!st->unreadable_ms)
+		st->unreadable_ms = now_of(st);
+	return now_of(st) - st->unreadable_ms >= st->all->host->options->config.request_timeout_ms;
+}
+
+/* Fills st->chunk with the lane's next cnt batches. It resumes after -EAGAIN. */
+static int read_chunk(struct txn_lane *l, uint32_t cnt, int64_t *budget)
+{
+	struct txn_stage *st = l->stage;
+
+	for (; st->chunk_cnt < cnt; st->chunk_cnt++) {
+		const struct staged_batch *sb = &l->batches[l->copied_cnt + st->chunk_cnt];
+		int r = read_batch(st, sb);
+
+		if (r)
+			return r;
+		*budget -= READ_COST + (int64_t)sb->len;
+	}
+	st->unreadable_ms = 0;
+	return 0;
+}
+
+static void on_stored(struct completion *token, int err, const struct be_why *why)
+{
+	struct txn_lane *l = CONTAINER_OF(token, struct txn_lane, stored);
+	struct txn_stage *st = l->stage;
+
+	PRE(l->sent_cnt && st->pending);
+	st->pending--;
+	st->in_flight -= l->sent_len;
+	st->due_ms = 0;
+	if (err) {
+		mark_in_doubt(l);
+		l->due_ms = now_of(st) + RETRY_MS;
+	} else {
+		l->copied_cnt += l->sent_cnt;
+	}
+	l->sent_cnt = 0;
+	if (st->is_gone && !st->pending)
+		stage_free(st);
+}
+
+/* Appends st->chunk. */
+static int send_chunk(struct txn_lane *l)
+{
+	struct txn_stage *st = l->stage;
+	const struct part_numbers numbers = { .sender = st->sender,
+					      .sequence = l->batches[l->copied_cnt].sequence,
+					      .is_commit = true };
+	struct be_why why = { 0 };
+	struct part_appended done;
+	struct cursor entries;
+	struct record *recs;
+	uint32_t cnt = 0;
+	int r;
+
+	/* Nothing is visible before the decision is durable, and nothing is sent blindly twice. */
+	PRE(st->is_durable && !l->sent_cnt && !l->is_in_doubt);
+	for (uint32_t i = 0; i < st->chunk_cnt; i++)
+		cnt += l->batches[l->copied_cnt + i].cnt;
+	cur_init(&entries, st->chunk.data, st->chunk.len);
+	r = txn_records(&entries, cnt, &recs);
+	if (!r)
+		r = part_open_to_append(l->part, &why);
+	if (!r)
+		r = part_append_once(l->part, recs, cnt, &numbers, &done, &why);
+	free(recs);
+	if (r)
+		return r;
+	l->stored.done = on_stored;
+	l->sent_cnt = st->chunk_cnt;
+	l->sent_len = st->chunk.len;
+	l->end = part_written(l->part);
+	st->pending++;
+	st->in_flight += l->sent_len;
+	r = part_wait_internal(l->part, PART_COMMITTED, &l->stored);
+	if (r != -EINPROGRESS)
+		on_stored(&l->stored, r, NULL);
+	return 0;
+}
+
+/* Copies the lane's next chunk. After -EAGAIN or -ENODATA, st->chunk may hold its start. */
+static int copy_chunk(struct txn_lane *l, int64_t *budget)
+{
+	struct txn_stage *st = l->stage;
+	uint32_t cnt = chunk_cnt(l, l->copied_cnt);
+	int r = read_chunk(l, cnt, budget);
+
+	if (r && is_lost(st, r)) {
+		host_tell(st->all->host, -EIO, 0, "topics/" TRANSACTION_DATA_TOPIC "/0",
+			  "transaction %s is committed, but %u of its batches for %s-%u cannot be "
+			  "read and are skipped",
+			  st->name, cnt, l->part->topic->name, l->partition);
+		l->copied_cnt += cnt;
+		r = 0;
+	} else if (!r) {
+		r = send_chunk(l);
+	}
+	if (r != -EAGAIN && r != -ENODATA)
+		drop_chunk(st);
+	return r;
+}
+
+/* ---- Commits ---- */
+
+static bool is_copied(const struct txn_lane *l)
+{
+	if (l->partition == LANE_OF_GROUP)
+		return l->is_put && (!l->part || part_is_copied(l->part, l->end));
+	return !l->sent_cnt && (l->copied_cnt == l->cnt || !l->part || l->part->topic->deleted);
+}
+
+static void schedule_retry(struct txn_lane *l, int err)
+{
+	struct txn_stage *st = l->stage;
+	bool is_pending = err == -EAGAIN || err == -ENODATA;
+
+	l->due_ms = now_of(st) + (is_pending ? POLL_MS : RETRY_MS);
+	if (is_pending || st->is_late)
+		return;
+	st->is_late = true;
+	LOG_AT(LOG_WARN, st->name, err, "committed, but not fully written to %s; retrying",
+	       l->cnt ? l->part->topic->name : "the offsets of a group");
+}
+
+/* Does what the lane can do now. */
+static void advance_lane(struct txn_lane *l, int64_t *budget)
+{
+	const struct txn_stage *st = l->stage;
+	int r = 0;
+
+	if (now_of(st) < l->due_ms)
+		return;
+	if (l->partition == LANE_OF_GROUP)
+		r = put_offsets(l);
+	while (!r && l->cnt && !is_copied(l) && !l->sent_cnt && now_of(st) >= l->due_ms &&
+	       *budget > 0 && st->in_flight < IN_FLIGHT_BYTES)
+		r = l->is_in_doubt ? search(l, budget) : copy_chunk(l, budget);
+	if (r && r != -EINPROGRESS)
+		schedule_retry(l, r);
+}
+
+/* Returns whether all lanes are copied. */
+static bool advance_lanes(struct txn_stage *st, int64_t *budget)
+{
+	bool is_done = true;
+
+	for (uint32_t n = 0; n < st->lane_cnt; n++) {
+		struct txn_lane *l = st->lanes[st->turn];
+
+		advance_lane(l, budget);
+		if (!is_copied(l) && (st->chunk_cnt || *budget <= 0)) {
+			st->due_ms = l->due_ms;
+			return false;
+		}
+		drop_chunk(st);
+		is_done &= is_copied(l);
+		if (!is_copied(l) && l->due_ms > now_of(st))
+			st->due_ms = MIN(st->due_ms, l->due_ms);
+		st->turn = (st->turn + 1) % st->lane_cnt;
+	}
+	return is_done;
+}
+
+static void finish(struct txn_stage *st)
+{
+	PRE(st->is_durable && !st->pending);
+	for (uint32_t i = 0; i < st->lane_cnt; i++)
+		coordinator_settle_offsets(st->all->host->groups, &st->lanes[i]->offsets);
+	buf_fini(&st->chunk);
+	st->done_ms = now_of(st);
+	st->due_ms = st->all->host->cluster ? 0 : st->done_ms + SYNC_POLL_MS;
+	if (st->id) {
+		ASSERT(st->id->commit_cnt);
+		st->id->commit_cnt--;
+	}
+	st->id = NULL;
+	list_remove(&st->link);
+	list_put(&st->all->kafka.copied, &st->link);
+	stage_wake(st, 0);
+	txn_wake(st->all);
+}
+
+static bool is_decided(struct txn_stage *st)
+{
+	struct be_partition *home;
+
+	if (st->is_durable || txn_home(st->all, &home))
+		return st->is_durable;
+	if (st->all->host->cluster)
+		return part_is_copied(home, st->end);
+	if (st->end <= home->log->synced.next_offset)
+		return true;
+	if (now_of(st) < st->due_ms)
+		return false;
+	st->due_ms = now_of(st) + RETRY_MS;
+	return !part_wait_internal(home, PART_STABLE, &st->all->synced);
+}
+
+/* After a restart, one producer can have several commits to repeat. They share a sender. */
+static bool is_next(const struct txn_stage *st)
+{
+	for (const struct list *pos = st->link.prev; st->is_resumed && pos != &st->all->kafka.commits;
+	     pos = pos->prev)
+		if (!strcmp(LIST_ENTRY(pos, struct txn_stage, link)->name, st->name))
+			return false;
+	return true;
+}
+
+/* Returns the time of the next step. */
+static int64_t advance(struct txn_stage *st, int64_t *budget)
+{
+	int64_t now_ms = now_of(st);
+
+	if (now_ms - st->since_ms >= st->all->host->options->config.request_timeout_ms / 2)
+		stage_wake(st, 0);
+	st->is_durable = is_decided(st);
+	if (!st->is_durable || !is_next(st))
+		return now_ms + FALLBACK_MS;
+	st->due_ms = now_ms + FALLBACK_MS;
+	if (!advance_lanes(st, budget))
+		return MAX(st->due_ms, now_ms);
+	finish(st);
+	return INT64_MAX;
+}
+
+/* On a single broker: whether all copies are synced. Forces that after a while. */
+static bool is_synced(struct txn_stage *st)
+{
+	bool is_all = true;
+
+	for (uint32_t i = 0; !st->all->host->cluster && i < st->lane_cnt; i++) {
+		const struct txn_lane *l = st->lanes[i];
+
+		if (!l->part || l->part->topic->deleted || !l->part->log ||
+		    l->end <= l->part->log->synced.next_offset)
+			continue;
+		is_all &= now_of(st) - st->done_ms >= SYNC_MS &&
+			  !part_wait_internal(l->part, PART_STABLE, &st->all->synced);
+	}
+	return is_all;
+}
+
+/* Removes the decision. The batches that remain belong to no transaction. */
+static int64_t retire(struct txn_stage *st)
+{
+	uint8_t key[TXN_KEY_MAX];
+	struct record head;
+
+	if (now_of(st) < st->due_ms)
+		return st->due_ms;
+	head = stage_keyed(st->all, st->slot, 0, NULL, key);
+	if (!is_synced(st) || txn_append_home(st->all, &head, 1, NULL))
+		return st->due_ms = now_of(st) + SYNC_POLL_MS;
+	stage_discard(st);
+	return INT64_MAX;
+}
+
+int64_t stages_copy(struct transactions *all, int64_t mono_ms)
+{
+	struct txn_kafka *k = &all->kafka;
+	int64_t due_ms = INT64_MAX;
+
+	LIST_FOREACH_SAFE(pos, tmp, &k->commits) {
+		/* Each has its own slice, so that a large commit does not delay small ones. */
+		int64_t budget = SLICE_BYTES, next_ms;
+		bool was = part_may_block(all->host->parts, true);
+
+		next_ms = advance(LIST_ENTRY(pos, struct txn_stage, link), &budget);
+		part_may_block(all->host->parts, was);
+		due_ms = MIN(due_ms, next_ms);
+	}
+	if (!all->host->cluster && mono_ms < k->retire_ms)
+		return MIN(due_ms, list_is_empty(&k->copied) ? INT64_MAX : k->retire_ms);
+	k->retire_ms = mono_ms + SYNC_POLL_MS;
+	LIST_FOREACH_SAFE(pos, tmp, &k->copied) {
+		int64_t next_ms = retire(LIST_ENTRY(pos, struct txn_stage, link));
+
+		due_ms = MIN(due_ms, next_ms);
+	}
+	return due_ms;
+}
+
+int stage_resume(struct txn_stage *st, const struct stage_head *h)
+{
+	struct cursor groups = h->groups;
+	int r = 0;
+
+	begin_commit(st, h, 0);
+	st->is_durable = st->is_resumed = true;
+	for (uint32_t i = 0; i < st->lane_cnt; i++)
+		mark_in_doubt(st->lanes[i]);
+	/* No offset may be reported or committed before these are. */
+	while (!r && cur_left(&groups)) {
+		struct txn_lane *l = stage_lane(st, cur_get(&groups, 16), LANE_OF_GROUP);
+
+		if (!l)
+			return -ENOMEM;
+		l->from = (int64_t)cur_get_le64(&groups);
+		r = put_offsets(l);
+	}
+	return r;
+}

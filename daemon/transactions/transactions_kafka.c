@@ -1,0 +1,521 @@
+/*
+ * The state machine of a Kafka producer: its epoch, and the begin and end of its transactions.
+ * Every change is written to the id's record before it takes effect in memory.
+ */
+#include "daemon/transactions/transactions_stage.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/name.h"
+#include "daemon/producers/producers.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* How much of an id that is not a valid name is kept in its name. */
+#define NAME_PREFIX_MAX 200U
+#define DATA_SEGMENT_BYTES (16 * MIB)
+/* The delay before an abort that could not be written is tried again. */
+#define RETRY_MS 1000
+
+void txn_name_of(struct word id, char ret[TOPIC_NAME_MAX + 1])
+{
+	size_t len = MIN(id.len, NAME_PREFIX_MAX);
+	uint64_t hash[2];
+
+	if (!topic_name_check_len(id.text, id.len)) {
+		memcpy(ret, id.text, id.len);
+		ret[id.len] = '\0';
+		return;
+	}
+	for (size_t i = 0; i < len; i++)
+		ret[i] = id.text[i] == '.' || !topic_name_check_len(id.text + i, 1) ? id.text[i] : '_';
+	hash_xxh3_128(id.text, id.len, 0, hash);
+	snprintf(ret + len, TOPIC_NAME_MAX + 1 - len, "-%016llx%016llx",
+		 (unsigned long long)hash[1], (unsigned long long)hash[0]);
+}
+
+/* ---- The coordinator's log ---- */
+
+int transactions_now(struct transactions *all, struct txn_moment *ret)
+{
+	struct be_partition *home;
+	int r = all ? txn_home(all, &home) : -EHOSTUNREACH;
+
+	if (r == -ENOENT && !all->host->cluster) {
+		*ret = (struct txn_moment){ 0 };
+		return 0;
+	}
+	if (r)
+		return -EHOSTUNREACH;
+	*ret = (struct txn_moment){ all->host->cluster ? part_epoch(home) : 0, part_written(home) };
+	return 0;
+}
+
+bool transactions_changed_since(struct transactions *all, const char *name,
+				const struct txn_moment *since)
+{
+	const struct txn_id *id = txn_find(all, name);
+	struct txn_moment now;
+
+	return transactions_now(all, &now) || now.epoch != since->epoch ||
+	       (id && id->producer && id->producer->changed_end > since->offset);
+}
+
+int transactions_confirm(struct transactions *all, const char *name, const struct txn_moment *began,
+			 struct completion *token)
+{
+	const struct txn_id *id = name ? txn_find(all, name) : NULL;
+	struct be_partition *home;
+	int r;
+
+	if (!all->host->cluster && (!id || !id->producer))
+		return 0;
+	r = txn_home(all, &home);
+	if (r)
+		return r;
+	if (!all->host->cluster)
+		return id->producer->changed_end <= home->log->synced.next_offset
+			       ? 0
+			       : part_wait_internal(home, PART_STABLE, token);
+	/* A deposed coordinator may not have noticed yet, but it cannot replicate a new record. */
+	if (part_written(home) == began->offset)
+		r = txn_write_marker(all);
+	return r ? r : txn_wait_replicated(all, token);
+}
+
+static int create_data_topic(struct host *host, struct completion *token)
+{
+	struct metadata_cmd cmd = {
+		.kind = METADATA_CREATE_INTERNAL,
+		.name = TRANSACTION_DATA_TOPIC,
+		.partition_cnt = 1,
+		.uid = host->fs->uid,
+		.gid = host->fs->gid,
+		.mode = 0600,
+		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
+			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
+			     { .setting = TOPIC_SEGMENT_BYTES, .num = DATA_SEGMENT_BYTES },
+			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_DELETE } },
+		.change_cnt = 4
+	};
+	int r = disk_random(host->disk, cmd.topic_id, 16);
+
+	return r ? r : host_propose(host, &cmd, token, NULL);
+}
+
+/* The data topic also records that all brokers were upgraded. The version of a broker that is down
+ * is not known after a restart. */
+int transactions_create_topics(struct transactions *all, struct completion *token)
+{
+	struct host *host = all->host;
+	uint32_t node;
+
+	if (!host->cluster && !host_topic_find(host, PRODUCERS_TOPIC))
+		return producers_create_topic(host->producers, token);
+	if (txn_data_log(all))
+		return 0;
+	if (host->cluster && (host->ops->wire_version(host, &node) < TXN_KAFKA_WIRE_VERSION ||
+			      host->ops->mounts_version(host) < TXN_KAFKA_WIRE_VERSION)) {
+		LOG_AT(LOG_INFO, "transactions", 0,
+		       "Kafka transactions are unavailable until every broker and client-only "
+		       "mount has connected with this version");
+		return -EOPNOTSUPP;
+	}
+	return create_data_topic(host, token);
+}
+
+/* ---- Changes of the status ---- */
+
+void txn_producer_free(struct txn_producer *p)
+{
+	if (!p)
+		return;
+	if (p->stage) {
+		p->stage->all->drops++;
+		stage_discard(p->stage);
+	}
+	txn_sequences_fini(&p->sequences);
+	free(p);
+}
+
+void txn_producer_put(struct buf *b, const struct txn_producer *p)
+{
+	txn_status_put(b, &p->s);
+	/* The STAGE records supply the numbers of an open transaction. */
+	if (p->s.phase == PHASE_READY)
+		txn_sequences_encode(&(struct txn_sequences){ 0 }, false, b);
+	else
+		txn_sequences_encode(&p->sequences, p->s.phase != PHASE_OPEN, b);
+}
+
+static bool may_change(enum txn_phase from, enum txn_phase to)
+{
+	if (to == PHASE_OPEN)
+		return from != PHASE_FAILED;
+	if (to == PHASE_ABORTED)
+		return from != PHASE_COMMITTED;
+	return to == PHASE_READY || from == PHASE_OPEN;
+}
+
+int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn_status *s,
+		   const struct record *head)
+{
+	struct txn_producer *p = id->producer;
+	const struct txn_status old = p->s;
+	struct txn_moment now;
+	int r;
+
+	PRE(may_change(old.phase, s->phase) && !id->session);
+	PRE((old.phase == PHASE_OPEN) == !!p->stage);
+	PRE(s->producer > old.producer || (s->producer == old.producer && s->epoch >= old.epoch));
+	p->s = *s;
+	r = txn_write_id_with(all, id, head);
+	if (r) {
+		p->s = old;
+		return r;
+	}
+	p->changed_end = transactions_now(all, &now) ? INT64_MAX : now.offset;
+	all->kafka.due_ms = 0;
+	id->be.changed_ms = all->host->now_ms;
+	id->committed = s->phase == PHASE_COMMITTED ? (uint64_t)s->producer : 0;
+	if (s->phase == PHASE_OPEN)
+		return 0;
+	if (s->phase == PHASE_READY)
+		txn_sequences_fini(&p->sequences);
+	txn_sequences_on_end(&p->sequences);
+	if (p->stage && !head)
+		stage_discard(p->stage);
+	all->commits += p->stage && s->phase == PHASE_COMMITTED;
+	all->drops += p->stage && s->phase != PHASE_COMMITTED;
+	p->stage = NULL;
+	id->be.bytes = 0;
+	return 0;
+}
+
+static int set_phase(struct transactions *all, struct txn_id *id, enum txn_phase phase)
+{
+	struct txn_status s = id->producer->s;
+
+	s.phase = phase;
+	return txn_set_status(all, id, &s, NULL);
+}
+
+int txn_producer_fail(struct transactions *all, struct txn_id *id, const char *why)
+{
+	int r = id->producer->stage ? set_phase(all, id, PHASE_FAILED) : -ENOENT;
+
+	if (!r)
+		LOG_AT(LOG_INFO, id->be.name, 0, "transaction aborted: %s", why);
+	return r == -ENOENT ? 0 : r;
+}
+
+bool txn_producer_is_open(const struct txn_id *id)
+{
+	return id->producer && id->producer->stage;
+}
+
+/* ---- InitProducerId ---- */
+
+static int check_permission(const struct txn_id *id, const struct txn_client *c)
+{
+	return !id || identity_may(c->who, id->be.uid, id->be.gid, id->be.mode,
+				   MAY_READ | MAY_WRITE | MAY_SEARCH)
+		       ? 0
+		       : -EACCES;
+}
+
+/* KIP-360: only the current producer may raise its own epoch. -EALREADY: this is its retry. */
+static int check_may_bump(const struct txn_id *id, const struct txn_client *c)
+{
+	const struct txn_status *s = id->producer ? &id->producer->s : NULL;
+
+	if (c->producer < 0)
+		return 0;
+	if (!s)
+		return (uint64_t)c->producer < id->session_cnt ? -EIDRM : 0;
+	if (c->producer == s->producer && c->epoch == s->epoch)
+		return 0;
+	return c->producer == s->last_producer && c->epoch == s->last_epoch ? -EALREADY : -EIDRM;
+}
+
+/* Gives the id a new producer id, which fences all earlier sessions. */
+static int start_producer(struct transactions *all, struct txn_id *id, struct txn_status *s)
+{
+	bool is_new = !id->producer;
+	uint64_t old_cnt = id->session_cnt;
+	int r;
+
+	if (id->session)
+		txn_end(all, id->session);
+	if (is_new)
+		id->producer = calloc(1, sizeof(*id->producer));
+	r = id->producer ? txn_reserve_block(all, id) : -ENOMEM;
+	if (!r) {
+		s->producer = (int64_t)++id->session_cnt;
+		s->epoch = 0;
+		id->new_end = 0;
+		r = txn_set_status(all, id, s, NULL);
+	}
+	if (!r) {
+		id->be.current = id->session_cnt;
+		return 0;
+	}
+	id->session_cnt = old_cnt;
+	if (is_new) {
+		txn_producer_free(id->producer);
+		id->producer = NULL;
+	}
+	return r;
+}
+
+int transactions_init_producer(struct transactions *all, struct txn_client *c, int32_t timeout_ms,
+ uint32_t mode)
+{
+	const struct be_caller caller = { .uid = c->who->uid, .gid = c->who->gid };
+	struct txn_status s = { .phase = PHASE_READY,
+				.last_producer = c->producer,
+				.last_epoch = c->epoch,
+				.timeout_ms = timeout_ms };
+	struct txn_id *id = txn_find(all, c->name);
+	int r = id ? check_permission(id, c) : txn_create(all, c->name, &caller, mode, &id);
+
+	PRE(timeout_ms > 0);
+	if (!r)
+		r = check_may_bump(id, c);
+	if (!r && id->commit_cnt)
+		r = -EBUSY;
+	/* Clients reserve the highest epoch. */
+	if (!r && (!id->producer || id->producer->s.epoch >= INT16_MAX - 1)) {
+		r = start_producer(all, id, &s);
+	} else if (!r) {
+		s.producer = id->producer->s.producer;
+		s.epoch = (int16_t)(id->producer->s.epoch + 1);
+		r = txn_set_status(all, id, &s, NULL);
+	}
+	if (r && r != -EALREADY)
+		return r;
+	c->producer = id->producer->s.producer;
+	c->epoch = id->producer->s.epoch;
+	return 0;
+}
+
+/* ---- Transactions ---- */
+
+static int find_client(struct transactions *all, const struct txn_client *c, struct txn_id **ret)
+{
+	struct txn_id *id = txn_find(all, c->name);
+	int r = check_permission(id, c);
+
+	*ret = id;
+	if (r || !id)
+		return r ? r : -ESRCH;
+	if (!id->producer)
+		return c->producer < (int64_t)id->session_cnt ? -EIDRM : -ESRCH;
+	return c->producer == id->producer->s.producer && c->epoch == id->producer->s.epoch ? 0
+											    : -EIDRM;
+}
+
+int transactions_check_permission(struct transactions *all, const struct txn_client *c)
+{
+	return check_permission(txn_find(all, c->name), c);
+}
+
+int txn_find_stage(struct transactions *all, const struct txn_client *c, struct txn_stage **ret)
+{
+	struct txn_id *id;
+	int r = find_client(all, c, &id);
+
+	if (r)
+		return r;
+	*ret = id->producer->stage;
+	return *ret ? 0 : -ECONNABORTED;
+}
+
+int transactions_check_open(struct transactions *all, const struct txn_client *c)
+{
+	struct txn_stage *st;
+
+	return txn_find_stage(all, c, &st);
+}
+
+int transactions_begin(struct transactions *all, const struct txn_client *c)
+{
+	struct txn_status s;
+	struct txn_stage *st;
+	struct txn_id *id;
+	int r = find_client(all, c, &id);
+
+	if (r || id->producer->stage)
+		return r;
+	s = id->producer->s;
+	if (s.phase == PHASE_FAILED || id->commit_cnt)
+		return id->commit_cnt ? -EBUSY : -ECONNABORTED;
+	if (s.phase != PHASE_COMMITTED) {
+		r = disk_random(all->host->disk, &s.sender, sizeof(s.sender));
+		s.sender = (s.sender & PRODUCER_ID_INTERNAL_MASK) | 1;
+	}
+	st = r ? NULL : stage_new(all, txn_free_slot(all));
+	if (!st)
+		return r ? r : -ENOMEM;
+	s.phase = PHASE_OPEN;
+	s.slot = st->slot;
+	s.started_ms = all->host->now_ms;
+	memcpy(s.boot_id, store_boot_id(all->host->store), 16);
+	r = txn_set_status(all, id, &s, NULL);
+	if (r) {
+		stage_free(st);
+		return r;
+	}
+	st->id = id;
+	st->due_ms = all->host->mono_us / 1000 + s.timeout_ms;
+	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
+	id->producer->stage = st;
+	return 0;
+}
+
+/* The producer's session was started through the files, by a gateway of an earlier version. It
+ * cannot continue, but the outcome of its last commit is known. */
+static int end_file_session(struct transactions *all, struct txn_id *id, const struct txn_client *c,
+			    bool commits)
+{
+	if (!id || c->producer != (int64_t)id->session_cnt)
+		return commits ? -EPROTO : -ESRCH;
+	if (id->session)
+		txn_end(all, id->session);
+	if (id->commit_cnt)
+		return -EBUSY;
+	if (id->committed != id->session_cnt)
+		return -ESRCH;
+	return commits ? 0 : -EPROTO;
+}
+
+static int commit(struct transactions *all, struct txn_id *id, struct completion *token)
+{
+	const struct txn_stage *st = id->producer->stage;
+	struct be_partition *data = txn_data_log(all);
+	struct be_why why;
+	int r = 0;
+
+	for (uint32_t i = 0; i < st->lane_cnt; i++) {
+		const struct txn_lane *l = st->lanes[i];
+
+		if (!l->cnt || (l->part && !l->part->topic->deleted))
+			continue;
+		r = txn_producer_fail(all, id, "one of its topics was deleted");
+		return r ? r : -ECONNABORTED;
+	}
+	/* A power loss must not keep the decision and lose the batches. */
+	if (!all->host->cluster && st->data_end) {
+		r = part_open_now(data, &why);
+		if (!r && st->data_end > data->log->synced.next_offset)
+			r = part_wait_internal(data, PART_STABLE, token);
+	}
+	if (r)
+		return r;
+	return st->cnt ? stage_commit(all, id) : set_phase(all, id, PHASE_COMMITTED);
+}
+
+int transactions_end(struct transactions *all, const struct txn_client *c, bool commits,
+		     struct completion *token)
+{
+	struct txn_id *id;
+	int r = find_client(all, c, &id);
+
+	if (r)
+		return r == -ESRCH ? end_file_session(all, id, c, commits) : r;
+	switch (id->producer->s.phase) {
+	case PHASE_READY:
+		return 0;
+	case PHASE_OPEN:
+		return commits ? commit(all, id, token) : set_phase(all, id, PHASE_ABORTED);
+	case PHASE_COMMITTED:
+		return commits ? 0 : -EPROTO;
+	case PHASE_ABORTED:
+		return commits ? -ECONNABORTED : 0;
+	case PHASE_FAILED:
+		break;
+	}
+	return commits ? -ECONNABORTED : set_phase(all, id, PHASE_ABORTED);
+}
+
+/* ---- Background work ---- */
+
+static void time_out(struct transactions *all, int64_t mono_ms)
+{
+	all->kafka.timeout_ms = INT64_MAX;
+	LIST_FOREACH_SAFE(pos, tmp, &all->kafka.open) {
+		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+		int64_t due_ms = st->due_ms;
+
+		if (mono_ms >= due_ms)
+			due_ms = txn_producer_fail(all, st->id,
+						   "it was open for longer than the producer's "
+						   "transaction.timeout.ms")
+					 ? mono_ms + RETRY_MS
+					 : INT64_MAX;
+		all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, due_ms);
+	}
+}
+
+int64_t txn_kafka_step(struct transactions *all, int64_t mono_ms)
+{
+	int64_t due_ms, collect_ms;
+
+	all->kafka.due_ms = INT64_MAX;
+	if (all->is_away)
+		return INT64_MAX;
+	if (mono_ms >= all->kafka.timeout_ms)
+		time_out(all, mono_ms);
+	due_ms = stages_copy(all, mono_ms);
+	collect_ms = stages_collect(all, mono_ms);
+	return all->kafka.due_ms = MIN(MIN(due_ms, collect_ms), all->kafka.timeout_ms);
+}
+
+int64_t transactions_deadline(const struct transactions *all)
+{
+	return all ? MAX(all->kafka.due_ms, all->host->mono_us / 1000) : INT64_MAX;
+}
+
+/* ---- The text of `state` ---- */
+
+static void put_lanes(const struct txn_stage *st, struct buf *out)
+{
+	const char *before = "";
+
+	buf_put_str(out, ",\"participants\":[");
+	for (uint32_t i = 0; i < st->lane_cnt; i++) {
+		const struct txn_lane *l = st->lanes[i];
+
+		if (!l->group && (!l->part || !l->cnt))
+			continue;
+		buf_put_str(out, before);
+		before = ",";
+		if (l->group)
+			txn_put_group_text(l->group, l->offsets.cnt, out);
+		else
+			txn_put_part_text(l->part, l->record_cnt, out);
+	}
+	buf_put_str(out, "]");
+}
+
+void txn_producer_text(const struct txn_id *id, struct buf *out)
+{
+	const struct txn_producer *p = id->producer;
+
+	buf_printf(out, "{\"id\":\"%s\",\"session\":%lld,\"state\":\"%s\"", id->be.name,
+		   (long long)p->s.producer,
+		   p->stage	    ? "open"
+		   : id->commit_cnt ? "committing"
+				    : "none");
+	if (id->committed && !id->commit_cnt)
+		buf_printf(out, ",\"committed\":%llu", (unsigned long long)id->committed);
+	if (p->stage) {
+		buf_printf(out, ",\"start\":%lld,\"timeout\":%d,\"bytes\":%llu",
+			   (long long)p->s.started_ms, p->s.timeout_ms,
+			   (unsigned long long)p->stage->bytes);
+		put_lanes(p->stage, out);
+	}
+	buf_printf(out, ",\"epoch\":%d}\n", p->s.epoch);
+}

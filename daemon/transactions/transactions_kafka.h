@@ -1,0 +1,115 @@
+/*
+ * The transaction coordinator, as Kafka's requests use it (docs/decisions/transactions.md).
+ *
+ * A Kafka producer's transaction is durable. Its batches are *staged* in a log before they are
+ * acknowledged, and are copied to their partitions after the commit is decided.
+ *
+ * A result may be reported to the client only after transactions_confirm(). The functions share
+ * these errors:
+ *
+ *   -EACCES        the user may not use the transactional id
+ *   -EIDRM         the producer was fenced by a newer one
+ *   -ESRCH         the producer is unknown and must initialize again
+ *   -ECONNABORTED  the transaction cannot commit, and the producer must abort it
+ *   -EPROTO        the request contradicts the outcome of the transaction
+ *   -EBUSY         the previous commit is still in progress
+ *   -EHOSTUNREACH  this broker is not the coordinator
+ */
+#ifndef TOPICFS_DAEMON_TRANSACTIONS_KAFKA_H
+#define TOPICFS_DAEMON_TRANSACTIONS_KAFKA_H
+
+#include "base/identity.h"
+#include "base/word.h"
+#include "daemon/transactions/transactions.h"
+
+/* The first wire version in which the brokers serve Kafka transactions. */
+#define TXN_KAFKA_WIRE_VERSION 4U
+
+/* The sender of a request. */
+struct txn_client {
+	char name[TOPIC_NAME_MAX + 1]; /* from txn_name_of() */
+	int64_t producer;
+	int16_t epoch;
+	const struct identity *who;
+};
+
+/* Maps any transactional id to its name in transactions/. A valid name maps to itself. */
+void txn_name_of(struct word id, char ret[TOPIC_NAME_MAX + 1]);
+
+/* A point in the coordinator's history: a leader epoch of its log, and an offset. */
+struct txn_moment {
+	int32_t epoch;
+	int64_t offset;
+};
+
+/* Fails with -EHOSTUNREACH unless this broker is the coordinator. */
+MUST_CHECK int transactions_now(struct transactions *all, struct txn_moment *ret);
+/* Whether the id's state may have changed after that moment. */
+bool transactions_changed_since(struct transactions *all, const char *name,
+				const struct txn_moment *since);
+/* Waits until the state that the caller has seen since `began` survives a crash or failover, and
+ * until it is certain that this broker was the coordinator then. If name is NULL, a single broker
+ * does not sync. Returns 0, -EINPROGRESS or an error. */
+MUST_CHECK int transactions_confirm(struct transactions *all, const char *name,
+				    const struct txn_moment *began, struct completion *token);
+
+/* Creates the internal topics. After -EINPROGRESS, call again. Fails with -EOPNOTSUPP until all
+ * brokers and mounts are upgraded. */
+MUST_CHECK int transactions_create_topics(struct transactions *all, struct completion *token);
+/* Aborts the id's open transaction, and sets c->producer and c->epoch to their next values. They
+ * are -1 on entry for a new producer. A missing id is created with that mode. */
+MUST_CHECK int transactions_init_producer(struct transactions *all, struct txn_client *c,
+					  int32_t timeout_ms, uint32_t mode);
+/* Checks only that the user may use the id. */
+MUST_CHECK int transactions_check_permission(struct transactions *all, const struct txn_client *c);
+/* Begins a transaction unless one is open. */
+MUST_CHECK int transactions_begin(struct transactions *all, const struct txn_client *c);
+/* Fails unless the client has an open transaction. */
+MUST_CHECK int transactions_check_open(struct transactions *all, const struct txn_client *c);
+/* Adds cnt offsets, encoded with coordinator_encode_offset(), to the open transaction. */
+MUST_CHECK int transactions_stage_offsets(struct transactions *all, const struct txn_client *c,
+					  struct be_group *g, const struct buf *entries,
+					  uint32_t cnt);
+/* Commits or aborts. It may be repeated. After -EINPROGRESS, call again. */
+MUST_CHECK int transactions_end(struct transactions *all, const struct txn_client *c, bool commits,
+				struct completion *token);
+/* Waits until the id's commit is visible, for at most half of request.timeout.ms. Returns 0,
+ * -EINPROGRESS or -ENOMEM. */
+MUST_CHECK int transactions_await_commit(struct transactions *all, const char *name,
+					 struct completion *token);
+
+/* Whether the client's open transaction has a batch for the partition. */
+bool transactions_has_batches(struct transactions *all, const struct txn_client *c,
+			      const struct be_partition *p);
+
+/* One batch on its way into a transaction. Zero-initialize it. */
+struct txn_upload {
+	/* Set by the caller. */
+	struct be_partition *part;
+	uint32_t sequence, cnt;
+	/* The result: a lower bound of the offset that the first record will have. */
+	int64_t offset;
+
+	/* Private. */
+	struct transactions *all;
+	struct list link; /* in all->kafka.uploads while `all` is set */
+	struct completion stored, *token;
+	struct txn_moment began;
+	int64_t floor; /* the batch is stored at or after this offset of the data log */
+	int64_t at;    /* its offset there; -1: not known */
+	uint64_t hash;
+	uint32_t len, ticket;
+	int err;
+};
+
+/* Adds a batch to the open transaction, or acknowledges a retry. Fails with -ERANGE for a gap in
+ * the sequence numbers. After -EINPROGRESS, wait for the token and call transactions_uploaded(). */
+MUST_CHECK int transactions_stage(struct transactions *all, const struct txn_client *c,
+				  struct txn_upload *u, const struct record *recs,
+				  struct completion *token, struct be_why *why);
+MUST_CHECK int transactions_uploaded(const struct txn_client *c, struct txn_upload *u,
+				     struct be_why *why);
+/* Releases an upload for which transactions_uploaded() was not called. */
+void txn_upload_fini(struct txn_upload *u);
+
+#endif

@@ -1,0 +1,653 @@
+/*
+ * Stages the batches and offsets of open Kafka transactions, and removes them afterwards.
+ *
+ * The coordinator need not lead the data log. A batch is therefore uploaded first, which changes no
+ * state, and is added to the transaction once its offset there is final. An upload that is never
+ * added is trimmed like any other unused record.
+ */
+#include "daemon/transactions/transactions_stage.h"
+
+#include "base/hash.h"
+#include "base/name.h"
+#include "base/sequence.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The first bytes of a transaction stay in the home log, which saves a round of replication. So do
+ * batches that are hardly larger than a reference to them. */
+#define HOME_STAGE_BYTES (256 * KIB)
+#define HOME_BATCH_BYTES 256U
+/* Tombstones in one batch. */
+#define TOMBSTONES_MAX 1024U
+/* The interval between trims of the data log, and between attempts to write tombstones. */
+#define COLLECT_MS 1000
+
+struct be_partition *txn_data_log(struct transactions *all)
+{
+	struct be_topic *t = host_topic_find(all->host, TRANSACTION_DATA_TOPIC);
+
+	return t ? t->parts[0] : NULL;
+}
+
+struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_t idx,
+			  const struct buf *value, uint8_t key[TXN_KEY_MAX])
+{
+	const struct txn_key k = { .type = TXN_KEY_STAGE, .slot = slot, .idx = idx };
+	size_t key_len = txn_key_encode(&k, key);
+
+	if (all->host->cluster)
+		key[1] |= GROUP_KEY_OTHER;
+	return (struct record){ .key = key,
+				.key_len = (uint32_t)key_len,
+				.value = value ? value->data : NULL,
+				.value_len = value ? (uint32_t)value->len : RECORD_NULL,
+				.timestamp_ms = RECORD_NO_TIMESTAMP,
+				.offset = -1 };
+}
+
+int txn_write_marker(struct transactions *all)
+{
+	uint8_t key[TXN_KEY_MAX];
+	struct record rec = stage_keyed(all, UINT32_MAX, 0, NULL, key);
+
+	return txn_append_home(all, &rec, 1, NULL);
+}
+
+/* ---- Stages and lanes ---- */
+
+struct txn_stage *stage_new(struct transactions *all, uint32_t slot)
+{
+	struct txn_stage *st = calloc(1, sizeof(*st));
+
+	if (!st || txn_take_slot(all, slot)) {
+		free(st);
+		return NULL;
+	}
+	st->all = all;
+	st->slot = slot;
+	st->data_from = INT64_MAX;
+	list_put(&all->kafka.open, &st->link);
+	return st;
+}
+
+static void free_lanes(struct txn_stage *st)
+{
+	struct host *host = st->all->host;
+
+	PRE(!st->pending);
+	for (uint32_t i = 0; i < st->lane_cnt; i++) {
+		struct txn_lane *l = st->lanes[i];
+
+		coordinator_settle_offsets(host->groups, &l->offsets);
+		if (l->group)
+			coordinator_unref(host->groups, l->group);
+		else if (l->part && l->partition != LANE_OF_GROUP)
+			host_topic_unref(host, l->part->topic);
+		buf_fini(&l->offsets.entries);
+		free(l->batches);
+		free(l);
+	}
+	free(st->lanes);
+	st->lanes = NULL;
+	st->lane_cnt = st->lane_cap = 0;
+	ASSERT(st->all->kafka.bytes >= st->bytes && st->all->kafka.memory >= st->memory);
+	st->all->kafka.bytes -= st->bytes;
+	st->all->kafka.memory -= st->memory;
+	st->bytes = st->memory = 0;
+	buf_fini(&st->chunk);
+}
+
+void stage_discard(struct txn_stage *st)
+{
+	struct txn_kafka *k = &st->all->kafka;
+
+	free_lanes(st);
+	k->may_trim |= st->data_end > 0;
+	st->id = NULL;
+	list_remove(&st->link);
+	list_put(&k->discarded, &st->link);
+}
+
+void stage_free(struct txn_stage *st)
+{
+	free_lanes(st);
+	txn_put_slot(st->all, st->slot);
+	list_remove(&st->link);
+	buf_fini(&st->waiting);
+	buf_fini(&st->loaded);
+	buf_fini(&st->head);
+	free(st);
+}
+
+static void charge(struct txn_stage *st, uint64_t memory)
+{
+	st->memory += memory;
+	st->all->kafka.memory += memory;
+}
+
+static int compare(const struct txn_lane *l, const uint8_t id[16], uint32_t partition)
+{
+	int r = memcmp(l->id, id, 16);
+
+	return r ? r : (l->partition > partition) - (l->partition < partition);
+}
+
+static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uint32_t partition)
+{
+	struct host *host = st->all->host;
+	struct txn_lane *l = calloc(1, sizeof(*l));
+	struct be_topic *t = partition == LANE_OF_GROUP ? NULL : host_topic_by_id(host, id);
+
+	if (!l)
+		return NULL;
+	l->stage = st;
+	memcpy(l->id, id, 16);
+	l->partition = partition;
+	l->from = INT64_MAX;
+	list_init(&l->offsets.link);
+	if (t && partition < t->part_cnt) {
+		topic_ref(t);
+		l->part = t->parts[partition];
+	}
+	l->group = partition == LANE_OF_GROUP ? coordinator_group_by_id(host->groups, id) : NULL;
+	if (l->group) {
+		group_ref(l->group);
+		coordinator_announce_offsets(l->group, &l->offsets);
+	}
+	charge(st, sizeof(*l));
+	return l;
+}
+
+/* Returns NULL if there is no such lane. *ret_idx is its place in either case. */
+static struct txn_lane *find_lane(const struct txn_stage *st, const uint8_t id[16],
+				  uint32_t partition, uint32_t *ret_idx)
+{
+	uint32_t lo = 0, hi = st->lane_cnt;
+
+	while (lo < hi) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if (compare(st->lanes[mid], id, partition) < 0)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	*ret_idx = lo;
+	return lo < st->lane_cnt && !compare(st->lanes[lo], id, partition) ? st->lanes[lo] : NULL;
+}
+
+struct txn_lane *stage_lane(struct txn_stage *st, const uint8_t id[16], uint32_t partition)
+{
+	uint32_t lo;
+	struct txn_lane *l = find_lane(st, id, partition, &lo);
+
+	if (l)
+		return l;
+	if (st->lane_cnt == st->lane_cap) {
+		uint32_t cap = st->lane_cap ? st->lane_cap * 2 : 4;
+		struct txn_lane **v = reallocarray(st->lanes, cap, sizeof(struct txn_lane *));
+
+		if (!v)
+			return NULL;
+		st->lanes = v;
+		st->lane_cap = cap;
+	}
+	l = lane_new(st, id, partition);
+	if (!l)
+		return NULL;
+	memmove(st->lanes + lo + 1, st->lanes + lo, (st->lane_cnt - lo) * sizeof(struct txn_lane *));
+	st->lane_cnt++;
+	return st->lanes[lo] = l;
+}
+
+int lane_reserve(struct txn_lane *l, const struct stage_record *r)
+{
+	uint32_t cap = l->cap ? l->cap * 2 : 2;
+	struct staged_batch *v;
+
+	if (r->kind == TXN_OFFSETS) {
+		int err = buf_reserve(&l->offsets.entries, r->len);
+
+		l->offsets.entries.err = 0;
+		return err;
+	}
+	if (l->cnt < l->cap)
+		return 0;
+	v = reallocarray(l->batches, cap, sizeof(*v));
+	if (!v)
+		return -ENOMEM;
+	l->batches = v;
+	l->cap = cap;
+	return 0;
+}
+
+void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
+{
+	struct txn_stage *st = l->stage;
+
+	st->bytes += r->len;
+	st->all->kafka.bytes += r->len;
+	charge(st, STAGE_RECORD_COST);
+	if (st->id)
+		st->id->be.bytes = st->bytes;
+	if (r->kind == TXN_OFFSETS) {
+		buf_put(&l->offsets.entries, r->entries, r->len);
+		l->offsets.cnt += r->cnt;
+		charge(st, r->len);
+		return;
+	}
+	PRE(l->cnt < l->cap);
+	l->batches[l->cnt++] = (struct staged_batch){ .at = r->data_at < 0 ? at : r->data_at,
+						      .offset = r->offset,
+						      .hash = r->hash,
+						      .sequence = r->sequence,
+						      .cnt = r->cnt,
+						      .len = r->len,
+						      .is_home = r->data_at < 0 };
+	l->record_cnt += r->cnt;
+	if (r->data_at < 0)
+		return;
+	st->data_from = MIN(st->data_from, r->data_at);
+	st->data_end = MAX(st->data_end, r->data_at + 1);
+}
+
+/* Writes the next STAGE record, and adds it to the lane. */
+static int add_record(struct txn_lane *l, const struct stage_record *rec)
+{
+	struct txn_stage *st = l->stage;
+	struct buf *value = &st->all->scratch;
+	uint8_t key[TXN_KEY_MAX];
+	struct record keyed;
+	int64_t at;
+	int r = lane_reserve(l, rec);
+
+	PRE(st->cnt < STAGE_RECORDS_MAX);
+	buf_reset(value);
+	stage_record_put(value, rec);
+	if (rec->entries)
+		buf_put(value, rec->entries, rec->len);
+	keyed = stage_keyed(st->all, st->slot, st->cnt + 1, value, key);
+	if (!r)
+		r = buf_err(value);
+	if (!r)
+		r = txn_append_home(st->all, &keyed, 1, &at);
+	if (r)
+		return r;
+	st->cnt++;
+	lane_put(l, rec, at);
+	return 0;
+}
+
+static int check_limits(const struct txn_stage *st, size_t len, size_t memory, struct be_why *why)
+{
+	if (st->bytes + len > STAGE_BYTES_MAX)
+		snprintf(why->text, sizeof(why->text), "a transaction is limited to %llu bytes",
+			 STAGE_BYTES_MAX);
+	else if (st->all->kafka.memory + memory + STAGE_RECORD_COST > STAGE_MEMORY_MAX)
+		snprintf(why->text, sizeof(why->text),
+			 "the open transactions have too many batches: use larger batches, or "
+			 "commit more often");
+	else
+		return 0;
+	return -ECONNABORTED;
+}
+
+/* ---- Offsets ---- */
+
+int transactions_stage_offsets(struct transactions *all, const struct txn_client *c,
+			       struct be_group *g, const struct buf *entries, uint32_t cnt)
+{
+	struct stage_record rec = { .kind = TXN_OFFSETS,
+				    .partition = LANE_OF_GROUP,
+				    .cnt = cnt,
+				    .len = (uint32_t)entries->len,
+				    .data_at = -1,
+				    .entries = entries->data };
+	struct txn_moment now;
+	struct txn_stage *st;
+	struct txn_lane *l;
+	struct be_why why;
+	int r = txn_find_stage(all, c, &st);
+
+	if (!r)
+		r = check_limits(st, entries->len, entries->len, &why);
+	if (r)
+		return r;
+	memcpy(rec.id, g->id, 16);
+	l = stage_lane(st, g->id, LANE_OF_GROUP);
+	r = l ? add_record(l, &rec) : -ENOMEM;
+	if (!r && !transactions_now(all, &now))
+		st->id->producer->changed_end = now.offset;
+	return r;
+}
+
+/* ---- Batches ---- */
+
+bool transactions_has_batches(struct transactions *all, const struct txn_client *c,
+			      const struct be_partition *p)
+{
+	const struct txn_lane *l;
+	struct txn_stage *st;
+	uint32_t idx;
+
+	l = txn_find_stage(all, c, &st) ? NULL : find_lane(st, p->topic->id, p->number, &idx);
+	return l && l->cnt;
+}
+
+/* The offset that was reported for a record that the lane holds. */
+static int64_t offset_of(const struct txn_lane *l, uint32_t sequence)
+{
+	uint32_t lo = 0, hi = l->cnt;
+
+	PRE(l->cnt && sequence_diff(sequence, l->batches[0].sequence) >= 0);
+	while (hi - lo > 1) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if (sequence_diff(sequence, l->batches[mid].sequence) >= 0)
+			lo = mid;
+		else
+			hi = mid;
+	}
+	return l->batches[lo].offset + sequence_diff(sequence, l->batches[lo].sequence);
+}
+
+/* The high watermark plus the transaction's earlier records. This broker's view may lag, so the
+ * result also follows the previous batch. */
+static int64_t estimate_offset(const struct txn_lane *l)
+{
+	const struct staged_batch *last = l->cnt ? &l->batches[l->cnt - 1] : NULL;
+	int64_t offset = part_view(l->part)->end + l->record_cnt;
+
+	return last ? MAX(offset, last->offset + last->cnt) : offset;
+}
+
+/* The place of the next batch in its transaction. */
+struct place {
+	struct txn_lane *lane;
+	struct txn_sequence *sequence;
+	struct txn_batch batch;
+};
+
+/* Returns -EALREADY for a retry, and sets its offset. */
+static int find_place(struct transactions *all, const struct txn_client *c, struct txn_upload *u,
+		      struct place *ret, struct be_why *why)
+{
+	const struct be_topic *t = u->part->topic;
+	struct txn_stage *st;
+	int r = t->deleted ? -ESTALE : txn_find_stage(all, c, &st);
+
+	if (r == -ECONNABORTED)
+		snprintf(why->text, sizeof(why->text),
+			 "the producer has no open transaction; it may have timed out");
+	if (r)
+		return r;
+	ret->batch = txn_batch_of(u->part, u->sequence, u->cnt);
+	ret->lane = stage_lane(st, t->id, u->part->number);
+	r = ret->lane ? txn_sequences_get(&st->id->producer->sequences, &ret->batch, 0,
+					  &ret->sequence)
+		      : -ENOMEM;
+	if (r)
+		return r == -ENOBUFS ? -ECONNABORTED : r;
+	r = txn_sequence_check(ret->sequence, &ret->batch);
+	if (r == -EALREADY)
+		u->offset = offset_of(ret->lane, u->sequence);
+	if (r == -ERANGE)
+		snprintf(why->text, sizeof(why->text),
+			 "out-of-order sequence number for partition %u: expected %u, got %u",
+			 u->part->number, ret->sequence->next, u->sequence);
+	return r ? r : check_limits(st, u->len, 0, why);
+}
+
+/* entries is NULL if the batch is in the data log. */
+static int add_batch(struct place *to, struct txn_upload *u, const uint8_t *entries)
+{
+	struct stage_record rec = { .kind = TXN_RECORDS,
+				    .partition = u->part->number,
+				    .sequence = u->sequence,
+				    .cnt = u->cnt,
+				    .len = u->len,
+				    .offset = estimate_offset(to->lane),
+				    .data_at = entries ? -1 : u->at,
+				    .hash = u->hash,
+				    .entries = entries };
+	int r;
+
+	memcpy(rec.id, u->part->topic->id, 16);
+	r = add_record(to->lane, &rec);
+	if (r)
+		return r;
+	txn_sequence_put(to->sequence, &to->batch);
+	u->offset = rec.offset;
+	return 0;
+}
+
+/* A commit cannot be rejected, so the space for its copy must be there before the batch is. */
+static int check_room(struct transactions *all, const struct txn_upload *u, struct be_why *why)
+{
+	int r = part_check(u->part, why);
+
+	if (r)
+		return r;
+	r = store_check_room(all->host->store, all->kafka.bytes + 2ULL * u->len);
+	if (r)
+		snprintf(why->text, sizeof(why->text),
+			 "not enough disk space: an open transaction needs twice its size");
+	return r;
+}
+
+static void take_answer(struct txn_upload *u, int err)
+{
+	struct part_appended done;
+
+	u->err = err;
+	if (!err && part_answer(txn_data_log(u->all), u->ticket, &done))
+		u->at = done.offset;
+}
+
+static void on_uploaded(struct completion *token, int err, const struct be_why *why)
+{
+	struct txn_upload *u = CONTAINER_OF(token, struct txn_upload, stored);
+
+	take_answer(u, err);
+	complete(u->token, 0, NULL);
+}
+
+static int upload(struct transactions *all, struct txn_upload *u, const struct buf *entries,
+		  struct be_why *why)
+{
+	const struct record rec = { .key_len = RECORD_NULL,
+				    .value = entries->data,
+				    .value_len = u->len,
+				    .timestamp_ms = RECORD_NO_TIMESTAMP,
+				    .offset = -1 };
+	struct be_partition *data = txn_data_log(all);
+	struct part_appended done;
+	int r = data ? transactions_now(all, &u->began) : -EHOSTUNREACH;
+
+	if (!r)
+		r = part_open_to_append(data, why);
+	if (!r)
+		r = part_append(data, &rec, 1, &done, why);
+	if (r)
+		return r;
+	all->kafka.may_trim = true;
+	u->at = done.is_provisional ? -1 : done.offset;
+	if (!done.is_provisional)
+		return 0;
+	u->all = all;
+	u->floor = part_view(data)->end;
+	u->ticket = done.ticket;
+	u->stored.done = on_uploaded;
+	list_put(&all->kafka.uploads, &u->link);
+	r = part_wait_internal(data, PART_COMMITTED, &u->stored);
+	if (r == -EINPROGRESS)
+		return r;
+	take_answer(u, r);
+	txn_upload_fini(u);
+	return r || u->at >= 0 ? r : -EHOSTUNREACH;
+}
+
+int transactions_stage(struct transactions *all, const struct txn_client *c, struct txn_upload *u,
+		       const struct record *recs, struct completion *token, struct be_why *why)
+{
+	struct buf entries = { 0 };
+	struct place to;
+	size_t len = 0;
+	int r;
+
+	for (uint32_t i = 0; i < u->cnt; i++)
+		len += txn_record_len(&recs[i]);
+	PRE(u->cnt && len < RECORD_NULL);
+	u->len = (uint32_t)len;
+	u->token = token;
+	r = find_place(all, c, u, &to, why);
+	if (!r)
+		r = check_room(all, u, why);
+	if (!r)
+		r = buf_reserve(&entries, len);
+	if (r)
+		return r == -EALREADY ? 0 : r;
+	for (uint32_t i = 0; i < u->cnt; i++)
+		txn_record_put(&entries, &recs[i]);
+	u->hash = hash_xxh3(entries.data, len);
+	if (len <= HOME_BATCH_BYTES || to.lane->stage->bytes + len <= HOME_STAGE_BYTES) {
+		r = add_batch(&to, u, entries.data);
+	} else {
+		r = upload(all, u, &entries, why);
+		if (!r)
+			r = add_batch(&to, u, NULL);
+	}
+	buf_fini(&entries);
+	return r;
+}
+
+int transactions_uploaded(const struct txn_client *c, struct txn_upload *u, struct be_why *why)
+{
+	struct transactions *all = u->all;
+	struct txn_moment now;
+	struct place to;
+	int r = u->err ? u->err : transactions_now(all, &now);
+
+	txn_upload_fini(u);
+	/* Another coordinator may have trimmed the upload in the meantime. */
+	if (!r && (u->at < 0 || now.epoch != u->began.epoch))
+		r = -EHOSTUNREACH;
+	if (!r)
+		r = find_place(all, c, u, &to, why);
+	if (!r)
+		r = add_batch(&to, u, NULL);
+	return r == -EALREADY ? 0 : r;
+}
+
+void txn_upload_fini(struct txn_upload *u)
+{
+	if (u->all)
+		list_remove(&u->link);
+	u->all = NULL;
+}
+
+/* ---- Removal ---- */
+
+/* Writes tombstones for the stage's last records. */
+static int remove_records(struct txn_stage *st)
+{
+	uint32_t cnt = MIN(st->cnt, TOMBSTONES_MAX);
+	struct record *recs = calloc(cnt, sizeof(*recs));
+	uint8_t(*keys)[TXN_KEY_MAX] = reallocarray(NULL, cnt, sizeof(*keys));
+	int r = recs && keys ? 0 : -ENOMEM;
+
+	for (uint32_t i = 0; !r && i < cnt; i++)
+		recs[i] = stage_keyed(st->all, st->slot, st->cnt - i, NULL, keys[i]);
+	if (!r)
+		r = txn_append_home(st->all, recs, cnt, NULL);
+	if (!r)
+		st->cnt -= cnt;
+	free(recs);
+	free(keys);
+	return r;
+}
+
+/* The first offset of the data log that is still in use, or INT64_MAX. */
+static int64_t first_used(const struct txn_kafka *k)
+{
+	int64_t first = INT64_MAX;
+
+	LIST_FOREACH(pos, &k->open)
+		first = MIN(first, LIST_ENTRY(pos, struct txn_stage, link)->data_from);
+	LIST_FOREACH(pos, &k->commits)
+		first = MIN(first, LIST_ENTRY(pos, struct txn_stage, link)->data_from);
+	LIST_FOREACH(pos, &k->copied)
+		first = MIN(first, LIST_ENTRY(pos, struct txn_stage, link)->data_from);
+	LIST_FOREACH(pos, &k->uploads)
+		first = MIN(first, LIST_ENTRY(pos, struct txn_upload, link)->floor);
+	return first;
+}
+
+static void on_trimmed(struct completion *token, int err, const struct be_why *why)
+{
+	CONTAINER_OF(token, struct txn_kafka, trimmed)->is_trimming = false;
+}
+
+/* The ends of the transactions are durable, and no other broker was the coordinator when trim_to
+ * was chosen. Later uploads are therefore stored past it. */
+static void on_trim_confirmed(struct completion *token, int err, const struct be_why *unused)
+{
+	struct transactions *all = CONTAINER_OF(token, struct transactions, kafka.trimmed);
+	const struct part_trim trim = { txn_data_log(all), all->kafka.trim_to };
+	struct be_why why;
+
+	token->done = on_trimmed;
+	if (err || parts_trim(all->host->parts, &trim, 1, token, &why) != -EINPROGRESS)
+		all->kafka.is_trimming = false;
+}
+
+static void trim(struct transactions *all)
+{
+	struct be_partition *data = txn_data_log(all), *home;
+	struct txn_kafka *k = &all->kafka;
+	struct be_why why;
+	int r;
+
+	k->may_trim = data;
+	if (!data || part_open_now(data, &why) || txn_home(all, &home))
+		return;
+	k->trim_to = MIN(first_used(k), part_view(data)->end);
+	if (k->trim_to <= part_view(data)->start) {
+		k->may_trim = part_may_lack(data) || !list_is_empty(&k->uploads);
+		return;
+	}
+	if (all->host->cluster && txn_write_marker(all))
+		return;
+	k->is_trimming = true;
+	k->trimmed.done = on_trim_confirmed;
+	r = all->host->cluster ? txn_wait_replicated(all, &k->trimmed)
+			       : part_wait_internal(home, PART_STABLE, &k->trimmed);
+	if (r != -EINPROGRESS)
+		on_trim_confirmed(&k->trimmed, r, NULL);
+}
+
+int64_t stages_collect(struct transactions *all, int64_t mono_ms)
+{
+	struct txn_kafka *k = &all->kafka;
+	uint32_t written = 0;
+
+	LIST_FOREACH_SAFE(pos, tmp, &k->discarded) {
+		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+
+		written += st->cnt;
+		if (st->cnt && remove_records(st))
+			return mono_ms + COLLECT_MS;
+		if (!st->cnt)
+			stage_free(st);
+		if (written >= TOMBSTONES_MAX)
+			return mono_ms;
+	}
+	if (k->may_trim && mono_ms >= k->trim_ms) {
+		k->trim_ms = mono_ms + COLLECT_MS;
+		if (!k->is_trimming)
+			trim(all);
+	}
+	return k->may_trim ? k->trim_ms : INT64_MAX;
+}

@@ -1,0 +1,212 @@
+/*
+ * The state of Kafka producers and their transactions, and its records. transactions_impl.h
+ * describes the log that holds them, the *home* log. All numbers are little-endian.
+ *
+ * The ID record of a Kafka producer has more fields:
+ *
+ *   u8 phase, i64 producer id, u16 epoch, i64 and u16: the previous producer id and epoch,
+ *   u32 timeout, i64 start time, i64 sender, u32 slot, 16 boot id,
+ *   u32 count, and for each partition: u8 name length (0: as before), the topic's name,
+ *   u64 the start of its id, u32 partition, u32 next sequence number
+ *
+ * A transaction has a slot, and its records have keys of type STAGE (4): u32 slot, u32 index.
+ *
+ *   STAGE n  a batch or offsets, numbered from 1: u8 version (1), u8 kind, 16 id, u32 partition,
+ *            u32 sequence, u32 count, i64 estimated offset, i64 offset in the data log (-1: the
+ *            entries follow), u32 length and u64 XXH3-64 of the entries
+ *   STAGE 0  the decision to commit: u8 version (1), i64 sender, u32 number of STAGE n records,
+ *            u8 name length, the name, and for each group: 16 id, i64 the end of its log
+ *
+ * Entries are encoded as in a PART record. A small transaction keeps them in the home log. Beyond
+ * that, the entries of each batch are the value of one record in the *data log*, which is not
+ * compacted and is trimmed when no transaction refers to its start. A slot is reused after all its
+ * records have tombstones.
+ */
+#ifndef TOPICFS_DAEMON_TRANSACTIONS_STAGE_H
+#define TOPICFS_DAEMON_TRANSACTIONS_STAGE_H
+
+#include "daemon/transactions/transactions_impl.h"
+#include "daemon/transactions/transactions_kafka.h"
+
+/* Keeps the sequence numbers of one transaction comparable: each entry takes 20 bytes or more. */
+#define STAGE_BYTES_MAX (8 * GIB)
+/* The memory for the indexes and offsets of all transactions. */
+#define STAGE_MEMORY_MAX (256 * MIB)
+/* The highest index of a STAGE record. Each one is charged at least this much memory. */
+#define STAGE_RECORD_COST 64U
+#define STAGE_RECORDS_MAX (STAGE_MEMORY_MAX / STAGE_RECORD_COST)
+/* The partition of a lane that holds a group's offsets. */
+#define LANE_OF_GROUP UINT32_MAX
+
+/*
+ *   READY, COMMITTED, ABORTED -- begin --> OPEN -- commit --> COMMITTED
+ *   OPEN -- timeout, lost data --> FAILED        READY, OPEN, FAILED -- abort --> ABORTED
+ *   any -- InitProducerId --> READY
+ */
+enum txn_phase { PHASE_READY, PHASE_OPEN, PHASE_COMMITTED, PHASE_ABORTED, PHASE_FAILED };
+
+/* The persisted fields of a producer, except for its sequence numbers. */
+struct txn_status {
+	enum txn_phase phase;
+	int64_t producer, last_producer; /* last: before an InitProducerId that named it, or -1 */
+	int16_t epoch, last_epoch;
+	int32_t timeout_ms;
+	int64_t started_ms;
+	/* The producer id of the committed batches in their partitions. It changes whenever
+	 * sequence numbers are skipped, so a sender's numbers have no gaps. */
+	int64_t sender;
+	uint32_t slot; /* of the open transaction */
+	uint8_t boot_id[16];
+};
+
+struct txn_producer {
+	struct txn_status s;
+	struct txn_sequences sequences;
+	struct txn_stage *stage; /* set exactly in PHASE_OPEN */
+	int64_t changed_end;	 /* the end of the home log after its last change, except batches */
+};
+
+/* A STAGE record with an index above 0. */
+struct stage_record {
+	enum txn_kind kind;
+	uint8_t id[16];
+	uint32_t partition, sequence, cnt, len;
+	int64_t offset, data_at;
+	uint64_t hash;
+	const uint8_t *entries; /* borrowed; NULL if they are in the data log */
+};
+
+/* The decision to commit. */
+struct stage_head {
+	int64_t sender;
+	uint32_t cnt;
+	char name[TOPIC_NAME_MAX + 1];
+	struct cursor groups;
+};
+
+struct staged_batch {
+	int64_t at; /* the offset of its entries, in the home log or the data log */
+	int64_t offset;
+	uint64_t hash;
+	uint32_t sequence, cnt, len;
+	bool is_home;
+};
+
+/* What a transaction adds to one partition or one group. */
+struct txn_lane {
+	struct txn_stage *stage;
+	uint8_t id[16];
+	uint32_t partition;
+	int64_t end; /* once it is copied: the offset after its records in `part` */
+	struct be_partition *part;
+	/* A partition. `part` is NULL if the topic was deleted, and otherwise holds a ref. */
+	struct staged_batch *batches;
+	uint32_t cnt, cap, record_cnt;
+	uint32_t copied_cnt, sent_cnt; /* batches that are stored, and that are in flight */
+	size_t sent_len;
+	struct completion stored;
+	bool is_in_doubt; /* more batches may be stored than copied_cnt says */
+	int64_t searched; /* the log was searched up to this offset */
+	uint64_t since;	  /* parts_since() when is_in_doubt was set */
+	int64_t due_ms;	  /* monotonic; the next attempt */
+	/* A group. `group` is NULL if it was deleted, and otherwise holds a ref. */
+	struct be_group *group;
+	struct pending_offsets offsets;
+	int64_t from; /* offsets that were committed from here on are newer */
+	bool is_put;
+};
+
+/* One transaction, from its begin until its records are removed. */
+struct txn_stage {
+	struct list link; /* in one of the lists of struct txn_kafka */
+	struct transactions *all;
+	struct txn_id *id; /* NULL once the producer no longer waits for it */
+	uint32_t slot;
+	uint32_t cnt;		 /* the highest index of its STAGE records */
+	struct txn_lane **lanes; /* owned; sorted by id and partition */
+	uint32_t lane_cnt, lane_cap;
+	uint64_t bytes, memory;
+	int64_t data_from, data_end; /* its range in the data log; INT64_MAX and 0 if none */
+	int64_t due_ms;		     /* monotonic; the timeout, or the next step of the commit */
+
+	/* The commit. */
+	char name[TOPIC_NAME_MAX + 1];
+	int64_t sender;
+	int64_t end; /* of the decision in the home log */
+	bool is_durable, is_late;
+	bool is_resumed;  /* it was decided by an earlier process or coordinator */
+	bool is_gone;	  /* freed as soon as no append is in flight */
+	unsigned pending; /* appends in flight */
+	size_t in_flight; /* their bytes */
+	int64_t since_ms, done_ms;
+	struct buf waiting; /* tokens (u64) */
+	uint32_t turn;	    /* the lane that is served next */
+	struct buf chunk;   /* the entries of that lane's next chunk_cnt batches */
+	uint32_t chunk_cnt;
+	int64_t unreadable_ms; /* monotonic; since when reads fail; 0: they do not */
+
+	/* While the log is loaded: struct loaded_record by index, and the decision. */
+	struct buf loaded, head;
+};
+
+/* Identifies a batch in a producer's sequence table, also across restarts. */
+static inline struct txn_batch txn_batch_of(const struct be_partition *p, uint32_t sequence,
+					    uint32_t cnt)
+{
+	return (struct txn_batch){ .topic = p->topic->name,
+				   .topic_serial = le64_load(p->topic->id),
+				   .partition = p->number,
+				   .sequence = sequence,
+				   .cnt = cnt };
+}
+
+/* transactions_stage_record.c: the decoders fail with -EBADMSG or -EPROTONOSUPPORT. */
+void txn_status_put(struct buf *b, const struct txn_status *s);
+MUST_CHECK int txn_status_get(struct cursor *c, struct txn_status *ret);
+/* The entries follow if r->data_at is -1. */
+void stage_record_put(struct buf *b, const struct stage_record *r);
+MUST_CHECK int stage_record_decode(const void *data, size_t len, struct stage_record *ret);
+/* The groups follow. */
+void stage_head_put(struct buf *b, const struct stage_head *h);
+MUST_CHECK int stage_head_decode(const void *data, size_t len, struct stage_head *ret);
+
+/* transactions_kafka.c */
+/* Persists a new status and then applies it. `head`, if any, is written in the same batch. An open
+ * transaction that does not commit is discarded. */
+MUST_CHECK int txn_set_status(struct transactions *all, struct txn_id *id,
+			      const struct txn_status *s, const struct record *head);
+/* Finds the open transaction of a client. */
+MUST_CHECK int txn_find_stage(struct transactions *all, const struct txn_client *c,
+			      struct txn_stage **ret);
+
+/* transactions_stage.c */
+/* Adds a stage to the list of open ones. Returns NULL if out of memory. */
+struct txn_stage *stage_new(struct transactions *all, uint32_t slot);
+/* Releases the lanes, and schedules the removal of the stage's records. */
+void stage_discard(struct txn_stage *st);
+void stage_free(struct txn_stage *st);
+/* Finds or adds a lane. Returns NULL if out of memory. */
+struct txn_lane *stage_lane(struct txn_stage *st, const uint8_t id[16], uint32_t partition);
+/* Makes room in the lane, so that lane_put() cannot fail. */
+MUST_CHECK int lane_reserve(struct txn_lane *l, const struct stage_record *r);
+/* Adds a STAGE record that is stored at offset `at` of the home log. */
+void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at);
+/* A STAGE record. A NULL value makes it a tombstone. */
+struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_t idx,
+			  const struct buf *value, uint8_t key[TXN_KEY_MAX]);
+/* The data log, or NULL. */
+struct be_partition *txn_data_log(struct transactions *all);
+/* Writes tombstones for discarded stages, and trims the data log. Returns when to call again. */
+int64_t stages_collect(struct transactions *all, int64_t mono_ms);
+
+/* transactions_copy.c */
+/* Persists the decision to commit the id's open transaction. */
+MUST_CHECK int stage_commit(struct transactions *all, struct txn_id *id);
+/* Continues a commit that was loaded from the log. */
+MUST_CHECK int stage_resume(struct txn_stage *st, const struct stage_head *h);
+/* Copies one slice of the decided transactions. Returns when to call again. */
+int64_t stages_copy(struct transactions *all, int64_t mono_ms);
+/* Completes the requests that wait for the commit. */
+void stage_wake(struct txn_stage *st, int err);
+
+#endif
