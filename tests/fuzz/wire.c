@@ -82,6 +82,9 @@ static void put(const struct wire_message *m, struct buf *b)
 		wire_put_links(b);
 		CHECK(wire_find_link(m->data, m->len, 1) <= WIRE_LINK_WORKS);
 		break;
+	case WIRE_FORWARDED:
+		wire_put_forwarded(b, &m->forwarded);
+		break;
 	case WIRE_RELAY:
 		wire_put_relay(b, &m->relay);
 		break;

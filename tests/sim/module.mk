@@ -19,6 +19,8 @@ simcluster_SRC := $(addprefix tests/sim/lib/, simnet.c simnet_end.c simmount_co.
 simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c simcluster_play.c \
 	simcluster_program.c simcluster_producer.c simcluster_version.c simconsumers.c \
 	simconsumers_program.c simworkers.c simworkers_program.c simscript.c simshippers.c)
+# Kafka clients.
+simprograms_SRC += $(addprefix tests/sim/kafka/, simsocket.c)
 # Shared by the fault-injection tests of a whole broker.
 simsweep_SRC := tests/sim/lib/simsweep.c
 # The environment of a group, the rest of the log model, and the controller of the replica model.

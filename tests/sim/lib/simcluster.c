@@ -1,3 +1,4 @@
+#include "tests/sim/kafka/simsocket.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -142,6 +143,7 @@ static bool next(void *ctx)
 	struct simcluster *c = CONTAINER_OF(b->fleet, struct simcluster, fleet);
 	unsigned first = (unsigned)fleet_rnd(b->fleet, MAX(c->program_cnt, 1));
 
+	simsockets_serve(c, b);
 	for (unsigned i = 0; i < c->program_cnt; i++) {
 		struct program *p = &c->programs[(first + i) % c->program_cnt];
 
@@ -586,6 +588,7 @@ void simcluster_init(struct simcluster *c, uint64_t seed, unsigned cnt, bool pri
 	c->cnt = cnt;
 	c->prints = prints;
 	buf_init(&c->history);
+	list_init(&c->sockets);
 	fleet_init(&c->fleet, seed, cnt);
 	for (unsigned i = 0; i < cnt; i++)
 		len += (size_t)snprintf(c->list + len, sizeof(c->list) - len, "%s%u@%s",
@@ -609,6 +612,7 @@ void simcluster_fini(struct simcluster *c)
 		co_free(c->programs[i].co);
 	}
 	fleet_fini(&c->fleet);
+	simsockets_fini(c);
 	consumers_fini(c);
 	workers_fini(c);
 	shippers_fini(c);

@@ -109,6 +109,7 @@ struct simcluster {
 	int64_t again_us[FLEET_MAX];
 	struct program programs[CLUSTER_PROGRAMS];
 	unsigned program_cnt;
+	struct list sockets; /* simsocket.h */
 	bool stops; /* asks the programs to finish */
 	struct part_truth parts[CLUSTER_TOPICS];
 	struct writing writings[CLUSTER_WRITERS][CLUSTER_NUMBERS];

@@ -1,0 +1,29 @@
+/*
+ * A program's connection to the Kafka service of a simulated broker (simcluster.h). It takes the
+ * place of the gateway and the Unix socket. The broker touches its stream only while it runs.
+ */
+#ifndef TOPICFS_TESTS_SIMSOCKET_H
+#define TOPICFS_TESTS_SIMSOCKET_H
+
+#include "protocol/api.h"
+#include "tests/sim/lib/simcluster.h"
+
+struct simsocket;
+
+/* Connects as root to a broker that is up. */
+struct simsocket *simsocket_open(struct program *p, struct fleet_broker *b);
+/* Accepts NULL. Requests that the broker has not read yet are dropped. */
+void simsocket_close(struct simsocket *s);
+/* Writes a request header. The caller then writes the body with out_*() on the result. */
+struct call *simsocket_begin(struct simsocket *s, enum api_key key, int16_t version);
+/* Sends that request, without waiting. */
+void simsocket_send(struct simsocket *s);
+/* Waits for the next response. *ret is positioned at its body, which is valid until the next call.
+ * Fails with -ETIMEDOUT, or with -ENOTCONN if the connection has ended. */
+int simsocket_receive(struct simsocket *s, int64_t timeout_us, struct call *ret);
+
+/* Called by the broker at the start of a round. */
+void simsockets_serve(struct simcluster *c, struct fleet_broker *b);
+void simsockets_fini(struct simcluster *c);
+
+#endif
