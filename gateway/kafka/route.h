@@ -1,6 +1,7 @@
 /*
  * How the gateway reaches the broker. With --mount, cluster/socket names the socket. If the socket
- * cannot be used, as from another container, the file cluster/socket carries the same protocol.
+ * cannot be used, as from another container, the same file is opened for reading and writing.
+ * It is then a *tunnel* that carries the socket's protocol.
  *
  * A call on a mount blocks while the broker restarts, so the event loops use only the cached path.
  */

@@ -3,6 +3,7 @@
 import dataclasses
 import io
 import socket
+import ssl
 import struct
 import time
 
@@ -76,8 +77,11 @@ def fetched(response: bytes, version: int = 4) -> list[DefaultRecordBatch]:
 
 
 class Connection:
-    def __init__(self, port: int, user: str = "", token: str = "") -> None:
+    def __init__(self, port: int, user: str = "", token: str = "", ca_file: str = "") -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), 60)
+        if ca_file:
+            context = ssl.create_default_context(cafile=ca_file)
+            self.socket = context.wrap_socket(self.socket, server_hostname="127.0.0.1")
         self.responses = self.socket.makefile("rb")
         if user:
             assert_eq(0, self.log_in(user, token))
