@@ -52,10 +52,10 @@ class Kafka(Beside):
 
     def produce(self, name, *batches):
         """Sends each batch to partition 0 in its own request. Returns (error, offset) for each."""
-        told = self.ask_all(0, 3, [
+        told = self.ask_all(0, 5, [
             struct.pack(">hhii", -1, -1, 30000, 1) + short(name) +
             struct.pack(">iii", 1, 0, len(b)) + b for b in batches])
-        return [struct.unpack(">hq", t[-22:-12]) for t in told]
+        return [struct.unpack(">hq", t[-30:-20]) for t in told]
 
     def fetch(self, name, offset, partition=0):
         """Sends a Fetch that does not wait. Returns (error, high watermark, record bytes)."""

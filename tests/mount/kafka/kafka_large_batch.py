@@ -23,7 +23,8 @@ def lines(tag, cnt):
 def test_rejected_record():
     make_topic("r")
     for producer in (-1, 7):
-        batch = batch_of([*values(b"a", 30), b"x" * 2000000], producer, 0, 0, compression=GZIP)
+        # Neither the batch as sent nor its last record fits max.message.bytes.
+        batch = batch_of([*values(b"a", 30), os.urandom(2000000)], producer, 0, 0, compression=GZIP)
         assert_eq([(TOO_LARGE, -1)], kafka.produce(b"r", batch))
     assert_eq(b"", read("r/0"))
 
@@ -51,7 +52,7 @@ def test_other_writers():
 
 
 def test_kills():
-    """Writes as the gateway does, and kills the broker between two pieces."""
+    """Writes a batch through the mount, and kills the broker between two pieces."""
     make_topic("k")
     batch = batch_of(values(b"c", 60), 7, 0, 0)
     marked = struct.pack(">q", -2) + batch[8:12] + struct.pack(">i", -2) + batch[16:]

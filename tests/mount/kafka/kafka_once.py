@@ -53,7 +53,7 @@ with Broker() as broker:
         # Batches after a failed one must be retried, with the same sequence numbers.
         make_topic("small", 1, "max.message.bytes=3")
         assert_eq([TOO_LARGE, NOT_LEADER, NOT_LEADER], [error for error, _ in kafka.produce(
-            b"small", *map(numbered, range(1000, 1003)))])
+            b"small", numbered(1000), *(batch_of([b"x"], 7, 0, n) for n in (1001, 1002)))])
     make_topic("many")
     ship()
     assert_eq(b"".join(b"%d\n" % i for i in range(CNT)), read("many/0"))

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-# Each gateway run takes the ids of idempotent producers from its own block. Block numbers come from
+# Each broker run takes the ids of idempotent producers from its own block. Block numbers come from
 # `unique` in cluster/control, so they rise across mounts, users, crashes and failovers.
 import os
 import re
 from itertools import pairwise
 
 from clients import Kafka
-from kafka_wire import Connection, error_at, pack
+from kafka_wire import Connection, pack
 from t import CASE_DIR, MNT, Broker, Child, assert_eq, assert_errno, opened, wait_until
 from three import Cluster, Mount
 
-BLOCK_LEN, BLOCK_CNT, LOAD_IN_PROGRESS = 1 << 16, 1 << 31, 14
+BLOCK_LEN, BLOCK_CNT = 1 << 16, 1 << 31
 INIT = pack("hi", -1, 60000)
 
 
@@ -53,8 +53,7 @@ def single_broker(broker: Broker) -> int:
         os.write(fd, b"unique\n")
     with Kafka() as gateway:
         broker.kill()
-        via = Connection(gateway.port)
-        assert_eq(LOAD_IN_PROGRESS, error_at(via.ask(22, 0, INIT), 4))
+        assert_eq(None, gateway.ask(22, 0, INIT))
         broker.start()
         responses = [r for _ in range(129) for r in gateway.ask_all(22, 0, [INIT] * 512)]
     ids = [int.from_bytes(r[6:14], "big") for r in responses]
@@ -69,7 +68,7 @@ def three_brokers(cluster: Cluster) -> int:
         numbers = [gateway_block(each.mnt) for each in (*cluster, client)]
         controller = cluster[int(client.read("cluster/controller").split()[0][len("id=") :])]
         controller.kill()
-        numbers.append(gateway_block(client.mnt))
+        numbers.append(unique(client.mnt))
         controller.start()
         controller.wait_ready()
         numbers.append(gateway_block(controller.mnt))
@@ -83,6 +82,7 @@ def offline_partition(cluster: Cluster) -> None:
     other = cluster[leader % 3 + 1]
     cluster[leader].stop()
     wait_until(lambda: other.status("one")[0]["leader"] == "0")
+    unique(other.mnt)
     gateway_block(other.mnt)
 
 
