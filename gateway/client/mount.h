@@ -49,8 +49,8 @@ bool mount_init_any(struct mount *m, const char *path);
 int mount_connect(const struct mount *m, uint64_t *ret_socket_id);
 /* Whether a broker serves the files. Blocks until it responds. */
 bool mount_answers(const struct mount *m, struct refusal *r);
-/* The two steps of mount_connect(). Only the first calls the mount. flags is 0 or SOCK_NONBLOCK, with
- * which the second fails with -EAGAIN while the socket's backlog is full. */
+/* The two steps of mount_connect(). Only the first calls the mount. flags is 0 or SOCK_NONBLOCK,
+ * with which the second fails with -EAGAIN while the socket's backlog is full. */
 int mount_find_socket(const struct mount *m, char ret_path[PATH_MAX], uint64_t *ret_socket_id);
 int mount_connect_path(const char *path, int flags);
 

@@ -29,8 +29,8 @@ static call_handler *const handlers[API_KEY_CNT] = {
 
 void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN])
 {
-	snprintf(ret, SOCKET_ADDRESS_LEN, *c->host != '[' && strchr(c->host, ':') ? "[%s]:%d" : "%s:%d",
-		 c->host, c->port);
+	snprintf(ret, SOCKET_ADDRESS_LEN,
+		 *c->host != '[' && strchr(c->host, ':') ? "[%s]:%d" : "%s:%d", c->host, c->port);
 }
 
 enum call_place call_place(int16_t key)

@@ -22,15 +22,15 @@ struct kafka {
 	struct mount mount;
 	const char *host; /* advertised host; "": the address that each client connected to */
 	int32_t port;
-	char place[512];     /* HOST:PORT that identifies this gateway to other gateways */
-	atomic_bool is_placed;    /* whether `place` may be advertised to clients */
-	atomic_int node;     /* the broker that this gateway is registered with; 0: none */
-	struct users *users; /* NULL: no tokens, so requests run as the process's user */
+	char place[512];       /* HOST:PORT that identifies this gateway to other gateways */
+	atomic_bool is_placed; /* whether `place` may be advertised to clients */
+	atomic_int node;       /* the broker that this gateway is registered with; 0: none */
+	struct users *users;   /* NULL: no tokens, so requests run as the process's user */
 	struct groups *groups;
 	struct subscribers *subscribers;
 	struct route *route;
 	uint16_t umask; /* for topics that a Metadata request creates */
-	int quit_fd; /* becomes readable at shutdown */
+	int quit_fd;	/* becomes readable at shutdown */
 };
 
 /* A client's connection. */
@@ -44,7 +44,8 @@ struct client {
 	 * tokens. */
 	const struct user *user;
 	/* Set by a handler that has replaced its output with a request frame for the broker. The
-	 * handler then runs again, and clears this to replace the broker's response with its own. */
+	 * handler then runs again, and clears this to replace the broker's response with its own.
+	 */
 	bool is_approved;
 };
 

@@ -184,7 +184,8 @@ static bool is_lost(const struct kafka *k, const char *group)
 {
 	struct refusal r = { 0 };
 
-	return !mount_permits(&k->mount, F_OK, &r, "groups/%s/members/" PREFIX "%s", group, k->place) &&
+	return !mount_permits(&k->mount, F_OK, &r, "groups/%s/members/" PREFIX "%s", group,
+			      k->place) &&
 	       r.err == ENOENT;
 }
 

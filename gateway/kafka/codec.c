@@ -255,10 +255,10 @@ static bool grow(struct buf *out, size_t len, unsigned (*is_error)(size_t))
 static bool pack_lz4(struct codecs *c, struct word data, struct buf *out)
 {
 	/* The Java client rejects linked blocks. */
-	static const LZ4F_preferences_t prefs = { .frameInfo = { .blockSizeID = LZ4F_max64KB,
-								 .blockMode =
-									 LZ4F_blockIndependent },
-						  .autoFlush = 1 };
+	static const LZ4F_preferences_t prefs = {
+		.frameInfo = { .blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent },
+		.autoFlush = 1
+	};
 
 	if (!c->lz4_out && LZ4F_isError(LZ4F_createCompressionContext(&c->lz4_out, LZ4F_VERSION)))
 		return false;

@@ -59,8 +59,7 @@ static struct commit_entry in_entry(struct call *q, int epoch_since)
 }
 
 /* Returns false if the entry cannot be written as one line. */
-static bool put_line(const char *topic, const struct commit_entry *e,
-		     struct buf *out)
+static bool put_line(const char *topic, const struct commit_entry *e, struct buf *out)
 {
 	if (e->metadata.len && memchr(e->metadata.text, '\n', e->metadata.len))
 		return false;
@@ -95,8 +94,8 @@ static int commit(struct call *q, const char *group, const struct buf *lines)
  * Commits the whole request with one write, which takes one round trip to the replicas. Returns
  * false if the partitions must be committed one by one, so that each gets its own result.
  */
-static bool commit_together(struct call *q, const char *group, int32_t topic_cnt,
-			    int epoch_since, int *ret_error)
+static bool commit_together(struct call *q, const char *group, int32_t topic_cnt, int epoch_since,
+			    int *ret_error)
 {
 	struct call ahead = *q;
 	struct buf lines = { 0 };
@@ -180,7 +179,7 @@ void call_offset_commit(struct call *q)
 	if (q->in.err)
 		return;
 	error_code = group_name_of(name, group) ? login_authorize_group(q, group, W_OK)
-						   : ERROR_INVALID_GROUP_ID;
+						: ERROR_INVALID_GROUP_ID;
 	if (!error_code)
 		error_code = check(q, group, &who);
 	if (q->version >= 3)

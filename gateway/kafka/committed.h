@@ -16,10 +16,10 @@ struct committed {
 	const struct mount *mount;
 	const char *group;
 	unsigned lookups;
-	struct buf state;   /* contents of the state file */
-	struct buf entries; /* sorted; they point into `state` */
+	struct buf state;		   /* contents of the state file */
+	struct buf entries;		   /* sorted; they point into `state` */
 	struct buf pending_state, pending; /* the same for the offsets of open transactions */
-	struct buf text;    /* holds the metadata of the last lookup */
+	struct buf text;		   /* holds the metadata of the last lookup */
 };
 
 /* Returns 0 or a positive errno. Leaves the results alone if nothing is committed. The metadata is

@@ -28,8 +28,8 @@ struct conn {
 	struct frame *request, *result;
 	/* While the broker serves a request that a handler has approved, its response goes here. */
 	struct frames unapproved;
-	bool is_working;   /* a worker has the job */
-	bool is_blocked;   /* waits until the socket is writable */
+	bool is_working; /* a worker has the job */
+	bool is_blocked; /* waits until the socket is writable */
 	bool is_input_over;
 	bool is_output_over; /* a write has failed; responses are dropped */
 	bool is_closed;

@@ -1,7 +1,8 @@
 /*
- * A client's connection, on one event loop. Requests for the broker are pipelined through an uplink.
- * A request that the gateway serves starts only after all earlier requests have their responses, and
- * holds back all later ones. Responses are therefore in request order, as Kafka requires.
+ * A client's connection, on one event loop. Requests for the broker are pipelined through an
+ * uplink. A request that the gateway serves starts only after all earlier requests have their
+ * responses, and holds back all later ones. Responses are therefore in request order, as Kafka
+ * requires.
  *
  * Each direction stops reading while the other side is behind, so a connection's memory is bounded
  * and a slow client delays only itself.
@@ -25,8 +26,8 @@ struct conns {
 	unsigned cnt, max;
 };
 
-/* Hands an accepted, non-blocking socket to the loop. Takes fd on success. Returns an error message,
- * or NULL on success. */
+/* Hands an accepted, non-blocking socket to the loop. Takes fd on success. Returns an error
+ * message, or NULL on success. */
 const char *conn_start(struct conns *all, struct loop *loop, int fd, const char *peer);
 
 #endif

@@ -9,8 +9,9 @@ int error_of(int err)
 {
 	/* The mount died or the cluster did not respond. Consumers retry after NOT_LEADER, but they
 	 * pass REQUEST_TIMED_OUT and UNKNOWN on to the application. */
-	return error_of_errno(err, !err || refusal_outcome(err) == OUTCOME_UNKNOWN ? ERROR_NOT_LEADER
-										   : ERROR_UNKNOWN);
+	return error_of_errno(err, !err || refusal_outcome(err) == OUTCOME_UNKNOWN
+					   ? ERROR_NOT_LEADER
+					   : ERROR_UNKNOWN);
 }
 
 int error_of_change(int err)

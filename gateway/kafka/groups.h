@@ -19,11 +19,11 @@ struct groups {
 
 struct held_group {
 	struct group group;
-	char *name;		/* owned */
-	pthread_cond_t changed; /* a waiting thread may be able to continue */
-	unsigned users;		/* threads using the group; freed with no users and no members */
-	struct mount_file *claim;	/* the exclusive hold on the mount (claim.h), or NULL */
-	bool is_claiming;	/* a thread is opening or closing it */
+	char *name;		  /* owned */
+	pthread_cond_t changed;	  /* a waiting thread may be able to continue */
+	unsigned users;		  /* threads using the group; freed with no users and no members */
+	struct mount_file *claim; /* the exclusive hold on the mount (claim.h), or NULL */
+	bool is_claiming;	  /* a thread is opening or closing it */
 };
 
 struct groups *groups_new(void);

@@ -203,8 +203,7 @@ void call_consumer_heartbeat(struct call *q)
 		s = b.epoch == EPOCH_JOINS ? join(q, &b, &r)
 					   : continue_member(q, &b, &r, &is_retry);
 	if (s && b.epoch >= 0 && !b.error)
-		b.error = subscriber_step(client_of(q), s,
-					  b.epoch ? 0 : KAFKA_BEAT_MS, &is_new);
+		b.error = subscriber_step(client_of(q), s, b.epoch ? 0 : KAFKA_BEAT_MS, &is_new);
 	if (!q->in.err)
 		out_heartbeat(q, &b, &r, b.epoch < 0 || b.error ? NULL : s, is_new || is_retry);
 	if (s)

@@ -25,8 +25,8 @@ struct link {
 /* t is NULL for plaintext. Returns false if there is no memory. */
 MUST_CHECK bool link_init(struct link *l, int fd, const struct tls *t);
 void link_fini(struct link *l);
-/* Continues the TLS handshake. Returns 0 when it has finished, the epoll event that it waits for, or
- * -1 with an error message in *ret_why. */
+/* Continues the TLS handshake. Returns 0 when it has finished, the epoll event that it waits for,
+ * or -1 with an error message in *ret_why. */
 int link_handshake(struct link *l, const char **ret_why);
 /* Like readv() and writev(), but they return a negative errno. After -EAGAIN, the next write must
  * start with the same bytes. */

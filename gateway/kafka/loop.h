@@ -1,6 +1,6 @@
 /*
- * An event loop with its own thread. Each connection belongs to one loop, and only loop_post() may be
- * called from another thread. Events are level-triggered.
+ * An event loop with its own thread. Each connection belongs to one loop, and only loop_post() may
+ * be called from another thread. Events are level-triggered.
  */
 #ifndef TOPICFS_KAFKA_LOOP_H
 #define TOPICFS_KAFKA_LOOP_H

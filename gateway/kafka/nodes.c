@@ -136,8 +136,7 @@ void nodes_read(struct call *q, struct nodes *ret)
 {
 	/* Close the connection. A client that learned only of this gateway would never find the
 	 * others again. */
-	if (!read_all(client_of(q)->kafka, ret) ||
-	    is_outdated(client_of(q)->kafka))
+	if (!read_all(client_of(q)->kafka, ret) || is_outdated(client_of(q)->kafka))
 		q->in.err = -ENOTCONN;
 	if (!ret->self || buf_err(&ret->text))
 		only_self(q, ret);

@@ -363,7 +363,8 @@ static bool resolve(const struct client *c, struct draft *d, bool *ret_is_whole)
 	size_t len = 0;
 
 	for (size_t pos = 0; good && pos < d->shares.len; pos += SHARE_LEN) {
-		const uint8_t *id = ids.data + (size_t)le32_load(d->shares.data + pos) * TOPIC_ID_LEN;
+		const uint8_t *id =
+			ids.data + (size_t)le32_load(d->shares.data + pos) * TOPIC_ID_LEN;
 
 		if (!memcmp(id, none, TOPIC_ID_LEN))
 			continue;
@@ -393,7 +394,8 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 		sort(&s->owned);
 		pthread_mutex_lock(&all->lock);
 		if (d.member.text)
-			snprintf(s->name, sizeof(s->name), "%.*s", (int)d.member.len, d.member.text);
+			snprintf(s->name, sizeof(s->name), "%.*s", (int)d.member.len,
+				 d.member.text);
 		s->epoch++;
 		pthread_mutex_unlock(&all->lock);
 	}
@@ -424,7 +426,9 @@ int subscriber_step(const struct client *c, struct subscriber *s, int wait_ms, b
 	*ret_is_new = false;
 	/* An empty line is a heartbeat. */
 	if (!is_released(s))
-		return mount_file_write(s->join, "\n", 1, MOUNT_POS_CURRENT, NULL) == 1 ? ERROR_NONE : ERROR_FENCED_MEMBER_EPOCH;
+		return mount_file_write(s->join, "\n", 1, MOUNT_POS_CURRENT, NULL) == 1
+			       ? ERROR_NONE
+			       : ERROR_FENCED_MEMBER_EPOCH;
 	buf_init(&line);
 	if (wait_ms)
 		poll(&(struct pollfd){ mount_file_poll_fd(s->join), POLLIN, 0 }, 1, wait_ms);

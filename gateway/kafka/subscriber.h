@@ -22,10 +22,11 @@ struct subscriber {
 	char name[TOPIC_TEXT_LEN];   /* member name on the mount */
 	const struct user *user;     /* who opened `join`; no other user may act through it */
 	struct mount_file *join;
-	int32_t epoch;		     /* epoch of the last assignment sent, from 1 */
-	struct buf shares;	     /* that assignment, sorted */
-	struct buf owned;	     /* partitions that the client may still own */
-	/* The last line from `join`, for as long as the broker reports no ID for one of its topics. */
+	int32_t epoch;	   /* epoch of the last assignment sent, from 1 */
+	struct buf shares; /* that assignment, sorted */
+	struct buf owned;  /* partitions that the client may still own */
+	/* The last line from `join`, for as long as the broker reports no ID for one of its topics.
+	 */
 	struct buf line;
 	int64_t seen_ms;
 	bool is_busy; /* a thread is using it */
@@ -51,8 +52,7 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 				  struct word instance, const struct buf *request, int *ret_error,
 				  struct refusal *r);
 /* Changes the subscription. Returns a Kafka error code. */
-int subscriber_ask(struct subscriber *s, const struct buf *request,
-		   struct refusal *r);
+int subscriber_ask(struct subscriber *s, const struct buf *request, struct refusal *r);
 /* Records the partitions that the client reports as owned at that epoch. */
 void subscriber_own(struct subscriber *s, int32_t epoch, struct buf *shares);
 /* Reads the next assignment if the client is ready for one, waiting up to wait_ms. Sets *ret_is_new

@@ -74,7 +74,8 @@ static bool take_response(struct word body, const struct buf *names, struct buf 
 
 		in_i16(&q); /* error */
 		name = in_text(&q);
-		if (!name.text || name.len != wanted.len || memcmp(name.text, wanted.text, name.len))
+		if (!name.text || name.len != wanted.len ||
+		    memcmp(name.text, wanted.text, name.len))
 			return false;
 		in_id(&q, id);
 		buf_put(ret, id, sizeof(id));

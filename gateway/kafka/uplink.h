@@ -9,8 +9,8 @@
  *	GREETING  the welcome                    OPEN, LOCATING, PAUSED
  *	OPEN      the end of the connection      DOWN
  *
- * Any state can lead to FAILED, which is final and closes the client's connection. Requests are sent
- * only after the welcome, so a failed attempt to connect never leaves an outcome unknown.
+ * Any state can lead to FAILED, which is final and closes the client's connection. Requests are
+ *sent only after the welcome, so a failed attempt to connect never leaves an outcome unknown.
  */
 #ifndef TOPICFS_KAFKA_UPLINK_H
 #define TOPICFS_KAFKA_UPLINK_H
@@ -46,7 +46,7 @@ struct uplink {
 	struct timer retry;
 	struct job job;
 	struct dial dial;
-	int located; /* the worker's result */
+	int located;	   /* the worker's result */
 	unsigned dial_cnt; /* attempts since the last response */
 	bool is_blocked, is_broken, is_cancelled;
 };

@@ -1,6 +1,6 @@
 /*
- * Fuzzes the codecs. The first byte selects the codec; the rest is the data. It is decompressed as it
- * is, and must then survive a round trip through the same contexts.
+ * Fuzzes the codecs. The first byte selects the codec; the rest is the data. It is decompressed as
+ * it is, and must then survive a round trip through the same contexts.
  */
 #include "gateway/kafka/codec.h"
 
@@ -33,8 +33,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	if (r != -EOPNOTSUPP && input.len) {
 		buf_reset(&out);
 		CHECK(codec_pack(codecs, kind, input, &packed));
-		r = codec_unpack(codecs, kind, (struct word){ (const char *)packed.data, packed.len },
-				 input.len, &out);
+		r = codec_unpack(codecs, kind,
+				 (struct word){ (const char *)packed.data, packed.len }, input.len,
+				 &out);
 		CHECK(!r && out.len == input.len && !memcmp(out.data, copy, out.len));
 	}
 	codecs_free(codecs);
