@@ -7,6 +7,7 @@
  *   cluster 1 SEED      prints the history of that seed
  */
 #include "tests/lib/seeds.h"
+#include "tests/sim/kafka/simkafka.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -257,11 +258,13 @@ static void choose_programs(struct simcluster *c)
 
 static void begin_programs(struct simcluster *c)
 {
-	for (unsigned i = 0; i + 1 < CLUSTER_WRITERS; i++)
-		simcluster_program(c, i ? simcluster_writer : simcluster_producer, i);
+	simcluster_program(c, simcluster_producer, 0);
+	simcluster_program(c, simkafka_producer, 1);
+	for (unsigned i = 2; i + 1 < CLUSTER_WRITERS; i++)
+		simcluster_program(c, simcluster_writer, i);
 	for (unsigned i = 0; i < 2; i++) {
 		simcluster_program(c, simcluster_reader, i);
-		simcluster_program(c, simcluster_follower, i);
+		simcluster_program(c, i ? simkafka_consumer : simcluster_follower, i);
 		simcluster_program(c, simcluster_administrator, i);
 	}
 	simcluster_program(c, simcluster_spender, 0);

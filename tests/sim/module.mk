@@ -2,11 +2,11 @@
 sim_TESTS := $(addprefix tests/sim/, model_plog.c model_groups.c model_raft.c model_replica.c)
 # Several whole brokers.
 cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c known.c growth.c \
-	exactly_once.c coordinators.c steps.c links.c)
+	exactly_once.c coordinators.c steps.c links.c kafka/mutations.c)
 sim_TESTS += $(cluster_TESTS)
 # The cluster tests that run simulated programs.
 simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
-	coordinators.c steps.c links.c)
+	coordinators.c steps.c links.c kafka/mutations.c)
 
 # The simulated disk.
 testlib_SRC += $(addprefix tests/sim/lib/, simdisk.c simdisk_crash.c simdisk_file.c)
@@ -20,7 +20,7 @@ simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c s
 	simcluster_program.c simcluster_producer.c simcluster_version.c simconsumers.c \
 	simconsumers_program.c simworkers.c simworkers_program.c simscript.c simshippers.c)
 # Kafka clients.
-simprograms_SRC += $(addprefix tests/sim/kafka/, simsocket.c)
+simprograms_SRC += $(addprefix tests/sim/kafka/, simkafka.c simsocket.c)
 # Shared by the fault-injection tests of a whole broker.
 simsweep_SRC := tests/sim/lib/simsweep.c
 # The environment of a group, the rest of the log model, and the controller of the replica model.

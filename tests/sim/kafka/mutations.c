@@ -1,0 +1,176 @@
+/*
+ * Sends randomly damaged Kafka requests to the brokers of a simulated cluster. A broker may respond
+ * or hang up, but it must not crash, leak or stop serving. tests/fuzz/stream.c covers the framing.
+ */
+#include "record/record_wire.h"
+#include "tests/sim/kafka/simsocket.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define TOPIC "target-of-mutations"
+#define ROUNDS 20000
+#define TIMEOUT_US 30000
+
+/* The transactional producer that the last InitProducerId has named. */
+static int64_t producer_id;
+static int16_t producer_epoch;
+
+static void out_batch(struct call *q, bool is_transactional)
+{
+	static const uint8_t headers[] = { 1, 0, 0, 0, 1, 0, 0, 0, 'h', 'v' };
+	struct buf records = { 0 }, batch = { 0 };
+	struct wire_writer w = { .out = &records };
+
+	for (int64_t i = 0; i < 2; i++)
+		wire_put_record(&w, &(struct record){ (const uint8_t *)"value", 5,
+						      (const uint8_t *)"key", 3, headers,
+						      sizeof(headers), 1769900000000, i });
+	wire_put_head(&batch,
+		      &(struct wire_batch){ .attributes = is_transactional ? WIRE_TRANSACTIONAL : 0,
+					    .last_delta = 1,
+					    .base_ts_ms = 1769900000000,
+					    .producer_id = is_transactional ? producer_id : -1,
+					    .producer_epoch = producer_epoch,
+					    .cnt = 2 });
+	buf_put(&batch, records.data + RECORD_WIRE_HEAD_LEN, records.len - RECORD_WIRE_HEAD_LEN);
+	wire_seal(&batch, 0);
+	out_bytes(q, batch.data, batch.len);
+	buf_fini(&records);
+	buf_fini(&batch);
+}
+
+/*
+ * Valid requests. Each character of the form is one field: b, h, i and q are integers of 1, 2, 4
+ * and 8 bytes with the value 0, and 1 is the 32-bit value 1. m is a large 32-bit value, a is
+ * acks=all, [ starts an array of one element, ] ends it, and e is an empty array. T is the topic, x
+ * a transactional id or a group, n a null string, P the producer's id and epoch, u a zero topic id,
+ * and r and R a plain and a transactional batch.
+ */
+static const struct {
+	enum api_key key;
+	int16_t version;
+	const char *form;
+} requests[] = {
+	{ API_PRODUCE, 2, "am[T[ir]]" },
+	{ API_PRODUCE, 7, "nam[T[ir]]" },
+	{ API_PRODUCE, 12, "nam[T[ir]]" },
+	{ API_PRODUCE, 13, "nam[u[ir]]" },
+	{ API_PRODUCE, 9, "xam[T[iR]]" },
+	{ API_FETCH, 4, "i11mb[T[iqm]]" },
+	{ API_FETCH, 11, "i11mbii[T[iiqqm]]ex" },
+	{ API_FETCH, 12, "i11mb11[T[iiqiqm]]ex" },
+	{ API_FETCH, 17, "11mbii[u[iiqiqm]]ex" },
+	{ API_LIST_OFFSETS, 1, "i[T[iq]]" },
+	{ API_LIST_OFFSETS, 10, "ib[T[iiq]]m" },
+	{ API_OFFSET_FOR_LEADER_EPOCH, 4, "i[T[iii]]" },
+	{ API_METADATA, 4, "[T]b" },
+	{ API_METADATA, 13, "[uT]bb" },
+	{ API_DESCRIBE_CLUSTER, 2, "bbb" },
+	{ API_INIT_PRODUCER_ID, 0, "nm" },
+	{ API_INIT_PRODUCER_ID, 1, "xm" },
+	{ API_ADD_PARTITIONS_TO_TXN, 0, "xP[T[i]]" },
+	{ API_ADD_OFFSETS_TO_TXN, 3, "xPx" },
+	{ API_TXN_OFFSET_COMMIT, 2, "xxP[T[iqix]]" },
+	{ API_END_TXN, 3, "xPb" },
+};
+
+static void out_field(struct call *q, char field)
+{
+	static const char zeros[] = "bh i   q       u";
+
+	if (strchr(zeros, field))
+		buf_put_zero(q->out, (size_t)(strchr(zeros, field) - zeros) + 1);
+	else if (field == '1' || field == 'm')
+		out_i32(q, field == '1' ? 1 : 60000);
+	else if (field == '[' || field == 'e')
+		out_cnt(q, field == '[');
+	else if (field == 'r' || field == 'R')
+		out_batch(q, field == 'R');
+	else if (field == 'P')
+		out_i64(q, producer_id);
+	else if (field == ']')
+		out_tags(q);
+	else if (field != 'a')
+		out_str(q, field == 'T' ? TOPIC : field == 'x' ? "x" : NULL);
+	if (field == 'a' || field == 'P')
+		out_i16(q, (int16_t)(field == 'a' ? -1 : producer_epoch));
+}
+
+static void mutate(struct program *p, struct buf *b, size_t from)
+{
+	static const uint8_t edges[] = { 0, 1, 2, 0x7f, 0x80, 0xfd, 0xfe, 0xff };
+	size_t pos = from + program_rnd(p, b->len - from);
+	size_t len = 1U << program_rnd(p, 4);
+
+	switch (program_rnd(p, 8)) {
+	case 0:
+		b->len = pos + 1;
+		break;
+	case 1:
+		b->data[pos] ^= (uint8_t)(1U << program_rnd(p, 8));
+		break;
+	case 2:
+		memset(b->data + pos, 0xff, MIN(len, b->len - pos));
+		b->data[pos] = 0x7f;
+		break;
+	default:
+		memset(b->data + pos, edges[program_rnd(p, sizeof(edges))], MIN(len, b->len - pos));
+	}
+}
+
+/* Returns the result of simsocket_receive(). */
+static int send_one(struct program *p, struct simsocket *s, unsigned kind, unsigned mutation_cnt)
+{
+	struct call *q = simsocket_begin(s, requests[kind].key, requests[kind].version), response;
+	size_t body = q->out->len;
+	int r;
+
+	for (const char *field = requests[kind].form; *field; field++)
+		out_field(q, *field);
+	out_tags(q);
+	for (unsigned i = 0; i < mutation_cnt; i++)
+		mutate(p, q->out, body);
+	simsocket_send(s);
+	r = simsocket_receive(s, mutation_cnt ? TIMEOUT_US : CLUSTER_HEAL_US, &response);
+	if (!r && !mutation_cnt && !strcmp(requests[kind].form, "xm")) {
+		cur_get(&response.in, 4 + 2);
+		producer_id = in_i64(&response);
+		producer_epoch = in_i16(&response);
+	}
+	return r;
+}
+
+static void damaged_requests(struct program *p)
+{
+	unsigned answered = 0, rejected = 0;
+	struct simsocket *s = NULL;
+
+	script_make_topic(p, TOPIC, 2);
+	for (unsigned i = 0; i < ROUNDS; i++) {
+		unsigned kind = (unsigned)program_rnd(p, ARRAY_CNT(requests));
+		unsigned mutation_cnt = (unsigned)program_rnd(p, 4);
+		int r;
+
+		s = s ? s : simsocket_open(p, program_mount(p));
+		r = send_one(p, s, kind, mutation_cnt);
+		if (r && !mutation_cnt)
+			simcluster_fail(p->c, "the valid request %s fails with %d",
+					requests[kind].form, r);
+		answered += !r && mutation_cnt;
+		rejected += r == -ENOTCONN;
+		if (r) {
+			simsocket_close(s);
+			s = NULL;
+		}
+	}
+	simsocket_close(s);
+	MUST(p, answered > ROUNDS / 10 && rejected > ROUNDS / 10);
+}
+
+int main(int argc, char **argv)
+{
+	static const struct script scripts[] = { { "damaged_requests", damaged_requests, 3 } };
+
+	return script_main(argc, argv, scripts, ARRAY_CNT(scripts), NULL);
+}
