@@ -137,10 +137,14 @@ static int check_idempotent(struct be_partition *p, const struct append_head *h,
 {
 	int64_t expired_ms = store_sequences_expiry(p->topic->all->store, p->log).client_ms;
 	const struct sender *s = sequences_find(p->sequences, h->sender);
+	enum sequence_verdict verdict = sequences_check_client(
+		p->sequences, h->sender, h->producer_epoch, h->sequence, h->cnt, expired_ms);
 	int r = -ENOENT;
 
-	switch (sequences_check_client(p->sequences, h->sender, h->producer_epoch, h->sequence,
-				       h->cnt, expired_ms)) {
+	/* This batch has overtaken an earlier one that its broker is still sending. */
+	if ((verdict == SEQUENCE_GAP || verdict == SEQUENCE_UNKNOWN) && h->sequence != h->oldest)
+		return -ERANGE;
+	switch (verdict) {
 	case SEQUENCE_NEXT:
 		return 0;
 	case SEQUENCE_DUPLICATE:
@@ -220,7 +224,8 @@ static enum sequence_unit unit_of(const struct append_head *h)
 {
 	if (h->term >= 0)
 		return h->is_lines ? SEQUENCE_BYTES : SEQUENCE_LAST_BYTE;
-	return h->origin == APPEND_BROKER || h->origin == APPEND_COMMIT ? SEQUENCE_BROKER : SEQUENCE_CLIENT;
+	return h->origin == APPEND_BROKER || h->origin == APPEND_COMMIT ? SEQUENCE_BROKER
+									: SEQUENCE_CLIENT;
 }
 
 struct plog_producer part_once_producer(const struct append_head *h,
