@@ -21,12 +21,18 @@ http_ASSETS := openapi.json console/api.js console/browse.js console/chart.js co
 	console/settings.js console/style.css console/tabs.js console/topic.js console/topics.js \
 	console/value.js
 
+# The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
+FOLDERS += gateway/kafka/relay
+gateway/kafka/relay_SRC := batches.c codec.c frame.c relay.c
+gateway/kafka/relay_USES := record protocol gateway/kafka/limits.h
+gateway/kafka/relay_LIBS := -lz -lsnappy -llz4 -lzstd
+gateway/kafka/relay_TESTS := test_batches.c test_relay.c
+
 # topicfs-kafka.
 FOLDERS += gateway/kafka
-gateway/kafka_SRC := admin.c batches.c call.c claim.c codec.c commit.c committed.c conn.c \
-	coordinator.c describe.c error.c frame.c group.c groups.c heartbeat.c link.c login.c loop.c \
-	member.c nodes.c relay.c route.c server.c subscriber.c topic.c topic_id.c uplink.c workers.c
-gateway/kafka_USES := record protocol gateway/client
-gateway/kafka_LIBS := -lgnutls -lz -lsnappy -llz4 -lzstd -lpthread
-gateway/kafka_TESTS := test_batches.c test_error.c test_kafka_group.c test_relay.c \
-	test_subscriber.c
+gateway/kafka_SRC := admin.c call.c claim.c commit.c committed.c conn.c coordinator.c describe.c \
+	error.c group.c groups.c heartbeat.c link.c login.c loop.c member.c nodes.c route.c \
+	server.c subscriber.c topic.c topic_id.c uplink.c workers.c
+gateway/kafka_USES := record protocol gateway/client gateway/kafka/relay
+gateway/kafka_LIBS := -lgnutls -lpthread
+gateway/kafka_TESTS := test_error.c test_kafka_group.c test_subscriber.c

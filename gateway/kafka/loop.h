@@ -5,7 +5,7 @@
 #ifndef TOPICFS_KAFKA_LOOP_H
 #define TOPICFS_KAFKA_LOOP_H
 
-#include "gateway/kafka/codec.h"
+#include "gateway/kafka/relay/codec.h"
 #include "gateway/kafka/workers.h"
 
 #include <sys/epoll.h>

@@ -1,8 +1,8 @@
 #include "gateway/kafka/topic_id.h"
 
 #include "gateway/client/user.h"
-#include "gateway/kafka/frame.h"
 #include "gateway/kafka/limits.h"
+#include "gateway/kafka/relay/frame.h"
 #include "gateway/kafka/route.h"
 
 #include <errno.h>

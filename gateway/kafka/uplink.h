@@ -16,7 +16,7 @@
 #define TOPICFS_KAFKA_UPLINK_H
 
 #include "gateway/kafka/loop.h"
-#include "gateway/kafka/relay.h"
+#include "gateway/kafka/relay/relay.h"
 #include "gateway/kafka/route.h"
 
 enum uplink_state {

@@ -5,8 +5,8 @@
  */
 #include "gateway/kafka/call.h"
 
-#include "gateway/kafka/batches.h"
 #include "gateway/kafka/groups.h"
+#include "gateway/kafka/relay/batches.h"
 #include "gateway/kafka/subscriber.h"
 #include "tests/lib/fuzz.h"
 

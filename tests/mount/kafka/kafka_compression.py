@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Consumers receive batches that are compressed with the producer's codec, and clients can read them.
+# Consumers receive batches in the producer's codec, and clients can decompress them.
 from t import *
 from clients import *
 from kafka_wire import Connection, fetch_body, fetched

@@ -23,7 +23,8 @@ def descriptor_cnt(kafka):
 def check_waiting(kafka, counts_memory):
     make_topic("idle")
     assert_eq([], fetched(Connection(kafka.port).ask(1, 4, fetch_body(b"idle", 0))))
-    threads, rss_kib, fd_cnt = status(kafka, "Threads"), status(kafka, "VmRSS"), descriptor_cnt(kafka)
+    threads, rss_kib = status(kafka, "Threads"), status(kafka, "VmRSS")
+    fd_cnt = descriptor_cnt(kafka)
     clients = [Connection(kafka.port) for _ in range(CNT)]
     for client in clients:
         client.send(1, 4, fetch_body(b"idle", 0, wait_ms=600000))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# TLS never blocks an event loop: not during a stalled handshake, and not for a client that pipelines
-# requests of any size before it reads. A failed second login leaves the connection unusable.
+# TLS never blocks an event loop: not during a stalled handshake, and not for a client that
+# pipelines requests of any size before it reads. A failed second login ends the access.
 import pwd
 
 from t import *

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A gateway with --mount uses the broker's socket. If that path leads nowhere or to another broker, as
-# in another container, the gateway reaches its own broker through cluster/socket.
+# A gateway with --mount uses the broker's socket. If that path leads nowhere or to another broker,
+# as in another container, the gateway reaches its own broker through cluster/socket.
 from t import *
 from clients import *
 from kafka_wire import Connection, batch, fetch_body, fetched

@@ -1,4 +1,4 @@
-#include "gateway/kafka/frame.h"
+#include "gateway/kafka/relay/frame.h"
 
 #include "base/limits.h"
 #include "protocol/socket.h"

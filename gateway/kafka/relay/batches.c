@@ -1,4 +1,4 @@
-#include "gateway/kafka/batches.h"
+#include "gateway/kafka/relay/batches.h"
 
 #include "gateway/kafka/limits.h"
 #include "protocol/api.h"

@@ -5,8 +5,8 @@
 #ifndef TOPICFS_KAFKA_BATCHES_H
 #define TOPICFS_KAFKA_BATCHES_H
 
-#include "gateway/kafka/codec.h"
-#include "gateway/kafka/frame.h"
+#include "gateway/kafka/relay/codec.h"
+#include "gateway/kafka/relay/frame.h"
 
 /* Verifies and decompresses the batches of a Produce request, sets their verdicts, and sets
  * request->recovery. Returns 0, -EBADMSG if the request is malformed, or -ENOMEM. */

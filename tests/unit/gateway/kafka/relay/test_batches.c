@@ -1,5 +1,5 @@
 /* Tests the conversion of the batches in Produce requests and Fetch responses. */
-#include "gateway/kafka/batches.h"
+#include "gateway/kafka/relay/batches.h"
 
 #include "gateway/kafka/limits.h"
 #include "protocol/api.h"
@@ -125,7 +125,7 @@ static void check_verdicts(struct codecs *codecs, int16_t version)
 	struct frame *f;
 	struct call q;
 
-	for (uint16_t kind = 0; kind <= WIRE_ZSTD; kind++) {
+	for (uint16_t kind = 0; kind <= (uint16_t)WIRE_ZSTD; kind++) {
 		put_batch(&b[kind], codecs, kind, 200000, -1);
 		sent[kind] = kind ? b[kind].len : 0;
 	}

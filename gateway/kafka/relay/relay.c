@@ -1,4 +1,4 @@
-#include "gateway/kafka/relay.h"
+#include "gateway/kafka/relay/relay.h"
 
 #include "gateway/kafka/limits.h"
 #include "protocol/api.h"

@@ -1,5 +1,5 @@
 /* Tests framing, and which requests are sent again after the broker's connection has ended. */
-#include "gateway/kafka/relay.h"
+#include "gateway/kafka/relay/relay.h"
 
 #include "gateway/kafka/limits.h"
 #include "protocol/api.h"

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_KAFKA_RELAY_H
 #define TOPICFS_KAFKA_RELAY_H
 
-#include "gateway/kafka/batches.h"
+#include "gateway/kafka/relay/batches.h"
 
 struct relay {
 	/* Oldest first; `sent` precedes `unsent`. A partly written request is in `unsent`. */
