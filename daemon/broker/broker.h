@@ -48,12 +48,12 @@ struct broker {
 	uint64_t open_serial; /* the topic's */
 	int64_t open_due_us;  /* mono: when the next of them are opened */
 	uint32_t open_partition;
-	uint32_t orphans;   /* partitions that stand beside metadata that say nothing */
-	bool is_old_copy;   /* its directory: see quorum_is_old_copy() */
-	bool leaves;	    /* the next broker is to take over the mount */
+	uint32_t orphans;	/* partitions that stand beside metadata that say nothing */
+	bool is_old_copy;	/* its directory: see quorum_is_old_copy() */
+	bool leaves;		/* the next broker is to take over the mount */
 	bool has_failed_reload; /* this process runs because the new binary did not start */
-	struct list notes;  /* broker_notes, until there is a mount */
-	int64_t request_us; /* mono: when the last request came */
+	struct list notes;	/* broker_notes, until there is a mount */
+	int64_t request_us;	/* mono: when the last request came */
 	int64_t started_ms;
 	struct counters counters;
 	struct kafka_front front;

@@ -36,7 +36,8 @@ static bool do_cat(struct job *j)
 	struct mount_file *f = mount_file_open(&j->mount, O_RDONLY, &j->refusal, "%s", j->path);
 	ssize_t len = -1;
 
-	while (f && (len = mount_file_read(f, &j->data, READ_LEN, &j->refusal)) > 0 && print_data(j))
+	while (f && (len = mount_file_read(f, &j->data, READ_LEN, &j->refusal)) > 0 &&
+	       print_data(j))
 		continue;
 	mount_file_close(f);
 	return !len;
@@ -143,9 +144,9 @@ int cmd_file(int argc, char **argv)
 		return EXIT_USAGE;
 	}
 	j.arg = argv[3];
-	good = mount_init_any(&j.mount, argv[1]) ? a->run(&j)
-						 : refuse(&j.refusal, errno, "%s: %s", argv[1],
-							  strerror(errno));
+	good = mount_init_any(&j.mount, argv[1])
+		       ? a->run(&j)
+		       : refuse(&j.refusal, errno, "%s: %s", argv[1], strerror(errno));
 	if (!good)
 		fprintf(stderr, "topicfs file: %s\n",
 			j.refusal.status ? j.refusal.detail : "the read was interrupted");

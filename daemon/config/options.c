@@ -609,7 +609,8 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs dump data | jq 'select(.type == \"record\")'\n"
 	  "\n" HELP_ONLY,
 	  parse_dump, NULL },
-	{ "file", "BROKER ACTION [ARGUMENT] PATH", "Read and write a broker's files without a mount",
+	{ "file", "BROKER ACTION [ARGUMENT] PATH",
+	  "Read and write a broker's files without a mount",
 	  "BROKER is a data directory, a socket or a mount point. ACTION is cat, write (standard\n"
 	  "input, as one write), ls, mkdir, rmdir, rm, chmod MODE or chown [USER][:GROUP].\n"
 	  "\n"

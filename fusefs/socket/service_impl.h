@@ -32,7 +32,7 @@ struct client {
 	struct fs *fs;
 	struct socket_stream *stream; /* NULL: the connection has ended */
 	bool is_gone;		      /* the connection has ended, or is about to */
-	bool is_draining;      /* the current request is its last */
+	bool is_draining;	      /* the current request is its last */
 	struct list link, run_link;
 
 	/* The current request, and the frame that it points into. */
