@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 static void shutdown_handle(struct fs *fs, struct handle *h)
 {
@@ -96,7 +95,7 @@ int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, vo
 	}
 	if (se)
 		fuse_session_destroy(se);
-	close(fd);
+	session_close_null_fd(fd);
 	return -ENOMEM;
 }
 

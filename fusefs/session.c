@@ -491,6 +491,11 @@ int session_null_fd(void)
 	return fd < 0 ? -errno : fd;
 }
 
+void session_close_null_fd(int fd)
+{
+	close(fd);
+}
+
 int session_fd(const struct session *s)
 {
 	return fuse_session_fd(s->se);

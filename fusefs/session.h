@@ -37,6 +37,7 @@ int session_step(struct session *s);
 /* A descriptor that stands for a session's device where there is none: the caller's. Negative: an
  * errno. */
 MUST_CHECK int session_null_fd(void);
+void session_close_null_fd(int fd);
 /* The process of a thread (FUSE tells threads); the thread itself where /proc does not know it. */
 int32_t session_tgid(int32_t tid);
 /* Whether a process is that one, or a child of it, or a child's, and so on. */

@@ -1,5 +1,5 @@
-fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy.c debt.c \
-	files.c frame.c group_config.c group_record.c headers.c index.c journal.c json.c json_text.c \
+fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy.c debt.c files.c \
+	frame.c group_config.c group_record.c headers.c index.c journal.c json.c json_text.c \
 	kafka_call.c message.c metadata_cmd.c metadata_snapshot.c name.c plog.c producer.c \
 	record_wire.c request.c rfc3339.c schema.c segment_head.c sequences.c stream.c texts.c \
 	topic_config.c unpack.c view.c wire.c)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# In a cluster without mounts, group files and producer files work through every broker's socket. The
-# coordinator checks the supplementary groups of the connection's user, also after a failover.
+# In a cluster without mounts, group files and producer files work through every broker's socket.
+# The coordinator checks the supplementary groups of the connection's user, also after a failover.
 import json
 import os
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# Files on the broker's socket: long reads and writes, error messages, waiting, clients that leave or
-# send nonsense, a reload and a crash, and the commands that take a data directory.
+# Files on the broker's socket: long reads and writes, error messages, waiting, clients that leave
+# or send nonsense, a reload and a crash, and the commands that take a data directory.
 import os
 import select
 import signal

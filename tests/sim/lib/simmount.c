@@ -187,6 +187,11 @@ int session_null_fd(void)
 	return open("/dev/null", O_RDWR | O_CLOEXEC);
 }
 
+void session_close_null_fd(int fd)
+{
+	close(fd);
+}
+
 int32_t session_tgid(int32_t tid)
 {
 	return caller_find(tid) ? caller_find(tid)->tgid : tid;
