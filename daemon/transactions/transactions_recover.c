@@ -195,14 +195,15 @@ static int restore_open(struct txn_stage *st)
 	struct transactions *all = st->all;
 	const struct host *host = all->host;
 	struct txn_producer *p = st->id->producer;
-	int64_t age_ms = MAX(host->now_ms - p->s.started_ms, (int64_t)0);
 	struct txn_status s = p->s;
 	uint32_t cnt;
 	int r = restore_lanes(st, p, &cnt);
 
 	if (r)
 		return r;
-	st->due_ms = host->mono_us / 1000 + s.timeout_ms - age_ms;
+	/* The timeout starts again, so that neither an outage nor another broker's clock can abort
+	 * a transaction whose producer is waiting to commit. */
+	st->due_ms = host->mono_us / 1000 + s.timeout_ms;
 	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
 	if (cnt != st->cnt)
 		return txn_producer_fail(all, st->id, "the coordinator's log is corrupt");

@@ -80,49 +80,6 @@ NOT_LEADER, TOO_LARGE, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER, UNKNOWN_PRODUCER = 6, 
 OLD_EPOCH, LOST, FENCED, TO_ABORT = 47, 59, 90, 120
 
 
-class Asker:
-    """A transactional producer that sends raw requests. The caller picks the gateway for each."""
-
-    def __init__(self, kafka):
-        answer = kafka.ask(22, 0, short(b"q") + struct.pack(">i", 60000))
-        error, self.number = struct.unpack(">hq", answer[4:14])
-        assert_eq(0, error)
-
-    def begin_anew(self, kafka):
-        """Reinitializes the producer, as after a lost transaction. Returns the error code."""
-        answer = kafka.ask(22, 3, b"\0\2q" + struct.pack(">iqhb", 60000, self.number, 0, 0))
-        error, number = struct.unpack(">hq", answer[5:15])
-        self.number = self.number if error else number
-        return error
-
-    def who(self):
-        return short(b"q") + struct.pack(">qh", self.number, 0)
-
-    def begin(self, kafka, mount, value):
-        """Begins a transaction and writes one line to it through the given mount."""
-        answer = kafka.ask(24, 0, self.who() + struct.pack(">i", 1) + short(b"out") +
-                           struct.pack(">ii", 1, 0))
-        assert_eq(0, struct.unpack(">h", answer[-2:])[0])
-        with opened(f"{mount}/transactions/q@{self.number}/topics/out/0", os.O_WRONLY) as fd:
-            assert_eq(len(value), os.write(fd, value))
-
-    def produce(self, kafka):
-        """Produces one record. Returns the error code."""
-        batch = DefaultRecordBatchBuilder(2, 0, 1, self.number, 0, 0, 4096)
-        batch.append(0, int(time.time() * 1000), None, b"by hand", [])
-        records = bytes(batch.build())
-        body = struct.pack(">hii", -1, 1000, 1) + short(b"out") + struct.pack(
-            ">iii", 1, 0, len(records)) + records
-        return struct.unpack(">h", kafka.ask(0, 3, short(b"q") + body)[17:19])[0]
-
-    def commit(self, kafka, commits=True):
-        """Commits or aborts the transaction. Returns the error code."""
-        return struct.unpack(">ih", kafka.ask(26, 0, self.who() + bytes([commits])))[1]
-
-    def abort(self, kafka):
-        return self.commit(kafka, False)
-
-
 def answer_of(answers):
     try:
         head = answers.read(8)

@@ -6,13 +6,15 @@ import socket
 import ssl
 import struct
 import time
+from collections.abc import Callable
 
 from clients import answer_of, short
 from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
 from kafka.record.memory_records import MemoryRecords
-from t import assert_eq, fail
+from t import assert_eq, fail, wait_until
 
 NOT_AVAILABLE, TIMED_OUT, NOT_LEADER, OUT_OF_ORDER, INVALID_STATE = 15, 7, 6, 45, 48
+CONCURRENT = 51
 
 
 def pack(form: str, *values: int) -> bytes:
@@ -32,10 +34,10 @@ def error_at(response: bytes, position: int) -> int:
 
 
 def batch(
-    values: list[bytes], producer: int = -1, sequence: int = -1, is_transactional: bool = False
+    values: list[bytes], producer: int = -1, sequence: int = -1, is_transactional: bool = False, epoch: int = 0
 ) -> bytes:
     builder = DefaultRecordBatchBuilder(
-        2, 0, is_transactional, producer, 0 if producer >= 0 else -1, sequence, 1 << 20
+        2, 0, is_transactional, producer, epoch if producer >= 0 else -1, sequence, 1 << 20
     )
     for i, value in enumerate(values):
         builder.append(i, int(time.time() * 1000), None, value, [])
@@ -119,15 +121,30 @@ class Connection:
         return int(producer)
 
 
-class Transactional:
-    """A transactional producer. Each method returns the error code; `via` may be replaced."""
+def compact(text: bytes) -> bytes:
+    """A short string of a flexible version."""
+    return bytes([len(text) + 1]) + text
 
-    def __init__(self, via: Connection, name: bytes) -> None:
-        self.via, self.name = via, name
-        self.id = via.new_producer_id(name)
+
+class Transactional:
+    """A transactional producer. Each method returns the error code; `via` may be replaced. The
+    requests have old versions, which lack PRODUCER_FENCED and TRANSACTION_ABORTABLE."""
+
+    def __init__(self, via: Connection, name: bytes, timeout_ms: int = 60000) -> None:
+        self.via, self.name, self.timeout_ms = via, name, timeout_ms
+        self.id = self.epoch = self.offset = -1
+        assert_eq(0, self.init(), "InitProducerId")
+
+    def init(self) -> int:
+        """Version 3, with the current producer ID and epoch."""
+        body = compact(self.name) + pack("iqhb", self.timeout_ms, self.id, self.epoch, 0)
+        error, *producer = struct.unpack(">hqh", self.via.ask(22, 3, b"\0" + body)[5:17])
+        if not error:
+            self.id, self.epoch = producer
+        return int(error)
 
     def who(self) -> bytes:
-        return short(self.name) + pack("qh", self.id, 0)
+        return short(self.name) + pack("qh", self.id, self.epoch)
 
     def begin(self) -> int:
         return error_at(
@@ -137,11 +154,20 @@ class Transactional:
     def produce(
         self, sequence: int, *values: bytes, topic: bytes = b"t", partition: int = 0
     ) -> int:
-        records = batch(list(values), self.id, sequence, True)
-        return error_at(self.via.ask(0, 3, produce_body(topic, records, self.name, partition)), -22)
+        """Also sets self.offset."""
+        records = batch(list(values), self.id, sequence, True, self.epoch)
+        response = self.via.ask(0, 3, produce_body(topic, records, self.name, partition))
+        error, self.offset = struct.unpack_from(">hq", response, -22)
+        return int(error)
 
     def add_offsets(self) -> int:
         return error_at(self.via.ask(25, 0, self.who() + short(b"g")), -2)
+
+    def offsets(self, offset: int, topic: bytes = b"t") -> int:
+        """Adds the offset of partition 0 for the group g."""
+        who = short(self.name) + short(b"g") + pack("qh", self.id, self.epoch)
+        entry = pack("iq", 0, offset) + short(b"")
+        return error_at(self.via.ask(28, 0, who + array(short(topic) + array(entry))), -2)
 
     def send_end(self, commits: bool) -> None:
         self.via.send(26, 0, self.who() + bytes([commits]))
@@ -157,54 +183,12 @@ class Transactional:
         self.send_end(False)
         return self.ended()
 
-
-@dataclasses.dataclass
-class Fetched:
-    """One partition of a Fetch response."""
-
-    error: int
-    end: int
-    preferred: int
-    values: list[bytes]
+    def commit_v4(self) -> int:
+        body = compact(self.name) + pack("qhbb", self.id, self.epoch, 1, 0)
+        return error_at(self.via.ask(26, 4, b"\0" + body), 5)
 
 
-class Fetcher:
-    """Sends Fetch version 11 within a fetch session. `wanted` maps (topic, partition) to the fetch
-    offset, and so does the result to a Fetched."""
-
-    def __init__(self, via: Connection, rack: bytes = b"") -> None:
-        self.via, self.rack = via, rack
-        self.session = self.epoch = self.error = 0
-
-    def send(self, wanted=None, forget=(), wait_ms=0, min_bytes=1, max_bytes=1 << 20) -> None:
-        topics = [short(name) + array(pack("iiqqi", number, -1, offset, -1, 1 << 20))
-                  for (name, number), offset in (wanted or {}).items()]
-        forgotten = [short(name) + array(pack("i", number)) for name, number in forget]
-        self.via.send(1, 11, pack("iiiibii", -1, wait_ms, min_bytes, max_bytes, 0, self.session,
-                                  self.epoch)
-                      + array(*topics) + array(*forgotten) + short(self.rack))
-
-    def receive(self) -> dict[tuple[bytes, int], Fetched]:
-        response = io.BytesIO(self.via.receive())
-
-        def take(form: str) -> tuple[int, ...]:
-            return struct.unpack(">" + form, response.read(struct.calcsize(">" + form)))
-
-        _, self.error, session, topic_cnt = take("ihii")
-        if not self.error:
-            self.session, self.epoch = session, self.epoch + 1 if session else self.epoch
-        result = {}
-        for _ in range(topic_cnt):
-            name = response.read(take("h")[0])
-            for _ in range(take("i")[0]):
-                number, error, end, _, _, _, preferred, size = take("ihqqqiii")
-                batches, values = MemoryRecords(response.read(size)), []
-                while batches.has_next():
-                    values += [record.value for record in batches.next_batch()]
-                result[name, number] = Fetched(error, end, preferred, values)
-        assert_eq(b"", response.read(), "bytes after the response")
-        return result
-
-    def fetch(self, *args, **options) -> dict[tuple[bytes, int], Fetched]:
-        self.send(*args, **options)
-        return self.receive()
+def settled(request: Callable[[], int]) -> int:
+    """Repeats a request until it has a result that a client does not retry."""
+    retriable = (NOT_AVAILABLE, TIMED_OUT, NOT_LEADER, CONCURRENT)
+    return int(wait_until(lambda: [e for e in [request()] if e not in retriable], 60)[0])

@@ -8,6 +8,7 @@
  */
 #include "tests/lib/seeds.h"
 #include "tests/sim/kafka/simkafka.h"
+#include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -234,7 +235,7 @@ static void miss_much(struct simcluster *c)
 	simcluster_must(c, simcluster_is_whole, "a broker that was away long does not catch up");
 }
 
-/* Chooses the workload. Two seeds in five have only writers and readers. */
+/* Chooses the workload. Two seeds in five have writers and readers, or Kafka producers. */
 static void choose_programs(struct simcluster *c)
 {
 	bool goes_dark = c->seed % DARK_EACH == 9;
@@ -254,6 +255,12 @@ static void choose_programs(struct simcluster *c)
 	default:
 		break;
 	}
+}
+
+/* Kafka transactions need the newer version, and a blackout may lose their batches. */
+static bool has_transactors(const struct simcluster *c)
+{
+	return c->seed % KINDS == 1 && c->seed % 4 && c->seed % DARK_EACH != 9 && !c->has_older;
 }
 
 static void begin_programs(struct simcluster *c)
@@ -303,6 +310,8 @@ static void play(struct simcluster *c)
 		consumers_begin(c);
 	else if (c->shippers)
 		shippers_begin(c);
+	else if (has_transactors(c))
+		transactors_begin(c);
 	else
 		begin_programs(c);
 	simcluster_program(c, trouble, 0);
@@ -359,6 +368,9 @@ static const struct wanted wanted[] = {
 	WANTED("commits that another broker went on with", inherited),
 	WANTED("writes of producers that resume", shipped),
 	WANTED("producers that another one ended", fenced),
+	WANTED("Kafka transactions committed", kafka_committed),
+	WANTED("Kafka transactions aborted", kafka_aborted),
+	WANTED("transactional requests retried", kafka_retried),
 };
 
 static bool prints;

@@ -4,7 +4,7 @@
  *
  *   exactly_once NAME [SEED]      prints the history of one script
  */
-#include "tests/sim/lib/simcluster.h"
+#include "tests/sim/kafka/simtransact.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -500,6 +500,102 @@ static void part_that_is_cut_off_again(struct program *p)
 	leave(p, 0);
 }
 
+/* ---- Kafka producers ---- */
+
+/* Starts a producer, and returns the coordinator. */
+static unsigned start_kafka(struct program *p, struct transact_client *k)
+{
+	*k = (struct transact_client){
+		.program = p, .id = "k", .producer = -1, .epoch = -1, .timeout_us = 200000
+	};
+	script_make_topic(p, TRANSACT_TOPIC, 1);
+	UNTIL(p, !transact_retries(k, transact_init(k)));
+	UNTIL(p, simcluster_is_whole(p->c));
+	return script_coordinator(p->c);
+}
+
+static void use_broker(struct transact_client *k, unsigned i)
+{
+	transact_disconnect(k);
+	k->broker = &k->program->c->fleet.v[i];
+}
+
+static void stage_one(struct transact_client *k, uint32_t sequence)
+{
+	struct transact_batch b = { .transaction = sequence, .cnt = 1, .sequence = sequence };
+
+	UNTIL(k->program, !transact_retries(k, transact_begin(k)));
+	UNTIL(k->program, !transact_retries(k, transact_send(k, &b, 1)));
+	MUST(k->program, b.offset == sequence);
+}
+
+/* A forwarded commit is delayed until its retry has succeeded and the next transaction is open. */
+static void kafka_commit_delayed_into_the_next_transaction(struct program *p)
+{
+	struct transact_client k;
+	unsigned own = start_kafka(p, &k), far = script_another(p->c, own, own);
+
+	use_broker(&k, far);
+	stage_one(&k, 0);
+	script_cut(p->c, far, own, true);
+	MUST(p, transact_finish(&k, true) == -ETIMEDOUT);
+	use_broker(&k, own);
+	UNTIL(p, !transact_retries(&k, transact_finish(&k, true)));
+	stage_one(&k, 1);
+	script_cut(p->c, far, own, false);
+	program_sleep(p, 3000000);
+	MUST(p, !transact_finish(&k, false));
+	MUST(p, script_end_of(p->c, TRANSACT_TOPIC, 0, own) == 1);
+	transact_disconnect(&k);
+}
+
+/* A deposed coordinator must not mistake a commit for a retry of the last one that it knows. */
+static void kafka_commit_at_a_deposed_coordinator(struct program *p)
+{
+	struct transact_client k;
+	unsigned own = start_kafka(p, &k), other = script_another(p->c, own, own);
+
+	stage_one(&k, 0);
+	MUST(p, !transact_finish(&k, true));
+	program_sleep(p, 100000);
+	script_isolate(p->c, own, true);
+	use_broker(&k, other);
+	stage_one(&k, 1);
+	use_broker(&k, own);
+	MUST(p, transact_retries(&k, transact_finish(&k, true)));
+	use_broker(&k, other);
+	UNTIL(p, !transact_retries(&k, transact_finish(&k, true)));
+	MUST(p, script_end_of(p->c, TRANSACT_TOPIC, 0, other) == 2);
+	script_isolate(p->c, own, false);
+	transact_disconnect(&k);
+}
+
+/* The coordinator crashes after it has copied some of a transaction's chunks. */
+static void kafka_coordinator_crashes_while_it_copies(struct program *p)
+{
+	struct transact_batch b = { .cnt = 2, .key_len = 300000 };
+	struct transact_client k;
+	unsigned own = start_kafka(p, &k), leader;
+
+	MUST(p, !transact_begin(&k));
+	for (; b.sequence < 16; b.sequence += b.cnt)
+		MUST(p, !transact_send(&k, &b, 1));
+	leader = script_leader(p->c, TRANSACT_TOPIC, 0);
+	k.timeout_us = 500;
+	use_broker(&k, own);
+	MUST(p, transact_finish(&k, true) == -ETIMEDOUT);
+	UNTIL(p, script_end_of(p->c, TRANSACT_TOPIC, 0, leader) >= 4);
+	MUST(p, script_end_of(p->c, TRANSACT_TOPIC, 0, leader) < 16);
+	simcluster_kill(p->c, own, false);
+	k.timeout_us = CLUSTER_HEAL_US;
+	use_broker(&k, script_another(p->c, own, own));
+	UNTIL(p, !transact_retries(&k, transact_finish(&k, true)));
+	leader = script_leader(p->c, TRANSACT_TOPIC, 0);
+	MUST(p, script_end_of(p->c, TRANSACT_TOPIC, 0, leader) == 16);
+	script_start(p, own);
+	transact_disconnect(&k);
+}
+
 /* ---- Resumable producers ---- */
 
 /* Reads the producer's size, as a shipper with no new data does. */
@@ -627,6 +723,9 @@ static const struct script all[] = {
 	SCRIPT(part_stored_long_ago, 5),
 	SCRIPT(part_from_an_old_coordinator, 5),
 	SCRIPT(part_that_is_cut_off_again, 3),
+	SCRIPT(kafka_commit_delayed_into_the_next_transaction, 3),
+	SCRIPT(kafka_commit_at_a_deposed_coordinator, 3),
+	SCRIPT(kafka_coordinator_crashes_while_it_copies, 5),
 	SCRIPT(producer_that_expires_in_the_middle_of_a_retry, 3),
 	SCRIPT(producer_whose_brokers_lose_their_power, 3),
 	SCRIPT(write_that_overlaps_a_log_elsewhere, 5),

@@ -20,7 +20,8 @@ simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c s
 	simcluster_program.c simcluster_producer.c simcluster_version.c simconsumers.c \
 	simconsumers_program.c simworkers.c simworkers_program.c simscript.c simshippers.c)
 # Kafka clients.
-simprograms_SRC += $(addprefix tests/sim/kafka/, simkafka.c simsocket.c)
+simprograms_SRC += $(addprefix tests/sim/kafka/, simkafka.c simsocket.c simtransact.c \
+	simtransact_client.c)
 # Shared by the fault-injection tests of a whole broker.
 simsweep_SRC := tests/sim/lib/simsweep.c
 # The environment of a group, the rest of the log model, and the controller of the replica model.

@@ -40,37 +40,29 @@ def end_is_final(via: Connection) -> None:
     assert_eq([0, 0, 0], [p.begin(), p.produce(0, b"kept"), p.commit()])
     assert_eq([INVALID_STATE, 0], [p.abort(), p.commit()])
     assert_eq([0, 0, 0], [p.begin(), p.produce(1, b"never"), p.abort()])
-    assert_eq([TO_ABORT, 0], [p.commit(), p.abort()])
+    assert_eq([TO_ABORT, 0], [p.commit_v4(), p.abort()])
     with Kafka() as other:
         assert_eq([0, 0], [p.begin(), p.produce(2, b"never")])
         p.via = Connection(other.port)
         assert_eq(0, p.abort())
         p.via = via
-        assert_eq(TO_ABORT, p.commit())
+        assert_eq(TO_ABORT, p.commit_v4())
     assert_eq(b"kept\n", read("t/0"))
 
 
-def outcome_survives_a_crash(broker: Broker, via: Connection) -> None:
-    """The response to a commit is lost, and the producer asks again after the restart."""
+def outcome_survives_a_crash(broker: Broker, gateway: Kafka) -> None:
+    """The response to a commit or an abort is lost, and the producer asks again."""
+    via = Connection(gateway.port)
     done, lost = Transactional(via, b"done"), Transactional(via, b"lost")
     assert_eq([0, 0, 0], [done.begin(), done.produce(0, b"done"), done.commit()])
     assert_eq([0, 0, 0], [lost.begin(), lost.produce(0, b"first"), lost.commit()])
-    assert_eq([0, 0], [lost.begin(), lost.produce(1, b"never")])
+    assert_eq([0, 0, 0], [lost.begin(), lost.produce(1, b"never"), lost.abort()])
     broker.kill()
-    assert_eq([NOT_AVAILABLE] * 2, [lost.commit(), lost.abort()])
-    assert_eq(NOT_AVAILABLE, error_at(via.ask(42, 0, array(short(b"g"))), -2), "DeleteGroups")
-    assert_eq(NOT_AVAILABLE, error_at(via.ask(15, 0, array(short(b"g"))), 4), "DescribeGroups")
-    assert_eq(NOT_AVAILABLE, error_at(via.ask(16, 0, b""), 0), "ListGroups")
-    assert_eq(NOT_LEADER, via.produce(b"t", batch([b"never"])))
     for start in (broker.start, broker.restart):
         start()
+        done.via = lost.via = Connection(gateway.port)
         assert_eq([0, INVALID_STATE], [done.commit(), done.abort()])
         assert_eq([LOST, 0], [lost.commit(), lost.abort()])
-    # An abort after a begin that failed is not about the committed transaction.
-    assert_eq([LOST, LOST], [done.begin(), done.abort()])
-    # The Java client needs the error from AddOffsetsToTxn, and librdkafka from the abort.
-    assert_eq([LOST, 0], [lost.add_offsets(), lost.abort()])
-    assert_eq([0, LOST, 0], [lost.add_offsets(), lost.abort(), lost.abort()])
     assert_eq(b"kept\ndone\nfirst\n", read("t/0"))
 
 

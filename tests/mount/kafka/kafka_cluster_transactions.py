@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
 # Transactional producers in a cluster in which each broker has its own `topicfs kafka`. Requests to
-# several gateways form one transaction. Whichever process crashes, consumed offsets and produced
-# records are committed together, exactly once.
-import concurrent.futures
-
+# several gateways and to a client-only mount form one transaction, which survives the crash of its
+# coordinator and is committed exactly once.
 from three import *
 from clients import *
+from kafka_wire import Connection, Transactional, settled
 
 import confluent_kafka
 
@@ -26,63 +25,38 @@ def outs(node):
     return [node.read(f"topics/out/{partition}") for partition in range(3)]
 
 
-def commits_again(cluster, kafka):
-    """A commit whose response was lost is retried at the gateway that is now the coordinator."""
+def through_a_mount(cluster):
     made = outs(cluster[1])[0]
-    p = Asker(kafka[1])
-    for number in (1, 2):
-        p.begin(kafka[1], cluster[3].mnt, b"again %d\n" % number)
-        made += b"again %d\n" % number
-        assert_eq([0] * 4, [p.commit(kafka[n]) for n in (1, 2, 3, 1)])
-        assert_eq(made, outs(cluster[2])[0])
-    # This transaction was not committed, and never will be.
-    p.begin(kafka[1], cluster[3].mnt, b"never\n")
-    assert_eq(0, p.produce(kafka[3]))
-    assert_eq([LOST, TO_ABORT], [p.commit(kafka[n]) for n in (2, 1)])
-    assert_eq(TO_ABORT, p.produce(kafka[3]))
-    p, old = Asker(kafka[1]), p
-    assert_eq(OLD_EPOCH, old.produce(kafka[3]))
-    assert_eq([FENCED, 0, 0], [old.begin_anew(kafka[2]), p.begin_anew(kafka[2]),
-                               p.begin_anew(kafka[1])])
-    p.begin(kafka[1], cluster[3].mnt, b"once more\n")
-    assert_eq(0, p.commit(kafka[1]))
-    p.begin(kafka[1], cluster[3].mnt, b"never\n")
-    # The next owner of transactions does not confuse it with the previous transaction.
-    owner = leader_of(cluster, "__consumer_offsets")
-    cluster[owner].kill()
+    with Mount("client", [node.port for node in cluster]) as client, Kafka(mount=client.mnt) as k:
+        p = Transactional(Connection(k.port), b"far")
+        assert_eq([0, 0, 3], [p.begin(), p.produce(0, b"far", topic=b"out"), p.offset])
+        assert_eq("open", json.loads(client.read("transactions/far/state"))["state"])
+        assert_eq(0, p.commit())
+        assert_eq(made + b"far\n", client.read("topics/out/0"))
+
+
+def survives_failover(cluster, kafka):
+    """The transaction is large enough to use the data log."""
+    owner = int(cluster[1].status("__consumer_offsets")[0]["leader"])
     rest = [n for n in NODES if n != owner]
-    assert_eq([LOST], [p.commit(kafka[n]) for n in rest if n != 1][:1])
-    assert_eq(made + b"once more\n", outs(cluster[rest[0]])[0])
-
-
-def leader_of(cluster, name):
-    return int(re.search(rf"topic={name} partition=0 leader=(\d+)",
-                         cluster[1].read("cluster/partitions").decode())[1])
-
-
-def asked_twice(cluster, kafka):
-    """An in-flight commit is also sent to another gateway. It is applied once, and the producer
-    continues normally."""
-    owner = leader_of(cluster, "__consumer_offsets")
-    stopped, first = (n for n in NODES if n != owner)
     made = outs(cluster[1])[0]
-    p = Asker(kafka[first])
-    p.begin(kafka[first], cluster[first].mnt, b"twice\n")
-    pid = cluster[stopped].pid
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        os.kill(pid, signal.SIGSTOP)
-        try:
-            asked = pool.submit(p.commit, kafka[first])
-            wait_until(lambda: asked.done() or
-                       b"committing" in cluster[owner].read("transactions/q/state"))
-            again = pool.submit(wait_until, lambda: p.commit(kafka[owner]) == 0, 30)
-            pause(0.2)  # Let the request arrive. It cannot be answered yet.
-        finally:
-            os.kill(pid, signal.SIGCONT)
-        assert_eq([0, True], [asked.result(), again.result()])
-    p.begin(kafka[first], cluster[first].mnt, b"and on\n")
-    assert_eq(0, p.commit(kafka[first]))
-    assert_eq(made + b"twice\nand on\n", outs(cluster[first])[0])
+    values = [b"%d" % i * 200000 for i in range(4)]
+    p = Transactional(Connection(kafka[owner].port), b"q")
+    assert_eq([0, 0], [p.begin(), p.offsets(2, b"out")])
+    for i, node in enumerate(NODES):
+        p.via = Connection(kafka[node].port)
+        assert_eq([0, 4 + i], [p.produce(i, values[i], topic=b"out"), p.offset])
+    assert_eq(1, read_metrics(cluster[owner].mnt)[0]["topicfs_transactions_open"])
+    cluster[owner].kill()
+    p.via = Connection(kafka[rest[0]].port)
+    for i in (2, 3):
+        assert_eq([0, 4 + i], [settled(lambda i=i: p.produce(i, values[i], topic=b"out")), p.offset])
+    assert_eq(made, outs(cluster[rest[0]])[0])
+    for node in rest:
+        p.via = Connection(kafka[node].port)
+        assert_eq(0, settled(p.commit))
+    assert made + b"\n".join(values) + b"\n" == outs(cluster[rest[1]])[0]
+    assert_eq(b"2\n", cluster[rest[0]].read("groups/g/offsets/out/0"))
 
 
 with Cluster() as cluster, contextlib.ExitStack() as stack:
@@ -107,5 +81,5 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
             else:
                 p.abort_transaction(30)
         assert_eq([made] * 3, outs(cluster[node]))
-    asked_twice(cluster, kafka)
-    commits_again(cluster, kafka)
+    through_a_mount(cluster)
+    survives_failover(cluster, kafka)

@@ -1,11 +1,17 @@
 #!/usr/bin/env python3
 # The records and offsets of a transactional producer become visible to every reader at the commit,
-# or never. A new producer with the same ID fences the previous one.
+# or never. A new producer with the same ID fences the previous one. An open transaction survives
+# restarts of the broker and the gateway.
+import concurrent.futures
+import threading
+
 from t import *
 from clients import *
 
 import confluent_kafka
 from kafka import KafkaProducer
+
+UNSTABLE_OFFSET_COMMIT = 88
 
 
 def producer(kafka, **settings):
@@ -70,17 +76,47 @@ def chosen(kafka):
     assert_eq(1, committed("chosen", "in"))
 
 
-def next_one(p, value):
-    """The open transaction is lost. The producer is asked to abort, and continues."""
+def pending(kafka):
+    """The next owner of a partition does not read an offset that an open transaction holds."""
+    settings = {"bootstrap.servers": kafka.address, "group.id": "chosen"}
+    c = confluent_kafka.Consumer(settings)
+    place = confluent_kafka.TopicPartition("in", 0, 2)
+    p = producer(kafka)
+    p.begin_transaction()
+    p.send_offsets_to_transaction([place], c.consumer_group_metadata(), 30)
+    assert_eq([{"topic": "in", "partition": 0}], json.loads(get("chosen/state"))["pending"])
+    fetch = b"\0\7chosen\2\3in\2\0\0\0\0\0%c\0"
+    for is_stable, want in ((0, (1, 0)), (1, (-1, UNSTABLE_OFFSET_COMMIT))):
+        answer = kafka.ask(9, 7, fetch % is_stable)
+        assert_eq(want, struct.unpack_from(">qxxxxxh", answer, 14))
+    with opened(group("chosen/topics/in"), os.O_RDONLY) as fd, \
+            concurrent.futures.ThreadPoolExecutor(1) as pool:
+        thread = pool.submit(threading.get_native_id).result()
+        reader = pool.submit(os.read, fd, 100)
+        wait_until(lambda: reader.done() or is_waiting(thread))
+        p.commit_transaction(30)
+        append("in/0", b"three\n")
+        assert_eq(b"three\n", reader.result())
+    assert_eq(2, c.committed([place], 30)[0].offset)
+    c.close()
+
+
+def zombie(kafka):
+    """A consumer that has left its group cannot commit offsets in a transaction."""
+    c = confluent_kafka.Consumer({"bootstrap.servers": kafka.address, "group.id": "zombie",
+                                  "enable.auto.commit": False, "auto.offset.reset": "earliest"})
+    c.subscribe(["in"])
+    next_message(c)
+    member = c.consumer_group_metadata()
+    c.close()
+    p = producer(kafka)
+    p.begin_transaction()
     try:
-        p.commit_transaction(60)
-        fail("a transaction that was lost is committed")
+        p.send_offsets_to_transaction([confluent_kafka.TopicPartition("in", 0, 1)], member, 30)
+        fail("the offsets of a former member are accepted")
     except confluent_kafka.KafkaException as e:
         assert e.args[0].txn_requires_abort(), e
-    p.abort_transaction(60)
-    p.begin_transaction()
-    send(p, value)
-    p.commit_transaction(60)
+    p.abort_transaction(30)
 
 
 with Broker() as broker, Kafka() as kafka:
@@ -112,6 +148,8 @@ with Broker() as broker, Kafka() as kafka:
         copies(kafka, protocol, protocol)
 
     chosen(kafka)
+    pending(kafka)
+    zombie(kafka)
 
     # Another client library.
     other = KafkaProducer(bootstrap_servers=kafka.address, transactional_id="python")
@@ -121,18 +159,17 @@ with Broker() as broker, Kafka() as kafka:
         other.send("in", b"%d" % (end == other.commit_transaction), partition=0)
         end()
     other.close()
-    assert_eq(b"one\ntwo\n1\n", read("in/0"))
+    assert_eq(b"one\ntwo\nthree\n1\n", read("in/0"))
 
     made = read("out/0")
     second = producer(kafka)
-    for turn, end in enumerate((lambda: os.kill(broker.pid, signal.SIGKILL), broker.restart)):
-        second.begin_transaction()
-        send(second, b"lost")
-        end()
-        next_one(second, b"%d." % turn)
     second.begin_transaction()
-    send(second, b"lost")
+    for turn, end in enumerate((lambda: os.kill(broker.pid, signal.SIGKILL), broker.restart)):
+        send(second, b"%d." % turn)
+        end()
+    send(second, b"2.")
     kafka.stop()
     with Kafka(listen=kafka.address):
-        next_one(second, b"2.")
+        assert_eq(made, read("out/0"))
+        second.commit_transaction(60)
     assert_eq(made + b"0.\n1.\n2.\n", read("out/0"))

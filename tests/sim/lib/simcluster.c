@@ -1,4 +1,4 @@
-#include "tests/sim/kafka/simsocket.h"
+#include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -613,6 +613,7 @@ void simcluster_fini(struct simcluster *c)
 	}
 	fleet_fini(&c->fleet);
 	simsockets_fini(c);
+	transactors_fini(c);
 	consumers_fini(c);
 	workers_fini(c);
 	shippers_fini(c);

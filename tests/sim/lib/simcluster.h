@@ -33,6 +33,7 @@ struct simcluster;
 struct consumers;
 struct workers;
 struct shippers;
+struct transactors;
 
 /* The result that a writer has received for a record. */
 enum told { TOLD_NOTHING, TOLD_ASKED, TOLD_REFUSED, TOLD_WRITTEN, TOLD_SYNCED };
@@ -138,6 +139,7 @@ struct simcluster {
 	struct consumers *consumers; /* simconsumers.h; NULL if there is no group */
 	struct workers *workers;     /* simworkers.h; NULL if there are no workers */
 	struct shippers *shippers;   /* simshippers.h; NULL if there are no shippers */
+	struct transactors *transactors; /* simtransact.h; NULL if there are none */
 	/* Event counts for this seed. A batch of seeds must cover every event. */
 	struct simcluster_seen {
 		unsigned written, refused, killed, lost_power, held;
@@ -166,6 +168,8 @@ struct simcluster {
 		/* Resumable producers: writes that were accepted, and writes that were fenced. */
 		unsigned shipped, fenced;
 		unsigned retried; /* batches of idempotent producers whose outcome was unknown */
+		/* Kafka transactions, and their requests that had to be sent again. */
+		unsigned kafka_committed, kafka_aborted, kafka_retried;
 	} seen;
 };
 

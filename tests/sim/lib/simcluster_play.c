@@ -1,4 +1,5 @@
 /* Setup and final checks that all cluster tests share, and the helpers for scripts. */
+#include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -175,6 +176,8 @@ void simcluster_finish(struct simcluster *c)
 		simcluster_program(c, consumers_count_letters, 0);
 	if (c->workers)
 		simcluster_program(c, workers_check, 0);
+	if (c->transactors)
+		simcluster_program(c, transactors_check, 0);
 	if (c->shippers)
 		simcluster_program(c, shippers_check, 0);
 	simcluster_must(c, simcluster_is_idle, "a call is not answered");
