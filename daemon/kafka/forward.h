@@ -14,8 +14,10 @@
 #define TOPICFS_DAEMON_KAFKA_FORWARD_H
 
 #include "daemon/host/forwarded.h"
-#include "daemon/kafka/request.h"
 #include "daemon/transactions/transactions_kafka.h"
+
+struct kafka_front;
+struct request;
 
 /* The longest request that can be forwarded. It leaves room for the user's groups in a message. */
 #define FORWARD_BYTES_MAX (MESSAGE_MAX_LIMIT + 3U * 1024U * 1024U)

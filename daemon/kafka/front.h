@@ -11,7 +11,6 @@
 
 #include "daemon/host/host.h"
 #include "daemon/kafka/forward.h"
-#include "daemon/kafka/request.h"
 #include "protocol/stream.h"
 
 struct fetch;

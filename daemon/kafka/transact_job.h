@@ -10,6 +10,7 @@
 #define TOPICFS_DAEMON_KAFKA_TRANSACT_JOB_H
 
 #include "daemon/kafka/forward.h"
+#include "daemon/kafka/request.h"
 
 struct transact_job;
 

@@ -2,21 +2,21 @@
 # Neither gateway reports a request as failed if it may have taken effect, and an abort never
 # succeeds for a transaction that is committed.
 import concurrent.futures
+import glob
 import os
 import signal
 
-from clients import LOST, TO_ABORT, Kafka, short
+from clients import LOST, TO_ABORT, Kafka, answer_of, short
 from kafka_wire import (
     INVALID_STATE,
     NOT_AVAILABLE,
-    NOT_LEADER,
-    TIMED_OUT,
     Connection,
     Transactional,
     array,
     batch,
     error_at,
     produce_body,
+    settled,
 )
 from t import (
     Broker,
@@ -57,7 +57,11 @@ def outcome_survives_a_crash(broker: Broker, gateway: Kafka) -> None:
     assert_eq([0, 0, 0], [done.begin(), done.produce(0, b"done"), done.commit()])
     assert_eq([0, 0, 0], [lost.begin(), lost.produce(0, b"first"), lost.commit()])
     assert_eq([0, 0, 0], [lost.begin(), lost.produce(1, b"never"), lost.abort()])
+    via = Connection(gateway.port)
     broker.kill()
+    assert_eq(NOT_AVAILABLE, error_at(via.ask(42, 0, array(short(b"g"))), -2), "DeleteGroups")
+    assert_eq(NOT_AVAILABLE, error_at(via.ask(15, 0, array(short(b"g"))), 4), "DescribeGroups")
+    assert_eq(NOT_AVAILABLE, error_at(via.ask(16, 0, b""), 0), "ListGroups")
     for start in (broker.start, broker.restart):
         start()
         done.via = lost.via = Connection(gateway.port)
@@ -84,8 +88,14 @@ def mount_dies_during_the_call(cluster: Cluster) -> None:
     owner = cluster[int(cluster[1].status("__consumer_offsets")[0]["leader"])]
     dying, slow = (cluster[n] for n in NODES if n != owner.number)
     for name in ("t", "plain", "web"):
-        os.mkdir(owner.path("topics/" + name))
-        cluster.wait_in_sync(name)
+        # The stopped broker must not be the leader, or it would store nothing.
+        while True:
+            os.mkdir(owner.path("topics/" + name))
+            cluster.wait_in_sync(name)
+            if name != "plain" or int(owner.status(name)[0]["leader"]) != slow.number:
+                break
+            os.mkdir(owner.path(f"topics/filler{len(os.listdir(owner.path('topics')))}"))
+            os.rmdir(owner.path("topics/" + name))
     with (
         Kafka(mount=dying.mnt) as first,
         Kafka(mount=owner.mnt) as second,
@@ -94,7 +104,7 @@ def mount_dies_during_the_call(cluster: Cluster) -> None:
     ):
         p, plain = Transactional(Connection(first.port), b"a"), Connection(first.port)
         assert_eq([0, 0], [p.begin(), p.produce(0, b"paid")])
-        # Both gateways have their files open, so each request below is one write.
+        # The HTTP gateway has its file open, so its next request is one write.
         assert_eq(0, plain.produce(b"plain", batch([b"0"])))
         assert_eq(201, web.post("topics/web/messages", {"value": "0"}).status)
         pid = slow.pid
@@ -104,25 +114,23 @@ def mount_dies_during_the_call(cluster: Cluster) -> None:
             plain.send(0, 3, produce_body(b"plain", batch([b"1"])))
             posted = pool.submit(web.post, "topics/web/messages", {"messages": [{"value": "1"}]})
             wait_until(lambda: b"committing" in owner.read("transactions/a/state"))
-            wait_until(
-                lambda: (
-                    writes_in_progress(first.process.pid) == 2
-                    and writes_in_progress(web.process.pid) == 1
-                )
-            )
+            wait_until(lambda: is_stored(cluster, "plain") and writes_in_progress(web.process.pid))
             dying.kill()
         finally:
             os.kill(pid, signal.SIGCONT)
-        assert_eq(NOT_AVAILABLE, p.ended())
-        assert error_at(plain.receive(), -22) == TIMED_OUT
+        # A closed connection leaves the outcome open.
+        assert_eq([None, None], [answer_of(p.via.responses), answer_of(plain.responses)])
         problem = refused(504, posted.result())
         assert_eq(("unknown", None), (problem["outcome"], problem.get("stored")))
         p.via = Connection(second.port)
-        assert_eq(
-            INVALID_STATE, wait_until(lambda: [e for e in [p.abort()] if e != NOT_AVAILABLE], 60)[0]
-        )
-        assert_eq(0, p.commit())
+        assert_eq([INVALID_STATE, 0], [settled(p.abort), settled(p.commit)])
     assert_eq(b"paid\n", owner.read("topics/t/0"))
+
+
+def is_stored(cluster: Cluster, name: str) -> bool:
+    """Whether any replica has the topic's second record."""
+    files = (path for node in cluster for path in glob.glob(f"{node.data}/{name}-0/*.data"))
+    return any(os.path.getsize(path) > 2 for path in files)
 
 
 def writes_in_progress(pid: int) -> int:
@@ -135,7 +143,7 @@ with Broker() as single, Kafka() as kafka, Web() as gateway:
     make_topic("t")
     make_group("g")
     end_is_final(Connection(kafka.port))
-    outcome_survives_a_crash(single, Connection(kafka.port))
+    outcome_survives_a_crash(single, kafka)
     http_states_the_outcome(gateway)
 with Cluster() as three:
     mount_dies_during_the_call(three)

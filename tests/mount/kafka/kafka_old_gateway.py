@@ -3,7 +3,6 @@
 # is replaced, its producer aborts the open transaction and continues.
 import os
 
-import beside
 from clients import Kafka
 from t import Broker, assert_eq, fail, make_topic, read, skip
 
@@ -22,14 +21,12 @@ if not os.path.exists(OLD):
     skip("make check-long builds release 29e0ce5")
 with Broker():
     make_topic("t")
-    current, beside.TOPICFS = beside.TOPICFS, OLD
-    with Kafka() as old:
+    with Kafka(binary=OLD) as old:
         p = confluent_kafka.Producer({"bootstrap.servers": old.address, "transactional.id": "a"})
         p.init_transactions(30)
         send(b"old")
         p.commit_transaction(30)
         send(b"lost")
-    beside.TOPICFS = current
     with Kafka(listen=old.address):
         try:
             p.commit_transaction(60)
