@@ -10,6 +10,7 @@ from clients import LOST, TO_ABORT, Kafka, answer_of, short
 from kafka_wire import (
     INVALID_STATE,
     NOT_AVAILABLE,
+    TIMED_OUT,
     Connection,
     Transactional,
     array,
@@ -119,7 +120,8 @@ def mount_dies_during_the_call(cluster: Cluster) -> None:
         finally:
             os.kill(pid, signal.SIGCONT)
         # A closed connection leaves the outcome open.
-        assert_eq([None, None], [answer_of(p.via.responses), answer_of(plain.responses)])
+        assert_eq(None, answer_of(p.via.responses))
+        assert_eq(TIMED_OUT, error_at(plain.receive(), -22))
         problem = refused(504, posted.result())
         assert_eq(("unknown", None), (problem["outcome"], problem.get("stored")))
         p.via = Connection(second.port)

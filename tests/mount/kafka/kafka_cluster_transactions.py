@@ -5,6 +5,7 @@
 from three import *
 from clients import *
 from kafka_wire import Connection, Transactional, settled
+from openmetrics import read_metrics
 
 import confluent_kafka
 
