@@ -132,7 +132,9 @@ def commands():
     file("chown", f":{os.getegid()}", "topics/made")
     assert_eq(0o640, os.stat(topic("made")).st_mode & 0o777)
     assert_eq(b"0\n1\nall\nby-key\nconfig\nstatus\n", file("ls", "topics/made"))
-    assert b"made" in run(TOPICFS, "top", "--count", "1", DATA)
+    # top leaves its memory to the end of the process.
+    assert b"made" in run(TOPICFS, "top", "--count", "1", DATA,
+                          env={"ASAN_OPTIONS": "detect_leaks=0"})
     file("rmdir", "topics/made")
     done = subprocess.run([TOPICFS, "file", SOCKET, "cat", "topics/made/0"], capture_output=True,
                           check=False)
