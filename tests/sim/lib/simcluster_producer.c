@@ -87,8 +87,13 @@ static bool deliver(struct program *p, struct model_producer *m)
 	for (unsigned i = 0; i < m->cnt; i++)
 		w[i] = (struct writing){ .told = TOLD_ASKED, .topic = (uint8_t)m->topic };
 	while (r < 0 && !p->c->stops) {
+		bool was_dark = p->c->is_dark;
+
 		program_sleep(p, 1000 + (int64_t)program_rnd(p, 30000));
 		r = attempt(p, m, m->sequence);
+		/* An acknowledgement from just before a blackout promises nothing afterwards. */
+		if (p->c->is_dark && !was_dark)
+			r = -ENOTCONN;
 		m->has_seen_blackout |= p->c->is_dark;
 		p->c->seen.retried += r == -EHOSTUNREACH || r == -ENOTCONN;
 		if (is_sequence_error(r) && !m->has_seen_blackout)
