@@ -88,9 +88,12 @@ if hard < 3 * CNT:
     skip("the limit on open files is too low")
 resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 
-with Broker() as broker, Kafka() as kafka:
-    check_waiting(kafka, not broker.keeps_what_is_freed())
-    check_slow_readers(kafka, not broker.keeps_what_is_freed())
+with Broker(), Kafka() as kafka:
+    # A sanitizer's own memory would dominate.
+    is_plain = not re.search(rb"__[at]san_init",
+                             pathlib.Path(f"/proc/{kafka.process.pid}/exe").read_bytes())
+    check_waiting(kafka, is_plain)
+    check_slow_readers(kafka, is_plain)
     check_order(kafka)
     check_unacknowledged(kafka)
 

@@ -80,6 +80,14 @@ with Broker(), Kafka() as kafka:
     other = consumer(kafka, ["^t.*"], group_id="h")
     assert_eq(list(range(80)), take([other], 80))
     other.close()
+    # An assignment names a recreated topic by its new ID, which the client then finds in Metadata.
+    for value in (1, 2):
+        make_topic("again")
+        append("again/0", b"%d\n" % value)
+        other = consumer(kafka, ["again"], group_id=f"again{value}")
+        assert_eq([value], take([other], 1))
+        other.close()
+        os.rmdir(topic("again"))
     wrong = consumer(kafka, group_id="i", group_remote_assignor="best")
     message = wait_until(lambda: wrong.poll(1), 30, "it is told")
     assert "assignor" in str(message.error()), message.error()
