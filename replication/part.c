@@ -663,7 +663,9 @@ int part_append_once(struct be_partition *p, const struct record *recs, uint32_t
 				 .oldest = n->sequence,
 				 .cnt = cnt,
 				 .term = -1,
-				 .origin = n->is_checked ? APPEND_IDEMPOTENT : n->is_commit ? APPEND_COMMIT : APPEND_UNCHECKED,
+				 .origin = n->is_checked  ? APPEND_IDEMPOTENT
+					   : n->is_commit ? APPEND_COMMIT
+							  : APPEND_UNCHECKED,
 				 .producer_epoch = n->epoch };
 	struct plog_producer producer;
 	struct part_stored stored;

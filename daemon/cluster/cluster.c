@@ -355,7 +355,8 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 		break;
 	case WIRE_FORWARDED:
 		if (c->host->fs)
-			c->host->ops->on_forwarded(c->host, p->node, &m->forwarded, m->data, m->len);
+			c->host->ops->on_forwarded(c->host, p->node, &m->forwarded, m->data,
+						   m->len);
 		break;
 	case WIRE_REMOTE:
 		cluster_on_remote(c, p->node, &m->remote, m->data, m->len);

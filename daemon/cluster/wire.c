@@ -245,7 +245,7 @@ static void get_answer(struct cursor *c, struct replica_answer *ret)
  */
 #define TERM_UNCHECKED (-1)
 #define TERM_BROKER (-2)
-#define TERM_IDEMPOTENT (-3) /* minus the producer epoch */
+#define TERM_IDEMPOTENT (-3)  /* minus the producer epoch */
 #define TERM_COMMIT INT32_MIN /* since version 4 */
 
 static int32_t encode_term(const struct append_head *h)
@@ -573,7 +573,8 @@ static bool has_data(enum wire_kind kind)
 {
 	return kind == WIRE_PROPOSE || kind == WIRE_RECORDS || kind == WIRE_APPEND ||
 	       kind == WIRE_REMOTE || kind == WIRE_SEEN || kind == WIRE_PEER || kind == WIRE_MEND ||
-	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY || kind == WIRE_FORWARDED;
+	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY ||
+	       kind == WIRE_FORWARDED;
 }
 
 static int get_of_partition(struct cursor *c, struct wire_message *ret)

@@ -6,9 +6,9 @@
  *
  * A delayed or duplicated message must not act on a later transaction. A request therefore carries
  * the last *moment* of the coordinator's history that the sender knew while its client was still
- * waiting. If the transactional id has changed since then, the coordinator responds with its current
- * moment, and the sender tries again only if the client is still there. Batches need no such check,
- * because they have sequence numbers.
+ * waiting. If the transactional id has changed since then, the coordinator responds with its
+ * current moment, and the sender tries again only if the client is still there. Batches need no
+ * such check, because they have sequence numbers.
  */
 #ifndef TOPICFS_DAEMON_KAFKA_FORWARD_H
 #define TOPICFS_DAEMON_KAFKA_FORWARD_H

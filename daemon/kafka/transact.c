@@ -28,7 +28,8 @@ static int run_init(struct request *r, struct transact_job *job)
 			r, transactions_create_topics(r->host->transactions, request_token(r)));
 	if (err)
 		return err == -EINPROGRESS ? err : -EHOSTUNREACH;
-	return transactions_init_producer(r->host->transactions, &job->client, init->timeout_ms, 0777U & ~(uint32_t)job->umask);
+	return transactions_init_producer(r->host->transactions, &job->client, init->timeout_ms,
+					  0777U & ~(uint32_t)job->umask);
 }
 
 static void respond_init(struct request *r, struct transact_job *job)
@@ -148,8 +149,8 @@ struct end_job {
 static int run_end(struct request *r, struct transact_job *job)
 {
 	bool commits = CONTAINER_OF(job, struct end_job, job)->commits;
-	int err = request_count(
-		r, transactions_end(r->host->transactions, &job->client, commits, request_token(r)));
+	int err = request_count(r, transactions_end(r->host->transactions, &job->client, commits,
+						    request_token(r)));
 
 	/* An unknown producer has nothing to abort. The Java client would repeat the request for
 	 * ever, but librdkafka, which sends version 1 at most, needs the error: see above. */

@@ -106,7 +106,8 @@ static void run(struct request *r)
 		turn_away(r, FORWARDED_ELSEWHERE);
 		return;
 	}
-	if (r->q.key != API_PRODUCE && transactions_changed_since(all, job->client.name, &job->since)) {
+	if (r->q.key != API_PRODUCE &&
+	    transactions_changed_since(all, job->client.name, &job->since)) {
 		turn_away(r, FORWARDED_OUTDATED);
 		return;
 	}
@@ -160,8 +161,8 @@ void transact_start(struct request *r)
 static const struct {
 	int16_t fenced, abortable;
 } versions[API_KEY_CNT] = {
-	[API_PRODUCE] = { INT16_MAX, 11 },	   [API_INIT_PRODUCER_ID] = { 4, 5 },
-	[API_ADD_PARTITIONS_TO_TXN] = { 2, 5 },	   [API_ADD_OFFSETS_TO_TXN] = { 2, 4 },
+	[API_PRODUCE] = { INT16_MAX, 11 },	    [API_INIT_PRODUCER_ID] = { 4, 5 },
+	[API_ADD_PARTITIONS_TO_TXN] = { 2, 5 },	    [API_ADD_OFFSETS_TO_TXN] = { 2, 4 },
 	[API_TXN_OFFSET_COMMIT] = { INT16_MAX, 4 }, [API_END_TXN] = { 2, 4 },
 };
 

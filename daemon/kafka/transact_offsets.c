@@ -123,8 +123,8 @@ static int find_group(struct request *r, struct offsets_job *o, struct be_group 
 				    request_token(r), &why);
 	} else if (*ret && o->progress == GROUP_CREATED && !r->err) {
 		o->progress = GROUP_CONFIGURED;
-		err = groups.config(r->host, *ret, &caller, config, strlen(config), request_token(r),
-				    &why);
+		err = groups.config(r->host, *ret, &caller, config, strlen(config),
+				    request_token(r), &why);
 	}
 	if (request_count(r, err) == -EINPROGRESS)
 		return err;

@@ -103,12 +103,14 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 	if (!error && (in->head.base_sequence < 0 || in->head.producer_id != client->producer ||
 		       in->head.producer_epoch != client->epoch)) {
 		snprintf(why.text, sizeof(why.text),
-			 "transactional batches need sequence numbers, and one producer ID and epoch "
+			 "transactional batches need sequence numbers, and one producer ID and "
+			 "epoch "
 			 "per request");
 		error = ERROR_INVALID_RECORD;
 	}
 	if (error) {
-		reject(r, p, idx, error, error == ERROR_MESSAGE_TOO_LARGE ? -EMSGSIZE : -EINVAL, &why);
+		reject(r, p, idx, error, error == ERROR_MESSAGE_TOO_LARGE ? -EMSGSIZE : -EINVAL,
+		       &why);
 		return;
 	}
 	s->upload.part->codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);

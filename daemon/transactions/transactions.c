@@ -229,8 +229,9 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 	int r;
 
 	if (id && txn_producer_is_open(id)) {
-		snprintf(why->text, sizeof(why->text),
-			 "the transactional id is in use: a Kafka producer has an open transaction");
+		snprintf(
+			why->text, sizeof(why->text),
+			"the transactional id is in use: a Kafka producer has an open transaction");
 		return -EBUSY;
 	}
 	if (!id || id->session || id->commit_cnt) {
@@ -564,7 +565,8 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 	if (t->session && !s->id)
 		return check_session(s, why);
 	if (!s && txn_id_of(t)->producer)
-		return txn_producer_fail(all, txn_id_of(t), "abort was written to its control file");
+		return txn_producer_fail(all, txn_id_of(t),
+					 "abort was written to its control file");
 	if (!s || s->state == TXN_NONE)
 		return 0;
 	if (s->state == TXN_COMMITTING) {

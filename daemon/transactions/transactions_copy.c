@@ -99,7 +99,8 @@ int stage_commit(struct transactions *all, struct txn_id *id)
 		return r;
 	begin_commit(st, &h, part_written(home));
 	/* If the sync cannot be started now, advance() starts it. */
-	if (!all->host->cluster && part_wait_internal(home, PART_STABLE, &all->synced) == -EINPROGRESS)
+	if (!all->host->cluster &&
+	    part_wait_internal(home, PART_STABLE, &all->synced) == -EINPROGRESS)
 		st->due_ms = now_of(st) + RETRY_MS;
 	return 0;
 }
@@ -452,8 +453,8 @@ static bool is_decided(struct txn_stage *st)
 /* After a restart, one producer can have several commits to repeat. They share a sender. */
 static bool is_next(const struct txn_stage *st)
 {
-	for (const struct list *pos = st->link.prev; st->is_resumed && pos != &st->all->kafka.commits;
-	     pos = pos->prev)
+	for (const struct list *pos = st->link.prev;
+	     st->is_resumed && pos != &st->all->kafka.commits; pos = pos->prev)
 		if (!strcmp(LIST_ENTRY(pos, struct txn_stage, link)->name, st->name))
 			return false;
 	return true;

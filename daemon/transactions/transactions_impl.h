@@ -183,7 +183,7 @@ struct txn_kafka {
 	struct list uploads;
 	uint64_t bytes, memory;
 	int64_t timeout_ms, retire_ms, trim_ms; /* monotonic; when these jobs are due */
-	int64_t due_ms; /* the earliest of all jobs */
+	int64_t due_ms;				/* the earliest of all jobs */
 	bool may_trim, is_trimming;
 	int64_t trim_to;
 	struct completion trimmed;

@@ -30,7 +30,8 @@ void txn_name_of(struct word id, char ret[TOPIC_NAME_MAX + 1])
 		return;
 	}
 	for (size_t i = 0; i < len; i++)
-		ret[i] = id.text[i] == '.' || !topic_name_check_len(id.text + i, 1) ? id.text[i] : '_';
+		ret[i] = id.text[i] == '.' || !topic_name_check_len(id.text + i, 1) ? id.text[i]
+										    : '_';
 	hash_xxh3_128(id.text, id.len, 0, hash);
 	snprintf(ret + len, TOPIC_NAME_MAX + 1 - len, "-%016llx%016llx",
 		 (unsigned long long)hash[1], (unsigned long long)hash[0]);
@@ -271,7 +272,7 @@ static int start_producer(struct transactions *all, struct txn_id *id, struct tx
 }
 
 int transactions_init_producer(struct transactions *all, struct txn_client *c, int32_t timeout_ms,
- uint32_t mode)
+			       uint32_t mode)
 {
 	const struct be_caller caller = { .uid = c->who->uid, .gid = c->who->gid };
 	struct txn_status s = { .phase = PHASE_READY,
@@ -313,8 +314,9 @@ static int find_client(struct transactions *all, const struct txn_client *c, str
 		return r ? r : -ESRCH;
 	if (!id->producer)
 		return c->producer < (int64_t)id->session_cnt ? -EIDRM : -ESRCH;
-	return c->producer == id->producer->s.producer && c->epoch == id->producer->s.epoch ? 0
-											    : -EIDRM;
+	return c->producer == id->producer->s.producer && c->epoch == id->producer->s.epoch
+		       ? 0
+		       : -EIDRM;
 }
 
 int transactions_check_permission(struct transactions *all, const struct txn_client *c)

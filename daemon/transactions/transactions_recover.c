@@ -1,9 +1,10 @@
 /*
- * Restores Kafka producers and their transactions from the home log, at startup or after a failover.
+ * Restores Kafka producers and their transactions from the home log, at startup or after a
+ * failover.
  *
  * Compaction leaves the records in no useful order, so the STAGE records are first collected by
- * slot and index. A slot then belongs to a commit if it has a decision, or to an open transaction if
- * an id refers to it. Any other slot is discarded.
+ * slot and index. A slot then belongs to a commit if it has a decision, or to an open transaction
+ * if an id refers to it. Any other slot is discarded.
  */
 #include "daemon/transactions/transactions_stage.h"
 
@@ -234,7 +235,12 @@ static int attach_ids(struct transactions *all)
 			return r;
 		/* Corruption may hide the transaction's last batches, or its end. */
 		if (st->id || st->head.len || all->kafka.corrupt_end > p->changed_end) {
+			LOG_AT(LOG_WARN, id->be.name, 0,
+			       "transaction aborted: the coordinator's log is corrupt");
 			p->s.phase = PHASE_FAILED;
+			r = txn_write_id(all, id, false);
+			if (r)
+				return r;
 			continue;
 		}
 		st->id = id;

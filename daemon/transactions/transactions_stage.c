@@ -197,7 +197,8 @@ struct txn_lane *stage_lane(struct txn_stage *st, const uint8_t id[16], uint32_t
 	l = lane_new(st, id, partition);
 	if (!l)
 		return NULL;
-	memmove(st->lanes + lo + 1, st->lanes + lo, (st->lane_cnt - lo) * sizeof(struct txn_lane *));
+	memmove(st->lanes + lo + 1, st->lanes + lo,
+		(st->lane_cnt - lo) * sizeof(struct txn_lane *));
 	st->lane_cnt++;
 	return st->lanes[lo] = l;
 }

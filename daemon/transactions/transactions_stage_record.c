@@ -44,8 +44,8 @@ int txn_status_get(struct cursor *c, struct txn_status *ret)
 	s.sender = (int64_t)cur_get_le64(c);
 	s.slot = cur_get_le32(c);
 	get_bytes(c, s.boot_id, 16);
-	if (c->err || s.phase > PHASE_FAILED || s.producer < 0 || s.epoch < 0 || s.timeout_ms <= 0 ||
-	    s.started_ms < 0 || s.sender < 0)
+	if (c->err || s.phase > PHASE_FAILED || s.producer < 0 || s.epoch < 0 ||
+	    s.timeout_ms <= 0 || s.started_ms < 0 || s.sender < 0)
 		return -EBADMSG;
 	*ret = s;
 	return 0;

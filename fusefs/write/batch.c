@@ -252,10 +252,10 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 						n, why);
 	/* A numbered append is safe to repeat after a restart, so the relay need not know it. */
 	if (n->is_once)
-		r = part_append_once(
-			p, recs, cnt,
-			&(struct part_numbers){ n->producer, n->sequence, n->epoch, n->is_checked, false },
-			&done, why);
+		r = part_append_once(p, recs, cnt,
+				     &(struct part_numbers){ n->producer, n->sequence, n->epoch,
+							     n->is_checked, false },
+				     &done, why);
 	else if (!relay_append_begin(fs, p, cnt, &done))
 		r = part_append(p, recs, cnt, &done, why);
 	if (r)

@@ -1,7 +1,8 @@
 /*
- * Fault-injection test of Kafka transactions on a single broker. Each transaction appends its number
- * to two topics and commits a group's offset. Every second one is large enough for the data log. The
- * broker is stopped at its n-th disk call by a kill or by a power loss, or that call fails.
+ * Fault-injection test of Kafka transactions on a single broker. Each transaction appends its
+ * number to two topics and commits a group's offset. Every second one is large enough for the data
+ * log. The broker is stopped at its n-th disk call by a kill or by a power loss, or that call
+ * fails.
  *
  * Like Flink, the producer then repeats the commit if all its batches were acknowledged. That must
  * succeed unless the power was lost before the commit was acknowledged. Afterwards, exactly the
@@ -29,7 +30,17 @@
 #define REST_US 3500000
 #define ANSWER_MAX_US 60000000
 
-enum step { STEP_RECOVER, STEP_INIT, STEP_CHECK, STEP_BEGIN, STEP_A, STEP_B, STEP_OFFSETS, STEP_COMMIT, STEP_REST };
+enum step {
+	STEP_RECOVER,
+	STEP_INIT,
+	STEP_CHECK,
+	STEP_BEGIN,
+	STEP_A,
+	STEP_B,
+	STEP_OFFSETS,
+	STEP_COMMIT,
+	STEP_REST
+};
 
 struct run {
 	struct simmount m;
@@ -82,7 +93,8 @@ static void check(struct run *r)
 	assert_int_equal(count(r, "a"), r->committed);
 	assert_int_equal(count(r, "b"), r->committed);
 	if (g)
-		assert_int_equal(groups->offset_text(groups->ctx, g, topic(r, "a"), 0, &text, &why), 0);
+		assert_int_equal(groups->offset_text(groups->ctx, g, topic(r, "a"), 0, &text, &why),
+				 0);
 	/* "0 NUMBER\n" */
 	assert_int_equal(text.len ? text.data[2] - '0' : 0, r->committed);
 	buf_fini(&text);
@@ -109,7 +121,9 @@ static void out_batch(struct call *q, const struct run *r)
 	wire_put_record(&w, &(struct record){ .value = &value,
 					      .value_len = 1,
 					      .key = key,
-					      .key_len = r->committed % 2 && r->step == STEP_B ? sizeof(key) : 0,
+					      .key_len = r->committed % 2 && r->step == STEP_B
+								 ? sizeof(key)
+								 : 0,
 					      .timestamp_ms = simmount_now_ms(&r->m) });
 	wire_end(&w);
 	le16_store(batch.data + 21, htobe16(WIRE_TRANSACTIONAL));
@@ -168,8 +182,8 @@ static void send(struct run *r)
 	out_i32(&q, 0);
 	out_str(&q, "");
 	out_body(&q, r);
-	r->request = request_start(&b->front, &r->owner, NULL, &(struct identity){ 0 }, request.data,
-				   request.len);
+	r->request = request_start(&b->front, &r->owner, NULL, &(struct identity){ 0 },
+				   request.data, request.len);
 	assert_non_null(r->request);
 	buf_fini(&request);
 }
@@ -216,7 +230,8 @@ static bool has_topic(struct run *r, const char *name)
 {
 	struct be_why why;
 
-	if (!topic(r, name) && !r->m.fs->topics->create(r->m.fs->topics->ctx, name, &(struct be_caller){ 0 }, 0755, NULL, &why))
+	if (!topic(r, name) && !r->m.fs->topics->create(r->m.fs->topics->ctx, name,
+							&(struct be_caller){ 0 }, 0755, NULL, &why))
 		fail_msg("the topic is created without a wait");
 	return topic(r, name);
 }

@@ -60,7 +60,8 @@ static void check_sequences(const uint8_t *data, size_t len, struct buf *out)
 	if (!is_rejected(txn_sequences_decode(&c, &first))) {
 		txn_sequences_encode(&first, false, out);
 		cur_init(&c, out->data, out->len);
-		CHECK(!txn_sequences_decode(&c, &second) && !cur_left(&c) && first.cnt == second.cnt);
+		CHECK(!txn_sequences_decode(&c, &second) && !cur_left(&c) &&
+		      first.cnt == second.cnt);
 	}
 	for (uint32_t i = 0; i < second.cnt; i++)
 		CHECK(!strcmp(first.v[i].topic, second.v[i].topic) &&
@@ -72,7 +73,8 @@ static void check_sequences(const uint8_t *data, size_t len, struct buf *out)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
-	static bool (*const copy[])(const uint8_t *, size_t, struct buf *) = { copy_record, copy_head, copy_status };
+	static bool (*const copy[])(const uint8_t *, size_t,
+				    struct buf *) = { copy_record, copy_head, copy_status };
 	struct buf out = { 0 };
 	uint8_t *input;
 

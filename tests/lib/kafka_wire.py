@@ -34,7 +34,11 @@ def error_at(response: bytes, position: int) -> int:
 
 
 def batch(
-    values: list[bytes], producer: int = -1, sequence: int = -1, is_transactional: bool = False, epoch: int = 0
+    values: list[bytes],
+    producer: int = -1,
+    sequence: int = -1,
+    is_transactional: bool = False,
+    epoch: int = 0,
 ) -> bytes:
     builder = DefaultRecordBatchBuilder(
         2, 0, is_transactional, producer, epoch if producer >= 0 else -1, sequence, 1 << 20

@@ -6,6 +6,8 @@
  */
 #include "tests/sim/kafka/simtransact.h"
 
+#include "daemon/transactions/transactions_stage.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -596,6 +598,24 @@ static void kafka_coordinator_crashes_while_it_copies(struct program *p)
 	transact_disconnect(&k);
 }
 
+/* The producer gets a new ID, and a retry of its request gets the same one. */
+static void kafka_epoch_is_exhausted(struct program *p)
+{
+	struct transact_client k, retry;
+	const struct host *host = p->c->fleet.v[start_kafka(p, &k)].m.fs->be.ctx;
+	int64_t first = k.producer;
+
+	txn_find(host->transactions, k.id)->producer->s.epoch = k.epoch = INT16_MAX - 2;
+	MUST(p, !transact_init(&k) && k.producer == first && k.epoch == INT16_MAX - 1);
+	retry = k;
+	MUST(p, !transact_init(&k) && k.producer == first + 1 && !k.epoch);
+	MUST(p, transact_begin(&retry) == ERROR_PRODUCER_FENCED);
+	MUST(p, !transact_init(&retry) && retry.producer == k.producer && !retry.epoch);
+	stage_one(&k, 0);
+	MUST(p, !transact_finish(&k, true));
+	transact_disconnect(&k);
+}
+
 /* ---- Resumable producers ---- */
 
 /* Reads the producer's size, as a shipper with no new data does. */
@@ -726,6 +746,7 @@ static const struct script all[] = {
 	SCRIPT(kafka_commit_delayed_into_the_next_transaction, 3),
 	SCRIPT(kafka_commit_at_a_deposed_coordinator, 3),
 	SCRIPT(kafka_coordinator_crashes_while_it_copies, 5),
+	SCRIPT(kafka_epoch_is_exhausted, 3),
 	SCRIPT(producer_that_expires_in_the_middle_of_a_retry, 3),
 	SCRIPT(producer_whose_brokers_lose_their_power, 3),
 	SCRIPT(write_that_overlaps_a_log_elsewhere, 5),

@@ -71,12 +71,14 @@ with cluster, mount, contextlib.ExitStack() as stack:
             upgrade(each)
         assert_eq(os.stat(each.argv[0]).st_ino, os.stat(f"/proc/{each.pid}/exe").st_ino)
         settle()
-        gateways[each].kill()
-        start_gateway(each, TOPICFS)
-        settle()
     install(mount, TOPICFS)
     restart(mount, mount.stop)
     wait_until(lambda: min(wire_versions()) > 2, 30, "the new wire version is in use")
+    settle()
+    # A transaction cannot span old and new gateways.
+    for each in cluster:
+        gateways[each].kill()
+        start_gateway(each, TOPICFS)
     settle()
     assert_eq([(0, 2), (0, 32), (OUT_OF_ORDER, -1)],
               [gateways[cluster[2]].produce(b"idle", batch)[0]

@@ -51,7 +51,8 @@ def survives_failover(cluster, kafka):
     cluster[owner].kill()
     p.via = Connection(kafka[rest[0]].port)
     for i in (2, 3):
-        assert_eq([0, 4 + i], [settled(lambda i=i: p.produce(i, values[i], topic=b"out")), p.offset])
+        assert_eq(0, settled(lambda i=i: p.produce(i, values[i], topic=b"out")))
+        assert_eq(4 + i, p.offset)
     assert_eq(made, outs(cluster[rest[0]])[0])
     for node in rest:
         p.via = Connection(kafka[node].port)

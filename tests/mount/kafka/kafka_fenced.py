@@ -47,10 +47,8 @@ def epochs(via: Connection) -> None:
     assert_eq([0, 0, 0], [old.epoch, old.begin(), old.produce(0, b"never")])
     new = Transactional(via, b"e")
     assert_eq((old.id, 1), (new.id, new.epoch))
-    assert_eq(
-        [OLD_EPOCH] * 5 + [FENCED],
-        [old.produce(1, b"x"), old.begin(), old.offsets(0), old.commit(), old.init(), old.commit_v4()],
-    )
+    assert_eq([OLD_EPOCH] * 3, [old.produce(1, b"x"), old.begin(), old.offsets(0)])
+    assert_eq([OLD_EPOCH, OLD_EPOCH, FENCED], [old.commit(), old.init(), old.commit_v4()])
     # A producer raises its own epoch. A retry of that request gets the same result.
     retry = copy.copy(new)
     assert_eq([0, 0, 2, 2], [new.init(), retry.init(), new.epoch, retry.epoch])

@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
-# A transaction of 1 GiB needs little memory. It survives a crash of the broker before its commit and
-# another one during it, is stored exactly once, and its staged data is then deleted.
+# A transaction of 1 GiB needs little memory. It survives a crash of the broker before its commit
+# and another one during it, is stored exactly once, and its staged data is then deleted.
 import concurrent.futures
 import glob
 import os
 import signal
 
 from clients import Kafka
-from kafka_wire import Connection, Transactional
 from t import DATA, Broker, allow_log, assert_eq, is_mounted, make_topic, topic, wait_until
 
 import confluent_kafka
@@ -64,19 +63,7 @@ def large(broker: Broker, gateway: Kafka) -> None:
     wait_until(lambda: on_disk("__topicfs_transaction_data") < 32 << 20, 60, "the data is deleted")
 
 
-def epoch_is_exhausted(gateway: Kafka) -> None:
-    p = Transactional(Connection(gateway.port), b"busy")
-    first = p.id
-    while p.id == first:
-        last = p.epoch
-        assert_eq(0, p.init())
-    assert_eq([32766, first + 1, 0], [last, p.id, p.epoch])
-    p.id, p.epoch = first, last
-    assert_eq([0, first + 1, 0], [p.init(), p.id, p.epoch], "a retry")
-
-
 allow_log("process .* was killed by signal 9")
 with Broker() as single, Kafka() as kafka:
     make_topic("t", PARTITIONS)
     large(single, kafka)
-    epoch_is_exhausted(kafka)

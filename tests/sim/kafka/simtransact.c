@@ -61,15 +61,16 @@ static void see_line(struct simcluster *c, unsigned partition, unsigned offset, 
 	ASSERT(offset < LINES_MAX && offset <= all->parts[partition].cnt);
 	if (offset < all->parts[partition].cnt) {
 		if (memcmp(known, line, LINE_LEN) != 0)
-			simcluster_fail(c, "offset %u of partition %u has changed", offset, partition);
+			simcluster_fail(c, "offset %u of partition %u has changed", offset,
+					partition);
 		return;
 	}
 	if (t->outcome == OUTCOME_OPEN)
 		simcluster_fail(c, "transaction %u is visible before its commit", number);
 	settle(c, number, OUTCOME_COMMITTED);
 	if (idx != t->seen[partition]++ || number < all->parts[partition].newest[t->producer])
-		simcluster_fail(c, "record %u of transaction %u is out of order in partition %u", idx,
-				number, partition);
+		simcluster_fail(c, "record %u of transaction %u is out of order in partition %u",
+				idx, number, partition);
 	if (t->offsets[partition] + idx > offset)
 		simcluster_fail(c, "transaction %u was told too high an offset", number);
 	all->parts[partition].newest[t->producer] = number;
@@ -234,7 +235,8 @@ static void producer(struct program *p)
 	struct producer m = { .client = { .program = p,
 					  .id = ids[p->number],
 					  .epoch = -1,
-					  .timeout_us = 300000 + (int64_t)program_rnd(p, 3000000) } };
+					  .timeout_us =
+						  300000 + (int64_t)program_rnd(p, 3000000) } };
 
 	start(&m, true);
 	while (!p->c->stops) {
@@ -313,8 +315,9 @@ void transactors_check(struct program *p)
 
 		for (unsigned i = 0; t->outcome == OUTCOME_COMMITTED && i < TRANSACT_PARTS; i++)
 			if (t->seen[i] != t->sent[i])
-				simcluster_fail(p->c, "partition %u has %u of %u records of transaction %u",
-						i, t->seen[i], t->sent[i], n);
+				simcluster_fail(
+					p->c, "partition %u has %u of %u records of transaction %u",
+					i, t->seen[i], t->sent[i], n);
 	}
 	for (unsigned i = 0; !is_data_trimmed(p->c); i++) {
 		MUST(p, i < 100);

@@ -16,7 +16,8 @@
 #define TRANSACT_TOPIC "staged"
 #define TRANSACT_PARTS 4U
 
-/* ---- simtransact_client.c: requests. The results are Kafka error codes or negative errnos. ---- */
+/* ---- simtransact_client.c: requests. The results are Kafka error codes or negative errnos. ----
+ */
 
 struct transact_client {
 	struct program *program;

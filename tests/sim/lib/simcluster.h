@@ -111,7 +111,7 @@ struct simcluster {
 	struct program programs[CLUSTER_PROGRAMS];
 	unsigned program_cnt;
 	struct list sockets; /* simsocket.h */
-	bool stops; /* asks the programs to finish */
+	bool stops;	     /* asks the programs to finish */
 	struct part_truth parts[CLUSTER_TOPICS];
 	struct writing writings[CLUSTER_WRITERS][CLUSTER_NUMBERS];
 	/*
@@ -135,10 +135,10 @@ struct simcluster {
 	uint8_t versions[FLEET_MAX];
 	/* A bit has flipped on the broker's disk; the broker has logged the corruption. */
 	bool is_flipped[FLEET_MAX], is_told[FLEET_MAX];
-	bool is_dark;		     /* after a blackout, visible records may be lost */
-	struct consumers *consumers; /* simconsumers.h; NULL if there is no group */
-	struct workers *workers;     /* simworkers.h; NULL if there are no workers */
-	struct shippers *shippers;   /* simshippers.h; NULL if there are no shippers */
+	bool is_dark;			 /* after a blackout, visible records may be lost */
+	struct consumers *consumers;	 /* simconsumers.h; NULL if there is no group */
+	struct workers *workers;	 /* simworkers.h; NULL if there are no workers */
+	struct shippers *shippers;	 /* simshippers.h; NULL if there are no shippers */
 	struct transactors *transactors; /* simtransact.h; NULL if there are none */
 	/* Event counts for this seed. A batch of seeds must cover every event. */
 	struct simcluster_seen {
