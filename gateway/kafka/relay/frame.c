@@ -68,7 +68,9 @@ struct frame *frames_take(struct frames *q)
 
 	if (!f)
 		return NULL;
-	list_remove(&f->link);
+	/* Unlike list_remove(), this shows static analysis that the head has changed. */
+	q->list.next = f->link.next;
+	q->list.next->prev = &q->list;
 	q->len -= f->bytes.len;
 	q->cnt--;
 	q->pos = 0;
