@@ -29,9 +29,10 @@ void txn_name_of(struct word id, char ret[TOPIC_NAME_MAX + 1])
 		ret[id.len] = '\0';
 		return;
 	}
+	memcpy(ret, id.text, len);
 	for (size_t i = 0; i < len; i++)
-		ret[i] = id.text[i] == '.' || !topic_name_check_len(id.text + i, 1) ? id.text[i]
-										    : '_';
+		if (ret[i] != '.' && topic_name_check_len(ret + i, 1))
+			ret[i] = '_';
 	hash_xxh3_128(id.text, id.len, 0, hash);
 	snprintf(ret + len, TOPIC_NAME_MAX + 1 - len, "-%016llx%016llx",
 		 (unsigned long long)hash[1], (unsigned long long)hash[0]);
@@ -68,16 +69,17 @@ int transactions_confirm(struct transactions *all, const char *name, const struc
 			 struct completion *token)
 {
 	const struct txn_id *id = name ? txn_find(all, name) : NULL;
+	int64_t end = id && id->producer ? id->producer->changed_end : 0;
 	struct be_partition *home;
 	int r;
 
-	if (!all->host->cluster && (!id || !id->producer))
+	if (!all->host->cluster && !end)
 		return 0;
 	r = txn_home(all, &home);
 	if (r)
 		return r;
 	if (!all->host->cluster)
-		return id->producer->changed_end <= home->log->synced.next_offset
+		return end <= home->log->synced.next_offset
 			       ? 0
 			       : part_wait_internal(home, PART_STABLE, token);
 	/* A deposed coordinator may not have noticed yet, but it cannot replicate a new record. */
@@ -297,6 +299,7 @@ int transactions_init_producer(struct transactions *all, struct txn_client *c, i
 	}
 	if (r && r != -EALREADY)
 		return r;
+	POST(id && id->producer);
 	c->producer = id->producer->s.producer;
 	c->epoch = id->producer->s.epoch;
 	return 0;

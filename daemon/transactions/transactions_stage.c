@@ -384,7 +384,7 @@ static int find_place(struct transactions *all, const struct txn_client *c, stru
 			 "the producer has no open transaction; it may have timed out");
 	if (r)
 		return r;
-	ret->batch = txn_batch_of(u->part, u->sequence, u->cnt);
+	*ret = (struct place){ .batch = txn_batch_of(u->part, u->sequence, u->cnt) };
 	ret->lane = stage_lane(st, t->id, u->part->number);
 	r = ret->lane ? txn_sequences_get(&st->id->producer->sequences, &ret->batch, 0,
 					  &ret->sequence)

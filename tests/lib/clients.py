@@ -12,7 +12,7 @@ import sys
 import time
 
 from beside import Beside
-from t import CASE_DIR, assert_eq, fail, opened
+from t import CASE_DIR, assert_eq, fail
 
 # `make` installs kafka-python and confluent-kafka in this directory.
 CLIENTS = os.environ["SOURCE"] + "/build/kafka-clients"

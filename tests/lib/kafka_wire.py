@@ -196,3 +196,55 @@ def settled(request: Callable[[], int]) -> int:
     """Repeats a request until it has a result that a client does not retry."""
     retriable = (NOT_AVAILABLE, TIMED_OUT, NOT_LEADER, CONCURRENT)
     return int(wait_until(lambda: [e for e in [request()] if e not in retriable], 60)[0])
+
+
+@dataclasses.dataclass
+class Fetched:
+    """One partition of a Fetch response."""
+
+    error: int
+    end: int
+    preferred: int
+    values: list[bytes]
+
+
+class Fetcher:
+    """Sends Fetch version 11 within a fetch session. `wanted` maps (topic, partition) to the fetch
+    offset, and so does the result to a Fetched."""
+
+    def __init__(self, via: Connection, rack: bytes = b"") -> None:
+        self.via, self.rack = via, rack
+        self.session = self.epoch = self.error = 0
+
+    def send(self, wanted=None, forget=(), wait_ms=0, min_bytes=1, max_bytes=1 << 20) -> None:
+        topics = [short(name) + array(pack("iiqqi", number, -1, offset, -1, 1 << 20))
+                  for (name, number), offset in (wanted or {}).items()]
+        forgotten = [short(name) + array(pack("i", number)) for name, number in forget]
+        self.via.send(1, 11, pack("iiiibii", -1, wait_ms, min_bytes, max_bytes, 0, self.session,
+                                  self.epoch)
+                      + array(*topics) + array(*forgotten) + short(self.rack))
+
+    def receive(self) -> dict[tuple[bytes, int], Fetched]:
+        response = io.BytesIO(self.via.receive())
+
+        def take(form: str) -> tuple[int, ...]:
+            return struct.unpack(">" + form, response.read(struct.calcsize(">" + form)))
+
+        _, self.error, session, topic_cnt = take("ihii")
+        if not self.error:
+            self.session, self.epoch = session, self.epoch + 1 if session else self.epoch
+        result = {}
+        for _ in range(topic_cnt):
+            name = response.read(take("h")[0])
+            for _ in range(take("i")[0]):
+                number, error, end, _, _, _, preferred, size = take("ihqqqiii")
+                batches, values = MemoryRecords(response.read(size)), []
+                while batches.has_next():
+                    values += [record.value for record in batches.next_batch()]
+                result[name, number] = Fetched(error, end, preferred, values)
+        assert_eq(b"", response.read(), "bytes after the response")
+        return result
+
+    def fetch(self, *args, **options) -> dict[tuple[bytes, int], Fetched]:
+        self.send(*args, **options)
+        return self.receive()

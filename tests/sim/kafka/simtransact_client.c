@@ -133,7 +133,7 @@ int transact_finish(struct transact_client *k, bool commits)
 	struct call *q = begin_request(k, API_END_TXN, 4), response;
 
 	out_producer(q, k);
-	out_i8(q, commits);
+	out_i8(q, (int8_t)commits);
 	return exchange(k, q, commits ? "commit" : "abort", &response);
 }
 
