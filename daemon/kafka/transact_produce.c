@@ -14,9 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The position of the producer ID in a batch. */
-#define PRODUCER_POS 43U
-
 struct staging {
 	struct txn_upload upload;
 	bool is_uploading;
@@ -201,19 +198,28 @@ static void produce_job_fini(struct request *r, struct transact_job *job)
 	produce_fini(&p->produce);
 }
 
-/* The request names its producer only in its batches. They are validated later. */
-static void find_producer(const struct request *r, struct produce_job *p)
+/* The request names its producer only in its batches, which the coordinator validates. Their codec
+ * is noted here too, because this broker may serve the consumers without being the coordinator. */
+static void scan_batches(const struct request *r, struct produce_job *p)
 {
+	struct be_topic *t = NULL;
+
 	for (uint32_t i = 0; i < p->produce.cnt; i++) {
 		const struct produce_part *part = &p->produce.parts[i];
-		struct call head = { 0 };
+		struct be_partition *target;
+		struct wire_batch b;
+		const char *why;
 
-		cur_init(&head.in, r->bytes.text + part->batch_pos, part->batch_len);
-		if (in_i64(&head) < 0 || !cur_get(&head.in, PRODUCER_POS - sizeof(int64_t)))
+		if (part->is_first && request_topic(r, &part->topic, MAY_WRITE, &t))
+			t = NULL;
+		if (wire_get_unpacked(r->bytes.text + part->batch_pos, part->batch_len, &b, &why) ||
+		    b.base_offset < 0)
 			continue;
-		p->job.client.producer = in_i64(&head);
-		p->job.client.epoch = in_i16(&head);
-		return;
+		p->job.client.producer = b.producer_id;
+		p->job.client.epoch = b.producer_epoch;
+		target = t ? topic_partition(t, part->partition) : NULL;
+		if (target && (b.attributes & WIRE_COMPRESSION) <= WIRE_ZSTD)
+			target->codec = (uint8_t)(b.attributes & WIRE_COMPRESSION);
 	}
 }
 
@@ -232,6 +238,6 @@ void transact_produce(struct request *r)
 	}
 	txn_name_of((struct word){ r->bytes.text + p->produce.id_pos, p->produce.id_len },
 		    p->job.client.name);
-	find_producer(r, p);
+	scan_batches(r, p);
 	transact_start(r);
 }

@@ -92,7 +92,8 @@ with Broker() as broker:
     assert_errno("ESTALE", put, "a/0", b"x\n")
     with open(MNT + "/metrics", encoding="utf-8") as f:
         metrics = dict(re.findall(r"^topicfs_transaction\w*?_(\w+) (\d+)$", f.read(), re.M))
-    assert_eq({"open": "0", "buffer_bytes": "0", "committed_total": "4", "dropped_total": "3"},
+    assert_eq({"open": "0", "buffer_bytes": "0", "staged_bytes": "0",
+               "committed_total": "4", "dropped_total": "3"},
               metrics)
     assert_eq(b"one\ntwo\nthree\nfour\nfive\n", read("a/0"))
     broker.restart()
