@@ -46,9 +46,10 @@ daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
-daemon/kafka_SRC := connection.c describe.c fetch.c fetch_records.c fetch_session.c fetch_wait.c \
-	forward.c front.c gateways.c intake.c offsets.c produce.c produce_codec.c producer_id.c \
-	request.c transact.c transact_job.c transact_offsets.c transact_produce.c
+daemon/kafka_SRC := connection.c describe.c fetch.c fetch_ahead.c fetch_records.c \
+	fetch_session.c fetch_wait.c forward.c front.c gateways.c intake.c offsets.c produce.c \
+	produce_codec.c producer_id.c request.c transact.c transact_job.c transact_offsets.c \
+	transact_produce.c
 daemon/kafka_USES := record protocol groups metadata replication fusefs daemon/host \
 	daemon/coordinator daemon/transactions
 

@@ -45,6 +45,7 @@ void socket_put_hello(struct buf *out, const struct socket_hello *hello)
 		for (uint32_t i = 0; i < hello->user.group_cnt; i++)
 			out_i32(&q, (int32_t)hello->user.groups[i]);
 	}
+	out_i8(&q, hello->reads_ahead ? 1 : 0);
 	out_i16(&q, (int16_t)hello->umask);
 	out_str(&q, hello->place);
 	out_str(&q, hello->address);
@@ -100,6 +101,7 @@ int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 	ret->has_user = has_user;
 	if (has_user)
 		r = has_user == 1 ? in_user(&q, &ret->user) : -EBADMSG;
+	ret->reads_ahead = in_i8(&q);
 	ret->umask = (uint16_t)in_i16(&q);
 	in_address(&q, ret->place);
 	in_address(&q, ret->address);

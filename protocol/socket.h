@@ -6,7 +6,7 @@
  * connection. The broker responds with a welcome. The client need not wait for the welcome before
  * it sends requests. After a welcome with an error, the broker closes the connection.
  *
- * The broker sends exactly one frame for each request, in the order of the requests. Two negative
+ * The broker sends exactly one frame for each request, in the order of the requests. Negative
  * lengths are signals without a body; see below.
  *
  * SOCKET_KAFKA carries Kafka requests and responses for the APIs with api.is_brokers. A frame of
@@ -43,6 +43,15 @@
 /* The oldest pending request is malformed, or this broker must not respond to it. A gateway closes
  * its client's connection. */
 #define SOCKET_HANG_UP (-2)
+/*
+ * The next frame is not a response. It has records that the next Fetch response may refer to, which
+ * the gateway can compress in advance: the 16-bit version of the last Fetch, and then *pieces*,
+ * each with a 32-bit length. A records field of exactly SOCKET_PIECE_LEN bytes is the index of a
+ * piece. The pieces are dropped after that response. Only a hello with reads_ahead gets this
+ * signal.
+ */
+#define SOCKET_AHEAD (-3)
+#define SOCKET_PIECE_LEN 4U
 
 enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_SERVICE_CNT };
 
@@ -55,7 +64,8 @@ struct socket_hello {
 	 * user may set it. */
 	bool has_user;
 	struct identity user;
-	uint16_t umask; /* SOCKET_KAFKA: for the topics that Metadata creates */
+	bool reads_ahead; /* SOCKET_KAFKA: see SOCKET_AHEAD */
+	uint16_t umask;	  /* SOCKET_KAFKA: for the topics that Metadata creates */
 	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
 	 * if it does not register, and HOST:PORT at which this client reached the gateway. */
 	char place[SOCKET_ADDRESS_LEN], address[SOCKET_ADDRESS_LEN];

@@ -212,11 +212,8 @@ void stream_sent(struct socket_stream *s, size_t len)
 
 /* ---- Services ---- */
 
-void stream_respond(struct socket_stream *s, struct buf *frame)
+static void send_frame(struct socket_stream *s, struct buf *frame)
 {
-	PRE(s->pending_cnt);
-	s->pending_cnt--;
-	socket_frame_end(frame, 0);
 	if (buf_err(frame))
 		end_with(s, SOCKET_HANG_UP);
 	if (!s->is_ending && !s->out.cap && !buf_err(&s->out)) {
@@ -226,9 +223,25 @@ void stream_respond(struct socket_stream *s, struct buf *frame)
 		buf_put(&s->out, frame->data, frame->len);
 	}
 	buf_fini(frame);
+	mark_changed(s);
+}
+
+void stream_respond(struct socket_stream *s, struct buf *frame)
+{
+	PRE(s->pending_cnt);
+	s->pending_cnt--;
+	socket_frame_end(frame, 0);
+	send_frame(s, frame);
 	end_if_drained(s);
 	mark_runnable(s);
-	mark_changed(s);
+}
+
+void stream_send_ahead(struct socket_stream *s, struct buf *frame)
+{
+	PRE(!s->pending_cnt && frame->len >= 8);
+	buf_set_le32(frame, 0, htobe32((uint32_t)SOCKET_AHEAD));
+	socket_frame_end(frame, 4);
+	send_frame(s, frame);
 }
 
 void stream_withdraw(struct socket_stream *s)

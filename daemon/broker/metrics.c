@@ -197,6 +197,21 @@ static unsigned waiting_cnt(const struct fs *fs)
 	return cnt;
 }
 
+static void put_socket(const struct broker *b, struct buf *out)
+{
+	uint64_t cnt = 0;
+
+	LIST_FOREACH(pos, &b->streams.all)
+		cnt++;
+	metrics_number(out, "topicfs_socket_connections", "gauge", "",
+		       "Connections to the broker's socket.", cnt);
+	metrics_number(out, "topicfs_kafka_fetches_waiting", "gauge", "",
+		       "Fetch requests that are waiting for records.", b->front.waiting_cnt);
+	metrics_number(out, "topicfs_kafka_read_ahead_bytes", "counter", "bytes",
+		       "Fetched bytes that a gateway had received in advance.",
+		       b->front.ahead_used_bytes);
+}
+
 void broker_metrics(struct broker *b, struct buf *out)
 {
 	/* OpenMetrics has a type for this, at which readers of the older text format drop the file.
@@ -220,6 +235,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 		       "Requests that are currently blocked.", waiting_cnt(b->host.fs));
 	metrics_number(out, "topicfs_files_open", "gauge", "", "Open files on the mount.",
 		       b->host.fs->handle_cnt);
+	put_socket(b, out);
 	put_store(b, out);
 	if (b->host.groups)
 		coordinator_metrics(b->host.groups, out);

@@ -129,7 +129,8 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .stream = s,
 				  .place = strdup(hello->place),
 				  .address = strdup(hello->address),
-				  .umask = hello->umask };
+				  .umask = hello->umask,
+				  .reads_ahead = hello->reads_ahead };
 	list_init(&c->requests);
 	s->session = c;
 	if (c->place && c->address)

@@ -17,6 +17,7 @@ struct connection {
 	unsigned request_cnt;
 	char *place, *address; /* owned; as in struct socket_hello */
 	uint16_t umask;
+	bool reads_ahead;
 	bool was_redirected; /* a read has got NOT_LEADER since the last Metadata request */
 	struct fetch *fetch; /* owned; NULL before the first Fetch */
 	struct buf failures; /* produce.c */

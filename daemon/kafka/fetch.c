@@ -9,7 +9,9 @@
 /* The records in one response: Kafka's fetch.max.bytes. A session has a lower limit, which keeps
  * the event loop responsive. It can afford that because it serves its partitions in turn. */
 #define RESPONSE_MAX (55U * MIB)
-#define SESSION_RESPONSE_MAX (8U * MIB)
+#define SESSION_RESPONSE_MAX (4U * MIB)
+/* A response of this size suggests a backlog, and starts read-ahead. */
+#define BACKLOG_BYTES (128U * KIB)
 /* The longest wait: Kafka's connections.max.idle.ms. */
 #define WAIT_MAX_MS 600000
 /* A session examines all its entries this often. That finds the changes that cause no event, such
@@ -28,8 +30,9 @@ struct pass {
 	struct gateways gateways; /* loaded when it is first needed */
 	bool is_missing;	  /* the request waits for a log, a load or a read barrier */
 	bool has_records;
-	bool is_urgent; /* there is an error or a redirection, or a size limit was reached */
-	size_t bytes;	/* of the records in the response */
+	bool is_urgent;	    /* there is an error or a redirection, or a size limit was reached */
+	size_t bytes;	    /* of the records in the response */
+	size_t ahead_bytes; /* those that the gateway already has */
 };
 
 static struct fetch_entry *dirty_entry(struct list *link)
@@ -171,15 +174,20 @@ static bool is_fenced(const struct pass *x, const struct fetch_entry *e, int32_t
 /* Appends the entry's records. Returns a Kafka error. */
 static int put_records(struct pass *x, struct fetch_entry *e)
 {
-	struct buf *out = &x->request->response;
-	size_t start = out->len, left = x->fetch->max_bytes - MIN(x->bytes, x->fetch->max_bytes);
-	struct fetched got = { .is_limited = true };
+	struct call *q = &x->request->q;
+	struct fetch *f = x->fetch;
+	size_t start = q->out->len, len;
+	size_t max = MIN(f->max_bytes - MIN(x->bytes, f->max_bytes), (size_t)e->max_bytes);
+	struct fetched got = { .next = e->offset, .is_limited = true };
 	int err = 0;
 
+	len = fetch_ahead_take(f, e, max, q, &got);
+	x->ahead_bytes += len;
 	/* The first record is always returned, even if it exceeds the size limits. */
-	if (!x->bytes || left > MIN(x->fetch->max_bytes / 16, (size_t)e->max_bytes))
-		err = fetch_records(e->part, e->offset, MIN(left, (size_t)e->max_bytes), !x->bytes,
-				    out, &got);
+	if (!len && fetch_has_room(f->max_bytes, x->bytes, e->max_bytes)) {
+		err = fetch_records(e->part, e->offset, max, !x->bytes, q->out, &got);
+		len = q->out->len - start;
+	}
 	if (err == -EAGAIN) {
 		request_miss(x->request);
 		x->is_missing = true;
@@ -187,12 +195,13 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	}
 	if (err)
 		return err == -ESTALE ? ERROR_OFFSET_OUT_OF_RANGE : request_error(err);
-	if (out->len > start && is_fenced(x, e, got.epoch))
+	if (len && is_fenced(x, e, got.epoch))
 		return ERROR_FENCED_LEADER_EPOCH;
 	x->is_urgent = x->is_urgent || got.is_limited;
-	x->bytes += out->len - start;
+	x->bytes += len;
 	e->read_cnt = got.cnt;
-	e->read_bytes = out->len - start;
+	e->read_bytes = len;
+	e->read_end = got.next;
 	return ERROR_NONE;
 }
 
@@ -315,6 +324,15 @@ static void end_request(struct fetch *f)
 	f->rack = NULL;
 }
 
+/* Assumes that the next request continues where this response ends, and in the same order. */
+static void plan_ahead(struct fetch *f)
+{
+	f->is_full = !f->session->id;
+	for (const struct fetch_entry *e = next_entry(f, NULL); e; e = next_entry(f, e))
+		if (has_records(e))
+			fetch_ahead_plan(f, e, e->read_bytes ? e->read_end : e->offset);
+}
+
 /* Records what the client now knows. Partitions that were served go last in the next response. */
 static void on_sent(struct pass *x)
 {
@@ -336,6 +354,9 @@ static void on_sent(struct pass *x)
 		list_put(&served, &e->dirty_link);
 	}
 	list_put_all(&f->session->dirty, &served);
+	fetch_ahead_drop(f, x->ahead_bytes);
+	if (x->bytes >= BACKLOG_BYTES && f->connection->reads_ahead)
+		plan_ahead(f);
 	end_request(f);
 }
 
@@ -446,6 +467,17 @@ static void in_rest(struct fetch *f, struct call *q)
 		f->max_bytes = MIN(f->max_bytes, MAX(f->min_bytes, (size_t)SESSION_RESPONSE_MAX));
 }
 
+static struct fetch *fetch_new(struct connection *c)
+{
+	struct fetch *f = malloc(sizeof(*f));
+
+	if (!f)
+		return NULL;
+	*f = (struct fetch){ .front = c->front, .connection = c };
+	list_init(&f->ahead.link);
+	return f;
+}
+
 void fetch_handle(struct request *r)
 {
 	struct connection *c = r->connection;
@@ -453,16 +485,17 @@ void fetch_handle(struct request *r)
 	int error;
 
 	if (c && !c->fetch)
-		c->fetch = calloc(1, sizeof(*c->fetch));
+		c->fetch = fetch_new(c);
 	if (!c || !c->fetch) {
 		q->in.err = -ENOMEM;
 		return;
 	}
-	c->fetch->front = r->front;
+	c->fetch->version = q->version;
 	end_request(c->fetch);
 	in_limits(c->fetch, q);
 	error = select_session(c->fetch, q);
 	if (error) {
+		fetch_ahead_drop(c->fetch, 0);
 		put_head(q, error, 0);
 		out_cnt(q, 0);
 		out_tags(q);
@@ -481,6 +514,7 @@ void fetch_close(struct connection *c)
 	if (!c->fetch)
 		return;
 	fetch_wake(c->fetch);
+	fetch_ahead_drop(c->fetch, 0);
 	end_request(c->fetch);
 	drop_kept(c->fetch);
 	free(c->fetch);

@@ -39,9 +39,11 @@ struct fetch_entry {
 	int32_t preferred; /* the replica that the client should read instead; -1: none */
 	int64_t start, end;
 	uint64_t end_pos;
-	bool is_new;		     /* it has not been examined yet */
-	bool is_news;		     /* an incremental response must include it */
-	size_t read_cnt, read_bytes; /* in the response that is being written */
+	bool is_new;  /* it has not been examined yet */
+	bool is_news; /* an incremental response must include it */
+	/* In the response that is being written. */
+	size_t read_cnt, read_bytes;
+	int64_t read_end;
 	int64_t sent_start, sent_end;
 	struct list link, dirty_link, watch_link; /* session.entries, .dirty, part->fetchers */
 	struct fetch_entry *next_in_bucket;
@@ -59,12 +61,32 @@ struct fetch_session {
 	int64_t checked_ms; /* when all entries were last made dirty */
 };
 
+struct fetched {
+	int32_t epoch;	 /* the leader epoch of the last record */
+	int64_t next;	 /* the offset after the last record */
+	uint32_t cnt;	 /* records */
+	bool is_limited; /* more records are available */
+};
+
+struct fetch_piece;
+
+struct fetch_ahead {
+	struct fetch_piece *pieces; /* owned; the first sent_cnt are with the gateway */
+	uint32_t cnt, sent_cnt;
+	size_t bytes;
+	unsigned pause_cnt;
+	struct list link;
+};
+
 /* A connection's state. It has at most one Fetch in progress. */
 struct fetch {
 	struct kafka_front *front;
+	struct connection *connection;
+	struct fetch_ahead ahead;
 	struct fetch_session *kept;    /* owned; the one with an ID, or NULL */
 	struct fetch_session *session; /* of the current request; owned unless it is `kept` */
 	/* The current request. */
+	int16_t version;
 	bool is_full; /* its response lists all entries */
 	size_t min_bytes, max_bytes;
 	int64_t deadline_ms;
@@ -74,6 +96,13 @@ struct fetch {
 	uint32_t heap_pos;
 	int64_t lacking; /* the estimated bytes that must still arrive */
 };
+
+/* Whether a response of at most `max` bytes that has `used` should get another partition. The last
+ * sixteenth is left empty, because it would cut a stored batch. */
+static inline bool fetch_has_room(size_t max, size_t used, size_t partition_max)
+{
+	return used < max && (!used || max - used > MIN(max / 16, partition_max));
+}
 
 /* ---- fetch.c ---- */
 request_step fetch_handle;
@@ -99,13 +128,18 @@ MUST_CHECK int fetch_wait(struct fetch *f, struct request *r, int64_t lacking);
 /* Resumes the waiting request, if there is one. */
 void fetch_wake(struct fetch *f);
 
-/* ---- fetch_records.c ---- */
-struct fetched {
-	int32_t epoch;	 /* the leader epoch of the last record */
-	uint32_t cnt;	 /* records */
-	bool is_limited; /* more records are available */
-};
+/* ---- fetch_ahead.c ---- */
+/* Plans to read the entry's records from `offset`. The pieces are read in the order of the calls.
+ */
+void fetch_ahead_plan(struct fetch *f, const struct fetch_entry *e, int64_t offset);
+/* If the gateway has a piece of at most `max` bytes for the entry, writes the reference to it and
+ * returns its length. Otherwise returns 0. */
+size_t fetch_ahead_take(struct fetch *f, const struct fetch_entry *e, size_t max, struct call *q,
+			struct fetched *ret);
+/* Forgets the pieces, as the gateway does after each Fetch response. */
+void fetch_ahead_drop(struct fetch *f, size_t used_bytes);
 
+/* ---- fetch_records.c ---- */
 /* Appends the records from `offset` as Kafka batches, in the form that protocol/socket.h describes.
  * They take at most `max` bytes. If takes_first is set, the first record is appended even if it is
  * larger. An error, including -EAGAIN, is returned only if nothing was appended. */

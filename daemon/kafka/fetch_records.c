@@ -51,6 +51,7 @@ static bool put_batch(struct rendering *x, const struct batch *b)
 			return false;
 		}
 		x->done.cnt++;
+		x->done.next = b->recs[i].offset + 1;
 		x->done.epoch = b->head.leader_epoch;
 	}
 	x->offset = b->head.base_offset + b->head.cnt;
@@ -73,7 +74,7 @@ static void put_gap(struct rendering *x, struct be_partition *p)
 						 .producer_epoch = -1,
 						 .base_sequence = -1 });
 	wire_seal(out, start);
-	x->offset = x->end;
+	x->offset = x->done.next = x->end;
 }
 
 int fetch_records(struct be_partition *p, int64_t offset, size_t max, bool takes_first,
@@ -86,7 +87,7 @@ int fetch_records(struct be_partition *p, int64_t offset, size_t max, bool takes
 			       .codec = p->topic->compresses ? WIRE_ZSTD : p->codec,
 			       .offset = offset,
 			       .end = part_view(p)->end,
-			       .done.epoch = -1 };
+			       .done = { .epoch = -1, .next = offset } };
 	int r = 0;
 
 	while (x.offset < x.end && !buf_err(out)) {

@@ -94,7 +94,9 @@ int route_locate(const struct kafka *k, struct dial *d)
 
 int route_greet(const struct client *c, const struct dial *d, int fd)
 {
-	struct socket_hello hello = { .service = SOCKET_KAFKA, .socket_id = d->socket_id };
+	struct socket_hello hello = { .service = SOCKET_KAFKA,
+				      .socket_id = d->socket_id,
+				      .reads_ahead = true };
 	const struct user *u = c->user;
 	struct buf out = { 0 };
 	int r;

@@ -62,10 +62,16 @@ static void convert(const struct call *q, const uint8_t *data, size_t len)
 	size_t skipped = q->key == API_FETCH ? q->in.pos : 0;
 	struct frame *f = frame_of(data + skipped, len - skipped);
 	struct codecs *codecs = codecs_new();
+	struct pieces pieces = { 0 };
 
 	CHECK(codecs);
-	if (q->key == API_FETCH && !batches_pack(codecs, &fetch, f))
-		CHECK(is_whole(f) && frame_body(f).len <= len - skipped);
+	/* The same bytes serve as the pieces that the response may refer to. */
+	if (q->key == API_FETCH &&
+	    pieces_set(&pieces, codecs, frame_of(data + skipped, len - skipped)))
+		pieces_clear(&pieces);
+	if (q->key == API_FETCH && !batches_pack(codecs, &fetch, &pieces, f))
+		CHECK(is_whole(f) && (pieces.index.len || frame_body(f).len <= len - skipped));
+	pieces_clear(&pieces);
 	if (q->key == API_PRODUCE && !batches_unpack(codecs, f)) {
 		CHECK(is_whole(f) && frame_body(f).len <= SOCKET_FRAME_MAX);
 		/* This parses the converted request again. */

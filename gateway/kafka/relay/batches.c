@@ -265,6 +265,13 @@ struct packing {
 	uint8_t *body; /* the bytes of q.in */
 	size_t read, written;
 	struct buf packed;
+	struct buf references; /* struct reference */
+};
+
+/* A records field that refers to a piece. The positions are in the packed body. */
+struct reference {
+	size_t begin, end;
+	uint32_t piece;
 };
 
 /* Keeps the input up to `end` as it is. */
@@ -317,6 +324,19 @@ static void shorten_field(struct packing *p, size_t field, size_t start)
 	p->written = field + out.len + len;
 }
 
+static void pack_batches(struct packing *p, size_t end)
+{
+	while (p->read < end) {
+		int64_t len = wire_batch_len(p->body + p->read, end - p->read);
+
+		if (len <= 0 || (size_t)len > end - p->read) {
+			p->q.in.err = -EBADMSG;
+			return;
+		}
+		pack_batch(p, (size_t)len);
+	}
+}
+
 static void pack_records(struct packing *p)
 {
 	size_t begin = p->q.in.pos, field, start;
@@ -329,15 +349,14 @@ static void pack_records(struct packing *p)
 	field = p->written;
 	keep(p, end - records.len);
 	start = p->written;
-	while (p->read < end) {
-		int64_t len = wire_batch_len(p->body + p->read, end - p->read);
+	if (records.len == SOCKET_PIECE_LEN) {
+		const struct reference r = { field, start + records.len,
+					     be32toh(le32_load(records.text)) };
 
-		if (len <= 0 || (size_t)len > end - p->read) {
-			p->q.in.err = -EBADMSG;
-			return;
-		}
-		pack_batch(p, (size_t)len);
+		buf_put(&p->references, &r, sizeof(r));
+		return;
 	}
+	pack_batches(p, end);
 	if (p->written - start != records.len)
 		shorten_field(p, field, start);
 }
@@ -358,13 +377,42 @@ static void pack_partition(struct packing *p)
 	in_tags(q);
 }
 
-int batches_pack(struct codecs *codecs, const struct frame *request, struct frame *response)
+/* Replaces the response with a copy that has the pieces in place of the references. */
+static int insert_pieces(const struct packing *p, const struct pieces *pieces,
+			 struct frame *response)
+{
+	const struct reference *v = (const struct reference *)p->references.data;
+	const struct word *index = (const struct word *)pieces->index.data;
+	size_t cnt = p->references.len / sizeof(*v), pos = 0, len = response->bytes.len;
+	struct buf out = { 0 };
+	struct call q = { .is_flexible = p->q.is_flexible, .out = &out };
+
+	for (size_t i = 0; i < cnt; i++) {
+		if (v[i].piece >= pieces->index.len / sizeof(*index) || len > SOCKET_FRAME_MAX)
+			return -EBADMSG;
+		len += index[v[i].piece].len;
+	}
+	buf_reserve(&out, len);
+	socket_frame_begin(&out);
+	for (size_t i = 0; i < cnt; pos = v[i++].end) {
+		buf_put(&out, p->body + pos, v[i].begin - pos);
+		out_bytes(&q, index[v[i].piece].text, index[v[i].piece].len);
+	}
+	buf_put(&out, p->body + pos, p->written - pos);
+	buf_fini(&response->bytes);
+	response->bytes = out;
+	return buf_err(&out);
+}
+
+int batches_pack(struct codecs *codecs, const struct frame *request, const struct pieces *pieces,
+		 struct frame *response)
 {
 	struct packing p = { .codecs = codecs,
 			     .q = { .version = request->version,
 				    .is_flexible = request->is_flexible },
 			     .body = response->bytes.data + FRAME_PREFIX_LEN };
 	struct call *q = &p.q;
+	int r;
 
 	cur_init(&q->in, p.body, frame_body(response).len);
 	in_i32(q); /* correlation ID */
@@ -378,10 +426,42 @@ int batches_pack(struct codecs *codecs, const struct frame *request, struct fram
 		in_tags(q);
 	}
 	buf_fini(&p.packed);
-	if (q->in.err)
-		return -EBADMSG;
-	keep(&p, q->in.len);
-	response->bytes.len = FRAME_PREFIX_LEN + p.written;
-	socket_frame_end(&response->bytes, 0);
-	return 0;
+	r = q->in.err ? -EBADMSG : buf_err(&p.references);
+	if (!r) {
+		keep(&p, q->in.len);
+		response->bytes.len = FRAME_PREFIX_LEN + p.written;
+	}
+	if (!r && p.references.len)
+		r = insert_pieces(&p, pieces, response);
+	buf_fini(&p.references);
+	if (!r)
+		socket_frame_end(&response->bytes, 0);
+	return r;
+}
+
+int pieces_set(struct pieces *pieces, struct codecs *codecs, struct frame *frame)
+{
+	struct packing p = { .codecs = codecs, .body = frame->bytes.data + FRAME_PREFIX_LEN };
+
+	pieces_clear(pieces);
+	pieces->frame = frame;
+	cur_init(&p.q.in, p.body, frame_body(frame).len);
+	p.q.version = in_i16(&p.q);
+	while (cur_left(&p.q.in)) {
+		struct word piece = in_bytes(&p.q);
+
+		p.read = p.written = p.q.in.pos - piece.len;
+		pack_batches(&p, p.q.in.pos);
+		piece.len -= p.read - p.written;
+		buf_put(&pieces->index, &piece, sizeof(piece));
+	}
+	buf_fini(&p.packed);
+	return p.q.in.err ? -EBADMSG : buf_err(&pieces->index);
+}
+
+void pieces_clear(struct pieces *pieces)
+{
+	frame_free(pieces->frame);
+	pieces->frame = NULL;
+	buf_fini(&pieces->index);
 }

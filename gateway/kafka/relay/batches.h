@@ -14,8 +14,18 @@ MUST_CHECK int batches_unpack(struct codecs *codecs, struct frame *request);
 /* Replaces a Produce request with a response that reports REQUEST_TIMED_OUT for each partition.
  * Fails with -ENOMEM. */
 MUST_CHECK int batches_time_out(struct frame *request);
-/* Compresses and seals the batches of a Fetch response in place. Fails with -EBADMSG. */
+/* The compressed and sealed records of a SOCKET_AHEAD frame. Zero-initialize it. */
+struct pieces {
+	struct frame *frame; /* owned; it holds their bytes */
+	struct buf index;    /* one struct word for each piece */
+};
+
+/* Takes the frame, also on failure. Fails with -EBADMSG or -ENOMEM. */
+MUST_CHECK int pieces_set(struct pieces *pieces, struct codecs *codecs, struct frame *frame);
+void pieces_clear(struct pieces *pieces);
+/* Compresses and seals the batches of a Fetch response, and inserts the pieces that it refers to.
+ * Fails with -EBADMSG or -ENOMEM. */
 MUST_CHECK int batches_pack(struct codecs *codecs, const struct frame *request,
-			    struct frame *response);
+			    const struct pieces *pieces, struct frame *response);
 
 #endif

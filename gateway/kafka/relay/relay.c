@@ -7,6 +7,7 @@
 
 void relay_init(struct relay *r)
 {
+	*r = (struct relay){ 0 };
 	frames_init(&r->sent);
 	frames_init(&r->unsent);
 }
@@ -15,6 +16,7 @@ void relay_clear(struct relay *r)
 {
 	frames_clear(&r->sent);
 	frames_clear(&r->unsent);
+	pieces_clear(&r->pieces);
 }
 
 bool relay_is_empty(const struct relay *r)
@@ -58,11 +60,19 @@ static void release_answered(struct relay *r, struct frames *out)
 int relay_respond(struct relay *r, struct codecs *codecs, struct frame *response,
 		  struct frames *out)
 {
-	struct frame *request = frames_take(&r->sent);
-	int err = request ? 0 : -EBADMSG;
+	struct frame *request;
+	int err;
 
-	if (!err && request->key == API_FETCH)
-		err = batches_pack(codecs, request, response);
+	if (r->expects_pieces) {
+		r->expects_pieces = false;
+		return pieces_set(&r->pieces, codecs, response);
+	}
+	request = frames_take(&r->sent);
+	err = request ? 0 : -EBADMSG;
+	if (!err && request->key == API_FETCH) {
+		err = batches_pack(codecs, request, &r->pieces, response);
+		pieces_clear(&r->pieces);
+	}
 	frame_free(request);
 	if (err || !frame_declared(response))
 		frame_free(response);
@@ -88,6 +98,8 @@ int relay_restart(struct relay *r, bool is_crash, struct frames *out)
 	unsigned sent_cnt = r->sent.cnt;
 	int err = 0;
 
+	r->expects_pieces = false;
+	pieces_clear(&r->pieces);
 	while (r->unsent.cnt)
 		frames_put(&r->sent, frames_take(&r->unsent));
 	for (unsigned i = 0; r->sent.cnt; i++) {

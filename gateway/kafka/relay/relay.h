@@ -10,6 +10,8 @@
 struct relay {
 	/* Oldest first; `sent` precedes `unsent`. A partly written request is in `unsent`. */
 	struct frames sent, unsent;
+	struct pieces pieces;
+	bool expects_pieces; /* the last frame was SOCKET_AHEAD */
 };
 
 void relay_init(struct relay *r);
@@ -21,8 +23,8 @@ bool relay_is_full(const struct relay *r);
 /* Whether every request, if there is any, is a Fetch. */
 bool relay_only_fetches(const struct relay *r);
 
-/* Takes the broker's response to the oldest request and queues the client's response, if any, in
- * `out`. Fails with -EBADMSG if the response is malformed or unsolicited. */
+/* Takes a frame of pieces, or the broker's response to the oldest request. Queues the client's
+ * response, if any, in `out`. Fails with -EBADMSG if the response is malformed or unsolicited. */
 MUST_CHECK int relay_respond(struct relay *r, struct codecs *codecs, struct frame *response,
 			     struct frames *out);
 /* Prepares for a new connection. is_crash: the last one ended without a goodbye, so the outcome of

@@ -5,6 +5,7 @@
 #include "protocol/api.h"
 #include "protocol/socket.h"
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -240,11 +241,48 @@ static struct frame *fetch_response(int16_t version, const struct buf *records)
 	return f;
 }
 
-static void check_fetch(struct codecs *codecs, int16_t version)
+static void check_packed(struct codecs *codecs, int16_t version, const struct pieces *pieces,
+			 struct buf *given, struct buf *wanted)
 {
 	const struct frame request = { .version = version, .is_flexible = version >= 12 };
+	struct frame *got = fetch_response(version, given),
+		     *expected = fetch_response(version, wanted);
+
+	assert_int_equal(batches_pack(codecs, &request, pieces, got), 0);
+	assert_int_equal(got->bytes.len, expected->bytes.len);
+	assert_memory_equal(got->bytes.data, expected->bytes.data, got->bytes.len);
+	frame_free(got);
+	frame_free(expected);
+}
+
+/* The same records arrive in advance, as the second of two pieces. */
+static void check_pieces(struct codecs *codecs, int16_t version, struct buf *given,
+			 struct buf *wanted)
+{
+	const struct frame request = { .version = version, .is_flexible = version >= 12 };
+	struct frame *ahead = frame_new(), *dangling;
+	struct call q = { .out = &ahead->bytes };
+	struct pieces pieces = { 0 };
+	struct buf reference = { 0 };
+
+	socket_frame_begin(q.out);
+	out_i16(&q, version);
+	out_bytes(&q, given->data, given->len);
+	out_bytes(&q, given->data, given->len);
+	socket_frame_end(q.out, 0);
+	assert_int_equal(pieces_set(&pieces, codecs, ahead), 0);
+	out_i32(&(struct call){ .out = &reference }, 1);
+	check_packed(codecs, version, &pieces, &reference, wanted);
+	pieces_clear(&pieces);
+	dangling = fetch_response(version, &reference);
+	assert_int_equal(batches_pack(codecs, &request, &pieces, dangling), -EBADMSG);
+	frame_free(dangling);
+	buf_fini(&reference);
+}
+
+static void check_fetch(struct codecs *codecs, int16_t version)
+{
 	struct buf given = { 0 }, wanted = { 0 };
-	struct frame *got, *expected;
 
 	for (uint16_t kind = WIRE_ZSTD + 1; kind--;) {
 		size_t start = given.len;
@@ -257,13 +295,8 @@ static void check_fetch(struct codecs *codecs, int16_t version)
 		put_batch(&given, NULL, kind, 8, -1);
 		put_batch(&wanted, NULL, 0, 8, -1);
 	}
-	got = fetch_response(version, &given);
-	expected = fetch_response(version, &wanted);
-	assert_int_equal(batches_pack(codecs, &request, got), 0);
-	assert_int_equal(got->bytes.len, expected->bytes.len);
-	assert_memory_equal(got->bytes.data, expected->bytes.data, got->bytes.len);
-	frame_free(got);
-	frame_free(expected);
+	check_packed(codecs, version, &(struct pieces){ 0 }, &given, &wanted);
+	check_pieces(codecs, version, &given, &wanted);
 	buf_fini(&given);
 	buf_fini(&wanted);
 }

@@ -1,0 +1,148 @@
+/*
+ * Read-ahead for a consumer with a backlog. A client has one Fetch in flight, so the broker, the
+ * gateway and the client would otherwise work in turn. After a large response, the broker renders
+ * the records that the next Fetch will probably ask for, and sends them to the gateway as *pieces*
+ * (SOCKET_AHEAD). The next Fetch is checked like any other. If a piece matches one of its
+ * partitions, the response only refers to that piece.
+ */
+#include "daemon/kafka/fetch.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* The pieces and bytes for one connection, and the bytes that all gateways may hold. */
+#define PIECES_MAX 256U
+#define AHEAD_MAX (16U * MIB)
+#define ALL_AHEAD_MAX (128U * MIB)
+/* The responses without read-ahead after one that was mostly wasted. */
+#define PAUSE_CNT 16U
+
+struct fetch_piece {
+	uint64_t topic; /* its serial */
+	uint32_t number, max_bytes;
+	int64_t offset;
+	/* Once it has been sent. A new leader may have replaced the records. */
+	int32_t leader_epoch;
+	size_t len;
+	struct fetched got;
+};
+
+void fetch_ahead_plan(struct fetch *f, const struct fetch_entry *e, int64_t offset)
+{
+	struct fetch_ahead *a = &f->ahead;
+
+	if (a->pause_cnt || a->cnt == PIECES_MAX || offset >= e->end || e->part->far)
+		return;
+	if (!a->pieces)
+		a->pieces = calloc(PIECES_MAX, sizeof(*a->pieces));
+	if (!a->pieces)
+		return;
+	a->pieces[a->cnt++] = (struct fetch_piece){ .topic = e->part->topic->serial,
+						    .number = e->part->number,
+						    .max_bytes = e->max_bytes,
+						    .offset = offset };
+	if (list_is_empty(&a->link))
+		list_put(&f->front->reading_ahead, &a->link);
+}
+
+void fetch_ahead_drop(struct fetch *f, size_t used_bytes)
+{
+	struct fetch_ahead *a = &f->ahead;
+
+	if (used_bytes < a->bytes / 2)
+		a->pause_cnt = PAUSE_CNT;
+	else if (a->pause_cnt)
+		a->pause_cnt--;
+	f->front->ahead_bytes -= a->bytes;
+	f->front->ahead_used_bytes += used_bytes;
+	list_remove(&a->link);
+	free(a->pieces);
+	a->pieces = NULL;
+	a->cnt = a->sent_cnt = 0;
+	a->bytes = 0;
+}
+
+size_t fetch_ahead_take(struct fetch *f, const struct fetch_entry *e, size_t max, struct call *q,
+			struct fetched *ret)
+{
+	for (uint32_t i = 0; i < f->ahead.sent_cnt; i++) {
+		const struct fetch_piece *piece = &f->ahead.pieces[i];
+
+		if (piece->number != e->part->number || piece->topic != e->part->topic->serial ||
+		    piece->offset != e->offset || piece->len > max || piece->got.next > e->end ||
+		    piece->leader_epoch != part_leader_epoch(e->part))
+			continue;
+		out_i32(q, (int32_t)i);
+		*ret = piece->got;
+		return piece->len;
+	}
+	return 0;
+}
+
+/* Appends one piece. Returns false if there is none. */
+static bool put_piece(struct host *host, struct fetch_piece *piece, size_t max, struct buf *out)
+{
+	const struct be_topic *t = host_topic_by_serial(host, piece->topic);
+	struct be_partition *p = t && !t->deleted ? t->parts[piece->number] : NULL;
+	size_t start = socket_frame_begin(out);
+	int err = p && p->is_open && !p->far
+			  ? fetch_records(p, piece->offset, max, false, out, &piece->got)
+			  : -ESTALE;
+
+	/* The data is then probably in the page cache when the client asks for it. */
+	if (err == -EAGAIN && part_fetch(host->parts, NULL) != -EINPROGRESS)
+		err = -EIO;
+	if (err || !piece->got.cnt) {
+		out->len = start;
+		return false;
+	}
+	socket_frame_end(out, start);
+	piece->len = out->len - start - 4;
+	piece->leader_epoch = part_leader_epoch(p);
+	return true;
+}
+
+static void read_ahead(struct fetch *f)
+{
+	struct kafka_front *front = f->front;
+	size_t max = MIN(MIN(f->max_bytes, (size_t)AHEAD_MAX), ALL_AHEAD_MAX - front->ahead_bytes);
+	struct fetch_ahead *a = &f->ahead;
+	struct buf frame = { 0 };
+
+	socket_frame_begin(&frame);
+	socket_frame_begin(&frame);
+	out_i16(&(struct call){ .out = &frame }, f->version);
+	for (uint32_t i = 0; i < a->cnt && fetch_has_room(max, a->bytes, a->pieces[i].max_bytes);
+	     i++) {
+		struct fetch_piece piece = a->pieces[i];
+
+		if (!put_piece(front->host, &piece, MIN(max - a->bytes, (size_t)piece.max_bytes),
+			       &frame))
+			break;
+		a->pieces[a->sent_cnt++] = piece;
+		a->bytes += piece.len;
+	}
+	front->ahead_bytes += a->bytes;
+	if (buf_err(&frame))
+		fetch_ahead_drop(f, 0);
+	else if (a->sent_cnt)
+		stream_send_ahead(f->connection->stream, &frame);
+	buf_fini(&frame);
+}
+
+void kafka_read_ahead(struct kafka_front *front)
+{
+	bool could_block = part_may_block(front->host->parts, false);
+
+	LIST_FOREACH_SAFE(pos, tmp, &front->reading_ahead) {
+		struct fetch *f = LIST_ENTRY(pos, struct fetch, ahead.link);
+
+		/* The rest of the response must not wait for this work. */
+		if (stream_output(f->connection->stream).len)
+			continue;
+		list_remove(pos);
+		if (!f->connection->request_cnt)
+			read_ahead(f);
+	}
+	part_may_block(front->host->parts, could_block);
+}
