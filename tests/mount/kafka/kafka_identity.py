@@ -22,7 +22,8 @@ def topic_id(name):
 
 
 def newest(name):
-    (future,) = admin.list_offsets({ck.TopicPartition(name, 0): OffsetSpec.max_timestamp()}).values()
+    wanted = {ck.TopicPartition(name, 0): OffsetSpec.max_timestamp()}
+    (future,) = admin.list_offsets(wanted).values()
     return future.result(20).offset, future.result().timestamp
 
 
