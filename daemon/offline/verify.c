@@ -102,6 +102,7 @@ static int on_top_name(void *ctx, const char *name)
 		"watermarks",
 		"watermarks.new",
 		"lost+found",
+		"socket",
 	};
 	struct names *n = ctx;
 	char topic[TOPIC_NAME_MAX + 1];
