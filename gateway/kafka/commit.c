@@ -135,16 +135,29 @@ static int commit_alone(struct call *q, const char *group, struct word name,
 	return error;
 }
 
-/* error: the result of all partitions, if the request has already failed. */
-static void commit_topics(struct call *q, const char *group, int32_t topic_cnt, int error,
-			  int epoch_since)
+static bool is_listed(const struct buf *names, struct word name)
 {
-	bool is_done = error || commit_together(q, group, topic_cnt, epoch_since, &error);
+	struct word line;
+
+	for (size_t pos = 0; text_line(names, &pos, &line);)
+		if (line.len == name.len && !memcmp(line.text, name.text, name.len))
+			return true;
+	return false;
+}
+
+/* error: the result of all partitions, if the request has already failed. stale: the topics to
+ * reject, from subscriber_find_stale(). */
+static void commit_topics(struct call *q, const char *group, int32_t topic_cnt, int error,
+			  int epoch_since, const struct buf *stale)
+{
+	bool is_done =
+		error || (!stale->len && commit_together(q, group, topic_cnt, epoch_since, &error));
 
 	out_cnt(q, topic_cnt);
 	while (topic_cnt-- > 0 && !q->in.err) {
 		struct word name = in_text(q);
 		int32_t cnt = in_cnt(q);
+		bool is_stale = is_listed(stale, name);
 
 		out_text(q, name);
 		out_cnt(q, cnt);
@@ -154,7 +167,9 @@ static void commit_topics(struct call *q, const char *group, int32_t topic_cnt, 
 			if (q->in.err)
 				return;
 			out_i32(q, e.partition);
-			out_error(q, is_done ? error : commit_alone(q, group, name, &e));
+			out_error(q, is_done	? error
+				     : is_stale ? ERROR_UNKNOWN_TOPIC_OR_PARTITION
+						: commit_alone(q, group, name, &e));
 			out_tags(q);
 		}
 		in_tags(q);
@@ -167,6 +182,7 @@ void call_offset_commit(struct call *q)
 	struct word name = in_text(q);
 	struct group_who who = { .generation = in_i32(q) };
 	char group[TOPIC_TEXT_LEN] = "";
+	struct buf stale = { 0 };
 	int error_code;
 	int32_t cnt;
 
@@ -182,9 +198,12 @@ void call_offset_commit(struct call *q)
 						: ERROR_INVALID_GROUP_ID;
 	if (!error_code)
 		error_code = check(q, group, &who);
+	if (!error_code && who.generation >= 0)
+		subscriber_find_stale(q, group, who.member, &stale);
 	if (q->version >= 3)
 		out_i32(q, 0);
-	commit_topics(q, group, cnt, error_code, 6);
+	commit_topics(q, group, cnt, error_code, 6, &stale);
+	buf_fini(&stale);
 	out_tags(q);
 }
 
@@ -244,7 +263,7 @@ void call_commit_in_transaction(struct call *q)
 	if (!error)
 		return;
 	out_i32(q, 0);
-	commit_topics(q, group, cnt, error, 2);
+	commit_topics(q, group, cnt, error, 2, &(struct buf){ 0 });
 	out_tags(q);
 }
 

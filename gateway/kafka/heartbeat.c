@@ -183,7 +183,7 @@ static struct subscriber *continue_member(struct call *q, struct heartbeat *b, s
 	if (b->epoch != s->epoch && !*ret_is_retry)
 		b->error = ERROR_FENCED_MEMBER_EPOCH;
 	else if (b->request.len)
-		b->error = subscriber_ask(s, &b->request, r);
+		b->error = subscriber_ask(client_of(q), s, &b->request, r);
 	if (b->has_shares)
 		subscriber_own(s, b->epoch, &b->shares);
 	return s;

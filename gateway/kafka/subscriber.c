@@ -35,9 +35,12 @@ static void subscriber_free(struct subscriber *s)
 	free(s->group);
 	free(s->id);
 	free(s->instance);
+	buf_fini(&s->request);
 	buf_fini(&s->shares);
 	buf_fini(&s->owned);
 	buf_fini(&s->line);
+	buf_fini(&s->topics);
+	buf_fini(&s->topic_ids);
 	free(s);
 }
 
@@ -69,6 +72,8 @@ static bool should_remove(const struct subscriber *s, const struct nodes *nodes)
 
 	if (s->is_busy)
 		return false;
+	if (s->state == SUBSCRIBER_REVOKING && s->lost_ms < mount_now_ms() - KAFKA_SESSION_MS)
+		return true;
 	if (nodes)
 		n = nodes_choose(nodes, (struct word){ s->group, strlen(s->group) });
 	return s->seen_ms < mount_now_ms() - KAFKA_SESSION_MS || (n.id && n.id != nodes->self);
@@ -155,10 +160,62 @@ bool subscriber_name(struct subscribers *all, const char *group, struct word id,
 
 	pthread_mutex_lock(&all->lock);
 	s = find(all, group, id);
+	/* The next broker process may have given the name to another member. */
 	if (s)
-		memcpy(ret, s->name, TOPIC_TEXT_LEN);
+		snprintf(ret, TOPIC_TEXT_LEN, "%s",
+			 s->state == SUBSCRIBER_JOINED ? s->name : "departed");
 	pthread_mutex_unlock(&all->lock);
 	return s;
+}
+
+/* ---- Losing the broker process ---- */
+
+static enum subscriber_state state_of(struct subscribers *all, const struct subscriber *s)
+{
+	enum subscriber_state state;
+
+	pthread_mutex_lock(&all->lock);
+	state = s->state;
+	pthread_mutex_unlock(&all->lock);
+	return state;
+}
+
+static void set_state(struct subscribers *all, struct subscriber *s, enum subscriber_state state)
+{
+	pthread_mutex_lock(&all->lock);
+	s->state = state;
+	pthread_mutex_unlock(&all->lock);
+}
+
+/* Starts the revocation if err means that the connection of `join` has ended, and returns whether
+ * it does. The files of the group's other members have ended too. */
+static bool note_loss(const struct kafka *k, const struct subscriber *s, int err)
+{
+	struct subscribers *all = k->subscribers;
+
+	if (!k->mount.is_socket || (err != ENOTCONN && err != ECONNABORTED))
+		return false;
+	pthread_mutex_lock(&all->lock);
+	for (unsigned i = 0; i < all->cnt; i++) {
+		if (all->v[i]->state != SUBSCRIBER_JOINED || strcmp(all->v[i]->group, s->group))
+			continue;
+		all->v[i]->state = SUBSCRIBER_REVOKING;
+		all->v[i]->lost_ms = mount_now_ms();
+	}
+	pthread_mutex_unlock(&all->lock);
+	return true;
+}
+
+/* Whether a member may own partitions that the broker considers free. */
+static bool is_revoking(struct subscribers *all, const char *group)
+{
+	bool found = false;
+
+	pthread_mutex_lock(&all->lock);
+	for (unsigned i = 0; i < all->cnt && !found; i++)
+		found = all->v[i]->state == SUBSCRIBER_REVOKING && !strcmp(all->v[i]->group, group);
+	pthread_mutex_unlock(&all->lock);
+	return found;
 }
 
 /* ---- Joining ---- */
@@ -200,7 +257,7 @@ static char *copy_word(struct word w)
 	return w.text ? strndup(w.text, w.len) : NULL;
 }
 
-int subscriber_ask(struct subscriber *s, const struct buf *request, struct refusal *r)
+static int write_request(struct subscriber *s, const struct buf *request, struct refusal *r)
 {
 	if (mount_file_write(s->join, request->data, request->len, MOUNT_POS_CURRENT, r) >= 0)
 		return ERROR_NONE;
@@ -208,6 +265,23 @@ int subscriber_ask(struct subscriber *s, const struct buf *request, struct refus
 	       : r->err == EINVAL || r->err == EBUSY ? ERROR_INVALID_REQUEST
 	       : r->err == ENOSPC		     ? ERROR_GROUP_MAX_SIZE_REACHED
 						     : error_of_group(r->err);
+}
+
+static int keep_request(struct subscriber *s, const struct buf *request)
+{
+	buf_reset(&s->request);
+	buf_put(&s->request, request->data, request->len);
+	return buf_err(&s->request) ? ERROR_FENCED_MEMBER_EPOCH : ERROR_NONE;
+}
+
+int subscriber_ask(const struct client *c, struct subscriber *s, const struct buf *request,
+		   struct refusal *r)
+{
+	int error = ERROR_NONE;
+
+	if (state_of(c->kafka->subscribers, s) == SUBSCRIBER_JOINED)
+		error = write_request(s, request, r);
+	return error && !note_loss(c->kafka, s, r->err) ? error : keep_request(s, request);
 }
 
 /* Creates the group if it does not exist. */
@@ -221,6 +295,13 @@ static struct mount_file *open_join(const struct mount *m, const char *group, st
 	return f;
 }
 
+/* Joins the mount's group with s->request. Returns a Kafka error code. */
+static int enter(const struct mount *m, struct subscriber *s, struct refusal *r)
+{
+	s->join = open_join(m, s->group, r);
+	return s->join ? write_request(s, &s->request, r) : error_of_group(r->err);
+}
+
 struct subscriber *subscriber_new(struct call *q, const char *group, struct word id,
 				  struct word instance, const struct buf *request, int *ret_error,
 				  struct refusal *r)
@@ -231,6 +312,9 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 	*ret_error = ERROR_UNRELEASED_INSTANCE_ID;
 	if (is_taken(client_of(q)->kafka->subscribers, group, instance))
 		return NULL;
+	*ret_error = ERROR_COORDINATOR_LOAD_IN_PROGRESS;
+	if (is_revoking(client_of(q)->kafka->subscribers, group))
+		return NULL;
 	*ret_error = ERROR_COORDINATOR_NOT_AVAILABLE;
 	s = calloc(1, sizeof(*s));
 	if (!s)
@@ -240,11 +324,8 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 	s->group = strdup(group);
 	s->id = copy_word(id);
 	s->instance = copy_word(instance);
-	s->join = s->group && s->id ? open_join(m, group, r) : NULL;
-	if (s->join)
-		*ret_error = subscriber_ask(s, request, r);
-	else
-		*ret_error = error_of_group(r->err);
+	if (s->group && s->id && !keep_request(s, request))
+		*ret_error = enter(m, s, r);
 	if (!*ret_error && add(client_of(q)->kafka->subscribers, s))
 		return s;
 	subscriber_free(s);
@@ -285,20 +366,47 @@ void subscriber_own(struct subscriber *s, int32_t epoch, struct buf *shares)
 	sort(&s->owned);
 }
 
-/* Whether the client owns only partitions of its last assignment. */
-static bool is_released(const struct subscriber *s)
+static bool has_share(const struct buf *shares, const uint8_t *share)
+{
+	return shares->len &&
+	       bsearch(share, shares->data, shares->len / SHARE_LEN, SHARE_LEN, by_bytes);
+}
+
+/* Whether the client owns only partitions of this assignment. */
+static bool owns_only(const struct subscriber *s, const struct buf *shares)
 {
 	for (size_t pos = 0; pos < s->owned.len; pos += SHARE_LEN)
-		if (!s->shares.len || !bsearch(s->owned.data + pos, s->shares.data,
-					       s->shares.len / SHARE_LEN, SHARE_LEN, by_bytes))
+		if (!has_share(shares, s->owned.data + pos))
 			return false;
 	return true;
 }
+
+/* If the assignment revokes partitions, removes those that it adds. Returns whether it did. Clients
+ * compare assignments by topic name, so they would not notice a topic whose ID alone has changed.
+ */
+static bool defer_additions(const struct subscriber *s, struct buf *shares)
+{
+	size_t len = 0, before = shares->len;
+
+	if (owns_only(s, shares))
+		return false;
+	for (size_t pos = 0; pos < before; pos += SHARE_LEN) {
+		if (!has_share(&s->owned, shares->data + pos))
+			continue;
+		memmove(shares->data + len, shares->data + pos, SHARE_LEN);
+		len += SHARE_LEN;
+	}
+	shares->len = len;
+	return len < before;
+}
+
+static const uint8_t no_id[TOPIC_ID_LEN];
 
 /* An assignment whose topic IDs are not known yet. */
 struct draft {
 	struct buf names;  /* one topic per line */
 	struct buf shares; /* the place of each topic ID holds the index of its name */
+	struct buf ids;	   /* of the names, once resolved */
 	uint32_t topic_cnt;
 	struct scan_value member;
 };
@@ -356,17 +464,15 @@ static bool take_draft(const struct buf *line, struct draft *d)
  * partition was left out. */
 static bool resolve(const struct client *c, struct draft *d, bool *ret_is_whole)
 {
-	static const uint8_t none[TOPIC_ID_LEN];
-	struct buf ids = { 0 };
-	bool good = !d->topic_cnt || (topic_ids_find(c, &d->names, &ids) &&
-				      ids.len == (size_t)d->topic_cnt * TOPIC_ID_LEN);
+	bool good = !d->topic_cnt || (topic_ids_find(c, &d->names, &d->ids) &&
+				      d->ids.len == (size_t)d->topic_cnt * TOPIC_ID_LEN);
 	size_t len = 0;
 
 	for (size_t pos = 0; good && pos < d->shares.len; pos += SHARE_LEN) {
 		const uint8_t *id =
-			ids.data + (size_t)le32_load(d->shares.data + pos) * TOPIC_ID_LEN;
+			d->ids.data + (size_t)le32_load(d->shares.data + pos) * TOPIC_ID_LEN;
 
-		if (!memcmp(id, none, TOPIC_ID_LEN))
+		if (!memcmp(id, no_id, TOPIC_ID_LEN))
 			continue;
 		memmove(d->shares.data + len, d->shares.data + pos, SHARE_LEN);
 		memcpy(d->shares.data + len, id, TOPIC_ID_LEN);
@@ -375,11 +481,10 @@ static bool resolve(const struct client *c, struct draft *d, bool *ret_is_whole)
 	*ret_is_whole = len == d->shares.len;
 	d->shares.len = len;
 	sort(&d->shares);
-	buf_fini(&ids);
 	return good;
 }
 
-/* Applies s->line. On a later attempt, a new epoch starts only if more topics have become known. */
+/* Applies s->line. On a later attempt, a new epoch starts only if it adds partitions. */
 static bool take_line(const struct client *c, struct subscriber *s, bool is_first, bool *ret_is_new)
 {
 	struct subscribers *all = c->kafka->subscribers;
@@ -388,6 +493,15 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 
 	*ret_is_new = good && (is_first || d.shares.len > s->shares.len);
 	if (*ret_is_new) {
+		if (owns_only(s, &d.shares)) {
+			buf_fini(&s->topics);
+			buf_fini(&s->topic_ids);
+			s->topics = d.names;
+			s->topic_ids = d.ids;
+			d.names = d.ids = (struct buf){ 0 };
+		}
+		if (defer_additions(s, &d.shares))
+			is_whole = false;
 		buf_reset(&s->shares);
 		buf_put(&s->shares, d.shares.data, d.shares.len);
 		buf_put(&s->owned, s->shares.data, s->shares.len);
@@ -402,6 +516,7 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 	if (is_whole)
 		buf_fini(&s->line);
 	buf_fini(&d.names);
+	buf_fini(&d.ids);
 	buf_fini(&d.shares);
 	return good && !buf_err(&s->shares) && !buf_err(&s->owned);
 }
@@ -418,28 +533,108 @@ static int read_line(struct mount_file *f, struct buf *ret)
 	return 0;
 }
 
-int subscriber_step(const struct client *c, struct subscriber *s, int wait_ms, bool *ret_is_new)
+/* Replaces s->line if another is available. Returns 0 or an errno. */
+static int next_line(struct subscriber *s)
 {
-	struct buf line;
-	int err;
+	struct buf line = { 0 };
+	int err = s->is_line_new ? EAGAIN : read_line(s->join, &line);
 
-	*ret_is_new = false;
-	/* An empty line is a heartbeat. */
-	if (!is_released(s))
-		return mount_file_write(s->join, "\n", 1, MOUNT_POS_CURRENT, NULL) == 1
-			       ? ERROR_NONE
-			       : ERROR_FENCED_MEMBER_EPOCH;
-	buf_init(&line);
-	if (wait_ms)
-		poll(&(struct pollfd){ mount_file_poll_fd(s->join), POLLIN, 0 }, 1, wait_ms);
-	err = read_line(s->join, &line);
 	if (err) {
 		buf_fini(&line);
-	} else {
-		buf_fini(&s->line);
-		s->line = line;
+		return err == EAGAIN ? 0 : err;
 	}
-	if ((err && err != EAGAIN) || (s->line.len && !take_line(c, s, !err, ret_is_new)))
+	buf_fini(&s->line);
+	s->line = line;
+	s->is_line_new = true;
+	return 0;
+}
+
+/* Revokes all partitions, and joins again once no member of the group owns any. Returns a Kafka
+ * error code. */
+static int recover(const struct kafka *k, struct subscriber *s, bool *ret_is_new)
+{
+	struct subscribers *all = k->subscribers;
+	struct refusal r = { 0 };
+
+	buf_fini(&s->line);
+	s->is_line_new = false;
+	if (s->shares.len || !s->epoch) {
+		buf_reset(&s->shares);
+		*ret_is_new = true;
+		pthread_mutex_lock(&all->lock);
+		s->epoch++;
+		pthread_mutex_unlock(&all->lock);
+	}
+	if (s->owned.len)
+		return ERROR_NONE;
+	mount_file_close(s->join);
+	s->join = NULL;
+	set_state(all, s, SUBSCRIBER_RELEASED);
+	if (is_revoking(all, s->group))
+		return ERROR_NONE;
+	if (enter(&k->mount, s, &r))
 		return ERROR_FENCED_MEMBER_EPOCH;
+	set_state(all, s, SUBSCRIBER_JOINED);
 	return ERROR_NONE;
+}
+
+/* Returns 0 or an errno. */
+static int advance(const struct client *c, struct subscriber *s, int wait_ms, bool *ret_is_new)
+{
+	struct refusal r = { 0 };
+	int err;
+
+	/* An empty line is a heartbeat. */
+	if (!owns_only(s, &s->shares)) {
+		if (mount_file_write(s->join, "\n", 1, MOUNT_POS_CURRENT, &r) == 1)
+			return 0;
+		return r.err ? r.err : EIO;
+	}
+	if (wait_ms)
+		poll(&(struct pollfd){ mount_file_poll_fd(s->join), POLLIN, 0 }, 1, wait_ms);
+	err = next_line(s);
+	if (!err && s->line.len && !take_line(c, s, s->is_line_new, ret_is_new))
+		err = EIO;
+	s->is_line_new = false;
+	return err;
+}
+
+int subscriber_step(const struct client *c, struct subscriber *s, int wait_ms, bool *ret_is_new)
+{
+	*ret_is_new = false;
+	if (state_of(c->kafka->subscribers, s) == SUBSCRIBER_JOINED) {
+		int err = advance(c, s, wait_ms, ret_is_new);
+
+		if (!note_loss(c->kafka, s, err))
+			return err ? ERROR_FENCED_MEMBER_EPOCH : ERROR_NONE;
+	}
+	return recover(c->kafka, s, ret_is_new);
+}
+
+/* Whether the broker may have changed the assignment. If not, the topic IDs are still current. */
+static bool is_changing(struct subscribers *all, struct subscriber *s)
+{
+	return state_of(all, s) != SUBSCRIBER_JOINED || !owns_only(s, &s->shares) || next_line(s) ||
+	       s->line.len;
+}
+
+void subscriber_find_stale(const struct call *q, const char *group, struct word id, struct buf *ret)
+{
+	struct subscribers *all = client_of(q)->kafka->subscribers;
+	struct buf ids = { 0 };
+	struct word name;
+	int error;
+	struct subscriber *s = subscriber_get(q, group, id, &error);
+
+	if (!s)
+		return;
+	if (s->topics.len && is_changing(all, s) &&
+	    topic_ids_find(client_of(q), &s->topics, &ids)) {
+		for (size_t pos = 0, at = 0; text_line(&s->topics, &pos, &name); at += TOPIC_ID_LEN)
+			if (memcmp(s->topic_ids.data + at, no_id, TOPIC_ID_LEN) != 0 &&
+			    memcmp(s->topic_ids.data + at, ids.data + at, TOPIC_ID_LEN) != 0)
+				buf_printf(ret, "%.*s\n", (int)name.len, name.text);
+	}
+	buf_fini(&ids);
+	subscriber_put(all, s, false);
 }

@@ -6,7 +6,12 @@
  * Each line from `join` is an assignment, and the next read tells the broker that the revoked
  * partitions are released. The next line is therefore read only after the client has reported that
  * it owns nothing outside the last assignment. Until then it may own any partition that it has been
- * assigned since its previous report.
+ * assigned since its previous report. If a line both revokes and adds partitions, as for a
+ * recreated topic, the client gets the new partitions only after it has released the others.
+ *
+ * On the broker's socket, `join` ends with the broker process, and the next process does not know
+ * the member. The gateway then revokes all partitions of the group's members, which can still
+ * commit their offsets. It joins again for them once all have released their partitions.
  */
 #ifndef TOPICFS_KAFKA_SUBSCRIBER_H
 #define TOPICFS_KAFKA_SUBSCRIBER_H
@@ -16,18 +21,30 @@
 /* One partition: a 16-byte topic ID, then a 4-byte big-endian partition number. */
 #define SHARE_LEN 20U
 
-/* Other threads also read name and epoch, under the table's lock. */
+enum subscriber_state {
+	SUBSCRIBER_JOINED,
+	SUBSCRIBER_REVOKING, /* `join` has ended, and the client may still own partitions */
+	SUBSCRIBER_RELEASED, /* it owns none, and waits for the other members */
+};
+
+/* Other threads also read name and epoch, and change state and lost_ms, under the table's lock. */
 struct subscriber {
 	char *group, *id, *instance; /* owned; instance is NULL unless the member is static */
 	char name[TOPIC_TEXT_LEN];   /* member name on the mount */
 	const struct user *user;     /* who opened `join`; no other user may act through it */
 	struct mount_file *join;
+	struct buf request; /* the subscription, for joining again */
+	enum subscriber_state state;
+	int64_t lost_ms;   /* when SUBSCRIBER_REVOKING began */
 	int32_t epoch;	   /* epoch of the last assignment sent, from 1 */
 	struct buf shares; /* that assignment, sorted */
 	struct buf owned;  /* partitions that the client may still own */
-	/* The last line from `join`, for as long as the broker reports no ID for one of its topics.
-	 */
+	/* The last line from `join`, until the client has been assigned all of it. */
 	struct buf line;
+	bool is_line_new; /* it has not been applied yet, so the next one must not be read */
+	/* The topics that the client may own, one per line, and the ID of each when it was
+	 * assigned. */
+	struct buf topics, topic_ids;
 	int64_t seen_ms;
 	bool is_busy; /* a thread is using it */
 };
@@ -52,7 +69,8 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 				  struct word instance, const struct buf *request, int *ret_error,
 				  struct refusal *r);
 /* Changes the subscription. Returns a Kafka error code. */
-int subscriber_ask(struct subscriber *s, const struct buf *request, struct refusal *r);
+int subscriber_ask(const struct client *c, struct subscriber *s, const struct buf *request,
+		   struct refusal *r);
 /* Records the partitions that the client reports as owned at that epoch. */
 void subscriber_own(struct subscriber *s, int32_t epoch, struct buf *shares);
 /* Reads the next assignment if the client is ready for one, waiting up to wait_ms. Sets *ret_is_new
@@ -64,5 +82,9 @@ bool subscriber_name(struct subscribers *all, const char *group, struct word id,
 /* Checks that the member may commit offsets. Returns ERROR_UNKNOWN_MEMBER_ID if it is not in this
  * table. */
 int subscriber_check(struct subscribers *all, const char *group, struct word id, int32_t epoch);
+/* Appends the member's topics that were deleted or recreated since they were assigned, one per
+ * line. Its offsets for them belong to the old topics. */
+void subscriber_find_stale(const struct call *q, const char *group, struct word id,
+			   struct buf *ret);
 
 #endif

@@ -8,16 +8,16 @@ import confluent_kafka
 from confluent_kafka.admin import AdminClient
 
 
-def consumer(kafka, topics=("t",), **settings):
+def consumer(kafka, topics=("t",), callbacks=None, **settings):
     c = confluent_kafka.Consumer({
         "bootstrap.servers": kafka.address, "group.id": "g", "group.protocol": "consumer",
         "auto.offset.reset": "earliest", "enable.auto.commit": False,
         **{k.replace("_", "."): v for k, v in settings.items()}})
-    c.subscribe(list(topics))
+    c.subscribe(list(topics), **(callbacks or {}))
     return c
 
 
-def take(consumers, cnt, limit_s=60):
+def take(consumers, cnt, limit_s=60, commits=True):
     """Returns `cnt` values, from any of the consumers."""
     deadline = time.monotonic() + limit_s
     got = []
@@ -28,7 +28,8 @@ def take(consumers, cnt, limit_s=60):
             message = c.poll(0.1)
             if message and not message.error():
                 got.append(int(message.value()))
-                c.commit(message, asynchronous=False)
+                if commits:
+                    c.commit(message, asynchronous=False)
     return sorted(got)
 
 
@@ -37,6 +38,61 @@ def held(consumers):
         assert c.poll(0.1) is None
     return [sorted(p.partition for p in c.assignment()) for c in consumers]
 
+
+def check_recreated(kafka):
+    """A running member reads a recreated topic from its start."""
+    make_topic("reborn")
+    append("reborn/0", b"0\n1\n")
+    member = consumer(kafka, ["reborn"], group_id="reborn")
+    assert_eq([0, 1], take([member], 2))
+    os.rmdir(topic("reborn"))
+    make_topic("reborn")
+    append("reborn/0", b"2\n3\n4\n")
+    # Until the revocation, the client fetches from its old position. It must not commit that.
+    got = []
+    while got[-3:] != [2, 3, 4]:
+        got += take([member], 1, 20, commits=False)
+        with contextlib.suppress(confluent_kafka.KafkaException):
+            member.commit(asynchronous=False)
+    assert_eq(3, committed("reborn", "reborn"))
+    member.close()
+
+
+def check_reload(kafka):
+    """On the socket, a reload revokes the partitions. No member resumes until all have committed."""
+    revoked, lost = [], []
+
+    def on_revoke(c, _):
+        revoked.append(c)
+        if c in uncommitted:
+            uncommitted.remove(c)
+            c.commit(asynchronous=False)
+
+    uncommitted = []
+    make_topic("r", 2)
+    callbacks = {"on_revoke": on_revoke, "on_lost": lambda c, _: lost.append(c)}
+    both = [consumer(kafka, ["r"], callbacks, group_id="r") for _ in range(2)]
+    wait_until(lambda: sorted(held(both)) == [[0], [1]], 60, "each has a partition")
+    for i in range(2):
+        append(f"r/{i}", b"%d\n" % i)
+    assert_eq([0, 1], take(both, 2, commits=False))
+    uncommitted += both
+    revoked.clear()
+    run(TOPICFS, "reload", DATA)
+    wait_until(lambda: held(both[:1]) == [[]], 60, "the first has released its partition")
+    assert_eq((both[:1], []), (revoked, lost))
+    assert_eq([], state("r")["members"])
+    for i in range(2, 4):
+        append(f"r/{i % 2}", b"%d\n" % i)
+    assert_eq([2, 3], take(both, 2))
+    assert_eq([], lost)
+    for c in both:
+        c.close()
+
+
+with Broker(), Kafka("--data", DATA, mount=None) as kafka:
+    check_recreated(kafka)
+    check_reload(kafka)
 
 with Broker(), Kafka() as kafka:
     make_topic("t", 4)
