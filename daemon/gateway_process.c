@@ -1,11 +1,14 @@
 #include "daemon/gateway_process.h"
 
 #include "daemon/config/commands.h"
+#include "gateway/client/endpoint.h"
+#include "gateway/client/user.h"
 
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -13,6 +16,84 @@
 #define RESTART_MS 1000
 /* A first start that fails within this time is taken for a mistake in the options. */
 #define STARTUP_MS 10000
+
+/* ---- Checking the options ---- */
+
+static bool reject(const char *option, const char *value, const char *why)
+{
+	fprintf(stderr, "topicfs broker: %s %s%s%s\nTry 'topicfs broker --help'.\n", option, value,
+		*value ? ": " : "", why);
+	return false;
+}
+
+static bool check_address(const struct broker_options *o, const char *option, const char *value)
+{
+	struct sockaddr_storage address;
+
+	if (!value || !strcmp(value, "default"))
+		return true;
+	if (!endpoint_parse(value, &address))
+		return reject(option, value,
+			      "expected 'default', or a local IP address and a port as HOST:PORT");
+	return o->tokens || endpoint_is_loopback(&address) ||
+	       reject(option, value, "a non-loopback address requires --tokens");
+}
+
+/* Reading a pipe would leave nothing for the gateway. */
+static bool is_pipe(const char *path)
+{
+	struct stat st;
+
+	return !stat(path, &st) && S_ISFIFO(st.st_mode);
+}
+
+static bool check_tokens(const char *path)
+{
+	struct users *users;
+	char why[512];
+
+	if (!path || is_pipe(path))
+		return true;
+	users = users_load(path, true, why, sizeof(why));
+	if (!users)
+		return reject("--tokens", "", why);
+	users_free(users);
+	return true;
+}
+
+/* Looks for a PEM block with this label. Only the gateway decodes the block. */
+static bool check_pem(const char *option, const char *path, const char *label, const char *why)
+{
+	bool is_found = false;
+	char line[256];
+	FILE *f;
+
+	if (!path || is_pipe(path))
+		return true;
+	f = fopen(path, "re");
+	if (!f)
+		return reject(option, path, strerror(errno));
+	while (!is_found && fgets(line, sizeof(line), f))
+		is_found = strstr(line, "-----BEGIN ") && strstr(line, label);
+	fclose(f);
+	return is_found || reject(option, path, why);
+}
+
+bool gateway_processes_check(const struct broker_options *o)
+{
+	struct advertised advertised;
+
+	if (o->advertise && !endpoint_parse_advertised(o->advertise, &advertised))
+		return reject("--advertise", o->advertise, "expected HOST:PORT");
+	if (!o->tls_cert != !o->tls_key)
+		return reject("--tls-cert", "", "and --tls-key must be used together");
+	return check_address(o, "--kafka", o->kafka) && check_address(o, "--http", o->http) &&
+	       check_tokens(o->tokens) &&
+	       check_pem("--tls-cert", o->tls_cert, "CERTIFICATE", "expected a PEM certificate") &&
+	       check_pem("--tls-key", o->tls_key, "PRIVATE KEY", "expected a PEM private key");
+}
+
+/* ---- Running ---- */
 
 void gateway_processes_init(struct gateway_processes *all, const struct broker_options *o)
 {

@@ -21,10 +21,12 @@ struct gateway_process {
 struct gateway_processes {
 	const struct broker_options *options;
 	struct gateway_process v[2];
-	/* A gateway has failed at its first start, as with a bad address. It has printed why. */
+	/* A gateway has failed at its first start, as on a port in use. It has printed why. */
 	bool has_failed;
 };
 
+/* Checks the options that are passed to the gateways. Prints the first mistake to stderr. */
+bool gateway_processes_check(const struct broker_options *o);
 void gateway_processes_init(struct gateway_processes *all, const struct broker_options *o);
 /* Collects the gateways that have exited, and starts those that are due. Returns the milliseconds
  * until the next call, or -1 if only SIGCHLD requires one. */

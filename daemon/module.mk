@@ -74,7 +74,7 @@ daemon/commands_USES := net daemon/config gateway/client
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mount.c notify.c round.c supervisor.c
-daemon_USES := protocol io net fusefs daemon
+daemon_USES := protocol io net fusefs daemon gateway/client
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_metalog.c test_mounts.c \
 	test_options.c test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \
 	test_verify.c test_wire.c

@@ -530,6 +530,10 @@ int cmd_supervise(const struct broker_options *options, char **argv)
 	log_set_level(options->log_level);
 	if (text)
 		return run_supervised(options, text);
+	/* As in main(): after EXIT_USAGE, the service manager would drop the mount that it keeps.
+	 */
+	if (!gateway_processes_check(options))
+		return notify_has_kept() ? EXIT_FAILURE : EXIT_USAGE;
 	supervisor_mind_terminal();
 	if (options->config.io_refuse & REFUSE_SUPERVISOR || take_relay(options, &s.relay)) {
 		if (!options->kafka && !options->http)

@@ -1,6 +1,6 @@
 # How a gateway uses the broker's files, on a mount or through the socket.
 FOLDERS += gateway/client
-gateway/client_SRC := address.c connect.c mount.c mount_kernel.c mount_socket.c \
+gateway/client_SRC := address.c connect.c endpoint.c mount.c mount_kernel.c mount_socket.c \
 	program.c refusal.c scan.c text.c user.c
 gateway/client_USES := record protocol
 gateway/client_TESTS := test_scan.c

@@ -44,7 +44,8 @@ struct control {
 static int check_root(struct control *c)
 {
 	if (c->caller->uid && c->caller->uid != c->b->host.fs->uid)
-		return REJECT(c, -EACCES, "only root can administer the cluster");
+		return REJECT(c, -EACCES,
+			      "only root and the broker's user can administer the cluster");
 	return 0;
 }
 

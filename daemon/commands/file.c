@@ -144,9 +144,7 @@ int cmd_file(int argc, char **argv)
 		return EXIT_USAGE;
 	}
 	j.arg = argv[3];
-	good = mount_init_any(&j.mount, argv[1])
-		       ? a->run(&j)
-		       : refuse(&j.refusal, errno, "%s: %s", argv[1], strerror(errno));
+	good = mount_init_any(&j.mount, argv[1], &j.refusal) && a->run(&j);
 	if (!good)
 		fprintf(stderr, "topicfs file: %s\n",
 			j.refusal.status ? j.refusal.detail : "the read was interrupted");

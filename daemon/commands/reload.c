@@ -25,9 +25,8 @@ int cmd_reload(const char *broker)
 	struct mount m;
 
 	/* On the socket, `reload` returns at once, and the next process knows the result. */
-	if (!mount_init_any(&m, broker))
-		refuse(&r, errno, "%s: %s", broker, strerror(errno));
-	else if (control(&m, "reload", &r) && (!m.is_socket || control(&m, "reload-result", &r)))
+	if (mount_init_any(&m, broker, &r) && control(&m, "reload", &r) &&
+	    (!m.is_socket || control(&m, "reload-result", &r)))
 		return EXIT_SUCCESS;
 	fprintf(stderr, "topicfs reload: %s\n", r.detail);
 	return EXIT_FAILURE;

@@ -188,7 +188,7 @@ static int read_text(struct top *t, const char *name)
 	snprintf(path, sizeof(path), "%s/%s", t->mount, name);
 	buf_reset(&t->text);
 	if (!t->has_broker)
-		t->has_broker = mount_init_any(&t->broker, t->mount);
+		t->has_broker = mount_init_any(&t->broker, t->mount, &(struct refusal){ 0 });
 	if (t->broker.is_socket)
 		return read_from_socket(t, name);
 	fd = open(path, O_RDONLY | O_CLOEXEC);

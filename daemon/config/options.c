@@ -465,7 +465,7 @@ static void parse_dump(struct parse *p, int argc, char **argv)
 
 static void parse_reload(struct parse *p, int argc, char **argv)
 {
-	parse_path(p, argc, argv, "mount point", COMMAND_RELOAD);
+	parse_path(p, argc, argv, "mount point, data directory or socket", COMMAND_RELOAD);
 }
 
 static const struct option rescue_table[] = {

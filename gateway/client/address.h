@@ -1,14 +1,10 @@
-/* Parses, prints and listens on the socket addresses of the gateways. */
+/* Prints and listens on the socket addresses of the gateways. */
 #ifndef TOPICFS_CLIENT_ADDRESS_H
 #define TOPICFS_CLIENT_ADDRESS_H
 
 #include <netinet/in.h>
 #include <stdbool.h>
 
-/* Parses HOST:PORT or [HOST]:PORT. HOST is an IP address or localhost. Other names are not
- * resolved. */
-bool address_parse(const char *text, struct sockaddr_storage *ret);
-bool address_is_loopback(const struct sockaddr_storage *a);
 /* Whether this is the wildcard address (0.0.0.0 or ::). */
 bool address_is_any(const struct sockaddr_storage *a);
 unsigned address_port(const struct sockaddr_storage *a);
@@ -19,7 +15,7 @@ int address_listen(struct sockaddr_storage *a, bool allow_other_port);
 #define ADDRESS_TEXT_LEN (INET6_ADDRSTRLEN + 9)
 /* Prints the IP address without port or brackets. */
 void address_print_host(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_LEN]);
-/* Prints the form that address_parse() accepts. */
+/* Prints the form that endpoint_parse() accepts. */
 void address_print(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_LEN]);
 
 #endif

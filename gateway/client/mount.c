@@ -38,17 +38,39 @@ bool mount_init_socket(struct mount *m, const char *path)
 	return getrandom(&m->process, sizeof(m->process), 0) == sizeof(m->process);
 }
 
-bool mount_init_any(struct mount *m, const char *path)
+static bool has_entry(const char *dir, const char *name)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
+	return !stat(path, &st);
+}
+
+bool mount_init_any(struct mount *m, const char *path, struct refusal *r)
 {
 	char inside[PATH_MAX];
 	struct stat st;
+	bool good;
 
 	snprintf(inside, sizeof(inside), "%s/" SOCKET_NAME, path);
+	errno = 0;
 	if (!stat(inside, &st) && S_ISSOCK(st.st_mode))
-		return mount_init_socket(m, inside);
-	if (!stat(path, &st) && S_ISSOCK(st.st_mode))
-		return mount_init_socket(m, path);
-	return mount_init(m, path);
+		good = mount_init_socket(m, inside);
+	else if (errno == EACCES || stat(path, &st))
+		good = false;
+	else if (S_ISSOCK(st.st_mode))
+		good = mount_init_socket(m, path);
+	else if (!has_entry(path, "meta.properties"))
+		good = mount_init(m, path);
+	else if (has_entry(path, "clean-shutdown"))
+		return refuse(r, ENOENT, "no broker is running in %s", path);
+	else
+		return refuse(r, ENOENT,
+			      "the data directory %s has no socket; if its broker runs with "
+			      "--socket, pass that path instead",
+			      path);
+	return good || refuse(r, errno, "%s: %s", path, strerror(errno));
 }
 
 int64_t mount_now_ms(void)

@@ -42,8 +42,9 @@ struct mount {
 bool mount_init(struct mount *m, const char *dir);
 /* The same for a broker that is reached through its socket. Call it before starting threads. */
 bool mount_init_socket(struct mount *m, const char *path);
-/* The same for a path that is a socket, a data directory with a socket, or else a mount point. */
-bool mount_init_any(struct mount *m, const char *path);
+/* The same for a path that is a socket, a data directory with a socket, or else a mount point.
+ * Fails with the reason in *r, as for a data directory without a socket. */
+bool mount_init_any(struct mount *m, const char *path, struct refusal *r);
 /* Connects to the broker's socket. On a mount, cluster/socket names it. Returns a blocking
  * descriptor or a negative errno, and stores the ID for the hello. */
 int mount_connect(const struct mount *m, uint64_t *ret_socket_id);

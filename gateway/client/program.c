@@ -1,6 +1,7 @@
 #include "gateway/client/program.h"
 
 #include "gateway/client/address.h"
+#include "gateway/client/endpoint.h"
 #include "protocol/socket.h"
 
 #include <errno.h>
@@ -41,7 +42,7 @@ static const char *take_option(const struct program *p, int option, struct progr
 	case OPT_LISTEN:
 		o->listen = optarg;
 		o->is_default = false;
-		return address_parse(optarg, &o->address)
+		return endpoint_parse(optarg, &o->address)
 			       ? NULL
 			       : "--listen requires a local address and a port, such as "
 				 "127.0.0.1:8080 or [::1]:8080";
@@ -73,7 +74,7 @@ static const char *check(const struct program_options *o, int left)
 		return "only one of --data, --socket and --mount can be used";
 	if (!o->tls_cert != !o->tls_key)
 		return "--tls-cert and --tls-key must be used together";
-	if (!o->tokens && !address_is_loopback(&o->address))
+	if (!o->tokens && !endpoint_is_loopback(&o->address))
 		return "a non-loopback address requires --tokens: without authentication, every "
 		       "client has the permissions of the user who runs the gateway";
 	return NULL;
@@ -99,7 +100,7 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 
 	*ret = (struct program_options){ .listen = p->listen, .is_default = true };
 	*ret_status = EXIT_USAGE;
-	if (!address_parse(p->listen, &ret->address))
+	if (!endpoint_parse(p->listen, &ret->address))
 		return false;
 	opterr = 0;
 	while (!fault && (option = getopt_long(argc, argv, ":", table, NULL)) != -1) {

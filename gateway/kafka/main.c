@@ -5,6 +5,7 @@
  * its code nor its libraries.
  */
 #include "gateway/client/address.h"
+#include "gateway/client/endpoint.h"
 #include "gateway/client/program.h"
 #include "gateway/kafka/claim.h"
 #include "gateway/kafka/limits.h"
@@ -50,27 +51,9 @@ static const char help[] =
 	"  topicfs kafka --mount mnt &\n"
 	"  kcat -b 127.0.0.1:9092 -L\n";
 
-/* The advertised address. The host may be a name, which clients resolve. */
-struct advertised {
-	char host[256]; /* "": the address that each client connected to */
-	int32_t port;
-};
-
 static const char *take_advertised(const char *value, void *ret)
 {
-	const char *colon = strrchr(value, ':');
-	size_t len = colon ? (size_t)(colon - value) : 0;
-	struct advertised *a = ret;
-	char *end;
-	long port;
-
-	if (!len || len >= sizeof(a->host) || colon[1] < '0' || colon[1] > '9')
-		return "--advertise requires HOST:PORT";
-	port = strtol(colon + 1, &end, 10);
-	memcpy(a->host, value, len);
-	a->host[len] = 0;
-	a->port = (int32_t)port;
-	return !*end && port > 0 && port <= UINT16_MAX ? NULL : "--advertise requires HOST:PORT";
+	return endpoint_parse_advertised(value, ret) ? NULL : "--advertise requires HOST:PORT";
 }
 
 static const struct program program = {

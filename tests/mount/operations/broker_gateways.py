@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # `topicfs broker --kafka --http` runs both gateways, restarts one that dies, and stops them with
 # the broker. A gateway that cannot start stops the broker. `make run` works without FUSE.
+import socket
 import urllib.request
 
 from clients import *
@@ -40,8 +41,24 @@ def round_trip(value):
         assert b'"t"' in response.read()
 
 
+def check_fails(status, message, *argv):
+    done = subprocess.run([TOPICFS, *argv], capture_output=True, text=True, timeout=READY_S,
+                          cwd=CASE_DIR, check=False)
+    assert done.returncode == status and message in done.stderr, done
+
+
 enter_network()
 open(LOG, "ab").close()
+# A malformed option is rejected before anything starts.
+with open(CASE_DIR + "/text", "w", encoding="ascii") as text:
+    text.write("neither tokens nor PEM\n")
+for wrong in (["--kafka", "9092"], ["--http", "8080"], ["--kafka", "0.0.0.0:9092"],
+              ["--advertise", "host"], ["--tokens", "missing"], ["--tokens", "text"],
+              ["--tls-cert", "text"], ["--tls-cert", "missing", "--tls-key", "text"],
+              ["--tls-cert", "text", "--tls-key", "text"]):
+    check_fails(2, f"topicfs broker: {wrong[0]} ", "broker", "--data", DATA, "--kafka", KAFKA, *wrong)
+    assert not os.path.exists(DATA)
+
 for mount in ((), ("--mount", MNT)):
     broker = start(TOPICFS, "broker", *mount, "--data", DATA, "--kafka", KAFKA, "--http", "default")
     round_trip(b"first")
@@ -60,11 +77,22 @@ for mount in ((), ("--mount", MNT)):
     assert all(map(has_ended, pids)) and len(pids) == 3
     assert not os.path.exists(DATA + "/socket")
 
+check_fails(1, "no broker is running in", "reload", DATA)
+check_fails(1, "no broker is running in", "file", DATA, "mkdir", "stray")
+with Broker("--socket", CASE_DIR + "/elsewhere"):
+    check_fails(1, "--socket", "file", DATA, "ls", "topics")
+
+# A crash leaves the socket in the data directory.
+with socket.socket(socket.AF_UNIX) as stale, contextlib.chdir(DATA):
+    stale.bind("socket")
+assert b"socket" not in run(TOPICFS, "verify", DATA, cwd=CASE_DIR)
+run(TOPICFS, "dump", DATA, cwd=CASE_DIR)
+
 expect_log("ERROR kafka: the gateway cannot start")
-with open(LOG, "ab") as out:
-    assert_eq(1, subprocess.run([TOPICFS, "broker", "--data", DATA, "--kafka", "0.0.0.0:9092"],
+with open(LOG, "ab") as out, socket.create_server(("127.0.0.1", 9092)):
+    assert_eq(1, subprocess.run([TOPICFS, "broker", "--data", DATA, "--kafka", KAFKA],
                                 stderr=out, timeout=READY_S, check=False).returncode)
-assert said("requires --tokens")
+assert said("Address already in use") and not said("unknown entries")
 
 expect_log("ERROR mount: ")
 made = start("unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /dev && '
