@@ -59,7 +59,7 @@ def check_recreated(kafka):
 
 
 def check_reload(kafka):
-    """On the socket, a reload revokes the partitions. No member resumes until all have committed."""
+    """On the socket, a reload revokes partitions. No member resumes until all have committed."""
     revoked, lost = [], []
 
     def on_revoke(c, _):

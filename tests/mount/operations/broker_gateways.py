@@ -56,7 +56,8 @@ for wrong in (["--kafka", "9092"], ["--http", "8080"], ["--kafka", "0.0.0.0:9092
               ["--advertise", "host"], ["--tokens", "missing"], ["--tokens", "text"],
               ["--tls-cert", "text"], ["--tls-cert", "missing", "--tls-key", "text"],
               ["--tls-cert", "text", "--tls-key", "text"]):
-    check_fails(2, f"topicfs broker: {wrong[0]} ", "broker", "--data", DATA, "--kafka", KAFKA, *wrong)
+    check_fails(2, f"topicfs broker: {wrong[0]} ", "broker", "--data", DATA, "--kafka", KAFKA,
+                *wrong)
     assert not os.path.exists(DATA)
 
 for mount in ((), ("--mount", MNT)):
