@@ -95,7 +95,7 @@ static bool votes(const struct metadata *md, const struct host *b, uint32_t node
 /* Whether programs write to topics other than the CLUSTER_TOPICS. */
 static bool has_others(const struct simcluster *c)
 {
-	return c->consumers || c->shippers;
+	return c->transactors || c->consumers || c->shippers;
 }
 
 /* Whether the node is in sync in all topics, including dead-letter and internal topics. */
