@@ -391,6 +391,7 @@ static int find_place(struct transactions *all, const struct txn_client *c, stru
 		      : -ENOMEM;
 	if (r)
 		return r == -ENOBUFS ? -ECONNABORTED : r;
+	ASSERT(ret->sequence);
 	r = txn_sequence_check(ret->sequence, &ret->batch);
 	if (r == -EALREADY)
 		u->offset = offset_of(ret->lane, u->sequence);
