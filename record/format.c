@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/limits.h"
+#include "record/record_wire.h"
 
 #include <errno.h>
 
@@ -143,7 +144,7 @@ void format_put_batch(struct buf *b, struct batch_head *h, const struct record *
 	buf_put_le16(b, (uint16_t)h->producer_epoch);
 	buf_put_le16(b, h->attr);
 	buf_put_le32(b, (uint32_t)h->leader_epoch);
-	buf_put_le32(b, 0);
+	buf_put_le32(b, h->codec); /* one byte, and three zeros */
 	if (recs)
 		put_sections(b, h, recs);
 	if (buf_err(b))
@@ -202,6 +203,9 @@ int format_get_batch(const void *data, size_t len, uint64_t meta_pos, struct bat
 	h.producer_epoch = (int16_t)cur_get_le16(&c);
 	h.attr = cur_get_le16(&c);
 	h.leader_epoch = (int32_t)cur_get_le32(&c);
+	h.codec = cur_get_u8(&c);
+	if (h.codec > WIRE_ZSTD)
+		h.codec = WIRE_PLAIN;
 	if (h.meta_pos != meta_pos || !head_agrees(&h))
 		return -EBADMSG;
 	*ret = h;

@@ -31,7 +31,7 @@
  *   80  i64  base timestamp (the smallest)  88  i64  maximum timestamp
  *   96  i64  producer id (-1)       104  i32  base sequence (-1)
  *  108  i16  producer epoch (-1)    110  u16  attributes (BATCH_*)
- *  112  i32  partition leader epoch 116  u32  zero
+ *  112  i32  partition leader epoch 116  u8   codec hint    117  u8[3] zero
  *  120  record table: FORMAT_ENTRY_LEN bytes a record, unless BATCH_PLAIN
  *         0  u32  value length without the closing newline; RECORD_NULL: tombstone
  *         4  u32  key length; RECORD_NULL: no key
@@ -77,6 +77,9 @@ struct segment_head {
 
 struct batch_head {
 	uint16_t attr;
+	/* The codec that the producer used (enum wire_compression). It is only a hint for Kafka
+	 * fetches, because the values are stored uncompressed. An unknown codec is read as 0. */
+	uint8_t codec;
 	uint32_t total_len, table_len, keys_len, cnt;
 	uint64_t meta_pos; /* own position */
 	uint64_t values_hash;

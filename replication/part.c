@@ -651,8 +651,17 @@ static int append_records(struct be_partition *p, const struct record *recs, uin
 int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
 		struct part_appended *ret, struct be_why *why)
 {
-	return p->replica ? part_send_records(p, recs, cnt, ret, why)
+	return p->replica ? part_send_records(p, recs, cnt, 0, ret, why)
 			  : append_records(p, recs, cnt, NULL, ret, why);
+}
+
+int part_append_hinted(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		       uint8_t codec, struct part_appended *ret, struct be_why *why)
+{
+	const struct plog_producer anonymous = { -1, -1, -1, PLOG_CODEC(codec) };
+
+	return p->replica ? part_send_records(p, recs, cnt, codec, ret, why)
+			  : append_records(p, recs, cnt, &anonymous, ret, why);
 }
 
 int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
@@ -666,7 +675,8 @@ int part_append_once(struct be_partition *p, const struct record *recs, uint32_t
 				 .origin = n->is_checked  ? APPEND_IDEMPOTENT
 					   : n->is_commit ? APPEND_COMMIT
 							  : APPEND_UNCHECKED,
-				 .producer_epoch = n->epoch };
+				 .producer_epoch = n->epoch,
+				 .codec = n->codec };
 	struct plog_producer producer;
 	struct part_stored stored;
 	int r;
@@ -698,7 +708,7 @@ int part_append_own(struct be_partition *p, const struct record *recs, uint32_t 
 	int r;
 
 	if (p->replica && !replica_leads(&p->replica->r))
-		return part_send_records(p, recs, cnt, ret, &why);
+		return part_send_records(p, recs, cnt, 0, ret, &why);
 	/* This append may block even if it is part of a non-blocking read. */
 	all->disk->nowait = false;
 	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx), recs,

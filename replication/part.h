@@ -121,11 +121,8 @@ struct be_partition {
 	/* For the mount: parked reads and poll handles that wait for new records, and the group
 	 * streams that are assigned this partition. */
 	struct list waiting, feeds;
-	uint64_t turn; /* for the mount: its turn for keyless writes (partition.c) */
-	/* For Kafka clients: the entries of fetch sessions, and the codec of the last batch that
-	 * this process has received from a producer (enum wire_compression). */
-	struct list fetchers;
-	uint8_t codec;
+	uint64_t turn;	      /* for the mount: its turn for keyless writes (partition.c) */
+	struct list fetchers; /* for Kafka clients: the entries of fetch sessions */
 	/* Counters for metrics and top. */
 	uint64_t records_in, bytes_in, records_out, bytes_out;
 };
@@ -400,6 +397,9 @@ MUST_CHECK int part_append_lines(struct be_partition *p, const struct iovec *iov
 /* Appends records as one batch; otherwise like part_append_lines(). */
 MUST_CHECK int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
 			   struct part_appended *ret, struct be_why *why);
+/* The same, and stores the producer's codec as the batch's hint (struct batch_head). */
+MUST_CHECK int part_append_hinted(struct be_partition *p, const struct record *recs, uint32_t cnt,
+				  uint8_t codec, struct part_appended *ret, struct be_why *why);
 /* The sequence numbers that a client has given to the records of an append. */
 struct part_numbers {
 	int64_t sender; /* sequence_client_id() */
@@ -407,6 +407,7 @@ struct part_numbers {
 	uint16_t epoch;
 	bool is_checked; /* Kafka's rules apply; otherwise the client may skip numbers */
 	bool is_commit;	 /* the sender is the commit of a Kafka transaction */
+	uint8_t codec;	 /* as for part_append_hinted() */
 };
 /* Idempotent append: the records are stored once however often they are retried. If the numbers are
  * checked, it fails with -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an old

@@ -208,12 +208,13 @@ int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt
 }
 
 int part_send_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		      struct part_appended *ret, struct be_why *why)
+		      uint8_t codec, struct part_appended *ret, struct be_why *why)
 {
 	struct pending_append *s = pending_new(p->replica, cnt, false);
 
 	if (!s)
 		return -ENOMEM;
+	s->head.codec = codec;
 	for (uint32_t i = 0; i < cnt; i++)
 		part_put_record(&s->data, &recs[i]);
 	return begin(p->replica, s, ret, why);
@@ -231,6 +232,7 @@ int part_send_numbered(struct be_partition *p, const struct append_head *h,
 	s->head.cnt = h->cnt;
 	s->head.origin = h->origin;
 	s->head.producer_epoch = h->producer_epoch;
+	s->head.codec = h->codec;
 	for (uint32_t i = 0; i < h->cnt; i++)
 		part_put_record(&s->data, &recs[i]);
 	return begin(p->replica, s, ret, why);

@@ -235,6 +235,7 @@ struct plog_producer part_once_producer(const struct append_head *h,
 		.id = h->sender,
 		.base_sequence = (int32_t)sequence_add(h->sequence, stored->cnt),
 		.epoch = (int16_t)unit_of(h),
+		.attr = PLOG_CODEC(h->codec),
 	};
 }
 

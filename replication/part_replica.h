@@ -176,8 +176,8 @@ MUST_CHECK int part_send_lines(struct be_partition *p, const struct iovec *iov, 
 			       size_t len, uint32_t cnt, struct part_appended *ret,
 			       struct be_why *why);
 MUST_CHECK int part_send_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
-				 struct part_appended *ret, struct be_why *why);
-/* The sender, sequence, count, origin and producer epoch are those of h. */
+				 uint8_t codec, struct part_appended *ret, struct be_why *why);
+/* The sender, sequence, count, origin, producer epoch and codec are those of h. */
 MUST_CHECK int part_send_numbered(struct be_partition *p, const struct append_head *h,
 				  const struct record *recs, struct part_appended *ret,
 				  struct be_why *why);

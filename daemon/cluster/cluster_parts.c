@@ -57,10 +57,13 @@ static void send_append(void *ctx, struct be_partition *p, uint32_t node,
 			const struct append_head *h, const void *data, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
+	struct append_head head = *h;
 	struct wire_partition part;
 
+	if (head.codec && cluster_peer_version(c, node) < WIRE_CODEC_HINT)
+		head.codec = 0;
 	put_partition(p, &part);
-	wire_put_append(&c->out, &part, h);
+	wire_put_append(&c->out, &part, &head);
 	cluster_send_with(c, node, data, len);
 }
 

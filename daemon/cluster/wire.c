@@ -289,11 +289,13 @@ void wire_put_append(struct buf *b, const struct wire_partition *p, const struct
 	buf_put_le32(b, h->cnt);
 	buf_put_le32(b, (uint32_t)encode_term(h));
 	buf_put_u8(b, h->until);
-	buf_put_u8(b, h->is_lines);
+	buf_put_u8(b, (uint8_t)(h->is_lines | h->codec << 1));
 }
 
 static void get_append(struct cursor *c, struct append_head *ret)
 {
+	uint8_t form;
+
 	ret->epoch = (int32_t)cur_get_le32(c);
 	ret->sender = (int64_t)cur_get_le64(c);
 	ret->id = cur_get_le32(c);
@@ -302,7 +304,9 @@ static void get_append(struct cursor *c, struct append_head *ret)
 	ret->cnt = cur_get_le32(c);
 	decode_term(c, ret);
 	ret->until = cur_get_u8(c);
-	ret->is_lines = cur_get_u8(c);
+	form = cur_get_u8(c);
+	ret->is_lines = form & 1;
+	ret->codec = form >> 1;
 	if (ret->sender < 0 || (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
 	    (ret->origin == APPEND_IDEMPOTENT && (ret->is_lines || !ret->cnt)))
 		c->err = -EBADMSG;

@@ -22,6 +22,8 @@
 
 /* The oldest version that this build supports; wire_newest() is the newest. */
 #define WIRE_OLDEST 1U
+/* From this version on, WIRE_APPEND may have a codec hint. Older brokers would read it as lines. */
+#define WIRE_CODEC_HINT 4U
 /* From this version on, an encoded sequence table may precede the batches of WIRE_RECORDS. */
 #define WIRE_SEQUENCES 3U
 

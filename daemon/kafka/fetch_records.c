@@ -22,7 +22,8 @@ struct rendering {
 static void begin_batch(struct rendering *x, const struct batch_head *h)
 {
 	struct wire_writer *w = &x->writer;
-	uint16_t attributes = x->codec | (h->attr & BATCH_LOG_APPEND_TIME ? WIRE_APPEND_TIME : 0);
+	uint16_t codec = x->codec ? x->codec : h->codec;
+	uint16_t attributes = codec | (h->attr & BATCH_LOG_APPEND_TIME ? WIRE_APPEND_TIME : 0);
 
 	if (w->cnt && (w->leader_epoch != h->leader_epoch || w->attributes != attributes ||
 		       (attributes & WIRE_APPEND_TIME && w->max_ts_ms != h->max_ts_ms) ||
@@ -84,7 +85,7 @@ int fetch_records(struct be_partition *p, int64_t offset, size_t max, bool takes
 			       .start = out->len,
 			       .limit = out->len + max,
 			       .takes_first = takes_first,
-			       .codec = p->topic->compresses ? WIRE_ZSTD : p->codec,
+			       .codec = p->topic->compresses ? WIRE_ZSTD : WIRE_PLAIN,
 			       .offset = offset,
 			       .end = part_view(p)->end,
 			       .done = { .epoch = -1, .next = offset } };

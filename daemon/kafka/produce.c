@@ -170,13 +170,15 @@ static void await_replicas(struct append *a, int16_t acks)
 static int append(struct append *a, const struct intake *in, struct part_appended *ret,
 		  struct be_why *why)
 {
+	const uint8_t codec = in->head.attributes & WIRE_COMPRESSION;
 	const struct part_numbers numbers = { .sender = a->sender,
 					      .sequence = a->sequence,
 					      .epoch = (uint16_t)in->head.producer_epoch,
-					      .is_checked = true };
+					      .is_checked = true,
+					      .codec = codec };
 
 	if (a->sender < 0)
-		return part_append(a->partition, in->recs, in->head.cnt, ret, why);
+		return part_append_hinted(a->partition, in->recs, in->head.cnt, codec, ret, why);
 	return part_append_once(a->partition, in->recs, in->head.cnt, &numbers, ret, why);
 }
 
@@ -224,7 +226,6 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 		reject(a, request_change_error(err), err, &why);
 		return;
 	}
-	p->codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
 	set_result(a, &done);
 	a->ticket = done.ticket;
 	if (done.is_provisional)

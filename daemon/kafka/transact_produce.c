@@ -110,7 +110,7 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 		       &why);
 		return;
 	}
-	s->upload.part->codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
+	s->upload.codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
 	s->upload.sequence = (uint32_t)in->head.base_sequence;
 	s->upload.cnt = in->head.cnt;
 	err = request_count(r, transactions_stage(r->host->transactions, client, &s->upload,
@@ -198,28 +198,19 @@ static void produce_job_fini(struct request *r, struct transact_job *job)
 	produce_fini(&p->produce);
 }
 
-/* The request names its producer only in its batches, which the coordinator validates. Their codec
- * is noted here too, because this broker may serve the consumers without being the coordinator. */
+/* The request names its producer only in its batches, which the coordinator validates. */
 static void scan_batches(const struct request *r, struct produce_job *p)
 {
-	struct be_topic *t = NULL;
-
 	for (uint32_t i = 0; i < p->produce.cnt; i++) {
 		const struct produce_part *part = &p->produce.parts[i];
-		struct be_partition *target;
 		struct wire_batch b;
 		const char *why;
 
-		if (part->is_first && request_topic(r, &part->topic, MAY_WRITE, &t))
-			t = NULL;
 		if (wire_get_unpacked(r->bytes.text + part->batch_pos, part->batch_len, &b, &why) ||
 		    b.base_offset < 0)
 			continue;
 		p->job.client.producer = b.producer_id;
 		p->job.client.epoch = b.producer_epoch;
-		target = t ? topic_partition(t, part->partition) : NULL;
-		if (target && (b.attributes & WIRE_COMPRESSION) <= WIRE_ZSTD)
-			target->codec = (uint8_t)(b.attributes & WIRE_COMPRESSION);
 	}
 }
 

@@ -297,9 +297,9 @@ static void on_stored(struct completion *token, int err, const struct be_why *wh
 static int send_chunk(struct txn_lane *l)
 {
 	struct txn_stage *st = l->stage;
-	const struct part_numbers numbers = { .sender = st->sender,
-					      .sequence = l->batches[l->copied_cnt].sequence,
-					      .is_commit = true };
+	struct part_numbers numbers = { .sender = st->sender,
+					.sequence = l->batches[l->copied_cnt].sequence,
+					.is_commit = true };
 	struct be_why why = { 0 };
 	struct part_appended done;
 	struct cursor entries;
@@ -309,8 +309,14 @@ static int send_chunk(struct txn_lane *l)
 
 	/* Nothing is visible before the decision is durable, and nothing is sent blindly twice. */
 	PRE(st->is_durable && !l->sent_cnt && !l->is_in_doubt);
-	for (uint32_t i = 0; i < st->chunk_cnt; i++)
-		cnt += l->batches[l->copied_cnt + i].cnt;
+	for (uint32_t i = 0; i < st->chunk_cnt; i++) {
+		const struct staged_batch *sb = &l->batches[l->copied_cnt + i];
+
+		cnt += sb->cnt;
+		/* Clients send a batch uncompressed if compression would not make it smaller. */
+		if (sb->codec)
+			numbers.codec = sb->codec;
+	}
 	cur_init(&entries, st->chunk.data, st->chunk.len);
 	r = txn_records(&entries, cnt, &recs);
 	if (!r)

@@ -246,6 +246,7 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 						      .sequence = r->sequence,
 						      .cnt = r->cnt,
 						      .len = r->len,
+						      .codec = r->codec,
 						      .is_home = r->data_at < 0 };
 	l->record_cnt += r->cnt;
 	if (r->data_at < 0)
@@ -406,6 +407,7 @@ static int find_place(struct transactions *all, const struct txn_client *c, stru
 static int add_batch(struct place *to, struct txn_upload *u, const uint8_t *entries)
 {
 	struct stage_record rec = { .kind = TXN_RECORDS,
+				    .codec = u->codec,
 				    .partition = u->part->number,
 				    .sequence = u->sequence,
 				    .cnt = u->cnt,

@@ -11,9 +11,9 @@
  *
  * A transaction has a slot, and its records have keys of type STAGE (4): u32 slot, u32 index.
  *
- *   STAGE n  a batch or offsets, numbered from 1: u8 version (1), u8 kind, 16 id, u32 partition,
- *            u32 sequence, u32 count, i64 estimated offset, i64 offset in the data log (-1: the
- *            entries follow), u32 length and u64 XXH3-64 of the entries
+ *   STAGE n  a batch or offsets, numbered from 1: u8 version (1), u8 kind, u8 codec hint, 16 id,
+ *            u32 partition, u32 sequence, u32 count, i64 estimated offset, i64 offset in the data
+ *            log (-1: the entries follow), u32 length and u64 XXH3-64 of the entries
  *   STAGE 0  the decision to commit: u8 version (1), i64 sender, u32 number of STAGE n records,
  *            u8 name length, the name, and for each group: 16 id, i64 the end of its log
  *
@@ -69,6 +69,7 @@ struct txn_producer {
 /* A STAGE record with an index above 0. */
 struct stage_record {
 	enum txn_kind kind;
+	uint8_t codec;
 	uint8_t id[16];
 	uint32_t partition, sequence, cnt, len;
 	int64_t offset, data_at;
@@ -89,6 +90,7 @@ struct staged_batch {
 	int64_t offset;
 	uint64_t hash;
 	uint32_t sequence, cnt, len;
+	uint8_t codec;
 	bool is_home;
 };
 

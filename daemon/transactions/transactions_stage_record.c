@@ -55,6 +55,7 @@ void stage_record_put(struct buf *b, const struct stage_record *r)
 {
 	buf_put_u8(b, RECORD_VERSION);
 	buf_put_u8(b, (uint8_t)r->kind);
+	buf_put_u8(b, r->codec);
 	buf_put(b, r->id, 16);
 	buf_put_le32(b, r->partition);
 	buf_put_le32(b, r->sequence);
@@ -74,6 +75,7 @@ int stage_record_decode(const void *data, size_t len, struct stage_record *ret)
 	if (cur_get_u8(&c) != RECORD_VERSION)
 		return c.err ? c.err : -EPROTONOSUPPORT;
 	r.kind = (enum txn_kind)cur_get_u8(&c);
+	r.codec = cur_get_u8(&c);
 	get_bytes(&c, r.id, 16);
 	r.partition = cur_get_le32(&c);
 	r.sequence = cur_get_le32(&c);

@@ -47,6 +47,7 @@ struct append_head {
 	uint16_t producer_epoch; /* of APPEND_IDEMPOTENT */
 	uint8_t until;		 /* enum part_until: when to acknowledge */
 	bool is_lines;		 /* the data is plain lines, not encoded records */
+	uint8_t codec;		 /* the codec hint of encoded records (struct batch_head) */
 };
 
 struct append_answer {

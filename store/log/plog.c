@@ -744,7 +744,8 @@ int plog_append_records(struct plog *p, int64_t now_ms, const struct record *rec
 			const struct plog_producer *producer, struct plog_appended *ret)
 {
 	struct batch_head h = {
-		.attr = producer ? producer->attr : 0,
+		.attr = producer ? producer->attr & UINT8_MAX : 0,
+		.codec = producer ? (uint8_t)(producer->attr >> 8) : 0,
 		.cnt = cnt,
 		.producer_id = producer ? producer->id : -1,
 		.base_sequence = producer ? producer->base_sequence : -1,

@@ -82,8 +82,10 @@ struct plog_producer {
 	int64_t id;
 	int32_t base_sequence;
 	int16_t epoch;
-	uint16_t attr; /* BATCH_TRANSACTIONAL | BATCH_CONTROL */
+	uint16_t attr; /* BATCH_TRANSACTIONAL | BATCH_CONTROL | PLOG_CODEC() */
 };
+/* The high byte of plog_producer.attr is the batch's codec hint. Lines have no hint. */
+#define PLOG_CODEC(codec) ((uint16_t)((codec) << 8))
 
 struct plog {
 	struct disk *disk;	  /* borrowed */

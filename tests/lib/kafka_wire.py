@@ -39,9 +39,10 @@ def batch(
     sequence: int = -1,
     is_transactional: bool = False,
     epoch: int = 0,
+    codec: int = 0,
 ) -> bytes:
     builder = DefaultRecordBatchBuilder(
-        2, 0, is_transactional, producer, epoch if producer >= 0 else -1, sequence, 1 << 20
+        2, codec, is_transactional, producer, epoch if producer >= 0 else -1, sequence, 1 << 20
     )
     for i, value in enumerate(values):
         builder.append(i, int(time.time() * 1000), None, value, [])
@@ -118,6 +119,11 @@ class Connection:
         response = self.ask(0, version, produce_body(topic, records))
         return error_at(response, -22 if version < 5 else -30)
 
+    def codecs(self, topic: bytes) -> list[int]:
+        """Fetches partition 0 from its start. Returns the codec of each record's batch."""
+        batches = fetched(self.ask(1, 10, fetch_body(topic, 0, 10)), 10)
+        return [b.compression_type for b in batches for _ in b]
+
     def new_producer_id(self, transaction: bytes = b"") -> int:
         name = short(transaction) if transaction else pack("h", -1)
         error, producer = struct.unpack(">hq", self.ask(22, 0, name + pack("i", 60000))[4:14])
@@ -156,10 +162,10 @@ class Transactional:
         )
 
     def produce(
-        self, sequence: int, *values: bytes, topic: bytes = b"t", partition: int = 0
+        self, sequence: int, *values: bytes, topic: bytes = b"t", partition: int = 0, codec: int = 0
     ) -> int:
         """Also sets self.offset."""
-        records = batch(list(values), self.id, sequence, True, self.epoch)
+        records = batch(list(values), self.id, sequence, True, self.epoch, codec)
         response = self.via.ask(0, 3, produce_body(topic, records, self.name, partition))
         error, self.offset = struct.unpack_from(">hq", response, -22)
         return int(error)

@@ -2,7 +2,7 @@
 # Consumers receive batches in the producer's codec, and clients can decompress them.
 from t import *
 from clients import *
-from kafka_wire import Connection, fetch_body, fetched
+from kafka_wire import Connection, Transactional, fetch_body, fetched, settled
 
 import confluent_kafka
 
@@ -10,7 +10,7 @@ CODECS = {"gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
 # More than one block of lz4 and of snappy.
 VALUES = [b"%d " % i * 1000 for i in range(50)]
 
-with Broker(), Kafka() as kafka:
+with Broker() as broker, Kafka() as kafka:
     via = Connection(kafka.port)
     for name, codec in CODECS.items():
         make_topic(name)
@@ -32,3 +32,19 @@ with Broker(), Kafka() as kafka:
     consumer.close()
     for name in CODECS:
         assert_eq(VALUES, [m.value() for m in got if m.topic() == name], name)
+
+    # Each batch keeps its codec: plain and idempotent producers, the mount, and a transaction.
+    make_topic("t")
+    assert_eq(0, via.produce(b"t", batch_of(VALUES[:1], compression=1)))
+    append("t/0", VALUES[0] + b"\n")
+    assert_eq(0, via.produce(b"t", batch_of(VALUES[:1], 7, 0, 0, compression=2)))
+    assert_eq(0, via.produce(b"t", batch_of(VALUES[:1])))
+    p = Transactional(via, b"p")
+    assert_eq([0, 0, 0], [p.begin(), p.produce(0, VALUES[0], codec=3), p.produce(1, VALUES[0])])
+    assert_eq([1, 0, 2, 0], via.codecs(b"t"))
+    broker.restart()
+    p.via = via = Connection(kafka.port)
+    assert_eq(0, settled(p.commit))
+    assert_eq([1, 0, 2, 0, 3, 3], via.codecs(b"t"), "after a restart")
+    configure("t", "compression.type=zstd")
+    assert_eq([4] * 6, via.codecs(b"t"), "with compression.type")

@@ -379,6 +379,14 @@ static void test_an_append(void **state)
 	assert_refuses_le64(sender_at, -1);
 	assert_refuses_le32(sequence_at, SEQUENCE_MASK + 1);
 	assert_refuses_le32(sequence_at + 4, SEQUENCE_MASK + 1);
+
+	h.is_lines = false;
+	h.codec = 3;
+	buf_reset(&b);
+	wire_put_append(&b, &part, &h);
+	assert_int_equal(wire_get(b.data, b.len, &got), 0);
+	assert_false(got.append.is_lines);
+	assert_int_equal(got.append.codec, 3);
 }
 
 static void test_what_came_of_it(void **state)

@@ -1,6 +1,7 @@
 #include "record/format.h"
 
 #include "base/hash.h"
+#include "record/record_wire.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -119,6 +120,27 @@ static void test_records_round_trip(void **state)
 	buf_fini(&b);
 }
 
+static void test_codec_hint(void **state)
+{
+	struct batch_head h, got;
+	struct buf b;
+
+	buf_init(&b);
+	put_samples(&b, &h);
+	assert_int_equal(le32_load(b.data + 116), 0);
+	for (unsigned codec = 0; codec <= UINT8_MAX; codec++) {
+		h.codec = (uint8_t)codec;
+		buf_reset(&b);
+		format_put_batch(&b, &h, samples, SEED);
+		assert_int_equal(le32_load(b.data + 116), codec);
+		format_move_batch(b.data, h.total_len, 0, 0, 0);
+		assert_int_equal(format_get_batch(b.data, b.len, 0, &got), 0);
+		assert_int_equal(format_check_batch(b.data, &got, 0), 0);
+		assert_int_equal(got.codec, codec <= WIRE_ZSTD ? codec : WIRE_PLAIN);
+	}
+	buf_fini(&b);
+}
+
 static void test_batch_damage_is_noticed(void **state)
 {
 	struct batch_head h, got;
@@ -192,6 +214,7 @@ int main(void)
 		cmocka_unit_test(test_head_round_trip),
 		cmocka_unit_test(test_head_damage_is_noticed),
 		cmocka_unit_test(test_records_round_trip),
+		cmocka_unit_test(test_codec_hint),
 		cmocka_unit_test(test_batch_damage_is_noticed),
 		cmocka_unit_test(test_plain_lines),
 	};
