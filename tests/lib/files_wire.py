@@ -50,7 +50,7 @@ class Files:
         if user:
             uid, gid, groups = user
             named = struct.pack(f">BIII{len(groups)}I", 1, uid, gid, len(groups), *groups)
-        self.socket.sendall(framed(struct.pack(">4shbq", b"TFSK", 1, 1, 0) + named + bytes(6)))
+        self.socket.sendall(framed(struct.pack(">4shbq", b"TFSK", 1, 1, 0) + named + bytes(7)))
         welcome = self.frame()
         if err := -struct.unpack_from(">h", welcome)[0]:
             self.socket.close()
