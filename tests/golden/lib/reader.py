@@ -190,7 +190,7 @@ def read_batch(meta, at, seed):
      data_pos, plain_len, data_len, base_ts, max_ts, producer, sequence, epoch, attr, leader,
      zero) = BATCH.unpack_from(meta, at)
     if (magic, version, length, own) != (b"TFSB", 1, 120, at) or total != 120 + table + keys or \
-            at + total > len(meta) or plain_len != data_len or zero or not cnt:
+            at + total > len(meta) or plain_len != data_len or zero >> 8 or not cnt:
         return None
     if check != xxh3_64(meta[at + 16:at + total], seed):
         return None
