@@ -44,14 +44,14 @@
  * its client's connection. */
 #define SOCKET_HANG_UP (-2)
 /*
- * The next frame is not a response. It has records that the next Fetch response may refer to, which
- * the gateway can compress in advance: the 16-bit version of the last Fetch, and then *pieces*,
- * each with a 32-bit length. A records field of exactly SOCKET_PIECE_LEN bytes is the index of a
- * piece. The pieces are dropped after that response. Only a hello with reads_ahead gets this
- * signal.
+ * The next frame is not a response but a *piece*: the 16-bit version of the last Fetch, followed by
+ * batches that the gateway can compress in advance. In the next Fetch response, a records field of
+ * exactly SOCKET_PIECE_LEN bytes is the index of a piece, and no index occurs twice. The pieces are
+ * dropped after that response. Only a hello with reads_ahead gets this signal.
  */
 #define SOCKET_AHEAD (-3)
 #define SOCKET_PIECE_LEN 4U
+#define SOCKET_PIECES_MAX 256U
 
 enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_SERVICE_CNT };
 

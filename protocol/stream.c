@@ -238,9 +238,7 @@ void stream_respond(struct socket_stream *s, struct buf *frame)
 
 void stream_send_ahead(struct socket_stream *s, struct buf *frame)
 {
-	PRE(!s->pending_cnt && frame->len >= 8);
-	buf_set_le32(frame, 0, htobe32((uint32_t)SOCKET_AHEAD));
-	socket_frame_end(frame, 4);
+	PRE(!s->pending_cnt);
 	send_frame(s, frame);
 }
 

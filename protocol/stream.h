@@ -95,8 +95,8 @@ bool stream_is_over(const struct socket_stream *s);
 /* Responds to the oldest pending request. `frame` starts with socket_frame_begin(). The stream
  * fills in the length and takes the contents, which leaves the buffer empty. */
 void stream_respond(struct socket_stream *s, struct buf *frame);
-/* Sends SOCKET_AHEAD and a frame. `frame` starts with socket_frame_begin() for each of them, and is
- * left empty. No request may be pending. */
+/* Sends complete frames that start with SOCKET_AHEAD, and leaves the buffer empty. No request may
+ * be pending. */
 void stream_send_ahead(struct socket_stream *s, struct buf *frame);
 /* Takes back the newest pending request during a drain. The client will send it again. */
 void stream_withdraw(struct socket_stream *s);

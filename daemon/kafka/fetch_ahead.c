@@ -10,8 +10,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* The pieces and bytes for one connection, and the bytes that all gateways may hold. */
-#define PIECES_MAX 256U
+/* The bytes for one connection, and those that all gateways may hold. */
 #define AHEAD_MAX (16U * MIB)
 #define ALL_AHEAD_MAX (128U * MIB)
 /* The responses without read-ahead after one that was mostly wasted. */
@@ -25,16 +24,17 @@ struct fetch_piece {
 	int32_t leader_epoch;
 	size_t len;
 	struct fetched got;
+	uint64_t pass; /* of the session, when a response last referred to it */
 };
 
 void fetch_ahead_plan(struct fetch *f, const struct fetch_entry *e, int64_t offset)
 {
 	struct fetch_ahead *a = &f->ahead;
 
-	if (a->pause_cnt || a->cnt == PIECES_MAX || offset >= e->end || e->part->far)
+	if (a->pause_cnt || a->cnt == SOCKET_PIECES_MAX || offset >= e->end || e->part->far)
 		return;
 	if (!a->pieces)
-		a->pieces = calloc(PIECES_MAX, sizeof(*a->pieces));
+		a->pieces = calloc(SOCKET_PIECES_MAX, sizeof(*a->pieces));
 	if (!a->pieces)
 		return;
 	a->pieces[a->cnt++] = (struct fetch_piece){ .topic = e->part->topic->serial,
@@ -66,12 +66,14 @@ size_t fetch_ahead_take(struct fetch *f, const struct fetch_entry *e, size_t max
 			struct fetched *ret)
 {
 	for (uint32_t i = 0; i < f->ahead.sent_cnt; i++) {
-		const struct fetch_piece *piece = &f->ahead.pieces[i];
+		struct fetch_piece *piece = &f->ahead.pieces[i];
 
-		if (piece->number != e->part->number || piece->topic != e->part->topic->serial ||
-		    piece->offset != e->offset || piece->len > max || piece->got.next > e->end ||
+		if (piece->number != e->part->number || piece->pass == e->session->pass ||
+		    piece->topic != e->part->topic->serial || piece->offset != e->offset ||
+		    piece->len > max || piece->got.next > e->end ||
 		    piece->leader_epoch != part_leader_epoch(e->part))
 			continue;
+		piece->pass = e->session->pass;
 		out_i32(q, (int32_t)i);
 		*ret = piece->got;
 		return piece->len;
@@ -80,15 +82,22 @@ size_t fetch_ahead_take(struct fetch *f, const struct fetch_entry *e, size_t max
 }
 
 /* Appends one piece. Returns false if there is none. */
-static bool put_piece(struct host *host, struct fetch_piece *piece, size_t max, struct buf *out)
+static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t max, struct buf *out)
 {
+	struct host *host = f->front->host;
 	const struct be_topic *t = host_topic_by_serial(host, piece->topic);
 	struct be_partition *p = t && !t->deleted ? t->parts[piece->number] : NULL;
-	size_t start = socket_frame_begin(out);
-	int err = p && p->is_open && !p->far
-			  ? fetch_records(p, piece->offset, max, false, out, &piece->got)
-			  : -ESTALE;
+	size_t start = out->len, frame, records;
+	struct call q = { .out = out };
+	int err;
 
+	if (!p || !p->is_open || p->far)
+		return false;
+	out_i32(&q, SOCKET_AHEAD);
+	frame = socket_frame_begin(out);
+	out_i16(&q, f->version);
+	records = out->len;
+	err = fetch_records(p, piece->offset, max, false, out, &piece->got);
 	/* The data is then probably in the page cache when the client asks for it. */
 	if (err == -EAGAIN && part_fetch(host->parts, NULL) != -EINPROGRESS)
 		err = -EIO;
@@ -96,8 +105,8 @@ static bool put_piece(struct host *host, struct fetch_piece *piece, size_t max, 
 		out->len = start;
 		return false;
 	}
-	socket_frame_end(out, start);
-	piece->len = out->len - start - 4;
+	socket_frame_end(out, frame);
+	piece->len = out->len - records;
 	piece->leader_epoch = part_leader_epoch(p);
 	return true;
 }
@@ -109,15 +118,11 @@ static void read_ahead(struct fetch *f)
 	struct fetch_ahead *a = &f->ahead;
 	struct buf frame = { 0 };
 
-	socket_frame_begin(&frame);
-	socket_frame_begin(&frame);
-	out_i16(&(struct call){ .out = &frame }, f->version);
 	for (uint32_t i = 0; i < a->cnt && fetch_has_room(max, a->bytes, a->pieces[i].max_bytes);
 	     i++) {
 		struct fetch_piece piece = a->pieces[i];
 
-		if (!put_piece(front->host, &piece, MIN(max - a->bytes, (size_t)piece.max_bytes),
-			       &frame))
+		if (!put_piece(f, &piece, MIN(max - a->bytes, (size_t)piece.max_bytes), &frame))
 			break;
 		a->pieces[a->sent_cnt++] = piece;
 		a->bytes += piece.len;

@@ -162,7 +162,7 @@ static void on_frame(struct uplink *u, struct frame *f)
 	if (len >= 0)
 		on_welcome(u, frame_body(f));
 	else if (len == SOCKET_AHEAD)
-		u->relay.expects_pieces = true;
+		u->relay.expects_piece = true;
 	else if (len == SOCKET_GOODBYE)
 		on_end(u, false);
 	else

@@ -56,22 +56,32 @@ static bool is_whole(const struct frame *f)
 	return (size_t)frame_declared(f) == frame_body(f).len;
 }
 
-static void convert(const struct call *q, const uint8_t *data, size_t len)
+/* The same bytes serve as the response and as the piece that it may refer to. */
+static void convert_fetch(struct codecs *codecs, const struct call *q, const uint8_t *data,
+			  size_t len)
 {
 	const struct frame fetch = { .version = q->version, .is_flexible = q->is_flexible };
-	size_t skipped = q->key == API_FETCH ? q->in.pos : 0;
-	struct frame *f = frame_of(data + skipped, len - skipped);
-	struct codecs *codecs = codecs_new();
 	struct pieces pieces = { 0 };
+	struct frames out;
+
+	frames_init(&out);
+	if (pieces_add(&pieces, codecs, frame_of(data, len)))
+		CHECK(!pieces.cnt);
+	if (!batches_pack(codecs, &fetch, &pieces, frame_of(data, len), &out))
+		CHECK((size_t)frame_declared(frames_first(&out)) + FRAME_PREFIX_LEN == out.len);
+	CHECK(pieces.cnt || out.len <= FRAME_PREFIX_LEN + len);
+	frames_clear(&out);
+	pieces_clear(&pieces);
+}
+
+static void convert(const struct call *q, const uint8_t *data, size_t len)
+{
+	struct frame *f = frame_of(data, len);
+	struct codecs *codecs = codecs_new();
 
 	CHECK(codecs);
-	/* The same bytes serve as the pieces that the response may refer to. */
-	if (q->key == API_FETCH &&
-	    pieces_set(&pieces, codecs, frame_of(data + skipped, len - skipped)))
-		pieces_clear(&pieces);
-	if (q->key == API_FETCH && !batches_pack(codecs, &fetch, &pieces, f))
-		CHECK(is_whole(f) && (pieces.index.len || frame_body(f).len <= len - skipped));
-	pieces_clear(&pieces);
+	if (q->key == API_FETCH)
+		convert_fetch(codecs, q, data + q->in.pos, len - q->in.pos);
 	if (q->key == API_PRODUCE && !batches_unpack(codecs, f)) {
 		CHECK(is_whole(f) && frame_body(f).len <= SOCKET_FRAME_MAX);
 		/* This parses the converted request again. */

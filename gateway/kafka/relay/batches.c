@@ -11,6 +11,8 @@
 enum { AT_LEN = 8, AT_MAGIC = 16, AT_CODEC = 22 };
 #define VERDICT_LEN 8U
 #define VARINT_MAX_LEN 5U
+/* The length prefix and the version of a piece. */
+#define PIECE_HEAD_LEN (FRAME_PREFIX_LEN + 2)
 /* The first versions that identify topics by ID, and that allow zstd. */
 enum { TOPIC_ID_SINCE = 13, PRODUCE_ZSTD_SINCE = 7, FETCH_ZSTD_SINCE = 10 };
 
@@ -377,35 +379,65 @@ static void pack_partition(struct packing *p)
 	in_tags(q);
 }
 
-/* Replaces the response with a copy that has the pieces in place of the references. */
-static int insert_pieces(const struct packing *p, const struct pieces *pieces,
-			 struct frame *response)
+/* Queues the body from `pos` up to a reference, and then the piece. The piece is not copied: its
+ * own header is overwritten with the last bytes before the records. */
+static int put_piece(const struct packing *p, size_t pos, const struct reference *r,
+		     struct pieces *pieces, struct frames *out)
 {
-	const struct reference *v = (const struct reference *)p->references.data;
-	const struct word *index = (const struct word *)pieces->index.data;
-	size_t cnt = p->references.len / sizeof(*v), pos = 0, len = response->bytes.len;
-	struct buf out = { 0 };
-	struct call q = { .is_flexible = p->q.is_flexible, .out = &out };
+	struct frame *piece = pieces && r->piece < pieces->cnt ? pieces->v[r->piece] : NULL;
+	struct frame *before = piece ? frame_new() : NULL;
+	struct call q = { .is_flexible = p->q.is_flexible };
 
-	for (size_t i = 0; i < cnt; i++) {
-		if (v[i].piece >= pieces->index.len / sizeof(*index) || len > SOCKET_FRAME_MAX)
-			return -EBADMSG;
-		len += index[v[i].piece].len;
+	if (!before)
+		return piece ? -ENOMEM : -EBADMSG;
+	q.out = &before->bytes;
+	if (!pos)
+		socket_frame_begin(q.out);
+	buf_put(q.out, p->body + pos, r->begin - pos);
+	out_cnt(&q, (int32_t)(piece->bytes.len - PIECE_HEAD_LEN));
+	if (buf_err(q.out)) {
+		frame_free(before);
+		return -ENOMEM;
 	}
-	buf_reserve(&out, len);
-	socket_frame_begin(&out);
-	for (size_t i = 0; i < cnt; pos = v[i++].end) {
-		buf_put(&out, p->body + pos, v[i].begin - pos);
-		out_bytes(&q, index[v[i].piece].text, index[v[i].piece].len);
-	}
-	buf_put(&out, p->body + pos, p->written - pos);
-	buf_fini(&response->bytes);
-	response->bytes = out;
-	return buf_err(&out);
+	/* A partition's other fields precede its records, and are longer than that header. */
+	q.out->len -= PIECE_HEAD_LEN;
+	memcpy(piece->bytes.data, q.out->data + q.out->len, PIECE_HEAD_LEN);
+	pieces->v[r->piece] = NULL;
+	frames_put(out, before);
+	frames_put(out, piece);
+	return 0;
 }
 
-int batches_pack(struct codecs *codecs, const struct frame *request, const struct pieces *pieces,
-		 struct frame *response)
+/* Takes the response. What follows its last reference becomes the last fragment. */
+static int put_fragments(const struct packing *p, struct pieces *pieces, struct frame *response,
+			 struct frames *out)
+{
+	const struct reference *v = (const struct reference *)p->references.data;
+	size_t cnt = p->references.len / sizeof(*v), pos = 0;
+	struct frames all;
+	int r = 0;
+
+	frames_init(&all);
+	for (size_t i = 0; !r && i < cnt; pos = v[i++].end)
+		r = put_piece(p, pos, &v[i], pieces, &all);
+	response->bytes.len = FRAME_PREFIX_LEN + p->written;
+	if (cnt)
+		buf_consume(&response->bytes, FRAME_PREFIX_LEN + pos);
+	if (response->bytes.len)
+		frames_put(&all, response);
+	else
+		frame_free(response);
+	if (!r)
+		le32_store(frames_first(&all)->bytes.data,
+			   htobe32((uint32_t)(all.len - FRAME_PREFIX_LEN)));
+	while (!r && all.cnt)
+		frames_put(out, frames_take(&all));
+	frames_clear(&all);
+	return r;
+}
+
+int batches_pack(struct codecs *codecs, const struct frame *request, struct pieces *pieces,
+		 struct frame *response, struct frames *out)
 {
 	struct packing p = { .codecs = codecs,
 			     .q = { .version = request->version,
@@ -429,39 +461,35 @@ int batches_pack(struct codecs *codecs, const struct frame *request, const struc
 	r = q->in.err ? -EBADMSG : buf_err(&p.references);
 	if (!r) {
 		keep(&p, q->in.len);
-		response->bytes.len = FRAME_PREFIX_LEN + p.written;
+		r = put_fragments(&p, pieces, response, out);
+	} else {
+		frame_free(response);
 	}
-	if (!r && p.references.len)
-		r = insert_pieces(&p, pieces, response);
 	buf_fini(&p.references);
-	if (!r)
-		socket_frame_end(&response->bytes, 0);
 	return r;
 }
 
-int pieces_set(struct pieces *pieces, struct codecs *codecs, struct frame *frame)
+int pieces_add(struct pieces *pieces, struct codecs *codecs, struct frame *frame)
 {
 	struct packing p = { .codecs = codecs, .body = frame->bytes.data + FRAME_PREFIX_LEN };
 
-	pieces_clear(pieces);
-	pieces->frame = frame;
 	cur_init(&p.q.in, p.body, frame_body(frame).len);
 	p.q.version = in_i16(&p.q);
-	while (cur_left(&p.q.in)) {
-		struct word piece = in_bytes(&p.q);
-
-		p.read = p.written = p.q.in.pos - piece.len;
-		pack_batches(&p, p.q.in.pos);
-		piece.len -= p.read - p.written;
-		buf_put(&pieces->index, &piece, sizeof(piece));
-	}
+	p.read = p.written = p.q.in.pos;
+	if (!p.q.in.err)
+		pack_batches(&p, p.q.in.len);
 	buf_fini(&p.packed);
-	return p.q.in.err ? -EBADMSG : buf_err(&pieces->index);
+	if (p.q.in.err || pieces->cnt == SOCKET_PIECES_MAX) {
+		frame_free(frame);
+		return -EBADMSG;
+	}
+	frame->bytes.len = FRAME_PREFIX_LEN + p.written;
+	pieces->v[pieces->cnt++] = frame;
+	return 0;
 }
 
 void pieces_clear(struct pieces *pieces)
 {
-	frame_free(pieces->frame);
-	pieces->frame = NULL;
-	buf_fini(&pieces->index);
+	while (pieces->cnt)
+		frame_free(pieces->v[--pieces->cnt]);
 }

@@ -7,6 +7,7 @@
 
 #include "gateway/kafka/relay/codec.h"
 #include "gateway/kafka/relay/frame.h"
+#include "protocol/socket.h"
 
 /* Verifies and decompresses the batches of a Produce request, sets their verdicts, and sets
  * request->recovery. Returns 0, -EBADMSG if the request is malformed, or -ENOMEM. */
@@ -14,18 +15,19 @@ MUST_CHECK int batches_unpack(struct codecs *codecs, struct frame *request);
 /* Replaces a Produce request with a response that reports REQUEST_TIMED_OUT for each partition.
  * Fails with -ENOMEM. */
 MUST_CHECK int batches_time_out(struct frame *request);
-/* The compressed and sealed records of a SOCKET_AHEAD frame. Zero-initialize it. */
+/* The pieces of SOCKET_AHEAD, compressed and sealed. Zero-initialize it. */
 struct pieces {
-	struct frame *frame; /* owned; it holds their bytes */
-	struct buf index;    /* one struct word for each piece */
+	struct frame *v[SOCKET_PIECES_MAX]; /* owned; NULL once a response has taken it */
+	unsigned cnt;
 };
 
-/* Takes the frame, also on failure. Fails with -EBADMSG or -ENOMEM. */
-MUST_CHECK int pieces_set(struct pieces *pieces, struct codecs *codecs, struct frame *frame);
+/* Takes the frame, also on failure. Fails with -EBADMSG. */
+MUST_CHECK int pieces_add(struct pieces *pieces, struct codecs *codecs, struct frame *frame);
 void pieces_clear(struct pieces *pieces);
-/* Compresses and seals the batches of a Fetch response, and inserts the pieces that it refers to.
- * Fails with -EBADMSG or -ENOMEM. */
+/* Compresses and seals the batches of a Fetch response, which it takes, and queues the result in
+ * `out`. If the response refers to pieces, the result is several fragments that the client receives
+ * as one frame. pieces may be NULL. Fails with -EBADMSG or -ENOMEM, and then queues nothing. */
 MUST_CHECK int batches_pack(struct codecs *codecs, const struct frame *request,
-			    const struct pieces *pieces, struct frame *response);
+			    struct pieces *pieces, struct frame *response, struct frames *out);
 
 #endif

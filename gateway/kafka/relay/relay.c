@@ -4,6 +4,27 @@
 #include "protocol/api.h"
 
 #include <errno.h>
+#include <stdlib.h>
+
+static void drop_pieces(struct relay *r)
+{
+	if (r->pieces)
+		pieces_clear(r->pieces);
+	free(r->pieces);
+	r->pieces = NULL;
+	r->expects_piece = false;
+}
+
+static int take_piece(struct relay *r, struct codecs *codecs, struct frame *piece)
+{
+	r->expects_piece = false;
+	if (!r->pieces)
+		r->pieces = calloc(1, sizeof(*r->pieces));
+	if (r->pieces)
+		return pieces_add(r->pieces, codecs, piece);
+	frame_free(piece);
+	return -ENOMEM;
+}
 
 void relay_init(struct relay *r)
 {
@@ -16,7 +37,7 @@ void relay_clear(struct relay *r)
 {
 	frames_clear(&r->sent);
 	frames_clear(&r->unsent);
-	pieces_clear(&r->pieces);
+	drop_pieces(r);
 }
 
 bool relay_is_empty(const struct relay *r)
@@ -63,21 +84,19 @@ int relay_respond(struct relay *r, struct codecs *codecs, struct frame *response
 	struct frame *request;
 	int err;
 
-	if (r->expects_pieces) {
-		r->expects_pieces = false;
-		return pieces_set(&r->pieces, codecs, response);
-	}
+	if (r->expects_piece)
+		return take_piece(r, codecs, response);
 	request = frames_take(&r->sent);
 	err = request ? 0 : -EBADMSG;
 	if (!err && request->key == API_FETCH) {
-		err = batches_pack(codecs, request, &r->pieces, response);
-		pieces_clear(&r->pieces);
+		err = batches_pack(codecs, request, r->pieces, response, out);
+		drop_pieces(r);
+	} else if (err || !frame_declared(response)) {
+		frame_free(response);
+	} else {
+		frames_put(out, response);
 	}
 	frame_free(request);
-	if (err || !frame_declared(response))
-		frame_free(response);
-	else
-		frames_put(out, response);
 	if (!err)
 		release_answered(r, out);
 	return err;
@@ -98,8 +117,7 @@ int relay_restart(struct relay *r, bool is_crash, struct frames *out)
 	unsigned sent_cnt = r->sent.cnt;
 	int err = 0;
 
-	r->expects_pieces = false;
-	pieces_clear(&r->pieces);
+	drop_pieces(r);
 	while (r->unsent.cnt)
 		frames_put(&r->sent, frames_take(&r->unsent));
 	for (unsigned i = 0; r->sent.cnt; i++) {

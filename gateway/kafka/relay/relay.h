@@ -10,8 +10,8 @@
 struct relay {
 	/* Oldest first; `sent` precedes `unsent`. A partly written request is in `unsent`. */
 	struct frames sent, unsent;
-	struct pieces pieces;
-	bool expects_pieces; /* the last frame was SOCKET_AHEAD */
+	struct pieces *pieces; /* owned; NULL while there are none */
+	bool expects_piece;    /* the last frame was SOCKET_AHEAD */
 };
 
 void relay_init(struct relay *r);
@@ -23,7 +23,7 @@ bool relay_is_full(const struct relay *r);
 /* Whether every request, if there is any, is a Fetch. */
 bool relay_only_fetches(const struct relay *r);
 
-/* Takes a frame of pieces, or the broker's response to the oldest request. Queues the client's
+/* Takes a piece, or the broker's response to the oldest request. Queues the client's
  * response, if any, in `out`. Fails with -EBADMSG if the response is malformed or unsolicited. */
 MUST_CHECK int relay_respond(struct relay *r, struct codecs *codecs, struct frame *response,
 			     struct frames *out);

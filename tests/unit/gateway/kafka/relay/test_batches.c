@@ -5,6 +5,7 @@
 #include "protocol/api.h"
 #include "protocol/socket.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -241,43 +242,65 @@ static struct frame *fetch_response(int16_t version, const struct buf *records)
 	return f;
 }
 
-static void check_packed(struct codecs *codecs, int16_t version, const struct pieces *pieces,
-			 struct buf *given, struct buf *wanted)
+static void check_packed(struct codecs *codecs, int16_t version, struct pieces *pieces,
+			 struct frame *given, struct buf *wanted)
 {
 	const struct frame request = { .version = version, .is_flexible = version >= 12 };
-	struct frame *got = fetch_response(version, given),
-		     *expected = fetch_response(version, wanted);
+	struct frame *expected = fetch_response(version, wanted);
+	struct buf got = { 0 };
+	struct frames out;
 
-	assert_int_equal(batches_pack(codecs, &request, pieces, got), 0);
-	assert_int_equal(got->bytes.len, expected->bytes.len);
-	assert_memory_equal(got->bytes.data, expected->bytes.data, got->bytes.len);
-	frame_free(got);
+	frames_init(&out);
+	assert_int_equal(batches_pack(codecs, &request, pieces, given, &out), 0);
+	LIST_FOREACH(pos, &out.list) {
+		const struct frame *f = LIST_ENTRY(pos, struct frame, link);
+
+		buf_put(&got, f->bytes.data, f->bytes.len);
+	}
+	assert_int_equal(got.len, expected->bytes.len);
+	assert_memory_equal(got.data, expected->bytes.data, got.len);
+	frames_clear(&out);
+	buf_fini(&got);
 	frame_free(expected);
 }
 
-/* The same records arrive in advance, as the second of two pieces. */
+/* A response whose partitions refer to the pieces first, first + step, and so on. */
+static struct frame *referring_response(int16_t version, uint8_t first, uint8_t step)
+{
+	static const char mark[SOCKET_PIECE_LEN] = { 'M', 'A', 'R', 'K' };
+	struct buf reference = { .data = (uint8_t *)mark, .len = sizeof(mark) };
+	struct frame *f = fetch_response(version, &reference);
+	uint8_t *at;
+
+	for (; (at = memmem(f->bytes.data, f->bytes.len, mark, sizeof(mark))); first += step)
+		le32_store(at, htobe32(first));
+	return f;
+}
+
+/* The same records arrive in advance. */
 static void check_pieces(struct codecs *codecs, int16_t version, struct buf *given,
 			 struct buf *wanted)
 {
 	const struct frame request = { .version = version, .is_flexible = version >= 12 };
-	struct frame *ahead = frame_new(), *dangling;
-	struct call q = { .out = &ahead->bytes };
 	struct pieces pieces = { 0 };
-	struct buf reference = { 0 };
+	struct frames out;
 
-	socket_frame_begin(q.out);
-	out_i16(&q, version);
-	out_bytes(&q, given->data, given->len);
-	out_bytes(&q, given->data, given->len);
-	socket_frame_end(q.out, 0);
-	assert_int_equal(pieces_set(&pieces, codecs, ahead), 0);
-	out_i32(&(struct call){ .out = &reference }, 1);
-	check_packed(codecs, version, &pieces, &reference, wanted);
+	for (unsigned i = 0; i < 8; i++) {
+		struct frame *piece = frame_new();
+
+		socket_frame_begin(&piece->bytes);
+		out_i16(&(struct call){ .out = &piece->bytes }, version);
+		buf_put(&piece->bytes, given->data, given->len);
+		socket_frame_end(&piece->bytes, 0);
+		assert_int_equal(pieces_add(&pieces, codecs, piece), 0);
+	}
+	check_packed(codecs, version, &pieces, referring_response(version, 1, 1), wanted);
+	frames_init(&out);
+	assert_int_equal(
+		batches_pack(codecs, &request, &pieces, referring_response(version, 0, 0), &out),
+		-EBADMSG);
+	assert_int_equal(out.cnt, 0);
 	pieces_clear(&pieces);
-	dangling = fetch_response(version, &reference);
-	assert_int_equal(batches_pack(codecs, &request, &pieces, dangling), -EBADMSG);
-	frame_free(dangling);
-	buf_fini(&reference);
 }
 
 static void check_fetch(struct codecs *codecs, int16_t version)
@@ -295,7 +318,7 @@ static void check_fetch(struct codecs *codecs, int16_t version)
 		put_batch(&given, NULL, kind, 8, -1);
 		put_batch(&wanted, NULL, 0, 8, -1);
 	}
-	check_packed(codecs, version, &(struct pieces){ 0 }, &given, &wanted);
+	check_packed(codecs, version, NULL, fetch_response(version, &given), &wanted);
 	check_pieces(codecs, version, &given, &wanted);
 	buf_fini(&given);
 	buf_fini(&wanted);
