@@ -242,6 +242,8 @@ MUST_CHECK int part_refresh(struct be_partition *p);
 
 /* Whether records past the local view's end may be committed. */
 bool part_may_lack(const struct be_partition *p);
+/* The end of the view, or a later end that a leader has acknowledged to this broker. */
+int64_t part_known_end(struct be_partition *p);
 /* Whether the view's end is authoritative: any record once committed past it has been lost. */
 bool part_is_settled(const struct be_partition *p);
 /* After startup: whether every partition that has a leader shows all committed records. */

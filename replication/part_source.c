@@ -160,6 +160,11 @@ void part_source_on_acked(struct part_replica *pr, int64_t end)
 		part_replica_show(pr);
 }
 
+int64_t part_known_end(struct be_partition *p)
+{
+	return MAX(part_view(p)->end, p->replica ? p->replica->acked_end : 0);
+}
+
 /* ---- Status ---- */
 
 bool parts_are_rejoining(const struct parts *all)

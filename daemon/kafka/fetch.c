@@ -30,6 +30,7 @@ struct pass {
 	struct gateways gateways; /* loaded when it is first needed */
 	bool is_missing;	  /* the request waits for a log, a load or a read barrier */
 	bool has_records;
+	bool has_asked_controller;
 	bool is_urgent;	    /* there is an error or a redirection, or a size limit was reached */
 	size_t bytes;	    /* of the records in the response */
 	size_t ahead_bytes; /* those that the gateway already has */
@@ -91,12 +92,53 @@ static int find_partition(struct pass *x, struct fetch_entry *e, struct be_parti
 	return ERROR_NONE;
 }
 
+/* Waits for one step of check_past_end(). Returns a Kafka error, or -EAGAIN. */
+static int await_step(struct pass *x, struct fetch_entry *e, enum fetch_doubt step, int result)
+{
+	e->doubt = step;
+	if (request_count(x->request, result) == -EINPROGRESS || !result)
+		return -EAGAIN;
+	e->doubt = DOUBT_NONE;
+	return ERROR_NOT_LEADER;
+}
+
+/*
+ * OFFSET_OUT_OF_RANGE makes a consumer reset its position, so it must be certain. This broker may
+ * be a deposed leader, or may read from a replica that has lost records. It therefore commits an
+ * empty metadata change, which reveals the current leader, and then has that leader confirm its
+ * end. Returns a Kafka error, or -EAGAIN.
+ */
+static int check_past_end(struct pass *x, struct fetch_entry *e)
+{
+	struct request *r = x->request;
+	struct be_partition *p = e->part;
+	struct be_why why;
+	int err = 0;
+
+	if (!p->replica)
+		return ERROR_OFFSET_OUT_OF_RANGE;
+	/* The high watermark is about to get there. */
+	if (e->offset <= part_known_end(p) || (!p->far && e->offset <= part_written(p)))
+		return ERROR_NONE;
+	if (e->doubt && r->err)
+		return await_step(x, e, DOUBT_NONE, r->err);
+	if (e->doubt == DOUBT_ASKED_LEADER)
+		return ERROR_OFFSET_OUT_OF_RANGE;
+	if (e->doubt == DOUBT_ASKED_CONTROLLER)
+		return await_step(x, e, DOUBT_ASKED_LEADER,
+				  part_wait_internal(p, PART_STABLE, request_token(r)));
+	if (!x->has_asked_controller)
+		err = host_propose_unique(r->host, request_token(r), &why);
+	x->has_asked_controller = !err || err == -EINPROGRESS;
+	return await_step(x, e, DOUBT_ASKED_CONTROLLER, err);
+}
+
 /*
  * Clients compute their lag from the end, so it must not be a stale one. NOT_LEADER makes them
  * refresh their metadata and try another broker. Without a quorum the committed records are still
  * served, but not the end of the log.
  */
-static int check_offset(struct fetch_entry *e)
+static int check_offset(struct pass *x, struct fetch_entry *e)
 {
 	const struct part_view *v = part_view(e->part);
 	enum part_state state = part_state(e->part);
@@ -107,10 +149,9 @@ static int check_offset(struct fetch_entry *e)
 	if (state >= PART_STALE ||
 	    (state != PART_ONLINE && (e->offset < e->start || e->offset >= e->end)))
 		return ERROR_NOT_LEADER;
-	/* If the end is not settled, the offset may be one that this replica is about to learn. */
-	if (e->offset < e->start || (e->offset > e->end && part_is_settled(e->part)))
+	if (e->offset < e->start)
 		return ERROR_OFFSET_OUT_OF_RANGE;
-	return ERROR_NONE;
+	return e->offset > e->end ? check_past_end(x, e) : ERROR_NONE;
 }
 
 static bool has_records(const struct fetch_entry *e)
@@ -130,7 +171,14 @@ static bool examine(struct pass *x, struct fetch_entry *e)
 	}
 	fetch_entry_watch(e, p);
 	e->is_new = false;
-	e->error = p ? check_offset(e) : error;
+	e->error = p ? check_offset(x, e) : error;
+	if (e->error == -EAGAIN) {
+		e->error = ERROR_NONE;
+		x->is_missing = true;
+		return true;
+	}
+	if (e->error != ERROR_OFFSET_OUT_OF_RANGE)
+		e->doubt = DOUBT_NONE;
 	e->preferred = p && !e->error ? preferred_replica(x, p) : -1;
 	x->has_records = x->has_records || has_records(e);
 	x->is_urgent = x->is_urgent || e->error || e->preferred >= 0;

@@ -25,6 +25,9 @@ struct fetch_topic {
 	char name[];
 };
 
+/* The steps that confirm that an offset is past the end of a replicated partition. */
+enum fetch_doubt { DOUBT_NONE, DOUBT_ASKED_CONTROLLER, DOUBT_ASKED_LEADER };
+
 struct fetch_entry {
 	struct fetch_session *session;
 	struct fetch_topic *topic;
@@ -36,6 +39,7 @@ struct fetch_entry {
 	/* From the last examination. */
 	struct be_partition *part; /* NULL if it is not found or not open */
 	int error;
+	enum fetch_doubt doubt;
 	int32_t preferred; /* the replica that the client should read instead; -1: none */
 	int64_t start, end;
 	uint64_t end_pos;

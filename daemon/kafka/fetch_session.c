@@ -149,6 +149,7 @@ static void in_partition(struct fetch_session *s, struct fetch_topic *t, struct 
 	}
 	e->epoch = q->version >= 9 ? in_i32(q) : -1;
 	e->offset = in_i64(q);
+	e->doubt = DOUBT_NONE;
 	if (q->version >= 12)
 		in_i32(q); /* the epoch of the last fetched record */
 	if (q->version >= 5)

@@ -408,7 +408,7 @@ static int put_piece(const struct packing *p, size_t pos, const struct reference
 	return 0;
 }
 
-/* Takes the response. What follows its last reference becomes the last fragment. */
+/* Takes the response. The bytes after its last reference become the last fragment. */
 static int put_fragments(const struct packing *p, struct pieces *pieces, struct frame *response,
 			 struct frames *out)
 {

@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
-# A consumer with client.rack reads from the in-sync replica in its rack (KIP-392).
+# A consumer with client.rack reads from the in-sync replica in its rack (KIP-392). Every broker
+# and mount rejects an offset past the end, once the leader has confirmed that end.
 from three import *
 from clients import *
 from kafka_wire import Connection, Fetcher
 
 import confluent_kafka
+
+OUT_OF_RANGE = 1
 
 
 def records_out(node):
@@ -29,8 +32,8 @@ with cluster, contextlib.ExitStack() as stack:
     wait_until(lambda: all(n.read("cluster/brokers").count(b" kafka=") == 3 for n in cluster))
     cluster[leader].append("topics/t/0", b"one\n")
 
-    def ask(number, rack):
-        got = Fetcher(Connection(gateways[number].port), rack).fetch({(b"t", 0): 0})[b"t", 0]
+    def ask(number, rack, offset=0):
+        got = Fetcher(Connection(gateways[number].port), rack).fetch({(b"t", 0): offset})[b"t", 0]
         return got.error, got.preferred, got.values
 
     consumer = confluent_kafka.Consumer({"bootstrap.servers": gateways[leader].address,
@@ -46,6 +49,10 @@ with cluster, contextlib.ExitStack() as stack:
     assert_eq((0, -1, [b"one"]), ask(near, b"rack%d" % near))
     for rack in (b"rack%d" % leader, b"elsewhere", b""):
         assert_eq((0, -1, [b"one"]), ask(leader, rack), f"rack {rack!r}")
+    with Mount("m", [cluster[1].port]) as mount, Kafka(mount=mount.mnt) as gateways["m"]:
+        for name in gateways:
+            assert_eq((0, -1, []), ask(name, b"", 1), f"the end on {name}")
+            assert_eq((OUT_OF_RANGE, -1, []), ask(name, b"", 2), f"past the end on {name}")
     gateways[near].stop()
     wait_until(lambda: ask(leader, b"rack%d" % near) == (0, -1, [b"one"]), 10,
                "a replica without a gateway is not preferred")
