@@ -68,8 +68,8 @@ static int check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is
 			 (long long)ts, unit, (long long)now);
 		return -EINVAL;
 	}
-	if ((ts >= now || now - ts <= t->ts_before_max_ms) &&
-	    (ts <= now || ts - now <= t->ts_after_max_ms))
+	if (ts >= now ? ts - now <= t->ts_after_max_ms
+		      : (uint64_t)now - (uint64_t)ts <= (uint64_t)t->ts_before_max_ms)
 		return 0;
 	snprintf(why->text, sizeof(why->text),
 		 "timestamp %lld is further from the broker's clock than "
