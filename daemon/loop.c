@@ -481,6 +481,20 @@ static bool has_finished(void *ctx)
 	return io_disk_has_finished(s->disk);
 }
 
+/* poll() refuses more entries than the descriptor limit, which an operator can lower at any time.
+ * In that case this function checks one entry at a time, and waits at most a millisecond. */
+static int poll_within_limit(struct pollfd *pfd, size_t cnt, int timeout_ms)
+{
+	int r = poll(pfd, cnt, timeout_ms);
+
+	if (r >= 0 || errno != EINVAL)
+		return r;
+	r = poll(pfd, 1, MIN(timeout_ms, 1));
+	for (size_t i = 1; i < cnt && r >= 0; i++)
+		r = poll(&pfd[i], 1, 0);
+	return r;
+}
+
 static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 {
 	struct pollfd pfd[] = {
@@ -493,8 +507,7 @@ static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 	int64_t left = deadline - host_mono_us() / 1000;
 	struct signalfd_siginfo info;
 
-	/* poll() refuses more entries than the process may have descriptors. */
-	if (poll(pfd, ARRAY_CNT(pfd) - !s->cluster, (int)MAX(MIN(left, 1000), 0)) < 0 &&
+	if (poll_within_limit(pfd, ARRAY_CNT(pfd), (int)MAX(MIN(left, 1000), 0)) < 0 &&
 	    errno != EINTR)
 		return -errno;
 	s->may_have_input = pfd[3].revents;
