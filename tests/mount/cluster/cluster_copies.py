@@ -54,7 +54,8 @@ with Cluster() as cluster, Mount("m", [node.port for node in cluster]) as mount:
             got = walk(node)
             assert_eq(sorted(wanted), sorted(got), f"names on {node.mnt}")
             for path, what in wanted.items():
-                if path != "cluster/partitions":  # Each broker shows its own progress.
+                # Each broker shows its own progress and its own socket.
+                if path not in ("cluster/partitions", "cluster/socket"):
                     assert_eq(what, got[path], f"{path} on {node.mnt}")
 
     # An open file is still the same file after its broker is killed.

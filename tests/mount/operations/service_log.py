@@ -12,11 +12,14 @@ def log():
 
 
 def sockets(pid):
+    """Returns the open network sockets and the open files of the mount."""
+    with open("/proc/net/unix") as f:
+        local = {f"socket:[{line.split()[6]}]" for line in f}
     found = []
     for fd in os.listdir(f"/proc/{pid}/fd"):
         with contextlib.suppress(OSError):
             where = os.readlink(f"/proc/{pid}/fd/{fd}")
-            if where.startswith("socket:") or where.startswith(MNT):
+            if where.startswith(("socket:", MNT)) and where not in local:
                 found.append(where)
     return found
 

@@ -159,7 +159,8 @@ def copy_file(there, here):
 
 def copy(base):
     shutil.rmtree(DATA, ignore_errors=True)
-    shutil.copytree(f"{CASE_DIR}/{base}", DATA, copy_function=copy_file)
+    shutil.copytree(f"{CASE_DIR}/{base}", DATA, copy_function=copy_file,
+                    ignore=shutil.ignore_patterns("socket"))
 
 
 def log_since(begin):

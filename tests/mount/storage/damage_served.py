@@ -232,7 +232,7 @@ def prepare():
     broker.start()
     fsynced("j/0", LATE)
     broker.kill()
-    shutil.copytree(DATA, CASE_DIR + "/killed")
+    shutil.copytree(DATA, CASE_DIR + "/killed", ignore=shutil.ignore_patterns("socket"))
 
 
 def segments(base):
