@@ -29,8 +29,8 @@ struct round {
 void round_tick(struct round *r);
 /* Whether the next round has work to do without any new input. */
 bool round_has_more(const struct round *r);
-/* One round; *ret_cnt: what was handled in it, except for the socket's requests. 0; -ENODEV,
- * -ECONNABORTED: the mount has ended, as session_step() says; -EIO: the process must stop. */
+/* Runs one round. *ret_cnt counts its events, except for the socket's requests. Returns 0, -ENODEV
+ * or -ECONNABORTED if the mount has ended (session_step()), or -EIO if the process must stop. */
 MUST_CHECK int round_turn(struct round *r, unsigned *ret_cnt);
 
 #endif

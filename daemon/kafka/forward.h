@@ -49,7 +49,7 @@ struct forward {
 	int64_t since_ms, due_ms;
 };
 
-/* What the coordinator knows about the sender of a forwarded request. */
+/* The sender of a forwarded request, as the coordinator sees it. */
 struct forward_origin {
 	struct txn_moment moment;
 	uint16_t umask;

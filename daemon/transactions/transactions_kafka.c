@@ -1,5 +1,5 @@
 /*
- * The state machine of a Kafka producer: its epoch, and the begin and end of its transactions.
+ * The state machine of a Kafka producer: its epoch, and the start and end of its transactions.
  * Every change is written to the id's record before it takes effect in memory.
  */
 #include "daemon/transactions/transactions_stage.h"

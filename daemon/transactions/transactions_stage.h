@@ -94,7 +94,7 @@ struct staged_batch {
 	bool is_home;
 };
 
-/* What a transaction adds to one partition or one group. */
+/* A transaction's staged data for one partition or one group. */
 struct txn_lane {
 	struct txn_stage *stage;
 	uint8_t id[16];

@@ -79,7 +79,7 @@ enum call_place {
 	CALL_BROKER, /* the gateway has no handler */
 };
 
-/* Where a request with a supported API key is served. */
+/* Returns the component that serves a supported API key. */
 enum call_place call_place(int16_t key);
 /* Handles one request of the gateway. data excludes the length prefix. Returns false if the
  * connection must be closed. */

@@ -72,7 +72,7 @@ static void see_line(struct simcluster *c, unsigned partition, unsigned offset, 
 		simcluster_fail(c, "record %u of transaction %u is out of order in partition %u",
 				idx, number, partition);
 	if (t->offsets[partition] + idx > offset)
-		simcluster_fail(c, "transaction %u was told too high an offset", number);
+		simcluster_fail(c, "transaction %u received too high an offset", number);
 	all->parts[partition].newest[t->producer] = number;
 	all->parts[partition].cnt++;
 	memcpy(known, line, LINE_LEN);
