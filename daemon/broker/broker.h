@@ -48,7 +48,7 @@ struct broker {
 	uint64_t open_serial; /* the topic's */
 	int64_t open_due_us;  /* mono: when the next of them are opened */
 	uint32_t open_partition;
-	uint32_t orphans;	/* partitions that stand beside metadata that say nothing */
+	uint32_t orphans;	/* partitions on disk that the metadata does not list */
 	bool is_old_copy;	/* its directory: see quorum_is_old_copy() */
 	bool leaves;		/* the next broker is to take over the mount */
 	bool has_failed_reload; /* this process runs because the new binary did not start */

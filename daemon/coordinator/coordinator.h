@@ -88,8 +88,8 @@ struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id
 void coordinator_encode_offset(const struct be_topic *t, uint32_t partition, int64_t offset,
 			       struct word metadata, struct buf *out);
 /* Checks the sender of a transactional commit. `words` are "member=NAME generation=N", or empty if
- * the sender is no member. In that case, claims_to_be_member says whether it thinks that it is.
- * Fails with -ESRCH if it is none, -ESTALE if the words are outdated, or -EHOSTUNREACH. */
+ * the sender is not a member. claims_to_be_member is then true if the sender claims membership.
+ * Fails with -ESRCH for an unknown member, -ESTALE if the words are outdated, or -EHOSTUNREACH. */
 MUST_CHECK int coordinator_check_member(struct coordinator *c, struct be_group *g,
 					struct word words, bool claims_to_be_member);
 /* Until coordinator_settle_offsets(), the group's state lists the partitions as pending, and a
