@@ -6,7 +6,7 @@
 
 unsigned wire_newest(void)
 {
-	return 4;
+	return 5;
 }
 
 unsigned wire_since(enum metadata_kind kind)
