@@ -6,10 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* The records in one response: Kafka's fetch.max.bytes. A session has a lower limit, which keeps
- * the event loop responsive. It can afford that because it serves its partitions in turn. */
+/* The records in one response: Kafka's fetch.max.bytes. */
 #define RESPONSE_MAX (55U * MIB)
-#define SESSION_RESPONSE_MAX (4U * MIB)
 /* A response of this size suggests a backlog, and starts read-ahead. */
 #define BACKLOG_BYTES (128U * KIB)
 /* The longest wait: Kafka's connections.max.idle.ms. */
@@ -232,7 +230,8 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	len = fetch_ahead_take(f, e, max, q, &got);
 	x->ahead_bytes += len;
 	/* The first record is always returned, even if it exceeds the size limits. */
-	if (!len && fetch_has_room(f->max_bytes, x->bytes, e->max_bytes)) {
+	if (!len && fetch_has_room(f->rendered_max, x->bytes, e->max_bytes)) {
+		max = MIN(max, f->rendered_max - x->bytes);
 		err = fetch_records(e->part, e->offset, max, !x->bytes, q->out, &got);
 		len = q->out->len - start;
 	}
@@ -511,8 +510,9 @@ static void in_rest(struct fetch *f, struct call *q)
 	fetch_session_update(f->session, q);
 	rack = q->version >= 11 ? in_text(q) : (struct word){ 0 };
 	f->rack = rack.len ? strndup(rack.text, MIN(rack.len, (size_t)METADATA_STR_MAX + 1)) : NULL;
+	f->rendered_max = f->max_bytes;
 	if (f->session->id)
-		f->max_bytes = MIN(f->max_bytes, MAX(f->min_bytes, (size_t)SESSION_RESPONSE_MAX));
+		f->rendered_max = MIN(f->max_bytes, MAX(f->min_bytes, (size_t)FETCH_RENDERED_MAX));
 }
 
 static struct fetch *fetch_new(struct connection *c)

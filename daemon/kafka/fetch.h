@@ -13,6 +13,10 @@
 
 #include "daemon/kafka/connection.h"
 
+/* The bytes that a session renders in one round, which keeps the event loop responsive. A session
+ * can afford a limit because it serves its partitions in turn. */
+#define FETCH_RENDERED_MAX (4U * MIB)
+
 /* A topic as the client has named it. Several entries share it. */
 struct fetch_topic {
 	struct topic_key key; /* its name points to `name` */
@@ -93,6 +97,7 @@ struct fetch {
 	int16_t version;
 	bool is_full; /* its response lists all entries */
 	size_t min_bytes, max_bytes;
+	size_t rendered_max; /* beyond it, the response takes only pieces that were read ahead */
 	int64_t deadline_ms;
 	char *rack; /* owned; the client's, or NULL */
 	/* While it waits. */

@@ -4,6 +4,9 @@
  * the records that the next Fetch will probably ask for, and sends them to the gateway as *pieces*
  * (SOCKET_AHEAD). The next Fetch is checked like any other. If a piece matches one of its
  * partitions, the response only refers to that piece.
+ *
+ * A connection gets one piece per round. The piece then stays in the CPU's cache until it is sent,
+ * the gateway compresses it while the broker renders the next one, and other requests do not wait.
  */
 #include "daemon/kafka/fetch.h"
 
@@ -111,28 +114,28 @@ static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t m
 	return true;
 }
 
-static void read_ahead(struct fetch *f)
+/* Sends the next piece. Returns false if there is none. */
+static bool read_ahead(struct fetch *f)
 {
 	struct kafka_front *front = f->front;
-	size_t max = MIN(MIN(f->max_bytes, (size_t)AHEAD_MAX), ALL_AHEAD_MAX - front->ahead_bytes);
 	struct fetch_ahead *a = &f->ahead;
+	size_t max = MIN(MIN(f->max_bytes, (size_t)AHEAD_MAX),
+			 ALL_AHEAD_MAX - front->ahead_bytes + a->bytes);
+	struct fetch_piece *piece = &a->pieces[a->sent_cnt];
 	struct buf frame = { 0 };
 
-	for (uint32_t i = 0; i < a->cnt && fetch_has_room(max, a->bytes, a->pieces[i].max_bytes);
-	     i++) {
-		struct fetch_piece piece = a->pieces[i];
-
-		if (!put_piece(f, &piece, MIN(max - a->bytes, (size_t)piece.max_bytes), &frame))
-			break;
-		a->pieces[a->sent_cnt++] = piece;
-		a->bytes += piece.len;
+	if (a->sent_cnt == a->cnt || !fetch_has_room(max, a->bytes, piece->max_bytes))
+		return false;
+	max = MIN(max - a->bytes, MIN((size_t)piece->max_bytes, (size_t)FETCH_RENDERED_MAX));
+	if (!put_piece(f, piece, max, &frame) || buf_err(&frame)) {
+		buf_fini(&frame);
+		return false;
 	}
-	front->ahead_bytes += a->bytes;
-	if (buf_err(&frame))
-		fetch_ahead_drop(f, 0);
-	else if (a->sent_cnt)
-		stream_send_ahead(f->connection->stream, &frame);
-	buf_fini(&frame);
+	a->sent_cnt++;
+	a->bytes += piece->len;
+	front->ahead_bytes += piece->len;
+	stream_send_ahead(f->connection->stream, &frame);
+	return true;
 }
 
 void kafka_read_ahead(struct kafka_front *front)
@@ -142,12 +145,11 @@ void kafka_read_ahead(struct kafka_front *front)
 	LIST_FOREACH_SAFE(pos, tmp, &front->reading_ahead) {
 		struct fetch *f = LIST_ENTRY(pos, struct fetch, ahead.link);
 
-		/* The rest of the response must not wait for this work. */
+		/* The rest of the response or of the last piece must not wait for this work. */
 		if (stream_output(f->connection->stream).len)
 			continue;
-		list_remove(pos);
-		if (!f->connection->request_cnt)
-			read_ahead(f);
+		if (f->connection->request_cnt || !read_ahead(f))
+			list_remove(pos);
 	}
 	part_may_block(front->host->parts, could_block);
 }

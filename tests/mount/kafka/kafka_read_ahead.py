@@ -13,11 +13,11 @@ def value(name, partition, offset):
     return b"%s %d %d " % (name, partition, offset) + b"x" * 1000
 
 
-def fill(name):
-    make_topic("t", PARTITIONS)
-    for n in range(PARTITIONS):
+def fill(name, into="t", partitions=PARTITIONS):
+    make_topic(into, partitions)
+    for n in range(partitions):
         for first in range(0, RECORDS, 50):
-            append(f"t/{n}", b"".join(value(name, n, first + i) + b"\n" for i in range(50)))
+            append(f"{into}/{n}", b"".join(value(name, n, first + i) + b"\n" for i in range(50)))
 
 
 def used_bytes():
@@ -44,7 +44,25 @@ def started(name, epoch=0):
     return client, offsets
 
 
+def largest_response(partitions):
+    """Reads the topic `wide` within a session, and returns the most records in one response."""
+    client, offsets, most = Fetcher(Connection(kafka.port)), [0] * partitions, 0
+    while min(offsets) < RECORDS:
+        wanted = {(b"wide", n): offset for n, offset in enumerate(offsets)}
+        before = sum(offsets)
+        for (_, n), got in client.fetch(wanted, max_bytes=50 << 20).items():
+            assert_eq([value(b"wide", n, offsets[n] + i) for i in range(len(got.values))],
+                      got.values)
+            offsets[n] += len(got.values)
+        most = max(most, sum(offsets) - before)
+    return most
+
+
 with Broker(), Kafka() as kafka:
+    # A session renders 4 MiB for a waiting client, but takes all that was read ahead.
+    fill(b"wide", "wide", 8)
+    wait_until(lambda: largest_response(8) > 5000)
+
     fill(b"plain")
     for session_epoch in (0, -1):
         reader, at = started(b"plain", session_epoch)
