@@ -24,6 +24,7 @@ LIMIT_S = 600
 HEAP = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
 BULK = {"small": "100 B, 1 partition", "plain": "1 KB, 16 partitions",
         "lz4": "1 KB, 16 partitions, lz4", "zstd": "1 KB, 100 partitions, zstd"}
+PLAIN = ("small", "plain")
 WAITING, IDLE_S = 10000, 10
 
 
@@ -41,6 +42,8 @@ def java(name, *argv):
 
 class Server:
     """A cluster with the topic TOPIC, for one run."""
+
+    workloads = ()  # those that it can run; empty: all
 
     def __init__(self, directory, size):
         self.dirs = [f"{directory}{node}" for node in range(1, size + 1)]
@@ -67,7 +70,7 @@ class Server:
     def franz_go(self, client, seconds):
         return json.loads(output_of(client, "-brokers", ",".join(self.addresses), "-replicas",
                                     len(self.dirs), "-seconds", seconds, "-pids",
-                                    ",".join(map(str, self.pids()))))
+                                    ",".join(map(str, self.pids())), *self.workloads))
 
     def produce(self, cnt, *settings):
         """Returns records per second."""
@@ -124,6 +127,22 @@ class Kafka(Server):
         self.wait_ready()
 
 
+class Baseline(Server):
+    """The no-op server in kafka_client/baseline.go, which shows the limit of the client."""
+
+    workloads = (*BULK, "single1", "single16")
+
+    def __init__(self, bench, preexec, size):
+        super().__init__(bench.sub("kafka-baseline"), size)
+        process = subprocess.Popen([client_path(bench), "-baseline"], stdin=subprocess.DEVNULL,
+                                   stdout=subprocess.PIPE, text=True, preexec_fn=preexec)
+        self.processes, self.addresses = [process], [process.stdout.readline().strip()]
+
+
+def client_path(bench):
+    return os.path.join(bench.build, "tests", "bench", "kafka_client")
+
+
 def usage(pids):
     """Returns the CPU seconds and the resident KiB of these processes."""
     seconds = kib = 0
@@ -160,19 +179,24 @@ def waiting_fetches(server, cnt):
     return {"rss": kib, "idle": (after - before) / IDLE_S * 100}
 
 
-def franz_go_metrics(Metric, prefix):
+def franz_go_metrics(Metric, prefix, has_baseline):
     def against_kafka(title, key, unit, **target):
         return Metric(prefix + title, key, unit, under="Kafka", **target)
 
+    def rate(title, key, least):
+        limit = Metric("  the no-op baseline's ratio", key, "/s", over="baseline", under="Kafka")
+        return [against_kafka(title, key, "/s", least=least), *([limit] if has_baseline else [])]
+
     metrics = []
     for key, title in BULK.items():
-        least = 1.3 if key in ("small", "plain") else 1
-        metrics += [against_kafka(f"{way} {title}", f"{way}_{key}", "/s", least=least)
-                    for way in ("produce", "consume")]
-    metrics += [against_kafka(f"one record per call, {n} clients", f"single{n}", "/s", least=2)
-                for n in (1, 16)]
-    metrics += [against_kafka(f"end-to-end p50, {n} partitions", f"latency{n}", "ns", most=0.5)
-                for n in (1, 100, 1000)]
+        for way in ("produce", "consume"):
+            metrics += rate(f"{way} {title}", f"{way}_{key}", 1.3 if key in PLAIN else 1)
+    for n in (1, 16):
+        metrics += rate(f"one record per call, {n} clients", f"single{n}", 2)
+    for n in (1, 100, 1000):
+        metrics += [against_kafka(f"end-to-end p50, {n} partitions", f"latency{n}", "ns", most=0.5),
+                    Metric("  server CPU per record", f"latency{n}_cpu", "ns"),
+                    Metric("  client CPU per record", f"latency{n}_client_cpu", "ns")]
     metrics += [Metric(f"{prefix}  {n} partitions / 1 partition", f"growth{n}", "", limit=1.5)
                 for n in (100, 1000)]
     return metrics + [
@@ -181,15 +205,16 @@ def franz_go_metrics(Metric, prefix):
 
 
 def rows(bench, preexec, Row, Metric):
-    client = os.path.join(bench.build, "tests", "bench", "kafka_client")
+    client = client_path(bench)
 
     def franz_go(kind, size):
         output_of("go", "build", "-buildvcs=false", "-o", client, ".",
                   cwd=os.path.join(os.path.dirname(os.path.abspath(__file__)), "kafka_client"))
         with kind(bench, preexec, size) as server:
-            server.franz_go(client, 3)  # warms up the JVM and the page cache
-            run = server.franz_go(client, 3)
-        return run | {f"growth{n}": run[f"latency{n}"] / run["latency1"] for n in (100, 1000)}
+            server.franz_go(client, 2)  # warms up the JVM and the page cache
+            run = server.franz_go(client, 2)
+        return run | {f"growth{n}": run[f"latency{n}"] / run["latency1"] for n in (100, 1000)
+                      if "latency1" in run}
 
     def batches(kind):
         with kind(bench, preexec, 1) as server:
@@ -213,8 +238,11 @@ def rows(bench, preexec, Row, Metric):
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     waiting_cnt = min(WAITING, (limit - 200) // 2)
-    with_go = [Row(key, "kafka", arms(franz_go, size), franz_go_metrics(Metric, prefix), rounds=1)
-               for key, size, prefix in (("kafka-one", 1, ""), ("kafka-three", 3, "3 brokers: "))]
+    with_go = [
+        Row("kafka-one", "kafka", arms(franz_go, 1) | {"baseline": lambda: franz_go(Baseline, 1)},
+            franz_go_metrics(Metric, "", True), rounds=3),
+        Row("kafka-three", "kafka", arms(franz_go, 3),
+            franz_go_metrics(Metric, "3 brokers: ", False), rounds=1)]
     return (with_go if shutil.which("go") else []) + [
         Row("kafka-waiting", "kafka", {"topicfs": waiting}, [
             Metric(f"{waiting_cnt:,} waiting fetches, RSS", "rss", "KiB", limit=150 * 1024),

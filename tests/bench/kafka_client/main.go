@@ -2,6 +2,7 @@
 // cluster with franz-go, and prints the results as one JSON object.
 //
 //	kafka_client -brokers 127.0.0.1:9092 -replicas 3 -pids 12,13,14 [WORKLOAD]...
+//	kafka_client -baseline
 package main
 
 import (
@@ -17,6 +18,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -28,6 +30,7 @@ var (
 	replicas = flag.Int("replicas", 1, "replication factor")
 	pids     = flag.String("pids", "", "the server's processes, for its CPU time")
 	seconds  = flag.Float64("seconds", 3, "duration of each workload")
+	isServer = flag.Bool("baseline", false, "run the server in baseline.go instead")
 	ctx      = context.Background()
 	results  = map[string]float64{}
 )
@@ -57,13 +60,21 @@ func serverCPU() (ns float64) {
 	return ns
 }
 
-// measure runs work, which returns a count of records, and stores its rate and its server CPU time
-// per record.
+// clientCPU returns the CPU time of this process in nanoseconds.
+func clientCPU() float64 {
+	var usage syscall.Rusage
+	must(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return float64(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// measure runs work, which returns a count of records. It stores the rate, and the CPU time per
+// record of the server and of the client.
 func measure(name string, work func(isOver func() bool) int) {
-	start, cpu := time.Now(), serverCPU()
+	start, server, client := time.Now(), serverCPU(), clientCPU()
 	count := float64(work(func() bool { return time.Since(start).Seconds() >= *seconds }))
 	results[name] = count / time.Since(start).Seconds()
-	results[name+"_cpu"] = (serverCPU() - cpu) / count
+	results[name+"_cpu"] = (serverCPU() - server) / count
+	results[name+"_client_cpu"] = (clientCPU() - client) / count
 }
 
 func newClient(options ...kgo.Opt) *kgo.Client {
@@ -180,14 +191,17 @@ func latency(name string, partitions int) {
 	defer consumer.Close()
 	consume(consumer, partitions)
 	var times []time.Duration
-	for begin := time.Now(); len(times) < 2*warmUp || time.Since(begin).Seconds() < *seconds; {
-		record := &kgo.Record{Key: []byte(strconv.Itoa(len(times))), Value: make([]byte, 100)}
-		start := time.Now()
-		producer.Produce(ctx, record, nil)
-		consume(consumer, 1)
-		times = append(times, time.Since(start))
-		time.Sleep(500 * time.Microsecond)
-	}
+	measure(name, func(isOver func() bool) int {
+		for len(times) < 2*warmUp || !isOver() {
+			record := &kgo.Record{Key: []byte(strconv.Itoa(len(times))), Value: make([]byte, 100)}
+			start := time.Now()
+			producer.Produce(ctx, record, nil)
+			consume(consumer, 1)
+			times = append(times, time.Since(start))
+			time.Sleep(500 * time.Microsecond)
+		}
+		return len(times)
+	})
 	times = times[warmUp:]
 	slices.Sort(times)
 	results[name] = float64(times[len(times)/2].Nanoseconds())
@@ -195,6 +209,9 @@ func latency(name string, partitions int) {
 
 func main() {
 	flag.Parse()
+	if *isServer {
+		serveBaseline()
+	}
 	for _, workload := range []struct {
 		name string
 		run  func(name string)
