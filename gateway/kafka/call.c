@@ -42,6 +42,8 @@ enum call_place call_place(int16_t key)
 
 bool call_do(struct call *q, const void *data, size_t len)
 {
+	if (client_of(q)->expects_token)
+		return login_take_token(q, (struct word){ data, len }) && !buf_err(q->out);
 	if (!api_begin(q, data, len) || !handlers[q->key])
 		return false;
 	handlers[q->key](q);

@@ -39,7 +39,8 @@ struct client {
 	const char *peer; /* the client's address */
 	const char *host; /* this gateway's address, as seen by the client */
 	int32_t port;
-	bool is_known; /* the last authentication on the connection succeeded */
+	bool is_known;	    /* the last authentication on the connection succeeded */
+	bool expects_token; /* the next frame is for login_take_token() */
 	/* The first user that authenticated on the connection. NULL before that, or without
 	 * tokens. */
 	const struct user *user;
@@ -60,6 +61,9 @@ void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN]);
 /* ---- Permissions ---- */
 /* With tokens, whether the client has yet to authenticate. */
 bool login_is_missing(const struct client *c);
+/* Handles the frame that follows version 0 of SaslHandshake. Returns false if the connection must
+ * be closed. */
+MUST_CHECK bool login_take_token(struct call *q, struct word sent);
 /* Checks that the caller has mode (R_OK, W_OK) on the group. Every request must check this before
  * it uses the gateway's own state of a group. Returns a Kafka error code. */
 int login_authorize_group(const struct call *q, const char *group, int mode);

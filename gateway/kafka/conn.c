@@ -225,7 +225,9 @@ static bool dispatch(struct conn *c)
 	}
 	if (!f || c->request || !has_room(c) || relay_is_full(&c->uplink.relay))
 		return false;
-	if (!api_begin(&q, frame_body(f).text, frame_body(f).len)) {
+	if (c->client.expects_token) {
+		q.key = API_SASL_AUTHENTICATE;
+	} else if (!api_begin(&q, frame_body(f).text, frame_body(f).len)) {
 		reject(c, &q);
 		return false;
 	}

@@ -2,6 +2,9 @@
  * SASL/PLAIN authentication. With --tokens, a client must first send a user name and token. The
  * connection then has that user's permissions on the mount. Any earlier request other than
  * ApiVersions closes the connection.
+ *
+ * After version 0 of SaslHandshake, the next frame is the bare message instead of a
+ * SaslAuthenticate request. The response is an empty frame, and a failure closes the connection.
  */
 #include "gateway/kafka/call.h"
 
@@ -15,9 +18,10 @@
 
 void call_sasl_handshake(struct call *q)
 {
-	struct word mechanism = in_text(q);
+	bool is_supported = word_is(in_text(q), MECHANISM);
 
-	out_error(q, word_is(mechanism, MECHANISM) ? ERROR_NONE : ERROR_UNSUPPORTED_MECHANISM);
+	client_of(q)->expects_token = is_supported && !q->version;
+	out_error(q, is_supported ? ERROR_NONE : ERROR_UNSUPPORTED_MECHANISM);
 	out_cnt(q, 1);
 	out_str(q, MECHANISM);
 }
@@ -40,21 +44,31 @@ static const struct user *find_user(const struct users *all, struct word sent)
 	return u && !strcmp(u->name, name) ? u : NULL;
 }
 
-void call_sasl_authenticate(struct call *q)
+static bool log_in(struct client *c, struct word sent)
 {
-	struct word sent = in_bytes(q);
-	const struct user *u =
-		client_of(q)->kafka->users ? find_user(client_of(q)->kafka->users, sent) : NULL;
+	const struct user *u = c->kafka->users ? find_user(c->kafka->users, sent) : NULL;
 
 	/* The connection to the broker belongs to the user who logged in first. */
-	if (client_of(q)->user && u != client_of(q)->user)
-		u = NULL;
-	client_of(q)->user = u ? u : client_of(q)->user;
+	c->is_known = u && (!c->user || u == c->user);
+	if (c->is_known)
+		c->user = u;
+	return c->is_known;
+}
 
-	client_of(q)->is_known = u;
-	out_error(q, client_of(q)->is_known ? ERROR_NONE : ERROR_SASL_AUTHENTICATION_FAILED);
-	out_str(q, client_of(q)->is_known ? NULL
-					  : "authentication failed: invalid user name or token");
+bool login_take_token(struct call *q, struct word sent)
+{
+	client_of(q)->expects_token = false;
+	if (!log_in(client_of(q), sent))
+		q->in.err = -EACCES;
+	return !q->in.err;
+}
+
+void call_sasl_authenticate(struct call *q)
+{
+	bool is_known = log_in(client_of(q), in_bytes(q));
+
+	out_error(q, is_known ? ERROR_NONE : ERROR_SASL_AUTHENTICATION_FAILED);
+	out_str(q, is_known ? NULL : "authentication failed: invalid user name or token");
 	out_bytes(q, NULL, 0);
 	if (q->version >= 1)
 		out_i64(q, 0); /* session lifetime: unlimited */
