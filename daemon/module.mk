@@ -30,9 +30,9 @@ daemon/producers_USES := record replication fusefs daemon/host
 # The transaction coordinator.
 FOLDERS += daemon/transactions
 daemon/transactions_SRC := transactions.c transactions_buffer.c transactions_commit.c \
-	transactions_copy.c transactions_kafka.c transactions_load.c transactions_owner.c \
-	transactions_record.c transactions_recover.c transactions_sequence.c transactions_stage.c \
-	transactions_stage_record.c
+	transactions_copy.c transactions_describe.c transactions_kafka.c transactions_load.c \
+	transactions_owner.c transactions_record.c transactions_recover.c transactions_sequence.c \
+	transactions_stage.c transactions_stage_record.c
 daemon/transactions_USES := record groups replication fusefs daemon/host daemon/coordinator \
 	daemon/producers
 
@@ -46,12 +46,13 @@ daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
-daemon/kafka_SRC := connection.c describe.c fetch.c fetch_ahead.c fetch_records.c \
-	fetch_session.c fetch_wait.c forward.c front.c gateways.c intake.c offsets.c produce.c \
-	produce_codec.c producer_id.c request.c transact.c transact_job.c transact_offsets.c \
-	transact_produce.c
-daemon/kafka_USES := record protocol groups metadata replication fusefs daemon/host \
-	daemon/coordinator daemon/transactions
+daemon/kafka_SRC := connection.c describe.c describe_dirs.c describe_quorum.c fetch.c \
+	fetch_ahead.c fetch_records.c fetch_session.c fetch_wait.c forward.c front.c gateways.c \
+	intake.c offsets.c produce.c produce_codec.c producer_id.c request.c transact.c \
+	transact_describe.c transact_job.c transact_offsets.c transact_produce.c \
+	transact_producers.c
+daemon/kafka_USES := record protocol groups metadata raft replication fusefs daemon/metalog \
+	daemon/host daemon/coordinator daemon/transactions
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker

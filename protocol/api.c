@@ -2,13 +2,15 @@
 
 /* No version of the API is flexible. */
 #define NEVER INT16_MAX
+/* The newest version of ApiVersions. */
+#define VERSIONS_MAX 4
 
 /* librdkafka disables compression for a broker without Produce v2, so versions 0 to 2 are listed
  * too. Only their responses differ. */
 static const struct api apis[] = {
 	{ API_PRODUCE, 0, 13, 9, true },
 	{ API_FETCH, 4, 18, 12, true },
-	{ API_LIST_OFFSETS, 1, 10, 6, true },
+	{ API_LIST_OFFSETS, 1, 11, 6, true },
 	{ API_METADATA, 0, 13, 9, true },
 	{ API_OFFSET_COMMIT, 2, 8, 8, false },
 	{ API_OFFSET_FETCH, 1, 7, 6, false },
@@ -20,7 +22,7 @@ static const struct api apis[] = {
 	{ API_DESCRIBE_GROUPS, 0, 5, 5, false },
 	{ API_LIST_GROUPS, 0, 4, 3, false },
 	{ API_SASL_HANDSHAKE, 0, 1, NEVER, false },
-	{ API_VERSIONS, 0, 3, 3, false },
+	{ API_VERSIONS, 0, VERSIONS_MAX, 3, false },
 	{ API_CREATE_TOPICS, 2, 6, 5, false },
 	{ API_DELETE_TOPICS, 1, 5, 4, false },
 	{ API_DELETE_RECORDS, 0, 2, 2, false },
@@ -32,18 +34,64 @@ static const struct api apis[] = {
 	{ API_TXN_OFFSET_COMMIT, 0, 4, 3, true },
 	{ API_DESCRIBE_ACLS, 1, 3, 2, false },
 	{ API_DESCRIBE_CONFIGS, 1, 4, 4, false },
+	{ API_DESCRIBE_LOG_DIRS, 1, 5, 2, true },
 	{ API_SASL_AUTHENTICATE, 0, 2, 2, false },
 	{ API_CREATE_PARTITIONS, 0, 3, 2, false },
 	{ API_DELETE_GROUPS, 0, 2, 2, false },
 	{ API_INCREMENTAL_ALTER_CONFIGS, 0, 1, 1, false },
+	{ API_DESCRIBE_QUORUM, 0, 2, 0, true },
 	{ API_DESCRIBE_CLUSTER, 0, 2, 0, true },
+	{ API_DESCRIBE_PRODUCERS, 0, 0, 0, true },
+	{ API_DESCRIBE_TRANSACTIONS, 0, 0, 0, true },
+	{ API_LIST_TRANSACTIONS, 0, 2, 0, true },
 	{ API_CONSUMER_GROUP_HEARTBEAT, 0, 1, 0, false },
+	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, 0, 0, true },
 };
+
+/* Kafka's features that concern clients. Their levels are fixed, so the epoch stays 0. */
+static const struct feature {
+	const char *name;
+	int16_t level;
+} features[] = {
+	{ "group.version", 1 },	      /* group.protocol=consumer */
+	{ "transaction.version", 0 }, /* clients add partitions to their transactions themselves */
+};
+
+enum { TAG_SUPPORTED, TAG_EPOCH, TAG_FINALIZED };
+
+/* Before version 4, clients reject a level of 0. A feature at that level is never finalized. */
+static bool is_listed(const struct call *q, int tag, const struct feature *f)
+{
+	return f->level || (tag == TAG_SUPPORTED && q->version >= 4);
+}
+
+static void put_features(struct call *q, int tag)
+{
+	size_t len = 1;
+	int32_t cnt = 0;
+
+	/* Each length is a varint of one byte. */
+	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++) {
+		cnt += is_listed(q, tag, f);
+		len += is_listed(q, tag, f) ? 1 + strlen(f->name) + 2 * sizeof(f->level) + 1 : 0;
+	}
+	out_varint(q, (uint64_t)tag);
+	out_varint(q, len);
+	out_cnt(q, cnt);
+	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++) {
+		if (!is_listed(q, tag, f))
+			continue;
+		out_str(q, f->name);
+		out_i16(q, f->level); /* the lowest and the highest level */
+		out_i16(q, f->level);
+		out_tags(q);
+	}
+}
 
 void api_put_versions(struct call *q)
 {
 	int16_t version = q->version;
-	bool is_known = version <= 3;
+	bool is_known = version <= VERSIONS_MAX;
 
 	if (!is_known) /* Respond to an unknown version with version 0. */
 		q->version = 0;
@@ -58,7 +106,14 @@ void api_put_versions(struct call *q)
 	}
 	if (q->version >= 1)
 		out_i32(q, 0);
-	out_tags(q);
+	if (!q->is_flexible)
+		return;
+	out_varint(q, 3); /* tagged fields */
+	put_features(q, TAG_SUPPORTED);
+	out_varint(q, TAG_EPOCH);
+	out_varint(q, sizeof(int64_t));
+	out_i64(q, 0);
+	put_features(q, TAG_FINALIZED);
 }
 
 static const struct api *find_api(int16_t key, int16_t version)

@@ -20,7 +20,12 @@ int32_t place_node_id(struct word place)
 	return (int32_t)(OTHER_ID | (hash_xxh3(place.text, place.len) & (OTHER_ID - 1)));
 }
 
-void place_put(struct call *q, struct word place)
+uint64_t place_weight(struct word key, int32_t node)
+{
+	return hash_xxh3_seed(key.text, key.len, (uint64_t)node);
+}
+
+int32_t place_split(struct word place, struct word *ret_host)
 {
 	const char *colon = memrchr(place.text, ':', place.len);
 	struct word host = { place.text, colon ? (size_t)(colon - place.text) : place.len };
@@ -32,6 +37,15 @@ void place_put(struct call *q, struct word place)
 			       : -1;
 	if (host.len > 2 && *host.text == '[')
 		host = (struct word){ host.text + 1, host.len - 2 };
+	*ret_host = host;
+	return port;
+}
+
+void place_put(struct call *q, struct word place)
+{
+	struct word host;
+	int32_t port = place_split(place, &host);
+
 	out_text(q, host);
 	out_i32(q, port);
 }

@@ -11,6 +11,10 @@
 bool place_take_ended(struct word *place);
 /* The node ID of a gateway that is not registered with a broker. */
 int32_t place_node_id(struct word place);
+/* Of the gateways that are up, the one with the highest weight for a key is its coordinator. */
+uint64_t place_weight(struct word key, int32_t node);
+/* Returns the port. *ret_host has no brackets. */
+int32_t place_split(struct word place, struct word *ret_host);
 /* Writes a place as a host and a port field. */
 void place_put(struct call *q, struct word place);
 

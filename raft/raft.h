@@ -173,6 +173,8 @@ const struct raft_members *raft_members(const struct raft *r);
 const struct raft_entry *raft_entry_at(const struct raft *r, uint64_t index);
 /* Leader only: the last index that this member has replicated durably, or 0 if unknown. */
 uint64_t raft_match(const struct raft *r, uint64_t id);
+/* Leader only: the time since this member's last response, or since the election. */
+int64_t raft_silence_ms(const struct raft *r, uint64_t id);
 
 /* Encoding of a membership: u32 count, then u64 id and u8 votes per member; little-endian. */
 #define RAFT_MEMBERS_LEN_MAX (4U + 9U * RAFT_MEMBER_MAX)

@@ -225,6 +225,14 @@ uint64_t raft_match(const struct raft *r, uint64_t id)
 	return 0;
 }
 
+int64_t raft_silence_ms(const struct raft *r, uint64_t id)
+{
+	for (unsigned i = 0; r->role == RAFT_LEADER && i < r->peer_cnt; i++)
+		if (r->peers[i].id == id)
+			return r->now_ms - r->peers[i].heard_ms;
+	return 0;
+}
+
 static int propose(struct raft *r, enum raft_entry_kind kind, const void *data, size_t len,
 		   uint64_t *ret_index, uint64_t *ret_term)
 {

@@ -42,7 +42,8 @@ bool cluster_forward(struct host *host, uint32_t node, const struct forwarded *h
 	struct cluster *c = host->cluster;
 	const struct peer *p = cluster_peer(c, node);
 
-	if (p && p->self.version && cluster_peer_version(c, node) < TXN_KAFKA_WIRE_VERSION)
+	if (p && p->self.version &&
+	    cluster_peer_version(c, node) < MAX(head->wire_version, TXN_KAFKA_WIRE_VERSION))
 		return false;
 	wire_put_forwarded(&c->out, head);
 	cluster_send_with(c, node, data, len);

@@ -23,6 +23,7 @@ struct forwarded {
 	uint32_t uid, gid, group_cnt;
 	const uint8_t *groups;
 	uint16_t umask;
+	unsigned wire_version; /* not sent; the receiver must support at least this one */
 };
 
 #endif

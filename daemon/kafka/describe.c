@@ -1,17 +1,58 @@
 /*
- * Metadata and DescribeCluster. Clients see the gateways as brokers. If a partition's leader has no
- * gateway, the responding gateway is reported as the leader.
+ * Metadata, DescribeTopicPartitions and DescribeCluster. Clients see the gateways as brokers. If a
+ * partition's leader has no gateway, the responding gateway is reported as the leader.
  */
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/handlers.h"
 #include "protocol/place.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
-/* Authorized operations are not reported. */
+/* The most partitions in a DescribeTopicPartitions response; the same as Kafka's default. */
+#define PAGE_MAX 2000
+/* In place of the authorized operations, if the client did not ask for them. */
 #define NO_OPERATIONS INT32_MIN
 /* DescribeCluster's endpoint type. There are no separate controllers. */
 #define ENDPOINT_BROKERS 1
+
+/* ---- Authorized operations ---- */
+
+/* One bit for each of Kafka's ACL operations. */
+enum {
+	MAY_ACL_READ = 1 << 3,
+	MAY_ACL_WRITE = 1 << 4,
+	MAY_ACL_CREATE = 1 << 5,
+	MAY_ACL_DELETE = 1 << 6,
+	MAY_ACL_ALTER = 1 << 7,
+	MAY_ACL_DESCRIBE = 1 << 8,
+	MAY_ACL_CLUSTER_ACTION = 1 << 9,
+	MAY_ACL_DESCRIBE_CONFIGS = 1 << 10,
+	MAY_ACL_ALTER_CONFIGS = 1 << 11,
+	MAY_ACL_IDEMPOTENT_WRITE = 1 << 12,
+};
+
+static int32_t cluster_operations(const struct request *r)
+{
+	int32_t anyone = MAY_ACL_CREATE | MAY_ACL_DESCRIBE | MAY_ACL_DESCRIBE_CONFIGS |
+			 MAY_ACL_IDEMPOTENT_WRITE;
+
+	return r->who.uid ? anyone
+			  : anyone | MAY_ACL_ALTER | MAY_ACL_CLUSTER_ACTION | MAY_ACL_ALTER_CONFIGS;
+}
+
+static int32_t topic_operations(const struct request *r, const struct be_topic *t)
+{
+	int32_t all = MAY_ACL_CREATE | MAY_ACL_DESCRIBE;
+
+	if (request_may(r, t, MAY_READ))
+		all |= MAY_ACL_READ | MAY_ACL_DESCRIBE_CONFIGS;
+	if (request_may(r, t, MAY_WRITE))
+		all |= MAY_ACL_WRITE;
+	if (!t->internal && (!r->who.uid || r->who.uid == t->uid))
+		all |= MAY_ACL_DELETE | MAY_ACL_ALTER | MAY_ACL_ALTER_CONFIGS;
+	return all;
+}
 
 /* ---- Brokers ---- */
 
@@ -58,12 +99,12 @@ static void out_brokers(struct call *q, const struct gateways *all)
 }
 
 /*
- * Returns false, and closes the connection, if the client must ask another broker. A rejoining
+ * A rejoining
  * broker has only the metadata that it saved before it restarted. Without a quorum the metadata is
  * good enough for reading old records, but it would send a client that has just got NOT_LEADER
  * straight back here.
  */
-static bool get_gateways(struct request *r, struct gateways *ret)
+bool describe_get_gateways(struct request *r, struct gateways *ret)
 {
 	struct connection *c = r->connection;
 	struct host *host = r->host;
@@ -82,12 +123,12 @@ void describe_cluster(struct request *r)
 {
 	struct call *q = &r->q;
 	int8_t type = ENDPOINT_BROKERS;
+	bool has_operations = in_i8(q);
 	struct gateways all;
 
-	in_i8(q); /* whether to include authorized operations */
 	if (q->version >= 1)
 		type = in_i8(q);
-	if (!get_gateways(r, &all))
+	if (!describe_get_gateways(r, &all))
 		return;
 	out_i32(q, 0); /* throttle time */
 	out_error(q, type == ENDPOINT_BROKERS ? ERROR_NONE : ERROR_MISMATCHED_ENDPOINT_TYPE);
@@ -97,7 +138,7 @@ void describe_cluster(struct request *r)
 	out_cluster_id(r);
 	out_i32(q, all.self); /* the controller: any gateway accepts admin requests */
 	out_brokers(q, &all);
-	out_i32(q, NO_OPERATIONS);
+	out_i32(q, has_operations ? cluster_operations(r) : NO_OPERATIONS);
 	out_tags(q);
 	gateways_fini(&all);
 }
@@ -126,10 +167,19 @@ static unsigned offline_replicas(const struct gateways *all, const struct metada
 	return which;
 }
 
-/* placed is NULL on a standalone broker. */
+/* The placement of a topic's partitions, or NULL on a standalone broker. */
+static const struct metadata_partition *placement(const struct request *r, const struct be_topic *t)
+{
+	const struct metadata_topic *mt =
+		metadata_find_topic_id(metalog_state(r->host->meta), t->id);
+
+	return r->host->cluster && mt ? mt->partitions : NULL;
+}
+
 static void out_partition(struct request *r, const struct gateways *all,
 			  const struct be_partition *p, const struct metadata_partition *placed)
 {
+	bool is_metadata = r->q.key == API_METADATA;
 	const struct metadata_partition self = { .replicas = { (uint32_t)all->self },
 						 .replica_cnt = 1,
 						 .in_sync = 1,
@@ -139,24 +189,43 @@ static void out_partition(struct request *r, const struct gateways *all,
 	int32_t leader = gateways_has(all, mp->leader) ? (int32_t)mp->leader : all->self;
 	struct call *q = &r->q;
 
-	out_error(q, is_offline ? ERROR_LEADER_NOT_AVAILABLE : ERROR_NONE);
+	out_error(q, is_offline && is_metadata ? ERROR_LEADER_NOT_AVAILABLE : ERROR_NONE);
 	out_i32(q, (int32_t)p->number);
 	out_i32(q, is_offline ? -1 : leader);
-	if (q->version >= 7)
+	if (!is_metadata || q->version >= 7)
 		out_i32(q, placed ? placed->epoch : request_leader_epoch(r, p));
 	out_replicas(q, mp, ~0U);
 	out_replicas(q, mp, mp->in_sync);
-	if (q->version >= 5)
+	if (!is_metadata) {
+		out_cnt(q, 0); /* eligible leader replicas */
+		out_cnt(q, 0); /* the last known ones */
+	}
+	if (!is_metadata || q->version >= 5)
 		out_replicas(q, mp, offline_replicas(all, mp));
 	out_tags(q);
 }
 
+static void out_partitions(struct request *r, const struct gateways *all, const struct be_topic *t,
+			   uint32_t from, uint32_t to)
+{
+	const struct metadata_partition *placed = from < to ? placement(r, t) : NULL;
+
+	out_cnt(&r->q, (int32_t)(to - from));
+	for (uint32_t i = from; i < to; i++)
+		out_partition(r, all, t->parts[i], placed ? &placed[i] : NULL);
+}
+
+/* ---- Metadata ---- */
+
+struct metadata_view {
+	struct gateways all;
+	bool has_operations; /* of topics */
+};
+
 /* t is NULL after an error. */
-static void out_topic(struct request *r, const struct gateways *all, const struct topic_key *key,
+static void out_topic(struct request *r, const struct metadata_view *v, const struct topic_key *key,
 		      const struct be_topic *t, int error)
 {
-	const struct metadata_topic *mt =
-		t ? metadata_find_topic_id(metalog_state(r->host->meta), t->id) : NULL;
 	struct call *q = &r->q;
 
 	out_error(q, error);
@@ -170,24 +239,21 @@ static void out_topic(struct request *r, const struct gateways *all, const struc
 		buf_put(q->out, t ? t->id : key->id, sizeof(key->id));
 	if (q->version >= 1)
 		out_i8(q, t && t->internal ? 1 : 0);
-	out_cnt(q, t ? (int32_t)t->part_cnt : 0);
-	for (uint32_t i = 0; t && i < t->part_cnt; i++)
-		out_partition(r, all, t->parts[i],
-			      r->host->cluster && mt && mt->partitions ? &mt->partitions[i] : NULL);
+	out_partitions(r, &v->all, t, 0, t ? t->part_cnt : 0);
 	if (q->version >= 8)
-		out_i32(q, NO_OPERATIONS);
+		out_i32(q, t && v->has_operations ? topic_operations(r, t) : NO_OPERATIONS);
 	out_tags(q);
 }
 
 /* Like cluster/partitions in the mount, the list of all topics is public. */
-static void out_all_topics(struct request *r, const struct gateways *all)
+static void out_all_topics(struct request *r, const struct metadata_view *v)
 {
 	struct metadata *md = metalog_state(r->host->meta);
 	const struct metadata_topic *mt;
 
 	out_cnt(&r->q, (int32_t)metadata_topic_cnt(md));
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
-		out_topic(r, all, &(struct topic_key){ 0 }, host_topic_by_id(r->host, mt->id), 0);
+		out_topic(r, v, &(struct topic_key){ 0 }, host_topic_by_id(r->host, mt->id), 0);
 }
 
 static void in_topic(struct call *q, struct topic_key *ret)
@@ -203,9 +269,9 @@ static void in_topic(struct call *q, struct topic_key *ret)
 	in_tags(q);
 }
 
-/* Counts the requested topics, and writes them if `all` is set. A topic that is requested twice is
+/* Counts the requested topics, and writes them if `v` is set. A topic that is requested twice is
  * listed once, so that a small request cannot cause a huge response. */
-static int32_t list_topics(struct request *r, struct call topics, const struct gateways *all)
+static int32_t list_topics(struct request *r, struct call topics, const struct metadata_view *v)
 {
 	uint64_t pass = ++r->front->metadata_cnt;
 	int32_t listed_cnt = 0;
@@ -221,8 +287,8 @@ static int32_t list_topics(struct request *r, struct call topics, const struct g
 			continue;
 		if (t)
 			t->listed = pass;
-		if (all)
-			out_topic(r, all, &key, t, error);
+		if (v)
+			out_topic(r, v, &key, t, error);
 		listed_cnt++;
 	}
 	return listed_cnt;
@@ -252,15 +318,17 @@ void describe_metadata(struct request *r)
 	const struct call topics = *q;
 	int32_t cnt = in_cnt(q);
 	struct topic_key key;
-	struct gateways all;
-	bool creates;
+	bool creates, has_operations;
+	struct metadata_view v;
 
 	if (cnt > (int32_t)REQUEST_PARTITIONS_MAX)
 		q->in.err = -EMSGSIZE;
 	for (int32_t i = 0; i < cnt && !q->in.err; i++)
 		in_topic(q, &key);
 	creates = q->version < 4 || in_i8(q);
-	if (q->in.err || !get_gateways(r, &all))
+	has_operations = q->version >= 8 && q->version <= 10 && in_i8(q);
+	v.has_operations = q->version >= 8 && in_i8(q);
+	if (q->in.err || !describe_get_gateways(r, &v.all))
 		return;
 	/* r->state marks the second run. */
 	if (creates && !r->state)
@@ -268,26 +336,228 @@ void describe_metadata(struct request *r)
 	if (request_is_waiting(r)) {
 		r->state = r;
 		request_restart(r);
-		gateways_fini(&all);
+		gateways_fini(&v.all);
 		return;
 	}
 	if (q->version >= 3)
 		out_i32(q, 0); /* throttle time */
-	out_brokers(q, &all);
+	out_brokers(q, &v.all);
 	if (q->version >= 2)
 		out_cluster_id(r);
 	if (q->version >= 1)
-		out_i32(q, all.self); /* the controller */
+		out_i32(q, v.all.self); /* the controller */
 	if (cnt < 0 || (!cnt && !q->version)) {
-		out_all_topics(r, &all);
+		out_all_topics(r, &v);
 	} else {
 		out_cnt(q, list_topics(r, topics, NULL));
-		list_topics(r, topics, &all);
+		list_topics(r, topics, &v);
 	}
 	if (q->version >= 8 && q->version <= 10)
-		out_i32(q, NO_OPERATIONS);
+		out_i32(q, has_operations ? cluster_operations(r) : NO_OPERATIONS);
 	if (q->version >= 13)
 		out_error(q, ERROR_NONE);
 	out_tags(q);
-	gateways_fini(&all);
+	gateways_fini(&v.all);
+}
+
+/* ---- DescribeTopicPartitions ---- */
+
+/* A topic and a partition in the order of names. */
+struct page_position {
+	struct word topic; /* its text is NULL if there is no such position */
+	int32_t partition;
+};
+
+struct page {
+	struct buf names; /* struct word; sorted and unique, from `start` on */
+	struct page_position start, next;
+	int32_t limit;
+	bool is_all;
+};
+
+static int by_name(const void *a, const void *b)
+{
+	const struct word *x = a, *y = b;
+	int r = x->len && y->len ? memcmp(x->text, y->text, MIN(x->len, y->len)) : 0;
+
+	return r ? r : (x->len > y->len) - (x->len < y->len);
+}
+
+static struct word *names_of(const struct page *p, size_t *ret_cnt)
+{
+	*ret_cnt = p->names.len / sizeof(struct word);
+	return (struct word *)(void *)p->names.data;
+}
+
+static void in_page(struct call *q, struct page *p)
+{
+	int32_t cnt = in_cnt(q);
+	struct topic_key key;
+
+	if (cnt > (int32_t)REQUEST_PARTITIONS_MAX)
+		q->in.err = -EMSGSIZE;
+	p->is_all = cnt <= 0;
+	for (; cnt > 0 && !q->in.err; cnt--) {
+		in_topic_key(q, false, &key);
+		in_tags(q);
+		buf_put(&p->names, &key.name, sizeof(key.name));
+	}
+	p->limit = in_i32(q);
+	p->limit = p->limit < 1 ? 1 : MIN(p->limit, PAGE_MAX);
+	if (in_i8(q) >= 0) {
+		in_topic_key(q, false, &key);
+		p->start = (struct page_position){ key.name, in_i32(q) };
+		in_tags(q);
+	}
+}
+
+/* Each topic has a partition, so a page and its next position span at most limit + 2 topics. As in
+ * Metadata, the list of all topics is public. */
+static void list_from_start(struct request *r, struct page *p)
+{
+	struct metadata *md = metalog_state(r->host->meta);
+	uint32_t first = 0, end = metadata_topic_cnt(md);
+	const struct metadata_topic *mt;
+
+	while (first < end) {
+		uint32_t mid = first + (end - first) / 2;
+		const char *name = metadata_topic_at(md, mid)->name;
+
+		if (by_name(&(struct word){ name, strlen(name) }, &p->start.topic) < 0)
+			first = mid + 1;
+		else
+			end = mid;
+	}
+	end = first + (uint32_t)p->limit + 2;
+	for (; first < end && (mt = metadata_topic_at(md, first)); first++) {
+		const struct word name = { mt->name, strlen(mt->name) };
+
+		buf_put(&p->names, &name, sizeof(name));
+	}
+}
+
+static bool is_start_valid(const struct page *p)
+{
+	size_t cnt;
+	const struct word *v = names_of(p, &cnt);
+	bool is_listed = p->is_all || !p->start.topic.text;
+
+	for (size_t i = 0; i < cnt && !is_listed; i++)
+		is_listed = !by_name(&v[i], &p->start.topic);
+	return is_listed && p->start.partition >= 0;
+}
+
+static void sort_from_start(struct page *p)
+{
+	size_t cnt, left = 0;
+	struct word *v = names_of(p, &cnt);
+
+	if (cnt)
+		qsort(v, cnt, sizeof(*v), by_name);
+	for (size_t i = 0; i < cnt; i++)
+		if (by_name(&v[i], &p->start.topic) >= 0 && (!left || by_name(&v[i], &v[left - 1])))
+			v[left++] = v[i];
+	p->names.len = left * sizeof(*v);
+}
+
+/* t is NULL after an error. */
+static void out_page_topic(struct request *r, const struct gateways *all, struct word name,
+			   const struct be_topic *t, int error, const uint32_t range[2])
+{
+	static const uint8_t no_id[16];
+	struct call *q = &r->q;
+
+	out_error(q, error);
+	out_text(q, name);
+	buf_put(q->out, t ? t->id : no_id, sizeof(no_id));
+	out_i8(q, t && t->internal ? 1 : 0);
+	out_partitions(r, all, t, range[0], range[1]);
+	out_i32(q, t ? topic_operations(r, t) : NO_OPERATIONS);
+	out_tags(q);
+}
+
+static int find_page_topic(struct request *r, const struct page *p, struct word name,
+			   struct be_topic **ret)
+{
+	if (!p->is_all)
+		return request_topic(r, &(struct topic_key){ .name = name }, 0, ret);
+	*ret = host_topic_find(r->host, name.text);
+	return *ret ? ERROR_NONE : ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+/* Counts the topics of the page and sets p->next. Also writes them if `all` is set. */
+static int32_t list_page(struct request *r, struct page *p, const struct gateways *all)
+{
+	uint32_t left = (uint32_t)p->limit;
+	size_t cnt, i;
+	const struct word *v = names_of(p, &cnt);
+
+	p->next = (struct page_position){ 0 };
+	for (i = 0; i < cnt && left; i++) {
+		uint32_t range[2] = { 0, 0 };
+		struct be_topic *t;
+		int error = find_page_topic(r, p, v[i], &t);
+
+		if (t && !by_name(&v[i], &p->start.topic))
+			range[0] = MIN((uint32_t)p->start.partition, t->part_cnt);
+		if (t)
+			range[1] = MIN(range[0] + left, t->part_cnt);
+		if (t && range[1] < t->part_cnt)
+			p->next = (struct page_position){ v[i], (int32_t)range[1] };
+		left -= range[1] - range[0];
+		if (all)
+			out_page_topic(r, all, v[i], t, error, range);
+	}
+	if (!p->next.topic.text && i < cnt)
+		p->next.topic = v[i];
+	return (int32_t)i;
+}
+
+/* The response has no error field of its own. */
+static void out_invalid_page(struct request *r, const struct page *p)
+{
+	size_t cnt;
+	const struct word *v = names_of(p, &cnt);
+
+	out_cnt(&r->q, (int32_t)cnt);
+	for (size_t i = 0; i < cnt; i++)
+		out_page_topic(r, NULL, v[i], NULL, ERROR_INVALID_REQUEST, (uint32_t[2]){ 0, 0 });
+}
+
+static void out_page(struct request *r, struct page *p, const struct gateways *all)
+{
+	struct call *q = &r->q;
+
+	out_i32(q, 0); /* throttle time */
+	if (is_start_valid(p)) {
+		if (p->is_all)
+			list_from_start(r, p);
+		sort_from_start(p);
+		out_cnt(q, list_page(r, p, NULL));
+		list_page(r, p, all);
+	} else {
+		out_invalid_page(r, p);
+	}
+	out_i8(q, p->next.topic.text ? 1 : -1);
+	if (p->next.topic.text) {
+		out_text(q, p->next.topic);
+		out_i32(q, p->next.partition);
+		out_tags(q);
+	}
+	out_tags(q);
+}
+
+void describe_topic_partitions(struct request *r)
+{
+	struct page p = { 0 };
+	struct gateways all;
+
+	in_page(&r->q, &p);
+	if (!r->q.in.err && describe_get_gateways(r, &all)) {
+		out_page(r, &p, &all);
+		gateways_fini(&all);
+	}
+	if (buf_err(&p.names))
+		r->q.in.err = -ENOMEM;
+	buf_fini(&p.names);
 }

@@ -3,6 +3,7 @@
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/front.h"
+#include "daemon/metalog/quorum.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -11,6 +12,8 @@
 #define RESEND_MS 2000
 /* How often to look for a coordinator, or to ask one that has not taken over yet. */
 #define POLL_MS 20
+/* The first wire version in which brokers run the administration requests of other brokers. */
+#define ADMIN_WIRE_VERSION 5U
 
 /* A request from another broker. */
 struct guest {
@@ -40,6 +43,12 @@ static bool send_message(struct kafka_front *front, uint32_t node, const struct 
 {
 	front->forwarder.has_output = true;
 	return front->host->ops->forward(front->host, node, head, data, len);
+}
+
+static bool is_admin(int16_t key)
+{
+	return key == API_DESCRIBE_QUORUM || key == API_DESCRIBE_PRODUCERS ||
+	       key == API_DESCRIBE_TRANSACTIONS || key == API_LIST_TRANSACTIONS;
 }
 
 /* ---- The sender ---- */
@@ -76,18 +85,44 @@ static bool send_request(const struct forward *f)
 					.gid = r->who.gid,
 					.group_cnt = r->who.group_cnt,
 					.groups = (const uint8_t *)r->who.groups,
-					.umask = r->connection->umask };
+					.umask = r->connection->umask,
+					.wire_version =
+						is_admin(r->q.key) ? ADMIN_WIRE_VERSION : 0 };
 
 	return send_message(r->front, f->node, &head, r->bytes.text, r->bytes.len);
+}
+
+/* The broker that must run a request. */
+struct destination {
+	uint32_t node; /* 0: unknown */
+	int32_t epoch;
+	bool is_local; /* it is this broker, which is ready for the request */
+};
+
+static struct destination destination_of(const struct request *r)
+{
+	struct host *host = r->host;
+	const struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
+	struct destination to = { .epoch = -1 };
+	struct txn_moment now;
+
+	if (r->q.key == API_DESCRIBE_QUORUM) {
+		to.node = host->ops->controller(host);
+		to.is_local = quorum_leads(host->meta);
+		return to;
+	}
+	if (t)
+		to.epoch = part_leader_epoch(t->parts[0]);
+	to.node = host->groups ? coordinator_node(host, true) : 0;
+	to.is_local = !transactions_now(host->transactions, &now);
+	return to;
 }
 
 static void advance(struct forward *f, int64_t mono_ms)
 {
 	struct host *host = f->request->host;
-	const struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
-	uint32_t node = host->groups ? coordinator_node(host, true) : 0;
-	int32_t epoch = t ? part_leader_epoch(t->parts[0]) : -1;
-	struct txn_moment now;
+	struct destination to = destination_of(f->request);
+	uint32_t node = to.node;
 
 	/* Without a quorum, another broker serves the client better. */
 	if (!f->request->connection || (!node && !parts_have_quorum(host->parts)) ||
@@ -95,14 +130,14 @@ static void advance(struct forward *f, int64_t mono_ms)
 		finish(f, FORWARD_FAILED);
 		return;
 	}
-	if (!transactions_now(host->transactions, &now)) {
+	if (to.is_local) {
 		finish(f, FORWARD_LOCAL);
 		return;
 	}
-	if (node != f->node || epoch != f->leader_epoch)
+	if (node != f->node || to.epoch != f->leader_epoch)
 		renew(f);
 	f->node = node;
-	f->leader_epoch = epoch;
+	f->leader_epoch = to.epoch;
 	if (!node || node == host->options->node || mono_ms < f->due_ms)
 		return;
 	f->due_ms = mono_ms + RESEND_MS;
@@ -149,7 +184,8 @@ static void on_response(struct forward *f, const struct forwarded *head, const v
 		f->due_ms = MIN(f->due_ms, r->host->mono_us / 1000 + POLL_MS);
 		return;
 	}
-	r->front->forwarder.known = (struct txn_moment){ head->epoch, head->offset };
+	if (r->q.key != API_DESCRIBE_QUORUM)
+		r->front->forwarder.known = (struct txn_moment){ head->epoch, head->offset };
 	if (head->kind == FORWARDED_OUTDATED) {
 		renew(f);
 		return;
@@ -194,7 +230,7 @@ struct forward_origin *forward_origin(const struct request *r)
 }
 
 /* The other handlers need a connection. */
-static bool is_transactional(const void *data, size_t len)
+static bool is_forwardable(const void *data, size_t len)
 {
 	struct call q = { 0 };
 
@@ -205,7 +241,7 @@ static bool is_transactional(const void *data, size_t len)
 	if (q.key == API_INIT_PRODUCER_ID)
 		return in_text(&q).text;
 	return q.key == API_ADD_PARTITIONS_TO_TXN || q.key == API_ADD_OFFSETS_TO_TXN ||
-	       q.key == API_END_TXN || q.key == API_TXN_OFFSET_COMMIT;
+	       q.key == API_END_TXN || q.key == API_TXN_OFFSET_COMMIT || is_admin(q.key);
 }
 
 static bool is_running(const struct forwarder *all, uint32_t node, uint64_t id)
@@ -227,7 +263,7 @@ static void on_request(struct kafka_front *front, uint32_t node, const struct fo
 	struct request *r = NULL;
 	struct guest *g;
 
-	if (is_running(&front->forwarder, node, head->id) || !is_transactional(data, len))
+	if (is_running(&front->forwarder, node, head->id) || !is_forwardable(data, len))
 		return;
 	g = malloc(sizeof(*g));
 	who.groups = calloc(who.group_cnt + 1, sizeof(*who.groups));

@@ -1,5 +1,6 @@
 /*
- * Forwards transactional requests to the coordinator, and runs them there.
+ * Forwards transactional requests to the coordinator, and runs them there. DescribeQuorum goes to
+ * the controller in the same way.
  *
  * A connection has one forwarded request at a time, which keeps its batches in order. A request is
  * resent until it gets a response, also to a new coordinator.
@@ -32,7 +33,7 @@ struct forwarder {
 
 enum forward_result {
 	FORWARD_ANSWERED, /* the request's response is complete */
-	FORWARD_LOCAL,	  /* this broker has become the coordinator */
+	FORWARD_LOCAL,	  /* this broker has become the coordinator or controller */
 	FORWARD_FAILED,	  /* the outcome is unknown */
 };
 

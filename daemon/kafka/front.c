@@ -20,6 +20,12 @@ static request_step *const handlers[API_KEY_CNT] = {
 	[API_END_TXN] = transact_end,
 	[API_TXN_OFFSET_COMMIT] = transact_commit_offsets,
 	[API_DESCRIBE_CLUSTER] = describe_cluster,
+	[API_DESCRIBE_LOG_DIRS] = describe_log_dirs,
+	[API_DESCRIBE_QUORUM] = describe_quorum,
+	[API_DESCRIBE_PRODUCERS] = transact_describe_producers,
+	[API_DESCRIBE_TRANSACTIONS] = transact_describe,
+	[API_LIST_TRANSACTIONS] = transact_list,
+	[API_DESCRIBE_TOPIC_PARTITIONS] = describe_topic_partitions,
 };
 
 void kafka_init(struct kafka_front *front, struct host *host, struct streams *streams)

@@ -6,9 +6,17 @@
 
 /* offsets.c: ListOffsets and OffsetForLeaderEpoch. */
 request_step offsets_list, offsets_epoch_end;
-/* describe.c: Metadata and DescribeCluster. */
-request_step describe_metadata, describe_cluster;
+/* describe.c: Metadata, DescribeTopicPartitions and DescribeCluster. */
+request_step describe_metadata, describe_topic_partitions, describe_cluster;
+/* describe_dirs.c: DescribeLogDirs. describe_quorum.c: DescribeQuorum. */
+request_step describe_log_dirs, describe_quorum;
 /* producer_id.c: InitProducerId. */
 request_step producer_id_init;
+
+struct gateways;
+
+/* Like gateways_get(). Returns false, and closes the connection, if the client must ask another
+ * broker. */
+bool describe_get_gateways(struct request *r, struct gateways *ret);
 
 #endif

@@ -17,6 +17,7 @@ enum {
 	MAX_TIMESTAMP = -3,
 	EARLIEST_LOCAL = -4,
 	LATEST_TIERED = -5,
+	EARLIEST_PENDING_UPLOAD = -6,
 };
 
 /* In place of a Kafka error: the request must run again. */
@@ -113,7 +114,8 @@ static bool is_supported(int64_t ts_ms, int16_t version)
 {
 	return ts_ms >= EARLIEST || (ts_ms == MAX_TIMESTAMP && version >= 7) ||
 	       (ts_ms == EARLIEST_LOCAL && version >= 8) ||
-	       (ts_ms == LATEST_TIERED && version >= 9);
+	       (ts_ms == LATEST_TIERED && version >= 9) ||
+	       (ts_ms == EARLIEST_PENDING_UPLOAD && version >= 11);
 }
 
 static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms, struct found *ret)
@@ -128,7 +130,7 @@ static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms,
 	if (is_start || ts_ms == LATEST) {
 		ret->offset = is_start ? part_view(p)->start : part_view(p)->end;
 		ret->epoch = request_leader_epoch(r, p);
-	} else if (ts_ms != LATEST_TIERED) {
+	} else if (ts_ms != LATEST_TIERED && ts_ms != EARLIEST_PENDING_UPLOAD) {
 		err = ts_ms == MAX_TIMESTAMP ? find_max_time(p, ret) : find_time(p, ts_ms, ret);
 	}
 	return error_of_read(r, err == -ENODATA ? 0 : err);

@@ -287,13 +287,13 @@ void out_topic_key(struct call *q, bool is_id, const struct topic_key *key)
 }
 
 /* The same checks as the kernel makes for topics/TOPIC/PARTITION in the mount. */
-static bool is_permitted(const struct identity *who, const struct be_topic *t, unsigned want)
+bool request_may(const struct request *r, const struct be_topic *t, unsigned want)
 {
 	if (want == MAY_WRITE && t->internal)
 		return false;
 	if (!want)
-		return is_permitted(who, t, MAY_READ) || is_permitted(who, t, MAY_WRITE);
-	return identity_may(who, t->uid, t->gid, t->mode, want | MAY_SEARCH);
+		return request_may(r, t, MAY_READ) || request_may(r, t, MAY_WRITE);
+	return identity_may(&r->who, t->uid, t->gid, t->mode, want | MAY_SEARCH);
 }
 
 int request_topic(const struct request *r, const struct topic_key *key, unsigned want,
@@ -308,7 +308,7 @@ int request_topic(const struct request *r, const struct topic_key *key, unsigned
 	t = key->name.text ? host_topic_find(r->host, name) : host_topic_by_id(r->host, key->id);
 	if (!t)
 		return key->name.text ? ERROR_UNKNOWN_TOPIC_OR_PARTITION : ERROR_UNKNOWN_TOPIC_ID;
-	if (!is_permitted(&r->who, t, want))
+	if (!request_may(r, t, want))
 		return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	*ret = t;
 	return ERROR_NONE;

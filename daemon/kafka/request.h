@@ -130,8 +130,10 @@ struct topic_key {
 
 void in_topic_key(struct call *q, bool is_id, struct topic_key *ret);
 void out_topic_key(struct call *q, bool is_id, const struct topic_key *key);
-/* Finds the topic and checks that the user may read (MAY_READ) or write (MAY_WRITE) its partitions,
- * or either if want is 0. Returns a Kafka error code. Takes no reference. */
+/* Whether the user may read (MAY_READ) or write (MAY_WRITE) the topic's partitions, or either if
+ * want is 0. */
+bool request_may(const struct request *r, const struct be_topic *t, unsigned want);
+/* Finds the topic and checks request_may(). Returns a Kafka error code. Takes no reference. */
 int request_topic(const struct request *r, const struct topic_key *key, unsigned want,
 		  struct be_topic **ret);
 /* Returns NULL if there is no such partition. */

@@ -28,8 +28,8 @@ static int run_init(struct request *r, struct transact_job *job)
 			r, transactions_create_topics(r->host->transactions, request_token(r)));
 	if (err)
 		return err == -EINPROGRESS ? err : -EHOSTUNREACH;
-	return transactions_init_producer(r->host->transactions, &job->client, init->timeout_ms,
-					  0777U & ~(uint32_t)job->umask);
+	return transactions_init_producer(r->host->transactions, &job->client, in_text(&r->q),
+					  init->timeout_ms, 0777U & ~(uint32_t)job->umask);
 }
 
 static void respond_init(struct request *r, struct transact_job *job)

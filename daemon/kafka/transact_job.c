@@ -12,6 +12,7 @@ static void job_free(struct request *r)
 	forward_fini(&job->forward);
 	if (job->ops->fini)
 		job->ops->fini(r, job);
+	buf_fini(&job->saved);
 	free(job);
 }
 
@@ -45,7 +46,43 @@ void transact_in_producer(struct request *r, struct transact_job *job)
 	job->client.epoch = in_i16(&r->q);
 }
 
+/* ---- Responses of read-only requests ---- */
+
+int transact_save_response(struct request *r, struct transact_job *job)
+{
+	buf_reset(&job->saved);
+	if (buf_err(&r->response))
+		return -ENOMEM;
+	buf_put(&job->saved, r->response.data + r->header_len, r->response.len - r->header_len);
+	request_rewind(r);
+	return buf_err(&job->saved);
+}
+
+struct call transact_take_response(struct request *r, struct transact_job *job)
+{
+	struct call reader = { .is_flexible = r->q.is_flexible };
+
+	if (transact_save_response(r, job))
+		r->q.in.err = -ENOMEM;
+	cur_init(&reader.in, job->saved.data, job->saved.len);
+	return reader;
+}
+
+void transact_limit_response(struct request *r)
+{
+	if (r->response.len > FORWARD_BYTES_MAX)
+		r->q.in.err = -EMSGSIZE;
+}
+
 /* ---- Steps ---- */
+
+static void amend(struct request *r)
+{
+	const struct transact_job *job = r->state;
+
+	if (job->amend && !forward_origin(r) && !r->q.in.err)
+		job->amend(r);
+}
 
 static void respond(struct request *r, int err)
 {
@@ -54,6 +91,7 @@ static void respond(struct request *r, int err)
 	job->err = err;
 	request_rewind(r);
 	job->ops->respond(r, job);
+	amend(r);
 }
 
 static void on_confirmed(struct request *r)
@@ -129,6 +167,8 @@ static void on_forwarded(struct request *r)
 		transact_start(r);
 	else if (job->forward.result != FORWARD_ANSWERED)
 		respond(r, -ETIMEDOUT);
+	else
+		amend(r);
 }
 
 void transact_start(struct request *r)

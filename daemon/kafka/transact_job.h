@@ -5,6 +5,7 @@
  *   run       does the request's work, and may be repeated after it has waited
  *   confirm   waits until the result survives a crash or a failover
  *   respond   also if the request has failed at an earlier step
+ *   amend     optional; edits the response on the broker that has the client's connection
  */
 #ifndef TOPICFS_DAEMON_KAFKA_TRANSACT_JOB_H
 #define TOPICFS_DAEMON_KAFKA_TRANSACT_JOB_H
@@ -25,9 +26,11 @@ struct transact_ops {
 /* The first member of a handler's state. */
 struct transact_job {
 	const struct transact_ops *ops;
+	request_step *amend; /* may be NULL */
 	struct txn_client client;
 	uint16_t umask;
 	int err;
+	struct buf saved; /* see transact_save_response() */
 
 	/* Private. */
 	struct txn_moment since;
@@ -41,6 +44,13 @@ void transact_in_id(struct request *r, struct transact_job *job);
 void transact_in_producer(struct request *r, struct transact_job *job);
 /* Call once the whole request is decoded. */
 void transact_start(struct request *r);
+/* For `run` of a read-only request: moves the response's body to job->saved, until it is confirmed.
+ * Returns 0 or -ENOMEM. */
+MUST_CHECK int transact_save_response(struct request *r, struct transact_job *job);
+/* For `amend`: moves the response's body to job->saved, and returns a reader of it. */
+struct call transact_take_response(struct request *r, struct transact_job *job);
+/* Rejects the request if its response has become too long to be forwarded. */
+void transact_limit_response(struct request *r);
 /* The error code for a result, among those that the request's version has. */
 int transact_error(const struct request *r, int err);
 

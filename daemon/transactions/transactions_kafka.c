@@ -140,7 +140,20 @@ void txn_producer_free(struct txn_producer *p)
 		stage_discard(p->stage);
 	}
 	txn_sequences_fini(&p->sequences);
+	free(p->text);
 	free(p);
+}
+
+int txn_producer_set_text(struct txn_producer *p, const void *text, uint16_t len)
+{
+	char *copy = calloc((size_t)len + 1, 1);
+
+	if (!copy)
+		return -ENOMEM;
+	free(p->text);
+	p->text = memcpy(copy, text, len);
+	p->text_len = len;
+	return 0;
 }
 
 void txn_producer_put(struct buf *b, const struct txn_producer *p)
@@ -151,6 +164,10 @@ void txn_producer_put(struct buf *b, const struct txn_producer *p)
 		txn_sequences_encode(&(struct txn_sequences){ 0 }, false, b);
 	else
 		txn_sequences_encode(&p->sequences, p->s.phase != PHASE_OPEN, b);
+	if (p->text) {
+		buf_put_le16(b, p->text_len);
+		buf_put(b, p->text, p->text_len);
+	}
 }
 
 static bool may_change(enum txn_phase from, enum txn_phase to)
@@ -243,8 +260,18 @@ static int check_may_bump(const struct txn_id *id, const struct txn_client *c)
 	return c->producer == s->last_producer && c->epoch == s->last_epoch ? -EALREADY : -EIDRM;
 }
 
+/* ListTransactions returns the ID, which a name with a hash does not reveal. Kafka has no ID that
+ * is longer than INT16_MAX. */
+static int keep_text(struct txn_id *id, struct word text)
+{
+	if (word_is(text, id->be.name) || text.len > INT16_MAX)
+		return 0;
+	return txn_producer_set_text(id->producer, text.text, (uint16_t)text.len);
+}
+
 /* Gives the id a new producer id, which fences all earlier sessions. */
-static int start_producer(struct transactions *all, struct txn_id *id, struct txn_status *s)
+static int start_producer(struct transactions *all, struct txn_id *id, struct word text,
+			  struct txn_status *s)
 {
 	bool is_new = !id->producer;
 	uint64_t old_cnt = id->session_cnt;
@@ -254,7 +281,9 @@ static int start_producer(struct transactions *all, struct txn_id *id, struct tx
 		txn_end(all, id->session);
 	if (is_new)
 		id->producer = calloc(1, sizeof(*id->producer));
-	r = id->producer ? txn_reserve_block(all, id) : -ENOMEM;
+	r = id->producer ? keep_text(id, text) : -ENOMEM;
+	if (!r)
+		r = txn_reserve_block(all, id);
 	if (!r) {
 		s->producer = (int64_t)++id->session_cnt;
 		s->epoch = 0;
@@ -273,8 +302,8 @@ static int start_producer(struct transactions *all, struct txn_id *id, struct tx
 	return r;
 }
 
-int transactions_init_producer(struct transactions *all, struct txn_client *c, int32_t timeout_ms,
-			       uint32_t mode)
+int transactions_init_producer(struct transactions *all, struct txn_client *c, struct word text,
+			       int32_t timeout_ms, uint32_t mode)
 {
 	const struct be_caller caller = { .uid = c->who->uid, .gid = c->who->gid };
 	struct txn_status s = { .phase = PHASE_READY,
@@ -291,11 +320,13 @@ int transactions_init_producer(struct transactions *all, struct txn_client *c, i
 		r = -EBUSY;
 	/* Clients reserve the highest epoch. */
 	if (!r && (!id->producer || id->producer->s.epoch >= INT16_MAX - 1)) {
-		r = start_producer(all, id, &s);
+		r = start_producer(all, id, text, &s);
 	} else if (!r) {
 		s.producer = id->producer->s.producer;
 		s.epoch = (int16_t)(id->producer->s.epoch + 1);
-		r = txn_set_status(all, id, &s, NULL);
+		r = keep_text(id, text);
+		if (!r)
+			r = txn_set_status(all, id, &s, NULL);
 	}
 	if (r && r != -EALREADY)
 		return r;

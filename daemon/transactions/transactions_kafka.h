@@ -57,9 +57,10 @@ MUST_CHECK int transactions_confirm(struct transactions *all, const char *name,
  * brokers and mounts are upgraded. */
 MUST_CHECK int transactions_create_topics(struct transactions *all, struct completion *token);
 /* Aborts the id's open transaction, and sets c->producer and c->epoch to their next values. They
- * are -1 on entry for a new producer. A missing id is created with that mode. */
+ * are -1 on entry for a new producer. A missing id is created with that mode. text is the
+ * transactional ID as the client sent it. */
 MUST_CHECK int transactions_init_producer(struct transactions *all, struct txn_client *c,
-					  int32_t timeout_ms, uint32_t mode);
+					  struct word text, int32_t timeout_ms, uint32_t mode);
 /* Checks only that the user may use the id. */
 MUST_CHECK int transactions_check_permission(struct transactions *all, const struct txn_client *c);
 /* Begins a transaction unless one is open. */

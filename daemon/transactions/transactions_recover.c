@@ -26,6 +26,8 @@ struct loaded_record {
 
 int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end)
 {
+	const void *text;
+	uint16_t len;
 	int r;
 
 	txn_producer_free(id->producer);
@@ -37,7 +39,12 @@ int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end)
 	if (r)
 		return r;
 	id->producer->changed_end = end;
-	return txn_sequences_decode(c, &id->producer->sequences);
+	r = txn_sequences_decode(c, &id->producer->sequences);
+	if (r || !cur_left(c))
+		return r;
+	len = cur_get_le16(c);
+	text = cur_get(c, len);
+	return c->err ? c->err : txn_producer_set_text(id->producer, text, len);
 }
 
 /* ---- Collecting the records ---- */

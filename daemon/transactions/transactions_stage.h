@@ -7,7 +7,9 @@
  *   u8 phase, i64 producer id, u16 epoch, i64 and u16: the previous producer id and epoch,
  *   u32 timeout, i64 start time, i64 sender, u32 slot, 16 boot id,
  *   u32 count, and for each partition: u8 name length (0: as before), the topic's name,
- *   u64 the start of its id, u32 partition, u32 next sequence number
+ *   u64 the start of its id, u32 partition, u32 next sequence number;
+ *   if the transactional ID differs from its name: u16 length, the ID. Releases that do not know
+ *   this last field ignore it.
  *
  * A transaction has a slot, and its records have keys of type STAGE (4): u32 slot, u32 index.
  *
@@ -64,6 +66,8 @@ struct txn_producer {
 	struct txn_sequences sequences;
 	struct txn_stage *stage; /* set exactly in PHASE_OPEN */
 	int64_t changed_end;	 /* the end of the home log after its last change, except batches */
+	char *text; /* owned; the transactional ID if it differs from the name, otherwise NULL */
+	uint16_t text_len;
 };
 
 /* A STAGE record with an index above 0. */
@@ -177,6 +181,8 @@ MUST_CHECK int stage_head_decode(const void *data, size_t len, struct stage_head
  * transaction that does not commit is discarded. */
 MUST_CHECK int txn_set_status(struct transactions *all, struct txn_id *id,
 			      const struct txn_status *s, const struct record *head);
+/* Copies the transactional ID. Fails with -ENOMEM. */
+MUST_CHECK int txn_producer_set_text(struct txn_producer *p, const void *text, uint16_t len);
 /* Finds the open transaction of a client. */
 MUST_CHECK int txn_find_stage(struct transactions *all, const struct txn_client *c,
 			      struct txn_stage **ret);

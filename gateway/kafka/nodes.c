@@ -1,6 +1,5 @@
 #include "gateway/kafka/nodes.h"
 
-#include "base/hash.h"
 #include "protocol/place.h"
 
 #include <errno.h>
@@ -61,7 +60,7 @@ struct node nodes_choose(const struct nodes *all, struct word key)
 	uint64_t most = 0;
 
 	for (size_t pos = 0; nodes_next(all, &pos, &n);) {
-		uint64_t h = hash_xxh3_seed(key.text, key.len, (uint64_t)n.id);
+		uint64_t h = place_weight(key, n.id);
 
 		if (n.is_down || h < most)
 			continue;

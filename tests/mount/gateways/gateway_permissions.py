@@ -49,8 +49,11 @@ OPEN_KEYS = {
     18: "ApiVersions",
     29: "DescribeAcls",
     36: "SaslAuthenticate",
+    55: "DescribeQuorum",
     60: "DescribeCluster",
 }
+# These leave out what the user may not read. kafka_inspect.py sends them as a second user.
+FILTERED_KEYS = {35: "DescribeLogDirs", 65: "DescribeTransactions", 66: "ListTransactions"}
 
 
 def subscriber_heartbeat(epoch: int) -> bytes:
@@ -89,6 +92,8 @@ def kafka_requests(p: Transactional, member: bytes) -> list[Request]:
         ),
         Request(2, 1, "r", TOPIC, 15, pack("i", -1) + array(T + array(pack("iq", 0, -1)))),
         Request(3, 0, "r", TOPIC, 27, array(T)),
+        Request(75, 0, "r", TOPIC, 6, b"\0\2\2t\0" + pack("ibb", 1, -1, 0)),
+        Request(61, 0, "r", TOPIC, 13, b"\0\2\2t\2" + pack("ibb", 0, 0, 0)),
         Request(23, 2, "r", TOPIC, 15, array(T + array(pack("iii", 0, -1, 0)))),
         Request(32, 1, "r", TOPIC, 8, array(b"\2" + T + pack("i", -1)) + b"\0"),
         Request(8, 2, "w", GROUP, -2, who + pack("q", -1) + offsets),
@@ -187,7 +192,8 @@ ROUTES: dict[str, tuple[str, str, object]] = {
 
 def check_tables_are_complete(via: Connection, requests: list[Request]) -> None:
     offered = {key for key, _, _ in struct.iter_unpack(">hhh", via.ask(18, 0, b"")[6:])}
-    assert_eq(offered, {r.key for r in requests} | set(OPEN_KEYS), "Kafka request types")
+    listed = {*(r.key for r in requests), *OPEN_KEYS, *FILTERED_KEYS}
+    assert_eq(offered, listed, "Kafka request types")
     with open(os.environ["SOURCE"] + "/gateway/http/route.c", encoding="utf-8") as source:
         routes = re.findall(r'\{ "([A-Z]+)",\s+(?:API )?"([^"]+)"', source.read())
     assert_eq({" ".join(route) for route in routes}, set(ROUTES), "HTTP routes")

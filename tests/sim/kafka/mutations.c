@@ -45,7 +45,7 @@ static void out_batch(struct call *q, bool is_transactional)
  * and 8 bytes with the value 0, and 1 is the 32-bit value 1. m is a large 32-bit value, a is
  * acks=all, [ starts an array of one element, ] ends it, and e is an empty array. T is the topic, x
  * a transactional id or a group, n a null string, P the producer's id and epoch, u a zero topic id,
- * and r and R a plain and a transactional batch.
+ * r and R a plain and a transactional batch, and Q the metadata log.
  */
 static const struct {
 	enum api_key key;
@@ -73,6 +73,15 @@ static const struct {
 	{ API_ADD_OFFSETS_TO_TXN, 3, "xPx" },
 	{ API_TXN_OFFSET_COMMIT, 2, "xxP[T[iqix]]" },
 	{ API_END_TXN, 3, "xPb" },
+	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, "[T]1bTi]" },
+	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, "embxi]" },
+	{ API_DESCRIBE_LOG_DIRS, 1, "[T[i]]" },
+	{ API_DESCRIBE_LOG_DIRS, 5, "n" },
+	{ API_DESCRIBE_QUORUM, 2, "[Q[i]]" },
+	{ API_DESCRIBE_PRODUCERS, 0, "[T[i]" },
+	{ API_DESCRIBE_TRANSACTIONS, 0, "[x" },
+	{ API_LIST_TRANSACTIONS, 0, "[x[q" },
+	{ API_LIST_TRANSACTIONS, 2, "eeqx" },
 };
 
 static void out_field(struct call *q, char field)
@@ -91,6 +100,8 @@ static void out_field(struct call *q, char field)
 		out_i64(q, producer_id);
 	else if (field == ']')
 		out_tags(q);
+	else if (field == 'Q')
+		out_str(q, "__cluster_metadata");
 	else if (field != 'a')
 		out_str(q, field == 'T' ? TOPIC : field == 'x' ? "x" : NULL);
 	if (field == 'a' || field == 'P')

@@ -1,0 +1,302 @@
+/*
+ * DescribeProducers. The state of a partition's producers is in two places. The transaction
+ * coordinator has the transactional producers, and writes a response that lists them. The broker
+ * that received the request then adds the idempotent producers from its replica of each partition.
+ */
+#include "daemon/kafka/transact.h"
+#include "daemon/kafka/transact_job.h"
+#include "daemon/transactions/transactions_describe.h"
+#include "replication/part_inspect.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* The encoded length of a producer, with its empty set of tagged fields. */
+#define PRODUCER_LEN 37U
+/* The sequence tables that one step reads from their logs. */
+#define SCANS_MAX 4U
+
+struct producers_job {
+	struct transact_job job;
+	/* The second phase: the rest of the coordinator's response. */
+	struct call rest;
+	struct topic_key topic;
+	int32_t topics_left, partitions_left;
+	struct part_scan scan;
+	uint64_t scanned; /* the serial of the topic that `scan` belongs to */
+};
+
+static void out_producer(struct call *q, const struct txn_writer *w, int32_t coordinator_epoch)
+{
+	out_i64(q, w->producer);
+	out_i32(q, w->epoch);
+	out_i32(q, w->last_sequence);
+	out_i64(q, w->changed_ms);
+	out_i32(q, coordinator_epoch);
+	out_i64(q, w->start_offset);
+	out_tags(q);
+}
+
+static void out_head(struct call *q, int32_t number, int error, const char *message, size_t cnt)
+{
+	out_i32(q, number);
+	out_error(q, error);
+	out_str(q, message);
+	out_cnt(q, (int32_t)cnt);
+}
+
+/* ---- Transactional producers ---- */
+
+struct writers {
+	const struct txn_writer *v; /* sorted */
+	size_t cnt;
+	int32_t coordinator_epoch;
+};
+
+static int by_partition(const void *a, const void *b)
+{
+	const struct txn_writer *x = a, *y = b;
+
+	if (x->topic_serial != y->topic_serial)
+		return x->topic_serial < y->topic_serial ? -1 : 1;
+	return (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static void out_writers(struct call *q, const struct writers *all, const struct be_partition *p)
+{
+	const struct txn_writer key = { .topic_serial = le64_load(p->topic->id),
+					.partition = p->number };
+	size_t first = 0, end = all->cnt;
+
+	while (first < end) {
+		size_t mid = first + (end - first) / 2;
+
+		if (by_partition(&all->v[mid], &key) < 0)
+			first = mid + 1;
+		else
+			end = mid;
+	}
+	while (end < all->cnt && !by_partition(&all->v[end], &key))
+		end++;
+	out_head(q, (int32_t)p->number, ERROR_NONE, NULL, end - first);
+	for (; first < end; first++)
+		out_producer(q, &all->v[first], all->coordinator_epoch);
+}
+
+/* `all` is NULL if the coordinator is unavailable. Clients retry only after NOT_LEADER. */
+static void out_partition(struct call *q, const struct writers *all, const struct be_topic *t,
+			  int error)
+{
+	int32_t number = in_i32(q);
+	const struct be_partition *p = error ? NULL : topic_partition(t, number);
+
+	if (!p)
+		out_head(q, number, error ? error : ERROR_UNKNOWN_TOPIC_OR_PARTITION, NULL, 0);
+	else if (!all)
+		out_head(q, number, ERROR_NOT_LEADER, "the transaction coordinator is unavailable",
+			 0);
+	else
+		out_writers(q, all, p);
+	out_tags(q);
+}
+
+/* Decodes the request and writes the whole response. */
+static void out_topics(struct request *r, const struct writers *all)
+{
+	struct call *q = &r->q;
+	int32_t topic_cnt = in_cnt(q);
+	uint32_t total = 0;
+
+	out_i32(q, 0); /* throttle time */
+	out_cnt(q, MAX(topic_cnt, 0));
+	for (; topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		struct topic_key key;
+		struct be_topic *t;
+		int32_t cnt;
+		int error;
+
+		in_topic_key(q, false, &key);
+		error = request_topic(r, &key, MAY_READ, &t);
+		cnt = in_cnt(q);
+		total += (uint32_t)MAX(cnt, 1);
+		if (total > REQUEST_PARTITIONS_MAX)
+			q->in.err = -EMSGSIZE;
+		out_topic_key(q, false, &key);
+		out_cnt(q, MAX(cnt, 0));
+		for (; cnt > 0 && !q->in.err; cnt--) {
+			out_partition(q, all, t, error);
+			transact_limit_response(r);
+		}
+		in_tags(q);
+		out_tags(q);
+	}
+	out_tags(q);
+}
+
+static int run_writers(struct request *r, struct transact_job *job)
+{
+	struct buf found = { 0 };
+	struct txn_moment now;
+	int err = transactions_now(r->host->transactions, &now);
+	size_t cnt;
+
+	transactions_writers(r->host->transactions, &found);
+	cnt = found.len / sizeof(struct txn_writer);
+	if (!err)
+		err = buf_err(&found);
+	if (!err && cnt)
+		qsort(found.data, cnt, sizeof(struct txn_writer), by_partition);
+	if (!err)
+		out_topics(r, &(struct writers){ (const void *)found.data, cnt, now.epoch });
+	buf_fini(&found);
+	return err ? err : transact_save_response(r, job);
+}
+
+static void respond_writers(struct request *r, struct transact_job *job)
+{
+	if (job->err)
+		out_topics(r, NULL);
+	else
+		buf_put(r->q.out, job->saved.data, job->saved.len);
+}
+
+/* ---- Idempotent producers ---- */
+
+/* Returns a Kafka error code, or -EAGAIN if the step must run again. */
+static int find_idempotent(struct request *r, int32_t number, unsigned *scan_cnt, struct buf *out,
+			   const char **ret_message)
+{
+	struct producers_job *job = r->state;
+	struct be_partition *p;
+	struct be_topic *t;
+	struct be_why why;
+	int err = request_topic(r, &job->topic, MAY_READ, &t);
+
+	p = err ? NULL : topic_partition(t, number);
+	if (!p)
+		return err ? err : ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	if (job->scanned != t->serial)
+		part_scan_fini(&job->scan);
+	job->scanned = t->serial;
+	err = p->far ? 0 : request_open(r, p, &why);
+	if (!err && !p->has_sequences && (*scan_cnt)++ >= SCANS_MAX)
+		err = -EAGAIN;
+	if (!err)
+		err = part_producers(p, &job->scan, out);
+	if (err == -EAGAIN || err == -EINPROGRESS)
+		return -EAGAIN;
+	if (err == -ENODATA)
+		*ret_message = "this broker has no replica of the partition";
+	return err ? request_error(err) : ERROR_NONE;
+}
+
+static void out_idempotent(struct call *q, const struct part_producer *p)
+{
+	out_producer(q,
+		     &(struct txn_writer){ .producer = p->id,
+					   .epoch = (int16_t)p->epoch,
+					   .last_sequence = (int32_t)p->last_sequence,
+					   .changed_ms = p->used_ms,
+					   .start_offset = -1 },
+		     -1);
+}
+
+/* Copies the next partition of the coordinator's response, and adds to it. Returns false if that
+ * must wait for the next step. */
+static bool amend_partition(struct request *r, unsigned *scan_cnt)
+{
+	struct producers_job *job = r->state;
+	struct call entry = job->rest, *q = &r->q;
+	int32_t number = in_i32(&entry);
+	int error = in_i16(&entry);
+	struct word sent = in_text(&entry);
+	size_t cnt = (size_t)in_cnt(&entry), own_cnt;
+	const void *writers = cur_get(&entry.in, cnt * PRODUCER_LEN);
+	const char *message = NULL;
+	struct buf own = { 0 };
+
+	in_tags(&entry);
+	if (!error && !entry.in.err)
+		error = find_idempotent(r, number, scan_cnt, &own, &message);
+	if (error == -EAGAIN)
+		return false;
+	own_cnt = own.len / sizeof(struct part_producer);
+	out_i32(q, number);
+	out_error(q, error);
+	out_text(q, message ? (struct word){ message, strlen(message) } : sent);
+	out_cnt(q, error ? 0 : (int32_t)(cnt + own_cnt));
+	if (!error && writers)
+		buf_put(q->out, writers, cnt * PRODUCER_LEN);
+	for (size_t i = 0; !error && i < own_cnt; i++)
+		out_idempotent(q, (const struct part_producer *)(const void *)own.data + i);
+	out_tags(q);
+	buf_fini(&own);
+	part_scan_fini(&job->scan);
+	job->rest = entry;
+	return true;
+}
+
+static void end_topic(struct request *r, struct producers_job *job)
+{
+	in_tags(&job->rest);
+	out_tags(&r->q);
+	job->topics_left--;
+	job->topic.name.text = NULL;
+}
+
+static void amend_topics(struct request *r)
+{
+	struct producers_job *job = r->state;
+	struct call *q = &r->q;
+	unsigned scan_cnt = 0;
+
+	while (job->topics_left > 0 && !q->in.err) {
+		if (!job->topic.name.text) {
+			in_topic_key(&job->rest, false, &job->topic);
+			job->partitions_left = in_cnt(&job->rest);
+			out_topic_key(q, false, &job->topic);
+			out_cnt(q, job->partitions_left);
+		} else if (job->partitions_left <= 0) {
+			end_topic(r, job);
+		} else if (amend_partition(r, &scan_cnt)) {
+			job->partitions_left--;
+		} else {
+			request_then(r, amend_topics);
+			return;
+		}
+		q->in.err = r->connection ? job->rest.in.err : -ENOTCONN;
+		transact_limit_response(r);
+	}
+	out_tags(q);
+}
+
+static void amend(struct request *r)
+{
+	struct producers_job *job = r->state;
+
+	job->rest = transact_take_response(r, &job->job);
+	out_i32(&r->q, in_i32(&job->rest)); /* throttle time */
+	job->topics_left = in_cnt(&job->rest);
+	out_cnt(&r->q, job->topics_left);
+	amend_topics(r);
+}
+
+static void fini_producers(struct request *r, struct transact_job *job)
+{
+	(void)r;
+	part_scan_fini(&CONTAINER_OF(job, struct producers_job, job)->scan);
+}
+
+void transact_describe_producers(struct request *r)
+{
+	static const struct transact_ops ops = { .run = run_writers,
+						 .respond = respond_writers,
+						 .fini = fini_producers };
+	struct transact_job *job = transact_job_new(r, sizeof(struct producers_job), &ops);
+
+	if (!job)
+		return;
+	job->amend = amend;
+	out_topics(r, NULL);
+	transact_start(r);
+}
