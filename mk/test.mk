@@ -38,10 +38,11 @@ $(REGISTRY): tests/mount/schemas/registry_client.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/registry-client -r $<
 	@touch $@
-KAFKA_JAVA := build/kafka-java/installed
-$(KAFKA_JAVA): tests/mount/kafka/kafka_java.xml
+KAFKA_JAVA := build/kafka-java/installed build/kafka-apps/installed build/kafka-flink/installed
+$(KAFKA_JAVA): build/kafka-%/installed: tests/mount/kafka/kafka_%.xml
 	@tools/setup java
-	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/build/kafka-java'
+	@rm -rf $(@D)
+	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$(@D)'
 	@touch $@
 
 # The release that a cluster is upgraded from, built from this repository's history.
