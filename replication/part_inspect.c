@@ -3,8 +3,6 @@
 #include "replication/part_impl.h"
 #include "store/sequences_log.h"
 
-#include <errno.h>
-
 /* The bits of a sender's id that hold the epoch; see sequence_client_id(). */
 #define EPOCH_MASK ((int64_t)INT16_MAX << SEQUENCE_EPOCH_SHIFT)
 
@@ -39,8 +37,7 @@ int part_producers(struct be_partition *p, struct part_scan *scan, struct buf *o
 	struct store *store = p->topic->all->store;
 	int r = 0;
 
-	if (!p->log || p->is_elsewhere)
-		return -ENODATA;
+	PRE(p->log && !p->far);
 	/* A new leader may have replaced the records that were read so far. */
 	if (scan->epoch != part_leader_epoch(p) || scan->table.offset > part_written(p))
 		part_scan_fini(scan);

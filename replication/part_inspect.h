@@ -30,8 +30,7 @@ struct part_scan {
 /*
  * Appends a struct part_producer for each idempotent producer that has not expired. Only a leader
  * that serves such producers has their table in memory. Otherwise it is read from the log, which
- * blocks: after -EINPROGRESS, call again with the same scan. Fails with -ENODATA unless this broker
- * has a replica whose log is open.
+ * blocks: after -EINPROGRESS, call again with the same scan. The log must be open and local.
  */
 MUST_CHECK int part_producers(struct be_partition *p, struct part_scan *scan, struct buf *out);
 /* Leaves a scan that can be used for another partition. */

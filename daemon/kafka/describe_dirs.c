@@ -176,14 +176,16 @@ static void out_directory(struct request *r, struct buf *entries)
 	struct host *host = r->host;
 	const struct metadata_broker *self =
 		metadata_find_broker(metalog_state(host->meta), host->options->node);
+	/* A client-only mount has no data directory, so it reports its mount point. */
+	bool is_mount = host->options->bootstrap && host->options->mount;
 	struct call *q = &r->q;
 
 	out_error(q, ERROR_NONE);
-	out_path(q, host->options->data ? host->options->data : "/");
+	out_path(q, is_mount ? host->options->mount : host->options->data);
 	out_topics(q, entries);
 	if (q->version >= 4) {
 		struct disk_space space;
-		bool is_known = !disk_space(host->disk, &space);
+		bool is_known = !is_mount && !disk_space(host->disk, &space);
 
 		out_i64(q, is_known ? (int64_t)space.total_bytes : -1);
 		out_i64(q, is_known ? (int64_t)space.free_bytes : -1);

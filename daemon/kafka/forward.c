@@ -70,7 +70,7 @@ static void renew(struct forward *f)
 	if (!all->last_id)
 		all->last_id = (uint64_t)f->request->host->now_ms << 20;
 	f->id = ++all->last_id;
-	f->moment = all->known;
+	f->moment = f->query ? (struct txn_moment){ .epoch = FORWARD_QUERY_EPOCH } : all->known;
 	f->due_ms = 0;
 }
 
@@ -89,6 +89,9 @@ static bool send_request(const struct forward *f)
 					.wire_version =
 						is_admin(r->q.key) ? ADMIN_WIRE_VERSION : 0 };
 
+	if (f->query)
+		return send_message(r->front, f->node, &head, f->query->request.data,
+				    f->query->request.len);
 	return send_message(r->front, f->node, &head, r->bytes.text, r->bytes.len);
 }
 
@@ -98,6 +101,15 @@ struct destination {
 	int32_t epoch;
 	bool is_local; /* it is this broker, which is ready for the request */
 };
+
+static struct destination leader_of(const struct request *r, const struct forward_query *query)
+{
+	const struct be_topic *t = host_topic_by_id(r->host, query->topic_id);
+	const struct be_partition *p = t ? t->parts[query->partition] : NULL;
+
+	return p ? (struct destination){ part_leader(p), part_leader_epoch(p), false }
+		 : (struct destination){ .epoch = -1 };
+}
 
 static struct destination destination_of(const struct request *r)
 {
@@ -121,7 +133,8 @@ static struct destination destination_of(const struct request *r)
 static void advance(struct forward *f, int64_t mono_ms)
 {
 	struct host *host = f->request->host;
-	struct destination to = destination_of(f->request);
+	struct destination to =
+		f->query ? leader_of(f->request, f->query) : destination_of(f->request);
 	uint32_t node = to.node;
 
 	/* Without a quorum, another broker serves the client better. */
@@ -145,14 +158,26 @@ static void advance(struct forward *f, int64_t mono_ms)
 		finish(f, FORWARD_FAILED);
 }
 
-void forward_start(struct forward *f, struct request *r)
+static void start(struct forward *f, struct request *r, struct forward_query *query)
 {
-	PRE(r->bytes.len <= FORWARD_BYTES_MAX && !forward_origin(r));
-	*f = (struct forward){ .request = r, .since_ms = r->host->mono_us / 1000 };
+	PRE(!forward_origin(r));
+	*f = (struct forward){ .request = r, .query = query, .since_ms = r->host->mono_us / 1000 };
 	renew(f);
 	list_put(&r->front->forwarder.sent, &f->link);
 	request_suspend(r);
 	advance(f, f->since_ms);
+}
+
+void forward_start(struct forward *f, struct request *r)
+{
+	PRE(r->bytes.len <= FORWARD_BYTES_MAX);
+	start(f, r, NULL);
+}
+
+void forward_ask_leader(struct forward *f, struct request *r, struct forward_query *query)
+{
+	buf_reset(&query->response);
+	start(f, r, query);
 }
 
 void forward_fini(struct forward *f)
@@ -182,6 +207,11 @@ static void on_response(struct forward *f, const struct forwarded *head, const v
 
 	if (head->kind == FORWARDED_ELSEWHERE) {
 		f->due_ms = MIN(f->due_ms, r->host->mono_us / 1000 + POLL_MS);
+		return;
+	}
+	if (f->query) {
+		buf_put(&f->query->response, data, len);
+		finish(f, head->kind == FORWARDED_RESPONSE ? FORWARD_ANSWERED : FORWARD_FAILED);
 		return;
 	}
 	if (r->q.key != API_DESCRIBE_QUORUM)

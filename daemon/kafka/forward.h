@@ -1,6 +1,6 @@
 /*
- * Forwards transactional requests to the coordinator, and runs them there. DescribeQuorum goes to
- * the controller in the same way.
+ * Forwards transactional requests to the coordinator, and runs them there. In the same way,
+ * DescribeQuorum goes to the controller, and a *query* goes to the leader of a partition.
  *
  * A connection has one forwarded request at a time, which keeps its batches in order. A request is
  * resent until it gets a response, also to a new coordinator.
@@ -37,12 +37,24 @@ enum forward_result {
 	FORWARD_FAILED,	  /* the outcome is unknown */
 };
 
+/* A read-only request that a handler has composed, and that is not its client's. */
+struct forward_query {
+	uint8_t topic_id[16];
+	uint32_t partition;
+	struct buf request;  /* with its header */
+	struct buf response; /* only the body */
+};
+
+/* The epoch of a query's moment. */
+#define FORWARD_QUERY_EPOCH (-2)
+
 struct forward {
 	enum forward_result result;
 
 	/* Private. */
 	struct list link;
 	struct request *request;
+	struct forward_query *query; /* NULL: the request itself is sent */
 	uint64_t id;
 	uint32_t node;
 	int32_t leader_epoch;
@@ -67,6 +79,8 @@ void forwarder_receive(struct kafka_front *front, uint32_t node, const struct fo
 
 /* Delays the request's next step until f->result is set. */
 void forward_start(struct forward *f, struct request *r);
+/* The same for a query, which is borrowed until then. The result is never FORWARD_LOCAL. */
+void forward_ask_leader(struct forward *f, struct request *r, struct forward_query *query);
 /* Accepts a zeroed struct. */
 void forward_fini(struct forward *f);
 /* Returns NULL unless another broker has forwarded the request. */

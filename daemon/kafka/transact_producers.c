@@ -2,6 +2,7 @@
  * DescribeProducers. The state of a partition's producers is in two places. The transaction
  * coordinator has the transactional producers, and writes a response that lists them. The broker
  * that received the request then adds the idempotent producers from its replica of each partition.
+ * If it has no replica, it sends a query for that partition to the leader (forward.h).
  */
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
@@ -24,6 +25,10 @@ struct producers_job {
 	int32_t topics_left, partitions_left;
 	struct part_scan scan;
 	uint64_t scanned; /* the serial of the topic that `scan` belongs to */
+	struct forward_query query;
+	struct forward asking;
+	bool has_asked;	 /* the leader of the next partition */
+	bool has_failed; /* a leader did not respond, so no other one is asked */
 };
 
 static void out_producer(struct call *q, const struct txn_writer *w, int32_t coordinator_epoch)
@@ -162,43 +167,125 @@ static void respond_writers(struct request *r, struct transact_job *job)
 
 /* ---- Idempotent producers ---- */
 
-/* Returns a Kafka error code, or -EAGAIN if the step must run again. */
-static int find_idempotent(struct request *r, int32_t number, unsigned *scan_cnt, struct buf *out,
-			   const char **ret_message)
+/* One partition of a response. It borrows from the encoded bytes. */
+struct entry {
+	int32_t number;
+	int error;
+	struct word message;
+	const void *producers; /* encoded */
+	size_t cnt;
+};
+
+static struct entry in_entry(struct call *q)
+{
+	struct entry e = { .number = in_i32(q) };
+	int32_t cnt;
+
+	e.error = in_i16(q);
+	e.message = in_text(q);
+	cnt = in_cnt(q);
+	e.producers = cnt > 0 ? cur_get(&q->in, (size_t)cnt * PRODUCER_LEN) : NULL;
+	e.cnt = e.producers ? (size_t)cnt : 0;
+	in_tags(q);
+	return e;
+}
+
+/* The functions below return a Kafka error code, or -EAGAIN if the step must run again. */
+
+static int ask_leader(struct request *r, const struct be_partition *p)
+{
+	struct producers_job *job = r->state;
+	struct call q = { .out = &job->query.request };
+
+	if (forward_origin(r) || job->has_failed || !part_leader(p))
+		return ERROR_NOT_LEADER;
+	memcpy(job->query.topic_id, p->topic->id, sizeof(job->query.topic_id));
+	job->query.partition = p->number;
+	buf_reset(q.out);
+	out_i16(&q, API_DESCRIBE_PRODUCERS);
+	out_i16(&q, 0);	   /* the version */
+	out_i32(&q, 0);	   /* the correlation ID */
+	out_str(&q, NULL); /* the client ID */
+	q.is_flexible = true;
+	out_tags(&q);
+	out_cnt(&q, 1);
+	out_str(&q, p->topic->name);
+	out_cnt(&q, 1);
+	out_i32(&q, (int32_t)p->number);
+	out_tags(&q);
+	out_tags(&q);
+	if (buf_err(q.out))
+		return ERROR_NOT_LEADER;
+	job->has_asked = true;
+	forward_ask_leader(&job->asking, r, &job->query);
+	return -EAGAIN;
+}
+
+static int take_answer(struct producers_job *job, struct entry *ret)
+{
+	struct call q = { .is_flexible = true };
+
+	job->has_asked = false;
+	job->has_failed = job->asking.result != FORWARD_ANSWERED;
+	cur_init(&q.in, job->query.response.data, job->query.response.len);
+	in_i32(&q); /* throttle time */
+	in_cnt(&q);
+	in_text(&q);
+	in_cnt(&q);
+	*ret = in_entry(&q);
+	return job->has_failed || q.in.err ? ERROR_NOT_LEADER : ret->error;
+}
+
+static int read_replica(struct be_partition *p, struct part_scan *scan, struct buf *encoded)
+{
+	struct call q = { .is_flexible = true, .out = encoded };
+	struct buf found = { 0 };
+	int err = part_producers(p, scan, &found);
+	const struct part_producer *v = (const void *)found.data;
+
+	for (size_t i = 0; !err && i < found.len / sizeof(*v); i++)
+		out_producer(&q,
+			     &(struct txn_writer){ .producer = v[i].id,
+						   .epoch = (int16_t)v[i].epoch,
+						   .last_sequence = (int32_t)v[i].last_sequence,
+						   .changed_ms = v[i].used_ms,
+						   .start_offset = -1 },
+			     -1);
+	buf_fini(&found);
+	if (!err)
+		err = buf_err(encoded);
+	return err == -EINPROGRESS ? -EAGAIN : err ? request_error(err) : ERROR_NONE;
+}
+
+/* `encoded` is the memory for ret->producers. */
+static int find_idempotent(struct request *r, int32_t number, unsigned *scan_cnt,
+			   struct buf *encoded, struct entry *ret)
 {
 	struct producers_job *job = r->state;
 	struct be_partition *p;
 	struct be_topic *t;
 	struct be_why why;
-	int err = request_topic(r, &job->topic, MAY_READ, &t);
+	int err;
 
+	if (job->has_asked)
+		return take_answer(job, ret);
+	err = request_topic(r, &job->topic, MAY_READ, &t);
 	p = err ? NULL : topic_partition(t, number);
 	if (!p)
 		return err ? err : ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	if (p->far || p->is_elsewhere)
+		return ask_leader(r, p);
+	err = request_open(r, p, &why);
+	if (err)
+		return err == -EAGAIN ? err : request_error(err);
+	if (!p->has_sequences && (*scan_cnt)++ >= SCANS_MAX)
+		return -EAGAIN;
 	if (job->scanned != t->serial)
 		part_scan_fini(&job->scan);
 	job->scanned = t->serial;
-	err = p->far ? 0 : request_open(r, p, &why);
-	if (!err && !p->has_sequences && (*scan_cnt)++ >= SCANS_MAX)
-		err = -EAGAIN;
-	if (!err)
-		err = part_producers(p, &job->scan, out);
-	if (err == -EAGAIN || err == -EINPROGRESS)
-		return -EAGAIN;
-	if (err == -ENODATA)
-		*ret_message = "this broker has no replica of the partition";
-	return err ? request_error(err) : ERROR_NONE;
-}
-
-static void out_idempotent(struct call *q, const struct part_producer *p)
-{
-	out_producer(q,
-		     &(struct txn_writer){ .producer = p->id,
-					   .epoch = (int16_t)p->epoch,
-					   .last_sequence = (int32_t)p->last_sequence,
-					   .changed_ms = p->used_ms,
-					   .start_offset = -1 },
-		     -1);
+	err = read_replica(p, &job->scan, encoded);
+	*ret = (struct entry){ .producers = encoded->data, .cnt = encoded->len / PRODUCER_LEN };
+	return err;
 }
 
 /* Copies the next partition of the coordinator's response, and adds to it. Returns false if that
@@ -206,34 +293,27 @@ static void out_idempotent(struct call *q, const struct part_producer *p)
 static bool amend_partition(struct request *r, unsigned *scan_cnt)
 {
 	struct producers_job *job = r->state;
-	struct call entry = job->rest, *q = &r->q;
-	int32_t number = in_i32(&entry);
-	int error = in_i16(&entry);
-	struct word sent = in_text(&entry);
-	size_t cnt = (size_t)in_cnt(&entry), own_cnt;
-	const void *writers = cur_get(&entry.in, cnt * PRODUCER_LEN);
-	const char *message = NULL;
-	struct buf own = { 0 };
+	struct call rest = job->rest, *q = &r->q;
+	struct entry e = in_entry(&rest), more = { 0 };
+	struct buf encoded = { 0 };
 
-	in_tags(&entry);
-	if (!error && !entry.in.err)
-		error = find_idempotent(r, number, scan_cnt, &own, &message);
-	if (error == -EAGAIN)
-		return false;
-	own_cnt = own.len / sizeof(struct part_producer);
-	out_i32(q, number);
-	out_error(q, error);
-	out_text(q, message ? (struct word){ message, strlen(message) } : sent);
-	out_cnt(q, error ? 0 : (int32_t)(cnt + own_cnt));
-	if (!error && writers)
-		buf_put(q->out, writers, cnt * PRODUCER_LEN);
-	for (size_t i = 0; !error && i < own_cnt; i++)
-		out_idempotent(q, (const struct part_producer *)(const void *)own.data + i);
-	out_tags(q);
-	buf_fini(&own);
-	part_scan_fini(&job->scan);
-	job->rest = entry;
-	return true;
+	if (!e.error && !rest.in.err)
+		e.error = find_idempotent(r, e.number, scan_cnt, &encoded, &more);
+	if (e.error != -EAGAIN) {
+		if (e.error)
+			e.cnt = more.cnt = 0;
+		out_i32(q, e.number);
+		out_error(q, e.error);
+		out_text(q, e.message);
+		out_cnt(q, (int32_t)(e.cnt + more.cnt));
+		buf_put(q->out, e.producers, e.cnt * PRODUCER_LEN);
+		buf_put(q->out, more.producers, more.cnt * PRODUCER_LEN);
+		out_tags(q);
+		part_scan_fini(&job->scan);
+		job->rest = rest;
+	}
+	buf_fini(&encoded);
+	return e.error != -EAGAIN;
 }
 
 static void end_topic(struct request *r, struct producers_job *job)
@@ -264,7 +344,7 @@ static void amend_topics(struct request *r)
 			request_then(r, amend_topics);
 			return;
 		}
-		q->in.err = r->connection ? job->rest.in.err : -ENOTCONN;
+		q->in.err = r->owner ? job->rest.in.err : -ENOTCONN;
 		transact_limit_response(r);
 	}
 	out_tags(q);
@@ -283,8 +363,13 @@ static void amend(struct request *r)
 
 static void fini_producers(struct request *r, struct transact_job *job)
 {
+	struct producers_job *p = CONTAINER_OF(job, struct producers_job, job);
+
 	(void)r;
-	part_scan_fini(&CONTAINER_OF(job, struct producers_job, job)->scan);
+	part_scan_fini(&p->scan);
+	forward_fini(&p->asking);
+	buf_fini(&p->query.request);
+	buf_fini(&p->query.response);
 }
 
 void transact_describe_producers(struct request *r)
@@ -293,9 +378,15 @@ void transact_describe_producers(struct request *r)
 						 .respond = respond_writers,
 						 .fini = fini_producers };
 	struct transact_job *job = transact_job_new(r, sizeof(struct producers_job), &ops);
+	const struct forward_origin *origin = forward_origin(r);
 
 	if (!job)
 		return;
+	if (origin && origin->moment.epoch == FORWARD_QUERY_EPOCH) {
+		out_topics(r, &(struct writers){ 0 });
+		amend(r);
+		return;
+	}
 	job->amend = amend;
 	out_topics(r, NULL);
 	transact_start(r);

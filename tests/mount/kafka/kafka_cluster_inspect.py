@@ -60,6 +60,20 @@ def check_log_dirs():
     wait_until(lambda: not via[other].sizes(wanted), 30, "the first gateway registers again")
 
 
+def check_without_replica():
+    """A client-only mount asks each partition's leader for the idempotent producers."""
+    cluster[1].append("cluster/control", b"create wide num.partitions=9\n")
+    cluster.wait_in_sync("wide")
+    for p in range(9):
+        body = produce_body(b"wide", batch([b"x"] * (p + 1), plain, 0), partition=p)
+        assert_eq(0, error_at(via[1].ask(0, 3, body), -22))
+    with Mount("m", [n.port for n in cluster]) as mount, Kafka(mount=mount.mnt) as gateway:
+        client = Inspector(gateway.port)
+        assert_eq([[(plain, 0, p, -1)] for p in range(9)], client.producers("wide", *range(9)))
+        assert_eq([[(x.id, 0, 1, 1), (plain, 0, 0, -1)], 3], client.producers("t", 0, 1))
+        assert_eq((mount.mnt, -1), (client.log_dir().log_dir, client.log_dir().total_bytes))
+
+
 with Cluster() as cluster, contextlib.ExitStack() as stack:
     kafka = {n: stack.enter_context(Kafka(mount=cluster[n].mnt)) for n in NODES}
     os.mkdir(cluster[1].path("topics/t"))
@@ -76,6 +90,7 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     check_transactions(NODES)
     check_quorum(NODES)
     check_log_dirs()
+    check_without_replica()
 
     lost = int(cluster[1].status("__consumer_offsets")[0]["leader"])
     kafka[lost].stop()
