@@ -43,6 +43,8 @@ static_assert(ATOMIC_WRITE_MAX == 255 * 4096, "255 pages");
 /* Topics that one member subscribes by name, and bytes of a pattern instead. */
 #define GROUP_TOPIC_MAX 1024U
 #define GROUP_PATTERN_MAX 1024U
+/* Kafka's default of offset.metadata.max.bytes. */
+#define OFFSET_METADATA_MAX 4096U
 /* Copies of one partition, which replication.factor asks for. */
 #define FACTOR_MAX 5U
 /* The same with those that are on their way to another broker: a set of them is a byte. */

@@ -1,9 +1,14 @@
 #include "base/name.h"
 
+#include "base/hash.h"
 #include "base/utf8.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
+
+/* The bytes of a text that name_escape() keeps. */
+#define ESCAPED_PREFIX_MAX 200U
 
 static bool is_topic_char(char c)
 {
@@ -69,6 +74,19 @@ int group_name_check(const char *name)
 		len -= cnt;
 	}
 	return 0;
+}
+
+void name_escape(const char *text, size_t len, char ret[TOPIC_NAME_MAX + 1])
+{
+	size_t kept = MIN(len, (size_t)ESCAPED_PREFIX_MAX);
+	uint64_t hash[2];
+
+	for (size_t i = 0; i < kept; i++)
+		ret[i] =
+			(char)(text[i] != '.' && topic_name_check_len(text + i, 1) ? '_' : text[i]);
+	hash_xxh3_128(text, len, 0, hash);
+	snprintf(ret + kept, TOPIC_NAME_MAX + 1 - kept, "-%016llx%016llx",
+		 (unsigned long long)hash[1], (unsigned long long)hash[0]);
 }
 
 static char lower(char c)

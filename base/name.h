@@ -36,6 +36,11 @@ bool topic_name_is_internal(const char *name);
  */
 MUST_CHECK int group_name_check(const char *name);
 
+/* Derives a valid topic or group name from any bytes: each other byte becomes "_", a long text is
+ * truncated, and a hash of the whole text is appended. The result is stored, so it must not change.
+ */
+void name_escape(const char *text, size_t len, char ret[TOPIC_NAME_MAX + 1]);
+
 /* Whether two topics cannot exist beside each other: Kafka's metric names turn "." into "_", so
  * names that differ only in these clash. Equal names clash too. */
 bool topic_name_collides(const char *a, const char *b);

@@ -16,10 +16,11 @@ daemon/host_USES := replication fusefs daemon/config daemon/metalog
 # The group coordinator: offsets, members and dead letters.
 FOLDERS += daemon/coordinator
 daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
-	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_letter.c \
-	coordinator_log.c coordinator_member.c coordinator_metrics.c coordinator_offset.c \
-	coordinator_pending.c coordinator_text.c
-daemon/coordinator_USES := record groups metadata replication/part.h fusefs daemon/host
+	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_kafka.c \
+	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
+	coordinator_metrics.c coordinator_offset.c coordinator_pending.c coordinator_report.c \
+	coordinator_text.c
+daemon/coordinator_USES := record groups metadata replication/part.h fusefs daemon/host protocol
 
 # Resumable producers.
 FOLDERS += daemon/producers

@@ -111,7 +111,8 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 		/* wait_for_log() has already reported any error. */
 		if (producer_file_attr(fs, w, &st))
 			st.st_size = 0;
-	} else if (w->kind != NODE_DATA && w->kind != NODE_KEY && w->kind != NODE_STREAM) {
+	} else if (w->kind != NODE_DATA && w->kind != NODE_KEY && w->kind != NODE_STREAM &&
+		   w->kind != NODE_GROUP_KAFKA) {
 		st.st_size = (off_t)text_len(fs, w, uid);
 		st.st_blocks = (st.st_size + 511) / 512;
 		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS)

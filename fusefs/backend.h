@@ -77,6 +77,8 @@ enum be_text {
 	BE_TEXT_GROUP_CONFIG,
 	BE_TEXT_GROUP_STATE,
 	BE_TEXT_GROUP_LAG,
+	BE_TEXT_GROUP_KAFKA,
+	BE_TEXT_GROUP_KAFKA_OFFSETS,
 };
 
 /* Of what mounts hand on to the coordinator of groups: remote.h. */

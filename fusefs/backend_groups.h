@@ -19,7 +19,13 @@ struct be_share {
 };
 
 /* The writable control files of a group. */
-enum be_group_file { BE_GROUP_COMMIT, BE_GROUP_SEEK, BE_GROUP_REJECT, BE_GROUP_OFFSET };
+enum be_group_file {
+	BE_GROUP_COMMIT,
+	BE_GROUP_SEEK,
+	BE_GROUP_REJECT,
+	BE_GROUP_OFFSET,
+	BE_GROUP_KAFKA
+};
 
 /* The saved state of `join`: the first request, the last request ("" if there was only one), and
  * the last assignment line that was returned. */
@@ -133,9 +139,10 @@ struct group_backend {
 	/*
 	 * Finds the starting offset of a newly assigned partition: the committed offset, or the one
 	 * that auto.offset.reset selects. Returns -ESTALE with why, once, if retention has deleted
-	 * the offset or the reset policy is none. *ret_offset is then the offset to resume at.
-	 * Returns -EINPROGRESS while a commit for the partition is pending, and fs_on_member()
-	 * follows. Also fails with -EACCES, -EIO or -EAGAIN (not in the page cache).
+	 * the offset, the offset is past the end, or the reset policy is none. *ret_offset is then
+	 * the offset to resume at. Returns -EINPROGRESS while a commit for the partition is
+	 * pending, and fs_on_member() follows. Also fails with -EACCES, -EIO or -EAGAIN (not in the
+	 * page cache).
 	 */
 	int (*member_position)(void *ctx, struct be_member *m, struct be_partition *p,
 			       int64_t *ret_offset, struct be_why *why);

@@ -33,6 +33,7 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	case NODE_SEEK:
 	case NODE_REJECT:
 	case NODE_OFFSET:
+	case NODE_GROUP_KAFKA:
 		return &group_control_ops;
 	case NODE_GROUP_CONFIG:
 		return &group_config_ops;

@@ -86,6 +86,7 @@ enum node_kind {
 	NODE_TRANSACTION_KEY,
 	NODE_SCHEMA,	     /* schemas/S/N: its name is "S/N" */
 	NODE_SUBJECT_CONFIG, /* "S/config" */
+	NODE_GROUP_KAFKA,    /* the two files of protocol/group_file.h */
 };
 
 struct node {

@@ -21,7 +21,7 @@ fusefs/read_USES := record replication/part.h fusefs
 FOLDERS += fusefs/groups
 fusefs/groups_SRC := group_files.c group_names.c join.c member.c member_lines.c member_span.c \
 	member_window.c
-fusefs/groups_USES := record replication/part.h fusefs
+fusefs/groups_USES := record replication/part.h fusefs protocol
 
 # The files below transactions/ in the mount.
 FOLDERS += fusefs/transactions

@@ -191,7 +191,8 @@ static bool has_ends(const struct where *w, const struct be_topic **ret_topic)
 static bool is_status(enum node_kind kind)
 {
 	return kind == NODE_STATUS || kind == NODE_PARTITIONS || kind == NODE_GROUP ||
-	       kind == NODE_LAG || kind == NODE_STATE || kind == NODE_GROUP_CONFIG;
+	       kind == NODE_LAG || kind == NODE_STATE || kind == NODE_GROUP_CONFIG ||
+	       kind == NODE_GROUP_KAFKA;
 }
 
 bool fs_makes_sure(fuse_req_t req, const struct where *w)

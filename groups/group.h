@@ -329,7 +329,24 @@ struct group_offset {
 	int64_t log_offset;   /* where a start has found it. Not written */
 	const char *metadata; /* owned by the group; "" */
 	uint32_t metadata_len;
+	/* Only a Kafka client's commit sets the fields below. */
+	bool is_past_end; /* the log ended before `offset` at the commit, so no record was lost */
+	bool has_client_epoch;
+	int32_t client_epoch;	 /* the leader epoch that the client sent, unless that was -1 */
+	int64_t negative_offset; /* 0, or what the client committed; `offset` is then -1 */
 };
+
+/* Whether o, which may be NULL, is a commit. A negative offset is one only to Kafka clients. */
+static inline bool group_offset_is_committed(const struct group_offset *o)
+{
+	return o && (o->offset >= 0 || o->negative_offset);
+}
+
+/* Whether o, which may be NULL, says that the records before `end` are processed. */
+static inline bool group_offset_reaches(const struct group_offset *o, int64_t end)
+{
+	return o && !o->is_past_end && o->offset >= end;
+}
 
 /* NULL: none. Borrowed until the next call that changes offsets. */
 const struct group_offset *group_offset_find(const struct group *g, const uint8_t topic_id[16],

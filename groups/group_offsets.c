@@ -183,7 +183,7 @@ static int check_forward(const struct group *g, const uint8_t topic_id[16], uint
 {
 	const struct group_offset *o = group_offset_find(g, topic_id, partition);
 
-	if (!g->member_cnt || !o || offset >= o->offset)
+	if (!g->member_cnt || !o || offset >= o->offset || o->is_past_end)
 		return 0;
 	return group_refuse(ret_sentence, -ESTALE,
 			    "%s/%u is committed up to %" PRId64

@@ -5,18 +5,27 @@
 #include <stdlib.h>
 
 #define RECORD_VERSION 1
+/* Of records that have something of a Kafka client's. Older brokers cannot read them. */
+#define KAFKA_VERSION 2
 #define NO_STRATEGY 0xff
+
+enum offset_flag { OFFSET_NEGATIVE = 1, OFFSET_PAST_END = 2 };
 
 enum member_flag { MEMBER_STREAM = 1, MEMBER_STATIC = 2, MEMBER_PATTERN = 4, MEMBER_FLAGS = 7 };
 
 /* ---- Keys ---- */
 
+static bool has_partition(enum group_key_type type)
+{
+	return type == GROUP_KEY_OFFSET || type == GROUP_KEY_INTENT;
+}
+
 size_t group_key_encode(const struct group_key *k, uint8_t *ret)
 {
-	ret[0] = RECORD_VERSION;
+	ret[0] = k->type == GROUP_KEY_LABEL ? KAFKA_VERSION : RECORD_VERSION;
 	ret[1] = (uint8_t)k->type;
 	memcpy(ret + 2, k->group_id, 16);
-	if (k->type == GROUP_KEY_STATE)
+	if (!has_partition(k->type))
 		return 18;
 	memcpy(ret + 18, k->topic_id, 16);
 	le32_store(ret + 34, k->partition);
@@ -33,16 +42,16 @@ int group_key_decode(const void *data, size_t len, struct group_key *ret)
 	version = cur_get_u8(&c);
 	if (c.err)
 		return -EBADMSG;
-	if (version != RECORD_VERSION)
-		return -EPROTONOSUPPORT;
 	type = cur_get_u8(&c);
-	if (type != GROUP_KEY_OFFSET && type != GROUP_KEY_STATE && type != GROUP_KEY_INTENT)
+	if (version != RECORD_VERSION && (version != KAFKA_VERSION || type != GROUP_KEY_LABEL))
+		return -EPROTONOSUPPORT;
+	if (version == RECORD_VERSION && (type < GROUP_KEY_OFFSET || type > GROUP_KEY_INTENT))
 		return -EBADMSG;
 	k.type = (enum group_key_type)type;
-	if (len != (k.type == GROUP_KEY_STATE ? 18 : GROUP_KEY_LEN_MAX))
+	if (len != (has_partition(k.type) ? GROUP_KEY_LEN_MAX : 18))
 		return -EBADMSG;
 	memcpy(k.group_id, cur_get(&c, 16), 16);
-	if (k.type != GROUP_KEY_STATE) {
+	if (has_partition(k.type)) {
 		memcpy(k.topic_id, cur_get(&c, 16), 16);
 		k.partition = cur_get_le32(&c);
 		if (k.partition >= PARTITION_CNT_MAX)
@@ -68,9 +77,19 @@ static int begin_value(struct cursor *c, const void *data, size_t len)
 
 void group_offset_encode(const struct group_offset *o, struct buf *out)
 {
+	uint8_t flags =
+		(o->negative_offset ? OFFSET_NEGATIVE : 0) | (o->is_past_end ? OFFSET_PAST_END : 0);
+
 	PRE(o->metadata_len <= UINT16_MAX);
-	buf_put_u8(out, RECORD_VERSION);
-	buf_put_le64(out, (uint64_t)o->offset);
+	ERGO(o->negative_offset, o->offset == -1);
+	if (flags || o->has_client_epoch) {
+		buf_put_u8(out, KAFKA_VERSION);
+		buf_put_u8(out, flags);
+		buf_put_le32(out, (uint32_t)(o->has_client_epoch ? o->client_epoch : -1));
+	} else {
+		buf_put_u8(out, RECORD_VERSION);
+	}
+	buf_put_le64(out, (uint64_t)(o->negative_offset ? o->negative_offset : o->offset));
 	buf_put_le32(out, (uint32_t)o->leader_epoch);
 	buf_put_le64(out, (uint64_t)o->commit_ms);
 	buf_put_le64(out, (uint64_t)o->delivered_off);
@@ -112,15 +131,44 @@ static int decode_runs(struct cursor *c, struct group_offset *o)
 	return c->err || cur_left(c) ? -EBADMSG : 0;
 }
 
+/* Decodes the fields from the version to the offset. */
+static int decode_commit(struct cursor *c, struct group_offset *o)
+{
+	uint8_t version = cur_get_u8(c), flags = 0;
+	int32_t epoch = -1;
+
+	if (c->err)
+		return -EBADMSG;
+	if (version == KAFKA_VERSION) {
+		flags = cur_get_u8(c);
+		epoch = (int32_t)cur_get_le32(c);
+		if (flags > OFFSET_PAST_END || (!flags && epoch == -1))
+			return -EBADMSG;
+	} else if (version != RECORD_VERSION) {
+		return -EPROTONOSUPPORT;
+	}
+	o->offset = (int64_t)cur_get_le64(c);
+	o->has_client_epoch = epoch != -1;
+	o->client_epoch = o->has_client_epoch ? epoch : 0;
+	o->is_past_end = flags == OFFSET_PAST_END;
+	o->negative_offset = 0;
+	if (flags != OFFSET_NEGATIVE)
+		return o->is_past_end && o->offset <= 0 ? -EBADMSG : 0;
+	o->negative_offset = o->offset;
+	o->offset = -1;
+	return o->negative_offset < 0 ? 0 : -EBADMSG;
+}
+
 int group_offset_decode(const void *data, size_t len, struct group_offset *ret)
 {
 	struct group_offset o = *ret;
 	struct cursor c;
-	int r = begin_value(&c, data, len);
+	int r;
 
+	cur_init(&c, data, len);
+	r = decode_commit(&c, &o);
 	if (r)
 		return r;
-	o.offset = (int64_t)cur_get_le64(&c);
 	o.leader_epoch = (int32_t)cur_get_le32(&c);
 	o.commit_ms = (int64_t)cur_get_le64(&c);
 	o.delivered_off = (int64_t)cur_get_le64(&c);

@@ -15,6 +15,13 @@
  * the record at `offset` is in that partition at that offset or behind it, or not yet written.
  * Removed together with the commit that ends it.
  *
+ * An OFFSET value has version 2 if, and only if, it needs one of these fields, which then follow
+ * the version: u8 flags (1: the offset is a negative one that a client committed, 2: it was past
+ * the end of the log), i32 the leader epoch that the client sent (-1: none).
+ *
+ * The key of a LABEL has version 2 and only the group id. Its value is u8 version (1) and a label
+ * of protocol/group_file.h.
+ *
  * Decoders check everything before they believe anything: -EBADMSG; another version:
  * -EPROTONOSUPPORT.
  */
@@ -23,7 +30,7 @@
 
 #include "groups/group.h"
 
-enum group_key_type { GROUP_KEY_OFFSET = 1, GROUP_KEY_STATE, GROUP_KEY_INTENT };
+enum group_key_type { GROUP_KEY_OFFSET = 1, GROUP_KEY_STATE, GROUP_KEY_INTENT, GROUP_KEY_LABEL };
 #define GROUP_KEY_LEN_MAX 38
 /* Keys whose type has that bit are others': transactions have theirs there in a cluster. */
 #define GROUP_KEY_OTHER 8U

@@ -30,8 +30,6 @@
 #include <stdint.h>
 
 #define REQUEST_SENTENCE_LEN SENTENCE_MAX
-/* Kafka's default of offset.metadata.max.bytes. */
-#define OFFSET_METADATA_MAX 4096U
 
 /* Walks over the lines of one write. */
 struct request_lines {

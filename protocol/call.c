@@ -200,5 +200,9 @@ bool topic_name_of(struct word w, char ret[TOPIC_TEXT_LEN])
 
 bool group_name_of(struct word w, char ret[TOPIC_TEXT_LEN])
 {
-	return name_of(w, ret) && !group_name_check(ret);
+	if (!w.text || w.len > INT16_MAX)
+		return false;
+	if (!name_of(w, ret) || group_name_check(ret))
+		name_escape(w.text, w.len, ret);
+	return true;
 }

@@ -59,8 +59,10 @@ void out_tags(struct call *q);
 
 /* ---- Names ---- */
 #define TOPIC_TEXT_LEN (TOPIC_NAME_MAX + 1)
-/* Copy a name as a C string. They return false if the name is invalid. */
+/* Copies a name as a C string. Returns false if the name is invalid. */
 MUST_CHECK bool topic_name_of(struct word w, char ret[TOPIC_TEXT_LEN]);
+/* Gets a group's name in the mount, which is escaped if the ID is not a valid name there. Returns
+ * false if the ID is null or longer than Kafka's strings. */
 MUST_CHECK bool group_name_of(struct word w, char ret[TOPIC_TEXT_LEN]);
 
 #endif

@@ -66,6 +66,7 @@ static void group_free_all(struct coordinator *c, struct coord_group *g)
 	list_remove(&g->link);
 	serials_remove(&c->by_serial, g->be.serial);
 	group_free(g->core);
+	buf_fini(&g->label);
 	free(g);
 }
 

@@ -28,6 +28,7 @@
 
 struct host;
 struct coordinator;
+struct group_label;
 struct plog_producer;
 
 /*
@@ -73,6 +74,23 @@ MUST_CHECK int coordinator_offsets_log(struct coordinator *c, const uint8_t grou
 				       struct be_partition **ret);
 void coordinator_unref(struct coordinator *c, struct be_group *g);
 
+/* ---- Kafka clients (coordinator_kafka.c) ---- */
+
+/* A Kafka client's commit for one partition. */
+struct kafka_commit {
+	int64_t offset;
+	int32_t leader_epoch;
+	bool is_past_end; /* the offset is known to be past the end of the log */
+	struct word metadata;
+};
+
+/* Reduces the commit to what every broker can read. During an upgrade, that drops the leader epoch,
+ * and fails with -ERANGE for an offset outside the log and with -EOPNOTSUPP for a line feed. */
+MUST_CHECK int coordinator_fit_commit(const struct coordinator *c, struct kafka_commit *k);
+/* Fails with -EOPNOTSUPP during an upgrade. */
+MUST_CHECK int coordinator_set_label(struct coordinator *c, struct be_group *g,
+				     const struct group_label *l);
+
 /* ---- Offsets of Kafka transactions (coordinator_pending.c) ---- */
 
 /* The offsets that an unfinished transaction holds for one group. */
@@ -84,9 +102,10 @@ struct pending_offsets {
 
 /* Takes no reference. Returns NULL if there is no such group. */
 struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16]);
-/* Appends one entry for coordinator_put_offsets(). */
-void coordinator_encode_offset(const struct be_topic *t, uint32_t partition, int64_t offset,
-			       struct word metadata, struct buf *out);
+/* Appends one entry for coordinator_put_offsets(). If the highest bit of the length is set, an i32
+ * leader epoch and a u8 is_past_end precede the metadata. */
+void coordinator_encode_offset(const struct be_topic *t, uint32_t partition,
+			       const struct kafka_commit *k, struct buf *out);
 /* Checks the sender of a transactional commit. `words` are "member=NAME generation=N", or empty if
  * the sender is not a member. claims_to_be_member is then true if the sender claims membership.
  * Fails with -ESRCH for an unknown member, -ESTALE if the words are outdated, or -EHOSTUNREACH. */

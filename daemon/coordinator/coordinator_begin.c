@@ -13,9 +13,10 @@
  * With the other policies, every partition gets an entry of -1 at that moment. It commits nothing,
  * but keeps the topic in the group's lag if all members leave before their first commit.
  *
- * Two conditions are reported to only one reader: retention has deleted records that the group had
- * not read, or the policy is `none` and nothing is committed. The log start offset is then
- * committed, so the error does not recur after a reopen or a broker restart.
+ * Three conditions are reported to only one reader: retention has deleted records that the group
+ * had not read, the policy is `none` and nothing is committed, or a Kafka client has committed an
+ * offset that the log has not reached. The new position is then committed, so the error does not
+ * recur after a reopen or a broker restart.
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
@@ -32,13 +33,19 @@ bool coord_is_begun(const struct coord_group *g, const struct be_topic *t)
 	return false;
 }
 
+/* Whether the log has yet to reach an offset that a Kafka client committed past its end. */
+static bool is_out_of_reach(const struct group_offset *o, int64_t end)
+{
+	return o && o->is_past_end && o->offset > end;
+}
+
 /* The offset that a member would read first now, given the start and end of the log. */
 static int64_t next_offset(const struct coord_group *g, const struct be_partition *p, bool is_begun,
 			   int64_t start, int64_t end)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
 
-	if (o && o->offset >= 0)
+	if (o && o->offset >= 0 && !is_out_of_reach(o, end))
 		return MAX(o->offset, start);
 	if (group_settings(g->core)->reset == GROUP_LATEST && (o || !is_begun))
 		return end;
@@ -136,7 +143,7 @@ void coord_begin(struct coordinator *c, struct be_member *m)
 void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_partition *p)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
-	int r = o && o->offset < 0 ? begin_at_end(c, g, p) : 0;
+	int r = o && !group_offset_is_committed(o) ? begin_at_end(c, g, p) : 0;
 
 	if (r)
 		LOG_AT(LOG_WARN, g->be.name, r, "cannot commit the initial offset of %s %u",
@@ -186,6 +193,13 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 		return r;
 	*ret_offset = next_offset(m->g, p, true, start, end);
 	o = group_offset_find(m->g->core, p->topic->id, p->number);
+	if (is_out_of_reach(o, end)) {
+		snprintf(why->text, sizeof(why->text),
+			 "committed offset %lld is past the end of partition %u; the next read "
+			 "resumes at offset %lld",
+			 (long long)o->offset, p->number, (long long)*ret_offset);
+		return -ESTALE;
+	}
 	if (o && o->offset >= 0) {
 		if (o->offset >= start)
 			return 0;
@@ -214,10 +228,10 @@ static bool is_read_by_another(const struct be_member *m, const struct be_partit
 	       s.given >= 0;
 }
 
-/* Whether the group must be reset to the log start: its committed offset is before the start, or it
+/* Whether the group must be reset to *ret_offset: its committed offset is outside the log, or it
  * has none and auto.offset.reset is `none`. */
 static bool needs_reset(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
-			int64_t *ret_start)
+			int64_t *ret_offset)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
 	bool is_known;
@@ -225,10 +239,14 @@ static bool needs_reset(struct coordinator *c, const struct coord_group *g, stru
 
 	/* If the start is unknown, assume 0, which is true of most logs. Any other log reports its
 	 * deleted records later. */
-	*ret_start = 0;
-	is_known = coord_knows_ends(p, ret_start, &end);
+	*ret_offset = 0;
+	is_known = coord_knows_ends(p, ret_offset, &end);
+	if (is_known && is_out_of_reach(o, end)) {
+		*ret_offset = next_offset(g, p, true, *ret_offset, end);
+		return true;
+	}
 	if (o && o->offset >= 0)
-		return is_known && o->offset < *ret_start;
+		return is_known && o->offset < *ret_offset;
 	return group_settings(g->core)->reset == GROUP_RESET_NONE;
 }
 
@@ -269,7 +287,7 @@ static void drained(void *ctx, struct be_member *m, struct be_partition *p, int6
 	struct group_offset o;
 	int r;
 
-	if (group_settings(m->g->core)->commit == GROUP_MANUAL || (now && now->offset >= off) ||
+	if (group_settings(m->g->core)->commit == GROUP_MANUAL || group_offset_reaches(now, off) ||
 	    !group_holds(m->g->core, m->slot, p->topic->id, p->number, NULL))
 		return;
 	o = coord_commit(c, m->g, p, off);

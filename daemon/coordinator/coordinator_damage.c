@@ -111,6 +111,8 @@ static void consequence(struct coordinator *c, const struct lost *l, char *ret, 
 			 "the remaining records and may be out of date");
 	else if (l->key.type == GROUP_KEY_STATE)
 		snprintf(ret, len, "the group's members were restored from an older record");
+	else if (l->key.type == GROUP_KEY_LABEL)
+		snprintf(ret, len, "the group's Kafka type is restored when a member joins");
 	else if (l->key.type == GROUP_KEY_INTENT)
 		snprintf(ret, len,
 			 "a record of %.249s %u was being dead-lettered; it is redelivered if that "

@@ -63,6 +63,7 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 	list_remove(&g->link);
 	group_free(g->core);
 	g->core = group_new(g->be.name, g->be.id, &set);
+	buf_fini(&g->label);
 	g->home = NULL;
 	g->deadline_ms = g->retry_ms = INT64_MAX;
 	coord_wake(c, g);

@@ -10,6 +10,7 @@
 #include "groups/group.h"
 #include "groups/group_record.h"
 #include "groups/request.h"
+#include "protocol/group_file.h"
 
 /* Dead letters under way in one broker: each waits for two syncs, and holds up one partition. */
 #define LETTER_CNT_MAX 1024U
@@ -50,6 +51,7 @@ struct coord_group {
 	uint64_t commits, letters;
 	unsigned held; /* commits of transactions that are under way, and have offsets of it */
 	struct list pending; /* struct pending_offsets */
+	struct buf label;    /* the value of its LABEL record, or empty */
 };
 
 struct be_member {
@@ -216,6 +218,8 @@ MUST_CHECK int coord_drop_intent(struct coordinator *c, struct coord_group *g,
 				 const uint8_t topic_id[16], uint32_t partition);
 MUST_CHECK int coord_write_null(struct coordinator *c, struct coord_group *g,
 				const uint8_t topic_id[16], uint32_t partition);
+MUST_CHECK int coord_write_label(struct coordinator *c, struct coord_group *g,
+				 const struct buf *value);
 /* Nulls for offsets (all of the group, or those of one topic) and, `all`, for its state. */
 MUST_CHECK int coord_write_nulls(struct coordinator *c, struct coord_group *g,
 				 const uint8_t *topic_id, bool all);
@@ -227,6 +231,13 @@ MUST_CHECK int coord_wait_held(struct coordinator *c, const struct coord_group *
 /* Returns -EAGAIN while an unfinished Kafka transaction holds an offset for the partition. */
 MUST_CHECK int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
 				  const struct be_partition *p);
+/* Calls visit for each such offset whose topic still exists. */
+void coord_visit_pending(struct coordinator *c, const struct coord_group *g,
+			 void (*visit)(void *ctx, struct be_topic *t, uint32_t partition),
+			 void *ctx);
+/* Decodes an entry of coordinator_encode_offset(). Returns its topic id, or NULL at the end. */
+const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partition,
+				   struct kafka_commit *ret);
 /* Appends the "pending" field of `state`, if there are such offsets. */
 void coord_put_pending(struct coordinator *c, const struct coord_group *g, struct buf *out);
 /* Leader epoch of the record before offset; -1: not known. */
@@ -238,6 +249,23 @@ MUST_CHECK int coord_check_far(struct coordinator *c, struct coord_group *g,
 /* A commit of offset, without metadata. What was counted of deliveries behind it stays. */
 struct group_offset coord_commit(const struct coordinator *c, const struct coord_group *g,
 				 struct be_partition *p, int64_t offset);
+
+/* coordinator_lower.c */
+/* Lowers the group's offsets to the ends of logs that have lost records. */
+MUST_CHECK int coord_lower_offsets(struct coordinator *c, struct coord_group *g);
+
+/* coordinator_kafka.c */
+MUST_CHECK int coord_write_kafka(struct coordinator *c, struct coord_group *g,
+				 const struct be_caller *caller, const void *data, size_t len,
+				 struct be_why *why);
+/* Returns false if the group has no label. *ret borrows from the group. */
+bool coord_label(const struct coord_group *g, struct group_label *ret);
+MUST_CHECK int coord_load_label(struct coord_group *g, const struct record *rec);
+
+/* coordinator_report.c */
+/* Appends the contents of kafka-offsets, or else of kafka-group. */
+void coord_report(struct coordinator *c, const struct coord_group *g, bool has_offsets,
+		  struct buf *out);
 
 /* coordinator_failover.c */
 /* 0; -EHOSTUNREACH where another broker coordinates the groups, with why, which may be NULL. */
@@ -340,6 +368,7 @@ void coord_texts_backend(struct group_backend *ret);
  * once; they stand in buf, which sticks an error. */
 struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,
 			       uint32_t *ret_cnt);
+const char *coord_strategy_name(enum assign_strategy s);
 /* The line of the present generation, for `join`. */
 void coord_line(struct coordinator *c, struct be_member *m, struct buf *out);
 

@@ -255,7 +255,8 @@ static int commit_letter(struct coordinator *c, struct coord_group *g, struct be
 			 int64_t off)
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
-	struct group_offset o = now && now->offset > off ? *now : coord_commit(c, g, p, off + 1);
+	struct group_offset o =
+		group_offset_reaches(now, off + 1) ? *now : coord_commit(c, g, p, off + 1);
 
 	return coord_end_intent(c, g, &o);
 }
@@ -428,7 +429,7 @@ static bool is_moot(const struct coord_group *g, struct be_partition *p,
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 
 	return i->offset >= part_view(p)->end || i->offset < part_view(p)->start ||
-	       (now && now->offset > i->offset);
+	       group_offset_reaches(now, i->offset + 1);
 }
 
 /* What came of a letter that somebody has begun. It is over, or goes on; false: this broker does

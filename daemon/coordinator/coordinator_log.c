@@ -229,6 +229,15 @@ int coord_write_null(struct coordinator *c, struct coord_group *g, const uint8_t
 	return write_null(c, g, GROUP_KEY_OFFSET, topic_id, partition);
 }
 
+int coord_write_label(struct coordinator *c, struct coord_group *g, const struct buf *value)
+{
+	uint8_t key[GROUP_KEY_LEN_MAX];
+	size_t key_len = put_key(g, GROUP_KEY_LABEL, NULL, 0, key);
+	struct record rec = record_of(c, key, key_len, value->data, value->len);
+
+	return coord_append(c, g, &rec, 1);
+}
+
 int coord_write_nulls(struct coordinator *c, struct coord_group *g, const uint8_t *topic_id,
 		      bool all)
 {
@@ -244,6 +253,8 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, const uint8_
 	}
 	if (!r && all && group_generation(g->core))
 		r = write_null(c, g, GROUP_KEY_STATE, NULL, 0);
+	if (!r && all && g->label.len)
+		r = write_null(c, g, GROUP_KEY_LABEL, NULL, 0);
 	return r;
 }
 
@@ -419,6 +430,8 @@ static int bury(struct loader *l)
 			r = coord_write_nulls(l->c, &gh->g, NULL, false);
 		if (!r && gh->has_state)
 			r = write_null(l->c, &gh->g, GROUP_KEY_STATE, NULL, 0);
+		if (!r && gh->g.label.len)
+			r = write_null(l->c, &gh->g, GROUP_KEY_LABEL, NULL, 0);
 	}
 	return r;
 }
@@ -429,6 +442,7 @@ static void ghosts_free(struct loader *l)
 		struct ghost *gh = LIST_ENTRY(pos, struct ghost, link);
 
 		group_free(gh->g.core);
+		buf_fini(&gh->g.label);
 		free(gh);
 	}
 }
@@ -470,6 +484,8 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 		return load_state(l->c, g, rec);
 	case GROUP_KEY_INTENT:
 		return load_intent(l, g, &k, rec);
+	case GROUP_KEY_LABEL:
+		return coord_load_label(g, rec);
 	}
 	return -EBADMSG;
 }
@@ -534,159 +550,6 @@ static int load_partition(struct loader *l, struct be_partition *p, char *senten
 				 (long long)off, log_errno_name(r));
 	}
 	return r;
-}
-
-/* Where the log ended that had the committed record: a later leader may have gone on from there. */
-static int64_t end_of(struct coordinator *c, const struct group_offset *o, struct be_partition *p,
-		      int64_t end)
-{
-	bool was = part_may_block(c->host->parts, true);
-	int64_t lost = end;
-
-	if (p->is_open && o->leader_epoch >= 0 &&
-	    part_find_lost(p, o->offset, o->leader_epoch, &lost))
-		lost = end;
-	part_may_block(c->host->parts, was);
-	return MIN(lost, end);
-}
-
-/* Who reads the partition goes on there. */
-static void seek(struct coordinator *c, struct coord_group *g, struct be_partition *p, int64_t off)
-{
-	uint32_t slot = group_holder(g->core, p->topic->id, p->number);
-
-	LIST_FOREACH(pos, &g->members) {
-		struct be_member *m = LIST_ENTRY(pos, struct be_member, link);
-
-		if (m->slot != slot || !m->is_stream)
-			continue;
-		group_on_seek(g->core, slot, p->topic->id, p->number);
-		fs_on_member_seek(c->host->fs, m->owner, p, off);
-		return;
-	}
-}
-
-/* What was committed, or delivered, from that end on is lost. */
-static int lower_to(struct coordinator *c, struct coord_group *g, const struct group_offset *found,
-		    struct be_partition *p, int64_t end)
-{
-	struct group_offset o = *found; /* storing it ends what was found */
-	bool is_beyond = o.offset > end;
-	int r;
-
-	if (!is_beyond && (!o.run_cnt || o.runs[o.run_cnt - 1].end <= end))
-		return 0;
-	group_deliveries_keep(&o, 0, end);
-	if (is_beyond) {
-		LOG_AT(LOG_WARN, g->be.name, 0,
-		       "committed offset %lld of %s %u is past the end of the log, which lost "
-		       "records; lowered to %lld",
-		       (long long)o.offset, p->topic->name, o.partition, (long long)end);
-		o.offset = end;
-		o.leader_epoch = coord_epoch_before(p, end);
-	}
-	r = coord_write_offsets(c, g, &o, 1);
-	if (!r && is_beyond) {
-		c->rewound++;
-		seek(c, g, p, end);
-	}
-	return r;
-}
-
-int coord_check_far(struct coordinator *c, struct coord_group *g, struct be_partition *p)
-{
-	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
-	int64_t kept;
-	int r;
-
-	/* Of one that is away nobody can tell. */
-	if (!p->far || part_is_away(p) || !o || o->offset <= 0 || o->leader_epoch < 0)
-		return 0;
-	r = part_far_kept(p, o->offset, o->leader_epoch, &kept);
-	return r || kept >= o->offset ? r : lower_to(c, g, o, p, kept);
-}
-
-/* What the last stop took from a partition was committed perhaps, or delivered: nobody resumes
- * beyond its end, and what is written there next has not been delivered. */
-static int lower(struct coordinator *c, struct coord_group *g, const struct group_offset *found,
-		 struct be_partition *p, int64_t end)
-{
-	/* Its end will be further. */
-	if (!part_is_settled(p)) {
-		c->may_be_ahead = true;
-		return 0;
-	}
-	/* A remote end can be an old high watermark, so it proves no loss. coord_check_far()
-	 * compares leader epochs instead, and this check runs again once reads are local. */
-	if (p->far && found->offset > end) {
-		c->may_be_ahead = true;
-		return 0;
-	}
-	/* The records are here, and not known to be committed; or no leader has lost any since, and
-	 * this broker does not know of all that there are. */
-	if (c->host->cluster && found->offset > end &&
-	    (found->offset <= part_written(p) || found->leader_epoch >= part_epoch(p))) {
-		c->may_be_ahead = true;
-		return 0;
-	}
-	return lower_to(c, g, found, p, end_of(c, found, p, end));
-}
-
-/* What is known of a log of which there is no copy here may be old. -EAGAIN: it is being asked for.
- * Others: nobody tells it now. */
-static int hear_end(const struct coordinator *c, struct be_partition *p)
-{
-	struct be_why why;
-	int r = p->far ? part_open(p, &why) : 0;
-
-	return r == -EAGAIN && c->host->mono_us / 1000 - c->placing_ms >= PLACING_MS ? -ETIMEDOUT
-										     : r;
-}
-
-/* Where a log's end is not known yet, that is done when it is opened, before anybody looks. */
-static int lower_offsets(struct coordinator *c, struct coord_group *g)
-{
-	const struct group_offset *found;
-
-	for (uint32_t i = 0; (found = group_offset_at(g->core, i)); i++) {
-		struct be_topic *t = host_topic_by_id(c->host, found->topic_id);
-		struct be_partition *p;
-		int64_t start, end;
-		int r;
-
-		c->may_begin |= found->offset < 0 && group_settings(g->core)->reset == GROUP_LATEST;
-		if (!t || found->partition >= t->part_cnt ||
-		    (found->offset <= 0 && !found->run_cnt))
-			continue;
-		p = t->parts[found->partition];
-		r = hear_end(c, p);
-		if (r == -EAGAIN)
-			return r;
-		if (r || !coord_knows_ends(p, &start, &end)) {
-			c->may_be_ahead = true;
-			continue;
-		}
-		r = lower(c, g, found, p, end);
-		if (r)
-			return r;
-	}
-	return 0;
-}
-
-int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
-{
-	if (!c || c->is_away || !(c->may_be_ahead || c->may_begin) || !part_is_settled(p))
-		return 0;
-	for (uint32_t i = 0; i < c->group_cnt; i++) {
-		struct coord_group *g = c->groups[i];
-		const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
-		int r = o ? lower(c, g, o, p, part_view(p)->end) : 0;
-
-		if (r)
-			return r;
-		coord_begin_late(c, g, p);
-	}
-	return 0;
 }
 
 /* Offsets of topics that are gone: their deletion and these nulls are two steps. */
@@ -776,7 +639,7 @@ int coord_load(struct coordinator *c, bool clean, char *sentence)
 
 		r = drop_orphans(c, g);
 		if (!r)
-			r = lower_offsets(c, g);
+			r = coord_lower_offsets(c, g);
 		if (!clean || l.damage.cnt)
 			raise_generation(c, g);
 		coord_touch(c, g);

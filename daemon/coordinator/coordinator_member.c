@@ -647,7 +647,7 @@ static int commit_to(struct coordinator *c, struct be_member *m, struct be_parti
 	struct group_offset o;
 	int r;
 
-	if (now && now->offset >= off)
+	if (group_offset_reaches(now, off))
 		return 0;
 	o = coord_commit(c, m->g, p, off);
 	r = coord_write_offsets(c, m->g, &o, 1);
@@ -672,7 +672,7 @@ static int given(void *ctx, struct be_member *m, struct be_partition *p, int64_t
 	if (group_settings(m->g->core)->commit == GROUP_ON_READ) {
 		const struct group_offset *now =
 			group_offset_find(m->g->core, p->topic->id, p->number);
-		bool is_new = !now || now->offset < off;
+		bool is_new = !group_offset_reaches(now, off);
 
 		r = commit_to(c, m, p, off);
 		if (!r)
@@ -745,7 +745,7 @@ static int deliver(void *ctx, struct be_member *m, struct be_partition *p, int64
 	if (letter_is_under_way(c, m->g, p))
 		return -EBUSY;
 	now = group_offset_find(m->g->core, p->topic->id, p->number);
-	if (now && now->offset > off)
+	if (group_offset_reaches(now, off + 1))
 		return -ENOMSG;
 	if (group_deliver(m->g->core, p->topic->id, p->number, off, &o)) {
 		o.commit_ms = c->host->now_ms;

@@ -1,7 +1,7 @@
 /*
  * Writes to commit, offsets/T/P, seek and reject.
  */
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_offset.h"
 
 #include "groups/request.h"
 
@@ -9,17 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The offsets of one write: the last line for a partition counts. */
-struct pending {
-	struct group_offset *offsets; /* owned; metadata borrows the text */
-	struct be_partition **parts;  /* owned */
-	uint32_t cnt, cap;
-	uint32_t *slots;   /* owned: indices + 1 by hash, 0: none; twice as many as cap */
-	uint32_t seek_cnt; /* positions that were asked for, also of the same partition */
-	bool waits;	   /* for logs that are being recovered: nothing is stored */
-};
-
-static void pending_fini(struct pending *p)
+void pending_fini(struct pending *p)
 {
 	free(p->offsets);
 	free(p->parts);
@@ -36,6 +26,11 @@ static uint32_t *slot_of(const struct pending *p, const struct be_partition *par
 	while (p->slots[h % (p->cap * 2)] && p->parts[p->slots[h % (p->cap * 2)] - 1] != part)
 		h++;
 	return &p->slots[h % (p->cap * 2)];
+}
+
+struct group_offset *pending_find(const struct pending *p, const struct be_partition *part)
+{
+	return &p->offsets[*slot_of(p, part) - 1];
 }
 
 static int grow(struct pending *p)
@@ -64,8 +59,8 @@ static int grow(struct pending *p)
 }
 
 /* l is NULL for a seek: who seeks wants the records given, and not set aside. */
-static int pending_put(struct coordinator *c, struct coord_group *g, struct pending *p,
-		       struct be_partition *part, int64_t offset, const struct commit_line *l)
+int pending_put(struct coordinator *c, struct coord_group *g, struct pending *p,
+		struct be_partition *part, int64_t offset, const struct commit_line *l)
 {
 	int r = p->cnt == p->cap ? grow(p) : 0;
 	struct group_offset *o;
@@ -123,7 +118,7 @@ static int check_end(const struct be_partition *p, int64_t offset, int64_t end, 
 }
 
 /* Who the caller is to the group, where the line has no words. */
-static struct group_who who_of(const struct be_member *m)
+struct group_who coord_who_of(const struct be_member *m)
 {
 	if (!m)
 		return (struct group_who){ .kind = GROUP_BY_OTHER };
@@ -140,7 +135,8 @@ static bool is_of_before(const struct coordinator *c, const struct coord_group *
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 	struct group_share share;
 
-	return c->host->cluster && who->kind == GROUP_BY_MEMBER && now && offset < now->offset &&
+	return c->host->cluster && who->kind == GROUP_BY_MEMBER && now && !now->is_past_end &&
+	       offset < now->offset &&
 	       group_holds(g->core, who->slot, p->topic->id, p->number, &share) && share.given < 0;
 }
 
@@ -165,7 +161,7 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 					  .member_id = l->member,
 					  .generation = l->generation };
 	else if (caller)
-		who = who_of(coord_member_of(g, caller->tgid, part));
+		who = coord_who_of(coord_member_of(g, caller->tgid, part));
 	r = check_end(part, l->offset, end, why);
 	if (r)
 		return r;
@@ -199,8 +195,8 @@ static int put_uncommitted(struct coordinator *c, struct coord_group *g,
 	return pending_put(c, g, p, part, -1, NULL);
 }
 
-static int store_pending(struct coordinator *c, struct coord_group *g, struct pending *p,
-			 struct be_why *why)
+int pending_store(struct coordinator *c, struct coord_group *g, struct pending *p,
+		  struct be_why *why)
 {
 	int r = p->waits ? -EAGAIN : 0;
 
@@ -244,7 +240,7 @@ static int write_commit(struct coordinator *c, struct coord_group *g,
 	if (r && !*why->text)
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
 	if (!r)
-		r = store_pending(c, g, &p, why);
+		r = pending_store(c, g, &p, why);
 	pending_fini(&p);
 	return r;
 }
@@ -265,7 +261,7 @@ static int write_offset(struct coordinator *c, struct coord_group *g, struct be_
 	l.partition = partition;
 	r = put_commit(c, g, NULL, &l, &p, why);
 	if (!r)
-		r = store_pending(c, g, &p, why);
+		r = pending_store(c, g, &p, why);
 	pending_fini(&p);
 	return r;
 }
@@ -311,7 +307,7 @@ static int put_seek(struct coordinator *c, struct coord_group *g, struct be_topi
 static int check_seek(struct coord_group *g, int32_t tgid, const struct be_partition *part,
 		      struct be_why *why)
 {
-	struct group_who who = who_of(coord_own_member(g, tgid, part));
+	struct group_who who = coord_who_of(coord_own_member(g, tgid, part));
 	int r = group_check_seek(g->core, &who, part->topic->id, part->number);
 
 	if (r)
@@ -388,7 +384,7 @@ static int write_seek(struct coordinator *c, struct coord_group *g, int32_t tgid
 	if (r && !*why->text)
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
 	if (!r)
-		r = store_pending(c, g, &p, why);
+		r = pending_store(c, g, &p, why);
 	for (uint32_t i = 0; !r && i < p.cnt; i++)
 		tell_seek(c, g, tgid, p.parts[i], p.offsets[i].offset);
 	pending_fini(&p);
@@ -426,13 +422,13 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 		return part_may_lack(*ret) ? -EALREADY : -EINVAL;
 	}
 	o = group_offset_find(g->core, (*ret)->topic->id, l->partition);
-	if (o && o->offset > l->offset) {
+	if (group_offset_reaches(o, l->offset + 1)) {
 		snprintf(why->text, sizeof(why->text),
 			 "the record is already processed: offset %lld is committed",
 			 (long long)o->offset);
 		return -ESTALE;
 	}
-	who = who_of(coord_member_of(g, caller->tgid, *ret));
+	who = coord_who_of(coord_member_of(g, caller->tgid, *ret));
 	r = group_check_commit(g->core, &who, (*ret)->topic->id, l->partition, l->offset + 1,
 			       sentence);
 	if (r)
@@ -512,7 +508,7 @@ static int wait_for_records(struct coordinator *c, const struct coord_wait *w)
 	struct coord_wait *late;
 
 	if (now_ms - since_ms >= c->host->options->config.request_timeout_ms)
-		return -EINVAL;
+		return w->file == BE_GROUP_KAFKA ? -EHOSTUNREACH : -EINVAL;
 	late = coord_wait_new(&c->rejects, w->g, w->file, &w->caller, w->text, w->len, w->token);
 	if (!late)
 		return -ENOMEM;
@@ -547,6 +543,9 @@ int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
 		break;
 	case BE_GROUP_REJECT:
 		r = write_reject(c, g, caller, text, len, token, why);
+		break;
+	case BE_GROUP_KAFKA:
+		r = coord_write_kafka(c, g, caller, text, len, why);
 		break;
 	}
 	if (r == -EALREADY)
@@ -672,7 +671,7 @@ static bool is_passed(const struct coord_group *g, const struct be_partition *p,
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 
-	return now && now->offset >= 0 && now->log_offset >= from;
+	return group_offset_is_committed(now) && now->log_offset >= from;
 }
 
 /* Those of topics that are there. */
@@ -682,14 +681,13 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 	int r = 0;
 
 	for (uint32_t i = 0; !r && i < cnt; i++) {
-		const uint8_t *id = cur_get(cur, 16);
-		uint32_t partition = cur_get_le32(cur);
-		int64_t offset = (int64_t)cur_get_le64(cur), start, end;
-		struct commit_line l = { .metadata_len = cur_get_le32(cur) };
+		struct kafka_commit k;
+		uint32_t partition;
+		const uint8_t *id = coord_decode_offset(cur, &partition, &k);
+		int64_t start, end;
 		struct be_topic *t;
 
-		l.metadata = cur_get(cur, l.metadata_len);
-		if (cur->err)
+		if (!id)
 			return cur->err;
 		t = host_topic_by_id(c->host, id);
 		if (!t || partition >= t->part_cnt || is_passed(g, t->parts[partition], from))
@@ -698,9 +696,10 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 		 * known here. */
 		if (c->host->cluster)
 			c->may_be_ahead = true;
-		else if (coord_knows_ends(t->parts[partition], &start, &end))
-			offset = MIN(offset, end);
-		r = pending_put(c, g, p, t->parts[partition], offset, &l);
+		else if (!k.is_past_end && coord_knows_ends(t->parts[partition], &start, &end) &&
+			 k.offset > end)
+			k = (struct kafka_commit){ end, -1, false, k.metadata };
+		r = coord_put_kafka_commit(c, g, p, t->parts[partition], &k);
 		if (!r)
 			r = coord_begin_by_hand(c, g, t);
 	}

@@ -19,14 +19,42 @@ struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id
 	return g ? &g->be : NULL;
 }
 
-void coordinator_encode_offset(const struct be_topic *t, uint32_t partition, int64_t offset,
-			       struct word metadata, struct buf *out)
+/* In the length of an entry's metadata. */
+#define HAS_KAFKA_FIELDS 0x80000000U
+
+void coordinator_encode_offset(const struct be_topic *t, uint32_t partition,
+			       const struct kafka_commit *k, struct buf *out)
 {
+	bool has_fields = k->leader_epoch != -1 || k->is_past_end;
+
 	buf_put(out, t->id, 16);
 	buf_put_le32(out, partition);
-	buf_put_le64(out, (uint64_t)offset);
-	buf_put_le32(out, (uint32_t)metadata.len);
-	buf_put(out, metadata.text, metadata.len);
+	buf_put_le64(out, (uint64_t)k->offset);
+	buf_put_le32(out, (uint32_t)k->metadata.len | (has_fields ? HAS_KAFKA_FIELDS : 0));
+	if (has_fields) {
+		buf_put_le32(out, (uint32_t)k->leader_epoch);
+		buf_put_u8(out, k->is_past_end);
+	}
+	buf_put(out, k->metadata.text, k->metadata.len);
+}
+
+const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partition,
+				   struct kafka_commit *ret)
+{
+	const uint8_t *id = cur_get(entries, 16);
+	uint32_t len;
+
+	*ret_partition = cur_get_le32(entries);
+	*ret = (struct kafka_commit){ .offset = (int64_t)cur_get_le64(entries),
+				      .leader_epoch = -1 };
+	len = cur_get_le32(entries);
+	if (len & HAS_KAFKA_FIELDS) {
+		ret->leader_epoch = (int32_t)cur_get_le32(entries);
+		ret->is_past_end = cur_get_u8(entries) && ret->offset > 0;
+	}
+	ret->metadata.len = len & ~HAS_KAFKA_FIELDS;
+	ret->metadata.text = cur_get(entries, ret->metadata.len);
+	return entries->err ? NULL : id;
 }
 
 int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct word words,
@@ -66,12 +94,9 @@ void coordinator_settle_offsets(struct coordinator *c, struct pending_offsets *p
 /* Reads the next entry. Returns its topic id, or NULL at the end. */
 static const uint8_t *next_entry(struct cursor *entries, uint32_t *ret_partition)
 {
-	const uint8_t *id = cur_get(entries, 16);
+	struct kafka_commit unused;
 
-	*ret_partition = cur_get_le32(entries);
-	cur_get_le64(entries);
-	cur_get(entries, cur_get_le32(entries));
-	return entries->err ? NULL : id;
+	return coord_decode_offset(entries, ret_partition, &unused);
 }
 
 static struct cursor entries_of(const struct list *link)
@@ -101,24 +126,40 @@ int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
 	return 0;
 }
 
-void coord_put_pending(struct coordinator *c, const struct coord_group *g, struct buf *out)
+void coord_visit_pending(struct coordinator *c, const struct coord_group *g,
+			 void (*visit)(void *ctx, struct be_topic *t, uint32_t partition),
+			 void *ctx)
 {
-	bool is_first = true;
-
 	LIST_FOREACH(pos, &g->pending) {
 		struct cursor entries = entries_of(pos);
 		const uint8_t *id;
 		uint32_t partition;
 
 		while ((id = next_entry(&entries, &partition))) {
-			const struct be_topic *t = host_topic_by_id(c->host, id);
+			struct be_topic *t = host_topic_by_id(c->host, id);
 
-			if (!t)
-				continue;
-			buf_printf(out, "%s{\"topic\":\"%s\",\"partition\":%u}",
-				   is_first ? ",\"pending\":[" : ",", t->name, partition);
-			is_first = false;
+			if (t)
+				visit(ctx, t, partition);
 		}
 	}
-	buf_put_str(out, is_first ? "" : "]");
+}
+
+static void put_partition(void *ctx, struct be_topic *t, uint32_t partition)
+{
+	struct buf *list = ctx;
+
+	buf_printf(list, "%s{\"topic\":\"%s\",\"partition\":%u}", list->len ? "," : "", t->name,
+		   partition);
+}
+
+void coord_put_pending(struct coordinator *c, const struct coord_group *g, struct buf *out)
+{
+	struct buf list = { 0 };
+
+	coord_visit_pending(c, g, put_partition, &list);
+	if (list.err)
+		out->err = list.err;
+	else if (list.len)
+		buf_printf(out, ",\"pending\":[%.*s]", (int)list.len, (const char *)list.data);
+	buf_fini(&list);
 }

@@ -14,7 +14,7 @@ static void put_text(struct buf *out, const char *s)
 	json_put_string(out, s, strlen(s));
 }
 
-static const char *strategy_name(enum assign_strategy s)
+const char *coord_strategy_name(enum assign_strategy s)
 {
 	static const char *const names[] = { "range", "roundrobin", "sticky",
 					     "cooperative-sticky" };
@@ -65,7 +65,7 @@ void coord_line(struct coordinator *c, struct be_member *m, struct buf *out)
 	put_text(out, v.id);
 	buf_printf(out, ",\"generation\":%llu,\"strategy\":\"%s\",\"assignment\":[",
 		   (unsigned long long)group_generation(g->core),
-		   strategy_name(group_strategy(g->core)));
+		   coord_strategy_name(group_strategy(g->core)));
 	put_shares(out, g, m->slot, true);
 	buf_put_str(out, "]}\n");
 }
@@ -184,7 +184,8 @@ static void put_state(struct coordinator *c, struct coord_group *g, struct buf *
 	buf_put_str(out, "{\"group_id\":");
 	put_text(out, g->be.name);
 	buf_printf(out, ",\"state\":\"%s\",\"protocol_type\":\"consumer\",\"protocol\":\"%s\"",
-		   group_state_name(group_state(g->core)), strategy_name(group_strategy(g->core)));
+		   group_state_name(group_state(g->core)),
+		   coord_strategy_name(group_strategy(g->core)));
 	buf_put_str(out, ",\"leader\":");
 	if (group_member_next(g->core, GROUP_NONE, &v))
 		put_text(out, v.id);
@@ -345,6 +346,16 @@ static int text(void *ctx, enum be_text what, struct be_group *bg, struct buf *o
 	case BE_TEXT_GROUP_LAG:
 		r = put_lag(c, g, out);
 		break;
+	case BE_TEXT_GROUP_KAFKA:
+		coord_report(c, g, false, out);
+		break;
+	case BE_TEXT_GROUP_KAFKA_OFFSETS:
+		r = coord_wait_held(c, g);
+		if (!r)
+			r = know_ends(c, g);
+		if (!r)
+			coord_report(c, g, true, out);
+		break;
 	default:
 		return -EINVAL;
 	}
@@ -393,6 +404,17 @@ static const struct group_offset *find_offset(struct be_group *bg, struct be_top
 	return o && o->offset >= 0 ? o : NULL;
 }
 
+/* A Kafka client's metadata may have bytes that cannot be part of a line. */
+static void put_metadata(const struct group_offset *o, struct buf *out)
+{
+	for (uint32_t i = 0; i < o->metadata_len; i++) {
+		if (o->metadata[i] && o->metadata[i] != '\n')
+			buf_put_u8(out, (uint8_t)o->metadata[i]);
+		else
+			buf_printf(out, "\\x%02x", o->metadata[i]);
+	}
+}
+
 static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint32_t partition,
 		       struct buf *out, struct be_why *why)
 {
@@ -417,7 +439,7 @@ static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint3
 	buf_printf(out, "%lld", (long long)o->offset);
 	if (o->metadata_len) {
 		buf_put_u8(out, ' ');
-		buf_put(out, o->metadata, o->metadata_len);
+		put_metadata(o, out);
 	}
 	buf_put_u8(out, '\n');
 	return buf_err(out);

@@ -5,11 +5,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-static struct word word_of(const char *text)
-{
-	return (struct word){ text, strlen(text) };
-}
-
 static void add(struct gateways *all, const struct connection *c, uint32_t node, const char *rack)
 {
 	struct host *host = c->front->host;

@@ -6,14 +6,17 @@
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
 #include "groups/request.h"
+#include "protocol/group_file.h"
 
 #include <errno.h>
 
 struct offsets_job {
 	struct transact_job job;
 	char group[TOPIC_TEXT_LEN]; /* empty if the name is invalid */
+	struct word group_id;	    /* empty if it equals the name */
 	bool is_member;
-	enum { GROUP_UNCHANGED, GROUP_CREATED, GROUP_CONFIGURED } progress;
+	enum { GROUP_UNCHANGED, GROUP_CREATED, GROUP_CONFIGURED, GROUP_LABELED } progress;
+	bool waits;	   /* for the end of a partition */
 	int error;	   /* for all partitions */
 	struct buf errors; /* otherwise: one byte for each */
 	struct buf entries;
@@ -23,8 +26,7 @@ struct offsets_job {
 struct offset_entry {
 	struct topic_key topic;
 	int32_t partition;
-	int64_t offset;
-	struct word metadata;
+	struct kafka_commit commit;
 };
 
 /* Returns the entry's error code. idx counts the entries of the request. */
@@ -35,13 +37,16 @@ static void walk(struct request *r, visit_fn *visit)
 {
 	struct offsets_job *o = r->state;
 	struct call *q = &r->q;
-	struct offset_entry e;
+	struct offset_entry e = { 0 };
 	int32_t topic_cnt;
 	size_t idx = 0;
 
 	transact_in_id(r, &o->job);
-	if (!group_name_of(in_text(q), o->group))
+	o->group_id = in_text(q);
+	if (!group_name_of(o->group_id, o->group))
 		*o->group = '\0';
+	if (word_is(o->group_id, o->group))
+		o->group_id.len = 0;
 	transact_in_producer(r, &o->job);
 	if (q->version >= 3) {
 		o->is_member = in_i32(q) >= 0;
@@ -60,10 +65,9 @@ static void walk(struct request *r, visit_fn *visit)
 		out_cnt(q, cnt);
 		for (; cnt > 0 && !q->in.err; cnt--) {
 			e.partition = in_i32(q);
-			e.offset = in_i64(q);
-			if (q->version >= 2)
-				in_i32(q); /* the leader epoch */
-			e.metadata = in_text(q);
+			e.commit.offset = in_i64(q);
+			e.commit.leader_epoch = q->version >= 2 ? in_i32(q) : -1;
+			e.commit.metadata = in_text(q);
 			in_tags(q);
 			out_i32(q, e.partition);
 			out_error(q, visit ? visit(r, &e, idx++) : ERROR_NONE);
@@ -83,24 +87,60 @@ static int check_entry(const struct request *r, const struct offset_entry *e, st
 		return error;
 	if ((*ret)->internal || !topic_partition(*ret, e->partition))
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
-	if (e->metadata.len > OFFSET_METADATA_MAX)
-		return ERROR_OFFSET_METADATA_TOO_LARGE;
-	/* The mount shows an offset and its metadata as one line. */
-	if (e->metadata.len && memchr(e->metadata.text, '\n', e->metadata.len))
-		return ERROR_INVALID_REQUEST;
-	return e->offset < 0 ? ERROR_OFFSET_OUT_OF_RANGE : ERROR_NONE;
+	return e->commit.metadata.len > OFFSET_METADATA_MAX ? ERROR_OFFSET_METADATA_TOO_LARGE
+							    : ERROR_NONE;
+}
+
+/* Whether the offset is past the end that this broker knows, or it knows none. */
+static bool may_be_past_end(struct be_partition *p, int64_t offset)
+{
+	return offset > 0 && (!part_has_ends(p) || offset > part_view(p)->end);
+}
+
+/* Starts to find the current end of the entry's partition, if its offset may be past it. */
+static int find_end(struct request *r, const struct offset_entry *e, size_t idx)
+{
+	struct offsets_job *o = r->state;
+	struct be_partition *p;
+	struct be_topic *t;
+	struct be_why why;
+
+	if (check_entry(r, e, &t))
+		return ERROR_NONE;
+	p = topic_partition(t, e->partition);
+	if (may_be_past_end(p, e->commit.offset) && !part_is_offline(p))
+		o->waits |= request_open(r, p, &why) == -EAGAIN || request_barrier(r, p);
+	return ERROR_NONE;
+}
+
+/* If the end is in doubt, the offset counts as inside the log. Should it be lowered later, records
+ * are delivered again, but none is skipped. */
+static bool is_past_end(struct be_partition *p, int64_t offset)
+{
+	return may_be_past_end(p, offset) && part_has_ends(p) && !part_may_lack(p);
 }
 
 static int collect(struct request *r, const struct offset_entry *e, size_t idx)
 {
 	struct offsets_job *o = r->state;
+	struct kafka_commit k = e->commit;
 	struct be_topic *t;
-	int error = check_entry(r, e, &t);
+	int error = check_entry(r, e, &t), err = 0;
 
+	if (!error) {
+		k.is_past_end = is_past_end(topic_partition(t, e->partition), k.offset);
+		err = coordinator_fit_commit(r->host->groups, &k);
+	}
+	/* During an upgrade, an offset past the end is stored like any other. */
+	if (err == -ERANGE && k.is_past_end) {
+		k.is_past_end = false;
+		err = coordinator_fit_commit(r->host->groups, &k);
+	}
+	if (err)
+		error = err == -ERANGE ? ERROR_OFFSET_OUT_OF_RANGE : ERROR_INVALID_REQUEST;
 	buf_put_u8(&o->errors, (uint8_t)error);
 	if (!error)
-		coordinator_encode_offset(t, (uint32_t)e->partition, e->offset, e->metadata,
-					  &o->entries);
+		coordinator_encode_offset(t, (uint32_t)e->partition, &k, &o->entries);
 	o->cnt += !error;
 	return error;
 }
@@ -125,6 +165,11 @@ static int find_group(struct request *r, struct offsets_job *o, struct be_group 
 		o->progress = GROUP_CONFIGURED;
 		err = groups.config(r->host, *ret, &caller, config, strlen(config),
 				    request_token(r), &why);
+	} else if (*ret && o->progress == GROUP_CONFIGURED) {
+		o->progress = GROUP_LABELED;
+		/* Without the label, Kafka clients only see another name or type in listings. */
+		(void)!coordinator_set_label(r->host->groups, *ret,
+					     &(struct group_label){ .id = o->group_id });
 	}
 	if (request_count(r, err) == -EINPROGRESS)
 		return err;
@@ -143,6 +188,9 @@ static int run_offsets(struct request *r, struct transact_job *job)
 	struct be_group *g;
 	int err = transactions_check_open(r->host->transactions, &job->client);
 
+	/* The request may have been copied since it was last decoded. */
+	walk(r, NULL);
+	request_rewind(r);
 	if (!err && !*o->group)
 		return reject(o, ERROR_INVALID_GROUP_ID);
 	if (!err)
@@ -156,6 +204,11 @@ static int run_offsets(struct request *r, struct transact_job *job)
 		return r->q.version < 3 ? -ECONNABORTED : reject(o, ERROR_UNKNOWN_MEMBER_ID);
 	if (err)
 		return err;
+	o->waits = false;
+	walk(r, find_end);
+	if (o->waits)
+		return -EINPROGRESS;
+	request_rewind(r);
 	walk(r, collect);
 	if (buf_err(&o->errors) || buf_err(&o->entries))
 		return -ENOMEM;

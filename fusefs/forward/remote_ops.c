@@ -104,6 +104,7 @@ static bool is_remote_kind(enum node_kind kind)
 	case NODE_MEMBER:
 	case NODE_STATE:
 	case NODE_LAG:
+	case NODE_GROUP_KAFKA:
 		return true;
 	default:
 		return false;
@@ -521,7 +522,8 @@ static struct remote_req *forward_path(struct fs *fs, fuse_req_t req, uint32_t o
 
 bool remote_is_text(enum node_kind kind)
 {
-	return kind == NODE_STATE || kind == NODE_LAG || kind == NODE_MEMBER || kind == NODE_OFFSET;
+	return kind == NODE_STATE || kind == NODE_LAG || kind == NODE_MEMBER ||
+	       kind == NODE_OFFSET || kind == NODE_GROUP_KAFKA;
 }
 
 static bool reads_status(const struct remote_req *a)
@@ -530,6 +532,8 @@ static bool reads_status(const struct remote_req *a)
 
 	if (!a->f && !node_find(a->r->fs, a->head.nodeid, &w))
 		return false;
+	if (w.kind == NODE_GROUP_KAFKA)
+		return a->head.opcode != FUSE_WRITE;
 	/* These two are the only names in a group's directory that the coordinator looks up. */
 	return w.kind == NODE_LAG || w.kind == NODE_STATE ||
 	       (w.kind == NODE_GROUP && a->head.opcode == FUSE_LOOKUP);
@@ -550,7 +554,8 @@ const char *remote_why_give_up(const struct remote *r, const struct remote_req *
 
 bool remote_has_size(const struct fs *fs, enum node_kind kind)
 {
-	return is_for_producers(fs, kind) || (remote_is_text(kind) && remote_is_away(fs)) ||
+	return is_for_producers(fs, kind) ||
+	       (remote_is_text(kind) && kind != NODE_GROUP_KAFKA && remote_is_away(fs)) ||
 	       (remote_has_transactions(fs) &&
 		(kind == NODE_TRANSACTION || kind == NODE_TRANSACTION_CONTROL ||
 		 kind == NODE_TRANSACTION_STATE));

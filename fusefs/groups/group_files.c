@@ -6,6 +6,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/read/text.h"
+#include "protocol/group_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +16,7 @@
 bool group_is_control(enum node_kind kind)
 {
 	return kind == NODE_COMMIT || kind == NODE_SEEK || kind == NODE_REJECT ||
-	       kind == NODE_OFFSET || kind == NODE_GROUP_CONFIG;
+	       kind == NODE_OFFSET || kind == NODE_GROUP_CONFIG || kind == NODE_GROUP_KAFKA;
 }
 
 int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
@@ -28,6 +29,12 @@ int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, 
 		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_STATE, w->group, out, why);
 	case NODE_LAG:
 		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_LAG, w->group, out, why);
+	case NODE_GROUP_KAFKA:
+		return fs->groups->text(fs->groups->ctx,
+					strcmp(w->node->name, GROUP_FILE_OFFSETS)
+						? BE_TEXT_GROUP_KAFKA
+						: BE_TEXT_GROUP_KAFKA_OFFSETS,
+					w->group, out, why);
 	case NODE_MEMBER:
 		return fs->groups->member_text(fs->groups->ctx, w->group, w->node->name, c, out);
 	case NODE_OFFSET:
@@ -47,6 +54,8 @@ static enum be_group_file file_of(enum node_kind kind)
 		return BE_GROUP_REJECT;
 	case NODE_OFFSET:
 		return BE_GROUP_OFFSET;
+	case NODE_GROUP_KAFKA:
+		return BE_GROUP_KAFKA;
 	default:
 		PRE(kind == NODE_COMMIT);
 		return BE_GROUP_COMMIT;

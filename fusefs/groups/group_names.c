@@ -6,6 +6,7 @@
  *   groups/G/offsets/T/P        listed where something is committed; every topic and partition
  *                               resolves
  *   groups/G/members/ID         and `self`, the caller's own, which is not listed
+ *   groups/G/kafka-*            not listed; see protocol/group_file.h
  */
 #include "fusefs/groups/group.h"
 
@@ -14,6 +15,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/session.h"
+#include "protocol/group_file.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -24,6 +26,11 @@ static const struct fixed_name names[] = {
 	{ "commit", NODE_COMMIT, false },  { "seek", NODE_SEEK, false },
 	{ "reject", NODE_REJECT, false },  { "config", NODE_GROUP_CONFIG, false },
 	{ "state", NODE_STATE, false },	   { "lag", NODE_LAG, false },
+};
+
+static const struct fixed_name kafka_names[] = {
+	{ GROUP_FILE_MEMBERS, NODE_GROUP_KAFKA, false },
+	{ GROUP_FILE_OFFSETS, NODE_GROUP_KAFKA, false },
 };
 
 /* The group's bits on its files: r to consume, w to commit. config is the owner's to write. */
@@ -120,6 +127,7 @@ int group_look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const 
 		  uint64_t *ret_id)
 {
 	struct be_group *g;
+	int r;
 
 	switch (dir->kind) {
 	case NODE_GROUPS:
@@ -129,7 +137,10 @@ int group_look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const 
 		*ret_id = node_dir_id(NODE_GROUP, g->serial);
 		return 0;
 	case NODE_GROUP:
-		return ops_find_fixed(fs, dir, names, ARRAY_CNT(names), name, ret_id);
+		r = ops_find_fixed(fs, dir, names, ARRAY_CNT(names), name, ret_id);
+		return r != -ENOENT ? r
+				    : ops_find_fixed(fs, dir, kafka_names, ARRAY_CNT(kafka_names),
+						     name, ret_id);
 	case NODE_STREAMS:
 		return find_stream(fs, dir, name, ret_id);
 	case NODE_OFFSETS:

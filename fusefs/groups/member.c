@@ -288,7 +288,7 @@ static int resume(struct take *t, struct give *g)
 
 		if (!one->part->is_open || !one->positioned || (one != g && !is_overtaken(one)))
 			continue;
-		one->next = part_view(one->part)->start;
+		one->next = MAX(one->next, part_view(one->part)->start);
 		one->has_pos = false;
 	}
 	t->fs->groups->member_resumes(t->fs->groups->ctx, t->h->member, g->part, &t->why);

@@ -312,6 +312,8 @@ static int decode_value(const struct record *rec)
 		return group_offset_decode(rec->value, rec->value_len, &offset);
 	case GROUP_KEY_INTENT:
 		return group_intent_decode(rec->value, rec->value_len, &intent);
+	case GROUP_KEY_LABEL:
+		return 0;
 	case GROUP_KEY_STATE:
 		break;
 	}

@@ -139,13 +139,68 @@ static void test_offsets_come_back(void **state_)
 	assert_int_equal(again.delivered_cnt, 2);
 	assert_int_equal(again.metadata_len, 4);
 	assert_memory_equal(again.metadata, "note", 4);
-	out.data[0] = 2;
+	out.data[0] = 3;
 	assert_int_equal(group_offset_decode(out.data, out.len, &again), -EPROTONOSUPPORT);
 	buf_reset(&out);
 	o.metadata_len = 0;
 	group_offset_encode(&o, &out);
 	assert_int_equal(group_offset_decode(out.data, out.len, &again), 0);
 	assert_string_equal(again.metadata, "");
+}
+
+static void test_a_label_key_is_unsupported_for_older_brokers(void **state_)
+{
+	struct group_key k = { .type = GROUP_KEY_LABEL }, again;
+	uint8_t data[GROUP_KEY_LEN_MAX];
+
+	memcpy(k.group_id, group_uuid, 16);
+	assert_int_equal(group_key_encode(&k, data), 18);
+	assert_memory_equal(data, "\2\4the group's id\0", 18);
+	assert_false(group_key_is_other(data, 18));
+	assert_int_equal(group_key_decode(data, 18, &again), 0);
+	assert_memory_equal(&again, &k, sizeof(k));
+}
+
+static void test_kafka_commits_have_version_2(void **state_)
+{
+	static const struct {
+		struct group_offset o;
+		uint8_t start[15];
+	} cases[] = {
+		{ { .offset = 5, .has_client_epoch = true }, "\2\0\0\0\0\0\5" },
+		{ { .offset = 5, .is_past_end = true }, "\2\2\xff\xff\xff\xff\5" },
+		{ { .offset = -1, .negative_offset = INT64_MIN },
+		  "\2\1\xff\xff\xff\xff\0\0\0\0\0\0\0\x80" },
+		{ { .offset = -1,
+		    .negative_offset = -1,
+		    .has_client_epoch = true,
+		    .client_epoch = -2 },
+		  "\2\1\xfe\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff" },
+	};
+
+	for (size_t i = 0; i < ARRAY_CNT(cases); i++) {
+		struct group_offset o = cases[i].o, again = { 0 };
+
+		o.metadata = "a\0\n";
+		o.metadata_len = 3;
+		buf_reset(&out);
+		group_offset_encode(&o, &out);
+		assert_memory_equal(out.data, cases[i].start, 14);
+		for (size_t len = 0; len < out.len; len++)
+			assert_int_equal(group_offset_decode(out.data, len, &again), -EBADMSG);
+		assert_int_equal(group_offset_decode(out.data, out.len, &again), 0);
+		assert_int_equal(again.offset, o.offset);
+		assert_int_equal(again.negative_offset, o.negative_offset);
+		assert_int_equal(again.is_past_end, o.is_past_end);
+		assert_int_equal(again.has_client_epoch, o.has_client_epoch);
+		assert_int_equal(again.client_epoch, o.client_epoch);
+		assert_memory_equal(again.metadata, o.metadata, 3);
+		/* The flag contradicts the sign of the offset, or both flags are set. */
+		out.data[1] = o.negative_offset ? 2 : 1;
+		assert_int_equal(group_offset_decode(out.data, out.len, &again), -EBADMSG);
+		out.data[1] = 3;
+		assert_int_equal(group_offset_decode(out.data, out.len, &again), -EBADMSG);
+	}
 }
 
 static void test_intents_come_back(void **state_)
@@ -489,6 +544,8 @@ int main(void)
 		CASE(test_keys_that_are_none_are_refused),
 		CASE(test_offsets_come_back),
 		CASE(test_runs_of_deliveries_come_back),
+		CASE(test_a_label_key_is_unsupported_for_older_brokers),
+		CASE(test_kafka_commits_have_version_2),
 		CASE(test_intents_come_back),
 		CASE(test_a_state_has_its_bytes),
 		CASE(test_static_members_come_back_away),

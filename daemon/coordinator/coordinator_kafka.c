@@ -1,0 +1,267 @@
+/*
+ * The files through which the Kafka gateway changes and reads a group (protocol/group_file.h).
+ *
+ * Kafka stores whatever a client commits, so these commits skip the checks that `commit` makes on
+ * offsets and metadata. Whether an offset is past the end of its log is decided here, once, and is
+ * stored with it. That is how such an offset is later told from one whose records were lost.
+ */
+#include "daemon/coordinator/coordinator_offset.h"
+
+#include "base/name.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The first wire version whose brokers read labels, and offset records of version 2. */
+#define KAFKA_RECORDS_WIRE_VERSION 5U
+#define LABEL_VERSION 1
+
+static bool is_upgraded(const struct coordinator *c)
+{
+	const struct host *host = c->host;
+	uint32_t node;
+
+	return !host->cluster ||
+	       (host->ops->wire_version(host, &node) >= KAFKA_RECORDS_WIRE_VERSION &&
+		host->ops->mounts_version(host) >= KAFKA_RECORDS_WIRE_VERSION);
+}
+
+static int refuse(struct be_why *why, int err, const char *text)
+{
+	snprintf(why->text, sizeof(why->text), "%s", text);
+	return err;
+}
+
+static int refuse_upgrade(struct be_why *why, int err)
+{
+	return refuse(why, err,
+		      "an older broker could not read this change; upgrade all brokers and "
+		      "client-only mounts first");
+}
+
+/* ---- Commits ---- */
+
+int coordinator_fit_commit(const struct coordinator *c, struct kafka_commit *k)
+{
+	if (is_upgraded(c))
+		return 0;
+	k->leader_epoch = -1;
+	if (k->offset < 0 || k->is_past_end)
+		return -ERANGE;
+	/* An older broker would show the line feed in offsets/T/P. */
+	return k->metadata.len && memchr(k->metadata.text, '\n', k->metadata.len) ? -EOPNOTSUPP : 0;
+}
+
+int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g, struct pending *p,
+			   struct be_partition *part, const struct kafka_commit *k)
+{
+	const struct commit_line l = { .metadata = k->metadata.text,
+				       .metadata_len = k->metadata.len };
+	int r = pending_put(c, g, p, part, MAX(k->offset, -1), &l);
+	struct group_offset *o;
+
+	if (r)
+		return r;
+	o = pending_find(p, part);
+	o->negative_offset = MIN(k->offset, 0);
+	o->is_past_end = k->is_past_end;
+	o->has_client_epoch = k->leader_epoch != -1;
+	o->client_epoch = o->has_client_epoch ? k->leader_epoch : 0;
+	if (k->offset < 0 || k->is_past_end)
+		o->leader_epoch = -1;
+	return 0;
+}
+
+/* Decodes the next entry, and finds its partition. */
+static int next_entry(struct coordinator *c, struct cursor *in, struct group_entry *ret,
+		      struct be_partition **ret_part, struct be_why *why)
+{
+	static const uint8_t any[16];
+	char name[TOPIC_NAME_MAX + 1];
+	struct be_topic *t;
+
+	if (group_entry_get(in, ret) || topic_name_check_len(ret->topic.text, ret->topic.len) ||
+	    ret->metadata.len > OFFSET_METADATA_MAX)
+		return refuse(why, -EINVAL, "malformed entry");
+	snprintf(name, sizeof(name), "%.*s", (int)ret->topic.len, ret->topic.text);
+	t = host_topic_find(c->host, name);
+	if (!t || t->internal || ret->partition >= t->part_cnt) {
+		snprintf(why->text, sizeof(why->text), "no such topic or partition: %s %d", name,
+			 (int)ret->partition);
+		return -ESRCH;
+	}
+	if (memcmp(ret->topic_id, any, 16) != 0 && memcmp(ret->topic_id, t->id, 16) != 0) {
+		snprintf(why->text, sizeof(why->text),
+			 "the offset belongs to an earlier topic %s, which was deleted", name);
+		return -EIDRM;
+	}
+	*ret_part = t->parts[ret->partition];
+	return 0;
+}
+
+static int put_commit(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
+		      struct cursor *in, struct pending *p, struct be_why *why)
+{
+	struct be_partition *part = NULL;
+	struct kafka_commit k;
+	struct group_entry e;
+	struct group_who who;
+	int64_t start, end;
+	int r = next_entry(c, in, &e, &part, why);
+
+	if (!r)
+		r = coord_ends(part, &start, &end, why);
+	/* Later entries may need other logs, which are then recovered at the same time. */
+	p->waits |= r == -EAGAIN;
+	if (r)
+		return r == -EAGAIN ? 0 : r;
+	k = (struct kafka_commit){ e.offset, e.leader_epoch, e.offset > end, e.metadata };
+	if (k.is_past_end && part_may_lack(part))
+		return refuse(why, -EALREADY, "the end of the partition is not known");
+	who = coord_who_of(coord_member_of(g, caller->tgid, part));
+	r = group_check_commit(g->core, &who, part->topic->id, part->number, e.offset, why->text);
+	c->fenced += r != 0;
+	if (r)
+		return r;
+	r = coordinator_fit_commit(c, &k);
+	return r ? refuse_upgrade(why, r) : coord_put_kafka_commit(c, g, p, part, &k);
+}
+
+/* ---- Deleting offsets ---- */
+
+/* With auto.offset.reset=latest, a partition without an entry counts as new and is read from its
+ * start. A deleted offset therefore becomes an entry of -1. */
+static int put_deletion(struct coordinator *c, struct coord_group *g, struct cursor *in,
+			struct pending *p, struct be_why *why)
+{
+	struct be_partition *part = NULL;
+	struct group_entry e;
+	int r = next_entry(c, in, &e, &part, why);
+
+	if (r)
+		return r;
+	if (group_wants(g->core, part->topic->name))
+		return refuse(why, -EBUSY, "a member of the group subscribes to the topic");
+	if (!group_offset_find(g->core, part->topic->id, part->number))
+		return 0;
+	return pending_put(c, g, p, part, -1, NULL);
+}
+
+/* Removes the topic from the group's lag, unless it still has a committed offset. */
+static int drop_if_unused(struct coordinator *c, struct coord_group *g, const struct be_topic *t)
+{
+	for (uint32_t i = 0; i < t->part_cnt; i++)
+		if (group_offset_is_committed(group_offset_find(g->core, t->id, i)))
+			return 0;
+	for (uint32_t i = 0; i < t->part_cnt; i++) {
+		int r = group_offset_find(g->core, t->id, i) ? coord_write_null(c, g, t->id, i) : 0;
+
+		if (r)
+			return r;
+		group_offset_drop(g->core, t->id, i);
+	}
+	return 0;
+}
+
+static int change_offsets(struct coordinator *c, struct coord_group *g,
+			  const struct be_caller *caller, bool deletes, struct cursor *in,
+			  struct be_why *why)
+{
+	struct pending p = { 0 };
+	int r = 0;
+
+	while (!r && cur_left(in))
+		r = deletes ? put_deletion(c, g, in, &p, why)
+			    : put_commit(c, g, caller, in, &p, why);
+	if (!r)
+		r = pending_store(c, g, &p, why);
+	for (uint32_t i = 0; deletes && !r && i < p.cnt; i++)
+		if (!i || p.parts[i]->topic != p.parts[i - 1]->topic)
+			r = drop_if_unused(c, g, p.parts[i]->topic);
+	pending_fini(&p);
+	return r;
+}
+
+/* ---- Labels ---- */
+
+static int decode_label(const void *data, size_t len, struct group_label *ret)
+{
+	struct cursor in;
+
+	cur_init(&in, data, len);
+	if (cur_get_u8(&in) != LABEL_VERSION)
+		return in.err ? in.err : -EPROTONOSUPPORT;
+	return group_label_get(&in, ret) || cur_left(&in) ? -EBADMSG : 0;
+}
+
+bool coord_label(const struct coord_group *g, struct group_label *ret)
+{
+	return g->label.len && !decode_label(g->label.data, g->label.len, ret);
+}
+
+int coord_load_label(struct coord_group *g, const struct record *rec)
+{
+	struct group_label l;
+	int r;
+
+	buf_reset(&g->label);
+	if (rec->value_len == RECORD_NULL)
+		return 0;
+	r = decode_label(rec->value, rec->value_len, &l);
+	if (r)
+		return r;
+	buf_put(&g->label, rec->value, rec->value_len);
+	return buf_err(&g->label);
+}
+
+/* Whether l would change what clients see. A group without a label is a classic consumer group. */
+static bool is_news(const struct coord_group *g, const struct group_label *l)
+{
+	struct group_label old = { .protocol_type = word_of("consumer") };
+
+	/* A commit does not undo what a member has said. */
+	if (coord_label(g, &old) && !l->protocol_type.len)
+		return false;
+	return old.is_consumer != l->is_consumer || word_compare(old.id, l->id) ||
+	       word_compare(old.protocol_type, l->protocol_type);
+}
+
+int coordinator_set_label(struct coordinator *c, struct be_group *bg, const struct group_label *l)
+{
+	struct coord_group *g = coord_group_of(bg);
+	struct buf value = { 0 };
+	int r;
+
+	if (!is_news(g, l))
+		return 0;
+	if (!is_upgraded(c))
+		return -EOPNOTSUPP;
+	buf_put_u8(&value, LABEL_VERSION);
+	group_label_put(l, &value);
+	r = buf_err(&value);
+	if (!r)
+		r = coord_write_label(c, g, &value);
+	buf_fini(r ? &value : &g->label);
+	if (!r)
+		g->label = value;
+	return r;
+}
+
+int coord_write_kafka(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
+		      const void *data, size_t len, struct be_why *why)
+{
+	struct group_label label;
+	struct cursor in;
+	uint8_t kind;
+	int r;
+
+	cur_init(&in, data, len);
+	kind = cur_get_u8(&in);
+	if (kind == GROUP_CHANGE_COMMIT || kind == GROUP_CHANGE_DELETE)
+		return change_offsets(c, g, caller, kind == GROUP_CHANGE_DELETE, &in, why);
+	if (kind != GROUP_CHANGE_LABEL || group_label_get(&in, &label) || cur_left(&in))
+		return refuse(why, -EINVAL, "this file is for the Kafka gateway; use commit");
+	r = coordinator_set_label(c, &g->be, &label);
+	return r == -EOPNOTSUPP ? refuse_upgrade(why, r) : r;
+}

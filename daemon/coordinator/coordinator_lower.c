@@ -1,0 +1,164 @@
+/*
+ * Lowers committed offsets after a log has lost its tail, so that the group does not skip the
+ * records that are written there next. An offset that was already past the end when a Kafka client
+ * committed it proves no loss, and stays.
+ */
+#include "daemon/coordinator/coordinator_impl.h"
+
+#include <errno.h>
+
+/* Where the log ended that had the committed record: a later leader may have gone on from there. */
+static int64_t end_of(struct coordinator *c, const struct group_offset *o, struct be_partition *p,
+		      int64_t end)
+{
+	bool was = part_may_block(c->host->parts, true);
+	int64_t lost = end;
+
+	if (p->is_open && o->leader_epoch >= 0 &&
+	    part_find_lost(p, o->offset, o->leader_epoch, &lost))
+		lost = end;
+	part_may_block(c->host->parts, was);
+	return MIN(lost, end);
+}
+
+/* Who reads the partition goes on there. */
+static void seek(struct coordinator *c, struct coord_group *g, struct be_partition *p, int64_t off)
+{
+	uint32_t slot = group_holder(g->core, p->topic->id, p->number);
+
+	LIST_FOREACH(pos, &g->members) {
+		struct be_member *m = LIST_ENTRY(pos, struct be_member, link);
+
+		if (m->slot != slot || !m->is_stream)
+			continue;
+		group_on_seek(g->core, slot, p->topic->id, p->number);
+		fs_on_member_seek(c->host->fs, m->owner, p, off);
+		return;
+	}
+}
+
+/* What was committed, or delivered, from that end on is lost. */
+static int lower_to(struct coordinator *c, struct coord_group *g, const struct group_offset *found,
+		    struct be_partition *p, int64_t end)
+{
+	struct group_offset o = *found; /* storing it ends what was found */
+	bool is_beyond = o.offset > end && !o.is_past_end;
+	int r;
+
+	if (!is_beyond && (!o.run_cnt || o.runs[o.run_cnt - 1].end <= end))
+		return 0;
+	group_deliveries_keep(&o, 0, end);
+	if (is_beyond) {
+		LOG_AT(LOG_WARN, g->be.name, 0,
+		       "committed offset %lld of %s %u is past the end of the log, which lost "
+		       "records; lowered to %lld",
+		       (long long)o.offset, p->topic->name, o.partition, (long long)end);
+		o.offset = end;
+		o.has_client_epoch = false;
+		o.leader_epoch = coord_epoch_before(p, end);
+	}
+	r = coord_write_offsets(c, g, &o, 1);
+	if (!r && is_beyond) {
+		c->rewound++;
+		seek(c, g, p, end);
+	}
+	return r;
+}
+
+int coord_check_far(struct coordinator *c, struct coord_group *g, struct be_partition *p)
+{
+	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
+	int64_t kept;
+	int r;
+
+	/* Of one that is away nobody can tell. */
+	if (!p->far || part_is_away(p) || !o || o->offset <= 0 || o->leader_epoch < 0)
+		return 0;
+	r = part_far_kept(p, o->offset, o->leader_epoch, &kept);
+	return r || kept >= o->offset ? r : lower_to(c, g, o, p, kept);
+}
+
+/* What the last stop took from a partition was committed perhaps, or delivered: nobody resumes
+ * beyond its end, and what is written there next has not been delivered. */
+static int lower(struct coordinator *c, struct coord_group *g, const struct group_offset *found,
+		 struct be_partition *p, int64_t end)
+{
+	if (found->is_past_end && !found->run_cnt)
+		return 0;
+	/* Its end will be further. */
+	if (!part_is_settled(p)) {
+		c->may_be_ahead = true;
+		return 0;
+	}
+	/* A remote end can be an old high watermark, so it proves no loss. coord_check_far()
+	 * compares leader epochs instead, and this check runs again once reads are local. */
+	if (p->far && found->offset > end) {
+		c->may_be_ahead = true;
+		return 0;
+	}
+	/* The records are here, and not known to be committed; or no leader has lost any since, and
+	 * this broker does not know of all that there are. */
+	if (c->host->cluster && found->offset > end &&
+	    (found->offset <= part_written(p) || found->leader_epoch >= part_epoch(p))) {
+		c->may_be_ahead = true;
+		return 0;
+	}
+	return lower_to(c, g, found, p, end_of(c, found, p, end));
+}
+
+/* What is known of a log of which there is no copy here may be old. -EAGAIN: it is being asked for.
+ * Others: nobody tells it now. */
+static int hear_end(const struct coordinator *c, struct be_partition *p)
+{
+	struct be_why why;
+	int r = p->far ? part_open(p, &why) : 0;
+
+	return r == -EAGAIN && c->host->mono_us / 1000 - c->placing_ms >= PLACING_MS ? -ETIMEDOUT
+										     : r;
+}
+
+/* Where a log's end is not known yet, that is done when it is opened, before anybody looks. */
+int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
+{
+	const struct group_offset *found;
+
+	for (uint32_t i = 0; (found = group_offset_at(g->core, i)); i++) {
+		struct be_topic *t = host_topic_by_id(c->host, found->topic_id);
+		struct be_partition *p;
+		int64_t start, end;
+		int r;
+
+		c->may_begin |= found->offset < 0 && group_settings(g->core)->reset == GROUP_LATEST;
+		if (!t || found->partition >= t->part_cnt ||
+		    (found->offset <= 0 && !found->run_cnt))
+			continue;
+		p = t->parts[found->partition];
+		r = hear_end(c, p);
+		if (r == -EAGAIN)
+			return r;
+		if (r || !coord_knows_ends(p, &start, &end)) {
+			c->may_be_ahead = true;
+			continue;
+		}
+		r = lower(c, g, found, p, end);
+		if (r)
+			return r;
+	}
+	return 0;
+}
+
+int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
+{
+	if (!c || c->is_away || !(c->may_be_ahead || c->may_begin) || !part_is_settled(p))
+		return 0;
+	for (uint32_t i = 0; i < c->group_cnt; i++) {
+		struct coord_group *g = c->groups[i];
+		const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
+		int r = o ? lower(c, g, o, p, part_view(p)->end) : 0;
+
+		if (r)
+			return r;
+		coord_begin_late(c, g, p);
+	}
+	return 0;
+}

@@ -1,0 +1,33 @@
+/* Collects the offsets of one write, for coordinator_offset.c and coordinator_kafka.c. */
+#ifndef TOPICFS_DAEMON_COORDINATOR_OFFSET_H
+#define TOPICFS_DAEMON_COORDINATOR_OFFSET_H
+
+#include "daemon/coordinator/coordinator_impl.h"
+
+/* The last offset for a partition wins. */
+struct pending {
+	struct group_offset *offsets; /* owned; metadata borrows the text */
+	struct be_partition **parts;  /* owned */
+	uint32_t cnt, cap;
+	uint32_t *slots;   /* owned: indices + 1 by hash, 0: none; twice as many as cap */
+	uint32_t seek_cnt; /* positions that were asked for, also of the same partition */
+	bool waits;	   /* for logs that are being recovered: nothing is stored */
+};
+
+void pending_fini(struct pending *p);
+/* l provides the metadata. If it is NULL, the delivery counts are reset too. */
+MUST_CHECK int pending_put(struct coordinator *c, struct coord_group *g, struct pending *p,
+			   struct be_partition *part, int64_t offset, const struct commit_line *l);
+/* The partition must have been put. */
+struct group_offset *pending_find(const struct pending *p, const struct be_partition *part);
+/* Writes all offsets as one batch. */
+MUST_CHECK int pending_store(struct coordinator *c, struct coord_group *g, struct pending *p,
+			     struct be_why *why);
+/* The committer that a member, or NULL, is to its group. */
+struct group_who coord_who_of(const struct be_member *m);
+
+MUST_CHECK int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g,
+				      struct pending *p, struct be_partition *part,
+				      const struct kafka_commit *k);
+
+#endif

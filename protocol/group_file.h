@@ -1,0 +1,136 @@
+/*
+ * The binary formats of groups/G/kafka-group and groups/G/kafka-offsets. The Kafka gateway uses
+ * these two unlisted files for everything that the group's text files cannot express. Numbers are
+ * little-endian. str8 and str16 are a length of one or two bytes, followed by the bytes.
+ *
+ * A write to either file is one change, which is applied as a whole or not at all:
+ *
+ *   COMMIT, DELETE  u8 kind, then entries: str8 topic, 16 topic ID, u32 partition, i64 offset,
+ *                   i32 leader epoch, str16 metadata
+ *   LABEL           u8 kind, then a label: u8 is_consumer, str16 protocol type, str16 group ID
+ *
+ * A read returns a report, which is a sequence of items. Each starts with a u8 tag:
+ *
+ *   HEAD    str8 state, str8 strategy, str8 exclusive member, u64 generation
+ *   LABEL   a label
+ *   TOPIC   str8 name, 16 ID, u8 is_subscribed; in the order of their names
+ *   OFFSET  u32 topic, u32 partition, u8 is_pending, i64 offset, i32 leader epoch, str16 metadata
+ *   MEMBER  u32 slot, str8 name, str8 instance, str8 client ID, str8 host
+ *   SHARE   u32 slot, u8 role, u32 topic, u32 partition
+ *
+ * `topic` is the index of an earlier TOPIC item. Only kafka-offsets has OFFSET items, and only
+ * kafka-group has MEMBER and SHARE items. Decoded values borrow from the input.
+ */
+#ifndef TOPICFS_PROTOCOL_GROUP_FILE_H
+#define TOPICFS_PROTOCOL_GROUP_FILE_H
+
+#include "base/assert.h"
+#include "base/buf.h"
+#include "base/word.h"
+
+#define GROUP_FILE_MEMBERS "kafka-group"
+#define GROUP_FILE_OFFSETS "kafka-offsets"
+
+/* ---- Changes ---- */
+
+/*
+ * A change fails with ESRCH for an unknown topic or partition, and with EIDRM if the topic has
+ * another ID. DELETE fails with EBUSY if a member subscribes to the topic. ERANGE (for an offset)
+ * and EOPNOTSUPP mean that an older broker could not read the result.
+ */
+enum group_file_change { GROUP_CHANGE_COMMIT = 1, GROUP_CHANGE_DELETE, GROUP_CHANGE_LABEL };
+
+struct group_entry {
+	struct word topic;
+	uint8_t topic_id[16]; /* zeros: any topic of that name */
+	uint32_t partition;
+	int64_t offset;
+	int32_t leader_epoch;
+	struct word metadata;
+};
+
+/* What Kafka clients see of a group even while it has no members. */
+struct group_label {
+	bool is_consumer;	   /* group.protocol=consumer */
+	struct word protocol_type; /* empty if clients have only committed offsets */
+	struct word id;		   /* the group ID, if it differs from the name in the mount */
+};
+
+void group_entry_put(const struct group_entry *e, struct buf *out);
+void group_label_put(const struct group_label *l, struct buf *out);
+/* These two return c->err. */
+int group_entry_get(struct cursor *c, struct group_entry *ret);
+int group_label_get(struct cursor *c, struct group_label *ret);
+
+/* ---- Reports ---- */
+
+struct report_head {
+	struct word state, strategy;
+	struct word exclusive; /* the member that holds the whole group, or empty */
+	uint64_t generation;
+};
+
+struct report_topic {
+	struct word name;
+	uint8_t id[16];
+	bool is_subscribed;
+};
+
+/* A partition has one item if it has a committed offset, and one for each open transaction. */
+struct report_offset {
+	uint32_t topic, partition;
+	bool is_pending; /* the fields below are then meaningless */
+	int64_t offset;
+	int32_t leader_epoch;
+	struct word metadata;
+};
+
+struct report_member {
+	uint32_t slot;
+	struct word name, instance, client_id, host;
+};
+
+enum report_role {
+	REPORT_SUBSCRIBED, /* the partition is 0 */
+	REPORT_ASSIGNED,
+	REPORT_TARGET, /* the member has the partition once the rebalance is complete */
+};
+
+struct report_share {
+	uint32_t slot;
+	enum report_role role;
+	uint32_t topic, partition;
+};
+
+void report_put_head(const struct report_head *h, struct buf *out);
+void report_put_label(const struct group_label *l, struct buf *out);
+void report_put_topic(const struct report_topic *t, struct buf *out);
+void report_put_offset(const struct report_offset *o, struct buf *out);
+void report_put_member(const struct report_member *m, struct buf *out);
+void report_put_share(const struct report_share *s, struct buf *out);
+
+/* A decoded report. A zeroed one is empty. */
+struct report {
+	struct report_head head;
+	bool has_label;
+	struct group_label label;
+	const struct report_topic *topics;
+	const struct report_offset *offsets; /* sorted by topic, partition and is_pending */
+	const struct report_member *members; /* in the order of joining */
+	const struct report_share *shares;   /* sorted by all fields */
+	size_t topic_cnt, offset_cnt, member_cnt, share_cnt;
+	struct buf arrays[4]; /* private */
+};
+
+/* Fails with -EBADMSG or -ENOMEM. Call report_fini() in either case. */
+MUST_CHECK int report_decode(const void *data, size_t len, struct report *ret);
+void report_fini(struct report *r);
+/* These two return NULL if there is no such item. */
+const struct report_topic *report_find_topic(const struct report *r, struct word name);
+const struct report_offset *report_find_offset(const struct report *r, const struct report_topic *t,
+					       uint32_t partition, bool is_pending);
+/* Returns the number of the member's shares with that role, and the first of them. */
+size_t report_find_shares(const struct report *r, uint32_t slot, enum report_role role,
+			  const struct report_share **ret);
+
+#endif
