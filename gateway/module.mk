@@ -30,9 +30,16 @@ gateway/kafka/relay_TESTS := test_batches.c test_relay.c
 
 # topicfs-kafka.
 FOLDERS += gateway/kafka
-gateway/kafka_SRC := admin.c call.c claim.c commit.c committed.c conn.c coordinator.c describe.c \
-	error.c group.c groups.c heartbeat.c link.c login.c loop.c member.c nodes.c route.c \
-	server.c subscriber.c topic.c topic_id.c uplink.c workers.c
-gateway/kafka_USES := record protocol gateway/client gateway/kafka/relay
+gateway/kafka_SRC := admin.c call.c conn.c error.c link.c login.c loop.c nodes.c route.c \
+	server.c topic.c topic_id.c uplink.c workers.c
+gateway/kafka_USES := record protocol gateway/client gateway/kafka
 gateway/kafka_LIBS := -lgnutls -lpthread
-gateway/kafka_TESTS := test_error.c test_kafka_group.c test_subscriber.c
+gateway/kafka_TESTS := test_error.c
+
+# Its consumer groups: members, offsets and their administration.
+FOLDERS += gateway/kafka/groups
+gateway/kafka/groups_SRC := claim.c commit.c committed.c consumer_protocol.c \
+	coordinator.c describe.c group.c groups.c heartbeat.c member.c offset_list.c stored.c \
+	subscriber.c subscription.c
+gateway/kafka/groups_USES := record protocol gateway/client gateway/kafka
+gateway/kafka/groups_TESTS := test_kafka_group.c test_subscriber.c

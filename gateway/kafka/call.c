@@ -24,7 +24,9 @@ static call_handler *const handlers[API_KEY_CNT] = {
 	[API_CREATE_PARTITIONS] = call_create_partitions,
 	[API_DELETE_GROUPS] = call_delete_groups,
 	[API_INCREMENTAL_ALTER_CONFIGS] = call_alter_configs,
+	[API_OFFSET_DELETE] = call_offset_delete,
 	[API_CONSUMER_GROUP_HEARTBEAT] = call_consumer_heartbeat,
+	[API_CONSUMER_GROUP_DESCRIBE] = call_consumer_describe,
 };
 
 void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN])

@@ -48,5 +48,11 @@
 #define KAFKA_SESSION_MS 45000
 /* Members per group. The group leader receives the list of all members. */
 #define KAFKA_MEMBERS_MAX 4096U
+/* Member IDs that clients have got from JoinGroup, and have not joined with yet. If there are more,
+ * the client of the oldest one asks for another. */
+#define KAFKA_NEW_MEMBERS_MAX (2U * KAFKA_MEMBERS_MAX)
+/* The topics, and the partitions, of one group in a request about offsets. The broker has the same
+ * limit for its own requests. */
+#define KAFKA_OFFSETS_MAX 131072U
 
 #endif

@@ -7,12 +7,12 @@
 #include "gateway/client/address.h"
 #include "gateway/client/endpoint.h"
 #include "gateway/client/program.h"
-#include "gateway/kafka/claim.h"
+#include "gateway/kafka/groups/claim.h"
+#include "gateway/kafka/groups/subscriber.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/nodes.h"
 #include "gateway/kafka/route.h"
 #include "gateway/kafka/server.h"
-#include "gateway/kafka/subscriber.h"
 
 #include <malloc.h>
 #include <poll.h>

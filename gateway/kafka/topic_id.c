@@ -7,15 +7,95 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define VERSION 12
 
-static void put_request(const struct buf *names, struct buf *out)
+bool topic_id_is_zero(const uint8_t id[TOPIC_ID_LEN])
+{
+	static const uint8_t zero[TOPIC_ID_LEN];
+
+	return !memcmp(id, zero, TOPIC_ID_LEN);
+}
+
+/* ---- Sets ---- */
+
+/* A client's subscription can name a topic in three bytes, so the size of a set needs a bound. */
+void topic_refs_add(struct buf *refs, struct word name, const uint8_t *id)
+{
+	struct topic_ref ref = { 0 };
+
+	PRE(name.len < sizeof(ref.name));
+	memcpy(ref.name, name.text, name.len);
+	if (id)
+		memcpy(ref.id, id, TOPIC_ID_LEN);
+	if (topic_refs_cnt(refs) < KAFKA_OFFSETS_MAX)
+		buf_put(refs, &ref, sizeof(ref));
+	else
+		refs->err = -ENOMEM;
+}
+
+size_t topic_refs_cnt(const struct buf *refs)
+{
+	return refs->len / sizeof(struct topic_ref);
+}
+
+struct topic_ref *topic_refs_at(const struct buf *refs, size_t idx)
+{
+	return (struct topic_ref *)refs->data + idx;
+}
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(((const struct topic_ref *)a)->name, ((const struct topic_ref *)b)->name);
+}
+
+static int by_id(const void *a, const void *b)
+{
+	return memcmp(((const struct topic_ref *)a)->id, ((const struct topic_ref *)b)->id,
+		      TOPIC_ID_LEN);
+}
+
+void topic_refs_sort(struct buf *refs, enum topic_order by)
+{
+	int (*compare)(const void *, const void *) = by == TOPIC_BY_ID ? by_id : by_name;
+	size_t cnt = topic_refs_cnt(refs), kept = 1;
+	struct topic_ref *all = (struct topic_ref *)refs->data;
+
+	if (!cnt)
+		return;
+	qsort(all, cnt, sizeof(*all), compare);
+	for (size_t i = 1; i < cnt; i++)
+		if (compare(&all[kept - 1], &all[i]))
+			all[kept++] = all[i];
+	refs->len = kept * sizeof(*all);
+}
+
+struct topic_ref *topic_refs_find(const struct buf *refs, struct word name)
+{
+	struct topic_ref key;
+
+	if (!refs->len || !topic_name_of(name, key.name))
+		return NULL;
+	return bsearch(&key, refs->data, topic_refs_cnt(refs), sizeof(key), by_name);
+}
+
+struct topic_ref *topic_refs_find_id(const struct buf *refs, const uint8_t id[TOPIC_ID_LEN])
+{
+	struct topic_ref key;
+
+	memcpy(key.id, id, TOPIC_ID_LEN);
+	return refs->len ? bsearch(&key, refs->data, topic_refs_cnt(refs), sizeof(key), by_id)
+			 : NULL;
+}
+
+/* ---- Asking the broker ---- */
+
+static void put_request(const struct buf *refs, enum topic_order by, struct buf *out)
 {
 	size_t start = socket_frame_begin(out);
 	struct call q = { .out = out };
-	struct word name;
 
 	out_i16(&q, API_METADATA);
 	out_i16(&q, VERSION);
@@ -23,10 +103,15 @@ static void put_request(const struct buf *names, struct buf *out)
 	out_str(&q, NULL); /* client ID */
 	q.is_flexible = true;
 	out_tags(&q);
-	out_cnt(&q, (int32_t)text_line_cnt(names));
-	for (size_t pos = 0; text_line(names, &pos, &name);) {
-		buf_put_zero(out, TOPIC_ID_LEN);
-		out_text(&q, name);
+	out_cnt(&q, (int32_t)topic_refs_cnt(refs));
+	for (size_t i = 0; i < topic_refs_cnt(refs); i++) {
+		const struct topic_ref *ref = topic_refs_at(refs, i);
+
+		if (by == TOPIC_BY_ID)
+			buf_put(out, ref->id, TOPIC_ID_LEN);
+		else
+			buf_put_zero(out, TOPIC_ID_LEN);
+		out_str(&q, by == TOPIC_BY_ID ? NULL : ref->name);
 		out_tags(&q);
 	}
 	out_i8(&q, 0); /* do not create the topics */
@@ -47,11 +132,9 @@ static void skip_partitions(struct call *q)
 	}
 }
 
-/* The broker lists the topics in the order of the request. */
-static bool take_response(struct word body, const struct buf *names, struct buf *ret)
+static bool take_response(struct word body, struct buf *refs, enum topic_order by)
 {
 	struct call q = { .is_flexible = true };
-	struct word wanted;
 
 	cur_init(&q.in, body.text, body.len);
 	in_i32(&q); /* correlation ID */
@@ -66,25 +149,23 @@ static bool take_response(struct word body, const struct buf *names, struct buf 
 	}
 	in_text(&q); /* cluster ID */
 	in_i32(&q);  /* controller ID */
-	if (in_cnt(&q) != (int32_t)text_line_cnt(names))
-		return false;
-	for (size_t pos = 0; text_line(names, &pos, &wanted);) {
-		uint8_t id[TOPIC_ID_LEN];
+	for (int32_t cnt = in_cnt(&q); cnt > 0 && !q.in.err; cnt--) {
+		struct topic_ref found, *ref;
 		struct word name;
 
 		in_i16(&q); /* error */
 		name = in_text(&q);
-		if (!name.text || name.len != wanted.len ||
-		    memcmp(name.text, wanted.text, name.len))
-			return false;
-		in_id(&q, id);
-		buf_put(ret, id, sizeof(id));
+		in_id(&q, found.id);
+		ref = by == TOPIC_BY_ID ? topic_refs_find_id(refs, found.id)
+					: topic_refs_find(refs, name);
+		if (ref && topic_name_of(name, found.name))
+			*ref = found;
 		in_i8(&q); /* whether it is internal */
 		skip_partitions(&q);
 		in_i32(&q); /* authorized operations */
 		in_tags(&q);
 	}
-	return !q.in.err && !buf_err(ret);
+	return !q.in.err;
 }
 
 /* Returns false at shutdown. */
@@ -155,14 +236,17 @@ static struct frame *ask(const struct client *c, struct dial *d, const struct bu
 	return NULL;
 }
 
-bool topic_ids_find(const struct client *c, const struct buf *names, struct buf *ret)
+bool topic_refs_resolve(const struct client *c, struct buf *refs, enum topic_order by)
 {
 	struct frame *response = NULL;
 	struct buf request = { 0 };
 	struct dial d = { 0 };
 	bool again, good;
 
-	put_request(names, &request);
+	topic_refs_sort(refs, by);
+	if (!refs->len || buf_err(refs))
+		return !buf_err(refs);
+	put_request(refs, by, &request);
 	again = !buf_err(&request);
 	for (unsigned i = 0; again && !response && i < KAFKA_DIALS_MAX; i++) {
 		response = ask(c, &d, &request, &again);
@@ -172,7 +256,7 @@ bool topic_ids_find(const struct client *c, const struct buf *names, struct buf 
 	/* route_locate() has switched to the gateway's own user. */
 	good = !c->user || user_enter(c->user);
 	ASSERT(good);
-	good = response && take_response(frame_body(response), names, ret);
+	good = response && take_response(frame_body(response), refs, by);
 	frame_free(response);
 	buf_fini(&request);
 	return good;

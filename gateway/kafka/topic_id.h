@@ -6,8 +6,28 @@
 
 #define TOPIC_ID_LEN 16U
 
-/* names has one topic per line. Appends the ID of each, or zeros if the broker reports none.
- * Blocks. Returns false if the broker cannot be asked. */
-MUST_CHECK bool topic_ids_find(const struct client *c, const struct buf *names, struct buf *ret);
+bool topic_id_is_zero(const uint8_t id[TOPIC_ID_LEN]);
+
+/* ---- Sets of topics, which are arrays of struct topic_ref in a buffer ---- */
+
+struct topic_ref {
+	char name[TOPIC_TEXT_LEN]; /* empty if unknown */
+	uint8_t id[TOPIC_ID_LEN];  /* zeros if unknown */
+};
+
+enum topic_order { TOPIC_BY_NAME, TOPIC_BY_ID };
+
+/* name must be valid or empty. id may be NULL. */
+void topic_refs_add(struct buf *refs, struct word name, const uint8_t *id);
+size_t topic_refs_cnt(const struct buf *refs);
+struct topic_ref *topic_refs_at(const struct buf *refs, size_t idx);
+/* Sorts the set, and removes duplicates. */
+void topic_refs_sort(struct buf *refs, enum topic_order by);
+/* Sorts the set, and asks the broker for the other field of each topic. Blocks. Returns false if
+ * the broker cannot be asked. */
+MUST_CHECK bool topic_refs_resolve(const struct client *c, struct buf *refs, enum topic_order by);
+/* These search a set that is sorted by that field, and return NULL if the topic is not in it. */
+struct topic_ref *topic_refs_find(const struct buf *refs, struct word name);
+struct topic_ref *topic_refs_find_id(const struct buf *refs, const uint8_t id[TOPIC_ID_LEN]);
 
 #endif

@@ -5,9 +5,9 @@
  */
 #include "gateway/kafka/call.h"
 
-#include "gateway/kafka/groups.h"
+#include "gateway/kafka/groups/groups.h"
+#include "gateway/kafka/groups/subscriber.h"
 #include "gateway/kafka/relay/batches.h"
-#include "gateway/kafka/subscriber.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

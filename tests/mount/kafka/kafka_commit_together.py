@@ -6,7 +6,7 @@ from clients import *
 from kafka_wire import array, pack
 
 PARTITIONS = 100
-OUT_OF_RANGE = 1
+UNKNOWN_PARTITION = 3
 
 
 def commit(offsets):
@@ -37,5 +37,5 @@ with Broker(), Kafka() as kafka:
     assert_eq([0] * PARTITIONS, commit([1] + [0] * (PARTITIONS - 1)))
     assert_eq(before + 1, batch_cnt())
     assert_eq([1, 0], [committed("g", "t", p) for p in (0, PARTITIONS - 1)])
-    assert_eq([0, OUT_OF_RANGE, 0], commit([2, 5, 0]))
+    assert_eq([0] * PARTITIONS + [UNKNOWN_PARTITION], commit([2] + [0] * PARTITIONS))
     assert_eq([2, 0], [committed("g", "t", p) for p in (0, 1)])

@@ -118,8 +118,8 @@ with Broker(), Kafka() as kafka:
         # Kafka's tools see all members.
         admin = AdminClient({"bootstrap.servers": kafka.address})
         members = admin.describe_consumer_groups(["g"])["g"].result(30).members
-        assert_eq(sorted(state("g")["members"][i]["member_id"] for i in range(3)),
-                  sorted(m.member_id for m in members))
+        assert_eq({one.memberid(), two.memberid(), state("g")["members"][2]["member_id"]},
+                  {m.member_id for m in members})
         assert_eq([0, 1, 2, 3], sorted(p.partition for m in members
                                        for p in m.assignment.topic_partitions))
         with open(LOG, encoding="utf-8") as f:
@@ -150,5 +150,8 @@ with Broker(), Kafka() as kafka:
     wrong.close()
     # A client's name cannot inject options into the mount's join request.
     wrong = consumer(kafka, group_id="i", group_instance_id="one\tmember=other")
-    assert wait_until(lambda: wrong.poll(1), 30, "it is told").error()
+    assert not wait_until(lambda: wrong.poll(1), 30, "it gets a record").error()
+    (member,) = state("i")["members"]
+    assert member["member_id"] != "other"
+    assert member["group_instance_id"].startswith("one_member_other-")
     wrong.close()

@@ -1,5 +1,5 @@
 /* Tests Kafka's classic group protocol, one request at a time, with a simulated clock. */
-#include "gateway/kafka/group.h"
+#include "gateway/kafka/groups/group.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,6 +22,7 @@ static int join(struct group *g, int64_t now_ms, const char *id, const char *ins
 	struct buf list;
 	struct group_join j = { .who = { word(id), word(instance), 0 },
 				.is_new = is_new,
+				.is_expected = !is_new,
 				.type = word("consumer"),
 				.client_id = word("c"),
 				.host = word("h"),

@@ -1,4 +1,6 @@
-#include "gateway/kafka/groups.h"
+#include "gateway/kafka/groups/groups.h"
+
+#include "base/hash.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -158,6 +160,29 @@ void groups_unhold(struct groups *all, struct held_group *h)
 		held_free(h);
 	}
 	pthread_mutex_unlock(&all->lock);
+}
+
+static uint64_t hash_member(const struct held_group *h, struct word id)
+{
+	return hash_xxh3_seed(id.text, id.len, hash_xxh3(h->name, strlen(h->name))) | 1;
+}
+
+void groups_expect(struct groups *all, const struct held_group *h, struct word id)
+{
+	all->new_members[all->new_member_idx++ % KAFKA_NEW_MEMBERS_MAX] = hash_member(h, id);
+}
+
+bool groups_take_expected(struct groups *all, const struct held_group *h, struct word id)
+{
+	uint64_t hash = hash_member(h, id);
+
+	for (unsigned i = 0; i < KAFKA_NEW_MEMBERS_MAX; i++) {
+		if (all->new_members[i] != hash)
+			continue;
+		all->new_members[i] = 0;
+		return true;
+	}
+	return false;
 }
 
 struct member *groups_wait(struct groups *all, struct held_group *h, const char *id)

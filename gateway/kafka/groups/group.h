@@ -28,6 +28,7 @@ struct member {
 	char *client_id, *host;
 	int32_t session_ms, rebalance_ms;
 	struct buf protocols, assignment;
+	struct buf pins; /* its assigned topics with their IDs; see commit.c */
 	int64_t seen_ms; /* time of the last heartbeat */
 	enum member_wait waits;
 };
@@ -52,6 +53,7 @@ struct group_who {
 struct group_join {
 	struct group_who who; /* generation is unused */
 	bool is_new;	      /* who.member was generated, because the client sent no ID */
+	bool is_expected;     /* who.member is an ID that the client has just been told to use */
 	struct word type, client_id, host;
 	int32_t session_ms, rebalance_ms;
 	const struct buf *protocols;
@@ -70,8 +72,8 @@ int group_sync(struct group *g, int64_t now_ms, const struct group_who *who,
 	       const struct buf *assignments, struct member **ret);
 int group_heartbeat(struct group *g, int64_t now_ms, const struct group_who *who);
 int group_leave(struct group *g, int64_t now_ms, const struct group_who *who);
-/* Checks that the member may commit offsets. */
-int group_check(struct group *g, int64_t now_ms, const struct group_who *who);
+/* Checks the sender's member ID and generation. Sets *ret if it is a member. */
+int group_check(struct group *g, int64_t now_ms, const struct group_who *who, struct member **ret);
 
 /* Returns NULL if no member has this ID. */
 struct member *group_find(const struct group *g, const char *id);

@@ -16,7 +16,7 @@
 #ifndef TOPICFS_KAFKA_SUBSCRIBER_H
 #define TOPICFS_KAFKA_SUBSCRIBER_H
 
-#include "gateway/kafka/call.h"
+#include "gateway/kafka/groups/subscription.h"
 
 /* One partition: a 16-byte topic ID, then a 4-byte big-endian partition number. */
 #define SHARE_LEN 20U
@@ -27,13 +27,16 @@ enum subscriber_state {
 	SUBSCRIBER_RELEASED, /* it owns none, and waits for the other members */
 };
 
-/* Other threads also read name and epoch, and change state and lost_ms, under the table's lock. */
+/* Other threads also read name, epoch, subscription and pins, and change state and lost_ms,
+ * under the table's lock. */
 struct subscriber {
-	char *group, *id, *instance; /* owned; instance is NULL unless the member is static */
-	char name[TOPIC_TEXT_LEN];   /* member name on the mount */
-	const struct user *user;     /* who opened `join`; no other user may act through it */
+	char *group, *id, *instance;   /* owned; instance is NULL unless the member is static */
+	char *rack, *client_id, *host; /* owned; rack may be NULL */
+	char name[TOPIC_TEXT_LEN];     /* member name on the mount */
+	const struct user *user;       /* who opened `join`; no other user may act through it */
 	struct mount_file *join;
-	struct buf request; /* the subscription, for joining again */
+	struct subscription subscription;
+	struct buf request; /* the same as a line for `join` */
 	enum subscriber_state state;
 	int64_t lost_ms;   /* when SUBSCRIBER_REVOKING began */
 	int32_t epoch;	   /* epoch of the last assignment sent, from 1 */
@@ -41,10 +44,7 @@ struct subscriber {
 	struct buf owned;  /* partitions that the client may still own */
 	/* The last line from `join`, until the client has been assigned all of it. */
 	struct buf line;
-	bool is_line_new; /* it has not been applied yet, so the next one must not be read */
-	/* The topics that the client may own, one per line, and the ID of each when it was
-	 * assigned. */
-	struct buf topics, topic_ids;
+	struct buf pins; /* the topics that the client may own, with their IDs; see commit.c */
 	int64_t seen_ms;
 	bool is_busy; /* a thread is using it */
 };
@@ -63,14 +63,24 @@ struct subscriber *subscriber_get(const struct call *q, const char *group, struc
 				  int *ret_error);
 /* Releases the member. If is_gone is set, the member leaves the group. */
 void subscriber_put(struct subscribers *all, struct subscriber *s, bool is_gone);
-/* Joins the group with a request line (groups/request.h). Returns NULL with a Kafka error code in
- * *ret_error and the reason in *r. */
-struct subscriber *subscriber_new(struct call *q, const char *group, struct word id,
-				  struct word instance, const struct buf *request, int *ret_error,
+/* Who joins. Any text but that of id may be NULL. */
+struct subscriber_join {
+	struct word id, instance, rack;
+};
+
+/* Joins the group. Takes the subscription. Returns NULL with a Kafka error code in *ret_error and
+ * the reason in *r. */
+struct subscriber *subscriber_new(struct call *q, const char *group,
+				  const struct subscriber_join *j,
+				  struct subscription *subscription, int *ret_error,
 				  struct refusal *r);
-/* Changes the subscription. Returns a Kafka error code. */
-int subscriber_ask(const struct client *c, struct subscriber *s, const struct buf *request,
+/* Changes the subscription. Takes the change on success. Returns a Kafka error code. */
+int subscriber_ask(const struct client *c, struct subscriber *s, struct subscription *change,
 		   struct refusal *r);
+/* Removes a member by its instance ID, or if that is null by its member ID. Returns a Kafka error
+ * code. */
+int subscriber_remove(const struct call *q, const char *group, struct word id,
+		      struct word instance);
 /* Records the partitions that the client reports as owned at that epoch. */
 void subscriber_own(struct subscriber *s, int32_t epoch, struct buf *shares);
 /* Reads the next assignment if the client is ready for one, waiting up to wait_ms. Sets *ret_is_new
@@ -79,12 +89,13 @@ int subscriber_step(const struct client *c, struct subscriber *s, int wait_ms, b
 /* Gets the member's name on the mount. Returns false if there is no such member. */
 bool subscriber_name(struct subscribers *all, const char *group, struct word id,
 		     char ret[TOPIC_TEXT_LEN]);
-/* Checks that the member may commit offsets. Returns ERROR_UNKNOWN_MEMBER_ID if it is not in this
- * table. */
-int subscriber_check(struct subscribers *all, const char *group, struct word id, int32_t epoch);
-/* Appends the member's topics that were deleted or recreated since they were assigned, one per
- * line. Its offsets for them belong to the old topics. */
-void subscriber_find_stale(const struct call *q, const char *group, struct word id,
-			   struct buf *ret);
+/* Checks that the member may commit offsets, and appends its pins unless ret_pins is NULL. Returns
+ * ERROR_UNKNOWN_MEMBER_ID if it is not in this table. */
+int subscriber_check(struct subscribers *all, const char *group, struct word id, int32_t epoch,
+		     struct buf *ret_pins);
+bool subscribers_has_group(struct subscribers *all, const char *group);
+/* Writes the fields of ConsumerGroupDescribe up to the regular expression, for the member that has
+ * this name on the mount. Returns false if there is no such member. */
+bool subscriber_describe(struct call *q, const char *group, struct word name);
 
 #endif

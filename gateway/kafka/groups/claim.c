@@ -1,5 +1,5 @@
-#include "gateway/kafka/claim.h"
-#include "gateway/kafka/subscriber.h"
+#include "gateway/kafka/groups/claim.h"
+#include "gateway/kafka/groups/subscriber.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -51,6 +51,21 @@ int claim_server(const struct kafka *k, const struct nodes *nodes, const char *g
 	else
 		*ret = (struct node){ .id = nodes_id(nodes, at), .place = at };
 	return ERROR_NONE;
+}
+
+struct word claim_holder(const struct report *r)
+{
+	struct word name = r->head.exclusive;
+	size_t len = strlen(PREFIX);
+
+	if (name.len <= len || memcmp(name.text, PREFIX, len) != 0)
+		return word_of("");
+	return (struct word){ name.text + len, name.len - len };
+}
+
+bool claim_is_own(const struct kafka *k, const struct report *r)
+{
+	return claim_holder(r).len && word_is(claim_holder(r), k->place);
 }
 
 bool claim_is_elsewhere(struct call *q, const char *group)

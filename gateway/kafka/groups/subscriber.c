@@ -1,4 +1,4 @@
-#include "gateway/kafka/subscriber.h"
+#include "gateway/kafka/groups/subscriber.h"
 
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/nodes.h"
@@ -35,12 +35,15 @@ static void subscriber_free(struct subscriber *s)
 	free(s->group);
 	free(s->id);
 	free(s->instance);
+	free(s->rack);
+	free(s->client_id);
+	free(s->host);
+	subscription_fini(&s->subscription);
 	buf_fini(&s->request);
 	buf_fini(&s->shares);
 	buf_fini(&s->owned);
 	buf_fini(&s->line);
-	buf_fini(&s->topics);
-	buf_fini(&s->topic_ids);
+	buf_fini(&s->pins);
 	free(s);
 }
 
@@ -109,6 +112,16 @@ static struct subscriber *find(const struct subscribers *all, const char *group,
 	return NULL;
 }
 
+static struct subscriber *find_instance(const struct subscribers *all, const char *group,
+					struct word instance)
+{
+	for (unsigned i = 0; instance.text && i < all->cnt; i++)
+		if (all->v[i]->instance && word_is(instance, all->v[i]->instance) &&
+		    !strcmp(all->v[i]->group, group))
+			return all->v[i];
+	return NULL;
+}
+
 struct subscriber *subscriber_get(const struct call *q, const char *group, struct word id,
 				  int *ret_error)
 {
@@ -140,7 +153,28 @@ void subscriber_put(struct subscribers *all, struct subscriber *s, bool is_gone)
 		subscriber_free(s);
 }
 
-int subscriber_check(struct subscribers *all, const char *group, struct word id, int32_t epoch)
+int subscriber_remove(const struct call *q, const char *group, struct word id, struct word instance)
+{
+	struct subscribers *all = client_of(q)->kafka->subscribers;
+	struct subscriber *s;
+	int error = ERROR_UNKNOWN_MEMBER_ID;
+
+	pthread_mutex_lock(&all->lock);
+	s = instance.text ? find_instance(all, group, instance) : find(all, group, id);
+	if (s)
+		error = id.len && !word_is(id, s->id) ? ERROR_FENCED_INSTANCE_ID
+			: s->is_busy		      ? ERROR_COORDINATOR_NOT_AVAILABLE
+						      : ERROR_NONE;
+	if (!error)
+		remove_locked(all, s);
+	pthread_mutex_unlock(&all->lock);
+	if (!error)
+		subscriber_free(s);
+	return error;
+}
+
+int subscriber_check(struct subscribers *all, const char *group, struct word id, int32_t epoch,
+		     struct buf *ret_pins)
 {
 	struct subscriber *s;
 	int error = ERROR_UNKNOWN_MEMBER_ID;
@@ -149,8 +183,57 @@ int subscriber_check(struct subscribers *all, const char *group, struct word id,
 	s = find(all, group, id);
 	if (s)
 		error = s->epoch == epoch ? ERROR_NONE : ERROR_STALE_MEMBER_EPOCH;
+	if (s && ret_pins)
+		buf_put(ret_pins, s->pins.data, s->pins.len);
 	pthread_mutex_unlock(&all->lock);
 	return error;
+}
+
+bool subscribers_has_group(struct subscribers *all, const char *group)
+{
+	bool found = false;
+
+	pthread_mutex_lock(&all->lock);
+	for (unsigned i = 0; i < all->cnt && !found; i++)
+		found = !strcmp(all->v[i]->group, group);
+	pthread_mutex_unlock(&all->lock);
+	return found;
+}
+
+static void out_described(struct call *q, const struct subscriber *s)
+{
+	const struct subscription *sub = &s->subscription;
+	struct word topic;
+
+	out_str(q, s->id);
+	out_str(q, s->instance);
+	out_str(q, s->rack);
+	out_i32(q, s->epoch);
+	out_str(q, s->client_id);
+	out_str(q, s->host);
+	out_cnt(q, (int32_t)text_line_cnt(&sub->names));
+	for (size_t pos = 0; text_line(&sub->names, &pos, &topic);)
+		out_text(q, topic);
+	out_text(q, sub->regex.len ? (struct word){ (const char *)sub->regex.data, sub->regex.len }
+				   : word_of(""));
+}
+
+bool subscriber_describe(struct call *q, const char *group, struct word name)
+{
+	struct subscribers *all = client_of(q)->kafka->subscribers;
+	bool found = false;
+
+	pthread_mutex_lock(&all->lock);
+	for (unsigned i = 0; i < all->cnt && !found; i++) {
+		const struct subscriber *s = all->v[i];
+
+		found = s->state == SUBSCRIBER_JOINED && word_is(name, s->name) &&
+			!strcmp(s->group, group);
+		if (found)
+			out_described(q, s);
+	}
+	pthread_mutex_unlock(&all->lock);
+	return found;
 }
 
 bool subscriber_name(struct subscribers *all, const char *group, struct word id,
@@ -223,12 +306,10 @@ static bool is_revoking(struct subscribers *all, const char *group)
 /* Whether another member has this instance ID and has not left. */
 static bool is_taken(struct subscribers *all, const char *group, struct word instance)
 {
-	bool taken = false;
+	bool taken;
 
 	pthread_mutex_lock(&all->lock);
-	for (unsigned i = 0; instance.text && i < all->cnt; i++)
-		taken = taken || (all->v[i]->instance && word_is(instance, all->v[i]->instance) &&
-				  !strcmp(all->v[i]->group, group));
+	taken = find_instance(all, group, instance);
 	pthread_mutex_unlock(&all->lock);
 	return taken;
 }
@@ -267,21 +348,36 @@ static int write_request(struct subscriber *s, const struct buf *request, struct
 						     : error_of_group(r->err);
 }
 
-static int keep_request(struct subscriber *s, const struct buf *request)
+static bool is_same(const struct buf *a, const struct buf *b)
 {
-	buf_reset(&s->request);
-	buf_put(&s->request, request->data, request->len);
-	return buf_err(&s->request) ? ERROR_FENCED_MEMBER_EPOCH : ERROR_NONE;
+	return a->len == b->len && (!a->len || !memcmp(a->data, b->data, a->len));
 }
 
-int subscriber_ask(const struct client *c, struct subscriber *s, const struct buf *request,
+int subscriber_ask(const struct client *c, struct subscriber *s, struct subscription *change,
 		   struct refusal *r)
 {
-	int error = ERROR_NONE;
+	struct subscribers *all = c->kafka->subscribers;
+	struct buf request = { 0 };
+	int error;
 
-	if (state_of(c->kafka->subscribers, s) == SUBSCRIBER_JOINED)
-		error = write_request(s, request, r);
-	return error && !note_loss(c->kafka, s, r->err) ? error : keep_request(s, request);
+	subscription_inherit(change, &s->subscription);
+	error = subscription_put_request(change, s->instance, &request, r);
+	/* A write would also tell the broker that the revoked partitions are released. */
+	if (!error && !is_same(&request, &s->request) && state_of(all, s) == SUBSCRIBER_JOINED) {
+		error = write_request(s, &request, r);
+		if (error && note_loss(c->kafka, s, r->err))
+			error = ERROR_NONE;
+	}
+	buf_fini(error ? &request : &s->request);
+	if (error)
+		return error;
+	s->request = request;
+	pthread_mutex_lock(&all->lock);
+	subscription_fini(&s->subscription);
+	s->subscription = *change;
+	pthread_mutex_unlock(&all->lock);
+	*change = (struct subscription){ 0 };
+	return ERROR_NONE;
 }
 
 /* Creates the group if it does not exist. */
@@ -302,15 +398,16 @@ static int enter(const struct mount *m, struct subscriber *s, struct refusal *r)
 	return s->join ? write_request(s, &s->request, r) : error_of_group(r->err);
 }
 
-struct subscriber *subscriber_new(struct call *q, const char *group, struct word id,
-				  struct word instance, const struct buf *request, int *ret_error,
+struct subscriber *subscriber_new(struct call *q, const char *group,
+				  const struct subscriber_join *j,
+				  struct subscription *subscription, int *ret_error,
 				  struct refusal *r)
 {
 	const struct mount *m = &client_of(q)->kafka->mount;
 	struct subscriber *s;
 
 	*ret_error = ERROR_UNRELEASED_INSTANCE_ID;
-	if (is_taken(client_of(q)->kafka->subscribers, group, instance))
+	if (is_taken(client_of(q)->kafka->subscribers, group, j->instance))
 		return NULL;
 	*ret_error = ERROR_COORDINATOR_LOAD_IN_PROGRESS;
 	if (is_revoking(client_of(q)->kafka->subscribers, group))
@@ -322,12 +419,22 @@ struct subscriber *subscriber_new(struct call *q, const char *group, struct word
 	s->is_busy = true;
 	s->user = client_of(q)->user;
 	s->group = strdup(group);
-	s->id = copy_word(id);
-	s->instance = copy_word(instance);
-	if (s->group && s->id && !keep_request(s, request))
+	s->id = copy_word(j->id);
+	s->instance = copy_word(j->instance);
+	s->rack = copy_word(j->rack);
+	s->client_id = copy_word(q->client_id.text ? q->client_id : word_of(""));
+	s->host = strdup(client_of(q)->peer);
+	s->subscription = *subscription;
+	*subscription = (struct subscription){ 0 };
+	if (s->group && s->id && s->client_id && s->host && !s->instance == !j->instance.text)
+		*ret_error =
+			subscription_put_request(&s->subscription, s->instance, &s->request, r);
+	if (!*ret_error)
 		*ret_error = enter(m, s, r);
 	if (!*ret_error && add(client_of(q)->kafka->subscribers, s))
 		return s;
+	if (!*ret_error)
+		*ret_error = ERROR_COORDINATOR_NOT_AVAILABLE;
 	subscriber_free(s);
 	return NULL;
 }
@@ -400,13 +507,10 @@ static bool defer_additions(const struct subscriber *s, struct buf *shares)
 	return len < before;
 }
 
-static const uint8_t no_id[TOPIC_ID_LEN];
-
 /* An assignment whose topic IDs are not known yet. */
 struct draft {
-	struct buf names;  /* one topic per line */
+	struct buf topics; /* a set of topic_id.h; the broker lists them in order */
 	struct buf shares; /* the place of each topic ID holds the index of its name */
-	struct buf ids;	   /* of the names, once resolved */
 	uint32_t topic_cnt;
 	struct scan_value member;
 };
@@ -415,7 +519,7 @@ struct draft {
 static void take_topic(struct scan *text, struct draft *d)
 {
 	uint8_t share[SHARE_LEN] = { 0 };
-	struct scan_value name, value, topic = { 0 };
+	struct scan_value name, value, topic = { .text = "" };
 
 	if (!scan_open(text, '{'))
 		return;
@@ -436,8 +540,8 @@ static void take_topic(struct scan *text, struct draft *d)
 			buf_put(&d->shares, share, sizeof(share));
 		}
 	}
-	buf_put(&d->names, topic.text, topic.len);
-	buf_put_u8(&d->names, '\n');
+	topic_refs_add(&d->topics,
+		       (struct word){ topic.text, MIN(topic.len, (size_t)TOPIC_NAME_MAX) }, NULL);
 }
 
 static bool take_draft(const struct buf *line, struct draft *d)
@@ -457,22 +561,21 @@ static bool take_draft(const struct buf *line, struct draft *d)
 			while (scan_element(&text))
 				take_topic(&text, d);
 	}
-	return scan_end(&text) && !buf_err(&d->names) && !buf_err(&d->shares);
+	return scan_end(&text) && !buf_err(&d->topics) && !buf_err(&d->shares);
 }
 
 /* Fills in the topic IDs, and leaves out the topics that have none. Sets *ret_is_whole if no
  * partition was left out. */
 static bool resolve(const struct client *c, struct draft *d, bool *ret_is_whole)
 {
-	bool good = !d->topic_cnt || (topic_ids_find(c, &d->names, &d->ids) &&
-				      d->ids.len == (size_t)d->topic_cnt * TOPIC_ID_LEN);
+	bool good = topic_refs_resolve(c, &d->topics, TOPIC_BY_NAME) &&
+		    topic_refs_cnt(&d->topics) == d->topic_cnt;
 	size_t len = 0;
 
 	for (size_t pos = 0; good && pos < d->shares.len; pos += SHARE_LEN) {
-		const uint8_t *id =
-			d->ids.data + (size_t)le32_load(d->shares.data + pos) * TOPIC_ID_LEN;
+		const uint8_t *id = topic_refs_at(&d->topics, le32_load(d->shares.data + pos))->id;
 
-		if (!memcmp(id, no_id, TOPIC_ID_LEN))
+		if (topic_id_is_zero(id))
 			continue;
 		memmove(d->shares.data + len, d->shares.data + pos, SHARE_LEN);
 		memcpy(d->shares.data + len, id, TOPIC_ID_LEN);
@@ -494,11 +597,11 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 	*ret_is_new = good && (is_first || d.shares.len > s->shares.len);
 	if (*ret_is_new) {
 		if (owns_only(s, &d.shares)) {
-			buf_fini(&s->topics);
-			buf_fini(&s->topic_ids);
-			s->topics = d.names;
-			s->topic_ids = d.ids;
-			d.names = d.ids = (struct buf){ 0 };
+			pthread_mutex_lock(&all->lock);
+			buf_fini(&s->pins);
+			s->pins = d.topics;
+			pthread_mutex_unlock(&all->lock);
+			d.topics = (struct buf){ 0 };
 		}
 		if (defer_additions(s, &d.shares))
 			is_whole = false;
@@ -515,8 +618,7 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 	}
 	if (is_whole)
 		buf_fini(&s->line);
-	buf_fini(&d.names);
-	buf_fini(&d.ids);
+	buf_fini(&d.topics);
 	buf_fini(&d.shares);
 	return good && !buf_err(&s->shares) && !buf_err(&s->owned);
 }
@@ -534,10 +636,10 @@ static int read_line(struct mount_file *f, struct buf *ret)
 }
 
 /* Replaces s->line if another is available. Returns 0 or an errno. */
-static int next_line(struct subscriber *s)
+static int next_line(struct subscriber *s, bool *ret_is_new)
 {
 	struct buf line = { 0 };
-	int err = s->is_line_new ? EAGAIN : read_line(s->join, &line);
+	int err = read_line(s->join, &line);
 
 	if (err) {
 		buf_fini(&line);
@@ -545,7 +647,7 @@ static int next_line(struct subscriber *s)
 	}
 	buf_fini(&s->line);
 	s->line = line;
-	s->is_line_new = true;
+	*ret_is_new = true;
 	return 0;
 }
 
@@ -557,7 +659,6 @@ static int recover(const struct kafka *k, struct subscriber *s, bool *ret_is_new
 	struct refusal r = { 0 };
 
 	buf_fini(&s->line);
-	s->is_line_new = false;
 	if (s->shares.len || !s->epoch) {
 		buf_reset(&s->shares);
 		*ret_is_new = true;
@@ -582,6 +683,7 @@ static int recover(const struct kafka *k, struct subscriber *s, bool *ret_is_new
 static int advance(const struct client *c, struct subscriber *s, int wait_ms, bool *ret_is_new)
 {
 	struct refusal r = { 0 };
+	bool is_line_new = false;
 	int err;
 
 	/* An empty line is a heartbeat. */
@@ -592,10 +694,9 @@ static int advance(const struct client *c, struct subscriber *s, int wait_ms, bo
 	}
 	if (wait_ms)
 		poll(&(struct pollfd){ mount_file_poll_fd(s->join), POLLIN, 0 }, 1, wait_ms);
-	err = next_line(s);
-	if (!err && s->line.len && !take_line(c, s, s->is_line_new, ret_is_new))
+	err = next_line(s, &is_line_new);
+	if (!err && s->line.len && !take_line(c, s, is_line_new, ret_is_new))
 		err = EIO;
-	s->is_line_new = false;
 	return err;
 }
 
@@ -609,32 +710,4 @@ int subscriber_step(const struct client *c, struct subscriber *s, int wait_ms, b
 			return err ? ERROR_FENCED_MEMBER_EPOCH : ERROR_NONE;
 	}
 	return recover(c->kafka, s, ret_is_new);
-}
-
-/* Whether the broker may have changed the assignment. If not, the topic IDs are still current. */
-static bool is_changing(struct subscribers *all, struct subscriber *s)
-{
-	return state_of(all, s) != SUBSCRIBER_JOINED || !owns_only(s, &s->shares) || next_line(s) ||
-	       s->line.len;
-}
-
-void subscriber_find_stale(const struct call *q, const char *group, struct word id, struct buf *ret)
-{
-	struct subscribers *all = client_of(q)->kafka->subscribers;
-	struct buf ids = { 0 };
-	struct word name;
-	int error;
-	struct subscriber *s = subscriber_get(q, group, id, &error);
-
-	if (!s)
-		return;
-	if (s->topics.len && is_changing(all, s) &&
-	    topic_ids_find(client_of(q), &s->topics, &ids)) {
-		for (size_t pos = 0, at = 0; text_line(&s->topics, &pos, &name); at += TOPIC_ID_LEN)
-			if (memcmp(s->topic_ids.data + at, no_id, TOPIC_ID_LEN) != 0 &&
-			    memcmp(s->topic_ids.data + at, ids.data + at, TOPIC_ID_LEN) != 0)
-				buf_printf(ret, "%.*s\n", (int)name.len, name.text);
-	}
-	buf_fini(&ids);
-	subscriber_put(all, s, false);
 }

@@ -1,5 +1,5 @@
 /* Tests which partitions a member may own under Kafka's newer consumer group protocol. */
-#include "gateway/kafka/subscriber.h"
+#include "gateway/kafka/groups/subscriber.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

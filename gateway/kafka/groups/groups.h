@@ -6,7 +6,8 @@
 #define TOPICFS_KAFKA_GROUPS_H
 
 #include "gateway/client/mount.h"
-#include "gateway/kafka/group.h"
+#include "gateway/kafka/groups/group.h"
+#include "gateway/kafka/limits.h"
 
 #include <pthread.h>
 
@@ -15,6 +16,8 @@ struct groups {
 	struct held_group **v; /* owns the array and its elements */
 	unsigned cnt, cap;
 	bool ends;
+	uint64_t new_members[KAFKA_NEW_MEMBERS_MAX]; /* a ring of hashes; 0: unused */
+	unsigned new_member_idx;
 };
 
 struct held_group {
@@ -42,6 +45,10 @@ struct held_group *groups_hold_at(struct groups *all, unsigned idx);
  * one thread does so at a time. Returns false if the group is already held. */
 bool groups_claim(struct groups *all, struct held_group *h);
 void groups_claimed(struct held_group *h, struct mount_file *claim);
+/* Remembers an ID that a client was told to join with. The caller holds the group. */
+void groups_expect(struct groups *all, const struct held_group *h, struct word id);
+/* Returns whether the ID was remembered, and forgets it. */
+bool groups_take_expected(struct groups *all, const struct held_group *h, struct word id);
 /* Blocks while the member is waiting. Returns the member, or NULL if it was removed. */
 struct member *groups_wait(struct groups *all, struct held_group *h, const char *id);
 

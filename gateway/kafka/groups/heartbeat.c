@@ -2,9 +2,11 @@
  * ConsumerGroupHeartbeat (KIP-848). A member uses this one request to join, report its partitions,
  * receive its assignment and leave. See subscriber.h.
  */
-#include "gateway/kafka/claim.h"
+#include "gateway/kafka/groups/claim.h"
+#include "gateway/kafka/groups/consumer_protocol.h"
+#include "gateway/kafka/groups/stored.h"
+#include "gateway/kafka/groups/subscriber.h"
 #include "gateway/kafka/limits.h"
-#include "gateway/kafka/subscriber.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -14,63 +16,17 @@
 enum { EPOCH_JOINS = 0, EPOCH_LEAVES = -1, EPOCH_STATIC_LEAVES = -2 };
 
 struct heartbeat {
-	char group[TOPIC_TEXT_LEN];
-	struct word id, instance;
+	struct group_ref group;
+	struct subscriber_join who;
+	char new_id[MEMBER_ID_LEN];
 	int32_t epoch;
-	struct buf request; /* line for `join`; empty if the subscription is unchanged */
+	struct subscription subscription;
 	bool has_shares;
 	struct buf shares;
 	int error;
 };
 
 /* ---- The request ---- */
-
-/* Whether w has no whitespace, which would split it in a line for `join`. */
-static bool is_one_word(struct word w)
-{
-	for (size_t i = 0; i < w.len; i++)
-		if ((unsigned char)w.text[i] <= ' ')
-			return false;
-	return true;
-}
-
-static void in_subscription(struct call *q, struct heartbeat *b)
-{
-	int32_t timeout_ms = in_i32(q), cnt = in_cnt(q);
-	struct word regex = { 0 }, assignor;
-	bool has_topics = cnt > 0;
-
-	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
-		struct word name = in_text(q);
-		char topic[TOPIC_TEXT_LEN];
-
-		if (!topic_name_of(name, topic))
-			b->error = ERROR_INVALID_TOPIC;
-		else
-			buf_printf(&b->request, "%s%s", i ? "," : "topics=", topic);
-	}
-	if (q->version >= 1)
-		regex = in_text(q);
-	if (regex.len && !has_topics)
-		buf_printf(&b->request, "pattern=%.*s", (int)regex.len, regex.text);
-	if (regex.len && (has_topics || !is_one_word(regex)))
-		b->error = ERROR_INVALID_REGULAR_EXPRESSION;
-	if (!is_one_word(b->instance))
-		b->error = ERROR_INVALID_REQUEST;
-	assignor = in_text(q);
-	if (assignor.len && !word_is(assignor, "uniform") && !word_is(assignor, "range"))
-		b->error = ERROR_UNSUPPORTED_ASSIGNOR;
-	if (!b->request.len)
-		return;
-	if (assignor.len)
-		buf_printf(&b->request, " strategy=%s",
-			   word_is(assignor, "range") ? "range" : "cooperative-sticky");
-	if (b->instance.len)
-		buf_printf(&b->request, " instance=%.*s", (int)b->instance.len, b->instance.text);
-	if (timeout_ms >= GROUP_TIMEOUT_MIN_MS)
-		buf_printf(&b->request, " rebalance.timeout.ms=%d", timeout_ms);
-	buf_put_u8(&b->request, '\n');
-}
 
 static void in_shares(struct call *q, struct heartbeat *b)
 {
@@ -91,21 +47,54 @@ static void in_shares(struct call *q, struct heartbeat *b)
 	}
 }
 
-static void in_heartbeat(struct call *q, struct heartbeat *b)
+static bool is_empty(struct word w)
 {
+	return w.text && !w.len;
+}
+
+/* Returns what is wrong with the request, or NULL. */
+static const char *find_fault(const struct call *q, const struct heartbeat *b)
+{
+	if (!b->group.id.len || !*b->group.name)
+		return "the group ID is empty or too long";
+	/* In version 0, the coordinator generates the ID. */
+	if (!b->who.id.len && (q->version >= 1 || b->epoch != EPOCH_JOINS))
+		return "the member ID is empty";
+	if (is_empty(b->who.instance) || is_empty(b->who.rack))
+		return "the instance ID or the rack is empty";
+	if (b->epoch < EPOCH_STATIC_LEAVES)
+		return "the member epoch is invalid";
+	if (b->epoch == EPOCH_STATIC_LEAVES && !b->who.instance.text)
+		return "a static member must send its instance ID";
+	if (b->epoch == EPOCH_JOINS && !b->subscription.has_names && !b->subscription.has_regex)
+		return "a joining member must send a subscription";
+	if (b->epoch == EPOCH_JOINS && b->shares.len)
+		return "a joining member cannot own partitions";
+	return NULL;
+}
+
+static void in_heartbeat(struct call *q, struct heartbeat *b, struct refusal *r)
+{
+	const char *fault;
+
 	*b = (struct heartbeat){ 0 };
-	buf_init(&b->request);
-	buf_init(&b->shares);
-	if (!group_name_of(in_text(q), b->group))
-		b->error = ERROR_INVALID_GROUP_ID;
-	b->id = in_text(q);
+	in_group(q, &b->group);
+	b->who.id = in_text(q);
 	b->epoch = in_i32(q);
-	b->instance = in_text(q);
-	in_text(q); /* rack */
-	in_subscription(q, b);
+	b->who.instance = in_text(q);
+	b->who.rack = in_text(q);
+	b->error = in_subscription(q, &b->subscription, r);
 	in_shares(q, b);
-	if (buf_err(&b->request) || buf_err(&b->shares))
+	if (buf_err(&b->shares))
 		q->in.err = -ENOMEM;
+	fault = find_fault(q, b);
+	if (fault) {
+		refuse(r, EINVAL, "%s", fault);
+		b->error = ERROR_INVALID_REQUEST;
+	} else if (!b->who.id.len) {
+		member_id_make(q, b->new_id);
+		b->who.id = word_of(b->new_id);
+	}
 }
 
 /* ---- The response ---- */
@@ -137,9 +126,9 @@ static void out_heartbeat(struct call *q, const struct heartbeat *b, const struc
 	out_i32(q, 0);
 	out_error(q, b->error);
 	out_str(q, b->error && *r->detail ? r->detail : NULL);
-	out_text(q, b->id);
-	out_i32(q, s ? s->epoch : b->epoch);
-	out_i32(q, KAFKA_BEAT_MS);
+	out_text(q, b->error ? word_of(NULL) : b->who.id);
+	out_i32(q, s ? s->epoch : b->error ? 0 : b->epoch);
+	out_i32(q, s ? KAFKA_BEAT_MS : 0);
 	out_i8(q, s && has_shares ? 1 : -1);
 	if (s && has_shares)
 		out_shares(q, &s->shares);
@@ -151,30 +140,28 @@ static void out_heartbeat(struct call *q, const struct heartbeat *b, const struc
 static struct subscriber *join(struct call *q, struct heartbeat *b, struct refusal *r)
 {
 	struct subscribers *all = client_of(q)->kafka->subscribers;
-	struct subscriber *s = subscriber_get(q, b->group, b->id, &b->error);
+	struct subscriber *s = subscriber_get(q, b->group.name, b->who.id, &b->error);
 
 	/* A known member that rejoins has lost its partitions and starts from scratch. */
 	if (s)
 		subscriber_put(all, s, true);
 	else if (b->error != ERROR_UNKNOWN_MEMBER_ID)
 		return NULL;
-	b->error = ERROR_INVALID_REQUEST;
-	if (!b->request.len || !b->id.len) {
-		refuse(r, EINVAL, "a joining member must send a member ID and a subscription");
-		return NULL;
-	}
 	b->error = ERROR_NOT_COORDINATOR;
-	if (claim_is_elsewhere(q, b->group))
+	if (claim_is_elsewhere(q, b->group.name))
 		return NULL;
-	return subscriber_new(q, b->group, b->id, b->instance, &b->request, &b->error, r);
+	s = subscriber_new(q, b->group.name, &b->who, &b->subscription, &b->error, r);
+	if (s)
+		stored_label(q, &b->group, true, word_of(CONSUMER_PROTOCOL));
+	return s;
 }
 
 static struct subscriber *continue_member(struct call *q, struct heartbeat *b, struct refusal *r,
 					  bool *ret_is_retry)
 {
-	struct subscriber *s = subscriber_get(q, b->group, b->id, &b->error);
+	struct subscriber *s = subscriber_get(q, b->group.name, b->who.id, &b->error);
 
-	if (b->error == ERROR_UNKNOWN_MEMBER_ID && claim_is_elsewhere(q, b->group))
+	if (b->error == ERROR_UNKNOWN_MEMBER_ID && claim_is_elsewhere(q, b->group.name))
 		b->error = ERROR_NOT_COORDINATOR;
 	if (!s || b->epoch < 0)
 		return s;
@@ -182,8 +169,8 @@ static struct subscriber *continue_member(struct call *q, struct heartbeat *b, s
 	*ret_is_retry = b->epoch == s->epoch - 1;
 	if (b->epoch != s->epoch && !*ret_is_retry)
 		b->error = ERROR_FENCED_MEMBER_EPOCH;
-	else if (b->request.len)
-		b->error = subscriber_ask(client_of(q), s, &b->request, r);
+	else if (subscription_is_change(&b->subscription))
+		b->error = subscriber_ask(client_of(q), s, &b->subscription, r);
 	if (b->has_shares)
 		subscriber_own(s, b->epoch, &b->shares);
 	return s;
@@ -196,9 +183,9 @@ void call_consumer_heartbeat(struct call *q)
 	struct refusal r = { 0 };
 	struct heartbeat b;
 
-	in_heartbeat(q, &b);
+	in_heartbeat(q, &b, &r);
 	if (!q->in.err && !b.error)
-		b.error = login_authorize_group(q, b.group, W_OK);
+		b.error = login_authorize_group(q, b.group.name, W_OK);
 	if (!q->in.err && !b.error)
 		s = b.epoch == EPOCH_JOINS ? join(q, &b, &r)
 					   : continue_member(q, &b, &r, &is_retry);
@@ -209,6 +196,6 @@ void call_consumer_heartbeat(struct call *q)
 	if (s)
 		subscriber_put(client_of(q)->kafka->subscribers, s,
 			       b.epoch < 0 || b.error == ERROR_FENCED_MEMBER_EPOCH);
-	buf_fini(&b.request);
+	subscription_fini(&b.subscription);
 	buf_fini(&b.shares);
 }

@@ -1,4 +1,4 @@
-#include "gateway/kafka/group.h"
+#include "gateway/kafka/groups/group.h"
 
 #include "gateway/kafka/limits.h"
 
@@ -18,6 +18,7 @@ static void member_free(struct member *m)
 	free(m->host);
 	buf_fini(&m->protocols);
 	buf_fini(&m->assignment);
+	buf_fini(&m->pins);
 	free(m);
 }
 
@@ -94,7 +95,7 @@ static int find_member(const struct group *g, const struct group_who *who, struc
 
 	if (m && !word_is(who->member, m->id))
 		return ERROR_FENCED_INSTANCE_ID;
-	for (unsigned i = 0; !m && i < g->cnt; i++)
+	for (unsigned i = 0; !who->instance.text && !m && i < g->cnt; i++)
 		if (word_is(who->member, g->v[i]->id))
 			m = g->v[i];
 	*ret = m;
@@ -309,6 +310,9 @@ int group_join(struct group *g, int64_t now_ms, const struct group_join *j, stru
 			m = g->v[i];
 	if (!is_compatible(g, j, m))
 		return ERROR_INCONSISTENT_GROUP_PROTOCOL;
+	/* A member that was removed must first give up its partitions. */
+	if (!m && !j->is_new && !j->is_expected)
+		return ERROR_UNKNOWN_MEMBER_ID;
 	if (!m && g->cnt == KAFKA_MEMBERS_MAX)
 		return ERROR_GROUP_MAX_SIZE_REACHED;
 	if (has_restarted) {
@@ -318,6 +322,7 @@ int group_join(struct group *g, int64_t now_ms, const struct group_join *j, stru
 			return ERROR_COORDINATOR_NOT_AVAILABLE;
 		free(m->id);
 		m->id = id;
+		buf_reset(&m->pins);
 	}
 	if (m && can_skip_rebalance(g, j, m, has_restarted)) {
 		m->seen_ms = now_ms;
@@ -340,20 +345,20 @@ int group_join(struct group *g, int64_t now_ms, const struct group_join *j, stru
 	return ERROR_NONE;
 }
 
-int group_check(struct group *g, int64_t now_ms, const struct group_who *who)
+int group_check(struct group *g, int64_t now_ms, const struct group_who *who, struct member **ret)
 {
-	struct member *m;
-	int error = find_member(g, who, &m);
+	int error = find_member(g, who, ret);
 
 	if (error)
 		return error;
-	m->seen_ms = now_ms;
+	(*ret)->seen_ms = now_ms;
 	return who->generation == g->generation ? ERROR_NONE : ERROR_ILLEGAL_GENERATION;
 }
 
 int group_heartbeat(struct group *g, int64_t now_ms, const struct group_who *who)
 {
-	int error = group_check(g, now_ms, who);
+	struct member *m;
+	int error = group_check(g, now_ms, who, &m);
 
 	return error ? error : g->state == GROUP_JOINING ? ERROR_REBALANCE_IN_PROGRESS : ERROR_NONE;
 }

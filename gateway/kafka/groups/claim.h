@@ -8,13 +8,17 @@
 #define TOPICFS_KAFKA_CLAIM_H
 
 #include "gateway/kafka/call.h"
-#include "gateway/kafka/groups.h"
+#include "gateway/kafka/groups/groups.h"
 #include "gateway/kafka/nodes.h"
+#include "protocol/group_file.h"
 
 /* Finds the gateway that coordinates the group, or that should. *ret may borrow from *place.
  * Returns a Kafka error code, and leaves *ret unset on error. */
 MUST_CHECK int claim_server(const struct kafka *k, const struct nodes *nodes, const char *group,
 			    struct buf *place, struct node *ret, struct refusal *r);
+/* The address of the gateway that holds the group of this report, or an empty word. */
+struct word claim_holder(const struct report *r);
+bool claim_is_own(const struct kafka *k, const struct report *r);
 /* Whether FindCoordinator for this group returns another gateway. */
 bool claim_is_elsewhere(struct call *q, const char *group);
 /* Gets the prefix `member=… generation=… ` that a member needs to commit offsets in a transaction.

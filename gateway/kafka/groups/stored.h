@@ -1,0 +1,42 @@
+/* A group as the broker stores it: reads its reports and sends it changes (protocol/group_file.h).
+ */
+#ifndef TOPICFS_KAFKA_STORED_H
+#define TOPICFS_KAFKA_STORED_H
+
+#include "gateway/kafka/call.h"
+#include "protocol/group_file.h"
+
+/* A group in a request. */
+struct group_ref {
+	struct word id;
+	char name[TOPIC_TEXT_LEN]; /* in the mount; empty if the ID is invalid */
+};
+
+struct stored {
+	struct report report; /* borrows from text */
+	struct buf text;
+};
+
+#define MEMBER_ID_LEN 300
+
+void in_group(struct call *q, struct group_ref *ret);
+/* Generates a unique member ID. A failure is in q->in.err. */
+void member_id_make(struct call *q, char ret[MEMBER_ID_LEN]);
+
+/* Reads GROUP_FILE_MEMBERS or GROUP_FILE_OFFSETS. Returns ERROR_NONE, GROUP_ID_NOT_FOUND,
+ * GROUP_AUTHORIZATION_FAILED or COORDINATOR_NOT_AVAILABLE. After an error, the report is empty. */
+int stored_read(const struct call *q, const char *group, const char *file, struct stored *ret);
+void stored_fini(struct stored *s);
+/* Applies one change. A commit creates a missing group. Returns 0 or a positive errno, and ENOENT
+ * only if the group is not available. */
+int stored_change(const struct call *q, const struct group_ref *g, const struct buf *change);
+/* Records the kind of group that a member has joined. A failure affects only how the group is
+ * listed and described, and the next member tries again. */
+void stored_label(const struct call *q, const struct group_ref *g, bool is_consumer,
+		  struct word protocol_type);
+/* Whether the members use group.protocol=consumer, or the last ones did. */
+bool stored_is_consumer(const struct call *q, const char *group, const struct report *r);
+/* The value of the field AuthorizedOperations. */
+int32_t stored_operations(const struct call *q, const char *group, bool is_wanted);
+
+#endif
