@@ -31,7 +31,7 @@ gateway/kafka/relay_TESTS := test_batches.c test_relay.c
 # topicfs-kafka.
 FOLDERS += gateway/kafka
 gateway/kafka_SRC := admin.c call.c conn.c error.c link.c login.c loop.c nodes.c route.c \
-	server.c topic.c topic_id.c uplink.c workers.c
+	server.c topic.c topic_id.c unregister.c uplink.c workers.c
 gateway/kafka_USES := record protocol gateway/client gateway/kafka
 gateway/kafka_LIBS := -lgnutls -lpthread
 gateway/kafka_TESTS := test_error.c

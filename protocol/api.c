@@ -43,6 +43,7 @@ static const struct api apis[] = {
 	{ API_DESCRIBE_QUORUM, 0, 2, 0, true },
 	{ API_DESCRIBE_CLUSTER, 0, 2, 0, true },
 	{ API_DESCRIBE_PRODUCERS, 0, 0, 0, true },
+	{ API_UNREGISTER_BROKER, 0, 0, 0, false },
 	{ API_DESCRIBE_TRANSACTIONS, 0, 0, 0, true },
 	{ API_LIST_TRANSACTIONS, 0, 2, 0, true },
 	{ API_CONSUMER_GROUP_HEARTBEAT, 0, 1, 0, false },

@@ -12,6 +12,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* A valid request has about 30 bytes after its header. */
+#define REQUEST_BYTES_MAX (1024U * 1024U)
+
 /* Returns whether the request names partition 0 of the metadata log, and nothing else. */
 static bool in_is_metadata_log(struct call *q)
 {
@@ -41,6 +44,44 @@ static void out_failure(struct call *q, int error, const char *message)
 {
 	out_outcome(q, error, message);
 	out_cnt(q, 0);
+	if (q->version >= 2)
+		out_cnt(q, 0);
+	out_tags(q);
+}
+
+/* Decodes the request again, and rejects each of its partitions. */
+static void out_unknown(struct request *r)
+{
+	struct call *q = &r->q;
+	int32_t topic_cnt;
+
+	request_rewind(r);
+	topic_cnt = in_cnt(q);
+	out_outcome(q, ERROR_NONE, "");
+	out_cnt(q, MAX(topic_cnt, 0));
+	for (; topic_cnt > 0; topic_cnt--) {
+		struct topic_key key;
+		int32_t cnt;
+
+		in_topic_key(q, false, &key);
+		cnt = in_cnt(q);
+		out_topic_key(q, false, &key);
+		out_cnt(q, MAX(cnt, 0));
+		for (; cnt > 0; cnt--) {
+			out_i32(q, in_i32(q));
+			in_tags(q);
+			out_outcome(q, ERROR_UNKNOWN_TOPIC_OR_PARTITION,
+				    "the only quorum is that of " METALOG_TOPIC "-0");
+			out_i32(q, 0); /* the leader */
+			out_i32(q, 0); /* its epoch */
+			out_i64(q, 0); /* the high watermark */
+			out_cnt(q, 0);
+			out_cnt(q, 0);
+			out_tags(q);
+		}
+		in_tags(q);
+		out_tags(q);
+	}
 	if (q->version >= 2)
 		out_cnt(q, 0);
 	out_tags(q);
@@ -189,13 +230,12 @@ void describe_quorum(struct request *r)
 	struct forward_origin *origin = forward_origin(r);
 	bool is_valid = in_is_metadata_log(&r->q);
 
-	if (r->bytes.len > FORWARD_BYTES_MAX)
+	if (r->bytes.len > REQUEST_BYTES_MAX)
 		r->q.in.err = -EMSGSIZE;
 	if (r->q.in.err)
 		return;
 	if (!is_valid)
-		out_failure(&r->q, ERROR_UNKNOWN_TOPIC_OR_PARTITION,
-			    "the only quorum is that of " METALOG_TOPIC "-0");
+		out_unknown(r);
 	else if (!r->host->cluster || quorum_leads(r->host->meta))
 		out_quorum(r);
 	else if (origin)

@@ -8,8 +8,8 @@
  *   u32 timeout, i64 start time, i64 sender, u32 slot, 16 boot id,
  *   u32 count, and for each partition: u8 name length (0: as before), the topic's name,
  *   u64 the start of its id, u32 partition, u32 next sequence number;
- *   if the transactional ID differs from its name: u16 length, the ID. Releases that do not know
- *   this last field ignore it.
+ *   if the transactional ID differs from its name: u16 length, the ID. A broker of wire
+ *   version 4 ignores this last field.
  *
  * A transaction has a slot, and its records have keys of type STAGE (4): u32 slot, u32 index.
  *

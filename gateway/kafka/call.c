@@ -25,6 +25,7 @@ static call_handler *const handlers[API_KEY_CNT] = {
 	[API_DELETE_GROUPS] = call_delete_groups,
 	[API_INCREMENTAL_ALTER_CONFIGS] = call_alter_configs,
 	[API_OFFSET_DELETE] = call_offset_delete,
+	[API_UNREGISTER_BROKER] = call_unregister_broker,
 	[API_CONSUMER_GROUP_HEARTBEAT] = call_consumer_heartbeat,
 	[API_CONSUMER_GROUP_DESCRIBE] = call_consumer_describe,
 };

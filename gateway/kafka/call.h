@@ -75,7 +75,8 @@ call_handler call_find_coordinator, call_join_group, call_sync_group, call_heart
 	call_offset_fetch, call_create_topics, call_delete_topics, call_create_partitions,
 	call_delete_records, call_describe_configs, call_alter_configs, call_describe_acls,
 	call_describe_groups, call_list_groups, call_delete_groups, call_offset_delete,
-	call_consumer_describe, call_consumer_heartbeat, call_commit_in_transaction;
+	call_consumer_describe, call_consumer_heartbeat, call_unregister_broker,
+	call_commit_in_transaction;
 
 enum call_place {
 	CALL_INLINE, /* the handler never blocks, and the request needs no login */

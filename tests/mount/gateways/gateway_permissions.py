@@ -25,7 +25,7 @@ from t import (
 )
 from web import Client, Web
 
-TOPIC, GROUP, TRANSACTION = 29, 30, 53  # Kafka's authorization errors
+TOPIC, GROUP, CLUSTER, TRANSACTION = 29, 30, 31, 53  # Kafka's authorization errors
 T, G = short(b"t"), short(b"g")
 SCHEMA = {"schema": '"string"'}
 
@@ -94,12 +94,15 @@ def kafka_requests(p: Transactional, member: bytes) -> list[Request]:
         Request(3, 0, "r", TOPIC, 27, array(T)),
         Request(75, 0, "r", TOPIC, 6, b"\0\2\2t\0" + pack("ibb", 1, -1, 0)),
         Request(61, 0, "r", TOPIC, 13, b"\0\2\2t\2" + pack("ibb", 0, 0, 0)),
+        Request(64, 0, "w", CLUSTER, 5, pack("bib", 0, 1, 0)),
         Request(23, 2, "r", TOPIC, 15, array(T + array(pack("iii", 0, -1, 0)))),
         Request(32, 1, "r", TOPIC, 8, array(b"\2" + T + pack("i", -1)) + b"\0"),
         Request(8, 2, "w", GROUP, -2, who + pack("q", -1) + offsets),
         Request(9, 1, "r", GROUP, -2, G + first),
         Request(9, 2, "r", GROUP, -2, G + pack("i", -1)),
         Request(15, 0, "r", GROUP, 4, array(G)),
+        Request(69, 0, "r", GROUP, 6, b"\0\2\2n\0\0"),
+        Request(47, 0, "w", GROUP, 0, short(b"idle") + first),
         Request(12, 0, "w", GROUP, 0, who),
         Request(14, 0, "w", GROUP, 0, who + array()),
         Request(11, 0, "w", GROUP, 0, join_group(member)),
@@ -300,4 +303,4 @@ with (
     # The requests are well formed: the owner gets no authorization error.
     for request in table:
         told = error_at(owner.ask(request.key, request.version, request.body), request.position)
-        assert told not in (TOPIC, GROUP, TRANSACTION), request
+        assert told not in (TOPIC, GROUP, CLUSTER, TRANSACTION), request

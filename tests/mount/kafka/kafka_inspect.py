@@ -65,7 +65,7 @@ def check_quorum():
         p = root.quorum(version).topics[0].partitions[0]
         assert_eq((0, 1, before + 1), (p.error_code, p.leader_id, p.high_watermark))
         assert_eq([(1, before + 1)], [(v.replica_id, v.log_end_offset) for v in p.current_voters])
-    assert_eq(UNKNOWN, root.quorum(name="t").error_code)
+    assert_eq(UNKNOWN, root.quorum(name="t").topics[0].partitions[0].error_code)
 
 
 def check_features():

@@ -79,8 +79,20 @@ def check_transactions():
     assert_eq(93, len(c.lines("t")))
 
 
+def check_unregister():
+    via = Connection(c.gateways[1].port)
+    for node, error in (3, 42), (9, 102), (-1, 102):  # Broker 3 is up and hosts replicas.
+        assert_eq(error, error_at(via.ask(64, 0, pack("bib", 0, node, 0)), 5))
+    c.gateways[3].stop()
+    c.cluster[3].stop()
+    wait_until(lambda: b"state=down" in c.cluster[1].read("cluster/brokers"), 30)
+    c.tool("ClusterTool", "unregister", "--bootstrap-server", c.gateways[1].address, "--id", "3")
+    assert_eq([b"1", b"2"], re.findall(rb"^id=(\d+)", c.cluster[1].read("cluster/brokers"), re.M))
+
+
 with kafka_cluster() as c:
     c.create("t", 2)
     check_brokers()
     check_logs()
     check_transactions()
+    check_unregister()
