@@ -761,7 +761,7 @@ unsigned cluster_version(const struct cluster *c, uint32_t *ret_node)
 	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
 		unsigned common = cluster_peer_version(c, b->node);
 
-		if (b->node == c->self.node || common >= version)
+		if (b->node == c->self.node || b->duty == DUTY_REMOVED || common >= version)
 			continue;
 		version = common;
 		*ret_node = b->node;
