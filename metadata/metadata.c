@@ -1,4 +1,5 @@
 #include "base/fund.h"
+#include "base/hash.h"
 #include "metadata/metadata_state.h"
 
 #include <errno.h>
@@ -159,6 +160,25 @@ uint32_t metadata_topic_after(const struct metadata *md, const char *name)
 	return catalog_after(&md->topics, name);
 }
 
+/* The hash is stored in the log, so it must not depend on the order of the settings table. */
+uint64_t metadata_basis(const struct metadata_topic *t)
+{
+	uint64_t sum = 2ULL * t->partition_cnt;
+
+	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
+		const char *name = topic_settings[i].name;
+		struct topic_change c;
+		uint64_t hash;
+
+		if (!(t->own.set >> i & 1))
+			continue;
+		topic_config_get(&t->own, i, &c);
+		hash = hash_xxh3_seed(name, strlen(name), (uint64_t)c.num);
+		sum += hash_xxh3_seed(c.text ? c.text : "", c.text_len, hash);
+	}
+	return sum | 1;
+}
+
 const struct metadata_group *metadata_find_group(const struct metadata *md, const char *name)
 {
 	return group_of(catalog_find(&md->groups, name));
@@ -316,7 +336,7 @@ static void move_topic(struct metadata *md, const struct metadata_cmd *cmd,
 		t->perms_ms = cmd->time_ms;
 	}
 	if (md->is_cluster && cmd->kind != METADATA_PERMS && cmd->kind != METADATA_DELETE)
-		metadata_place(md, t, ret->old_partition_cnt);
+		metadata_place(md, t, ret->old_partition_cnt, cmd);
 	ret->partition_cnt = t->partition_cnt;
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
 	if (cmd->kind != METADATA_DELETE)
@@ -354,6 +374,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		return;
 	if (cmd->kind == METADATA_BROKER)
 		metadata_register(md, cmd);
+	else if (cmd->kind == METADATA_THROTTLE)
+		metadata_move_throttle(md, cmd);
 	else if (metadata_kind_is_subject(cmd->kind))
 		metadata_move_subject(md, cmd);
 	else if (cmd->kind >= METADATA_JOIN)

@@ -129,14 +129,15 @@ struct metadata_broker {
 	bool is_live; /* it has a session */
 	enum metadata_duty duty;
 	uint32_t drain_cnt; /* partitions that it kept when it began to drain */
+	struct metadata_throttle throttle;
 };
 
 /* What a command came to. */
 struct metadata_result {
 	/*
-	 * 0; -EBUSY -EEXIST -EINVAL -ENAMETOOLONG -ENOENT -ENOSPC -EPERM -ESTALE: refused, nothing
-	 * changed; -EBADMSG -EPROTONOSUPPORT: no command, or one that this build does not know: the
-	 * state is behind the others' now, and the process must stop.
+	 * 0; -EAGAIN -EBUSY -EEXIST -EINVAL -ENAMETOOLONG -ENOENT -ENOSPC -EPERM -ESTALE: refused,
+	 * nothing changed; -EBADMSG -EPROTONOSUPPORT: no command, or one that this build does not
+	 * know: the state is behind the others' now, and the process must stop.
 	 */
 	int err;
 	bool repeated; /* the answer is that of an earlier one; nothing changed */
@@ -211,6 +212,11 @@ const struct metadata_deleted *metadata_deleted_from(const struct metadata *md, 
 const struct metadata_broker *metadata_find_broker(const struct metadata *md, uint32_t node);
 const struct metadata_broker *metadata_broker_at(const struct metadata *md, uint32_t idx);
 
+/* The rates of a broker, or for node 0 the defaults. NULL if there is no such broker. */
+const struct metadata_throttle *metadata_find_throttle(const struct metadata *md, uint32_t node);
+/* A hash of the topic's settings and partition count, for metadata_cmd.basis. It is never 0. */
+uint64_t metadata_basis(const struct metadata_topic *t);
+
 /* The newest incarnation of a forwarder; 0: it is not known. */
 uint64_t metadata_forwarder_life(const struct metadata *md, const uint8_t directory_id[16]);
 
@@ -222,6 +228,13 @@ const struct raft_members *metadata_members(const struct metadata *md);
 unsigned metadata_factor(const struct metadata *md, const struct metadata_topic *t);
 /* The replica that is to lead, where it can: the first one that stays. */
 uint32_t metadata_preferred(const struct metadata_partition *p);
+/* The replicas that are being added: they have never been in sync, and either replace a leaving
+ * replica or are on a running broker. */
+uint8_t metadata_adding(const struct metadata *md, const struct metadata_partition *p);
+/* Gets the nodes of an assignment that stops a reassignment. The replicas that have not left yet
+ * stay. Returns false if no replica is leaving because of a reassignment. */
+bool metadata_revert(const struct metadata *md, const struct metadata_topic *t, uint32_t partition,
+		     uint32_t ret_nodes[FACTOR_MAX]);
 /* Partitions that this broker keeps. */
 uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node);
 /* Of a topic of a cluster: how many replicas have to be in sync for appends to be taken. */

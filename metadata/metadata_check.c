@@ -167,7 +167,7 @@ static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 				(long long)c->num);
 		return -EPERM;
 	}
-	return 0;
+	return cmd->assign_cnt ? metadata_check_assignments(md, cmd, ret_sentence) : 0;
 }
 
 int metadata_check_perms(const struct metadata_cmd *cmd, char ret_sentence[SENTENCE_MAX])
@@ -195,6 +195,10 @@ static int check_topic(const struct metadata *md, const struct metadata_cmd *cmd
 		sentence_refuse(ret_sentence, "topic %s is internal and cannot be changed",
 				t->name);
 		return -EPERM;
+	}
+	if (cmd->kind == METADATA_CONFIG && cmd->basis && cmd->basis != metadata_basis(t)) {
+		sentence_refuse(ret_sentence, "topic %s has changed in the meantime", t->name);
+		return -EAGAIN;
 	}
 	if (cmd->kind == METADATA_CONFIG)
 		return check_changes(md, t->partition_cnt, cmd, ret_sentence);
@@ -299,6 +303,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 
 	if (metadata_kind_is_subject(cmd->kind))
 		return metadata_check_subject(md, cmd, ret_sentence);
+	if (cmd->kind == METADATA_THROTTLE)
+		return metadata_check_throttle(md, cmd, ret_sentence);
 	if (!md->is_cluster && cmd->kind >= METADATA_DOWN && cmd->kind != METADATA_MEMBERS)
 		return sentence_refuse(ret_sentence, "this broker is not part of a cluster");
 	switch (cmd->kind) {

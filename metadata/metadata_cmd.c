@@ -211,6 +211,7 @@ static bool has_id(enum metadata_kind kind)
 	case METADATA_ADD:
 	case METADATA_DRAIN:
 	case METADATA_REMOVE:
+	case METADATA_THROTTLE:
 		return false;
 	default:
 		return !metadata_kind_is_subject(kind);
@@ -242,6 +243,33 @@ static void put_subject(struct buf *out, const struct metadata_cmd *cmd)
 		buf_put_le32(out, cmd->schema_id);
 }
 
+static void put_assignments(struct buf *out, const struct metadata_cmd *cmd)
+{
+	buf_put_le16(out, cmd->assign_cnt);
+	buf_put(out, cmd->assign, (size_t)cmd->assign_cnt * METADATA_ASSIGN_LEN);
+}
+
+static void get_assignments(struct cursor *c, struct metadata_cmd *cmd)
+{
+	cmd->assign_cnt = cur_get_le16(c);
+	cmd->assign = cur_get(c, (size_t)cmd->assign_cnt * METADATA_ASSIGN_LEN);
+}
+
+static bool can_assign(enum metadata_kind kind)
+{
+	return kind == METADATA_CONFIG || kind == METADATA_CREATE_SET;
+}
+
+bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
+{
+	if (!can_assign(cmd->kind) && cmd->kind != METADATA_CREATE_INTERNAL)
+		return cmd->kind == METADATA_THROTTLE;
+	for (unsigned i = 0; i < cmd->change_cnt; i++)
+		if (topic_change_is_extended(&cmd->changes[i]))
+			return true;
+	return can_assign(cmd->kind) && (cmd->basis || cmd->assign_cnt);
+}
+
 /* Commands of clusters. */
 static void put_cluster(struct buf *out, const struct metadata_cmd *cmd)
 {
@@ -250,8 +278,7 @@ static void put_cluster(struct buf *out, const struct metadata_cmd *cmd)
 		metadata_put_members(out, &cmd->members);
 		break;
 	case METADATA_ASSIGN:
-		buf_put_le16(out, cmd->assign_cnt);
-		buf_put(out, cmd->assign, cmd->assign_cnt * METADATA_ASSIGN_LEN);
+		put_assignments(out, cmd);
 		break;
 	case METADATA_LEAD:
 	case METADATA_ELECT:
@@ -273,16 +300,8 @@ static void put_cluster(struct buf *out, const struct metadata_cmd *cmd)
 	buf_put(out, cmd->insync, cmd->insync_cnt * METADATA_INSYNC_LEN);
 }
 
-void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
+static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 {
-	buf_put_u8(out, METADATA_CMD_VERSION);
-	buf_put_u8(out, (uint8_t)cmd->kind);
-	buf_put(out, cmd->origin.directory_id, 16);
-	buf_put_le64(out, cmd->origin.incarnation);
-	buf_put_le64(out, cmd->origin.number);
-	buf_put_le64(out, (uint64_t)cmd->time_ms);
-	if (has_id(cmd->kind))
-		buf_put(out, metadata_cmd_id(cmd), 16);
 	switch (cmd->kind) {
 	case METADATA_NOOP:
 	case METADATA_DELETE:
@@ -336,7 +355,31 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
 		put_subject(out, cmd);
 		break;
+	case METADATA_THROTTLE:
+		buf_put_le32(out, cmd->node);
+		buf_put_u8(out, cmd->rate_mask);
+		metadata_put_throttle(out, &cmd->throttle);
+		break;
 	}
+}
+
+void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
+{
+	bool is_extended = metadata_cmd_is_extended(cmd);
+
+	buf_put_u8(out, is_extended ? METADATA_CMD_VERSION_EXTENDED : METADATA_CMD_VERSION);
+	buf_put_u8(out, (uint8_t)cmd->kind);
+	buf_put(out, cmd->origin.directory_id, 16);
+	buf_put_le64(out, cmd->origin.incarnation);
+	buf_put_le64(out, cmd->origin.number);
+	buf_put_le64(out, (uint64_t)cmd->time_ms);
+	if (has_id(cmd->kind))
+		buf_put(out, metadata_cmd_id(cmd), 16);
+	put_payload(out, cmd);
+	if (!is_extended || !can_assign(cmd->kind))
+		return;
+	buf_put_le64(out, cmd->basis);
+	put_assignments(out, cmd);
 }
 
 static int get_changes(struct cursor *c, struct metadata_cmd *cmd)
@@ -435,6 +478,14 @@ static int get_subject(struct cursor *c, struct metadata_cmd *cmd)
 	return c->err || (cmd->format && cmd->format <= METADATA_FORMAT_MAX) ? 0 : -EPROTONOSUPPORT;
 }
 
+static int get_throttle(struct cursor *c, struct metadata_cmd *cmd)
+{
+	cmd->node = cur_get_le32(c);
+	cmd->rate_mask = cur_get_u8(c);
+	metadata_get_throttle(c, &cmd->throttle);
+	return cmd->rate_mask >> METADATA_RATE_CNT ? -EBADMSG : 0;
+}
+
 static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 {
 	switch (cmd->kind) {
@@ -481,8 +532,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		cmd->node = cur_get_le32(c);
 		return 0;
 	case METADATA_ASSIGN:
-		cmd->assign_cnt = cur_get_le16(c);
-		cmd->assign = cur_get(c, cmd->assign_cnt * METADATA_ASSIGN_LEN);
+		get_assignments(c, cmd);
 		return 0;
 	case METADATA_ADD:
 	case METADATA_DRAIN:
@@ -497,6 +547,8 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 	case METADATA_SUBJECT_PERMS:
 	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
 		return get_subject(c, cmd);
+	case METADATA_THROTTLE:
+		return get_throttle(c, cmd);
 	}
 	return -EPROTONOSUPPORT;
 }
@@ -517,7 +569,7 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	cmd.time_ms = (int64_t)cur_get_le64(&c);
 	if (c.err)
 		return -EBADMSG;
-	if (version != METADATA_CMD_VERSION || cmd.kind < METADATA_NOOP ||
+	if (!version || version > METADATA_CMD_VERSION_EXTENDED || cmd.kind < METADATA_NOOP ||
 	    cmd.kind > METADATA_KIND_LAST)
 		return -EPROTONOSUPPORT;
 	if (has_id(cmd.kind))
@@ -525,7 +577,12 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	err = get_payload(&c, &cmd);
 	if (err)
 		return err;
-	if (c.err || cur_left(&c))
+	if (version == METADATA_CMD_VERSION_EXTENDED && can_assign(cmd.kind)) {
+		cmd.basis = cur_get_le64(&c);
+		get_assignments(&c, &cmd);
+	}
+	if (c.err || cur_left(&c) ||
+	    metadata_cmd_is_extended(&cmd) != (version == METADATA_CMD_VERSION_EXTENDED))
 		return -EBADMSG;
 	*ret = cmd;
 	return 0;
@@ -596,6 +653,8 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		return "schema-purge";
 	case METADATA_SCHEMA_IMPORT:
 		return "schema-import";
+	case METADATA_THROTTLE:
+		return "throttle";
 	}
 	return "unknown";
 }

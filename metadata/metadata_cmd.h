@@ -2,7 +2,7 @@
  * The commands of the metadata log, as bytes. All numbers little-endian; str8 is a length byte and
  * so many bytes.
  *
- *   u8  version (1)      u8 kind
+ *   u8  version (1 or 2) u8 kind
  *   16  directory id, u64 incarnation, u64 number of the forwarder; all 0: none
  *   i64 time: the proposer's wall clock, milliseconds
  *   then by kind:
@@ -39,12 +39,18 @@
  *   SCHEMA_SOFT_DELETE  likewise
  *   SCHEMA_PURGE    str8 subject, u64 serial of the soft-deleted version
  *   SCHEMA_IMPORT   as SCHEMA_PUT, then u32 id
+ *   THROTTLE  u32 node, u8 mask of the rates that change, u8 mask of those that are set, 3 i64
+ * rates
+ *
+ * A command has version 2 if it is *extended*, which means that a broker before wire version 5
+ * would reject or misread it. An extended CONFIG or CREATE_SET ends with u64 basis, and with a
+ * count and assignments as in ASSIGN.
  *
  * A change is str8 setting, u8 reset, i64 value, u16 length and text.
  *
  * A command is decoded before it is believed, and checked against the state by
  * metadata_apply(); what is left over at its end is an error. Settings are named, not numbered, so
- * that the table may be put in another order. Another version than 1 is -EPROTONOSUPPORT: a node
+ * that the table may be put in another order. Any other version is -EPROTONOSUPPORT: a node
  * that cannot understand a command must stop, or its state would differ from the others'.
  */
 #ifndef TOPICFS_RAFT_METADATA_CMD_H
@@ -55,6 +61,7 @@
 #include "raft/raft.h"
 
 #define METADATA_CMD_VERSION 1
+#define METADATA_CMD_VERSION_EXTENDED 2
 /* Of addresses and racks; a length byte. */
 #define METADATA_STR_MAX 255
 
@@ -95,7 +102,8 @@ enum metadata_kind {
 	METADATA_SCHEMA_SOFT_DELETE, /* the version leaves its subject, and its id stays valid */
 	METADATA_SCHEMA_PURGE,	     /* permanently deletes a soft-deleted version */
 	METADATA_SCHEMA_IMPORT,	     /* SCHEMA_PUT with an id that the caller chose */
-	METADATA_KIND_LAST = METADATA_SCHEMA_IMPORT,
+	METADATA_THROTTLE,	     /* changes a struct metadata_throttle */
+	METADATA_KIND_LAST = METADATA_THROTTLE,
 };
 
 /* Who forwarded a command, and which of its commands it is. A number is never used twice. */
@@ -124,6 +132,18 @@ struct metadata_assign {
 	uint32_t nodes[FACTOR_MAX]; /* 0 behind the last */
 };
 #define METADATA_ASSIGN_LEN (20U + 4U * FACTOR_MAX)
+/* Assignments in one CONFIG or CREATE_SET. Kafka has the same limit for one operation. */
+#define METADATA_ASSIGN_MAX 10000U
+
+/* The replication rates that Kafka's reassignment tool sets on brokers. They are only stored and
+ * reported. */
+#define METADATA_RATE_CNT 3U
+extern const struct setting metadata_rates[METADATA_RATE_CNT];
+
+struct metadata_throttle {
+	uint8_t set;			  /* bit i: rates[i] is set */
+	int64_t rates[METADATA_RATE_CNT]; /* 0 unless it is set */
+};
 
 /* Of the fields below the common ones, only those of the kind count. */
 struct metadata_cmd {
@@ -161,6 +181,16 @@ struct metadata_cmd {
 	/* ASSIGN: likewise, by metadata_put_assign(). */
 	const uint8_t *assign;
 	uint16_t assign_cnt;
+	/* CONFIG and CREATE_SET may have assignments too. If the command adds partitions, they are
+	 * for all of those, in order. Otherwise they reassign partitions of the topic.
+	 *
+	 * A CONFIG with a basis fails with -EAGAIN unless the topic still has that
+	 * metadata_basis(). */
+	uint64_t basis;
+
+	/* THROTTLE, for `node`. Node 0 stands for the default of all brokers. */
+	uint8_t rate_mask;
+	struct metadata_throttle throttle;
 
 	uint8_t compatibility;	 /* SUBJECT_CONFIG: METADATA_COMPATIBILITY_MAX at most */
 	uint32_t schema_version; /* SCHEMA_PUT SCHEMA_DELETE; the others are of SCHEMA_PUT */
@@ -188,6 +218,8 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out);
  * -EPROTONOSUPPORT (of a newer version, or with a setting or kind that this build does not know).
  */
 MUST_CHECK int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret);
+/* Whether the command requires wire version 5. */
+bool metadata_cmd_is_extended(const struct metadata_cmd *cmd);
 /* "create" for METADATA_CREATE. */
 const char *metadata_kind_name(enum metadata_kind kind);
 /* Whether it is a command on subjects and their schemas, which are called by name. */
@@ -215,6 +247,8 @@ void metadata_put_group_change(struct buf *out, const struct group_change *chang
 MUST_CHECK int metadata_get_group_change(struct cursor *c, struct group_change *ret);
 /* Copies 16 bytes out of the cursor; zeros after an error. */
 void metadata_get_id(struct cursor *c, uint8_t ret[16]);
+void metadata_put_throttle(struct buf *out, const struct metadata_throttle *t);
+void metadata_get_throttle(struct cursor *c, struct metadata_throttle *ret);
 void metadata_put_members(struct buf *out, const struct raft_members *m);
 void metadata_get_members(struct cursor *c, struct raft_members *ret);
 

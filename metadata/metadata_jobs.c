@@ -46,8 +46,7 @@ static unsigned node_cnt(const struct metadata_assign *a)
 	return cnt;
 }
 
-static int check_target(const struct metadata *md, const struct metadata_partition *p,
-			const struct metadata_assign *a, unsigned idx,
+static int check_target(const struct metadata *md, const struct metadata_assign *a, unsigned idx,
 			char ret_sentence[SENTENCE_MAX])
 {
 	uint32_t node = a->nodes[idx];
@@ -62,17 +61,46 @@ static int check_target(const struct metadata *md, const struct metadata_partiti
 	for (unsigned i = 0; i < idx; i++)
 		if (a->nodes[i] == node)
 			return sentence_refuse(ret_sentence, "broker %u is listed twice", node);
-	if (!b->is_live && !metadata_replica(p, node))
-		return sentence_refuse(ret_sentence, "broker %u is down", node);
 	return 0;
 }
 
-static int check_assign(const struct metadata *md, const struct metadata_assign *a,
-			char ret_sentence[SENTENCE_MAX])
+static int check_targets(const struct metadata *md, const char *topic, unsigned factor,
+			 const struct metadata_assign *a, char ret_sentence[SENTENCE_MAX])
+{
+	unsigned cnt = node_cnt(a);
+	int err = 0;
+
+	if (cnt != factor)
+		return sentence_refuse(
+			ret_sentence,
+			"replication.factor of topic %s is %u, but %u broker%s listed", topic,
+			factor, cnt, cnt == 1 ? " is" : "s are");
+	for (unsigned i = 0; !err && i < cnt; i++)
+		err = check_target(md, a, i, ret_sentence);
+	return err;
+}
+
+/* The replication factor after the command. t is NULL if the command creates the topic. */
+static unsigned factor_after(const struct metadata *md, const struct metadata_topic *t,
+			     const struct metadata_cmd *cmd)
+{
+	static const struct metadata_topic unset;
+	unsigned factor = metadata_factor(md, t ? t : &unset);
+
+	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++)
+		if (c->setting == TOPIC_REPLICATION_FACTOR)
+			factor = c->reset ? metadata_factor(md, &unset) : (unsigned)c->num;
+	return factor;
+}
+
+/* As in Kafka, a CONFIG may move a replica to a broker that is down. An ASSIGN may not. */
+static int check_assign(const struct metadata *md, const struct metadata_cmd *cmd,
+			const struct metadata_assign *a, char ret_sentence[SENTENCE_MAX])
 {
 	const struct metadata_topic *t = metadata_topic(md, a->topic_id);
-	unsigned cnt = node_cnt(a), all, factor;
 	const struct metadata_partition *p;
+	unsigned all;
+	int err;
 
 	if (!t || a->partition >= t->partition_cnt)
 		return REFUSE(-ENOENT, "the partition no longer exists");
@@ -81,20 +109,17 @@ static int check_assign(const struct metadata *md, const struct metadata_assign 
 			      "all partitions of %s have the same leader: to move them, drain that "
 			      "broker",
 			      t->name);
-	factor = metadata_factor(md, t);
-	if (cnt != factor)
-		return sentence_refuse(
-			ret_sentence,
-			"replication.factor of topic %s is %u, but %u broker%s listed", t->name,
-			factor, cnt, cnt == 1 ? " is" : "s are");
+	err = check_targets(md, t->name, factor_after(md, t, cmd), a, ret_sentence);
+	if (err)
+		return err;
 	p = &t->partitions[a->partition];
 	all = p->replica_cnt;
-	for (unsigned i = 0; i < cnt; i++) {
-		int err = check_target(md, p, a, i, ret_sentence);
-
-		if (err)
-			return err;
-		all += !metadata_replica(p, a->nodes[i]);
+	for (unsigned i = 0; i < node_cnt(a); i++) {
+		if (metadata_replica(p, a->nodes[i]))
+			continue;
+		if (cmd->kind == METADATA_ASSIGN && !metadata_broker(md, a->nodes[i])->is_live)
+			return sentence_refuse(ret_sentence, "broker %u is down", a->nodes[i]);
+		all++;
 	}
 	if (all > REPLICA_MAX)
 		return REFUSE(-EBUSY,
@@ -102,6 +127,83 @@ static int check_assign(const struct metadata *md, const struct metadata_assign 
 			      "but the limit is %u: move fewer replicas at a time",
 			      a->partition, t->name, all, REPLICA_MAX);
 	return 0;
+}
+
+static int check_new_partition(const struct metadata *md, const char *topic, unsigned factor,
+			       const struct metadata_assign *a, char ret_sentence[SENTENCE_MAX])
+{
+	int err = check_targets(md, topic, factor, a, ret_sentence);
+
+	if (err)
+		return err;
+	for (unsigned i = 0; i < factor; i++)
+		if (metadata_broker(md, a->nodes[i])->is_live)
+			return 0;
+	return sentence_refuse(ret_sentence, "all brokers of partition %u are down", a->partition);
+}
+
+int metadata_check_assignments(const struct metadata *md, const struct metadata_cmd *cmd,
+			       char ret_sentence[SENTENCE_MAX])
+{
+	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
+	uint32_t old_cnt = t ? t->partition_cnt : 0, cnt = t ? old_cnt : cmd->partition_cnt;
+	unsigned factor = factor_after(md, t, cmd);
+	int err = 0;
+
+	if (!md->is_cluster)
+		return sentence_refuse(ret_sentence, "this broker is not part of a cluster");
+	for (unsigned i = 0; i < cmd->change_cnt; i++)
+		if (cmd->changes[i].setting == TOPIC_NUM_PARTITIONS)
+			cnt = (uint32_t)cmd->changes[i].num;
+	if (cnt > old_cnt && cnt - old_cnt != cmd->assign_cnt)
+		return sentence_refuse(ret_sentence, "%u new partitions, but %u assignments",
+				       cnt - old_cnt, cmd->assign_cnt);
+	for (unsigned i = 0; !err && i < cmd->assign_cnt; i++) {
+		struct metadata_assign a;
+
+		metadata_get_assign(cmd, i, &a);
+		if (memcmp(a.topic_id, cmd->topic_id, 16) != 0 ||
+		    (cnt > old_cnt && a.partition != old_cnt + i))
+			return sentence_refuse(ret_sentence,
+					       "an assignment is for another partition");
+		err = cnt > old_cnt ? check_new_partition(md, t ? t->name : cmd->name, factor, &a,
+							  ret_sentence)
+				    : check_assign(md, cmd, &a, ret_sentence);
+	}
+	return err;
+}
+
+bool metadata_revert(const struct metadata *md, const struct metadata_topic *t, uint32_t partition,
+		     uint32_t ret_nodes[FACTOR_MAX])
+{
+	const struct metadata_partition *p = &t->partitions[partition];
+	uint8_t staying = (uint8_t)((1U << p->replica_cnt) - 1) & (uint8_t)~p->leaving;
+	unsigned left = metadata_factor(md, t), cnt = 0;
+	uint8_t returning = 0, chosen = 0;
+
+	for (unsigned i = 0; i < p->replica_cnt; i++)
+		if (p->leaving >> i & 1 && metadata_broker(md, p->replicas[i])->duty == DUTY_KEEPS)
+			returning |= (uint8_t)(1U << i);
+	if (!returning)
+		return false;
+
+	/* In the order of preference. */
+	const uint8_t sets[] = { returning & p->joined, staying & p->in_sync, staying & p->joined,
+				 returning, staying };
+
+	for (unsigned k = 0; k < ARRAY_CNT(sets); k++) {
+		for (unsigned i = 0; i < p->replica_cnt && left; i++) {
+			if (!((sets[k] & ~chosen) >> i & 1))
+				continue;
+			chosen |= (uint8_t)(1U << i);
+			left--;
+		}
+	}
+	memset(ret_nodes, 0, FACTOR_MAX * sizeof(*ret_nodes));
+	for (unsigned i = 0; i < p->replica_cnt; i++)
+		if (chosen >> i & 1)
+			ret_nodes[cnt++] = p->replicas[i];
+	return true;
 }
 
 /* Appends a replica to p, with the state that it had in `old`. */
@@ -134,6 +236,21 @@ static void assign(struct metadata *md, const struct metadata_assign *a)
 		if (!metadata_replica(p, old.replicas[i]))
 			put_replica(p, &old, old.replicas[i], true);
 	metadata_settle(md, t, p);
+}
+
+void metadata_reassign(struct metadata *md, const struct metadata_cmd *cmd)
+{
+	char message[SENTENCE_MAX];
+
+	for (unsigned i = 0; i < cmd->assign_cnt; i++) {
+		struct metadata_assign a;
+
+		metadata_get_assign(cmd, i, &a);
+		/* Check again, because several assignments together may exceed the replica
+		 * limit. */
+		if (!check_assign(md, cmd, &a, message))
+			assign(md, &a);
+	}
 }
 
 /* ---- Brokers ---- */
@@ -236,7 +353,7 @@ int metadata_check_job(const struct metadata *md, const struct metadata_cmd *cmd
 			struct metadata_assign a;
 
 			metadata_get_assign(cmd, i, &a);
-			err = check_assign(md, &a, ret_sentence);
+			err = check_assign(md, cmd, &a, ret_sentence);
 		}
 		return err;
 	}
@@ -314,7 +431,6 @@ static void remove_broker(struct metadata *md, struct metadata_broker *b)
 void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd)
 {
 	struct metadata_broker *b = metadata_broker(md, cmd->node);
-	char sentence[SENTENCE_MAX];
 
 	if (cmd->kind == METADATA_ADD)
 		add(md, cmd);
@@ -322,13 +438,6 @@ void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd)
 		drain(md, b);
 	else if (cmd->kind == METADATA_REMOVE)
 		remove_broker(md, b);
-	for (unsigned i = 0; cmd->kind == METADATA_ASSIGN && i < cmd->assign_cnt; i++) {
-		struct metadata_assign a;
-
-		metadata_get_assign(cmd, i, &a);
-		/* Check again, because several assignments together may exceed the replica
-		 * limit. */
-		if (!check_assign(md, &a, sentence))
-			assign(md, &a);
-	}
+	else
+		metadata_reassign(md, cmd);
 }

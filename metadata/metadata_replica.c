@@ -97,6 +97,13 @@ uint8_t metadata_fit(const struct metadata *md, const struct metadata_partition 
 	return live(md, p, p->in_sync & (uint8_t)~p->marked);
 }
 
+uint8_t metadata_adding(const struct metadata *md, const struct metadata_partition *p)
+{
+	uint8_t fresh = all_of(p) & (uint8_t) ~(p->joined | p->leaving);
+
+	return p->leaving ? fresh : live(md, p, fresh);
+}
+
 uint8_t metadata_electable(const struct metadata *md, const struct metadata_partition *p)
 {
 	uint8_t fit = metadata_fit(md, p);
@@ -252,10 +259,15 @@ void metadata_settle(struct metadata *md, const struct metadata_topic *t,
 	}
 }
 
-static void place(struct metadata *md, const struct metadata_topic *t, struct metadata_partition *p)
+/* `a` is NULL if the replicas are to be chosen here. */
+static void place(struct metadata *md, const struct metadata_topic *t, struct metadata_partition *p,
+		  const struct metadata_assign *a)
 {
 	*p = (struct metadata_partition){ .version = 1 };
-	metadata_choose_replicas(md, t, p);
+	for (unsigned i = 0; a && i < FACTOR_MAX && a->nodes[i]; i++)
+		p->replicas[p->replica_cnt++] = a->nodes[i];
+	if (!a)
+		metadata_choose_replicas(md, t, p);
 	p->in_sync = live(md, p, all_of(p));
 	if (p->in_sync)
 		p->leader = p->replicas[__builtin_ctz(p->in_sync)];
@@ -266,14 +278,23 @@ static void place(struct metadata *md, const struct metadata_topic *t, struct me
 	p->epoch = (int32_t)md->applied_term;
 }
 
-void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt)
+void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt,
+		    const struct metadata_cmd *cmd)
 {
+	bool is_assigned = cmd && cmd->assign_cnt;
+	struct metadata_assign a;
+
+	if (is_assigned && old_cnt == t->partition_cnt)
+		metadata_reassign(md, cmd);
 	t->partitions = fund_realloc(t->partitions, t->partition_cnt, sizeof(*t->partitions));
 	for (uint32_t i = 0; i < t->partition_cnt; i++) {
-		if (i < old_cnt)
+		if (i < old_cnt) {
 			metadata_settle(md, t, &t->partitions[i]);
-		else
-			place(md, t, &t->partitions[i]);
+			continue;
+		}
+		if (is_assigned)
+			metadata_get_assign(cmd, i - old_cnt, &a);
+		place(md, t, &t->partitions[i], is_assigned ? &a : NULL);
 	}
 }
 
@@ -292,7 +313,7 @@ static void create_cluster(struct metadata *md, const struct metadata_cmd *cmd)
 	md->broker_cnt = 0;
 	metadata_register(md, cmd)->is_live = true;
 	for (uint32_t i = 0; i < md->topics.cnt; i++)
-		metadata_place(md, topic_at(md, i), 0);
+		metadata_place(md, topic_at(md, i), 0, NULL);
 }
 
 void metadata_take_share(struct metadata *md, const struct metadata_topic *t,

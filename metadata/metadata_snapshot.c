@@ -37,6 +37,10 @@
  *   of version 6, which is written only while there are soft-deleted schemas:
  *   all of version 5, then those schemas (see metadata_subject.c)
  *
+ *   of version 7, which is written only while extended commands (metadata_cmd.h) have an effect:
+ *   all of version 4; u8 number of the additions of versions 5 and 6 that follow, and those; the
+ *   default replication rates and those of each broker, each as u8 set and 3 i64
+ *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -55,12 +59,13 @@
 #define SNAPSHOT_VERSION_JOBS 4
 #define SNAPSHOT_VERSION_SUBJECTS 5
 #define SNAPSHOT_VERSION_DELETED 6
+#define SNAPSHOT_VERSION_EXTENDED 7
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
 static void put_topic(struct buf *out, const struct metadata_topic *t)
 {
-	unsigned cnt = (unsigned)__builtin_popcount(t->own.set);
+	unsigned cnt = (unsigned)__builtin_popcountll(t->own.set);
 
 	metadata_put_str(out, t->name);
 	buf_put(out, t->id, 16);
@@ -73,18 +78,13 @@ static void put_topic(struct buf *out, const struct metadata_topic *t)
 	buf_put_le64(out, (uint64_t)t->perms_ms);
 	buf_put_u8(out, (uint8_t)cnt);
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
-		struct topic_change c = { .setting = (enum topic_setting)i };
+		struct topic_change c;
 
 		if (!(t->own.set >> i & 1))
 			continue;
-		if (i == TOPIC_NUM_PARTITIONS) {
+		topic_config_get(&t->own, i, &c);
+		if (i == TOPIC_NUM_PARTITIONS)
 			c.num = t->partition_cnt;
-		} else if (topic_settings[i].type == SETTING_TEXT) {
-			c.text = topic_config_text(&t->own, i);
-			c.text_len = strlen(c.text);
-		} else {
-			c.num = setting_get_num(&topic_settings[i], &t->own);
-		}
 		metadata_put_change(out, &c);
 	}
 }
@@ -150,8 +150,66 @@ static bool has_jobs(const struct metadata *md)
 	return false;
 }
 
+/* Whether there is something that version 6 cannot express. */
+static bool is_extended(const struct metadata *md)
+{
+	const struct metadata_topic *t;
+	struct topic_change c;
+
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		if (md->brokers[i].throttle.set)
+			return true;
+	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
+		for (uint64_t left = t->own.set; left; left &= left - 1) {
+			topic_config_get(&t->own, (enum topic_setting)__builtin_ctzll(left), &c);
+			if (topic_change_is_extended(&c))
+				return true;
+		}
+	}
+	return md->throttle.set;
+}
+
+/* What follows the cluster's state. */
+static void put_tail(struct buf *out, uint32_t version, const struct metadata *md)
+{
+	uint8_t addition_cnt = md->deleted_cnt ? 2 : metadata_has_subjects(md);
+
+	if (version == SNAPSHOT_VERSION_EXTENDED)
+		buf_put_u8(out, addition_cnt);
+	if (addition_cnt >= 1)
+		metadata_put_subjects(out, md);
+	if (addition_cnt >= 2)
+		metadata_put_deleted(out, md);
+	if (version < SNAPSHOT_VERSION_EXTENDED)
+		return;
+	metadata_put_throttle(out, &md->throttle);
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		metadata_put_throttle(out, &md->brokers[i].throttle);
+}
+
+static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
+{
+	uint32_t addition_cnt = version == SNAPSHOT_VERSION_EXTENDED
+					? cur_get_u8(c)
+					: version - SNAPSHOT_VERSION_JOBS;
+	int err = addition_cnt > 2 ? -EBADMSG : 0;
+
+	if (!err && addition_cnt >= 1)
+		err = metadata_get_subjects(c, md);
+	if (!err && addition_cnt >= 2)
+		err = metadata_get_deleted(c, md);
+	if (err || version < SNAPSHOT_VERSION_EXTENDED)
+		return err;
+	metadata_get_throttle(c, &md->throttle);
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		metadata_get_throttle(c, &md->brokers[i].throttle);
+	return 0;
+}
+
 static uint32_t version_of(const struct metadata *md)
 {
+	if (is_extended(md))
+		return SNAPSHOT_VERSION_EXTENDED;
 	if (md->deleted_cnt)
 		return SNAPSHOT_VERSION_DELETED;
 	if (metadata_has_subjects(md))
@@ -232,17 +290,14 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 		put_group(out, metadata_group_at(md, i));
 	if (version >= SNAPSHOT_VERSION_CLUSTER)
 		put_cluster(out, version, md);
-	if (version >= SNAPSHOT_VERSION_SUBJECTS)
-		metadata_put_subjects(out, md);
-	if (version >= SNAPSHOT_VERSION_DELETED)
-		metadata_put_deleted(out, md);
+	put_tail(out, version, md);
 	if (out->err)
 		return;
 	buf_set_le64(out, start + 8, out->len - start - SNAPSHOT_HEAD_LEN);
 	buf_put_le64(out, hash_xxh3(out->data + start, out->len - start));
 }
 
-/* Whether put_topic() would write it so: a text has no number, a number no text. */
+/* Whether put_group() would write it so: a text has no number, a number no text. */
 static bool is_canonical(const struct setting *s, int64_t num, size_t text_len)
 {
 	return s->type == SETTING_TEXT ? !num : !text_len;
@@ -262,7 +317,7 @@ static int get_own(struct cursor *c, struct metadata_topic *t)
 		if (err)
 			return err;
 		if (change.reset ||
-		    !is_canonical(&topic_settings[change.setting], change.num, change.text_len) ||
+		    (topic_settings[change.setting].type == SETTING_TEXT && change.num) ||
 		    topic_change_check(&change, sentence) || t->own.set >> change.setting ||
 		    (change.setting == TOPIC_NUM_PARTITIONS && change.num != t->partition_cnt))
 			return -EBADMSG;
@@ -551,7 +606,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_DELETED)
+	if (version > SNAPSHOT_VERSION_EXTENDED)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||
@@ -589,10 +644,9 @@ int metadata_decode(const void *data, size_t len, struct metadata **ret)
 	if (!err && version >= SNAPSHOT_VERSION_CLUSTER)
 		err = get_cluster(&c, version, md);
 	if (!err && version >= SNAPSHOT_VERSION_SUBJECTS)
-		err = metadata_get_subjects(&c, md);
-	if (!err && version >= SNAPSHOT_VERSION_DELETED)
-		err = metadata_get_deleted(&c, md);
+		err = get_tail(&c, version, md);
 	if (!err && (c.err || cur_left(&c) || !have_disks(md) ||
+		     is_extended(md) != (version == SNAPSHOT_VERSION_EXTENDED) ||
 		     (version == SNAPSHOT_VERSION_JOBS && !has_jobs(md))))
 		err = -EBADMSG;
 	if (err)

@@ -38,6 +38,7 @@ struct metadata {
 	struct metadata_forwarder **forwarders; /* in order of directory ids */
 	uint32_t forwarder_cnt;
 	struct raft_members members;
+	struct metadata_throttle throttle; /* the default of all brokers */
 	bool is_cluster;
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some
 			*/
@@ -101,10 +102,18 @@ MUST_CHECK int metadata_get_subjects(struct cursor *c, struct metadata *md);
 void metadata_put_deleted(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_deleted(struct cursor *c, struct metadata *md);
 
+/* ---- Replication rates: metadata_throttle.c ---- */
+
+MUST_CHECK int metadata_check_throttle(const struct metadata *md, const struct metadata_cmd *cmd,
+				       char ret_sentence[SENTENCE_MAX]);
+void metadata_move_throttle(struct metadata *md, const struct metadata_cmd *cmd);
+
 /* ---- Clusters: metadata_replica.c ---- */
 
-/* The topic was made or configured: places the partitions from old_cnt on, which are new. */
-void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt);
+/* The topic was made or configured: places the partitions from old_cnt on, which are new. They
+ * follow the assignments of cmd, if it has any. cmd may be NULL. */
+void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt,
+		    const struct metadata_cmd *cmd);
 /* Moves the state by a checked command from METADATA_JOIN on. */
 void metadata_move_cluster(struct metadata *md, const struct metadata_cmd *cmd,
 			   struct metadata_result *ret);
@@ -146,5 +155,10 @@ void metadata_choose_replicas(struct metadata *md, const struct metadata_topic *
 MUST_CHECK int metadata_check_job(const struct metadata *md, const struct metadata_cmd *cmd,
 				  char ret_sentence[SENTENCE_MAX]);
 void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd);
+/* Checks the assignments of a CONFIG or CREATE_SET whose other parts are valid. */
+MUST_CHECK int metadata_check_assignments(const struct metadata *md, const struct metadata_cmd *cmd,
+					  char ret_sentence[SENTENCE_MAX]);
+/* Starts the reassignments of an ASSIGN or CONFIG. */
+void metadata_reassign(struct metadata *md, const struct metadata_cmd *cmd);
 
 #endif

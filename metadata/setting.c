@@ -8,6 +8,8 @@
 #define NAME_SHOWN_MAX 64
 #define NAME_COMPARED_MAX 63
 
+const char *const setting_booleans[] = { "false", "true", NULL };
+
 static int shown(size_t len)
 {
 	return (int)MIN(len, (size_t)NAME_SHOWN_MAX);

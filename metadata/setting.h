@@ -34,6 +34,9 @@ struct setting {
 	bool is_nonzero;  /* NUM: 0 is out of bounds */
 };
 
+/* The choices "false" and "true". */
+extern const char *const setting_booleans[];
+
 /* A name or a value that is known but refused, and why. */
 struct setting_refusal {
 	const char *name;  /* of the setting */

@@ -8,10 +8,13 @@
 #define FIELD(f) .field = offsetof(struct topic_config, f)
 
 #define DAY_MS (24LL * 3600 * 1000)
+/* The store syncs in the background after about half of this time. */
+#define FLUSH_MS_MIN 60000
+#define NO_EFFECT "Stored for Kafka's tools; has no effect"
 
 static const char *const acks_choices[] = { "0", "1", "all", NULL };
 static const char *const timestamp_choices[] = { "CreateTime", "LogAppendTime", NULL };
-const char *const topic_cleanup_choices[] = { "delete", "compact", "compact,delete", NULL };
+const char *const topic_cleanup_choices[] = { "delete", "compact", "compact,delete", "none", NULL };
 const char *const topic_cleanup_aliases[] = { "delete,compact", "compact,delete", NULL };
 const char *const topic_compression_choices[] = { "uncompressed", "zstd", NULL };
 /* What people bring from Kafka: there is one way to compress here. */
@@ -91,7 +94,7 @@ const struct setting topic_settings[TOPIC_SETTING_CNT] = {
 		.aliases = topic_cleanup_aliases, .def = CLEANUP_DELETE, FIELD(cleanup_policy),
 		.help = "How old segments are cleaned up: delete removes them; compact keeps"
 			" the newest record of each key and rejects records without a key"
-			" (EINVAL)" },
+			" (EINVAL); none keeps everything" },
 	[TOPIC_DELETE_RETENTION_MS] = {
 		.name = "delete.retention.ms", .type = SETTING_NUM, .min = 0, .max = INT64_MAX,
 		.def = DAY_MS, FIELD(delete_retention_ms),
@@ -111,10 +114,10 @@ const struct setting topic_settings[TOPIC_SETTING_CNT] = {
 		.help = "Records older than this are compacted regardless of"
 			" min.cleanable.dirty.ratio" },
 	[TOPIC_FILE_DELETE_DELAY_MS] = {
-		.name = "file.delete.delay.ms", .type = SETTING_NUM, .min = 0, .max = 0, .def = 0,
-		FIELD(file_delete_delay_ms),
-		.help = "Files of deleted segments are removed immediately; reads in progress"
-			" are not affected" },
+		.name = "file.delete.delay.ms", .type = SETTING_NUM, .min = 0, .max = INT64_MAX,
+		.def = 0, FIELD(file_delete_delay_ms),
+		.help = "Has no effect; files of deleted segments are removed immediately, and"
+			" reads in progress are not affected" },
 	[TOPIC_COMPRESSION_TYPE] = {
 		.name = "compression.type", .type = SETTING_CHOICE,
 		.choices = topic_compression_choices, .aliases = topic_compression_aliases,
@@ -128,12 +131,54 @@ const struct setting topic_settings[TOPIC_SETTING_CNT] = {
 			" better" },
 	[TOPIC_UNCLEAN_LEADER_ELECTION] = {
 		.name = "unclean.leader.election.enable", .type = SETTING_CHOICE,
-		.choices = false_choices, .def = 0, FIELD(unclean_leader_election),
-		.help = "Whether an out-of-sync replica can be elected leader automatically" },
+		.choices = setting_booleans, .def = 0, FIELD(unclean_leader_election),
+		.help = "Has no effect; an out-of-sync replica is never elected automatically" },
 	[TOPIC_SCHEMA] = {
 		.name = "schema", .type = SETTING_TEXT, .max = TOPIC_NAME_MAX, FIELD(schema),
 		.help = "A subject in schemas/; writing a value that is not valid against its"
 			" latest version fails with EBADMSG" },
+	[TOPIC_GZIP_LEVEL] = {
+		.name = "compression.gzip.level", .type = SETTING_NUM, .min = -1, .max = 9,
+		.def = -1, FIELD(gzip_level), .is_nonzero = true, .help = NO_EFFECT },
+	[TOPIC_LZ4_LEVEL] = {
+		.name = "compression.lz4.level", .type = SETTING_NUM, .min = 1, .max = 17,
+		.def = 9, FIELD(lz4_level), .help = NO_EFFECT },
+	[TOPIC_FLUSH_MESSAGES] = {
+		.name = "flush.messages", .type = SETTING_NUM, .min = INT64_MAX, .max = INT64_MAX,
+		.def = INT64_MAX, FIELD(flush_messages), .help = NO_EFFECT },
+	[TOPIC_FLUSH_MS] = {
+		.name = "flush.ms", .type = SETTING_NUM, .min = FLUSH_MS_MIN, .max = INT64_MAX,
+		.def = INT64_MAX, FIELD(flush_ms), .help = NO_EFFECT },
+	[TOPIC_FOLLOWER_THROTTLED] = {
+		.name = "follower.replication.throttled.replicas", .type = SETTING_TEXT,
+		.max = THROTTLED_REPLICAS_MAX, FIELD(follower_throttled), .help = NO_EFFECT },
+	[TOPIC_LEADER_THROTTLED] = {
+		.name = "leader.replication.throttled.replicas", .type = SETTING_TEXT,
+		.max = THROTTLED_REPLICAS_MAX, FIELD(leader_throttled), .help = NO_EFFECT },
+	[TOPIC_LOCAL_RETENTION_BYTES] = {
+		.name = "local.retention.bytes", .type = SETTING_NUM, .min = -2, .max = INT64_MAX,
+		.def = -2, FIELD(local_retention_bytes), .help = NO_EFFECT },
+	[TOPIC_LOCAL_RETENTION_MS] = {
+		.name = "local.retention.ms", .type = SETTING_NUM, .min = -2, .max = INT64_MAX,
+		.def = -2, FIELD(local_retention_ms), .help = NO_EFFECT },
+	[TOPIC_PREALLOCATE] = {
+		.name = "preallocate", .type = SETTING_CHOICE,
+		.choices = setting_booleans, FIELD(preallocate), .help = NO_EFFECT },
+	[TOPIC_REMOTE_COPY_DISABLE] = {
+		.name = "remote.log.copy.disable", .type = SETTING_CHOICE,
+		.choices = setting_booleans, FIELD(remote_copy_disable), .help = NO_EFFECT },
+	[TOPIC_REMOTE_DELETE_ON_DISABLE] = {
+		.name = "remote.log.delete.on.disable", .type = SETTING_CHOICE,
+		.choices = setting_booleans, FIELD(remote_delete_on_disable), .help = NO_EFFECT },
+	[TOPIC_REMOTE_STORAGE] = {
+		.name = "remote.storage.enable", .type = SETTING_CHOICE,
+		.choices = false_choices, FIELD(remote_storage), .help = NO_EFFECT },
+	[TOPIC_SEGMENT_INDEX_BYTES] = {
+		.name = "segment.index.bytes", .type = SETTING_NUM, .min = 4, .max = INT32_MAX,
+		.def = 10 * MIB, FIELD(segment_index_bytes), .help = NO_EFFECT },
+	[TOPIC_SEGMENT_JITTER_MS] = {
+		.name = "segment.jitter.ms", .type = SETTING_NUM, .min = 0, .max = INT64_MAX,
+		.def = 0, FIELD(segment_jitter_ms), .help = NO_EFFECT },
 };
 
 static const char *const broker_names[TOPIC_SETTING_CNT] = {
@@ -158,34 +203,16 @@ static const char *const broker_names[TOPIC_SETTING_CNT] = {
 	[TOPIC_ZSTD_LEVEL] = "compression.zstd.level",
 };
 
-#define NO_CODEC \
-	"not supported, because segments are compressed with zstd; use compression.zstd.level"
-#define NOT_HERE "this Kafka setting is not supported"
+#define NOT_HERE "this setting was removed in Kafka 4"
 
 /* What Kafka or a later build knows. */
 static const struct setting_refusal refusals[] = {
-	{ "unclean.leader.election.enable", "true",
-	  "not supported; to elect an out-of-sync replica, write 'elect TOPIC' to"
-	  " cluster/control" },
-	{ "compression.gzip.level", NULL, NO_CODEC },
-	{ "compression.lz4.level", NULL, NO_CODEC },
-	{ "flush.messages", NULL,
-	  "this Kafka setting is not supported; call fsync on the partition instead" },
-	{ "flush.ms", NULL,
-	  "this Kafka setting is not supported; call fsync on the partition instead" },
-	{ "follower.replication.throttled.replicas", NULL, NOT_HERE },
-	{ "leader.replication.throttled.replicas", NULL, NOT_HERE },
-	{ "local.retention.bytes", NULL, NOT_HERE },
-	{ "local.retention.ms", NULL, NOT_HERE },
 	{ "message.downconversion.enable", NULL, NOT_HERE },
 	{ "message.format.version", NULL, NOT_HERE },
 	{ "message.timestamp.difference.max.ms", NULL,
 	  "deprecated in Kafka; use message.timestamp.before.max.ms and"
 	  " message.timestamp.after.max.ms" },
-	{ "preallocate", NULL, NOT_HERE },
-	{ "remote.storage.enable", NULL, NOT_HERE },
-	{ "segment.index.bytes", NULL, NOT_HERE },
-	{ "segment.jitter.ms", NULL, NOT_HERE },
+	{ "remote.storage.enable", "true", "tiered storage is not supported" },
 };
 /* clang-format on */
 
@@ -213,19 +240,55 @@ static int check_hot_keys(const char *text, size_t len, char ret_sentence[SENTEN
 	return 0;
 }
 
+/* Either "*", or pairs of the form PARTITION:BROKER that are separated by commas. */
+static bool is_replica_list(const char *text, size_t len)
+{
+	char separator = ':';
+	bool has_digit = false;
+
+	if (!len || (len == 1 && *text == '*'))
+		return true;
+	for (size_t i = 0; i < len; i++) {
+		bool is_digit = text[i] >= '0' && text[i] <= '9';
+
+		if (!is_digit && (!has_digit || text[i] != separator))
+			return false;
+		if (!is_digit)
+			separator = separator == ':' ? ',' : ':';
+		has_digit = is_digit;
+	}
+	return has_digit && separator == ',';
+}
+
+static bool is_spelling(const char *text, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		if (text[i] <= ' ' || text[i] > '~')
+			return false;
+	return len <= SPELLING_MAX;
+}
+
 static int check_text(enum topic_setting setting, const char *text, size_t len,
 		      char ret_sentence[SENTENCE_MAX])
 {
 	if (setting == TOPIC_HOT_KEYS)
 		return check_hot_keys(text, len, ret_sentence);
+	if (setting != TOPIC_SCHEMA) {
+		if (len <= THROTTLED_REPLICAS_MAX && is_replica_list(text, len))
+			return 0;
+		return sentence_refuse(ret_sentence,
+				       "%s must be * or a list of PARTITION:BROKER, of at most %d "
+				       "bytes",
+				       topic_settings[setting].name, THROTTLED_REPLICAS_MAX);
+	}
 	if (len && topic_name_check_len(text, len))
 		return sentence_refuse(ret_sentence, "schema must be a subject name, not \"%.*s\"",
 				       (int)MIN(len, (size_t)64), text);
 	return 0;
 }
 
-static int parse_line(const struct setting_line *l, const struct topic_config *defaults,
-		      struct topic_change *ret, char ret_sentence[SENTENCE_MAX])
+int topic_change_parse(const struct setting_line *l, const struct topic_config *defaults,
+		       struct topic_change *ret, char ret_sentence[SENTENCE_MAX])
 {
 	int idx = setting_find(topic_settings, TOPIC_SETTING_CNT, l->name, l->name_len);
 	const struct setting_refusal *r;
@@ -256,6 +319,13 @@ static int parse_line(const struct setting_line *l, const struct topic_config *d
 		err = setting_parse(&topic_settings[idx], l->value, l->value_len, &c.num,
 				    ret_sentence);
 	}
+	/* Ignoring these two would weaken the durability that the user has asked for. */
+	if (err && (c.setting == TOPIC_FLUSH_MESSAGES || c.setting == TOPIC_FLUSH_MS))
+		return sentence_refuse(ret_sentence,
+				       "%s must be at least %lld, because the broker syncs only "
+				       "about every 30 s; call fsync on the partition instead",
+				       topic_settings[idx].name,
+				       (long long)topic_settings[idx].min);
 	if (!err)
 		*ret = c;
 	return err;
@@ -267,17 +337,17 @@ int topic_config_parse(const char *text, size_t len, const struct topic_config *
 {
 	struct topic_change changes[TOPIC_SETTING_CNT], change;
 	struct setting_line line;
-	uint32_t seen = 0;
+	uint64_t seen = 0;
 	unsigned cnt = 0;
 	size_t pos = 0;
 	int more, err;
 
 	while ((more = setting_next_line(text, len, &pos, &line, ret_sentence)) > 0) {
-		err = parse_line(&line, defaults, &change, ret_sentence);
+		err = topic_change_parse(&line, defaults, &change, ret_sentence);
 		if (err)
 			return err;
 		changes[change.setting] = change;
-		seen |= 1U << change.setting;
+		seen |= 1ULL << change.setting;
 	}
 	if (more < 0)
 		return more;
@@ -302,12 +372,29 @@ int topic_change_check(const struct topic_change *change, char ret_sentence[SENT
 	if (!setting_is_valid(s, change->num))
 		return sentence_refuse(ret_sentence, "%s: %lld is out of range", s->name,
 				       (long long)change->num);
+	if (!is_spelling(change->text, change->text_len))
+		return sentence_refuse(ret_sentence, "%s: invalid spelling", s->name);
 	return 0;
 }
 
+bool topic_change_is_extended(const struct topic_change *change)
+{
+	enum topic_setting s = change->setting;
+
+	if (topic_setting_is_stored_only(s))
+		return true;
+	if (change->reset || topic_settings[s].type == SETTING_TEXT)
+		return false;
+	if (s == TOPIC_FILE_DELETE_DELAY_MS || s == TOPIC_UNCLEAN_LEADER_ELECTION)
+		return change->num || change->text_len;
+	return change->text_len || (s == TOPIC_CLEANUP_POLICY && change->num == CLEANUP_NONE);
+}
+
+/* The value of a TEXT, or the spelling of any other setting. */
 static char **text_of(struct topic_config *c, enum topic_setting s)
 {
-	PRE(topic_settings[s].type == SETTING_TEXT);
+	if (topic_settings[s].type != SETTING_TEXT)
+		return &c->spellings[s];
 	return (char **)((char *)c + topic_settings[s].field);
 }
 
@@ -317,25 +404,33 @@ const char *topic_config_text(const struct topic_config *c, enum topic_setting s
 	return *(char *const *)((const char *)c + topic_settings[s].field);
 }
 
+void topic_config_get(const struct topic_config *own, enum topic_setting s,
+		      struct topic_change *ret)
+{
+	bool is_text = topic_settings[s].type == SETTING_TEXT;
+	const char *text = is_text ? topic_config_text(own, s) : own->spellings[s];
+
+	*ret = (struct topic_change){ .setting = s,
+				      .num = is_text ? 0 : setting_get_num(&topic_settings[s], own),
+				      .text = text,
+				      .text_len = text ? strlen(text) : 0 };
+}
+
 void topic_config_put(struct topic_config *own, const struct topic_change *change)
 {
 	const struct setting *s = &topic_settings[change->setting];
-	bool reset = change->reset;
+	bool reset = change->reset || (s->type == SETTING_TEXT && !change->text_len);
+	char **text = text_of(own, change->setting);
 
 	PRE(change->setting < TOPIC_SETTING_CNT);
-	if (s->type == SETTING_TEXT) {
-		char **text = text_of(own, change->setting);
-
-		reset |= !change->text_len;
-		free(*text);
-		*text = reset ? NULL : fund_strndup(change->text, change->text_len);
-	} else if (change->setting != TOPIC_NUM_PARTITIONS) {
+	free(*text);
+	*text = reset || !change->text_len ? NULL : fund_strndup(change->text, change->text_len);
+	if (s->type != SETTING_TEXT && change->setting != TOPIC_NUM_PARTITIONS)
 		*setting_num(s, own) = reset ? 0 : change->num;
-	}
 	if (reset)
-		own->set &= ~(1U << change->setting);
+		own->set &= ~(1ULL << change->setting);
 	else
-		own->set |= 1U << change->setting;
+		own->set |= 1ULL << change->setting;
 }
 
 void topic_config_defaults(struct topic_config *ret)
@@ -357,8 +452,11 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
 		if (own->set >> i & 1 && s->type != SETTING_TEXT)
 			*setting_num(s, &c) = setting_get_num(s, own);
 	}
+	memcpy(c.spellings, own->spellings, sizeof(c.spellings));
 	c.hot_keys = own->hot_keys;
 	c.schema = own->schema;
+	c.follower_throttled = own->follower_throttled;
+	c.leader_throttled = own->leader_throttled;
 	c.num_partitions = partition_cnt;
 	c.set = own->set;
 	*ret = c;
@@ -371,7 +469,8 @@ void topic_config_print(const struct topic_config *effective, struct buf *out)
 			const struct setting *s = &topic_settings[i];
 			bool is_text = s->type == SETTING_TEXT;
 
-			if ((effective->set >> i & 1) == round)
+			if ((effective->set >> i & 1) == round ||
+			    (round && topic_setting_is_stored_only(i)))
 				continue;
 			setting_print(s, is_text ? 0 : setting_get_num(s, effective),
 				      is_text ? topic_config_text(effective, i) : NULL, out);
@@ -383,7 +482,7 @@ void topic_config_fini(struct topic_config *own)
 {
 	if (!own)
 		return;
-	free(own->hot_keys);
-	free(own->schema);
+	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++)
+		free(*text_of(own, i));
 	*own = (struct topic_config){ 0 };
 }

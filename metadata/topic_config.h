@@ -11,6 +11,9 @@
  *
  * num.partitions is a setting here, but its value is the topic's partition count, which the
  * metadata keep; an own config only remembers in set whether it was ever set by hand.
+ *
+ * Kafka clients expect to read back the value that they set, even if topicfs treats it like another
+ * one, as it treats gzip like zstd. Such a value is stored with the setting as its *spelling*.
  */
 #ifndef TOPICFS_RAFT_TOPIC_CONFIG_H
 #define TOPICFS_RAFT_TOPIC_CONFIG_H
@@ -43,19 +46,43 @@ enum topic_setting {
 	TOPIC_ZSTD_LEVEL,
 	TOPIC_UNCLEAN_LEADER_ELECTION,
 	TOPIC_SCHEMA,
+	/* The remaining settings are only stored and reported. */
+	TOPIC_GZIP_LEVEL,
+	TOPIC_LZ4_LEVEL,
+	TOPIC_FLUSH_MESSAGES,
+	TOPIC_FLUSH_MS,
+	TOPIC_FOLLOWER_THROTTLED,
+	TOPIC_LEADER_THROTTLED,
+	TOPIC_LOCAL_RETENTION_BYTES,
+	TOPIC_LOCAL_RETENTION_MS,
+	TOPIC_PREALLOCATE,
+	TOPIC_REMOTE_COPY_DISABLE,
+	TOPIC_REMOTE_DELETE_ON_DISABLE,
+	TOPIC_REMOTE_STORAGE,
+	TOPIC_SEGMENT_INDEX_BYTES,
+	TOPIC_SEGMENT_JITTER_MS,
 	TOPIC_SETTING_CNT
 };
 
+static inline bool topic_setting_is_stored_only(enum topic_setting s)
+{
+	return s > TOPIC_SCHEMA;
+}
+
 enum topic_acks { ACKS_0, ACKS_1, ACKS_ALL };
-enum topic_cleanup { CLEANUP_DELETE, CLEANUP_COMPACT, CLEANUP_BOTH };
+enum topic_cleanup { CLEANUP_DELETE, CLEANUP_COMPACT, CLEANUP_BOTH, CLEANUP_NONE };
 enum topic_compression { COMPRESSION_NONE, COMPRESSION_ZSTD };
 enum topic_timestamp_type { TIMESTAMP_CREATE, TIMESTAMP_LOG_APPEND };
 
 /* Bytes of hot.keys: a list for people, looked through at each keyed record. */
 #define HOT_KEYS_MAX 1024
+/* Bytes of a list of throttled replicas: Kafka's limit for the value of a setting. */
+#define THROTTLED_REPLICAS_MAX 32767
+/* Bytes of a spelling: enough for any 64-bit number. */
+#define SPELLING_MAX 31
 
 struct topic_config {
-	uint32_t set; /* bit i: setting i is the topic's own */
+	uint64_t set; /* bit i: setting i is the topic's own */
 	int64_t num_partitions;
 	int64_t replication_factor;
 	int64_t min_insync_replicas;
@@ -74,9 +101,15 @@ struct topic_config {
 	int64_t zstd_level, unclean_leader_election;
 	int64_t min_dirty_ratio; /* of RATIO_ONE */
 	int64_t min_compaction_lag_ms, max_compaction_lag_ms;
+	int64_t gzip_level, lz4_level, flush_messages, flush_ms;
+	char *follower_throttled, *leader_throttled; /* "*" or "0:1,0:2"; NULL: none */
+	int64_t local_retention_bytes, local_retention_ms, preallocate;
+	int64_t remote_copy_disable, remote_delete_on_disable, remote_storage;
+	int64_t segment_index_bytes, segment_jitter_ms;
+	char *spellings[TOPIC_SETTING_CNT]; /* NULL: none */
 };
 
-static_assert(TOPIC_SETTING_CNT <= 32, "struct topic_config.set needs one bit per setting");
+static_assert(TOPIC_SETTING_CNT <= 64, "struct topic_config.set needs one bit per setting");
 
 /* The table, indexed by enum topic_setting. */
 extern const struct setting topic_settings[TOPIC_SETTING_CNT];
@@ -92,8 +125,14 @@ struct topic_change {
 	bool reset;	  /* "name=": back to the default */
 	int64_t num;	  /* of num.partitions the default where reset */
 	const char *text; /* of a TEXT, borrowed from what was parsed; text_len 0: none */
-	size_t text_len;
+	size_t text_len;  /* For the other types, the text is the spelling. */
 };
+
+/* Whether a broker before wire version 5 would reject or misread the change. */
+bool topic_change_is_extended(const struct topic_change *change);
+/* Gets the change that would set an own setting to its current value. It borrows the text. */
+void topic_config_get(const struct topic_config *own, enum topic_setting s,
+		      struct topic_change *ret);
 
 /* A setting that stands twice in one write counts once, the last time. */
 #define TOPIC_CHANGE_MAX TOPIC_SETTING_CNT
@@ -106,6 +145,9 @@ struct topic_change {
 MUST_CHECK int topic_config_parse(const char *text, size_t len, const struct topic_config *defaults,
 				  struct topic_change ret_changes[TOPIC_CHANGE_MAX],
 				  unsigned *ret_cnt, char ret_sentence[SENTENCE_MAX]);
+/* Parses a single line in the same way. */
+MUST_CHECK int topic_change_parse(const struct setting_line *l, const struct topic_config *defaults,
+				  struct topic_change *ret, char ret_sentence[SENTENCE_MAX]);
 /*
  * Checks a change that did not come from topic_config_parse() here (but from a stored command)
  * against the table. 0 or -EINVAL with a sentence.
@@ -127,7 +169,7 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
 /*
  * Appends the text of `config`: every setting in force, those that are set first, as lines that
  * topic_config_parse() takes back. (Writing a default back makes it the topic's own.) effective:
- * from topic_config_merge().
+ * from topic_config_merge(). Settings that are only stored are left out unless they are set.
  */
 void topic_config_print(const struct topic_config *effective, struct buf *out);
 /* The value of a TEXT; NULL: it has none. */

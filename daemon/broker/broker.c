@@ -2,7 +2,6 @@
 #include "daemon/broker/control.h"
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
-#include "daemon/cluster/wire.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
 #include "daemon/transactions/transactions.h"
@@ -184,50 +183,6 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 		return;
 	why.unique = host_unique(&b->host, metadata_applied_index(metalog_state(b->host.meta)));
 	complete(token, res->err, &why);
-}
-
-/* What `cat config` prints is written back, also while there are brokers in the cluster that do not
- * know this setting yet: "schema=" of a topic that has none is no change. */
-static void drop_idle_schema(struct broker *b, struct metadata_cmd *cmd)
-{
-	const struct metadata_topic *t =
-		metadata_find_topic_id(metalog_state(b->host.meta), cmd->topic_id);
-	unsigned cnt = 0;
-
-	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
-
-		if (c->setting != TOPIC_SCHEMA || !c->reset || (t && t->own.schema))
-			cmd->changes[cnt++] = *c;
-	}
-	cmd->change_cnt = cnt;
-}
-
-int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
-		   struct be_why *why)
-{
-	char sentence[SENTENCE_MAX] = "";
-	uint32_t node;
-	int r;
-
-	cmd->time_ms = b->host.now_ms;
-	drop_idle_schema(b, cmd);
-	if (b->host.cluster && wire_since(cmd->kind) > cluster_version(b->host.cluster, &node)) {
-		sentence_refuse(sentence,
-				"broker %u may not support this operation; upgrade all brokers to "
-				"this version of topicfs first",
-				node);
-		r = -EOPNOTSUPP;
-	} else if (b->host.cluster &&
-		   wire_since(cmd->kind) > cluster_mounts_version(b->host.cluster)) {
-		sentence_refuse(sentence, "a client-only mount runs an older topicfs: upgrade it");
-		r = -EOPNOTSUPP;
-	} else {
-		r = metalog_propose(b->host.meta, cmd, cmd->time_ms, token, sentence);
-	}
-	if (why)
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-	return r;
 }
 
 int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,

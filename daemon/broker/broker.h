@@ -101,9 +101,13 @@ MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_
 
 int64_t broker_now_ms(void); /* CLOCK_REALTIME */
 
+/* broker_propose.c */
 /* Checks and appends a command to the metadata log: as metalog_propose(), at the round's time. */
 MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
 			      struct be_why *why);
+/* Like broker_propose(), but only checks the command. */
+MUST_CHECK int broker_check(struct broker *b, struct metadata_cmd *cmd,
+			    char ret_message[SENTENCE_MAX]);
 
 /* broker_topics.c */
 /* Fills in the lookup functions of the table. Its context must be the broker. */

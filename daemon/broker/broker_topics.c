@@ -50,15 +50,20 @@ static void set_hot_keys(struct be_topic *t, const char *list)
 	}
 }
 
+static bool is_compacted(const struct topic_config *c)
+{
+	return c->cleanup_policy == CLEANUP_COMPACT || c->cleanup_policy == CLEANUP_BOTH;
+}
+
 static void log_config(const struct topic_config *c, bool internal, struct plog_config *ret)
 {
-	bool compact = c->cleanup_policy != CLEANUP_DELETE;
+	bool compact = is_compacted(c), keeps_all = c->cleanup_policy == CLEANUP_NONE;
 	int64_t roll_ms = compact ? MIN(c->segment_ms, c->max_compaction_lag_ms) : c->segment_ms;
 
 	*ret = (struct plog_config){ .segment_bytes = c->segment_bytes,
 				     .segment_ms = roll_ms,
-				     .retention_ms = c->retention_ms,
-				     .retention_bytes = c->retention_bytes,
+				     .retention_ms = keeps_all ? -1 : c->retention_ms,
+				     .retention_bytes = keeps_all ? -1 : c->retention_bytes,
 				     .index_interval_bytes = (uint32_t)c->index_interval_bytes,
 				     .compact = compact,
 				     .expires = c->cleanup_policy == CLEANUP_BOTH,
@@ -105,7 +110,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	set_hot_keys(t, c.hot_keys);
 	free(t->schema);
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;
-	t->wants_keys = c.cleanup_policy != CLEANUP_DELETE && !t->internal;
+	t->wants_keys = is_compacted(&c) && !t->internal;
 	log_config(&c, t->internal, t->log_config);
 	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
 	if (b->host.parts->is_rejoining) {

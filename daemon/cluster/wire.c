@@ -11,6 +11,8 @@ unsigned wire_newest(void)
 
 unsigned wire_since(enum metadata_kind kind)
 {
+	if (kind >= METADATA_THROTTLE)
+		return 5;
 	if (kind >= METADATA_SCHEMA_SOFT_DELETE)
 		return 3;
 	return metadata_kind_is_subject(kind) ? 2 : 1;

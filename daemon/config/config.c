@@ -25,8 +25,12 @@ static const char *const timestamp_choices[] = { "CreateTime", "LogAppendTime", 
 static const struct setting settings[] = {
 	{ "num.partitions", SETTING_NUM, 1, PARTITION_CNT_MAX, 1, NULL, FIELD(num_partitions),
 	  "default number of partitions for a new topic" },
-	{ "default.replication.factor", SETTING_NUM, 1, 1, 1, NULL, FIELD(replication_factor),
-	  "replicas on a single broker; a cluster uses 3 unless the topic overrides it" },
+	{ "default.replication.factor", SETTING_NUM, 1, FACTOR_MAX, 1, NULL,
+	  FIELD(replication_factor),
+	  "replicas of a new topic; if unset, 3 or the number of brokers if that is lower" },
+	{ "auto.create.topics.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,
+	  FIELD(auto_create_topics),
+	  "whether a Kafka client creates a missing topic by requesting its metadata" },
 	{ "min.insync.replicas", SETTING_NUM, 1, INT32_MAX, 1, NULL, FIELD(min_insync_replicas),
 	  "in-sync replicas that an append requires; ignored in a cluster" },
 	{ "log.retention.ms", SETTING_NUM, -1, INT64_MAX, -1, NULL, FIELD(retention_ms),
@@ -139,8 +143,6 @@ static const struct setting_refusal refusals[] = {
 	{ "listeners", NULL, "use --listen instead" },
 	{ "advertised.listeners", NULL, "use --listen instead" },
 	{ "controller.quorum.voters", NULL, "use --cluster instead" },
-	{ "default.replication.factor", "3",
-	  "3 is already the default in a cluster; leave this unset" },
 	{ "auto.leader.rebalance.enable", NULL,
 	  "preferred replicas always become leaders again a few seconds after they return" },
 	{ "unclean.leader.election.enable", NULL,
@@ -149,7 +151,6 @@ static const struct setting_refusal refusals[] = {
 	{ "log.cleaner.threads", NULL, "one partition is compacted at a time" },
 	{ "log.flush.interval.messages", NULL, "not supported in this build" },
 	{ "log.flush.interval.ms", NULL, "not supported in this build" },
-	{ "auto.create.topics.enable", NULL, "topics are never created automatically; use mkdir" },
 	{ "delete.topic.enable", NULL, "the owner of a topic can always delete it" },
 };
 /* clang-format on */
@@ -170,7 +171,8 @@ static bool is_set(const struct config *c, const char *name)
  */
 static bool is_optional(const struct setting *s)
 {
-	return s->field == offsetof(struct config, retention_ms) ||
+	return s->field == offsetof(struct config, replication_factor) ||
+	       s->field == offsetof(struct config, retention_ms) ||
 	       s->field == offsetof(struct config, retention_minutes) ||
 	       s->field == offsetof(struct config, roll_ms);
 }
@@ -368,7 +370,6 @@ void config_topic_defaults(const struct config *c, struct topic_config *ret)
 
 	topic_config_defaults(&t);
 	t.num_partitions = c->num_partitions;
-	t.replication_factor = c->replication_factor;
 	t.min_insync_replicas = c->min_insync_replicas;
 	if (is_set(c, "log.retention.ms"))
 		t.retention_ms = c->retention_ms;
@@ -392,6 +393,30 @@ void config_topic_defaults(const struct config *c, struct topic_config *ret)
 	t.compression_type = c->compression_type;
 	t.zstd_level = c->zstd_level;
 	*ret = t;
+}
+
+uint32_t config_factor(const struct config *c)
+{
+	return is_set(c, "default.replication.factor") ? (uint32_t)c->replication_factor : 0;
+}
+
+bool config_at(const struct config *c, int idx, struct config_value *ret)
+{
+	const struct setting *s;
+
+	if (idx < 0 || (size_t)idx >= ARRAY_CNT(settings))
+		return false;
+	s = &settings[idx];
+	*ret = (struct config_value){ .setting = s,
+				      .num = setting_get_num(s, c),
+				      .is_set = c->set >> idx & 1,
+				      .has_default = !is_optional(s) };
+	return true;
+}
+
+bool config_find(const struct config *c, const char *name, struct config_value *ret)
+{
+	return config_at(c, setting_find(settings, ARRAY_CNT(settings), name, strlen(name)), ret);
 }
 
 void config_help(struct buf *out)

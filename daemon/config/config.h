@@ -35,6 +35,7 @@ struct config {
 	int64_t min_dirty_ratio, min_compaction_lag_ms, max_compaction_lag_ms;
 	int64_t compression_type, zstd_level;
 	/* What the broker itself does. */
+	int64_t auto_create_topics;
 	int64_t retention_check_ms;
 	int64_t clean_check_ms, clean_map_bytes, scrub_ms;
 	int64_t request_timeout_ms;
@@ -76,6 +77,18 @@ MUST_CHECK int config_refuse(struct config *c, const char *list, size_t len,
 /* What topics get where nothing is set: as Kafka derives it (milliseconds before minutes before
  * hours; -1 for retention means without end). Nothing is owned. */
 void config_topic_defaults(const struct config *c, struct topic_config *ret);
+/* default.replication.factor, or 0 if it is not set. */
+uint32_t config_factor(const struct config *c);
+
+struct config_value {
+	const struct setting *setting;
+	int64_t num; /* meaningless unless one of the next two is true */
+	bool is_set, has_default;
+};
+
+/* Get a setting by its position in the table, or by name. They return false if there is none. */
+MUST_CHECK bool config_at(const struct config *c, int idx, struct config_value *ret);
+MUST_CHECK bool config_find(const struct config *c, const char *name, struct config_value *ret);
 /* Appends a list of all names: default, bounds and meaning. */
 void config_help(struct buf *out);
 

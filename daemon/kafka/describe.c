@@ -331,7 +331,7 @@ void describe_metadata(struct request *r)
 	if (q->in.err || !describe_get_gateways(r, &v.all))
 		return;
 	/* r->state marks the second run. */
-	if (creates && !r->state)
+	if (creates && r->host->options->config.auto_create_topics && !r->state)
 		create_topics(r, topics);
 	if (request_is_waiting(r)) {
 		r->state = r;

@@ -247,9 +247,13 @@ bool metalog_is_idle(const struct metalog *m)
 /* The room that is there is for a start, and for what frees some. */
 static int check_room(struct metalog *m, const struct metadata_cmd *cmd, char *sentence)
 {
-	/* A schema is the one command that may be long. */
-	int r = plog_keep_room(m->log, ROOM_LEAST + cmd->schema_len, ROOM_AHEAD + cmd->schema_len);
+	/* These are the parts of a command that may be long. */
+	uint32_t len = cmd->schema_len + cmd->assign_cnt * METADATA_ASSIGN_LEN;
+	int r;
 
+	for (unsigned i = 0; i < cmd->change_cnt; i++)
+		len += (uint32_t)cmd->changes[i].text_len;
+	r = plog_keep_room(m->log, ROOM_LEAST + len, ROOM_AHEAD + len);
 	if (!r || (cmd->kind != METADATA_CREATE && cmd->kind != METADATA_CREATE_INTERNAL &&
 		   cmd->kind != METADATA_CREATE_SET && cmd->kind != METADATA_GROUP_CREATE &&
 		   cmd->kind != METADATA_SUBJECT_CREATE && !metadata_kind_has_schema(cmd->kind)))

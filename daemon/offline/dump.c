@@ -336,6 +336,24 @@ static void put_subject(struct buf *b, const struct metadata_cmd *c)
 	json_put_string(b, c->schema, c->schema_len);
 }
 
+static void put_throttle(struct buf *b, const struct metadata_cmd *c)
+{
+	const char *comma = "";
+
+	put_i64(b, "node", c->node);
+	put_name(b, "settings");
+	buf_put_u8(b, '{');
+	for (unsigned i = 0; i < METADATA_RATE_CNT; i++) {
+		if (!(c->rate_mask >> i & 1))
+			continue;
+		buf_put_str(b, comma);
+		put_change(b, &metadata_rates[i], !(c->throttle.set >> i & 1), c->throttle.rates[i],
+			   NULL, 0);
+		comma = ",";
+	}
+	buf_put_u8(b, '}');
+}
+
 static void put_payload(struct buf *b, const struct metadata_cmd *c)
 {
 	switch (c->kind) {
@@ -402,6 +420,9 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		put_id(b, "topic_id", c->topic_id);
 		put_perms(b, c, c->perms_mask);
 		break;
+	case METADATA_THROTTLE:
+		put_throttle(b, c);
+		break;
 	}
 }
 
@@ -425,6 +446,8 @@ static void put_command(struct dump *d, const struct batch_head *h, const struct
 			put_i64(b, "origin_number", (int64_t)c->origin.number);
 		}
 		put_payload(b, c);
+		if (c->kind != METADATA_ASSIGN && c->assign_cnt)
+			put_assign(b, c);
 	} else {
 		put_str(b, "kind", r == -EPROTONOSUPPORT ? "newer" : "malformed");
 		put_name(b, "value_base64");

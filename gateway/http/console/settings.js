@@ -52,9 +52,6 @@ function risk(name, before, after) {
       return shrinks && hasPolicy(after, "compact") ? "Compaction removes records sooner." : null;
     case "replication.factor":
       return shrinks ? "Replicas are deleted." : null;
-    case "unclean.leader.election.enable":
-      return after[name] !== "false" && before[name] !== "true"
-        ? "A failover can lose acknowledged records." : null;
     default:
       return null;
   }

@@ -30,7 +30,7 @@ with Broker(), Web() as web, Browser(web.port) as page:
     assert_eq("604800000", setting("retention.ms"))
 
     for name, value in (("retention.bytes", "1000000"), ("cleanup.policy", "compact"),
-                        ("segment.ms", "1000"), ("unclean.leader.election.enable", "true")):
+                        ("segment.ms", "1000")):
         page.fill(name, value)
         save_and_cancel(name + " from")
         page.fill(name, setting(name))

@@ -97,8 +97,8 @@ static void test_refusals_name_the_nearest(void **state)
 	refused("zzz=5", "unknown setting \"zzz\"; topicfs broker --help lists the settings");
 	refused("io.threads=0", "io.threads must be 1 to 64, not \"0\"");
 	refused("log.dirs=/x", "log.dirs: use --data instead");
-	refused("default.replication.factor=3", "default.replication.factor=3: 3 is already the "
-						"default in a cluster; leave this unset");
+	refused("default.replication.factor=6",
+		"default.replication.factor must be 1 to 5, not \"6\"");
 	refused("num.partitions", "\"num.partitions\" is not name=value");
 	refused("", "\"\" is not NAME=VALUE");
 	refused("num.partitions=1\nio.threads=1",

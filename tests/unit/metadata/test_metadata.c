@@ -309,7 +309,7 @@ static void test_answers_are_bounded_and_old_numbers_refused(void **state)
 static void test_what_is_no_command_changes_nothing(void **state)
 {
 	struct metadata *md = fresh();
-	uint8_t raw[64] = { METADATA_CMD_VERSION + 1, METADATA_NOOP };
+	uint8_t raw[64] = { METADATA_CMD_VERSION_EXTENDED + 1, METADATA_NOOP };
 
 	metadata_apply(md, 1, 1, raw, sizeof(raw), &result);
 	assert_int_equal(result.err, -EPROTONOSUPPORT);
@@ -348,6 +348,10 @@ static void random_changes(struct metadata_cmd *cmd)
 		c->setting = (enum topic_setting)dice(TOPIC_SETTING_CNT);
 		c->reset = !dice(3);
 		c->num = (int64_t)dice(12) - 1;
+		if (c->setting == TOPIC_COMPRESSION_TYPE && !c->reset) {
+			c->text = "gzip";
+			c->text_len = dice(5);
+		}
 		if (c->setting == TOPIC_HOT_KEYS && !c->reset) {
 			c->text = "one,two,three";
 			c->text_len = dice(14);
@@ -408,6 +412,11 @@ static struct metadata_cmd random_cmd(void)
 		random_changes(&cmd);
 	if (cmd.kind == METADATA_GROUP_CONFIG)
 		random_group_changes(&cmd);
+	if (cmd.kind == METADATA_THROTTLE) {
+		cmd.rate_mask = (uint8_t)dice(8);
+		cmd.throttle.set = (uint8_t)dice(8);
+		cmd.throttle.rates[0] = cmd.throttle.set & 1 ? dice(9) : 0;
+	}
 	cmd.origin.directory_id[0] = (uint8_t)dice(4);
 	cmd.origin.incarnation = dice(40) / 39;
 	cmd.origin.number = dice(4000);
@@ -590,7 +599,7 @@ static void test_a_newer_snapshot_is_refused_as_such(void **state)
 
 	buf_init(&b);
 	metadata_encode(md, &b);
-	le32_store(b.data + 4, 7);
+	le32_store(b.data + 4, 8);
 	assert_int_equal(metadata_decode(b.data, b.len, &ret), -EPROTONOSUPPORT);
 	buf_fini(&b);
 	metadata_free(md);

@@ -351,6 +351,94 @@ static void test_replicas_stand_on_different_racks(void **state)
 	metadata_free(md);
 }
 
+/* ---- Extended commands ---- */
+
+/* Applies a CONFIG of t that assigns one partition, and changes one setting if num is not 0. */
+static int configure(struct metadata *md, enum topic_setting setting, int64_t num,
+		     struct metadata_assign what)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_CONFIG,
+				    .changes = { { .setting = setting, .num = num } },
+				    .change_cnt = num != 0,
+				    .assign_cnt = 1 };
+	struct buf mem = { 0 };
+	int r;
+
+	memcpy(cmd.topic_id, metadata_find_topic(md, "t")->id, 16);
+	memcpy(what.topic_id, cmd.topic_id, 16);
+	metadata_put_assign(&mem, &what);
+	cmd.assign = mem.data;
+	r = apply(md, &cmd);
+	buf_fini(&mem);
+	return r;
+}
+
+static void test_a_new_partition_follows_its_assignment(void **state)
+{
+	struct metadata_assign a = { .partition = 1, .nodes = { 4, 3, 1 } };
+	struct metadata *md = four();
+
+	goes_down(md, 4);
+	is_refused(configure(md, TOPIC_NUM_PARTITIONS, 3, a), -EINVAL,
+		   "2 new partitions, but 1 assignments");
+	assert_int_equal(configure(md, TOPIC_NUM_PARTITIONS, 2, a), 0);
+	is_shown(md, "t", 1, "leader=3 replicas=4,3,1 isr=3,1");
+	assert_int_equal(metadata_adding(md, partition(md, "t", 1)), 0);
+	is_refused(configure(md, TOPIC_NUM_PARTITIONS, 3, a), -EINVAL,
+		   "an assignment is for another partition");
+	metadata_free(md);
+}
+
+static void test_a_lower_factor_keeps_a_replica_with_all_records(void **state)
+{
+	struct metadata *md = four();
+
+	assert_int_equal(configure(md, TOPIC_REPLICATION_FACTOR, 1,
+				   (struct metadata_assign){ .nodes = { 4 } }),
+			 0);
+	is_shown(md, "t", 0, "leader=1 replicas=4,1 isr=1 leaving=1");
+	assert_int_equal(metadata_adding(md, partition(md, "t", 0)), 1);
+	metadata_free(md);
+}
+
+static void test_a_cancellation_keeps_the_replicas_that_are_in_sync(void **state)
+{
+	struct metadata *md = four();
+	const struct metadata_topic *t = metadata_find_topic(md, "t");
+	struct metadata_assign back = { 0 };
+
+	joins(md, 5);
+	assert_false(metadata_revert(md, t, 0, back.nodes));
+	assert_int_equal(assign(md, "t", 1, 5, 4), 0);
+	assert_true(caught_up(md, "t", 4));
+	is_shown(md, "t", 0, "leader=1 replicas=1,5,4,2 isr=1,4,2 leaving=2");
+	assert_true(metadata_revert(md, t, 0, back.nodes));
+	assert_int_equal(configure(md, 0, 0, back), 0);
+	is_shown(md, "t", 0, "leader=1 replicas=1,4,2 isr=1,4,2");
+	metadata_free(md);
+}
+
+static void test_a_change_with_an_outdated_basis_fails(void **state)
+{
+	struct metadata *md = three();
+	const struct metadata_topic *t = metadata_find_topic(md, "t");
+	struct metadata_cmd cmd = { .kind = METADATA_CONFIG,
+				    .changes = { { .setting = TOPIC_PREALLOCATE, .num = 1 } },
+				    .change_cnt = 1,
+				    .basis = metadata_basis(t) };
+
+	memcpy(cmd.topic_id, t->id, 16);
+	assert_int_equal(set(md, "t", TOPIC_SEGMENT_MS, 5), 0);
+	assert_int_equal(apply(md, &cmd), -EAGAIN);
+	assert_int_equal(snapshot_version(md), 3);
+	cmd.basis = metadata_basis(t);
+	assert_int_equal(apply(md, &cmd), 0);
+	assert_int_equal(snapshot_version(md), 7);
+	assert_int_equal(set(md, "t", TOPIC_PREALLOCATE, 0), 0);
+	assert_int_equal(snapshot_version(md), 3);
+	metadata_free(md);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -369,6 +457,10 @@ int main(void)
 		cmocka_unit_test(test_a_dead_broker_is_replaced_when_it_is_removed),
 		cmocka_unit_test(test_the_only_copy_is_not_removed),
 		cmocka_unit_test(test_replicas_stand_on_different_racks),
+		cmocka_unit_test(test_a_new_partition_follows_its_assignment),
+		cmocka_unit_test(test_a_lower_factor_keeps_a_replica_with_all_records),
+		cmocka_unit_test(test_a_cancellation_keeps_the_replicas_that_are_in_sync),
+		cmocka_unit_test(test_a_change_with_an_outdated_basis_fails),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -126,14 +126,18 @@ static void test_refusals_say_what_is_wrong(void **state)
 	refused("replication.factor=6", "replication.factor must be 1 to 5, not \"6\"");
 	refused("num.partitions=65537", "num.partitions must be 1 to 65536, not \"65537\"");
 	refused("cleanup.policy=shred",
-		"cleanup.policy must be delete | compact | compact,delete, not \"shred\"");
+		"cleanup.policy must be delete | compact | compact,delete | none, not \"shred\"");
 	refused("min.cleanable.dirty.ratio=half",
 		"min.cleanable.dirty.ratio must be 0 to 1, not \"half\"");
 	refused("compression.type=brotli",
 		"compression.type must be uncompressed | zstd, not \"brotli\"");
-	refused("compression.gzip.level=9",
-		"compression.gzip.level: not supported, because segments are compressed with zstd; "
-		"use compression.zstd.level");
+	refused("remote.storage.enable=true",
+		"remote.storage.enable=true: tiered storage is not supported");
+	refused("flush.ms=5", "flush.ms must be at least 60000, because the broker syncs only "
+			      "about every 30 s; call fsync on the partition instead");
+	refused("leader.replication.throttled.replicas=0:1,2",
+		"leader.replication.throttled.replicas must be * or a list of PARTITION:BROKER, of "
+		"at most 32767 bytes");
 	refused("schema=a b", "schema must be a subject name, not \"a b\"");
 	refused("retention.ms", "\"retention.ms\" is not name=value");
 	refused("=5", "\"=5\" is not name=value");
@@ -251,7 +255,8 @@ static void test_print_is_parsed_back(void **state)
 	topic_config_defaults(&defaults);
 	assert_int_equal(parse("segment.bytes=4096\nacks=0\nhot.keys=x y,z\n"
 			       "message.timestamp.type=LogAppendTime\n"
-			       "min.cleanable.dirty.ratio=0.07\ncleanup.policy=delete,compact"),
+			       "min.cleanable.dirty.ratio=0.07\ncleanup.policy=delete,compact\n"
+			       "leader.replication.throttled.replicas=0:1"),
 			 0);
 	put_all(&own);
 	topic_config_merge(&own, &defaults, 3, &merged);
@@ -261,7 +266,8 @@ static void test_print_is_parsed_back(void **state)
 	assert_ptr_equal(strstr((char *)text.data, "acks=0\nsegment.bytes=4096\n"), text.data);
 	assert_non_null(strstr((char *)text.data, "\nnum.partitions=3\n"));
 	assert_int_equal(parse((char *)text.data), 0);
-	assert_int_equal(change_cnt, TOPIC_SETTING_CNT);
+	/* Of the settings without an effect, only the one that is set is printed. */
+	assert_int_equal(change_cnt, TOPIC_SCHEMA + 2);
 	for (unsigned i = 0; i < change_cnt; i++) {
 		assert_int_equal(topic_change_check(&changes[i], sentence), 0);
 		topic_config_put(&again, &changes[i]);

@@ -1,0 +1,106 @@
+/*
+ * Prepares commands for the metadata log. It adds this broker's defaults, and makes sure that every
+ * broker and client-only mount can read the command.
+ */
+#include "daemon/broker/broker.h"
+#include "daemon/cluster/cluster.h"
+#include "daemon/cluster/wire.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+/* The wire version that introduced extended commands; see metadata/metadata_cmd.h. */
+#define WIRE_EXTENDED 5U
+
+/* The state machine cannot know a broker's settings, so the default becomes the topic's own. */
+static void add_default_factor(const struct broker *b, struct metadata_cmd *cmd)
+{
+	struct topic_change change = { .setting = TOPIC_REPLICATION_FACTOR,
+				       .num = config_factor(&b->host.options->config) };
+	unsigned i = 0;
+
+	if ((cmd->kind != METADATA_CREATE && cmd->kind != METADATA_CREATE_SET) || !change.num ||
+	    (change.num == 1 && !b->host.cluster))
+		return;
+	while (i < cmd->change_cnt && cmd->changes[i].setting != change.setting)
+		i++;
+	if (i < cmd->change_cnt && !cmd->changes[i].reset)
+		return;
+	cmd->kind = METADATA_CREATE_SET;
+	cmd->changes[i] = change;
+	cmd->change_cnt = MAX(cmd->change_cnt, i + 1);
+}
+
+/* Older brokers do not know all settings. Resetting one that is not set changes nothing, so it must
+ * work during an upgrade too, for example when the output of `cat config` is written back. */
+static void drop_idle_resets(struct broker *b, struct metadata_cmd *cmd)
+{
+	const struct metadata_topic *t =
+		metadata_find_topic_id(metalog_state(b->host.meta), cmd->topic_id);
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < cmd->change_cnt; i++) {
+		const struct topic_change *c = &cmd->changes[i];
+		bool is_new =
+			c->setting == TOPIC_SCHEMA || topic_setting_is_stored_only(c->setting);
+
+		if (!is_new || !c->reset || (t && t->own.set >> c->setting & 1))
+			cmd->changes[cnt++] = *c;
+	}
+	cmd->change_cnt = cnt;
+}
+
+/* A spelling or a basis refines a change that older brokers support without it. */
+static void drop_refinements(struct metadata_cmd *cmd)
+{
+	cmd->basis = 0;
+	for (unsigned i = 0; i < cmd->change_cnt; i++)
+		if (topic_settings[cmd->changes[i].setting].type != SETTING_TEXT)
+			cmd->changes[i].text_len = 0;
+}
+
+static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
+{
+	unsigned brokers, mounts, since;
+	uint32_t node;
+
+	cmd->time_ms = b->host.now_ms;
+	add_default_factor(b, cmd);
+	drop_idle_resets(b, cmd);
+	if (!b->host.cluster)
+		return 0;
+	brokers = cluster_version(b->host.cluster, &node);
+	mounts = cluster_mounts_version(b->host.cluster);
+	if (MIN(brokers, mounts) < WIRE_EXTENDED)
+		drop_refinements(cmd);
+	since = metadata_cmd_is_extended(cmd) ? WIRE_EXTENDED : wire_since(cmd->kind);
+	if (since > brokers)
+		sentence_refuse(ret_message,
+				"broker %u may not support this operation; upgrade all brokers to "
+				"this version of topicfs first",
+				node);
+	else if (since > mounts)
+		sentence_refuse(ret_message,
+				"a client-only mount runs an older topicfs: upgrade it");
+	return since > MIN(brokers, mounts) ? -EOPNOTSUPP : 0;
+}
+
+int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
+		   struct be_why *why)
+{
+	char message[SENTENCE_MAX] = "";
+	int r = prepare(b, cmd, message);
+
+	if (!r)
+		r = metalog_propose(b->host.meta, cmd, cmd->time_ms, token, message);
+	if (why)
+		snprintf(why->text, sizeof(why->text), "%s", message);
+	return r;
+}
+
+int broker_check(struct broker *b, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
+{
+	int r = prepare(b, cmd, ret_message);
+
+	return r ? r : metadata_check(metalog_state(b->host.meta), cmd, ret_message);
+}
