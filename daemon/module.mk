@@ -10,7 +10,7 @@ daemon/metalog_USES := store raft metadata
 
 # The broker's interface for the next four modules: shared services, topic table and callbacks.
 FOLDERS += daemon/host
-daemon/host_SRC := host.c host_topics.c
+daemon/host_SRC := host.c host_elect.c host_topics.c
 daemon/host_USES := replication fusefs daemon/config daemon/metalog
 
 # The group coordinator: offsets, members and dead letters.
@@ -47,9 +47,10 @@ daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
-daemon/kafka_SRC := connection.c describe.c describe_dirs.c describe_quorum.c fetch.c \
+daemon/kafka_SRC := admin_alter.c admin_describe.c admin_job.c admin_replicas.c \
+	admin_topics.c connection.c describe.c describe_dirs.c describe_quorum.c fetch.c \
 	fetch_ahead.c fetch_records.c fetch_session.c fetch_wait.c forward.c front.c gateways.c \
-	intake.c offsets.c produce.c produce_codec.c producer_id.c request.c transact.c \
+	intake.c offsets.c produce.c produce_codec.c producer_id.c request.c settings.c transact.c \
 	transact_describe.c transact_job.c transact_offsets.c transact_produce.c \
 	transact_producers.c
 daemon/kafka_USES := record protocol groups metadata raft replication fusefs daemon/metalog \
@@ -57,9 +58,8 @@ daemon/kafka_USES := record protocol groups metadata raft replication fusefs dae
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker
-daemon/broker_SRC := broker.c broker_host.c broker_propose.c \
-	broker_text.c broker_topics.c control.c \
-	control_create.c control_elect.c control_jobs.c counters.c metrics.c schemas.c
+daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_text.c broker_topics.c \
+	control.c control_create.c control_elect.c control_jobs.c counters.c metrics.c schemas.c
 daemon/broker_USES := protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	daemon/cluster daemon/kafka

@@ -18,6 +18,11 @@ static int propose(struct host *host, struct metadata_cmd *cmd, struct completio
 	return broker_propose(broker_of(host), cmd, token, why);
 }
 
+static int check(struct host *host, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
+{
+	return broker_check(broker_of(host), cmd, ret_message);
+}
+
 static void note(struct host *host, int err, uint32_t uid, const char *path, const char *text)
 {
 	broker_note(broker_of(host), err, uid, path, text);
@@ -89,6 +94,7 @@ static int sweep(struct host *host)
 
 const struct host_ops broker_host_ops = {
 	.propose = propose,
+	.check = check,
 	.topic_create = broker_topic_create,
 	.note = note,
 	.wire_version = wire_version,

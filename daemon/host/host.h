@@ -41,6 +41,8 @@ struct host_ops {
 	/* Checks and appends a command to the metadata log, like metalog_propose(). */
 	int (*propose)(struct host *host, struct metadata_cmd *cmd, struct completion *token,
 		       struct be_why *why);
+	/* Makes only the checks of `propose`. */
+	int (*check)(struct host *host, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX]);
 	/* Like topic_backend.create. ctx is the host. */
 	int (*topic_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 			    struct completion *token, struct be_why *why);
@@ -118,6 +120,14 @@ MUST_CHECK static inline int host_propose(struct host *host, struct metadata_cmd
 
 /* Commits a metadata entry that has no effect. The token receives be_why.unique. */
 MUST_CHECK int host_propose_unique(struct host *host, struct completion *token, struct be_why *why);
+
+/* host_elect.c */
+/* Builds the command that returns a partition to its preferred replica or, if the partition is
+ * offline, elects any replica. Returns false if no election is possible or needed. */
+MUST_CHECK bool host_choose_leader(struct host *host, const struct metadata_topic *mt,
+				   uint32_t partition, struct metadata_cmd *ret);
+/* Logs a warning if that command can lose records. */
+void host_log_election(const struct metadata_topic *mt, const struct metadata_cmd *cmd);
 
 /* host_topics.c */
 MUST_CHECK int host_topics_init(struct host *host);

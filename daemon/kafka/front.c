@@ -1,5 +1,6 @@
 #include "daemon/kafka/front.h"
 
+#include "daemon/kafka/admin.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/fetch.h"
 #include "daemon/kafka/handlers.h"
@@ -19,6 +20,16 @@ static request_step *const handlers[API_KEY_CNT] = {
 	[API_ADD_OFFSETS_TO_TXN] = transact_add_offsets,
 	[API_END_TXN] = transact_end,
 	[API_TXN_OFFSET_COMMIT] = transact_commit_offsets,
+	[API_CREATE_TOPICS] = admin_create_topics,
+	[API_DELETE_TOPICS] = admin_delete_topics,
+	[API_CREATE_PARTITIONS] = admin_create_partitions,
+	[API_DESCRIBE_CONFIGS] = admin_describe_configs,
+	[API_ALTER_CONFIGS] = admin_alter_configs,
+	[API_INCREMENTAL_ALTER_CONFIGS] = admin_alter_configs,
+	[API_LIST_CONFIG_RESOURCES] = admin_list_config_resources,
+	[API_ELECT_LEADERS] = admin_elect_leaders,
+	[API_ALTER_PARTITION_REASSIGNMENTS] = admin_reassign,
+	[API_LIST_PARTITION_REASSIGNMENTS] = admin_list_reassignments,
 	[API_DESCRIBE_CLUSTER] = describe_cluster,
 	[API_DESCRIBE_LOG_DIRS] = describe_log_dirs,
 	[API_DESCRIBE_QUORUM] = describe_quorum,

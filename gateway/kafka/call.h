@@ -72,11 +72,9 @@ int login_authorize_group(const struct call *q, const char *group, int mode);
 typedef void call_handler(struct call *q);
 call_handler call_find_coordinator, call_join_group, call_sync_group, call_heartbeat,
 	call_leave_group, call_sasl_handshake, call_sasl_authenticate, call_offset_commit,
-	call_offset_fetch, call_create_topics, call_delete_topics, call_create_partitions,
-	call_delete_records, call_describe_configs, call_alter_configs, call_describe_acls,
-	call_describe_groups, call_list_groups, call_delete_groups, call_offset_delete,
-	call_consumer_describe, call_consumer_heartbeat, call_unregister_broker,
-	call_commit_in_transaction;
+	call_offset_fetch, call_delete_records, call_describe_acls, call_describe_groups,
+	call_list_groups, call_delete_groups, call_offset_delete, call_consumer_describe,
+	call_consumer_heartbeat, call_unregister_broker, call_commit_in_transaction;
 
 enum call_place {
 	CALL_INLINE, /* the handler never blocks, and the request needs no login */

@@ -185,6 +185,14 @@ static void start_own(struct conn *c, enum call_place place)
 
 /* ---- Dispatch ---- */
 
+static bool changes_metadata(int16_t key)
+{
+	return key == API_CREATE_TOPICS || key == API_DELETE_TOPICS ||
+	       key == API_CREATE_PARTITIONS || key == API_ALTER_CONFIGS ||
+	       key == API_INCREMENTAL_ALTER_CONFIGS || key == API_ELECT_LEADERS ||
+	       key == API_ALTER_PARTITION_REASSIGNMENTS;
+}
+
 static void start_relayed(struct conn *c, struct call *q)
 {
 	struct frame *f = frames_take(&c->in);
@@ -192,6 +200,8 @@ static void start_relayed(struct conn *c, struct call *q)
 	f->key = q->key;
 	f->version = q->version;
 	f->is_flexible = q->is_flexible;
+	if (changes_metadata(q->key))
+		f->recovery = RECOVERY_CLOSE;
 	q->in.err = q->key == API_PRODUCE ? batches_unpack(loop_codecs(c->loop), f) : 0;
 	if (q->in.err) {
 		frame_free(f);

@@ -21,6 +21,7 @@ enum frame_recovery {
 	RECOVERY_RESEND,   /* a second execution is harmless */
 	RECOVERY_TIME_OUT, /* a Produce that could be stored twice */
 	RECOVERY_DROP,	   /* the client expects no response */
+	RECOVERY_CLOSE,	   /* an admin request; only the client can decide to repeat it */
 };
 
 struct frame {

@@ -106,6 +106,8 @@ static int recover(struct frame *f)
 {
 	if (f->is_answered)
 		return 0;
+	if (f->recovery == RECOVERY_CLOSE)
+		return -ECONNABORTED;
 	if (f->recovery != RECOVERY_TIME_OUT)
 		return ++f->crash_cnt > KAFKA_RESENDS_MAX ? -ELOOP : 0;
 	f->is_answered = true;

@@ -29,7 +29,7 @@ MUST_CHECK int relay_respond(struct relay *r, struct codecs *codecs, struct fram
 			     struct frames *out);
 /* Prepares for a new connection. is_crash: the last one ended without a goodbye, so the outcome of
  * the sent requests is unknown. Fails with -ENOMEM, or with -ELOOP if a request has been in flight
- * during too many crashes. */
+ * during too many crashes, or with -ECONNABORTED if a request must not be repeated. */
 MUST_CHECK int relay_restart(struct relay *r, bool is_crash, struct frames *out);
 
 #endif

@@ -38,7 +38,7 @@ with Broker(), Kafka() as kafka:
     refused("INVALID_CONFIG", 'not "soon"', client.create_topics(
         [admin.NewTopic("v", 1, config={"retention.ms": "soon"})]))
     # A setting cannot smuggle in another command.
-    refused("INVALID_CONFIG", "whitespace", client.create_topics(
+    refused("INVALID_CONFIG", "retention.ms must be", client.create_topics(
         [admin.NewTopic("v", 1, config={"retention.ms": "5\ndelete-records t 0 latest"})]))
     assert_eq({"t": None}, done(client.create_partitions([admin.NewPartitions("t", 5)])))
     refused("INVALID_PARTITIONS", "can only be increased",

@@ -45,7 +45,8 @@ static void out_batch(struct call *q, bool is_transactional)
  * and 8 bytes with the value 0, and 1 is the 32-bit value 1. m is a large 32-bit value, a is
  * acks=all, [ starts an array of one element, ] ends it, and e is an empty array. T is the topic, x
  * a transactional id or a group, n a null string, P the producer's id and epoch, u a zero topic id,
- * r and R a plain and a transactional batch, and Q the metadata log.
+ * r and R a plain and a transactional batch, and Q the metadata log. V and 2 are the bytes 1 and
+ * 2, N is the 32-bit value -1, and E is the name of a setting.
  */
 static const struct {
 	enum api_key key;
@@ -75,6 +76,17 @@ static const struct {
 	{ API_END_TXN, 3, "xPb" },
 	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, "[T]1bTi]" },
 	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, "embxi]" },
+	{ API_CREATE_TOPICS, 7, "[x1he[Ex]]mV" },
+	{ API_CREATE_TOPICS, 4, "[xNa[i[1]emV" },
+	{ API_CREATE_PARTITIONS, 3, "[Tm[[1]]mV" },
+	{ API_DELETE_TOPICS, 6, "[xu]m" },
+	{ API_DESCRIBE_CONFIGS, 4, "[2T[E]VV" },
+	{ API_ALTER_CONFIGS, 0, "[2T[ExV" },
+	{ API_INCREMENTAL_ALTER_CONFIGS, 1, "[2T[E2x]]V" },
+	{ API_LIST_CONFIG_RESOURCES, 1, "[2" },
+	{ API_ELECT_LEADERS, 2, "b[T[i]m" },
+	{ API_ALTER_PARTITION_REASSIGNMENTS, 1, "mb[T[i[1]]" },
+	{ API_LIST_PARTITION_REASSIGNMENTS, 0, "m[T[i]" },
 	{ API_DESCRIBE_LOG_DIRS, 1, "[T[i]]" },
 	{ API_DESCRIBE_LOG_DIRS, 5, "n" },
 	{ API_DESCRIBE_QUORUM, 2, "[Q[i]]" },
@@ -100,6 +112,12 @@ static void out_field(struct call *q, char field)
 		out_i64(q, producer_id);
 	else if (field == ']')
 		out_tags(q);
+	else if (field == 'V' || field == '2')
+		out_i8(q, field == 'V' ? 1 : 2);
+	else if (field == 'N')
+		out_i32(q, -1);
+	else if (field == 'E')
+		out_str(q, "cleanup.policy");
 	else if (field == 'Q')
 		out_str(q, "__cluster_metadata");
 	else if (field != 'a')

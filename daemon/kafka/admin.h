@@ -1,0 +1,16 @@
+/* The handlers of the requests that administer topics, settings and replicas. */
+#ifndef TOPICFS_DAEMON_KAFKA_ADMIN_H
+#define TOPICFS_DAEMON_KAFKA_ADMIN_H
+
+#include "daemon/kafka/request.h"
+
+/* admin_topics.c */
+request_step admin_create_topics, admin_delete_topics, admin_create_partitions;
+/* admin_alter.c: AlterConfigs and IncrementalAlterConfigs. */
+request_step admin_alter_configs;
+/* admin_describe.c */
+request_step admin_describe_configs, admin_list_config_resources;
+/* admin_replicas.c */
+request_step admin_elect_leaders, admin_reassign, admin_list_reassignments;
+
+#endif
