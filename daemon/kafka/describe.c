@@ -13,8 +13,9 @@
 #define PAGE_MAX 2000
 /* In place of the authorized operations, if the client did not ask for them. */
 #define NO_OPERATIONS INT32_MIN
-/* DescribeCluster's endpoint type. There are no separate controllers. */
+/* DescribeCluster's endpoint types. There are no separate controllers. */
 #define ENDPOINT_BROKERS 1
+#define ENDPOINT_CONTROLLERS 2
 
 /* ---- Authorized operations ---- */
 
@@ -37,8 +38,9 @@ static int32_t cluster_operations(const struct request *r)
 	int32_t anyone = MAY_ACL_CREATE | MAY_ACL_DESCRIBE | MAY_ACL_DESCRIBE_CONFIGS |
 			 MAY_ACL_IDEMPOTENT_WRITE;
 
-	return r->who.uid ? anyone
-			  : anyone | MAY_ACL_ALTER | MAY_ACL_CLUSTER_ACTION | MAY_ACL_ALTER_CONFIGS;
+	if (r->who.uid && !(r->host->fs && r->who.uid == r->host->fs->uid))
+		return anyone;
+	return anyone | MAY_ACL_ALTER | MAY_ACL_CLUSTER_ACTION | MAY_ACL_ALTER_CONFIGS;
 }
 
 static int32_t topic_operations(const struct request *r, const struct be_topic *t)
@@ -119,6 +121,20 @@ bool describe_get_gateways(struct request *r, struct gateways *ret)
 	return true;
 }
 
+static void reject_endpoint(struct call *q, int8_t type)
+{
+	out_i32(q, 0); /* throttle time */
+	out_error(q, type == ENDPOINT_CONTROLLERS ? ERROR_MISMATCHED_ENDPOINT_TYPE
+						  : ERROR_UNSUPPORTED_ENDPOINT_TYPE);
+	out_str(q, "topicfs has only broker endpoints; use --bootstrap-server");
+	out_i8(q, ENDPOINT_BROKERS);
+	out_str(q, ""); /* the cluster ID */
+	out_i32(q, -1); /* the controller */
+	out_cnt(q, 0);
+	out_i32(q, NO_OPERATIONS);
+	out_tags(q);
+}
+
 void describe_cluster(struct request *r)
 {
 	struct call *q = &r->q;
@@ -128,10 +144,14 @@ void describe_cluster(struct request *r)
 
 	if (q->version >= 1)
 		type = in_i8(q);
+	if (type != ENDPOINT_BROKERS) {
+		reject_endpoint(q, type);
+		return;
+	}
 	if (!describe_get_gateways(r, &all))
 		return;
 	out_i32(q, 0); /* throttle time */
-	out_error(q, type == ENDPOINT_BROKERS ? ERROR_NONE : ERROR_MISMATCHED_ENDPOINT_TYPE);
+	out_error(q, ERROR_NONE);
 	out_str(q, NULL);
 	if (q->version >= 1)
 		out_i8(q, type);

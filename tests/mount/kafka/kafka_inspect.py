@@ -4,7 +4,7 @@
 from t import *
 from clients import *
 from kafka_wire import *
-from kafka_inspection import Inspector, metadata
+from kafka_inspection import Inspector, admin, metadata
 
 if os.geteuid():
     skip("needs root")
@@ -43,6 +43,12 @@ def check_operations():
     assert_eq({3, 4, 5, 6, 7, 8, 10, 11}, of(root))
     assert_eq({3, 5, 8, 10}, of(user))
     assert_eq(None, of(root, False))
+    for client, endpoint, wanted in ((root, 1, (0, {5, 7, 8, 9, 10, 11, 12})),
+                                     (user, 1, (0, {5, 8, 10, 12})),
+                                     (root, 2, (114, None)), (root, 3, (115, None))):
+        got = client.call(admin.DescribeClusterRequest, 1, endpoint_type=endpoint,
+                          include_cluster_authorized_operations=True)
+        assert_eq(wanted, (got.error_code, got.authorized_operations))
 
 
 def check_log_dirs():
