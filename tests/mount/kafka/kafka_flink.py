@@ -14,8 +14,10 @@ FROZEN = r"frozen at checkpoint (\d+) after (\d+) records"
 
 
 def open_transactions(gateways):
-    return [name for k in gateways for name, _ in
-            Inspector(k.port).transactions(state_filters=["Ongoing"])]
+    def ask():
+        lists = [Inspector(k.port).transactions(state_filters=["Ongoing"]) for k in gateways]
+        return all(isinstance(found, list) for found in lists) and lists
+    return [name for found in wait_until(ask, 60, "every gateway responds") for name, _ in found]
 
 
 def check(naming):
