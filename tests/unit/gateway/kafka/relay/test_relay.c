@@ -135,6 +135,21 @@ static void test_resends_are_bounded(void **state)
 	assert_true(relay_is_empty(&r));
 }
 
+static void test_crash_never_repeats_an_admin_request(void **state)
+{
+	struct frames out;
+	struct relay r;
+
+	relay_init(&r);
+	frames_init(&out);
+	submit(&r, 'a', RECOVERY_CLOSE);
+	assert_sends(&r, "a", 0);
+	assert_int_equal(relay_restart(&r, false, &out), 0);
+	assert_sends(&r, "a", 0);
+	assert_int_equal(relay_restart(&r, true, &out), -ECONNABORTED);
+	assert_true(relay_is_empty(&r));
+}
+
 static void split(const struct buf *stream, size_t piece, struct frames *out)
 {
 	struct splitter s = { 0 };
@@ -190,6 +205,7 @@ int main(void)
 		cmocka_unit_test(test_goodbye_resends_everything),
 		cmocka_unit_test(test_crash_resends_only_safe_requests),
 		cmocka_unit_test(test_resends_are_bounded),
+		cmocka_unit_test(test_crash_never_repeats_an_admin_request),
 		cmocka_unit_test(test_frames_survive_any_split),
 	};
 
