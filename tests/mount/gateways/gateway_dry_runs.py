@@ -32,7 +32,7 @@ with Broker(), Kafka() as kafka, Web() as web:
     before = snapshot()
     client = Connection(kafka.port)
     assert_eq(
-        [0, 37, 40, 3],
+        [0, 37, 37, 3],
         [
             create_partitions(client, name, count)
             for name, count in ((b"t", 8), (b"t", 2), (b"t", 1 << 20), (b"missing", 8))

@@ -49,8 +49,10 @@ OPEN_KEYS = {
     18: "ApiVersions",
     29: "DescribeAcls",
     36: "SaslAuthenticate",
+    46: "ListPartitionReassignments",
     55: "DescribeQuorum",
     60: "DescribeCluster",
+    74: "ListConfigResources",
 }
 # These leave out what the user may not read. kafka_inspect.py sends them as a second user.
 FILTERED_KEYS = {35: "DescribeLogDirs", 65: "DescribeTransactions", 66: "ListTransactions"}
@@ -97,6 +99,9 @@ def kafka_requests(p: Transactional, member: bytes) -> list[Request]:
         Request(64, 0, "w", CLUSTER, 5, pack("bib", 0, 1, 0)),
         Request(23, 2, "r", TOPIC, 15, array(T + array(pack("iii", 0, -1, 0)))),
         Request(32, 1, "r", TOPIC, 8, array(b"\2" + T + pack("i", -1)) + b"\0"),
+        Request(33, 0, "w", TOPIC, 8, array(b"\2" + T + array()) + b"\0"),
+        Request(43, 1, "w", CLUSTER, 4, pack("bii", 0, -1, 1000)),
+        Request(45, 0, "w", CLUSTER, 5, pack("bibb", 0, 1000, 1, 0)),
         Request(8, 2, "w", GROUP, -2, who + pack("q", -1) + offsets),
         Request(9, 1, "r", GROUP, -2, G + first),
         Request(9, 2, "r", GROUP, -2, G + pack("i", -1)),
