@@ -254,7 +254,7 @@ static int end_partition(struct request *r, const struct be_topic *t, int error)
 	in_tags(q);
 	if (!error && !q->in.err)
 		error = find_epoch(r, topic_partition(t, number), known, epoch, &f);
-	f = error ? nothing : f;
+	f = error || epoch < 0 ? nothing : f;
 	out_error(q, error);
 	out_i32(q, number);
 	out_i32(q, f.epoch);
