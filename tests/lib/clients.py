@@ -93,11 +93,12 @@ def answer_of(answers):
         return None
 
 
-def batch_of(values, producer=-1, epoch=0, first=-1, key=None, age_ms=0, compression=0):
+def batch_of(values, producer=-1, epoch=0, first=-1, key=None, age_ms=0, compression=0,
+             at_ms=0):
     """Returns a record batch with these values."""
     b = DefaultRecordBatchBuilder(2, compression, 0, producer, epoch, first, 1 << 30)
     for i, value in enumerate(values):
-        b.append(i, int(time.time() * 1000) - age_ms, key, value, [])
+        b.append(i, at_ms or int(time.time() * 1000) - age_ms, key, value, [])
     return bytes(b.build())
 
 
