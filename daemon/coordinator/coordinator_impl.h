@@ -132,15 +132,16 @@ struct coordinator {
 	int64_t late_ms;		 /* of the write that is being tried again; 0: it is new */
 	struct list kept;		 /* who waits until others have what was written */
 	int64_t deadline_ms, expiry_ms;
-	bool making_offsets;  /* the topic */
-	bool is_away;	      /* another broker coordinates the groups */
-	int64_t epochs;	      /* ... of __consumer_offsets, since this one does: their sum */
-	int64_t place_ms;     /* mono: not looked at before that */
-	int64_t placing_ms;   /* mono: when this broker began to take them up, */
-	uint64_t place_since; /* ... as parts_begin() has it; 0: it does not */
-	bool may_be_ahead;    /* of logs whose ends were not known, when offsets were lowered */
-	bool may_begin;	      /* the same, when members were to begin at their ends */
-	bool letters_short;   /* a member waits since too many letters are under way */
+	bool making_offsets;	/* the topic */
+	bool is_away;		/* another broker coordinates the groups */
+	int64_t epochs;		/* ... of __consumer_offsets, since this one does: their sum */
+	int64_t place_ms;	/* mono: not looked at before that */
+	int64_t placing_ms;	/* mono: when this broker began to take them up, */
+	uint64_t place_since;	/* ... as parts_begin() has it; 0: it does not */
+	bool may_be_ahead;	/* of logs whose ends were not known, when offsets were lowered */
+	bool may_begin;		/* the same, when members were to begin at their ends */
+	bool has_kafka_records; /* it has loaded a record that needs wire version 5 */
+	bool letters_short;	/* a member waits since too many letters are under way */
 	/* A batch under construction; owned. */
 	struct buf scratch;
 	struct record *recs;

@@ -17,12 +17,14 @@
 #define KAFKA_RECORDS_WIRE_VERSION 5U
 #define LABEL_VERSION 1
 
+/* A broker that has been down since this one started has no known version. A record of the new kind
+ * proves that it was upgraded. */
 static bool is_upgraded(const struct coordinator *c)
 {
 	const struct host *host = c->host;
 	uint32_t node;
 
-	return !host->cluster ||
+	return !host->cluster || c->has_kafka_records ||
 	       (host->ops->wire_version(host, &node) >= KAFKA_RECORDS_WIRE_VERSION &&
 		host->ops->mounts_version(host) >= KAFKA_RECORDS_WIRE_VERSION);
 }

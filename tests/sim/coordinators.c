@@ -6,6 +6,8 @@
  */
 #include "tests/sim/lib/simcluster.h"
 
+#include "protocol/group_file.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
@@ -395,6 +397,113 @@ static void lost_tail_and_a_lagging_replica(struct program *p)
 	script_start(p, first);
 }
 
+/* Commits as the Kafka gateway does. Returns 0 or a negative errno. */
+static int commit_for_kafka(struct program *p, unsigned broker, const char *group, int64_t offset)
+{
+	struct buf change = { 0 };
+	char path[64];
+	int r;
+
+	snprintf(path, sizeof(path), "%s/" GROUP_FILE_OFFSETS, group);
+	buf_put_u8(&change, GROUP_CHANGE_COMMIT);
+	group_entry_put(&(struct group_entry){ .topic = word_of("in"), .offset = offset }, &change);
+	r = program_open_at(p, &p->c->fleet.v[broker], NODE_GROUPS, path, O_WRONLY);
+	if (!r)
+		r = program_write(p, (const char *)change.data, change.len);
+	program_close(p);
+	buf_fini(&change);
+	return r;
+}
+
+/* Whether OffsetFetch would return this offset and leader epoch. */
+static bool kafka_fetches(struct program *p, unsigned broker, const char *group, int64_t offset,
+			  int32_t leader_epoch)
+{
+	struct report report = { 0 };
+	char path[64];
+	bool is_so;
+	int len;
+
+	snprintf(path, sizeof(path), "%s/" GROUP_FILE_OFFSETS, group);
+	len = program_open_at(p, &p->c->fleet.v[broker], NODE_GROUPS, path, O_RDONLY);
+	if (!len)
+		len = program_read(p, 0);
+	is_so = len > 0 && !report_decode(p->data, (size_t)len, &report) &&
+		report.offset_cnt == 1 && report.offsets->offset == offset &&
+		report.offsets->leader_epoch == leader_epoch;
+	report_fini(&report);
+	program_close(p);
+	return is_so;
+}
+
+/* The log loses its tail and the coordinator fails over. Two groups have the same offset, but only
+ * the one that had read up to it is lowered. */
+static void past_the_end_and_a_lost_tail(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned first, next, keeper;
+
+	script_make_topic(p, "in", 5);
+	MUST(p, !program_config(p, program_mount(p), "in", "replication.factor=1\n"));
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "ahead"));
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "negative"));
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	UNTIL(p, script_coordinator(c) < c->cnt && simcluster_is_whole(c));
+	first = script_coordinator(c);
+	keeper = script_leader(c, "in", 0);
+	MUST(p, first != keeper);
+	MUST(p, !commit_for_kafka(p, first, "ahead", 3));
+	MUST(p, !commit_for_kafka(p, keeper, "negative", -7));
+	script_put(p, "in/0", "lost\nlost\nlost\n");
+	MUST(p, !commit_for_kafka(p, first, "g", 3));
+	simdisk_set_fate(c->fleet.v[keeper].sim, SIMDISK_LOSE);
+	simcluster_kill(c, keeper, true);
+	UNTIL(p, script_leader(c, "in", 0) == c->cnt);
+	script_start(p, keeper);
+	script_put(p, "in/0", "new\n");
+	UNTIL(p, simcluster_is_whole(c));
+	simcluster_kill(c, first, false);
+	UNTIL(p, script_coordinator(c) < c->cnt && script_coordinator(c) != first);
+	next = script_coordinator(c);
+	UNTIL(p, kafka_fetches(p, next, "g", 0, -1));
+	MUST(p, kafka_fetches(p, next, "ahead", 3, 0));
+	MUST(p, kafka_fetches(p, next, "negative", -7, 0));
+	script_start(p, first);
+}
+
+/* The new records are written once every broker is upgraded. That stays so if the coordinator
+ * restarts while another broker is down. */
+static void kafka_commits_during_an_upgrade(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned own, old, third;
+
+	script_make_topic(p, "in", 1);
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	script_put(p, "in/0", "one\n");
+	own = script_coordinator(c);
+	old = script_another(c, own, own);
+	third = script_another(c, own, old);
+	simcluster_kill(c, old, false);
+	c->versions[old] = 4;
+	script_start(p, old);
+	UNTIL(p, simcluster_is_whole(c) && script_coordinator(c) == own);
+	MUST(p, commit_for_kafka(p, own, "g", 2) == -ERANGE);
+	MUST(p, commit_for_kafka(p, own, "g", -1) == -ERANGE);
+	MUST(p, !commit_for_kafka(p, own, "g", 1) && kafka_fetches(p, own, "g", 1, -1));
+	simcluster_kill(c, old, false);
+	c->versions[old] = 0;
+	script_start(p, old);
+	UNTIL(p, simcluster_is_whole(c) && !commit_for_kafka(p, own, "g", 2));
+	simcluster_kill(c, old, false);
+	simcluster_kill(c, own, false);
+	simcluster_kill(c, third, false);
+	simcluster_start(c, own);
+	script_start(p, third);
+	UNTIL(p, !commit_for_kafka(p, own, "g", 3) && kafka_fetches(p, own, "g", 3, 0));
+	script_start(p, old);
+}
+
 /* A mounted broker that catches up from a snapshot of the metadata learns which groups exist. */
 static void groups_in_a_snapshot(struct program *p)
 {
@@ -429,6 +538,8 @@ static const struct script all[] = {
 	SCRIPT(coordinator_with_a_lagging_replica, 5),
 	SCRIPT(old_watermark_of_a_new_leader, 3),
 	SCRIPT(lost_tail_and_a_lagging_replica, 3),
+	SCRIPT(past_the_end_and_a_lost_tail, 5),
+	SCRIPT(kafka_commits_during_an_upgrade, 3),
 	SCRIPT(groups_in_a_snapshot, 3),
 };
 
