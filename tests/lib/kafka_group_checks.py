@@ -194,6 +194,21 @@ def check_subscriber(c: GroupClient) -> None:
     assert_eq([0], c.delete_offsets(name, "t", 0))
 
 
+def check_older_epoch(c: GroupClient) -> None:
+    """An older epoch stays valid for a partition that the member has had ever since."""
+    s = Subscriber(c, "epochs", SubscribedTopicNames=["t"])
+    s.wait_for("t")
+    older = s.who()
+    Subscriber(c, "epochs", SubscribedTopicNames=["u"]).wait_for("u")
+    wait_until(lambda: not s.beat() and s.epoch > older["generation"], 60)
+    assert_eq([0], c.commit("epochs", "t", (0, 1, -1, ""), **older))
+    assert_eq(0, s.beat(SubscribedTopicNames=["log"]))
+    s.wait_for("log")
+    assert_eq([STALE_EPOCH], c.commit("epochs", "t", (0, 2, -1, ""), **older))
+    producer = Transactional(c, b"epochs")
+    assert_eq([ILLEGAL_GENERATION], c.commit_in(producer, "epochs", "t", (0, 2, -1, ""), **older))
+
+
 def check_heartbeat_errors(c: GroupClient) -> None:
     def beat(version: int = 1, **changes) -> dict:
         return c.call("ConsumerGroupHeartbeat", version, **{
@@ -226,5 +241,5 @@ def check_all(c: GroupClient) -> None:
     wait_until(lambda: not c.call("FindCoordinator", 3, Key="g")["ErrorCode"], 60)
     wait_until(lambda: c.fetch("g") == [] and all(any(c.topic_id(t)) for t in topics), 60)
     for check in (check_commits, check_transaction, check_ids, check_classic, check_static_leader,
-                  check_offset_delete, check_subscriber, check_heartbeat_errors):
+                  check_offset_delete, check_subscriber, check_older_epoch, check_heartbeat_errors):
         check(c)

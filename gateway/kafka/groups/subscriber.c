@@ -182,7 +182,8 @@ int subscriber_check(struct subscribers *all, const char *group, struct word id,
 	pthread_mutex_lock(&all->lock);
 	s = find(all, group, id);
 	if (s)
-		error = s->epoch == epoch ? ERROR_NONE : ERROR_STALE_MEMBER_EPOCH;
+		error = epoch >= s->first_epoch && epoch <= s->epoch ? ERROR_NONE
+								     : ERROR_STALE_MEMBER_EPOCH;
 	if (s && ret_pins)
 		buf_put(ret_pins, s->pins.data, s->pins.len);
 	pthread_mutex_unlock(&all->lock);
@@ -592,6 +593,7 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 {
 	struct subscribers *all = c->kafka->subscribers;
 	struct draft d = { 0 };
+	bool is_changed;
 	bool is_whole = false, good = take_draft(&s->line, &d) && resolve(c, &d, &is_whole);
 
 	*ret_is_new = good && (is_first || d.shares.len > s->shares.len);
@@ -605,6 +607,7 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 		}
 		if (defer_additions(s, &d.shares))
 			is_whole = false;
+		is_changed = !s->epoch || !is_same(&s->shares, &d.shares);
 		buf_reset(&s->shares);
 		buf_put(&s->shares, d.shares.data, d.shares.len);
 		buf_put(&s->owned, s->shares.data, s->shares.len);
@@ -614,6 +617,7 @@ static bool take_line(const struct client *c, struct subscriber *s, bool is_firs
 			snprintf(s->name, sizeof(s->name), "%.*s", (int)d.member.len,
 				 d.member.text);
 		s->epoch++;
+		s->first_epoch = is_changed ? s->epoch : s->first_epoch;
 		pthread_mutex_unlock(&all->lock);
 	}
 	if (is_whole)
@@ -663,7 +667,7 @@ static int recover(const struct kafka *k, struct subscriber *s, bool *ret_is_new
 		buf_reset(&s->shares);
 		*ret_is_new = true;
 		pthread_mutex_lock(&all->lock);
-		s->epoch++;
+		s->first_epoch = ++s->epoch;
 		pthread_mutex_unlock(&all->lock);
 	}
 	if (s->owned.len)

@@ -27,7 +27,7 @@ enum subscriber_state {
 	SUBSCRIBER_RELEASED, /* it owns none, and waits for the other members */
 };
 
-/* Other threads also read name, epoch, subscription and pins, and change state and lost_ms,
+/* Other threads also read name, the epochs, subscription and pins, and change state and lost_ms,
  * under the table's lock. */
 struct subscriber {
 	char *group, *id, *instance;   /* owned; instance is NULL unless the member is static */
@@ -38,10 +38,11 @@ struct subscriber {
 	struct subscription subscription;
 	struct buf request; /* the same as a line for `join` */
 	enum subscriber_state state;
-	int64_t lost_ms;   /* when SUBSCRIBER_REVOKING began */
-	int32_t epoch;	   /* epoch of the last assignment sent, from 1 */
-	struct buf shares; /* that assignment, sorted */
-	struct buf owned;  /* partitions that the client may still own */
+	int64_t lost_ms;     /* when SUBSCRIBER_REVOKING began */
+	int32_t epoch;	     /* epoch of the last assignment sent, from 1 */
+	int32_t first_epoch; /* the first one with the same assignment */
+	struct buf shares;   /* that assignment, sorted */
+	struct buf owned;    /* partitions that the client may still own */
 	/* The last line from `join`, until the client has been assigned all of it. */
 	struct buf line;
 	struct buf pins; /* the topics that the client may own, with their IDs; see commit.c */
