@@ -18,7 +18,7 @@
 #define TAGS "\1\5\2xy"
 #define TAGS_LEN 5
 
-static struct word word_of(const struct buf *b)
+static struct word word_in(const struct buf *b)
 {
 	return (struct word){ (const char *)b->data, b->len };
 }
@@ -36,7 +36,7 @@ static void put_batch(struct buf *out, struct codecs *codecs, uint16_t kind, siz
 						 .cnt = 1 });
 	buf_put_zero(codecs && kind ? &zeros : out, len);
 	if (zeros.len)
-		assert_true(codec_pack(codecs, kind, word_of(&zeros), out));
+		assert_true(codec_pack(codecs, kind, word_in(&zeros), out));
 	wire_seal(out, start);
 	buf_fini(&zeros);
 }
