@@ -110,7 +110,7 @@ static void add_number(struct entry *e, const char *name, const struct setting *
 
 	/* Without compression of its own, a topic serves records in the producer's codec. */
 	if (s->choices == topic_compression_choices && source == SOURCE_DEFAULT)
-		value = (struct word){ "producer", strlen("producer") };
+		value = word_of("producer");
 	add_synonym(e, name, value, source);
 }
 
@@ -177,7 +177,7 @@ static void report_add(struct report *rep, const struct entry *e)
 
 /* ---- Topics ---- */
 
-/* What a topic's settings do not say by themselves. */
+/* The values of a topic that depend on its partitions and on the cluster. */
 struct layout {
 	uint32_t partition_cnt;
 	unsigned factor, majority;
@@ -304,7 +304,7 @@ static void add_fact(struct report *rep, const char *name, enum type type, const
 	struct entry e = { .name = name, .type = type, .source = source, .is_read_only = true };
 
 	if (value)
-		add_synonym(&e, name, (struct word){ value, strlen(value) }, source);
+		add_synonym(&e, name, word_of(value), source);
 	report_add(rep, &e);
 }
 

@@ -7,11 +7,6 @@
 
 /* ---- Formatting ---- */
 
-static struct word word_from(const char *text)
-{
-	return (struct word){ text, strlen(text) };
-}
-
 /* Prints a number from 0 to 1 as Java does, with the fewest digits that identify it. */
 static void format_double(double value, char ret[SPELLING_MAX + 1])
 {
@@ -37,14 +32,14 @@ struct word settings_format(const struct setting *s, int64_t num, char room[SPEL
 {
 	PRE(s->type != SETTING_TEXT);
 	if (s->choices == topic_cleanup_choices && num == CLEANUP_NONE)
-		return word_from("");
+		return word_of("");
 	if (s->type == SETTING_CHOICE)
-		return word_from(s->choices[num]);
+		return word_of(s->choices[num]);
 	if (s->type == SETTING_RATIO)
 		format_double((double)num / RATIO_ONE, room);
 	else
 		snprintf(room, SPELLING_MAX + 1, "%lld", (long long)num);
-	return word_from(room);
+	return word_of(room);
 }
 
 struct word settings_text(const struct topic_change *value, char room[SPELLING_MAX + 1])
@@ -53,7 +48,7 @@ struct word settings_text(const struct topic_change *value, char room[SPELLING_M
 
 	if (value->text_len)
 		return (struct word){ value->text, value->text_len };
-	return s->type == SETTING_TEXT ? word_from("") : settings_format(s, value->num, room);
+	return s->type == SETTING_TEXT ? word_of("") : settings_format(s, value->num, room);
 }
 
 /* ---- Lists ---- */
@@ -190,10 +185,10 @@ static struct word translate(const struct setting *s, struct word value)
 	if (s->type == SETTING_NUM && value.len > 1 && value.text[0] == '+' && value.text[1] != '-')
 		return (struct word){ value.text + 1, value.len - 1 };
 	if (s->choices == topic_cleanup_choices && !value.len)
-		return word_from(topic_cleanup_choices[CLEANUP_NONE]);
+		return word_of(topic_cleanup_choices[CLEANUP_NONE]);
 	for (const char *const *b = setting_booleans; s->type == SETTING_CHOICE && *b; b++)
 		if (value.len == strlen(*b) && !strncasecmp(value.text, *b, value.len))
-			return word_from(*b);
+			return word_of(*b);
 	return value;
 }
 
