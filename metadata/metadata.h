@@ -148,6 +148,7 @@ struct metadata_result {
 	char group[GROUP_NAME_MAX + 1]; /* likewise */
 	uint32_t partition_cnt;		/* now; of a deleted topic: when it was deleted */
 	uint32_t old_partition_cnt;	/* before; 0 for a new topic */
+	uint32_t partition;		/* LEAD ELECT: the only one that has changed */
 	/* Partitions of any topic may have changed: their versions say which. Where it is false,
 	 * only those of the topic above may. */
 	bool placements;

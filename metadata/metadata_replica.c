@@ -417,6 +417,7 @@ static void lead(struct metadata *md, const struct metadata_cmd *cmd, struct met
 	set_leader(p, cmd->node);
 	metadata_settle(md, t, p);
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
+	ret->partition = cmd->partition;
 	ret->partition_cnt = ret->old_partition_cnt = t->partition_cnt;
 }
 

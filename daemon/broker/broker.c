@@ -93,8 +93,11 @@ static void topic_changed(struct broker *b, const struct metadata_result *res)
 	else if (res->kind == METADATA_CONFIG || res->kind == METADATA_PERMS)
 		broker_topic_refresh(b, t, mt);
 	/* Which brokers keep it is known before anybody hears of it. */
-	if (b->host.cluster && (b->host.ready || b->host.parts->is_rejoining) &&
-	    res->kind != METADATA_DELETE)
+	if (b->host.cluster && b->host.ready &&
+	    (res->kind == METADATA_LEAD || res->kind == METADATA_ELECT))
+		cluster_on_elected(b->host.cluster, t, res->partition);
+	else if (b->host.cluster && (b->host.ready || b->host.parts->is_rejoining) &&
+		 res->kind != METADATA_DELETE)
 		cluster_on_placed(b->host.cluster, t);
 	if (creates_topic(res->kind)) {
 		/* The log has told it when it was made. */

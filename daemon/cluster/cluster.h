@@ -50,6 +50,8 @@ void cluster_leave(struct cluster *c);
 void cluster_begin_anew(struct cluster *c);
 /* Applies changed replica placement for topic t, or for all topics if t is NULL. */
 void cluster_on_placed(struct cluster *c, struct be_topic *t);
+/* The same for one partition. */
+void cluster_on_elected(struct cluster *c, struct be_topic *t, uint32_t partition);
 /* Sets the events that send messages to other brokers. Their context is the host. */
 void cluster_part_events(struct part_events *events);
 /* Sends a forwarded request, such as one for a consumer group, or its response. */

@@ -361,12 +361,12 @@ static bool is_member(const struct replica_set *s, uint32_t node)
 	return false;
 }
 
-static void place(struct cluster *c, struct be_topic *t)
+static void place(struct cluster *c, struct be_topic *t, uint32_t first, uint32_t end)
 {
 	const struct metadata *md = metalog_state(c->host->meta);
 	const struct metadata_topic *mt = metadata_find_topic_id(md, t->id);
 
-	for (uint32_t i = 0; mt && mt->partitions && i < t->part_cnt; i++) {
+	for (uint32_t i = first; mt && mt->partitions && i < end; i++) {
 		struct be_partition *p = t->parts[i];
 		struct replica_set s;
 
@@ -410,12 +410,19 @@ void cluster_on_placed(struct cluster *c, struct be_topic *t)
 	/* The group coordinator may have changed, so check that in the next step. */
 	c->tended_ms = INT64_MIN / 2;
 	if (t) {
-		place(c, t);
+		place(c, t, 0, t->part_cnt);
 		return;
 	}
 	for (size_t i = 0; i < c->host->topics.cnt; i++) {
 		t = c->host->topics.v[i].what;
 		if (t && !t->deleted)
-			place(c, t);
+			place(c, t, 0, t->part_cnt);
 	}
+}
+
+void cluster_on_elected(struct cluster *c, struct be_topic *t, uint32_t partition)
+{
+	PRE(partition < t->part_cnt);
+	c->tended_ms = INT64_MIN / 2;
+	place(c, t, partition, partition + 1);
 }
