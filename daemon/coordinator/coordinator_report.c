@@ -122,10 +122,11 @@ void coord_report(struct coordinator *c, const struct coord_group *g, bool has_o
 	coord_visit_pending(c, g, add_topic, &topics);
 	r.topics = coord_topics(c, g, &topics, &r.topic_cnt);
 	for (uint32_t i = 0; i < r.topic_cnt; i++) {
-		struct report_topic item = { .name = word_of(r.topics[i]->name) };
+		const char *name = r.topics[i]->name;
+		struct report_topic item = { .name = { name, strlen(name) } };
 
 		memcpy(item.id, r.topics[i]->id, 16);
-		item.is_subscribed = !has_offsets && group_wants(g->core, r.topics[i]->name);
+		item.is_subscribed = !has_offsets && group_wants(g->core, name);
 		report_put_topic(&item, out);
 	}
 	if (has_offsets) {

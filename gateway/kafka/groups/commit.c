@@ -306,9 +306,10 @@ static int check_pins(struct call *q, const struct commit *c)
 		error = ERROR_COORDINATOR_NOT_AVAILABLE;
 	for (size_t i = 0; !error && i < topic_refs_cnt(&current); i++) {
 		const struct topic_ref *now = topic_refs_at(&current, i);
-		const struct topic_ref *pin = topic_refs_find(&c->pins, word_of(now->name));
+		const struct topic_ref *pin =
+			topic_refs_find(&c->pins, (struct word){ now->name, strlen(now->name) });
 
-		if (!topic_id_is_zero(now->id) && !topic_id_is_zero(pin->id) &&
+		if (pin && !topic_id_is_zero(now->id) && !topic_id_is_zero(pin->id) &&
 		    memcmp(now->id, pin->id, TOPIC_ID_LEN) != 0)
 			error = ERROR_ILLEGAL_GENERATION;
 	}

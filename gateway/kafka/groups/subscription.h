@@ -1,5 +1,5 @@
 /*
- * What a member with group.protocol=consumer subscribes to. A heartbeat has only the fields that
+ * The subscription of a member with group.protocol=consumer. A heartbeat has only the fields that
  * have changed, whereas a request to the broker's `join` file has all of them.
  */
 #ifndef TOPICFS_KAFKA_SUBSCRIPTION_H
