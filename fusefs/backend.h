@@ -79,6 +79,7 @@ enum be_text {
 	BE_TEXT_GROUP_LAG,
 	BE_TEXT_GROUP_KAFKA,
 	BE_TEXT_GROUP_KAFKA_OFFSETS,
+	BE_TEXT_OVERRIDES,
 };
 
 /* Of what mounts hand on to the coordinator of groups: remote.h. */

@@ -105,7 +105,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 				       .node = n };
 		return true;
 	}
-	if (nodeid < NODE_FIXED_END) {
+	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;
 	}
@@ -347,6 +347,8 @@ static const char *fixed_path(enum node_kind kind)
 	case NODE_SCHEMA:
 	case NODE_SUBJECT_CONFIG:
 		return "schemas";
+	case NODE_OVERRIDES:
+		return "cluster/overrides";
 	case NODE_SOCKET:
 		return "cluster/socket";
 	case NODE_SCHEMA_LIST:

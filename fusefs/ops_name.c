@@ -37,6 +37,7 @@ static const struct {
 	{ NODE_CLUSTER, NODE_SCHEMA_LIST, "schemas", false },
 	{ NODE_CLUSTER, NODE_CONTROL, "control", false },
 	{ NODE_CLUSTER, NODE_SOCKET, "socket", false },
+	{ NODE_CLUSTER, NODE_OVERRIDES, "overrides", false },
 };
 
 /* A size that is not known must not be taken for another one. */

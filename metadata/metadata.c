@@ -374,8 +374,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		return;
 	if (cmd->kind == METADATA_BROKER)
 		metadata_register(md, cmd);
-	else if (cmd->kind == METADATA_THROTTLE)
-		metadata_move_throttle(md, cmd);
+	else if (cmd->kind == METADATA_OVERRIDES)
+		metadata_move_overrides(md, cmd);
 	else if (metadata_kind_is_subject(cmd->kind))
 		metadata_move_subject(md, cmd);
 	else if (cmd->kind >= METADATA_JOIN)

@@ -129,7 +129,7 @@ struct metadata_broker {
 	bool is_live; /* it has a session */
 	enum metadata_duty duty;
 	uint32_t drain_cnt; /* partitions that it kept when it began to drain */
-	struct metadata_throttle throttle;
+	struct broker_overrides overrides;
 };
 
 /* What a command came to. */
@@ -213,8 +213,8 @@ const struct metadata_deleted *metadata_deleted_from(const struct metadata *md, 
 const struct metadata_broker *metadata_find_broker(const struct metadata *md, uint32_t node);
 const struct metadata_broker *metadata_broker_at(const struct metadata *md, uint32_t idx);
 
-/* The rates of a broker, or for node 0 the defaults. NULL if there is no such broker. */
-const struct metadata_throttle *metadata_find_throttle(const struct metadata *md, uint32_t node);
+/* The dynamic settings of a broker, or for node 0 of all. NULL if there is no such broker. */
+const struct broker_overrides *metadata_find_overrides(const struct metadata *md, uint32_t node);
 /* A hash of the topic's settings and partition count, for metadata_cmd.basis. It is never 0. */
 uint64_t metadata_basis(const struct metadata_topic *t);
 
@@ -246,6 +246,9 @@ unsigned metadata_min_insync(const struct metadata_topic *t, uint32_t partition)
  * keeps a snapshot of it. term: none that records were stamped with is above it.
  */
 void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t term);
+/* Makes one broker's dynamic settings those of all brokers. Otherwise they would be dropped with
+ * its registration, in a rescue or when a single broker starts a cluster. */
+void metadata_adopt_overrides(struct metadata *md, const uint8_t directory_id[16]);
 
 /*
  * Appends a snapshot of the whole state: "TFMD", u32 version, u64 length, that many bytes, XXH3-64

@@ -303,8 +303,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 
 	if (metadata_kind_is_subject(cmd->kind))
 		return metadata_check_subject(md, cmd, ret_sentence);
-	if (cmd->kind == METADATA_THROTTLE)
-		return metadata_check_throttle(md, cmd, ret_sentence);
+	if (cmd->kind == METADATA_OVERRIDES)
+		return metadata_check_overrides(md, cmd, ret_sentence);
 	if (!md->is_cluster && cmd->kind >= METADATA_DOWN && cmd->kind != METADATA_MEMBERS)
 		return sentence_refuse(ret_sentence, "this broker is not part of a cluster");
 	switch (cmd->kind) {

@@ -211,7 +211,7 @@ static bool has_id(enum metadata_kind kind)
 	case METADATA_ADD:
 	case METADATA_DRAIN:
 	case METADATA_REMOVE:
-	case METADATA_THROTTLE:
+	case METADATA_OVERRIDES:
 		return false;
 	default:
 		return !metadata_kind_is_subject(kind);
@@ -263,7 +263,7 @@ static bool can_assign(enum metadata_kind kind)
 bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
 {
 	if (!can_assign(cmd->kind) && cmd->kind != METADATA_CREATE_INTERNAL)
-		return cmd->kind == METADATA_THROTTLE;
+		return cmd->kind == METADATA_OVERRIDES;
 	for (unsigned i = 0; i < cmd->change_cnt; i++)
 		if (topic_change_is_extended(&cmd->changes[i]))
 			return true;
@@ -355,10 +355,11 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
 		put_subject(out, cmd);
 		break;
-	case METADATA_THROTTLE:
+	case METADATA_OVERRIDES:
 		buf_put_le32(out, cmd->node);
-		buf_put_u8(out, cmd->rate_mask);
-		metadata_put_throttle(out, &cmd->throttle);
+		buf_put_le64(out, cmd->basis);
+		buf_put_le32(out, cmd->override_mask);
+		overrides_encode(&cmd->overrides, out);
 		break;
 	}
 }
@@ -478,12 +479,15 @@ static int get_subject(struct cursor *c, struct metadata_cmd *cmd)
 	return c->err || (cmd->format && cmd->format <= METADATA_FORMAT_MAX) ? 0 : -EPROTONOSUPPORT;
 }
 
-static int get_throttle(struct cursor *c, struct metadata_cmd *cmd)
+static int get_overrides(struct cursor *c, struct metadata_cmd *cmd)
 {
 	cmd->node = cur_get_le32(c);
-	cmd->rate_mask = cur_get_u8(c);
-	metadata_get_throttle(c, &cmd->throttle);
-	return cmd->rate_mask >> METADATA_RATE_CNT ? -EBADMSG : 0;
+	cmd->basis = cur_get_le64(c);
+	cmd->override_mask = cur_get_le32(c);
+	overrides_decode(c, &cmd->overrides);
+	if (c->err == -EPROTONOSUPPORT || cmd->override_mask & ~OVERRIDE_ALL)
+		return -EPROTONOSUPPORT;
+	return cmd->overrides.set & ~cmd->override_mask ? -EBADMSG : 0;
 }
 
 static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
@@ -547,8 +551,8 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 	case METADATA_SUBJECT_PERMS:
 	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
 		return get_subject(c, cmd);
-	case METADATA_THROTTLE:
-		return get_throttle(c, cmd);
+	case METADATA_OVERRIDES:
+		return get_overrides(c, cmd);
 	}
 	return -EPROTONOSUPPORT;
 }
@@ -653,8 +657,8 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		return "schema-purge";
 	case METADATA_SCHEMA_IMPORT:
 		return "schema-import";
-	case METADATA_THROTTLE:
-		return "throttle";
+	case METADATA_OVERRIDES:
+		return "overrides";
 	}
 	return "unknown";
 }

@@ -39,8 +39,8 @@
  *   SCHEMA_SOFT_DELETE  likewise
  *   SCHEMA_PURGE    str8 subject, u64 serial of the soft-deleted version
  *   SCHEMA_IMPORT   as SCHEMA_PUT, then u32 id
- *   THROTTLE  u32 node, u8 mask of the rates that change, u8 mask of those that are set, 3 i64
- * rates
+ *   OVERRIDES u32 node, u64 basis, u32 mask of the settings that change, their new values as in
+ *             broker_overrides.h
  *
  * A command has version 2 if it is *extended*, which means that a broker before wire version 5
  * would reject or misread it. An extended CONFIG or CREATE_SET ends with u64 basis, and with a
@@ -56,6 +56,7 @@
 #ifndef TOPICFS_RAFT_METADATA_CMD_H
 #define TOPICFS_RAFT_METADATA_CMD_H
 
+#include "metadata/broker_overrides.h"
 #include "metadata/group_config.h"
 #include "metadata/topic_config.h"
 #include "raft/raft.h"
@@ -102,8 +103,8 @@ enum metadata_kind {
 	METADATA_SCHEMA_SOFT_DELETE, /* the version leaves its subject, and its id stays valid */
 	METADATA_SCHEMA_PURGE,	     /* permanently deletes a soft-deleted version */
 	METADATA_SCHEMA_IMPORT,	     /* SCHEMA_PUT with an id that the caller chose */
-	METADATA_THROTTLE,	     /* changes a struct metadata_throttle */
-	METADATA_KIND_LAST = METADATA_THROTTLE,
+	METADATA_OVERRIDES,	     /* dynamic broker settings */
+	METADATA_KIND_LAST = METADATA_OVERRIDES,
 };
 
 /* Who forwarded a command, and which of its commands it is. A number is never used twice. */
@@ -134,16 +135,6 @@ struct metadata_assign {
 #define METADATA_ASSIGN_LEN (20U + 4U * FACTOR_MAX)
 /* Assignments in one CONFIG or CREATE_SET. Kafka has the same limit for one operation. */
 #define METADATA_ASSIGN_MAX 10000U
-
-/* The replication rates that Kafka's reassignment tool sets on brokers. They are only stored and
- * reported. */
-#define METADATA_RATE_CNT 3U
-extern const struct setting metadata_rates[METADATA_RATE_CNT];
-
-struct metadata_throttle {
-	uint8_t set;			  /* bit i: rates[i] is set */
-	int64_t rates[METADATA_RATE_CNT]; /* 0 unless it is set */
-};
 
 /* Of the fields below the common ones, only those of the kind count. */
 struct metadata_cmd {
@@ -188,9 +179,10 @@ struct metadata_cmd {
 	 * metadata_basis(). */
 	uint64_t basis;
 
-	/* THROTTLE, for `node`. Node 0 stands for the default of all brokers. */
-	uint8_t rate_mask;
-	struct metadata_throttle throttle;
+	/* OVERRIDES, for `node`, or with node 0 for all brokers. A setting in the mask is removed
+	 * unless it is set. The command may have an overrides_basis(). */
+	uint32_t override_mask;
+	struct broker_overrides overrides;
 
 	uint8_t compatibility;	 /* SUBJECT_CONFIG: METADATA_COMPATIBILITY_MAX at most */
 	uint32_t schema_version; /* SCHEMA_PUT SCHEMA_DELETE; the others are of SCHEMA_PUT */
@@ -247,8 +239,6 @@ void metadata_put_group_change(struct buf *out, const struct group_change *chang
 MUST_CHECK int metadata_get_group_change(struct cursor *c, struct group_change *ret);
 /* Copies 16 bytes out of the cursor; zeros after an error. */
 void metadata_get_id(struct cursor *c, uint8_t ret[16]);
-void metadata_put_throttle(struct buf *out, const struct metadata_throttle *t);
-void metadata_get_throttle(struct cursor *c, struct metadata_throttle *ret);
 void metadata_put_members(struct buf *out, const struct raft_members *m);
 void metadata_get_members(struct cursor *c, struct raft_members *ret);
 

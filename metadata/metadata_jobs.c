@@ -418,6 +418,7 @@ static void remove_broker(struct metadata *md, struct metadata_broker *b)
 	struct metadata_topic *t;
 
 	b->duty = DUTY_REMOVED;
+	b->overrides = (struct broker_overrides){ 0 };
 	b->is_live = false;
 	EACH_PARTITION(md, t, p) {
 		uint8_t bit = metadata_replica(p, b->node);

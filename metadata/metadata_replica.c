@@ -309,6 +309,7 @@ static struct metadata_topic *topic_at(struct metadata *md, uint32_t idx)
  * replicas, so they are dropped. */
 static void create_cluster(struct metadata *md, const struct metadata_cmd *cmd)
 {
+	metadata_adopt_overrides(md, cmd->directory_id);
 	md->is_cluster = true;
 	md->broker_cnt = 0;
 	metadata_register(md, cmd)->is_live = true;

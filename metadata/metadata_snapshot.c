@@ -39,7 +39,7 @@
  *
  *   of version 7, which is written only while extended commands (metadata_cmd.h) have an effect:
  *   all of version 4; u8 number of the additions of versions 5 and 6 that follow, and those; the
- *   default replication rates and those of each broker, each as u8 set and 3 i64
+ *   dynamic settings of all brokers and those of each broker, as in broker_overrides.h
  *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
@@ -157,7 +157,7 @@ static bool is_extended(const struct metadata *md)
 	struct topic_change c;
 
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
-		if (md->brokers[i].throttle.set)
+		if (md->brokers[i].overrides.set)
 			return true;
 	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
 		for (uint64_t left = t->own.set; left; left &= left - 1) {
@@ -166,7 +166,7 @@ static bool is_extended(const struct metadata *md)
 				return true;
 		}
 	}
-	return md->throttle.set;
+	return md->overrides.set;
 }
 
 /* What follows the cluster's state. */
@@ -182,9 +182,9 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		metadata_put_deleted(out, md);
 	if (version < SNAPSHOT_VERSION_EXTENDED)
 		return;
-	metadata_put_throttle(out, &md->throttle);
+	overrides_encode(&md->overrides, out);
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
-		metadata_put_throttle(out, &md->brokers[i].throttle);
+		overrides_encode(&md->brokers[i].overrides, out);
 }
 
 static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
@@ -200,10 +200,10 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 		err = metadata_get_deleted(c, md);
 	if (err || version < SNAPSHOT_VERSION_EXTENDED)
 		return err;
-	metadata_get_throttle(c, &md->throttle);
+	overrides_decode(c, &md->overrides);
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
-		metadata_get_throttle(c, &md->brokers[i].throttle);
-	return 0;
+		overrides_decode(c, &md->brokers[i].overrides);
+	return c->err == -EPROTONOSUPPORT ? c->err : 0;
 }
 
 static uint32_t version_of(const struct metadata *md)

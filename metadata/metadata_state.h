@@ -38,7 +38,7 @@ struct metadata {
 	struct metadata_forwarder **forwarders; /* in order of directory ids */
 	uint32_t forwarder_cnt;
 	struct raft_members members;
-	struct metadata_throttle throttle; /* the default of all brokers */
+	struct broker_overrides overrides; /* of all brokers */
 	bool is_cluster;
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some
 			*/
@@ -102,11 +102,11 @@ MUST_CHECK int metadata_get_subjects(struct cursor *c, struct metadata *md);
 void metadata_put_deleted(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_deleted(struct cursor *c, struct metadata *md);
 
-/* ---- Replication rates: metadata_throttle.c ---- */
+/* ---- Dynamic broker settings: metadata_overrides.c ---- */
 
-MUST_CHECK int metadata_check_throttle(const struct metadata *md, const struct metadata_cmd *cmd,
-				       char ret_sentence[SENTENCE_MAX]);
-void metadata_move_throttle(struct metadata *md, const struct metadata_cmd *cmd);
+MUST_CHECK int metadata_check_overrides(const struct metadata *md, const struct metadata_cmd *cmd,
+					char ret_sentence[SENTENCE_MAX]);
+void metadata_move_overrides(struct metadata *md, const struct metadata_cmd *cmd);
 
 /* ---- Clusters: metadata_replica.c ---- */
 

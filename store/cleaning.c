@@ -9,6 +9,7 @@
  * are to be cleaned. From then on recovery neither begins in one of them nor puts anything back
  * into it, whatever generation it has.
  */
+#include "base/clock.h"
 #include "base/log.h"
 #include "store/log/clean.h"
 #include "store/log/plog_impl.h"
@@ -158,7 +159,7 @@ static struct part *find_due(struct store *s, int64_t *ret_end)
 	}
 	s->stats.dirty_bytes = dirty;
 	if (!best)
-		s->clean.due_ms = s->mono_ms + check_ms(s);
+		s->clean.due_ms = clock_add(s->mono_ms, check_ms(s));
 	return best;
 }
 
@@ -199,8 +200,8 @@ static void clean_end(struct store *s)
 	s->clean.mending = NULL;
 	s->clean.part = NULL;
 	/* There may be more to do. */
-	s->clean.due_ms =
-		s->mono_ms + (st.segments || s->clean.job != CLEAN_RECORDS ? 0 : check_ms(s));
+	s->clean.due_ms = clock_add(s->mono_ms,
+				    st.segments || s->clean.job != CLEAN_RECORDS ? 0 : check_ms(s));
 }
 
 /* What is begun is removed, and the log stays as it is. */
@@ -314,7 +315,7 @@ static void clean_later(struct store *s, int err)
 	else
 		LOG_AT(LOG_WARN, s->clean.part->plog->dir, err,
 		       "compaction is waiting for disk space");
-	s->clean.due_ms = s->mono_ms + check_ms(s);
+	s->clean.due_ms = clock_add(s->mono_ms, check_ms(s));
 }
 
 static void clean_step(struct store *s)
@@ -415,6 +416,15 @@ void clean_tick(struct store *s)
 	}
 	if (part)
 		clean_begin(s, part, end, job);
+}
+
+void store_set_cleaning(struct store *s, int64_t interval_ms, uint64_t map_bytes)
+{
+	/* The next check may have been scheduled with a much longer interval. */
+	if (interval_ms != s->config.clean_check_ms && !s->clean.part)
+		s->clean.due_ms = MIN(s->clean.due_ms, s->mono_ms);
+	s->config.clean_check_ms = interval_ms;
+	s->config.clean_map_bytes = map_bytes;
 }
 
 void store_rest_cleaning(struct store *s, int64_t mono_ms)

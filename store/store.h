@@ -206,6 +206,8 @@ void store_on_disk(struct store *s, struct disk_req *req);
 /* What is due by now: describing, background sync, checkpoint, retention, cleaning, reserve.
  * mono_ms is a clock that does not jump (for intervals); now_ms the wall clock. */
 void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms);
+/* Changes clean_check_ms and clean_map_bytes. A compaction in progress keeps its memory. */
+void store_set_cleaning(struct store *s, int64_t interval_ms, uint64_t map_bytes);
 /* When store_tick() wants to be called next, on the clock of mono_ms. */
 int64_t store_deadline(const struct store *s);
 /* The time by which things expire, from the first tick on: the wall clock, except that a jump

@@ -169,6 +169,8 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 
 		if (*res->topic)
 			topic_changed(b, res);
+		else if (res->kind == METADATA_OVERRIDES)
+			broker_settings_changed(b);
 		/* In a cluster's log a BROKER is from before. */
 		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
 		    (res->kind == METADATA_JOIN && on_joined(b)))

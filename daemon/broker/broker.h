@@ -42,7 +42,7 @@ struct broker_note {
 
 struct broker {
 	struct host host; /* first: one context pointer serves the broker and its modules */
-	struct topic_config topic_defaults;
+	struct topic_config topic_defaults; /* without the dynamic settings; see host */
 	struct schemas *schemas;
 	/* Where the opening of logs in the background has got to. */
 	uint64_t open_serial; /* the topic's */
@@ -108,6 +108,14 @@ MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct
 /* Like broker_propose(), but only checks the command. */
 MUST_CHECK int broker_check(struct broker *b, struct metadata_cmd *cmd,
 			    char ret_message[SENTENCE_MAX]);
+
+/* broker_settings.c */
+/* Applies the dynamic settings in the metadata. The caller refreshes the topics. */
+void broker_settings_refresh(struct broker *b);
+/* The same after a change. It also refreshes the topics if their defaults have changed. */
+void broker_settings_changed(struct broker *b);
+/* Appends the content of cluster/overrides. */
+void broker_settings_text(struct broker *b, struct buf *out);
 
 /* broker_topics.c */
 /* Fills in the lookup functions of the table. Its context must be the broker. */

@@ -80,7 +80,11 @@ static void log_config(const struct topic_config *c, bool internal, struct plog_
 void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 			 struct topic_config *ret)
 {
-	topic_config_merge(&mt->own, &b->topic_defaults, mt->partition_cnt, ret);
+	/* A default that is meant for users' records must not break groups and transactions. */
+	const struct topic_config *defaults =
+		topic_name_is_internal(mt->name) ? &b->topic_defaults : &b->host.topic_defaults;
+
+	topic_config_merge(&mt->own, defaults, mt->partition_cnt, ret);
 	/* In a cluster these follow the number of brokers where nobody has set them. */
 	if (!mt->partitions)
 		return;
@@ -170,6 +174,7 @@ void broker_topics_replaced(struct broker *b)
 	struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_topic *mt;
 
+	broker_settings_refresh(b);
 	for (size_t i = b->host.topics.cnt; i-- > 0;) {
 		struct be_topic *t = b->host.topics.v[i].what;
 
@@ -192,6 +197,7 @@ int broker_topics_init(struct broker *b)
 
 	if (host_topics_init(&b->host))
 		return -ENOMEM;
+	broker_settings_refresh(b);
 	if (b->host.options->relay)
 		serials_keep(&b->host.topics, &b->host.options->relay->m->topics);
 	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++)

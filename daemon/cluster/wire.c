@@ -11,7 +11,7 @@ unsigned wire_newest(void)
 
 unsigned wire_since(enum metadata_kind kind)
 {
-	if (kind >= METADATA_THROTTLE)
+	if (kind >= METADATA_OVERRIDES)
 		return 5;
 	if (kind >= METADATA_SCHEMA_SOFT_DELETE)
 		return 3;

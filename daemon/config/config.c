@@ -364,6 +364,20 @@ int config_read(struct config *c, const char *path, char ret_sentence[SENTENCE_M
 	return err;
 }
 
+void config_override(struct config *c, const struct broker_overrides *o)
+{
+	for (unsigned i = 0; o && i < OVERRIDE_CNT; i++) {
+		const char *name = override_setting(i).name;
+		int idx = setting_find(settings, ARRAY_CNT(settings), name, strlen(name));
+
+		/* The replication rates have no static counterpart. */
+		if (idx < 0 || !(o->set >> i & 1))
+			continue;
+		*setting_num(&settings[idx], c) = o->values[i];
+		c->set |= 1ULL << idx;
+	}
+}
+
 void config_topic_defaults(const struct config *c, struct topic_config *ret)
 {
 	struct topic_config t;

@@ -8,7 +8,7 @@
 #ifndef TOPICFS_DAEMON_CONFIG_H
 #define TOPICFS_DAEMON_CONFIG_H
 
-#include "metadata/topic_config.h"
+#include "metadata/broker_overrides.h"
 
 /* Bits of config.io_refuse: what is treated as if the kernel refused it. */
 enum config_refuse {
@@ -74,6 +74,8 @@ MUST_CHECK int config_read(struct config *c, const char *path, char ret_sentence
  * sentence. */
 MUST_CHECK int config_refuse(struct config *c, const char *list, size_t len,
 			     char ret_sentence[SENTENCE_MAX]);
+/* Applies dynamic settings on top of the others. o may be NULL. */
+void config_override(struct config *c, const struct broker_overrides *o);
 /* What topics get where nothing is set: as Kafka derives it (milliseconds before minutes before
  * hours; -1 for retention means without end). Nothing is owned. */
 void config_topic_defaults(const struct config *c, struct topic_config *ret);

@@ -80,6 +80,7 @@ struct host_ops {
 struct host {
 	const struct host_ops *ops;
 	const struct broker_options *options;
+	struct topic_config topic_defaults; /* from the options and the dynamic settings */
 	struct disk *disk;
 	struct store *store;
 	struct parts *parts;

@@ -97,37 +97,76 @@ static void alter_topic(struct admin_job *job, struct admin_item *item)
 	settings_fini(&s);
 }
 
-static bool take_rate(struct admin_item *item, const struct operation *o, uint64_t *seen,
-		      struct metadata_throttle *throttle)
+/* Changes the default of a topic setting, which has the syntax of that setting. */
+static int change_default(struct settings *s, const struct operation *o, unsigned idx, int64_t *ret,
+			  char ret_message[SENTENCE_MAX])
 {
-	int idx = setting_find(metadata_rates, METADATA_RATE_CNT, o->name.text, o->name.len);
-	char message[SENTENCE_MAX];
+	enum topic_setting setting = override_topic_setting(idx);
+	const char *name = topic_settings[setting].name;
+	int err = settings_change(s, (enum settings_op)o->op, (struct word){ name, strlen(name) },
+				  o->value, ret_message);
 
-	if (!check_operation(item, o, idx, seen))
+	if (!err && o->op != SETTINGS_DELETE)
+		*ret = s->values[setting].num;
+	return err;
+}
+
+static bool take_override(struct admin_item *item, const struct operation *o, struct settings *s,
+			  struct metadata_cmd *cmd)
+{
+	int idx = override_find(o->name.text, o->name.len), err = 0;
+	uint64_t seen = cmd->override_mask;
+	char message[SENTENCE_MAX];
+	struct setting setting;
+	int64_t *value;
+
+	if (!check_operation(item, o, idx, &seen))
 		return false;
-	if (o->op == SETTINGS_DELETE)
-		return true;
 	if (idx < 0)
-		return admin_fail(item, ERROR_INVALID_REQUEST,
+		return o->op == SETTINGS_DELETE ||
+		       admin_fail(item, ERROR_INVALID_REQUEST,
 				  "%.*s cannot be changed dynamically; edit the broker's --config "
 				  "file and run topicfs reload",
 				  (int)MIN(o->name.len, (size_t)64), o->name.text);
-	if (o->op != SETTINGS_SET)
-		return admin_fail(item, ERROR_INVALID_REQUEST, "%s is not a list",
-				  metadata_rates[idx].name);
-	if (settings_parse_num(&metadata_rates[idx], o->value, &throttle->rates[idx], message))
-		return admin_fail(item, ERROR_INVALID_REQUEST, "%s", message);
-	throttle->set |= (uint8_t)(1U << idx);
+	setting = override_setting((unsigned)idx);
+	value = &cmd->overrides.values[idx];
+	if (o->op > SETTINGS_DELETE && setting.choices != topic_cleanup_choices)
+		return admin_fail(item, ERROR_INVALID_CONFIG, "%s is not a list", setting.name);
+	if ((unsigned)idx < OVERRIDE_TOPIC_CNT)
+		err = change_default(s, o, (unsigned)idx, value, message);
+	else if (o->op == SETTINGS_SET)
+		err = settings_parse_num(&setting, o->value, value, message);
+	if (err)
+		return admin_fail(item, ERROR_INVALID_REQUEST, "invalid %s: %s", setting.name,
+				  message);
+	if (o->op != SETTINGS_DELETE && !setting_is_valid(&setting, *value))
+		return admin_fail(item, ERROR_INVALID_REQUEST, "%s cannot be %lld", setting.name,
+				  (long long)*value);
+	cmd->override_mask |= 1U << idx;
+	cmd->overrides.set |= (uint32_t)(o->op != SETTINGS_DELETE) << idx;
 	return true;
+}
+
+/* This broker may not have seen a setting yet, so it proposes every removal. The exception is a
+ * removal of settings that cannot exist, as before all brokers are upgraded. */
+static bool is_needless(struct host *host, struct metadata_cmd *cmd,
+			const struct broker_overrides *current)
+{
+	char message[SENTENCE_MAX];
+
+	return !cmd->overrides.set && !(current->set & cmd->override_mask) &&
+	       host->ops->check(host, cmd, message);
 }
 
 static void alter_broker(struct admin_job *job, struct admin_item *item)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_THROTTLE };
+	static const struct broker_overrides none;
+	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES };
 	struct call q = admin_fields(job, item);
-	const struct metadata_throttle *current;
+	const struct broker_overrides *current;
+	bool replaces = q.key == API_ALTER_CONFIGS;
 	struct operation o;
-	uint64_t seen = 0;
+	struct settings s;
 
 	if (!admin_is_operator(job->r)) {
 		admin_fail(item, ERROR_CLUSTER_AUTHORIZATION_FAILED,
@@ -136,15 +175,21 @@ static void alter_broker(struct admin_job *job, struct admin_item *item)
 	}
 	if (!settings_find_broker(job, item, &cmd.node))
 		return;
+	/* A client-only mount has no settings of its own. */
+	current = metadata_find_overrides(metalog_state(job->r->host->meta), cmd.node);
+	current = current ? current : &none;
+	settings_init_broker(&s, job->r->host, cmd.node, replaces ? &none : current);
 	for (int32_t cnt = in_cnt(&q); cnt > 0; cnt--) {
 		in_operation(&q, &o);
-		if (!take_rate(item, &o, &seen, &cmd.throttle))
-			return;
+		if (!take_override(item, &o, &s, &cmd))
+			break;
+		if (o.op > SETTINGS_DELETE)
+			cmd.basis = overrides_basis(current);
 	}
-	cmd.rate_mask =
-		(uint8_t)(q.key == API_ALTER_CONFIGS ? (1U << METADATA_RATE_CNT) - 1 : seen);
-	current = metadata_find_throttle(metalog_state(job->r->host->meta), cmd.node);
-	if (cmd.throttle.set || (current && current->set & cmd.rate_mask))
+	settings_fini(&s);
+	if (replaces)
+		cmd.override_mask = OVERRIDE_ALL;
+	if (!item->error && cmd.override_mask && !is_needless(job->r->host, &cmd, current))
 		admin_propose(job, item, &cmd, ERROR_INVALID_REQUEST);
 }
 

@@ -2,6 +2,8 @@
 #include "daemon/kafka/admin.h"
 #include "daemon/kafka/settings.h"
 
+#include "base/name.h"
+
 #include <errno.h>
 #include <stdio.h>
 
@@ -39,9 +41,9 @@ struct entry {
 		const char *name;
 		struct word value;
 		enum source source;
-	} synonyms[3];
+	} synonyms[6];
 	unsigned synonym_cnt;
-	char rooms[4][SPELLING_MAX + 1]; /* for the value and the synonyms */
+	char rooms[6][SPELLING_MAX + 1]; /* for the synonyms, or for a value without any */
 };
 
 /* The settings of one resource. They are counted before they are copied to the response. */
@@ -122,6 +124,24 @@ static void add_broker_values(struct entry *e, const struct config_value *v)
 		add_number(e, v->setting->name, v->setting, v->setting->def, SOURCE_DEFAULT);
 }
 
+/* Adds the dynamic values of a broker setting: that of the node, and that of all brokers. */
+static void add_overrides(struct entry *e, const struct host *host, const char *name, uint32_t node)
+{
+	const struct metadata *md = metalog_state(host->meta);
+	const struct broker_overrides *own = node ? metadata_find_overrides(md, node) : NULL;
+	const struct broker_overrides *common = metadata_find_overrides(md, 0);
+	int idx = override_find(name, strlen(name));
+	struct setting s;
+
+	if (idx < 0)
+		return;
+	s = override_setting((unsigned)idx);
+	if (own && own->set >> idx & 1)
+		add_number(e, name, &s, own->values[idx], SOURCE_BROKER);
+	if (common->set >> idx & 1)
+		add_number(e, name, &s, common->values[idx], SOURCE_ALL_BROKERS);
+}
+
 static void report_init(struct report *rep, const struct host *host, const struct call *q)
 {
 	*rep = (struct report){ .host = host, .q = *q };
@@ -181,6 +201,7 @@ static void report_add(struct report *rep, const struct entry *e)
 struct layout {
 	uint32_t partition_cnt;
 	unsigned factor, majority;
+	bool is_internal; /* dynamic broker settings do not apply */
 };
 
 static void add_topic_setting(struct report *rep, const struct settings *all,
@@ -201,23 +222,27 @@ static void add_topic_setting(struct report *rep, const struct settings *all,
 	} else {
 		if (is_own)
 			add_synonym(&e, s->name, settings_text(&value, e.rooms[0]), SOURCE_TOPIC);
-		if (i == TOPIC_MIN_INSYNC_REPLICAS && rep->host->cluster)
+		if (i == TOPIC_MIN_INSYNC_REPLICAS && rep->host->cluster) {
 			add_number(&e, s->name, s, layout->majority, SOURCE_DEFAULT);
-		else if (fixed_defaults[i])
+		} else if (fixed_defaults[i]) {
 			add_number(&e, fixed_defaults[i], s, s->def, SOURCE_DEFAULT);
-		else if (config_find(&rep->host->options->config, topic_setting_broker_name(i),
-				     &inherited))
+		} else if (config_find(&rep->host->options->config, topic_setting_broker_name(i),
+				       &inherited)) {
+			if (!layout->is_internal)
+				add_overrides(&e, rep->host, inherited.setting->name,
+					      rep->host->options->node);
 			add_broker_values(&e, &inherited);
+		}
 	}
 	if (!e.synonym_cnt)
-		e.value = settings_text(&value, e.rooms[3]);
+		e.value = settings_text(&value, e.rooms[0]);
 	report_add(rep, &e);
 }
 
 void settings_out_created(struct call *q, const struct host *host, const struct settings *s,
 			  uint32_t partition_cnt, unsigned factor)
 {
-	const struct layout layout = { partition_cnt, factor, factor / 2 + 1 };
+	const struct layout layout = { partition_cnt, factor, factor / 2 + 1, false };
 	struct report rep;
 
 	report_init(&rep, host, q);
@@ -239,7 +264,8 @@ static void describe_topic(struct admin_job *job, struct admin_item *item, struc
 	if (item->error)
 		return;
 	mt = metadata_find_topic_id(md, t->id);
-	layout = (struct layout){ mt->partition_cnt, metadata_factor(md, mt), 1 };
+	layout = (struct layout){ mt->partition_cnt, metadata_factor(md, mt), 1,
+				  topic_name_is_internal(mt->name) };
 	/* An own min.insync.replicas hides the majority of the replicas that have been in sync. */
 	if (mt->partitions)
 		layout.majority = mt->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1
@@ -277,21 +303,20 @@ bool settings_find_broker(struct admin_job *job, struct admin_item *item, uint32
 	return true;
 }
 
-static void add_rates(struct report *rep, uint32_t node)
+/* Adds the dynamic settings that are set. For a node, describe_broker() adds those that also have a
+ * static value. */
+static void add_dynamic(struct report *rep, uint32_t node)
 {
-	const struct metadata *md = metalog_state(rep->host->meta);
-	const struct metadata_throttle *own = node ? metadata_find_throttle(md, node) : NULL;
-	const struct metadata_throttle *common = metadata_find_throttle(md, 0);
+	struct config_value v;
 	struct entry e;
 
-	for (unsigned i = 0; i < METADATA_RATE_CNT; i++) {
-		const struct setting *s = &metadata_rates[i];
+	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
+		const struct setting s = override_setting(i);
 
-		entry_init(&e, s->name, s);
-		if (own && own->set >> i & 1)
-			add_number(&e, s->name, s, own->rates[i], SOURCE_BROKER);
-		if (common->set >> i & 1)
-			add_number(&e, s->name, s, common->rates[i], SOURCE_ALL_BROKERS);
+		if (node && config_find(&rep->host->options->config, s.name, &v))
+			continue;
+		entry_init(&e, s.name, &s);
+		add_overrides(&e, rep->host, s.name, node);
 		if (e.synonym_cnt)
 			report_add(rep, &e);
 	}
@@ -331,6 +356,25 @@ static void add_facts(struct report *rep, int32_t self)
 	}
 }
 
+/* Some times can also be given in coarser units. As in Kafka, those settings are synonyms
+ * only of an entry that has a value. */
+static void add_coarser_units(struct entry *e, const struct config *config)
+{
+	static const char *const coarser[][2] = { { "log.retention.ms", "log.retention.minutes" },
+						  { "log.retention.minutes",
+						    "log.retention.hours" },
+						  { "log.roll.ms", "log.roll.hours" } };
+	const char *name = e->name;
+	struct config_value v;
+
+	for (size_t i = 0; e->synonym_cnt && i < ARRAY_CNT(coarser); i++) {
+		if (strcmp(name, coarser[i][0]) != 0 || !config_find(config, coarser[i][1], &v))
+			continue;
+		add_broker_values(e, &v);
+		name = coarser[i][1];
+	}
+}
+
 static void describe_broker(struct admin_job *job, struct admin_item *item, struct report *rep)
 {
 	unsigned factor = settings_default_factor(rep->host);
@@ -340,7 +384,7 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 
 	if (!settings_find_broker(job, item, &node))
 		return;
-	add_rates(rep, node);
+	add_dynamic(rep, node);
 	if (!node)
 		return;
 	add_facts(rep, job->self);
@@ -348,7 +392,8 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 		const struct setting *s = v.setting;
 
 		entry_init(&e, s->name, s);
-		e.is_read_only = true;
+		e.is_read_only = override_find(s->name, strlen(s->name)) < 0;
+		add_overrides(&e, rep->host, s->name, node);
 		if (s->field == offsetof(struct config, replication_factor) && !v.is_set)
 			add_number(&e, s->name, s, factor, SOURCE_DEFAULT);
 		else if (s->field == offsetof(struct config, min_insync_replicas) &&
@@ -356,6 +401,7 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 			add_number(&e, s->name, s, factor / 2 + 1, SOURCE_DEFAULT);
 		else
 			add_broker_values(&e, &v);
+		add_coarser_units(&e, &rep->host->options->config);
 		report_add(rep, &e);
 	}
 }

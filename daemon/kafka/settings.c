@@ -1,5 +1,7 @@
 #include "daemon/kafka/settings.h"
 
+#include "base/name.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -248,10 +250,29 @@ bool settings_is_kafkas(enum topic_setting setting)
 
 void settings_init(struct settings *s, const struct host *host, const struct metadata_topic *t)
 {
-	*s = (struct settings){ .own = t ? t->own.set : 0 };
-	config_topic_defaults(&host->options->config, &s->defaults);
+	*s = (struct settings){ .defaults = host->topic_defaults, .own = t ? t->own.set : 0 };
+	if (t && topic_name_is_internal(t->name))
+		config_topic_defaults(&host->options->config, &s->defaults);
 	for (unsigned i = 0; t && i < TOPIC_SETTING_CNT; i++)
 		topic_config_get(&t->own, i, &s->values[i]);
+}
+
+void settings_init_broker(struct settings *s, const struct host *host, uint32_t node,
+			  const struct broker_overrides *own)
+{
+	struct config inherited = host->options->config;
+
+	*s = (struct settings){ 0 };
+	if (node)
+		config_override(&inherited, metadata_find_overrides(metalog_state(host->meta), 0));
+	config_topic_defaults(&inherited, &s->defaults);
+	for (unsigned i = 0; i < OVERRIDE_TOPIC_CNT; i++) {
+		enum topic_setting setting = override_topic_setting(i);
+
+		s->own |= (uint64_t)(own->set >> i & 1) << setting;
+		s->values[setting] =
+			(struct topic_change){ .setting = setting, .num = own->values[i] };
+	}
 }
 
 void settings_fini(struct settings *s)

@@ -28,6 +28,10 @@ struct settings {
 
 /* Borrows from t for the current step. t is NULL for a new topic. */
 void settings_init(struct settings *s, const struct host *host, const struct metadata_topic *t);
+/* Treats the topic defaults among a broker's dynamic settings as the settings of a topic. Node 0
+ * stands for all brokers. */
+void settings_init_broker(struct settings *s, const struct host *host, uint32_t node,
+			  const struct broker_overrides *own);
 void settings_fini(struct settings *s);
 /* The value in effect. */
 struct topic_change settings_get(const struct settings *s, enum topic_setting setting);

@@ -336,19 +336,20 @@ static void put_subject(struct buf *b, const struct metadata_cmd *c)
 	json_put_string(b, c->schema, c->schema_len);
 }
 
-static void put_throttle(struct buf *b, const struct metadata_cmd *c)
+static void put_overrides(struct buf *b, const struct metadata_cmd *c)
 {
 	const char *comma = "";
 
 	put_i64(b, "node", c->node);
 	put_name(b, "settings");
 	buf_put_u8(b, '{');
-	for (unsigned i = 0; i < METADATA_RATE_CNT; i++) {
-		if (!(c->rate_mask >> i & 1))
+	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
+		const struct setting s = override_setting(i);
+
+		if (!(c->override_mask >> i & 1))
 			continue;
 		buf_put_str(b, comma);
-		put_change(b, &metadata_rates[i], !(c->throttle.set >> i & 1), c->throttle.rates[i],
-			   NULL, 0);
+		put_change(b, &s, !(c->overrides.set >> i & 1), c->overrides.values[i], NULL, 0);
 		comma = ",";
 	}
 	buf_put_u8(b, '}');
@@ -420,8 +421,8 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		put_id(b, "topic_id", c->topic_id);
 		put_perms(b, c, c->perms_mask);
 		break;
-	case METADATA_THROTTLE:
-		put_throttle(b, c);
+	case METADATA_OVERRIDES:
+		put_overrides(b, c);
 		break;
 	}
 }

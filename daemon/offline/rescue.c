@@ -189,6 +189,7 @@ static int write_snapshot(struct rescue *r, const uint8_t cluster_id[16])
 	struct buf b;
 	int err;
 
+	metadata_adopt_overrides(md, store_directory_id(r->o.store));
 	metadata_rescue(md, cluster_id, r->term);
 	metalog_snapshot_path(metadata_applied_index(md), metadata_applied_term(md), path,
 			      sizeof(path));

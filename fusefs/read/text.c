@@ -141,6 +141,9 @@ static int fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 	case NODE_CONTROL:
 		what = BE_TEXT_JOBS;
 		break;
+	case NODE_OVERRIDES:
+		what = BE_TEXT_OVERRIDES;
+		break;
 	case NODE_SOCKET:
 		what = BE_TEXT_SOCKET;
 		break;

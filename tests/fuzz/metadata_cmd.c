@@ -71,6 +71,14 @@ static void apply(struct metadata *md, uint64_t index, const uint8_t *data, size
 		CHECK(t && !memcmp(t->id, res.topic_id, 16));
 		CHECK(metadata_find_topic_id(md, res.topic_id) == t);
 	}
+	if (!res.err && !res.repeated && res.kind == METADATA_OVERRIDES) {
+		const struct broker_overrides *o = metadata_find_overrides(md, cmd.node);
+
+		CHECK(o && (o->set & cmd.override_mask) == cmd.overrides.set);
+		for (unsigned i = 0; i < OVERRIDE_CNT; i++)
+			CHECK(!(cmd.override_mask >> i & 1) ||
+			      o->values[i] == cmd.overrides.values[i]);
+	}
 	if (!res.err && !res.repeated && res.kind == METADATA_GROUP_CREATE) {
 		const struct metadata_group *g = metadata_find_group(md, res.group);
 

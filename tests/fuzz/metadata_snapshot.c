@@ -11,6 +11,17 @@
 #define HEAD_LEN 16U
 #define SUM_LEN 8U
 
+/* The broker uses these values without checking them again. */
+static void check_overrides(const struct broker_overrides *o)
+{
+	CHECK(!(o->set & ~OVERRIDE_ALL));
+	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
+		const struct setting s = override_setting(i);
+
+		CHECK(o->set >> i & 1 ? setting_is_valid(&s, o->values[i]) : !o->values[i]);
+	}
+}
+
 static void check_finds(const struct metadata *md)
 {
 	const struct metadata_topic *last = NULL;
@@ -35,7 +46,9 @@ static void check_finds(const struct metadata *md)
 		const struct metadata_broker *b = metadata_broker_at(md, i);
 
 		CHECK(metadata_find_broker(md, b->node) == b);
+		check_overrides(&b->overrides);
 	}
+	check_overrides(metadata_find_overrides(md, 0));
 }
 
 static void try_snapshot(const uint8_t *data, size_t len)

@@ -57,10 +57,11 @@ class Administrator(Inspector):
                 resource.AlterableConfig(name=n, config_operation=o, value=v)
                 for n, o, v in changes])]).responses[0].error_code)
 
-    def replace(self, name: str, settings, dry: bool = False, version: int = 2) -> int:
+    def replace(self, name: str, settings, dry: bool = False, version: int = 2,
+                kind: int = TOPIC) -> int:
         resource = admin.AlterConfigsRequest.AlterConfigsResource
         return int(self.call(admin.AlterConfigsRequest, version, validate_only=dry, resources=[
-            resource(resource_type=TOPIC, resource_name=name, configs=[
+            resource(resource_type=kind, resource_name=name, configs=[
                 resource.AlterableConfig(name=n, value=v) for n, v in settings.items()])])
                    .responses[0].error_code)
 

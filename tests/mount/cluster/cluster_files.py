@@ -16,7 +16,7 @@ def control(text):
 
 with Broker("--node", "42", "--rack", "r1"):
     make_topic("t", 2)
-    assert_eq(["brokers", "control", "controller", "partitions", "schemas", "socket"],
+    assert_eq(["brokers", "control", "controller", "overrides", "partitions", "schemas", "socket"],
               sorted(os.listdir(MNT + "/cluster")))
     line, = cluster("brokers")
     assert re.fullmatch(r"id=42 address=\S* state=up rack=r1", line), line

@@ -412,10 +412,12 @@ static struct metadata_cmd random_cmd(void)
 		random_changes(&cmd);
 	if (cmd.kind == METADATA_GROUP_CONFIG)
 		random_group_changes(&cmd);
-	if (cmd.kind == METADATA_THROTTLE) {
-		cmd.rate_mask = (uint8_t)dice(8);
-		cmd.throttle.set = (uint8_t)dice(8);
-		cmd.throttle.rates[0] = cmd.throttle.set & 1 ? dice(9) : 0;
+	if (cmd.kind == METADATA_OVERRIDES) {
+		cmd.override_mask = dice(OVERRIDE_ALL + 1);
+		cmd.overrides.set = cmd.override_mask & dice(OVERRIDE_ALL + 1);
+		for (unsigned i = 0; i < OVERRIDE_CNT; i++)
+			if (cmd.overrides.set >> i & 1)
+				cmd.overrides.values[i] = override_setting(i).max;
 	}
 	cmd.origin.directory_id[0] = (uint8_t)dice(4);
 	cmd.origin.incarnation = dice(40) / 39;

@@ -1,0 +1,55 @@
+/* Applies Kafka's dynamic broker settings (metadata/broker_overrides.h), and lists them. */
+#include "daemon/broker/broker.h"
+
+void broker_settings_refresh(struct broker *b)
+{
+	const struct metadata *md = metalog_state(b->host.meta);
+	struct config c = b->host.options->config;
+
+	config_override(&c, metadata_find_overrides(md, 0));
+	config_override(&c, metadata_find_overrides(md, b->host.options->node));
+	config_topic_defaults(&c, &b->host.topic_defaults);
+	store_set_cleaning(b->host.store, c.clean_check_ms, (uint64_t)c.clean_map_bytes);
+}
+
+void broker_settings_changed(struct broker *b)
+{
+	const struct topic_config before = b->host.topic_defaults;
+
+	broker_settings_refresh(b);
+	for (unsigned i = 0; i < OVERRIDE_TOPIC_CNT; i++) {
+		const struct setting *s = &topic_settings[override_topic_setting(i)];
+
+		if (setting_get_num(s, &before) != setting_get_num(s, &b->host.topic_defaults)) {
+			broker_topics_refresh(b);
+			break;
+		}
+	}
+	if (b->host.ready)
+		LOG_AT(LOG_INFO, "cluster", 0, "broker settings changed; see cluster/overrides");
+}
+
+static void put_overrides(const struct broker_overrides *o, uint32_t node, struct buf *out)
+{
+	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
+		const struct setting s = override_setting(i);
+
+		if (!(o->set >> i & 1))
+			continue;
+		if (node)
+			buf_printf(out, "broker=%u ", node);
+		else
+			buf_put_str(out, "broker=all ");
+		setting_print(&s, o->values[i], NULL, out);
+	}
+}
+
+void broker_settings_text(struct broker *b, struct buf *out)
+{
+	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata_broker *each;
+
+	put_overrides(metadata_find_overrides(md, 0), 0, out);
+	for (uint32_t i = 0; (each = metadata_broker_at(md, i)); i++)
+		put_overrides(&each->overrides, each->node, out);
+}

@@ -1,0 +1,41 @@
+/*
+ * Kafka's dynamic broker settings. The metadata has one set of these *overrides* for all brokers,
+ * and one for each broker. A broker's own override wins over the common one, and both win over the
+ * broker's static settings (daemon/config/config.h).
+ *
+ * Encoding: a u32 mask of the settings that are set, then an i64 for each, lowest bit first. The
+ * numbers of the settings are therefore part of the disk format, and new ones go at the end.
+ */
+#ifndef TOPICFS_METADATA_BROKER_OVERRIDES_H
+#define TOPICFS_METADATA_BROKER_OVERRIDES_H
+
+#include "metadata/topic_config.h"
+
+/* The settings below OVERRIDE_TOPIC_CNT are defaults of topic settings. */
+#define OVERRIDE_TOPIC_CNT 16U
+#define OVERRIDE_CNT 21U
+#define OVERRIDE_ALL ((1U << OVERRIDE_CNT) - 1)
+
+struct broker_overrides {
+	uint32_t set;		      /* bit i: values[i] is set */
+	int64_t values[OVERRIDE_CNT]; /* 0 unless it is set */
+};
+
+/* The name, type and bounds of a setting. Its other fields are meaningless. */
+struct setting override_setting(unsigned idx);
+/* The topic setting whose default it is. idx is below OVERRIDE_TOPIC_CNT. */
+enum topic_setting override_topic_setting(unsigned idx);
+/* The number of the setting with that name, or -1. */
+int override_find(const char *name, size_t len);
+
+/* Changes the settings in `mask`. Those that are not set in `from` are removed. */
+void overrides_change(struct broker_overrides *o, uint32_t mask,
+		      const struct broker_overrides *from);
+/* A hash for metadata_cmd.basis. It is never 0. */
+uint64_t overrides_basis(const struct broker_overrides *o);
+
+void overrides_encode(const struct broker_overrides *o, struct buf *out);
+/* Errors stick in the cursor: -EBADMSG, or -EPROTONOSUPPORT for an unknown setting. */
+void overrides_decode(struct cursor *c, struct broker_overrides *ret);
+
+#endif

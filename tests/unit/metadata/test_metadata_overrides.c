@@ -1,0 +1,201 @@
+#include "tests/lib/metadata_fixture.h"
+
+static unsigned number_of(const char *name)
+{
+	int idx = override_find(name, strlen(name));
+
+	assert_true(idx >= 0);
+	return (unsigned)idx;
+}
+
+static struct metadata_cmd set_cmd(uint32_t node, const char *name, int64_t value)
+{
+	unsigned idx = number_of(name);
+	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES,
+				    .node = node,
+				    .override_mask = 1U << idx,
+				    .overrides.set = 1U << idx };
+
+	cmd.overrides.values[idx] = value;
+	return cmd;
+}
+
+static int set(struct metadata *md, uint32_t node, const char *name, int64_t value)
+{
+	struct metadata_cmd cmd = set_cmd(node, name, value);
+
+	return apply(md, &cmd);
+}
+
+static int64_t get(const struct metadata *md, uint32_t node, const char *name)
+{
+	return metadata_find_overrides(md, node)->values[number_of(name)];
+}
+
+/* A state with the brokers 1 to cnt. */
+static struct metadata *with_brokers(enum metadata_kind kind, uint8_t cnt)
+{
+	struct metadata *md = fresh();
+
+	for (uint8_t node = 1; node <= cnt; node++) {
+		const struct metadata_cmd cmd = {
+			.kind = kind, .node = node, .directory_id = { node }, .incarnation = 1
+		};
+
+		assert_int_equal(apply(md, &cmd), 0);
+	}
+	return md;
+}
+
+/* Replaces the state with its snapshot, and returns the snapshot's version. */
+static uint32_t restore(struct metadata **md)
+{
+	struct buf b = { 0 };
+	uint32_t version;
+
+	metadata_encode(*md, &b);
+	metadata_free(*md);
+	assert_int_equal(metadata_decode(b.data, b.len, md), 0);
+	version = le32_load(b.data + 4);
+	buf_fini(&b);
+	return version;
+}
+
+static void test_overrides_survive_a_snapshot_until_they_are_removed(void **state)
+{
+	struct metadata_cmd clear = { .kind = METADATA_OVERRIDES, .override_mask = OVERRIDE_ALL };
+	struct metadata *md = with_brokers(METADATA_JOIN, 2);
+
+	assert_int_equal(set(md, 0, "log.retention.ms", -1), 0);
+	assert_int_equal(set(md, 2, "log.retention.ms", 5), 0);
+	assert_int_equal(set(md, 2, "log.cleaner.backoff.ms", 6), 0);
+	assert_int_equal(set(md, 3, "log.retention.ms", 5), -ENOENT);
+	assert_int_equal(restore(&md), 7);
+	assert_int_equal(get(md, 0, "log.retention.ms"), -1);
+	assert_int_equal(metadata_find_overrides(md, 1)->set, 0);
+	assert_int_equal(apply(md, &clear), 0);
+	assert_int_equal(restore(&md), 7);
+	assert_int_equal(get(md, 2, "log.retention.ms"), 5);
+	assert_int_equal(get(md, 2, "log.cleaner.backoff.ms"), 6);
+	clear.node = 2;
+	assert_int_equal(apply(md, &clear), 0);
+	assert_int_equal(restore(&md), 3);
+	metadata_free(md);
+}
+
+static void test_only_a_single_broker_has_its_own_cleanup_policy(void **state)
+{
+	struct metadata *md = with_brokers(METADATA_JOIN, 2);
+
+	assert_int_equal(set(md, 1, "log.cleanup.policy", CLEANUP_COMPACT), -EINVAL);
+	assert_int_equal(set(md, 1, "log.message.timestamp.type", TIMESTAMP_CREATE), -EINVAL);
+	assert_int_equal(set(md, 0, "log.cleanup.policy", CLEANUP_COMPACT), 0);
+	metadata_free(md);
+	md = with_brokers(METADATA_BROKER, 1);
+	assert_int_equal(set(md, 1, "log.cleanup.policy", CLEANUP_COMPACT), 0);
+	metadata_free(md);
+}
+
+static void test_a_new_cluster_keeps_the_values_of_its_first_broker(void **state)
+{
+	const struct metadata_cmd join = {
+		.kind = METADATA_JOIN, .node = 1, .directory_id = { 1 }, .incarnation = 2
+	};
+	struct metadata *md = with_brokers(METADATA_BROKER, 1);
+
+	assert_int_equal(set(md, 1, "log.retention.ms", -1), 0);
+	assert_int_equal(apply(md, &join), 0);
+	assert_int_equal(get(md, 0, "log.retention.ms"), -1);
+	assert_int_equal(metadata_find_overrides(md, 1)->set, 0);
+	metadata_free(md);
+}
+
+static void test_an_outdated_basis_is_rejected(void **state)
+{
+	struct metadata_cmd cmd = set_cmd(0, "log.cleanup.policy", CLEANUP_BOTH);
+	struct metadata *md = fresh();
+
+	cmd.basis = overrides_basis(metadata_find_overrides(md, 0));
+	assert_int_equal(set(md, 0, "log.cleanup.policy", CLEANUP_DELETE), 0);
+	assert_int_equal(apply(md, &cmd), -EAGAIN);
+	cmd.basis = overrides_basis(metadata_find_overrides(md, 0));
+	assert_int_equal(apply(md, &cmd), 0);
+	metadata_free(md);
+}
+
+static int decode(const struct metadata_cmd *cmd)
+{
+	struct metadata_cmd again;
+	struct buf b = { 0 };
+	int err;
+
+	metadata_cmd_encode(cmd, &b);
+	err = metadata_cmd_decode(b.data, b.len, &again);
+	buf_fini(&b);
+	return err;
+}
+
+static void test_invalid_and_newer_commands_are_told_apart(void **state)
+{
+	struct metadata_cmd cmd = set_cmd(0, "log.retention.ms", 0);
+
+	assert_int_equal(decode(&cmd), -EBADMSG);
+	cmd = set_cmd(0, "log.retention.ms", 1);
+	assert_int_equal(decode(&cmd), 0);
+	cmd.override_mask = 0;
+	assert_int_equal(decode(&cmd), -EBADMSG);
+	cmd.override_mask = cmd.overrides.set = 1U << OVERRIDE_CNT;
+	assert_int_equal(decode(&cmd), -EPROTONOSUPPORT);
+}
+
+static void test_a_rescued_broker_keeps_its_values(void **state)
+{
+	struct metadata *md = with_brokers(METADATA_JOIN, 3);
+
+	assert_int_equal(set(md, 0, "log.roll.ms", 9), 0);
+	for (uint32_t node = 0; node <= 3; node++)
+		assert_int_equal(set(md, node, "log.retention.ms", 10 + node), 0);
+	metadata_adopt_overrides(md, (const uint8_t[16]){ 2 });
+	metadata_rescue(md, cluster_id, 1);
+	assert_int_equal(restore(&md), 7);
+	assert_int_equal(get(md, 0, "log.retention.ms"), 12);
+	assert_int_equal(get(md, 0, "log.roll.ms"), 9);
+	metadata_free(md);
+}
+
+/* The numbers are part of the disk format. */
+static void test_the_numbers_are_stable(void **state)
+{
+	struct buf names = { 0 };
+
+	for (unsigned i = 0; i < OVERRIDE_CNT; i++)
+		buf_printf(&names, "%s ", override_setting(i).name);
+	buf_put_u8(&names, 0);
+	assert_string_equal(
+		(const char *)names.data,
+		"log.retention.ms log.retention.bytes log.segment.bytes log.roll.ms "
+		"message.max.bytes log.message.timestamp.type log.message.timestamp.before.max.ms "
+		"log.message.timestamp.after.max.ms log.index.interval.bytes log.cleanup.policy "
+		"log.cleaner.delete.retention.ms log.cleaner.min.cleanable.ratio "
+		"log.cleaner.min.compaction.lag.ms log.cleaner.max.compaction.lag.ms "
+		"compression.type compression.zstd.level log.cleaner.backoff.ms "
+		"log.cleaner.dedupe.buffer.size leader.replication.throttled.rate "
+		"follower.replication.throttled.rate "
+		"replica.alter.log.dirs.io.max.bytes.per.second ");
+	buf_fini(&names);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_overrides_survive_a_snapshot_until_they_are_removed),
+		cmocka_unit_test(test_only_a_single_broker_has_its_own_cleanup_policy),
+		cmocka_unit_test(test_a_new_cluster_keeps_the_values_of_its_first_broker),
+		cmocka_unit_test(test_an_outdated_basis_is_rejected),
+		cmocka_unit_test(test_invalid_and_newer_commands_are_told_apart),
+		cmocka_unit_test(test_a_rescued_broker_keeps_its_values),
+		cmocka_unit_test(test_the_numbers_are_stable),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
