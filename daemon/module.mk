@@ -47,7 +47,7 @@ daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
-daemon/kafka_SRC := admin_alter.c admin_describe.c admin_job.c admin_replicas.c \
+daemon/kafka_SRC := admin_alter.c admin_describe.c admin_features.c admin_job.c admin_replicas.c \
 	admin_topics.c connection.c describe.c describe_dirs.c describe_quorum.c fetch.c \
 	fetch_ahead.c fetch_records.c fetch_session.c fetch_wait.c forward.c front.c gateways.c \
 	intake.c offsets.c produce.c produce_codec.c producer_id.c request.c settings.c transact.c \

@@ -45,6 +45,7 @@ static const struct api apis[] = {
 	{ API_LIST_PARTITION_REASSIGNMENTS, 0, 0, 0, true },
 	{ API_OFFSET_DELETE, 0, 0, NEVER, false },
 	{ API_DESCRIBE_QUORUM, 0, 2, 0, true },
+	{ API_UPDATE_FEATURES, 0, 2, 0, true },
 	{ API_DESCRIBE_CLUSTER, 0, 2, 0, true },
 	{ API_DESCRIBE_PRODUCERS, 0, 0, 0, true },
 	{ API_UNREGISTER_BROKER, 0, 0, 0, false },
@@ -64,6 +65,14 @@ static const struct feature {
 	{ "group.version", 1 },	      /* group.protocol=consumer */
 	{ "transaction.version", 0 }, /* clients add partitions to their transactions themselves */
 };
+
+int api_feature_level(struct word name)
+{
+	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++)
+		if (word_is(name, f->name))
+			return f->level;
+	return -1;
+}
 
 enum { TAG_SUPPORTED, TAG_EPOCH, TAG_FINALIZED };
 

@@ -43,6 +43,7 @@ enum api_key {
 	API_LIST_PARTITION_REASSIGNMENTS = 46,
 	API_OFFSET_DELETE = 47,
 	API_DESCRIBE_QUORUM = 55,
+	API_UPDATE_FEATURES = 57,
 	API_DESCRIBE_CLUSTER = 60,
 	API_DESCRIBE_PRODUCERS = 61,
 	API_UNREGISTER_BROKER = 64,
@@ -67,5 +68,7 @@ struct api {
 const struct api *api_begin(struct call *q, const void *data, size_t len);
 /* Writes the body of the ApiVersions response. */
 void api_put_versions(struct call *q);
+/* The level of one of Kafka's features, or -1 if topicfs does not have it. */
+int api_feature_level(struct word name);
 
 #endif

@@ -10,6 +10,8 @@ request_step admin_create_topics, admin_delete_topics, admin_create_partitions;
 request_step admin_alter_configs;
 /* admin_describe.c */
 request_step admin_describe_configs, admin_list_config_resources;
+/* admin_features.c */
+request_step admin_update_features;
 /* admin_replicas.c */
 request_step admin_elect_leaders, admin_reassign, admin_list_reassignments;
 

@@ -30,6 +30,7 @@ static request_step *const handlers[API_KEY_CNT] = {
 	[API_ELECT_LEADERS] = admin_elect_leaders,
 	[API_ALTER_PARTITION_REASSIGNMENTS] = admin_reassign,
 	[API_LIST_PARTITION_REASSIGNMENTS] = admin_list_reassignments,
+	[API_UPDATE_FEATURES] = admin_update_features,
 	[API_DESCRIBE_CLUSTER] = describe_cluster,
 	[API_DESCRIBE_LOG_DIRS] = describe_log_dirs,
 	[API_DESCRIBE_QUORUM] = describe_quorum,

@@ -83,6 +83,7 @@ static const struct {
 	{ API_DESCRIBE_CONFIGS, 4, "[2T[E]VV" },
 	{ API_ALTER_CONFIGS, 0, "[2T[ExV" },
 	{ API_INCREMENTAL_ALTER_CONFIGS, 1, "[2T[E2x]]V" },
+	{ API_UPDATE_FEATURES, 1, "m[xhV]V" },
 	{ API_LIST_CONFIG_RESOURCES, 1, "[2" },
 	{ API_ELECT_LEADERS, 2, "b[T[i]m" },
 	{ API_ALTER_PARTITION_REASSIGNMENTS, 1, "mb[T[i[1]]" },
