@@ -12,6 +12,11 @@ SETTINGS = (("retention.ms", "-1"), ("retention.ms", "-2"), ("retention.ms", "x"
             ("segment.index.bytes", "4096"), ("min.cleanable.dirty.ratio", "2"),
             ("message.timestamp.type", "LogAppendTime"), ("no.such.setting", "1"),
             ("retention.ms", None))
+BROKER_SETTINGS = (("log.retention.ms", "-1"), ("log.retention.ms", "0"), ("log.retention.ms", "x"),
+                   ("log.retention.hours", "1"), ("log.roll.ms", "5000"), ("num.partitions", "2"),
+                   ("log.cleanup.policy", "x"), ("log.cleanup.policy", "compact, delete"),
+                   ("log.cleaner.backoff.ms", "-1"), ("log.cleaner.backoff.ms", None),
+                   ("log.cleaner.min.cleanable.ratio", "0.25"), ("message.max.bytes", "-1"))
 
 
 def without(field):
@@ -192,6 +197,68 @@ def alter_settings(s):
             ("delete", DELETE, "cleanup.policy", None)):
         change(label, "IncrementalAlterConfigs",
                {"Name": key, "ConfigOperation": operation, "Value": value})
+
+
+@scenario("IncrementalAlterConfigs", "AlterConfigs")
+def alter_brokers(s):
+    name, _ = s.topic("t")
+    keys = [key for key, _ in BROKER_SETTINGS]
+
+    def resources(broker, settings):
+        return [{"ResourceType": BROKER, "ResourceName": broker, "Configs": [
+            {"Name": key, "Value": value} | ({"ConfigOperation": operation} if operation else {})
+            for key, operation, value in settings]}]
+
+    def described():
+        return s.do("DescribeConfigs", IncludeSynonyms=True, Resources=[
+            {"ResourceType": kind, "ResourceName": resource, "ConfigurationKeys": wanted}
+            for kind, resource, wanted in (
+                (BROKER, "1", keys), (TOPIC, name, ["retention.ms", "max.message.bytes"]))])
+
+    def change(label, api, broker, *settings):
+        """Kafka's broker learns of a change after the response."""
+        before = described()
+        s.ask(label, api, Resources=resources(broker, settings))
+        wait_until(lambda: described() != before)
+        s.responses[api, label] |= described()
+
+    for api in ("IncrementalAlterConfigs", "AlterConfigs"):
+        for broker in ("1", ""):
+            for key, value in (*BROKER_SETTINGS, ("no.such.setting", "1")):
+                s.ask(f"broker {broker} {key}={value}", api, ValidateOnly=True,
+                      Resources=resources(broker, [(key, SET, value)]))
+    api = "IncrementalAlterConfigs"
+    s.ask("append to a broker's number", api,
+          Resources=resources("1", [("log.retention.ms", APPEND, "1")]))
+    change("all brokers", api, "", ("message.max.bytes", SET, "2000000"))
+    change("one broker", api, "1", ("message.max.bytes", SET, "3000000"),
+           ("log.retention.ms", SET, "-1"))
+    change("broker's list", api, "1", ("log.cleanup.policy", APPEND, "compact"))
+    change("replace broker's", "AlterConfigs", "1", ("log.cleaner.backoff.ms", SET, "16000"))
+    change("delete broker's", api, "1", ("log.cleaner.backoff.ms", DELETE, None))
+    change("delete all brokers'", api, "", ("message.max.bytes", DELETE, None))
+
+
+@scenario("UpdateFeatures")
+def update_features(s):
+    def update(label, *levels, kind=1, **fields):
+        s.ask(label, "UpdateFeatures", **fields, FeatureUpdates=[
+            {"Feature": feature, "MaxVersionLevel": level, "UpgradeType": kind,
+             "AllowDowngrade": kind > 1} for feature, level in levels])
+
+    current = ("group.version", 1)
+    update("nothing")
+    update("current", current)
+    update("current as a downgrade", current, kind=2)
+    update("repeated", current, current)
+    update("unknown type", current, kind=9)
+    update("higher", ("group.version", 9))
+    update("lower", ("group.version", 0))
+    update("negative", ("group.version", -1), kind=2)
+    update("unknown feature", current, ("no.such.feature", 1))
+    update("disable an unknown feature", ("no.such.feature", 0), kind=2)
+    if s.versions["UpdateFeatures"] >= 1:
+        update("downgrade", ("group.version", 0), kind=2, ValidateOnly=True)
 
 
 @scenario("ElectLeaders", "AlterPartitionReassignments", "ListPartitionReassignments")
