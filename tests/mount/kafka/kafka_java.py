@@ -45,7 +45,7 @@ with Broker(), Kafka() as kafka:
 
     # The newer group protocol, in which the broker computes the assignment.
     got = tool(kafka, "consumer.ConsoleConsumer", "--topic", "t", "--group", "newer",
-               "--from-beginning", "--max-messages", "5000", "--consumer-property",
+               "--from-beginning", "--max-messages", "5000", "--command-property",
                "group.protocol=consumer")
     assert_eq(want, sorted(got.splitlines()))
     assert_eq(5000, sum(committed("newer", "t", p) for p in range(3)))
