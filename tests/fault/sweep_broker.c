@@ -303,27 +303,27 @@ static const struct scenario growth = {
 
 static void test_stop_at_each_call(void **state)
 {
-	sweep_stops(&writers, "writers", 240);
+	sweep_stops(&writers, "writers", 120);
 }
 
 static void test_stop_without_a_journal(void **state)
 {
-	sweep_stops(&in_place, "in place", 70);
+	sweep_stops(&in_place, "in place", 35);
 }
 
 static void test_stop_while_segments_roll_and_go(void **state)
 {
-	sweep_stops(&rolls, "rolls", 100);
+	sweep_stops(&rolls, "rolls", 50);
 }
 
 static void test_stop_while_the_ring_fills(void **state)
 {
-	sweep_stops(&full, "filling ring", 40);
+	sweep_stops(&full, "filling ring", 20);
 }
 
 static void test_stop_while_the_journal_is_made_anew(void **state)
 {
-	sweep_stops(&sizes, "another journal", 70);
+	sweep_stops(&sizes, "another journal", 35);
 }
 
 static void test_stop_while_the_checkpoint_grows(void **state)

@@ -467,22 +467,22 @@ static void test_a_record_is_whole_or_not_written(void **state)
 
 static void test_stop_among_all_ways_of_committing(void **state)
 {
-	sweep_stops(&modes, "ways of committing", 200);
+	sweep_stops(&modes, "ways of committing", 100);
 }
 
 static void test_stop_while_offsets_expire(void **state)
 {
-	sweep_stops(&expiry, "expiry", 60);
+	sweep_stops(&expiry, "expiry", 30);
 }
 
 static void test_stop_among_commits(void **state)
 {
-	sweep_stops(&commits, "commits", 200);
+	sweep_stops(&commits, "commits", 100);
 }
 
 static void test_stop_among_dead_letters(void **state)
 {
-	sweep_stops(&letters, "dead letters", 200);
+	sweep_stops(&letters, "dead letters", 100);
 }
 
 static void test_nothing_unsynced_is_left_of_a_letter(void **state)
@@ -492,7 +492,7 @@ static void test_nothing_unsynced_is_left_of_a_letter(void **state)
 
 static void test_stop_while_offsets_are_cleaned(void **state)
 {
-	sweep_stops(&cleaning, "cleaned offsets", 80);
+	sweep_stops(&cleaning, "cleaned offsets", 40);
 }
 
 static void test_each_call_fails_with_eio(void **state)

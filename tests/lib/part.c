@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 /* Not a multiple of 2 or 3, because fault-injection tests pick each step's action modulo those. */
-#define PARTS 5U
+#define PARTS 13U
 
 uint64_t part_cnt(void)
 {

@@ -22,7 +22,7 @@
 #define BATCH 500
 /* Sanitizers make a seed six times slower. The suite also runs the full batch without them. */
 #ifdef __SANITIZE_ADDRESS__
-#define SEEDS 90
+#define SEEDS 40
 #else
 #define SEEDS BATCH
 #endif
