@@ -198,6 +198,7 @@ void cluster_free(struct cluster *c)
 	net_free(c->net);
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		buf_fini(&c->peers[i].links);
+	buf_fini(&c->versions);
 	buf_fini(&c->out);
 	buf_fini(&c->changes);
 	free(c);
@@ -712,6 +713,7 @@ int cluster_step(struct cluster *c)
 	if (c->mono_ms - c->routed_ms >= TEND_MS || c->mono_ms >= links_deadline(c)) {
 		c->routed_ms = c->mono_ms;
 		links_step(c);
+		versions_step(c);
 	}
 	if (c->mono_ms - c->tended_ms >= TEND_MS || c->leads || quorum_leads(host->meta)) {
 		c->tended_ms = c->mono_ms;
@@ -742,29 +744,4 @@ void cluster_leave(struct cluster *c)
 		return;
 	send_heartbeat(c, true);
 	net_step(c->net, c->mono_ms);
-}
-
-unsigned cluster_peer_version(const struct cluster *c, uint32_t node)
-{
-	const struct peer *p = cluster_peer(c, node);
-
-	/* A peer that has not connected yet may run any version. */
-	return p && p->self.version ? net_common_version(&c->self, &p->self) : WIRE_OLDEST;
-}
-
-unsigned cluster_version(const struct cluster *c, uint32_t *ret_node)
-{
-	unsigned version = c->self.version;
-	const struct metadata_broker *b;
-
-	*ret_node = c->self.node;
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
-		unsigned common = cluster_peer_version(c, b->node);
-
-		if (b->node == c->self.node || b->duty == DUTY_REMOVED || common >= version)
-			continue;
-		version = common;
-		*ret_node = b->node;
-	}
-	return version;
 }

@@ -84,10 +84,11 @@ struct cluster {
 	int64_t routed_ms, heartbeat_ms; /* when routes were last chosen, and heartbeats sent */
 	uint32_t told_node;
 	uint64_t told_applied;
-	uint64_t lost;	    /* the registration that must report lost records; 0: none */
-	uint64_t committed; /* the metadata commit index that controllers have reported */
-	uint32_t feeder;    /* client-only mount: the broker that sends it the metadata; 0: none */
-	int64_t fed_ms;	    /* when the feeder last sent, or was chosen */
+	uint64_t lost;	     /* the registration that must report lost records; 0: none */
+	uint64_t committed;  /* the metadata commit index that controllers have reported */
+	uint32_t feeder;     /* client-only mount: the broker that sends it the metadata; 0: none */
+	int64_t fed_ms;	     /* when the feeder last sent, or was chosen */
+	struct buf versions; /* cluster_versions.c: the contents of its file, once it is loaded */
 	/* Controller only. */
 	bool leads;
 	int64_t leads_since_ms, preferred_ms;
@@ -150,6 +151,10 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m);
 void mounts_on_raft(struct cluster *c, struct peer *p, const struct raft_message *m);
 /* On a broker: sends metadata to mounts, and forgets disconnected ones. On a mount: requests it. */
 void mounts_step(struct cluster *c);
+
+/* cluster_versions.c */
+/* Loads the versions of the peers, and saves them if they have changed. */
+void versions_step(struct cluster *c);
 
 /* cluster_addresses.c */
 /* Whether a removed or unknown node's address now belongs to another broker. If so, this broker

@@ -101,6 +101,8 @@ static int on_top_name(void *ctx, const char *name)
 		"clean-shutdown.new",
 		"watermarks",
 		"watermarks.new",
+		"peer-versions",
+		"peer-versions.new",
 		"lost+found",
 		"socket",
 	};

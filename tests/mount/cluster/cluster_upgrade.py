@@ -58,6 +58,17 @@ with cluster:
         wait_until(lambda: version(node) == known + 1, 10, "it knows")
         change(node)
 
+    # A broker that restarts remembers the version of a broker that is down.
+    three.stop()
+    one.stop()
+    one.start()
+    one.wait_ready()
+    wait_until(lambda: version(one) == known + 1, 10, "it remembers")
+    change(one)
+    three.start()
+    three.wait_ready()
+    cluster.wait_in_sync("t")
+
     for node in cluster:
         exchange(node, TOPICFS)
     change(one)
