@@ -403,6 +403,7 @@ void call_list_groups(struct call *q)
 		return;
 	nodes_read(q, &l.nodes);
 	error = q->in.err ? ERROR_COORDINATOR_NOT_AVAILABLE : list_groups(q, &l);
+	q->in.err = 0; /* the error code is enough, so the connection stays open */
 	if (q->version >= 1)
 		out_i32(q, 0);
 	out_error(q, error);
