@@ -27,7 +27,7 @@ static const struct setting settings[] = {
 	  "default number of partitions for a new topic" },
 	{ "default.replication.factor", SETTING_NUM, 1, FACTOR_MAX, 1, NULL,
 	  FIELD(replication_factor),
-	  "replicas of a new topic; if unset, 3 or the number of brokers if that is lower" },
+	  "replicas of a new topic; if unset or 1, one on each broker, up to 3" },
 	{ "auto.create.topics.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,
 	  FIELD(auto_create_topics),
 	  "whether a Kafka client creates a missing topic by requesting its metadata" },
@@ -411,7 +411,8 @@ void config_topic_defaults(const struct config *c, struct topic_config *ret)
 
 uint32_t config_factor(const struct config *c)
 {
-	return is_set(c, "default.replication.factor") ? (uint32_t)c->replication_factor : 0;
+	/* Earlier releases accepted only 1, and their clusters still made three replicas. */
+	return c->replication_factor > 1 ? (uint32_t)c->replication_factor : 0;
 }
 
 bool config_at(const struct config *c, int idx, struct config_value *ret)

@@ -79,7 +79,7 @@ void config_override(struct config *c, const struct broker_overrides *o);
 /* What topics get where nothing is set: as Kafka derives it (milliseconds before minutes before
  * hours; -1 for retention means without end). Nothing is owned. */
 void config_topic_defaults(const struct config *c, struct topic_config *ret);
-/* default.replication.factor, or 0 if it is not set. */
+/* default.replication.factor, or 0 if the number of brokers decides. */
 uint32_t config_factor(const struct config *c);
 
 struct config_value {

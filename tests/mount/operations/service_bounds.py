@@ -8,7 +8,8 @@ from t import *
 SETTING = re.compile(r"^  ([a-z.]+)=\S*  \[(-?\d+)(?: to (-?\d+))?", re.M)
 # Expected errors: a reserve as large as the disk, a record limit of zero, and too few replicas.
 REFUSALS = {"disk.reserve.percent": "ENOSPC", "disk.reserve.bytes": "ENOSPC",
-            "message.max.bytes": "EMSGSIZE", "min.insync.replicas": "EROFS"}
+            "message.max.bytes": "EMSGSIZE", "min.insync.replicas": "EROFS",
+            "default.replication.factor": "EINVAL"}
 
 
 def use():

@@ -89,6 +89,14 @@ static void test_records_are_not_kept_for_no_time(void **state)
 	assert_int_equal(topic_defaults().retention_ms, 1);
 }
 
+static void test_a_default_factor_of_one_does_not_disable_replication(void **state)
+{
+	assert_int_equal(set("default.replication.factor=1"), 0);
+	assert_int_equal(config_factor(&config), 0);
+	assert_int_equal(set("default.replication.factor=2"), 0);
+	assert_int_equal(config_factor(&config), 2);
+}
+
 static void test_refusals_name_the_nearest(void **state)
 {
 	refused("log.retention.m=5",
@@ -173,6 +181,8 @@ int main(void)
 		cmocka_unit_test_setup(test_defaults_are_kafkas, init),
 		cmocka_unit_test_setup(test_milliseconds_count_before_minutes_before_hours, init),
 		cmocka_unit_test_setup(test_records_are_not_kept_for_no_time, init),
+		cmocka_unit_test_setup(test_a_default_factor_of_one_does_not_disable_replication,
+				       init),
 		cmocka_unit_test_setup(test_refusals_name_the_nearest, init),
 		cmocka_unit_test_setup(test_refusals_of_the_kernel_add_up, init),
 		cmocka_unit_test_setup(test_a_file_is_read_and_its_name_told, init),
