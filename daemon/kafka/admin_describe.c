@@ -41,9 +41,9 @@ struct entry {
 		const char *name;
 		struct word value;
 		enum source source;
-	} synonyms[6];
+	} synonyms[7];
 	unsigned synonym_cnt;
-	char rooms[6][SPELLING_MAX + 1]; /* for the synonyms, or for a value without any */
+	char rooms[7][SPELLING_MAX + 1]; /* for the synonyms, or for a value without any */
 };
 
 /* The settings of one resource. They are counted before they are copied to the response. */
@@ -122,6 +122,24 @@ static void add_broker_values(struct entry *e, const struct config_value *v)
 		add_number(e, v->setting->name, v->setting, v->num, SOURCE_STATIC);
 	if (v->has_default)
 		add_number(e, v->setting->name, v->setting, v->setting->def, SOURCE_DEFAULT);
+}
+
+/* Some times can also be given in coarser units. As in Kafka, those settings are synonyms
+ * only of an entry that has a value. */
+static void add_coarser_units(struct entry *e, const char *name, const struct config *config)
+{
+	static const char *const coarser[][2] = { { "log.retention.ms", "log.retention.minutes" },
+						  { "log.retention.minutes",
+						    "log.retention.hours" },
+						  { "log.roll.ms", "log.roll.hours" } };
+	struct config_value v;
+
+	for (size_t i = 0; e->synonym_cnt && i < ARRAY_CNT(coarser); i++) {
+		if (strcmp(name, coarser[i][0]) != 0 || !config_find(config, coarser[i][1], &v))
+			continue;
+		add_broker_values(e, &v);
+		name = coarser[i][1];
+	}
 }
 
 /* Adds the dynamic values of a broker setting: that of the node, and that of all brokers. */
@@ -232,6 +250,9 @@ static void add_topic_setting(struct report *rep, const struct settings *all,
 				add_overrides(&e, rep->host, inherited.setting->name,
 					      rep->host->options->node);
 			add_broker_values(&e, &inherited);
+			if (e.synonym_cnt > (unsigned)is_own)
+				add_coarser_units(&e, inherited.setting->name,
+						  &rep->host->options->config);
 		}
 	}
 	if (!e.synonym_cnt)
@@ -356,25 +377,6 @@ static void add_facts(struct report *rep, int32_t self)
 	}
 }
 
-/* Some times can also be given in coarser units. As in Kafka, those settings are synonyms
- * only of an entry that has a value. */
-static void add_coarser_units(struct entry *e, const struct config *config)
-{
-	static const char *const coarser[][2] = { { "log.retention.ms", "log.retention.minutes" },
-						  { "log.retention.minutes",
-						    "log.retention.hours" },
-						  { "log.roll.ms", "log.roll.hours" } };
-	const char *name = e->name;
-	struct config_value v;
-
-	for (size_t i = 0; e->synonym_cnt && i < ARRAY_CNT(coarser); i++) {
-		if (strcmp(name, coarser[i][0]) != 0 || !config_find(config, coarser[i][1], &v))
-			continue;
-		add_broker_values(e, &v);
-		name = coarser[i][1];
-	}
-}
-
 static void describe_broker(struct admin_job *job, struct admin_item *item, struct report *rep)
 {
 	unsigned factor = settings_default_factor(rep->host);
@@ -401,7 +403,7 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 			add_number(&e, s->name, s, factor / 2 + 1, SOURCE_DEFAULT);
 		else
 			add_broker_values(&e, &v);
-		add_coarser_units(&e, &rep->host->options->config);
+		add_coarser_units(&e, s->name, &rep->host->options->config);
 		report_add(rep, &e);
 	}
 }
