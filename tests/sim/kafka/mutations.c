@@ -42,7 +42,7 @@ static void out_batch(struct call *q, bool is_transactional)
 
 /*
  * Valid requests. Each character of the form is one field: b, h, i and q are integers of 1, 2, 4
- * and 8 bytes with the value 0, and 1 is the 32-bit value 1. m is a large 32-bit value, a is
+ * and 8 bytes with the value 0, and 1 and 3 are 32-bit values. m is a large 32-bit value, a is
  * acks=all, [ starts an array of one element, ] ends it, and e is an empty array. T is the topic, x
  * a transactional id or a group, n a null string, P the producer's id and epoch, u a zero topic id,
  * r and R a plain and a transactional batch, and Q the metadata log. V and 2 are the bytes 1 and
@@ -78,7 +78,7 @@ static const struct {
 	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, "embxi]" },
 	{ API_CREATE_TOPICS, 7, "[x1he[Ex]]mV" },
 	{ API_CREATE_TOPICS, 4, "[xNa[i[1]emV" },
-	{ API_CREATE_PARTITIONS, 3, "[Tm[[1]]mV" },
+	{ API_CREATE_PARTITIONS, 3, "[T3[[1]]mV" },
 	{ API_DELETE_TOPICS, 6, "[xu]m" },
 	{ API_DESCRIBE_CONFIGS, 4, "[2T[E]VV" },
 	{ API_ALTER_CONFIGS, 0, "[2T[ExV" },
@@ -103,8 +103,8 @@ static void out_field(struct call *q, char field)
 
 	if (strchr(zeros, field))
 		buf_put_zero(q->out, (size_t)(strchr(zeros, field) - zeros) + 1);
-	else if (field == '1' || field == 'm')
-		out_i32(q, field == '1' ? 1 : 60000);
+	else if (field == '1' || field == '3' || field == 'm')
+		out_i32(q, field == 'm' ? 60000 : field - '0');
 	else if (field == '[' || field == 'e')
 		out_cnt(q, field == '[');
 	else if (field == 'r' || field == 'R')
