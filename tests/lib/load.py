@@ -48,17 +48,18 @@ class Client:
 
 class Load:
     def __init__(self, gateways, mounts):
-        self.mount = mounts[0]
+        self.mount, self.gateways = mounts[0], ",".join(gateways)
         for name, cnt in PARTITIONS.items():
             os.mkdir(f"{self.mount}/topics/{name}")
             with open(f"{self.mount}/topics/{name}/config", "w", encoding="ascii") as f:
                 f.write(f"num.partitions={cnt}\nsegment.bytes=1048576\n")
         counts = {"idempotent": 4, "transactional": 2, "assigned": 1, "member": 2}
-        self.clients = [Client(role, f"{role}{i}", ",".join(gateways))
+        self.clients = [Client(role, f"{role}{i}", self.gateways)
                         for role, cnt in counts.items() for i in range(cnt)]
         self.clients += [Client("writer", f"writer{i}", m) for i, m in enumerate(mounts)]
         self.logs = {}
         self.unreliable = set()
+        self.unfenced = {}  # for each consumer, how many of its events may include a skip
 
     def __enter__(self):
         return self
@@ -90,6 +91,13 @@ class Load:
         yield
         self.unreliable |= tags("begun") - ended
 
+    def end_unfenced_fetches(self):
+        """The gateways so far have ignored the leader epoch in a Fetch. The race that
+        check_consumers() describes then also skips records. A new consumer reads them all."""
+        self.wait_for_progress()
+        self.unfenced = {c: sum(1 for _ in c.events()) for c in self.of("assigned", "member")}
+        self.clients.append(Client("assigned", "assigned-later", self.gateways))
+
     def read_logs(self, mount):
         logs = {}
         for name, cnt in PARTITIONS.items():
@@ -103,7 +111,7 @@ class Load:
         for client in self.of("idempotent", "transactional", "writer"):
             client.finish()
         self.logs = self.read_logs(self.mount)
-        for team in (self.of("assigned"), self.of("member")):
+        for team in (*([c] for c in self.of("assigned")), self.of("member")):
             wait_until(lambda team=team: self.has_read_ends(team), PROGRESS_S,
                        f"{team[0].name} reaches the end")
         for client in self.of("assigned", "member"):
@@ -180,14 +188,17 @@ class Load:
         seen = {role: collections.defaultdict(set) for role in ("assigned", "member")}
         for client in self.of(*seen):
             expected = {}
-            for event in client.events():
+            for number, event in enumerate(client.events()):
                 if event[0] == "assigned":
                     expected = {}
                     continue
                 where, offset = (event[1], int(event[2])), int(event[3])
                 assert_eq(self.logs[where][offset:offset + 1], event[4:5], f"{where}@{offset}")
-                if 0 < offset < expected.get(where, 0) and epochs[*where, offset - 1] != event[5]:
+                starts_epoch = offset and epochs.get((*where, offset - 1), event[5]) != event[5]
+                if starts_epoch and offset < expected.get(where, 0):
                     rewinds += 1
+                elif starts_epoch and number < self.unfenced.get(client, 0):
+                    seen[client.role][where].update(range(expected.get(where, 0), offset))
                 else:
                     assert_eq(expected.get(where, offset), offset, f"{client.name} in {where}")
                 expected[where] = offset + 1
