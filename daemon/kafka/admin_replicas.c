@@ -346,13 +346,13 @@ static void out_nodes(struct call *q, const struct metadata_partition *p, unsign
 			out_i32(q, (int32_t)p->replicas[i]);
 }
 
-/* Writes the partition if it is moving, and returns whether it is. */
-static bool out_move(struct call *q, const struct metadata *md, const struct metadata_topic *t,
-		     uint32_t number)
+/* Writes the partition if it is moving, and returns whether it is. A replica on a broker that is
+ * down counts too, because tools take a partition that is not listed as completely moved. */
+static bool out_move(struct call *q, const struct metadata_topic *t, uint32_t number)
 {
 	const struct metadata_partition *p =
 		t->partitions && number < t->partition_cnt ? &t->partitions[number] : NULL;
-	uint8_t adding = p ? metadata_adding(md, p) : 0;
+	unsigned adding = p ? ((1U << p->replica_cnt) - 1) & ~(p->joined | p->leaving) : 0;
 
 	if (!p || (!adding && !p->leaving))
 		return false;
@@ -365,7 +365,7 @@ static bool out_move(struct call *q, const struct metadata *md, const struct met
 }
 
 /* Writes the topic if a partition is moving. `topic` is NULL to consider all partitions. */
-static bool out_moves(struct call *q, const struct metadata *md, const struct metadata_topic *t,
+static bool out_moves(struct call *q, const struct metadata_topic *t,
 		      const struct admin_item *topic)
 {
 	uint32_t cnt = topic ? (uint32_t)topic->number : t->partition_cnt;
@@ -375,7 +375,7 @@ static bool out_moves(struct call *q, const struct metadata *md, const struct me
 
 	nested.out = &moves;
 	for (uint32_t i = 0; i < cnt; i++)
-		move_cnt += out_move(&nested, md, t, topic ? (uint32_t)topic[i + 1].number : i);
+		move_cnt += out_move(&nested, t, topic ? (uint32_t)topic[i + 1].number : i);
 	if (move_cnt) {
 		out_str(q, t->name);
 		out_cnt(q, move_cnt);
@@ -406,10 +406,10 @@ void admin_list_reassignments(struct request *r)
 		return;
 	nested.out = &topics;
 	for (uint32_t i = 0; job->topic_cnt < 0 && (t = metadata_topic_at(md, i)); i++)
-		cnt += out_moves(&nested, md, t, NULL);
+		cnt += out_moves(&nested, t, NULL);
 	for (uint32_t i = 0; i < job->cnt; i += (uint32_t)job->items[i].number + 1) {
 		t = admin_find_topic(job, &job->items[i]);
-		cnt += t && out_moves(&nested, md, t, &job->items[i]);
+		cnt += t && out_moves(&nested, t, &job->items[i]);
 	}
 	out_i32(q, 0); /* throttle time */
 	out_error(q, ERROR_NONE);

@@ -68,6 +68,10 @@ with Cluster("--set", "default.replication.factor=2") as cluster, contextlib.Exi
     assert_eq([0, NOT_MOVING], client.reassign("t", {0: None, 1: None}))
     settle("t", "1", "2", "3")
     assert_eq(b"one\n", cluster[2].read("topics/t/0"))
+    assert_eq(0, client.create("raised", replicas=[(0, [1])]))
+    assert_eq([0], client.reassign("raised", {0: [1, 3]}))
+    assert_eq({("raised", 0): ([1, 3], [3], [])}, client.moves())
+    assert_eq(0, client.delete("raised"))
     assert_eq({("e", 0): NO_PREFERRED}, client.elect(PREFERRED, "e", 0))
     assert_eq({("t", 2): NO_ELIGIBLE}, client.elect(UNCLEAN))
     assert_eq({("e", 0): NOT_NEEDED}, client.elect(UNCLEAN, "e", 0))
@@ -75,6 +79,7 @@ with Cluster("--set", "default.replication.factor=2") as cluster, contextlib.Exi
     # Only an unclean election brings back a partition whose in-sync replica is gone.
     assert_eq([0, 0], [client.delete(name) for name in ("t", "e")])
     cluster[2].stop()
+    os.unlink(cluster[3].data + "/peer-versions")
     cluster[3].start()
     cluster[3].wait_ready()
     wait_until(lambda: column("u", "leader") == ["0"], 30, "u is offline")
@@ -83,7 +88,7 @@ with Cluster("--set", "default.replication.factor=2") as cluster, contextlib.Exi
     assert_eq({("u", 0): 0}, client.elect(UNCLEAN))
     assert_eq(["3"], column("u", "leader"))
 
-    # Broker 3 has not seen broker 2 since it started, so it must assume the oldest version.
+    # Broker 3 has forgotten the version of broker 2, so it must assume the oldest version.
     other = Administrator(stack.enter_context(Kafka(mount=cluster[3].mnt)).port)
     for name, value in (("preallocate", "true"), ("file.delete.delay.ms", "5"),
                         ("cleanup.policy", ""), ("unclean.leader.election.enable", "true")):
