@@ -35,6 +35,7 @@ static const struct api apis[] = {
 	{ API_DESCRIBE_ACLS, 1, 3, 2, false },
 	{ API_DESCRIBE_CONFIGS, 1, 4, 4, true },
 	{ API_ALTER_CONFIGS, 0, 2, 2, true },
+	{ API_ALTER_REPLICA_LOG_DIRS, 1, 2, 2, true },
 	{ API_DESCRIBE_LOG_DIRS, 1, 5, 2, true },
 	{ API_SASL_AUTHENTICATE, 0, 2, 2, false },
 	{ API_CREATE_PARTITIONS, 0, 3, 2, true },

@@ -1,5 +1,7 @@
 /* DescribeConfigs and ListConfigResources. */
 #include "daemon/kafka/admin.h"
+#include "daemon/kafka/connection.h"
+#include "daemon/kafka/handlers.h"
 #include "daemon/kafka/settings.h"
 
 #include "base/name.h"
@@ -377,6 +379,27 @@ static void add_facts(struct report *rep, int32_t self)
 	}
 }
 
+/* Tools read these to find the broker's address and directory. The listener's name says nothing
+ * about its security, as in Kafka. */
+static void add_places(struct report *rep, const struct connection *c)
+{
+	struct buf listener = { 0 }, dir = { 0 };
+
+	buf_printf(&listener, "CLIENT://%s", !c ? "" : *c->place ? c->place : c->address);
+	buf_put_u8(&listener, 0);
+	describe_log_dir(rep->host, &dir);
+	buf_put_u8(&dir, 0);
+	if (buf_err(&listener) || buf_err(&dir)) {
+		rep->entries.err = -ENOMEM;
+	} else {
+		add_fact(rep, "advertised.listeners", TYPE_LIST, (char *)listener.data,
+			 SOURCE_STATIC);
+		add_fact(rep, "log.dirs", TYPE_LIST, (char *)dir.data, SOURCE_STATIC);
+	}
+	buf_fini(&listener);
+	buf_fini(&dir);
+}
+
 static void describe_broker(struct admin_job *job, struct admin_item *item, struct report *rep)
 {
 	unsigned factor = settings_default_factor(rep->host);
@@ -390,6 +413,7 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 	if (!node)
 		return;
 	add_facts(rep, job->self);
+	add_places(rep, job->r->connection);
 	for (int i = 0; config_at(&rep->host->options->config, i, &v); i++) {
 		const struct setting *s = v.setting;
 

@@ -1,8 +1,10 @@
 /*
- * DescribeLogDirs. A broker has one data directory. The response lists its replicas of the topics
- * that the user may read. A gateway that is alone (gateways.h) appears to host every partition, so
- * it also reports the sizes of those on other brokers.
+ * DescribeLogDirs and AlterReplicaLogDirs. A broker has one data directory, so no replica can move.
+ * A description lists the broker's replicas of the topics that the user may read. A gateway that is
+ * alone (gateways.h) appears to host every partition, so it also reports the sizes of those on
+ * other brokers.
  */
+#include "daemon/kafka/admin_job.h"
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/handlers.h"
 #include "replication/part_inspect.h"
@@ -156,15 +158,28 @@ static void out_topics(struct call *q, struct buf *entries)
 	}
 }
 
-/* The broker never changes its working directory. */
-static void out_path(struct call *q, const char *path)
+/* A client-only mount has no data directory, so it reports its mount point. */
+static bool is_mount(const struct host *host)
 {
-	struct buf full = { 0 };
+	return host->options->bootstrap && host->options->mount;
+}
+
+void describe_log_dir(const struct host *host, struct buf *out)
+{
+	const char *path = is_mount(host) ? host->options->mount : host->options->data;
 	char cwd[PATH_MAX];
 
+	/* The broker never changes its working directory. */
 	if (*path != '/' && getcwd(cwd, sizeof(cwd)))
-		buf_printf(&full, "%s/", strcmp(cwd, "/") != 0 ? cwd : "");
-	buf_put_str(&full, path);
+		buf_printf(out, "%s/", strcmp(cwd, "/") != 0 ? cwd : "");
+	buf_put_str(out, path);
+}
+
+static void out_path(struct call *q, const struct host *host)
+{
+	struct buf full = { 0 };
+
+	describe_log_dir(host, &full);
 	if (buf_err(&full))
 		q->in.err = -ENOMEM;
 	out_text(q, (struct word){ (const char *)full.data, full.len });
@@ -176,16 +191,14 @@ static void out_directory(struct request *r, struct buf *entries)
 	struct host *host = r->host;
 	const struct metadata_broker *self =
 		metadata_find_broker(metalog_state(host->meta), host->options->node);
-	/* A client-only mount has no data directory, so it reports its mount point. */
-	bool is_mount = host->options->bootstrap && host->options->mount;
 	struct call *q = &r->q;
 
 	out_error(q, ERROR_NONE);
-	out_path(q, is_mount ? host->options->mount : host->options->data);
+	out_path(q, host);
 	out_topics(q, entries);
 	if (q->version >= 4) {
 		struct disk_space space;
-		bool is_known = !is_mount && !disk_space(host->disk, &space);
+		bool is_known = !is_mount(host) && !disk_space(host->disk, &space);
 
 		out_i64(q, is_known ? (int64_t)space.total_bytes : -1);
 		out_i64(q, is_known ? (int64_t)space.free_bytes : -1);
@@ -225,4 +238,78 @@ void describe_log_dirs(struct request *r)
 		out_tags(q);
 	}
 	buf_fini(&l.entries);
+}
+
+/* ---- AlterReplicaLogDirs ---- */
+
+static int check_replica(const struct host *host, const struct be_topic *t, int32_t number,
+			 bool is_alone)
+{
+	const struct metadata_topic *mt = metadata_find_topic_id(metalog_state(host->meta), t->id);
+
+	if (!mt || !topic_partition(t, number))
+		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	if (is_alone || !mt->partitions)
+		return ERROR_NONE;
+	for (unsigned i = 0; i < mt->partitions[number].replica_cnt; i++)
+		if (mt->partitions[number].replicas[i] == host->options->node)
+			return ERROR_NONE;
+	return ERROR_REPLICA_NOT_AVAILABLE;
+}
+
+/* Responds for one topic. `error` is the result for the directory. */
+static void alter_topic(struct request *r, bool is_alone, int error, struct call *out)
+{
+	struct be_topic *t = NULL;
+	struct call *q = &r->q;
+	struct topic_key key;
+	int32_t cnt;
+
+	in_topic_key(q, false, &key);
+	cnt = in_cnt(q);
+	if (!error && !q->in.err)
+		error = request_topic(r, &key, MAY_READ, &t);
+	out_text(out, key.name);
+	out_cnt(out, MAX(cnt, 0));
+	for (; cnt > 0 && !q->in.err; cnt--) {
+		int32_t number = in_i32(q);
+
+		out_i32(out, number);
+		out_error(out, error || !t ? error : check_replica(r->host, t, number, is_alone));
+		out_tags(out);
+	}
+	in_tags(q);
+	out_tags(out);
+}
+
+void alter_log_dirs(struct request *r)
+{
+	struct buf own = { 0 }, topics = { 0 };
+	struct call *q = &r->q, nested = *q;
+	int32_t topic_cnt = 0;
+	struct gateways all;
+
+	if (!describe_get_gateways(r, &all))
+		return;
+	nested.out = &topics;
+	describe_log_dir(r->host, &own);
+	for (int32_t dir_cnt = in_cnt(q); dir_cnt > 0 && !q->in.err; dir_cnt--) {
+		const struct word path = { (const char *)own.data, own.len };
+		int error = word_compare(in_text(q), path) ? ERROR_LOG_DIR_NOT_FOUND : ERROR_NONE;
+
+		if (!admin_is_operator(r))
+			error = ERROR_CLUSTER_AUTHORIZATION_FAILED;
+		for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--, topic_cnt++)
+			alter_topic(r, all.is_alone, error, &nested);
+		in_tags(q);
+	}
+	out_i32(q, 0); /* throttle time */
+	out_cnt(q, topic_cnt);
+	buf_put(q->out, topics.data, topics.len);
+	out_tags(q);
+	if (buf_err(&own) || buf_err(&topics))
+		q->in.err = -ENOMEM;
+	buf_fini(&own);
+	buf_fini(&topics);
+	gateways_fini(&all);
 }

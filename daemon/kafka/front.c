@@ -32,6 +32,7 @@ static request_step *const handlers[API_KEY_CNT] = {
 	[API_LIST_PARTITION_REASSIGNMENTS] = admin_list_reassignments,
 	[API_UPDATE_FEATURES] = admin_update_features,
 	[API_DESCRIBE_CLUSTER] = describe_cluster,
+	[API_ALTER_REPLICA_LOG_DIRS] = alter_log_dirs,
 	[API_DESCRIBE_LOG_DIRS] = describe_log_dirs,
 	[API_DESCRIBE_QUORUM] = describe_quorum,
 	[API_DESCRIBE_PRODUCERS] = transact_describe_producers,

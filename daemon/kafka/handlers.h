@@ -9,7 +9,9 @@ request_step offsets_list, offsets_epoch_end;
 /* describe.c: Metadata, DescribeTopicPartitions and DescribeCluster. */
 request_step describe_metadata, describe_topic_partitions, describe_cluster;
 /* describe_dirs.c: DescribeLogDirs. describe_quorum.c: DescribeQuorum. */
-request_step describe_log_dirs, describe_quorum;
+request_step describe_log_dirs, alter_log_dirs, describe_quorum;
+/* Appends the absolute path of the log directory. */
+void describe_log_dir(const struct host *host, struct buf *out);
 /* producer_id.c: InitProducerId. */
 request_step producer_id_init;
 

@@ -80,6 +80,21 @@ def descriptions(s):
         s.ask(label, "DescribeQuorum", Topics=[{"TopicName": topic, "Partitions": [{}]}])
 
 
+@scenario("AlterReplicaLogDirs")
+def log_dirs(s):
+    name, _ = s.topic("t")
+    own = s.do("DescribeLogDirs", Topics=[])["Results"][0]["LogDir"]
+    for label, path, topic in (("own directory", own, name), ("other directory", "/none", name),
+                               ("unknown topic", own, s.name("none"))):
+        s.ask(label, "AlterReplicaLogDirs",
+              Dirs=[{"Path": path, "Topics": [{"Name": topic, "Partitions": [0, 9]}]}])
+    s.ask("places", "DescribeConfigs", lambda response: {
+        c["Name"]: c["Value"] == own or c["Value"].endswith("://%s:%d" % s.client.address)
+        for c in response["Results"][0]["Configs"]}, Resources=[
+            {"ResourceType": BROKER, "ResourceName": "1",
+             "ConfigurationKeys": ["log.dirs", "advertised.listeners"]}])
+
+
 @scenario("CreateTopics")
 def create_topics(s):
     def create(label, *changes, only=None, **fields):

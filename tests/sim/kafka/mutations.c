@@ -88,6 +88,7 @@ static const struct {
 	{ API_ELECT_LEADERS, 2, "b[T[i]m" },
 	{ API_ALTER_PARTITION_REASSIGNMENTS, 1, "mb[T[i[1]]" },
 	{ API_LIST_PARTITION_REASSIGNMENTS, 0, "m[T[i]" },
+	{ API_ALTER_REPLICA_LOG_DIRS, 1, "[T[T[i]]]" },
 	{ API_DESCRIBE_LOG_DIRS, 1, "[T[i]]" },
 	{ API_DESCRIBE_LOG_DIRS, 5, "n" },
 	{ API_DESCRIBE_QUORUM, 2, "[Q[i]]" },
