@@ -169,7 +169,7 @@ static bool is_extended(const struct metadata *md)
 	return md->overrides.set;
 }
 
-/* What follows the cluster's state. */
+/* Appends the sections after the cluster's state. */
 static void put_tail(struct buf *out, uint32_t version, const struct metadata *md)
 {
 	uint8_t addition_cnt = md->deleted_cnt ? 2 : metadata_has_subjects(md);

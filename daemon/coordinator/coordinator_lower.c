@@ -7,7 +7,7 @@
 
 #include <errno.h>
 
-/* Where the log ended that had the committed record: a later leader may have gone on from there. */
+/* The offset at which the log lost records. A later leader may have appended after it. */
 static int64_t end_of(struct coordinator *c, const struct group_offset *o, struct be_partition *p,
 		      int64_t end)
 {
@@ -21,7 +21,7 @@ static int64_t end_of(struct coordinator *c, const struct group_offset *o, struc
 	return MIN(lost, end);
 }
 
-/* Who reads the partition goes on there. */
+/* Moves the stream that reads the partition to this offset. */
 static void seek(struct coordinator *c, struct coord_group *g, struct be_partition *p, int64_t off)
 {
 	uint32_t slot = group_holder(g->core, p->topic->id, p->number);
@@ -37,11 +37,11 @@ static void seek(struct coordinator *c, struct coord_group *g, struct be_partiti
 	}
 }
 
-/* What was committed, or delivered, from that end on is lost. */
+/* Drops the commit and the delivery counts of the lost records, which start at `end`. */
 static int lower_to(struct coordinator *c, struct coord_group *g, const struct group_offset *found,
 		    struct be_partition *p, int64_t end)
 {
-	struct group_offset o = *found; /* storing it ends what was found */
+	struct group_offset o = *found; /* the write invalidates `found` */
 	bool is_beyond = o.offset > end && !o.is_past_end;
 	int r;
 
@@ -71,21 +71,21 @@ int coord_check_far(struct coordinator *c, struct coord_group *g, struct be_part
 	int64_t kept;
 	int r;
 
-	/* Of one that is away nobody can tell. */
+	/* An unreachable partition cannot be checked. */
 	if (!p->far || part_is_away(p) || !o || o->offset <= 0 || o->leader_epoch < 0)
 		return 0;
 	r = part_far_kept(p, o->offset, o->leader_epoch, &kept);
 	return r || kept >= o->offset ? r : lower_to(c, g, o, p, kept);
 }
 
-/* What the last stop took from a partition was committed perhaps, or delivered: nobody resumes
- * beyond its end, and what is written there next has not been delivered. */
+/* Records that a crash has lost may have been committed or delivered. The group must not resume
+ * past the end, and the next records at those offsets must not count as delivered. */
 static int lower(struct coordinator *c, struct coord_group *g, const struct group_offset *found,
 		 struct be_partition *p, int64_t end)
 {
 	if (found->is_past_end && !found->run_cnt)
 		return 0;
-	/* Its end will be further. */
+	/* The end will still rise. */
 	if (!part_is_settled(p)) {
 		c->may_be_ahead = true;
 		return 0;
@@ -96,8 +96,8 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 		c->may_be_ahead = true;
 		return 0;
 	}
-	/* The records are here, and not known to be committed; or no leader has lost any since, and
-	 * this broker does not know of all that there are. */
+	/* Either the records are stored here but not known to be committed, or the leader has not
+	 * changed since the commit and this replica is only behind. */
 	if (c->host->cluster && found->offset > end &&
 	    (found->offset <= part_written(p) || found->leader_epoch >= part_epoch(p))) {
 		c->may_be_ahead = true;
@@ -106,8 +106,8 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 	return lower_to(c, g, found, p, end_of(c, found, p, end));
 }
 
-/* What is known of a log of which there is no copy here may be old. -EAGAIN: it is being asked for.
- * Others: nobody tells it now. */
+/* Refreshes the end of a remote partition. Returns -EAGAIN while the request is in flight, and
+ * another error if no replica responds. */
 static int hear_end(const struct coordinator *c, struct be_partition *p)
 {
 	struct be_why why;
@@ -117,7 +117,7 @@ static int hear_end(const struct coordinator *c, struct be_partition *p)
 										     : r;
 }
 
-/* Where a log's end is not known yet, that is done when it is opened, before anybody looks. */
+/* If a log's end is not known yet, its offsets are lowered when it is opened, before any read. */
 int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
 {
 	const struct group_offset *found;

@@ -33,7 +33,7 @@ struct txn_target {
  * records. The partitions of a topic are adjacent. */
 void transactions_targets(const struct transactions *all, const char *name, struct buf *out);
 
-/* What a transactional producer has sent to one partition in its current epoch. */
+/* The state of a transactional producer for one partition, in its current epoch. */
 struct txn_writer {
 	const char *topic;
 	uint64_t topic_serial; /* the start of the topic's id */

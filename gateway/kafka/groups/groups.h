@@ -45,7 +45,7 @@ struct held_group *groups_hold_at(struct groups *all, unsigned idx);
  * one thread does so at a time. Returns false if the group is already held. */
 bool groups_claim(struct groups *all, struct held_group *h);
 void groups_claimed(struct held_group *h, struct mount_file *claim);
-/* Remembers an ID that a client was told to join with. The caller holds the group. */
+/* Remembers an ID that a client must use to join. The caller holds the group. */
 void groups_expect(struct groups *all, const struct held_group *h, struct word id);
 /* Returns whether the ID was remembered, and forgets it. */
 bool groups_take_expected(struct groups *all, const struct held_group *h, struct word id);

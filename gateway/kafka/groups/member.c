@@ -79,7 +79,7 @@ static void out_joined(struct call *q, int error, const struct group *g, const s
 	out_tags(q);
 }
 
-/* The checks that come before a new member is told its ID. */
+/* The checks that come before a new member receives its ID. */
 static int check_join(struct call *q, struct held_group *h, struct group_join *j)
 {
 	struct groups *all = client_of(q)->kafka->groups;
@@ -192,7 +192,7 @@ static void out_synced(struct call *q, int error, const struct group *g, const s
 	out_tags(q);
 }
 
-/* What the gateway does with a consumer's assignment after it has released the lock. */
+/* The work for a consumer's assignment that the gateway does after it has released the lock. */
 struct assigned {
 	struct buf lines; /* for `commit` */
 	struct buf pins;  /* the topics; those of retained partitions keep their IDs */

@@ -64,7 +64,7 @@ struct subscriber *subscriber_get(const struct call *q, const char *group, struc
 				  int *ret_error);
 /* Releases the member. If is_gone is set, the member leaves the group. */
 void subscriber_put(struct subscribers *all, struct subscriber *s, bool is_gone);
-/* Who joins. Any text but that of id may be NULL. */
+/* The joining member. Any text but that of id may be NULL. */
 struct subscriber_join {
 	struct word id, instance, rack;
 };
