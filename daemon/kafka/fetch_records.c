@@ -102,6 +102,10 @@ int fetch_records(struct be_partition *p, int64_t offset, size_t max, bool takes
 			break;
 	}
 	wire_end(&x.writer);
+	/* Without compaction, a remote replica that has no records here is only behind. The client
+	 * must retry instead of skipping them. */
+	if (r == -ENODATA && p->far && !p->topic->wants_keys)
+		r = -EHOSTUNREACH;
 	if (r == -ENODATA && out->len == x.start)
 		put_gap(&x, p);
 	x.done.is_limited = x.offset < x.end;
