@@ -75,7 +75,7 @@ def check_settings(tool):
     tool("configs --alter --broker-defaults --add-config leader.replication.throttled.rate=7")
     tool("configs --describe --entity-type brokers", "leader.replication.throttled.rate=7")
     tool("configs --alter --broker-defaults --delete-config leader.replication.throttled.rate")
-    tool("configs --alter --broker 1 --add-config log.retention.ms=5", status=1)
+    tool("configs --alter --broker 1 --add-config num.partitions=5", status=1)
     tool("configs --describe --entity-type groups")
 
 
