@@ -100,6 +100,7 @@ def kafka_requests(p: Transactional, member: bytes) -> list[Request]:
         Request(23, 2, "r", TOPIC, 15, array(T + array(pack("iii", 0, -1, 0)))),
         Request(32, 1, "r", TOPIC, 8, array(b"\2" + T + pack("i", -1)) + b"\0"),
         Request(33, 0, "w", TOPIC, 8, array(b"\2" + T + array()) + b"\0"),
+        Request(34, 1, "w", CLUSTER, -2, array(short(b"/") + array(T + array(pack("i", 0))))),
         Request(43, 1, "w", CLUSTER, 4, pack("bii", 0, -1, 1000)),
         Request(45, 0, "w", CLUSTER, 5, pack("bibb", 0, 1000, 1, 0)),
         Request(57, 0, "w", CLUSTER, 5, pack("bibb", 0, 1000, 1, 0)),
