@@ -59,7 +59,6 @@ class Load:
         self.clients += [Client("writer", f"writer{i}", m) for i, m in enumerate(mounts)]
         self.logs = {}
         self.unreliable = set()
-        self.unfenced = {}  # for each consumer, how many of its events may include a skip
 
     def __enter__(self):
         return self
@@ -91,11 +90,8 @@ class Load:
         yield
         self.unreliable |= tags("begun") - ended
 
-    def end_unfenced_fetches(self):
-        """The gateways so far have ignored the leader epoch in a Fetch. The race that
-        check_consumers() describes then also skips records. A new consumer reads them all."""
-        self.wait_for_progress()
-        self.unfenced = {c: sum(1 for _ in c.events()) for c in self.of("assigned", "member")}
+    def add_consumer(self):
+        """Starts another consumer, which must read all records from the start."""
         self.clients.append(Client("assigned", "assigned-later", self.gateways))
 
     def read_logs(self, mount):
@@ -188,17 +184,14 @@ class Load:
         seen = {role: collections.defaultdict(set) for role in ("assigned", "member")}
         for client in self.of(*seen):
             expected = {}
-            for number, event in enumerate(client.events()):
+            for event in client.events():
                 if event[0] == "assigned":
                     expected = {}
                     continue
                 where, offset = (event[1], int(event[2])), int(event[3])
                 assert_eq(self.logs[where][offset:offset + 1], event[4:5], f"{where}@{offset}")
-                starts_epoch = offset and epochs.get((*where, offset - 1), event[5]) != event[5]
-                if starts_epoch and offset < expected.get(where, 0):
+                if 0 < offset < expected.get(where, 0) and epochs[*where, offset - 1] != event[5]:
                     rewinds += 1
-                elif starts_epoch and number < self.unfenced.get(client, 0):
-                    seen[client.role][where].update(range(expected.get(where, 0), offset))
                 else:
                     assert_eq(expected.get(where, offset), offset, f"{client.name} in {where}")
                 expected[where] = offset + 1
