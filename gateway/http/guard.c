@@ -1,6 +1,9 @@
 #include "gateway/http/guard.h"
 
+#include "base/word.h"
 #include "gateway/http/limits.h"
+
+#include "record/json_text.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -40,16 +43,59 @@ bool guard_host(struct request *q)
 			   host);
 }
 
+static bool is_type(const char *header, const char *type)
+{
+	size_t len = header ? strcspn(header, "; \t") : 0;
+
+	return strlen(type) == len && !strncasecmp(header, type, len);
+}
+
+/* Whether the URL has the host and port that the request was sent to. */
+static bool is_own_url(const struct request *q, const char *url)
+{
+	const char *host = request_header(q, "Host"), *at = strstr(url, "://");
+
+	return at && host && strcspn(at + 3, "/") == strlen(host) &&
+	       !strncasecmp(at + 3, host, strlen(host));
+}
+
 bool guard_origin(struct request *q, const char *method)
 {
-	const char *origin = request_header(q, "Origin"), *host = request_header(q, "Host");
-	const char *at = origin ? strstr(origin, "://") : NULL;
+	const char *origin = request_header(q, "Origin");
+	const char *site = request_header(q, "Sec-Fetch-Site");
+	bool is_foreign = site && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0;
 
-	if (!origin || !strcmp(method, "GET") || !strcmp(method, "HEAD") ||
-	    (at && host && !strcasecmp(at + 3, host)))
+	/* Reading as a group member advances the member, and an <img> could request that. */
+	if (!strcmp(method, "GET") || !strcmp(method, "HEAD")) {
+		if (!is_foreign || !request_arg(q, "group_id"))
+			return true;
+	} else if (!origin && is_type(request_header(q, "Content-Type"), "text/plain")) {
+		origin = request_header(q, "Referer");
+	}
+	if (!is_foreign && (!origin || is_own_url(q, origin)))
 		return true;
 	return refuse_http(&q->refusal, 403,
-			   "cross-origin requests from %.100s cannot make changes", origin);
+			   "cross-origin requests from %.100s cannot make changes",
+			   origin ? origin : "another site");
+}
+
+/* As in the Kafka gateway's SASL/PLAIN, the name must be that of the token's user. */
+static const struct user *find_basic(const struct users *all, const char *base64)
+{
+	const struct user *u = NULL;
+	struct buf text = { 0 };
+	const char *colon = NULL;
+
+	if (json_text_get_base64(&text, base64, strcspn(base64, " ")) && text.len)
+		colon = memchr(text.data, ':', text.len);
+	if (colon) {
+		struct word name = { (char *)text.data, (size_t)(colon - (char *)text.data) };
+
+		u = users_find(all, colon + 1, text.len - name.len - 1);
+		u = u && word_is(name, u->name) ? u : NULL;
+	}
+	buf_fini(&text);
+	return u;
 }
 
 bool guard_user(struct request *q)
@@ -58,9 +104,16 @@ bool guard_user(struct request *q)
 
 	if (!q->http->users)
 		return true;
+	if (header && !strncasecmp(header, "Basic ", 6)) {
+		q->user = find_basic(q->http->users, header + 6 + strspn(header + 6, " "));
+		return q->user || refuse_http(&q->refusal, 401,
+					      "invalid user or token: Basic authentication takes "
+					      "the token's user and the token");
+	}
 	if (!header || strncasecmp(header, "Bearer ", 7))
 		return refuse_http(&q->refusal, 401,
-				   "authentication required: send `Authorization: Bearer TOKEN`");
+				   "authentication required: send `Authorization: Bearer TOKEN`, "
+				   "or USER:TOKEN with Basic authentication");
 	header += 7 + strspn(header + 7, " ");
 	q->user = users_find(q->http->users, header, strcspn(header, " "));
 	return q->user || refuse_http(&q->refusal, 401, "invalid token");
@@ -74,13 +127,6 @@ bool guard_head(struct request *q, const char *method)
 			   "HEAD cannot read as a group member: it would skip the records");
 }
 
-static bool is_type(const char *header, const char *type)
-{
-	size_t len = strcspn(header, "; \t");
-
-	return strlen(type) == len && !strncasecmp(header, type, len);
-}
-
 static bool takes_body(const char *method)
 {
 	return !strcmp(method, "POST") || !strcmp(method, "PATCH") || !strcmp(method, "PUT");
@@ -91,6 +137,8 @@ bool guard_body(struct request *q, const char *method, const char *path)
 	const char *type = request_header(q, "Content-Type");
 	const char *length = request_header(q, "Content-Length");
 	size_t len = strlen(path);
+	bool is_publish =
+		!strncmp(path, "/api/", 5) && len > 9 && !strcmp(path + len - 9, "/messages");
 
 	if (!takes_body(method))
 		return true;
@@ -107,15 +155,18 @@ bool guard_body(struct request *q, const char *method, const char *path)
 		q->body_type = BODY_JSON;
 		return true;
 	}
-	if (type && len > 9 && !strcmp(path + len - 9, "/messages") &&
+	if (is_publish && is_type(type, "text/plain")) {
+		q->body_type = BODY_TEXT;
+		return true;
+	}
+	if (is_publish &&
 	    (is_type(type, "application/x-ndjson") || is_type(type, "application/jsonl"))) {
 		q->body_type = BODY_LINES;
 		return true;
 	}
-	return refuse_http(
-		&q->refusal, 415, "Content-Type must be application/json%s, not %.100s",
-		len > 9 && !strcmp(path + len - 9, "/messages") ? " or application/x-ndjson" : "",
-		type ? type : "none");
+	return refuse_http(&q->refusal, 415, "Content-Type must be application/json%s, not %.100s",
+			   is_publish ? ", application/x-ndjson or text/plain" : "",
+			   type ? type : "none");
 }
 
 bool guard_is_long(const struct request *q)

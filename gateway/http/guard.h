@@ -6,8 +6,12 @@
  *   Host            without tokens, must be "localhost" or an IP address; otherwise DNS
  *                   rebinding would give a foreign page our origin
  *   Origin          if sent with a request that changes something, must be our own
- *   Content-Type    must be a JSON type, which an HTML form cannot send
- *   Authorization   Bearer TOKEN
+ *   Sec-Fetch-Site  if sent with such a request, must not name another site
+ *   Referer         takes the place of a missing Origin for text/plain, which an HTML form can
+ *                   send without a preflight
+ *   Content-Type    must be a JSON type, except that publishing also accepts text/plain
+ *   Authorization   Bearer TOKEN, or Basic with USER:TOKEN. A 401 never asks for Basic, so a
+ *                   browser does not store credentials that it would add to a foreign request
  *
  * A check that fails returns false with the error in q->refusal.
  */

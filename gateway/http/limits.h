@@ -8,6 +8,9 @@
 #define HTTP_BODY_MAX MESSAGE_MAX_LIMIT
 /* All concurrent bodies together. Otherwise a thousand clients could use 64 GiB of memory. */
 #define HTTP_BODIES_MAX (4 * HTTP_BODY_MAX)
+/* The rest of a rejected chunked body is discarded up to this length. Many clients read the
+ * response only after they have sent everything, and closing the connection would destroy it. */
+#define HTTP_DISCARD_MAX (16 * HTTP_BODY_MAX)
 /* The request line and headers of one request. */
 #define HTTP_HEADER_MAX (16U * 1024U)
 /* libmicrohttpd's memory per connection, for the parsed request headers and the response

@@ -141,9 +141,12 @@ static void put_field(struct buf *out, const char *name, const struct scan_value
 
 void message_put_json(const struct message *m, uint32_t partition, struct buf *out)
 {
-	buf_put_str(out, m->is_value_base64 ? "{\"value_base64\":" : "{\"value\":");
+	buf_put_str(out,
+		    m->is_value_base64 || m->is_value_raw ? "{\"value_base64\":" : "{\"value\":");
+	if (m->is_value_raw)
+		json_text_put_base64(out, m->value.text, m->value.len);
 	/* The value must be stored byte for byte, including newlines, so send it as a string. */
-	if (m->value.has_newline)
+	else if (m->value.has_newline)
 		json_put_string(out, m->value.text, m->value.len);
 	else
 		message_put_text(&m->value, out);

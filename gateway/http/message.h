@@ -23,6 +23,7 @@
 struct message {
 	struct scan_value value, key, headers, timestamp, partition;
 	bool is_value_base64, is_key_base64;
+	bool is_value_raw; /* value.text is the bytes to store, and has no newline */
 };
 
 /* Parses the next value of s as a message. Returns false with the error in *r. number identifies

@@ -100,45 +100,73 @@ static bool is_list(struct scan *s)
 	return false;
 }
 
-static bool take_list(struct records *rs, struct scan *s)
+static bool take_array(struct records *rs, struct scan *s)
 {
-	struct scan_value name;
 	struct message m;
 
 	scan_open(s, '[');
 	while (scan_element(s))
 		if (!message_parse(s, rs->cnt + 1, &m, &rs->q->refusal) || !take(rs, &m))
 			return false;
-	if (scan_member(s, &name))
-		return refuse_http(&rs->q->refusal, 400, "\"messages\" must be the only field");
 	return true;
+}
+
+/* Each line is a value, as on the mount. */
+static bool take_text(struct records *rs)
+{
+	const struct buf *body = &rs->q->body;
+	struct message m = { .value.type = SCAN_STRING, .is_value_raw = true };
+
+	for (size_t pos = 0; pos < body->len; pos += m.value.len + 1) {
+		const uint8_t *line = body->data + pos, *end = memchr(line, '\n', body->len - pos);
+
+		m.value.text = (const char *)line;
+		m.value.len = end ? (size_t)(end - line) : body->len - pos;
+		if (!take(rs, &m))
+			return false;
+	}
+	return true;
+}
+
+static bool take_json(struct records *rs, bool *ret_is_list)
+{
+	struct request *q = rs->q;
+	struct scan_value name;
+	struct message m;
+	struct scan s;
+
+	scan_init(&s, q->body.data, q->body.len);
+	if (q->body_type == BODY_LINES) {
+		while (scan_peek(&s))
+			if (!message_parse(&s, rs->cnt + 1, &m, &q->refusal) || !take(rs, &m))
+				return false;
+	} else if (scan_peek(&s) == '[') {
+		if (!take_array(rs, &s))
+			return false;
+	} else if (is_list(&s)) {
+		if (!take_array(rs, &s))
+			return false;
+		if (scan_member(&s, &name))
+			return refuse_http(&q->refusal, 400, "\"messages\" must be the only field");
+	} else {
+		*ret_is_list = false;
+		if (!message_parse(&s, 0, &m, &q->refusal) || !take(rs, &m))
+			return false;
+	}
+	return scan_end(&s) ||
+	       refuse_http(&q->refusal, 400, "the request body is not valid JSON: %s", s.why);
 }
 
 static bool take_body(struct records *rs, bool *ret_is_list)
 {
 	struct request *q = rs->q;
-	struct message m;
-	struct scan s;
 
 	rs->cnt = 0;
 	buf_reset(&rs->lines);
 	buf_reset(&rs->ends);
-	scan_init(&s, q->body.data, q->body.len);
-	*ret_is_list = q->body_type == BODY_LINES || is_list(&s);
-	if (!*ret_is_list) {
-		if (!message_parse(&s, 0, &m, &q->refusal) || !take(rs, &m))
-			return false;
-	} else if (q->body_type == BODY_JSON) {
-		if (!take_list(rs, &s))
-			return false;
-	} else {
-		while (scan_peek(&s))
-			if (!message_parse(&s, rs->cnt + 1, &m, &q->refusal) || !take(rs, &m))
-				return false;
-	}
-	if (!scan_end(&s))
-		return refuse_http(&q->refusal, 400, "the request body is not valid JSON: %s",
-				   s.why);
+	*ret_is_list = true;
+	if (!(q->body_type == BODY_TEXT ? take_text(rs) : take_json(rs, ret_is_list)))
+		return false;
 	if (!rs->cnt)
 		return refuse_http(&q->refusal, 400, "the request body contains no messages");
 	if (!buf_reserve(&rs->places, rs->cnt * sizeof(struct place)) && !buf_err(&rs->lines) &&

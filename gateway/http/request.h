@@ -21,7 +21,7 @@ struct http {
 	int quit_fd; /* becomes readable at shutdown */
 };
 
-enum body_type { BODY_NONE, BODY_JSON, BODY_LINES /* NDJSON */ };
+enum body_type { BODY_NONE, BODY_JSON, BODY_LINES /* NDJSON */, BODY_TEXT };
 
 struct request {
 	const struct http *http;

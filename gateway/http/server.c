@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 struct server {
@@ -35,8 +36,9 @@ struct exchange {
 	const struct asset *asset;
 	struct decoder *decoder; /* owned; NULL: the body is not compressed */
 	bool is_bad_encoding;
-	size_t reserved; /* this request's share of server->body_bytes */
-	size_t ignored;	 /* body bytes discarded after an error */
+	size_t reserved;  /* this request's share of server->body_bytes */
+	size_t ignored;	  /* body bytes discarded after an error */
+	bool is_answered; /* by send_error_early() */
 };
 
 /* ---- Request accessors for handlers ---- */
@@ -122,6 +124,29 @@ static enum MHD_Result send_error(struct exchange *x)
 		add_header(response, "Retry-After", seconds);
 	}
 	return queue(x, r->status, response);
+}
+
+/*
+ * libmicrohttpd cannot queue a response while it receives a body, and a chunked body may have no
+ * end. So this writes the error to the socket itself. Over TLS, the error follows the body.
+ */
+static void send_error_early(const struct server *s, struct exchange *x)
+{
+	struct buf body = { 0 }, text = { 0 };
+
+	if (s->cert || !request_header(&x->q, "Transfer-Encoding"))
+		return;
+	refusal_put(&x->q.refusal, &body);
+	buf_printf(&text,
+		   "HTTP/1.1 413 Content Too Large\r\nConnection: close\r\n"
+		   "Content-Type: application/problem+json\r\n"
+		   "X-Content-Type-Options: nosniff\r\nContent-Length: %zu\r\n\r\n",
+		   body.len);
+	buf_put(&text, body.data, body.len);
+	x->is_answered = !buf_err(&body) && !buf_err(&text) &&
+			 send(request_socket(&x->q), text.data, text.len, MSG_NOSIGNAL) > 0;
+	buf_fini(&body);
+	buf_fini(&text);
 }
 
 /* The content security policy lets the console load only its own assets and call only this
@@ -271,7 +296,7 @@ static bool take_body(struct server *s, struct exchange *x, const char *data, si
 
 	if (x->q.refusal.status) {
 		x->ignored += len;
-		return x->ignored <= HTTP_BODY_MAX;
+		return x->ignored <= HTTP_DISCARD_MAX;
 	}
 	good = encoding_decode(x->decoder, data, len, body, &x->q.refusal);
 	x->reserved += body->cap - cap;
@@ -280,6 +305,14 @@ static bool take_body(struct server *s, struct exchange *x, const char *data, si
 		refuse_http(
 			&x->q.refusal, 503,
 			"the memory limit for concurrent request bodies is reached; retry later");
+	if (x->q.refusal.status == 413)
+		send_error_early(s, x);
+	if (x->q.refusal.status) {
+		atomic_fetch_sub(&s->body_bytes, x->reserved);
+		x->reserved = 0;
+		buf_fini(body);
+		buf_init(body);
+	}
 	return true;
 }
 
@@ -313,7 +346,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
 		return MHD_YES;
 	}
 	conns_touch(&s->conns, c, true);
-	return answer(s, x);
+	return x->is_answered ? MHD_NO : answer(s, x);
 }
 
 static void on_completed(void *cls, struct MHD_Connection *connection, void **request_cls,
