@@ -30,10 +30,7 @@ struct space {
 
 static int reject(struct compile *c, uint32_t at, const char *what)
 {
-	char path[JSON_PATH_LEN];
-
-	json_tree_path(&c->a->tree, at, path);
-	return sentence_refuse(c->message, "schema%s: %s", path, what);
+	return sources_reject(c->a->sources, at, what, c->message);
 }
 
 static struct avro_type *add_type(struct compile *c, enum avro_kind kind, uint32_t at)
@@ -128,6 +125,9 @@ static int get_named(struct compile *c, uint32_t at, const struct space *space,
 	steps_take(&c->steps, NAME_STEPS + strlen(key.name) / 8);
 	known = tfind(&key, &c->names, compare_types);
 	free(key.name);
+	/* Like Avro's Java library, fall back to a type without a namespace. */
+	if (!known && space->len)
+		return get_named(c, at, &(struct space){ "", 0 }, ret);
 	*ret = known ? *known : NULL;
 	return known ? 0
 		     : reject(c, at, "is neither a built-in type nor a previously defined type");
@@ -191,7 +191,7 @@ static int put_name(struct compile *c, struct avro_type *t, struct space *space)
 	return *known == t ? 0 : reject(c, at, "duplicates the name of an earlier type");
 }
 
-static int check_fields_differ(struct compile *c, const struct avro_type *t)
+static int sort_fields(struct compile *c, struct avro_type *t)
 {
 	const struct json_node **names = calloc(t->sub_cnt + 1, sizeof(struct json_node *));
 	uint32_t duplicate = 0;
@@ -204,7 +204,7 @@ static int check_fields_differ(struct compile *c, const struct avro_type *t)
 	for (uint32_t i = 1; i < t->sub_cnt && !duplicate; i++)
 		if (!compare_names(&names[i - 1], &names[i]))
 			duplicate = (uint32_t)(MAX(names[i - 1], names[i]) - c->a->tree.nodes);
-	free(names);
+	t->names = names;
 	return duplicate ? reject(c, duplicate, "duplicates the name of an earlier field") : 0;
 }
 
@@ -236,15 +236,40 @@ static int put_fields(struct compile *c, struct avro_type *t, struct space space
 				   c->steps ? "is not a value of the field's type" : TOO_COMPLEX);
 		t->sub_cnt++;
 	}
-	return r ? r : check_fields_differ(c, t);
+	return r ? r : sort_fields(c, t);
 }
 
-bool avro_has_symbol(const struct avro *a, const struct avro_type *t,
-		     const struct json_node *symbol)
+int64_t avro_find_symbol(const struct avro *a, const struct avro_type *t,
+			 const struct json_node *symbol)
 {
-	return symbol->type == JSON_STRING &&
-	       bsearch(&symbol, t->symbols, avro_node(a, t->symbols_at)->cnt,
-		       sizeof(struct json_node *), compare_names);
+	const struct json_node *list = avro_node(a, t->symbols_at), **found;
+
+	if (symbol->type != JSON_STRING)
+		return -1;
+	found = bsearch(&symbol, t->symbols, list->cnt, sizeof(struct json_node *), compare_names);
+	return found ? *found - list - 1 : -1;
+}
+
+static int compare_field(const void *key, const void *element)
+{
+	uint32_t at = *(const uint32_t *)key, name = ((const struct avro_field *)element)->name;
+
+	return (at > name) - (at < name);
+}
+
+int64_t avro_find_field(const struct avro *a, const struct avro_type *t,
+			const struct json_node *name)
+{
+	const struct json_node **found =
+		bsearch(&name, t->names, t->sub_cnt, sizeof(struct json_node *), compare_names);
+	const struct avro_field *f;
+	uint32_t at;
+
+	if (!found)
+		return -1;
+	at = (uint32_t)(*found - a->tree.nodes);
+	f = bsearch(&at, t->fields, t->sub_cnt, sizeof(*f), compare_field);
+	return f - t->fields;
 }
 
 static int put_symbols(struct compile *c, struct avro_type *t)
@@ -267,7 +292,7 @@ static int put_symbols(struct compile *c, struct avro_type *t)
 		t->symbols[i] = n;
 	}
 	qsort(t->symbols, cnt, sizeof(struct json_node *), compare_names);
-	if (def && !avro_has_symbol(c->a, t, avro_node(c->a, def)))
+	if (def && avro_find_symbol(c->a, t, avro_node(c->a, def)) < 0)
 		return reject(c, def, "is not one of the symbols");
 	return 0;
 }
@@ -288,6 +313,61 @@ static int put_size(struct compile *c, struct avro_type *t)
 	return 0;
 }
 
+/* Returns a non-negative integer attribute, `absent` if there is none, or -1 if it is invalid. */
+static int64_t get_count(const struct avro *a, uint32_t object, const char *name, int64_t absent)
+{
+	uint32_t at = json_tree_find(&a->tree, object, name);
+	__int128 v;
+
+	if (!at)
+		return absent;
+	return plain_get_integer(avro_node(a, at), 0, INT32_MAX, &v) ? (int64_t)v : -1;
+}
+
+/* Applies "logicalType". As the specification requires, an unknown or invalid one is ignored. */
+static void put_logical(const struct avro *a, struct avro_type *t, uint32_t at)
+{
+	static const struct {
+		const char *name;
+		enum avro_kind kind;
+		enum plain_time time;
+		uint32_t scale;
+	} times[] = { { "date", AVRO_INT, PLAIN_DATE, 0 },
+		      { "time-millis", AVRO_INT, PLAIN_TIME, 3 },
+		      { "time-micros", AVRO_LONG, PLAIN_TIME, 6 },
+		      { "timestamp-millis", AVRO_LONG, PLAIN_UTC, 3 },
+		      { "timestamp-micros", AVRO_LONG, PLAIN_UTC, 6 },
+		      { "timestamp-nanos", AVRO_LONG, PLAIN_UTC, 9 },
+		      { "local-timestamp-millis", AVRO_LONG, PLAIN_LOCAL, 3 },
+		      { "local-timestamp-micros", AVRO_LONG, PLAIN_LOCAL, 6 },
+		      { "local-timestamp-nanos", AVRO_LONG, PLAIN_LOCAL, 9 } };
+	uint32_t found = json_tree_find(&a->tree, at, "logicalType");
+	const struct json_node *name = avro_node(a, found);
+	int64_t precision = get_count(a, at, "precision", -1), scale = get_count(a, at, "scale", 0);
+	/* A fixed of n bytes holds log10(2^(8n - 1)) digits. */
+	int64_t room = t->kind == AVRO_BYTES ? INT32_MAX : (8LL * t->size - 1) * 30103 / 100000;
+
+	for (unsigned i = 0; found && i < ARRAY_CNT(times); i++) {
+		if (t->kind != times[i].kind || !json_node_is(name, times[i].name))
+			continue;
+		t->logical = AVRO_TIME;
+		t->logical_name = times[i].name;
+		t->time = times[i].time;
+		t->scale = times[i].scale;
+	}
+	if (found && json_node_is(name, "uuid") && t->size == 16) {
+		t->logical = AVRO_UUID;
+		t->logical_name = "uuid";
+	}
+	if (found && json_node_is(name, "decimal") && precision > 0 && precision <= room &&
+	    scale >= 0 && scale <= precision) {
+		t->logical = AVRO_DECIMAL;
+		t->logical_name = "decimal";
+		t->precision = (uint32_t)precision;
+		t->scale = (uint32_t)scale;
+	}
+}
+
 /* Compiles a complex type other than a union, such as {"type":"array","items":…}. */
 static int get_complex(struct compile *c, uint32_t at, enum avro_kind kind, struct space space,
 		       struct avro_type **ret)
@@ -305,8 +385,11 @@ static int get_complex(struct compile *c, uint32_t at, enum avro_kind kind, stru
 		return r ? r : put_fields(c, t, space);
 	if (kind == AVRO_ENUM)
 		return put_symbols(c, t);
-	if (kind == AVRO_FIXED)
-		return put_size(c, t);
+	if (kind == AVRO_FIXED) {
+		r = put_size(c, t);
+		put_logical(c->a, t, at);
+		return r;
+	}
 	sub = json_tree_find(&c->a->tree, at, kind == AVRO_ARRAY ? "items" : "values");
 	if (!sub)
 		return reject(c, at, kind == AVRO_ARRAY ? "has no \"items\"" : "has no \"values\"");
@@ -319,6 +402,7 @@ static int get_type(struct compile *c, uint32_t at, struct space space, struct a
 {
 	const struct json_node *n = avro_node(c->a, at);
 	uint32_t type;
+	int r;
 
 	if (!c->steps)
 		return reject(c, at, TOO_COMPLEX);
@@ -334,7 +418,10 @@ static int get_type(struct compile *c, uint32_t at, struct space space, struct a
 	for (unsigned i = AVRO_FIXED; i <= AVRO_MAP; i++)
 		if (json_node_is(avro_node(c->a, type), avro_kind_names[i]))
 			return get_complex(c, at, (enum avro_kind)i, space, ret);
-	return get_type(c, type, space, ret);
+	r = get_type(c, type, space, ret);
+	if (!r && (*ret)->kind <= AVRO_STRING && (*ret)->node == type)
+		put_logical(c->a, *ret, at);
+	return r;
 }
 
 static void free_nothing(void *type)
@@ -342,20 +429,33 @@ static void free_nothing(void *type)
 	(void)type;
 }
 
-int avro_new(struct json_tree *tree, struct avro **ret, char ret_sentence[SENTENCE_MAX])
+/* One schema can be referenced under the names of several types that it defines. */
+static bool is_repeated(const struct sources *s, uint32_t idx)
+{
+	for (uint32_t i = 1; i < idx; i++)
+		if (s->v[i].len == s->v[idx].len &&
+		    !memcmp(s->v[i].text, s->v[idx].text, s->v[i].len))
+			return true;
+	return false;
+}
+
+int avro_new(const struct sources *sources, struct avro **ret, char ret_sentence[SENTENCE_MAX])
 {
 	struct avro *a = calloc(1, sizeof(*a));
-	struct compile c = { .a = a, .steps = steps_to_compile(tree), .message = ret_sentence };
-	struct avro_type *root;
-	int r;
+	struct compile c = { .a = a,
+			     .steps = steps_to_compile(&sources->joined),
+			     .message = ret_sentence };
+	int r = 0;
 
-	if (!a) {
-		json_tree_fini(tree);
+	if (!a)
 		return -ENOMEM;
-	}
-	a->tree = *tree;
-	*tree = (struct json_tree){ 0 };
-	r = get_type(&c, 0, (struct space){ "", 0 }, &root);
+	a->sources = sources;
+	a->tree = sources->joined;
+	for (uint32_t i = 1; !r && i < sources->cnt; i++)
+		if (!is_repeated(sources, i))
+			r = get_type(&c, sources->v[i].root, (struct space){ "", 0 }, &a->root);
+	if (!r)
+		r = get_type(&c, 0, (struct space){ "", 0 }, &a->root);
 	tdestroy(c.names, free_nothing);
 	if (r)
 		avro_free(a);
@@ -373,9 +473,9 @@ void avro_free(struct avro *a)
 		free(a->types[i]->subs);
 		free(a->types[i]->fields);
 		free(a->types[i]->symbols);
+		free(a->types[i]->names);
 		free(a->types[i]);
 	}
 	free(a->types);
-	json_tree_fini(&a->tree);
 	free(a);
 }

@@ -31,12 +31,9 @@ static bool reads(struct resolve *r, const struct avro_type *t, const struct avr
 
 static bool incompatible(struct resolve *r, uint32_t at, const char *why)
 {
-	char path[JSON_PATH_LEN];
-
 	if (!r->message || *r->message)
 		return false;
-	json_tree_path(&r->reader->tree, at, path);
-	sentence_refuse(r->message, "schema%s: %s", path, why);
+	sources_reject(r->reader->sources, at, why, r->message);
 	return false;
 }
 
@@ -118,7 +115,7 @@ static bool reads_enum(struct resolve *r, const struct avro_type *t, const struc
 	if (!steps_take(r->steps, (uint64_t)(end - w->symbols_at) * NAME_STEPS))
 		return incompatible(r, t->symbols_at, TOO_COMPLEX);
 	for (uint32_t i = w->symbols_at + 1; i < end; i++)
-		if (!avro_has_symbol(r->reader, t, avro_node(r->writer, i)))
+		if (avro_find_symbol(r->reader, t, avro_node(r->writer, i)) < 0)
 			return incompatible(r, t->symbols_at,
 					    "a symbol is missing, and there is no default");
 	return true;
@@ -194,7 +191,7 @@ int avro_reads(const struct avro *reader, const struct avro *writer, uint64_t *s
 	};
 
 	*ret_sentence = '\0';
-	if (reads(&r, reader->types[0], writer->types[0]))
+	if (reads(&r, reader->root, writer->root))
 		return 0;
 	return *steps ? -EINVAL : sentence_refuse(ret_sentence, "schema: " TOO_COMPLEX);
 }

@@ -79,7 +79,7 @@ static bool matches_kind(const struct validator *l, const struct avro_type *t,
 	case AVRO_FIXED:
 		return is_bytes(n, &len) && len == t->size;
 	case AVRO_ENUM:
-		return avro_has_symbol(l->a, t, n);
+		return avro_find_symbol(l->a, t, n) >= 0;
 	case AVRO_RECORD:
 	case AVRO_MAP:
 		return n->type == JSON_OBJECT;
@@ -183,7 +183,7 @@ int avro_check(const struct avro *a, const struct json_tree *value, uint64_t *st
 {
 	struct validator l = { .a = a, .value = value, .steps = steps, .message = ret_sentence };
 
-	if (check(&l, a->types[0], 0))
+	if (check(&l, a->root, 0))
 		return 0;
 	if (!*steps)
 		sentence_refuse(ret_sentence, "value: " SCHEMA_TAKES_TOO_LONG);
@@ -297,7 +297,7 @@ int avro_check_bytes(const struct avro *a, const void *data, size_t len, uint64_
 	struct bytes b = { .a = a, .steps = steps };
 
 	cur_init(&b.c, data, len);
-	if (get_value(&b, a->types[0]) && !cur_left(&b.c))
+	if (get_value(&b, a->root) && !cur_left(&b.c))
 		return 0;
 	sentence_refuse(ret_sentence, "value: is not valid against its Avro schema at byte %zu",
 			b.c.pos);

@@ -141,10 +141,7 @@ static int grow(void **array, uint32_t cnt, size_t size)
 
 static int reject(struct compile *c, uint32_t at, const char *what)
 {
-	char path[JSON_PATH_LEN];
-
-	json_tree_path(&c->s->tree, at, path);
-	return sentence_refuse(c->message, "schema%s: %s", path, what);
+	return sources_reject(c->s->sources, at, what, c->message);
 }
 
 static int compare_named(const void *a, const void *b)
@@ -168,8 +165,8 @@ struct part *anchor_find(const struct json_schema *s, const struct part *root,
 	for (uint32_t i = 0; i < s->anchor_cnt; i++) {
 		const struct anchor *a = &s->anchors[i];
 
-		if (a->root == root && a->name->len == name->len &&
-		    !memcmp(a->name->text, name->text, name->len) && (a->is_dynamic || !is_dynamic))
+		if (a->root == root && a->name.len == name->len &&
+		    !memcmp(a->name.text, name->text, name->len) && (a->is_dynamic || !is_dynamic))
 			return a->part;
 	}
 	return NULL;
@@ -474,16 +471,18 @@ static int put_root(struct compile *c, struct part *p, const char *id, size_t le
 static int put_anchor(struct compile *c, struct part *p, uint32_t at, bool is_dynamic)
 {
 	struct json_schema *s = c->s;
+	struct json_node name = *schema_node(s, at);
 	int r;
 
-	if (schema_node(s, at)->type != JSON_STRING || !schema_node(s, at)->len)
+	if (name.type != JSON_STRING || !name.len)
 		return reject(c, at, "is not a valid name");
+	name.text += c->is_draft7;
+	name.len -= c->is_draft7;
 	r = grow((void **)&s->anchors, s->anchor_cnt, sizeof(*s->anchors));
 	if (!r)
-		s->anchors[s->anchor_cnt++] = (struct anchor){ .root = p->root,
-							       .part = p,
-							       .name = schema_node(s, at),
-							       .is_dynamic = is_dynamic };
+		s->anchors[s->anchor_cnt++] = (struct anchor){
+			.root = p->root, .part = p, .name = name, .is_dynamic = is_dynamic
+		};
 	return r;
 }
 
@@ -497,11 +496,8 @@ static int put_names(struct compile *c, struct part *p)
 
 	if (n && n->type != JSON_STRING)
 		return reject(c, id, "is not a string");
-	if (n && c->is_draft7 && n->len > 1 && *n->text == '#') {
-		n->text++;
-		n->len--;
+	if (n && c->is_draft7 && n->len > 1 && *n->text == '#')
 		return put_anchor(c, p, id, false);
-	}
 	if (n && uri_fragment(n->text, n->len) + 1 < n->len)
 		return reject(c, id, "has a fragment: use \"$anchor\"");
 	if (n)
@@ -626,6 +622,7 @@ static int find_root(struct compile *c, const struct ref *ref, struct part **ret
 			continue;
 		if (steps_take(&c->steps, (base->len + n->len) * URI_STEPS))
 			uri_resolve((char *)base->data, base->len, n->text, n->len, &uri);
+		break;
 	}
 	r = buf_err(&uri) ? -ENOMEM : -ENOENT;
 	for (uint32_t i = 0; r == -ENOENT && i < c->root_cnt; i++) {
@@ -668,9 +665,10 @@ static int find_ref(struct compile *c, const struct ref *ref, struct part **ret)
 	for (uint32_t i = 0; !r && ref->is_dynamic && i < c->s->anchor_cnt; i++) {
 		const struct anchor *a = &c->s->anchors[i];
 
-		if (a->part == *ret && a->is_dynamic && a->name->len == name.len && name.len &&
-		    !memcmp(a->name->text, name.text, name.len))
-			ref->part->dynamic_name = a->name;
+		if (a->part == *ret && a->is_dynamic && a->name.len == name.len && name.len &&
+		    !memcmp(a->name.text, name.text, name.len))
+			ref->part->dynamic_name = schema_node(
+				c->s, json_tree_find(&c->s->tree, a->part->node, "$dynamicAnchor"));
 	}
 	buf_fini(&fragment);
 	return r;
@@ -686,9 +684,9 @@ static int find_refs(struct compile *c)
 		if (r == -E2BIG || (r == -ENOENT && !c->steps))
 			return reject(c, ref.at, TOO_MANY_NAMES);
 		if (r == -ENOENT)
-			return reject(
-				c, ref.at,
-				"cannot be resolved; a reference must point within this schema");
+			return reject(c, ref.at,
+				      "cannot be resolved; it must point into this schema or one "
+				      "of its references");
 		if (r)
 			return r;
 		if (ref.is_dynamic)
@@ -701,11 +699,12 @@ static int find_refs(struct compile *c)
 
 /* ---- Entry points ---- */
 
-static int find_draft(struct compile *c)
+static int find_draft(struct compile *c, uint32_t root)
 {
-	uint32_t at = json_tree_find(&c->s->tree, 0, "$schema");
+	uint32_t at = json_tree_find(&c->s->tree, root, "$schema");
 	const struct json_node *n = at ? schema_node(c->s, at) : NULL;
 
+	c->is_draft7 = false;
 	if (!n || json_node_is(n, "https://json-schema.org/draft/2020-12/schema") ||
 	    json_node_is(n, "https://json-schema.org/draft/2020-12/schema#"))
 		return 0;
@@ -715,29 +714,45 @@ static int find_draft(struct compile *c)
 	return c->is_draft7 ? 0 : reject(c, at, "is an unsupported draft; use 2020-12 or draft-07");
 }
 
-int json_schema_new(struct json_tree *tree, struct json_schema **ret,
+/* Compiles one source. It is a root under its name, whether or not it also has an "$id". */
+static int put_source(struct compile *c, const struct source *source)
+{
+	struct part *top = NULL;
+	uint32_t cnt = c->root_cnt;
+	int r = find_draft(c, source->root);
+
+	if (!r)
+		r = get_part(c, source->root, NULL, &top);
+	ASSERT(r || top);
+	if (r || (!*source->name && c->root_cnt > cnt && c->roots[cnt].part == top))
+		return r;
+	top->root = NULL;
+	r = put_root(c, top, source->name, strlen(source->name));
+	/* A relative name is also valid relative to the "$id" of the schema that uses it. */
+	if (!r && top != c->s->parts[0]) {
+		top->root = c->s->parts[0];
+		r = put_root(c, top, source->name, strlen(source->name));
+	}
+	return r;
+}
+
+int json_schema_new(const struct sources *sources, struct json_schema **ret,
 		    char ret_sentence[SENTENCE_MAX])
 {
 	struct json_schema *s = calloc(1, sizeof(*s));
-	struct compile c = { .s = s, .steps = steps_to_compile(tree), .message = ret_sentence };
-	struct part *top = NULL;
-	int r = -ENOMEM;
+	struct compile c = { .s = s,
+			     .steps = steps_to_compile(&sources->joined),
+			     .message = ret_sentence };
+	int r;
 
-	if (!s) {
-		json_tree_fini(tree);
-		return r;
-	}
-	s->tree = *tree;
-	*tree = (struct json_tree){ 0 };
+	if (!s)
+		return -ENOMEM;
+	s->sources = sources;
+	s->tree = sources->joined;
 	c.part_of = calloc(s->tree.cnt, sizeof(struct part *));
-	if (c.part_of)
-		r = find_draft(&c);
-	if (!r)
-		r = get_part(&c, 0, NULL, &top);
-	ASSERT(r || top);
-	/* The top-level schema is a root even if it has no "$id". */
-	if (!r && (!c.root_cnt || c.roots[0].part != top))
-		r = put_root(&c, top, "", 0);
+	r = c.part_of ? 0 : -ENOMEM;
+	for (uint32_t i = 0; !r && i < sources->cnt; i++)
+		r = put_source(&c, &sources->v[i]);
 	if (!r)
 		r = find_refs(&c);
 	for (uint32_t i = 0; i < c.root_cnt; i++)
@@ -776,6 +791,5 @@ void json_schema_free(struct json_schema *s)
 		part_free(s->parts[i]);
 	free(s->parts);
 	free(s->anchors);
-	json_tree_fini(&s->tree);
 	free(s);
 }

@@ -11,8 +11,7 @@
 #ifndef TOPICFS_SCHEMA_JSON_SCHEMA_H
 #define TOPICFS_SCHEMA_JSON_SCHEMA_H
 
-#include "record/json_tree.h"
-#include "schema/schema.h"
+#include "schema/sources.h"
 
 /* Maximum number of subschemas. */
 #define JSON_SCHEMA_PART_MAX 10000U
@@ -21,9 +20,9 @@
 
 struct json_schema;
 
-/* Compiles a schema. Takes ownership of the tree, even on failure. The text that the tree borrows
- * must outlive the schema. Fails with -EINVAL and an error message, or with -ENOMEM. */
-MUST_CHECK int json_schema_new(struct json_tree *tree, struct json_schema **ret,
+/* Compiles a schema. The sources must be parsed, and must outlive the schema. Fails with -EINVAL
+ * and an error message, or with -ENOMEM. */
+MUST_CHECK int json_schema_new(const struct sources *sources, struct json_schema **ret,
 			       char ret_sentence[SENTENCE_MAX]);
 /* Accepts NULL. */
 void json_schema_free(struct json_schema *s);

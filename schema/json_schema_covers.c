@@ -47,12 +47,12 @@ static bool covers(struct cover *c, const struct part *w, const struct conjuncti
 /* Reports that a keyword of the wide schema is more restrictive. Always returns false. */
 static bool too_strict(struct cover *c, const struct part *w, const char *keyword)
 {
-	char path[JSON_PATH_LEN];
+	char why[SENTENCE_MAX];
 
 	if (!c->message || *c->message)
 		return false;
-	json_tree_path(&c->wide->tree, w->node, path);
-	sentence_refuse(c->message, "schema%s: \"%s\" is more restrictive", path, keyword);
+	snprintf(why, sizeof(why), "\"%s\" is more restrictive", keyword);
+	sources_reject(c->wide->sources, w->node, why, c->message);
 	return false;
 }
 

@@ -83,13 +83,14 @@ struct part {
 
 struct anchor {
 	struct part *root, *part;
-	const struct json_node *name;
+	struct json_node name;
 	bool is_dynamic;
 };
 
 struct json_schema {
-	struct json_tree tree;
-	struct part **parts; /* owns the array and the parts; the top level is first */
+	const struct sources *sources;
+	struct json_tree tree; /* borrowed from the sources */
+	struct part **parts;   /* owns the array and the parts; the top level is first */
 	uint32_t part_cnt;
 	struct anchor *anchors; /* owned */
 	uint32_t anchor_cnt;

@@ -2,7 +2,9 @@
 
 #include "base/pattern.h"
 #include "schema/avro.h"
+#include "schema/canonical.h"
 #include "schema/json_schema.h"
+#include "schema/plain.h"
 #include "schema/steps.h"
 
 #include <errno.h>
@@ -15,13 +17,13 @@
 
 struct schema {
 	enum schema_format format;
-	char *text; /* owned; borrowed by `json` or `avro`, whichever is set */
+	struct sources sources; /* borrowed by the compiled form below */
 	struct json_schema *json;
 	struct avro *avro;
 	struct json_tree value; /* the last value checked; its memory is reused */
 };
 
-static const char *const format_names[] = { "any", "json", "avro" };
+static const char *const format_names[] = { "any", "json", "avro", "protobuf" };
 
 const char *schema_format_name(enum schema_format format)
 {
@@ -30,7 +32,7 @@ const char *schema_format_name(enum schema_format format)
 
 enum schema_format schema_format_find(const char *name)
 {
-	for (unsigned i = SCHEMA_JSON; i <= SCHEMA_AVRO; i++)
+	for (unsigned i = SCHEMA_JSON; i <= SCHEMA_PROTOBUF; i++)
 		if (!strcmp(name, format_names[i]))
 			return (enum schema_format)i;
 	return SCHEMA_ANY;
@@ -54,32 +56,75 @@ static enum schema_format guess(const struct json_tree *t)
 	return SCHEMA_JSON;
 }
 
-int schema_new(const char *text, size_t len, enum schema_format format, struct schema **ret,
-	       char ret_sentence[SENTENCE_MAX])
+static int add_references(struct sources *all, const struct schema_reference *v, size_t cnt,
+			  char ret_sentence[SENTENCE_MAX])
+{
+	size_t len = 0;
+	int r = 0;
+
+	for (size_t i = 0; i < cnt; i++)
+		len += v[i].len + strlen(v[i].name);
+	if (cnt > SCHEMA_REFERENCE_MAX || len > SCHEMA_REFERENCES_LEN_MAX)
+		return sentence_refuse(
+			ret_sentence,
+			"schema: exceeds the limit of %u references or %u MiB in them",
+			SCHEMA_REFERENCE_MAX, SCHEMA_REFERENCES_LEN_MAX >> 20);
+	for (size_t i = 0; !r && i < cnt; i++) {
+		size_t k = 0;
+
+		while (strcmp(v[k].name, v[i].name))
+			k++;
+		if (k == i)
+			r = sources_add(all, v[i].name, v[i].text, v[i].len);
+		else if (v[k].len != v[i].len || memcmp(v[k].text, v[i].text, v[i].len))
+			r = sentence_refuse(ret_sentence,
+					    "reference \"%.64s\": names two different schemas",
+					    v[i].name);
+	}
+	return r;
+}
+
+static int compile(struct schema *s, char ret_sentence[SENTENCE_MAX])
+{
+	int r;
+
+	if (s->format == SCHEMA_PROTOBUF)
+		return sentence_refuse(ret_sentence, "schema: Protobuf is not supported");
+	r = sources_parse(&s->sources, ret_sentence);
+	if (r)
+		return r;
+	if (s->format == SCHEMA_ANY)
+		s->format = guess(&s->sources.joined);
+	return s->format == SCHEMA_AVRO ? avro_new(&s->sources, &s->avro, ret_sentence)
+					: json_schema_new(&s->sources, &s->json, ret_sentence);
+}
+
+int schema_new_with(const char *text, size_t len, enum schema_format format,
+		    const struct schema_reference *references, size_t reference_cnt,
+		    struct schema **ret, char ret_sentence[SENTENCE_MAX])
 {
 	struct schema *s = calloc(1, sizeof(*s));
-	struct json_tree tree = { 0 };
-	int r = -ENOMEM;
+	int r;
 
-	if (s)
-		s->text = malloc(len + 1);
-	if (s && s->text) {
-		memcpy(s->text, text, len);
-		r = json_tree_parse(&tree, s->text, len, ret_sentence);
-	}
-	if (r) {
-		json_tree_fini(&tree);
-		schema_free(s);
-		return r;
-	}
-	s->format = format == SCHEMA_ANY ? guess(&tree) : format;
-	r = s->format == SCHEMA_AVRO ? avro_new(&tree, &s->avro, ret_sentence)
-				     : json_schema_new(&tree, &s->json, ret_sentence);
+	if (!s)
+		return -ENOMEM;
+	s->format = format;
+	r = sources_add(&s->sources, "", text, len);
+	if (!r)
+		r = add_references(&s->sources, references, reference_cnt, ret_sentence);
+	if (!r)
+		r = compile(s, ret_sentence);
 	if (r)
 		schema_free(s);
 	else
 		*ret = s;
 	return r;
+}
+
+int schema_new(const char *text, size_t len, enum schema_format format, struct schema **ret,
+	       char ret_sentence[SENTENCE_MAX])
+{
+	return schema_new_with(text, len, format, NULL, 0, ret, ret_sentence);
 }
 
 void schema_free(struct schema *s)
@@ -89,13 +134,22 @@ void schema_free(struct schema *s)
 	json_schema_free(s->json);
 	avro_free(s->avro);
 	json_tree_fini(&s->value);
-	free(s->text);
+	sources_fini(&s->sources);
 	free(s);
 }
 
 enum schema_format schema_format(const struct schema *s)
 {
 	return s->format;
+}
+
+int schema_canonical(const struct schema *s, struct buf *out)
+{
+	if (s->avro)
+		canonical_put_avro(out, &s->sources.joined);
+	else
+		canonical_put_json(out, &s->sources.joined);
+	return buf_err(out);
 }
 
 bool schema_is_packed(const void *value, size_t len, uint32_t *ret)
@@ -108,33 +162,93 @@ bool schema_is_packed(const void *value, size_t len, uint32_t *ret)
 	return true;
 }
 
-static int check(struct schema *s, const void *value, size_t len, bool packed,
-		 struct schema_budget *left, char ret_sentence[SENTENCE_MAX])
+/* Validates JSON text. With `out`, the text is plain JSON, and its packed form is appended. */
+static int check_text(struct schema *s, const void *text, size_t len, struct schema_budget *left,
+		      struct buf *out, char ret_sentence[SENTENCE_MAX])
 {
-	int r;
+	int r = json_tree_parse(&s->value, text, len, ret_sentence);
 
-	if (packed && s->avro)
-		return avro_check_bytes(s->avro, value, len, &left->steps, ret_sentence);
-	r = json_tree_parse(&s->value, value, len, ret_sentence);
-	if (!r)
-		r = s->avro ? avro_check(s->avro, &s->value, &left->steps, ret_sentence)
-			    : json_schema_check(s->json, &s->value, left, ret_sentence);
+	if (!r && s->json)
+		r = json_schema_check(s->json, &s->value, left, ret_sentence);
+	else if (!r)
+		r = out ? avro_encode(s->avro, &s->value, &left->steps, out, ret_sentence)
+			: avro_check(s->avro, &s->value, &left->steps, ret_sentence);
+	if (!r && out && s->json)
+		buf_put(out, text, len);
 	if (s->value.cap > REUSE_CNT_MAX || s->value.decoded_cap > REUSE_CNT_MAX)
 		json_tree_fini(&s->value);
 	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
 }
 
-int schema_check(struct schema *s, const void *value, size_t len, bool packed,
-		 struct schema_budget *all, char ret_sentence[SENTENCE_MAX])
+static int check(struct schema *s, const void *value, size_t len, bool packed,
+		 struct schema_budget *all, struct buf *out, char ret_sentence[SENTENCE_MAX])
 {
 	uint64_t steps = MIN(all->steps, STEPS_TO_CHECK), work = MIN(all->work, PATTERN_WORK);
 	struct schema_budget left = { steps + (uint64_t)len * STEPS_FOR_BYTE,
 				      work + (uint64_t)len * WORK_FOR_BYTE };
-	int r = check(s, value, len, packed, &left, ret_sentence);
+	int r;
 
+	if (packed && s->avro)
+		r = avro_check_bytes(s->avro, value, len, &left.steps, ret_sentence);
+	else
+		r = check_text(s, value, len, &left, out, ret_sentence);
 	all->steps -= steps - MIN(steps, left.steps);
 	all->work -= work - MIN(work, left.work);
 	return r;
+}
+
+int schema_check(struct schema *s, const void *value, size_t len, bool packed,
+		 struct schema_budget *all, char ret_sentence[SENTENCE_MAX])
+{
+	return check(s, value, len, packed, all, NULL, ret_sentence);
+}
+
+/* Discards the output after `mark` if the conversion failed. */
+static int finish(struct buf *out, size_t mark, int r)
+{
+	r = buf_err(out) ? -ENOMEM : r;
+	if (r)
+		out->len = mark;
+	return r;
+}
+
+int schema_encode(struct schema *s, uint32_t id, const void *json, size_t len,
+		  struct schema_budget *all, struct buf *out, char ret_sentence[SENTENCE_MAX])
+{
+	size_t mark = out->len;
+
+	buf_put_u8(out, 0);
+	buf_put_le32(out, __builtin_bswap32(id));
+	return finish(out, mark, check(s, json, len, false, all, out, ret_sentence));
+}
+
+static int decode_json(const uint8_t *text, size_t len, struct buf *out,
+		       char ret_sentence[SENTENCE_MAX])
+{
+	struct json_tree tree = { 0 };
+	int r = json_tree_parse(&tree, text, len, ret_sentence);
+
+	if (!r)
+		plain_put_tree(out, &tree, 0);
+	json_tree_fini(&tree);
+	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
+}
+
+int schema_decode(const struct schema *s, const void *value, size_t len, struct buf *out,
+		  char ret_sentence[SENTENCE_MAX])
+{
+	const uint8_t *data = value;
+	size_t mark = out->len;
+	int r;
+
+	PRE(len >= SCHEMA_PACK_LEN);
+	data += SCHEMA_PACK_LEN;
+	len -= SCHEMA_PACK_LEN;
+	if (s->avro)
+		r = avro_decode(s->avro, data, len, out, ret_sentence);
+	else
+		r = decode_json(data, len, out, ret_sentence);
+	return finish(out, mark, r);
 }
 
 int schema_reads(const struct schema *reader, const struct schema *writer,

@@ -1,13 +1,15 @@
 /*
- * A compiled JSON Schema or Avro schema: validation of values and compatibility checks.
+ * A compiled JSON Schema, Avro schema or Protobuf schema: validation of values, conversion to and
+ * from plain JSON, and compatibility checks.
  *
  * A value is either JSON text (for Avro, its JSON encoding) or *packed*. Packed is the wire format
  * of Kafka's schema registry serializers: a zero byte, the schema id (four bytes, big-endian), and
- * then JSON or binary Avro.
+ * then JSON, binary Avro, or Protobuf's message indexes and a message.
  */
 #ifndef TOPICFS_SCHEMA_SCHEMA_H
 #define TOPICFS_SCHEMA_SCHEMA_H
 
+#include "base/buf.h"
 #include "base/sentence.h"
 
 #include <stdbool.h>
@@ -15,7 +17,7 @@
 #include <stdint.h>
 
 /* These values are persisted in the cluster metadata. */
-enum schema_format { SCHEMA_ANY, SCHEMA_JSON, SCHEMA_AVRO };
+enum schema_format { SCHEMA_ANY, SCHEMA_JSON, SCHEMA_AVRO, SCHEMA_PROTOBUF };
 #define SCHEMA_PACK_LEN 5U
 
 struct schema;
@@ -26,12 +28,39 @@ struct schema;
  */
 MUST_CHECK int schema_new(const char *text, size_t len, enum schema_format format,
 			  struct schema **ret, char ret_sentence[SENTENCE_MAX]);
+
+/* Another schema of the same format that a schema uses. */
+struct schema_reference {
+	/* The full name of an Avro type, the URI in a "$ref", or the path in an "import". */
+	const char *name;
+	const char *text;
+	size_t len;
+};
+/* Limits on the direct and indirect references of a schema: their number and total length. */
+#define SCHEMA_REFERENCE_MAX 1000U
+#define SCHEMA_REFERENCES_LEN_MAX (4U << 20)
+/*
+ * Like schema_new(), and copies the references too. The list holds the direct and the indirect
+ * references, each after those that it depends on. Repeated entries are ignored. Two different
+ * texts under one name fail with -EINVAL.
+ */
+MUST_CHECK int schema_new_with(const char *text, size_t len, enum schema_format format,
+			       const struct schema_reference *references, size_t reference_cnt,
+			       struct schema **ret, char ret_sentence[SENTENCE_MAX]);
 /* Accepts NULL. */
 void schema_free(struct schema *s);
 enum schema_format schema_format(const struct schema *s);
-/* Convert between a format and its name, "json" or "avro". An unknown name is SCHEMA_ANY. */
+/* Convert between a format and its name: "json", "avro" or "protobuf". An unknown name is
+ * SCHEMA_ANY. */
 const char *schema_format_name(enum schema_format format);
 enum schema_format schema_format_find(const char *name);
+
+/*
+ * Appends bytes that are equal for two texts of one format if they have the same parsed form. The
+ * bytes are for comparison in memory, not for display or storage. They do not cover the references,
+ * which the caller compares itself. Fails with -ENOMEM.
+ */
+MUST_CHECK int schema_canonical(const struct schema *s, struct buf *out);
 
 /* Whether the value is packed. If so, *ret receives its schema id. */
 bool schema_is_packed(const void *value, size_t len, uint32_t *ret);
@@ -47,6 +76,19 @@ struct schema_budget {
  * invalid or the budget runs out, or with -ENOMEM. */
 MUST_CHECK int schema_check(struct schema *s, const void *value, size_t len, bool packed,
 			    struct schema_budget *all, char ret_sentence[SENTENCE_MAX]);
+/*
+ * Appends a packed value, given with its prefix, as plain JSON on one line. Plain JSON has no union
+ * wrappers (schema/plain.h). The result can be any JSON value, not only an object. Output and time
+ * are bounded by plain_limit(). Several threads may decode with one schema at the same time. Fails
+ * with -EBADMSG and an error message, or with -ENOMEM, and then leaves out->len unchanged.
+ */
+MUST_CHECK int schema_decode(const struct schema *s, const void *value, size_t len, struct buf *out,
+			     char ret_sentence[SENTENCE_MAX]);
+/* Validates plain JSON and appends it as a packed value with the schema id `id`. Charges the work
+ * to *all. Fails like schema_check(), and then leaves out->len unchanged. */
+MUST_CHECK int schema_encode(struct schema *s, uint32_t id, const void *json, size_t len,
+			     struct schema_budget *all, struct buf *out,
+			     char ret_sentence[SENTENCE_MAX]);
 /* Budget for comparing a schema with all earlier versions: about half a second. */
 #define SCHEMA_COMPARE_BUDGET ((struct schema_budget){ 100000000U, 1U << 28 })
 /* Checks that `reader` can read every value that is valid against `writer`. Fails with -EINVAL and

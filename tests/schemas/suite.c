@@ -3,8 +3,8 @@
  * argument (`make check-schemas`). Its optional tests are left out, and so are schemas that refer
  * to others, which are refused here.
  */
-#include "record/json_text.h"
-#include "schema/json_schema.h"
+#include "schema/plain.h"
+#include "schema/schema.h"
 
 #include <dirent.h>
 #include <setjmp.h>
@@ -18,53 +18,24 @@
 static const char *place;
 static unsigned wrong_cnt, tried_cnt, outside_cnt;
 
-static void print(const struct json_tree *t, uint32_t at, struct buf *out)
-{
-	static const char *const words[] = { "null", "false", "true" };
-	const struct json_node *n = &t->nodes[at];
-	bool is_object = n->type == JSON_OBJECT;
-
-	if (n->type <= JSON_TRUE) {
-		buf_put_str(out, words[n->type]);
-	} else if (n->type == JSON_NUMBER) {
-		buf_put(out, n->text, n->len);
-	} else if (n->type == JSON_STRING) {
-		assert_true(json_text_put(out, n->text, n->len));
-	} else {
-		buf_put_str(out, is_object ? "{" : "[");
-		for (uint32_t i = at + 1; i < n->next; i = t->nodes[i].next) {
-			buf_put_str(out, i > at + 1 ? "," : "");
-			print(t, i, out);
-			if (!is_object)
-				continue;
-			buf_put_str(out, ":");
-			print(t, ++i, out);
-		}
-		buf_put_str(out, is_object ? "}" : "]");
-	}
-}
-
-static void try_value(const struct json_schema *s, const struct json_tree *suite, uint32_t test,
+static void try_value(struct schema *s, const struct json_tree *suite, uint32_t test,
 		      const char *name)
 {
 	char sentence[SENTENCE_MAX] = "";
 	const struct json_node *about = &suite->nodes[json_tree_find(suite, test, "description")];
 	bool is_valid = suite->nodes[json_tree_find(suite, test, "valid")].type == JSON_TRUE;
 	struct schema_budget budget = SCHEMA_BUDGET;
-	struct json_tree value = { 0 };
 	struct buf text;
 	int r;
 
 	buf_init(&text);
-	print(suite, json_tree_find(suite, test, "data"), &text);
-	assert_int_equal(json_tree_parse(&value, text.data, text.len, sentence), 0);
-	r = json_schema_check(s, &value, &budget, sentence);
+	plain_put_tree(&text, suite, json_tree_find(suite, test, "data"));
+	r = schema_check(s, text.data, text.len, false, &budget, sentence);
 	tried_cnt++;
 	if (!r != is_valid || (r && !*sentence)) {
 		wrong_cnt++;
 		printf("%s: %.*s: %d, %s\n", name, (int)about->len, about->text, r, sentence);
 	}
-	json_tree_fini(&value);
 	buf_fini(&text);
 }
 
@@ -75,8 +46,7 @@ static void try_group(const struct json_tree *suite, uint32_t group, const char 
 	uint32_t tests = json_tree_find(suite, group, "tests");
 	uint32_t at = json_tree_find(suite, group, "schema");
 	char sentence[SENTENCE_MAX] = "", name[300];
-	struct json_tree tree = { 0 };
-	struct json_schema *s = NULL;
+	struct schema *s = NULL;
 	struct buf text;
 	int r;
 
@@ -84,15 +54,14 @@ static void try_group(const struct json_tree *suite, uint32_t group, const char 
 	/* Those of the older draft do not say so. */
 	if (*draft && suite->nodes[at].type == JSON_OBJECT &&
 	    !json_tree_find(suite, at, "$schema")) {
-		print(suite, at, &text);
+		plain_put_tree(&text, suite, at);
 		text.len--;
 		buf_printf(&text, "%s\"$schema\":\"%s\"}", suite->nodes[at].cnt ? "," : "", draft);
 	} else {
-		print(suite, at, &text);
+		plain_put_tree(&text, suite, at);
 	}
 	snprintf(name, sizeof(name), "%.40s: %.*s", file, (int)about->len, about->text);
-	assert_int_equal(json_tree_parse(&tree, text.data, text.len, sentence), 0);
-	r = json_schema_new(&tree, &s, sentence);
+	r = schema_new((char *)text.data, text.len, SCHEMA_JSON, &s, sentence);
 	if (r && (strstr(sentence, "cannot be resolved") || strstr(sentence, "unsupported draft") ||
 		  strstr(sentence, "unknown property"))) {
 		outside_cnt++;
@@ -105,7 +74,7 @@ static void try_group(const struct json_tree *suite, uint32_t group, const char 
 	}
 	for (uint32_t i = tests + 1; s && i < suite->nodes[tests].next; i = suite->nodes[i].next)
 		try_value(s, suite, i, name);
-	json_schema_free(s);
+	schema_free(s);
 	buf_fini(&text);
 }
 

@@ -2,7 +2,7 @@
  * Tests what the official suite (tests/schemas/suite.c) does not cover: error messages, work
  * limits, and whether one schema accepts all values of another.
  */
-#include "schema/json_schema.h"
+#include "schema/schema.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -16,24 +16,20 @@
 
 static char sentence[SENTENCE_MAX];
 
-static struct json_schema *compile(const char *text)
+static struct schema *compile(const char *text)
 {
-	struct json_tree tree = { 0 };
-	struct json_schema *s;
+	struct schema *s;
 
-	assert_int_equal(json_tree_parse(&tree, text, strlen(text), sentence), 0);
-	if (json_schema_new(&tree, &s, sentence))
+	if (schema_new(text, strlen(text), SCHEMA_JSON, &s, sentence))
 		fail_msg("%s: %s", text, sentence);
 	return s;
 }
 
 static void refused(const char *text, const char *expected)
 {
-	struct json_tree tree = { 0 };
-	struct json_schema *s;
+	struct schema *s;
 
-	assert_int_equal(json_tree_parse(&tree, text, strlen(text), sentence), 0);
-	assert_int_equal(json_schema_new(&tree, &s, sentence), -EINVAL);
+	assert_int_equal(schema_new(text, strlen(text), SCHEMA_JSON, &s, sentence), -EINVAL);
 	assert_string_equal(sentence, expected);
 }
 
@@ -87,8 +83,8 @@ static void test_a_schema_is_refused_with_the_place(void **state)
 					  "parenthesis (at byte 1)");
 	refused("{\"pattern\":\"(a)\\\\1\"}",
 		"schema/pattern: pattern \"(a)\\1\": backreferences are not supported");
-	refused("{\"$ref\":\"other.json\"}",
-		"schema/$ref: cannot be resolved; a reference must point within this schema");
+	refused("{\"$ref\":\"other.json\"}", "schema/$ref: cannot be resolved; it must point into "
+					     "this schema or one of its references");
 	refused("{\"$schema\":\"http://json-schema.org/draft-04/schema#\"}",
 		"schema/$schema: is an unsupported draft; use 2020-12 or draft-07");
 }
@@ -238,15 +234,15 @@ static void test_looks_ahead_are_counted(void **state)
 /* Checks whether every value that is valid against `narrow` is valid against `wide`. */
 static void covers(const char *wide, const char *narrow, bool yes)
 {
-	struct json_schema *w = compile(wide), *n = compile(narrow);
+	struct schema *w = compile(wide), *n = compile(narrow);
 	struct schema_budget left = { SCHEMA_COMPARE_BUDGET.steps / 10,
 				      SCHEMA_COMPARE_BUDGET.work };
-	int r = json_schema_covers(w, n, &left, sentence);
+	int r = schema_reads(w, n, &left, sentence);
 
 	if (r != (yes ? 0 : -EINVAL) || (r && !*sentence))
 		fail_msg("%s over %s: %d %s", wide, narrow, r, sentence);
-	json_schema_free(w);
-	json_schema_free(n);
+	schema_free(w);
+	schema_free(n);
 }
 
 #define TOO_LONG "value: validating it against the schema would take too long"
