@@ -117,6 +117,7 @@ struct backend {
 	const struct producer_backend *producers;
 	const struct transaction_backend *transactions;
 	const struct schema_backend *schemas;
+	const struct value_backend *values;
 	struct parts *parts;
 	struct streams *streams;      /* protocol/stream.h */
 	int64_t (*now_ms)(void *ctx); /* CLOCK_REALTIME */

@@ -160,6 +160,7 @@ struct handle {
 	void *priv;		    /* the state of this kind of file; ops->release() frees it */
 
 	/* State that several kinds share. */
+	struct renderer *renderer; /* of a jsonl reader (read/render.h); owned, or NULL */
 	struct rdwr *rdwr; /* the position of a file opened read-write (rdwr.h); owned, or NULL */
 	/* Below transactions/: what is written goes there; holds a ref. transaction_file.c */
 	struct be_transaction *transaction;
@@ -500,6 +501,8 @@ uint32_t partition_next(struct be_topic *t, size_t len);
 /* consume.c, waiting.c */
 /* So often are the pages of one read asked for; then it waits for the device. */
 #define WARM_TRIES_MAX 3U
+/* A read lets other requests have a turn after this much part_work(): a few milliseconds. */
+#define READ_WORK_MAX 50000U
 /* Beside the flags of open(): the kernel reads a page of a mapping. */
 #define READ_MAPPED (1U << 31)
 /* One READ request; answers or parks. p is NULL for a new request. */

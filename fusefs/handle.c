@@ -1,6 +1,7 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/file_ops.h"
+#include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/write/rdwr.h"
@@ -108,6 +109,7 @@ void handle_free(struct fs *fs, struct handle *h)
 		fuse_pollhandle_destroy(h->poll);
 	handle_set_ops(fs, h, &lost_file_ops, NULL);
 	rdwr_close(h);
+	render_close(h);
 	free(h->lock_owners);
 	free(h->name);
 	free(h->path);

@@ -8,13 +8,13 @@ fusefs_TESTS := test_errors.c test_lock.c test_slots.c test_view.c
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
-fusefs/write_SRC := batch.c control_file.c partition.c produce.c producer_file.c rdwr.c \
-	refused.c schema_file.c
+fusefs/write_SRC := batch.c control_file.c json_line.c partition.c produce.c producer_file.c \
+	rdwr.c refused.c schema_file.c
 fusefs/write_USES := record replication/part.h fusefs
 
 # Files that return records and status.
 FOLDERS += fusefs/read
-fusefs/read_SRC := answer.c consume.c text.c waiting.c window.c window_wire.c
+fusefs/read_SRC := answer.c consume.c render.c text.c waiting.c window.c window_wire.c
 fusefs/read_USES := record replication/part.h fusefs
 
 # The files below groups/ in the mount.

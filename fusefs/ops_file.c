@@ -5,6 +5,7 @@
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
+#include "fusefs/read/render.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -126,7 +127,7 @@ static int begin(struct fs *fs, fuse_req_t req, struct handle *h, const struct w
 	fs_caller(req, &c);
 	h->uid = c.uid;
 	h->ops = file_ops_choose(h, w->transaction);
-	return h->ops->open(fs, h, w, &c, why);
+	return render_open(fs, h, &c) ? -ENOMEM : h->ops->open(fs, h, w, &c, why);
 }
 
 static void finish_open(struct fs *fs, struct parked *p, int err, const struct be_why *why)

@@ -70,10 +70,8 @@ enum view_format view_cut_format(const char *name, size_t *len)
 		const char *suffix;
 		enum view_format format;
 	} formats[] = {
-		{ ".lines", VIEW_LINES },
-		{ ".json", VIEW_JSON },
-		{ ".msg", VIEW_MSG },
-		{ ".batch", VIEW_BATCH },
+		{ ".lines", VIEW_LINES }, { ".json", VIEW_JSON },   { ".msg", VIEW_MSG },
+		{ ".batch", VIEW_BATCH }, { ".jsonl", VIEW_JSONL },
 	};
 
 	for (size_t i = 0; i < ARRAY_CNT(formats); i++) {
@@ -86,6 +84,13 @@ enum view_format view_cut_format(const char *name, size_t *len)
 		}
 	}
 	return VIEW_LINES;
+}
+
+size_t view_stem_len(const char *name, enum view_format format)
+{
+	size_t len = strlen(name);
+
+	return view_cut_format(name, &len) == format ? len : strlen(name);
 }
 
 /* What stands between "@" and the format. */

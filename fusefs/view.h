@@ -5,7 +5,7 @@
  *   PARTITION= a number, or "all"
  *   POSITION = earliest | latest | OFFSET | -N | RFC 3339 time | tMILLISECONDS since 1970, unless
  *              their size tells that they are seconds or the like
- *   FORMAT   = lines (the default) | json | msg | batch
+ *   FORMAT   = lines (the default) | json | jsonl | msg | batch
  *
  *   0  0.lines           the plain file: seekable, growing
  *   0@1234  all@latest   a stream: starts there and waits at the end
@@ -44,7 +44,13 @@ struct position {
 };
 
 enum view_what { VIEW_PARTITION, VIEW_ALL };
-enum view_format { VIEW_LINES, VIEW_JSON, VIEW_MSG, VIEW_BATCH };
+/* The relay stores these values, so they must not change. */
+enum view_format { VIEW_LINES, VIEW_JSON, VIEW_MSG, VIEW_BATCH, VIEW_JSONL };
+
+static inline bool view_is_json(enum view_format format)
+{
+	return format == VIEW_JSON || format == VIEW_JSONL;
+}
 
 struct view {
 	enum view_what what;
@@ -71,6 +77,8 @@ MUST_CHECK int view_parse(const char *name, struct view *ret_view);
 
 /* Cuts ".FORMAT" off the end of a name of *len characters; one without it is lines. */
 enum view_format view_cut_format(const char *name, size_t *len);
+/* The length of a name without the suffix of the given format, if it has that suffix. */
+size_t view_stem_len(const char *name, enum view_format format);
 
 /*
  * Parses exactly len characters as a POSITION; never gives POSITION_NONE. allow_offset says whether

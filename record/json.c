@@ -1,6 +1,5 @@
-#include "record/json.h"
+#include "record/json_impl.h"
 
-#include "base/hash.h"
 #include "base/limits.h"
 #include "base/name.h"
 #include "base/utf8.h"
@@ -10,170 +9,8 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <yajl/yajl_parse.h>
-
-/* Writing */
-
-#define PUT_LITERAL(b, text) buf_put(b, text, sizeof(text) - 1)
-
-/* Appends NAME": and the bytes, or NAME_base64": and their encoding. name is what precedes, such as
- * ,"key without the closing quote. */
-static void put_member(struct buf *b, const char *name, const uint8_t *data, uint32_t len)
-{
-	const size_t mark = b->len;
-
-	buf_put_str(b, name);
-	if (len == RECORD_NULL) {
-		PUT_LITERAL(b, "\":null");
-		return;
-	}
-	PUT_LITERAL(b, "\":");
-	if (json_text_put(b, data, len))
-		return;
-	b->len = mark;
-	buf_put_str(b, name);
-	PUT_LITERAL(b, "_base64\":");
-	json_text_put_base64(b, data, len);
-}
-
-struct header {
-	const uint8_t *name, *value;
-	uint32_t name_len, value_len;
-};
-
-static bool header_next(struct cursor *c, struct header *h)
-{
-	return cur_left(c) &&
-	       !record_header_next(c, &h->name, &h->name_len, &h->value, &h->value_len);
-}
-
-static int compare_u64(const void *a, const void *b)
-{
-	uint64_t x = le64_load(a), y = le64_load(b);
-
-	return (x > y) - (x < y);
-}
-
-/* Names by pairs up to this many headers, by sorted hashes beyond, so that a record of very many
- * headers takes no square time. */
-#define PAIRWISE_MAX 16
-
-/*
- * 1 where no two headers (well-formed, in stored form) have one name, 0 where two have, or -ENOMEM.
- * Equal hashes pass for equal names: both directions decide by this function, so what it gets wrong
- * is printed as a list and never read as an object.
- */
-static int names_are_distinct(const uint8_t *headers, size_t len)
-{
-	struct header first[PAIRWISE_MAX], h;
-	struct cursor c;
-	struct buf hashes;
-	size_t cnt = 0;
-	int ret = 1;
-
-	buf_init(&hashes);
-	cur_init(&c, headers, len);
-	for (; header_next(&c, &h); cnt++) {
-		for (size_t i = 0; cnt < PAIRWISE_MAX && i < cnt; i++) {
-			if (first[i].name_len == h.name_len &&
-			    !memcmp(first[i].name, h.name, h.name_len))
-				return 0;
-		}
-		if (cnt < PAIRWISE_MAX)
-			first[cnt] = h;
-	}
-	if (cnt <= PAIRWISE_MAX)
-		return 1;
-	cur_init(&c, headers, len);
-	while (header_next(&c, &h))
-		buf_put_le64(&hashes, hash_xxh3(h.name, h.name_len));
-	if (buf_err(&hashes)) {
-		ret = buf_err(&hashes);
-	} else {
-		qsort(hashes.data, cnt, 8, compare_u64);
-		for (size_t i = 1; i < cnt && ret; i++)
-			ret = compare_u64(hashes.data + i * 8 - 8, hashes.data + i * 8) != 0;
-	}
-	buf_fini(&hashes);
-	return ret;
-}
-
-static void put_headers(struct buf *b, const uint8_t *headers, size_t len)
-{
-	const char *separator = "";
-	struct cursor c;
-	struct header h;
-	bool is_object = true;
-
-	cur_init(&c, headers, len);
-	while (header_next(&c, &h)) {
-		is_object = is_object && utf8_is_valid(h.name, h.name_len) &&
-			    (h.value_len == RECORD_NULL || utf8_is_valid(h.value, h.value_len));
-	}
-	if (c.err) {
-		PUT_LITERAL(b, "null");
-		return;
-	}
-	is_object = is_object && names_are_distinct(headers, len) == 1;
-	buf_put_str(b, is_object ? "{" : "[");
-	cur_init(&c, headers, len);
-	while (header_next(&c, &h)) {
-		buf_put_str(b, separator);
-		separator = ",";
-		if (is_object) {
-			bool is_text = json_text_put(b, h.name, h.name_len);
-
-			ASSERT(is_text);
-			PUT_LITERAL(b, ":");
-			if (h.value_len == RECORD_NULL)
-				PUT_LITERAL(b, "null");
-			else
-				is_text = json_text_put(b, h.value, h.value_len);
-			ASSERT(is_text);
-			continue;
-		}
-		put_member(b, "{\"name", h.name, h.name_len);
-		put_member(b, ",\"value", h.value, h.value_len);
-		PUT_LITERAL(b, "}");
-	}
-	buf_put_str(b, is_object ? "}" : "]");
-}
-
-/* What a record and an acknowledgement begin with. */
-static void put_place(struct buf *b, const char *topic, uint32_t partition, int64_t offset,
-		      int64_t timestamp_ms)
-{
-	PUT_LITERAL(b, "{\"topic\":");
-	json_put_string(b, topic, strlen(topic));
-	PUT_LITERAL(b, ",\"partition\":");
-	json_text_put_i64(b, partition);
-	PUT_LITERAL(b, ",\"offset\":");
-	json_text_put_i64(b, offset);
-	PUT_LITERAL(b, ",\"timestamp\":");
-	json_text_put_i64(b, timestamp_ms);
-}
-
-void json_put_record(struct buf *out, const char *topic, uint32_t partition, const struct record *r)
-{
-	put_place(out, topic, partition, r->offset, r->timestamp_ms);
-	put_member(out, ",\"key", r->key, r->key_len);
-	put_member(out, ",\"value", r->value, r->value_len);
-	PUT_LITERAL(out, ",\"headers\":");
-	if (r->headers_len)
-		put_headers(out, r->headers, r->headers_len);
-	else
-		PUT_LITERAL(out, "{}");
-	PUT_LITERAL(out, "}\n");
-}
-
-void json_put_ack(struct buf *out, const char *topic, uint32_t partition, int64_t offset,
-		  int64_t timestamp_ms)
-{
-	put_place(out, topic, partition, offset, timestamp_ms);
-	PUT_LITERAL(out, "}\n");
-}
 
 /*
  * Reading
@@ -231,11 +68,14 @@ enum member {
 	MEMBER_PARTITION,
 	MEMBER_TOPIC,
 	MEMBER_OFFSET,
+	MEMBER_VALUE_TEXT, /* this and the following fields exist only in jsonl */
+	MEMBER_KEY_JSON,
+	MEMBER_HEADERS_TEXT,
 	MEMBER_CNT,
 };
 static const char *const member_names[MEMBER_CNT] = {
-	"value",     "value_base64", "key",   "key_base64", "headers",
-	"timestamp", "partition",    "topic", "offset",
+	"value",     "value_base64", "key",    "key_base64", "headers",	 "timestamp",
+	"partition", "topic",	     "offset", "value_text", "key_json", "headers_text",
 };
 
 enum header_member {
@@ -269,6 +109,9 @@ struct decoder {
 	enum header_member header_member;
 	struct buf scratch; /* owned; a header's parts until it is complete */
 	struct json_span header_name, header_value; /* in scratch */
+	bool is_jsonl;
+	/* The fields that give the key, the value or the headers in another form; in the arena. */
+	struct json_span key_base64, key_json, value_text, value_base64, headers_text;
 };
 
 /* Stops the decoder with a sentence; returns what tells yajl to stop. */
@@ -318,6 +161,8 @@ static int get_base64_span(struct decoder *d, const struct token *t, struct buf 
 {
 	const size_t pos = b->len;
 
+	if (d->is_jsonl && t->type == TOKEN_NULL && b == d->arena)
+		return 1;
 	if (t->type != TOKEN_STRING || !json_text_get_base64(b, t->text, t->len))
 		return refuse(d, "%s is not a base64 string (RFC 4648, with padding)", name);
 	*ret = (struct json_span){ .pos = pos, .len = (uint32_t)(b->len - pos) };
@@ -351,25 +196,55 @@ static int on_record_key(struct decoder *d, const struct token *t)
 {
 	unsigned idx = 0;
 
-	if (!find_member(d, t, member_names, MEMBER_CNT, &d->seen, &idx))
+	if (!find_member(d, t, member_names, d->is_jsonl ? MEMBER_CNT : MEMBER_VALUE_TEXT, &d->seen,
+			 &idx))
 		return 0;
+	d->member = (enum member)idx;
+	d->place = PLACE_MEMBER;
+	if (d->is_jsonl)
+		return 1;
 	if ((d->seen & 1U << MEMBER_VALUE) && (d->seen & 1U << MEMBER_VALUE_BASE64))
 		return refuse(d, "value and value_base64 are mutually exclusive");
 	if ((d->seen & 1U << MEMBER_KEY) && (d->seen & 1U << MEMBER_KEY_BASE64))
 		return refuse(d, "key and key_base64 are mutually exclusive");
-	d->member = (enum member)idx;
-	d->place = PLACE_MEMBER;
+	return 1;
+}
+
+static bool has_bytes(const struct json_span *s)
+{
+	return s->len && s->len != RECORD_NULL;
+}
+
+/* Selects the fields that give the key and the value. In jsonl, the unused ones are empty. */
+static int choose_fields(struct decoder *d)
+{
+	struct json_record *r = &d->rec;
+
+	if (has_bytes(&r->value) + has_bytes(&d->value_text) + has_bytes(&d->value_base64) > 1)
+		return refuse(d, "only one of value, value_text and value_base64 may have content");
+	if (has_bytes(&d->value_text) || r->value.len == RECORD_NULL) {
+		r->value = d->value_text;
+		r->value_form = JSON_FORM_STRING;
+	}
+	if (has_bytes(&d->value_base64) || r->value.len == RECORD_NULL) {
+		r->value = d->value_base64;
+		r->value_form = JSON_FORM_BYTES;
+	}
+	if (has_bytes(&d->key_base64) || (!d->is_jsonl && r->key.len == RECORD_NULL))
+		r->key = d->key_base64;
+	else if (r->key.len == RECORD_NULL && d->key_json.len > strlen("{}"))
+		r->key = d->key_json;
 	return 1;
 }
 
 static int on_record_end(struct decoder *d)
 {
-	if (!(d->seen & (1U << MEMBER_VALUE | 1U << MEMBER_VALUE_BASE64)))
+	if (!(d->seen & (1U << MEMBER_VALUE | 1U << MEMBER_VALUE_BASE64 | 1U << MEMBER_VALUE_TEXT)))
 		return refuse(d, "field \"value\" (or \"value_base64\") is missing");
 	if (d->seen & 1U << MEMBER_OFFSET)
 		d->rec.is_loose_time = false;
 	d->place = PLACE_END;
-	return 1;
+	return choose_fields(d);
 }
 
 static int on_timestamp(struct decoder *d, const struct token *t)
@@ -396,6 +271,40 @@ static int on_partition(struct decoder *d, const struct token *t)
 	return 1;
 }
 
+/* The destination of a field that may be any JSON value, or NULL if that value is ignored. */
+static struct json_span *json_field(struct decoder *d)
+{
+	if (d->member == MEMBER_VALUE)
+		return &d->rec.value;
+	if (d->member == MEMBER_KEY)
+		return &d->rec.key;
+	return d->member == MEMBER_KEY_JSON ? &d->key_json : NULL;
+}
+
+static int on_json_field(struct decoder *d, const struct token *t)
+{
+	if (d->member == MEMBER_VALUE)
+		d->rec.value_form = t->type == TOKEN_STRING ? JSON_FORM_STRING : JSON_FORM_JSON;
+	if (t->type == TOKEN_MAP || t->type == TOKEN_LIST) {
+		d->nested_pos = yajl_get_bytes_consumed(d->yajl) - 1;
+		d->place = PLACE_NESTED;
+	} else if (json_field(d) && t->type != TOKEN_NULL) {
+		*json_field(d) = put_span(d->arena, t->text, t->len);
+	} else if (d->member == MEMBER_TOPIC && t->type == TOKEN_STRING) {
+		d->rec.topic = put_span(d->arena, t->text, t->len);
+	}
+	return 1;
+}
+
+static int on_text_field(struct decoder *d, const struct token *t, struct json_span *ret)
+{
+	if (t->type == TOKEN_STRING)
+		*ret = put_span(d->arena, t->text, t->len);
+	else if (t->type != TOKEN_NULL)
+		return refuse(d, "%s is neither a string nor null", member_names[d->member]);
+	return 1;
+}
+
 /* A scalar, or the beginning of an object or list, as the awaited member's value. */
 static int on_member(struct decoder *d, const struct token *t)
 {
@@ -406,35 +315,35 @@ static int on_member(struct decoder *d, const struct token *t)
 	case MEMBER_VALUE:
 	case MEMBER_TOPIC:
 	case MEMBER_OFFSET:
-		if (is_nested) {
-			d->nested_pos = yajl_get_bytes_consumed(d->yajl) - 1;
-			d->place = PLACE_NESTED;
-		} else if (d->member == MEMBER_VALUE && t->type != TOKEN_NULL) {
-			d->rec.value = put_span(d->arena, t->text, t->len);
-		} else if (d->member == MEMBER_TOPIC && t->type == TOKEN_STRING) {
-			d->rec.topic = put_span(d->arena, t->text, t->len);
-		}
-		return 1;
+		return on_json_field(d, t);
+	case MEMBER_VALUE_TEXT:
+		return on_text_field(d, t, &d->value_text);
 	case MEMBER_VALUE_BASE64:
-		return get_base64_span(d, t, d->arena, "value_base64", &d->rec.value);
+		return get_base64_span(d, t, d->arena, "value_base64", &d->value_base64);
 	case MEMBER_KEY:
-		if (t->type == TOKEN_STRING)
-			d->rec.key = put_span(d->arena, t->text, t->len);
-		else if (t->type != TOKEN_NULL)
-			return refuse(d, "key is neither a string nor null");
-		return 1;
+		if (!d->is_jsonl && (is_nested || t->type == TOKEN_BOOL))
+			return refuse(d, "key is not a string, a number or null");
+		return on_json_field(d, t);
+	case MEMBER_KEY_JSON:
+		if (t->type != TOKEN_MAP && t->type != TOKEN_NULL)
+			return refuse(d, "key_json is neither an object nor null");
+		return on_json_field(d, t);
 	case MEMBER_KEY_BASE64:
-		return get_base64_span(d, t, d->arena, "key_base64", &d->rec.key);
+		return get_base64_span(d, t, d->arena, "key_base64", &d->key_base64);
 	case MEMBER_HEADERS:
+		if (t->type == TOKEN_NULL)
+			return 1;
 		if (!is_nested)
 			return refuse(d, "headers is neither an object nor an array");
 		d->rec.headers.pos = d->arena->len;
 		d->place = t->type == TOKEN_MAP ? PLACE_HEADERS : PLACE_HEADER_LIST;
 		return 1;
+	case MEMBER_HEADERS_TEXT:
+		return on_text_field(d, t, &d->headers_text);
 	case MEMBER_TIMESTAMP:
-		return on_timestamp(d, t);
+		return t->type == TOKEN_NULL || on_timestamp(d, t);
 	case MEMBER_PARTITION:
-		return on_partition(d, t);
+		return t->type == TOKEN_NULL || on_partition(d, t);
 	case MEMBER_CNT:
 		break;
 	}
@@ -447,9 +356,9 @@ static int on_nested(struct decoder *d)
 	/* The record itself is the one level that stays open. */
 	if (d->depth > 1)
 		return 1;
-	if (d->member == MEMBER_VALUE)
-		d->rec.value = put_span(d->arena, d->line + d->nested_pos,
-					yajl_get_bytes_consumed(d->yajl) - d->nested_pos);
+	if (json_field(d))
+		*json_field(d) = put_span(d->arena, d->line + d->nested_pos,
+					  yajl_get_bytes_consumed(d->yajl) - d->nested_pos);
 	d->place = PLACE_RECORD;
 	return 1;
 }
@@ -494,8 +403,8 @@ static int on_headers(struct decoder *d, const struct token *t)
 	case TOKEN_MAP_END:
 		if (buf_err(d->arena))
 			return 0;
-		distinct = names_are_distinct(d->arena->data + d->rec.headers.pos,
-					      d->arena->len - d->rec.headers.pos);
+		distinct = json_names_are_distinct(d->arena->data + d->rec.headers.pos,
+						   d->arena->len - d->rec.headers.pos);
 		if (distinct < 0)
 			return d->rc = distinct, 0;
 		if (!distinct)
@@ -730,23 +639,53 @@ bool json_is_blank(const void *line, size_t len)
 	return pos == len;
 }
 
-int json_get_record(const void *line, size_t len, struct buf *arena, struct json_record *ret_record,
-		    char *err, size_t err_len)
+/* Replaces the headers with those in headers_text, by parsing that text as the field's value. */
+static void parse_headers_text(struct decoder *d)
+{
+	char reason[JSON_ERR_LEN];
+	struct decoder inner = { .arena = d->arena,
+				 .err = reason,
+				 .err_len = sizeof(reason),
+				 .place = PLACE_MEMBER,
+				 .member = MEMBER_HEADERS };
+	struct buf text = { 0 };
+
+	/* The arena may move while the text is parsed. */
+	buf_put(&text, d->arena->data + d->headers_text.pos, d->headers_text.len);
+	inner.line = text.data;
+	inner.rc = buf_err(&text);
+	if (!inner.rc)
+		parse(&inner, text.len);
+	d->rec.headers = inner.rec.headers;
+	d->rc = inner.rc;
+	if (d->rc == -EINVAL)
+		refuse(d, "headers_text is not a JSON array of headers: %s", reason);
+	buf_fini(&inner.scratch);
+	buf_fini(&text);
+}
+
+static int get_record(const void *line, size_t len, bool is_jsonl, struct buf *arena,
+		      struct json_record *ret_record, char *err, size_t err_len)
 {
 	const size_t mark = arena->len, bom = bom_len(line, len);
+	const struct json_span null = { .len = RECORD_NULL };
 	struct decoder d = {
 		.line = (const uint8_t *)line + bom,
 		.arena = arena,
 		.err = err,
 		.err_len = err_len,
-		.rec = { .value = { .len = RECORD_NULL },
-			 .key = { .len = RECORD_NULL },
-			 .timestamp_ms = RECORD_NO_TIMESTAMP },
+		.rec = { .value = null, .key = null, .timestamp_ms = RECORD_NO_TIMESTAMP },
 		.place = PLACE_LINE,
+		.is_jsonl = is_jsonl,
+		.key_base64 = null,
+		.value_text = null,
+		.value_base64 = null,
 	};
 
 	buf_init(&d.scratch);
 	parse(&d, len - bom);
+	if (!d.rc && !arena->err && d.headers_text.len)
+		parse_headers_text(&d);
 	if (!d.rc)
 		d.rc = buf_err(arena);
 	buf_fini(&d.scratch);
@@ -757,6 +696,18 @@ int json_get_record(const void *line, size_t len, struct buf *arena, struct json
 	POST(d.place == PLACE_END && !d.depth);
 	*ret_record = d.rec;
 	return 0;
+}
+
+int json_get_record(const void *line, size_t len, struct buf *arena, struct json_record *ret_record,
+		    char *err, size_t err_len)
+{
+	return get_record(line, len, false, arena, ret_record, err, err_len);
+}
+
+int jsonl_get_record(const void *line, size_t len, struct buf *arena,
+		     struct json_record *ret_record, char *err, size_t err_len)
+{
+	return get_record(line, len, true, arena, ret_record, err, err_len);
 }
 
 static const uint8_t *span_view(const struct json_span *s, const struct buf *arena)

@@ -17,11 +17,13 @@
  *
  *   value | value_base64       exactly one. A value that is no string is kept as its JSON text,
  *                              byte for byte as written; null is a tombstone
- *   key | key_base64           at most one; key is a string or null
- *   headers                    an object, or a list of objects, as printed
- *   timestamp                  milliseconds since 1970 as an integer, or a time as text:
- * json_time.h partition                  an integer; handed on topic                      anything;
- * a string is handed on offset                     anything; that it is there is handed on
+ *   key | key_base64           at most one; key is a string, null, or a number, which gives its
+ * text headers                    an object, or a list of objects, as printed timestamp
+ * milliseconds since 1970, or a time as text (json_time.h) partition                  an integer
+ *   topic                      anything; a string is passed to the caller
+ *   offset                     anything; only its presence matters
+ *
+ * For headers, timestamp and partition, null is the same as omitting the field.
  *
  * Any other member, or the same one twice, is refused, and so are text behind the object, bytes
  * that are not UTF-8, surrogates without their other half, and nesting beyond JSON_DEPTH_MAX. (What
@@ -50,7 +52,7 @@
 
 /*
  * Appends the record and a newline. topic is NUL-terminated. Headers that are not in their stored
- * form (see record.h) are printed as "headers":null, which is not accepted as input. Failures to
+ * form (see record.h) are printed as "headers":null. Failures to
  * grow stick in out, as everywhere.
  */
 void json_put_record(struct buf *out, const char *topic, uint32_t partition,
@@ -67,9 +69,13 @@ struct json_span {
 	uint32_t len; /* RECORD_NULL: null */
 };
 
+/* How a value was written: as JSON other than a string, as a string, or in base64. */
+enum json_form { JSON_FORM_JSON, JSON_FORM_STRING, JSON_FORM_BYTES };
+
 /* A decoded record; it keeps positions, since the arena may move while more is put into it. */
 struct json_record {
 	struct json_span value, key;
+	enum json_form value_form;
 	struct json_span headers; /* stored form; len 0: none */
 	struct json_span topic;	  /* len 0: none is named */
 	int64_t timestamp_ms;	  /* or RECORD_NO_TIMESTAMP */

@@ -348,6 +348,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .producers = &b->tables.producers,
 				 .transactions = &b->tables.transactions,
 				 .schemas = &b->tables.schemas,
+				 .values = &b->tables.values,
 				 .cluster_control = control_write,
 				 .text = broker_text,
 				 .space = space,
@@ -369,6 +370,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 	producers_backend(&b->tables.producers);
 	transactions_backend(&b->tables.transactions);
 	schemas_backend(&b->tables.schemas);
+	values_backend(b, &b->tables.values);
 }
 
 static int check_value(void *ctx, const struct be_topic *t, const void *value, size_t len,
@@ -667,6 +669,7 @@ void broker_fini(struct broker *b)
 	producers_free(b->host.producers);
 	b->host.producers = NULL;
 	schemas_free(b->schemas);
+	values_fini(&b->values);
 	host_topics_fini(&b->host);
 	parts_free(b->host.parts);
 	metalog_free(b->host.meta);

@@ -8,6 +8,7 @@
 #define TOPICFS_DAEMON_BROKER_H
 
 #include "daemon/broker/counters.h"
+#include "daemon/broker/values.h"
 #include "daemon/config/commands.h"
 #include "daemon/host/host.h"
 #include "daemon/kafka/front.h"
@@ -44,6 +45,7 @@ struct broker {
 	struct host host; /* first: one context pointer serves the broker and its modules */
 	struct topic_config topic_defaults; /* without the dynamic settings; see host */
 	struct schemas *schemas;
+	struct values values;
 	/* Where the opening of logs in the background has got to. */
 	uint64_t open_serial; /* the topic's */
 	int64_t open_due_us;  /* mono: when the next of them are opened */
@@ -66,6 +68,7 @@ struct broker {
 		struct producer_backend producers;
 		struct transaction_backend transactions;
 		struct schema_backend schemas;
+		struct value_backend values;
 	} tables;
 };
 

@@ -129,6 +129,14 @@ static void evict(struct schemas *s)
 				c->is_live = true;
 		}
 	}
+	/* Stored records are still decoded with soft-deleted versions. */
+	for (const struct metadata_deleted *d = metadata_deleted_from(state(s->b), 0); d;
+	     d = metadata_deleted_from(state(s->b), d->serial + 1)) {
+		struct compiled *c = find_compiled(s, d->schema);
+
+		if (c)
+			c->is_live = true;
+	}
 	for (uint32_t i = 0; i < s->cnt; i++) {
 		struct compiled c = s->compiled[i];
 
@@ -165,6 +173,20 @@ static int get_compiled(struct schemas *s, const struct metadata_schema *m, stru
 	return 0;
 }
 
+int schemas_compiled(struct schemas *s, const struct metadata_schema *m, struct schema **ret,
+		     char *message)
+{
+	return get_compiled(s, m, ret, message);
+}
+
+struct schema_budget *schemas_budget(struct schemas *s)
+{
+	if (s->request != s->b->host.disk->round)
+		s->left = SCHEMA_BUDGET;
+	s->request = s->b->host.disk->round;
+	return &s->left;
+}
+
 /* A packed value is validated against the version that it names, any other against the latest. */
 static const struct metadata_schema *find_version(const struct metadata_subject *subject,
 						  bool is_packed, uint32_t id)
@@ -195,12 +217,9 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 		return -EBADMSG;
 	}
 	r = get_compiled(s, m, &schema, message);
-	if (s->request != s->b->host.disk->round)
-		s->left = SCHEMA_BUDGET;
-	s->request = s->b->host.disk->round;
 	if (!r)
 		r = schema_check(schema, (const char *)value + head, len - head, is_packed,
-				 &s->left, message);
+				 schemas_budget(s), message);
 	if (r)
 		snprintf(why->text, sizeof(why->text), "%.300s (schemas/%.60s/%u)", message,
 			 t->schema, m->version);

@@ -73,8 +73,10 @@ static int find_stream(struct fs *fs, const struct where *dir, const char *name,
 	size_t len = strlen(name);
 
 	view.format = view_cut_format(name, &len);
-	/* A group has no such format: this is the end of a topic's name. */
-	if (view.format == VIEW_BATCH) {
+	/* A group has no batch format, so that suffix is part of the topic's name. The same applies
+	 * to the name of an existing topic that ends in .jsonl. */
+	if (view.format == VIEW_BATCH ||
+	    (view.format == VIEW_JSONL && fs->topics->find(fs->topics->ctx, name))) {
 		view.format = VIEW_LINES;
 		len = strlen(name);
 	}

@@ -13,10 +13,9 @@ static int member_open(struct fs *fs, struct handle *h, const struct where *w, s
 		       struct be_why *why)
 {
 	char topic[NODE_NAME_MAX + 1];
-	size_t len = strlen(h->name);
+	size_t len = view_stem_len(h->name, h->view.format);
 	int r;
 
-	(void)view_cut_format(h->name, &len);
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, h->name);
 	c->tgid = handle_tgid(h, c->pid);
 	h->mode = READ_MEMBER;

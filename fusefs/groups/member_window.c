@@ -4,7 +4,7 @@
  * the rest stands there. Each record is a span.
  */
 #include "fusefs/groups/member.h"
-#include "fusefs/read/window.h"
+#include "fusefs/read/render.h"
 
 #include "base/log.h"
 
@@ -16,6 +16,7 @@ struct rendered {
 	size_t text_len; /* before */
 	uint32_t cnt;
 	int64_t off, to;
+	uint64_t work_max; /* no more records are decoded at this render_work() */
 };
 
 static void take_back(struct take *t, const struct rendered *rd)
@@ -39,9 +40,11 @@ static int render(struct take *t, struct give *g, const struct record *rec, stru
 		.start = s->text_start + len, .g = g, .from = rec->offset, .to = rec->offset + 1
 	};
 
+	if (rd->cnt && render_work(h) >= rd->work_max)
+		return -ENOSPC;
 	if (span_reserve(stream_of(h), 1))
 		return -ENOMEM;
-	window_render(&s->text, h->view.format, g->part, rec);
+	render_record(h, &s->text, g->part, rec);
 	if (buf_err(&s->text)) {
 		/* What was rendered of it is not to be given with those before it. */
 		s->text.len = len;
@@ -100,7 +103,8 @@ int records_give(struct take *t, struct give *g)
 {
 	struct handle *h = t->h;
 	struct stream *s = stream_of(h);
-	struct rendered rd = { .text_len = s->text.len };
+	struct rendered rd = { .text_len = s->text.len,
+			       .work_max = render_work(h) + READ_WORK_MAX };
 	size_t len;
 	int r = render_all(t, g, &rd);
 

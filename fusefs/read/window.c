@@ -14,18 +14,14 @@
  */
 #include "fusefs/read/window.h"
 
+#include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
-
-#include "record/json.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* One go of a read costs about so many records decoded (some milliseconds); what is left to do then
- * is done after the others have had their turn. */
-#define WORK_MAX 50000U
-/* What looking for a time in one partition costs, in the same measure. */
+/* What looking for a time in one partition costs, in the unit of part_work(). */
 #define FIND_WORK 512U
 /* Text is rendered ahead by so much: a batch that many small reads want is decoded once. */
 #define AHEAD_BYTES (32 * KIB)
@@ -74,12 +70,12 @@ static uint64_t work_done(const struct handle *h)
 {
 	const struct window *w = window_of(h);
 
-	return w->work + part_work(w->feeds[0].part);
+	return w->work + part_work(w->feeds[0].part) + render_work(h);
 }
 
 static void work_begin(struct handle *h)
 {
-	window_of(h)->work_max = work_done(h) + WORK_MAX;
+	window_of(h)->work_max = work_done(h) + READ_WORK_MAX;
 }
 
 static bool is_tired(const struct handle *h)
@@ -473,8 +469,8 @@ static int feed_peek(struct handle *h, struct feed *f)
 	return 0;
 }
 
-/* The feed whose next record comes first; -ENODATA where none has one. *ret_second: the time of the
- * first record of the others. */
+/* The feed whose next record comes first; -ENODATA where none has one. *ret_second: the latest time
+ * at which its records still come before those of the others. */
 static int feed_first(struct handle *h, struct feed **ret, int64_t *ret_second)
 {
 	struct window *w = window_of(h);
@@ -490,7 +486,7 @@ static int feed_first(struct handle *h, struct feed **ret, int64_t *ret_second)
 			return r;
 		if (!best || w->feeds[i].ts_ms < best->ts_ms) {
 			if (best)
-				second = MIN(second, best->ts_ms);
+				second = MIN(second, best->ts_ms - 1);
 			best = &w->feeds[i];
 		} else {
 			second = MIN(second, w->feeds[i].ts_ms);
@@ -519,27 +515,6 @@ static int mark_put(struct handle *h, uint64_t pos)
 	}
 	w->marks[w->mark_cnt++] = pos;
 	return 0;
-}
-
-void window_render(struct buf *out, enum view_format format, const struct be_partition *part,
-		   const struct record *r)
-{
-	bool is_null = r->value_len == RECORD_NULL;
-
-	switch (format) {
-	case VIEW_JSON:
-		json_put_record(out, part->topic->name, part->number, r);
-		break;
-	case VIEW_LINES:
-		buf_put(out, r->value, is_null ? 0 : r->value_len);
-		buf_put_u8(out, '\n');
-		break;
-	case VIEW_MSG:
-		buf_put(out, r->value, is_null ? 0 : r->value_len);
-		break;
-	case VIEW_BATCH:
-		ASSERT(!"a batch has more than one record");
-	}
 }
 
 static bool full(const struct handle *h, size_t want)
@@ -581,12 +556,14 @@ static int render_run(struct handle *h, struct feed *f, int64_t second, size_t w
 		if (h->view.format == VIEW_MSG && (r = mark_put(h, start)))
 			return r;
 		if (h->view.format != VIEW_BATCH)
-			window_render(&w->text, h->view.format, f->part, rec);
+			render_record(h, &w->text, f->part, rec);
 		else if (!window_put_wire(h, f, b->head.leader_epoch, rec, want))
 			return -ENOMEM; /* where nothing is ahead yet */
 		f->next = rec->offset + 1;
 		f->has_ts = false;
 		f->part->records_out++;
+		if (h->renderer && is_tired(h))
+			break;
 		if (h->view.format != VIEW_MSG)
 			continue;
 		if (w->text_start + w->text.len == start) {

@@ -51,9 +51,6 @@ bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, cons
 		     size_t want);
 /* Batch format: tells a stream that compaction removed the records from f->next to the log end. */
 MUST_CHECK int window_put_gap(struct handle *h, struct feed *f);
-/* Appends one record in any format except batch. */
-void window_render(struct buf *out, enum view_format format, const struct be_partition *part,
-		   const struct record *r);
 void window_close(struct fs *fs, struct handle *h);
 
 /* window_restart.c */

@@ -9,6 +9,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/transactions/transaction_file.h"
 
@@ -123,7 +124,7 @@ static int begin(struct resume *re, const struct relay_file *f, struct handle *h
 	if (f->mode == READ_REMOTE ||
 	    (re->fs->remote && (f->mode == READ_MEMBER || f->kind == NODE_JOIN)))
 		return remote_file_ops.resume(re->fs, h, f, &c);
-	return h->ops->resume(re->fs, h, f, &c);
+	return render_open(re->fs, h, &c) ? -ENOMEM : h->ops->resume(re->fs, h, f, &c);
 }
 
 /* The kernel has the file open, so it always gets a handle. If it cannot be resumed, the handle

@@ -8,6 +8,7 @@
 
 #include "fusefs/backend_transactions.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/write/json_line.h"
 #include "fusefs/write/rdwr.h"
 
 #include "base/sequence.h"
@@ -188,7 +189,7 @@ int batch_check_json(struct fs *fs, struct handle *h, const char *line, size_t l
 	if (json_is_blank(line, len))
 		return 0;
 	buf_init(&arena);
-	r = json_get_record(line, len, &arena, &j, why->text, sizeof(why->text));
+	r = json_line_get(fs, h, line, len, &arena, &j, why);
 	if (!r)
 		r = place_json(fs, h, &arena, &j, &rec, &part, why);
 	buf_fini(&arena);
@@ -207,8 +208,8 @@ static int decode_json(struct fs *fs, struct handle *h, const char *data, size_t
 		size_t line = nl ? (size_t)(nl - (data + pos)) : len - pos;
 
 		if (!json_is_blank(data + pos, line)) {
-			r = json_get_record(data + pos, line, &b->arena, &b->jsons[b->cnt],
-					    why->text, sizeof(why->text));
+			r = json_line_get(fs, h, data + pos, line, &b->arena, &b->jsons[b->cnt],
+					  why);
 			if (r)
 				return r;
 			b->cnt++;

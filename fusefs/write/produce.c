@@ -189,7 +189,7 @@ size_t produce_line_max(const struct handle *h)
 
 	if (h->kind == NODE_KEY)
 		return max - MIN(strlen(h->name), max);
-	if (h->view.format == VIEW_JSON)
+	if (view_is_json(h->view.format))
 		return MIN(8 * max + 64 * KIB, (size_t)MESSAGE_MAX_LIMIT);
 	return max;
 }
@@ -480,11 +480,11 @@ static int produce_check(struct fs *fs, struct handle *h, struct be_why *why)
 		return refuse_piece(h, why);
 	if (pr->tail_err)
 		return pr->tail_err;
-	r = h->view.format == VIEW_JSON
+	r = view_is_json(h->view.format)
 		    ? batch_check_json(fs, h, (const char *)pr->tail.data, pr->tail.len, why)
 	    : takes_lines(h) ? produce_check_keyless(h->topic, why)
 			     : 0;
-	if (!r && h->view.format != VIEW_JSON)
+	if (!r && !view_is_json(h->view.format))
 		r = part_check_value(h->topic, pr->tail.data, pr->tail.len, why);
 	if (r)
 		return r;

@@ -83,7 +83,7 @@ static int check_line(struct fs *fs, struct handle *h, const char *data, size_t 
 	}
 	if (!is_whole)
 		return 0;
-	if (h->kind == NODE_KEY || h->view.format != VIEW_JSON)
+	if (h->kind == NODE_KEY || !view_is_json(h->view.format))
 		return part_check_value(h->topic, data, len, why);
 	return batch_check_json(fs, h, data, len, why);
 }

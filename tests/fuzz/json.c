@@ -5,9 +5,12 @@
  *   u8 flags, le16 value length, value, u8 key length, key, then headers: u8 flags, u8 and u8
  *   lengths, name and value
  *
- * which encodes, and decodes to the same.
+ * which encodes, and decodes to the same. Both are also tried as jsonl, and the scanner that
+ * decides whether jsonl embeds a value must accept nothing that the parser rejects.
  */
-#include "record/json.h"
+#include "record/json_scan.h"
+#include "record/json_tree.h"
+#include "record/jsonl.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
@@ -27,6 +30,47 @@ static bool is_same(const struct record *a, const struct record *b)
 	       fuzz_equal(a->headers, a->headers_len, b->headers, b->headers_len);
 }
 
+/* jsonl output is valid input. It preserves every byte, except for whitespace in and around an
+ * embedded object. */
+static void check_jsonl(const struct record *r)
+{
+	struct buf line = { 0 }, arena = { 0 }, again = { 0 };
+	struct jsonl_writer w = { 0 };
+	char err[JSON_ERR_LEN];
+	struct json_record jr;
+	struct record got;
+
+	jsonl_put_record(&w, &line, TOPIC, 3, r);
+	CHECK(!buf_err(&line) && memchr(line.data, '\n', line.len) == line.data + line.len - 1);
+	CHECK(!jsonl_get_record(line.data, line.len, &arena, &jr, err, sizeof(err)));
+	json_record_view(&jr, &arena, &got);
+	got.offset = r->offset;
+	jsonl_put_record(&w, &again, TOPIC, 3, &got);
+	CHECK(fuzz_equal(line.data, line.len, again.data, again.len));
+	if (jr.value_form == JSON_FORM_JSON) {
+		got.value = r->value;
+		got.value_len = r->value_len;
+	}
+	CHECK(is_same(r, &got));
+	jsonl_writer_fini(&w);
+	buf_fini(&line);
+	buf_fini(&arena);
+	buf_fini(&again);
+}
+
+static void try_scan(const uint8_t *data, size_t len)
+{
+	struct json_tree tree = { 0 };
+	struct buf scratch = { 0 };
+	struct json_scanned json;
+	char err[SENTENCE_MAX];
+
+	if (json_scan(data, len, 64, &scratch, &json))
+		CHECK(!json_tree_parse(&tree, json.text, json.len, err));
+	json_tree_fini(&tree);
+	buf_fini(&scratch);
+}
+
 /* Encodes, decodes, and encodes again. */
 static void check_round(struct record *r)
 {
@@ -38,6 +82,7 @@ static void check_round(struct record *r)
 	if (r->timestamp_ms < 0)
 		r->timestamp_ms = 0;
 	r->offset = 7;
+	check_jsonl(r);
 	buf_init(&line);
 	buf_init(&arena);
 	buf_init(&again);
@@ -56,7 +101,7 @@ static void check_round(struct record *r)
 	buf_fini(&again);
 }
 
-static void try_line(const uint8_t *data, size_t len)
+static void try_line(const uint8_t *data, size_t len, bool is_jsonl)
 {
 	uint8_t *line = fuzz_copy(data, len);
 	char err[JSON_ERR_LEN] = "";
@@ -67,7 +112,8 @@ static void try_line(const uint8_t *data, size_t len)
 
 	buf_init(&arena);
 	buf_put_str(&arena, "before");
-	rc = json_get_record(line, len, &arena, &jr, err, sizeof(err));
+	rc = (is_jsonl ? jsonl_get_record : json_get_record)(line, len, &arena, &jr, err,
+							     sizeof(err));
 	CHECK(!memcmp(arena.data, "before", 6));
 	if (rc) {
 		CHECK(rc == -EINVAL && arena.len == 6);
@@ -112,7 +158,9 @@ static void try_record(const uint8_t *data, size_t len)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
-	try_line(data, len);
+	try_line(data, len, false);
+	try_line(data, len, true);
+	try_scan(data, len);
 	if (len && data[0] != '{')
 		try_record(data, len);
 	return 0;

@@ -40,7 +40,7 @@ static void put_position(struct buf *b, const struct position *p)
 
 static void put_view(struct buf *b, const struct view *v)
 {
-	static const char *const formats[] = { ".lines", ".json", ".msg", ".batch" };
+	static const char *const formats[] = { ".lines", ".json", ".msg", ".batch", ".jsonl" };
 
 	if (v->what == VIEW_ALL)
 		buf_put_str(b, "all");

@@ -17,7 +17,7 @@ BAD = [
     rb'{"value_base64":"not base64"}',
     rb'{"value_base64":"eA"}',
     rb'{"value_base64":7}',
-    rb'{"key":5,"value":"x"}',
+    rb'{"key":true,"value":"x"}',
     rb'{"value":"x","headers":"h"}',
     rb'{"value":"x","headers":{"a":5}}',
     rb'{"value":"x","headers":[{"value":"no name"}]}',

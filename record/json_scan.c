@@ -1,0 +1,280 @@
+#include "record/json_scan.h"
+
+#include "base/hash.h"
+#include "base/utf8.h"
+
+#include <stdlib.h>
+#if defined(__SSE2__)
+#include <emmintrin.h>
+#endif
+
+/* Names are compared in pairs up to this many fields, and sorted in larger objects. */
+#define PAIRWISE_MAX 24U
+
+/* Each scan_*() function returns the position after its token, or NULL if the token is invalid. */
+struct scan {
+	const uint8_t *end;
+	uint64_t *names; /* the next free entry in a stack of hashes of the open objects' names */
+	uint8_t *unescaped; /* space for one name */
+	bool has_line_break;
+	bool has_escape; /* in the last string */
+};
+
+static inline const uint8_t *skip_space(struct scan *s, const uint8_t *p)
+{
+	for (; p < s->end && *p <= ' '; p++) {
+		if (*p == '\n' || *p == '\r')
+			s->has_line_break = true;
+		else if (*p != ' ' && *p != '\t')
+			break;
+	}
+	return p;
+}
+
+/* Finds the first quote, backslash, control character or non-ASCII byte. */
+static inline const uint8_t *skip_plain(const uint8_t *p, const uint8_t *end)
+{
+#if defined(__SSE2__)
+	for (; end - p >= 16; p += 16) {
+		__m128i v = _mm_loadu_si128((const __m128i *)p);
+		/* The comparison is signed, so non-ASCII bytes are also below the space. */
+		unsigned mask = (unsigned)_mm_movemask_epi8(
+			_mm_or_si128(_mm_cmplt_epi8(v, _mm_set1_epi8(' ')),
+				     _mm_or_si128(_mm_cmpeq_epi8(v, _mm_set1_epi8('"')),
+						  _mm_cmpeq_epi8(v, _mm_set1_epi8('\\')))));
+
+		if (mask)
+			return p + __builtin_ctz(mask);
+	}
+#endif
+	while (p < end && *p >= ' ' && *p < 0x80 && *p != '"' && *p != '\\')
+		p++;
+	return p;
+}
+
+/* Returns the code unit of a \uXXXX escape, or -1. */
+static int32_t code_unit(const uint8_t *p, const uint8_t *end)
+{
+	int32_t unit = 0;
+
+	if (end - p < 6 || p[0] != '\\' || p[1] != 'u')
+		return -1;
+	for (int i = 2; i < 6; i++) {
+		int lower = p[i] | 0x20;
+
+		if (p[i] >= '0' && p[i] <= '9')
+			unit = unit << 4 | (p[i] - '0');
+		else if (lower >= 'a' && lower <= 'f')
+			unit = unit << 4 | (lower - 'a' + 10);
+		else
+			return -1;
+	}
+	return unit;
+}
+
+static const uint8_t *scan_escape(const uint8_t *p, const uint8_t *end, uint32_t *ret_char)
+{
+	static const char letters[] = "\"\\/bfnrt", chars[] = "\"\\/\b\f\n\r\t";
+	const char *letter = end - p >= 2 ? memchr(letters, p[1], sizeof(letters) - 1) : NULL;
+	int32_t high, low;
+
+	if (letter) {
+		*ret_char = (uint8_t)chars[letter - letters];
+		return p + 2;
+	}
+	high = code_unit(p, end);
+	if (high < 0)
+		return NULL;
+	*ret_char = (uint32_t)high;
+	if (high < 0xd800 || high > 0xdfff)
+		return p + 6;
+	low = code_unit(p + 6, end);
+	if (high > 0xdbff || low < 0xdc00 || low > 0xdfff)
+		return NULL;
+	*ret_char = 0x10000U + ((uint32_t)(high - 0xd800) << 10) + (uint32_t)(low - 0xdc00);
+	return p + 12;
+}
+
+/* p is after the opening quote. */
+static inline const uint8_t *scan_string(struct scan *s, const uint8_t *p)
+{
+	s->has_escape = false;
+	while (p && (p = skip_plain(p, s->end)) < s->end) {
+		uint32_t ignored;
+
+		if (*p == '"')
+			return p + 1;
+		if (*p == '\\') {
+			s->has_escape = true;
+			p = scan_escape(p, s->end, &ignored);
+		} else {
+			size_t len = *p < ' ' ? 0 : utf8_char_len(p, (size_t)(s->end - p));
+
+			p = len ? p + len : NULL;
+		}
+	}
+	return NULL;
+}
+
+/* Hashes a valid name after replacing its escapes, so that "a" and "\u0061" are equal. */
+static uint64_t hash_escaped(const struct scan *s, const uint8_t *p, const uint8_t *end)
+{
+	uint8_t *out = s->unescaped;
+
+	while (p < end) {
+		uint32_t c = 0;
+		unsigned more;
+
+		if (*p != '\\') {
+			*out++ = *p++;
+			continue;
+		}
+		p = scan_escape(p, end, &c);
+		ASSERT(p);
+		more = (unsigned)(c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
+		*out++ = (uint8_t)(more ? 0xff80U >> more | c >> 6 * more : c);
+		while (more--)
+			*out++ = (uint8_t)(0x80 | (c >> 6 * more & 0x3f));
+	}
+	return hash_xxh3(s->unescaped, (size_t)(out - s->unescaped));
+}
+
+static inline const uint8_t *scan_digits(const uint8_t *p, const uint8_t *end)
+{
+	const uint8_t *start = p;
+
+	while (p < end && *p >= '0' && *p <= '9')
+		p++;
+	return p > start ? p : NULL;
+}
+
+static inline const uint8_t *scan_number(const uint8_t *p, const uint8_t *end)
+{
+	p += *p == '-';
+	p = p < end && *p == '0' ? p + 1 : scan_digits(p, end);
+	if (p && p < end && *p == '.')
+		p = scan_digits(p + 1, end);
+	if (p && p < end && (*p | 0x20) == 'e') {
+		p++;
+		p = scan_digits(p + (p < end && (*p == '+' || *p == '-')), end);
+	}
+	return p;
+}
+
+static inline const uint8_t *scan_word(const uint8_t *p, const uint8_t *end, const char *word)
+{
+	size_t len = strlen(word);
+
+	return (size_t)(end - p) >= len && !memcmp(p, word, len) ? p + len : NULL;
+}
+
+static int compare_hashes(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+static bool are_distinct(uint64_t *names, size_t cnt)
+{
+	if (cnt > PAIRWISE_MAX)
+		qsort(names, cnt, sizeof(*names), compare_hashes);
+	for (size_t i = 1; i < cnt; i++) {
+		for (size_t k = cnt > PAIRWISE_MAX ? i - 1 : 0; k < i; k++) {
+			if (names[k] == names[i])
+				return false;
+		}
+	}
+	return true;
+}
+
+/* Scans a field's name and the colon, and pushes the name's hash. */
+static inline const uint8_t *scan_name(struct scan *s, const uint8_t *p)
+{
+	const uint8_t *name;
+
+	if (p == s->end || *p != '"')
+		return NULL;
+	name = p + 1;
+	p = scan_string(s, name);
+	if (!p)
+		return NULL;
+	*s->names++ = s->has_escape ? hash_escaped(s, name, p - 1)
+				    : hash_xxh3(name, (size_t)(p - 1 - name));
+	p = skip_space(s, p);
+	return p < s->end && *p == ':' ? skip_space(s, p + 1) : NULL;
+}
+
+static const uint8_t *scan_container(struct scan *s, const uint8_t *p, unsigned depth_left);
+
+// NOLINTNEXTLINE(misc-no-recursion): depth_left bounds the recursion.
+static inline const uint8_t *scan_value(struct scan *s, const uint8_t *p, unsigned depth_left)
+{
+	if (!p || p == s->end)
+		return NULL;
+	switch (*p) {
+	case '"':
+		return scan_string(s, p + 1);
+	case '{':
+	case '[':
+		return depth_left ? scan_container(s, p, depth_left - 1) : NULL;
+	case 't':
+		return scan_word(p, s->end, "true");
+	case 'f':
+		return scan_word(p, s->end, "false");
+	case 'n':
+		return scan_word(p, s->end, "null");
+	default:
+		return scan_number(p, s->end);
+	}
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): depth_left bounds the recursion.
+static const uint8_t *scan_container(struct scan *s, const uint8_t *p, unsigned depth_left)
+{
+	const uint8_t close = *p == '{' ? '}' : ']';
+	uint64_t *names = s->names;
+	size_t cnt;
+
+	p = skip_space(s, p + 1);
+	if (p < s->end && *p == close)
+		return p + 1;
+	for (;;) {
+		p = scan_value(s, close == '}' ? scan_name(s, p) : p, depth_left);
+		if (!p)
+			return NULL;
+		p = skip_space(s, p);
+		if (p == s->end || *p != ',')
+			break;
+		p = skip_space(s, p + 1);
+	}
+	cnt = (size_t)(s->names - names);
+	s->names = names;
+	return p < s->end && *p == close && are_distinct(names, cnt) ? p + 1 : NULL;
+}
+
+bool json_scan(const void *text, size_t len, unsigned depth_max, struct buf *scratch,
+	       struct json_scanned *ret)
+{
+	/* A name takes at least three bytes, counting the brace or comma before it. */
+	const size_t names_len = (len / 3 + 1) * sizeof(uint64_t);
+	const uint8_t *start = text, *p;
+	struct scan s;
+	bool has_line_break;
+
+	if (!len || (scratch->cap < names_len + len && buf_reserve(scratch, names_len + len)))
+		return false;
+	s = (struct scan){ .end = start + len,
+			   .names = (uint64_t *)scratch->data,
+			   .unescaped = scratch->data + names_len };
+	if (len >= 3 && !memcmp(start, "\xef\xbb\xbf", 3))
+		start += 3;
+	start = skip_space(&s, start);
+	s.has_line_break = false;
+	p = scan_value(&s, start, depth_max);
+	has_line_break = s.has_line_break;
+	if (!p || skip_space(&s, p) != s.end)
+		return false;
+	*ret = (struct json_scanned){ start, (size_t)(p - start), has_line_break };
+	return true;
+}
