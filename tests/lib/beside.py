@@ -4,6 +4,7 @@ import re
 import signal
 import subprocess
 
+import t
 from t import CASE_DIR, LOG, MNT, READY_S, STOP_S, TOPICFS, assert_eq, fail, wait_until
 
 USES_SOCKET = bool(os.environ.get("TOPICFS_SOCKET"))
@@ -13,6 +14,8 @@ def source_of(mount):
     """The options that point a gateway at this mount. With TOPICFS_SOCKET=1 they name the socket
     of its broker instead: the data directory of mnt is data, and that of mntN is dataN."""
     head, name = os.path.split(mount)
+    if USES_SOCKET and mount == MNT:
+        return ["--data", t.DATA]
     if USES_SOCKET and re.fullmatch(r"mnt\d*", name):
         return ["--data", f"{head}/data{name[3:]}"]
     return ["--mount", mount]
