@@ -128,7 +128,8 @@ static void exec_gateway(const struct broker_options *o, const struct gateway_pr
 	arg = add_option(arg, "--tokens", o->tokens);
 	arg = add_option(arg, "--tls-cert", o->tls_cert);
 	arg = add_option(arg, "--tls-key", o->tls_key);
-	add_option(arg, "--advertise", strcmp(g->name, "kafka") ? NULL : o->advertise);
+	if (!strcmp(g->name, "kafka"))
+		*add_option(arg, "--advertise", o->advertise) = "--direct";
 	sigemptyset(&none);
 	if (!sigprocmask(SIG_SETMASK, &none, NULL) && !unsetenv("NOTIFY_SOCKET"))
 		cmd_beside((char **)argv);

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -27,19 +28,31 @@ struct listener {
 	int fd, epoll;
 	int spare; /* closed to accept, and then drop, a connection if descriptors have run out */
 	struct list peers;
-	unsigned cnt, max;
+	unsigned cnt, max; /* descriptors */
 	bool is_rejecting; /* the last connection was dropped, and that has been logged */
+	struct epoll_event events[EVENTS_MAX]; /* those that listener_step() is handling */
+	int event_cnt;
 	uint8_t scratch[READ_BYTES];
+};
+
+/* A descriptor of a peer. */
+struct channel {
+	struct peer *peer;
+	int fd;
+	uint32_t events; /* 0: not in the epoll set */
+	/* The other side no longer reads. The requests that it has sent are still handled. */
+	bool is_deaf;
 };
 
 struct peer {
 	struct list link;
 	struct listener *listener;
 	struct socket_stream *stream;
-	int fd;
-	uint32_t events; /* 0: not in the epoll set */
-	/* The peer no longer reads. The requests that it has sent are still handled. */
-	bool is_deaf;
+	struct channel socket;
+	struct channel client; /* the connection that the peer has lent; its fd is -1 if none */
+	/* Closing a descriptor of another user's choice could block, so only some peers may lend.
+	 */
+	bool may_lend;
 };
 
 /* ---- The socket ---- */
@@ -103,52 +116,112 @@ int listener_bind(const char *path, unsigned mode)
 
 /* ---- One connection ---- */
 
+/* Returns false on failure. */
+static bool watch(struct channel *c, uint32_t events)
+{
+	struct epoll_event ev = { .events = events, .data.ptr = c };
+	/* epoll reports a hang-up even without events, so such a descriptor leaves the set. */
+	int op = !c->events ? EPOLL_CTL_ADD : events ? EPOLL_CTL_MOD : EPOLL_CTL_DEL;
+
+	if (events != c->events && epoll_ctl(c->peer->listener->epoll, op, c->fd, &ev))
+		return false;
+	c->events = events;
+	return true;
+}
+
+static void channel_close(struct channel *c)
+{
+	struct listener *l = c->peer->listener;
+
+	if (c->fd < 0)
+		return;
+	/* The gateway keeps a lent connection open, so close() would leave it in the epoll set. */
+	watch(c, 0);
+	close(c->fd);
+	for (int i = 0; i < l->event_cnt; i++)
+		if (l->events[i].data.ptr == c)
+			l->events[i].events = 0;
+	*c = (struct channel){ .peer = c->peer, .fd = -1 };
+	l->cnt--;
+}
+
 static void peer_free(struct peer *p)
 {
 	if (p->stream)
 		stream_free(p->stream);
-	close(p->fd);
+	channel_close(&p->client);
+	channel_close(&p->socket);
 	list_remove(&p->link);
-	p->listener->cnt--;
 	free(p);
+}
+
+/* The channel that carries the stream's bytes. */
+static struct channel *current(struct peer *p)
+{
+	return stream_is_lent(p->stream) ? &p->client : &p->socket;
 }
 
 static void send_output(struct peer *p)
 {
-	struct word out = stream_output(p->stream);
-	ssize_t sent = 0;
+	for (struct word out; (out = stream_output(p->stream)).len;) {
+		struct channel *c = current(p);
+		ssize_t sent = c->is_deaf ? (ssize_t)out.len
+					  : send(c->fd, out.text, out.len, MSG_NOSIGNAL);
 
-	if (out.len && !p->is_deaf)
-		sent = send(p->fd, out.text, out.len, MSG_NOSIGNAL);
-	if (sent < 0 && errno != EAGAIN && errno != EINTR)
-		p->is_deaf = true;
-	if (out.len && (sent > 0 || p->is_deaf))
-		stream_sent(p->stream, p->is_deaf ? out.len : (size_t)sent);
+		c->is_deaf = c->is_deaf || (sent < 0 && errno != EAGAIN && errno != EINTR);
+		if (sent > 0)
+			stream_sent(p->stream, (size_t)sent);
+		if (sent < (ssize_t)out.len && !c->is_deaf)
+			return;
+	}
 }
 
 /* Sends what it can, and then updates the epoll set or closes the connection. */
 static void on_change(struct socket_stream *s)
 {
 	struct peer *p = s->transport;
-	struct epoll_event ev = { .data.ptr = p };
-	int op;
+	uint32_t events;
 
 	send_output(p);
-	ev.events = (stream_wants_input(s) ? EPOLLIN : 0) | (stream_output(s).len ? EPOLLOUT : 0);
-	/* epoll reports a hang-up even without events, so such a connection leaves the set. */
-	op = !p->events ? EPOLL_CTL_ADD : ev.events ? EPOLL_CTL_MOD : EPOLL_CTL_DEL;
-	if (stream_is_over(s) ||
-	    (ev.events != p->events && epoll_ctl(p->listener->epoll, op, p->fd, &ev)))
+	if (!s->has_client)
+		channel_close(&p->client);
+	events = (stream_wants_input(s) ? EPOLLIN : 0) | (stream_output(s).len ? EPOLLOUT : 0);
+	if (stream_is_over(s) || !watch(current(p), events) ||
+	    (stream_is_lent(s) && !watch(&p->socket, EPOLLIN)))
 		peer_free(p);
-	else
-		p->events = ev.events;
 }
 
-/* Returns false at the end of the connection. */
-static bool receive(struct peer *p)
+/* Like recv(), but also accepts the descriptor of SOCKET_LEND. Without room for a descriptor, the
+ * kernel drops it, and the stream declines the loan. */
+static ssize_t receive_from_gateway(struct peer *p, void *room, size_t len)
 {
+	struct listener *l = p->listener;
+	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
+	struct msghdr m = { .msg_iov = &(struct iovec){ room, len }, .msg_iovlen = 1 };
+	const struct cmsghdr *h;
+	ssize_t got;
+
+	if (p->may_lend && p->client.fd < 0 && l->cnt < l->max / 2) {
+		m.msg_control = control;
+		m.msg_controllen = CMSG_LEN(sizeof(int));
+	}
+	got = recvmsg(p->socket.fd, &m, MSG_CMSG_CLOEXEC);
+	h = got > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+	if (h && h->cmsg_type == SCM_RIGHTS && h->cmsg_len == CMSG_LEN(sizeof(int))) {
+		memcpy(&p->client.fd, CMSG_DATA(h), sizeof(int));
+		l->cnt++;
+		p->stream->has_client = !fcntl(p->client.fd, F_SETFL, O_NONBLOCK);
+	}
+	return got;
+}
+
+/* Returns false at the end of the channel. */
+static bool receive(struct channel *c)
+{
+	struct peer *p = c->peer;
+
 	/* The first read finds the length of a large request, and the second reads the rest. */
-	for (int i = 0; i < 2 && stream_wants_input(p->stream); i++) {
+	for (int i = 0; i < 2 && c == current(p) && stream_wants_input(p->stream); i++) {
 		size_t len = sizeof(p->listener->scratch);
 		void *room = stream_room(p->stream, &len);
 		ssize_t got;
@@ -157,7 +230,8 @@ static bool receive(struct peer *p)
 			room = p->listener->scratch;
 			len = sizeof(p->listener->scratch);
 		}
-		got = recv(p->fd, room, len, 0);
+		got = c == &p->client ? recv(c->fd, room, len, 0)
+				      : receive_from_gateway(p, room, len);
 		if (got <= 0)
 			return got && (errno == EAGAIN || errno == EINTR);
 		stream_receive(p->stream, room, (size_t)got);
@@ -165,6 +239,23 @@ static bool receive(struct peer *p)
 			break;
 	}
 	return true;
+}
+
+static void on_event(struct channel *c, uint32_t events)
+{
+	struct peer *p = c->peer;
+	bool has_input = events & ~(uint32_t)EPOLLOUT;
+
+	/* A gateway sends nothing during a loan, so an event means that it has left. */
+	if (c == &p->socket && has_input && (c != current(p) || !receive(c))) {
+		peer_free(p);
+		return;
+	}
+	/* The gateway handles the end of the client's connection. */
+	if (c == &p->client && has_input && !receive(c))
+		stream_end_loan(p->stream);
+	if (events != EPOLLIN)
+		on_change(p->stream);
 }
 
 /* The caller frees *ret. */
@@ -203,12 +294,13 @@ static int peer_new(struct listener *l, int fd)
 		close(fd);
 		return l->cnt < l->max ? -ENOMEM : -EMFILE;
 	}
-	*p = (struct peer){ .listener = l, .fd = fd };
+	*p = (struct peer){ .listener = l, .socket = { p, fd }, .client = { p, -1 } };
 	list_put(&l->peers, &p->link);
 	l->cnt++;
 	r = identify(fd, &who, &pid);
 	if (!r)
 		p->stream = stream_new(l->streams, &who, pid);
+	p->may_lend = !who.uid || who.uid == l->streams->own_uid;
 	identity_fini(&who);
 	if (!p->stream) {
 		peer_free(p);
@@ -257,19 +349,16 @@ static void accept_some(struct listener *l)
 
 unsigned listener_step(struct listener *l)
 {
-	struct epoll_event events[EVENTS_MAX];
-	int cnt = epoll_wait(l->epoll, events, EVENTS_MAX, 0);
+	int cnt = epoll_wait(l->epoll, l->events, EVENTS_MAX, 0);
 
+	l->event_cnt = cnt;
 	for (int i = 0; i < cnt; i++) {
-		struct peer *p = events[i].data.ptr;
-
-		if (!p)
+		if (!l->events[i].data.ptr)
 			accept_some(l);
-		else if ((events[i].events & ~(uint32_t)EPOLLOUT) && !receive(p))
-			peer_free(p);
-		else if (events[i].events != EPOLLIN)
-			on_change(p->stream);
+		else if (l->events[i].events)
+			on_event(l->events[i].data.ptr, l->events[i].events);
 	}
+	l->event_cnt = 0;
 	return (unsigned)MAX(cnt, 0);
 }
 
@@ -287,6 +376,7 @@ int listener_new(int fd, struct streams *streams, struct listener **ret)
 	l->streams = streams;
 	l->fd = fd;
 	l->cnt = 0;
+	l->event_cnt = 0;
 	l->max = (unsigned)MIN(limit.rlim_cur - limit.rlim_cur / SPARE_DESCRIPTOR_SHARE, UINT_MAX);
 	l->is_rejecting = false;
 	list_init(&l->peers);

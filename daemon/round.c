@@ -63,7 +63,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	/* Other brokers may have acknowledged appends, or sent records. */
 	r->has_kafka_work = kafka_step(&b->front);
 	streams_flush(&b->streams);
-	kafka_read_ahead(&b->front);
+	r->has_kafka_work |= kafka_read_ahead(&b->front);
 	/* All that asked for an fsync in this round go together. */
 	if (*ret_cnt < ROUND_BURST)
 		store_kick(b->host.store);

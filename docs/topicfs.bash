@@ -52,7 +52,7 @@ _topicfs()
 	rescue) options='--yes --help' ;;
 	top) options='--mount --interval --count --help' ;;
 	http) options='--data --socket --mount --listen --tokens --tls-cert --tls-key --idle-timeout --help' ;;
-	kafka) options='--mount --listen --advertise --tokens --tls-cert --tls-key --help' ;;
+	kafka) options='--data --socket --mount --listen --advertise --direct --tokens --tls-cert --tls-key --help' ;;
 	bench) options='--dir --pairs --seconds --help' ;;
 	*) options='--help' ;;
 	esac

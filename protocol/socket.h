@@ -31,6 +31,9 @@
 #define SOCKET_NAME "socket"
 /* The longest request frame. It fits a Produce request after decompression. */
 #define SOCKET_FRAME_MAX (256U * 1024U * 1024U)
+/* A batch that was produced with a codec, and has at least this many bytes, is fetched with its
+ * original boundaries. The gateway can then reuse the producer's compressed bytes. */
+#define SOCKET_UNMERGED_MIN 4096U
 /* The longest hello. */
 #define SOCKET_HELLO_MAX (4U * IDENTITY_GROUPS_MAX + 2048U)
 /* The longest address in a hello, including the NUL. */
@@ -52,6 +55,24 @@
 #define SOCKET_AHEAD (-3)
 #define SOCKET_PIECE_LEN 4U
 #define SOCKET_PIECES_MAX 256U
+/*
+ * The only signal that a gateway sends. It comes with the descriptor of the gateway's plaintext
+ * client (SCM_RIGHTS), and starts a *loan*: the broker then exchanges Kafka's own frames directly
+ * with that client. No request may be pending, and the gateway must have stopped at a frame
+ * boundary in both directions. Both sides drop their pieces.
+ *
+ * The gateway sends nothing and leaves the descriptor alone until SOCKET_RETURN or SOCKET_GOODBYE
+ * arrives. If the connection ends before that, the position in the client's stream is unknown.
+ */
+#define SOCKET_LEND (-4)
+/* Ends or declines a loan. No request is pending. Two frames follow: the bytes that the client has
+ * yet to be sent, and the bytes from the client that the broker has read but not handled. */
+#define SOCKET_RETURN (-5)
+/* The longest request from a Kafka client: Kafka's socket.request.max.bytes. */
+#define SOCKET_CLIENT_REQUEST_MAX (100U * 1024U * 1024U)
+/* A Fetch response with at most this many bytes of records fits into one packet anyway, so a lent
+ * connection gets it without compression. */
+#define SOCKET_LENT_PLAIN_MAX 1024U
 
 enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_SERVICE_CNT };
 

@@ -21,10 +21,117 @@ static void mark_changed(struct socket_stream *s)
 
 /* ---- Output ---- */
 
+static struct stream_insert *first_insert(const struct socket_stream *s)
+{
+	return s->inserts.len ? (struct stream_insert *)s->inserts.data : NULL;
+}
+
+void stream_inserts_fini(struct buf *inserts)
+{
+	struct stream_insert *v = (struct stream_insert *)inserts->data;
+
+	for (size_t i = 0; i < inserts->len / sizeof(*v); i++)
+		buf_fini(&v[i].bytes);
+	buf_fini(inserts);
+}
+
+struct word stream_output(const struct socket_stream *s)
+{
+	const struct stream_insert *insert = first_insert(s);
+
+	if (buf_err(&s->out) || !s->out.len)
+		return (struct word){ 0 };
+	if (insert && insert->pos == s->out_pos)
+		return (struct word){ (const char *)insert->bytes.data + s->insert_pos,
+				      insert->bytes.len - s->insert_pos };
+	return (struct word){ (const char *)s->out.data + s->out_pos,
+			      (insert ? insert->pos : s->out.len) - s->out_pos };
+}
+
+static void consume_output(struct socket_stream *s, size_t len)
+{
+	struct stream_insert *insert = first_insert(s);
+
+	PRE(len <= stream_output(s).len);
+	if (!insert || insert->pos != s->out_pos) {
+		s->out_pos += len;
+	} else if ((s->insert_pos += len) == insert->bytes.len) {
+		buf_fini(&insert->bytes);
+		buf_consume(&s->inserts, sizeof(*insert));
+		s->insert_pos = 0;
+	}
+	if (s->inserts.len)
+		return;
+	buf_fini(&s->inserts);
+	if (s->out_pos == s->out.len && !buf_err(&s->out)) {
+		buf_fini(&s->out);
+		s->out_pos = 0;
+	} else if (s->out_pos >= OUTPUT_MAX && s->out_pos > s->out.len / 4 * 3) {
+		buf_consume(&s->out, s->out_pos);
+		s->out_pos = 0;
+	}
+}
+
+/* ---- Loans ---- */
+
+bool stream_is_lent(const struct socket_stream *s)
+{
+	return s->loan == LOAN_ACTIVE || s->loan == LOAN_ENDING;
+}
+
+static void set_loan(struct socket_stream *s, enum stream_loan loan)
+{
+	s->loan = loan;
+	s->has_client = s->has_client && loan != LOAN_NONE;
+	s->service->on_loan(s);
+	mark_changed(s);
+}
+
+void stream_end_loan(struct socket_stream *s)
+{
+	if (s->loan == LOAN_ACTIVE)
+		set_loan(s, LOAN_ENDING);
+}
+
+/* Replaces the client's output with SOCKET_RETURN, which contains that output and `unread`. */
+static void put_return(struct socket_stream *s, struct word unread)
+{
+	struct buf out = { .err = buf_err(&s->out) };
+	size_t start;
+
+	buf_put_le32(&out, htobe32((uint32_t)SOCKET_RETURN));
+	start = socket_frame_begin(&out);
+	for (struct word w; (w = stream_output(s)).len; consume_output(s, w.len))
+		buf_put(&out, w.text, w.len);
+	socket_frame_end(&out, start);
+	start = socket_frame_begin(&out);
+	buf_put(&out, unread.text, unread.len);
+	socket_frame_end(&out, start);
+	buf_fini(&s->out);
+	s->out = out;
+	set_loan(s, LOAN_NONE);
+}
+
+static void start_loan_if_due(struct socket_stream *s)
+{
+	if (s->loan != LOAN_OFFERED || s->out.len)
+		return;
+	if (s->has_client)
+		set_loan(s, LOAN_ACTIVE);
+	else
+		put_return(s, (struct word){ 0 });
+}
+
+/* ---- Ending ---- */
+
 static void end_with(struct socket_stream *s, int32_t signal)
 {
 	if (s->is_ending)
 		return;
+	if (stream_is_lent(s))
+		put_return(s, (struct word){ 0 });
+	else if (s->loan)
+		set_loan(s, LOAN_NONE);
 	buf_put_le32(&s->out, htobe32((uint32_t)signal));
 	s->is_ending = true;
 	mark_changed(s);
@@ -32,15 +139,24 @@ static void end_with(struct socket_stream *s, int32_t signal)
 
 static void end_if_drained(struct socket_stream *s)
 {
-	if (s->streams->is_draining && !s->pending_cnt)
+	if (s->streams->is_draining && !s->pending_cnt && !stream_is_lent(s))
 		end_with(s, SOCKET_GOODBYE);
 }
 
-struct word stream_output(const struct socket_stream *s)
+/* Never runs during a dispatch, so `in` has all the unhandled bytes. */
+static void end_loan_if_due(struct socket_stream *s)
 {
-	if (buf_err(&s->out) || !s->out.len)
-		return (struct word){ 0 };
-	return (struct word){ (const char *)s->out.data + s->out_pos, s->out.len - s->out_pos };
+	struct word unread = { 0 };
+
+	if (s->loan != LOAN_ENDING || s->pending_cnt || buf_err(&s->in))
+		return;
+	if (s->in.len)
+		unread = (struct word){ (const char *)s->in.data + s->in_pos,
+					s->in.len - s->in_pos };
+	put_return(s, unread);
+	buf_fini(&s->in);
+	s->in_pos = 0;
+	end_if_drained(s);
 }
 
 bool stream_is_over(const struct socket_stream *s)
@@ -68,9 +184,15 @@ static bool has_frame(const struct socket_stream *s)
 	return len && len <= s->in.len - s->in_pos;
 }
 
+static bool is_listening(const struct socket_stream *s)
+{
+	return !s->is_ending && !s->streams->is_draining &&
+	       (s->loan == LOAN_NONE || s->loan == LOAN_ACTIVE);
+}
+
 static bool may_dispatch(const struct socket_stream *s)
 {
-	return !s->is_paused && !s->is_ending && !s->streams->is_draining &&
+	return is_listening(s) && !s->is_paused && !s->inserts.len &&
 	       s->pending_cnt < PENDING_MAX && s->out.len - s->out_pos < OUTPUT_MAX;
 }
 
@@ -122,18 +244,43 @@ static void on_hello(struct socket_stream *s, const uint8_t *data, size_t len)
 	mark_changed(s);
 }
 
+/* Handles a length prefix that no request may have, which is followed by len - 4 bytes. Returns the
+ * number of bytes that it has consumed. */
+static size_t on_signal(struct socket_stream *s, const uint8_t *data, size_t len)
+{
+	if (s->loan) {
+		stream_end_loan(s);
+		return 0;
+	}
+	if (socket_frame_len(data) == SOCKET_LEND && len == 4 && !s->pending_cnt && s->service &&
+	    s->service->accepts)
+		set_loan(s, LOAN_OFFERED);
+	else
+		end_with(s, SOCKET_HANG_UP);
+	return 4;
+}
+
+static size_t request_max(const struct socket_stream *s)
+{
+	return s->loan	    ? SOCKET_CLIENT_REQUEST_MAX
+	       : s->service ? SOCKET_FRAME_MAX
+			    : SOCKET_HELLO_MAX;
+}
+
 /* Dispatches complete frames. Returns the number of bytes that it has consumed. */
 static size_t dispatch(struct socket_stream *s, const uint8_t *data, size_t len)
 {
 	size_t pos = 0, whole;
 
 	while (may_dispatch(s) && (whole = frame_len(data + pos, len - pos))) {
-		if (whole - 4 > (s->service ? SOCKET_FRAME_MAX : SOCKET_HELLO_MAX)) {
-			end_with(s, SOCKET_HANG_UP);
-			break;
-		}
+		if (whole - 4 > request_max(s))
+			return pos + on_signal(s, data + pos, len - pos);
 		if (whole > len - pos)
 			break;
+		if (s->loan && !s->service->accepts(data + pos + 4, whole - 4)) {
+			stream_end_loan(s);
+			break;
+		}
 		if (s->service) {
 			s->pending_cnt++;
 			s->service->request(s, data + pos + 4, whole - 4);
@@ -162,8 +309,7 @@ static void dispatch_buffered(struct socket_stream *s)
 
 bool stream_wants_input(const struct socket_stream *s)
 {
-	return !s->is_ending && !s->streams->is_draining && !has_frame(s) &&
-	       buffered_frame_len(s) <= 4 + (size_t)SOCKET_FRAME_MAX;
+	return is_listening(s) && !has_frame(s) && buffered_frame_len(s) <= 4 + request_max(s);
 }
 
 void *stream_room(struct socket_stream *s, size_t *ret_len)
@@ -198,15 +344,8 @@ void stream_receive(struct socket_stream *s, const void *data, size_t len)
 
 void stream_sent(struct socket_stream *s, size_t len)
 {
-	PRE(len <= s->out.len - s->out_pos);
-	s->out_pos += len;
-	if (s->out_pos == s->out.len && !buf_err(&s->out)) {
-		buf_fini(&s->out);
-		s->out_pos = 0;
-	} else if (s->out_pos >= OUTPUT_MAX && s->out_pos > s->out.len / 4 * 3) {
-		buf_consume(&s->out, s->out_pos);
-		s->out_pos = 0;
-	}
+	consume_output(s, len);
+	start_loan_if_due(s);
 	mark_runnable(s);
 }
 
@@ -216,7 +355,7 @@ static void send_frame(struct socket_stream *s, struct buf *frame)
 {
 	if (buf_err(frame))
 		end_with(s, SOCKET_HANG_UP);
-	if (!s->is_ending && !s->out.cap && !buf_err(&s->out)) {
+	if (!s->is_ending && frame->len && !s->out.cap && !buf_err(&s->out)) {
 		s->out = *frame;
 		buf_init(frame);
 	} else if (!s->is_ending) {
@@ -226,14 +365,43 @@ static void send_frame(struct socket_stream *s, struct buf *frame)
 	mark_changed(s);
 }
 
-void stream_respond(struct socket_stream *s, struct buf *frame)
+/* Moves the inserts of a frame that is about to be sent, and adds them to its length. */
+static void take_inserts(struct socket_stream *s, struct buf *frame, struct buf *inserts)
+{
+	struct stream_insert *v = (struct stream_insert *)inserts->data;
+	size_t len = frame->len - 4;
+
+	for (size_t i = 0; i < inserts->len / sizeof(*v); i++) {
+		len += v[i].bytes.len;
+		v[i].pos += s->out.len;
+	}
+	buf_put(&s->inserts, v, inserts->len);
+	frame->err = buf_err(&s->inserts);
+	if (frame->err)
+		return;
+	buf_set_le32(frame, 0, htobe32((uint32_t)len));
+	inserts->len = 0;
+}
+
+void stream_respond_with(struct socket_stream *s, struct buf *frame, struct buf *inserts)
 {
 	PRE(s->pending_cnt);
 	s->pending_cnt--;
 	socket_frame_end(frame, 0);
+	if (inserts->len && !buf_err(frame) && !s->is_ending)
+		take_inserts(s, frame, inserts);
+	stream_inserts_fini(inserts);
+	/* Only a gateway expects an empty frame for a request without a response. */
+	if (s->loan && frame->len == 4)
+		frame->len = 0;
 	send_frame(s, frame);
 	end_if_drained(s);
 	mark_runnable(s);
+}
+
+void stream_respond(struct socket_stream *s, struct buf *frame)
+{
+	stream_respond_with(s, frame, &(struct buf){ 0 });
 }
 
 void stream_send_ahead(struct socket_stream *s, struct buf *frame)
@@ -244,7 +412,7 @@ void stream_send_ahead(struct socket_stream *s, struct buf *frame)
 
 void stream_withdraw(struct socket_stream *s)
 {
-	PRE(s->pending_cnt && s->streams->is_draining);
+	PRE(s->pending_cnt && s->streams->is_draining && !s->loan);
 	s->pending_cnt--;
 	end_if_drained(s);
 }
@@ -290,6 +458,7 @@ void stream_free(struct socket_stream *s)
 	identity_fini(&s->who);
 	buf_fini(&s->in);
 	buf_fini(&s->out);
+	stream_inserts_fini(&s->inserts);
 	free(s);
 }
 
@@ -331,6 +500,8 @@ void streams_flush(struct streams *all)
 		struct socket_stream *s =
 			LIST_ENTRY(all->changed.next, struct socket_stream, change_link);
 
+		start_loan_if_due(s);
+		end_loan_if_due(s);
 		list_remove(&s->change_link);
 		s->on_change(s);
 	}
@@ -347,7 +518,10 @@ void streams_drain(struct streams *all)
 	LIST_FOREACH(pos, &all->all) {
 		struct socket_stream *s = LIST_ENTRY(pos, struct socket_stream, link);
 
-		if (s->service)
+		/* The gateway has no copy of a lent connection's requests, so none is withdrawn. */
+		if (stream_is_lent(s))
+			stream_end_loan(s);
+		else if (s->service)
 			s->service->drain(s);
 		end_if_drained(s);
 		mark_changed(s);

@@ -4,7 +4,7 @@
  *
  * A *transport* moves the bytes: the Unix socket, a file in the mount, or a test. A *service*
  * handles the requests. A service's callbacks run only inside stream_receive(), stream_free() and
- * streams_step(). A transport's callback runs only inside streams_flush().
+ * streams_step(), except for on_loan. A transport's callback runs only inside streams_flush().
  */
 #ifndef TOPICFS_PROTOCOL_STREAM_H
 #define TOPICFS_PROTOCOL_STREAM_H
@@ -26,6 +26,24 @@ struct stream_service {
 	void (*drain)(struct socket_stream *s);
 	/* The connection has ended. The stream is freed after the call. */
 	void (*close)(struct socket_stream *s);
+	/* Whether the service can handle this request of a lent connection (SOCKET_LEND). If not,
+	 * the gateway gets the connection back. NULL if the service declines all loans. */
+	bool (*accepts)(const uint8_t *data, size_t len);
+	/* s->loan has changed. */
+	void (*on_loan)(struct socket_stream *s);
+};
+
+enum stream_loan {
+	LOAN_NONE,
+	LOAN_OFFERED, /* the gateway's remaining output must be sent first */
+	LOAN_ACTIVE,
+	LOAN_ENDING, /* it ends when no request is pending; no request may wait for an event */
+};
+
+/* Bytes that are sent as part of a response without being copied into it. */
+struct stream_insert {
+	size_t pos;	  /* in the frame */
+	struct buf bytes; /* owned; not empty */
 };
 
 /* All connections of one broker. */
@@ -44,17 +62,21 @@ struct socket_stream {
 	struct identity who; /* the peer, or the user that its hello has named */
 	int32_t pid;	     /* the peer's process */
 	void *session;
+	enum stream_loan loan;
 
 	/* For the transport: called if there is new output, or if stream_wants_input() or
 	 * stream_is_over() may have changed. It may free the stream. */
 	void (*on_change)(struct socket_stream *s);
 	void *transport;
+	bool has_client; /* it holds the descriptor for the next or current loan */
 
 	/* Private. */
 	struct streams *streams;
 	const struct stream_service *service; /* NULL before the hello */
 	struct buf in, out;
 	size_t in_pos, out_pos; /* bytes that were dispatched, and sent */
+	struct buf inserts;	/* struct stream_insert, with positions in `out` */
+	size_t insert_pos;	/* bytes of the first insert that were sent */
 	unsigned pending_cnt;	/* requests without a response */
 	bool is_paused, is_ending;
 	struct list link, run_link, change_link;
@@ -84,17 +106,25 @@ void stream_receive(struct socket_stream *s, const void *data, size_t len);
 /* Saves a copy while a large request arrives: returns the place for its next *ret_len bytes, or
  * NULL. Pass that pointer to stream_receive(). */
 void *stream_room(struct socket_stream *s, size_t *ret_len);
-/* The bytes to send. Report progress with stream_sent(). */
+/* The next bytes to send. Report progress with stream_sent(). */
 struct word stream_output(const struct socket_stream *s);
 void stream_sent(struct socket_stream *s, size_t len);
 /* Whether the transport must close the connection now. */
 bool stream_is_over(const struct socket_stream *s);
+/* Whether the input and output are those of the gateway's client. */
+bool stream_is_lent(const struct socket_stream *s);
+/* Returns a lent connection as soon as no request is pending. Services may call it too. */
+void stream_end_loan(struct socket_stream *s);
 
 /* ---- For services ---- */
 
 /* Responds to the oldest pending request. `frame` starts with socket_frame_begin(). The stream
  * fills in the length and takes the contents, which leaves the buffer empty. */
 void stream_respond(struct socket_stream *s, struct buf *frame);
+/* Like stream_respond(), and also takes an array of struct stream_insert in ascending order. */
+void stream_respond_with(struct socket_stream *s, struct buf *frame, struct buf *inserts);
+/* Frees an array of struct stream_insert. */
+void stream_inserts_fini(struct buf *inserts);
 /* Sends complete frames that start with SOCKET_AHEAD, and leaves the buffer empty. No request may
  * be pending. */
 void stream_send_ahead(struct socket_stream *s, struct buf *frame);

@@ -208,8 +208,11 @@ static void put_socket(const struct broker *b, struct buf *out)
 	metrics_number(out, "topicfs_kafka_fetches_waiting", "gauge", "",
 		       "Fetch requests that are waiting for records.", b->front.waiting_cnt);
 	metrics_number(out, "topicfs_kafka_read_ahead_bytes", "counter", "bytes",
-		       "Fetched bytes that a gateway had received in advance.",
+		       "Fetched bytes that the broker had rendered in advance.",
 		       b->front.ahead_used_bytes);
+	metrics_number(out, "topicfs_kafka_direct_requests", "counter", "",
+		       "Requests that the broker read directly from a client's connection.",
+		       b->front.direct_cnt);
 }
 
 void broker_metrics(struct broker *b, struct buf *out)

@@ -1,6 +1,7 @@
 #include "daemon/kafka/connection.h"
 
 #include "daemon/kafka/fetch.h"
+#include "daemon/kafka/produce.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -26,7 +27,7 @@ static void respond(struct connection *c, struct request *r)
 		stream_hang_up(c->stream);
 	if (r->is_silent)
 		r->response.len = MIN(r->response.len, (size_t)4);
-	stream_respond(c->stream, &r->response);
+	stream_respond_with(c->stream, &r->response, &r->inserts);
 	drop(c, r);
 }
 
@@ -79,6 +80,7 @@ static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 	}
 	list_put(&c->requests, &r->link);
 	c->request_cnt++;
+	c->front->direct_cnt += stream_is_lent(s);
 	advance(c);
 }
 
@@ -94,6 +96,25 @@ static void on_drain(struct socket_stream *s)
 	fetch_close(c);
 	drop(c, r);
 	stream_withdraw(s);
+}
+
+/* Produce and Fetch are the requests whose speed matters, and which never involve the gateway. */
+static bool accepts(const uint8_t *data, size_t len)
+{
+	struct call q = { 0 };
+
+	return api_begin(&q, data, len) &&
+	       (q.key == API_FETCH || (q.key == API_PRODUCE && produce_is_plain(&q)));
+}
+
+static void on_loan(struct socket_stream *s)
+{
+	struct connection *c = s->session;
+
+	if (c->fetch && s->loan == LOAN_ENDING)
+		fetch_wake(c->fetch);
+	else if (c->fetch)
+		fetch_ahead_reset(c->fetch);
 }
 
 static void on_close(struct socket_stream *s)
@@ -145,5 +166,7 @@ void connection_service(struct kafka_front *front, struct stream_service *ret)
 					.open = on_open,
 					.request = on_request,
 					.drain = on_drain,
-					.close = on_close };
+					.close = on_close,
+					.accepts = accepts,
+					.on_loan = on_loan };
 }

@@ -31,7 +31,8 @@ struct pass {
 	bool has_asked_controller;
 	bool is_urgent;	    /* there is an error or a redirection, or a size limit was reached */
 	size_t bytes;	    /* of the records in the response */
-	size_t ahead_bytes; /* those that the gateway already has */
+	size_t ahead_bytes; /* those that were read ahead */
+	bool needs_gateway; /* the connection is lent, and has records that must be compressed */
 };
 
 static struct fetch_entry *dirty_entry(struct list *link)
@@ -225,14 +226,18 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	size_t start = q->out->len, len;
 	size_t max = MIN(f->max_bytes - MIN(x->bytes, f->max_bytes), (size_t)e->max_bytes);
 	struct fetched got = { .next = e->offset, .is_limited = true };
+	unsigned flags =
+		(x->bytes ? 0 : FETCH_TAKES_FIRST) | (fetch_is_direct(f) ? FETCH_DIRECT : 0);
 	int err = 0;
 
+	if (x->needs_gateway)
+		return ERROR_NONE;
 	len = fetch_ahead_take(f, e, max, q, &got);
 	x->ahead_bytes += len;
 	/* The first record is always returned, even if it exceeds the size limits. */
 	if (!len && fetch_has_room(f->rendered_max, x->bytes, e->max_bytes)) {
 		max = MIN(max, f->rendered_max - x->bytes);
-		err = fetch_records(e->part, e->offset, max, !x->bytes, q->out, &got);
+		err = fetch_records(e->part, e->offset, max, flags, q->out, &got);
 		len = q->out->len - start;
 	}
 	if (err == -EAGAIN) {
@@ -244,6 +249,14 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 		return err == -ESTALE ? ERROR_OFFSET_OUT_OF_RANGE : request_error(err);
 	if (len && is_fenced(x, e, got.epoch))
 		return ERROR_FENCED_LEADER_EPOCH;
+	/* The client asks for these records again, and the gateway has the connection by then. */
+	if (fetch_is_direct(f) && got.has_codec && x->bytes + len > SOCKET_LENT_PLAIN_MAX) {
+		x->needs_gateway = x->is_urgent = true;
+		q->out->len = start;
+		e->held = NULL;
+		stream_end_loan(f->connection->stream);
+		return ERROR_NONE;
+	}
 	x->is_urgent = x->is_urgent || got.is_limited;
 	x->bytes += len;
 	e->read_cnt = got.cnt;
@@ -277,6 +290,7 @@ static void put_entry(struct pass *x, struct fetch_entry *e)
 	int64_t end = e->error ? -1 : MAX(e->end, e->offset);
 
 	e->read_cnt = e->read_bytes = 0;
+	e->held = NULL;
 	out_i32(q, e->number);
 	out_error(q,
 		  e->error == ERROR_KAFKA_STORAGE && q->version < 6 ? ERROR_NOT_LEADER : e->error);
@@ -301,7 +315,13 @@ static void put_entry(struct pass *x, struct fetch_entry *e)
 		put_entry(x, e);
 		return;
 	}
-	set_length(q, start, room);
+	if (e->held) {
+		q->out->len = start - room;
+		out_cnt(q, (int32_t)e->held->len);
+		e->held_pos = q->out->len;
+	} else {
+		set_length(q, start, room);
+	}
 	out_tags(q);
 }
 
@@ -380,6 +400,19 @@ static void plan_ahead(struct fetch *f)
 			fetch_ahead_plan(f, e, e->read_bytes ? e->read_end : e->offset);
 }
 
+/* Moves the entry's piece into the response. */
+static void insert_held(struct request *r, struct fetch_entry *e)
+{
+	const struct stream_insert insert = { e->held_pos, *e->held };
+
+	buf_put(&r->inserts, &insert, sizeof(insert));
+	if (buf_err(&r->inserts))
+		r->q.in.err = -ENOMEM;
+	else
+		buf_init(e->held);
+	e->held = NULL;
+}
+
 /* Records what the client now knows. Partitions that were served go last in the next response. */
 static void on_sent(struct pass *x)
 {
@@ -395,6 +428,8 @@ static void on_sent(struct pass *x)
 			x->request->connection->was_redirected = true;
 		if (!e->read_bytes)
 			continue;
+		if (e->held)
+			insert_held(x->request, e);
 		e->part->records_out += e->read_cnt;
 		e->part->bytes_out += e->read_bytes;
 		list_remove(&e->dirty_link);
@@ -414,8 +449,8 @@ static void serve(struct request *r)
 	struct fetch *f = r->connection->fetch;
 	struct pass x = { .request = r, .fetch = f };
 	/* A closing client fetches no partitions and waits for the response. */
-	bool is_due =
-		r->host->mono_us / 1000 >= f->deadline_ms || !f->min_bytes || !f->session->cnt;
+	bool is_due = r->host->mono_us / 1000 >= f->deadline_ms || !f->min_bytes ||
+		      !f->session->cnt || r->connection->stream->loan == LOAN_ENDING;
 
 	examine_dirty(&x);
 	gateways_fini(&x.gateways);

@@ -52,6 +52,8 @@ struct fetch_entry {
 	/* In the response that is being written. */
 	size_t read_cnt, read_bytes;
 	int64_t read_end;
+	struct buf *held; /* the records, if they are a piece of a lent connection */
+	size_t held_pos;  /* their position in the response */
 	int64_t sent_start, sent_end;
 	struct list link, dirty_link, watch_link; /* session.entries, .dirty, part->fetchers */
 	struct fetch_entry *next_in_bucket;
@@ -74,12 +76,13 @@ struct fetched {
 	int64_t next;	 /* the offset after the last record */
 	uint32_t cnt;	 /* records */
 	bool is_limited; /* more records are available */
+	bool has_codec;	 /* a batch should be compressed */
 };
 
 struct fetch_piece;
 
 struct fetch_ahead {
-	struct fetch_piece *pieces; /* owned; the first sent_cnt are with the gateway */
+	struct fetch_piece *pieces; /* owned; the first sent_cnt have been rendered */
 	uint32_t cnt, sent_cnt;
 	size_t bytes;
 	unsigned pause_cnt;
@@ -113,6 +116,11 @@ static inline bool fetch_has_room(size_t max, size_t used, size_t partition_max)
 	return used < max && (!used || max - used > MIN(max / 16, partition_max));
 }
 
+static inline bool fetch_is_direct(const struct fetch *f)
+{
+	return stream_is_lent(f->connection->stream);
+}
+
 /* ---- fetch.c ---- */
 request_step fetch_handle;
 /* Frees the connection's fetch state. A Fetch in progress must have been cancelled. */
@@ -141,18 +149,24 @@ void fetch_wake(struct fetch *f);
 /* Plans to read the entry's records from `offset`. The pieces are read in the order of the calls.
  */
 void fetch_ahead_plan(struct fetch *f, const struct fetch_entry *e, int64_t offset);
-/* If the gateway has a piece of at most `max` bytes for the entry, writes the reference to it and
- * returns its length. Otherwise returns 0. */
-size_t fetch_ahead_take(struct fetch *f, const struct fetch_entry *e, size_t max, struct call *q,
+/* Returns the length of a piece of at most `max` bytes for the entry, or 0 if there is none. Writes
+ * the reference to the piece, or sets e->held if the connection is lent. */
+size_t fetch_ahead_take(struct fetch *f, struct fetch_entry *e, size_t max, struct call *q,
 			struct fetched *ret);
 /* Forgets the pieces, as the gateway does after each Fetch response. */
 void fetch_ahead_drop(struct fetch *f, size_t used_bytes);
+/* Forgets the pieces without counting them as wasted. */
+void fetch_ahead_reset(struct fetch *f);
 
 /* ---- fetch_records.c ---- */
+enum fetch_flags {
+	FETCH_TAKES_FIRST = 1, /* the first record is appended even if it exceeds the limit */
+	FETCH_DIRECT = 2,      /* for a lent connection: with CRCs, and without codec bits */
+};
 /* Appends the records from `offset` as Kafka batches, in the form that protocol/socket.h describes.
- * They take at most `max` bytes. If takes_first is set, the first record is appended even if it is
- * larger. An error, including -EAGAIN, is returned only if nothing was appended. */
-MUST_CHECK int fetch_records(struct be_partition *p, int64_t offset, size_t max, bool takes_first,
+ * They take at most `max` bytes. An error, including -EAGAIN, is returned only if nothing was
+ * appended. */
+MUST_CHECK int fetch_records(struct be_partition *p, int64_t offset, size_t max, unsigned flags,
 			     struct buf *out, struct fetched *ret);
 
 #endif

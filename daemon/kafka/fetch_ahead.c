@@ -3,7 +3,8 @@
  * gateway and the client would otherwise work in turn. After a large response, the broker renders
  * the records that the next Fetch will probably ask for, and sends them to the gateway as *pieces*
  * (SOCKET_AHEAD). The next Fetch is checked like any other. If a piece matches one of its
- * partitions, the response only refers to that piece.
+ * partitions, the response only refers to that piece. The pieces of a lent connection stay in the
+ * broker, and are inserted into the response without a copy.
  *
  * A connection gets one piece per round. The piece then stays in the CPU's cache until it is sent,
  * the gateway compresses it while the broker renders the next one, and other requests do not wait.
@@ -13,7 +14,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* The bytes for one connection, and those that all gateways may hold. */
+/* The bytes for one connection, and for all connections. */
 #define AHEAD_MAX (16U * MIB)
 #define ALL_AHEAD_MAX (128U * MIB)
 /* The responses without read-ahead after one that was mostly wasted. */
@@ -27,7 +28,8 @@ struct fetch_piece {
 	int32_t leader_epoch;
 	size_t len;
 	struct fetched got;
-	uint64_t pass; /* of the session, when a response last referred to it */
+	struct buf held; /* the batches, if the connection is lent */
+	uint64_t pass;	 /* of the session, when a response last referred to it */
 };
 
 void fetch_ahead_plan(struct fetch *f, const struct fetch_entry *e, int64_t offset)
@@ -48,6 +50,20 @@ void fetch_ahead_plan(struct fetch *f, const struct fetch_entry *e, int64_t offs
 		list_put(&f->front->reading_ahead, &a->link);
 }
 
+void fetch_ahead_reset(struct fetch *f)
+{
+	struct fetch_ahead *a = &f->ahead;
+
+	f->front->ahead_bytes -= a->bytes;
+	list_remove(&a->link);
+	for (uint32_t i = 0; i < a->sent_cnt; i++)
+		buf_fini(&a->pieces[i].held);
+	free(a->pieces);
+	a->pieces = NULL;
+	a->cnt = a->sent_cnt = 0;
+	a->bytes = 0;
+}
+
 void fetch_ahead_drop(struct fetch *f, size_t used_bytes)
 {
 	struct fetch_ahead *a = &f->ahead;
@@ -56,16 +72,11 @@ void fetch_ahead_drop(struct fetch *f, size_t used_bytes)
 		a->pause_cnt = PAUSE_CNT;
 	else if (a->pause_cnt)
 		a->pause_cnt--;
-	f->front->ahead_bytes -= a->bytes;
 	f->front->ahead_used_bytes += used_bytes;
-	list_remove(&a->link);
-	free(a->pieces);
-	a->pieces = NULL;
-	a->cnt = a->sent_cnt = 0;
-	a->bytes = 0;
+	fetch_ahead_reset(f);
 }
 
-size_t fetch_ahead_take(struct fetch *f, const struct fetch_entry *e, size_t max, struct call *q,
+size_t fetch_ahead_take(struct fetch *f, struct fetch_entry *e, size_t max, struct call *q,
 			struct fetched *ret)
 {
 	for (uint32_t i = 0; i < f->ahead.sent_cnt; i++) {
@@ -77,44 +88,38 @@ size_t fetch_ahead_take(struct fetch *f, const struct fetch_entry *e, size_t max
 		    piece->leader_epoch != part_leader_epoch(e->part))
 			continue;
 		piece->pass = e->session->pass;
-		out_i32(q, (int32_t)i);
+		if (fetch_is_direct(f))
+			e->held = &piece->held;
+		else
+			out_i32(q, (int32_t)i);
 		*ret = piece->got;
 		return piece->len;
 	}
 	return 0;
 }
 
-/* Appends one piece. Returns false if there is none. */
+/* Appends the batches of one piece. Returns false if there is none. */
 static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t max, struct buf *out)
 {
 	struct host *host = f->front->host;
 	const struct be_topic *t = host_topic_by_serial(host, piece->topic);
 	struct be_partition *p = t && !t->deleted ? t->parts[piece->number] : NULL;
-	size_t start = out->len, frame, records;
-	struct call q = { .out = out };
+	size_t start = out->len;
 	int err;
 
 	if (!p || !p->is_open || p->far)
 		return false;
-	out_i32(&q, SOCKET_AHEAD);
-	frame = socket_frame_begin(out);
-	out_i16(&q, f->version);
-	records = out->len;
-	err = fetch_records(p, piece->offset, max, false, out, &piece->got);
+	err = fetch_records(p, piece->offset, max, fetch_is_direct(f) ? FETCH_DIRECT : 0, out,
+			    &piece->got);
 	/* The data is then probably in the page cache when the client asks for it. */
 	if (err == -EAGAIN && part_fetch(host->parts, NULL) != -EINPROGRESS)
 		err = -EIO;
-	if (err || !piece->got.cnt) {
-		out->len = start;
-		return false;
-	}
-	socket_frame_end(out, frame);
-	piece->len = out->len - records;
+	piece->len = out->len - start;
 	piece->leader_epoch = part_leader_epoch(p);
-	return true;
+	return !err && piece->got.cnt && !buf_err(out);
 }
 
-/* Sends the next piece. Returns false if there is none. */
+/* Renders the next piece. Returns false if there is none. */
 static bool read_ahead(struct fetch *f)
 {
 	struct kafka_front *front = f->front;
@@ -123,33 +128,47 @@ static bool read_ahead(struct fetch *f)
 			 ALL_AHEAD_MAX - front->ahead_bytes + a->bytes);
 	struct fetch_piece *piece = &a->pieces[a->sent_cnt];
 	struct buf frame = { 0 };
+	struct call q = { .out = &frame };
 
 	if (a->sent_cnt == a->cnt || !fetch_has_room(max, a->bytes, piece->max_bytes))
 		return false;
 	max = MIN(max - a->bytes, MIN((size_t)piece->max_bytes, (size_t)FETCH_RENDERED_MAX));
-	if (!put_piece(f, piece, max, &frame) || buf_err(&frame)) {
+	if (!fetch_is_direct(f)) {
+		out_i32(&q, SOCKET_AHEAD);
+		socket_frame_begin(&frame);
+		out_i16(&q, f->version);
+	}
+	if (!put_piece(f, piece, max, &frame)) {
 		buf_fini(&frame);
 		return false;
 	}
 	a->sent_cnt++;
 	a->bytes += piece->len;
 	front->ahead_bytes += piece->len;
+	if (fetch_is_direct(f)) {
+		piece->held = frame;
+		return true;
+	}
+	socket_frame_end(&frame, sizeof(int32_t));
 	stream_send_ahead(f->connection->stream, &frame);
 	return true;
 }
 
-void kafka_read_ahead(struct kafka_front *front)
+bool kafka_read_ahead(struct kafka_front *front)
 {
-	bool could_block = part_may_block(front->host->parts, false);
+	bool could_block = part_may_block(front->host->parts, false), has_more = false;
 
 	LIST_FOREACH_SAFE(pos, tmp, &front->reading_ahead) {
 		struct fetch *f = LIST_ENTRY(pos, struct fetch, ahead.link);
 
-		/* The rest of the response or of the last piece must not wait for this work. */
-		if (stream_output(f->connection->stream).len)
+		/* A gateway gets one piece at a time. */
+		if (!fetch_is_direct(f) && stream_output(f->connection->stream).len)
 			continue;
 		if (f->connection->request_cnt || !read_ahead(f))
 			list_remove(pos);
+		else
+			has_more = true;
 	}
 	part_may_block(front->host->parts, could_block);
+	return has_more;
 }

@@ -7,11 +7,14 @@
 
 /* Small stored batches are merged into Kafka batches of about this size. */
 #define MERGED_BYTES (256U * KIB)
+/* More unread records than this will probably fill the space for their partition. */
+#define BACKLOG_CNT 1000
 
 struct rendering {
 	struct wire_writer writer;
 	size_t start, limit; /* positions in the output */
 	bool takes_first;
+	bool is_unmerged; /* the open batch; see SOCKET_UNMERGED_MIN */
 	uint16_t codec;
 	int64_t offset, end;
 	struct fetched done;
@@ -23,15 +26,21 @@ static void begin_batch(struct rendering *x, const struct batch_head *h)
 {
 	struct wire_writer *w = &x->writer;
 	uint16_t codec = x->codec ? x->codec : h->codec;
-	uint16_t attributes = codec | (h->attr & BATCH_LOG_APPEND_TIME ? WIRE_APPEND_TIME : 0);
+	uint16_t attributes = (w->omits_crc ? codec : 0) |
+			      (h->attr & BATCH_LOG_APPEND_TIME ? WIRE_APPEND_TIME : 0);
+	bool is_unmerged = h->codec && h->codec == codec &&
+			   (uint64_t)h->plain_len + h->keys_len >= SOCKET_UNMERGED_MIN;
 
-	if (w->cnt && (w->leader_epoch != h->leader_epoch || w->attributes != attributes ||
+	x->done.has_codec = x->done.has_codec || codec;
+	if (w->cnt && (is_unmerged || x->is_unmerged || w->leader_epoch != h->leader_epoch ||
+		       w->attributes != attributes ||
 		       (attributes & WIRE_APPEND_TIME && w->max_ts_ms != h->max_ts_ms) ||
 		       w->out->len - w->start >= MERGED_BYTES ||
 		       h->base_offset + h->cnt - w->base_offset > INT32_MAX))
 		wire_end(w);
 	w->leader_epoch = h->leader_epoch;
 	w->attributes = attributes;
+	x->is_unmerged = is_unmerged;
 }
 
 /* Returns false if a record did not fit. */
@@ -41,6 +50,10 @@ static bool put_batch(struct rendering *x, const struct batch *b)
 	int64_t cnt = MIN((int64_t)b->head.cnt, x->end - b->head.base_offset);
 
 	begin_batch(x, &b->head);
+	/* The next fetch can return the batch in one piece. */
+	if (x->is_unmerged && x->done.cnt &&
+	    w->out->len + b->head.plain_len + b->head.total_len > x->limit)
+		return false;
 	for (int64_t i = MAX(x->offset - b->head.base_offset, 0); i < cnt; i++) {
 		const struct wire_writer before = *w;
 		size_t len = w->out->len;
@@ -78,19 +91,22 @@ static void put_gap(struct rendering *x, struct be_partition *p)
 	x->offset = x->done.next = x->end;
 }
 
-int fetch_records(struct be_partition *p, int64_t offset, size_t max, bool takes_first,
+int fetch_records(struct be_partition *p, int64_t offset, size_t max, unsigned flags,
 		  struct buf *out, struct fetched *ret)
 {
-	struct rendering x = { .writer = { .out = out, .omits_crc = true },
+	struct rendering x = { .writer = { .out = out, .omits_crc = !(flags & FETCH_DIRECT) },
 			       .start = out->len,
 			       .limit = out->len + max,
-			       .takes_first = takes_first,
+			       .takes_first = flags & FETCH_TAKES_FIRST,
 			       .codec = p->topic->compresses ? WIRE_ZSTD : WIRE_PLAIN,
 			       .offset = offset,
 			       .end = part_view(p)->end,
 			       .done = { .epoch = -1, .next = offset } };
 	int r = 0;
 
+	/* Growing the buffer in steps would copy the records again. */
+	if (x.end - x.offset > BACKLOG_CNT)
+		buf_reserve(out, MIN(max, (size_t)FETCH_RENDERED_MAX));
 	while (x.offset < x.end && !buf_err(out)) {
 		size_t before = out->len;
 		const struct batch *b;

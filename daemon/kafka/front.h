@@ -35,8 +35,9 @@ struct kafka_front {
 	uint32_t waiting_cnt, waiting_cap;
 	uint32_t last_session_id;
 	struct list reading_ahead; /* fetch_ahead.link: their pieces are planned but not sent */
-	size_t ahead_bytes;	   /* of all pieces that the gateways hold */
+	size_t ahead_bytes;	   /* of all pieces that have been rendered */
 	uint64_t ahead_used_bytes;
+	uint64_t direct_cnt;   /* requests from lent connections */
 	uint64_t metadata_cnt; /* Metadata passes so far; see be_topic.listed */
 	struct id_block ids;
 	struct forwarder forwarder;
@@ -50,8 +51,9 @@ void kafka_fini(struct kafka_front *front);
  * so may have started work for the rest of the round. */
 bool kafka_step(struct kafka_front *front);
 bool kafka_has_more(const struct kafka_front *front);
-/* Renders records in advance for consumers with a backlog. Call it after streams_flush(). */
-void kafka_read_ahead(struct kafka_front *front);
+/* Renders records in advance for consumers with a backlog. Call it after streams_flush().
+ * Returns whether the next round may have more to render. */
+bool kafka_read_ahead(struct kafka_front *front);
 /* Ends the waits that have expired. Returns the next deadline. Times are monotonic. */
 int64_t kafka_tick(struct kafka_front *front, int64_t mono_ms);
 /* The partition has new records, or its state has changed. */

@@ -34,5 +34,8 @@ void produce_fini(struct produce *p);
 
 /* The handler. It passes a request with a transactional ID to transact_produce(). */
 request_step produce_handle;
+/* Whether a request that comes directly from a client is valid in the socket's form as it is: all
+ * batches are uncompressed and have a correct CRC. q is at the start of the body. */
+bool produce_is_plain(struct call *q);
 
 #endif

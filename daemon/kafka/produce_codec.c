@@ -1,6 +1,8 @@
 /* Decodes Produce requests and encodes their responses. */
 #include "daemon/kafka/produce.h"
 
+#include "record/record_wire.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -85,6 +87,35 @@ void produce_decode(struct request *r, struct produce *ret)
 		}
 		name->text = name->len ? (const char *)ret->names.data + name_pos : "";
 	}
+}
+
+static bool is_plain(struct word batch)
+{
+	struct wire_batch b;
+	const char *why;
+
+	return !wire_get_batch(batch.text, batch.len, &b, &why) && b.len == batch.len &&
+	       !b.base_offset && !(b.attributes & WIRE_COMPRESSION);
+}
+
+bool produce_is_plain(struct call *q)
+{
+	struct topic_key key;
+
+	if (q->version >= 3)
+		in_text(q);
+	cur_get(&q->in, 2 + 4); /* acks and timeout */
+	for (int32_t topic_cnt = in_cnt(q); topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		in_topic_key(q, has_ids(q), &key);
+		for (int32_t cnt = in_cnt(q); cnt > 0; cnt--) {
+			in_i32(q);
+			if (!is_plain(in_bytes(q)))
+				return false;
+			in_tags(q);
+		}
+		in_tags(q);
+	}
+	return !q->in.err;
 }
 
 void produce_fail(struct produce_part *part, int error, const char *message)

@@ -20,6 +20,7 @@ static void request_free(struct request *r)
 	list_remove(&r->wait_link);
 	identity_fini(&r->who);
 	buf_fini(&r->response);
+	stream_inserts_fini(&r->inserts);
 	buf_fini(&r->copy);
 	free(r);
 }

@@ -42,6 +42,7 @@ struct request {
 	struct word bytes;
 	struct call q;	     /* q.in starts after the header; q.out is &response */
 	struct buf response; /* a frame: a length prefix, the response header, and the body */
+	struct buf inserts;  /* struct stream_insert, for the response */
 	/* For the handler. on_free, if set, is called when the request is freed, finished or not.
 	 */
 	void *state;

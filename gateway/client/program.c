@@ -22,7 +22,8 @@ enum {
 	OPT_TOKENS,
 	OPT_CERT,
 	OPT_KEY,
-	OPT_OWN
+	OPT_OWN,
+	OPT_FLAG
 };
 
 /* Parses one option. Returns an error message, or NULL on success. */
@@ -57,6 +58,9 @@ static const char *take_option(const struct program *p, int option, struct progr
 		return NULL;
 	case OPT_OWN:
 		return p->take(optarg, own);
+	case OPT_FLAG:
+		o->has_flag = true;
+		return NULL;
 	case ':':
 		return "option requires a value";
 	default:
@@ -93,6 +97,7 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 		{ "tls-cert", required_argument, NULL, OPT_CERT },
 		{ "tls-key", required_argument, NULL, OPT_KEY },
 		{ p->option, required_argument, NULL, OPT_OWN },
+		{ p->flag, no_argument, NULL, OPT_FLAG },
 		{ NULL, 0, NULL, 0 },
 	};
 	const char *fault = NULL, *word = "";

@@ -13,6 +13,7 @@ struct program {
 	const char *option; /* name of the gateway's own option */
 	/* Parses that option's value. Returns an error message, or NULL on success. */
 	const char *(*take)(const char *value, void *ret);
+	const char *flag; /* name of its own option without a value, or NULL */
 };
 
 /* GnuTLS priorities that leave TLS 1.2 and later. RFC 8996 forbids the older versions. */
@@ -25,6 +26,7 @@ struct program_options {
 	bool is_default;		   /* no --listen was given, so any free port will do */
 	struct sockaddr_storage address;
 	const char *tokens, *tls_cert, *tls_key; /* paths, or NULL */
+	bool has_flag;				 /* program.flag was given */
 };
 
 /* Parses the command line. Returns false after printing help or an error; the caller then exits

@@ -250,6 +250,7 @@ static bool dispatch(struct conn *c)
 	} else if (relay_is_empty(&c->uplink.relay)) {
 		c->request = frames_take(&c->in);
 		c->request->key = q.key;
+		c->uplink.relay.plain_cnt = 0;
 		start_own(c, place);
 	} else {
 		return false;
@@ -259,16 +260,49 @@ static bool dispatch(struct conn *c)
 
 /* ---- The client's socket ---- */
 
+/* If so, the gateway reads only to the end of the current request, and then waits for the
+ * responses.
+ */
+static bool wants_loan(const struct conn *c)
+{
+	return c->all->kafka->lends && !c->is_input_over && uplink_wants_loan(&c->uplink);
+}
+
+static bool is_lent(const struct conn *c)
+{
+	return c->uplink.state == UPLINK_LENT;
+}
+
 static bool wants_input(const struct conn *c)
 {
-	return !c->is_input_over && !c->in.cnt;
+	return !c->is_input_over && !c->in.cnt && !is_lent(c) &&
+	       (c->splitter.partial || !wants_loan(c));
+}
+
+static void lend_if_due(struct conn *c)
+{
+	if (wants_loan(c) && !c->splitter.partial && !c->in.cnt && !c->request && !c->out.cnt &&
+	    relay_is_empty(&c->uplink.relay))
+		uplink_lend(&c->uplink, c->watch.fd);
+}
+
+static void take_unread(struct conn *c)
+{
+	struct frame *f = c->uplink.unread;
+	const struct iovec bytes = { f->bytes.data + FRAME_PREFIX_LEN, frame_body(f).len };
+
+	if (splitter_received(&c->splitter, (struct iovec[]){ bytes, bytes }, bytes.iov_len,
+			      &c->in))
+		end_input(c);
+	c->uplink.unread = NULL;
+	frame_free(f);
 }
 
 static void receive(struct conn *c)
 {
 	struct iovec room[2];
 	int cnt = splitter_room(&c->splitter, loop_scratch(c->loop), room);
-	ssize_t len = cnt < 0 ? cnt : link_read(&c->link, room, cnt);
+	ssize_t len = cnt < 0 ? cnt : link_read(&c->link, room, wants_loan(c) ? 1 : cnt);
 
 	if (len != -EAGAIN &&
 	    (len <= 0 || splitter_received(&c->splitter, room, (size_t)len, &c->in)))
@@ -312,6 +346,8 @@ static void step(struct conn *c)
 		free_if_unused(c);
 		return;
 	}
+	if (c->uplink.unread)
+		take_unread(c);
 	for (bool has_more = true; has_more;) {
 		unsigned waiting_cnt;
 
@@ -334,6 +370,7 @@ static void step(struct conn *c)
 			has_more = true;
 		}
 	}
+	lend_if_due(c);
 	loop_set_timer(c->loop, &c->idle, TIMER_IDLE);
 	if (is_finished(c) || !uplink_watch(&c->uplink, has_room(c)) ||
 	    !loop_watch(c->loop, &c->watch,
@@ -374,13 +411,23 @@ static void on_uplink(struct uplink *u)
 	step(CONTAINER_OF(u, struct conn, uplink));
 }
 
+/* The gateway sees no request of a lent connection, but the kernel knows its last activity. */
+static bool is_active_loan(const struct conn *c)
+{
+	struct tcp_info info;
+	socklen_t len = sizeof(info);
+
+	return is_lent(c) && !getsockopt(c->watch.fd, IPPROTO_TCP, TCP_INFO, &info, &len) &&
+	       MIN(info.tcpi_last_data_recv, info.tcpi_last_data_sent) < KAFKA_IDLE_S * 1000U;
+}
+
 /* A client that is waiting for a response is not idle. */
 static void on_idle(struct timer *t)
 {
 	struct conn *c = CONTAINER_OF(t, struct conn, idle);
 
 	if (!loop_is_ending(c->loop) && !c->is_input_over && !c->is_blocked &&
-	    (c->is_working || !relay_is_empty(&c->uplink.relay)))
+	    (c->is_working || !relay_is_empty(&c->uplink.relay) || is_active_loan(c)))
 		loop_set_timer(c->loop, t, TIMER_IDLE);
 	else
 		close_conn(c);

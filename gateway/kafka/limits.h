@@ -3,9 +3,10 @@
 #define TOPICFS_KAFKA_LIMITS_H
 
 #include "base/limits.h"
+#include "protocol/socket.h"
 
-/* One request: Kafka's socket.request.max.bytes. */
-#define KAFKA_REQUEST_MAX (100U * 1024U * 1024U)
+/* One request. */
+#define KAFKA_REQUEST_MAX SOCKET_CLIENT_REQUEST_MAX
 /* One request from a client that has not authenticated yet. */
 #define KAFKA_LOGIN_MAX (16U * 1024U)
 /* A read between two frames takes at most this many bytes, which are then copied. */
@@ -24,6 +25,12 @@
  * welcome. */
 #define KAFKA_RETRY_MS 50
 #define KAFKA_DIALS_MAX 100U
+/* A connection is lent to the broker after this many requests in a row that did not need the
+ * gateway. A large request or response counts once more for each KAFKA_LEND_BYTES. A client that
+ * has needed the gateway during a loan will probably do so again, so its next loan takes longer. */
+#define KAFKA_LEND_AFTER 32U
+#define KAFKA_LEND_AGAIN_AFTER 1024U
+#define KAFKA_LEND_BYTES (256U * KIB)
 /* Descriptors that the connection limit leaves for the event loops and the files of the mount. */
 #define KAFKA_SPARE_FILES 128U
 /* Event loops. One broker thread cannot keep more of them busy. */
@@ -34,8 +41,15 @@
 #define KAFKA_WORKER_IDLE_S 10
 #define KAFKA_STACK_BYTES (256U * 1024U)
 /* Freed memory that malloc keeps for the next large request, and how often it is released. */
-#define KAFKA_KEPT_BYTES (32 * 1024 * 1024)
+#define KAFKA_KEPT_BYTES (64 * 1024 * 1024)
 #define KAFKA_TRIM_MS 10000
+/* The largest allocation that glibc can serve from that memory. */
+#define KAFKA_REUSED_BYTES (32 * 1024 * 1024)
+/* The cache of compressed batches takes at most this much, and this share of the memory. An entry
+ * expires after one or two periods of KAFKA_CACHE_AGE_MS. */
+#define KAFKA_CACHE_BYTES (256U * MIB)
+#define KAFKA_CACHE_SHARE 16U
+#define KAFKA_CACHE_AGE_MS 30000
 /* Kafka's connections.max.idle.ms. */
 #define KAFKA_IDLE_S 600
 /* Decompressed size of one batch: the largest record plus its framing. */

@@ -2,7 +2,9 @@
 
 #include "gateway/kafka/limits.h"
 
+#include <endian.h>
 #include <errno.h>
+#include <stdalign.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -14,7 +16,8 @@ static void disconnect(struct uplink *u, enum uplink_state next)
 		close(u->watch.fd);
 	}
 	u->watch.fd = -1;
-	u->is_blocked = u->is_broken = false;
+	u->is_blocked = u->is_broken = u->was_lent = false;
+	u->return_cnt = 0;
 	splitter_fini(&u->splitter);
 	list_remove(&u->retry.link);
 	u->state = next;
@@ -126,7 +129,7 @@ static void on_welcome(struct uplink *u, struct word body)
 
 static bool is_connected(const struct uplink *u)
 {
-	return u->state == UPLINK_GREETING || u->state == UPLINK_OPEN;
+	return u->state == UPLINK_GREETING || u->state == UPLINK_OPEN || u->state == UPLINK_LENT;
 }
 
 static void on_end(struct uplink *u, bool is_crash)
@@ -137,13 +140,32 @@ static void on_end(struct uplink *u, bool is_crash)
 		pause_dial(u);
 		return;
 	}
+	err = is_crash && u->state == UPLINK_LENT ? -ECONNRESET : 0;
 	disconnect(u, UPLINK_DOWN);
-	err = relay_restart(&u->relay, is_crash, u->out);
+	if (!err)
+		err = relay_restart(&u->relay, is_crash, u->out);
 	if (!err)
 		return;
 	fprintf(stderr, "topicfs kafka: closing the connection from %s: %s\n", u->client->peer,
-		err == -ELOOP ? "lost the broker repeatedly during one request" : strerror(-err));
+		err == -ELOOP	     ? "lost the broker repeatedly during one request"
+		: err == -ECONNRESET ? "lost the broker while it served the client directly"
+				     : strerror(-err));
 	fail(u);
+}
+
+/* Takes a frame of SOCKET_RETURN, or a piece that was sent before the loan began. */
+static void on_lent_frame(struct uplink *u, struct frame *f)
+{
+	if (u->return_cnt == 1) {
+		u->unread = f;
+		u->state = UPLINK_OPEN;
+	} else if (u->return_cnt && frame_declared(f)) {
+		buf_consume(&f->bytes, FRAME_PREFIX_LEN);
+		frames_put(u->out, f);
+	} else {
+		frame_free(f);
+	}
+	u->return_cnt -= u->return_cnt > 0;
 }
 
 /* Takes the frame. */
@@ -151,6 +173,10 @@ static void on_frame(struct uplink *u, struct frame *f)
 {
 	int32_t len = frame_declared(f);
 
+	if (len >= 0 && u->state == UPLINK_LENT) {
+		on_lent_frame(u, f);
+		return;
+	}
 	if (len >= 0 && u->state == UPLINK_OPEN) {
 		u->dial_cnt = 0;
 		if (!relay_respond(&u->relay, loop_codecs(u->loop), f, u->out))
@@ -162,7 +188,9 @@ static void on_frame(struct uplink *u, struct frame *f)
 	if (len >= 0)
 		on_welcome(u, frame_body(f));
 	else if (len == SOCKET_AHEAD)
-		u->relay.expects_piece = true;
+		u->relay.expects_piece = u->state != UPLINK_LENT;
+	else if (len == SOCKET_RETURN && u->state == UPLINK_LENT)
+		u->return_cnt = 2;
 	else if (len == SOCKET_GOODBYE)
 		on_end(u, false);
 	else
@@ -245,6 +273,36 @@ void uplink_flush(struct uplink *u)
 		dial(u);
 }
 
+bool uplink_wants_loan(const struct uplink *u)
+{
+	return u->state == UPLINK_OPEN && !u->dial.is_tunnel && !u->is_broken &&
+	       u->relay.plain_cnt >= (u->was_lent ? KAFKA_LEND_AGAIN_AFTER : KAFKA_LEND_AFTER);
+}
+
+void uplink_lend(struct uplink *u, int fd)
+{
+	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(fd))] = { 0 };
+	uint32_t signal = htobe32((uint32_t)SOCKET_LEND);
+	struct msghdr m = { .msg_iov = &(struct iovec){ &signal, sizeof(signal) },
+			    .msg_iovlen = 1,
+			    .msg_control = control,
+			    .msg_controllen = sizeof(control) };
+	struct cmsghdr *h = CMSG_FIRSTHDR(&m);
+
+	PRE(u->state == UPLINK_OPEN && relay_is_empty(&u->relay));
+	*h = (struct cmsghdr){ .cmsg_len = CMSG_LEN(sizeof(fd)),
+			       .cmsg_level = SOL_SOCKET,
+			       .cmsg_type = SCM_RIGHTS };
+	memcpy(CMSG_DATA(h), &fd, sizeof(fd));
+	u->was_lent = true;
+	u->relay.plain_cnt = 0;
+	/* A Unix socket sends so few bytes whole or not at all. */
+	if (sendmsg(u->watch.fd, &m, MSG_NOSIGNAL) < 0)
+		return;
+	relay_clear(&u->relay);
+	u->state = UPLINK_LENT;
+}
+
 bool uplink_watch(struct uplink *u, bool wants_responses)
 {
 	return !is_connected(u) ||
@@ -263,6 +321,8 @@ void uplink_init(struct uplink *u)
 void uplink_close(struct uplink *u)
 {
 	relay_clear(&u->relay);
+	frame_free(u->unread);
+	u->unread = NULL;
 	u->is_cancelled = true;
 	if (u->state != UPLINK_LOCATING)
 		fail(u);

@@ -7,10 +7,11 @@
  *	LOCATING  a worker that asks the mount   GREETING, PAUSED
  *	PAUSED    the retry timer                DOWN
  *	GREETING  the welcome                    OPEN, LOCATING, PAUSED
- *	OPEN      the end of the connection      DOWN
+ *	OPEN      the end of the connection      DOWN, LENT
+ *	LENT      SOCKET_RETURN and its frames   OPEN, DOWN
  *
  * Any state can lead to FAILED, which is final and closes the client's connection. Requests are
- *sent only after the welcome, so a failed attempt to connect never leaves an outcome unknown.
+ * sent only after the welcome, so a failed attempt to connect never leaves an outcome unknown.
  */
 #ifndef TOPICFS_KAFKA_UPLINK_H
 #define TOPICFS_KAFKA_UPLINK_H
@@ -25,6 +26,7 @@ enum uplink_state {
 	UPLINK_PAUSED,
 	UPLINK_GREETING,
 	UPLINK_OPEN,
+	UPLINK_LENT,
 	UPLINK_FAILED
 };
 
@@ -39,6 +41,8 @@ struct uplink {
 
 	struct relay relay; /* the owner adds requests to relay.unsent */
 	enum uplink_state state;
+	/* The client's bytes that the broker has returned after a loan. The owner takes them. */
+	struct frame *unread;
 
 	/* Private. */
 	struct watch watch;
@@ -46,9 +50,11 @@ struct uplink {
 	struct timer retry;
 	struct job job;
 	struct dial dial;
-	int located;	   /* the worker's result */
-	unsigned dial_cnt; /* attempts since the last response */
+	int located;	     /* the worker's result */
+	unsigned dial_cnt;   /* attempts since the last response */
+	unsigned return_cnt; /* frames of SOCKET_RETURN that have yet to arrive */
 	bool is_blocked, is_broken, is_cancelled;
+	bool was_lent; /* on this connection to the broker */
 };
 
 void uplink_init(struct uplink *u);
@@ -57,6 +63,11 @@ void uplink_init(struct uplink *u);
 void uplink_close(struct uplink *u);
 /* Connects if necessary, and sends the unsent requests. */
 void uplink_flush(struct uplink *u);
+/* Whether the client's recent requests did not need the gateway. */
+bool uplink_wants_loan(const struct uplink *u);
+/* Lends the client's connection to the broker (SOCKET_LEND). On success the state is UPLINK_LENT.
+ */
+void uplink_lend(struct uplink *u, int fd);
 /* Registers the events to wait for. Returns false on failure. */
 MUST_CHECK bool uplink_watch(struct uplink *u, bool wants_responses);
 

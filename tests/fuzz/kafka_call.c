@@ -60,7 +60,7 @@ static bool is_whole(const struct frame *f)
 static void convert_fetch(struct codecs *codecs, const struct call *q, const uint8_t *data,
 			  size_t len)
 {
-	const struct frame fetch = { .version = q->version, .is_flexible = q->is_flexible };
+	struct frame fetch = { .version = q->version, .is_flexible = q->is_flexible };
 	struct pieces pieces = { 0 };
 	struct frames out;
 

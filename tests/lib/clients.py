@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from beside import Beside
+from beside import USES_SOCKET, Beside
 from t import CASE_DIR, assert_eq, fail
 
 # `make` installs kafka-python and confluent-kafka in this directory.
@@ -24,8 +24,8 @@ from kafka.record.default_records import DefaultRecordBatchBuilder
 class Kafka(Beside):
     """Runs `topicfs kafka` on the test case's mount."""
 
-    def __init__(self, *options, **where):
-        super().__init__("kafka", *options, **where)
+    def __init__(self, *options, direct=USES_SOCKET, **where):
+        super().__init__("kafka", *options, *(["--direct"] if direct else []), **where)
         self.address = f"127.0.0.1:{self.port}"
 
     def kcat(self, *argv, stdin=b"", status=0, limit_s=40):

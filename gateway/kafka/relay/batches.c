@@ -6,6 +6,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <stdlib.h>
 
 /* Byte positions in a batch header; see record/record_wire.h. */
 enum { AT_LEN = 8, AT_MAGIC = 16, AT_CODEC = 22 };
@@ -47,6 +48,7 @@ struct unpacking {
 	 * bounds the time for one request. */
 	size_t budget;
 	bool is_idempotent; /* all accepted batches have sequence numbers */
+	bool is_plain;	    /* no batch has been changed */
 };
 
 /* Parses the fields before the topics. Returns acks. */
@@ -117,6 +119,17 @@ static void store_padded_len(const struct call *q, uint8_t *p, uint32_t len)
 		       (i + 1 < VARINT_MAX_LEN ? 0x80 : 0);
 }
 
+/* Allocates the expected size at once. Doubling would copy the batches, and would soon exceed the
+ * size up to which malloc() reuses memory. */
+static void begin_copy(struct unpacking *u)
+{
+	size_t cap = MIN(4 * u->q.in.len + KAFKA_SCRATCH_BYTES, (size_t)KAFKA_REUSED_BYTES - MIB);
+
+	u->out.data = malloc(cap);
+	u->out.cap = u->out.data ? cap : 0;
+	socket_frame_begin(&u->out);
+}
+
 /* Replaces the records field that starts at `field`. b is valid unless there is an error. */
 static int replace_batch(struct unpacking *u, size_t field, struct word records,
 			 const struct wire_batch *b, int error)
@@ -124,7 +137,7 @@ static int replace_batch(struct unpacking *u, size_t field, struct word records,
 	size_t prefix_len = u->q.is_flexible ? VARINT_MAX_LEN : 4, start;
 
 	if (!u->out.len)
-		socket_frame_begin(&u->out);
+		begin_copy(u);
 	buf_put(&u->out, u->body + u->copied, field - u->copied);
 	u->copied = u->q.in.pos;
 	buf_put_zero(&u->out, prefix_len);
@@ -157,6 +170,8 @@ static void unpack_partition(struct unpacking *u)
 	if (u->q.in.err)
 		return;
 	error = check_batch(&u->q, records, &b);
+	if (error || b.base_offset || b.attributes & WIRE_COMPRESSION)
+		u->is_plain = false;
 	if (error ? records.len < VERDICT_LEN : b.attributes & WIRE_COMPRESSION)
 		error = replace_batch(u, field, records, &b, error);
 	else
@@ -172,7 +187,8 @@ int batches_unpack(struct codecs *codecs, struct frame *request)
 	struct unpacking u = { .codecs = codecs,
 			       .body = request->bytes.data + FRAME_PREFIX_LEN,
 			       .budget = SOCKET_FRAME_MAX - MIB - body.len,
-			       .is_idempotent = true };
+			       .is_idempotent = true,
+			       .is_plain = true };
 	struct call *q = &u.q;
 	int16_t acks;
 	int r;
@@ -201,6 +217,8 @@ int batches_unpack(struct codecs *codecs, struct frame *request)
 	} else {
 		buf_fini(&u.out);
 	}
+	request->has_records = true;
+	request->is_plain = u.is_plain;
 	request->recovery = !acks	      ? RECOVERY_DROP
 			    : u.is_idempotent ? RECOVERY_RESEND
 					      : RECOVERY_TIME_OUT;
@@ -266,6 +284,8 @@ struct packing {
 	struct call q;
 	uint8_t *body; /* the bytes of q.in */
 	size_t read, written;
+	size_t codec_len; /* the bytes that were to be compressed */
+	bool has_records;
 	struct buf packed;
 	struct buf references; /* struct reference */
 };
@@ -295,6 +315,7 @@ static void pack_batch(struct packing *p, size_t len)
 
 	if (kind == WIRE_ZSTD && p->q.version < FETCH_ZSTD_SINCE)
 		kind = WIRE_LZ4;
+	p->codec_len += kind == WIRE_PLAIN ? 0 : len;
 	buf_reset(&p->packed);
 	if (!codec_pack(p->codecs, kind, plain, &p->packed) || p->packed.len >= plain.len)
 		kind = WIRE_PLAIN;
@@ -347,6 +368,7 @@ static void pack_records(struct packing *p)
 
 	if (!records.len)
 		return;
+	p->has_records = true;
 	keep(p, begin);
 	field = p->written;
 	keep(p, end - records.len);
@@ -436,7 +458,7 @@ static int put_fragments(const struct packing *p, struct pieces *pieces, struct 
 	return r;
 }
 
-int batches_pack(struct codecs *codecs, const struct frame *request, struct pieces *pieces,
+int batches_pack(struct codecs *codecs, struct frame *request, struct pieces *pieces,
 		 struct frame *response, struct frames *out)
 {
 	struct packing p = { .codecs = codecs,
@@ -458,6 +480,8 @@ int batches_pack(struct codecs *codecs, const struct frame *request, struct piec
 		in_tags(q);
 	}
 	buf_fini(&p.packed);
+	request->has_records = p.has_records;
+	request->is_plain = p.codec_len + (pieces ? pieces->codec_len : 0) <= SOCKET_LENT_PLAIN_MAX;
 	r = q->in.err ? -EBADMSG : buf_err(&p.references);
 	if (!r) {
 		keep(&p, q->in.len);
@@ -484,6 +508,7 @@ int pieces_add(struct pieces *pieces, struct codecs *codecs, struct frame *frame
 		return -EBADMSG;
 	}
 	frame->bytes.len = FRAME_PREFIX_LEN + p.written;
+	pieces->codec_len += p.codec_len;
 	pieces->v[pieces->cnt++] = frame;
 	return 0;
 }

@@ -19,6 +19,7 @@ MUST_CHECK int batches_time_out(struct frame *request);
 struct pieces {
 	struct frame *v[SOCKET_PIECES_MAX]; /* owned; NULL once a response has taken it */
 	unsigned cnt;
+	size_t codec_len; /* the bytes that were to be compressed */
 };
 
 /* Takes the frame, also on failure. Fails with -EBADMSG. */
@@ -27,7 +28,7 @@ void pieces_clear(struct pieces *pieces);
 /* Compresses and seals the batches of a Fetch response, which it takes, and queues the result in
  * `out`. If the response refers to pieces, the result is several fragments that the client receives
  * as one frame. pieces may be NULL. Fails with -EBADMSG or -ENOMEM, and then queues nothing. */
-MUST_CHECK int batches_pack(struct codecs *codecs, const struct frame *request,
-			    struct pieces *pieces, struct frame *response, struct frames *out);
+MUST_CHECK int batches_pack(struct codecs *codecs, struct frame *request, struct pieces *pieces,
+			    struct frame *response, struct frames *out);
 
 #endif

@@ -1,5 +1,7 @@
 #include "gateway/kafka/relay/codec.h"
 
+#include "protocol/socket.h"
+
 #include <endian.h>
 #include <errno.h>
 #include <lz4frame.h>
@@ -12,6 +14,11 @@
 #define STEP (64U * 1024U)
 /* A zstd context keeps the window of its last frame. A larger context is freed after use. */
 #define ZSTD_KEPT_BYTES (8U * MIB)
+/* Some clients cannot decompress more than this from a zstd frame that omits its size. */
+#define CACHED_MAX (1U * MIB)
+#define LZ4_MAGIC 0x184D2204U
+#define LZ4_INDEPENDENT 0x20U
+#define LZ4_DICTIONARY 0x01U
 /* Java's snappy framing is this header, followed by length-prefixed blocks. */
 #define SNAPPY_MAGIC_LEN 8U
 #define SNAPPY_BLOCK_BYTES (64U * 1024U)
@@ -26,6 +33,9 @@ struct codecs {
 	LZ4F_cctx *lz4_out;
 	ZSTD_DCtx *zstd_in;
 	ZSTD_CCtx *zstd_out;
+	struct cache_user *cache; /* owned; may be NULL */
+	/* The last input was one frame, in a form that every client can decompress. */
+	bool is_portable;
 };
 
 struct codecs *codecs_new(void)
@@ -45,7 +55,20 @@ void codecs_free(struct codecs *c)
 	LZ4F_freeCompressionContext(c->lz4_out);
 	ZSTD_freeDCtx(c->zstd_in);
 	ZSTD_freeCCtx(c->zstd_out);
+	cache_user_free(c->cache);
 	free(c);
+}
+
+bool codecs_use_cache(struct codecs *c, struct cache *cache)
+{
+	PRE(!c->cache);
+	c->cache = cache_user_new(cache);
+	return c->cache;
+}
+
+static bool may_be_cached(const struct codecs *c, size_t plain_len)
+{
+	return c->cache && plain_len >= SOCKET_UNMERGED_MIN && plain_len <= CACHED_MAX;
 }
 
 /* ---- Decompression. `end` is the largest permitted length of out. ---- */
@@ -80,6 +103,8 @@ static int unpack_gzip(struct codecs *c, struct word data, size_t end, struct bu
 		state = inflate(z, Z_NO_FLUSH);
 		out->len += room - z->avail_out;
 	}
+	/* inflate() also accepts a zlib header. */
+	c->is_portable = state == Z_STREAM_END && !z->avail_in && *data.text == 0x1f;
 	return state == Z_STREAM_END ? 0 : -EBADMSG;
 }
 
@@ -138,6 +163,8 @@ static int unpack_lz4(struct codecs *c, struct word data, size_t end, struct buf
 			pos += taken;
 		}
 	}
+	c->is_portable = !r && pos == data.len && le32_load(data.text) == LZ4_MAGIC &&
+			 (data.text[4] & (LZ4_INDEPENDENT | LZ4_DICTIONARY)) == LZ4_INDEPENDENT;
 	/* In liblz4 1.9, a reset leaves the content size of an unfinished frame behind. */
 	if (r) {
 		LZ4F_freeDecompressionContext(c->lz4_in);
@@ -169,6 +196,7 @@ static int unpack_zstd(struct codecs *c, struct word data, size_t end, struct bu
 		else
 			out->len += to.pos;
 	}
+	c->is_portable = !r && in.pos == in.size && le32_load(data.text) == ZSTD_MAGICNUMBER;
 	if (r || ZSTD_sizeof_DCtx(c->zstd_in) > ZSTD_KEPT_BYTES) {
 		ZSTD_freeDCtx(c->zstd_in);
 		c->zstd_in = NULL;
@@ -179,7 +207,7 @@ static int unpack_zstd(struct codecs *c, struct word data, size_t end, struct bu
 int codec_unpack(struct codecs *c, enum wire_compression kind, struct word data, size_t max,
 		 struct buf *out)
 {
-	size_t end = out->len + max;
+	size_t start = out->len, end = start + max;
 	int r = -EOPNOTSUPP;
 
 	switch (kind) {
@@ -190,6 +218,7 @@ int codec_unpack(struct codecs *c, enum wire_compression kind, struct word data,
 		break;
 	case WIRE_SNAPPY:
 		r = unpack_snappy(data, end, out);
+		c->is_portable = true;
 		break;
 	case WIRE_LZ4:
 		r = unpack_lz4(c, data, end, out);
@@ -198,7 +227,12 @@ int codec_unpack(struct codecs *c, enum wire_compression kind, struct word data,
 		r = unpack_zstd(c, data, end, out);
 		break;
 	}
-	return out->len > end ? -EMSGSIZE : r;
+	if (out->len > end)
+		return -EMSGSIZE;
+	if (!r && c->is_portable && may_be_cached(c, out->len - start))
+		cache_put(c->cache, (uint8_t)kind,
+			  (struct word){ (const char *)out->data + start, out->len - start }, data);
+	return r;
 }
 
 /* ---- Compression, at each codec's fastest regular level ---- */
@@ -291,6 +325,9 @@ static bool pack_zstd(struct codecs *c, struct word data, struct buf *out)
 
 bool codec_pack(struct codecs *c, enum wire_compression kind, struct word data, struct buf *out)
 {
+	if (kind != WIRE_PLAIN && may_be_cached(c, data.len) &&
+	    cache_get(c->cache, (uint8_t)kind, data, out))
+		return true;
 	switch (kind) {
 	case WIRE_PLAIN:
 		break;

@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/word.h"
+#include "gateway/kafka/relay/cache.h"
 #include "record/record_wire.h"
 
 /* The libraries' contexts, for one thread. Each is created at its first use. */
@@ -11,6 +12,9 @@ struct codecs;
 struct codecs *codecs_new(void);
 /* Accepts NULL. */
 void codecs_free(struct codecs *c);
+/* From now on, codec_pack() reuses the input of codec_unpack() if the records are the same. Returns
+ * false on failure. */
+MUST_CHECK bool codecs_use_cache(struct codecs *c, struct cache *cache);
 
 /* Appends the decompressed records to out. Snappy may be raw or have Java's framing. Returns 0,
  * -EBADMSG for corrupt data, -EMSGSIZE above max bytes, -ENOMEM, or -EOPNOTSUPP for an unknown

@@ -32,6 +32,8 @@ struct frame {
 	bool is_flexible;
 	enum frame_recovery recovery;
 	unsigned crash_cnt;
+	bool has_records; /* a Produce, or a Fetch whose response has records */
+	bool is_plain;	  /* the broker could have served it on a lent connection */
 	bool is_answered; /* `bytes` is the gateway's response and is not sent to the broker */
 };
 

@@ -78,9 +78,20 @@ static void release_answered(struct relay *r, struct frames *out)
 	}
 }
 
+static void count_plain(struct relay *r, const struct frame *request, size_t response_len)
+{
+	size_t weight = 1 + (request->bytes.len + response_len) / KAFKA_LEND_BYTES;
+
+	if (!request->is_plain)
+		r->plain_cnt = 0;
+	else if (request->has_records && r->plain_cnt < KAFKA_LEND_AGAIN_AFTER)
+		r->plain_cnt += (unsigned)weight;
+}
+
 int relay_respond(struct relay *r, struct codecs *codecs, struct frame *response,
 		  struct frames *out)
 {
+	size_t queued = out->len;
 	struct frame *request;
 	int err;
 
@@ -96,6 +107,8 @@ int relay_respond(struct relay *r, struct codecs *codecs, struct frame *response
 	} else {
 		frames_put(out, response);
 	}
+	if (!err)
+		count_plain(r, request, out->len - queued);
 	frame_free(request);
 	if (!err)
 		release_answered(r, out);

@@ -12,10 +12,11 @@ struct relay {
 	struct frames sent, unsent;
 	struct pieces *pieces; /* owned; NULL while there are none */
 	bool expects_piece;    /* the last frame was SOCKET_AHEAD */
+	unsigned plain_cnt;    /* recent requests in a row that were plain; see KAFKA_LEND_AFTER */
 };
 
 void relay_init(struct relay *r);
-/* Drops all requests. */
+/* Drops all requests and pieces. */
 void relay_clear(struct relay *r);
 bool relay_is_empty(const struct relay *r);
 /* Whether further requests must wait. */

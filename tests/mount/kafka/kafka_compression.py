@@ -5,6 +5,7 @@ from clients import *
 from kafka_wire import Connection, Transactional, fetch_body, fetched, settled
 
 import confluent_kafka
+from kafka.record.util import calc_crc32c
 
 CODECS = {"gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
 # More than one block of lz4 and of snappy.
@@ -32,6 +33,18 @@ with Broker() as broker, Kafka() as kafka:
     consumer.close()
     for name in CODECS:
         assert_eq(VALUES, [m.value() for m in got if m.topic() == name], name)
+
+    # Recent batches keep the producer's bytes, unless some clients could not decompress those.
+    make_topic("same")
+    kept, padded = batch_of(VALUES[:9], compression=1), bytearray(batch_of(VALUES, compression=1))
+    padded += b"junk"
+    padded[8:12] = struct.pack(">i", len(padded) - 12)
+    padded[17:21] = struct.pack(">I", calc_crc32c(bytes(padded[21:])))
+    for records in (batch_of([b"z" * 200], compression=1), kept, bytes(padded)):
+        assert_eq(0, via.produce(b"same", records))
+    response = via.ask(1, 4, fetch_body(b"same", 0))
+    assert kept[61:] in response and b"junk" not in response
+    assert_eq([b"z" * 200, *VALUES[:9], *VALUES], [r.value for b in fetched(response) for r in b])
 
     # Each batch keeps its codec: plain and idempotent producers, the mount, and a transaction.
     make_topic("t")

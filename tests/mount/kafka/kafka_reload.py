@@ -91,6 +91,8 @@ def check(broker, kafka, disturb, name, errors):
 
 
 allow_log("signal 9|SIGKILL|[Kk]illed")
-with Broker() as broker, Kafka() as kafka:
+with Broker() as broker, Kafka(direct=False) as kafka:
     check(broker, kafka, lambda _: run(TOPICFS, "reload", MNT), "reload", {0})
+    with Kafka(direct=True) as direct:
+        check(broker, direct, lambda _: run(TOPICFS, "reload", MNT), "direct", {0})
     check(broker, kafka, crash, "crash", {0, TIMED_OUT})

@@ -245,7 +245,7 @@ static struct frame *fetch_response(int16_t version, const struct buf *records)
 static void check_packed(struct codecs *codecs, int16_t version, struct pieces *pieces,
 			 struct frame *given, struct buf *wanted)
 {
-	const struct frame request = { .version = version, .is_flexible = version >= 12 };
+	struct frame request = { .version = version, .is_flexible = version >= 12 };
 	struct frame *expected = fetch_response(version, wanted);
 	struct buf got = { 0 };
 	struct frames out;
@@ -281,7 +281,7 @@ static struct frame *referring_response(int16_t version, uint8_t first, uint8_t 
 static void check_pieces(struct codecs *codecs, int16_t version, struct buf *given,
 			 struct buf *wanted)
 {
-	const struct frame request = { .version = version, .is_flexible = version >= 12 };
+	struct frame request = { .version = version, .is_flexible = version >= 12 };
 	struct pieces pieces = { 0 };
 	struct frames out;
 
