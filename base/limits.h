@@ -57,6 +57,12 @@ static_assert(ATOMIC_WRITE_MAX == 255 * 4096, "255 pages");
 /* One schema, and all together: each broker has them in memory and in its snapshots. */
 #define SCHEMA_LEN_MAX (512U * 1024U)
 #define SCHEMA_BYTES_MAX (32U * 1024U * 1024U)
+/* The references of one schema. Comparing two lists takes quadratic time. */
+#define SCHEMA_DIRECT_MAX 100U
+/* The schemas that one schema reaches through references, and their total length. They are all
+ * compiled with it, on the broker's thread. */
+#define SCHEMA_REACH_MAX 200U
+#define SCHEMA_REACH_BYTES_MAX (2U * 1024U * 1024U)
 /* Largest name that the mount resolves (NAME_MAX of Linux). */
 #define NODE_NAME_MAX 255
 

@@ -4,15 +4,33 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_SCHEMAS_H
 #define TOPICFS_FUSEFS_BACKEND_SCHEMAS_H
 
+#include "base/word.h"
 #include "fusefs/backend.h"
 
 /* A version of a subject. Its strings are borrowed until the next change. */
 struct be_schema {
 	uint32_t version, id;
-	const char *format; /* "json" or "avro" */
-	const char *text;
-	size_t len;
+	const char *format; /* "json", "avro" or "protobuf" */
+	const void *stored; /* for schema_print() */
 	int64_t created_ms;
+};
+
+enum be_schema_view { BE_SCHEMA_TEXT, BE_SCHEMA_REFERENCES, BE_SCHEMA_DESCRIPTOR };
+
+struct be_reference {
+	struct word name, subject;
+	uint32_t version; /* 0: the latest */
+};
+
+/* A schema that a client has written. Everything is borrowed. */
+struct be_schema_text {
+	const char *subject;
+	uint32_t version, id; /* 0: none is given */
+	const char *format;   /* "": detect it */
+	struct word text;
+	const struct be_reference *references;
+	uint32_t reference_cnt;
+	struct be_caller caller; /* must be able to read the references */
 };
 
 struct schema_backend {
@@ -22,7 +40,8 @@ struct schema_backend {
 	bool (*subject_find)(void *ctx, const char *name, struct be_subject *ret);
 	bool (*subject_by_serial)(void *ctx, uint64_t serial, struct be_subject *ret);
 	bool (*subject_at)(void *ctx, uint32_t idx, struct be_subject *ret);
-	/* The text of the subject's config. */
+	/* The text of the subject's config. Here and in subject_config(), "" means the global one.
+	 */
 	int (*subject_text)(void *ctx, const char *subject, struct buf *out);
 	/* Changes, as in topic_backend. The kernel has already checked the caller's permissions
 	 * (default_permissions). */
@@ -38,16 +57,20 @@ struct schema_backend {
 	/* Finds the first version with this number or a higher one. */
 	bool (*schema_from)(void *ctx, const char *subject, uint32_t version,
 			    struct be_schema *ret);
-	/* Registers a version. If id is 0, the broker assigns one. If format is "", it is detected
-	 * from the text. Returns -ENODATA for incomplete text, -EBADMSG for an invalid schema,
-	 * -EPERM if it is incompatible with earlier versions, or another errno with why. */
-	int (*schema_put)(void *ctx, const char *subject, uint32_t version, uint32_t id,
-			  const char *format, const char *text, size_t len,
-			  struct completion *token, struct be_why *why);
-	/* Checks the text against this version under the subject's compatibility setting. Fails
-	 * like schema_put(). */
-	int (*schema_check)(void *ctx, const char *subject, uint32_t version, const char *text,
-			    size_t len, struct be_why *why);
+	int (*schema_print)(void *ctx, const struct be_schema *schema, enum be_schema_view view,
+			    struct buf *out);
+	/* Registers a version. Without an id, the broker assigns one. Returns -ENODATA for
+	 * incomplete text, -EBADMSG for an invalid schema, -EPERM if it is incompatible with
+	 * earlier versions or the mode forbids it, or another errno with why. */
+	int (*schema_put)(void *ctx, const struct be_schema_text *sent, struct completion *token,
+			  struct be_why *why);
+	/* Checks the text against its version under the subject's compatibility setting or, without
+	 * a version, as schema_put() would. Requires write permission. Fails like schema_put(). */
+	int (*schema_check)(void *ctx, const struct be_schema_text *sent, struct be_why *why);
+	/* Appends the line of the subject's version that equals the text, if there is one. Requires
+	 * read permission. After -EAGAIN, another call continues the search. */
+	int (*schema_look_up)(void *ctx, const struct be_schema_text *sent, bool with_deleted,
+			      struct buf *out, struct be_why *why);
 	/* Unless is_permanent, the version is soft-deleted: its id stays valid. */
 	int (*schema_delete)(void *ctx, const char *subject, uint32_t version, bool is_permanent,
 			     struct completion *token, struct be_why *why);
@@ -55,6 +78,8 @@ struct schema_backend {
 	 * serial, and the name and permissions that its subject had. */
 	bool (*schema_deleted_from)(void *ctx, uint64_t serial, struct be_subject *ret_subject,
 				    struct be_schema *ret);
+	/* One line for each soft-deleted version. */
+	int (*deleted_text)(void *ctx, struct buf *out);
 	/* Permanently deletes a soft-deleted version. */
 	int (*schema_purge)(void *ctx, const char *subject, uint64_t serial,
 			    struct completion *token, struct be_why *why);

@@ -55,6 +55,7 @@ struct metadata *metadata_new(const uint8_t cluster_id[16])
 		return NULL;
 	memcpy(md->cluster_id, cluster_id, 16);
 	md->topics.folds = true;
+	md->registry.compatibility = METADATA_COMPATIBILITY_UNSET;
 	return md;
 }
 

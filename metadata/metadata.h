@@ -89,10 +89,14 @@ struct metadata_group {
 /* A version of a subject. */
 struct metadata_schema {
 	uint32_t version;
-	uint32_t id;	/* the same for the same text in all subjects; never assigned again */
+	uint32_t id;	/* the same for equal schemas in all subjects; never assigned again */
 	uint8_t format; /* as schema/schema.h numbers them */
 	int64_t created_ms;
-	uint64_t hash; /* of format and text: an import may reuse a permanently deleted id */
+	/* Of format, text and references: an import may reuse a permanently deleted id. */
+	uint64_t hash;
+	bool is_extended;    /* it needs wire version 6 */
+	uint8_t *references; /* owned; read with metadata_next_reference() */
+	uint32_t references_len;
 	uint32_t len;
 	char text[];
 };
@@ -106,6 +110,13 @@ struct metadata_deleted {
 	struct metadata_schema *schema; /* owned */
 };
 
+/* The settings of a subject, or the global ones. Each of them may be unset. */
+struct subject_config {
+	uint8_t compatibility; /* METADATA_COMPATIBILITY_MAX at most */
+	uint8_t mode;	       /* enum subject_mode */
+	uint8_t normalize;     /* SUBJECT_NORMALIZE_*; only stored, for registry clients */
+};
+
 struct metadata_subject {
 	char name[TOPIC_NAME_MAX + 1];
 	uint8_t id[16];	 /* begins with the serial */
@@ -113,7 +124,7 @@ struct metadata_subject {
 	uint32_t uid, gid;
 	uint16_t mode;
 	int64_t created_ms, changed_ms;
-	uint8_t compatibility;		  /* METADATA_COMPATIBILITY_MAX at most */
+	struct subject_config config;
 	struct metadata_schema **schemas; /* in the order of versions */
 	uint32_t schema_cnt;
 	struct catalog_entry entry; /* metadata_subject.c's */
@@ -209,6 +220,26 @@ const struct metadata_schema *metadata_schema_from(const struct metadata_subject
 const struct metadata_schema *metadata_last_schema(const struct metadata_subject *s);
 /* Soft-deleted versions in the order of serials: the first from this serial on, or NULL. */
 const struct metadata_deleted *metadata_deleted_from(const struct metadata *md, uint64_t serial);
+/* A position in a walk over all versions. It starts zeroed. */
+struct metadata_walk {
+	uint32_t subject_idx, idx;
+	const char *subject;			/* of the version that was returned last */
+	const struct metadata_deleted *deleted; /* NULL if that version is live */
+};
+/* Returns the live versions by subject, then the soft-deleted ones, and then NULL. */
+const struct metadata_schema *metadata_next_schema(const struct metadata *md,
+						   struct metadata_walk *w);
+/* The live or soft-deleted version that a reference names, or NULL. */
+const struct metadata_schema *metadata_resolve(const struct metadata *md,
+					       const struct metadata_reference *ref);
+/* The global settings of the registry. */
+const struct subject_config *metadata_registry_config(const struct metadata *md);
+/* The settings that apply to a subject: its own, or else the global ones. s may be NULL. */
+struct subject_config metadata_subject_config(const struct metadata *md,
+					      const struct metadata_subject *s);
+/* Fails with -EPERM if the subject, or for NULL the registry, is in read-only mode. */
+MUST_CHECK int metadata_check_writable(const struct metadata *md, const struct metadata_subject *s,
+				       char ret_sentence[SENTENCE_MAX]);
 /* Brokers by node id; and in the order of node ids, NULL beyond the last. */
 const struct metadata_broker *metadata_find_broker(const struct metadata *md, uint32_t node);
 const struct metadata_broker *metadata_broker_at(const struct metadata *md, uint32_t idx);

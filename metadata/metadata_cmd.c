@@ -95,6 +95,37 @@ void metadata_get_assign(const struct metadata_cmd *cmd, unsigned idx, struct me
 		ret->nodes[i] = le32_load(data + 20 + i * 4);
 }
 
+void metadata_put_reference(struct buf *out, const struct metadata_reference *ref)
+{
+	metadata_put_str(out, ref->name);
+	metadata_put_str(out, ref->subject);
+	buf_put_le32(out, ref->version);
+	buf_put_le32(out, ref->id);
+}
+
+bool metadata_next_reference(struct cursor *c, struct metadata_reference *ret)
+{
+	if (c->err || !cur_left(c))
+		return false;
+	metadata_get_str(c, METADATA_STR_MAX, ret->name);
+	metadata_get_str(c, TOPIC_NAME_MAX, ret->subject);
+	ret->version = cur_get_le32(c);
+	ret->id = cur_get_le32(c);
+	return !c->err;
+}
+
+bool metadata_references_are_valid(const uint8_t *data, size_t len)
+{
+	struct metadata_reference ref;
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	for (unsigned cnt = 1; metadata_next_reference(&c, &ref); cnt++)
+		if (cnt > SCHEMA_DIRECT_MAX || !*ref.name || strpbrk(ref.name, "\r\n"))
+			return false;
+	return !c.err;
+}
+
 static void put_change(struct buf *out, const struct setting *s, bool reset, int64_t num,
 		       const char *text, size_t text_len)
 {
@@ -229,6 +260,13 @@ static void put_subject(struct buf *out, const struct metadata_cmd *cmd)
 		buf_put_u8(out, cmd->perms_mask);
 		put_owner(out, cmd);
 	}
+	if (cmd->kind == METADATA_REGISTRY_CONFIG) {
+		buf_put_u8(out, cmd->config_mask);
+		buf_put_u8(out, cmd->compatibility);
+		buf_put_u8(out, cmd->subject_mode);
+		buf_put_u8(out, cmd->normalize);
+		return;
+	}
 	if (cmd->kind == METADATA_SCHEMA_PURGE)
 		buf_put_le64(out, cmd->deleted_serial);
 	else if (cmd->kind >= METADATA_SCHEMA_PUT)
@@ -239,8 +277,14 @@ static void put_subject(struct buf *out, const struct metadata_cmd *cmd)
 	buf_put_u8(out, cmd->format);
 	buf_put_le32(out, cmd->schema_len);
 	buf_put(out, cmd->schema, cmd->schema_len);
-	if (cmd->kind == METADATA_SCHEMA_IMPORT)
+	if (cmd->kind != METADATA_SCHEMA_PUT)
 		buf_put_le32(out, cmd->schema_id);
+	if (cmd->kind != METADATA_SCHEMA_REGISTER)
+		return;
+	buf_put_le32(out, cmd->equal_id);
+	buf_put_le64(out, cmd->equal_hash);
+	buf_put_le32(out, cmd->references_len);
+	buf_put(out, cmd->references, cmd->references_len);
 }
 
 static void put_assignments(struct buf *out, const struct metadata_cmd *cmd)
@@ -348,11 +392,9 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 	case METADATA_REMOVE:
 		put_cluster(out, cmd);
 		break;
-	case METADATA_SUBJECT_CREATE:
-	case METADATA_SUBJECT_DELETE:
-	case METADATA_SUBJECT_CONFIG:
-	case METADATA_SUBJECT_PERMS:
-	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
+	case METADATA_SUBJECT_CREATE ... METADATA_SCHEMA_IMPORT:
+	case METADATA_SCHEMA_REGISTER:
+	case METADATA_REGISTRY_CONFIG:
 		put_subject(out, cmd);
 		break;
 	case METADATA_OVERRIDES:
@@ -453,6 +495,8 @@ static int get_insync(struct cursor *c, struct metadata_cmd *cmd)
 
 static int get_subject(struct cursor *c, struct metadata_cmd *cmd)
 {
+	unsigned format_max = METADATA_FORMAT_PUT_MAX;
+
 	if (cmd->kind == METADATA_SUBJECT_CREATE)
 		get_owner(c, cmd);
 	metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
@@ -474,9 +518,31 @@ static int get_subject(struct cursor *c, struct metadata_cmd *cmd)
 	cmd->format = cur_get_u8(c);
 	cmd->schema_len = cur_get_le32(c);
 	cmd->schema = cur_get(c, cmd->schema_len);
-	if (cmd->kind == METADATA_SCHEMA_IMPORT)
+	if (cmd->kind != METADATA_SCHEMA_PUT)
 		cmd->schema_id = cur_get_le32(c);
-	return c->err || (cmd->format && cmd->format <= METADATA_FORMAT_MAX) ? 0 : -EPROTONOSUPPORT;
+	if (cmd->kind == METADATA_SCHEMA_REGISTER) {
+		cmd->equal_id = cur_get_le32(c);
+		cmd->equal_hash = cur_get_le64(c);
+		cmd->references_len = cur_get_le32(c);
+		cmd->references = cur_get(c, cmd->references_len);
+		format_max = METADATA_FORMAT_MAX;
+	}
+	if (c->err || !metadata_references_are_valid(cmd->references, cmd->references_len))
+		return -EBADMSG;
+	return cmd->format && cmd->format <= format_max ? 0 : -EPROTONOSUPPORT;
+}
+
+static int get_registry_config(struct cursor *c, struct metadata_cmd *cmd)
+{
+	metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
+	cmd->config_mask = cur_get_u8(c);
+	cmd->compatibility = cur_get_u8(c);
+	cmd->subject_mode = cur_get_u8(c);
+	cmd->normalize = cur_get_u8(c);
+	if (cmd->config_mask > SUBJECT_SET_ALL || cmd->compatibility > METADATA_COMPATIBILITY_MAX ||
+	    cmd->subject_mode > SUBJECT_IMPORT || cmd->normalize > SUBJECT_NORMALIZE_TRUE)
+		return -EPROTONOSUPPORT;
+	return 0;
 }
 
 static int get_overrides(struct cursor *c, struct metadata_cmd *cmd)
@@ -545,12 +611,11 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		if (cmd->kind == METADATA_ADD)
 			metadata_get_str(c, METADATA_STR_MAX, cmd->address);
 		return 0;
-	case METADATA_SUBJECT_CREATE:
-	case METADATA_SUBJECT_DELETE:
-	case METADATA_SUBJECT_CONFIG:
-	case METADATA_SUBJECT_PERMS:
-	case METADATA_SCHEMA_PUT ... METADATA_SCHEMA_IMPORT:
+	case METADATA_SUBJECT_CREATE ... METADATA_SCHEMA_IMPORT:
+	case METADATA_SCHEMA_REGISTER:
 		return get_subject(c, cmd);
+	case METADATA_REGISTRY_CONFIG:
+		return get_registry_config(c, cmd);
 	case METADATA_OVERRIDES:
 		return get_overrides(c, cmd);
 	}
@@ -594,73 +659,45 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 
 const char *metadata_kind_name(enum metadata_kind kind)
 {
-	switch (kind) {
-	case METADATA_NOOP:
-		return "noop";
-	case METADATA_BROKER:
-		return "broker";
-	case METADATA_CREATE:
-		return "create";
-	case METADATA_DELETE:
-		return "delete";
-	case METADATA_CONFIG:
-		return "config";
-	case METADATA_PERMS:
-		return "perms";
-	case METADATA_GROUP_CREATE:
-		return "group-create";
-	case METADATA_GROUP_DELETE:
-		return "group-delete";
-	case METADATA_GROUP_CONFIG:
-		return "group-config";
-	case METADATA_GROUP_PERMS:
-		return "group-perms";
-	case METADATA_CREATE_INTERNAL:
-		return "create-internal";
-	case METADATA_CREATE_SET:
-		return "create-set";
-	case METADATA_JOIN:
-		return "join";
-	case METADATA_DOWN:
-		return "down";
-	case METADATA_MEMBERS:
-		return "members";
-	case METADATA_INSYNC:
-		return "insync";
-	case METADATA_LEAD:
-		return "lead";
-	case METADATA_ELECT:
-		return "elect";
-	case METADATA_ASSIGN:
-		return "assign";
-	case METADATA_ADD:
-		return "add";
-	case METADATA_DRAIN:
-		return "drain";
-	case METADATA_REMOVE:
-		return "remove";
-	case METADATA_SUBJECT_CREATE:
-		return "subject-create";
-	case METADATA_SUBJECT_DELETE:
-		return "subject-delete";
-	case METADATA_SUBJECT_CONFIG:
-		return "subject-config";
-	case METADATA_SUBJECT_PERMS:
-		return "subject-perms";
-	case METADATA_SCHEMA_PUT:
-		return "schema-put";
-	case METADATA_SCHEMA_DELETE:
-		return "schema-delete";
-	case METADATA_SCHEMA_SOFT_DELETE:
-		return "schema-soft-delete";
-	case METADATA_SCHEMA_PURGE:
-		return "schema-purge";
-	case METADATA_SCHEMA_IMPORT:
-		return "schema-import";
-	case METADATA_OVERRIDES:
-		return "overrides";
-	}
-	return "unknown";
+	static const char *const names[] = {
+		[METADATA_NOOP] = "noop",
+		[METADATA_BROKER] = "broker",
+		[METADATA_CREATE] = "create",
+		[METADATA_DELETE] = "delete",
+		[METADATA_CONFIG] = "config",
+		[METADATA_PERMS] = "perms",
+		[METADATA_GROUP_CREATE] = "group-create",
+		[METADATA_GROUP_DELETE] = "group-delete",
+		[METADATA_GROUP_CONFIG] = "group-config",
+		[METADATA_GROUP_PERMS] = "group-perms",
+		[METADATA_CREATE_INTERNAL] = "create-internal",
+		[METADATA_CREATE_SET] = "create-set",
+		[METADATA_JOIN] = "join",
+		[METADATA_DOWN] = "down",
+		[METADATA_MEMBERS] = "members",
+		[METADATA_INSYNC] = "insync",
+		[METADATA_LEAD] = "lead",
+		[METADATA_ELECT] = "elect",
+		[METADATA_ASSIGN] = "assign",
+		[METADATA_ADD] = "add",
+		[METADATA_DRAIN] = "drain",
+		[METADATA_REMOVE] = "remove",
+		[METADATA_SUBJECT_CREATE] = "subject-create",
+		[METADATA_SUBJECT_DELETE] = "subject-delete",
+		[METADATA_SUBJECT_CONFIG] = "subject-config",
+		[METADATA_SUBJECT_PERMS] = "subject-perms",
+		[METADATA_SCHEMA_PUT] = "schema-put",
+		[METADATA_SCHEMA_DELETE] = "schema-delete",
+		[METADATA_SCHEMA_SOFT_DELETE] = "schema-soft-delete",
+		[METADATA_SCHEMA_PURGE] = "schema-purge",
+		[METADATA_SCHEMA_IMPORT] = "schema-import",
+		[METADATA_OVERRIDES] = "overrides",
+		[METADATA_SCHEMA_REGISTER] = "schema-register",
+		[METADATA_REGISTRY_CONFIG] = "registry-config",
+	};
+
+	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");
+	return kind >= METADATA_NOOP && kind <= METADATA_KIND_LAST ? names[kind] : "unknown";
 }
 
 const uint8_t *metadata_cmd_id(const struct metadata_cmd *cmd)
@@ -670,12 +707,14 @@ const uint8_t *metadata_cmd_id(const struct metadata_cmd *cmd)
 
 bool metadata_kind_is_subject(enum metadata_kind kind)
 {
-	return kind >= METADATA_SUBJECT_CREATE && kind <= METADATA_SCHEMA_IMPORT;
+	return (kind >= METADATA_SUBJECT_CREATE && kind <= METADATA_SCHEMA_IMPORT) ||
+	       kind == METADATA_SCHEMA_REGISTER || kind == METADATA_REGISTRY_CONFIG;
 }
 
 bool metadata_kind_has_schema(enum metadata_kind kind)
 {
-	return kind == METADATA_SCHEMA_PUT || kind == METADATA_SCHEMA_IMPORT;
+	return kind == METADATA_SCHEMA_PUT || kind == METADATA_SCHEMA_IMPORT ||
+	       kind == METADATA_SCHEMA_REGISTER;
 }
 
 bool metadata_kind_is_group(enum metadata_kind kind)

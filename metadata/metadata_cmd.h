@@ -41,6 +41,11 @@
  *   SCHEMA_IMPORT   as SCHEMA_PUT, then u32 id
  *   OVERRIDES u32 node, u64 basis, u32 mask of the settings that change, their new values as in
  *             broker_overrides.h
+ *   SCHEMA_REGISTER as SCHEMA_IMPORT, with id 0 for any; then u32 id and u64 hash of an equal
+ *                   schema or zeros, u32 length, references
+ *   REGISTRY_CONFIG str8 subject or "" for all, u8 mask, u8 compatibility, u8 mode, u8 normalize
+ *
+ * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
  * A command has version 2 if it is *extended*, which means that a broker before wire version 5
  * would reject or misread it. An extended CONFIG or CREATE_SET ends with u64 basis, and with a
@@ -104,7 +109,34 @@ enum metadata_kind {
 	METADATA_SCHEMA_PURGE,	     /* permanently deletes a soft-deleted version */
 	METADATA_SCHEMA_IMPORT,	     /* SCHEMA_PUT with an id that the caller chose */
 	METADATA_OVERRIDES,	     /* dynamic broker settings */
-	METADATA_KIND_LAST = METADATA_OVERRIDES,
+	METADATA_SCHEMA_REGISTER,    /* a put or an import that needs wire version 6 */
+	METADATA_REGISTRY_CONFIG,    /* any settings of a subject, or the global ones */
+	METADATA_KIND_LAST = METADATA_REGISTRY_CONFIG,
+};
+
+/* Which changes a subject accepts. */
+enum subject_mode {
+	SUBJECT_MODE_UNSET,
+	SUBJECT_READWRITE,
+	SUBJECT_READONLY,
+	SUBJECT_READONLY_OVERRIDE, /* as the global mode, it overrides those of the subjects */
+	SUBJECT_IMPORT,		   /* a new version must bring its id */
+};
+enum { SUBJECT_NORMALIZE_UNSET, SUBJECT_NORMALIZE_FALSE, SUBJECT_NORMALIZE_TRUE };
+/* The mask of a REGISTRY_CONFIG. */
+enum {
+	SUBJECT_SET_COMPATIBILITY = 1,
+	SUBJECT_SET_MODE = 2,
+	SUBJECT_SET_NORMALIZE = 4,
+	SUBJECT_SET_FORCE = 8, /* start an import although there are versions */
+	SUBJECT_SET_ALL = 15,
+};
+
+/* The version that a schema means by a name: an import path, a URL or an Avro type. */
+struct metadata_reference {
+	char name[METADATA_STR_MAX + 1];
+	char subject[TOPIC_NAME_MAX + 1];
+	uint32_t version, id;
 };
 
 /* Who forwarded a command, and which of its commands it is. A number is never used twice. */
@@ -192,6 +224,13 @@ struct metadata_cmd {
 	uint32_t schema_len;
 	uint32_t schema_id;	 /* SCHEMA_IMPORT */
 	uint64_t deleted_serial; /* SCHEMA_PURGE */
+	/* SCHEMA_REGISTER. The proposer has found that the schema with this id and hash has the
+	 * same parsed form. If that schema still exists, the new version shares its id. */
+	uint32_t equal_id;
+	uint64_t equal_hash;
+	const uint8_t *references; /* by metadata_put_reference(); borrowed */
+	uint32_t references_len;
+	uint8_t config_mask, subject_mode, normalize; /* REGISTRY_CONFIG, with compatibility */
 };
 
 static_assert(GROUP_NAME_MAX <= TOPIC_NAME_MAX, "struct metadata_cmd.name must fit a group name");
@@ -201,7 +240,9 @@ static_assert(GROUP_NAME_MAX <= TOPIC_NAME_MAX, "struct metadata_cmd.name must f
 #define METADATA_COMPATIBILITY_UNSET METADATA_COMPATIBILITY_MAX
 
 /* The same of formats, from 1 on. */
-#define METADATA_FORMAT_MAX 2U
+#define METADATA_FORMAT_MAX 3U
+/* The later formats need SCHEMA_REGISTER. */
+#define METADATA_FORMAT_PUT_MAX 2U
 
 /* Appends the bytes. The caller asks buf_err(). */
 void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out);
@@ -228,6 +269,11 @@ void metadata_get_insync(const struct metadata_cmd *cmd, unsigned idx, struct me
 void metadata_put_assign(struct buf *out, const struct metadata_assign *a);
 /* idx: below cmd->assign_cnt. */
 void metadata_get_assign(const struct metadata_cmd *cmd, unsigned idx, struct metadata_assign *ret);
+void metadata_put_reference(struct buf *out, const struct metadata_reference *ref);
+/* Takes the next reference of a list. Returns false at its end, or with an error in the cursor. */
+bool metadata_next_reference(struct cursor *c, struct metadata_reference *ret);
+/* Whether the bytes are a list of at most SCHEMA_DIRECT_MAX references. */
+bool metadata_references_are_valid(const uint8_t *data, size_t len);
 
 /* The pieces that snapshots share. get: errors stick in the cursor; -EPROTONOSUPPORT for a setting
  * that this build does not know. */

@@ -41,6 +41,9 @@
  *   all of version 4; u8 number of the additions of versions 5 and 6 that follow, and those; the
  *   dynamic settings of all brokers and those of each broker, as in broker_overrides.h
  *
+ *   of version 8, which is written only while the registry uses features of wire version 6:
+ *   all of version 7, then the section that metadata_registry.c describes
+ *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -60,6 +63,7 @@
 #define SNAPSHOT_VERSION_SUBJECTS 5
 #define SNAPSHOT_VERSION_DELETED 6
 #define SNAPSHOT_VERSION_EXTENDED 7
+#define SNAPSHOT_VERSION_REGISTRY 8
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -174,7 +178,7 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 {
 	uint8_t addition_cnt = md->deleted_cnt ? 2 : metadata_has_subjects(md);
 
-	if (version == SNAPSHOT_VERSION_EXTENDED)
+	if (version >= SNAPSHOT_VERSION_EXTENDED)
 		buf_put_u8(out, addition_cnt);
 	if (addition_cnt >= 1)
 		metadata_put_subjects(out, md);
@@ -185,11 +189,13 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 	overrides_encode(&md->overrides, out);
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
 		overrides_encode(&md->brokers[i].overrides, out);
+	if (version >= SNAPSHOT_VERSION_REGISTRY)
+		metadata_put_registry(out, md);
 }
 
 static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 {
-	uint32_t addition_cnt = version == SNAPSHOT_VERSION_EXTENDED
+	uint32_t addition_cnt = version >= SNAPSHOT_VERSION_EXTENDED
 					? cur_get_u8(c)
 					: version - SNAPSHOT_VERSION_JOBS;
 	int err = addition_cnt > 2 ? -EBADMSG : 0;
@@ -203,11 +209,15 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 	overrides_decode(c, &md->overrides);
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
 		overrides_decode(c, &md->brokers[i].overrides);
-	return c->err == -EPROTONOSUPPORT ? c->err : 0;
+	if (c->err == -EPROTONOSUPPORT)
+		return c->err;
+	return version >= SNAPSHOT_VERSION_REGISTRY ? metadata_get_registry(c, md) : 0;
 }
 
 static uint32_t version_of(const struct metadata *md)
 {
+	if (metadata_has_registry(md))
+		return SNAPSHOT_VERSION_REGISTRY;
 	if (is_extended(md))
 		return SNAPSHOT_VERSION_EXTENDED;
 	if (md->deleted_cnt)
@@ -606,7 +616,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_EXTENDED)
+	if (version > SNAPSHOT_VERSION_REGISTRY)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||
@@ -646,7 +656,8 @@ int metadata_decode(const void *data, size_t len, struct metadata **ret)
 	if (!err && version >= SNAPSHOT_VERSION_SUBJECTS)
 		err = get_tail(&c, version, md);
 	if (!err && (c.err || cur_left(&c) || !have_disks(md) ||
-		     is_extended(md) != (version == SNAPSHOT_VERSION_EXTENDED) ||
+		     (MAX(version, version_of(md)) >= SNAPSHOT_VERSION_EXTENDED &&
+		      version != version_of(md)) ||
 		     (version == SNAPSHOT_VERSION_JOBS && !has_jobs(md))))
 		err = -EBADMSG;
 	if (err)

@@ -33,6 +33,7 @@ struct metadata {
 	struct metadata_deleted *deleted; /* soft-deleted versions, in the order of serials */
 	uint32_t deleted_cnt;
 	uint32_t schema_bytes;		 /* of all texts */
+	struct subject_config registry;	 /* the global settings */
 	struct metadata_broker *brokers; /* in order of node ids */
 	uint32_t broker_cnt;
 	struct metadata_forwarder **forwarders; /* in order of directory ids */
@@ -101,6 +102,32 @@ void metadata_put_subjects(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_subjects(struct cursor *c, struct metadata *md);
 void metadata_put_deleted(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_deleted(struct cursor *c, struct metadata *md);
+
+/* ---- References and modes: metadata_registry.c ---- */
+
+/* Like topic_name_check(), but also accepts "%2F", which stands for a slash. */
+MUST_CHECK int metadata_check_subject_name(const char *name);
+/* Fails with -ESTALE unless the targets of the command's references are live. */
+MUST_CHECK int metadata_check_references(const struct metadata *md, const struct metadata_cmd *cmd,
+					 char ret_sentence[SENTENCE_MAX]);
+/* Fails with -ETXTBSY if deleting the schema by this command would break a reference. */
+MUST_CHECK int metadata_check_unreferenced(const struct metadata *md,
+					   const struct metadata_cmd *cmd,
+					   const struct metadata_schema *schema,
+					   char ret_sentence[SENTENCE_MAX]);
+/* Marks a new schema as extended, and gives it a copy of the references. */
+void metadata_extend_schema(struct metadata *md, struct metadata_schema *schema,
+			    const uint8_t *references, uint32_t len);
+/* s is NULL for the global settings. */
+MUST_CHECK int metadata_check_subject_config(const struct metadata *md,
+					     const struct metadata_subject *s,
+					     const struct metadata_cmd *cmd,
+					     char ret_sentence[SENTENCE_MAX]);
+void metadata_move_subject_config(struct subject_config *c, const struct metadata_cmd *cmd);
+/* Whether there is something that snapshot version 7 cannot express. */
+bool metadata_has_registry(const struct metadata *md);
+void metadata_put_registry(struct buf *out, const struct metadata *md);
+MUST_CHECK int metadata_get_registry(struct cursor *c, struct metadata *md);
 
 /* ---- Dynamic broker settings: metadata_overrides.c ---- */
 

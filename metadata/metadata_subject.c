@@ -14,7 +14,6 @@
  */
 #include "base/fund.h"
 #include "base/hash.h"
-#include "base/name.h"
 #include "metadata/metadata_state.h"
 
 #include <errno.h>
@@ -109,12 +108,18 @@ const struct metadata_deleted *metadata_deleted_from(const struct metadata *md, 
 	return idx < md->deleted_cnt ? &md->deleted[idx] : NULL;
 }
 
+static void release(struct metadata_schema *schema)
+{
+	free(schema->references);
+	free(schema);
+}
+
 static void free_subject(struct metadata_subject *s)
 {
 	if (!s)
 		return;
 	for (uint32_t i = 0; i < s->schema_cnt; i++)
-		free(s->schemas[i]);
+		release(s->schemas[i]);
 	free(s->schemas);
 	free(s);
 }
@@ -125,7 +130,7 @@ void metadata_free_subjects(struct metadata *md)
 		free_subject(subject_of(md->subjects.entries[i]));
 	catalog_fini(&md->subjects);
 	for (uint32_t i = 0; i < md->deleted_cnt; i++)
-		free(md->deleted[i].schema);
+		release(md->deleted[i].schema);
 	free(md->deleted);
 }
 
@@ -134,12 +139,12 @@ void metadata_free_subjects(struct metadata *md)
 static int check_create(const struct metadata *md, const struct metadata_cmd *cmd,
 			char ret_sentence[SENTENCE_MAX])
 {
-	int err = topic_name_check(cmd->name);
+	int err = metadata_check_subject_name(cmd->name);
 
 	if (err) {
 		sentence_refuse(ret_sentence,
 				"a subject name must consist of 1 to %d letters, digits, \".\", "
-				"\"_\" and \"-\"",
+				"\"_\" and \"-\", with \"%%2F\" for a slash",
 				TOPIC_NAME_MAX);
 		return err;
 	}
@@ -178,42 +183,64 @@ static int check_unused(const struct metadata *md, const struct metadata_subject
 static bool is_same_text(const struct metadata_schema *s, const struct metadata_cmd *cmd)
 {
 	return s->format == cmd->format && s->len == cmd->schema_len &&
-	       !memcmp(s->text, cmd->schema, s->len);
+	       !memcmp(s->text, cmd->schema, s->len) && s->references_len == cmd->references_len &&
+	       (!s->references_len || !memcmp(s->references, cmd->references, s->references_len));
+}
+
+static bool is_import(const struct metadata_cmd *cmd)
+{
+	return cmd->kind == METADATA_SCHEMA_IMPORT ||
+	       (cmd->kind == METADATA_SCHEMA_REGISTER && cmd->schema_id);
+}
+
+static bool is_config(const struct metadata_cmd *cmd)
+{
+	return cmd->kind == METADATA_SUBJECT_CONFIG || cmd->kind == METADATA_REGISTRY_CONFIG;
 }
 
 /* Finds a live or soft-deleted schema that has the command's text, or this id (0: none). */
 static const struct metadata_schema *find_known(const struct metadata *md,
 						const struct metadata_cmd *cmd, uint32_t id)
 {
-	for (uint32_t i = 0; i < md->subjects.cnt; i++) {
-		const struct metadata_subject *s = metadata_subject_at(md, i);
+	const struct metadata_schema *m;
 
-		for (uint32_t k = 0; k < s->schema_cnt; k++)
-			if (s->schemas[k]->id == id || is_same_text(s->schemas[k], cmd))
-				return s->schemas[k];
-	}
-	for (uint32_t i = 0; i < md->deleted_cnt; i++) {
-		const struct metadata_schema *schema = md->deleted[i].schema;
-
-		if (schema->id == id || is_same_text(schema, cmd))
-			return schema;
-	}
-	return NULL;
+	for (struct metadata_walk w = { 0 }; (m = metadata_next_schema(md, &w));)
+		if (m->id == id || is_same_text(m, cmd))
+			break;
+	return m;
 }
 
-/* Ids and texts map one to one, so the first schema that matches either decides. */
+/* Whether the schema that the proposer found to be equal still exists. */
+static bool has_equal(const struct metadata *md, const struct metadata_cmd *cmd)
+{
+	const struct metadata_schema *m;
+
+	if (cmd->kind != METADATA_SCHEMA_REGISTER || !cmd->equal_id)
+		return false;
+	for (struct metadata_walk w = { 0 }; (m = metadata_next_schema(md, &w));)
+		if (m->id == cmd->equal_id && m->hash == cmd->equal_hash &&
+		    m->format == cmd->format)
+			return true;
+	return false;
+}
+
+/* A text has one id. An id has several texts only if they have the same parsed form. */
 static int check_import(const struct metadata *md, const struct metadata_cmd *cmd,
 			char ret_sentence[SENTENCE_MAX])
 {
-	const struct metadata_schema *known = find_known(md, cmd, cmd->schema_id);
+	const struct metadata_schema *known = find_known(md, cmd, 0);
 
 	if (!cmd->schema_id || cmd->schema_id > SCHEMA_IMPORT_ID_MAX)
 		return sentence_refuse(ret_sentence, "a requested id must be between 1 and %u",
 				       SCHEMA_IMPORT_ID_MAX);
+	if (known ? known->id == cmd->schema_id
+		  : cmd->equal_id == cmd->schema_id && has_equal(md, cmd))
+		return 0;
+	known = find_known(md, cmd, cmd->schema_id);
 	if (known && known->id != cmd->schema_id)
 		return sentence_refuse(ret_sentence, "this schema already has id %u, not %u",
 				       known->id, cmd->schema_id);
-	if (known && !is_same_text(known, cmd))
+	if (known)
 		return sentence_refuse(ret_sentence, "id %u belongs to a different schema",
 				       cmd->schema_id);
 	return 0;
@@ -224,10 +251,13 @@ static int check_purge(const struct metadata *md, const struct metadata_cmd *cmd
 {
 	const struct metadata_deleted *d = metadata_deleted_from(md, cmd->deleted_serial);
 
-	if (d && d->serial == cmd->deleted_serial && !strcmp(d->subject, cmd->name))
-		return 0;
-	sentence_refuse(ret_sentence, "the schema is already permanently deleted");
-	return -ENOENT;
+	if (!d || d->serial != cmd->deleted_serial || strcmp(d->subject, cmd->name) != 0) {
+		sentence_refuse(ret_sentence, "the schema is already permanently deleted");
+		return -ENOENT;
+	}
+	if (metadata_check_writable(md, find(md, cmd->name), ret_sentence))
+		return -EPERM;
+	return metadata_check_unreferenced(md, cmd, d->schema, ret_sentence);
 }
 
 static int check_put(const struct metadata *md, const struct metadata_subject *s,
@@ -235,11 +265,19 @@ static int check_put(const struct metadata *md, const struct metadata_subject *s
 {
 	const struct metadata_schema *last = metadata_last_schema(s);
 	const struct metadata_schema *same = find_schema(s, cmd->schema_version);
+	int err;
 
-	if (cmd->kind == METADATA_SCHEMA_IMPORT && check_import(md, cmd, ret_sentence))
+	if (is_import(cmd) && check_import(md, cmd, ret_sentence))
 		return -EINVAL;
 	if (same && is_same_text(same, cmd))
 		return 0;
+	err = metadata_check_writable(md, s, ret_sentence);
+	if (err)
+		return err;
+	if (!is_import(cmd) && metadata_subject_config(md, s).mode == SUBJECT_IMPORT) {
+		sentence_refuse(ret_sentence, "in import mode, a new version must have an id");
+		return -EPERM;
+	}
 	if (same) {
 		sentence_refuse(
 			ret_sentence,
@@ -260,14 +298,29 @@ static int check_put(const struct metadata *md, const struct metadata_subject *s
 		sentence_refuse(ret_sentence, "a schema is limited to %u bytes", SCHEMA_LEN_MAX);
 		return -EMSGSIZE;
 	}
-	if (md->schema_bytes + cmd->schema_len > SCHEMA_BYTES_MAX || md->schema_id == UINT32_MAX) {
+	if (md->schema_bytes + cmd->schema_len + cmd->references_len > SCHEMA_BYTES_MAX ||
+	    md->schema_id == UINT32_MAX) {
 		sentence_refuse(ret_sentence,
 				"the total size of all schemas is limited to %u bytes%s",
 				SCHEMA_BYTES_MAX,
 				md->deleted_cnt ? ", including those in schemas/@deleted" : "");
 		return -ENOSPC;
 	}
-	return 0;
+	return metadata_check_references(md, cmd, ret_sentence);
+}
+
+static int check_delete(const struct metadata *md, const struct metadata_subject *s,
+			const struct metadata_cmd *cmd, char ret_sentence[SENTENCE_MAX])
+{
+	const struct metadata_schema *schema = find_schema(s, cmd->schema_version);
+
+	if (!schema) {
+		sentence_refuse(ret_sentence, "there is no version %u", cmd->schema_version);
+		return -ENOENT;
+	}
+	if (metadata_check_writable(md, s, ret_sentence))
+		return -EPERM;
+	return metadata_check_unreferenced(md, cmd, schema, ret_sentence);
 }
 
 int metadata_check_subject(const struct metadata *md, const struct metadata_cmd *cmd,
@@ -280,24 +333,22 @@ int metadata_check_subject(const struct metadata *md, const struct metadata_cmd 
 		return check_create(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_SCHEMA_PURGE)
 		return check_purge(md, cmd, ret_sentence);
-	if (!s) {
+	if (!s && (cmd->kind != METADATA_REGISTRY_CONFIG || *cmd->name)) {
 		sentence_refuse(ret_sentence, "there is no subject %s", cmd->name);
 		return -ENOENT;
 	}
+	if (!s || is_config(cmd))
+		return metadata_check_subject_config(md, s, cmd, ret_sentence);
 	if (cmd->kind == METADATA_SUBJECT_PERMS)
 		return metadata_check_perms(cmd, ret_sentence);
 	if (metadata_kind_has_schema(cmd->kind))
 		return check_put(md, s, cmd, ret_sentence);
-	if (cmd->kind == METADATA_SUBJECT_CONFIG)
-		return 0;
 	err = check_unused(md, s, ret_sentence);
 	if (err)
 		return err;
-	if (cmd->kind != METADATA_SUBJECT_DELETE && !find_schema(s, cmd->schema_version)) {
-		sentence_refuse(ret_sentence, "there is no version %u", cmd->schema_version);
-		return -ENOENT;
-	}
-	if (cmd->kind == METADATA_SUBJECT_DELETE && s->schema_cnt) {
+	if (cmd->kind != METADATA_SUBJECT_DELETE)
+		return check_delete(md, s, cmd, ret_sentence);
+	if (s->schema_cnt) {
 		sentence_refuse(ret_sentence,
 				"subject %s still has versions: remove them with rm first",
 				s->name);
@@ -327,12 +378,14 @@ static uint32_t id_of(struct metadata *md, const struct metadata_cmd *cmd)
 {
 	const struct metadata_schema *known;
 
-	if (cmd->kind == METADATA_SCHEMA_IMPORT) {
+	if (is_import(cmd)) {
 		md->schema_id = MAX(md->schema_id, cmd->schema_id);
 		return cmd->schema_id;
 	}
 	known = find_known(md, cmd, 0);
-	return known ? known->id : ++md->schema_id;
+	if (known)
+		return known->id;
+	return has_equal(md, cmd) ? cmd->equal_id : ++md->schema_id;
 }
 
 static struct metadata_schema *new_schema(struct metadata *md, const struct metadata_schema *head,
@@ -350,8 +403,8 @@ static struct metadata_schema *new_schema(struct metadata *md, const struct meta
 
 static void free_schema(struct metadata *md, struct metadata_schema *schema)
 {
-	md->schema_bytes -= schema->len;
-	free(schema);
+	md->schema_bytes -= schema->len + schema->references_len;
+	release(schema);
 }
 
 /* Takes ownership of the schema, and adds it as the subject's latest version. */
@@ -374,6 +427,9 @@ static void put_schema(struct metadata *md, struct metadata_subject *s,
 		return;
 	head.id = id_of(md, cmd);
 	add_schema(s, new_schema(md, &head, cmd->schema));
+	if (cmd->kind == METADATA_SCHEMA_REGISTER)
+		metadata_extend_schema(md, s->schemas[s->schema_cnt - 1], cmd->references,
+				       cmd->references_len);
 }
 
 /* Removes a version from its subject. The caller owns it. */
@@ -443,10 +499,14 @@ void metadata_move_subject(struct metadata *md, const struct metadata_cmd *cmd)
 					 .gid = cmd->gid,
 					 .mode = cmd->mode,
 					 .created_ms = cmd->time_ms,
-					 .compatibility = METADATA_COMPATIBILITY_UNSET };
+					 .config.compatibility = METADATA_COMPATIBILITY_UNSET };
 
 	if (cmd->kind == METADATA_SCHEMA_PURGE) {
 		purge(md, deleted_idx(md, cmd->deleted_serial));
+		return;
+	}
+	if (!s && is_config(cmd)) {
+		metadata_move_subject_config(&md->registry, cmd);
 		return;
 	}
 	if (cmd->kind == METADATA_SUBJECT_CREATE) {
@@ -454,8 +514,8 @@ void metadata_move_subject(struct metadata *md, const struct metadata_cmd *cmd)
 		s = link_subject(md, &made);
 	}
 	s->changed_ms = cmd->time_ms;
-	if (cmd->kind == METADATA_SUBJECT_CONFIG)
-		s->compatibility = cmd->compatibility;
+	if (is_config(cmd))
+		metadata_move_subject_config(&s->config, cmd);
 	else if (cmd->kind == METADATA_SUBJECT_PERMS)
 		metadata_move_perms(cmd, &s->uid, &s->gid, &s->mode);
 	else if (metadata_kind_has_schema(cmd->kind))
@@ -501,7 +561,7 @@ void metadata_put_subjects(struct buf *out, const struct metadata *md)
 		buf_put_le16(out, s->mode);
 		buf_put_le64(out, (uint64_t)s->created_ms);
 		buf_put_le64(out, (uint64_t)s->changed_ms);
-		buf_put_u8(out, s->compatibility);
+		buf_put_u8(out, s->config.compatibility);
 		buf_put_le32(out, s->schema_cnt);
 		for (uint32_t k = 0; k < s->schema_cnt; k++)
 			encode_schema(out, s->schemas[k]);
@@ -556,11 +616,12 @@ static int get_subject(struct cursor *c, struct metadata *md)
 	got.mode = cur_get_le16(c);
 	got.created_ms = (int64_t)cur_get_le64(c);
 	got.changed_ms = (int64_t)cur_get_le64(c);
-	got.compatibility = cur_get_u8(c);
+	got.config.compatibility = cur_get_u8(c);
 	cnt = cur_get_le32(c);
-	if (c->err || topic_name_check(got.name) || !got.serial || got.serial > md->applied_index ||
-	    got.mode > 07777 || got.compatibility > METADATA_COMPATIBILITY_MAX ||
-	    cnt > SCHEMA_VERSION_MAX || metadata_find_subject_serial(md, got.serial) ||
+	if (c->err || metadata_check_subject_name(got.name) || !got.serial ||
+	    got.serial > md->applied_index || got.mode > 07777 ||
+	    got.config.compatibility > METADATA_COMPATIBILITY_MAX || cnt > SCHEMA_VERSION_MAX ||
+	    metadata_find_subject_serial(md, got.serial) ||
 	    (last && strcmp(last->name, got.name) >= 0))
 		return -EBADMSG;
 	s = link_subject(md, &got);
@@ -599,7 +660,7 @@ int metadata_get_deleted(struct cursor *c, struct metadata *md)
 		d.uid = cur_get_le32(c);
 		d.gid = cur_get_le32(c);
 		d.mode = cur_get_le16(c);
-		if (c->err || topic_name_check(d.subject) || d.serial <= last ||
+		if (c->err || metadata_check_subject_name(d.subject) || d.serial <= last ||
 		    d.serial > md->applied_index || d.mode > 07777)
 			return -EBADMSG;
 		d.schema = decode_schema(c, md, NULL);

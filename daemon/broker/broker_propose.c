@@ -59,6 +59,22 @@ static void drop_refinements(struct metadata_cmd *cmd)
 			cmd->changes[i].text_len = 0;
 }
 
+bool broker_can_propose(const struct broker *b, enum metadata_kind kind)
+{
+	uint32_t node;
+
+	return !b->host.cluster || MIN(cluster_version(b->host.cluster, &node),
+				       cluster_mounts_version(b->host.cluster)) >= wire_since(kind);
+}
+
+static unsigned version_needed(const struct metadata_cmd *cmd)
+{
+	/* An older broker would reject a subject name with an escaped slash. */
+	if (cmd->kind == METADATA_SUBJECT_CREATE && strstr(cmd->name, "%2F"))
+		return wire_since(METADATA_SCHEMA_REGISTER);
+	return metadata_cmd_is_extended(cmd) ? WIRE_EXTENDED : wire_since(cmd->kind);
+}
+
 static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
 {
 	unsigned brokers, mounts, since;
@@ -73,7 +89,7 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 	mounts = cluster_mounts_version(b->host.cluster);
 	if (MIN(brokers, mounts) < WIRE_EXTENDED)
 		drop_refinements(cmd);
-	since = metadata_cmd_is_extended(cmd) ? WIRE_EXTENDED : wire_since(cmd->kind);
+	since = version_needed(cmd);
 	if (since > brokers)
 		sentence_refuse(ret_message,
 				"broker %u may not support this operation; upgrade all brokers to "

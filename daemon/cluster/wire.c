@@ -6,11 +6,13 @@
 
 unsigned wire_newest(void)
 {
-	return 5;
+	return 6;
 }
 
 unsigned wire_since(enum metadata_kind kind)
 {
+	if (kind >= METADATA_SCHEMA_REGISTER)
+		return 6;
 	if (kind >= METADATA_OVERRIDES)
 		return 5;
 	if (kind >= METADATA_SCHEMA_SOFT_DELETE)

@@ -313,6 +313,25 @@ static void put_cluster(struct buf *b, const struct metadata_cmd *c)
 	}
 }
 
+static void put_references(struct buf *b, const struct metadata_cmd *c)
+{
+	struct metadata_reference ref;
+	struct cursor list;
+
+	cur_init(&list, c->references, c->references_len);
+	put_name(b, "references");
+	buf_put_u8(b, '[');
+	for (unsigned i = 0; metadata_next_reference(&list, &ref); i++) {
+		buf_put_str(b, i ? ",{\"name\":" : "{\"name\":");
+		json_put_string(b, ref.name, strlen(ref.name));
+		put_str(b, "subject", ref.subject);
+		put_i64(b, "version", ref.version);
+		put_i64(b, "id", ref.id);
+		buf_put_u8(b, '}');
+	}
+	buf_put_u8(b, ']');
+}
+
 static void put_subject(struct buf *b, const struct metadata_cmd *c)
 {
 	put_str(b, "subject", c->name);
@@ -321,19 +340,27 @@ static void put_subject(struct buf *b, const struct metadata_cmd *c)
 			  c->kind == METADATA_SUBJECT_PERMS
 				  ? c->perms_mask
 				  : METADATA_UID | METADATA_GID | METADATA_MODE);
-	if (c->kind == METADATA_SUBJECT_CONFIG)
+	if (c->kind == METADATA_SUBJECT_CONFIG || c->config_mask & SUBJECT_SET_COMPATIBILITY)
 		put_i64(b, "compatibility", c->compatibility);
+	if (c->config_mask & SUBJECT_SET_MODE)
+		put_i64(b, "mode", c->subject_mode);
+	if (c->config_mask & SUBJECT_SET_NORMALIZE)
+		put_i64(b, "normalize", c->normalize);
 	if (c->kind == METADATA_SCHEMA_PURGE)
 		put_i64(b, "serial", (int64_t)c->deleted_serial);
-	else if (c->kind >= METADATA_SCHEMA_PUT)
+	else if (c->kind >= METADATA_SCHEMA_PUT && c->kind != METADATA_REGISTRY_CONFIG)
 		put_i64(b, "version", c->schema_version);
-	if (c->kind == METADATA_SCHEMA_IMPORT)
+	if (c->schema_id)
 		put_i64(b, "id", c->schema_id);
 	if (!metadata_kind_has_schema(c->kind))
 		return;
 	put_i64(b, "format", c->format);
 	put_name(b, "schema");
 	json_put_string(b, c->schema, c->schema_len);
+	if (c->equal_id)
+		put_i64(b, "equal_id", c->equal_id);
+	if (c->references_len)
+		put_references(b, c);
 }
 
 static void put_overrides(struct buf *b, const struct metadata_cmd *c)
@@ -370,18 +397,11 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		if (c->kind == METADATA_JOIN)
 			put_bool(b, "may_have_lost", c->may_have_lost);
 		break;
-	case METADATA_DOWN:
-	case METADATA_MEMBERS:
-	case METADATA_INSYNC:
-	case METADATA_LEAD:
-	case METADATA_ELECT:
-	case METADATA_ASSIGN:
-	case METADATA_ADD:
-	case METADATA_DRAIN:
-	case METADATA_REMOVE:
+	case METADATA_DOWN ... METADATA_REMOVE:
 		put_cluster(b, c);
 		break;
 	case METADATA_SUBJECT_CREATE ... METADATA_SCHEMA_IMPORT:
+	case METADATA_SCHEMA_REGISTER ... METADATA_REGISTRY_CONFIG:
 		put_subject(b, c);
 		break;
 	case METADATA_CREATE:

@@ -3,10 +3,10 @@
 #include "fusefs/backend_schemas.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/write/rdwr.h"
+#include "fusefs/write/schema_text.h"
 
 #include "record/json.h"
-
-#include "record/json_tree.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -20,6 +20,8 @@ struct version_name {
 };
 
 #define DELETED_LIST "@deleted"
+#define GLOBAL_CONFIG "@config"
+#define QUERY "@query"
 
 /* Takes a positive decimal number of at most max_len digits from the front of *text. 0: none. */
 static uint64_t take_number(const char **text, size_t max_len)
@@ -37,6 +39,21 @@ static bool is_operation(const char *suffix)
 	return !strcmp(suffix, "check") || !strcmp(suffix, "purge");
 }
 
+/* Whether the suffix names a read-only file that is derived from a version. */
+static bool is_view(const char *suffix)
+{
+	return !strcmp(suffix, "references") || !strcmp(suffix, "descriptor");
+}
+
+/* Whether a version has a file with this suffix. */
+static bool has_suffix(const struct be_schema *schema, const char *suffix)
+{
+	if (!strcmp(suffix, "descriptor"))
+		return !strcmp(schema->format, "protobuf");
+	return !*suffix || is_view(suffix) || is_operation(suffix) ||
+	       !strcmp(suffix, schema->format);
+}
+
 /* Parses "12", "12.avro" or "12@4711". Returns false for any other name. */
 static bool parse_version(const char *name, struct version_name *ret)
 {
@@ -51,31 +68,34 @@ static bool parse_version(const char *name, struct version_name *ret)
 	ret->format = name + (*name == '.');
 	if (!ret->version || (has_id && (!id || id > UINT32_MAX)) || (*name && *name != '.'))
 		return false;
+	if (!strcmp(ret->format, "proto"))
+		ret->format = "protobuf";
 	return !*name || !strcmp(ret->format, "json") || !strcmp(ret->format, "avro") ||
-	       is_operation(ret->format);
+	       !strcmp(ret->format, "protobuf") || is_operation(ret->format) ||
+	       is_view(ret->format);
 }
 
-/* Finds the soft-deleted version that "@SERIAL" names. */
+/* Finds the soft-deleted version that "@SERIAL" or "@SERIAL.references" names. */
 static bool find_deleted(struct fs *fs, const char *name, struct be_subject *ret_subject,
 			 struct be_schema *ret)
 {
 	uint64_t serial = *name++ == '@' ? take_number(&name, 19) : 0;
 
-	return serial && !*name &&
+	return serial && (!*name || (*name == '.' && is_view(name + 1))) &&
 	       fs->schemas->schema_deleted_from(fs->schemas->ctx, serial, ret_subject, ret) &&
-	       ret_subject->serial == serial;
+	       ret_subject->serial == serial && (!*name || has_suffix(ret, name + 1));
 }
 
-/* Splits a node's name, "SUBJECT/FILE". Stores the subject in *ret and returns the file name. */
+/* Splits a node's name, "SUBJECT/FILE". Stores the subject in *ret and returns the file name. A
+ * file in schemas/ has the subject "". */
 static const char *split(const char *path, struct version_name *ret)
 {
 	const char *slash = strchr(path, '/');
 
-	ASSERT(slash);
-	snprintf(ret->subject, sizeof(ret->subject), "%.*s", (int)(slash - path), path);
+	snprintf(ret->subject, sizeof(ret->subject), "%.*s", slash ? (int)(slash - path) : 0, path);
 	ret->version = 0;
 	ret->format = "";
-	return slash + 1;
+	return slash ? slash + 1 : path;
 }
 
 static bool find_version(struct fs *fs, const char *subject, const struct version_name *v,
@@ -83,7 +103,7 @@ static bool find_version(struct fs *fs, const char *subject, const struct versio
 {
 	return fs->schemas->schema_from(fs->schemas->ctx, subject, v->version, ret) &&
 	       ret->version == v->version && (!v->id || v->id == ret->id) &&
-	       (!*v->format || is_operation(v->format) || !strcmp(v->format, ret->format));
+	       has_suffix(ret, v->format);
 }
 
 static int new_node(struct fs *fs, const char *subject, const char *name, enum node_kind kind,
@@ -102,8 +122,11 @@ int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name
 	struct be_subject s;
 	struct be_schema schema;
 
-	if (dir->kind == NODE_SCHEMAS &&
-	    (!strcmp(name, DELETED_LIST) || find_deleted(fs, name, &s, &schema)))
+	if (dir->kind == NODE_SCHEMAS && !strcmp(name, GLOBAL_CONFIG))
+		return node_new(fs, &(struct where){ .kind = NODE_SUBJECT_CONFIG }, NULL, name,
+				ret_id);
+	if (dir->kind == NODE_SCHEMAS && (!strcmp(name, DELETED_LIST) || !strcmp(name, QUERY) ||
+					  find_deleted(fs, name, &s, &schema)))
 		return node_new(fs, &(struct where){ .kind = NODE_SCHEMA }, NULL, name, ret_id);
 	if (dir->kind == NODE_SCHEMAS) {
 		if (!fs->schemas->subject_find(fs->schemas->ctx, name, &s))
@@ -152,7 +175,7 @@ void schema_file_list(fuse_req_t req, struct listing *l, const struct where *w)
 
 bool schema_file_is_deleted(const struct where *w)
 {
-	return w->kind == NODE_SCHEMA && *w->node->name == '@';
+	return w->kind == NODE_SCHEMA && *w->node->name == '@' && strcmp(w->node->name, QUERY) != 0;
 }
 
 bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
@@ -168,6 +191,14 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 		/* Reading the version also required search permission on its subject. */
 		s.mode &= (s.mode & 0111) << 2;
 		s.mode |= 0200; /* or rm would ask for confirmation */
+	} else if ((w->kind == NODE_SCHEMA || w->kind == NODE_SUBJECT_CONFIG) &&
+		   *w->node->name == '@') {
+		/* The broker checks the permissions of each query. */
+		s = (struct be_subject){ .name = "",
+					 .uid = fs->uid,
+					 .gid = fs->gid,
+					 .mode = w->kind == NODE_SCHEMA ? 0666 : 0644,
+					 .changed_ms = fs->born_ms };
 	} else if (w->kind == NODE_SCHEMA || w->kind == NODE_SUBJECT_CONFIG) {
 		const char *name = split(w->node->name, &v);
 
@@ -211,6 +242,11 @@ int schema_file_make(fuse_req_t req, const struct where *dir, const char *name, 
 			  next_version(fs, dir->subject.name));
 		return -EPERM;
 	}
+	if (is_view(v.format)) {
+		fs_refuse(req, -EPERM, dir, name,
+			  "this file is read only: write the references before the schema's text");
+		return -EPERM;
+	}
 	r = !is_operation(v.format)
 		    ? new_node(fs, dir->subject.name, name,
 			       is_config ? NODE_SUBJECT_CONFIG : NODE_SCHEMA, ret_id)
@@ -220,39 +256,35 @@ int schema_file_make(fuse_req_t req, const struct where *dir, const char *name, 
 	return r;
 }
 
-static int fill_deleted(struct fs *fs, const char *name, struct buf *out)
+static int fill_version(struct fs *fs, const struct be_schema *schema, const char *name,
+			struct buf *out)
 {
-	struct be_subject s = { 0 };
-	struct be_schema schema;
+	const char *suffix = strchr(name, '.');
+	enum be_schema_view view = BE_SCHEMA_TEXT;
 
-	if (strcmp(name, DELETED_LIST) != 0) {
-		if (!find_deleted(fs, name, &s, &schema))
-			return -ENOENT;
-		buf_put(out, schema.text, schema.len);
-		return buf_err(out);
-	}
-	while (fs->schemas->schema_deleted_from(fs->schemas->ctx, s.serial + 1, &s, &schema))
-		buf_printf(out, "id=%u subject=%s version=%u format=%s size=%zu serial=%llu\n",
-			   schema.id, s.name, schema.version, schema.format, (size_t)schema.len,
-			   (unsigned long long)s.serial);
-	return buf_err(out);
+	if (suffix && is_view(suffix + 1))
+		view = strcmp(suffix + 1, "references") ? BE_SCHEMA_DESCRIPTOR
+							: BE_SCHEMA_REFERENCES;
+	return fs->schemas->schema_print(fs->schemas->ctx, schema, view, out);
 }
 
 int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 {
-	struct be_schema schema;
 	struct version_name v;
-	const char *name;
+	const char *name = split(w->node->name, &v);
+	struct be_subject deleted;
+	struct be_schema schema;
 
-	if (schema_file_is_deleted(w))
-		return fill_deleted(fs, w->node->name, out);
-	name = split(w->node->name, &v);
 	if (w->kind == NODE_SUBJECT_CONFIG)
 		return fs->schemas->subject_text(fs->schemas->ctx, v.subject, out);
-	if (!parse_version(name, &v) || !find_version(fs, v.subject, &v, &schema))
-		return -ENOENT;
-	buf_put(out, schema.text, schema.len);
-	return buf_err(out);
+	if (!strcmp(name, DELETED_LIST))
+		return fs->schemas->deleted_text(fs->schemas->ctx, out);
+	if (!strcmp(name, QUERY))
+		return 0;
+	if (find_deleted(fs, name, &deleted, &schema) ||
+	    (parse_version(name, &v) && find_version(fs, v.subject, &v, &schema)))
+		return fill_version(fs, &schema, name, out);
+	return -ENOENT;
 }
 
 /* ---- Changes ---- */
@@ -271,8 +303,10 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 	struct completion *token;
 	int r;
 
-	if (is_deleted && !strcmp(name, DELETED_LIST)) {
-		fs_refuse(req, -EPERM, dir, name, "this is a list: remove schemas/@SERIAL instead");
+	if (is_deleted ? !name[1] || name[1 + strspn(name + 1, "0123456789")]
+		       : parse_version(name, &v) && is_view(v.format)) {
+		fs_refuse(req, -EPERM, dir, name, "this is not a version: remove %s instead",
+			  is_deleted ? "schemas/@SERIAL" : "its number");
 		return;
 	}
 	if (is_deleted)
@@ -309,13 +343,14 @@ struct schema_text {
 	struct buf text;
 	uint64_t unique; /* the request id of the last write */
 	size_t before;	 /* the length of the text before that write */
-	struct json_pieces pieces, pieces_before;
+	struct schema_scan scan;
 	bool is_done; /* that write completed the schema; the next one starts a new text */
 };
 
 struct schema_file {
 	struct text text; /* first: see text.h */
 	struct schema_text written;
+	fuse_ino_t nodeid; /* of the last write, for error messages */
 };
 
 static struct schema_text *written_of(const struct handle *h)
@@ -354,80 +389,114 @@ static int resume_written(struct fs *fs, struct handle *h)
 	t->unique = k.unique;
 	t->before = (size_t)k.before;
 	t->is_done = k.is_done;
-	json_pieces_add(&t->pieces_before, (char *)t->text.data, t->before);
-	t->pieces = t->pieces_before;
-	json_pieces_add(&t->pieces, (char *)t->text.data + t->before, t->text.len - t->before);
 	return 0;
 }
 
-/* Adds a write to the text. A write that is replayed after a restart replaces its first attempt.
- * Returns -ENODATA while the schema is incomplete. */
-static int add(struct fs *fs, struct schema_text *t, const char *data, size_t len)
+static struct word text_of(const struct schema_text *t)
+{
+	return (struct word){ t->text.len ? (const char *)t->text.data : "", t->text.len };
+}
+
+static int refuse_length(struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text), "a schema is limited to %u bytes", SCHEMA_LEN_MAX);
+	return -EMSGSIZE;
+}
+
+/* Adds a write to the text. A write that is replayed after a restart replaces its first attempt. */
+static int add(struct fs *fs, struct schema_text *t, const char *data, size_t len,
+	       struct be_why *why)
 {
 	uint64_t unique = relay_unique(fs, NULL);
+	bool is_replay = unique && unique == t->unique;
 
-	if (unique && unique == t->unique) {
-		t->text.len = t->before;
-		t->pieces = t->pieces_before;
-	} else if (t->is_done) {
-		t->text.len = 0;
-		t->pieces = (struct json_pieces){ 0 };
+	if (is_replay || t->is_done) {
+		t->text.len = is_replay ? t->before : 0;
+		t->scan = (struct schema_scan){ 0 };
 	}
 	t->is_done = false;
 	t->unique = unique;
 	t->before = t->text.len;
-	t->pieces_before = t->pieces;
-	if (t->text.len + len > SCHEMA_LEN_MAX)
-		return -EMSGSIZE;
+	if (t->text.len + len > SCHEMA_TEXT_MAX)
+		return refuse_length(why);
 	buf_put(&t->text, data, len);
-	if (buf_err(&t->text))
-		return buf_err(&t->text);
-	return json_pieces_add(&t->pieces, data, len) ? 0 : -ENODATA;
+	return buf_err(&t->text);
 }
 
-static int put_schema(struct fs *fs, struct handle *h, const char *data, size_t len,
-		      struct completion *token, struct be_why *why)
+/* Records the result of a request on the text. -ENODATA means that the text is incomplete. */
+static void settle(struct fs *fs, struct handle *h, int r)
 {
 	struct schema_text *t = written_of(h);
-	struct version_name v;
-	const char *name = split(h->name, &v);
-	int r = parse_version(name, &v) ? add(fs, t, data, len) : -EINVAL;
 
-	if (!r && !strcmp(v.format, "check"))
-		r = fs->schemas->schema_check(fs->schemas->ctx, v.subject, v.version,
-					      (char *)t->text.data, t->text.len, why);
-	else if (!r)
-		r = fs->schemas->schema_put(fs->schemas->ctx, v.subject, v.version, v.id,
-					    is_operation(v.format) ? "" : v.format,
-					    (char *)t->text.data, t->text.len, token, why);
-	if (r == -EMSGSIZE && !*why->text)
-		snprintf(why->text, sizeof(why->text), "a schema is limited to %u bytes",
-			 SCHEMA_LEN_MAX);
 	t->is_done = r != -ENODATA;
 	if (t->is_done) {
 		t->text.err = 0;
 		t->text.len = t->before;
 	}
 	keep(fs, h);
-	return r == -ENODATA ? 0 : r;
 }
 
-static int put(struct fs *fs, struct handle *h, const char *data, size_t len,
-	       struct completion *token, struct be_why *why)
+/* The format that the name of a version's file gives, or "". */
+static const char *format_of(const struct handle *h)
 {
 	struct version_name v;
 
-	if (h->kind == NODE_SCHEMA)
-		return put_schema(fs, h, data, len, token, why);
+	return parse_version(split(h->name, &v), &v) && !is_operation(v.format) ? v.format : "";
+}
+
+/* Registers or checks the text. */
+static int submit(struct fs *fs, fuse_req_t req, struct handle *h, struct completion *token,
+		  struct be_why *why)
+{
+	const struct schema_text *t = written_of(h);
+	struct be_reference references[SCHEMA_DIRECT_MAX];
+	struct be_schema_text sent;
+	struct version_name v;
+	int r;
+
+	if (!parse_version(split(h->name, &v), &v))
+		return -EINVAL;
+	sent = (struct be_schema_text){ .subject = v.subject,
+					.version = v.version,
+					.id = v.id,
+					.format = t->scan.kind == SCAN_PROTOBUF ? "protobuf"
+										: format_of(h) };
+	fs_caller(req, &sent.caller);
+	r = schema_scan_split(&t->scan, text_of(t), references, &sent, why);
+	if (r)
+		return r == -EMSGSIZE ? refuse_length(why) : r;
+	if (!strcmp(v.format, "check"))
+		return fs->schemas->schema_check(fs->schemas->ctx, &sent, why);
+	return fs->schemas->schema_put(fs->schemas->ctx, &sent, token, why);
+}
+
+static int put(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr,
+	       struct completion *token, struct be_why *why)
+{
+	struct version_name v;
+	struct schema_text *t;
+	int r;
+
 	split(h->name, &v);
-	return fs->schemas->subject_config(fs->schemas->ctx, v.subject, data, len, token, why);
+	if (h->kind == NODE_SUBJECT_CONFIG)
+		return fs->schemas->subject_config(fs->schemas->ctx, v.subject, wr->data, wr->len,
+						   token, why);
+	((struct schema_file *)h->priv)->nodeid = wr->ino;
+	t = written_of(h);
+	r = add(fs, t, wr->data, wr->len, why);
+	if (!r && strcmp(h->name, QUERY) != 0 &&
+	    schema_scan_step(&t->scan, text_of(t), format_of(h)))
+		r = submit(fs, req, h, token, why);
+	else if (!r)
+		r = -ENODATA;
+	settle(fs, h, r);
+	return r == -ENODATA ? 0 : r;
 }
 
 static void schema_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 			      const struct file_write *wr)
 {
 	struct parked *p = park(fs, req, PARK_CHANGE, h);
-	struct completion *token = &p->done;
 	struct be_why why = { 0 };
 	int r;
 
@@ -436,27 +505,142 @@ static void schema_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	p->is_write = true;
 	p->size = wr->len;
 	p->nodeid = wr->ino;
-	r = put(fs, h, wr->data, wr->len, token, &why);
+	r = put(fs, req, h, wr, &p->done, &why);
 	if (r != -EINPROGRESS)
-		fs_on_done(fs, token, r, &why);
+		fs_on_done(fs, &p->done, r, &why);
 }
 
-/* Reports an incomplete schema. */
+/* Registers a Protobuf schema, or reports an incomplete schema. */
 static void schema_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	const struct schema_text *t = written_of(h);
+	struct schema_text *t = written_of(h);
+	uint64_t unique = relay_unique(fs, NULL);
+	struct be_why why = { 0 };
+	struct parked *p;
+	int r;
 
-	if (t->is_done || !t->text.len || json_is_blank(t->text.data, t->text.len))
+	if ((t->is_done && (!unique || unique != t->unique)) || !t->text.len ||
+	    !strcmp(h->name, QUERY) || json_is_blank(t->text.data, t->text.len)) {
 		fuse_reply_err(req, 0);
-	else
+		return;
+	}
+	schema_scan_step(&t->scan, text_of(t), format_of(h));
+	if (t->scan.kind != SCAN_PROTOBUF) {
 		fs_refuse_handle(req, -EBADMSG, h,
 				 "the schema is incomplete: its %zu bytes are discarded",
 				 t->text.len);
+		return;
+	}
+	p = park(fs, req, PARK_CHANGE, h);
+	if (!p)
+		return;
+	p->nodeid = ((struct schema_file *)h->priv)->nodeid;
+	t->unique = unique;
+	t->before = t->text.len;
+	r = submit(fs, req, h, &p->done, &why);
+	r = r == -ENODATA ? -EBADMSG : r;
+	settle(fs, h, r);
+	if (r != -EINPROGRESS)
+		fs_on_done(fs, &p->done, r, &why);
 }
+
+/* ---- Queries ---- */
+
+/* Parses the fields of a request line: subject=S format=F [version=N] [id=N] [deleted=true]. */
+static bool parse_query(struct word line, char subject[TOPIC_NAME_MAX + 1],
+			struct be_schema_text *sent, bool *ret_with_deleted)
+{
+	static const char *const formats[] = { "avro", "json", "protobuf" };
+	struct word value;
+
+	if (!schema_take_field(&line, "subject", &value) || value.len > TOPIC_NAME_MAX)
+		return false;
+	snprintf(subject, TOPIC_NAME_MAX + 1, "%.*s", (int)value.len, value.text);
+	if (!schema_take_field(&line, "format", &value))
+		return false;
+	for (size_t i = 0; i < ARRAY_CNT(formats); i++)
+		if (word_is(value, formats[i]))
+			sent->format = formats[i];
+	if (schema_take_field(&line, "version", &value) &&
+	    !(sent->version = schema_number(value, SCHEMA_VERSION_MAX)))
+		return false;
+	if (schema_take_field(&line, "id", &value) &&
+	    !(sent->id = schema_number(value, UINT32_MAX)))
+		return false;
+	*ret_with_deleted = schema_take_field(&line, "deleted", &value) && word_is(value, "true");
+	return sent->format && json_is_blank(line.text, line.len);
+}
+
+/* The first line is `lookup` or `check` with its fields. The schema follows, with its header. */
+static int run_query(struct fs *fs, fuse_req_t req, struct word text, struct buf *out,
+		     struct be_why *why)
+{
+	const char *end = memchr(text.text, '\n', text.len);
+	const char *fields = end ? memchr(text.text, ' ', (size_t)(end - text.text)) : NULL;
+	struct word verb = { text.text, fields ? (size_t)(fields - text.text) : 0 };
+	struct be_reference references[SCHEMA_DIRECT_MAX];
+	char subject[TOPIC_NAME_MAX + 1];
+	struct be_schema_text sent = { .subject = subject };
+	struct schema_scan scan = { 0 };
+	bool with_deleted;
+	int r;
+
+	if (!fields || (!word_is(verb, "lookup") && !word_is(verb, "check")) ||
+	    !parse_query((struct word){ fields, (size_t)(end - fields) }, subject, &sent,
+			 &with_deleted)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the first line must be `lookup` or `check`, with subject= and format=");
+		return -EINVAL;
+	}
+	text = (struct word){ end + 1, text.len - (size_t)(end + 1 - text.text) };
+	schema_scan_step(&scan, text, sent.format);
+	fs_caller(req, &sent.caller);
+	r = schema_scan_split(&scan, text, references, &sent, why);
+	if (r)
+		return r == -EMSGSIZE ? refuse_length(why) : r;
+	if (word_is(verb, "lookup"))
+		r = fs->schemas->schema_look_up(fs->schemas->ctx, &sent, with_deleted, out, why);
+	else
+		r = fs->schemas->schema_check(fs->schemas->ctx, &sent, why);
+	return r == -ENODATA ? -EBADMSG : r;
+}
+
+/* The first read after the writes to @query runs the query. After -EAGAIN it must be repeated. The
+ * saved state still has the whole query, so the next process runs it again. */
+static void schema_file_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+			     uint64_t off, unsigned flags)
+{
+	struct schema_file *f = h->priv;
+	struct be_why why = { 0 };
+	int r = 0;
+
+	if (!strcmp(h->name, QUERY) && f->written.text.len && !f->written.is_done) {
+		buf_reset(&f->text.buf);
+		r = run_query(fs, req, text_of(&f->written), &f->text.buf, &why);
+		f->written.is_done = r != -EAGAIN;
+		f->text.is_due = false;
+		rdwr_rewind_text(h);
+	}
+	if (r == -EAGAIN)
+		fuse_reply_err(req, EAGAIN);
+	else if (r)
+		fs_refuse_handle(req, r, h, "%s",
+				 *why.text ? why.text : "the schema is incomplete");
+	else
+		text_read(fs, req, h, size, off, flags);
+}
+
+/* ---- Opening and closing ---- */
 
 static int schema_file_open(struct fs *fs, struct handle *h, const struct where *w,
 			    struct be_caller *c, struct be_why *why)
 {
+	struct version_name v;
+
+	if (h->can_write && parse_version(split(h->name, &v), &v) && is_view(v.format)) {
+		snprintf(why->text, sizeof(why->text), "this file is read only");
+		return -EPERM;
+	}
 	h->priv = calloc(1, sizeof(struct schema_file));
 	return h->priv ? text_open(fs, h, w, c, why) : -ENOMEM;
 }
@@ -483,7 +667,7 @@ static void schema_file_close(struct fs *fs, struct handle *h)
 const struct file_ops schema_file_ops = {
 	.open = schema_file_open,
 	.release = schema_file_close,
-	.read = text_read,
+	.read = schema_file_read,
 	.save = text_put,
 	.resume = schema_file_resume,
 	.write = schema_file_write,

@@ -3,15 +3,21 @@
  *
  *   schemas/S/         a subject; supports mkdir and rmdir
  *   schemas/S/N        a version. `cp` writes it once; rm removes it
- *   schemas/S/N.avro   version N with an explicit format; also N.json. Not listed
+ *   schemas/S/N.avro   version N with an explicit format; also N.json and N.proto. Not listed
  *   schemas/S/N.check  a write fails unless it is compatible with version N; stores nothing
  *   schemas/S/N@ID     registers version N with this id; also N@ID.avro and N@ID.json
+ *   schemas/S/N.references  its references, as the header of schema_text.h. Not listed
+ *   schemas/S/N.descriptor  a Protobuf version as a binary FileDescriptorProto. Not listed
  *   schemas/S/N.purge  version N; rm deletes it permanently, while rm of N soft-deletes it
  *   schemas/@deleted   lists the soft-deleted versions, each with a serial. Not listed
  *   schemas/@SERIAL    a soft-deleted version; rm deletes it permanently. Not listed
- *   schemas/S/config   compatibility=…; exists only while set, so that a subject can be copied
+ *                      It has .references and .descriptor too
+ *   schemas/@config    the global settings. Not listed
+ *   schemas/@query     write a request line and a schema, then read the result. Not listed
+ *   schemas/S/config   the settings; exists only while set, so that a subject can be copied
  *
- * The write that completes a schema's text registers the version, and returns any error.
+ * The write that completes a schema's text registers the version, and returns any error. A
+ * Protobuf text has no recognizable end, so close() does that.
  */
 #ifndef TOPICFS_FUSEFS_SCHEMA_FILE_H
 #define TOPICFS_FUSEFS_SCHEMA_FILE_H

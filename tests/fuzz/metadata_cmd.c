@@ -124,6 +124,23 @@ static void check_partition(const struct metadata *md, const struct metadata_top
 	CHECK(metadata_min_insync(t, idx) >= 1);
 }
 
+/* Every reference has a target, and only the extended command can add one. */
+static void check_references(const struct metadata *md)
+{
+	const struct metadata_schema *m;
+	struct metadata_reference ref;
+	struct cursor c;
+
+	for (struct metadata_walk w = { 0 }; (m = metadata_next_schema(md, &w));) {
+		CHECK(m->is_extended ||
+		      (!m->references_len && m->format <= METADATA_FORMAT_PUT_MAX));
+		cur_init(&c, m->references, m->references_len);
+		while (metadata_next_reference(&c, &ref))
+			CHECK(metadata_resolve(md, &ref));
+		CHECK(!c.err);
+	}
+}
+
 static void check_state(const struct metadata *md)
 {
 	struct metadata *again = NULL;
@@ -142,6 +159,7 @@ static void check_state(const struct metadata *md)
 	}
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++)
 		check_group(md, i);
+	check_references(md);
 	buf_init(&a);
 	buf_init(&b);
 	metadata_encode(md, &a);

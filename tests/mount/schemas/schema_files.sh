@@ -77,7 +77,7 @@ echo compatibility=none >"$S/again/config"
 cp $(ls -v copy/again/*) "$S/again"
 diff -r copy/again "$S/again"
 rm -r "$S/again"
-assert_eq "id=5 subject=key version=1 format=avro size=18" "$(head -n 1 "$MNT/cluster/schemas")"
+assert_eq "id=4 subject=key version=1 format=avro size=18" "$(head -n 1 "$MNT/cluster/schemas")"
 assert_eq 5 "$(grep -c . "$MNT/cluster/schemas")"
 
 rm "$S/order/2"

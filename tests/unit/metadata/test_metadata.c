@@ -393,6 +393,10 @@ static struct metadata_cmd random_cmd(void)
 				    .before_id = dice(3),
 				    .schema_id = dice(4),
 				    .format = (uint8_t)(1 + dice(2)),
+				    .config_mask = (uint8_t)dice(SUBJECT_SET_ALL + 1),
+				    .subject_mode = (uint8_t)dice(SUBJECT_IMPORT + 1),
+				    .normalize = (uint8_t)dice(SUBJECT_NORMALIZE_TRUE + 1),
+				    .equal_id = dice(3),
 				    .schema = "{}",
 				    .schema_len = dice(3) };
 	unsigned name_len = dice(5);
@@ -601,7 +605,7 @@ static void test_a_newer_snapshot_is_refused_as_such(void **state)
 
 	buf_init(&b);
 	metadata_encode(md, &b);
-	le32_store(b.data + 4, 8);
+	le32_store(b.data + 4, 9);
 	assert_int_equal(metadata_decode(b.data, b.len, &ret), -EPROTONOSUPPORT);
 	buf_fini(&b);
 	metadata_free(md);

@@ -167,7 +167,7 @@ static void test_a_snapshot_has_subjects(void **state)
 	assert_memory_equal(b.data, again.data, b.len);
 	s = metadata_find_subject_serial(got, metadata_find_subject(md, "s")->serial);
 	assert_string_equal(s->name, "s");
-	assert_int_equal(s->compatibility, 3);
+	assert_int_equal(s->config.compatibility, 3);
 	assert_int_equal(metadata_schema_from(s, 2)->version, 7);
 	assert_memory_equal(metadata_last_schema(s)->text, "true", 4);
 	buf_fini(&b);

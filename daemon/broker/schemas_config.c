@@ -1,0 +1,134 @@
+/* The settings of the registry as text: schemas/SUBJECT/config and schemas/@config. */
+#include "daemon/broker/schemas_impl.h"
+
+#include <errno.h>
+
+static const char *const levels[] = { "none",
+				      "backward",
+				      "forward",
+				      "full",
+				      "backward_transitive",
+				      "forward_transitive",
+				      "full_transitive",
+				      NULL };
+static_assert(ARRAY_CNT(levels) == METADATA_COMPATIBILITY_UNSET + 1, "each level has a name");
+static const char *const modes[] = { "readwrite", "readonly", "readonly_override", "import", NULL };
+static_assert(ARRAY_CNT(modes) == SUBJECT_IMPORT + 1, "each mode has a name");
+
+/* In the order of the SUBJECT_SET_* bits. The stored mode and normalize are one more than the index
+ * of their choice, because 0 means unset. */
+enum { COMPATIBILITY, MODE, NORMALIZE, FORCE };
+static const struct setting settings[] = {
+	{ .name = "compatibility", .type = SETTING_CHOICE, .choices = levels },
+	{ .name = "mode", .type = SETTING_CHOICE, .choices = modes },
+	{ .name = "normalize", .type = SETTING_CHOICE, .choices = setting_booleans },
+	{ .name = "force", .type = SETTING_CHOICE, .choices = setting_booleans },
+};
+
+static int subject_text(void *ctx, const char *subject, struct buf *out)
+{
+	const struct metadata *md = schemas_state(ctx);
+	const struct metadata_subject *s = metadata_find_subject(md, subject);
+	struct subject_config c = s ? s->config : *metadata_registry_config(md);
+	size_t start = out->len;
+
+	if (!s && *subject)
+		return -ENOENT;
+	if (!s) {
+		c.compatibility = (uint8_t)schemas_compatibility(md, NULL);
+		c.mode = c.mode ? c.mode : SUBJECT_READWRITE;
+	}
+	if (c.compatibility != METADATA_COMPATIBILITY_UNSET)
+		setting_print(&settings[COMPATIBILITY], c.compatibility, NULL, out);
+	if (c.mode)
+		setting_print(&settings[MODE], c.mode - 1, NULL, out);
+	if (c.normalize)
+		setting_print(&settings[NORMALIZE], c.normalize - 1, NULL, out);
+	return buf_err(out) || out->len > start ? buf_err(out) : -ENOENT;
+}
+
+static int parse(const char *text, size_t len, struct metadata_cmd *cmd, char *message)
+{
+	struct setting_line l;
+	size_t pos = 0;
+	int more;
+
+	while ((more = setting_next_line(text, len, &pos, &l, message)) > 0) {
+		int idx = setting_find(settings, ARRAY_CNT(settings), l.name, l.name_len);
+		int64_t value = -1;
+
+		if (idx < 0)
+			return sentence_refuse(message,
+					       "unknown setting \"%.*s\"; the settings are mode, "
+					       "normalize and compatibility",
+					       (int)MIN(l.name_len, (size_t)64), l.name);
+		if (l.value_len &&
+		    setting_parse(&settings[idx], l.value, l.value_len, &value, message))
+			return -EINVAL;
+		if (idx != FORCE || value == 1)
+			cmd->config_mask |= (uint8_t)(1U << idx);
+		if (idx == COMPATIBILITY)
+			cmd->compatibility =
+				value < 0 ? METADATA_COMPATIBILITY_UNSET : (uint8_t)value;
+		else if (idx == MODE)
+			cmd->subject_mode = (uint8_t)(value + 1);
+		else if (idx == NORMALIZE)
+			cmd->normalize = (uint8_t)(value + 1);
+	}
+	return more;
+}
+
+/* `rm -r` cannot delete the versions of a subject that is read-only or that a topic uses, and
+ * should not delete its config either. */
+static int check_removable(const struct metadata *md, const struct metadata_subject *s,
+			   char *message)
+{
+	const struct metadata_topic *t;
+
+	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
+		if (!t->own.schema || strcmp(t->own.schema, s->name) != 0)
+			continue;
+		sentence_refuse(message,
+				"topic %s has schema=%s in its config: write compatibility= here "
+				"instead",
+				t->name, s->name);
+		return -EBUSY;
+	}
+	return metadata_check_writable(md, s, message);
+}
+
+static int subject_config(void *ctx, const char *name, const char *text, size_t len,
+			  struct completion *token, struct be_why *why)
+{
+	const struct metadata *md = schemas_state(ctx);
+	const struct metadata_subject *s = metadata_find_subject(md, name);
+	struct metadata_cmd cmd = { .kind = METADATA_REGISTRY_CONFIG,
+				    .compatibility = METADATA_COMPATIBILITY_UNSET };
+	char message[SENTENCE_MAX] = "";
+	int r;
+
+	if (text) {
+		r = parse(text, len, &cmd, message);
+	} else {
+		r = s ? check_removable(md, s, message) : 0;
+		cmd.config_mask = SUBJECT_SET_ALL & ~SUBJECT_SET_FORCE;
+	}
+	if (r)
+		return schemas_reject(why, r, message);
+	/* A subject's compatibility must be settable during an upgrade too. */
+	if (*name && !broker_can_propose(ctx, cmd.kind) && !cmd.subject_mode && !cmd.normalize &&
+	    (!s || (!s->config.mode && !s->config.normalize))) {
+		if (s && !(cmd.config_mask & SUBJECT_SET_COMPATIBILITY))
+			cmd.compatibility = s->config.compatibility;
+		cmd.kind = METADATA_SUBJECT_CONFIG;
+		cmd.config_mask = 0;
+	}
+	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
+	return broker_propose(ctx, &cmd, token, why);
+}
+
+void schemas_config_backend(struct schema_backend *ret)
+{
+	ret->subject_text = subject_text;
+	ret->subject_config = subject_config;
+}

@@ -1,0 +1,40 @@
+/* Shared by schemas.c, schemas_config.c and schemas_register.c. Their ctx is the broker. */
+#ifndef TOPICFS_DAEMON_SCHEMAS_IMPL_H
+#define TOPICFS_DAEMON_SCHEMAS_IMPL_H
+
+#include "daemon/broker/broker.h"
+#include "daemon/broker/schema_cache.h"
+#include "daemon/broker/schemas.h"
+
+#include <stdio.h>
+
+struct schema_cache *schemas_cache(struct broker *b);
+/* Appends a line of cluster/schemas or, with a serial, of schemas/@deleted. */
+void schemas_put_line(const char *subject, const struct metadata_schema *m, uint64_t serial,
+		      struct buf *out);
+/* Add the functions of these files to the table. */
+void schemas_config_backend(struct schema_backend *ret);
+void schemas_register_backend(struct schema_backend *ret);
+
+static inline const struct metadata *schemas_state(struct broker *b)
+{
+	return metalog_state(b->host.meta);
+}
+
+/* The level that applies to a subject. s may be NULL. */
+static inline enum schema_compatibility schemas_compatibility(const struct metadata *md,
+							      const struct metadata_subject *s)
+{
+	uint8_t level = metadata_subject_config(md, s).compatibility;
+
+	return level == METADATA_COMPATIBILITY_UNSET ? COMPATIBILITY_BACKWARD
+						     : (enum schema_compatibility)level;
+}
+
+static inline int schemas_reject(struct be_why *why, int err, const char *message)
+{
+	snprintf(why->text, sizeof(why->text), "%s", message);
+	return err;
+}
+
+#endif

@@ -1,0 +1,414 @@
+/*
+ * Registers a schema, checks it against the versions of a subject, or finds the version that equals
+ * it. Two schemas are equal if they have the same format, parsed form and set of references.
+ *
+ * The metadata treats schemas as opaque. This file compiles them, resolves their references, and
+ * checks that the caller may read those. The metadata then checks that the references still exist.
+ */
+#include "daemon/broker/schemas_impl.h"
+
+#include "base/hash.h"
+#include "base/identity.h"
+#include "fusefs/session.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* The schema_cache.work that one request may spend on the search for an equal schema. */
+#define SEARCH_WORK (2U * 1024U * 1024U)
+/* The steps of a comparison's budget that one byte of references costs. */
+#define STEPS_PER_BYTE 8U
+
+/* A schema that a client has sent. */
+struct draft {
+	struct broker *b;
+	const struct metadata *md;
+	const struct be_schema_text *sent;
+	const struct metadata_subject *subject; /* NULL: it does not exist */
+	struct identity who;
+	enum schema_format format;
+	struct buf references; /* by metadata_put_reference() */
+	struct schema *schema; /* owned */
+	struct buf form;
+	uint64_t form_hash, work_end;
+	char message[SENTENCE_MAX];
+};
+
+static void draft_init(struct draft *d, struct broker *b, const struct be_schema_text *sent)
+{
+	const struct be_caller *c = &sent->caller;
+
+	*d = (struct draft){ .b = b,
+			     .md = schemas_state(b),
+			     .sent = sent,
+			     .who = { .uid = c->uid, .gid = c->gid },
+			     .format = schema_format_find(sent->format),
+			     .work_end = schemas_cache(b)->work + SEARCH_WORK };
+	d->subject = metadata_find_subject(d->md, sent->subject);
+	/* Without memory for its groups, the caller has none. */
+	if (c->uid && c->pid && session_groups(c->pid, &d->who.groups, &d->who.group_cnt))
+		d->who.group_cnt = 0;
+}
+
+/* Returns r, and passes on the error message. */
+static int draft_fini(struct draft *d, int r, struct be_why *why)
+{
+	identity_fini(&d->who);
+	buf_fini(&d->references);
+	buf_fini(&d->form);
+	schema_free(d->schema);
+	return r && *d->message ? schemas_reject(why, r, d->message) : r;
+}
+
+static int check_access(struct draft *d, const struct metadata_subject *s, unsigned want)
+{
+	if (identity_may(&d->who, s->uid, s->gid, s->mode, want | MAY_SEARCH))
+		return 0;
+	sentence_refuse(d->message, "no %s permission on schemas/%s",
+			want == MAY_READ ? "read" : "write", s->name);
+	return -EACCES;
+}
+
+/* ---- References ---- */
+
+static bool has_name(const struct buf *references, const char *name)
+{
+	struct metadata_reference ref;
+	struct cursor c;
+
+	cur_init(&c, references->data, references->len);
+	while (metadata_next_reference(&c, &ref))
+		if (!strcmp(ref.name, name))
+			return true;
+	return false;
+}
+
+static int add_reference(struct draft *d, const struct be_reference *sent)
+{
+	struct metadata_reference ref = { 0 };
+	const struct metadata_schema *m = NULL;
+	const struct metadata_subject *s;
+
+	if (sent->name.len > METADATA_STR_MAX || sent->subject.len > TOPIC_NAME_MAX)
+		return sentence_refuse(
+			d->message,
+			"a reference's name is limited to %u bytes, and its subject to %u",
+			METADATA_STR_MAX, TOPIC_NAME_MAX);
+	memcpy(ref.name, sent->name.text, sent->name.len);
+	memcpy(ref.subject, sent->subject.text, sent->subject.len);
+	s = metadata_find_subject(d->md, ref.subject);
+	if (s && check_access(d, s, MAY_READ))
+		return -EACCES;
+	if (s)
+		m = sent->version ? metadata_schema_from(s, sent->version)
+				  : metadata_last_schema(s);
+	if (!m || (sent->version && m->version != sent->version))
+		return sentence_refuse(
+			d->message,
+			"reference \"%.64s\": schemas/%.150s does not have this version", ref.name,
+			ref.subject);
+	if (d->format == SCHEMA_ANY)
+		d->format = (enum schema_format)m->format;
+	if (m->format != d->format)
+		return sentence_refuse(d->message, "reference \"%.64s\": its format is %s, not %s",
+				       ref.name, schema_format_name((enum schema_format)m->format),
+				       schema_format_name(d->format));
+	if (has_name(&d->references, ref.name))
+		return sentence_refuse(d->message, "reference \"%.64s\": the name is used twice",
+				       ref.name);
+	ref.version = m->version;
+	ref.id = m->id;
+	metadata_put_reference(&d->references, &ref);
+	return buf_err(&d->references);
+}
+
+static int add_references(struct draft *d)
+{
+	int r = 0;
+
+	for (uint32_t i = 0; !r && i < d->sent->reference_cnt; i++)
+		r = add_reference(d, &d->sent->references[i]);
+	return r == -EINVAL ? -EBADMSG : r;
+}
+
+/* An error message could quote any schema that the text reaches, so all must be readable. */
+static int compile(struct draft *d)
+{
+	struct reach *reach;
+	int r = reach_new(d->md, d->references.data, d->references.len, &reach, d->message);
+
+	if (r)
+		return r;
+	for (uint32_t i = 0; !r && i < reach->cnt; i++)
+		r = check_access(d, metadata_find_subject(d->md, reach->v[i].ref.subject),
+				 MAY_READ);
+	if (!r)
+		r = reach_compile(reach, d->sent->text, d->format, &d->schema, d->message);
+	free(reach);
+	if (r)
+		return r == -EINVAL ? -EBADMSG : r;
+	d->format = schema_format(d->schema);
+	r = schema_canonical(d->schema, &d->form);
+	d->form_hash = hash_xxh3(d->form.data, d->form.len);
+	return r;
+}
+
+/* ---- Equality ---- */
+
+/* A hash of the references that does not depend on their order. */
+static void hash_references(const uint8_t *data, size_t len, uint64_t ret[2])
+{
+	struct metadata_reference ref;
+	uint64_t hash[2];
+	struct cursor c;
+
+	ret[0] = ret[1] = 0;
+	cur_init(&c, data, len);
+	for (size_t pos = 0; metadata_next_reference(&c, &ref); pos = c.pos) {
+		hash_xxh3_128(data + pos, c.pos - pos, 0, hash);
+		ret[0] += hash[0];
+		ret[1] += hash[1];
+	}
+}
+
+static bool is_comparable(const struct draft *d, const struct metadata_schema *m)
+{
+	uint64_t own[2], other[2];
+
+	if (m->format != d->format || m->references_len != d->references.len)
+		return false;
+	hash_references(d->references.data, d->references.len, own);
+	hash_references(m->references, m->references_len, other);
+	return own[0] == other[0] && own[1] == other[1];
+}
+
+static bool has_text(const struct draft *d, const struct metadata_schema *m)
+{
+	return m->len == d->sent->text.len && !memcmp(m->text, d->sent->text.text, m->len) &&
+	       is_comparable(d, m);
+}
+
+/* Returns 1 or 0, or fails like schema_cache_has_form(). */
+static int is_equal(struct draft *d, const struct metadata_schema *m)
+{
+	if (!is_comparable(d, m))
+		return 0;
+	return schema_cache_has_form(schemas_cache(d->b), d->md, m, &d->form, d->form_hash,
+				     d->work_end);
+}
+
+/* Finds an equal schema in any subject, with the requested id if there is one. Returns -EAGAIN if
+ * none was found, but some could not be compared within the request's work. */
+static int find_equal(struct draft *d, const struct metadata_schema **ret)
+{
+	const struct metadata_schema *m;
+	int missing = 0;
+
+	*ret = NULL;
+	for (struct metadata_walk w = { 0 }; !*ret && (m = metadata_next_schema(d->md, &w));) {
+		int r = !d->sent->id || m->id == d->sent->id ? is_equal(d, m) : 0;
+
+		if (r == -ENOMEM)
+			return r;
+		missing = r < 0 ? r : missing;
+		*ret = r == 1 ? m : NULL;
+	}
+	return *ret ? 0 : missing;
+}
+
+/* ---- Compatibility ---- */
+
+static int check_one(struct draft *d, const struct metadata_schema *m, struct schema_budget *left)
+{
+	enum schema_compatibility level = schemas_compatibility(d->md, d->subject);
+	struct schema_cache *cache = schemas_cache(d->b);
+	uint64_t work = cache->work;
+	struct schema *old;
+	int r = schema_cache_get(cache, d->md, m, &old, d->message);
+
+	if (r)
+		return r;
+	/* The texts of all versions have a limit, but each version may reach megabytes. */
+	if (m->references_len)
+		left->steps -= MIN(left->steps, (cache->work - work) * STEPS_PER_BYTE);
+	if (left->steps)
+		return schema_may_follow(d->schema, old, m->version, level, left, d->message);
+	sentence_refuse(d->message,
+			"the earlier versions and their references are too large to compare: use a "
+			"compatibility level that is not transitive");
+	return -EPERM;
+}
+
+/* Checks against the latest version, or against all versions at a transitive level. */
+static int check_compatible(struct draft *d)
+{
+	enum schema_compatibility level = schemas_compatibility(d->md, d->subject);
+	struct schema_budget left = SCHEMA_COMPARE_BUDGET;
+	uint32_t cnt = d->subject && level != COMPATIBILITY_NONE ? d->subject->schema_cnt : 0;
+	uint32_t first = level >= COMPATIBILITY_BACKWARD_ALL || !cnt ? 0 : cnt - 1;
+	int r = 0;
+
+	for (uint32_t i = cnt; !r && i-- > first;)
+		r = check_one(d, d->subject->schemas[i], &left);
+	return r;
+}
+
+static int check(struct draft *d)
+{
+	uint32_t version = d->sent->version;
+	const struct metadata_schema *m =
+		d->subject && version ? metadata_schema_from(d->subject, version) : NULL;
+	struct schema_budget left = SCHEMA_COMPARE_BUDGET;
+	int r = d->subject ? check_access(d, d->subject, MAY_WRITE) : 0;
+
+	if (r)
+		return r;
+	if (version && (!m || m->version != version)) {
+		sentence_refuse(d->message, "this version no longer exists");
+		return -ENOENT;
+	}
+	if (m && d->format == SCHEMA_ANY)
+		d->format = (enum schema_format)m->format;
+	r = add_references(d);
+	if (!r)
+		r = compile(d);
+	if (r)
+		return r;
+	return m ? check_one(d, m, &left) : check_compatible(d);
+}
+
+static int schema_check_text(void *ctx, const struct be_schema_text *sent, struct be_why *why)
+{
+	struct draft d;
+
+	draft_init(&d, ctx, sent);
+	return draft_fini(&d, check(&d), why);
+}
+
+/* ---- Registering ---- */
+
+/* Only a new latest version needs the check. An import brings the history of another registry, and
+ * in read-only mode the metadata rejects the version anyway. */
+static bool needs_check(const struct draft *d, const struct metadata_schema *last)
+{
+	uint8_t mode = metadata_subject_config(d->md, d->subject).mode;
+
+	return last && d->sent->version > last->version && (!mode || mode == SUBJECT_READWRITE);
+}
+
+/* Uses the commands of older brokers if they can express the registration. During an upgrade, an
+ * equal schema with another text gets an id of its own, as it does on those brokers. */
+static enum metadata_kind choose_kind(const struct draft *d, const struct metadata_schema *equal)
+{
+	if (d->references.len || d->format > METADATA_FORMAT_PUT_MAX ||
+	    (equal && !has_text(d, equal) && broker_can_propose(d->b, METADATA_SCHEMA_REGISTER)))
+		return METADATA_SCHEMA_REGISTER;
+	return d->sent->id ? METADATA_SCHEMA_IMPORT : METADATA_SCHEMA_PUT;
+}
+
+static int propose(struct draft *d, struct completion *token, struct be_why *why)
+{
+	const struct be_schema_text *sent = d->sent;
+	const struct metadata_schema *last = d->subject ? metadata_last_schema(d->subject) : NULL;
+	struct metadata_cmd cmd = { .schema_id = sent->id,
+				    .schema_version = sent->version,
+				    .before_id = last ? last->id : 0,
+				    .format = (uint8_t)d->format,
+				    .schema = sent->text.text,
+				    .schema_len = (uint32_t)sent->text.len,
+				    .references = d->references.data,
+				    .references_len = (uint32_t)d->references.len };
+	const struct metadata_schema *equal;
+	int r = find_equal(d, &equal);
+
+	/* A second id for a schema is harmless, so an incomplete search is good enough. */
+	if (r == -ENOMEM)
+		return r;
+	r = needs_check(d, last) ? check_compatible(d) : 0;
+	if (r)
+		return r;
+	cmd.kind = choose_kind(d, equal);
+	if (equal && cmd.kind == METADATA_SCHEMA_REGISTER) {
+		cmd.equal_id = equal->id;
+		cmd.equal_hash = equal->hash;
+	}
+	snprintf(cmd.name, sizeof(cmd.name), "%s", sent->subject);
+	*d->message = 0;
+	return broker_propose(d->b, &cmd, token, why);
+}
+
+static int schema_put(void *ctx, const struct be_schema_text *sent, struct completion *token,
+		      struct be_why *why)
+{
+	struct draft d;
+	int r;
+
+	draft_init(&d, ctx, sent);
+	r = add_references(&d);
+	if (!r)
+		r = compile(&d);
+	if (!r)
+		r = propose(&d, token, why);
+	return draft_fini(&d, r, why);
+}
+
+/* ---- Lookup ---- */
+
+/* Finds the subject's version with the same text or, once the draft is compiled, an equal one. The
+ * newest live version wins. Returns 1 if there is one. */
+static int find_version(struct draft *d, bool with_deleted, const struct metadata_schema **ret,
+			uint64_t *ret_serial)
+{
+	const struct metadata_deleted *old;
+	int r = 0;
+
+	*ret_serial = 0;
+	for (uint32_t i = d->subject ? d->subject->schema_cnt : 0; !r && i-- > 0;) {
+		*ret = d->subject->schemas[i];
+		if (!d->sent->id || d->sent->id == (*ret)->id)
+			r = d->schema ? is_equal(d, *ret) : has_text(d, *ret);
+	}
+	while (!r && with_deleted && (old = metadata_deleted_from(d->md, *ret_serial + 1))) {
+		*ret = old->schema;
+		*ret_serial = old->serial;
+		if (!strcmp(old->subject, d->sent->subject) &&
+		    identity_may(&d->who, old->uid, old->gid, old->mode, MAY_READ | MAY_SEARCH))
+			r = d->schema ? is_equal(d, *ret) : has_text(d, *ret);
+	}
+	return r;
+}
+
+static int schema_look_up(void *ctx, const struct be_schema_text *sent, bool with_deleted,
+			  struct buf *out, struct be_why *why)
+{
+	const struct metadata_schema *m = NULL;
+	uint64_t serial = 0;
+	struct draft d;
+	int r;
+
+	draft_init(&d, ctx, sent);
+	r = d.subject ? check_access(&d, d.subject, MAY_READ) : 0;
+	if (!r)
+		r = add_references(&d);
+	if (!r)
+		r = find_version(&d, with_deleted, &m, &serial);
+	if (!r)
+		r = compile(&d);
+	if (!r)
+		r = find_version(&d, with_deleted, &m, &serial);
+	if (r == 1) {
+		schemas_put_line(sent->subject, m, serial, out);
+		r = buf_err(out);
+	} else if (!r) {
+		/* A registration usually follows. This lets its search be complete. */
+		r = find_equal(&d, &m);
+	}
+	return draft_fini(&d, r, why);
+}
+
+void schemas_register_backend(struct schema_backend *ret)
+{
+	ret->schema_put = schema_put;
+	ret->schema_check = schema_check_text;
+	ret->schema_look_up = schema_look_up;
+}

@@ -1,0 +1,158 @@
+#include "fusefs/write/schema_text.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#define REFERENCE "reference "
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
+/* No JSON starts with one of these. A descriptor in base64 starts with "C". */
+static const char *const protobuf_starts[] = { "//",	  "/*",	     "syntax", "edition",
+					       "package", "import",  "option", "message",
+					       "enum",	  "service", "extend", "C" };
+
+enum match { MATCH_NO, MATCH_YES, MATCH_TOO_SHORT };
+
+static enum match starts_with(struct word text, size_t pos, const char *start)
+{
+	size_t len = MIN(text.len - pos, strlen(start));
+
+	if (len && memcmp(text.text + pos, start, len) != 0)
+		return MATCH_NO;
+	return start[len] ? MATCH_TOO_SHORT : MATCH_YES;
+}
+
+static bool is_space(char c)
+{
+	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+/* Skips whitespace and complete header lines. Returns false if the schema has not started yet. */
+static bool skip_header(struct schema_scan *s, struct word text)
+{
+	for (;;) {
+		enum match mark, reference, dashes;
+		const char *end;
+
+		while (s->pos < text.len && is_space(text.text[s->pos]))
+			s->pos++;
+		/* Each of several concatenated files may start with a byte-order mark. */
+		mark = starts_with(text, s->pos, BYTE_ORDER_MARK);
+		if (mark == MATCH_YES) {
+			s->header_len = s->pos += strlen(BYTE_ORDER_MARK);
+			continue;
+		}
+		reference = s->is_header_done ? MATCH_NO : starts_with(text, s->pos, REFERENCE);
+		dashes = s->is_header_done ? MATCH_NO : starts_with(text, s->pos, "---");
+		if (!mark && !reference && !dashes)
+			return true;
+		end = s->pos < text.len ? memchr(text.text + s->pos, '\n', text.len - s->pos)
+					: NULL;
+		if (!end)
+			return false;
+		s->is_header_done = dashes;
+		s->header_len = s->pos = (size_t)(end - text.text) + 1;
+	}
+}
+
+static void decide(struct schema_scan *s, struct word text, const char *format)
+{
+	s->kind = strcmp(format, "protobuf") ? SCAN_JSON : SCAN_PROTOBUF;
+	for (size_t i = 0; !*format && i < ARRAY_CNT(protobuf_starts); i++) {
+		enum match match = starts_with(text, s->pos, protobuf_starts[i]);
+
+		if (match)
+			s->kind = match == MATCH_YES ? SCAN_PROTOBUF : SCAN_UNDECIDED;
+	}
+}
+
+bool schema_scan_step(struct schema_scan *s, struct word text, const char *format)
+{
+	size_t pos;
+
+	if (!s->kind && skip_header(s, text))
+		decide(s, text, format);
+	if (s->kind != SCAN_JSON)
+		return false;
+	pos = s->pos;
+	s->pos = text.len;
+	return json_pieces_add(&s->pieces, text.text + pos, text.len - pos);
+}
+
+bool schema_take_field(struct word *line, const char *name, struct word *ret)
+{
+	size_t pos = 0, start;
+
+	while (pos < line->len && is_space(line->text[pos]))
+		pos++;
+	if (starts_with(*line, pos, name) != MATCH_YES ||
+	    starts_with(*line, pos + strlen(name), "=") != MATCH_YES)
+		return false;
+	start = pos += strlen(name) + 1;
+	while (pos < line->len && !is_space(line->text[pos]))
+		pos++;
+	*ret = (struct word){ line->text + start, pos - start };
+	*line = (struct word){ line->text + pos, line->len - pos };
+	return true;
+}
+
+uint32_t schema_number(struct word digits, uint32_t max)
+{
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < digits.len; i++) {
+		if (digits.text[i] < '0' || digits.text[i] > '9' || n > max)
+			return 0;
+		n = n * 10 + (uint64_t)(digits.text[i] - '0');
+	}
+	return n <= max ? (uint32_t)n : 0;
+}
+
+static bool parse_reference(struct word line, struct be_reference *ret)
+{
+	struct word version;
+
+	while (line.len && is_space(line.text[line.len - 1]))
+		line.len--;
+	for (size_t i = 0; i < line.len; i++)
+		if ((unsigned char)line.text[i] < ' ' && line.text[i] != '\t')
+			return false;
+	if (!schema_take_field(&line, "subject", &ret->subject) ||
+	    !schema_take_field(&line, "version", &version) ||
+	    !schema_take_field(&line, "name", &ret->name))
+		return false;
+	ret->name.len += line.len;
+	ret->version = schema_number(version, SCHEMA_VERSION_MAX);
+	return ret->name.len && (ret->version || word_is(version, "latest"));
+}
+
+int schema_scan_split(const struct schema_scan *s, struct word text,
+		      struct be_reference room[SCHEMA_DIRECT_MAX], struct be_schema_text *sent,
+		      struct be_why *why)
+{
+	const char *at = text.text, *end = text.text + s->header_len;
+
+	sent->text = (struct word){ end, text.len - s->header_len };
+	sent->references = room;
+	sent->reference_cnt = 0;
+	while (at < end && (at = memmem(at, (size_t)(end - at), REFERENCE, strlen(REFERENCE)))) {
+		const char *line = at + strlen(REFERENCE);
+
+		at = memchr(line, '\n', (size_t)(end - line));
+		ASSERT(at);
+		if (sent->reference_cnt == SCHEMA_DIRECT_MAX) {
+			snprintf(why->text, sizeof(why->text),
+				 "a schema is limited to %u references", SCHEMA_DIRECT_MAX);
+			return -EBADMSG;
+		}
+		if (!parse_reference((struct word){ line, (size_t)(at - line) },
+				     &room[sent->reference_cnt++])) {
+			snprintf(why->text, sizeof(why->text),
+				 "reference %u: expected `reference subject=SUBJECT version=N "
+				 "name=NAME`",
+				 sent->reference_cnt);
+			return -EBADMSG;
+		}
+	}
+	return sent->text.len > SCHEMA_LEN_MAX ? -EMSGSIZE : 0;
+}
