@@ -9,7 +9,7 @@ gateway/client_TESTS := test_scan.c
 FOLDERS += gateway/http
 gateway/http_SRC := append.c asset.c cluster.c conns.c consume.c encoding.c errors.c feed.c \
 	follow.c group.c group_change.c guard.c member.c message.c offsets.c producer.c publish.c \
-	registry.c registry_change.c route.c server.c topic.c
+	registry.c registry_change.c registry_config.c registry_sent.c route.c server.c topic.c
 gateway/http_USES := record gateway/client
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.

@@ -45,8 +45,8 @@ struct appender {
 	struct buf hot_keys; /* each followed by a comma */
 
 	/* Used only by the writing thread. */
-	bool was_combined;		 /* the last write combined several batches */
-	struct mount_file *lines, *json; /* NULL: not open */
+	bool was_combined;			 /* the last write combined several batches */
+	struct mount_file *lines, *json, *jsonl; /* NULL: not open */
 	struct buf combined, acks;
 };
 
@@ -77,7 +77,8 @@ static void close_files(struct appender *a)
 {
 	mount_file_close(a->lines);
 	mount_file_close(a->json);
-	a->lines = a->json = NULL;
+	mount_file_close(a->jsonl);
+	a->lines = a->json = a->jsonl = NULL;
 }
 
 static void appender_free(struct appenders *all, struct appender *a)
@@ -259,10 +260,12 @@ uint32_t appender_json_max(const struct appender *a)
 /* Write permission is enough to produce and to learn the offsets, but the mount returns offsets
  * only through a readable file. So the file is opened once as the user, to check the permission,
  * and once as the gateway, to be used. */
-static struct mount_file *open_file(struct appender *a, bool is_json, struct refusal *r)
+static struct mount_file *open_file(struct appender *a, struct batch *run)
 {
-	struct mount_file **f = is_json ? &a->json : &a->lines, *tried = NULL;
-	const char *format = is_json ? ".json" : "";
+	struct mount_file **f = run->is_encoded ? &a->jsonl : run->parts ? &a->json : &a->lines;
+	const char *format = run->is_encoded ? ".jsonl" : run->parts ? ".json" : "";
+	struct refusal *r = &run->refusal;
+	struct mount_file *tried = NULL;
 
 	/* The user may have lost the permission since an earlier request opened the file. */
 	if (*f && a->user && !mount_permits(a->mount, W_OK | X_OK, r, "topics/%s", a->topic)) {
@@ -394,7 +397,7 @@ static bool read_times(struct appender *a, struct batch *b)
 	snprintf(name, sizeof(name), "%u@%lld..%lld", first->partition, (long long)first->offset,
 		 (long long)last->offset + 1);
 	switch_user(a, a->own);
-	if (feed_open(&f, a->mount, a->topic, name, &ignored))
+	if (feed_open(&f, a->mount, a->topic, name, false, &ignored))
 		while (i < b->cnt && feed_next(&f, &ignored, &line, &len) == FEED_LINE &&
 		       place_parse(line, len, &b->places[i]))
 			i++;
@@ -431,8 +434,7 @@ static void refuse_write(struct appender *a, struct batch *b, int err)
 static bool write_run(struct appender *a, struct batch *run, const void *lines, size_t len,
 		      uint32_t cnt)
 {
-	bool is_json = run->parts;
-	struct mount_file *f = open_file(a, is_json, &run->refusal);
+	struct mount_file *f = open_file(a, run);
 	ssize_t written = 0;
 
 	if (!f)
@@ -512,8 +514,8 @@ static struct batch *take_run(struct appender *a, uint32_t *ret_cnt)
 	for (; end->next; end = end->next) {
 		struct batch *b = end->next;
 
-		if (!b->parts != !run->parts || len + b->len > ATOMIC_WRITE_MAX || cnt > max ||
-		    b->cnt > max - cnt)
+		if (!b->parts != !run->parts || b->is_encoded != run->is_encoded ||
+		    len + b->len > ATOMIC_WRITE_MAX || cnt > max || b->cnt > max - cnt)
 			break;
 		len += b->len;
 		cnt += b->cnt;

@@ -34,6 +34,7 @@ struct batch {
 	 * partition. NULL: plain lines, which the broker appends to one partition of its choice.
 	 * Borrowed. */
 	const uint32_t *parts;
+	bool is_encoded;      /* the lines are for the jsonl format, which encodes their values */
 	struct place *places; /* borrowed; cnt entries, filled in on success */
 	struct refusal refusal;
 	uint32_t stored; /* on failure: records that are known to be stored */

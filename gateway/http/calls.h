@@ -40,7 +40,11 @@ bool call_version_text(struct request *q, struct answer *a);
 bool call_schema_types(struct request *q, struct answer *a);
 bool call_schema_get(struct request *q, struct answer *a);
 bool call_schema_versions(struct request *q, struct answer *a);
-bool call_compatibility_get(struct request *q, struct answer *a);
+bool call_schema_subjects(struct request *q, struct answer *a);
+bool call_schema_text(struct request *q, struct answer *a);
+bool call_schema_list(struct request *q, struct answer *a);
+bool call_version_referrers(struct request *q, struct answer *a);
+bool call_context_list(struct request *q, struct answer *a);
 
 /* registry_change.c: registering, checking and deleting schemas */
 bool call_schema_register(struct request *q, struct answer *a);
@@ -48,6 +52,12 @@ bool call_schema_find(struct request *q, struct answer *a);
 bool call_schema_check(struct request *q, struct answer *a);
 bool call_subject_delete(struct request *q, struct answer *a);
 bool call_version_delete(struct request *q, struct answer *a);
+
+/* registry_config.c: compatibility levels and modes */
+bool call_mode_get(struct request *q, struct answer *a);
+bool call_mode_put(struct request *q, struct answer *a);
+bool call_mode_delete(struct request *q, struct answer *a);
+bool call_compatibility_get(struct request *q, struct answer *a);
 bool call_compatibility_put(struct request *q, struct answer *a);
 bool call_compatibility_delete(struct request *q, struct answer *a);
 

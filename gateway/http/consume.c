@@ -150,7 +150,7 @@ static bool take_records(struct reading *rd, struct buf *out)
 		}
 		if (cnt++)
 			buf_put_u8(out, ',');
-		if (!message_put_given(line, len, out, &place))
+		if (!message_put_given(line, len, q->is_decoded, out, &place))
 			return refuse_http(&q->refusal, 500,
 					   "the mount returned a malformed record");
 		offsets_set(&rd->next, place.partition, place.offset + 1);
@@ -216,8 +216,8 @@ static bool read_records(struct request *q, struct answer *a, const struct selec
 			 uint64_t max, int64_t deadline_ms)
 {
 	struct reading rd = { .q = q, .selection = s, .max = max, .deadline_ms = deadline_ms };
-	bool good = find_start(&rd, s) &&
-		    feed_open(&rd.feed, &q->http->mount, q->name, s->name, &q->refusal);
+	bool good = find_start(&rd, s) && feed_open(&rd.feed, &q->http->mount, q->name, s->name,
+						    q->is_decoded, &q->refusal);
 
 	if (good) {
 		good = take_records(&rd, &a->body);
@@ -263,7 +263,8 @@ bool call_consume(struct request *q, struct answer *a)
 	uint64_t timeout_ms, max;
 	int64_t deadline_ms;
 
-	if (!request_number(q, "max_messages", 1, HTTP_MESSAGES_MAX, HTTP_MESSAGES_DEFAULT, &max) ||
+	if (!request_flag(q, "decode", &q->is_decoded) ||
+	    !request_number(q, "max_messages", 1, HTTP_MESSAGES_MAX, HTTP_MESSAGES_DEFAULT, &max) ||
 	    !request_number(q, "timeout", 0, HTTP_WAIT_MAX_MS, group ? HTTP_WAIT_DEFAULT_MS : 0,
 			    &timeout_ms))
 		return false;

@@ -22,11 +22,11 @@ bool feed_open_path(struct feed *f, const struct mount *m, int flags, const char
 }
 
 bool feed_open(struct feed *f, const struct mount *m, const char *topic, const char *name,
-	       struct refusal *r)
+	       bool is_decoded, struct refusal *r)
 {
 	char path[TOPIC_NAME_MAX + NAME_MAX + 16];
 
-	snprintf(path, sizeof(path), "topics/%s/%s.json", topic, name);
+	snprintf(path, sizeof(path), "topics/%s/%s.json%s", topic, name, is_decoded ? "l" : "");
 	return feed_open_path(f, m, O_RDONLY, path, r);
 }
 

@@ -16,7 +16,7 @@
 struct stream {
 	const struct http *http;
 	int client_fd;
-	bool is_all;
+	bool is_all, is_decoded;
 	bool has_ended;
 	char base[80];	    /* resume position of partitions with no record yet */
 	struct feed *feeds; /* owned */
@@ -40,6 +40,7 @@ static struct stream *stream_new(struct request *q, unsigned cnt, bool is_all)
 	s->http = q->http;
 	s->client_fd = request_socket(q);
 	s->is_all = is_all;
+	s->is_decoded = q->is_decoded;
 	/* Sent immediately, so that the client sees the start of the response. */
 	buf_put_str(&s->out, "retry: 1000\n\n");
 	return s;
@@ -108,7 +109,8 @@ static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 			snprintf(name, sizeof(name), "%u@%s", i, s->base);
 		else
 			continue;
-		if (!feed_open(&s->feeds[s->cnt], &q->http->mount, q->name, name, &q->refusal))
+		if (!feed_open(&s->feeds[s->cnt], &q->http->mount, q->name, name, q->is_decoded,
+			       &q->refusal))
 			return false;
 		s->cnt++;
 	}
@@ -161,7 +163,7 @@ bool follow_start(struct request *q, struct answer *a, const char *name, const c
 		snprintf(s->base, sizeof(s->base), "t%lld", (long long)mount_now_ms());
 	else if (*from != '-')
 		snprintf(s->base, sizeof(s->base), "%s", from);
-	if (!feed_open(&s->feeds[0], &q->http->mount, q->name, name, &q->refusal)) {
+	if (!feed_open(&s->feeds[0], &q->http->mount, q->name, name, q->is_decoded, &q->refusal)) {
 		follow_free(s);
 		return false;
 	}
@@ -214,7 +216,7 @@ static void put_record(struct stream *s, const char *line, size_t len)
 	struct buf text;
 
 	buf_init(&text);
-	if (message_put_given(line, len, &text, &place)) {
+	if (message_put_given(line, len, s->is_decoded, &text, &place)) {
 		if (s->is_all && !*s->base)
 			snprintf(s->base, sizeof(s->base), "t%lld", (long long)place.timestamp_ms);
 		offsets_set(&s->next, place.partition, place.offset + 1);

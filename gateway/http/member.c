@@ -34,6 +34,7 @@ struct member {
 
 	struct feed join; /* closed if the member has not joined */
 	bool has_generation;
+	bool is_decoded; /* the format of the streams */
 	struct assigned *assignment;
 	unsigned cnt, turn;
 	struct offsets next;	       /* where the last response ended, per partition */
@@ -315,11 +316,11 @@ static bool open_assigned(const struct mount *mount, struct member *m, struct as
 		return is_offline(mount, m, s->partition, r);
 	snprintf(name, sizeof(name), "%u@%lld", s->partition, (long long)offset);
 	offsets_set(&m->next, s->partition, offset);
-	return feed_open(&s->feed, mount, m->topic, name, r) ||
+	return feed_open(&s->feed, mount, m->topic, name, m->is_decoded, r) ||
 	       is_offline(mount, m, s->partition, r);
 }
 
-/* Tries again to open the partitions that were offline. */
+/* Opens the partitions whose streams are closed, such as those that were offline. */
 static bool reopen_offline(const struct mount *mount, struct member *m, struct refusal *r)
 {
 	for (unsigned i = 0; i < m->cnt; i++)
@@ -504,7 +505,7 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 		}
 		if (!is_first)
 			buf_put_u8(out, ',');
-		if (!message_put_given(line, len, out, &place)) {
+		if (!message_put_given(line, len, m->is_decoded, out, &place)) {
 			refuse(&m->deferred_error, EIO, "the mount returned a malformed record");
 			return FEED_FAILED;
 		}
@@ -607,6 +608,10 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 		leave(m);
 		q->refusal = (struct refusal){ 0 };
 	}
+	/* The streams are reopened in the other format, where the last response ended. */
+	for (unsigned i = 0; m->is_decoded != q->is_decoded && i < m->cnt; i++)
+		feed_close(&m->assignment[i].feed);
+	m->is_decoded = q->is_decoded;
 	was_joined = m->join.file;
 	good = (was_joined || join(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);

@@ -52,7 +52,9 @@ static struct scan_value *field_of(struct message *m, const struct scan_value *n
 		return &m->key;
 	}
 	/* Ignore these, so that a consumed message can be published again unchanged. */
-	return scan_is(name, "topic") || scan_is(name, "offset") ? ignored : NULL;
+	return scan_is(name, "topic") || scan_is(name, "offset") || scan_is(name, "key_decoded")
+		       ? ignored
+		       : NULL;
 }
 
 static const char *validate(const struct message *m)
@@ -139,17 +141,30 @@ static void put_field(struct buf *out, const char *name, const struct scan_value
 			out->data[i] = ' ';
 }
 
-void message_put_json(const struct message *m, uint32_t partition, struct buf *out)
+static void put_sent_value(const struct message *m, bool is_encoded, struct buf *out)
 {
-	buf_put_str(out,
-		    m->is_value_base64 || m->is_value_raw ? "{\"value_base64\":" : "{\"value\":");
-	if (m->is_value_raw)
+	size_t begin = out->len;
+
+	buf_put_str(out, m->is_value_base64 ? "{\"value_base64\":" : "{\"value\":");
+	if (m->is_value_raw) {
+		if (json_text_put(out, m->value.text, m->value.len))
+			return;
+		out->len = begin;
+		buf_put_str(out, "{\"value_base64\":");
 		json_text_put_base64(out, m->value.text, m->value.len);
-	/* The value must be stored byte for byte, including newlines, so send it as a string. */
-	else if (m->value.has_newline)
+	} else if (m->value.has_newline && is_encoded) {
+		put_field(out, "", &m->value);
+	} else if (m->value.has_newline) {
+		/* The value must be stored byte for byte, so send it as a string. */
 		json_put_string(out, m->value.text, m->value.len);
-	else
+	} else {
 		message_put_text(&m->value, out);
+	}
+}
+
+void message_put_json(const struct message *m, uint32_t partition, bool is_encoded, struct buf *out)
+{
+	put_sent_value(m, is_encoded, out);
 	put_field(out, m->is_key_base64 ? ",\"key_base64\":" : ",\"key\":", &m->key);
 	put_field(out, ",\"headers\":", &m->headers);
 	put_field(out, ",\"timestamp\":", &m->timestamp);
@@ -219,15 +234,70 @@ static void put_value(struct buf *out, const struct scan_value *v)
 	buf_fini(&decoded);
 }
 
-bool message_put_given(const char *line, size_t len, struct buf *out, struct place *ret)
+/* The fields of a jsonl line that hold the key, the value and the headers. */
+enum {
+	KEY,
+	KEY_JSON,
+	KEY_BASE64,
+	VALUE,
+	VALUE_TEXT,
+	VALUE_BASE64,
+	HEADERS,
+	HEADERS_TEXT,
+	FIELD_CNT
+};
+
+static bool take_decoded(const struct scan_value *name, const struct scan_value *value,
+			 struct scan_value fields[FIELD_CNT])
 {
-	struct scan_value name, value;
+	static const char *const names[FIELD_CNT] = { "key",	 "key_json",	"key_base64",
+						      "value",	 "value_text",	"value_base64",
+						      "headers", "headers_text" };
+
+	for (unsigned i = 0; i < FIELD_CNT; i++) {
+		if (scan_is(name, names[i])) {
+			fields[i] = *value;
+			return true;
+		}
+	}
+	return false;
+}
+
+static bool has_text(const struct scan_value *v)
+{
+	return v->type == SCAN_STRING && v->len;
+}
+
+/* A key with a schema id stays in key_base64, so that the message can be published again. */
+static void put_decoded(const struct scan_value v[FIELD_CNT], struct buf *out)
+{
+	buf_put_str(out, has_text(&v[KEY_BASE64]) ? ",\"key_base64\":" : ",\"key\":");
+	message_put_text(&v[has_text(&v[KEY_BASE64]) ? KEY_BASE64 : KEY], out);
+	if (has_text(&v[KEY_BASE64]) && v[KEY].type != SCAN_NULL) {
+		buf_put_str(out, ",\"key_decoded\":");
+		put_value(out, &v[KEY]);
+	}
+	buf_put_str(out, has_text(&v[VALUE_BASE64]) ? ",\"value_base64\":" : ",\"value\":");
+	if (has_text(&v[VALUE_BASE64]))
+		message_put_text(&v[VALUE_BASE64], out);
+	else
+		put_value(out, &v[v[VALUE].type == SCAN_NULL ? VALUE_TEXT : VALUE]);
+	buf_put_str(out, ",\"headers\":");
+	put_value(out, &v[has_text(&v[HEADERS_TEXT]) ? HEADERS_TEXT : HEADERS]);
+}
+
+bool message_put_given(const char *line, size_t len, bool is_decoded, struct buf *out,
+		       struct place *ret)
+{
+	struct scan_value name, value, fields[FIELD_CNT] = { 0 };
 	size_t begin = out->len;
 	struct scan s;
 
 	scan_init(&s, line, len);
 	scan_open(&s, '{');
 	while (scan_member(&s, &name) && scan_value(&s, &value)) {
+		if (is_decoded && take_decoded(&name, &value, fields))
+			continue;
 		buf_put_u8(out, out->len == begin ? '{' : ',');
 		message_put_text(&name, out);
 		buf_put_u8(out, ':');
@@ -239,6 +309,8 @@ bool message_put_given(const char *line, size_t len, struct buf *out, struct pla
 		else
 			message_put_text(&value, out);
 	}
+	if (is_decoded)
+		put_decoded(fields, out);
 	buf_put_u8(out, '}');
 	if (scan_end(&s))
 		return true;

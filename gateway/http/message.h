@@ -33,8 +33,10 @@ bool message_parse(struct scan *s, uint32_t number, struct message *ret, struct 
 /* Whether the message has only a value that can be written unchanged as a plain line. */
 bool message_is_line(const struct message *m);
 void message_put_line(const struct message *m, struct buf *out);
-/* Appends the message as a line in the mount's json format, addressed to this partition. */
-void message_put_json(const struct message *m, uint32_t partition, struct buf *out);
+/* Appends the message as a line in the mount's json format, addressed to this partition. If
+ * is_encoded, the line is for the jsonl format. */
+void message_put_json(const struct message *m, uint32_t partition, bool is_encoded,
+		      struct buf *out);
 
 /* Appends a value's source text, or null if v is NULL. */
 void message_put_text(const struct scan_value *v, struct buf *out);
@@ -49,8 +51,9 @@ struct place {
 bool place_parse(const char *line, size_t len, struct place *ret);
 /* Appends a time as an RFC 3339 string. */
 void message_put_time(struct buf *out, int64_t timestamp_ms);
-/* Converts a line in the mount's json format to a message for a client and appends it. Returns
- * false if the line is malformed. */
-bool message_put_given(const char *line, size_t len, struct buf *out, struct place *ret);
+/* Converts a line in the mount's json format, or if is_decoded in jsonl, to a message for a client
+ * and appends it. Returns false if the line is malformed. */
+bool message_put_given(const char *line, size_t len, bool is_decoded, struct buf *out,
+		       struct place *ret);
 
 #endif

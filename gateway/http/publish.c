@@ -79,7 +79,7 @@ static bool take(struct records *rs, const struct message *m)
 	} else {
 		if (!choose(rs, m, &part))
 			return false;
-		message_put_json(m, part, &rs->lines);
+		message_put_json(m, part, rs->q->is_decoded, &rs->lines);
 		buf_put(&rs->parts, &part, sizeof(part));
 		buf_put(&rs->keys, &key, sizeof(key));
 	}
@@ -184,6 +184,7 @@ static bool send_batch(struct records *rs, const uint8_t *lines, size_t len, uin
 			   .len = len,
 			   .cnt = cnt,
 			   .parts = rs->is_json ? parts : NULL,
+			   .is_encoded = rs->q->is_decoded,
 			   .places = places };
 
 	if (append(rs->to, &b)) {
@@ -311,13 +312,14 @@ static bool publish(struct records *rs, struct answer *a)
 {
 	bool is_list = false, good;
 
-	rs->is_json = rs->is_stale = false;
+	rs->is_json = rs->q->is_decoded;
+	rs->is_stale = false;
+	buf_reset(&rs->parts);
+	buf_reset(&rs->keys);
 	rs->bad = 0;
 	good = take_body(rs, &is_list);
 	if (!good && !rs->q->refusal.status) {
 		rs->is_json = true;
-		buf_reset(&rs->parts);
-		buf_reset(&rs->keys);
 		good = take_body(rs, &is_list);
 	}
 	if (!good)
@@ -345,6 +347,8 @@ bool call_publish(struct request *q, struct answer *a)
 	struct records rs = { .q = q };
 	bool good;
 
+	if (!request_flag(q, "encode", &q->is_decoded))
+		return false;
 	rs.to = appender_get(q->http->appenders, q->user, q->name, &q->refusal);
 	if (!rs.to)
 		return false;

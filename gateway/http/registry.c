@@ -1,5 +1,6 @@
 #include "gateway/http/registry.h"
 
+#include "base/limits.h"
 #include "gateway/http/calls.h"
 
 #include "record/json_text.h"
@@ -7,12 +8,21 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
+
+const struct registry_format registry_formats[] = {
+	{ "json", "JSON" }, { "protobuf", "PROTOBUF" }, { "avro", "AVRO" }, { NULL, NULL }
+};
 
 bool registry_refuse(struct request *q, enum registry_code code)
 {
 	q->refusal.code = code ? code : q->refusal.status * 100 + 1;
 	return false;
+}
+
+bool registry_refuse_as(struct request *q, unsigned status, enum registry_code code)
+{
+	q->refusal.status = status;
+	return registry_refuse(q, code);
 }
 
 bool registry_next(const struct buf *list, size_t *pos, struct registered *ret)
@@ -25,13 +35,33 @@ bool registry_next(const struct buf *list, size_t *pos, struct registered *ret)
 				    .version = word_uint(text_value(line, "version")),
 				    .serial = word_uint(text_value(line, "serial")),
 				    .subject = text_value(line, "subject"),
-				    .format = text_value(line, "format") };
+				    .format = text_value(line, "format"),
+				    .references = text_value(line, "references"),
+				    .line = line };
 	return true;
 }
 
 bool registry_is_of(const struct registered *s, const char *subject)
 {
 	return word_is(s->subject, subject);
+}
+
+bool registry_refers_to(const struct registered *from, const char *subject, uint64_t version)
+{
+	size_t len = strlen(subject);
+
+	for (struct word rest = from->references; rest.len;) {
+		const char *comma = memchr(rest.text, ',', rest.len);
+		size_t one = comma ? (size_t)(comma - rest.text) : rest.len;
+
+		if (one > len && !memcmp(rest.text, subject, len) && rest.text[len] == '/' &&
+		    (!version ||
+		     word_uint((struct word){ rest.text + len + 1, one - len - 1 }) == version))
+			return true;
+		one += comma != NULL;
+		rest = (struct word){ rest.text + one, rest.len - one };
+	}
+	return false;
 }
 
 bool registry_is_set(const struct request *q, const char *name)
@@ -108,10 +138,7 @@ static bool sort_list(struct request *q, struct buf *list)
 	qsort(v, cnt, sizeof(*v), compare);
 	buf_init(&sorted);
 	for (size_t i = 0; i < cnt; i++)
-		buf_printf(&sorted, "id=%llu subject=%.*s version=%llu format=%.*s serial=%llu\n",
-			   (unsigned long long)v[i].id, (int)v[i].subject.len, v[i].subject.text,
-			   (unsigned long long)v[i].version, (int)v[i].format.len, v[i].format.text,
-			   (unsigned long long)v[i].serial);
+		buf_printf(&sorted, "%.*s\n", (int)v[i].line.len, v[i].line.text);
 	free(v);
 	buf_fini(list);
 	*list = sorted;
@@ -179,37 +206,113 @@ bool registry_find(struct request *q, const char *version, struct buf *list, str
 	return find_version(q, version, false, list, ret);
 }
 
-static bool read_text(struct request *q, const struct registered *s, struct buf *out)
+/* Reads a version's file, or the one with this suffix. */
+static bool read_file(struct request *q, const struct registered *s, const char *suffix,
+		      struct buf *out)
 {
-	if (s->serial)
-		return mount_read(&q->http->mount, out, &q->refusal, "schemas/@%llu",
-				  (unsigned long long)s->serial) ||
-		       registry_refuse(q, REGISTRY_NO_VERSION);
-	return mount_read(&q->http->mount, out, &q->refusal, "schemas/%.*s/%llu",
-			  (int)s->subject.len, s->subject.text, (unsigned long long)s->version) ||
-	       registry_refuse(q, REGISTRY_NO_VERSION);
+	const struct mount *m = &q->http->mount;
+	bool good = s->serial ? mount_read(m, out, &q->refusal, "schemas/@%llu%s",
+					   (unsigned long long)s->serial, suffix)
+			      : mount_read(m, out, &q->refusal, "schemas/%.*s/%llu%s",
+					   (int)s->subject.len, s->subject.text,
+					   (unsigned long long)s->version, suffix);
+
+	return good || registry_refuse(q, REGISTRY_NO_VERSION);
 }
 
-/* Appends "schemaType" and "schema" and closes the object. */
-static bool put_schema(struct request *q, const struct registered *s, struct buf *out)
+/* Appends the schema. With format=serialized, a Protobuf schema is its descriptor in base64. */
+static bool read_text(struct request *q, const struct registered *s, struct buf *out)
 {
-	struct buf text;
+	const char *format = request_arg(q, "format");
+	struct buf descriptor = { 0 }, quoted = { 0 };
 	bool good;
 
-	buf_init(&text);
-	good = read_text(q, s, &text);
-	buf_printf(out, "\"schemaType\":\"%s\",\"schema\":",
-		   word_is(s->format, "json") ? "JSON" : "AVRO");
+	if (!word_is(s->format, "protobuf") || !format || strcasecmp(format, "serialized") != 0)
+		return read_file(q, s, "", out);
+	good = read_file(q, s, ".descriptor", &descriptor);
+	json_text_put_base64(&quoted, descriptor.data, descriptor.len);
+	if (buf_err(&quoted))
+		out->err = buf_err(&quoted);
+	else
+		buf_put(out, quoted.data + 1, quoted.len - 2);
+	buf_fini(&descriptor);
+	buf_fini(&quoted);
+	return good;
+}
+
+/* Responds with only the schema. A Protobuf schema is not JSON. */
+static bool respond_text(struct request *q, const struct registered *s, struct answer *a)
+{
+	a->type = word_is(s->format, "protobuf") ? "text/plain; charset=utf-8" : NULL;
+	return read_text(q, s, &a->body);
+}
+
+/* The subject as clients spell it. The result borrows from `room`. */
+static struct word plain_subject(struct word subject, char room[TOPIC_NAME_MAX])
+{
+	size_t len = 0;
+
+	for (size_t i = 0; i < subject.len && len < TOPIC_NAME_MAX; i++) {
+		room[len++] = (char)(subject.text[i] == '%' ? '/' : subject.text[i]);
+		i += subject.text[i] == '%' ? strlen(REGISTRY_SLASH) - 1 : 0;
+	}
+	return (struct word){ room, len };
+}
+
+static void put_subject(struct word subject, struct buf *out)
+{
+	char room[TOPIC_NAME_MAX];
+
+	word_put(plain_subject(subject, room), out);
+}
+
+/* Converts lines of `reference subject=S version=N name=NAME`. */
+static void put_references(const struct buf *lines, struct buf *out)
+{
+	const char *separator = "\"references\":[";
+	struct word line;
+
+	for (size_t pos = 0; text_line(lines, &pos, &line); separator = ",") {
+		const char *name = memmem(line.text, line.len, " name=", 6);
+		struct word fields = { line.text, name ? (size_t)(name - line.text) : 0 };
+
+		if (!name)
+			continue;
+		buf_printf(out, "%s{\"name\":", separator);
+		word_put((struct word){ name + 6, line.len - fields.len - 6 }, out);
+		buf_put_str(out, ",\"subject\":");
+		put_subject(text_value(fields, "subject"), out);
+		buf_printf(out, ",\"version\":%llu}",
+			   (unsigned long long)word_uint(text_value(fields, "version")));
+	}
+	buf_put_str(out, lines->len ? "]," : "");
+}
+
+/* Appends "schemaType", "references" and "schema", and closes the object. */
+static bool put_schema(struct request *q, const struct registered *s, struct buf *out)
+{
+	struct buf text = { 0 }, references = { 0 };
+	bool good = read_text(q, s, &text) &&
+		    (!s->references.len || read_file(q, s, ".references", &references));
+
+	for (const struct registry_format *f = registry_formats; f->name; f++)
+		if (word_is(s->format, f->name))
+			buf_printf(out, "\"schemaType\":\"%s\",", f->type);
+	put_references(&references, out);
+	buf_put_str(out, "\"schema\":");
 	json_put_string(out, text.data, text.len);
 	buf_put_str(out, "}\n");
+	if (buf_err(&text))
+		out->err = buf_err(&text);
 	buf_fini(&text);
+	buf_fini(&references);
 	return good;
 }
 
 bool registry_put(struct request *q, const struct registered *s, struct buf *out)
 {
 	buf_put_str(out, "{\"subject\":");
-	word_put(s->subject, out);
+	put_subject(s->subject, out);
 	buf_printf(out, ",\"id\":%llu,\"version\":%llu,", (unsigned long long)s->id,
 		   (unsigned long long)s->version);
 	return put_schema(q, s, out);
@@ -220,37 +323,65 @@ void registry_comma(struct buf *out)
 	buf_put_str(out, out->len > 1 ? "," : "");
 }
 
-/* ---- Handlers ---- */
+/* ---- Lists ---- */
+
+/* The part of an array that `offset` and `limit` select. */
+struct page {
+	uint64_t skip, left;
+};
+
+/* Clients send limit=-1 for no limit. */
+static bool page_open(struct request *q, struct page *ret, struct buf *out)
+{
+	const char *limit = request_arg(q, "limit");
+
+	*ret = (struct page){ 0, UINT64_MAX };
+	buf_put_str(out, "[");
+	return (request_number(q, "offset", 0, INT32_MAX, 0, &ret->skip) &&
+		(!limit || *limit == '-' ||
+		 request_number(q, "limit", 0, INT32_MAX, 0, &ret->left))) ||
+	       registry_refuse(q, 0);
+}
+
+/* Counts an element. If it is on the page, appends the comma before it and returns true. */
+static bool page_takes(struct page *p, struct buf *out)
+{
+	if (p->skip || !p->left) {
+		p->skip -= p->skip > 0;
+		return false;
+	}
+	p->left--;
+	registry_comma(out);
+	return true;
+}
+
+static bool has_prefix(const struct request *q, struct word subject)
+{
+	struct word prefix = word_of(request_arg(q, "subjectPrefix"));
+	char room[TOPIC_NAME_MAX];
+
+	/* ":*:" selects all contexts, and there is only one. */
+	if (prefix.len >= 3 && !memcmp(prefix.text, ":*:", 3))
+		prefix = (struct word){ prefix.text + 3, prefix.len - 3 };
+	subject = plain_subject(subject, room);
+	return !prefix.len ||
+	       (subject.len >= prefix.len && !memcmp(subject.text, prefix.text, prefix.len));
+}
 
 /* Lists only subjects that have a version. schemas/ may also contain subjects with just a
  * config. */
 bool call_subject_list(struct request *q, struct answer *a)
 {
-	const char *prefix = request_arg(q, "subjectPrefix");
 	struct word last = { .text = "" };
+	struct buf list = { 0 };
 	struct registered s;
-	size_t pos = 0, len;
-	struct buf list;
-	bool good;
+	struct page page;
+	bool good = page_open(q, &page, &a->body) && read_list(q, &list);
 
-	prefix = prefix ? prefix : "";
-	/* ":*:" selects all contexts, and there is only one. */
-	if (!strncmp(prefix, ":*:", 3))
-		prefix += 3;
-	len = strlen(prefix);
-	buf_init(&list);
-	good = read_list(q, &list);
-	buf_put_str(&a->body, "[");
-	while (good && registry_next(&list, &pos, &s)) {
-		bool is_known =
-			s.subject.len == last.len && !memcmp(s.subject.text, last.text, last.len);
-
-		last = s.subject;
-		if (is_known || s.subject.len < len || memcmp(s.subject.text, prefix, len) != 0)
-			continue;
-		registry_comma(&a->body);
-		word_put(s.subject, &a->body);
-	}
+	for (size_t pos = 0; good && registry_next(&list, &pos, &s); last = s.subject)
+		if (word_compare(s.subject, last) && has_prefix(q, s.subject) &&
+		    page_takes(&page, &a->body))
+			put_subject(s.subject, &a->body);
 	buf_put_str(&a->body, "]\n");
 	buf_fini(&list);
 	return good;
@@ -258,55 +389,132 @@ bool call_subject_list(struct request *q, struct answer *a)
 
 bool call_version_list(struct request *q, struct answer *a)
 {
+	struct buf list = { 0 };
 	struct registered s;
-	struct buf list;
 	uint64_t last = 0;
-	size_t pos = 0;
-	bool good;
+	struct page page;
+	bool good = page_open(q, &page, &a->body) && find_version(q, "latest", true, &list, &s);
 
-	buf_init(&list);
-	good = find_version(q, "latest", true, &list, &s);
-	buf_put_str(&a->body, "[");
-	while (good && registry_next(&list, &pos, &s)) {
+	for (size_t pos = 0; good && registry_next(&list, &pos, &s);) {
 		if (!registry_is_of(&s, q->name) || s.version == last)
 			continue;
 		last = s.version;
-		registry_comma(&a->body);
-		buf_printf(&a->body, "%llu", (unsigned long long)s.version);
+		if (page_takes(&page, &a->body))
+			buf_printf(&a->body, "%llu", (unsigned long long)s.version);
 	}
 	buf_put_str(&a->body, "]\n");
 	buf_fini(&list);
 	return good;
 }
 
-/* Responds with the version that the path names. */
-static bool respond_version(struct request *q, struct answer *a,
-			    bool (*put)(struct request *, const struct registered *, struct buf *))
+/* Skips the versions that the user may not read, or that were deleted after the listing. */
+bool call_schema_list(struct request *q, struct answer *a)
 {
-	struct registered s;
-	struct buf list;
-	bool good;
+	bool is_latest_only = registry_is_set(q, "latestOnly");
+	struct buf list = { 0 }, one = { 0 };
+	struct registered s, next;
+	struct page page;
+	bool good = page_open(q, &page, &a->body) && read_list(q, &list);
 
-	buf_init(&list);
-	good = find_version(q, q->more, true, &list, &s) && put(q, &s, &a->body);
+	for (size_t pos = 0; good && page.left && registry_next(&list, &pos, &s);) {
+		size_t ahead = pos;
+
+		if (!has_prefix(q, s.subject) ||
+		    (is_latest_only && registry_next(&list, &ahead, &next) &&
+		     !word_compare(s.subject, next.subject)))
+			continue;
+		buf_reset(&one);
+		good = registry_put(q, &s, &one);
+		if (buf_err(&one))
+			a->body.err = buf_err(&one);
+		if (good && page_takes(&page, &a->body))
+			buf_put(&a->body, one.data, one.len);
+		if (!good && (q->refusal.err == EACCES || q->refusal.err == ENOENT)) {
+			q->refusal = (struct refusal){ 0 };
+			good = true;
+		}
+	}
+	buf_put_str(&a->body, "]\n");
+	buf_fini(&list);
+	buf_fini(&one);
+	return good;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+/* Lists the ids of the live schemas that reference a version. */
+bool call_version_referrers(struct request *q, struct answer *a)
+{
+	struct buf list = { 0 }, found = { 0 };
+	struct registered s, target;
+	struct page page;
+	bool good = page_open(q, &page, &a->body) && registry_find(q, q->more, &list, &target);
+	uint64_t *ids;
+	size_t cnt;
+
+	for (size_t pos = 0; good && registry_next(&list, &pos, &s);)
+		if (registry_refers_to(&s, q->name, target.version))
+			buf_put(&found, &s.id, sizeof(s.id));
+	ids = (uint64_t *)(void *)found.data;
+	cnt = found.len / sizeof(*ids);
+	if (cnt)
+		qsort(ids, cnt, sizeof(*ids), compare_ids);
+	for (size_t i = 0; i < cnt; i++)
+		if ((!i || ids[i] != ids[i - 1]) && page_takes(&page, &a->body))
+			buf_printf(&a->body, "%llu", (unsigned long long)ids[i]);
+	buf_put_str(&a->body, "]\n");
+	if (buf_err(&found))
+		a->body.err = buf_err(&found);
+	buf_fini(&list);
+	buf_fini(&found);
+	return good;
+}
+
+bool call_context_list(struct request *q, struct answer *a)
+{
+	(void)q;
+	buf_put_str(&a->body, "[\".\"]\n");
+	return true;
+}
+
+/* ---- Single schemas ---- */
+
+/* Responds with the version that the path names. */
+static bool respond_version(struct request *q, struct answer *a, bool is_raw)
+{
+	struct buf list = { 0 };
+	struct registered s;
+	bool good = find_version(q, q->more, true, &list, &s) &&
+		    (is_raw ? respond_text(q, &s, a) : registry_put(q, &s, &a->body));
+
 	buf_fini(&list);
 	return good;
 }
 
 bool call_version_get(struct request *q, struct answer *a)
 {
-	return respond_version(q, a, registry_put);
+	return respond_version(q, a, false);
 }
 
 bool call_version_text(struct request *q, struct answer *a)
 {
-	return respond_version(q, a, read_text);
+	return respond_version(q, a, true);
 }
 
 bool call_schema_types(struct request *q, struct answer *a)
 {
 	(void)q;
-	buf_put_str(&a->body, "[\"JSON\",\"AVRO\"]\n");
+	buf_put_str(&a->body, "[");
+	for (const struct registry_format *f = registry_formats; f->name; f++) {
+		registry_comma(&a->body);
+		word_put(word_of(f->type), &a->body);
+	}
+	buf_put_str(&a->body, "]\n");
 	return true;
 }
 
@@ -329,90 +537,74 @@ static bool refuse_id(struct request *q)
 }
 
 /* Responds with the first readable version in the list that has the ID. */
-static bool respond_id(struct request *q, const struct buf *list, struct buf *out)
+static bool respond_listed(struct request *q, const struct buf *list, struct answer *a, bool is_raw)
 {
 	struct registered s;
 	size_t pos = 0;
 
 	while (find_id(q, list, &pos, &s)) {
 		q->refusal = (struct refusal){ 0 };
-		buf_reset(out);
-		buf_put_str(out, "{");
-		if (put_schema(q, &s, out))
+		buf_reset(&a->body);
+		buf_put_str(&a->body, is_raw ? "" : "{");
+		if (is_raw ? respond_text(q, &s, a) : put_schema(q, &s, &a->body))
 			return true;
 	}
 	return false;
 }
 
 /* Live versions are tried first, so that a concurrent soft delete cannot hide the id. */
-bool call_schema_get(struct request *q, struct answer *a)
+static bool respond_id(struct request *q, struct answer *a, bool is_raw)
 {
-	struct buf live, deleted;
-	bool good;
+	struct buf live = { 0 }, deleted = { 0 };
+	bool good =
+		registry_read_live(q, &live) &&
+		(respond_listed(q, &live, a, is_raw) ||
+		 (registry_read_deleted(q, &deleted) && respond_listed(q, &deleted, a, is_raw)));
 
-	buf_init(&live);
-	buf_init(&deleted);
-	good = registry_read_live(q, &live) &&
-	       (respond_id(q, &live, &a->body) ||
-		(registry_read_deleted(q, &deleted) && respond_id(q, &deleted, &a->body)));
 	buf_fini(&live);
 	buf_fini(&deleted);
 	return good || (!q->refusal.status && refuse_id(q));
 }
 
-bool call_schema_versions(struct request *q, struct answer *a)
+bool call_schema_get(struct request *q, struct answer *a)
 {
-	struct registered s;
-	struct buf list;
-	size_t pos = 0;
-	bool good;
+	return respond_id(q, a, false);
+}
 
-	buf_init(&list);
-	good = read_list(q, &list);
-	buf_put_str(&a->body, "[");
-	while (good && find_id(q, &list, &pos, &s)) {
-		registry_comma(&a->body);
-		buf_put_str(&a->body, "{\"subject\":");
-		word_put(s.subject, &a->body);
-		buf_printf(&a->body, ",\"version\":%llu}", (unsigned long long)s.version);
+bool call_schema_text(struct request *q, struct answer *a)
+{
+	return respond_id(q, a, true);
+}
+
+/* Lists the subjects that have the id, or their versions. */
+static bool respond_users(struct request *q, struct answer *a, bool with_versions)
+{
+	struct word last = { .text = "" };
+	struct buf list = { 0 };
+	struct registered s;
+	struct page page;
+	bool good = page_open(q, &page, &a->body) && read_list(q, &list);
+
+	for (size_t pos = 0; good && find_id(q, &list, &pos, &s); last = s.subject) {
+		if ((!with_versions && !word_compare(s.subject, last)) ||
+		    !page_takes(&page, &a->body))
+			continue;
+		buf_put_str(&a->body, with_versions ? "{\"subject\":" : "");
+		put_subject(s.subject, &a->body);
+		if (with_versions)
+			buf_printf(&a->body, ",\"version\":%llu}", (unsigned long long)s.version);
 	}
-	if (good && a->body.len == 1)
-		good = refuse_id(q);
 	buf_put_str(&a->body, "]\n");
 	buf_fini(&list);
-	return good;
+	return good && (last.len || refuse_id(q));
 }
 
-/* A subject has a config file only if something was set. */
-static bool read_config(struct request *q, struct buf *config)
+bool call_schema_versions(struct request *q, struct answer *a)
 {
-	const struct mount *m = &q->http->mount;
-
-	if (!*q->name || mount_read(m, config, &q->refusal, "schemas/%s/config", q->name))
-		return true;
-	if (q->refusal.err != ENOENT || !mount_permits(m, R_OK, &q->refusal, "schemas/%s", q->name))
-		return registry_refuse(q, q->refusal.err == ENOENT ? REGISTRY_NO_SUBJECT : 0);
-	q->refusal = (struct refusal){ 0 };
-	return true;
+	return respond_users(q, a, true);
 }
 
-/* Without a subject, returns the default level. */
-bool call_compatibility_get(struct request *q, struct answer *a)
+bool call_schema_subjects(struct request *q, struct answer *a)
 {
-	struct word level;
-	struct buf config;
-	bool good;
-
-	buf_init(&config);
-	good = read_config(q, &config);
-	level = text_setting(&config, "compatibility");
-	if (!level.len)
-		level = (struct word){ "backward", 8 };
-	buf_put_str(&a->body, "{\"compatibilityLevel\":\"");
-	for (size_t i = 0; i < level.len; i++)
-		buf_put_u8(&a->body,
-			   (uint8_t)(level.text[i] >= 'a' ? level.text[i] - 32 : level.text[i]));
-	buf_put_str(&a->body, "\"}\n");
-	buf_fini(&config);
-	return good;
+	return respond_users(q, a, false);
 }

@@ -3,7 +3,7 @@
  * mount as ordinary files, as `cp` would write them.
  */
 #include "gateway/http/calls.h"
-#include "gateway/http/registry.h"
+#include "gateway/http/registry_sent.h"
 
 #include "base/limits.h"
 #include "base/name.h"
@@ -15,121 +15,32 @@
 /* Attempts per registration. Other clients may register versions of the subject concurrently. */
 #define ATTEMPTS_MAX 20U
 
-/* A request body: {"schema":"…","schemaType":"JSON"}. */
-struct sent {
-	struct buf schema;
-	bool is_json; /* otherwise Avro */
-	/* Requested by an import from another registry; 0: not requested. */
-	uint64_t id, version;
-};
-
-static bool take_type(struct scan *s, struct sent *ret)
+/* Gets the subject's latest version number, or 0. */
+static bool find_last(struct request *q, uint64_t *ret)
 {
-	struct scan_value value;
-
-	if (!scan_value(s, &value) || value.type == SCAN_NULL)
-		return !s->why;
-	ret->is_json = value.type == SCAN_STRING && scan_is(&value, "JSON");
-	return ret->is_json || (value.type == SCAN_STRING && scan_is(&value, "AVRO")) ||
-	       scan_fail(s, "schemaType must be JSON or AVRO");
-}
-
-static bool take_references(struct scan *s)
-{
-	struct scan_value value;
-
-	if (!scan_value(s, &value))
-		return false;
-	return value.type == SCAN_NULL || (value.type == SCAN_ARRAY && value.len == 2) ||
-	       scan_fail(s, "schema references are not supported; inline the referenced schemas");
-}
-
-/* Clients send null, 0 or -1 for a number that they leave to the registry. Anything else that is
- * not a number up to max yields UINT64_MAX. */
-static void take_requested(struct scan *s, uint64_t max, uint64_t *ret)
-{
-	struct scan_value value;
+	struct buf list = { 0 };
+	bool good = registry_read_live(q, &list);
+	struct registered s;
 
 	*ret = 0;
-	if (!scan_value(s, &value) || value.type == SCAN_NULL ||
-	    (value.type == SCAN_NUMBER && value.len == 2 && !memcmp(value.text, "-1", 2)))
-		return;
-	if (value.type != SCAN_NUMBER || !scan_uint(&value, max, ret))
-		*ret = UINT64_MAX;
+	for (size_t pos = 0; good && registry_next(&list, &pos, &s);)
+		if (registry_is_of(&s, q->name))
+			*ret = s.version;
+	buf_fini(&list);
+	return good;
 }
 
-/* Parses the body. Other fields that clients send (metadata, rules) are ignored. */
-static bool take_sent(struct request *q, struct sent *ret)
+static bool refuse_change(struct request *q, const struct sent *sent)
 {
-	struct scan_value name, value = { 0 };
-	struct scan s;
-
-	buf_init(&ret->schema);
-	scan_init(&s, q->body.data, q->body.len);
-	scan_open(&s, '{');
-	while (scan_member(&s, &name)) {
-		if (scan_is(&name, "schemaType"))
-			take_type(&s, ret);
-		else if (scan_is(&name, "references"))
-			take_references(&s);
-		else if (scan_is(&name, "id"))
-			take_requested(&s, SCHEMA_IMPORT_ID_MAX, &ret->id);
-		else if (scan_is(&name, "version"))
-			take_requested(&s, SCHEMA_VERSION_MAX, &ret->version);
-		else if (!scan_is(&name, "schema"))
-			scan_value(&s, &value);
-		else if (scan_value(&s, &value) && value.type == SCAN_STRING)
-			scan_decode(&value, &ret->schema);
-	}
-	if (scan_end(&s) && ret->schema.len && !buf_err(&ret->schema))
-		return true;
-	refuse_http(&q->refusal, 422, "%s",
-		    s.why ? s.why : "field \"schema\" is required and must be a non-empty string");
-	return registry_refuse(q, REGISTRY_BAD_SCHEMA);
-}
-
-/* Finds the subject's version with the same text (ret->id is 0 if there is none) and its latest
- * version number. Returns false with the error in q->refusal. */
-static bool find_same(struct request *q, const struct sent *sent, struct buf *list,
-		      struct registered *ret, uint64_t *ret_last)
-{
-	struct registered s;
-	struct buf text;
-	size_t pos = 0;
-	bool good;
-
-	*ret = (struct registered){ 0 };
-	*ret_last = 0;
-	buf_reset(list);
-	buf_init(&text);
-	good = registry_read_live(q, list);
-	while (good && registry_next(list, &pos, &s)) {
-		if (!registry_is_of(&s, q->name))
-			continue;
-		*ret_last = s.version;
-		buf_reset(&text);
-		good = mount_read(&q->http->mount, &text, &q->refusal, "schemas/%s/%llu", q->name,
-				  (unsigned long long)s.version);
-		if (good && word_is(s.format, sent->is_json ? "json" : "avro") &&
-		    text.len == sent->schema.len && !memcmp(text.data, sent->schema.data, text.len))
-			*ret = s;
-	}
-	buf_fini(&text);
-	return good || registry_refuse(q, 0);
-}
-
-static bool refuse_change(struct request *q)
-{
-	/* EPERM means that the schema violates the subject's compatibility level. */
+	/* EPERM means that the subject's mode or its compatibility level forbids the schema. */
+	if (q->refusal.err == EPERM && registry_is_restricted(q, sent->id))
+		return registry_refuse_as(q, 422, REGISTRY_NOT_PERMITTED);
 	if (q->refusal.err == EPERM)
-		q->refusal.status = 409;
-	return registry_refuse(q, q->refusal.err == EPERM     ? REGISTRY_INCOMPATIBLE
-				  : q->refusal.err == EBADMSG ? REGISTRY_BAD_SCHEMA
-							      : 0);
+		return registry_refuse_as(q, 409, REGISTRY_INCOMPATIBLE);
+	return registry_refuse(q, q->refusal.err == EBADMSG ? REGISTRY_BAD_SCHEMA : 0);
 }
 
-/* Creates the subject if necessary, for its first version or its config. */
-static bool create_subject(struct request *q, bool *ret_is_new)
+bool registry_create_subject(struct request *q, bool *ret_is_new)
 {
 	*ret_is_new = mount_mkdir(&q->http->mount, &q->refusal, "schemas/%s", q->name);
 	if (*ret_is_new || q->refusal.err == EEXIST) {
@@ -139,8 +50,7 @@ static bool create_subject(struct request *q, bool *ret_is_new)
 	return registry_refuse(q, 0);
 }
 
-/* Undoes create_subject() after a later step has failed. */
-static void undo_create_subject(struct request *q, bool is_new)
+void registry_undo_create_subject(struct request *q, bool is_new)
 {
 	struct refusal r = { 0 };
 
@@ -154,8 +64,7 @@ static void undo_create_subject(struct request *q, bool is_new)
 
 static bool refuse_import(struct request *q)
 {
-	q->refusal.status = 422;
-	return registry_refuse(q, REGISTRY_NOT_PERMITTED);
+	return registry_refuse_as(q, 422, REGISTRY_NOT_PERMITTED);
 }
 
 static bool check_requested(struct request *q, const struct sent *sent)
@@ -176,20 +85,18 @@ static bool write_version(struct request *q, const struct sent *sent, uint64_t n
 	if (sent->id)
 		snprintf(id, sizeof(id), "@%llu", (unsigned long long)sent->id);
 	q->refusal = (struct refusal){ 0 };
-	return mount_make(&q->http->mount, &sent->schema, &q->refusal, "schemas/%s/%llu%s.%s",
+	return mount_make(&q->http->mount, &sent->text, &q->refusal, "schemas/%s/%llu%s.%s",
 			  q->name,
 			  (unsigned long long)(sent->id && sent->version ? sent->version : next),
-			  id, sent->is_json ? "json" : "avro");
+			  id, sent->format);
 }
 
 /* Reads the id of the version that this request has registered. */
-static bool find_written(struct request *q, const struct sent *sent, struct buf *list,
+static bool find_written(struct request *q, const struct sent *sent, struct buf *line,
 			 struct registered *ret)
 {
-	uint64_t last;
-
-	if (find_same(q, sent, list, ret, &last)) {
-		if (ret->id && (!sent->id || sent->id == ret->id))
+	if (sent_look_up(q, sent, sent->id, false, line, ret)) {
+		if (ret->id)
 			return true;
 		refuse(&q->refusal, ENOENT, "the new version is no longer listed");
 	}
@@ -197,26 +104,28 @@ static bool find_written(struct request *q, const struct sent *sent, struct buf 
 	return registry_refuse(q, 0);
 }
 
-static bool register_next(struct request *q, const struct sent *sent, struct buf *list,
+/* The lookup follows the listing, so a version that it misses makes the write fail with EEXIST. */
+static bool register_next(struct request *q, const struct sent *sent, struct buf *line,
 			  struct registered *ret)
 {
 	uint64_t last;
 
 	for (unsigned i = 0; i < ATTEMPTS_MAX; i++) {
-		if (!find_same(q, sent, list, ret, &last))
+		if (!find_last(q, &last) ||
+		    (!sent_look_up(q, sent, sent->id, false, line, ret) && last))
 			return false;
-		if (ret->id && (!sent->id || sent->id == ret->id))
+		if (ret->id)
 			return true;
 		/* The broker rejects an id that conflicts with the text. */
 		if (write_version(q, sent, last + 1))
-			return find_written(q, sent, list, ret);
+			return find_written(q, sent, line, ret);
 		if (q->refusal.err == ESTALE)
 			continue;
 		if (sent->id &&
 		    (q->refusal.err == EINVAL || (q->refusal.err == EEXIST && sent->version)))
 			return refuse_import(q);
 		if (q->refusal.err != EEXIST)
-			return refuse_change(q);
+			return refuse_change(q, sent);
 	}
 	return registry_refuse(q, 0);
 }
@@ -224,88 +133,103 @@ static bool register_next(struct request *q, const struct sent *sent, struct buf
 bool call_schema_register(struct request *q, struct answer *a)
 {
 	struct sent sent = { 0 };
-	struct registered s;
+	struct buf line = { 0 };
 	bool is_new = false, good;
-	struct buf list;
+	struct registered s;
 
-	buf_init(&list);
-	good = take_sent(q, &sent) && check_requested(q, &sent) && create_subject(q, &is_new) &&
-	       register_next(q, &sent, &list, &s);
+	good = sent_take(q, &sent) && check_requested(q, &sent) &&
+	       registry_create_subject(q, &is_new) && register_next(q, &sent, &line, &s);
 	if (good)
 		buf_printf(&a->body, "{\"id\":%llu}\n", (unsigned long long)s.id);
 	else
-		undo_create_subject(q, is_new);
-	buf_fini(&sent.schema);
-	buf_fini(&list);
+		registry_undo_create_subject(q, is_new);
+	buf_fini(&sent.text);
+	buf_fini(&line);
 	return good;
 }
 
 bool call_schema_find(struct request *q, struct answer *a)
 {
+	bool with_deleted = registry_is_set(q, "deleted"), good;
+	struct registered s = { 0 };
 	struct sent sent = { 0 };
-	struct registered s;
-	struct buf list;
-	uint64_t last;
-	bool good;
+	struct buf line = { 0 };
+	uint64_t last = 0;
 
-	buf_init(&list);
-	good = take_sent(q, &sent) && find_same(q, &sent, &list, &s, &last);
-	if (good && !s.id) {
+	good = sent_take(q, &sent) && find_last(q, &last) &&
+	       ((!last && !with_deleted) || sent_look_up(q, &sent, 0, with_deleted, &line, &s));
+	/* No version equals an invalid schema. The broker's message says why it is invalid. */
+	if (!good && q->refusal.err == EBADMSG) {
+		registry_refuse_as(q, 404, REGISTRY_NO_SCHEMA);
+	} else if (good && !s.id) {
 		refuse_http(&q->refusal, 404,
-			    last ? "subject \"%s\" has no version with this schema text"
+			    last ? "subject \"%s\" has no version with this schema"
 				 : "subject \"%s\" does not exist",
 			    q->name);
 		good = registry_refuse(q, last ? REGISTRY_NO_SCHEMA : REGISTRY_NO_SUBJECT);
 	}
 	good = good && registry_put(q, &s, &a->body);
-	buf_fini(&sent.schema);
-	buf_fini(&list);
+	buf_fini(&sent.text);
+	buf_fini(&line);
 	return good;
 }
 
-/* Whether the schema is compatible with that version. If not, q->refusal has the reason. */
-static bool check_one(struct request *q, const struct sent *sent, uint64_t version)
+static void put_verdict(const struct refusal *r, bool is_verbose, struct buf *out)
 {
-	return mount_write(&q->http->mount, &sent->schema, &q->refusal, "schemas/%s/%llu.check",
-			   q->name, (unsigned long long)version);
-}
-
-static void put_verdict(const struct refusal *r, bool is_compatible, struct buf *out)
-{
-	buf_printf(out, "{\"is_compatible\":%s", is_compatible ? "true" : "false");
-	if (!is_compatible) {
+	buf_printf(out, "{\"is_compatible\":%s", r->status ? "false" : "true");
+	if (r->status || is_verbose) {
 		buf_put_str(out, ",\"messages\":[");
-		word_put((struct word){ r->detail, strlen(r->detail) }, out);
+		if (r->status)
+			word_put(word_of(r->detail), out);
 		buf_put_u8(out, ']');
 	}
 	buf_put_str(out, "}\n");
 }
 
-/* Checks against all versions if the path names none. */
-bool call_schema_check(struct request *q, struct answer *a)
+/* Finds the version in the path. It is 0 if the path names none, or the latest one of a subject
+ * without versions. */
+static bool find_checked(struct request *q, uint64_t *ret)
 {
-	struct sent sent = { 0 };
-	struct registered s;
-	bool good, fits = true;
-	struct buf list;
-	size_t pos = 0;
+	struct registered s = { 0 };
+	struct buf list = { 0 };
+	bool good;
 
-	buf_init(&list);
-	good = take_sent(q, &sent) && registry_find(q, *q->more ? q->more : "latest", &list, &s);
-	if (good && *q->more)
-		fits = check_one(q, &sent, s.version);
-	while (good && fits && !*q->more && registry_next(&list, &pos, &s))
-		if (registry_is_of(&s, q->name))
-			fits = check_one(q, &sent, s.version);
-	if (good && (fits || q->refusal.err == EPERM))
-		put_verdict(&q->refusal, fits, &a->body);
-	else if (good)
-		good = refuse_change(q);
-	if (good)
-		q->refusal = (struct refusal){ 0 };
-	buf_fini(&sent.schema);
+	if (!*q->more || !strcmp(q->more, "latest") || !strcmp(q->more, "-1")) {
+		good = find_last(q, &s.version);
+		*ret = *q->more ? s.version : 0;
+		return good;
+	}
+	good = registry_find(q, q->more, &list, &s);
+	*ret = s.version;
 	buf_fini(&list);
 	return good;
+}
+
+/* Without a version, the verdict is that of a registration. */
+bool call_schema_check(struct request *q, struct answer *a)
+{
+	bool is_verbose = registry_is_set(q, "verbose"), good;
+	struct sent sent = { 0 };
+	uint64_t version;
+
+	good = sent_take(q, &sent) && find_checked(q, &version) &&
+	       (sent_check(q, &sent, version) || q->refusal.err == EPERM ||
+		(is_verbose && q->refusal.err == EBADMSG));
+	if (good) {
+		put_verdict(&q->refusal, is_verbose, &a->body);
+		q->refusal = (struct refusal){ 0 };
+	}
+	buf_fini(&sent.text);
+	return good;
+}
+
+static bool refuse_delete(struct request *q)
+{
+	if (q->refusal.err == ETXTBSY)
+		return registry_refuse_as(q, 422, REGISTRY_REFERENCED);
+	if (q->refusal.err == EPERM && registry_is_restricted(q, true))
+		return registry_refuse_as(q, 422, REGISTRY_NOT_PERMITTED);
+	return registry_refuse(q, (enum registry_code)q->refusal.code);
 }
 
 /* Deletes a live version softly or permanently, or purges a soft-deleted one. */
@@ -319,51 +243,93 @@ static bool delete_version(struct request *q, const struct registered *s, bool i
 			    (unsigned long long)s->version, is_permanent ? ".purge" : "");
 }
 
-/* Deletes the subject's versions that are in the list, and sets their numbers in `deleted`. */
-static bool delete_listed(struct request *q, const struct buf *list, bool is_permanent,
-			  uint8_t *deleted, bool *has_deleted)
+struct deletion {
+	uint8_t versions[SCHEMA_VERSION_MAX / 8 + 1]; /* a bit for each that was deleted */
+	bool has_deleted, is_permanent;
+};
+
+static bool delete_one(struct request *q, const struct registered *s, struct deletion *d)
+{
+	if (!registry_is_of(s, q->name) || s->version > SCHEMA_VERSION_MAX)
+		return true;
+	if (!delete_version(q, s, d->is_permanent))
+		return false;
+	d->versions[s->version / 8] |= (uint8_t)(1U << s->version % 8);
+	d->has_deleted = true;
+	return true;
+}
+
+/* Deletes the newest version first, because it may reference an older one. */
+static bool delete_live(struct request *q, const struct buf *list, struct deletion *d)
 {
 	struct registered s;
 
-	for (size_t pos = 0; registry_next(list, &pos, &s);) {
-		if (!registry_is_of(&s, q->name) || s.version > SCHEMA_VERSION_MAX)
-			continue;
-		if (!delete_version(q, &s, is_permanent))
+	for (size_t end = list->len, pos; end > 0;
+	     end = (size_t)(s.line.text - (char *)list->data)) {
+		const uint8_t *newline = memrchr(list->data, '\n', end - 1);
+
+		pos = newline ? (size_t)(newline + 1 - list->data) : 0;
+		if (!registry_next(list, &pos, &s) || !delete_one(q, &s, d))
 			return false;
-		deleted[s.version / 8] |= (uint8_t)(1U << s.version % 8);
-		*has_deleted = true;
 	}
+	return true;
+}
+
+/* Purges soft-deleted versions in the order of their deletion, in which a version precedes those
+ * that it references. */
+static bool purge_deleted(struct request *q, struct deletion *d, bool only_referrers)
+{
+	struct buf list = { 0 };
+	bool good = registry_read_deleted(q, &list);
+	struct registered s;
+
+	for (size_t pos = 0; good && registry_next(&list, &pos, &s);)
+		good = (only_referrers && !s.references.len) || delete_one(q, &s, d);
+	buf_fini(&list);
+	return good;
+}
+
+/* The broker rejects each referenced version, but only after the newer ones were deleted. */
+static bool check_unreferenced(struct request *q, const struct buf *list)
+{
+	struct registered s;
+
+	for (size_t pos = 0; registry_next(list, &pos, &s);)
+		if (!registry_is_of(&s, q->name) && registry_refers_to(&s, q->name, 0))
+			return refuse(
+				&q->refusal, ETXTBSY,
+				"the subject is referenced by %.*s/%llu: delete that version first",
+				(int)s.subject.len, s.subject.text, (unsigned long long)s.version);
 	return true;
 }
 
 /* Registries require a soft delete before a permanent one. Here that step is optional. */
 bool call_subject_delete(struct request *q, struct answer *a)
 {
-	bool is_permanent = registry_is_set(q, "permanent"), has_deleted = false, good;
-	uint8_t deleted[SCHEMA_VERSION_MAX / 8 + 1] = { 0 };
+	struct deletion d = { .is_permanent = registry_is_set(q, "permanent") };
+	struct buf list = { 0 };
 	struct registered s;
-	struct buf list;
+	bool good;
 
-	buf_init(&list);
 	if (registry_find(q, "latest", &list, &s))
-		good = delete_listed(q, &list, is_permanent, deleted, &has_deleted) &&
+		good = check_unreferenced(q, &list) &&
+		       (!d.is_permanent || purge_deleted(q, &d, true)) &&
+		       delete_live(q, &list, &d) &&
 		       mount_rmdir(&q->http->mount, &q->refusal, "schemas/%s", q->name);
 	else
-		good = is_permanent && q->refusal.code == REGISTRY_NO_SUBJECT;
-	if (good && is_permanent) {
-		q->refusal = (struct refusal){ 0 };
-		buf_reset(&list);
-		good = registry_read_deleted(q, &list) &&
-		       delete_listed(q, &list, true, deleted, &has_deleted);
-	}
+		good = d.is_permanent && q->refusal.code == REGISTRY_NO_SUBJECT;
 	buf_fini(&list);
-	if (!good && has_deleted)
+	if (good && d.is_permanent) {
+		q->refusal = (struct refusal){ 0 };
+		good = purge_deleted(q, &d, false);
+	}
+	if (!good && d.has_deleted)
 		refusal_set_partial(&q->refusal);
 	if (!good)
-		return registry_refuse(q, (enum registry_code)q->refusal.code);
+		return refuse_delete(q);
 	buf_put_str(&a->body, "[");
 	for (unsigned version = 1; version <= SCHEMA_VERSION_MAX; version++) {
-		if (!(deleted[version / 8] >> version % 8 & 1))
+		if (!(d.versions[version / 8] >> version % 8 & 1))
 			continue;
 		registry_comma(&a->body);
 		buf_printf(&a->body, "%u", version);
@@ -407,74 +373,7 @@ bool call_version_delete(struct request *q, struct answer *a)
 		good = true;
 	}
 	if (!good || (is_permanent && !purge_version(q, s.version, s.id)))
-		return registry_refuse(q, (enum registry_code)q->refusal.code);
+		return refuse_delete(q);
 	buf_printf(&a->body, "%llu\n", (unsigned long long)s.version);
 	return true;
-}
-
-/* {"compatibility":"FULL"} */
-static bool take_level(struct request *q, struct buf *ret)
-{
-	struct scan_value name, value;
-	struct scan s;
-
-	scan_init(&s, q->body.data, q->body.len);
-	scan_open(&s, '{');
-	while (scan_member(&s, &name))
-		if (scan_value(&s, &value) && scan_is(&name, "compatibility") &&
-		    value.type == SCAN_STRING)
-			scan_decode(&value, ret);
-	if (scan_end(&s) && ret->len && !buf_err(ret) && !memchr(ret->data, '\n', ret->len))
-		return true;
-	refuse_http(&q->refusal, 422, "%s",
-		    s.why ? s.why : "field \"compatibility\" is missing or invalid");
-	return registry_refuse(q, REGISTRY_BAD_LEVEL);
-}
-
-bool call_compatibility_put(struct request *q, struct answer *a)
-{
-	struct buf level, config;
-	bool good, is_new = false;
-
-	buf_init(&level);
-	buf_init(&config);
-	good = take_level(q, &level);
-	buf_put_str(&config, "compatibility=");
-	for (size_t i = 0; i < level.len; i++)
-		buf_put_u8(&config, level.data[i] >= 'A' && level.data[i] <= 'Z'
-					    ? level.data[i] + 32
-					    : level.data[i]);
-	good = good && create_subject(q, &is_new);
-	if (good &&
-	    !mount_make(&q->http->mount, &config, &q->refusal, "schemas/%s/config", q->name)) {
-		if (q->refusal.err == EINVAL)
-			q->refusal.status = 422;
-		good = registry_refuse(q, q->refusal.err == EINVAL ? REGISTRY_BAD_LEVEL : 0);
-		undo_create_subject(q, is_new);
-	}
-	buf_put_str(&a->body, "{\"compatibility\":");
-	word_put((struct word){ (char *)level.data, level.len }, &a->body);
-	buf_put_str(&a->body, "}\n");
-	buf_fini(&level);
-	buf_fini(&config);
-	return good;
-}
-
-bool call_compatibility_delete(struct request *q, struct answer *a)
-{
-	struct buf config;
-	bool good;
-
-	buf_init(&config);
-	buf_put_str(&config, "compatibility=");
-	good = mount_write(&q->http->mount, &config, &q->refusal, "schemas/%s/config", q->name) ||
-	       q->refusal.err == ENOENT || registry_refuse(q, 0);
-	buf_fini(&config);
-	if (!good)
-		return false;
-	q->refusal = (struct refusal){ 0 };
-	if (call_compatibility_get(q, a))
-		return true;
-	refusal_set_done(&q->refusal);
-	return registry_refuse(q, 0);
 }

@@ -30,6 +30,7 @@ struct request {
 	const char *more;	 /* the second name in the path */
 	const struct user *user; /* NULL: the process's user */
 	enum body_type body_type;
+	bool is_decoded; /* records are read or written in the jsonl format */
 	struct buf body;
 	struct refusal refusal;
 	/* If set, sent as the Upload-Offset header on success and on error. See producer.c. */
@@ -52,6 +53,9 @@ const char *request_arg(const struct request *q, const char *name);
  * the error in q->refusal. */
 bool request_number(struct request *q, const char *name, uint64_t min, uint64_t max, uint64_t def,
 		    uint64_t *ret);
+/* Parses a query parameter that is true or false, with the default false. Returns false with the
+ * error in q->refusal. */
+bool request_flag(struct request *q, const char *name, bool *ret);
 /* Returns a header, or NULL if it is missing. */
 const char *request_header(const struct request *q, const char *name);
 /* The client's socket, for detecting a disconnect. */

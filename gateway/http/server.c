@@ -77,6 +77,15 @@ bool request_number(struct request *q, const char *name, uint64_t min, uint64_t 
 			   (unsigned long long)min, (unsigned long long)max, text);
 }
 
+bool request_flag(struct request *q, const char *name, bool *ret)
+{
+	const char *text = request_arg(q, name);
+
+	*ret = text && !strcasecmp(text, "true");
+	return !text || *ret || !strcasecmp(text, "false") ||
+	       refuse_http(&q->refusal, 400, "%s must be true or false, not \"%.50s\"", name, text);
+}
+
 /* ---- Responses ---- */
 
 static void add_header(struct MHD_Response *r, const char *name, const char *value)
@@ -392,15 +401,22 @@ static int hex_digit(char c)
 }
 
 /* Decodes %XX in paths and query parameters. %00 is left as is, because it would truncate a
- * name. */
+ * name. In the registry's paths, %2F stays too: that is how the mount spells a slash in a subject.
+ */
 static size_t on_unescape(void *cls, struct MHD_Connection *connection, char *text)
 {
+	bool keeps_slash = *text == '/' && strncmp(text, "/api/", 5) != 0;
 	char *to = text;
 
 	for (const char *p = text; *p; to++) {
 		int high = *p == '%' ? hex_digit(p[1]) : -1, low = high < 0 ? -1 : hex_digit(p[2]);
 
-		if (low >= 0 && (high || low)) {
+		if (keeps_slash && low >= 0 && (high << 4 | low) == '/') {
+			*to++ = '%';
+			*to++ = '2';
+			*to = 'F';
+			p += 3;
+		} else if (low >= 0 && (high || low)) {
 			*to = (char)(high << 4 | low);
 			p += 3;
 		} else {

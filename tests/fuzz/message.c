@@ -62,11 +62,11 @@ static void check_again(struct record *r)
 	r->offset = 7;
 	r->timestamp_ms = 1000;
 	json_put_record(&stored, "t", 3, r);
-	CHECK(message_put_given((char *)stored.data, stored.len - 1, &given, &place));
+	CHECK(message_put_given((char *)stored.data, stored.len - 1, false, &given, &place));
 	CHECK(place.partition == 3 && place.offset == 7 && place.timestamp_ms == 1000);
 	scan_init(&s, given.data, given.len);
 	CHECK(message_parse(&s, 0, &m, &refusal) && scan_end(&s));
-	message_put_json(&m, 3, &line);
+	message_put_json(&m, 3, false, &line);
 	CHECK(decode(&line, &arena, &again));
 	CHECK(r->value_len == again.value_len && r->key_len == again.key_len);
 	if (r->value_len != RECORD_NULL)
@@ -96,7 +96,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	is_sound = message_parse(&s, 0, &m, &refusal) && scan_end(&s);
 	CHECK(is_sound || refusal.status || s.why);
 	if (is_sound) {
-		message_put_json(&m, 3, &line);
+		message_put_json(&m, 3, false, &line);
 		/* Only the broker validates headers, timestamps and base64. */
 		if (decode(&line, &arena, &r)) {
 			check_value(&m, &r);

@@ -195,6 +195,18 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     "GET /config/*": ("", "s", None),
     "PUT /config/*": ("w", "s", {"compatibility": "NONE"}),
     "DELETE /config/*": ("w", "s", None),
+    "GET /subjects/*/versions/*/referencedby": ("", "s 1", None),
+    "GET /schemas": ("", "", None),
+    "GET /schemas/ids/*/schema": ("", "1", None),
+    "GET /schemas/ids/*/subjects": ("", "1", None),
+    "PUT /config": ("w", "", {"compatibility": "NONE"}),
+    "DELETE /config": ("w", "", None),
+    "GET /mode": ("", "", None),
+    "PUT /mode": ("w", "", {"mode": "READONLY"}),
+    "GET /mode/*": ("", "s", None),
+    "PUT /mode/*": ("w", "s", {"mode": "READONLY"}),
+    "DELETE /mode/*": ("w", "s", None),
+    "GET /contexts": ("", "", None),
     "GET /metrics": ("", "", None),
     "GET /healthz": ("", "", None),
 }
@@ -221,6 +233,7 @@ def snapshot() -> list[object]:
         "groups/idle/lag",
         "transactions/q/state",
         "schemas/s/config",
+        "schemas/@config",
     )
     return [[read("../" + name) for name in files], os.listdir(MNT + "/schemas/s")]
 
@@ -285,6 +298,7 @@ with (
     os.chmod(group("open"), 0o777)
     assert_eq(200, http.post("/subjects/s/versions", SCHEMA).status)
     assert_eq(200, http.ask("PUT", "/config/s", {"compatibility": "BACKWARD"}).status)
+    assert_eq(200, http.ask("PUT", "/mode/s", {"mode": "READWRITE"}).status)
     owner, other = (
         Connection(kafka.port, "root", "first"),
         Connection(kafka.port, "nobody", "second"),

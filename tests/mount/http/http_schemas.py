@@ -66,8 +66,8 @@ with Broker(), Web() as web:
     refuse(422, 42202, web.get("/subjects/s/versions/new"))
     refuse(404, 40403, web.get("/schemas/ids/9"))
     refuse(404, 40403, web.post("/subjects/s", body(THREE)))
-    refuse(405, 405, web.ask("PUT", "/config", {"compatibility": "NONE"}))
-    refuse(404, 404, web.get("/mode"))
+    refuse(405, 405, web.ask("DELETE", "/mode"))
+    refuse(404, 404, web.get("/exporters"))
 
     check = "/compatibility/subjects/s/versions"
     assert_eq(True, web.post(check + "/latest", body(THREE)).json["is_compatible"] is False)
