@@ -38,6 +38,12 @@ $(REGISTRY): tests/mount/schemas/registry_client.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/registry-client -r $<
 	@touch $@
+# Other implementations of Avro and Protobuf, for check-formats.
+ORACLES := build/format-oracles/installed
+$(ORACLES): tests/schemas/oracles.txt $(RUFF)
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
+		--target build/format-oracles -r $<
+	@touch $@
 KAFKA_JAVA := build/kafka-java/installed build/kafka-apps/installed build/kafka-flink/installed
 $(KAFKA_JAVA): build/kafka-%/installed: tests/mount/kafka/kafka_%.xml
 	@tools/setup java
@@ -87,6 +93,12 @@ check-unit: setup-test ## run the unit tests, or only [CASE=test_NOUN]
 check-schemas: $(B)/tests/schemas/suite ## run the JSON Schema test suite in SUITE_DIR=
 	@$< '$(SUITE_DIR)'
 
+.PHONY: check-formats
+check-formats: $(B)/tests/schemas/convert $(ORACLES)
+check-formats: setup-test ## compare with protoc and fastavro; also the .proto files in [PROTO_DIR=]
+	@PYTHONPATH=build/format-oracles tests/schemas/oracles.py $(B)/tests/schemas/convert \
+		$(PROTO_DIR)
+
 .PHONY: check-mount
 check-mount: $(if $(findstring console,$(or $(CASE),console)),$(AXE))
 check-mount: $(if $(findstring kafka,$(or $(CASE),kafka)),$(KAFKA))
@@ -112,6 +124,7 @@ check-socket: setup-test ## run the quick gateway cases, or [CASE=name], over th
 
 .PHONY: check-long
 check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF) $(REGISTRY) $(PROMTOOL)
+check-long: check-formats
 check-long: setup-test ## run every test with a new seed, for hours; [SEED=n] repeats a run
 	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') $(test_LAYERS) mount-long
 

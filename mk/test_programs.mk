@@ -60,7 +60,7 @@ $(call bin,$(fuzz_TESTS)): $(B)/%: $(B)/%.o $(call obj,$(fuzz_SRC)) $(TESTLIB) \
 
 $(B)/tests/golden/make_golden $(B)/tests/bench/fill: %: %.o $(call archives,daemon)
 	$(call link,daemon)
-$(B)/tests/schemas/suite: %: %.o $(call archives,schema)
+$(B)/tests/schemas/suite $(B)/tests/schemas/convert: %: %.o $(call archives,schema)
 	$(call link,schema) -lcmocka
 $(B)/tests/bench/ref: $(B)/tests/bench/ref.o
 	$(CC) $(LDFLAGS) -o $@ $^ -lfuse3

@@ -169,6 +169,30 @@ static int syntax_error(struct builder *b, yajl_handle yajl, char *ret_sentence)
 	return is_truncated && !b->why ? -ENODATA : -EINVAL;
 }
 
+static size_t find_bad_utf8(const uint8_t *text, size_t len)
+{
+	size_t pos = 0;
+
+	while (pos < len && utf8_char_len(text + pos, len - pos))
+		pos += utf8_char_len(text + pos, len - pos);
+	return pos;
+}
+
+/* Returns the start of the string that has an unpaired surrogate. */
+static size_t find_unpaired(const char *text, size_t len)
+{
+	size_t start = 0;
+
+	for (size_t pos = 0; pos < len; pos++) {
+		if (text[pos] != '"')
+			continue;
+		if (!json_text_is_paired(text + start, pos - start))
+			break;
+		start = pos;
+	}
+	return start;
+}
+
 int json_tree_parse(struct json_tree *t, const void *text, size_t len,
 		    char ret_sentence[SENTENCE_MAX])
 {
@@ -182,16 +206,22 @@ int json_tree_parse(struct json_tree *t, const void *text, size_t len,
 	t->decoded_len = 0;
 	if (len >= UINT32_MAX)
 		return sentence_refuse(ret_sentence, "invalid JSON: the text is too long");
-	if (!utf8_is_valid(text, len))
+	if (!utf8_is_valid(text, len)) {
+		t->error_pos = find_bad_utf8(text, len);
 		return sentence_refuse(ret_sentence, "invalid JSON: the text is not UTF-8");
-	if (!json_text_is_paired(text, len))
+	}
+	if (!json_text_is_paired(text, len)) {
+		t->error_pos = find_unpaired(text, len);
 		return sentence_refuse(ret_sentence,
 				       "invalid JSON: a \\u escape is an unpaired surrogate");
+	}
 	yajl = yajl_alloc(&callbacks, NULL, &b);
 	if (!yajl)
 		return -ENOMEM;
 	yajl_config(yajl, yajl_dont_validate_strings, 1);
 	status = yajl_parse(yajl, text, len);
+	t->error_pos =
+		status == yajl_status_ok ? len : MAX(yajl_get_bytes_consumed(yajl), (size_t)1) - 1;
 	if (status == yajl_status_ok)
 		status = yajl_complete_parse(yajl);
 	if (b.is_out_of_memory)

@@ -45,6 +45,7 @@ struct json_tree {
 	size_t len;    /* length of the text */
 	char *decoded; /* owned; storage for unescaped strings */
 	size_t decoded_len, decoded_cap;
+	size_t error_pos; /* after a syntax error: its position in the text */
 };
 
 /*

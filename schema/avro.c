@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <search.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -112,6 +113,7 @@ static int get_named(struct compile *c, uint32_t at, const struct space *space,
 {
 	const struct json_node *n = avro_node(c->a, at);
 	struct avro_type key = { 0 }, **known;
+	char why[SENTENCE_MAX];
 
 	for (unsigned i = 0; i <= AVRO_STRING; i++) {
 		if (!json_node_is(n, avro_kind_names[i]))
@@ -129,8 +131,11 @@ static int get_named(struct compile *c, uint32_t at, const struct space *space,
 	if (!known && space->len)
 		return get_named(c, at, &(struct space){ "", 0 }, ret);
 	*ret = known ? *known : NULL;
-	return known ? 0
-		     : reject(c, at, "is neither a built-in type nor a previously defined type");
+	if (known)
+		return 0;
+	snprintf(why, sizeof(why), "\"%.*s\" is neither an Avro type nor a previously defined name",
+		 (int)MIN(n->len, 64U), n->text);
+	return reject(c, at, why);
 }
 
 static int get_subs(struct avro_type *t, uint32_t cnt)

@@ -5,6 +5,7 @@
 #include "schema/canonical.h"
 #include "schema/json_schema.h"
 #include "schema/plain.h"
+#include "schema/proto.h"
 #include "schema/steps.h"
 
 #include <errno.h>
@@ -20,6 +21,7 @@ struct schema {
 	struct sources sources; /* borrowed by the compiled form below */
 	struct json_schema *json;
 	struct avro *avro;
+	struct proto *proto;
 	struct json_tree value; /* the last value checked; its memory is reused */
 };
 
@@ -38,6 +40,17 @@ enum schema_format schema_format_find(const char *name)
 	return SCHEMA_ANY;
 }
 
+static bool is_json_type(const struct json_node *n)
+{
+	static const char *const types[] = { "null",   "boolean", "object", "array",
+					     "number", "integer", "string" };
+
+	for (unsigned i = 0; i < ARRAY_CNT(types); i++)
+		if (json_node_is(n, types[i]))
+			return true;
+	return n->type == JSON_ARRAY;
+}
+
 /* Detects the format. A string or an array is an Avro schema, and so is an object with a type that
  * JSON Schema does not have. */
 static enum schema_format guess(const struct json_tree *t)
@@ -49,6 +62,10 @@ static enum schema_format guess(const struct json_tree *t)
 	if (t->nodes->type == JSON_STRING || t->nodes->type == JSON_ARRAY)
 		return SCHEMA_AVRO;
 	if (items && t->nodes[items].type == JSON_STRING)
+		return SCHEMA_AVRO;
+	/* A record with a misspelled type should get Avro's error message. */
+	if (at && json_tree_find(t, 0, "fields") && json_tree_find(t, 0, "name") &&
+	    !is_json_type(&t->nodes[at]))
 		return SCHEMA_AVRO;
 	for (unsigned i = 0; at && i < ARRAY_CNT(types); i++)
 		if (json_node_is(&t->nodes[at], types[i]))
@@ -88,8 +105,10 @@ static int compile(struct schema *s, char ret_sentence[SENTENCE_MAX])
 {
 	int r;
 
+	if (s->format == SCHEMA_ANY && proto_is_likely(s->sources.v->text, s->sources.v->len))
+		s->format = SCHEMA_PROTOBUF;
 	if (s->format == SCHEMA_PROTOBUF)
-		return sentence_refuse(ret_sentence, "schema: Protobuf is not supported");
+		return proto_new(&s->sources, &s->proto, ret_sentence);
 	r = sources_parse(&s->sources, ret_sentence);
 	if (r)
 		return r;
@@ -133,9 +152,20 @@ void schema_free(struct schema *s)
 		return;
 	json_schema_free(s->json);
 	avro_free(s->avro);
+	proto_free(s->proto);
 	json_tree_fini(&s->value);
 	sources_fini(&s->sources);
 	free(s);
+}
+
+bool schema_is_protobuf(const char *text, size_t len)
+{
+	struct sources copy = { 0 };
+	bool is_likely =
+		!sources_add(&copy, "", text, len) && proto_is_likely(copy.v->text, copy.v->len);
+
+	sources_fini(&copy);
+	return is_likely;
 }
 
 enum schema_format schema_format(const struct schema *s)
@@ -145,10 +175,23 @@ enum schema_format schema_format(const struct schema *s)
 
 int schema_canonical(const struct schema *s, struct buf *out)
 {
-	if (s->avro)
+	if (s->proto)
+		proto_put_text(s->proto, out);
+	else if (s->avro)
 		canonical_put_avro(out, &s->sources.joined);
 	else
 		canonical_put_json(out, &s->sources.joined);
+	return buf_err(out);
+}
+
+int schema_text(const struct schema *s, bool as_descriptor, struct buf *out)
+{
+	if (s->proto && as_descriptor)
+		proto_put_descriptor(s->proto, out);
+	else if (s->proto && proto_is_descriptor(s->proto))
+		proto_put_text(s->proto, out);
+	else
+		buf_put(out, s->sources.v->text, s->sources.v->len);
 	return buf_err(out);
 }
 
@@ -167,14 +210,19 @@ static int check_text(struct schema *s, const void *text, size_t len, struct sch
 		      struct buf *out, char ret_sentence[SENTENCE_MAX])
 {
 	int r = json_tree_parse(&s->value, text, len, ret_sentence);
+	struct buf unused = { 0 };
 
 	if (!r && s->json)
 		r = json_schema_check(s->json, &s->value, left, ret_sentence);
+	else if (!r && s->proto)
+		r = proto_encode(s->proto, &s->value, &left->steps, out ? out : &unused,
+				 ret_sentence);
 	else if (!r)
 		r = out ? avro_encode(s->avro, &s->value, &left->steps, out, ret_sentence)
 			: avro_check(s->avro, &s->value, &left->steps, ret_sentence);
 	if (!r && out && s->json)
 		buf_put(out, text, len);
+	buf_fini(&unused);
 	if (s->value.cap > REUSE_CNT_MAX || s->value.decoded_cap > REUSE_CNT_MAX)
 		json_tree_fini(&s->value);
 	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
@@ -184,12 +232,14 @@ static int check(struct schema *s, const void *value, size_t len, bool packed,
 		 struct schema_budget *all, struct buf *out, char ret_sentence[SENTENCE_MAX])
 {
 	uint64_t steps = MIN(all->steps, STEPS_TO_CHECK), work = MIN(all->work, PATTERN_WORK);
-	struct schema_budget left = { steps + (uint64_t)len * STEPS_FOR_BYTE,
+	struct schema_budget left = { steps + steps_for_value(len),
 				      work + (uint64_t)len * WORK_FOR_BYTE };
 	int r;
 
 	if (packed && s->avro)
 		r = avro_check_bytes(s->avro, value, len, &left.steps, ret_sentence);
+	else if (packed && s->proto)
+		r = proto_check(s->proto, value, len, &left.steps, ret_sentence);
 	else
 		r = check_text(s, value, len, &left, out, ret_sentence);
 	all->steps -= steps - MIN(steps, left.steps);
@@ -246,6 +296,8 @@ int schema_decode(const struct schema *s, const void *value, size_t len, struct 
 	len -= SCHEMA_PACK_LEN;
 	if (s->avro)
 		r = avro_decode(s->avro, data, len, out, ret_sentence);
+	else if (s->proto)
+		r = proto_decode(s->proto, data, len, out, ret_sentence);
 	else
 		r = decode_json(data, len, out, ret_sentence);
 	return finish(out, mark, r);
@@ -258,6 +310,8 @@ int schema_reads(const struct schema *reader, const struct schema *writer,
 		return sentence_refuse(ret_sentence, "schema: the formats differ (%s and %s)",
 				       schema_format_name(reader->format),
 				       schema_format_name(writer->format));
+	if (reader->proto)
+		return proto_reads(reader->proto, writer->proto, &left->steps, ret_sentence);
 	return reader->avro ? avro_reads(reader->avro, writer->avro, &left->steps, ret_sentence)
 			    : json_schema_covers(reader->json, writer->json, left, ret_sentence);
 }

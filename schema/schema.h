@@ -2,9 +2,10 @@
  * A compiled JSON Schema, Avro schema or Protobuf schema: validation of values, conversion to and
  * from plain JSON, and compatibility checks.
  *
- * A value is either JSON text (for Avro, its JSON encoding) or *packed*. Packed is the wire format
- * of Kafka's schema registry serializers: a zero byte, the schema id (four bytes, big-endian), and
- * then JSON, binary Avro, or Protobuf's message indexes and a message.
+ * A value is either JSON text (for Avro its JSON encoding, for Protobuf plain JSON) or *packed*.
+ * Packed is the wire format of Kafka's schema registry serializers: a zero byte, the schema id
+ * (four bytes, big-endian), and then JSON, binary Avro, or Protobuf's message indexes and a
+ * message.
  */
 #ifndef TOPICFS_SCHEMA_SCHEMA_H
 #define TOPICFS_SCHEMA_SCHEMA_H
@@ -24,7 +25,8 @@ struct schema;
 
 /*
  * Compiles a copy of the text. SCHEMA_ANY detects the format from the content. Fails with -ENODATA
- * if the text is incomplete, -EINVAL with an error message, or -ENOMEM.
+ * if the text is incomplete, -EINVAL with an error message, or -ENOMEM. A Protobuf text can compile
+ * although more definitions follow, and can fail because they are missing, so pass all of it.
  */
 MUST_CHECK int schema_new(const char *text, size_t len, enum schema_format format,
 			  struct schema **ret, char ret_sentence[SENTENCE_MAX]);
@@ -49,6 +51,8 @@ MUST_CHECK int schema_new_with(const char *text, size_t len, enum schema_format 
 			       struct schema **ret, char ret_sentence[SENTENCE_MAX]);
 /* Accepts NULL. */
 void schema_free(struct schema *s);
+/* Whether SCHEMA_ANY reads a text that starts like this as Protobuf. */
+bool schema_is_protobuf(const char *text, size_t len);
 enum schema_format schema_format(const struct schema *s);
 /* Convert between a format and its name: "json", "avro" or "protobuf". An unknown name is
  * SCHEMA_ANY. */
@@ -61,6 +65,12 @@ enum schema_format schema_format_find(const char *name);
  * which the caller compares itself. Fails with -ENOMEM.
  */
 MUST_CHECK int schema_canonical(const struct schema *s, struct buf *out);
+
+/*
+ * Appends the schema's text. A Protobuf schema can be given as text or as a FileDescriptorProto in
+ * base64, and is converted to the form that `as_descriptor` selects. Fails with -ENOMEM.
+ */
+MUST_CHECK int schema_text(const struct schema *s, bool as_descriptor, struct buf *out);
 
 /* Whether the value is packed. If so, *ret receives its schema id. */
 bool schema_is_packed(const void *value, size_t len, uint32_t *ret);

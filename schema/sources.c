@@ -1,6 +1,7 @@
 #include "schema/sources.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,19 +25,41 @@ int sources_add(struct sources *s, const char *name, const char *text, size_t le
 	return 0;
 }
 
+void text_position(const char *text, size_t pos, char ret[TEXT_POSITION_LEN])
+{
+	unsigned line = 1, column = 1;
+
+	for (size_t i = 0; i < pos; i++) {
+		line += text[i] == '\n';
+		column = text[i] == '\n' ? 1 : column + ((text[i] & 0xc0) != 0x80);
+	}
+	snprintf(ret, TEXT_POSITION_LEN, "line %u, column %u", line, column);
+}
+
+static int parse(struct source *one, bool is_reference, char ret_sentence[SENTENCE_MAX])
+{
+	char why[SENTENCE_MAX], where[TEXT_POSITION_LEN];
+	int r = json_tree_parse(&one->tree, one->text, one->len, why);
+
+	if (!r || r == -ENOMEM)
+		return r;
+	text_position(one->text, MIN(one->tree.error_pos, one->len), where);
+	if (is_reference)
+		return sentence_refuse(ret_sentence, "reference \"%.64s\": %.180s, at %s",
+				       one->name, why, where);
+	sentence_refuse(ret_sentence, "%.230s, at %s", why, where);
+	return r;
+}
+
 int sources_parse(struct sources *s, char ret_sentence[SENTENCE_MAX])
 {
 	struct json_tree *all = &s->joined;
-	char why[SENTENCE_MAX];
 
 	PRE(s->cnt && !all->cnt);
 	for (uint32_t i = 0; i < s->cnt; i++) {
 		struct source *one = &s->v[i];
-		int r = json_tree_parse(&one->tree, one->text, one->len, i ? why : ret_sentence);
+		int r = parse(one, i > 0, ret_sentence);
 
-		if (r && i && r != -ENOMEM)
-			return sentence_refuse(ret_sentence, "reference \"%.64s\": %.230s",
-					       one->name, why);
 		if (r)
 			return r;
 		one->root = all->cnt;

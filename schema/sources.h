@@ -34,4 +34,8 @@ void sources_fini(struct sources *s);
 int sources_reject(const struct sources *s, uint32_t at, const char *what,
 		   char ret_sentence[SENTENCE_MAX]);
 
+#define TEXT_POSITION_LEN 48
+/* Writes "line 3, column 7" for a byte position in a text. Columns count characters. */
+void text_position(const char *text, size_t pos, char ret[TEXT_POSITION_LEN]);
+
 #endif

@@ -17,6 +17,7 @@
  * patterns is PATTERN_WORK. */
 #define STEPS_FOR_BYTE 64U
 #define WORK_FOR_BYTE 256U
+#define STEPS_FOR_LARGE 8000000U
 #define STEPS_TO_CHECK 500000U
 /* Fixed overhead of applying a subschema, matching a pattern and looking up a name. */
 #define LOOK_STEPS 8U
@@ -37,6 +38,12 @@ static inline bool steps_take(uint64_t *left, uint64_t cnt)
 static inline uint64_t steps_to_compile(const struct json_tree *schema)
 {
 	return STEPS_TO_COMPILE + (uint64_t)schema->len * COMPILE_STEPS_FOR_BYTE;
+}
+
+/* The per-byte allowance of one value. Beyond a few hundred kilobytes, it grows more slowly. */
+static inline uint64_t steps_for_value(size_t len)
+{
+	return MIN((uint64_t)len * STEPS_FOR_BYTE, STEPS_FOR_LARGE + (uint64_t)len * 4);
 }
 
 /* Cost of scanning a value's text. Numbers cost more because they are parsed digit by digit. */

@@ -1,1 +1,1 @@
-other_SRC += tests/schemas/suite.c
+other_SRC += tests/schemas/suite.c tests/schemas/convert.c

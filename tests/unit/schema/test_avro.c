@@ -50,9 +50,11 @@ static void check(const char *schema, const char *value, const char *expected)
 
 static void test_a_schema_is_refused_with_the_place(void **state)
 {
-	refused("\"strng\"", "schema: is neither a built-in type nor a previously defined type");
+	refused("\"strng\"",
+		"schema: \"strng\" is neither an Avro type nor a previously defined name");
 	refused("{\"type\":\"record\",\"name\":\"a\",\"fields\":[{\"name\":\"b\",\"type\":\"c\"}]}",
-		"schema/fields/0/type: is neither a built-in type nor a previously defined type");
+		"schema/fields/0/type: \"c\" is neither an Avro type nor a previously defined "
+		"name");
 	refused("{\"type\":\"record\",\"name\":\"a\",\"fields\":["
 		"{\"name\":\"b\",\"type\":\"int\",\"default\":\"x\"}]}",
 		"schema/fields/0/default: is not a value of the field's type");
