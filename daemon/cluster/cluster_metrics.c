@@ -38,6 +38,15 @@ static unsigned offline_cnt(const struct parts *all)
 	return cnt;
 }
 
+static unsigned opening_cnt(const struct parts *all)
+{
+	unsigned cnt = 0;
+
+	LIST_FOREACH(pos, &all->replicas)
+		cnt += LIST_ENTRY(pos, struct part_replica, link)->part->opening != NULL;
+	return cnt;
+}
+
 /* Without a quorum no session can end, so the connections are the better evidence. */
 static bool is_up(const struct cluster *c, const struct metadata_broker *b)
 {
@@ -61,6 +70,8 @@ static void put_partitions(struct cluster *c, struct buf *out)
 	metrics_number(out, "topicfs_offline_partitions", "gauge", "",
 		       "Partitions in the cluster that have no leader, as seen by this broker.",
 		       offline_cnt(all));
+	metrics_number(out, "topicfs_opening_partitions", "gauge", "",
+		       "Local replicas whose log is not open yet.", opening_cnt(all));
 	metrics_number(out, "topicfs_leader_elections", "counter", "",
 		       "Times that this broker became the leader of a partition.",
 		       all->copies.elections);
