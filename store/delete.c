@@ -121,8 +121,8 @@ struct sweep {
 	void *ctx;
 };
 
-/* Whether it is known whose directory it is without a look into it, which takes a start with many
- * partitions most of its time: after a clean stop the checkpoint has a log that was in it. */
+/* Whether the checkpoint shows that the directory belongs to a current partition. Reading every
+ * directory's ID would take most of the startup time. Opening the log still checks the ID. */
 static bool is_kept(const struct sweep *sw, const char *name)
 {
 	char topic[TOPIC_NAME_MAX + 1];
@@ -130,8 +130,7 @@ static bool is_kept(const struct sweep *sw, const char *name)
 	uint32_t partition;
 	uint8_t id[16];
 
-	if (!sw->s->clean_start || !texts_get_dir(name, topic, &partition) ||
-	    !sw->named(sw->ctx, topic, id))
+	if (!texts_get_dir(name, topic, &partition) || !sw->named(sw->ctx, topic, id))
 		return false;
 	part = store_part_find(sw->s, id, partition);
 	return part && part->e.flags & CHECKPOINT_HAS_POINT && sw->known(sw->ctx, id, partition);

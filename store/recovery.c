@@ -697,7 +697,8 @@ int store_settle(struct disk *d, const char *dir, const struct checkpoint_entry 
 		if (!err)
 			err = close_err;
 	}
-	if (!err)
+	/* Like a new directory, one that is still empty is synced with its first segment. */
+	if (!err && (st.names.len || e->point.next_offset || e->start_offset))
 		err = disk_sync_dir(d, dir);
 	buf_fini(&st.names);
 	return err;
