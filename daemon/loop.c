@@ -290,6 +290,7 @@ static int wait_ready(struct server *s, char *sentence)
 	for (;;) {
 		broker_clock(&s->broker);
 		store_kick(s->store);
+		parts_step(s->broker.host.parts);
 		if (broker_step(&s->broker) || (s->cluster && cluster_step(s->cluster)))
 			return -EIO;
 		if (s->broker.host.ready && !s->cluster)
@@ -304,7 +305,8 @@ static int wait_ready(struct server *s, char *sentence)
 		if (s->broker.host.ready && cluster_is_formed(s->cluster) &&
 		    (parts_are_current(s->broker.host.parts) || mono_ms(s) >= until))
 			return 0;
-		if (poll(pfd, ARRAY_CNT(pfd) - !s->cluster, s->cluster ? 10 : 100) < 0 &&
+		if (!parts_have_more(s->broker.host.parts) &&
+		    poll(pfd, ARRAY_CNT(pfd) - !s->cluster, s->cluster ? 10 : 100) < 0 &&
 		    errno != EINTR)
 			return -errno;
 		io_disk_ack(s->disk);

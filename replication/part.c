@@ -1,12 +1,6 @@
-/*
- * Opens partitions, appends to them and waits for durability; see part.h. Reads are in part_read.c.
- *
- * Without replication, a record is committed as soon as it is written. part_replica.c handles
- * replicated partitions.
- */
+/* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
 #include "replication/part_replica.h"
 
-#include "base/hash.h"
 #include "base/log.h"
 
 #include <errno.h>
@@ -15,13 +9,16 @@
 
 /* The number of logs that part_open_all() opens before it yields: a few milliseconds of work. */
 #define OPENS_A_TURN 16U
+/* The number of logs that one round opens for part_open_soon(). */
+#define PREFETCHES_A_TURN 64U
 
 /* A log that is being recovered, and the requests that wait for it. */
 struct opening {
 	struct list link;	/* all->openings */
 	struct be_partition *p; /* NULL if the partition was deleted in the meantime */
 	struct list waiters;
-	bool has_begun; /* false while it is queued */
+	bool has_begun;	 /* false while it is queued */
+	bool is_unasked; /* in all->unasked instead */
 };
 
 /* A disk read that loads bytes into the page cache. */
@@ -40,12 +37,15 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	all->disk = d;
 	all->events = *events;
 	list_init(&all->openings);
+	list_init(&all->unasked);
 	list_init(&all->turns);
 	list_init(&all->held);
 	list_init(&all->reads);
 	list_init(&all->replicas);
 	list_init(&all->retired);
 	list_init(&all->replicas_due);
+	list_init(&all->replicas_queued);
+	list_init(&all->replicas_tended);
 	list_init(&all->replicas_changed);
 	list_init(&all->late);
 	list_init(&all->unsure);
@@ -55,6 +55,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	buf_init(&all->batches);
 	buf_init(&all->kept);
 	all->opens_left = OPENS_A_TURN;
+	all->prefetches_left = PREFETCHES_A_TURN;
 	*ret = all;
 	return 0;
 }
@@ -78,6 +79,7 @@ void parts_free(struct parts *all)
 {
 	if (!all)
 		return;
+	list_put_all(&all->openings, &all->unasked);
 	LIST_FOREACH_SAFE(pos, tmp, &all->openings)
 		opening_free(LIST_ENTRY(pos, struct opening, link));
 	waiters_free(&all->turns);
@@ -253,8 +255,32 @@ int part_open_log(struct be_partition *p, struct be_why *why)
 		}
 		p->opening->has_begun = r == -EINPROGRESS;
 	}
+	/* A request must not wait for the logs that nobody has asked for. */
+	if (p->opening->is_unasked) {
+		p->opening->is_unasked = false;
+		list_remove(&p->opening->link);
+		list_put(&all->openings, &p->opening->link);
+	}
 	parts_miss(all, p->opening, NULL, false);
 	return -EAGAIN;
+}
+
+void part_open_soon(struct be_partition *p)
+{
+	struct parts *all = p->topic->all;
+	struct be_why why;
+
+	if (p->opening)
+		return;
+	if (all->prefetches_left) {
+		all->prefetches_left--;
+		if (part_open_log(p, &why) == -EAGAIN)
+			all->missing = NULL;
+	} else if (!opening_new(p)) {
+		p->opening->is_unasked = true;
+		list_remove(&p->opening->link);
+		list_put(&all->unasked, &p->opening->link);
+	}
 }
 
 int part_open_all(struct be_topic *t)
@@ -313,20 +339,6 @@ bool parts_wait(const struct parts *all)
 	return all->waiting_cnt;
 }
 
-bool parts_have_more(const struct parts *all)
-{
-	return !list_is_empty(&all->turns);
-}
-
-bool parts_step(struct parts *all)
-{
-	bool has_more = parts_have_more(all);
-
-	all->opens_left = OPENS_A_TURN;
-	waiters_done(all, &all->turns);
-	return has_more;
-}
-
 void parts_let_go(struct parts *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->held) {
@@ -356,26 +368,67 @@ static void opening_end(struct parts *all, struct opening *o, int err, const str
 	waiters_done(all, &waiters);
 }
 
-/* Starts the first queued opening. Returns false if there is none or it cannot start yet. */
-static bool begin_next_open(struct parts *all)
+/* Starts a queued opening. Returns false if it cannot start yet. */
+static bool begin_queued(struct parts *all, struct opening *o)
 {
-	LIST_FOREACH(node, &all->openings) {
-		struct opening *o = LIST_ENTRY(node, struct opening, link);
-		struct be_why why = { 0 };
-		int r;
+	struct be_why why = { 0 };
+	/* The partition may be gone, or a blocking caller may have opened the log. */
+	int r = o->p && !o->p->log ? begin_open(o->p, (uint64_t)(uintptr_t)o, &why) : 0;
 
-		if (o->has_begun || !o->p)
-			continue;
-		r = begin_open(o->p, (uint64_t)(uintptr_t)o, &why);
-		if (r == -EAGAIN)
-			return false;
-		o->has_begun = r == -EINPROGRESS;
-		/* The log is open, perhaps through another caller. Waiters may change the list. */
-		if (!o->has_begun)
-			opening_end(all, o, r, &why);
-		return true;
+	if (r == -EAGAIN)
+		return false;
+	o->is_unasked = false;
+	o->has_begun = r == -EINPROGRESS;
+	if (o->has_begun) {
+		list_remove(&o->link);
+		list_put(all->openings.next, &o->link);
+	} else {
+		opening_end(all, o, r, &why);
 	}
-	return false;
+	return true;
+}
+
+/* Those that requests wait for come first. Returns NULL if there is none. */
+static struct opening *next_queued(const struct parts *all)
+{
+	LIST_FOREACH(pos, &all->openings)
+		if (!LIST_ENTRY(pos, struct opening, link)->has_begun)
+			return LIST_ENTRY(pos, struct opening, link);
+	return list_is_empty(&all->unasked) ? NULL
+					    : LIST_ENTRY(all->unasked.next, struct opening, link);
+}
+
+static void begin_some(struct parts *all)
+{
+	all->is_opening_blocked = false;
+	for (struct opening *o; all->prefetches_left && (o = next_queued(all));) {
+		all->prefetches_left--;
+		all->is_opening_blocked = !begin_queued(all, o);
+		if (all->is_opening_blocked)
+			return;
+	}
+}
+
+static bool can_begin(const struct parts *all)
+{
+	return !all->is_opening_blocked && next_queued(all);
+}
+
+bool parts_have_more(const struct parts *all)
+{
+	return !list_is_empty(&all->turns) || can_begin(all);
+}
+
+bool parts_step(struct parts *all)
+{
+	bool has_more = parts_have_more(all);
+
+	all->opens_left = OPENS_A_TURN;
+	all->prefetches_left = PREFETCHES_A_TURN;
+	if (can_begin(all))
+		begin_some(all);
+	waiters_done(all, &all->turns);
+	return has_more;
 }
 
 void part_on_opened(struct parts *all, const struct store_event *ev)
@@ -386,8 +439,7 @@ void part_on_opened(struct parts *all, const struct store_event *ev)
 	int r = o->p && !o->p->log ? attach_log(o->p, ev->plog, ev->err, &why) : 0;
 
 	opening_end(all, o, r, &why);
-	while (begin_next_open(all))
-		;
+	begin_some(all);
 }
 
 void part_on_config(struct be_partition *p)
@@ -514,252 +566,4 @@ bool part_may_block(struct parts *all, bool may)
 
 	all->disk->nowait = !may;
 	return was;
-}
-
-/* ---- Appending ---- */
-
-int part_check(struct be_partition *p, struct be_why *why)
-{
-	int r;
-
-	/* A remote leader reports a rejection in its response. */
-	if (p->replica && !replica_leads(&p->replica->r))
-		return 0;
-	if (p->replica) {
-		r = part_replica_check(p, why);
-		return r == -EAGAIN ? 0 : r;
-	}
-	if (p->topic->min_insync_replicas > 1) {
-		snprintf(why->text, sizeof(why->text),
-			 "1 replica is in sync, but min.insync.replicas is %u",
-			 p->topic->min_insync_replicas);
-		return -EROFS;
-	}
-	r = store_check_space(p->topic->all->store);
-	if (r)
-		snprintf(why->text, sizeof(why->text),
-			 "the disk reserve is reached: free disk space or lower retention");
-	return r;
-}
-
-static void explain_error(const struct be_partition *p, int r, struct be_why *why)
-{
-	if (r && !*why->text)
-		snprintf(why->text, sizeof(why->text), "the append failed: %s",
-			 r == -EIO && *p->log->fault ? p->log->fault : log_errno_name(r));
-}
-
-/* Advances the view and wakes readers. is_own: the caller is in an operation that readers must not
- * interrupt. */
-static void appended(struct be_partition *p, const struct plog_appended *done, bool is_own,
-		     struct part_appended *ret)
-{
-	struct parts *all = p->topic->all;
-
-	*ret = (struct part_appended){ .offset = done->base_offset,
-				       .timestamp_ms = done->timestamp_ms,
-				       .is_stamped = p->log->config.log_append_time };
-	if (p->replica)
-		part_replica_appended(p);
-	else
-		all->events.on_risen(all->events.ctx, p, is_own);
-}
-
-int part_check_value(const struct be_topic *t, const void *value, size_t len, struct be_why *why)
-{
-	return t->schema ? t->all->events.check(t->all->events.ctx, t, value, len, why) : 0;
-}
-
-/* Only the first line may span several pieces; all other lines are in the last piece. */
-int part_check_lines(const struct be_topic *t, const struct iovec *iov, int iov_cnt,
-		     struct be_why *why)
-{
-	const struct iovec *last = &iov[iov_cnt - 1];
-	const char *pos = last->iov_base, *end = pos + last->iov_len,
-		   *nl = memchr(pos, '\n', last->iov_len);
-	struct buf first;
-	int r;
-
-	buf_init(&first);
-	for (int i = 0; i < iov_cnt - 1; i++)
-		buf_put(&first, iov[i].iov_base, iov[i].iov_len);
-	if (first.len) {
-		buf_put(&first, pos, (size_t)(nl - pos));
-		pos = nl + 1;
-	}
-	r = buf_err(&first);
-	if (!r && first.len)
-		r = part_check_value(t, first.data, first.len, why);
-	buf_fini(&first);
-	for (; !r && pos < end; pos = nl + 1) {
-		nl = memchr(pos, '\n', (size_t)(end - pos));
-		r = part_check_value(t, pos, (size_t)(nl - pos), why);
-	}
-	return r;
-}
-
-int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,
-		      uint32_t cnt, bool tells, struct part_appended *ret, struct be_why *why)
-{
-	struct parts *all = p->topic->all;
-	uint64_t start = stopwatch_ticks();
-	struct plog_appended done;
-	int r = p->topic->schema ? part_check_lines(p->topic, iov, iov_cnt, why) : 0;
-
-	if (r)
-		return r;
-	if (p->replica)
-		return part_send_lines(p, iov, iov_cnt, len, cnt, ret, why);
-	r = part_check(p, why);
-	if (!r)
-		r = store_append_lines(all->store, p->log, all->events.now_ms(all->events.ctx), iov,
-				       iov_cnt, len, cnt, !tells, &done);
-	explain_error(p, r, why);
-	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
-	if (r)
-		return r;
-	p->records_in += cnt;
-	p->bytes_in += len;
-	appended(p, &done, false, ret);
-	return 0;
-}
-
-/* Appends to an unreplicated partition. */
-static int append_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
-			  const struct plog_producer *producer, struct part_appended *ret,
-			  struct be_why *why)
-{
-	struct parts *all = p->topic->all;
-	uint64_t start = stopwatch_ticks();
-	struct plog_appended done;
-	int r = part_check(p, why);
-
-	if (!r)
-		r = store_append_records(all->store, p->log, all->events.now_ms(all->events.ctx),
-					 recs, cnt, producer, &done);
-	explain_error(p, r, why);
-	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
-	if (r)
-		return r;
-	p->records_in += cnt;
-	for (uint32_t i = 0; i < cnt; i++)
-		p->bytes_in += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
-	appended(p, &done, false, ret);
-	return 0;
-}
-
-int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		struct part_appended *ret, struct be_why *why)
-{
-	return p->replica ? part_send_records(p, recs, cnt, 0, ret, why)
-			  : append_records(p, recs, cnt, NULL, ret, why);
-}
-
-int part_append_hinted(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		       uint8_t codec, struct part_appended *ret, struct be_why *why)
-{
-	const struct plog_producer anonymous = { -1, -1, -1, PLOG_CODEC(codec) };
-
-	return p->replica ? part_send_records(p, recs, cnt, codec, ret, why)
-			  : append_records(p, recs, cnt, &anonymous, ret, why);
-}
-
-int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		     const struct part_numbers *n, struct part_appended *ret, struct be_why *why)
-{
-	struct append_head h = { .sender = n->sender,
-				 .sequence = n->sequence,
-				 .oldest = n->sequence,
-				 .cnt = cnt,
-				 .term = -1,
-				 .origin = n->is_checked  ? APPEND_IDEMPOTENT
-					   : n->is_commit ? APPEND_COMMIT
-							  : APPEND_UNCHECKED,
-				 .producer_epoch = n->epoch,
-				 .codec = n->codec };
-	struct plog_producer producer;
-	struct part_stored stored;
-	int r;
-
-	if (p->replica)
-		return part_send_numbered(p, &h, recs, ret, why);
-	do
-		r = part_once_look(p, &h, &stored, why);
-	while (r == -EAGAIN);
-	explain_error(p, r, why);
-	if (!r && stored.cnt < cnt) {
-		producer = part_once_producer(&h, &stored);
-		r = append_records(p, recs + stored.cnt, cnt - stored.cnt, &producer, ret, why);
-		if (!r)
-			part_once_put(p, &h, &stored, 0);
-	}
-	if (!r && stored.cnt)
-		*ret = stored.at;
-	return r;
-}
-
-int part_append_own(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		    struct part_appended *ret)
-{
-	struct parts *all = p->topic->all;
-	bool nowait = all->disk->nowait;
-	struct plog_appended done;
-	struct be_why why;
-	int r;
-
-	if (p->replica && !replica_leads(&p->replica->r))
-		return part_send_records(p, recs, cnt, 0, ret, &why);
-	/* This append may block even if it is part of a non-blocking read. */
-	all->disk->nowait = false;
-	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx), recs,
-				  cnt, &done);
-	all->disk->nowait = nowait;
-	if (disk_is_full(r) && p->replica)
-		part_replica_on_full(p->replica);
-	if (!r)
-		appended(p, &done, true, ret);
-	return r;
-}
-
-int part_wait_internal(struct be_partition *p, enum part_until until, struct completion *token)
-{
-	struct parts *all = p->topic->all;
-
-	if (p->replica)
-		return part_send_wait(p, until, token);
-	if (until != PART_STABLE)
-		return 0;
-	return store_fsync(all->store, p->log, all->events.now_ms(all->events.ctx),
-			   completion_id(token));
-}
-
-static unsigned start_slot(const struct parts *all, struct completion *token)
-{
-	uint64_t id = completion_id(token);
-
-	return (unsigned)(hash_xxh3(&id, sizeof(id)) % ARRAY_CNT(all->starts));
-}
-
-int part_wait(struct be_partition *p, enum part_until until, struct completion *token)
-{
-	struct parts *all = p->topic->all;
-	bool is_local = !p->replica;
-	int r = part_wait_internal(p, until, token);
-
-	if (is_local && r == -EINPROGRESS) {
-		unsigned i = start_slot(all, token);
-
-		all->starts[i].token = token;
-		all->starts[i].ticks = stopwatch_ticks();
-	}
-	return r;
-}
-
-void part_on_synced(struct parts *all, struct completion *token)
-{
-	unsigned i = start_slot(all, token);
-
-	if (token && all->starts[i].token == token)
-		histogram_put(&all->syncs, stopwatch_us(&all->clock, all->starts[i].ticks));
-	part_complete(all, token, 0, NULL);
 }

@@ -169,6 +169,8 @@ struct part_events {
 	void (*seen)(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
 		     const void *data, size_t len);
 	bool (*is_reachable)(void *ctx, uint32_t node);
+	/* Whether that broker, as a leader, prompts a follower until it has a current fetch. */
+	bool (*prompts)(void *ctx, uint32_t node);
 	/* Asks the leader to delete the records before this offset. */
 	void (*trim)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
 	/* Ask another replica for the batch that is corrupt at this offset, and respond to such a

@@ -26,6 +26,13 @@ struct pending_append {
 	struct list waiters;
 };
 
+/* An element of part_replica.answers. */
+struct append_result {
+	uint32_t ticket;
+	struct part_appended done;
+};
+#define ANSWER_CNT 64U
+
 struct waiter {
 	struct list link;
 	struct completion *token;
@@ -51,7 +58,7 @@ static void pending_free(struct part_replica *pr, struct pending_append *s)
 /* Keeps the final offset for part_answer(). */
 static void remember(struct part_replica *pr, const struct pending_append *s)
 {
-	unsigned i = s->head.id % ARRAY_CNT(pr->answers);
+	unsigned i = s->head.id % ANSWER_CNT;
 
 	if (!s->head.cnt || s->head.term >= 0)
 		return;
@@ -97,10 +104,21 @@ int64_t part_done_end(const struct be_partition *p)
 	return p->replica->done_end;
 }
 
+/* Only a partition that this broker writes to needs the table. */
+static bool make_answers(struct part_replica *pr)
+{
+	if (pr->answers)
+		return true;
+	pr->answers = calloc(ANSWER_CNT, sizeof(*pr->answers));
+	for (unsigned i = 0; pr->answers && i < ANSWER_CNT; i++)
+		pr->answers[i].ticket = i + 1; /* belongs in another slot, so it never matches */
+	return pr->answers;
+}
+
 static struct pending_append *pending_new(struct part_replica *pr, uint32_t cnt, bool is_lines)
 {
 	struct parts *all = all_of(pr);
-	struct pending_append *s = calloc(1, sizeof(*s));
+	struct pending_append *s = make_answers(pr) ? calloc(1, sizeof(*s)) : NULL;
 
 	if (!s) {
 		all->again.sender = 0;
@@ -437,9 +455,9 @@ void part_send_step(struct part_replica *pr)
 bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appended *ret)
 {
 	const struct part_replica *pr = p->replica;
-	unsigned i = ticket % ARRAY_CNT(pr->answers);
+	unsigned i = ticket % ANSWER_CNT;
 
-	if (pr->answers[i].ticket != ticket)
+	if (!pr->answers || pr->answers[i].ticket != ticket)
 		return false;
 	*ret = pr->answers[i].done;
 	return true;
@@ -485,4 +503,6 @@ void part_send_free(struct part_replica *pr, int err)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings)
 		finish(pr, LIST_ENTRY(pos, struct pending_append, link), err, NULL);
+	free(pr->answers);
+	pr->answers = NULL;
 }

@@ -96,7 +96,7 @@ static int put_senders(struct part_replica *pr, bool may_restart, size_t batches
 static void respond(struct part_replica *pr, unsigned i, struct replica_answer *a)
 {
 	struct parts *all = all_of(pr);
-	const struct replica_fetch *f = &pr->fetches[i];
+	const struct replica_fetch *f = &pr->followers[i].fetch;
 	struct plog *log = pr->part->log;
 	/* If all records were deleted, the response carries only the log start. */
 	int64_t from = MAX(f->end, log->start_offset);
@@ -128,10 +128,11 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 	/* A fetch that stays pending gets records as soon as there are any. */
 	a->is_beside = !a->is_cut && (f->watermark >= 0 || !replica_is_fed(&pr->r, f)) &&
 		       replica_is_beside(&pr->r, f);
-	pr->is_waiting[i] = a->is_beside;
+	pr->followers[i].is_waiting = a->is_beside;
 	if (a->is_beside)
-		pr->fetches[i].watermark = MAX(f->watermark, a->watermark);
-	pr->told_start[i] = log->start_offset;
+		pr->followers[i].fetch.watermark = MAX(f->watermark, a->watermark);
+	pr->followers[i].told_start = log->start_offset;
+	pr->followers[i].told_ms = all->mono_ms;
 	all->copies.out_bytes += len;
 	all->events.give(all->events.ctx, pr->part, f->node, a,
 			 with_senders.len ? with_senders.data : all->batches.data,
@@ -145,14 +146,14 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 
 static bool has_news(const struct part_replica *pr, unsigned i)
 {
-	return pr->part->log->start_offset > pr->told_start[i] ||
-	       replica_has_news(&pr->r, &pr->fetches[i]);
+	return pr->part->log->start_offset > pr->followers[i].told_start ||
+	       replica_has_news(&pr->r, &pr->followers[i].fetch);
 }
 
 static void serve_fetch(struct part_replica *pr, unsigned i)
 {
 	struct parts *all = all_of(pr);
-	const struct replica_fetch *f = &pr->fetches[i];
+	const struct replica_fetch *f = &pr->followers[i].fetch;
 	struct replica_answer a;
 	int64_t cut_end;
 	int32_t own, cut_epoch;
@@ -164,7 +165,7 @@ static void serve_fetch(struct part_replica *pr, unsigned i)
 		return;
 	}
 	if (!replica_on_fetch(&pr->r, all->mono_ms, f, own, cut_epoch, cut_end, &a)) {
-		pr->is_waiting[i] = false;
+		pr->followers[i].is_waiting = false;
 		return;
 	}
 	if (a.is_cut || has_news(pr, i))
@@ -173,8 +174,8 @@ static void serve_fetch(struct part_replica *pr, unsigned i)
 
 void part_feed_begin(struct part_replica *pr)
 {
-	for (unsigned i = 0; i < pr->r.set.cnt; i++)
-		if (pr->is_waiting[i])
+	for (unsigned i = 0; pr->followers && i < pr->r.set.cnt; i++)
+		if (pr->followers[i].is_waiting)
 			serve_fetch(pr, i);
 }
 
@@ -182,14 +183,14 @@ void part_on_fetch(struct be_partition *p, const struct replica_fetch *f)
 {
 	struct part_replica *pr = p->replica;
 
-	/* A fetch that arrives too early is repeated by parts_on_everywhere(). */
-	if (!pr)
+	/* A fetch that arrives too early is repeated after prompt(). */
+	if (!pr || !pr->followers)
 		return;
 	for (unsigned i = 0; i < pr->r.set.cnt; i++) {
 		if (pr->r.set.v[i].node != f->node)
 			continue;
-		pr->fetches[i] = *f;
-		pr->is_waiting[i] = true;
+		pr->followers[i].fetch = *f;
+		pr->followers[i].is_waiting = true;
 		if (p->log)
 			serve_fetch(pr, i);
 	}
@@ -198,17 +199,49 @@ void part_on_fetch(struct be_partition *p, const struct replica_fetch *f)
 	part_replica_touch(pr);
 }
 
-/* A follower that saw the new metadata before this leader did has sent fetches and appends in vain.
- * An empty response makes it retry at once. */
-static void invite(struct part_replica *pr)
+static bool is_live_follower(const struct part_replica *pr, unsigned i)
+{
+	return pr->r.set.v[i].node != pr->r.self && pr->r.set.v[i].is_live;
+}
+
+/* Whether this leader lacks a fetch that describes the follower's current state. */
+static bool needs_fetch(const struct part_replica *pr, unsigned i)
+{
+	const struct replica_fetch *f = &pr->followers[i].fetch;
+
+	return is_live_follower(pr, i) && (!pr->followers[i].is_waiting || f->is_full ||
+					   f->stable < MIN(pr->r.want_stable, f->end));
+}
+
+/*
+ * An empty response makes a follower fetch at once. A follower that saw the new metadata before
+ * this leader did has sent fetches and appends in vain. One that has caught up does not notice that
+ * a message was lost.
+ */
+static void prompt(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 
-	for (unsigned i = 0; i < pr->r.set.cnt; i++)
-		if (pr->r.set.v[i].node != pr->r.self)
-			all->events.give(all->events.ctx, pr->part, pr->r.set.v[i].node,
-					 &empty_response, NULL, 0);
+	for (unsigned i = 0; i < pr->r.set.cnt; i++) {
+		bool is_overdue = all->mono_ms - pr->followers[i].told_ms >= FETCH_RETRY_MS;
+
+		if (pr->has_invited
+			    ? !is_overdue || !needs_fetch(pr, i) || !part_replica_may_retry(pr)
+			    : !is_live_follower(pr, i))
+			continue;
+		pr->followers[i].told_ms = all->mono_ms;
+		all->events.give(all->events.ctx, pr->part, pr->r.set.v[i].node, &empty_response,
+				 NULL, 0);
+	}
 	pr->has_invited = true;
+}
+
+bool part_feed_is_idle(const struct part_replica *pr)
+{
+	for (unsigned i = 0; i < pr->r.set.cnt; i++)
+		if (needs_fetch(pr, i) || (pr->followers[i].is_waiting && has_news(pr, i)))
+			return false;
+	return pr->has_invited && replica_deadline(&pr->r) == INT64_MAX;
 }
 
 /* Whether the update for this follower can be delayed. */
@@ -216,8 +249,9 @@ static bool may_delay(struct part_replica *pr, unsigned i)
 {
 	struct parts *all = all_of(pr);
 
-	if (pr->part->log->start_offset > pr->told_start[i] || pr->fetches[i].watermark < 0 ||
-	    !replica_is_beside(&pr->r, &pr->fetches[i]))
+	if (pr->part->log->start_offset > pr->followers[i].told_start ||
+	    pr->followers[i].fetch.watermark < 0 ||
+	    !replica_is_beside(&pr->r, &pr->followers[i].fetch))
 		return false;
 	if (list_is_empty(&pr->late)) {
 		pr->late_us = all->mono_us;
@@ -232,10 +266,9 @@ void part_feed_step(struct part_replica *pr)
 	struct replica_proposal change;
 	bool is_late = false;
 
-	if (!pr->has_invited)
-		invite(pr);
+	prompt(pr);
 	for (unsigned i = 0; i < pr->r.set.cnt && !pr->is_cold; i++) {
-		if (!pr->is_waiting[i] || !has_news(pr, i))
+		if (!pr->followers[i].is_waiting || !has_news(pr, i))
 			continue;
 		if (may_delay(pr, i))
 			is_late = true;

@@ -34,19 +34,25 @@ struct parts {
 	struct part_events events;
 	int32_t leader_epoch;
 	struct list openings;
+	struct list unasked; /* openings of part_open_soon() that have not begun */
 	/* The cause of the last -EAGAIN: a log is being recovered, the request must yield to
 	 * others, or it is held until parts_let_go(). If none is set, disk->cold has the missed
 	 * range. */
 	struct opening *missing;
 	bool is_turn, is_held;
-	unsigned opens_left;	 /* logs that may be opened before yielding */
-	struct list turns, held; /* lists of struct part_waiter */
-	struct list reads;	 /* disk reads in flight for part_fetch() */
+	unsigned opens_left;	  /* logs that may be opened before yielding */
+	unsigned prefetches_left; /* queued logs that this round may still open */
+	bool is_opening_blocked;  /* the first queued opening waits for a running one */
+	struct list turns, held;  /* lists of struct part_waiter */
+	struct list reads;	  /* disk reads in flight for part_fetch() */
 	struct stopwatch clock;
 	struct histogram appends, syncs;
 	/* For part_replica.c. */
-	struct list replicas, replicas_due;
-	struct list replicas_changed; /* other brokers may not have seen their new metadata */
+	struct list replicas;
+	struct list replicas_due, replicas_queued, replicas_tended; /* part_schedule.c */
+	unsigned retry_cnt;	      /* since the last periodic check */
+	bool is_full;		      /* the disk, as of that check */
+	struct list replicas_changed; /* their leaders may not have seen the new metadata */
 	struct list late;
 	struct list unsure; /* for part_read_barrier.c: replicas whose high watermark may lag */
 	struct serials replica_serials;
@@ -89,6 +95,7 @@ struct parts {
 	struct buf kept; /* high watermarks saved by the previous run, sorted */
 	struct kept_save *saving;
 	int64_t saved_ms;
+	bool has_unsaved;			/* the file would change */
 	uint64_t metadata_index, metadata_term; /* part_kept_set_metadata() */
 	/* Start times of pending syncs, for the latency metric. Indexed by a hash of the token. */
 	struct {
@@ -124,6 +131,8 @@ static inline void parts_miss_held(struct parts *all)
 
 /* Like part_open(), but opens the local log even if the partition is read remotely. */
 MUST_CHECK int part_open_log(struct be_partition *p, struct be_why *why);
+/* Opens the local log without a request, in a later round if many logs are being opened. */
+void part_open_soon(struct be_partition *p);
 /* Detaches the log, which is about to be deleted. */
 void part_leave_log(struct be_partition *p);
 /* Applies a change of the topic's log_config. */

@@ -91,6 +91,13 @@ static void touch(struct part_far *far)
 {
 	if (list_is_empty(&far->link))
 		list_put(&all_of(far)->fars, &far->link);
+	if (far->part->replica)
+		part_replica_tend(far->part->replica);
+}
+
+bool part_far_is_active(const struct be_partition *p)
+{
+	return p->far && !list_is_empty(&p->far->link);
 }
 
 uint64_t parts_since(const struct parts *all)

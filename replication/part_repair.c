@@ -28,6 +28,13 @@ static uint32_t next_node(struct part_replica *pr)
 	return 0;
 }
 
+bool part_mend_is_due(const struct part_replica *pr)
+{
+	const struct plog *log = pr->part->log;
+
+	return log->lack_cnt || log->has_broken || log->met_base >= 0;
+}
+
 void part_mend_step(struct part_replica *pr)
 {
 	struct parts *all = pr->part->topic->all;
@@ -35,8 +42,7 @@ void part_mend_step(struct part_replica *pr)
 	int64_t offset;
 	uint32_t node;
 
-	if ((!log->lack_cnt && !log->has_broken && log->met_base < 0) ||
-	    all->mono_ms - pr->mend_ms < RETRY_MS)
+	if (!part_mend_is_due(pr) || all->mono_ms - pr->mend_ms < RETRY_MS)
 		return;
 	node = next_node(pr);
 	offset = node ? store_lacks(all->store, log) : -1;

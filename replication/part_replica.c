@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A fetch may be lost, so it is retried after this long without a response. */
-#define FETCH_RETRY_MS 1000
 /* While a partition has no leader, its log end is reported to the controller at this interval. */
 #define REPORT_MS 500
+/* The size of part_replica.ends. */
+#define END_CNT 32U
 #define INSYNC_TEXT_MAX (REPLICA_MAX * sizeof("4294967295,"))
 
 static struct parts *all_of(const struct part_replica *pr)
@@ -19,21 +19,18 @@ static struct parts *all_of(const struct part_replica *pr)
 	return pr->part->topic->all;
 }
 
-void part_replica_touch(struct part_replica *pr)
-{
-	if (list_is_empty(&pr->due))
-		list_put(&all_of(pr)->replicas_due, &pr->due);
-}
-
 /* ---- The view ---- */
 
 static void remember_end(struct part_replica *pr)
 {
 	const struct plog *log = pr->part->log;
-	unsigned i = pr->end_cnt++ % ARRAY_CNT(pr->ends);
 
-	pr->ends[i].offset = log->next_offset;
-	pr->ends[i].pos = log->end_pos;
+	/* Without the table, find_pos() uses the log's index. */
+	if (!pr->ends)
+		pr->ends = malloc(END_CNT * sizeof(*pr->ends));
+	if (pr->ends)
+		pr->ends[pr->end_cnt++ % END_CNT] =
+			(struct log_end){ log->next_offset, log->end_pos };
 }
 
 /* Finds the position of an offset, using the recent log ends if possible. */
@@ -43,7 +40,11 @@ static int find_pos(struct part_replica *pr, int64_t offset, uint64_t *ret)
 	bool was;
 	int r;
 
-	for (unsigned i = 0; i < MIN(pr->end_cnt, ARRAY_CNT(pr->ends)); i++) {
+	if (offset == pr->part->log->next_offset) {
+		*ret = pr->part->log->end_pos;
+		return 0;
+	}
+	for (unsigned i = 0; i < MIN(pr->end_cnt, END_CNT); i++) {
 		if (pr->ends[i].offset != offset)
 			continue;
 		*ret = pr->ends[i].pos;
@@ -90,6 +91,7 @@ void part_replica_show(struct part_replica *pr)
 	/* Readers use this byte position without a further check. */
 	ERGO(has_risen, pr->seen_pos <= p->log->end_pos);
 	pr->seen = MAX(pr->seen, to);
+	all_of(pr)->has_unsaved |= has_risen;
 	p->log->watermark = MAX(pr->seen, p->log->start_offset);
 	part_source_step(pr);
 	is_settled = notify_settled(pr);
@@ -199,6 +201,7 @@ static int truncate_log(struct part_replica *pr, int64_t to)
 		pr->seen = log->next_offset;
 		pr->seen_pos = log->end_pos;
 		pr->was_settled = false;
+		all->has_unsaved = true;
 	}
 	POST(log->next_offset < end && pr->r.watermark <= log->next_offset);
 	return 0;
@@ -226,6 +229,7 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	all_of(pr)->copies.truncations++;
 	pr->end_cnt = 0;
 	pr->seen = 0;
+	all_of(pr)->has_unsaved = true;
 	remember_end(pr);
 	report_log(pr);
 	return 0;
@@ -338,27 +342,56 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 	part_replica_touch(pr);
 }
 
+/* Whether the controller must compare the logs to elect a leader. */
+static bool needs_claims(const struct replica_set *s)
+{
+	for (unsigned i = 0; i < s->cnt; i++)
+		if (s->v[i].in_sync && !s->v[i].is_marked)
+			return false;
+	return !s->leader;
+}
+
+static bool is_leader_prompting(const struct part_replica *pr)
+{
+	const struct part_events *events = &all_of(pr)->events;
+
+	return events->prompts(events->ctx, pr->r.set.leader);
+}
+
+/* Whether the fetch need not be repeated, because the leader will ask for it if necessary. */
+static bool can_rest(const struct part_replica *pr)
+{
+	return !pr->r.set.leader || (replica_has_all(&pr->r) && pr->is_current && !pr->told_err &&
+				     !pr->told_full && !pr->part->far && is_leader_prompting(pr));
+}
+
+bool part_follow_is_idle(const struct part_replica *pr)
+{
+	return can_rest(pr) && pr->asked_ms != INT64_MIN && !needs_claims(&pr->r.set);
+}
+
 static void follow(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 	int64_t end = pr->part->log->next_offset;
 	int32_t last;
 
-	if (!pr->r.set.leader && all->mono_ms - pr->claimed_ms >= REPORT_MS &&
-	    !last_epoch(pr, &last)) {
+	if (needs_claims(&pr->r.set) && all->mono_ms - pr->claimed_ms >= REPORT_MS &&
+	    (pr->asked_ms == INT64_MIN || part_replica_may_retry(pr)) && !last_epoch(pr, &last)) {
 		pr->claimed_ms = all->mono_ms;
 		/* Only an empty blank replica reports -1. One with records fetched them from
 		 * another replica, which the controller waits for. */
 		all->events.claim(all->events.ctx, pr->part, last, pr->is_blank && !end ? -1 : end);
 	}
-	if (pr->asked_ms == INT64_MIN || all->mono_ms - pr->asked_ms >= FETCH_RETRY_MS ||
-	    (pr->r.is_full && !pr->told_full))
+	if (pr->asked_ms == INT64_MIN || (pr->r.set.leader && pr->r.is_full && !pr->told_full) ||
+	    (all->mono_ms - pr->asked_ms >= FETCH_RETRY_MS && !can_rest(pr) &&
+	     part_replica_may_retry(pr)))
 		send_fetch(pr);
 }
 
 /* ---- Both roles ---- */
 
-static void step_replica(struct part_replica *pr)
+void part_replica_step(struct part_replica *pr)
 {
 	if (!pr->part->log || !replica_leads(&pr->r))
 		list_remove(&pr->late);
@@ -492,38 +525,6 @@ static void on_synced(struct part_replica *pr)
 	report_log(pr);
 }
 
-bool parts_are_late(const struct parts *all)
-{
-	return !list_is_empty(&all->late);
-}
-
-void parts_replica_step(struct parts *all, int64_t mono_us)
-{
-	int64_t mono_ms = mono_us / 1000;
-
-	all->mono_ms = mono_ms;
-	all->mono_us = mono_us;
-	LIST_FOREACH(pos, &all->late)
-		part_replica_touch(LIST_ENTRY(pos, struct part_replica, late));
-	part_kept_step(all);
-	part_trim_step(all);
-	if (mono_ms - all->tended_ms >= PARTS_TEND_MS) {
-		all->tended_ms = mono_ms;
-		all->tended_cnt++;
-		LIST_FOREACH(pos, &all->replicas)
-			part_replica_touch(LIST_ENTRY(pos, struct part_replica, link));
-	}
-	while (!list_is_empty(&all->replicas_due)) {
-		struct part_replica *pr =
-			LIST_ENTRY(all->replicas_due.next, struct part_replica, due);
-
-		list_remove(&pr->due);
-		step_replica(pr);
-	}
-	part_far_step(all);
-	parts_confirm_step(all);
-}
-
 void part_replica_opened(struct be_partition *p)
 {
 	struct part_replica *pr = p->replica;
@@ -538,7 +539,7 @@ void part_replica_opened(struct be_partition *p)
 		if (replica_leads(&pr->r))
 			pr->r.set.leader = 0;
 	}
-	remember_end(pr);
+	pr->end_cnt = 0;
 	report_log(pr);
 	pr->asked_ms = INT64_MIN;
 	log->leader_epoch = pr->r.set.epoch;
@@ -561,9 +562,8 @@ static struct part_replica *replica_new(struct be_partition *p, uint32_t self, u
 	pr->part = p;
 	pr->asked_ms = INT64_MIN;
 	pr->full_ms = INT64_MIN / 2;
-	for (unsigned i = 0; i < ARRAY_CNT(pr->answers); i++)
-		pr->answers[i].ticket = i + 1; /* belongs in another slot, so it never matches */
 	list_init(&pr->due);
+	list_init(&pr->tended);
 	list_init(&pr->changed);
 	list_init(&pr->sendings);
 	list_init(&pr->answers_due);
@@ -636,6 +636,7 @@ static void update_blank(struct part_replica *pr)
 	for (unsigned i = 0; i < s->cnt; i++)
 		is_marked |= s->v[i].node == pr->r.self && s->v[i].in_sync && s->v[i].is_marked;
 	pr->is_blank = is_marked && (was || all_of(pr)->is_new);
+	all_of(pr)->has_unsaved |= was != pr->is_blank;
 	/* Save the change now, for the next run. */
 	if (was && !pr->is_blank)
 		all_of(pr)->saved_ms = 0;
@@ -675,17 +676,51 @@ static int drop_local_replica(struct be_partition *p)
 	return 0;
 }
 
+static int apply_set(struct part_replica *pr, uint64_t incarnation, const struct replica_set *s)
+{
+	const struct replica_set old = pr->r.set;
+	struct be_partition *p = pr->part;
+	struct parts *all = all_of(pr);
+	bool may_lead = s->leader == pr->r.self;
+	struct follower *followers = may_lead ? calloc(s->cnt, sizeof(*followers)) : NULL;
+
+	if (may_lead && !followers)
+		return -ENOMEM;
+	free(pr->followers);
+	pr->followers = followers;
+	pr->has_invited = false;
+	pr->r.incarnation = incarnation;
+	replica_on_set(&pr->r, s, all->mono_ms);
+	update_blank(pr);
+	report_change(pr, &old);
+	pr->asked_ms = INT64_MIN;
+	/* The previous leader's high watermark does not show which records have survived. */
+	pr->is_settled &= old.epoch == s->epoch;
+	if (p->log) {
+		p->log->leader_epoch = s->epoch;
+		part_replica_show(pr);
+	}
+	if (old.epoch != s->epoch) {
+		part_lead_end(pr);
+		part_send_anew(pr);
+		part_far_anew(p);
+	}
+	part_far_on_set(p);
+	if (list_is_empty(&pr->sendings))
+		part_replica_queue(pr);
+	else
+		part_replica_touch(pr);
+	if (list_is_empty(&pr->changed) && !p->is_elsewhere && s->leader &&
+	    !replica_leads(&pr->r) && !is_leader_prompting(pr))
+		list_put(&all->replicas_changed, &pr->changed);
+	return 0;
+}
+
 int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 		const struct replica_set *s)
 {
-	struct parts *all = p->topic->all;
-	int32_t epoch = p->replica ? p->replica->r.set.epoch : -1;
-	struct replica_set old;
-	struct be_why why;
-
 	if (p->is_elsewhere && drop_local_replica(p))
 		return -ENOMEM;
-
 	if (!p->replica) {
 		p->replica = replica_new(p, self, incarnation);
 		if (!p->replica)
@@ -693,32 +728,13 @@ int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 		if (p->log)
 			part_replica_opened(p);
 	}
-	memset(p->replica->is_waiting, 0, sizeof(p->replica->is_waiting));
-	p->replica->has_invited = false;
-	p->replica->r.incarnation = incarnation;
-	old = p->replica->r.set;
-	replica_on_set(&p->replica->r, s, all->mono_ms);
-	update_blank(p->replica);
-	report_change(p->replica, &old);
-	p->replica->asked_ms = INT64_MIN;
-	/* The previous leader's high watermark does not show which records have survived. */
-	p->replica->is_settled &= epoch == s->epoch;
-	if (p->log)
-		p->log->leader_epoch = s->epoch;
-	if (p->log)
-		part_replica_show(p->replica);
-	if (epoch != s->epoch) {
-		part_lead_end(p->replica);
-		part_send_anew(p->replica);
-		part_far_anew(p);
-	}
-	part_far_on_set(p);
-	part_replica_touch(p->replica);
-	if (list_is_empty(&p->replica->changed))
-		list_put(&all->replicas_changed, &p->replica->changed);
-	/* A follower must open its log now, without waiting for a client. */
-	if (!p->log && !p->is_elsewhere && part_open_log(p, &why) == -EAGAIN)
-		all->missing = NULL;
+	if ((p->topic->all->is_new || p->replica->r.incarnation != incarnation ||
+	     !replica_set_equals(&p->replica->r.set, s)) &&
+	    apply_set(p->replica, incarnation, s))
+		return -ENOMEM;
+	/* A follower must open its log without waiting for a client. */
+	if (!p->log && !p->is_elsewhere)
+		part_open_soon(p);
 	return 0;
 }
 
@@ -726,7 +742,6 @@ int part_restore(struct be_partition *p, uint32_t self, bool is_member)
 {
 	struct be_topic *t = p->topic;
 	bool has_log = false;
-	struct be_why why;
 
 	if (p->replica)
 		return 0;
@@ -736,8 +751,7 @@ int part_restore(struct be_partition *p, uint32_t self, bool is_member)
 	if (!is_member || p->replica->is_blank ||
 	    store_has(t->all->store, t->name, t->id, p->number, &has_log) || !has_log)
 		return part_far_begin(p, false);
-	if (part_open_log(p, &why) == -EAGAIN)
-		t->all->missing = NULL;
+	part_open_soon(p);
 	return 0;
 }
 
@@ -748,8 +762,8 @@ void parts_on_everywhere(struct parts *all)
 			LIST_ENTRY(all->replicas_changed.next, struct part_replica, changed);
 
 		list_remove(&pr->changed);
-		if (pr->part->log)
-			send_fetch(pr);
+		pr->asked_ms = INT64_MIN;
+		part_replica_queue(pr);
 	}
 }
 
@@ -763,8 +777,11 @@ void part_replica_free(struct part_replica *pr, int err)
 	part_sure_end(pr);
 	list_remove(&pr->link);
 	list_remove(&pr->due);
+	list_remove(&pr->tended);
 	list_remove(&pr->changed);
 	list_remove(&pr->late);
+	free(pr->followers);
+	free(pr->ends);
 	serials_remove(&all_of(pr)->replica_serials, pr->serial);
 	replica_wait_release(pr);
 }

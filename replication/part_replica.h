@@ -5,6 +5,10 @@
  * A follower has one fetch in flight per partition. If the leader has nothing new, it holds the
  * fetch and responds at the end of the round in which something arrives. All appends of one round
  * therefore go out in one message.
+ *
+ * Any message can be lost. A follower repeats its fetch only until it has caught up. After that the
+ * leader is responsible: if it needs a newer fetch, it prompts the follower until one arrives. An
+ * idle partition therefore causes no messages.
  */
 #ifndef TOPICFS_DAEMON_PART_REPLICA_H
 #define TOPICFS_DAEMON_PART_REPLICA_H
@@ -21,21 +25,33 @@ struct replica_wait {
 	void (*handler)(struct part_replica *pr); /* not called once the replica is deleted */
 };
 
+/* The leader's exchange with one follower. */
+struct follower {
+	struct replica_fetch fetch;
+	bool is_waiting;    /* the fetch is pending */
+	int64_t told_start; /* the log start in the last response */
+	int64_t told_ms;    /* the time of the last response or prompt */
+};
+
+struct log_end {
+	int64_t offset;
+	uint64_t pos;
+};
+
 struct part_replica {
 	struct be_partition *part; /* NULL: deleted, and in all->retired */
 	uint64_t serial;	   /* in all->replica_serials */
 	struct replica r;
-	struct list link;    /* all->replicas */
-	struct list due;     /* all->replicas_due: to be processed at the end of the round */
-	struct list changed; /* all->replicas_changed */
-	int64_t full_ms;     /* when the disk was last found to be full */
-	/* Leader: the pending fetches, indexed like replica.set.v. */
-	struct replica_fetch fetches[REPLICA_MAX];
-	bool is_waiting[REPLICA_MAX];
-	bool has_invited;		 /* the current followers were prompted to fetch */
-	int64_t told_start[REPLICA_MAX]; /* log start in the last response to each follower */
-	struct list late;		 /* all->late: a high watermark update is being delayed */
-	int64_t late_us;		 /* when that delay began */
+	struct list link;   /* all->replicas */
+	struct list due;    /* all->replicas_due, or all->replicas_queued if is_queued */
+	struct list tended; /* all->replicas_tended */
+	bool is_queued;
+	struct list changed;	    /* all->replicas_changed */
+	int64_t full_ms;	    /* when the disk was last found to be full */
+	struct follower *followers; /* owned; indexed like replica.set.v; NULL unless it leads */
+	bool has_invited;	    /* the current followers were prompted to fetch */
+	struct list late;	    /* all->late: a high watermark update is being delayed */
+	int64_t late_us;	    /* when that delay began */
 	/* Follower: the time of the last fetch (INT64_MIN: fetch now), and of the last log end
 	 * report. */
 	int64_t asked_ms, claimed_ms;
@@ -52,21 +68,15 @@ struct part_replica {
 	 * up. */
 	bool is_blank;
 	/* Recent log ends and their positions. The high watermark is usually one of them. */
-	struct {
-		int64_t offset;
-		uint64_t pos;
-	} ends[32];
+	struct log_end *ends; /* owned; NULL before the first append */
 	unsigned end_cnt;
 	/* For part_append_send.c: this mount's unacknowledged appends, in sequence order. */
 	struct list sendings;
-	uint32_t sequence; /* of the next record */
-	uint32_t id;	   /* of the last append or wait request sent */
-	struct {
-		uint32_t ticket;
-		struct part_appended done;
-	} answers[64];		 /* results of the most recent appends */
-	int64_t done_end;	 /* part_done_end() */
-	struct list answers_due; /* for part_append_serve.c: the leader's pending responses */
+	uint32_t sequence;	       /* of the next record */
+	uint32_t id;		       /* of the last append or wait request sent */
+	struct append_result *answers; /* owned; of the most recent appends, or NULL */
+	int64_t done_end;	       /* part_done_end() */
+	struct list answers_due;       /* for part_append_serve.c: the leader's pending responses */
 	/* part_read_barrier.c */
 	struct list unsure, askings;
 	unsigned unsure_since; /* parts.tended_cnt when it was last current or made progress */
@@ -86,6 +96,8 @@ struct part_replica {
 	unsigned wait_cnt; /* outstanding operations */
 };
 
+/* A fetch or its response may be lost, so one side retries after this long. */
+#define FETCH_RETRY_MS 1000
 /* The interval at which timeouts are checked. */
 #define PARTS_TEND_MS 200
 /* A status file waits this long for other brokers. Then it reports the partition as stale. */
@@ -103,6 +115,16 @@ bool replica_wait_begin(struct part_replica *pr, int result);
 /* Frees the replica's memory, now or when its last outstanding operation completes. */
 void replica_wait_release(struct part_replica *pr);
 
+/* part_schedule.c */
+/* Schedules the replica for processing at the end of the round. */
+void part_replica_touch(struct part_replica *pr);
+/* The same, but it may take several rounds if many replicas are queued. */
+void part_replica_queue(struct part_replica *pr);
+/* Schedules the replica for the next periodic check. */
+void part_replica_tend(struct part_replica *pr);
+/* Whether a message may be repeated now. If not, ask again at the next periodic check. */
+bool part_replica_may_retry(struct part_replica *pr);
+
 /* part_replica.c */
 /* Publishes the high watermark to readers and wakes waiters, if it has risen. */
 void part_replica_show(struct part_replica *pr);
@@ -112,8 +134,10 @@ void part_replica_opened(struct be_partition *p);
 void part_replica_appended(struct be_partition *p);
 /* Accepts NULL. Waiting appends fail with err. */
 void part_replica_free(struct part_replica *pr, int err);
-/* Schedules the replica for processing at the end of the round. */
-void part_replica_touch(struct part_replica *pr);
+/* Does the replica's work. Only part_schedule.c calls it. */
+void part_replica_step(struct part_replica *pr);
+/* Whether a follower has nothing to send or to retry. */
+bool part_follow_is_idle(const struct part_replica *pr);
 /* Whether the leader's records before `end` are as durable as `until`. */
 bool part_replica_is_safe(const struct part_replica *pr, enum part_until until, int64_t end);
 /* Requests a sync up to `end` on this replica and on the followers. */
@@ -127,6 +151,8 @@ MUST_CHECK int part_replica_raise_start(struct part_replica *pr, int64_t to);
 void part_feed_begin(struct part_replica *pr);
 /* Responds to the pending fetches for which there is something new. */
 void part_feed_step(struct part_replica *pr);
+/* Whether the leader has nothing to send, to propose or to wait for. */
+bool part_feed_is_idle(const struct part_replica *pr);
 
 /* part_read_barrier.c */
 /* Reevaluates the read barrier after the partition's state may have changed. */
@@ -156,6 +182,7 @@ void parts_trim_free(struct parts *all);
 
 /* part_repair.c: requests corrupt batches from another replica. */
 void part_mend_step(struct part_replica *pr);
+bool part_mend_is_due(const struct part_replica *pr);
 
 /* part_watermarks.c */
 void part_kept_load(struct parts *all);
@@ -238,6 +265,8 @@ void part_far_free(struct be_partition *p);
 void part_far_step(struct parts *all);
 /* Call periodically. Keeps the view up to date while readers wait for new records. */
 void part_far_tend(struct be_partition *p);
+/* Whether the partition is read remotely, and has readers or requests. */
+bool part_far_is_active(const struct be_partition *p);
 /* The leader or the live brokers have changed: schedules all requests to be sent again. */
 void part_far_anew(struct be_partition *p);
 /* The metadata, or the set of reachable brokers, may have changed. */

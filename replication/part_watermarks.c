@@ -1,8 +1,8 @@
 /*
  * Persists high watermarks in the file `watermarks`, so that a restarted broker can serve committed
- * records at once, even without enough other replicas. The file is written every few seconds and at
- * a clean shutdown. If it is outdated, the high watermark starts low and catches up. A watermark of
- * -1 denotes a blank replica.
+ * records at once, even without enough other replicas. The file is written a few seconds after a
+ * change, and at a clean shutdown. If it is outdated, the high watermark starts low and catches up.
+ * A watermark of -1 denotes a blank replica.
  *
  *    0  u32 magic "TFWM"    4  u32 version (1)    8  u32 count
  *   12  count times: u8[16] topic id, u32 partition, i64 watermark
@@ -156,6 +156,7 @@ void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term)
 		return;
 	all->metadata_index = index;
 	all->metadata_term = term;
+	all->has_unsaved = true;
 	all->saved_ms = MIN(all->saved_ms, all->mono_ms - SAVE_MS + METADATA_MS);
 }
 
@@ -163,7 +164,8 @@ void part_kept_step(struct parts *all)
 {
 	struct kept_save *s;
 
-	if (all->saving || !has_news(all) || all->mono_ms - all->saved_ms < SAVE_MS)
+	if (all->saving || !all->has_unsaved || !has_news(all) ||
+	    all->mono_ms - all->saved_ms < SAVE_MS)
 		return;
 	all->saved_ms = all->mono_ms;
 	s = calloc(1, sizeof(*s));
@@ -178,6 +180,7 @@ void part_kept_step(struct parts *all)
 	list_init(&s->req.link);
 	if (!buf_err(&s->bytes) && !disk_submit(all->disk, &s->req)) {
 		all->saving = s;
+		all->has_unsaved = false;
 		return;
 	}
 	buf_fini(&s->bytes);
@@ -192,6 +195,7 @@ bool part_kept_on_disk(struct parts *all, struct disk_req *req)
 		return false;
 	if (s->err)
 		LOG_AT(LOG_WARN, WATERMARKS_PATH, s->err, "cannot be written");
+	all->has_unsaved |= s->err != 0;
 	buf_fini(&s->bytes);
 	free(s);
 	all->saving = NULL;

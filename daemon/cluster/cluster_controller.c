@@ -267,7 +267,8 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 		p->claims->v[i] = *claim;
 		p->claims->node[i] = node;
 	}
-	if (!p->claims || !choose_longest_log(mp, p->claims, &cmd.node))
+	if (!p->claims || !choose_longest_log(mp, p->claims, &cmd.node) ||
+	    quorum_unapplied_cnt(c->host->meta) >= ELECTIONS_MAX)
 		return;
 	memcpy(cmd.topic_id, p->topic->id, 16);
 	cmd.version = mp->version;
@@ -309,26 +310,31 @@ static bool can_lead(struct cluster *c, const struct metadata_partition *mp, uin
 	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
 	bool is_steady_now = is_steady(c, b);
 
-	return b->is_live && bit_of(mp, node) & mp->in_sync & ~(mp->marked | mp->leaving) &&
-	       (is_steady_now || bit_of(mp, mp->leader) & mp->leaving);
+	if (!b->is_live || !(bit_of(mp, node) & mp->in_sync & ~(mp->marked | mp->leaving)))
+		return false;
+	/* The result will change without a change of the metadata. */
+	if (!is_steady_now)
+		c->preferred_index = 0;
+	return is_steady_now || bit_of(mp, mp->leader) & mp->leaving;
 }
 
 /* Preferred leader election. Leadership returns to the first replica when it has been back for a
  * while, so that a rolling restart leaves the load balanced. This also moves leadership away from a
- * leaving replica. */
-static void prefer(struct cluster *c, const struct metadata_topic *mt, uint32_t number,
+ * leaving replica. Returns whether it has proposed an election. */
+static bool prefer(struct cluster *c, const struct metadata_topic *mt, uint32_t number,
 		   uint32_t node)
 {
 	const struct metadata_partition *mp = &mt->partitions[number];
-	struct metadata_cmd cmd = {
-		.kind = METADATA_LEAD, .partition = number, .version = mp->version, .node = node
-	};
+	struct metadata_cmd cmd;
 
 	if (!node || !mp->leader || mp->leader == node || !can_lead(c, mp, node))
-		return;
+		return false;
+	cmd = (struct metadata_cmd){
+		.kind = METADATA_LEAD, .partition = number, .version = mp->version, .node = node
+	};
 	memcpy(cmd.topic_id, mt->id, 16);
-	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
-		return;
+	c->preferred_index = 0;
+	return host_propose(c->host, &cmd, NULL, NULL) == -EINPROGRESS;
 }
 
 /* Whether the broker is still catching up on a partition that has a leader. */
@@ -371,21 +377,31 @@ static uint32_t common_leader(struct cluster *c, const struct metadata_topic *mt
 	return fallback;
 }
 
+/* Proposes at most ELECTIONS_MAX elections, and the next ones when those are applied. */
 static void rebalance_leaders(struct cluster *c)
 {
+	const struct metadata *md = metalog_state(c->host->meta);
 	const struct metadata_topic *mt;
+	unsigned cnt = 0;
 
-	if (c->mono_ms - c->preferred_ms < PREFER_CHECK_MS)
+	if (c->has_more_elections ? quorum_unapplied_cnt(c->host->meta)
+				  : c->mono_ms - c->preferred_ms < PREFER_CHECK_MS)
+		return;
+	if (c->preferred_index == metadata_applied_index(md))
 		return;
 	c->preferred_ms = c->mono_ms;
-	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(c->host->meta), i)); i++) {
+	c->preferred_index = metadata_applied_index(md);
+	for (uint32_t i = 0; cnt < ELECTIONS_MAX && (mt = metadata_topic_at(md, i)); i++) {
 		bool is_internal = mt->partitions && topic_name_is_internal(mt->name);
 		uint32_t common = is_internal ? common_leader(c, mt) : 0;
 
-		for (uint32_t k = 0; mt->partitions && k < mt->partition_cnt; k++)
-			prefer(c, mt, k,
-			       is_internal ? common : metadata_preferred(&mt->partitions[k]));
+		for (uint32_t k = 0; mt->partitions && k < mt->partition_cnt && cnt < ELECTIONS_MAX;
+		     k++)
+			cnt += prefer(c, mt, k,
+				      is_internal ? common
+						  : metadata_preferred(&mt->partitions[k]));
 	}
+	c->has_more_elections = cnt == ELECTIONS_MAX;
 }
 
 /* ---- The index applied by all brokers ---- */

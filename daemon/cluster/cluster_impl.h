@@ -74,9 +74,10 @@ struct cluster {
 	int64_t refused_ms;	    /* time of the first rejection */
 	char wrong[SENTENCE_MAX];   /* startup: why this node ID cannot be used, or "" */
 	int64_t mono_ms, told_ms, tended_ms;
-	int64_t moves_ms; /* when reassignment progress was last sent */
-	int64_t asked_ms; /* bootstrap: when the peers' states were last requested */
-	uint64_t removed; /* metadata index in a peer's notice of our removal; 0: none */
+	int64_t moves_ms;	 /* when reassignment progress was last sent */
+	uint64_t no_moves_index; /* a metadata index at which no replica was being moved */
+	int64_t asked_ms;	 /* bootstrap: when the peers' states were last requested */
+	uint64_t removed;	 /* metadata index in a peer's notice of our removal; 0: none */
 	/* Startup: since when no controller is known. -1 once that is logged, and -2 once this
 	 * broker's removal is logged. */
 	int64_t waits_ms;
@@ -92,22 +93,21 @@ struct cluster {
 	/* Controller only. */
 	bool leads;
 	int64_t leads_since_ms, preferred_ms;
+	uint64_t preferred_index; /* a metadata index at which no leader was to be moved */
+	bool has_more_elections;  /* the last check has reached ELECTIONS_MAX */
 	uint64_t everywhere;
 	int64_t everywhere_ms;		   /* when `everywhere` was last broadcast */
 	uint64_t elections, sessions_lost; /* counters for metrics */
 	struct buf out;
-	struct buf changes; /* this round's proposals, as struct insync_change */
+	struct buf changes; /* ISR changes to propose, as struct metadata_insync */
 	struct wire_message in;
 };
 
 /* The number of session heartbeats per broker.session.timeout.ms. */
 #define SESSION_SHARE 10
 
-/* An ISR change that this broker proposes as the leader. */
-struct insync_change {
-	struct be_partition *p;
-	struct replica_proposal what;
-};
+/* A broker proposes no further election while this many of its proposals are not applied. */
+#define ELECTIONS_MAX 256U
 
 struct peer *cluster_peer(const struct cluster *c, uint32_t node);
 /* The newest wire version that this broker and the peer both support. */
@@ -205,7 +205,7 @@ void groups_step(struct cluster *c);
 void parts_on_message(struct cluster *c, uint32_t node, const struct wire_message *m);
 /* Periodically broadcasts the reassignment progress of the partitions that this broker leads. */
 void parts_tell_moves(struct cluster *c);
-/* Proposes the ISR changes collected in this round. */
+/* Proposes the ISR changes collected so far. */
 void parts_propose(struct cluster *c);
 
 #endif

@@ -12,6 +12,10 @@
 
 /* Maximum number of ISR changes in one command. */
 #define INSYNC_MAX 1000U
+/* While this many proposals are not applied, ISR changes are collected for the next command. */
+#define PROPOSALS_MAX 4U
+/* Further changes are dropped. Their replicas repeat them. */
+#define COLLECTED_MAX 65536U
 /* The interval at which leaders broadcast reassignment progress. */
 #define MOVES_MS 500
 
@@ -199,16 +203,21 @@ void parts_tell_moves(struct cluster *c)
 	const struct metadata *md = metalog_state(c->host->meta);
 	const struct metadata_topic *mt;
 
-	if (c->mono_ms - c->moves_ms < MOVES_MS)
+	if (c->mono_ms - c->moves_ms < MOVES_MS || c->no_moves_index == metadata_applied_index(md))
 		return;
 	c->moves_ms = c->mono_ms;
+	c->no_moves_index = metadata_applied_index(md);
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
 		struct be_topic *t = host_topic_by_id(c->host, mt->id);
 
 		for (uint32_t k = 0; mt->partitions && t && k < MIN(t->part_cnt, mt->partition_cnt);
-		     k++)
-			if (mt->partitions[k].leaving && part_is_led(t->parts[k]))
+		     k++) {
+			if (!mt->partitions[k].leaving)
+				continue;
+			c->no_moves_index = 0;
+			if (part_is_led(t->parts[k]))
 				broadcast_progress(c, t->parts[k], &mt->partitions[k]);
+		}
 	}
 }
 
@@ -249,16 +258,26 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 static void send_propose(void *ctx, struct be_partition *p, const struct replica_proposal *what)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct insync_change change = { p, *what };
+	struct metadata_insync change = { .partition = p->number,
+					  .epoch = what->epoch,
+					  .version = what->version,
+					  .node = what->node,
+					  .what = what->what == REPLICA_DROP
+							  ? METADATA_INSYNC_DROP
+							  : METADATA_INSYNC_JOIN };
 	struct metadata_cmd cmd = { .kind = METADATA_LEAD,
 				    .partition = p->number,
 				    .version = what->version,
 				    .node = what->node };
 
 	if (what->what != REPLICA_LEAD) {
-		buf_put(&c->changes, &change, sizeof(change));
+		memcpy(change.topic_id, p->topic->id, 16);
+		if (c->changes.len < COLLECTED_MAX * sizeof(change))
+			buf_put(&c->changes, &change, sizeof(change));
 		return;
 	}
+	if (quorum_unapplied_cnt(c->host->meta) >= ELECTIONS_MAX)
+		return;
 	memcpy(cmd.topic_id, p->topic->id, 16);
 	LOG_AT(LOG_INFO, p->topic->name, 0,
 	       "the local disk is full: asking broker %u to lead partition %u", what->node,
@@ -268,41 +287,44 @@ static void send_propose(void *ctx, struct be_partition *p, const struct replica
 		return;
 }
 
+/* If the proposal fails or is lost, the replicas repeat their changes. */
+static void propose_insync(struct cluster *c, const struct metadata_insync *v, size_t cnt)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_INSYNC,
+				    .node = c->self.node,
+				    .insync_cnt = (uint16_t)cnt };
+	struct buf mem = { 0 };
+
+	for (size_t i = 0; i < cnt; i++)
+		metadata_put_insync(&mem, &v[i]);
+	cmd.insync = mem.data;
+	if (!buf_err(&mem) && host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
+		LOG_AT(LOG_DEBUG, "cluster", 0, "cannot propose %zu ISR changes", cnt);
+	buf_fini(&mem);
+}
+
 void parts_propose(struct cluster *c)
 {
-	const struct insync_change *v = (const void *)c->changes.data;
-	size_t cnt = c->changes.len / sizeof(*v);
-	struct buf mem;
+	while (c->changes.len && quorum_unapplied_cnt(c->host->meta) < PROPOSALS_MAX) {
+		size_t cnt =
+			MIN(c->changes.len / sizeof(struct metadata_insync), (size_t)INSYNC_MAX);
 
-	buf_init(&mem);
-	for (size_t at = 0; !buf_err(&c->changes) && at < cnt;) {
-		struct metadata_cmd cmd = { .kind = METADATA_INSYNC, .node = c->self.node };
-
-		buf_reset(&mem);
-		for (; at < cnt && cmd.insync_cnt < INSYNC_MAX; at++, cmd.insync_cnt++) {
-			struct metadata_insync i = { .partition = v[at].p->number,
-						     .epoch = v[at].what.epoch,
-						     .version = v[at].what.version,
-						     .node = v[at].what.node,
-						     .what = v[at].what.what == REPLICA_DROP
-								     ? METADATA_INSYNC_DROP
-								     : METADATA_INSYNC_JOIN };
-
-			memcpy(i.topic_id, v[at].p->topic->id, 16);
-			metadata_put_insync(&mem, &i);
-		}
-		cmd.insync = mem.data;
-		/* If the proposal is lost, the replicas repeat it. */
-		if (buf_err(&mem) || host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
-			break;
+		propose_insync(c, (const struct metadata_insync *)c->changes.data, cnt);
+		buf_consume(&c->changes, cnt * sizeof(struct metadata_insync));
 	}
-	buf_fini(&mem);
-	buf_reset(&c->changes);
+	if (!c->changes.len)
+		buf_fini(&c->changes);
+	c->changes.err = 0;
 }
 
 static bool is_reachable(void *ctx, uint32_t node)
 {
 	return cluster_is_reachable(cluster_of(ctx), node);
+}
+
+static bool prompts(void *ctx, uint32_t node)
+{
+	return cluster_peer_version(cluster_of(ctx), node) >= WIRE_PROMPTS;
 }
 
 static bool confirm(void *ctx)
@@ -328,6 +350,7 @@ void cluster_part_events(struct part_events *events)
 	events->propose = send_propose;
 	events->confirm = confirm;
 	events->is_reachable = is_reachable;
+	events->prompts = prompts;
 }
 
 /* ---- Applying the metadata ---- */
@@ -417,6 +440,21 @@ void cluster_on_placed(struct cluster *c, struct be_topic *t)
 		t = c->host->topics.v[i].what;
 		if (t && !t->deleted)
 			place(c, t, 0, t->part_cnt);
+	}
+}
+
+void cluster_on_insync(struct cluster *c, const struct metadata_result *res)
+{
+	const struct metadata_cmd cmd = { .insync = res->insync, .insync_cnt = res->insync_cnt };
+
+	for (unsigned i = 0; i < cmd.insync_cnt; i++) {
+		struct metadata_insync change;
+		struct be_topic *t;
+
+		metadata_get_insync(&cmd, i, &change);
+		t = host_topic_by_id(c->host, change.topic_id);
+		if (t && !t->deleted && change.partition < t->part_cnt)
+			cluster_on_elected(c, t, change.partition);
 	}
 }
 

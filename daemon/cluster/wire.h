@@ -26,6 +26,9 @@
 #define WIRE_CODEC_HINT 4U
 /* From this version on, an encoded sequence table may precede the batches of WIRE_RECORDS. */
 #define WIRE_SEQUENCES 3U
+/* From this version on, a leader repeats its prompts, so a follower that has caught up need not
+ * repeat its fetch. */
+#define WIRE_PROMPTS 6U
 
 enum wire_kind {
 	WIRE_STATE = 1, /* to a newly connected peer: the bootstrap state */

@@ -56,10 +56,11 @@ struct quorum {
 	uint64_t unsaved; /* the save that raft_on_saved() must report; 0: none */
 	uint64_t number, everywhere;
 	struct list changes, marks;
-	struct buf out;	    /* the outgoing snapshot */
-	uint64_t out_index; /* 0: none */
-	struct buf in;	    /* the incoming snapshot */
-	struct buf piece;   /* its latest piece, until that is added to `in` */
+	unsigned unapplied_cnt; /* changes without an index */
+	struct buf out;		/* the outgoing snapshot */
+	uint64_t out_index;	/* 0: none */
+	struct buf in;		/* the incoming snapshot */
+	struct buf piece;	/* its latest piece, until that is added to `in` */
 };
 
 /* ---- Entries and records ---- */
@@ -359,6 +360,7 @@ int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd, struct com
 	c->since_ms = q->mono_ms;
 	c->sent_ms = INT64_MIN;
 	list_put(&q->changes, &c->link);
+	q->unapplied_cnt++;
 	send_change(m, c);
 	return -EINPROGRESS;
 }
@@ -379,6 +381,7 @@ static void complete_change(struct quorum *q, struct change *c, int err, const c
 	char text[SENTENCE_MAX];
 
 	snprintf(text, sizeof(text), "%s", sentence ? sentence : "");
+	q->unapplied_cnt -= !index;
 	change_free(c);
 	if (token)
 		q->o.answer(q->o.ctx, token, index, err, text);
@@ -397,6 +400,7 @@ static void on_own_applied(struct metalog *m, const struct metadata_cmd *cmd, ui
 		if (memcmp(&c->origin, &cmd->origin, sizeof(c->origin)) != 0 || c->index)
 			continue;
 		c->index = index;
+		q->unapplied_cnt--;
 		c->err = res->err;
 		if (*res->sentence)
 			c->sentence = strdup(res->sentence);
@@ -448,6 +452,11 @@ bool quorum_is_idle(const struct metalog *m)
 			return false;
 	}
 	return true;
+}
+
+unsigned quorum_unapplied_cnt(const struct metalog *m)
+{
+	return m->quorum->unapplied_cnt;
 }
 
 int quorum_set_members(struct metalog *m, const struct raft_members *members)

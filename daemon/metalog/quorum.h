@@ -60,6 +60,8 @@ MUST_CHECK int quorum_propose(struct metalog *m, const struct metadata_cmd *cmd,
 			      struct completion *token);
 void quorum_on_synced(struct metalog *m, uint64_t write);
 bool quorum_is_idle(const struct metalog *m);
+/* The number of this broker's proposals that it has not applied yet. */
+unsigned quorum_unapplied_cnt(const struct metalog *m);
 
 /* Handles timeouts and does the work that Raft has requested. On -EIO the process must exit. */
 MUST_CHECK int quorum_step(struct metalog *m, int64_t now_ms, int64_t mono_ms);

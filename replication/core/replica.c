@@ -136,6 +136,22 @@ void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_
 			       .proposed_ms = INT64_MIN };
 }
 
+bool replica_set_equals(const struct replica_set *a, const struct replica_set *b)
+{
+	if (a->leader != b->leader || a->epoch != b->epoch || a->version != b->version ||
+	    a->min_insync != b->min_insync || a->cnt != b->cnt)
+		return false;
+	for (unsigned i = 0; i < a->cnt; i++) {
+		const struct replica_member *x = &a->v[i], *y = &b->v[i];
+
+		if (x->node != y->node || x->incarnation != y->incarnation ||
+		    x->in_sync != y->in_sync || x->is_marked != y->is_marked ||
+		    x->is_live != y->is_live)
+			return false;
+	}
+	return true;
+}
+
 static void begin_epoch(struct replica *r)
 {
 	r->elected_end = r->end;
@@ -433,6 +449,13 @@ int64_t replica_deadline(const struct replica *r)
 }
 
 /* ---- Follower ---- */
+
+bool replica_has_all(const struct replica *r)
+{
+	int i = find_member(&r->set, r->self);
+
+	return i >= 0 && r->set.v[i].in_sync && !r->set.v[i].is_marked && r->watermark == r->end;
+}
 
 bool replica_fetch(const struct replica *r, int32_t last_epoch, struct replica_fetch *ret)
 {

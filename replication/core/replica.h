@@ -37,9 +37,9 @@ struct replica_set {
 	unsigned min_insync;
 	unsigned cnt;
 	struct replica_member {
-		uint32_t node;
 		/* of its registration; messages from earlier ones are ignored */
 		uint64_t incarnation;
+		uint32_t node;
 		bool in_sync;
 		bool is_marked; /* it may have lost records, and has not caught up since */
 		bool is_live;
@@ -114,6 +114,8 @@ void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_
 /* Applies new metadata. The caller must not pass an older version afterwards. */
 void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_ms);
 
+bool replica_set_equals(const struct replica_set *a, const struct replica_set *b);
+
 static inline bool replica_leads(const struct replica *r)
 {
 	return r->set.leader == r->self;
@@ -182,6 +184,8 @@ void replica_want_stable(struct replica *r, int64_t end);
 
 /* ---- Follower ---- */
 
+/* Whether the follower is in sync, and knows that all its records are committed. */
+bool replica_has_all(const struct replica *r);
 /* Builds the next fetch. Call it after each response, sync, metadata change and fetch timeout.
  * last_epoch is the epoch of the last local record. Returns false if there is no leader to fetch
  * from. */

@@ -1,0 +1,151 @@
+/*
+ * Decides which replicas are processed in a round, so that an idle replica costs nothing.
+ *
+ *   due      an event concerns it; processed at the end of the round
+ *   queued   one of many, as after a failover; a limited number is processed in each round
+ *   tended   it waits for a timeout or a retry; queued at every periodic check
+ *
+ * A replica that is in none of these lists is *idle*. It sends no messages.
+ */
+#include "replication/part_replica.h"
+
+/* The queued replicas that one round processes, so that heartbeats and requests do not wait. */
+#define QUEUED_MAX 512U
+/* The retries of all replicas per periodic check. More would add to the overload that has delayed
+ * the responses. */
+#define RETRIES_MAX 1024U
+/* The idle replicas that one periodic check looks at. That finds what the store has done without an
+ * event: retention, and the detection of corruption. */
+#define INSPECTED_MAX 512U
+
+static struct parts *all_of(const struct part_replica *pr)
+{
+	return pr->part->topic->all;
+}
+
+void part_replica_touch(struct part_replica *pr)
+{
+	if (pr->is_queued)
+		list_remove(&pr->due);
+	pr->is_queued = false;
+	if (list_is_empty(&pr->due))
+		list_put(&all_of(pr)->replicas_due, &pr->due);
+}
+
+void part_replica_queue(struct part_replica *pr)
+{
+	if (!list_is_empty(&pr->due))
+		return;
+	pr->is_queued = true;
+	list_put(&all_of(pr)->replicas_queued, &pr->due);
+}
+
+void part_replica_tend(struct part_replica *pr)
+{
+	if (list_is_empty(&pr->tended))
+		list_put(&all_of(pr)->replicas_tended, &pr->tended);
+}
+
+bool part_replica_may_retry(struct part_replica *pr)
+{
+	struct parts *all = all_of(pr);
+
+	if (all->retry_cnt == RETRIES_MAX)
+		return false;
+	all->retry_cnt++;
+	/* The others go first next time. */
+	list_remove(&pr->tended);
+	part_replica_tend(pr);
+	return true;
+}
+
+static bool has_requests(const struct part_replica *pr)
+{
+	return !list_is_empty(&pr->sendings) || !list_is_empty(&pr->answers_due) ||
+	       !list_is_empty(&pr->lookings) || !list_is_empty(&pr->askings) ||
+	       !list_is_empty(&pr->unsure) || part_far_is_active(pr->part);
+}
+
+static bool is_idle(const struct part_replica *pr)
+{
+	const struct be_partition *p = pr->part;
+
+	if (has_requests(pr))
+		return false;
+	if (!p->log)
+		return true;
+	if (all_of(pr)->is_rejoining || pr->r.is_full || replica_wants_sync(&pr->r) ||
+	    part_mend_is_due(pr) || pr->seen < pr->r.watermark ||
+	    pr->was_settled != part_is_settled(p))
+		return false;
+	return replica_leads(&pr->r) ? part_feed_is_idle(pr) : part_follow_is_idle(pr);
+}
+
+static void process(struct list *from)
+{
+	struct part_replica *pr = LIST_ENTRY(from->next, struct part_replica, due);
+
+	list_remove(&pr->due);
+	pr->is_queued = false;
+	part_replica_step(pr);
+	if (is_idle(pr))
+		list_remove(&pr->tended);
+	else
+		part_replica_tend(pr);
+}
+
+/* Rotates all->replicas. */
+static void inspect_some(struct parts *all)
+{
+	const struct list *first = all->replicas.next;
+
+	for (unsigned i = 0; i < INSPECTED_MAX && !list_is_empty(&all->replicas); i++) {
+		struct part_replica *pr = LIST_ENTRY(all->replicas.next, struct part_replica, link);
+
+		if (i && &pr->link == first)
+			return;
+		list_remove(&pr->link);
+		list_put(&all->replicas, &pr->link);
+		if (!is_idle(pr))
+			part_replica_tend(pr);
+	}
+}
+
+static void tend(struct parts *all)
+{
+	bool was_full = all->is_full;
+
+	all->tended_ms = all->mono_ms;
+	all->tended_cnt++;
+	all->retry_cnt = 0;
+	all->is_full = !list_is_empty(&all->replicas) && store_check_space(all->store);
+	if (all->is_full && !was_full)
+		LIST_FOREACH(pos, &all->replicas)
+			part_replica_queue(LIST_ENTRY(pos, struct part_replica, link));
+	inspect_some(all);
+	LIST_FOREACH(pos, &all->replicas_tended)
+		part_replica_queue(LIST_ENTRY(pos, struct part_replica, tended));
+}
+
+bool parts_are_late(const struct parts *all)
+{
+	return !list_is_empty(&all->late) || !list_is_empty(&all->replicas_queued);
+}
+
+void parts_replica_step(struct parts *all, int64_t mono_us)
+{
+	all->mono_ms = mono_us / 1000;
+	all->mono_us = mono_us;
+	LIST_FOREACH(pos, &all->late)
+		part_replica_touch(LIST_ENTRY(pos, struct part_replica, late));
+	part_kept_step(all);
+	part_trim_step(all);
+	if (all->mono_ms - all->tended_ms >= PARTS_TEND_MS)
+		tend(all);
+	for (unsigned i = 0; i < QUEUED_MAX && !list_is_empty(&all->replicas_queued); i++)
+		process(&all->replicas_queued);
+	while (!list_is_empty(&all->replicas_due))
+		process(&all->replicas_due);
+	part_far_step(all);
+	parts_confirm_step(all);
+}
