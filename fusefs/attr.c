@@ -2,6 +2,7 @@
  * File attributes: owner, permissions, size and times.
  */
 #include "fusefs/groups/group.h"
+#include "fusefs/read/range.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
@@ -95,6 +96,12 @@ static void owner_attr(struct fs *fs, const struct where *w, struct stat *st)
 	st->st_ctim = st->st_atim = st->st_mtim;
 }
 
+void fs_attr_size(struct stat *st, uint64_t size)
+{
+	st->st_size = (off_t)size;
+	st->st_blocks = (st->st_size + 511) / 512;
+}
+
 void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret)
 {
 	struct stat st = { .st_ino = node_ino(w), .st_nlink = 1, .st_blksize = 128 * 1024 };
@@ -107,14 +114,15 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 	} else if (w->kind == NODE_DATA && w->node->view.is_plain &&
 		   w->node->view.partition < w->topic->part_cnt) {
 		plain_attr(fs, w, &st);
+	} else if (w->kind == NODE_DATA && w->node->ranges) {
+		fs_attr_size(&st, range_size(w->node->ranges));
 	} else if (w->kind == NODE_PRODUCER) {
 		/* wait_for_log() has already reported any error. */
 		if (producer_file_attr(fs, w, &st))
 			st.st_size = 0;
 	} else if (w->kind != NODE_DATA && w->kind != NODE_KEY && w->kind != NODE_STREAM &&
 		   w->kind != NODE_GROUP_KAFKA) {
-		st.st_size = (off_t)text_len(fs, w, uid);
-		st.st_blocks = (st.st_size + 511) / 512;
+		fs_attr_size(&st, text_len(fs, w, uid));
 		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS)
 			set_ms(&st.st_mtim, fs->be.now_ms(fs->be.ctx));
 	}

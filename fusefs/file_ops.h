@@ -11,6 +11,7 @@
 
 #include "fusefs/fs.h"
 
+struct range_reader;
 struct relay_file;
 
 /* The arguments of a WRITE request. */
@@ -71,6 +72,8 @@ struct file_ops {
 	/* One attempt, which replies or parks. Required if the kind uses consume_read(). */
 	void (*try_read)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 			 unsigned flags, struct parked *p);
+	/* Required if the kind calls range_open() (read/range.h). */
+	const struct range_reader *range;
 	/* A signal has interrupted a waiting read. */
 	void (*interrupted)(struct fs *fs, struct handle *h);
 

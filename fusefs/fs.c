@@ -146,6 +146,8 @@ void unpark(struct fs *fs, struct parked *p)
 	free(p->why);
 	list_remove(&p->wait.link);
 	list_remove(&p->link);
+	if ((p->kind == PARK_DATA || p->kind == PARK_WARM) && p->h && p->h->range)
+		fs_wake_handle(fs, p->h);
 	p->magic = 0;
 	list_put(&fs->free_parked, &p->link);
 }
@@ -240,12 +242,15 @@ void fs_on_risen(struct fs *fs, struct be_partition *part, bool is_late)
 	fs_wake(fs, part);
 }
 
-void fs_on_member(struct fs *fs, void *owner)
+void fs_wake_handle(struct fs *fs, struct handle *h)
 {
-	struct handle *h = owner;
-
 	PRE(h->magic == HANDLE_MAGIC);
 	wake_later(fs, &h->waiting);
+}
+
+void fs_on_member(struct fs *fs, void *owner)
+{
+	fs_wake_handle(fs, owner);
 }
 
 bool fs_has_more(const struct fs *fs)

@@ -22,6 +22,7 @@
 #include "fusefs/backend.h"
 #include "fusefs/errors.h"
 #include "fusefs/lock.h"
+#include "fusefs/read/range_index.h"
 #include "fusefs/slots.h"
 #include "fusefs/view.h"
 
@@ -105,6 +106,7 @@ struct node {
 	/* Open files that may write, and the size that the last stat was told. */
 	uint32_t writers;
 	uint64_t told_size;
+	struct handle *ranges; /* its open ranges, the newest first (read/range.h) */
 };
 
 /* What a node id names. */
@@ -170,6 +172,7 @@ struct handle {
 	enum read_mode mode;
 	struct position from; /* of a stream or a range */
 	bool is_range;
+	struct range *range; /* of a range that can have a size (read/range.h); owned, or NULL */
 	/* ESTALE is due for an offset behind the end, which was at met_end. */
 	bool is_beyond;
 	int64_t met_end;
@@ -305,6 +308,7 @@ struct fs {
 	bool ends;			 /* tails were ended: nothing is written any more */
 	uint64_t lookups, reads, writes; /* requests of each kind so far */
 	struct list free_parked;
+	struct range_cache ranges;
 	uint8_t *scratch; /* SCRATCH_LEN, for copied reads */
 	struct {
 		uint64_t seed, pos; /* of a segment, and where in its .data */
@@ -335,8 +339,8 @@ static inline bool fs_is_from_socket(const struct fs *fs)
 bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret);
 /*
  * A fresh node of what's kind; takes refs of its topic and group (either may be NULL). -ENOMEM. A
- * name with "@" is only read, so its look-ups may share a node: where the last one's is still
- * known, it is given again. The oldest node that nobody has open goes where there are
+ * stream is only read and has no size, so its lookups share a node if the last one is still
+ * known. The oldest node that nobody has open goes where there are
  * IDLE_NODES_MAX.
  */
 MUST_CHECK int node_new(struct fs *fs, const struct where *what, const struct view *view,
@@ -398,6 +402,8 @@ void fs_wake(struct fs *fs, struct be_partition *part);
  * read, whose bytes and descriptors another read must not touch. */
 void fs_wake_later(struct fs *fs, struct be_partition *part);
 void fs_wake_list(struct fs *fs, struct list *waiting);
+/* The requests in h->waiting are retried in the next fs_step(). */
+void fs_wake_handle(struct fs *fs, struct handle *h);
 /* More of this partition may be read: fs_wake() of everybody, group streams too, or
  * fs_wake_later().
  */
@@ -520,6 +526,9 @@ void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 /* Parks a read that goes on when the others have had their turn. */
 void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		   unsigned flags, struct parked *p);
+/* Parks a read of a range until another request of the same file has ended. */
+void consume_queue(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		   unsigned flags, struct parked *p);
 /* Where its waiting reads and poll handles stand. */
 struct list *consume_list(struct handle *h);
 /* An errno for a read that was new or parked. */
@@ -551,6 +560,7 @@ void ops_set_names(struct fuse_lowlevel_ops *ops);
 void ops_set_dirs(struct fuse_lowlevel_ops *ops);
 void ops_set_files(struct fuse_lowlevel_ops *ops);
 void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret);
+void fs_attr_size(struct stat *st, uint64_t size);
 struct listing;
 /* Puts the entries of a directory into its listing. */
 void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w);

@@ -56,6 +56,7 @@ int fs_init(struct fs *fs, const struct backend *be)
 	list_init(&fs->again);
 	list_init(&fs->free_parked);
 	list_init(&fs->guests);
+	list_init(&fs->ranges.entries);
 	fs->born_ms = be->now_ms(be->ctx);
 	fs->scratch = malloc(SCRATCH_LEN);
 	fs->errors = errors_new();
@@ -129,6 +130,7 @@ void fs_fini(struct fs *fs)
 	slots_fini(&fs->files);
 	slots_fini(&fs->dirs);
 	node_fini(fs);
+	range_cache_fini(&fs->ranges);
 	remote_transactions_free(fs);
 	LIST_FOREACH_SAFE(pos, tmp, &fs->free_parked)
 		free(LIST_ENTRY(pos, struct parked, link));

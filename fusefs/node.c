@@ -3,6 +3,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/read/range.h"
 #include "fusefs/restart/relay.h"
 
 #include "base/hash.h"
@@ -192,7 +193,7 @@ static void release(struct fs *fs, struct node *n)
 int node_new(struct fs *fs, const struct where *what, const struct view *view, const char *name,
 	     uint64_t *ret_nodeid)
 {
-	bool shares = view && view->has_at;
+	bool shares = view && view->has_at && !range_can_have_size(view);
 	struct node *n;
 	char *copy;
 	int r;

@@ -5,6 +5,7 @@
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
+#include "fusefs/read/range.h"
 #include "fusefs/read/render.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
@@ -271,6 +272,10 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		return;
 	if (is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
+	else if (h->mode == READ_ANSWERS && flags & READ_MAPPED)
+		fs_refuse_handle(
+			req, -EPERM, h,
+			"a file that is open for appending cannot be mapped: open it read-only");
 	else if (h->can_read && h->ops->read)
 		h->ops->read(fs, req, h, size, (uint64_t)off, flags);
 	else
@@ -308,6 +313,11 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 
 	if (!h || refuse_lost(req, h))
 		return;
+	if (fi->writepage) {
+		fs_refuse_handle(req, -EPERM, h,
+				 "changes to a shared mapping are discarded: use write() instead");
+		return;
+	}
 	w = where_of(h);
 	ops = ops_for(req, h);
 	if (is_control(h->kind) && !is_reload(h, data, len) && ops != &remote_file_ops &&
@@ -489,10 +499,12 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 		return;
 	}
 	w = where_of(h);
-	if (fs_makes_sure(req, &w))
+	if (h->range && !is_gone(h) ? range_waits_for_size(req, h) : fs_makes_sure(req, &w))
 		return;
 	if (h->mode == READ_TEXT)
 		end = text_end(h);
+	else if (h->range)
+		end = range_size(h);
 	else if (h->view.is_plain && h->part && h->part->is_open)
 		end = part_view(h->part)->end_pos;
 	if (is_gone(h)) {
@@ -501,7 +513,7 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 		fuse_reply_err(req, ENXIO);
 	} else if (whence == SEEK_HOLE) {
 		fuse_reply_lseek(req, (off_t)end);
-	} else if (h->mode == READ_TEXT) {
+	} else if (h->mode == READ_TEXT || h->range) {
 		fuse_reply_lseek(req, off);
 	} else {
 		r = part_seek_data(h->part, (uint64_t)off, &pos);

@@ -6,6 +6,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
+#include "fusefs/read/range.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
@@ -235,10 +236,10 @@ static void op_forget_multi(fuse_req_t req, size_t cnt, struct fuse_forget_data 
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fs *fs = fs_of(req);
+	struct handle *range;
 	struct where w;
 	struct stat st;
 
-	(void)fi;
 	if (!node_find(fs, ino, &w) || where_is_gone(&w)) {
 		fuse_reply_err(req, ESTALE);
 		return;
@@ -249,9 +250,12 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		remote_attr(fs, req, ino, &w);
 		return;
 	}
-	if (fs_makes_sure(req, &w))
+	range = range_of_request(req, w.node, fi);
+	if (range ? range_waits_for_size(req, range) : fs_makes_sure(req, &w))
 		return;
 	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &st);
+	if (range)
+		fs_attr_size(&st, range_size(range));
 	if (w.node)
 		w.node->told_size = (uint64_t)st.st_size;
 	fuse_reply_attr(req, &st, 0);

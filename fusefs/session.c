@@ -359,19 +359,40 @@ static ssize_t take_init(struct session *s, void *init, size_t len, uint8_t answ
 	return n;
 }
 
-/* The first request of a mount: what it and its answer say holds for the next broker, too. */
+/* Lets programs map ranges with MAP_SHARED, if the kernel offers that for files with direct I/O.
+ * libfuse 3.14 does not know the flag. */
+static void allow_shared_mmap(const void *request, size_t len, void *reply, size_t reply_len)
+{
+	const uint32_t direct_io_allow_mmap = 1U << 4;
+	const struct fuse_init_in *in = (const void *)((const struct fuse_in_header *)request + 1);
+	struct fuse_init_out *out = (void *)((struct fuse_out_header *)reply + 1);
+
+	if (len < sizeof(struct fuse_in_header) + sizeof(*in) ||
+	    reply_len < sizeof(struct fuse_out_header) + sizeof(*out) ||
+	    !(in->flags & FUSE_INIT_EXT) || !(in->flags2 & direct_io_allow_mmap))
+		return;
+	out->flags |= FUSE_INIT_EXT;
+	out->flags2 |= direct_io_allow_mmap;
+}
+
+/* The first request of a mount. The relay keeps it and libfuse's reply for the next broker. */
 static int answer_init(struct session *s, size_t len)
 {
-	struct relay_memory *m = s->fs->relay->m;
-	ssize_t n = take_init(s, s->buf.mem, len, m->agreed);
+	struct relay_memory *m = s->fs->relay ? s->fs->relay->m : NULL;
+	_Alignas(8) uint8_t reply[RELAY_INIT_LEN];
+	ssize_t n = take_init(s, s->buf.mem, len, reply);
 
-	if (n <= 0 || len > sizeof(m->init))
+	if (n <= 0 || len > RELAY_INIT_LEN)
 		return n < 0 ? (int)n : -EPROTO;
-	memcpy(m->init, s->buf.mem, len);
-	m->init_len = (uint32_t)len;
-	relay_order();
-	m->agreed_len = (uint32_t)n;
-	return write(fuse_session_fd(s->se), m->agreed, (size_t)n) < 0 ? -errno : 0;
+	if (m) {
+		memcpy(m->agreed, reply, (size_t)n);
+		memcpy(m->init, s->buf.mem, len);
+		m->init_len = (uint32_t)len;
+		relay_order();
+		m->agreed_len = (uint32_t)n;
+	}
+	allow_shared_mmap(s->buf.mem, len, reply, (size_t)n);
+	return write(fuse_session_fd(s->se), reply, (size_t)n) < 0 ? -errno : 0;
 }
 
 /* The kernel is asked by an answer to an interrupt of that request: it does not know of one where
@@ -517,7 +538,7 @@ static bool write_at_once(struct session *s)
 	} out;
 
 	if (in->opcode != FUSE_WRITE || s->buf.size < WRITE_HEAD_LEN ||
-	    w->size != s->buf.size - WRITE_HEAD_LEN)
+	    w->size != s->buf.size - WRITE_HEAD_LEN || w->write_flags & FUSE_WRITE_CACHE)
 		return false;
 	h = slots_find(&s->fs->files, w->fh);
 	if (!h)
@@ -560,7 +581,7 @@ int session_step(struct session *s)
 		return is_mounted(s) ? -ECONNABORTED : -ENODEV;
 	}
 	s->buf.size = (size_t)n;
-	if (s->fs->relay && ((const struct fuse_in_header *)s->buf.mem)->opcode == FUSE_INIT) {
+	if (((const struct fuse_in_header *)s->buf.mem)->opcode == FUSE_INIT) {
 		int r = answer_init(s, s->buf.size);
 
 		if (r)

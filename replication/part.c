@@ -510,6 +510,11 @@ int waiter_put(struct list *waiters, struct completion *token)
 	return -EINPROGRESS;
 }
 
+int parts_take_turn(struct parts *all, struct completion *token)
+{
+	return waiter_put(&all->turns, token) ? -EINPROGRESS : -ENOMEM;
+}
+
 int part_fetch(struct parts *all, struct completion *token)
 {
 	struct opening *o = all->missing;

@@ -357,6 +357,9 @@ bool part_is_away(const struct be_partition *p);
 /* Call after -EAGAIN to load the missing data. Returns -EINPROGRESS and completes the token later.
  * Returns 0 if the data cannot be loaded in the background; then retry with part_may_block(). */
 MUST_CHECK int part_fetch(struct parts *all, struct completion *token);
+/* For a request that yields to others: completes the token in the next round. Returns -EINPROGRESS
+ * or -ENOMEM. */
+MUST_CHECK int parts_take_turn(struct parts *all, struct completion *token);
 /* Sets whether the calls below block on the disk or return -EAGAIN. Returns the old setting. */
 bool part_may_block(struct parts *all, bool may);
 
@@ -498,6 +501,8 @@ MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off,
 MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
 /* The decoding work done so far, in records. Long operations use it to decide when to yield. */
 uint64_t part_work(const struct be_partition *p);
+/* A counter that rises when compaction changes the log. -1 if the partition is read remotely. */
+int64_t part_rewrite_cnt(const struct be_partition *p);
 /* After part_batch() failed with -EIO: finds where the corruption starts, where the log resumes,
  * and the intact parts of the batch in between. See plog_pass_damage(). */
 MUST_CHECK int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from,

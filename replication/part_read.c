@@ -123,6 +123,11 @@ uint64_t part_work(const struct be_partition *p)
 	return (p->far ? part_far_work(p) : 0) + (p->log ? plog_work(p->log) : 0);
 }
 
+int64_t part_rewrite_cnt(const struct be_partition *p)
+{
+	return p->far || !p->log ? -1 : (int64_t)p->log->rewrite_cnt;
+}
+
 int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
 	      int64_t *ret_cnt)
 {

@@ -15,6 +15,8 @@
  * a record half read is whole, and what was given can be given again.
  */
 #include "fusefs/read/answer.h"
+#include "fusefs/read/bytes.h"
+#include "fusefs/read/range.h"
 #include "fusefs/read/window.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/produce.h"
@@ -27,36 +29,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A stretch of a stream's positions that runs along the plain file. */
-struct run {
-	uint64_t stream_pos, plain_pos;
-};
 /* Of a compacted partition each record may be one: so many lie in a window of short ones. */
 #define RUN_CNT_MAX 65536U
 /* Stretches that one answer is made of: some milliseconds. */
 #define STRETCH_CNT_MAX 1024U
 
-/* What an open file needs that is read by bytes. */
-struct bytes {
-	struct run *runs; /* owned */
-	unsigned run_cnt, run_cap;
-	struct segment *held[2]; /* refs */
-	/* the plain file: */
-	bool begun, streaming; /* it was read; from position 0 on, so that it is a stream */
-	/* lines: */
-	bool resolved; /* the first position is known */
-	bool stale_due;
-	uint64_t end_plain; /* of a range */
-};
-
 /* So much may opening a range that ends at a time cost, as part_work() counts: some milliseconds.
  */
 #define FIND_RUN_WORK 50000U
-
-static struct bytes *bytes_of(const struct handle *h)
-{
-	return h->priv;
-}
 
 int consume_position(struct be_partition *part, const struct position *pos, int64_t *ret_offset)
 {
@@ -231,6 +211,7 @@ static int open_lines(struct handle *h)
 	}
 	if (h->is_range) {
 		to = MAX(to, part_view(part)->start);
+		by->end_offset = to;
 		r = part_pos_of(part, to, &by->end_plain);
 		if (r)
 			return r;
@@ -277,6 +258,14 @@ static int open_plain_file(struct fs *fs, struct handle *h, const struct where *
 	return r ? r : bytes_new(h);
 }
 
+static int open_window(struct fs *fs, struct handle *h, const struct be_caller *c,
+		       struct be_why *why)
+{
+	int r = window_open(fs, h, why);
+
+	return r ? r : range_open(h, window_of(h)->feed_cnt, c->pid);
+}
+
 static int open_lines_file(struct fs *fs, struct handle *h, const struct where *w,
 			   struct be_caller *c, struct be_why *why)
 {
@@ -289,11 +278,11 @@ static int open_lines_file(struct fs *fs, struct handle *h, const struct where *
 	r = open_lines(h);
 	if (r == 1) {
 		handle_set_ops(fs, h, &window_file_ops, NULL);
-		return window_open(fs, h, why);
+		return open_window(fs, h, c, why);
 	}
 	if (r)
 		snprintf(why->text, sizeof(why->text), "%s", fs_log_fault(h->part, r));
-	return r;
+	return r ? r : range_open(h, 1, c->pid);
 }
 
 static int open_window_file(struct fs *fs, struct handle *h, const struct where *w,
@@ -301,7 +290,7 @@ static int open_window_file(struct fs *fs, struct handle *h, const struct where 
 {
 	int r = open_reader(h, why);
 
-	return r ? r : window_open(fs, h, why);
+	return r ? r : open_window(fs, h, c, why);
 }
 
 static void consume_close(struct fs *fs, struct handle *h)
@@ -340,7 +329,8 @@ static int consume_resume(struct fs *fs, struct handle *h, const struct relay_fi
 	by->resolved = at->resolved;
 	by->stale_due = at->stale_due;
 	by->end_plain = at->end_plain;
-	return at->has_run ? run_begin(h, at->stream_pos, at->plain_pos) : 0;
+	r = at->has_run ? run_begin(h, at->stream_pos, at->plain_pos) : 0;
+	return r || !h->is_range ? r : bytes_resume_range(fs, h, c->pid);
 }
 
 static void consume_put_place(struct fs *fs, const struct handle *h)
@@ -364,6 +354,7 @@ static void consume_put_place(struct fs *fs, const struct handle *h)
 	at.stale_due = by->stale_due;
 	at.is_beyond = h->is_beyond;
 	at.is_range = h->is_range;
+	bytes_save_range(fs, h);
 	relay_put_place(fs, h, &at);
 	relay_put_frontier(fs, h, h->frontier);
 }
@@ -739,6 +730,7 @@ const struct file_ops lines_file_ops = {
 	.save = consume_put_place,
 	.resume = consume_resume,
 	.try_read = try_lines,
+	.range = &bytes_range_reader,
 	.is_readable = lines_ready,
 };
 
@@ -751,5 +743,6 @@ const struct file_ops window_file_ops = {
 	.save = window_put,
 	.resume = window_resume,
 	.try_read = window_read,
+	.range = &window_range_reader,
 	.is_readable = window_ready,
 };

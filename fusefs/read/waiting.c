@@ -4,6 +4,7 @@
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/file_ops.h"
+#include "fusefs/read/range.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -61,6 +62,8 @@ static void on_interrupt(fuse_req_t req, void *data)
 	/* The read is freed when its pages arrive, and its handle may be closed before that. */
 	list_remove(&p->link);
 	list_put(&fs->changes, &p->link);
+	if (p->h->range)
+		fs_wake_handle(fs, p->h);
 	p->h = NULL;
 }
 
@@ -84,9 +87,9 @@ static struct parked *park_read(struct fs *fs, fuse_req_t req, struct handle *h,
 	p->size = size;
 	p->off = off;
 	p->flags = flags;
-	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. The partition file never
-	 * waits for new records, so this wait is bounded. */
-	if (is_new && !(h->mode == READ_PLAIN && flags & READ_MAPPED))
+	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. Partition files and
+	 * ranges never wait for new records, so this wait is bounded. */
+	if (is_new && !((h->mode == READ_PLAIN || range_size(h)) && flags & READ_MAPPED))
 		fuse_req_interrupt_func(req, on_interrupt, p);
 	return p;
 }
@@ -145,6 +148,14 @@ void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
 		list_put(&fs->again, &p->wait.link);
 }
 
+void consume_queue(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		   unsigned flags, struct parked *p)
+{
+	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
+	if (p && p->req)
+		list_put(&h->waiting, &p->wait.link);
+}
+
 /* Opens the logs of a file that the previous process opened. Returns false if the read was parked
  * or has failed. */
 static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
@@ -181,7 +192,7 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	if (h->is_resumed && !open_again(fs, req, h, size, off, flags, p))
 		return;
 	was = part_may_block(fs->parts, p && p->tries >= WARM_TRIES_MAX);
-	h->ops->try_read(fs, req, h, size, off, flags, p);
+	(h->range ? range_read : h->ops->try_read)(fs, req, h, size, off, flags, p);
 	part_may_block(fs->parts, was);
 }
 

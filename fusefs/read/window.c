@@ -290,6 +290,12 @@ static int find_ends(struct handle *h)
 	return 0;
 }
 
+int window_find_ends(struct handle *h)
+{
+	work_begin(h);
+	return find_ends(h);
+}
+
 static const char *sentence(const struct handle *h, int err)
 {
 	const struct window *w = window_of(h);
@@ -322,9 +328,8 @@ static int begin_finding(struct fs *fs, struct handle *h, struct be_why *why)
 		find_last_n(h);
 	else
 		window_of(h)->finding = FIND_EACH;
-	work_begin(h);
 	was = part_may_block(fs->parts, h->part);
-	r = find_ends(h);
+	r = window_find_ends(h);
 	part_may_block(fs->parts, was);
 	if (r == -EINPROGRESS || (r == -EAGAIN && !h->part))
 		return 0; /* reads go on with it */

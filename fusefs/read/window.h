@@ -44,6 +44,9 @@ static inline struct window *window_of(const struct handle *h)
 MUST_CHECK int window_open(struct fs *fs, struct handle *h, struct be_why *why);
 void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags, struct parked *p);
+/* Continues the search for the start and the end. Returns 0, -EINPROGRESS, -EAGAIN or an error. */
+MUST_CHECK int window_find_ends(struct handle *h);
+extern const struct range_reader window_range_reader; /* window_range.c */
 bool window_ready(struct fs *fs, struct handle *h);
 /* Batch format: adds a record to the last Kafka batch in the window, or starts a new batch. Returns
  * false if more than `want` bytes would be unread, or if out of memory. */

@@ -2,8 +2,9 @@
  * Saves and restores a window across a broker restart (relay.h). The merge order of several
  * partitions depends on when their records arrived, so the rendered text is saved verbatim:
  *
- *   head | feed_cnt feeds | text, starting shortly before the frontier
+ *   head | feed_cnt feeds | text, starting shortly before the frontier | range_save()
  */
+#include "fusefs/read/range.h"
 #include "fusefs/read/window.h"
 #include "fusefs/restart/relay.h"
 
@@ -29,6 +30,7 @@ void window_put(struct fs *fs, const struct handle *h)
 	size_t given = (size_t)(h->frontier - w->text_start), back = 0;
 	struct saved_head head = { .feed_cnt = w->feed_cnt, .is_found = w->finding == FIND_DONE };
 	struct saved_feed *feeds;
+	struct buf range = { 0 };
 
 	if (!fs->relay)
 		return;
@@ -45,19 +47,23 @@ void window_put(struct fs *fs, const struct handle *h)
 		feeds[i] = (struct saved_feed){ f->next, f->stop, f->wait_ts_ms, f->run_end,
 						f->stale };
 	}
+	range_save(h, &range);
 	relay_put_bytes(fs, h,
 			(struct iovec[]){ { &head, sizeof(head) },
 					  { feeds, w->feed_cnt * sizeof(*feeds) },
-					  { w->text.data + given - back, head.len } },
-			3);
+					  { w->text.data + given - back, head.len },
+					  { range.data, range.len } },
+			4);
+	buf_fini(&range);
 	free(feeds);
 }
 
-static int take(struct handle *h, const struct buf *b)
+static int take(struct handle *h, const struct buf *b, int32_t tid)
 {
 	const struct saved_head *head = (const void *)b->data;
 	const struct saved_feed *feeds = (const void *)(head + 1);
 	struct window *w = window_of(h);
+	const uint8_t *range;
 
 	if (!head->is_found || !head->feed_cnt || (!h->part && head->feed_cnt > h->topic->part_cnt))
 		return -ENODATA;
@@ -77,6 +83,9 @@ static int take(struct handle *h, const struct buf *b)
 	w->mark_cap = 1;
 	w->mark_cnt = head->len > 0;
 	buf_put(&w->text, feeds + head->feed_cnt, head->len);
+	range = (const uint8_t *)(feeds + head->feed_cnt) + head->len;
+	if (range_resume(h, range, b->len - (size_t)(range - b->data), tid))
+		return -ENOMEM;
 	return buf_err(&w->text);
 }
 
@@ -98,7 +107,7 @@ int window_resume(struct fs *fs, struct handle *h, const struct relay_file *save
 	buf_init(&b);
 	r = relay_get_bytes(fs->relay, h, &b);
 	if (!r)
-		r = take(h, &b);
+		r = take(h, &b, c->pid);
 	buf_fini(&b);
 	return r;
 }

@@ -109,6 +109,7 @@ struct plog {
 	int64_t watermark;
 	/* All before it was cleaned when that was looked at last; -1: it was not yet. */
 	int64_t cleaned_offset;
+	uint32_t rewrite_cnt; /* segments replaced since the log was opened */
 	/* The leader epoch of the record before last_epoch_end; known at once where that is
 	 * next_offset. */
 	int32_t last_epoch;

@@ -37,6 +37,7 @@ void plog_replace_segment(struct plog *p, struct segment *old, struct segment *s
 
 	PRE(idx + 1 < p->seg_cnt && seg->generation > old->generation);
 	p->segs[idx] = seg;
+	p->rewrite_cnt++;
 	plog_retire(p, old, plog_seg_end(p, idx));
 }
 

@@ -1,21 +1,32 @@
 #!/usr/bin/env python3
-# A shared mapping is refused, clearly; a private one of the plain file shows its bytes, each at its
-# true position, also where the oldest were removed; sendfile and copy_file_range of a partition
-# give all of it.
+# A shared mapping cannot change a partition. A private mapping of the partition file has each byte
+# at its position, also after the oldest records were deleted. sendfile copies the whole partition.
 import mmap
 from t import *
+
+
+def change(name):
+    with opened(topic(name), os.O_RDWR) as fd, mmap.mmap(fd, 0) as shared:
+        shared[:2] = b"#\n"
+        shared.flush()
+
 
 with Broker():
     make_topic("t")
     text = b"".join(b"%d\n" % i for i in range(20000))
     append("t/0", text)
     with opened(topic("t/0"), os.O_RDONLY) as fd:
-        assert_errno("ENODEV", mmap.mmap, fd, 100, mmap.MAP_SHARED, mmap.PROT_READ)
         with mmap.mmap(fd, len(text), mmap.MAP_PRIVATE, mmap.PROT_READ) as m:
             assert m[:] == text
-    with opened(topic("t/0"), os.O_RDWR) as fd:
-        assert_errno("ENODEV", mmap.mmap, fd, 100, mmap.MAP_SHARED,
-                     mmap.PROT_READ | mmap.PROT_WRITE)
+    with Child(change, "t/0") as child:
+        if os.WIFSIGNALED(child.wait()):
+            assert_eq(signal.SIGBUS, os.WTERMSIG(child.status))
+            assert_errors_line("open for appending cannot be mapped")
+            assert_errno("EPERM", change, "t/config")
+            assert_errors_line("changes to a shared mapping are discarded")
+        else:  # The kernel has no shared mappings for direct I/O.
+            assert_errno("ENODEV", change, "t/0")
+    assert read("t/0") == text
     with opened(topic("t/0"), os.O_RDONLY) as fd, open(CASE_DIR + "/out", "wb") as out:
         sent = 0
         while n := os.sendfile(out.fileno(), fd, sent, 1 << 20):

@@ -10,7 +10,7 @@ with Broker():
     make_topic("t")
     append("t/0", text)
     assert read("t/0") == text
-    for view in ("0@0", "0@earliest", "all@earliest", "0@0..", "all", "0@0.json", "all.json"):
+    for view in ("0@0", "0@earliest", "all@earliest", "0@0.json"):
         want = text if "json" not in view else read("t/0.json")
         with opened(topic("t/" + view), os.O_RDONLY) as fd:
             assert_errno("ESPIPE", os.pread, fd, 10, 1)

@@ -1,0 +1,440 @@
+/*
+ * The requests on an open range: attributes, reads at any position, and restarts of the broker.
+ */
+#include "fusefs/read/range_impl.h"
+
+#include "base/log.h"
+#include "fusefs/read/answer.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/session.h"
+
+#include <stdlib.h>
+
+/* A read keeps at most this many bytes after its own, if it must render them to reach a mark. */
+#define AHEAD_BYTES (4 * MIB)
+
+struct request {
+	struct fs *fs;
+	fuse_req_t req;
+	struct handle *h;
+	size_t size;
+	uint64_t off;
+	unsigned flags;
+	struct parked *p;
+};
+
+int range_open(struct handle *h, uint32_t part_cnt, int32_t tid)
+{
+	struct range *r;
+
+	if (!range_can_have_size(&h->view) || !h->node)
+		return 0;
+	r = calloc(1, sizeof(*r) + 2 * sizeof(*r->ends) * part_cnt);
+	if (!r)
+		return -ENOMEM;
+	r->s.part_cnt = part_cnt;
+	r->first = r->ends;
+	r->stop = r->ends + part_cnt;
+	r->tid = tid;
+	r->next = h->node->ranges;
+	h->node->ranges = h;
+	h->range = r;
+	return 0;
+}
+
+void range_close(struct fs *fs, struct handle *h)
+{
+	struct range *r = h->range;
+	struct handle **link;
+
+	if (!r)
+		return;
+	for (link = &h->node->ranges; *link != h;)
+		link = &(*link)->range->next;
+	*link = r->next;
+	range_share_index(fs, r);
+	range_walk_fini(&r->walk);
+	buf_fini(&r->index.marks);
+	buf_fini(&r->text);
+	part_unhold(r->held);
+	free(r->cached_stop);
+	free(r);
+	h->range = NULL;
+}
+
+/* ---- Restarts ---- */
+
+void range_changed(struct fs *fs, const struct handle *h)
+{
+	h->ops->save(fs, h);
+	relay_put_frontier(fs, h, h->frontier);
+}
+
+void range_save(const struct handle *h, struct buf *out)
+{
+	const struct range *r = h->range;
+
+	if (!r)
+		return;
+	buf_put(out, &r->s, sizeof(r->s));
+	buf_put(out, r->ends, 2 * sizeof(*r->ends) * r->s.part_cnt);
+}
+
+int range_resume(struct handle *h, const void *data, size_t len, int32_t tid)
+{
+	struct range_state s;
+	int err;
+
+	if (len < sizeof(s))
+		return 0;
+	memcpy(&s, data, sizeof(s));
+	if (len != sizeof(s) + 2 * sizeof(int64_t) * s.part_cnt)
+		return 0;
+	err = range_open(h, s.part_cnt, tid);
+	if (err || !h->range)
+		return err;
+	/* The index is rebuilt when it is needed, and must then give the same size and hash. */
+	if (s.phase != RANGE_SEQUENTIAL)
+		s.phase = RANGE_NEW;
+	h->range->s = s;
+	memcpy(h->range->ends, (const char *)data + sizeof(s), len - sizeof(s));
+	return 0;
+}
+
+/* ---- Attributes ---- */
+
+/* A node has several open files only if it is bind-mounted or opened through /proc, or if two
+ * lookups raced. fstat does not say which one it means, so the caller's own is preferred. */
+struct handle *range_of_request(fuse_req_t req, const struct node *n,
+				const struct fuse_file_info *fi)
+{
+	const int32_t tid = fuse_req_ctx(req)->pid;
+	struct handle *newest = n ? n->ranges : NULL;
+	int32_t tgid;
+
+	if (!newest || !newest->range->next)
+		return newest;
+	for (struct handle *h = newest; h; h = h->range->next) {
+		if (fi ? h->fh == fi->fh : h->range->tid == tid)
+			return h;
+	}
+	tgid = session_tgid(tid);
+	for (struct handle *h = newest; h; h = h->range->next) {
+		if (session_tgid(h->range->tid) == tgid)
+			return h;
+	}
+	return newest;
+}
+
+static int take_turn(void *ctx, struct completion *token)
+{
+	return parts_take_turn(ctx, token);
+}
+
+bool range_waits_for_size(fuse_req_t req, struct handle *h)
+{
+	struct fs *fs = fs_of(req);
+	struct be_why why = { 0 };
+	int err;
+
+	if (h->range->s.has_size)
+		return false;
+	err = h->is_resumed ? h->ops->reopen(h, &why) : 0;
+	if (!err) {
+		h->is_resumed = false;
+		h->range->walk.work_left = READ_WORK_MAX;
+		err = range_compute_size(fs, h);
+	}
+	if (err == -EINPROGRESS)
+		fs_redo_after(req, take_turn, fs->parts);
+	else if (err == -EAGAIN)
+		fs_redo(req);
+	else if (err)
+		fs_refuse_handle(req, err, h, "the size is unknown: %s",
+				 *why.text ? why.text : "a partition cannot be read");
+	return err;
+}
+
+uint64_t range_size(const struct handle *h)
+{
+	return h && h->range && h->range->s.has_size ? h->range->s.size : 0;
+}
+
+/* ---- Reads ---- */
+
+static const char *error_text(const struct handle *h, int err)
+{
+	if (h->range->s.is_lost)
+		return "the broker restarted, and this range no longer has the records from which "
+		       "its size was computed: reopen the file";
+	if (err == RANGE_CHANGED)
+		return "compaction or a schema change has altered this range since its size was "
+		       "computed: reopen the file";
+	if (err == -ESTALE)
+		return "retention deleted the records at this position: reopen the file";
+	for (uint32_t i = 0; err == -EIO && i < h->range->s.part_cnt; i++) {
+		const char *fault = part_fault(range_part(h, i));
+
+		if (*fault)
+			return fault;
+	}
+	return log_errno_name(err);
+}
+
+static void read_sequentially(const struct request *q)
+{
+	q->h->ops->try_read(q->fs, q->req, q->h, q->size, q->off, q->flags, q->p);
+}
+
+static void wait_or_fail(const struct request *q, int err)
+{
+	if (err == -EINPROGRESS) {
+		/* The read is making progress, so its next cache miss need not block the broker. */
+		if (q->p)
+			q->p->tries = 0;
+		consume_again(q->fs, q->req, q->h, q->size, q->off, q->flags, q->p);
+	} else if (err == -EAGAIN) {
+		consume_warm(q->fs, q->req, q->h, q->size, q->off, q->flags, q->p);
+	} else {
+		consume_fail(q->fs, q->req, q->h, q->p, err == RANGE_CHANGED ? -ESTALE : err,
+			     error_text(q->h, err));
+	}
+}
+
+/*
+ * Retention has deleted the bytes of a read. A sequential reader gets ESTALE once, and continues at
+ * the oldest record. `next` has the offsets at the position of the read, or is NULL if unknown.
+ */
+static void on_overtaken(const struct request *q, const int64_t *next)
+{
+	struct handle *h = q->h;
+	struct range *r = h->range;
+
+	/* The kernel discards the error of any part of a long read() but the first. */
+	if (!next || q->off != r->read_end || q->flags & READ_MAPPED || r->may_hide_error) {
+		r->may_hide_error = false;
+		wait_or_fail(q, -ESTALE);
+		return;
+	}
+	r->s.phase = RANGE_SEQUENTIAL;
+	r->s.is_active = false;
+	h->frontier = q->off;
+	h->ops->range->continue_at(h, next);
+	range_changed(q->fs, h);
+	read_sequentially(q);
+}
+
+/* Call before the reply. */
+static void count_read(const struct request *q, size_t len)
+{
+	struct range *r = q->h->range;
+
+	if (!(q->flags & READ_MAPPED)) {
+		r->read_end = q->off + len;
+		r->may_hide_error = len > STREAM_ANSWER_MAX;
+	}
+	if (q->h->part)
+		q->h->part->bytes_out += len;
+	consume_unpark(q->fs, q->p);
+}
+
+/* A page cache read must be complete, because the kernel takes a short reply for the end of the
+ * file. Any other read returns the bytes before an error, and the next read gets the error. */
+static bool may_be_short(const struct request *q, int err)
+{
+	return !(q->flags & READ_MAPPED) && err != -EAGAIN && err != -EINPROGRESS;
+}
+
+/* Reads dense lines of one partition straight from its file. */
+static void read_bytes(const struct request *q, size_t len)
+{
+	struct range *r = q->h->range;
+	const uint64_t pos = r->s.base_pos + q->off;
+	struct segment *old = r->held;
+	struct answer a = { 0 };
+	uint64_t next;
+	bool is_copied;
+	int err = 0;
+
+	while (!err && a.len < len) {
+		if (a.cnt == ANSWER_EXTENT_CNT_MAX)
+			err = answer_fold(q->fs, &a);
+		if (!err)
+			err = answer_add(&a, q->h->part, pos + a.len, len - a.len, &next);
+	}
+	if (a.len && may_be_short(q, err))
+		err = 0;
+	if (!err && !(q->p && q->p->tries >= WARM_TRIES_MAX) &&
+	    !answer_is_warm(q->fs, &a, q->h->part, pos + a.len))
+		err = -EAGAIN;
+	is_copied = answer_is_short(q->fs, &a);
+	if (!err && is_copied)
+		err = answer_copy(q->fs, &a);
+	if (err == -ESTALE) {
+		on_overtaken(q, r->first);
+	} else if (err) {
+		wait_or_fail(q, err == -ENXIO || err == -ENODATA ? RANGE_CHANGED : err);
+	} else {
+		/* Retention then cannot take away the rest of a record that was partly read. */
+		r->held = a.cnt ? a.extents[a.cnt - 1].seg : NULL;
+		part_hold(r->held);
+		count_read(q, a.len);
+		answer_send(q->fs, q->req, &a, is_copied);
+		part_unhold(old);
+	}
+}
+
+/* Prepares the walk and the text for rendering the bytes [off, end). */
+static void move_to(struct range *r, uint64_t off, uint64_t end)
+{
+	const struct range_mark *m = range_index_find(&r->index, off);
+	const uint64_t pos = r->walk.at->pos, text_end = r->text_pos + r->text.len;
+	size_t unused;
+
+	if (r->must_seek || off < r->text_pos || m->pos > pos ||
+	    (text_end != pos && end > text_end)) {
+		range_walk_seek(&r->walk, m);
+		buf_reset(&r->text);
+		r->text_pos = r->verified_pos = m->pos;
+		r->must_seek = false;
+	}
+	unused = (size_t)MIN(off - r->text_pos, (uint64_t)r->text.len);
+	if (unused)
+		buf_consume(&r->text, unused);
+	r->text_pos += unused;
+}
+
+static int render(struct range *r, uint64_t off, uint64_t end)
+{
+	struct buf *piece = &r->walk.piece;
+
+	move_to(r, off, end);
+	while (r->verified_pos < end) {
+		const uint64_t start = r->walk.at->pos;
+		bool is_end;
+		int err = range_next_piece(r, &is_end);
+
+		if (!err && r->walk.at->pos <= off)
+			r->text_pos = r->walk.at->pos;
+		else if (!err && start == r->text_pos + r->text.len && start < end + AHEAD_BYTES)
+			buf_put(&r->text, piece->data, piece->len);
+		if (!err && is_end && r->verified_pos < end)
+			err = RANGE_CHANGED;
+		if (!err)
+			err = buf_err(&r->text);
+		if (err) {
+			r->must_seek = err != -EINPROGRESS && err != -EAGAIN;
+			return err;
+		}
+		buf_reset(piece);
+	}
+	return 0;
+}
+
+/* How many verified bytes the text has from this position on. */
+static size_t ready_len(const struct range *r, uint64_t off)
+{
+	uint64_t end = MIN(r->verified_pos, r->text_pos + r->text.len);
+
+	return off >= r->text_pos && off < end ? (size_t)(end - off) : 0;
+}
+
+static void read_records(const struct request *q, size_t len)
+{
+	struct range *r = q->h->range;
+	int err = ready_len(r, q->off) >= len ? 0 : render(r, q->off, q->off + len);
+	const struct range_mark *m;
+
+	if (err == RANGE_CHANGED) {
+		range_cache_drop(&q->fs->ranges, &r->key);
+		r->is_cacheable = false;
+	}
+	if (!err || (ready_len(r, q->off) && may_be_short(q, err))) {
+		len = MIN(len, ready_len(r, q->off));
+		count_read(q, len);
+		fuse_reply_buf(q->req, (const char *)r->text.data + (q->off - r->text_pos), len);
+	} else if (err == -ESTALE) {
+		m = range_index_find(&r->index, q->off);
+		on_overtaken(q, m->pos == q->off ? m->next : NULL);
+	} else {
+		wait_or_fail(q, err);
+	}
+}
+
+/* Whether an earlier read is unfinished. Reads share the walk, so they must take turns. */
+static bool is_busy(const struct request *q)
+{
+	LIST_FOREACH(pos, &q->h->parked) {
+		const struct parked *p = LIST_ENTRY(pos, struct parked, link);
+
+		if (p->kind == PARK_DATA || p->kind == PARK_WARM)
+			return p != q->p;
+	}
+	return false;
+}
+
+static void read_sized(const struct request *q)
+{
+	struct range *r = q->h->range;
+	size_t len = (size_t)MIN(r->s.size - MIN(q->off, r->s.size), (uint64_t)q->size);
+
+	if (!r->s.is_active) {
+		r->s.is_active = true;
+		range_changed(q->fs, q->h);
+	}
+	if (r->s.is_stale) {
+		/* The kernel retries a failed read of a mapping, so that error must be permanent.
+		 */
+		if (!(q->flags & READ_MAPPED)) {
+			r->s.is_stale = false;
+			range_changed(q->fs, q->h);
+		}
+		consume_fail_stale(q->fs, q->req, q->h, q->p);
+	} else if (!len) {
+		consume_unpark(q->fs, q->p);
+		fuse_reply_buf(q->req, NULL, 0);
+	} else if (r->s.is_dense && q->h->part) {
+		read_bytes(q, MIN(len, (size_t)FUSE_WRITE_MAX));
+	} else if (is_busy(q)) {
+		consume_queue(q->fs, q->req, q->h, q->size, q->off, q->flags, q->p);
+	} else {
+		read_records(q, len);
+	}
+}
+
+static bool is_sequential(const struct request *q)
+{
+	const struct handle *h = q->h;
+
+	if (h->range->s.is_active)
+		return false;
+	if (h->range->s.has_size)
+		return q->off == h->frontier && !(q->flags & READ_MAPPED);
+	return q->off <= h->frontier && h->ops->range->holds(h, q->off);
+}
+
+void range_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		unsigned flags, struct parked *p)
+{
+	const struct request q = { fs, req, h, size, off, flags, p };
+	const bool is_next = is_sequential(&q);
+	struct range *r = h->range;
+	int err;
+
+	r->walk.work_left = READ_WORK_MAX;
+	/* The sequential reader may start later than an unfinished computation did. */
+	if (is_next && !h->frontier && r->s.phase < RANGE_SIZED)
+		r->s.phase = RANGE_NEW;
+	err = is_next ? range_find_ends(fs, h) : range_compute_size(fs, h);
+	if (err == -EINPROGRESS || err == -EAGAIN || (err && !is_next)) {
+		wait_or_fail(&q, err);
+	} else if (r->s.is_lost ||
+		   (r->s.phase == RANGE_SEQUENTIAL && r->s.size && flags & READ_MAPPED)) {
+		wait_or_fail(&q, RANGE_CHANGED);
+	} else if (is_next || r->s.phase == RANGE_SEQUENTIAL) {
+		r->s.is_stale = false;
+		read_sequentially(&q);
+	} else {
+		read_sized(&q);
+	}
+}

@@ -1,0 +1,51 @@
+/*
+ * True sizes, and reads at any position, for open ranges (docs/decisions/true-sizes.md).
+ *
+ * A range starts with the sequential reader of its kind (consume.c or window.c). fstat, or a read
+ * that this reader cannot serve, computes the size. The files range*.c then serve the reads.
+ */
+#ifndef TOPICFS_FUSEFS_RANGE_H
+#define TOPICFS_FUSEFS_RANGE_H
+
+#include "fusefs/fs.h"
+
+/* The json and batch formats have a size only up to this many bytes of stored records. */
+#define RANGE_STORED_MAX (64 * MIB)
+
+/* What a range needs from its sequential reader. */
+struct range_reader {
+	/* Gets the next offset and the end offset of each partition, and whether the next read must
+	 * fail with ESTALE. Can return -EINPROGRESS, -EAGAIN or an error. */
+	int (*get_ends)(struct handle *h, int64_t *ret_next, int64_t *ret_stop, bool *ret_is_stale);
+	/* Whether it can return the bytes at this position, which is not past the frontier. */
+	bool (*holds)(const struct handle *h, uint64_t pos);
+	/* Makes it continue with these offsets at h->frontier, forgetting all earlier bytes. */
+	void (*continue_at)(struct handle *h, const int64_t *next);
+};
+
+static inline bool range_can_have_size(const struct view *v)
+{
+	return v->is_range && v->format != VIEW_MSG;
+}
+
+/* Creates h->range if the file can have a size. tid is the thread that opens it. -ENOMEM. */
+MUST_CHECK int range_open(struct handle *h, uint32_t part_cnt, int32_t tid);
+void range_close(struct fs *fs, struct handle *h);
+/* Replaces file_ops.try_read() for a handle that has a range. */
+void range_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		unsigned flags, struct parked *p);
+
+/* The open range that a request for a node's attributes refers to, or NULL. fi may be NULL. */
+struct handle *range_of_request(fuse_req_t req, const struct node *n,
+				const struct fuse_file_info *fi);
+/* Works on the size. Returns true if the request has failed or will be retried. */
+bool range_waits_for_size(fuse_req_t req, struct handle *h);
+/* The size, or 0 if it has not been computed or the range has none. Accepts NULL. */
+uint64_t range_size(const struct handle *h);
+
+/* Appends the state that the next broker process needs, if the handle has a range. */
+void range_save(const struct handle *h, struct buf *out);
+/* Recreates h->range from those bytes. Does nothing if there are none. -ENOMEM. */
+MUST_CHECK int range_resume(struct handle *h, const void *data, size_t len, int32_t tid);
+
+#endif

@@ -1,0 +1,215 @@
+#include "fusefs/read/range_walk.h"
+
+#include "base/hash.h"
+#include "fusefs/read/render.h"
+
+#include <stdlib.h>
+
+#define NONE UINT32_MAX
+
+int range_walk_init(struct range_walk *w)
+{
+	w->at = calloc(1, range_mark_len(w->cnt));
+	w->head_ts_ms = calloc(w->cnt, sizeof(*w->head_ts_ms));
+	w->heap = calloc(w->cnt, sizeof(*w->heap));
+	return w->at && w->head_ts_ms && w->heap ? 0 : -ENOMEM;
+}
+
+void range_walk_fini(struct range_walk *w)
+{
+	free(w->at);
+	free(w->head_ts_ms);
+	free(w->heap);
+	buf_fini(&w->piece);
+	*w = (struct range_walk){ 0 };
+}
+
+void range_walk_seek(struct range_walk *w, const struct range_mark *m)
+{
+	if (m)
+		memcpy(w->at, m, range_mark_len(w->cnt));
+	buf_reset(&w->piece);
+	w->wire = (struct wire_writer){ .out = &w->piece };
+	w->heap_cnt = w->peeked = 0;
+	w->current = NONE;
+	w->is_outside = false;
+}
+
+/* ---- The heap of partitions, ordered by their next records ---- */
+
+static bool precedes(const struct range_walk *w, uint32_t a, uint32_t b)
+{
+	return w->head_ts_ms[a] != w->head_ts_ms[b] ? w->head_ts_ms[a] < w->head_ts_ms[b] : a < b;
+}
+
+static void heap_push(struct range_walk *w, uint32_t idx)
+{
+	uint32_t at = w->heap_cnt++;
+
+	for (; at && precedes(w, idx, w->heap[(at - 1) / 2]); at = (at - 1) / 2)
+		w->heap[at] = w->heap[(at - 1) / 2];
+	w->heap[at] = idx;
+}
+
+static uint32_t heap_pop(struct range_walk *w)
+{
+	const uint32_t first = w->heap[0], last = w->heap[--w->heap_cnt];
+	uint32_t at = 0;
+
+	for (uint32_t child = 1; child < w->heap_cnt; at = child, child = 2 * at + 1) {
+		child += child + 1 < w->heap_cnt && precedes(w, w->heap[child + 1], w->heap[child]);
+		if (precedes(w, last, w->heap[child]))
+			break;
+		w->heap[at] = w->heap[child];
+	}
+	w->heap[at] = last;
+	return first;
+}
+
+/* ---- Records ---- */
+
+static bool is_inside(const struct range_walk *w, const struct record *rec)
+{
+	return !w->is_timed ||
+	       (rec->timestamp_ms >= w->span.from_ms && rec->timestamp_ms < w->span.to_ms);
+}
+
+/* Finds the batch with a partition's next record, and moves its offset past any gap. Returns
+ * -ENODATA at the partition's end. */
+static int next_batch(struct range_walk *w, uint32_t idx, const struct batch **ret)
+{
+	struct be_partition *part = range_part(w->h, idx);
+	const int64_t stop = w->stop[idx];
+	const uint64_t work = part_work(part);
+	int64_t *next = &w->at->next[idx], found;
+	int r = 0;
+
+	if (w->work_left <= 0)
+		return -EINPROGRESS;
+	if (*next < stop && *next < part_view(part)->start)
+		return -ESTALE;
+	if (*next < stop && w->is_outside)
+		r = part_find_time(part, &w->span, true, *next, stop, work + (uint64_t)w->work_left,
+				   next);
+	if (!r) {
+		w->is_outside = false;
+		r = *next < stop ? part_batch(part, *next, ret) : -ENODATA;
+	}
+	w->work_left -= 1 + (int64_t)(MAX(part_work(part), work) - work);
+	if (r && r != -ENODATA)
+		return r;
+	found = r ? stop : MIN(MAX(*next, (*ret)->head.base_offset), stop);
+	if (found != *next && w->is_dense)
+		return RANGE_CHANGED;
+	*next = found;
+	w->is_outside = false;
+	return found < stop ? 0 : -ENODATA;
+}
+
+/* Returns the partition's next record in this batch that belongs to the range, or NULL. */
+static const struct record *next_record(struct range_walk *w, uint32_t idx, const struct batch *b)
+{
+	const int64_t end = MIN(w->stop[idx], b->head.base_offset + b->head.cnt);
+
+	for (int64_t *next = &w->at->next[idx]; *next < end; ++*next) {
+		const struct record *rec = &b->recs[*next - b->head.base_offset];
+
+		w->work_left--;
+		w->is_outside = !is_inside(w, rec);
+		if (!w->is_outside) {
+			w->head_ts_ms[idx] = rec->timestamp_ms;
+			return rec;
+		}
+	}
+	return NULL;
+}
+
+int range_walk_peek(struct range_walk *w)
+{
+	while (w->peeked < w->cnt) {
+		const struct batch *b;
+		int r = next_batch(w, w->peeked, &b);
+
+		if (r == -ENODATA)
+			w->head_ts_ms[w->peeked++] = INT64_MAX;
+		else if (r)
+			return r;
+		else if (next_record(w, w->peeked, b))
+			heap_push(w, w->peeked++);
+	}
+	return 0;
+}
+
+static void put_wire(struct range_walk *w, int32_t epoch, const struct record *rec)
+{
+	struct wire_writer *wire = &w->wire;
+
+	/* Reserve space first, so that the batch can always be finished. */
+	if (buf_reserve(&w->piece, RECORD_WIRE_HEAD_LEN + wire_record_max(rec)))
+		return;
+	if (wire->cnt && (w->wire_idx != w->current || wire->leader_epoch != epoch ||
+			  rec->offset - wire->base_offset > INT32_MAX))
+		wire_end(wire);
+	w->wire_idx = w->current;
+	wire->leader_epoch = epoch;
+	wire_put_record(wire, rec);
+}
+
+/* Renders records of the current partition, until the batch or the piece ends or another partition
+ * has an earlier record. */
+static void render_run(struct range_walk *w, const struct batch *b)
+{
+	struct be_partition *part = range_part(w->h, w->current);
+	const struct record *rec;
+
+	while (w->piece.len < RANGE_PIECE_BYTES && (rec = next_record(w, w->current, b))) {
+		const uint64_t work = render_work(w->h) + w->piece.len / 32;
+
+		if (w->heap_cnt && precedes(w, w->heap[0], w->current)) {
+			heap_push(w, w->current);
+			w->current = NONE;
+			return;
+		}
+		if (w->h->view.format == VIEW_BATCH)
+			put_wire(w, b->head.leader_epoch, rec);
+		else
+			render_record(w->h, &w->piece, part, rec);
+		w->at->next[w->current]++;
+		part->records_out += w->is_counted;
+		w->at->max_ts_ms = MAX(w->at->max_ts_ms, rec->timestamp_ms);
+		w->at->stored += (uint64_t)rec->headers_len +
+				 (rec->key_len == RECORD_NULL ? 0 : rec->key_len) +
+				 (rec->value_len == RECORD_NULL ? 0 : rec->value_len);
+		w->work_left -= (int64_t)(render_work(w->h) + w->piece.len / 32 - work);
+		if (w->piece.err || w->work_left <= 0)
+			return;
+	}
+}
+
+int range_walk_next(struct range_walk *w, bool *ret_is_end)
+{
+	int r = range_walk_peek(w);
+
+	while (!r && w->piece.len < RANGE_PIECE_BYTES && (w->current != NONE || w->heap_cnt)) {
+		const struct batch *b;
+
+		if (w->current == NONE)
+			w->current = heap_pop(w);
+		r = next_batch(w, w->current, &b);
+		if (r == -ENODATA) {
+			w->current = NONE;
+			r = 0;
+		} else if (!r) {
+			render_run(w, b);
+			r = buf_err(&w->piece);
+		}
+	}
+	if (r)
+		return r;
+	wire_end(&w->wire);
+	*ret_is_end = w->piece.len < RANGE_PIECE_BYTES;
+	if (w->piece.len)
+		w->at->hash = hash_xxh3_seed(w->piece.data, w->piece.len, w->at->hash);
+	w->at->pos += w->piece.len;
+	return 0;
+}
