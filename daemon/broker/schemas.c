@@ -205,6 +205,23 @@ static int deleted_text(void *ctx, struct buf *out)
 	return buf_err(out);
 }
 
+/* A Protobuf schema may have been registered as text or as a descriptor. */
+static int print_text(struct broker *b, const struct metadata_schema *m, bool as_descriptor,
+		      struct buf *out)
+{
+	char message[SENTENCE_MAX];
+	struct schema *schema;
+	int r = m->format == SCHEMA_PROTOBUF ? schemas_compiled(b->schemas, m, &schema, message)
+					     : -EBADMSG;
+
+	if (!r)
+		return schema_text(schema, as_descriptor, out);
+	if (r == -ENOMEM || as_descriptor)
+		return r;
+	buf_put(out, m->text, m->len);
+	return buf_err(out);
+}
+
 static int schema_print(void *ctx, const struct be_schema *schema, enum be_schema_view view,
 			struct buf *out)
 {
@@ -212,19 +229,12 @@ static int schema_print(void *ctx, const struct be_schema *schema, enum be_schem
 	struct metadata_reference ref;
 	struct cursor c;
 
-	switch (view) {
-	case BE_SCHEMA_TEXT:
-		buf_put(out, m->text, m->len);
-		break;
-	case BE_SCHEMA_REFERENCES:
-		cur_init(&c, m->references, m->references_len);
-		while (metadata_next_reference(&c, &ref))
-			buf_printf(out, "reference subject=%s version=%u name=%s\n", ref.subject,
-				   ref.version, ref.name);
-		break;
-	case BE_SCHEMA_DESCRIPTOR:
-		return -ENOENT;
-	}
+	if (view != BE_SCHEMA_REFERENCES)
+		return print_text(ctx, m, view == BE_SCHEMA_DESCRIPTOR, out);
+	cur_init(&c, m->references, m->references_len);
+	while (metadata_next_reference(&c, &ref))
+		buf_printf(out, "reference subject=%s version=%u name=%s\n", ref.subject,
+			   ref.version, ref.name);
 	return buf_err(out);
 }
 

@@ -3,6 +3,7 @@
 #include "fusefs/backend_schemas.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/session.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_text.h"
 
@@ -344,6 +345,7 @@ struct schema_text {
 	uint64_t unique; /* the request id of the last write */
 	size_t before;	 /* the length of the text before that write */
 	struct schema_scan scan;
+	int32_t tgid; /* the process that wrote last to a Protobuf text; 0: unknown */
 	bool is_done; /* that write completed the schema; the next one starts a new text */
 };
 
@@ -362,13 +364,15 @@ static struct schema_text *written_of(const struct handle *h)
 
 /* The state saved for the next process. The text follows it. */
 struct saved_schema {
-	uint64_t unique, before, is_done;
+	uint64_t unique, before;
+	uint32_t is_done;
+	int32_t tgid;
 };
 
 static void keep(struct fs *fs, const struct handle *h)
 {
 	const struct schema_text *t = written_of(h);
-	struct saved_schema k = { t->unique, t->before, t->is_done };
+	struct saved_schema k = { t->unique, t->before, t->is_done, t->tgid };
 
 	if (fs->relay)
 		relay_put_bytes(
@@ -389,6 +393,7 @@ static int resume_written(struct fs *fs, struct handle *h)
 	t->unique = k.unique;
 	t->before = (size_t)k.before;
 	t->is_done = k.is_done;
+	t->tgid = k.tgid;
 	return 0;
 }
 
@@ -489,6 +494,7 @@ static int put(struct fs *fs, fuse_req_t req, struct handle *h, const struct fil
 		r = submit(fs, req, h, token, why);
 	else if (!r)
 		r = -ENODATA;
+	t->tgid = t->scan.kind == SCAN_PROTOBUF ? session_tgid(fuse_req_ctx(req)->pid) : 0;
 	settle(fs, h, r);
 	return r == -ENODATA ? 0 : r;
 }
@@ -510,6 +516,14 @@ static void schema_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 		fs_on_done(fs, &p->done, r, &why);
 }
 
+/* A child process closes its copy of the descriptor, perhaps while the parent is still writing. */
+static bool is_bystander(fuse_req_t req, const struct schema_text *t)
+{
+	int32_t tgid = t->tgid > 0 ? session_tgid(fuse_req_ctx(req)->pid) : 0;
+
+	return tgid > 0 && tgid != t->tgid;
+}
+
 /* Registers a Protobuf schema, or reports an incomplete schema. */
 static void schema_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 {
@@ -520,7 +534,8 @@ static void schema_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 	int r;
 
 	if ((t->is_done && (!unique || unique != t->unique)) || !t->text.len ||
-	    !strcmp(h->name, QUERY) || json_is_blank(t->text.data, t->text.len)) {
+	    !strcmp(h->name, QUERY) || json_is_blank(t->text.data, t->text.len) ||
+	    is_bystander(req, t)) {
 		fuse_reply_err(req, 0);
 		return;
 	}
@@ -538,10 +553,22 @@ static void schema_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 	t->unique = unique;
 	t->before = t->text.len;
 	r = submit(fs, req, h, &p->done, &why);
-	r = r == -ENODATA ? -EBADMSG : r;
 	settle(fs, h, r);
 	if (r != -EINPROGRESS)
-		fs_on_done(fs, &p->done, r, &why);
+		fs_on_done(fs, &p->done, r == -ENODATA ? -EBADMSG : r, &why);
+}
+
+/* Reports a Protobuf text that no close() has submitted, for example at a shutdown. */
+static int schema_file_drain(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	const struct schema_text *t = written_of(h);
+
+	(void)fs;
+	if (t->is_done || t->scan.kind != SCAN_PROTOBUF || t->before == t->text.len)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "the schema is not registered: the process that wrote it has not closed the file");
+	return -EBADMSG;
 }
 
 /* ---- Queries ---- */
@@ -672,6 +699,7 @@ const struct file_ops schema_file_ops = {
 	.resume = schema_file_resume,
 	.write = schema_file_write,
 	.flush = schema_file_flush,
+	.drain = schema_file_drain,
 };
 
 const struct file_ops subject_config_ops = {

@@ -224,20 +224,10 @@ static bool read_file(struct request *q, const struct registered *s, const char 
 static bool read_text(struct request *q, const struct registered *s, struct buf *out)
 {
 	const char *format = request_arg(q, "format");
-	struct buf descriptor = { 0 }, quoted = { 0 };
-	bool good;
+	bool is_serialized = format && !strcasecmp(format, "serialized");
 
-	if (!word_is(s->format, "protobuf") || !format || strcasecmp(format, "serialized") != 0)
-		return read_file(q, s, "", out);
-	good = read_file(q, s, ".descriptor", &descriptor);
-	json_text_put_base64(&quoted, descriptor.data, descriptor.len);
-	if (buf_err(&quoted))
-		out->err = buf_err(&quoted);
-	else
-		buf_put(out, quoted.data + 1, quoted.len - 2);
-	buf_fini(&descriptor);
-	buf_fini(&quoted);
-	return good;
+	return read_file(q, s, is_serialized && word_is(s->format, "protobuf") ? ".descriptor" : "",
+			 out);
 }
 
 /* Responds with only the schema. A Protobuf schema is not JSON. */

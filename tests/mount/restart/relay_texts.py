@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # A reader of `errors` receives each line once across a kill or a reload of the broker. A schema
-# that is open for reading and writing can still be read.
+# that is open for reading and writing can still be read, and one that is partly written is registered.
 from t import *
 
 
@@ -33,6 +33,9 @@ with Broker() as broker:
                 opened(MNT + "/errors", os.O_RDONLY) as fresh, \
                 opened(MNT + "/errors", os.O_RDONLY) as follows, \
                 opened(MNT + "/schemas/s/1", os.O_RDWR) as schema:
+            os.mkdir(subject := f"{MNT}/schemas/p{len(os.listdir(MNT + '/schemas'))}")
+            proto = os.open(subject + "/1", os.O_WRONLY | os.O_CREAT)
+            os.write(proto, b"message M {")
             first = os.read(begun, 150)
             before = rest(follows)
             next_broker(broker)
@@ -42,3 +45,7 @@ with Broker() as broker:
             refuse(2)
             assert_eq([b"no-0:", b"no-1:"], re.findall(rb"no-\d+:", rest(follows)), "what is new")
             assert_eq(b"{}\n", rest(schema))
+            os.write(proto, b"}")
+            os.close(proto)
+            with open(subject + "/1", "rb") as f:
+                assert_eq(b"message M {}", f.read())

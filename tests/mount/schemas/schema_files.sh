@@ -80,6 +80,22 @@ rm -r "$S/again"
 assert_eq "id=4 subject=key version=1 format=avro size=18" "$(head -n 1 "$MNT/cluster/schemas")"
 assert_eq 5 "$(grep -c . "$MNT/cluster/schemas")"
 
+# A Protobuf schema is registered at close, although a prefix of it is valid too.
+mkdir "$S/p"
+printf 'message A {}\nmessage B { optional A a = 1; }\n' >p.proto
+dd bs=1 if=p.proto of="$S/p/1" status=none
+cmp p.proto "$S/p/1"
+cp "$S/p/1.descriptor" "$S/p/2"
+assert_eq 1 "$(grep subject=p "$MNT/cluster/schemas" | cut -d' ' -f1 | uniq | wc -l)"
+assert_eq 2 "$(grep -c '^message' "$S/p/2")"
+sed 's/optional A/optional int32/' p.proto >other.proto
+assert_fails cp other.proto "$S/p/3"
+assert_errors_line 'EPERM .* schemas/p/3: .*not backward compatible'
+head -c 30 p.proto >part.proto
+assert_fails cp part.proto "$S/p/3"
+assert_errors_line 'EBADMSG .* schemas/p/3: '
+rm -r "$S/p"
+
 rm "$S/order/2"
 assert_eq "1 3 config" "$(cd "$S/order" && echo *)"
 assert_errno ENOTEMPTY rmdir "$S/order"
