@@ -17,13 +17,17 @@ MIB = 1 << 20
 
 
 def plain(body: bytes, **headers: str) -> Answer:
-    return web.post(MESSAGES, body, **{"Content-Type": "text/plain; charset=utf-8", **headers})
+    return web.post(
+        MESSAGES, body, **{"Content-Type": "text/plain; charset=utf-8", **headers}
+    )
 
 
 def lines_and_arrays() -> None:
     text = b'{"value":"as it is"}\n\n\xff\\n\r\nlast'
     assert_eq([0, 1, 2, 3], [r["offset"] for r in plain(text).json["results"]])
-    assert_eq(201, plain(gzip.compress(b"zipped\n"), **{"Content-Encoding": "gzip"}).status)
+    assert_eq(
+        201, plain(gzip.compress(b"zipped\n"), **{"Content-Encoding": "gzip"}).status
+    )
     answer = web.post(MESSAGES, [{"value": "a"}, {"key": "k", "value": [1]}])
     assert_eq([None, "k"], [r["key"] for r in answer.json["results"]])
     refused(400, web.post(MESSAGES, [{"value": "lost"}, 7]), "message 2")
@@ -68,7 +72,9 @@ def endless_body() -> None:
             s.sendall(b"100000\r\n" + b"x" * MIB + b"\r\n")
         response = http.client.HTTPResponse(s)
         response.begin()
-        refused(413, Answer(response.status, response.headers, response.read()), "67108864")
+        refused(
+            413, Answer(response.status, response.headers, response.read()), "67108864"
+        )
     assert before == read("t/0")
 
 

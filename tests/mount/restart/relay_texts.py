@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # A reader of `errors` receives each line once across a kill or a reload of the broker. A schema
-# that is open for reading and writing can still be read, and one that is partly written is registered.
+# that is open for reading and writing can still be read, and a partly written one is continued.
 from t import *
 
 

@@ -21,7 +21,9 @@ def ref(name: str, subject: str, version: int = 1) -> dict[str, object]:
     return {"name": name, "subject": subject, "version": version}
 
 
-def body(schema: object, *references: object, indent: int | None = None) -> dict[str, object]:
+def body(
+    schema: object, *references: object, indent: int | None = None
+) -> dict[str, object]:
     return {"schema": json.dumps(schema, indent=indent), "references": references}
 
 
@@ -32,7 +34,9 @@ def register(subject: str, sent: object) -> int:
 
 
 def fails(code: int, answer: Answer, regex: str = "") -> None:
-    assert_eq(code, refused(code // 100 if code > 999 else code, answer, regex)["error_code"])
+    assert_eq(
+        code, refused(code // 100 if code > 999 else code, answer, regex)["error_code"]
+    )
 
 
 def write(name: str, text: str) -> None:
@@ -52,7 +56,9 @@ def parsed_form() -> None:
     first = register("shop%2Fmoney", body(MONEY, indent=2))
     assert_eq(first, register("shop%2fmoney", body(MONEY)))
     assert_eq([1], web.get("/subjects/shop%2Fmoney/versions").json)
-    assert_eq("shop/money", web.post("/subjects/shop%2Fmoney", body(MONEY)).json["subject"])
+    assert_eq(
+        "shop/money", web.post("/subjects/shop%2Fmoney", body(MONEY)).json["subject"]
+    )
     # Another subject keeps its own text, and shares the id.
     assert_eq(first, register("copy", body(MONEY, indent=4)))
     assert_eq(json.dumps(MONEY, indent=4), text_of("copy/1"))
@@ -85,7 +91,10 @@ def references() -> None:
     # The mount takes what it prints, also as an editor on Windows saves it.
     assert_eq(line, text_of("order/1.references"))
     os.mkdir(S + "typed")
-    write("typed/1", "\ufeff" + line.replace("\n", "\r\n\r\n") + json.dumps(ORDER, indent=1))
+    write(
+        "typed/1",
+        "\ufeff" + line.replace("\n", "\r\n\r\n") + json.dumps(ORDER, indent=1),
+    )
     assert_eq(order, web.get("/subjects/typed/versions/1").json["id"])
     assert_errno("EBADMSG", write, "typed/2", "reference Money\n" + json.dumps(ORDER))
     assert_errno("EPERM", write, "typed/1.references", line)
@@ -98,12 +107,19 @@ def references() -> None:
     # A change in the referenced schema is checked too, and a subject is never deleted in part.
     web.ask("PUT", "/config/shop%2Fmoney", {"compatibility": "NONE"})
     register("shop%2Fmoney", body(record("Money", cents="string")))
-    fails(409, web.post("/subjects/order/versions", body(ORDER, ref("Money", "shop/money", 2))))
+    fails(
+        409,
+        web.post(
+            "/subjects/order/versions", body(ORDER, ref("Money", "shop/money", 2))
+        ),
+    )
     for path in "", "/versions/1", "/versions/1?permanent=true":
         fails(42206, web.ask("DELETE", "/subjects/shop%2Fmoney" + path), "order/1")
     assert_errno("ETXTBSY", os.unlink, S + "shop%2Fmoney/1")
     assert_eq([1, 2], web.get("/subjects/shop%2Fmoney/versions").json)
-    assert_eq([1, 2, 1], [s["version"] for s in web.get("/schemas?latestOnly=true").json])
+    assert_eq(
+        [1, 2, 1], [s["version"] for s in web.get("/schemas?latestOnly=true").json]
+    )
 
     register("own", body(record("A")))
     web.ask("PUT", "/config/own", {"compatibility": "NONE"})
@@ -124,15 +140,25 @@ def diamonds() -> None:
 
 def checks() -> None:
     url = "/compatibility/subjects/c/versions"
-    assert_eq({"is_compatible": True}, web.post(url + "/latest", body(record("C"))).json)
+    assert_eq(
+        {"is_compatible": True}, web.post(url + "/latest", body(record("C"))).json
+    )
     fails(42201, web.post(url, {"schema": "{"}))
-    assert_eq(False, web.post(url + "?verbose=true", {"schema": "{"}).json["is_compatible"])
-    fails(42208, web.post("/compatibility/subjects/c%20format=json%0A/versions", body("int")))
+    assert_eq(
+        False, web.post(url + "?verbose=true", {"schema": "{"}).json["is_compatible"]
+    )
+    fails(
+        42208,
+        web.post("/compatibility/subjects/c%20format=json%0A/versions", body("int")),
+    )
     field = {"name": "n", "type": "int"}
     register("c", body(record("C")))
     register("c", body({**record("C"), "fields": [{**field, "default": 0}]}))
     third = body(record("C", n="int"))
-    assert_eq({"is_compatible": True, "messages": []}, web.post(url + "?verbose=true", third).json)
+    assert_eq(
+        {"is_compatible": True, "messages": []},
+        web.post(url + "?verbose=true", third).json,
+    )
     write("@config", "compatibility=backward_transitive\n")
     assert "version 1" in web.post(url, third).json["messages"][0]
     fails(409, web.post("/subjects/c/versions", third))
@@ -141,7 +167,9 @@ def checks() -> None:
     assert_eq(level, web.ask("DELETE", "/config").json)
     register("c", third)
     assert_eq({"normalize": True}, web.ask("PUT", "/config", {"normalize": True}).json)
-    assert_eq({"compatibilityLevel": "BACKWARD", "normalize": True}, web.get("/config/c").json)
+    assert_eq(
+        {"compatibilityLevel": "BACKWARD", "normalize": True}, web.get("/config/c").json
+    )
     fails(42203, web.ask("PUT", "/config", {"compatibility": "NONE\nmode=import"}))
 
 
@@ -151,7 +179,9 @@ def modes() -> None:
     assert_eq({"mode": "READONLY"}, web.ask("PUT", "/mode", {"mode": "READONLY"}).json)
     broker.kill()
     broker.start()
-    assert_eq("compatibility=backward\nmode=readonly\nnormalize=true\n", text_of("@config"))
+    assert_eq(
+        "compatibility=backward\nmode=readonly\nnormalize=true\n", text_of("@config")
+    )
     assert_eq({"mode": "READONLY"}, web.get("/mode/c?defaultToGlobal=true").json)
     register("c", body(record("C")))
     fails(42205, web.post("/subjects/c/versions", body("int")), "read-only")
