@@ -95,10 +95,8 @@ static const uint8_t *scan_escape(const uint8_t *p, const uint8_t *end, uint32_t
 	return p + 12;
 }
 
-/* p is after the opening quote. */
-static inline const uint8_t *scan_string(struct scan *s, const uint8_t *p)
+__attribute__((noinline)) static const uint8_t *scan_string_rest(struct scan *s, const uint8_t *p)
 {
-	s->has_escape = false;
 	while (p && (p = skip_plain(p, s->end)) < s->end) {
 		uint32_t ignored;
 
@@ -114,6 +112,36 @@ static inline const uint8_t *scan_string(struct scan *s, const uint8_t *p)
 		}
 	}
 	return NULL;
+}
+
+/* p is after the opening quote. */
+static inline const uint8_t *scan_string(struct scan *s, const uint8_t *p)
+{
+	s->has_escape = false;
+	p = skip_plain(p, s->end);
+	return p < s->end && *p == '"' ? p + 1 : scan_string_rest(s, p);
+}
+
+/* Most names are short, and a function call would cost more than hashing them. */
+static inline uint64_t hash_name(const uint8_t *p, size_t len)
+{
+	uint64_t head = 0, tail = 0;
+	unsigned __int128 product;
+
+	if (len > 16)
+		return hash_xxh3(p, len);
+	if (len >= 8) {
+		head = le64_load(p);
+		tail = le64_load(p + len - 8);
+	} else if (len >= 4) {
+		head = le32_load(p);
+		tail = le32_load(p + len - 4);
+	} else if (len) {
+		head = (uint64_t)p[0] << 16 | (uint64_t)p[len / 2] << 8 | p[len - 1];
+	}
+	/* The constants contain the byte 0xff, which UTF-8 does not, so neither factor is zero. */
+	product = (unsigned __int128)(head ^ 0xff51afd7ed558ccdU) * (tail ^ 0xc4ceb9ff1a85ec53U);
+	return ((uint64_t)product ^ (uint64_t)(product >> 64)) + len;
 }
 
 /* Hashes a valid name after replacing its escapes, so that "a" and "\u0061" are equal. */
@@ -136,7 +164,7 @@ static uint64_t hash_escaped(const struct scan *s, const uint8_t *p, const uint8
 		while (more--)
 			*out++ = (uint8_t)(0x80 | (c >> 6 * more & 0x3f));
 	}
-	return hash_xxh3(s->unescaped, (size_t)(out - s->unescaped));
+	return hash_name(s->unescaped, (size_t)(out - s->unescaped));
 }
 
 static inline const uint8_t *scan_digits(const uint8_t *p, const uint8_t *end)
@@ -200,7 +228,7 @@ static inline const uint8_t *scan_name(struct scan *s, const uint8_t *p)
 	if (!p)
 		return NULL;
 	*s->names++ = s->has_escape ? hash_escaped(s, name, p - 1)
-				    : hash_xxh3(name, (size_t)(p - 1 - name));
+				    : hash_name(name, (size_t)(p - 1 - name));
 	p = skip_space(s, p);
 	return p < s->end && *p == ':' ? skip_space(s, p + 1) : NULL;
 }
@@ -230,7 +258,8 @@ static inline const uint8_t *scan_value(struct scan *s, const uint8_t *p, unsign
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): depth_left bounds the recursion.
-static const uint8_t *scan_container(struct scan *s, const uint8_t *p, unsigned depth_left)
+__attribute__((noinline)) static const uint8_t *scan_container(struct scan *s, const uint8_t *p,
+							       unsigned depth_left)
 {
 	const uint8_t close = *p == '{' ? '}' : ']';
 	uint64_t *names = s->names;

@@ -12,6 +12,25 @@
 /* The longest escape: \u001f */
 #define ESCAPE_LEN 6
 
+#if defined(__SSE2__)
+/* Loads 1 to 15 bytes and pads them with zeros. A copy through memory would stall the load. */
+static inline __m128i load_tail(const uint8_t *p, size_t len)
+{
+	uint64_t low, high = 0;
+
+	if (len > 8) {
+		low = le64_load(p);
+		high = le64_load(p + len - 8) >> 8 * (16 - len);
+	} else if (len >= 4) {
+		low = le32_load(p) | (uint64_t)le32_load(p + len - 4) << 8 * (len - 4);
+	} else {
+		low = p[0] | (uint64_t)p[len / 2] << 8 * (len / 2) |
+		      (uint64_t)p[len - 1] << 8 * (len - 1);
+	}
+	return _mm_set_epi64x((long long)high, (long long)low);
+}
+#endif
+
 /*
  * Copies the bytes before the first one that is not plain ASCII (a quote, a backslash, a control
  * character, part of a longer character). Returns how many those are; COPY_SLACK bytes behind them
@@ -27,15 +46,13 @@ static size_t copy_clean(uint8_t *out, const uint8_t *p, size_t len)
 
 	while (i < len) {
 		size_t cnt = MIN(len - i, (size_t)16);
-		uint8_t tail[16] = { 0 };
 		__m128i v, special;
 		unsigned mask;
 
 		if (cnt == 16) {
 			v = _mm_loadu_si128((const __m128i *)(p + i));
 		} else {
-			memcpy(tail, p + i, cnt);
-			v = _mm_loadu_si128((const __m128i *)tail);
+			v = load_tail(p + i, cnt);
 		}
 		_mm_storeu_si128((__m128i *)(out + i), v);
 		/* As signed numbers, bytes of 0x80 and more are below the space, too. The zeros
@@ -171,6 +188,15 @@ void json_text_put_i64(struct buf *b, int64_t v)
 	uint64_t u = v < 0 ? -(uint64_t)v : (uint64_t)v;
 	char text[20], *p = text + sizeof(text);
 
+	/* Four digits per step shorten the chain of dependent divisions. */
+	for (; u >= 10000; u /= 10000) {
+		unsigned low = (unsigned)(u % 10000) % 100, high = (unsigned)(u % 10000) / 100;
+
+		*--p = (char)('0' + low % 10);
+		*--p = (char)('0' + low / 10);
+		*--p = (char)('0' + high % 10);
+		*--p = (char)('0' + high / 10);
+	}
 	do {
 		*--p = (char)('0' + u % 10);
 		u /= 10;

@@ -10,7 +10,16 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define PUT_LITERAL(b, text) buf_put(b, text, sizeof(text) - 1)
+/* buf_put() without a function call, which matters for the many short pieces of a line. */
+static inline void put_short(struct buf *b, const char *text, size_t len)
+{
+	if (b->err || (b->cap - b->len < len && buf_reserve(b, len)))
+		return;
+	memcpy(b->data + b->len, text, len);
+	b->len += len;
+}
+
+#define PUT_LITERAL(b, text) put_short(b, text, sizeof(text) - 1)
 
 /* Appends NAME": and the bytes, or NAME_base64": and their encoding. name is what precedes, such as
  * ,"key without the closing quote. */
@@ -226,6 +235,9 @@ static struct content classify(struct jsonl_writer *w, struct buf *out, const ui
 		}
 		c.json = (struct json_scanned){ w->decoded.data, w->decoded.len, false };
 	}
+	/* Most text is ruled out by its first byte. */
+	if (!c.is_packed && len && *data > ' ' && *data < '{')
+		return c;
 	/* The line itself is one level. */
 	if (!json_scan(c.json.text, c.json.len, JSON_DEPTH_MAX - 1, &w->scratch, &json)) {
 		if (w->scratch.err)
@@ -276,6 +288,10 @@ static void put_key(struct jsonl_writer *w, struct buf *out, const struct record
 	has_text = c.is_packed ? put_as_text(out, &c) : json_text_put(out, r->key, r->key_len);
 	if (!has_text)
 		PUT_LITERAL(out, "null");
+	if (c.kind == IS_TEXT && has_text && !c.is_packed) {
+		PUT_LITERAL(out, ",\"key_json\":{},\"key_base64\":\"\"");
+		return;
+	}
 	PUT_LITERAL(out, ",\"key_json\":");
 	if (c.kind == IS_OBJECT)
 		put_on_one_line(out, &c.json);
