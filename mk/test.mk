@@ -44,6 +44,17 @@ $(ORACLES): tests/schemas/oracles.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/format-oracles -r $<
 	@touch $@
+# DuckDB, polars, pandas and chdb, which query the mount. The benchmark needs only DuckDB.
+DATA_TOOLS := build/data-tools/installed
+$(DATA_TOOLS): tests/mount/schemas/data_tools.txt $(RUFF)
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
+		--target build/data-tools -r $<
+	@touch $@
+DUCKDB := build/duckdb/installed
+$(DUCKDB): tests/mount/schemas/data_tools.txt $(RUFF)
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
+		--target build/duckdb -c $< duckdb
+	@touch $@
 KAFKA_JAVA := build/kafka-java/installed build/kafka-apps/installed build/kafka-flink/installed
 $(KAFKA_JAVA): build/kafka-%/installed: tests/mount/kafka/kafka_%.xml
 	@tools/setup java
@@ -65,6 +76,7 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 	@tools/screenshots $(B)/topicfs docs/pictures
 
 .PHONY: bench
+bench: $(DUCKDB)
 bench: setup-test ## run the benchmarks and compare with the native file system
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
@@ -105,6 +117,7 @@ check-mount: $(if $(findstring kafka,$(or $(CASE),kafka)),$(KAFKA))
 check-mount: $(if $(shell grep -ls 'from clients' tests/mount/*/'$(CASE).py'),$(KAFKA))
 check-mount: $(if $(findstring schemas,$(or $(CASE),schemas)),$(REGISTRY))
 check-mount: $(if $(findstring metrics,$(or $(CASE),metrics)),$(PROMTOOL))
+check-mount: $(if $(findstring data_tools,$(or $(CASE),data_tools)),$(DATA_TOOLS))
 check-mount: setup-test ## run the mount cases, or [CASE=name]; [REFUSE=io_uring,...] disables those
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') \
 		$(if $(REFUSE),--refuse '$(REFUSE)') $(if $(SEED),--seed '$(SEED)') mount
@@ -124,7 +137,7 @@ check-socket: setup-test ## run the quick gateway cases, or [CASE=name], over th
 
 .PHONY: check-long
 check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF) $(REGISTRY) $(PROMTOOL)
-check-long: check-formats
+check-long: $(DATA_TOOLS) check-formats
 check-long: setup-test ## run every test with a new seed, for hours; [SEED=n] repeats a run
 	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') $(test_LAYERS) mount-long
 
