@@ -60,8 +60,9 @@ daemon/kafka_USES := record protocol groups metadata raft replication fusefs dae
 FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_text.c \
 	broker_topics.c control.c control_create.c control_elect.c control_jobs.c counters.c \
-	metrics.c schema_cache.c schemas.c schemas_config.c schemas_register.c values.c
-daemon/broker_USES := protocol store net metadata schema replication fusefs daemon/config \
+	metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c schemas_register.c \
+	values.c
+daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	daemon/cluster daemon/kafka
 

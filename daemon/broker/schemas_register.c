@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "base/identity.h"
+#include "daemon/broker/schema_legacy.h"
 #include "fusefs/session.h"
 
 #include <errno.h>
@@ -298,9 +299,10 @@ static bool needs_check(const struct draft *d, const struct metadata_schema *las
 
 /* Uses the commands of older brokers if they can express the registration. During an upgrade, an
  * equal schema with another text gets an id of its own, as it does on those brokers. */
-static enum metadata_kind choose_kind(const struct draft *d, const struct metadata_schema *equal)
+static enum metadata_kind choose_kind(const struct draft *d, const struct metadata_schema *equal,
+				      bool is_legacy)
 {
-	if (d->references.len || d->format > METADATA_FORMAT_PUT_MAX ||
+	if (d->references.len || !is_legacy ||
 	    (equal && !has_text(d, equal) && broker_can_propose(d->b, METADATA_SCHEMA_REGISTER)))
 		return METADATA_SCHEMA_REGISTER;
 	return d->sent->id ? METADATA_SCHEMA_IMPORT : METADATA_SCHEMA_PUT;
@@ -327,7 +329,11 @@ static int propose(struct draft *d, struct completion *token, struct be_why *why
 	r = needs_check(d, last) ? check_compatible(d) : 0;
 	if (r)
 		return r;
-	cmd.kind = choose_kind(d, equal);
+	r = d->format == SCHEMA_JSON ? schema_is_legacy(sent->text) : d->format == SCHEMA_AVRO;
+	if (r < 0)
+		return r;
+	/* A text that an older broker has registered needs no test. */
+	cmd.kind = choose_kind(d, equal, r || (equal && !equal->is_extended && has_text(d, equal)));
 	if (equal && cmd.kind == METADATA_SCHEMA_REGISTER) {
 		cmd.equal_id = equal->id;
 		cmd.equal_hash = equal->hash;
