@@ -1,6 +1,7 @@
 #include "base/pattern.h"
 
 #include "base/assert.h"
+#include "base/pattern_ecma.h"
 
 #include <errno.h>
 #include <stddef.h>
@@ -13,13 +14,13 @@
 
 struct pattern {
 	pcre2_code *code;
-	/* Of schemas: the text, and where a search has met what reads on by itself, a code that
-	 * tells of each item that it begins. */
-	char *text;
-	size_t len;
-	pcre2_code *telling;
-	pcre2_match_context *context;
-	pcre2_match_data *data;
+	/* The rest is only for the patterns of schemas. */
+	pcre2_code *counted; /* calls back before each item; NULL if that is too large */
+	struct item *items;  /* indexed by position in the text of `counted` */
+	size_t size;
+	uint32_t item_cost;  /* the fixed cost of a callback, in quarter steps */
+	uint32_t class_cost; /* the most quarter steps that testing one character can take */
+	bool has_backrefs, has_properties;
 };
 
 /*
@@ -107,10 +108,8 @@ void pattern_free(struct pattern *p)
 	if (!p)
 		return;
 	pcre2_code_free(p->code);
-	pcre2_code_free(p->telling);
-	pcre2_match_context_free(p->context);
-	pcre2_match_data_free(p->data);
-	free(p->text);
+	pcre2_code_free(p->counted);
+	free(p->items);
 	free(p);
 }
 
@@ -133,28 +132,44 @@ bool pattern_is_match(const struct pattern *p, const char *name)
 	return r >= 0;
 }
 
-/* ---- Of schemas ---- */
+/* ---- Patterns of schemas ---- */
 
 /*
- * Their texts may be long, and no count of steps bounds the engine above: going along a text takes
- * none. So these are run by PCRE2's other engine, which reads the text once and follows all
- * branches at a time. For each letter it compares each branch with the others. How many there are
- * is not known before; few patterns have more than the least, and for the others it is done again
- * with room for more.
+ * These search long texts, and PCRE2's match limit does not count the characters that it scans. A
+ * search therefore counts its own work, and tries up to three methods:
  *
- * What looks ahead ("(?=") and the like reads on by itself, each time, with branches of its own.
- * The engine ends when it meets one, and from then on a second code of the pattern is run, which
- * calls back before each item of the pattern that a branch begins: those are counted.
+ * 1. The backtracking engine, with a callback before each item that charges the distance scanned.
+ *    This is by far the fastest method for common patterns, but can take exponential time and needs
+ *    memory for each repetition of a group. It gets a small share of the budget.
+ * 2. The DFA engine, which reads the text once and follows all branches together. It compares the
+ *    branches with each other, so the cost is known from the size of its workspace. The search is
+ *    repeated with a larger workspace until the branches fit.
+ * 3. The DFA engine with callbacks, if the pattern has a lookaround, which rescans the text.
+ *
+ * Only the first method supports backreferences.
  */
 #define BRANCH_MIN 8U
 #define BRANCH_MAX 1024U
-/* Numbers of the workspace that a branch takes, in two lists. */
+/* Workspace integers for one branch, in two lists. */
 #define BRANCH_LEN 6U
-/* To begin an item, and to read a letter with it. */
-#define ITEM_WORK 64U
-#define SEARCH_HEAP_KIB 1024U
+#define SEARCH_HEAP_KIB 512U
+/* Case-insensitive ranges take up to 1 ms per Unicode plane to compile. They count as size. */
+#define CASELESS_PLANES_MAX 200U
+#define CASELESS_PLANE_SIZE 4096U
+/* The share of the first method, in steps: a fixed amount and an amount per byte. */
+#define BACKTRACK_STEPS 20000U
+#define BACKTRACK_STEPS_FOR_BYTE 2U
+/* The cost of a callback and its item, in quarter steps. */
+#define BACKTRACK_ITEM_COST 20U
+#define DFA_ITEM_COST 22U
 
-static pcre2_code *compile_search(const char *text, size_t len, uint32_t options, int *ret_err,
+/* An item is a character, a class or the bracket of a group, with its quantifier. */
+struct item {
+	uint32_t reach; /* characters that it can read without a callback to show it */
+	bool is_possessive, is_lookaround;
+};
+
+static pcre2_code *compile_search(const void *text, size_t len, uint32_t options, int *ret_err,
 				  size_t *ret_at)
 {
 	pcre2_compile_context *context = pcre2_compile_context_create(NULL);
@@ -164,189 +179,321 @@ static pcre2_code *compile_search(const char *text, size_t len, uint32_t options
 	if (!context)
 		return NULL;
 	pcre2_set_parens_nest_limit(context, PATTERN_DEPTH_MAX);
-	pcre2_set_compile_extra_options(context, PCRE2_EXTRA_ALT_BSUX);
-	code = pcre2_compile((PCRE2_SPTR)text, len,
+	pcre2_set_compile_extra_options(context,
+					PCRE2_EXTRA_ALT_BSUX | PCRE2_EXTRA_ALLOW_SURROGATE_ESCAPES);
+	code = pcre2_compile(len ? text : "", len,
 			     PCRE2_UTF | PCRE2_ALT_BSUX | PCRE2_ALLOW_EMPTY_CLASS |
-				     PCRE2_DOLLAR_ENDONLY | PCRE2_NEVER_BACKSLASH_C | options,
+				     PCRE2_MATCH_UNSET_BACKREF | PCRE2_DOLLAR_ENDONLY |
+				     PCRE2_NEVER_BACKSLASH_C | options,
 			     ret_err, ret_at, context);
 	pcre2_compile_context_free(context);
 	return code;
 }
 
-/* The way to where a match begins is part of the expression, so that the text is read once; the
- * expression has to be sound by itself. Puts the text that is compiled into p. */
-static pcre2_code *compile_from_start(struct pattern *p, const char *text, size_t len, int *ret_err,
-				      size_t *ret_at)
+static uint32_t info(const pcre2_code *code, uint32_t what)
 {
-	static const char before[] = "\\A(?s:.*?)(?:";
-	pcre2_code *code = compile_search(text, len, 0, ret_err, ret_at);
-	uint32_t options = 0;
-	bool is_whole;
+	uint32_t v = 0;
 
-	if (!code)
-		return NULL;
-	pcre2_pattern_info(code, PCRE2_INFO_ALLOPTIONS, &options);
-	/* It begins with ^ itself. */
-	is_whole = options & PCRE2_ANCHORED;
-	p->text = malloc(sizeof(before) + len);
-	if (!p->text) {
-		pcre2_code_free(code);
-		*ret_err = PCRE2_ERROR_HEAP_FAILED;
-		return NULL;
+	pcre2_pattern_info(code, what, &v);
+	return v;
+}
+
+static size_t size_of(const pcre2_code *code)
+{
+	size_t size = 0;
+
+	pcre2_pattern_info(code, PCRE2_INFO_SIZE, &size);
+	return size;
+}
+
+/* Returns the least count of the item's quantifier: 30 for "a{30,40}". */
+static uint32_t least_count(const char *item, size_t len)
+{
+	const char *brace = memrchr(item, '{', len);
+
+	return brace ? (uint32_t)MIN(strtoul(brace + 1, NULL, 10), (unsigned long)UINT16_MAX) : 0;
+}
+
+/* A class keeps its members beyond U+00FF and its properties in a list. Returns their number. */
+static uint32_t list_len(const char *item, size_t len, bool *has_properties)
+{
+	uint32_t cnt = 0;
+
+	for (size_t i = 0; i < len; i++) {
+		bool is_escape = item[i] == '\\' && item[i + 1];
+
+		*has_properties |= is_escape && strchr("pPX", item[i + 1]);
+		cnt += (uint8_t)item[i] >= 0xc4 || (is_escape && strchr("uopPNhHvV", item[i + 1]));
+		cnt += is_escape && item[i + 1] == 'X' ? 32 : 0;
 	}
-	p->len = is_whole ? len : sizeof(before) + len;
-	if (is_whole) {
-		memcpy(p->text, text, len);
-		return code;
+	return cnt;
+}
+
+struct survey {
+	struct pattern *p;
+	const char *text; /* ends with a NUL */
+	uint32_t done;	  /* repeated groups list their items again */
+};
+
+static int survey_item(pcre2_callout_enumerate_block *b, void *ctx)
+{
+	struct survey *s = ctx;
+	const char *text = s->text + b->pattern_position;
+	size_t len = b->next_item_length;
+	struct item *item = &s->p->items[b->pattern_position];
+	uint32_t cost;
+
+	if (!len || *text == ')' || b->pattern_position < s->done)
+		return 0;
+	s->done = (uint32_t)b->pattern_position + 1;
+	item->reach = least_count(text, len);
+	/* A backreference can compare much of the text and then fail. */
+	if (s->p->has_backrefs &&
+	    (*text == '\\' ? strchr("123456789gk", text[1]) != NULL : !strncmp(text, "(?P=", 4)))
+		item->reach = UINT32_MAX;
+	item->is_possessive = len > 2 && text[len - 1] == '+' && strchr("*+}", text[len - 2]);
+	item->is_lookaround = *text == '(' && len > 1 && text[len - 1] != ':';
+	cost = 2 + list_len(text, len, &s->p->has_properties);
+	s->p->class_cost = MAX(s->p->class_cost, cost);
+	return 0;
+}
+
+/*
+ * Patterns for base64 start like ^(?:[A-Z]{4})*, and the backtracking engine would need memory for
+ * each repetition. This inserts two equivalent loops with long steps after the ^.
+ */
+static void add_long_steps(struct buf *whole)
+{
+	const char *text = (char *)whole->data, *set, *end;
+	struct buf longer = { 0 };
+
+	set = !strncmp(text, "^(?:[", 5) ? text + 4 : !strncmp(text, "^([", 3) ? text + 2 : NULL;
+	end = set ? strchr(set, ']') : NULL;
+	if (!end || end[-1] == '\\' || strstr(text, "\\Q") ||
+	    memchr(set + 1, '[', (size_t)(end - set)) || end[1] != '{' || end[2] < '1' ||
+	    end[2] > '7' || (strncmp(end + 3, "})*", 3) != 0 && strncmp(end + 3, "})+", 3) != 0))
+		return;
+	buf_put_str(&longer, "^");
+	for (int cnt = 8192; cnt >= 128; cnt /= 64)
+		buf_printf(&longer, "(?:%.*s]{%d})*", (int)(end - set), set, cnt * (end[2] - '0'));
+	buf_put(&longer, text + 1, whole->len - 1);
+	buf_fini(whole);
+	*whole = longer;
+}
+
+/* Compiles both codes. The way to the start of a match becomes part of the expression, so that the
+ * DFA engine reads the text only once. */
+static int compile_codes(struct pattern *p, const void *text, size_t len, size_t *ret_at)
+{
+	struct buf whole = { 0 };
+	bool is_anchored;
+	int err;
+
+	p->code = compile_search(text, len, 0, &err, ret_at);
+	if (!p->code)
+		return err;
+	is_anchored = info(p->code, PCRE2_INFO_ALLOPTIONS) & PCRE2_ANCHORED;
+	buf_put_str(&whole, is_anchored ? "" : "\\A(?s:.*?)(?:");
+	buf_put(&whole, text, len);
+	buf_put(&whole, is_anchored ? "" : ")", is_anchored ? 1 : 2);
+	if (!buf_err(&whole))
+		add_long_steps(&whole);
+	p->items = buf_err(&whole) ? NULL : calloc(whole.len, sizeof(*p->items));
+	err = p->items ? 0 : PCRE2_ERROR_HEAP_FAILED;
+	if (!err && !is_anchored) {
+		pcre2_code_free(p->code);
+		p->code = compile_search(whole.data, whole.len - 1, 0, &err, ret_at);
 	}
-	pcre2_code_free(code);
-	memcpy(p->text, before, sizeof(before) - 1);
-	memcpy(p->text + sizeof(before) - 1, text, len);
-	p->text[sizeof(before) - 1 + len] = ')';
-	return compile_search(p->text, p->len, 0, ret_err, ret_at);
+	if (p->items && p->code) {
+		p->has_backrefs = info(p->code, PCRE2_INFO_BACKREFMAX);
+		p->item_cost = info(p->code, PCRE2_INFO_CAPTURECOUNT) +
+			       info(p->code, PCRE2_INFO_MAXLOOKBEHIND);
+		p->counted =
+			compile_search(whole.data, whole.len - 1,
+				       PCRE2_AUTO_CALLOUT | PCRE2_NO_AUTO_POSSESS, &err, ret_at);
+		if (p->counted)
+			pcre2_callout_enumerate(p->counted, survey_item,
+						&(struct survey){ p, (char *)whole.data, 0 });
+		else
+			p->class_cost =
+				2 + list_len((char *)whole.data, whole.len - 1, &p->has_properties);
+		if (p->counted || (err != PCRE2_ERROR_HEAP_FAILED && !p->has_backrefs))
+			err = 0;
+	}
+	buf_fini(&whole);
+	return err;
+}
+
+/* Returns 0 or PCRE2's error code. */
+static int new_search(const void *text, size_t len, struct pattern **ret, size_t *ret_at)
+{
+	struct pattern *p = calloc(1, sizeof(*p));
+	int err = p ? compile_codes(p, text, len, ret_at) : PCRE2_ERROR_HEAP_FAILED;
+
+	if (err)
+		pattern_free(p);
+	else
+		*ret = p;
+	return err;
 }
 
 int pattern_compile_search(const char *text, size_t len, struct pattern **ret,
 			   char ret_sentence[SENTENCE_MAX])
 {
-	struct pattern *p = calloc(1, sizeof(*p));
-	uint32_t backref = 0;
+	int err = PCRE2_ERROR_HEAP_FAILED, plain_err;
+	struct buf translated = { 0 };
+	size_t planes = pattern_ecma_translate(text, len, &translated);
+	pcre2_code *plain;
 	PCRE2_UCHAR why[128];
 	size_t at = 0;
-	int err;
 
-	if (!p)
-		return -ENOMEM;
-	p->context = pcre2_match_context_create(NULL);
-	p->data = pcre2_match_data_create(1, NULL);
-	if (!p->context || !p->data) {
-		pattern_free(p);
-		return -ENOMEM;
+	if (planes > CASELESS_PLANES_MAX) {
+		buf_fini(&translated);
+		return sentence_refuse(ret_sentence, "pattern has too many wide ranges with (?i)");
 	}
-	pcre2_set_heap_limit(p->context, SEARCH_HEAP_KIB);
-	p->code = compile_from_start(p, text, len, &err, &at);
-	if (p->code)
-		pcre2_pattern_info(p->code, PCRE2_INFO_BACKREFMAX, &backref);
-	if (p->code && !backref) {
-		*ret = p;
-		return 0;
-	}
-	pattern_free(p);
-	if (backref)
-		return sentence_refuse(ret_sentence,
-				       "pattern \"%.*s\": backreferences are not supported",
-				       (int)MIN(len, (size_t)64), text);
-	if (err == PCRE2_ERROR_HEAP_FAILED)
-		return -ENOMEM;
+	if (!buf_err(&translated))
+		err = new_search(translated.data, translated.len, ret, &at);
+	buf_fini(&translated);
+	/* A stored pattern must still compile if its translation is too large. */
+	if (err && err != PCRE2_ERROR_HEAP_FAILED && !new_search(text, len, ret, &at))
+		err = 0;
+	plain = compile_search(text, len, 0, &plain_err, &at);
+	if (!err)
+		(*ret)->size = size_of(plain ? plain : (*ret)->code) + planes * CASELESS_PLANE_SIZE;
+	pcre2_code_free(plain);
+	if (!err || err == PCRE2_ERROR_HEAP_FAILED)
+		return err ? -ENOMEM : 0;
 	pcre2_get_error_message(err, why, sizeof(why));
-	return sentence_refuse(ret_sentence, "pattern \"%.*s\": %s (at byte %zu)",
-			       (int)MIN(len, (size_t)64), text, (const char *)why, at);
+	len = MIN(len, (size_t)64);
+	if (err != plain_err)
+		return sentence_refuse(ret_sentence, "pattern \"%.*s\": %s", (int)len, text, why);
+	return sentence_refuse(ret_sentence, "pattern \"%.*s\": %s (at byte %zu)", (int)len, text,
+			       why, at);
 }
 
 size_t pattern_size(const struct pattern *p)
 {
-	size_t size = 0;
-
-	pcre2_pattern_info(p->code, PCRE2_INFO_SIZE, &size);
-	return size;
+	return p->size;
 }
 
-/* Each size of the workspace takes its own share of the work. */
-static int search(const struct pattern *p, const char *text, size_t len, uint64_t *work)
-{
-	int space[2 + BRANCH_LEN * BRANCH_MAX], r = PCRE2_ERROR_DFA_WSSIZE;
-
-	pcre2_set_match_limit(p->context, 1);
-	for (uint32_t cnt = BRANCH_MIN; r == PCRE2_ERROR_DFA_WSSIZE && cnt <= BRANCH_MAX;
-	     cnt *= 2) {
-		uint64_t own = (uint64_t)cnt * cnt * (len + 1);
-
-		if (own > *work)
-			return PCRE2_ERROR_CALLOUT;
-		*work -= own;
-		r = pcre2_dfa_match(p->code, (PCRE2_SPTR)text, len, 0,
-				    PCRE2_NO_UTF_CHECK | PCRE2_DFA_SHORTEST, p->data, p->context,
-				    space, 2 + BRANCH_LEN * cnt);
-	}
-	return r;
-}
-
-/* ---- What looks ahead ---- */
-
-struct telling {
+/* Costs are in quarter steps. */
+struct search {
 	const struct pattern *p;
-	size_t len;    /* of the text that is searched */
-	uint64_t item; /* work for each */
-	uint64_t *work;
+	PCRE2_SPTR text;
+	size_t len, pos;     /* pos: at the previous callback */
+	size_t wide, narrow; /* characters that do and do not need the list of a class */
+	pcre2_match_context *context;
+	pcre2_match_data *data;
+	uint64_t left, item_cost, char_cost;
+	bool is_dfa;
 };
 
-/*
- * How many letters an item can read before it is told of another one: those that it counts
- * ("a{30}"), or with what gives nothing back ("a*+") all. Groups have items of their own.
- */
-static size_t reach(const char *item, size_t len)
+static bool charge(struct search *s, uint64_t cost)
 {
-	size_t most = 0, n = 0;
-	bool is_counted = false;
-
-	if (!len || *item == ')')
-		return 0;
-	if (len > 2 && item[len - 1] == '+' && strchr("*+}", item[len - 2]))
-		return SIZE_MAX;
-	for (size_t i = 0; i < len; i++) {
-		bool is_digit = item[i] >= '0' && item[i] <= '9';
-
-		is_counted = item[i] == '{' || (is_counted && (is_digit || item[i] == ','));
-		n = is_counted && is_digit ? n * 10 + (size_t)(item[i] - '0') : 0;
-		most = MAX(most, MIN(n, (size_t)UINT16_MAX));
-	}
-	return most;
+	s->left = s->left > cost ? s->left - cost : 0;
+	return s->left;
 }
 
 static int on_item(pcre2_callout_block *b, void *ctx)
 {
-	const struct telling *t = ctx;
-	size_t letters = MIN(reach(t->p->text + b->pattern_position, b->next_item_length),
-			     t->len - b->current_position);
-	uint64_t own = t->item * (1 + letters);
+	struct search *s = ctx;
+	const struct item *item = &s->p->items[b->pattern_position];
+	size_t pos = b->current_position, rest = s->len - pos;
+	uint64_t chars = MIN(rest, (size_t)item->reach), cost = s->item_cost;
 
-	if (own > *t->work)
-		return PCRE2_ERROR_CALLOUT;
-	*t->work -= own;
-	return 0;
+	if (!s->is_dfa)
+		chars += pos > s->pos ? pos - s->pos : 0;
+	else if (item->is_lookaround)
+		cost *= 2;
+	else
+		cost *= 1 + (item->is_possessive ? rest : chars);
+	s->pos = pos;
+	return charge(s, cost + (1 + chars) * s->char_cost) ? 0 : PCRE2_ERROR_CALLOUT;
 }
 
-static int search_telling(struct pattern *p, const char *text, size_t len, uint64_t *work)
+static int search_backtracking(struct search *s)
 {
-	int space[2 + BRANCH_LEN * BRANCH_MAX], r;
-	struct telling t = { .p = p, .len = len, .work = work };
-	size_t at;
+	uint64_t share = 4 * (BACKTRACK_STEPS + (uint64_t)s->len * BACKTRACK_STEPS_FOR_BYTE) +
+			 s->len * s->char_cost;
+	uint64_t saved = s->p->has_backrefs || s->left < share ? 0 : s->left - share;
+	int r;
 
-	if (!p->telling)
-		p->telling = compile_search(p->text, p->len,
-					    PCRE2_AUTO_CALLOUT | PCRE2_NO_AUTO_POSSESS, &r, &at);
-	/* It may be too large with the calls. What compiling says is no negative number. */
-	if (!p->telling)
-		return PCRE2_ERROR_CALLOUT;
-	pcre2_set_match_limit(p->context, UINT32_MAX);
-	pcre2_set_callout(p->context, on_item, &t);
-	r = PCRE2_ERROR_DFA_WSSIZE;
-	for (uint32_t cnt = BRANCH_MIN; r == PCRE2_ERROR_DFA_WSSIZE && cnt <= BRANCH_MAX;
+	s->left -= saved;
+	s->item_cost = BACKTRACK_ITEM_COST + s->p->item_cost;
+	pcre2_set_heap_limit(s->context, STACK_MAX_KIB);
+	r = pcre2_match(s->p->counted, s->text, s->len, 0, PCRE2_NO_UTF_CHECK, s->data, s->context);
+	s->left += saved;
+	return r;
+}
+
+/* Without callbacks, fails with PCRE2_ERROR_MATCHLIMIT at the first lookaround. */
+static int search_dfa(struct search *s, bool has_callbacks)
+{
+	int space[2 + BRANCH_LEN * BRANCH_MAX], r = PCRE2_ERROR_DFA_WSSIZE;
+
+	s->is_dfa = true;
+	pcre2_set_heap_limit(s->context, SEARCH_HEAP_KIB);
+	pcre2_set_match_limit(s->context, has_callbacks ? UINT32_MAX : 1);
+	for (uint64_t cnt = BRANCH_MIN; r == PCRE2_ERROR_DFA_WSSIZE && cnt <= BRANCH_MAX;
 	     cnt *= 2) {
-		t.item = ITEM_WORK + cnt / 4;
-		r = pcre2_dfa_match(p->telling, (PCRE2_SPTR)text, len, 0,
-				    PCRE2_NO_UTF_CHECK | PCRE2_DFA_SHORTEST, p->data, p->context,
+		uint64_t cost = cnt * ((2 + cnt / 4) * (s->narrow + s->wide + 1) +
+				       s->wide * s->p->class_cost);
+
+		if (!has_callbacks && !charge(s, cost))
+			return PCRE2_ERROR_CALLOUT;
+		s->item_cost = DFA_ITEM_COST + s->p->item_cost + cnt / 2;
+		r = pcre2_dfa_match(has_callbacks ? s->p->counted : s->p->code, s->text, s->len, 0,
+				    PCRE2_NO_UTF_CHECK | PCRE2_DFA_SHORTEST, s->data, s->context,
 				    space, 2 + BRANCH_LEN * cnt);
 	}
 	return r;
 }
 
-int pattern_search(struct pattern *p, const char *text, size_t len, uint64_t *work)
+static void count_characters(struct search *s)
 {
-	int r = p->telling ? PCRE2_ERROR_MATCHLIMIT : search(p, text, len, work);
+	size_t i = 0;
 
-	if (r == PCRE2_ERROR_MATCHLIMIT)
-		r = search_telling(p, text, len, work);
-	/* 0: there was no room to say where. */
+	while (i + 8 <= s->len && !(le64_load(s->text + i) & 0x8080808080808080U))
+		i += 8;
+	for (s->narrow = i; i < s->len; i++) {
+		s->narrow += s->text[i] < 0x80;
+		s->wide += s->text[i] >= 0xc0;
+	}
+	charge(s, s->wide ? s->len : s->len / 8);
+	if (s->p->has_properties) {
+		s->wide += s->narrow;
+		s->narrow = 0;
+	}
+	s->char_cost = s->wide ? s->p->class_cost : 1;
+}
+
+int pattern_search(const struct pattern *p, const char *text, size_t len, uint64_t *work)
+{
+	pcre2_general_context *general = pcre2_general_context_create(arena_get, arena_put, NULL);
+	uint64_t start = 4 * MIN(*work, UINT64_MAX / 4);
+	struct search s = { .p = p,
+			    .text = (PCRE2_SPTR)text,
+			    .len = len,
+			    .context = pcre2_match_context_create(general),
+			    .data = pcre2_match_data_create(1, general),
+			    .left = start };
+	int r = PCRE2_ERROR_CALLOUT;
+
+	PRE(general && s.context && s.data);
+	pcre2_set_callout(s.context, on_item, &s);
+	count_characters(&s);
+	if (s.left && p->counted)
+		r = search_backtracking(&s);
+	pcre2_set_callout(s.context, NULL, NULL);
+	if (r < PCRE2_ERROR_NOMATCH && !p->has_backrefs)
+		r = search_dfa(&s, false);
+	pcre2_set_callout(s.context, on_item, &s);
+	if (r == PCRE2_ERROR_MATCHLIMIT && s.is_dfa && p->counted)
+		r = search_dfa(&s, true);
+	pcre2_match_data_free(s.data);
+	pcre2_match_context_free(s.context);
+	pcre2_general_context_free(general);
+	*work -= (start - s.left) / 4;
+	/* 0 is a match whose groups did not fit. */
 	return r >= 0 ? 1 : r == PCRE2_ERROR_NOMATCH ? 0 : -E2BIG;
 }

@@ -34,17 +34,18 @@ void pattern_free(struct pattern *p);
 bool pattern_is_match(const struct pattern *p, const char *name);
 
 /*
- * Another kind: what a schema wants of texts, as ECMAScript writes it. It is UTF-8, and is looked
- * for anywhere in the text. It may not refer back to a group. -EINVAL, -ENOMEM as above.
+ * Compiles a pattern of a JSON Schema: an ECMA-262 expression in UTF-8 that can match anywhere in a
+ * text. Fails with -EINVAL and an error message, or with -ENOMEM.
  */
 MUST_CHECK int pattern_compile_search(const char *text, size_t len, struct pattern **ret,
 				      char ret_sentence[SENTENCE_MAX]);
-/* The bytes that it takes: a short text can repeat itself many times. */
+/* The size of the pattern as it was written, after compilation. Repeated groups are expanded. */
 size_t pattern_size(const struct pattern *p);
-/* What may be looked for with one value: half a second at most. */
-#define PATTERN_WORK (1ULL << 28)
-/* 1: it is there; 0: it is not; -E2BIG: to find out would take more than *work, which counts down.
- * The text is valid UTF-8. */
-MUST_CHECK int pattern_search(struct pattern *p, const char *text, size_t len, uint64_t *work);
+/* The work that one value may spend on patterns alone, in steps of about five nanoseconds. */
+#define PATTERN_WORK 3000000ULL
+/* Searches valid UTF-8 and subtracts the cost from *work. Returns 1 for a match, 0 for none, and
+ * -E2BIG if *work does not suffice. */
+MUST_CHECK int pattern_search(const struct pattern *p, const char *text, size_t len,
+			      uint64_t *work);
 
 #endif

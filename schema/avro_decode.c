@@ -11,6 +11,7 @@ struct decoder {
 	struct buf *out;
 	size_t limit; /* for out->len */
 	unsigned depth;
+	bool has_keys;	 /* a map has several entries */
 	const char *why; /* set if the value exceeds a limit */
 };
 
@@ -133,6 +134,7 @@ static bool put_blocks(struct decoder *d, const struct avro_type *t)
 		for (cnt = cnt < 0 ? -cnt : cnt; cnt; cnt--, is_first = false) {
 			if (!is_first)
 				plain_put(d->out, ",", 1);
+			d->has_keys |= is_map && !is_first;
 			if (is_map && !put_string(d))
 				return false;
 			if (is_map)
@@ -242,9 +244,10 @@ int avro_decode(const struct avro *a, const uint8_t *data, size_t len, struct bu
 			     .end = data + len,
 			     .out = out,
 			     .limit = out->len + plain_limit(a->tree.len, len) };
+	size_t mark = out->len;
 
 	if (put_value(&d, a->root) && d.p == d.end)
-		return 0;
+		return d.has_keys ? plain_drop_repeats(out, mark, ret_sentence) : 0;
 	if (d.why)
 		sentence_refuse(ret_sentence, "value: %s", d.why);
 	else

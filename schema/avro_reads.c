@@ -130,6 +130,19 @@ static bool is_promoted(enum avro_kind to, enum avro_kind from)
 	       (from == AVRO_BYTES && to == AVRO_STRING);
 }
 
+/* A time or a UUID can gain or lose its logical type, but a value must not change its meaning. */
+static bool reads_logical(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
+{
+	if (t->logical == AVRO_DECIMAL && w->logical == AVRO_DECIMAL)
+		return (t->scale == w->scale && t->precision >= w->precision) ||
+		       incompatible(r, t->node,
+				    "the decimal has another scale or a lower precision");
+	if (t->logical && w->logical ? strcmp(t->logical_name, w->logical_name) != 0
+				     : t->logical == AVRO_DECIMAL || w->logical == AVRO_DECIMAL)
+		return incompatible(r, t->node, "the logical types differ");
+	return true;
+}
+
 static bool reads_union(struct resolve *r, const struct avro_type *t, const struct avro_type *w)
 {
 	struct resolve quiet = *r;
@@ -151,6 +164,8 @@ static bool reads_type(struct resolve *r, const struct avro_type *t, const struc
 	}
 	if (t->kind == AVRO_UNION)
 		return reads_union(r, t, w);
+	if ((t->kind == w->kind || is_promoted(t->kind, w->kind)) && !reads_logical(r, t, w))
+		return false;
 	if (t->kind != w->kind)
 		return is_promoted(t->kind, w->kind) ||
 		       incompatible(r, t->node, "the types differ");

@@ -22,16 +22,6 @@ static bool is_same_text(const struct json_node *a, const struct json_node *b)
 	return a->len == b->len && (!a->len || !memcmp(a->text, b->text, a->len));
 }
 
-/* Duplicates keep their order, because the last one wins. */
-static int compare_keys(const void *a, const void *b)
-{
-	const struct json_node *x = *(const struct json_node *const *)a;
-	const struct json_node *y = *(const struct json_node *const *)b;
-	int r = memcmp(x->text, y->text, MIN(x->len, y->len));
-
-	return r ? r : x->len != y->len ? (x->len > y->len) - (x->len < y->len) : (x > y) - (x < y);
-}
-
 /* Splits "a.b.C". A name without a dot leaves *space as it is. */
 static struct json_node split_name(const struct json_node *n, struct json_node *space)
 {
@@ -105,7 +95,7 @@ static void put_object(struct writer w, uint32_t at, enum role role)
 		if (!is_named ||
 		    !(json_node_is(&nodes[i], "name") || json_node_is(&nodes[i], "namespace")))
 			keys[cnt++] = &nodes[i];
-	qsort(keys, cnt, sizeof(struct json_node *), compare_keys);
+	qsort(keys, cnt, sizeof(struct json_node *), plain_compare_keys);
 	for (uint32_t i = 0; i < cnt; i++) {
 		buf_put_str(w.out, i || is_named ? "," : "");
 		json_put_string(w.out, keys[i]->text, keys[i]->len);

@@ -1,46 +1,22 @@
 /*
  * Compiles a JSON Schema in two passes. The first pass walks the keywords, creates a struct part
- * for each subschema, and records "$id" values and anchors. The second pass resolves references. It
- * may compile more subschemas, because a reference can point to a location that no keyword reaches.
+ * for each subschema, and records "$id" values and anchors. The second pass, in json_schema_refs.c,
+ * resolves references. It may compile more subschemas, because a reference can point to a location
+ * that no keyword reaches.
  */
-#include "schema/json_schema_impl.h"
-#include "schema/uri.h"
+#include "schema/json_schema_compile.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* Maximum length of a numeric bound. More digits have no practical use. */
 #define NUMBER_LEN_MAX 1000U
-/* Cost of resolving a reference, per byte of the reference and its base URI. */
-#define URI_STEPS 4U
 /* Cost per byte of a compiled pattern. This limits all patterns together to a few megabytes. */
 #define PATTERN_BYTE_STEPS 4U
 /* An "enum" with more values than this is sorted by hash for binary search. */
 #define ENUM_SCAN_MAX 8U
-#define TOO_MANY_NAMES "exceeds the limit on the number or length of \"$id\" values and references"
-
-struct root {
-	struct part *part;
-	struct buf uri;
-};
-
-struct ref {
-	struct part *part;
-	uint32_t at; /* node of the reference string */
-	bool is_dynamic;
-};
-
-struct compile {
-	struct json_schema *s;
-	struct part **part_of; /* indexed by node; NULL: not compiled yet */
-	struct root *roots;
-	struct ref *refs;
-	uint32_t root_cnt, ref_cnt;
-	uint64_t steps; /* remaining budget for names and references */
-	bool is_draft7; /* draft 7 */
-	char *message;
-};
 
 enum keyword_kind {
 	KEY_TYPE,
@@ -60,73 +36,79 @@ enum keyword_kind {
 	KEY_DEFS,
 	KEY_REF,
 	KEY_DYNAMIC_REF,
-	/* draft 7 only */
+	/* earlier drafts only */
+	KEY_EXCLUSIVE,
 	KEY_ITEMS,
 	KEY_MORE_ITEMS,
 	KEY_DEPENDENCIES,
 };
 
-enum draft { NEW = 1, OLD = 2, BOTH = 3 };
+/* Sets of drafts. */
+#define SINCE(draft) (2U * DRAFT_2020 - (draft))
+#define UNTIL(draft) (2U * (draft)-1)
+#define ALL SINCE(DRAFT_4)
 
 /* clang-format off */
 #define FIELD(f) offsetof(struct part, f)
 static const struct keyword {
 	const char *name;
-	enum draft drafts;
+	unsigned drafts;
 	enum keyword_kind kind;
 	size_t field;
 } keywords[] = {
-	{ "type", BOTH, KEY_TYPE, 0 },
-	{ "enum", BOTH, KEY_ENUM, FIELD(enum_at) },
-	{ "const", BOTH, KEY_VALUE, FIELD(const_at) },
-	{ "multipleOf", BOTH, KEY_DIVISOR, FIELD(multiple_at) },
-	{ "minimum", BOTH, KEY_NUMBER, FIELD(min_at) },
-	{ "maximum", BOTH, KEY_NUMBER, FIELD(max_at) },
-	{ "exclusiveMinimum", BOTH, KEY_NUMBER, FIELD(above_at) },
-	{ "exclusiveMaximum", BOTH, KEY_NUMBER, FIELD(below_at) },
-	{ "minLength", BOTH, KEY_COUNT, FIELD(length.min) },
-	{ "maxLength", BOTH, KEY_COUNT, FIELD(length.max) },
-	{ "minItems", BOTH, KEY_COUNT, FIELD(items_cnt.min) },
-	{ "maxItems", BOTH, KEY_COUNT, FIELD(items_cnt.max) },
-	{ "minProperties", BOTH, KEY_COUNT, FIELD(members_cnt.min) },
-	{ "maxProperties", BOTH, KEY_COUNT, FIELD(members_cnt.max) },
-	{ "minContains", NEW, KEY_COUNT, FIELD(contains_cnt.min) },
-	{ "maxContains", NEW, KEY_COUNT, FIELD(contains_cnt.max) },
-	{ "uniqueItems", BOTH, KEY_BOOL, FIELD(is_unique) },
-	{ "pattern", BOTH, KEY_PATTERN, FIELD(pattern_at) },
-	{ "required", BOTH, KEY_STRINGS, FIELD(required_at) },
-	{ "dependentRequired", NEW, KEY_STRING_LISTS, FIELD(dependent_at) },
-	{ "allOf", BOTH, KEY_LIST, FIELD(all_of) },
-	{ "anyOf", BOTH, KEY_LIST, FIELD(any_of) },
-	{ "oneOf", BOTH, KEY_LIST, FIELD(one_of) },
-	{ "not", BOTH, KEY_PART, FIELD(not) },
-	{ "if", BOTH, KEY_PART, FIELD(if_) },
-	{ "then", BOTH, KEY_PART, FIELD(then) },
-	{ "else", BOTH, KEY_PART, FIELD(else_) },
-	{ "prefixItems", NEW, KEY_LIST, FIELD(prefix) },
-	{ "items", NEW, KEY_PART, FIELD(items) },
-	{ "items", OLD, KEY_ITEMS, FIELD(items) },
-	{ "additionalItems", OLD, KEY_MORE_ITEMS, FIELD(items) },
-	{ "contains", BOTH, KEY_PART, FIELD(contains) },
-	{ "unevaluatedItems", NEW, KEY_PART, FIELD(unevaluated_items) },
-	{ "properties", BOTH, KEY_NAMED, FIELD(properties) },
-	{ "patternProperties", BOTH, KEY_PATTERNS, FIELD(patterns) },
-	{ "additionalProperties", BOTH, KEY_PART, FIELD(additional) },
-	{ "propertyNames", BOTH, KEY_PART, FIELD(names) },
-	{ "dependentSchemas", NEW, KEY_NAMED, FIELD(dependent) },
-	{ "dependencies", OLD, KEY_DEPENDENCIES, FIELD(dependent) },
-	{ "unevaluatedProperties", NEW, KEY_PART, FIELD(unevaluated_members) },
-	{ "$defs", BOTH, KEY_DEFS, 0 },
-	{ "definitions", BOTH, KEY_DEFS, 0 },
-	{ "$ref", BOTH, KEY_REF, 0 },
-	{ "$dynamicRef", NEW, KEY_DYNAMIC_REF, 0 },
+	{ "type", ALL, KEY_TYPE, 0 },
+	{ "enum", ALL, KEY_ENUM, FIELD(enum_at) },
+	{ "const", SINCE(DRAFT_6), KEY_VALUE, FIELD(const_at) },
+	{ "multipleOf", ALL, KEY_DIVISOR, FIELD(multiple_at) },
+	{ "minimum", ALL, KEY_NUMBER, FIELD(min_at) },
+	{ "maximum", ALL, KEY_NUMBER, FIELD(max_at) },
+	{ "exclusiveMinimum", SINCE(DRAFT_6), KEY_NUMBER, FIELD(above_at) },
+	{ "exclusiveMaximum", SINCE(DRAFT_6), KEY_NUMBER, FIELD(below_at) },
+	{ "exclusiveMinimum", DRAFT_4, KEY_EXCLUSIVE, FIELD(above_at) },
+	{ "exclusiveMaximum", DRAFT_4, KEY_EXCLUSIVE, FIELD(below_at) },
+	{ "minLength", ALL, KEY_COUNT, FIELD(length.min) },
+	{ "maxLength", ALL, KEY_COUNT, FIELD(length.max) },
+	{ "minItems", ALL, KEY_COUNT, FIELD(items_cnt.min) },
+	{ "maxItems", ALL, KEY_COUNT, FIELD(items_cnt.max) },
+	{ "minProperties", ALL, KEY_COUNT, FIELD(members_cnt.min) },
+	{ "maxProperties", ALL, KEY_COUNT, FIELD(members_cnt.max) },
+	{ "minContains", SINCE(DRAFT_2019), KEY_COUNT, FIELD(contains_cnt.min) },
+	{ "maxContains", SINCE(DRAFT_2019), KEY_COUNT, FIELD(contains_cnt.max) },
+	{ "uniqueItems", ALL, KEY_BOOL, FIELD(is_unique) },
+	{ "pattern", ALL, KEY_PATTERN, FIELD(pattern_at) },
+	{ "required", ALL, KEY_STRINGS, FIELD(required_at) },
+	{ "dependentRequired", SINCE(DRAFT_2019), KEY_STRING_LISTS, FIELD(dependent_at) },
+	{ "allOf", ALL, KEY_LIST, FIELD(all_of) },
+	{ "anyOf", ALL, KEY_LIST, FIELD(any_of) },
+	{ "oneOf", ALL, KEY_LIST, FIELD(one_of) },
+	{ "not", ALL, KEY_PART, FIELD(not) },
+	{ "if", SINCE(DRAFT_7), KEY_PART, FIELD(if_) },
+	{ "then", SINCE(DRAFT_7), KEY_PART, FIELD(then) },
+	{ "else", SINCE(DRAFT_7), KEY_PART, FIELD(else_) },
+	{ "prefixItems", DRAFT_2020, KEY_LIST, FIELD(prefix) },
+	{ "items", DRAFT_2020, KEY_PART, FIELD(items) },
+	{ "items", UNTIL(DRAFT_2019), KEY_ITEMS, FIELD(items) },
+	{ "additionalItems", UNTIL(DRAFT_2019), KEY_MORE_ITEMS, FIELD(items) },
+	{ "contains", SINCE(DRAFT_6), KEY_PART, FIELD(contains) },
+	{ "unevaluatedItems", SINCE(DRAFT_2019), KEY_PART, FIELD(unevaluated_items) },
+	{ "properties", ALL, KEY_NAMED, FIELD(properties) },
+	{ "patternProperties", ALL, KEY_PATTERNS, FIELD(patterns) },
+	{ "additionalProperties", ALL, KEY_PART, FIELD(additional) },
+	{ "propertyNames", SINCE(DRAFT_6), KEY_PART, FIELD(names) },
+	{ "dependentSchemas", SINCE(DRAFT_2019), KEY_NAMED, FIELD(dependent) },
+	{ "dependencies", UNTIL(DRAFT_7), KEY_DEPENDENCIES, FIELD(dependent) },
+	{ "unevaluatedProperties", SINCE(DRAFT_2019), KEY_PART, FIELD(unevaluated_members) },
+	{ "$defs", ALL, KEY_DEFS, 0 },
+	{ "definitions", ALL, KEY_DEFS, 0 },
+	{ "$ref", ALL, KEY_REF, 0 },
+	{ "$recursiveRef", DRAFT_2019, KEY_DYNAMIC_REF, 0 },
+	{ "$dynamicRef", DRAFT_2020, KEY_DYNAMIC_REF, 0 },
 };
 /* clang-format on */
 
 /* ---- Helpers ---- */
 
-/* Appends a zeroed element to an array whose capacity doubles as needed. */
-static int grow(void **array, uint32_t cnt, size_t size)
+int compile_grow(void **array, uint32_t cnt, size_t size)
 {
 	if (!(cnt & (cnt - 1))) {
 		void *more = realloc(*array, (cnt ? 2 * (size_t)cnt : 1) * size);
@@ -137,11 +119,6 @@ static int grow(void **array, uint32_t cnt, size_t size)
 	}
 	memset((char *)*array + cnt * size, 0, size);
 	return 0;
-}
-
-static int reject(struct compile *c, uint32_t at, const char *what)
-{
-	return sources_reject(c->s->sources, at, what, c->message);
 }
 
 static int compare_named(const void *a, const void *b)
@@ -173,8 +150,6 @@ struct part *anchor_find(const struct json_schema *s, const struct part *root,
 }
 
 /* ---- Keywords ---- */
-
-static int get_part(struct compile *c, uint32_t at, struct part *root, struct part **ret);
 
 static int put_types(struct compile *c, uint32_t at, struct part *p)
 {
@@ -272,7 +247,7 @@ static int put_list(struct compile *c, uint32_t at, struct part *p, struct part_
 	if (!l->v)
 		return -ENOMEM;
 	for (at++; !r && at < end; at = schema_node(c->s, at)->next)
-		r = get_part(c, at, p->root, &l->v[l->cnt++]);
+		r = compile_part(c, at, p->root, &l->v[l->cnt++]);
 	return r;
 }
 
@@ -298,7 +273,7 @@ static int put_named(struct compile *c, uint32_t at, struct part *p, struct name
 			continue;
 		}
 		l->v[l->cnt] = (struct named_part){ .name = name->text, .len = name->len };
-		r = get_part(c, at + 1, p->root, &l->v[l->cnt++].part);
+		r = compile_part(c, at + 1, p->root, &l->v[l->cnt++].part);
 	}
 	qsort(l->v, l->cnt, sizeof(*l->v), compare_named);
 	return r;
@@ -322,7 +297,7 @@ static int put_patterns(struct compile *c, uint32_t at, struct part *p)
 		one->text = schema_node(c->s, at);
 		r = compile_pattern(c, at, &one->pattern);
 		if (!r)
-			r = get_part(c, at + 1, p->root, &one->part);
+			r = compile_part(c, at + 1, p->root, &one->part);
 	}
 	return r;
 }
@@ -337,7 +312,7 @@ static int put_defs(struct compile *c, uint32_t at, struct part *p)
 	if (schema_node(c->s, at)->type != JSON_OBJECT)
 		return reject(c, at, "is not an object");
 	for (at++; !r && at < end; at = schema_node(c->s, at + 1)->next)
-		r = get_part(c, at + 1, p->root, &part);
+		r = compile_part(c, at + 1, p->root, &part);
 	return r;
 }
 
@@ -353,24 +328,24 @@ static int put_string_lists(struct compile *c, uint32_t at)
 	return r;
 }
 
-static int put_ref(struct compile *c, uint32_t at, struct part *p, bool is_dynamic)
-{
-	int r;
-
-	if (schema_node(c->s, at)->type != JSON_STRING)
-		return reject(c, at, "is not a string");
-	r = grow((void **)&c->refs, c->ref_cnt, sizeof(*c->refs));
-	if (!r)
-		c->refs[c->ref_cnt++] =
-			(struct ref){ .part = p, .at = at, .is_dynamic = is_dynamic };
-	return r;
-}
-
 static int put_items(struct compile *c, uint32_t at, struct part *p)
 {
 	if (schema_node(c->s, at)->type == JSON_ARRAY)
 		return schema_node(c->s, at)->cnt ? put_list(c, at, p, &p->prefix) : 0;
-	return get_part(c, at, p->root, &p->items);
+	return compile_part(c, at, p->root, &p->items);
+}
+
+/* In draft 4, "exclusiveMinimum" is a flag that modifies "minimum". */
+static int put_exclusive(struct compile *c, uint32_t at, struct part *p, uint32_t *bound)
+{
+	enum json_type type = schema_node(c->s, at)->type;
+
+	if (type == JSON_TRUE)
+		*bound = json_tree_find(&c->s->tree, p->node,
+					bound == &p->above_at ? "minimum" : "maximum");
+	return type == JSON_TRUE || type == JSON_FALSE
+		       ? 0
+		       : reject(c, at, "must be true or false in draft 4");
 }
 
 static int put_enum(struct compile *c, uint32_t at, struct part *p)
@@ -402,7 +377,8 @@ static int put_keyword(struct compile *c, const struct keyword *k, uint32_t at, 
 			       ? 0
 			       : reject(c, at, "is neither true nor false");
 	case KEY_PART:
-		return get_part(c, at, p->root, field);
+		c->needs_draft7 = field == &p->items && n->type == JSON_ARRAY;
+		return compile_part(c, at, p->root, field);
 	case KEY_LIST:
 		return put_list(c, at, p, field);
 	case KEY_NAMED:
@@ -413,13 +389,15 @@ static int put_keyword(struct compile *c, const struct keyword *k, uint32_t at, 
 		return put_defs(c, at, p);
 	case KEY_REF:
 	case KEY_DYNAMIC_REF:
-		return put_ref(c, at, p, k->kind == KEY_DYNAMIC_REF);
+		return refs_add(c, at, p, k->kind == KEY_DYNAMIC_REF);
+	case KEY_EXCLUSIVE:
+		return put_exclusive(c, at, p, field);
 	case KEY_ITEMS:
 		return put_items(c, at, p);
 	case KEY_MORE_ITEMS:
 		items = json_tree_find(&c->s->tree, p->node, "items");
 		return items && schema_node(c->s, items)->type == JSON_ARRAY
-			       ? get_part(c, at, p->root, field)
+			       ? compile_part(c, at, p->root, field)
 			       : 0;
 	case KEY_DEPENDENCIES:
 		p->dependent_at = at;
@@ -445,84 +423,18 @@ static int put_keyword(struct compile *c, const struct keyword *k, uint32_t at, 
 	return k->kind == KEY_STRING_LISTS ? put_string_lists(c, at) : 0;
 }
 
-static int put_root(struct compile *c, struct part *p, const char *id, size_t len)
-{
-	const struct root *outer = NULL;
-	struct root *root;
-	int r = grow((void **)&c->roots, c->root_cnt, sizeof(*c->roots));
-
-	if (r)
-		return r;
-	for (uint32_t i = 0; i < c->root_cnt; i++)
-		if (c->roots[i].part == p->root)
-			outer = &c->roots[i];
-	root = &c->roots[c->root_cnt++];
-	root->part = p->root = p;
-	buf_init(&root->uri);
-	if (len)
-		uri_resolve(outer ? (char *)outer->uri.data : "", outer ? outer->uri.len : 0, id,
-			    len, &root->uri);
-	/* Each root stores its own copy of the base URI, so charge for the full length. */
-	if (!steps_take(&c->steps, c->root_cnt + root->uri.len * STEP_BYTES))
-		return reject(c, p->node, TOO_MANY_NAMES);
-	return buf_err(&root->uri);
-}
-
-static int put_anchor(struct compile *c, struct part *p, uint32_t at, bool is_dynamic)
-{
-	struct json_schema *s = c->s;
-	struct json_node name = *schema_node(s, at);
-	int r;
-
-	if (name.type != JSON_STRING || !name.len)
-		return reject(c, at, "is not a valid name");
-	name.text += c->is_draft7;
-	name.len -= c->is_draft7;
-	r = grow((void **)&s->anchors, s->anchor_cnt, sizeof(*s->anchors));
-	if (!r)
-		s->anchors[s->anchor_cnt++] = (struct anchor){
-			.root = p->root, .part = p, .name = name, .is_dynamic = is_dynamic
-		};
-	return r;
-}
-
-/* Records the "$id" and the anchors of a subschema. In draft 7, "$id" can define an anchor. */
-static int put_names(struct compile *c, struct part *p)
-{
-	static const char *const anchors[] = { "$anchor", "$dynamicAnchor" };
-	uint32_t id = json_tree_find(&c->s->tree, p->node, "$id"), at;
-	struct json_node *n = id ? &c->s->tree.nodes[id] : NULL;
-	int r = 0;
-
-	if (n && n->type != JSON_STRING)
-		return reject(c, id, "is not a string");
-	if (n && c->is_draft7 && n->len > 1 && *n->text == '#')
-		return put_anchor(c, p, id, false);
-	if (n && uri_fragment(n->text, n->len) + 1 < n->len)
-		return reject(c, id, "has a fragment: use \"$anchor\"");
-	if (n)
-		r = put_root(c, p, n->text, n->len);
-	for (unsigned i = 0; !r && i < ARRAY_CNT(anchors) && !c->is_draft7; i++) {
-		at = json_tree_find(&c->s->tree, p->node, anchors[i]);
-		if (at)
-			r = put_anchor(c, p, at, i == 1);
-	}
-	return r;
-}
-
 static int walk(struct compile *c, struct part *p)
 {
 	const struct json_node *nodes = c->s->tree.nodes;
-	/* Draft 7 ignores the siblings of "$ref". */
-	bool is_ref = c->is_draft7 && json_tree_find(&c->s->tree, p->node, "$ref");
-	int r = is_ref ? 0 : put_names(c, p);
+	/* Drafts until 7 ignore the siblings of "$ref". */
+	bool is_ref = p->draft <= DRAFT_7 && json_tree_find(&c->s->tree, p->node, "$ref");
+	int r = is_ref ? 0 : refs_put_names(c, p);
 
 	for (uint32_t at = p->node + 1; !r && at < nodes[p->node].next; at = nodes[at + 1].next) {
 		for (size_t i = 0; !r && i < ARRAY_CNT(keywords); i++) {
 			const struct keyword *k = &keywords[i];
 
-			if (!(k->drafts & (c->is_draft7 ? OLD : NEW)) ||
-			    !json_node_is(&nodes[at], k->name) ||
+			if (!(k->drafts & p->draft) || !json_node_is(&nodes[at], k->name) ||
 			    (is_ref && k->kind != KEY_REF && k->kind != KEY_DEFS))
 				continue;
 			if (json_tree_find(&c->s->tree, p->node, k->name) != at + 1)
@@ -534,26 +446,23 @@ static int walk(struct compile *c, struct part *p)
 	return r;
 }
 
-static int get_part(struct compile *c, uint32_t at, struct part *root, struct part **ret)
+static int add_part(struct compile *c, uint32_t at, struct part **ret)
 {
 	struct json_schema *s = c->s;
 	const struct json_node *n = schema_node(s, at);
-	struct part *p = c->part_of[at];
+	struct part *p;
 
-	if (p) {
-		*ret = p;
-		return 0;
-	}
 	if (n->type != JSON_OBJECT && n->type != JSON_TRUE && n->type != JSON_FALSE)
 		return reject(c, at, "is not a schema; expected an object, true or false");
 	if (s->part_cnt == JSON_SCHEMA_PART_MAX)
-		return reject(c, at, "exceeds the limit of 10000 subschemas");
-	p = grow((void **)&s->parts, s->part_cnt, sizeof(struct part *)) ? NULL
-									 : calloc(1, sizeof(*p));
+		return reject(c, at, "exceeds the limit of 50000 subschemas");
+	if (compile_grow((void **)&s->parts, s->part_cnt, sizeof(struct part *)))
+		return -ENOMEM;
+	p = calloc(1, sizeof(*p));
 	if (!p)
 		return -ENOMEM;
 	*p = (struct part){ .node = at,
-			    .root = root ? root : p,
+			    .idx = s->part_cnt,
 			    .types = TYPE_ANY,
 			    .is_false = n->type == JSON_FALSE,
 			    .length.max = UINT32_MAX,
@@ -561,210 +470,101 @@ static int get_part(struct compile *c, uint32_t at, struct part *root, struct pa
 			    .members_cnt.max = UINT32_MAX,
 			    .contains_cnt = { 1, UINT32_MAX } };
 	s->parts[s->part_cnt++] = c->part_of[at] = *ret = p;
-	return n->type == JSON_OBJECT ? walk(c, p) : 0;
+	return 0;
 }
 
-/* ---- References ---- */
-
-/* "~1" is a slash, "~0" a tilde. */
-static size_t unescape(char *text, size_t len)
+int compile_part(struct compile *c, uint32_t at, struct part *root, struct part **ret)
 {
-	size_t n = 0;
-
-	for (size_t i = 0; i < len; i++) {
-		bool is_escape = text[i] == '~' && i + 1 < len;
-
-		text[n] = text[i];
-		if (is_escape && text[++i] == '1')
-			text[n] = '/';
-		n++;
-	}
-	return n;
-}
-
-/* Follows a JSON pointer such as "/a/0", unescaping it in place. */
-static int follow(struct compile *c, struct part *root, char *path, size_t len, struct part **ret)
-{
-	uint32_t at = root->node;
-
-	while (len) {
-		const char *slash = memchr(path + 1, '/', len - 1);
-		size_t step = slash ? (size_t)(slash - path) : len;
-
-		steps_take(&c->steps, schema_node(c->s, at)->cnt);
-		at = json_tree_child(&c->s->tree, at, path + 1, unescape(path + 1, step - 1));
-		if (!at)
-			return -ENOENT;
-		if (c->part_of[at])
-			root = c->part_of[at]->root;
-		path += step;
-		len -= step;
-	}
-	return get_part(c, at, root, ret);
-}
-
-static int find_root(struct compile *c, const struct ref *ref, struct part **ret)
-{
-	const struct json_node *n = schema_node(c->s, ref->at);
-	struct buf uri;
 	int r;
 
-	/* Most references are only a fragment, and so stay within their own root. */
-	if (!uri_fragment(n->text, n->len)) {
-		*ret = ref->part->root;
+	*ret = c->part_of[at];
+	if (*ret)
 		return 0;
-	}
-	buf_init(&uri);
-	for (uint32_t i = 0; i < c->root_cnt; i++) {
-		const struct buf *base = &c->roots[i].uri;
-
-		if (c->roots[i].part != ref->part->root)
-			continue;
-		if (steps_take(&c->steps, (base->len + n->len) * URI_STEPS))
-			uri_resolve((char *)base->data, base->len, n->text, n->len, &uri);
-		break;
-	}
-	r = buf_err(&uri) ? -ENOMEM : -ENOENT;
-	for (uint32_t i = 0; r == -ENOENT && i < c->root_cnt; i++) {
-		const struct buf *other = &c->roots[i].uri;
-
-		steps_take(&c->steps, 1 + MIN(other->len, uri.len) / STEP_BYTES);
-		if (other->len != uri.len || (uri.len && memcmp(other->data, uri.data, uri.len)))
-			continue;
-		*ret = c->roots[i].part;
-		r = 0;
-	}
-	buf_fini(&uri);
-	return r;
-}
-
-static int find_ref(struct compile *c, const struct ref *ref, struct part **ret)
-{
-	const struct json_node *n = schema_node(c->s, ref->at);
-	size_t hash = uri_fragment(n->text, n->len);
-	struct json_node name;
-	struct buf fragment;
-	struct part *root;
-	int r = find_root(c, ref, &root);
-
+	r = add_part(c, at, ret);
 	if (r)
 		return r;
-	buf_init(&fragment);
-	if (hash < n->len)
-		uri_decode(n->text + hash + 1, n->len - hash - 1, &fragment);
-	name = (struct json_node){ .text = (char *)fragment.data, .len = (uint32_t)fragment.len };
-	r = buf_err(&fragment);
-	if (!r && (!name.len || *name.text == '/')) {
-		r = follow(c, root, (char *)fragment.data, fragment.len, ret);
-	} else if (!r) {
-		steps_take(&c->steps, c->s->anchor_cnt);
-		*ret = anchor_find(c->s, root, &name, false);
-		r = *ret ? 0 : -ENOENT;
-	}
-	/* "$dynamicRef" behaves like "$ref" unless its target is a dynamic anchor. */
-	for (uint32_t i = 0; !r && ref->is_dynamic && i < c->s->anchor_cnt; i++) {
-		const struct anchor *a = &c->s->anchors[i];
-
-		if (a->part == *ret && a->is_dynamic && a->name.len == name.len && name.len &&
-		    !memcmp(a->name.text, name.text, name.len))
-			ref->part->dynamic_name = schema_node(
-				c->s, json_tree_find(&c->s->tree, a->part->node, "$dynamicAnchor"));
-	}
-	buf_fini(&fragment);
-	return r;
-}
-
-static int find_refs(struct compile *c)
-{
-	for (uint32_t i = 0; i < c->ref_cnt; i++) {
-		struct ref ref = c->refs[i]; /* a copy, because find_ref() may grow the array */
-		struct part *to = NULL;
-		int r = c->steps ? find_ref(c, &ref, &to) : -E2BIG;
-
-		if (r == -E2BIG || (r == -ENOENT && !c->steps))
-			return reject(c, ref.at, TOO_MANY_NAMES);
-		if (r == -ENOENT)
-			return reject(c, ref.at,
-				      "cannot be resolved; it must point into this schema or one "
-				      "of its references");
-		if (r)
-			return r;
-		if (ref.is_dynamic)
-			ref.part->dynamic = to;
-		else
-			ref.part->ref = to;
-	}
-	return 0;
+	ASSERT(*ret);
+	(*ret)->root = root;
+	(*ret)->draft = root->draft;
+	return walk(c, *ret);
 }
 
 /* ---- Entry points ---- */
 
-static int find_draft(struct compile *c, uint32_t root)
+/* Reads "$schema", with or without "https" and "#". Leaves *draft as it is if there is none. */
+static int find_draft(struct compile *c, uint32_t root, enum draft *draft)
 {
+	static const char *const paths[] = { "draft-04/",      "draft-06/",	 "draft-07/",
+					     "draft/2019-09/", "draft/2020-12/", "" };
 	uint32_t at = json_tree_find(&c->s->tree, root, "$schema");
-	const struct json_node *n = at ? schema_node(c->s, at) : NULL;
+	char uri[64];
 
-	c->is_draft7 = false;
-	if (!n || json_node_is(n, "https://json-schema.org/draft/2020-12/schema") ||
-	    json_node_is(n, "https://json-schema.org/draft/2020-12/schema#"))
+	for (unsigned i = 0; at && i < 4 * ARRAY_CNT(paths); i++) {
+		snprintf(uri, sizeof(uri), "http%s://json-schema.org/%sschema%s", i & 1 ? "s" : "",
+			 paths[i / 4], i & 2 ? "#" : "");
+		if (!json_node_is(schema_node(c->s, at), uri))
+			continue;
+		if (*paths[i / 4])
+			*draft = 1U << i / 4;
 		return 0;
-	c->is_draft7 = json_node_is(n, "http://json-schema.org/draft-07/schema#") ||
-		       json_node_is(n, "http://json-schema.org/draft-07/schema") ||
-		       json_node_is(n, "https://json-schema.org/draft-07/schema#");
-	return c->is_draft7 ? 0 : reject(c, at, "is an unsupported draft; use 2020-12 or draft-07");
+	}
+	return at ? reject(c, at, "is an unsupported draft; use 4, 6, 7, 2019-09 or 2020-12") : 0;
 }
 
 /* Compiles one source. It is a root under its name, whether or not it also has an "$id". */
-static int put_source(struct compile *c, const struct source *source)
+static int put_source(struct compile *c, const struct source *source, enum draft draft)
 {
 	struct part *top = NULL;
-	uint32_t cnt = c->root_cnt;
-	int r = find_draft(c, source->root);
+	int r = find_draft(c, source->root, &draft);
 
 	if (!r)
-		r = get_part(c, source->root, NULL, &top);
-	ASSERT(r || top);
-	if (r || (!*source->name && c->root_cnt > cnt && c->roots[cnt].part == top))
+		r = add_part(c, source->root, &top);
+	if (r)
 		return r;
-	top->root = NULL;
-	r = put_root(c, top, source->name, strlen(source->name));
-	/* A relative name is also valid relative to the "$id" of the schema that uses it. */
-	if (!r && top != c->s->parts[0]) {
-		top->root = c->s->parts[0];
-		r = put_root(c, top, source->name, strlen(source->name));
-	}
-	return r;
+	ASSERT(top);
+	top->draft = draft;
+	r = refs_put_root(c, top, source->name, strlen(source->name));
+	return r ? r : walk(c, top);
 }
 
-int json_schema_new(const struct sources *sources, struct json_schema **ret,
-		    char ret_sentence[SENTENCE_MAX])
+/* A source without "$schema" has the draft of the main schema, or else `assumed`. */
+static int compile_all(struct compile *c, const struct sources *sources, enum draft assumed,
+		       struct json_schema **ret)
 {
 	struct json_schema *s = calloc(1, sizeof(*s));
-	struct compile c = { .s = s,
-			     .steps = steps_to_compile(&sources->joined),
-			     .message = ret_sentence };
 	int r;
 
 	if (!s)
 		return -ENOMEM;
 	s->sources = sources;
 	s->tree = sources->joined;
-	c.part_of = calloc(s->tree.cnt, sizeof(struct part *));
-	r = c.part_of ? 0 : -ENOMEM;
+	*c = (struct compile){ .s = s, .steps = steps_to_compile(&s->tree), .message = c->message };
+	c->part_of = calloc(s->tree.cnt, sizeof(struct part *));
+	r = c->part_of ? 0 : -ENOMEM;
+	if (!r && assumed == DRAFT_2020)
+		r = find_draft(c, 0, &assumed);
 	for (uint32_t i = 0; !r && i < sources->cnt; i++)
-		r = put_source(&c, &sources->v[i]);
+		r = put_source(c, &sources->v[i], assumed);
 	if (!r)
-		r = find_refs(&c);
-	for (uint32_t i = 0; i < c.root_cnt; i++)
-		buf_fini(&c.roots[i].uri);
-	free(c.roots);
-	free(c.refs);
-	free(c.part_of);
+		r = refs_resolve(c);
+	refs_fini(c);
+	free(c->part_of);
 	if (r)
 		json_schema_free(s);
 	else
 		*ret = s;
 	return r;
+}
+
+int json_schema_new(const struct sources *sources, struct json_schema **ret,
+		    char ret_sentence[SENTENCE_MAX])
+{
+	struct compile c = { .message = ret_sentence };
+	int r = compile_all(&c, sources, DRAFT_2020, ret);
+
+	/* Only a construct of draft 7 selects that draft. After any other error, it would merely
+	 * ignore the newer keywords. */
+	return r == -EINVAL && c.needs_draft7 ? compile_all(&c, sources, DRAFT_7, ret) : r;
 }
 
 static void part_free(struct part *p)

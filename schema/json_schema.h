@@ -1,12 +1,12 @@
 /*
- * JSON Schema draft 2020-12, and draft 7, which many schemas still name in "$schema".
+ * JSON Schema drafts 4, 6, 7, 2019-09 and 2020-12.
  *
  * A schema is compiled once. Validation takes time proportional to the size of the value. A budget
  * bounds the work that a small schema could otherwise cause with nested references or expensive
  * patterns. A value that exceeds the budget is rejected.
  *
- * References must point within the same schema. As the draft specifies, "format" and the "content…"
- * keywords are annotations and never reject a value.
+ * References point into the schema or into its other sources. As the drafts allow, "format" and the
+ * "content…" keywords are annotations and never reject a value.
  */
 #ifndef TOPICFS_SCHEMA_JSON_SCHEMA_H
 #define TOPICFS_SCHEMA_JSON_SCHEMA_H
@@ -14,7 +14,7 @@
 #include "schema/sources.h"
 
 /* Maximum number of subschemas. */
-#define JSON_SCHEMA_PART_MAX 10000U
+#define JSON_SCHEMA_PART_MAX 50000U
 /* Maximum nesting of subschemas during validation, including references. */
 #define JSON_SCHEMA_DEPTH_MAX 1000U
 

@@ -156,6 +156,8 @@ static bool check_number(struct run *r, const struct part *p, uint32_t at)
 		if (!bounds[i].at)
 			continue;
 		bound = schema_node(r->s, bounds[i].at);
+		if (!spend(r, NUMBER_STEPS + steps_for_text(bound)))
+			return false;
 		node_decimal(bound, &b);
 		order = decimal_compare(&d, &b) * bounds[i].sign;
 		if (order > 0 || (!order && bounds[i].is_open))
@@ -164,9 +166,9 @@ static bool check_number(struct run *r, const struct part *p, uint32_t at)
 	}
 	if (!p->multiple_at)
 		return true;
-	if (!spend(r, (uint64_t)n->len * DIGIT_STEPS))
-		return false;
 	bound = schema_node(r->s, p->multiple_at);
+	if (!spend(r, (uint64_t)n->len * DIGIT_STEPS + steps_for_text(bound)))
+		return false;
 	node_decimal(bound, &b);
 	return decimal_is_multiple(&d, &b) ||
 	       invalid(r, at, "%.*s is not a multiple of %.*s", (int)MIN(n->len, 32U), n->text,
@@ -185,8 +187,12 @@ static bool check_count(struct run *r, uint32_t at, const struct count_span *spa
 
 static bool matches(struct run *r, struct pattern *pattern, const struct json_node *n)
 {
-	int found = pattern_search(pattern, n->text, n->len, &r->work);
+	uint64_t left = r->work + r->steps;
+	int found = pattern_search(pattern, n->text, n->len, &left);
 
+	/* Patterns use their own budget first, and then the general one. */
+	r->steps = MIN(r->steps, left);
+	r->work = left - r->steps;
 	if (found < 0)
 		return fail(r, -EBADMSG, "matching a pattern in the schema would take too long");
 	return spend(r, PATTERN_STEPS) && found;
@@ -231,7 +237,7 @@ static bool check_unique(struct run *r, uint32_t at)
 	return spend(r, 0) && (!has_duplicates || invalid(r, at, "has duplicate elements"));
 }
 
-/* Elements that match "contains" are marked as evaluated. */
+/* Since draft 2020-12, elements that match "contains" are marked as evaluated. */
 static bool check_contains(struct run *r, const struct visit *l)
 {
 	const struct json_node *n = value_node(r, l->at);
@@ -242,7 +248,7 @@ static bool check_contains(struct run *r, const struct visit *l)
 		if (!check(r, l->p->contains, i, NULL, l->scope))
 			continue;
 		cnt++;
-		if (l->seen)
+		if (l->seen && l->p->draft == DRAFT_2020)
 			l->seen[idx] = 1;
 	}
 	r->quiet--;
@@ -435,10 +441,10 @@ static const struct part *find_dynamic(struct run *r, const struct visit *l)
 {
 	const struct part *found = l->p->dynamic;
 
-	for (const struct scope *s = l->scope; l->p->dynamic_name && s; s = s->outer) {
+	for (const struct scope *s = l->scope; l->p->dynamic_name.text && s; s = s->outer) {
 		if (!spend(r, r->s->anchor_cnt))
 			return found;
-		const struct part *p = anchor_find(r->s, s->root, l->p->dynamic_name, true);
+		const struct part *p = anchor_find(r->s, s->root, &l->p->dynamic_name, true);
 
 		found = p ? p : found;
 	}

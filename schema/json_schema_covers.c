@@ -35,6 +35,7 @@ struct comparison {
 
 struct cover {
 	const struct json_schema *wide, *narrow;
+	struct sameness *same, *same_back; /* from wide to narrow, and the reverse */
 	const struct comparison *comparison;
 	uint64_t *steps; /* remaining budget */
 	uint64_t *work;	 /* remaining budget for patterns */
@@ -367,51 +368,17 @@ static bool covers_objects(struct cover *c, const struct part *w, const struct c
 
 /* ---- Subschemas that apply to the same value ---- */
 
-/* Whether two nodes are equal and contain no references. */
-static bool is_same_node(const struct cover *c, uint32_t wide, uint32_t narrow)
-{
-	steps_take(c->steps, schema_node(c->wide, wide)->next - wide);
-	for (uint32_t i = wide; i < schema_node(c->wide, wide)->next; i++)
-		if (json_node_is(schema_node(c->wide, i), "$ref") ||
-		    json_node_is(schema_node(c->wide, i), "$dynamicRef"))
-			return false;
-	return value_is_equal(&c->wide->tree, wide, &c->narrow->tree, narrow, c->steps);
-}
-
-static bool is_same_keyword(const struct cover *c, const struct part *w, const struct part *p,
-			    const char *keyword)
-{
-	uint32_t a = json_tree_find(&c->wide->tree, w->node, keyword);
-	uint32_t b = json_tree_find(&c->narrow->tree, p->node, keyword);
-
-	steps_take(c->steps, schema_node(c->wide, w->node)->cnt);
-	steps_take(c->steps, schema_node(c->narrow, p->node)->cnt);
-	return a && b ? is_same_node(c, a, b) : a == b;
-}
-
-/* Checks the keywords that pass only if they are identical in both schemas. */
+/* Checks the keywords that pass only if they are the same in both schemas. */
 static bool covers_rest(struct cover *c, const struct part *w, const struct conjunction *n)
 {
-	static const char *const keywords[] = {
-		"if", "then", "else", "dependentSchemas", "dependentRequired", "dependencies"
-	};
 	bool has_any = w->if_ || w->dependent.cnt || w->dependent_at;
-	bool collects = w->collects;
 
-	for (unsigned i = 0; has_any && i < n->cnt; i++) {
-		unsigned same = 0;
-
-		while (same < ARRAY_CNT(keywords) && is_same_keyword(c, w, n->v[i], keywords[same]))
-			same++;
-		has_any = same < ARRAY_CNT(keywords);
-	}
-	/* "unevaluated…" depends on all sibling keywords, so compare whole subschemas. */
-	for (unsigned i = 0; collects && i < n->cnt; i++)
-		collects = !is_same_node(c, w->node, n->v[i]->node);
-	return (!has_any && !collects) || too_strict(c, w,
-						     collects ? "unevaluated…"
-						     : w->if_ ? "if"
-							      : "dependent…");
+	/* "unevaluated…" depends on all sibling keywords, so it passes only in covers(). */
+	if (w->collects)
+		return too_strict(c, w, "unevaluated…");
+	for (unsigned i = 0; has_any && i < n->cnt; i++)
+		has_any = !sameness_of_conditions(c->same, w, n->v[i]);
+	return !has_any || too_strict(c, w, w->if_ ? "if" : "dependent…");
 }
 
 static bool covers_not(struct cover *c, const struct part *w, const struct conjunction *n)
@@ -419,6 +386,8 @@ static bool covers_not(struct cover *c, const struct part *w, const struct conju
 	struct conjunction excluded = { 0 };
 	struct cover back = { .wide = c->narrow,
 			      .narrow = c->wide,
+			      .same = c->same_back,
+			      .same_back = c->same,
 			      .steps = c->steps,
 			      .work = c->work,
 			      .depth = c->depth };
@@ -543,7 +512,7 @@ static bool covers(struct cover *c, const struct part *w, const struct conjuncti
 	int r;
 
 	for (unsigned i = 0; i < n->cnt; i++)
-		if (n->v[i]->is_false)
+		if (n->v[i]->is_false || sameness_of_parts(c->same, w, n->v[i]))
 			return true;
 	if (is_in_progress(c, w, n))
 		return true;
@@ -562,9 +531,14 @@ static bool covers(struct cover *c, const struct part *w, const struct conjuncti
 int json_schema_covers(const struct json_schema *wide, const struct json_schema *narrow,
 		       struct schema_budget *left, char ret_sentence[SENTENCE_MAX])
 {
+	struct sameness same, same_back;
+	int r = sameness_init(&same, wide, narrow, &left->steps) |
+		sameness_init(&same_back, narrow, wide, &left->steps);
 	unsigned depth = 0;
 	struct cover c = { .wide = wide,
 			   .narrow = narrow,
+			   .same = &same,
+			   .same_back = &same_back,
 			   .steps = &left->steps,
 			   .work = &left->work,
 			   .depth = &depth,
@@ -573,8 +547,13 @@ int json_schema_covers(const struct json_schema *wide, const struct json_schema 
 
 	*ret_sentence = '\0';
 	add(&n, narrow->parts[0]);
-	if (covers(&c, wide->parts[0], &n))
-		return 0;
-	return left->steps ? -EINVAL
-			   : sentence_refuse(ret_sentence, "schema: is too complex to compare");
+	if (r)
+		r = sentence_refuse(ret_sentence, "schema: out of memory");
+	else if (!covers(&c, wide->parts[0], &n))
+		r = left->steps
+			    ? -EINVAL
+			    : sentence_refuse(ret_sentence, "schema: is too complex to compare");
+	sameness_fini(&same);
+	sameness_fini(&same_back);
+	return r;
 }

@@ -9,6 +9,8 @@
 
 struct part;
 
+enum draft { DRAFT_4 = 1, DRAFT_6 = 2, DRAFT_7 = 4, DRAFT_2019 = 8, DRAFT_2020 = 16 };
+
 struct part_list {
 	struct part **v; /* owned; the schema owns the parts */
 	uint32_t cnt;
@@ -58,6 +60,8 @@ struct count_span {
  * the keyword is absent. */
 struct part {
 	uint32_t node;
+	uint32_t idx; /* in the schema's parts */
+	enum draft draft;
 	bool is_false;	   /* the schema `false`, which rejects every value */
 	bool collects;	   /* has an "unevaluated…" keyword */
 	bool is_unique;	   /* uniqueItems */
@@ -75,10 +79,10 @@ struct part {
 	struct named_list properties, dependent;
 	struct pattern_list patterns;
 	struct part *ref;
-	/* Target of "$dynamicRef". If dynamic_name is set, the outermost root in the dynamic scope
-	 * that has a "$dynamicAnchor" of that name overrides it. */
+	/* Target of "$dynamicRef". If dynamic_name has a text, the outermost root in the dynamic
+	 * scope that has a "$dynamicAnchor" of that name overrides it. */
 	struct part *dynamic;
-	const struct json_node *dynamic_name;
+	struct json_node dynamic_name;
 };
 
 struct anchor {
@@ -116,6 +120,24 @@ struct part *anchor_find(const struct json_schema *s, const struct part *root,
  * if the budget in *steps runs out. *work is the budget for pattern_search(). */
 bool part_takes(const struct json_schema *s, const struct part *p, const struct json_tree *value,
 		uint32_t at, uint64_t *steps, uint64_t *work);
+
+/* json_schema_same.c: compares the constraints of parts of two schemas. */
+struct sameness {
+	const struct json_schema *a, *b;
+	uint64_t *steps;
+	struct likeness *known; /* owned; one for each part of `a` */
+	uint32_t *queue;	/* owned */
+	uint32_t cnt, current;
+};
+
+/* Fails with -ENOMEM. Call sameness_fini() in either case. */
+MUST_CHECK int sameness_init(struct sameness *s, const struct json_schema *a,
+			     const struct json_schema *b, uint64_t *steps);
+void sameness_fini(struct sameness *s);
+/* x is a part of `a`, and y of `b`. Both functions return false if the budget runs out. */
+bool sameness_of_parts(struct sameness *s, const struct part *x, const struct part *y);
+/* Compares only "if", "then", "else" and the "dependent…" keywords. */
+bool sameness_of_conditions(struct sameness *s, const struct part *x, const struct part *y);
 
 /* json_schema_value.c: equality and hashing of values. Both charge their work to *steps. Once it
  * reaches 0, it stays 0 and all values compare as unequal. */

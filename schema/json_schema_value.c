@@ -54,6 +54,7 @@ bool value_is_equal(const struct json_tree *a, uint32_t i, const struct json_tre
 	case JSON_STRING:
 		return is_same_text(x, y);
 	case JSON_NUMBER:
+		steps_take(steps, NUMBER_STEPS);
 		node_decimal(x, &m);
 		node_decimal(y, &n);
 		return !decimal_compare(&m, &n);

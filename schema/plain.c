@@ -1,9 +1,11 @@
 #include "schema/plain.h"
 
 #include "base/rfc3339.h"
+#include "record/json_scan.h"
 #include "record/json_text.h"
 #include "schema/decimal.h"
 
+#include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +16,8 @@
 #define END_SECOND 253402300800LL
 /* The exact decimal form of a double has at most 1,077 characters. */
 #define REAL_LEN_MAX 1100U
+/* Rewriting this much JSON takes about 30 ms. */
+#define REWRITE_LEN_MAX (512U << 10)
 
 static const uint32_t powers_of_ten[] = { 1,	  10,	   100,	     1000,	10000,
 					  100000, 1000000, 10000000, 100000000, 1000000000 };
@@ -116,7 +120,10 @@ void plain_put_real(struct buf *out, double v, bool is_float)
 		put_fixed_point(out, ((bits & ((1ULL << 52) - 1)) | 1ULL << 52) >> dropped,
 				(unsigned)shift - dropped);
 	} else {
-		buf_printf(out, "%.*e", is_float ? 8 : 16, fabs(v));
+		char text[32];
+
+		snprintf(text, sizeof(text), "%.*e", is_float ? 8 : 16, fabs(v));
+		buf_put_str(out, text);
 	}
 }
 
@@ -218,10 +225,20 @@ bool plain_put_time(struct buf *out, enum plain_time kind, struct plain_instant 
 	return true;
 }
 
+int plain_compare_keys(const void *a, const void *b)
+{
+	const struct json_node *x = *(const struct json_node *const *)a;
+	const struct json_node *y = *(const struct json_node *const *)b;
+	int r = memcmp(x->text, y->text, MIN(x->len, y->len));
+
+	return r ? r : x->len != y->len ? (x->len > y->len) - (x->len < y->len) : (x > y) - (x < y);
+}
+
+/* A field whose name has lost its type is skipped. */
 void plain_put_tree(struct buf *out, const struct json_tree *t, uint32_t at)
 {
 	const struct json_node *n = &t->nodes[at];
-	bool is_object = n->type == JSON_OBJECT;
+	bool is_object = n->type == JSON_OBJECT, is_first = true;
 
 	if (n->type == JSON_STRING) {
 		json_put_string(out, n->text, n->len);
@@ -231,13 +248,67 @@ void plain_put_tree(struct buf *out, const struct json_tree *t, uint32_t at)
 		buf_put_str(out, json_type_name(n->type));
 	} else {
 		plain_put(out, is_object ? "{" : "[", 1);
-		for (uint32_t i = at + 1, idx = 0; i < n->next; i = t->nodes[i].next, idx++) {
-			if (idx)
-				plain_put(out, is_object && idx % 2 ? ":" : ",", 1);
-			plain_put_tree(out, t, i);
+		for (uint32_t i = at + 1; i < n->next; i = t->nodes[i + is_object].next) {
+			if (is_object && t->nodes[i].type != JSON_STRING)
+				continue;
+			plain_put(out, ",", !is_first);
+			is_first = false;
+			if (is_object)
+				plain_put_tree(out, t, i);
+			plain_put(out, ":", is_object);
+			plain_put_tree(out, t, i + is_object);
 		}
 		plain_put(out, is_object ? "}" : "]", 1);
 	}
+}
+
+/* Clears the type of each name that its object repeats later. */
+static int mark_repeats(struct json_tree *t)
+{
+	struct json_node **keys = calloc(t->cnt, sizeof(struct json_node *));
+
+	if (!keys)
+		return -ENOMEM;
+	for (uint32_t at = 0; at < t->cnt; at++) {
+		uint32_t cnt = 0;
+
+		if (t->nodes[at].type != JSON_OBJECT)
+			continue;
+		for (uint32_t i = at + 1; i < t->nodes[at].next; i = t->nodes[i + 1].next)
+			keys[cnt++] = &t->nodes[i];
+		qsort(keys, cnt, sizeof(struct json_node *), plain_compare_keys);
+		for (uint32_t i = 1; i < cnt; i++)
+			if (keys[i - 1]->len == keys[i]->len &&
+			    !memcmp(keys[i - 1]->text, keys[i]->text, keys[i]->len))
+				keys[i - 1]->type = JSON_NULL;
+	}
+	free(keys);
+	return 0;
+}
+
+int plain_drop_repeats(struct buf *out, size_t mark, char ret_sentence[SENTENCE_MAX])
+{
+	struct json_tree tree = { 0 };
+	struct json_scanned scanned;
+	struct buf copy = { 0 };
+	int r = 0;
+
+	if (!buf_err(out) &&
+	    !json_scan(out->data + mark, out->len - mark, PLAIN_DEPTH_MAX + 1, &copy, &scanned)) {
+		if (out->len - mark > REWRITE_LEN_MAX)
+			r = sentence_refuse(ret_sentence, "value: repeats a key in a map");
+		copy.len = 0;
+		buf_put(&copy, out->data + mark, r ? 0 : out->len - mark);
+		r = r ? r : buf_err(&copy);
+		r = r ? r : json_tree_parse(&tree, copy.data, copy.len, ret_sentence);
+		r = r ? r : mark_repeats(&tree);
+		out->len = mark;
+		if (!r)
+			plain_put_tree(out, &tree, 0);
+	}
+	json_tree_fini(&tree);
+	buf_fini(&copy);
+	return !r || r == -ENOMEM ? r : -EBADMSG;
 }
 
 /* ---- Reading ---- */

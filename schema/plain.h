@@ -20,13 +20,13 @@
  */
 static inline size_t plain_limit(size_t schema_len, size_t value_len)
 {
-	return 4096 + 2 * schema_len + MIN(128 * value_len, (4U << 20) + 8 * value_len);
+	return 65536 + 2 * schema_len + MIN(256 * value_len, (4U << 20) + 8 * value_len);
 }
 
 /* buf_put() without a function call, for the decoders' inner loops. */
 static inline void plain_put(struct buf *out, const void *data, size_t len)
 {
-	if (out->cap - out->len < len && buf_reserve(out, len))
+	if (!len || (out->cap - out->len < len && buf_reserve(out, len)))
 		return;
 	memcpy(out->data + out->len, data, len);
 	out->len += len;
@@ -93,7 +93,15 @@ MUST_CHECK bool plain_get_decimal(const struct json_node *n, uint32_t precision,
 MUST_CHECK bool plain_get_time(const struct json_node *n, enum plain_time kind,
 			       struct plain_instant *ret);
 
+/* Orders pointers to names for qsort(). Equal names keep their order in the text. */
+int plain_compare_keys(const void *a, const void *b);
 /* Writes a subtree without whitespace. */
 void plain_put_tree(struct buf *out, const struct json_tree *t, uint32_t at);
+/*
+ * A map on the wire can repeat a key, and the last entry wins. Data tools reject repeated names, so
+ * this removes the earlier entries from the JSON that starts at `mark`. Fails with -EBADMSG and an
+ * error message if that JSON is too long to rewrite, or with -ENOMEM.
+ */
+MUST_CHECK int plain_drop_repeats(struct buf *out, size_t mark, char ret_sentence[SENTENCE_MAX]);
 
 #endif

@@ -16,6 +16,7 @@ struct decoder {
 	struct buf *out;
 	size_t limit;	/* for out->len */
 	unsigned depth; /* of the output */
+	bool has_keys;	/* a map has several entries */
 };
 
 static bool put_message(struct decoder *d, const struct proto_node *type, struct proto_record from);
@@ -195,6 +196,7 @@ static bool put_field(struct decoder *d, const struct proto_frame *f,
 	for (bool is_first = true; reader_next(&d->r, field, &v, &one); is_first = false) {
 		if (!is_first)
 			put_word(d, ",");
+		d->has_keys |= is_map && !is_first;
 		if (!(is_map ? put_entry(d, field->target, one) : put_value(d, field, one)))
 			return false;
 	}
@@ -208,6 +210,8 @@ static bool put_object(struct decoder *d, const struct proto_frame *f,
 {
 	bool is_first = true;
 
+	if (!steps_take(&d->r.steps, 4ULL * type->member_cnt + 4))
+		return reader_fail(&d->r, type, "is too large when decoded");
 	if (!open_level(d, type, "{"))
 		return false;
 	for (uint32_t i = 0; i < type->member_cnt; i++) {
@@ -273,14 +277,18 @@ static bool put_message(struct decoder *d, const struct proto_node *type, struct
 int proto_decode(const struct proto *p, const uint8_t *data, size_t len, struct buf *out,
 		 char ret_sentence[SENTENCE_MAX])
 {
-	struct decoder d = { .r.steps = 4096 + p->len + steps_for_value(len),
+	struct decoder d = { .r.steps = MAX(plain_limit(p->len, len) / 2,
+					    steps_for_value(len) / 4 * 3),
 			     .out = out,
 			     .limit = out->len + plain_limit(p->len, len) };
 	struct proto_record message;
 	const struct proto_node *type = get_type(p, data, len, &message, ret_sentence);
+	size_t mark = out->len;
+	int r;
 
 	if (!type)
 		return -EBADMSG;
 	put_message(&d, type, message);
-	return reader_finish(&d.r, ret_sentence);
+	r = reader_finish(&d.r, ret_sentence);
+	return !r && d.has_keys ? plain_drop_repeats(out, mark, ret_sentence) : r;
 }

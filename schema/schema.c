@@ -1,6 +1,7 @@
 #include "schema/schema.h"
 
 #include "base/pattern.h"
+#include "record/json_scan.h"
 #include "schema/avro.h"
 #include "schema/canonical.h"
 #include "schema/json_schema.h"
@@ -158,16 +159,6 @@ void schema_free(struct schema *s)
 	free(s);
 }
 
-bool schema_is_protobuf(const char *text, size_t len)
-{
-	struct sources copy = { 0 };
-	bool is_likely =
-		!sources_add(&copy, "", text, len) && proto_is_likely(copy.v->text, copy.v->len);
-
-	sources_fini(&copy);
-	return is_likely;
-}
-
 enum schema_format schema_format(const struct schema *s)
 {
 	return s->format;
@@ -232,8 +223,7 @@ static int check(struct schema *s, const void *value, size_t len, bool packed,
 		 struct schema_budget *all, struct buf *out, char ret_sentence[SENTENCE_MAX])
 {
 	uint64_t steps = MIN(all->steps, STEPS_TO_CHECK), work = MIN(all->work, PATTERN_WORK);
-	struct schema_budget left = { steps + steps_for_value(len),
-				      work + (uint64_t)len * WORK_FOR_BYTE };
+	struct schema_budget left = { steps + steps_for_value(len), work };
 	int r;
 
 	if (packed && s->avro)
@@ -275,13 +265,23 @@ int schema_encode(struct schema *s, uint32_t id, const void *json, size_t len,
 static int decode_json(const uint8_t *text, size_t len, struct buf *out,
 		       char ret_sentence[SENTENCE_MAX])
 {
-	struct json_tree tree = { 0 };
-	int r = json_tree_parse(&tree, text, len, ret_sentence);
+	struct buf scratch = { 0 };
+	struct json_scanned value;
+	size_t mark = out->len;
+	bool is_valid = json_scan(text, len, PLAIN_DEPTH_MAX, &scratch, &value);
+	int r = buf_err(&scratch);
 
-	if (!r)
-		plain_put_tree(out, &tree, 0);
-	json_tree_fini(&tree);
-	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
+	buf_fini(&scratch);
+	if (!is_valid) {
+		sentence_refuse(ret_sentence,
+				"value: is not JSON, repeats a name, or is nested too deeply");
+		return r ? r : -EBADMSG;
+	}
+	buf_put(out, value.text, value.len);
+	for (size_t i = mark; value.has_line_break && i < out->len; i++)
+		if (out->data[i] == '\n' || out->data[i] == '\r')
+			out->data[i] = ' ';
+	return 0;
 }
 
 int schema_decode(const struct schema *s, const void *value, size_t len, struct buf *out,

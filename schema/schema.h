@@ -51,8 +51,6 @@ MUST_CHECK int schema_new_with(const char *text, size_t len, enum schema_format 
 			       struct schema **ret, char ret_sentence[SENTENCE_MAX]);
 /* Accepts NULL. */
 void schema_free(struct schema *s);
-/* Whether SCHEMA_ANY reads a text that starts like this as Protobuf. */
-bool schema_is_protobuf(const char *text, size_t len);
 enum schema_format schema_format(const struct schema *s);
 /* Convert between a format and its name: "json", "avro" or "protobuf". An unknown name is
  * SCHEMA_ANY. */
@@ -80,7 +78,7 @@ struct schema_budget {
 };
 /* Shared by all values of one write, on top of each value's per-byte allowance. It amounts to one
  * or two seconds. */
-#define SCHEMA_BUDGET ((struct schema_budget){ 200000000U, 1U << 30 })
+#define SCHEMA_BUDGET ((struct schema_budget){ 200000000U, 50000000U })
 /* Validates a value and charges the work to *all. If `packed`, the caller has already removed the
  * SCHEMA_PACK_LEN bytes of the prefix. Fails with -EBADMSG and an error message if the value is
  * invalid or the budget runs out, or with -ENOMEM. */
@@ -100,7 +98,7 @@ MUST_CHECK int schema_encode(struct schema *s, uint32_t id, const void *json, si
 			     struct schema_budget *all, struct buf *out,
 			     char ret_sentence[SENTENCE_MAX]);
 /* Budget for comparing a schema with all earlier versions: about half a second. */
-#define SCHEMA_COMPARE_BUDGET ((struct schema_budget){ 100000000U, 1U << 28 })
+#define SCHEMA_COMPARE_BUDGET ((struct schema_budget){ 100000000U, 20000000U })
 /* Checks that `reader` can read every value that is valid against `writer`. Fails with -EINVAL and
  * an error message if it cannot, or if the budget in *left runs out. */
 MUST_CHECK int schema_reads(const struct schema *reader, const struct schema *writer,

@@ -16,13 +16,15 @@
 /* Budget for validating a value: per-byte allowances and a fixed amount. The fixed amount for
  * patterns is PATTERN_WORK. */
 #define STEPS_FOR_BYTE 64U
-#define WORK_FOR_BYTE 256U
-#define STEPS_FOR_LARGE 8000000U
+#define STEPS_FOR_LARGE_BYTE 11U
+#define LARGE_LEN (1U << 20)
 #define STEPS_TO_CHECK 500000U
 /* Fixed overhead of applying a subschema, matching a pattern and looking up a name. */
 #define LOOK_STEPS 8U
 #define PATTERN_STEPS 20U
 #define NAME_STEPS 8U
+/* Comparing two short numbers. */
+#define NUMBER_STEPS 3U
 /* Number of bytes compared in one step. */
 #define STEP_BYTES 64U
 
@@ -40,10 +42,10 @@ static inline uint64_t steps_to_compile(const struct json_tree *schema)
 	return STEPS_TO_COMPILE + (uint64_t)schema->len * COMPILE_STEPS_FOR_BYTE;
 }
 
-/* The per-byte allowance of one value. Beyond a few hundred kilobytes, it grows more slowly. */
-static inline uint64_t steps_for_value(size_t len)
+/* The per-byte allowance of one value. It stays below 100 ms for values up to LARGE_LEN. */
+static inline uint64_t steps_for_value(uint64_t len)
 {
-	return MIN((uint64_t)len * STEPS_FOR_BYTE, STEPS_FOR_LARGE + (uint64_t)len * 4);
+	return MIN(len * STEPS_FOR_BYTE, MAX(len, (uint64_t)LARGE_LEN) * STEPS_FOR_LARGE_BYTE);
 }
 
 /* Cost of scanning a value's text. Numbers cost more because they are parsed digit by digit. */

@@ -250,9 +250,41 @@ static void test_what_may_follow(void **state)
 	schema_free(more);
 }
 
+#define LOGICAL(type, name) "{\"type\":\"" type "\",\"logicalType\":\"" name "\"}"
+#define DECIMAL(p, s)                                                                              \
+	"{\"type\":\"bytes\",\"logicalType\":\"decimal\",\"precision\":" #p ",\"scale\":" #s "}"
+
+static void test_logical_types_keep_their_meaning(void **state)
+{
+	const char *differ = "schema/type: the logical types differ";
+	const char *narrower = "schema/type: the decimal has another scale or a lower precision";
+
+	reads(LOGICAL("long", "timestamp-micros"), LOGICAL("long", "timestamp-millis"), differ);
+	reads(LOGICAL("long", "timestamp-millis"), LOGICAL("int", "date"), differ);
+	reads(LOGICAL("long", "timestamp-millis"), "\"long\"", NULL);
+	reads(LOGICAL("long", "unknown"), LOGICAL("long", "time-micros"), NULL);
+	reads(DECIMAL(9, 2), DECIMAL(5, 2), NULL);
+	reads(DECIMAL(5, 2), DECIMAL(9, 2), narrower);
+	reads(DECIMAL(9, 3), DECIMAL(9, 2), narrower);
+	reads(DECIMAL(9, 2), "\"string\"", differ);
+}
+
+static void test_a_misspelled_record_is_reported_as_avro(void **state)
+{
+	const char *text = "{\"type\":\"Record\",\"name\":\"P\",\"fields\":[]}";
+	struct schema *s;
+
+	assert_int_equal(schema_new(text, strlen(text), SCHEMA_ANY, &s, sentence), -EINVAL);
+	assert_string_equal(
+		sentence,
+		"schema/type: \"Record\" is neither an Avro type nor a previously defined name");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_logical_types_keep_their_meaning),
+		cmocka_unit_test(test_a_misspelled_record_is_reported_as_avro),
 		cmocka_unit_test(test_a_schema_is_refused_with_the_place),
 		cmocka_unit_test(test_a_default_has_not_too_many_ways),
 		cmocka_unit_test(test_values_as_json),

@@ -81,12 +81,79 @@ static void test_a_schema_is_refused_with_the_place(void **state)
 					"parenthesis (at byte 2)");
 	refused("{\"pattern\":\"a)(b\"}", "schema/pattern: pattern \"a)(b\": unmatched closing "
 					  "parenthesis (at byte 1)");
-	refused("{\"pattern\":\"(a)\\\\1\"}",
-		"schema/pattern: pattern \"(a)\\1\": backreferences are not supported");
-	refused("{\"$ref\":\"other.json\"}", "schema/$ref: cannot be resolved; it must point into "
-					     "this schema or one of its references");
-	refused("{\"$schema\":\"http://json-schema.org/draft-04/schema#\"}",
-		"schema/$schema: is an unsupported draft; use 2020-12 or draft-07");
+	refused("{\"$ref\":\"other.json\"}", "schema/$ref: \"other.json\" is neither in this "
+					     "schema nor in one of its references");
+	refused("{\"$schema\":\"http://json-schema.org/draft-03/schema#\"}",
+		"schema/$schema: is an unsupported draft; use 4, 6, 7, 2019-09 or 2020-12");
+}
+
+static void test_drafts_are_recognized(void **state)
+{
+	check("{\"$schema\":\"https://json-schema.org/draft-04/schema\",\"minimum\":1,"
+	      "\"exclusiveMinimum\":true}",
+	      "1", "value: 1 is not above 1");
+	check("{\"$schema\":\"http://json-schema.org/draft-06/"
+	      "schema#\",\"if\":true,\"then\":false}",
+	      "1", NULL);
+	check("{\"$schema\":\"https://json-schema.org/draft/2019-09/"
+	      "schema\",\"$recursiveAnchor\":true,"
+	      "\"maxItems\":1,\"items\":[{\"$recursiveRef\":\"#\"}]}",
+	      "[[1,2]]", "value/0: has 2 elements, but must have at most 1");
+	/* Without "$schema", only a construct of draft 7 selects that draft. */
+	check("{\"items\":[true],\"additionalItems\":false}", "[1,2]",
+	      "value/1: is not allowed by its schema");
+	check("{\"$id\":\"#/a\",\"dependencies\":{\"a\":[\"b\"]}}", "{\"a\":1}",
+	      "value: lacks \"b\"");
+	refused("{\"prefixItems\":[1]}",
+		"schema/prefixItems/0: is not a schema; expected an object, true or false");
+}
+
+/* Both arguments are the content of a JSON string. */
+static void matches(const char *pattern, const char *text, bool yes)
+{
+	char schema[200], value[200];
+
+	snprintf(schema, sizeof(schema), "{\"not\":{\"pattern\":\"%s\"}}", pattern);
+	snprintf(value, sizeof(value), "\"%s\"", text);
+	check(schema, value, yes ? "value: matches the schema in \"not\"" : NULL);
+}
+
+static void test_patterns_follow_ecma_262(void **state)
+{
+	matches("^a\\\\sb$", "a\\u3000b", true);
+	matches("[\\\\S]", "\\u00a0", false);
+	matches("^.+$", "a\\rb", false);
+	matches("\\\\v", "\\n", false);
+	matches("^[\\\\w-.]+[+-\\\\d]$", "a-b.c-", true);
+	matches("^[.a.][[]$", "a[", true);
+	matches("^\\\\p{Letter}\\\\ud83d\\\\ude00$", "é😀", true);
+	matches("^(a|b)\\\\1$", "ab", false);
+	/* Stored schemas can use PCRE2's extensions. */
+	matches("(?is)\\\\A[[:alpha:].].\\\\Q.\\\\s\\\\E\\\\z", "A\\n.\\\\S", true);
+	refused("{\"pattern\":\"(?i)[a-😀a-😀a-😀a-😀a-😀a-😀a-😀a-😀a-😀a-😀a-😀a-😀]\"}",
+		"schema/pattern: pattern has too many wide ranges with (?i)");
+	matches("^(?x) a # [\\n \\\\s", "a ", true);
+}
+
+static void test_ordinary_large_values_are_accepted(void **state)
+{
+	static const char *const patterns[] = {
+		"^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$",
+		"^(?!\\\\s*$).+", "^(.|\\\\n)*$", "\\\\S"
+	};
+	char *text = calloc(1, 1000003), schema[200];
+
+	assert_non_null(text);
+	memset(text, 'a', 1000002);
+	text[0] = text[1000001] = '"';
+	for (unsigned i = 0; i < ARRAY_CNT(patterns); i++) {
+		snprintf(schema, sizeof(schema), "{\"pattern\":\"%s\"}", patterns[i]);
+		check(schema, text, NULL);
+	}
+	/* The budget ends this search early. */
+	check("{\"pattern\":\"(?=.*x)(?=.*y)\"}", text,
+	      "value: matching a pattern in the schema would take too long");
+	free(text);
 }
 
 static void test_nothing_stands_still(void **state)
@@ -367,7 +434,7 @@ static void test_to_compare_is_counted(void **state)
 		list += sprintf(list, "%s\"n%d\"", i ? "," : "", i);
 	strcpy(end, "}}");
 	strcpy(list, "]}");
-	covers(wide, narrow, false);
+	covers(wide, narrow, true);
 	covers(required, required, true);
 	assert_int_equal(schema_new(required, strlen(required), SCHEMA_JSON, &s, sentence), 0);
 	for (; !schema_may_follow(s, s, 7, COMPATIBILITY_BACKWARD_ALL, &left, sentence); cnt++)
@@ -446,12 +513,33 @@ static void test_a_schema_that_refers_to_itself(void **state)
 	is_wider(wide, narrow);
 }
 
+static void test_annotations_do_not_affect_compatibility(void **state)
+{
+	static const char text[] =
+		"{\"title\":\"%s\",\"$defs\":{\"a\":{\"type\":\"%s\",\"default\":\"%s\"}},"
+		"\"if\":{\"required\":[\"b\"]},\"then\":{\"items\":{\"$ref\":\"#/$defs/a\"}},"
+		"\"properties\":{\"title\":{\"contains\":{\"$ref\":\"#\"},\"maxContains\":1,"
+		"\"unevaluatedItems\":false}}}";
+	char a[400], b[400];
+
+	snprintf(a, sizeof(a), text, "one", "string", "x");
+	snprintf(b, sizeof(b), text, "two", "string", "y");
+	covers(a, b, true);
+	snprintf(b, sizeof(b), text, "one", "number", "x");
+	covers(a, b, false);
+	covers(b, a, false);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_misfit_names_place_and_reason),
 		cmocka_unit_test(test_a_schema_is_refused_with_the_place),
 		cmocka_unit_test(test_nothing_stands_still),
+		cmocka_unit_test(test_drafts_are_recognized),
+		cmocka_unit_test(test_patterns_follow_ecma_262),
+		cmocka_unit_test(test_ordinary_large_values_are_accepted),
+		cmocka_unit_test(test_annotations_do_not_affect_compatibility),
 		cmocka_unit_test(test_patterns_have_a_bound_together),
 		cmocka_unit_test(test_long_lists_are_counted),
 		cmocka_unit_test(test_values_of_a_write_have_a_bound_together),
