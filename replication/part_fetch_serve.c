@@ -93,6 +93,43 @@ static int put_senders(struct part_replica *pr, bool may_restart, size_t batches
 	return buf_err(out);
 }
 
+static bool has_gaps(const struct parts *all)
+{
+	struct copy_reader reader;
+
+	return copy_reader_init(&reader, all->batches.data, all->batches.len) || reader.is_cleaned;
+}
+
+/*
+ * Sends the response to a fetch at `offset` before that fetch arrives, so that a follower that is
+ * far behind need not wait for it. The follower ignores it unless its log ends there.
+ */
+static void send_ahead(struct part_replica *pr, struct follower *to, struct replica_answer a,
+		       int64_t offset)
+{
+	struct parts *all = all_of(pr);
+	struct plog *log = pr->part->log;
+	int r = offset < log->next_offset ? export_batches(pr, offset) : -ENODATA;
+
+	to->ahead_from = to->ahead_end = offset;
+	if (r == -EAGAIN)
+		prefetch(pr);
+	/* After a gap, the follower's last epoch cannot be predicted. */
+	if (r || has_gaps(all) || plog_epoch_before(log, offset, &a.last_epoch))
+		return;
+	a.end = offset;
+	to->ahead_end = all->exported.next;
+	all->copies.out_bytes += all->batches.len;
+	all->events.give(all->events.ctx, pr->part, to->fetch.node, &a, all->batches.data,
+			 all->batches.len);
+}
+
+/* Whether the response to this fetch was sent ahead. If the fetch comes again, that was lost. */
+static bool is_answered(const struct follower *to, const struct replica_answer *a)
+{
+	return !a->is_cut && to->fetch.end == to->ahead_from && to->ahead_end > to->ahead_from;
+}
+
 static void respond(struct part_replica *pr, unsigned i, struct replica_answer *a)
 {
 	struct parts *all = all_of(pr);
@@ -110,6 +147,12 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 	PRE(a->is_cut || f->end <= pr->r.end);
 	a->start = log->start_offset;
 	a->start_pos = log->start_pos;
+	if (has_more && is_answered(&pr->followers[i], a)) {
+		pr->followers[i].is_waiting = false;
+		pr->followers[i].told_ms = all->mono_ms;
+		send_ahead(pr, &pr->followers[i], *a, pr->followers[i].ahead_end);
+		return;
+	}
 	if (has_more)
 		r = export_batches(pr, from);
 	if (r == -EAGAIN) {
@@ -138,10 +181,8 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 			 with_senders.len ? with_senders.data : all->batches.data,
 			 MAX(with_senders.len, len));
 	buf_fini(&with_senders);
-	/* Read ahead while the follower stores this response. */
-	if (has_more && all->exported.next < log->next_offset &&
-	    export_batches(pr, all->exported.next) == -EAGAIN)
-		prefetch(pr);
+	if (has_more && f->end == from && !has_gaps(all))
+		send_ahead(pr, &pr->followers[i], *a, all->exported.next);
 }
 
 static bool has_news(const struct part_replica *pr, unsigned i)

@@ -30,7 +30,9 @@ struct follower {
 	struct replica_fetch fetch;
 	bool is_waiting;    /* the fetch is pending */
 	int64_t told_start; /* the log start in the last response */
-	int64_t told_ms;    /* the time of the last response or prompt */
+	/* While it catches up: the start and the end of the records that were sent unasked. */
+	int64_t ahead_from, ahead_end;
+	int64_t told_ms; /* the time of the last response or prompt */
 };
 
 struct log_end {

@@ -482,7 +482,7 @@ static int append_late(struct plog *p, int64_t now_ms, const struct iovec *iov, 
  * room that they never use. Where there is no room for this, the write itself says whether there
  * is some for it.
  */
-static void allocate_ahead(struct plog *p, uint64_t len)
+void plog_allocate_ahead(struct plog *p, uint64_t len)
 {
 	struct segment *seg = plog_active(p);
 	uint64_t end = seg->data_len + len, ahead = MIN(seg->data_len, DATA_AHEAD_MAX);
@@ -503,7 +503,7 @@ static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 	struct segment *seg = plog_active(p);
 	int r;
 
-	allocate_ahead(p, h->data_len);
+	plog_allocate_ahead(p, h->data_len);
 	r = disk_write(p->disk, seg->meta_fd, desc->data, desc->len, seg->meta_len);
 	if (!r && h->data_len)
 		r = write_pieces(p, iov, iov_cnt);

@@ -148,6 +148,8 @@ class Return:
         away.proc.kill()
         away.proc.wait()
         bench.client("append", "--path", pattern, "--size", 64 << 10, "--bytes", bench.away_len)
+        # All brokers share one disk here, so the others must not be writing back.
+        call(["sync", "--file-system", bench.dir], COPY_LIMIT_S)
         try:
             began = time.monotonic()
             measure(side.cluster, leader, topic)
@@ -159,14 +161,22 @@ class Return:
 
     def catch_up(self):
         def measure(cluster, leader, topic):
+            limit = time.monotonic() + COPY_LIMIT_S
             cluster.start()
+            # Polling every mount would take a core away from the brokers.
+            with Changes() as changes:
+                while (cluster.status(cluster.nodes[leader], topic)[0]["isr"].count(",") < 2 and
+                       time.monotonic() < limit):
+                    changes.wait([cluster.nodes[leader].proc.pid], 0.05)
             cluster.wait_in_sync(topic)
         return self.away(measure)
 
-    def copy(self):
+    def copy(self, syncs=False):
         def measure(cluster, leader, topic):
             files = os.path.join(cluster.data_dirs[leader - 1], topic + "-0")
             call(["cp", "-r", files, self.bench.sub("copy")], COPY_LIMIT_S)
+            if syncs:
+                call(["sync", "--file-system", self.bench.dir], COPY_LIMIT_S)
         try:
             return self.away(measure)
         finally:
@@ -365,8 +375,11 @@ def rows(bench, Row, Metric):
                "median", "ns", under=None),
         Metric("  worst of %d" % MEMBER_KILLS, "max_ns", "ns", under=None, limit=1e9)], rounds=1))
     back = Return(bench)
-    found.append(Row("copied-return", "cluster", {"cp": back.copy, "topicfs": back.catch_up}, [
-        Metric("  a follower catches up", "bytes", "MB/s", under="cp", least=0.7)], rounds=3))
+    found.append(Row("copied-return", "cluster", {
+        "cp": back.copy, "cp, sync": lambda: back.copy(True), "topicfs": back.catch_up}, [
+            Metric("  a follower catches up", "bytes", "MB/s", under="cp", least=0.7),
+            Metric("    against a copy that is durable too", "bytes", "MB/s", under="cp, sync")],
+        rounds=3))
     found.append(Row("copied-idle", "cluster", {
         "one broker": lambda: {"rss": bench.empty_rss()}, "topicfs": idle(bench)}, [
             Metric("  idle RSS", "rss", "KiB", under="one broker", limit=24 << 10)], rounds=1))
