@@ -304,6 +304,11 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 	struct completion *token;
 	int r;
 
+	if (is_deleted && !strcmp(name, GLOBAL_CONFIG)) {
+		fs_refuse(req, -EPERM, dir, name,
+			  "this file always exists: to reset a setting, write NAME= to it");
+		return;
+	}
 	if (is_deleted ? !name[1] || name[1 + strspn(name + 1, "0123456789")]
 		       : parse_version(name, &v) && is_view(v.format)) {
 		fs_refuse(req, -EPERM, dir, name, "this is not a version: remove %s instead",
