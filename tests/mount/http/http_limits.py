@@ -92,4 +92,8 @@ assert_eq((1, 1), (bad.returncode, bad.stderr.count("\n")))
 assert "with this --tls-cert and --tls-key" in bad.stderr, bad.stderr
 with Broker(), Web("--tls-cert", "cert.pem", "--tls-key", "key.pem", tls="cert.pem") as web:
     assert_eq(201, web.post(MESSAGES, {"value": "x" * 1000}).status)
+    web.http.request("POST", API + MESSAGES, (b"x" * MIB for _ in range(130)),
+                     {"Content-Type": "text/plain"})
+    with web.http.getresponse() as response:
+        assert_eq(413, json.load(response)["status"])
     assert_eq("x" * 1000, web.get(MESSAGES + "?from=-1").json["messages"][0]["value"])

@@ -198,6 +198,15 @@ def modes() -> None:
     assert_errno("EPERM", os.unlink, S + "c/config")
 
 
+def long_search() -> None:
+    """After a restart, the broker needs several steps to compare with this many bytes."""
+    schemas = [{**record("Long"), "doc": str(n) * 450000} for n in range(8)]
+    ids = [register(f"long{n}", body(schema)) for n, schema in enumerate(schemas)]
+    broker.kill()
+    broker.start()
+    assert_eq(ids[-1], register("long", body(schemas[-1], indent=1)))
+
+
 def permissions(other: Client) -> None:
     """A reference needs read permission on everything that it reaches."""
     sent = body(record("Mine", order="Order"), ref("Order", "order"))
@@ -221,5 +230,6 @@ with Broker() as broker, Web(*OPTIONS, token="first") as web:
     diamonds()
     checks()
     modes()
+    long_search()
     if OPTIONS:
         permissions(web.another("second"))

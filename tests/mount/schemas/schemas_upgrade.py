@@ -16,6 +16,7 @@ NEW = {
     "refers/1": 'reference subject=money version=1 name=Money\n["null","Money"]',
     "proto/1": 'syntax = "proto3"; message M {}',
     "pattern/1": json.dumps({"pattern": r"\p{L}"}),
+    "draft/1": '{"$schema":"http://json-schema.org/draft-04/schema#"}',
     "money/config": "mode=readwrite\n",
     "@config": "compatibility=full\n",
 }
@@ -85,7 +86,7 @@ one, two, three = cluster
 mount = Mount("client", [node.port for node in cluster])
 three.argv[0] = mount.argv[0] = OLD
 with cluster, mount:
-    for subject in "money", "spaced", "later", "refers", "proto", "pattern":
+    for subject in "money", "spaced", "later", "refers", "proto", "pattern", "draft":
         os.mkdir(three.path("schemas/" + subject))
     write(three, "money/1", MONEY)
     check_gated(one)
