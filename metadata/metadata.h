@@ -163,9 +163,6 @@ struct metadata_result {
 	/* Partitions of any topic may have changed: their versions say which. Where it is false,
 	 * only those of the topic above may. */
 	bool placements;
-	/* INSYNC: as in the command, whose bytes it borrows. No other partition has changed. */
-	const uint8_t *insync;
-	uint16_t insync_cnt;
 	char sentence[SENTENCE_MAX]; /* why refused, else "" */
 };
 

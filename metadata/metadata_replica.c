@@ -443,8 +443,6 @@ void metadata_move_cluster(struct metadata *md, const struct metadata_cmd *cmd,
 		md->members = cmd->members;
 		break;
 	case METADATA_INSYNC:
-		ret->insync = cmd->insync;
-		ret->insync_cnt = cmd->insync_cnt;
 		for (unsigned i = 0; i < cmd->insync_cnt; i++) {
 			metadata_get_insync(cmd, i, &change);
 			ret->placements |= change_insync(md, cmd->node, &change);

@@ -177,9 +177,8 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 			b->host.ready = true;
 		/* What stands in the log before this life's registration is not acted upon: it may
 		 * appoint an earlier life. */
-		if (b->host.cluster && was_ready && res->kind == METADATA_INSYNC)
-			cluster_on_insync(b->host.cluster, res);
-		else if (b->host.cluster && b->host.ready && (res->placements || !was_ready))
+		if (b->host.cluster && b->host.ready &&
+		    ((res->placements && res->kind != METADATA_INSYNC) || !was_ready))
 			cluster_on_placed(b->host.cluster, NULL);
 	}
 	if (res->err && creates_topic(res->kind) && b->host.groups)

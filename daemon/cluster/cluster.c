@@ -559,6 +559,7 @@ void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *
 					.propose = send_proposal,
 					.answer = complete_change,
 					.replaced = replaced,
+					.insync_changed = parts_on_insync,
 					.heard = places_on_heard };
 	if (disk_random(host->disk, &ret->seed, sizeof(ret->seed)))
 		ret->seed = (uint64_t)host->now_ms;

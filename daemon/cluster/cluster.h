@@ -52,8 +52,6 @@ void cluster_begin_anew(struct cluster *c);
 void cluster_on_placed(struct cluster *c, struct be_topic *t);
 /* The same for one partition. */
 void cluster_on_elected(struct cluster *c, struct be_topic *t, uint32_t partition);
-/* The same for the partitions of an applied METADATA_INSYNC. */
-void cluster_on_insync(struct cluster *c, const struct metadata_result *res);
 /* Sets the events that send messages to other brokers. Their context is the host. */
 void cluster_part_events(struct part_events *events);
 /* Sends a forwarded request, such as one for a consumer group, or its response. */

@@ -205,6 +205,8 @@ void groups_step(struct cluster *c);
 void parts_on_message(struct cluster *c, uint32_t node, const struct wire_message *m);
 /* Periodically broadcasts the reassignment progress of the partitions that this broker leads. */
 void parts_tell_moves(struct cluster *c);
+/* Implements quorum_options.insync_changed. */
+void parts_on_insync(void *ctx, const struct metadata_cmd *cmd);
 /* Proposes the ISR changes collected so far. */
 void parts_propose(struct cluster *c);
 

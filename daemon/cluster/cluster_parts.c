@@ -443,15 +443,15 @@ void cluster_on_placed(struct cluster *c, struct be_topic *t)
 	}
 }
 
-void cluster_on_insync(struct cluster *c, const struct metadata_result *res)
+void parts_on_insync(void *ctx, const struct metadata_cmd *cmd)
 {
-	const struct metadata_cmd cmd = { .insync = res->insync, .insync_cnt = res->insync_cnt };
+	struct cluster *c = ctx;
 
-	for (unsigned i = 0; i < cmd.insync_cnt; i++) {
+	for (unsigned i = 0; c->host->ready && i < cmd->insync_cnt; i++) {
 		struct metadata_insync change;
 		struct be_topic *t;
 
-		metadata_get_insync(&cmd, i, &change);
+		metadata_get_insync(cmd, i, &change);
 		t = host_topic_by_id(c->host, change.topic_id);
 		if (t && !t->deleted && change.partition < t->part_cnt)
 			cluster_on_elected(c, t, change.partition);

@@ -657,8 +657,11 @@ static int apply(struct metalog *m, uint64_t to)
 			break;
 		}
 		m->fn(m->ctx, &res, 0);
-		if (e->kind == RAFT_COMMAND && !metadata_cmd_decode(mem.data, mem.len, &cmd))
-			on_own_applied(m, &cmd, i, &res);
+		if (e->kind != RAFT_COMMAND || metadata_cmd_decode(mem.data, mem.len, &cmd))
+			continue;
+		if (cmd.kind == METADATA_INSYNC && res.placements && q->o.insync_changed)
+			q->o.insync_changed(q->o.ctx, &cmd);
+		on_own_applied(m, &cmd, i, &res);
 	}
 	buf_fini(&mem);
 	return r == -ENOMEM ? 0 : r;

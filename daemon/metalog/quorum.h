@@ -33,6 +33,8 @@ struct quorum_options {
 	/* Called at startup for each broker address in the log, in order. The entries may not be
 	 * committed. */
 	void (*heard)(void *ctx, uint32_t node, const char *address);
+	/* A METADATA_INSYNC has changed some of the partitions that it names. May be NULL. */
+	void (*insync_changed)(void *ctx, const struct metadata_cmd *cmd);
 };
 
 /* A voter's ID combines its node ID and its data directory, so a wiped broker is a new voter. */
