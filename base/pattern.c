@@ -20,7 +20,7 @@ struct pattern {
 	size_t size;
 	uint32_t item_cost;  /* the fixed cost of a callback, in quarter steps */
 	uint32_t class_cost; /* the most quarter steps that testing one character can take */
-	bool has_backrefs, has_properties;
+	bool has_backrefs, has_properties, has_lookahead;
 };
 
 /*
@@ -161,7 +161,11 @@ bool pattern_is_match(const struct pattern *p, const char *name)
 #define BACKTRACK_STEPS_FOR_BYTE 2U
 /* The cost of a callback and its item, in quarter steps. */
 #define BACKTRACK_ITEM_COST 20U
-#define DFA_ITEM_COST 22U
+#define DFA_ITEM_COST 16U
+/* The DFA engine's further cost for moving to another character, and for each branch that it
+ * already follows there. */
+#define DFA_MOVE_COST 22U
+#define DFA_BRANCH_COST 3U
 
 /* An item is a character, a class or the bracket of a group, with its quantifier. */
 struct item {
@@ -253,6 +257,7 @@ static int survey_item(pcre2_callout_enumerate_block *b, void *ctx)
 		item->reach = UINT32_MAX;
 	item->is_possessive = len > 2 && text[len - 1] == '+' && strchr("*+}", text[len - 2]);
 	item->is_lookaround = *text == '(' && len > 1 && text[len - 1] != ':';
+	s->p->has_lookahead |= !strncmp(text, "(?=", 3) || !strncmp(text, "(?!", 3);
 	cost = 2 + list_len(text, len, &s->p->has_properties);
 	s->p->class_cost = MAX(s->p->class_cost, cost);
 	return 0;
@@ -385,6 +390,7 @@ struct search {
 	pcre2_match_context *context;
 	pcre2_match_data *data;
 	uint64_t left, item_cost, char_cost;
+	uint64_t branch_cnt; /* consecutive callbacks at `pos` */
 	bool is_dfa;
 };
 
@@ -407,6 +413,9 @@ static int on_item(pcre2_callout_block *b, void *ctx)
 		cost *= 2;
 	else
 		cost *= 1 + (item->is_possessive ? rest : chars);
+	s->branch_cnt = pos == s->pos ? MIN(s->branch_cnt + 1, (uint64_t)BRANCH_MAX) : 0;
+	if (s->is_dfa)
+		cost += s->branch_cnt ? s->branch_cnt * DFA_BRANCH_COST : DFA_MOVE_COST;
 	s->pos = pos;
 	return charge(s, cost + (1 + chars) * s->char_cost) ? 0 : PCRE2_ERROR_CALLOUT;
 }
@@ -486,9 +495,9 @@ int pattern_search(const struct pattern *p, const char *text, size_t len, uint64
 		r = search_backtracking(&s);
 	pcre2_set_callout(s.context, NULL, NULL);
 	if (r < PCRE2_ERROR_NOMATCH && !p->has_backrefs)
-		r = search_dfa(&s, false);
+		r = p->has_lookahead ? PCRE2_ERROR_MATCHLIMIT : search_dfa(&s, false);
 	pcre2_set_callout(s.context, on_item, &s);
-	if (r == PCRE2_ERROR_MATCHLIMIT && s.is_dfa && p->counted)
+	if (r == PCRE2_ERROR_MATCHLIMIT && !p->has_backrefs && p->counted)
 		r = search_dfa(&s, true);
 	pcre2_match_data_free(s.data);
 	pcre2_match_context_free(s.context);

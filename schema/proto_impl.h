@@ -139,9 +139,10 @@ struct proto_build {
 	uint64_t steps;
 	int err;
 	char *message;
-	struct proto_node spare; /* stands in for a node that could not be allocated */
+	struct proto_node spare; /* replaces a node that could not be allocated */
 };
 
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): n is declared here. */
 #define PROTO_EACH(n, parent) for (struct proto_node *n = (parent)->first; n; n = n->next)
 
 static inline bool proto_is_message(const struct proto_node *field)

@@ -1,5 +1,6 @@
 #include "schema/schema.h"
 
+#include "base/hash.h"
 #include "base/pattern.h"
 #include "record/json_scan.h"
 #include "schema/avro.h"
@@ -17,6 +18,14 @@
 /* The value tree is freed after a check if it has grown beyond this many nodes or bytes. */
 #define REUSE_CNT_MAX 65536U
 
+/* The last value whose rejection was expensive. A rejected write is validated again to find its bad
+ * lines, which must not multiply the time that one value takes. */
+struct rejection {
+	size_t len; /* 0: none */
+	uint64_t hash[2];
+	char message[SENTENCE_MAX];
+};
+
 struct schema {
 	enum schema_format format;
 	struct sources sources; /* borrowed by the compiled form below */
@@ -24,6 +33,7 @@ struct schema {
 	struct avro *avro;
 	struct proto *proto;
 	struct json_tree value; /* the last value checked; its memory is reused */
+	struct rejection rejection;
 };
 
 static const char *const format_names[] = { "any", "json", "avro", "protobuf" };
@@ -219,19 +229,42 @@ static int check_text(struct schema *s, const void *text, size_t len, struct sch
 	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
 }
 
+/* `mode` separates the ways to interpret a value. */
+static bool was_rejected(const struct rejection *last, const void *value, size_t len, uint64_t mode)
+{
+	uint64_t hash[2];
+
+	if (!len || len != last->len)
+		return false;
+	hash_xxh3_128(value, len, mode, hash);
+	return hash[0] == last->hash[0] && hash[1] == last->hash[1];
+}
+
 static int check(struct schema *s, const void *value, size_t len, bool packed,
 		 struct schema_budget *all, struct buf *out, char ret_sentence[SENTENCE_MAX])
 {
 	uint64_t steps = MIN(all->steps, STEPS_TO_CHECK), work = MIN(all->work, PATTERN_WORK);
 	struct schema_budget left = { steps + steps_for_value(len), work };
+	uint64_t start = left.steps + left.work, mode = packed ? 1 : out ? 2 : 0;
 	int r;
 
+	if (was_rejected(&s->rejection, value, len, mode)) {
+		sentence_refuse(ret_sentence, "%s", s->rejection.message);
+		return -EBADMSG;
+	}
 	if (packed && s->avro)
 		r = avro_check_bytes(s->avro, value, len, &left.steps, ret_sentence);
 	else if (packed && s->proto)
 		r = proto_check(s->proto, value, len, &left.steps, ret_sentence);
 	else
 		r = check_text(s, value, len, &left, out, ret_sentence);
+	/* With less than the full budget, the same value could pass later. */
+	if (r == -EBADMSG && steps == STEPS_TO_CHECK && work == PATTERN_WORK &&
+	    start - left.steps - left.work > STEPS_TO_CHECK) {
+		s->rejection.len = len;
+		hash_xxh3_128(value, len, mode, s->rejection.hash);
+		sentence_refuse(s->rejection.message, "%s", ret_sentence);
+	}
 	all->steps -= steps - MIN(steps, left.steps);
 	all->work -= work - MIN(work, left.work);
 	return r;

@@ -530,9 +530,31 @@ static void test_annotations_do_not_affect_compatibility(void **state)
 	covers(b, a, false);
 }
 
+static void test_an_expensive_rejection_is_not_repeated(void **state)
+{
+	struct schema *s = compile("{\"pattern\":\"(?=a*b)\"}");
+	struct schema_budget all = SCHEMA_BUDGET;
+	char text[20000];
+
+	memset(text, 'a', sizeof(text));
+	text[0] = text[sizeof(text) - 1] = '"';
+	assert_int_equal(schema_check(s, text, sizeof(text), false, &all, sentence), -EBADMSG);
+	assert_true(all.work < SCHEMA_BUDGET.work);
+	all = SCHEMA_BUDGET;
+	*sentence = '\0';
+	assert_int_equal(schema_check(s, text, sizeof(text), false, &all, sentence), -EBADMSG);
+	assert_string_equal(sentence,
+			    "value: matching a pattern in the schema would take too long");
+	assert_true(all.work == SCHEMA_BUDGET.work);
+	text[1] = 'b';
+	assert_int_equal(schema_check(s, text, sizeof(text), false, &all, sentence), 0);
+	schema_free(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_an_expensive_rejection_is_not_repeated),
 		cmocka_unit_test(test_a_misfit_names_place_and_reason),
 		cmocka_unit_test(test_a_schema_is_refused_with_the_place),
 		cmocka_unit_test(test_nothing_stands_still),
