@@ -165,18 +165,29 @@ static void put_headers(struct buf *b, const uint8_t *headers, size_t len)
 	put_header_array(b, headers, len);
 }
 
-/* Appends the fields that start both a record and an acknowledgment. */
-static void put_place(struct buf *b, const char *topic, uint32_t partition, int64_t offset,
-		      int64_t timestamp_ms)
+/* Appends the start of a line, up to the value of the offset. */
+static void put_partition(struct buf *b, const char *topic, uint32_t partition)
 {
 	PUT_LITERAL(b, "{\"topic\":");
 	json_put_string(b, topic, strlen(topic));
 	PUT_LITERAL(b, ",\"partition\":");
 	json_text_put_i64(b, partition);
 	PUT_LITERAL(b, ",\"offset\":");
-	json_text_put_i64(b, offset);
+}
+
+static void put_timestamp(struct buf *b, int64_t timestamp_ms)
+{
 	PUT_LITERAL(b, ",\"timestamp\":");
 	json_text_put_i64(b, timestamp_ms);
+}
+
+/* Appends the fields that start both a record and an acknowledgment. */
+static void put_place(struct buf *b, const char *topic, uint32_t partition, int64_t offset,
+		      int64_t timestamp_ms)
+{
+	put_partition(b, topic, partition);
+	json_text_put_i64(b, offset);
+	put_timestamp(b, timestamp_ms);
 }
 
 void json_put_record(struct buf *out, const char *topic, uint32_t partition, const struct record *r)
@@ -213,47 +224,60 @@ void jsonl_writer_fini(struct jsonl_writer *w)
 {
 	buf_fini(&w->decoded);
 	buf_fini(&w->scratch);
+	buf_fini(&w->before);
+	buf_fini(&w->after);
 }
 
-/* The result borrows the data or w->decoded. Running out of memory sets the error of `out`. */
-static struct content classify(struct jsonl_writer *w, struct buf *out, const uint8_t *data,
-			       size_t len)
+static void scan_content(struct jsonl_writer *w, struct buf *out, struct content *c)
 {
-	struct content c = { IS_TEXT, { data, len, false }, jsonl_is_packed(data, len) };
+	const bool is_in_braces = c->json.text[0] == '{' && c->json.text[c->json.len - 1] == '}';
 	struct json_scanned json;
 
-	if (c.is_packed) {
+	if (is_in_braces && w->skips_scan) {
+		c->kind = IS_OBJECT;
+		return;
+	}
+	/* The line itself is one level. */
+	if (!json_scan(c->json.text, c->json.len, JSON_DEPTH_MAX - 1, &w->scratch, &json)) {
+		if (w->scratch.err)
+			out->err = w->scratch.err;
+		w->scratch.err = 0;
+	} else if (*json.text == '{' || (*json.text == '"' && c->is_packed)) {
+		c->kind = *json.text == '{' ? IS_OBJECT : IS_STRING;
+		c->json = json;
+	}
+	w->irregular_cnt += is_in_braces && (c->kind != IS_OBJECT || c->json.has_line_break);
+}
+
+/* *ret borrows the data or w->decoded. Running out of memory sets the error of `out`. */
+static inline void classify(struct jsonl_writer *w, struct buf *out, const uint8_t *data,
+			    size_t len, struct content *ret)
+{
+	*ret = (struct content){ IS_TEXT, { data, len, false }, jsonl_is_packed(data, len) };
+	if (ret->is_packed) {
 		int r;
 
-		buf_reset(&w->decoded);
+		w->decoded.len = 0;
+		w->decoded.err = 0;
 		r = w->decode ? w->decode(w, data, len, &w->decoded) : -ENOENT;
 		if (r == -ENOMEM)
 			out->err = r;
 		if (r) {
-			c.kind = IS_BINARY;
-			return c;
+			ret->kind = IS_BINARY;
+			return;
 		}
-		c.json = (struct json_scanned){ w->decoded.data, w->decoded.len, false };
+		ret->json.text = w->decoded.data;
+		ret->json.len = w->decoded.len;
 	}
 	/* Most text is ruled out by its first byte. */
-	if (!c.is_packed && len && *data > ' ' && *data < '{')
-		return c;
-	/* The line itself is one level. */
-	if (!json_scan(c.json.text, c.json.len, JSON_DEPTH_MAX - 1, &w->scratch, &json)) {
-		if (w->scratch.err)
-			out->err = w->scratch.err;
-		w->scratch.err = 0;
-	} else if (*json.text == '{' || (*json.text == '"' && c.is_packed)) {
-		c.kind = *json.text == '{' ? IS_OBJECT : IS_STRING;
-		c.json = json;
-	}
-	return c;
+	if (ret->json.len && (ret->is_packed || *data <= ' ' || *data >= '{'))
+		scan_content(w, out, ret);
 }
 
 static void put_on_one_line(struct buf *out, const struct json_scanned *json)
 {
 	if (!json->has_line_break) {
-		buf_put(out, json->text, json->len);
+		put_short(out, (const char *)json->text, json->len);
 		return;
 	}
 	if (buf_reserve(out, json->len))
@@ -282,7 +306,7 @@ static void put_key(struct jsonl_writer *w, struct buf *out, const struct record
 		PUT_LITERAL(out, ",\"key\":null,\"key_json\":{},\"key_base64\":\"\"");
 		return;
 	}
-	c = classify(w, out, r->key, r->key_len);
+	classify(w, out, r->key, r->key_len, &c);
 	PUT_LITERAL(out, ",\"key\":");
 	/* The exact bytes select the partition, so either `key` or `key_base64` preserves them. */
 	has_text = c.is_packed ? put_as_text(out, &c) : json_text_put(out, r->key, r->key_len);
@@ -309,7 +333,7 @@ static void put_value(struct jsonl_writer *w, struct buf *out, const struct reco
 		PUT_LITERAL(out, ",\"value\":null,\"value_text\":null,\"value_base64\":null");
 		return;
 	}
-	c = classify(w, out, r->value, r->value_len);
+	classify(w, out, r->value, r->value_len, &c);
 	if (c.kind == IS_OBJECT) {
 		PUT_LITERAL(out, ",\"value\":");
 		put_on_one_line(out, &c.json);
@@ -325,10 +349,36 @@ static void put_value(struct jsonl_writer *w, struct buf *out, const struct reco
 	json_text_put_base64(out, r->value, r->value_len);
 }
 
+/* Like put_place(). Consecutive records usually differ only in their offsets. */
+static void put_cached_place(struct jsonl_writer *w, struct buf *out, const char *topic,
+			     uint32_t partition, const struct record *r)
+{
+	if (w->topic != topic || w->partition != partition) {
+		buf_reset(&w->before);
+		put_partition(&w->before, topic, partition);
+		w->topic = topic;
+		w->partition = partition;
+	}
+	if (!w->after.len || w->timestamp_ms != r->timestamp_ms) {
+		buf_reset(&w->after);
+		put_timestamp(&w->after, r->timestamp_ms);
+		w->timestamp_ms = r->timestamp_ms;
+	}
+	if (w->before.err || w->after.err) {
+		out->err = -ENOMEM;
+		w->topic = NULL;
+		w->after.len = 0;
+		return;
+	}
+	put_short(out, (const char *)w->before.data, w->before.len);
+	json_text_put_i64(out, r->offset);
+	put_short(out, (const char *)w->after.data, w->after.len);
+}
+
 void jsonl_put_record(struct jsonl_writer *w, struct buf *out, const char *topic,
 		      uint32_t partition, const struct record *r)
 {
-	put_place(out, topic, partition, r->offset, r->timestamp_ms);
+	put_cached_place(w, out, topic, partition, r);
 	put_key(w, out, r);
 	put_value(w, out, r);
 	if (!r->headers_len) {

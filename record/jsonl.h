@@ -20,7 +20,18 @@ struct jsonl_writer {
 	/* Appends the plain JSON of a key or value that starts with a schema id. Returns -ENOMEM,
 	 * or another errno if the bytes cannot be decoded. NULL: nothing can be decoded. */
 	int (*decode)(struct jsonl_writer *w, const void *data, size_t len, struct buf *out);
+	/* Counts the texts in braces that could not be embedded as they are. A caller that renders
+	 * records again, and compares the result, may set skips_scan if they added nothing to it.
+	 */
+	uint64_t irregular_cnt;
+	bool skips_scan;
+
 	struct buf decoded, scratch; /* owned */
+	/* The text before the offset and after it, as of the last record. */
+	struct buf before, after; /* owned */
+	const char *topic;	  /* only compared; the name must not change */
+	uint32_t partition;
+	int64_t timestamp_ms;
 };
 
 void jsonl_writer_fini(struct jsonl_writer *w);

@@ -18,11 +18,12 @@
 /* A record boundary from which the range can be rendered. */
 struct range_mark {
 	uint64_t pos;
-	/* These three summarize everything before pos. */
-	uint64_t hash;	   /* of the rendered bytes */
-	uint64_t stored;   /* bytes of keys, values and headers */
-	int64_t max_ts_ms; /* the largest timestamp */
-	int64_t next[];	   /* the next offset in each partition */
+	/* These four summarize everything before pos. */
+	uint64_t hash;		/* of the rendered bytes */
+	uint64_t stored;	/* bytes of keys, values and headers */
+	uint64_t irregular_cnt; /* as in struct jsonl_writer */
+	int64_t max_ts_ms;	/* the largest timestamp */
+	int64_t next[];		/* the next offset in each partition */
 };
 
 struct range_index {
@@ -55,6 +56,14 @@ static inline const struct range_mark *range_index_last(const struct range_index
 
 /* The last mark at or before pos. The index must not be empty. */
 const struct range_mark *range_index_find(const struct range_index *x, uint64_t pos);
+/* The mark after m, or NULL. */
+static inline const struct range_mark *range_index_next(const struct range_index *x,
+							const struct range_mark *m)
+{
+	return m == range_index_last(x)
+		       ? NULL
+		       : (const void *)((const char *)m + range_mark_len(x->part_cnt));
+}
 /* Appends a copy of the mark, unless it is too close to the last one. The end of the range is
  * always appended. Fails with -ENOMEM. */
 MUST_CHECK int range_index_add(struct range_index *x, const struct range_mark *m, bool is_end);

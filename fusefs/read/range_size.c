@@ -223,16 +223,33 @@ static int adopt(struct range *r)
 	return 0;
 }
 
+/* Checking that values are valid JSON takes a third of the time. It need not be repeated between
+ * two marks if all values passed, because the hash at the second mark detects any change. */
+static int walk_jsonl(struct range *r, struct jsonl_writer *writer, bool *ret_is_end)
+{
+	const struct range_mark *from = range_index_find(&r->index, r->walk.at->pos);
+	const struct range_mark *to = range_index_next(&r->index, from);
+	const uint64_t before = writer->irregular_cnt;
+	int err;
+
+	writer->skips_scan = to && to->irregular_cnt == from->irregular_cnt;
+	err = range_walk_next(&r->walk, ret_is_end);
+	writer->skips_scan = false;
+	r->walk.at->irregular_cnt += writer->irregular_cnt - before;
+	return err;
+}
+
 int range_next_piece(struct range *r, bool *ret_is_end)
 {
-	const struct renderer *renderer = r->walk.h->renderer;
+	struct renderer *renderer = r->walk.h->renderer;
 	const struct range_mark *at = r->walk.at, *m;
 	const uint64_t start = at->pos;
 	int err;
 
 	r->walk.is_dense = r->s.is_dense;
 	r->walk.is_counted = r->s.phase == RANGE_SIZED && start >= r->counted_pos;
-	err = range_walk_next(&r->walk, ret_is_end);
+	err = renderer ? walk_jsonl(r, &renderer->writer, ret_is_end)
+		       : range_walk_next(&r->walk, ret_is_end);
 	if (err)
 		return err;
 	if (r->walk.is_counted)
