@@ -36,7 +36,7 @@ static inline __m128i load_tail(const uint8_t *p, size_t len)
  * character, part of a longer character). Returns how many those are; COPY_SLACK bytes behind them
  * may be written too.
  */
-static size_t copy_clean(uint8_t *out, const uint8_t *p, size_t len)
+static inline size_t copy_clean(uint8_t *out, const uint8_t *p, size_t len)
 {
 	size_t i = 0;
 
@@ -147,6 +147,16 @@ static bool put_text(struct buf *b, const uint8_t *p, size_t len, bool lossy)
 
 bool json_text_put(struct buf *out, const void *data, size_t len)
 {
+	/* The usual string is ASCII without escapes, and fits into the buffer. */
+	if (!out->err && out->cap - out->len >= len + COPY_SLACK + 2) {
+		uint8_t *p = out->data + out->len;
+
+		if (copy_clean(p + 1, data, len) == len) {
+			p[0] = p[len + 1] = '"';
+			out->len += len + 2;
+			return true;
+		}
+	}
 	return put_text(out, data, len, false);
 }
 
@@ -186,24 +196,26 @@ void json_text_put_base64(struct buf *b, const void *data, size_t len)
 void json_text_put_i64(struct buf *b, int64_t v)
 {
 	uint64_t u = v < 0 ? -(uint64_t)v : (uint64_t)v;
-	char text[20], *p = text + sizeof(text);
+	size_t len = 1 + (v < 0);
+	uint8_t *p;
 
-	/* Four digits per step shorten the chain of dependent divisions. */
-	for (; u >= 10000; u /= 10000) {
-		unsigned low = (unsigned)(u % 10000) % 100, high = (unsigned)(u % 10000) / 100;
+	/* The magnitude is below 10^19, so the bound cannot overflow. */
+	for (uint64_t bound = 10; u >= bound; bound *= 10)
+		len++;
+	if (b->err || (b->cap - b->len < len && buf_reserve(b, len)))
+		return;
+	b->data[b->len] = '-';
+	b->len += len;
+	p = b->data + b->len;
+	for (; u >= 100; u /= 100) {
+		unsigned pair = (unsigned)(u % 100);
 
-		*--p = (char)('0' + low % 10);
-		*--p = (char)('0' + low / 10);
-		*--p = (char)('0' + high % 10);
-		*--p = (char)('0' + high / 10);
+		*--p = (uint8_t)('0' + pair % 10);
+		*--p = (uint8_t)('0' + pair / 10);
 	}
-	do {
-		*--p = (char)('0' + u % 10);
-		u /= 10;
-	} while (u);
-	if (v < 0)
-		*--p = '-';
-	buf_put(b, p, (size_t)(text + sizeof(text) - p));
+	*--p = (uint8_t)('0' + u % 10);
+	if (u >= 10)
+		*--p = (uint8_t)('0' + u / 10);
 }
 
 static int base64_digit(uint8_t c)

@@ -13,6 +13,27 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* memcpy() for text that is usually too short to be worth a function call. */
+static inline void json_text_copy(void *to, const void *from, size_t len)
+{
+	const uint8_t *in = from;
+	uint8_t *out = to;
+
+	if (len > 16) {
+		memcpy(out, in, len);
+	} else if (len >= 8) {
+		le64_store(out, le64_load(in));
+		le64_store(out + len - 8, le64_load(in + len - 8));
+	} else if (len >= 4) {
+		le32_store(out, le32_load(in));
+		le32_store(out + len - 4, le32_load(in + len - 4));
+	} else if (len) {
+		out[0] = in[0];
+		out[len / 2] = in[len / 2];
+		out[len - 1] = in[len - 1];
+	}
+}
+
 /* Appends bytes as a JSON string with its quotes. False, and out as it was, where they are not
  * strict UTF-8. (True after a failure to grow, which sticks in out.) */
 MUST_CHECK bool json_text_put(struct buf *out, const void *data, size_t len);

@@ -325,6 +325,26 @@ static void put_key(struct jsonl_writer *w, struct buf *out, const struct record
 	json_text_put_base64(out, r->key, has_text && !c.is_packed ? 0 : r->key_len);
 }
 
+/* Decodes a value straight into the line. Returns false and appends nothing unless the result is in
+ * braces. */
+static bool put_decoded_object(struct jsonl_writer *w, struct buf *out, const struct record *r)
+{
+	const size_t mark = out->len;
+	size_t start;
+
+	if (!w->decode || !jsonl_is_packed(r->value, r->value_len))
+		return false;
+	PUT_LITERAL(out, ",\"value\":");
+	start = out->len;
+	if (w->decode(w, r->value, r->value_len, out) || out->err || out->data[start] != '{' ||
+	    out->data[out->len - 1] != '}') {
+		out->len = mark;
+		return false;
+	}
+	PUT_LITERAL(out, ",\"value_text\":\"\",\"value_base64\":\"\"");
+	return true;
+}
+
 static void put_value(struct jsonl_writer *w, struct buf *out, const struct record *r)
 {
 	struct content c;
@@ -333,6 +353,8 @@ static void put_value(struct jsonl_writer *w, struct buf *out, const struct reco
 		PUT_LITERAL(out, ",\"value\":null,\"value_text\":null,\"value_base64\":null");
 		return;
 	}
+	if (w->skips_scan && put_decoded_object(w, out, r))
+		return;
 	classify(w, out, r->value, r->value_len, &c);
 	if (c.kind == IS_OBJECT) {
 		PUT_LITERAL(out, ",\"value\":");

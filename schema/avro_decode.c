@@ -15,7 +15,9 @@ struct decoder {
 	const char *why; /* set if the value exceeds a limit */
 };
 
-static bool put_value(struct decoder *d, const struct avro_type *t);
+/* Inlined, so that the scalar fields of a record cost no function call. */
+__attribute__((always_inline)) static inline bool put_value(struct decoder *d,
+							    const struct avro_type *t);
 
 static inline bool get_long(struct decoder *d, int64_t *ret)
 {
@@ -36,7 +38,7 @@ static inline const uint8_t *get_bytes(struct decoder *d, int64_t len)
 	return d->p - len;
 }
 
-static bool put_string(struct decoder *d)
+static inline bool put_string(struct decoder *d)
 {
 	const uint8_t *data;
 	int64_t len;
@@ -59,7 +61,7 @@ static void put_uuid(struct buf *out, const uint8_t *data)
 	plain_put(out, "\"", 1);
 }
 
-static bool put_bytes(struct decoder *d, const struct avro_type *t)
+__attribute__((noinline)) static bool put_bytes(struct decoder *d, const struct avro_type *t)
 {
 	int64_t len = t->size;
 	const uint8_t *data;
@@ -78,7 +80,8 @@ static bool put_bytes(struct decoder *d, const struct avro_type *t)
 	return true;
 }
 
-static bool put_time(struct buf *out, const struct avro_type *t, int64_t v)
+__attribute__((noinline)) static bool put_time(struct buf *out, const struct avro_type *t,
+					       int64_t v)
 {
 	int64_t unit = avro_per_second(t), rest = v % unit;
 	struct plain_instant at = { v / unit - (rest < 0),
@@ -90,7 +93,7 @@ static bool put_time(struct buf *out, const struct avro_type *t, int64_t v)
 	return plain_put_time(out, t->time, at, t->scale);
 }
 
-static bool put_integer(struct decoder *d, const struct avro_type *t)
+static inline bool put_integer(struct decoder *d, const struct avro_type *t)
 {
 	int64_t v;
 
@@ -101,7 +104,7 @@ static bool put_integer(struct decoder *d, const struct avro_type *t)
 	return true;
 }
 
-static bool put_real(struct decoder *d, bool is_float)
+static inline bool put_real(struct decoder *d, bool is_float)
 {
 	const uint8_t *data = get_bytes(d, is_float ? 4 : 8);
 	double wide;
@@ -158,7 +161,7 @@ static inline void put_key(struct buf *out, uint8_t before, const struct json_no
 	out->len += len + 4;
 	p[0] = before;
 	p[1] = '"';
-	memcpy(p + 2, name->text, len);
+	json_text_copy(p + 2, name->text, len);
 	p[len + 2] = '"';
 	p[len + 3] = ':';
 }
@@ -176,7 +179,7 @@ static bool put_record(struct decoder *d, const struct avro_type *t)
 	return true;
 }
 
-static bool put_nested(struct decoder *d, const struct avro_type *t)
+__attribute__((noinline)) static bool put_nested(struct decoder *d, const struct avro_type *t)
 {
 	bool is_valid;
 
@@ -190,7 +193,7 @@ static bool put_nested(struct decoder *d, const struct avro_type *t)
 	return is_valid;
 }
 
-static bool put_value(struct decoder *d, const struct avro_type *t)
+static inline bool put_value(struct decoder *d, const struct avro_type *t)
 {
 	const struct json_node *symbols;
 	int64_t v;
@@ -198,6 +201,11 @@ static bool put_value(struct decoder *d, const struct avro_type *t)
 	if (d->out->len > d->limit || d->out->err) {
 		d->why = "is too large when decoded";
 		return false;
+	}
+	while (t->kind == AVRO_UNION) {
+		if (!get_long(d, &v) || v < 0 || v >= t->sub_cnt)
+			return false;
+		t = t->subs[v];
 	}
 	switch (t->kind) {
 	case AVRO_NULL:
@@ -227,7 +235,6 @@ static bool put_value(struct decoder *d, const struct avro_type *t)
 		return get_long(d, &v) && v >= 0 && v < symbols->cnt &&
 		       json_text_put(d->out, symbols[1 + v].text, symbols[1 + v].len);
 	case AVRO_UNION:
-		return get_long(d, &v) && v >= 0 && v < t->sub_cnt && put_value(d, t->subs[v]);
 	case AVRO_RECORD:
 	case AVRO_ARRAY:
 	case AVRO_MAP:

@@ -36,16 +36,16 @@ void varint_put(struct buf *out, uint64_t v)
 }
 
 /* Writes exactly cnt digits, and returns the position after them. */
-static char *put_digits(char *p, uint64_t v, unsigned cnt)
+static inline char *put_digits(char *p, uint64_t v, unsigned cnt)
 {
+	static const char pairs[] = "00010203040506070809101112131415161718192021222324"
+				    "25262728293031323334353637383940414243444546474849"
+				    "50515253545556575859606162636465666768697071727374"
+				    "75767778798081828384858687888990919293949596979899";
 	unsigned i = cnt;
 
-	for (; i >= 2; i -= 2, v /= 100) {
-		unsigned pair = (unsigned)(v % 100);
-
-		p[i - 2] = (char)('0' + pair / 10);
-		p[i - 1] = (char)('0' + pair % 10);
-	}
+	for (; i >= 2; i -= 2, v /= 100)
+		memcpy(p + i - 2, pairs + 2 * (v % 100), 2);
 	if (i)
 		*p = (char)('0' + v % 10);
 	return p + cnt;
@@ -98,6 +98,30 @@ static void put_fixed_point(struct buf *out, uint64_t mantissa, unsigned shift)
 	plain_put(out, text, len);
 }
 
+/* A shortcut for doubles with at most four decimal places, such as prices. Below 10^9, doubles are
+ * so close together that only one such number can read back as v. */
+static bool put_short_decimal(struct buf *out, double v)
+{
+	char text[5] = ".";
+	size_t len = sizeof(text);
+	uint64_t scaled;
+
+	if (v >= 1e9)
+		return false;
+	scaled = (uint64_t)(int64_t)(v * 1e4 + 0.5);
+	if ((double)(int64_t)scaled / 1e4 != v)
+		return false;
+	plain_put_u64(out, scaled / 10000);
+	put_digits(text + 1, scaled % 10000, 4);
+	while (len > 2 && text[len - 1] == '0')
+		len--;
+	if (out->cap - out->len < sizeof(text) && buf_reserve(out, sizeof(text)))
+		return true;
+	memcpy(out->data + out->len, text, sizeof(text));
+	out->len += len;
+	return true;
+}
+
 void plain_put_real(struct buf *out, double v, bool is_float)
 {
 	unsigned dropped = is_float ? 29 : 0;
@@ -112,6 +136,8 @@ void plain_put_real(struct buf *out, double v, bool is_float)
 	shift = 1075 - (int)(bits >> 52 & 0x7ff);
 	if (bits >> 63)
 		plain_put(out, "-", 1);
+	if (!is_float && put_short_decimal(out, fabs(v)))
+		return;
 	/* The decimal point keeps a tool from inferring an integer column. */
 	if (!(bits << 1) || (shift <= (int)dropped && shift > -11)) {
 		plain_put_u64(out, (uint64_t)fabs(v));

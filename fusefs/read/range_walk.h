@@ -10,7 +10,7 @@
 #include "fusefs/read/range_index.h"
 #include "record/record_wire.h"
 
-#define RANGE_PIECE_BYTES (64 * KIB)
+#define RANGE_PIECE_BYTES (32 * KIB)
 /* The result if the records or schemas are no longer those from which the size was computed. */
 #define RANGE_CHANGED (-EREMCHG)
 
