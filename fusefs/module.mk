@@ -4,7 +4,7 @@ fusefs_SRC := attr.c caller.c errors.c file_ops.c fs.c handle.c listing.c lock.c
 	ops_dir.c ops_file.c ops_name.c redo.c session.c session_process.c slots.c tunnel.c view.c
 fusefs_USES := record replication/part.h protocol fusefs
 fusefs_LIBS := -lfuse3
-fusefs_TESTS := test_errors.c test_lock.c test_slots.c test_view.c
+fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_slots.c test_view.c
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
