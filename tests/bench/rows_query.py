@@ -109,14 +109,13 @@ class Orders:
         return self.count()
 
     def append_during_queries(self):
-        """Appends to another topic at a fixed rate while a first and a repeated query run."""
+        """Appends to another topic at a fixed rate during a first query and repeated ones."""
         side = self.bench.sides["topicfs"]
-        seconds = (self.first_count()["ns"] + self.count()["ns"]) / 1e9
+        self.forget_size()
         pattern = side.fresh()
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            appends = pool.submit(self.bench.client, "append", "--path", pattern, "--rate", 500,
-                                  "--seconds", seconds)
-            self.forget_size()
+            appends = pool.submit(self.bench.client, "append", "--path", pattern, "--writers", 8,
+                                  "--rate", 2000, "--seconds", 6)
             while not appends.done():
                 self.count()
         side.drop(pattern)

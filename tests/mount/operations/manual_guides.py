@@ -3,6 +3,6 @@
 from transcript import *
 
 for name in ("producing", "consuming", "consumer-groups", "dead-letters", "exactly-once", "schemas",
-             "retention"):
+             "retention", "querying"):
     with make_run() as directory:
         check_page(f"docs/{name}.md", directory)
