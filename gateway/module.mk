@@ -5,21 +5,28 @@ gateway/client_SRC := address.c connect.c endpoint.c mount.c mount_kernel.c moun
 gateway/client_USES := record protocol
 gateway/client_TESTS := test_scan.c
 
+# The filter language of topicfs-http.
+FOLDERS += gateway/http/filter
+gateway/http/filter_SRC := filter_match.c filter_parse.c
+gateway/http/filter_USES := gateway/client gateway/http/limits.h
+
 # topicfs-http, with the console in console/.
 FOLDERS += gateway/http
 gateway/http_SRC := append.c asset.c cluster.c conns.c consume.c encoding.c errors.c feed.c \
-	follow.c group.c group_change.c guard.c member.c message.c offsets.c producer.c publish.c \
-	registry.c registry_change.c registry_config.c registry_sent.c route.c server.c topic.c
-gateway/http_USES := record gateway/client
+	follow.c group.c group_change.c guard.c member.c message.c \
+	offsets.c operations.c producer.c publish.c registry.c registry_change.c registry_config.c \
+	registry_sent.c route.c server.c settings.c topic.c
+gateway/http_USES := record gateway/client gateway/http/filter metadata/topic_config.h
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
-http_ASSETS := openapi.json console/api.js console/browse.js console/chart.js console/dialog.js \
-	console/dom.js console/ends.js console/format.js console/group.js console/groups.js \
-	console/icon.svg console/index.html console/json.js console/letters.js console/main.js \
-	console/overview.js console/publish.js console/record.js console/records.js \
-	console/redrive.js console/samples.js console/search.js console/searchform.js \
+http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
+	console/chart.js console/dialog.js console/diff.js console/dom.js console/export.js \
+	console/format.js console/group.js console/groups.js console/icon.svg console/index.html \
+	console/json.js console/letters.js console/main.js console/moves.js console/overview.js \
+	console/publish.js console/record.js console/records.js console/redrive.js \
+	console/samples.js console/schemas.js console/search.js console/searchform.js \
 	console/settings.js console/style.css console/tabs.js console/topic.js console/topics.js \
-	console/value.js
+	console/transactions.js console/value.js
 
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
 FOLDERS += gateway/kafka/relay

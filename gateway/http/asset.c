@@ -27,29 +27,34 @@ INCLUDE(icon, "gateway/http/console/icon.svg");
 	}
 
 INCLUDE_SCRIPT(api);
+INCLUDE_SCRIPT(broker);
 INCLUDE_SCRIPT(browse);
 INCLUDE_SCRIPT(chart);
 INCLUDE_SCRIPT(dialog);
+INCLUDE_SCRIPT(diff);
 INCLUDE_SCRIPT(dom);
-INCLUDE_SCRIPT(ends);
+INCLUDE_SCRIPT(export);
 INCLUDE_SCRIPT(format);
 INCLUDE_SCRIPT(group);
 INCLUDE_SCRIPT(groups);
 INCLUDE_SCRIPT(json);
 INCLUDE_SCRIPT(letters);
 INCLUDE_SCRIPT(main);
+INCLUDE_SCRIPT(moves);
 INCLUDE_SCRIPT(overview);
 INCLUDE_SCRIPT(publish);
 INCLUDE_SCRIPT(record);
 INCLUDE_SCRIPT(records);
 INCLUDE_SCRIPT(redrive);
 INCLUDE_SCRIPT(samples);
+INCLUDE_SCRIPT(schemas);
 INCLUDE_SCRIPT(search);
 INCLUDE_SCRIPT(searchform);
 INCLUDE_SCRIPT(settings);
 INCLUDE_SCRIPT(tabs);
 INCLUDE_SCRIPT(topic);
 INCLUDE_SCRIPT(topics);
+INCLUDE_SCRIPT(transactions);
 INCLUDE_SCRIPT(value);
 
 static const struct asset assets[] = {
@@ -58,29 +63,34 @@ static const struct asset assets[] = {
 	{ "/icon.svg", "image/svg+xml", asset_icon, asset_icon_end },
 	{ "/api/v1/openapi.json", "application/json", asset_openapi, asset_openapi_end },
 	SCRIPT(api),
+	SCRIPT(broker),
 	SCRIPT(browse),
 	SCRIPT(chart),
 	SCRIPT(dialog),
+	SCRIPT(diff),
 	SCRIPT(dom),
-	SCRIPT(ends),
+	SCRIPT(export),
 	SCRIPT(format),
 	SCRIPT(group),
 	SCRIPT(groups),
 	SCRIPT(json),
 	SCRIPT(letters),
 	SCRIPT(main),
+	SCRIPT(moves),
 	SCRIPT(overview),
 	SCRIPT(publish),
 	SCRIPT(record),
 	SCRIPT(records),
 	SCRIPT(redrive),
 	SCRIPT(samples),
+	SCRIPT(schemas),
 	SCRIPT(search),
 	SCRIPT(searchform),
 	SCRIPT(settings),
 	SCRIPT(tabs),
 	SCRIPT(topic),
 	SCRIPT(topics),
+	SCRIPT(transactions),
 	SCRIPT(value),
 };
 

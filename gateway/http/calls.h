@@ -24,6 +24,7 @@ bool call_topic_delete(struct request *q, struct answer *a);
 /* group.c */
 bool call_group_list(struct request *q, struct answer *a);
 bool call_group_get(struct request *q, struct answer *a);
+bool call_topic_consumers(struct request *q, struct answer *a);
 bool call_group_commit(struct request *q, struct answer *a);
 
 /* group_change.c */
@@ -60,6 +61,14 @@ bool call_mode_delete(struct request *q, struct answer *a);
 bool call_compatibility_get(struct request *q, struct answer *a);
 bool call_compatibility_put(struct request *q, struct answer *a);
 bool call_compatibility_delete(struct request *q, struct answer *a);
+
+/* operations.c */
+bool call_operation_list(struct request *q, struct answer *a);
+bool call_reassign(struct request *q, struct answer *a);
+bool call_transaction_list(struct request *q, struct answer *a);
+
+/* settings.c */
+bool call_setting_list(struct request *q, struct answer *a);
 
 /* errors.c */
 bool call_errors(struct request *q, struct answer *a);

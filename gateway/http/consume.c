@@ -4,6 +4,7 @@
  */
 #include "gateway/http/calls.h"
 #include "gateway/http/feed.h"
+#include "gateway/http/filter/filter.h"
 #include "gateway/http/follow.h"
 #include "gateway/http/limits.h"
 #include "gateway/http/member.h"
@@ -22,6 +23,7 @@ struct selection {
 	uint32_t partition;
 	int64_t offset;		      /* -1: not given */
 	char from[65];		      /* a position in the mount's syntax */
+	char to[65];		      /* the end of a range, or empty */
 	char name[NODE_NAME_MAX + 1]; /* stream name: "5@100", "all@latest" */
 };
 
@@ -50,6 +52,24 @@ static bool refuse_position(struct request *q, const char *from)
 			   from);
 }
 
+/* Turns the selected stream into a range if the request has an end position. */
+static bool select_end(struct request *q, struct selection *s)
+{
+	const char *to = request_arg(q, "to");
+	size_t len = strlen(s->name);
+
+	if (!to)
+		return true;
+	snprintf(s->to, sizeof(s->to), "%s", to);
+	restore_time(s->to);
+	if (strlen(to) >= sizeof(s->to) || !is_position(s->to))
+		return refuse_position(q, s->to);
+	if (!s->has_partition && strspn(to, "0123456789") == strlen(to))
+		return refuse_http(&q->refusal, 400, "an offset in to requires partition");
+	snprintf(s->name + len, sizeof(s->name) - len, "..%s", s->to);
+	return true;
+}
+
 /* def is the position to use if the request has none. */
 static bool select_records(struct request *q, const char *def, struct selection *ret)
 {
@@ -75,7 +95,7 @@ static bool select_records(struct request *q, const char *def, struct selection 
 	if (strlen(from) >= sizeof(ret->from) || !is_position(ret->from))
 		return refuse_position(q, ret->from);
 	snprintf(ret->name, sizeof(ret->name), "%s@%s", where, ret->from);
-	return true;
+	return select_end(q, ret);
 }
 
 /* ---- Reading without a group ---- */
@@ -86,7 +106,8 @@ struct reading {
 	struct offsets next;
 	struct offsets ends; /* end offsets before the read */
 	const struct selection *selection;
-	uint64_t max;
+	struct filter *filter; /* NULL: none */
+	uint64_t max, scanned, scanned_bytes;
 	int64_t deadline_ms;
 };
 
@@ -125,14 +146,40 @@ static void reach_ends(struct reading *rd)
 			offsets_set(&rd->next, i, rd->ends.next[i]);
 }
 
+/* Appends a record if it matches the filter. *cnt is the number of records in the response. */
+static bool take_record(struct reading *rd, const char *line, size_t len, uint64_t *cnt,
+			struct buf *out)
+{
+	struct place place = { 0 };
+	size_t before = out->len, begin;
+	int matches;
+
+	if (*cnt)
+		buf_put_u8(out, ',');
+	begin = out->len;
+	if (!message_put_given(line, len, rd->q->is_decoded, out, &place))
+		return refuse_http(&rd->q->refusal, 500, "the mount returned a malformed record");
+	matches = filter_match(rd->filter, out->data + begin, out->len - begin);
+	if (matches < 0)
+		return refuse(&rd->q->refusal, matches, "not enough memory for the filter");
+	if (matches)
+		++*cnt;
+	else
+		out->len = before;
+	rd->scanned++;
+	rd->scanned_bytes += len;
+	offsets_set(&rd->next, place.partition, place.offset + 1);
+	return true;
+}
+
 static bool take_records(struct reading *rd, struct buf *out)
 {
 	struct request *q = rd->q;
 	uint64_t cnt = 0;
 
 	buf_put_str(out, "{\"messages\":[");
-	while (cnt < rd->max && out->len < HTTP_ANSWER_BYTES) {
-		struct place place = { 0 };
+	while (cnt < rd->max && out->len < HTTP_ANSWER_BYTES &&
+	       rd->scanned_bytes < HTTP_SCAN_BYTES) {
 		const char *line;
 		size_t len;
 		enum feed_got got = feed_next(&rd->feed, &q->refusal, &line, &len);
@@ -148,15 +195,13 @@ static bool take_records(struct reading *rd, struct buf *out)
 			reach_ends(rd);
 			break;
 		}
-		if (cnt++)
-			buf_put_u8(out, ',');
-		if (!message_put_given(line, len, q->is_decoded, out, &place))
-			return refuse_http(&q->refusal, 500,
-					   "the mount returned a malformed record");
-		offsets_set(&rd->next, place.partition, place.offset + 1);
+		if (!take_record(rd, line, len, &cnt, out))
+			return false;
 	}
 	buf_put_str(out, "],\"next_offsets\":");
 	offsets_put(&rd->next, out);
+	if (rd->filter)
+		buf_printf(out, ",\"scanned\":%llu", (unsigned long long)rd->scanned);
 	buf_put_str(out, "}\n");
 	return true;
 }
@@ -205,8 +250,11 @@ static bool refuse_selection(struct request *q, const struct selection *s)
 		if (s->has_partition && offsets_get(&ends, s->partition) < 0)
 			refuse(&q->refusal, ENOENT, "topic \"%s\" has no partition %u", q->name,
 			       s->partition);
-		else
+		else if (!*s->to)
 			refuse_position(q, s->from);
+		else
+			refuse_http(&q->refusal, 400, "invalid position in from=%s or to=%s",
+				    s->from, s->to);
 	}
 	offsets_fini(&ends);
 	return false;
@@ -216,13 +264,18 @@ static bool read_records(struct request *q, struct answer *a, const struct selec
 			 uint64_t max, int64_t deadline_ms)
 {
 	struct reading rd = { .q = q, .selection = s, .max = max, .deadline_ms = deadline_ms };
-	bool good = find_start(&rd, s) && feed_open(&rd.feed, &q->http->mount, q->name, s->name,
-						    q->is_decoded, &q->refusal);
+	const char *filter = request_arg(q, "filter");
+	bool good;
 
+	if (filter && !(rd.filter = filter_new(filter, &q->refusal)))
+		return false;
+	good = find_start(&rd, s) &&
+	       feed_open(&rd.feed, &q->http->mount, q->name, s->name, q->is_decoded, &q->refusal);
 	if (good) {
 		good = take_records(&rd, &a->body);
 		feed_close(&rd.feed);
 	}
+	filter_free(rd.filter);
 	offsets_fini(&rd.next);
 	offsets_fini(&rd.ends);
 	return good;
@@ -246,6 +299,8 @@ static bool read_as_member(struct request *q, struct answer *a, const char *grou
 		return refuse_http(&q->refusal, 400,
 				   "group_id cannot be combined with partition, offset or from: "
 				   "the group assigns partitions and tracks positions");
+	if (request_arg(q, "filter"))
+		return refuse_http(&q->refusal, 400, "group_id cannot be combined with filter");
 	if (group_name_check(group))
 		return refuse_http(&q->refusal, 400, "invalid group name \"%.100s\"", group);
 	if (client && !is_client_id(client))
@@ -259,6 +314,7 @@ bool call_consume(struct request *q, struct answer *a)
 {
 	const char *accept = request_header(q, "Accept"), *group = request_arg(q, "group_id");
 	bool follows = accept && strstr(accept, "text/event-stream");
+	struct follow_query query;
 	struct selection s;
 	uint64_t timeout_ms, max;
 	int64_t deadline_ms;
@@ -269,16 +325,22 @@ bool call_consume(struct request *q, struct answer *a)
 			    &timeout_ms))
 		return false;
 	deadline_ms = wait_now_ms() + (int64_t)timeout_ms;
+	if (request_arg(q, "to") && !follows)
+		return refuse_http(&q->refusal, 400, "to requires Accept: text/event-stream");
 	if (group && !follows)
 		return read_as_member(q, a, group, max, deadline_ms);
 	if (group)
 		return refuse_http(&q->refusal, 400,
 				   "group_id cannot be used with server-sent events; poll for "
 				   "messages instead");
-	if (!select_records(q, follows ? "latest" : "earliest", &s))
+	if (!select_records(q, follows && !request_arg(q, "to") ? "latest" : "earliest", &s))
 		return false;
-	if (follows ? follow_start(q, a, s.name, s.from, !s.has_partition)
-		    : read_records(q, a, &s, max, deadline_ms))
+	query = (struct follow_query){ .name = s.name,
+				       .from = s.from,
+				       .to = s.to,
+				       .filter = request_arg(q, "filter"),
+				       .is_all = !s.has_partition };
+	if (follows ? follow_start(q, a, &query) : read_records(q, a, &s, max, deadline_ms))
 		return true;
 	return refuse_selection(q, &s);
 }

@@ -27,7 +27,10 @@ bool feed_open(struct feed *f, const struct mount *m, const char *topic, const c
 	char path[TOPIC_NAME_MAX + NAME_MAX + 16];
 
 	snprintf(path, sizeof(path), "topics/%s/%s.json%s", topic, name, is_decoded ? "l" : "");
-	return feed_open_path(f, m, O_RDONLY, path, r);
+	if (!strstr(name, ".."))
+		return feed_open_path(f, m, O_RDONLY, path, r);
+	*f = (struct feed){ .file = mount_file_open(m, O_RDONLY, r, "%s", path) };
+	return f->file;
 }
 
 void feed_close(struct feed *f)
@@ -45,13 +48,15 @@ static enum feed_got read_more(struct feed *f, struct refusal *r)
 	buf_consume(&f->buf, f->pos);
 	f->pos = 0;
 	f->read_bytes = MIN(MAX(f->read_bytes, READ_MIN), READ_MAX);
-	len = mount_file_read(f->file, &f->buf, f->read_bytes, r);
+	do
+		len = mount_file_read(f->file, &f->buf, f->read_bytes, r);
+	while (len == -EINTR);
 	if (len > 0) {
 		if ((size_t)len == f->read_bytes)
 			f->read_bytes *= 4;
 		return FEED_LINE;
 	}
-	if (len < 0 && len != -EAGAIN && len != -EINTR)
+	if (len < 0 && len != -EAGAIN)
 		return FEED_FAILED;
 	/* Thousands of streams may be idle, so do not keep empty buffers. */
 	if (!f->buf.len)

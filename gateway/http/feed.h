@@ -16,8 +16,9 @@ struct feed {
 
 enum feed_got { FEED_LINE, FEED_NOTHING, FEED_FAILED };
 
-/* Opens topics/T/NAME.json or, if is_decoded, NAME.jsonl. name is a stream such as "5@100". Returns
- * false with the error in *r. */
+/* Opens topics/T/NAME.json or, if is_decoded, NAME.jsonl. name is a stream such as "5@100", or a
+ * range such as "5@100..200". Reads of a range block, so FEED_NOTHING means that it has ended.
+ * Returns false with the error in *r. */
 bool feed_open(struct feed *f, const struct mount *m, const char *topic, const char *name,
 	       bool is_decoded, struct refusal *r);
 /* Like feed_open(), for any file that returns lines. */

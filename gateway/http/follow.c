@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "gateway/http/feed.h"
+#include "gateway/http/filter/filter.h"
 #include "gateway/http/message.h"
 #include "gateway/http/offsets.h"
 
@@ -12,13 +13,19 @@
 /* Interval of the keep-alive comments that show clients and proxies that the connection is
  * alive. */
 #define KEEPALIVE_MS 15000
+/* Interval of the progress events during a scan. */
+#define PROGRESS_MS 200
 
 struct stream {
 	const struct http *http;
 	int client_fd;
 	bool is_all, is_decoded;
 	bool has_ended;
-	char base[80];	    /* resume position of partitions with no record yet */
+	char base[80];		    /* resume position of partitions with no record yet */
+	char to[80];		    /* "..END" for a range, otherwise empty */
+	struct filter *filter;	    /* owned; NULL: none */
+	uint64_t scanned, reported; /* records read, in total and at the last progress event */
+	int64_t reported_ms;
 	struct feed *feeds; /* owned */
 	unsigned cnt, turn;
 	struct offsets next;
@@ -26,7 +33,8 @@ struct stream {
 	size_t sent;
 };
 
-static struct stream *stream_new(struct request *q, unsigned cnt, bool is_all)
+static struct stream *stream_new(struct request *q, const struct follow_query *query, unsigned cnt,
+				 bool is_all)
 {
 	struct stream *s = calloc(1, sizeof(*s));
 
@@ -41,6 +49,13 @@ static struct stream *stream_new(struct request *q, unsigned cnt, bool is_all)
 	s->client_fd = request_socket(q);
 	s->is_all = is_all;
 	s->is_decoded = q->is_decoded;
+	s->reported_ms = wait_now_ms();
+	if (*query->to)
+		snprintf(s->to, sizeof(s->to), "..%s", query->to);
+	if (query->filter && !(s->filter = filter_new(query->filter, &q->refusal))) {
+		follow_free(s);
+		return NULL;
+	}
 	/* Sent immediately, so that the client sees the start of the response. */
 	buf_put_str(&s->out, "retry: 1000\n\n");
 	return s;
@@ -53,6 +68,7 @@ void follow_free(struct stream *s)
 	for (unsigned i = 0; i < s->cnt; i++)
 		feed_close(&s->feeds[i]);
 	free(s->feeds);
+	filter_free(s->filter);
 	offsets_fini(&s->next);
 	buf_fini(&s->out);
 	free(s);
@@ -98,15 +114,15 @@ static bool parse_id(struct stream *s, const char *id)
 /* Opens a feed for each partition in the event ID, or for all partitions if the ID has a base. */
 static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 {
-	char name[128];
+	char name[192];
 
 	for (uint32_t i = 0; i < part_cnt; i++) {
 		int64_t next = offsets_get(&s->next, i);
 
 		if (next >= 0)
-			snprintf(name, sizeof(name), "%u@%lld", i, (long long)next);
+			snprintf(name, sizeof(name), "%u@%lld%s", i, (long long)next, s->to);
 		else if (*s->base)
-			snprintf(name, sizeof(name), "%u@%s", i, s->base);
+			snprintf(name, sizeof(name), "%u@%s%s", i, s->base, s->to);
 		else
 			continue;
 		if (!feed_open(&s->feeds[s->cnt], &q->http->mount, q->name, name, q->is_decoded,
@@ -119,7 +135,8 @@ static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 		      "topic \"%s\" has none of the partitions in Last-Event-ID", q->name);
 }
 
-static struct stream *start_at_id(struct request *q, const char *id)
+static struct stream *start_at_id(struct request *q, const struct follow_query *query,
+				  const char *id)
 {
 	struct offsets ends = { 0 };
 	struct stream *s = NULL;
@@ -129,7 +146,7 @@ static struct stream *start_at_id(struct request *q, const char *id)
 	if (offsets_read(&ends, &q->http->mount, q->name, "end", OFFSETS_NONE, &q->refusal)) {
 		while (cnt < ends.cnt && ends.next[cnt] >= 0)
 			cnt++;
-		s = stream_new(q, MAX(cnt, 1U), strchr(id, ';'));
+		s = stream_new(q, query, MAX(cnt, 1U), strchr(id, ';'));
 	}
 	offsets_fini(&ends);
 	if (s)
@@ -143,18 +160,17 @@ static struct stream *start_at_id(struct request *q, const char *id)
 	return NULL;
 }
 
-bool follow_start(struct request *q, struct answer *a, const char *name, const char *from,
-		  bool is_all)
+bool follow_start(struct request *q, struct answer *a, const struct follow_query *query)
 {
-	const char *id = request_header(q, "Last-Event-ID");
+	const char *id = request_header(q, "Last-Event-ID"), *from = query->from;
 	struct stream *s;
 
 	a->type = "text/event-stream";
 	if (id && *id) {
-		a->stream = start_at_id(q, id);
+		a->stream = start_at_id(q, query, id);
 		return a->stream;
 	}
-	s = stream_new(q, 1, is_all);
+	s = stream_new(q, query, 1, query->is_all);
 	if (!s)
 		return false;
 	/* "latest" and -N would mean something else on resume, so they become times. For -N, the
@@ -163,7 +179,8 @@ bool follow_start(struct request *q, struct answer *a, const char *name, const c
 		snprintf(s->base, sizeof(s->base), "t%lld", (long long)mount_now_ms());
 	else if (*from != '-')
 		snprintf(s->base, sizeof(s->base), "%s", from);
-	if (!feed_open(&s->feeds[0], &q->http->mount, q->name, name, q->is_decoded, &q->refusal)) {
+	if (!feed_open(&s->feeds[0], &q->http->mount, q->name, query->name, q->is_decoded,
+		       &q->refusal)) {
 		follow_free(s);
 		return false;
 	}
@@ -210,19 +227,46 @@ static void put_data(struct stream *s, const struct buf *text)
 	buf_put_u8(&s->out, '\n');
 }
 
+/* Sends a `progress` or `end` event. */
+static void put_progress(struct stream *s, const char *type)
+{
+	if (s->scanned)
+		put_id(s);
+	buf_printf(&s->out, "event: %s\ndata: {\"scanned\":%llu}\n\n", type,
+		   (unsigned long long)s->scanned);
+	s->reported = s->scanned;
+	s->reported_ms = wait_now_ms();
+}
+
+static bool has_progress(const struct stream *s)
+{
+	return (s->filter || *s->to) && s->scanned > s->reported;
+}
+
 static void put_record(struct stream *s, const char *line, size_t len)
 {
 	struct place place = { 0 };
 	struct buf text;
+	int matches = 0;
 
 	buf_init(&text);
 	if (message_put_given(line, len, s->is_decoded, &text, &place)) {
 		if (s->is_all && !*s->base)
 			snprintf(s->base, sizeof(s->base), "t%lld", (long long)place.timestamp_ms);
 		offsets_set(&s->next, place.partition, place.offset + 1);
+		s->scanned++;
+		matches = filter_match(s->filter, text.data, text.len);
+	}
+	if (matches > 0) {
 		put_id(s);
+		if (s->filter)
+			buf_printf(&s->out, "scanned: %llu\n", (unsigned long long)s->scanned);
 		put_data(s, &text);
 	}
+	if (matches < 0 || buf_err(&text))
+		s->out.err = -ENOMEM;
+	if (has_progress(s) && wait_now_ms() - s->reported_ms >= PROGRESS_MS)
+		put_progress(s, "progress");
 	buf_fini(&text);
 }
 
@@ -239,7 +283,16 @@ static void put_failure(struct stream *s, const struct feed *f, const struct ref
 	s->has_ended = r->err != ESTALE || feed_is_deleted(f);
 }
 
-/* Takes one event from the next feed that has one. */
+static void end_range(struct stream *s, struct feed *f)
+{
+	feed_close(f);
+	*f = s->feeds[--s->cnt];
+	s->has_ended = !s->cnt;
+	if (s->has_ended)
+		put_progress(s, "end");
+}
+
+/* Takes one record or error from the next feed that has one. Returns false if all are idle. */
 static bool take_event(struct stream *s)
 {
 	for (unsigned i = 0; i < s->cnt; i++) {
@@ -256,7 +309,10 @@ static bool take_event(struct stream *s)
 			put_failure(s, f, &r);
 			return true;
 		case FEED_NOTHING:
-			break;
+			if (!*s->to)
+				break;
+			end_range(s, f);
+			return true;
 		}
 	}
 	return false;
@@ -291,9 +347,14 @@ ssize_t follow_read(struct stream *s, char *buf, size_t max)
 		if (s->has_ended)
 			return 0;
 	}
-	while (!s->out.len)
-		if (!take_event(s) && !wait_event(s))
+	while (!s->out.len && !buf_err(&s->out)) {
+		if (take_event(s))
+			continue;
+		if (has_progress(s))
+			put_progress(s, "progress");
+		else if (!wait_event(s))
 			return 0;
+	}
 	if (buf_err(&s->out))
 		return 0;
 	len = MIN(max, s->out.len - s->sent);

@@ -5,6 +5,11 @@
  *	5:101            partition 5 at offset 101
  *	t1770028200123;0:17,5:3
  *	                 partitions 0 and 5 at these offsets, all others from that time
+ *
+ * With a filter or an end position, `progress` events report the number of records scanned. Their
+ * IDs let a client resume after records that did not match, and sending them detects a disconnect.
+ * A match has that number in an extra field, `scanned`, for a client that stops at the match.
+ * A range finishes with an `end` event, so that a client can tell it from a broken connection.
  */
 #ifndef TOPICFS_HTTP_FOLLOW_H
 #define TOPICFS_HTTP_FOLLOW_H
@@ -13,10 +18,16 @@
 
 #include <sys/types.h>
 
-/* Starts following `stream` of the topic q->name, or resumes at the request's Last-Event-ID. from
- * is the position part of the stream name. Returns false with the error in q->refusal. */
-bool follow_start(struct request *q, struct answer *a, const char *stream, const char *from,
-		  bool is_all);
+struct follow_query {
+	const char *name;      /* a stream or a range, such as "all@latest" or "5@100..200" */
+	const char *from, *to; /* its positions; to is empty for a stream */
+	const char *filter;    /* NULL: all records */
+	bool is_all;
+};
+
+/* Starts following the topic q->name, or resumes at the request's Last-Event-ID. Returns false with
+ * the error in q->refusal. */
+bool follow_start(struct request *q, struct answer *a, const struct follow_query *query);
 /* Blocks until there is data to send. Returns 0 if the client has disconnected or the stream has
  * ended. */
 ssize_t follow_read(struct stream *s, char *buf, size_t max);

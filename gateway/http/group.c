@@ -9,6 +9,7 @@
 #include "record/json_text.h"
 
 #include <errno.h>
+#include <unistd.h>
 
 /* Converts the lag file to JSON. Its lines are "TOPIC PARTITION COMMITTED END LAG OWNER", with '-'
  * for a missing value. The partition's state follows if its end offset is unknown. */
@@ -110,7 +111,29 @@ static void put_summary(struct word group, const struct buf *state, const struct
 	buf_put_u8(out, '}');
 }
 
-bool call_group_list(struct request *q, struct answer *a)
+/* Removes the lines of other topics from a lag file. Returns whether any partition remains. */
+static bool keep_topic(struct buf *lag, const char *topic)
+{
+	size_t pos = 0, header_len, len;
+	struct word line, rest, name;
+
+	text_line(lag, &pos, &line);
+	header_len = len = MIN(pos, lag->len);
+	while (text_line(lag, &pos, &line)) {
+		size_t line_len = line.len + (pos <= lag->len);
+
+		rest = line;
+		if (text_word(&rest, &name) && word_is(name, topic)) {
+			memmove(lag->data + len, line.text, line_len);
+			len += line_len;
+		}
+	}
+	lag->len = len;
+	return len > header_len;
+}
+
+/* Lists all groups or, if topic is not NULL, the groups that consume it. */
+static bool list_groups(struct request *q, const char *topic, struct answer *a)
 {
 	const struct mount *m = &q->http->mount;
 	struct buf names, state, lag;
@@ -129,8 +152,9 @@ bool call_group_list(struct request *q, struct answer *a)
 		buf_reset(&state);
 		buf_reset(&lag);
 		/* Skip a group that has been deleted since the listing. */
-		if (mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text) &&
-		    mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text))
+		if (mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text) &&
+		    (!topic || keep_topic(&lag, topic)) &&
+		    mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text))
 			put_summary(group, &state, &lag, &a->body);
 		else if (gone.err == EHOSTUNREACH)
 			good = refuse(&q->refusal, gone.err,
@@ -141,6 +165,17 @@ bool call_group_list(struct request *q, struct answer *a)
 	buf_fini(&state);
 	buf_fini(&lag);
 	return good;
+}
+
+bool call_group_list(struct request *q, struct answer *a)
+{
+	return list_groups(q, NULL, a);
+}
+
+bool call_topic_consumers(struct request *q, struct answer *a)
+{
+	return mount_permits(&q->http->mount, R_OK, &q->refusal, "topics/%s/status", q->name) &&
+	       list_groups(q, q->name, a);
 }
 
 /* ---- Commits ---- */

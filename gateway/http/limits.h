@@ -34,6 +34,16 @@ static_assert(HTTP_POOL_BYTES >= 2 * HTTP_HEADER_MAX,
 #define HTTP_MESSAGES_MAX 10000U
 /* No more records are added to a response once it has reached this size. */
 #define HTTP_ANSWER_BYTES (8 * MIB)
+/* A filter must fit into the request line even if every byte is percent-encoded. */
+#define HTTP_FILTER_BYTES_MAX 4096
+/* Conditions and logical operators of a filter, and steps of a path. A message is read once per
+ * step of each condition. */
+#define HTTP_FILTER_NODES_MAX 32U
+#define HTTP_FILTER_STEPS_MAX 16U
+/* Nested parentheses and negations. The parser is recursive. */
+#define HTTP_FILTER_DEPTH_MAX 16U
+/* A filtered read responds after it has scanned this much, even if nothing matched. */
+#define HTTP_SCAN_BYTES (32 * MIB)
 /* Group members that the gateway maintains for its clients. Each keeps several files open. */
 #define HTTP_MEMBERS_MAX 4096U
 #define HTTP_CLIENT_ID_MAX 100U

@@ -11,10 +11,13 @@
 static const struct route routes[] = {
 	{ "POST", API "topics/*/messages", "encode", false, call_publish },
 	{ "GET", API "topics/*/messages",
-	  "partition offset from timeout max_messages group_id client_id decode", false,
+	  "partition offset from to filter timeout max_messages group_id client_id decode", false,
 	  call_consume },
 	{ "GET", API "topics/*/producers/*", "", false, call_producer_get },
 	{ "PATCH", API "topics/*/producers/*", "", false, call_producer_write },
+	{ "GET", API "topics/*/consumers", "", false, call_topic_consumers },
+	{ "POST", API "topics/*/reassignments", "", false, call_reassign },
+	{ "GET", API "topic-settings", "", false, call_setting_list },
 	{ "GET", API "topics", "", false, call_topic_list },
 	{ "POST", API "topics", "", false, call_topic_make },
 	{ "GET", API "topics/*", "", false, call_topic_get },
@@ -28,6 +31,8 @@ static const struct route routes[] = {
 	{ "POST", API "consumer-groups", "", false, call_group_make },
 	{ "POST", API "consumer-groups/*/seek", "", false, call_group_seek },
 	{ "GET", API "cluster", "", false, call_cluster },
+	{ "GET", API "cluster/operations", "", false, call_operation_list },
+	{ "GET", API "transactions", "", false, call_transaction_list },
 	{ "GET", API "errors", "max_errors", false, call_errors },
 	/* The schema registry API. Its clients send many different query parameters. */
 	{ "GET", "/subjects", "*", false, call_subject_list },

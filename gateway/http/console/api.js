@@ -17,6 +17,10 @@ export function groupPath(group) {
   return `consumer-groups/${encodeURIComponent(group)}`;
 }
 
+export function subjectPath(subject) {
+  return `/subjects/${encodeURIComponent(subject)}`;
+}
+
 async function problemOf(response) {
   const text = await response.text();
   let detail = text || response.statusText;

@@ -1,9 +1,10 @@
-// The record browser: reads a topic from a position, searches by text or key, or follows it live.
+// The record browser: reads a topic from a position, searches and filters it, or follows it live.
 
 import { el } from "./dom.js";
+import { exportResult } from "./export.js";
 import { count, plural } from "./format.js";
 import { recordRow } from "./record.js";
-import { matcher, search } from "./search.js";
+import { search } from "./search.js";
 import { searchForm } from "./searchform.js";
 
 const PAGE = 50;
@@ -15,23 +16,31 @@ const SEARCH_BACK = 10000;
 /* The record table. replace() reuses existing rows, so they stay expanded or collapsed. */
 function listing(topic) {
   const body = el("tbody");
-  let known = new Map();
+  let known = new Map(), shown = [];
   const rowsOf = (records, find) => records.flatMap((record) => recordRow(record, { find }));
   return {
     node: el("div.scroll", { tabindex: 0, role: "region", "aria-label": "Records" },
       el("table.records", {}, el("caption.unseen", {}, `Records of ${topic}`),
         el("thead", {}, el("tr", {}, ["Record", "Time", "Key", "Value"].map((name) =>
           el("th", { scope: "col" }, name)))), body)),
+    shown: () => shown,
     clear() {
+      shown = [];
       known = new Map();
       body.replaceChildren();
     },
-    append: (records, find) => body.append(...rowsOf(records, find)),
+    append(records, find) {
+      shown = shown.concat(records);
+      body.append(...rowsOf(records, find));
+    },
     prepend(records, find) {
+      shown = records.concat(shown).slice(0, ROWS_MAX);
+      records = records.slice(0, ROWS_MAX);
       body.prepend(...rowsOf(records, find));
       while (body.childElementCount > 2 * ROWS_MAX) body.lastChild.remove();
     },
     replace(records, find) {
+      shown = records;
       known = new Map(records.map((record) => {
         const id = `${record.partition}:${record.offset}`;
         return [id, known.get(id) ?? recordRow(record, { find })];
@@ -41,36 +50,45 @@ function listing(topic) {
   };
 }
 
-function summary({ found, seen }, find, isNewest) {
-  return plural(found, "record") + (find ? ` found in ${count(seen)} scanned` : "")
+function isSearch(what) {
+  return Boolean(what.find || what.filter);
+}
+
+function summary({ found, seen }, what, isNewest) {
+  return plural(found, "record") + (isSearch(what) ? ` found in ${count(seen)} scanned` : "")
     + (isNewest && found > ROWS_MAX ? `; showing the newest ${ROWS_MAX}` : "");
 }
 
 // ---- Display modes. view comes from browser(), and what is the query ----
 
-/* Shows the newest records first. back is the number of records to scan. */
-async function showNewest(view, what, back) {
-  let newest = [], news;
-  for await (news of search(view.topic, { ...what, from: `-${back}`, max: Infinity })) {
+/* Shows the newest records first. back is the number of records to scan. To continue a search that
+ * was stopped, news is its last report and newest has its matches. */
+async function showNewest(view, what, back, news = undefined, newest = []) {
+  view.resume = (signal) => showNewest(view, { ...what, signal }, back, news, newest);
+  for await (news of search(view.topic, { ...what, from: `-${back}` }, news)) {
     newest = newest.concat(news.records).slice(-ROWS_MAX);
-    view.setStatus(`${summary(news, what.find, true)} …`);
+    if (isSearch(what) && news.records.length) view.list.replace(newest.toReversed(), what.find);
+    view.setStatus(`${summary(news, what, true)} …`,
+      news.seen / Math.min(back, view.total(what.partition)));
   }
-  view.list.replace(newest.reverse(), what.find);
-  view.setStatus(summary(news, what.find, true));
-  if (back >= news.total || newest.length === ROWS_MAX) return;
-  view.offerMore(what.find ? "Search further back" : "Show more", (signal) =>
-    showNewest(view, { ...what, signal }, back * (what.find ? 10 : 2)));
+  view.list.replace(newest.toReversed(), what.find);
+  view.setStatus(summary(news, what, true));
+  if (news.seen < back || newest.length === ROWS_MAX) return;
+  view.offerMore(isSearch(what) ? "Search further back" : "Show more", (signal) =>
+    showNewest(view, { ...what, signal }, back * (isSearch(what) ? 10 : 2)));
 }
 
-/* Shows records from a position. after is where the previous page ended. */
-async function showFrom(view, what, after) {
-  let news;
-  for await (news of search(view.topic, { ...what, from: what.position, after, max: PAGE })) {
+/* Shows records from a position. news is the last report of the previous page. */
+async function showFrom(view, what, news = undefined) {
+  const isWhole = what.position === "earliest" && !what.to;
+  view.resume = (signal) => showFrom(view, { ...what, signal }, news);
+  for await (news of search(view.topic, { ...what, from: what.position, max: PAGE }, news)) {
     view.list.append(news.records, what.find);
-    view.setStatus(summary(news, what.find, false));
+    view.setStatus(`${summary(news, what, false)} …`,
+      isWhole ? news.seen / view.total(what.partition) : NaN);
   }
-  if (news.found >= PAGE)
-    view.offerMore("Show more", (signal) => showFrom(view, { ...what, signal }, news.after));
+  view.setStatus(summary(news, what, false));
+  if (!news.isEnd) view.offerMore("Show more", view.resume);
 }
 
 /* Shows the newest records and adds new ones as they arrive. */
@@ -78,71 +96,103 @@ async function showLive(view, what) {
   view.list.clear();
   for await (const news of search(view.topic, { ...what, from: `-${PAGE}`, isLive: true })) {
     view.list.prepend(news.records.reverse(), what.find);
-    view.setStatus(`${summary(news, what.find, true)}; live`);
+    view.setStatus(`${summary(news, what, true)}; live`);
   }
 }
 
 function showNew(view, what) {
   view.list.clear();
-  return what.position === null ? showNewest(view, what, what.find ? SEARCH_BACK : PAGE)
-    : showFrom(view, what, null);
+  return what.position === null ? showNewest(view, what, isSearch(what) ? SEARCH_BACK : PAGE)
+    : showFrom(view, what);
 }
 
-/* Returns node (the form and the records), again() to reload, and setPartitions(cnt). */
-export function browser(topic, page) {
+/* The state that the display modes share. run(how) cancels the read in flight and starts how(),
+ * which receives an abort signal. A mode that can be continued sets resume to such a function. */
+function viewOf(topic, live) {
   const status = el("p.hint", { role: "status" });
-  const more = el("button", { type: "button", hidden: true });
-  const live = el("button", { type: "button", "aria-pressed": "false" }, "Follow live");
-  let stop = new AbortController();
+  const bar = el("progress", { "aria-label": "Progress of the search" });
+  const running = el("div.running", { hidden: true }, bar,
+    el("button.small", { type: "button", onclick: () => view.stop() }, "Stop"));
+  const more = el("button.further", { type: "button", hidden: true });
+  const list = listing(topic);
+  let reading = new AbortController();
+  const idle = () => {
+    running.hidden = true;
+    live.setAttribute("aria-pressed", "false");
+  };
   const view = {
     topic,
-    list: listing(topic),
-    setStatus: (text) => { status.textContent = text; },
+    list,
+    nodes: [el("div.status", {}, status, running), list.node, more],
+    partitions: [],
+    resume: null,
+    total: (partition) => view.partitions.filter((p) => (partition ?? p.partition) === p.partition)
+      .reduce((sum, p) => sum + p.end - p.start, 0),
+    /* share is the part of the search that is done, if that is known. */
+    setStatus(text, share = NaN) {
+      status.className = "hint";
+      status.textContent = text;
+      if (Number.isFinite(share)) bar.value = share;
+      else bar.removeAttribute("value");
+    },
     offerMore(text, how) {
-      more.hidden = false;
-      more.textContent = text;
-      more.onclick = () => run(how);
+      Object.assign(more, { hidden: false, textContent: text, onclick: () => view.run(how) });
+    },
+    stop() {
+      reading.abort();
+      idle();
+      view.setStatus(`Stopped. ${status.textContent.replace(/; live$| …$/, "")}`);
+      if (view.resume) view.offerMore("Continue", view.resume);
+    },
+    async run(how, isLive = false) {
+      reading.abort();
+      reading = new AbortController();
+      const { signal } = reading;
+      more.hidden = true;
+      running.hidden = isLive;
+      view.resume = null;
+      live.setAttribute("aria-pressed", String(isLive));
+      view.setStatus("Reading …");
+      try {
+        await how(signal);
+      } catch (error) {
+        if (signal.aborted) return;
+        view.setStatus(error.message);
+        status.className = "hint bad";
+        if (view.resume && !(error.status < 500)) view.offerMore("Continue", view.resume);
+      }
+      if (!signal.aborted) idle();
     },
   };
+  return view;
+}
 
-  /* Cancels the read in flight and starts how(), which receives an abort signal. */
-  async function run(how) {
-    stop.abort();
-    stop = new AbortController();
-    const { signal } = stop;
-    more.hidden = true;
-    live.setAttribute("aria-pressed", "false");
-    view.setStatus("Reading …");
-    try {
-      await how(signal);
-    } catch (error) {
-      if (signal.aborted) return;
-      view.setStatus(error.message);
-      live.setAttribute("aria-pressed", "false");
-    }
-  }
-  const asked = (signal) => {
-    const what = form.read();
-    return { ...what, signal, isWanted: matcher(what.find, what.where) };
-  };
-  const again = () => run(async (signal) => showNew(view, asked(signal)));
-  const form = searchForm(page.query, live, again);
+/* Returns node (the form and the records), again() to reload, and setPartitions(partitions). */
+export function browser(topic, page) {
+  const live = el("button", { type: "button", "aria-pressed": "false" }, "Follow live");
+  const view = viewOf(topic, live);
+  let what = null;
+  const show = (how, isLive) => view.run(async (signal) => {
+    what = form.read();
+    await how(view, { ...what, signal });
+  }, isLive);
+  const again = () => show(showNew, false);
+  const save = el("button", { type: "button",
+    onclick: () => what && exportResult(topic, what, view.list.shown()) }, "Export");
+  const form = searchForm(page.query, [live, save], again);
 
   live.onclick = () => {
-    if (live.getAttribute("aria-pressed") === "false") {
-      run(async (signal) => showLive(view, asked(signal)));
-      live.setAttribute("aria-pressed", "true");
-    } else {
-      stop.abort();
-      live.setAttribute("aria-pressed", "false");
-      view.setStatus(`Stopped. ${status.textContent.split(";")[0]}`);
-    }
+    if (live.getAttribute("aria-pressed") === "true") view.stop();
+    else show(showLive, true);
   };
-  page.signal.addEventListener("abort", () => stop.abort());
+  page.signal.addEventListener("abort", view.stop);
   again();
   return {
-    node: el("div", {}, form.node, status, view.list.node, more),
+    node: el("div", {}, form.node, view.nodes),
     again,
-    setPartitions: form.setPartitions,
+    setPartitions(partitions) {
+      view.partitions = partitions;
+      form.setPartitions(partitions.length);
+    },
   };
 }

@@ -92,10 +92,13 @@ export function say(text, isBad = false) {
   return note;
 }
 
-/* A table that scrolls horizontally on narrow screens. A column is a string or { text, isNumber
- * }. */
+/* A table. A column is a string or { text, isNumber }. On a phone, each row becomes a card in which
+ * the cells show their column's name. */
 export function table(caption, columns, rows, whenEmpty = "Nothing to show.") {
   if (!rows.length) return el("p.empty", {}, whenEmpty);
+  for (const row of rows.flat().map((node) => node.real ?? node))
+    if (row.childElementCount === columns.length)
+      columns.forEach((column, i) => { row.children[i].dataset.label = column.text ?? column; });
   return el("div.scroll", { tabindex: 0, role: "region", "aria-label": caption },
     el("table", {},
       el("caption.unseen", {}, caption),

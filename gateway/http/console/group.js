@@ -87,6 +87,16 @@ async function resetOffsets(group, page) {
   page.refresh();
 }
 
+async function remove(name) {
+  const isDeleted = await openDialog(`Delete ${name}?`, [
+    el("p", {}, "This deletes the group with its committed offsets and settings. It does not "
+      + "delete any records. You cannot undo it."),
+  ], "Delete group", () => send("DELETE", groupPath(name)), true);
+  if (!isDeleted) return;
+  say(`Deleted group ${name}.`);
+  location.hash = "#/groups";
+}
+
 export async function group(page, name, tab = "lag") {
   const lag = chart("Lag by partition", count);
   const draw = () => lag.draw(lagLines(name));
@@ -102,9 +112,12 @@ export async function group(page, name, tab = "lag") {
     return [
       el("div.head", {}, el("h1", {}, user(name)),
         el("button", { type: "button", disabled: !isEmpty || !details.lag.length,
-          onclick: () => resetOffsets(details, page) }, "Reset offsets")),
-      el("p.hint", {}, isEmpty ? "The group has no members, so you can reset its offsets."
-        : "Stop all members of the group before you reset its offsets."),
+          onclick: () => resetOffsets(details, page) }, "Reset offsets"),
+        el("button.danger", { type: "button", disabled: !isEmpty, onclick: () => remove(name) },
+          "Delete")),
+      el("p.hint", {}, isEmpty ? "The group has no members, so you can reset its offsets or "
+        + "delete it."
+        : "Stop all members of the group before you reset its offsets or delete it."),
       el("dl.tiles", {},
         tile("State", stateView(details.state), `generation ${details.generation}`),
         tile("Members", count(details.members.length)),

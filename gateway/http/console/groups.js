@@ -13,20 +13,20 @@ export function stateView(state) {
   return el(state === "Stable" ? "span.state.good" : "span.state", {}, state);
 }
 
+export function groupTable(all, whenEmpty) {
+  return table("Consumer groups", ["Group", "State", { text: "Members", isNumber: true },
+    { text: "Lag", isNumber: true }], all.map((group) => el("tr", {},
+    el("th", { scope: "row" }, el("a", { href: groupLink(group.group_id) }, user(group.group_id))),
+    el("td", {}, stateView(group.state)),
+    el("td.number", {}, count(group.members)),
+    el("td.number", {}, count(group.lag),
+      group.offline && el("span.state.bad", {}, `${group.offline} offline`)))), whenEmpty);
+}
+
 export async function groups({ signal }) {
-  return async () => {
-    const all = (await get("consumer-groups", signal)).consumer_groups;
-    return [
-      el("h1", {}, "Consumer groups"),
-      table("Consumer groups", ["Group", "State", { text: "Members", isNumber: true },
-        { text: "Lag", isNumber: true }], all.map((group) => el("tr", {},
-        el("th", { scope: "row" },
-          el("a", { href: groupLink(group.group_id) }, user(group.group_id))),
-        el("td", {}, stateView(group.state)),
-        el("td.number", {}, count(group.members)),
-        el("td.number", {}, count(group.lag),
-          group.offline && el("span.state.bad", {}, `${group.offline} offline`)))),
+  return async () => [
+    el("h1", {}, "Consumer groups"),
+    groupTable((await get("consumer-groups", signal)).consumer_groups,
       "No consumer groups yet. A group is created when its first consumer joins."),
-    ];
-  };
+  ];
 }

@@ -3,6 +3,7 @@
 
 const BLANKS = /[ \t\r\n]*/y;
 const SCALAR = /[^,\]}\s]*/y;
+const LINE_MAX = 80;
 const MARKS = /["{}[\]]/g;
 
 function match(pattern, text, at) {
@@ -63,4 +64,27 @@ export function* children(text) {
     yield [name, text.slice(at, end)];
     at = match(BLANKS, text, match(BLANKS, text, end) + 1);
   }
+}
+
+/* Formats a value as indented lines. A short object or array stays on one line unless it contains
+ * objects. */
+export function indented(text, indent = "", name = null, lines = []) {
+  const label = (of) => (of === null ? "" : `${JSON.stringify(of)}: `);
+  const [open, close] = [text[0], text.at(-1)], start = indent + label(name);
+  const held = isContainer(text) ? [...children(text)] : null;
+  const isFlat = (value) => !isContainer(value)
+    || (value[0] === "[" && [...children(value)].every(([, one]) => !isContainer(one)));
+  const inline = (value) => (!isContainer(value) ? value : value[0] + [...children(value)]
+    .map(([of, one]) => label(of) + inline(one)).join(", ") + value.at(-1));
+  if (!held?.length || (held.every(([, one]) => isFlat(one)) && inline(text).length <= LINE_MAX)) {
+    lines.push(start + inline(text));
+    return lines;
+  }
+  lines.push(start + open);
+  held.forEach(([of, one], i) => {
+    indented(one, `${indent}  `, of, lines);
+    if (i < held.length - 1) lines[lines.length - 1] += ",";
+  });
+  lines.push(indent + close);
+  return lines;
 }

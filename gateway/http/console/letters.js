@@ -2,7 +2,6 @@
 
 import { get, send, topicPath } from "./api.js";
 import { el, say, stay, table, update } from "./dom.js";
-import { endsOf } from "./ends.js";
 import { plural } from "./format.js";
 import { children } from "./json.js";
 import { recordRow } from "./record.js";
@@ -36,20 +35,25 @@ function messageOf(letter) {
   return `{${value},${key},"headers":${ownHeaders(letter)}}`;
 }
 
-/* Reads records from the oldest one that has not been redriven. */
-async function findWaiting(topic, back, signal) {
-  const next = new Map([...back].map(([partition, { offset }]) => [partition, offset]));
-  const after = `earliest;${[...next].map((pair) => pair.join(":"))}`;
-  const found = [], ends = await endsOf(topic, null, "earliest", signal, next);
-  if (ends.isReached()) return found;
-  for await (const item of follow(topic, { partition: null, from: "earliest", after, signal })) {
-    if (item) {
-      found.push(parseRecord(item.text));
-      ends.saw(found.at(-1));
-    }
-    if (found.length === SHOWN || ends.isReached() || (!item && await ends.isSilent())) break;
-  }
+function idOf(letter) {
+  return `${letter.partition}:${letter.offset}`;
+}
+
+async function readAfter(topic, after, decode, signal) {
+  const found = [];
+  for await (const item of follow(topic, { from: "earliest", to: "latest", after, decode, signal }))
+    if (item?.text && found.push(parseRecord(item.text)) === SHOWN) break;
   return found;
+}
+
+/* Reads records from the oldest one that has not been redriven. A redrive needs the stored bytes,
+ * so the form to display is read separately, into `decoded`. */
+async function findWaiting(topic, back, signal) {
+  const after = `earliest;${[...back].map(([partition, { offset }]) => `${partition}:${offset}`)}`;
+  const [stored, decoded] = await Promise.all(
+    [false, true].map((decode) => readAfter(topic, after, decode, signal)));
+  const byId = new Map(decoded.map((letter) => [idOf(letter), letter]));
+  return stored.map((letter) => ({ ...letter, decoded: byId.get(idOf(letter)) }));
 }
 
 /* Redrives records in order until one fails. Returns the number redriven and the error, if any. */
@@ -79,7 +83,6 @@ async function redriveAll(topic, back, which, onSent) {
 
 /* Merges newly read records into the list. Records redriven while the page is open stay listed. */
 function merged(list, found, back) {
-  const idOf = (letter) => `${letter.partition}:${letter.offset}`;
   const all = new Map(list.filter((letter) => isBack(back, letter)).slice(-SHOWN)
     .map((letter) => [idOf(letter), letter]));
   const old = new Map(list.map((letter) => [idOf(letter), letter]));
@@ -98,7 +101,7 @@ function rowsOf(letter, state) {
     el("td.mono", {}, `${from} ${partition}:${offset}`), el("td", {}, state)];
   // Update only the last cells, so that an expanded row stays expanded.
   if (letter.row) update(letter.row[0], [...letter.row[0].childNodes].slice(0, 4), cells);
-  else letter.row = recordRow(letter, { cells });
+  else letter.row = recordRow(letter.decoded ?? letter, { cells });
   return letter.row.map(stay);
 }
 

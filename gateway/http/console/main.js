@@ -2,21 +2,28 @@
 // and bookmarks work.
 
 import { onTokenWanted } from "./api.js";
+import { broker } from "./broker.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say, update } from "./dom.js";
 import { group } from "./group.js";
 import { groups } from "./groups.js";
 import { overview } from "./overview.js";
 import { startSampling } from "./samples.js";
+import { schemas, subject } from "./schemas.js";
 import { topic } from "./topic.js";
 import { topics } from "./topics.js";
+import { transactions } from "./transactions.js";
 
 const PAGES = [
   [/^$/, overview, ""],
   [/^topics$/, topics, "topics"],
-  [/^topics\/([^/]+)(?:\/(partitions|settings))?$/, topic, "topics"],
+  [/^topics\/([^/]+)(?:\/(partitions|consumers|settings))?$/, topic, "topics"],
   [/^groups$/, groups, "groups"],
   [/^groups\/([^/]+)(?:\/(letters))?$/, group, "groups"],
+  [/^schemas$/, schemas, "schemas"],
+  [/^schemas\/([^/]+)$/, subject, "schemas"],
+  [/^transactions$/, transactions, "transactions"],
+  [/^brokers\/(\d+)$/, broker, ""],
 ];
 const REFRESH_MS = 5000;
 

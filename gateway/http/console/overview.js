@@ -4,6 +4,7 @@ import { get } from "./api.js";
 import { chart } from "./chart.js";
 import { el, stay, table } from "./dom.js";
 import { bytes, count, plural, rate, time } from "./format.js";
+import { operationTable } from "./moves.js";
 import { lastSample, onSample, ratePoints } from "./samples.js";
 
 const ERRORS = 12;
@@ -45,7 +46,8 @@ function brokers(cluster) {
   return table("Brokers", ["Broker", "State", "Address", "Rack",
     { text: "Leader partitions", isNumber: true }],
     cluster.brokers.map((broker) => el("tr", {},
-      el("th", { scope: "row" }, broker.id,
+      el("th", { scope: "row" },
+        el("a", { href: `#/brokers/${broker.id}` }, `Broker ${broker.id}`),
         cluster.controller.id === broker.id && el("span.tag", {}, "controller")),
       el("td", {}, el(`span.state.${broker.state === "up" ? "good" : "bad"}`, {}, broker.state)),
       el("td", {}, broker.address || "–"), el("td", {}, broker.rack || "–"),
@@ -73,8 +75,9 @@ export async function overview({ signal }) {
   onSample(draw, signal);
   draw();
   return async () => {
-    const [cluster, { errors }] = await Promise.all([
-      get("cluster", signal), get(`errors?max_errors=${ERRORS}`, signal)]);
+    const [cluster, { errors }, { operations }] = await Promise.all([
+      get("cluster", signal), get(`errors?max_errors=${ERRORS}`, signal),
+      get("cluster/operations", signal)]);
     return [
       el("h1", {}, "Overview"),
       tiles(cluster),
@@ -83,6 +86,8 @@ export async function overview({ signal }) {
         + "the lines format are counted in bytes only.", cluster.brokers.length > 1
         && " Bytes in, bytes out and records out cover only this mount's broker."),
       el("section", {}, el("h2", {}, "Brokers"), brokers(cluster)),
+      operations.length > 0
+        && el("section", {}, el("h2", {}, "Partition moves"), operationTable(operations)),
       el("section", {}, el("h2", {}, "Recent errors"), errorTable(errors)),
     ];
   };

@@ -1,8 +1,9 @@
 // The form that publishes one record.
 
-import { send, topicPath } from "./api.js";
+import { get, send, subjectPath, topicPath } from "./api.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say } from "./dom.js";
+import { typeName } from "./schemas.js";
 
 /* Parses "name: value" lines into an object, or into a list if a name is repeated. */
 function headersOf(text) {
@@ -16,7 +17,15 @@ function headersOf(text) {
     : Object.fromEntries(pairs.map(({ name, value }) => [name, value]));
 }
 
-export async function publish(topic, partitionCnt) {
+/* The newest version of the topic's subject, if the broker can encode values with it. */
+async function encodingOf(subject) {
+  // If the lookup fails, the value is sent unchanged, and the broker still validates it.
+  const latest = subject && await get(`${subjectPath(subject)}/versions/latest`).catch(() => null);
+  return latest && latest.schemaType !== "JSON" ? latest : null;
+}
+
+export async function publish(topic, partitionCnt, subject) {
+  const schema = await encodingOf(subject);
   const key = el("input", { autocomplete: "off" });
   const value = el("textarea", { rows: 8, spellcheck: "false" });
   const headers = el("textarea", { rows: 2, spellcheck: "false" });
@@ -26,13 +35,14 @@ export async function publish(topic, partitionCnt) {
   let stored = null;
   const isDone = await openDialog(`Publish to ${topic}`, [
     field("Key", key, "Leave empty for a record without a key."),
-    field("Value", value, "Text or JSON. Stored exactly as entered."),
+    field("Value", value, schema ? `Plain JSON. Stored as ${typeName(schema)}, with version `
+      + `${schema.version} of ${subject}.` : "Text or JSON. Stored exactly as entered."),
     el("details", {}, el("summary", {}, "Headers, partition, tombstone"),
       field("Headers", headers, "One per line, in the form name: value"),
       field("Partition", partition),
       field("No value (a tombstone)", isTombstone)),
   ], "Publish", async () => {
-    stored = await send("POST", `${topicPath(topic)}/messages`, {
+    stored = await send("POST", `${topicPath(topic)}/messages?encode=${Boolean(schema)}`, {
       key: key.value || null,
       value: isTombstone.checked ? null : value.value,
       headers: headersOf(headers.value),

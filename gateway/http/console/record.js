@@ -21,7 +21,7 @@ function details(record) {
         el("dt", {}, "Key"), el("dd", {}, keyView(record, shortened)),
         el("dt", {}, "Time"), el("dd.mono", {}, record.timestamp),
         el("dt", {}, "File"),
-        el("dd.mono", {}, `topics/${topic}/${partition}@${offset}..${offset + 1}.json`)),
+        el("dd.mono", {}, `topics/${topic}/${partition}@${offset}..${offset + 1}.jsonl`)),
       headers(record)));
 }
 

@@ -1,8 +1,8 @@
-// Reads records from the server's event stream. Browsing, searching and following all use it, and
-// differ only in when they stop.
+// Reads records from the server's event stream. Browsing, searching, exporting and following all
+// use it.
 
 import { request, topicPath } from "./api.js";
-import { children } from "./json.js";
+import { children, isContainer } from "./json.js";
 
 const IDLE_MS = 400;
 const RETRY_MS = 1000;
@@ -24,12 +24,14 @@ function headersOf(text) {
 /* Parses a message. Its value is kept as JSON source text. */
 export function parseRecord(text) {
   const member = Object.fromEntries(children(text));
+  const key = member.key_decoded ?? member.key ?? "null";
   return {
+    text,
     topic: JSON.parse(member.topic),
     partition: Number(member.partition),
     offset: Number(member.offset),
     timestamp: JSON.parse(member.timestamp),
-    key: member.key === undefined ? null : JSON.parse(member.key),
+    key: isContainer(key) ? key : JSON.parse(key),
     key64: member.key_base64 === undefined ? null : JSON.parse(member.key_base64),
     value: member.value ?? null,
     value64: member.value_base64 === undefined ? null : JSON.parse(member.value_base64),
@@ -82,15 +84,16 @@ function isRecoverable(problem, isLive) {
   return problem.errno === "ESTALE" || (isLive && !(problem.status < 500));
 }
 
-/* Yields a topic's records as { text, id }, and null whenever the stream is briefly idle. `from` is
- * a position (-50, earliest, a time), and `after` is the ID of the last record seen. If isLive is
- * set, retries while the gateway or broker is unavailable. */
-export async function* follow(topic, { partition, from, after, signal, isLive = false }) {
-  const where = new URLSearchParams({ from });
-  if (partition !== null) where.set("partition", partition);
+/* Yields { text, id, scanned, isEnd } for each event, and null whenever the stream is briefly idle.
+ * text is a record, or null for a progress report. scanned is the number of records that the server
+ * has read since the previous event. `from` and `to` are positions (-50, earliest, a time), and
+ * `after` is the last ID seen. If isLive is set, retries while the gateway or broker is down. */
+export async function* follow(topic, { after, signal, isLive = false, ...query }) {
+  const where = new URLSearchParams(
+    Object.entries(query).filter(([, value]) => value !== null && value !== ""));
   for (;;) {
     const headers = { Accept: "text/event-stream", ...(after && { "Last-Event-ID": after }) };
-    let response = null;
+    let response = null, counted = 0;
     try {
       response = await request(`${topicPath(topic)}/messages?${where}`, { headers, signal });
     } catch (error) {
@@ -103,8 +106,13 @@ export async function* follow(topic, { partition, from, after, signal, isLive = 
         const problem = JSON.parse(event.data.join("\n"));
         if (!isRecoverable(problem, isLive)) throw new Error(problem.detail);
       } else if (event.data.length) {
-        after = event.id;
-        yield { text: event.data.join("\n"), id: event.id };
+        const text = event.event ? null : event.data.join("\n"), isEnd = event.event === "end";
+        const total = text ? Number(event.scanned ?? counted + 1)
+          : JSON.parse(event.data[0]).scanned;
+        after = event.id ?? after;
+        yield { text, id: after, scanned: total - counted, isEnd };
+        if (isEnd) return;
+        counted = total;
       }
     }
     // The gateway stopped or the topic was deleted. The next request shows which.

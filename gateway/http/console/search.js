@@ -1,48 +1,46 @@
-// Searches the records of a topic.
+// Searches the records of a topic. The server applies the filter and sends only the matches.
 
-import { endsOf } from "./ends.js";
+import { get, topicPath } from "./api.js";
 import { follow, parseRecord } from "./records.js";
-import { textOf } from "./value.js";
 
 const REPORT_EVERY_MS = 100;
 
-/* Returns a predicate that matches an exact key, or text in the key, headers or value. */
-export function matcher(find, where) {
-  if (!find) return () => true;
-  if (where === "key") return (record) => record.key === find;
-  const wanted = find.toLowerCase();
-  const holds = (text) => text !== null && text.toLowerCase().includes(wanted);
-  return (record) => holds(record.key) || record.headers.some((pair) => pair.some(holds))
-    || holds(textOf(record));
+/* Combines the form's Find and Filter fields into one filter, or "" for all records. */
+async function filterOf(topic, { find, where, filter, signal }) {
+  const text = find && `${where === "key" ? "key = " : ""}${JSON.stringify(find)}`;
+  if (!text || !filter) return text || filter;
+  // Check the user's filter by itself, so that an error names a position in that text.
+  await get(`${topicPath(topic)}/messages?${new URLSearchParams({ filter, from: "latest",
+    max_messages: 1 })}`, signal);
+  return `(${filter}) and ${text}`;
 }
 
-/* Reads until max records match or the topic ends, or forever if isLive is set. after is where an
- * earlier search ended. Periodically yields the new matches, the counts of records seen and found,
- * the current position and the total number of records. */
-export async function* search(topic, what) {
-  const { partition, from, signal, isWanted, isLive, max } = what;
-  const ends = await endsOf(topic, partition, from, signal);
-  let records = [], seen = 0, found = 0, after = what.after, reportedAt = 0;
+/* Reads until max records match or the range ends, or forever if isLive is set. earlier is the last
+ * report of a search to continue. Periodically yields a report with the new matches, the numbers of
+ * records seen and found, the position to continue after, and whether the range has ended. */
+export async function* search(topic, what, earlier = { seen: 0, found: 0, after: null }) {
+  const { partition, from, signal, isLive, max = Infinity } = what;
+  const to = isLive ? null : what.to ?? "latest", filter = await filterOf(topic, what);
+  let { seen, found, after } = earlier, records = [], reportedAt = 0, isEnd = false;
   const report = () => {
-    const news = { records, seen, found, after, total: ends.total };
+    const news = { records, seen, found, after, isEnd };
     records = [];
     reportedAt = performance.now();
     return news;
   };
-  if (isLive || !ends.isReached())
-    for await (const item of follow(topic, { partition, from, after, signal, isLive })) {
-      if (item) {
-        const record = parseRecord(item.text);
-        seen++;
-        after = item.id;
-        ends.saw(record);
-        if (isWanted(record)) {
-          records.push(record);
-          found++;
-        }
-      }
-      if (!isLive && (found >= max || ends.isReached() || (!item && await ends.isSilent()))) break;
-      if (!item || performance.now() - reportedAt > REPORT_EVERY_MS) yield report();
+  for await (const item of follow(topic,
+    { partition, from, to, filter, after, signal, isLive, decode: true })) {
+    signal.throwIfAborted();
+    if (item) {
+      ({ id: after, isEnd } = item);
+      seen += item.scanned;
     }
+    if (item?.text) {
+      records.push(parseRecord(item.text));
+      found++;
+    }
+    if (isEnd || found - earlier.found >= max) break;
+    if (!item?.text || performance.now() - reportedAt > REPORT_EVERY_MS) yield report();
+  }
   yield report();
 }

@@ -1,4 +1,4 @@
-// The form above the record table: start position, partition and search text. Its state is stored
+// The form above the record table: range, partition, search text and filter. Its state is stored
 // in the URL, so a search can be bookmarked.
 
 import { field } from "./dialog.js";
@@ -15,9 +15,13 @@ function controls(query) {
       option("offset", "Offset"), option("time", "Time")),
     offset: el("input", { type: "number", min: 0, value: 0, required: true }),
     time: el("input", { type: "datetime-local", step: 1, required: true }),
+    endOffset: el("input", { type: "number", min: 0, placeholder: "the end" }),
+    endTime: el("input", { type: "datetime-local", step: 1 }),
     partition: el("select", {}, option("", "All")),
     find: el("input", { type: "search", placeholder: "Any text", autocomplete: "off" }),
     where: el("select", {}, option("text", "Anywhere"), option("key", "Exact key")),
+    filter: el("input.mono", { autocomplete: "off", spellcheck: "false", autocapitalize: "off",
+      placeholder: 'value.total > 100 and key = "anna"' }),
   };
   for (const [name, control] of Object.entries(all))
     if (query.has(name)) {
@@ -45,13 +49,37 @@ function positionOf(form) {
   return new Date(form.time.value).toISOString();
 }
 
-/* Returns node (the form with an extra button), read() for its values, and setPartitions(cnt). */
-export function searchForm(query, button, submit) {
+function endOf({ endOffset, endTime }) {
+  if (!endOffset.disabled && endOffset.value) return endOffset.value;
+  return !endTime.disabled && endTime.value ? new Date(endTime.value).toISOString() : null;
+}
+
+const EXAMPLES = [
+  ['value.customer = "anna"', "Compare a field with =, !=, <, <=, > or >=."],
+  ["value.items[*].price >= 100", "Test every element of an array, or one with [0]."],
+  ['value.note contains "urgent"', "Find a text in a field, ignoring case."],
+  ["headers.trace exists", "Require a field that is not null."],
+  ['timestamp < "2026-02-02T10:30:00Z"', "Also test key, partition and offset."],
+  ['not (key = "a" or key = "b")', "Combine conditions with and, or and not."],
+];
+
+function help() {
+  return el("details.help", {}, el("summary", {}, "Filter syntax"), el("dl", {},
+    EXAMPLES.map(([example, text]) => [el("dt.mono", {}, example), el("dd", {}, text)])));
+}
+
+/* Returns node (the form with extra buttons), read() for its values, and setPartitions(cnt). */
+export function searchForm(query, buttons, submit) {
   const form = controls(query);
-  const places = { offset: field("At offset", form.offset), time: field("At time", form.time) };
+  const places = {
+    offset: field("At offset", form.offset), time: field("At time", form.time),
+    endOffset: field("Before offset", form.endOffset), endTime: field("Before time", form.endTime),
+  };
+  const shown = { offset: ["offset", "endOffset"], time: ["time", "endTime"],
+    earliest: ["endTime"] };
   const fit = () => {
     for (const [name, place] of Object.entries(places)) {
-      place.hidden = form.start.value !== name;
+      place.hidden = !shown[form.start.value]?.includes(name);
       form[name].disabled = place.hidden;
     }
     // An offset requires a partition.
@@ -66,14 +94,17 @@ export function searchForm(query, button, submit) {
       remember(form);
       submit();
     },
-  }, field("Start at", form.start), places.offset, places.time, field("Partition", form.partition),
+  }, field("Start at", form.start), Object.values(places), field("Partition", form.partition),
   field("Find", form.find), field("Search in", form.where),
-  el("button.main", { type: "submit" }, "Show"), button);
+  el("div.line", {}, field("Filter", form.filter),
+    el("button.main", { type: "submit" }, "Show"), buttons), help());
   return {
     node,
     read: () => ({
       position: positionOf(form),
       partition: form.partition.value === "" ? null : Number(form.partition.value),
+      to: endOf(form),
+      filter: form.filter.value.trim(),
       find: form.find.value,
       where: form.where.value,
     }),

@@ -5,6 +5,7 @@ import { openDialog } from "./dialog.js";
 import { el, say } from "./dom.js";
 import { bytes, span } from "./format.js";
 
+const INT64_MAX = "9223372036854775807";
 const RETENTION = ["retention.ms", "retention.bytes"];
 
 /** Whether cleanup.policy includes "delete" or "compact". An empty value is the broker's default,
@@ -67,9 +68,18 @@ function warnings(before, changes) {
       risk(name, before, after)));
 }
 
-/** load() and save(changes) both return the topic. changes is { name: value }, with null for the
- * default. */
-export function settingsForm(config, load, save) {
+/** A drop-down or a text field. Like a text field, the drop-down gets a defaultValue. */
+function control(value, choices) {
+  if (!choices) return el("input", { value, autocomplete: "off", spellcheck: "false" });
+  // A topic can have an alias that Kafka clients use, such as gzip.
+  const select = el("select", {}, [...new Set([...choices, value, ""])].map((choice) =>
+    el("option", { value: choice }, choice || "default, once saved")));
+  return Object.assign(select, { value, defaultValue: value });
+}
+
+/** known has the help texts and choices. load() and save(changes) both return the topic. changes is
+ * { name: value }, with null for the default. */
+export function settingsForm(config, known, load, save) {
   const inputs = new Map();
   const problem = el("p.bad", { role: "alert" });
   const edited = () => Object.fromEntries([...inputs]
@@ -90,7 +100,12 @@ export function settingsForm(config, load, save) {
   async function send(changes) {
     ({ config } = await save(Object.fromEntries(
       Object.entries(changes).map(([name, value]) => [name, value || null]))));
-    for (const [name, input] of inputs) input.value = input.defaultValue = config[name] ?? "";
+    for (const [name, input] of inputs) {
+      const value = config[name] ?? "";
+      if (input.options && ![...input.options].some((option) => option.value === value))
+        input.add(new Option(value));
+      input.value = input.defaultValue = value;
+    }
     showHints();
     say("Saved the settings.");
   }
@@ -107,9 +122,10 @@ export function settingsForm(config, load, save) {
   }
 
   function row([name, value]) {
-    const input = el("input", {
-      id: `setting-${name}`, value, autocomplete: "off", spellcheck: "false", oninput: showHints,
-    });
+    const { help, values, choices } = known.find((setting) => setting.name === name) ?? {};
+    const input = Object.assign(control(value, choices),
+      { id: `setting-${name}`, oninput: showHints });
+    input.setAttribute("aria-describedby", `help-${name}`);
     input.hint = el("span.hint");
     input.resetButton = el("button.small", {
       type: "button", "aria-label": `Reset to default: ${name}`,
@@ -120,8 +136,10 @@ export function settingsForm(config, load, save) {
     }, "Reset to default");
     inputs.set(name, input);
     return el("tr", {},
-      el("th", { scope: "row" }, el("label", { for: input.id }, name)), el("td", {}, input),
-      el("td", {}, input.hint), el("td", {}, input.resetButton));
+      el("th", { scope: "row" }, el("label", { for: input.id }, name),
+        el("p.hint", { id: `help-${name}` }, help && `${help}.`,
+          help && !choices && ` Values: ${values.replace(` to ${INT64_MAX}`, " or more")}.`)),
+      el("td", {}, input, input.hint), el("td", {}, input.resetButton));
   }
 
   const rows = Object.entries(config).map(row);

@@ -1,13 +1,15 @@
-// One topic: its records, its partitions, its settings.
+// One topic: its records, partitions, consumers and settings.
 
 import { get, send, topicPath } from "./api.js";
 import { browser } from "./browse.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say, stay, table } from "./dom.js";
 import { bytes, count, plural, rate, span } from "./format.js";
+import { groupTable } from "./groups.js";
 import { tile } from "./overview.js";
 import { publish } from "./publish.js";
 import { rateNow } from "./samples.js";
+import { subjectLink } from "./schemas.js";
 import { hasPolicy, settingsForm } from "./settings.js";
 import { tabs } from "./tabs.js";
 import { topicLink } from "./topics.js";
@@ -39,8 +41,9 @@ function partitions(topic) {
     { text: "End", isNumber: true }, { text: "Records", isNumber: true },
     { text: "Size", isNumber: true }], topic.partitions.map((p) => el("tr", {},
     el("th", { scope: "row" }, el("a", {
-      href: `${topicLink(topic.topic)}?partition=${p.partition}` }, p.partition)),
-    el("td", {}, p.leader ? `broker ${p.leader}` : "none"),
+      href: `${topicLink(topic.topic)}?partition=${p.partition}` }, `Partition ${p.partition}`)),
+    el("td", {}, p.leader ? el("a", { href: `#/brokers/${p.leader}` }, `broker ${p.leader}`)
+      : "none"),
     el("td", {}, el(p.state || p.isr.length < p.replicas.length ? "span.state.bad"
       : "span.state.good", {}, p.state ?? `${p.isr.join(", ")} of ${p.replicas.join(", ")}`)),
     [p.start, p.end, p.end - p.start].map((n) => el("td.number", {}, count(p.end < 0 ? null : n))),
@@ -51,17 +54,22 @@ export async function topic(page, name, tab = "records") {
   const records = tab === "records" ? browser(name, page) : null;
   let settings = null;
   return async () => {
-    const details = await get(topicPath(name), page.signal);
+    const [details, consumers] = await Promise.all([get(topicPath(name), page.signal),
+      tab === "consumers" && get(`${topicPath(name)}/consumers`, page.signal)]);
+    const { schema } = details.config;
     const [kept, keptNote] = retention(details.config);
     const sum = (of) => details.partitions.reduce((all, p) => all + of(p), 0);
     const offline = details.partitions.filter((p) => p.state === "offline").length;
-    records?.setPartitions(details.num_partitions);
-    if (tab === "settings") settings ??= settingsForm(details.config, () => get(topicPath(name)),
+    records?.setPartitions(details.partitions);
+    if (tab === "settings") settings ??= settingsForm(details.config,
+      (await get("topic-settings", page.signal)).settings, () => get(topicPath(name)),
       (changes) => send("PATCH", topicPath(name), { config: changes }));
     return [
       el("div.head", {}, el("h1", {}, name),
         el("button.main", { type: "button", onclick: async () => {
-          if (await publish(name, details.num_partitions)) { page.refresh(); records?.again(); }
+          if (!await publish(name, details.num_partitions, schema)) return;
+          page.refresh();
+          records?.again();
         } }, "Publish"),
         el("button.danger", { type: "button", onclick: () => remove(name) }, "Delete")),
       el("dl.tiles", {},
@@ -70,10 +78,13 @@ export async function topic(page, name, tab = "records") {
           plural(details.num_partitions, "partition")),
         tile("Size", bytes(sum((p) => Math.max(p.size, 0)))),
         tile("Records per second", rate(rateNow(`recordsIn/${name}`))),
-        tile("Retention", kept, keptNote)),
-      tabs(topicLink(name), tab,
-        { records: "Records", partitions: "Partitions", settings: "Settings" }),
-      tab === "partitions" ? partitions(details) : stay(records?.node ?? settings),
+        tile("Retention", kept, keptNote),
+        schema ? tile("Schema", el("a", { href: subjectLink(schema) }, schema)) : null),
+      tabs(topicLink(name), tab, { records: "Records", partitions: "Partitions",
+        consumers: "Consumers", settings: "Settings" }),
+      tab === "partitions" ? partitions(details)
+        : consumers ? groupTable(consumers.consumer_groups, "No group consumes this topic.")
+          : stay(records?.node ?? settings),
     ];
   };
 }

@@ -154,7 +154,8 @@ export function preview(record, find = "") {
 
 /* Pass shortened as `show` to truncate a long key. */
 export function keyView(record, show = (what, text) => el(what, {}, text)) {
-  if (record.key64 !== null) return show("span.mono", `base64:${record.key64}`);
+  if (record.key === null && record.key64 !== null)
+    return show("span.mono", `base64:${record.key64}`);
   if (!record.key) return el("span.faint", {}, record.key === null ? "–" : "empty");
   return show("bdi", record.key);
 }

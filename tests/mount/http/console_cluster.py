@@ -23,6 +23,9 @@ with Cluster() as cluster:
     for partition in range(3):
         cluster[1].append(f"topics/orders/{partition}", LINES)
     here, there, dead = sorted(cluster, key=lambda node: b"_lag_records{" in node.read("metrics"))
+    here.append("cluster/control", b"create single replication.factor=1\n")
+    here.append("cluster/control", b"reassign single 0 %d\n" % dead.number)
+    wait_until(lambda: here.status("single")[0]["replicas"] == str(dead.number), 30)
     with Web(mount=here.mnt) as web, Browser(web.port) as page:
         page.go("#/groups")
         wait_until(lambda: cell(page, "billing", 3) == "30", 20, "the lag is told")
@@ -40,3 +43,21 @@ with Cluster() as cluster:
         page.js("location.hash = '#/'")
         page.see("2 of 3")
         page.see("partitions lack a replica")
+
+        # A move away from the broker that is down stays in progress.
+        page.js("location.hash = arguments[0]", f"#/brokers/{dead.number}")
+        page.click("Move single 0")
+        page.fill("Preferred leader", f"broker {there.number}")
+        page.click("Start move")
+        page.see(f"Move single 0 to broker {there.number}")
+        move, = web.get("cluster/operations").json["operations"]
+        assert_eq(("single", 0, [there.number]),
+                  (move["topic"], move["partition"], move["replicas"]))
+        dead.start()
+        page.see("No moves are in progress")
+        assert_eq(str(there.number), here.status("single")[0]["replicas"])
+
+        # A filter reads partitions that other brokers host.
+        here.append("topics/single/0", b'{"n":1}\n{"n":2}\n')
+        page.js("location.hash = '#/topics/single?filter=value.n>1'")
+        page.see("1 record found in 2 scanned")

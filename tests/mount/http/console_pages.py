@@ -12,8 +12,11 @@ with open(AXE_FILE) as axe_file:
     AXE = axe_file.read()
 PAGES = {"": "Overview", "#/topics": "Topics", "#/topics/orders": "orders",
          "#/topics/orders/partitions": "orders", "#/topics/orders/settings": "orders",
+         "#/topics/orders/consumers": "orders",
          "#/groups": "Consumer groups", "#/groups/billing": "billing",
-         "#/groups/billing/letters": "billing", "#/nothing": "Page not found"}
+         "#/groups/billing/letters": "billing",
+         "#/schemas": "Schemas", "#/schemas/s": "s", "#/transactions": "Open transactions",
+         "#/brokers/1": "Broker 1", "#/nothing": "Page not found"}
 TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
 
 
@@ -28,6 +31,9 @@ def look_at(page, what):
     assert_eq([], faults(page), f"{what}: faults")
     width, room = page.js("return [document.documentElement.scrollWidth, innerWidth]")
     assert width <= room, f"{what} is {width} wide on a screen of {room}"
+    assert_eq([], page.js("""return [...document.querySelectorAll(".scroll")]
+        .filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.ariaLabel)"""),
+              f"{what}: tables that scroll sideways")
 
 
 def look_at_all(page):
@@ -52,6 +58,8 @@ with Broker(), Web() as web:
     make_group("billing")
     put("billing/seek", "orders earliest\n")
     put("billing/reject", "orders 0 0 no such customer\n")
+    for schema_text in ('"int"', '["int","null"]'):
+        web.post("/subjects/s/versions", {"schema": schema_text})
     assert_errno("EPERM", os.unlink, topic("orders/0"))
     with Browser(web.port) as page:
         look_at_all(page)
@@ -89,7 +97,7 @@ with Broker(), Web() as web:
         page.reload()
         page.see("Records per second")
         assert page.js(count) >= before, "the chart goes on after a reload"
-    with Browser(web.port, size=(500, 900), is_dark=True) as page:
+    with Browser(web.port, size=(375, 800), is_dark=True) as page:
         page.go()
         page.see("Overview")
         colour = page.js("return getComputedStyle(document.body).backgroundColor")

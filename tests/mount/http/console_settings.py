@@ -22,6 +22,10 @@ def save_and_cancel(warning):
 with Broker(), Web() as web, Browser(web.port) as page:
     make_topic("t", 1, "retention.ms=-1")
     page.go("#/topics/t/settings")
+    page.see("Delete a segment when its newest record is older than this")
+    assert_eq(["0", "1", "all", ""],
+              page.js("return [...arguments[0].options].map((o) => o.value)",
+                      page.find("field", "acks")))
     page.click("Reset to default: retention.ms")
     save_and_cancel("retention.ms from unlimited to the broker's default")
     page.click("Save changes")
