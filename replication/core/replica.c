@@ -297,6 +297,7 @@ bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fe
 {
 	int i = find_fetcher(r, f);
 	struct replica_peer *p;
+	bool had_goal;
 
 	if (i < 0)
 		return false;
@@ -313,12 +314,14 @@ bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fe
 		return true;
 	}
 	p = &r->peers[i];
+	/* A follower that had every record is not late, however long the partition was idle. */
+	had_goal = !reached_goal(p);
 	p->end = f->end;
 	p->stable = MIN(f->stable, f->end);
 	p->is_full = f->is_full;
 	/* A lagging follower must catch up in half the time, or it would stall writes
 	 * repeatedly. */
-	if (reached_goal(p))
+	if (had_goal && reached_goal(p))
 		p->is_late =
 			now_ms - p->goal_ms >= time_for_goal(r, (unsigned)i) / (p->is_late ? 2 : 1);
 	advance_watermark(r);

@@ -87,11 +87,26 @@ static void records_are_lost_on_the_way(struct program *p)
 	UNTIL(p, is_resting(c));
 }
 
+/* The time without appends is not lag. */
+static void an_append_follows_a_long_rest(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned leader = c->known.parts[T].leader - 1;
+	uint32_t version = c->known.parts[T].version;
+
+	UNTIL(p, is_resting(c));
+	program_sleep(p, 2000 * c->fleet.v[leader].options.config.replica_lag_ms);
+	script_append(c, T, leader, 1);
+	UNTIL(p, script_told(c, 1) >= TOLD_REFUSED && is_resting(c));
+	MUST(p, script_told(c, 1) == TOLD_WRITTEN && c->known.parts[T].version == version);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct script all[] = {
 		{ "many_partitions_send_nothing", many_partitions_send_nothing, 3 },
 		{ "records_are_lost_on_the_way", records_are_lost_on_the_way, 3 },
+		{ "an_append_follows_a_long_rest", an_append_follows_a_long_rest, 3 },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
