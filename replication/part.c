@@ -42,6 +42,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->held);
 	list_init(&all->reads);
 	list_init(&all->replicas);
+	list_init(&all->hosted);
 	list_init(&all->retired);
 	list_init(&all->replicas_due);
 	list_init(&all->replicas_queued);

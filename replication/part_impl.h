@@ -49,6 +49,7 @@ struct parts {
 	struct histogram appends, syncs;
 	/* For part_replica.c. */
 	struct list replicas;
+	struct list hosted; /* those of them that have a local log, open or not */
 	struct list replicas_due, replicas_queued, replicas_tended; /* part_schedule.c */
 	unsigned retry_cnt;	      /* since the last periodic check */
 	bool is_full;		      /* the disk, as of that check */

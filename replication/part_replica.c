@@ -490,8 +490,8 @@ bool part_is_settled(const struct be_partition *p)
 
 bool parts_are_current(const struct parts *all)
 {
-	LIST_FOREACH(pos, &all->replicas) {
-		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, link);
+	LIST_FOREACH(pos, &all->hosted) {
+		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
 
 		if (pr->r.set.leader && !part_is_current(pr->part))
 			return false;
@@ -562,6 +562,7 @@ static struct part_replica *replica_new(struct be_partition *p, uint32_t self, u
 	pr->part = p;
 	pr->asked_ms = INT64_MIN;
 	pr->full_ms = INT64_MIN / 2;
+	list_init(&pr->hosted);
 	list_init(&pr->due);
 	list_init(&pr->tended);
 	list_init(&pr->changed);
@@ -728,6 +729,10 @@ int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
 		if (p->log)
 			part_replica_opened(p);
 	}
+	if (p->is_elsewhere)
+		list_remove(&p->replica->hosted);
+	else if (list_is_empty(&p->replica->hosted))
+		list_put(&p->topic->all->hosted, &p->replica->hosted);
 	if ((p->topic->all->is_new || p->replica->r.incarnation != incarnation ||
 	     !replica_set_equals(&p->replica->r.set, s)) &&
 	    apply_set(p->replica, incarnation, s))
@@ -751,6 +756,7 @@ int part_restore(struct be_partition *p, uint32_t self, bool is_member)
 	if (!is_member || p->replica->is_blank ||
 	    store_has(t->all->store, t->name, t->id, p->number, &has_log) || !has_log)
 		return part_far_begin(p, false);
+	list_put(&t->all->hosted, &p->replica->hosted);
 	part_open_soon(p);
 	return 0;
 }
@@ -776,6 +782,7 @@ void part_replica_free(struct part_replica *pr, int err)
 	part_lead_end(pr);
 	part_sure_end(pr);
 	list_remove(&pr->link);
+	list_remove(&pr->hosted);
 	list_remove(&pr->due);
 	list_remove(&pr->tended);
 	list_remove(&pr->changed);

@@ -45,6 +45,7 @@ struct part_replica {
 	uint64_t serial;	   /* in all->replica_serials */
 	struct replica r;
 	struct list link;   /* all->replicas */
+	struct list hosted; /* all->hosted */
 	struct list due;    /* all->replicas_due, or all->replicas_queued if is_queued */
 	struct list tended; /* all->replicas_tended */
 	bool is_queued;

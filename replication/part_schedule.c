@@ -94,18 +94,18 @@ static void process(struct list *from)
 		part_replica_tend(pr);
 }
 
-/* Rotates all->replicas. */
+/* Rotates all->hosted. */
 static void inspect_some(struct parts *all)
 {
-	const struct list *first = all->replicas.next;
+	const struct list *first = all->hosted.next;
 
-	for (unsigned i = 0; i < INSPECTED_MAX && !list_is_empty(&all->replicas); i++) {
-		struct part_replica *pr = LIST_ENTRY(all->replicas.next, struct part_replica, link);
+	for (unsigned i = 0; i < INSPECTED_MAX && !list_is_empty(&all->hosted); i++) {
+		struct part_replica *pr = LIST_ENTRY(all->hosted.next, struct part_replica, hosted);
 
-		if (i && &pr->link == first)
+		if (i && &pr->hosted == first)
 			return;
-		list_remove(&pr->link);
-		list_put(&all->replicas, &pr->link);
+		list_remove(&pr->hosted);
+		list_put(&all->hosted, &pr->hosted);
 		if (!is_idle(pr))
 			part_replica_tend(pr);
 	}
@@ -118,10 +118,10 @@ static void tend(struct parts *all)
 	all->tended_ms = all->mono_ms;
 	all->tended_cnt++;
 	all->retry_cnt = 0;
-	all->is_full = !list_is_empty(&all->replicas) && store_check_space(all->store);
+	all->is_full = !list_is_empty(&all->hosted) && store_check_space(all->store);
 	if (all->is_full && !was_full)
-		LIST_FOREACH(pos, &all->replicas)
-			part_replica_queue(LIST_ENTRY(pos, struct part_replica, link));
+		LIST_FOREACH(pos, &all->hosted)
+			part_replica_queue(LIST_ENTRY(pos, struct part_replica, hosted));
 	inspect_some(all);
 	LIST_FOREACH(pos, &all->replicas_tended)
 		part_replica_queue(LIST_ENTRY(pos, struct part_replica, tended));

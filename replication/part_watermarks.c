@@ -79,8 +79,8 @@ static void encode(struct parts *all, struct buf *b)
 	buf_put_le32(b, WATERMARKS_MAGIC);
 	buf_put_le32(b, 1);
 	buf_put_le32(b, 0);
-	LIST_FOREACH(pos, &all->replicas) {
-		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, link);
+	LIST_FOREACH(pos, &all->hosted) {
+		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
 		/* A log that is still being recovered keeps the watermark that it had. */
 		int64_t seen = pr->part->opening ? MAX(part_kept_find(pr->part), 0) : pr->seen;
 
