@@ -49,6 +49,8 @@ static_assert(ATOMIC_WRITE_MAX == 255 * 4096, "255 pages");
 #define FACTOR_MAX 5U
 /* The same with those that are on their way to another broker: a set of them is a byte. */
 #define REPLICA_MAX 8U
+/* Brokers in a cluster. Each is connected to all others. */
+#define BROKERS_MAX 256U
 /* Subjects of schemas, and their versions: SUBJECT/N is a name in the mount, too. */
 #define SUBJECT_CNT_MAX (1U << 16)
 #define SCHEMA_VERSION_MAX 65535U

@@ -286,6 +286,7 @@ static int check_add(const struct metadata *md, const struct metadata_cmd *cmd,
 		     char ret_sentence[SENTENCE_MAX])
 {
 	const struct metadata_broker *b = metadata_broker(md, cmd->node);
+	unsigned other_cnt = 0;
 
 	if (!cmd->node || !*cmd->address)
 		return sentence_refuse(ret_sentence, "a broker requires a node ID and an address");
@@ -299,9 +300,13 @@ static int check_add(const struct metadata *md, const struct metadata_cmd *cmd,
 		    !strcmp(other->address, cmd->address))
 			return REFUSE(-EEXIST, "%s is already the address of broker %u",
 				      cmd->address, other->node);
+		other_cnt += other->node != cmd->node && other->duty != DUTY_REMOVED;
 	}
+	if (other_cnt >= BROKERS_MAX)
+		return REFUSE(-ENOSPC, "the cluster has reached the limit of %u brokers",
+			      BROKERS_MAX);
 	if (!b && md->broker_cnt == METADATA_BROKER_MAX)
-		return REFUSE(-ENOSPC, "the cluster has reached the limit of %d brokers",
+		return REFUSE(-ENOSPC, "the cluster has used %d node IDs; reuse a removed one",
 			      METADATA_BROKER_MAX);
 	return 0;
 }

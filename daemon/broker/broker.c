@@ -177,8 +177,10 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 			b->host.ready = true;
 		/* What stands in the log before this life's registration is not acted upon: it may
 		 * appoint an earlier life. */
-		if (b->host.cluster && b->host.ready &&
-		    ((res->placements && res->kind != METADATA_INSYNC) || !was_ready))
+		if (was_ready && res->kind == METADATA_DOWN && b->host.cluster)
+			cluster_on_session_ended(b->host.cluster);
+		else if (b->host.cluster && b->host.ready &&
+			 ((res->placements && res->kind != METADATA_INSYNC) || !was_ready))
 			cluster_on_placed(b->host.cluster, NULL);
 	}
 	if (res->err && creates_topic(res->kind) && b->host.groups)

@@ -17,6 +17,10 @@
 
 struct peer *cluster_peer(const struct cluster *c, uint32_t node)
 {
+	unsigned hint = c->peer_hints[node % ARRAY_CNT(c->peer_hints)];
+
+	if (hint < c->peer_cnt && c->peers[hint].node == node)
+		return (struct peer *)(uintptr_t)&c->peers[hint];
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		if (c->peers[i].node == node)
 			return (struct peer *)(uintptr_t)&c->peers[i];
@@ -42,6 +46,7 @@ static int add_peer(struct cluster *c, uint32_t node, const char *address, struc
 				    .session_ms = INT64_MIN / 2,
 				    .ended_ms = INT64_MIN / 2 };
 	}
+	c->peer_hints[node % ARRAY_CNT(c->peer_hints)] = (uint16_t)(p - c->peers);
 	*ret = p;
 	if (!strcmp(p->address, address))
 		return 0;
@@ -266,16 +271,20 @@ static void end_removed(struct cluster *c)
 
 static void on_raft(struct cluster *c, struct peer *p, const struct raft_message *m)
 {
-	if (net_is_mount(p->node)) {
-		mounts_on_raft(c, p, m);
+	bool is_report = m->kind == RAFT_APPENDED || m->kind == RAFT_SNAPSHOT_ACK;
+
+	if (is_report)
+		feed_on_report(c, p, m);
+	if (net_is_mount(p->node))
 		return;
-	}
-	c->fed_ms = c->mono_ms;
-	if (m->kind == RAFT_APPEND || m->kind == RAFT_SNAPSHOT)
+	if (m->kind == RAFT_APPEND || m->kind == RAFT_SNAPSHOT) {
+		if (!feed_accepts(c, p, m))
+			return;
 		c->controller_ms = c->mono_ms;
+	}
 	if (m->kind == RAFT_APPEND)
 		c->committed = MAX(c->committed, m->commit);
-	else if (m->kind == RAFT_ASK_PREVOTE)
+	else if (m->kind == RAFT_ASK_PREVOTE || is_report)
 		notify_removed(c, p->node);
 	quorum_on_message(c->host->meta, c->mono_ms, m);
 }
@@ -373,7 +382,7 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 	if (!decode(c, p, e->data, e->len))
 		return;
 	if (m->kind == WIRE_LINKS)
-		links_on_heartbeat(p, m);
+		links_on_heartbeat(c, p, m);
 	if (m->kind == WIRE_RELAY) {
 		p = links_on_relay(c, p, m);
 		if (!p || !decode(c, p, m->data, m->len))
@@ -491,7 +500,7 @@ static void send_raft(void *ctx, uint32_t node, const struct raft_message *m)
 	struct cluster *c = ctx;
 
 	wire_put_raft(&c->out, m);
-	cluster_send(c, is_mount(c) ? c->feeder : node);
+	cluster_send(c, feed_route(c, m));
 }
 
 static void send_proposal(void *ctx, uint32_t node, const void *cmd, size_t len)
@@ -693,6 +702,12 @@ static void check_removed(struct cluster *c)
 	c->waits_ms = -2;
 }
 
+/* The periodic work visits every peer, so it is done less often in a large cluster. */
+static int64_t tend_ms(const struct cluster *c)
+{
+	return MAX((int64_t)c->peer_cnt, TEND_MS);
+}
+
 int cluster_step(struct cluster *c)
 {
 	struct host *host = c->host;
@@ -702,21 +717,25 @@ int cluster_step(struct cluster *c)
 	r = quorum_step(host->meta, host->now_ms, c->mono_ms);
 	if (r)
 		return -EIO;
+	if (c->has_ended_sessions)
+		cluster_on_placed(c, NULL);
+	c->has_ended_sessions = false;
 	if (has_to_register(c) && cluster_register(c))
 		return -EIO;
 	check_removed(c);
 	rejoin_step(c);
 	send_heartbeat(c, false);
+	feed_step(c);
 	mounts_step(c);
 	parts_replica_step(host->parts, host->mono_us);
 	groups_step(c);
 	parts_propose(c);
-	if (c->mono_ms - c->routed_ms >= TEND_MS || c->mono_ms >= links_deadline(c)) {
+	if (c->mono_ms - c->routed_ms >= tend_ms(c) || c->mono_ms >= links_deadline(c)) {
 		c->routed_ms = c->mono_ms;
 		links_step(c);
 		versions_step(c);
 	}
-	if (c->mono_ms - c->tended_ms >= TEND_MS || c->leads || quorum_leads(host->meta)) {
+	if (c->mono_ms - c->tended_ms >= tend_ms(c) || c->leads || quorum_leads(host->meta)) {
 		c->tended_ms = c->mono_ms;
 		lead_step(c);
 		parts_tell_moves(c);

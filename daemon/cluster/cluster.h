@@ -52,6 +52,8 @@ void cluster_begin_anew(struct cluster *c);
 void cluster_on_placed(struct cluster *c, struct be_topic *t);
 /* The same for one partition. */
 void cluster_on_elected(struct cluster *c, struct be_topic *t, uint32_t partition);
+/* Like cluster_on_placed() for all topics, but once for all the sessions that end in one step. */
+void cluster_on_session_ended(struct cluster *c);
 /* Sets the events that send messages to other brokers. Their context is the host. */
 void cluster_part_events(struct part_events *events);
 /* Sends a forwarded request, such as one for a consumer group, or its response. */

@@ -1,7 +1,7 @@
 /*
- * The controller's duties. It ends the sessions of unresponsive brokers, manages the Raft
- * membership, rebalances leaders, and broadcasts the index that all brokers have applied. The
- * metadata derives the effects on partitions (metadata/metadata_replica.c).
+ * The controller's duties. It ends the sessions of unresponsive brokers, rebalances leaders, and
+ * broadcasts the index that all brokers have applied. The metadata derives the effects on
+ * partitions (metadata/metadata_replica.c).
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -17,8 +17,6 @@
 #define PREFER_MS 5000
 /* The interval for checking that. */
 #define PREFER_CHECK_MS 1000
-/* A learner may become a voter when it lags by at most this many entries. */
-#define LAG_MAX 16U
 
 /* Whether the broker has announced its shutdown. */
 static bool is_leaving(const struct metadata_broker *b, const struct peer *p)
@@ -66,152 +64,6 @@ static void end_sessions(struct cluster *c)
 		if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 			return;
 	}
-}
-
-/* ---- Raft membership ---- */
-
-static unsigned voters(const struct raft_members *m)
-{
-	unsigned cnt = 0;
-
-	for (unsigned i = 0; i < m->cnt; i++)
-		cnt += m->v[i].votes;
-	return cnt;
-}
-
-/* Whether the peer's node ID belongs to another broker, which may be down, and if so notifies the
- * peer. That is the case if both the data directory and the address differ. With the same address,
- * it is the same broker on a new disk. */
-static bool is_duplicate_node(struct cluster *c, const struct peer *p)
-{
-	const struct metadata_broker *b =
-		metadata_find_broker(metalog_state(c->host->meta), p->node);
-
-	if (!b || !*b->address || !strcmp(b->address, p->address) ||
-	    cluster_is_none(b->directory_id) || !memcmp(b->directory_id, p->self.directory_id, 16))
-		return false;
-	wire_put_peer(&c->out, p->node);
-	cluster_send_with(c, p->node, b->address, strlen(b->address));
-	return true;
-}
-
-/* Whether the peer should be a Raft member. */
-static bool belongs(const struct cluster *c, const struct peer *p)
-{
-	const struct metadata_broker *b =
-		metadata_find_broker(metalog_state(c->host->meta), p->node);
-
-	return b ? b->duty != DUTY_REMOVED : p->is_listed;
-}
-
-bool cluster_can_spare(const struct metadata *md, uint32_t node)
-{
-	const struct raft_members *m = metadata_members(md);
-	unsigned voters = 0, live = 0;
-
-	for (unsigned i = 0; i < m->cnt; i++) {
-		const struct metadata_broker *b = metadata_find_broker(md, quorum_node(m->v[i].id));
-
-		if (!m->v[i].votes || quorum_node(m->v[i].id) == node)
-			continue;
-		voters++;
-		live += b && b->is_live;
-	}
-	return live * 2 > voters;
-}
-
-/* Whether the broker's session heartbeat has not timed out. */
-static bool is_heard(struct cluster *c, uint32_t node)
-{
-	const struct peer *p = cluster_peer(c, node);
-	int64_t since_ms = p ? MAX(p->session_ms, c->leads_since_ms) : c->leads_since_ms;
-
-	return node == c->self.node ||
-	       (!(p && p->is_gone) && c->mono_ms - since_ms < c->o->config.session_timeout_ms);
-}
-
-/* Removes a removed broker from Raft in two steps. It first loses its vote. It exits when it learns
- * of that, and is then dropped. Returns whether m has changed. */
-static bool dismiss(struct cluster *c, struct raft_members *m)
-{
-	const struct metadata *md = metalog_state(c->host->meta);
-
-	for (unsigned i = 0; i < m->cnt; i++) {
-		uint32_t node = quorum_node(m->v[i].id);
-		const struct metadata_broker *b = metadata_find_broker(md, node);
-
-		if (!b || b->duty != DUTY_REMOVED ||
-		    (m->v[i].votes ? !cluster_can_spare(md, node) : is_heard(c, node)))
-			continue;
-		if (m->v[i].votes)
-			m->v[i].votes = false;
-		else
-			m->v[i] = m->v[--m->cnt];
-		return true;
-	}
-	return false;
-}
-
-/* Takes one step toward adding the peer: drop its previous data directory, add it as a learner, or
- * promote it to a voter. Returns false if there is nothing to do. */
-static bool next_members(const struct cluster *c, const struct peer *p, struct raft_members *m)
-{
-	const struct raft *raft = quorum_raft(c->host->meta);
-	uint64_t id = quorum_id(p->node, p->self.directory_id);
-
-	for (unsigned i = 0; i < m->cnt; i++) {
-		if (quorum_node(m->v[i].id) != p->node)
-			continue;
-		if (m->v[i].id != id) {
-			m->v[i] = m->v[--m->cnt];
-			return true;
-		}
-		if (m->v[i].votes || voters(m) >= CLUSTER_VOTERS ||
-		    raft_match(raft, id) + LAG_MAX < raft_last_index(raft))
-			return false;
-		m->v[i].votes = true;
-		return true;
-	}
-	if (m->cnt == RAFT_MEMBER_MAX)
-		return false;
-	m->v[m->cnt].id = id;
-	m->v[m->cnt++].votes = false;
-	return true;
-}
-
-/* A controller can be elected as a voter, and then find that its promotion was lost. This proposes
- * the promotion again. */
-static bool restore_own_vote(const struct cluster *c, struct raft_members *m)
-{
-	const struct metadata_broker *b =
-		metadata_find_broker(metalog_state(c->host->meta), c->self.node);
-
-	if (!b || b->duty == DUTY_REMOVED)
-		return false;
-	for (unsigned i = 0; i < m->cnt; i++) {
-		if (m->v[i].id != quorum_id(c->self.node, c->self.directory_id) || m->v[i].votes)
-			continue;
-		m->v[i].votes = voters(m) < CLUSTER_VOTERS;
-		return m->v[i].votes;
-	}
-	return false;
-}
-
-static void update_members(struct cluster *c)
-{
-	struct raft_members m = *raft_members(quorum_raft(c->host->meta));
-	bool changes = dismiss(c, &m) || restore_own_vote(c, &m);
-
-	for (unsigned i = 0; i < c->peer_cnt && !changes; i++) {
-		const struct peer *p = &c->peers[i];
-
-		changes = p->is_met && belongs(c, p) &&
-			  !memcmp(p->self.cluster_id, store_cluster_id(c->store), 16) &&
-			  !is_duplicate_node(c, p) && next_members(c, p, &m);
-	}
-	if (changes && !quorum_set_members(c->host->meta, &m))
-		LOG_AT(LOG_INFO, "cluster", 0, "%u of %u quorum members are voters", voters(&m),
-		       m.cnt);
 }
 
 /* ---- Elections after all in-sync replicas may have lost records ---- */
@@ -451,7 +303,7 @@ void lead_step(struct cluster *c)
 	if (!leads)
 		return;
 	end_sessions(c);
-	update_members(c);
+	members_step(c);
 	broadcast_applied(c);
 	rebalance_leaders(c);
 }

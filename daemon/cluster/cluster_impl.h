@@ -10,12 +10,12 @@
 #include "net/net.h"
 
 /* The limit on one broker's peers: other brokers plus connected client-only mounts. */
-#define CLUSTER_MAX 512U
+#define CLUSTER_MAX (BROKERS_MAX + 512U)
 /* The maximum number of voters. */
 #define CLUSTER_VOTERS 5U
 #define ADDRESS_LEN 256
 
-/* The progress of a client-only mount that fetches the metadata log from this broker. */
+/* The progress of a peer that fetches the metadata log from this broker. */
 struct feeding {
 	int64_t asked_ms; /* time of its last report; 0: it does not fetch from here */
 	int64_t sent_ms;
@@ -54,6 +54,8 @@ struct peer {
 	enum wire_link link;	  /* as this broker's last heartbeat reported it */
 	uint32_t via;		  /* the broker that relays messages to it; 0: none */
 	int64_t direct_ms;	  /* when via was last 0 */
+	int64_t beat_ms;	  /* when it was last sent a heartbeat */
+	bool hears_us;		  /* according to its last heartbeat */
 	bool is_relayed;	  /* via has been set for long enough to be reported */
 };
 
@@ -66,8 +68,10 @@ struct cluster {
 	struct net_self self;
 	struct peer peers[CLUSTER_MAX]; /* excludes this broker */
 	unsigned peer_cnt, listed_cnt;
+	uint16_t peer_hints[1024]; /* by a hash of the node ID: a probable index in `peers` */
 	uint64_t list_hash;
 	bool is_empty, founds;
+	bool has_ended_sessions;    /* and the partitions have not been updated yet */
 	bool is_unregistered;	    /* registration was rejected: removed, or no disk space */
 	uint32_t awaited;	    /* bootstrap: the peer last logged as awaited */
 	char refused[SENTENCE_MAX]; /* a peer's rejection of our connection, or "" */
@@ -82,13 +86,16 @@ struct cluster {
 	 * broker's removal is logged. */
 	int64_t waits_ms;
 	int64_t controller_ms;		 /* when a controller was last heard */
-	int64_t routed_ms, heartbeat_ms; /* when routes were last chosen, and heartbeats sent */
+	int64_t routed_ms, heartbeat_ms; /* when routes were last chosen, and heartbeats due */
 	uint32_t told_node;
 	uint64_t told_applied;
-	uint64_t lost;	     /* the registration that must report lost records; 0: none */
-	uint64_t committed;  /* the metadata commit index that controllers have reported */
-	uint32_t feeder;     /* client-only mount: the broker that sends it the metadata; 0: none */
-	int64_t fed_ms;	     /* when the feeder last sent, or was chosen */
+	uint64_t lost;	    /* the registration that must report lost records; 0: none */
+	uint64_t committed; /* the metadata commit index that controllers have reported */
+	/* cluster_feed.c */
+	uint32_t feeder; /* without a vote: the broker that sends the metadata; 0: none */
+	unsigned feeder_turn;
+	int64_t feeder_ms, fed_ms; /* when the feeder was chosen, and when it last sent */
+	int64_t feeds_until_ms;	   /* a peer may be fetching from this broker until then */
 	struct buf versions; /* cluster_versions.c: the contents of its file, once it is loaded */
 	/* Controller only. */
 	bool leads;
@@ -147,10 +154,25 @@ static inline bool is_mount(const struct cluster *c)
 MUST_CHECK int mounts_dial(struct cluster *c, char *sentence);
 /* Whether a mount is authorized to send this message. */
 bool mounts_may_say(const struct peer *p, const struct wire_message *m);
-/* Handles a mount's Raft message, which reports its progress in the metadata log. */
-void mounts_on_raft(struct cluster *c, struct peer *p, const struct raft_message *m);
-/* On a broker: sends metadata to mounts, and forgets disconnected ones. On a mount: requests it. */
+/* On a broker: forgets disconnected mounts. On a mount: notices when it has caught up. */
 void mounts_step(struct cluster *c);
+
+/* cluster_feed.c */
+/* Whether that broker is a voter, according to the local log. */
+bool cluster_votes(const struct cluster *c, const struct net_self *self);
+/* Handles a RAFT_APPENDED or RAFT_SNAPSHOT_ACK, which may be a request to be fed. */
+void feed_on_report(struct cluster *c, struct peer *p, const struct raft_message *m);
+/* Whether to pass this RAFT_APPEND or RAFT_SNAPSHOT to Raft. Only one feeder's are. */
+bool feed_accepts(struct cluster *c, const struct peer *from, const struct raft_message *m);
+/* The node that gets a message of the local Raft. */
+uint32_t feed_route(const struct cluster *c, const struct raft_message *m);
+void feed_step(struct cluster *c);
+
+/* cluster_members.c */
+/* Whether the peer is a broker of this cluster, and so may get the metadata and register. */
+bool members_admit(struct cluster *c, const struct peer *p);
+/* On the controller: takes one step toward the wanted Raft membership. */
+void members_step(struct cluster *c);
 
 /* cluster_versions.c */
 /* Loads the versions of the peers, and saves them if they have changed. */
@@ -179,7 +201,7 @@ void rejoin_step(struct cluster *c);
 /* Chooses a route to each broker, and sends the heartbeats that are due. */
 void links_step(struct cluster *c);
 int64_t links_deadline(const struct cluster *c);
-void links_on_heartbeat(struct peer *p, const struct wire_message *m);
+void links_on_heartbeat(const struct cluster *c, struct peer *p, const struct wire_message *m);
 /* Forwards a message for another broker. If it is for this one, returns its original sender. */
 struct peer *links_on_relay(struct cluster *c, const struct peer *p, const struct wire_message *m);
 /* Sends c->out and the data through p->via. */

@@ -18,10 +18,30 @@
 #define HEARTBEAT_MAX_MS 300
 /* A link is broken after this many heartbeat intervals of silence. */
 #define MISSED_MAX 3
+/* In a larger cluster, two brokers without a vote exchange heartbeats less often. Each broker then
+ * sends about as many as in a cluster of this size. */
+#define SMALL_CLUSTER 16U
 
 static int64_t heartbeat_ms(const struct cluster *c)
 {
 	return MIN(c->o->config.session_timeout_ms / SESSION_SHARE, HEARTBEAT_MAX_MS);
+}
+
+static bool is_large(const struct cluster *c)
+{
+	return metadata_broker_at(metalog_state(c->host->meta), SMALL_CLUSTER);
+}
+
+static int64_t interval_ms(const struct cluster *c, const struct peer *p)
+{
+	unsigned factor = 1;
+
+	if (!is_large(c) || cluster_votes(c, &c->self) || cluster_votes(c, &p->self) ||
+	    cluster_peer_version(c, p->node) < WIRE_OBSERVERS)
+		return heartbeat_ms(c);
+	while (metadata_broker_at(metalog_state(c->host->meta), factor * SMALL_CLUSTER))
+		factor++;
+	return factor * heartbeat_ms(c);
 }
 
 static bool can_relay(const struct cluster *c, const struct peer *p)
@@ -38,18 +58,20 @@ static enum wire_link link_of(const struct peer *p, uint32_t node)
 
 static enum wire_link own_link(const struct cluster *c, const struct peer *p)
 {
-	if (!can_relay(c, p) || c->mono_ms - p->heard_ms >= MISSED_MAX * heartbeat_ms(c))
+	if (!can_relay(c, p) || c->mono_ms - p->heard_ms >= MISSED_MAX * interval_ms(c, p))
 		return WIRE_LINK_NONE;
-	return link_of(p, c->self.node) == WIRE_LINK_NONE ? WIRE_LINK_HEARD : WIRE_LINK_WORKS;
+	return p->hears_us ? WIRE_LINK_WORKS : WIRE_LINK_HEARD;
 }
 
 /* The broker that is to relay messages to p; 0: they are sent directly. */
 static uint32_t find_relay(const struct cluster *c, const struct peer *p)
 {
 	/* A new connection gets time for its first heartbeats. */
-	bool is_new = p->is_met && c->mono_ms - p->met_ms < MISSED_MAX * heartbeat_ms(c);
-
-	if (net_is_mount(p->node) || *p->refused || is_new || own_link(c, p) == WIRE_LINK_WORKS)
+	if (p->link == WIRE_LINK_WORKS || net_is_mount(p->node) || *p->refused ||
+	    (p->is_met && c->mono_ms - p->met_ms < MISSED_MAX * interval_ms(c, p)))
+		return 0;
+	/* In a large cluster, other brokers list a dead one for several seconds. */
+	if (p->is_gone && is_large(c))
 		return 0;
 	/* A connection to an older broker has no heartbeats. Only traffic reveals that it is dead.
 	 */
@@ -58,7 +80,7 @@ static uint32_t find_relay(const struct cluster *c, const struct peer *p)
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		const struct peer *via = &c->peers[i];
 
-		if (own_link(c, via) == WIRE_LINK_WORKS && link_of(via, p->node) == WIRE_LINK_WORKS)
+		if (via->link == WIRE_LINK_WORKS && link_of(via, p->node) == WIRE_LINK_WORKS)
 			return via->node;
 	}
 	return 0;
@@ -79,7 +101,8 @@ static void log_route(struct cluster *c, struct peer *p)
 	p->is_relayed = is_relayed;
 }
 
-static void send_heartbeats(struct cluster *c)
+/* has_changed: also those that are not due. */
+static void send_heartbeats(struct cluster *c, bool has_changed)
 {
 	struct buf links;
 
@@ -88,10 +111,15 @@ static void send_heartbeats(struct cluster *c)
 		if (c->peers[i].link != WIRE_LINK_NONE)
 			wire_put_link(&links, c->peers[i].node, c->peers[i].link);
 	for (unsigned i = 0; i < c->peer_cnt && !buf_err(&links); i++) {
-		if (!can_relay(c, &c->peers[i]))
+		struct peer *p = &c->peers[i];
+
+		if (!can_relay(c, p) ||
+		    (!has_changed &&
+		     c->mono_ms - p->beat_ms <= interval_ms(c, p) - heartbeat_ms(c)))
 			continue;
+		p->beat_ms = c->mono_ms;
 		wire_put_links(&c->out);
-		cluster_send_direct(c, c->peers[i].node, links.data, links.len);
+		cluster_send_direct(c, p->node, links.data, links.len);
 	}
 	buf_fini(&links);
 	c->heartbeat_ms = c->mono_ms;
@@ -103,9 +131,17 @@ void links_step(struct cluster *c)
 
 	for (unsigned i = 0; i < c->peer_cnt && !is_mount(c); i++) {
 		struct peer *p = &c->peers[i];
+		enum wire_link link = own_link(c, p);
 
-		has_changed |= p->link != own_link(c, p);
-		p->link = own_link(c, p);
+		if (link != p->link) {
+			has_changed = !is_large(c);
+			p->beat_ms = INT64_MIN / 2;
+		}
+		p->link = link;
+	}
+	for (unsigned i = 0; i < c->peer_cnt && !is_mount(c); i++) {
+		struct peer *p = &c->peers[i];
+
 		p->via = find_relay(c, p);
 		if (p->via)
 			p->parted_ms = c->mono_ms;
@@ -114,7 +150,7 @@ void links_step(struct cluster *c)
 		log_route(c, p);
 	}
 	if (has_changed || c->mono_ms >= links_deadline(c))
-		send_heartbeats(c);
+		send_heartbeats(c, has_changed);
 }
 
 int64_t links_deadline(const struct cluster *c)
@@ -122,11 +158,12 @@ int64_t links_deadline(const struct cluster *c)
 	return is_mount(c) ? INT64_MAX : c->heartbeat_ms + heartbeat_ms(c);
 }
 
-void links_on_heartbeat(struct peer *p, const struct wire_message *m)
+void links_on_heartbeat(const struct cluster *c, struct peer *p, const struct wire_message *m)
 {
 	/* Without memory the peer appears to have no links. */
 	buf_reset(&p->links);
 	buf_put(&p->links, m->data, m->len);
+	p->hears_us = link_of(p, c->self.node) != WIRE_LINK_NONE;
 }
 
 struct peer *links_on_relay(struct cluster *c, const struct peer *p, const struct wire_message *m)

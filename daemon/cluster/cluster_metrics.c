@@ -126,6 +126,9 @@ static void put_metadata(struct cluster *c, struct buf *out)
 
 	metrics_number(out, "topicfs_active_controller", "gauge", "",
 		       "1 if this broker is the controller.", quorum_leads(c->host->meta));
+	metrics_number(out, "topicfs_voter", "gauge", "",
+		       "1 if this broker votes in the metadata quorum.",
+		       cluster_votes(c, &c->self));
 	metrics_number(out, "topicfs_controller_node", "gauge", "",
 		       "Node ID of the controller, or 0 if none is known.", cluster_controller(c));
 	metrics_number(

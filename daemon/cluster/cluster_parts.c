@@ -458,6 +458,11 @@ void parts_on_insync(void *ctx, const struct metadata_cmd *cmd)
 	}
 }
 
+void cluster_on_session_ended(struct cluster *c)
+{
+	c->has_ended_sessions = true;
+}
+
 void cluster_on_elected(struct cluster *c, struct be_topic *t, uint32_t partition)
 {
 	PRE(partition < t->part_cnt);

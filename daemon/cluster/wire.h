@@ -29,6 +29,8 @@
 /* From this version on, a leader repeats its prompts, so a follower that has caught up need not
  * repeat its fetch. */
 #define WIRE_PROMPTS 6U
+/* From this version on, a broker can follow the metadata log without being a Raft member. */
+#define WIRE_OBSERVERS 6U
 
 enum wire_kind {
 	WIRE_STATE = 1, /* to a newly connected peer: the bootstrap state */

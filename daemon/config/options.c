@@ -283,7 +283,7 @@ static bool check_cluster(struct parse *p)
 {
 	const struct broker_options *b = &p->ret->broker;
 	bool has_self = false;
-	uint32_t seen[64], twin = 0;
+	uint32_t seen[BROKERS_MAX], twin = 0;
 	unsigned cnt = 0;
 
 	if (*b->cluster && !*b->listen) {
@@ -299,10 +299,13 @@ static bool check_cluster(struct parse *p)
 		if (sign && (size_t)(sign - at) < sizeof(number))
 			memcpy(number, at, (size_t)(sign - at));
 		if (!parse_u32(number, 1, INT32_MAX, &node) ||
-		    !memchr(sign, ':', len - (size_t)(sign - at)) || len > 200 ||
-		    cnt == ARRAY_CNT(seen)) {
+		    !memchr(sign, ':', len - (size_t)(sign - at)) || len > 200) {
 			refuse(p, "--cluster takes ID@HOST:PORT,..., not '%.*s'",
 			       (int)MIN(len, 64U), at);
+			return false;
+		}
+		if (cnt == ARRAY_CNT(seen)) {
+			refuse(p, "--cluster names more than the limit of %u brokers", BROKERS_MAX);
 			return false;
 		}
 		for (unsigned i = 0; i < cnt; i++) {

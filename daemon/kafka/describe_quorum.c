@@ -121,16 +121,33 @@ static void out_member(struct request *r, uint64_t id)
 	out_tags(q);
 }
 
+/* Whether the broker follows the metadata log without being a Raft member. */
+static bool is_outside(const struct raft_members *members, const struct metadata_broker *b)
+{
+	for (unsigned i = 0; i < members->cnt; i++)
+		if (quorum_node(members->v[i].id) == b->node)
+			return false;
+	return b->is_live;
+}
+
 static void out_members(struct request *r, const struct raft_members *members, bool votes)
 {
+	const struct metadata *md = metalog_state(r->host->meta);
+	bool has_others = !votes && quorum_raft(r->host->meta);
+	const struct metadata_broker *b;
 	int32_t cnt = 0;
 
 	for (unsigned i = 0; i < members->cnt; i++)
 		cnt += members->v[i].votes == votes;
+	for (uint32_t i = 0; has_others && (b = metadata_broker_at(md, i)); i++)
+		cnt += is_outside(members, b);
 	out_cnt(&r->q, cnt);
 	for (unsigned i = 0; i < members->cnt; i++)
 		if (members->v[i].votes == votes)
 			out_member(r, members->v[i].id);
+	for (uint32_t i = 0; has_others && (b = metadata_broker_at(md, i)); i++)
+		if (is_outside(members, b))
+			out_member(r, quorum_id(b->node, b->directory_id));
 }
 
 /* A voter's listener is the address at which the other brokers reach it. */

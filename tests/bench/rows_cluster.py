@@ -16,19 +16,19 @@ COPY_LIMIT_S = 60
 
 
 class Cluster:
-    """Three brokers. They start when the first benchmark needs them, and keep running."""
+    """Three brokers by default. They start when the first benchmark needs them, and keep running."""
 
-    def __init__(self, bench, name):
-        sockets = [socket.create_server(("127.0.0.1", 0)) for _ in NODES]
-        address = {n: "127.0.0.1:%d" % s.getsockname()[1] for n, s in zip(NODES, sockets)}
+    def __init__(self, bench, name, numbers=NODES, options=lambda _: []):
+        sockets = [socket.create_server(("127.0.0.1", 0)) for _ in numbers]
+        address = {n: "127.0.0.1:%d" % s.getsockname()[1] for n, s in zip(numbers, sockets)}
         for s in sockets:
             s.close()
         everybody = ",".join("%d@%s" % entry for entry in address.items())
-        self.data_dirs = [bench.sub("%s%d-data" % (name, n)) for n in NODES]
+        self.data_dirs = [bench.sub("%s%d-data" % (name, n)) for n in numbers]
         self.nodes = {n: Mount(
             bench.broker_argv("%s%d" % (name, n), "%s%d-data" % (name, n)) +
-            ["--node", str(n), "--listen", address[n], "--cluster", everybody],
-            bench.sub("%s%d" % (name, n)), bench.sub("%s%d.log" % (name, n))) for n in NODES}
+            ["--node", str(n), "--listen", address[n], "--cluster", everybody, *options(n)],
+            bench.sub("%s%d" % (name, n)), bench.sub("%s%d.log" % (name, n))) for n in numbers}
         MOUNTS.extend(self.nodes.values())
 
     def start(self):

@@ -382,7 +382,7 @@ static void play_one(uint64_t seed, struct buf *ret_history)
 	struct simcluster *c = calloc(1, sizeof(*c));
 
 	ASSERT(c);
-	simcluster_init(c, seed, seed % 8 == 7 ? 5 : 3, prints);
+	simcluster_init(c, seed, seed % 8 != 7 ? 3 : seed % 16 == 7 ? 5 : 6, prints);
 	play(c);
 	for (unsigned i = 0; i < ARRAY_CNT(wanted); i++) {
 		const char *at = (const char *)&c->seen + wanted[i].offset;

@@ -154,7 +154,7 @@ static void run_seed(uint64_t seed)
 	struct simcluster *c = calloc(1, sizeof(*c));
 
 	ASSERT(c);
-	simcluster_init(c, seed, seed % 3 == 2 ? 5 : 3, prints);
+	simcluster_init(c, seed, seed % 3 != 2 ? 3 : seed % 6 == 2 ? 5 : 6, prints);
 	for (unsigned i = 0; i < c->cnt; i++) {
 		c->fleet.v[i].options.config.replica_lag_ms = LAG_MS;
 		simcluster_start(c, i);

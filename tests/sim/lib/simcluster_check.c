@@ -81,15 +81,19 @@ bool simcluster_is_controller(const struct fleet_broker *b)
 	return own && quorum_leads(own->meta);
 }
 
+/* Whether the broker votes, or is not needed as a voter. */
 static bool votes(const struct metadata *md, const struct host *b, uint32_t node)
 {
 	const struct raft_members *m = metadata_members(md);
 	uint64_t id = quorum_id(node, store_directory_id(b->store));
+	unsigned others = 0;
 
-	for (unsigned i = 0; i < m->cnt; i++)
+	for (unsigned i = 0; i < m->cnt; i++) {
 		if (m->v[i].id == id)
 			return m->v[i].votes;
-	return false;
+		others += m->v[i].votes && quorum_node(m->v[i].id) != node;
+	}
+	return others >= CLUSTER_VOTERS;
 }
 
 /* Whether programs write to topics other than the CLUSTER_TOPICS. */

@@ -147,6 +147,19 @@ static void test_what_cannot_be_assigned(void **state)
 	metadata_free(md);
 }
 
+static void test_the_number_of_brokers_is_limited(void **state)
+{
+	struct metadata *md = four();
+
+	for (uint32_t node = 5; node <= BROKERS_MAX; node++)
+		assert_int_equal(tell(md, METADATA_ADD, node), 0);
+	is_refused(tell(md, METADATA_ADD, 999), -ENOSPC,
+		   "the cluster has reached the limit of 256 brokers");
+	assert_int_equal(tell(md, METADATA_REMOVE, 5), 0);
+	assert_int_equal(tell(md, METADATA_ADD, 999), 0);
+	metadata_free(md);
+}
+
 /* ---- drain ---- */
 
 static void test_a_drained_broker_gives_its_replicas_to_others(void **state)
@@ -448,6 +461,7 @@ int main(void)
 		cmocka_unit_test(test_a_move_is_called_off_by_the_old_list),
 		cmocka_unit_test(test_nothing_goes_while_a_new_replica_is_down),
 		cmocka_unit_test(test_what_cannot_be_assigned),
+		cmocka_unit_test(test_the_number_of_brokers_is_limited),
 		cmocka_unit_test(test_a_drained_broker_gives_its_replicas_to_others),
 		cmocka_unit_test(test_a_drained_one_of_three_leaves_two_replicas),
 		cmocka_unit_test(test_drains_that_would_leave_too_few),

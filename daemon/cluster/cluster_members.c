@@ -1,0 +1,259 @@
+/*
+ * The controller manages the Raft membership. Up to CLUSTER_VOTERS brokers vote, on as many racks
+ * as possible. A broker is a learner only on its way to or from a vote, or if its version cannot
+ * follow the metadata log otherwise (cluster_feed.c).
+ */
+#include "daemon/cluster/cluster_impl.h"
+
+#include "base/log.h"
+
+/* A learner may become a voter when it lags by at most this many entries. */
+#define LAG_MAX 16U
+
+static unsigned voters(const struct raft_members *m)
+{
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++)
+		cnt += m->v[i].votes;
+	return cnt;
+}
+
+/* Whether the peer's node ID belongs to another broker, which may be down, and if so notifies the
+ * peer. That is the case if both the data directory and the address differ. With the same address,
+ * it is the same broker on a new disk. */
+static bool is_duplicate_node(struct cluster *c, const struct peer *p)
+{
+	const struct metadata_broker *b =
+		metadata_find_broker(metalog_state(c->host->meta), p->node);
+
+	if (!b || !*b->address || !strcmp(b->address, p->address) ||
+	    cluster_is_none(b->directory_id) || !memcmp(b->directory_id, p->self.directory_id, 16))
+		return false;
+	wire_put_peer(&c->out, p->node);
+	cluster_send_with(c, p->node, b->address, strlen(b->address));
+	return true;
+}
+
+/* Whether the peer should be a Raft member. */
+static bool belongs(const struct cluster *c, const struct peer *p)
+{
+	const struct metadata_broker *b =
+		metadata_find_broker(metalog_state(c->host->meta), p->node);
+
+	return b ? b->duty != DUTY_REMOVED : p->is_listed;
+}
+
+bool members_admit(struct cluster *c, const struct peer *p)
+{
+	return !net_is_mount(p->node) && belongs(c, p) &&
+	       !memcmp(p->self.cluster_id, store_cluster_id(c->store), 16) &&
+	       !is_duplicate_node(c, p);
+}
+
+bool cluster_can_spare(const struct metadata *md, uint32_t node)
+{
+	const struct raft_members *m = metadata_members(md);
+	unsigned voters = 0, live = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++) {
+		const struct metadata_broker *b = metadata_find_broker(md, quorum_node(m->v[i].id));
+
+		if (!m->v[i].votes || quorum_node(m->v[i].id) == node)
+			continue;
+		voters++;
+		live += b && b->is_live;
+	}
+	return live * 2 > voters;
+}
+
+/* Whether the broker's session heartbeat has not timed out. */
+static bool is_heard(struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+	int64_t since_ms = p ? MAX(p->session_ms, c->leads_since_ms) : c->leads_since_ms;
+
+	return node == c->self.node ||
+	       (!(p && p->is_gone) && c->mono_ms - since_ms < c->o->config.session_timeout_ms);
+}
+
+/* Removes a removed broker from Raft in two steps. It first loses its vote. It exits when it learns
+ * of that, and is then dropped. Returns whether m has changed. */
+static bool dismiss(struct cluster *c, struct raft_members *m)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+
+	for (unsigned i = 0; i < m->cnt; i++) {
+		uint32_t node = quorum_node(m->v[i].id);
+		const struct metadata_broker *b = metadata_find_broker(md, node);
+
+		if (!b || b->duty != DUTY_REMOVED ||
+		    (m->v[i].votes ? !cluster_can_spare(md, node) : is_heard(c, node)))
+			continue;
+		if (m->v[i].votes)
+			m->v[i].votes = false;
+		else
+			m->v[i] = m->v[--m->cnt];
+		return true;
+	}
+	return false;
+}
+
+/* ---- Choosing the voters ---- */
+
+static const struct metadata_broker *broker_of(const struct cluster *c, uint32_t node)
+{
+	return metadata_find_broker(metalog_state(c->host->meta), node);
+}
+
+/* The number of voters on this broker's rack. A broker without a rack has one of its own. */
+static unsigned rack_voters(const struct cluster *c, const struct raft_members *m, uint32_t node)
+{
+	const struct metadata_broker *b = broker_of(c, node);
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++) {
+		const struct metadata_broker *other = broker_of(c, quorum_node(m->v[i].id));
+
+		cnt += m->v[i].votes && b && other &&
+		       (other == b || (*b->rack && !strcmp(b->rack, other->rack)));
+	}
+	return cnt;
+}
+
+/* A voter of the rack with the most voters, but not the controller. Returns m->cnt if the voters
+ * must not be exchanged now, because one of them is down. */
+static unsigned most_crowded(const struct cluster *c, const struct raft_members *m)
+{
+	unsigned best = m->cnt, most = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++) {
+		uint32_t node = quorum_node(m->v[i].id);
+		const struct metadata_broker *b = broker_of(c, node);
+		unsigned cnt = m->v[i].votes ? rack_voters(c, m, node) : 0;
+
+		if (m->v[i].votes && (!b || !b->is_live))
+			return m->cnt;
+		if (cnt > most && node != c->self.node) {
+			most = cnt;
+			best = i;
+		}
+	}
+	return best;
+}
+
+/* The broker that should replace a voter of a crowded rack, or 0. */
+static uint32_t find_replacement(const struct cluster *c, const struct raft_members *m)
+{
+	unsigned crowded = most_crowded(c, m), least;
+	const struct metadata_broker *b;
+	uint32_t best = 0, oldest;
+
+	if (voters(m) != CLUSTER_VOTERS || crowded == m->cnt)
+		return 0;
+	least = rack_voters(c, m, quorum_node(m->v[crowded].id)) - 1;
+	for (uint32_t i = 0; least && (b = metadata_broker_at(metalog_state(c->host->meta), i));
+	     i++) {
+		const struct peer *p = cluster_peer(c, b->node);
+		unsigned cnt = rack_voters(c, m, b->node);
+
+		if (cnt >= least || !b->is_live || b->duty != DUTY_KEEPS || !p || !p->is_met ||
+		    cluster_votes(c, &p->self))
+			continue;
+		least = cnt;
+		best = b->node;
+	}
+	return best && cluster_version(c, &oldest) >= WIRE_OBSERVERS ? best : 0;
+}
+
+/* The voters, and the learners that can become voters. */
+static unsigned prospective_voters(const struct cluster *c, const struct raft_members *m)
+{
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++) {
+		const struct peer *p = cluster_peer(c, quorum_node(m->v[i].id));
+
+		cnt += m->v[i].votes || (p && p->is_met && belongs(c, p));
+	}
+	return cnt;
+}
+
+/* Takes one step for the peer: drop its previous data directory, add it as a learner, promote it to
+ * a voter, or drop it as a learner. Returns false if there is nothing to do. */
+static bool next_members(const struct cluster *c, const struct peer *p, bool is_replacement,
+			 struct raft_members *m)
+{
+	const struct raft *raft = quorum_raft(c->host->meta);
+	uint64_t id = quorum_id(p->node, p->self.directory_id);
+	bool is_old = cluster_peer_version(c, p->node) < WIRE_OBSERVERS;
+
+	for (unsigned i = 0; i < m->cnt; i++) {
+		bool is_wanted = is_replacement || voters(m) < CLUSTER_VOTERS;
+
+		if (quorum_node(m->v[i].id) != p->node)
+			continue;
+		/* A former voter must have learned that it has no vote. */
+		if (m->v[i].id != id || (!m->v[i].votes && !is_wanted && !is_old &&
+					 raft_match(raft, id) == raft_last_index(raft))) {
+			m->v[i] = m->v[--m->cnt];
+			return true;
+		}
+		if (m->v[i].votes || !is_wanted ||
+		    raft_match(raft, id) + LAG_MAX < raft_last_index(raft))
+			return false;
+		m->v[i].votes = true;
+		return true;
+	}
+	if (m->cnt == RAFT_MEMBER_MAX ||
+	    !(is_old || is_replacement || prospective_voters(c, m) < CLUSTER_VOTERS))
+		return false;
+	m->v[m->cnt].id = id;
+	m->v[m->cnt++].votes = false;
+	return true;
+}
+
+/* A replacement gets its vote first, so the number of voters never falls below CLUSTER_VOTERS. */
+static bool demote_surplus(const struct cluster *c, struct raft_members *m)
+{
+	unsigned i = voters(m) > CLUSTER_VOTERS ? most_crowded(c, m) : m->cnt;
+
+	if (i < m->cnt)
+		m->v[i].votes = false;
+	return i < m->cnt;
+}
+
+/* A controller can be elected as a voter, and then find that its promotion was lost. This proposes
+ * the promotion again. */
+static bool restore_own_vote(const struct cluster *c, struct raft_members *m)
+{
+	const struct metadata_broker *b =
+		metadata_find_broker(metalog_state(c->host->meta), c->self.node);
+
+	if (!b || b->duty == DUTY_REMOVED)
+		return false;
+	for (unsigned i = 0; i < m->cnt; i++) {
+		if (m->v[i].id != quorum_id(c->self.node, c->self.directory_id) || m->v[i].votes)
+			continue;
+		m->v[i].votes = voters(m) < CLUSTER_VOTERS;
+		return m->v[i].votes;
+	}
+	return false;
+}
+
+void members_step(struct cluster *c)
+{
+	struct raft_members m = *raft_members(quorum_raft(c->host->meta));
+	bool changes = dismiss(c, &m) || restore_own_vote(c, &m) || demote_surplus(c, &m);
+	uint32_t replacement = changes ? 0 : find_replacement(c, &m);
+
+	for (unsigned i = 0; i < c->peer_cnt && !changes; i++) {
+		const struct peer *p = &c->peers[i];
+
+		changes = p->is_met && members_admit(c, p) &&
+			  next_members(c, p, p->node == replacement, &m);
+	}
+	if (changes && !quorum_set_members(c->host->meta, &m))
+		LOG_AT(LOG_INFO, "cluster", 0, "%u of %u quorum members are voters", voters(&m),
+		       m.cnt);
+}
