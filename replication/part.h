@@ -100,7 +100,8 @@ struct part_far;
 struct be_partition {
 	struct be_topic *topic;
 	uint32_t number;
-	bool is_open; /* part_open() succeeded, and the topic still exists */
+	bool is_open;	    /* part_open() succeeded, and the topic still exists */
+	bool may_have_lost; /* a failover in this run may have lost committed records */
 
 	/* Private to part.c. */
 	struct plog *log;

@@ -201,7 +201,7 @@ static int truncate_log(struct part_replica *pr, int64_t to)
 		pr->seen = log->next_offset;
 		pr->seen_pos = log->end_pos;
 		pr->was_settled = false;
-		all->has_unsaved = true;
+		all->has_unsaved = pr->part->may_have_lost = true;
 	}
 	POST(log->next_offset < end && pr->r.watermark <= log->next_offset);
 	return 0;
@@ -693,6 +693,7 @@ static int apply_set(struct part_replica *pr, uint64_t incarnation, const struct
 	pr->r.incarnation = incarnation;
 	replica_on_set(&pr->r, s, all->mono_ms);
 	update_blank(pr);
+	p->may_have_lost |= replica_set_may_lose(&old, s);
 	report_change(pr, &old);
 	pr->asked_ms = INT64_MIN;
 	/* The previous leader's high watermark does not show which records have survived. */

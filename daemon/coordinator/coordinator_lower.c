@@ -149,7 +149,8 @@ int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
 
 int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
 {
-	if (!c || c->is_away || !(c->may_be_ahead || c->may_begin) || !part_is_settled(p))
+	if (!c || c->is_away || !(c->may_be_ahead || c->may_begin || p->may_have_lost) ||
+	    !part_is_settled(p))
 		return 0;
 	for (uint32_t i = 0; i < c->group_cnt; i++) {
 		struct coord_group *g = c->groups[i];

@@ -152,6 +152,14 @@ bool replica_set_equals(const struct replica_set *a, const struct replica_set *b
 	return true;
 }
 
+bool replica_set_may_lose(const struct replica_set *old, const struct replica_set *s)
+{
+	int was = find_member(old, s->leader);
+
+	return s->leader && old->cnt && s->epoch != old->epoch &&
+	       (was < 0 || !old->v[was].in_sync || old->v[was].is_marked);
+}
+
 static void begin_epoch(struct replica *r)
 {
 	r->elected_end = r->end;

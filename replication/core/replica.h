@@ -115,6 +115,8 @@ void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_
 void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_ms);
 
 bool replica_set_equals(const struct replica_set *a, const struct replica_set *b);
+/* Whether the new leader was elected although it may lack committed records. */
+bool replica_set_may_lose(const struct replica_set *old, const struct replica_set *s);
 
 static inline bool replica_leads(const struct replica *r)
 {
