@@ -16,7 +16,7 @@ COPY_LIMIT_S = 60
 
 
 class Cluster:
-    """Three brokers by default. They start when the first benchmark needs them, and keep running."""
+    """Brokers that start when the first benchmark needs them, and keep running."""
 
     def __init__(self, bench, name, numbers=NODES, options=lambda _: []):
         sockets = [socket.create_server(("127.0.0.1", 0)) for _ in numbers]
