@@ -80,7 +80,7 @@ bench: $(DUCKDB)
 bench: setup-test ## run the benchmarks and compare with the native file system
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
-		$(B)/tests/bench/fill
+		$(B)/tests/bench/fill $(B)/tests/bench/metadata
 	@B='$(B)' tests/bench/run
 
 SUITE = tests/lib/suite --make '$(MAKE)'

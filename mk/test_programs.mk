@@ -58,7 +58,8 @@ $(call bin,$(fuzz_TESTS)): $(B)/%: $(B)/%.o $(call obj,$(fuzz_SRC)) $(TESTLIB) \
 		$(call archives,$(fuzz_USES))
 	$(call link,$(fuzz_USES))
 
-$(B)/tests/golden/make_golden $(B)/tests/bench/fill: %: %.o $(call archives,daemon)
+$(B)/tests/golden/make_golden $(B)/tests/bench/fill $(B)/tests/bench/metadata: %: %.o \
+		$(call archives,daemon)
 	$(call link,daemon)
 $(B)/tests/schemas/suite $(B)/tests/schemas/convert: %: %.o $(call archives,schema)
 	$(call link,schema) -lcmocka

@@ -1,11 +1,12 @@
-"""The benchmark of a large cluster that loses a rack. BROKERS sets the number of brokers."""
+"""Benchmarks of a large cluster and of its metadata. BROKERS sets the number of brokers."""
 import concurrent.futures
+import json
 import os
 import time
 
 from rows_cluster import Cluster
-from rows_partitions import gauges, is_in_sync, led_cnt, timed, wait_for
-from sides import Failed, touch
+from rows_partitions import LIMIT_S, gauges, is_in_sync, led_cnt, timed, wait_for
+from sides import Failed, call, touch
 
 BROKERS = int(os.environ.get("BROKERS", "100"))
 RACK_CNT, PARTITIONS_EACH, WRITERS, SAMPLE = 10, 100, 8, 11
@@ -71,7 +72,17 @@ def rows(bench, Row, Metric):
         finally:
             cluster.close()
 
-    return [Row("brokers", "scale", {"topicfs": run}, [
+    def metadata():
+        code, out, err = call([os.path.join(bench.build, "tests", "bench", "metadata")], LIMIT_S)
+        if code:
+            raise Failed(err.strip())
+        return json.loads(out)
+
+    million = Row("metadata", "scale", {"topicfs": metadata}, [
+        Metric("metadata of 1,000,000 partitions, peak memory", "rss", "KiB", limit=200 * 1024),
+        Metric("  encode and load a snapshot", "snapshot", "ns", limit=2e9),
+        Metric("  apply the failure of a broker", "down", "ns")], rounds=3)
+    return [million, Row("brokers", "scale", {"topicfs": run}, [
         Metric(f"{BROKERS} brokers start", "start", "ns"),
         Metric("  a rack killed, until all are writable", "failover", "ns", limit=5e9),
         Metric("  partitions with wrong records", "wrong", "", limit=0),
