@@ -73,7 +73,9 @@ async function showNewest(view, what, back, news = undefined, newest = []) {
   }
   view.list.replace(newest.toReversed(), what.find);
   view.setStatus(summary(news, what, true));
-  if (news.seen < back || newest.length === ROWS_MAX) return;
+  // A compacted range has fewer records than offsets.
+  const isAll = news.seen < back && back >= view.total(what.partition);
+  if (isAll || newest.length === ROWS_MAX) return;
   view.offerMore(isSearch(what) ? "Search further back" : "Show more", (signal) =>
     showNewest(view, { ...what, signal }, back * (isSearch(what) ? 10 : 2)));
 }
