@@ -432,6 +432,8 @@ bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appe
  * replicas have the records before `end`. */
 int64_t part_written(const struct be_partition *p);
 bool part_is_copied(const struct be_partition *p, int64_t end);
+/* Whether they have also synced those records. If not, the leader asks them to. p is replicated. */
+bool part_sync_copies(struct be_partition *p, int64_t end);
 /* Waits until everything appended to p so far is as durable as `until`. Returns 0 if it already is,
  * or -EINPROGRESS and completes the token later. */
 MUST_CHECK int part_wait(struct be_partition *p, enum part_until until, struct completion *token);

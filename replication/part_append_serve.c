@@ -222,6 +222,19 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 	return 0;
 }
 
+bool part_sync_copies(struct be_partition *p, int64_t end)
+{
+	struct part_replica *pr = p->replica;
+
+	if (!p->log || !replica_leads(&pr->r))
+		return false;
+	if (pr->r.synced < end && pr->r.want_stable < end) {
+		part_replica_want_stable(pr, end);
+		part_replica_touch(pr);
+	}
+	return pr->r.synced >= end;
+}
+
 /* ---- Confirming leadership ---- */
 
 bool part_lead_must_confirm(int err)

@@ -105,6 +105,7 @@ void coordinator_place(struct coordinator *c)
 	int64_t now_ms = c->host->mono_us / 1000;
 	bool is_away = !leads(c), was_away = c->is_away;
 	int64_t epochs = is_away ? 0 : sum_epochs(c);
+	struct be_partition *home;
 	uint64_t since;
 	int r;
 
@@ -116,6 +117,13 @@ void coordinator_place(struct coordinator *c)
 	if (is_away) {
 		c->place_since = 0;
 		LOG_AT(LOG_INFO, "groups", 0, "the group coordinator has moved to another broker");
+		return;
+	}
+	/* The commits that the previous coordinator began must be durable before they take effect.
+	 */
+	home = host_topic_find(c->host, OFFSETS_TOPIC)->parts[0];
+	if (!part_sync_copies(home, part_written(home))) {
+		c->epochs = 0;
 		return;
 	}
 	if (!c->place_since) {

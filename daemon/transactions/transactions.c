@@ -257,7 +257,7 @@ static int sync_ids(void *ctx, struct completion *token)
 	int r;
 
 	if (all->host->cluster)
-		return txn_wait_replicated(all, token);
+		return txn_wait_durable(all, token);
 	r = txn_home(all, &home);
 	return r ? r : part_wait(home, PART_STABLE, token);
 }
@@ -312,8 +312,8 @@ static int wait_for_commit(void *ctx, struct completion *token)
 	struct transactions *all = transactions_of(ctx);
 	int r = buf_reserve(&all->waiting, sizeof(uint64_t));
 
-	/* If records are still being replicated, wait for that instead. */
-	if (!r && all->host->cluster && txn_wait_replicated(all, token) == -EINPROGRESS)
+	/* If records are not durable yet, wait for that instead. */
+	if (!r && all->host->cluster && txn_wait_durable(all, token) == -EINPROGRESS)
 		return -EINPROGRESS;
 	if (r)
 		return r;

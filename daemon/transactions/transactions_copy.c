@@ -179,6 +179,46 @@ static void drop_chunk(struct txn_stage *st)
 	st->chunk_cnt = 0;
 }
 
+static void on_stored(struct completion *token, int err, const struct be_why *why)
+{
+	struct txn_lane *l = CONTAINER_OF(token, struct txn_lane, stored);
+	struct txn_stage *st = l->stage;
+
+	PRE(l->is_sent && st->pending);
+	st->pending--;
+	st->in_flight -= l->sent_len;
+	st->due_ms = 0;
+	if (err) {
+		mark_in_doubt(l);
+		l->due_ms = now_of(st) + RETRY_MS;
+	} else {
+		l->copied_cnt += l->sent_cnt;
+	}
+	l->sent_cnt = 0;
+	l->is_sent = false;
+	if (st->is_gone && !st->pending)
+		stage_free(st);
+}
+
+/* Waits for the lane's last append, of cnt batches and len bytes. In a cluster, the append must be
+ * synced. A single broker checks that later, in is_synced(). */
+static void await_stored(struct txn_lane *l, uint32_t cnt, size_t len)
+{
+	struct txn_stage *st = l->stage;
+	int r;
+
+	l->stored.done = on_stored;
+	l->is_sent = true;
+	l->sent_cnt = cnt;
+	l->sent_len = len;
+	st->pending++;
+	st->in_flight += len;
+	r = part_wait_internal(l->part, st->all->host->cluster ? PART_STABLE : PART_COMMITTED,
+			       &l->stored);
+	if (r != -EINPROGRESS)
+		on_stored(&l->stored, r, NULL);
+}
+
 /* Advances copied_cnt past the chunks that the log has. Returns -EINPROGRESS if the slice is used
  * up, and -EAGAIN if the local view is not current yet. */
 static int search(struct txn_lane *l, int64_t *budget)
@@ -211,6 +251,8 @@ static int search(struct txn_lane *l, int64_t *budget)
 		return r;
 	l->is_in_doubt = false;
 	l->end = part_view(p)->end;
+	if (l->copied_cnt)
+		await_stored(l, 0, 0);
 	return 0;
 }
 
@@ -273,26 +315,6 @@ static int read_chunk(struct txn_lane *l, uint32_t cnt, int64_t *budget)
 	return 0;
 }
 
-static void on_stored(struct completion *token, int err, const struct be_why *why)
-{
-	struct txn_lane *l = CONTAINER_OF(token, struct txn_lane, stored);
-	struct txn_stage *st = l->stage;
-
-	PRE(l->sent_cnt && st->pending);
-	st->pending--;
-	st->in_flight -= l->sent_len;
-	st->due_ms = 0;
-	if (err) {
-		mark_in_doubt(l);
-		l->due_ms = now_of(st) + RETRY_MS;
-	} else {
-		l->copied_cnt += l->sent_cnt;
-	}
-	l->sent_cnt = 0;
-	if (st->is_gone && !st->pending)
-		stage_free(st);
-}
-
 /* Appends st->chunk. */
 static int send_chunk(struct txn_lane *l)
 {
@@ -308,7 +330,7 @@ static int send_chunk(struct txn_lane *l)
 	int r;
 
 	/* Nothing is visible before the decision is durable, and nothing is sent blindly twice. */
-	PRE(st->is_durable && !l->sent_cnt && !l->is_in_doubt);
+	PRE(st->is_durable && !l->is_sent && !l->is_in_doubt);
 	for (uint32_t i = 0; i < st->chunk_cnt; i++) {
 		const struct staged_batch *sb = &l->batches[l->copied_cnt + i];
 
@@ -326,15 +348,8 @@ static int send_chunk(struct txn_lane *l)
 	free(recs);
 	if (r)
 		return r;
-	l->stored.done = on_stored;
-	l->sent_cnt = st->chunk_cnt;
-	l->sent_len = st->chunk.len;
 	l->end = part_written(l->part);
-	st->pending++;
-	st->in_flight += l->sent_len;
-	r = part_wait_internal(l->part, PART_COMMITTED, &l->stored);
-	if (r != -EINPROGRESS)
-		on_stored(&l->stored, r, NULL);
+	await_stored(l, st->chunk_cnt, st->chunk.len);
 	return 0;
 }
 
@@ -365,8 +380,12 @@ static int copy_chunk(struct txn_lane *l, int64_t *budget)
 static bool is_copied(const struct txn_lane *l)
 {
 	if (l->partition == LANE_OF_GROUP)
-		return l->is_put && (!l->part || part_is_copied(l->part, l->end));
-	return !l->sent_cnt && (l->copied_cnt == l->cnt || !l->part || l->part->topic->deleted);
+		return l->is_put &&
+		       (!l->part || !l->part->replica || part_sync_copies(l->part, l->end));
+	if (l->is_sent)
+		return false;
+	return !l->part || l->part->topic->deleted ||
+	       (l->copied_cnt == l->cnt && !(l->cnt && l->is_in_doubt));
 }
 
 static void schedule_retry(struct txn_lane *l, int err)
@@ -392,7 +411,7 @@ static void advance_lane(struct txn_lane *l, int64_t *budget)
 		return;
 	if (l->partition == LANE_OF_GROUP)
 		r = put_offsets(l);
-	while (!r && l->cnt && !is_copied(l) && !l->sent_cnt && now_of(st) >= l->due_ms &&
+	while (!r && l->cnt && !is_copied(l) && !l->is_sent && now_of(st) >= l->due_ms &&
 	       *budget > 0 && st->in_flight < IN_FLIGHT_BYTES)
 		r = l->is_in_doubt ? search(l, budget) : copy_chunk(l, budget);
 	if (r && r != -EINPROGRESS)
@@ -447,7 +466,7 @@ static bool is_decided(struct txn_stage *st)
 	if (st->is_durable || txn_home(st->all, &home))
 		return st->is_durable;
 	if (st->all->host->cluster)
-		return part_is_copied(home, st->end);
+		return part_sync_copies(home, st->end);
 	if (st->end <= home->log->synced.next_offset)
 		return true;
 	if (now_of(st) < st->due_ms)

@@ -160,14 +160,14 @@ struct txn_intent {
 	int64_t due_ms;	  /* monotonic; the time of the next check */
 	int64_t done_ms;  /* monotonic; when the last part was appended; 0: not yet */
 	int64_t since_ms; /* monotonic; when the wait for the commit began */
-	bool is_durable;  /* synced, or in a cluster on all in-sync replicas: cannot be undone */
+	bool is_durable;  /* synced, in a cluster on all in-sync replicas: cannot be undone */
 	/* In a cluster: */
 	int64_t end;	  /* the offset after the intent's records */
 	unsigned pending; /* appends in flight */
 	bool is_gone;	  /* another coordinator has taken over the commit */
 };
 
-/* In a cluster: a request that completes when the log is replicated up to `end`. */
+/* In a cluster: a request that completes when the log is durable up to `end`. */
 struct txn_waiter {
 	struct list link;
 	int64_t end, since_ms;
@@ -332,15 +332,15 @@ MUST_CHECK int txn_read(struct transactions *all, struct be_partition *home);
 /* Maps the result r of coordinator_check_offsets(). If the offsets refer to records that are not
  * visible here yet, returns -EINPROGRESS for up to request.timeout.ms, and then -EINVAL. */
 MUST_CHECK int txn_await_records(const struct transactions *all, struct txn_session *s, int r);
-/* Waits until all records written so far are replicated. Returns 0, -EINPROGRESS or an errno. */
-MUST_CHECK int txn_wait_replicated(struct transactions *all, struct completion *token);
+/* Waits until all records written so far are synced on all in-sync replicas. Returns 0,
+ * -EINPROGRESS or an errno. */
+MUST_CHECK int txn_wait_durable(struct transactions *all, struct completion *token);
 /* The time at which pending work must be checked next. */
 int64_t txn_due(const struct transactions *all, int64_t mono_ms);
 /* Clears the id's last outcome, so that no coordinator mistakes the new transaction for the one
- * committed before. Returns -EINPROGRESS until that is replicated or, on a single broker,
- * synced. */
+ * committed before. Returns -EINPROGRESS until that is durable. */
 MUST_CHECK int txn_clear_outcome(struct transactions *all, struct txn_id *id);
-/* Persists the id's next session number. Returns -EINPROGRESS until it is replicated. */
+/* Persists the id's next session number. Returns -EINPROGRESS until it is durable. */
 MUST_CHECK int txn_new_session(struct transactions *all, struct txn_id *id);
 
 /* transactions_kafka.c */

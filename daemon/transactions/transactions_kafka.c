@@ -85,7 +85,7 @@ int transactions_confirm(struct transactions *all, const char *name, const struc
 	/* A deposed coordinator may not have noticed yet, but it cannot replicate a new record. */
 	if (part_written(home) == began->offset)
 		r = txn_write_marker(all);
-	return r ? r : txn_wait_replicated(all, token);
+	return r ? r : txn_wait_durable(all, token);
 }
 
 static int create_data_topic(struct host *host, struct completion *token)

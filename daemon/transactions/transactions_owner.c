@@ -2,11 +2,11 @@
  * Transactions in a cluster. The group coordinator also coordinates transactions, because they
  * commit offsets. Every mount forwards its requests under transactions/ to that broker.
  *
- * A transaction is committed once all in-sync replicas have its intent. This coordinator or the
- * next one then appends each part under its own sender number, which the partition leader uses to
- * drop duplicates (replication/core/senders.h). A leader forgets those numbers after a while, so a
- * new coordinator first searches the logs for each part. It commits an intent's offsets locally
- * before it reports any group's offsets.
+ * A transaction is committed once all in-sync replicas have synced its intent. This coordinator or
+ * the next one then appends each part under its own sender number, which the partition leader uses
+ * to drop duplicates (replication/core/senders.h). A leader forgets those numbers after a while, so
+ * a new coordinator first searches the logs for each part. It commits an intent's offsets locally
+ * before it reports any group's offsets. The intent is removed when all parts are synced too.
  */
 #include "daemon/transactions/transactions_impl.h"
 
@@ -25,15 +25,15 @@
 /* A margin for serials that the previous coordinator may have assigned without persisting them. */
 #define SERIALS_MARGIN 1024U
 
-/* ---- Waiting for replication ---- */
+/* ---- Waiting for durability ---- */
 
-int txn_wait_replicated(struct transactions *all, struct completion *token)
+int txn_wait_durable(struct transactions *all, struct completion *token)
 {
 	struct be_partition *home;
 	struct txn_waiter *k;
 	int r = txn_home(all, &home);
 
-	if (r || part_is_copied(home, part_written(home)))
+	if (r || part_sync_copies(home, part_written(home)))
 		return r;
 	k = malloc(sizeof(*k));
 	if (!k)
@@ -46,9 +46,8 @@ int txn_wait_replicated(struct transactions *all, struct completion *token)
 	return -EINPROGRESS;
 }
 
-/* Completes the waiters that are replicated or have timed out. If home is NULL, all of them
- * fail. */
-static void complete_waiters(struct transactions *all, const struct be_partition *home)
+/* Completes the waiters that are durable or have timed out. If home is NULL, all of them fail. */
+static void complete_waiters(struct transactions *all, struct be_partition *home)
 {
 	int64_t late_ms = all->host->mono_us / 1000 - all->host->options->config.request_timeout_ms;
 	struct list ready;
@@ -57,7 +56,7 @@ static void complete_waiters(struct transactions *all, const struct be_partition
 	LIST_FOREACH_SAFE(pos, tmp, &all->waiters) {
 		struct txn_waiter *k = LIST_ENTRY(pos, struct txn_waiter, link);
 
-		k->is_there = home && part_is_copied(home, k->end);
+		k->is_there = home && part_sync_copies(home, k->end);
 		if (home && !k->is_there && k->since_ms > late_ms)
 			continue;
 		list_remove(pos);
@@ -100,7 +99,7 @@ int txn_new_session(struct transactions *all, struct txn_id *id)
 	if (r || !all->host->cluster)
 		return r;
 	/* The next coordinator must know the newest session, whichever client reaches it first. */
-	r = part_is_copied(home, id->new_end) ? 0
+	r = part_sync_copies(home, id->new_end) ? 0
 	    : all->host->mono_us / 1000 - id->new_ms < all->host->options->config.request_timeout_ms
 		    ? -EINPROGRESS
 		    : -EHOSTUNREACH;
@@ -130,7 +129,7 @@ int txn_clear_outcome(struct transactions *all, struct txn_id *id)
 	if (r)
 		return r;
 	if (all->host->cluster)
-		return part_is_copied(home, id->begun_end) ? 0 : -EINPROGRESS;
+		return part_sync_copies(home, id->begun_end) ? 0 : -EINPROGRESS;
 	if (id->begun_end <= home->log->synced.next_offset)
 		return 0;
 	return store_fsync(all->host->store, home->log, all->host->now_ms,
@@ -166,7 +165,46 @@ static void mark_in_doubt(const struct transactions *all, struct txn_part *p)
 	p->since = parts_since(all->host->parts);
 }
 
-/* Searches the log for the part. Returns -EAGAIN if the local view is not current yet. */
+static void on_committed(struct completion *token, int err, const struct be_why *why)
+{
+	struct txn_part *p = CONTAINER_OF(token, struct txn_part, committed);
+	struct txn_intent *i = p->intent;
+	struct transactions *all = i->all;
+
+	PRE(p->is_sent && i->pending);
+	p->is_sent = false;
+	i->pending--;
+	if (!err || err == -ESTALE) {
+		p->end = 0;
+	} else {
+		mark_in_doubt(all, p);
+		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
+	}
+	if (i->is_gone && !i->pending)
+		txn_intent_free(all, i);
+}
+
+/* Returns 0 if all in-sync replicas have synced the part, or -EINPROGRESS if on_committed() will
+ * follow. */
+static int sync_part(struct txn_part *p)
+{
+	int r;
+
+	p->committed.done = on_committed;
+	r = part_wait_internal(p->part, PART_STABLE, &p->committed);
+	if (!r) {
+		p->end = 0;
+	} else if (r == -EINPROGRESS) {
+		p->is_sent = true;
+		p->intent->pending++;
+	} else {
+		mark_in_doubt(p->intent->all, p);
+	}
+	return r;
+}
+
+/* Searches the log for the part. Returns -EAGAIN if the local view is not current yet, and
+ * the result of sync_part() if the log has the part. */
 static int search_part(const struct transactions *all, struct txn_part *p)
 {
 	struct cursor entries;
@@ -187,32 +225,9 @@ static int search_part(const struct transactions *all, struct txn_part *p)
 	if (r)
 		return r;
 	p->is_in_doubt = false;
-	if (is_there)
-		p->end = 0;
-	return 0;
+	return is_there ? sync_part(p) : 0;
 }
 
-static void on_committed(struct completion *token, int err, const struct be_why *why)
-{
-	struct txn_part *p = CONTAINER_OF(token, struct txn_part, committed);
-	struct txn_intent *i = p->intent;
-	struct transactions *all = i->all;
-
-	PRE(p->is_sent && i->pending);
-	p->is_sent = false;
-	i->pending--;
-	if (!err || err == -ESTALE) {
-		p->end = 0;
-	} else {
-		mark_in_doubt(all, p);
-		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
-	}
-	if (i->is_gone && !i->pending)
-		txn_intent_free(all, i);
-}
-
-/* Returns 0 if all in-sync replicas have the part, or -EINPROGRESS if on_committed() will
- * follow. */
 static int send_records(struct txn_part *p)
 {
 	struct part_appended done;
@@ -233,16 +248,7 @@ static int send_records(struct txn_part *p)
 		r = part_append(p->part, recs, h.cnt, &done, &why);
 	}
 	free(recs);
-	p->committed.done = on_committed;
-	if (!r)
-		r = part_wait(p->part, PART_COMMITTED, &p->committed);
-	if (!r)
-		p->end = 0;
-	if (r == -EINPROGRESS) {
-		p->is_sent = true;
-		p->intent->pending++;
-	}
-	return r;
+	return r ? r : sync_part(p);
 }
 
 /* Whether the part may be sent now. To keep their order across leader changes, a transaction's
@@ -270,7 +276,7 @@ static bool is_next(const struct transactions *all, const struct txn_intent *i,
 static bool is_over(const struct txn_part *p)
 {
 	return p->end >= 0 &&
-	       (p->kind == TXN_RECORDS || !p->part || part_is_copied(p->part, p->end));
+	       (p->kind == TXN_RECORDS || !p->part || part_sync_copies(p->part, p->end));
 }
 
 static int append(struct transactions *all, struct txn_part *p)
@@ -338,7 +344,7 @@ void transactions_look(struct transactions *all)
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
-		i->is_durable |= part_is_copied(home, i->end);
+		i->is_durable = i->is_durable || part_sync_copies(home, i->end);
 		if (i->is_durable)
 			advance(all, i, mono_ms);
 		else

@@ -485,7 +485,7 @@ static int upload(struct transactions *all, struct txn_upload *u, const struct b
 	u->ticket = done.ticket;
 	u->stored.done = on_uploaded;
 	list_put(&all->kafka.uploads, &u->link);
-	r = part_wait_internal(data, PART_COMMITTED, &u->stored);
+	r = part_wait_internal(data, PART_STABLE, &u->stored);
 	if (r == -EINPROGRESS)
 		return r;
 	take_answer(u, r);
@@ -626,7 +626,7 @@ static void trim(struct transactions *all)
 		return;
 	k->is_trimming = true;
 	k->trimmed.done = on_trim_confirmed;
-	r = all->host->cluster ? txn_wait_replicated(all, &k->trimmed)
+	r = all->host->cluster ? txn_wait_durable(all, &k->trimmed)
 			       : part_wait_internal(home, PART_STABLE, &k->trimmed);
 	if (r != -EINPROGRESS)
 		on_trim_confirmed(&k->trimmed, r, NULL);

@@ -110,6 +110,7 @@ struct txn_lane {
 	uint32_t cnt, cap, record_cnt;
 	uint32_t copied_cnt, sent_cnt; /* batches that are stored, and that are in flight */
 	size_t sent_len;
+	bool is_sent; /* `stored` will complete */
 	struct completion stored;
 	bool is_in_doubt; /* more batches may be stored than copied_cnt says */
 	int64_t searched; /* the log was searched up to this offset */

@@ -10,7 +10,7 @@ from sides import MOUNTS, TOUCH_LIMIT_S, Changes, Failed, Mount, Topicfs, call, 
 
 NODES = (1, 2, 3)
 KILLS = 10
-COMMITS = 10000  # enough samples for a p99
+COMMITS = 1000  # enough samples for a p99; each waits for three syncs
 MEMBER_KILLS = 6  # each broker twice, which includes the leader and the coordinator
 COPY_LIMIT_S = 60
 

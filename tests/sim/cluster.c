@@ -152,16 +152,6 @@ static void jump_clock(struct simcluster *c, unsigned i)
 	c->seen.jumped++;
 }
 
-/* Cuts the power of all brokers at once. */
-static void lose_all_power(struct simcluster *c)
-{
-	for (unsigned i = 0; i < c->cnt; i++) {
-		simcluster_kill(c, i, true);
-		c->has_lost[i] = true;
-	}
-	simcluster_on_blackout(c);
-}
-
 static void trouble(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -172,7 +162,7 @@ static void trouble(struct program *p)
 		unsigned i = (unsigned)program_rnd(p, c->cnt);
 
 		if (c->fleet.now_us > dark_us) {
-			lose_all_power(c);
+			simcluster_blackout(c);
 			dark_us = INT64_MAX;
 		}
 
@@ -245,8 +235,8 @@ static void choose_programs(struct simcluster *c)
 		shippers_init(c, !goes_dark);
 		break;
 	case 3:
-		if (!goes_dark && !c->has_older)
-			workers_init(c);
+		if (!c->has_older)
+			workers_init(c, goes_dark);
 		break;
 	case 4:
 		if (!goes_dark)
@@ -257,10 +247,10 @@ static void choose_programs(struct simcluster *c)
 	}
 }
 
-/* Kafka transactions need the newer version, and a blackout may lose their batches. */
+/* Kafka transactions need the newer version. */
 static bool has_transactors(const struct simcluster *c)
 {
-	return c->seed % KINDS == 1 && c->seed % 4 && c->seed % DARK_EACH != 9 && !c->has_older;
+	return c->seed % KINDS == 1 && c->seed % 4 && !c->has_older;
 }
 
 static void begin_programs(struct simcluster *c)

@@ -278,7 +278,7 @@ static void play(uint64_t seed, bool prints)
 	if (seed % GROUP_EACH == 1)
 		consumers_init(c);
 	if (seed % GROUP_EACH == 3)
-		workers_init(c);
+		workers_init(c, false);
 	for (unsigned i = 0; i < GUEST; i++)
 		simcluster_start(c, i);
 	simcluster_must(c, are_mounted, "a broker does not start");

@@ -2,11 +2,13 @@
  * Crashes a broker at each step of a transaction, and of a write by a resumable producer. Three
  * brokers run without faults, with workers (tests/sim/lib/simworkers.h) or shippers (simshippers.h)
  * on their mounts. When a message arrives between brokers, the process forks. In the child, one
- * broker crashes at that point, and the cluster must recover with correct data.
+ * broker crashes at that point, and the cluster must recover with correct data. In every other pair
+ * of seeds, all brokers lose power instead, under workers or Kafka producers (simtransact.h).
  *
  *   steps 1 SEED [STEP]      prints the history of that seed, with the crash at that step
  */
 #include "tests/lib/seeds.h"
+#include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -18,7 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SEEDS 2
+#define SEEDS 4
 #define DEATHS 12U /* crashes per seed, APART messages apart */
 #define APART 7U
 #define DEATHS_LONG 400U /* one crash at every message */
@@ -28,7 +30,7 @@ static struct steps {
 	struct simcluster c;
 	unsigned cnt, number;
 	uint64_t arrived;
-	bool has_died;
+	bool has_died, goes_dark;
 } * g;
 
 static unsigned deaths = DEATHS, apart = APART, only_step;
@@ -72,6 +74,10 @@ static void die(struct simcluster *c)
 	unsigned victim = (unsigned)fleet_rnd(&c->fleet, c->cnt);
 
 	g->has_died = true;
+	if (g->goes_dark) {
+		simcluster_blackout(c);
+		return;
+	}
 	switch (fleet_rnd(&c->fleet, 3)) {
 	case 0:
 		simcluster_note(c, "fault", "broker %u dies at its next disk call", victim + 1);
@@ -110,9 +116,10 @@ static void play(uint64_t seed, bool prints)
 	struct simcluster *c = &g->c;
 
 	simcluster_init(c, seed, 3, prints);
+	g->goes_dark = seed / 2 % 2;
 	if (seed % 2)
-		workers_init(c);
-	else
+		workers_init(c, g->goes_dark);
+	else if (!g->goes_dark)
 		shippers_init(c, true);
 	for (unsigned i = 0; i < c->cnt; i++) {
 		c->fleet.v[i].options.config.session_timeout_ms = 700;
@@ -121,8 +128,10 @@ static void play(uint64_t seed, bool prints)
 	simcluster_found(c);
 	if (c->workers)
 		consumers_begin(c);
-	else
+	else if (c->shippers)
 		shippers_begin(c);
+	else
+		transactors_begin(c);
 	simcluster_run(c, BEFORE_US + (int64_t)fleet_rnd(&c->fleet, 1000000), never);
 	g->cnt = only_step ? only_step + 1 : deaths * apart;
 	g->arrived = arrived();

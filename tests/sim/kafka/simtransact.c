@@ -28,6 +28,7 @@ struct transaction_truth {
 struct transactors {
 	struct transaction_truth v[TRANSACTIONS_MAX];
 	unsigned cnt, large_cnt;
+	bool had_blackout;
 	struct {
 		char lines[LINES_MAX * LINE_LEN];
 		unsigned cnt;
@@ -58,6 +59,8 @@ static void see_line(struct simcluster *c, unsigned partition, unsigned offset, 
 	char *known = all->parts[partition].lines + (size_t)offset * LINE_LEN;
 	struct transaction_truth *t = &all->v[number % TRANSACTIONS_MAX];
 
+	if (c->is_dark)
+		return;
 	ASSERT(offset < LINES_MAX && offset <= all->parts[partition].cnt);
 	if (offset < all->parts[partition].cnt) {
 		if (memcmp(known, line, LINE_LEN) != 0)
@@ -71,11 +74,21 @@ static void see_line(struct simcluster *c, unsigned partition, unsigned offset, 
 	if (idx != t->seen[partition]++ || number < all->parts[partition].newest[t->producer])
 		simcluster_fail(c, "record %u of transaction %u is out of order in partition %u",
 				idx, number, partition);
-	if (t->offsets[partition] + idx > offset)
+	if (t->offsets[partition] + idx > offset && !all->had_blackout)
 		simcluster_fail(c, "transaction %u received too high an offset", number);
 	all->parts[partition].newest[t->producer] = number;
 	all->parts[partition].cnt++;
 	memcpy(known, line, LINE_LEN);
+}
+
+void transactors_on_blackout(struct simcluster *c)
+{
+	struct transactors *all = c->transactors;
+
+	all->had_blackout = true;
+	memset(all->parts, 0, sizeof(all->parts));
+	for (unsigned i = 0; i < all->cnt; i++)
+		memset(all->v[i].seen, 0, sizeof(all->v[i].seen));
 }
 
 /* Returns the number of records that the mount shows, or a negative errno. */

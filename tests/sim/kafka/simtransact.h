@@ -1,12 +1,12 @@
 /*
  * Transactional Kafka producers in a simulated cluster (simcluster.h). They send each request to
  * any broker, give up on slow responses, and retry on a new connection, as real clients do. These
- * guarantees must hold under any broker or network fault short of a blackout:
+ * guarantees must hold under any broker or network fault, including a blackout:
  *
  * - A committed transaction is visible completely, exactly once and in order, with its offsets.
  * - No record is visible before its commit is requested, and none after an abort.
  * - An open transaction survives every fault, and a producer is never fenced by its own retries.
- * - A batch's reported offset is a lower bound, and is the same for a retry.
+ * - A batch's reported offset is the same for a retry. Without a blackout, it is a lower bound.
  */
 #ifndef TOPICFS_TESTS_SIMTRANSACT_H
 #define TOPICFS_TESTS_SIMTRANSACT_H
@@ -53,6 +53,8 @@ bool transact_retries(struct transact_client *k, int result);
 void transactors_begin(struct simcluster *c);
 /* A program that checks the final contents on all mounts. */
 void transactors_check(struct program *p);
+/* Committed records may be appended again, at other offsets. */
+void transactors_on_blackout(struct simcluster *c);
 void transactors_fini(struct simcluster *c);
 
 #endif

@@ -372,6 +372,8 @@ void simcluster_on_size(struct program *p, unsigned topic, int64_t size);
 void simcluster_on_read(struct program *p, unsigned topic, uint64_t pos, size_t len);
 /* Records a blackout: all brokers have lost power at once, so unsynced records may be lost. */
 void simcluster_on_blackout(struct simcluster *c);
+/* Cuts the power of all brokers at once, and records the blackout. */
+void simcluster_blackout(struct simcluster *c);
 /* Ends the blackout. From now on, the records that readers see must not change. */
 void simcluster_end_blackout(struct simcluster *c);
 /* After all brokers have stopped, checks that each disk is valid and matches the mounts. */

@@ -1,3 +1,4 @@
+#include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -449,10 +450,23 @@ void simcluster_on_blackout(struct simcluster *c)
 	c->is_dark = true;
 	if (c->shippers)
 		shippers_on_blackout(c);
+	if (c->workers)
+		workers_on_blackout(c);
+	if (c->transactors)
+		transactors_on_blackout(c);
 	for (unsigned w = 0; w < CLUSTER_WRITERS; w++)
 		for (unsigned n = 0; n < CLUSTER_NUMBERS; n++)
 			if (c->writings[w][n].told == TOLD_WRITTEN)
 				c->writings[w][n].told = TOLD_ASKED;
+}
+
+void simcluster_blackout(struct simcluster *c)
+{
+	for (unsigned i = 0; i < c->cnt; i++) {
+		simcluster_kill(c, i, true);
+		c->has_lost[i] = true;
+	}
+	simcluster_on_blackout(c);
 }
 
 void simcluster_end_blackout(struct simcluster *c)

@@ -3,11 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-void workers_init(struct simcluster *c)
+void workers_init(struct simcluster *c, bool expects_blackout)
 {
 	consumers_init(c);
 	c->workers = calloc(1, sizeof(*c->workers));
 	ASSERT(c->workers);
+	c->workers->syncs_input = expects_blackout;
 }
 
 void workers_fini(struct simcluster *c)
@@ -74,6 +75,8 @@ void worked_see(struct simcluster *c, unsigned out, unsigned at, struct worked_l
 	const struct worked_line *known = &all->outs[out][at];
 	struct work *w = &all->works[line.work];
 
+	if (c->is_dark)
+		return;
 	if (at < all->out_cnts[out]) {
 		if (known->work != line.work || known->off != line.off)
 			simcluster_fail(c,
@@ -96,6 +99,23 @@ void worked_see(struct simcluster *c, unsigned out, unsigned at, struct worked_l
 	w->seen[out]++;
 	all->outs[out][at] = line;
 	all->out_cnts[out]++;
+}
+
+void workers_on_blackout(struct simcluster *c)
+{
+	struct workers *all = c->workers;
+
+	PRE(all->syncs_input);
+	memset(all->out_cnts, 0, sizeof(all->out_cnts));
+	for (unsigned i = 0; i < all->work_cnt; i++)
+		memset(all->works[i].seen, 0, sizeof(all->works[i].seen));
+	for (unsigned i = 0; i < CONSUMED_PARTS; i++) {
+		struct consumed *part = consumed_of(c, i);
+
+		for (unsigned n = 0; n < part->cnt; n++)
+			if (part->told[n] == TOLD_WRITTEN)
+				part->told[n] = TOLD_ASKED;
+	}
 }
 
 static void check_part(struct simcluster *c, unsigned partition)

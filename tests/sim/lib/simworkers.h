@@ -2,7 +2,7 @@
  * Workers are consume-transform-produce programs on the mounts of a simulated cluster
  * (simcluster.h). They read a group's topic (simconsumers.h), write results to several partitions
  * of another topic, and commit the output and the offsets in one transaction. These guarantees must
- * hold under any worker, broker or network fault:
+ * hold under any worker, broker or network fault, including a blackout:
  *
  * - A committed transaction is visible completely and exactly once. No other is ever visible.
  * - Output and offsets are atomic: each input record has exactly one line in the output.
@@ -49,6 +49,7 @@ struct worked_line {
 
 struct workers {
 	bool are_members;
+	bool syncs_input; /* so that a blackout cannot lose a record that was processed */
 	struct work works[WORKED_MAX];
 	unsigned work_cnt;
 	struct worked_line outs[WORKED_OUTS][WORKED_LINES];
@@ -56,13 +57,15 @@ struct workers {
 };
 
 /* Call this before the brokers start, instead of consumers_init(). */
-void workers_init(struct simcluster *c);
+void workers_init(struct simcluster *c, bool expects_blackout);
 void workers_fini(struct simcluster *c);
 /* Creates the output topic and the transactional IDs. */
 bool workers_found(struct program *p);
 void workers_begin(struct simcluster *c);
 /* A program that checks that all mounts show the same, correct output. */
 void workers_check(struct program *p);
+/* Unsynced input may be lost, and committed output may be appended again at other offsets. */
+void workers_on_blackout(struct simcluster *c);
 void workers_describe(const struct simcluster *c);
 
 /* ---- simworkers.c: the model. Each function fails the test on a violation. ---- */

@@ -12,6 +12,21 @@
 
 /* ---- One transaction ---- */
 
+/* Syncs a partition through the program's mount, unless that broker has restarted. */
+static bool sync_input(struct program *p, const char *name)
+{
+	struct open_file control = program_put_aside(p);
+	int r = p->life == p->b->lives ? program_open_at(p, p->b, NODE_TOPICS, name, O_WRONLY)
+				       : -ENOTCONN;
+
+	if (!r) {
+		r = program_fsync(p);
+		program_close(p);
+	}
+	program_take_up(p, &control);
+	return !r;
+}
+
 /* Reads the next input records, and returns the offset after the last one. */
 static int64_t take_records(struct program *p, unsigned partition, int64_t from)
 {
@@ -21,6 +36,8 @@ static int64_t take_records(struct program *p, unsigned partition, int64_t from)
 
 	snprintf(name, sizeof(name), "work/%u", partition);
 	if (program_look(p, NODE_TOPICS, name, (uint64_t)from * CONSUMED_LINE, text, sizeof(text)))
+		return from;
+	if (*text && p->c->workers->syncs_input && !sync_input(p, name))
 		return from;
 	for (const char *line = text; strlen(line) >= CONSUMED_LINE; line += CONSUMED_LINE) {
 		if (sscanf(line, "%1u %5u", &of, &number) != 2 || of != partition)
@@ -349,8 +366,22 @@ static unsigned read_all(struct program *p, unsigned i, unsigned out, unsigned c
 	return p->c->workers->out_cnts[out];
 }
 
+/* A commit may have lost its worker. A new session waits for it, so the offsets are final then. */
+static void await_commits(struct program *p)
+{
+	struct worker by = { 0 };
+
+	for (; by.id < WORKERS; by.id++) {
+		UNTIL(p, enter(p, program_mount(p), &by));
+		program_close(p);
+	}
+	for (unsigned i = 0; i < CONSUMED_PARTS; i++)
+		UNTIL(p, find_offset(p, i, &by) >= 0);
+}
+
 void workers_check(struct program *p)
 {
+	await_commits(p);
 	for (unsigned out = 0; out < WORKED_OUTS; out++) {
 		unsigned cnt = 0;
 
