@@ -7,6 +7,7 @@
 #include "fusefs/read/answer.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "record/record_wire.h"
 
 #include <stdlib.h>
 
@@ -339,6 +340,26 @@ static size_t ready_len(const struct range *r, uint64_t off)
 	return off >= r->text_pos && off < end ? (size_t)(end - off) : 0;
 }
 
+/* A sequential read of Kafka batches returns whole batches, unless the first one does not fit. */
+static size_t cut_at_batch(const struct request *q, size_t len)
+{
+	struct range *r = q->h->range;
+	const uint64_t end = q->off + len;
+
+	if (q->h->view.format != VIEW_BATCH || q->flags & READ_MAPPED || r->batch_pos < q->off ||
+	    q->off != r->read_end)
+		return len;
+	while (r->batch_pos < end) {
+		int64_t next = wire_batch_len(r->text.data + (r->batch_pos - r->text_pos),
+					      ready_len(r, r->batch_pos));
+
+		if (next <= 0 || (r->batch_pos + (uint64_t)next > end && r->batch_pos > q->off))
+			break;
+		r->batch_pos += (uint64_t)next;
+	}
+	return r->batch_pos > q->off ? (size_t)(MIN(r->batch_pos, end) - q->off) : len;
+}
+
 static void read_records(const struct request *q, size_t len)
 {
 	struct range *r = q->h->range;
@@ -350,7 +371,7 @@ static void read_records(const struct request *q, size_t len)
 		r->is_cacheable = false;
 	}
 	if (!err || (ready_len(r, q->off) && may_be_short(q, err))) {
-		len = MIN(len, ready_len(r, q->off));
+		len = cut_at_batch(q, MIN(len, ready_len(r, q->off)));
 		count_read(q, len);
 		fuse_reply_buf(q->req, (const char *)r->text.data + (q->off - r->text_pos), len);
 	} else if (err == -ESTALE) {

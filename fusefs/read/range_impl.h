@@ -63,6 +63,7 @@ struct range {
 	bool must_seek;	       /* the state of the walk is of no use */
 	struct segment *held;  /* a ref of the segment that the last read by bytes ended in */
 	uint64_t read_end;     /* the position after the last read */
+	uint64_t batch_pos;    /* `batch`: where the next batch of a sequential reader starts */
 	bool may_hide_error;   /* the last read may have been a part of a longer read() */
 	int64_t ends[];
 };

@@ -28,6 +28,14 @@ def check_kinds():
         batches = read_on(fd)
         assert_eq(size, len(batches))
         check_open(fd, batches, "batch")
+    with open(topic("t/all.batch"), "rb", buffering=0) as f:
+        pieces = list(iter(lambda: f.read(50000), b""))
+    assert len(pieces) > 1 and b"".join(pieces) == batches
+    for piece in pieces:
+        pos = 0
+        while pos < len(piece):
+            pos += 12 + int.from_bytes(piece[pos + 8:pos + 12], "big")
+        assert_eq(len(piece), pos, "a read returns whole batches")
     make_topic("copy")
     with open(topic("copy/0.batch"), "wb") as f:
         f.write(batches)
