@@ -1,4 +1,4 @@
-/* What the writers and the reader of the json and jsonl formats share. */
+/* Shared by the writers and the reader of the json and jsonl formats. */
 #ifndef TOPICFS_RECORD_JSON_IMPL_H
 #define TOPICFS_RECORD_JSON_IMPL_H
 

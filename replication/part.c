@@ -256,7 +256,7 @@ int part_open_log(struct be_partition *p, struct be_why *why)
 		}
 		p->opening->has_begun = r == -EINPROGRESS;
 	}
-	/* A request must not wait for the logs that nobody has asked for. */
+	/* A request must not wait for the logs that are opened in the background. */
 	if (p->opening->is_unasked) {
 		p->opening->is_unasked = false;
 		list_remove(&p->opening->link);

@@ -13,7 +13,7 @@
 
 #define PAIR_STEPS 30U
 
-/* What is known about one part of schema `a`. */
+/* The result of the comparison for one part of schema `a`. */
 struct likeness {
 	const struct part *same, *different;
 	uint32_t cause; /* index of the part that led the current search here */

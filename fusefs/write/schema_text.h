@@ -16,7 +16,7 @@
 /* The longest text, with its header. */
 #define SCHEMA_TEXT_MAX (SCHEMA_LEN_MAX + SCHEMA_DIRECT_MAX * 640U)
 
-/* What is known of a text that arrives in pieces. Starts zeroed. */
+/* The state of the scan of a text that arrives in pieces. Starts zeroed. */
 struct schema_scan {
 	size_t header_len; /* so far */
 	size_t pos;	   /* the bytes before it are header, whitespace or counted in `pieces` */

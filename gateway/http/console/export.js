@@ -54,7 +54,7 @@ function download(file, name) {
   setTimeout(() => URL.revokeObjectURL(link.href), 60000);
 }
 
-/* what is the query of the current search, and shown has the records in the table. */
+/* `what` holds the query of the current search, and `shown` has the records in the table. */
 export async function exportResult(topic, what, shown) {
   const scope = el("select", {},
     el("option", { value: "shown" }, `The ${plural(shown.length, "record")} shown`),
