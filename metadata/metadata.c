@@ -377,6 +377,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		metadata_register(md, cmd);
 	else if (cmd->kind == METADATA_OVERRIDES)
 		metadata_move_overrides(md, cmd);
+	else if (cmd->kind == METADATA_BALANCE)
+		metadata_move_balance(md, cmd, ret);
 	else if (metadata_kind_is_subject(cmd->kind))
 		metadata_move_subject(md, cmd);
 	else if (cmd->kind >= METADATA_JOIN)

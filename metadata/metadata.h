@@ -143,6 +143,13 @@ struct metadata_broker {
 	struct broker_overrides overrides;
 };
 
+struct metadata_balance {
+	uint64_t run;	      /* the index of the command that started the rebalance; 0: none */
+	uint32_t started_cnt; /* its reassignments so far */
+	uint32_t left_cnt;    /* those that are planned and not started */
+	bool spreads_hosts;   /* BALANCE_SPREAD_HOSTS was applied */
+};
+
 /* What a command came to. */
 struct metadata_result {
 	/*
@@ -267,6 +274,11 @@ uint8_t metadata_adding(const struct metadata *md, const struct metadata_partiti
  * stay. Returns false if no replica is leaving because of a reassignment. */
 bool metadata_revert(const struct metadata *md, const struct metadata_topic *t, uint32_t partition,
 		     uint32_t ret_nodes[FACTOR_MAX]);
+const struct metadata_balance *metadata_balance(const struct metadata *md);
+/* Whether two brokers have the same address, except for the port. */
+bool metadata_same_host(const struct metadata_broker *a, const struct metadata_broker *b);
+/* A step that visits each of n positions once, and keeps neighbors far apart. */
+uint32_t metadata_stride(uint32_t n);
 /* Partitions that this broker keeps. */
 uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node);
 /* Of a topic of a cluster: how many replicas have to be in sync for appends to be taken. */

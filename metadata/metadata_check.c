@@ -312,6 +312,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 	case METADATA_MEMBERS:
 	case METADATA_INSYNC: /* each of its changes is, or is not, passed over */
 		return 0;
+	case METADATA_BALANCE:
+		return metadata_check_balance(md, cmd, ret_sentence);
 	case METADATA_DOWN:
 		return check_down(md, cmd, ret_sentence);
 	case METADATA_LEAD:

@@ -243,6 +243,7 @@ static bool has_id(enum metadata_kind kind)
 	case METADATA_DRAIN:
 	case METADATA_REMOVE:
 	case METADATA_OVERRIDES:
+	case METADATA_BALANCE:
 		return false;
 	default:
 		return !metadata_kind_is_subject(kind);
@@ -297,6 +298,23 @@ static void get_assignments(struct cursor *c, struct metadata_cmd *cmd)
 {
 	cmd->assign_cnt = cur_get_le16(c);
 	cmd->assign = cur_get(c, (size_t)cmd->assign_cnt * METADATA_ASSIGN_LEN);
+}
+
+static void put_balance(struct buf *out, const struct metadata_cmd *cmd)
+{
+	buf_put_u8(out, (uint8_t)cmd->action);
+	buf_put_le64(out, cmd->run);
+	buf_put_le32(out, cmd->left_cnt);
+	put_assignments(out, cmd);
+}
+
+static int get_balance(struct cursor *c, struct metadata_cmd *cmd)
+{
+	cmd->action = (enum balance_action)cur_get_u8(c);
+	cmd->run = cur_get_le64(c);
+	cmd->left_cnt = cur_get_le32(c);
+	get_assignments(c, cmd);
+	return cmd->action > BALANCE_SPREAD_HOSTS ? -EPROTONOSUPPORT : 0;
 }
 
 static bool can_assign(enum metadata_kind kind)
@@ -402,6 +420,9 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		buf_put_le64(out, cmd->basis);
 		buf_put_le32(out, cmd->override_mask);
 		overrides_encode(&cmd->overrides, out);
+		break;
+	case METADATA_BALANCE:
+		put_balance(out, cmd);
 		break;
 	}
 }
@@ -618,6 +639,8 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_registry_config(c, cmd);
 	case METADATA_OVERRIDES:
 		return get_overrides(c, cmd);
+	case METADATA_BALANCE:
+		return get_balance(c, cmd);
 	}
 	return -EPROTONOSUPPORT;
 }
@@ -694,6 +717,7 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_OVERRIDES] = "overrides",
 		[METADATA_SCHEMA_REGISTER] = "schema-register",
 		[METADATA_REGISTRY_CONFIG] = "registry-config",
+		[METADATA_BALANCE] = "balance",
 	};
 
 	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");

@@ -44,6 +44,7 @@
  *   SCHEMA_REGISTER as SCHEMA_IMPORT, with id 0 for any; then u32 id and u64 hash of an equal
  *                   schema or zeros, u32 length, references
  *   REGISTRY_CONFIG str8 subject or "" for all, u8 mask, u8 compatibility, u8 mode, u8 normalize
+ *   BALANCE   u8 action, u64 run, u32 moves left, then a count and assignments as in ASSIGN
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -111,7 +112,16 @@ enum metadata_kind {
 	METADATA_OVERRIDES,	     /* dynamic broker settings */
 	METADATA_SCHEMA_REGISTER,    /* a put or an import that needs wire version 6 */
 	METADATA_REGISTRY_CONFIG,    /* any settings of a subject, or the global ones */
-	METADATA_KIND_LAST = METADATA_REGISTRY_CONFIG,
+	METADATA_BALANCE,	     /* metadata_balance.c */
+	METADATA_KIND_LAST = METADATA_BALANCE,
+};
+
+enum balance_action {
+	BALANCE_START, /* starts a rebalance, or makes the running one plan again */
+	BALANCE_CANCEL,
+	BALANCE_MOVE,	      /* the controller starts some reassignments of its plan */
+	BALANCE_FINISH,	      /* the controller has completed its plan */
+	BALANCE_SPREAD_HOSTS, /* from now on, placement avoids two replicas on one host */
 };
 
 /* Which changes a subject accepts. */
@@ -210,6 +220,11 @@ struct metadata_cmd {
 	 * A CONFIG with a basis fails with -EAGAIN unless the topic still has that
 	 * metadata_basis(). */
 	uint64_t basis;
+
+	/* BALANCE. Its action BALANCE_MOVE has assignments. */
+	enum balance_action action;
+	uint64_t run;	   /* MOVE and FINISH fail with -ESTALE unless this is the current run */
+	uint32_t left_cnt; /* MOVE: the planned moves that remain after these */
 
 	/* OVERRIDES, for `node`, or with node 0 for all brokers. A setting in the mask is removed
 	 * unless it is set. The command may have an overrides_basis(). */

@@ -5,9 +5,15 @@
  * to different racks if possible. A broker without a rack is treated as a rack of its own. Internal
  * topics do not rotate: one broker leads all partitions of such a topic, and therefore coordinates
  * all consumer groups.
+ *
+ * Different hosts matter more than different racks, but only after BALANCE_SPREAD_HOSTS. Older
+ * brokers ignore hosts, and so must a replay of their log.
  */
 #include "base/name.h"
 #include "metadata/metadata_state.h"
+
+/* The penalties of a broker for the next replica. The first two add up. */
+enum { SAME_RACK = 1, SAME_HOST = 2, IS_LEAVING = 4, IS_REPLICA };
 
 uint32_t metadata_keeper_cnt(const struct metadata *md)
 {
@@ -30,15 +36,30 @@ static const struct metadata_broker *eligible_at(const struct metadata *md, uint
 	}
 }
 
-/* Whether b shares a rack with a replica that is not leaving. */
-static bool shares_rack(const struct metadata *md, const struct metadata_partition *p,
-			const struct metadata_broker *b)
+bool metadata_same_host(const struct metadata_broker *a, const struct metadata_broker *b)
 {
-	for (unsigned i = 0; i < p->replica_cnt; i++)
-		if (!(p->leaving >> i & 1) && *b->rack &&
-		    !strcmp(metadata_broker(md, p->replicas[i])->rack, b->rack))
-			return true;
-	return false;
+	const char *port = strrchr(a->address, ':');
+
+	return port && !strncmp(a->address, b->address, (size_t)(port - a->address) + 1);
+}
+
+/* What b shares with the replicas that are not leaving. */
+static unsigned shared(const struct metadata *md, const struct metadata_partition *p,
+		       const struct metadata_broker *b)
+{
+	unsigned sum = 0;
+
+	for (unsigned i = 0; i < p->replica_cnt; i++) {
+		const struct metadata_broker *other = metadata_broker(md, p->replicas[i]);
+
+		if (p->leaving >> i & 1)
+			continue;
+		if (*b->rack && !strcmp(other->rack, b->rack))
+			sum |= SAME_RACK;
+		if (md->balance.spreads_hosts && metadata_same_host(other, b))
+			sum |= SAME_HOST;
+	}
+	return sum;
 }
 
 uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)
@@ -46,20 +67,19 @@ uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)
 	return topic_name_is_internal(t->name) ? 0 : md->turn++;
 }
 
-/* Rates a broker for the next replica: 0 is best, and 3 is impossible. */
+/* Rates a broker for the next replica: 0 is best, and IS_REPLICA is impossible. */
 static unsigned penalty(const struct metadata *md, const struct metadata_partition *p,
 			const struct metadata_broker *b)
 {
 	uint8_t bit = metadata_replica(p, b->node);
 
 	if (bit)
-		return p->leaving & bit ? 2 : 3;
-	return shares_rack(md, p, b);
+		return p->leaving & bit ? IS_LEAVING : IS_REPLICA;
+	return shared(md, p, b);
 }
 
-/* A step that visits each of n brokers once. It is large, because neighbors in the list often share
- * a rack. */
-static uint32_t stride(uint32_t n)
+/* The step is large, because neighbors in the list of brokers often share a rack. */
+uint32_t metadata_stride(uint32_t n)
 {
 	uint32_t step = MAX(n * 5 / 8, 1U), a, b;
 
@@ -80,8 +100,8 @@ uint32_t metadata_next_broker(struct metadata *md, const struct metadata_topic *
 {
 	uint32_t turn = metadata_take_turn(md, t), cnt = metadata_keeper_cnt(md);
 	const struct metadata_broker *best = NULL;
-	uint32_t step = stride(cnt);
-	unsigned least = 3;
+	uint32_t step = metadata_stride(cnt);
+	unsigned least = IS_REPLICA;
 
 	for (uint32_t i = 0; i < cnt && least; i++) {
 		const struct metadata_broker *b = eligible_at(md, turn % cnt + i * step);
@@ -103,15 +123,16 @@ void metadata_choose_replicas(struct metadata *md, const struct metadata_topic *
 {
 	uint32_t cnt = metadata_keeper_cnt(md), turn = metadata_take_turn(md, t);
 	unsigned factor = metadata_factor(md, t);
-	uint32_t first, round, step;
+	uint32_t first, round, step = 1;
 
 	PRE(cnt);
 	first = turn % cnt;
 	round = turn / cnt;
-	step = *eligible_at(md, first)->rack ? stride(MAX(cnt - 1, 1U)) : 1;
+	if (*eligible_at(md, first)->rack || md->balance.spreads_hosts)
+		step = metadata_stride(MAX(cnt - 1, 1U));
 	p->replicas[p->replica_cnt++] = eligible_at(md, first)->node;
-	/* The second pass also accepts racks that are already used. */
-	for (unsigned worst = 0; worst < 2; worst++)
+	/* Later passes also accept racks and hosts that are already used. */
+	for (unsigned worst = 0; worst < IS_LEAVING; worst++)
 		for (uint32_t i = 0; i + 1 < cnt && p->replica_cnt < factor; i++) {
 			uint32_t distance = 1 + (round + i * step) % (cnt - 1);
 			const struct metadata_broker *b = eligible_at(md, first + distance);

@@ -26,4 +26,5 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 	md->members = (struct raft_members){ 0 };
 	md->broker_cnt = 0;
 	md->turn = 0;
+	md->balance = (struct metadata_balance){ 0 };
 }

@@ -44,6 +44,9 @@
  *   of version 8, which is written only while the registry uses features of wire version 6:
  *   all of version 7, then the section that metadata_registry.c describes
  *
+ *   of version 9, which is written only during a rebalance or if placement considers hosts:
+ *   all of version 8, then u8 1 if it considers hosts, u64 run, u32 moves started, u32 moves left
+ *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -64,6 +67,7 @@
 #define SNAPSHOT_VERSION_DELETED 6
 #define SNAPSHOT_VERSION_EXTENDED 7
 #define SNAPSHOT_VERSION_REGISTRY 8
+#define SNAPSHOT_VERSION_BALANCE 9
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -191,6 +195,8 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		overrides_encode(&md->brokers[i].overrides, out);
 	if (version >= SNAPSHOT_VERSION_REGISTRY)
 		metadata_put_registry(out, md);
+	if (version >= SNAPSHOT_VERSION_BALANCE)
+		metadata_put_balance(out, md);
 }
 
 static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
@@ -211,11 +217,15 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 		overrides_decode(c, &md->brokers[i].overrides);
 	if (c->err == -EPROTONOSUPPORT)
 		return c->err;
-	return version >= SNAPSHOT_VERSION_REGISTRY ? metadata_get_registry(c, md) : 0;
+	if (version >= SNAPSHOT_VERSION_REGISTRY)
+		err = metadata_get_registry(c, md);
+	return !err && version >= SNAPSHOT_VERSION_BALANCE ? metadata_get_balance(c, md) : err;
 }
 
 static uint32_t version_of(const struct metadata *md)
 {
+	if (metadata_has_balance(md))
+		return SNAPSHOT_VERSION_BALANCE;
 	if (metadata_has_registry(md))
 		return SNAPSHOT_VERSION_REGISTRY;
 	if (is_extended(md))
@@ -616,7 +626,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_REGISTRY)
+	if (version > SNAPSHOT_VERSION_BALANCE)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

@@ -40,6 +40,7 @@ struct metadata {
 	uint32_t forwarder_cnt;
 	struct raft_members members;
 	struct broker_overrides overrides; /* of all brokers */
+	struct metadata_balance balance;
 	bool is_cluster;
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some
 			*/
@@ -135,6 +136,17 @@ MUST_CHECK int metadata_check_overrides(const struct metadata *md, const struct 
 					char ret_sentence[SENTENCE_MAX]);
 void metadata_move_overrides(struct metadata *md, const struct metadata_cmd *cmd);
 
+/* ---- Rebalancing: metadata_balance.c ---- */
+
+MUST_CHECK int metadata_check_balance(const struct metadata *md, const struct metadata_cmd *cmd,
+				      char ret_sentence[SENTENCE_MAX]);
+void metadata_move_balance(struct metadata *md, const struct metadata_cmd *cmd,
+			   struct metadata_result *ret);
+/* Whether there is something that snapshot version 8 cannot express. */
+bool metadata_has_balance(const struct metadata *md);
+void metadata_put_balance(struct buf *out, const struct metadata *md);
+MUST_CHECK int metadata_get_balance(struct cursor *c, struct metadata *md);
+
 /* ---- Clusters: metadata_replica.c ---- */
 
 /* The topic was made or configured: places the partitions from old_cnt on, which are new. They
@@ -185,7 +197,7 @@ void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd);
 /* Checks the assignments of a CONFIG or CREATE_SET whose other parts are valid. */
 MUST_CHECK int metadata_check_assignments(const struct metadata *md, const struct metadata_cmd *cmd,
 					  char ret_sentence[SENTENCE_MAX]);
-/* Starts the reassignments of an ASSIGN or CONFIG. */
+/* Starts the reassignments of an ASSIGN, CONFIG or BALANCE. */
 void metadata_reassign(struct metadata *md, const struct metadata_cmd *cmd);
 
 #endif

@@ -382,6 +382,16 @@ static void put_overrides(struct buf *b, const struct metadata_cmd *c)
 	buf_put_u8(b, '}');
 }
 
+static void put_balance(struct buf *b, const struct metadata_cmd *c)
+{
+	static const char *const actions[] = { "start", "cancel", "move", "finish",
+					       "spread-hosts" };
+
+	put_str(b, "action", actions[c->action]);
+	put_i64(b, "run", (int64_t)c->run);
+	put_i64(b, "left", c->left_cnt);
+}
+
 static void put_payload(struct buf *b, const struct metadata_cmd *c)
 {
 	switch (c->kind) {
@@ -396,6 +406,9 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		put_str(b, "rack", c->rack);
 		if (c->kind == METADATA_JOIN)
 			put_bool(b, "may_have_lost", c->may_have_lost);
+		break;
+	case METADATA_BALANCE:
+		put_balance(b, c);
 		break;
 	case METADATA_DOWN ... METADATA_REMOVE:
 		put_cluster(b, c);
