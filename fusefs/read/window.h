@@ -59,7 +59,7 @@ void window_close(struct fs *fs, struct handle *h);
 /* window_restart.c */
 /* Saves the unread text and each partition's next offset for the next process. */
 void window_put(struct fs *fs, const struct handle *h);
-/* Restores that state. Returns -ENODATA if the starting offsets had not been found yet. */
+/* Restores that state. Returns -ENODATA if it was not saved completely. */
 MUST_CHECK int window_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 			     const struct be_caller *c);
 

@@ -3,6 +3,8 @@
  * partitions depends on when their records arrived, so the rendered text is saved verbatim:
  *
  *   head | feed_cnt feeds | text, starting shortly before the frontier | range_save()
+ *
+ * While the search for the start or the end is unfinished, its state takes the place of the text.
  */
 #include "fusefs/read/range.h"
 #include "fusefs/read/window.h"
@@ -24,13 +26,37 @@ struct saved_feed {
 	uint64_t stale;
 };
 
+static void put_search(const struct window *w, struct buf *out)
+{
+	buf_put_le32(out, w->finding);
+	buf_put_le64(out, (uint64_t)w->find_left);
+	for (unsigned i = 0; i < w->feed_cnt; i++) {
+		buf_put_le64(out, (uint64_t)w->feeds[i].end);
+		buf_put_le64(out, (uint64_t)w->feeds[i].back);
+	}
+}
+
+static int take_search(struct window *w, const void *data, size_t len)
+{
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	w->finding = cur_get_le32(&c);
+	w->find_left = (int64_t)cur_get_le64(&c);
+	for (unsigned i = 0; i < w->feed_cnt; i++) {
+		w->feeds[i].end = (int64_t)cur_get_le64(&c);
+		w->feeds[i].back = (int64_t)cur_get_le64(&c);
+	}
+	return c.err ? -ENODATA : 0;
+}
+
 void window_put(struct fs *fs, const struct handle *h)
 {
 	const struct window *w = window_of(h);
 	size_t given = (size_t)(h->frontier - w->text_start), back = 0;
 	struct saved_head head = { .feed_cnt = w->feed_cnt, .is_found = w->finding == FIND_DONE };
 	struct saved_feed *feeds;
-	struct buf range = { 0 };
+	struct buf range = { 0 }, search = { 0 };
 
 	if (!fs->relay)
 		return;
@@ -48,13 +74,20 @@ void window_put(struct fs *fs, const struct handle *h)
 						f->stale };
 	}
 	range_save(h, &range);
-	relay_put_bytes(fs, h,
-			(struct iovec[]){ { &head, sizeof(head) },
-					  { feeds, w->feed_cnt * sizeof(*feeds) },
-					  { w->text.data + given - back, head.len },
-					  { range.data, range.len } },
-			4);
+	if (!head.is_found) {
+		put_search(w, &search);
+		head.len = search.len;
+	}
+	relay_put_bytes(
+		fs, h,
+		(struct iovec[]){
+			{ &head, sizeof(head) },
+			{ feeds, w->feed_cnt * sizeof(*feeds) },
+			{ head.is_found ? w->text.data + given - back : search.data, head.len },
+			{ range.data, range.len } },
+		4);
 	buf_fini(&range);
+	buf_fini(&search);
 	free(feeds);
 }
 
@@ -65,7 +98,7 @@ static int take(struct handle *h, const struct buf *b, int32_t tid)
 	struct window *w = window_of(h);
 	const uint8_t *range;
 
-	if (!head->is_found || !head->feed_cnt || (!h->part && head->feed_cnt > h->topic->part_cnt))
+	if (!head->feed_cnt || (!h->part && head->feed_cnt > h->topic->part_cnt))
 		return -ENODATA;
 	w->feeds = calloc(head->feed_cnt, sizeof(*w->feeds));
 	w->marks = calloc(1, sizeof(*w->marks));
@@ -81,8 +114,11 @@ static int take(struct handle *h, const struct buf *b, int32_t tid)
 					     .stale = feeds[i].stale };
 	w->text_start = w->marks[0] = head->start;
 	w->mark_cap = 1;
-	w->mark_cnt = head->len > 0;
-	buf_put(&w->text, feeds + head->feed_cnt, head->len);
+	w->mark_cnt = head->is_found && head->len > 0;
+	if (head->is_found)
+		buf_put(&w->text, feeds + head->feed_cnt, head->len);
+	else if (take_search(w, feeds + head->feed_cnt, head->len))
+		return -ENODATA;
 	range = (const uint8_t *)(feeds + head->feed_cnt) + head->len;
 	if (range_resume(h, range, b->len - (size_t)(range - b->data), tid))
 		return -ENOMEM;

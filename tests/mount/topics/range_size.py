@@ -42,6 +42,18 @@ def check_kinds():
     assert unsized("copy/0") == unsized("t/all")
 
 
+def check_reload_during_search():
+    """Finding a time in this many partitions takes more than the open() itself."""
+    make_topic("wide", 120)
+    append("wide/119", b"a\nb\n")
+    for name, wanted in (("all@2020-01-01T00:00:00Z..", b"a\nb\n"),
+                         ("all@2020-01-01T00:00:00Z..-1", b"a\n")):
+        with opened(topic("wide/" + name), os.O_RDONLY) as fd:
+            run(TOPICFS, "reload", MNT)
+            assert_eq(len(wanted), os.fstat(fd).st_size, name)
+            assert_eq(wanted, read_on(fd), name)
+
+
 def check_opens():
     name = "t/0@0..jsonl"
     before = unsized(name)
@@ -99,6 +111,7 @@ with Broker():
     produce("t", [2], range(0, 600, 3))
     check_kinds()
     check_opens()
+    check_reload_during_search()
     check_cached_indexes()
     if os.environ.get("TOPICFS_FOLLOWER") != "mount":  # A client-only mount cannot reload.
         check_reload()
