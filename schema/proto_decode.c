@@ -274,6 +274,16 @@ static bool put_message(struct decoder *d, const struct proto_node *type, struct
 	return is_valid;
 }
 
+/* Names the message in the object that starts at `mark`, so that proto_encode() selects it again.
+ */
+static void put_type(const struct proto_node *type, struct buf *out, size_t mark)
+{
+	if (buf_err(out) || out->data[mark] != '{')
+		return;
+	out->len--;
+	buf_printf(out, "%s\"@type\":\"%s\"}", out->len > mark + 1 ? "," : "", type->full_name + 1);
+}
+
 int proto_decode(const struct proto *p, const uint8_t *data, size_t len, struct buf *out,
 		 char ret_sentence[SENTENCE_MAX])
 {
@@ -290,5 +300,7 @@ int proto_decode(const struct proto *p, const uint8_t *data, size_t len, struct 
 		return -EBADMSG;
 	put_message(&d, type, message);
 	r = reader_finish(&d.r, ret_sentence);
+	if (!r && type != p->file->root->messages[0])
+		put_type(type, out, mark);
 	return !r && d.has_keys ? plain_drop_repeats(out, mark, ret_sentence) : r;
 }

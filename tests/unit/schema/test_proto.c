@@ -92,7 +92,8 @@ static void test_plain_json_has_every_field(void **state)
 	convert(text, "{}", "{\"n\":0,\"s\":null,\"e\":[],\"x\":null,\"d\":null}");
 	convert(text, "{\"d\":-1.50,\"e\":[0,7],\"s\":\"\",\"n\":\"9007199254740993\"}",
 		"{\"n\":9007199254740993,\"s\":\"\",\"e\":[\"Z\",\"7\"],\"x\":null,\"d\":-1.50}");
-	convert(text, "{\"@type\":\"p.B.C\",\"b\":\"AA==\"}", "{\"b\":\"AA==\"}");
+	convert(text, "{\"@type\":\"p.B.C\",\"b\":\"AA==\"}",
+		"{\"b\":\"AA==\",\"@type\":\"p.B.C\"}");
 	convert(text, "{\"x\":true,\"d\":1}", "value/d: is a second value for the oneof o");
 	convert(text, "{\"e\":[\"Y\"]}", "value/e/0: is not of type E");
 	convert(text, "{\"m\":1}", "value/m: is not a field of p.A");
