@@ -62,7 +62,7 @@ static const char *validate(const struct message *m)
 	uint64_t number;
 
 	if (m->key.type != SCAN_NULL && m->key.type != SCAN_STRING)
-		return "key must be a string or null";
+		return "key must be a string, a number or null";
 	if (m->is_value_base64 && m->value.type != SCAN_STRING)
 		return "value_base64 must be a string";
 	if (m->headers.type != SCAN_NULL && m->headers.type != SCAN_OBJECT &&
@@ -96,6 +96,9 @@ bool message_parse(struct scan *s, uint32_t number, struct message *ret, struct 
 			break;
 		has_value |= to == &ret->value;
 	}
+	/* A numeric key is its text. */
+	if (ret->key.type == SCAN_NUMBER && !ret->is_key_base64)
+		ret->key.type = SCAN_STRING;
 	fault = s->why ? s->why : has_value ? validate(ret) : "field \"value\" is required";
 	return !fault || refuse_message(r, number, fault);
 }

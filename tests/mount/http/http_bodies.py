@@ -40,6 +40,7 @@ def lines_and_arrays() -> None:
     long = b"short\n" + b'\xfe"' * MIB + b"\n"
     assert_eq(2, len(plain(long).json["results"]))
     assert read("t/0").endswith(b"[1]\n" + long)
+    assert_eq("1.50", web.post(MESSAGES, '[{"key":1.50,"value":1}]').json["results"][0]["key"])
 
 
 def foreign_pages() -> None:

@@ -90,7 +90,7 @@ with Broker(), Web() as web:
                       ('{"value":1} x', "after the JSON value"), ('{"value":1', "closing bracket"),
                       ('{"value":01}', "comma"), ("", "object"), ('{"key":"k"}', "is required"),
                       ('{"value":' + "[" * 200 + "]" * 200 + "}", "nested"),
-                      ('{"value":1,"key":5}', "key must be a string or null"),
+                      ('{"value":1,"key":true}', "key must be a string, a number or null"),
                       ('{"value":1,"timestamp":"soon"}', "timestamp")):
         refused(400, web.post(MESSAGES, body), why)
     assert_eq(end, read("orders/status"))
