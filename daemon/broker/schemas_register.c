@@ -106,8 +106,9 @@ static int add_reference(struct draft *d, const struct be_reference *sent)
 	if (!m || (sent->version && m->version != sent->version))
 		return sentence_refuse(
 			d->message,
-			"reference \"%.64s\": schemas/%.150s does not have this version", ref.name,
-			ref.subject);
+			"reference \"%.64s\": schemas/%.150s does not have this version%s",
+			ref.name, ref.subject,
+			strchr(ref.subject, '/') ? "; write a slash as %2F" : "");
 	if (d->format == SCHEMA_ANY)
 		d->format = (enum schema_format)m->format;
 	if (m->format != d->format)
