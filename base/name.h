@@ -14,6 +14,8 @@
 
 /* The internal topic that holds the batches of large Kafka transactions until they end. */
 #define TRANSACTION_DATA_TOPIC "__topicfs_transaction_data"
+/* The internal topic that stores the state of consumer groups. */
+#define OFFSETS_TOPIC "__consumer_offsets"
 
 /*
  * A topic's name is 1 to TOPIC_NAME_MAX of [A-Za-z0-9._-], and neither "." nor "..". 0;

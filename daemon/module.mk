@@ -10,16 +10,16 @@ daemon/metalog_USES := store raft metadata
 
 # The broker's interface for the next four modules: shared services, topic table and callbacks.
 FOLDERS += daemon/host
-daemon/host_SRC := host.c host_elect.c host_topics.c
+daemon/host_SRC := host.c host_elect.c host_topics.c tenure.c
 daemon/host_USES := replication fusefs daemon/config daemon/metalog
 
 # The group coordinator: offsets, members and dead letters.
 FOLDERS += daemon/coordinator
 daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
-	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_kafka.c \
+	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_holds.c \
 	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
 	coordinator_metrics.c coordinator_offset.c coordinator_pending.c coordinator_report.c \
-	coordinator_text.c
+	coordinator_kafka.c coordinator_text.c hold_message.c
 daemon/coordinator_USES := record groups metadata replication/part.h fusefs daemon/host protocol
 
 # Resumable producers.
@@ -33,7 +33,7 @@ FOLDERS += daemon/transactions
 daemon/transactions_SRC := transactions.c transactions_buffer.c transactions_commit.c \
 	transactions_copy.c transactions_describe.c transactions_kafka.c transactions_load.c \
 	transactions_owner.c transactions_record.c transactions_recover.c transactions_sequence.c \
-	transactions_stage.c transactions_stage_record.c
+	transactions_stage.c transactions_stage_record.c transactions_holds.c
 daemon/transactions_USES := record groups replication fusefs daemon/host daemon/coordinator \
 	daemon/producers
 

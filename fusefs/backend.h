@@ -28,6 +28,7 @@ struct be_group {
 	uint64_t serial; /* unique in this process; part of directory node ids */
 	uint32_t uid, gid, mode;
 	int64_t created_ms, changed_ms;
+	uint32_t hash; /* of the name; selects its shard and its partition of __consumer_offsets */
 	int64_t max_poll_records; /* 0: no limit */
 	bool counts_deliveries;	  /* max.deliveries is set: one read gives one record */
 	bool deleted;

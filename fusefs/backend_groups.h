@@ -34,11 +34,17 @@ struct be_joined {
 	size_t first_len, last_len, line_len;
 };
 
+/* The session numbers of forwarded requests have 14 bits for the shard. */
+#define GROUP_SHARDS_MAX 4096U
+
 struct group_backend {
 	void *ctx;
 
-	/* The node ID of the group coordinator, or 0 if there is none at the moment. */
-	uint32_t (*node)(void *ctx, bool is_asked);
+	/* The number of shards. It starts at 1 and rises at most once, to GROUP_SHARDS_MAX or less.
+	 */
+	uint32_t (*shard_cnt)(void *ctx);
+	/* The node ID of a shard's coordinator, or 0 if there is none at the moment. */
+	uint32_t (*node)(void *ctx, uint32_t shard, bool is_asked);
 
 	/* ---- Groups. The first eight calls work like those of topic_backend ---- */
 	struct be_group *(*find)(void *ctx, const char *name);

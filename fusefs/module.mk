@@ -31,7 +31,8 @@ fusefs/transactions_USES := record replication/part.h fusefs
 
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
-fusefs/forward_SRC := guest.c remote.c remote_ids.c remote_ops.c remote_transaction.c
+fusefs/forward_SRC := guest.c remote.c remote_ids.c remote_ops.c remote_shards.c \
+	remote_transaction.c
 fusefs/forward_USES := record replication/part.h fusefs
 
 # File operations for the clients of the broker's socket.

@@ -90,7 +90,7 @@ static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		fuse_reply_err(req, EBADF);
 		return;
 	}
-	if (node_find(fs_of(req), ino, &w) && remote_lists(fs_of(req), w.kind)) {
+	if (node_find(fs_of(req), ino, &w) && remote_lists(fs_of(req), &w)) {
 		remote_list(fs_of(req), req, &w, size, (uint64_t)off);
 		return;
 	}

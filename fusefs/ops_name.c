@@ -246,7 +246,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	}
 	if (wait_for_log(req, &w))
 		return;
-	if (remote_has_size(fs, w.kind)) {
+	if (remote_has_size(fs, &w)) {
 		remote_attr(fs, req, ino, &w);
 		return;
 	}
@@ -350,7 +350,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to
 	if (wait_for_log(req, &w) || fs_makes_sure(req, &w))
 		return;
 	cuts = to_set & FUSE_SET_ATTR_SIZE && attr->st_size;
-	if (cuts && (!fi || w.kind == NODE_PRODUCER) && remote_has_size(fs, w.kind)) {
+	if (cuts && (!fi || w.kind == NODE_PRODUCER) && remote_has_size(fs, &w)) {
 		remote_cut(fs, req, ino, &w, (uint64_t)attr->st_size);
 		return;
 	}
@@ -511,7 +511,7 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 		return;
 	}
 	/* Only the coordinator knows whether it has members. */
-	if (w->group && remote_is_away(fs)) {
+	if (w->group && remote_is_away(fs, w->group)) {
 		remote_rmdir(fs, req, NODE_GROUPS, name);
 		return;
 	}

@@ -173,7 +173,7 @@ static void list_topics(struct balance *b, const struct metadata *md)
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
 		struct topic *t = &b->topics[b->topic_cnt];
 
-		if (!mt->partitions || topic_name_is_internal(mt->name))
+		if (!mt->partitions || metadata_has_one_leader(md, mt))
 			continue;
 		*t = (struct topic){ .first = b->part_cnt, .cnt = mt->partition_cnt };
 		memcpy(t->id, mt->id, 16);

@@ -261,6 +261,10 @@ uint64_t metadata_forwarder_life(const struct metadata *md, const uint8_t direct
 
 /* Whether a broker has ever joined; a single one only registers, and places no partitions. */
 bool metadata_is_cluster(const struct metadata *md);
+/* Whether each partition of __consumer_offsets has its own coordinator. This is never undone. */
+bool metadata_is_spread(const struct metadata *md);
+/* Whether one broker must lead all partitions of the topic. */
+bool metadata_has_one_leader(const struct metadata *md, const struct metadata_topic *t);
 /* Who takes part in the quorum, as the last command on that said; cnt 0: nobody. */
 const struct raft_members *metadata_members(const struct metadata *md);
 /* How many replicas a topic's partitions are to have. */

@@ -324,6 +324,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 	case METADATA_DRAIN:
 	case METADATA_REMOVE:
 		return metadata_check_job(md, cmd, ret_sentence);
+	case METADATA_SPREAD:
+		return metadata_check_spread(md, cmd, ret_sentence);
 	case METADATA_JOIN:
 	case METADATA_BROKER:
 		return check_broker(md, cmd, ret_sentence);

@@ -344,6 +344,7 @@ static void put_cluster(struct buf *out, const struct metadata_cmd *cmd)
 		break;
 	case METADATA_LEAD:
 	case METADATA_ELECT:
+	case METADATA_SPREAD:
 		buf_put_le32(out, cmd->partition);
 		buf_put_le32(out, cmd->version);
 		buf_put_le32(out, cmd->node);
@@ -404,6 +405,7 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 	case METADATA_INSYNC:
 	case METADATA_LEAD:
 	case METADATA_ELECT:
+	case METADATA_SPREAD:
 	case METADATA_ASSIGN:
 	case METADATA_ADD:
 	case METADATA_DRAIN:
@@ -618,6 +620,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_insync(c, cmd);
 	case METADATA_LEAD:
 	case METADATA_ELECT:
+	case METADATA_SPREAD:
 		cmd->partition = cur_get_le32(c);
 		cmd->version = cur_get_le32(c);
 		cmd->node = cur_get_le32(c);
@@ -717,6 +720,7 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_OVERRIDES] = "overrides",
 		[METADATA_SCHEMA_REGISTER] = "schema-register",
 		[METADATA_REGISTRY_CONFIG] = "registry-config",
+		[METADATA_SPREAD] = "spread",
 		[METADATA_BALANCE] = "balance",
 	};
 

@@ -44,6 +44,7 @@
  *   SCHEMA_REGISTER as SCHEMA_IMPORT, with id 0 for any; then u32 id and u64 hash of an equal
  *                   schema or zeros, u32 length, references
  *   REGISTRY_CONFIG str8 subject or "" for all, u8 mask, u8 compatibility, u8 mode, u8 normalize
+ *   SPREAD    as LEAD, with the leader and its epoch (in place of the version) of partition 0
  *   BALANCE   u8 action, u64 run, u32 moves left, then a count and assignments as in ASSIGN
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
@@ -113,7 +114,8 @@ enum metadata_kind {
 	METADATA_SCHEMA_REGISTER,    /* a put or an import that needs wire version 6 */
 	METADATA_REGISTRY_CONFIG,    /* any settings of a subject, or the global ones */
 	METADATA_BALANCE,	     /* metadata_balance.c */
-	METADATA_KIND_LAST = METADATA_BALANCE,
+	METADATA_SPREAD, /* each partition of __consumer_offsets gets its own coordinator */
+	METADATA_KIND_LAST = METADATA_SPREAD,
 };
 
 enum balance_action {

@@ -104,7 +104,7 @@ static int check_assign(const struct metadata *md, const struct metadata_cmd *cm
 
 	if (!t || a->partition >= t->partition_cnt)
 		return REFUSE(-ENOENT, "the partition no longer exists");
-	if (topic_name_is_internal(t->name))
+	if (metadata_has_one_leader(md, t))
 		return REFUSE(-EPERM,
 			      "all partitions of %s have the same leader: to move them, drain that "
 			      "broker",
@@ -249,6 +249,46 @@ void metadata_reassign(struct metadata *md, const struct metadata_cmd *cmd)
 		/* Check again, because several assignments together may exceed the replica
 		 * limit. */
 		if (!check_assign(md, cmd, &a, message))
+			assign(md, &a);
+	}
+}
+
+/* ---- Spreading the groups ---- */
+
+int metadata_check_spread(const struct metadata *md, const struct metadata_cmd *cmd,
+			  char ret_sentence[SENTENCE_MAX])
+{
+	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
+
+	if (!t || strcmp(t->name, OFFSETS_TOPIC) != 0)
+		return REFUSE(-ENOENT, "the topic is not " OFFSETS_TOPIC);
+	if (md->is_spread)
+		return REFUSE(-EEXIST, "the groups are already spread");
+	if (t->partitions[0].leader != cmd->node ||
+	    (uint32_t)t->partitions[0].epoch != cmd->version)
+		return REFUSE(-ESTALE, "the transaction coordinator has changed");
+	return 0;
+}
+
+/* Places the partitions like those of a new topic. A move that exceeds the replica limit is
+ * skipped. */
+void metadata_spread(struct metadata *md, const struct metadata_cmd *cmd)
+{
+	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
+
+	md->is_spread = true;
+	for (uint32_t i = 0; i < t->partition_cnt; i++) {
+		struct metadata_assign a = { .partition = i };
+		struct metadata_partition chosen = { 0 };
+		unsigned cnt = t->partitions[i].replica_cnt;
+
+		metadata_choose_replicas(md, t, &chosen);
+		memcpy(a.topic_id, t->id, 16);
+		for (unsigned k = 0; k < chosen.replica_cnt; k++) {
+			a.nodes[k] = chosen.replicas[k];
+			cnt += !metadata_replica(&t->partitions[i], a.nodes[k]);
+		}
+		if (cnt <= REPLICA_MAX)
 			assign(md, &a);
 	}
 }

@@ -3,8 +3,8 @@
  *
  * Brokers are chosen round-robin, so that each gets its share of replicas and leaders. Replicas go
  * to different racks if possible. A broker without a rack is treated as a rack of its own. Internal
- * topics do not rotate: one broker leads all partitions of such a topic, and therefore coordinates
- * all consumer groups.
+ * topics do not rotate: one broker leads all partitions of such a topic. The exception is
+ * __consumer_offsets once the groups are spread.
  *
  * Different hosts matter more than different racks, but only after BALANCE_SPREAD_HOSTS. Older
  * brokers ignore hosts, and so must a replay of their log.
@@ -62,9 +62,20 @@ static unsigned shared(const struct metadata *md, const struct metadata_partitio
 	return sum;
 }
 
+bool metadata_is_spread(const struct metadata *md)
+{
+	return md->is_spread;
+}
+
+bool metadata_has_one_leader(const struct metadata *md, const struct metadata_topic *t)
+{
+	return topic_name_is_internal(t->name) &&
+	       !(md->is_spread && !strcmp(t->name, OFFSETS_TOPIC));
+}
+
 uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)
 {
-	return topic_name_is_internal(t->name) ? 0 : md->turn++;
+	return metadata_has_one_leader(md, t) ? 0 : md->turn++;
 }
 
 /* Rates a broker for the next replica: 0 is best, and IS_REPLICA is impossible. */

@@ -325,8 +325,8 @@ void metadata_take_share(struct metadata *md, const struct metadata_topic *t,
 		return;
 	/* Vary the position, so that the broker leads its share of the existing partitions. */
 	add_replica(p, b->node,
-		    topic_name_is_internal(t->name) ? p->replica_cnt
-						    : md->turn++ % (p->replica_cnt + 1));
+		    metadata_has_one_leader(md, t) ? p->replica_cnt
+						   : md->turn++ % (p->replica_cnt + 1));
 }
 
 /* Updates a partition for a broker that has started. */
@@ -457,6 +457,10 @@ void metadata_move_cluster(struct metadata *md, const struct metadata_cmd *cmd,
 	case METADATA_DRAIN:
 	case METADATA_REMOVE:
 		metadata_move_job(md, cmd);
+		ret->placements = true;
+		break;
+	case METADATA_SPREAD:
+		metadata_spread(md, cmd);
 		ret->placements = true;
 		break;
 	default:

@@ -47,6 +47,8 @@
  *   of version 9, which is written only during a rebalance or if placement considers hosts:
  *   all of version 8, then u8 1 if it considers hosts, u64 run, u32 moves started, u32 moves left
  *
+ *   of version 10, which is written once the groups are spread: all of version 9
+ *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -68,6 +70,7 @@
 #define SNAPSHOT_VERSION_EXTENDED 7
 #define SNAPSHOT_VERSION_REGISTRY 8
 #define SNAPSHOT_VERSION_BALANCE 9
+#define SNAPSHOT_VERSION_SPREAD 10
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -224,6 +227,8 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 
 static uint32_t version_of(const struct metadata *md)
 {
+	if (md->is_spread)
+		return SNAPSHOT_VERSION_SPREAD;
 	if (metadata_has_balance(md))
 		return SNAPSHOT_VERSION_BALANCE;
 	if (metadata_has_registry(md))
@@ -567,6 +572,7 @@ static int get_cluster(struct cursor *c, uint32_t version, struct metadata *md)
 	if (!is_cluster)
 		return 0;
 	md->is_cluster = true;
+	md->is_spread = version >= SNAPSHOT_VERSION_SPREAD;
 	md->turn = cur_get_le32(c);
 	for (uint32_t i = 0; i < md->broker_cnt; i++) {
 		uint8_t is_live = cur_get_u8(c);
@@ -626,7 +632,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_BALANCE)
+	if (version > SNAPSHOT_VERSION_SPREAD)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

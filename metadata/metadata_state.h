@@ -42,6 +42,7 @@ struct metadata {
 	struct broker_overrides overrides; /* of all brokers */
 	struct metadata_balance balance;
 	bool is_cluster;
+	bool is_spread; /* metadata_is_spread() */
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some
 			*/
 };
@@ -193,6 +194,9 @@ void metadata_choose_replicas(struct metadata *md, const struct metadata_topic *
 
 MUST_CHECK int metadata_check_job(const struct metadata *md, const struct metadata_cmd *cmd,
 				  char ret_sentence[SENTENCE_MAX]);
+MUST_CHECK int metadata_check_spread(const struct metadata *md, const struct metadata_cmd *cmd,
+				     char ret_sentence[SENTENCE_MAX]);
+void metadata_spread(struct metadata *md, const struct metadata_cmd *cmd);
 void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd);
 /* Checks the assignments of a CONFIG or CREATE_SET whose other parts are valid. */
 MUST_CHECK int metadata_check_assignments(const struct metadata *md, const struct metadata_cmd *cmd,

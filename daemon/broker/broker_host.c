@@ -5,7 +5,9 @@
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinator/hold_message.h"
 #include "daemon/transactions/transactions.h"
+#include "net/net.h"
 
 static struct broker *broker_of(const struct host *host)
 {
@@ -53,7 +55,18 @@ static unsigned mounts_version(const struct host *host)
 static void on_forwarded(struct host *host, uint32_t node, const struct forwarded *head,
 			 const void *data, size_t len)
 {
-	forwarder_receive(host->front, node, head, data, len);
+	struct hold_message m;
+
+	if (head->kind != FORWARDED_HOLD) {
+		forwarder_receive(host->front, node, head, data, len);
+		return;
+	}
+	if (!host->transactions || net_is_mount(node) || hold_message_decode(data, len, &m))
+		return;
+	if (m.op < HOLD_RESULT)
+		coordinator_on_hold(host->groups, node, &m);
+	else
+		transactions_on_hold(host->transactions, node, &m);
 }
 
 static bool are_short(const struct host *host)
@@ -61,7 +74,7 @@ static bool are_short(const struct host *host)
 	return schemas_are_short(broker_of(host)->schemas);
 }
 
-/* The broker that coordinates the groups also coordinates the transactions. */
+/* The coordinator of the first shard of groups also coordinates the transactions. */
 static int on_groups_loaded(struct host *host, char *sentence)
 {
 	return transactions_take_over(host->transactions, sentence);

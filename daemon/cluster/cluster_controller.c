@@ -206,7 +206,7 @@ static bool is_catching_up(const struct metadata *md, uint32_t node)
 }
 
 /*
- * One broker leads all partitions of an internal topic, and so coordinates the groups: the first
+ * For a topic that must have one leader, and so for the groups until they are spread: the first
  * one that can lead them all. A broker that is catching up would have to read for every group
  * through other brokers, so it takes over only if no other one can. 0: there is none.
  */
@@ -244,14 +244,13 @@ static void rebalance_leaders(struct cluster *c)
 	c->preferred_ms = c->mono_ms;
 	c->preferred_index = metadata_applied_index(md);
 	for (uint32_t i = 0; cnt < ELECTIONS_MAX && (mt = metadata_topic_at(md, i)); i++) {
-		bool is_internal = mt->partitions && topic_name_is_internal(mt->name);
-		uint32_t common = is_internal ? common_leader(c, mt) : 0;
+		bool is_common = mt->partitions && metadata_has_one_leader(md, mt);
+		uint32_t common = is_common ? common_leader(c, mt) : 0;
 
 		for (uint32_t k = 0; mt->partitions && k < mt->partition_cnt && cnt < ELECTIONS_MAX;
 		     k++)
 			cnt += prefer(c, mt, k,
-				      is_internal ? common
-						  : metadata_preferred(&mt->partitions[k]));
+				      is_common ? common : metadata_preferred(&mt->partitions[k]));
 	}
 	c->has_more_elections = cnt == ELECTIONS_MAX;
 }

@@ -80,8 +80,10 @@ void groups_step(struct cluster *c)
 	if (!fs || !fs->remote)
 		return;
 	producers_place(c->host->producers);
-	if (c->host->groups)
+	if (c->host->groups) {
 		coordinator_tell_kept(c->host->groups);
+		coordinator_step_holds(c->host->groups);
+	}
 	transactions_look(c->host->transactions);
 	remote_step(fs, c->mono_ms);
 	guest_step(fs);

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/fund.h"
+#include "base/hash.h"
 #include "base/name.h"
 
 #include <errno.h>
@@ -132,6 +133,7 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 	c->group_cnt++;
 	snprintf(g->be.name, sizeof(g->be.name), "%s", mg->name);
 	memcpy(g->be.id, mg->id, 16);
+	g->be.hash = hash_murmur2(mg->name, strlen(mg->name)) & 0x7fffffffU;
 	g->be.serial = serials_add_id(&c->by_serial, g->be.id, g);
 	group_config_merge(&mg->own, &config);
 	settings_of(&config, &set);
@@ -154,6 +156,7 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 	if (r && r != -ENOENT)
 		LOG_AT(LOG_WARN, g->be.name, r,
 		       "cannot remove the group's offsets; retrying at the next startup");
+	coord_forget_holds(c, g, true);
 	letters_forget(c, g, false);
 	coord_kept_forget(c, g, -ESTALE);
 	g->be.deleted = true;
@@ -341,7 +344,8 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 	struct coordinator *c = coordinator_of(ctx);
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_DELETE };
 
-	int r = coord_refuse_away(c, why); /* only the coordinator knows whether it has members */
+	/* Only the coordinator knows whether it has members. */
+	int r = coord_refuse_away(c, coord_group_of(g), why);
 
 	if (r)
 		return r;
@@ -579,8 +583,8 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 
 	if (g->be.deleted)
 		return -ESTALE;
-	if (c->is_away)
-		return coord_refuse_away(c, NULL);
+	if (coord_is_away(c, g))
+		return -EHOSTUNREACH;
 	coord_tell_topics(c, g);
 	r = group_is_unsettled(g->core) ? group_settle(g->core, c->host->mono_us / 1000) : 0;
 	if (had_members && !group_member_cnt(g->core))
@@ -602,8 +606,6 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 
 void coordinator_step(struct coordinator *c)
 {
-	if (c->is_away)
-		return;
 	/* What telling the members touches again is settled with them, unless it cannot be written.
 	 */
 	for (uint32_t n = 0; !list_is_empty(&c->unsettled) && n < c->group_cnt * 2 + 2; n++) {
@@ -611,7 +613,7 @@ void coordinator_step(struct coordinator *c)
 		int r;
 
 		list_remove(&g->link);
-		r = coord_settle(c, g);
+		r = coord_is_away(c, g) ? 0 : coord_settle(c, g);
 		if (r)
 			LOG_AT(LOG_WARN, g->be.name, r, "the group's state cannot be written");
 	}
@@ -648,7 +650,7 @@ static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 	struct buf buf;
 	uint32_t cnt;
 
-	if (group_member_cnt(g->core) || now_ms - g->emptied_ms < keep_ms)
+	if (coord_is_away(c, g) || group_member_cnt(g->core) || now_ms - g->emptied_ms < keep_ms)
 		return;
 	buf_init(&buf);
 	topics = coord_topics(c, g, &buf, &cnt);
@@ -661,8 +663,6 @@ int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms)
 {
 	int64_t check_ms = c->host->options->config.offsets_retention_check_ms;
 
-	if (c->is_away)
-		return INT64_MAX;
 	if (mono_ms >= c->expiry_ms) {
 		c->expiry_ms = clock_add(mono_ms, check_ms);
 		for (uint32_t i = 0; i < c->group_cnt; i++)
@@ -690,13 +690,14 @@ int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms)
 		}
 		coordinator_step(c);
 	}
-	return MIN(MIN(c->deadline_ms, c->expiry_ms), c->retry_ms);
+	return MIN(MIN(c->deadline_ms, c->expiry_ms), MIN(c->retry_ms, c->holds_due_ms));
 }
 
 /* ---- Begin and end ---- */
 
 void coordinator_backend(struct group_backend *ret)
 {
+	ret->shard_cnt = coord_shard_cnt;
 	ret->node = coordinator_node;
 	ret->find = find;
 	ret->by_serial = by_serial;
@@ -726,7 +727,9 @@ int coordinator_open(struct host *host, bool clean, struct coordinator **ret, ch
 	list_init(&c->new_groups);
 	list_init(&c->rejects);
 	list_init(&c->kept);
-	c->deadline_ms = c->retry_ms = INT64_MAX;
+	list_init(&c->holds);
+	list_init(&c->hold_requests);
+	c->deadline_ms = c->retry_ms = c->holds_due_ms = INT64_MAX;
 	/* Not at once: members come back after their broker. */
 	c->expiry_ms =
 		clock_add(host->mono_us / 1000, host->options->config.offsets_retention_check_ms);
@@ -736,9 +739,10 @@ int coordinator_open(struct host *host, bool clean, struct coordinator **ret, ch
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++)
 		add(c, metadata_group_at(md, i));
 	serials_settle(&c->by_serial);
-	/* In a cluster that follows when it is known who coordinates them. */
-	c->is_away = host->cluster;
-	r = c->is_away ? 0 : coord_load(c, clean, sentence);
+	/* A failover is like a crash: the previous coordinator's last writes may be lost. */
+	c->is_clean = clean && !host->cluster;
+	coord_set_shards(c, 1);
+	r = tenure_open(c->shards, sentence);
 	if (r) {
 		coordinator_free(c);
 		host->groups = NULL;
@@ -759,10 +763,12 @@ void coordinator_free(struct coordinator *c)
 	while (!list_is_empty(&c->rejects))
 		coord_wait_free(c, LIST_ENTRY(c->rejects.next, struct coord_wait, link));
 	coord_kept_free(c);
+	coord_free_holds(c);
 	while (c->by_serial.cnt)
 		group_free_all(c, c->by_serial.v[c->by_serial.cnt - 1].what);
 	serials_fini(&c->by_serial);
 	free(c->groups);
+	free(c->shards);
 	buf_fini(&c->scratch);
 	free(c->recs);
 	free(c->keys);

@@ -19,16 +19,19 @@
 #ifndef TOPICFS_DAEMON_COORDINATOR_H
 #define TOPICFS_DAEMON_COORDINATOR_H
 
+#include "base/name.h"
 #include "base/word.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/fs.h"
 #include "metadata/metadata.h"
 
-#define OFFSETS_TOPIC "__consumer_offsets"
+/* The first wire version whose brokers can spread the groups. */
+#define SPREAD_WIRE_VERSION 6U
 
 struct host;
 struct coordinator;
 struct group_label;
+struct hold_message;
 struct plog_producer;
 
 /*
@@ -41,8 +44,16 @@ MUST_CHECK int coordinator_open(struct host *host, bool clean, struct coordinato
 /* In a cluster: finds out whether this broker coordinates the groups, and takes them up, or gives
  * them up. Blocking where it takes them up. */
 void coordinator_place(struct coordinator *c);
-/* The broker that coordinates the groups; 0: none does for the moment. */
-uint32_t coordinator_node(void *ctx, bool is_asked);
+/* The coordinator of a shard or of a group, or 0 if there is none at the moment. The coordinator of
+ * shard 0 also coordinates the transactions. */
+uint32_t coordinator_node(void *ctx, uint32_t shard, bool is_asked);
+uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g);
+/* Whether the cluster has enough groups to spread them, and is upgraded. */
+bool coordinator_wants_spread(const struct coordinator *c);
+/* Queues a request of the transaction coordinator (coordinator_holds.c). */
+void coordinator_on_hold(struct coordinator *c, uint32_t node, const struct hold_message *m);
+/* Runs those requests, and sends the messages that are due. */
+void coordinator_step_holds(struct coordinator *c);
 /* Takes NULL. */
 void coordinator_free(struct coordinator *c);
 /* Fills the part of the table that is about groups. */

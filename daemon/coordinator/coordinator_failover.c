@@ -1,24 +1,31 @@
 /*
- * Failover of the group coordinator.
+ * Decides which groups this broker coordinates.
  *
- * In a cluster, the leader of __consumer_offsets coordinates all consumer groups. Groups are
- * metadata, so any broker can create, configure and delete them, but only the coordinator serves
- * their members. After a leader change, the new coordinator loads the topic as it does at startup,
- * and the old one expels its members.
+ * A *shard* is a set of groups with one coordinator, the holder of its tenure. At first there is
+ * one shard, which needs all partitions of __consumer_offsets. Once the groups are spread, each
+ * partition is a shard. Groups are metadata, so any broker can create, configure and delete them,
+ * but only the coordinator serves their members. After a leader change, the new coordinator loads
+ * the shard as it does at startup, and the old one expels its members.
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
+#include "base/fund.h"
+
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
-int coord_refuse_away(const struct coordinator *c, struct be_why *why)
+/* With fewer groups, one coordinator is enough, and commits their transactions faster. */
+#define SPREAD_GROUPS_MIN 64U
+
+int coord_refuse_away(const struct coordinator *c, const struct coord_group *g, struct be_why *why)
 {
-	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
-	uint32_t node = t ? part_leader(t->parts[0]) : 0;
+	uint32_t node;
 
-	if (!c->is_away)
+	if (!coord_is_away(c, g))
 		return 0;
-	if (why && node && node != c->host->options->node)
+	node = coordinator_node_of(c, &g->be);
+	if (why && node)
 		snprintf(why->text, sizeof(why->text),
 			 "broker %u is the group coordinator; use consumer groups on its mount",
 			 node);
@@ -28,18 +35,38 @@ int coord_refuse_away(const struct coordinator *c, struct be_why *why)
 	return -EHOSTUNREACH;
 }
 
-uint32_t coordinator_node(void *ctx, bool is_asked)
+uint32_t coordinator_node(void *ctx, uint32_t shard, bool is_asked)
 {
 	struct coordinator *c = coordinator_of(ctx);
-	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
-	uint32_t node = t ? part_leader(t->parts[0]) : 0;
 
-	if (!t && is_asked)
+	PRE(shard < c->shard_cnt);
+	if (is_asked && !host_topic_find(c->host, OFFSETS_TOPIC))
 		coord_make_topic(c);
-	if (!c->is_away)
-		return c->host->options->node;
-	/* Report no coordinator if this broker is about to take over, or the leader is lost. */
-	return node == c->host->options->node || c->host->ops->is_lost(c->host, node) ? 0 : node;
+	/* The mount relies on this: its requests are served here until the shard is unloaded. */
+	return tenure_is_held(&c->shards[shard]) ? c->host->options->node
+						 : tenure_node(&c->shards[shard]);
+}
+
+uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g)
+{
+	return coordinator_node(c->host, g->hash % c->shard_cnt, false);
+}
+
+uint32_t coord_shard_cnt(void *ctx)
+{
+	return coordinator_of(ctx)->shard_cnt;
+}
+
+bool coordinator_wants_spread(const struct coordinator *c)
+{
+	const struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
+	const struct host *host = c->host;
+	uint32_t node;
+
+	return c->group_cnt >= SPREAD_GROUPS_MIN && t->part_cnt > 1 &&
+	       t->part_cnt <= GROUP_SHARDS_MAX &&
+	       host->ops->wire_version(host, &node) >= SPREAD_WIRE_VERSION &&
+	       host->ops->mounts_version(host) >= SPREAD_WIRE_VERSION;
 }
 
 /* Resets a group to its unused state, because only the coordinator has its members and offsets. */
@@ -47,6 +74,7 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 {
 	struct group_settings set = *group_settings(g->core);
 
+	coord_forget_holds(c, g, false);
 	letters_forget(c, g, true);
 	coord_kept_forget(c, g, -EHOSTUNREACH);
 	LIST_FOREACH_SAFE(pos, tmp, &g->members) {
@@ -69,83 +97,61 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 	coord_wake(c, g);
 }
 
-static bool leads(const struct coordinator *c)
+static void unload(struct tenure *shard)
 {
-	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
+	struct coordinator *c = shard->host->groups;
 
-	for (uint32_t i = 0; t && i < t->part_cnt; i++)
-		if (!part_is_led(t->parts[i]))
-			return false;
-	return t;
-}
-
-/* Returns a number that increases with every leader election in __consumer_offsets. */
-static int64_t sum_epochs(const struct coordinator *c)
-{
-	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
-	int64_t sum = 0;
-
-	for (uint32_t i = 0; t && i < t->part_cnt; i++)
-		sum += part_epoch(t->parts[i]);
-	return sum;
-}
-
-static void resign(struct coordinator *c)
-{
-	/* Set this first, so that the requests woken below are forwarded to the new coordinator. */
-	c->is_away = true;
-	c->host->ops->on_groups_unloaded(c->host);
+	if (!shard->first)
+		c->host->ops->on_groups_unloaded(c->host);
 	for (uint32_t i = 0; i < c->group_cnt; i++)
-		unload_group(c, c->groups[i]);
+		if (coord_shard(c, c->groups[i]) == shard)
+			unload_group(c, c->groups[i]);
+}
+
+static int load(struct tenure *shard, char *message)
+{
+	struct coordinator *c = shard->host->groups;
+	uint32_t cnt = 0;
+	int r;
+
+	c->placing_ms = shard->began_ms;
+	r = coord_load(c, shard, c->is_clean, message);
+	if (r || !c->host->cluster)
+		return r;
+	r = shard->first ? 0 : c->host->ops->on_groups_loaded(c->host, message);
+	for (uint32_t i = 0; i < c->group_cnt; i++)
+		cnt += coord_shard(c, c->groups[i]) == shard;
+	if (!r)
+		LOG_AT(LOG_INFO, "groups", 0, "this broker is now the coordinator of %u groups",
+		       cnt);
+	return r;
+}
+
+void coord_set_shards(struct coordinator *c, uint32_t cnt)
+{
+	static const struct tenure_ops ops = { .topic = OFFSETS_TOPIC,
+					       .object = "groups",
+					       .role = "group coordinator",
+					       .load = load,
+					       .unload = unload };
+
+	c->shards = fund_realloc(c->shards, cnt, sizeof(*c->shards));
+	c->shard_cnt = cnt;
+	for (uint32_t i = 0; i < cnt; i++)
+		tenure_init(&c->shards[i], c->host, &ops, i, cnt);
+	/* The commits that the previous coordinator began must be durable before they take effect.
+	 */
+	c->shards[0].syncs_first = true;
 }
 
 void coordinator_place(struct coordinator *c)
 {
-	char message[SENTENCE_MAX] = "";
-	int64_t now_ms = c->host->mono_us / 1000;
-	bool is_away = !leads(c), was_away = c->is_away;
-	int64_t epochs = is_away ? 0 : sum_epochs(c);
-	struct be_partition *home;
-	uint64_t since;
-	int r;
+	const struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 
-	/* If the epochs changed, another broker may have been the coordinator in between. */
-	if ((is_away == was_away && epochs == c->epochs) || now_ms < c->place_ms)
-		return;
-	resign(c);
-	c->epochs = epochs;
-	if (is_away) {
-		c->place_since = 0;
-		LOG_AT(LOG_INFO, "groups", 0, "the group coordinator has moved to another broker");
-		return;
+	if (t && c->shard_cnt < t->part_cnt && metadata_is_spread(metalog_state(c->host->meta))) {
+		tenure_resign(&c->shards[0]);
+		coord_set_shards(c, t->part_cnt);
 	}
-	/* The commits that the previous coordinator began must be durable before they take effect.
-	 */
-	home = host_topic_find(c->host, OFFSETS_TOPIC)->parts[0];
-	if (!part_sync_copies(home, part_written(home))) {
-		c->epochs = 0;
-		return;
-	}
-	if (!c->place_since) {
-		c->placing_ms = now_ms;
-		c->place_since = parts_since(c->host->parts);
-	}
-	/* Load as after a crash: the previous coordinator's unreplicated writes may be lost. */
-	c->is_away = false;
-	since = parts_begin(c->host->parts, c->place_since);
-	r = coord_load(c, false, message);
-	if (!r)
-		r = c->host->ops->on_groups_loaded(c->host, message);
-	parts_begin(c->host->parts, since);
-	if (!r) {
-		c->place_since = 0;
-		LOG_AT(LOG_INFO, "groups", 0, "this broker is now the coordinator of %u groups",
-		       c->group_cnt);
-		return;
-	}
-	if (r != -EAGAIN)
-		LOG_AT(LOG_ERROR, "groups", r, "cannot become the group coordinator: %s", message);
-	c->is_away = true;
-	c->epochs = 0;
-	c->place_ms = now_ms + (r == -EAGAIN ? LATE_RETRY_MS : RETRY_MS);
+	for (uint32_t i = 0; i < c->shard_cnt; i++)
+		tenure_step(&c->shards[i]);
 }

@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "daemon/coordinator/coordinator.h"
-#include "daemon/host/host.h"
+#include "daemon/host/tenure.h"
 #include "groups/group.h"
 #include "groups/group_record.h"
 #include "groups/request.h"
@@ -132,12 +132,13 @@ struct coordinator {
 	int64_t late_ms;		 /* of the write that is being tried again; 0: it is new */
 	struct list kept;		 /* who waits until others have what was written */
 	int64_t deadline_ms, expiry_ms;
-	bool making_offsets;	/* the topic */
-	bool is_away;		/* another broker coordinates the groups */
-	int64_t epochs;		/* ... of __consumer_offsets, since this one does: their sum */
-	int64_t place_ms;	/* mono: not looked at before that */
-	int64_t placing_ms;	/* mono: when this broker began to take them up, */
-	uint64_t place_since;	/* ... as parts_begin() has it; 0: it does not */
+	bool making_offsets;   /* the topic */
+	bool is_clean;	       /* a single broker lost nothing at its last stop */
+	struct tenure *shards; /* owned; one, or one per partition of __consumer_offsets */
+	uint32_t shard_cnt;
+	struct list holds, hold_requests; /* coordinator_holds.c */
+	int64_t holds_due_ms;
+	int64_t placing_ms;	/* monotonic; when the load of the current shard began */
 	bool may_be_ahead;	/* of logs whose ends were not known, when offsets were lowered */
 	bool may_begin;		/* the same, when members were to begin at their ends */
 	bool has_kafka_records; /* it has loaded a record that needs wire version 5 */
@@ -168,6 +169,17 @@ static inline struct coordinator *coordinator_of(void *ctx)
 static inline struct coord_group *coord_group_of(struct be_group *g)
 {
 	return CONTAINER_OF(g, struct coord_group, be);
+}
+
+static inline struct tenure *coord_shard(const struct coordinator *c, const struct coord_group *g)
+{
+	return &c->shards[g->be.hash % c->shard_cnt];
+}
+
+/* Whether this broker is not the group's coordinator. */
+static inline bool coord_is_away(const struct coordinator *c, const struct coord_group *g)
+{
+	return !tenure_is_held(coord_shard(c, g));
 }
 
 /* coordinator.c */
@@ -224,7 +236,8 @@ MUST_CHECK int coord_write_label(struct coordinator *c, struct coord_group *g,
 /* Nulls for offsets (all of the group, or those of one topic) and, `all`, for its state. */
 MUST_CHECK int coord_write_nulls(struct coordinator *c, struct coord_group *g,
 				 const uint8_t *topic_id, bool all);
-MUST_CHECK int coord_load(struct coordinator *c, bool clean, char *sentence);
+MUST_CHECK int coord_load(struct coordinator *c, const struct tenure *shard, bool clean,
+			  char *sentence);
 /* __consumer_offsets, for who needs a coordinator and has no group. */
 void coord_make_topic(struct coordinator *c);
 /* Before its offsets are told: -EAGAIN while a transaction is committing some. */
@@ -269,8 +282,19 @@ void coord_report(struct coordinator *c, const struct coord_group *g, bool has_o
 		  struct buf *out);
 
 /* coordinator_failover.c */
-/* 0; -EHOSTUNREACH where another broker coordinates the groups, with why, which may be NULL. */
-MUST_CHECK int coord_refuse_away(const struct coordinator *c, struct be_why *why);
+/* 0; -EHOSTUNREACH where another broker coordinates the group, with why, which may be NULL. */
+MUST_CHECK int coord_refuse_away(const struct coordinator *c, const struct coord_group *g,
+				 struct be_why *why);
+/* Replaces the shards, none of which may be held, with cnt new ones. */
+void coord_set_shards(struct coordinator *c, uint32_t cnt);
+uint32_t coord_shard_cnt(void *ctx);
+
+/* coordinator_holds.c */
+bool coord_is_hold(const struct record *rec);
+MUST_CHECK int coord_load_hold(struct coordinator *c, const struct record *rec);
+/* The group has moved to another coordinator, or was deleted. */
+void coord_forget_holds(struct coordinator *c, struct coord_group *g, bool is_deleted);
+void coord_free_holds(struct coordinator *c);
 
 /* coordinator_acks.c */
 /* 0: the next coordinator will know what was written of the group; -EINPROGRESS: the token comes

@@ -24,7 +24,7 @@ static bool is_upgraded(const struct coordinator *c)
 	const struct host *host = c->host;
 	uint32_t node;
 
-	return !host->cluster || c->has_kafka_records ||
+	return !host->cluster || c->has_kafka_records || c->shard_cnt > 1 ||
 	       (host->ops->wire_version(host, &node) >= KAFKA_RECORDS_WIRE_VERSION &&
 		host->ops->mounts_version(host) >= KAFKA_RECORDS_WIRE_VERSION);
 }
@@ -235,6 +235,8 @@ int coordinator_set_label(struct coordinator *c, struct be_group *bg, const stru
 	struct buf value = { 0 };
 	int r;
 
+	if (coord_is_away(c, g))
+		return -EHOSTUNREACH;
 	if (!is_news(g, l))
 		return 0;
 	if (!is_upgraded(c))

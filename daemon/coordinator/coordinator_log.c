@@ -4,17 +4,13 @@
 #include "daemon/coordinator/coordinator_impl.h"
 #include "fusefs/restart/relay.h"
 
-#include "base/hash.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-static struct be_partition *home_of(struct be_topic *t, const char *group)
+static struct be_partition *home_of(struct be_topic *t, const struct coord_group *g)
 {
-	uint32_t hash = hash_murmur2(group, strlen(group)) & 0x7fffffffU;
-
-	return t->parts[hash % t->part_cnt];
+	return t->parts[g->be.hash % t->part_cnt];
 }
 
 int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition **ret)
@@ -26,7 +22,7 @@ int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition
 
 		if (!t)
 			return -ENOENT;
-		g->home = home_of(t, g->be.name);
+		g->home = home_of(t, g);
 	}
 	*ret = g->home;
 	return part_open_now(g->home, &why);
@@ -245,7 +241,7 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, const uint8_
 	int r = 0;
 
 	/* Its coordinator does so. */
-	if (c->is_away)
+	if (coord_is_away(c, g))
 		return 0;
 	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i)); i++) {
 		if (!topic_id || !memcmp(o->topic_id, topic_id, 16))
@@ -415,6 +411,7 @@ static struct ghost *ghost_of(struct loader *l, struct be_partition *home, const
 	memcpy(gh->g.be.id, id, 16);
 	gh->g.core = group_new("", id, &none);
 	gh->g.home = home;
+	gh->g.be.hash = home->number;
 	list_put(&l->ghosts, &gh->link);
 	return gh;
 }
@@ -457,6 +454,8 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 	struct group_key k;
 	int r;
 
+	if (coord_is_hold(rec))
+		return is_lost ? 0 : coord_load_hold(l->c, rec);
 	if (rec->key_len == RECORD_NULL || group_key_is_other(rec->key, rec->key_len))
 		return 0;
 	r = group_key_decode(rec->key, rec->key_len, &k);
@@ -507,7 +506,7 @@ static int pass_damage(struct loader *l, struct be_partition *p, int64_t *off)
 			r = load_record(l, p, &b->recs[i], b->recs[i].value_len != RECORD_NULL);
 	}
 	for (uint32_t i = 0; !b && i < l->c->group_cnt; i++) {
-		if (home_of(p->topic, l->c->groups[i]->be.name) == p)
+		if (home_of(p->topic, l->c->groups[i]) == p)
 			coord_damage_any(&l->damage, l->c->groups[i]);
 	}
 	*off = next;
@@ -596,11 +595,12 @@ static int finish_intents(struct loader *l)
 }
 
 /* Those without a living group may have what a deleted one has left. */
-static int load_all(struct loader *l, struct be_topic *t, char *sentence)
+static int load_all(struct loader *l, struct be_topic *t, const struct tenure *shard,
+		    char *sentence)
 {
 	int r = 0;
 
-	for (uint32_t i = 0; !r && i < t->part_cnt; i++) {
+	for (uint32_t i = shard->first; !r && i < t->part_cnt; i += shard->stride) {
 		bool is_there = false;
 
 		r = store_has(l->c->host->store, t->name, t->id, i, &is_there);
@@ -624,7 +624,7 @@ static void raise_generation(const struct coordinator *c, struct coord_group *g)
 	group_raise(g->core, MAX(beyond, c->host->incarnation * GENERATIONS_PER_LIFE));
 }
 
-int coord_load(struct coordinator *c, bool clean, char *sentence)
+int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, char *sentence)
 {
 	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 	struct loader l = { .c = c };
@@ -635,10 +635,12 @@ int coord_load(struct coordinator *c, bool clean, char *sentence)
 	buf_init(&l.intents);
 	coord_damage_init(&l.damage);
 	list_init(&l.ghosts);
-	r = load_all(&l, t, sentence);
+	r = load_all(&l, t, shard, sentence);
 	for (uint32_t i = 0; !r && i < c->group_cnt; i++) {
 		struct coord_group *g = c->groups[i];
 
+		if (coord_shard(c, g) != shard)
+			continue;
 		r = drop_orphans(c, g);
 		if (!r)
 			r = coord_lower_offsets(c, g);

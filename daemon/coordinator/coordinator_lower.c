@@ -149,14 +149,17 @@ int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
 
 int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
 {
-	if (!c || c->is_away || !(c->may_be_ahead || c->may_begin || p->may_have_lost) ||
-	    !part_is_settled(p))
+	if (!c || !(c->may_be_ahead || c->may_begin || p->may_have_lost) || !part_is_settled(p))
 		return 0;
 	for (uint32_t i = 0; i < c->group_cnt; i++) {
 		struct coord_group *g = c->groups[i];
-		const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
-		int r = o ? lower(c, g, o, p, part_view(p)->end) : 0;
+		const struct group_offset *o;
+		int r;
 
+		if (coord_is_away(c, g))
+			continue;
+		o = group_offset_find(g->core, p->topic->id, p->number);
+		r = o ? lower(c, g, o, p, part_view(p)->end) : 0;
 		if (r)
 			return r;
 		coord_begin_late(c, g, p);

@@ -146,7 +146,7 @@ static int join_request(struct coordinator *c, struct be_member *m, const struct
 /* It was expelled, and has asked again: with what it asked for then. */
 static int join_anew(struct coordinator *c, struct be_member *m, struct be_why *why)
 {
-	int r = coord_refuse_away(c, why);
+	int r = coord_refuse_away(c, m->g, why);
 
 	if (!r)
 		r = access_group(m, why);
@@ -164,7 +164,7 @@ static int open_stream(void *ctx, struct be_group *bg, const char *topic,
 	struct coordinator *c = coordinator_of(ctx);
 	struct be_topic *t = host_topic_find(c->host, topic);
 	struct be_member *m;
-	int r = coord_refuse_away(c, why);
+	int r = coord_refuse_away(c, coord_group_of(bg), why);
 
 	if (!r)
 		r = member_new(coord_group_of(bg), caller, owner, &m);
@@ -336,7 +336,7 @@ static int write_join(void *ctx, struct be_group *bg, const char *text, size_t l
 	struct coordinator *c = coordinator_of(ctx);
 	struct join_request req;
 	char sentence[SENTENCE_MAX] = "";
-	int r = coord_refuse_away(c, why);
+	int r = coord_refuse_away(c, coord_group_of(bg), why);
 
 	if (r)
 		return r;

@@ -82,6 +82,15 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 	buf_fini(&buf);
 }
 
+static uint64_t coordinated_cnt(const struct coordinator *c)
+{
+	uint64_t cnt = 0;
+
+	for (uint32_t i = 0; i < c->group_cnt; i++)
+		cnt += !coord_is_away(c, c->groups[i]);
+	return cnt;
+}
+
 void coordinator_metrics(struct coordinator *c, struct buf *out)
 {
 	put_numbers(c, out, "topicfs_group_members", "gauge", "Members of a group.", members);
@@ -102,4 +111,6 @@ void coordinator_metrics(struct coordinator *c, struct buf *out)
 	metrics_family(out, "topicfs_group_commits_fenced", "counter", "",
 		       "Commits rejected as stale.");
 	buf_printf(out, "topicfs_group_commits_fenced_total %llu\n", (unsigned long long)c->fenced);
+	metrics_number(out, "topicfs_groups_coordinated", "gauge", "",
+		       "Groups that this broker coordinates.", coordinated_cnt(c));
 }

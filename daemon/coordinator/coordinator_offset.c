@@ -491,7 +491,7 @@ static int begin_write(struct coordinator *c, struct coord_group *g, struct be_w
 		snprintf(why->text, sizeof(why->text), "the group was deleted");
 		return -ESTALE;
 	}
-	r = coord_refuse_away(c, why);
+	r = coord_refuse_away(c, g, why);
 	if (r)
 		return r;
 	r = coord_settle(c, g);
@@ -563,8 +563,9 @@ int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
 static int group_keep(void *ctx, struct be_group *bg, struct completion *token)
 {
 	struct coordinator *c = coordinator_of(ctx);
+	struct coord_group *g = coord_group_of(bg);
 
-	return c->is_away ? 0 : coord_keep(c, coord_group_of(bg), token);
+	return coord_is_away(c, g) ? 0 : coord_keep(c, g, token);
 }
 
 /* ---- Of a transaction ---- */
@@ -760,7 +761,7 @@ static int group_fsync(void *ctx, struct be_group *bg, struct completion *token)
 {
 	struct coordinator *c = coordinator_of(ctx);
 	struct be_partition *home;
-	int r = coord_refuse_away(c, NULL);
+	int r = coord_refuse_away(c, coord_group_of(bg), NULL);
 
 	if (!r)
 		r = coord_home(c, coord_group_of(bg), &home);

@@ -330,7 +330,7 @@ static int text(void *ctx, enum be_text what, struct be_group *bg, struct buf *o
 
 	if (bg->deleted)
 		return -ESTALE;
-	r = what == BE_TEXT_GROUP_CONFIG ? 0 : coord_refuse_away(c, why);
+	r = what == BE_TEXT_GROUP_CONFIG ? 0 : coord_refuse_away(c, g, why);
 	if (r)
 		return r;
 	settle(c, g);
@@ -421,7 +421,7 @@ static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint3
 	const struct group_offset *o;
 	struct be_why ends_why;
 	int64_t start, end;
-	int r = coord_refuse_away(coordinator_of(ctx), why);
+	int r = coord_refuse_away(coordinator_of(ctx), coord_group_of(bg), why);
 
 	if (!r)
 		r = coord_wait_held(coordinator_of(ctx), coord_group_of(bg));

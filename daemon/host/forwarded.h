@@ -11,6 +11,7 @@ enum forwarded_kind {
 	FORWARDED_ELSEWHERE, /* the receiver is not the coordinator */
 	FORWARDED_OUTDATED,  /* the transactional id has changed since the request's moment */
 	FORWARDED_MALFORMED,
+	FORWARDED_HOLD, /* no Kafka request: see daemon/coordinator/hold_message.h */
 };
 
 struct forwarded {

@@ -64,9 +64,9 @@ struct host_ops {
 	/* Such a message has arrived. */
 	void (*on_forwarded)(struct host *host, uint32_t node, const struct forwarded *head,
 			     const void *data, size_t len);
-	/* This broker has become the group coordinator. An error cancels the takeover. */
+	/* This broker has taken over the first shard of groups. An error cancels that. */
 	int (*on_groups_loaded)(struct host *host, char *sentence);
-	/* This broker is about to drop its state as the group coordinator. */
+	/* This broker is about to drop the state of that shard. */
 	void (*on_groups_unloaded)(struct host *host);
 	/* A snapshot has replaced the metadata. */
 	void (*on_metadata_replaced)(struct host *host);

@@ -125,7 +125,7 @@ static struct destination destination_of(const struct request *r)
 	}
 	if (t)
 		to.epoch = part_leader_epoch(t->parts[0]);
-	to.node = host->groups ? coordinator_node(host, true) : 0;
+	to.node = host->groups ? coordinator_node(host, 0, true) : 0;
 	to.is_local = !transactions_now(host->transactions, &now);
 	return to;
 }

@@ -3,6 +3,7 @@
  * name and generation in the broker's group as the client ID.
  */
 #include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinator/hold_message.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
 #include "groups/request.h"
@@ -21,6 +22,7 @@ struct offsets_job {
 	struct buf errors; /* otherwise: one byte for each */
 	struct buf entries;
 	uint32_t cnt;
+	struct txn_hold *hold; /* owned until it is staged */
 };
 
 struct offset_entry {
@@ -182,15 +184,51 @@ static int reject(struct offsets_job *o, int error)
 	return 0;
 }
 
+static int check_membership(const struct request *r, struct offsets_job *o, int err)
+{
+	if (err != -ESRCH && err != -ESTALE)
+		return err;
+	return r->q.version < 3 ? -ECONNABORTED : reject(o, ERROR_UNKNOWN_MEMBER_ID);
+}
+
+/* The group's coordinator checks the member. */
+static int hold_offsets(struct request *r, struct offsets_job *o, const struct be_group *g)
+{
+	struct hold_message m = { .op = HOLD_ENTRIES,
+				  .flags = o->is_member ? HOLD_IS_MEMBER : 0,
+				  .cnt = o->cnt,
+				  .words = r->q.client_id,
+				  .data = { (const char *)o->entries.data, o->entries.len } };
+
+	if (o->progress == GROUP_LABELED && o->group_id.len <= UINT16_MAX) {
+		m.flags |= HOLD_SETS_LABEL;
+		m.label = o->group_id;
+	}
+	return request_count(r, transactions_hold_offsets(r->host->transactions, g, &m,
+							  request_token(r), &o->hold));
+}
+
+static int stage_hold(struct request *r, struct offsets_job *o)
+{
+	int err = transactions_stage_hold(r->host->transactions, &o->job.client, o->hold);
+
+	if (!err)
+		o->hold = NULL;
+	return check_membership(r, o, err);
+}
+
 static int run_offsets(struct request *r, struct transact_job *job)
 {
 	struct offsets_job *o = CONTAINER_OF(job, struct offsets_job, job);
+	bool uses_holds = transactions_use_holds(r->host->transactions);
 	struct be_group *g;
 	int err = transactions_check_open(r->host->transactions, &job->client);
 
 	/* The request may have been copied since it was last decoded. */
 	walk(r, NULL);
 	request_rewind(r);
+	if (!err && o->hold)
+		return stage_hold(r, o);
 	if (!err && !*o->group)
 		return reject(o, ERROR_INVALID_GROUP_ID);
 	if (!err)
@@ -199,11 +237,10 @@ static int run_offsets(struct request *r, struct transact_job *job)
 		return err;
 	if (!identity_may(&r->who, g->uid, g->gid, g->mode, MAY_WRITE | MAY_SEARCH))
 		return reject(o, ERROR_GROUP_AUTHORIZATION_FAILED);
-	err = coordinator_check_member(r->host->groups, g, r->q.client_id, o->is_member);
-	if (err == -ESRCH || err == -ESTALE)
-		return r->q.version < 3 ? -ECONNABORTED : reject(o, ERROR_UNKNOWN_MEMBER_ID);
+	if (!uses_holds)
+		err = coordinator_check_member(r->host->groups, g, r->q.client_id, o->is_member);
 	if (err)
-		return err;
+		return check_membership(r, o, err);
 	o->waits = false;
 	walk(r, find_end);
 	if (o->waits)
@@ -212,6 +249,8 @@ static int run_offsets(struct request *r, struct transact_job *job)
 	walk(r, collect);
 	if (buf_err(&o->errors) || buf_err(&o->entries))
 		return -ENOMEM;
+	if (o->cnt && uses_holds)
+		return hold_offsets(r, o, g);
 	return o->cnt ? transactions_stage_offsets(r->host->transactions, &job->client, g,
 						   &o->entries, o->cnt)
 		      : 0;
@@ -235,6 +274,7 @@ static void offsets_fini(struct request *r, struct transact_job *job)
 {
 	struct offsets_job *o = CONTAINER_OF(job, struct offsets_job, job);
 
+	txn_hold_free(o->hold);
 	buf_fini(&o->errors);
 	buf_fini(&o->entries);
 }

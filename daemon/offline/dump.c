@@ -411,6 +411,7 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		put_balance(b, c);
 		break;
 	case METADATA_DOWN ... METADATA_REMOVE:
+	case METADATA_SPREAD:
 		put_cluster(b, c);
 		break;
 	case METADATA_SUBJECT_CREATE ... METADATA_SCHEMA_IMPORT:

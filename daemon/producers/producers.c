@@ -558,14 +558,10 @@ static uint32_t node_of(void *ctx, bool is_asked)
 {
 	struct host *host = ctx;
 	struct producers *all = host->producers;
-	struct be_topic *t = host_topic_find(host, PRODUCERS_TOPIC);
-	uint32_t node = t ? part_leader(t->parts[0]) : 0;
 
-	if (!t && is_asked && !all->is_creating)
+	if (is_asked && !all->is_creating && !host_topic_find(host, PRODUCERS_TOPIC))
 		all->is_creating = propose_topic(host) == -EINPROGRESS;
-	return (node == host->options->node && all->term < 0) || host->ops->is_lost(host, node)
-		       ? 0
-		       : node;
+	return tenure_node(&all->tenure);
 }
 
 void producers_backend(struct producer_backend *ret)
@@ -677,7 +673,8 @@ int producers_open(struct host *host, struct producers **ret, char *sentence)
 	buf_init(&all->scratch);
 	buf_init(&all->waiting);
 	all->term = -1;
-	r = host->cluster ? 0 : producers_load(all, sentence);
+	tenure_init(&all->tenure, host, &producers_tenure_ops, 0, PARTITION_CNT_MAX);
+	r = tenure_open(&all->tenure, sentence);
 	if (r)
 		producers_free(all);
 	else

@@ -2,6 +2,7 @@
 #ifndef TOPICFS_DAEMON_PRODUCERS_IMPL_H
 #define TOPICFS_DAEMON_PRODUCERS_IMPL_H
 
+#include "daemon/host/tenure.h"
 #include "daemon/producers/producer.h"
 #include "daemon/producers/producers.h"
 
@@ -70,7 +71,7 @@ struct producers {
 	/* The leader epoch in which this broker is the coordinator, or -1 if it is not. Maintained
 	 * by producers_owner.c. */
 	int32_t term;
-	int64_t place_ms; /* monotonic; the term does not change before this time */
+	struct tenure tenure;
 	struct list steps;
 	struct producer_step *blocked; /* the step that blocked the last request */
 	/* The result of the step whose requests are being retried. */
@@ -139,6 +140,7 @@ MUST_CHECK int producers_flush_shares(struct producers *all, struct producer *p,
 void producers_end_shares(struct producers *all, struct producer *p, int err);
 
 /* producers_owner.c */
+extern const struct tenure_ops producers_tenure_ops;
 /* Returns -EHOSTUNREACH if this broker is in a cluster and is not the coordinator. */
 MUST_CHECK int producers_own(const struct producers *all, struct be_why *why);
 /* Brings the producer's state up to date. After -EINPROGRESS, the caller waits with

@@ -110,10 +110,11 @@ static void wake(struct producer_step *s)
 
 /* Gives up the coordinator role and discards all producer state. Either another broker has the role
  * now, or a write to __transaction_state has failed. */
-static void resign(struct producers *all)
+static void unload(struct tenure *t)
 {
+	struct producers *all = CONTAINER_OF(t, struct producers, tenure);
+
 	all->term = -1;
-	all->place_ms = all->host->mono_us / 1000 + PLACE_MS;
 	producers_forget(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->steps) {
 		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
@@ -173,7 +174,7 @@ static int finish(struct producer_step *s, int err)
 	else if (s->len)
 		p->is_behind = true;
 	else
-		resign(s->all);
+		tenure_resign(&s->all->tenure);
 	return err;
 }
 
@@ -448,33 +449,32 @@ void producers_free_steps(struct producers *all)
 		step_free(LIST_ENTRY(pos, struct producer_step, link));
 }
 
-void producers_place(struct producers *all)
+static int load(struct tenure *t, char *message)
 {
-	char sentence[SENTENCE_MAX] = "";
-	struct be_partition *home;
-	int32_t term;
-	int r;
+	struct producers *all = CONTAINER_OF(t, struct producers, tenure);
+	int r = producers_load(all, message);
 
-	if (!all || all->host->mono_us / 1000 < all->place_ms)
-		return;
-	home = home_of(all->host);
-	term = home && part_is_led(home) ? part_leader_epoch(home) : -1;
-	if (term == all->term)
-		return;
-	if (all->term >= 0) {
-		LOG_AT(LOG_INFO, "producers", 0, "another broker is now the coordinator");
-		resign(all);
-		return;
-	}
-	r = producers_load(all, sentence);
-	if (r) {
-		LOG_AT(LOG_ERROR, "producers", r, "cannot become the coordinator: %s", sentence);
-		resign(all);
-		return;
-	}
-	all->term = term;
+	if (r || !all->host->cluster)
+		return r;
+	all->term = (int32_t)t->term;
 	/* Sessions of this term are higher than those of all earlier coordinators. */
-	all->session = MAX(all->session, (uint64_t)term << 32);
+	all->session = MAX(all->session, (uint64_t)t->term << 32);
 	LOG_AT(LOG_INFO, "producers", 0, "this broker is now the coordinator of %u producers",
 	       all->cnt);
+	return 0;
+}
+
+const struct tenure_ops producers_tenure_ops = {
+	.topic = PRODUCERS_TOPIC,
+	.object = "producers",
+	.role = "producer coordinator",
+	.pause_ms = PLACE_MS,
+	.load = load,
+	.unload = unload,
+};
+
+void producers_place(struct producers *all)
+{
+	if (all)
+		tenure_step(&all->tenure);
 }

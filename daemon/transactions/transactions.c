@@ -271,6 +271,7 @@ void txn_part_free(struct transactions *all, struct txn_part *p)
 		host_topic_unref(all->host, p->topic);
 	if (p->group)
 		coordinator_unref(all->host->groups, p->group);
+	txn_hold_free(p->hold);
 	buf_fini(&p->value);
 	buf_fini(&p->lines);
 	free(p);
@@ -280,6 +281,8 @@ void txn_drop(struct transactions *all, struct txn_session *s)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &s->parts)
 		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
+	LIST_FOREACH_SAFE(pos, tmp, &s->checks)
+		txn_hold_free(LIST_ENTRY(pos, struct txn_hold, of_owner));
 	all->drops += s->state == TXN_OPEN;
 	all->commits += s->state == TXN_COMMITTING;
 	ASSERT(all->bytes >= s->be.bytes);
@@ -347,6 +350,7 @@ static struct txn_session *begin_session(struct transactions *all, struct txn_id
 		txn_end(all, id->session);
 	list_init(&s->link);
 	list_init(&s->parts);
+	list_init(&s->checks);
 	list_init(&s->be.files);
 	snprintf(s->be.name, sizeof(s->be.name), "%.*s@%llu", TOPIC_NAME_MAX, id->be.name,
 		 (unsigned long long)number);
@@ -686,6 +690,9 @@ int transactions_open(struct host *host, struct transactions **ret, char *senten
 	list_init(&all->open);
 	list_init(&all->intents);
 	list_init(&all->waiters);
+	list_init(&all->holds);
+	list_init(&all->aborts);
+	all->holds_due_ms = INT64_MAX;
 	txn_kafka_init(&all->kafka);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);
@@ -718,6 +725,7 @@ void transactions_free(struct transactions *all)
 		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
 	LIST_FOREACH_SAFE(pos, tmp, &all->waiters)
 		free(LIST_ENTRY(pos, struct txn_waiter, link));
+	txn_holds_clear(all, true);
 	txn_kafka_clear(all, true);
 	txn_clear(all);
 	serials_fini(&all->serials);

@@ -14,7 +14,8 @@
  *
  * Kafka producers share the ids, but their transactions are durable (transactions_kafka.h).
  *
- * In a cluster, the group coordinator also coordinates transactions (transactions_owner.c).
+ * In a cluster, the leader of partition 0 of __consumer_offsets coordinates all transactions
+ * (transactions_owner.c).
  */
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_H
 #define TOPICFS_DAEMON_TRANSACTIONS_H
@@ -22,6 +23,7 @@
 #include "daemon/host/host.h"
 #include "fusefs/backend_transactions.h"
 
+struct hold_message;
 struct transactions;
 
 /* Loads the transactional ids and completes interrupted commits. Blocks. On failure, `sentence`
@@ -41,6 +43,8 @@ MUST_CHECK int transactions_take_over(struct transactions *all, char *sentence);
 /* Gives up the coordinator role. Aborts all open transactions. Waiting requests are retried on the
  * new coordinator. */
 void transactions_give_up(struct transactions *all);
+/* Handles a message from a group's coordinator. `all` must not be NULL. */
+void transactions_on_hold(struct transactions *all, uint32_t node, const struct hold_message *m);
 /* Continues the commits and requests that wait for replication. */
 void transactions_look(struct transactions *all);
 /* Does the work that is due and returns the time of the next call. mono_ms is the monotonic clock.

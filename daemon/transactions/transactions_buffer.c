@@ -211,6 +211,33 @@ static struct txn_part *offsets_for(struct txn_session *s, struct be_group *g)
 	return part;
 }
 
+/* The group's coordinator validates the lines. The write is retried until it has responded. */
+static int check_remotely(struct transactions *all, struct txn_session *s, const struct be_group *g,
+			  struct word text, uint32_t *ret_cnt, struct be_why *why)
+{
+	struct hold_message m = { .op = HOLD_CHECK, .data = text }, sent;
+	struct txn_hold *h;
+	int r;
+
+	LIST_FOREACH(pos, &s->checks) {
+		h = LIST_ENTRY(pos, struct txn_hold, of_owner);
+		if (memcmp(h->group_id, g->id, 16) != 0 ||
+		    hold_message_decode(h->request.data, h->request.len, &sent) ||
+		    word_compare(sent.data, text))
+			continue;
+		r = txn_hold_result(h, why);
+		*ret_cnt = h->cnt;
+		if (r != -EINPROGRESS)
+			txn_hold_free(h);
+		return r;
+	}
+	r = txn_hold_begin(all, g, &m, NULL, &h);
+	if (r)
+		return r;
+	list_put(&s->checks, &h->of_owner);
+	return -EINPROGRESS;
+}
+
 static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, const char *text,
 		       size_t len, struct be_why *why)
 {
@@ -222,7 +249,9 @@ static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, 
 	int r = txn_check(ctx, t, why);
 
 	buf_reset(&all->scratch);
-	if (!r)
+	if (!r && transactions_use_holds(all))
+		r = check_remotely(all, s, g, (struct word){ text, len }, &cnt, why);
+	else if (!r)
 		r = coordinator_check_offsets(all->host->groups, g, text, len, &all->scratch, &cnt,
 					      why);
 	r = txn_await_records(all, s, r);
@@ -231,6 +260,9 @@ static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, 
 	part = offsets_for(s, g);
 	if (!part)
 		return -ENOMEM;
+	/* An interrupted commit may have left a hold for the earlier lines. */
+	txn_hold_free(part->hold);
+	part->hold = NULL;
 	old_len = part->lines.len;
 	buf_put(&part->lines, text, len);
 	if (text[len - 1] != '\n')

@@ -35,10 +35,42 @@ int txn_home(struct transactions *all, struct be_partition **ret)
 
 /* ---- Validation ---- */
 
+static int prepare_hold(struct transactions *all, struct txn_part *p, struct be_why *why)
+{
+	struct hold_message m = { .op = HOLD_LINES,
+				  .data = { (const char *)p->lines.data, p->lines.len } };
+	int r = p->hold ? 0 : txn_hold_begin(all, p->group, &m, NULL, &p->hold);
+
+	if (!r)
+		r = txn_hold_result(p->hold, why);
+	if (r)
+		return r;
+	buf_reset(&p->value);
+	txn_head_put(&p->value, &(struct txn_head){ .kind = TXN_HELD });
+	txn_hold_put(&p->value, p->hold);
+	return buf_err(&p->value);
+}
+
+/* A failed commit leaves the transaction open, but must not keep its groups waiting. Returns r. */
+static int release_holds(struct txn_session *s, int r)
+{
+	if (!r || r == -EINPROGRESS || r == -EAGAIN)
+		return r;
+	LIST_FOREACH(pos, &s->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		txn_hold_free(p->hold);
+		p->hold = NULL;
+	}
+	return r;
+}
+
 static int prepare_part(struct transactions *all, struct txn_part *p, struct be_why *why)
 {
 	struct txn_head h = { .kind = TXN_OFFSETS };
 
+	if (p->kind == TXN_OFFSETS && transactions_use_holds(all))
+		return prepare_hold(all, p, why);
 	if (p->kind == TXN_OFFSETS) {
 		memcpy(h.id, p->group->id, 16);
 		buf_reset(&p->value);
@@ -90,7 +122,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 
 		r = txn_await_records(all, s, prepare_part(all, p, why));
 		if (r)
-			return r;
+			return release_holds(s, r);
 		has_records |= p->kind == TXN_RECORDS;
 		only = p;
 	}
@@ -109,7 +141,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 	}
 	if (!r)
 		*ret = c;
-	return r;
+	return release_holds(s, r);
 }
 
 /* ---- Appending ---- */
@@ -571,7 +603,9 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
 		p->intent = i;
-		if (p->group)
+		if (p->hold)
+			p->hold->is_recorded = true;
+		else if (p->group)
 			coordinator_hold_offsets(all->host->groups, p->group, true);
 	}
 	if (!r)
@@ -596,6 +630,9 @@ static int set_heads(struct transactions *all, struct txn_session *s, const stru
 			memcpy(h.id, p->topic->id, 16);
 			h.partition = p->part->number;
 			h.from = part_view(p->part)->end;
+		} else if (p->hold) {
+			h = (struct txn_head){ .kind = TXN_HELD, .number = c->number, .cnt = 1 };
+			memcpy(h.id, p->group->id, 16);
 		} else {
 			memcpy(h.id, p->group->id, 16);
 			r = coordinator_offsets_end(all->host->groups, p->group, &h.from);
@@ -630,7 +667,7 @@ int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 	if (r != -EINPROGRESS)
 		snprintf(why->text, sizeof(why->text), "the transaction cannot be committed: %s",
 			 log_errno_name(r));
-	return r;
+	return release_holds(s, r);
 }
 
 /* ---- Removing finished intents ---- */

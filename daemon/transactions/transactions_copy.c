@@ -64,7 +64,7 @@ static int put_groups(const struct txn_stage *st, struct buf *out)
 		int64_t end;
 		int r;
 
-		if (!g || g->deleted)
+		if (!g || g->deleted || !st->lanes[i]->offsets.cnt)
 			continue;
 		r = coordinator_offsets_end(st->all->host->groups, g, &end);
 		if (r)
@@ -141,6 +141,7 @@ static int put_offsets(struct txn_lane *l)
 	struct cursor entries;
 	int r;
 
+	l->is_put |= !l->offsets.cnt;
 	if (l->is_put)
 		return 0;
 	cur_init(&entries, l->offsets.entries.data, l->offsets.entries.len);
@@ -149,6 +150,23 @@ static int put_offsets(struct txn_lane *l)
 	l->is_put = !r;
 	l->end = !r && l->part ? part_written(l->part) : 0;
 	return r;
+}
+
+/* Held offsets are committed once the records are visible, and one at a time for each group.
+ * Returns whether all are committed. */
+static bool commit_holds(const struct txn_stage *st)
+{
+	bool is_done = true;
+
+	for (uint32_t i = 0; i < st->lane_cnt; i++) {
+		LIST_FOREACH(pos, &st->lanes[i]->holds) {
+			if (txn_hold_commit(st->all, LIST_ENTRY(pos, struct txn_hold, of_owner)))
+				continue;
+			is_done = false;
+			break;
+		}
+	}
+	return is_done;
 }
 
 /* ---- Chunks ---- */
@@ -496,7 +514,7 @@ static int64_t advance(struct txn_stage *st, int64_t *budget)
 	if (!st->is_durable || !is_next(st))
 		return now_ms + FALLBACK_MS;
 	st->due_ms = now_ms + FALLBACK_MS;
-	if (!advance_lanes(st, budget))
+	if (!advance_lanes(st, budget) || !commit_holds(st))
 		return MAX(st->due_ms, now_ms);
 	finish(st);
 	return INT64_MAX;

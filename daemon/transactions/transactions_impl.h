@@ -17,7 +17,8 @@
  * In a RECORDS part, the id is the topic's, and each entry is an i64 timestamp, the u32 lengths of
  * the key, value and headers, and their bytes. In an OFFSETS part, the id is the group's, and
  * coordinator.h describes the entries. If a part has been appended, it is at or after offset
- * `from`.
+ * `from`. A HELD part stands for offsets that the group's coordinator holds. Its only entry is u64
+ * token, i64 instance, u32 number of offsets.
  *
  * In a cluster, the records are in partition 0 of __consumer_offsets, whose leader is the group
  * coordinator, and 8 (GROUP_KEY_OTHER) is added to their types.
@@ -29,7 +30,9 @@
 
 #include "base/producer_id.h"
 #include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinator/hold_message.h"
 #include "daemon/transactions/transactions.h"
+#include "daemon/transactions/transactions_kafka.h"
 #include "daemon/transactions/transactions_sequence.h"
 #include "groups/group_record.h"
 
@@ -45,7 +48,7 @@ struct txn_key {
 	uint32_t slot, idx;
 };
 
-enum txn_kind { TXN_RECORDS = 1, TXN_OFFSETS };
+enum txn_kind { TXN_RECORDS = 1, TXN_OFFSETS, TXN_HELD };
 
 struct txn_head {
 	enum txn_kind kind;
@@ -76,6 +79,26 @@ void txn_lines_put(struct buf *b, const struct iovec *iov, int iov_cnt);
 /* *ret points into the cursor's data. */
 MUST_CHECK int txn_record_get(struct cursor *c, struct record *ret);
 
+enum txn_hold_state { TXN_HOLD_ASKING, TXN_HOLD_HELD, TXN_HOLD_COMMITTING, TXN_HOLD_OVER };
+
+/* A request to a group's coordinator, and the hold that results from it (transactions_holds.c). */
+struct txn_hold {
+	struct list link;     /* in all->holds until it is over */
+	struct list of_owner; /* in a lane's holds or a session's checks */
+	enum txn_hold_state state;
+	bool is_recorded; /* the log refers to it, so it does not time out */
+	uint64_t token;
+	uint8_t group_id[16];
+	int64_t instance;
+	uint32_t cnt; /* of offsets */
+	struct buf request;
+	struct completion *waiter;
+	uint32_t node;
+	int64_t since_ms, due_ms, interval_ms; /* monotonic */
+	int err;
+	struct be_why why;
+};
+
 /* One batch that a transaction appends to one log. */
 struct txn_part {
 	struct list link;
@@ -90,6 +113,7 @@ struct txn_part {
 	int64_t end;	 /* it was appended before this offset; -1: not appended yet */
 	bool is_removed; /* removed from the intent because it is durable */
 	/* In a cluster: */
+	struct txn_hold *hold; /* owned; OFFSETS only; NULL if they are committed directly */
 	struct txn_intent *intent;
 	struct completion committed;
 	bool is_sent;	  /* the append is in flight */
@@ -110,6 +134,7 @@ struct txn_session {
 	enum txn_state state;
 	int64_t deadline_ms, timeout_ms;
 	struct list parts;
+	struct list checks; /* struct txn_hold: writes of offsets that are being validated */
 	/* When the offsets began to wait for records that are not visible here, or 0. */
 	int64_t late_ms;
 	struct txn_sequences sequences;
@@ -212,6 +237,12 @@ struct transactions {
 	bool is_away;	     /* this broker is not the coordinator */
 	struct list waiters; /* struct txn_waiter: requests that wait for replication */
 	int64_t wake_ms;     /* monotonic; when the requests in `waiting` are retried */
+	/* transactions_holds.c */
+	bool uses_holds; /* although the groups may not be spread yet */
+	struct list holds, aborts;
+	uint64_t hold_serial;
+	int64_t holds_due_ms, spread_ms; /* monotonic */
+	int64_t drained_end; /* from this offset on, the log has no offsets without a hold */
 };
 
 static inline struct transactions *transactions_of(void *ctx)
@@ -342,6 +373,23 @@ int64_t txn_due(const struct transactions *all, int64_t mono_ms);
 MUST_CHECK int txn_clear_outcome(struct transactions *all, struct txn_id *id);
 /* Persists the id's next session number. Returns -EINPROGRESS until it is durable. */
 MUST_CHECK int txn_new_session(struct transactions *all, struct txn_id *id);
+
+/* transactions_holds.c */
+/* Sends m, with the group and a new token. Completes `token`, if any, when there is a result. */
+MUST_CHECK int txn_hold_begin(struct transactions *all, const struct be_group *g,
+			      struct hold_message *m, struct completion *token,
+			      struct txn_hold **ret);
+/* Returns -EINPROGRESS until the group's coordinator has responded. */
+MUST_CHECK int txn_hold_result(const struct txn_hold *h, struct be_why *why);
+/* Encode and decode the entry of a HELD record. */
+void txn_hold_put(struct buf *b, const struct txn_hold *h);
+MUST_CHECK int txn_hold_load(struct transactions *all, const uint8_t group_id[16], struct cursor *c,
+			     struct txn_hold **ret);
+/* Call repeatedly once the commit is durable. Returns true when the offsets are durable too. */
+bool txn_hold_commit(struct transactions *all, struct txn_hold *h);
+void txn_holds_step(struct transactions *all, struct be_partition *home);
+/* Ends all holds here. Their owners still free them. */
+void txn_holds_clear(struct transactions *all, bool is_shutdown);
 
 /* transactions_kafka.c */
 /* Accepts NULL. Discards the open transaction. */

@@ -529,7 +529,7 @@ static void put_lanes(const struct txn_stage *st, struct buf *out)
 		buf_put_str(out, before);
 		before = ",";
 		if (l->group)
-			txn_put_group_text(l->group, l->offsets.cnt, out);
+			txn_put_group_text(l->group, l->offsets.cnt + l->record_cnt, out);
 		else
 			txn_put_part_text(l->part, l->record_cnt, out);
 	}

@@ -71,6 +71,24 @@ MUST_CHECK int transactions_check_open(struct transactions *all, const struct tx
 MUST_CHECK int transactions_stage_offsets(struct transactions *all, const struct txn_client *c,
 					  struct be_group *g, const struct buf *entries,
 					  uint32_t cnt);
+
+struct hold_message;
+struct txn_hold;
+
+/* Whether offsets go through the group's coordinator, with the next three functions. */
+bool transactions_use_holds(const struct transactions *all);
+/* Asks the group's coordinator to hold the offsets in m. Returns -EINPROGRESS, and completes the
+ * token when transactions_stage_hold() can be called. The caller owns *ret. */
+MUST_CHECK int transactions_hold_offsets(struct transactions *all, const struct be_group *g,
+					 struct hold_message *m, struct completion *token,
+					 struct txn_hold **ret);
+/* Adds the hold to the open transaction, and takes it on success. Fails with -ESRCH or -ESTALE as
+ * coordinator_check_member() does. */
+MUST_CHECK int transactions_stage_hold(struct transactions *all, const struct txn_client *c,
+				       struct txn_hold *h);
+/* Accepts NULL. Aborts the hold unless it is committed. */
+void txn_hold_free(struct txn_hold *h);
+
 /* Commits or aborts. It may be repeated. After -EINPROGRESS, call again. */
 MUST_CHECK int transactions_end(struct transactions *all, const struct txn_client *c, bool commits,
 				struct completion *token);

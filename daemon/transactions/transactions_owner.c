@@ -1,12 +1,15 @@
 /*
- * Transactions in a cluster. The group coordinator also coordinates transactions, because they
- * commit offsets. Every mount forwards its requests under transactions/ to that broker.
+ * Transactions in a cluster. The leader of partition 0 of __consumer_offsets coordinates all of
+ * them. Every mount forwards its requests under transactions/ to that broker.
  *
  * A transaction is committed once all in-sync replicas have synced its intent. This coordinator or
  * the next one then appends each part under its own sender number, which the partition leader uses
  * to drop duplicates (replication/core/senders.h). A leader forgets those numbers after a while, so
- * a new coordinator first searches the logs for each part. It commits an intent's offsets locally
- * before it reports any group's offsets. The intent is removed when all parts are synced too.
+ * a new coordinator first searches the logs for each part. The intent is removed when all parts
+ * are synced too.
+ *
+ * While this broker coordinates all groups, it commits an intent's offsets directly, before it
+ * reports any offset. Otherwise the group's coordinator holds them (transactions_holds.c).
  */
 #include "daemon/transactions/transactions_impl.h"
 
@@ -251,6 +254,12 @@ static int send_records(struct txn_part *p)
 	return r ? r : sync_part(p);
 }
 
+static bool have_same_target(const struct txn_part *a, const struct txn_part *b)
+{
+	return a->hold && b->hold ? !memcmp(a->hold->group_id, b->hold->group_id, 16)
+				  : a->part == b->part;
+}
+
 /* Whether the part may be sent now. To keep their order across leader changes, a transaction's
  * batches for one partition are sent one at a time. They also wait for the missing batches of
  * commits that were already acknowledged. */
@@ -265,7 +274,7 @@ static bool is_next(const struct transactions *all, const struct txn_intent *i,
 
 			if (other == p)
 				return true;
-			if (other->part == p->part && other->end < 0 &&
+			if (have_same_target(other, p) && other->end < 0 &&
 			    (before == i || !before->session))
 				return false;
 		}
@@ -281,6 +290,10 @@ static bool is_over(const struct txn_part *p)
 
 static int append(struct transactions *all, struct txn_part *p)
 {
+	if (p->hold) {
+		p->end = txn_hold_commit(all, p->hold) ? 0 : -1;
+		return 0;
+	}
 	if (p->kind == TXN_OFFSETS)
 		return txn_append_part(all, p);
 	if (p->topic->deleted) {
@@ -336,7 +349,10 @@ void transactions_look(struct transactions *all)
 	struct be_partition *home;
 	int64_t mono_ms;
 
-	if (!all || all->is_away || txn_home(all, &home))
+	if (!all)
+		return;
+	all->holds_due_ms = INT64_MAX;
+	if (all->is_away || txn_home(all, &home))
 		return;
 	mono_ms = all->host->mono_us / 1000;
 	complete_waiters(all, home);
@@ -354,12 +370,14 @@ void transactions_look(struct transactions *all)
 		all->wake_ms = mono_ms + POLL_MS;
 		txn_wake(all);
 	}
+	txn_holds_step(all, home);
 }
 
 int64_t txn_due(const struct transactions *all, int64_t mono_ms)
 {
 	int64_t due_ms = all->waiting.len ? MAX(all->wake_ms, mono_ms + 1) : INT64_MAX;
 
+	due_ms = MIN(due_ms, MAX(all->holds_due_ms, mono_ms));
 	/* Replication progress arrives in messages, which trigger a check. The timer is a
 	 * fallback. */
 	if (!list_is_empty(&all->waiters))
@@ -383,7 +401,7 @@ static void leave(struct transactions *all, struct txn_intent *i)
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
-		if (p->group && p->end < 0)
+		if (p->group && !p->hold && p->end < 0)
 			coordinator_hold_offsets(all->host->groups, p->group, false);
 	}
 	i->session = NULL;
@@ -407,6 +425,7 @@ void transactions_give_up(struct transactions *all)
 	if (!all || all->is_away)
 		return;
 	all->is_away = true;
+	txn_holds_clear(all, false);
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
 		leave(all, LIST_ENTRY(pos, struct txn_intent, link));
 	txn_kafka_clear(all, false);
@@ -427,8 +446,10 @@ static int take_part(struct transactions *all, struct txn_part *p)
 
 	if (r)
 		return r;
-	p->kind = h.kind;
+	p->kind = h.kind == TXN_HELD ? TXN_OFFSETS : h.kind;
 	p->cnt = h.cnt;
+	if (h.kind == TXN_HELD)
+		return txn_hold_load(all, h.id, &entries, &p->hold);
 	if (p->kind == TXN_OFFSETS) {
 		r = coordinator_offsets_log(all->host->groups, h.id, &p->part);
 		if (!r && p->part)

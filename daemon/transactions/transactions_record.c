@@ -91,8 +91,8 @@ int txn_head_decode(const void *data, size_t len, struct txn_head *ret, struct c
 	h.partition = cur_get_le32(&c);
 	h.from = (int64_t)cur_get_le64(&c);
 	h.cnt = cur_get_le32(&c);
-	if (c.err || (h.kind != TXN_RECORDS && h.kind != TXN_OFFSETS) || h.number < 0 ||
-	    h.from < 0 || !h.cnt || h.cnt > cur_left(&c))
+	if (c.err || h.kind < TXN_RECORDS || h.kind > TXN_HELD || h.number < 0 || h.from < 0 ||
+	    !h.cnt || h.cnt > cur_left(&c))
 		return -EBADMSG;
 	memcpy(h.id, id, 16);
 	*ret = h;

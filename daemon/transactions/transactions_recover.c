@@ -107,7 +107,7 @@ static int load_batch(struct txn_stage *st, uint32_t idx, const struct record *r
 		r = stage_record_decode(rec->value, rec->value_len, &now.rec);
 	if (r)
 		return r;
-	if (now.rec.kind == TXN_OFFSETS) {
+	if (now.rec.kind != TXN_RECORDS) {
 		entries = malloc(now.rec.len);
 		if (!entries)
 			return -ENOMEM;
@@ -153,6 +153,19 @@ static int restore_sequence(struct txn_producer *p, const struct txn_lane *l,
 	return r;
 }
 
+static int restore_hold(struct txn_lane *l, const struct stage_record *rec)
+{
+	struct txn_hold *h;
+	struct cursor c;
+	int r;
+
+	cur_init(&c, rec->entries, rec->len);
+	r = txn_hold_load(l->stage->all, l->id, &c, &h);
+	if (!r)
+		lane_put_hold(l, h);
+	return r;
+}
+
 /* Builds the lanes. *ret_cnt is the number of records that were found. */
 static int restore_lanes(struct txn_stage *st, struct txn_producer *open, uint32_t *ret_cnt)
 {
@@ -172,7 +185,9 @@ static int restore_lanes(struct txn_stage *st, struct txn_producer *open, uint32
 			break;
 		lane_put(l, &v[i].rec, v[i].at);
 		++*ret_cnt;
-		if (open && l->part)
+		if (v[i].rec.kind == TXN_HELD)
+			r = restore_hold(l, &v[i].rec);
+		else if (open && l->part)
 			r = restore_sequence(open, l, &v[i].rec);
 	}
 	return r;

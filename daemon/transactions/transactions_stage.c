@@ -85,6 +85,8 @@ static void free_lanes(struct txn_stage *st)
 			coordinator_unref(host->groups, l->group);
 		else if (l->part && l->partition != LANE_OF_GROUP)
 			host_topic_unref(host, l->part->topic);
+		LIST_FOREACH_SAFE(pos, tmp, &l->holds)
+			txn_hold_free(LIST_ENTRY(pos, struct txn_hold, of_owner));
 		buf_fini(&l->offsets.entries);
 		free(l->batches);
 		free(l);
@@ -147,6 +149,7 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 	l->partition = partition;
 	l->from = INT64_MAX;
 	list_init(&l->offsets.link);
+	list_init(&l->holds);
 	if (t && partition < t->part_cnt) {
 		topic_ref(t);
 		l->part = t->parts[partition];
@@ -214,7 +217,7 @@ int lane_reserve(struct txn_lane *l, const struct stage_record *r)
 		l->offsets.entries.err = 0;
 		return err;
 	}
-	if (l->cnt < l->cap)
+	if (r->kind == TXN_HELD || l->cnt < l->cap)
 		return 0;
 	v = reallocarray(l->batches, cap, sizeof(*v));
 	if (!v)
@@ -233,6 +236,8 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 	charge(st, STAGE_RECORD_COST);
 	if (st->id)
 		st->id->be.bytes = st->bytes;
+	if (r->kind == TXN_HELD)
+		return;
 	if (r->kind == TXN_OFFSETS) {
 		buf_put(&l->offsets.entries, r->entries, r->len);
 		l->offsets.cnt += r->cnt;
@@ -253,6 +258,15 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 		return;
 	st->data_from = MIN(st->data_from, r->data_at);
 	st->data_end = MAX(st->data_end, r->data_at + 1);
+}
+
+void lane_put_hold(struct txn_lane *l, struct txn_hold *h)
+{
+	h->is_recorded = true;
+	buf_fini(&h->request);
+	list_put(&l->holds, &h->of_owner);
+	l->record_cnt += h->cnt;
+	charge(l->stage, sizeof(*h));
 }
 
 /* Writes the next STAGE record, and adds it to the lane. */
@@ -298,18 +312,12 @@ static int check_limits(const struct txn_stage *st, size_t len, size_t memory, s
 
 /* ---- Offsets ---- */
 
-int transactions_stage_offsets(struct transactions *all, const struct txn_client *c,
-			       struct be_group *g, const struct buf *entries, uint32_t cnt)
+static int stage_for_group(struct transactions *all, const struct txn_client *c,
+			   const uint8_t group_id[16], struct stage_record *rec,
+			   const struct buf *entries, struct txn_lane **ret)
 {
-	struct stage_record rec = { .kind = TXN_OFFSETS,
-				    .partition = LANE_OF_GROUP,
-				    .cnt = cnt,
-				    .len = (uint32_t)entries->len,
-				    .data_at = -1,
-				    .entries = entries->data };
 	struct txn_moment now;
 	struct txn_stage *st;
-	struct txn_lane *l;
 	struct be_why why;
 	int r = txn_find_stage(all, c, &st);
 
@@ -317,11 +325,54 @@ int transactions_stage_offsets(struct transactions *all, const struct txn_client
 		r = check_limits(st, entries->len, entries->len, &why);
 	if (r)
 		return r;
-	memcpy(rec.id, g->id, 16);
-	l = stage_lane(st, g->id, LANE_OF_GROUP);
-	r = l ? add_record(l, &rec) : -ENOMEM;
+	memcpy(rec->id, group_id, 16);
+	rec->partition = LANE_OF_GROUP;
+	rec->len = (uint32_t)entries->len;
+	rec->data_at = -1;
+	rec->entries = entries->data;
+	*ret = stage_lane(st, group_id, LANE_OF_GROUP);
+	r = *ret ? add_record(*ret, rec) : -ENOMEM;
 	if (!r && !transactions_now(all, &now))
 		st->id->producer->changed_end = now.offset;
+	return r;
+}
+
+int transactions_stage_offsets(struct transactions *all, const struct txn_client *c,
+			       struct be_group *g, const struct buf *entries, uint32_t cnt)
+{
+	struct stage_record rec = { .kind = TXN_OFFSETS, .cnt = cnt };
+	struct txn_lane *l;
+
+	return stage_for_group(all, c, g->id, &rec, entries, &l);
+}
+
+int transactions_hold_offsets(struct transactions *all, const struct be_group *g,
+			      struct hold_message *m, struct completion *token,
+			      struct txn_hold **ret)
+{
+	int r = txn_hold_begin(all, g, m, token, ret);
+
+	return r ? r : -EINPROGRESS;
+}
+
+int transactions_stage_hold(struct transactions *all, const struct txn_client *c,
+			    struct txn_hold *h)
+{
+	struct stage_record rec = { .kind = TXN_HELD, .cnt = 1 };
+	struct buf entry = { 0 };
+	struct be_why why;
+	struct txn_lane *l;
+	int r = txn_hold_result(h, &why);
+
+	PRE(r != -EINPROGRESS);
+	txn_hold_put(&entry, h);
+	if (!r)
+		r = buf_err(&entry);
+	if (!r)
+		r = stage_for_group(all, c, h->group_id, &rec, &entry, &l);
+	if (!r)
+		lane_put_hold(l, h);
+	buf_fini(&entry);
 	return r;
 }
 

@@ -121,6 +121,7 @@ struct txn_lane {
 	struct pending_offsets offsets;
 	int64_t from; /* offsets that were committed from here on are newer */
 	bool is_put;
+	struct list holds; /* owned; struct txn_hold, in the order of their requests */
 };
 
 /* One transaction, from its begin until its records are removed. */
@@ -200,6 +201,8 @@ struct txn_lane *stage_lane(struct txn_stage *st, const uint8_t id[16], uint32_t
 MUST_CHECK int lane_reserve(struct txn_lane *l, const struct stage_record *r);
 /* Adds a STAGE record that is stored at offset `at` of the home log. */
 void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at);
+/* Takes the hold. */
+void lane_put_hold(struct txn_lane *l, struct txn_hold *h);
 /* A STAGE record. A NULL value makes it a tombstone. */
 struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_t idx,
 			  const struct buf *value, uint8_t key[TXN_KEY_MAX]);

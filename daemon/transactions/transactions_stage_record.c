@@ -89,8 +89,9 @@ int stage_record_decode(const void *data, size_t len, struct stage_record *ret)
 	if (c.err || cur_left(&c) || !r.cnt || r.cnt > r.len || r.sequence > SEQUENCE_MASK ||
 	    r.offset < 0 || r.data_at < -1 || r.data_at == INT64_MAX)
 		return -EBADMSG;
-	if (r.kind == TXN_OFFSETS ? r.partition != LANE_OF_GROUP || !r.entries
-				  : r.kind != TXN_RECORDS || r.partition >= PARTITION_CNT_MAX)
+	if (r.kind == TXN_OFFSETS || r.kind == TXN_HELD
+		    ? r.partition != LANE_OF_GROUP || !r.entries
+		    : r.kind != TXN_RECORDS || r.partition >= PARTITION_CNT_MAX)
 		return -EBADMSG;
 	*ret = r;
 	return 0;

@@ -168,7 +168,7 @@ static bool remember_file(struct guest *g, const struct task *t, uint64_t fh)
 /* Whether this broker is the coordinator that the session needs. */
 static bool is_here(const struct fs *fs, uint64_t session)
 {
-	return remote_node(fs, (enum remote_for)(session & 1), false) == fs->be.node;
+	return remote_node(fs, session, false) == fs->be.node;
 }
 
 static void describe_file(const struct handle *h, struct buf *out)
@@ -557,7 +557,8 @@ static struct guest *find_guest(struct fs *fs, uint32_t node, const struct remot
 	LIST_FOREACH(pos, &fs->guests) {
 		struct guest *g = LIST_ENTRY(pos, struct guest, link);
 
-		if (g->node != node || g->is_ending || (g->session ^ head->session) & 1)
+		if (g->node != node || g->is_ending ||
+		    (g->session ^ head->session) & REMOTE_ROLE_MASK)
 			continue;
 		if (g->session == head->session)
 			return g;

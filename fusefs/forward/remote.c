@@ -2,7 +2,6 @@
 #include "fusefs/forward/remote_impl.h"
 
 #include "fusefs/backend_groups.h"
-#include "fusefs/backend_producers.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -22,24 +21,6 @@
 /* The coordinator caches at most this many replies, plus two for each pending request. */
 #define REPLIES_CACHED 256
 
-int remote_new(struct fs *fs)
-{
-	list_init(&fs->known);
-	fs->remote = calloc(REMOTE_FOR_CNT, sizeof(*fs->remote));
-	if (!fs->remote)
-		return -ENOMEM;
-	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++) {
-		struct remote *r = &fs->remote[i];
-
-		r->fs = fs;
-		r->what = (enum remote_for)i;
-		list_init(&r->files);
-		list_init(&r->requests);
-		list_init(&r->due);
-	}
-	return 0;
-}
-
 void remote_req_free(struct remote_req *a)
 {
 	relay_unpark(a->r->fs, a->relay_place);
@@ -58,29 +39,6 @@ void remote_file_free(struct remote_file *f)
 	buf_fini(&f->join);
 	buf_fini(&f->caller);
 	free(f);
-}
-
-void remote_free(struct fs *fs)
-{
-	if (!fs->remote)
-		return;
-	remote_end(fs);
-	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++)
-		LIST_FOREACH_SAFE(pos, tmp, &fs->remote[i].files)
-			remote_file_free(LIST_ENTRY(pos, struct remote_file, link));
-	free(fs->remote);
-	fs->remote = NULL;
-}
-
-uint32_t remote_node(const struct fs *fs, enum remote_for what, bool is_asked)
-{
-	return what == REMOTE_FOR_GROUPS ? fs->groups->node(fs->groups->ctx, is_asked)
-					 : fs->producers->node(fs->producers->ctx, is_asked);
-}
-
-bool remote_is_away(const struct fs *fs)
-{
-	return fs->remote && remote_node(fs, REMOTE_FOR_GROUPS, false) != fs->be.node;
 }
 
 /* ---- Sending ---- */
@@ -307,12 +265,13 @@ static void file_is_open(struct remote *r, struct remote_file *f)
 
 /* ---- Coordinator changes ---- */
 
-/* Starts a session with `node`. All state on the previous coordinator is treated as lost. */
-static void begin_session(struct remote *r, uint32_t node)
+void remote_begin_session(struct remote *r, uint32_t node)
 {
+	uint64_t number = MAX((r->session & ~REMOTE_ROLE_MASK) + 2,
+			      (uint64_t)r->fs->be.now_ms(r->fs->be.ctx) << 8);
+
 	r->node = node;
-	r->session = MAX(r->session + 2, (uint64_t)r->fs->be.now_ms(r->fs->be.ctx) << 8);
-	r->session = (r->session & ~1ULL) | r->what;
+	r->session = (number & ~REMOTE_ROLE_MASK) | (r->session & REMOTE_ROLE_MASK);
 	r->is_known = false;
 	r->has_absent = true;
 	LIST_FOREACH(pos, &r->files) {
@@ -494,13 +453,18 @@ static void step(struct remote *r)
 
 void remote_step(struct fs *fs, int64_t mono_ms)
 {
-	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++) {
-		struct remote *r = &fs->remote[i];
-		uint32_t node = remote_node(fs, r->what, !list_is_empty(&r->requests));
+	struct remote *r;
 
+	remote_spread(fs);
+	for (uint32_t i = 0; (r = remote_at(fs, i)); i++) {
+		uint32_t node;
+
+		if (list_is_empty(&r->requests) && list_is_empty(&r->files))
+			continue;
+		node = remote_node(fs, r->session, !list_is_empty(&r->requests));
 		r->mono_ms = mono_ms;
 		if (node != r->node)
-			begin_session(r, node);
+			remote_begin_session(r, node);
 		if (mono_ms - r->checked_ms >= CHECK_MS)
 			check_all(r);
 		step(r);
@@ -669,6 +633,17 @@ static void requeue(struct remote *r, struct remote_req *a)
 	set_due(r, a);
 }
 
+void remote_req_move(struct remote_req *a, struct remote *r)
+{
+	a->r->request_cnt--;
+	r->request_cnt++;
+	a->r = r;
+	list_remove(&a->due);
+	requeue(r, a);
+	a->since_ms = 0;
+	fuse_req_interrupt_func(a->req, on_interrupt, r);
+}
+
 /* Whether the error only shows that an earlier, unacknowledged mkdir or rmdir took effect. */
 static bool was_done(const struct remote_req *a, int err)
 {
@@ -733,16 +708,16 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 static void on_message(struct fs *fs, uint32_t node, const struct remote_head *head,
 		       const void *data, size_t len)
 {
-	struct remote *r = &fs->remote[head->session & 1];
+	struct remote *r = remote_of_session(fs, head->session);
 	struct remote_req *a;
 	struct handle *h;
 
-	if (node != r->node || head->session != r->session)
+	if (!r || node != r->node || head->session != r->session)
 		return;
 	switch (head->kind) {
 	case REMOTE_UNKNOWN:
 		r->session = MAX(r->session, head->serial);
-		begin_session(r, node);
+		remote_begin_session(r, node);
 		r->pause_ms = r->mono_ms + UNKNOWN_RETRY_MS;
 		break;
 	case REMOTE_NOTICE:

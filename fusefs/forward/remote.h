@@ -1,7 +1,7 @@
 /*
- * Request forwarding between the mounts of a cluster. One broker coordinates the groups and
- * transactions, and serves groups/ and transactions/. Another broker, or the same one, coordinates
- * the resumable producers. These files work on every mount, because the other brokers forward the
+ * Request forwarding between the mounts of a cluster. Each shard of the groups has a
+ * coordinator, and that of shard 0 also serves transactions/. One broker coordinates the resumable
+ * producers. These files work on every mount, because the other brokers forward the
  * FUSE requests to the coordinator.
  *
  * remote.c is the sending side. guest.c is the receiving side. It runs one libfuse session for each
@@ -20,18 +20,21 @@
 
 struct remote;
 
-/* The coordinator roles. The lowest bit of a session number holds the role. */
+/* A session number includes its *role*. The lowest bit is an enum remote_for. The highest bits are
+ * the shard plus 1 once the groups are spread, and otherwise 0. */
 enum remote_for { REMOTE_FOR_GROUPS, REMOTE_FOR_PRODUCERS, REMOTE_FOR_CNT };
-/* The coordinator's node ID, or 0 if there is none at the moment. is_asked means that a request is
- * waiting for one. */
-uint32_t remote_node(const struct fs *fs, enum remote_for what, bool is_asked);
+#define REMOTE_SHARD_SHIFT 50
+#define REMOTE_ROLE_MASK (UINT64_MAX << REMOTE_SHARD_SHIFT | 1)
+/* The node ID of the coordinator for that session, or 0 if there is none at the moment. is_asked
+ * means that a request is waiting for one. */
+uint32_t remote_node(const struct fs *fs, uint64_t session, bool is_asked);
 
 /* ---- The sending side ---- */
 
 MUST_CHECK int remote_new(struct fs *fs);
 void remote_free(struct fs *fs);
-/* Whether this broker is in a cluster and is not the group coordinator. */
-bool remote_is_away(const struct fs *fs);
+/* Whether this broker is in a cluster and is not the group's coordinator. */
+bool remote_is_away(const struct fs *fs, const struct be_group *g);
 /* Whether this kind is a status file whose text and size come from the coordinator. */
 bool remote_is_text(enum node_kind kind);
 /*
@@ -55,10 +58,10 @@ bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *
 void remote_look_up(struct fs *fs, fuse_req_t req, fuse_ino_t dirid, const struct where *dir,
 		    const char *name);
 /* Whether a directory listing must be forwarded. */
-bool remote_lists(const struct fs *fs, enum node_kind kind);
+bool remote_lists(const struct fs *fs, const struct where *dir);
 void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t size, uint64_t off);
-/* Whether only the coordinator knows the size of this kind of file. */
-bool remote_has_size(const struct fs *fs, enum node_kind kind);
+/* Whether only the coordinator knows the size of this file. */
+bool remote_has_size(const struct fs *fs, const struct where *w);
 void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w);
 /* Truncates a producer's file. Fails unless `size` is 0 or the current size. */
 void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w,

@@ -10,6 +10,7 @@
 
 /* An open file whose requests are forwarded. */
 struct remote_file {
+	struct remote *r;
 	struct list link;	   /* remote->files */
 	struct handle *h;	   /* h->path is set */
 	struct fuse_in_header who; /* the process that opened it */
@@ -51,11 +52,15 @@ struct remote_req {
 	bool interrupt_sent; /* the interrupt was forwarded to the coordinator */
 	uint64_t cut;	     /* truncate: the required size; 0: any size */
 	uint64_t group;	     /* rmdir: the group's serial; 0: none */
+	uint32_t hash;	     /* without a file: the hash that selects its shard */
 };
 
 struct remote {
 	struct fs *fs;
 	enum remote_for what;
+	/* Only in the first one: shards 1 and above. Owned. */
+	struct remote *shards;
+	uint32_t shard_cnt;
 	uint32_t node;	  /* the coordinator; 0: none */
 	uint64_t session; /* changes when the coordinator moves or forgets this mount */
 	uint64_t serial;
@@ -68,6 +73,21 @@ struct remote {
 	struct list due; /* the requests to send or check in the next step */
 };
 
+/* remote_shards.c */
+/* Iterates over the connections to all coordinators. Returns NULL past the last one. */
+struct remote *remote_at(const struct fs *fs, uint32_t idx);
+/* The connection of that session, or NULL. */
+struct remote *remote_of_session(const struct fs *fs, uint64_t session);
+/* The hash that selects the shard for a file. g may be NULL. */
+uint32_t remote_hash(enum node_kind kind, const struct be_group *g);
+struct remote *remote_of(const struct fs *fs, enum node_kind kind, const struct be_group *g);
+/* Once the groups are spread, moves the open files and requests to their shards. */
+void remote_spread(struct fs *fs);
+
+/* Starts a session with `node`. All state on the previous coordinator is treated as lost. */
+void remote_begin_session(struct remote *r, uint32_t node);
+/* Makes the request the newest one of r. */
+void remote_req_move(struct remote_req *a, struct remote *r);
 void remote_req_free(struct remote_req *a);
 /* Saves the file's state for the next process. */
 void remote_put(struct fs *fs, const struct remote_file *f);

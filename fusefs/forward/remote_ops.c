@@ -16,11 +16,6 @@
 
 #define PATH_LEN 1100
 
-static struct remote *remote_of(const struct fs *fs, enum node_kind kind)
-{
-	return &fs->remote[kind == NODE_PRODUCER || kind == NODE_PRODUCERS];
-}
-
 /* Whether the request goes to the producer coordinator. A guest's request has already arrived. */
 static bool is_for_producers(const struct fs *fs, enum node_kind kind)
 {
@@ -75,6 +70,7 @@ static struct remote_file *remote_file_new(struct remote *r, struct handle *h, u
 		free(f);
 		return NULL;
 	}
+	f->r = r;
 	f->h = h;
 	f->flags = flags;
 	buf_init(&f->join);
@@ -114,7 +110,8 @@ static bool is_remote_kind(enum node_kind kind)
 /* Whether the calling process has a forwarded stream of this group. */
 static bool is_member_there(const struct fs *fs, fuse_req_t req, const struct be_group *g)
 {
-	const struct remote *r = fs->remote && !fs_is_guest(fs) ? remote_of(fs, NODE_STREAM) : NULL;
+	const struct remote *r =
+		fs->remote && !fs_is_guest(fs) ? remote_of(fs, NODE_STREAM, g) : NULL;
 	struct fuse_in_header who = { 0 };
 
 	if (!r || list_is_empty(&r->files))
@@ -136,8 +133,9 @@ bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 		return true;
 	if (!is_remote_kind(h->kind) || h->mode == READ_TEXT)
 		return false;
-	return remote_is_away(fs) || ((group_is_control(h->kind) || h->kind == NODE_MEMBER) &&
-				      is_member_there(fs, req, h->group));
+	return remote_is_away(fs, h->group) ||
+	       ((group_is_control(h->kind) || h->kind == NODE_MEMBER) &&
+		is_member_there(fs, req, h->group));
 }
 
 /* Returns the file's forwarding state. A file that was opened locally is handed over first. */
@@ -149,7 +147,7 @@ static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle 
 
 	if (h->ops == &remote_file_ops)
 		return h->priv;
-	f = remote_file_new(remote_of(fs, h->kind), h, flags);
+	f = remote_file_new(remote_of(fs, h->kind, h->group), h, flags);
 	if (!f)
 		return NULL;
 	remote_set_who(req, &f->who);
@@ -167,7 +165,7 @@ static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle 
 
 void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
 {
-	struct remote *r = remote_of(fs, h->kind);
+	struct remote *r = remote_of(fs, h->kind, h->group);
 	struct remote_file *f = remote_file_new(r, h, (uint32_t)flags);
 
 	if (f) {
@@ -217,7 +215,7 @@ void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 			req, -ESPIPE, h,
 			"the group coordinator changed, so earlier data cannot be read again");
 	} else {
-		remote_ask(remote_of(fs, h->kind), req, f, FUSE_READ, &in, sizeof(in));
+		remote_ask(f->r, req, f, FUSE_READ, &in, sizeof(in));
 	}
 }
 
@@ -277,7 +275,7 @@ static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	}
 	if (h->kind == NODE_PRODUCER && wr->flags & O_APPEND && !place(fs, req, f, &in))
 		return;
-	a = remote_ask(remote_of(fs, h->kind), req, f, FUSE_WRITE, &in, sizeof(in));
+	a = remote_ask(f->r, req, f, FUSE_WRITE, &in, sizeof(in));
 	if (a)
 		buf_put(&a->body, wr->data, wr->len);
 }
@@ -285,8 +283,9 @@ static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 static void remote_lseek(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence)
 {
 	struct fuse_lseek_in in = { .offset = off, .whence = (uint32_t)whence };
+	struct remote_file *f = h->priv;
 
-	remote_ask(remote_of(fs, h->kind), req, h->priv, FUSE_LSEEK, &in, sizeof(in));
+	remote_ask(f->r, req, f, FUSE_LSEEK, &in, sizeof(in));
 }
 
 static void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
@@ -295,7 +294,7 @@ static void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 	struct fuse_fsync_in in = { 0 };
 
 	if (f)
-		remote_ask(remote_of(fs, h->kind), req, f, FUSE_FSYNC, &in, sizeof(in));
+		remote_ask(f->r, req, f, FUSE_FSYNC, &in, sizeof(in));
 	else
 		fuse_reply_err(req, ENOMEM);
 }
@@ -312,7 +311,7 @@ static void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct 
 		relay_put_poll(fs, h);
 	}
 	if (f)
-		remote_ask(remote_of(fs, h->kind), req, f, FUSE_POLL, &in, sizeof(in));
+		remote_ask(f->r, req, f, FUSE_POLL, &in, sizeof(in));
 	else
 		fuse_reply_err(req, ENOMEM);
 }
@@ -379,7 +378,8 @@ static int restore_saved(struct fs *fs, struct remote_file *f)
 static int remote_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 			 const struct be_caller *c)
 {
-	struct remote_file *f = remote_file_new(remote_of(fs, h->kind), h, (uint32_t)saved->flags);
+	struct remote_file *f =
+		remote_file_new(remote_of(fs, h->kind, h->group), h, (uint32_t)saved->flags);
 	int r;
 
 	if (!f)
@@ -413,7 +413,7 @@ static void remote_close(struct fs *fs, struct handle *h)
 
 	if (!f)
 		return;
-	r = remote_of(fs, h->kind);
+	r = f->r;
 	in.fh = f->fh;
 	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
@@ -467,8 +467,10 @@ const struct file_ops remote_file_ops = {
 
 void remote_end(struct fs *fs)
 {
-	for (unsigned i = 0; fs->remote && i < REMOTE_FOR_CNT; i++) {
-		LIST_FOREACH_SAFE(pos, tmp, &fs->remote[i].requests) {
+	struct remote *r;
+
+	for (uint32_t i = 0; fs->remote && (r = remote_at(fs, i)); i++) {
+		LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
 			struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 			if (a->req)
@@ -504,15 +506,19 @@ static struct remote_req *forward_path(struct fs *fs, fuse_req_t req, uint32_t o
 				       const struct where *dir, uint64_t nodeid, const char *name,
 				       const void *body, size_t len)
 {
-	struct remote_req *a = remote_ask(remote_of(fs, dir->kind), req, NULL, opcode, body, len);
+	struct remote *r = remote_of(fs, dir->kind, dir->group);
+	struct remote_req *a = remote_ask(r, req, NULL, opcode, body, len);
 	char path[PATH_LEN];
 
 	if (!a)
 		return NULL;
-	path_of(a->r, dir, path, sizeof(path));
+	/* The group of an rmdir only selects the shard. */
+	path_of(r, opcode == FUSE_RMDIR ? &(struct where){ .kind = dir->kind } : dir, path,
+		sizeof(path));
 	a->path = strdup(path);
 	a->name = name ? strdup(name) : NULL;
 	a->head.nodeid = nodeid;
+	a->hash = remote_hash(dir->kind, dir->group);
 	if (a->path && (a->name || !name))
 		return a;
 	fuse_reply_err(req, ENOMEM);
@@ -552,10 +558,12 @@ const char *remote_why_give_up(const struct remote *r, const struct remote_req *
 			 "to see how many bytes are stored";
 }
 
-bool remote_has_size(const struct fs *fs, enum node_kind kind)
+bool remote_has_size(const struct fs *fs, const struct where *w)
 {
+	enum node_kind kind = w->kind;
+
 	return is_for_producers(fs, kind) ||
-	       (remote_is_text(kind) && kind != NODE_GROUP_KAFKA && remote_is_away(fs)) ||
+	       (remote_is_text(kind) && kind != NODE_GROUP_KAFKA && remote_is_away(fs, w->group)) ||
 	       (remote_has_transactions(fs) &&
 		(kind == NODE_TRANSACTION || kind == NODE_TRANSACTION_CONTROL ||
 		 kind == NODE_TRANSACTION_STATE));
@@ -577,7 +585,7 @@ bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *
 		return true;
 	if (!dir->group || dir->group->deleted)
 		return false;
-	if (!remote_is_away(fs))
+	if (!remote_is_away(fs, dir->group))
 		return dir->kind == NODE_MEMBERS && is_member_there(fs, req, dir->group);
 	return dir->kind == NODE_MEMBERS || dir->kind == NODE_OFFSETS_TOPIC ||
 	       (dir->kind == NODE_GROUP && (!strcmp(name, "state") || !strcmp(name, "lag")));
@@ -596,13 +604,14 @@ void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct whe
 	forward_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
 }
 
-bool remote_lists(const struct fs *fs, enum node_kind kind)
+bool remote_lists(const struct fs *fs, const struct where *dir)
 {
+	enum node_kind kind = dir->kind;
 	bool is_coordinators =
 		kind == NODE_MEMBERS || kind == NODE_OFFSETS || kind == NODE_OFFSETS_TOPIC;
 
 	return is_for_producers(fs, kind) || has_ids(fs, kind) ||
-	       (is_coordinators && remote_is_away(fs));
+	       (is_coordinators && remote_is_away(fs, dir->group));
 }
 
 void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w, uint64_t size)
@@ -623,9 +632,8 @@ void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t 
 
 void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind kind, const char *name)
 {
-	struct where dir = { .kind = kind };
-	const struct be_group *g =
-		kind == NODE_GROUPS ? fs->groups->find(fs->groups->ctx, name) : NULL;
+	struct be_group *g = kind == NODE_GROUPS ? fs->groups->find(fs->groups->ctx, name) : NULL;
+	struct where dir = { .kind = kind, .group = g };
 	struct remote_req *a = forward_path(fs, req, FUSE_RMDIR, &dir, 0, name, NULL, 0);
 
 	if (a && g)

@@ -264,7 +264,7 @@ static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 		return false;
 	}
 	/* The process before coordinated the groups. */
-	if (remote_is_text(h->kind) && remote_is_away(fs)) {
+	if (remote_is_text(h->kind) && remote_is_away(fs, h->group)) {
 		remote_read(fs, req, h, size, off, 0);
 		return false;
 	}

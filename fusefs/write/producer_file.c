@@ -33,7 +33,7 @@ int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
 	int r;
 
 	/* Requests that need the current size are forwarded to the coordinator. */
-	if (remote_has_size(fs, w->kind)) {
+	if (remote_has_size(fs, w)) {
 		st->st_size = (off_t)w->node->told_size;
 		return 0;
 	}

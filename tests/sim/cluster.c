@@ -267,6 +267,14 @@ static void begin_programs(struct simcluster *c)
 	simcluster_program(c, simcluster_spender, 0);
 }
 
+/* Spreads the groups before the faults begin, or during them. */
+static void spreader(struct program *p)
+{
+	if (program_rnd(p, 2))
+		program_sleep(p, (int64_t)program_rnd(p, FAULTS_US / 2));
+	simcluster_spreader(p);
+}
+
 static void play(struct simcluster *c)
 {
 	struct fleet *f = &c->fleet;
@@ -304,6 +312,8 @@ static void play(struct simcluster *c)
 		transactors_begin(c);
 	else
 		begin_programs(c);
+	if ((c->consumers || c->transactors) && !c->has_older && c->seed % 7 < 4)
+		simcluster_program(c, spreader, 0);
 	simcluster_program(c, trouble, 0);
 	simcluster_run(c, FAULTS_US + 1000000, never);
 	simcluster_finish(c);
@@ -352,6 +362,7 @@ static const struct wanted wanted[] = {
 	WANTED("dead letters", rejected),
 	WANTED("partitions claimed in a generation", claimed),
 	WANTED("groups taken over", coordinated),
+	WANTED("clusters whose groups were spread", spread),
 	WANTED("transactions committed", transacted),
 	WANTED("transactions dropped", dropped),
 	WANTED("commits without an answer", unsure),

@@ -4,6 +4,7 @@
  * on their mounts. When a message arrives between brokers, the process forks. In the child, one
  * broker crashes at that point, and the cluster must recover with correct data. In every other pair
  * of seeds, all brokers lose power instead, under workers or Kafka producers (simtransact.h).
+ * In every other four seeds, the groups are spread over the brokers.
  *
  *   steps 1 SEED [STEP]      prints the history of that seed, with the crash at that step
  */
@@ -20,7 +21,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SEEDS 4
+#define SEEDS 8
 #define DEATHS 12U /* crashes per seed, APART messages apart */
 #define APART 7U
 #define DEATHS_LONG 400U /* one crash at every message */
@@ -111,6 +112,13 @@ static bool never(struct simcluster *c)
 	return false;
 }
 
+/* Whether the groups are spread, and the leaders have moved. */
+static bool has_own_coordinators(struct simcluster *c)
+{
+	return c->seen.spread && script_leader(c, "__consumer_offsets", 0) !=
+					 script_leader(c, "__consumer_offsets", 1);
+}
+
 static void play(uint64_t seed, bool prints)
 {
 	struct simcluster *c = &g->c;
@@ -132,6 +140,10 @@ static void play(uint64_t seed, bool prints)
 		shippers_begin(c);
 	else
 		transactors_begin(c);
+	if (seed / 4 % 2 && !c->shippers) {
+		simcluster_program(c, simcluster_spreader, 0);
+		simcluster_must(c, has_own_coordinators, "the groups are not spread");
+	}
 	simcluster_run(c, BEFORE_US + (int64_t)fleet_rnd(&c->fleet, 1000000), never);
 	g->cnt = only_step ? only_step + 1 : deaths * apart;
 	g->arrived = arrived();

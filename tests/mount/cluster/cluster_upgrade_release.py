@@ -2,6 +2,7 @@
 # A cluster of release 29e0ce5 is upgraded under load, one process at a time: one broker by a clean
 # stop, one after kill -9, one by a reload. Gateways and a client-only mount follow. Nothing is
 # lost, duplicated or reordered, and the new leaders know the producers from before the upgrade.
+# The groups are spread over the brokers when the last process has been upgraded.
 from openmetrics import read_metrics
 from three import *
 from clients import *
@@ -46,6 +47,10 @@ def wire_versions():
     return {read_metrics(node.mnt)[0]["topicfs_wire_version"] for node in cluster}
 
 
+def coordinator_cnt():
+    return len({part["leader"] for part in cluster[1].status("__consumer_offsets")})
+
+
 cluster = Cluster()
 mount = Mount("client", [node.port for node in cluster])
 addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
@@ -60,6 +65,9 @@ with cluster, mount, contextlib.ExitStack() as stack:
         start_gateway(each, OLD)
     os.mkdir(cluster[1].path("topics/idle"))
     assert_eq([(0, 0), (0, 2)], gateways[cluster[1]].produce(b"idle", *idle_batches))
+    for number in range(64):
+        os.mkdir(cluster[1].path(f"groups/idle{number}"))
+        cluster[1].append(f"groups/idle{number}/commit", b"idle 0 %d\n" % (number % 32))
     load = stack.enter_context(Load(addresses.values(), [n.mnt for n in (*cluster, mount)]))
     settle()
     upgrades = (lambda n: restart(n, n.stop), lambda n: restart(n, n.kill), reload)
@@ -71,10 +79,15 @@ with cluster, mount, contextlib.ExitStack() as stack:
             upgrade(each)
         assert_eq(os.stat(each.argv[0]).st_ino, os.stat(f"/proc/{each.pid}/exe").st_ino)
         settle()
+    assert_eq(1, len({part["replicas"] for part in cluster[1].status("__consumer_offsets")}),
+              "an old client-only mount delays the switch")
     install(mount, TOPICFS)
     restart(mount, mount.stop)
     wait_until(lambda: min(wire_versions()) > 2, 30, "the new wire version is in use")
+    wait_until(lambda: coordinator_cnt() == 3, 60, "every broker coordinates groups")
     settle()
+    for number in range(64):
+        assert_eq(number % 32, int(mount.read(f"groups/idle{number}/offsets/idle/0")))
     # A transaction cannot span old and new gateways.
     for each in cluster:
         gateways[each].kill()

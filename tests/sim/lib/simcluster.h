@@ -169,6 +169,7 @@ struct simcluster {
 		unsigned shipped, fenced;
 		unsigned retried; /* batches of idempotent producers whose outcome was unknown */
 		/* Kafka transactions, and their requests that had to be sent again. */
+		unsigned spread; /* clusters whose groups were spread */
 		unsigned kafka_committed, kafka_aborted, kafka_retried;
 	} seen;
 };
@@ -281,6 +282,8 @@ void simcluster_must(struct simcluster *c, bool (*done)(struct simcluster *c), c
 /* Returns true if all programs have finished. */
 bool simcluster_is_idle(struct simcluster *c);
 bool simcluster_are_mounted(struct simcluster *c);
+/* A program that creates so many groups that the cluster spreads them, and waits for that. */
+void simcluster_spreader(struct program *p);
 /* Creates the test topics. Call it after starting the brokers. */
 void simcluster_found(struct simcluster *c);
 /*

@@ -35,6 +35,31 @@ static void founder(struct program *p)
 	}
 }
 
+void simcluster_spreader(struct program *p)
+{
+	char name[20];
+
+	for (unsigned i = 0; i < 64;) {
+		struct fleet_broker *b = program_mount(p);
+		int r;
+
+		snprintf(name, sizeof(name), "idle%u", i);
+		r = b ? program_make(p, b, NODE_GROUPS, name) : -ENOTCONN;
+		if (!r || r == -EEXIST)
+			i++;
+		else
+			program_sleep(p, 10000);
+	}
+	for (;; program_sleep(p, 10000)) {
+		struct fleet_broker *b = program_mount(p);
+		const struct metadata *md = b ? simcluster_metadata_of(b) : NULL;
+
+		if (md && metadata_is_spread(md))
+			break;
+	}
+	p->c->seen.spread++;
+}
+
 bool simcluster_is_idle(struct simcluster *c)
 {
 	for (unsigned i = 0; i < c->program_cnt; i++)

@@ -1,0 +1,54 @@
+/*
+ * The messages between the transaction coordinator and a group's coordinator, which commit a
+ * transaction's offsets in two phases (docs/decisions/sharded-groups.md). Any message may be lost,
+ * duplicated or delayed. Each is the data of a FORWARDED_HOLD message, in little-endian order:
+ *
+ *   u8 op, u8 flags, u64 token, 16 group id, i64 instance, i32 errno, u32 count,
+ *   u16 length and the member's words, u16 length and the Kafka group ID, data
+ */
+#ifndef TOPICFS_DAEMON_HOLD_MESSAGE_H
+#define TOPICFS_DAEMON_HOLD_MESSAGE_H
+
+#include "base/buf.h"
+#include "base/word.h"
+#include "daemon/host/host.h"
+
+enum hold_op {
+	/* To the group's coordinator. */
+	HOLD_CHECK,   /* validate the lines in `data` */
+	HOLD_LINES,   /* validate and hold them; all reads of the group's offsets wait */
+	HOLD_ENTRIES, /* check the member, and hold `cnt` encoded offsets as pending */
+	HOLD_COMMIT,
+	HOLD_ABORT,
+	/* To the transaction coordinator. */
+	HOLD_RESULT, /* of the first three; `data` is the error message */
+	HOLD_COMMITTED,
+	HOLD_ASK, /* answered with HOLD_ABORT if no transaction has the token */
+};
+
+enum hold_flag {
+	HOLD_IS_MEMBER = 1,  /* the sender claims to be a member */
+	HOLD_SETS_LABEL = 2, /* the request has created the group */
+};
+
+/* A token is the leader epoch of the transaction coordinator, followed by a serial number. */
+#define HOLD_SERIAL_BITS 40
+
+struct hold_message {
+	enum hold_op op;
+	uint8_t flags;
+	uint64_t token;
+	uint8_t group_id[16];
+	int64_t instance; /* the offset of the hold's record */
+	int32_t err;
+	uint32_t cnt;
+	struct word words, label, data; /* borrowed */
+};
+
+void hold_message_encode(const struct hold_message *m, struct buf *out);
+/* Fails with -EBADMSG. *ret borrows from data. */
+MUST_CHECK int hold_message_decode(const void *data, size_t len, struct hold_message *ret);
+/* `node` may be this broker. The message is dropped if `node` is 0. */
+void hold_message_send(struct host *host, uint32_t node, const struct hold_message *m);
+
+#endif
