@@ -22,7 +22,7 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 	md->applied_term = MAX(md->applied_term, term);
 	md->applied_index++;
 	md->generation++;
-	md->is_cluster = false;
+	md->is_cluster = md->is_spread = false;
 	md->members = (struct raft_members){ 0 };
 	md->broker_cnt = 0;
 	md->turn = 0;

@@ -9,5 +9,6 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/http/message.c \
 	gateway/http/filter/filter_match.c gateway/http/filter/filter_parse.c \
 	fusefs/write/schema_text.c net/frame.c daemon/producers/producer.c \
+	daemon/coordinator/hold_message.c \
 	daemon/transactions/transactions_sequence.c daemon/transactions/transactions_stage_record.c
 fuzz_USES := gateway/kafka metadata schema groups store

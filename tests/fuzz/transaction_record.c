@@ -1,5 +1,6 @@
 /*
- * Fuzzes the records of Kafka producers and their transactions. Valid input must round-trip.
+ * Fuzzes the records of Kafka producers and their transactions, and the messages about held
+ * offsets. Valid input must round-trip.
  */
 #include "daemon/transactions/transactions_stage.h"
 #include "tests/lib/fuzz.h"
@@ -50,6 +51,16 @@ static bool copy_status(const uint8_t *data, size_t len, struct buf *out)
 	return true;
 }
 
+static bool copy_hold(const uint8_t *data, size_t len, struct buf *out)
+{
+	struct hold_message m;
+
+	if (is_rejected(hold_message_decode(data, len, &m)))
+		return false;
+	hold_message_encode(&m, out);
+	return true;
+}
+
 /* A table has several encodings, because a topic's name may be repeated. */
 static void check_sequences(const uint8_t *data, size_t len, struct buf *out)
 {
@@ -81,6 +92,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	if (!len)
 		return 0;
 	input = fuzz_copy(data + 1, len - 1);
+	if (copy_hold(input, len - 1, &out))
+		CHECK(!buf_err(&out) && fuzz_equal(out.data, out.len, input, len - 1));
+	buf_reset(&out);
 	if (*data >= ARRAY_CNT(copy))
 		check_sequences(input, len - 1, &out);
 	else if (copy[*data](input, len - 1, &out))

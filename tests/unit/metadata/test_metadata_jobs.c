@@ -452,6 +452,40 @@ static void test_a_change_with_an_outdated_basis_fails(void **state)
 	metadata_free(md);
 }
 
+/* ---- spread ---- */
+
+static void test_spreading_moves_the_offsets_to_all_brokers(void **state)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_CREATE_INTERNAL,
+				    .name = "__consumer_offsets",
+				    .topic_id = "offsets",
+				    .partition_cnt = 4 };
+	struct metadata *md = four();
+	const struct metadata_partition *first;
+	unsigned preferred = 0;
+
+	assert_int_equal(apply(md, &cmd), 0);
+	first = partition(md, "__consumer_offsets", 0);
+	cmd = (struct metadata_cmd){ .kind = METADATA_SPREAD,
+				     .topic_id = "offsets",
+				     .node = first->leader,
+				     .version = (uint32_t)first->epoch - 1 };
+	assert_int_equal(apply(md, &cmd), -ESTALE);
+	assert_int_equal(assign(md, "__consumer_offsets", 2, 3, 4), -EPERM);
+	cmd.version++;
+	assert_int_equal(apply(md, &cmd), 0);
+	assert_int_equal(apply(md, &cmd), -EEXIST);
+	for (uint32_t i = 0; i < 4; i++)
+		preferred |= 1U << metadata_preferred(partition(md, "__consumer_offsets", i));
+	assert_int_equal(preferred, 0x1e);
+	assert_int_equal(assign(md, "__consumer_offsets", 2, 3, 4), 0);
+	assert_int_equal(snapshot_version(md), 10);
+	metadata_rescue(md, cluster_id, 1);
+	assert_false(metadata_is_spread(md));
+	assert_int_equal(snapshot_version(md), 2);
+	metadata_free(md);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -475,6 +509,7 @@ int main(void)
 		cmocka_unit_test(test_a_lower_factor_keeps_a_replica_with_all_records),
 		cmocka_unit_test(test_a_cancellation_keeps_the_replicas_that_are_in_sync),
 		cmocka_unit_test(test_a_change_with_an_outdated_basis_fails),
+		cmocka_unit_test(test_spreading_moves_the_offsets_to_all_brokers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
