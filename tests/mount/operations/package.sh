@@ -19,6 +19,7 @@ cat >wanted <<'END'
 -rw------- root/root ./etc/topicfs/tokens
 -rw-r--r-- root/root ./lib/systemd/system/topicfs-http.service
 -rw-r--r-- root/root ./lib/systemd/system/topicfs.service
+-rw-r--r-- root/root ./lib/systemd/system/topicfs@.service
 -rwxr-xr-x root/root ./usr/bin/topicfs
 -rwxr-xr-x root/root ./usr/libexec/topicfs/topicfs-http
 -rwxr-xr-x root/root ./usr/libexec/topicfs/topicfs-kafka
@@ -52,9 +53,14 @@ done <options
 sed 's|@BINDIR@|/usr/bin|; s|--data /var/lib/topicfs|& --config /etc/topicfs/broker.conf|' \
 	"$SOURCE/docs/topicfs.service.in" >wanted
 assert_same wanted root/lib/systemd/system/topicfs.service
+# Instances of the template share no mount, data directory or options file.
+template=root/lib/systemd/system/topicfs@.service
+assert_match 'broker --node %i --mount /srv/topicfs-%i --data /var/lib/topicfs-%i ' \
+	"$(cat $template)"
+assert_eq '' "$(grep -E '/(srv|lib|default)/topicfs([^-]|$)' $template || :)" "shared paths"
 # The programs that the units name are not installed here.
 mkdir units
-for unit in topicfs.service topicfs-http.service; do
+for unit in topicfs.service topicfs@.service topicfs-http.service; do
 	sed 's|/usr/bin/topicfs|/bin/true|' "root/lib/systemd/system/$unit" >"units/$unit"
 	assert_eq '' "$(systemd-analyze verify --man=no "units/$unit" 2>&1)" "$unit"
 done
