@@ -7,7 +7,7 @@
  * fresh node, so that each open has a kernel inode, and so a lock, of its own (the kernel
  * serializes appends to one inode):
  *
- *   1 .. 15, NODE_OVERRIDES    fixed: enum node_kind
+ *   1 .. 15                    fixed: enum node_kind; also NODE_OVERRIDES and NODE_PLAN
  *   kind << 56 | serial        a topic's or a group's directories, by its serial
  *   kind << 56 | group's serial << 28 | topic's serial     groups/G/offsets/T; and of transactions/
  *   1 << 63 | gen << 32 | idx  a slot of the node table
@@ -89,6 +89,7 @@ enum node_kind {
 	NODE_SUBJECT_CONFIG, /* "S/config" */
 	NODE_GROUP_KAFKA,    /* the two files of protocol/group_file.h */
 	NODE_OVERRIDES,	     /* a fixed file; the numbers below NODE_TOPIC are used up */
+	NODE_PLAN,	     /* likewise */
 };
 
 struct node {

@@ -106,7 +106,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 				       .node = n };
 		return true;
 	}
-	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES) {
+	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;
 	}
@@ -350,6 +350,8 @@ static const char *fixed_path(enum node_kind kind)
 		return "schemas";
 	case NODE_OVERRIDES:
 		return "cluster/overrides";
+	case NODE_PLAN:
+		return "cluster/plan";
 	case NODE_SOCKET:
 		return "cluster/socket";
 	case NODE_SCHEMA_LIST:

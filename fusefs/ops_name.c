@@ -39,6 +39,7 @@ static const struct {
 	{ NODE_CLUSTER, NODE_CONTROL, "control", false },
 	{ NODE_CLUSTER, NODE_SOCKET, "socket", false },
 	{ NODE_CLUSTER, NODE_OVERRIDES, "overrides", false },
+	{ NODE_CLUSTER, NODE_PLAN, "plan", false },
 };
 
 /* A size that is not known must not be taken for another one. */

@@ -10,7 +10,7 @@
  *
  * No goal is pursued at the expense of an earlier one. The planner is greedy: it moves load from
  * the heaviest broker to the lightest one that can take it, until no such move is left. A balanced
- * cluster therefore gets an empty plan. Internal topics are neither counted nor moved.
+ * cluster therefore gets an empty plan. A topic with one leader is neither counted nor moved.
  *
  * The planner works on a copy of the metadata, in short steps, so the event loop keeps running. It
  * needs about 70 bytes per partition. The same input gives the same plan.

@@ -26,7 +26,7 @@ static const enum topic_setting topic_defaults[] = {
 static const struct setting others[] = {
 	{ "log.cleaner.backoff.ms", SETTING_NUM, .min = 1, .max = INT64_MAX },
 	{ "log.cleaner.dedupe.buffer.size", SETTING_NUM, .min = 64 * KIB, .max = 32 * GIB },
-	/* Kafka's reassignment tool sets these three. They do not limit replication. */
+	/* Kafka's reassignment tool sets these three. The last one has no effect. */
 	{ "leader.replication.throttled.rate", SETTING_NUM, .max = INT64_MAX },
 	{ "follower.replication.throttled.rate", SETTING_NUM, .max = INT64_MAX },
 	{ "replica.alter.log.dirs.io.max.bytes.per.second", SETTING_NUM, .max = INT64_MAX },

@@ -13,6 +13,8 @@
 
 /* The settings below OVERRIDE_TOPIC_CNT are defaults of topic settings. */
 #define OVERRIDE_TOPIC_CNT 16U
+#define OVERRIDE_LEADER_RATE 18U
+#define OVERRIDE_FOLLOWER_RATE 19U
 #define OVERRIDE_CNT 21U
 #define OVERRIDE_ALL ((1U << OVERRIDE_CNT) - 1)
 

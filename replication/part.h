@@ -172,6 +172,10 @@ struct part_events {
 	bool (*is_reachable)(void *ctx, uint32_t node);
 	/* Whether that broker, as a leader, prompts a follower until it has a current fetch. */
 	bool (*prompts)(void *ctx, uint32_t node);
+	/* Whether the bandwidth limit of moves allows a response to that broker now, and the size
+	 * of a response that counts toward the limit. */
+	bool (*may_move)(void *ctx, uint32_t node);
+	void (*moved)(void *ctx, uint32_t node, size_t len);
 	/* Asks the leader to delete the records before this offset. */
 	void (*trim)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
 	/* Ask another replica for the batch that is corrupt at this offset, and respond to such a

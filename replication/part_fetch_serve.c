@@ -100,6 +100,34 @@ static bool has_gaps(const struct parts *all)
 	return copy_reader_init(&reader, all->batches.data, all->batches.len) || reader.is_cleaned;
 }
 
+/* Whether the bandwidth limit of moves applies. It must not delay writers, so it spares a replica
+ * that the high watermark waits for, and one that min.insync.replicas needs. */
+static bool is_limited(const struct part_replica *pr, const struct follower *f)
+{
+	const struct replica *r = &pr->r;
+	size_t i = (size_t)(f - pr->followers);
+
+	return r->set.v[i].is_moving && r->peers[i].is_late && !r->peers[i].is_pending &&
+	       replica_sound_cnt(r) >= r->set.min_insync;
+}
+
+/* A throttled fetch stays pending, so the periodic check serves it again. */
+static bool is_throttled(const struct part_replica *pr, const struct follower *f)
+{
+	const struct part_events *events = &all_of(pr)->events;
+
+	return is_limited(pr, f) && !events->may_move(events->ctx, f->fetch.node);
+}
+
+static void count_sent(const struct part_replica *pr, const struct follower *to, size_t len)
+{
+	struct parts *all = all_of(pr);
+
+	all->copies.out_bytes += len;
+	if (is_limited(pr, to))
+		all->events.moved(all->events.ctx, to->fetch.node, len);
+}
+
 /*
  * Sends the response to a fetch at `offset` before that fetch arrives, so that a follower that is
  * far behind need not wait for it. The follower ignores it unless its log ends there.
@@ -109,7 +137,8 @@ static void send_ahead(struct part_replica *pr, struct follower *to, struct repl
 {
 	struct parts *all = all_of(pr);
 	struct plog *log = pr->part->log;
-	int r = offset < log->next_offset ? export_batches(pr, offset) : -ENODATA;
+	bool has_more = offset < log->next_offset && !is_throttled(pr, to);
+	int r = has_more ? export_batches(pr, offset) : -ENODATA;
 
 	to->ahead_from = to->ahead_end = offset;
 	if (r == -EAGAIN)
@@ -119,7 +148,7 @@ static void send_ahead(struct part_replica *pr, struct follower *to, struct repl
 		return;
 	a.end = offset;
 	to->ahead_end = all->exported.next;
-	all->copies.out_bytes += all->batches.len;
+	count_sent(pr, to, all->batches.len);
 	all->events.give(all->events.ctx, pr->part, to->fetch.node, &a, all->batches.data,
 			 all->batches.len);
 }
@@ -153,6 +182,8 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 		send_ahead(pr, &pr->followers[i], *a, pr->followers[i].ahead_end);
 		return;
 	}
+	if (has_more && is_throttled(pr, &pr->followers[i]))
+		return;
 	if (has_more)
 		r = export_batches(pr, from);
 	if (r == -EAGAIN) {
@@ -176,7 +207,7 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 		pr->followers[i].fetch.watermark = MAX(f->watermark, a->watermark);
 	pr->followers[i].told_start = log->start_offset;
 	pr->followers[i].told_ms = all->mono_ms;
-	all->copies.out_bytes += len;
+	count_sent(pr, &pr->followers[i], len);
 	all->events.give(all->events.ctx, pr->part, f->node, a,
 			 with_senders.len ? with_senders.data : all->batches.data,
 			 MAX(with_senders.len, len));

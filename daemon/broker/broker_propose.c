@@ -72,6 +72,9 @@ static unsigned version_needed(const struct metadata_cmd *cmd)
 	/* An older broker would reject a subject name with an escaped slash. */
 	if (cmd->kind == METADATA_SUBJECT_CREATE && strstr(cmd->name, "%2F"))
 		return wire_since(METADATA_SCHEMA_REGISTER);
+	/* This follows a start, so it must not wait for a broker that was added later. */
+	if (cmd->kind == METADATA_BALANCE && cmd->action == BALANCE_CANCEL)
+		return WIRE_OLDEST;
 	return metadata_cmd_is_extended(cmd) ? WIRE_EXTENDED : wire_since(cmd->kind);
 }
 

@@ -179,6 +179,10 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 	case BE_TEXT_OVERRIDES:
 		broker_settings_text(b, out);
 		break;
+	case BE_TEXT_PLAN:
+		if (b->host.cluster)
+			cluster_put_plan(b->host.cluster, out);
+		break;
 	case BE_TEXT_METRICS:
 		broker_metrics(b, out);
 		break;

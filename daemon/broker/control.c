@@ -32,7 +32,7 @@ struct control {
 	unsigned elect_cnt;
 	const struct be_topic *elected; /* topic of the last elect line; NULL: all */
 	struct control_job job;
-	unsigned job_cnt; /* number of add, drain and remove lines */
+	unsigned job_cnt; /* number of add, drain, rebalance and remove lines */
 	char kafka[METADATA_STR_MAX + 1];
 	bool has_kafka;
 };
@@ -140,7 +140,7 @@ static int take_job(struct control *c, enum metadata_kind kind, const char *node
 			      "this broker is not in a cluster: it was started without --listen");
 	c->job.kind = kind;
 	c->job_cnt++;
-	return err ? err : find_node(c, node, &c->job.node);
+	return err || !node ? err : find_node(c, node, &c->job.node);
 }
 
 static int add(struct control *c, char **args)
@@ -162,6 +162,17 @@ static int drain(struct control *c, char **args)
 static int remove_broker(struct control *c, char **args)
 {
 	return take_job(c, METADATA_REMOVE, args[0]);
+}
+
+static int rebalance(struct control *c, char **args)
+{
+	if (args[0] && !strcmp(args[0], "dry-run"))
+		c->job.rebalance = REBALANCE_DRY_RUN;
+	else if (args[0] && !strcmp(args[0], "cancel"))
+		c->job.rebalance = REBALANCE_CANCEL;
+	else if (args[0])
+		return REJECT(c, -EINVAL, "usage: rebalance [dry-run|cancel]");
+	return take_job(c, METADATA_BALANCE, NULL);
 }
 
 static int check_offset(struct control *c, struct be_partition *p, const char *word, int64_t *ret)
@@ -288,7 +299,7 @@ static const struct control_command {
 	const char *name;
 	unsigned arg_cnt;
 	const char *usage;
-	int (*check)(struct control *c, char **args);
+	int (*check)(struct control *c, char **args); /* an omitted argument is NULL */
 } commands[] = {
 	{ "add", 1, "add ID@HOST:PORT", add },
 	{ "create", 1, "create TOPIC [NAME=VALUE]... (as the only line in a write)",
@@ -298,6 +309,7 @@ static const struct control_command {
 	{ "elect", 1, "elect TOPIC|all", elect },
 	{ "kafka", 1, "kafka HOST:PORT|none", kafka },
 	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
+	{ "rebalance", 1, "rebalance [dry-run|cancel]", rebalance },
 	{ "reload", 0, "reload", reload },
 	{ "reload-result", 0, "reload-result", reload_result },
 	{ "remove", 1, "remove ID", remove_broker },
@@ -308,7 +320,7 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[256] = "";
+	char known[300] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
@@ -319,7 +331,7 @@ static int reject_unknown(struct control *c, const char *name)
 
 static int do_line(struct control *c, char *line)
 {
-	char *words[ARGS_MAX + 2], *rest = NULL;
+	char *words[ARGS_MAX + 2] = { 0 }, *rest = NULL;
 	unsigned cnt = 0;
 
 	for (char *w = strtok_r(line, " \t\r", &rest); w && cnt < ARRAY_CNT(words);
@@ -330,7 +342,7 @@ static int do_line(struct control *c, char *line)
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++) {
 		if (strcmp(commands[i].name, words[0]) != 0)
 			continue;
-		if (cnt != commands[i].arg_cnt + 1)
+		if (cnt != commands[i].arg_cnt + 1 && (cnt > 1 || commands[i].check != rebalance))
 			return REJECT(c, -EINVAL, "usage: %s", commands[i].usage);
 		return commands[i].check(c, words + 1);
 	}
@@ -368,8 +380,9 @@ static int submit_cluster_change(struct control *c, struct completion *token)
 	if (c->elect_cnt + c->job_cnt + is_assigned + is_trimmed > 1)
 		return REJECT(c, -EINVAL, "%s in its write",
 			      c->elect_cnt ? "elect must be the only command"
-			      : c->job_cnt ? "add, drain or remove must be the only command"
-					   : "reassign cannot be combined with other commands");
+			      : c->job_cnt
+				      ? "add, drain, rebalance or remove must be the only command"
+				      : "reassign cannot be combined with other commands");
 	return c->elect_cnt ? control_elect(c->b, c->elected, token, c->why)
 			    : control_job(c->b, &c->job, token, c->why);
 }

@@ -1,5 +1,5 @@
 /*
- * `reassign`, `add`, `drain` and `remove` in a cluster, and their progress lines in
+ * `reassign`, `rebalance`, `add`, `drain` and `remove` in a cluster, and their progress lines in
  * cluster/control. The metadata state machine has the rules (metadata/metadata_jobs.c). This file
  * adds the information that it lacks: addresses, the state of the voters, and the progress of
  * replication.
@@ -37,6 +37,28 @@ static void warn_of_single_replica(struct broker *b, uint32_t leaving)
 	fs_tell(b->host.fs, -ENODEV, b->host.fs->uid, "cluster/control", text);
 }
 
+static int rebalance(struct broker *b, const struct control_job *job, struct completion *token,
+		     struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_BALANCE, .action = BALANCE_START };
+	const struct metadata *md = metalog_state(b->host.meta);
+	uint32_t missing = cluster_missing_broker(md);
+	char message[SENTENCE_MAX] = "";
+	int r;
+
+	if (job->rebalance == REBALANCE_CANCEL) {
+		cmd.action = BALANCE_CANCEL;
+		return metadata_balance(md)->run ? broker_propose(b, &cmd, token, why) : 0;
+	}
+	if (missing)
+		return REJECT(why, -EBUSY, "broker %u is not running: start or remove it first",
+			      missing);
+	if (job->rebalance == REBALANCE_START)
+		return broker_propose(b, &cmd, token, why);
+	r = broker_check(b, &cmd, message);
+	return r ? REJECT(why, r, "%s", message) : cluster_dry_run(b->host.cluster, token, why);
+}
+
 int control_job(struct broker *b, const struct control_job *job, struct completion *token,
 		struct be_why *why)
 {
@@ -49,6 +71,8 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 	char message[SENTENCE_MAX] = "";
 	int r;
 
+	if (job->kind == METADATA_BALANCE)
+		return rebalance(b, job, token, why);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", job->address);
 	r = metadata_check(md, &cmd, message);
 	if (r)
@@ -129,6 +153,20 @@ static void put_awaited(struct broker *b, const struct metadata_broker *m, struc
 	buf_printf(out, "add %u@%s%s%s\n", m->node, m->address, *why ? " refused: " : "", why);
 }
 
+/* Moves that others have started count as unfinished too, because the rebalance waits for them. */
+static void put_rebalance(const struct metadata *md, struct buf *out)
+{
+	const struct metadata_balance *state = metadata_balance(md);
+	uint32_t moving_cnt = cluster_moving_cnt(md), missing = cluster_missing_broker(md);
+
+	buf_printf(out, "rebalance %u of %u partitions",
+		   state->started_cnt - MIN(moving_cnt, state->started_cnt),
+		   state->started_cnt + state->left_cnt);
+	if (missing)
+		buf_printf(out, " waiting for broker %u", missing);
+	buf_put_u8(out, '\n');
+}
+
 void control_jobs(struct broker *b, struct buf *out)
 {
 	const struct metadata *md = metalog_state(b->host.meta);
@@ -144,6 +182,8 @@ void control_jobs(struct broker *b, struct buf *out)
 			buf_printf(out, "drain %u %u of %u partitions\n", m->node,
 				   MAX(m->drain_cnt, left) - left, MAX(m->drain_cnt, left));
 	}
+	if (metadata_balance(md)->run)
+		put_rebalance(md, out);
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
 		if (mt->partitions)
 			put_assigned(b, mt, out);

@@ -203,6 +203,9 @@ void cluster_free(struct cluster *c)
 	net_free(c->net);
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		buf_fini(&c->peers[i].links);
+	plan_end(&c->rebalance.planning);
+	plan_end(&c->dry_run.planning);
+	buf_fini(&c->dry_run.text);
 	buf_fini(&c->versions);
 	buf_fini(&c->out);
 	buf_fini(&c->changes);
@@ -367,6 +370,10 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 		if (c->host->fs)
 			c->host->ops->on_forwarded(c->host, p->node, &m->forwarded, m->data,
 						   m->len);
+		break;
+	case WIRE_ASK_SIZES:
+	case WIRE_SIZES:
+		plan_on_message(c, p->node, m);
 		break;
 	case WIRE_REMOTE:
 		cluster_on_remote(c, p->node, &m->remote, m->data, m->len);
@@ -743,6 +750,8 @@ int cluster_step(struct cluster *c)
 			coordinator_place(host->groups);
 		places_step(c);
 	}
+	rebalance_step(c);
+	dry_run_step(c);
 	net_step(c->net, c->mono_ms);
 	return 0;
 }
@@ -751,7 +760,8 @@ int64_t cluster_deadline(const struct cluster *c)
 {
 	int64_t due = MIN(quorum_deadline(c->host->meta), net_deadline(c->net));
 
-	if (parts_are_late(c->host->parts))
+	if (parts_are_late(c->host->parts) || plan_is_computing(&c->rebalance.planning) ||
+	    plan_is_computing(&c->dry_run.planning))
 		return c->mono_ms;
 
 	due = MIN(due, links_deadline(c));

@@ -80,6 +80,15 @@ MUST_CHECK int cluster_meet_at(struct cluster *c, uint32_t node, const char *add
 /* Whether a majority of the voters would still be up without this broker. */
 bool cluster_can_spare(const struct metadata *md, uint32_t node);
 
+/* A broker that should host replicas but is down or has not joined yet; 0: there is none. */
+uint32_t cluster_missing_broker(const struct metadata *md);
+/* The number of partitions that have a leaving replica. */
+uint32_t cluster_moving_cnt(const struct metadata *md);
+/* Plans a rebalance without executing it. Returns -EINPROGRESS and completes the token later. */
+MUST_CHECK int cluster_dry_run(struct cluster *c, struct completion *token, struct be_why *why);
+/* Appends the result of the last dry run, which is the content of cluster/plan. */
+void cluster_put_plan(const struct cluster *c, struct buf *out);
+
 /* The reason that this broker gave for rejecting our connection, or "". */
 const char *cluster_refusal(struct cluster *c, uint32_t node);
 /* Appends the kafka= field of a line of cluster/brokers, if the address has not expired. */

@@ -13,7 +13,7 @@
 
 /* A proposal that has not taken effect after this long is repeated. */
 #define RETRY_MS 500
-/* Like auto.leader.rebalance: the preferred replica leads again once it has been up this long. */
+/* The preferred replica leads again once it has been up this long. */
 #define PREFER_MS 5000
 /* The interval for checking that. */
 #define PREFER_CHECK_MS 1000
@@ -229,6 +229,21 @@ static uint32_t common_leader(struct cluster *c, const struct metadata_topic *mt
 	return fallback;
 }
 
+/* The node that should lead a partition; 0: any. An internal topic always returns to its preferred
+ * leaders, because that spreads the coordinators. */
+static uint32_t wanted_leader(const struct cluster *c, const struct metadata_topic *mt,
+			      uint32_t number)
+{
+	const struct metadata_partition *mp = &mt->partitions[number];
+	bool is_automatic = c->o->config.auto_leader_rebalance ||
+			    topic_name_is_internal(mt->name) ||
+			    metadata_balance(metalog_state(c->host->meta))->run;
+
+	if (!is_automatic && (!mp->leaving || !(bit_of(mp, mp->leader) & mp->leaving)))
+		return 0;
+	return metadata_preferred(mp);
+}
+
 /* Proposes at most ELECTIONS_MAX elections, and the next ones when those are applied. */
 static void rebalance_leaders(struct cluster *c)
 {
@@ -249,8 +264,7 @@ static void rebalance_leaders(struct cluster *c)
 
 		for (uint32_t k = 0; mt->partitions && k < mt->partition_cnt && cnt < ELECTIONS_MAX;
 		     k++)
-			cnt += prefer(c, mt, k,
-				      is_common ? common : metadata_preferred(&mt->partitions[k]));
+			cnt += prefer(c, mt, k, is_common ? common : wanted_leader(c, mt, k));
 	}
 	c->has_more_elections = cnt == ELECTIONS_MAX;
 }

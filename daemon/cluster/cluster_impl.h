@@ -7,6 +7,7 @@
 
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/wire.h"
+#include "metadata/balance.h"
 #include "net/net.h"
 
 /* The limit on one broker's peers: other brokers plus connected client-only mounts. */
@@ -21,6 +22,42 @@ struct feeding {
 	int64_t sent_ms;
 	uint64_t index, offset; /* its last index, and the snapshot bytes that it has */
 	uint64_t told;		/* the last index that was sent */
+};
+
+/* A token bucket of cluster_throttle.c. */
+struct throttle {
+	int64_t millibytes; /* the credit, which may be negative */
+	int64_t refilled_ms;
+};
+
+/* A rebalance plan, and the work on it. */
+struct planning {
+	struct balance *plan;	       /* owned; NULL: there is none */
+	uint64_t brokers;	       /* plan_hash_brokers() when it began */
+	uint32_t awaited[BROKERS_MAX]; /* the brokers that have not reported their sizes */
+	unsigned awaited_cnt;
+	int64_t asked_ms;
+	bool is_complete;
+};
+
+struct dry_run {
+	struct planning planning;
+	struct completion *token; /* of the waiting write; NULL: none is in progress */
+	int64_t began_ms;
+	struct buf text; /* the result of the last one */
+};
+
+/* The controller's state in cluster_rebalance.c. */
+struct rebalance {
+	struct planning planning;
+	uint64_t run;	 /* that the plan is for; 0: it only checks whether one is needed */
+	uint32_t next;	 /* the plan's first move that has not started */
+	bool is_drained; /* all its moves have finished */
+	struct completion proposed;
+	bool is_proposing;
+	int64_t paused_until_ms, counted_ms, checked_ms;
+	uint64_t seen_index, seen_brokers; /* the metadata index, and plan_hash_brokers() */
+	bool hosts_matter, has_logged_hosts;
 };
 
 struct peer {
@@ -48,6 +85,9 @@ struct peer {
 	struct kafka_place kafka;
 	uint64_t registered;   /* its latest known registration */
 	int64_t registered_ms; /* when that was first seen */
+	/* cluster_throttle.c: the moves to it, and those of partitions that this broker leads */
+	uint32_t move_cnt, led_move_cnt;
+	struct throttle throttle;
 	/* cluster_links.c */
 	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
 	struct buf links;	  /* the links in its last heartbeat */
@@ -97,7 +137,13 @@ struct cluster {
 	int64_t feeder_ms, fed_ms; /* when the feeder was chosen, and when it last sent */
 	int64_t feeds_until_ms;	   /* a peer may be fetching from this broker until then */
 	struct buf versions; /* cluster_versions.c: the contents of its file, once it is loaded */
+	/* cluster_throttle.c */
+	struct throttle throttle;
+	uint64_t moves_counted_index;
+	int64_t moves_counted_ms;
+	struct dry_run dry_run;
 	/* Controller only. */
+	struct rebalance rebalance;
 	bool leads;
 	int64_t leads_since_ms, preferred_ms;
 	uint64_t preferred_index; /* a metadata index at which no leader was to be moved */
@@ -212,6 +258,28 @@ void lead_step(struct cluster *c);
 /* Handles a broker's report of its log end for a partition that has no leader. */
 void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 		   const struct wire_claim *claim);
+
+/* cluster_plan.c */
+/* A hash that changes if a broker starts, stops or changes its duty. */
+uint64_t plan_hash_brokers(const struct metadata *md);
+/* Starts planning from the current metadata. Fails with -ENOMEM. */
+MUST_CHECK int plan_begin(struct cluster *c, struct planning *p);
+/* Returns true if the plan is complete. */
+bool plan_step(struct cluster *c, struct planning *p);
+/* Whether plan_step() has work to do at once. */
+bool plan_is_computing(const struct planning *p);
+/* Frees the plan, if there is one. */
+void plan_end(struct planning *p);
+/* Handles WIRE_ASK_SIZES and WIRE_SIZES. */
+void plan_on_message(struct cluster *c, uint32_t node, const struct wire_message *m);
+void dry_run_step(struct cluster *c);
+
+/* cluster_rebalance.c: call it after lead_step(). */
+void rebalance_step(struct cluster *c);
+
+/* cluster_throttle.c: implement part_events.may_move and part_events.moved. */
+bool throttle_allows(void *ctx, uint32_t node);
+void throttle_charge(void *ctx, uint32_t node, size_t len);
 
 /* cluster_kafka_address.c */
 /* Announces the Kafka address to a newly connected peer, so that it can list all brokers. */

@@ -351,6 +351,8 @@ void cluster_part_events(struct part_events *events)
 	events->confirm = confirm;
 	events->is_reachable = is_reachable;
 	events->prompts = prompts;
+	events->may_move = throttle_allows;
+	events->moved = throttle_charge;
 }
 
 /* ---- Applying the metadata ---- */
@@ -373,6 +375,7 @@ static void fill_set(const struct metadata *md, const struct metadata_topic *mt,
 						     .in_sync = mp->in_sync >> i & 1,
 						     .is_marked = mp->marked >> i & 1,
 						     .is_live = b && b->is_live };
+		ret->v[i].is_moving = mp->leaving && !((mp->joined | mp->leaving) >> i & 1);
 	}
 }
 

@@ -577,12 +577,30 @@ static void get_forwarded(struct cursor *c, struct forwarded *ret)
 		c->err = -EBADMSG;
 }
 
+void wire_put_sizes(struct buf *b, enum wire_kind kind)
+{
+	buf_put_u8(b, (uint8_t)kind);
+}
+
+void wire_put_size(struct buf *b, const struct wire_partition *p, uint64_t bytes)
+{
+	put_partition(b, p);
+	buf_put_le64(b, bytes);
+}
+
+bool wire_next_size(struct cursor *c, struct wire_partition *ret, uint64_t *ret_bytes)
+{
+	get_partition(c, ret);
+	*ret_bytes = cur_get_le64(c);
+	return !c->err;
+}
+
 static bool has_data(enum wire_kind kind)
 {
 	return kind == WIRE_PROPOSE || kind == WIRE_RECORDS || kind == WIRE_APPEND ||
 	       kind == WIRE_REMOTE || kind == WIRE_SEEN || kind == WIRE_PEER || kind == WIRE_MEND ||
 	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY ||
-	       kind == WIRE_FORWARDED;
+	       kind == WIRE_FORWARDED || kind == WIRE_SIZES;
 }
 
 static int get_of_partition(struct cursor *c, struct wire_message *ret)
@@ -668,6 +686,8 @@ int wire_get(const void *data, size_t len, struct wire_message *ret)
 	case WIRE_PROPOSE:
 	case WIRE_KAFKA:
 	case WIRE_LINKS:
+	case WIRE_ASK_SIZES:
+	case WIRE_SIZES:
 		break;
 	default:
 		r = get_of_partition(&c, ret);

@@ -56,7 +56,12 @@ enum wire_kind {
 	WIRE_LINKS,	 /* a heartbeat to every broker: the brokers that this one hears directly */
 	WIRE_RELAY,	 /* another message, on its way through a third broker */
 	WIRE_FORWARDED,	 /* a Kafka request for the transaction coordinator, or its response */
+	WIRE_ASK_SIZES,	 /* from a broker that plans a rebalance */
+	WIRE_SIZES,	 /* the response: the sizes of the partitions that the sender leads */
 };
+
+/* The version that introduced WIRE_ASK_SIZES and WIRE_SIZES. */
+#define WIRE_SIZES_SINCE 6U
 
 /* The version that introduced WIRE_LINKS and WIRE_RELAY. */
 #define WIRE_RELAY_SINCE 3U
@@ -131,7 +136,8 @@ struct wire_message {
 	uint64_t removed; /* the metadata index that the notice is based on */
 	/* PROPOSE: the command; RECORDS, MEND: batches; APPEND: lines or records; SEEN: the
 	 * requested data; PEER, KAFKA: an address; LINKS: see wire_find_link(); RELAY: the
-	 * message; FORWARDED: the request, or the body of the response */
+	 * message; FORWARDED: the request, or the body of the response; SIZES: see wire_next_size()
+	 */
 	const uint8_t *data;
 	size_t len;
 	struct raft_entry entries[RAFT_MESSAGE_ENTRIES]; /* storage for raft.entries */
@@ -178,6 +184,11 @@ enum wire_link wire_find_link(const void *data, size_t len, uint32_t node);
 void wire_put_relay(struct buf *b, const struct wire_relay *r);
 /* The data follows. */
 void wire_put_forwarded(struct buf *b, const struct forwarded *h);
+/* kind is WIRE_ASK_SIZES, or WIRE_SIZES and the sizes follow. */
+void wire_put_sizes(struct buf *b, enum wire_kind kind);
+void wire_put_size(struct buf *b, const struct wire_partition *p, uint64_t bytes);
+/* Takes the next entry from the data of WIRE_SIZES. Returns false at its end. */
+bool wire_next_size(struct cursor *c, struct wire_partition *ret, uint64_t *ret_bytes);
 void wire_put_trim(struct buf *b, const struct wire_partition *p, int64_t offset);
 void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset);
 /* Batches follow. */

@@ -95,6 +95,20 @@ static const struct setting settings[] = {
 	  FIELD(replica_lag_ms), "remove a replica from the ISR after it lags for this long" },
 	{ "broker.session.timeout.ms", SETTING_NUM, 100, INT32_MAX, 3000, NULL,
 	  FIELD(session_timeout_ms), "consider a broker dead after this long without a heartbeat" },
+	{ "auto.leader.rebalance.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,
+	  FIELD(auto_leader_rebalance),
+	  "whether a preferred replica leads again a few seconds after it returns" },
+	{ "rebalance.interval.ms", SETTING_NUM, 0, INT64_MAX, 0, NULL,
+	  FIELD(rebalance_interval_ms),
+	  "interval between checks that rebalance an uneven cluster (0: never)" },
+	{ "rebalance.max.moves", SETTING_NUM, 1, 1024, 100, NULL, FIELD(rebalance_moves),
+	  "a rebalance starts no move while this many partitions are moving" },
+	{ "leader.replication.throttled.rate", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL,
+	  FIELD(leader_rate),
+	  "bytes per second that a broker sends for moves; unlimited if unset" },
+	{ "follower.replication.throttled.rate", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL,
+	  FIELD(follower_rate),
+	  "bytes per second that a broker receives for moves; unlimited if unset" },
 	{ "journal.bytes", SETTING_NUM, 0, 16 * GIB, 64 * MIB, NULL, FIELD(journal_bytes),
 	  "size of the journal, which speeds up fsync of small appends (0: no journal)" },
 	{ "disk.reserve.percent", SETTING_NUM, 0, 90, 2, NULL, FIELD(disk_reserve_percent),
@@ -143,8 +157,6 @@ static const struct setting_refusal refusals[] = {
 	{ "listeners", NULL, "use --listen instead" },
 	{ "advertised.listeners", NULL, "use --listen instead" },
 	{ "controller.quorum.voters", NULL, "use --cluster instead" },
-	{ "auto.leader.rebalance.enable", NULL,
-	  "preferred replicas always become leaders again a few seconds after they return" },
 	{ "unclean.leader.election.enable", NULL,
 	  "to elect an out-of-sync replica, write 'elect TOPIC' to cluster/control" },
 	{ "log.cleaner.enable", NULL, "compaction is controlled by cleanup.policy" },
@@ -167,11 +179,13 @@ static bool is_set(const struct config *c, const char *name)
 
 /*
  * Settings that Kafka leaves without a value unless somebody gives one; what counts then is another
- * setting. Their table default is never used.
+ * setting. Their table default is never used, except that an unset rate is unlimited.
  */
 static bool is_optional(const struct setting *s)
 {
 	return s->field == offsetof(struct config, replication_factor) ||
+	       s->field == offsetof(struct config, leader_rate) ||
+	       s->field == offsetof(struct config, follower_rate) ||
 	       s->field == offsetof(struct config, retention_ms) ||
 	       s->field == offsetof(struct config, retention_minutes) ||
 	       s->field == offsetof(struct config, roll_ms);
@@ -370,7 +384,7 @@ void config_override(struct config *c, const struct broker_overrides *o)
 		const char *name = override_setting(i).name;
 		int idx = setting_find(settings, ARRAY_CNT(settings), name, strlen(name));
 
-		/* The replication rates have no static counterpart. */
+		/* One of them has no static counterpart. */
 		if (idx < 0 || !(o->set >> i & 1))
 			continue;
 		*setting_num(&settings[idx], c) = o->values[i];

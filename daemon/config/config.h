@@ -40,7 +40,9 @@ struct config {
 	int64_t clean_check_ms, clean_map_bytes, scrub_ms;
 	int64_t request_timeout_ms;
 	int64_t replica_lag_ms, session_timeout_ms;
-	int64_t journal_bytes; /* 0: no journal */
+	int64_t auto_leader_rebalance, rebalance_interval_ms, rebalance_moves;
+	int64_t leader_rate, follower_rate; /* of moves, in bytes per second */
+	int64_t journal_bytes;		    /* 0: no journal */
 	int64_t disk_reserve_percent, disk_reserve_bytes;
 	int64_t io_threads;
 	/* Of __consumer_offsets, when it is made; and how long offsets of empty groups are kept. */

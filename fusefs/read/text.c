@@ -146,6 +146,9 @@ static int fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 	case NODE_OVERRIDES:
 		what = BE_TEXT_OVERRIDES;
 		break;
+	case NODE_PLAN:
+		what = BE_TEXT_PLAN;
+		break;
 	case NODE_SOCKET:
 		what = BE_TEXT_SOCKET;
 		break;

@@ -39,14 +39,17 @@ static void put_addition(struct word broker, struct word rest, struct buf *out)
 
 static void put_operation(struct word line, struct buf *out)
 {
-	struct word type, subject, partition, replicas;
+	struct word type, subject = { 0 }, partition, replicas;
 
-	if (!text_word(&line, &type) || !text_word(&line, &subject))
+	if (!text_word(&line, &type) ||
+	    (!word_is(type, "rebalance") && !text_word(&line, &subject)))
 		return;
 	buf_put_str(out, out->data[out->len - 1] == '[' ? "{\"type\":" : ",{\"type\":");
 	word_put(type, out);
 	if (word_is(type, "add")) {
 		put_addition(subject, line, out);
+	} else if (word_is(type, "rebalance")) {
+		put_progress(line, out);
 	} else if (word_is(type, "drain")) {
 		buf_printf(out, ",\"broker\":%llu", (unsigned long long)word_uint(subject));
 		put_progress(line, out);

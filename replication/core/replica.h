@@ -43,6 +43,7 @@ struct replica_set {
 		bool in_sync;
 		bool is_marked; /* it may have lost records, and has not caught up since */
 		bool is_live;
+		bool is_moving; /* it replaces a leaving replica, and has never been in sync */
 	} v[REPLICA_MAX];
 };
 

@@ -85,6 +85,10 @@ static void put(const struct wire_message *m, struct buf *b)
 	case WIRE_FORWARDED:
 		wire_put_forwarded(b, &m->forwarded);
 		break;
+	case WIRE_ASK_SIZES:
+	case WIRE_SIZES:
+		wire_put_sizes(b, m->kind);
+		break;
 	case WIRE_RELAY:
 		wire_put_relay(b, &m->relay);
 		break;

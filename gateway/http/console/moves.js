@@ -13,6 +13,7 @@ function describe(operation) {
     return [`Add broker ${broker}`, operation.error ?? `waiting for ${operation.address}`];
   if (type === "drain")
     return [`Drain broker ${broker}`, `${count(done)} of ${plural(total, "partition")}`];
+  if (type === "rebalance") return ["Rebalance", `${count(done)} of ${plural(total, "partition")}`];
   const { topic, partition, replicas } = operation;
   const target = `broker${replicas.length > 1 ? "s" : ""} ${replicas.join(", ")}`;
   return [`Move ${topic} ${partition} to ${target}`,

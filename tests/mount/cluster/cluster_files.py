@@ -16,7 +16,8 @@ def control(text):
 
 with Broker("--node", "42", "--rack", "r1"):
     make_topic("t", 2)
-    assert_eq(["brokers", "control", "controller", "overrides", "partitions", "schemas", "socket"],
+    assert_eq(["brokers", "control", "controller", "overrides", "partitions", "plan", "schemas",
+               "socket"],
               sorted(os.listdir(MNT + "/cluster")))
     line, = cluster("brokers")
     assert re.fullmatch(r"id=42 address=\S* state=up rack=r1", line), line
@@ -41,6 +42,7 @@ with Broker("--node", "42", "--rack", "r1"):
                        (b"reassign t 0 42 more", "EINVAL"), (b"elect all t", "EINVAL"),
                        (b"elect t\nremove 42\n", "EINVAL"), (b"elect t\nelect nope", "ENOENT"),
                        (b"elect t\0", "EINVAL"), (b"elect " + b" " * 600 + b"t", "EINVAL"),
+                       (b"rebalance", "EINVAL"), (b"rebalance dry-run", "EINVAL"),
                        (b"remove 42", "EINVAL"), (b"drain 42 please", "EINVAL")):
         assert_errno(name, control, text)
     assert_errors_line(r" EINVAL uid=\d+ pid=\d+ tid=\d+ cluster/control: ")
