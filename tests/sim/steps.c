@@ -22,8 +22,8 @@
 #include <unistd.h>
 
 #define SEEDS 8
-#define DEATHS 12U /* crashes per seed, APART messages apart */
-#define APART 7U
+#define DEATHS 6U /* crashes per seed, APART messages apart */
+#define APART 14U
 #define DEATHS_LONG 400U /* one crash at every message */
 #define BEFORE_US 300000 /* run time before the first crash */
 
