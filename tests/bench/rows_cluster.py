@@ -10,7 +10,8 @@ from sides import MOUNTS, TOUCH_LIMIT_S, Changes, Failed, Mount, Topicfs, call, 
 
 NODES = (1, 2, 3)
 KILLS = 10
-COMMITS = 1000  # enough samples for a p99; each waits for three syncs
+COMMITS = 10000  # enough samples for a p99
+COMMITS_LIMIT_S = 600  # each transaction waits for three syncs
 MEMBER_KILLS = 6  # each broker twice, which includes the leader and the coordinator
 COPY_LIMIT_S = 60
 
@@ -195,7 +196,7 @@ def commit(bench):
         try:
             return bench.client("append", "--path", pattern.replace(side.mount.dir, top),
                                 "--control", os.path.join(top, "control"), "--commits", "--count",
-                                COMMITS)
+                                COMMITS, limit_s=COMMITS_LIMIT_S)
         finally:
             side.drop(pattern)
     return run
