@@ -72,7 +72,10 @@ struct file_ops {
 	/* One attempt, which replies or parks. Required if the kind uses consume_read(). */
 	void (*try_read)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 			 unsigned flags, struct parked *p);
-	/* Required if the kind calls range_open() (read/range.h). */
+	/* Both are required if the kind calls range_open() (read/range.h). The first replaces
+	 * try_read() while the handle has a range. release() must call range_close(). */
+	void (*try_read_range)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+			       uint64_t off, unsigned flags, struct parked *p);
 	const struct range_reader *range;
 	/* A signal has interrupted a waiting read. */
 	void (*interrupted)(struct fs *fs, struct handle *h);

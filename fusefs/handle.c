@@ -1,7 +1,6 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/file_ops.h"
-#include "fusefs/read/range.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -64,7 +63,6 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint64_t fh, str
 
 void handle_set_ops(struct fs *fs, struct handle *h, const struct file_ops *ops, void *priv)
 {
-	range_close(fs, h);
 	if (h->ops->release)
 		h->ops->release(fs, h);
 	h->ops = ops;

@@ -710,6 +710,18 @@ static bool lines_ready(struct fs *fs, struct handle *h)
 	return !translate(h, h->frontier, &plain, &left) || plain < part_view(part)->end_pos;
 }
 
+static void close_lines_file(struct fs *fs, struct handle *h)
+{
+	range_close(fs, h);
+	consume_close(fs, h);
+}
+
+static void close_window_file(struct fs *fs, struct handle *h)
+{
+	range_close(fs, h);
+	window_close(fs, h);
+}
+
 const struct file_ops plain_file_ops = {
 	.open = open_plain_file,
 	.release = consume_close,
@@ -723,26 +735,28 @@ const struct file_ops plain_file_ops = {
 
 const struct file_ops lines_file_ops = {
 	.open = open_lines_file,
-	.release = consume_close,
+	.release = close_lines_file,
 	.read = begin_read,
 	.fsync = produce_fsync,
 	.reopen = reopen_logs,
 	.save = consume_put_place,
 	.resume = consume_resume,
 	.try_read = try_lines,
+	.try_read_range = range_read,
 	.range = &bytes_range_reader,
 	.is_readable = lines_ready,
 };
 
 const struct file_ops window_file_ops = {
 	.open = open_window_file,
-	.release = window_close,
+	.release = close_window_file,
 	.read = begin_read,
 	.fsync = produce_fsync,
 	.reopen = reopen_logs,
 	.save = window_put,
 	.resume = window_resume,
 	.try_read = window_read,
+	.try_read_range = range_read,
 	.range = &window_range_reader,
 	.is_readable = window_ready,
 };

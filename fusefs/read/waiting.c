@@ -4,7 +4,6 @@
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/file_ops.h"
-#include "fusefs/read/range.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -89,7 +88,7 @@ static struct parked *park_read(struct fs *fs, fuse_req_t req, struct handle *h,
 	p->flags = flags;
 	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. Partition files and
 	 * ranges never wait for new records, so this wait is bounded. */
-	if (is_new && !((h->mode == READ_PLAIN || range_size(h)) && flags & READ_MAPPED))
+	if (is_new && !((h->mode == READ_PLAIN || h->range) && flags & READ_MAPPED))
 		fuse_req_interrupt_func(req, on_interrupt, p);
 	return p;
 }
@@ -192,7 +191,7 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	if (h->is_resumed && !open_again(fs, req, h, size, off, flags, p))
 		return;
 	was = part_may_block(fs->parts, p && p->tries >= WARM_TRIES_MAX);
-	(h->range ? range_read : h->ops->try_read)(fs, req, h, size, off, flags, p);
+	(h->range ? h->ops->try_read_range : h->ops->try_read)(fs, req, h, size, off, flags, p);
 	part_may_block(fs->parts, was);
 }
 
