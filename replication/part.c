@@ -85,9 +85,10 @@ void parts_free(struct parts *all)
 		opening_free(LIST_ENTRY(pos, struct opening, link));
 	waiters_free(&all->turns);
 	waiters_free(&all->held);
-	/* The disk has stopped, so these reads will never complete. */
+	/* The disk has stopped, so these reads and the save will never complete. */
 	LIST_FOREACH_SAFE(pos, tmp, &all->reads)
 		free(LIST_ENTRY(pos, struct part_read, link));
+	part_kept_drop(all);
 	parts_trim_free(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->retired)
 		free(LIST_ENTRY(pos, struct part_replica, link));

@@ -198,6 +198,8 @@ void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term);
 bool part_kept_metadata(const struct parts *all, uint64_t *ret_index, uint64_t *ret_term);
 /* Saves the high watermarks periodically. */
 void part_kept_step(struct parts *all);
+/* Frees the state of the current save, if any. The disk must no longer use it. */
+void part_kept_drop(struct parts *all);
 /* Handles a finished save. Returns false if the request is not a save. */
 bool part_kept_on_disk(struct parts *all, struct disk_req *req);
 

@@ -187,6 +187,15 @@ void part_kept_step(struct parts *all)
 	free(s);
 }
 
+void part_kept_drop(struct parts *all)
+{
+	if (!all->saving)
+		return;
+	buf_fini(&all->saving->bytes);
+	free(all->saving);
+	all->saving = NULL;
+}
+
 bool part_kept_on_disk(struct parts *all, struct disk_req *req)
 {
 	struct kept_save *s = all->saving;
@@ -196,9 +205,7 @@ bool part_kept_on_disk(struct parts *all, struct disk_req *req)
 	if (s->err)
 		LOG_AT(LOG_WARN, WATERMARKS_PATH, s->err, "cannot be written");
 	all->has_unsaved |= s->err != 0;
-	buf_fini(&s->bytes);
-	free(s);
-	all->saving = NULL;
+	part_kept_drop(all);
 	return true;
 }
 
