@@ -87,7 +87,10 @@ static void ask_open(struct turns *t, int flags)
 
 static void ask_read(struct turns *t)
 {
-	struct fuse_read_in in = { .fh = t->fh[0], .size = 4096 };
+	/* The kernel names a lock owner for read(), and none for a page fault. */
+	struct fuse_read_in in = {
+		.fh = t->fh[0], .size = 4096, .read_flags = FUSE_READ_LOCKOWNER, .lock_owner = 1
+	};
 
 	ask(t, FUSE_READ, t->file, &in, sizeof(in), "");
 }
