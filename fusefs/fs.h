@@ -341,8 +341,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret);
 /*
  * A fresh node of what's kind; takes refs of its topic and group (either may be NULL). -ENOMEM. A
  * stream is only read and has no size, so its lookups share a node if the last one is still
- * known. The oldest node that nobody has open goes where there are
- * IDLE_NODES_MAX.
+ * known. If IDLE_NODES_MAX nodes are idle, this releases the oldest of them first.
  */
 MUST_CHECK int node_new(struct fs *fs, const struct where *what, const struct view *view,
 			const char *name, uint64_t *ret_nodeid);
