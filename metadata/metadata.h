@@ -148,6 +148,7 @@ struct metadata_balance {
 	uint32_t started_cnt; /* its reassignments so far */
 	uint32_t left_cnt;    /* those that are planned and not started */
 	bool spreads_hosts;   /* BALANCE_SPREAD_HOSTS was applied */
+	bool wants_shards;    /* BALANCE_SHARD was applied, and METADATA_SPREAD was not yet */
 };
 
 /* What a command came to. */
@@ -261,6 +262,8 @@ uint64_t metadata_forwarder_life(const struct metadata *md, const uint8_t direct
 
 /* Whether a broker has ever joined; a single one only registers, and places no partitions. */
 bool metadata_is_cluster(const struct metadata *md);
+/* The number of brokers that can host replicas. */
+uint32_t metadata_keeper_cnt(const struct metadata *md);
 /* Whether each partition of __consumer_offsets has its own coordinator. This is never undone. */
 bool metadata_is_spread(const struct metadata *md);
 /* Whether one broker must lead all partitions of the topic. */

@@ -7,6 +7,9 @@
 
 #include <errno.h>
 
+#define FLAG_HOSTS 1U
+#define FLAG_SHARDS 2U
+
 const struct metadata_balance *metadata_balance(const struct metadata *md)
 {
 	return &md->balance;
@@ -40,22 +43,27 @@ void metadata_move_balance(struct metadata *md, const struct metadata_cmd *cmd,
 		break;
 	case BALANCE_FINISH:
 	case BALANCE_CANCEL:
-		*b = (struct metadata_balance){ .spreads_hosts = b->spreads_hosts };
+		*b = (struct metadata_balance){ .spreads_hosts = b->spreads_hosts,
+						.wants_shards = b->wants_shards };
 		break;
 	case BALANCE_SPREAD_HOSTS:
 		b->spreads_hosts = true;
+		break;
+	case BALANCE_SHARD:
+		b->wants_shards = !md->is_spread;
 		break;
 	}
 }
 
 bool metadata_has_balance(const struct metadata *md)
 {
-	return md->balance.run || md->balance.spreads_hosts;
+	return md->balance.run || md->balance.spreads_hosts || md->balance.wants_shards;
 }
 
 void metadata_put_balance(struct buf *out, const struct metadata *md)
 {
-	buf_put_u8(out, md->balance.spreads_hosts);
+	buf_put_u8(out, (md->balance.spreads_hosts ? FLAG_HOSTS : 0) |
+				(md->balance.wants_shards ? FLAG_SHARDS : 0));
 	buf_put_le64(out, md->balance.run);
 	buf_put_le32(out, md->balance.started_cnt);
 	buf_put_le32(out, md->balance.left_cnt);
@@ -64,14 +72,15 @@ void metadata_put_balance(struct buf *out, const struct metadata *md)
 int metadata_get_balance(struct cursor *c, struct metadata *md)
 {
 	struct metadata_balance *b = &md->balance;
-	uint8_t spreads_hosts = cur_get_u8(c);
+	uint8_t flags = cur_get_u8(c);
 
-	b->spreads_hosts = spreads_hosts;
+	b->spreads_hosts = flags & FLAG_HOSTS;
+	b->wants_shards = flags & FLAG_SHARDS;
 	b->run = cur_get_le64(c);
 	b->started_cnt = cur_get_le32(c);
 	b->left_cnt = cur_get_le32(c);
-	if (spreads_hosts > 1 || b->run > md->applied_index ||
-	    (!b->run && (b->started_cnt || b->left_cnt)) ||
+	if (flags > (FLAG_HOSTS | FLAG_SHARDS) || (b->wants_shards && md->is_spread) ||
+	    b->run > md->applied_index || (!b->run && (b->started_cnt || b->left_cnt)) ||
 	    (metadata_has_balance(md) && !md->is_cluster))
 		return -EBADMSG;
 	return 0;

@@ -314,7 +314,7 @@ static int get_balance(struct cursor *c, struct metadata_cmd *cmd)
 	cmd->run = cur_get_le64(c);
 	cmd->left_cnt = cur_get_le32(c);
 	get_assignments(c, cmd);
-	return cmd->action > BALANCE_SPREAD_HOSTS ? -EPROTONOSUPPORT : 0;
+	return cmd->action > BALANCE_SHARD ? -EPROTONOSUPPORT : 0;
 }
 
 static bool can_assign(enum metadata_kind kind)

@@ -124,6 +124,7 @@ enum balance_action {
 	BALANCE_MOVE,	      /* the controller starts some reassignments of its plan */
 	BALANCE_FINISH,	      /* the controller has completed its plan */
 	BALANCE_SPREAD_HOSTS, /* from now on, placement avoids two replicas on one host */
+	BALANCE_SHARD,	      /* asks the transaction coordinator to propose METADATA_SPREAD */
 };
 
 /* Which changes a subject accepts. */

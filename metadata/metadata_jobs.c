@@ -277,6 +277,7 @@ void metadata_spread(struct metadata *md, const struct metadata_cmd *cmd)
 	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
 
 	md->is_spread = true;
+	md->balance.wants_shards = false;
 	for (uint32_t i = 0; i < t->partition_cnt; i++) {
 		struct metadata_assign a = { .partition = i };
 		struct metadata_partition chosen = { 0 };

@@ -44,8 +44,9 @@
  *   of version 8, which is written only while the registry uses features of wire version 6:
  *   all of version 7, then the section that metadata_registry.c describes
  *
- *   of version 9, which is written only during a rebalance or if placement considers hosts:
- *   all of version 8, then u8 1 if it considers hosts, u64 run, u32 moves started, u32 moves left
+ *   of version 9, which is written only during a rebalance, if placement considers hosts (flag 1),
+ *   or if a spread is requested (flag 2): all of version 8, then u8 flags, u64 run, u32 moves
+ *   started, u32 moves left
  *
  *   of version 10, which is written once the groups are spread: all of version 9
  *

@@ -178,8 +178,6 @@ uint8_t metadata_electable(const struct metadata *md, const struct metadata_part
 
 /* ---- Which brokers: metadata_placement.c ---- */
 
-/* Those that keep partitions. */
-uint32_t metadata_keeper_cnt(const struct metadata *md);
 /* Replicas and leaders are spread evenly: whose turn it is. */
 uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t);
 /* Who gets the next replica of a partition that has fewer than there are such brokers. It may have

@@ -32,7 +32,7 @@ struct control {
 	unsigned elect_cnt;
 	const struct be_topic *elected; /* topic of the last elect line; NULL: all */
 	struct control_job job;
-	unsigned job_cnt; /* number of add, drain, rebalance and remove lines */
+	unsigned job_cnt; /* number of add, drain, rebalance, remove and spread lines */
 	char kafka[METADATA_STR_MAX + 1];
 	bool has_kafka;
 };
@@ -175,6 +175,12 @@ static int rebalance(struct control *c, char **args)
 	return take_job(c, METADATA_BALANCE, NULL);
 }
 
+static int spread(struct control *c, char **args)
+{
+	(void)args;
+	return take_job(c, METADATA_SPREAD, NULL);
+}
+
 static int check_offset(struct control *c, struct be_partition *p, const char *word, int64_t *ret)
 {
 	int64_t offset = number(word), end;
@@ -313,6 +319,7 @@ static const struct control_command {
 	{ "reload", 0, "reload", reload },
 	{ "reload-result", 0, "reload-result", reload_result },
 	{ "remove", 1, "remove ID", remove_broker },
+	{ "spread", 0, "spread", spread },
 	{ "unique", 0, "unique", reject_unique },
 };
 
@@ -320,7 +327,7 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[300] = "";
+	char known[320] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
@@ -378,11 +385,12 @@ static int submit_cluster_change(struct control *c, struct completion *token)
 	if (!c->elect_cnt && !c->job.kind)
 		return 0;
 	if (c->elect_cnt + c->job_cnt + is_assigned + is_trimmed > 1)
-		return REJECT(c, -EINVAL, "%s in its write",
-			      c->elect_cnt ? "elect must be the only command"
-			      : c->job_cnt
-				      ? "add, drain, rebalance or remove must be the only command"
-				      : "reassign cannot be combined with other commands");
+		return REJECT(
+			c, -EINVAL, "%s in its write",
+			c->elect_cnt ? "elect must be the only command"
+			: c->job_cnt
+				? "add, drain, rebalance, remove or spread must be the only command"
+				: "reassign cannot be combined with other commands");
 	return c->elect_cnt ? control_elect(c->b, c->elected, token, c->why)
 			    : control_job(c->b, &c->job, token, c->why);
 }

@@ -22,7 +22,7 @@ MUST_CHECK int control_elect(struct broker *b, const struct be_topic *t, struct 
 
 /* A requested reassignment or membership change. */
 struct control_job {
-	enum metadata_kind kind; /* METADATA_ASSIGN, _ADD, _DRAIN, _REMOVE or _BALANCE; 0: none */
+	enum metadata_kind kind; /* METADATA_ASSIGN to _REMOVE, _BALANCE or _SPREAD; 0: none */
 	enum { REBALANCE_START, REBALANCE_DRY_RUN, REBALANCE_CANCEL } rebalance;
 	uint32_t node;
 	char address[METADATA_STR_MAX + 1];

@@ -1,12 +1,13 @@
 /*
- * `reassign`, `rebalance`, `add`, `drain` and `remove` in a cluster, and their progress lines in
- * cluster/control. The metadata state machine has the rules (metadata/metadata_jobs.c). This file
- * adds the information that it lacks: addresses, the state of the voters, and the progress of
- * replication.
+ * `reassign`, `rebalance`, `add`, `drain`, `remove` and `spread` in a cluster, and their progress
+ * lines in cluster/control. The metadata state machine has the rules (metadata/metadata_jobs.c).
+ * This file adds the information that it lacks: addresses, the state of the voters, and the
+ * progress of replication.
  */
 #include "base/log.h"
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/coordinator/coordinator.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -59,6 +60,19 @@ static int rebalance(struct broker *b, const struct control_job *job, struct com
 	return r ? REJECT(why, r, "%s", message) : cluster_dry_run(b->host.cluster, token, why);
 }
 
+/* Only records the request. The transaction coordinator chooses the moment of the switch. */
+static int spread(struct broker *b, struct completion *token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_BALANCE, .action = BALANCE_SHARD };
+
+	if (metadata_is_spread(metalog_state(b->host.meta)))
+		return 0;
+	if (!coordinator_can_spread(&b->host))
+		return REJECT(why, -EINVAL, "spread requires that %s has 2 to %u partitions",
+			      OFFSETS_TOPIC, GROUP_SHARDS_MAX);
+	return broker_propose(b, &cmd, token, why);
+}
+
 int control_job(struct broker *b, const struct control_job *job, struct completion *token,
 		struct be_why *why)
 {
@@ -73,6 +87,8 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 
 	if (job->kind == METADATA_BALANCE)
 		return rebalance(b, job, token, why);
+	if (job->kind == METADATA_SPREAD)
+		return spread(b, token, why);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", job->address);
 	r = metadata_check(md, &cmd, message);
 	if (r)
@@ -184,6 +200,8 @@ void control_jobs(struct broker *b, struct buf *out)
 	}
 	if (metadata_balance(md)->run)
 		put_rebalance(md, out);
+	if (metadata_balance(md)->wants_shards)
+		buf_put_str(out, "spread\n");
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
 		if (mt->partitions)
 			put_assigned(b, mt, out);

@@ -48,7 +48,9 @@ void coordinator_place(struct coordinator *c);
  * shard 0 also coordinates the transactions. */
 uint32_t coordinator_node(void *ctx, uint32_t shard, bool is_asked);
 uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g);
-/* Whether the cluster has enough groups to spread them, and is upgraded. */
+/* Whether the number of partitions of __consumer_offsets allows a spread. */
+bool coordinator_can_spread(struct host *host);
+/* Whether the cluster is upgraded, and is large enough for a spread or was asked for one. */
 bool coordinator_wants_spread(const struct coordinator *c);
 /* Queues a request of the transaction coordinator (coordinator_holds.c). */
 void coordinator_on_hold(struct coordinator *c, uint32_t node, const struct hold_message *m);

@@ -17,6 +17,8 @@
 
 /* With fewer groups, one coordinator is enough, and commits their transactions faster. */
 #define SPREAD_GROUPS_MIN 64U
+/* A cluster of this size is meant for more load than one coordinator can carry. */
+#define SPREAD_BROKERS_MIN 6U
 
 int coord_refuse_away(const struct coordinator *c, const struct coord_group *g, struct be_why *why)
 {
@@ -57,14 +59,23 @@ uint32_t coord_shard_cnt(void *ctx)
 	return coordinator_of(ctx)->shard_cnt;
 }
 
+bool coordinator_can_spread(struct host *host)
+{
+	const struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
+	int64_t cnt = t ? t->part_cnt : host->options->config.offsets_partitions;
+
+	return cnt > 1 && cnt <= GROUP_SHARDS_MAX;
+}
+
 bool coordinator_wants_spread(const struct coordinator *c)
 {
-	const struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
+	const struct metadata *md = metalog_state(c->host->meta);
 	const struct host *host = c->host;
 	uint32_t node;
 
-	return c->group_cnt >= SPREAD_GROUPS_MIN && t->part_cnt > 1 &&
-	       t->part_cnt <= GROUP_SHARDS_MAX &&
+	return (c->group_cnt >= SPREAD_GROUPS_MIN || metadata_balance(md)->wants_shards ||
+		metadata_keeper_cnt(md) >= SPREAD_BROKERS_MIN) &&
+	       coordinator_can_spread(c->host) &&
 	       host->ops->wire_version(host, &node) >= SPREAD_WIRE_VERSION &&
 	       host->ops->mounts_version(host) >= SPREAD_WIRE_VERSION;
 }
@@ -148,6 +159,12 @@ void coordinator_place(struct coordinator *c)
 {
 	const struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
 
+	/* The switch needs a coordinator, even if the cluster has only resumable producers. */
+	if (!t && c->host->fs && c->host->ops->controller(c->host) == c->host->options->node &&
+	    (metadata_balance(metalog_state(c->host->meta))->wants_shards ||
+	     host_topic_find(c->host, "__transaction_state")) &&
+	    coordinator_wants_spread(c))
+		coord_make_topic(c);
 	if (t && c->shard_cnt < t->part_cnt && metadata_is_spread(metalog_state(c->host->meta))) {
 		tenure_resign(&c->shards[0]);
 		coord_set_shards(c, t->part_cnt);

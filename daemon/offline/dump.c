@@ -384,8 +384,8 @@ static void put_overrides(struct buf *b, const struct metadata_cmd *c)
 
 static void put_balance(struct buf *b, const struct metadata_cmd *c)
 {
-	static const char *const actions[] = { "start", "cancel", "move", "finish",
-					       "spread-hosts" };
+	static const char *const actions[] = { "start",	 "cancel",	 "move",
+					       "finish", "spread-hosts", "shard" };
 
 	put_str(b, "action", actions[c->action]);
 	put_i64(b, "run", (int64_t)c->run);

@@ -43,6 +43,7 @@ with Broker("--node", "42", "--rack", "r1"):
                        (b"elect t\nremove 42\n", "EINVAL"), (b"elect t\nelect nope", "ENOENT"),
                        (b"elect t\0", "EINVAL"), (b"elect " + b" " * 600 + b"t", "EINVAL"),
                        (b"rebalance", "EINVAL"), (b"rebalance dry-run", "EINVAL"),
+                       (b"spread", "EINVAL"),
                        (b"remove 42", "EINVAL"), (b"drain 42 please", "EINVAL")):
         assert_errno(name, control, text)
     assert_errors_line(r" EINVAL uid=\d+ pid=\d+ tid=\d+ cluster/control: ")
