@@ -1,11 +1,19 @@
 /*
- * Resumable producers, as the mount uses them. In a cluster, every call except node() is made on
- * the producer coordinator. backend.h has the calling conventions.
+ * Resumable producers, as the mount uses them. In a cluster, every call about a producer is made on
+ * the coordinator of its topic's shard. backend.h has the calling conventions.
  */
 #ifndef TOPICFS_FUSEFS_BACKEND_PRODUCERS_H
 #define TOPICFS_FUSEFS_BACKEND_PRODUCERS_H
 
+#include "base/hash.h"
 #include "fusefs/backend.h"
+
+/* A topic's producers belong to the shard with this hash modulo the number of shards. The hash is
+ * of the name, because requests are forwarded by path and the topic may have been recreated. */
+static inline uint32_t producer_shard_hash(const struct be_topic *t)
+{
+	return (uint32_t)hash_murmur2(t->name, strlen(t->name)) & INT32_MAX;
+}
 
 /* The producer topics/T/producers/ID. The pointer stays valid while the producer is open. */
 struct be_producer {
@@ -20,9 +28,12 @@ struct be_producer {
 struct producer_backend {
 	void *ctx;
 
-	/* The node ID of the producer coordinator, or 0 if there is none at the moment. is_asked
-	 * means that a request is waiting for one. */
-	uint32_t (*node)(void *ctx, bool is_asked);
+	/* The number of shards. It starts at 1 and rises at most once, to GROUP_SHARDS_MAX or less.
+	 */
+	uint32_t (*shard_cnt)(void *ctx);
+	/* The node ID of a shard's coordinator, or 0 if there is none at the moment. is_asked means
+	 * that a request is waiting for one. */
+	uint32_t (*node)(void *ctx, uint32_t shard, bool is_asked);
 	/* Copies the producer's state to *ret. Returns -ENOENT for an invalid name, -EAGAIN while
 	 * the log is being recovered, or another errno with why. After -EINPROGRESS from this or
 	 * any call below, wait with begin() and retry. */

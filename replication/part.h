@@ -134,8 +134,9 @@ struct parts;
 struct part_events {
 	void *ctx;
 	int64_t (*now_ms)(void *ctx); /* the time for an append; the round's time may be older */
-	/* The newest known term of the owner of resumable producers, or -1. */
-	int32_t (*term)(void *ctx);
+	/* The newest known term of the coordinator that may append to p with part_send_for(), or
+	 * -1. It never decreases. */
+	int32_t (*term)(void *ctx, const struct be_partition *p);
 	/* The end of the view has risen. If is_late is set, the append is part of an operation that
 	 * readers must not interrupt, so they are woken afterwards. */
 	void (*on_risen)(void *ctx, struct be_partition *p, bool is_late);

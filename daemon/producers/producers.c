@@ -554,7 +554,7 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 
 /* Returns the coordinator's node ID, or 0 if there is none. This broker is not the coordinator
  * until it has loaded the producers. */
-static uint32_t node_of(void *ctx, bool is_asked)
+static uint32_t node_of(void *ctx, uint32_t shard, bool is_asked)
 {
 	struct host *host = ctx;
 	struct producers *all = host->producers;
@@ -564,8 +564,14 @@ static uint32_t node_of(void *ctx, bool is_asked)
 	return tenure_node(&all->tenure);
 }
 
+static uint32_t shard_cnt(void *ctx)
+{
+	return 1;
+}
+
 void producers_backend(struct producer_backend *ret)
 {
+	ret->shard_cnt = shard_cnt;
 	ret->node = node_of;
 	ret->size = size_of;
 	ret->next = next;

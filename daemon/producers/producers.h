@@ -40,7 +40,7 @@ void producers_keep(struct producers *all);
 /* In a cluster, takes or gives up the coordinator role when __transaction_state changes leader. */
 void producers_place(struct producers *all);
 /* The coordinator's term, which is the leader epoch of __transaction_state; -1 if there is none. */
-int32_t producers_term(void *ctx);
+int32_t producers_term(void *ctx, const struct be_partition *p);
 /* Fills in the mount's table of producer operations. */
 void producers_backend(struct producer_backend *ret);
 /* Creates PRODUCERS_TOPIC. Returns -EINPROGRESS or an error. */

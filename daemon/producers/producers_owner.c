@@ -35,7 +35,7 @@ static struct be_partition *home_of(struct host *host)
 	return t ? t->parts[0] : NULL;
 }
 
-int32_t producers_term(void *ctx)
+int32_t producers_term(void *ctx, const struct be_partition *p)
 {
 	struct be_partition *home = home_of(ctx);
 

@@ -21,7 +21,7 @@
 struct remote;
 
 /* A session number includes its *role*. The lowest bit is an enum remote_for. The highest bits are
- * the shard plus 1 once the groups are spread, and otherwise 0. */
+ * the shard plus 1, or 0 while there is only one shard. */
 enum remote_for { REMOTE_FOR_GROUPS, REMOTE_FOR_PRODUCERS, REMOTE_FOR_CNT };
 #define REMOTE_SHARD_SHIFT 50
 #define REMOTE_ROLE_MASK (UINT64_MAX << REMOTE_SHARD_SHIFT | 1)

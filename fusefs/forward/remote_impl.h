@@ -8,6 +8,12 @@
 
 #include <linux/fuse.h>
 
+/* Selects a coordinator. The shard is the hash modulo the number of shards. */
+struct remote_key {
+	enum remote_for what;
+	uint32_t hash;
+};
+
 /* An open file whose requests are forwarded. */
 struct remote_file {
 	struct remote *r;
@@ -16,6 +22,7 @@ struct remote_file {
 	struct fuse_in_header who; /* the process that opened it */
 	struct buf caller;	   /* its name and groups, as last sent; empty: not known */
 	uint32_t flags;
+	uint32_t hash;	   /* selects its shard */
 	uint64_t fh;	   /* the handle on the coordinator; 0: not open there */
 	bool is_opening;   /* the open, or the replay of `join`, is in flight */
 	bool is_refused;   /* reopening it on the coordinator failed */
@@ -58,7 +65,7 @@ struct remote_req {
 struct remote {
 	struct fs *fs;
 	enum remote_for what;
-	/* Only in the first one: shards 1 and above. Owned. */
+	/* Only in shard 0: shards 1 and above. Owned. */
 	struct remote *shards;
 	uint32_t shard_cnt;
 	uint32_t node;	  /* the coordinator; 0: none */
@@ -78,10 +85,10 @@ struct remote {
 struct remote *remote_at(const struct fs *fs, uint32_t idx);
 /* The connection of that session, or NULL. */
 struct remote *remote_of_session(const struct fs *fs, uint64_t session);
-/* The hash that selects the shard for a file. g may be NULL. */
-uint32_t remote_hash(enum node_kind kind, const struct be_group *g);
-struct remote *remote_of(const struct fs *fs, enum node_kind kind, const struct be_group *g);
-/* Once the groups are spread, moves the open files and requests to their shards. */
+struct remote_key remote_key(const struct where *w);
+struct remote_key remote_file_key(const struct handle *h);
+struct remote *remote_of(const struct fs *fs, struct remote_key key);
+/* When the number of shards has risen, moves the open files and requests to their shards. */
 void remote_spread(struct fs *fs);
 
 /* Starts a session with `node`. All state on the previous coordinator is treated as lost. */

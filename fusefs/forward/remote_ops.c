@@ -56,8 +56,10 @@ void remote_put_caller(struct buf *b, const struct remote_req *a)
 
 /* ---- Requests for open files ---- */
 
-static struct remote_file *remote_file_new(struct remote *r, struct handle *h, uint32_t flags)
+static struct remote_file *remote_file_new(struct fs *fs, struct handle *h, uint32_t flags)
 {
+	struct remote_key key = remote_file_key(h);
+	struct remote *r = remote_of(fs, key);
 	struct remote_file *f = calloc(1, sizeof(*f));
 	char path[PATH_LEN];
 
@@ -73,6 +75,7 @@ static struct remote_file *remote_file_new(struct remote *r, struct handle *h, u
 	f->r = r;
 	f->h = h;
 	f->flags = flags;
+	f->hash = key.hash;
 	buf_init(&f->join);
 	list_init(&f->link);
 	list_put(&r->files, &f->link);
@@ -110,8 +113,8 @@ static bool is_remote_kind(enum node_kind kind)
 /* Whether the calling process has a forwarded stream of this group. */
 static bool is_member_there(const struct fs *fs, fuse_req_t req, const struct be_group *g)
 {
-	const struct remote *r =
-		fs->remote && !fs_is_guest(fs) ? remote_of(fs, NODE_STREAM, g) : NULL;
+	struct remote_key key = { REMOTE_FOR_GROUPS, g ? g->hash : 0 };
+	const struct remote *r = fs->remote && !fs_is_guest(fs) ? remote_of(fs, key) : NULL;
 	struct fuse_in_header who = { 0 };
 
 	if (!r || list_is_empty(&r->files))
@@ -147,7 +150,7 @@ static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle 
 
 	if (h->ops == &remote_file_ops)
 		return h->priv;
-	f = remote_file_new(remote_of(fs, h->kind, h->group), h, flags);
+	f = remote_file_new(fs, h, flags);
 	if (!f)
 		return NULL;
 	remote_set_who(req, &f->who);
@@ -165,17 +168,16 @@ static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle 
 
 void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
 {
-	struct remote *r = remote_of(fs, h->kind, h->group);
-	struct remote_file *f = remote_file_new(r, h, (uint32_t)flags);
+	struct remote_file *f = remote_file_new(fs, h, (uint32_t)flags);
 
 	if (f) {
 		attach(fs, h, f);
 		remote_set_who(req, &f->who);
-		remote_transaction_who(r, f);
+		remote_transaction_who(f->r, f);
 	} else {
 		fuse_reply_err(req, ENOMEM);
 	}
-	if (!f || !remote_open_there(r, f, req))
+	if (!f || !remote_open_there(f->r, f, req))
 		handle_free(fs, h);
 }
 
@@ -378,8 +380,7 @@ static int restore_saved(struct fs *fs, struct remote_file *f)
 static int remote_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 			 const struct be_caller *c)
 {
-	struct remote_file *f =
-		remote_file_new(remote_of(fs, h->kind, h->group), h, (uint32_t)saved->flags);
+	struct remote_file *f = remote_file_new(fs, h, (uint32_t)saved->flags);
 	int r;
 
 	if (!f)
@@ -506,7 +507,8 @@ static struct remote_req *forward_path(struct fs *fs, fuse_req_t req, uint32_t o
 				       const struct where *dir, uint64_t nodeid, const char *name,
 				       const void *body, size_t len)
 {
-	struct remote *r = remote_of(fs, dir->kind, dir->group);
+	struct remote_key key = remote_key(dir);
+	struct remote *r = remote_of(fs, key);
 	struct remote_req *a = remote_ask(r, req, NULL, opcode, body, len);
 	char path[PATH_LEN];
 
@@ -518,7 +520,7 @@ static struct remote_req *forward_path(struct fs *fs, fuse_req_t req, uint32_t o
 	a->path = strdup(path);
 	a->name = name ? strdup(name) : NULL;
 	a->head.nodeid = nodeid;
-	a->hash = remote_hash(dir->kind, dir->group);
+	a->hash = key.hash;
 	if (a->path && (a->name || !name))
 		return a;
 	fuse_reply_err(req, ENOMEM);

@@ -38,53 +38,80 @@ void remote_free(struct fs *fs)
 	for (uint32_t i = 0; (r = remote_at(fs, i)); i++)
 		LIST_FOREACH_SAFE(pos, tmp, &r->files)
 			remote_file_free(LIST_ENTRY(pos, struct remote_file, link));
-	free(fs->remote->shards);
+	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++)
+		free(fs->remote[i].shards);
 	free(fs->remote);
 	fs->remote = NULL;
 }
 
-static struct remote *shard_at(const struct fs *fs, uint32_t shard)
+static struct remote *shard_at(struct remote *first, uint32_t shard)
 {
-	if (shard >= fs->remote->shard_cnt)
+	if (shard >= first->shard_cnt)
 		return NULL;
-	return shard ? &fs->remote->shards[shard - 1] : fs->remote;
+	return shard ? &first->shards[shard - 1] : first;
 }
 
 struct remote *remote_at(const struct fs *fs, uint32_t idx)
 {
-	return idx < REMOTE_FOR_CNT ? &fs->remote[idx] : shard_at(fs, idx - REMOTE_FOR_CNT + 1);
+	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++) {
+		if (idx < fs->remote[i].shard_cnt)
+			return shard_at(&fs->remote[i], idx);
+		idx -= fs->remote[i].shard_cnt;
+	}
+	return NULL;
 }
 
 struct remote *remote_of_session(const struct fs *fs, uint64_t session)
 {
 	uint32_t tag = (uint32_t)(session >> REMOTE_SHARD_SHIFT);
 
-	return tag ? shard_at(fs, tag - 1) : &fs->remote[session & 1];
+	return shard_at(&fs->remote[session & 1], tag ? tag - 1 : 0);
 }
 
-uint32_t remote_hash(enum node_kind kind, const struct be_group *g)
+static bool is_of_producers(enum node_kind kind)
 {
-	return g && kind != NODE_TRANSACTION_GROUP ? g->hash : 0;
+	return kind == NODE_PRODUCER || kind == NODE_PRODUCERS;
 }
 
-struct remote *remote_of(const struct fs *fs, enum node_kind kind, const struct be_group *g)
+struct remote_key remote_key(const struct where *w)
 {
-	if (kind == NODE_PRODUCER || kind == NODE_PRODUCERS)
-		return &fs->remote[REMOTE_FOR_PRODUCERS];
-	return shard_at(fs, remote_hash(kind, g) % fs->remote->shard_cnt);
+	if (is_of_producers(w->kind))
+		return (struct remote_key){ REMOTE_FOR_PRODUCERS, producer_shard_hash(w->topic) };
+	return (struct remote_key){ REMOTE_FOR_GROUPS, w->group && w->kind != NODE_TRANSACTION_GROUP
+							       ? w->group->hash
+							       : 0 };
 }
 
-/* A session from before the groups were spread has no coordinator afterwards, and vice versa. */
+struct remote_key remote_file_key(const struct handle *h)
+{
+	return remote_key(&(struct where){ .kind = h->kind, .topic = h->topic, .group = h->group });
+}
+
+struct remote *remote_of(const struct fs *fs, struct remote_key key)
+{
+	struct remote *first = &fs->remote[key.what];
+
+	return shard_at(first, key.hash % first->shard_cnt);
+}
+
+static uint32_t shard_cnt(const struct fs *fs, enum remote_for what)
+{
+	return what == REMOTE_FOR_PRODUCERS ? fs->producers->shard_cnt(fs->producers->ctx)
+					    : fs->groups->shard_cnt(fs->groups->ctx);
+}
+
+/* A session from before the spread has no coordinator afterwards, and vice versa. */
 uint32_t remote_node(const struct fs *fs, uint64_t session, bool is_asked)
 {
-	uint32_t tag = (uint32_t)(session >> REMOTE_SHARD_SHIFT), cnt;
+	enum remote_for what = (enum remote_for)(session & 1);
+	uint32_t tag = (uint32_t)(session >> REMOTE_SHARD_SHIFT), cnt = shard_cnt(fs, what);
+	uint32_t shard = tag ? tag - 1 : 0;
 
-	if (session & REMOTE_FOR_PRODUCERS)
-		return fs->producers->node(fs->producers->ctx, is_asked);
-	cnt = fs->groups->shard_cnt(fs->groups->ctx);
 	if (!tag != (cnt == 1) || tag > cnt)
 		return 0;
-	return fs->groups->node(fs->groups->ctx, tag ? tag - 1 : 0, is_asked);
+	return what == REMOTE_FOR_PRODUCERS
+		       ? fs->producers->node(fs->producers->ctx, shard, is_asked)
+		       : fs->groups->node(fs->groups->ctx, shard, is_asked);
 }
 
 bool remote_is_away(const struct fs *fs, const struct be_group *g)
@@ -96,10 +123,10 @@ bool remote_is_away(const struct fs *fs, const struct be_group *g)
 		       fs->be.node;
 }
 
-void remote_spread(struct fs *fs)
+static void spread(struct remote *first)
 {
-	uint32_t cnt = fs->groups->shard_cnt(fs->groups->ctx);
-	struct remote *first = fs->remote;
+	struct fs *fs = first->fs;
+	uint32_t cnt = shard_cnt(fs, first->what);
 
 	if (first->shard_cnt == cnt)
 		return;
@@ -112,11 +139,11 @@ void remote_spread(struct fs *fs)
 	first->session |= 1ULL << REMOTE_SHARD_SHIFT;
 	remote_begin_session(first, 0);
 	for (uint64_t i = 1; i < cnt; i++)
-		remote_init(&first->shards[i - 1], fs, (i + 1) << REMOTE_SHARD_SHIFT);
+		remote_init(&first->shards[i - 1], fs, (i + 1) << REMOTE_SHARD_SHIFT | first->what);
 	LIST_FOREACH_SAFE(pos, tmp, &first->files) {
 		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
 
-		f->r = remote_of(fs, f->h->kind, f->h->group);
+		f->r = shard_at(first, f->hash % cnt);
 		if (f->r == first)
 			continue;
 		list_remove(pos);
@@ -124,9 +151,15 @@ void remote_spread(struct fs *fs)
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &first->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
-		struct remote *r = a->f ? a->f->r : shard_at(fs, a->hash % cnt);
+		struct remote *r = a->f ? a->f->r : shard_at(first, a->hash % cnt);
 
 		if (r != first)
 			remote_req_move(a, r);
 	}
+}
+
+void remote_spread(struct fs *fs)
+{
+	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++)
+		spread(&fs->remote[i]);
 }

@@ -23,7 +23,7 @@ static int64_t now_ms(void *ctx)
 	return NOW;
 }
 
-static int32_t term(void *ctx)
+static int32_t term(void *ctx, const struct be_partition *p)
 {
 	return ((struct world *)ctx)->term;
 }
