@@ -43,6 +43,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->reads);
 	list_init(&all->replicas);
 	list_init(&all->hosted);
+	list_init(&all->unhosted);
 	list_init(&all->retired);
 	list_init(&all->replicas_due);
 	list_init(&all->replicas_queued);
@@ -92,7 +93,6 @@ void parts_free(struct parts *all)
 	parts_trim_free(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->retired)
 		free(LIST_ENTRY(pos, struct part_replica, link));
-	serials_fini(&all->replica_serials);
 	buf_fini(&all->batches);
 	buf_fini(&all->kept);
 	free(all);
@@ -172,6 +172,19 @@ int part_open_now(struct be_partition *p, struct be_why *why)
 	r = store_plog(all->store, p->topic->name, p->topic->id, p->number, p->topic->log_config,
 		       true, &log);
 	return attach_log(p, log, r, why);
+}
+
+uint64_t parts_since(const struct parts *all)
+{
+	return all->since ? all->since : all->round;
+}
+
+uint64_t parts_begin(struct parts *all, uint64_t since)
+{
+	uint64_t was = all->since;
+
+	all->since = since;
+	return was;
 }
 
 int part_open_since(struct be_partition *p, uint64_t since, struct be_why *why)
@@ -457,10 +470,9 @@ void part_fini(struct be_partition *p)
 	p->opening = NULL;
 	free(p->open_why);
 	p->open_why = NULL;
+	part_drop_placeholders(p);
 	part_replica_free(p->replica, -ESTALE);
 	p->replica = NULL;
-	free(p->claims);
-	p->claims = NULL;
 	part_far_free(p);
 	part_once_forget(p);
 }

@@ -91,33 +91,36 @@ struct replica_fetch;
 struct replica_proposal;
 struct replica_set;
 struct append_answer;
-struct claims;
 struct append_head;
 struct look;
 struct look_answer;
 struct part_far;
 
+/* Every broker has one for each partition of the cluster, so it must stay small. */
 struct be_partition {
 	struct be_topic *topic;
 	uint32_t number;
-	bool is_open;	    /* part_open() succeeded, and the topic still exists */
-	bool may_have_lost; /* a failover in this run may have lost committed records */
+	bool is_open : 1;	/* part_open() succeeded, and the topic still exists */
+	bool may_have_lost : 1; /* a failover in this run may have lost committed records */
+	bool is_elsewhere : 1;	/* only other brokers have replicas */
 
-	/* Private to part.c. */
+	/* Private to replication/. Other code may only test the pointers against NULL. */
+	bool is_dormant : 1;		  /* replica and far are placeholders (part_placement.c) */
+	bool has_asked : 1, has_ends : 1; /* closed log: its ends were looked up, and found */
+	bool has_sequences : 1;		  /* the table is loaded up to the end of the log */
+	int open_err;			  /* error of the last open, reported to the next caller */
+	struct {
+		uint32_t leader;
+		int32_t epoch, view_epoch;
+	} dormant;
 	struct plog *log;
 	struct part_view view;	      /* as of the last part_view() */
-	bool has_asked, has_ends;     /* closed log: its start and end were looked up, and found */
 	struct opening *opening;      /* the recovery in progress, or NULL */
-	int open_err;		      /* error of the last open, reported to the next caller */
 	char *open_why;		      /* owned; the message for open_err, or NULL */
 	struct part_replica *replica; /* owned; NULL if no other broker has a replica */
-	bool is_elsewhere;	      /* only other brokers have replicas */
 	struct part_far *far;	      /* owned; remote read state, or NULL if reads are local */
-	uint64_t moved_bytes, move_bytes; /* reassignment progress, as the leader reports it */
-	struct claims *claims;	     /* owned; log end reports received as controller, or NULL */
-	int64_t first_offset;	     /* of the records appended in this run */
-	struct sequences *sequences; /* owned; NULL until the first numbered append as leader */
-	bool has_sequences;	     /* the table is loaded up to the end of the log */
+	int64_t first_offset;	      /* of the records appended in this run */
+	struct sequences *sequences;  /* owned; NULL until the first numbered append as leader */
 
 	/* For the mount: parked reads and poll handles that wait for new records, and the group
 	 * streams that are assigned this partition. */
@@ -170,6 +173,8 @@ struct part_events {
 	void (*look)(void *ctx, struct be_partition *p, uint32_t node, const struct look *l);
 	void (*seen)(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
 		     const void *data, size_t len);
+	/* Gets the current metadata of a dormant partition. Returns false if there is none. */
+	bool (*placement)(void *ctx, const struct be_partition *p, struct replica_set *ret);
 	bool (*is_reachable)(void *ctx, uint32_t node);
 	/* Whether that broker, as a leader, prompts a follower until it has a current fetch. */
 	bool (*prompts)(void *ctx, uint32_t node);
@@ -272,11 +277,14 @@ void parts_let_go(struct parts *all);
 bool parts_wait(const struct parts *all);
 
 /* Applies the current metadata of a replicated partition. Can fail with -ENOMEM. */
-MUST_CHECK int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
+MUST_CHECK int part_on_set(struct be_partition *p, uint64_t incarnation,
 			   const struct replica_set *s);
+/* The same for a partition that only other brokers host. Returns false if it is in use, and so
+ * needs part_on_set(). */
+bool part_on_dormant(struct be_partition *p, uint32_t leader, int32_t epoch);
 /* For a broker that is rejoining: makes the local replica readable, if it has one, without a leader
  * or an ISR. Harmless if repeated. -ENOMEM. */
-MUST_CHECK int part_restore(struct be_partition *p, uint32_t self, bool is_member);
+MUST_CHECK int part_restore(struct be_partition *p, bool is_member);
 /* Whether the broker has mounted with saved metadata, and is not registered yet. */
 bool parts_are_rejoining(const struct parts *all);
 /* False if no controller was heard for broker.session.timeout.ms. */
@@ -318,6 +326,10 @@ struct part_trim {
 };
 MUST_CHECK int parts_trim(struct parts *all, const struct part_trim *v, unsigned cnt,
 			  struct completion *token, struct be_why *why);
+
+/* Store and get the progress of a reassignment, as the leader reports it. */
+void part_on_move(struct be_partition *p, uint64_t bytes, uint64_t of_bytes);
+void part_move_progress(const struct be_partition *p, uint64_t *ret_bytes, uint64_t *ret_of_bytes);
 
 /* The partition's topic was deleted. Waiting requests fail with -ESTALE. */
 void part_delete(struct be_partition *p);

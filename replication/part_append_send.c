@@ -84,7 +84,7 @@ struct part_sent part_next_sent(const struct be_partition *p)
 {
 	if (!p->replica)
 		return (struct part_sent){ 0 };
-	return (struct part_sent){ all_of(p->replica)->sender, p->replica->sequence };
+	return (struct part_sent){ p->topic->all->sender, p->replica->sequence };
 }
 
 void part_send_again(struct be_partition *p, const struct part_sent *sent)
@@ -115,10 +115,11 @@ static bool make_answers(struct part_replica *pr)
 	return pr->answers;
 }
 
-static struct pending_append *pending_new(struct part_replica *pr, uint32_t cnt, bool is_lines)
+static struct pending_append *pending_new(struct be_partition *p, uint32_t cnt, bool is_lines)
 {
-	struct parts *all = all_of(pr);
-	struct pending_append *s = make_answers(pr) ? calloc(1, sizeof(*s)) : NULL;
+	struct parts *all = p->topic->all;
+	struct part_replica *pr = part_wake(p) ? NULL : p->replica;
+	struct pending_append *s = pr && make_answers(pr) ? calloc(1, sizeof(*s)) : NULL;
 
 	if (!s) {
 		all->again.sender = 0;
@@ -215,7 +216,7 @@ static int begin(struct part_replica *pr, struct pending_append *s, struct part_
 int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,
 		    uint32_t cnt, struct part_appended *ret, struct be_why *why)
 {
-	struct pending_append *s = pending_new(p->replica, cnt, true);
+	struct pending_append *s = pending_new(p, cnt, true);
 
 	if (!s)
 		return -ENOMEM;
@@ -228,7 +229,7 @@ int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt
 int part_send_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
 		      uint8_t codec, struct part_appended *ret, struct be_why *why)
 {
-	struct pending_append *s = pending_new(p->replica, cnt, false);
+	struct pending_append *s = pending_new(p, cnt, false);
 
 	if (!s)
 		return -ENOMEM;
@@ -241,7 +242,7 @@ int part_send_records(struct be_partition *p, const struct record *recs, uint32_
 int part_send_numbered(struct be_partition *p, const struct append_head *h,
 		       const struct record *recs, struct part_appended *ret, struct be_why *why)
 {
-	struct pending_append *s = pending_new(p->replica, 0, false);
+	struct pending_append *s = pending_new(p, 0, false);
 
 	if (!s)
 		return -ENOMEM;
@@ -296,7 +297,7 @@ static int wait_for(struct part_replica *pr, struct pending_append *s, enum part
 
 int part_fence(struct be_partition *p, int32_t term, struct completion *token)
 {
-	struct pending_append *s = pending_new(p->replica, 0, false);
+	struct pending_append *s = pending_new(p, 0, false);
 	struct part_appended done;
 	struct be_why why = { 0 };
 	int r;
@@ -310,18 +311,23 @@ int part_fence(struct be_partition *p, int32_t term, struct completion *token)
 
 int part_send_wait(struct be_partition *p, enum part_until until, struct completion *token)
 {
-	struct part_replica *pr = p->replica;
-	struct pending_append *s = LIST_ENTRY(pr->sendings.prev, struct pending_append, link);
-	bool is_none = list_is_empty(&pr->sendings);
+	bool is_none = p->is_dormant || list_is_empty(&p->replica->sendings);
+	struct part_replica *pr;
+	struct pending_append *s;
+	int r;
 
 	if (until == PART_TAKEN || (until != PART_STABLE && is_none))
 		return 0;
+	r = part_wake(p);
+	if (r)
+		return r;
+	pr = p->replica;
+	s = LIST_ENTRY(pr->sendings.prev, struct pending_append, link);
 	if (is_none || (until == PART_STABLE && !is_newest(pr, s))) {
 		struct part_appended done;
 		struct be_why why = { 0 };
-		int r;
 
-		s = pending_new(pr, 0, false);
+		s = pending_new(p, 0, false);
 		r = s ? begin(pr, s, &done, &why) : -ENOMEM;
 		if (r)
 			return r;
@@ -468,7 +474,7 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 	struct part_replica *pr = p->replica;
 	struct be_why why;
 
-	if (!pr)
+	if (!pr || p->is_dormant)
 		return;
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
 		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);

@@ -291,7 +291,7 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 		    const void *data, size_t len)
 {
 	struct append_answer a = { .sender = h->sender, .id = h->id };
-	struct part_replica *pr = p->replica;
+	struct part_replica *pr = part_wake(p) ? NULL : p->replica;
 	struct part_appended done = { .offset = -1 };
 	struct pending_response *due;
 	struct be_why why = { 0 };

@@ -4,7 +4,6 @@
 #ifndef TOPICFS_DAEMON_PART_IMPL_H
 #define TOPICFS_DAEMON_PART_IMPL_H
 
-#include "base/serials.h"
 #include "base/stopwatch.h"
 #include "replication/part.h"
 #include "store/store.h"
@@ -22,7 +21,7 @@ struct part_waiter {
 
 /* Describes the contents of parts.batches. Serial 0 means that they cannot be reused. */
 struct part_exported {
-	uint64_t serial; /* in parts.replica_serials */
+	uint64_t serial; /* part_replica.serial */
 	int32_t epoch;
 	int64_t offset, next; /* the range of offsets */
 	int64_t end;	      /* of the log at that time */
@@ -48,22 +47,24 @@ struct parts {
 	struct stopwatch clock;
 	struct histogram appends, syncs;
 	/* For part_replica.c. */
+	uint32_t self; /* the node ID of this broker */
 	struct list replicas;
-	struct list hosted; /* those of them that have a local log, open or not */
+	struct list hosted;   /* those of them that have a local log, open or not */
+	struct list unhosted; /* those that become dormant when they are no longer used */
 	struct list replicas_due, replicas_queued, replicas_tended; /* part_schedule.c */
 	unsigned retry_cnt;	      /* since the last periodic check */
 	bool is_full;		      /* the disk, as of that check */
 	struct list replicas_changed; /* their leaders may not have seen the new metadata */
 	struct list late;
 	struct list unsure; /* for part_read_barrier.c: replicas whose high watermark may lag */
-	struct serials replica_serials;
-	struct list retired; /* deleted replicas with outstanding operations */
-	bool drops_waiters;  /* parts_drop_waiters() */
-	bool has_lost;	     /* a replica has lost records since this broker last registered */
-	bool is_new;	     /* cluster_begin_anew() is in progress */
-	bool has_no_quorum;  /* no controller was heard for broker.session.timeout.ms */
-	bool is_rejoining;   /* mounted with saved metadata, and not registered yet */
-	struct buf batches;  /* batches being sent to another broker */
+	uint64_t replica_serial; /* of the newest replica */
+	struct list retired;	 /* deleted replicas with outstanding operations */
+	bool drops_waiters;	 /* parts_drop_waiters() */
+	bool has_lost;		 /* a replica has lost records since this broker last registered */
+	bool is_new;		 /* cluster_begin_anew() is in progress */
+	bool has_no_quorum;	 /* no controller was heard for broker.session.timeout.ms */
+	bool is_rejoining;	 /* mounted with saved metadata, and not registered yet */
+	struct buf batches;	 /* batches being sent to another broker */
 	struct part_exported exported;
 	int64_t lag_ms, timeout_ms, mono_ms, mono_us, tended_ms;
 	unsigned tended_cnt;

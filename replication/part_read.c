@@ -118,6 +118,35 @@ int part_find_lost(struct be_partition *p, int64_t offset, int32_t epoch, int64_
 	return 0;
 }
 
+uint64_t parts_far_leaders(const struct parts *all)
+{
+	return all->far_leaders;
+}
+
+int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t *ret)
+{
+	int64_t from = MIN(offset, part_far_view(p)->end), off = from;
+	const struct batch *b;
+
+	*ret = offset;
+	if (part_far_epoch(p) <= epoch)
+		return 0;
+	while (off > part_far_view(p)->start) {
+		int r = part_far_batch(p, off - 1, &b);
+
+		if (r)
+			return r;
+		/* Stop at an old epoch, or if compaction has removed the record. */
+		if (b->head.leader_epoch <= epoch || b->head.base_offset >= off)
+			break;
+		off = b->head.base_offset;
+	}
+	if (off < from)
+		*ret = off;
+	/* The view may end before the leader's log does. */
+	return off < from || from == offset ? 0 : -ENODATA;
+}
+
 uint64_t part_work(const struct be_partition *p)
 {
 	return (p->far ? part_far_work(p) : 0) + (p->log ? plog_work(p->log) : 0);

@@ -82,6 +82,8 @@ struct part_far {
 	uint32_t cap;
 };
 
+const struct part_far part_far_placeholder;
+
 static struct parts *all_of(const struct part_far *far)
 {
 	return far->part->topic->all;
@@ -97,20 +99,7 @@ static void touch(struct part_far *far)
 
 bool part_far_is_active(const struct be_partition *p)
 {
-	return p->far && !list_is_empty(&p->far->link);
-}
-
-uint64_t parts_since(const struct parts *all)
-{
-	return all->since ? all->since : all->round;
-}
-
-uint64_t parts_begin(struct parts *all, uint64_t since)
-{
-	uint64_t was = all->since;
-
-	all->since = since;
-	return was;
+	return p->far && !p->is_dormant && !list_is_empty(&p->far->link);
 }
 
 /* ---- Requests ---- */
@@ -224,8 +213,10 @@ static int ask(struct part_far *far, const struct look *l, struct question **ret
 static int ask_for(struct be_partition *p, const struct look *l, int64_t *ret)
 {
 	struct question *q = NULL;
-	int r = ask(p->far, l, &q);
+	int r = part_wake(p);
 
+	if (!r)
+		r = ask(p->far, l, &q);
 	if (q)
 		memcpy(ret, q->answer.v, sizeof(q->answer.v));
 	return r;
@@ -262,7 +253,7 @@ static void finish(struct part_far *far, struct question *q)
 static void send_out(struct part_far *far, struct look *l, unsigned *tries)
 {
 	struct parts *all = all_of(far);
-	uint32_t node = part_source_node(far->part->replica, *tries);
+	uint32_t node = part_source_node(far->part, *tries);
 
 	l->end = MAX(far->view.end, far->part->replica->acked_end);
 	if (!node)
@@ -304,10 +295,7 @@ static void step_request(struct part_far *far, struct question *q)
 /* Whether a reader waits or polls for new records. */
 static bool has_readers(const struct be_partition *p)
 {
-	if (p->topic->all->mono_ms - p->far->viewed_ms < VIEWED_MS)
-		return true;
-	return !list_is_empty(&p->waiting) || !list_is_empty(&p->feeds) ||
-	       !list_is_empty(&p->fetchers) || !list_is_empty(&p->topic->waiting);
+	return p->topic->all->mono_ms - p->far->viewed_ms < VIEWED_MS || part_has_waiters(p);
 }
 
 static void watch(struct part_far *far)
@@ -391,11 +379,13 @@ void part_far_anew(struct be_partition *p)
 
 bool part_is_away(const struct be_partition *p)
 {
-	return p->far && p->far->is_away;
+	return p->is_dormant ? !part_source_node(p, 0) : p->far && p->far->is_away;
 }
 
 bool part_far_is_slow(const struct be_partition *p)
 {
+	if (p->is_dormant)
+		return false;
 	LIST_FOREACH(pos, &p->far->requests) {
 		const struct question *q = LIST_ENTRY(pos, struct question, link);
 
@@ -412,7 +402,7 @@ void part_far_on_set(struct be_partition *p)
 
 	if (!far)
 		return;
-	far->is_away = !part_source_node(p->replica, 0);
+	far->is_away = !part_source_node(p, 0);
 	far->can_ask = part_source_can_ask(p);
 	if (far->is_away == was_away && far->can_ask == could_ask)
 		return;
@@ -496,7 +486,7 @@ void part_on_seen(struct be_partition *p, const struct look_answer *a, const voi
 {
 	struct part_far *far = p->far;
 
-	if (!far)
+	if (!far || p->is_dormant)
 		return;
 	if (a->err != -EAGAIN)
 		far->fail_fast_ms = INT64_MIN;
@@ -522,11 +512,13 @@ void part_on_seen(struct be_partition *p, const struct look_answer *a, const voi
 
 int part_far_open(struct be_partition *p, struct be_why *why)
 {
-	struct part_far *far = p->far;
 	struct look l = { .what = LOOK_VIEW, .v = { -1, -1 } };
+	int r = part_wake(p);
+	struct part_far *far = p->far;
 	struct question *q;
-	int r;
 
+	if (r)
+		return r;
 	if (far->has_view && far->view_round >= parts_since(all_of(far)))
 		return 0;
 	/* Like any replica that is cut off, a lagging one serves what it knows to be committed. */
@@ -541,7 +533,7 @@ int part_far_open(struct be_partition *p, struct be_why *why)
 
 bool part_far_has_ends(const struct be_partition *p)
 {
-	return p->far->has_view;
+	return p->is_dormant ? p->has_ends : p->far->has_view;
 }
 
 bool part_far_is_unconfirmed(const struct be_partition *p)
@@ -556,6 +548,8 @@ int64_t part_far_end(const struct be_partition *p)
 
 const struct part_view *part_far_view(struct be_partition *p)
 {
+	if (part_wake(p))
+		return &p->view;
 	p->far->viewed_ms = all_of(p->far)->mono_ms;
 	touch(p->far);
 	return &p->far->view;
@@ -599,13 +593,15 @@ static void fetch_next(struct part_far *far, const struct question *q)
 int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part_bytes *ret,
 		   uint64_t *ret_next)
 {
+	int r = part_wake(p);
 	struct part_far *far = p->far;
 	struct look l = { .what = LOOK_BYTES,
 			  .v = { (int64_t)pos,
 				 (int64_t)MIN(MAX(max_len, FIRST_BYTES), LOOK_BYTES_MAX) } };
 	struct question *q = NULL;
-	int r;
 
+	if (r)
+		return r;
 	if (far->has_view && pos >= far->view.end_pos)
 		return -ENODATA;
 	/* Deleted records are not served, even if they are still cached. */
@@ -688,8 +684,8 @@ static int find_batch(struct part_far *far, const struct question *q, int64_t of
 
 int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret)
 {
+	int r = part_wake(p);
 	struct part_far *far = p->far;
-	int r = 0;
 
 	while (!r) {
 		struct look l = { .what = LOOK_BATCHES, .v = { off } };
@@ -710,40 +706,11 @@ int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret
 	return far->batch.head.base_offset < far->view.end ? 0 : -ENODATA;
 }
 
-/* ---- Detecting lost records ---- */
-
-uint64_t parts_far_leaders(const struct parts *all)
-{
-	return all->far_leaders;
-}
-
 int32_t part_far_epoch(const struct be_partition *p)
 {
+	if (p->is_dormant)
+		return p->has_ends ? p->dormant.view_epoch : -1;
 	return p->far && p->far->has_view ? p->far->size.leader_epoch : -1;
-}
-
-int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t *ret)
-{
-	int64_t from = MIN(offset, part_far_view(p)->end), off = from;
-	const struct batch *b;
-
-	*ret = offset;
-	if (part_far_epoch(p) <= epoch)
-		return 0;
-	while (off > p->far->view.start) {
-		int r = part_far_batch(p, off - 1, &b);
-
-		if (r)
-			return r;
-		/* Stop at an old epoch, or if compaction has removed the record. */
-		if (b->head.leader_epoch <= epoch || b->head.base_offset >= off)
-			break;
-		off = b->head.base_offset;
-	}
-	if (off < from)
-		*ret = off;
-	/* The view may end before the leader's log does. */
-	return off < from || from == offset ? 0 : -ENODATA;
 }
 
 /* ---- Switching between local and remote reads ---- */
@@ -773,6 +740,21 @@ int part_far_begin(struct be_partition *p, bool has_view)
 	p->is_open = true;
 	p->first_offset = INT64_MAX;
 	return 0;
+}
+
+void part_far_save(struct be_partition *p)
+{
+	p->view = p->far->view;
+	p->has_ends = p->far->has_view;
+	p->dormant.view_epoch = p->far->size.leader_epoch;
+}
+
+/* part_far_begin() has copied the view. */
+void part_far_restore(struct be_partition *p)
+{
+	p->far->has_view = p->has_ends;
+	p->far->size.leader_epoch = p->dormant.view_epoch;
+	part_far_on_set(p);
 }
 
 void part_far_free(struct be_partition *p)

@@ -223,7 +223,7 @@ void part_on_look(struct be_partition *p, uint32_t node, const struct look *l)
 	struct remote_read *k;
 
 	/* Drop a request that comes too early or exceeds the limit. The sender retries. */
-	if (!p->replica || all->looking_cnt >= PENDING_CNT_MAX)
+	if (!p->replica || all->looking_cnt >= PENDING_CNT_MAX || part_wake(p))
 		return;
 	k = malloc(sizeof(*k));
 	if (!k)

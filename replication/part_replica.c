@@ -423,11 +423,15 @@ void part_replica_step(struct part_replica *pr)
 
 uint32_t part_leader(const struct be_partition *p)
 {
+	if (p->is_dormant)
+		return p->dormant.leader;
 	return p->replica ? p->replica->r.set.leader : 0;
 }
 
 int32_t part_leader_epoch(const struct be_partition *p)
 {
+	if (p->is_dormant)
+		return p->dormant.epoch;
 	return p->replica ? p->replica->r.set.epoch : -1;
 }
 
@@ -466,11 +470,12 @@ bool part_is_current(const struct be_partition *p)
 bool part_may_lack(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;
+	struct replica_set scratch;
 
 	if (!pr)
 		return false;
 	if (p->far)
-		return !can_commit(&pr->r.set) || part_far_is_unconfirmed(p);
+		return !can_commit(part_set(p, &scratch)) || part_far_is_unconfirmed(p);
 	if (replica_leads(&pr->r))
 		return !part_is_led(p);
 	for (unsigned i = 0; i < pr->r.set.cnt; i++)
@@ -552,7 +557,7 @@ void part_replica_opened(struct be_partition *p)
 	part_replica_touch(pr);
 }
 
-static struct part_replica *replica_new(struct be_partition *p, uint32_t self, uint64_t incarnation)
+struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnation)
 {
 	struct parts *all = p->topic->all;
 	struct part_replica *pr = calloc(1, sizeof(*pr));
@@ -572,12 +577,13 @@ static struct part_replica *replica_new(struct be_partition *p, uint32_t self, u
 	list_init(&pr->unsure);
 	list_init(&pr->askings);
 	list_init(&pr->lookings);
+	list_init(&pr->trims);
 	replica_wait_init(&pr->sync_wait, pr, on_synced);
 	replica_wait_init(&pr->read_wait, pr, on_read);
 	replica_wait_init(&pr->look_wait, pr, on_looked);
 	list_put(&all->replicas, &pr->link);
-	pr->serial = serials_add(&all->replica_serials, pr);
-	replica_init(&pr->r, self, incarnation, all->lag_ms);
+	pr->serial = ++all->replica_serial;
+	replica_init(&pr->r, all->self, incarnation, all->lag_ms);
 	pr->is_blank = part_kept_find(p) == KEPT_BLANK;
 	return pr;
 }
@@ -649,49 +655,27 @@ static void update_blank(struct part_replica *pr)
 		       pr->part->number, pr->part->topic->name);
 }
 
-/* Switches to remote reads, and deletes the local replica if there is one. */
-static int drop_local_replica(struct be_partition *p)
-{
-	struct be_topic *t = p->topic;
-	bool had_copy = p->log || p->opening;
-	struct plog *log = p->log;
-	int r = part_far_begin(p, p->log);
-
-	if (r || !had_copy)
-		return r;
-	part_leave_log(p);
-	if (p->replica)
-		p->replica->raised_start = 0;
-	LOG_AT(LOG_INFO, t->name, 0,
-	       "partition %u has moved to other brokers: deleting the local replica", p->number);
-	r = log ? store_forget_log(t->all->store, log) : 0;
-	if (r)
-		LOG_AT(LOG_WARN, t->name, r,
-		       "the journal still contains records of the deleted replica of partition %u",
-		       p->number);
-	r = store_delete(t->all->store, t->name, t->id, p->number);
-	if (r)
-		LOG_AT(LOG_WARN, t->name, r,
-		       "cannot delete partition %u now; it will be deleted at the next startup",
-		       p->number);
-	return 0;
-}
-
-static int apply_set(struct part_replica *pr, uint64_t incarnation, const struct replica_set *s)
+int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const struct replica_set *s)
 {
 	const struct replica_set old = pr->r.set;
 	struct be_partition *p = pr->part;
 	struct parts *all = all_of(pr);
 	bool may_lead = s->leader == pr->r.self;
 	struct follower *followers = may_lead ? calloc(s->cnt, sizeof(*followers)) : NULL;
+	struct replica_peer *peers = may_lead ? calloc(s->cnt, sizeof(*peers)) : NULL;
+	struct replica_peer *old_peers = pr->r.peers;
 
-	if (may_lead && !followers)
+	if (may_lead && (!followers || !peers)) {
+		free(followers);
+		free(peers);
 		return -ENOMEM;
+	}
 	free(pr->followers);
 	pr->followers = followers;
 	pr->has_invited = false;
 	pr->r.incarnation = incarnation;
-	replica_on_set(&pr->r, s, all->mono_ms);
+	replica_on_set(&pr->r, s, peers, all->mono_ms);
+	free(old_peers);
 	update_blank(pr);
 	p->may_have_lost |= replica_set_may_lose(&old, s);
 	report_change(pr, &old);
@@ -715,50 +699,6 @@ static int apply_set(struct part_replica *pr, uint64_t incarnation, const struct
 	if (list_is_empty(&pr->changed) && !p->is_elsewhere && s->leader &&
 	    !replica_leads(&pr->r) && !is_leader_prompting(pr))
 		list_put(&all->replicas_changed, &pr->changed);
-	return 0;
-}
-
-int part_on_set(struct be_partition *p, uint32_t self, uint64_t incarnation,
-		const struct replica_set *s)
-{
-	if (p->is_elsewhere && drop_local_replica(p))
-		return -ENOMEM;
-	if (!p->replica) {
-		p->replica = replica_new(p, self, incarnation);
-		if (!p->replica)
-			return -ENOMEM;
-		if (p->log)
-			part_replica_opened(p);
-	}
-	if (p->is_elsewhere)
-		list_remove(&p->replica->hosted);
-	else if (list_is_empty(&p->replica->hosted))
-		list_put(&p->topic->all->hosted, &p->replica->hosted);
-	if ((p->topic->all->is_new || p->replica->r.incarnation != incarnation ||
-	     !replica_set_equals(&p->replica->r.set, s)) &&
-	    apply_set(p->replica, incarnation, s))
-		return -ENOMEM;
-	/* A follower must open its log without waiting for a client. */
-	if (!p->log && !p->is_elsewhere)
-		part_open_soon(p);
-	return 0;
-}
-
-int part_restore(struct be_partition *p, uint32_t self, bool is_member)
-{
-	struct be_topic *t = p->topic;
-	bool has_log = false;
-
-	if (p->replica)
-		return 0;
-	p->replica = replica_new(p, self, 0);
-	if (!p->replica)
-		return -ENOMEM;
-	if (!is_member || p->replica->is_blank ||
-	    store_has(t->all->store, t->name, t->id, p->number, &has_log) || !has_log)
-		return part_far_begin(p, false);
-	list_put(&t->all->hosted, &p->replica->hosted);
-	part_open_soon(p);
 	return 0;
 }
 
@@ -788,8 +728,11 @@ void part_replica_free(struct part_replica *pr, int err)
 	list_remove(&pr->tended);
 	list_remove(&pr->changed);
 	list_remove(&pr->late);
+	while (!list_is_empty(&pr->trims))
+		list_remove(pr->trims.next);
 	free(pr->followers);
+	free(pr->r.peers);
 	free(pr->ends);
-	serials_remove(&all_of(pr)->replica_serials, pr->serial);
+	free(pr->claims);
 	replica_wait_release(pr);
 }

@@ -35,6 +35,8 @@ struct follower {
 	int64_t told_ms; /* the time of the last response or prompt */
 };
 
+struct claims; /* defined by the controller */
+
 struct log_end {
 	int64_t offset;
 	uint64_t pos;
@@ -42,13 +44,13 @@ struct log_end {
 
 struct part_replica {
 	struct be_partition *part; /* NULL: deleted, and in all->retired */
-	uint64_t serial;	   /* in all->replica_serials */
-	struct replica r;
-	struct list link;   /* all->replicas */
-	struct list hosted; /* all->hosted */
-	struct list due;    /* all->replicas_due, or all->replicas_queued if is_queued */
-	struct list tended; /* all->replicas_tended */
-	bool is_queued;
+	uint64_t serial;	   /* unique in this process */
+	struct replica r;	   /* r.peers is owned */
+	struct list link;	   /* all->replicas */
+	struct list hosted;	   /* all->hosted or all->unhosted */
+	struct list due;	   /* all->replicas_due, or all->replicas_queued if is_queued */
+	struct list tended;	   /* all->replicas_tended */
+	bool is_hosted, is_queued;
 	struct list changed;	    /* all->replicas_changed */
 	int64_t full_ms;	    /* when the disk was last found to be full */
 	struct follower *followers; /* owned; indexed like replica.set.v; NULL unless it leads */
@@ -96,7 +98,11 @@ struct part_replica {
 	/* A sync; a read for a follower, or a raise of the log start; a read for a remote reader.
 	 */
 	struct replica_wait sync_wait, read_wait, look_wait;
-	unsigned wait_cnt; /* outstanding operations */
+	unsigned wait_cnt;     /* outstanding operations */
+	struct list trims;     /* for part_trim.c: the requests that wait for this partition */
+	struct claims *claims; /* owned; log end reports received as controller, or NULL */
+	uint64_t moved_bytes, move_bytes; /* part_on_move() */
+	int64_t used_ms;		  /* when part_wake() was last called, or it was busy */
 };
 
 /* A fetch or its response may be lost, so one side retries after this long. */
@@ -118,7 +124,20 @@ bool replica_wait_begin(struct part_replica *pr, int result);
 /* Frees the replica's memory, now or when its last outstanding operation completes. */
 void replica_wait_release(struct part_replica *pr);
 
-/* part_schedule.c */
+/* part_placement.c */
+/* Call this before using p->replica or p->far, unless the partition has a local log. Does nothing
+ * on a standalone broker. Fails with -ENOMEM, or with -ESTALE if the topic was deleted. */
+MUST_CHECK int part_wake(struct be_partition *p);
+/* Makes an idle partition without a local replica dormant, if it has not been used recently. */
+void part_try_sleep(struct part_replica *pr);
+/* Clears p->replica and p->far if they are placeholders. */
+void part_drop_placeholders(struct be_partition *p);
+/* The metadata of a replicated partition, even a dormant one. The result may point to scratch. */
+const struct replica_set *part_set(const struct be_partition *p, struct replica_set *scratch);
+/* Whether a local reader waits for new records. */
+bool part_has_waiters(const struct be_partition *p);
+
+/* part_queue.c */
 /* Schedules the replica for processing at the end of the round. */
 void part_replica_touch(struct part_replica *pr);
 /* The same, but it may take several rounds if many replicas are queued. */
@@ -135,6 +154,11 @@ void part_replica_show(struct part_replica *pr);
 void part_replica_opened(struct be_partition *p);
 /* Call after the leader has appended to the local log. */
 void part_replica_appended(struct be_partition *p);
+/* Returns NULL if out of memory. */
+struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnation);
+/* Applies metadata that has changed. Can fail with -ENOMEM. */
+MUST_CHECK int part_replica_apply(struct part_replica *pr, uint64_t incarnation,
+				  const struct replica_set *s);
 /* Accepts NULL. Waiting appends fail with err. */
 void part_replica_free(struct part_replica *pr, int err);
 /* Does the replica's work. Only part_schedule.c calls it. */
@@ -171,7 +195,7 @@ void part_source_on_opened(struct part_replica *pr);
 /* Switches between local and remote reads. The log must be open. */
 void part_source_step(struct part_replica *pr);
 /* The broker for this attempt of a remote read; 0: none is live. */
-uint32_t part_source_node(const struct part_replica *pr, unsigned tries);
+uint32_t part_source_node(const struct be_partition *p, unsigned tries);
 /* Whether the partition has a leader, and a current replica on another broker is reachable. */
 bool part_source_can_ask(const struct be_partition *p);
 /* The size of the local log, with the epoch of its last committed record. */
@@ -261,6 +285,11 @@ void part_look_step(struct part_replica *pr);
 void part_look_free(struct part_replica *pr);
 
 /* part_remote_read.c: for partitions that are read remotely (p->far) */
+/* The state of a dormant partition: no requests, no size and no error. */
+extern const struct part_far part_far_placeholder;
+/* Move the remote view into the partition, and back into new remote read state. */
+void part_far_save(struct be_partition *p);
+void part_far_restore(struct be_partition *p);
 /* Switches to remote reads. Harmless if repeated. has_view: the local view is valid as the initial
  * remote view. Can fail with -ENOMEM. */
 MUST_CHECK int part_far_begin(struct be_partition *p, bool has_view);

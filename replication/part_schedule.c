@@ -11,53 +11,9 @@
 
 /* The queued replicas that one round processes, so that heartbeats and requests do not wait. */
 #define QUEUED_MAX 512U
-/* The retries of all replicas per periodic check. More would add to the overload that has delayed
- * the responses. */
-#define RETRIES_MAX 1024U
 /* The idle replicas that one periodic check looks at. That finds what the store has done without an
  * event: retention, and the detection of corruption. */
 #define INSPECTED_MAX 512U
-
-static struct parts *all_of(const struct part_replica *pr)
-{
-	return pr->part->topic->all;
-}
-
-void part_replica_touch(struct part_replica *pr)
-{
-	if (pr->is_queued)
-		list_remove(&pr->due);
-	pr->is_queued = false;
-	if (list_is_empty(&pr->due))
-		list_put(&all_of(pr)->replicas_due, &pr->due);
-}
-
-void part_replica_queue(struct part_replica *pr)
-{
-	if (!list_is_empty(&pr->due))
-		return;
-	pr->is_queued = true;
-	list_put(&all_of(pr)->replicas_queued, &pr->due);
-}
-
-void part_replica_tend(struct part_replica *pr)
-{
-	if (list_is_empty(&pr->tended))
-		list_put(&all_of(pr)->replicas_tended, &pr->tended);
-}
-
-bool part_replica_may_retry(struct part_replica *pr)
-{
-	struct parts *all = all_of(pr);
-
-	if (all->retry_cnt == RETRIES_MAX)
-		return false;
-	all->retry_cnt++;
-	/* The others go first next time. */
-	list_remove(&pr->tended);
-	part_replica_tend(pr);
-	return true;
-}
 
 static bool has_requests(const struct part_replica *pr)
 {
@@ -74,7 +30,7 @@ static bool is_idle(const struct part_replica *pr)
 		return false;
 	if (!p->log)
 		return true;
-	if (all_of(pr)->is_rejoining || pr->r.is_full || replica_wants_sync(&pr->r) ||
+	if (p->topic->all->is_rejoining || pr->r.is_full || replica_wants_sync(&pr->r) ||
 	    part_mend_is_due(pr) || pr->seen < pr->r.watermark ||
 	    pr->was_settled != part_is_settled(p))
 		return false;
@@ -94,20 +50,24 @@ static void process(struct list *from)
 		part_replica_tend(pr);
 }
 
-/* Rotates all->hosted. */
-static void inspect_some(struct parts *all)
+/* Rotates all->hosted or all->unhosted. */
+static void inspect_some(struct parts *all, struct list *replicas)
 {
-	const struct list *first = all->hosted.next;
+	const struct list *last = replicas->prev;
+	bool is_done = list_is_empty(replicas);
 
-	for (unsigned i = 0; i < INSPECTED_MAX && !list_is_empty(&all->hosted); i++) {
-		struct part_replica *pr = LIST_ENTRY(all->hosted.next, struct part_replica, hosted);
+	for (unsigned i = 0; i < INSPECTED_MAX && !is_done; i++) {
+		struct part_replica *pr = LIST_ENTRY(replicas->next, struct part_replica, hosted);
 
-		if (i && &pr->hosted == first)
-			return;
+		is_done = &pr->hosted == last;
 		list_remove(&pr->hosted);
-		list_put(&all->hosted, &pr->hosted);
-		if (!is_idle(pr))
+		list_put(replicas, &pr->hosted);
+		if (!is_idle(pr)) {
+			pr->used_ms = all->mono_ms;
 			part_replica_tend(pr);
+		} else if (replicas == &all->unhosted) {
+			part_try_sleep(pr);
+		}
 	}
 }
 
@@ -122,7 +82,8 @@ static void tend(struct parts *all)
 	if (all->is_full && !was_full)
 		LIST_FOREACH(pos, &all->hosted)
 			part_replica_queue(LIST_ENTRY(pos, struct part_replica, hosted));
-	inspect_some(all);
+	inspect_some(all, &all->hosted);
+	inspect_some(all, &all->unhosted);
 	LIST_FOREACH(pos, &all->replicas_tended)
 		part_replica_queue(LIST_ENTRY(pos, struct part_replica, tended));
 }

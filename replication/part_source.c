@@ -44,28 +44,28 @@ static bool is_behind(const struct part_replica *pr)
 	       lacks_own_write(pr);
 }
 
-static bool is_reachable(const struct part_replica *pr, uint32_t node)
+static bool is_reachable(const struct parts *all, uint32_t node)
 {
-	const struct parts *all = pr->part->topic->all;
-
-	return node && node != pr->r.self && all->events.is_reachable(all->events.ctx, node);
+	return node && node != all->self && all->events.is_reachable(all->events.ctx, node);
 }
 
 /* Attempts alternate between the leader and the other in-sync replicas, which also have every
  * acknowledged record. */
-uint32_t part_source_node(const struct part_replica *pr, unsigned tries)
+uint32_t part_source_node(const struct be_partition *p, unsigned tries)
 {
-	const struct replica_set *s = &pr->r.set;
-	uint32_t fallback = s->leader != pr->r.self ? s->leader : 0;
+	const struct parts *all = p->topic->all;
+	struct replica_set scratch;
+	const struct replica_set *s = part_set(p, &scratch);
+	uint32_t fallback = s->leader != all->self ? s->leader : 0;
 
-	if (tries % 2 == 0 && is_reachable(pr, s->leader))
+	if (tries % 2 == 0 && is_reachable(all, s->leader))
 		return s->leader;
 	for (unsigned i = 0; i < s->cnt; i++) {
 		const struct replica_member *m = &s->v[(tries / 2 + i) % s->cnt];
 
-		if (!m->in_sync || !m->is_live || m->node == pr->r.self)
+		if (!m->in_sync || !m->is_live || m->node == all->self)
 			continue;
-		if (is_reachable(pr, m->node))
+		if (is_reachable(all, m->node))
 			return m->node;
 		fallback = fallback ? fallback : m->node;
 	}
@@ -80,7 +80,7 @@ bool part_source_can_ask(const struct be_partition *p)
 	if (p->topic->all->has_no_quorum && p->log)
 		return false;
 	return part_leader(p) && !replica_leads(&pr->r) &&
-	       is_reachable(pr, part_source_node(pr, 0));
+	       is_reachable(p->topic->all, part_source_node(p, 0));
 }
 
 void part_source_size(struct part_replica *pr, struct part_size *ret)

@@ -20,8 +20,9 @@ struct trim_request {
 	struct completion *token;
 	int64_t since_ms, asked_ms;
 	unsigned cnt;
-	struct {
-		uint64_t serial; /* in all->replica_serials */
+	struct trim_entry {
+		struct list link; /* pr->trims; unlinked when the partition is deleted */
+		struct part_replica *pr;
 		int64_t offset;
 	} v[];
 };
@@ -36,9 +37,10 @@ void part_on_trim(struct be_partition *p, int64_t offset)
 }
 
 /* Whether the records before offset are deleted. If not, and `sends` is set, sends the request. */
-static bool is_trimmed(struct parts *all, uint64_t serial, int64_t offset, bool sends)
+static bool is_trimmed(struct parts *all, const struct trim_entry *e, bool sends)
 {
-	struct part_replica *pr = serials_find(&all->replica_serials, serial);
+	struct part_replica *pr = list_is_empty(&e->link) ? NULL : e->pr;
+	int64_t offset = e->offset;
 	struct be_why why;
 
 	/* A partition that was deleted with its topic has no records left. */
@@ -53,12 +55,19 @@ static bool is_trimmed(struct parts *all, uint64_t serial, int64_t offset, bool 
 	return false;
 }
 
+static void request_free(struct trim_request *t)
+{
+	for (unsigned i = 0; i < t->cnt; i++)
+		list_remove(&t->v[i].link);
+	list_remove(&t->link);
+	free(t);
+}
+
 static void finish(struct parts *all, struct trim_request *t, int err, const struct be_why *why)
 {
 	struct completion *token = t->token;
 
-	list_remove(&t->link);
-	free(t);
+	request_free(t);
 	part_complete(all, token, err, why);
 }
 
@@ -69,7 +78,7 @@ static void step_request(struct parts *all, struct trim_request *t)
 	unsigned left = 0;
 
 	for (unsigned i = 0; i < t->cnt; i++)
-		left += !is_trimmed(all, t->v[i].serial, t->v[i].offset, sends);
+		left += !is_trimmed(all, &t->v[i], sends);
 	if (sends)
 		t->asked_ms = all->mono_ms;
 	if (!left) {
@@ -99,13 +108,19 @@ static int begin(struct parts *all, const struct part_trim *v, unsigned cnt,
 	t->token = token;
 	t->since_ms = all->mono_ms;
 	t->asked_ms = INT64_MIN / 2;
-	t->cnt = cnt;
-	for (unsigned i = 0; i < cnt; i++) {
-		t->v[i].serial = v[i].part->replica->serial;
-		t->v[i].offset = v[i].offset;
-	}
-	list_init(&t->link);
 	list_put(&all->trimmings, &t->link);
+	for (; t->cnt < cnt; t->cnt++) {
+		struct trim_entry *e = &t->v[t->cnt];
+		int r = part_wake(v[t->cnt].part);
+
+		if (r) {
+			request_free(t);
+			return r;
+		}
+		e->pr = v[t->cnt].part->replica;
+		e->offset = v[t->cnt].offset;
+		list_put(&e->pr->trims, &e->link);
+	}
 	return -EINPROGRESS;
 }
 
@@ -143,8 +158,6 @@ int parts_trim(struct parts *all, const struct part_trim *v, unsigned cnt, struc
 
 void parts_trim_free(struct parts *all)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &all->trimmings) {
-		list_remove(pos);
-		free(LIST_ENTRY(pos, struct trim_request, link));
-	}
+	LIST_FOREACH_SAFE(pos, tmp, &all->trimmings)
+		request_free(LIST_ENTRY(pos, struct trim_request, link));
 }

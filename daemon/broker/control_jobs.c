@@ -150,13 +150,15 @@ static void put_assigned(struct broker *b, const struct metadata_topic *mt, stru
 	for (uint32_t i = 0; i < mt->partition_cnt; i++) {
 		const struct metadata_partition *p = &mt->partitions[i];
 		const struct be_topic *t = host_topic_by_id(&b->host, mt->id);
+		uint64_t moved, total;
 
 		if (!p->leaving || !is_assigned(md, p))
 			continue;
+		part_move_progress(t->parts[i], &moved, &total);
 		buf_printf(out, "reassign %s %u", mt->name, i);
 		put_nodes(out, p);
-		buf_printf(out, " %llu of %llu\n", (unsigned long long)t->parts[i]->moved_bytes,
-			   (unsigned long long)t->parts[i]->move_bytes);
+		buf_printf(out, " %llu of %llu\n", (unsigned long long)moved,
+			   (unsigned long long)total);
 	}
 }
 

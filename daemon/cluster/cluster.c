@@ -560,6 +560,7 @@ void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *
 					.heard = places_on_heard };
 	if (disk_random(host->disk, &ret->seed, sizeof(ret->seed)))
 		ret->seed = (uint64_t)host->now_ms;
+	host->parts->self = c->self.node;
 	/* The sender ID is unique among all runs of all brokers, even after a directory is
 	 * wiped. */
 	host->parts->sender = (int64_t)((uint64_t)(c->self.node & ~NET_MOUNT_BIT) << 32 |

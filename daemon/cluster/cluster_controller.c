@@ -4,6 +4,7 @@
  * partitions (metadata/metadata_replica.c).
  */
 #include "daemon/cluster/cluster_impl.h"
+#include "replication/part_replica.h"
 
 #include "base/log.h"
 #include "base/name.h"
@@ -108,18 +109,20 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 	const struct metadata_partition *mp =
 		mt && mt->partitions ? &mt->partitions[p->number] : NULL;
 	struct metadata_cmd cmd = { .kind = METADATA_LEAD, .partition = p->number };
+	struct part_replica *pr;
 
-	if (!c->leads || !mp || mp->leader)
+	if (!c->leads || !mp || mp->leader || !p->replica || part_wake(p))
 		return;
-	if (!p->claims)
-		p->claims = calloc(1, sizeof(*p->claims));
-	for (unsigned i = 0; p->claims && i < mp->replica_cnt; i++) {
+	pr = p->replica;
+	if (!pr->claims)
+		pr->claims = calloc(1, sizeof(*pr->claims));
+	for (unsigned i = 0; pr->claims && i < mp->replica_cnt; i++) {
 		if (mp->replicas[i] != node)
 			continue;
-		p->claims->v[i] = *claim;
-		p->claims->node[i] = node;
+		pr->claims->v[i] = *claim;
+		pr->claims->node[i] = node;
 	}
-	if (!p->claims || !choose_longest_log(mp, p->claims, &cmd.node) ||
+	if (!pr->claims || !choose_longest_log(mp, pr->claims, &cmd.node) ||
 	    quorum_unapplied_cnt(c->host->meta) >= ELECTIONS_MAX)
 		return;
 	memcpy(cmd.topic_id, p->topic->id, 16);
@@ -128,8 +131,8 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 	       "all in-sync replicas of partition %u may have lost records: electing broker %u, "
 	       "which has the longest log",
 	       p->number, cmd.node);
-	free(p->claims);
-	p->claims = NULL;
+	free(pr->claims);
+	pr->claims = NULL;
 	/* If the proposal is lost, the replicas report again. */
 	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;

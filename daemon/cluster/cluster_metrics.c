@@ -7,44 +7,39 @@
 
 #include "base/metrics.h"
 
-/* Counts of the partitions that this broker leads. */
-struct led {
-	unsigned all, under_replicated, under_min_isr;
+struct partition_counts {
+	unsigned offline, opening;
+	unsigned led, under_replicated, under_min_isr; /* of those that this broker leads */
 };
 
-static struct led count_led(const struct parts *all)
+static void count_partition(const struct be_partition *p, struct partition_counts *counts)
 {
-	struct led ret = { 0 };
+	const struct replica *r = p->replica ? &p->replica->r : NULL;
+	unsigned in_sync;
 
-	LIST_FOREACH(pos, &all->replicas) {
-		const struct replica *r = &LIST_ENTRY(pos, struct part_replica, link)->r;
-		unsigned cnt = replica_sound_cnt(r);
+	if (!r)
+		return;
+	counts->offline += part_is_offline(p);
+	counts->opening += p->opening != NULL;
+	if (!replica_leads(r))
+		return;
+	in_sync = replica_sound_cnt(r);
+	counts->led++;
+	counts->under_replicated += in_sync < r->set.cnt;
+	counts->under_min_isr += in_sync < r->set.min_insync;
+}
 
-		if (!replica_leads(r))
-			continue;
-		ret.all++;
-		ret.under_replicated += cnt < r->set.cnt;
-		ret.under_min_isr += cnt < r->set.min_insync;
+static struct partition_counts count_partitions(const struct host *host)
+{
+	struct partition_counts counts = { 0 };
+
+	for (size_t i = 0; i < host->topics.cnt; i++) {
+		const struct be_topic *t = host->topics.v[i].what;
+
+		for (uint32_t k = 0; t && k < t->part_cnt; k++)
+			count_partition(t->parts[k], &counts);
 	}
-	return ret;
-}
-
-static unsigned offline_cnt(const struct parts *all)
-{
-	unsigned cnt = 0;
-
-	LIST_FOREACH(pos, &all->replicas)
-		cnt += part_is_offline(LIST_ENTRY(pos, struct part_replica, link)->part);
-	return cnt;
-}
-
-static unsigned opening_cnt(const struct parts *all)
-{
-	unsigned cnt = 0;
-
-	LIST_FOREACH(pos, &all->replicas)
-		cnt += LIST_ENTRY(pos, struct part_replica, link)->part->opening != NULL;
-	return cnt;
+	return counts;
 }
 
 /* Without a quorum no session can end, so the connections are the better evidence. */
@@ -56,22 +51,22 @@ static bool is_up(const struct cluster *c, const struct metadata_broker *b)
 static void put_partitions(struct cluster *c, struct buf *out)
 {
 	const struct parts *all = c->host->parts;
-	struct led led = count_led(all);
+	struct partition_counts counts = count_partitions(c->host);
 
 	metrics_number(out, "topicfs_leader_partitions", "gauge", "",
-		       "Partitions that this broker leads.", led.all);
+		       "Partitions that this broker leads.", counts.led);
 	metrics_number(out, "topicfs_under_replicated_partitions", "gauge", "",
 		       "Partitions led by this broker that have out-of-sync replicas.",
-		       led.under_replicated);
+		       counts.under_replicated);
 	metrics_number(out, "topicfs_under_min_isr_partitions", "gauge", "",
 		       "Partitions led by this broker that reject appends because fewer than "
 		       "min.insync.replicas are in sync.",
-		       led.under_min_isr);
+		       counts.under_min_isr);
 	metrics_number(out, "topicfs_offline_partitions", "gauge", "",
 		       "Partitions in the cluster that have no leader, as seen by this broker.",
-		       offline_cnt(all));
+		       counts.offline);
 	metrics_number(out, "topicfs_opening_partitions", "gauge", "",
-		       "Local replicas whose log is not open yet.", opening_cnt(all));
+		       "Local replicas whose log is not open yet.", counts.opening);
 	metrics_number(out, "topicfs_leader_elections", "counter", "",
 		       "Times that this broker became the leader of a partition.",
 		       all->copies.elections);

@@ -158,12 +158,6 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 
 /* ---- Reassignment progress ---- */
 
-static void note_move(struct be_partition *p, const struct wire_move *m)
-{
-	p->moved_bytes = m->bytes;
-	p->move_bytes = m->of_bytes;
-}
-
 /* Each leaving replica is replaced by a full copy of the log. The missing bytes are estimated from
  * offsets, to avoid looking up positions. */
 static void measure_move(const struct be_partition *p, const struct metadata_partition *mp,
@@ -190,7 +184,7 @@ static void broadcast_progress(struct cluster *c, struct be_partition *p,
 	struct wire_move m;
 
 	measure_move(p, mp, &m);
-	note_move(p, &m);
+	part_on_move(p, m.bytes, m.of_bytes);
 	put_partition(p, &part);
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		wire_put_move(&c->out, &part, &m);
@@ -250,7 +244,7 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 	else if (m->kind == WIRE_MEND)
 		part_on_mend(p, node, m->data, m->len);
 	else if (m->kind == WIRE_MOVE)
-		note_move(p, &m->move);
+		part_on_move(p, m->move.bytes, m->move.of_bytes);
 }
 
 /* ---- ISR changes ---- */
@@ -335,26 +329,6 @@ static bool confirm(void *ctx)
 	return host_propose(c->host, &cmd, &c->confirmed, NULL) == -EINPROGRESS;
 }
 
-void cluster_part_events(struct part_events *events)
-{
-	events->ask = send_fetch;
-	events->give = send_records;
-	events->send = send_append;
-	events->answer = send_append_response;
-	events->claim = send_log_end;
-	events->look = send_read_request;
-	events->seen = send_read_response;
-	events->trim = send_trim;
-	events->lack = send_repair_request;
-	events->mend = send_repair_response;
-	events->propose = send_propose;
-	events->confirm = confirm;
-	events->is_reachable = is_reachable;
-	events->prompts = prompts;
-	events->may_move = throttle_allows;
-	events->moved = throttle_charge;
-}
-
 /* ---- Applying the metadata ---- */
 
 static void fill_set(const struct metadata *md, const struct metadata_topic *mt, uint32_t number,
@@ -379,12 +353,51 @@ static void fill_set(const struct metadata *md, const struct metadata_topic *mt,
 	}
 }
 
-static bool is_member(const struct replica_set *s, uint32_t node)
+static bool is_member(const struct metadata_partition *mp, uint32_t node)
 {
-	for (unsigned i = 0; i < s->cnt; i++)
-		if (s->v[i].node == node)
+	for (unsigned i = 0; i < mp->replica_cnt; i++)
+		if (mp->replicas[i] == node)
 			return true;
 	return false;
+}
+
+/* Saved metadata may name leaders and replicas that were replaced long ago. */
+static bool is_outdated(const struct host *host)
+{
+	return host->parts->is_rejoining && !host->ready;
+}
+
+static bool get_placement(void *ctx, const struct be_partition *p, struct replica_set *ret)
+{
+	const struct host *host = ctx;
+	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata_topic *mt = metadata_find_topic_id(md, p->topic->id);
+
+	if (!mt || !mt->partitions || is_outdated(host))
+		return false;
+	fill_set(md, mt, p->number, ret);
+	return true;
+}
+
+void cluster_part_events(struct part_events *events)
+{
+	events->ask = send_fetch;
+	events->give = send_records;
+	events->send = send_append;
+	events->answer = send_append_response;
+	events->claim = send_log_end;
+	events->look = send_read_request;
+	events->seen = send_read_response;
+	events->trim = send_trim;
+	events->lack = send_repair_request;
+	events->mend = send_repair_response;
+	events->propose = send_propose;
+	events->confirm = confirm;
+	events->placement = get_placement;
+	events->is_reachable = is_reachable;
+	events->prompts = prompts;
+	events->may_move = throttle_allows;
+	events->moved = throttle_charge;
 }
 
 static void place(struct cluster *c, struct be_topic *t, uint32_t first, uint32_t end)
@@ -393,19 +406,21 @@ static void place(struct cluster *c, struct be_topic *t, uint32_t first, uint32_
 	const struct metadata_topic *mt = metadata_find_topic_id(md, t->id);
 
 	for (uint32_t i = first; mt && mt->partitions && i < end; i++) {
+		const struct metadata_partition *mp = &mt->partitions[i];
 		struct be_partition *p = t->parts[i];
 		struct replica_set s;
 
-		fill_set(md, mt, i, &s);
-		/* Saved metadata may name leaders and replicas that were replaced long ago. */
-		if (c->host->parts->is_rejoining && !c->host->ready) {
-			if (part_restore(p, c->self.node, is_member(&s, c->self.node)))
+		if (is_outdated(c->host)) {
+			if (part_restore(p, is_member(mp, c->self.node)))
 				return;
 			continue;
 		}
-		p->is_elsewhere = !is_member(&s, c->self.node);
+		p->is_elsewhere = !is_member(mp, c->self.node);
+		if (p->is_elsewhere && part_on_dormant(p, mp->leader, mp->epoch))
+			continue;
+		fill_set(md, mt, i, &s);
 		/* Without memory, the replica stays out of sync until the next change. */
-		if (part_on_set(p, c->self.node, c->host->incarnation, &s))
+		if (part_on_set(p, c->host->incarnation, &s))
 			return;
 	}
 }

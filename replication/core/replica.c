@@ -20,7 +20,7 @@ static int find_member(const struct replica_set *s, uint32_t node)
 static void check(const struct replica *r)
 {
 	ERGO(r->end >= 0, r->start <= r->watermark && r->watermark <= r->end);
-	ERGO(replica_leads(r), find_member(&r->set, r->self) >= 0);
+	ERGO(replica_leads(r), r->peers && find_member(&r->set, r->self) >= 0);
 }
 
 /* ---- Follower lag ---- */
@@ -78,7 +78,7 @@ static int64_t reported_watermark(const struct replica *r)
 /* Gives each follower that has reached its target a new one: the current state of the log. */
 static void renew_goals(struct replica *r, int64_t now_ms)
 {
-	for (unsigned i = 0; i < r->set.cnt; i++) {
+	for (unsigned i = 0; r->peers && i < r->set.cnt; i++) {
 		struct replica_peer *p = &r->peers[i];
 
 		if (r->set.v[i].node == r->self || !reached_goal(p))
@@ -166,13 +166,14 @@ static void begin_epoch(struct replica *r)
 	r->synced = r->want_stable = 0;
 }
 
-void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_ms)
+void replica_on_set(struct replica *r, const struct replica_set *s, struct replica_peer *peers,
+		    int64_t now_ms)
 {
 	static const struct replica_peer unknown = {
 		.end = -1, .stable = -1, .goal_end = -1, .goal_stable = -1
 	};
 	const struct replica_set old = r->set;
-	struct replica_peer peers[REPLICA_MAX];
+	struct replica_peer updated[REPLICA_MAX];
 	bool is_new = s->epoch != old.epoch;
 	int me = find_member(s, r->self);
 
@@ -182,9 +183,10 @@ void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_
 	ERGO(!is_new && s->leader && old.leader, s->leader == old.leader);
 	for (unsigned i = 0; i < s->cnt; i++) {
 		int was = find_member(&old, s->v[i].node);
-		struct replica_peer *p = &peers[i];
+		struct replica_peer *p = &updated[i];
 
-		if (is_new || was < 0 || old.v[was].incarnation != s->v[i].incarnation) {
+		if (is_new || !r->peers || was < 0 ||
+		    old.v[was].incarnation != s->v[i].incarnation) {
 			*p = unknown;
 			p->is_late = !s->v[i].in_sync;
 			continue;
@@ -197,8 +199,9 @@ void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_
 			p->is_late = !s->v[i].in_sync;
 		}
 	}
-	for (unsigned i = 0; i < s->cnt; i++)
-		r->peers[i] = peers[i];
+	for (unsigned i = 0; peers && i < s->cnt; i++)
+		peers[i] = updated[i];
+	r->peers = peers;
 	r->set = *s;
 	/* This metadata predates this broker's registration, which ended its leadership. */
 	if (replica_leads(r) && (me < 0 || s->v[me].incarnation != r->incarnation))

@@ -100,9 +100,9 @@ struct replica {
 	uint64_t incarnation; /* of self */
 	int64_t lag_ms;	      /* replica.lag.time.max.ms */
 	struct replica_set set;
-	struct replica_peer peers[REPLICA_MAX]; /* leader only; indexed like set.v */
-	int64_t start, end, stable;		/* of the local log; end is -1 until it is open */
-	int64_t elected_end;			/* leader only: the log end at its election */
+	struct replica_peer *peers; /* borrowed; leader only; indexed like set.v */
+	int64_t start, end, stable; /* of the local log; end is -1 until it is open */
+	int64_t elected_end;	    /* leader only: the log end at its election */
 	int64_t watermark;
 	int64_t synced;	     /* leader only: all in-sync replicas have synced up to here */
 	int64_t want_stable; /* see struct replica_answer */
@@ -112,8 +112,11 @@ struct replica {
 
 /* Initializes a replica that knows neither the metadata nor its log yet. */
 void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_t lag_ms);
-/* Applies new metadata. The caller must not pass an older version afterwards. */
-void replica_on_set(struct replica *r, const struct replica_set *s, int64_t now_ms);
+/* Applies new metadata. The caller must not pass an older version afterwards. `peers` has s->cnt
+ * elements and replaces r->peers, which may be the same array. It may be NULL unless this replica
+ * leads. */
+void replica_on_set(struct replica *r, const struct replica_set *s, struct replica_peer *peers,
+		    int64_t now_ms);
 
 bool replica_set_equals(const struct replica_set *a, const struct replica_set *b);
 /* Whether the new leader was elected although it may lack committed records. */

@@ -1,6 +1,7 @@
 /*
  * Idle partitions cause no work and no messages (replication/part_schedule.c), and they still
- * recover from lost messages and failovers.
+ * recover from lost messages and failovers. Those that a broker does not host become dormant
+ * (replication/part_placement.c).
  *
  *   idle NAME [SEED]      prints the history of one script
  */
@@ -8,6 +9,8 @@
 
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
+
+#include <fcntl.h>
 
 #define T 1U
 /* More than one round opens or processes. */
@@ -101,12 +104,89 @@ static void an_append_follows_a_long_rest(struct program *p)
 	MUST(p, script_told(c, 1) == TOLD_WRITTEN && c->known.parts[T].version == version);
 }
 
+static struct be_partition *partition_on(struct simcluster *c, unsigned i)
+{
+	const struct cluster *cluster = simnet_owner(c->fleet.net, i);
+
+	return host_topic_find(cluster->host, "few")->parts[0];
+}
+
+/* Creates a topic with one record, and returns the only broker that has no replica of it. */
+static unsigned make_remote_topic(struct program *p)
+{
+	unsigned outsider = 0;
+
+	script_make_topic(p, "few", 1);
+	while (script_copy(p->c, "few", 0, outsider) != NO_COPY)
+		outsider++;
+	MUST(p,
+	     !program_open(p, &p->c->fleet.v[script_leader(p->c, "few", 0)], "few", "0", O_WRONLY));
+	MUST(p, !program_write(p, "one\n", 4));
+	program_close(p);
+	return outsider;
+}
+
+static void wait_dormant(struct program *p, unsigned i)
+{
+	program_sleep(p, 20000000);
+	UNTIL(p, partition_on(p->c, i)->is_dormant);
+}
+
+/* The file stays open while its partition is dormant, even through a failover. */
+static void an_unused_partition_becomes_dormant(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned outsider = make_remote_topic(p), leader = script_leader(c, "few", 0);
+	struct be_partition *part = partition_on(c, outsider);
+
+	MUST(p, part->is_dormant && part_state(part) == PART_ONLINE && !part_has_ends(part));
+	MUST(p, !program_open(p, &c->fleet.v[outsider], "few", "0", O_RDONLY));
+	MUST(p, program_read(p, 0) == 4 && !part->is_dormant);
+	wait_dormant(p, outsider);
+	MUST(p, part_has_ends(part) && part_far_epoch(part) == part_leader_epoch(part));
+
+	simcluster_kill(c, leader, false);
+	UNTIL(p, part_leader(part) && part_leader(part) != leader + 1);
+	MUST(p, part->is_dormant && part->may_have_lost && !part_is_away(part));
+	MUST(p, program_read(p, 0) == 4 && !memcmp(p->data, "one\n", 4) && program_size(p) == 4);
+	program_close(p);
+	script_start(p, leader);
+}
+
+/* If its sequence numbers started again, the leader would drop the second record as a retry. */
+static void a_writer_keeps_its_sequence_numbers(struct program *p)
+{
+	unsigned outsider = make_remote_topic(p);
+
+	MUST(p, !program_open(p, &p->c->fleet.v[outsider], "few", "0", O_WRONLY));
+	MUST(p, !program_write(p, "two\n", 4));
+	program_sleep(p, 25000000);
+	MUST(p, !program_write(p, "three\n", 6));
+	program_close(p);
+	MUST(p, script_end_of(p->c, "few", 0, script_leader(p->c, "few", 0)) == 3);
+}
+
+static void a_dormant_partition_gets_a_replica(struct program *p)
+{
+	unsigned outsider = make_remote_topic(p);
+
+	MUST(p, partition_on(p->c, outsider)->is_dormant);
+	script_put(p, "few/config", "replication.factor=4\n");
+	UNTIL(p, script_copy(p->c, "few", 0, outsider) == IN_SYNC);
+	MUST(p, script_end_of(p->c, "few", 0, outsider) == 1);
+	script_put(p, "few/config", "replication.factor=3\n");
+	wait_dormant(p, outsider);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct script all[] = {
 		{ "many_partitions_send_nothing", many_partitions_send_nothing, 3 },
 		{ "records_are_lost_on_the_way", records_are_lost_on_the_way, 3 },
 		{ "an_append_follows_a_long_rest", an_append_follows_a_long_rest, 3 },
+		{ "an_unused_partition_becomes_dormant", an_unused_partition_becomes_dormant, 4 },
+		{ "a_writer_keeps_its_sequence_numbers", a_writer_keeps_its_sequence_numbers, 4 },
+		{ "a_dormant_partition_gets_a_replica", a_dormant_partition_gets_a_replica, 4 },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);

@@ -324,7 +324,7 @@ static void learn(struct world *w, struct node *n)
 	int32_t epoch = n->r.set.epoch;
 	uint32_t id = id_of(w, n);
 
-	replica_on_set(&n->r, s, w->now_ms);
+	replica_on_set(&n->r, s, s->leader == n->r.self ? n->peers : NULL, w->now_ms);
 	n->is_touched = true;
 	n->asked_ms = INT64_MIN;
 	if (!controller_member(&w->sets[n->known], id) && n->end) {

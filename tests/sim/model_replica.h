@@ -38,6 +38,7 @@ struct record {
 
 struct node {
 	struct replica r;
+	struct replica_peer peers[REPLICA_MAX];
 	uint64_t incarnation;
 	bool is_up, is_open;
 	bool has_lost;	   /* it lost power and has not registered since */

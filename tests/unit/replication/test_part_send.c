@@ -58,6 +58,7 @@ static void begin(struct world *w, struct fixture *f)
 	open_ok(f);
 	tick(f, 1);
 	assert_int_equal(parts_new(f->s, f->d, &events, &w->all), 0);
+	w->all->self = SELF;
 	w->topic = (struct be_topic){ .name = "orders",
 				      .all = w->all,
 				      .parts = w->v,
@@ -67,7 +68,7 @@ static void begin(struct world *w, struct fixture *f)
 	w->part = (struct be_partition){ .topic = &w->topic };
 	w->v[0] = &w->part;
 	assert_int_equal(part_open_now(&w->part, &why), 0);
-	assert_int_equal(part_on_set(&w->part, SELF, INCARNATION, &set), 0);
+	assert_int_equal(part_on_set(&w->part, INCARNATION, &set), 0);
 }
 
 static void end(struct world *w)

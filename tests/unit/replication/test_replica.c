@@ -18,6 +18,7 @@
 #define EPOCH 7
 
 static struct replica r;
+static struct replica_peer peers[REPLICA_MAX];
 static struct replica_set set;
 static int64_t now_ms;
 
@@ -36,7 +37,7 @@ static int setup(void **state)
 							  .is_live = true };
 	replica_init(&r, SELF, 100, LAG_MS);
 	replica_on_log(&r, 0, 10, 10);
-	replica_on_set(&r, &set, now_ms);
+	replica_on_set(&r, &set, peers, now_ms);
 	return 0;
 }
 
@@ -44,7 +45,7 @@ static int setup(void **state)
 static void apply(void)
 {
 	set.version++;
-	replica_on_set(&r, &set, now_ms);
+	replica_on_set(&r, &set, peers, now_ms);
 }
 
 static struct replica_fetch fetch_of(uint32_t node, int64_t end, int64_t stable, int64_t watermark)
@@ -220,7 +221,7 @@ static void test_a_start_leads_only_what_it_is_appointed_to_since(void **state)
 
 	replica_init(&r, SELF, 200, LAG_MS);
 	replica_on_log(&r, 0, 10, 10);
-	replica_on_set(&r, &set, now_ms);
+	replica_on_set(&r, &set, peers, now_ms);
 	assert_false(replica_leads(&r));
 	assert_int_equal(replica_check(&r, &insync), -EHOSTUNREACH);
 	set.v[0].incarnation = 200;
@@ -255,7 +256,7 @@ static void test_a_leader_whose_log_is_not_open_knows_nothing(void **state)
 	struct replica_answer a;
 
 	replica_init(&r, SELF, 100, LAG_MS);
-	replica_on_set(&r, &set, now_ms);
+	replica_on_set(&r, &set, peers, now_ms);
 	assert_false(replica_on_fetch(&r, now_ms, &f, -1, 0, 0, &a));
 	assert_proposes_nothing();
 	replica_on_log(&r, 0, 10, 10);

@@ -1,0 +1,47 @@
+/* Puts replicas into the lists that part_schedule.c processes. */
+#include "replication/part_replica.h"
+
+/* The retries of all replicas per periodic check. More would add to the overload that has delayed
+ * the responses. */
+#define RETRIES_MAX 1024U
+
+static struct parts *all_of(const struct part_replica *pr)
+{
+	return pr->part->topic->all;
+}
+
+void part_replica_touch(struct part_replica *pr)
+{
+	if (pr->is_queued)
+		list_remove(&pr->due);
+	pr->is_queued = false;
+	if (list_is_empty(&pr->due))
+		list_put(&all_of(pr)->replicas_due, &pr->due);
+}
+
+void part_replica_queue(struct part_replica *pr)
+{
+	if (!list_is_empty(&pr->due))
+		return;
+	pr->is_queued = true;
+	list_put(&all_of(pr)->replicas_queued, &pr->due);
+}
+
+void part_replica_tend(struct part_replica *pr)
+{
+	if (list_is_empty(&pr->tended))
+		list_put(&all_of(pr)->replicas_tended, &pr->tended);
+}
+
+bool part_replica_may_retry(struct part_replica *pr)
+{
+	struct parts *all = all_of(pr);
+
+	if (all->retry_cnt == RETRIES_MAX)
+		return false;
+	all->retry_cnt++;
+	/* The others go first next time. */
+	list_remove(&pr->tended);
+	part_replica_tend(pr);
+	return true;
+}
