@@ -10,6 +10,9 @@
 #include "base/log.h"
 #include "base/metrics.h"
 
+#include <errno.h>
+#include <stdlib.h>
+
 struct topic_sum {
 	uint64_t records_in, bytes_in, records_out, bytes_out, retained_bytes, partitions;
 	uint64_t segments;
@@ -87,21 +90,28 @@ static uint64_t topic_value(const struct topic_sum *s, enum topic_metric m)
 
 static void put_topics(struct broker *b, struct buf *out)
 {
+	struct topic_sum *sums = calloc(b->host.topics.cnt + 1, sizeof(*sums));
+
+	if (!sums) {
+		out->err = -ENOMEM;
+		return;
+	}
+	for (size_t i = 0; i < b->host.topics.cnt; i++)
+		sum_topic(b->host.topics.v[i].what, &sums[i]);
 	for (int m = 0; m < METRIC_CNT; m++) {
 		metrics_family(out, topic_metrics[m].name, topic_metrics[m].type,
 			       topic_metrics[m].unit, topic_metrics[m].help);
 		for (size_t i = 0; i < b->host.topics.cnt; i++) {
 			const struct be_topic *t = b->host.topics.v[i].what;
-			struct topic_sum sum;
 
 			if (t->deleted)
 				continue;
-			sum_topic(t, &sum);
 			buf_printf(out, "%s%s{topic=\"%s\"} %llu\n", topic_metrics[m].name,
 				   topic_metrics[m].suffix, t->name,
-				   (unsigned long long)topic_value(&sum, (enum topic_metric)m));
+				   (unsigned long long)topic_value(&sums[i], (enum topic_metric)m));
 		}
 	}
+	free(sums);
 }
 
 static void put_histogram(struct buf *out, const char *name, const char *help,
