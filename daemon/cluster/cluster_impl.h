@@ -146,6 +146,7 @@ struct cluster {
 	struct rebalance rebalance;
 	bool leads;
 	int64_t leads_since_ms, preferred_ms;
+	int64_t voter_search_ms;  /* when to look for a better voter again */
 	uint64_t preferred_index; /* a metadata index at which no leader was to be moved */
 	bool has_more_elections;  /* the last check has reached ELECTIONS_MAX */
 	uint64_t everywhere;

@@ -1,7 +1,7 @@
 /*
  * The controller manages the Raft membership. Up to CLUSTER_VOTERS brokers vote, on as many racks
- * as possible. A broker is a learner only on its way to or from a vote, or if its version cannot
- * follow the metadata log otherwise (cluster_feed.c).
+ * and hosts as possible. A broker is a learner only on its way to or from a vote, or if its version
+ * cannot follow the metadata log otherwise (cluster_feed.c).
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -9,6 +9,8 @@
 
 /* A learner may become a voter when it lags by at most this many entries. */
 #define LAG_MAX 16U
+/* If no broker would be a better voter, the controller looks again after this long. */
+#define SEARCH_MS 500
 
 static unsigned voters(const struct raft_members *m)
 {
@@ -106,64 +108,97 @@ static const struct metadata_broker *broker_of(const struct cluster *c, uint32_t
 	return metadata_find_broker(metalog_state(c->host->meta), node);
 }
 
-/* The number of voters on this broker's rack. A broker without a rack has one of its own. */
-static unsigned rack_voters(const struct cluster *c, const struct raft_members *m, uint32_t node)
+/* How much two brokers have in common. A rack holds whole hosts, so it outweighs all of them. */
+static unsigned overlap(const struct metadata_broker *a, const struct metadata_broker *b)
 {
-	const struct metadata_broker *b = broker_of(c, node);
-	unsigned cnt = 0;
-
-	for (unsigned i = 0; i < m->cnt; i++) {
-		const struct metadata_broker *other = broker_of(c, quorum_node(m->v[i].id));
-
-		cnt += m->v[i].votes && b && other &&
-		       (other == b || (*b->rack && !strcmp(b->rack, other->rack)));
-	}
-	return cnt;
+	if (!a || !b || a == b)
+		return 0;
+	return (*a->rack && !strcmp(a->rack, b->rack) ? CLUSTER_VOTERS + 1 : 0) +
+	       metadata_same_host(a, b);
 }
 
-/* A voter of the rack with the most voters, but not the controller. Returns m->cnt if the voters
- * must not be exchanged now, because one of them is down. */
+static const struct metadata_broker *voter_at(const struct cluster *c, const struct raft_members *m,
+					      unsigned i)
+{
+	return m->v[i].votes ? broker_of(c, quorum_node(m->v[i].id)) : NULL;
+}
+
+/* The broker's overlap with all other voters. */
+static unsigned crowding(const struct cluster *c, const struct raft_members *m,
+			 const struct metadata_broker *b)
+{
+	unsigned sum = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++)
+		sum += overlap(b, voter_at(c, m, i));
+	return sum;
+}
+
+/* The most crowded voter other than the controller. Returns m->cnt if the voters must not be
+ * exchanged now, because one of them is down. */
 static unsigned most_crowded(const struct cluster *c, const struct raft_members *m)
 {
 	unsigned best = m->cnt, most = 0;
 
 	for (unsigned i = 0; i < m->cnt; i++) {
-		uint32_t node = quorum_node(m->v[i].id);
-		const struct metadata_broker *b = broker_of(c, node);
-		unsigned cnt = m->v[i].votes ? rack_voters(c, m, node) : 0;
+		const struct metadata_broker *b = voter_at(c, m, i);
+		unsigned score = b ? 1 + crowding(c, m, b) : 0;
 
 		if (m->v[i].votes && (!b || !b->is_live))
 			return m->cnt;
-		if (cnt > most && node != c->self.node) {
-			most = cnt;
+		if (score > most && b->node != c->self.node) {
+			most = score;
 			best = i;
 		}
 	}
 	return best;
 }
 
-/* The broker that should replace a voter of a crowded rack, or 0. */
-static uint32_t find_replacement(const struct cluster *c, const struct raft_members *m)
+/* By how much the total overlap of the voters falls if this broker replaces one of them. */
+static unsigned gain_of(const struct cluster *c, const struct raft_members *m,
+			const struct metadata_broker *b)
 {
-	unsigned crowded = most_crowded(c, m), least;
+	unsigned own = crowding(c, m, b), gain = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++) {
+		const struct metadata_broker *voter = voter_at(c, m, i);
+		unsigned saved;
+
+		if (!voter || voter->node == c->self.node)
+			continue;
+		saved = crowding(c, m, voter) + overlap(voter, b);
+		if (saved > own)
+			gain = MAX(gain, saved - own);
+	}
+	return gain;
+}
+
+/* The broker that should replace a crowded voter, or 0. */
+static uint32_t find_replacement(struct cluster *c, const struct raft_members *m)
+{
 	const struct metadata_broker *b;
 	uint32_t best = 0, oldest;
+	unsigned most = 0;
 
-	if (voters(m) != CLUSTER_VOTERS || crowded == m->cnt)
+	if (voters(m) != CLUSTER_VOTERS || c->mono_ms < c->voter_search_ms ||
+	    most_crowded(c, m) == m->cnt)
 		return 0;
-	least = rack_voters(c, m, quorum_node(m->v[crowded].id)) - 1;
-	for (uint32_t i = 0; least && (b = metadata_broker_at(metalog_state(c->host->meta), i));
-	     i++) {
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
 		const struct peer *p = cluster_peer(c, b->node);
-		unsigned cnt = rack_voters(c, m, b->node);
+		unsigned gain;
 
-		if (cnt >= least || !b->is_live || b->duty != DUTY_KEEPS || !p || !p->is_met ||
+		if (!b->is_live || b->duty != DUTY_KEEPS || !p || !p->is_met ||
 		    cluster_votes(c, &p->self))
 			continue;
-		least = cnt;
-		best = b->node;
+		gain = gain_of(c, m, b);
+		if (gain > most)
+			best = b->node;
+		most = MAX(most, gain);
 	}
-	return best && cluster_version(c, &oldest) >= WIRE_OBSERVERS ? best : 0;
+	if (best && cluster_version(c, &oldest) >= WIRE_OBSERVERS)
+		return best;
+	c->voter_search_ms = c->mono_ms + SEARCH_MS;
+	return 0;
 }
 
 /* The voters, and the learners that can become voters. */
