@@ -329,7 +329,14 @@ bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
 	for (unsigned i = 0; i < cmd->change_cnt; i++)
 		if (topic_change_is_extended(&cmd->changes[i]))
 			return true;
-	return can_assign(cmd->kind) && (cmd->basis || cmd->assign_cnt);
+	return can_assign(cmd->kind) && (cmd->basis || cmd->assign_cnt || cmd->needs_live);
+}
+
+static uint8_t version_of(const struct metadata_cmd *cmd)
+{
+	if (cmd->needs_live && can_assign(cmd->kind))
+		return METADATA_CMD_VERSION_LIVE;
+	return metadata_cmd_is_extended(cmd) ? METADATA_CMD_VERSION_EXTENDED : METADATA_CMD_VERSION;
 }
 
 /* Commands of clusters. */
@@ -433,7 +440,7 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 {
 	bool is_extended = metadata_cmd_is_extended(cmd);
 
-	buf_put_u8(out, is_extended ? METADATA_CMD_VERSION_EXTENDED : METADATA_CMD_VERSION);
+	buf_put_u8(out, version_of(cmd));
 	buf_put_u8(out, (uint8_t)cmd->kind);
 	buf_put(out, cmd->origin.directory_id, 16);
 	buf_put_le64(out, cmd->origin.incarnation);
@@ -664,7 +671,7 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	cmd.time_ms = (int64_t)cur_get_le64(&c);
 	if (c.err)
 		return -EBADMSG;
-	if (!version || version > METADATA_CMD_VERSION_EXTENDED || cmd.kind < METADATA_NOOP ||
+	if (!version || version > METADATA_CMD_VERSION_LIVE || cmd.kind < METADATA_NOOP ||
 	    cmd.kind > METADATA_KIND_LAST)
 		return -EPROTONOSUPPORT;
 	if (has_id(cmd.kind))
@@ -672,12 +679,12 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	err = get_payload(&c, &cmd);
 	if (err)
 		return err;
-	if (version == METADATA_CMD_VERSION_EXTENDED && can_assign(cmd.kind)) {
+	if (version >= METADATA_CMD_VERSION_EXTENDED && can_assign(cmd.kind)) {
+		cmd.needs_live = version == METADATA_CMD_VERSION_LIVE;
 		cmd.basis = cur_get_le64(&c);
 		get_assignments(&c, &cmd);
 	}
-	if (c.err || cur_left(&c) ||
-	    metadata_cmd_is_extended(&cmd) != (version == METADATA_CMD_VERSION_EXTENDED))
+	if (c.err || cur_left(&c) || version != version_of(&cmd))
 		return -EBADMSG;
 	*ret = cmd;
 	return 0;

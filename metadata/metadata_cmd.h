@@ -2,7 +2,7 @@
  * The commands of the metadata log, as bytes. All numbers little-endian; str8 is a length byte and
  * so many bytes.
  *
- *   u8  version (1 or 2) u8 kind
+ *   u8  version (1 to 3) u8 kind
  *   16  directory id, u64 incarnation, u64 number of the forwarder; all 0: none
  *   i64 time: the proposer's wall clock, milliseconds
  *   then by kind:
@@ -51,7 +51,8 @@
  *
  * A command has version 2 if it is *extended*, which means that a broker before wire version 5
  * would reject or misread it. An extended CONFIG or CREATE_SET ends with u64 basis, and with a
- * count and assignments as in ASSIGN.
+ * count and assignments as in ASSIGN. Version 3 is a CONFIG or CREATE_SET with the layout of
+ * version 2 and with needs_live set.
  *
  * A change is str8 setting, u8 reset, i64 value, u16 length and text.
  *
@@ -70,6 +71,7 @@
 
 #define METADATA_CMD_VERSION 1
 #define METADATA_CMD_VERSION_EXTENDED 2
+#define METADATA_CMD_VERSION_LIVE 3
 /* Of addresses and racks; a length byte. */
 #define METADATA_STR_MAX 255
 
@@ -223,6 +225,9 @@ struct metadata_cmd {
 	 * A CONFIG with a basis fails with -EAGAIN unless the topic still has that
 	 * metadata_basis(). */
 	uint64_t basis;
+	/* CONFIG and CREATE_SET: each new partition gets a replica on a broker that has a session.
+	 * Brokers before wire version 6 ignore sessions, and so must a replay of their log. */
+	bool needs_live;
 
 	/* BALANCE. Its action BALANCE_MOVE has assignments. */
 	enum balance_action action;

@@ -11,6 +11,8 @@
 
 /* The wire version that introduced extended commands; see metadata/metadata_cmd.h. */
 #define WIRE_EXTENDED 5U
+/* The wire version that introduced metadata_cmd.needs_live. */
+#define WIRE_NEEDS_LIVE 6U
 
 /* The state machine cannot know a broker's settings, so the default becomes the topic's own. */
 static void add_default_factor(const struct broker *b, struct metadata_cmd *cmd)
@@ -59,6 +61,32 @@ static void drop_refinements(struct metadata_cmd *cmd)
 			cmd->changes[i].text_len = 0;
 }
 
+/* Whether the command adds partitions, and so many brokers are down that all replicas of one could
+ * be placed on them. Other commands stay readable for older brokers, which allows a downgrade. */
+static bool may_start_offline(const struct metadata *md, const struct metadata_cmd *cmd)
+{
+	const struct metadata_topic *old = metadata_find_topic_id(md, cmd->topic_id);
+	struct metadata_topic t = old ? *old : (struct metadata_topic){ 0 };
+	bool adds = cmd->kind == METADATA_CREATE || cmd->kind == METADATA_CREATE_SET;
+	const struct metadata_broker *b;
+	unsigned down_cnt = 0;
+
+	if ((!adds && cmd->kind != METADATA_CONFIG) || cmd->assign_cnt)
+		return false;
+	for (unsigned i = 0; i < cmd->change_cnt; i++) {
+		const struct topic_change *c = &cmd->changes[i];
+
+		adds |= c->setting == TOPIC_NUM_PARTITIONS && c->num > t.partition_cnt;
+		if (c->setting != TOPIC_REPLICATION_FACTOR)
+			continue;
+		t.own.set = c->reset ? 0 : 1ULL << c->setting;
+		t.own.replication_factor = c->num;
+	}
+	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++)
+		down_cnt += b->duty == DUTY_KEEPS && !b->is_live;
+	return adds && down_cnt && down_cnt >= metadata_factor(md, &t);
+}
+
 bool broker_can_propose(const struct broker *b, enum metadata_kind kind)
 {
 	uint32_t node;
@@ -92,6 +120,10 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 	mounts = cluster_mounts_version(b->host.cluster);
 	if (MIN(brokers, mounts) < WIRE_EXTENDED)
 		drop_refinements(cmd);
+	cmd->needs_live = MIN(brokers, mounts) >= WIRE_NEEDS_LIVE &&
+			  may_start_offline(metalog_state(b->host.meta), cmd);
+	if (cmd->needs_live && cmd->kind == METADATA_CREATE)
+		cmd->kind = METADATA_CREATE_SET;
 	since = version_needed(cmd);
 	if (since > brokers)
 		sentence_refuse(ret_message,
