@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
 # The bandwidth limit holds back a move, but neither in-sync replicas nor a restarted broker.
+# A dynamic limit applies to a move that is already running.
+from clients import Kafka
+from kafka_administration import BROKER, DELETE, SET, Administrator
 from three import *
 
 CHUNK = (b"x" * 1023 + b"\n") * 128
@@ -36,8 +39,50 @@ def limit(node, setting):
     node.wait_ready()
 
 
+def set_rate(client, node, side, rate):
+    assert_eq(0, client.alter(node, (f"{side}.replication.throttled.rate",
+                                     DELETE if rate is None else SET, rate), kind=BROKER))
+    cluster.converge()
+
+
+def copied_after_fill(cnt):
+    """Adds 16 chunks to make `cnt`, and returns the progress that the leader then reports."""
+    def report():
+        return cluster[1].read("cluster/control").split()
+
+    fill("d", 16)
+    wait_until(lambda: report()[-1:] == [b"%d" % (cnt * len(CHUNK))], 10, "the move is running")
+    return int(report()[-3])
+
+
+def check_dynamic(client):
+    control("create d replication.factor=2 min.insync.replicas=1")
+    place("d", "1,2")
+    control("elect d")
+    fill("d", 16)
+    control("reassign d 0 1,3")
+    assert_eq(0, copied_after_fill(32))
+
+    # One response overdraws this rate for days.
+    set_rate(client, "1", "leader", "1")
+    wait_until(lambda: int(cluster[1].read("cluster/control").split()[-3]), 10, "it has begun")
+    assert 0 < copied_after_fill(48) < 8 * len(CHUNK)
+
+    set_rate(client, "", "follower", "0")
+    set_rate(client, "1", "leader", str(2**63 - 1))
+    assert 0 < copied_after_fill(64) < 8 * len(CHUNK)
+
+    set_rate(client, "", "follower", None)
+    wait_until(lambda: not cluster[1].read("cluster/control"), 60, "the move has finished")
+    assert_eq(CHUNK * 64, cluster[3].read("topics/d/0"))
+    set_rate(client, "1", "leader", None)
+
+
 with Cluster("--set", "offsets.topic.num.partitions=1", "--set",
              "leader.replication.throttled.rate=0") as cluster:
+    with Kafka(mount=cluster[1].mnt) as gateway:
+        check_dynamic(Administrator(gateway.port))
+
     control("create t replication.factor=2 min.insync.replicas=1")
     place("t", "1,2")
     control("elect t")
