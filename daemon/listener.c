@@ -52,7 +52,6 @@ struct peer {
 	struct channel client; /* the connection that the peer has lent; its fd is -1 if none */
 	/* Closing a descriptor of another user's choice could block, so only some peers may lend.
 	 */
-	bool may_lend;
 };
 
 /* ---- The socket ---- */
@@ -201,7 +200,7 @@ static ssize_t receive_from_gateway(struct peer *p, void *room, size_t len)
 	const struct cmsghdr *h;
 	ssize_t got;
 
-	if (p->may_lend && p->client.fd < 0 && l->cnt < l->max / 2) {
+	if (p->stream->is_trusted && p->client.fd < 0 && l->cnt < l->max / 2) {
 		m.msg_control = control;
 		m.msg_controllen = CMSG_LEN(sizeof(int));
 	}
@@ -300,7 +299,6 @@ static int peer_new(struct listener *l, int fd)
 	r = identify(fd, &who, &pid);
 	if (!r)
 		p->stream = stream_new(l->streams, &who, pid);
-	p->may_lend = !who.uid || who.uid == l->streams->own_uid;
 	identity_fini(&who);
 	if (!p->stream) {
 		peer_free(p);

@@ -196,12 +196,20 @@ static bool hides(const char *mount, const char *data)
 	return r;
 }
 
-static uint64_t unsynced_bytes_max(void)
+/* The machine's memory, or the limit of the container if that is lower. */
+static uint64_t memory_limit(void)
 {
 	long pages = sysconf(_SC_PHYS_PAGES);
-	uint64_t memory = pages > 0 ? (uint64_t)pages * 4096 : GIB;
+	uint64_t limit = pages > 0 ? (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE) : GIB;
+	FILE *f = fopen("/sys/fs/cgroup/memory.max", "re");
+	char line[32];
 
-	return MIN(UNSYNCED_BYTES_MAX, memory / UNSYNCED_MEMORY_SHARE);
+	if (!f)
+		return limit;
+	if (fgets(line, sizeof(line), f) && *line >= '1' && *line <= '9')
+		limit = MIN(limit, (uint64_t)strtoull(line, NULL, 10));
+	fclose(f);
+	return limit;
 }
 
 /* Makes the data directory where it is missing. Its name is stable before anything in it is, also
@@ -246,7 +254,7 @@ static int open_store(struct server *s, const struct broker_options *o,
 		.reserve_fraction = (double)o->config.disk_reserve_percent / 100,
 		.reserve_bytes = (uint64_t)o->config.disk_reserve_bytes,
 		.retention_check_ms = o->config.retention_check_ms,
-		.dirty_bytes_max = unsynced_bytes_max(),
+		.dirty_bytes_max = MIN(UNSYNCED_BYTES_MAX, memory_limit() / UNSYNCED_MEMORY_SHARE),
 		.clean_check_ms = o->config.clean_check_ms,
 		.clean_map_bytes = (uint64_t)o->config.clean_map_bytes,
 		.scrub_ms = o->config.scrub_ms,
@@ -431,6 +439,8 @@ static int start(struct server *s, const struct broker_options *o)
 		LOG_AT(LOG_ERROR, "metadata", r, "%s", sentence);
 		return r;
 	}
+	s->broker.front.originals.max_bytes =
+		MIN(memory_limit() / ORIGINALS_MEMORY_SHARE, (uint64_t)ORIGINALS_BYTES_MAX);
 	broker_backend(&s->broker, &be);
 	r = fs_init(&s->fs, &be);
 	if (r)

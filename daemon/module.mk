@@ -52,9 +52,9 @@ FOLDERS += daemon/kafka
 daemon/kafka_SRC := admin_alter.c admin_describe.c admin_features.c admin_job.c admin_replicas.c \
 	admin_topics.c connection.c describe.c describe_dirs.c describe_quorum.c fetch.c \
 	fetch_ahead.c fetch_records.c fetch_session.c fetch_wait.c forward.c front.c gateways.c \
-	intake.c offsets.c produce.c produce_codec.c producer_id.c request.c settings.c transact.c \
-	transact_describe.c transact_job.c transact_offsets.c transact_produce.c \
-	transact_producers.c
+	intake.c offsets.c originals.c produce.c produce_codec.c producer_id.c request.c \
+	settings.c transact.c transact_describe.c transact_job.c transact_offsets.c \
+	transact_produce.c transact_producers.c
 daemon/kafka_USES := record protocol groups metadata raft replication fusefs daemon/metalog \
 	daemon/host daemon/coordinator daemon/transactions
 
@@ -83,5 +83,5 @@ FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mount.c notify.c round.c supervisor.c
 daemon_USES := protocol io net fusefs daemon gateway/client
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_metalog.c test_mounts.c \
-	test_options.c test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \
-	test_verify.c test_wire.c
+	test_options.c test_originals.c test_producer.c test_quorum.c test_quorum_snapshot.c \
+	test_transactions.c test_verify.c test_wire.c

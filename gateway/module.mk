@@ -30,10 +30,10 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
 FOLDERS += gateway/kafka/relay
-gateway/kafka/relay_SRC := batches.c cache.c codec.c frame.c relay.c
+gateway/kafka/relay_SRC := batches.c codec.c frame.c relay.c
 gateway/kafka/relay_USES := record protocol gateway/kafka/limits.h
 gateway/kafka/relay_LIBS := -lz -lsnappy -llz4 -lzstd -lgnutls -lpthread
-gateway/kafka/relay_TESTS := test_batches.c test_cache.c test_relay.c
+gateway/kafka/relay_TESTS := test_batches.c test_relay.c
 
 # topicfs-kafka.
 FOLDERS += gateway/kafka

@@ -19,6 +19,13 @@
  *   for a plain batch, with the length as sent for a compressed batch, or with the negated Kafka
  *   error code for a batch that it rejects. Only the first 8 bytes of a rejected batch matter.
  * - In Fetch, the CRC is not set. The codec bits name the codec that the gateway should apply.
+ *
+ * The exception is an *original*: a finished Kafka batch with the producer's compressed bytes, and
+ * with the header that a consumer would get, except for the base offset and the leader epoch. In
+ * Produce, the gateway may put it after a decompressed batch that is not transactional, with the
+ * length of that batch as its base offset. The
+ * broker cannot compare the two, so it uses originals only from root and from its own user. In
+ * Fetch, an original has the bit SOCKET_ORIGINAL in its magic byte, which the gateway clears.
  */
 #ifndef TOPICFS_PROTOCOL_SOCKET_H
 #define TOPICFS_PROTOCOL_SOCKET_H
@@ -31,9 +38,9 @@
 #define SOCKET_NAME "socket"
 /* The longest request frame. It fits a Produce request after decompression. */
 #define SOCKET_FRAME_MAX (256U * 1024U * 1024U)
-/* A batch that was produced with a codec, and has at least this many bytes, is fetched with its
- * original boundaries. The gateway can then reuse the producer's compressed bytes. */
-#define SOCKET_UNMERGED_MIN 4096U
+#define SOCKET_ORIGINAL 0x80U
+/* The first version of Fetch that allows zstd. */
+#define SOCKET_FETCH_ZSTD_SINCE 10
 /* The longest hello. */
 #define SOCKET_HELLO_MAX (4U * IDENTITY_GROUPS_MAX + 2048U)
 /* The longest address in a hello, including the NUL. */

@@ -212,7 +212,7 @@ static const char *check_hello(const struct socket_stream *s, const struct socke
 	if (h->socket_id && h->socket_id != all->socket_id)
 		return "the socket belongs to another broker";
 	*ret_err = -EPERM;
-	if (h->has_user && s->who.uid && s->who.uid != all->own_uid)
+	if (h->has_user && !s->is_trusted)
 		return "only root and the broker's user may act as another user";
 	*ret_err = all->services[h->service].open ? 0 : -EPROTONOSUPPORT;
 	return *ret_err ? "the broker does not offer this service" : NULL;
@@ -439,6 +439,7 @@ struct socket_stream *stream_new(struct streams *all, const struct identity *pee
 		return NULL;
 	}
 	s->pid = pid;
+	s->is_trusted = !peer->uid || peer->uid == all->own_uid;
 	s->streams = all;
 	list_init(&s->run_link);
 	list_init(&s->change_link);

@@ -61,6 +61,7 @@ struct socket_stream {
 	/* For the service. */
 	struct identity who; /* the peer, or the user that its hello has named */
 	int32_t pid;	     /* the peer's process */
+	bool is_trusted;     /* the peer is root or the broker's user */
 	void *session;
 	enum stream_loan loan;
 

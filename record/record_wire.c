@@ -88,9 +88,14 @@ int64_t wire_next_offset(const void *head)
 	return be_at(head, 0, 8) + be_at(head, AT_LAST_DELTA, 4) + 1;
 }
 
+uint32_t wire_cnt(const void *head)
+{
+	return (uint32_t)be_at(head, RECORD_WIRE_HEAD_LEN - 4, 4);
+}
+
 bool wire_is_empty(const void *head)
 {
-	return !be_at(head, RECORD_WIRE_HEAD_LEN - 4, 4);
+	return !wire_cnt(head);
 }
 
 /* Returns the reason why a batch is invalid, or NULL if it is valid. */
@@ -208,6 +213,49 @@ int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *he
 	return buf_err(headers);
 }
 
+/* Reads a varint that has its shortest form, and is between -1 and INT32_MAX unless is_long. */
+static int64_t get_canonical(struct cursor *c, bool is_long)
+{
+	size_t pos = c->pos;
+	int64_t n = cur_get_varint(c);
+
+	if (c->pos - pos != varint_len(n) || c->pos - pos > 9 ||
+	    (!is_long && (n < -1 || n > INT32_MAX)))
+		c->err = -EBADMSG;
+	return c->err ? 0 : n;
+}
+
+static void skip_bytes(struct cursor *c)
+{
+	int64_t len = get_canonical(c, false);
+
+	cur_get(c, (size_t)MAX(len, 0));
+}
+
+bool wire_is_canonical(const struct wire_batch *b)
+{
+	int64_t max_ts_ms = -1;
+	struct cursor c;
+
+	cur_init(&c, b->records, b->records_len);
+	for (uint32_t i = 0; i < b->cnt && !c.err; i++) {
+		int64_t ts_ms;
+
+		get_canonical(&c, false); /* the length, which wire_get_record() checks */
+		if (cur_get_u8(&c) ||
+		    __builtin_add_overflow(b->base_ts_ms, get_canonical(&c, true), &ts_ms) ||
+		    ts_ms < 0 || get_canonical(&c, false) != i)
+			return false;
+		max_ts_ms = MAX(max_ts_ms, ts_ms);
+		skip_bytes(&c);
+		skip_bytes(&c);
+		for (int64_t cnt = 2 * get_canonical(&c, false); cnt > 0 && !c.err; cnt--)
+			skip_bytes(&c);
+	}
+	return !c.err && !cur_left(&c) && max_ts_ms == b->max_ts_ms &&
+	       (int64_t)b->last_delta + 1 == b->cnt;
+}
+
 /* ---- Encoding ---- */
 
 void wire_put_head(struct buf *out, const struct wire_batch *b)
@@ -227,13 +275,15 @@ void wire_put_head(struct buf *out, const struct wire_batch *b)
 	put_be(out, b->cnt, 4);
 }
 
+void wire_place(void *head, int64_t base_offset, int32_t leader_epoch)
+{
+	le64_store(head, htobe64((uint64_t)base_offset));
+	le32_store((uint8_t *)head + AT_EPOCH, htobe32((uint32_t)leader_epoch));
+}
+
 void wire_mark_produced(void *head)
 {
-	uint64_t offset = htobe64((uint64_t)WIRE_PRODUCED);
-	uint32_t epoch = htobe32((uint32_t)WIRE_ONCE);
-
-	memcpy(head, &offset, sizeof(offset));
-	memcpy((uint8_t *)head + AT_EPOCH, &epoch, sizeof(epoch));
+	wire_place(head, WIRE_PRODUCED, WIRE_ONCE);
 }
 
 bool wire_is_produced(const void *data, size_t len)

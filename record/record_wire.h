@@ -31,6 +31,8 @@
 #define RECORD_WIRE_LEN_LEN 12U
 /* Minimum length of a record. */
 #define RECORD_WIRE_MIN 7U
+/* The positions of the magic byte, and of the byte of the attributes that has the codec. */
+enum { WIRE_AT_MAGIC = 16, WIRE_AT_CODEC = 22 };
 
 enum wire_compression { WIRE_PLAIN, WIRE_GZIP, WIRE_SNAPPY, WIRE_LZ4, WIRE_ZSTD };
 #define WIRE_COMPRESSION 7U /* mask for the attributes */
@@ -66,6 +68,7 @@ MUST_CHECK int64_t wire_batch_len(const void *data, size_t len);
  * timestamp and leader epoch of its first record, and the offset after its last record. */
 void wire_first(const void *head, int64_t *ret_offset, int64_t *ret_ts_ms, int32_t *ret_epoch);
 int64_t wire_next_offset(const void *head);
+uint32_t wire_cnt(const void *head);
 /* Whether the batch has no records. An empty batch represents offsets that compaction removed. */
 bool wire_is_empty(const void *head);
 /* Decodes the header of the batch at `data` and verifies the CRC. Fails with -EBADMSG and a reason
@@ -83,8 +86,14 @@ MUST_CHECK int wire_get_unpacked(const void *data, size_t len, struct wire_batch
  */
 MUST_CHECK int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *headers,
 			       struct record *ret);
+/* Whether a consumer would read the same from this uncompressed batch as from its stored records.
+ * That requires consecutive offsets, timestamps that the broker keeps, a header that agrees with
+ * them, and varints in their shortest form. */
+bool wire_is_canonical(const struct wire_batch *b);
 
-/* Stores WIRE_PRODUCED and WIRE_ONCE in a header. The CRC covers neither field. */
+/* Stores these two fields in a header. The CRC covers neither. */
+void wire_place(void *head, int64_t base_offset, int32_t leader_epoch);
+/* Places a batch at WIRE_PRODUCED and WIRE_ONCE. */
 void wire_mark_produced(void *head);
 /* Whether the len bytes start a batch that is marked as WIRE_PRODUCED. */
 bool wire_is_produced(const void *data, size_t len);

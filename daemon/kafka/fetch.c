@@ -226,8 +226,6 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	size_t start = q->out->len, len;
 	size_t max = MIN(f->max_bytes - MIN(x->bytes, f->max_bytes), (size_t)e->max_bytes);
 	struct fetched got = { .next = e->offset, .is_limited = true };
-	unsigned flags =
-		(x->bytes ? 0 : FETCH_TAKES_FIRST) | (fetch_is_direct(f) ? FETCH_DIRECT : 0);
 	int err = 0;
 
 	if (x->needs_gateway)
@@ -237,7 +235,7 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	/* The first record is always returned, even if it exceeds the size limits. */
 	if (!len && fetch_has_room(f->rendered_max, x->bytes, e->max_bytes)) {
 		max = MIN(max, f->rendered_max - x->bytes);
-		err = fetch_records(e->part, e->offset, max, flags, q->out, &got);
+		err = fetch_records(f, e->part, e->offset, max, !x->bytes, q->out, &got);
 		len = q->out->len - start;
 	}
 	if (err == -EAGAIN) {
@@ -261,6 +259,8 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	x->bytes += len;
 	e->read_cnt = got.cnt;
 	e->read_bytes = len;
+	e->original_bytes = got.original_len;
+	e->saved_bytes = got.saved_len;
 	e->read_end = got.next;
 	return ERROR_NONE;
 }
@@ -431,7 +431,8 @@ static void on_sent(struct pass *x)
 		if (e->held)
 			insert_held(x->request, e);
 		e->part->records_out += e->read_cnt;
-		e->part->bytes_out += e->read_bytes;
+		e->part->bytes_out += e->read_bytes + e->saved_bytes;
+		f->front->originals.sent_bytes += e->original_bytes;
 		list_remove(&e->dirty_link);
 		list_put(&served, &e->dirty_link);
 	}

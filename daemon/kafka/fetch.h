@@ -50,7 +50,7 @@ struct fetch_entry {
 	bool is_new;  /* it has not been examined yet */
 	bool is_news; /* an incremental response must include it */
 	/* In the response that is being written. */
-	size_t read_cnt, read_bytes;
+	size_t read_cnt, read_bytes, original_bytes, saved_bytes;
 	int64_t read_end;
 	struct buf *held; /* the records, if they are a piece of a lent connection */
 	size_t held_pos;  /* their position in the response */
@@ -72,9 +72,11 @@ struct fetch_session {
 };
 
 struct fetched {
-	int32_t epoch;	 /* the leader epoch of the last record */
-	int64_t next;	 /* the offset after the last record */
-	uint32_t cnt;	 /* records */
+	int32_t epoch; /* the leader epoch of the last record */
+	int64_t next;  /* the offset after the last record */
+	uint32_t cnt;  /* records */
+	/* The bytes of the originals, and the bytes that their compression has saved. */
+	size_t original_len, saved_len;
 	bool is_limited; /* more records are available */
 	bool has_codec;	 /* a batch should be compressed */
 };
@@ -159,14 +161,11 @@ void fetch_ahead_drop(struct fetch *f, size_t used_bytes);
 void fetch_ahead_reset(struct fetch *f);
 
 /* ---- fetch_records.c ---- */
-enum fetch_flags {
-	FETCH_TAKES_FIRST = 1, /* the first record is appended even if it exceeds the limit */
-	FETCH_DIRECT = 2,      /* for a lent connection: with CRCs, and without codec bits */
-};
-/* Appends the records from `offset` as Kafka batches, in the form that protocol/socket.h describes.
- * They take at most `max` bytes. An error, including -EAGAIN, is returned only if nothing was
- * appended. */
-MUST_CHECK int fetch_records(struct be_partition *p, int64_t offset, size_t max, unsigned flags,
-			     struct buf *out, struct fetched *ret);
+/* Appends the records from `offset` as Kafka batches: finished ones if the connection is lent, and
+ * otherwise in the form that protocol/socket.h describes. They take at most `max` bytes, except for
+ * the first record or original if takes_first is set. An error, including -EAGAIN, is returned only
+ * if nothing was appended. */
+MUST_CHECK int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
+			     size_t max, bool takes_first, struct buf *out, struct fetched *ret);
 
 #endif

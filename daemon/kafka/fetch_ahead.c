@@ -109,8 +109,7 @@ static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t m
 
 	if (!p || !p->is_open || p->far)
 		return false;
-	err = fetch_records(p, piece->offset, max, fetch_is_direct(f) ? FETCH_DIRECT : 0, out,
-			    &piece->got);
+	err = fetch_records(f, p, piece->offset, max, false, out, &piece->got);
 	/* The data is then probably in the page cache when the client asks for it. */
 	if (err == -EAGAIN && part_fetch(host->parts, NULL) != -EINPROGRESS)
 		err = -EIO;

@@ -1,8 +1,10 @@
 /* Renders the records of one partition for a Fetch response. */
 #include "daemon/kafka/fetch.h"
 
+#include "daemon/kafka/intake.h"
 #include "record/record_wire.h"
 
+#include <endian.h>
 #include <errno.h>
 
 /* Small stored batches are merged into Kafka batches of about this size. */
@@ -14,7 +16,6 @@ struct rendering {
 	struct wire_writer writer;
 	size_t start, limit; /* positions in the output */
 	bool takes_first;
-	bool is_unmerged; /* the open batch; see SOCKET_UNMERGED_MIN */
 	uint16_t codec;
 	int64_t offset, end;
 	struct fetched done;
@@ -28,19 +29,15 @@ static void begin_batch(struct rendering *x, const struct batch_head *h)
 	uint16_t codec = x->codec ? x->codec : h->codec;
 	uint16_t attributes = (w->omits_crc ? codec : 0) |
 			      (h->attr & BATCH_LOG_APPEND_TIME ? WIRE_APPEND_TIME : 0);
-	bool is_unmerged = h->codec && h->codec == codec &&
-			   (uint64_t)h->plain_len + h->keys_len >= SOCKET_UNMERGED_MIN;
 
 	x->done.has_codec = x->done.has_codec || codec;
-	if (w->cnt && (is_unmerged || x->is_unmerged || w->leader_epoch != h->leader_epoch ||
-		       w->attributes != attributes ||
+	if (w->cnt && (w->leader_epoch != h->leader_epoch || w->attributes != attributes ||
 		       (attributes & WIRE_APPEND_TIME && w->max_ts_ms != h->max_ts_ms) ||
 		       w->out->len - w->start >= MERGED_BYTES ||
 		       h->base_offset + h->cnt - w->base_offset > INT32_MAX))
 		wire_end(w);
 	w->leader_epoch = h->leader_epoch;
 	w->attributes = attributes;
-	x->is_unmerged = is_unmerged;
 }
 
 /* Returns false if a record did not fit. */
@@ -50,10 +47,6 @@ static bool put_batch(struct rendering *x, const struct batch *b)
 	int64_t cnt = MIN((int64_t)b->head.cnt, x->end - b->head.base_offset);
 
 	begin_batch(x, &b->head);
-	/* The next fetch can return the batch in one piece. */
-	if (x->is_unmerged && x->done.cnt &&
-	    w->out->len + b->head.plain_len + b->head.total_len > x->limit)
-		return false;
 	for (int64_t i = MAX(x->offset - b->head.base_offset, 0); i < cnt; i++) {
 		const struct wire_writer before = *w;
 		size_t len = w->out->len;
@@ -69,6 +62,44 @@ static bool put_batch(struct rendering *x, const struct batch *b)
 		x->done.epoch = b->head.leader_epoch;
 	}
 	x->offset = b->head.base_offset + b->head.cnt;
+	return true;
+}
+
+/* Returns the original of the batch at x->offset, if there is one that the client can take. */
+static struct word find_original(const struct rendering *x, const struct fetch *f,
+				 struct be_partition *p)
+{
+	const struct original_key key = intake_key(p, x->offset);
+	struct word batch = originals_get(&f->front->originals, &key);
+	uint16_t codec = batch.len ? batch.text[WIRE_AT_CODEC] & WIRE_COMPRESSION : WIRE_PLAIN;
+
+	if (!batch.len || (x->codec && codec != x->codec) ||
+	    (codec == WIRE_ZSTD && f->version < SOCKET_FETCH_ZSTD_SINCE) ||
+	    x->offset < part_view(p)->start || x->offset + wire_cnt(batch.text) > x->end)
+		return (struct word){ 0 };
+	return batch;
+}
+
+/* Returns false if it does not fit. As in Kafka, it is not split. */
+static bool put_original(struct rendering *x, struct word batch, int32_t epoch)
+{
+	struct buf *out = x->writer.out;
+	size_t start = out->len;
+
+	if (start + batch.len > x->limit && (x->done.cnt || !x->takes_first))
+		return false;
+	wire_end(&x->writer);
+	buf_put(out, batch.text, batch.len);
+	if (buf_err(out))
+		return false;
+	wire_place(out->data + start, x->offset, epoch);
+	if (x->writer.omits_crc)
+		out->data[start + WIRE_AT_MAGIC] |= SOCKET_ORIGINAL;
+	x->done.cnt += wire_cnt(batch.text);
+	x->done.next = x->offset += wire_cnt(batch.text);
+	x->done.epoch = epoch;
+	x->done.original_len += batch.len;
+	x->done.saved_len += be64toh(le64_load(batch.text)) - batch.len;
 	return true;
 }
 
@@ -91,13 +122,13 @@ static void put_gap(struct rendering *x, struct be_partition *p)
 	x->offset = x->done.next = x->end;
 }
 
-int fetch_records(struct be_partition *p, int64_t offset, size_t max, unsigned flags,
-		  struct buf *out, struct fetched *ret)
+int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset, size_t max,
+		  bool takes_first, struct buf *out, struct fetched *ret)
 {
-	struct rendering x = { .writer = { .out = out, .omits_crc = !(flags & FETCH_DIRECT) },
+	struct rendering x = { .writer = { .out = out, .omits_crc = !fetch_is_direct(f) },
 			       .start = out->len,
 			       .limit = out->len + max,
-			       .takes_first = flags & FETCH_TAKES_FIRST,
+			       .takes_first = takes_first,
 			       .codec = p->topic->compresses ? WIRE_ZSTD : WIRE_PLAIN,
 			       .offset = offset,
 			       .end = part_view(p)->end,
@@ -109,8 +140,14 @@ int fetch_records(struct be_partition *p, int64_t offset, size_t max, unsigned f
 		buf_reserve(out, MIN(max, (size_t)FETCH_RENDERED_MAX));
 	while (x.offset < x.end && !buf_err(out)) {
 		size_t before = out->len;
+		struct word original = find_original(&x, f, p);
 		const struct batch *b;
 
+		if (original.len) {
+			if (put_original(&x, original, part_epoch(p)))
+				continue;
+			break;
+		}
 		r = part_batch(p, x.offset, &b);
 		/* Stop before a batch that will probably not fit, because the next fetch would have
 		 * to decode it again. */

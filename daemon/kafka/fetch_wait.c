@@ -72,9 +72,11 @@ void fetch_wake(struct fetch *f)
 
 int64_t kafka_tick(struct kafka_front *front, int64_t mono_ms)
 {
+	int64_t due_ms = originals_tick(&front->originals, mono_ms);
+
 	while (front->waiting_cnt && front->waiting[0]->deadline_ms <= mono_ms)
 		fetch_wake(front->waiting[0]);
-	return front->waiting_cnt ? front->waiting[0]->deadline_ms : INT64_MAX;
+	return front->waiting_cnt ? MIN(due_ms, front->waiting[0]->deadline_ms) : due_ms;
 }
 
 /* ---- Events ---- */

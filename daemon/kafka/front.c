@@ -59,5 +59,6 @@ void kafka_fini(struct kafka_front *front)
 	PRE(!front->waiting_cnt);
 	requests_free(front);
 	forwarder_fini(&front->forwarder);
+	originals_clear(&front->originals);
 	free(front->waiting);
 }

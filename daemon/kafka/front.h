@@ -11,6 +11,7 @@
 
 #include "daemon/host/host.h"
 #include "daemon/kafka/forward.h"
+#include "daemon/kafka/originals.h"
 #include "protocol/stream.h"
 
 struct fetch;
@@ -39,6 +40,7 @@ struct kafka_front {
 	uint64_t ahead_used_bytes;
 	uint64_t direct_cnt;   /* requests from lent connections */
 	uint64_t metadata_cnt; /* Metadata passes so far; see be_topic.listed */
+	struct originals originals;
 	struct id_block ids;
 	struct forwarder forwarder;
 };

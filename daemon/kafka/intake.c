@@ -41,6 +41,15 @@ static int relay_verdict(int64_t verdict, struct be_why *why)
 	}
 }
 
+/* Whether the bytes after the decompressed batch b are one batch of the length that was sent. */
+static bool has_original(const struct wire_batch *b, struct word batch)
+{
+	size_t len = batch.len - b->len;
+
+	return b->base_offset == (int64_t)len &&
+	       wire_batch_len(batch.text + b->len, len) == (int64_t)len;
+}
+
 static int check_head(struct wire_batch *b, struct word batch, bool is_transactional,
 		      struct be_why *why)
 {
@@ -51,7 +60,8 @@ static int check_head(struct wire_batch *b, struct word batch, bool is_transacti
 		return relay_verdict(verdict, why);
 	if (wire_get_unpacked(batch.text, batch.len, b, &fault))
 		return reject(why, ERROR_CORRUPT_MESSAGE, fault);
-	if (b->len != batch.len || b->attributes & WIRE_CONTROL)
+	if ((b->len != batch.len && (is_transactional || !has_original(b, batch))) ||
+	    b->attributes & WIRE_CONTROL)
 		return reject(why, ERROR_INVALID_RECORD,
 			      "expected exactly one batch per partition, and no control batch");
 	if (!b->cnt)
@@ -117,6 +127,7 @@ int intake_decode(struct intake *in, const struct request *r, const struct be_to
 
 	if (error)
 		return error;
+	in->original = (struct word){ batch.text + in->head.len, batch.len - in->head.len };
 	err = decode_records(in);
 	if (err)
 		return reject(why, request_error(err),
@@ -124,6 +135,15 @@ int intake_decode(struct intake *in, const struct request *r, const struct be_to
 					     : "a record of the batch is malformed");
 	err = check_records(in, t, r->host->now_ms, why);
 	return err ? request_error(err) : ERROR_NONE;
+}
+
+struct original_key intake_key(const struct be_partition *p, int64_t offset)
+{
+	return (struct original_key){ .topic = p->topic->serial,
+				      .offset = offset,
+				      .rewrite_cnt = part_rewrite_cnt(p),
+				      .partition = p->number,
+				      .leader_epoch = part_leader_epoch(p) };
 }
 
 void intake_fini(struct intake *in)

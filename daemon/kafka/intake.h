@@ -2,6 +2,7 @@
 #ifndef TOPICFS_DAEMON_KAFKA_INTAKE_H
 #define TOPICFS_DAEMON_KAFKA_INTAKE_H
 
+#include "daemon/kafka/originals.h"
 #include "daemon/kafka/request.h"
 #include "record/record_wire.h"
 
@@ -12,6 +13,7 @@ struct intake {
 	struct record *recs;
 	uint32_t cap;
 	struct buf headers;
+	struct word original; /* borrowed from the batch; empty if there is none */
 };
 
 /* `batch` is in the form that protocol/socket.h describes. Checks the encoding, the size limits,
@@ -19,6 +21,8 @@ struct intake {
  * is_transactional is set. Returns a Kafka error code, with a message in why. */
 int intake_decode(struct intake *in, const struct request *r, const struct be_topic *t,
 		  struct word batch, bool is_transactional, struct be_why *why);
+/* The key of the original of the batch that starts at `offset`. */
+struct original_key intake_key(const struct be_partition *p, int64_t offset);
 void intake_fini(struct intake *in);
 
 #endif

@@ -204,11 +204,26 @@ static void reject(struct append *a, int error, int err, const struct be_why *wh
 		fs_tell(r->host->fs, err, r->who.uid, path, why->text);
 }
 
+/* Caches the original, if the append has just stored these very records at `end` in the local log.
+ * It has not if it was a retry, or was sent to another broker. */
+static void keep_original(const struct append *a, const struct intake *in, int64_t end,
+			  const struct part_appended *done)
+{
+	const struct connection *c = a->request->connection;
+	const struct original_key key = intake_key(a->partition, end);
+
+	if (in->original.len && c && c->stream->is_trusted && !a->partition->far &&
+	    !done->is_stamped && done->offset == end &&
+	    part_written(a->partition) == end + in->head.cnt)
+		originals_put(&c->front->originals, &key, in->original);
+}
+
 static void submit_one(struct append *a, struct intake *in, int16_t acks)
 {
 	const struct request *r = a->request;
 	struct word batch = { r->bytes.text + a->part->batch_pos, a->part->batch_len };
 	struct be_partition *p = a->partition;
+	int64_t end = part_written(p);
 	struct part_appended done;
 	struct be_why why;
 	int error, err;
@@ -226,6 +241,7 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 		reject(a, request_change_error(err), err, &why);
 		return;
 	}
+	keep_original(a, in, end, &done);
 	set_result(a, &done);
 	a->ticket = done.ticket;
 	if (done.is_provisional)

@@ -16,7 +16,6 @@ struct route;
 struct subscribers;
 struct user;
 struct users;
-struct cache;
 
 /* State shared by all connections. */
 struct kafka {
@@ -30,7 +29,6 @@ struct kafka {
 	struct groups *groups;
 	struct subscribers *subscribers;
 	struct route *route;
-	struct cache *cache;
 	bool lends;	/* it may lend connections to the broker; see SOCKET_LEND */
 	uint16_t umask; /* for topics that a Metadata request creates */
 	int quit_fd;	/* becomes readable at shutdown */

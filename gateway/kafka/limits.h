@@ -45,11 +45,11 @@
 #define KAFKA_TRIM_MS 10000
 /* The largest allocation that glibc can serve from that memory. */
 #define KAFKA_REUSED_BYTES (32 * 1024 * 1024)
-/* The cache of compressed batches takes at most this much, and this share of the memory. An entry
- * expires after one or two periods of KAFKA_CACHE_AGE_MS. */
-#define KAFKA_CACHE_BYTES (256U * MIB)
-#define KAFKA_CACHE_SHARE 16U
-#define KAFKA_CACHE_AGE_MS 30000
+/* The size, after decompression, of a batch whose original the broker gets. Smaller batches
+ * compress better when they are merged. Some clients cannot decompress a larger zstd frame that
+ * omits its size. */
+#define KAFKA_ORIGINAL_MIN (4U * KIB)
+#define KAFKA_ORIGINAL_MAX (1U * MIB)
 /* Kafka's connections.max.idle.ms. */
 #define KAFKA_IDLE_S 600
 /* Decompressed size of one batch: the largest record plus its framing. */

@@ -170,7 +170,7 @@ static void on_stop(struct job *job)
 	CONTAINER_OF(job, struct loop, stop)->is_stopped = true;
 }
 
-struct loop *loop_new(struct cache *cache)
+struct loop *loop_new(void)
 {
 	struct loop *l = calloc(1, sizeof(*l));
 
@@ -185,8 +185,7 @@ struct loop *loop_new(struct cache *cache)
 	l->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	l->wakeup = (struct watch){ eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), 0, on_wakeup };
 	l->codecs = codecs_new();
-	l->has_thread = l->codecs && codecs_use_cache(l->codecs, cache) &&
-			loop_watch(l, &l->wakeup, EPOLLIN) &&
+	l->has_thread = l->codecs && loop_watch(l, &l->wakeup, EPOLLIN) &&
 			!pthread_create(&l->thread, NULL, run, l);
 	if (l->has_thread)
 		return l;

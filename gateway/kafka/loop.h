@@ -30,7 +30,7 @@ struct timer {
 
 struct loop;
 /* Starts the thread. Returns NULL on failure. */
-struct loop *loop_new(struct cache *cache);
+struct loop *loop_new(void);
 /* Makes all idle timers expire, with loop_is_ending() set. Any thread may call it. */
 void loop_end(struct loop *l);
 /* Stops the thread. Accepts NULL. */

@@ -11,11 +11,9 @@
 #include "gateway/kafka/groups/subscriber.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/nodes.h"
-#include "gateway/kafka/relay/cache.h"
 #include "gateway/kafka/route.h"
 #include "gateway/kafka/server.h"
 
-#include <ctype.h>
 #include <malloc.h>
 #include <poll.h>
 #include <signal.h>
@@ -109,28 +107,11 @@ static void *maintain(void *arg)
 	for (unsigned round = 1; !poll(&end, 1, KAFKA_TEND_MS); round++) {
 		if (round % (KAFKA_TRIM_MS / KAFKA_TEND_MS) == 0)
 			malloc_trim(0);
-		if (round % (KAFKA_CACHE_AGE_MS / KAFKA_TEND_MS) == 0)
-			cache_age(k->cache);
 		nodes_tell(k, false);
 		claims_tend(k);
 		subscribers_tend(k);
 	}
 	return NULL;
-}
-
-/* The machine's memory, or the limit of the container if that is lower. */
-static uint64_t memory_limit(void)
-{
-	uint64_t limit = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-	FILE *f = fopen("/sys/fs/cgroup/memory.max", "re");
-	char line[32];
-
-	if (!f)
-		return limit;
-	if (fgets(line, sizeof(line), f) && isdigit((unsigned char)*line))
-		limit = MIN(limit, (uint64_t)strtoull(line, NULL, 10));
-	fclose(f);
-	return limit;
 }
 
 static int run(struct kafka *k, const struct program_options *o, int fd)
@@ -184,9 +165,8 @@ int main(int argc, char **argv)
 	k.groups = groups_new();
 	k.subscribers = subscribers_new();
 	k.route = route_new();
-	k.cache = cache_new(MIN(memory_limit() / KAFKA_CACHE_SHARE, (uint64_t)KAFKA_CACHE_BYTES));
 	k.lends = o.has_flag && !o.tls_cert;
-	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.route || !k.cache) {
+	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.route) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
@@ -194,7 +174,6 @@ int main(int argc, char **argv)
 	groups_free(k.groups);
 	subscribers_free(k.subscribers);
 	route_free(k.route);
-	cache_free(k.cache);
 	users_free(k.users);
 	close(k.quit_fd);
 	return status;

@@ -102,7 +102,7 @@ static bool start_loops(struct server *s)
 	if (!sched_getaffinity(0, sizeof(cpus), &cpus))
 		cnt = MIN(cnt, (unsigned)CPU_COUNT(&cpus));
 	for (; s->loop_cnt < cnt; s->loop_cnt++) {
-		s->loops[s->loop_cnt] = loop_new(s->conns.kafka->cache);
+		s->loops[s->loop_cnt] = loop_new();
 		if (!s->loops[s->loop_cnt])
 			return false;
 	}

@@ -8,14 +8,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Byte positions in a batch header; see record/record_wire.h. */
-enum { AT_LEN = 8, AT_MAGIC = 16, AT_CODEC = 22 };
+/* The position of the length in a batch header. */
+enum { AT_LEN = 8 };
 #define VERDICT_LEN 8U
 #define VARINT_MAX_LEN 5U
 /* The length prefix and the version of a piece. */
 #define PIECE_HEAD_LEN (FRAME_PREFIX_LEN + 2)
-/* The first versions that identify topics by ID, and that allow zstd. */
-enum { TOPIC_ID_SINCE = 13, PRODUCE_ZSTD_SINCE = 7, FETCH_ZSTD_SINCE = 10 };
+/* The first versions that identify topics by ID, and that allow zstd in Produce. */
+enum { TOPIC_ID_SINCE = 13, PRODUCE_ZSTD_SINCE = 7 };
 
 /* The bytes that the cursor has passed since `begin`. */
 static struct word since(const struct call *q, size_t begin)
@@ -67,7 +67,7 @@ static int check_batch(const struct call *q, struct word records, struct wire_ba
 {
 	const char *why;
 
-	if (records.len > RECORD_WIRE_HEAD_LEN && records.text[AT_MAGIC] < 2)
+	if (records.len > RECORD_WIRE_HEAD_LEN && records.text[WIRE_AT_MAGIC] < 2)
 		return ERROR_UNSUPPORTED_FOR_MESSAGE_FORMAT;
 	if (wire_get_batch(records.text, records.len, ret, &why))
 		return ERROR_CORRUPT_MESSAGE;
@@ -81,6 +81,29 @@ static int check_batch(const struct call *q, struct word records, struct wire_ba
 static void store_verdict(uint8_t *batch, int64_t verdict)
 {
 	le64_store(batch, htobe64((uint64_t)verdict));
+}
+
+/* Appends the original of the decompressed batch at `start`, if it has one; see protocol/socket.h.
+ */
+static void put_original(struct unpacking *u, size_t start, const struct wire_batch *b)
+{
+	size_t end = u->out.len;
+	struct wire_batch plain = *b;
+
+	plain.records = u->out.data + start + RECORD_WIRE_HEAD_LEN;
+	plain.records_len = end - start - RECORD_WIRE_HEAD_LEN;
+	if (!codecs_is_portable(u->codecs) || b->attributes & WIRE_TRANSACTIONAL ||
+	    plain.records_len < MAX(b->records_len, (size_t)KAFKA_ORIGINAL_MIN) ||
+	    plain.records_len > KAFKA_ORIGINAL_MAX || b->len > u->budget ||
+	    !wire_is_canonical(&plain))
+		return;
+	plain.base_offset = (int64_t)(end - start);
+	plain.attributes &= WIRE_COMPRESSION;
+	plain.producer_id = plain.base_sequence = plain.producer_epoch = -1;
+	wire_put_head(&u->out, &plain);
+	buf_put(&u->out, b->records, b->records_len);
+	wire_seal(&u->out, end);
+	u->budget -= b->len;
 }
 
 /* Appends the decompressed batch to u->out. Returns a Kafka error code. */
@@ -104,6 +127,7 @@ static int put_unpacked(struct unpacking *u, struct word records, const struct w
 	if (r)
 		return r == -EOPNOTSUPP ? ERROR_UNSUPPORTED_COMPRESSION : ERROR_CORRUPT_MESSAGE;
 	buf_set_le32(&u->out, start + AT_LEN, htobe32((uint32_t)(len - RECORD_WIRE_LEN_LEN)));
+	put_original(u, start, b);
 	return ERROR_NONE;
 }
 
@@ -123,7 +147,7 @@ static void store_padded_len(const struct call *q, uint8_t *p, uint32_t len)
  * size up to which malloc() reuses memory. */
 static void begin_copy(struct unpacking *u)
 {
-	size_t cap = MIN(4 * u->q.in.len + KAFKA_SCRATCH_BYTES, (size_t)KAFKA_REUSED_BYTES - MIB);
+	size_t cap = MIN(5 * u->q.in.len + KAFKA_SCRATCH_BYTES, (size_t)KAFKA_REUSED_BYTES - MIB);
 
 	u->out.data = malloc(cap);
 	u->out.cap = u->out.data ? cap : 0;
@@ -308,18 +332,23 @@ static void keep(struct packing *p, size_t end)
 static void pack_batch(struct packing *p, size_t len)
 {
 	uint8_t *head = p->body + p->read;
-	enum wire_compression kind = head[AT_CODEC] & WIRE_COMPRESSION;
+	enum wire_compression kind = head[WIRE_AT_CODEC] & WIRE_COMPRESSION;
 	struct word plain = { (const char *)head + RECORD_WIRE_HEAD_LEN,
 			      len - RECORD_WIRE_HEAD_LEN };
 	size_t start = p->written;
 
-	if (kind == WIRE_ZSTD && p->q.version < FETCH_ZSTD_SINCE)
+	if (head[WIRE_AT_MAGIC] & SOCKET_ORIGINAL) {
+		head[WIRE_AT_MAGIC] &= (uint8_t)~SOCKET_ORIGINAL;
+		keep(p, p->read + len);
+		return;
+	}
+	if (kind == WIRE_ZSTD && p->q.version < SOCKET_FETCH_ZSTD_SINCE)
 		kind = WIRE_LZ4;
 	p->codec_len += kind == WIRE_PLAIN ? 0 : len;
 	buf_reset(&p->packed);
 	if (!codec_pack(p->codecs, kind, plain, &p->packed) || p->packed.len >= plain.len)
 		kind = WIRE_PLAIN;
-	head[AT_CODEC] = (uint8_t)((head[AT_CODEC] & ~WIRE_COMPRESSION) | kind);
+	head[WIRE_AT_CODEC] = (uint8_t)((head[WIRE_AT_CODEC] & ~WIRE_COMPRESSION) | kind);
 	keep(p, p->read + (kind == WIRE_PLAIN ? len : RECORD_WIRE_HEAD_LEN));
 	if (kind != WIRE_PLAIN) {
 		memcpy(p->body + p->written, p->packed.data, p->packed.len);

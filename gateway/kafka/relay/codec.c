@@ -1,7 +1,5 @@
 #include "gateway/kafka/relay/codec.h"
 
-#include "protocol/socket.h"
-
 #include <endian.h>
 #include <errno.h>
 #include <lz4frame.h>
@@ -14,8 +12,6 @@
 #define STEP (64U * 1024U)
 /* A zstd context keeps the window of its last frame. A larger context is freed after use. */
 #define ZSTD_KEPT_BYTES (8U * MIB)
-/* Some clients cannot decompress more than this from a zstd frame that omits its size. */
-#define CACHED_MAX (1U * MIB)
 #define LZ4_MAGIC 0x184D2204U
 #define LZ4_INDEPENDENT 0x20U
 #define LZ4_DICTIONARY 0x01U
@@ -33,8 +29,6 @@ struct codecs {
 	LZ4F_cctx *lz4_out;
 	ZSTD_DCtx *zstd_in;
 	ZSTD_CCtx *zstd_out;
-	struct cache_user *cache; /* owned; may be NULL */
-	/* The last input was one frame, in a form that every client can decompress. */
 	bool is_portable;
 };
 
@@ -55,20 +49,12 @@ void codecs_free(struct codecs *c)
 	LZ4F_freeCompressionContext(c->lz4_out);
 	ZSTD_freeDCtx(c->zstd_in);
 	ZSTD_freeCCtx(c->zstd_out);
-	cache_user_free(c->cache);
 	free(c);
 }
 
-bool codecs_use_cache(struct codecs *c, struct cache *cache)
+bool codecs_is_portable(const struct codecs *c)
 {
-	PRE(!c->cache);
-	c->cache = cache_user_new(cache);
-	return c->cache;
-}
-
-static bool may_be_cached(const struct codecs *c, size_t plain_len)
-{
-	return c->cache && plain_len >= SOCKET_UNMERGED_MIN && plain_len <= CACHED_MAX;
+	return c->is_portable;
 }
 
 /* ---- Decompression. `end` is the largest permitted length of out. ---- */
@@ -207,7 +193,7 @@ static int unpack_zstd(struct codecs *c, struct word data, size_t end, struct bu
 int codec_unpack(struct codecs *c, enum wire_compression kind, struct word data, size_t max,
 		 struct buf *out)
 {
-	size_t start = out->len, end = start + max;
+	size_t end = out->len + max;
 	int r = -EOPNOTSUPP;
 
 	switch (kind) {
@@ -227,12 +213,7 @@ int codec_unpack(struct codecs *c, enum wire_compression kind, struct word data,
 		r = unpack_zstd(c, data, end, out);
 		break;
 	}
-	if (out->len > end)
-		return -EMSGSIZE;
-	if (!r && c->is_portable && may_be_cached(c, out->len - start))
-		cache_put(c->cache, (uint8_t)kind,
-			  (struct word){ (const char *)out->data + start, out->len - start }, data);
-	return r;
+	return out->len > end ? -EMSGSIZE : r;
 }
 
 /* ---- Compression, at each codec's fastest regular level ---- */
@@ -325,9 +306,6 @@ static bool pack_zstd(struct codecs *c, struct word data, struct buf *out)
 
 bool codec_pack(struct codecs *c, enum wire_compression kind, struct word data, struct buf *out)
 {
-	if (kind != WIRE_PLAIN && may_be_cached(c, data.len) &&
-	    cache_get(c->cache, (uint8_t)kind, data, out))
-		return true;
 	switch (kind) {
 	case WIRE_PLAIN:
 		break;

@@ -4,7 +4,6 @@
 
 #include "base/buf.h"
 #include "base/word.h"
-#include "gateway/kafka/relay/cache.h"
 #include "record/record_wire.h"
 
 /* The libraries' contexts, for one thread. Each is created at its first use. */
@@ -12,15 +11,14 @@ struct codecs;
 struct codecs *codecs_new(void);
 /* Accepts NULL. */
 void codecs_free(struct codecs *c);
-/* From now on, codec_pack() reuses the input of codec_unpack() if the records are the same. Returns
- * false on failure. */
-MUST_CHECK bool codecs_use_cache(struct codecs *c, struct cache *cache);
 
 /* Appends the decompressed records to out. Snappy may be raw or have Java's framing. Returns 0,
  * -EBADMSG for corrupt data, -EMSGSIZE above max bytes, -ENOMEM, or -EOPNOTSUPP for an unknown
  * codec. After a failure, out may have grown by up to max + 1 bytes. */
 MUST_CHECK int codec_unpack(struct codecs *c, enum wire_compression kind, struct word data,
 			    size_t max, struct buf *out);
+/* After codec_unpack() has succeeded: whether every client can decompress its input. */
+bool codecs_is_portable(const struct codecs *c);
 /* Appends the compressed records to out. Returns false if they cannot be compressed. */
 MUST_CHECK bool codec_pack(struct codecs *c, enum wire_compression kind, struct word data,
 			   struct buf *out);

@@ -46,6 +46,26 @@ with Broker() as broker, Kafka() as kafka:
     assert kept[61:] in response and b"junk" not in response
     assert_eq([b"z" * 200, *VALUES[:9], *VALUES], [r.value for b in fetched(response) for r in b])
 
+    # The cached bytes are not used for part of a batch, or once the stored records differ.
+    def values_at(name, offset):
+        batches = fetched(via.ask(1, 4, fetch_body(name, offset)))
+        assert all(b.validate_crc() for b in batches)
+        return [(r.offset, r.value) for b in batches for r in b]
+
+    assert_eq(list(enumerate(VALUES[2:9], 3)), values_at(b"same", 3)[:7])
+    os.rmdir(MNT + "/topics/same")
+    make_topic("same")
+    append("same/0", b"new\n" * 20)
+    assert_eq([(i, b"new") for i in range(1, 20)], values_at(b"same", 1), "a recreated topic")
+    for _ in range(2):
+        assert_eq(0, via.produce(b"same", batch_of(VALUES[:9], 7, 0, 0, compression=1)))
+    append("same/0", b"last\n" * 9)
+    assert_eq(VALUES[:9] + [b"last"] * 9, [v for _, v in values_at(b"same", 20)], "a retry")
+    make_topic("stamped")
+    configure("stamped", "message.timestamp.type=LogAppendTime")
+    assert_eq(0, via.produce(b"stamped", kept))
+    assert_eq([1], [b.timestamp_type for b in fetched(via.ask(1, 4, fetch_body(b"stamped", 0)))])
+
     # Each batch keeps its codec: plain and idempotent producers, the mount, and a transaction.
     make_topic("t")
     assert_eq(0, via.produce(b"t", batch_of(VALUES[:1], compression=1)))

@@ -67,6 +67,17 @@ static void put_batch(const struct program *p, const struct kafka_producer *m,
 	le32_store(out->data + AT_PRODUCER + 10, htobe32(b->sequence));
 }
 
+/* Adds an original, as the gateway does. The model's codec leaves the records as they are. */
+static void add_original(struct buf *batch)
+{
+	size_t len = batch->len;
+
+	ASSERT(!buf_reserve(batch, len));
+	batch->data[WIRE_AT_CODEC] = WIRE_LZ4;
+	wire_place(batch->data, (int64_t)len, -1);
+	buf_put(batch, batch->data, len);
+}
+
 static void send_batch(struct program *p, struct simsocket *s, const struct kafka_producer *m,
 		       const struct sent_batch *b)
 {
@@ -74,6 +85,8 @@ static void send_batch(struct program *p, struct simsocket *s, const struct kafk
 	struct buf batch = { 0 };
 
 	put_batch(p, m, b, &batch);
+	if (b->number % 3)
+		add_original(&batch);
 	out_str(q, NULL);
 	out_i16(q, -1); /* acks */
 	out_i32(q, 30000);
@@ -244,7 +257,10 @@ static int64_t check_records(struct program *p, unsigned topic, int64_t offset, 
 		struct cursor c;
 		struct record r;
 		const char *why;
+		uint8_t *magic = (uint8_t *)batches.text + pos + WIRE_AT_MAGIC;
 
+		if (pos + WIRE_AT_MAGIC < batches.len)
+			*magic &= (uint8_t)~SOCKET_ORIGINAL;
 		if (wire_get_unpacked(batches.text + pos, batches.len - pos, &b, &why) ||
 		    b.base_offset != offset + (int64_t)(len / CLUSTER_LINE))
 			simcluster_fail(p->c, "a fetch at %lld returns a bad batch",

@@ -120,10 +120,37 @@ static void test_round_trip(void **state)
 	buf_fini(&out);
 }
 
+static bool is_canonical(const char *records, size_t len, int64_t base_ts_ms, int64_t max_ts_ms)
+{
+	return wire_is_canonical(&(struct wire_batch){ .records = (const uint8_t *)records,
+						       .records_len = len,
+						       .base_ts_ms = base_ts_ms,
+						       .max_ts_ms = max_ts_ms,
+						       .last_delta = 1,
+						       .cnt = 2 });
+}
+
+/* A record with the value "v", and a second one with the header "h" and this start. */
+#define RECORDS(start) "\16\0\0\0\1\2v\0" start "\1\1\2\2h\1"
+#define IS_CANONICAL(start, base_ts_ms, max_ts_ms)                                                 \
+	is_canonical(RECORDS(start), sizeof(RECORDS(start)) - 1, base_ts_ms, max_ts_ms)
+
+static void test_canonical(void **state)
+{
+	assert_true(IS_CANONICAL("\22\0\4\2", 5, 7));
+	assert_false(IS_CANONICAL("\22\0\4\2", 5, 8));	   /* the largest timestamp */
+	assert_false(IS_CANONICAL("\22\0\4\2", -1, 1));	   /* no timestamp */
+	assert_false(IS_CANONICAL("\22\1\4\2", 5, 7));	   /* attributes */
+	assert_false(IS_CANONICAL("\22\0\4\4", 5, 7));	   /* a gap in the offsets */
+	assert_false(IS_CANONICAL("\24\0\4\202\0", 5, 7)); /* a padded varint */
+	assert_false(IS_CANONICAL("\22\0\4\2", INT64_MAX, INT64_MAX));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_decode),
+		cmocka_unit_test(test_canonical),
 		cmocka_unit_test(test_round_trip),
 	};
 

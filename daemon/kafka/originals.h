@@ -1,0 +1,53 @@
+/*
+ * A cache of recently produced batches in their *original*, compressed form (protocol/socket.h). A
+ * Fetch sends an original instead of reading the log and having the gateway compress the records.
+ */
+#ifndef TOPICFS_DAEMON_KAFKA_ORIGINALS_H
+#define TOPICFS_DAEMON_KAFKA_ORIGINALS_H
+
+#include "base/limits.h"
+#include "base/list.h"
+#include "base/word.h"
+
+#include <stdint.h>
+
+/* The cache takes at most this much, and this share of the memory. */
+#define ORIGINALS_BYTES_MAX (256U * MIB)
+#define ORIGINALS_MEMORY_SHARE 16U
+/* An entry expires after one or two of these periods. */
+#define ORIGINALS_AGE_MS 30000
+
+/* Stored records change only through an election or compaction. Both change the key, so an entry
+ * never needs to be invalidated. */
+struct original_key {
+	uint64_t topic; /* its serial */
+	int64_t offset, rewrite_cnt;
+	uint32_t partition;
+	int32_t leader_epoch;
+};
+
+struct original;
+
+/* Zero-initialize it. It has memory only while it has entries. */
+struct originals {
+	size_t max_bytes; /* at least 2 MiB are used */
+	uint64_t sent_bytes;
+
+	/* Private. The entries form a ring in one mapping, which causes almost no page faults. */
+	uint8_t *ring;
+	size_t ring_len, head; /* head: the position after the newest entry */
+	struct original **buckets;
+	struct list entries; /* oldest first */
+	unsigned age;
+	int64_t aged_ms;
+};
+
+void originals_clear(struct originals *c);
+/* Stores a copy of the batch if there is memory, and evicts the oldest entries to make room. */
+void originals_put(struct originals *c, const struct original_key *key, struct word batch);
+/* The result is empty if there is no entry. It is borrowed until the cache is changed. */
+struct word originals_get(const struct originals *c, const struct original_key *key);
+/* Drops the expired entries. Returns the next deadline. Times are monotonic. */
+int64_t originals_tick(struct originals *c, int64_t mono_ms);
+
+#endif
