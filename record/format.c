@@ -79,17 +79,21 @@ int format_get_head(const void *data, size_t len, struct segment_head *ret)
 	return 0;
 }
 
+/* b must have room for the table. */
 static void put_sections(struct buf *b, const struct batch_head *h, const struct record *recs)
 {
-	for (uint32_t i = 0; i < h->cnt; i++) {
+	uint8_t *e = b->data + b->len;
+
+	for (uint32_t i = 0; i < h->cnt; i++, e += FORMAT_ENTRY_LEN) {
 		const struct record *r = &recs[i];
 
-		buf_put_le32(b, r->value_len);
-		buf_put_le32(b, r->key_len);
-		buf_put_le32(b, r->headers_len);
-		buf_put_le32(b, 0);
-		buf_put_le64(b, (uint64_t)r->timestamp_ms - (uint64_t)h->base_ts_ms);
+		le32_store(e, r->value_len);
+		le32_store(e + 4, r->key_len);
+		le32_store(e + 8, r->headers_len);
+		le32_store(e + 12, 0);
+		le64_store(e + 16, (uint64_t)r->timestamp_ms - (uint64_t)h->base_ts_ms);
 	}
+	b->len += h->table_len;
 	for (uint32_t i = 0; i < h->cnt; i++) {
 		if (recs[i].key_len != RECORD_NULL && recs[i].key_len)
 			buf_put(b, recs[i].key, recs[i].key_len);
@@ -253,7 +257,7 @@ int format_check_batch(const void *data, const struct batch_head *h, uint64_t se
 		key_len = key_len == RECORD_NULL ? 0 : key_len;
 		if ((uint64_t)key_len + headers_len > keys_left)
 			return -EBADMSG;
-		if (!headers_are_whole(keys + key_len, headers_len))
+		if (headers_len && !headers_are_whole(keys + key_len, headers_len))
 			return -EBADMSG;
 		keys += key_len + (size_t)headers_len;
 		keys_left -= key_len + (uint64_t)headers_len;

@@ -159,65 +159,80 @@ int wire_get_unpacked(const void *data, size_t len, struct wire_batch *ret, cons
 	return get_batch(data, len, true, ret, ret_why);
 }
 
-/* Reads length-prefixed bytes. A length of -1 yields NULL and RECORD_NULL. */
-static const uint8_t *get_bytes(struct cursor *c, uint32_t *ret_len)
+/* Like cur_get_varint(), but without a call for the short values that records mostly have. */
+static inline int64_t get_varint(struct cursor *c)
 {
-	int64_t len = cur_get_varint(c);
-	const uint8_t *p;
+	const uint8_t *p = c->data + c->pos;
+	unsigned v;
+
+	if (c->err || c->len - c->pos < 2 || p[0] & p[1] & 0x80)
+		return cur_get_varint(c);
+	v = p[0] & 0x80 ? (p[0] & 0x7fU) | (unsigned)p[1] << 7 : p[0];
+	c->pos += 1 + (p[0] >> 7);
+	return (int64_t)(v >> 1) ^ -(int64_t)(v & 1);
+}
+
+/* Reads length-prefixed bytes. A length of -1 yields NULL and RECORD_NULL. */
+static inline const uint8_t *get_bytes(struct cursor *c, uint32_t *ret_len)
+{
+	int64_t len = get_varint(c);
 
 	*ret_len = RECORD_NULL;
 	if (len == -1)
 		return NULL;
-	p = len < 0 ? NULL : cur_get(c, (size_t)len);
-	if (!p)
+	if (c->err || (uint64_t)len > c->len - c->pos) {
 		c->err = -EBADMSG;
-	else
-		*ret_len = (uint32_t)len;
-	return p;
+		return NULL;
+	}
+	*ret_len = (uint32_t)len;
+	c->pos += (size_t)len;
+	return c->data + c->pos - len;
+}
+
+static int get_headers(struct cursor *in, int64_t cnt, struct buf *headers)
+{
+	for (; cnt && !in->err; cnt--) {
+		uint32_t name_len, value_len;
+		const uint8_t *name = get_bytes(in, &name_len), *value = get_bytes(in, &value_len);
+
+		if (!name)
+			return -EBADMSG;
+		if (!in->err)
+			record_header_put(headers, name, name_len, value, value_len);
+	}
+	return in->err;
 }
 
 int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *headers,
 		    struct record *ret)
 {
-	int64_t len = cur_get_varint(c), cnt;
 	size_t before = headers->len;
-	struct record r = { .offset = -1 };
-	const uint8_t *body = len < 0 ? NULL : cur_get(c, (size_t)len);
-	struct cursor in;
+	uint32_t len;
+	/* The position is after the attributes. */
+	struct cursor in = { .data = get_bytes(c, &len), .pos = 1 };
+	int64_t cnt;
 
-	if (!body)
+	if (!in.data || !len)
 		return -EBADMSG;
-	cur_init(&in, body, (size_t)len);
-	cur_get_u8(&in);
-	r.timestamp_ms = (int64_t)((uint64_t)b->base_ts_ms + (uint64_t)cur_get_varint(&in));
-	cur_get_varint(&in);
-	r.key = get_bytes(&in, &r.key_len);
-	r.value = get_bytes(&in, &r.value_len);
-	cnt = cur_get_varint(&in);
-	if (cnt < 0 || cnt > len)
+	in.len = len;
+	ret->offset = -1;
+	ret->timestamp_ms = (int64_t)((uint64_t)b->base_ts_ms + (uint64_t)get_varint(&in));
+	get_varint(&in);
+	ret->key = get_bytes(&in, &ret->key_len);
+	ret->value = get_bytes(&in, &ret->value_len);
+	cnt = get_varint(&in);
+	if (cnt < 0 || cnt > len || get_headers(&in, cnt, headers) || in.pos != in.len)
 		return -EBADMSG;
-	for (; cnt && !in.err; cnt--) {
-		uint32_t name_len, value_len;
-		const uint8_t *name = get_bytes(&in, &name_len),
-			      *value = get_bytes(&in, &value_len);
-
-		if (!name)
-			return -EBADMSG;
-		if (!in.err)
-			record_header_put(headers, name, name_len, value, value_len);
-	}
-	if (in.err || cur_left(&in))
-		return -EBADMSG;
-	r.headers_len = (uint32_t)(headers->len - before);
-	*ret = r;
-	return buf_err(headers);
+	ret->headers = NULL;
+	ret->headers_len = (uint32_t)(headers->len - before);
+	return headers->err;
 }
 
 /* Reads a varint that has its shortest form, and is between -1 and INT32_MAX unless is_long. */
 static int64_t get_canonical(struct cursor *c, bool is_long)
 {
 	size_t pos = c->pos;
-	int64_t n = cur_get_varint(c);
+	int64_t n = get_varint(c);
 
 	if (c->pos - pos != varint_len(n) || c->pos - pos > 9 ||
 	    (!is_long && (n < -1 || n > INT32_MAX)))

@@ -684,6 +684,7 @@ static int gather_records(struct plog *p, int64_t now_ms, const struct record *r
 	h->max_ts_ms = INT64_MIN;
 	for (uint32_t i = 0; i < cnt; i++) {
 		struct record *s = &stored[i];
+		size_t len;
 
 		*s = recs[i];
 		if (p->config.log_append_time || s->timestamp_ms == RECORD_NO_TIMESTAMP)
@@ -695,12 +696,14 @@ static int gather_records(struct plog *p, int64_t now_ms, const struct record *r
 			s->value_len = RECORD_NULL;
 			continue;
 		}
-		if (s->value_len != RECORD_NULL && s->value_len)
-			buf_put(values, s->value, s->value_len);
-		buf_put_u8(values, '\n');
+		len = s->value_len == RECORD_NULL ? 0 : s->value_len;
+		if (values->cap - values->len <= len && buf_reserve(values, len + 1))
+			return -ENOMEM;
+		if (len)
+			memcpy(values->data + values->len, s->value, len);
+		values->len += len;
+		values->data[values->len++] = '\n';
 	}
-	if (buf_err(values))
-		return -ENOMEM;
 	/* The base timestamp is the smallest, so that it is never above the largest. */
 	h->base_ts_ms = h->max_ts_ms;
 	for (uint32_t i = 0; i < cnt; i++)
