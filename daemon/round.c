@@ -72,6 +72,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		round_tick(r);
 	/* A fetch may have begun to wait in this round. */
 	r->deadline_ms = MIN(r->deadline_ms, kafka_tick(&b->front, mono_ms));
+	r->deadline_ms = MIN(r->deadline_ms, streams_tick(&b->streams, mono_ms));
 	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
 	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
 	return 0;

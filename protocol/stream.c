@@ -12,6 +12,9 @@
 #define PENDING_MAX 256U
 /* stream_room() is for requests that lack at least this many bytes. */
 #define ROOM_MIN (16U * KIB)
+/* The largest spare buffer, and how long it is kept. */
+#define SPARE_MAX (32U * MIB)
+#define SPARE_MS 1000
 
 static void mark_changed(struct socket_stream *s)
 {
@@ -292,15 +295,53 @@ static size_t dispatch(struct socket_stream *s, const uint8_t *data, size_t len)
 	return pos;
 }
 
+static void swap_buffers(struct buf *a, struct buf *b)
+{
+	const struct buf other = *a;
+
+	*a = *b;
+	*b = other;
+}
+
+/* An idle connection holds no buffer. */
+static void drop_input(struct socket_stream *s)
+{
+	struct streams *all = s->streams;
+
+	if (s->in.cap > MAX(all->spare.cap, (size_t)ROOM_MIN) && s->in.cap <= SPARE_MAX) {
+		swap_buffers(&s->in, &all->spare);
+		all->spare_due_ms = 0;
+	}
+	buf_fini(&s->in);
+	s->in_pos = 0;
+}
+
+static void take_spare(struct socket_stream *s)
+{
+	struct buf *spare = &s->streams->spare;
+
+	buf_reset(spare);
+	buf_put(spare, s->in.data, s->in.len);
+	swap_buffers(&s->in, spare);
+	buf_fini(spare);
+}
+
+int64_t streams_tick(struct streams *all, int64_t mono_ms)
+{
+	if (!all->spare_due_ms)
+		all->spare_due_ms = mono_ms + SPARE_MS;
+	if (mono_ms >= all->spare_due_ms)
+		buf_fini(&all->spare);
+	return all->spare.cap ? all->spare_due_ms : INT64_MAX;
+}
+
 static void dispatch_buffered(struct socket_stream *s)
 {
 	if (!s->in.len || buf_err(&s->in))
 		return;
 	s->in_pos += dispatch(s, s->in.data + s->in_pos, s->in.len - s->in_pos);
-	/* An idle connection holds no buffer. */
 	if (s->in_pos == s->in.len) {
-		buf_fini(&s->in);
-		s->in_pos = 0;
+		drop_input(s);
 	} else if (s->in_pos && !has_frame(s)) {
 		buf_consume(&s->in, s->in_pos);
 		s->in_pos = 0;
@@ -318,6 +359,8 @@ void *stream_room(struct socket_stream *s, size_t *ret_len)
 
 	if (whole < have + ROOM_MIN)
 		return NULL;
+	if (s->streams->spare.cap > s->in.cap && !buf_err(&s->in))
+		take_spare(s);
 	/* The buffer grows with the data received, not with the declared length. */
 	*ret_len = MIN(whole - have, MAX(have, (size_t)MIB));
 	return buf_reserve(&s->in, *ret_len) ? NULL : s->in.data + s->in.len;
@@ -473,6 +516,7 @@ void streams_init(struct streams *all, uint64_t socket_id, uint32_t own_uid)
 
 void streams_fini(struct streams *all)
 {
+	buf_fini(&all->spare);
 	LIST_FOREACH_SAFE(pos, tmp, &all->all)
 		stream_free(LIST_ENTRY(pos, struct socket_stream, link));
 }

@@ -55,6 +55,9 @@ struct streams {
 	struct list all;
 	struct list runnable; /* streams that may be able to dispatch buffered requests */
 	struct list changed;  /* streams whose transport must be notified */
+	/* The buffer of the last large request. Reusing it saves a page fault for every 4 KiB. */
+	struct buf spare;
+	int64_t spare_due_ms; /* 0: it has been used since the last tick */
 };
 
 struct socket_stream {
@@ -91,6 +94,8 @@ bool streams_step(struct streams *all);
 /* Notifies the transports. Call it at the end of a round, so that one write carries all the
  * responses of the round. */
 void streams_flush(struct streams *all);
+/* Frees unused memory. Returns the next deadline. Times are monotonic. */
+int64_t streams_tick(struct streams *all, int64_t mono_ms);
 /* Whether streams_step() or streams_flush() has work to do. */
 bool streams_have_more(const struct streams *all);
 /* Stops dispatching. Each stream sends SOCKET_GOODBYE as soon as it has no pending request. */
