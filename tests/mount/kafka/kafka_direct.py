@@ -91,9 +91,14 @@ def check_fetches():
     assert_eq(0, Connection(kafka.port).produce(b"packed", batch([b"z" * 200], codec=GZIP)))
     assert_eq([b"z" * 200], values_of(via.ask(1, 4, fetch_body(b"packed", 0))))
     assert is_lent(via)
+    # A cached batch needs no gateway, but a batch that is too small for the cache does.
+    before = metric("kafka_cached_bytes_total")
     assert_eq(0, Connection(kafka.port).produce(b"packed", batch(BIG[:9], codec=GZIP)))
+    assert_eq([0] + [GZIP] * 9, via.codecs(b"packed"))
+    assert is_lent(via) and metric("kafka_cached_bytes_total") > before
+    assert_eq(0, Connection(kafka.port).produce(b"packed", batch([b"z" * 2000], codec=GZIP)))
     assert_eq([], via.codecs(b"packed"))
-    assert_eq([GZIP] * 10, via.codecs(b"packed"))
+    assert_eq([GZIP] * 11, via.codecs(b"packed"))
 
 
 def check_reload():
