@@ -6,9 +6,10 @@
         load.finish()
 
 librdkafka producers (idempotent and transactional) and consumers use the gateways, and one writer
-uses each mount. finish() compares their journals with the topics. It fails for records that are
-lost, duplicated or reordered, for a transaction that is torn or is visible after an abort, for an
-acknowledged offset that is wrong, and for a consumer that saw anything but the log.
+and one resumable producer use each mount. finish() compares their journals with the topics. It
+fails for records that are lost, duplicated or reordered, for a transaction that is torn or is
+visible after an abort, for an acknowledged offset that is wrong, and for a consumer that saw
+anything but the log.
 """
 import collections
 import contextlib
@@ -16,11 +17,11 @@ import os
 import subprocess
 import sys
 
-from load_clients import FINISH_S, PARTITIONS
+from load_clients import FINISH_S, PARTITIONS, SHIPPED, SHIPPED_LINE
 from t import CASE_DIR, assert_eq, fail, pause, wait_until
 
 PROGRESS_S = 120
-SUCCESSES = (b"acked ", b"committed ", b"read ")
+SUCCESSES = (b"acked ", b"committed ", b"read ", b"shipped ")
 
 
 class Client:
@@ -57,6 +58,9 @@ class Load:
         self.clients = [Client(role, f"{role}{i}", self.gateways)
                         for role, cnt in counts.items() for i in range(cnt)]
         self.clients += [Client("writer", f"writer{i}", m) for i, m in enumerate(mounts)]
+        for i, mount in enumerate(mounts):
+            os.mkdir(f"{self.mount}/topics/{SHIPPED.format(f'shipper{i}')}")
+            self.clients.append(Client("shipper", f"shipper{i}", mount))
         self.logs = {}
         self.unreliable = set()
 
@@ -104,7 +108,7 @@ class Load:
 
     def finish(self):
         """Checks the result and prints a summary. Call it when the cluster is healthy."""
-        for client in self.of("idempotent", "transactional", "writer"):
+        for client in self.of("idempotent", "transactional", "writer", "shipper"):
             client.finish()
         self.logs = self.read_logs(self.mount)
         for team in (*([c] for c in self.of("assigned")), self.of("member")):
@@ -116,8 +120,10 @@ class Load:
         acked = sum(self.check_acks(c) for c in self.of("idempotent", "writer"))
         outcomes = self.check_transactions()
         rewinds = self.check_consumers()
+        shipped = sum(self.check_shipped(c) for c in self.of("shipper"))
         print(f"{sum(map(len, self.logs.values()))} records, {acked} acknowledged offsets, "
-              f"transactions: {dict(outcomes)}, {rewinds} rewinds to an epoch's start", flush=True)
+              f"{shipped} shipped lines, transactions: {dict(outcomes)}, "
+              f"{rewinds} rewinds to an epoch's start", flush=True)
 
     def has_read_ends(self, team):
         pause(0.5)
@@ -154,6 +160,15 @@ class Load:
                 fail(f"{value} was acknowledged at {partition}@{offset}, and is "
                      + (f"at {log.index(value)}" if value in log else "lost"))
         return cnt
+
+    def check_shipped(self, client):
+        with open(f"{self.mount}/topics/{SHIPPED.format(client.name)}/0", "rb") as f:
+            lines = f.readlines()
+        for offset, line in enumerate(lines):
+            assert_eq(SHIPPED_LINE % offset, line, f"line {offset} of {client.name}")
+        if len(lines) < max(int(cnt) for _, cnt in client.events()):
+            fail(f"{client.name} has lost acknowledged lines")
+        return len(lines)
 
     def check_transactions(self):
         visible = collections.Counter(value.rsplit("/", 1)[0] for (name, _), log in

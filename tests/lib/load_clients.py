@@ -1,8 +1,9 @@
 """The client processes of tests/lib/load.py: `load_clients.py ROLE NAME TARGET JOURNAL`.
 
 Each client appends its results to its journal, one event per line, and finishes its work at
-SIGTERM. TARGET is a list of gateways, or a mount for the role `writer`.
+SIGTERM. TARGET is a list of gateways, or a mount for the roles `writer` and `shipper`.
 """
+import contextlib
 import json
 import os
 import random
@@ -15,6 +16,9 @@ from confluent_kafka import (OFFSET_BEGINNING, Consumer, KafkaException, Produce
                              TopicPartition)
 
 PARTITIONS = {"plain": 100, "txn": 8}
+# Resumable producers are coordinated by topic, so each shipper has its own.
+SHIPPED = "shipped-{}"
+SHIPPED_LINE = b"%09d\n"
 FINISH_S = 180
 COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500,
           "topic.metadata.refresh.interval.ms": 5000, "log_level": 2}
@@ -44,6 +48,8 @@ def idempotent(name, servers):
             p = random.randrange(random.choice((3, len(counts))))
             producer.produce("plain", f"{name}/{counts[p]}".encode(), partition=p,
                              timestamp=int(time.time() * 1000) - number % 2 * 3600000,
+                             # Large compressed batches are cached.
+                             headers={} if random.randrange(20) else {"padding": "x" * 5000},
                              on_delivery=delivered)
             counts[p] += 1
         producer.poll(0)
@@ -145,8 +151,22 @@ def writer(name, mount):
         time.sleep(0.02)
 
 
+def shipper(name, mount):
+    """Ships numbered lines through a resumable producer, and resumes after every error."""
+    width = len(SHIPPED_LINE % 0)
+    while not stopping:
+        with (contextlib.suppress(OSError),
+              open(f"{mount}/topics/{SHIPPED.format(name)}/producers/p", "ab", buffering=0) as f):
+            size = os.fstat(f.fileno()).st_size
+            for _ in range(random.randint(1, 5)):
+                lines = b"".join(SHIPPED_LINE % (size // width + i) for i in range(5))
+                size += f.write(lines[size % width:][:random.randint(1, 4 * width)])
+            note("shipped", size // width)
+        time.sleep(0.02)
+
+
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
-    roles = {f.__name__: f for f in (idempotent, transactional, assigned, member, writer)}
+    roles = {f.__name__: f for f in (idempotent, transactional, assigned, member, writer, shipper)}
     with open(sys.argv[4], "a", buffering=1, encoding="ascii") as journal:
         roles[sys.argv[1]](sys.argv[2], sys.argv[3])

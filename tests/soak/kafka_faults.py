@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 # Kafka clients use three gateways while brokers, supervisors and gateways are killed and paused,
 # and other processes keep every core busy. tests/lib/load.py has the clients and the checks.
+# The coordinators are spread over the brokers after a third of the time.
 import collections
 import time
 
+from openmetrics import read_metrics
 from three import *
 from clients import *
 from load import Load
@@ -12,7 +14,7 @@ SETTINGS = ("--set", "replica.lag.time.max.ms=3000")
 
 
 def start_gateway(node):
-    gateways[node] = Kafka(mount=node.mnt, listen=addresses[node])
+    gateways[node] = Kafka(mount=node.mnt, listen=addresses[node], direct=node.number != 1)
 
 
 def paused(*pids):
@@ -37,6 +39,10 @@ def kill_broker(node):
     ready_cnt = node.said().count(": ready")
     os.kill(node.pid, signal.SIGKILL)
     wait_until(lambda: node.said().count(": ready") > ready_cnt, 120, "the next broker is ready")
+
+
+def reload_broker(node):
+    run(TOPICFS, "reload", node.mnt, cwd="/", limit_s=120)
 
 
 def kill_supervisor(node):
@@ -79,9 +85,15 @@ def is_healthy():
                for line in node.read("cluster/partitions").decode().splitlines())
 
 
+def is_used(name):
+    """The counter starts again with each broker process."""
+    pause(0.1)
+    return any(read_metrics(node.mnt)[0][f"topicfs_kafka_{name}_total"] for node in cluster)
+
+
 def cause_faults(seconds):
     faults = (kill_broker, kill_supervisor, kill_machine, kill_gateway, stop_broker, pause_broker,
-              pause_machine, pause_gateway)
+              pause_machine, pause_gateway, reload_broker)
     counts = collections.Counter()
     end = time.monotonic() + seconds
     while time.monotonic() < end:
@@ -115,8 +127,15 @@ with contextlib.ExitStack() as stack:
         busy = stack.enter_context(subprocess.Popen([sys.executable, "-c", "while True: pass"]))
         stack.callback(busy.kill)
     load.wait_for_progress()
-    cause_faults(60 * float(os.environ["TOPICFS_MINUTES"]))
+    cause_faults(20 * float(os.environ["TOPICFS_MINUTES"]))
     wait_until(is_healthy, 120, "all replicas are in sync")
+    cluster[1].append("cluster/control", b"spread\n")
+    cause_faults(40 * float(os.environ["TOPICFS_MINUTES"]))
+    wait_until(is_healthy, 120, "all replicas are in sync")
+    wait_until(lambda: len({part["leader"] for part in cluster[1].status("__consumer_offsets")})
+               == 3, 120, "every broker is a coordinator")
+    for counter in ("direct_requests", "cached_bytes"):
+        wait_until(lambda counter=counter: is_used(counter), 120, f"the load causes {counter}")
     load.wait_for_progress()
     load.finish()
     for each in cluster:
