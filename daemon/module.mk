@@ -49,14 +49,19 @@ daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
-daemon/kafka_SRC := admin_alter.c admin_describe.c admin_features.c admin_job.c admin_replicas.c \
-	admin_topics.c connection.c describe.c describe_dirs.c describe_quorum.c fetch.c \
+daemon/kafka_SRC := connection.c describe.c describe_quorum.c fetch.c \
 	fetch_ahead.c fetch_records.c fetch_session.c fetch_wait.c forward.c front.c gateways.c \
 	intake.c offsets.c originals.c produce.c produce_codec.c producer_id.c request.c \
-	settings.c transact.c transact_describe.c transact_job.c transact_offsets.c \
-	transact_produce.c transact_producers.c
+	transact.c transact_describe.c transact_job.c transact_offsets.c transact_produce.c \
+	transact_producers.c
 daemon/kafka_USES := record protocol groups metadata raft replication fusefs daemon/metalog \
 	daemon/host daemon/coordinator daemon/transactions
+
+# The Kafka requests that administer topics, settings and replicas.
+FOLDERS += daemon/kafka/admin
+daemon/kafka/admin_SRC := admin_alter.c admin_describe.c admin_features.c admin_job.c \
+	admin_replicas.c admin_topics.c describe_dirs.c settings.c
+daemon/kafka/admin_USES := $(daemon/kafka_USES) daemon/kafka
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker

@@ -1,4 +1,4 @@
-#include "daemon/kafka/admin_job.h"
+#include "daemon/kafka/admin/admin_job.h"
 
 #include "base/name.h"
 #include "daemon/kafka/gateways.h"

@@ -1,4 +1,4 @@
-#include "daemon/kafka/settings.h"
+#include "daemon/kafka/admin/settings.h"
 
 #include "base/name.h"
 

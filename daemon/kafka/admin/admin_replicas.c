@@ -6,7 +6,7 @@
  * the number of replicas only if it does so for every partition of the topic.
  */
 #include "daemon/kafka/admin.h"
-#include "daemon/kafka/admin_job.h"
+#include "daemon/kafka/admin/admin_job.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include "daemon/kafka/admin.h"
 
 #include "base/name.h"
-#include "daemon/kafka/settings.h"
+#include "daemon/kafka/admin/settings.h"
 
 #include <errno.h>
 

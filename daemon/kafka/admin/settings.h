@@ -6,7 +6,7 @@
 #ifndef TOPICFS_DAEMON_KAFKA_SETTINGS_H
 #define TOPICFS_DAEMON_KAFKA_SETTINGS_H
 
-#include "daemon/kafka/admin_job.h"
+#include "daemon/kafka/admin/admin_job.h"
 
 enum resource_type {
 	RESOURCE_TOPIC = 2,

@@ -3,7 +3,7 @@
  * leaves those alone that Kafka's topics do not have, unless it names them.
  */
 #include "daemon/kafka/admin.h"
-#include "daemon/kafka/settings.h"
+#include "daemon/kafka/admin/settings.h"
 
 #include <errno.h>
 

@@ -3,7 +3,7 @@
  * level succeeds. As in Kafka, one invalid update fails the whole request.
  */
 #include "daemon/kafka/admin.h"
-#include "daemon/kafka/admin_job.h"
+#include "daemon/kafka/admin/admin_job.h"
 #include "protocol/api.h"
 
 #include <errno.h>

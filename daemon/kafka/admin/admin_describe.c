@@ -1,8 +1,8 @@
 /* DescribeConfigs and ListConfigResources. */
 #include "daemon/kafka/admin.h"
+#include "daemon/kafka/admin/settings.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/handlers.h"
-#include "daemon/kafka/settings.h"
 
 #include "base/name.h"
 
