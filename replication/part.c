@@ -450,9 +450,19 @@ void part_on_opened(struct parts *all, const struct store_event *ev)
 {
 	struct opening *o = (struct opening *)(uintptr_t)ev->token;
 	struct be_why why = { 0 };
-	/* A blocking caller may have opened the log in the meantime. */
-	int r = o->p && !o->p->log ? attach_log(o->p, ev->plog, ev->err, &why) : 0;
+	struct plog *log = ev->plog;
+	struct be_partition *p = o->p;
+	int r = 0;
 
+	/* A blocking caller may have opened the log in the meantime. */
+	if (p && !p->log) {
+		r = ev->err;
+		/* Only this thread can close the descriptors of other logs. */
+		if (r == -EMFILE || r == -ENFILE)
+			r = store_plog(all->store, p->topic->name, p->topic->id, p->number,
+				       p->topic->log_config, true, &log);
+		r = attach_log(p, log, r, &why);
+	}
 	opening_end(all, o, r, &why);
 	begin_some(all);
 }

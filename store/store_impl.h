@@ -83,6 +83,8 @@
 #define STORE_RELIEVE 1024U
 /* And partitions that are synced for it, with everything waiting, where no other can be closed. */
 #define STORE_RELIEVE_SYNCS 16U
+/* With many partitions, the pause after a search that found few descriptors to close. */
+#define STORE_RELIEVE_SEARCH_MS 500
 /* Closed segments are read again from so long after a start on, when its logs are open; where there
  * is none, it is looked again after that time. */
 #define STORE_SCRUB_LOOK_MS 60000
@@ -141,6 +143,7 @@ struct part {
 	struct plog_point target;  /* what is on its way */
 
 	bool syncing, sync_again;
+	bool is_relieved;      /* synced for lack of descriptors, and not appended to since */
 	struct list sync_link; /* in store->sync_queue while it waits for a free request, in
 				* ->sync_late while there is no room for a description */
 	struct plog_point sync_target;
@@ -287,7 +290,7 @@ struct store {
 	} steady;
 	struct list asks;   /* starts that are to be raised */
 	struct buf removed; /* what retention has deleted and not told yet */
-	int64_t retention_due_ms, space_due_ms, idle_due_ms;
+	int64_t retention_due_ms, space_due_ms, idle_due_ms, relieve_search_ms;
 	int64_t describe_due_ms; /* not before; 0 unless the last try met a full disk or table */
 	uint64_t space_bytes;	 /* appended since statfs was asked */
 	uint64_t space_left;	 /* what appends may still take before statfs is asked again */

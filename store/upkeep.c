@@ -132,7 +132,7 @@ static int sync_here(struct store *s, struct plog *p)
 }
 
 /* Where all descriptors are those of unsynced partitions, the oldest of these are synced now. */
-static unsigned relieve_unsynced(struct store *s)
+static unsigned relieve_unsynced(struct store *s, bool skips_relieved)
 {
 	unsigned cnt = 0, syncs = 0;
 
@@ -142,7 +142,7 @@ static unsigned relieve_unsynced(struct store *s)
 
 		if (syncs == STORE_RELIEVE_SYNCS || s->failed)
 			break;
-		if (part->syncing || !part->plog)
+		if ((skips_relieved && part->is_relieved) || part->syncing || !part->plog)
 			continue;
 		err = sync_here(s, part->plog);
 		if (err < 0) {
@@ -151,6 +151,7 @@ static unsigned relieve_unsynced(struct store *s)
 		}
 		syncs += (unsigned)err;
 		cnt += plog_relieve(part->plog);
+		part->is_relieved = true;
 	}
 	return cnt;
 }
@@ -158,16 +159,21 @@ static unsigned relieve_unsynced(struct store *s)
 bool store_relieve(void *ctx)
 {
 	struct store *s = ctx;
-	unsigned cnt = 0;
+	/* A search visits every partition, so one that found little is not repeated at once. */
+	unsigned cnt = s->mono_ms < s->relieve_search_ms ? relieve_unsynced(s, true) : 0;
 
+	if (cnt)
+		return true;
 	LIST_FOREACH(node, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
 
 		if (part->plog && cnt < STORE_RELIEVE)
 			cnt += plog_relieve(part->plog);
 	}
+	if (cnt < STORE_RELIEVE && s->part_cnt > STORE_RELIEVE)
+		s->relieve_search_ms = s->mono_ms + STORE_RELIEVE_SEARCH_MS;
 	if (!cnt)
-		cnt = relieve_unsynced(s);
+		cnt = relieve_unsynced(s, false);
 	return cnt > 0;
 }
 
@@ -368,6 +374,7 @@ void sync_later(struct store *s, struct part *part, size_t len)
 		part->unsynced_base = base;
 		list_put(&s->unsynced, &part->unsynced_link);
 	}
+	part->is_relieved = false;
 	part->unsynced_bytes += len;
 	if (base != part->unsynced_base)
 		part->unsynced_bytes += STORE_UNSYNCED_BYTES / 16;

@@ -6,11 +6,16 @@
 #include <errno.h>
 #include <stdio.h>
 
+/* A helper thread may take the descriptors that were just closed, so one try is not enough. */
+#define RELIEVE_TRIES 8U
+
 int disk_open(struct disk *d, const char *path, unsigned flags, int *ret_fd)
 {
 	int err = d->ops->open(d, path, flags, ret_fd);
 
-	if ((err == -EMFILE || err == -ENFILE) && d->relieve && d->relieve(d->relieve_ctx))
+	for (unsigned i = 0; i < RELIEVE_TRIES && (err == -EMFILE || err == -ENFILE) &&
+			     d->relieve && d->relieve(d->relieve_ctx);
+	     i++)
 		err = d->ops->open(d, path, flags, ret_fd);
 	return err;
 }

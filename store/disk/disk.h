@@ -133,7 +133,7 @@ struct disk {
 	} cold;
 	bool shares; /* copies and snapshots may share blocks with a file: see disk_own() */
 	/* Where descriptors have run out: closes some that are not in use and says whether it did;
-	 * disk_open() then tries once more. May be NULL. What was opened in the present round (the
+	 * disk_open() then tries again. May be NULL. What was opened in the present round (the
 	 * owner raises it between two operations) may be in use. */
 	bool (*relieve)(void *ctx);
 	void *relieve_ctx;
