@@ -20,9 +20,6 @@
 
 #include <errno.h>
 
-/* A remote partition becomes dormant when it has been unused for this long. */
-#define UNUSED_MS 20000
-
 /* A replica that does not lead, and has appended nothing. */
 static const struct part_replica placeholder = { .r.self = UINT32_MAX, .r.set.epoch = -1 };
 
@@ -120,8 +117,8 @@ void part_try_sleep(struct part_replica *pr)
 	int32_t epoch = part_leader_epoch(p);
 
 	/* After an append, the sequence number and the request ID must never start again. */
-	if (p->topic->all->mono_ms - pr->used_ms < UNUSED_MS || pr->id || !p->far || p->log ||
-	    p->opening || !list_is_empty(&pr->trims) || part_has_waiters(p))
+	if (pr->id || !p->far || p->log || p->opening || !list_is_empty(&pr->trims) ||
+	    part_has_waiters(p))
 		return;
 	part_far_save(p);
 	part_far_free(p);

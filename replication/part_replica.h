@@ -102,7 +102,7 @@ struct part_replica {
 	struct list trims;     /* for part_trim.c: the requests that wait for this partition */
 	struct claims *claims; /* owned; log end reports received as controller, or NULL */
 	uint64_t moved_bytes, move_bytes; /* part_on_move() */
-	int64_t used_ms;		  /* when part_wake() was last called, or it was busy */
+	int64_t used_ms;		  /* of the last part_wake() or processing */
 };
 
 /* A fetch or its response may be lost, so one side retries after this long. */
@@ -128,7 +128,7 @@ void replica_wait_release(struct part_replica *pr);
 /* Call this before using p->replica or p->far, unless the partition has a local log. Does nothing
  * on a standalone broker. Fails with -ENOMEM, or with -ESTALE if the topic was deleted. */
 MUST_CHECK int part_wake(struct be_partition *p);
-/* Makes an idle partition without a local replica dormant, if it has not been used recently. */
+/* Makes an unused partition without a local replica dormant, if it can be. */
 void part_try_sleep(struct part_replica *pr);
 /* Clears p->replica and p->far if they are placeholders. */
 void part_drop_placeholders(struct be_partition *p);

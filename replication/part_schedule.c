@@ -9,11 +9,15 @@
  */
 #include "replication/part_replica.h"
 
+#include <stdlib.h>
+
 /* The queued replicas that one round processes, so that heartbeats and requests do not wait. */
 #define QUEUED_MAX 512U
 /* The idle replicas that one periodic check looks at. That finds what the store has done without an
  * event: retention, and the detection of corruption. */
 #define INSPECTED_MAX 512U
+/* A replica that has been unused for this long releases memory. */
+#define UNUSED_MS 20000
 
 static bool has_requests(const struct part_replica *pr)
 {
@@ -43,11 +47,22 @@ static void process(struct list *from)
 
 	list_remove(&pr->due);
 	pr->is_queued = false;
+	pr->used_ms = pr->part->topic->all->mono_ms;
 	part_replica_step(pr);
 	if (is_idle(pr))
 		list_remove(&pr->tended);
 	else
 		part_replica_tend(pr);
+}
+
+/* They describe recent appends, and the next append allocates them again. */
+static void free_tables(struct part_replica *pr)
+{
+	free(pr->ends);
+	pr->ends = NULL;
+	pr->end_cnt = 0;
+	free(pr->answers);
+	pr->answers = NULL;
 }
 
 /* Rotates all->hosted or all->unhosted. */
@@ -63,11 +78,14 @@ static void inspect_some(struct parts *all, struct list *replicas)
 		list_remove(&pr->hosted);
 		list_put(replicas, &pr->hosted);
 		if (!is_idle(pr)) {
-			pr->used_ms = all->mono_ms;
 			part_replica_tend(pr);
-		} else if (replicas == &all->unhosted) {
-			part_try_sleep(pr);
+			continue;
 		}
+		if (all->mono_ms - pr->used_ms < UNUSED_MS)
+			continue;
+		free_tables(pr);
+		if (!pr->is_hosted)
+			part_try_sleep(pr);
 	}
 }
 

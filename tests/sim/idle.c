@@ -160,7 +160,9 @@ static void a_writer_keeps_its_sequence_numbers(struct program *p)
 
 	MUST(p, !program_open(p, &p->c->fleet.v[outsider], "few", "0", O_WRONLY));
 	MUST(p, !program_write(p, "two\n", 4));
+	MUST(p, partition_on(p->c, outsider)->replica->answers);
 	program_sleep(p, 25000000);
+	MUST(p, !partition_on(p->c, outsider)->replica->answers);
 	MUST(p, !program_write(p, "three\n", 6));
 	program_close(p);
 	MUST(p, script_end_of(p->c, "few", 0, script_leader(p->c, "few", 0)) == 3);
