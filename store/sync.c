@@ -7,6 +7,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* A larger buffer is freed between checkpoints. */
+#define CKPT_KEPT_BYTES MIB
+
 /* Everything of the partition before point is stable in its own files. */
 void part_synced(struct store *s, struct part *part, const struct plog_point *point)
 {
@@ -479,6 +482,8 @@ void ckpt_begin(struct store *s)
 void ckpt_on_disk(struct store *s)
 {
 	s->ckpt_busy = false;
+	if (s->ckpt_buf.cap > CKPT_KEPT_BYTES)
+		buf_fini(&s->ckpt_buf);
 	if (s->ckpt_old_fd >= 0) {
 		int err = disk_close(s->disk, s->ckpt_old_fd);
 

@@ -619,6 +619,7 @@ static int install(struct metalog *m, const struct raft_message *piece)
 static int take_piece(struct metalog *m, const struct raft_message *piece)
 {
 	struct quorum *q = m->quorum;
+	int r;
 
 	if (!piece->offset)
 		buf_reset(&q->in);
@@ -627,7 +628,11 @@ static int take_piece(struct metalog *m, const struct raft_message *piece)
 	buf_put(&q->in, piece->data, piece->len);
 	if (buf_err(&q->in))
 		return -ENOMEM;
-	return q->in.len == piece->total ? install(m, piece) : 0;
+	if (q->in.len != piece->total)
+		return 0;
+	r = install(m, piece);
+	buf_fini(&q->in);
+	return r;
 }
 
 static int apply(struct metalog *m, uint64_t to)
