@@ -1,15 +1,17 @@
 """Benchmarks of three brokers with many idle partitions. PARTITIONS sets their number."""
 import os
 import re
+import statistics
 import time
 
 from rows_cluster import NODES, Cluster
-from sides import TOUCH_LIMIT_S, Changes, Failed, call, touch
+from sides import MOUNTS, TOUCH_LIMIT_S, Changes, Failed, Mount, call, touch
 
 PARTITIONS = int(os.environ.get("PARTITIONS", "50000"))
 IDLE_S = 10
 LIMIT_S = 300
 POLL_S = 0.05
+KILLS = 3
 
 
 def gauges(node):
@@ -29,8 +31,9 @@ def cpu_s(node):
     return ns / 1e9
 
 
-def wait_for(nodes, condition):
-    """Waits for a condition on the brokers' metrics. Polling takes at most a fifth of the time."""
+def wait_for(nodes, condition, is_brief=False):
+    """Waits for a condition on the brokers' metrics. Polling takes at most a fifth of the time, or
+    half of it if the wait is so brief that longer pauses would dominate it."""
     limit = time.monotonic() + LIMIT_S
     with Changes() as changes:
         while True:
@@ -39,8 +42,9 @@ def wait_for(nodes, condition):
                 return
             if begin > limit:
                 raise Failed(f"the cluster has not settled after {LIMIT_S} s")
+            poll_s = time.monotonic() - begin
             changes.wait([node.proc.pid for node in nodes],
-                         max(POLL_S, 4 * (time.monotonic() - begin)))
+                         poll_s if is_brief else max(POLL_S, 4 * poll_s))
 
 
 def led_cnt(found):
@@ -65,6 +69,21 @@ def idle_percent(nodes):
     return max(cpu_s(node) - was for node, was in zip(nodes, before, strict=True)) / elapsed_s * 100
 
 
+def mount_rss_kib(bench, node):
+    """The resident memory of a new client-only mount, which hosts no partition."""
+    mount = Mount([bench.broker_path, "mount", "--mount", bench.sub("client"), "--bootstrap",
+                   node.argv[node.argv.index("--listen") + 1]],
+                  bench.sub("client"), bench.sub("client.log"))
+    MOUNTS.append(mount)
+    try:
+        mount.start()
+        gauges(mount)
+        return mount.rss_kib()
+    finally:
+        mount.stop()
+        MOUNTS.remove(mount)
+
+
 def measure(bench, cluster, partitions):
     nodes = list(cluster.nodes.values())
     topics = os.path.join(nodes[0].dir, "topics")
@@ -82,7 +101,7 @@ def measure(bench, cluster, partitions):
     def fail_over():
         nodes[-1].proc.kill()
         nodes[-1].proc.wait()
-        wait_for(nodes[:-1], lambda found: led_cnt(found) == total)
+        wait_for(nodes[:-1], lambda found: led_cnt(found) == total, is_brief=True)
 
     def rejoin():
         cluster.start()
@@ -91,15 +110,20 @@ def measure(bench, cluster, partitions):
     touch(["mkdir", topics + "/one"])
     cluster.wait_in_sync("one")
     total = led_cnt([gauges(node) for node in nodes]) + partitions
-    alone = append()
+    alone, mount_kib = append(), mount_rss_kib(bench, nodes[0])
     run = {"create": timed(create)}
     run |= {"idle": idle_percent(nodes), "rss": max(node.rss_kib() for node in nodes)}
     run["append_growth"] = append() / alone
-    run |= {"failover": timed(fail_over), "rejoin": timed(rejoin)}
-    # Leadership then returns to the restarted broker.
-    wait_for(nodes, lambda found: found[-1]["leader_partitions"] >= partitions // len(NODES) and
-             is_in_sync(found, total))
-    run["also_dead"] = max(sum(gauges(node)["sessions_lost_total"] for node in nodes) - 1, 0)
+    run["unhosted"] = (mount_rss_kib(bench, nodes[0]) - mount_kib) * 1024 / partitions
+    failovers, rejoins = [], []
+    for _ in range(KILLS):
+        failovers.append(timed(fail_over))
+        rejoins.append(timed(rejoin))
+        # Leadership then returns to the restarted broker.
+        wait_for(nodes, lambda found: found[-1]["leader_partitions"] >= partitions // len(NODES)
+                 and is_in_sync(found, total))
+    run |= {"failover": statistics.median(failovers), "rejoin": statistics.median(rejoins)}
+    run["also_dead"] = max(sum(gauges(node)["sessions_lost_total"] for node in nodes) - KILLS, 0)
     return run
 
 
@@ -121,6 +145,7 @@ def rows(bench, Row, Metric):
     return [Row("partitions", "scale", arms, [
         Metric(f"3 brokers, {PARTITIONS:,} idle partitions, % of a core", "idle", "", limit=1),
         Metric("  resident memory of a broker", "rss", "KiB", limit=150 * 1024),
+        Metric("  bytes per partition on a client-only mount", "unhosted", "", limit=300),
         Metric("  append latency, against no idle partitions", "append_growth", "", limit=1.2),
         Metric("  a broker killed, until all have a leader", "failover", "ns", limit=2e9),
         Metric("  its restart, until all are in sync", "rejoin", "ns", limit=30e9),
