@@ -192,8 +192,10 @@ bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req)
 
 	if (!a)
 		return false;
-	if (r->what == REMOTE_FOR_PRODUCERS)
+	if (r->what == REMOTE_FOR_PRODUCERS) {
 		buf_put_le64(&a->body, f->session);
+		buf_put(&a->body, f->h->topic->id, sizeof(f->h->topic->id));
+	}
 	remote_transaction_open(f, a);
 	a->path = strdup(f->h->path);
 	f->is_opening = true;

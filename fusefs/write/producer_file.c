@@ -68,16 +68,27 @@ struct producer_file {
 	uint64_t session; /* 0: the file is read-only */
 	/* The request id and position of the last O_APPEND write. */
 	uint64_t unique, pos;
+	bool is_stale; /* it was first opened in an earlier topic with the same name */
 };
+
+/* A guest's OPEN ends with a u64 session and, from wire version 6, the ID of the topic. */
+#define OPEN_SESSION_POS (sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in))
+#define OPEN_TOPIC_POS (OPEN_SESSION_POS + 8)
 
 /* The session that a guest's OPEN continues from the previous coordinator, or 0. */
 static uint64_t session_before(const struct fs *fs)
 {
-	size_t at = sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in);
-
-	if (!fs_is_guest(fs) || fs->message->size < at + 8)
+	if (!fs_is_guest(fs) || fs->message->size < OPEN_TOPIC_POS)
 		return 0;
-	return le64_load((const uint8_t *)fs->message->mem + at);
+	return le64_load((const uint8_t *)fs->message->mem + OPEN_SESSION_POS);
+}
+
+/* Whether a guest's OPEN is meant for an earlier topic with the same name. */
+static bool is_recreated(const struct fs *fs, const struct be_topic *t)
+{
+	return fs->message->size >= OPEN_TOPIC_POS + sizeof(t->id) &&
+	       memcmp((const uint8_t *)fs->message->mem + OPEN_TOPIC_POS, t->id, sizeof(t->id)) !=
+		       0;
 }
 
 static int producer_file_open(struct fs *fs, struct handle *h, const struct where *w,
@@ -85,14 +96,17 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
 	uint64_t session = session_before(fs);
-	int r = f ? fs->producers->open(fs->producers->ctx, h->topic, h->name, h->can_write,
-					session, &f->p, why)
+	/* The open succeeds, because only the later requests can fail with ESTALE. */
+	bool is_stale = session && is_recreated(fs, h->topic);
+	int r = f ? fs->producers->open(fs->producers->ctx, h->topic, h->name,
+					h->can_write && !is_stale, session, &f->p, why)
 		  : -ENOMEM;
 
 	if (r) {
 		free(f);
 		return r;
 	}
+	f->is_stale = is_stale;
 	f->session = !h->can_write ? 0 : session ? session : f->p->session;
 	h->priv = f;
 	return 0;
@@ -262,6 +276,11 @@ static void write_durable(fuse_req_t req, struct handle *h, const char *data, si
 	refuse(req, r, h, &why);
 }
 
+static bool is_topic_gone(const struct handle *h)
+{
+	return h->topic->deleted || ((const struct producer_file *)h->priv)->is_stale;
+}
+
 static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 				const struct file_write *wr)
 {
@@ -270,7 +289,7 @@ static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	int r;
 
 	fs->writes++;
-	if (h->topic->deleted) {
+	if (is_topic_gone(h)) {
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 		return;
 	}
@@ -303,7 +322,7 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 
 static void producer_file_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	if (h->topic->deleted)
+	if (is_topic_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 	else
 		write_durable(req, h, NULL, 0, 0, 0);
