@@ -43,6 +43,7 @@ struct guest {
 	struct fuse_session *se;
 	int fd; /* identifies the guest in on_writev() */
 	bool is_ending;
+	bool has_closed; /* a file may have is_closed set */
 	uint64_t oldest; /* the guest's oldest unanswered request, as last reported */
 	struct list files, tasks;
 	/* The current internal request, which is answered synchronously. */
@@ -368,11 +369,14 @@ static bool is_in_use(struct guest *g, uint64_t fh)
 
 static void close_closed(struct guest *g)
 {
+	g->has_closed = false;
 	LIST_FOREACH_SAFE(pos, tmp, &g->files) {
 		struct guest_file *f = LIST_ENTRY(pos, struct guest_file, link);
 
 		if (f->is_closed && !is_in_use(g, f->fh))
 			close_file(g, f);
+		else
+			g->has_closed |= f->is_closed;
 	}
 }
 
@@ -383,7 +387,8 @@ void guest_step(struct fs *fs)
 
 		if (!is_here(fs, g->session) || !fs->be.broker_is_live(fs->be.ctx, g->node))
 			guest_end(g);
-		close_closed(g);
+		if (g->has_closed)
+			close_closed(g);
 		if (!g->is_ending || is_busy(g))
 			continue;
 		close_files(g);
@@ -475,7 +480,7 @@ static void begin(struct guest *g, struct task *t, const char *path, struct buf 
 	out.error = place(g, t, m, path);
 	if (!out.error && t->opcode == FUSE_RELEASE && is_in_use(g, t->fh)) {
 		/* This happens only when the guest's mount has ended. */
-		find_file(g, t->fh)->is_closed = true;
+		find_file(g, t->fh)->is_closed = g->has_closed = true;
 		t->fh = 0;
 		out.error = -EINPROGRESS;
 	}
