@@ -14,6 +14,8 @@
 
 /* The internal topic that holds the batches of large Kafka transactions until they end. */
 #define TRANSACTION_DATA_TOPIC "__topicfs_transaction_data"
+/* The internal topic that stores the resumable producers once they are spread over the brokers. */
+#define PRODUCER_SHARDS_TOPIC "__topicfs_producers"
 /* The internal topic that stores the state of consumer groups. */
 #define OFFSETS_TOPIC "__consumer_offsets"
 

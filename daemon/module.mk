@@ -24,9 +24,9 @@ daemon/coordinator_USES := record groups metadata replication/part.h fusefs daem
 
 # Resumable producers.
 FOLDERS += daemon/producers
-daemon/producers_SRC := producer.c producers.c producers_json.c producers_log.c producers_owner.c \
-	producers_refused.c
-daemon/producers_USES := record replication fusefs daemon/host
+daemon/producers_SRC := producer.c producers.c producers_import.c producers_json.c \
+	producers_log.c producers_owner.c producers_refused.c producers_shards.c
+daemon/producers_USES := record metadata replication fusefs daemon/host
 
 # The transaction coordinator.
 FOLDERS += daemon/transactions

@@ -5,6 +5,7 @@
 #include "daemon/broker/broker.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
+#include "daemon/producers/producers.h"
 #include "daemon/transactions/transactions.h"
 
 #include "base/log.h"
@@ -255,6 +256,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 	put_store(b, out);
 	if (b->host.groups)
 		coordinator_metrics(b->host.groups, out);
+	producers_metrics(b->host.producers, out);
 	transactions_metrics(b->host.transactions, out);
 	if (b->host.cluster)
 		cluster_metrics(b->host.cluster, out);

@@ -18,7 +18,7 @@ struct coordinator;
 struct forwarded;
 struct host;
 struct kafka_front;
-struct producers;
+struct producer_shards;
 struct topic_map; /* host_topics.c */
 struct transactions;
 
@@ -89,7 +89,7 @@ struct host {
 	/* The hosted modules. A module may call only those that its module.mk entry allows. */
 	struct cluster *cluster; /* NULL on a standalone broker */
 	struct coordinator *groups;
-	struct producers *producers;
+	struct producer_shards *producers;
 	struct transactions *transactions;
 	struct kafka_front *front;
 	struct serials topics; /* be_topics, including deleted ones that are still referenced */

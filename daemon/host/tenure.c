@@ -34,7 +34,8 @@ void tenure_resign(struct tenure *t)
 uint32_t tenure_node(const struct tenure *t)
 {
 	const struct host *host = t->host;
-	const struct be_topic *topic = host_topic_find(t->host, t->ops->topic);
+	const struct be_topic *topic =
+		t->topic ? t->topic : host_topic_find(t->host, t->ops->topic);
 	uint32_t node = topic ? part_leader(topic->parts[t->first]) : 0;
 
 	if (!host->cluster)
@@ -86,10 +87,12 @@ static void take_over(struct tenure *t, int64_t term)
 
 void tenure_step(struct tenure *t)
 {
-	struct be_topic *topic = host_topic_find(t->host, t->ops->topic);
-	int64_t term = current_term(t, topic);
 	struct be_partition *first;
+	int64_t term;
 
+	if (!t->topic)
+		t->topic = host_topic_find(t->host, t->ops->topic);
+	term = current_term(t, t->topic);
 	if (term < 0)
 		t->since = 0;
 	if (term == t->term)
@@ -100,7 +103,7 @@ void tenure_step(struct tenure *t)
 	tenure_resign(t);
 	if (term < 0 || t->host->mono_us / 1000 < t->retry_ms)
 		return;
-	first = topic->parts[t->first];
+	first = t->topic->parts[t->first];
 	if (!t->syncs_first || part_sync_copies(first, part_written(first)))
 		take_over(t, term);
 }

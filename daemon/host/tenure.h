@@ -32,8 +32,9 @@ struct tenure {
 	int64_t began_ms; /* monotonic; the first attempt of the current load */
 
 	/* Private. */
-	int64_t retry_ms; /* monotonic; no load starts before this time */
-	uint64_t since;	  /* parts_since() at began_ms; 0: no load has been attempted */
+	struct be_topic *topic; /* NULL: not found yet. An internal topic is never deleted. */
+	int64_t retry_ms;	/* monotonic; no load starts before this time */
+	uint64_t since;		/* parts_since() at began_ms; 0: no load has been attempted */
 };
 
 void tenure_init(struct tenure *t, struct host *host, const struct tenure_ops *ops, uint32_t first,

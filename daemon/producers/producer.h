@@ -16,13 +16,17 @@
  * The record holds two checkpoints in the log. `at` is the latest. `safe` was durable when the
  * record was written, and replaces `at` if the log has since lost its end.
  *
- * Records are stored in __transaction_state. All numbers are little-endian.
+ * Records are stored in __transaction_state, or in __topicfs_producers once that topic exists. All
+ * numbers are little-endian.
  *
  *   key    u8 version (1), u8 type (1), 16 bytes topic id, name
  *   value  u8 version (1, or 2 in a cluster), i64 number,
  *          u32 partition count of the topic at the first write,
  *          u64 position and i64 offset of `at`, the same of `safe`,
  *          u64 session (version 2 only), tail
+ *
+ * Each partition of __topicfs_producers also has an import marker (producers_import.c). Its key is
+ * u8 version (1), u8 type (255), and its value is empty.
  *
  * A line that can never be stored is skipped when the client retries it. It advances the position
  * but is not in the log. Until the end of a skipped line arrives, the tail is a single newline,
@@ -33,6 +37,8 @@
 
 #include "base/buf.h"
 #include "base/limits.h"
+
+#define PRODUCER_IMPORTED_KEY "\x01\xff"
 
 #define PRODUCER_PASSING "\n"
 /* The same marker for JSON producers, whose tail may hold complete lines, including blank ones. */

@@ -12,6 +12,11 @@
 /* The shortest and longest interval between scans for expired producers. */
 #define EXPIRY_MIN_MS 1000
 #define EXPIRY_MAX_MS 600000
+/* A scan of the table visits this many producers at a time, and then pauses. */
+#define SLICE_CNT 1024U
+#define SLICE_PAUSE_MS 50
+/* Entries of the table per hash bucket. */
+#define BUCKET_LOAD 8U
 
 /* ---- The table of producers ---- */
 
@@ -55,30 +60,56 @@ static uint32_t partition_of(const char *name, uint32_t part_cnt)
 	return partition != UINT32_MAX ? partition : hash_partition(name, strlen(name), part_cnt);
 }
 
+struct list *producers_near(const struct producers *all, const struct be_partition *part)
+{
+	return &all->buckets[(le32_load(part->topic->id) + part->number) %
+			     (all->cap / BUCKET_LOAD)];
+}
+
+static int grow(struct producers *all)
+{
+	uint32_t cap = all->cap ? all->cap * 2 : 64;
+	struct list *buckets = calloc(cap / BUCKET_LOAD, sizeof(*buckets));
+	struct producer **v = buckets ? realloc(all->v, cap * sizeof(struct producer *)) : NULL;
+
+	if (!v) {
+		free(buckets);
+		return -ENOMEM;
+	}
+	free(all->buckets);
+	all->buckets = buckets;
+	all->v = v;
+	all->cap = cap;
+	for (uint32_t i = 0; i < cap / BUCKET_LOAD; i++)
+		list_init(&buckets[i]);
+	for (uint32_t i = 0; i < all->cnt; i++) {
+		list_init(&v[i]->by_part);
+		list_put(producers_near(all, v[i]->be.part), &v[i]->by_part);
+	}
+	return 0;
+}
+
 struct producer *producers_add(struct producers *all, struct be_topic *t, const char *name,
 			       uint32_t part_cnt)
 {
 	uint32_t at = producers_position(all, t->id, name);
 	struct producer *p;
 
-	if (all->cnt == all->cap) {
-		uint32_t cap = all->cap ? all->cap * 2 : 64;
-		struct producer **v = realloc(all->v, cap * sizeof(struct producer *));
-
-		if (!v)
-			return NULL;
-		all->v = v;
-		all->cap = cap;
-	}
+	if (all->cnt == all->cap && grow(all))
+		return NULL;
 	p = calloc(1, sizeof(*p) + strlen(name) + 1);
 	if (!p)
 		return NULL;
 	memcpy(p->name, name, strlen(name) + 1);
+	p->all = all;
 	p->topic = t;
 	p->is_json = p->be.is_spread = producer_is_json(name);
 	p->s.part_cnt = part_cnt;
 	p->be.part = t->parts[partition_of(name, part_cnt)];
 	list_init(&p->dirty);
+	list_init(&p->unsure);
+	list_init(&p->by_part);
+	list_put(producers_near(all, p->be.part), &p->by_part);
 	buf_init(&p->tail);
 	memmove(all->v + at + 1, all->v + at, (all->cnt - at) * sizeof(struct producer *));
 	all->v[at] = p;
@@ -94,17 +125,27 @@ static void producer_free(struct producer *p)
 	free(p);
 }
 
-/* Removes a producer from the table. It is freed when its last open file is closed. */
+/* Removes producers from the table. Each is freed when its last open file is closed. */
+static void remove_range(struct producers *all, uint32_t first, uint32_t end)
+{
+	for (uint32_t i = first; i < end; i++) {
+		struct producer *p = all->v[i];
+
+		list_remove(&p->dirty);
+		list_remove(&p->unsure);
+		list_remove(&p->by_part);
+		p->is_gone = true;
+		if (!p->opens)
+			producer_free(p);
+	}
+	if (first < end)
+		memmove(all->v + first, all->v + end, (all->cnt - end) * sizeof(struct producer *));
+	all->cnt -= end - first;
+}
+
 static void remove_at(struct producers *all, uint32_t at)
 {
-	struct producer *p = all->v[at];
-
-	memmove(all->v + at, all->v + at + 1, (all->cnt - at - 1) * sizeof(struct producer *));
-	all->cnt--;
-	list_remove(&p->dirty);
-	p->is_gone = true;
-	if (!p->opens)
-		producer_free(p);
+	remove_range(all, at, at + 1);
 }
 
 void producers_drop(struct producers *all, struct producer *p)
@@ -114,29 +155,36 @@ void producers_drop(struct producers *all, struct producer *p)
 
 void producers_forget(struct producers *all)
 {
-	while (all->cnt)
-		remove_at(all, all->cnt - 1);
+	remove_range(all, 0, all->cnt);
 }
 
-void producers_on_deleted(struct producers *all, struct be_topic *t)
+void producers_on_deleted(struct producer_shards *shards, struct be_topic *t)
 {
-	uint32_t at = all ? producers_position(all, t->id, "") : 0;
+	struct producers *all = shards ? producers_of(shards, t) : NULL;
+	uint32_t first, end;
 
-	while (all && at < all->cnt && all->v[at]->topic == t) {
-		struct producer *p = all->v[at];
+	if (!all)
+		return;
+	first = end = producers_position(all, t->id, "");
+	for (; end < all->cnt && all->v[end]->topic == t; end++) {
+		struct producer *p = all->v[end];
 
 		if (p->is_stored && producers_write_record(all, p, true))
 			LOG_AT(LOG_WARN, t->name, 0,
 			       "cannot record the removal of producer %s; it will be removed at "
 			       "the next startup",
 			       p->name);
-		remove_at(all, at);
 	}
-	if (all)
-		producers_end_steps(all, t);
+	remove_range(all, first, end);
+	producers_end_steps(all, t);
 }
 
 /* ---- Calls from the mount ---- */
+
+static struct producers *shard_of(void *ctx, const struct be_topic *t)
+{
+	return producers_of(((struct host *)ctx)->producers, t);
+}
 
 /* Validates the producer's name and opens the log of its partition. */
 static int look_up(struct be_topic *t, const char *name, const struct producer *p,
@@ -166,7 +214,7 @@ static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_pr
 		   struct be_why *why)
 {
 	struct producer *p;
-	int r = get(((struct host *)ctx)->producers, t, name, &p, why);
+	int r = get(shard_of(ctx, t), t, name, &p, why);
 
 	if (r)
 		return r;
@@ -176,7 +224,7 @@ static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_pr
 
 static const char *next(void *ctx, struct be_topic *t, const char *after)
 {
-	const struct producers *all = ((struct host *)ctx)->producers;
+	const struct producers *all = shard_of(ctx, t);
 	uint32_t i = producers_position(all, t->id, after);
 
 	for (; i < all->cnt && all->v[i]->topic == t; i++) {
@@ -193,14 +241,14 @@ static const char *next(void *ctx, struct be_topic *t, const char *after)
 static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes, uint64_t session,
 		    struct be_producer **ret, struct be_why *why)
 {
-	struct producers *all = ((struct host *)ctx)->producers;
+	struct producers *all = shard_of(ctx, t);
 	struct producer *p;
 	int r = get(all, t, name, &p, why);
 
 	if (r)
 		return r;
 	/* __transaction_state is created for the first writer. */
-	if (writes && !host_topic_find(ctx, PRODUCERS_TOPIC))
+	if (writes && !host_topic_find(ctx, all->tenure.ops->topic))
 		return -EINPROGRESS;
 	if (!p)
 		p = producers_add(all, t, name, t->part_cnt);
@@ -226,7 +274,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 static int resume_one(void *ctx, struct be_topic *t, const char *name, uint64_t session,
 		      struct be_producer **ret)
 {
-	struct producers *all = ((struct host *)ctx)->producers;
+	struct producers *all = shard_of(ctx, t);
 	struct producer *p = producers_find(all, t, name);
 
 	if (!p)
@@ -254,69 +302,26 @@ void producers_release(struct producers *all, struct producer *p)
 
 static void close_one(void *ctx, struct be_producer *be)
 {
-	producers_release(((struct host *)ctx)->producers, CONTAINER_OF(be, struct producer, be));
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+
+	producers_release(p->all, p);
 }
 
-static int propose_topic(struct host *host)
+/* Waits for the step that blocked the last request, or else for __transaction_state. */
+static int wait_to_retry(void *ctx, struct completion *token)
 {
-	struct metadata_cmd cmd = {
-		.kind = METADATA_CREATE_INTERNAL,
-		.name = PRODUCERS_TOPIC,
-		.partition_cnt = 1,
-		.uid = host->fs->uid,
-		.gid = host->fs->gid,
-		.mode = 0600,
-		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
-			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
-			     { .setting = TOPIC_SEGMENT_BYTES,
-			       .num = host->options->config.offsets_segment_bytes },
-			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT } },
-		.change_cnt = 4
-	};
-	int r = disk_random(host->disk, cmd.topic_id, 16);
+	struct producer_shards *shards = ((struct host *)ctx)->producers;
+	struct producer_step *s = shards->blocked;
+	int r;
 
-	return r ? r : host_propose(host, &cmd, NULL, NULL);
-}
-
-static int make_topic(void *ctx, struct completion *token)
-{
-	struct producers *all = ((struct host *)ctx)->producers;
-	struct buf *waiting = all->blocked ? &all->blocked->waiting : &all->waiting;
-	int r = buf_reserve(waiting, sizeof(uint64_t));
-
-	if (!r && all->blocked) {
-		buf_put_le64(waiting, completion_id(token));
-		all->blocked = NULL;
-		return -EINPROGRESS;
-	}
-	if (!r && !all->is_creating)
-		r = propose_topic(ctx);
-	else if (!r)
-		r = -EINPROGRESS;
-	if (r != -EINPROGRESS)
+	if (!s)
+		return producers_create_topic(shards, token);
+	shards->blocked = NULL;
+	r = buf_reserve(&s->waiting, sizeof(uint64_t));
+	if (r)
 		return r;
-	all->is_creating = true;
-	buf_put_le64(&all->waiting, completion_id(token));
-	return r;
-}
-
-int producers_create_topic(struct producers *all, struct completion *token)
-{
-	return make_topic(all->host, token);
-}
-
-void producers_on_topic(struct producers *all)
-{
-	struct buf tokens;
-
-	if (!all || !all->is_creating)
-		return;
-	tokens = all->waiting;
-	buf_init(&all->waiting);
-	all->is_creating = false;
-	for (size_t i = 0; i < tokens.len; i += sizeof(uint64_t))
-		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
-	buf_fini(&tokens);
+	buf_put_le64(&s->waiting, completion_id(token));
+	return -EINPROGRESS;
 }
 
 /* ---- Writing ---- */
@@ -508,8 +513,8 @@ static int write_by_steps(struct producers *all, struct producer *p, uint64_t se
 static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
 		      const char *data, size_t len, size_t *ret_len, struct be_why *why)
 {
-	struct producers *all = ((struct host *)ctx)->producers;
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	struct producers *all = p->all;
 	size_t known, taken = 0;
 	int r;
 
@@ -536,8 +541,8 @@ static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint6
 static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
 		       const char *data, size_t len)
 {
-	struct producers *all = ((struct host *)ctx)->producers;
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	struct producers *all = p->all;
 	struct be_why why;
 
 	if (all->host->cluster || p->is_json || !p->is_stored || p->tail.len || p->topic->schema ||
@@ -552,51 +557,29 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 	return true;
 }
 
-/* Returns the coordinator's node ID, or 0 if there is none. This broker is not the coordinator
- * until it has loaded the producers. */
-static uint32_t node_of(void *ctx, uint32_t shard, bool is_asked)
-{
-	struct host *host = ctx;
-	struct producers *all = host->producers;
-
-	if (is_asked && !all->is_creating && !host_topic_find(host, PRODUCERS_TOPIC))
-		all->is_creating = propose_topic(host) == -EINPROGRESS;
-	return tenure_node(&all->tenure);
-}
-
-static uint32_t shard_cnt(void *ctx)
-{
-	return 1;
-}
-
 void producers_backend(struct producer_backend *ret)
 {
-	ret->shard_cnt = shard_cnt;
-	ret->node = node_of;
+	ret->shard_cnt = producers_shard_cnt;
+	ret->node = producers_node;
 	ret->size = size_of;
 	ret->next = next;
 	ret->open = open_one;
 	ret->resume = resume_one;
 	ret->close = close_one;
-	ret->begin = make_topic;
+	ret->begin = wait_to_retry;
 	ret->append = append_one;
 	ret->write = write_some;
 }
 
 /* ---- Background work ---- */
 
-void producers_step(struct producers *all)
-{
-	if (all && !list_is_empty(&all->dirty) && store_is_raising(all->host->store))
-		producers_write_dirty(all);
-}
-
 /* Advances the checkpoints of idle producers whose partitions have grown a lot. This bounds the log
  * scan during recovery. */
-static void advance_idle(struct producers *all)
+static void advance_idle(struct producers *all, int64_t mono_ms)
 {
-	for (uint32_t i = 0; i < all->cnt; i++) {
-		struct producer *p = all->v[i];
+	all->advance_left = all->advance_left ? MIN(all->advance_left, all->cnt) : all->cnt;
+	for (uint32_t n = 0; n < SLICE_CNT && all->advance_left; n++) {
+		struct producer *p = all->v[--all->advance_left];
 
 		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
 		    p->is_behind ||
@@ -605,11 +588,12 @@ static void advance_idle(struct producers *all)
 		producers_mark_current(p);
 		producers_set_dirty(all, p);
 	}
+	all->advance_ms = mono_ms + (all->advance_left ? SLICE_PAUSE_MS : PRODUCERS_WRITE_MS);
 }
 
-void producers_keep(struct producers *all)
+void producers_persist(struct producers *all)
 {
-	for (uint32_t i = 0; all && i < all->cnt; i++) {
+	for (uint32_t i = 0; i < all->cnt; i++) {
 		struct producer *p = all->v[i];
 
 		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
@@ -618,84 +602,46 @@ void producers_keep(struct producers *all)
 		producers_mark_current(p);
 		producers_set_dirty(all, p);
 	}
-	if (all)
-		producers_write_dirty(all);
+	producers_write_dirty(all);
 }
 
 static void expire(struct producers *all, int64_t now_ms, int64_t mono_ms)
 {
 	int64_t keep_ms = all->host->options->config.producer_expiration_ms;
-	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
 
-	for (uint32_t i = all->cnt; i--;) {
-		struct producer *p = all->v[i];
+	if (!all->expiry_left)
+		all->next_expiry_ms = mono_ms + MIN(keep_ms, EXPIRY_MAX_MS);
+	all->expiry_left = all->expiry_left ? MIN(all->expiry_left, all->cnt) : all->cnt;
+	for (uint32_t n = 0; n < SLICE_CNT && all->expiry_left; n++) {
+		struct producer *p = all->v[--all->expiry_left];
 		int64_t left_ms =
 			MAX(clock_add(p->be.written_ms, keep_ms) - now_ms, p->expiry_ms - mono_ms);
 
 		if (p->opens || left_ms > 0) {
-			wait_ms = MIN(wait_ms, MAX(left_ms, EXPIRY_MIN_MS));
-			continue;
+			all->next_expiry_ms = MIN(all->next_expiry_ms,
+						  clock_add(mono_ms, MAX(left_ms, (int64_t)0)));
+		} else if (producers_write_record(all, p, true)) {
+			all->expiry_left = 0;
+		} else {
+			LOG_AT(LOG_INFO, p->topic->name, 0, "producer %s expired", p->name);
+			remove_at(all, all->expiry_left);
 		}
-		if (producers_write_record(all, p, true))
-			break;
-		LOG_AT(LOG_INFO, p->topic->name, 0, "producer %s expired", p->name);
-		remove_at(all, i);
 	}
-	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
+	all->expiry_ms = all->expiry_left ? mono_ms + SLICE_PAUSE_MS
+					  : MAX(all->next_expiry_ms, mono_ms + EXPIRY_MIN_MS);
 }
 
-int64_t producers_tick(struct producers *all, int64_t now_ms, int64_t mono_ms)
+int64_t producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t due_ms;
+	int64_t due_ms = producers_retry_scans(all, mono_ms);
 
-	if (!all || !all->cnt)
-		return INT64_MAX;
-	due_ms = producers_retry_scans(all, mono_ms);
 	/* No timer is needed for this, because appends cause ticks. */
-	if (mono_ms >= all->advance_ms) {
-		all->advance_ms = mono_ms + PRODUCERS_WRITE_MS;
-		advance_idle(all);
-	}
+	if (mono_ms >= all->advance_ms)
+		advance_idle(all, mono_ms);
 	if (!list_is_empty(&all->dirty) && mono_ms >= all->write_ms)
 		producers_write_dirty(all);
 	if (mono_ms >= all->expiry_ms)
 		expire(all, now_ms, mono_ms);
 	due_ms = MIN(due_ms, all->expiry_ms);
 	return list_is_empty(&all->dirty) ? due_ms : MIN(due_ms, all->write_ms);
-}
-
-/* ---- Startup and shutdown ---- */
-
-int producers_open(struct host *host, struct producers **ret, char *sentence)
-{
-	struct producers *all = calloc(1, sizeof(*all));
-	int r;
-
-	if (!all)
-		return -ENOMEM;
-	all->host = host;
-	list_init(&all->dirty);
-	list_init(&all->steps);
-	buf_init(&all->scratch);
-	buf_init(&all->waiting);
-	all->term = -1;
-	tenure_init(&all->tenure, host, &producers_tenure_ops, 0, PARTITION_CNT_MAX);
-	r = tenure_open(&all->tenure, sentence);
-	if (r)
-		producers_free(all);
-	else
-		*ret = all;
-	return r;
-}
-
-void producers_free(struct producers *all)
-{
-	if (!all)
-		return;
-	producers_free_steps(all);
-	producers_forget(all);
-	buf_fini(&all->scratch);
-	buf_fini(&all->waiting);
-	free(all->v);
-	free(all);
 }

@@ -2,12 +2,13 @@
  * The resumable producers in topics/T/producers/. This module tracks how many bytes each producer
  * has written and checks new writes against that position.
  *
- * The partition log is authoritative (see producer.h). A record in __transaction_state holds the
+ * The partition log is authoritative (see producer.h). A record in an internal topic holds the
  * remaining state. The record is written before the first line is appended, at each write that
  * leaves an incomplete line, a few seconds after other writes, and before retention deletes
  * anything.
  *
- * In a cluster, the leader of __transaction_state coordinates all producers (producers_owner.c).
+ * In a cluster, the leader of the partition with that record coordinates the producer
+ * (producers_shards.c, producers_owner.c).
  */
 #ifndef TOPICFS_DAEMON_PRODUCERS_H
 #define TOPICFS_DAEMON_PRODUCERS_H
@@ -17,33 +18,34 @@
 
 #define PRODUCERS_TOPIC "__transaction_state"
 
-struct producers;
+struct producer_shards;
 
 /* Loads the producers. Blocks. On failure, `sentence` (SENTENCE_MAX bytes) holds the message. */
-MUST_CHECK int producers_open(struct host *host, struct producers **ret, char *sentence);
-/* This function and those below accept a NULL `all`. */
-void producers_free(struct producers *all);
+MUST_CHECK int producers_open(struct host *host, struct producer_shards **ret, char *sentence);
+/* This function and those below accept a NULL `shards`. */
+void producers_free(struct producer_shards *shards);
 /* Call when a partition has been opened. Recovers its producers' positions from the log. */
-MUST_CHECK int producers_on_opened(struct producers *all, struct be_partition *p);
+MUST_CHECK int producers_on_opened(struct producer_shards *shards, struct be_partition *p);
 /* Call when a topic creation has succeeded or failed. Retries the requests that wait for
  * __transaction_state. */
-void producers_on_topic(struct producers *all);
+void producers_on_topic(struct producer_shards *shards);
 /* Removes the producers of a deleted topic. */
-void producers_on_deleted(struct producers *all, struct be_topic *t);
+void producers_on_deleted(struct producer_shards *shards, struct be_topic *t);
 /* Call before handling the store's completed requests, because one of them may delete records. */
-void producers_step(struct producers *all);
+void producers_step(struct producer_shards *shards);
 /* Does the work that is due and returns the time of the next call. mono_ms is the monotonic clock.
  * now_ms is the wall clock, which decides expiry. */
-int64_t producers_tick(struct producers *all, int64_t now_ms, int64_t mono_ms);
+int64_t producers_tick(struct producer_shards *shards, int64_t now_ms, int64_t mono_ms);
 /* Persists all positions at a clean shutdown, so that the next startup need not scan the logs. */
-void producers_keep(struct producers *all);
-/* In a cluster, takes or gives up the coordinator role when __transaction_state changes leader. */
-void producers_place(struct producers *all);
-/* The coordinator's term, which is the leader epoch of __transaction_state; -1 if there is none. */
+void producers_keep(struct producer_shards *shards);
+/* In a cluster, takes over or gives up the shards whose leader has changed. */
+void producers_place(struct producer_shards *shards);
+/* part_events.term: the term of the coordinator of the producers that append to p. */
 int32_t producers_term(void *ctx, const struct be_partition *p);
+void producers_metrics(const struct producer_shards *shards, struct buf *out);
 /* Fills in the mount's table of producer operations. */
 void producers_backend(struct producer_backend *ret);
 /* Creates PRODUCERS_TOPIC. Returns -EINPROGRESS or an error. */
-MUST_CHECK int producers_create_topic(struct producers *all, struct completion *token);
+MUST_CHECK int producers_create_topic(struct producer_shards *shards, struct completion *token);
 
 #endif

@@ -17,8 +17,11 @@
 
 struct producer {
 	struct be_producer be;
+	struct producers *all;	/* its shard */
 	struct be_topic *topic; /* borrowed; the producer is removed before its topic */
 	struct list dirty;	/* in all->dirty while the record is out of date */
+	struct list by_part;	/* in producers_near() of be.part */
+	struct list unsure;	/* in all->unsure if the state of a share may be unknown */
 	struct producer_state s;
 	struct producer_at mark; /* becomes s.safe once it is durable */
 	struct buf tail;	 /* the incomplete last line, or PRODUCER_PASSING */
@@ -58,22 +61,21 @@ struct producer_step {
 	struct buf waiting; /* completion tokens (u64) */
 };
 
+/* The producers of one shard. */
 struct producers {
 	struct host *host;
+	struct producer_shards *shards;
 	struct producer **v; /* owned; sorted by topic id and name */
 	uint32_t cnt, cap;
-	struct be_partition *home; /* the partition of __transaction_state; NULL: not found yet */
+	struct list *buckets; /* owned; lists of producers, hashed by their partition */
+	struct list unsure;
+	struct be_partition *home; /* the partition with the records; NULL: not found yet */
 	struct list dirty;
-	struct buf scratch;
-	struct buf waiting; /* tokens (u64) that wait for __transaction_state to exist */
-	bool is_creating;   /* __transaction_state is being created */
 	uint64_t session;
-	/* The leader epoch in which this broker is the coordinator, or -1 if it is not. Maintained
-	 * by producers_owner.c. */
+	/* The term in which this broker is the coordinator, or -1 if it is not. */
 	int32_t term;
 	struct tenure tenure;
 	struct list steps;
-	struct producer_step *blocked; /* the step that blocked the last request */
 	/* The result of the step whose requests are being retried. */
 	struct {
 		const struct producer *p;
@@ -83,14 +85,70 @@ struct producers {
 	} outcome;
 	/* Monotonic times of the next record write, expiry scan and checkpoint scan. */
 	int64_t write_ms, expiry_ms, advance_ms;
+	/* The scans go through the table in slices, backwards. These entries are still to come. */
+	uint32_t expiry_left, advance_left;
+	int64_t next_expiry_ms; /* the earliest expiry that the current scan has found */
+	bool is_imported;	/* the last load found the import marker */
+	/* While the import runs: the leader epoch of `home`, and the next offset to copy. */
+	bool is_importing;
+	int32_t import_epoch;
+	int64_t import_off;
 };
 
+/* The state that the imports of all shards share (producers_import.c). */
+struct producer_import {
+	uint32_t cnt;		     /* of shards that are importing */
+	struct be_partition *source; /* of __transaction_state */
+	struct completion fenced;
+	bool is_fencing, is_fenced;
+	uint64_t since; /* parts_since() at the fence */
+	int64_t end;	/* the source has no acknowledged record from this offset on */
+	int64_t due_ms; /* monotonic */
+};
+
+struct producer_shards {
+	struct host *host;
+	struct producers first; /* the only shard before the switch, and empty afterwards */
+	struct producers *v;	/* &first, or owned */
+	uint32_t cnt;
+	struct producer_import import;
+	struct producer_step *blocked; /* the step that blocked the last request */
+	struct buf scratch;
+	struct buf waiting; /* tokens (u64) that wait for __transaction_state to exist */
+	bool is_creating;   /* __transaction_state is being created */
+	int64_t create_ms;  /* monotonic; the next attempt to create __topicfs_producers */
+	/* The metadata index at the last check of the tenures, and the time of the next check. */
+	uint64_t placed_index;
+	int64_t place_ms;
+};
+
+/* producers_shards.c */
+struct producers *producers_of(const struct producer_shards *shards, const struct be_topic *t);
+/* producer_backend.shard_cnt and producer_backend.node. */
+uint32_t producers_shard_cnt(void *ctx);
+uint32_t producers_node(void *ctx, uint32_t shard, bool is_asked);
+
+/* producers_import.c */
+/* Starts the import of a shard that this broker leads. It runs while all->is_importing is set. */
+void producers_import_begin(struct producers *all);
+void producers_import_step(struct producer_shards *shards);
+/* On a single broker: finishes the imports. Blocks. `message` has SENTENCE_MAX bytes. */
+MUST_CHECK int producers_import_now(struct producer_shards *shards, char *message);
+MUST_CHECK int producers_write_marker(struct producers *all);
+
+/* producers.c */
+/* producers_tick() and producers_keep() for one shard. */
+int64_t producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms);
+void producers_persist(struct producers *all);
 /* The index of the first producer that does not sort before this topic and name. */
 uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],
 			    const char *name);
 /* Returns NULL if there is no such producer. */
 struct producer *producers_find(const struct producers *all, const struct be_topic *t,
 				const char *name);
+/* A list of struct producer (by_part) that includes all producers of the partition. The table must
+ * have had an entry. */
+struct list *producers_near(const struct producers *all, const struct be_partition *part);
 /* Adds a producer that does not exist yet. Returns NULL if out of memory. */
 struct producer *producers_add(struct producers *all, struct be_topic *t, const char *name,
 			       uint32_t part_cnt);
@@ -140,7 +198,8 @@ MUST_CHECK int producers_flush_shares(struct producers *all, struct producer *p,
 void producers_end_shares(struct producers *all, struct producer *p, int err);
 
 /* producers_owner.c */
-extern const struct tenure_ops producers_tenure_ops;
+/* Discards the state of a shard, and retries the requests that wait for its steps. */
+void producers_unload(struct producers *all);
 /* Returns -EHOSTUNREACH if this broker is in a cluster and is not the coordinator. */
 MUST_CHECK int producers_own(const struct producers *all, struct be_why *why);
 /* Brings the producer's state up to date. After -EINPROGRESS, the caller waits with
@@ -171,7 +230,7 @@ void producers_mark_current(struct producer *p);
 /* Writes the producer's record, or a tombstone if is_end. */
 MUST_CHECK int producers_write_record(struct producers *all, struct producer *p, bool is_end);
 void producers_write_dirty(struct producers *all);
-/* Loads all producers from __transaction_state. */
+/* Loads the shard's producers from their records. */
 MUST_CHECK int producers_load(struct producers *all, char *sentence);
 /* Recovers the producers' positions by scanning the log past their checkpoints. Returns -EAGAIN
  * while the log is being fetched. */

@@ -50,6 +50,14 @@ static int reserve(struct producer *p, uint32_t cnt)
 	return 0;
 }
 
+static void set_unknown(struct producer *p)
+{
+	for (uint32_t i = 0; i < p->share_cnt; i++)
+		p->shares[i].state = SHARE_UNKNOWN;
+	if (p->share_cnt && list_is_empty(&p->unsure))
+		list_put(&p->all->unsure, &p->unsure);
+}
+
 int producers_get_shares(struct producer *p, struct cursor *c)
 {
 	uint32_t cnt = cur_get_le32(c);
@@ -64,10 +72,10 @@ int producers_get_shares(struct producer *p, struct cursor *c)
 	for (uint32_t i = 0; i < cnt; i++) {
 		p->shares[i].partition = cur_get_le32(c);
 		p->shares[i].from = (int64_t)cur_get_le64(c);
-		p->shares[i].state = SHARE_UNKNOWN;
 		if (p->shares[i].partition >= p->topic->part_cnt)
 			return -EBADMSG;
 	}
+	set_unknown(p);
 	return 0;
 }
 
@@ -273,12 +281,12 @@ int producers_find_shares(struct producers *all, struct be_partition *part)
 {
 	int r = 0;
 
-	for (uint32_t i = producers_position(all, part->topic->id, ""); !r && i < all->cnt; i++) {
-		struct producer *p = all->v[i];
+	LIST_FOREACH_SAFE(pos, tmp, &all->unsure) {
+		struct producer *p = LIST_ENTRY(pos, struct producer, unsure);
 
-		if (p->topic != part->topic)
-			break;
-		for (uint32_t k = 0; !r && k < p->share_cnt; k++) {
+		if (!p->share_cnt)
+			list_remove(pos);
+		for (uint32_t k = 0; !r && p->topic == part->topic && k < p->share_cnt; k++) {
 			if (p->shares[k].partition == part->number &&
 			    p->shares[k].state == SHARE_UNKNOWN)
 				r = find_share(p, part, &p->shares[k]);
@@ -291,10 +299,10 @@ void producers_end_shares(struct producers *all, struct producer *p, int err)
 {
 	size_t len = lines_len(p);
 
-	for (uint32_t i = 0; err && i < p->share_cnt; i++)
-		p->shares[i].state = SHARE_UNKNOWN;
-	if (err)
+	if (err) {
+		set_unknown(p);
 		return;
+	}
 	p->s.at.pos += len;
 	buf_consume(&p->tail, len);
 	p->share_cnt = 0;

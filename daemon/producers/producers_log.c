@@ -1,5 +1,5 @@
 /*
- * Persists producers in __transaction_state, and recovers their positions from the partition logs.
+ * Persists producers in their shard's log, and recovers their positions from the partition logs.
  */
 #include "daemon/producers/producers_impl.h"
 
@@ -20,11 +20,11 @@ static int find_home(struct producers *all)
 	struct be_why why;
 
 	if (!all->home) {
-		struct be_topic *t = host_topic_find(all->host, PRODUCERS_TOPIC);
+		struct be_topic *t = host_topic_find(all->host, all->tenure.ops->topic);
 
 		if (!t)
 			return -ENOENT;
-		all->home = t->parts[0];
+		all->home = t->parts[all->tenure.first];
 	}
 	return part_open_now(all->home, &why);
 }
@@ -51,6 +51,7 @@ static void move_safe(struct producer *p)
 
 int producers_write_record(struct producers *all, struct producer *p, bool is_end)
 {
+	struct buf *scratch = &all->shards->scratch;
 	uint8_t key[PRODUCER_KEY_MAX];
 	struct part_appended done;
 	struct record rec = { .key = key,
@@ -74,14 +75,14 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 		ASSERT(p->s.safe.pos <= p->s.at.pos && p->s.safe.end <= p->s.at.end);
 		if (all->host->cluster)
 			p->s.session = MAX(p->s.session, p->be.session);
-		buf_reset(&all->scratch);
-		producer_state_encode(&p->s, NULL, 0, &all->scratch);
+		buf_reset(scratch);
+		producer_state_encode(&p->s, NULL, 0, scratch);
 		if (p->is_json)
-			producers_put_shares(p, &all->scratch);
-		buf_put(&all->scratch, p->tail.data, p->tail.len);
-		r = buf_err(&all->scratch);
-		rec.value = all->scratch.data;
-		rec.value_len = (uint32_t)all->scratch.len;
+			producers_put_shares(p, scratch);
+		buf_put(scratch, p->tail.data, p->tail.len);
+		r = buf_err(scratch);
+		rec.value = scratch->data;
+		rec.value_len = (uint32_t)scratch->len;
 	}
 	if (!r)
 		r = part_append_own(all->home, &rec, 1, &done);
@@ -125,6 +126,9 @@ static int load_record(struct producers *all, const struct record *rec)
 
 	if (rec->key_len == RECORD_NULL)
 		return 0;
+	if (rec->key_len == strlen(PRODUCER_IMPORTED_KEY) &&
+	    !memcmp(rec->key, PRODUCER_IMPORTED_KEY, rec->key_len))
+		all->is_imported = true;
 	r = producer_key_decode(rec->key, rec->key_len, topic_id, name);
 	if (r)
 		return r == -ENOENT ? 0 : r;
@@ -158,6 +162,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	p->be.home = all->home;
 	p->be.size = s.at.pos + len;
 	p->be.session = s.session;
+	all->session = MAX(all->session, s.session);
 	p->be.written_ms = rec->timestamp_ms;
 	p->expiry_ms = all->host->mono_us / 1000 +
 		       MIN(all->host->options->config.producer_expiration_ms, PRODUCERS_RETURN_MS);
@@ -170,12 +175,14 @@ static int load_record(struct producers *all, const struct record *rec)
 static int skip_corruption(struct producers *all, int64_t *off)
 {
 	const struct batch *b;
+	char path[TOPIC_NAME_MAX + 32];
 	int64_t from, next;
 	int r = part_pass_damage(all->home, *off, &from, &next, &b);
 
 	if (r)
 		return r;
-	host_tell(all->host, -EIO, 0, "topics/" PRODUCERS_TOPIC "/0",
+	snprintf(path, sizeof(path), "topics/%s/%u", all->home->topic->name, all->home->number);
+	host_tell(all->host, -EIO, 0, path,
 		  "corrupt from offset %lld to %lld: producers recorded in that range are "
 		  "recovered from their partitions' logs",
 		  (long long)from, (long long)next);
@@ -187,15 +194,20 @@ static int load_all(struct producers *all)
 {
 	const struct part_view *view = part_view(all->home);
 	int64_t off = view->start, end = view->end;
+	bool is_corrupt = false;
 	int r = 0;
 
+	all->is_imported = false;
 	while (!r && off < end) {
 		const struct batch *b;
 
 		r = part_batch(all->home, off, &b);
-		if (r == -ENODATA)
-			return 0;
+		if (r == -ENODATA) {
+			r = 0;
+			break;
+		}
 		if (r == -EIO) {
+			is_corrupt = true;
 			r = skip_corruption(all, &off);
 			continue;
 		}
@@ -206,7 +218,12 @@ static int load_all(struct producers *all)
 		if (!r)
 			off = b->head.base_offset + b->head.cnt;
 	}
-	return r;
+	if (r || !is_corrupt || all->is_imported || all == &all->shards->first)
+		return r;
+	/* The marker may have been in the corrupt range. Another import would replace the records
+	 * with outdated ones. */
+	all->is_imported = true;
+	return producers_write_marker(all);
 }
 
 int producers_load(struct producers *all, char *sentence)
@@ -228,7 +245,7 @@ int producers_load(struct producers *all, char *sentence)
 	}
 	part_may_block(all->host->parts, was);
 	if (r)
-		snprintf(sentence, SENTENCE_MAX, PRODUCERS_TOPIC " cannot be read: %s",
+		snprintf(sentence, SENTENCE_MAX, "%s cannot be read: %s", all->tenure.ops->topic,
 			 log_errno_name(r));
 	return r;
 }
@@ -271,16 +288,17 @@ static void put_dirty(struct producers *all, struct producer *p)
 static int collect(struct producers *all, struct be_partition *part, struct in_log *ret)
 {
 	int64_t end = part_view(part)->end;
+	size_t most = 1;
 
+	LIST_FOREACH(pos, producers_near(all, part))
+		most++;
 	ret->off = end;
-	ret->v = calloc(all->cnt, sizeof(*ret->v));
+	ret->v = calloc(most, sizeof(*ret->v));
 	if (!ret->v)
 		return -ENOMEM;
-	for (uint32_t i = producers_position(all, part->topic->id, ""); i < all->cnt; i++) {
-		struct producer *p = all->v[i];
+	LIST_FOREACH(pos, producers_near(all, part)) {
+		struct producer *p = LIST_ENTRY(pos, struct producer, by_part);
 
-		if (p->topic != part->topic)
-			break;
 		if (p->be.part != part || !p->is_stored || p->is_json ||
 		    (all->host->cluster && !p->is_behind))
 			continue;
@@ -360,19 +378,19 @@ int producers_scan(struct producers *all, struct be_partition *part)
  * end together. */
 static void detect_loss(struct producers *all, struct be_partition *part)
 {
-	for (uint32_t i = producers_position(all, part->topic->id, ""); i < all->cnt; i++) {
-		struct producer *p = all->v[i];
+	LIST_FOREACH(pos, producers_near(all, part)) {
+		struct producer *p = LIST_ENTRY(pos, struct producer, by_part);
 
-		if (p->topic != part->topic)
-			break;
 		if (p->be.part == part && p->is_stored && !p->is_json &&
 		    p->s.at.end > part_view(part)->end)
 			p->is_behind = true;
 	}
 }
 
-int producers_on_opened(struct producers *all, struct be_partition *part)
+int producers_on_opened(struct producer_shards *shards, struct be_partition *part)
 {
+	struct producers *all = shards ? producers_of(shards, part->topic) : NULL;
+
 	if (!all || !all->cnt || part->topic->internal)
 		return 0;
 	if (!all->host->cluster)

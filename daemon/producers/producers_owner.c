@@ -1,6 +1,6 @@
 /*
- * The producer coordinator. In a cluster, the leader of __transaction_state coordinates all
- * producers, and every mount forwards its producer requests there (fusefs/forward/remote.h).
+ * The producer coordinator. In a cluster, each shard has one (producers_shards.c), and every mount
+ * forwards its producer requests there (fusefs/forward/remote.h).
  *
  * A write proceeds in *steps*, each committed before the next begins: the producer's first record,
  * the complete lines (to their partition), and the incomplete last line (to the record). After each
@@ -20,27 +20,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* After giving up the role, a broker waits this long before it takes it again, so that pending
- * requests notice the change. */
-#define PLACE_MS 20
 /* How often to check whether the local view of a log has caught up with its leader. */
 #define SCAN_RETRY_MS 2
 
 /* ---- The coordinator role ---- */
-
-static struct be_partition *home_of(struct host *host)
-{
-	struct be_topic *t = host_topic_find(host, PRODUCERS_TOPIC);
-
-	return t ? t->parts[0] : NULL;
-}
-
-int32_t producers_term(void *ctx, const struct be_partition *p)
-{
-	struct be_partition *home = home_of(ctx);
-
-	return home ? part_leader_epoch(home) : -1;
-}
 
 int producers_own(const struct producers *all, struct be_why *why)
 {
@@ -83,8 +66,8 @@ static void step_free(struct producer_step *s)
 {
 	struct producers *all = s->all;
 
-	if (all->blocked == s)
-		all->blocked = NULL;
+	if (all->shards->blocked == s)
+		all->shards->blocked = NULL;
 	if (s->p) {
 		/* A retried request may have started the next step. */
 		if (s->p->step == s)
@@ -108,12 +91,8 @@ static void wake(struct producer_step *s)
 	buf_fini(&tokens);
 }
 
-/* Gives up the coordinator role and discards all producer state. Either another broker has the role
- * now, or a write to __transaction_state has failed. */
-static void unload(struct tenure *t)
+void producers_unload(struct producers *all)
 {
-	struct producers *all = CONTAINER_OF(t, struct producers, tenure);
-
 	all->term = -1;
 	producers_forget(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->steps) {
@@ -181,7 +160,7 @@ static int finish(struct producer_step *s, int err)
 int producers_step_begun(struct producer_step *s, int r)
 {
 	if (r == -EINPROGRESS) {
-		s->all->blocked = s;
+		s->all->shards->blocked = s;
 		return r;
 	}
 	r = finish(s, r);
@@ -226,7 +205,7 @@ int producers_begin_scan(struct producers *all, struct be_partition *part)
 		}
 	}
 	if (r == -EINPROGRESS || r == -EAGAIN) {
-		all->blocked = s;
+		all->shards->blocked = s;
 		return -EINPROGRESS;
 	}
 	step_free(s);
@@ -238,7 +217,7 @@ int producers_ready(struct producers *all, struct producer *p, struct be_why *wh
 	int r;
 
 	if (p->step) {
-		all->blocked = p->step;
+		all->shards->blocked = p->step;
 		return -EINPROGRESS;
 	}
 	if (p->is_json && all->outcome.err && all->outcome.p == p) {
@@ -447,34 +426,4 @@ void producers_free_steps(struct producers *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->steps)
 		step_free(LIST_ENTRY(pos, struct producer_step, link));
-}
-
-static int load(struct tenure *t, char *message)
-{
-	struct producers *all = CONTAINER_OF(t, struct producers, tenure);
-	int r = producers_load(all, message);
-
-	if (r || !all->host->cluster)
-		return r;
-	all->term = (int32_t)t->term;
-	/* Sessions of this term are higher than those of all earlier coordinators. */
-	all->session = MAX(all->session, (uint64_t)t->term << 32);
-	LOG_AT(LOG_INFO, "producers", 0, "this broker is now the coordinator of %u producers",
-	       all->cnt);
-	return 0;
-}
-
-const struct tenure_ops producers_tenure_ops = {
-	.topic = PRODUCERS_TOPIC,
-	.object = "producers",
-	.role = "producer coordinator",
-	.pause_ms = PLACE_MS,
-	.load = load,
-	.unload = unload,
-};
-
-void producers_place(struct producers *all)
-{
-	if (all)
-		tenure_step(&all->tenure);
 }
