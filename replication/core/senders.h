@@ -5,9 +5,9 @@
  * log stores these sequence numbers, so any leader can recognize a duplicate.
  *
  * A resumable producer (daemon/producers/producer.h) is a separate sender, whose sequence numbers
- * are byte positions. One broker owns all resumable producers, and its appends carry the *term* of
- * that ownership. A leader that knows a later term rejects them, which fences delayed appends from
- * a previous owner.
+ * are byte positions. One broker owns a topic's resumable producers, and its appends carry the
+ * *term* of that ownership. A leader that knows a later term rejects them, which fences delayed
+ * appends from a previous owner.
  *
  * The leader checks sequence numbers against the table in store/sequences.h.
  */

@@ -52,7 +52,8 @@ static void test_every_byte(void **state)
 static void test_internal_topics(void **state)
 {
 	static const char *const internal[] = { "__consumer_offsets", "__consumer.offsets",
-						"__cluster_metadata", "__transaction_state" };
+						"__cluster_metadata", "__transaction_state",
+						"__topicfs_producers" };
 	static const char *const others[] = { "",
 					      "__",
 					      "__consumer_offset",
