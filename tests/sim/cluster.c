@@ -312,7 +312,7 @@ static void play(struct simcluster *c)
 		transactors_begin(c);
 	else
 		begin_programs(c);
-	if ((c->consumers || c->transactors) && !c->has_older && c->seed % 7 < 4)
+	if ((c->consumers || c->transactors || c->shippers) && !c->has_older && c->seed % 7 < 4)
 		simcluster_program(c, spreader, 0);
 	simcluster_program(c, trouble, 0);
 	simcluster_run(c, FAULTS_US + 1000000, never);

@@ -37,6 +37,8 @@ void shippers_init(struct simcluster *c, bool has_json)
 {
 	c->shippers = calloc(1, sizeof(*c->shippers));
 	ASSERT(c->shippers);
+	for (unsigned i = 0; i < c->cnt; i++)
+		c->fleet.v[i].options.config.offsets_partitions = 2;
 	c->shippers->cnt = has_json ? SHIPPED_TEXTS : JSON;
 	for (unsigned i = 0; i < SHIPPED_TEXTS; i++)
 		make_text(&c->shippers->texts[i], i);
