@@ -84,6 +84,15 @@ def mount_rss_kib(bench, node):
         MOUNTS.remove(mount)
 
 
+def measure_unhosted(bench, cluster, partitions):
+    """With one replica there are no ISR changes. Their log entries would count as memory too."""
+    node = cluster.nodes[NODES[0]]
+    before = mount_rss_kib(bench, node)
+    touch(["sh", "-c", 'echo "create many num.partitions=$2 replication.factor=1" > "$1"', "sh",
+           os.path.join(node.dir, "cluster", "control"), str(partitions)])
+    return {"each": (mount_rss_kib(bench, node) - before) * 1024 / partitions}
+
+
 def measure(bench, cluster, partitions):
     nodes = list(cluster.nodes.values())
     topics = os.path.join(nodes[0].dir, "topics")
@@ -110,11 +119,10 @@ def measure(bench, cluster, partitions):
     touch(["mkdir", topics + "/one"])
     cluster.wait_in_sync("one")
     total = led_cnt([gauges(node) for node in nodes]) + partitions
-    alone, mount_kib = append(), mount_rss_kib(bench, nodes[0])
+    alone = append()
     run = {"create": timed(create)}
     run |= {"idle": idle_percent(nodes), "rss": max(node.rss_kib() for node in nodes)}
     run["append_growth"] = append() / alone
-    run["unhosted"] = (mount_rss_kib(bench, nodes[0]) - mount_kib) * 1024 / partitions
     failovers, rejoins = [], []
     for _ in range(KILLS):
         failovers.append(timed(fail_over))
@@ -128,12 +136,12 @@ def measure(bench, cluster, partitions):
 
 
 def rows(bench, Row, Metric):
-    def arm(partitions):
+    def arm(partitions, how=measure):
         def run():
             cluster = Cluster(bench, "many")
             try:
                 cluster.start()
-                return measure(bench, cluster, partitions)
+                return how(bench, cluster, partitions)
             finally:
                 cluster.close()
         return run
@@ -142,10 +150,11 @@ def rows(bench, Row, Metric):
         return Metric(f"  {title}, against a tenth of them", key, "ns", under="tenth", most=12)
 
     arms = {"topicfs": arm(PARTITIONS), "tenth": arm(PARTITIONS // 10)}
-    return [Row("partitions", "scale", arms, [
+    unhosted = Row("unhosted", "scale", {"topicfs": arm(PARTITIONS, measure_unhosted)}, [
+        Metric("bytes per partition on a client-only mount", "each", "", limit=300)], rounds=1)
+    return [unhosted, Row("partitions", "scale", arms, [
         Metric(f"3 brokers, {PARTITIONS:,} idle partitions, % of a core", "idle", "", limit=1),
         Metric("  resident memory of a broker", "rss", "KiB", limit=150 * 1024),
-        Metric("  bytes per partition on a client-only mount", "unhosted", "", limit=300),
         Metric("  append latency, against no idle partitions", "append_growth", "", limit=1.2),
         Metric("  a broker killed, until all have a leader", "failover", "ns", limit=2e9),
         Metric("  its restart, until all are in sync", "rejoin", "ns", limit=30e9),
