@@ -97,6 +97,7 @@ struct parts {
 	struct buf kept; /* high watermarks saved by the previous run, sorted */
 	struct kept_save *saving;
 	int64_t saved_ms;
+	unsigned saved_cnt;			/* the replicas that the last save visited */
 	bool has_unsaved;			/* the file would change */
 	uint64_t metadata_index, metadata_term; /* part_kept_set_metadata() */
 	/* Start times of pending syncs, for the latency metric. Indexed by a hash of the token. */

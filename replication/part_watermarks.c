@@ -25,6 +25,8 @@
 #define SAVE_MS 5000
 /* The file is written this soon after a change of the metadata. */
 #define METADATA_MS 100
+/* A save visits every local replica, so it waits one more millisecond for each this many. */
+#define REPLICAS_PER_MS 32U
 
 static const uint8_t metadata_id[16];
 enum { METADATA_INDEX, METADATA_TERM };
@@ -79,11 +81,13 @@ static void encode(struct parts *all, struct buf *b)
 	buf_put_le32(b, WATERMARKS_MAGIC);
 	buf_put_le32(b, 1);
 	buf_put_le32(b, 0);
+	all->saved_cnt = 0;
 	LIST_FOREACH(pos, &all->hosted) {
 		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
 		/* A log that is still being recovered keeps the watermark that it had. */
 		int64_t seen = pr->part->opening ? MAX(part_kept_find(pr->part), 0) : pr->seen;
 
+		all->saved_cnt++;
 		if (!seen && !pr->is_blank)
 			continue;
 		put_entry(b, pr->part->topic->id, pr->part->number,
@@ -152,12 +156,14 @@ bool part_kept_metadata(const struct parts *all, uint64_t *ret_index, uint64_t *
 
 void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term)
 {
+	int64_t delay_ms = METADATA_MS + all->saved_cnt / REPLICAS_PER_MS;
+
 	if (index == all->metadata_index)
 		return;
 	all->metadata_index = index;
 	all->metadata_term = term;
 	all->has_unsaved = true;
-	all->saved_ms = MIN(all->saved_ms, all->mono_ms - SAVE_MS + METADATA_MS);
+	all->saved_ms = MIN(all->saved_ms, all->mono_ms - SAVE_MS + delay_ms);
 }
 
 void part_kept_step(struct parts *all)
