@@ -333,7 +333,7 @@ static int reject_unknown(struct control *c, const char *name)
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
 		len += (size_t)snprintf(known + len, sizeof(known) - len, "%s%s", i ? ", " : "",
 					commands[i].usage);
-	return REJECT(c, -EINVAL, "unknown command \"%.60s\"; the commands are: %s", name, known);
+	return REJECT(c, -EINVAL, "unknown command \"%.40s\"; the commands are: %s", name, known);
 }
 
 static int do_line(struct control *c, char *line)
