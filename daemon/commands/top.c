@@ -1,6 +1,6 @@
 /*
  * topicfs top: a plain client of a mount. It reads metrics and topics/TOPIC/status, and shows
- * rates.
+ * rates. The lag of groups that other brokers coordinate comes from groups/GROUP/lag.
  *
  * A mount whose broker hangs must not hold the terminal: a thread reads, and the main thread waits
  * for it and for signals. Whoever waits in a FUSE request is only ended by the end of its process,
@@ -33,6 +33,10 @@
 /* Head, blank line and column titles. */
 #define HEAD_LINES 4U
 #define LAG_PREFIX "topicfs_group_lag_records{group=\""
+/* Every broker has this line for every group. */
+#define GROUP_PREFIX "topicfs_group_members{group=\""
+/* The time that the first refresh may spend on the groups of other brokers. */
+#define FIRST_LAGS_MS 3000
 
 enum value { RECORDS_IN, BYTES_IN, RECORDS_OUT, BYTES_OUT, RETAINED, SEGMENTS, VALUE_CNT };
 
@@ -56,6 +60,8 @@ enum total {
 	STARTED,
 	DAMAGE,
 	QUORUM,
+	COORDINATED,
+	UNAVAILABLE,
 	TOTAL_CNT
 };
 
@@ -70,6 +76,8 @@ static const char *const TOTAL_NAMES[TOTAL_CNT] = {
 	[STARTED] = "topicfs_start_timestamp_seconds",
 	[DAMAGE] = "topicfs_damage_total",
 	[QUORUM] = "topicfs_has_quorum",
+	[COORDINATED] = "topicfs_groups_coordinated",
+	[UNAVAILABLE] = "topicfs_groups_unavailable",
 };
 
 struct row {
@@ -107,6 +115,10 @@ struct top {
 	const char *failed;
 	struct buf text;
 	struct buf lags; /* of struct group_lag, largest lag first */
+	/* struct group_lag of all groups, now and at the last refresh, by name. `records` is the
+	 * total of the group's `lag` file, or -1. */
+	struct buf groups, old_groups;
+	size_t turn; /* the group whose file is read next */
 };
 
 static int64_t mono_ms(void)
@@ -234,11 +246,11 @@ static struct row *row_get(struct top *t, const char *name, bool is_new)
 }
 
 /* Adds one partition's lag to its group. The lines of a group are adjacent in the metrics. */
-static int take_lag(struct top *t, const char *labels)
+static int take_lag(struct buf *all, const char *labels)
 {
 	const char *end = labels, *value = strrchr(labels, ' ');
-	struct group_lag lag = { 0 }, *lags = (struct group_lag *)t->lags.data;
-	size_t cnt = t->lags.len / sizeof(lag);
+	struct group_lag lag = { 0 }, *lags = (struct group_lag *)all->data;
+	size_t cnt = all->len / sizeof(lag);
 
 	while (*end && *end != '"')
 		end += end[0] == '\\' && end[1] ? 2 : 1;
@@ -249,8 +261,8 @@ static int take_lag(struct top *t, const char *labels)
 	if (cnt && !strcmp(lags[cnt - 1].name, lag.name))
 		lags[cnt - 1].records += lag.records;
 	else
-		buf_put(&t->lags, &lag, sizeof(lag));
-	return buf_err(&t->lags);
+		buf_put(all, &lag, sizeof(lag));
+	return buf_err(all);
 }
 
 static int lag_cmp(const void *a, const void *b)
@@ -262,6 +274,80 @@ static int lag_cmp(const void *a, const void *b)
 	return strcmp(x->name, y->name);
 }
 
+static int name_cmp(const void *a, const void *b)
+{
+	return strcmp(((const struct group_lag *)a)->name, ((const struct group_lag *)b)->name);
+}
+
+static void sort_lags(struct buf *all, int (*cmp)(const void *, const void *))
+{
+	if (all->len)
+		qsort(all->data, all->len / sizeof(struct group_lag), sizeof(struct group_lag),
+		      cmp);
+}
+
+/* Searches the first len bytes of a buffer that is sorted by name. */
+static const struct group_lag *find_lag(const struct buf *all, size_t len,
+					const struct group_lag *g)
+{
+	return len ? bsearch(g, all->data, len / sizeof(*g), sizeof(*g), name_cmp) : NULL;
+}
+
+/* The total of a group's `lag` file, or -1 if it has no numbers or cannot be read. */
+static double read_lag(struct top *t, const char *escaped)
+{
+	char path[NAME_MAX + 16] = "groups/", *to = path + strlen(path), *rest = NULL;
+	double sum = -1, lag;
+
+	for (const char *from = escaped; *from; from++) {
+		from += from[0] == '\\' && from[1];
+		*to++ = *from;
+	}
+	memcpy(to, "/lag", sizeof("/lag"));
+	if (read_text(t, path))
+		return -1;
+	for (char *line = strtok_r((char *)t->text.data, "\n", &rest); line;
+	     line = strtok_r(NULL, "\n", &rest))
+		if (sscanf(line, "%*s %*s %*s %*s %lf", &lag) == 1)
+			sum = MAX(sum, 0) + lag;
+	return sum;
+}
+
+/* Adds the groups that have no lag in the metrics. If there is no time to read all their files,
+ * they take turns. None is read while a coordinator is missing, because that read would block. */
+static int add_other_lags(struct top *t)
+{
+	struct group_lag *v = (struct group_lag *)t->groups.data;
+	size_t cnt = t->groups.len / sizeof(*v), own_len = t->lags.len;
+	int64_t end_ms =
+		mono_ms() + (t->is_first ? FIRST_LAGS_MS : MIN(t->interval_ms / 2, FIRST_LAGS_MS));
+	bool may_read = t->totals[QUORUM] > 0 && !t->totals[UNAVAILABLE];
+
+	if (t->totals[COORDINATED] >= (double)cnt)
+		cnt = t->groups.len = 0;
+	sort_lags(&t->lags, name_cmp);
+	sort_lags(&t->groups, name_cmp);
+	for (size_t i = 0, first = t->turn; i < cnt; i++) {
+		struct group_lag *g = &v[(first + i) % cnt];
+		const struct group_lag *old = find_lag(&t->old_groups, t->old_groups.len, g);
+
+		g->records = -1;
+		if (find_lag(&t->lags, own_len, g))
+			continue;
+		if (may_read && mono_ms() <= end_ms) {
+			g->records = read_lag(t, g->name);
+			t->turn = (first + i + 1) % cnt;
+		} else if (old) {
+			g->records = old->records;
+		}
+		if (g->records >= 0)
+			buf_put(&t->lags, g, sizeof(*g));
+	}
+	buf_reset(&t->old_groups);
+	buf_put(&t->old_groups, v, t->groups.len);
+	return buf_err(&t->lags) ? -ENOMEM : buf_err(&t->old_groups);
+}
+
 /* One line of metrics. Lines of one family come topic after topic, so the row is near the hint. */
 static int take_line(struct top *t, const char *line, size_t *hint)
 {
@@ -270,7 +356,9 @@ static int take_line(struct top *t, const char *line, size_t *hint)
 	double value;
 
 	if (!strncmp(line, LAG_PREFIX, strlen(LAG_PREFIX)))
-		return take_lag(t, line + strlen(LAG_PREFIX));
+		return take_lag(&t->lags, line + strlen(LAG_PREFIX));
+	if (!strncmp(line, GROUP_PREFIX, strlen(GROUP_PREFIX)))
+		return take_lag(&t->groups, line + strlen(GROUP_PREFIX));
 	if (sscanf(line, "%127[a-z_]{topic=\"%249[^\"]\"} %lf", name, topic, &value) == 3) {
 		if (*hint < t->cnt && !strcmp(t->rows[*hint].name, topic))
 			row = &t->rows[*hint];
@@ -304,13 +392,14 @@ static int read_metrics(struct top *t)
 		t->rows[i].seen = t->rows[i].is_new = false;
 	}
 	buf_reset(&t->lags);
+	buf_reset(&t->groups);
 	for (; !r && (end = strchr(line, '\n')); line = end + 1) {
 		*end = '\0';
 		r = take_line(t, line, &hint);
 	}
-	if (t->lags.len)
-		qsort(t->lags.data, t->lags.len / sizeof(struct group_lag),
-		      sizeof(struct group_lag), lag_cmp);
+	if (!r)
+		r = add_other_lags(t);
+	sort_lags(&t->lags, lag_cmp);
 	/* Topics that are gone. */
 	for (size_t i = 0; i < t->cnt; i++)
 		if (t->rows[i].seen)

@@ -91,6 +91,15 @@ static uint64_t coordinated_cnt(const struct coordinator *c)
 	return cnt;
 }
 
+static uint64_t unavailable_cnt(const struct coordinator *c)
+{
+	uint64_t cnt = 0;
+
+	for (uint32_t i = 0; i < c->group_cnt; i++)
+		cnt += !coordinator_node_of(c, &c->groups[i]->be);
+	return cnt;
+}
+
 void coordinator_metrics(struct coordinator *c, struct buf *out)
 {
 	put_numbers(c, out, "topicfs_group_members", "gauge", "Members of a group.", members);
@@ -113,4 +122,6 @@ void coordinator_metrics(struct coordinator *c, struct buf *out)
 	buf_printf(out, "topicfs_group_commits_fenced_total %llu\n", (unsigned long long)c->fenced);
 	metrics_number(out, "topicfs_groups_coordinated", "gauge", "",
 		       "Groups that this broker coordinates.", coordinated_cnt(c));
+	metrics_number(out, "topicfs_groups_unavailable", "gauge", "",
+		       "Groups that have no coordinator at the moment.", unavailable_cnt(c));
 }

@@ -10,22 +10,29 @@ const KEPT_MS = 3600000;
  * hour. */
 const SERIES_MAX = 300;
 const KEPT_SHORT = 12;
+/* The time after each sample for fetching the lag of groups that other brokers coordinate. */
+const OTHERS_MS = 1000;
 const TOTALS = ["recordsIn", "recordsOut", "bytesIn", "bytesOut"];
 const FAMILIES = {
   topicfs_topic_records_out_total: "recordsOut",
   topicfs_topic_in_bytes_total: "bytesIn",
   topicfs_topic_out_bytes_total: "bytesOut",
   topicfs_group_lag_records: "lag",
+  topicfs_group_members: "members",
 };
-const PLAIN = /^topicfs_(disk_free_bytes|disk_reserve_bytes|disk_full) (.*)$/;
+const PLAIN = /^topicfs_(disk_free_bytes|disk_reserve_bytes|disk_full|groups_coordinated) (.*)$/;
 
 /* A sample has a time, the totals, the disk gauges and `series`, which maps names such as
  * "recordsIn/orders" or "lag/billing/orders/0" to values. Topic and group names contain no '/'. */
 let samples = [];
+let turn = 0;
 const heard = new EventTarget();
 
+/* Returns the sample, and the groups whose lag another broker has. */
 function parse(text, topics, when) {
   const sample = { time: when, series: {} };
+  const groups = new Set();
+  const own = new Set();
   for (const name of TOTALS) sample[name] = 0;
   for (const { topic, appended } of topics) {
     sample.series[`recordsIn/${topic}`] = appended;
@@ -40,10 +47,16 @@ function parse(text, topics, when) {
     const names = [...labels.matchAll(/="((?:[^"\\]|\\.)*)"/g)]
       .map((found) => found[1].replace(/\\(.)/g, (_, c) => (c === "n" ? "\n" : c)));
     if (names[0].startsWith("__")) continue;
+    if (kind === "members") {
+      groups.add(names[0]);
+      continue;
+    }
+    if (kind === "lag") own.add(names[0]);
     sample.series[[kind, ...names].join("/")] = Number(value);
     if (kind !== "lag") sample[kind] += Number(value);
   }
-  return sample;
+  const isAll = sample.groups_coordinated >= groups.size;
+  return [sample, isAll ? [] : [...groups].filter((group) => !own.has(group))];
 }
 
 function add(sample) {
@@ -54,10 +67,25 @@ function add(sample) {
   if (isMany && old) old.series = {};
 }
 
+/* The groups take turns if there is no time for all of them. */
+async function addOthers(groups) {
+  const signal = AbortSignal.timeout(OTHERS_MS);
+  for (let i = 0; i < groups.length && !signal.aborted; i++) {
+    const group = groups[turn++ % groups.length];
+    try {
+      addLag(group, (await get(`consumer-groups/${encodeURIComponent(group)}`, signal)).lag);
+    } catch {
+      // The group is unavailable, or the user may not read it. Its chart gets a gap.
+    }
+  }
+}
+
 async function take() {
   try {
     const [metrics, { topics }] = await Promise.all([request("/metrics"), get("topics")]);
-    add(parse(await metrics.text(), topics, Date.now()));
+    const [sample, others] = parse(await metrics.text(), topics, Date.now());
+    add(sample);
+    await addOthers(others);
     heard.dispatchEvent(new Event("sample"));
   } catch {
     // The page itself reports that the server is unreachable. The charts get a gap.
