@@ -4,7 +4,16 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_TRANSACTIONS_H
 #define TOPICFS_FUSEFS_BACKEND_TRANSACTIONS_H
 
+#include "base/hash.h"
 #include "fusefs/backend.h"
+
+#include <string.h>
+
+/* Selects the shard of "ID", "ID@N" or a path that starts with one of them. */
+static inline uint32_t transaction_hash(const char *name)
+{
+	return hash_murmur2(name, strcspn(name, "@/")) & 0x7fffffffU;
+}
 
 /* The producer and the sequence number of a batch's first record. */
 struct be_numbered {
@@ -30,16 +39,16 @@ struct transaction_backend {
 	/* Finds "ID" or "ID@N". Returns -ENOENT, or -ESTALE for a session that has ended. */
 	int (*find)(void *ctx, const char *name, struct be_transaction **ret);
 	struct be_transaction *(*by_serial)(void *ctx, uint64_t serial);
-	/* Iterates over the ids in name order, without their sessions. */
-	struct be_transaction *(*next)(void *ctx, const char *after);
+	/* Iterates over a shard's ids in name order, without their sessions. */
+	struct be_transaction *(*next)(void *ctx, uint32_t shard, const char *after);
 	void (*unref)(void *ctx, struct be_transaction *t);
 	/* After -EINPROGRESS, wait with producer_backend.begin() and retry. */
 	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 		      struct be_why *why);
 	int (*delete)(void *ctx, struct be_transaction *t, const struct be_caller *c,
 		      struct be_why *why);
-	/* Makes the creation and removal of ids durable. Returns 0 or -EINPROGRESS on success. */
-	int (*sync)(void *ctx, struct completion *token);
+	/* Makes the creation or removal of an id durable. Returns 0 or -EINPROGRESS on success. */
+	int (*sync)(void *ctx, const char *name, struct completion *token);
 	/*
 	 * Returns, with a ref, the session that a file of t writes to. If `begins` is set, starts a
 	 * new session for the caller and ends the previous one. c->tgid must be set. After
@@ -52,7 +61,7 @@ struct transaction_backend {
 	int (*resume)(void *ctx, const char *id, uint64_t session, uint64_t turn, int32_t tgid,
 		      struct be_transaction **ret);
 	/* Returns -EINPROGRESS, and completes the token when the last call can be retried. */
-	int (*wait)(void *ctx, struct completion *token);
+	int (*wait)(void *ctx, uint32_t shard, struct completion *token);
 	/* Ends the session when `control` is closed. */
 	void (*end)(void *ctx, struct be_transaction *s);
 	/* Fails unless a transaction is open. The calls that add data make the same check. */

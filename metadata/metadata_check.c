@@ -181,6 +181,19 @@ int metadata_check_perms(const struct metadata_cmd *cmd, char ret_sentence[SENTE
 	return 0;
 }
 
+/* The only change to an internal topic: each shard of the transactions gets a data partition. */
+static bool adds_shards(const struct metadata *md, const struct metadata_topic *t,
+			const struct metadata_cmd *cmd)
+{
+	const struct metadata_topic *offsets = metadata_find_topic(md, OFFSETS_TOPIC);
+
+	return (md->balance.wants_shards || md->is_spread) && offsets &&
+	       !strcmp(t->name, TRANSACTION_DATA_TOPIC) && cmd->kind == METADATA_CONFIG &&
+	       cmd->change_cnt == 1 && !cmd->assign_cnt &&
+	       cmd->changes[0].setting == TOPIC_NUM_PARTITIONS && !cmd->changes[0].reset &&
+	       cmd->changes[0].num == offsets->partition_cnt;
+}
+
 /* Commands on a topic that exists. */
 static int check_topic(const struct metadata *md, const struct metadata_cmd *cmd,
 		       char ret_sentence[SENTENCE_MAX])
@@ -191,7 +204,7 @@ static int check_topic(const struct metadata *md, const struct metadata_cmd *cmd
 		sentence_refuse(ret_sentence, "the topic no longer exists");
 		return -ENOENT;
 	}
-	if (topic_name_is_internal(t->name)) {
+	if (topic_name_is_internal(t->name) && !adds_shards(md, t, cmd)) {
 		sentence_refuse(ret_sentence, "topic %s is internal and cannot be changed",
 				t->name);
 		return -EPERM;

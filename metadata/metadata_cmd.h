@@ -44,7 +44,8 @@
  *   SCHEMA_REGISTER as SCHEMA_IMPORT, with id 0 for any; then u32 id and u64 hash of an equal
  *                   schema or zeros, u32 length, references
  *   REGISTRY_CONFIG str8 subject or "" for all, u8 mask, u8 compatibility, u8 mode, u8 normalize
- *   SPREAD    as LEAD, with the leader and its epoch (in place of the version) of partition 0
+ *   SPREAD    as LEAD, with the leader of all partitions, and the sum of their epochs in place
+ *             of the version
  *   BALANCE   u8 action, u64 run, u32 moves left, then a count and assignments as in ASSIGN
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.

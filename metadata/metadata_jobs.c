@@ -259,13 +259,15 @@ int metadata_check_spread(const struct metadata *md, const struct metadata_cmd *
 			  char ret_sentence[SENTENCE_MAX])
 {
 	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
+	uint32_t term = 0;
 
 	if (!t || strcmp(t->name, OFFSETS_TOPIC) != 0)
 		return REFUSE(-ENOENT, "the topic is not " OFFSETS_TOPIC);
 	if (md->is_spread)
 		return REFUSE(-EEXIST, "the groups are already spread");
-	if (t->partitions[0].leader != cmd->node ||
-	    (uint32_t)t->partitions[0].epoch != cmd->version)
+	for (uint32_t i = 0; i < t->partition_cnt; i++)
+		term += (uint32_t)t->partitions[i].epoch;
+	if (t->partitions[0].leader != cmd->node || term != cmd->version)
 		return REFUSE(-ESTALE, "the transaction coordinator has changed");
 	return 0;
 }

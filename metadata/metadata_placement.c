@@ -4,7 +4,7 @@
  * Brokers are chosen round-robin, so that each gets its share of replicas and leaders. Replicas go
  * to different racks if possible. A broker without a rack is treated as a rack of its own. Internal
  * topics do not rotate: one broker leads all partitions of such a topic. The exceptions are
- * __topicfs_producers, and __consumer_offsets once the groups are spread.
+ * __topicfs_producers, and the topics that hold shards of groups or transactions.
  *
  * Different hosts matter more than different racks, but only after BALANCE_SPREAD_HOSTS. Older
  * brokers ignore hosts, and so must a replay of their log.
@@ -70,7 +70,8 @@ bool metadata_is_spread(const struct metadata *md)
 bool metadata_has_one_leader(const struct metadata *md, const struct metadata_topic *t)
 {
 	return topic_name_is_internal(t->name) && strcmp(t->name, PRODUCER_SHARDS_TOPIC) != 0 &&
-	       !(md->is_spread && !strcmp(t->name, OFFSETS_TOPIC));
+	       !(md->is_spread && !strcmp(t->name, OFFSETS_TOPIC)) &&
+	       !(t->partition_cnt > 1 && !strcmp(t->name, TRANSACTION_DATA_TOPIC));
 }
 
 uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)

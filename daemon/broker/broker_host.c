@@ -74,15 +74,15 @@ static bool are_short(const struct host *host)
 	return schemas_are_short(broker_of(host)->schemas);
 }
 
-/* The coordinator of the first shard of groups also coordinates the transactions. */
-static int on_groups_loaded(struct host *host, char *sentence)
+/* The coordinator of a shard of groups also coordinates the transactions of that shard. */
+static int on_groups_loaded(struct host *host, uint32_t shard, char *sentence)
 {
-	return transactions_take_over(host->transactions, sentence);
+	return transactions_take_over(host->transactions, shard, sentence);
 }
 
-static void on_groups_unloaded(struct host *host)
+static void on_groups_unloaded(struct host *host, uint32_t shard)
 {
-	transactions_give_up(host->transactions);
+	transactions_give_up(host->transactions, shard);
 }
 
 static void on_metadata_replaced(struct host *host)

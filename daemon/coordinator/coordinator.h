@@ -44,10 +44,16 @@ MUST_CHECK int coordinator_open(struct host *host, bool clean, struct coordinato
 /* In a cluster: finds out whether this broker coordinates the groups, and takes them up, or gives
  * them up. Blocking where it takes them up. */
 void coordinator_place(struct coordinator *c);
-/* The coordinator of a shard or of a group, or 0 if there is none at the moment. The coordinator of
- * shard 0 also coordinates the transactions. */
+/* The coordinator of a shard or of a group, or 0 if there is none at the moment. Each shard also
+ * has a share of the transactional ids. */
 uint32_t coordinator_node(void *ctx, uint32_t shard, bool is_asked);
 uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g);
+/* Accepts NULL. */
+uint32_t coordinator_shard_cnt(const struct coordinator *c);
+/* Before the spread: unloads the only shard until the next election or coordinator_resume().
+ * Returns the term of its tenure. */
+int64_t coordinator_pause(struct coordinator *c);
+void coordinator_resume(struct coordinator *c);
 /* Whether the number of partitions of __consumer_offsets allows a spread. */
 bool coordinator_can_spread(struct host *host);
 /* Whether the cluster is upgraded, and is large enough for a spread or was asked for one. */

@@ -59,6 +59,24 @@ uint32_t coord_shard_cnt(void *ctx)
 	return coordinator_of(ctx)->shard_cnt;
 }
 
+uint32_t coordinator_shard_cnt(const struct coordinator *c)
+{
+	return c ? c->shard_cnt : 1;
+}
+
+int64_t coordinator_pause(struct coordinator *c)
+{
+	PRE(c->shard_cnt == 1 && tenure_is_held(c->shards));
+	c->first_term = c->shards->term + 1;
+	tenure_resign(c->shards);
+	return c->first_term - 1;
+}
+
+void coordinator_resume(struct coordinator *c)
+{
+	c->first_term = 0;
+}
+
 bool coordinator_can_spread(struct host *host)
 {
 	const struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
@@ -112,8 +130,7 @@ static void unload(struct tenure *shard)
 {
 	struct coordinator *c = shard->host->groups;
 
-	if (!shard->first)
-		c->host->ops->on_groups_unloaded(c->host);
+	c->host->ops->on_groups_unloaded(c->host, shard->first);
 	for (uint32_t i = 0; i < c->group_cnt; i++)
 		if (coord_shard(c, c->groups[i]) == shard)
 			unload_group(c, c->groups[i]);
@@ -125,11 +142,13 @@ static int load(struct tenure *shard, char *message)
 	uint32_t cnt = 0;
 	int r;
 
+	if (shard->term < c->first_term)
+		return -EAGAIN;
 	c->placing_ms = shard->began_ms;
 	r = coord_load(c, shard, c->is_clean, message);
 	if (r || !c->host->cluster)
 		return r;
-	r = shard->first ? 0 : c->host->ops->on_groups_loaded(c->host, message);
+	r = c->host->ops->on_groups_loaded(c->host, shard->first, message);
 	for (uint32_t i = 0; i < c->group_cnt; i++)
 		cnt += coord_shard(c, c->groups[i]) == shard;
 	if (!r)
@@ -148,11 +167,12 @@ void coord_set_shards(struct coordinator *c, uint32_t cnt)
 
 	c->shards = fund_realloc(c->shards, cnt, sizeof(*c->shards));
 	c->shard_cnt = cnt;
-	for (uint32_t i = 0; i < cnt; i++)
+	c->first_term = 0;
+	for (uint32_t i = 0; i < cnt; i++) {
 		tenure_init(&c->shards[i], c->host, &ops, i, cnt);
-	/* The commits that the previous coordinator began must be durable before they take effect.
-	 */
-	c->shards[0].syncs_first = true;
+		/* The previous coordinator's commits must be durable before they take effect. */
+		c->shards[i].syncs_first = true;
+	}
 }
 
 void coordinator_place(struct coordinator *c)

@@ -361,7 +361,11 @@ void coordinator_step_holds(struct coordinator *c)
 			h->interval_ms = MIN(h->interval_ms * 2, ASK_MAX_MS);
 			h->ask_ms = now_of(c) + h->interval_ms;
 			memcpy(ask.group_id, h->g->be.id, 16);
-			hold_message_send(c->host, coordinator_node(c->host, 0, false), &ask);
+			hold_message_send(c->host,
+					  coordinator_node(c->host,
+							   hold_shard(h->token) % c->shard_cnt,
+							   false),
+					  &ask);
 		}
 		c->holds_due_ms = MIN(c->holds_due_ms, h->ask_ms);
 	}

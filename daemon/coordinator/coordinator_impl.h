@@ -136,6 +136,7 @@ struct coordinator {
 	bool is_clean;	       /* a single broker lost nothing at its last stop */
 	struct tenure *shards; /* owned; one, or one per partition of __consumer_offsets */
 	uint32_t shard_cnt;
+	int64_t first_term;		  /* no shard is loaded in an earlier term */
 	struct list holds, hold_requests; /* coordinator_holds.c */
 	int64_t holds_due_ms;
 	int64_t placing_ms;	/* monotonic; when the load of the current shard began */

@@ -31,8 +31,26 @@ enum hold_flag {
 	HOLD_SETS_LABEL = 2, /* the request has created the group */
 };
 
-/* A token is the leader epoch of the transaction coordinator, followed by a serial number. */
-#define HOLD_SERIAL_BITS 40
+/* From its highest bits down, a token has the leader epoch of the transaction's shard (20 bits),
+ * that shard (12 bits), and a serial number. The epoch and the serial wrap around. */
+#define HOLD_EPOCH_SHIFT 44
+#define HOLD_SHARD_SHIFT 32
+
+static inline uint64_t hold_token(int32_t epoch, uint32_t shard, uint32_t serial)
+{
+	return (uint64_t)epoch << HOLD_EPOCH_SHIFT | (uint64_t)shard << HOLD_SHARD_SHIFT | serial;
+}
+
+static inline uint32_t hold_shard(uint64_t token)
+{
+	return (uint32_t)(token % (1ULL << HOLD_EPOCH_SHIFT) >> HOLD_SHARD_SHIFT);
+}
+
+/* Whether the token was issued in a later epoch. */
+static inline bool hold_is_after(uint64_t token, int32_t epoch)
+{
+	return (int64_t)(token - hold_token(epoch, 0, 0)) >= 1LL << HOLD_EPOCH_SHIFT;
+}
 
 struct hold_message {
 	enum hold_op op;

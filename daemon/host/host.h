@@ -20,7 +20,7 @@ struct host;
 struct kafka_front;
 struct producer_shards;
 struct topic_map; /* host_topics.c */
-struct transactions;
+struct txn_shards;
 
 /* The address of a broker's Kafka gateway. The gateway announces it periodically. */
 struct kafka_place {
@@ -64,10 +64,10 @@ struct host_ops {
 	/* Such a message has arrived. */
 	void (*on_forwarded)(struct host *host, uint32_t node, const struct forwarded *head,
 			     const void *data, size_t len);
-	/* This broker has taken over the first shard of groups. An error cancels that. */
-	int (*on_groups_loaded)(struct host *host, char *sentence);
+	/* This broker has taken over a shard of groups. An error cancels that. */
+	int (*on_groups_loaded)(struct host *host, uint32_t shard, char *sentence);
 	/* This broker is about to drop the state of that shard. */
-	void (*on_groups_unloaded)(struct host *host);
+	void (*on_groups_unloaded)(struct host *host, uint32_t shard);
 	/* A snapshot has replaced the metadata. */
 	void (*on_metadata_replaced)(struct host *host);
 	/* Applies the metadata to every topic again. */
@@ -90,7 +90,7 @@ struct host {
 	struct cluster *cluster; /* NULL on a standalone broker */
 	struct coordinator *groups;
 	struct producer_shards *producers;
-	struct transactions *transactions;
+	struct txn_shards *transactions;
 	struct kafka_front *front;
 	struct serials topics; /* be_topics, including deleted ones that are still referenced */
 	struct topic_map *map; /* topics that are not deleted, by id */

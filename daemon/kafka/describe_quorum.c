@@ -238,7 +238,7 @@ static void ask_controller(struct request *r)
 		return;
 	}
 	r->on_free = free_forward;
-	forward_start(r->state, r);
+	forward_start(r->state, r, 0);
 	request_then(r, on_forwarded);
 }
 

@@ -14,6 +14,7 @@
 #define POLL_MS 20
 /* The first wire version in which brokers run the administration requests of other brokers. */
 #define ADMIN_WIRE_VERSION 5U
+#define TAG_SHIFT 50
 
 /* A request from another broker. */
 struct guest {
@@ -27,7 +28,7 @@ struct guest {
 
 void forwarder_init(struct forwarder *f)
 {
-	*f = (struct forwarder){ .known.epoch = -1 };
+	*f = (struct forwarder){ .known[0].epoch = -1 };
 	list_init(&f->sent);
 	list_init(&f->guests);
 }
@@ -51,6 +52,25 @@ static bool is_admin(int16_t key)
 	       key == API_DESCRIBE_TRANSACTIONS || key == API_LIST_TRANSACTIONS;
 }
 
+uint32_t forward_tag(const struct host *host, uint32_t shard)
+{
+	return coordinator_shard_cnt(host->groups) > 1 ? shard + 1 : 0;
+}
+
+bool forward_is_current(const struct host *host, uint32_t tag)
+{
+	uint32_t cnt = coordinator_shard_cnt(host->groups);
+
+	return !tag == (cnt == 1) && tag <= cnt;
+}
+
+static int get_moment(const struct host *host, uint32_t tag, struct txn_moment *ret)
+{
+	if (!forward_is_current(host, tag))
+		return -EHOSTUNREACH;
+	return transactions_now(transactions_at(host->transactions, forward_shard(tag)), ret);
+}
+
 /* ---- The sender ---- */
 
 static void finish(struct forward *f, enum forward_result result)
@@ -70,7 +90,8 @@ static void renew(struct forward *f)
 	if (!all->last_id)
 		all->last_id = (uint64_t)f->request->host->now_ms << 20;
 	f->id = ++all->last_id;
-	f->moment = f->query ? (struct txn_moment){ .epoch = FORWARD_QUERY_EPOCH } : all->known;
+	f->moment = f->query ? (struct txn_moment){ .epoch = FORWARD_QUERY_EPOCH }
+			     : all->known[forward_shard(f->tag)];
 	f->due_ms = 0;
 }
 
@@ -80,7 +101,7 @@ static bool send_request(const struct forward *f)
 	const struct forwarded head = { .kind = FORWARDED_REQUEST,
 					.id = f->id,
 					.epoch = f->moment.epoch,
-					.offset = f->moment.offset,
+					.offset = f->moment.offset | (int64_t)f->tag << TAG_SHIFT,
 					.uid = r->who.uid,
 					.gid = r->who.gid,
 					.group_cnt = r->who.group_cnt,
@@ -111,7 +132,7 @@ static struct destination leader_of(const struct request *r, const struct forwar
 		 : (struct destination){ .epoch = -1 };
 }
 
-static struct destination destination_of(const struct request *r)
+static struct destination destination_of(const struct request *r, uint32_t tag)
 {
 	struct host *host = r->host;
 	const struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
@@ -124,9 +145,9 @@ static struct destination destination_of(const struct request *r)
 		return to;
 	}
 	if (t)
-		to.epoch = part_leader_epoch(t->parts[0]);
-	to.node = host->groups ? coordinator_node(host, 0, true) : 0;
-	to.is_local = !transactions_now(host->transactions, &now);
+		to.epoch = part_leader_epoch(t->parts[forward_shard(tag)]);
+	to.node = host->groups ? coordinator_node(host, forward_shard(tag), true) : 0;
+	to.is_local = !forward_is_current(host, tag) || !get_moment(host, tag, &now);
 	return to;
 }
 
@@ -134,7 +155,7 @@ static void advance(struct forward *f, int64_t mono_ms)
 {
 	struct host *host = f->request->host;
 	struct destination to =
-		f->query ? leader_of(f->request, f->query) : destination_of(f->request);
+		f->query ? leader_of(f->request, f->query) : destination_of(f->request, f->tag);
 	uint32_t node = to.node;
 
 	/* Without a quorum, another broker serves the client better. */
@@ -158,26 +179,28 @@ static void advance(struct forward *f, int64_t mono_ms)
 		finish(f, FORWARD_FAILED);
 }
 
-static void start(struct forward *f, struct request *r, struct forward_query *query)
+static void start(struct forward *f, struct request *r, uint32_t tag, struct forward_query *query)
 {
 	PRE(!forward_origin(r));
-	*f = (struct forward){ .request = r, .query = query, .since_ms = r->host->mono_us / 1000 };
+	*f = (struct forward){
+		.request = r, .query = query, .tag = tag, .since_ms = r->host->mono_us / 1000
+	};
 	renew(f);
 	list_put(&r->front->forwarder.sent, &f->link);
 	request_suspend(r);
 	advance(f, f->since_ms);
 }
 
-void forward_start(struct forward *f, struct request *r)
+void forward_start(struct forward *f, struct request *r, uint32_t tag)
 {
 	PRE(r->bytes.len <= FORWARD_BYTES_MAX);
-	start(f, r, NULL);
+	start(f, r, tag, NULL);
 }
 
 void forward_ask_leader(struct forward *f, struct request *r, struct forward_query *query)
 {
 	buf_reset(&query->response);
-	start(f, r, query);
+	start(f, r, 0, query);
 }
 
 void forward_fini(struct forward *f)
@@ -215,7 +238,8 @@ static void on_response(struct forward *f, const struct forwarded *head, const v
 		return;
 	}
 	if (r->q.key != API_DESCRIBE_QUORUM)
-		r->front->forwarder.known = (struct txn_moment){ head->epoch, head->offset };
+		r->front->forwarder.known[forward_shard(f->tag)] =
+			(struct txn_moment){ head->epoch, head->offset };
 	if (head->kind == FORWARDED_OUTDATED) {
 		renew(f);
 		return;
@@ -236,7 +260,7 @@ static void respond(struct guest *g, struct request *r)
 	size_t len = head.kind == FORWARDED_RESPONSE ? r->response.len - r->header_len : 0;
 	struct txn_moment now = { .epoch = -1 };
 
-	if (transactions_now(g->front->host->transactions, &now) && head.kind == FORWARDED_OUTDATED)
+	if (get_moment(g->front->host, g->origin.tag, &now) && head.kind == FORWARDED_OUTDATED)
 		head.kind = FORWARDED_ELSEWHERE;
 	head.epoch = now.epoch;
 	head.offset = now.offset;
@@ -304,9 +328,12 @@ static void on_request(struct kafka_front *front, uint32_t node, const struct fo
 				     .front = front,
 				     .node = node,
 				     .id = head->id,
-				     .origin = { .moment = { head->epoch, head->offset },
-						 .umask = head->umask,
-						 .verdict = FORWARDED_RESPONSE } };
+				     .origin = {
+					     .moment = { head->epoch,
+							 head->offset & ((1LL << TAG_SHIFT) - 1) },
+					     .tag = (uint32_t)((uint64_t)head->offset >> TAG_SHIFT),
+					     .umask = head->umask,
+					     .verdict = FORWARDED_RESPONSE } };
 		r = request_start(front, &g->owner, NULL, &who, data, len);
 	}
 	identity_fini(&who);

@@ -10,12 +10,16 @@
  * waiting. If the transactional id has changed since then, the coordinator responds with its
  * current moment, and the sender tries again only if the client is still there. Batches need no
  * such check, because they have sequence numbers.
+ *
+ * A moment belongs to one shard. A request therefore has a *tag* in the highest bits of the
+ * moment's offset: the shard plus 1 once the coordinators are spread, and otherwise 0.
  */
 #ifndef TOPICFS_DAEMON_KAFKA_FORWARD_H
 #define TOPICFS_DAEMON_KAFKA_FORWARD_H
 
 #include "daemon/host/forwarded.h"
 #include "daemon/transactions/transactions_kafka.h"
+#include "fusefs/backend_groups.h"
 
 struct kafka_front;
 struct request;
@@ -24,16 +28,16 @@ struct request;
 #define FORWARD_BYTES_MAX (MESSAGE_MAX_LIMIT + 3U * 1024U * 1024U)
 
 struct forwarder {
-	struct list sent;   /* struct forward */
-	struct list guests; /* requests from other brokers */
-	struct txn_moment known;
+	struct list sent;			   /* struct forward */
+	struct list guests;			   /* requests from other brokers */
+	struct txn_moment known[GROUP_SHARDS_MAX]; /* by shard */
 	uint64_t last_id;
 	bool has_output; /* messages were queued after the network's turn */
 };
 
 enum forward_result {
 	FORWARD_ANSWERED, /* the request's response is complete */
-	FORWARD_LOCAL,	  /* this broker has become the coordinator or controller */
+	FORWARD_LOCAL,	  /* this broker is now the destination, or the tag is outdated */
 	FORWARD_FAILED,	  /* the outcome is unknown */
 };
 
@@ -56,7 +60,7 @@ struct forward {
 	struct request *request;
 	struct forward_query *query; /* NULL: the request itself is sent */
 	uint64_t id;
-	uint32_t node;
+	uint32_t node, tag;
 	int32_t leader_epoch;
 	struct txn_moment moment;
 	int64_t since_ms, due_ms;
@@ -65,6 +69,7 @@ struct forward {
 /* The sender of a forwarded request, as the coordinator sees it. */
 struct forward_origin {
 	struct txn_moment moment;
+	uint32_t tag;
 	uint16_t umask;
 	enum forwarded_kind verdict; /* the handler may replace FORWARDED_RESPONSE */
 };
@@ -77,8 +82,17 @@ int64_t forwarder_tick(struct kafka_front *front, int64_t mono_ms);
 void forwarder_receive(struct kafka_front *front, uint32_t node, const struct forwarded *head,
 		       const void *data, size_t len);
 
-/* Delays the request's next step until f->result is set. */
-void forward_start(struct forward *f, struct request *r);
+uint32_t forward_tag(const struct host *host, uint32_t shard);
+/* Whether the tag was made with this broker's number of shards. */
+bool forward_is_current(const struct host *host, uint32_t tag);
+
+static inline uint32_t forward_shard(uint32_t tag)
+{
+	return tag ? tag - 1 : 0;
+}
+
+/* Delays the request's next step until f->result is set. The tag is 0 for DescribeQuorum. */
+void forward_start(struct forward *f, struct request *r, uint32_t tag);
 /* The same for a query, which is borrowed until then. The result is never FORWARD_LOCAL. */
 void forward_ask_leader(struct forward *f, struct request *r, struct forward_query *query);
 /* Accepts a zeroed struct. */

@@ -24,12 +24,11 @@ static int run_init(struct request *r, struct transact_job *job)
 	    init->timeout_ms > r->host->options->config.transaction_timeout_ms)
 		return -ERANGE;
 	if (!err)
-		err = request_count(
-			r, transactions_create_topics(r->host->transactions, request_token(r)));
+		err = request_count(r, transactions_create_topics(job->all, request_token(r)));
 	if (err)
 		return err == -EINPROGRESS ? err : -EHOSTUNREACH;
-	return transactions_init_producer(r->host->transactions, &job->client, in_text(&r->q),
-					  init->timeout_ms, 0777U & ~(uint32_t)job->umask);
+	return transactions_init_producer(job->all, &job->client, in_text(&r->q), init->timeout_ms,
+					  0777U & ~(uint32_t)job->umask);
 }
 
 static void respond_init(struct request *r, struct transact_job *job)
@@ -65,7 +64,7 @@ void transact_init_producer_id(struct request *r)
  * are checked when they arrive. */
 static int run_begin(struct request *r, struct transact_job *job)
 {
-	return transactions_begin(r->host->transactions, &job->client);
+	return transactions_begin(job->all, &job->client);
 }
 
 /* Decodes the request, and writes a response with that error for each partition. */
@@ -149,8 +148,8 @@ struct end_job {
 static int run_end(struct request *r, struct transact_job *job)
 {
 	bool commits = CONTAINER_OF(job, struct end_job, job)->commits;
-	int err = request_count(r, transactions_end(r->host->transactions, &job->client, commits,
-						    request_token(r)));
+	int err = request_count(
+		r, transactions_end(job->all, &job->client, commits, request_token(r)));
 
 	/* An unknown producer has nothing to abort. The Java client would repeat the request for
 	 * ever, but librdkafka, which sends version 1 at most, needs the error: see above. */

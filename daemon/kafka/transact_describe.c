@@ -2,10 +2,11 @@
  * DescribeTransactions and ListTransactions.
  *
  * A client sends ListTransactions to every gateway and concatenates the results. Each gateway
- * therefore asks the coordinator for the whole list, and keeps the IDs for which FindCoordinator
- * names it. If the coordinator is unavailable, the client gets an error instead of a short list.
+ * therefore asks the coordinators for the whole list, and keeps the IDs for which FindCoordinator
+ * names it. If a coordinator is unavailable, the client gets an error instead of a short list.
  */
 #include "base/pattern.h"
+#include "daemon/coordinator/coordinator.h"
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/handlers.h"
 #include "daemon/kafka/transact.h"
@@ -33,15 +34,30 @@ static int32_t in_limited_cnt(struct call *q)
 
 /* ---- DescribeTransactions ---- */
 
+struct describe_job {
+	struct transact_job job;
+	uint32_t shard_cnt;			/* when the request was decoded */
+	uint64_t shards[GROUP_SHARDS_MAX / 64]; /* a bit for each shard that has one of its IDs */
+};
+
+static uint32_t shard_of(const struct request *r, struct word id)
+{
+	char name[TOPIC_NAME_MAX + 1];
+
+	txn_name_of(id.text ? id : word_of(""), name);
+	return transactions_shard_of(r->host, name);
+}
+
 static void out_targets(struct request *r, const char *name)
 {
+	const struct transact_job *job = r->state;
 	struct buf all = { 0 };
 	struct txn_target *v;
 	struct call *q = &r->q;
 	int32_t topic_cnt = 0;
 	size_t cnt = 0;
 
-	transactions_targets(r->host->transactions, name, &all);
+	transactions_targets(job->all, name, &all);
 	if (buf_err(&all))
 		q->in.err = -ENOMEM;
 	v = (struct txn_target *)(void *)all.data;
@@ -67,18 +83,20 @@ static void out_targets(struct request *r, const char *name)
 static int find(struct request *r, struct word id, char name[TOPIC_NAME_MAX + 1],
 		struct txn_description *ret)
 {
+	const struct transact_job *job = r->state;
 	int err;
 
 	if (!id.len)
 		return ERROR_INVALID_REQUEST;
 	txn_name_of(id, name);
-	err = transactions_describe(r->host->transactions, name, &r->who, ret);
+	err = transactions_describe(job->all, name, &r->who, ret);
 	return err == -ENOENT ? ERROR_TRANSACTIONAL_ID_NOT_FOUND : transact_error(r, err);
 }
 
 /* Writes the whole response. If `error` is set, every ID gets it. */
 static void out_transactions(struct request *r, int error)
 {
+	struct describe_job *job = r->state;
 	struct call *q = &r->q;
 	int32_t cnt = in_limited_cnt(q);
 
@@ -89,7 +107,9 @@ static void out_transactions(struct request *r, int error)
 		char name[TOPIC_NAME_MAX + 1];
 		struct word id = in_text(q);
 		int result = error ? error : find(r, id, name, &d);
+		uint32_t shard = shard_of(r, id);
 
+		job->shards[shard / 64] |= 1ULL << shard % 64;
 		out_error(q, result);
 		out_text(q, id.text ? id : (struct word){ "", 0 });
 		out_str(q, d.state);
@@ -121,12 +141,72 @@ static void respond_describe(struct request *r, struct transact_job *job)
 		buf_put(r->q.out, job->saved.data, job->saved.len);
 }
 
+/* Reads one transaction of a response. Returns its encoded bytes. */
+static struct word in_transaction(struct call *q, struct word *ret_id)
+{
+	size_t from = q->in.pos;
+
+	in_i16(q); /* the error */
+	*ret_id = in_text(q);
+	in_text(q); /* the state, timeout, start time and producer */
+	in_i32(q);
+	in_i64(q);
+	in_i64(q);
+	in_i16(q);
+	for (int32_t topic_cnt = in_cnt(q); topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		in_text(q);
+		for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--)
+			in_i32(q);
+		in_tags(q);
+	}
+	in_tags(q);
+	return (struct word){ (const char *)q->in.data + from, q->in.pos - from };
+}
+
+/* Each shard responds about all IDs, but knows only its own. */
+static bool merge_describe(struct request *r, struct transact_job *job, struct call *earlier,
+			   struct call *last)
+{
+	int32_t cnt;
+
+	in_i32(earlier); /* throttle time */
+	out_i32(&r->q, in_i32(last));
+	in_cnt(earlier);
+	cnt = in_cnt(last);
+	out_cnt(&r->q, cnt);
+	for (; cnt > 0 && !earlier->in.err && !last->in.err; cnt--) {
+		struct word id, entry = in_transaction(earlier, &id),
+				own = in_transaction(last, &id);
+
+		if (shard_of(r, id) == job->shard)
+			entry = own;
+		buf_put(r->q.out, entry.text, entry.len);
+	}
+	out_tags(&r->q);
+	if (earlier->in.err || last->in.err)
+		r->q.in.err = -EBADMSG;
+	return true;
+}
+
+static bool has_id_in(const struct request *r, uint32_t shard)
+{
+	const struct describe_job *job = r->state;
+
+	return job->shard_cnt != coordinator_shard_cnt(r->host->groups) ||
+	       job->shards[shard / 64] >> shard % 64 & 1;
+}
+
 void transact_describe(struct request *r)
 {
-	static const struct transact_ops ops = { .run = run_describe, .respond = respond_describe };
+	static const struct transact_ops ops = { .run = run_describe,
+						 .respond = respond_describe,
+						 .merge = merge_describe,
+						 .needs = has_id_in };
+	struct describe_job *job = transact_job_new(r, sizeof(*job), &ops);
 
-	if (!transact_job_new(r, sizeof(struct transact_job), &ops))
+	if (!job)
 		return;
+	job->shard_cnt = coordinator_shard_cnt(r->host->groups);
 	out_transactions(r, ERROR_COORDINATOR_NOT_AVAILABLE);
 	transact_start(r);
 }
@@ -249,7 +329,7 @@ static void out_list(struct request *r, int error, int32_t cnt, const struct buf
 
 static int run_list(struct request *r, struct transact_job *job)
 {
-	const struct transactions *all = r->host->transactions;
+	const struct transactions *all = job->all;
 	struct buf entries = { 0 };
 	struct call e = { .is_flexible = true, .out = &entries };
 	const char *name;
@@ -281,6 +361,46 @@ static void respond_list(struct request *r, struct transact_job *job)
 		buf_put(r->q.out, job->saved.data, job->saved.len);
 }
 
+/* Reads a response up to its transactions, and returns its error code. */
+static int in_list_head(struct call *list)
+{
+	int error;
+
+	in_i32(list); /* throttle time */
+	error = in_i16(list);
+	for (int32_t left = in_cnt(list); left > 0; left--)
+		in_text(list); /* an unknown state */
+	return error;
+}
+
+/* Copies the transactions of a response, without its empty set of tagged fields. */
+static int32_t take_entries(struct call *list, struct buf *out)
+{
+	int32_t cnt = in_cnt(list);
+
+	if (cnt > 0 && cur_left(&list->in))
+		buf_put(out, list->in.data + list->in.pos, cur_left(&list->in) - 1);
+	return cnt;
+}
+
+static bool merge_list(struct request *r, struct transact_job *job, struct call *earlier,
+		       struct call *last)
+{
+	struct buf entries = { 0 };
+	int error = in_list_head(earlier);
+	int32_t cnt = 0;
+
+	if (!error)
+		error = in_list_head(last);
+	if (!error) {
+		cnt = take_entries(earlier, &entries);
+		cnt += take_entries(last, &entries);
+	}
+	out_list(r, error, cnt, &entries);
+	buf_fini(&entries);
+	return !error;
+}
+
 /* The same choice as the gateway makes for FindCoordinator. */
 static bool is_own(const struct gateways *all, struct word id)
 {
@@ -302,10 +422,7 @@ static void keep_own(struct request *r)
 
 	if (r->q.in.err || !describe_get_gateways(r, &all))
 		return;
-	in_i32(&list); /* throttle time */
-	error = in_i16(&list);
-	for (int32_t left = in_cnt(&list); left > 0; left--)
-		in_text(&list); /* an unknown state */
+	error = in_list_head(&list);
 	for (int32_t left = in_cnt(&list); left > 0 && !list.in.err; left--) {
 		size_t from = list.in.pos;
 		struct word id = in_text(&list);
@@ -336,9 +453,9 @@ static void fini_list(struct request *r, struct transact_job *job)
 
 void transact_list(struct request *r)
 {
-	static const struct transact_ops ops = { .run = run_list,
-						 .respond = respond_list,
-						 .fini = fini_list };
+	static const struct transact_ops ops = {
+		.run = run_list, .respond = respond_list, .fini = fini_list, .merge = merge_list
+	};
 	struct list_job *l = transact_job_new(r, sizeof(*l), &ops);
 	struct call *q = &r->q;
 

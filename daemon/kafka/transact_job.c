@@ -1,5 +1,6 @@
 #include "daemon/kafka/transact_job.h"
 
+#include "daemon/coordinator/coordinator.h"
 #include "daemon/kafka/connection.h"
 
 #include <errno.h>
@@ -13,6 +14,7 @@ static void job_free(struct request *r)
 	if (job->ops->fini)
 		job->ops->fini(r, job);
 	buf_fini(&job->saved);
+	buf_fini(&job->merged);
 	free(job);
 }
 
@@ -76,11 +78,53 @@ void transact_limit_response(struct request *r)
 
 /* ---- Steps ---- */
 
-static void amend(struct request *r)
+static void route(struct request *r);
+
+/* The first shard from `shard` on that the request needs, or the number of shards. */
+static uint32_t next_shard(const struct request *r, uint32_t shard)
 {
 	const struct transact_job *job = r->state;
+	uint32_t cnt = coordinator_shard_cnt(r->host->groups);
 
-	if (job->amend && !forward_origin(r) && !r->q.in.err)
+	while (shard < cnt && job->ops->needs && !job->ops->needs(r, shard))
+		shard++;
+	return shard;
+}
+
+/* Merges the response with the earlier ones. Returns true if another shard is asked next. */
+static bool merge(struct request *r, struct transact_job *job)
+{
+	struct call earlier = { .is_flexible = r->q.is_flexible }, last;
+	uint32_t next = next_shard(r, job->shard + 1);
+	struct buf spare = job->merged;
+
+	if (job->merged.len) {
+		last = transact_take_response(r, job);
+		cur_init(&earlier.in, job->merged.data, job->merged.len);
+		if (r->q.in.err || !job->ops->merge(r, job, &earlier, &last))
+			return false;
+		transact_limit_response(r);
+	}
+	if (r->q.in.err || next >= coordinator_shard_cnt(r->host->groups))
+		return false;
+	r->q.in.err = r->owner ? transact_save_response(r, job) : -ENOTCONN;
+	if (r->q.in.err)
+		return false;
+	job->merged = job->saved;
+	job->saved = spare;
+	job->shard = next;
+	job->tag = forward_tag(r->host, next);
+	request_then(r, route);
+	return true;
+}
+
+static void amend(struct request *r)
+{
+	struct transact_job *job = r->state;
+
+	if (forward_origin(r) || (job->tag && job->ops->merge && !r->q.in.err && merge(r, job)))
+		return;
+	if (job->amend && !r->q.in.err)
 		job->amend(r);
 }
 
@@ -103,8 +147,8 @@ static void on_confirmed(struct request *r)
 
 static void confirm(struct request *r, const struct txn_moment *began)
 {
-	struct transactions *all = r->host->transactions;
 	const struct transact_job *job = r->state;
+	struct transactions *all = job->all;
 	/* A single broker syncs what decides the outcome of a transaction, but not its contents. */
 	bool adds = r->q.key == API_PRODUCE || r->q.key == API_TXN_OFFSET_COMMIT;
 	int err = request_count(r, transactions_confirm(all, adds ? NULL : job->client.name, began,
@@ -134,12 +178,21 @@ static void turn_away(struct request *r, enum forwarded_kind verdict)
 		respond(r, verdict == FORWARDED_OUTDATED ? -EBUSY : -EHOSTUNREACH);
 }
 
+/* Returns NULL if this broker and the tag disagree on whether the coordinators are spread. */
+static struct transactions *shard_of(const struct request *r, const struct transact_job *job)
+{
+	if (!forward_is_current(r->host, job->tag))
+		return NULL;
+	return transactions_at(r->host->transactions, job->shard);
+}
+
 static void run(struct request *r)
 {
-	struct transactions *all = r->host->transactions;
 	struct transact_job *job = r->state;
+	struct transactions *all = shard_of(r, job);
 	struct txn_moment began;
 
+	job->all = all;
 	if (transactions_now(all, &began)) {
 		turn_away(r, FORWARDED_ELSEWHERE);
 		return;
@@ -171,11 +224,11 @@ static void on_forwarded(struct request *r)
 		amend(r);
 }
 
-void transact_start(struct request *r)
+static void route(struct request *r)
 {
 	const struct forward_origin *origin = forward_origin(r);
 	struct transact_job *job = r->state;
-	bool is_local = !transactions_now(r->host->transactions, &job->since);
+	bool is_local = !transactions_now(shard_of(r, job), &job->since);
 
 	/* Produce copies its batches only if it has to. */
 	if (r->q.key != API_PRODUCE || !(is_local || origin))
@@ -190,9 +243,25 @@ void transact_start(struct request *r)
 	} else if (r->bytes.len > FORWARD_BYTES_MAX) {
 		respond(r, -EMSGSIZE);
 	} else {
-		forward_start(&job->forward, r);
+		forward_start(&job->forward, r, job->tag);
 		request_then(r, on_forwarded);
 	}
+}
+
+void transact_start(struct request *r)
+{
+	const struct forward_origin *origin = forward_origin(r);
+	struct transact_job *job = r->state;
+
+	buf_reset(&job->merged);
+	if (origin)
+		job->shard = forward_shard(origin->tag);
+	else if (job->ops->merge)
+		job->shard = next_shard(r, 0) % coordinator_shard_cnt(r->host->groups);
+	else
+		job->shard = transactions_shard_of(r->host, job->client.name);
+	job->tag = origin ? origin->tag : forward_tag(r->host, job->shard);
+	route(r);
 }
 
 /* ---- Errors ---- */

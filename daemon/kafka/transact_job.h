@@ -6,6 +6,9 @@
  *   confirm   waits until the result survives a crash or a failover
  *   respond   also if the request has failed at an earlier step
  *   amend     optional; edits the response on the broker that has the client's connection
+ *
+ * A request that is not about a single transactional id takes the first four steps once for each
+ * shard, and their responses are merged.
  */
 #ifndef TOPICFS_DAEMON_KAFKA_TRANSACT_JOB_H
 #define TOPICFS_DAEMON_KAFKA_TRANSACT_JOB_H
@@ -21,6 +24,12 @@ struct transact_ops {
 	/* Writes the response. job->err is the result. */
 	void (*respond)(struct request *r, struct transact_job *job);
 	void (*fini)(struct request *r, struct transact_job *job); /* may be NULL */
+	/* For a request to all shards: writes a response that combines those of the earlier shards
+	 * with that of job->shard. Returns false if the remaining shards need not be asked. */
+	bool (*merge)(struct request *r, struct transact_job *job, struct call *earlier,
+		      struct call *last);
+	/* Optional: whether the request needs that shard. */
+	bool (*needs)(const struct request *r, uint32_t shard);
 };
 
 /* The first member of a handler's state. */
@@ -28,11 +37,15 @@ struct transact_job {
 	const struct transact_ops *ops;
 	request_step *amend; /* may be NULL */
 	struct txn_client client;
+	uint32_t shard;
+	struct transactions *all; /* that shard; valid in `run` */
 	uint16_t umask;
 	int err;
 	struct buf saved; /* see transact_save_response() */
 
 	/* Private. */
+	uint32_t tag;
+	struct buf merged; /* the response of the earlier shards; empty: none */
 	struct txn_moment since;
 	struct forward forward;
 };

@@ -204,13 +204,13 @@ static int hold_offsets(struct request *r, struct offsets_job *o, const struct b
 		m.flags |= HOLD_SETS_LABEL;
 		m.label = o->group_id;
 	}
-	return request_count(r, transactions_hold_offsets(r->host->transactions, g, &m,
+	return request_count(r, transactions_hold_offsets(o->job.all, &o->job.client, g, &m,
 							  request_token(r), &o->hold));
 }
 
 static int stage_hold(struct request *r, struct offsets_job *o)
 {
-	int err = transactions_stage_hold(r->host->transactions, &o->job.client, o->hold);
+	int err = transactions_stage_hold(o->job.all, &o->job.client, o->hold);
 
 	if (!err)
 		o->hold = NULL;
@@ -220,9 +220,9 @@ static int stage_hold(struct request *r, struct offsets_job *o)
 static int run_offsets(struct request *r, struct transact_job *job)
 {
 	struct offsets_job *o = CONTAINER_OF(job, struct offsets_job, job);
-	bool uses_holds = transactions_use_holds(r->host->transactions);
+	bool uses_holds = transactions_use_holds(job->all);
 	struct be_group *g;
-	int err = transactions_check_open(r->host->transactions, &job->client);
+	int err = transactions_check_open(job->all, &job->client);
 
 	/* The request may have been copied since it was last decoded. */
 	walk(r, NULL);
@@ -251,8 +251,7 @@ static int run_offsets(struct request *r, struct transact_job *job)
 		return -ENOMEM;
 	if (o->cnt && uses_holds)
 		return hold_offsets(r, o, g);
-	return o->cnt ? transactions_stage_offsets(r->host->transactions, &job->client, g,
-						   &o->entries, o->cnt)
+	return o->cnt ? transactions_stage_offsets(job->all, &job->client, g, &o->entries, o->cnt)
 		      : 0;
 }
 
@@ -281,7 +280,9 @@ static void offsets_fini(struct request *r, struct transact_job *job)
 
 void transact_commit_offsets(struct request *r)
 {
-	static const struct transact_ops ops = { run_offsets, respond_offsets, offsets_fini };
+	static const struct transact_ops ops = { .run = run_offsets,
+						 .respond = respond_offsets,
+						 .fini = offsets_fini };
 
 	if (!transact_job_new(r, sizeof(struct offsets_job), &ops))
 		return;

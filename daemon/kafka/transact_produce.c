@@ -40,7 +40,7 @@ static bool find_partition(struct request *r, struct produce_job *p, uint32_t id
 		produce_fail(part, error ? error : ERROR_UNKNOWN_TOPIC_OR_PARTITION, NULL);
 		return true;
 	}
-	if (!transactions_has_batches(r->host->transactions, &p->job.client, found)) {
+	if (!transactions_has_batches(p->job.all, &p->job.client, found)) {
 		err = request_open(r, found, &why);
 		if (err == -EAGAIN || (!err && request_barrier(r, found)))
 			return false;
@@ -113,8 +113,8 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 	s->upload.codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
 	s->upload.sequence = (uint32_t)in->head.base_sequence;
 	s->upload.cnt = in->head.cnt;
-	err = request_count(r, transactions_stage(r->host->transactions, client, &s->upload,
-						  in->recs, request_token(r), &why));
+	err = request_count(r, transactions_stage(p->job.all, client, &s->upload, in->recs,
+						  request_token(r), &why));
 	s->is_uploading = err == -EINPROGRESS;
 	if (s->is_uploading)
 		topic_ref(s->upload.part->topic);
@@ -162,7 +162,7 @@ static int run_produce(struct request *r, struct transact_job *job)
 		conclude(r, p);
 		return 0;
 	}
-	err = transactions_check_permission(r->host->transactions, &job->client);
+	err = transactions_check_permission(p->job.all, &job->client);
 	if (err)
 		return err;
 	if (!prepare(r, p)) {
@@ -216,7 +216,9 @@ static void scan_batches(const struct request *r, struct produce_job *p)
 
 void transact_produce(struct request *r)
 {
-	static const struct transact_ops ops = { run_produce, respond_produce, produce_job_fini };
+	static const struct transact_ops ops = { .run = run_produce,
+						 .respond = respond_produce,
+						 .fini = produce_job_fini };
 	struct produce_job *p = transact_job_new(r, sizeof(*p), &ops);
 
 	if (!p)

@@ -1,6 +1,6 @@
 /*
  * DescribeProducers. The state of a partition's producers is in two places. The transaction
- * coordinator has the transactional producers, and writes a response that lists them. The broker
+ * coordinators have the transactional producers, and write responses that list them. The broker
  * that received the request then adds the idempotent producers from its replica of each partition.
  * If it has no replica, it sends a query for that partition to the leader (forward.h).
  */
@@ -142,10 +142,10 @@ static int run_writers(struct request *r, struct transact_job *job)
 {
 	struct buf found = { 0 };
 	struct txn_moment now;
-	int err = transactions_now(r->host->transactions, &now);
+	int err = transactions_now(job->all, &now);
 	size_t cnt;
 
-	transactions_writers(r->host->transactions, &found);
+	transactions_writers(job->all, &found);
 	cnt = found.len / sizeof(struct txn_writer);
 	if (!err)
 		err = buf_err(&found);
@@ -188,6 +188,62 @@ static struct entry in_entry(struct call *q)
 	e.cnt = e.producers ? (size_t)cnt : 0;
 	in_tags(q);
 	return e;
+}
+
+/* Writes the error of `e`, or else the producers of both entries. */
+static void out_entries(struct call *q, struct entry e, struct entry more)
+{
+	if (e.error)
+		e.cnt = more.cnt = 0;
+	out_i32(q, e.number);
+	out_error(q, e.error);
+	out_text(q, e.message);
+	out_cnt(q, (int32_t)(e.cnt + more.cnt));
+	buf_put(q->out, e.producers, e.cnt * PRODUCER_LEN);
+	buf_put(q->out, more.producers, more.cnt * PRODUCER_LEN);
+	out_tags(q);
+}
+
+/* Returns whether any partition of the topic has no error. */
+static bool merge_topic(struct call *q, struct call *earlier, struct call *last)
+{
+	bool has_result = false;
+	int32_t cnt;
+
+	in_text(earlier);
+	out_text(q, in_text(last));
+	in_cnt(earlier);
+	cnt = in_cnt(last);
+	out_cnt(q, cnt);
+	for (; cnt > 0 && !last->in.err; cnt--) {
+		struct entry e = in_entry(earlier), more = in_entry(last);
+
+		out_entries(q, more.error ? more : e, more);
+		has_result |= !e.error && !more.error;
+	}
+	in_tags(earlier);
+	in_tags(last);
+	out_tags(q);
+	return has_result;
+}
+
+static bool merge_writers(struct request *r, struct transact_job *job, struct call *earlier,
+			  struct call *last)
+{
+	bool has_result = false;
+	int32_t cnt;
+
+	in_i32(earlier); /* throttle time */
+	out_i32(&r->q, in_i32(last));
+	in_cnt(earlier);
+	cnt = in_cnt(last);
+	out_cnt(&r->q, cnt);
+	for (; cnt > 0 && !last->in.err; cnt--)
+		has_result |= merge_topic(&r->q, earlier, last);
+	out_tags(&r->q);
+	if (earlier->in.err || last->in.err)
+		r->q.in.err = -EBADMSG;
+	return has_result;
 }
 
 /* The functions below return a Kafka error code, or -EAGAIN if the step must run again. */
@@ -300,15 +356,7 @@ static bool amend_partition(struct request *r, unsigned *scan_cnt)
 	if (!e.error && !rest.in.err)
 		e.error = find_idempotent(r, e.number, scan_cnt, &encoded, &more);
 	if (e.error != -EAGAIN) {
-		if (e.error)
-			e.cnt = more.cnt = 0;
-		out_i32(q, e.number);
-		out_error(q, e.error);
-		out_text(q, e.message);
-		out_cnt(q, (int32_t)(e.cnt + more.cnt));
-		buf_put(q->out, e.producers, e.cnt * PRODUCER_LEN);
-		buf_put(q->out, more.producers, more.cnt * PRODUCER_LEN);
-		out_tags(q);
+		out_entries(q, e, more);
 		part_scan_fini(&job->scan);
 		job->rest = rest;
 	}
@@ -376,7 +424,8 @@ void transact_describe_producers(struct request *r)
 {
 	static const struct transact_ops ops = { .run = run_writers,
 						 .respond = respond_writers,
-						 .fini = fini_producers };
+						 .fini = fini_producers,
+						 .merge = merge_writers };
 	struct transact_job *job = transact_job_new(r, sizeof(struct producers_job), &ops);
 	const struct forward_origin *origin = forward_origin(r);
 

@@ -64,6 +64,7 @@ struct txn_id *txn_add(struct transactions *all, const char *name)
 		return NULL;
 	snprintf(id->be.name, sizeof(id->be.name), "%s", name);
 	list_init(&id->be.files);
+	id->all = all;
 	memmove(all->ids + at + 1, all->ids + at, (all->id_cnt - at) * sizeof(struct txn_id *));
 	all->ids[at] = id;
 	all->id_cnt++;
@@ -84,6 +85,29 @@ static void unlink_id(struct transactions *all, struct txn_id *id)
 	id->be.deleted = true;
 	if (!id->be.refs)
 		free(id);
+}
+
+int txn_remove_id(struct transactions *all, struct txn_id *id)
+{
+	int r = txn_write_id(all, id, true);
+
+	if (!r)
+		unlink_id(all, id);
+	return r;
+}
+
+/* A shard's new serials leave its number as the remainder, so no two shards assign the same one. */
+static int assign_serial(struct transactions *all, struct be_transaction *t)
+{
+	uint32_t cnt = all->shards->cnt;
+	uint64_t next = all->serials.last + 1;
+
+	next += (all->shard + cnt - next % cnt) % cnt;
+	if (next > SERIAL_MAX)
+		return -EOVERFLOW;
+	all->serials.last = next - 1;
+	t->serial = serials_add(&all->serials, t);
+	return 0;
 }
 
 void txn_unref(void *ctx, struct be_transaction *t)
@@ -117,9 +141,11 @@ static int find_session(struct transactions *all, const char *name, const char *
 	if (!s || strcmp(s->be.name, name) != 0)
 		return -ESTALE;
 	if (!s->be.serial) {
-		s->be.serial = serials_add(&all->serials, &s->be);
+		r = assign_serial(all, &s->be);
+		if (r)
+			return r;
 		/* Persist the last serial, so that it is not reused after a restart. */
-		r = s->be.serial > SERIAL_MAX ? -EOVERFLOW : txn_write_id(all, id, false);
+		r = txn_write_id(all, id, false);
 		if (r) {
 			serials_remove(&all->serials, s->be.serial);
 			s->be.serial = 0;
@@ -132,7 +158,7 @@ static int find_session(struct transactions *all, const char *name, const char *
 
 static int find(void *ctx, const char *name, struct be_transaction **ret)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = transactions_for(ctx, name);
 	const char *at = strchr(name, '@');
 	struct txn_id *id;
 
@@ -147,16 +173,9 @@ static int find(void *ctx, const char *name, struct be_transaction **ret)
 	return 0;
 }
 
-static struct be_transaction *by_serial(void *ctx, uint64_t serial)
+static struct be_transaction *next_id(void *ctx, uint32_t shard, const char *after)
 {
-	struct transactions *all = transactions_of(ctx);
-
-	return all ? serials_find(&all->serials, serial) : NULL;
-}
-
-static struct be_transaction *next(void *ctx, const char *after)
-{
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = transactions_at(((struct host *)ctx)->transactions, shard);
 	uint32_t i = all ? position(all, after) : 0;
 
 	if (all && i < all->id_cnt && !strcmp(all->ids[i]->be.name, after))
@@ -172,8 +191,6 @@ int txn_create(struct transactions *all, const char *name, const struct be_calle
 	struct txn_id *id;
 	int r;
 
-	if (all->serials.last >= SERIAL_MAX)
-		return -EOVERFLOW;
 	id = txn_add(all, name);
 	if (!id)
 		return -ENOMEM;
@@ -181,8 +198,9 @@ int txn_create(struct transactions *all, const char *name, const struct be_calle
 	id->be.gid = c->gid;
 	id->be.mode = mode;
 	id->be.changed_ms = id->created_ms = all->host->now_ms;
-	id->be.serial = serials_add(&all->serials, &id->be);
-	r = txn_write_id(all, id, false);
+	r = assign_serial(all, &id->be);
+	if (!r)
+		r = txn_write_id(all, id, false);
 	if (r)
 		unlink_id(all, id);
 	else
@@ -193,11 +211,13 @@ int txn_create(struct transactions *all, const char *name, const struct be_calle
 static int create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 		  struct be_why *why)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = transactions_for(ctx, name);
 	struct txn_id *id;
 	uint32_t node;
 	int r = topic_name_check(name);
 
+	if (!all)
+		return -EHOSTUNREACH;
 	if (all->host->cluster &&
 	    all->host->ops->wire_version(all->host, &node) < TXN_WIRE_VERSION) {
 		snprintf(why->text, sizeof(why->text),
@@ -224,9 +244,7 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller *c,
 		     struct be_why *why)
 {
-	struct transactions *all = transactions_of(ctx);
 	struct txn_id *id = t->session ? NULL : txn_id_of(t);
-	int r;
 
 	if (id && txn_producer_is_open(id)) {
 		snprintf(
@@ -244,18 +262,17 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 			 "only its owner or root can remove a transactional id");
 		return -EACCES;
 	}
-	r = txn_write_id(all, id, true);
-	if (!r)
-		unlink_id(all, id);
-	return r;
+	return txn_remove_id(id->all, id);
 }
 
-static int sync_ids(void *ctx, struct completion *token)
+static int sync_id(void *ctx, const char *name, struct completion *token)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = transactions_for(ctx, name);
 	struct be_partition *home;
 	int r;
 
+	if (!all)
+		return -EHOSTUNREACH;
 	if (all->host->cluster)
 		return txn_wait_durable(all, token);
 	r = txn_home(all, &home);
@@ -283,10 +300,10 @@ void txn_drop(struct transactions *all, struct txn_session *s)
 		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
 	LIST_FOREACH_SAFE(pos, tmp, &s->checks)
 		txn_hold_free(LIST_ENTRY(pos, struct txn_hold, of_owner));
-	all->drops += s->state == TXN_OPEN;
-	all->commits += s->state == TXN_COMMITTING;
-	ASSERT(all->bytes >= s->be.bytes);
-	all->bytes -= s->be.bytes;
+	all->shards->drops += s->state == TXN_OPEN;
+	all->shards->commits += s->state == TXN_COMMITTING;
+	ASSERT(all->shards->bytes >= s->be.bytes);
+	all->shards->bytes -= s->be.bytes;
 	s->be.bytes = 0;
 	s->state = TXN_NONE;
 	list_remove(&s->link);
@@ -310,10 +327,10 @@ void txn_wake(struct transactions *all)
 	buf_fini(&tokens);
 }
 
-static int wait_for_commit(void *ctx, struct completion *token)
+static int wait_for_commit(void *ctx, uint32_t shard, struct completion *token)
 {
-	struct transactions *all = transactions_of(ctx);
-	int r = buf_reserve(&all->waiting, sizeof(uint64_t));
+	struct transactions *all = transactions_at(((struct host *)ctx)->transactions, shard);
+	int r = all ? buf_reserve(&all->waiting, sizeof(uint64_t)) : -EHOSTUNREACH;
 
 	/* If records are not durable yet, wait for that instead. */
 	if (!r && all->host->cluster && txn_wait_durable(all, token) == -EINPROGRESS)
@@ -361,6 +378,7 @@ static struct txn_session *begin_session(struct transactions *all, struct txn_id
 	s->be.changed_ms = all->host->now_ms;
 	s->be.refs = 1;
 	s->be.tgid = tgid;
+	s->all = all;
 	s->id = id;
 	id->session = s;
 	id->session_cnt = MAX(id->session_cnt, number);
@@ -399,7 +417,7 @@ static int open_file(void *ctx, struct be_transaction *t, const struct be_caller
 	struct txn_session *s = t->session ? txn_session_of(t) : txn_id_of(t)->session;
 
 	if (is_new)
-		return begins(transactions_of(ctx), t, c, ret, why);
+		return begins(txn_shard_of(t), t, c, ret, why);
 	if (!s || !s->id) {
 		snprintf(why->text, sizeof(why->text),
 			 "no active session: open the id's control file read-write to start one");
@@ -409,7 +427,7 @@ static int open_file(void *ctx, struct be_transaction *t, const struct be_caller
 		snprintf(why->text, sizeof(why->text),
 			 "the session belongs to process %d, which is not an ancestor of the "
 			 "caller: use %s/ instead",
-			 s->be.tgid, s->be.name);
+			 s->be.tgid % SESSION_FOREIGN, s->be.name);
 		return -ESTALE;
 	}
 	s->be.refs++;
@@ -420,7 +438,7 @@ static int open_file(void *ctx, struct be_transaction *t, const struct be_caller
 static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t turn, int32_t tgid,
 			  struct be_transaction **ret)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = transactions_for(ctx, name);
 	struct txn_id *id = txn_find(all, name);
 	struct txn_session *s;
 
@@ -449,7 +467,7 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 static void end_session(void *ctx, struct be_transaction *t)
 {
 	if (txn_session_of(t)->id)
-		txn_end(transactions_of(ctx), txn_session_of(t));
+		txn_end(txn_shard_of(t), txn_session_of(t));
 }
 
 /* ---- Transactions ---- */
@@ -484,7 +502,7 @@ int txn_check(void *ctx, struct be_transaction *t, struct be_why *why)
 
 static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct be_why *why)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = txn_shard_of(t);
 	int64_t max_ms = all->host->options->config.transaction_timeout_ms;
 	struct txn_session *s = txn_session_of(t);
 	int r;
@@ -510,6 +528,7 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 	/* Nothing of an aborted transaction reaches the next one. */
 	ASSERT(list_is_empty(&s->parts) && !s->be.bytes);
 	s->state = TXN_OPEN;
+	s->delays_switch = !transactions_use_holds(all);
 	s->err = 0;
 	s->be.turn++;
 	s->be.changed_ms = s->id->be.changed_ms = all->host->now_ms;
@@ -517,20 +536,27 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 	return 0;
 }
 
-static bool is_block_taken(const struct transactions *all, uint64_t block)
+static bool is_block_taken(const struct transactions *all, uint32_t block)
 {
 	for (uint32_t i = 0; i < all->id_cnt; i++)
-		if (all->ids[i]->session_cnt >> PRODUCER_ID_BLOCK_BITS == block)
+		if (all->ids[i]->session_cnt >= PRODUCER_ID_TRANSACTIONAL_MIN &&
+		    txn_block_of(all->ids[i]->session_cnt) == block)
+			return true;
+	for (size_t pos = 0; pos < all->old_blocks.len; pos += sizeof(uint32_t))
+		if (le32_load(all->old_blocks.data + pos) == block)
 			return true;
 	return false;
 }
 
 /* The search starts at a random block, so that an id that was removed and created again does not
- * repeat its numbers. The next session persists the choice. */
+ * repeat its numbers. A shard takes only the blocks that leave its number as the remainder. The
+ * next session persists the choice. */
 int txn_reserve_block(struct transactions *all, struct txn_id *id)
 {
-	const uint64_t block_cnt = PRODUCER_ID_TRANSACTIONAL_MIN >> PRODUCER_ID_BLOCK_BITS;
+	const uint32_t stride = all->shards->cnt;
+	const uint32_t cnt = (PRODUCER_ID_TRANSACTIONAL_MIN >> PRODUCER_ID_BLOCK_BITS) / stride;
 	uint64_t idx;
+	uint32_t block;
 	int r;
 
 	if (id->session_cnt >= PRODUCER_ID_TRANSACTIONAL_MIN)
@@ -538,9 +564,11 @@ int txn_reserve_block(struct transactions *all, struct txn_id *id)
 	r = disk_random(all->host->disk, &idx, sizeof(idx));
 	if (r)
 		return r;
-	while (is_block_taken(all, block_cnt + idx % block_cnt))
-		idx++;
-	id->session_cnt = (block_cnt + idx % block_cnt) << PRODUCER_ID_BLOCK_BITS;
+	do
+		block = (uint32_t)(idx++ % cnt) * stride + all->shard;
+	while (is_block_taken(all, block));
+	id->session_cnt =
+		PRODUCER_ID_TRANSACTIONAL_MIN + ((uint64_t)block << PRODUCER_ID_BLOCK_BITS);
 	id->new_end = 0;
 	return 0;
 }
@@ -549,7 +577,7 @@ static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
 {
 	struct txn_session *s = txn_session_of(t);
 
-	return s->id ? txn_reserve_block(transactions_of(ctx), s->id) : check_session(s, why);
+	return s->id ? txn_reserve_block(txn_shard_of(t), s->id) : check_session(s, why);
 }
 
 /* Aborts a transaction that its client has not ended. The client gets err until its next begin. */
@@ -563,7 +591,7 @@ static void force_abort(struct transactions *all, struct txn_session *s, int err
 static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller *c, bool by_other,
 		    struct be_why *why)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = t->session ? txn_session_of(t) : txn_id_of(t)->session;
 
 	if (t->session && !s->id)
@@ -581,8 +609,8 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 		txn_drop(all, s);
 		return 0;
 	}
-	snprintf(s->why, sizeof(s->why), "process %d of user %u aborted the transaction", c->tgid,
-		 c->uid);
+	snprintf(s->why, sizeof(s->why), "process %d of user %u aborted the transaction",
+		 c->tgid % SESSION_FOREIGN, c->uid);
 	force_abort(all, s, -EINVAL);
 	return 0;
 }
@@ -590,12 +618,12 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 void transactions_backend(struct transaction_backend *ret)
 {
 	ret->find = find;
-	ret->by_serial = by_serial;
-	ret->next = next;
+	ret->by_serial = txn_by_serial;
+	ret->next = next_id;
 	ret->unref = txn_unref;
 	ret->create = create;
 	ret->delete = remove_id;
-	ret->sync = sync_ids;
+	ret->sync = sync_id;
 	ret->open = open_file;
 	ret->resume = resume_session;
 	ret->wait = wait_for_commit;
@@ -639,13 +667,10 @@ static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
 }
 
-int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
+int64_t txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t due_ms = INT64_MAX;
+	int64_t due_ms = txn_kafka_step(all, mono_ms);
 
-	if (!all)
-		return due_ms;
-	due_ms = txn_kafka_step(all, mono_ms);
 	if (all->id_cnt && mono_ms >= all->expiry_ms)
 		expire(all, now_ms, mono_ms);
 	if (all->id_cnt)
@@ -678,14 +703,15 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 	txn_kafka_step(all, all->host->mono_us / 1000);
 }
 
-int transactions_open(struct host *host, struct transactions **ret, char *sentence)
+struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 {
 	struct transactions *all = calloc(1, sizeof(*all));
-	int r;
 
 	if (!all)
-		return -ENOMEM;
-	all->host = host;
+		return NULL;
+	all->host = shards->host;
+	all->shards = shards;
+	all->shard = shard;
 	all->synced.done = on_synced;
 	list_init(&all->open);
 	list_init(&all->intents);
@@ -696,13 +722,8 @@ int transactions_open(struct host *host, struct transactions **ret, char *senten
 	txn_kafka_init(&all->kafka);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);
-	all->is_away = host->cluster;
-	r = host->cluster ? 0 : txn_load(all, sentence);
-	if (r)
-		transactions_free(all);
-	else
-		*ret = all;
-	return r;
+	all->is_away = all->host->cluster;
+	return all;
 }
 
 void txn_clear(struct transactions *all)
@@ -717,10 +738,8 @@ void txn_clear(struct transactions *all)
 	}
 }
 
-void transactions_free(struct transactions *all)
+void txn_free(struct transactions *all)
 {
-	if (!all)
-		return;
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
 		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
 	LIST_FOREACH_SAFE(pos, tmp, &all->waiters)
@@ -731,6 +750,7 @@ void transactions_free(struct transactions *all)
 	serials_fini(&all->serials);
 	buf_fini(&all->waiting);
 	buf_fini(&all->scratch);
+	buf_fini(&all->old_blocks);
 	free(all->slots);
 	free(all->ids);
 	free(all);

@@ -14,8 +14,9 @@
  *
  * Kafka producers share the ids, but their transactions are durable (transactions_kafka.h).
  *
- * In a cluster, the leader of partition 0 of __consumer_offsets coordinates all transactions
- * (transactions_owner.c).
+ * The ids are divided into *shards*, like the groups. Until a cluster spreads its coordinators
+ * (transactions_switch.c), there is one shard. The leader of a shard's partition of
+ * __consumer_offsets coordinates it (transactions_owner.c).
  */
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_H
 #define TOPICFS_DAEMON_TRANSACTIONS_H
@@ -24,36 +25,42 @@
 #include "fusefs/backend_transactions.h"
 
 struct hold_message;
-struct transactions;
+struct transactions; /* one shard */
+struct txn_shards;
 
 /* Loads the transactional ids and completes interrupted commits. Blocks. On failure, `sentence`
  * (SENTENCE_MAX bytes) holds the message. */
-MUST_CHECK int transactions_open(struct host *host, struct transactions **ret, char *sentence);
-/* This function and those below accept a NULL `all`. */
-void transactions_free(struct transactions *all);
+MUST_CHECK int transactions_open(struct host *host, struct txn_shards **ret, char *sentence);
+/* This function and those below accept NULL `shards`. */
+void transactions_free(struct txn_shards *shards);
 /* Call before handling the store's completed requests, because one of them may delete records. */
-void transactions_step(struct transactions *all);
+void transactions_step(struct txn_shards *shards);
+
+uint32_t transactions_shard_of(const struct host *host, const char *name);
+/* A shard, by its number or by one of its ids. NULL if this broker has never coordinated it. */
+struct transactions *transactions_at(const struct txn_shards *shards, uint32_t shard);
+struct transactions *transactions_for(const struct host *host, const char *name);
 
 /* ---- In a cluster ---- */
 
-/* Call when this broker becomes the group coordinator. Loads the previous coordinator's state and
+/* Call when this broker has loaded a shard's groups. Loads the previous coordinator's state and
  * commits the offsets of its unfinished commits. Blocks. On failure, including -EAGAIN, `sentence`
- * holds the message and this broker does not coordinate transactions. */
-MUST_CHECK int transactions_take_over(struct transactions *all, char *sentence);
+ * holds the message and this broker does not coordinate the shard. */
+MUST_CHECK int transactions_take_over(struct txn_shards *shards, uint32_t shard, char *sentence);
 /* Gives up the coordinator role. Aborts all open transactions. Waiting requests are retried on the
  * new coordinator. */
-void transactions_give_up(struct transactions *all);
-/* Handles a message from a group's coordinator. `all` must not be NULL. */
-void transactions_on_hold(struct transactions *all, uint32_t node, const struct hold_message *m);
+void transactions_give_up(struct txn_shards *shards, uint32_t shard);
+/* Handles a message from a group's coordinator. `shards` must not be NULL. */
+void transactions_on_hold(struct txn_shards *shards, uint32_t node, const struct hold_message *m);
 /* Continues the commits and requests that wait for replication. */
-void transactions_look(struct transactions *all);
+void transactions_look(struct txn_shards *shards);
 /* Does the work that is due and returns the time of the next call. mono_ms is the monotonic clock.
  * now_ms is the wall clock, which decides expiry. */
-int64_t transactions_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms);
+int64_t transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms);
 /* When transactions_tick() is due because of the Kafka requests since its last call. */
-int64_t transactions_deadline(const struct transactions *all);
-/* Appends the transaction metrics, if any transactional id exists. */
-void transactions_metrics(const struct transactions *all, struct buf *out);
+int64_t transactions_deadline(const struct txn_shards *shards);
+/* Appends the transaction metrics, if this broker coordinates any transactional id. */
+void transactions_metrics(const struct txn_shards *shards, struct buf *out);
 /* Fills in the mount's table of transaction operations. */
 void transactions_backend(struct transaction_backend *ret);
 

@@ -1,11 +1,10 @@
 /*
- * Buffers the records and offsets of open transactions, and renders `state` and the metrics.
+ * Buffers the records and offsets of open transactions, and renders `state`.
  */
 #include "daemon/transactions/transactions_impl.h"
 
+#include "fusefs/session.h"
 #include "record/json_text.h"
-
-#include "base/metrics.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -51,7 +50,7 @@ static struct txn_part *part_for(struct txn_session *s, struct be_partition *p)
 static int check_room(const struct transactions *all, const struct txn_session *s, size_t more,
 		      struct be_why *why)
 {
-	if (all->bytes + more > (uint64_t)all->host->options->config.transaction_bytes) {
+	if (all->shards->bytes + more > (uint64_t)all->host->options->config.transaction_bytes) {
 		snprintf(why->text, sizeof(why->text),
 			 "uncommitted data exceeds transaction.buffer.bytes, %lld",
 			 (long long)all->host->options->config.transaction_bytes);
@@ -72,7 +71,7 @@ static int room(void *ctx, struct be_transaction *t, const struct record *recs, 
 
 	for (uint32_t i = 0; i < cnt; i++)
 		more += txn_record_len(&recs[i]);
-	return check_room(transactions_of(ctx), txn_session_of(t), more, why);
+	return check_room(txn_shard_of(t), txn_session_of(t), more, why);
 }
 
 /* Accounts for the growth of b past old_len. Undoes the growth if it exceeds a limit. */
@@ -91,7 +90,7 @@ static int grown(struct transactions *all, struct txn_session *s, struct txn_par
 			txn_part_free(all, part);
 		return r;
 	}
-	all->bytes += more;
+	all->shards->bytes += more;
 	s->be.bytes += more;
 	s->id->be.bytes = s->be.bytes;
 	return 0;
@@ -155,7 +154,7 @@ static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
 	if (!r)
 		r = part_check(p, why);
 	if (!r && n->producer >= 0)
-		r = check_sequence(transactions_of(ctx), s, &b, &sequence, why);
+		r = check_sequence(txn_shard_of(t), s, &b, &sequence, why);
 	if (r)
 		return r == -EALREADY ? 0 : r;
 	part = part_for(s, p);
@@ -165,7 +164,7 @@ static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
 	for (uint32_t i = 0; recs && i < cnt; i++)
 		txn_record_put(&part->value, &recs[i]);
 	txn_lines_put(&part->value, iov, iov_cnt);
-	r = grown(transactions_of(ctx), s, part, &part->value, old_len, why);
+	r = grown(txn_shard_of(t), s, part, &part->value, old_len, why);
 	if (r)
 		return r;
 	part->cnt += cnt;
@@ -231,7 +230,7 @@ static int check_remotely(struct transactions *all, struct txn_session *s, const
 			txn_hold_free(h);
 		return r;
 	}
-	r = txn_hold_begin(all, g, &m, NULL, &h);
+	r = txn_hold_begin(all, s->id->be.name, g, &m, NULL, &h);
 	if (r)
 		return r;
 	list_put(&s->checks, &h->of_owner);
@@ -241,7 +240,7 @@ static int check_remotely(struct transactions *all, struct txn_session *s, const
 static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, const char *text,
 		       size_t len, struct be_why *why)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = txn_session_of(t);
 	struct txn_part *part;
 	uint32_t cnt = 0;
@@ -324,7 +323,7 @@ static int put_text(void *ctx, struct be_transaction *t, struct buf *out)
 	buf_printf(out, "{\"id\":\"%.*s\"", (int)strcspn(t->name, "@"), t->name);
 	if (s)
 		buf_printf(out, ",\"session\":%llu,\"process\":%d",
-			   (unsigned long long)s->be.session, s->be.tgid);
+			   (unsigned long long)s->be.session, s->be.tgid % SESSION_FOREIGN);
 	buf_printf(out, ",\"state\":\"%s\"", states[state]);
 	if (id && id->committed && !id->commit_cnt)
 		buf_printf(out, ",\"committed\":%llu", (unsigned long long)id->committed);
@@ -345,25 +344,4 @@ void txn_buffer_backend(struct transaction_backend *ret)
 	ret->append_lines = append_lines;
 	ret->offsets = put_offsets;
 	ret->text = put_text;
-}
-
-void transactions_metrics(const struct transactions *all, struct buf *out)
-{
-	uint64_t open = 0;
-
-	if (!all || !all->id_cnt)
-		return;
-	LIST_FOREACH(pos, &all->open)
-		open++;
-	LIST_FOREACH(pos, &all->kafka.open)
-		open++;
-	metrics_number(out, "topicfs_transactions_open", "gauge", "", "Open transactions.", open);
-	metrics_number(out, "topicfs_transaction_buffer_bytes", "gauge", "bytes",
-		       "Uncommitted data buffered by open transactions.", all->bytes);
-	metrics_number(out, "topicfs_transaction_staged_bytes", "gauge", "bytes",
-		       "Data of Kafka transactions that is staged on disk.", all->kafka.bytes);
-	metrics_number(out, "topicfs_transactions_committed", "counter", "",
-		       "Transactions that were committed.", all->commits);
-	metrics_number(out, "topicfs_transactions_dropped", "counter", "",
-		       "Transactions that were aborted for any reason.", all->drops);
 }

@@ -26,7 +26,7 @@ int txn_home(struct transactions *all, struct be_partition **ret)
 
 	if (!t)
 		return -ENOENT;
-	*ret = t->parts[0];
+	*ret = t->parts[all->shard];
 	/* A former coordinator must not write. */
 	if (all->host->cluster && (all->is_away || !part_is_led(*ret)))
 		return -EHOSTUNREACH;
@@ -35,11 +35,12 @@ int txn_home(struct transactions *all, struct be_partition **ret)
 
 /* ---- Validation ---- */
 
-static int prepare_hold(struct transactions *all, struct txn_part *p, struct be_why *why)
+static int prepare_hold(struct transactions *all, const char *name, struct txn_part *p,
+			struct be_why *why)
 {
 	struct hold_message m = { .op = HOLD_LINES,
 				  .data = { (const char *)p->lines.data, p->lines.len } };
-	int r = p->hold ? 0 : txn_hold_begin(all, p->group, &m, NULL, &p->hold);
+	int r = p->hold ? 0 : txn_hold_begin(all, name, p->group, &m, NULL, &p->hold);
 
 	if (!r)
 		r = txn_hold_result(p->hold, why);
@@ -65,12 +66,13 @@ static int release_holds(struct txn_session *s, int r)
 	return r;
 }
 
-static int prepare_part(struct transactions *all, struct txn_part *p, struct be_why *why)
+static int prepare_part(struct transactions *all, const char *name, struct txn_part *p,
+			struct be_why *why)
 {
 	struct txn_head h = { .kind = TXN_OFFSETS };
 
 	if (p->kind == TXN_OFFSETS && transactions_use_holds(all))
-		return prepare_hold(all, p, why);
+		return prepare_hold(all, name, p, why);
 	if (p->kind == TXN_OFFSETS) {
 		memcpy(h.id, p->group->id, 16);
 		buf_reset(&p->value);
@@ -108,7 +110,7 @@ static int check_room(struct transactions *all, const struct txn_session *s, str
 
 int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, struct be_why *why)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
 	struct be_commit c = { .session = t->session, .turn = t->turn };
 	const struct txn_part *only = NULL;
@@ -120,7 +122,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 	LIST_FOREACH(pos, &s->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
-		r = txn_await_records(all, s, prepare_part(all, p, why));
+		r = txn_await_records(all, s, prepare_part(all, s->id->be.name, p, why));
 		if (r)
 			return release_holds(s, r);
 		has_records |= p->kind == TXN_RECORDS;
@@ -648,7 +650,7 @@ static int set_heads(struct transactions *all, struct txn_session *s, const stru
 int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 	       struct completion *token, struct be_why *why)
 {
-	struct transactions *all = transactions_of(ctx);
+	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
 	int r;
 
@@ -672,10 +674,9 @@ int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 
 /* ---- Removing finished intents ---- */
 
-void transactions_step(struct transactions *all)
+void txn_remove_stable(struct transactions *all)
 {
-	if (!all || all->host->cluster || list_is_empty(&all->intents) ||
-	    !store_is_raising(all->host->store))
+	if (list_is_empty(&all->intents) || !store_is_raising(all->host->store))
 		return;
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);

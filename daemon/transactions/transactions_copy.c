@@ -277,7 +277,9 @@ static int search(struct txn_lane *l, int64_t *budget)
 /* Appends a batch's entries to st->chunk. Fails with -EBADMSG if the log has something else. */
 static int read_batch(struct txn_stage *st, const struct staged_batch *sb)
 {
-	struct be_partition *log = txn_data_log(st->all);
+	uint32_t partition = sb->is_home ? 0 : data_partition(sb->at);
+	struct be_partition *log = txn_data_log(st->all, partition);
+	int64_t at = sb->at - data_base(partition);
 	struct stage_record staged;
 	const struct record *rec;
 	const struct batch *b;
@@ -285,11 +287,11 @@ static int read_batch(struct txn_stage *st, const struct staged_batch *sb)
 	int r = sb->is_home ? txn_home(st->all, &log) : log ? part_open_now(log, &why) : -EBADMSG;
 
 	if (!r)
-		r = part_batch(log, sb->at, &b);
+		r = part_batch(log, at, &b);
 	if (r)
 		return r;
 	rec = &b->recs[0];
-	if (rec->offset != sb->at || rec->value_len == RECORD_NULL)
+	if (rec->offset != at || rec->value_len == RECORD_NULL)
 		return -EBADMSG;
 	staged = (struct stage_record){ .entries = rec->value, .len = rec->value_len };
 	if (sb->is_home && stage_record_decode(rec->value, rec->value_len, &staged))
@@ -305,7 +307,8 @@ static int read_batch(struct txn_stage *st, const struct staged_batch *sb)
  * replica repairs, or the loss of acknowledged records on all replicas. */
 static bool is_lost(struct txn_stage *st, int err)
 {
-	const struct be_partition *data = txn_data_log(st->all);
+	const struct be_partition *data = txn_data_log(
+		st->all, st->data_end ? data_partition(st->data_from) : st->all->shard);
 
 	if (err != -EBADMSG && err != -EIO && err != -ESTALE && err != -ENODATA)
 		return false;

@@ -1,6 +1,5 @@
 /*
- * The transaction coordinator's side of holds (daemon/coordinator/hold_message.h), and the switch
- * that spreads the groups over the brokers.
+ * The transaction coordinator's side of holds (daemon/coordinator/hold_message.h).
  *
  *   ASKING --> HELD --> COMMITTING --> OVER
  *      +---------+---- an error -------^
@@ -10,8 +9,6 @@
  */
 #include "daemon/transactions/transactions_stage.h"
 
-#include "base/log.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,9 +16,8 @@
 /* The shortest and longest delay before a request is sent again. */
 #define RESEND_MIN_MS 50
 #define RESEND_MAX_MS 1000
-/* How often to look for a group's coordinator, and to propose the switch again. */
+/* How often to look for a group's coordinator. */
 #define POLL_MS 20
-#define PROPOSE_MS 1000
 
 /* An answer to HOLD_ASK. It waits until the end of the transaction is durable. */
 struct txn_abort {
@@ -62,11 +58,12 @@ void txn_hold_free(struct txn_hold *h)
 	free(h);
 }
 
-int txn_hold_begin(struct transactions *all, const struct be_group *g, struct hold_message *m,
-		   struct completion *token, struct txn_hold **ret)
+int txn_hold_begin(struct transactions *all, const char *name, const struct be_group *g,
+		   struct hold_message *m, struct completion *token, struct txn_hold **ret)
 {
 	struct be_partition *home;
 	struct txn_hold *h;
+	uint32_t shard;
 	int r = txn_home(all, &home);
 
 	if (r)
@@ -74,7 +71,10 @@ int txn_hold_begin(struct transactions *all, const struct be_group *g, struct ho
 	h = hold_new(all, g->id);
 	if (!h)
 		return -ENOMEM;
-	h->token = m->token = (uint64_t)part_epoch(home) << HOLD_SERIAL_BITS | ++all->hold_serial;
+	/* Before the spread, this broker also leads the partition of the id's future shard. */
+	shard = txn_final_shard(all->host, name);
+	h->token = m->token = hold_token(part_epoch(home->topic->parts[shard]), shard,
+					 ++all->shards->hold_serial);
 	h->waiter = token;
 	memcpy(m->group_id, g->id, 16);
 	hold_message_encode(m, &h->request);
@@ -112,7 +112,7 @@ int txn_hold_load(struct transactions *all, const uint8_t group_id[16], struct c
 	h->instance = (int64_t)cur_get_le64(c);
 	h->cnt = cur_get_le32(c);
 	h->state = TXN_HOLD_HELD;
-	h->is_recorded = all->uses_holds = true;
+	h->is_recorded = true;
 	if (c->err) {
 		txn_hold_free(h);
 		return -EBADMSG;
@@ -204,10 +204,13 @@ static void abort_free(struct txn_abort *a)
 /* A token of a later epoch belongs to a coordinator that has replaced this one. */
 static void schedule_abort(struct transactions *all, uint32_t node, const struct hold_message *m)
 {
+	uint32_t shard = hold_shard(m->token);
 	struct be_partition *home;
 	struct txn_abort *a;
 
-	if (txn_home(all, &home) || m->token >> HOLD_SERIAL_BITS > (uint64_t)part_epoch(home))
+	if (txn_home(all, &home) || shard >= home->topic->part_cnt ||
+	    !part_is_led(home->topic->parts[shard]) ||
+	    hold_is_after(m->token, part_epoch(home->topic->parts[shard])))
 		return;
 	LIST_FOREACH(pos, &all->aborts)
 		if (LIST_ENTRY(pos, struct txn_abort, link)->m.token == m->token)
@@ -222,7 +225,7 @@ static void schedule_abort(struct transactions *all, uint32_t node, const struct
 	list_put(&all->aborts, &a->link);
 }
 
-void transactions_on_hold(struct transactions *all, uint32_t node, const struct hold_message *m)
+void txn_on_hold(struct transactions *all, uint32_t node, const struct hold_message *m)
 {
 	struct txn_hold *h = NULL;
 
@@ -255,70 +258,7 @@ void txn_holds_clear(struct transactions *all, bool is_shutdown)
 			h->waiter = NULL;
 		end_hold(all, h, -EHOSTUNREACH, word_of("the transaction coordinator has moved"));
 	}
-	all->drained_end = 0;
 	all->holds_due_ms = INT64_MAX;
-}
-
-/* ---- The switch ---- */
-
-static bool stages_have_direct_offsets(const struct list *stages)
-{
-	LIST_FOREACH(pos, stages) {
-		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
-		for (uint32_t i = 0; i < st->lane_cnt; i++)
-			if (st->lanes[i]->offsets.cnt)
-				return true;
-	}
-	return false;
-}
-
-/* Whether a transaction has offsets without a hold. They need all groups on this broker. */
-static bool has_direct_offsets(const struct transactions *all)
-{
-	LIST_FOREACH(at, &all->intents) {
-		LIST_FOREACH(pos, &LIST_ENTRY(at, struct txn_intent, link)->parts) {
-			const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
-			if (p->kind == TXN_OFFSETS && !p->hold)
-				return true;
-		}
-	}
-	return stages_have_direct_offsets(&all->kafka.open) ||
-	       stages_have_direct_offsets(&all->kafka.commits) ||
-	       stages_have_direct_offsets(&all->kafka.copied);
-}
-
-bool transactions_use_holds(const struct transactions *all)
-{
-	return all->uses_holds ||
-	       (all->host->cluster && metadata_is_spread(metalog_state(all->host->meta)));
-}
-
-/* The command names this coordinator's epoch. It is void after a failover, because the next
- * coordinator may have accepted offsets without a hold. */
-static void spread(struct transactions *all, struct be_partition *home)
-{
-	struct host *host = all->host;
-	struct metadata_cmd cmd;
-
-	if (metadata_is_spread(metalog_state(host->meta)) || now_of(all) < all->spread_ms)
-		return;
-	all->spread_ms = now_of(all) + POLL_MS;
-	all->uses_holds = all->uses_holds || coordinator_wants_spread(host->groups);
-	if (!all->uses_holds || has_direct_offsets(all))
-		return;
-	if (!all->drained_end)
-		all->drained_end = part_written(home);
-	if (!part_sync_copies(home, all->drained_end))
-		return;
-	all->spread_ms = now_of(all) + PROPOSE_MS;
-	cmd = (struct metadata_cmd){ .kind = METADATA_SPREAD,
-				     .node = host->options->node,
-				     .version = (uint32_t)part_epoch(home) };
-	memcpy(cmd.topic_id, home->topic->id, 16);
-	if (host_propose(host, &cmd, NULL, NULL) == -EINPROGRESS)
-		LOG_AT(LOG_INFO, "groups", 0, "spreading the groups over the brokers");
 }
 
 void txn_holds_step(struct transactions *all, struct be_partition *home)
@@ -334,5 +274,4 @@ void txn_holds_step(struct transactions *all, struct be_partition *home)
 		hold_message_send(all->host, a->node, &a->m);
 		abort_free(a);
 	}
-	spread(all, home);
 }

@@ -20,8 +20,8 @@
  * `from`. A HELD part stands for offsets that the group's coordinator holds. Its only entry is u64
  * token, i64 instance, u32 number of offsets.
  *
- * In a cluster, the records are in partition 0 of __consumer_offsets, whose leader is the group
- * coordinator, and 8 (GROUP_KEY_OTHER) is added to their types.
+ * In a cluster, the records are in the shard's partition of __consumer_offsets, and 8
+ * (GROUP_KEY_OTHER) is added to their types.
  *
  * transactions_stage.h has the records of Kafka producers.
  */
@@ -129,8 +129,9 @@ enum txn_state { TXN_NONE, TXN_OPEN, TXN_COMMITTING };
 
 struct txn_session {
 	struct be_transaction be; /* first member; the mount points here */
-	struct txn_id *id;	  /* NULL: the session has ended */
-	struct list link;	  /* in all->open while a transaction is open */
+	struct transactions *all;
+	struct txn_id *id; /* NULL: the session has ended */
+	struct list link;  /* in all->open while a transaction is open */
 	enum txn_state state;
 	int64_t deadline_ms, timeout_ms;
 	struct list parts;
@@ -139,6 +140,7 @@ struct txn_session {
 	int64_t late_ms;
 	struct txn_sequences sequences;
 	bool has_lost_sequences; /* it ran transactions under another broker process */
+	bool delays_switch;	 /* its transaction began before the spread was requested */
 	/* Why the transaction was aborted. Reported until the next begin. */
 	int err;
 	char why[200];
@@ -146,6 +148,8 @@ struct txn_session {
 
 struct txn_id {
 	struct be_transaction be; /* first */
+	struct transactions *all;
+	int64_t loaded_at; /* the offset of the record that it was loaded from */
 	/* The newest session, through the files or of a Kafka producer. At most one is set. */
 	struct txn_session *session;
 	struct txn_producer *producer; /* owned */
@@ -187,9 +191,10 @@ struct txn_intent {
 	int64_t since_ms; /* monotonic; when the wait for the commit began */
 	bool is_durable;  /* synced, in a cluster on all in-sync replicas: cannot be undone */
 	/* In a cluster: */
-	int64_t end;	  /* the offset after the intent's records */
-	unsigned pending; /* appends in flight */
-	bool is_gone;	  /* another coordinator has taken over the commit */
+	int64_t end;	   /* the offset after the intent's records */
+	int64_t loaded_at; /* the offset of its head, if it was loaded */
+	unsigned pending;  /* appends in flight */
+	bool is_gone;	   /* another coordinator has taken over the commit */
 };
 
 /* In a cluster: a request that completes when the log is durable up to `end`. */
@@ -206,7 +211,6 @@ struct txn_kafka {
 	 * the coordinator that still have appends in flight. */
 	struct list open, commits, copied, discarded, abandoned;
 	struct list uploads;
-	uint64_t bytes, memory;
 	int64_t timeout_ms, retire_ms, trim_ms; /* monotonic; when these jobs are due */
 	int64_t due_ms;				/* the earliest of all jobs */
 	bool may_trim, is_trimming;
@@ -217,8 +221,28 @@ struct txn_kafka {
 	int64_t corrupt_end;
 };
 
+/* The progress of transactions_switch.c on the broker that makes the switch. */
+struct txn_switch {
+	enum { SWITCH_NONE, SWITCH_PAUSED, SWITCH_COPIED, SWITCH_PROPOSED } step;
+	int64_t term;		  /* of the tenure that was paused */
+	int64_t since_ms, due_ms; /* monotonic */
+};
+
+struct txn_shards {
+	struct host *host;
+	struct transactions **v; /* owned; by number; all but the first may be NULL */
+	uint32_t cnt;
+	uint64_t bytes;			      /* buffered by open transactions */
+	uint64_t staged_bytes, staged_memory; /* of Kafka transactions */
+	uint64_t commits, drops;
+	uint32_t hold_serial;
+	struct txn_switch change;
+};
+
 struct transactions {
 	struct host *host;
+	struct txn_shards *shards;
+	uint32_t shard;
 	struct completion synced; /* for syncs that belong to no intent; wakes `waiting` */
 	struct txn_id **ids;	  /* owned; sorted by name */
 	uint32_t id_cnt, id_cap;
@@ -227,8 +251,6 @@ struct transactions {
 	struct list intents;
 	uint64_t *slots; /* owned; a bitmap of the slots in use */
 	uint32_t slot_words;
-	uint64_t bytes; /* buffered by open transactions */
-	uint64_t commits, drops;
 	int64_t expiry_ms;  /* monotonic; the next expiry scan; 0: none has run yet */
 	struct buf waiting; /* tokens (u64) of requests that wait for a commit */
 	struct buf scratch;
@@ -238,17 +260,11 @@ struct transactions {
 	struct list waiters; /* struct txn_waiter: requests that wait for replication */
 	int64_t wake_ms;     /* monotonic; when the requests in `waiting` are retried */
 	/* transactions_holds.c */
-	bool uses_holds; /* although the groups may not be spread yet */
 	struct list holds, aborts;
-	uint64_t hold_serial;
-	int64_t holds_due_ms, spread_ms; /* monotonic */
-	int64_t drained_end; /* from this offset on, the log has no offsets without a hold */
+	int64_t holds_due_ms; /* monotonic */
+	/* u32: the blocks of this shard's range that ids of any shard took before the spread. */
+	struct buf old_blocks;
 };
-
-static inline struct transactions *transactions_of(void *ctx)
-{
-	return ((struct host *)ctx)->transactions;
-}
 
 static inline struct txn_id *txn_id_of(struct be_transaction *t)
 {
@@ -259,6 +275,17 @@ static inline struct txn_session *txn_session_of(struct be_transaction *t)
 {
 	PRE(t->session);
 	return CONTAINER_OF(t, struct txn_session, be);
+}
+
+static inline struct transactions *txn_shard_of(struct be_transaction *t)
+{
+	return t->session ? txn_session_of(t)->all : txn_id_of(t)->all;
+}
+
+/* The block of a transactional producer id, counted from the first one. */
+static inline uint32_t txn_block_of(uint64_t producer)
+{
+	return (uint32_t)((producer - PRODUCER_ID_TRANSACTIONAL_MIN) >> PRODUCER_ID_BLOCK_BITS);
 }
 
 /* Whether that session of the id belongs to a Kafka producer. */
@@ -280,7 +307,26 @@ static inline bool txn_persists_outcome(const struct transactions *all, const st
 	return all->host->cluster || txn_is_kafka(id, session);
 }
 
+/* transactions_shards.c */
+/* The id's shard after the spread. Only in a cluster. */
+uint32_t txn_final_shard(struct host *host, const char *name);
+struct be_transaction *txn_by_serial(void *ctx, uint64_t serial);
+
+/* transactions_switch.c */
+void txn_switch_step(struct txn_shards *shards);
+int64_t txn_switch_due(const struct txn_shards *shards);
+MUST_CHECK int txn_load_base(struct transactions *all, const struct record *rec);
+/* Call after txn_read(). Removes the records that were copied to other shards. */
+MUST_CHECK int txn_drop_moved(struct transactions *all);
+
 /* transactions.c */
+/* Returns NULL if out of memory. */
+struct transactions *txn_new(struct txn_shards *shards, uint32_t shard);
+void txn_free(struct transactions *all);
+/* As transactions_tick(). */
+int64_t txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms);
+/* Writes the id's tombstone and frees the id. */
+MUST_CHECK int txn_remove_id(struct transactions *all, struct txn_id *id);
 struct txn_id *txn_find(const struct transactions *all, const char *name);
 /* Adds an id that does not exist yet. Returns NULL if out of memory. */
 struct txn_id *txn_add(struct transactions *all, const char *name);
@@ -302,7 +348,7 @@ void txn_wake(struct transactions *all);
 /* Removes all ids and sessions from memory. */
 void txn_clear(struct transactions *all);
 
-/* transactions_buffer.c: writes, `state` and metrics */
+/* transactions_buffer.c: writes and `state` */
 void txn_buffer_backend(struct transaction_backend *ret);
 /* One element of "participants". */
 void txn_put_part_text(const struct be_partition *p, uint32_t cnt, struct buf *out);
@@ -341,6 +387,8 @@ void txn_intent_free(struct transactions *all, struct txn_intent *i);
 uint32_t txn_free_slot(const struct transactions *all);
 MUST_CHECK int txn_take_slot(struct transactions *all, uint32_t slot);
 void txn_put_slot(struct transactions *all, uint32_t slot);
+/* As transactions_step(). */
+void txn_remove_stable(struct transactions *all);
 /* Retries failed appends, and removes the intents whose parts are all durable. */
 void txn_remove_done(struct transactions *all, int64_t mono_ms);
 /* Sets *ret to whether the log has or once had the batch. Fails with -EIO or another errno. */
@@ -356,10 +404,19 @@ MUST_CHECK int txn_write_id(struct transactions *all, struct txn_id *id, bool is
 MUST_CHECK int txn_write_id_with(struct transactions *all, struct txn_id *id,
 				 const struct record *more);
 MUST_CHECK int txn_load(struct transactions *all, char *sentence);
+typedef int txn_visit_fn(void *ctx, const struct txn_key *k, const struct record *rec);
+/* Visits the transaction records of a log. Sets *ret_corrupt_end after a corrupt range. */
+MUST_CHECK int txn_scan(const struct transactions *all, struct be_partition *home,
+			txn_visit_fn *visit, void *ctx, int64_t *ret_corrupt_end);
+struct txn_intent *txn_find_intent(const struct transactions *all, uint32_t slot);
 /* Loads the ids and intents from the log. */
 MUST_CHECK int txn_read(struct transactions *all, struct be_partition *home);
 
 /* transactions_owner.c */
+/* As their namesakes in transactions.h, for one shard. txn_give_up() accepts NULL. */
+MUST_CHECK int txn_take_over(struct transactions *all);
+void txn_give_up(struct transactions *all);
+void txn_look(struct transactions *all);
 /* Maps the result r of coordinator_check_offsets(). If the offsets refer to records that are not
  * visible here yet, returns -EINPROGRESS for up to request.timeout.ms, and then -EINVAL. */
 MUST_CHECK int txn_await_records(const struct transactions *all, struct txn_session *s, int r);
@@ -376,7 +433,7 @@ MUST_CHECK int txn_new_session(struct transactions *all, struct txn_id *id);
 
 /* transactions_holds.c */
 /* Sends m, with the group and a new token. Completes `token`, if any, when there is a result. */
-MUST_CHECK int txn_hold_begin(struct transactions *all, const struct be_group *g,
+MUST_CHECK int txn_hold_begin(struct transactions *all, const char *name, const struct be_group *g,
 			      struct hold_message *m, struct completion *token,
 			      struct txn_hold **ret);
 /* Returns -EINPROGRESS until the group's coordinator has responded. */
@@ -387,6 +444,7 @@ MUST_CHECK int txn_hold_load(struct transactions *all, const uint8_t group_id[16
 			     struct txn_hold **ret);
 /* Call repeatedly once the commit is durable. Returns true when the offsets are durable too. */
 bool txn_hold_commit(struct transactions *all, struct txn_hold *h);
+void txn_on_hold(struct transactions *all, uint32_t node, const struct hold_message *m);
 void txn_holds_step(struct transactions *all, struct be_partition *home);
 /* Ends all holds here. Their owners still free them. */
 void txn_holds_clear(struct transactions *all, bool is_shutdown);
@@ -413,6 +471,8 @@ void txn_kafka_init(struct txn_kafka *k);
 MUST_CHECK int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end);
 MUST_CHECK int txn_load_stage(struct transactions *all, const struct txn_key *k,
 			      const struct record *rec);
+/* Whether the STAGE record at that offset is the one that was loaded for its key. */
+bool txn_is_loaded(const struct transactions *all, const struct txn_key *k, int64_t offset);
 /* Whether the loaded records include a decision to commit. */
 bool txn_kafka_has_decisions(const struct transactions *all);
 /* Call after txn_read(). */

@@ -88,12 +88,12 @@ int transactions_confirm(struct transactions *all, const char *name, const struc
 	return r ? r : txn_wait_durable(all, token);
 }
 
-static int create_data_topic(struct host *host, struct completion *token)
+static int create_data_topic(struct host *host, uint32_t partition_cnt, struct completion *token)
 {
 	struct metadata_cmd cmd = {
 		.kind = METADATA_CREATE_INTERNAL,
 		.name = TRANSACTION_DATA_TOPIC,
-		.partition_cnt = 1,
+		.partition_cnt = partition_cnt,
 		.uid = host->fs->uid,
 		.gid = host->fs->gid,
 		.mode = 0600,
@@ -117,7 +117,7 @@ int transactions_create_topics(struct transactions *all, struct completion *toke
 
 	if (!host->cluster && !host_topic_find(host, PRODUCERS_TOPIC))
 		return producers_create_topic(host->producers, token);
-	if (txn_data_log(all))
+	if (txn_data_log(all, 0))
 		return 0;
 	if (host->cluster && (host->ops->wire_version(host, &node) < TXN_KAFKA_WIRE_VERSION ||
 			      host->ops->mounts_version(host) < TXN_KAFKA_WIRE_VERSION)) {
@@ -126,7 +126,7 @@ int transactions_create_topics(struct transactions *all, struct completion *toke
 		       "mount has connected with this version");
 		return -EOPNOTSUPP;
 	}
-	return create_data_topic(host, token);
+	return create_data_topic(host, all->shards->cnt, token);
 }
 
 /* ---- Changes of the status ---- */
@@ -136,7 +136,7 @@ void txn_producer_free(struct txn_producer *p)
 	if (!p)
 		return;
 	if (p->stage) {
-		p->stage->all->drops++;
+		p->stage->all->shards->drops++;
 		stage_discard(p->stage);
 	}
 	txn_sequences_fini(&p->sequences);
@@ -207,8 +207,8 @@ int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn
 	txn_sequences_on_end(&p->sequences);
 	if (p->stage && !head)
 		stage_discard(p->stage);
-	all->commits += p->stage && s->phase == PHASE_COMMITTED;
-	all->drops += p->stage && s->phase != PHASE_COMMITTED;
+	all->shards->commits += p->stage && s->phase == PHASE_COMMITTED;
+	all->shards->drops += p->stage && s->phase != PHASE_COMMITTED;
 	p->stage = NULL;
 	id->be.bytes = 0;
 	return 0;
@@ -430,7 +430,7 @@ static int end_file_session(struct transactions *all, struct txn_id *id, const s
 static int commit(struct transactions *all, struct txn_id *id, struct completion *token)
 {
 	const struct txn_stage *st = id->producer->stage;
-	struct be_partition *data = txn_data_log(all);
+	struct be_partition *data = txn_data_log(all, 0);
 	struct be_why why;
 	int r = 0;
 
@@ -507,11 +507,6 @@ int64_t txn_kafka_step(struct transactions *all, int64_t mono_ms)
 	due_ms = stages_copy(all, mono_ms);
 	collect_ms = stages_collect(all, mono_ms);
 	return all->kafka.due_ms = MIN(MIN(due_ms, collect_ms), all->kafka.timeout_ms);
-}
-
-int64_t transactions_deadline(const struct transactions *all)
-{
-	return all ? MAX(all->kafka.due_ms, all->host->mono_us / 1000) : INT64_MAX;
 }
 
 /* ---- The text of `state` ---- */

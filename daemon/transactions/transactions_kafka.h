@@ -79,9 +79,9 @@ struct txn_hold;
 bool transactions_use_holds(const struct transactions *all);
 /* Asks the group's coordinator to hold the offsets in m. Returns -EINPROGRESS, and completes the
  * token when transactions_stage_hold() can be called. The caller owns *ret. */
-MUST_CHECK int transactions_hold_offsets(struct transactions *all, const struct be_group *g,
-					 struct hold_message *m, struct completion *token,
-					 struct txn_hold **ret);
+MUST_CHECK int transactions_hold_offsets(struct transactions *all, const struct txn_client *c,
+					 const struct be_group *g, struct hold_message *m,
+					 struct completion *token, struct txn_hold **ret);
 /* Adds the hold to the open transaction, and takes it on success. Fails with -ESRCH or -ESTALE as
  * coordinator_check_member() does. */
 MUST_CHECK int transactions_stage_hold(struct transactions *all, const struct txn_client *c,
@@ -115,8 +115,8 @@ struct txn_upload {
 	struct list link; /* in all->kafka.uploads while `all` is set */
 	struct completion stored, *token;
 	struct txn_moment began;
-	int64_t floor; /* the batch is stored at or after this offset of the data log */
-	int64_t at;    /* its offset there; -1: not known */
+	int64_t floor; /* the batch is stored at or after this data offset */
+	int64_t at;    /* its data offset; -1: not known */
 	uint64_t hash;
 	uint32_t len, ticket;
 	int err;

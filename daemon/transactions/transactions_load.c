@@ -107,6 +107,7 @@ static int load_id(struct transactions *all, const char *name, const struct reco
 	if (!id)
 		return -ENOMEM;
 	id->be.deleted = false;
+	id->loaded_at = rec->offset;
 	id->be.serial = cur_get_le64(&c);
 	last = cur_get_le64(&c);
 	all->serials.last = MAX(all->serials.last, last);
@@ -164,7 +165,7 @@ static int number_ids(struct transactions *all)
 
 /* ---- Intents ---- */
 
-static struct txn_intent *find_intent(const struct transactions *all, uint32_t slot)
+struct txn_intent *txn_find_intent(const struct transactions *all, uint32_t slot)
 {
 	LIST_FOREACH(pos, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
@@ -177,7 +178,7 @@ static struct txn_intent *find_intent(const struct transactions *all, uint32_t s
 
 static int load_head(struct transactions *all, uint32_t slot, const struct record *rec)
 {
-	struct txn_intent *i = find_intent(all, slot);
+	struct txn_intent *i = txn_find_intent(all, slot);
 	uint64_t session, turn;
 	struct txn_id *id;
 	struct cursor c;
@@ -202,6 +203,7 @@ static int load_head(struct transactions *all, uint32_t slot, const struct recor
 	}
 	i->all = all;
 	i->slot = slot;
+	i->loaded_at = rec->offset;
 	memcpy(i->name, cur_get(&c, len), len);
 	id = txn_find(all, i->name);
 	list_init(&i->parts);
@@ -215,7 +217,7 @@ static int load_head(struct transactions *all, uint32_t slot, const struct recor
 
 static int load_part(struct transactions *all, const struct txn_key *k, const struct record *rec)
 {
-	struct txn_intent *i = find_intent(all, k->slot);
+	struct txn_intent *i = txn_find_intent(all, k->slot);
 	struct txn_part *p;
 
 	if (!i)
@@ -239,7 +241,19 @@ static int load_part(struct transactions *all, const struct txn_key *k, const st
 	return buf_err(&p->value);
 }
 
-static int load_record(struct transactions *all, const struct record *rec)
+static int load_record(void *ctx, const struct txn_key *k, const struct record *rec)
+{
+	struct transactions *all = ctx;
+
+	if (k->type == TXN_KEY_ID)
+		return load_id(all, k->name, rec);
+	if (k->type == TXN_KEY_STAGE)
+		return txn_load_stage(all, k, rec);
+	return k->idx ? load_part(all, k, rec) : load_head(all, k->slot, rec);
+}
+
+static int visit_record(const struct transactions *all, const struct record *rec,
+			txn_visit_fn *visit, void *ctx)
 {
 	uint8_t key[TXN_KEY_MAX];
 	struct txn_key k;
@@ -253,15 +267,12 @@ static int load_record(struct transactions *all, const struct record *rec)
 	r = txn_key_decode(key, rec->key_len, &k);
 	if (r)
 		return r == -ENOENT ? 0 : r;
-	if (k.type == TXN_KEY_ID)
-		return load_id(all, k.name, rec);
-	if (k.type == TXN_KEY_STAGE)
-		return txn_load_stage(all, &k, rec);
-	return k.idx ? load_part(all, &k, rec) : load_head(all, k.slot, rec);
+	return visit(ctx, &k, rec);
 }
 
 /* Skips corrupt ranges silently, because producers_open() has already reported them. */
-static int load_all(struct transactions *all, struct be_partition *home)
+int txn_scan(const struct transactions *all, struct be_partition *home, txn_visit_fn *visit,
+	     void *ctx, int64_t *ret_corrupt_end)
 {
 	int64_t off = part_view(home)->start, from, next;
 	int r = 0;
@@ -274,12 +285,12 @@ static int load_all(struct transactions *all, struct be_partition *home)
 			return 0;
 		if (r == -EIO) {
 			r = part_pass_damage(home, off, &from, &next, &b);
-			off = all->kafka.corrupt_end = next;
+			off = *ret_corrupt_end = next;
 			continue;
 		}
 		for (uint32_t i = 0; !r && i < b->head.cnt; i++) {
 			if (b->recs[i].offset >= off)
-				r = load_record(all, &b->recs[i]);
+				r = visit_record(all, &b->recs[i], visit, ctx);
 		}
 		if (!r)
 			off = b->head.base_offset + b->head.cnt;
@@ -357,7 +368,7 @@ static int finish_all(struct transactions *all, struct be_partition *home)
 
 int txn_read(struct transactions *all, struct be_partition *home)
 {
-	int r = load_all(all, home);
+	int r = txn_scan(all, home, load_record, all, &all->kafka.corrupt_end);
 
 	if (!r)
 		r = number_ids(all);

@@ -1,6 +1,6 @@
 /*
- * Transactions in a cluster. The leader of partition 0 of __consumer_offsets coordinates all of
- * them. Every mount forwards its requests under transactions/ to that broker.
+ * Transactions in a cluster. The leader of a shard's partition of __consumer_offsets coordinates
+ * it. Every mount forwards its requests under transactions/ to that broker.
  *
  * A transaction is committed once all in-sync replicas have synced its intent. This coordinator or
  * the next one then appends each part under its own sender number, which the partition leader uses
@@ -16,7 +16,6 @@
 #include "base/log.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* The delay before retrying an append that failed after the intent was written. */
@@ -27,6 +26,7 @@
 #define REPLICATION_POLL_MS 20
 /* A margin for serials that the previous coordinator may have assigned without persisting them. */
 #define SERIALS_MARGIN 1024U
+#define SERIALS_MARGIN_PER_SHARD 16U
 
 /* ---- Waiting for durability ---- */
 
@@ -344,15 +344,24 @@ static void advance(struct transactions *all, struct txn_intent *i, int64_t mono
 		i->due_ms = mono_ms + RETRY_MS;
 }
 
-void transactions_look(struct transactions *all)
+/* A broker may coordinate many shards, and checks each one in every round. */
+static bool is_idle(const struct transactions *all)
+{
+	const struct txn_kafka *k = &all->kafka;
+
+	return !all->waiting.len && list_is_empty(&all->waiters) && list_is_empty(&all->intents) &&
+	       list_is_empty(&all->holds) && list_is_empty(&all->aborts) &&
+	       list_is_empty(&k->commits) && list_is_empty(&k->copied) &&
+	       list_is_empty(&k->discarded);
+}
+
+void txn_look(struct transactions *all)
 {
 	struct be_partition *home;
 	int64_t mono_ms;
 
-	if (!all)
-		return;
 	all->holds_due_ms = INT64_MAX;
-	if (all->is_away || txn_home(all, &home))
+	if (all->is_away || is_idle(all) || txn_home(all, &home))
 		return;
 	mono_ms = all->host->mono_us / 1000;
 	complete_waiters(all, home);
@@ -420,7 +429,7 @@ static void leave(struct transactions *all, struct txn_intent *i)
 		complete(token, -EHOSTUNREACH, NULL);
 }
 
-void transactions_give_up(struct transactions *all)
+void txn_give_up(struct transactions *all)
 {
 	if (!all || all->is_away)
 		return;
@@ -499,29 +508,26 @@ static int take_intents(struct transactions *all)
 	return r;
 }
 
-int transactions_take_over(struct transactions *all, char *sentence)
+int txn_take_over(struct transactions *all)
 {
 	struct be_partition *home;
 	bool was;
 	int r;
 
-	if (!all)
-		return 0;
 	all->is_away = false;
 	was = part_may_block(all->host->parts, true);
 	r = txn_home(all, &home);
 	if (!r)
 		r = txn_read(all, home);
 	if (!r)
+		r = txn_drop_moved(all);
+	if (!r)
 		r = take_intents(all);
 	if (!r)
 		r = txn_kafka_recover(all);
 	part_may_block(all->host->parts, was);
-	all->serials.last += SERIALS_MARGIN;
-	if (!r)
-		return 0;
-	snprintf(sentence, SENTENCE_MAX, "cannot load committed transactions: %s",
-		 log_errno_name(r));
-	transactions_give_up(all);
+	all->serials.last += MAX(SERIALS_MARGIN, SERIALS_MARGIN_PER_SHARD * all->shards->cnt);
+	if (r)
+		txn_give_up(all);
 	return r;
 }

@@ -124,12 +124,13 @@ int txn_load_stage(struct transactions *all, const struct txn_key *k, const stru
 	struct txn_stage *st;
 	int r;
 
-	if (k->slot == UINT32_MAX) /* txn_write_marker() */
-		return 0;
+	if (k->slot == SLOT_OF_SHARD)
+		return k->idx == SHARD_BASE ? txn_load_base(all, rec) : 0;
 	r = get_stage(all, k->slot, &st);
 	if (r || k->idx)
 		return r ? r : load_batch(st, k->idx, rec);
 	buf_reset(&st->head);
+	st->head_at = rec->offset;
 	if (rec->value_len == RECORD_NULL)
 		return 0;
 	/* Keep the list in the order of the decisions. */
@@ -137,6 +138,29 @@ int txn_load_stage(struct transactions *all, const struct txn_key *k, const stru
 	list_put(&all->kafka.open, &st->link);
 	buf_put(&st->head, rec->value, rec->value_len);
 	return buf_err(&st->head);
+}
+
+bool txn_is_loaded(const struct transactions *all, const struct txn_key *k, int64_t offset)
+{
+	size_t cnt;
+	struct txn_stage **slots = slots_of(all, &cnt);
+	const struct txn_stage *st = k->slot < cnt ? slots[k->slot] : NULL;
+	const struct loaded_record *v;
+
+	if (!st || !k->idx)
+		return st && st->head.len && st->head_at == offset;
+	v = records_of(st, &cnt);
+	return k->idx <= cnt && v[k->idx - 1].at == offset;
+}
+
+bool txn_name_decision(struct txn_stage *st)
+{
+	struct stage_head h;
+
+	if (!st->head.len || stage_head_decode(st->head.data, st->head.len, &h))
+		return false;
+	memcpy(st->name, h.name, sizeof(st->name));
+	return true;
 }
 
 /* ---- Restoring the transactions ---- */

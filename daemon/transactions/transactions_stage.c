@@ -24,11 +24,11 @@
 /* The interval between trims of the data log, and between attempts to write tombstones. */
 #define COLLECT_MS 1000
 
-struct be_partition *txn_data_log(struct transactions *all)
+struct be_partition *txn_data_log(struct transactions *all, uint32_t partition)
 {
 	struct be_topic *t = host_topic_find(all->host, TRANSACTION_DATA_TOPIC);
 
-	return t ? t->parts[0] : NULL;
+	return t && partition < t->part_cnt ? t->parts[partition] : NULL;
 }
 
 struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_t idx,
@@ -50,7 +50,7 @@ struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_
 int txn_write_marker(struct transactions *all)
 {
 	uint8_t key[TXN_KEY_MAX];
-	struct record rec = stage_keyed(all, UINT32_MAX, 0, NULL, key);
+	struct record rec = stage_keyed(all, SLOT_OF_SHARD, SHARD_MARKER, NULL, key);
 
 	return txn_append_home(all, &rec, 1, NULL);
 }
@@ -94,9 +94,10 @@ static void free_lanes(struct txn_stage *st)
 	free(st->lanes);
 	st->lanes = NULL;
 	st->lane_cnt = st->lane_cap = 0;
-	ASSERT(st->all->kafka.bytes >= st->bytes && st->all->kafka.memory >= st->memory);
-	st->all->kafka.bytes -= st->bytes;
-	st->all->kafka.memory -= st->memory;
+	ASSERT(st->all->shards->staged_bytes >= st->bytes &&
+	       st->all->shards->staged_memory >= st->memory);
+	st->all->shards->staged_bytes -= st->bytes;
+	st->all->shards->staged_memory -= st->memory;
 	st->bytes = st->memory = 0;
 	buf_fini(&st->chunk);
 }
@@ -126,7 +127,7 @@ void stage_free(struct txn_stage *st)
 static void charge(struct txn_stage *st, uint64_t memory)
 {
 	st->memory += memory;
-	st->all->kafka.memory += memory;
+	st->all->shards->staged_memory += memory;
 }
 
 static int compare(const struct txn_lane *l, const uint8_t id[16], uint32_t partition)
@@ -232,7 +233,7 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 	struct txn_stage *st = l->stage;
 
 	st->bytes += r->len;
-	st->all->kafka.bytes += r->len;
+	st->all->shards->staged_bytes += r->len;
 	charge(st, STAGE_RECORD_COST);
 	if (st->id)
 		st->id->be.bytes = st->bytes;
@@ -301,7 +302,7 @@ static int check_limits(const struct txn_stage *st, size_t len, size_t memory, s
 	if (st->bytes + len > STAGE_BYTES_MAX)
 		snprintf(why->text, sizeof(why->text), "a transaction is limited to %llu bytes",
 			 STAGE_BYTES_MAX);
-	else if (st->all->kafka.memory + memory + STAGE_RECORD_COST > STAGE_MEMORY_MAX)
+	else if (st->all->shards->staged_memory + memory + STAGE_RECORD_COST > STAGE_MEMORY_MAX)
 		snprintf(why->text, sizeof(why->text),
 			 "the open transactions have too many batches: use larger batches, or "
 			 "commit more often");
@@ -346,11 +347,11 @@ int transactions_stage_offsets(struct transactions *all, const struct txn_client
 	return stage_for_group(all, c, g->id, &rec, entries, &l);
 }
 
-int transactions_hold_offsets(struct transactions *all, const struct be_group *g,
-			      struct hold_message *m, struct completion *token,
-			      struct txn_hold **ret)
+int transactions_hold_offsets(struct transactions *all, const struct txn_client *c,
+			      const struct be_group *g, struct hold_message *m,
+			      struct completion *token, struct txn_hold **ret)
 {
-	int r = txn_hold_begin(all, g, m, token, ret);
+	int r = txn_hold_begin(all, c->name, g, m, token, ret);
 
 	return r ? r : -EINPROGRESS;
 }
@@ -485,7 +486,7 @@ static int check_room(struct transactions *all, const struct txn_upload *u, stru
 
 	if (r)
 		return r;
-	r = store_check_room(all->host->store, all->kafka.bytes + 2ULL * u->len);
+	r = store_check_room(all->host->store, all->shards->staged_bytes + 2ULL * u->len);
 	if (r)
 		snprintf(why->text, sizeof(why->text),
 			 "not enough disk space: an open transaction needs twice its size");
@@ -494,11 +495,12 @@ static int check_room(struct transactions *all, const struct txn_upload *u, stru
 
 static void take_answer(struct txn_upload *u, int err)
 {
+	uint32_t partition = data_partition(u->floor);
 	struct part_appended done;
 
 	u->err = err;
-	if (!err && part_answer(txn_data_log(u->all), u->ticket, &done))
-		u->at = done.offset;
+	if (!err && part_answer(txn_data_log(u->all, partition), u->ticket, &done))
+		u->at = data_base(partition) + done.offset;
 }
 
 static void on_uploaded(struct completion *token, int err, const struct be_why *why)
@@ -509,15 +511,24 @@ static void on_uploaded(struct completion *token, int err, const struct be_why *
 	complete(u->token, 0, NULL);
 }
 
-static int upload(struct transactions *all, struct txn_upload *u, const struct buf *entries,
-		  struct be_why *why)
+/* Once the spread is requested, a batch goes to the partition of its future shard if possible. */
+static struct be_partition *upload_target(struct transactions *all, const char *name)
+{
+	struct be_partition *data = transactions_use_holds(all)
+					    ? txn_data_log(all, txn_final_shard(all->host, name))
+					    : NULL;
+
+	return data ? data : txn_data_log(all, all->shard);
+}
+
+static int upload(struct transactions *all, struct be_partition *data, struct txn_upload *u,
+		  const struct buf *entries, struct be_why *why)
 {
 	const struct record rec = { .key_len = RECORD_NULL,
 				    .value = entries->data,
 				    .value_len = u->len,
 				    .timestamp_ms = RECORD_NO_TIMESTAMP,
 				    .offset = -1 };
-	struct be_partition *data = txn_data_log(all);
 	struct part_appended done;
 	int r = data ? transactions_now(all, &u->began) : -EHOSTUNREACH;
 
@@ -528,11 +539,11 @@ static int upload(struct transactions *all, struct txn_upload *u, const struct b
 	if (r)
 		return r;
 	all->kafka.may_trim = true;
-	u->at = done.is_provisional ? -1 : done.offset;
+	u->at = done.is_provisional ? -1 : data_base(data->number) + done.offset;
 	if (!done.is_provisional)
 		return 0;
 	u->all = all;
-	u->floor = part_view(data)->end;
+	u->floor = data_base(data->number) + part_view(data)->end;
 	u->ticket = done.ticket;
 	u->stored.done = on_uploaded;
 	list_put(&all->kafka.uploads, &u->link);
@@ -570,7 +581,7 @@ int transactions_stage(struct transactions *all, const struct txn_client *c, str
 	if (len <= HOME_BATCH_BYTES || to.lane->stage->bytes + len <= HOME_STAGE_BYTES) {
 		r = add_batch(&to, u, entries.data);
 	} else {
-		r = upload(all, u, &entries, why);
+		r = upload(all, upload_target(all, c->name), u, &entries, why);
 		if (!r)
 			r = add_batch(&to, u, NULL);
 	}
@@ -624,7 +635,7 @@ static int remove_records(struct txn_stage *st)
 	return r;
 }
 
-/* The first offset of the data log that is still in use, or INT64_MAX. */
+/* The first data offset that is still in use, or INT64_MAX. */
 static int64_t first_used(const struct txn_kafka *k)
 {
 	int64_t first = INT64_MAX;
@@ -650,7 +661,7 @@ static void on_trimmed(struct completion *token, int err, const struct be_why *w
 static void on_trim_confirmed(struct completion *token, int err, const struct be_why *unused)
 {
 	struct transactions *all = CONTAINER_OF(token, struct transactions, kafka.trimmed);
-	const struct part_trim trim = { txn_data_log(all), all->kafka.trim_to };
+	const struct part_trim trim = { txn_data_log(all, all->shard), all->kafka.trim_to };
 	struct be_why why;
 
 	token->done = on_trimmed;
@@ -660,7 +671,7 @@ static void on_trim_confirmed(struct completion *token, int err, const struct be
 
 static void trim(struct transactions *all)
 {
-	struct be_partition *data = txn_data_log(all), *home;
+	struct be_partition *data = txn_data_log(all, all->shard), *home;
 	struct txn_kafka *k = &all->kafka;
 	struct be_why why;
 	int r;
@@ -668,7 +679,7 @@ static void trim(struct transactions *all)
 	k->may_trim = data;
 	if (!data || part_open_now(data, &why) || txn_home(all, &home))
 		return;
-	k->trim_to = MIN(first_used(k), part_view(data)->end);
+	k->trim_to = MIN(first_used(k) - data_base(all->shard), part_view(data)->end);
 	if (k->trim_to <= part_view(data)->start) {
 		k->may_trim = part_may_lack(data) || !list_is_empty(&k->uploads);
 		return;

@@ -23,6 +23,12 @@
  * that, the entries of each batch are the value of one record in the *data log*, which is not
  * compacted and is trimmed when no transaction refers to its start. A slot is reused after all its
  * records have tombstones.
+ *
+ * Each shard has a partition of the data log. A *data offset* has that partition in its bits from
+ * 48 on.
+ *
+ * The highest slot belongs to the shard itself. Index 0 is always a tombstone. Index 1 is written
+ * by the switch: u8 version (1), u64 the last serial of any shard, and u32 old_blocks[].
  */
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_STAGE_H
 #define TOPICFS_DAEMON_TRANSACTIONS_STAGE_H
@@ -39,6 +45,20 @@
 #define STAGE_RECORDS_MAX (STAGE_MEMORY_MAX / STAGE_RECORD_COST)
 /* The partition of a lane that holds a group's offsets. */
 #define LANE_OF_GROUP UINT32_MAX
+#define SLOT_OF_SHARD UINT32_MAX
+enum { SHARD_MARKER, SHARD_BASE };
+#define DATA_OFFSET_BITS 48
+
+/* The data offset of a partition's offset 0. */
+static inline int64_t data_base(uint32_t partition)
+{
+	return (int64_t)partition << DATA_OFFSET_BITS;
+}
+
+static inline uint32_t data_partition(int64_t at)
+{
+	return (uint32_t)(at >> DATA_OFFSET_BITS);
+}
 
 /*
  *   READY, COMMITTED, ABORTED -- begin --> OPEN -- commit --> COMMITTED
@@ -155,6 +175,7 @@ struct txn_stage {
 
 	/* While the log is loaded: struct loaded_record by index, and the decision. */
 	struct buf loaded, head;
+	int64_t head_at;
 };
 
 /* Identifies a batch in a producer's sequence table, also across restarts. */
@@ -206,10 +227,14 @@ void lane_put_hold(struct txn_lane *l, struct txn_hold *h);
 /* A STAGE record. A NULL value makes it a tombstone. */
 struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_t idx,
 			  const struct buf *value, uint8_t key[TXN_KEY_MAX]);
-/* The data log, or NULL. */
-struct be_partition *txn_data_log(struct transactions *all);
+/* A partition of the data log, or NULL. */
+struct be_partition *txn_data_log(struct transactions *all, uint32_t partition);
 /* Writes tombstones for discarded stages, and trims the data log. Returns when to call again. */
 int64_t stages_collect(struct transactions *all, int64_t mono_ms);
+
+/* transactions_recover.c */
+/* While the log is loaded: whether the stage has a decision. If so, sets st->name. */
+bool txn_name_decision(struct txn_stage *st);
 
 /* transactions_copy.c */
 /* Persists the decision to commit the id's open transaction. */

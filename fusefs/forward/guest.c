@@ -3,8 +3,9 @@
  * *guest*, gets a libfuse session whose device is the network. Its requests are fed to libfuse as
  * if the kernel had sent them, and libfuse's replies are sent back.
  */
+#include "fusefs/forward/guest.h"
+
 #include "fusefs/caller.h"
-#include "fusefs/forward/remote.h"
 #include "fusefs/session.h"
 
 #include "base/log.h"
@@ -33,23 +34,6 @@ struct task {
 	bool is_done;
 	struct buf answer;
 	struct caller caller; /* registered if the request came with a name or groups */
-};
-
-struct guest {
-	struct list link; /* fs->guests */
-	struct fs *fs;
-	uint32_t node;
-	uint64_t session;
-	struct fuse_session *se;
-	int fd; /* identifies the guest in on_writev() */
-	bool is_ending;
-	bool has_closed; /* a file may have is_closed set */
-	uint64_t oldest; /* the guest's oldest unanswered request, as last reported */
-	struct list files, tasks;
-	/* The current internal request, which is answered synchronously. */
-	uint64_t own;
-	bool is_own_done;
-	struct buf own_answer;
 };
 
 /* ---- Internal requests ---- */

@@ -582,6 +582,8 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 		remote_on_attr(r, a, req, body);
 	else if (a->head.opcode == FUSE_RMDIR)
 		reply_deleted(r->fs, a, req);
+	else if (a->lists_shards)
+		remote_transactions_listed(a, req, body, len);
 	else if (len || a->head.opcode == FUSE_READ || a->head.opcode == FUSE_READDIR)
 		fuse_reply_buf(req, (const char *)body, len);
 	else
@@ -687,6 +689,8 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 		requeue(r, a);
 		return;
 	}
+	if (!err && !len && a->lists_shards && remote_transactions_list_next(a))
+		return;
 	if (was_done(a, err)) {
 		*sentence = '\0';
 		err = 0;

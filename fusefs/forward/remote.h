@@ -1,8 +1,8 @@
 /*
- * Request forwarding between the mounts of a cluster. Each shard of the groups has a
- * coordinator, and that of shard 0 also serves transactions/. One broker coordinates the resumable
- * producers. These files work on every mount, because the other brokers forward the
- * FUSE requests to the coordinator.
+ * Request forwarding between the mounts of a cluster. Each shard of the groups and
+ * transactional ids has a coordinator, and so has each shard of the resumable producers. These
+ * files work on every mount, because the other brokers forward the FUSE requests to the
+ * coordinator.
  *
  * remote.c is the sending side. guest.c is the receiving side. It runs one libfuse session for each
  * sending mount, so the same code serves local and forwarded requests.

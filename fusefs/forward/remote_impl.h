@@ -60,6 +60,7 @@ struct remote_req {
 	uint64_t cut;	     /* truncate: the required size; 0: any size */
 	uint64_t group;	     /* rmdir: the group's serial; 0: none */
 	uint32_t hash;	     /* without a file: the hash that selects its shard */
+	bool lists_shards;   /* a listing of transactions/, at the shard `hash` */
 };
 
 struct remote {
@@ -88,6 +89,8 @@ struct remote *remote_of_session(const struct fs *fs, uint64_t session);
 struct remote_key remote_key(const struct where *w);
 struct remote_key remote_file_key(const struct handle *h);
 struct remote *remote_of(const struct fs *fs, struct remote_key key);
+/* Call after a change of the hash. The file must have no requests. */
+void remote_file_route(struct remote_file *f);
 /* When the number of shards has risen, moves the open files and requests to their shards. */
 void remote_spread(struct fs *fs);
 
@@ -111,6 +114,15 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t len);
 void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body);
 /* remote_ids.c, remote_transaction.c */
+/* The hash for a path below transactions/, or for a name in it. Either may be NULL. */
+uint32_t remote_transaction_hash(const char *path, const char *name, uint32_t otherwise);
+/* A listing of transactions/ visits each shard in turn. The first function starts a request at the
+ * shard of its position. After an empty reply, the second one moves it to the next shard, if there
+ * is one. The third one passes a reply on. */
+void remote_transactions_list(struct remote_req *a);
+bool remote_transactions_list_next(struct remote_req *a);
+void remote_transactions_listed(const struct remote_req *a, fuse_req_t req, const void *body,
+				size_t len);
 /* Caches the id from a lookup or mkdir reply. Returns its node id, or 0 if out of memory. */
 uint64_t remote_transaction_named(struct fs *fs, const char *name, const void *body);
 bool remote_is_of_transaction(const struct handle *h);

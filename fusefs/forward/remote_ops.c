@@ -59,9 +59,9 @@ void remote_put_caller(struct buf *b, const struct remote_req *a)
 static struct remote_file *remote_file_new(struct fs *fs, struct handle *h, uint32_t flags)
 {
 	struct remote_key key = remote_file_key(h);
-	struct remote *r = remote_of(fs, key);
 	struct remote_file *f = calloc(1, sizeof(*f));
 	char path[PATH_LEN];
+	struct remote *r;
 
 	if (!f)
 		return NULL;
@@ -72,7 +72,8 @@ static struct remote_file *remote_file_new(struct fs *fs, struct handle *h, uint
 		free(f);
 		return NULL;
 	}
-	f->r = r;
+	key.hash = remote_transaction_hash(h->path, NULL, key.hash);
+	f->r = r = remote_of(fs, key);
 	f->h = h;
 	f->flags = flags;
 	f->hash = key.hash;
@@ -396,6 +397,8 @@ static int remote_resume(struct fs *fs, struct handle *h, const struct relay_fil
 		if (path) {
 			free(h->path);
 			h->path = path;
+			f->hash = remote_transaction_hash(path, NULL, 0);
+			remote_file_route(f);
 		}
 		buf_reset(&f->join);
 		r = path ? 0 : -ENOMEM;
@@ -490,16 +493,18 @@ static bool is_nameless(const struct where *w)
 	       !w->transaction;
 }
 
-static void path_of(const struct remote *r, const struct where *w, char *buf, size_t len)
+static void path_of(const struct fs *fs, const struct where *w, char *buf, size_t len)
 {
-	node_path(w, NULL, buf, len);
-	if (!is_nameless(w))
-		return;
-	LIST_FOREACH(pos, &r->files) {
-		const struct handle *h = LIST_ENTRY(pos, struct remote_file, link)->h;
+	const struct remote *r;
 
-		if (h->node == w->node)
-			snprintf(buf, len, "%s", h->path);
+	node_path(w, NULL, buf, len);
+	for (uint32_t i = 0; is_nameless(w) && (r = remote_at(fs, i)); i++) {
+		LIST_FOREACH(pos, &r->files) {
+			const struct handle *h = LIST_ENTRY(pos, struct remote_file, link)->h;
+
+			if (h->node == w->node)
+				snprintf(buf, len, "%s", h->path);
+		}
 	}
 }
 
@@ -508,15 +513,16 @@ static struct remote_req *forward_path(struct fs *fs, fuse_req_t req, uint32_t o
 				       const void *body, size_t len)
 {
 	struct remote_key key = remote_key(dir);
-	struct remote *r = remote_of(fs, key);
-	struct remote_req *a = remote_ask(r, req, NULL, opcode, body, len);
+	struct remote_req *a;
 	char path[PATH_LEN];
 
+	/* The group of an rmdir only selects the shard. */
+	path_of(fs, opcode == FUSE_RMDIR ? &(struct where){ .kind = dir->kind } : dir, path,
+		sizeof(path));
+	key.hash = remote_transaction_hash(path, name, key.hash);
+	a = remote_ask(remote_of(fs, key), req, NULL, opcode, body, len);
 	if (!a)
 		return NULL;
-	/* The group of an rmdir only selects the shard. */
-	path_of(r, opcode == FUSE_RMDIR ? &(struct where){ .kind = dir->kind } : dir, path,
-		sizeof(path));
 	a->path = strdup(path);
 	a->name = name ? strdup(name) : NULL;
 	a->head.nodeid = nodeid;
@@ -628,8 +634,10 @@ void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct wher
 void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t size, uint64_t off)
 {
 	struct fuse_read_in in = { .offset = off, .size = (uint32_t)size };
+	struct remote_req *a = forward_path(fs, req, FUSE_READDIR, dir, 0, NULL, &in, sizeof(in));
 
-	forward_path(fs, req, FUSE_READDIR, dir, 0, NULL, &in, sizeof(in));
+	if (a && dir->kind == NODE_TRANSACTIONS)
+		remote_transactions_list(a);
 }
 
 void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind kind, const char *name)

@@ -77,9 +77,7 @@ struct remote_key remote_key(const struct where *w)
 {
 	if (is_of_producers(w->kind))
 		return (struct remote_key){ REMOTE_FOR_PRODUCERS, producer_shard_hash(w->topic) };
-	return (struct remote_key){ REMOTE_FOR_GROUPS, w->group && w->kind != NODE_TRANSACTION_GROUP
-							       ? w->group->hash
-							       : 0 };
+	return (struct remote_key){ REMOTE_FOR_GROUPS, w->group ? w->group->hash : 0 };
 }
 
 struct remote_key remote_file_key(const struct handle *h)
@@ -92,6 +90,17 @@ struct remote *remote_of(const struct fs *fs, struct remote_key key)
 	struct remote *first = &fs->remote[key.what];
 
 	return shard_at(first, key.hash % first->shard_cnt);
+}
+
+void remote_file_route(struct remote_file *f)
+{
+	struct remote *r = remote_of(f->r->fs, (struct remote_key){ f->r->what, f->hash });
+
+	if (r == f->r)
+		return;
+	f->r = r;
+	list_remove(&f->link);
+	list_put(&r->files, &f->link);
 }
 
 static uint32_t shard_cnt(const struct fs *fs, enum remote_for what)
@@ -140,15 +149,8 @@ static void spread(struct remote *first)
 	remote_begin_session(first, 0);
 	for (uint64_t i = 1; i < cnt; i++)
 		remote_init(&first->shards[i - 1], fs, (i + 1) << REMOTE_SHARD_SHIFT | first->what);
-	LIST_FOREACH_SAFE(pos, tmp, &first->files) {
-		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
-
-		f->r = shard_at(first, f->hash % cnt);
-		if (f->r == first)
-			continue;
-		list_remove(pos);
-		list_put(&f->r->files, pos);
-	}
+	LIST_FOREACH_SAFE(pos, tmp, &first->files)
+		remote_file_route(LIST_ENTRY(pos, struct remote_file, link));
 	LIST_FOREACH_SAFE(pos, tmp, &first->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 		struct remote *r = a->f ? a->f->r : shard_at(first, a->hash % cnt);

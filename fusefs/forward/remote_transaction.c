@@ -1,9 +1,10 @@
 /*
- * Forwarding for transactions/. The group coordinator holds the transactional ids and their
- * sessions. This file tracks what a new coordinator needs to continue a session.
+ * Forwarding for transactions/. The coordinator of a shard holds its transactional ids and
+ * their sessions. This file tracks what a new coordinator needs to continue a session.
  */
 #include "fusefs/forward/remote_impl.h"
 
+#include "fusefs/backend_transactions.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
 
@@ -11,6 +12,71 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* A position in the listing of transactions/ has the shard in its bits from here on. */
+#define LISTING_SHARD_SHIFT 32
+/* The length of the entries "." and "..", with which the listing of each shard starts. */
+#define DOTS_LEN 64U
+
+/* ---- Routing ---- */
+
+uint32_t remote_transaction_hash(const char *path, const char *name, uint32_t otherwise)
+{
+	static const char dir[] = "transactions";
+	size_t len = strlen(dir);
+
+	if (!path || strncmp(path, dir, len) != 0)
+		return otherwise;
+	if (path[len])
+		return transaction_hash(path + len + 1);
+	return name ? transaction_hash(name) : otherwise;
+}
+
+/* ---- Listing ---- */
+
+static void move_listing(struct remote_req *a)
+{
+	remote_req_move(a, remote_of(a->r->fs, (struct remote_key){ REMOTE_FOR_GROUPS, a->hash }));
+}
+
+void remote_transactions_list(struct remote_req *a)
+{
+	uint8_t *offset = a->body.data + offsetof(struct fuse_read_in, offset);
+
+	a->hash = (uint32_t)(le64_load(offset) >> LISTING_SHARD_SHIFT);
+	le64_store(offset, (uint32_t)le64_load(offset));
+	a->lists_shards = true;
+	move_listing(a);
+}
+
+bool remote_transactions_list_next(struct remote_req *a)
+{
+	if (a->hash + 1ULL >= a->r->fs->remote->shard_cnt)
+		return false;
+	a->hash++;
+	le64_store(a->body.data + offsetof(struct fuse_read_in, offset), DOTS_LEN);
+	move_listing(a);
+	return true;
+}
+
+void remote_transactions_listed(const struct remote_req *a, fuse_req_t req, const void *body,
+				size_t len)
+{
+	struct buf entries = { 0 };
+
+	buf_put(&entries, body, len);
+	for (size_t pos = 0; pos + FUSE_NAME_OFFSET <= entries.len;) {
+		struct fuse_dirent *d = (void *)(entries.data + pos);
+
+		d->off |= (uint64_t)a->hash << LISTING_SHARD_SHIFT;
+		pos += FUSE_DIRENT_SIZE(d);
+	}
+	if (buf_err(&entries))
+		fuse_reply_err(req, ENOMEM);
+	else
+		fuse_reply_buf(req, (const char *)entries.data, entries.len);
+	buf_fini(&entries);
+}
 
 /* ---- Open files ---- */
 

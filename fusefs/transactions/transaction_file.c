@@ -1,7 +1,7 @@
 #include "fusefs/transactions/transaction_file.h"
 
 #include "fusefs/backend_transactions.h"
-#include "fusefs/forward/remote.h"
+#include "fusefs/forward/guest.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/produce.h"
@@ -70,11 +70,16 @@ static int transaction_file_open(struct fs *fs, struct handle *h, const struct w
 	return r;
 }
 
+static int wait_for_shard(void *ctx, struct completion *token)
+{
+	const struct fs *fs = ctx;
+
+	return fs->transactions->wait(fs->transactions->ctx, guest_shard(fs), token);
+}
+
 static void transaction_file_redo(fuse_req_t req)
 {
-	const struct fs *fs = fs_of(req);
-
-	fs_redo_after(req, fs->transactions->wait, fs->transactions->ctx);
+	fs_redo_after(req, wait_for_shard, fs_of(req));
 }
 
 static void transaction_file_close(struct fs *fs, struct handle *h)

@@ -4,7 +4,7 @@
 #include "fusefs/backend_producers.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
-#include "fusefs/forward/remote.h"
+#include "fusefs/forward/guest.h"
 #include "fusefs/restart/relay.h"
 
 #include <errno.h>
@@ -107,14 +107,15 @@ int transaction_look_up(struct fs *fs, const struct where *dir, const char *name
 void transaction_list(fuse_req_t req, struct listing *l, const struct where *w)
 {
 	const struct fs *fs = fs_of(req);
+	uint32_t shard = guest_shard(fs);
 	struct be_transaction *t;
 
 	if (w->kind == NODE_TRANSACTION)
 		ops_list_fixed(req, l, w, names, ARRAY_CNT(names));
 	if (w->kind != NODE_TRANSACTIONS)
 		return;
-	for (t = fs->transactions->next(fs->transactions->ctx, ""); t;
-	     t = fs->transactions->next(fs->transactions->ctx, t->name)) {
+	for (t = fs->transactions->next(fs->transactions->ctx, shard, ""); t;
+	     t = fs->transactions->next(fs->transactions->ctx, shard, t->name)) {
 		struct where dir = { .kind = NODE_TRANSACTION, .transaction = t };
 
 		ops_list_name(req, l, t->name, node_ino(&dir), true);
@@ -157,7 +158,7 @@ static void wait_durable(fuse_req_t req, const char *name, bool is_mkdir)
 	p->finish = is_mkdir ? finish_mkdir : NULL;
 	p->nodeid = NODE_TRANSACTIONS;
 	snprintf(p->name, sizeof(p->name), "%s", name);
-	r = fs->transactions->sync(fs->transactions->ctx, token);
+	r = fs->transactions->sync(fs->transactions->ctx, name, token);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, NULL);
 }

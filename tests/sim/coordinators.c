@@ -72,7 +72,7 @@ static void letter_of_the_coordinator_before(struct program *p)
 	own = script_coordinator(c);
 	to = script_leader(c, "g.dlq", 0);
 	/* The leader of the dead-letter topic must have no other role. */
-	MUST(p, !script_copy(c, "__consumer_offsets", 0, to));
+	MUST(p, !script_copy(c, "__consumer_offsets", c->home, to));
 	for (unsigned i = 0; i < 3; i++)
 		MUST(p, script_leader(c, "in", i) != to);
 	script_cut(c, own, to, true);
@@ -128,7 +128,8 @@ static bool knows_of_another(struct simcluster *c, unsigned broker)
 {
 	const struct metadata *md = simcluster_metadata_of(&c->fleet.v[broker]);
 
-	return metadata_find_topic(md, "__consumer_offsets")->partitions[0].leader != broker + 1;
+	return metadata_find_topic(md, "__consumer_offsets")->partitions[c->home].leader !=
+	       broker + 1;
 }
 
 /*
@@ -264,7 +265,7 @@ static unsigned make_lagging_topic(struct program *p)
 		script_make_topic(p, "in", 1);
 		leader = script_leader(c, "in", 0);
 		if (leader != own && script_copy(c, "in", 0, own) &&
-		    !script_copy(c, "__consumer_offsets", 0, leader))
+		    !script_copy(c, "__consumer_offsets", c->home, leader))
 			break;
 		MUST(p, !program_rmdir(p, program_mount(p), "in"));
 	}
@@ -308,7 +309,7 @@ static void coordinator_with_a_lagging_replica(struct program *p)
 	simcluster_kill(c, own, false);
 	UNTIL(p, script_coordinator(c) != own);
 	script_start(p, own);
-	UNTIL(p, script_copy(c, "__consumer_offsets", 0, own) == IN_SYNC);
+	UNTIL(p, script_copy(c, "__consumer_offsets", c->home, own) == IN_SYNC);
 	WHILE_MS(p, 8000, script_coordinator(c) != own);
 	script_isolate(c, own, false);
 	UNTIL(p, script_coordinator(c) == own);
@@ -388,7 +389,7 @@ static void lost_tail_and_a_lagging_replica(struct program *p)
 	simcluster_kill(c, leader, true);
 	UNTIL(p, script_leader(c, "in", 0) == c->cnt);
 	script_start(p, leader);
-	UNTIL(p, script_copy(c, "__consumer_offsets", 0, leader) == IN_SYNC);
+	UNTIL(p, script_copy(c, "__consumer_offsets", c->home, leader) == IN_SYNC);
 	simcluster_kill(c, first, false);
 	UNTIL(p, script_coordinator(c) == next);
 	simcluster_fill(c, next, false);
@@ -530,17 +531,18 @@ static void groups_in_a_snapshot(struct program *p)
 	{                                                                                          \
 #name, name, brokers                                                               \
 	}
+/* Also runs it with spread coordinators. */
+#define BOTH(name, brokers, id)                                                                    \
+	SCRIPT(name, brokers),                                                                     \
+	{                                                                                          \
+#name "@" id, name, brokers                                                        \
+	}
 static const struct script all[] = {
-	SCRIPT(letter_of_the_coordinator_before, 5),
-	SCRIPT(commit_at_the_last_coordinator, 3),
-	SCRIPT(partition_that_is_away, 5),
-	SCRIPT(lost_end_that_nobody_tells, 5),
-	SCRIPT(coordinator_with_a_lagging_replica, 5),
-	SCRIPT(old_watermark_of_a_new_leader, 3),
-	SCRIPT(lost_tail_and_a_lagging_replica, 3),
-	SCRIPT(past_the_end_and_a_lost_tail, 5),
-	SCRIPT(kafka_commits_during_an_upgrade, 3),
-	SCRIPT(groups_in_a_snapshot, 3),
+	SCRIPT(letter_of_the_coordinator_before, 5),   BOTH(commit_at_the_last_coordinator, 3, "g"),
+	BOTH(partition_that_is_away, 5, "g"),	       BOTH(lost_end_that_nobody_tells, 5, "g"),
+	SCRIPT(coordinator_with_a_lagging_replica, 5), SCRIPT(old_watermark_of_a_new_leader, 3),
+	SCRIPT(lost_tail_and_a_lagging_replica, 3),    BOTH(past_the_end_and_a_lost_tail, 5, "g"),
+	SCRIPT(kafka_commits_during_an_upgrade, 3),    SCRIPT(groups_in_a_snapshot, 3),
 };
 
 int main(int argc, char **argv)

@@ -106,7 +106,8 @@ static unsigned led_elsewhere(struct simcluster *c, unsigned broker, bool far)
 {
 	for (unsigned i = 0; i < c->cnt; i++)
 		if (script_leader(c, "out", i) != broker &&
-		    !(far && script_copy(c, "__consumer_offsets", 0, script_leader(c, "out", i))))
+		    !(far &&
+		      script_copy(c, "__consumer_offsets", c->home, script_leader(c, "out", i))))
 			return i;
 	simcluster_fail(c, "there is no such partition");
 }
@@ -605,7 +606,7 @@ static void kafka_epoch_is_exhausted(struct program *p)
 	const struct host *host = p->c->fleet.v[start_kafka(p, &k)].m.fs->be.ctx;
 	int64_t first = k.producer;
 
-	txn_find(host->transactions, k.id)->producer->s.epoch = k.epoch = INT16_MAX - 2;
+	txn_find(transactions_for(host, k.id), k.id)->producer->s.epoch = k.epoch = INT16_MAX - 2;
 	MUST(p, !transact_init(&k) && k.producer == first && k.epoch == INT16_MAX - 1);
 	retry = k;
 	MUST(p, !transact_init(&k) && k.producer == first + 1 && !k.epoch);
@@ -731,22 +732,28 @@ static void write_that_overlaps_a_log_elsewhere(struct program *p)
 	{                                                                                          \
 #name, name, brokers                                                               \
 	}
+/* Also runs it with spread coordinators. */
+#define BOTH(name, brokers, id)                                                                    \
+	SCRIPT(name, brokers),                                                                     \
+	{                                                                                          \
+#name "@" id, name, brokers                                                        \
+	}
 static const struct script all[] = {
 	SCRIPT(offset_asked_for_while_a_commit_waits, 3),
 	SCRIPT(delayed_commit_and_a_later_transaction, 3),
-	SCRIPT(repeated_commit_and_a_later_transaction, 3),
-	SCRIPT(coordinator_that_forgets_the_beginning, 3),
-	SCRIPT(coordinator_that_changes_in_the_middle, 5),
-	SCRIPT(commit_that_nobody_knew_of, 3),
-	SCRIPT(offsets_committed_since, 5),
-	SCRIPT(offsets_moved_back_since, 5),
-	SCRIPT(part_stored_long_ago, 5),
-	SCRIPT(part_from_an_old_coordinator, 5),
-	SCRIPT(part_that_is_cut_off_again, 3),
-	SCRIPT(kafka_commit_delayed_into_the_next_transaction, 3),
-	SCRIPT(kafka_commit_at_a_deposed_coordinator, 3),
-	SCRIPT(kafka_coordinator_crashes_while_it_copies, 5),
-	SCRIPT(kafka_epoch_is_exhausted, 3),
+	BOTH(repeated_commit_and_a_later_transaction, 3, "x"),
+	BOTH(coordinator_that_forgets_the_beginning, 3, "x"),
+	BOTH(coordinator_that_changes_in_the_middle, 5, "x"),
+	BOTH(commit_that_nobody_knew_of, 3, "x"),
+	BOTH(offsets_committed_since, 5, "x"),
+	BOTH(offsets_moved_back_since, 5, "x"),
+	BOTH(part_stored_long_ago, 5, "x"),
+	BOTH(part_from_an_old_coordinator, 5, "x"),
+	BOTH(part_that_is_cut_off_again, 3, "x"),
+	BOTH(kafka_commit_delayed_into_the_next_transaction, 3, "k"),
+	BOTH(kafka_commit_at_a_deposed_coordinator, 3, "k"),
+	BOTH(kafka_coordinator_crashes_while_it_copies, 5, "k"),
+	BOTH(kafka_epoch_is_exhausted, 3, "k"),
 	SCRIPT(producer_that_expires_in_the_middle_of_a_retry, 3),
 	SCRIPT(producer_whose_brokers_lose_their_power, 3),
 	SCRIPT(write_that_overlaps_a_log_elsewhere, 5),

@@ -4,7 +4,7 @@
  * on their mounts. When a message arrives between brokers, the process forks. In the child, one
  * broker crashes at that point, and the cluster must recover with correct data. In every other pair
  * of seeds, all brokers lose power instead, under workers or Kafka producers (simtransact.h).
- * In every other four seeds, the groups are spread over the brokers.
+ * Of every twelve seeds, four spread the coordinators first, and four crash during that switch.
  *
  *   steps 1 SEED [STEP]      prints the history of that seed, with the crash at that step
  */
@@ -12,6 +12,8 @@
 #include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
+
+#include "daemon/transactions/transactions_impl.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -21,7 +23,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+/* Sanitizers are too slow for the switch, except in a long run. */
+#ifdef __SANITIZE_ADDRESS__
 #define SEEDS 8
+#else
+#define SEEDS 12
+#endif
 #define DEATHS 6U /* crashes per seed, APART messages apart */
 #define APART 14U
 #define DEATHS_LONG 400U /* one crash at every message */
@@ -119,6 +126,17 @@ static bool has_own_coordinators(struct simcluster *c)
 					 script_leader(c, "__consumer_offsets", 1);
 }
 
+static bool is_switching(struct simcluster *c)
+{
+	for (unsigned i = 0; i < c->cnt; i++) {
+		const struct host *host = c->fleet.v[i].m.fs->be.ctx;
+
+		if (host->transactions->change.step != SWITCH_NONE)
+			return true;
+	}
+	return false;
+}
+
 static void play(uint64_t seed, bool prints)
 {
 	struct simcluster *c = &g->c;
@@ -140,11 +158,15 @@ static void play(uint64_t seed, bool prints)
 		shippers_begin(c);
 	else
 		transactors_begin(c);
-	if (seed / 4 % 2 && !c->shippers) {
+	if (seed / 4 % 3 == 1 && !c->shippers) {
 		simcluster_program(c, simcluster_spreader, 0);
 		simcluster_must(c, has_own_coordinators, "the groups are not spread");
 	}
 	simcluster_run(c, BEFORE_US + (int64_t)fleet_rnd(&c->fleet, 1000000), never);
+	if (seed / 4 % 3 == 2 && !c->shippers) {
+		simcluster_program(c, simcluster_spreader, 0);
+		simcluster_must(c, is_switching, "the switch does not begin");
+	}
 	g->cnt = only_step ? only_step + 1 : deaths * apart;
 	g->arrived = arrived();
 	simcluster_run(c, CLUSTER_HEAL_US, at_step);

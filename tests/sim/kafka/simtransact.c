@@ -1,5 +1,7 @@
 #include "tests/sim/kafka/simtransact.h"
 
+#include "base/name.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -306,13 +308,20 @@ static void check_offsets(struct program *p, unsigned producer_idx)
 
 static bool is_data_trimmed(struct simcluster *c)
 {
-	unsigned leader = script_leader(c, "__topicfs_transaction_data", 0);
-	struct be_topic *t;
+	const struct metadata_topic *t =
+		metadata_find_topic(script_metadata(c), TRANSACTION_DATA_TOPIC);
 
-	if (leader == c->cnt)
-		return false;
-	t = host_topic_find(c->fleet.v[leader].m.fs->be.ctx, "__topicfs_transaction_data");
-	return t->parts[0]->log && t->parts[0]->log->start_offset == t->parts[0]->log->next_offset;
+	for (uint32_t i = 0; i < t->partition_cnt; i++) {
+		unsigned leader = script_leader(c, t->name, i);
+		const struct be_partition *p;
+
+		if (leader == c->cnt)
+			return false;
+		p = host_topic_find(c->fleet.v[leader].m.fs->be.ctx, t->name)->parts[i];
+		if (!p->log || p->log->start_offset != p->log->next_offset)
+			return false;
+	}
+	return true;
 }
 
 void transactors_check(struct program *p)

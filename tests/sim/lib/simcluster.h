@@ -127,6 +127,7 @@ struct simcluster {
 		struct metadata_partition parts[CLUSTER_ALL];
 	} known;
 	bool is_cut, has_wiped[FLEET_MAX];
+	unsigned home;	    /* the partition of __consumer_offsets that a script is about */
 	bool has_no_relays; /* brokers find no route around a cut link, as in wire version 2 */
 	/*
 	 * Whether some brokers run the previous version, and the version of each (0: not started).
@@ -299,6 +300,8 @@ void simcluster_finish(struct simcluster *c);
 
 #define SCRIPT_SESSION_MS 700
 
+/* A script named NAME@X starts with script_spread() for X. That is slow, so it runs only by name or
+ * with TOPICFS_LONG. */
 struct script {
 	const char *name;
 	void (*fn)(struct program *p);
@@ -351,6 +354,9 @@ const struct metadata *script_metadata(struct simcluster *c);
 unsigned script_leader(struct simcluster *c, const char *topic, unsigned partition);
 /* Returns the index of the broker that coordinates the groups and all transactions. */
 unsigned script_coordinator(struct simcluster *c);
+/* Spreads the coordinators, and waits until their partitions have moved. From then on,
+ * script_coordinator() is that of the group or transactional ID with this name. */
+void script_spread(struct program *p, const char *name);
 enum script_copy { NO_COPY, OLD_COPY, IN_SYNC };
 /* Returns the state of that broker's replica of the partition. */
 enum script_copy script_copy(struct simcluster *c, const char *topic, unsigned partition,

@@ -1,5 +1,7 @@
 #include "tests/sim/lib/simcluster.h"
 
+#include "fusefs/backend_transactions.h"
+
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,6 +13,13 @@
 static uint64_t seed = 1;
 static bool prints;
 static void (*look)(struct simcluster *c);
+
+static const char *at_sign;
+
+static void spread(struct program *p)
+{
+	script_spread(p, at_sign + 1);
+}
 
 static void play(void **state)
 {
@@ -32,6 +41,11 @@ static void play(void **state)
 	simcluster_found(c);
 	if (look)
 		look(c);
+	at_sign = strchr(s->name, '@');
+	if (at_sign) {
+		simcluster_program(c, spread, 0);
+		simcluster_must(c, simcluster_is_idle, "the coordinators are not spread");
+	}
 	simcluster_program(c, s->fn, 0);
 	simcluster_must(c, simcluster_is_idle, "a script does not end");
 	simcluster_finish(c);
@@ -43,14 +57,18 @@ int script_main(int argc, char **argv, const struct script *all, unsigned cnt,
 		void (*ready)(struct simcluster *c))
 {
 	struct CMUnitTest *tests = calloc(cnt, sizeof(*tests));
+	bool spreads = argc > 1 || getenv("TOPICFS_LONG");
+	unsigned test_cnt = 0;
 	int r;
 
 	if (!tests)
 		return 1;
 	for (unsigned i = 0; i < cnt; i++)
-		tests[i] = (struct CMUnitTest){ .name = all[i].name,
-						.test_func = play,
-						.initial_state = (void *)(uintptr_t)&all[i] };
+		if (spreads || !strchr(all[i].name, '@'))
+			tests[test_cnt++] =
+				(struct CMUnitTest){ .name = all[i].name,
+						     .test_func = play,
+						     .initial_state = (void *)(uintptr_t)&all[i] };
 	prints = argc > 1;
 	look = ready;
 	setvbuf(stdout, NULL, _IOLBF, 0);
@@ -58,7 +76,7 @@ int script_main(int argc, char **argv, const struct script *all, unsigned cnt,
 		cmocka_set_test_filter(argv[1]);
 	if (argc > 2)
 		seed = strtoull(argv[2], NULL, 10);
-	r = _cmocka_run_group_tests("scripts", tests, cnt, NULL, NULL);
+	r = _cmocka_run_group_tests("scripts", tests, test_cnt, NULL, NULL);
 	free(tests);
 	return r;
 }
@@ -88,7 +106,34 @@ unsigned script_leader(struct simcluster *c, const char *topic, unsigned partiti
 
 unsigned script_coordinator(struct simcluster *c)
 {
-	return script_leader(c, "__consumer_offsets", 0);
+	return script_leader(c, "__consumer_offsets", c->home);
+}
+
+static bool have_settled(struct simcluster *c)
+{
+	const struct metadata *md = script_metadata(c);
+	const struct metadata_topic *t = metadata_find_topic(md, "__consumer_offsets");
+
+	for (uint32_t i = 0; t && i < t->partition_cnt; i++)
+		if (t->partitions[i].leaving ||
+		    t->partitions[i].leader != metadata_preferred(&t->partitions[i]))
+			return false;
+	return metadata_is_spread(md) && simcluster_is_whole(c);
+}
+
+void script_spread(struct program *p, const char *name)
+{
+	struct open_file own = program_put_aside(p);
+	struct fleet_broker *mount = p->b;
+
+	MUST(p, !program_open_at(p, program_mount(p), NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, !program_write(p, "spread\n", 7) && !program_close(p));
+	p->b = mount;
+	program_take_up(p, &own);
+	UNTIL(p, have_settled(p->c));
+	p->c->home =
+		transaction_hash(name) %
+		metadata_find_topic(script_metadata(p->c), "__consumer_offsets")->partition_cnt;
 }
 
 enum script_copy script_copy(struct simcluster *c, const char *topic, unsigned partition,

@@ -469,7 +469,9 @@ static void test_spreading_moves_the_offsets_to_all_brokers(void **state)
 	cmd = (struct metadata_cmd){ .kind = METADATA_SPREAD,
 				     .topic_id = "offsets",
 				     .node = first->leader,
-				     .version = (uint32_t)first->epoch - 1 };
+				     .version = UINT32_MAX };
+	for (uint32_t i = 0; i < 4; i++)
+		cmd.version += (uint32_t)partition(md, "__consumer_offsets", i)->epoch;
 	assert_int_equal(apply(md, &cmd), -ESTALE);
 	assert_int_equal(assign(md, "__consumer_offsets", 2, 3, 4), -EPERM);
 	cmd.version++;
@@ -483,6 +485,38 @@ static void test_spreading_moves_the_offsets_to_all_brokers(void **state)
 	metadata_rescue(md, cluster_id, 1);
 	assert_false(metadata_is_spread(md));
 	assert_int_equal(snapshot_version(md), 2);
+	metadata_free(md);
+}
+
+static void test_a_request_to_spread_lets_only_the_data_topic_grow(void **state)
+{
+	struct metadata_cmd offsets = { .kind = METADATA_CREATE_INTERNAL,
+					.name = "__consumer_offsets",
+					.topic_id = "offsets",
+					.partition_cnt = 4 };
+	struct metadata_cmd data = { .kind = METADATA_CREATE_INTERNAL,
+				     .name = "__topicfs_transaction_data",
+				     .topic_id = "data",
+				     .partition_cnt = 1 };
+	struct metadata_cmd grow = { .kind = METADATA_CONFIG,
+				     .topic_id = "data",
+				     .changes = { { .setting = TOPIC_NUM_PARTITIONS, .num = 4 } },
+				     .change_cnt = 1 };
+	struct metadata_cmd request = { .kind = METADATA_BALANCE, .action = BALANCE_SHARD };
+	struct metadata *md = four();
+
+	assert_int_equal(apply(md, &offsets), 0);
+	assert_int_equal(apply(md, &data), 0);
+	assert_int_equal(apply(md, &grow), -EPERM);
+	assert_int_equal(apply(md, &request), 0);
+	request.action = BALANCE_CANCEL;
+	assert_int_equal(apply(md, &request), 0);
+	assert_int_equal(snapshot_version(md), 9);
+	assert_int_equal(apply(md, &grow), 0);
+	assert_int_not_equal(partition(md, data.name, 1)->leader,
+			     partition(md, data.name, 2)->leader);
+	grow.changes[0].num = 5;
+	assert_int_equal(apply(md, &grow), -EPERM);
 	metadata_free(md);
 }
 
@@ -510,6 +544,7 @@ int main(void)
 		cmocka_unit_test(test_a_cancellation_keeps_the_replicas_that_are_in_sync),
 		cmocka_unit_test(test_a_change_with_an_outdated_basis_fails),
 		cmocka_unit_test(test_spreading_moves_the_offsets_to_all_brokers),
+		cmocka_unit_test(test_a_request_to_spread_lets_only_the_data_topic_grow),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,205 @@
+/*
+ * The shards of the transactional ids on this broker. A shard follows the tenure of the groups'
+ * shard with the same number, and keeps its records in the same partition of __consumer_offsets.
+ */
+#include "daemon/transactions/transactions_impl.h"
+
+#include "base/metrics.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Iterates over the shards that this broker has ever coordinated. */
+#define EACH_SHARD(all, shards)                                                                    \
+	for (uint32_t idx = 0; (shards) && idx < (shards)->cnt; idx++)                             \
+		if (((all) = (shards)->v[idx]))
+
+uint32_t transactions_shard_of(const struct host *host, const char *name)
+{
+	return transaction_hash(name) % coordinator_shard_cnt(host->groups);
+}
+
+uint32_t txn_final_shard(struct host *host, const char *name)
+{
+	return transaction_hash(name) % host_topic_find(host, OFFSETS_TOPIC)->part_cnt;
+}
+
+struct transactions *transactions_at(const struct txn_shards *shards, uint32_t shard)
+{
+	return shards && shard < shards->cnt ? shards->v[shard] : NULL;
+}
+
+struct transactions *transactions_for(const struct host *host, const char *name)
+{
+	return transactions_at(host->transactions, transactions_shard_of(host, name));
+}
+
+struct be_transaction *txn_by_serial(void *ctx, uint64_t serial)
+{
+	const struct txn_shards *shards = ((struct host *)ctx)->transactions;
+	struct transactions *all =
+		shards ? transactions_at(shards, (uint32_t)(serial % shards->cnt)) : NULL;
+	struct be_transaction *t = all ? serials_find(&all->serials, serial) : NULL;
+
+	/* A serial from before the spread does not show its shard. */
+	EACH_SHARD(all, shards)
+	t = t ? t : serials_find(&all->serials, serial);
+	return t;
+}
+
+/* ---- Startup and shutdown ---- */
+
+static int get_shard(struct txn_shards *shards, uint32_t shard, struct transactions **ret)
+{
+	uint32_t cnt = coordinator_shard_cnt(shards->host->groups);
+
+	PRE(shard < cnt);
+	if (cnt > shards->cnt) {
+		struct transactions **v =
+			reallocarray(shards->v, cnt, sizeof(struct transactions *));
+
+		if (!v)
+			return -ENOMEM;
+		shards->v = v;
+		while (shards->cnt < cnt)
+			v[shards->cnt++] = NULL;
+	}
+	if (!shards->v[shard])
+		shards->v[shard] = txn_new(shards, shard);
+	*ret = shards->v[shard];
+	return *ret ? 0 : -ENOMEM;
+}
+
+int transactions_open(struct host *host, struct txn_shards **ret, char *sentence)
+{
+	struct txn_shards *shards = calloc(1, sizeof(*shards));
+	struct transactions *all;
+	int r;
+
+	if (!shards)
+		return -ENOMEM;
+	shards->host = host;
+	r = get_shard(shards, 0, &all);
+	if (!r && !host->cluster)
+		r = txn_load(all, sentence);
+	if (r)
+		transactions_free(shards);
+	else
+		*ret = shards;
+	return r;
+}
+
+void transactions_free(struct txn_shards *shards)
+{
+	struct transactions *all;
+
+	EACH_SHARD(all, shards)
+	txn_free(all);
+	if (shards)
+		free(shards->v);
+	free(shards);
+}
+
+/* ---- In a cluster ---- */
+
+int transactions_take_over(struct txn_shards *shards, uint32_t shard, char *sentence)
+{
+	struct transactions *all;
+	int r;
+
+	if (!shards)
+		return 0;
+	r = get_shard(shards, shard, &all);
+	if (!r)
+		r = txn_take_over(all);
+	if (r)
+		snprintf(sentence, SENTENCE_MAX, "cannot load committed transactions: %s",
+			 log_errno_name(r));
+	return r;
+}
+
+void transactions_give_up(struct txn_shards *shards, uint32_t shard)
+{
+	txn_give_up(transactions_at(shards, shard));
+}
+
+void transactions_on_hold(struct txn_shards *shards, uint32_t node, const struct hold_message *m)
+{
+	uint32_t cnt = coordinator_shard_cnt(shards->host->groups);
+	struct transactions *all = transactions_at(shards, hold_shard(m->token) % cnt);
+
+	if (all)
+		txn_on_hold(all, node, m);
+}
+
+void transactions_look(struct txn_shards *shards)
+{
+	struct transactions *all;
+
+	EACH_SHARD(all, shards)
+	txn_look(all);
+	if (shards)
+		txn_switch_step(shards);
+}
+
+/* ---- Background work ---- */
+
+void transactions_step(struct txn_shards *shards)
+{
+	if (shards && !shards->host->cluster)
+		txn_remove_stable(shards->v[0]);
+}
+
+int64_t transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms)
+{
+	int64_t due_ms = shards ? txn_switch_due(shards) : INT64_MAX;
+	struct transactions *all;
+
+	EACH_SHARD(all, shards)
+	{
+		int64_t next_ms = all->is_away ? INT64_MAX : txn_tick(all, now_ms, mono_ms);
+
+		due_ms = MIN(due_ms, next_ms);
+	}
+	return due_ms;
+}
+
+int64_t transactions_deadline(const struct txn_shards *shards)
+{
+	const struct transactions *all;
+	int64_t due_ms = INT64_MAX;
+
+	EACH_SHARD(all, shards)
+	due_ms = MIN(due_ms, all->is_away ? INT64_MAX : all->kafka.due_ms);
+	return shards ? MAX(due_ms, shards->host->mono_us / 1000) : due_ms;
+}
+
+void transactions_metrics(const struct txn_shards *shards, struct buf *out)
+{
+	const struct transactions *all;
+	uint64_t open = 0, id_cnt = 0;
+
+	EACH_SHARD(all, shards)
+	{
+		id_cnt += all->id_cnt;
+		LIST_FOREACH(pos, &all->open)
+			open++;
+		LIST_FOREACH(pos, &all->kafka.open)
+			open++;
+	}
+	if (!id_cnt)
+		return;
+	metrics_number(out, "topicfs_transactions_open", "gauge", "", "Open transactions.", open);
+	metrics_number(out, "topicfs_transaction_buffer_bytes", "gauge", "bytes",
+		       "Uncommitted data buffered by open transactions.", shards->bytes);
+	metrics_number(out, "topicfs_transaction_staged_bytes", "gauge", "bytes",
+		       "Data of Kafka transactions that is staged on disk.", shards->staged_bytes);
+	metrics_number(out, "topicfs_transactions_committed", "counter", "",
+		       "Transactions that were committed.", shards->commits);
+	metrics_number(out, "topicfs_transactions_dropped", "counter", "",
+		       "Transactions that were aborted for any reason.", shards->drops);
+	if (shards->host->cluster)
+		metrics_number(out, "topicfs_transactional_ids", "gauge", "",
+			       "Transactional IDs that this broker coordinates.", id_cnt);
+}

@@ -1,0 +1,286 @@
+/*
+ * Scripted tests for the switch that spreads the transactional IDs over the brokers
+ * (tests/sim/lib/simcluster.h). steps.c crashes brokers at each of its steps.
+ *
+ *   transaction_shards NAME [SEED]      prints the history of one script
+ */
+#include "tests/sim/kafka/simtransact.h"
+
+#include "daemon/transactions/transactions_stage.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+
+#define SHARDS 50U
+/* A batch of this size does not fit into the coordinator's log. */
+#define LARGE_KEY_LEN 300000U
+
+static unsigned coordinator_of(struct simcluster *c, const char *id)
+{
+	return script_leader(c, OFFSETS_TOPIC, transaction_hash(id) % SHARDS);
+}
+
+/* Returns NULL if the broker is down. */
+static struct host *host_of(struct simcluster *c, unsigned broker)
+{
+	return broker < c->cnt && c->fleet.v[broker].is_up && c->fleet.v[broker].m.fs
+		       ? c->fleet.v[broker].m.fs->be.ctx
+		       : NULL;
+}
+
+/* The ID in its coordinator's memory, or NULL. */
+static struct txn_id *find_id(struct simcluster *c, const char *name)
+{
+	const struct host *host = host_of(c, coordinator_of(c, name));
+
+	return host ? txn_find(transactions_for(host, name), name) : NULL;
+}
+
+static bool is_spread(struct simcluster *c)
+{
+	return metadata_is_spread(script_metadata(c));
+}
+
+static void start(struct program *p, struct transact_client *k, const char *id)
+{
+	*k = (struct transact_client){
+		.program = p, .id = id, .producer = -1, .epoch = -1, .timeout_us = 500000
+	};
+	MUST(p, transaction_hash(id) % SHARDS);
+	UNTIL(p, !transact_retries(k, transact_init(k)));
+}
+
+/* Repeats a request until it is not retriable. It must succeed. */
+#define SUCCEED(k, request)                                                                        \
+	do {                                                                                       \
+		int result;                                                                        \
+                                                                                                   \
+		UNTIL((k)->program, !transact_retries(k, result = (request)));                     \
+		MUST((k)->program, !result);                                                       \
+	} while (0)
+
+static void stage(struct transact_client *k, unsigned partition, uint32_t sequence,
+		  uint32_t key_len)
+{
+	struct transact_batch b = {
+		.partition = partition, .cnt = 1, .sequence = sequence, .key_len = key_len
+	};
+
+	SUCCEED(k, transact_begin(k));
+	SUCCEED(k, transact_send(k, &b, 1));
+}
+
+static int64_t end_of(struct simcluster *c, unsigned partition)
+{
+	unsigned leader = script_leader(c, TRANSACT_TOPIC, partition);
+
+	return leader < c->cnt ? script_end_of(c, TRANSACT_TOPIC, partition, leader) : -1;
+}
+
+static int say(struct program *p, const char *text)
+{
+	return program_write(p, text, strlen(text));
+}
+
+/* Opens a transaction through the mount, and requests the spread. It must wait for the commit. */
+static void request_during_a_transaction(struct program *p)
+{
+	struct fleet_broker *b = program_mount(p);
+
+	MUST(p, !program_make(p, b, NODE_TRANSACTIONS, "x"));
+	MUST(p, !program_open_at(p, b, NODE_TRANSACTIONS, "x/control", O_RDWR));
+	MUST(p, !say(p, "begin"));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/" TRANSACT_TOPIC "/3", "one\n"));
+	MUST(p, !program_tell(p, NODE_CLUSTER, "control", "spread\n"));
+	WHILE_MS(p, 500, !is_spread(p->c));
+}
+
+/* Batches in both logs, held offsets and sequence numbers reach the ID's new coordinator. */
+static void open_transactions_survive_the_switch(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct transact_client small, large;
+	char text[40];
+
+	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
+	start(p, &small, "small");
+	start(p, &large, "large");
+	stage(&small, 0, 0, 0);
+	request_during_a_transaction(p);
+	stage(&large, 1, 0, LARGE_KEY_LEN);
+	SUCCEED(&large, transact_offsets(&large, "g", 7));
+	MUST(p, !say(p, "commit"));
+	script_spread(p, "large");
+	/* The group's coordinator asks about the hold in the meantime. */
+	program_sleep(p, 1000000);
+	MUST(p, end_of(c, 0) == 0 && end_of(c, 1) == 0 && end_of(c, 3) == 1);
+	stage(&small, 0, 0, 0);
+	stage(&small, 0, 1, 0);
+	stage(&large, 1, 1, LARGE_KEY_LEN);
+	SUCCEED(&small, transact_finish(&small, true));
+	SUCCEED(&large, transact_finish(&large, true));
+	MUST(p, end_of(c, 0) == 2 && end_of(c, 1) == 2);
+	MUST(p, !program_look(p, NODE_GROUPS, "g/offsets/" TRANSACT_TOPIC "/0", 0, text,
+			      sizeof(text)));
+	MUST(p, strchr(text, '7'));
+	/* The session continues too. */
+	MUST(p, !say(p, "begin") && !say(p, "commit") && !program_close(p));
+	MUST(p, !transactions_at(host_of(c, script_leader(c, OFFSETS_TOPIC, 0))->transactions, 0)
+			 ->id_cnt);
+	transact_disconnect(&small);
+	transact_disconnect(&large);
+}
+
+/* After the switch, nothing would keep shard 0 from trimming this batch. */
+static void batch_in_the_first_data_partition_delays_the_switch(struct program *p)
+{
+	struct transact_client k;
+
+	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
+	start(p, &k, "large");
+	stage(&k, 0, 0, LARGE_KEY_LEN);
+	MUST(p, !program_open_at(p, program_mount(p), NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, !say(p, "spread\n") && !program_close(p));
+	WHILE_MS(p, 2000, !is_spread(p->c));
+	stage(&k, 0, 1, LARGE_KEY_LEN);
+	SUCCEED(&k, transact_finish(&k, true));
+	UNTIL(p, is_spread(p->c) && end_of(p->c, 0) == 2);
+	transact_disconnect(&k);
+}
+
+/* A partition without a leader keeps an intent and a decision unfinished across the switch. */
+static void unfinished_commits_survive_the_switch(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned lost, part = 0;
+	struct transact_client k;
+	struct fleet_broker *b;
+	char path[60];
+
+	for (unsigned i = 0; i < c->cnt; i++) {
+		c->fleet.v[i].options.config.request_timeout_ms = 2000;
+		c->fleet.v[i].options.config.offsets_segment_bytes = 1024;
+	}
+	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
+	MUST(p, !program_config(p, program_mount(p), TRANSACT_TOPIC, "min.insync.replicas=3\n"));
+	start(p, &k, "small");
+	lost = script_another(c, script_coordinator(c), script_coordinator(c));
+	b = k.broker = &c->fleet.v[script_coordinator(c)];
+	transact_disconnect(&k);
+	stage(&k, part, 0, 0);
+	MUST(p, !program_make(p, b, NODE_TRANSACTIONS, "x"));
+	MUST(p, !program_open_at(p, b, NODE_TRANSACTIONS, "x/control", O_RDWR) && !say(p, "begin"));
+	snprintf(path, sizeof(path), "x/topics/" TRANSACT_TOPIC "/%u", part);
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, path, "one\n"));
+	simcluster_kill(c, lost, false);
+	MUST(p, !say(p, "commit") && !program_close(p));
+	k.timeout_us = CLUSTER_HEAL_US;
+	SUCCEED(&k, transact_finish(&k, true));
+	MUST(p, !program_tell(p, NODE_CLUSTER, "control", "spread\n"));
+	UNTIL(p, is_spread(c) && find_id(c, "small") && find_id(c, "x"));
+	MUST(p, find_id(c, "small")->commit_cnt && find_id(c, "x")->commit_cnt);
+	script_start(p, lost);
+	UNTIL(p, find_id(c, "small") && !find_id(c, "small")->commit_cnt && find_id(c, "x") &&
+			 list_is_empty(&find_id(c, "x")->all->intents));
+	UNTIL(p, simcluster_is_whole(c));
+	WHILE_MS(p, 1000, end_of(c, part) == 2 || end_of(c, part) < 0);
+	transact_disconnect(&k);
+}
+
+static bool has_copied(struct simcluster *c, unsigned broker)
+{
+	const struct txn_shards *shards = host_of(c, broker)->transactions;
+
+	for (unsigned i = 0; shards->change.step == SWITCH_COPIED && i < c->cnt; i++)
+		if (script_end_of(c, OFFSETS_TOPIC, transaction_hash("gone") % SHARDS, i) < 2)
+			return false;
+	return shards->change.step == SWITCH_COPIED;
+}
+
+/* The coordinator crashes between the copy and the proposal. Its successor serves in between. */
+static void copies_of_a_failed_switch_are_removed(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct fleet_broker *b = program_mount(p);
+	unsigned own;
+
+	MUST(p, !program_make(p, b, NODE_TRANSACTIONS, "gone"));
+	MUST(p, !program_make(p, b, NODE_TRANSACTIONS, "kept"));
+	own = script_coordinator(c);
+	for (unsigned i = 0; i < c->cnt; i++)
+		if (i != own)
+			host_of(c, i)->transactions->change.due_ms = INT64_MAX;
+	b = &c->fleet.v[script_another(c, own, own)];
+	MUST(p, !program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, !say(p, "spread\n") && !program_close(p));
+	UNTIL(p, has_copied(c, own));
+	simcluster_kill(c, own, false);
+	MUST(p, !program_remove(p, b, NODE_TRANSACTIONS, "gone") && !is_spread(c));
+	for (unsigned i = 0; i < c->cnt; i++)
+		if (i != own)
+			host_of(c, i)->transactions->change.due_ms = 0;
+	script_start(p, own);
+	script_spread(p, "gone");
+	MUST(p, program_make(p, b, NODE_TRANSACTIONS, "kept") == -EEXIST);
+	MUST(p, !program_make(p, b, NODE_TRANSACTIONS, "gone"));
+}
+
+#define IDS 40U
+
+/* Serials are FUSE node IDs. Half of the IDs are older than the switch. */
+static void serials_and_producer_ids_stay_unique(struct program *p)
+{
+	char names[IDS][8];
+	uint64_t serials[IDS];
+	int64_t producers[IDS];
+
+	for (unsigned i = 0; i < IDS; i++) {
+		struct transact_client k = { .program = p,
+					     .id = names[i],
+					     .producer = -1,
+					     .epoch = -1,
+					     .timeout_us = 500000 };
+
+		if (i == IDS / 2)
+			script_spread(p, "id0");
+		snprintf(names[i], sizeof(names[i]), "id%u", i);
+		SUCCEED(&k, transact_init(&k));
+		transact_disconnect(&k);
+		UNTIL(p, find_id(p->c, names[i]));
+		serials[i] = find_id(p->c, names[i])->be.serial;
+		producers[i] = k.producer;
+	}
+	for (unsigned i = 0; i < IDS; i++) {
+		const struct txn_id *id = find_id(p->c, names[i]);
+		uint32_t block = txn_block_of((uint64_t)producers[i]);
+		const struct host *host =
+			host_of(p->c, script_leader(p->c, OFFSETS_TOPIC, block % SHARDS));
+		const struct buf *taken =
+			&transactions_at(host->transactions, block % SHARDS)->old_blocks;
+
+		MUST(p, id->be.serial == serials[i] && id->producer->s.producer == producers[i]);
+		/* Only the shard that could choose this block needs to know that it is taken. */
+		MUST(p, i < IDS / 2 ? !!memmem(taken->data, taken->len, &block, sizeof(block))
+				    : block % SHARDS == id->all->shard);
+		for (unsigned k = 0; k < i; k++)
+			MUST(p, serials[k] != serials[i]);
+	}
+}
+
+#define SCRIPT(name)                                                                               \
+	{                                                                                          \
+#name, name, 3                                                                     \
+	}
+static const struct script all[] = {
+	SCRIPT(open_transactions_survive_the_switch),
+	SCRIPT(batch_in_the_first_data_partition_delays_the_switch),
+	SCRIPT(unfinished_commits_survive_the_switch),
+	SCRIPT(copies_of_a_failed_switch_are_removed),
+	SCRIPT(serials_and_producer_ids_stay_unique),
+};
+
+int main(int argc, char **argv)
+{
+	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
+}
