@@ -75,6 +75,17 @@ def commit_through_kafka(lines, turn):
         assert_eq(turn, int(client.read(f"groups/{group}/offsets/in/0").split()[0]))
 
 
+def resume_sessions_after_reload(node):
+    """The broker's next process must find the shard of each open session."""
+    fds = [os.open(node.path(f"transactions/{name}/control"), os.O_RDWR) for name in IDLE[:8]]
+    run(TOPICFS, "reload", node.mnt, cwd="/", limit_s=60)
+    for fd in fds:
+        os.fstat(fd)
+        os.write(fd, b"begin")
+        os.write(fd, b"abort")
+        os.close(fd)
+
+
 def describe(via):
     got = via.call(admin.DescribeTransactionsRequest, 0, transactional_ids=[*KAFKA, "none"])
     return [(t.transactional_id, t.error_code, t.transaction_state, t.producer_id, t.producer_epoch)
@@ -115,6 +126,10 @@ with Cluster(nodes=FIVE, listed=FIVE) as cluster, \
     total = len(FILES + IDLE + KAFKA)
     assert_eq([0, 0, 0, 0, total], sorted(shares(cluster)))
 
+    if os.geteuid() == 0:
+        assert subprocess.run(["sh", "-c", 'echo spread >"$0"', client.path("cluster/control")],
+                              user=65534, stderr=subprocess.DEVNULL, check=False).returncode
+        assert b"only root and the broker's user" in client.read("errors")
     # A transaction that is already open delays the switch, and is not aborted by it.
     early = begin_through_files(FILES[0], 0)
     assert_eq(os.getpid(), json.loads(client.read(f"transactions/{FILES[0]}/state"))["process"])
@@ -134,6 +149,7 @@ with Cluster(nodes=FIVE, listed=FIVE) as cluster, \
     inspect(inspector, before)
     commit_through_kafka(staged, 2)
     commit_through_files(2)
+    resume_sessions_after_reload(cluster[3])
 
     def has_all_lags():
         text = run(TOPICFS, "top", "--count", "1", "--interval", "1", cluster[1].mnt, cwd="/")

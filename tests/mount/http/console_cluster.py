@@ -29,6 +29,8 @@ with Cluster() as cluster:
     with Web(mount=here.mnt) as web, Browser(web.port) as page:
         page.go("#/groups")
         wait_until(lambda: cell(page, "billing", 3) == "30", 20, "the lag is told")
+        sampled = "return import('./samples.js').then((m) => Object.keys(m.lagPoints('billing')))"
+        wait_until(lambda: len(page.js(sampled)) == 3, 20, "another broker's group is sampled")
         page.click("billing")
         legend = "return [...document.querySelectorAll('.legend li')].map((e) => e.textContent)"
         wait_until(lambda: page.js(legend) == [f"orders {p} 10" for p in range(3)], 20, "a chart")
