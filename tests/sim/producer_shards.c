@@ -169,12 +169,21 @@ static bool has_shards(const struct metadata *md)
 	return md && metadata_find_topic(md, PRODUCER_SHARDS_TOPIC);
 }
 
+static int control(struct program *p, const char *line)
+{
+	int r;
+
+	MUST(p, !program_open_at(p, program_mount(p), NODE_CLUSTER, "control", O_WRONLY));
+	r = program_write(p, line, strlen(line));
+	program_close(p);
+	return r;
+}
+
 /* Returns as soon as the first broker has seen the switch. */
 static void spread(struct program *p)
 {
 	MUST(p, !has_shards(script_metadata(p->c)));
-	MUST(p, !program_open_at(p, program_mount(p), NODE_CLUSTER, "control", O_WRONLY));
-	MUST(p, !program_write(p, "spread\n", 7) && !program_close(p));
+	MUST(p, !control(p, "spread\n"));
 	UNTIL(p, has_shards(script_metadata(p->c)));
 }
 
@@ -278,6 +287,33 @@ static void coordinators_fail(struct program *p)
 	for (unsigned i = 0; i < 3; i++) {
 		await_progress(p);
 		disturb(p, coordinator_of(c, sources[program_rnd(p, TOPICS)].topic));
+	}
+	finish(p);
+}
+
+/* A shard leaves its coordinator, which loses its replica, and then returns to it. */
+static void shard_is_reassigned(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned shard = hash_partition("s0", 2, SHARDS), own;
+	char line[80];
+
+	make_sources(p, true);
+	spread(p);
+	start_shippers(p);
+	own = coordinator_of(c, "s0");
+	for (unsigned step = 2; step--;) {
+		unsigned first = (own + step) % c->cnt;
+
+		snprintf(line, sizeof(line), "reassign " PRODUCER_SHARDS_TOPIC " %u %u,%u,%u\n",
+			 shard, first + 1, (first + 1) % c->cnt + 1, (first + 2) % c->cnt + 1);
+		MUST(p, !control(p, line));
+		UNTIL(p, script_copy(c, PRODUCER_SHARDS_TOPIC, shard, first) == IN_SYNC);
+		/* The election fails if it races with a change of the ISR. */
+		UNTIL(p, !control(p, "elect " PRODUCER_SHARDS_TOPIC "\n"));
+		UNTIL(p, coordinator_of(c, "s0") == first &&
+				 (!step || !script_copy(c, PRODUCER_SHARDS_TOPIC, shard, own)));
+		await_progress(p);
 	}
 	finish(p);
 }
@@ -402,6 +438,7 @@ static void topics_are_recreated(struct program *p)
 static const struct script all[] = {
 	{ "coordinators_fail_of_three", coordinators_fail, 3 },
 	{ "coordinators_fail_of_five", coordinators_fail, 5 },
+	{ "shard_is_reassigned", shard_is_reassigned, 5 },
 	{ "all_brokers_lose_power", all_brokers_lose_power, 3 },
 	{ "old_coordinator_misses_the_switch", old_coordinator_misses_the_switch, 5 },
 	{ "topics_are_recreated", topics_are_recreated, 3 },
