@@ -172,4 +172,3 @@ with Cluster(nodes=FIVE, listed=FIVE) as cluster, \
     assert_eq(len(IDLE + KAFKA), len(os.listdir(cluster[2].path("transactions"))))
     for consumer in consumers:
         consumer.close()
-    del producers, producer

@@ -81,7 +81,7 @@ with cluster, mount, contextlib.ExitStack() as stack:
         settle()
     assert_eq(1, len({part["replicas"] for part in cluster[1].status("__consumer_offsets")}),
               "an old client-only mount delays the switch")
-    assert_errno("EOPNOTSUPP", cluster[1].append, "cluster/control", b"spread\n")
+    assert_errno("ENOTSUP", cluster[1].append, "cluster/control", b"spread\n")
     install(mount, TOPICFS)
     restart(mount, mount.stop)
     wait_until(lambda: min(wire_versions()) > 2, 30, "the new wire version is in use")
