@@ -15,6 +15,9 @@
 /* The interface lo has this index in every network namespace. */
 #define LO_INDEX 1
 
+/* The limit on one part of a DNS name. */
+#define LABEL_MAX 63
+
 /* Accepts only "0" to "65535". */
 static bool parse_port(const char *text, in_port_t *ret)
 {
@@ -60,6 +63,64 @@ int address_parse(const char *text, struct address *ret)
 	}
 	*ret = a;
 	return 0;
+}
+
+/* DNS host names have no underscores, but the names of containers do. */
+static bool is_host_name(const char *host)
+{
+	static const char allowed[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
+	bool is_number = true;
+	struct in_addr unused;
+
+	for (const char *at = host; *at;) {
+		size_t len = strspn(at, allowed);
+
+		if (!len || len > LABEL_MAX || *at == '-' || (at[len] && at[len] != '.'))
+			return false;
+		is_number = strspn(at, "0123456789") == len;
+		at += len + (at[len] == '.');
+	}
+	/* Reject a mistyped IP address, and forms such as 0x7f000001 that libc takes for one. */
+	return !is_number && !inet_aton(host, &unused);
+}
+
+int address_name_parse(const char *text, struct address_name *ret)
+{
+	const char *colon = strrchr(text, ':');
+	struct address_name name = { 0 };
+	struct address numeric;
+	in_port_t port;
+
+	if (!colon || strlen(text) > ADDRESS_NAME_MAX || !parse_port(colon + 1, &port) ||
+	    !address_parse(text, &numeric))
+		return -EINVAL;
+	memcpy(name.host, text, (size_t)(colon - text));
+	name.port = ntohs(port);
+	if (!name.port || !is_host_name(name.host))
+		return -EINVAL;
+	*ret = name;
+	return 0;
+}
+
+bool address_has_name(const char *text)
+{
+	struct address_name name;
+
+	return !address_name_parse(text, &name);
+}
+
+bool address_name_is_equal(const struct address_name *a, const struct address_name *b)
+{
+	return a->port == b->port && !strcmp(a->host, b->host);
+}
+
+int address_list_find(const struct address_list *list, const struct address *a)
+{
+	for (unsigned i = 0; i < list->cnt; i++)
+		if (address_is_equal(&list->v[i], a))
+			return (int)i;
+	return -1;
 }
 
 void address_print(const struct address *a, char ret[ADDRESS_TEXT_MAX])

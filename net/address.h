@@ -1,8 +1,8 @@
 /*
- * Broker addresses ("127.0.0.1:9093", "[::1]:9093" or "localhost:9093"), and the owner of the other
- * end of a local connection.
+ * Broker addresses, and the owner of the other end of a local connection.
  *
- * Host names are not resolved, because that would block the thread that serves the mount.
+ * An address is numeric ("127.0.0.1:9093", "[::1]:9093" or "localhost:9093") or has a host name
+ * ("broker1.example.com:9093"). resolver.h resolves host names.
  */
 #ifndef TOPICFS_DAEMON_NET_ADDRESS_H
 #define TOPICFS_DAEMON_NET_ADDRESS_H
@@ -24,7 +24,29 @@ struct address {
 
 #define ADDRESS_TEXT_MAX 56
 
-/* Returns 0 or -EINVAL. */
+/* The limit on HOST:PORT, which the metadata stores with a one-byte length. */
+#define ADDRESS_NAME_MAX 255
+/* Further addresses of one host name are ignored. */
+#define ADDRESS_LIST_MAX 32
+
+struct address_name {
+	char host[ADDRESS_NAME_MAX + 1];
+	uint16_t port;
+};
+
+struct address_list {
+	struct address v[ADDRESS_LIST_MAX];
+	unsigned cnt;
+};
+
+/* Parses an address with a host name. Fails with -EINVAL for any other, even a numeric one. */
+MUST_CHECK int address_name_parse(const char *text, struct address_name *ret);
+bool address_has_name(const char *text);
+bool address_name_is_equal(const struct address_name *a, const struct address_name *b);
+/* Returns the index of the address, or -1. */
+int address_list_find(const struct address_list *list, const struct address *a);
+
+/* Parses a numeric address. Returns 0 or -EINVAL. */
 MUST_CHECK int address_parse(const char *text, struct address *ret);
 void address_print(const struct address *a, char ret[ADDRESS_TEXT_MAX]);
 uint16_t address_port(const struct address *a);

@@ -29,6 +29,10 @@ static inline bool net_is_mount(uint32_t node)
 	return node & NET_MOUNT_BIT;
 }
 
+/* Completes an error message about an address. */
+#define NET_ADDRESS_RULE                                                                           \
+	"expected HOST:PORT of at most 255 characters, with a host name or an IP address"
+
 /* The largest message: a batch with the largest record, including its key and headers. */
 #define NET_MESSAGE_MAX (MESSAGE_MAX_LIMIT + 4U * 1024U * 1024U)
 /* The limit of the send queue per peer. Further messages are dropped. */
@@ -61,7 +65,7 @@ enum net_kind {
 	 * NET_MEETS. */
 	NET_MESSAGE,
 	NET_PARTS,   /* the connection broke */
-	NET_GONE,    /* reconnecting was refused, so the process has exited */
+	NET_GONE,    /* its last IP address refuses connections, so the process has exited */
 	NET_REFUSED, /* the peer rejected the handshake; see sentence */
 };
 
@@ -107,7 +111,7 @@ static inline void net_introduce(struct net *n, const struct net_self *self)
 
 /* Sets a peer's address, "HOST:PORT", or removes the peer if the address is "". A client-only mount
  * may pass node 0 for whichever broker is at the address. Fails with -EINVAL if the address is
- * invalid or not allowed, or with -ENOMEM. */
+ * invalid or not allowed, or with -ENOMEM. A host name is resolved later, at every reconnect. */
 MUST_CHECK static inline int net_peer(struct net *n, uint32_t node, const char *address)
 {
 	return n->ops->peer(n, node, address);

@@ -76,20 +76,31 @@ void tcp_forget_peer(struct tcp *t, struct peer *p)
 	free(p);
 }
 
+void tcp_redial(struct tcp *t, struct peer *p)
+{
+	p->tried_cnt = 0;
+	p->dial_ms = t->now_ms;
+	p->pause_ms = 0;
+	tcp_due(t, p->dial_ms);
+}
+
 static int tcp_peer(struct net *n, uint32_t node, const char *address)
 {
 	struct tcp *t = tcp_of(n);
 	struct peer *p = node ? tcp_find_peer(t, node) : NULL;
-	struct address a;
+	struct address_name name = { 0 };
+	struct address a = { 0 };
+	bool is_numeric;
 
 	if (!*address) {
 		if (p)
 			tcp_forget_peer(t, p);
 		return 0;
 	}
+	is_numeric = address_name_parse(address, &name) != 0;
 	/* Without certificates, only loopback peers can listen and be trusted. */
-	if (address_parse(address, &a) || !address_port(&a) ||
-	    (!t->tls && !address_is_loopback(&a)))
+	if (is_numeric && (address_parse(address, &a) || !address_port(&a) ||
+			   (!t->tls && !address_is_loopback(&a))))
 		return -EINVAL;
 	if (!p) {
 		p = calloc(1, sizeof(*p));
@@ -97,17 +108,17 @@ static int tcp_peer(struct net *n, uint32_t node, const char *address)
 			return -ENOMEM;
 		p->node = node;
 		list_put(&t->peers, &p->link);
-	} else if (address_is_equal(&p->address, &a)) {
+	} else if (address_name_is_equal(&p->name, &name) &&
+		   (!is_numeric || address_list_find(&p->addresses, &a) >= 0)) {
 		return 0;
 	}
-	p->address = a;
 	if (p->out)
 		contact_close(t, p->out, 0);
 	/* A refused connection at the new address does not mean that the process has exited. */
 	p->was_up = false;
-	p->dial_ms = t->now_ms;
-	p->pause_ms = 0;
-	tcp_due(t, p->dial_ms);
+	p->name = name;
+	p->addresses = (struct address_list){ .v = { a }, .cnt = is_numeric };
+	tcp_redial(t, p);
 	return 0;
 }
 
@@ -200,16 +211,22 @@ static void on_event(struct tcp *t, struct contact *c, uint32_t events)
 	}
 }
 
+void tcp_watch_listeners(struct tcp *t, uint32_t events)
+{
+	struct epoll_event ev = { .events = events };
+
+	for (unsigned i = 0; i < t->listen_cnt; i++)
+		epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, t->listen_fds[i], &ev);
+}
+
 static void resume_accepting(struct tcp *t)
 {
-	struct epoll_event ev = { .events = EPOLLIN };
-
 	if (t->listen_ms > t->now_ms) {
 		tcp_due(t, t->listen_ms);
 		return;
 	}
 	t->listen_ms = INT64_MAX;
-	epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, t->listen_fd, &ev);
+	tcp_watch_listeners(t, EPOLLIN);
 }
 
 /* Reloads changed certificates, for new connections. */
@@ -235,6 +252,7 @@ static void tick(struct tcp *t)
 	if (t->tls)
 		refresh(t);
 	resume_accepting(t);
+	names_tick(t);
 	LIST_FOREACH_SAFE(pos, tmp, &t->contacts) {
 		struct contact *c = LIST_ENTRY(pos, struct contact, link);
 
@@ -267,8 +285,12 @@ static void tcp_step(struct net *n, int64_t mono_ms)
 
 	t->now_ms = mono_ms;
 	cnt = epoll_wait(t->epoll_fd, events, EVENTS_MAX, 0);
-	for (int i = 0; i < cnt; i++)
-		on_event(t, events[i].data.ptr, events[i].events);
+	for (int i = 0; i < cnt; i++) {
+		if (events[i].data.ptr == t->resolver)
+			names_on_resolved(t);
+		else
+			on_event(t, events[i].data.ptr, events[i].events);
+	}
 	if (t->due_ms <= mono_ms)
 		tick(t);
 	flush(t);
@@ -390,9 +412,16 @@ static int tcp_fd(const struct net *n)
 
 uint16_t tcp_port(const struct net *n)
 {
+	const struct tcp *t = CONTAINER_OF(n, struct tcp, net);
 	struct address a;
 
-	return address_of(CONTAINER_OF(n, struct tcp, net)->listen_fd, &a) ? 0 : address_port(&a);
+	return !t->listen_cnt || address_of(t->listen_fds[0], &a) ? 0 : address_port(&a);
+}
+
+static void close_listeners(struct tcp *t)
+{
+	while (t->listen_cnt)
+		close(t->listen_fds[--t->listen_cnt]);
 }
 
 static void tcp_free(struct net *n)
@@ -404,8 +433,8 @@ static void tcp_free(struct net *n)
 	while (!list_is_empty(&t->contacts))
 		contact_close(t, LIST_ENTRY(t->contacts.next, struct contact, link), 0);
 	free_closed(t);
-	if (t->listen_fd >= 0)
-		close(t->listen_fd);
+	close_listeners(t);
+	resolver_free(t->resolver);
 	if (t->epoll_fd >= 0)
 		close(t->epoll_fd);
 	if (t->asker >= 0)
@@ -440,30 +469,82 @@ static const struct net_ops tcp_ops = {
 static int listen_at(struct tcp *t, const struct address *a)
 {
 	struct epoll_event ev = { .events = EPOLLIN };
-	int on = 1;
+	int fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int on = 1, r;
 
-	t->listen_fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	/* A restarted broker must be able to bind while its old connections are in TIME_WAIT. */
-	if (t->listen_fd < 0 ||
-	    setsockopt(t->listen_fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) ||
-	    bind(t->listen_fd, &a->any, a->len) || listen(t->listen_fd, BACKLOG) ||
-	    epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, t->listen_fd, &ev))
+	if (fd < 0)
 		return -errno;
+	/* A restarted broker must be able to bind while its old connections are in TIME_WAIT. */
+	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) ||
+	    bind(fd, &a->any, a->len) || listen(fd, BACKLOG) ||
+	    epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, fd, &ev)) {
+		r = -errno;
+		close(fd);
+		return r;
+	}
+	t->listen_fds[t->listen_cnt++] = fd;
 	return 0;
 }
 
-/* Opens the sock_diag socket, and tests it on the listening socket. */
-static int probe_sock_diag(struct tcp *t)
+/* Without certificates, opens the sock_diag socket and tests it on a listening socket. */
+static int probe_sock_diag(struct tcp *t, char ret_sentence[SENTENCE_MAX])
 {
 	struct address own, none;
 	uid_t uid;
-	int r = t->is_mount ? 0 : address_of(t->listen_fd, &own);
+	int r;
 
-	t->asker = address_open_asker();
-	if (r || t->asker < 0 || t->is_mount)
-		return r ? r : MIN(t->asker, 0);
-	none = (struct address){ .any.sa_family = own.any.sa_family, .len = own.len };
-	return address_ask(t->asker, &own, &none, &uid);
+	if (t->tls)
+		return 0;
+	if (t->asker < 0)
+		t->asker = address_open_asker();
+	r = MIN(t->asker, 0);
+	if (!r && t->listen_cnt)
+		r = address_of(t->listen_fds[0], &own);
+	if (!r && t->listen_cnt) {
+		none = (struct address){ .any.sa_family = own.any.sa_family, .len = own.len };
+		r = address_ask(t->asker, &own, &none, &uid);
+	}
+	if (r)
+		sentence_refuse(ret_sentence, "loopback: the kernel cannot report the owner of a "
+					      "connection (sock_diag); use --certs");
+	return r;
+}
+
+int tcp_listen(struct tcp *t, const struct address_list *list, char ret_sentence[SENTENCE_MAX])
+{
+	char where[ADDRESS_TEXT_MAX] = "";
+	int r = 0;
+
+	PRE(list->cnt && !t->listen_cnt);
+	for (unsigned i = 0; i < list->cnt; i++) {
+		address_print(&list->v[i], where);
+		r = listen_at(t, &list->v[i]);
+		if (r && r != -EADDRNOTAVAIL && r != -EAFNOSUPPORT) {
+			close_listeners(t);
+			break;
+		}
+	}
+	if (!t->listen_cnt) {
+		sentence_refuse(ret_sentence, "%s: %s", where, strerror(-r));
+		return r;
+	}
+	r = probe_sock_diag(t, ret_sentence);
+	if (r)
+		close_listeners(t);
+	return r;
+}
+
+static int open_descriptors(struct tcp *t)
+{
+	struct epoll_event ev = { .events = EPOLLIN };
+	int r;
+
+	t->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+	r = t->epoll_fd < 0 ? -errno : resolver_open(&t->resolver);
+	if (r)
+		return r;
+	ev.data.ptr = t->resolver;
+	return epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, resolver_fd(t->resolver), &ev) ? -errno : 0;
 }
 
 static struct tcp *tcp_new(const struct net_self *self, net_admit_fn *admit, void *admit_ctx)
@@ -478,7 +559,7 @@ static struct tcp *tcp_new(const struct net_self *self, net_admit_fn *admit, voi
 			   .due_ms = INT64_MAX,
 			   .listen_ms = INT64_MAX,
 			   .epoll_fd = -1,
-			   .listen_fd = -1,
+			   .look_up_ms = INT64_MAX,
 			   .asker = -1,
 			   .is_mount = net_is_mount(self->node) };
 	list_init(&t->peers);
@@ -493,15 +574,17 @@ int tcp_open(const char *listen, const char *certs, const char *name, const stru
 	     net_admit_fn *admit, void *admit_ctx, struct net **ret,
 	     char ret_sentence[SENTENCE_MAX])
 {
-	struct address a;
+	struct address_list numeric = { 0 };
+	struct address_name own = { 0 };
+	char reason[SENTENCE_MAX] = "";
 	struct tcp *t;
 	int r;
 
-	if (listen && address_parse(listen, &a))
-		return sentence_refuse(
-			ret_sentence,
-			"invalid address %s: expected HOST:PORT with a numeric IP address", listen);
-	if (listen && !certs && !address_is_loopback(&a))
+	numeric.cnt = listen && address_name_parse(listen, &own);
+	if (numeric.cnt && address_parse(listen, numeric.v))
+		return sentence_refuse(ret_sentence, "invalid address %.200s: " NET_ADDRESS_RULE,
+				       listen);
+	if (numeric.cnt && !certs && !address_is_loopback(numeric.v))
 		return sentence_refuse(ret_sentence,
 				       "%s is not a loopback address, so it requires certificates: "
 				       "create them with topicfs cert and pass --certs",
@@ -509,31 +592,24 @@ int tcp_open(const char *listen, const char *certs, const char *name, const stru
 	t = tcp_new(self, admit, admit_ctx);
 	if (t)
 		t->hash = hash_run_new();
-	r = t && t->hash ? 0 : -ENOMEM;
-	if (!r)
-		t->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-	if (!r && t->epoll_fd < 0)
-		r = -errno;
+	r = t && t->hash ? open_descriptors(t) : -ENOMEM;
 	if (!r && certs)
 		r = tls_open(certs, self->node, name, &t->tls, ret_sentence);
-	if (r && *ret_sentence)
+	if (!r)
+		r = numeric.cnt ? tcp_listen(t, &numeric, reason)
+				: probe_sock_diag(t, ret_sentence);
+	if (r)
 		goto fail;
-	if (!r && listen)
-		r = listen_at(t, &a);
-	if (r) {
-		sentence_refuse(ret_sentence, "cannot listen on %s: %s", listen ? listen : "all",
-				strerror(-r));
-		goto fail;
-	}
-	r = certs ? 0 : probe_sock_diag(t);
-	if (r) {
-		sentence_refuse(ret_sentence, "the kernel cannot report the owner of a connection "
-					      "(sock_diag); use --certs");
-		goto fail;
-	}
+	t->name = own;
+	if (*own.host)
+		t->due_ms = t->look_up_ms = 0;
 	*ret = &t->net;
 	return 0;
 fail:
+	if (*reason)
+		sentence_refuse(ret_sentence, "cannot listen on %s", reason);
+	else if (!*ret_sentence || !t || !t->resolver)
+		sentence_refuse(ret_sentence, "cannot set up the network: %s", strerror(-r));
 	if (t)
 		tcp_free(&t->net);
 	return r;

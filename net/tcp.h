@@ -8,7 +8,7 @@
 
 /*
  * Listens on "HOST:PORT". A client-only mount (net_is_mount(self->node)) does not listen, and
- * passes NULL.
+ * passes NULL. If HOST is a name, listening starts later, and failures are logged and retried.
  *
  * certs is a directory of certificates (tls.h) for mutual authentication. name selects a mount's
  * certificate, and is NULL for a broker. If certs is NULL, only loopback addresses are allowed, and

@@ -62,25 +62,35 @@ static void log_unreachable(struct peer *p, int err)
 	p->is_missed = true;
 	snprintf(name, sizeof(name), p->node ? "broker %u" : "a broker", p->node);
 	address_print(&p->address, where);
-	LOG_AT(LOG_INFO, name, err, "cannot connect to %s", where);
+	LOG_AT(LOG_INFO, name, err, "cannot connect to %s%s%s", p->name.host,
+	       *p->name.host ? " at " : "", where);
 }
 
 /* lasted_ms is how long the connection was up, or -1 if it never was. */
 static void peer_on_close(struct tcp *t, struct peer *p, int64_t lasted_ms, int err)
 {
+	bool is_last = lasted_ms >= 0 || ++p->tried_cnt >= p->addresses.cnt;
+
 	p->out = NULL;
 	if (lasted_ms >= 0) {
 		p->events &= ~(1U << NET_MEETS);
 		if (p->is_met)
 			peer_notify(t, p, NET_PARTS);
 		p->pause_ms = lasted_ms < GOOD_MS ? REDIAL_MIN_MS : 0;
-	} else {
+	} else if (is_last) {
 		log_unreachable(p, err);
 	}
-	if (err == -ECONNREFUSED && p->was_up) {
+	/* The process never listened on the other addresses of its name, as far as is known. */
+	if (err == -ECONNREFUSED && p->was_up && address_is_equal(&p->address, &p->reached)) {
 		p->was_up = false;
 		peer_notify(t, p, NET_GONE);
 	}
+	if (!is_last) {
+		p->dial_ms = t->now_ms;
+		tcp_due(t, p->dial_ms);
+		return;
+	}
+	p->tried_cnt = 0;
 	/* A timeout has already delayed the retry, so it needs no backoff. */
 	p->dial_ms = clock_add(t->now_ms, err == -ETIMEDOUT ? 0 : p->pause_ms);
 	p->pause_ms = MIN(MAX(2 * p->pause_ms, REDIAL_MIN_MS), REDIAL_MAX_MS);
@@ -261,12 +271,11 @@ static void tcp_take(struct tcp *t, int fd, const struct address *a)
 		begin_tls(t, c);
 }
 
-void tcp_accept(struct tcp *t)
+static void accept_from(struct tcp *t, int listen_fd)
 {
 	for (int i = 0; i < ACCEPT_MAX; i++) {
 		struct address a = { .len = sizeof(a.v6) };
-		struct epoll_event none = { 0 };
-		int fd = accept4(t->listen_fd, &a.any, &a.len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		int fd = accept4(listen_fd, &a.any, &a.len, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 		if (fd >= 0) {
 			tcp_take(t, fd, &a);
@@ -277,11 +286,17 @@ void tcp_accept(struct tcp *t)
 		if (errno != EMFILE && errno != ENFILE && errno != ENOMEM && errno != ENOBUFS)
 			continue;
 		LOG_AT(LOG_WARN, "network", -errno, "temporarily not accepting connections");
-		epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, t->listen_fd, &none);
+		tcp_watch_listeners(t, 0);
 		t->listen_ms = t->now_ms + ACCEPT_PAUSE_MS;
 		tcp_due(t, t->listen_ms);
 		return;
 	}
+}
+
+void tcp_accept(struct tcp *t)
+{
+	for (unsigned i = 0; i < t->listen_cnt; i++)
+		accept_from(t, t->listen_fds[i]);
 }
 
 /* A connection to a local port without a listener can be assigned that same port as its source, and
@@ -316,9 +331,17 @@ static int begin_connecting(const struct address *to)
 
 void tcp_dial(struct tcp *t, struct peer *p)
 {
-	int fd = begin_connecting(&p->address);
+	int first = address_list_find(&p->addresses, &p->reached), fd;
 
 	PRE(!p->out);
+	if (!p->tried_cnt)
+		names_look_up(t, p);
+	if (!p->addresses.cnt || (!t->is_mount && !t->listen_cnt)) {
+		peer_on_close(t, p, -1, 0);
+		return;
+	}
+	p->address = p->addresses.v[((unsigned)MAX(first, 0) + p->tried_cnt) % p->addresses.cnt];
+	fd = begin_connecting(&p->address);
 	if (fd >= 0)
 		p->out = contact_new(t, fd, &p->address, p);
 	if (!p->out)
@@ -445,8 +468,13 @@ static void connect_back(struct tcp *t, uint32_t node)
 			continue;
 		if (p->out && p->out->state == CONTACT_CONNECTING)
 			contact_close(t, p->out, 0);
-		if (!p->out)
-			tcp_dial(t, p);
+		if (p->out)
+			continue;
+		/* It may have returned at another address, so a refusal at the old one proves
+		 * nothing. */
+		if (*p->name.host)
+			p->was_up = false;
+		tcp_dial(t, p);
 	}
 }
 
@@ -564,6 +592,7 @@ static void on_welcome(struct tcp *t, struct contact *c, const struct frame *f)
 		contact_set_up(t, c);
 	contact_send(t, c);
 	p->was_up = true;
+	p->reached = c->address;
 	p->is_missed = false;
 	peer_notify(t, p, NET_MEETS);
 }

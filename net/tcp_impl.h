@@ -19,6 +19,7 @@
 #include "base/list.h"
 #include "net/address.h"
 #include "net/conn.h"
+#include "net/resolver.h"
 
 /* The connect timeout, longer than any network between brokers needs. The kernel would retransmit a
  * lost SYN after a second, so a new attempt is just as good. */
@@ -33,6 +34,8 @@
 #define GOOD_MS 1000
 /* The limit on accepted connections that await a handshake. Brokers send theirs at once. */
 #define GREETING_CNT_MAX 128U
+/* The space for the reason why a host name cannot be used. */
+#define REASON_MAX 128
 
 enum contact_state {
 	CONTACT_CONNECTING,
@@ -59,10 +62,15 @@ struct contact {
 };
 
 struct peer {
-	struct list link; /* tcp.peers */
-	uint32_t node;	  /* 0: not known yet */
-	struct address address;
-	struct contact *out; /* the contact to send on, or NULL */
+	struct list link;	  /* tcp.peers */
+	uint32_t node;		  /* 0: not known yet */
+	struct address_name name; /* the host is empty if its address is numeric */
+	/* A round of connection attempts tries each of these once, starting with `reached`. */
+	struct address_list addresses;
+	unsigned tried_cnt;		 /* the failed attempts of this round */
+	struct address address, reached; /* of the last attempt; of the last successful one */
+	char unresolved[REASON_MAX];	 /* the lookup failure that was logged last */
+	struct contact *out;		 /* the contact to send on, or NULL */
 	int64_t dial_ms, pause_ms;
 	unsigned events; /* pending events, as 1 << enum net_kind */
 	bool is_met;	 /* connected, according to the events delivered */
@@ -86,9 +94,15 @@ enum cut {
 
 struct tcp {
 	struct net net;
-	int epoll_fd, listen_fd, asker; /* owned */
-	struct tls *tls;		/* owned; NULL if certificates are not in use */
-	struct hash_run *hash;		/* owned; scratch */
+	int epoll_fd, asker;		  /* owned */
+	int listen_fds[ADDRESS_LIST_MAX]; /* owned */
+	unsigned listen_cnt;
+	struct resolver *resolver; /* owned */
+	struct address_name name;  /* this broker's; the host is empty if its address is numeric */
+	int64_t look_up_ms;	   /* when to resolve that name again */
+	char unresolved[REASON_MAX]; /* the failure to listen that was logged last */
+	struct tls *tls;	     /* owned; NULL if certificates are not in use */
+	struct hash_run *hash;	     /* owned; scratch */
 	int64_t refreshed_ms;
 	uid_t uid;
 	struct net_self self;
@@ -112,10 +126,24 @@ void tcp_forget_peer(struct tcp *t, struct peer *p);
 struct contact *tcp_find_from(const struct tcp *t, uint32_t node);
 /* Implements net_rejected(). */
 uint64_t tcp_rejected(const struct net *n, unsigned reason, const char **ret_name);
+/* Listens on those of the addresses that are local. On failure it listens on none. */
+MUST_CHECK int tcp_listen(struct tcp *t, const struct address_list *list,
+			  char ret_sentence[SENTENCE_MAX]);
+/* Sets the epoll events of the listening sockets. */
+void tcp_watch_listeners(struct tcp *t, uint32_t events);
+/* Starts a new round of connection attempts in the next step, unless the peer has a contact. */
+void tcp_redial(struct tcp *t, struct peer *p);
 /* Accepts pending connections. */
 void tcp_accept(struct tcp *t);
 /* Starts connecting, or schedules a retry. The peer must have no outgoing contact. */
 void tcp_dial(struct tcp *t, struct peer *p);
+
+/* Starts a lookup if the peer has a host name. */
+void names_look_up(struct tcp *t, struct peer *p);
+/* Looks up this broker's name if that is due. */
+void names_tick(struct tcp *t);
+/* Handles the finished lookups. */
+void names_on_resolved(struct tcp *t);
 
 /* Updates the epoll events. A blocked contact is also watched for writability. */
 void contact_watch(struct tcp *t, struct contact *c, bool is_blocked);

@@ -147,8 +147,11 @@ static int add(struct control *c, char **args)
 {
 	char *address = strchr(args[0], '@');
 
-	if (!address || strlen(address) > METADATA_STR_MAX)
+	if (!address)
 		return REJECT(c, -EINVAL, "usage: add ID@HOST:PORT");
+	if (strlen(address + 1) > METADATA_STR_MAX)
+		return REJECT(c, -EINVAL, "the address exceeds %d characters",
+			      (int)METADATA_STR_MAX);
 	*address++ = '\0';
 	snprintf(c->job.address, sizeof(c->job.address), "%s", address);
 	return take_job(c, METADATA_ADD, args[0]);

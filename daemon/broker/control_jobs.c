@@ -7,7 +7,9 @@
 #include "base/log.h"
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/cluster/wire.h"
 #include "daemon/coordinator/coordinator.h"
+#include "net/address.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -73,6 +75,14 @@ static int spread(struct broker *b, struct completion *token, struct be_why *why
 	return broker_propose(b, &cmd, token, why);
 }
 
+static bool resolves_names(const struct broker *b)
+{
+	uint32_t oldest;
+
+	return MIN(cluster_version(b->host.cluster, &oldest),
+		   cluster_mounts_version(b->host.cluster)) >= WIRE_NAMES_SINCE;
+}
+
 int control_job(struct broker *b, const struct control_job *job, struct completion *token,
 		struct be_why *why)
 {
@@ -98,13 +108,18 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 			      "removing broker %u would leave no majority of voters running; start "
 			      "or remove the stopped brokers first",
 			      job->node);
+	if (job->kind == METADATA_ADD && address_has_name(job->address) && !resolves_names(b))
+		return REJECT(why, -EOPNOTSUPP,
+			      "host names require wire version %u: upgrade every broker and "
+			      "client-only mount first, or use an IP address",
+			      WIRE_NAMES_SINCE);
 	/* Adding a drained broker needs no new connection. It simply hosts replicas again. */
 	if (job->kind == METADATA_ADD && (!known || known->duty != DUTY_DRAINS)) {
 		r = cluster_meet_at(b->host.cluster, job->node, job->address);
 		if (r == -EINVAL)
 			return REJECT(
 				why, r,
-				"%s is not a HOST:PORT with a numeric address that this broker may "
+				"%.150s is not a HOST:PORT that this broker may "
 				"connect to%s",
 				job->address,
 				b->host.options->certs

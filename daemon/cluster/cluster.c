@@ -55,8 +55,11 @@ static int add_listed(struct cluster *c, char *sentence)
 		struct peer *p;
 		unsigned node;
 
-		if (len >= ADDRESS_LEN || sscanf(at, "%u@%255[^,]", &node, address) != 2)
+		if (sscanf(at, "%u@%255[^,]", &node, address) != 2)
 			return -EINVAL;
+		if (len - strcspn(at, "@") > ADDRESS_LEN)
+			return sentence_refuse(
+				sentence, "invalid address of broker %u: " NET_ADDRESS_RULE, node);
 		c->list_hash += hash_xxh3(at, len); /* a sum, so that the order does not matter */
 		c->listed_cnt++;
 		if (node != c->o->node) {
@@ -65,10 +68,11 @@ static int add_listed(struct cluster *c, char *sentence)
 				p->is_listed = true;
 				snprintf(p->other, sizeof(p->other), "%s", address);
 			} else if (r == -EINVAL)
-				sentence_refuse(sentence,
-						"invalid address %s: expected HOST:PORT with a "
-						"numeric IP address",
-						address);
+				sentence_refuse(
+					sentence, "invalid address %.150s: " NET_ADDRESS_RULE "%s",
+					address,
+					c->o->certs ? ""
+						    : "; a non-loopback address requires --certs");
 		}
 		at += len + (at[len] == ',');
 	}
@@ -421,6 +425,7 @@ static void on_event(struct cluster *c, const struct net_event *e)
 		p->met_ms = c->mono_ms;
 		p->via = 0;
 		places_on_met(c, p);
+		places_check_version(c, p);
 		c->told_node = 0;
 		cluster_send_state(c, p->node);
 		if (!is_mount(c))

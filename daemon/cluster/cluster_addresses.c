@@ -5,6 +5,7 @@
 #include "daemon/cluster/cluster_impl.h"
 
 #include "base/log.h"
+#include "net/address.h"
 
 #include <stdio.h>
 
@@ -40,6 +41,22 @@ void places_on_met(const struct cluster *c, struct peer *p)
 		p->other_for = b->incarnation;
 }
 
+void places_check_version(struct cluster *c, const struct peer *p)
+{
+	if (p->self.version >= WIRE_NAMES_SINCE || is_mount(c) || !address_has_name(c->o->listen))
+		return;
+	/* A broker that is already serving must not stop because of a peer. */
+	if (net_is_mount(p->node) || (c->host && c->host->ready))
+		LOG_AT(LOG_WARN, "cluster", 0,
+		       "%s %u is too old to resolve the host name in --listen: upgrade it",
+		       net_is_mount(p->node) ? "client-only mount" : "broker", p->node);
+	else
+		snprintf(c->wrong, sizeof(c->wrong),
+			 "broker %u is too old to resolve the host name in --listen: use an IP "
+			 "address until every broker is upgraded",
+			 p->node);
+}
+
 void places_on_told(struct cluster *c, struct peer *from, const struct wire_message *m)
 {
 	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;
@@ -50,10 +67,11 @@ void places_on_told(struct cluster *c, struct peer *from, const struct wire_mess
 		 (const char *)m->data);
 	if (m->peer == c->self.node)
 		snprintf(c->wrong, sizeof(c->wrong),
-			 "another broker with node ID %u belongs to this cluster, at %.50s: choose "
+			 "another broker with node ID %u belongs to this cluster, at %.70s: choose "
 			 "another ID or, to replace that broker, write 'remove %u' and then 'add "
 			 "%u@%.50s' to cluster/control on another broker's mount",
-			 m->peer, address, m->peer, m->peer, c->o->listen);
+			 m->peer, address, m->peer, m->peer,
+			 strlen(c->o->listen) > 50 ? "HOST:PORT" : c->o->listen);
 	if (known && m->peer == from->node) {
 		memcpy(from->other, address, sizeof(address));
 		from->other_for = known->incarnation;

@@ -229,6 +229,8 @@ void versions_step(struct cluster *c);
 /* Whether a removed or unknown node's address now belongs to another broker. If so, this broker
  * stops connecting to that node. */
 bool places_is_taken(const struct metadata *md, uint32_t node, const char *address);
+/* Reports a newly connected peer that is too old to resolve this broker's host name. */
+void places_check_version(struct cluster *c, const struct peer *p);
 /* Call when a peer has connected at its current address. */
 void places_on_met(const struct cluster *c, struct peer *p);
 /* Handles WIRE_PEER. A peer's address for a third broker is used until the metadata has one. Its

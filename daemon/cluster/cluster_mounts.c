@@ -82,10 +82,7 @@ int mounts_dial(struct cluster *c, char *sentence)
 		r = len < ADDRESS_LEN ? net_peer(c->net, 0, address) : -EINVAL;
 		if (r == -EINVAL)
 			return sentence_refuse(
-				sentence,
-				"invalid address %.200s: expected HOST:PORT with a numeric IP "
-				"address%s",
-				address,
+				sentence, "invalid address %.150s: " NET_ADDRESS_RULE "%s", address,
 				c->o->certs ? "" : "; a non-loopback address requires --certs");
 		if (r)
 			return r;

@@ -62,6 +62,8 @@ enum wire_kind {
 
 /* The version that introduced WIRE_ASK_SIZES and WIRE_SIZES. */
 #define WIRE_SIZES_SINCE 6U
+/* The first version whose brokers and mounts resolve host names. */
+#define WIRE_NAMES_SINCE 6U
 
 /* The version that introduced WIRE_LINKS and WIRE_RELAY. */
 #define WIRE_RELAY_SINCE 3U

@@ -138,8 +138,8 @@ static const char broker_help[] =
 	"  --config FILE        settings, one NAME=VALUE per line; '#' starts a comment line\n"
 	"  --set NAME=VALUE     one setting; overrides the file, may be repeated\n"
 	"  --log-level LEVEL    debug, info (default), warn or error\n"
-	"  --listen HOST:PORT   address that other brokers connect to; must be a loopback\n"
-	"                       address unless --certs is given\n"
+	"  --listen HOST:PORT   address that other brokers connect to; HOST is a host name\n"
+	"                       or an IP address, and must be loopback without --certs\n"
 	"  --certs DIR          certificates that authenticate brokers; see topicfs cert\n"
 	"  --cluster LIST       initial brokers of a new cluster: ID@HOST:PORT,...\n"
 	"  --help\n"
@@ -299,7 +299,7 @@ static bool check_cluster(struct parse *p)
 		if (sign && (size_t)(sign - at) < sizeof(number))
 			memcpy(number, at, (size_t)(sign - at));
 		if (!parse_u32(number, 1, INT32_MAX, &node) ||
-		    !memchr(sign, ':', len - (size_t)(sign - at)) || len > 200) {
+		    !memchr(sign, ':', len - (size_t)(sign - at))) {
 			refuse(p, "--cluster takes ID@HOST:PORT,..., not '%.*s'",
 			       (int)MIN(len, 64U), at);
 			return false;

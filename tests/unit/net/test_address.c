@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -70,6 +71,33 @@ static void test_anything_else_is_none(void **state)
 		assert_int_equal(address_parse(wrong[i], &a), -EINVAL);
 }
 
+static void test_host_names(void **state)
+{
+	static const char *const good[] = { "a:1", "kafka_1:9311",
+					    "B-0.b.ns.svc.cluster.local.:9311", "1.example:65535" };
+	static const char *const wrong[] = { "localhost:1",  "127.0.0.1:1", "[::1]:1",	   "a",
+					     "a:0",	     ":1",	    ".:1",	   "a..b:1",
+					     "-a:1",	     "a b:1",	    "a\n:1",	   "a:1:1",
+					     "10.0.0.256:1", "127.1:1",	    "0x7f000001:1" };
+	struct address_name name;
+	char text[300];
+
+	for (unsigned i = 0; i < ARRAY_CNT(good); i++) {
+		assert_int_equal(address_name_parse(good[i], &name), 0);
+		snprintf(text, sizeof(text), "%s:%u", name.host, name.port);
+		assert_string_equal(text, good[i]);
+	}
+	for (unsigned i = 0; i < ARRAY_CNT(wrong); i++)
+		assert_int_equal(address_name_parse(wrong[i], &name), -EINVAL);
+	snprintf(text, sizeof(text), "%063d.%063d.%063d.%060da:1", 0, 0, 0, 0);
+	assert_int_equal(strlen(text), ADDRESS_NAME_MAX);
+	assert_true(address_has_name(text));
+	snprintf(text, sizeof(text), "%063d.%063d.%063d.%061da:1", 0, 0, 0, 0);
+	assert_false(address_has_name(text));
+	snprintf(text, sizeof(text), "%064d.a:1", 0);
+	assert_false(address_has_name(text));
+}
+
 static void test_the_kernel_says_whose_a_socket_is(void **state)
 {
 	int asker = address_open_asker(), one, two, listener = socket(AF_INET, SOCK_STREAM, 0);
@@ -111,6 +139,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_addresses_are_numbers),
 		cmocka_unit_test(test_anything_else_is_none),
+		cmocka_unit_test(test_host_names),
 		cmocka_unit_test(test_the_kernel_says_whose_a_socket_is),
 	};
 
