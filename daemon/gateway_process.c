@@ -2,6 +2,7 @@
 
 #include "daemon/config/commands.h"
 #include "gateway/client/endpoint.h"
+#include "gateway/client/secret_file.h"
 #include "gateway/client/user.h"
 
 #include <errno.h>
@@ -35,8 +36,8 @@ static bool check_address(const struct broker_options *o, const char *option, co
 	if (!endpoint_parse(value, &address))
 		return reject(option, value,
 			      "expected 'default', or a local IP address and a port as HOST:PORT");
-	return o->tokens || endpoint_is_loopback(&address) ||
-	       reject(option, value, "a non-loopback address requires --tokens");
+	return o->tokens || o->is_anonymous || endpoint_is_loopback(&address) ||
+	       reject(option, value, "a non-loopback address requires --tokens or --anonymous");
 }
 
 /* Reading a pipe would leave nothing for the gateway. */
@@ -49,16 +50,20 @@ static bool is_pipe(const char *path)
 
 static bool check_tokens(const char *path)
 {
+	struct buf text = { 0 };
+	char why[256] = "out of memory";
 	struct users *users;
-	char why[512];
+	bool is_good;
+	int r;
 
 	if (!path || is_pipe(path))
 		return true;
-	users = users_load(path, true, why, sizeof(why));
-	if (!users)
-		return reject("--tokens", "", why);
+	users = users_new(true);
+	r = secret_file_read(path, &text);
+	is_good = !r && users && users_set(users, &text, false, why, sizeof(why));
 	users_free(users);
-	return true;
+	buf_fini(&text);
+	return is_good || reject("--tokens", path, r ? strerror(-r) : why);
 }
 
 /* Looks for a PEM block with this label. Only the gateway decodes the block. */
@@ -82,7 +87,12 @@ static bool check_pem(const char *option, const char *path, const char *label, c
 bool gateway_processes_check(const struct broker_options *o)
 {
 	struct advertised advertised;
+	unsigned cnt;
 
+	if (o->max_connections && endpoint_parse_connections(o->max_connections, &cnt))
+		return reject("--max-connections", o->max_connections, "expected 1 to 1000000");
+	if (o->tokens && o->is_anonymous)
+		return reject("--tokens", "", "and --anonymous cannot be used together");
 	if (o->advertise && !endpoint_parse_advertised(o->advertise, &advertised))
 		return reject("--advertise", o->advertise, "expected HOST:PORT");
 	if (!o->tls_cert != !o->tls_key)
@@ -114,7 +124,7 @@ static const char **add_option(const char **arg, const char *name, const char *v
 /* Runs in the child. Returns only on failure. */
 static void exec_gateway(const struct broker_options *o, const struct gateway_process *g)
 {
-	const char *argv[16] = { g->name }, **arg = argv + 1;
+	const char *argv[24] = { g->name }, **arg = argv + 1;
 	sigset_t none;
 
 	/* Open files in a mount survive a restart of the broker. On a mount, only root can act as
@@ -128,6 +138,9 @@ static void exec_gateway(const struct broker_options *o, const struct gateway_pr
 	arg = add_option(arg, "--tokens", o->tokens);
 	arg = add_option(arg, "--tls-cert", o->tls_cert);
 	arg = add_option(arg, "--tls-key", o->tls_key);
+	arg = add_option(arg, "--max-connections", o->max_connections);
+	if (o->is_anonymous)
+		*arg++ = "--anonymous";
 	if (!strcmp(g->name, "kafka"))
 		*add_option(arg, "--advertise", o->advertise) = "--direct";
 	sigemptyset(&none);

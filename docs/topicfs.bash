@@ -46,13 +46,13 @@ _topicfs()
 	esac
 
 	case $command in
-	broker) options='--mount --data --socket --kafka --http --tokens --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --help' ;;
+	broker) options='--mount --data --socket --kafka --http --tokens --anonymous --max-connections --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --help' ;;
 	mount) options='--mount --bootstrap --certs --name --config --set --log-level --help' ;;
 	cert) options='--days --help' ;;
 	rescue) options='--yes --help' ;;
 	top) options='--mount --interval --count --help' ;;
-	http) options='--data --socket --mount --listen --tokens --tls-cert --tls-key --idle-timeout --help' ;;
-	kafka) options='--data --socket --mount --listen --advertise --direct --tokens --tls-cert --tls-key --help' ;;
+	http) options='--data --socket --mount --listen --tokens --anonymous --max-connections --tls-cert --tls-key --idle-timeout --help' ;;
+	kafka) options='--data --socket --mount --listen --advertise --direct --tokens --anonymous --max-connections --tls-cert --tls-key --help' ;;
 	bench) options='--dir --pairs --seconds --help' ;;
 	*) options='--help' ;;
 	esac

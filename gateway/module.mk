@@ -1,9 +1,15 @@
 # How a gateway uses the broker's files, on a mount or through the socket.
 FOLDERS += gateway/client
 gateway/client_SRC := address.c connect.c endpoint.c mount.c mount_kernel.c mount_socket.c \
-	program.c refusal.c scan.c text.c user.c
+	program.c refusal.c scan.c secret_file.c text.c user.c
 gateway/client_USES := record protocol
 gateway/client_TESTS := test_scan.c
+
+# The certificate and the tokens of a gateway, which are reloaded when their files change.
+FOLDERS += gateway/secrets
+gateway/secrets_SRC := certificate.c secrets.c
+gateway/secrets_USES := gateway/client
+gateway/secrets_LIBS := -lgnutls -lpthread
 
 # The filter language of topicfs-http.
 FOLDERS += gateway/http/filter
@@ -16,7 +22,8 @@ gateway/http_SRC := append.c asset.c cluster.c conns.c consume.c encoding.c erro
 	follow.c group.c group_change.c guard.c member.c message.c \
 	offsets.c operations.c producer.c publish.c registry.c registry_change.c registry_config.c \
 	registry_sent.c route.c server.c settings.c topic.c
-gateway/http_USES := record gateway/client gateway/http/filter metadata/topic_config.h
+gateway/http_USES := record gateway/client gateway/secrets gateway/http/filter \
+	metadata/topic_config.h
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
 http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
@@ -32,14 +39,14 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 FOLDERS += gateway/kafka/relay
 gateway/kafka/relay_SRC := batches.c codec.c frame.c relay.c
 gateway/kafka/relay_USES := record protocol gateway/kafka/limits.h
-gateway/kafka/relay_LIBS := -lz -lsnappy -llz4 -lzstd -lgnutls -lpthread
+gateway/kafka/relay_LIBS := -lz -lsnappy -llz4 -lzstd
 gateway/kafka/relay_TESTS := test_batches.c test_relay.c
 
 # topicfs-kafka.
 FOLDERS += gateway/kafka
 gateway/kafka_SRC := admin.c call.c conn.c error.c link.c login.c loop.c nodes.c route.c \
 	server.c topic.c topic_id.c unregister.c uplink.c workers.c
-gateway/kafka_USES := record protocol gateway/client gateway/kafka
+gateway/kafka_USES := record protocol gateway/client gateway/secrets gateway/kafka
 gateway/kafka_LIBS := -lgnutls -lpthread
 gateway/kafka_TESTS := test_error.c
 

@@ -105,6 +105,19 @@ static void put_self(struct broker *b, struct buf *out)
 	buf_put_u8(out, '\n');
 }
 
+static void put_controller(struct broker *b, struct buf *out)
+{
+	struct cluster *c = b->host.cluster;
+	unsigned lagging = c ? cluster_lagging_cnt(c) : 0;
+
+	buf_printf(out, "id=%u term=%llu%s", c ? cluster_controller(c) : b->host.options->node,
+		   (unsigned long long)metalog_term(b->host.meta),
+		   b->host.parts->is_rejoining ? " state=rejoining" : "");
+	if (lagging)
+		buf_printf(out, " lagging=%u", lagging);
+	buf_put_u8(out, '\n');
+}
+
 /* A client-only mount has its files below /proc/self, which other processes cannot use. */
 static void put_socket(const struct broker *b, struct buf *out)
 {
@@ -161,11 +174,7 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 			put_self(b, out);
 		break;
 	case BE_TEXT_CONTROLLER:
-		buf_printf(out, "id=%u term=%llu%s\n",
-			   b->host.cluster ? cluster_controller(b->host.cluster)
-					   : b->host.options->node,
-			   (unsigned long long)metalog_term(b->host.meta),
-			   b->host.parts->is_rejoining ? " state=rejoining" : "");
+		put_controller(b, out);
 		break;
 	case BE_TEXT_JOBS:
 		control_jobs(b, out);

@@ -99,6 +99,9 @@ const char *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down)
 void cluster_tell_kafka(struct cluster *c);
 /* Appends the lines of cluster/brokers. */
 void cluster_brokers(struct cluster *c, struct buf *out);
+/* The partitions that are under-replicated because this broker's replica is out of sync. It does
+ * not count offline partitions, or the new replicas of a move. */
+unsigned cluster_lagging_cnt(const struct cluster *c);
 /* cluster_metrics.c: the cluster's part of /metrics. */
 void cluster_metrics(struct cluster *c, struct buf *out);
 

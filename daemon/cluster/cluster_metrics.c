@@ -42,6 +42,33 @@ static struct partition_counts count_partitions(const struct host *host)
 	return counts;
 }
 
+static bool lags(const struct metadata_partition *mp, uint32_t node, unsigned factor)
+{
+	unsigned sound = mp->in_sync & ~mp->marked;
+
+	if (!mp->leader || (unsigned)__builtin_popcount(sound) >= factor)
+		return false;
+	for (unsigned i = 0; i < mp->replica_cnt; i++)
+		if (mp->replicas[i] == node)
+			return !(sound >> i & 1);
+	return false;
+}
+
+unsigned cluster_lagging_cnt(const struct cluster *c)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata_topic *t;
+	unsigned cnt = 0;
+
+	for (uint32_t i = 0; !is_mount(c) && (t = metadata_topic_at(md, i)); i++) {
+		unsigned factor = metadata_factor(md, t);
+
+		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++)
+			cnt += lags(&t->partitions[k], c->self.node, factor);
+	}
+	return cnt;
+}
+
 /* Without a quorum no session can end, so the connections are the better evidence. */
 static bool is_up(const struct cluster *c, const struct metadata_broker *b)
 {

@@ -67,6 +67,8 @@ enum long_option {
 	OPT_TLS_CERT,
 	OPT_TLS_KEY,
 	OPT_ADVERTISE,
+	OPT_ANONYMOUS,
+	OPT_CONNECTIONS,
 };
 
 /* What getopt answered with '?' or ':'. A getopt_long that saw an unknown long option leaves
@@ -113,6 +115,8 @@ static const struct option broker_table[] = {
 	{ "tls-cert", required_argument, NULL, OPT_TLS_CERT },
 	{ "tls-key", required_argument, NULL, OPT_TLS_KEY },
 	{ "advertise", required_argument, NULL, OPT_ADVERTISE },
+	{ "anonymous", no_argument, NULL, OPT_ANONYMOUS },
+	{ "max-connections", required_argument, NULL, OPT_CONNECTIONS },
 	{ "node", required_argument, NULL, OPT_NODE },
 	{ "listen", required_argument, NULL, OPT_LISTEN },
 	{ "cluster", required_argument, NULL, OPT_CLUSTER },
@@ -131,7 +135,8 @@ static const char broker_help[] =
 	"  --socket PATH        Unix socket for the gateways (default: socket in --data)\n"
 	"  --kafka HOST:PORT    also run the Kafka gateway; 'default' is 127.0.0.1:9092\n"
 	"  --http HOST:PORT     also run the HTTP gateway; 'default' is 127.0.0.1:8080\n"
-	"  --tokens FILE, --tls-cert FILE, --tls-key FILE, --advertise HOST:PORT\n"
+	"  --tokens FILE, --tls-cert FILE, --tls-key FILE, --advertise HOST:PORT,\n"
+	"  --anonymous, --max-connections N\n"
 	"                       passed to these gateways; see topicfs help kafka\n"
 	"  --node ID            node ID, 1 to 2147483647 (default 1)\n"
 	"  --rack NAME          rack that this broker is in\n"
@@ -220,13 +225,21 @@ static const char **text_option(struct broker_options *b, int option)
 		int option;
 		const char **field;
 	} fields[] = {
-		{ OPT_MOUNT, &b->mount },	  { OPT_DATA, &b->data },
-		{ OPT_SOCKET, &b->socket },	  { OPT_LISTEN, &b->listen },
-		{ OPT_CLUSTER, &b->cluster },	  { OPT_CERTS, &b->certs },
-		{ OPT_BOOTSTRAP, &b->bootstrap }, { OPT_NAME, &b->name },
-		{ OPT_KAFKA, &b->kafka },	  { OPT_HTTP, &b->http },
-		{ OPT_TOKENS, &b->tokens },	  { OPT_TLS_CERT, &b->tls_cert },
-		{ OPT_TLS_KEY, &b->tls_key },	  { OPT_ADVERTISE, &b->advertise },
+		{ OPT_MOUNT, &b->mount },
+		{ OPT_DATA, &b->data },
+		{ OPT_SOCKET, &b->socket },
+		{ OPT_LISTEN, &b->listen },
+		{ OPT_CLUSTER, &b->cluster },
+		{ OPT_CERTS, &b->certs },
+		{ OPT_BOOTSTRAP, &b->bootstrap },
+		{ OPT_NAME, &b->name },
+		{ OPT_KAFKA, &b->kafka },
+		{ OPT_HTTP, &b->http },
+		{ OPT_TOKENS, &b->tokens },
+		{ OPT_TLS_CERT, &b->tls_cert },
+		{ OPT_TLS_KEY, &b->tls_key },
+		{ OPT_ADVERTISE, &b->advertise },
+		{ OPT_CONNECTIONS, &b->max_connections },
 	};
 
 	for (size_t i = 0; i < ARRAY_CNT(fields); i++)
@@ -253,6 +266,9 @@ static bool take_broker_option(struct parse *p, int option, struct broker_source
 			return true;
 		refuse(p, "--node takes a number from 1 to %d, not '%s'", INT32_MAX, optarg);
 		return false;
+	case OPT_ANONYMOUS:
+		b->is_anonymous = true;
+		return true;
 	case OPT_CONFIG:
 		sources->file = optarg;
 		return true;
@@ -428,6 +444,8 @@ static void parse_broker(struct parse *p, int argc, char **argv)
 			refuse(p, "--advertise requires --kafka");
 		else if ((b->tokens || b->tls_cert || b->tls_key) && !b->kafka && !b->http)
 			refuse(p, "--tokens, --tls-cert and --tls-key require --kafka or --http");
+		else if ((b->is_anonymous || b->max_connections) && !b->kafka && !b->http)
+			refuse(p, "--anonymous and --max-connections require --kafka or --http");
 		else if (check_cluster(p) && read_sources(p, &sources))
 			p->ret->command = COMMAND_BROKER;
 	}

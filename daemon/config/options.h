@@ -40,8 +40,10 @@ struct broker_options {
 	 */
 	const char *kafka, *http;
 	const char *tokens, *tls_cert, *tls_key, *advertise; /* for those gateways, or NULL */
-	uint32_t node;					     /* 1 where it is not given */
-	const char *rack;				     /* "" where it is not given */
+	const char *max_connections;
+	bool is_anonymous;
+	uint32_t node;	  /* 1 where it is not given */
+	const char *rack; /* "" where it is not given */
 	/* "HOST:PORT", and "ID@HOST:PORT,..." of all brokers, checked; "": this broker is alone. */
 	const char *listen, *cluster;
 	/* Of a mount without a broker: "HOST:PORT,..." of brokers, and its name; NULL: a broker's.

@@ -57,3 +57,11 @@ bool endpoint_is_loopback(const struct sockaddr_storage *a)
 		return IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr);
 	return ntohl(((const struct sockaddr_in *)a)->sin_addr.s_addr) >> 24 == 127;
 }
+
+const char *endpoint_parse_connections(const char *text, unsigned *ret)
+{
+	size_t len = strspn(text, "0123456789");
+
+	*ret = len && len <= 7 && !text[len] ? (unsigned)strtoul(text, NULL, 10) : 0;
+	return *ret && *ret <= 1000000 ? NULL : "--max-connections must be between 1 and 1000000";
+}

@@ -17,5 +17,7 @@ struct advertised {
 	int32_t port;
 };
 bool endpoint_parse_advertised(const char *text, struct advertised *ret);
+/* Parses the value of --max-connections. Returns an error message, or NULL on success. */
+const char *endpoint_parse_connections(const char *text, unsigned *ret);
 
 #endif

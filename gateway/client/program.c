@@ -22,6 +22,8 @@ enum {
 	OPT_TOKENS,
 	OPT_CERT,
 	OPT_KEY,
+	OPT_ANONYMOUS,
+	OPT_CONNECTIONS,
 	OPT_OWN,
 	OPT_FLAG
 };
@@ -56,6 +58,11 @@ static const char *take_option(const struct program *p, int option, struct progr
 	case OPT_KEY:
 		o->tls_key = optarg;
 		return NULL;
+	case OPT_ANONYMOUS:
+		o->is_anonymous = true;
+		return NULL;
+	case OPT_CONNECTIONS:
+		return endpoint_parse_connections(optarg, &o->connections_max);
 	case OPT_OWN:
 		return p->take(optarg, own);
 	case OPT_FLAG:
@@ -78,9 +85,11 @@ static const char *check(const struct program_options *o, int left)
 		return "only one of --data, --socket and --mount can be used";
 	if (!o->tls_cert != !o->tls_key)
 		return "--tls-cert and --tls-key must be used together";
-	if (!o->tokens && !endpoint_is_loopback(&o->address))
-		return "a non-loopback address requires --tokens: without authentication, every "
-		       "client has the permissions of the user who runs the gateway";
+	if (o->tokens && o->is_anonymous)
+		return "only one of --tokens and --anonymous can be used";
+	if (!o->tokens && !o->is_anonymous && !endpoint_is_loopback(&o->address))
+		return "a non-loopback address requires --tokens, or --anonymous to give every "
+		       "client the permissions of the user who runs the gateway";
 	return NULL;
 }
 
@@ -96,6 +105,8 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 		{ "tokens", required_argument, NULL, OPT_TOKENS },
 		{ "tls-cert", required_argument, NULL, OPT_CERT },
 		{ "tls-key", required_argument, NULL, OPT_KEY },
+		{ "anonymous", no_argument, NULL, OPT_ANONYMOUS },
+		{ "max-connections", required_argument, NULL, OPT_CONNECTIONS },
 		{ p->option, required_argument, NULL, OPT_OWN },
 		{ p->flag, no_argument, NULL, OPT_FLAG },
 		{ NULL, 0, NULL, 0 },
@@ -139,10 +150,9 @@ static bool init_mount(const struct program_options *o, struct mount *ret)
 }
 
 bool program_begin(const struct program *p, struct program_options *o, struct mount *ret_mount,
-		   struct users **ret_users, int *ret_fd)
+		   int *ret_fd)
 {
 	struct rlimit files;
-	char why[512];
 
 	if (!init_mount(o, ret_mount)) {
 		fprintf(stderr, "topicfs %s: %s: %s\n", p->name,
@@ -159,11 +169,6 @@ bool program_begin(const struct program *p, struct program_options *o, struct mo
 	}
 	/* A thousand mostly idle threads do not need a malloc arena each. */
 	mallopt(M_ARENA_MAX, 4);
-	*ret_users = o->tokens ? users_load(o->tokens, !o->mount, why, sizeof(why)) : NULL;
-	if (o->tokens && !*ret_users) {
-		fprintf(stderr, "topicfs %s: --tokens %s\n", p->name, why);
-		return false;
-	}
 	*ret_fd = address_listen(&o->address, o->is_default);
 	if (*ret_fd < 0)
 		fprintf(stderr, "topicfs %s: --listen %s: %s\n", p->name, o->listen,

@@ -26,16 +26,18 @@ struct program_options {
 	bool is_default;		   /* no --listen was given, so any free port will do */
 	struct sockaddr_storage address;
 	const char *tokens, *tls_cert, *tls_key; /* paths, or NULL */
-	bool has_flag;				 /* program.flag was given */
+	bool is_anonymous;
+	unsigned connections_max; /* 0: the default */
+	bool has_flag;		  /* program.flag was given */
 };
 
 /* Parses the command line. Returns false after printing help or an error; the caller then exits
  * with *ret_status. ret_own is passed to take(). */
 bool program_parse(const struct program *p, int argc, char **argv, struct program_options *ret,
 		   void *ret_own, int *ret_status);
-/* Initializes the mount, loads the tokens (*ret_users is NULL without --tokens) and starts
- * listening. Stores the bound port in o->address. On failure, prints an error and returns false. */
+/* Initializes the mount and starts listening. Stores the bound port in o->address. On failure,
+ * prints an error and returns false. */
 bool program_begin(const struct program *p, struct program_options *o, struct mount *ret_mount,
-		   struct users **ret_users, int *ret_fd);
+		   int *ret_fd);
 
 #endif

@@ -1,7 +1,7 @@
 #include "gateway/client/user.h"
 
-#include <errno.h>
 #include <grp.h>
+#include <pthread.h>
 #include <pwd.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -12,14 +12,19 @@
 
 struct token {
 	char *text; /* owned */
-	struct user *user;
+	const struct user *user;
+};
+
+struct tokens {
+	struct token v[USER_TOKENS_MAX];
+	unsigned cnt;
 };
 
 struct users {
-	struct token tokens[USER_TOKENS_MAX];
-	unsigned token_cnt;
-	struct user *users[USER_TOKENS_MAX]; /* owned */
-	unsigned user_cnt;
+	pthread_rwlock_t lock; /* guards `tokens` */
+	struct tokens *tokens; /* owned; NULL before the first users_set() */
+	/* Owned. Connections point to users, so one whose tokens are removed stays in the list. */
+	struct user *first;
 	struct user own; /* the process's credentials at startup */
 };
 
@@ -38,67 +43,128 @@ static void user_free(struct user *u)
 	free(u);
 }
 
-static struct user *user_new(const char *name)
+/* Parses a decimal ID that ends the text or is followed by `separator`, and moves past both. */
+static bool take_id(const char **text, char separator, uint32_t *ret)
 {
-	const struct passwd *entry = getpwnam(name);
-	struct user *u = entry ? calloc(1, sizeof(*u)) : NULL;
+	size_t len = strspn(*text, "0123456789");
+	unsigned long long id = len && len <= 10 ? strtoull(*text, NULL, 10) : UINT32_MAX;
+	bool has_more = (*text)[len];
+
+	*ret = (uint32_t)id;
+	if (id >= UINT32_MAX || (has_more && ((*text)[len] != separator || !(*text)[len + 1])))
+		return false;
+	*text += len + has_more;
+	return true;
+}
+
+static bool get_account(struct user *u, const struct passwd *entry)
+{
 	gid_t first;
+
+	u->uid = entry->pw_uid;
+	u->gid = entry->pw_gid;
+	/* The first call only gets the number of groups. */
+	getgrouplist(entry->pw_name, u->gid, &first, &u->group_cnt);
+	u->groups = calloc((size_t)u->group_cnt + 1, sizeof(*u->groups));
+	return u->groups && getgrouplist(entry->pw_name, u->gid, u->groups, &u->group_cnt) >= 0;
+}
+
+/* UID[:GID[,GID]...] */
+static bool get_numeric(struct user *u, const char *text)
+{
+	const struct passwd *entry;
+
+	if (!take_id(&text, ':', &u->uid))
+		return false;
+	entry = *text ? NULL : getpwuid(u->uid);
+	if (entry)
+		return get_account(u, entry);
+	u->groups = calloc(strlen(text) / 2 + 1, sizeof(*u->groups));
+	if (!u->groups)
+		return false;
+	u->groups[0] = u->uid;
+	while (*text)
+		if (u->group_cnt == USER_GROUPS_MAX ||
+		    !take_id(&text, ',', &u->groups[u->group_cnt++]))
+			return false;
+	u->group_cnt = MAX(u->group_cnt, 1);
+	u->gid = u->groups[0];
+	return true;
+}
+
+static struct user *user_new(const char *text)
+{
+	struct user *u = calloc(1, sizeof(*u));
+	const struct passwd *entry = getpwnam(text);
 
 	if (!u)
 		return NULL;
-	*u = (struct user){ .name = strdup(name), .uid = entry->pw_uid, .gid = entry->pw_gid };
-	/* The first call only gets the number of groups. */
-	getgrouplist(name, u->gid, &first, &u->group_cnt);
-	u->groups = calloc((size_t)u->group_cnt + 1, sizeof(*u->groups));
-	if (u->name && u->groups && getgrouplist(name, u->gid, u->groups, &u->group_cnt) >= 0)
+	u->name = strndup(text, strcspn(text, ":"));
+	if (u->name && (entry ? get_account(u, entry) : get_numeric(u, text)))
 		return u;
 	user_free(u);
 	return NULL;
 }
 
-static struct user *get_user(struct users *all, const char *name)
+static bool is_same_user(const struct user *a, const struct user *b)
 {
-	struct user *u;
+	return a->uid == b->uid && a->gid == b->gid && a->group_cnt == b->group_cnt &&
+	       !strcmp(a->name, b->name) &&
+	       !memcmp(a->groups, b->groups, (size_t)a->group_cnt * sizeof(*a->groups));
+}
 
-	for (unsigned i = 0; i < all->user_cnt; i++)
-		if (!strcmp(all->users[i]->name, name))
-			return all->users[i];
-	u = user_new(name);
+static const struct user *get_user(struct users *all, const char *text)
+{
+	struct user *u = user_new(text);
+
 	if (!u)
 		return NULL;
+	for (const struct user *known = all->first; known; known = known->next) {
+		if (is_same_user(known, u)) {
+			user_free(u);
+			return known;
+		}
+	}
 	u->is_named = all->own.is_named;
-	all->users[all->user_cnt++] = u;
+	u->next = all->first;
+	all->first = u;
 	return u;
 }
 
 /* Parses one line. Returns an error message, or NULL on success. */
-static const char *take_line(struct users *all, char *line)
+static const char *take_line(struct users *all, struct tokens *t, char *line)
 {
 	static const char whitespace[] = " \t\r\n";
 	char *rest, *token = strtok_r(line, whitespace, &rest);
 	char *name = token ? strtok_r(NULL, whitespace, &rest) : NULL;
-	struct user *u;
+	const struct user *u;
 
 	if (!token || *token == '#')
 		return NULL;
 	if (!name || strtok_r(NULL, whitespace, &rest))
 		return "expected `TOKEN USER`";
-	if (all->token_cnt == USER_TOKENS_MAX)
+	if (t->cnt == USER_TOKENS_MAX)
 		return "too many tokens";
 	if (strlen(token) > USER_TOKEN_LEN_MAX)
 		return "the token is too long";
-	for (unsigned i = 0; i < all->token_cnt; i++)
-		if (!strcmp(all->tokens[i].text, token))
+	for (unsigned i = 0; i < t->cnt; i++)
+		if (!strcmp(t->v[i].text, token))
 			return "duplicate token";
 	u = get_user(all, name);
 	if (!u)
-		return "no such user on this system; expected TOKEN USER";
+		return "no such user on this system; expected TOKEN USER or TOKEN UID[:GID,...]";
 	/* On the socket, the broker decides who may act as another user. */
 	if (!u->is_named && u->uid != geteuid() && geteuid())
 		return "only root can act as another user";
-	all->tokens[all->token_cnt].text = strdup(token);
-	all->tokens[all->token_cnt].user = u;
-	return all->tokens[all->token_cnt++].text ? NULL : "out of memory";
+	t->v[t->cnt] = (struct token){ strdup(token), u };
+	return t->v[t->cnt++].text ? NULL : "out of memory";
+}
+
+static void tokens_free(struct tokens *t)
+{
+	for (unsigned i = 0; t && i < t->cnt; i++)
+		free(t->v[i].text);
+	free(t);
 }
 
 static bool get_own(struct user *own)
@@ -110,64 +176,77 @@ static bool get_own(struct user *own)
 	return own->groups && getgroups(own->group_cnt, own->groups) == own->group_cnt;
 }
 
-/* On a mount, a gateway that acts as other users is root, and opens some files as root on their
- * behalf. On the socket, it names root for those. */
-static void set_initial(struct users *all)
-{
-	for (unsigned i = 0; i < all->user_cnt; i++)
-		if (all->users[i]->uid != geteuid())
-			all->own.uid = 0;
-	initial = &all->own;
-}
-
-struct users *users_load(const char *path, bool uses_socket, char *ret_why, size_t why_len)
+struct users *users_new(bool uses_socket)
 {
 	struct users *all = calloc(1, sizeof(*all));
-	FILE *f = all ? fopen(path, "re") : NULL;
-	const char *why = NULL;
-	unsigned number = 0;
-	char *line = NULL;
-	size_t cap = 0;
 
-	if (!f || !get_own(&all->own)) {
-		snprintf(ret_why, why_len, "%s: %s", path, strerror(errno));
-		if (f)
-			fclose(f);
+	if (!all)
+		return NULL;
+	pthread_rwlock_init(&all->lock, NULL);
+	if (!get_own(&all->own)) {
 		users_free(all);
 		return NULL;
 	}
 	all->own.is_named = uses_socket;
-	while (!why && getline(&line, &cap, f) > 0) {
-		/* Skip the byte order mark that some editors write. */
-		bool has_bom = !number++ && !strncmp(line, "\xef\xbb\xbf", 3);
-
-		why = take_line(all, has_bom ? line + 3 : line);
-	}
-	if (why)
-		snprintf(ret_why, why_len, "%s: line %u: %s", path, number, why);
-	else if (ferror(f) || !all->token_cnt)
-		snprintf(ret_why, why_len, "%s: %s", path, why = "the file contains no tokens");
-	free(line);
-	fclose(f);
-	if (why) {
-		users_free(all);
-		return NULL;
-	}
 	if (uses_socket)
-		set_initial(all);
+		initial = &all->own;
 	return all;
+}
+
+static void publish(struct users *all, struct tokens *t)
+{
+	/* On a mount, a gateway that acts as other users is root, and opens some files as root on
+	 * their behalf. On the socket, it names root for those. */
+	for (unsigned i = 0; all->own.is_named && all->own.uid && i < t->cnt; i++)
+		if (t->v[i].user->uid != geteuid())
+			__atomic_store_n(&all->own.uid, 0, __ATOMIC_RELAXED);
+	pthread_rwlock_wrlock(&all->lock);
+	tokens_free(all->tokens);
+	all->tokens = t;
+	pthread_rwlock_unlock(&all->lock);
+}
+
+bool users_set(struct users *all, const struct buf *file, bool may_be_empty, char *ret_why,
+	       size_t why_len)
+{
+	struct tokens *t = calloc(1, sizeof(*t));
+	char *text = strndup(file->len ? (const char *)file->data : "", file->len), *rest = text;
+	const char *why = t && text ? NULL : "out of memory";
+	unsigned number = 0;
+	bool is_good;
+
+	if (!why && strlen(text) != file->len)
+		why = "the file contains NUL bytes; save it as UTF-8";
+	/* Skip the byte order mark that some editors write. */
+	if (!why && !strncmp(text, "\xef\xbb\xbf", 3))
+		rest += 3;
+	for (; !why && rest; number++)
+		why = take_line(all, t, strsep(&rest, "\n"));
+	free(text);
+	is_good = !why && (t->cnt || may_be_empty);
+	if (why && number)
+		snprintf(ret_why, why_len, "line %u: %s", number, why);
+	else
+		snprintf(ret_why, why_len, "%s", why ? why : "the file contains no tokens");
+	if (is_good)
+		publish(all, t);
+	else
+		tokens_free(t);
+	return is_good;
 }
 
 void users_free(struct users *all)
 {
 	if (!all)
 		return;
-	for (unsigned i = 0; i < all->token_cnt; i++)
-		free(all->tokens[i].text);
-	for (unsigned i = 0; i < all->user_cnt; i++)
-		user_free(all->users[i]);
+	tokens_free(all->tokens);
+	for (struct user *u = all->first, *next; u; u = next) {
+		next = u->next;
+		user_free(u);
+	}
 	if (initial == &all->own)
 		initial = NULL;
+	pthread_rwlock_destroy(&all->lock);
 	free(all->own.groups);
 	free(all);
 }
@@ -181,13 +260,18 @@ static bool is_equal(const char *a, const char *b, size_t len)
 	return !differ;
 }
 
-const struct user *users_find(const struct users *all, const char *token, size_t len)
+const struct user *users_find(struct users *all, const char *token, size_t len)
 {
 	const struct user *found = NULL;
 
-	for (unsigned i = 0; i < all->token_cnt; i++)
-		if (strlen(all->tokens[i].text) == len && is_equal(all->tokens[i].text, token, len))
-			found = all->tokens[i].user;
+	pthread_rwlock_rdlock(&all->lock);
+	for (unsigned i = 0; i < all->tokens->cnt; i++) {
+		const struct token *t = &all->tokens->v[i];
+
+		if (strlen(t->text) == len && is_equal(t->text, token, len))
+			found = t->user;
+	}
+	pthread_rwlock_unlock(&all->lock);
 	return found;
 }
 

@@ -4,12 +4,12 @@
  * kernel and the broker check permissions. If the gateway uses the broker's socket, the thread
  * keeps its credentials, and its connections name the user instead.
  *
- * Each line of the token file is `TOKEN USER`, and '#' starts a comment. The file is read once.
+ * Each line of the token file is `TOKEN USER` or `TOKEN UID[:GID,...]`, and '#' starts a comment.
  */
 #ifndef TOPICFS_CLIENT_USER_H
 #define TOPICFS_CLIENT_USER_H
 
-#include "base/assert.h"
+#include "base/buf.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -18,6 +18,8 @@
 /* Maximum number of tokens. Every authentication compares against all of them. */
 #define USER_TOKENS_MAX 1024U
 #define USER_TOKEN_LEN_MAX 512U
+/* The groups that a line can list. */
+#define USER_GROUPS_MAX 64
 
 struct user {
 	const char *name; /* owned */
@@ -25,18 +27,23 @@ struct user {
 	gid_t gid;
 	gid_t *groups; /* owned */
 	int group_cnt;
-	bool is_named; /* the gateway uses the socket */
+	bool is_named;	   /* the gateway uses the socket */
+	struct user *next; /* private */
 };
 
 struct users;
 
-/* Returns NULL on failure, with an error message in ret_why. */
-struct users *users_load(const char *path, bool uses_socket, char *ret_why, size_t why_len);
+/* Returns NULL if there is no memory. */
+struct users *users_new(bool uses_socket);
+/* Replaces the tokens with those in the text of a token file. One thread at a time may call it. On
+ * failure the tokens stay, and ret_why has an error message. */
+MUST_CHECK bool users_set(struct users *u, const struct buf *file, bool may_be_empty, char *ret_why,
+			  size_t why_len);
 /* Accepts NULL. */
 void users_free(struct users *u);
 /* Returns the token's user, or NULL if the token is unknown. Takes the same time for all tokens of
- * the same length. */
-const struct user *users_find(const struct users *u, const char *token, size_t len);
+ * the same length. The user stays valid until users_free(). */
+const struct user *users_find(struct users *u, const char *token, size_t len);
 
 /* The process's own user, for operations that need no token. */
 const struct user *users_own(const struct users *u);

@@ -77,5 +77,7 @@ bool call_errors(struct request *q, struct answer *a);
 bool call_cluster(struct request *q, struct answer *a);
 bool call_metrics(struct request *q, struct answer *a);
 bool call_health(struct request *q, struct answer *a);
+bool call_live(struct request *q, struct answer *a);
+bool call_ready(struct request *q, struct answer *a);
 
 #endif

@@ -86,7 +86,7 @@ bool call_metrics(struct request *q, struct answer *a)
 
 /* ---- Health ---- */
 
-static bool has_quorum(struct request *q)
+static bool check_broker(struct request *q, bool needs_replicas)
 {
 	struct buf text;
 	struct word line;
@@ -102,13 +102,30 @@ static bool has_quorum(struct request *q)
 				"no quorum: the broker has no contact with a controller");
 		else if (word_is(text_value(line, "state"), "rejoining"))
 			good = refuse_http(&q->refusal, 503, "the broker is rejoining the quorum");
+		else if (needs_replicas && word_uint(text_value(line, "lagging")))
+			good = refuse_http(
+				&q->refusal, 503, "the broker is out of sync for %llu partitions",
+				(unsigned long long)word_uint(text_value(line, "lagging")));
 	}
 	buf_fini(&text);
 	return good;
 }
 
-bool call_health(struct request *q, struct answer *a)
+/* A broker that waits for its peers at startup serves no files, so this must not ask the broker. */
+bool call_live(struct request *q, struct answer *a)
 {
 	buf_put_str(&a->body, "{\"status\":\"ok\"}\n");
-	return mount_answers(&q->http->mount, &q->refusal) && has_quorum(q);
+	return true;
+}
+
+bool call_health(struct request *q, struct answer *a)
+{
+	return mount_answers(&q->http->mount, &q->refusal) && check_broker(q, false) &&
+	       call_live(q, a);
+}
+
+bool call_ready(struct request *q, struct answer *a)
+{
+	return mount_answers(&q->http->mount, &q->refusal) && check_broker(q, true) &&
+	       call_live(q, a);
 }

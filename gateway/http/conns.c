@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-void conns_init(struct conns *cs, uint32_t idle_ms)
+void conns_init(struct conns *cs, unsigned max, uint32_t idle_ms)
 {
-	*cs = (struct conns){ .idle_ms = idle_ms };
+	*cs = (struct conns){ .max = max, .idle_ms = idle_ms };
 	pthread_mutex_init(&cs->lock, NULL);
 	list_init(&cs->all);
 }
@@ -26,7 +26,8 @@ struct conn *conns_add(struct conns *cs, int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &cs->idle_ms, sizeof(cs->idle_ms));
 	pthread_mutex_lock(&cs->lock);
 	list_put(&cs->all, &c->link);
-	c->is_over = ++cs->cnt > HTTP_CONNECTIONS_MAX;
+	c->is_over = cs->cnt >= cs->max;
+	cs->cnt += !c->is_over;
 	pthread_mutex_unlock(&cs->lock);
 	return c;
 }
@@ -37,7 +38,7 @@ void conns_remove(struct conns *cs, struct conn *c)
 		return;
 	pthread_mutex_lock(&cs->lock);
 	list_remove(&c->link);
-	cs->cnt--;
+	cs->cnt -= !c->is_over;
 	pthread_mutex_unlock(&cs->lock);
 	free(c);
 }
@@ -62,8 +63,9 @@ void conns_tick(struct conns *cs)
 	pthread_mutex_lock(&cs->lock);
 	LIST_FOREACH(pos, &cs->all) {
 		struct conn *c = LIST_ENTRY(pos, struct conn, link);
+		uint32_t idle_ms = c->is_over ? MIN(cs->idle_ms, HTTP_OVER_IDLE_MS) : cs->idle_ms;
 
-		if (!c->is_busy && now_ms - c->last_ms >= cs->idle_ms)
+		if (!c->is_busy && now_ms - c->last_ms >= idle_ms)
 			shutdown(c->fd, SHUT_RDWR);
 	}
 	pthread_mutex_unlock(&cs->lock);

@@ -18,11 +18,11 @@ struct conn {
 struct conns {
 	pthread_mutex_t lock;
 	struct list all;
-	unsigned cnt;
+	unsigned cnt, max; /* without those above the limit */
 	uint32_t idle_ms;
 };
 
-void conns_init(struct conns *cs, uint32_t idle_ms);
+void conns_init(struct conns *cs, unsigned max, uint32_t idle_ms);
 /* Returns NULL if out of memory. */
 struct conn *conns_add(struct conns *cs, int fd);
 /* Accepts NULL. */

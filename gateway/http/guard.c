@@ -29,7 +29,7 @@ bool guard_host(struct request *q)
 	char host[256];
 	size_t len;
 
-	if (q->http->users || !header)
+	if (q->http->users || q->http->is_anonymous || !header)
 		return true;
 	host_of(header, host, sizeof(host));
 	len = strlen(host);
@@ -38,8 +38,8 @@ bool guard_host(struct request *q)
 	    inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1)
 		return true;
 	return refuse_http(&q->refusal, 403,
-			   "without --tokens, the Host header must be an IP address or localhost, "
-			   "not \"%.100s\"",
+			   "without --tokens or --anonymous, the Host header must be an IP address "
+			   "or localhost, not \"%.100s\"",
 			   host);
 }
 
@@ -80,7 +80,7 @@ bool guard_origin(struct request *q, const char *method)
 }
 
 /* As in the Kafka gateway's SASL/PLAIN, the name must be that of the token's user. */
-static const struct user *find_basic(const struct users *all, const char *base64)
+static const struct user *find_basic(struct users *all, const char *base64)
 {
 	const struct user *u = NULL;
 	struct buf text = { 0 };

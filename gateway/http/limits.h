@@ -19,11 +19,13 @@
 static_assert(HTTP_POOL_BYTES >= 2 * HTTP_HEADER_MAX,
 	      "the pool holds a header and its parsed form");
 
-/* Connections that are served. Each has its own thread, which may block in the mount. */
+/* The default for the connections that are served. Each has its own thread, which may block in the
+ * mount. */
 #define HTTP_CONNECTIONS_MAX 1000U
-/* Extra connections that are accepted only to respond with 503. Further ones wait in the listen
- * backlog. */
+/* Extra connections, which get one response each: health, metrics or 503. They have this long to
+ * send their request. */
 #define HTTP_CONNECTIONS_OVER 24U
+#define HTTP_OVER_IDLE_MS 2000U
 /* Only touched pages use memory, about 20 KiB per thread. */
 #define HTTP_STACK_BYTES (256U * 1024U)
 

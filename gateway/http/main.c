@@ -8,6 +8,7 @@
 #include "gateway/http/append.h"
 #include "gateway/http/member.h"
 #include "gateway/http/server.h"
+#include "gateway/secrets/secrets.h"
 
 #include <malloc.h>
 #include <signal.h>
@@ -30,13 +31,16 @@ static const char help[] =
 	"                        (default 127.0.0.1:8080, or a free port if 8080 is in use)\n"
 	"  --tokens FILE         require bearer tokens; each line of FILE is `TOKEN USER`,\n"
 	"                        and a request with TOKEN has the permissions of USER\n"
+	"  --anonymous           allow a non-loopback address without --tokens\n"
 	"  --tls-cert FILE, --tls-key FILE\n"
 	"                        serve HTTPS with this certificate and key (PEM)\n"
+	"  --max-connections N   serve at most N connections (default 1000)\n"
 	"  --idle-timeout S      close connections that are idle for S seconds (default 60)\n"
 	"  --help                show this help\n"
 	"\n"
-	"Without --tokens, the gateway listens only on loopback, and every request has the\n"
-	"permissions of the user who runs it. It prints its address to stderr at startup.\n"
+	"Without --tokens, every request has the permissions of the user who runs the\n"
+	"gateway. It reloads the tokens and the certificate when their files change, and\n"
+	"prints its address to stderr at startup.\n"
 	"See docs/http-api.md for the API.\n"
 	"\n"
 	"Example:\n"
@@ -102,13 +106,17 @@ int main(int argc, char **argv)
 	uint32_t idle_timeout_ms = 60000;
 	struct program_options o;
 	struct http http = { 0 };
+	struct secrets *secrets;
 	sigset_t ends;
 	int status, fd;
 
 	if (!program_parse(&program, argc, argv, &o, &idle_timeout_ms, &status))
 		return status;
-	if (!program_begin(&program, &o, &http.mount, &http.users, &fd))
+	secrets = secrets_start(&program, &o);
+	if (!secrets || !program_begin(&program, &o, &http.mount, &fd))
 		return 1;
+	http.users = secrets_users(secrets);
+	http.is_anonymous = o.is_anonymous;
 	/* Threads inherit the signal mask. */
 	sigemptyset(&ends);
 	sigaddset(&ends, SIGTERM);
@@ -126,7 +134,7 @@ int main(int argc, char **argv)
 	status = run(&http, &o, idle_timeout_ms, fd, &ends);
 	members_free(http.members);
 	appenders_free(http.appenders);
-	users_free(http.users);
+	secrets_stop(secrets);
 	close(http.quit_fd);
 	return status;
 }

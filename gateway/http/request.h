@@ -16,6 +16,7 @@ struct members;
 struct http {
 	struct mount mount;
 	struct users *users; /* NULL: no tokens, so requests run as the process's user */
+	bool is_anonymous;   /* --anonymous */
 	struct appenders *appenders;
 	struct members *members;
 	int quit_fd; /* becomes readable at shutdown */

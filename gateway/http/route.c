@@ -66,6 +66,8 @@ static const struct route routes[] = {
 	{ "GET", "/contexts", "*", false, call_context_list },
 	{ "GET", "/metrics", "", false, call_metrics },
 	{ "GET", "/healthz", "", true, call_health },
+	{ "GET", "/livez", "", true, call_live },
+	{ "GET", "/readyz", "", true, call_ready },
 };
 
 /* Whether path matches the pattern. Copies the names that match '*' to ret. */

@@ -7,6 +7,7 @@
 #include "gateway/http/guard.h"
 #include "gateway/http/limits.h"
 #include "gateway/http/route.h"
+#include "gateway/secrets/certificate.h"
 
 #include <errno.h>
 #include <microhttpd.h>
@@ -23,8 +24,8 @@ struct server {
 	struct conns conns;
 	atomic_size_t body_bytes; /* total of all requests */
 	bool is_started;
-	char why[200];	  /* libmicrohttpd's last message during startup */
-	char *cert, *key; /* owned */
+	char why[200]; /* libmicrohttpd's last message during startup */
+	bool has_tls;
 };
 
 /* The state of one request, from its headers to the end of its response. */
@@ -36,6 +37,7 @@ struct exchange {
 	const struct asset *asset;
 	struct decoder *decoder; /* owned; NULL: the body is not compressed */
 	bool is_bad_encoding;
+	bool is_over;	  /* its connection is above the limit */
 	size_t reserved;  /* this request's share of server->body_bytes */
 	size_t ignored;	  /* body bytes discarded after an error */
 	bool is_answered; /* by send_error_early() */
@@ -102,6 +104,8 @@ static enum MHD_Result queue(struct exchange *x, unsigned status, struct MHD_Res
 	if (!response)
 		return MHD_NO;
 	add_header(response, "X-Content-Type-Options", "nosniff");
+	if (x->is_over)
+		add_header(response, "Connection", "close");
 	if (*x->q.upload_offset)
 		add_header(response, "Upload-Offset", x->q.upload_offset);
 	result = MHD_queue_response(x->q.connection, status, response);
@@ -143,7 +147,7 @@ static void send_error_early(const struct server *s, struct exchange *x)
 {
 	struct buf body = { 0 }, text = { 0 };
 
-	if (s->cert || !request_header(&x->q, "Transfer-Encoding"))
+	if (s->has_tls || !request_header(&x->q, "Transfer-Encoding"))
 		return;
 	refusal_put(&x->q.refusal, &body);
 	buf_printf(&text,
@@ -267,15 +271,24 @@ static bool check_encoding(struct exchange *x)
 	return !x->q.refusal.status;
 }
 
+/* Monitoring must work when the gateway is busiest. */
+static bool is_probe(const char *path)
+{
+	return !strcmp(path, "/healthz") || !strcmp(path, "/livez") || !strcmp(path, "/readyz") ||
+	       !strcmp(path, "/metrics");
+}
+
 /* Routes the request and runs the checks that need only its headers. */
 static bool begin(struct server *s, struct exchange *x, const struct conn *c, const char *method,
 		  const char *path)
 {
 	struct request *q = &x->q;
 
-	if (!c || c->is_over)
-		return refuse_http(&q->refusal, 503, "too many connections; the limit is %u",
-				   HTTP_CONNECTIONS_MAX);
+	x->is_over = !c || c->is_over;
+	if (x->is_over && !is_probe(path))
+		return refuse_http(&q->refusal, 503,
+				   "too many connections; the limit is %u (--max-connections)",
+				   s->conns.max);
 	if (MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)
 		    ->header_size > HTTP_HEADER_MAX)
 		return refuse_http(&q->refusal, 431, "the request headers exceed %u bytes",
@@ -437,24 +450,6 @@ static void on_log(void *cls, const char *fmt, va_list ap)
 		vsnprintf(s->why, sizeof(s->why), fmt, ap);
 }
 
-static char *read_file(const char *path)
-{
-	FILE *f = fopen(path, "re");
-	struct buf text;
-	size_t len = 1;
-
-	buf_init(&text);
-	while (f && len && !buf_reserve(&text, 4096)) {
-		len = fread(text.data + text.len, 1, 4096, f);
-		text.len += len;
-	}
-	buf_put_u8(&text, 0);
-	if (f && !ferror(f) && !buf_err(&text) && !fclose(f))
-		return (char *)text.data;
-	buf_fini(&text);
-	return NULL;
-}
-
 /* Takes ownership of the socket on success. */
 static struct MHD_Daemon *start_daemon(struct server *s, const struct program_options *o, int fd)
 {
@@ -462,8 +457,7 @@ static struct MHD_Daemon *start_daemon(struct server *s, const struct program_op
 			 MHD_USE_POLL | MHD_USE_ERROR_LOG | (o->tls_cert ? MHD_USE_TLS : 0) |
 			 (o->address.ss_family == AF_INET6 ? MHD_USE_IPv6 : 0);
 	struct MHD_OptionItem tls[] = {
-		{ MHD_OPTION_HTTPS_MEM_CERT, 0, s->cert },
-		{ MHD_OPTION_HTTPS_MEM_KEY, 0, s->key },
+		{ MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)certificate_retrieve },
 		{ MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)("NORMAL:" PROGRAM_TLS_VERSIONS) },
 		{ MHD_OPTION_END, 0, NULL },
 	};
@@ -472,9 +466,9 @@ static struct MHD_Daemon *start_daemon(struct server *s, const struct program_op
 		flags, 0, NULL, NULL, on_request, s, MHD_OPTION_EXTERNAL_LOGGER, on_log, s,
 		MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_CONNECTION, on_connection, s,
 		MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_UNESCAPE_CALLBACK,
-		on_unescape, s, MHD_OPTION_CONNECTION_LIMIT,
-		HTTP_CONNECTIONS_MAX + HTTP_CONNECTIONS_OVER, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-		(size_t)HTTP_POOL_BYTES, MHD_OPTION_THREAD_STACK_SIZE, (size_t)HTTP_STACK_BYTES,
+		on_unescape, s, MHD_OPTION_CONNECTION_LIMIT, s->conns.max + HTTP_CONNECTIONS_OVER,
+		MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_POOL_BYTES,
+		MHD_OPTION_THREAD_STACK_SIZE, (size_t)HTTP_STACK_BYTES,
 		MHD_OPTION_CONNECTION_TIMEOUT, 0U, MHD_OPTION_ARRAY,
 		o->tls_cert ? tls : tls + ARRAY_CNT(tls) - 1, MHD_OPTION_END);
 }
@@ -482,21 +476,12 @@ static struct MHD_Daemon *start_daemon(struct server *s, const struct program_op
 static bool start(struct server *s, const struct program_options *o, int fd, char *ret_why,
 		  size_t why_len)
 {
-	if (o->tls_cert) {
-		s->cert = read_file(o->tls_cert);
-		s->key = s->cert ? read_file(o->tls_key) : NULL;
-		if (!s->key) {
-			snprintf(ret_why, why_len, "cannot read %s: %s",
-				 s->cert ? o->tls_key : o->tls_cert, strerror(errno));
-			return false;
-		}
-	}
+	s->has_tls = o->tls_cert;
 	s->daemon = start_daemon(s, o, fd);
 	s->is_started = s->daemon;
 	if (!s->daemon) {
 		s->why[strcspn(s->why, "\n")] = 0;
-		snprintf(ret_why, why_len, "cannot start libmicrohttpd%s: %s",
-			 o->tls_cert ? " with this --tls-cert and --tls-key" : "", s->why);
+		snprintf(ret_why, why_len, "cannot start libmicrohttpd: %s", s->why);
 	}
 	return s->daemon;
 }
@@ -511,7 +496,8 @@ struct server *server_start(struct http *http, const struct program_options *o,
 		return NULL;
 	}
 	s->http = http;
-	conns_init(&s->conns, idle_timeout_ms);
+	conns_init(&s->conns, o->connections_max ? o->connections_max : HTTP_CONNECTIONS_MAX,
+		   idle_timeout_ms);
 	if (start(s, o, fd, ret_why, why_len))
 		return s;
 	server_stop(s);
@@ -527,7 +513,5 @@ void server_stop(struct server *s)
 {
 	if (s->daemon)
 		MHD_stop_daemon(s->daemon);
-	free(s->cert);
-	free(s->key);
 	free(s);
 }

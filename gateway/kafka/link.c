@@ -1,6 +1,7 @@
 #include "gateway/kafka/link.h"
 
 #include "gateway/client/program.h"
+#include "gateway/secrets/certificate.h"
 
 #include <errno.h>
 #include <gnutls/gnutls.h>
@@ -14,7 +15,7 @@ struct tls {
 	gnutls_priority_t priorities;
 };
 
-struct tls *tls_load(const char *cert, const char *key, char *ret_why, size_t why_len)
+struct tls *tls_new(char *ret_why, size_t why_len)
 {
 	struct tls *t = calloc(1, sizeof(*t));
 	int r;
@@ -27,12 +28,11 @@ struct tls *tls_load(const char *cert, const char *key, char *ret_why, size_t wh
 				  GNUTLS_PRIORITY_INIT_DEF_APPEND);
 	if (!r)
 		r = gnutls_certificate_allocate_credentials(&t->credentials);
-	if (!r)
-		r = gnutls_certificate_set_x509_key_file(t->credentials, cert, key,
-							 GNUTLS_X509_FMT_PEM);
-	if (r >= 0)
+	if (!r) {
+		gnutls_certificate_set_retrieve_function3(t->credentials, certificate_retrieve);
 		return t;
-	snprintf(ret_why, why_len, "%s, %s: %s", cert, key, gnutls_strerror(r));
+	}
+	snprintf(ret_why, why_len, "cannot initialize TLS: %s", gnutls_strerror(r));
 	tls_free(t);
 	return NULL;
 }

@@ -8,10 +8,10 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
-/* A certificate and its key. */
+/* The settings of TLS. It uses the certificate in gateway/secrets/certificate.h. */
 struct tls;
-/* Loads PEM files. Returns NULL on failure, with an error message in ret_why. */
-struct tls *tls_load(const char *cert, const char *key, char *ret_why, size_t why_len);
+/* Returns NULL on failure, with an error message in ret_why. */
+struct tls *tls_new(char *ret_why, size_t why_len);
 /* Accepts NULL. */
 void tls_free(struct tls *t);
 

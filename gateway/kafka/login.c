@@ -27,7 +27,7 @@ void call_sasl_handshake(struct call *q)
 }
 
 /* The message is: authorization ID, NUL, user name, NUL, token. */
-static const struct user *find_user(const struct users *all, struct word sent)
+static const struct user *find_user(struct users *all, struct word sent)
 {
 	const char *name = sent.text ? memchr(sent.text, 0, sent.len) : NULL, *token;
 	const struct user *u;

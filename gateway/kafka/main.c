@@ -13,6 +13,7 @@
 #include "gateway/kafka/nodes.h"
 #include "gateway/kafka/route.h"
 #include "gateway/kafka/server.h"
+#include "gateway/secrets/secrets.h"
 
 #include <malloc.h>
 #include <poll.h>
@@ -40,14 +41,18 @@ static const char help[] =
 	"  --tokens FILE          require SASL/PLAIN; each line of FILE is `TOKEN USER`.\n"
 	"                         A client logs in as USER with TOKEN as the password\n"
 	"                         and then has the permissions of USER\n"
+	"  --anonymous            allow a non-loopback address without --tokens\n"
 	"  --tls-cert FILE, --tls-key FILE\n"
 	"                         require TLS, with this certificate and key (PEM)\n"
+	"  --max-connections N    serve at most N connections (default: as many as the\n"
+	"                         limit on open files allows)\n"
 	"  --direct               let the broker serve busy plaintext connections itself.\n"
 	"                         That is faster, but they close if the broker crashes\n"
 	"  --help                 show this help\n"
 	"\n"
-	"Without --tokens, the gateway listens only on loopback, and every client has the\n"
-	"permissions of the user who runs it. It prints its address to stderr at startup.\n"
+	"Without --tokens, every client has the permissions of the user who runs the\n"
+	"gateway. It reloads the tokens and the certificate when their files change, and\n"
+	"prints its address to stderr at startup.\n"
 	"\n"
 	"Example:\n"
 	"  topicfs kafka --mount mnt &\n"
@@ -147,12 +152,15 @@ int main(int argc, char **argv)
 	struct advertised to = { 0 };
 	struct program_options o;
 	struct kafka k = { 0 };
+	struct secrets *secrets;
 	int status, fd;
 
 	if (!program_parse(&program, argc, argv, &o, &to, &status))
 		return status;
-	if (!program_begin(&program, &o, &k.mount, &k.users, &fd))
+	secrets = secrets_start(&program, &o);
+	if (!secrets || !program_begin(&program, &o, &k.mount, &fd))
 		return 1;
+	k.users = secrets_users(secrets);
 	/* Reusing the memory of large frames saves a page fault for every 4 KiB. */
 	mallopt(M_MMAP_THRESHOLD, KAFKA_REUSED_BYTES);
 	mallopt(M_TRIM_THRESHOLD, KAFKA_KEPT_BYTES);
@@ -174,7 +182,7 @@ int main(int argc, char **argv)
 	groups_free(k.groups);
 	subscribers_free(k.subscribers);
 	route_free(k.route);
-	users_free(k.users);
+	secrets_stop(secrets);
 	close(k.quit_fd);
 	return status;
 }

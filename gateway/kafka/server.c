@@ -120,10 +120,16 @@ struct server *server_start(struct kafka *k, const struct program_options *o, in
 	s->fd = fd;
 	fcntl(fd, F_SETFL, O_NONBLOCK);
 	s->conns = (struct conns){ .kafka = k, .workers = workers_new(), .max = connections_max() };
+	if (o->connections_max > s->conns.max)
+		fprintf(stderr,
+			"topicfs kafka: the limit on open files allows only %u connections\n",
+			s->conns.max);
+	else if (o->connections_max)
+		s->conns.max = o->connections_max;
 	pthread_mutex_init(&s->conns.lock, NULL);
 	pthread_cond_init(&s->conns.is_empty, NULL);
 	if (o->tls_cert)
-		s->conns.tls = tls_load(o->tls_cert, o->tls_key, ret_why, why_len);
+		s->conns.tls = tls_new(ret_why, why_len);
 	if ((!o->tls_cert || s->conns.tls) && s->conns.workers && start_loops(s))
 		return s;
 	server_free(s);

@@ -214,6 +214,8 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     "GET /contexts": ("", "", None),
     "GET /metrics": ("", "", None),
     "GET /healthz": ("", "", None),
+    "GET /livez": ("", "", None),
+    "GET /readyz": ("", "", None),
 }
 
 

@@ -74,7 +74,7 @@ with Broker(), Web("--idle-timeout", "4") as web:
     many = []
     for _ in range(1010):
         many.append(connect())
-    send(many[-1], "GET /healthz HTTP/1.1\nHost: localhost\n\n")
+    send(many[-1], "GET /api/v1/topics HTTP/1.1\nHost: localhost\n\n")
     assert_eq(503, status_of(many[-1]))
     send(many[500], "GET /healthz HTTP/1.1\nHost: localhost\n\n")
     assert_eq(200, status_of(many[500]))
@@ -89,7 +89,7 @@ bad = subprocess.run([TOPICFS, "http", "--mount", MNT, "--listen", "127.0.0.1:0"
                       "cert.pem", "--tls-key", "cert.pem"], cwd=CASE_DIR, capture_output=True,
                      text=True, check=False, timeout=30)
 assert_eq((1, 1), (bad.returncode, bad.stderr.count("\n")))
-assert "with this --tls-cert and --tls-key" in bad.stderr, bad.stderr
+assert "--tls-cert and --tls-key cert.pem, cert.pem: " in bad.stderr, bad.stderr
 with Broker(), Web("--tls-cert", "cert.pem", "--tls-key", "key.pem", tls="cert.pem") as web:
     assert_eq(201, web.post(MESSAGES, {"value": "x" * 1000}).status)
     web.http.request("POST", API + MESSAGES, (b"x" * MIB for _ in range(130)),

@@ -18,6 +18,7 @@ cat >wanted <<'END'
 -rw-r--r-- root/root ./etc/topicfs/broker.conf
 -rw------- root/root ./etc/topicfs/tokens
 -rw-r--r-- root/root ./lib/systemd/system/topicfs-http.service
+-rw-r--r-- root/root ./lib/systemd/system/topicfs-kafka.service
 -rw-r--r-- root/root ./lib/systemd/system/topicfs.service
 -rw-r--r-- root/root ./lib/systemd/system/topicfs@.service
 -rwxr-xr-x root/root ./usr/bin/topicfs
@@ -60,7 +61,7 @@ assert_match 'broker --node %i --mount /srv/topicfs-%i --data /var/lib/topicfs-%
 assert_eq '' "$(grep -E '/(srv|lib|default)/topicfs([^-]|$)' $template || :)" "shared paths"
 # The programs that the units name are not installed here.
 mkdir units
-for unit in topicfs.service topicfs@.service topicfs-http.service; do
+for unit in topicfs.service topicfs@.service topicfs-http.service topicfs-kafka.service; do
 	sed 's|/usr/bin/topicfs|/bin/true|' "root/lib/systemd/system/$unit" >"units/$unit"
 	assert_eq '' "$(systemd-analyze verify --man=no "units/$unit" 2>&1)" "$unit"
 done

@@ -1,0 +1,202 @@
+/*
+ * The files are compared by content, which works however they are replaced: in place, by a rename,
+ * or through a symbolic link, as in a Kubernetes Secret. A change takes effect when two readings in
+ * a row agree. That skips a file that is half written, and a certificate whose key is about to
+ * follow.
+ */
+#include "gateway/secrets/secrets.h"
+
+#include "gateway/client/secret_file.h"
+#include "gateway/secrets/certificate.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define POLL_MS 500
+#define WHY_LEN 512
+
+/* One reading of the token file, or of the certificate and its key. */
+struct reading {
+	struct buf texts[2];
+	const char *failed; /* the path that could not be read, or NULL */
+	int err;
+};
+
+struct source {
+	const char *option;
+	const char *paths[2]; /* NULL if unused */
+	struct reading last;
+	bool is_settled; /* `last` has been applied or rejected */
+	bool is_fixed;	 /* a pipe can be read only once */
+};
+
+struct secrets {
+	const char *name;
+	struct users *users;
+	struct source tokens, certificate;
+	int stop_fd;
+	pthread_t thread;
+	bool has_thread;
+};
+
+static struct reading read_source(const struct source *s)
+{
+	struct reading r = { 0 };
+
+	for (size_t i = 0; i < ARRAY_CNT(s->paths) && s->paths[i] && !r.err; i++) {
+		r.err = secret_file_read(s->paths[i], &r.texts[i]);
+		r.failed = r.err ? s->paths[i] : NULL;
+	}
+	return r;
+}
+
+static void reading_fini(struct reading *r)
+{
+	for (size_t i = 0; i < ARRAY_CNT(r->texts); i++)
+		buf_fini(&r->texts[i]);
+}
+
+static bool is_same(const struct reading *a, const struct reading *b)
+{
+	for (size_t i = 0; i < ARRAY_CNT(a->texts); i++) {
+		size_t len = a->texts[i].len;
+
+		if (len != b->texts[i].len ||
+		    (len && memcmp(a->texts[i].data, b->texts[i].data, len) != 0))
+			return false;
+	}
+	return a->err == b->err;
+}
+
+/* Returns false after printing an error. */
+static bool apply(const struct secrets *all, struct source *s, bool is_reload)
+{
+	const struct reading *r = &s->last;
+	char why[WHY_LEN] = "", fault[WHY_LEN / 2];
+	const char *text;
+
+	s->is_settled = true;
+	if (r->err) {
+		snprintf(why, sizeof(why), "cannot read %s: %s", r->failed, strerror(-r->err));
+	} else if (s == &all->certificate) {
+		text = certificate_set(&r->texts[0], &r->texts[1]);
+		if (text)
+			snprintf(why, sizeof(why), "%s, %s: %s", s->paths[0], s->paths[1], text);
+	} else if (!users_set(all->users, &r->texts[0], is_reload, fault, sizeof(fault))) {
+		snprintf(why, sizeof(why), "%s: %s", s->paths[0], fault);
+	}
+	if (*why)
+		fprintf(stderr, "topicfs %s: %s %s%s\n", all->name, s->option, why,
+			is_reload ? "; the previous contents stay in use" : "");
+	else if (is_reload)
+		fprintf(stderr, "topicfs %s: reloaded %s\n", all->name, s->paths[0]);
+	return !*why;
+}
+
+static bool load(const struct secrets *all, struct source *s)
+{
+	struct stat st;
+
+	s->is_fixed = !*s->paths;
+	if (s->is_fixed)
+		return true;
+	for (size_t i = 0; i < ARRAY_CNT(s->paths) && s->paths[i]; i++)
+		s->is_fixed = s->is_fixed || stat(s->paths[i], &st) || !S_ISREG(st.st_mode);
+	s->last = read_source(s);
+	return apply(all, s, false);
+}
+
+static void check(const struct secrets *all, struct source *s)
+{
+	struct reading now;
+	bool has_changed;
+
+	if (s->is_fixed)
+		return;
+	now = read_source(s);
+	has_changed = !is_same(&now, &s->last);
+	reading_fini(&s->last);
+	s->last = now;
+	if (has_changed)
+		s->is_settled = false;
+	else if (!s->is_settled)
+		apply(all, s, true);
+}
+
+static void *watch(void *arg)
+{
+	struct secrets *all = arg;
+	struct pollfd stop = { all->stop_fd, POLLIN, 0 };
+
+	while (poll(&stop, 1, POLL_MS) <= 0) {
+		check(all, &all->tokens);
+		check(all, &all->certificate);
+	}
+	return NULL;
+}
+
+static bool start_thread(struct secrets *all)
+{
+	sigset_t every, before;
+
+	all->stop_fd = eventfd(0, EFD_CLOEXEC);
+	sigfillset(&every);
+	pthread_sigmask(SIG_SETMASK, &every, &before);
+	all->has_thread = all->stop_fd >= 0 && !pthread_create(&all->thread, NULL, watch, all);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	if (!all->has_thread)
+		fprintf(stderr, "topicfs %s: out of threads or file descriptors\n", all->name);
+	return all->has_thread;
+}
+
+struct secrets *secrets_start(const struct program *p, const struct program_options *o)
+{
+	struct secrets *all = malloc(sizeof(*all));
+	struct users *users = o->tokens ? users_new(!o->mount) : NULL;
+
+	if (!all || (o->tokens && !users)) {
+		fprintf(stderr, "topicfs %s: out of memory\n", p->name);
+		users_free(users);
+		free(all);
+		return NULL;
+	}
+	*all = (struct secrets){
+		.name = p->name,
+		.users = users,
+		.tokens = { .option = "--tokens", .paths = { o->tokens } },
+		.certificate = { .option = "--tls-cert and --tls-key",
+				 .paths = { o->tls_cert, o->tls_key } },
+		.stop_fd = -1,
+	};
+	sigaction(SIGHUP, &(struct sigaction){ .sa_handler = SIG_IGN }, NULL);
+	if (load(all, &all->tokens) && load(all, &all->certificate) &&
+	    ((all->tokens.is_fixed && all->certificate.is_fixed) || start_thread(all)))
+		return all;
+	secrets_stop(all);
+	return NULL;
+}
+
+struct users *secrets_users(const struct secrets *s)
+{
+	return s->users;
+}
+
+void secrets_stop(struct secrets *s)
+{
+	if (s->has_thread && !eventfd_write(s->stop_fd, 1))
+		pthread_join(s->thread, NULL);
+	if (s->stop_fd >= 0)
+		close(s->stop_fd);
+	reading_fini(&s->tokens.last);
+	reading_fini(&s->certificate.last);
+	certificate_clear();
+	users_free(s->users);
+	free(s);
+}
