@@ -27,6 +27,17 @@ static bool reject(const char *option, const char *value, const char *why)
 	return false;
 }
 
+static bool reject_exposed(const struct broker_options *o, const char *option, const char *value)
+{
+	if (!o->is_from_env)
+		return reject(option, value,
+			      "a non-loopback address requires --tokens or --anonymous");
+	return reject(option, value,
+		      "a non-loopback address requires authentication. Set TOPICFS_TOKENS to the "
+		      "path of a token file, or set TOPICFS_ANONYMOUS=true to give every client "
+		      "full access");
+}
+
 static bool check_address(const struct broker_options *o, const char *option, const char *value)
 {
 	struct sockaddr_storage address;
@@ -37,7 +48,7 @@ static bool check_address(const struct broker_options *o, const char *option, co
 		return reject(option, value,
 			      "expected 'default', or a local IP address and a port as HOST:PORT");
 	return o->tokens || o->is_anonymous || endpoint_is_loopback(&address) ||
-	       reject(option, value, "a non-loopback address requires --tokens or --anonymous");
+	       reject_exposed(o, option, value);
 }
 
 /* Reading a pipe would leave nothing for the gateway. */

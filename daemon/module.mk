@@ -1,7 +1,7 @@
 # The command line and the broker's settings.
 FOLDERS += daemon/config
-daemon/config_SRC := config.c options.c
-daemon/config_USES := metadata
+daemon/config_SRC := cluster_list.c config.c environment.c options.c options_broker.c
+daemon/config_USES := metadata net/address.h
 
 # The metadata log on disk, and the code that drives Raft.
 FOLDERS += daemon/metalog
@@ -88,6 +88,6 @@ daemon/commands_USES := net daemon/config gateway/client
 FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mount.c notify.c round.c supervisor.c
 daemon_USES := protocol io net fusefs daemon gateway/client
-daemon_TESTS := test_cluster.c test_config.c test_covered.c test_metalog.c test_mounts.c \
-	test_options.c test_originals.c test_producer.c test_quorum.c test_quorum_snapshot.c \
-	test_transactions.c test_verify.c test_wire.c
+daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
+	test_metalog.c test_mounts.c test_options.c test_originals.c test_producer.c \
+	test_quorum.c test_quorum_snapshot.c test_transactions.c test_verify.c test_wire.c

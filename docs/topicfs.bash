@@ -46,8 +46,8 @@ _topicfs()
 	esac
 
 	case $command in
-	broker) options='--mount --data --socket --kafka --http --tokens --anonymous --max-connections --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --help' ;;
-	mount) options='--mount --bootstrap --certs --name --config --set --log-level --help' ;;
+	broker) options='--mount --data --socket --kafka --http --tokens --anonymous --max-connections --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --from-env --help' ;;
+	mount) options='--mount --bootstrap --certs --name --config --set --log-level --from-env --help' ;;
 	cert) options='--days --help' ;;
 	rescue) options='--yes --help' ;;
 	top) options='--mount --interval --count --help' ;;

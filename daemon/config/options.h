@@ -5,6 +5,7 @@
 #define TOPICFS_DAEMON_OPTIONS_H
 
 #include "base/log.h"
+#include "daemon/config/cluster_list.h"
 #include "daemon/config/config.h"
 
 #include <stdio.h>
@@ -15,6 +16,9 @@ struct relay;
 
 /* What is wrong with a command line ends in this exit status. */
 #define EXIT_USAGE 2
+
+/* The size of a variable with several values of one option. */
+#define OPTION_LIST_MAX 4096
 
 enum command {
 	COMMAND_NONE, /* nothing is left to do: help was printed, or a refusal */
@@ -31,7 +35,7 @@ enum command {
 	COMMAND_FILE,
 };
 
-/* Strings are borrowed from argv and live as long as the process. */
+/* Strings are borrowed from argv, the environment or struct options. */
 struct broker_options {
 	const char *mount; /* NULL: the broker has no mount */
 	const char *data;
@@ -42,6 +46,7 @@ struct broker_options {
 	const char *tokens, *tls_cert, *tls_key, *advertise; /* for those gateways, or NULL */
 	const char *max_connections;
 	bool is_anonymous;
+	bool is_from_env;
 	uint32_t node;	  /* 1 where it is not given */
 	const char *rack; /* "" where it is not given */
 	/* "HOST:PORT", and "ID@HOST:PORT,..." of all brokers, checked; "": this broker is alone. */
@@ -76,6 +81,9 @@ struct options {
 	bool is_agreed;	  /* of RESCUE: --yes */
 	int argc;	  /* of BENCH, CERT and HTTP: what follows, argv[0] is the command */
 	char **argv;
+	/* Storage for strings of the broker's options. */
+	struct cluster_entry host_entry;
+	char kafka_list[OPTION_LIST_MAX], advertise_list[OPTION_LIST_MAX];
 };
 
 /*

@@ -1,0 +1,58 @@
+#ifndef TOPICFS_DAEMON_CONFIG_OPTIONS_IMPL_H
+#define TOPICFS_DAEMON_CONFIG_OPTIONS_IMPL_H
+
+#include "daemon/config/options.h"
+
+#include <getopt.h>
+
+/* The state of parsing one command line. */
+struct parse {
+	FILE *out, *err;
+	const char *name;	/* of the subcommand, "" before it is known */
+	const char *refuse_env; /* the value of CONFIG_REFUSE_ENV, or NULL */
+	const char *variable;	/* the environment variable that is being parsed, or NULL */
+	struct options *ret;
+};
+
+/* The values that getopt_long() returns for long options. They follow all characters. */
+enum long_option {
+	OPT_HELP = 256,
+	OPT_MOUNT,
+	OPT_DATA,
+	OPT_NODE,
+	OPT_LISTEN,
+	OPT_CLUSTER,
+	OPT_CERTS,
+	OPT_BOOTSTRAP,
+	OPT_NAME,
+	OPT_RACK,
+	OPT_CONFIG,
+	OPT_SET,
+	OPT_LOG_LEVEL,
+	OPT_INTERVAL,
+	OPT_COUNT,
+	OPT_YES,
+	OPT_SOCKET,
+	OPT_KAFKA,
+	OPT_HTTP,
+	OPT_TOKENS,
+	OPT_TLS_CERT,
+	OPT_TLS_KEY,
+	OPT_ADVERTISE,
+	OPT_FROM_ENV,
+	OPT_ANONYMOUS,
+	OPT_CONNECTIONS,
+};
+
+/* Prints an error, and sets the exit status. */
+void parse_fail(struct parse *p, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void parse_fail_option(struct parse *p, int answer, char **argv);
+MUST_CHECK bool parse_u32(const char *text, uint32_t min, uint32_t max, uint32_t *ret);
+
+/* options_broker.c */
+extern const struct option broker_table[], mount_table[];
+extern const char broker_help[], mount_help[];
+void parse_broker(struct parse *p, int argc, char **argv);
+void parse_mount(struct parse *p, int argc, char **argv);
+
+#endif
