@@ -1,10 +1,13 @@
 #include "daemon/config/cluster_list.h"
 
 #include "base/limits.h"
+#include "net/address.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+static_assert(sizeof((struct cluster_entry){ 0 }.address) > ADDRESS_NAME_MAX, "an address fits");
 
 /* Parses the entry at *at, and advances *at to the next one. */
 static int next_entry(const char **at, struct cluster_entry *ret, char ret_sentence[SENTENCE_MAX])

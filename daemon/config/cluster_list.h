@@ -4,11 +4,12 @@
 
 #include "base/assert.h"
 #include "base/sentence.h"
-#include "net/address.h"
+
+#include <stdint.h>
 
 struct cluster_entry {
 	uint32_t node;
-	char address[ADDRESS_NAME_MAX + 1];
+	char address[256];
 };
 
 /* Checks that a list, unless it is empty, names each broker once, and this one at its address. */
