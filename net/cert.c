@@ -1,5 +1,7 @@
 #include "net/cert.h"
 
+#include "base/buf.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -171,17 +173,36 @@ static bool is_name(const char *text, size_t len)
 	       !(len == 2 && !memcmp(text, "ca", 2));
 }
 
-/* "11@db1.example.org" or "11@10.0.0.1"; "web1@10.0.0.9" for a mount. */
+/* Turns "HOST,..." into subject alternative names. Returns false if a host is invalid. */
+static bool put_hosts(const char *at, struct buf *out)
+{
+	do {
+		size_t len = strcspn(at, ",");
+		char host[255];
+
+		if (!len || len >= sizeof(host) || memchr(at, '\n', len))
+			return false;
+		snprintf(host, sizeof(host), "%.*s", (int)len, at);
+		buf_printf(out, "%s%s:%s", out->len ? "," : "", is_address(host) ? "IP" : "DNS",
+			   host);
+		at += len;
+	} while (*at++);
+	buf_put_u8(out, 0);
+	return true;
+}
+
+/* "11@db1.example.org" or "11@10.0.0.1"; "web1@10.0.0.9" for a mount; "kafka1@db1,localhost". */
 static bool make_one(const char *dir, const char *text, long days, const struct pair *authority)
 {
 	const char *host = strchr(text, '@');
 	size_t len = host ? (size_t)(host - text) : 0;
 	struct pair p = { 0 };
-	char name[65], hosts[300];
+	struct buf hosts = { 0 };
+	char name[65];
 	bool is_good;
 
-	if (!len || !is_name(text, len) || !host[1] || host[1 + strcspn(host + 1, ",\n")] ||
-	    strlen(host) > 255) {
+	if (!len || !is_name(text, len) || !put_hosts(host + 1, &hosts)) {
+		buf_fini(&hosts);
 		fprintf(stderr,
 			"topicfs cert: invalid argument '%s': expected ID@HOST, a broker's node ID "
 			"or a client-only mount's name followed by its host name or address\n",
@@ -189,14 +210,15 @@ static bool make_one(const char *dir, const char *text, long days, const struct 
 		return false;
 	}
 	snprintf(name, sizeof(name), "%.*s", (int)len, text);
-	snprintf(hosts, sizeof(hosts), "%s:%s", is_address(host + 1) ? "IP" : "DNS", host + 1);
 	errno = 0;
-	is_good = make_pair(&p, name, hosts, days, authority);
+	is_good =
+		!buf_err(&hosts) && make_pair(&p, name, (const char *)hosts.data, days, authority);
 	if (!is_good)
 		print_error(text);
 	is_good = is_good && write_pem(dir, name, "key", &p) && write_pem(dir, name, "pem", &p);
 	if (is_good)
 		printf("%s/%s.pem\n%s/%s.key\n", dir, name, dir, name);
+	buf_fini(&hosts);
 	pair_free(&p);
 	return is_good;
 }

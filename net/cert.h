@@ -12,8 +12,8 @@
 /* The lifetime of the CA, and the maximum lifetime of a certificate. */
 #define CERT_DAYS_MAX 3650
 
-/* Creates a certificate for each "ID@HOST", and the CA if it is missing. Prints the file names to
- * stdout. On failure, prints an error to stderr and returns false. */
+/* Creates a certificate for each "ID@HOST,...", and the CA if it is missing. Prints the file names
+ * to stdout. On failure, prints an error to stderr and returns false. */
 MUST_CHECK bool cert_make(const char *dir, long days, char **ids, int cnt);
 
 #endif
