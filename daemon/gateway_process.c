@@ -1,7 +1,7 @@
 #include "daemon/gateway_process.h"
 
 #include "daemon/config/commands.h"
-#include "gateway/client/endpoint.h"
+#include "gateway/client/listeners.h"
 #include "gateway/client/secret_file.h"
 #include "gateway/client/user.h"
 
@@ -51,6 +51,37 @@ static bool check_address(const struct broker_options *o, const char *option, co
 	       reject_exposed(o, option, value);
 }
 
+static_assert(OPTION_REPEATS_MAX <= LISTENERS_MAX, "every value of --kafka may be a listener");
+
+/* Converts --kafka to the gateway's --listen. Only a lone 'default' may use another port. */
+static void get_listen_values(const struct broker_options *o, const char *ret[LISTENERS_MAX + 1])
+{
+	unsigned cnt = 0;
+
+	for (const char *const *value = o->listeners; *value; value++) {
+		if (strcmp(*value, "default") != 0)
+			ret[cnt++] = *value;
+		else if (o->listeners[1])
+			ret[cnt++] = LISTENERS_DEFAULT;
+	}
+	ret[cnt] = NULL;
+}
+
+static bool check_listeners(const struct broker_options *o)
+{
+	const char *values[LISTENERS_MAX + 1];
+	const struct gateway_listener *exposed;
+	struct listeners_error e;
+	struct listeners all;
+
+	get_listen_values(o, values);
+	if (!listeners_parse(values, o->advertise, &all, &e))
+		return reject(e.is_advertise ? "--advertise" : "--kafka", e.value, e.why);
+	exposed = listeners_find_exposed(&all);
+	return !exposed || o->tokens || o->is_anonymous ||
+	       reject_exposed(o, "--kafka", exposed->value);
+}
+
 /* Reading a pipe would leave nothing for the gateway. */
 static bool is_pipe(const char *path)
 {
@@ -97,18 +128,15 @@ static bool check_pem(const char *option, const char *path, const char *label, c
 
 bool gateway_processes_check(const struct broker_options *o)
 {
-	struct advertised advertised;
 	unsigned cnt;
 
 	if (o->max_connections && endpoint_parse_connections(o->max_connections, &cnt))
 		return reject("--max-connections", o->max_connections, "expected 1 to 1000000");
 	if (o->tokens && o->is_anonymous)
 		return reject("--tokens", "", "and --anonymous cannot be used together");
-	if (o->advertise && !endpoint_parse_advertised(o->advertise, &advertised))
-		return reject("--advertise", o->advertise, "expected HOST:PORT");
 	if (!o->tls_cert != !o->tls_key)
 		return reject("--tls-cert", "", "and --tls-key must be used together");
-	return check_address(o, "--kafka", o->kafka) && check_address(o, "--http", o->http) &&
+	return check_listeners(o) && check_address(o, "--http", o->http) &&
 	       check_tokens(o->tokens) &&
 	       check_pem("--tls-cert", o->tls_cert, "CERTIFICATE", "expected a PEM certificate") &&
 	       check_pem("--tls-key", o->tls_key, "PRIVATE KEY", "expected a PEM private key");
@@ -132,10 +160,22 @@ static const char **add_option(const char **arg, const char *name, const char *v
 	return arg + 2;
 }
 
+static const char **add_listeners(const char **arg, const struct broker_options *o)
+{
+	const char *values[LISTENERS_MAX + 1];
+
+	get_listen_values(o, values);
+	for (const char *const *value = values; *value; value++)
+		arg = add_option(arg, "--listen", *value);
+	for (const char *const *value = o->advertise; *value; value++)
+		arg = add_option(arg, "--advertise", *value);
+	return arg;
+}
+
 /* Runs in the child. Returns only on failure. */
 static void exec_gateway(const struct broker_options *o, const struct gateway_process *g)
 {
-	const char *argv[24] = { g->name }, **arg = argv + 1;
+	const char *argv[24 + 4 * LISTENERS_MAX] = { g->name }, **arg = argv + 1;
 	sigset_t none;
 
 	/* Open files in a mount survive a restart of the broker. On a mount, only root can act as
@@ -145,7 +185,6 @@ static void exec_gateway(const struct broker_options *o, const struct gateway_pr
 	else
 		arg = add_option(arg, o->socket ? "--socket" : "--data",
 				 o->socket ? o->socket : o->data);
-	arg = add_option(arg, "--listen", strcmp(g->address, "default") ? g->address : NULL);
 	arg = add_option(arg, "--tokens", o->tokens);
 	arg = add_option(arg, "--tls-cert", o->tls_cert);
 	arg = add_option(arg, "--tls-key", o->tls_key);
@@ -153,7 +192,9 @@ static void exec_gateway(const struct broker_options *o, const struct gateway_pr
 	if (o->is_anonymous)
 		*arg++ = "--anonymous";
 	if (!strcmp(g->name, "kafka"))
-		*add_option(arg, "--advertise", o->advertise) = "--direct";
+		*add_listeners(arg, o) = "--direct";
+	else if (strcmp(g->address, "default") != 0)
+		add_option(arg, "--listen", g->address);
 	sigemptyset(&none);
 	if (!sigprocmask(SIG_SETMASK, &none, NULL) && !unsetenv("NOTIFY_SOCKET"))
 		cmd_beside((char **)argv);

@@ -11,7 +11,7 @@ daemon/metalog_USES := store raft metadata
 # The broker's interface for the next four modules: shared services, topic table and callbacks.
 FOLDERS += daemon/host
 daemon/host_SRC := host.c host_elect.c host_topics.c tenure.c
-daemon/host_USES := replication fusefs daemon/config daemon/metalog
+daemon/host_USES := protocol/place.h replication fusefs daemon/config daemon/metalog
 
 # The group coordinator: offsets, members and dead letters.
 FOLDERS += daemon/coordinator
@@ -45,8 +45,8 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 	cluster_links.c cluster_members.c cluster_metrics.c cluster_mounts.c cluster_parts.c \
 	cluster_plan.c cluster_rebalance.c cluster_throttle.c \
 	cluster_peers.c cluster_rejoin.c cluster_versions.c wire.c
-daemon/cluster_USES := store net raft metadata replication fusefs daemon/metalog daemon/host \
-	daemon/coordinator daemon/producers daemon/transactions
+daemon/cluster_USES := protocol store net raft metadata replication fusefs daemon/metalog \
+	daemon/host daemon/coordinator daemon/producers daemon/transactions
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka

@@ -1,7 +1,7 @@
 # How a gateway uses the broker's files, on a mount or through the socket.
 FOLDERS += gateway/client
-gateway/client_SRC := address.c connect.c endpoint.c mount.c mount_kernel.c mount_socket.c \
-	program.c refusal.c scan.c secret_file.c text.c user.c
+gateway/client_SRC := address.c connect.c endpoint.c listeners.c mount.c mount_kernel.c \
+	mount_socket.c program.c refusal.c scan.c secret_file.c text.c user.c
 gateway/client_USES := record protocol
 gateway/client_TESTS := test_scan.c
 

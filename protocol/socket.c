@@ -49,6 +49,8 @@ void socket_put_hello(struct buf *out, const struct socket_hello *hello)
 	out_i16(&q, (int16_t)hello->umask);
 	out_str(&q, hello->place);
 	out_str(&q, hello->address);
+	if (*hello->listener)
+		out_str(&q, hello->listener);
 	socket_frame_end(out, start);
 }
 
@@ -105,6 +107,8 @@ int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 	ret->umask = (uint16_t)in_i16(&q);
 	in_address(&q, ret->place);
 	in_address(&q, ret->address);
+	if (!q.in.err && cur_left(&q.in))
+		in_address(&q, ret->listener);
 	if (!r && (q.in.err || cur_left(&q.in)))
 		r = -EBADMSG;
 	if (r)

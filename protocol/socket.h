@@ -97,6 +97,9 @@ struct socket_hello {
 	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
 	 * if it does not register, and HOST:PORT at which this client reached the gateway. */
 	char place[SOCKET_ADDRESS_LEN], address[SOCKET_ADDRESS_LEN];
+	/* SOCKET_KAFKA: the name of the listener that the client used. An empty name is not sent,
+	 * because older brokers do not know this field. */
+	char listener[SOCKET_ADDRESS_LEN];
 };
 
 /* Appends a length prefix and returns its position. socket_frame_end() fills it in. */

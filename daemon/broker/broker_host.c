@@ -35,7 +35,7 @@ static unsigned wire_version(const struct host *host, uint32_t *ret_node)
 	return cluster_version(host->cluster, ret_node);
 }
 
-static const char *gateway(const struct host *host, uint32_t node, bool *ret_is_down)
+static const struct kafka_place *gateway(const struct host *host, uint32_t node, bool *ret_is_down)
 {
 	*ret_is_down = false;
 	return host->cluster ? cluster_gateway(host->cluster, node, ret_is_down)

@@ -101,7 +101,7 @@ static void put_self(struct broker *b, struct buf *out)
 {
 	buf_printf(out, "id=%u address= state=up rack=%s", b->host.options->node,
 		   b->host.options->rack);
-	kafka_place_put(&b->host.kafka, b->host.mono_us / 1000, out);
+	kafka_place_put(kafka_place_get(&b->host.kafka, b->host.mono_us / 1000), out);
 	buf_put_u8(out, '\n');
 }
 

@@ -33,7 +33,7 @@ struct control {
 	const struct be_topic *elected; /* topic of the last elect line; NULL: all */
 	struct control_job job;
 	unsigned job_cnt; /* number of add, drain, rebalance, remove and spread lines */
-	char kafka[METADATA_STR_MAX + 1];
+	struct kafka_place kafka;
 	bool has_kafka;
 };
 
@@ -256,8 +256,24 @@ static int kafka(struct control *c, char **args)
 	if (group_name_check(args[0]) || (!is_none && !strchr(args[0], ':')))
 		return REJECT(c, -EINVAL, "invalid address \"%.100s\"; expected HOST:PORT",
 			      args[0]);
-	snprintf(c->kafka, sizeof(c->kafka), "%s", is_none ? "" : args[0]);
+	snprintf(c->kafka.address, sizeof(c->kafka.address), "%s", is_none ? "" : args[0]);
+	*c->kafka.listeners = '\0';
 	c->has_kafka = true;
+	return 0;
+}
+
+/* Adds the named listeners to the preceding kafka line, which has checked the permission. */
+static int listeners(struct control *c, char **args)
+{
+	if (!*c->kafka.address)
+		return REJECT(c, -EINVAL,
+			      "listeners must follow kafka HOST:PORT in the same write");
+	if (!place_is_list(word_of(args[0])))
+		return REJECT(c, -EINVAL,
+			      "invalid listeners \"%.100s\"; expected NAME://HOST:PORT,... of at "
+			      "most %d characters",
+			      args[0], PLACE_LIST_MAX);
+	snprintf(c->kafka.listeners, sizeof(c->kafka.listeners), "%s", args[0]);
 	return 0;
 }
 
@@ -267,7 +283,7 @@ static void apply_kafka(struct control *c)
 
 	if (!c->has_kafka)
 		return;
-	memcpy(b->host.kafka.address, c->kafka, sizeof(c->kafka));
+	b->host.kafka = c->kafka;
 	b->host.kafka.told_ms = b->host.mono_us / 1000;
 	if (b->host.cluster)
 		cluster_tell_kafka(b->host.cluster);
@@ -317,6 +333,7 @@ static const struct control_command {
 	{ "drain", 1, "drain ID", drain },
 	{ "elect", 1, "elect TOPIC|all", elect },
 	{ "kafka", 1, "kafka HOST:PORT|none", kafka },
+	{ "listeners", 1, "listeners LIST", listeners },
 	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
 	{ "rebalance", 1, "rebalance [dry-run|cancel]", rebalance },
 	{ "reload", 0, "reload", reload },

@@ -91,10 +91,10 @@ void cluster_put_plan(const struct cluster *c, struct buf *out);
 
 /* The reason that this broker gave for rejecting our connection, or "". */
 const char *cluster_refusal(struct cluster *c, uint32_t node);
-/* Appends the kafka= field of a line of cluster/brokers, if the address has not expired. */
-void kafka_place_put(const struct kafka_place *p, int64_t mono_ms, struct buf *out);
+/* Appends the kafka= and listeners= fields of a line of cluster/brokers, unless they are empty. */
+void kafka_place_put(const struct kafka_place *p, struct buf *out);
 /* See host_ops.gateway. */
-const char *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down);
+const struct kafka_place *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down);
 /* Announces the address of this broker's Kafka gateway to all peers. */
 void cluster_tell_kafka(struct cluster *c);
 /* Appends the lines of cluster/brokers. */

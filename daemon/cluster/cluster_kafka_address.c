@@ -9,19 +9,26 @@
 
 static bool is_valid(const struct kafka_place *p, int64_t mono_ms)
 {
-	return *kafka_place_get(p, mono_ms);
+	return *kafka_place_get(p, mono_ms)->address;
 }
 
-void kafka_place_put(const struct kafka_place *p, int64_t mono_ms, struct buf *out)
+void kafka_place_put(const struct kafka_place *p, struct buf *out)
 {
-	if (is_valid(p, mono_ms))
+	if (*p->address)
 		buf_printf(out, " kafka=%s", p->address);
+	if (*p->listeners)
+		buf_printf(out, " listeners=%s", p->listeners);
 }
 
 static void announce(struct cluster *c, uint32_t node)
 {
+	const struct kafka_place *own = &c->host->kafka;
+
 	wire_put_kafka(&c->out);
-	cluster_send_with(c, node, c->host->kafka.address, strlen(c->host->kafka.address));
+	buf_put(&c->out, own->address, strlen(own->address));
+	if (*own->listeners && cluster_peer_version(c, node) >= WIRE_LISTENERS_SINCE)
+		buf_printf(&c->out, " %s", own->listeners);
+	cluster_send(c, node);
 }
 
 void cluster_tell_kafka(struct cluster *c)
@@ -38,7 +45,14 @@ void cluster_tell_kafka_to(struct cluster *c, uint32_t node)
 
 void cluster_hear_kafka(struct cluster *c, struct peer *p, const struct wire_message *m)
 {
+	const char *text = m->len ? (const char *)m->data : "";
+	const char *space = memchr(text, ' ', m->len);
+	size_t len = space ? (size_t)(space - text) : m->len;
+	struct word list = space ? (struct word){ space + 1, m->len - len - 1 } : word_of("");
+
 	snprintf(p->kafka.address, sizeof(p->kafka.address), "%.*s",
-		 (int)MIN(m->len, sizeof(p->kafka.address) - 1), (const char *)m->data);
+		 (int)MIN(len, sizeof(p->kafka.address) - 1), text);
+	snprintf(p->kafka.listeners, sizeof(p->kafka.listeners), "%.*s",
+		 place_is_list(list) ? (int)list.len : 0, list.text);
 	p->kafka.told_ms = c->mono_ms;
 }

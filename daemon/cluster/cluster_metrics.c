@@ -213,7 +213,7 @@ const char *cluster_refusal(struct cluster *c, uint32_t node)
 }
 
 /* The address of a broker that went down recently is listed too. Clients try it, then others. */
-const char *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down)
+const struct kafka_place *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down)
 {
 	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
 	const struct peer *p = cluster_peer(c, node);
@@ -223,21 +223,20 @@ const char *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down)
 	*ret_is_down = !b || !is_up(c, b);
 	if (node == c->self.node)
 		return kafka_place_get(&c->host->kafka, c->mono_ms);
-	return p ? kafka_place_get(&p->kafka, heard_ms) : "";
+	return kafka_place_get(p ? &p->kafka : NULL, heard_ms);
 }
 
 static void put_broker(struct cluster *c, const struct metadata_broker *b, struct buf *out)
 {
 	bool is_down;
-	const char *gateway = cluster_gateway(c, b->node, &is_down);
+	const struct kafka_place *gateway = cluster_gateway(c, b->node, &is_down);
 
 	buf_printf(out, "id=%u address=%s state=%s rack=%s", b->node, b->address,
 		   is_down		    ? "down"
 		   : b->duty == DUTY_DRAINS ? "draining"
 					    : "up",
 		   b->rack);
-	if (*gateway)
-		buf_printf(out, " kafka=%s", gateway);
+	kafka_place_put(gateway, out);
 	buf_put_u8(out, '\n');
 }
 

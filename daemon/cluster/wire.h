@@ -64,6 +64,8 @@ enum wire_kind {
 #define WIRE_SIZES_SINCE 6U
 /* The first version whose brokers and mounts resolve host names. */
 #define WIRE_NAMES_SINCE 6U
+/* The version that added the named listeners to WIRE_KAFKA. */
+#define WIRE_LISTENERS_SINCE 6U
 
 /* The version that introduced WIRE_LINKS and WIRE_RELAY. */
 #define WIRE_RELAY_SINCE 3U

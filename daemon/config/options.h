@@ -35,6 +35,9 @@ enum command {
 	COMMAND_FILE,
 };
 
+/* How often --kafka and --advertise may be given. */
+#define OPTION_REPEATS_MAX 8
+
 /* Strings are borrowed from argv, the environment or struct options. */
 struct broker_options {
 	const char *mount; /* NULL: the broker has no mount */
@@ -43,7 +46,9 @@ struct broker_options {
 	/* The addresses of the gateways that the supervisor runs; NULL: it does not run that one.
 	 */
 	const char *kafka, *http;
-	const char *tokens, *tls_cert, *tls_key, *advertise; /* for those gateways, or NULL */
+	const char *tokens, *tls_cert, *tls_key; /* for those gateways, or NULL */
+	/* All values of --kafka and of --advertise. The arrays end with NULL. */
+	const char *listeners[OPTION_REPEATS_MAX + 1], *advertise[OPTION_REPEATS_MAX + 1];
 	const char *max_connections;
 	bool is_anonymous;
 	bool is_from_env;

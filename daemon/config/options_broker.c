@@ -41,7 +41,8 @@ const char broker_help[] =
 	"  --mount DIR          mount point; created if missing. Without it, the broker needs\n"
 	"                       neither /dev/fuse nor privileges, and serves only its socket\n"
 	"  --socket PATH        Unix socket for the gateways (default: socket in --data)\n"
-	"  --kafka HOST:PORT    also run the Kafka gateway; 'default' is 127.0.0.1:9092\n"
+	"  --kafka HOST:PORT    also run the Kafka gateway; 'default' is 127.0.0.1:9092.\n"
+	"                       Repeat it as NAME=HOST:PORT for several listeners\n"
 	"  --http HOST:PORT     also run the HTTP gateway; 'default' is 127.0.0.1:8080\n"
 	"  --tokens FILE, --tls-cert FILE, --tls-key FILE, --advertise HOST:PORT,\n"
 	"  --anonymous, --max-connections N\n"
@@ -129,12 +130,10 @@ static const char **text_option(struct broker_options *b, int option)
 		{ OPT_CERTS, &b->certs },
 		{ OPT_BOOTSTRAP, &b->bootstrap },
 		{ OPT_NAME, &b->name },
-		{ OPT_KAFKA, &b->kafka },
 		{ OPT_HTTP, &b->http },
 		{ OPT_TOKENS, &b->tokens },
 		{ OPT_TLS_CERT, &b->tls_cert },
 		{ OPT_TLS_KEY, &b->tls_key },
-		{ OPT_ADVERTISE, &b->advertise },
 		{ OPT_CONNECTIONS, &b->max_connections },
 	};
 
@@ -142,6 +141,18 @@ static const char **text_option(struct broker_options *b, int option)
 		if (fields[i].option == option)
 			return fields[i].field;
 	return NULL;
+}
+
+static bool repeat(struct parse *p, const char *name, const char **values)
+{
+	for (unsigned i = 0; i < OPTION_REPEATS_MAX; i++) {
+		if (!values[i]) {
+			values[i] = optarg;
+			return true;
+		}
+	}
+	parse_fail(p, "%s can be given at most %d times", name, OPTION_REPEATS_MAX);
+	return false;
 }
 
 /* Takes one option, whose value is in optarg. Returns false after an error. */
@@ -169,6 +180,11 @@ static bool take_broker_option(struct parse *p, int option, struct broker_source
 	case OPT_FROM_ENV:
 		b->is_from_env = true;
 		return true;
+	case OPT_KAFKA:
+		b->kafka = optarg;
+		return repeat(p, "--kafka", b->listeners);
+	case OPT_ADVERTISE:
+		return repeat(p, "--advertise", b->advertise);
 	case OPT_CONFIG:
 		sources->file = optarg;
 		return true;
@@ -350,7 +366,7 @@ void parse_broker(struct parse *p, int argc, char **argv)
 			parse_fail(p, "--mount and --data take the name of a directory");
 		else if (b->socket && !*b->socket)
 			parse_fail(p, "--socket takes the name of a file");
-		else if (b->advertise && !b->kafka)
+		else if (*b->advertise && !b->kafka)
 			parse_fail(p, "--advertise requires --kafka");
 		else if ((b->tokens || b->tls_cert || b->tls_key) && !b->kafka && !b->http)
 			parse_fail(p,

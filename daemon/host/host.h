@@ -11,6 +11,7 @@
 #include "daemon/config/options.h"
 #include "daemon/metalog/metalog.h"
 #include "fusefs/fs.h"
+#include "protocol/place.h"
 #include "replication/part_impl.h"
 
 struct cluster;
@@ -22,18 +23,22 @@ struct producer_shards;
 struct topic_map; /* host_topics.c */
 struct txn_shards;
 
-/* The address of a broker's Kafka gateway. The gateway announces it periodically. */
+/* The addresses of a broker's Kafka gateway. The gateway announces them periodically. */
 struct kafka_place {
 	char address[METADATA_STR_MAX + 1];
-	int64_t told_ms; /* monotonic time of the last announcement; 0: never */
+	char listeners[PLACE_LIST_MAX + 1]; /* a list as in protocol/place.h, or "" */
+	int64_t told_ms;		    /* monotonic time of the last announcement; 0: never */
 };
 /* How long an announcement is valid. */
 #define KAFKA_PLACE_MS 10000
 
-/* The address, or "" if the announcement has expired. */
-static inline const char *kafka_place_get(const struct kafka_place *p, int64_t mono_ms)
+/* Returns p, or empty addresses if p is NULL or its announcement has expired. */
+static inline const struct kafka_place *kafka_place_get(const struct kafka_place *p,
+							int64_t mono_ms)
 {
-	return mono_ms - p->told_ms < KAFKA_PLACE_MS ? p->address : "";
+	static const struct kafka_place none;
+
+	return p && mono_ms - p->told_ms < KAFKA_PLACE_MS ? p : &none;
 }
 
 /* Callbacks that the broker registers. */
@@ -54,8 +59,9 @@ struct host_ops {
 	unsigned (*mounts_version)(const struct host *host);
 	bool (*is_lost)(const struct host *host, uint32_t node);
 	bool (*schemas_are_short)(const struct host *host);
-	/* The address of a broker's Kafka gateway, or "", and whether that broker is down. */
-	const char *(*gateway)(const struct host *host, uint32_t node, bool *ret_is_down);
+	/* The addresses of a broker's Kafka gateway, and whether that broker is down. */
+	const struct kafka_place *(*gateway)(const struct host *host, uint32_t node,
+					     bool *ret_is_down);
 	/* See cluster_controller(). */
 	uint32_t (*controller)(const struct host *host);
 	/* Sends a forwarded Kafka request or its response; see cluster_forward(). */

@@ -136,6 +136,7 @@ static void on_close(struct socket_stream *s)
 	buf_fini(&c->failures);
 	free(c->place);
 	free(c->address);
+	free(c->listener);
 	free(c);
 }
 
@@ -150,11 +151,12 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .stream = s,
 				  .place = strdup(hello->place),
 				  .address = strdup(hello->address),
+				  .listener = strdup(hello->listener),
 				  .umask = hello->umask,
 				  .reads_ahead = hello->reads_ahead };
 	list_init(&c->requests);
 	s->session = c;
-	if (c->place && c->address)
+	if (c->place && c->address && c->listener)
 		return 0;
 	on_close(s);
 	return -ENOMEM;

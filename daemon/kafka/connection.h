@@ -15,7 +15,7 @@ struct connection {
 	struct socket_stream *stream;
 	struct list requests; /* without a response so far, oldest first */
 	unsigned request_cnt;
-	char *place, *address; /* owned; as in struct socket_hello */
+	char *place, *address, *listener; /* owned; as in struct socket_hello */
 	uint16_t umask;
 	bool reads_ahead;
 	bool was_redirected; /* a read has got NOT_LEADER since the last Metadata request */

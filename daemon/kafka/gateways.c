@@ -9,9 +9,11 @@ static void add(struct gateways *all, const struct connection *c, uint32_t node,
 {
 	struct host *host = c->front->host;
 	struct gateway *g = &all->v[all->cnt++];
+	const struct kafka_place *announced;
 
 	*g = (struct gateway){ .id = (int32_t)node, .rack = rack };
-	g->place = word_of(host->ops->gateway(host, node, &g->is_broker_down));
+	announced = host->ops->gateway(host, node, &g->is_broker_down);
+	g->place = word_of(announced->address);
 	g->is_down = place_take_ended(&g->place) || g->is_broker_down;
 	/* After a restart of this broker, its gateway takes a moment to register again. */
 	if (node == host->options->node && *c->place && (!g->place.len || g->is_down)) {
@@ -20,6 +22,10 @@ static void add(struct gateways *all, const struct connection *c, uint32_t node,
 	}
 	if (g->place.len && word_is(g->place, c->place))
 		all->self = g->id;
+	if (*c->listener)
+		g->place = all->self == g->id ? word_of(c->address)
+					      : place_find_listener(word_of(announced->listeners),
+								    c->listener);
 }
 
 int gateways_get(const struct connection *c, struct gateways *ret)

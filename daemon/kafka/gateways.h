@@ -17,7 +17,9 @@
 
 struct gateway {
 	int32_t id;
-	struct word place; /* HOST:PORT; empty if the broker has no gateway */
+	/* HOST:PORT of the client's listener; empty if the broker has no gateway with that listener
+	 */
+	struct word place;
 	const char *rack;
 	bool is_down; /* the gateway or its broker */
 	bool is_broker_down;

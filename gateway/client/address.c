@@ -16,7 +16,7 @@ bool address_is_any(const struct sockaddr_storage *a)
 }
 
 /* The port has the same offset in IPv4 and IPv6 addresses. */
-unsigned address_port(const struct sockaddr_storage *a)
+unsigned address_get_port(const struct sockaddr_storage *a)
 {
 	return ntohs(((const struct sockaddr_in *)a)->sin_port);
 }
@@ -58,11 +58,11 @@ void address_print_host(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_
 		*ret = 0;
 }
 
-void address_print(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_LEN])
+void address_format(const struct sockaddr_storage *a, char ret[ADDRESS_TEXT_LEN])
 {
 	char host[ADDRESS_TEXT_LEN];
 
 	address_print_host(a, host);
 	snprintf(ret, ADDRESS_TEXT_LEN, a->ss_family == AF_INET6 ? "[%.45s]:%u" : "%.45s:%u", host,
-		 address_port(a));
+		 address_get_port(a));
 }

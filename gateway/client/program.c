@@ -28,6 +28,40 @@ enum {
 	OPT_FLAG
 };
 
+/* The values of --listen and --advertise, for a gateway that has listeners. */
+struct repeated {
+	const char *listen[LISTENERS_MAX + 1], *advertise[LISTENERS_MAX + 1];
+	char message[512];
+};
+
+static const char *repeat(const char **values)
+{
+	for (unsigned i = 0; i < LISTENERS_MAX; i++) {
+		if (!values[i]) {
+			values[i] = optarg;
+			return NULL;
+		}
+	}
+	return "--listen and --advertise can each be given at most 8 times";
+}
+
+static const char *take_listeners(struct repeated *all, struct program_options *o)
+{
+	struct listeners_error e;
+
+	if (listeners_parse(all->listen, all->advertise, &o->listeners, &e))
+		return NULL;
+	snprintf(all->message, sizeof(all->message), "%s requires a valid value, not '%.300s': %s",
+		 e.is_advertise ? "--advertise" : "--listen", e.value, e.why);
+	return all->message;
+}
+
+static bool is_exposed(const struct program_options *o)
+{
+	return o->listen ? !endpoint_is_loopback(&o->address)
+			 : listeners_find_exposed(&o->listeners) != NULL;
+}
+
 /* Parses one option. Returns an error message, or NULL on success. */
 static const char *take_option(const struct program *p, int option, struct program_options *o,
 			       void *own)
@@ -87,7 +121,7 @@ static const char *check(const struct program_options *o, int left)
 		return "--tls-cert and --tls-key must be used together";
 	if (o->tokens && o->is_anonymous)
 		return "only one of --tokens and --anonymous can be used";
-	if (!o->tokens && !o->is_anonymous && !endpoint_is_loopback(&o->address))
+	if (!o->tokens && !o->is_anonymous && is_exposed(o))
 		return "a non-loopback address requires --tokens, or --anonymous to give every "
 		       "client the permissions of the user who runs the gateway";
 	return NULL;
@@ -112,11 +146,12 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 		{ NULL, 0, NULL, 0 },
 	};
 	const char *fault = NULL, *word = "";
+	struct repeated repeated = { 0 };
 	int option;
 
 	*ret = (struct program_options){ .listen = p->listen, .is_default = true };
 	*ret_status = EXIT_USAGE;
-	if (!endpoint_parse(p->listen, &ret->address))
+	if (p->listen && !endpoint_parse(p->listen, &ret->address))
 		return false;
 	opterr = 0;
 	while (!fault && (option = getopt_long(argc, argv, ":", table, NULL)) != -1) {
@@ -126,8 +161,13 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 			return false;
 		}
 		word = option == '?' || option == ':' ? argv[optind - 1] : "";
-		fault = take_option(p, option, ret, ret_own);
+		if (!p->listen && (option == OPT_LISTEN || option == OPT_OWN))
+			fault = repeat(option == OPT_LISTEN ? repeated.listen : repeated.advertise);
+		else
+			fault = take_option(p, option, ret, ret_own);
 	}
+	if (!fault && !p->listen)
+		fault = take_listeners(&repeated, ret);
 	if (!fault)
 		fault = check(ret, argc - optind);
 	if (!fault)
@@ -147,6 +187,16 @@ static bool init_mount(const struct program_options *o, struct mount *ret)
 	if (o->data)
 		snprintf(path, sizeof(path), "%s/" SOCKET_NAME, o->data);
 	return mount_init_socket(ret, o->data ? path : o->socket);
+}
+
+static bool open_listeners(const struct program *p, struct listeners *all)
+{
+	const struct gateway_listener *failed = listeners_open(all);
+
+	if (failed)
+		fprintf(stderr, "topicfs %s: --listen %s: %s\n", p->name, failed->value,
+			strerror(errno));
+	return !failed;
 }
 
 bool program_begin(const struct program *p, struct program_options *o, struct mount *ret_mount,
@@ -169,6 +219,8 @@ bool program_begin(const struct program *p, struct program_options *o, struct mo
 	}
 	/* A thousand mostly idle threads do not need a malloc arena each. */
 	mallopt(M_ARENA_MAX, 4);
+	if (!p->listen)
+		return open_listeners(p, &o->listeners);
 	*ret_fd = address_listen(&o->address, o->is_default);
 	if (*ret_fd < 0)
 		fprintf(stderr, "topicfs %s: --listen %s: %s\n", p->name, o->listen,

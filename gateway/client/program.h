@@ -2,6 +2,7 @@
 #ifndef TOPICFS_CLIENT_PROGRAM_H
 #define TOPICFS_CLIENT_PROGRAM_H
 
+#include "gateway/client/listeners.h"
 #include "gateway/client/mount.h"
 #include "gateway/client/user.h"
 
@@ -9,9 +10,10 @@
 
 struct program {
 	const char *name, *help;
-	const char *listen; /* default address */
+	const char *listen; /* default address; NULL: the gateway has listeners (listeners.h) */
 	const char *option; /* name of the gateway's own option */
-	/* Parses that option's value. Returns an error message, or NULL on success. */
+	/* Parses that option's value. Returns an error message, or NULL on success. It is not used
+	 * with listeners, whose own option is --advertise. */
 	const char *(*take)(const char *value, void *ret);
 	const char *flag; /* name of its own option without a value, or NULL */
 };
@@ -25,6 +27,7 @@ struct program_options {
 	const char *listen;		   /* unparsed */
 	bool is_default;		   /* no --listen was given, so any free port will do */
 	struct sockaddr_storage address;
+	struct listeners listeners; /* replaces the three fields above if program.listen is NULL */
 	const char *tokens, *tls_cert, *tls_key; /* paths, or NULL */
 	bool is_anonymous;
 	unsigned connections_max; /* 0: the default */
@@ -35,8 +38,8 @@ struct program_options {
  * with *ret_status. ret_own is passed to take(). */
 bool program_parse(const struct program *p, int argc, char **argv, struct program_options *ret,
 		   void *ret_own, int *ret_status);
-/* Initializes the mount and starts listening. Stores the bound port in o->address. On failure,
- * prints an error and returns false. */
+/* Initializes the mount and starts listening. Stores the bound port in o->address, or the ports and
+ * descriptors in o->listeners. On failure, prints an error and returns false. */
 bool program_begin(const struct program *p, struct program_options *o, struct mount *ret_mount,
 		   int *ret_fd);
 

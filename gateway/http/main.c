@@ -90,7 +90,7 @@ static int run(struct http *http, const struct program_options *o, uint32_t idle
 		fprintf(stderr, "topicfs http: %s\n", why);
 		return 1;
 	}
-	address_print(&o->address, address);
+	address_format(&o->address, address);
 	fprintf(stderr, "topicfs http: ready: http%s://%s/\n", o->tls_cert ? "s" : "", address);
 	serve(s, http, ends);
 	/* Wake all waiting requests. If a call on the mount hangs, the alarm kills the process. */

@@ -3,6 +3,7 @@
 #define TOPICFS_KAFKA_CALL_H
 
 #include "base/limits.h"
+#include "gateway/client/listeners.h"
 #include "gateway/client/mount.h"
 #include "gateway/client/text.h"
 #include "gateway/kafka/error.h"
@@ -20,8 +21,7 @@ struct users;
 /* State shared by all connections. */
 struct kafka {
 	struct mount mount;
-	const char *host; /* advertised host; "": the address that each client connected to */
-	int32_t port;
+	struct listeners listeners;
 	char place[512];       /* HOST:PORT that identifies this gateway to other gateways */
 	atomic_bool is_placed; /* whether `place` may be advertised to clients */
 	atomic_int node;       /* the broker that this gateway is registered with; 0: none */
@@ -37,8 +37,9 @@ struct kafka {
 /* A client's connection. */
 struct client {
 	struct kafka *kafka;
-	const char *peer; /* the client's address */
-	const char *host; /* this gateway's address, as seen by the client */
+	const char *peer;     /* the client's address */
+	const char *listener; /* the name of the listener that it used, or "" */
+	const char *host;     /* this gateway's address, as seen by the client */
 	int32_t port;
 	bool is_known;	    /* the last authentication on the connection succeeded */
 	bool expects_token; /* the next frame is for login_take_token() */

@@ -445,9 +445,9 @@ static void on_start(struct job *job)
 		close_conn(c);
 }
 
-static void conn_init(struct conn *c, int fd)
+static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 {
-	struct kafka *k = c->all->kafka;
+	const struct advertised *to = &l->advertised;
 	struct sockaddr_storage own;
 	socklen_t len = sizeof(own);
 	const int one = 1;
@@ -455,9 +455,12 @@ static void conn_init(struct conn *c, int fd)
 	if (!getsockname(fd, (struct sockaddr *)&own, &len))
 		address_print_host(&own, c->own);
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-	c->client = (struct client){
-		.kafka = k, .peer = c->peer, .host = *k->host ? k->host : c->own, .port = k->port
-	};
+	c->client = (struct client){ .kafka = c->all->kafka,
+				     .peer = c->peer,
+				     .listener = l->name,
+				     .host = *to->host ? to->host : c->own,
+				     .port = *to->host ? to->port
+						       : (int32_t)address_get_port(&l->address) };
 	c->watch = (struct watch){ .fd = fd, .on_event = on_event };
 	c->idle.on_due = on_idle;
 	list_init(&c->idle.link);
@@ -472,7 +475,8 @@ static void conn_init(struct conn *c, int fd)
 	uplink_init(&c->uplink);
 }
 
-const char *conn_start(struct conns *all, struct loop *loop, int fd, const char *peer)
+const char *conn_start(struct conns *all, struct loop *loop, const struct gateway_listener *l,
+		       int fd, const char *peer)
 {
 	struct conn *c = calloc(1, sizeof(*c));
 	bool is_full;
@@ -490,7 +494,7 @@ const char *conn_start(struct conns *all, struct loop *loop, int fd, const char 
 	c->all = all;
 	c->loop = loop;
 	snprintf(c->peer, sizeof(c->peer), "%s", peer);
-	conn_init(c, fd);
+	conn_init(c, l, fd);
 	c->job.run = on_start;
 	loop_post(loop, &c->job);
 	return NULL;

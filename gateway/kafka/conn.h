@@ -28,6 +28,7 @@ struct conns {
 
 /* Hands an accepted, non-blocking socket to the loop. Takes fd on success. Returns an error
  * message, or NULL on success. */
-const char *conn_start(struct conns *all, struct loop *loop, int fd, const char *peer);
+const char *conn_start(struct conns *all, struct loop *loop, const struct gateway_listener *l,
+		       int fd, const char *peer);
 
 #endif

@@ -5,7 +5,6 @@
  * its code nor its libraries.
  */
 #include "gateway/client/address.h"
-#include "gateway/client/endpoint.h"
 #include "gateway/client/program.h"
 #include "gateway/kafka/groups/claim.h"
 #include "gateway/kafka/groups/subscriber.h"
@@ -38,6 +37,9 @@ static const char help[] =
 	"  --listen HOST:PORT     local address to listen on; port 0 picks a free port\n"
 	"                         (default 127.0.0.1:9092, or a free port if 9092 is in use)\n"
 	"  --advertise HOST:PORT  address to advertise to clients, if it differs from --listen\n"
+	"  --listen NAME=HOST:PORT, --advertise NAME=HOST:PORT\n"
+	"                         a named listener; may be repeated. Clients get the brokers'\n"
+	"                         addresses for the listener that they connected to\n"
 	"  --tokens FILE          require SASL/PLAIN; each line of FILE is `TOKEN USER`.\n"
 	"                         A client logs in as USER with TOKEN as the password\n"
 	"                         and then has the permissions of USER\n"
@@ -58,17 +60,10 @@ static const char help[] =
 	"  topicfs kafka --mount mnt &\n"
 	"  kcat -b 127.0.0.1:9092 -L\n";
 
-static const char *take_advertised(const char *value, void *ret)
-{
-	return endpoint_parse_advertised(value, ret) ? NULL : "--advertise requires HOST:PORT";
-}
-
 static const struct program program = {
 	.name = "kafka",
 	.help = help,
-	.listen = "127.0.0.1:9092",
 	.option = "advertise",
-	.take = take_advertised,
 	.flag = "direct",
 };
 
@@ -87,21 +82,30 @@ static int catch_signals(void)
 
 /* Sets the address that identifies this gateway to other gateways. A wildcard address cannot be
  * advertised to clients, but the host name still works as an identifier. */
-static void name_place(struct kafka *k, const struct program_options *o)
+static void name_place(struct kafka *k)
 {
-	char text[ADDRESS_TEXT_LEN], host[HOST_NAME_MAX + 1] = "";
+	const struct gateway_listener *first = k->listeners.v;
+	char host[HOST_NAME_MAX + 1] = "";
 
-	k->is_placed = true;
-	address_print(&o->address, text);
-	if (*k->host) {
-		snprintf(k->place, sizeof(k->place), "%s:%d", k->host, k->port);
-	} else if (!address_is_any(&o->address)) {
-		snprintf(k->place, sizeof(k->place), "%s", text);
-	} else {
-		k->is_placed = false;
-		gethostname(host, sizeof(host) - 1);
-		snprintf(k->place, sizeof(k->place), "%s:%d", host, k->port);
+	k->is_placed = listener_print_place(first, k->place, sizeof(k->place));
+	if (k->is_placed)
+		return;
+	gethostname(host, sizeof(host) - 1);
+	snprintf(k->place, sizeof(k->place), "%s:%u", host, address_get_port(&first->address));
+}
+
+/* The ready line comes last, and has the address of the first listener. */
+static void print_ready(const struct listeners *all)
+{
+	char address[ADDRESS_TEXT_LEN];
+
+	for (const struct gateway_listener *l = all->v; l < all->v + all->cnt; l++) {
+		address_format(&l->address, address);
+		if (*l->name)
+			fprintf(stderr, "topicfs kafka: listener %s: %s\n", l->name, address);
 	}
+	address_format(&all->v->address, address);
+	fprintf(stderr, "topicfs kafka: ready: %s\n", address);
 }
 
 static void *maintain(void *arg)
@@ -119,24 +123,23 @@ static void *maintain(void *arg)
 	return NULL;
 }
 
-static int run(struct kafka *k, const struct program_options *o, int fd)
+static int run(struct kafka *k, const struct program_options *o)
 {
-	char why[512], address[ADDRESS_TEXT_LEN];
-	struct server *s = server_start(k, o, fd, why, sizeof(why));
+	char why[512];
+	struct server *s = server_start(k, o, why, sizeof(why));
 	pthread_t maintainer;
 
 	if (!s) {
 		fprintf(stderr, "topicfs kafka: %s\n", why);
 		return 1;
 	}
-	name_place(k, o);
+	name_place(k);
 	nodes_tell(k, false);
 	if (pthread_create(&maintainer, NULL, maintain, k)) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
-	address_print(&o->address, address);
-	fprintf(stderr, "topicfs kafka: ready: %s\n", address);
+	print_ready(&k->listeners);
 	server_accept(s);
 	/* Wake all waiting requests. If a call on the mount hangs, the alarm kills the process. */
 	alarm(STOP_S);
@@ -149,16 +152,15 @@ static int run(struct kafka *k, const struct program_options *o, int fd)
 
 int main(int argc, char **argv)
 {
-	struct advertised to = { 0 };
 	struct program_options o;
 	struct kafka k = { 0 };
 	struct secrets *secrets;
-	int status, fd;
+	int status;
 
-	if (!program_parse(&program, argc, argv, &o, &to, &status))
+	if (!program_parse(&program, argc, argv, &o, NULL, &status))
 		return status;
 	secrets = secrets_start(&program, &o);
-	if (!secrets || !program_begin(&program, &o, &k.mount, &fd))
+	if (!secrets || !program_begin(&program, &o, &k.mount, NULL))
 		return 1;
 	k.users = secrets_users(secrets);
 	/* Reusing the memory of large frames saves a page fault for every 4 KiB. */
@@ -167,8 +169,7 @@ int main(int argc, char **argv)
 	mallopt(M_ARENA_MAX, KAFKA_LOOPS_MAX + 1);
 	k.umask = (uint16_t)umask(0);
 	umask(k.umask);
-	k.host = to.host;
-	k.port = *to.host ? to.port : (int32_t)address_port(&o.address);
+	k.listeners = o.listeners;
 	k.quit_fd = catch_signals();
 	k.groups = groups_new();
 	k.subscribers = subscribers_new();
@@ -178,7 +179,7 @@ int main(int argc, char **argv)
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
-	status = run(&k, &o, fd);
+	status = run(&k, &o);
 	groups_free(k.groups);
 	subscribers_free(k.subscribers);
 	route_free(k.route);

@@ -20,7 +20,7 @@ static bool nodes_next(const struct nodes *all, size_t *pos, struct node *ret)
 	struct word line, id;
 
 	if (!text_line(&all->text, pos, &line) || !text_word(&line, &id) ||
-	    !text_word(&line, &ret->place))
+	    !text_word(&line, &ret->place) || !text_word(&line, &ret->listeners))
 		return false;
 	ret->id = (int32_t)word_uint(id);
 	ret->is_down = line.len;
@@ -53,6 +53,20 @@ int32_t nodes_id(const struct nodes *all, struct word place)
 	return place_node_id(place);
 }
 
+struct word nodes_address(const struct nodes *all, const struct node *n, const struct client *c,
+			  char scratch[SOCKET_ADDRESS_LEN])
+{
+	struct node listed;
+
+	/* An unregistered gateway is known only by its place. */
+	if (!*c->listener || !find(all, n->id, &listed))
+		return n->place;
+	if (n->id != all->self)
+		return place_find_listener(listed.listeners, c->listener);
+	client_print_address(c, scratch);
+	return word_of(scratch);
+}
+
 /* Rendezvous hashing: if a gateway joins or leaves, only its own groups move. */
 struct node nodes_choose(const struct nodes *all, struct word key)
 {
@@ -78,7 +92,7 @@ static void only_self(struct call *q, struct nodes *ret)
 	client_print_address(client_of(q), place);
 	ret->self = place_node_id((struct word){ place, strlen(place) });
 	buf_reset(&ret->text);
-	buf_printf(&ret->text, "%d %s\n", ret->self, place);
+	buf_printf(&ret->text, "%d %s -\n", ret->self, place);
 }
 
 /* Whether a client must ask another broker. A rejoining broker has only the metadata that it saved
@@ -115,6 +129,7 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 		buf_reset(&brokers);
 	for (size_t pos = 0; text_line(&brokers, &pos, &line);) {
 		struct word id = text_value(line, "id"), place;
+		struct word list = text_value(line, "listeners");
 		bool is_down;
 
 		place = place_of(line, &is_down);
@@ -122,8 +137,9 @@ static bool read_all(const struct kafka *k, struct nodes *ret)
 			is_new = is_new || (int32_t)word_uint(id) == k->node;
 			continue;
 		}
-		buf_printf(&ret->text, "%.*s %.*s%s\n", (int)id.len, id.text, (int)place.len,
-			   place.text, is_down ? " down" : "");
+		list = list.len ? list : word_of("-");
+		buf_printf(&ret->text, "%.*s %.*s %.*s%s\n", (int)id.len, id.text, (int)place.len,
+			   place.text, (int)list.len, list.text, is_down ? " down" : "");
 		if (word_is(place, k->place))
 			ret->self = (int32_t)word_uint(id);
 	}
@@ -190,6 +206,7 @@ static int32_t read_self(struct kafka *k, bool *ret_is_taken)
 void nodes_tell(struct kafka *k, bool ends)
 {
 	struct refusal r = { 0 };
+	char list[PLACE_LIST_MAX + 1];
 	struct buf line;
 	bool is_taken;
 	int32_t self = read_self(k, &is_taken);
@@ -199,6 +216,8 @@ void nodes_tell(struct kafka *k, bool ends)
 		return;
 	buf_init(&line);
 	buf_printf(&line, "kafka %s%s\n", k->place, ends ? PLACE_ENDED : "");
+	if (listeners_print(&k->listeners, list) && *list)
+		buf_printf(&line, "listeners %s\n", list);
 	if (!buf_err(&line) && mount_write(&k->mount, &line, &r, "cluster/control")) {
 		k->node = ends ? 0 : read_self(k, &is_taken);
 	} else if (r.err == EACCES || r.err == EPERM || r.err == EINVAL || r.err == EOPNOTSUPP) {

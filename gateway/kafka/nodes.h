@@ -18,12 +18,13 @@
 
 struct node {
 	int32_t id;
-	struct word place; /* HOST:PORT */
-	bool is_down;	   /* the gateway or its broker went down recently */
+	struct word place;     /* HOST:PORT */
+	struct word listeners; /* a list as in protocol/place.h, or "-" */
+	bool is_down;	       /* the gateway or its broker went down recently */
 };
 
 struct nodes {
-	struct buf text; /* one line per gateway: "ID HOST:PORT", optionally " down" */
+	struct buf text; /* one line per gateway: "ID HOST:PORT LISTENERS", optionally " down" */
 	int32_t self;
 };
 
@@ -36,6 +37,9 @@ void nodes_fini(struct nodes *all);
 struct node nodes_self(const struct nodes *all);
 /* The node ID of the gateway at this address, whether or not it is listed. */
 int32_t nodes_id(const struct nodes *all, struct word place);
+/* The gateway's address for the client's listener; empty if it has no such listener. */
+struct word nodes_address(const struct nodes *all, const struct node *n, const struct client *c,
+			  char scratch[SOCKET_ADDRESS_LEN]);
 /* Chooses the coordinator for a transactional ID, or for a group that has no members yet. */
 struct node nodes_choose(const struct nodes *all, struct word key);
 

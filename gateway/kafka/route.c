@@ -110,6 +110,7 @@ int route_greet(const struct client *c, const struct dial *d, int fd)
 	if (c->kafka->is_placed)
 		snprintf(hello.place, sizeof(hello.place), "%s", c->kafka->place);
 	client_print_address(c, hello.address);
+	snprintf(hello.listener, sizeof(hello.listener), "%s", c->listener);
 	socket_put_hello(&out, &hello);
 	r = buf_err(&out);
 	for (size_t pos = 0; !r && pos < out.len;) {

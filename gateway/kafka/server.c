@@ -15,25 +15,24 @@
 
 struct server {
 	struct conns conns;
-	int fd;
 	struct loop *loops[KAFKA_LOOPS_MAX];
 	unsigned loop_cnt, next_loop;
 	bool is_starved; /* the last accept failed for lack of descriptors or memory */
 };
 
 /* Accepts one connection. Returns false if a resource has run out. */
-static bool accept_one(struct server *s)
+static bool accept_one(struct server *s, const struct gateway_listener *l)
 {
 	struct sockaddr_storage from = { 0 };
 	socklen_t len = sizeof(from);
-	int fd = accept4(s->fd, (struct sockaddr *)&from, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
+	int fd = accept4(l->fd, (struct sockaddr *)&from, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	char peer[ADDRESS_TEXT_LEN];
 	const char *why;
 
 	if (fd < 0)
 		return errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM;
 	address_print_host(&from, peer);
-	why = conn_start(&s->conns, s->loops[s->next_loop++ % s->loop_cnt], fd, peer);
+	why = conn_start(&s->conns, s->loops[s->next_loop++ % s->loop_cnt], l, fd, peer);
 	if (why) {
 		fprintf(stderr, "topicfs kafka: rejected a connection from %s: %s\n", peer, why);
 		close(fd);
@@ -43,14 +42,19 @@ static bool accept_one(struct server *s)
 
 void server_accept(struct server *s)
 {
-	struct pollfd wait[] = { { s->conns.kafka->quit_fd, POLLIN, 0 }, { s->fd, POLLIN, 0 } };
+	const struct listeners *all = &s->conns.kafka->listeners;
+	struct pollfd wait[1 + LISTENERS_MAX] = { { s->conns.kafka->quit_fd, POLLIN, 0 } };
 
+	for (unsigned i = 0; i < all->cnt; i++)
+		wait[1 + i] = (struct pollfd){ all->v[i].fd, POLLIN, 0 };
 	while (!wait[0].revents) {
 		bool was_starved = s->is_starved;
 
-		if (poll(wait, ARRAY_CNT(wait), -1) < 0 || !wait[1].revents)
+		if (poll(wait, 1 + all->cnt, -1) < 0)
 			continue;
-		s->is_starved = !accept_one(s);
+		s->is_starved = false;
+		for (unsigned i = 0; i < all->cnt && !s->is_starved; i++)
+			s->is_starved = wait[1 + i].revents && !accept_one(s, &all->v[i]);
 		if (s->is_starved && !was_starved)
 			fprintf(stderr, "topicfs kafka: cannot accept connections: %s\n",
 				strerror(errno));
@@ -66,7 +70,8 @@ static void server_free(struct server *s)
 	workers_free(s->conns.workers);
 	for (unsigned i = 0; i < s->loop_cnt; i++)
 		loop_free(s->loops[i]);
-	close(s->fd);
+	for (unsigned i = 0; i < s->conns.kafka->listeners.cnt; i++)
+		close(s->conns.kafka->listeners.v[i].fd);
 	pthread_mutex_destroy(&s->conns.lock);
 	pthread_cond_destroy(&s->conns.is_empty);
 	tls_free(s->conns.tls);
@@ -109,7 +114,7 @@ static bool start_loops(struct server *s)
 	return true;
 }
 
-struct server *server_start(struct kafka *k, const struct program_options *o, int fd, char *ret_why,
+struct server *server_start(struct kafka *k, const struct program_options *o, char *ret_why,
 			    size_t why_len)
 {
 	struct server *s = calloc(1, sizeof(*s));
@@ -117,8 +122,8 @@ struct server *server_start(struct kafka *k, const struct program_options *o, in
 	snprintf(ret_why, why_len, "out of memory, threads or file descriptors");
 	if (!s)
 		return NULL;
-	s->fd = fd;
-	fcntl(fd, F_SETFL, O_NONBLOCK);
+	for (unsigned i = 0; i < k->listeners.cnt; i++)
+		fcntl(k->listeners.v[i].fd, F_SETFL, O_NONBLOCK);
 	s->conns = (struct conns){ .kafka = k, .workers = workers_new(), .max = connections_max() };
 	if (o->connections_max > s->conns.max)
 		fprintf(stderr,

@@ -7,9 +7,9 @@
 
 struct server;
 
-/* Takes ownership of the listening socket fd. Returns NULL on failure, with an error message in
+/* Takes ownership of the sockets of k->listeners. Returns NULL on failure, with an error message in
  * ret_why. */
-struct server *server_start(struct kafka *k, const struct program_options *o, int fd, char *ret_why,
+struct server *server_start(struct kafka *k, const struct program_options *o, char *ret_why,
 			    size_t why_len);
 /* Accepts connections until k->quit_fd is readable. */
 void server_accept(struct server *s);

@@ -378,13 +378,31 @@ static void add_facts(struct report *rep, int32_t self)
 	}
 }
 
+static void put_listeners(const struct host *host, const struct connection *c, struct buf *out)
+{
+	const struct kafka_place *own = kafka_place_get(&host->kafka, host->mono_us / 1000);
+	const char *first = strstr(own->listeners, "://");
+
+	if (!c || !first || strcmp(own->address, c->place) != 0) {
+		buf_printf(out, "%s://%s", c && *c->listener ? c->listener : "CLIENT",
+			   !c				? ""
+			   : *c->place && !*c->listener ? c->place
+							: c->address);
+		return;
+	}
+	/* If every listener has a name, the first one has the gateway's address. */
+	if (!word_is((struct word){ first + 3, strcspn(first + 3, ",") }, c->place))
+		buf_printf(out, "CLIENT://%s,", c->place);
+	buf_printf(out, "%s", own->listeners);
+}
+
 /* Tools read these to find the broker's address and directory. The listener's name says nothing
  * about its security, as in Kafka. */
 static void add_places(struct report *rep, const struct connection *c)
 {
 	struct buf listener = { 0 }, dir = { 0 };
 
-	buf_printf(&listener, "CLIENT://%s", !c ? "" : *c->place ? c->place : c->address);
+	put_listeners(rep->host, c, &listener);
 	buf_put_u8(&listener, 0);
 	describe_log_dir(rep->host, &dir);
 	buf_put_u8(&dir, 0);

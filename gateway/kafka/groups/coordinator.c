@@ -19,7 +19,7 @@ static void out_node(struct call *q, const struct node *n)
 
 static void find(struct call *q, const struct nodes *nodes, int8_t type, struct word key)
 {
-	char group[TOPIC_TEXT_LEN];
+	char group[TOPIC_TEXT_LEN], own[SOCKET_ADDRESS_LEN];
 	struct buf holder = { 0 };
 	struct refusal r = { 0 };
 	struct node n = { 0 };
@@ -34,6 +34,12 @@ static void find(struct call *q, const struct nodes *nodes, int8_t type, struct 
 		error = ERROR_INVALID_GROUP_ID;
 	else
 		error = claim_server(client_of(q)->kafka, nodes, group, &holder, &n, &r);
+	/* A group's coordinator must not depend on the listener, or the group would have two. */
+	n.place = nodes_address(nodes, &n, client_of(q), own);
+	if (type == KEY_TRANSACTION && n.id && !n.place.len) {
+		n = nodes_self(nodes);
+		n.place = nodes_address(nodes, &n, client_of(q), own);
+	}
 	if (!error && !n.place.len)
 		error = ERROR_COORDINATOR_NOT_AVAILABLE;
 	if (q->version >= 4) {
