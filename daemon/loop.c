@@ -242,6 +242,11 @@ static bool takes_over(const struct broker_options *o)
 	return o->relay && o->relay->device >= 0;
 }
 
+static bool in_cluster(const struct broker_options *o)
+{
+	return *o->listen || o->bootstrap;
+}
+
 static int open_store(struct server *s, const struct broker_options *o,
 		      struct store_open_report *report)
 {
@@ -261,7 +266,7 @@ static int open_store(struct server *s, const struct broker_options *o,
 		.producer_expiration_ms = o->config.producer_expiration_ms,
 		.clean_copies_ms = 2 * o->config.request_timeout_ms,
 		/* In a cluster each life has a number of its own, which the checkpoint tells. */
-		.kept = o->relay && !*o->listen ? (struct store_kept *)o->relay->m->store : NULL,
+		.kept = o->relay && !in_cluster(o) ? (struct store_kept *)o->relay->m->store : NULL,
 		.kept_len = RELAY_STORE_LEN,
 	};
 	int r;
@@ -428,7 +433,7 @@ static int start(struct server *s, const struct broker_options *o)
 		r = open_store(s, o, &report);
 	if (r)
 		return r;
-	if (*o->listen || o->bootstrap)
+	if (in_cluster(o))
 		r = meet(s, o, sentence);
 	if (r) {
 		LOG_AT(LOG_ERROR, "cluster", r, "%s", sentence);

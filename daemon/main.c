@@ -16,7 +16,7 @@ int main(int argc, char **argv)
 	case COMMAND_BROKER:
 		return cmd_supervise(&o.broker, argv);
 	case COMMAND_MOUNT:
-		return cmd_mount(&o.broker);
+		return cmd_mount(&o.broker, argv);
 	case COMMAND_VERIFY:
 		return cmd_verify(o.path);
 	case COMMAND_DUMP:

@@ -1,7 +1,11 @@
 /*
  * `topicfs mount`: a client-only mount. It runs the broker's code but hosts no partitions
  * (cluster_mounts.c). The files that it still writes, the metadata log and a few small ones, are
- * temporary and disappear when the process exits.
+ * temporary and disappear when the mount ends.
+ *
+ * The directory and the node ID belong to the supervisor (supervisor.h). The process that takes
+ * over after a crash or a reload therefore has the metadata, and the brokers know it as the same
+ * mount.
  */
 #include "base/log.h"
 #include "daemon/config/commands.h"
@@ -10,6 +14,7 @@
 #include "net/tls.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
@@ -17,6 +22,9 @@
 #include <sys/mount.h>
 #include <sys/random.h>
 #include <unistd.h>
+
+/* "NODE,DIRECTORY". Other releases read it, so its format must not change. */
+#define MOUNT_ENV "TOPICFS_RELAY_MOUNT"
 
 /* Creates a private tmpfs that is not attached anywhere. Returns its descriptor or a negative
  * errno, which is -EPERM unless the process runs as root. */
@@ -54,26 +62,55 @@ static int make_directory(char path[PATH_MAX])
 	return mkdtemp(path) ? 0 : -errno;
 }
 
-int cmd_mount(const struct broker_options *options)
+/* Runs in the binary that a reload has started, with the previous process's identity and files. */
+static int resume_mount(struct broker_options *o, char **argv)
+{
+	const char *text = getenv(MOUNT_ENV);
+	char *end = NULL;
+
+	o->node = text ? (uint32_t)strtoul(text, &end, 10) : 0;
+	if (!net_is_mount(o->node) || *end != ',') {
+		LOG_AT(LOG_ERROR, "mount", 0, "the supervisor passed no valid " MOUNT_ENV);
+		return EXIT_FAILURE;
+	}
+	o->data = end + 1;
+	return cmd_supervise(o, argv);
+}
+
+/* Chooses the node ID, and passes it and the directory to the binaries that a reload starts. fd is
+ * the directory's descriptor, or negative if the directory has an ordinary path. */
+static int set_identity(struct broker_options *o, int fd)
+{
+	char text[PATH_MAX + 16];
+
+	if (getrandom(&o->node, sizeof(o->node), 0) != sizeof(o->node))
+		return -errno;
+	o->node = o->name ? tls_mount_node(o->name) : o->node | NET_MOUNT_BIT;
+	snprintf(text, sizeof(text), "%u,%s", o->node, o->data);
+	return (fd >= 0 && fcntl(fd, F_SETFD, 0)) || setenv(MOUNT_ENV, text, 1) ? -errno : 0;
+}
+
+int cmd_mount(const struct broker_options *options, char **argv)
 {
 	struct broker_options o = *options;
 	char path[PATH_MAX];
-	int fd = open_memory(), r = 0;
+	int fd, r;
 
+	o.config.journal_bytes = 0;
+	if (supervisor_has_executed())
+		return resume_mount(&o, argv);
+	fd = open_memory();
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	if (fd < 0)
-		r = make_directory(path);
-	if (!r && getrandom(&o.node, sizeof(o.node), 0) != sizeof(o.node))
-		r = -errno;
+	r = fd < 0 ? make_directory(path) : 0;
 	if (r) {
 		LOG_AT(LOG_ERROR, path, r, "cannot create a directory here");
 		return EXIT_FAILURE;
 	}
 	o.data = path;
-	o.node = o.name ? tls_mount_node(o.name) : o.node | NET_MOUNT_BIT;
-	o.config.journal_bytes = 0;
-	supervisor_mind_terminal();
-	r = cmd_broker(&o);
+	r = set_identity(&o, fd);
+	if (r)
+		LOG_AT(LOG_ERROR, "mount", r, "cannot be started");
+	r = r ? EXIT_FAILURE : cmd_supervise(&o, argv);
 	if (fd >= 0)
 		close(fd);
 	else if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS))

@@ -479,7 +479,8 @@ static int run_supervised(const struct broker_options *options, const char *text
  * Otherwise creates the shared memory for a new mount. */
 static int take_relay(const struct broker_options *o, struct relay **ret)
 {
-	const char *const served[] = { o->mount ? o->mount : "", o->data,
+	/* A client-only mount gets a new directory when its service restarts. */
+	const char *const served[] = { o->mount ? o->mount : "", o->bootstrap ? "" : o->data,
 				       *o->listen ? "cluster" : "" };
 	uint64_t number = 0;
 	int fds[2], r;
@@ -505,7 +506,10 @@ static int take_relay(const struct broker_options *o, struct relay **ret)
 	return r;
 }
 
-void supervisor_mind_terminal(void)
+/* Ignores SIGHUP if the process has no terminal. With a terminal, SIGHUP means that it was closed,
+ * and the broker exits. A service gets SIGHUP from tools that announce new certificates or
+ * settings, and must keep running. */
+static void mind_terminal(void)
 {
 	int fd = open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
 
@@ -513,6 +517,11 @@ void supervisor_mind_terminal(void)
 		close(fd);
 	else if (errno == ENXIO)
 		(void)sigaction(SIGHUP, &(struct sigaction){ .sa_handler = SIG_IGN }, NULL);
+}
+
+bool supervisor_has_executed(void)
+{
+	return getenv(RELAY_ENV);
 }
 
 int cmd_supervise(const struct broker_options *options, char **argv)
@@ -534,7 +543,7 @@ int cmd_supervise(const struct broker_options *options, char **argv)
 	 */
 	if (!gateway_processes_check(options))
 		return notify_has_kept() ? EXIT_FAILURE : EXIT_USAGE;
-	supervisor_mind_terminal();
+	mind_terminal();
 	if (options->config.io_refuse & REFUSE_SUPERVISOR || take_relay(options, &s.relay)) {
 		if (!options->kafka && !options->http)
 			return cmd_broker(options);

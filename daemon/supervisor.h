@@ -10,6 +10,8 @@
  *                                 binary if the new one does not become ready
  *   the supervisor is killed      the child is killed, and calls on the mount fail with ENOTCONN
  *
+ * `topicfs mount` runs in the same way (mount.c).
+ *
  * The supervisor also runs the gateways of --kafka and --http (gateway_process.h).
  *
  * If the child exits before it is ready, the supervisor exits too.
@@ -25,10 +27,8 @@
 /* Runs cmd_broker() under a supervisor, or directly if supervision is disabled or unavailable. A
  * reload starts the new binary with argv. */
 int cmd_supervise(const struct broker_options *options, char **argv);
-/* Ignores SIGHUP if the process has no terminal. With a terminal, SIGHUP means that it was closed,
- * and the broker exits. A service gets SIGHUP from tools that announce new certificates or
- * settings, and must keep running. */
-void supervisor_mind_terminal(void);
+/* Whether a supervisor has executed this binary as its child. */
+bool supervisor_has_executed(void);
 /* Notifies the supervisor, if there is one, that the broker is ready. Passes it the mount and the
  * listening socket, either of which may be -1. */
 void supervisor_ready(const struct broker_options *options, int device, int listener);

@@ -203,6 +203,9 @@ MUST_CHECK int mounts_dial(struct cluster *c, char *sentence);
 bool mounts_may_say(const struct peer *p, const struct wire_message *m);
 /* On a broker: forgets disconnected mounts. On a mount: notices when it has caught up. */
 void mounts_step(struct cluster *c);
+/* Lets a process that takes over an existing mount serve it with the metadata that it has. The
+ * mount is then like any other that has lost its brokers. False: the process must keep waiting. */
+bool mounts_start_without_quorum(struct cluster *c);
 
 /* cluster_feed.c */
 /* Whether that broker is a voter, according to the local log. */

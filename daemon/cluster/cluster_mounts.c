@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "daemon/coordinator/coordinator.h"
+#include "fusefs/restart/relay.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -91,6 +92,37 @@ int mounts_dial(struct cluster *c, char *sentence)
 	return 0;
 }
 
+/* A mount receives only committed entries, so it can apply all that its previous process has left.
+ * Returns true once they are applied. A feeder that lags therefore cannot hide a known topic. */
+static bool apply_own_log(struct cluster *c)
+{
+	const struct raft *raft = quorum_raft(c->host->meta);
+	uint64_t stable = raft_stable_index(raft);
+	const struct raft_entry *e = raft_entry_at(raft, stable);
+
+	return (!e || quorum_restore(c->host->meta, stable, e->term)) &&
+	       metadata_applied_index(metalog_state(c->host->meta)) >= raft_last_index(raft);
+}
+
+static void set_ready(struct cluster *c)
+{
+	c->host->ready = true;
+	cluster_on_placed(c, NULL);
+}
+
+bool mounts_start_without_quorum(struct cluster *c)
+{
+	const struct relay *r = c->o->relay;
+
+	if (!r || r->device < 0 || !raft_last_index(quorum_raft(c->host->meta)) ||
+	    !apply_own_log(c))
+		return false;
+	LOG_AT(LOG_WARN, "cluster", 0,
+	       "no controller is reachable: continuing with the previous process's metadata");
+	set_ready(c);
+	return true;
+}
+
 void mounts_step(struct cluster *c)
 {
 	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
@@ -100,8 +132,6 @@ void mounts_step(struct cluster *c)
 		return;
 	}
 	/* A mount does not register. It is ready once it has caught up with the metadata log. */
-	if (c->host->ready || !c->committed || applied < c->committed)
-		return;
-	c->host->ready = true;
-	cluster_on_placed(c, NULL);
+	if (!c->host->ready && apply_own_log(c) && c->committed && applied >= c->committed)
+		set_ready(c);
 }

@@ -81,8 +81,11 @@ bool cluster_start_without_quorum(struct cluster *c)
 	const struct metadata_broker *self;
 	uint64_t index, term;
 
-	if (is_mount(c) || host->ready || *c->refused || !has_waited(c) ||
-	    !part_kept_metadata(host->parts, &index, &term) ||
+	if (host->ready || *c->refused || !has_waited(c))
+		return false;
+	if (is_mount(c))
+		return mounts_start_without_quorum(c);
+	if (!part_kept_metadata(host->parts, &index, &term) ||
 	    !quorum_restore(host->meta, index, term))
 		return false;
 	/* The entries are applied in the next step. */

@@ -9,7 +9,7 @@
 /* Serves until SIGTERM or SIGINT. 0: a clean end; 1: anything else, told in the log. */
 int cmd_broker(const struct broker_options *options);
 /* The same without a data directory: the brokers elsewhere have the topics. */
-int cmd_mount(const struct broker_options *options);
+int cmd_mount(const struct broker_options *options, char **argv);
 /* Checks every batch of a data directory; a line on stdout for each fault. 0; 1: faults; 2: the
  * directory is in use or absent. */
 int cmd_verify(const char *dir);

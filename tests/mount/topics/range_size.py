@@ -113,5 +113,4 @@ with Broker():
     check_opens()
     check_reload_during_search()
     check_cached_indexes()
-    if os.environ.get("TOPICFS_FOLLOWER") != "mount":  # A client-only mount cannot reload.
-        check_reload()
+    check_reload()
