@@ -41,5 +41,7 @@ bool identity_may(const struct identity *who, uint32_t uid, uint32_t gid, uint32
 		mode >>= 6;
 	else if (identity_is_in_group(who, gid))
 		mode >>= 3;
+	else if (identity_is_in_group(who, IDENTITY_GROUPS_UNKNOWN))
+		mode &= mode >> 3;
 	return (mode & want) == want;
 }

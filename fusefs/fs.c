@@ -4,6 +4,7 @@
 #include "fusefs/session.h"
 #include "fusefs/write/rdwr.h"
 
+#include "base/identity.h"
 #include "base/log.h"
 
 #include <errno.h>
@@ -49,6 +50,25 @@ static void put_error(struct fs *fs, int err, const struct be_caller *c, const c
 	fs->remark_err = err;
 }
 
+/* Adds to a message about permissions that the caller's groups could not be considered. */
+static void explain_denial(int err, const struct be_caller *c, char *text, size_t size)
+{
+	size_t len = strlen(text);
+	uint32_t *gids;
+	unsigned cnt;
+
+	if (err != -EACCES || !c->uid || c->pid < 0 || c->pid >= SESSION_FOREIGN ||
+	    session_groups(c->pid, &gids, &cnt))
+		return;
+	if (cnt && gids[0] == IDENTITY_GROUPS_UNKNOWN)
+		snprintf(text + len, size - len,
+			 "; supplementary groups were ignored because the caller %s",
+			 c->pid ? "is not visible in the broker's /proc (mount /proc without "
+				  "hidepid)"
+				: SESSION_HIDDEN_TEXT);
+	free(gids);
+}
+
 void fs_refuse(fuse_req_t req, int err, const struct where *w, const char *child, const char *fmt,
 	       ...)
 {
@@ -62,6 +82,7 @@ void fs_refuse(fuse_req_t req, int err, const struct where *w, const char *child
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
+	explain_denial(err, &c, text, sizeof(text));
 	node_path(w, child, path, sizeof(path));
 	put_error(fs, err, &c, path, text);
 	fuse_reply_err(req, -err);
@@ -80,6 +101,7 @@ void fs_refuse_handle(fuse_req_t req, int err, const struct handle *h, const cha
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
+	explain_denial(err, &c, text, sizeof(text));
 	fs_note(fs, err, &c, h, text);
 	fuse_reply_err(req, -err);
 	*fs->remark = '\0';

@@ -13,6 +13,7 @@
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
+#include "protocol/files.h"
 
 #include "base/hash.h"
 #include "base/log.h"
@@ -654,6 +655,16 @@ static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 	do_lock(fs_of(req), req, h, &want, !(op & LOCK_NB));
 }
 
+static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
+		     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_len,
+		     size_t out_len)
+{
+	if (cmd == FILES_IOCTL_TID)
+		fuse_reply_ioctl(req, fuse_req_ctx(req)->pid, NULL, 0);
+	else
+		fuse_reply_err(req, ENOTTY);
+}
+
 void ops_set_files(struct fuse_lowlevel_ops *ops)
 {
 	ops->open = op_open;
@@ -668,4 +679,5 @@ void ops_set_files(struct fuse_lowlevel_ops *ops)
 	ops->getlk = op_getlk;
 	ops->setlk = op_setlk;
 	ops->flock = op_flock;
+	ops->ioctl = op_ioctl;
 }

@@ -183,6 +183,9 @@ static void not_found(fuse_req_t req, int err, const struct where *dir, const ch
 		fs_refuse(req, -EHOSTUNREACH, dir, name,
 			  "the broker has not rejoined the quorum, so it does not know whether "
 			  "this name exists");
+	else if (err == -ENOENT && dir->kind == NODE_MEMBERS && !strcmp(name, "self") &&
+		 session_is_hidden(fuse_req_ctx(req)->pid))
+		fs_refuse(req, err, dir, name, "the caller " SESSION_HIDDEN_TEXT ": use state");
 	else
 		fuse_reply_err(req, -err);
 }
@@ -498,6 +501,7 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 
 static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, const struct where *w)
 {
+	bool is_hidden = session_is_hidden(fuse_req_ctx(req)->pid);
 	struct fs *fs = fs_of(req);
 	struct be_why why = { 0 };
 	struct be_caller c;
@@ -505,10 +509,12 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 	int r;
 
 	if (is_remover(fs, req, w)) {
+		/* Hidden callers share the guard, because rm -r must not delete anything. */
 		fs_refuse(req, -ENOTEMPTY, w, NULL,
-			  "this process tried to unlink a file here within the last minute: rm -r "
-			  "cannot delete a %s, use rmdir",
-			  w->group ? "group" : "topic");
+			  "%s tried to unlink a file here within the last minute: rm -r "
+			  "cannot delete a %s, use rmdir%s",
+			  is_hidden ? "a process" : "this process", w->group ? "group" : "topic",
+			  is_hidden ? " later; the caller " SESSION_HIDDEN_TEXT : "");
 		return;
 	}
 	/* Only the coordinator knows whether it has members. */

@@ -42,12 +42,24 @@ void session_close_null_fd(int fd);
 int32_t session_tgid(int32_t tid);
 /* Whether a process is that one, or a child of it, or a child's, and so on. */
 bool session_descends(int32_t tgid, int32_t from);
-/* The supplementary groups of a thread, owned by the caller: -ENOMEM. Its name as ps shows it, cut.
- */
+/* The supplementary groups of a thread, owned by the caller, or IDENTITY_GROUPS_UNKNOWN alone if
+ * they cannot be read. Fails with -ENOMEM. session_comm() returns its name as ps shows it. */
 MUST_CHECK int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt);
 void session_comm(int32_t tid, char *ret, size_t len);
 /* Processes on other brokers' machines get IDs from here on. No local process has such an ID. */
 #define SESSION_FOREIGN (1 << 22)
+/* Whether the caller is outside the PID namespace of the mount that it uses. The kernel reports all
+ * such callers as process 0, so none of them may be taken for an earlier caller. */
+static inline bool session_is_hidden(int32_t pid)
+{
+	return pid >= 0 && pid % SESSION_FOREIGN == 0;
+}
+/* The cause and the fix, for error messages. It follows a subject such as "the caller". */
+#define SESSION_HIDDEN_TEXT                                                                        \
+	"is outside the PID namespace of the topicfs process that serves the mount (run that "     \
+	"process with hostPID: true or --pid=host)"
+/* Whether a local process or thread has this ID. */
+bool session_pid_exists(int32_t pid);
 /* Detaches the mount: no new opens; what is open goes on until session_free(). */
 void session_detach(struct session *s);
 /* Ends it. Takes NULL. */

@@ -1,5 +1,8 @@
 /*
  * Looks up the process, groups and name of a caller, local or on another broker's machine.
+ *
+ * The kernel reports a caller by its ID in this process's PID namespace. That includes the callers
+ * in child namespaces. All others are *hidden* (session_is_hidden()), and nothing is known of them.
  */
 #include "fusefs/session.h"
 
@@ -7,41 +10,134 @@
 #include "fusefs/caller.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+/* PIDFD_THREAD, which needs Linux 6.9. */
+#define PIDFD_OF_THREAD O_EXCL
+/* The kernel's limit for nested PID namespaces, plus the initial one. */
+#define NAMESPACE_LEVELS 33
+
+/* Returns the text after `name` in the first line that starts with it, or NULL. The caller frees
+ * it. */
+static char *read_field(const char *path, const char *name)
+{
+	size_t cap = 0, len = strlen(name);
+	FILE *f = fopen(path, "re");
+	char *line = NULL;
+
+	while (f && getline(&line, &cap, f) > 0) {
+		if (strncmp(line, name, len) != 0)
+			continue;
+		fclose(f);
+		return memmove(line, line + len, strlen(line + len) + 1);
+	}
+	free(line);
+	if (f)
+		fclose(f);
+	return NULL;
+}
+
+/* Reads a field that lists IDs, one for each PID namespace. Returns their number. */
+static int read_ids(const char *path, const char *name, int32_t ret[NAMESPACE_LEVELS])
+{
+	char *field = read_field(path, name), *end;
+	int cnt = 0;
+
+	for (const char *at = field; at && cnt < NAMESPACE_LEVELS; at = end) {
+		ret[cnt] = (int32_t)strtol(at, &end, 10);
+		if (end == at)
+			break;
+		cnt++;
+	}
+	free(field);
+	return cnt;
+}
+
+/* How many levels this process's PID namespace is below that of /proc, which is normally 0.
+ * Negative if /proc does not show this process. */
+static int proc_depth(void)
+{
+	/* A process never changes its PID namespace, so the result is kept. */
+	static int depth = -1;
+	int32_t ids[NAMESPACE_LEVELS];
+
+	if (depth < 0)
+		depth = read_ids("/proc/self/status", "NSpid:", ids) - 1;
+	/* A kernel without PID namespaces has no such field. */
+	if (depth < 0 && read_ids("/proc/self/status", "Pid:", ids))
+		depth = 0;
+	return depth;
+}
+
+/* The ID under which /proc shows a local thread, or 0 if that is unknown. If /proc belongs to
+ * another namespace, the thread's own ID names an unrelated process there. */
+static int32_t proc_id(int32_t tid)
+{
+	int32_t ids[NAMESPACE_LEVELS];
+	char path[64];
+	int fd, cnt;
+
+	if (tid <= 0 || tid >= SESSION_FOREIGN || proc_depth() < 0)
+		return 0;
+	if (!proc_depth())
+		return tid;
+	fd = (int)syscall(SYS_pidfd_open, tid, 0);
+	if (fd < 0)
+		fd = (int)syscall(SYS_pidfd_open, tid, PIDFD_OF_THREAD);
+	if (fd < 0)
+		return 0;
+	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", fd);
+	cnt = read_ids(path, "Pid:", ids);
+	close(fd);
+	return cnt ? MAX(ids[0], 0) : 0;
+}
+
+/* Builds the path of a thread's file in /proc. The path does not exist if the thread is unknown. */
+static void proc_path(int32_t tid, const char *name, char ret[64])
+{
+	snprintf(ret, 64, "/proc/%d/%s", proc_id(tid), name);
+}
+
+bool session_pid_exists(int32_t pid)
+{
+	return !kill(pid, 0) || errno == EPERM;
+}
+
 int32_t session_tgid(int32_t tid)
 {
-	char path[64], line[128];
-	int32_t tgid = tid;
-	FILE *f;
+	int32_t ids[NAMESPACE_LEVELS];
+	char path[64];
+	int depth;
 
 	if (tid < 0)
 		return caller_find(tid) ? caller_find(tid)->tgid : 0;
-	if (tid >= SESSION_FOREIGN)
+	if (!tid || tid >= SESSION_FOREIGN)
 		return tid;
 	/* Fast path: most callers are the main thread, which tgkill() confirms without /proc. */
 	if (!syscall(SYS_tgkill, tid, tid, 0) || errno == EPERM)
 		return tid;
-	snprintf(path, sizeof(path), "/proc/%d/status", tid);
-	f = fopen(path, "re");
-	if (!f)
-		return tid;
-	while (fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "Tgid: %d", &tgid) == 1)
-			break;
-	}
-	fclose(f);
-	return tgid;
+	depth = proc_depth();
+	proc_path(tid, "status", path);
+	return depth >= 0 && read_ids(path, depth ? "NStgid:" : "Tgid:", ids) > depth ? ids[depth]
+										      : tid;
 }
 
 bool session_descends(int32_t tgid, int32_t from)
 {
 	char path[64], line[512];
 
+	if (session_is_hidden(tgid) || session_is_hidden(from))
+		return false;
+	if (tgid == from)
+		return true;
+	tgid = proc_id(tgid);
+	from = proc_id(from);
 	/* Bound the walk, because processes can be reparented while it runs. */
 	for (int depth = 0; tgid > 0 && tgid != from && depth < 1000; depth++) {
 		const char *end;
@@ -92,28 +188,32 @@ static int copy_groups(const struct caller *c, uint32_t **ret, unsigned *ret_cnt
 	return r;
 }
 
+static int unknown_groups(uint32_t **ret, unsigned *ret_cnt)
+{
+	*ret = malloc(sizeof(**ret));
+	if (!*ret)
+		return -ENOMEM;
+	**ret = IDENTITY_GROUPS_UNKNOWN;
+	*ret_cnt = 1;
+	return 0;
+}
+
 int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 {
-	char path[64], *line = NULL;
-	size_t cap = 0;
-	int r = 0;
-	FILE *f;
+	char path[64], *field;
+	int r;
 
 	*ret = NULL;
 	*ret_cnt = 0;
-	if (tid < 0 || tid >= SESSION_FOREIGN)
-		return caller_find(tid) ? copy_groups(caller_find(tid), ret, ret_cnt) : 0;
-	snprintf(path, sizeof(path), "/proc/%d/status", tid);
-	f = fopen(path, "re");
-	while (f && getline(&line, &cap, f) > 0) {
-		if (strncmp(line, "Groups:", 7) != 0)
-			continue;
-		r = parse_groups(line + 7, ret, ret_cnt);
-		break;
-	}
-	free(line);
-	if (f)
-		fclose(f);
+	if (caller_find(tid))
+		return copy_groups(caller_find(tid), ret, ret_cnt);
+	/* A forwarded request has no registered caller if that caller has no groups. */
+	if (tid >= SESSION_FOREIGN && !session_is_hidden(tid))
+		return 0;
+	proc_path(tid, "status", path);
+	field = read_field(path, "Groups:");
+	r = field ? parse_groups(field, ret, ret_cnt) : unknown_groups(ret, ret_cnt);
+	free(field);
 	return r;
 }
 
@@ -127,7 +227,7 @@ void session_comm(int32_t tid, char *ret, size_t len)
 		snprintf(ret, len, "%s", caller_find(tid) ? caller_find(tid)->comm : "");
 		return;
 	}
-	snprintf(path, sizeof(path), "/proc/%d/comm", tid);
+	proc_path(tid, "comm", path);
 	f = fopen(path, "re");
 	if (f && fgets(ret, (int)len, f))
 		ret[strcspn(ret, "\n")] = 0;

@@ -17,6 +17,8 @@
 #include "base/limits.h"
 #include "protocol/socket.h"
 
+#include <linux/ioctl.h>
+
 /* The most data that one request reads or writes. */
 #define FILES_DATA_MAX FUSE_WRITE_MAX
 /* Both lengths include the NUL. */
@@ -26,6 +28,10 @@
 #define FILES_POS_CURRENT UINT64_MAX
 /* As `uid` or `gid`: no change. */
 #define FILES_ID_KEEP UINT32_MAX
+
+/* An ioctl on any file of a mount. It returns the caller's thread ID as /errors shows it, which is
+ * 0 if the caller is outside the broker's PID namespace. Older brokers fail with ENOTTY. */
+#define FILES_IOCTL_TID _IO(0xe7, 0x54)
 
 /* Each comment lists the fields that the request uses, and then those of the response. */
 enum files_op {

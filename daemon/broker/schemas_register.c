@@ -47,7 +47,7 @@ static void draft_init(struct draft *d, struct broker *b, const struct be_schema
 			     .work_end = schemas_cache(b)->work + SEARCH_WORK };
 	d->subject = metadata_find_subject(d->md, sent->subject);
 	/* Without memory for its groups, the caller has none. */
-	if (c->uid && c->pid && session_groups(c->pid, &d->who.groups, &d->who.group_cnt))
+	if (c->uid && session_groups(c->pid, &d->who.groups, &d->who.group_cnt))
 		d->who.group_cnt = 0;
 }
 

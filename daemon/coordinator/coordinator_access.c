@@ -8,6 +8,7 @@
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
+#include "base/identity.h"
 #include "fusefs/session.h"
 
 #include <errno.h>
@@ -18,15 +19,9 @@
 static bool may(const struct be_caller *c, const uint32_t *gids, unsigned gid_cnt,
 		const struct be_perm *on, uint32_t bits)
 {
-	bool is_of_group = c->gid == on->gid;
+	const struct identity who = { c->uid, c->gid, (uint32_t *)(uintptr_t)gids, gid_cnt };
 
-	if (!c->uid)
-		return true;
-	if (c->uid == on->uid)
-		return (on->mode >> 6 & bits) == bits;
-	for (unsigned i = 0; i < gid_cnt && !is_of_group; i++)
-		is_of_group = gids[i] == on->gid;
-	return ((is_of_group ? on->mode >> 3 : on->mode) & bits) == bits;
+	return identity_may(&who, on->uid, on->gid, on->mode, bits);
 }
 
 static bool may_topic(const struct be_caller *c, const uint32_t *gids, unsigned gid_cnt,
@@ -44,7 +39,7 @@ bool coord_may(const struct be_caller *c, const struct be_topic *t, uint32_t bit
 	bool r;
 
 	/* Without memory for its groups it has none. */
-	if (c->uid && c->pid && session_groups(c->pid, &gids, &cnt))
+	if (c->uid && session_groups(c->pid, &gids, &cnt))
 		cnt = 0;
 	r = may_topic(c, gids, cnt, t, bits);
 	free(gids);

@@ -459,7 +459,7 @@ void coord_on_events(struct coordinator *c, struct coord_group *g)
  * apart: none of them is a member, or all of them were. */
 static bool is_of(const struct be_member *m, int32_t tgid)
 {
-	return tgid && (m->last_tgid == tgid || m->opened_tgid == tgid);
+	return !session_is_hidden(tgid) && (m->last_tgid == tgid || m->opened_tgid == tgid);
 }
 
 /* Of the members of a process, which may be several, the one that holds the partition. */

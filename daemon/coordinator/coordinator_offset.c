@@ -3,6 +3,7 @@
  */
 #include "daemon/coordinator/coordinator_offset.h"
 
+#include "fusefs/session.h"
 #include "groups/request.h"
 
 #include <errno.h>
@@ -140,6 +141,18 @@ static bool is_of_before(const struct coordinator *c, const struct coord_group *
 	       group_holds(g->core, who->slot, p->topic->id, p->number, &share) && share.given < 0;
 }
 
+/* Adds to an error message that the caller may be a member that the broker cannot recognize. */
+static void explain_hidden(int32_t tgid, const char *advice, struct be_why *why)
+{
+	size_t len = strlen(why->text);
+
+	if (session_is_hidden(tgid))
+		snprintf(why->text + len, sizeof(why->text) - len,
+			 "; the caller cannot be recognized as a member, because "
+			 "it " SESSION_HIDDEN_TEXT "%s",
+			 advice);
+}
+
 /* caller is NULL where it does not matter that it may be a member. */
 static int put_commit(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
 		      const struct commit_line *l, struct pending *p, struct be_why *why)
@@ -175,6 +188,8 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 	if (r) {
 		c->fenced++;
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
+		if (caller && !l->has_words)
+			explain_hidden(caller->tgid, ": send member= and generation=", why);
 		return r;
 	}
 	return pending_put(c, g, p, part, l->offset, l);
@@ -310,11 +325,13 @@ static int check_seek(struct coord_group *g, int32_t tgid, const struct be_parti
 	struct group_who who = coord_who_of(coord_own_member(g, tgid, part));
 	int r = group_check_seek(g->core, &who, part->topic->id, part->number);
 
-	if (r)
-		snprintf(why->text, sizeof(why->text),
-			 "the group has members (%u); only the member assigned to a partition can "
-			 "seek in it",
-			 group_member_cnt(g->core));
+	if (!r)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "the group has members (%u); only the member assigned to a partition can seek in "
+		 "it",
+		 group_member_cnt(g->core));
+	explain_hidden(tgid, "", why);
 	return r;
 }
 

@@ -424,10 +424,18 @@ static int open_file(void *ctx, struct be_transaction *t, const struct be_caller
 		return -ESTALE;
 	}
 	if (!t->session && !session_descends(c->tgid, s->be.tgid)) {
-		snprintf(why->text, sizeof(why->text),
-			 "the session belongs to process %d, which is not an ancestor of the "
-			 "caller: use %s/ instead",
-			 s->be.tgid % SESSION_FOREIGN, s->be.name);
+		if (session_is_hidden(c->tgid) || session_is_hidden(s->be.tgid))
+			snprintf(why->text, sizeof(why->text),
+				 "cannot tell who owns the session, because %s " SESSION_HIDDEN_TEXT
+				 ": use transactions/ID@%llu/ instead",
+				 session_is_hidden(c->tgid) ? "the caller" : "its owner",
+				 (unsigned long long)s->be.session);
+		else
+			snprintf(why->text, sizeof(why->text),
+				 "the session belongs to process %d, which is not an ancestor of "
+				 "the "
+				 "caller: use %s/ instead",
+				 s->be.tgid % SESSION_FOREIGN, s->be.name);
 		return -ESTALE;
 	}
 	s->be.refs++;

@@ -18,6 +18,8 @@
 
 /* Internal requests are numbered from here. Forwarded requests have lower numbers. */
 #define OWN_SERIALS (1ULL << 62)
+/* The ranges of process IDs. The first is for local processes. */
+#define PID_RANGE_CNT (INT32_MAX / SESSION_FOREIGN + 1U)
 
 /* A file that the guest has open. */
 struct guest_file {
@@ -262,6 +264,25 @@ static void guest_free(struct guest *g)
 	free(g);
 }
 
+/* Each mount gets its own range of process IDs, because the IDs of different machines and
+ * containers collide. Returns the start of the range, or 0 if none is free. */
+static uint32_t choose_pid_base(const struct fs *fs, uint32_t node)
+{
+	bool is_taken[PID_RANGE_CNT] = { false };
+
+	LIST_FOREACH(pos, &fs->guests) {
+		const struct guest *g = LIST_ENTRY(pos, struct guest, link);
+
+		if (g->node == node && g->pid_base)
+			return g->pid_base;
+		is_taken[g->pid_base / SESSION_FOREIGN] = true;
+	}
+	for (uint32_t i = 1; i < PID_RANGE_CNT; i++)
+		if (!is_taken[i])
+			return i * SESSION_FOREIGN;
+	return 0;
+}
+
 static struct guest *guest_new(struct fs *fs, uint32_t node, uint64_t session)
 {
 	struct fuse_init_in init = { .major = FUSE_KERNEL_VERSION, .minor = 31 };
@@ -271,6 +292,7 @@ static struct guest *guest_new(struct fs *fs, uint32_t node, uint64_t session)
 	if (!g)
 		return NULL;
 	*g = (struct guest){ .fs = fs, .node = node, .session = session, .fd = -1 };
+	g->pid_base = choose_pid_base(fs, node);
 	list_init(&g->link);
 	list_init(&g->files);
 	list_init(&g->tasks);
@@ -448,10 +470,10 @@ static int place(struct guest *g, struct task *t, struct buf *m, const char *pat
 	return r;
 }
 
-/* Maps the pid into a range for the guest's broker, because pids on different machines collide. */
+/* Without a range of its own, the guest's processes are hidden. */
 static uint32_t foreign_pid(const struct guest *g, uint32_t pid)
 {
-	return pid % SESSION_FOREIGN + (g->node % 511 + 1) * SESSION_FOREIGN;
+	return g->pid_base ? g->pid_base + pid % SESSION_FOREIGN : 0;
 }
 
 static void begin(struct guest *g, struct task *t, const char *path, struct buf *m)
@@ -523,8 +545,7 @@ static void on_request(struct guest *g, uint64_t serial, const char *path, struc
 	t = calloc(1, sizeof(*t));
 	if (!t)
 		return; /* the guest will resend it */
-	if (head->pid)
-		head->pid = foreign_pid(g, head->pid);
+	head->pid = foreign_pid(g, head->pid);
 	if (caller->who.group_cnt || *caller->comm) {
 		t->caller = *caller;
 		caller->who.groups = NULL;

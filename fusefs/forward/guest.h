@@ -11,6 +11,7 @@ struct guest {
 	struct fs *fs;
 	uint32_t node;
 	uint64_t session;
+	uint32_t pid_base; /* added to the IDs of its processes; 0: all ranges were taken */
 	struct fuse_session *se;
 	int fd; /* identifies the guest in on_writev() */
 	bool is_ending;

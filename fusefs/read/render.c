@@ -26,7 +26,7 @@ int render_open(struct fs *fs, struct handle *h, const struct be_caller *c)
 				.values = fs->be.values,
 				.who = { .uid = c->uid, .gid = c->gid } };
 	h->renderer = r;
-	if (!c->uid || !c->pid)
+	if (!c->uid)
 		return 0;
 	/* The relay then saves the thread, so that the next broker process finds its groups. */
 	(void)handle_tgid(h, c->pid);

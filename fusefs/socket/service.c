@@ -177,6 +177,36 @@ void client_finish(struct client *c, int err)
 	c->is_gone |= c->is_draining;
 }
 
+static bool is_pid_taken(const struct files *all, int32_t pid)
+{
+	LIST_FOREACH(pos, &all->clients) {
+		if (LIST_ENTRY(pos, struct client, link)->caller.tgid == pid)
+			return true;
+	}
+	return session_pid_exists(pid);
+}
+
+/* The connections of a hidden process send the same random number. They share an ID that no other
+ * process has. Returns 0 if there is none. */
+static int32_t choose_hidden_pid(const struct client *c)
+{
+	const struct files *all = c->fs->socket_files;
+
+	LIST_FOREACH(pos, &all->clients) {
+		const struct client *other = LIST_ENTRY(pos, struct client, link);
+
+		if (other->is_hidden && other->caller.tgid && other->process == c->q.process)
+			return other->caller.tgid;
+	}
+	for (uint32_t i = 0; i < HIDDEN_PID_CNT; i++) {
+		int32_t pid = SESSION_FOREIGN - 1 - (int32_t)((c->q.process + i) % HIDDEN_PID_CNT);
+
+		if (!is_pid_taken(all, pid))
+			return pid;
+	}
+	return 0;
+}
+
 static void begin_queued(struct client *c)
 {
 	c->frame = c->queued;
@@ -188,8 +218,10 @@ static void begin_queued(struct client *c)
 	/* Only a wait must see the next request. */
 	stream_pause(c->stream, c->q.op != FILES_WAIT);
 	memcpy(c->caller.comm, c->q.name, sizeof(c->q.name));
-	if (!c->caller.tgid)
-		c->caller.tgid = SESSION_FOREIGN - 1 - (int32_t)(c->q.process % HIDDEN_PID_CNT);
+	if (!c->caller.tgid) {
+		c->caller.tgid = choose_hidden_pid(c);
+		c->process = c->q.process;
+	}
 	if (files_op_has_path(c->q.op) == c->is_open)
 		client_finish(c, c->is_open ? -EBUSY : -EBADF);
 	else if (c->is_open)
@@ -275,6 +307,7 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 	c->fs = ctx;
 	c->stream = s;
 	c->caller.tgid = s->pid;
+	c->is_hidden = !s->pid;
 	caller_register(&c->caller);
 	list_init(&c->run_link);
 	list_put(&c->fs->socket_files->clients, &c->link);

@@ -33,6 +33,8 @@ struct client {
 	struct socket_stream *stream; /* NULL: the connection has ended */
 	bool is_gone;		      /* the connection has ended, or is about to */
 	bool is_draining;	      /* the current request is its last */
+	bool is_hidden;		      /* its process is outside the broker's PID namespace */
+	uint32_t process;	      /* if so, the number that identifies that process */
 	struct list link, run_link;
 
 	/* The current request, and the frame that it points into. */

@@ -10,6 +10,7 @@
 #include "record/json.h"
 
 #include <errno.h>
+#include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -350,7 +351,7 @@ struct schema_text {
 	uint64_t unique; /* the request id of the last write */
 	size_t before;	 /* the length of the text before that write */
 	struct schema_scan scan;
-	int32_t tgid; /* the process that wrote last to a Protobuf text; 0: unknown */
+	int32_t tgid; /* writer_of() the last write to a Protobuf text; 0: unknown */
 	bool is_done; /* that write completed the schema; the next one starts a new text */
 };
 
@@ -480,6 +481,24 @@ static int submit(struct fs *fs, fuse_req_t req, struct handle *h, struct comple
 	return fs->schemas->schema_put(fs->schemas->ctx, &sent, token, why);
 }
 
+/* The process that makes the current WRITE or FLUSH, or 0. A hidden one gets a negative number from
+ * its lock owner, which identifies its table of file descriptors. */
+static int32_t writer_of(fuse_req_t req)
+{
+	const struct fuse_buf *message = fs_of(req)->message;
+	const struct fuse_in_header *in = message ? message->mem : NULL;
+	int32_t tid = fuse_req_ctx(req)->pid;
+	uint64_t owner = 0;
+
+	if (!session_is_hidden(tid))
+		return session_tgid(tid);
+	if (in && in->opcode == FUSE_WRITE)
+		owner = ((const struct fuse_write_in *)(in + 1))->lock_owner;
+	else if (in && in->opcode == FUSE_FLUSH)
+		owner = ((const struct fuse_flush_in *)(in + 1))->lock_owner;
+	return owner ? -1 - (int32_t)(owner % INT32_MAX) : 0;
+}
+
 static int put(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr,
 	       struct completion *token, struct be_why *why)
 {
@@ -499,7 +518,7 @@ static int put(struct fs *fs, fuse_req_t req, struct handle *h, const struct fil
 		r = submit(fs, req, h, token, why);
 	else if (!r)
 		r = -ENODATA;
-	t->tgid = t->scan.kind == SCAN_PROTOBUF ? session_tgid(fuse_req_ctx(req)->pid) : 0;
+	t->tgid = t->scan.kind == SCAN_PROTOBUF ? writer_of(req) : 0;
 	settle(fs, h, r);
 	return r == -ENODATA ? 0 : r;
 }
@@ -524,9 +543,9 @@ static void schema_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 /* A child process closes its copy of the descriptor, perhaps while the parent is still writing. */
 static bool is_bystander(fuse_req_t req, const struct schema_text *t)
 {
-	int32_t tgid = t->tgid > 0 ? session_tgid(fuse_req_ctx(req)->pid) : 0;
+	int32_t tgid = t->tgid ? writer_of(req) : 0;
 
-	return tgid > 0 && tgid != t->tgid;
+	return tgid && tgid != t->tgid;
 }
 
 /* Registers a Protobuf schema, or reports an incomplete schema. */

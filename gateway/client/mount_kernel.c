@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
@@ -24,39 +25,93 @@
 
 /* ---- Finding the error message ---- */
 
+/* A failed call, as the broker would log it. */
+struct failed_call {
+	const char *path;
+	int64_t since_ms;
+	int err;
+	int tid; /* 0: the gateway is outside the broker's PID namespace */
+	uint32_t uid;
+};
+
+static bool is_older(const char *line, int64_t since_ms)
+{
+	int64_t when;
+
+	return strlen(line) > RFC3339_LEN && !rfc3339_decode(line, RFC3339_LEN, &when) &&
+	       when < since_ms;
+}
+
 /*
- * Returns the message in a line of /errors if the line is about this thread's call, otherwise NULL:
+ * Returns the message in a line of /errors if the line can be about this call, otherwise NULL:
  *
  *	2026-02-02T10:30:00.123Z EINVAL uid=0 pid=4711 tid=4712 topics/t/config: MESSAGE
  *
  * A broker that does not write "tid=" puts the thread ID in "pid=".
  */
-static const char *message_of(const char *line, int err, int64_t begin_ms, const char *path)
+static const char *message_of(const char *line, const struct failed_call *f)
 {
 	int thread, taken = 0, more = 0;
+	size_t len = strlen(f->path);
 	char name[32];
 	int64_t when;
+	uint32_t uid;
 
 	if (strlen(line) <= RFC3339_LEN || rfc3339_decode(line, RFC3339_LEN, &when) ||
-	    when < begin_ms - CLOCK_SLACK_MS)
+	    when < f->since_ms)
 		return NULL;
 	line += RFC3339_LEN;
-	if (sscanf(line, " %31s uid=%*u pid=%d%n", name, &thread, &taken) != 2)
+	if (sscanf(line, " %31s uid=%u pid=%d%n", name, &uid, &thread, &taken) != 3)
 		return NULL;
 	line += taken;
 	if (sscanf(line, " tid=%d%n", &thread, &more) == 1)
 		line += more;
-	if (thread != gettid() || strcmp(name, log_errno_name(err)) || *line++ != ' ' ||
-	    strncmp(line, path, strlen(path)) || strncmp(line + strlen(path), ": ", 2))
+	if (thread != f->tid || (!thread && uid != f->uid) ||
+	    strcmp(name, log_errno_name(f->err)) || *line++ != ' ' || strncmp(line, f->path, len) ||
+	    strncmp(line + len, ": ", 2))
 		return NULL;
-	return line + strlen(path) + 2;
+	return line + len + 2;
 }
 
-/* Uses the newest line that matches this thread's call. */
+/* Searches the end of /errors from the newest line on. Without a thread ID, other callers' lines
+ * match too, so a message is used only if all lines since the call began agree on it. */
+static void find_in(struct mount_call *c, const struct failed_call *f, char *text, size_t len,
+		    bool is_complete)
+{
+	const char *found = NULL;
+	bool is_ambiguous = false;
+
+	for (char *end = text + len; end > text && !(found && f->tid);) {
+		const char *message;
+		char *begin;
+
+		*--end = 0;
+		begin = memrchr(text, '\n', (size_t)(end - text));
+		end = begin ? begin + 1 : text;
+		is_complete |= is_older(end, f->since_ms);
+		message = message_of(end, f);
+		is_ambiguous |= message && found && strcmp(message, found) != 0;
+		found = message ? message : found;
+	}
+	if (found && !f->tid && (is_ambiguous || !is_complete))
+		snprintf(c->message, sizeof(c->message),
+			 "%.200s: %s; the reason is in the mount's errors file, but the gateway "
+			 "cannot "
+			 "identify its line from outside the broker's PID namespace: use --socket, "
+			 "or "
+			 "run the broker with hostPID: true or --pid=host",
+			 f->path, strerror(f->err));
+	else if (found)
+		snprintf(c->message, sizeof(c->message), "%s", found);
+}
+
 void mount_kernel_find_message(struct mount_call *c, int err)
 {
-	char name[PATH_MAX], *text = malloc(ERRORS_TAIL + 1), *end;
-	const char *found = NULL;
+	struct failed_call f = { .path = c->path,
+				 .since_ms = c->begin_ms - CLOCK_SLACK_MS,
+				 .err = err,
+				 .uid = (uint32_t)syscall(SYS_setfsuid, -1) };
+	char name[PATH_MAX], *text = malloc(ERRORS_TAIL + 1);
 	struct stat st;
 	ssize_t len;
 	int fd;
@@ -64,20 +119,12 @@ void mount_kernel_find_message(struct mount_call *c, int err)
 	snprintf(name, sizeof(name), "%s/errors", c->mount->dir);
 	fd = text ? open(name, O_RDONLY | O_CLOEXEC) : -1;
 	if (fd >= 0 && !fstat(fd, &st)) {
+		f.tid = ioctl(fd, FILES_IOCTL_TID);
+		if (f.tid < 0)
+			f.tid = gettid();
 		len = pread(fd, text, ERRORS_TAIL, MAX(st.st_size - ERRORS_TAIL, 0));
-		end = text + MAX(len, 0);
-		while (!found && end > text) {
-			char *begin;
-
-			*--end = 0;
-			begin = memrchr(text, '\n', (size_t)(end - text));
-			begin = begin ? begin + 1 : text;
-			found = message_of(begin, err, c->begin_ms, c->path);
-			end = begin;
-		}
+		find_in(c, &f, text, (size_t)MAX(len, 0), st.st_size <= ERRORS_TAIL);
 	}
-	if (found)
-		snprintf(c->message, sizeof(c->message), "%s", found);
 	if (fd >= 0)
 		close(fd);
 	free(text);

@@ -197,6 +197,11 @@ int32_t session_tgid(int32_t tid)
 	return caller_find(tid) ? caller_find(tid)->tgid : tid;
 }
 
+bool session_pid_exists(int32_t pid)
+{
+	return false;
+}
+
 bool session_descends(int32_t tgid, int32_t from)
 {
 	return tgid == from;
