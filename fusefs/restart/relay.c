@@ -472,11 +472,17 @@ bool relay_has_written(const struct fs *fs, const struct handle *h, int *ret_ans
 
 int relay_get_line(struct relay *r, struct handle *h, bool before)
 {
-	const struct relay_file *f = &r->m->files[(uint32_t)h->fh];
+	struct relay_file *f = &r->m->files[(uint32_t)h->fh];
 	unsigned which = (f->written & 1) ^ before;
 	const struct relay_line *l = &f->lines[which];
 	struct producer *pr = producer_of(h);
 
+	/* Make that line current again. Otherwise the replay would save its result over it, and
+	 * the next replay of the same write would start from the wrong line. */
+	if (before) {
+		f->written = which;
+		relay_order();
+	}
 	free(pr->refused.why);
 	produce_tail_changed(pr);
 	buf_reset(&pr->tail);

@@ -10,7 +10,7 @@ from three import *
 seed = int(os.environ.get("TOPICFS_SEED") or random.randrange(1 << 30))
 print("SEED", seed)
 rng = random.Random(seed)
-KILLS = int(os.environ.get("KILLS", "12"))
+KILLS = int(os.environ.get("TOPICFS_RELAYS", "12"))
 BINARY = CASE_DIR + "/topicfs"
 APPEND = os.O_WRONLY | os.O_APPEND
 WRITERS = {"plain": "topics/t/0", "split": "topics/t/0", "keyless": "topics/t/all",
@@ -140,6 +140,26 @@ def check_load():
     assert_eq(paid, [int(i) for i in web.read("topics/paid/0").split()], "the transactions")
 
 
+def check_repeated_replay():
+    """A write that completes a line still has the line's beginning when it is replayed again."""
+    os.mkdir(web.path("topics/twice"))
+    cluster.wait_in_sync("twice")
+    leader = cluster[int(web.status("twice")[0]["leader"])].pid
+    with opened(web.path("topics/twice/0.json"), APPEND) as fd:
+        os.write(fd, b'{"value":')
+        os.kill(leader, signal.SIGSTOP)
+        try:
+            writer = Child(os.write, fd, b'"whole"}\n')
+            wait_until(lambda: sleep_in_mount(writer.pid), 10, "the write waits")
+            os.statvfs(web.mnt)
+            for _ in range(3):
+                crash()
+        finally:
+            os.kill(leader, signal.SIGCONT)
+        writer.result(30)
+    assert_eq(b"whole\n", web.read("topics/twice/0"))
+
+
 def check_gateway():
     with Kafka(mount=web.mnt) as kafka:
         for what in b"before\n", b"after\n":
@@ -175,6 +195,7 @@ with Cluster() as cluster:
         for path in "topics/t", "topics/paid", "topics/kafka", "groups/g", "transactions/x":
             os.mkdir(web.path(path))
         web.append("topics/t/config", b"num.partitions=2\n")
+        check_repeated_replay()
         cluster.wait_in_sync("t")
         check_load()
         check_gateway()
