@@ -118,7 +118,8 @@ static void put_controller(struct broker *b, struct buf *out)
 	buf_put_u8(out, '\n');
 }
 
-/* A client-only mount has its files below /proc/self, which other processes cannot use. */
+/* A client-only mount has its files below /proc/self, which other processes cannot use. The
+ * supervisor has the same descriptor, and a path through it stays valid after a crash or reload. */
 static void put_socket(const struct broker *b, struct buf *out)
 {
 	static const char self[] = "/proc/self";
@@ -128,7 +129,8 @@ static void put_socket(const struct broker *b, struct buf *out)
 		return;
 	buf_printf(out, "id=%016llx path=", (unsigned long long)b->streams.socket_id);
 	if (!strncmp(path, self, strlen(self)))
-		buf_printf(out, "/proc/%d%s\n", getpid(), path + strlen(self));
+		buf_printf(out, "/proc/%d%s\n", b->host.options->relay ? getppid() : getpid(),
+			   path + strlen(self));
 	else
 		buf_printf(out, "%s\n", path);
 }

@@ -94,7 +94,8 @@ const char mount_help[] =
 	"  topicfs mount --mount mnt --bootstrap 127.0.0.1:9311,127.0.0.1:9312\n"
 	"\n"
 	"Nothing is stored on this host. The process runs in the foreground and logs to stderr.\n"
-	"It logs 'ready' when the mount is usable, and exits on SIGTERM or SIGINT.\n";
+	"It logs 'ready' when the mount is usable, and exits on SIGTERM or SIGINT.\n"
+	"Open files survive a crash of the serving process, and topicfs reload.\n";
 
 /* The sources of settings, which are applied after all options are known. */
 struct broker_sources {

@@ -161,12 +161,12 @@ def check_repeated_replay():
 
 
 def check_gateway():
+    path = web.read("cluster/socket").decode().split("path=")[1].strip()
     with Kafka(mount=web.mnt) as kafka:
         for what in b"before\n", b"after\n":
             kafka.kcat("-P", "-t", "kafka", stdin=what)
             crash()
     assert_eq(b"before\nafter\n", web.read("topics/kafka/0"))
-    path = web.read("cluster/socket").decode().split("path=")[1].strip()
     assert_eq(b"before\nafter\n", run(TOPICFS, "file", path, "cat", "topics/kafka/0", cwd="/"))
 
 
