@@ -18,8 +18,8 @@ static int quit_fd;
 
 static void serve(const uint8_t *data, size_t len)
 {
-	struct kafka k = { .host = "", .groups = groups_new(), .subscribers = subscribers_new() };
-	struct client c = { .kafka = &k, .peer = "127.0.0.1", .host = "localhost" };
+	struct kafka k = { .groups = groups_new(), .subscribers = subscribers_new() };
+	struct client c = { .kafka = &k, .peer = "127.0.0.1", .listener = "", .host = "localhost" };
 	struct buf out = { 0 };
 	struct call q = { .ctx = &c, .out = &out };
 
