@@ -26,6 +26,12 @@ uninstall: ## remove the installed files; keeps data and settings
 		"$(DESTDIR)$(MANDIR)/man1/topicfs.1" \
 		"$(DESTDIR)$(COMPDIR)/topicfs" "$(DESTDIR)$(UNITDIR)/topicfs.service"
 
+.PHONY: image
+image: setup ## build the container image build/topicfs-image.tar
+	@tools/setup image
+	@$(MAKE) --no-print-directory -s all
+	@tools/image $(B) $(B)/topicfs-image.tar
+
 DEBDIR := .
 .PHONY: deb
 deb: setup ## build the Debian package topicfs_*.deb in [DEBDIR=.]
