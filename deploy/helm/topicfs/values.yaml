@@ -1,0 +1,81 @@
+# docs/containers.md explains how to create the Secrets and install the chart.
+
+image:
+  # Push the image from `make image` to your registry, and name it here.
+  repository: localhost/topicfs
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# Pod N is the broker with node ID N + 1.
+replicas: 3
+clusterDomain: cluster.local
+
+# Required. A Secret with ca.pem, and with ID.pem and ID.key for each broker, from `topicfs cert`.
+certificatesSecret: ""
+# A Secret whose key `tokens` has one `TOKEN UID` pair per line. Required unless anonymous is true.
+tokensSecret: ""
+# Lets every client that can reach a broker act as the broker's user, without a token.
+anonymous: false
+# A Secret with tls.crt and tls.key, which enables TLS for Kafka and HTTP clients.
+tlsSecret: ""
+
+# Broker settings, such as `log.retention.hours: 48`. Quote numbers with more than 15 digits.
+settings: {}
+logLevel: info
+
+storage:
+  size: 10Gi
+  # The default is the cluster's default storage class.
+  className: ""
+
+resources:
+  requests:
+    cpu: 100m
+    memory: 128Mi
+
+zones:
+  # The node label across which the brokers are spread. The pod label of the same name becomes the
+  # broker's rack.
+  label: topology.kubernetes.io/zone
+  # DoNotSchedule makes the spread mandatory.
+  whenUnsatisfiable: ScheduleAnyway
+
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+
+# A second Kafka listener for clients outside Kubernetes, with one Service per broker.
+external:
+  enabled: false
+  # Each broker advertises POD.DOMAIN:PORT. That name must resolve to the Service POD-external.
+  domain: ""
+  port: 9094
+  serviceType: LoadBalancer
+  annotations: {}
+
+# Requires the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+  # A Secret whose key `token` is one of the tokens. Required if tokensSecret is set.
+  tokenSecret: ""
+  # The endpoint's tlsConfig, used if tlsSecret is set.
+  tlsConfig: {}
+
+# A privileged DaemonSet that mounts the topics at HOSTPATH/topicfs on every node.
+# Root in any pod that uses this mount is root on every topic.
+mounts:
+  enabled: false
+  hostPath: /run/topicfs
+  # A Secret with the cluster's ca.pem and ca.key. An init container issues the pod's certificate.
+  authoritySecret: ""
+  resources:
+    requests:
+      cpu: 50m
+      memory: 64Mi
+  nodeSelector: {}
+  tolerations: []
