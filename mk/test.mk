@@ -62,6 +62,18 @@ $(KAFKA_JAVA): build/kafka-%/installed: tests/mount/kafka/kafka_%.xml
 	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$(@D)'
 	@touch $@
 
+# Helm and a Kubernetes control plane, which Debian does not package.
+CONDA = $(shell command -v micromamba || command -v mamba || command -v conda)
+KUBERNETES := build/kubernetes/installed
+$(KUBERNETES): tests/mount/containers/kubernetes.txt
+	@[ -n '$(CONDA)' ] || { echo 'topicfs: install micromamba, mamba or conda' >&2; exit 1; }
+	@rm -rf $(@D)
+	@'$(CONDA)' create -q -y -p '$(CURDIR)/$(@D)' --override-channels -c conda-forge --file $<
+	@touch $@
+.PHONY: setup-containers
+setup-containers: setup-test
+	@tools/setup containers
+
 # The release that a cluster is upgraded from, built from this repository's history.
 RELEASE := build/release/29e0ce5/build/topicfs
 build/release/%/build/topicfs:
@@ -76,7 +88,7 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 	@tools/screenshots $(B)/topicfs docs/pictures
 
 .PHONY: bench
-bench: $(DUCKDB)
+bench: $(DUCKDB) setup-containers
 bench: setup-test ## run the benchmarks and compare with the native file system
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
@@ -135,9 +147,16 @@ check-socket: $(KAFKA) $(AXE) $(REGISTRY)
 check-socket: setup-test ## run the quick gateway cases, or [CASE=name], over the broker's socket
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') mount-socket
 
+.PHONY: check-containers
+check-containers: $(KUBERNETES) setup-containers
+check-containers: image ## test the image, the compose files and the Helm chart, or [CASE=name]
+	@for case in $(or $(CASE),$$(grep -o '^container_[a-z]*' tests/mount/cases_long)); do \
+		tests/lib/run --layer containers --topicfs $(B)/topicfs --keep build/test-logs \
+			--case "$$case" tests/mount/cases_long || exit; done
+
 .PHONY: check-long
 check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF) $(REGISTRY) $(PROMTOOL)
-check-long: $(DATA_TOOLS) check-formats
+check-long: $(DATA_TOOLS) check-formats $(KUBERNETES) setup-containers image
 check-long: setup-test ## run every test with a new seed, for hours; [SEED=n] repeats a run
 	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') $(test_LAYERS) mount-long
 
