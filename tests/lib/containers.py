@@ -29,6 +29,7 @@ CONTAINERS_CONF = """
 [containers]
 default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]
 log_driver = "k8s-file"
+env = {tags}
 http_proxy = false
 base_hosts_file = "none"
 [network]
@@ -79,9 +80,12 @@ class Podman:
         self.cgroup = f"topicfs-test-{os.getpid()}"
         self.run_options = ["--pull=never", "--cgroups=no-conmon",
                             f"--cgroup-parent=/{self.cgroup}"]
+        # The test runner finds the processes of an interrupted case by these variables.
+        tags = json.dumps([f"{name}={value}" for name, value in os.environ.items()
+                           if name.startswith("TOPICFS_TEST_")])
         for name, text in ("CONTAINERS_CONF", CONTAINERS_CONF), (
                 "CONTAINERS_STORAGE_CONF", STORAGE_CONF):
-            os.environ[name] = self.write(name, text.format(directory=self.directory))
+            os.environ[name] = self.write(name, text.format(directory=self.directory, tags=tags))
         self.hosts = {"localhost": "127.0.0.1"}
         call("mount", "--bind", self.write_hosts(), "/etc/hosts")
         call("mount", "--bind", self.write("resolv.conf", f"nameserver {NO_NAME_SERVER}\n"),

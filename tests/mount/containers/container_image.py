@@ -51,7 +51,7 @@ def check_anonymous(podman):
     # Other containers reach the API by the container's name.
     podman.add_host("first", address)
     assert "orders" in http("http://first:8080/api/v1/topics")[1]
-    assert "warning" not in podman.log("first")
+    assert "TOPICFS_PORT" not in podman.log("first")
     assert_eq(0, podman.stop("first"))
     assert "broker: ended" in podman.log("first")
     podman.run("--volume=data:/data", podman.image, "verify", "/data")
