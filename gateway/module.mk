@@ -5,11 +5,11 @@ gateway/client_SRC := address.c connect.c endpoint.c listeners.c mount.c mount_k
 gateway/client_USES := record protocol
 gateway/client_TESTS := test_scan.c
 
-# The certificate and the tokens of a gateway, which are reloaded when their files change.
-FOLDERS += gateway/secrets
-gateway/secrets_SRC := certificate.c secrets.c
-gateway/secrets_USES := gateway/client
-gateway/secrets_LIBS := -lgnutls -lpthread
+# TLS connections, and the certificate and tokens, which are reloaded when their files change.
+FOLDERS += gateway/security
+gateway/security_SRC := certificate.c link.c secrets.c
+gateway/security_USES := gateway/client
+gateway/security_LIBS := -lgnutls -lpthread
 
 # The filter language of topicfs-http.
 FOLDERS += gateway/http/filter
@@ -22,7 +22,7 @@ gateway/http_SRC := append.c asset.c cluster.c conns.c consume.c encoding.c erro
 	follow.c group.c group_change.c guard.c member.c message.c \
 	offsets.c operations.c producer.c publish.c registry.c registry_change.c registry_config.c \
 	registry_sent.c route.c server.c settings.c topic.c
-gateway/http_USES := record gateway/client gateway/secrets gateway/http/filter \
+gateway/http_USES := record gateway/client gateway/security gateway/http/filter \
 	metadata/topic_config.h
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
@@ -44,10 +44,10 @@ gateway/kafka/relay_TESTS := test_batches.c test_relay.c
 
 # topicfs-kafka.
 FOLDERS += gateway/kafka
-gateway/kafka_SRC := admin.c call.c conn.c error.c link.c login.c loop.c nodes.c route.c \
+gateway/kafka_SRC := admin.c call.c conn.c error.c login.c loop.c nodes.c route.c \
 	server.c topic.c topic_id.c unregister.c uplink.c workers.c
-gateway/kafka_USES := record protocol gateway/client gateway/secrets gateway/kafka
-gateway/kafka_LIBS := -lgnutls -lpthread
+gateway/kafka_USES := record protocol gateway/client gateway/security gateway/kafka
+gateway/kafka_LIBS := -lpthread
 gateway/kafka_TESTS := test_error.c
 
 # Its consumer groups: members, offsets and their administration.

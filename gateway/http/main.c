@@ -8,7 +8,7 @@
 #include "gateway/http/append.h"
 #include "gateway/http/member.h"
 #include "gateway/http/server.h"
-#include "gateway/secrets/secrets.h"
+#include "gateway/security/secrets.h"
 
 #include <malloc.h>
 #include <signal.h>

@@ -7,7 +7,7 @@
 #include "gateway/http/guard.h"
 #include "gateway/http/limits.h"
 #include "gateway/http/route.h"
-#include "gateway/secrets/certificate.h"
+#include "gateway/security/certificate.h"
 
 #include <errno.h>
 #include <microhttpd.h>

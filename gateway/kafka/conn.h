@@ -11,8 +11,8 @@
 #define TOPICFS_KAFKA_CONN_H
 
 #include "gateway/kafka/call.h"
-#include "gateway/kafka/link.h"
 #include "gateway/kafka/loop.h"
+#include "gateway/security/link.h"
 
 #include <pthread.h>
 

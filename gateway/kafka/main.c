@@ -12,7 +12,7 @@
 #include "gateway/kafka/nodes.h"
 #include "gateway/kafka/route.h"
 #include "gateway/kafka/server.h"
-#include "gateway/secrets/secrets.h"
+#include "gateway/security/secrets.h"
 
 #include <malloc.h>
 #include <poll.h>

@@ -4,10 +4,10 @@
  * a row agree. That skips a file that is half written, and a certificate whose key is about to
  * follow.
  */
-#include "gateway/secrets/secrets.h"
+#include "gateway/security/secrets.h"
 
 #include "gateway/client/secret_file.h"
-#include "gateway/secrets/certificate.h"
+#include "gateway/security/certificate.h"
 
 #include <errno.h>
 #include <poll.h>

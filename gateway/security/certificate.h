@@ -1,8 +1,8 @@
 /* The gateway's TLS certificate and key. A process has one, because GnuTLS passes no context to the
  * callback that supplies it. Every handshake gets its own copy, so it can be replaced at any time.
  */
-#ifndef TOPICFS_GATEWAY_SECRETS_CERTIFICATE_H
-#define TOPICFS_GATEWAY_SECRETS_CERTIFICATE_H
+#ifndef TOPICFS_GATEWAY_SECURITY_CERTIFICATE_H
+#define TOPICFS_GATEWAY_SECURITY_CERTIFICATE_H
 
 #include "base/buf.h"
 

@@ -1,4 +1,4 @@
-#include "gateway/secrets/certificate.h"
+#include "gateway/security/certificate.h"
 
 #include <pthread.h>
 

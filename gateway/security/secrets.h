@@ -1,6 +1,6 @@
 /* Loads a gateway's certificate and tokens, and reloads them when their files change. */
-#ifndef TOPICFS_GATEWAY_SECRETS_SECRETS_H
-#define TOPICFS_GATEWAY_SECRETS_SECRETS_H
+#ifndef TOPICFS_GATEWAY_SECURITY_SECRETS_H
+#define TOPICFS_GATEWAY_SECURITY_SECRETS_H
 
 #include "gateway/client/program.h"
 

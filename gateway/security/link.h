@@ -1,6 +1,6 @@
 /* The byte stream of one connection, in plaintext or over TLS. */
-#ifndef TOPICFS_KAFKA_LINK_H
-#define TOPICFS_KAFKA_LINK_H
+#ifndef TOPICFS_GATEWAY_SECURITY_LINK_H
+#define TOPICFS_GATEWAY_SECURITY_LINK_H
 
 #include "base/assert.h"
 
@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
-/* The settings of TLS. It uses the certificate in gateway/secrets/certificate.h. */
+/* The settings of TLS. It uses the certificate in gateway/security/certificate.h. */
 struct tls;
 /* Returns NULL on failure, with an error message in ret_why. */
 struct tls *tls_new(char *ret_why, size_t why_len);

@@ -1,7 +1,7 @@
-#include "gateway/kafka/link.h"
+#include "gateway/security/link.h"
 
 #include "gateway/client/program.h"
-#include "gateway/secrets/certificate.h"
+#include "gateway/security/certificate.h"
 
 #include <errno.h>
 #include <gnutls/gnutls.h>
