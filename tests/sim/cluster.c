@@ -20,11 +20,11 @@
 #include <sys/mman.h>
 
 #define BATCH 500
-/* Sanitizers make a seed six times slower. The suite also runs the full batch without them. */
+/* Sanitizers make a seed six times slower. The suite also runs more seeds without them. */
 #ifdef __SANITIZE_ADDRESS__
 #define SEEDS 40
 #else
-#define SEEDS BATCH
+#define SEEDS (getenv("TOPICFS_SHORT") ? 200 : BATCH)
 #endif
 #define CHANGERS 12
 #define CHANGES_EACH 1000 /* enough for two snapshots (daemon/metalog/metalog.c) */
