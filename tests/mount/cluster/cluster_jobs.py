@@ -63,7 +63,7 @@ with Cluster(*OPTIONS) as cluster:
 
     is_refused("EEXIST", "broker 2 is already in the cluster", "add 2@127.0.0.1:1")
     is_refused("EEXIST", "is already the address of broker 3", f"add 4@127.0.0.1:{three.port}")
-    is_refused("EINVAL", "not a HOST:PORT", "add 4@somewhere:1")
+    is_refused("EINVAL", "not a HOST:PORT", "add 4@some..where:1")
     assert "without --certs" in one.read("errors").decode().splitlines()[-1]
     control(f"add 5@127.0.0.1:{port}")
     assert_eq([f"add 5@127.0.0.1:{port}"], jobs())
