@@ -25,6 +25,7 @@ HEAP = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
 BULK = {"small": "100 B, 1 partition", "plain": "1 KB, 16 partitions",
         "lz4": "1 KB, 16 partitions, lz4", "zstd": "1 KB, 100 partitions, zstd"}
 PLAIN = ("small", "plain")
+WAYS = ("produce", "consume")
 WAITING, IDLE_S = 10000, 10
 
 
@@ -67,10 +68,11 @@ class Server:
                 pids += map(int, children.read().split())
         return pids
 
-    def franz_go(self, client, seconds):
+    def franz_go(self, client, seconds, workloads):
         return json.loads(output_of(client, "-brokers", ",".join(self.addresses), "-replicas",
                                     len(self.dirs), "-seconds", seconds, "-pids",
-                                    ",".join(map(str, self.pids())), *self.workloads))
+                                    ",".join(map(str, self.pids())),
+                                    *(workloads or self.workloads)))
 
     def produce(self, cnt, *settings):
         """Returns records per second."""
@@ -189,7 +191,7 @@ def franz_go_metrics(Metric, prefix, has_baseline):
 
     metrics = []
     for key, title in BULK.items():
-        for way in ("produce", "consume"):
+        for way in WAYS:
             metrics += rate(f"{way} {title}", f"{way}_{key}", 1.3 if key in PLAIN else 1)
     for n in (1, 16):
         metrics += rate(f"one record per call, {n} clients", f"single{n}", 2)
@@ -207,14 +209,18 @@ def franz_go_metrics(Metric, prefix, has_baseline):
 def rows(bench, preexec, Row, Metric):
     client = client_path(bench)
 
-    def franz_go(kind, size):
+    def franz_go(kind, size, *workloads):
         output_of("go", "build", "-buildvcs=false", "-o", client, ".",
                   cwd=os.path.join(os.path.dirname(os.path.abspath(__file__)), "kafka_client"))
         with kind(bench, preexec, size) as server:
-            server.franz_go(client, 2)  # warms up the JVM and the page cache
-            run = server.franz_go(client, 2)
+            server.franz_go(client, 2, workloads)  # warms up the JVM and the page cache
+            run = server.franz_go(client, 2, workloads)
         return run | {f"growth{n}": run[f"latency{n}"] / run["latency1"] for n in (100, 1000)
                       if "latency1" in run}
+
+    def server_limit():
+        run = franz_go(Topicfs, 1, "small", "encoded")
+        return run | {f"{way}_share": run[f"{way}_small"] / run[f"{way}_encoded"] for way in WAYS}
 
     def batches(kind):
         with kind(bench, preexec, 1) as server:
@@ -241,6 +247,10 @@ def rows(bench, preexec, Row, Metric):
     with_go = [
         Row("kafka-one", "kafka", arms(franz_go, 1) | {"baseline": lambda: franz_go(Baseline, 1)},
             franz_go_metrics(Metric, "", True), rounds=3),
+        Row("kafka-limit", "kafka", {"topicfs": server_limit}, [
+            metric for way in WAYS for metric in (
+                Metric(f"{way} 100 B, no client work per record", f"{way}_encoded", "/s"),
+                Metric("  franz-go's share of that rate", f"{way}_share", ""))], rounds=3),
         Row("kafka-three", "kafka", arms(franz_go, 3),
             franz_go_metrics(Metric, "3 brokers: ", False), rounds=1)]
     return (with_go if shutil.which("go") else []) + [

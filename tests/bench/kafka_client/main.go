@@ -217,6 +217,7 @@ func main() {
 		run  func(name string)
 	}{
 		{"small", func(name string) { bulk(name, 100, 1, kgo.NoCompression()) }},
+		{"encoded", func(name string) { encoded(name, 100) }},
 		{"plain", func(name string) { bulk(name, 1000, 16, kgo.NoCompression()) }},
 		{"lz4", func(name string) { bulk(name, 1000, 16, kgo.Lz4Compression()) }},
 		{"zstd", func(name string) { bulk(name, 1000, 100, kgo.ZstdCompression()) }},
@@ -226,7 +227,8 @@ func main() {
 		{"latency100", func(name string) { latency(name, 100) }},
 		{"latency1000", func(name string) { latency(name, 1000) }},
 	} {
-		if flag.NArg() == 0 || slices.Contains(flag.Args(), workload.name) {
+		isDefault := flag.NArg() == 0 && workload.name != "encoded"
+		if isDefault || slices.Contains(flag.Args(), workload.name) {
 			workload.run(workload.name)
 		}
 	}
