@@ -27,7 +27,7 @@ CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
 
-MODULES := base record protocol store io net raft metadata groups schema replication fusefs \
+MODULES := base record protocol store tier io net raft metadata groups schema replication fusefs \
 	daemon gateway
 include $(MODULES:%=%/module.mk) mk/folders.mk
 
