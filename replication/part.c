@@ -485,6 +485,8 @@ void part_fini(struct be_partition *p)
 	p->replica = NULL;
 	part_far_free(p);
 	part_once_forget(p);
+	free(p->tier);
+	p->tier = NULL;
 }
 
 void part_leave_log(struct be_partition *p)

@@ -34,6 +34,8 @@ struct plog;
 struct plog_config;
 struct segment;
 struct store;
+struct tier_extent;
+struct tier_reader;
 
 /* An error message for the `errors` file, filled in by the code that rejects a request. */
 struct be_why {
@@ -119,6 +121,7 @@ struct be_partition {
 	char *open_why;		      /* owned; the message for open_err, or NULL */
 	struct part_replica *replica; /* owned; NULL if no other broker has a replica */
 	struct part_far *far;	      /* owned; remote read state, or NULL if reads are local */
+	struct tier_reader *tier;     /* owned; NULL unless the bucket has records */
 	int64_t first_offset;	      /* of the records appended in this run */
 	struct sequences *sequences;  /* owned; NULL until the first numbered append as leader */
 
@@ -279,8 +282,16 @@ bool parts_wait(const struct parts *all);
 /* Applies the current metadata of a replicated partition. Can fail with -ENOMEM. */
 MUST_CHECK int part_on_set(struct be_partition *p, uint64_t incarnation,
 			   const struct replica_set *s);
-/* The same for a partition that only other brokers host. Returns false if it is in use, and so
- * needs part_on_set(). */
+/*
+ * Sets the records that the bucket has, after each change and before any local record is evicted.
+ * From then on the view starts at the extent's start, and records below the local log start are
+ * read from the bucket. NULL: there are none. The extent is copied. Can fail with -ENOMEM.
+ */
+MUST_CHECK int part_on_remote(struct be_partition *p, const struct tier_extent *extent);
+/* The extent of the last part_on_remote(), or NULL. */
+const struct tier_extent *part_remote(const struct be_partition *p);
+/* Like part_on_set(), for a partition that only other brokers host. Returns false if it is in use,
+ * and so needs part_on_set(). */
 bool part_on_dormant(struct be_partition *p, uint32_t leader, int32_t epoch);
 /* For a broker that is rejoining: makes the local replica readable, if it has one, without a leader
  * or an ISR. Harmless if repeated. -ENOMEM. */
