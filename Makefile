@@ -27,15 +27,15 @@ CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
 
-MODULES := base record protocol store tier io net raft metadata groups schema replication fusefs \
-	daemon gateway
+MODULES := base record protocol store tier io bucket net raft metadata groups schema replication \
+	fusefs daemon gateway
 include $(MODULES:%=%/module.mk) mk/folders.mk
 
 # A failed recipe leaves no half-written target.
 .DELETE_ON_ERROR:
 
 .PHONY: all
-all: $(B)/topicfs-http $(B)/topicfs-kafka
+all: $(B)/topicfs-http $(B)/topicfs-kafka $(B)/topicfs-bucket
 all: $(B)/topicfs ## build the binaries; SAN=address,undefined or SAN=thread uses build-*/
 
 $(B)/%.o: %.c $(B)/flags
@@ -53,6 +53,8 @@ $(B)/topicfs-http: $(B)/gateway/http/main.o $(call archives,gateway/http)
 	$(call link,gateway/http)
 $(B)/topicfs-kafka: $(B)/gateway/kafka/main.o $(call archives,gateway/kafka)
 	$(call link,gateway/kafka)
+$(B)/topicfs-bucket: $(B)/bucket/server/main.o $(call archives,bucket/server)
+	$(call link,bucket/server)
 $(B)/gateway/http/asset.o: $(http_ASSETS:%=gateway/http/%)
 
 # Changing the flags (CI=true, another compiler) rebuilds everything.

@@ -5,6 +5,7 @@
  * little while requests keep coming (one thread that spins a little beats many that
  * sleep), and sleeps in poll on the mount, the disk's finished requests, and signals.
  */
+#include "bucket/client/client.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/covered.h"
 #include "daemon/listener.h"
@@ -519,7 +520,8 @@ static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 		{ .fd = io_disk_event_fd(s->disk), .events = POLLIN },
 		{ .fd = s->signal_fd, .events = POLLIN },
 		{ .fd = s->listener ? listener_fd(s->listener) : -1, .events = POLLIN },
-		{ .fd = s->cluster ? cluster_fd(s->cluster) : -1, .events = POLLIN }
+		{ .fd = s->cluster ? cluster_fd(s->cluster) : -1, .events = POLLIN },
+		{ .fd = bucket_fd(s->broker.host.bucket), .events = POLLIN }
 	};
 	int64_t left = deadline - host_mono_us() / 1000;
 	struct signalfd_siginfo info;

@@ -1,7 +1,7 @@
 # The command line and the broker's settings.
 FOLDERS += daemon/config
 daemon/config_SRC := cluster_list.c config.c environment.c options.c options_broker.c
-daemon/config_USES := metadata net/address.h
+daemon/config_USES := metadata net/address.h bucket/core/settings.h
 
 # The metadata log on disk, and the code that drives Raft.
 FOLDERS += daemon/metalog
@@ -11,7 +11,7 @@ daemon/metalog_USES := store raft metadata
 # The broker's interface for the next four modules: shared services, topic table and callbacks.
 FOLDERS += daemon/host
 daemon/host_SRC := host.c host_elect.c host_topics.c tenure.c
-daemon/host_USES := protocol/place.h replication fusefs daemon/config daemon/metalog
+daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/config daemon/metalog
 
 # The group coordinator: offsets, members and dead letters.
 FOLDERS += daemon/coordinator
@@ -69,10 +69,10 @@ FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_text.c \
 	broker_topics.c control.c control_create.c control_elect.c control_jobs.c counters.c \
 	metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c schemas_register.c \
-	values.c
+	values.c broker_bucket.c
 daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
-	daemon/cluster daemon/kafka
+	bucket/client daemon/cluster daemon/kafka
 
 # verify, dump and rescue: tools for a stopped data directory.
 FOLDERS += daemon/offline
@@ -82,12 +82,12 @@ daemon/offline_USES := record store io metadata daemon/config daemon/metalog
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += daemon/commands
 daemon/commands_SRC := bench.c cert.c file.c gateway.c reload.c top.c
-daemon/commands_USES := net daemon/config gateway/client
+daemon/commands_USES := io/beside.h net daemon/config gateway/client
 
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mount.c notify.c round.c supervisor.c
-daemon_USES := protocol io net fusefs daemon gateway/client
+daemon_USES := protocol io bucket/client net fusefs daemon gateway/client
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
 	test_metalog.c test_mounts.c test_options.c test_originals.c test_producer.c \
 	test_quorum.c test_quorum_snapshot.c test_transactions.c test_verify.c test_wire.c

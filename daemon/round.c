@@ -1,4 +1,5 @@
 #include "daemon/round.h"
+#include "bucket/client/client.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/transactions/transactions.h"
@@ -47,6 +48,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	}
 	if (*ret_cnt || socket_cnt)
 		b->request_us = b->host.mono_us;
+	*ret_cnt += bucket_step(b->host.bucket);
 	*ret_cnt += parts_step(b->host.parts);
 	*ret_cnt += fs_step(r->fs);
 	if (*ret_cnt || socket_cnt || r->has_finished(r->ctx) || store_has_event(b->host.store)) {

@@ -24,7 +24,7 @@ link = $(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^
 	-Wl,--end-group $(foreach f,$(needs),$($(f)_LIBS))
 
 product_SRC := $(foreach f,$(FOLDERS),$(call sources,$(f))) daemon/main.c gateway/http/main.c \
-	gateway/kafka/main.c
+	gateway/kafka/main.c bucket/server/main.c
 
 # For tests/tidy/tidy: one line per folder, with "pure" or "-", and what the folder may include.
 .PHONY: list-folders

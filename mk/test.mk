@@ -226,4 +226,4 @@ build-sim: $(call bin,$(sim_TESTS))
 build-fault: $(call bin,$(fault_TESTS))
 build-fuzz: $(call bin,$(fuzz_TESTS))
 .PHONY: build-mount
-build-mount: $(B)/topicfs $(B)/topicfs-http $(B)/topicfs-kafka $(call bin,$(mount_SRC))
+build-mount: all $(call bin,$(mount_SRC))

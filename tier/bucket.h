@@ -6,6 +6,9 @@
  * used for two different objects, so every request can be retried. The implementation retries
  * transient failures for a bounded time. Safety must not depend on listings or on the order of
  * requests. In particular, a PUT that has failed may still create its object at any later time.
+ *
+ * A key is printable UTF-8. Each component between slashes has 1 to 255 bytes, and is neither "."
+ * nor ".." (bucket_key_is_valid()).
  */
 #ifndef TOPICFS_TIER_BUCKET_H
 #define TOPICFS_TIER_BUCKET_H
@@ -35,6 +38,8 @@ struct bucket_req {
 	const char *after; /* LIST: only keys above this one; borrowed; may be NULL */
 	/* A reader waits for the result, so the request does not queue behind background work. */
 	bool is_urgent;
+	/* The request checks the settings, so it is retried only briefly. */
+	bool is_probe;
 	/* PUT: the object, which is left unchanged. GET: receives the bytes. LIST: receives each
 	 * key with a terminating NUL. The submitter frees it. */
 	struct buf data;

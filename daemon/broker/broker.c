@@ -632,6 +632,8 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	if (!r && !b->schemas)
 		r = -ENOMEM;
 	if (!r)
+		r = broker_bucket_open(b, sentence);
+	if (!r)
 		r = parts_new(store, disk, &events, &b->host.parts);
 	if (!r) {
 		if (cluster)
@@ -676,4 +678,5 @@ void broker_fini(struct broker *b)
 	host_topics_fini(&b->host);
 	parts_free(b->host.parts);
 	metalog_free(b->host.meta);
+	broker_bucket_close(b);
 }

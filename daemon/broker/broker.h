@@ -61,6 +61,8 @@ struct broker {
 	struct kafka_front front;
 	struct streams streams;	 /* the connections to the socket */
 	const char *socket_path; /* borrowed; NULL if there is no socket */
+	/* The check of the object store at startup. It is in flight while `done` is set. */
+	struct bucket_req bucket_check;
 	/* The tables that broker_backend() lends to the mount. */
 	struct {
 		struct topic_backend topics;
@@ -113,6 +115,11 @@ bool broker_can_propose(const struct broker *b, enum metadata_kind kind);
 /* Like broker_propose(), but only checks the command. */
 MUST_CHECK int broker_check(struct broker *b, struct metadata_cmd *cmd,
 			    char ret_message[SENTENCE_MAX]);
+
+/* broker_bucket.c */
+/* Sets host.bucket if an object store is configured. */
+MUST_CHECK int broker_bucket_open(struct broker *b, char *sentence);
+void broker_bucket_close(struct broker *b);
 
 /* broker_settings.c */
 /* Applies the dynamic settings in the metadata. The caller refreshes the topics. */

@@ -4,29 +4,19 @@
  * would double that.
  */
 #include "daemon/config/commands.h"
+#include "io/beside.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-/* Directories to search, relative to this binary: the build tree, then the package locations. */
-static const char *const places[] = { ".", "../libexec/topicfs", "../lib/topicfs" };
-
 int cmd_beside(char **argv)
 {
-	char self[PATH_MAX - 64], path[PATH_MAX];
-	ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
+	char path[PATH_MAX];
 
-	self[MAX(len, 0)] = 0;
-	*(strrchr(self, '/') ? strrchr(self, '/') : self) = 0;
-	for (size_t i = 0; i < ARRAY_CNT(places); i++) {
-		snprintf(path, sizeof(path), "%s/%s/topicfs-%s", self, places[i], argv[0]);
-		execv(path, argv);
-		if (errno != ENOENT)
-			break;
-	}
+	beside_find(argv[0], path);
+	execv(path, argv);
 	fprintf(stderr, "topicfs %s: %s: %s\n", argv[0], path, strerror(errno));
 	return 1;
 }

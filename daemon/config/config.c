@@ -231,6 +231,15 @@ int config_refuse(struct config *c, const char *list, size_t len, char ret_sente
 	return 0;
 }
 
+static const char *nearest_bucket_setting(const struct setting_line *l)
+{
+	struct setting names[BUCKET_SETTING_CNT];
+
+	for (unsigned i = 0; i < BUCKET_SETTING_CNT; i++)
+		names[i] = (struct setting){ .name = bucket_setting_table[i].name };
+	return setting_nearest(names, BUCKET_SETTING_CNT, l->name, l->name_len);
+}
+
 static int refuse_unknown(const struct setting_line *l, char ret_sentence[SENTENCE_MAX])
 {
 	static const struct setting refuse_setting = { .name = REFUSE_NAME };
@@ -243,6 +252,8 @@ static int refuse_unknown(const struct setting_line *l, char ret_sentence[SENTEN
 	nearest = setting_nearest(settings, ARRAY_CNT(settings), l->name, l->name_len);
 	if (!nearest)
 		nearest = setting_nearest(&refuse_setting, 1, l->name, l->name_len);
+	if (!nearest)
+		nearest = nearest_bucket_setting(l);
 	return sentence_refuse(ret_sentence, "unknown setting \"%.*s\"%s%s%s",
 			       (int)MIN(l->name_len, (size_t)64), l->name,
 			       nearest ? " (did you mean \"" : "", nearest ? nearest : "",
@@ -255,9 +266,12 @@ static int set_line(struct config *c, const struct setting_line *l, char ret_sen
 	const struct setting *s = &settings[idx < 0 ? 0 : idx];
 	const struct setting_refusal *refusal = setting_find_refusal(
 		refusals, ARRAY_CNT(refusals), l->name, l->name_len, l->value, l->value_len);
+	const struct bucket_setting *text = bucket_setting_find(l->name, l->name_len);
 	int64_t value;
 	int err;
 
+	if (text)
+		return bucket_setting_set(text, &c->bucket, l->value, l->value_len, ret_sentence);
 	if (equals(REFUSE_NAME, l->name, l->name_len)) {
 		unsigned before = c->io_refuse;
 
@@ -423,6 +437,12 @@ void config_topic_defaults(const struct config *c, struct topic_config *ret)
 	*ret = t;
 }
 
+void config_bucket(const struct config *c, struct bucket_settings *ret)
+{
+	*ret = c->bucket;
+	ret->timeout_ms = c->request_timeout_ms;
+}
+
 uint32_t config_factor(const struct config *c)
 {
 	/* Earlier releases accepted only 1, and their clusters still made three replicas. */
@@ -463,6 +483,11 @@ void config_help(struct buf *out)
 			buf_printf(out, "  %s=%" PRId64 "  [", s->name, s->def);
 		setting_print_bounds(s, out);
 		buf_printf(out, "]\n        %s\n", s->help);
+	}
+	for (unsigned i = 0; i < BUCKET_SETTING_CNT; i++) {
+		const struct bucket_setting *s = &bucket_setting_table[i];
+
+		buf_printf(out, "  %s=  [%s]\n        %s\n", s->name, s->values, s->help);
 	}
 	buf_put_str(out, "  " REFUSE_NAME "=  [a list of io_uring, o_direct, splice, supervisor]\n "
 			 "       disable these features; " CONFIG_REFUSE_ENV

@@ -8,6 +8,7 @@
 #ifndef TOPICFS_DAEMON_CONFIG_H
 #define TOPICFS_DAEMON_CONFIG_H
 
+#include "bucket/core/settings.h"
 #include "metadata/broker_overrides.h"
 
 /* Bits of config.io_refuse: what is treated as if the kernel refused it. */
@@ -51,7 +52,8 @@ struct config {
 	int64_t producer_expiration_ms;
 	int64_t transaction_timeout_ms, transaction_bytes;
 	int64_t transactional_id_expiration_ms;
-	unsigned io_refuse; /* of enum config_refuse */
+	struct bucket_settings bucket; /* see config_bucket() */
+	unsigned io_refuse;	       /* of enum config_refuse */
 	/* Bit i: setting i of the table was given by hand. Which of log.retention.ms, .minutes and
 	 * .hours counts depends on it. */
 	uint64_t set;
@@ -81,6 +83,8 @@ void config_override(struct config *c, const struct broker_overrides *o);
 /* What topics get where nothing is set: as Kafka derives it (milliseconds before minutes before
  * hours; -1 for retention means without end). Nothing is owned. */
 void config_topic_defaults(const struct config *c, struct topic_config *ret);
+/* Returns the settings for bucket_open(). The URL is empty if there is no object store. */
+void config_bucket(const struct config *c, struct bucket_settings *ret);
 /* default.replication.factor, or 0 if the number of brokers decides. */
 uint32_t config_factor(const struct config *c);
 

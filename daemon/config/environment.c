@@ -124,7 +124,7 @@ static bool is_setting(const char *suffix)
 
 	config_init(&c);
 	setting_of(suffix, setting, sizeof(setting));
-	return config_find(&c, setting, &value);
+	return config_find(&c, setting, &value) || bucket_setting_find(setting, strlen(setting));
 }
 
 /* The supervisor passes these to the next broker process. */

@@ -245,9 +245,13 @@ static bool read_sources(struct parse *p, const struct broker_sources *sources)
 		return false;
 	}
 	for (unsigned i = 0; i < sources->set_cnt; i++) {
-		if (!config_set(c, sources->sets[i], strlen(sources->sets[i]), sentence))
+		const char *text = sources->sets[i];
+
+		if (!config_set(c, text, strlen(text), sentence))
 			continue;
-		parse_fail(p, "--set %s: %s", sources->sets[i], sentence);
+		/* A URL may contain a password. */
+		parse_fail(p, "--set %.*s: %s", (int)strcspn(text, strstr(text, "://") ? "=" : ""),
+			   text, sentence);
 		return false;
 	}
 	if (p->refuse_env && config_refuse(c, p->refuse_env, strlen(p->refuse_env), sentence)) {

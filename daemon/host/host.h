@@ -13,6 +13,7 @@
 #include "fusefs/fs.h"
 #include "protocol/place.h"
 #include "replication/part_impl.h"
+#include "tier/bucket.h"
 
 struct cluster;
 struct coordinator;
@@ -89,6 +90,8 @@ struct host {
 	struct topic_config topic_defaults; /* from the options and the dynamic settings */
 	struct disk *disk;
 	struct store *store;
+	/* NULL if remote.storage.url is unset. A module cancels its requests when it is freed. */
+	struct bucket *bucket;
 	struct parts *parts;
 	struct metalog *meta;
 	struct fs *fs; /* NULL before the mount exists, and after it has ended */

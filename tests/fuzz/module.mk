@@ -11,4 +11,4 @@ fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/h
 	fusefs/write/schema_text.c net/frame.c daemon/producers/producer.c \
 	daemon/coordinator/hold_message.c \
 	daemon/transactions/transactions_sequence.c daemon/transactions/transactions_stage_record.c
-fuzz_USES := gateway/kafka metadata schema groups store
+fuzz_USES := bucket/core gateway/kafka metadata schema groups store

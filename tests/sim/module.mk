@@ -12,12 +12,14 @@ simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_
 
 # The simulated disk.
 testlib_SRC += $(addprefix tests/sim/lib/, simdisk.c simdisk_crash.c simdisk_file.c)
+# The model object store.
+testlib_SRC += tests/sim/tier/simbucket.c
 # Replaces io/ and the kernel under a whole broker.
 simworld_SRC := $(addprefix tests/sim/lib/, simmount.c simworld.c simworld_check.c \
 	simworld_group.c simworld_kept.c simmemory.c)
 # Several brokers and the network between them.
 simcluster_SRC := $(addprefix tests/sim/lib/, simnet.c simnet_end.c simmount_co.c \
-	simmount_fleet.c)
+	simmount_fleet.c) tests/sim/tier/simbucket_fleet.c
 simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c simcluster_play.c \
 	simcluster_program.c simcluster_producer.c simcluster_version.c simconsumers.c \
 	simconsumers_program.c simworkers.c simworkers_program.c simscript.c simshippers.c)

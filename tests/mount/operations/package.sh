@@ -22,6 +22,7 @@ cat >wanted <<'END'
 -rw-r--r-- root/root ./lib/systemd/system/topicfs.service
 -rw-r--r-- root/root ./lib/systemd/system/topicfs@.service
 -rwxr-xr-x root/root ./usr/bin/topicfs
+-rwxr-xr-x root/root ./usr/libexec/topicfs/topicfs-bucket
 -rwxr-xr-x root/root ./usr/libexec/topicfs/topicfs-http
 -rwxr-xr-x root/root ./usr/libexec/topicfs/topicfs-kafka
 -rw-r--r-- root/root ./usr/share/bash-completion/completions/topicfs

@@ -25,6 +25,11 @@ int64_t simmount_now_ms(const struct simmount *m)
 	return (EPOCH_US + m->now_us) / 1000;
 }
 
+struct simmount *simmount_running(void)
+{
+	return mount_now;
+}
+
 struct simmount *simmount_switch(struct simmount *m)
 {
 	struct simmount *old = mount_now;

@@ -20,6 +20,7 @@
 #define SIMMOUNT_SESSION_FD 100001
 #define SIMMOUNT_DISK_FD 100002
 #define SIMMOUNT_NET_FD 100003
+#define SIMMOUNT_BUCKET_FD 100004
 
 struct simmount {
 	struct disk *disk;   /* borrowed; what the broker is given as its data directory */
@@ -51,6 +52,8 @@ struct simmount {
 
 /* Whose broker runs from now on. Returns whose did; NULL: none. */
 struct simmount *simmount_switch(struct simmount *m);
+/* Returns the mount of the broker that is executing. */
+struct simmount *simmount_running(void);
 /* Whether the one that runs is on its way out, since its disk has stopped. */
 bool simmount_is_gone(void);
 /* Runs the broker until it ends. The exit status. m is in use until then. */

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <stdio.h>
 
 /* The longest latency of a slow disk. The kernel would time out a slower request. */
 #define SLOWEST_US 3000000
@@ -73,6 +74,8 @@ static bool is_readable(struct fleet_broker *b, int fd)
 		return finished(b);
 	case SIMMOUNT_NET_FD:
 		return simnet_is_readable(b->fleet->net, b->idx);
+	case SIMMOUNT_BUCKET_FD:
+		return simbucket_due_us(b->bucket) <= b->fleet->now_us;
 	default:
 		return b->m.ends;
 	}
@@ -134,6 +137,8 @@ static int64_t due_us(struct fleet_broker *b)
 
 		if (fd == SIMMOUNT_DISK_FD && simdisk_has_pending(b->sim))
 			due = MIN(due, finished(b) ? b->m.now_us : b->disk_us);
+		else if (fd == SIMMOUNT_BUCKET_FD)
+			due = MIN(due, simbucket_due_us(b->bucket));
 		else if (fd >= 0 && fd != SIMMOUNT_DISK_FD && is_readable(b, fd))
 			due = b->m.now_us;
 	}
@@ -247,6 +252,8 @@ void fleet_kill(struct fleet_broker *b, bool power)
 		if (!simdisk_is_stopped(b->sim))
 			simdisk_stop_after(b->sim, 0);
 		b->is_dead = b->m.hangs = true;
+		if (b->bucket)
+			simbucket_cut(b->bucket);
 		while (b->is_up)
 			enter(b);
 	}
@@ -287,11 +294,13 @@ void fleet_init(struct fleet *f, uint64_t seed, unsigned cnt)
 	*f = (struct fleet){ .rnd = seed, .cnt = cnt };
 	f->net = simnet_new(fleet_rnd(f, UINT64_MAX), &f->now_us);
 	simnet_use(f->net);
+	f->store = simbucket_new(seed, &f->now_us);
 	for (unsigned i = 0; i < cnt; i++) {
 		struct fleet_broker *b = &f->v[i];
 
 		b->fleet = f;
 		b->idx = i;
+		b->store = f->store;
 		b->sim = simdisk_new(fleet_rnd(f, UINT64_MAX));
 		simdisk_set_cold(b->sim, 4);
 		b->co = co_new();
@@ -307,6 +316,15 @@ void fleet_init(struct fleet *f, uint64_t seed, unsigned cnt)
 	}
 }
 
+void fleet_use_store(struct fleet *f)
+{
+	for (unsigned i = 0; i < f->cnt; i++) {
+		struct bucket_settings *s = &f->v[i].options.config.bucket;
+
+		snprintf(s->url, sizeof(s->url), "s3://simulated");
+	}
+}
+
 void fleet_fini(struct fleet *f)
 {
 	for (unsigned i = 0; i < f->cnt; i++) {
@@ -315,4 +333,5 @@ void fleet_fini(struct fleet *f)
 		co_free(f->v[i].co);
 	}
 	simnet_free(f->net);
+	simbucket_free(f->store);
 }

@@ -22,6 +22,7 @@
 #include "tests/sim/lib/simmount.h"
 #include "tests/sim/lib/simmount_co.h"
 #include "tests/sim/lib/simnet.h"
+#include "tests/sim/tier/simbucket.h"
 
 #define FLEET_MAX 6
 
@@ -32,7 +33,9 @@ struct fleet_broker {
 	struct simmount m;
 	struct broker_options options;
 	struct fleet *fleet;
-	struct simdisk *sim; /* owned */
+	struct simdisk *sim;	 /* owned */
+	struct simbucket *store; /* the fleet's, unless a test lends it another one */
+	struct bucket *bucket;	 /* its host.bucket, or NULL */
 	struct co *co;
 	unsigned idx;
 	bool is_up;	   /* cmd_broker() is running */
@@ -59,8 +62,9 @@ struct fleet_broker {
 
 struct fleet {
 	uint64_t rnd;
-	int64_t now_us;	    /* virtual time since the start */
-	struct simnet *net; /* owned */
+	int64_t now_us;		 /* virtual time since the start */
+	struct simnet *net;	 /* owned */
+	struct simbucket *store; /* owned; see fleet_use_store() */
 	struct fleet_broker v[FLEET_MAX];
 	struct fleet_broker *running; /* NULL if no broker is executing */
 	unsigned cnt;
@@ -71,6 +75,9 @@ void fleet_init(struct fleet *f, uint64_t seed, unsigned cnt);
 void fleet_fini(struct fleet *f);
 /* Returns a pseudorandom number below n, derived from the seed. */
 uint64_t fleet_rnd(struct fleet *f, uint64_t n);
+
+/* Sets remote.storage.url for every broker that starts from now on. */
+void fleet_use_store(struct fleet *f);
 
 /* Starts a broker on the slot's disk. Set next, answered, ctx and options first. */
 void fleet_start(struct fleet_broker *b);
