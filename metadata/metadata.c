@@ -36,6 +36,7 @@ void metadata_free_topic(struct metadata_topic *t)
 		return;
 	topic_config_fini(&t->own);
 	free(t->partitions);
+	free(t->remote);
 	free(t);
 }
 
@@ -72,6 +73,7 @@ void metadata_free(struct metadata *md)
 	catalog_fini(&md->topics);
 	catalog_fini(&md->groups);
 	metadata_free_subjects(md);
+	free(md->tiering.deleted);
 	free(md->brokers);
 	free(md->forwarders);
 	free(md);
@@ -338,10 +340,12 @@ static void move_topic(struct metadata *md, const struct metadata_cmd *cmd,
 	}
 	if (md->is_cluster && cmd->kind != METADATA_PERMS && cmd->kind != METADATA_DELETE)
 		metadata_place(md, t, ret->old_partition_cnt, cmd);
+	metadata_tier_on_config(md, t, ret->old_partition_cnt);
 	ret->partition_cnt = t->partition_cnt;
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
 	if (cmd->kind != METADATA_DELETE)
 		return;
+	metadata_tier_on_delete(md, t);
 	catalog_remove(&md->topics, &t->entry);
 	metadata_free_topic(t);
 }
@@ -379,6 +383,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		metadata_move_overrides(md, cmd);
 	else if (cmd->kind == METADATA_BALANCE)
 		metadata_move_balance(md, cmd, ret);
+	else if (cmd->kind == METADATA_TIER)
+		metadata_move_tier(md, cmd, ret);
 	else if (metadata_kind_is_subject(cmd->kind))
 		metadata_move_subject(md, cmd);
 	else if (cmd->kind >= METADATA_JOIN)

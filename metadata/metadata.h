@@ -73,7 +73,9 @@ struct metadata_topic {
 	int64_t created_ms, config_ms, perms_ms; /* the latter two: created_ms until changed */
 	struct topic_config own;		 /* what was set; see topic_config_merge() */
 	struct metadata_partition *partitions;	 /* partition_cnt; NULL: this is no cluster */
-	struct catalog_entry entry;		 /* metadata.c's */
+	/* One for each partition. NULL until tiered storage is first enabled for the topic. */
+	struct metadata_remote *remote;
+	struct catalog_entry entry; /* metadata.c's */
 };
 
 struct metadata_group {
@@ -167,7 +169,8 @@ struct metadata_result {
 	char group[GROUP_NAME_MAX + 1]; /* likewise */
 	uint32_t partition_cnt;		/* now; of a deleted topic: when it was deleted */
 	uint32_t old_partition_cnt;	/* before; 0 for a new topic */
-	uint32_t partition;		/* LEAD ELECT: the only one that has changed */
+	uint32_t partition;		/* LEAD ELECT TIER: the only one that has changed */
+	enum tier_action tier_action;	/* TIER */
 	/* Partitions of any topic may have changed: their versions say which. Where it is false,
 	 * only those of the topic above may. */
 	bool placements;

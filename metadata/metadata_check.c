@@ -167,6 +167,8 @@ static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 				(long long)c->num);
 		return -EPERM;
 	}
+	if (metadata_check_tier_settings(metadata_topic(md, cmd->topic_id), cmd, ret_sentence))
+		return -EINVAL;
 	return cmd->assign_cnt ? metadata_check_assignments(md, cmd, ret_sentence) : 0;
 }
 
@@ -318,6 +320,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 		return metadata_check_subject(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_OVERRIDES)
 		return metadata_check_overrides(md, cmd, ret_sentence);
+	if (cmd->kind == METADATA_TIER)
+		return metadata_check_tier(md, cmd, ret_sentence);
 	if (!md->is_cluster && cmd->kind >= METADATA_DOWN && cmd->kind != METADATA_MEMBERS)
 		return sentence_refuse(ret_sentence, "this broker is not part of a cluster");
 	switch (cmd->kind) {

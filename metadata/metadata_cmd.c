@@ -433,6 +433,9 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 	case METADATA_BALANCE:
 		put_balance(out, cmd);
 		break;
+	case METADATA_TIER:
+		tier_change_encode(cmd, out);
+		break;
 	}
 }
 
@@ -651,6 +654,8 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_overrides(c, cmd);
 	case METADATA_BALANCE:
 		return get_balance(c, cmd);
+	case METADATA_TIER:
+		return tier_change_decode(c, cmd);
 	}
 	return -EPROTONOSUPPORT;
 }
@@ -729,6 +734,7 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_REGISTRY_CONFIG] = "registry-config",
 		[METADATA_SPREAD] = "spread",
 		[METADATA_BALANCE] = "balance",
+		[METADATA_TIER] = "tier",
 	};
 
 	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");

@@ -47,6 +47,7 @@
  *   SPREAD    as LEAD, with the leader of all partitions, and the sum of their epochs in place
  *             of the version
  *   BALANCE   u8 action, u64 run, u32 moves left, then a count and assignments as in ASSIGN
+ *   TIER      16 topic id or zeros, then as metadata_tier.h describes
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -67,6 +68,7 @@
 
 #include "metadata/broker_overrides.h"
 #include "metadata/group_config.h"
+#include "metadata/metadata_tier.h"
 #include "metadata/topic_config.h"
 #include "raft/raft.h"
 
@@ -118,7 +120,8 @@ enum metadata_kind {
 	METADATA_REGISTRY_CONFIG,    /* any settings of a subject, or the global ones */
 	METADATA_BALANCE,	     /* metadata_balance.c */
 	METADATA_SPREAD, /* each partition of __consumer_offsets gets its own coordinator */
-	METADATA_KIND_LAST = METADATA_SPREAD,
+	METADATA_TIER,	 /* tiered storage: metadata_tier.h */
+	METADATA_KIND_LAST = METADATA_TIER,
 };
 
 enum balance_action {
@@ -234,6 +237,8 @@ struct metadata_cmd {
 	enum balance_action action;
 	uint64_t run;	   /* MOVE and FINISH fail with -ESTALE unless this is the current run */
 	uint32_t left_cnt; /* MOVE: the planned moves that remain after these */
+
+	struct tier_change tier; /* TIER, with topic_id and partition */
 
 	/* OVERRIDES, for `node`, or with node 0 for all brokers. A setting in the mask is removed
 	 * unless it is set. The command may have an overrides_basis(). */

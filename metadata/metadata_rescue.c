@@ -2,6 +2,9 @@
  * Converts one broker's metadata to that of a standalone broker, after a cluster has permanently
  * lost its majority. Topics, groups and their settings are retained. Replica placement and
  * leadership are discarded, so a new cluster can grow from this broker as from any standalone one.
+ *
+ * The new cluster id starts a new incarnation in the object store. The remote records stay
+ * readable, but their objects belong to the old incarnation, so this cluster never deletes them.
  */
 #include "metadata/metadata_state.h"
 
@@ -15,6 +18,10 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 
 		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++)
 			term = MAX(term, (uint64_t)t->partitions[k].epoch);
+		for (uint32_t k = 0; t->remote && k < t->partition_cnt; k++) {
+			term = MAX(term, (uint64_t)MAX(t->remote[k].extent.last_epoch, 0));
+			t->remote[k].reserved = 0;
+		}
 		free(t->partitions);
 		t->partitions = NULL;
 	}
@@ -26,5 +33,6 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 	md->members = (struct raft_members){ 0 };
 	md->broker_cnt = 0;
 	md->turn = 0;
+	md->tiering.deleted_cnt = 0;
 	md->balance = (struct metadata_balance){ 0 };
 }

@@ -50,6 +50,9 @@
  *
  *   of version 10, which is written once the groups are spread: all of version 9
  *
+ *   of version 11, which is written once tiered storage has been used: all of version 9, then the
+ *   section that metadata_tier.c describes
+ *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -72,6 +75,7 @@
 #define SNAPSHOT_VERSION_REGISTRY 8
 #define SNAPSHOT_VERSION_BALANCE 9
 #define SNAPSHOT_VERSION_SPREAD 10
+#define SNAPSHOT_VERSION_TIERING 11
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -201,6 +205,8 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		metadata_put_registry(out, md);
 	if (version >= SNAPSHOT_VERSION_BALANCE)
 		metadata_put_balance(out, md);
+	if (version >= SNAPSHOT_VERSION_TIERING)
+		metadata_put_tiering(out, md);
 }
 
 static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
@@ -223,11 +229,15 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 		return c->err;
 	if (version >= SNAPSHOT_VERSION_REGISTRY)
 		err = metadata_get_registry(c, md);
-	return !err && version >= SNAPSHOT_VERSION_BALANCE ? metadata_get_balance(c, md) : err;
+	if (!err && version >= SNAPSHOT_VERSION_BALANCE)
+		err = metadata_get_balance(c, md);
+	return !err && version >= SNAPSHOT_VERSION_TIERING ? metadata_get_tiering(c, md) : err;
 }
 
 static uint32_t version_of(const struct metadata *md)
 {
+	if (metadata_has_tiering(md))
+		return SNAPSHOT_VERSION_TIERING;
 	if (md->is_spread)
 		return SNAPSHOT_VERSION_SPREAD;
 	if (metadata_has_balance(md))
@@ -573,7 +583,7 @@ static int get_cluster(struct cursor *c, uint32_t version, struct metadata *md)
 	if (!is_cluster)
 		return 0;
 	md->is_cluster = true;
-	md->is_spread = version >= SNAPSHOT_VERSION_SPREAD;
+	md->is_spread = version == SNAPSHOT_VERSION_SPREAD;
 	md->turn = cur_get_le32(c);
 	for (uint32_t i = 0; i < md->broker_cnt; i++) {
 		uint8_t is_live = cur_get_u8(c);
@@ -633,7 +643,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_SPREAD)
+	if (version > SNAPSHOT_VERSION_TIERING)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

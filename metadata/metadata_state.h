@@ -41,6 +41,7 @@ struct metadata {
 	struct raft_members members;
 	struct broker_overrides overrides; /* of all brokers */
 	struct metadata_balance balance;
+	struct metadata_tiering tiering;
 	bool is_cluster;
 	bool is_spread; /* metadata_is_spread() */
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some
@@ -147,6 +148,25 @@ void metadata_move_balance(struct metadata *md, const struct metadata_cmd *cmd,
 bool metadata_has_balance(const struct metadata *md);
 void metadata_put_balance(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_balance(struct cursor *c, struct metadata *md);
+
+/* ---- Tiered storage: metadata_tier.c ---- */
+
+MUST_CHECK int metadata_check_tier(const struct metadata *md, const struct metadata_cmd *cmd,
+				   char ret_sentence[SENTENCE_MAX]);
+void metadata_move_tier(struct metadata *md, const struct metadata_cmd *cmd,
+			struct metadata_result *ret);
+/* Checks the settings of a command that creates a topic (t is NULL) or configures one. */
+MUST_CHECK int metadata_check_tier_settings(const struct metadata_topic *t,
+					    const struct metadata_cmd *cmd,
+					    char ret_sentence[SENTENCE_MAX]);
+/* The topic was created or configured. It had old_cnt partitions. */
+void metadata_tier_on_config(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt);
+/* The topic is about to be deleted. */
+void metadata_tier_on_delete(struct metadata *md, const struct metadata_topic *t);
+/* Whether there is something that snapshot version 10 cannot express. */
+bool metadata_has_tiering(const struct metadata *md);
+void metadata_put_tiering(struct buf *out, const struct metadata *md);
+MUST_CHECK int metadata_get_tiering(struct cursor *c, struct metadata *md);
 
 /* ---- Clusters: metadata_replica.c ---- */
 

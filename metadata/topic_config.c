@@ -21,7 +21,6 @@ const char *const topic_compression_choices[] = { "uncompressed", "zstd", NULL }
 const char *const topic_compression_aliases[] = { "producer", "uncompressed", "gzip",
 						  "zstd",     "snappy",	      "zstd",
 						  "lz4",      "zstd",	      NULL };
-static const char *const false_choices[] = { "false", NULL };
 
 /* clang-format off */
 const struct setting topic_settings[TOPIC_SETTING_CNT] = {
@@ -157,28 +156,38 @@ const struct setting topic_settings[TOPIC_SETTING_CNT] = {
 		.max = THROTTLED_REPLICAS_MAX, FIELD(leader_throttled), .help = NO_EFFECT },
 	[TOPIC_LOCAL_RETENTION_BYTES] = {
 		.name = "local.retention.bytes", .type = SETTING_NUM, .min = -2, .max = INT64_MAX,
-		.def = -2, FIELD(local_retention_bytes), .help = NO_EFFECT },
+		.def = -2, FIELD(local_retention_bytes),
+		.help = "With tiered storage, delete uploaded segments from the brokers while a"
+			" replica is larger than this; -1 means no limit, and -2 retention.bytes" },
 	[TOPIC_LOCAL_RETENTION_MS] = {
 		.name = "local.retention.ms", .type = SETTING_NUM, .min = -2, .max = INT64_MAX,
-		.def = -2, FIELD(local_retention_ms), .help = NO_EFFECT },
+		.def = -2, FIELD(local_retention_ms),
+		.help = "With tiered storage, delete an uploaded segment from the brokers when its"
+			" newest record is older than this; -1 means no limit, and -2 retention.ms" },
 	[TOPIC_PREALLOCATE] = {
 		.name = "preallocate", .type = SETTING_CHOICE,
 		.choices = setting_booleans, FIELD(preallocate), .help = NO_EFFECT },
 	[TOPIC_REMOTE_COPY_DISABLE] = {
 		.name = "remote.log.copy.disable", .type = SETTING_CHOICE,
-		.choices = setting_booleans, FIELD(remote_copy_disable), .help = NO_EFFECT },
+		.choices = setting_booleans, FIELD(remote_copy_disable),
+		.help = "Suspend uploads; remote records stay readable" },
 	[TOPIC_REMOTE_DELETE_ON_DISABLE] = {
 		.name = "remote.log.delete.on.disable", .type = SETTING_CHOICE,
 		.choices = setting_booleans, FIELD(remote_delete_on_disable), .help = NO_EFFECT },
 	[TOPIC_REMOTE_STORAGE] = {
 		.name = "remote.storage.enable", .type = SETTING_CHOICE,
-		.choices = false_choices, FIELD(remote_storage), .help = NO_EFFECT },
+		.choices = setting_booleans, FIELD(remote_storage),
+		.help = "Upload records to the object store of the brokers' remote.storage.url" },
 	[TOPIC_SEGMENT_INDEX_BYTES] = {
 		.name = "segment.index.bytes", .type = SETTING_NUM, .min = 4, .max = INT32_MAX,
 		.def = 10 * MIB, FIELD(segment_index_bytes), .help = NO_EFFECT },
 	[TOPIC_SEGMENT_JITTER_MS] = {
 		.name = "segment.jitter.ms", .type = SETTING_NUM, .min = 0, .max = INT64_MAX,
 		.def = 0, FIELD(segment_jitter_ms), .help = NO_EFFECT },
+	[TOPIC_UPLOAD_INTERVAL_MS] = {
+		.name = "remote.upload.interval.ms", .type = SETTING_NUM, .min = 1,
+		.max = INT64_MAX, .def = DAY_MS / 24, FIELD(upload_interval_ms),
+		.help = "With tiered storage, upload new records at least this often" },
 };
 
 static const char *const broker_names[TOPIC_SETTING_CNT] = {
@@ -212,7 +221,6 @@ static const struct setting_refusal refusals[] = {
 	{ "message.timestamp.difference.max.ms", NULL,
 	  "deprecated in Kafka; use message.timestamp.before.max.ms and"
 	  " message.timestamp.after.max.ms" },
-	{ "remote.storage.enable", "true", "tiered storage is not supported" },
 };
 /* clang-format on */
 
@@ -381,13 +389,19 @@ bool topic_change_is_extended(const struct topic_change *change)
 {
 	enum topic_setting s = change->setting;
 
-	if (topic_setting_is_stored_only(s))
+	if (topic_setting_is_optional(s))
 		return true;
 	if (change->reset || topic_settings[s].type == SETTING_TEXT)
 		return false;
 	if (s == TOPIC_FILE_DELETE_DELAY_MS || s == TOPIC_UNCLEAN_LEADER_ELECTION)
 		return change->num || change->text_len;
 	return change->text_len || (s == TOPIC_CLEANUP_POLICY && change->num == CLEANUP_NONE);
+}
+
+bool topic_change_needs_tiering(const struct topic_change *change)
+{
+	return change->setting == TOPIC_UPLOAD_INTERVAL_MS ||
+	       (change->setting == TOPIC_REMOTE_STORAGE && !change->reset && change->num);
 }
 
 /* The value of a TEXT, or the spelling of any other setting. */
@@ -462,6 +476,14 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
 	*ret = c;
 }
 
+static bool is_in_effect(const struct topic_config *c, enum topic_setting s)
+{
+	if (s == TOPIC_LOCAL_RETENTION_BYTES || s == TOPIC_LOCAL_RETENTION_MS ||
+	    s == TOPIC_UPLOAD_INTERVAL_MS)
+		return c->remote_storage;
+	return !topic_setting_is_optional(s);
+}
+
 void topic_config_print(const struct topic_config *effective, struct buf *out)
 {
 	for (unsigned round = 0; round < 2; round++) {
@@ -470,7 +492,7 @@ void topic_config_print(const struct topic_config *effective, struct buf *out)
 			bool is_text = s->type == SETTING_TEXT;
 
 			if ((effective->set >> i & 1) == round ||
-			    (round && topic_setting_is_stored_only(i)))
+			    (round && !is_in_effect(effective, i)))
 				continue;
 			setting_print(s, is_text ? 0 : setting_get_num(s, effective),
 				      is_text ? topic_config_text(effective, i) : NULL, out);

@@ -46,7 +46,7 @@ enum topic_setting {
 	TOPIC_ZSTD_LEVEL,
 	TOPIC_UNCLEAN_LEADER_ELECTION,
 	TOPIC_SCHEMA,
-	/* The remaining settings are only stored and reported. */
+	/* The remaining settings are optional: they concern tiered storage, or have no effect. */
 	TOPIC_GZIP_LEVEL,
 	TOPIC_LZ4_LEVEL,
 	TOPIC_FLUSH_MESSAGES,
@@ -61,16 +61,22 @@ enum topic_setting {
 	TOPIC_REMOTE_STORAGE,
 	TOPIC_SEGMENT_INDEX_BYTES,
 	TOPIC_SEGMENT_JITTER_MS,
+	TOPIC_UPLOAD_INTERVAL_MS,
 	TOPIC_SETTING_CNT
 };
 
-static inline bool topic_setting_is_stored_only(enum topic_setting s)
+static inline bool topic_setting_is_optional(enum topic_setting s)
 {
 	return s > TOPIC_SCHEMA;
 }
 
 enum topic_acks { ACKS_0, ACKS_1, ACKS_ALL };
 enum topic_cleanup { CLEANUP_DELETE, CLEANUP_COMPACT, CLEANUP_BOTH, CLEANUP_NONE };
+static inline bool topic_cleanup_compacts(int64_t policy)
+{
+	return policy == CLEANUP_COMPACT || policy == CLEANUP_BOTH;
+}
+
 enum topic_compression { COMPRESSION_NONE, COMPRESSION_ZSTD };
 enum topic_timestamp_type { TIMESTAMP_CREATE, TIMESTAMP_LOG_APPEND };
 
@@ -105,9 +111,14 @@ struct topic_config {
 	char *follower_throttled, *leader_throttled; /* "*" or "0:1,0:2"; NULL: none */
 	int64_t local_retention_bytes, local_retention_ms, preallocate;
 	int64_t remote_copy_disable, remote_delete_on_disable, remote_storage;
-	int64_t segment_index_bytes, segment_jitter_ms;
+	int64_t segment_index_bytes, segment_jitter_ms, upload_interval_ms;
 	char *spellings[TOPIC_SETTING_CNT]; /* NULL: none */
 };
+
+static inline bool topic_config_uploads(const struct topic_config *c)
+{
+	return c->remote_storage && !c->remote_copy_disable;
+}
 
 static_assert(TOPIC_SETTING_CNT <= 64, "struct topic_config.set needs one bit per setting");
 
@@ -130,6 +141,8 @@ struct topic_change {
 
 /* Whether a broker before wire version 5 would reject or misread the change. */
 bool topic_change_is_extended(const struct topic_change *change);
+/* Whether the change enables or configures tiered storage, which requires wire version 7. */
+bool topic_change_needs_tiering(const struct topic_change *change);
 /* Gets the change that would set an own setting to its current value. It borrows the text. */
 void topic_config_get(const struct topic_config *own, enum topic_setting s,
 		      struct topic_change *ret);
@@ -169,7 +182,7 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
 /*
  * Appends the text of `config`: every setting in force, those that are set first, as lines that
  * topic_config_parse() takes back. (Writing a default back makes it the topic's own.) effective:
- * from topic_config_merge(). Settings that are only stored are left out unless they are set.
+ * from topic_config_merge(). Optional settings are left out unless they are set or in effect.
  */
 void topic_config_print(const struct topic_config *effective, struct buf *out);
 /* The value of a TEXT; NULL: it has none. */

@@ -43,13 +43,68 @@ static void drop_idle_resets(struct broker *b, struct metadata_cmd *cmd)
 
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
 		const struct topic_change *c = &cmd->changes[i];
-		bool is_new =
-			c->setting == TOPIC_SCHEMA || topic_setting_is_stored_only(c->setting);
+		bool is_new = c->setting == TOPIC_SCHEMA || topic_setting_is_optional(c->setting);
 
 		if (!is_new || !c->reset || (t && t->own.set >> c->setting & 1))
 			cmd->changes[cnt++] = *c;
 	}
 	cmd->change_cnt = cnt;
+}
+
+static struct topic_change *find_change(struct metadata_cmd *cmd, enum topic_setting s)
+{
+	for (unsigned i = 0; i < cmd->change_cnt; i++)
+		if (cmd->changes[i].setting == s)
+			return &cmd->changes[i];
+	return NULL;
+}
+
+static bool enables_tiering(struct metadata_cmd *cmd, const struct metadata_topic *t)
+{
+	const struct topic_change *c = find_change(cmd, TOPIC_REMOTE_STORAGE);
+
+	return c && topic_change_needs_tiering(c) && !(t && t->own.remote_storage);
+}
+
+/* The state machine must know whether a tiered topic is compacted, so the default becomes the
+ * topic's own policy. */
+static void add_default_policy(const struct broker *b, struct metadata_cmd *cmd,
+			       const struct metadata_topic *t)
+{
+	struct topic_change *c = find_change(cmd, TOPIC_CLEANUP_POLICY);
+	int64_t policy = b->host.topic_defaults.cleanup_policy;
+
+	if (policy == CLEANUP_DELETE ||
+	    (c ? !c->reset : t && (t->remote || t->own.set >> TOPIC_CLEANUP_POLICY & 1)))
+		return;
+	if (!c)
+		c = &cmd->changes[cmd->change_cnt++];
+	*c = (struct topic_change){ .setting = TOPIC_CLEANUP_POLICY, .num = policy };
+}
+
+static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
+			   char ret_message[SENTENCE_MAX])
+{
+	const struct metadata_topic *t =
+		metadata_find_topic_id(metalog_state(b->host.meta), cmd->topic_id);
+	bool enables = enables_tiering(cmd, t);
+
+	if (enables && !b->host.bucket)
+		return sentence_refuse(ret_message,
+				       "remote.storage.enable=true requires the broker setting "
+				       "remote.storage.url");
+	if (enables || (t && t->remote))
+		add_default_policy(b, cmd, t);
+	if (!enables || find_change(cmd, TOPIC_UPLOAD_INTERVAL_MS))
+		return 0;
+	/* A downgraded broker would skip the command as invalid. A setting that it does not know
+	 * makes it stop instead. */
+	cmd->changes[cmd->change_cnt++] = (struct topic_change){
+		.setting = TOPIC_UPLOAD_INTERVAL_MS,
+		.reset = !t || !t->own.upload_interval_ms,
+		.num = t ? t->own.upload_interval_ms : 0,
+	};
+	return 0;
 }
 
 /* A spelling or a basis refines a change that older brokers support without it. */
@@ -103,6 +158,12 @@ static unsigned version_needed(const struct metadata_cmd *cmd)
 	/* This follows a start, so it must not wait for a broker that was added later. */
 	if (cmd->kind == METADATA_BALANCE && cmd->action == BALANCE_CANCEL)
 		return WIRE_OLDEST;
+	for (unsigned i = 0; i < cmd->change_cnt; i++)
+		if (topic_change_needs_tiering(&cmd->changes[i]))
+			return wire_since(METADATA_TIER);
+	/* An earlier command has enabled tiering. Uploads must not wait for a new broker. */
+	if (cmd->kind == METADATA_TIER)
+		return WIRE_OLDEST;
 	return metadata_cmd_is_extended(cmd) ? WIRE_EXTENDED : wire_since(cmd->kind);
 }
 
@@ -114,6 +175,8 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 	cmd->time_ms = b->host.now_ms;
 	add_default_factor(b, cmd);
 	drop_idle_resets(b, cmd);
+	if (prepare_tiering(b, cmd, ret_message))
+		return -EINVAL;
 	if (!b->host.cluster)
 		return 0;
 	brokers = cluster_version(b->host.cluster, &node);

@@ -43,7 +43,7 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 		return cmd.kind != METADATA_NOOP && cmd.kind != METADATA_BROKER &&
 		       cmd.kind != METADATA_JOIN && cmd.kind != METADATA_DOWN &&
 		       cmd.kind != METADATA_MEMBERS && cmd.kind != METADATA_INSYNC &&
-		       cmd.kind != METADATA_LEAD;
+		       cmd.kind != METADATA_LEAD && cmd.kind != METADATA_TIER;
 	default:
 		return false;
 	}

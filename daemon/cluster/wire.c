@@ -6,11 +6,13 @@
 
 unsigned wire_newest(void)
 {
-	return 6;
+	return 7;
 }
 
 unsigned wire_since(enum metadata_kind kind)
 {
+	if (kind >= METADATA_TIER)
+		return 7;
 	if (kind >= METADATA_SCHEMA_REGISTER)
 		return 6;
 	if (kind >= METADATA_OVERRIDES)

@@ -392,6 +392,17 @@ static void put_balance(struct buf *b, const struct metadata_cmd *c)
 	put_i64(b, "left", c->left_cnt);
 }
 
+static void put_tier(struct buf *b, const struct metadata_cmd *c)
+{
+	put_str(b, "action", tier_action_name(c->tier.action));
+	put_id(b, "topic_id", c->topic_id);
+	put_i64(b, "partition", c->partition);
+	put_i64(b, "leader_epoch", c->tier.epoch);
+	put_i64(b, "generation", (int64_t)c->tier.generation);
+	put_i64(b, "start", c->tier.next.extent.start);
+	put_i64(b, "end", c->tier.next.extent.end);
+}
+
 static void put_payload(struct buf *b, const struct metadata_cmd *c)
 {
 	switch (c->kind) {
@@ -409,6 +420,9 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		break;
 	case METADATA_BALANCE:
 		put_balance(b, c);
+		break;
+	case METADATA_TIER:
+		put_tier(b, c);
 		break;
 	case METADATA_DOWN ... METADATA_REMOVE:
 	case METADATA_SPREAD:

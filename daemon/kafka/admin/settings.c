@@ -245,7 +245,8 @@ static int parse_value(const struct settings *all, struct word value, struct top
 bool settings_is_kafkas(enum topic_setting setting)
 {
 	return setting != TOPIC_NUM_PARTITIONS && setting != TOPIC_REPLICATION_FACTOR &&
-	       setting != TOPIC_ACKS && setting != TOPIC_HOT_KEYS && setting != TOPIC_SCHEMA;
+	       setting != TOPIC_ACKS && setting != TOPIC_HOT_KEYS && setting != TOPIC_SCHEMA &&
+	       setting != TOPIC_UPLOAD_INTERVAL_MS;
 }
 
 void settings_init(struct settings *s, const struct host *host, const struct metadata_topic *t)

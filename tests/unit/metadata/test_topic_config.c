@@ -131,8 +131,6 @@ static void test_refusals_say_what_is_wrong(void **state)
 		"min.cleanable.dirty.ratio must be 0 to 1, not \"half\"");
 	refused("compression.type=brotli",
 		"compression.type must be uncompressed | zstd, not \"brotli\"");
-	refused("remote.storage.enable=true",
-		"remote.storage.enable=true: tiered storage is not supported");
 	refused("flush.ms=5", "flush.ms must be at least 60000, because the broker syncs only "
 			      "about every 30 s; call fsync on the partition instead");
 	refused("leader.replication.throttled.replicas=0:1,2",
