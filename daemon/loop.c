@@ -13,6 +13,7 @@
 #include "daemon/producers/producers.h"
 #include "daemon/round.h"
 #include "daemon/supervisor.h"
+#include "daemon/tier/tiering.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
@@ -652,6 +653,7 @@ static int stop(struct server *s)
 	if (s->session)
 		session_detach(s->session);
 	drain_socket(s);
+	tiering_stop(s->broker.host.tiering);
 	while (!r && host_mono_us() / 1000 < until) {
 		r = round_turn(&s->round, &cnt);
 		if (r == -ENODEV)

@@ -38,6 +38,13 @@ daemon/transactions_SRC := transactions.c transactions_buffer.c transactions_com
 daemon/transactions_USES := record groups replication fusefs daemon/host daemon/coordinator \
 	daemon/producers
 
+# Tiered storage: uploads, eviction, retention and the deletion of objects.
+FOLDERS += daemon/tier
+daemon/tier_SRC := tiering.c tiering_collect.c tiering_job.c tiering_local.c tiering_plan.c \
+	tiering_reader.c tiering_trim.c tiering_upload.c
+daemon/tier_USES := store tier metadata replication daemon/host daemon/producers \
+	daemon/transactions
+
 # Peers, sessions, the controller and the messages between brokers.
 FOLDERS += daemon/cluster
 daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
@@ -72,7 +79,7 @@ daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c b
 	values.c broker_bucket.c
 daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
-	bucket/client daemon/cluster daemon/kafka
+	bucket/client daemon/cluster daemon/kafka daemon/tier
 
 # verify, dump and rescue: tools for a stopped data directory.
 FOLDERS += daemon/offline

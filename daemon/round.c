@@ -2,6 +2,7 @@
 #include "bucket/client/client.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
+#include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/socket/service.h"
 
@@ -58,6 +59,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	}
 	if (b->host.groups)
 		coordinator_step(b->host.groups);
+	tiering_step(b->host.tiering);
 	kafka_step(&b->front);
 	/* What was appended in this round goes to the others together. */
 	if (b->host.cluster && cluster_step(b->host.cluster))
@@ -77,5 +79,6 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	r->deadline_ms = MIN(r->deadline_ms, streams_tick(&b->streams, mono_ms));
 	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
 	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
+	r->deadline_ms = MIN(r->deadline_ms, tiering_deadline(b->host.tiering));
 	return 0;
 }

@@ -163,7 +163,8 @@ const struct setting topic_settings[TOPIC_SETTING_CNT] = {
 		.name = "local.retention.ms", .type = SETTING_NUM, .min = -2, .max = INT64_MAX,
 		.def = -2, FIELD(local_retention_ms),
 		.help = "With tiered storage, delete an uploaded segment from the brokers when its"
-			" newest record is older than this; -1 means no limit, and -2 retention.ms" },
+			" newest record is older than this; -1 means no limit, and -2"
+			" retention.ms" },
 	[TOPIC_PREALLOCATE] = {
 		.name = "preallocate", .type = SETTING_CHOICE,
 		.choices = setting_booleans, FIELD(preallocate), .help = NO_EFFECT },

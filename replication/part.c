@@ -1,5 +1,6 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
 #include "replication/part_replica.h"
+#include "replication/part_tier_log.h"
 
 #include "base/log.h"
 
@@ -143,6 +144,8 @@ static int attach_log(struct be_partition *p, struct plog *log, int err, struct 
 		p->is_open = true;
 		if (p->replica)
 			part_replica_opened(p);
+		else if (!all->self)
+			part_tier_take_over(p);
 		err = all->events.on_open(all->events.ctx, p);
 		if (!err)
 			return 0;
@@ -244,9 +247,15 @@ static int begin_open(struct be_partition *p, uint64_t token, struct be_why *why
 
 int part_open(struct be_partition *p, struct be_why *why)
 {
+	int r;
+
 	if (p->far)
 		return part_far_open(p, why);
-	return p->is_open ? 0 : part_open_log(p, why);
+	r = p->is_open ? 0 : part_open_log(p, why);
+	if (r || !p->holds_requests)
+		return r;
+	parts_miss_held(p->topic->all);
+	return -EAGAIN;
 }
 
 int part_open_log(struct be_partition *p, struct be_why *why)
@@ -304,7 +313,8 @@ int part_open_all(struct be_topic *t)
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if (t->parts[i]->far && part_open(t->parts[i], &why) == -EAGAIN)
+		if ((t->parts[i]->far || t->parts[i]->holds_requests) &&
+		    part_open(t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;
 	return part_open_logs(t) ? -EAGAIN : r;
 }
@@ -352,14 +362,6 @@ static void waiters_done(struct parts *all, struct list *waiters)
 bool parts_wait(const struct parts *all)
 {
 	return all->waiting_cnt;
-}
-
-void parts_let_go(struct parts *all)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->held) {
-		list_remove(pos);
-		list_put(&all->turns, pos);
-	}
 }
 
 static void opening_end(struct parts *all, struct opening *o, int err, const struct be_why *why)
@@ -493,6 +495,8 @@ void part_leave_log(struct be_partition *p)
 {
 	struct opening *o = p->opening;
 
+	part_resume_failed(p);
+	p->must_resume = false;
 	p->log = NULL;
 	p->opening = NULL;
 	if (o)
@@ -589,12 +593,4 @@ void part_on_disk(struct parts *all, struct disk_req *req)
 	list_remove(&read->link);
 	free(read);
 	part_complete(all, token, 0, NULL);
-}
-
-bool part_may_block(struct parts *all, bool may)
-{
-	bool was = !all->disk->nowait;
-
-	all->disk->nowait = !may;
-	return was;
 }

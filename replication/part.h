@@ -35,6 +35,7 @@ struct plog_config;
 struct segment;
 struct store;
 struct tier_extent;
+struct tier_topic;
 struct tier_reader;
 
 /* An error message for the `errors` file, filled in by the code that rejects a request. */
@@ -73,9 +74,10 @@ struct be_topic {
 	bool wants_keys; /* cleanup.policy is compact: records without a key are rejected */
 	char *schema;	 /* owned; the subject that values are validated against, or NULL */
 	struct plog_config *log_config; /* owned; private to part.c */
-	bool internal;			/* only the broker may write, change or delete this topic */
-	bool compresses;		/* compression.type is set */
-	uint64_t listed;		/* for Kafka's Metadata: the pass that has listed it last */
+	struct tier_topic *tiering; /* daemon/tier's; NULL if tiered storage was never enabled */
+	bool internal;		    /* only the broker may write, change or delete this topic */
+	bool compresses;	    /* compression.type is set */
+	uint64_t listed;	    /* for Kafka's Metadata: the pass that has listed it last */
 	bool deleted;
 	unsigned refs;
 	/* For the mount: the partition that took the last keyless write, and its turn at that
@@ -110,7 +112,10 @@ struct be_partition {
 	bool is_dormant : 1;		  /* replica and far are placeholders (part_placement.c) */
 	bool has_asked : 1, has_ends : 1; /* closed log: its ends were looked up, and found */
 	bool has_sequences : 1;		  /* the table is loaded up to the end of the log */
-	int open_err;			  /* error of the last open, reported to the next caller */
+	/* The producers' state must be loaded first, and requests wait for that (part_tier_log.h).
+	 */
+	bool must_resume : 1, holds_requests : 1;
+	int open_err; /* error of the last open, reported to the next caller */
 	struct {
 		uint32_t leader;
 		int32_t epoch, view_epoch;
@@ -149,6 +154,10 @@ struct part_events {
 	/* The log was opened. On an error the log is treated as not open, and the requester gets
 	 * the error. Called again when a replica has caught up with the committed records. */
 	int (*on_open)(void *ctx, struct be_partition *p);
+	/* For tiered topics: report a change of the replica's role, and ask for a higher log start
+	 * as the leader. */
+	void (*on_role)(void *ctx, struct be_partition *p);
+	void (*trim_tiered)(void *ctx, struct be_partition *p, int64_t offset);
 	/* Validates a value against the topic's schema; see part_check_value(). */
 	int (*check)(void *ctx, const struct be_topic *t, const void *value, size_t len,
 		     struct be_why *why);
@@ -369,6 +378,9 @@ MUST_CHECK int part_open_logs(struct be_topic *t);
 /* The readable range, borrowed until the next call. If the log is not open, only start and end are
  * valid, and only if part_has_ends(). */
 const struct part_view *part_view(struct be_partition *p);
+/* The first offset that the recovery of producers and transactions searches. On a standalone broker
+ * that is the local log start, because eviction keeps the records that recovery needs. */
+int64_t part_recovery_start(struct be_partition *p);
 /* Whether the start and end offsets are known without opening the log. */
 bool part_has_ends(struct be_partition *p);
 /* A counter that rises when a remote partition is found to have a new leader, which may have lost

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "replication/part_tier_log.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -21,6 +22,8 @@ int part_check(struct be_partition *p, struct be_why *why)
 		r = part_replica_check(p, why);
 		return r == -EAGAIN ? 0 : r;
 	}
+	if (p->must_resume)
+		return part_check_resumed(p, why);
 	if (p->topic->min_insync_replicas > 1) {
 		snprintf(why->text, sizeof(why->text),
 			 "1 replica is in sync, but min.insync.replicas is %u",
@@ -175,6 +178,8 @@ int part_append_once(struct be_partition *p, const struct record *recs, uint32_t
 
 	if (p->replica)
 		return part_send_numbered(p, &h, recs, ret, why);
+	if (p->must_resume)
+		return part_check_resumed(p, why);
 	do
 		r = part_once_look(p, &h, &stored, why);
 	while (r == -EAGAIN);

@@ -203,6 +203,8 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 
 	if (!pr->part->log || !replica_leads(&pr->r) || h->epoch != pr->r.set.epoch)
 		return -EAGAIN;
+	if (pr->part->must_resume)
+		return -EAGAIN;
 	/* The producers' owner has changed, or this broker does not know the new one yet. */
 	if (h->term >= 0 && h->term != all_of(pr)->events.term(all_of(pr)->events.ctx, pr->part))
 		return -EAGAIN;

@@ -229,8 +229,12 @@ static void serve_fetch(struct part_replica *pr, unsigned i)
 	struct replica_answer a;
 	int64_t cut_end;
 	int32_t own, cut_epoch;
-	int r = compare(pr, f, &own, &cut_epoch, &cut_end);
+	int r;
 
+	/* The follower would restart its log without the producers' state. */
+	if (pr->part->must_resume)
+		return;
+	r = compare(pr, f, &own, &cut_epoch, &cut_end);
 	if (r) {
 		LOG_AT(LOG_ERROR, pr->part->log->dir, r,
 		       "cannot read the leader epochs of the log");

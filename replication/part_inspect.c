@@ -55,3 +55,8 @@ void part_scan_fini(struct part_scan *scan)
 {
 	sequences_fini(&scan->table);
 }
+
+int64_t part_recovery_start(struct be_partition *p)
+{
+	return p->replica || !p->log ? part_view(p)->start : p->log->start_offset;
+}

@@ -45,3 +45,19 @@ bool part_replica_may_retry(struct part_replica *pr)
 	part_replica_tend(pr);
 	return true;
 }
+
+void parts_let_go(struct parts *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->held) {
+		list_remove(pos);
+		list_put(&all->turns, pos);
+	}
+}
+
+bool part_may_block(struct parts *all, bool may)
+{
+	bool was = !all->disk->nowait;
+
+	all->disk->nowait = !may;
+	return was;
+}

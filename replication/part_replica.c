@@ -1,6 +1,7 @@
 #include "replication/part_replica.h"
 
 #include "base/log.h"
+#include "replication/part_tier_log.h"
 #include "store/copy.h"
 #include "store/sequences_log.h"
 
@@ -229,6 +230,7 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	all_of(pr)->copies.truncations++;
 	pr->end_cnt = 0;
 	pr->seen = 0;
+	pr->seen_pos = 0;
 	all_of(pr)->has_unsaved = true;
 	remember_end(pr);
 	report_log(pr);
@@ -281,6 +283,12 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	to = replica_on_answer(&pr->r, a, last, own_end);
 	if (to < 0)
 		return -EALREADY;
+	r = part_tier_check_follower(pr->part, a->start);
+	if (r < 0)
+		return r;
+	/* The next response restarts the log at the leader's start, and brings the senders. */
+	if (r)
+		return restart_log(pr, &(struct replica_answer){ 0 }, NULL, 0);
 	/* Records before the leader's log start cannot be compared with the leader's. */
 	if (to > log->next_offset || to < log->start_offset ||
 	    (a->is_cut && to == a->start && log->start_offset < to))
@@ -303,8 +311,8 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		pr->is_current = pr->r.watermark >= a->watermark;
 		pr->is_settled = pr->is_current && can_commit(&pr->r.set);
 	}
-	/* Delete the records that the leader has deleted. */
-	return r ? r : part_replica_raise_start(pr, a->start);
+	/* Delete the records that the leader has deleted. A tiered replica evicts for itself. */
+	return r || pr->part->topic->tiering ? r : part_replica_raise_start(pr, a->start);
 }
 
 void part_on_records(struct be_partition *p, uint32_t node, const struct replica_answer *a,
@@ -544,6 +552,8 @@ void part_replica_opened(struct be_partition *p)
 		if (replica_leads(&pr->r))
 			pr->r.set.leader = 0;
 	}
+	if (replica_leads(&pr->r))
+		part_tier_take_over(p);
 	pr->end_cnt = 0;
 	report_log(pr);
 	pr->asked_ms = INT64_MIN;
@@ -676,6 +686,11 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	pr->r.incarnation = incarnation;
 	replica_on_set(&pr->r, s, peers, all->mono_ms);
 	free(old_peers);
+	p->must_resume &= replica_leads(&pr->r);
+	if (p->log && replica_leads(&pr->r) && (old.leader != pr->r.self || old.epoch != s->epoch))
+		part_tier_take_over(p);
+	if (p->topic->tiering)
+		all->events.on_role(all->events.ctx, p);
 	update_blank(pr);
 	p->may_have_lost |= replica_set_may_lose(&old, s);
 	report_change(pr, &old);

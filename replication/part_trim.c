@@ -32,7 +32,11 @@ void part_on_trim(struct be_partition *p, int64_t offset)
 	struct part_replica *pr = p->replica;
 
 	/* A request that comes too early is ignored. The sender repeats it. */
-	if (pr && part_is_led(p) && part_replica_raise_start(pr, offset))
+	if (!pr || !part_is_led(p))
+		return;
+	if (p->topic->tiering)
+		p->topic->all->events.trim_tiered(p->topic->all->events.ctx, p, offset);
+	else if (part_replica_raise_start(pr, offset))
 		pr->raised_start = 0;
 }
 

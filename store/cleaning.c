@@ -87,6 +87,8 @@ static int look_at(struct store *s, struct plog *p, unsigned *loads, struct look
 		bool is_new = !p->segs[i + 1]->loaded, ready = false;
 		int r;
 
+		if (p->config.awaits_upload && p->segs[i + 1]->base_offset > p->uploaded_end)
+			break;
 		if (is_new && !*loads)
 			return -EINPROGRESS;
 		*loads -= is_new;

@@ -231,7 +231,9 @@ void asks_step(struct store *s)
 		struct raise_request *a = LIST_ENTRY(node, struct raise_request, link);
 		struct part *part = a->part;
 
-		if (part->deleted || part->plog->start_offset >= a->offset) {
+		/* A replica may have discarded its log since the request. */
+		if (part->deleted || part->plog->start_offset >= a->offset ||
+		    part->plog->next_offset < a->offset) {
 			request_done(s, a);
 			continue;
 		}

@@ -286,13 +286,26 @@ int store_restart_sequences(struct store *s, struct plog *p, int64_t offset, con
 			    size_t len)
 {
 	struct sequences t = { 0 };
-	int r = sequences_decode(data, len, p->topic_id, &t);
+	int r = len ? sequences_decode(data, len, p->topic_id, &t) : 0;
 
 	t.offset = offset;
+	/* A table that was loaded must differ from the one that marks the senders as unknown. */
+	if (!t.cnt)
+		t.hole_end = len ? MIN(t.hole_end, MAX(offset - 1, 0)) : offset;
 	if (!r)
 		r = take_snapshot_over(s, p);
 	if (!r)
 		r = write_snapshot(s, p, &t);
 	sequences_fini(&t);
 	return r;
+}
+
+bool store_lacks_sequences(struct store *s, struct plog *p)
+{
+	struct sequences t = { 0 };
+	bool lacks = p->next_offset && p->start_offset == p->next_offset &&
+		     !read_snapshot(s, p, &t) && !t.cnt && t.hole_end == p->next_offset;
+
+	sequences_fini(&t);
+	return lacks;
 }

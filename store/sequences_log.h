@@ -37,5 +37,8 @@ MUST_CHECK int store_import_sequences(struct store *s, struct plog *p, const voi
 /* Replaces the snapshot with those senders, before the log restarts at the given offset. */
 MUST_CHECK int store_restart_sequences(struct store *s, struct plog *p, int64_t offset,
 				       const void *data, size_t len);
+/* Whether the log is empty, and its snapshot says that the senders before its start are unknown.
+ * store_restart_sequences() leaves that state if it gets no data. Blocking. */
+bool store_lacks_sequences(struct store *s, struct plog *p);
 
 #endif

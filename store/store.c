@@ -25,6 +25,12 @@ void store_part_free(struct store *s, struct part *part)
 	store_opening_free(part->opening);
 	notes_free(&part->next);
 	notes_free(&part->carried);
+	LIST_FOREACH(pos, &s->notes) {
+		struct store_note *n = LIST_ENTRY(pos, struct store_note, link);
+
+		if (n->kind == STORE_START_RAISED && n->plog == part->plog)
+			n->plog = NULL;
+	}
 	if (part->sync_seg)
 		segment_unref(part->sync_seg);
 	if (part->plog) {

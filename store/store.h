@@ -179,7 +179,7 @@ enum store_event_kind {
 	STORE_NONE,
 	STORE_SYNCED,	    /* token; err -ESTALE: the partition was deleted meanwhile */
 	STORE_FAILED,	    /* a sync or journal write failed: stop the process; sentence */
-	STORE_START_RAISED, /* retention moved plog's start: waiting readers may care */
+	STORE_START_RAISED, /* plog's start has risen; plog is NULL if it is deleted by now */
 	STORE_SPACE,	    /* the reserve was reached, or is free again: sentence */
 	STORE_CLOCK,	    /* the clock jumped: sentence */
 	STORE_DAMAGED,	    /* a file of the data directory: file, sentence */

@@ -4,6 +4,7 @@
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
+#include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/restart/relay.h"
 #include "replication/part_replica.h"
@@ -171,6 +172,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 			topic_changed(b, res);
 		else if (res->kind == METADATA_OVERRIDES)
 			broker_settings_changed(b);
+		tiering_on_applied(b->host.tiering, res);
 		/* In a cluster's log a BROKER is from before. */
 		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
 		    (res->kind == METADATA_JOIN && on_joined(b)))
@@ -302,6 +304,8 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 {
 	struct broker *b = ctx;
 
+	if (p->topic->tiering)
+		tiering_on_risen(b->host.tiering, p);
 	kafka_on_change(p);
 	if (b->host.fs)
 		fs_on_risen(b->host.fs, p, is_late);
@@ -315,6 +319,7 @@ static int on_open(void *ctx, struct be_partition *p)
 
 	if (!r)
 		r = producers_on_opened(b->host.producers, p);
+	tiering_on_change(b->host.tiering, p);
 	kafka_on_change(p);
 	/* Who polls was told what was known without it. */
 	if (!r && b->host.fs)
@@ -394,6 +399,8 @@ int broker_step(struct broker *b)
 	while ((req = disk_reap(b->host.disk))) {
 		if (req->owner == STORE_OWNER)
 			store_on_disk(b->host.store, req);
+		else if (req->owner == TIERING_OWNER)
+			tiering_on_disk(req);
 		else
 			part_on_disk(b->host.parts, req);
 	}
@@ -413,9 +420,11 @@ int broker_step(struct broker *b)
 		case STORE_DAMAGED:
 			broker_note(b, ev.err, 0, ev.file, ev.sentence);
 			break;
+		case STORE_START_RAISED:
+			tiering_on_raised(b->host.tiering, ev.plog);
+			break;
 		case STORE_SPACE:
 		case STORE_CLOCK:
-		case STORE_START_RAISED:
 		case STORE_NONE:
 			break;
 		}
@@ -483,6 +492,7 @@ int64_t broker_tick(struct broker *b)
 	if (b->host.cluster)
 		due = MIN(due, cluster_deadline(b->host.cluster));
 	due = MIN(due, kafka_tick(&b->front, mono));
+	due = MIN(due, tiering_deadline(b->host.tiering));
 	if (open_some(b))
 		due = MIN(due, MAX(mono + 2, b->open_due_us / 1000));
 	return MIN(due, store_deadline(b->host.store));
@@ -620,6 +630,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 					.report = *report },
 			      .started_ms = broker_now_ms() };
 	cluster_part_events(&events);
+	tiering_part_events(&events);
 	list_init(&b->notes);
 	b->has_failed_reload = options->relay && options->relay->m->reload == RELAY_REFUSED;
 	streams_init(&b->streams, hash_xxh3(store_directory_id(store), 16) | 1, geteuid());
@@ -629,7 +640,8 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	config_topic_defaults(&options->config, &b->topic_defaults);
 	r = counters_open(&b->counters, options->relay);
 	b->schemas = schemas_new(b);
-	if (!r && !b->schemas)
+	b->host.tiering = tiering_new(&b->host);
+	if (!r && (!b->schemas || !b->host.tiering))
 		r = -ENOMEM;
 	if (!r)
 		r = broker_bucket_open(b, sentence);
@@ -673,6 +685,7 @@ void broker_fini(struct broker *b)
 	b->host.groups = NULL;
 	producers_free(b->host.producers);
 	b->host.producers = NULL;
+	tiering_free(b->host.tiering);
 	schemas_free(b->schemas);
 	values_fini(&b->values);
 	host_topics_fini(&b->host);

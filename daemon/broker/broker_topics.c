@@ -4,6 +4,7 @@
 #include "daemon/broker/broker.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
+#include "daemon/tier/tiering.h"
 #include "fusefs/restart/relay.h"
 
 #include "base/fund.h"
@@ -52,7 +53,7 @@ static void set_hot_keys(struct be_topic *t, const char *list)
 
 static bool is_compacted(const struct topic_config *c)
 {
-	return c->cleanup_policy == CLEANUP_COMPACT || c->cleanup_policy == CLEANUP_BOTH;
+	return topic_cleanup_compacts(c->cleanup_policy);
 }
 
 static void log_config(const struct topic_config *c, bool internal, struct plog_config *ret)
@@ -85,6 +86,9 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 		topic_name_is_internal(mt->name) ? &b->topic_defaults : &b->host.topic_defaults;
 
 	topic_config_merge(&mt->own, defaults, mt->partition_cnt, ret);
+	/* See add_default_policy() in broker_propose.c. */
+	if (mt->remote)
+		ret->cleanup_policy = mt->own.cleanup_policy;
 	/* In a cluster these follow the number of brokers where nobody has set them. */
 	if (!mt->partitions)
 		return;
@@ -116,6 +120,11 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;
 	t->wants_keys = is_compacted(&c) && !t->internal;
 	log_config(&c, t->internal, t->log_config);
+	/* With tiered storage the log start is in the metadata, and daemon/tier applies retention.
+	 */
+	if (mt->remote)
+		t->log_config->retention_ms = t->log_config->retention_bytes = -1;
+	t->log_config->awaits_upload = topic_config_uploads(&c);
 	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
 	if (b->host.parts->is_rejoining) {
 		t->log_config->retention_ms = t->log_config->retention_bytes = -1;
@@ -123,6 +132,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	}
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		part_on_config(t->parts[i]);
+	tiering_on_topic(b->host.tiering, t, mt, &c);
 }
 
 struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic *mt)
@@ -146,6 +156,7 @@ void broker_topic_remove(struct broker *b, struct be_topic *t)
 	if (b->host.groups)
 		coordinator_on_topic(b->host.groups, t);
 	producers_on_deleted(b->host.producers, t);
+	tiering_on_deleted(b->host.tiering, t);
 	kafka_on_deleted(t);
 	if (b->host.fs)
 		fs_on_topic_deleted(b->host.fs, t);
@@ -175,6 +186,7 @@ void broker_topics_replaced(struct broker *b)
 	const struct metadata_topic *mt;
 
 	broker_settings_refresh(b);
+	tiering_on_applied(b->host.tiering, NULL);
 	for (size_t i = b->host.topics.cnt; i-- > 0;) {
 		struct be_topic *t = b->host.topics.v[i].what;
 

@@ -5,6 +5,7 @@
  */
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/tier/tiering.h"
 #include "fusefs/restart/relay.h"
 #include "net/net.h"
 
@@ -436,7 +437,7 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 	if (!err && c.b->host.cluster)
 		err = submit_cluster_change(&c, token);
 	if (!err && c.trim_cnt)
-		err = parts_trim(c.b->host.parts, c.trims, c.trim_cnt, token, why);
+		err = tiering_trim(c.b->host.tiering, c.trims, c.trim_cnt, token, why);
 	for (unsigned i = 0; i < c.trim_cnt && (!err || err == -EINPROGRESS); i++)
 		LOG_AT(LOG_INFO, c.trims[i].part->topic->name, 0,
 		       "user %u is deleting the records of partition %u before offset %lld",

@@ -21,6 +21,7 @@ struct forwarded;
 struct host;
 struct kafka_front;
 struct producer_shards;
+struct tiering;
 struct topic_map; /* host_topics.c */
 struct txn_shards;
 
@@ -100,6 +101,7 @@ struct host {
 	struct coordinator *groups;
 	struct producer_shards *producers;
 	struct txn_shards *transactions;
+	struct tiering *tiering;
 	struct kafka_front *front;
 	struct serials topics; /* be_topics, including deleted ones that are still referenced */
 	struct topic_map *map; /* topics that are not deleted, by id */

@@ -33,6 +33,10 @@ void producers_on_topic(struct producer_shards *shards);
 void producers_on_deleted(struct producer_shards *shards, struct be_topic *t);
 /* Call before handling the store's completed requests, because one of them may delete records. */
 void producers_step(struct producer_shards *shards);
+/* On a standalone broker: makes the producers' positions durable, so that recovery does not need
+ * the partition's present records. Returns 0, an error, or -EINPROGRESS and completes the token. */
+MUST_CHECK int producers_save(struct producer_shards *shards, struct be_partition *p,
+			      struct completion *token);
 /* Does the work that is due and returns the time of the next call. mono_ms is the monotonic clock.
  * now_ms is the wall clock, which decides expiry. */
 int64_t producers_tick(struct producer_shards *shards, int64_t now_ms, int64_t mono_ms);

@@ -257,7 +257,7 @@ static int32_t sequence_of(const struct producer *p)
 
 static int find_share(const struct producer *p, struct be_partition *part, struct producer_share *s)
 {
-	int64_t end = part_view(part)->end, off = MAX(s->from, part_view(part)->start);
+	int64_t end = part_view(part)->end, off = MAX(s->from, part_recovery_start(part));
 
 	while (off < end) {
 		const struct batch *b;

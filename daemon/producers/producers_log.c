@@ -302,7 +302,7 @@ static int collect(struct producers *all, struct be_partition *part, struct in_l
 		if (p->be.part != part || !p->is_stored || p->is_json ||
 		    (all->host->cluster && !p->is_behind))
 			continue;
-		if (producer_on_log(&p->s, part_view(part)->start, end))
+		if (producer_on_log(&p->s, part_recovery_start(part), end))
 			put_dirty(all, p);
 		ret->off = MIN(ret->off, p->s.at.end);
 		ret->v[ret->cnt++] = (struct numbered){ p->s.number, p };
@@ -320,7 +320,7 @@ static void save_progress(const struct in_log *l, int64_t off)
 
 static int read_log(struct be_partition *part, struct in_log *l)
 {
-	int64_t end = part_view(part)->end, off = MAX(l->off, part_view(part)->start);
+	int64_t end = part_view(part)->end, off = MAX(l->off, part_recovery_start(part));
 
 	while (off < end) {
 		const struct batch *b;

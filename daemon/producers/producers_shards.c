@@ -264,6 +264,18 @@ void producers_step(struct producer_shards *shards)
 			producers_write_dirty(&shards->v[i]);
 }
 
+int producers_save(struct producer_shards *shards, struct be_partition *p, struct completion *token)
+{
+	struct producers *all = producers_of(shards, p->topic);
+
+	if (!all || !all->cnt)
+		return 0;
+	producers_write_dirty(all);
+	if (!list_is_empty(&all->dirty))
+		return -EIO;
+	return all->home ? part_wait_internal(all->home, PART_STABLE, token) : 0;
+}
+
 int64_t producers_tick(struct producer_shards *shards, int64_t now_ms, int64_t mono_ms)
 {
 	int64_t due_ms = shards && shards->import.cnt ? shards->import.due_ms : INT64_MAX;

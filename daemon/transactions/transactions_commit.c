@@ -224,7 +224,7 @@ int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_
 {
 	int64_t off = from;
 	/* If the log starts past `from`, whatever was appended there has since been deleted. */
-	bool found = part_view(p)->start > from;
+	bool found = part_recovery_start(p) > from;
 
 	while (!found && off < part_view(p)->end) {
 		const struct batch *b;
@@ -673,6 +673,24 @@ int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 }
 
 /* ---- Removing finished intents ---- */
+
+int64_t transactions_first_needed(const struct txn_shards *shards, const struct be_partition *p)
+{
+	int64_t first = INT64_MAX;
+
+	LIST_FOREACH(i, &shards->v[0]->intents) {
+		LIST_FOREACH(pos, &LIST_ENTRY(i, struct txn_intent, link)->parts) {
+			const struct txn_part *part = LIST_ENTRY(pos, struct txn_part, link);
+			struct txn_head h;
+			struct cursor c;
+
+			if (part->part == p &&
+			    !txn_head_decode(part->value.data, part->value.len, &h, &c))
+				first = MIN(first, h.from);
+		}
+	}
+	return first;
+}
 
 void txn_remove_stable(struct transactions *all)
 {

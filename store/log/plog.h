@@ -59,6 +59,8 @@ struct plog_config {
 	int pack_level;
 	/* When a log is cleaned, see clean.h; the ratio of a million. */
 	int64_t min_dirty_ratio, min_clean_lag_ms, max_clean_lag_ms;
+	/* Compaction stops at plog.uploaded_end, so that the backup gets every tombstone. */
+	bool awaits_upload;
 };
 
 /* A place in the log between two appends: everything before it is meant. Of a log without segments
@@ -107,6 +109,7 @@ struct plog {
 	 * may be cut yet, so neither retention nor cleaning looks at it. INT64_MAX: there is one
 	 * alone. */
 	int64_t watermark;
+	int64_t uploaded_end; /* see config.awaits_upload; set by the owner */
 	/* All before it was cleaned when that was looked at last; -1: it was not yet. */
 	int64_t cleaned_offset;
 	uint32_t rewrite_cnt; /* segments replaced since the log was opened */
@@ -353,6 +356,11 @@ uint64_t plog_data_bytes(const struct plog *p);
  */
 MUST_CHECK int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offset,
 			      uint64_t *ret_pos);
+/* Like plog_retention(), with these limits instead of the configured ones. */
+MUST_CHECK int plog_retention_by(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t max_bytes,
+				 int64_t *ret_offset, uint64_t *ret_pos);
+/* The highest timestamp of the oldest segment, or INT64_MAX if the log has no records. */
+int64_t plog_oldest_ms(struct plog *p);
 /* Moves the start and deletes the segments wholly below it, .data first, then .meta. */
 MUST_CHECK int plog_raise_start(struct plog *p, int64_t offset, uint64_t pos);
 /* Seals the active segment and begins a new one, for segment.ms, or on demand. No-op on an empty

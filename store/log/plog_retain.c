@@ -115,6 +115,28 @@ int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offset, uint64_t
 	return 1;
 }
 
+int plog_retention_by(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t max_bytes,
+		      int64_t *ret_offset, uint64_t *ret_pos)
+{
+	struct plog_config own = p->config;
+	int r;
+
+	p->config.retention_ms = max_ms;
+	p->config.retention_bytes = max_bytes;
+	r = plog_retention(p, now_ms, ret_offset, ret_pos);
+	p->config = own;
+	return r;
+}
+
+int64_t plog_oldest_ms(struct plog *p)
+{
+	int64_t ms;
+
+	if (!p->seg_cnt || p->start_offset == p->next_offset)
+		return INT64_MAX;
+	return plog_seg_max_ts(p, 0, &ms) ? p->max_ts_ms : ms;
+}
+
 /* Takes the oldest segment out. Whoever refers to it keeps its open descriptors. */
 static int drop_first(struct plog *p, uint64_t end_pos)
 {

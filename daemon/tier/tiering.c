@@ -1,0 +1,421 @@
+/* Receives the broker's events, and schedules the looks at partitions; see tiering_impl.h. */
+#include "daemon/tier/tiering_impl.h"
+
+#include "base/fund.h"
+#include "replication/part_tier_log.h"
+
+#include <stdlib.h>
+
+/* The looks in one round, so that requests do not wait for thousands. */
+#define LOOKS_MAX 64U
+/* A partition that is being appended to is looked at no more often than this. */
+#define LOOK_MS 1000
+/* A larger change of the retention clock invalidates the scheduled times. */
+#define JUMP_MS 2000
+#define REPORT_RETRY_MS 1000
+
+/* ---- The heap ---- */
+
+static void heap_set(struct tiering *all, uint32_t idx, struct tier_part *tp)
+{
+	all->heap[idx] = tp;
+	tp->heap_idx = idx;
+}
+
+/* Puts tp where it belongs, starting from the free position idx. */
+static void heap_place(struct tiering *all, uint32_t idx, struct tier_part *tp)
+{
+	for (; idx > 1 && all->heap[idx / 2]->due_ms > tp->due_ms; idx /= 2)
+		heap_set(all, idx, all->heap[idx / 2]);
+	for (uint32_t child; (child = 2 * idx) <= all->heap_cnt; idx = child) {
+		if (child < all->heap_cnt &&
+		    all->heap[child + 1]->due_ms < all->heap[child]->due_ms)
+			child++;
+		if (all->heap[child]->due_ms >= tp->due_ms)
+			break;
+		heap_set(all, idx, all->heap[child]);
+	}
+	heap_set(all, idx, tp);
+}
+
+static void heap_remove(struct tiering *all, struct tier_part *tp)
+{
+	struct tier_part *last;
+
+	if (!tp->heap_idx)
+		return;
+	last = all->heap[all->heap_cnt--];
+	if (last != tp)
+		heap_place(all, tp->heap_idx, last);
+	tp->heap_idx = 0;
+}
+
+void tier_schedule(struct tiering *all, struct tier_part *tp, int64_t due_ms)
+{
+	if (due_ms == INT64_MAX || (tp->heap_idx && tp->due_ms <= due_ms))
+		return;
+	tp->due_ms = due_ms;
+	heap_place(all, tp->heap_idx ? tp->heap_idx : ++all->heap_cnt, tp);
+}
+
+/* ---- Topics and partitions ---- */
+
+const struct metadata_remote *tier_remote(const struct tiering *all, const struct be_partition *p)
+{
+	const struct metadata_topic *mt =
+		metadata_find_topic_id(metalog_state(all->host->meta), p->topic->id);
+
+	PRE(mt && mt->remote);
+	return &mt->remote[p->number];
+}
+
+/* Returns NULL unless the partition is tiered and has, or has had, a local log. */
+static struct tier_part *part_of(struct tiering *all, struct be_partition *p)
+{
+	struct tier_topic *tt = p->topic->tiering;
+	struct tier_part *tp = tt && p->number < tt->cnt ? tt->parts[p->number] : NULL;
+
+	if (tp || !tt || p->number >= tt->cnt || !p->log)
+		return tp;
+	if (++all->part_cnt >= all->heap_cap) {
+		all->heap_cap = 2 * all->part_cnt;
+		all->heap = fund_realloc(all->heap, all->heap_cap, sizeof(struct tier_part *));
+	}
+	tp = fund_calloc(1, sizeof(*tp));
+	tp->part = p;
+	tp->is_overdue = p->log->next_offset > tier_remote(all, p)->extent.end;
+	list_init(&tp->queued);
+	tt->parts[p->number] = tp;
+	return tp;
+}
+
+void tiering_on_change(struct tiering *all, struct be_partition *p)
+{
+	struct tier_part *tp = part_of(all, p);
+
+	if (!tp)
+		return;
+	part_tier_refresh(p);
+	tp->has_grown = true;
+	tp->raised_to = 0;
+	tier_schedule(all, tp, 0);
+}
+
+void tiering_on_risen(struct tiering *all, struct be_partition *p)
+{
+	struct tier_part *tp = part_of(all, p);
+	int64_t delay_ms;
+
+	if (!tp)
+		return;
+	delay_ms =
+		MIN(p->topic->tiering->interval_ms, all->host->options->config.retention_check_ms);
+	tp->has_grown = true;
+	if (!tp->pending_ms)
+		tp->pending_ms = tier_now(all);
+	tier_schedule(all, tp, tier_now(all) + MIN(delay_ms, LOOK_MS));
+}
+
+void tiering_on_trim(struct tiering *all, struct be_partition *p, int64_t offset)
+{
+	struct tier_part *tp = part_of(all, p);
+
+	if (!tp || !p->log)
+		return;
+	tp->trim_to = MAX(tp->trim_to, MIN(offset, tier_committed_end(p)));
+	/* A job that waits for the store must not delay the request. */
+	if (tp->job && tp->job->is_requesting && tp->job->kind != &job_resume &&
+	    tp->trim_to > tier_remote(all, p)->extent.start)
+		job_end(tp->job, -ECANCELED);
+	tier_schedule(all, tp, 0);
+}
+
+void tiering_on_raised(struct tiering *all, const struct plog *log)
+{
+	struct be_topic *t = log ? host_topic_by_id(all->host, log->topic_id) : NULL;
+
+	if (t && log->partition < t->part_cnt)
+		tiering_on_change(all, t->parts[log->partition]);
+}
+
+static void on_role(void *host, struct be_partition *p)
+{
+	tiering_on_change(((struct host *)host)->tiering, p);
+}
+
+static void on_trim(void *host, struct be_partition *p, int64_t offset)
+{
+	tiering_on_trim(((struct host *)host)->tiering, p, offset);
+}
+
+void tiering_part_events(struct part_events *events)
+{
+	events->on_role = on_role;
+	events->trim_tiered = on_trim;
+}
+
+/* Passes the extent in the metadata to the partition's readers and to its log. */
+static void publish(struct tiering *all, struct be_partition *p)
+{
+	int r = part_on_remote(p, &tier_remote(all, p)->extent);
+
+	/* As in metadata_apply(), running out of memory stops the process. */
+	ASSERT(!r);
+	part_tier_refresh(p);
+}
+
+static void check_again(struct tiering *all, struct tier_part *tp)
+{
+	tp->checked_ms = tp->evict_to = 0;
+	tp->must_prune = false;
+	tier_schedule(all, tp, 0);
+}
+
+static void set_limits(struct tier_topic *tt, const struct topic_config *c)
+{
+	bool expires = c->cleanup_policy == CLEANUP_DELETE || c->cleanup_policy == CLEANUP_BOTH;
+
+	tt->uploads = topic_config_uploads(c);
+	tt->is_compacted = topic_cleanup_compacts(c->cleanup_policy);
+	tt->interval_ms = c->upload_interval_ms;
+	tt->retention_ms = expires ? c->retention_ms : -1;
+	tt->retention_bytes = expires ? c->retention_bytes : -1;
+	tt->local_ms = c->local_retention_ms == -2 ? tt->retention_ms : c->local_retention_ms;
+	tt->local_bytes =
+		c->local_retention_bytes == -2 ? tt->retention_bytes : c->local_retention_bytes;
+	if (!tt->uploads || tt->is_compacted)
+		tt->local_ms = tt->local_bytes = -1;
+}
+
+void tiering_on_topic(struct tiering *all, struct be_topic *t, const struct metadata_topic *mt,
+		      const struct topic_config *c)
+{
+	struct tier_topic *tt = t->tiering;
+
+	if (!mt->remote)
+		return;
+	if (!tt)
+		tt = t->tiering = fund_calloc(1, sizeof(*tt));
+	tt->parts = fund_realloc(tt->parts, t->part_cnt, sizeof(struct tier_part *));
+	for (; tt->cnt < t->part_cnt; tt->cnt++)
+		tt->parts[tt->cnt] = NULL;
+	set_limits(tt, c);
+	for (uint32_t i = 0; i < t->part_cnt; i++) {
+		struct tier_part *tp = part_of(all, t->parts[i]);
+
+		publish(all, t->parts[i]);
+		if (tp)
+			check_again(all, tp);
+	}
+}
+
+static void free_topic(struct tiering *all, struct be_topic *t)
+{
+	struct tier_topic *tt = t->tiering;
+
+	for (uint32_t i = 0; tt && i < tt->cnt; i++) {
+		struct tier_part *tp = tt->parts[i];
+
+		if (!tp)
+			continue;
+		if (tp->job)
+			tp->job->tp = NULL;
+		heap_remove(all, tp);
+		list_remove(&tp->queued);
+		all->part_cnt--;
+		free(tp);
+	}
+	free(tt ? tt->parts : NULL);
+	free(tt);
+	t->tiering = NULL;
+}
+
+void tiering_on_deleted(struct tiering *all, struct be_topic *t)
+{
+	if (t->tiering)
+		collector_wake(all->collector);
+	free_topic(all, t);
+}
+
+void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
+{
+	struct be_topic *t;
+
+	/* A broker that has died may have left the objects of an unfinished upload. */
+	if (!res || res->kind == METADATA_JOIN || res->kind == METADATA_DOWN)
+		collector_wake(all->collector);
+	if (!res || res->kind != METADATA_TIER || res->tier_action == TIER_SWEEP ||
+	    res->tier_action == TIER_FORGET)
+		return;
+	collector_wake(all->collector);
+	if (res->tier_action == TIER_ABANDON)
+		return;
+	t = host_topic_by_id(all->host, res->topic_id);
+	publish(all, t->parts[res->partition]);
+	tiering_on_change(all, t->parts[res->partition]);
+}
+
+bool tiering_usage(struct tiering *all, struct be_partition *p, struct tiering_usage *ret)
+{
+	const struct tier_part *tp = part_of(all, p);
+	const struct tier_extent *e;
+	uint64_t end_pos;
+
+	if (!p->topic->tiering)
+		return false;
+	e = &tier_remote(all, p)->extent;
+	*ret = (struct tiering_usage){ .remote_bytes = e->bytes };
+	if (!tp || !p->log)
+		return true;
+	ret->local_bytes = plog_bytes(p->log);
+	if (!p->topic->tiering->uploads || tier_committed_end(p) <= e->end)
+		return true;
+	end_pos = part_committed_pos(p);
+	ret->lag_bytes = end_pos - MIN(end_pos, MAX(e->end_pos, p->log->start_pos));
+	ret->lag_ms = tp->pending_ms ? tier_now(all) - tp->pending_ms : 0;
+	return true;
+}
+
+/* ---- Steps ---- */
+
+static void on_reported(struct completion *token, int err, const struct be_why *why)
+{
+	struct tiering *all = CONTAINER_OF(token, struct tiering, reported);
+
+	all->is_reporting = false;
+	all->has_orphans |= err != 0;
+}
+
+/* Asks the controller for a sweep. */
+static void report_orphans(struct tiering *all)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_TIER, .tier.action = TIER_ABANDON };
+
+	all->report_ms = tier_now(all) + REPORT_RETRY_MS;
+	all->is_reporting = host_propose(all->host, &cmd, &all->reported, NULL) == -EINPROGRESS;
+	all->has_orphans = !all->is_reporting;
+}
+
+static void watch_clock(struct tiering *all)
+{
+	int64_t skew_ms = all->host->now_ms - tier_now(all);
+	bool has_jumped;
+
+	/* The retention clock lags by up to one tick, unless it is holding back a jump. */
+	if (skew_ms - (store_steady_ms(all->host->store) - tier_now(all)) > 60000)
+		skew_ms = INT64_MIN / 2;
+	has_jumped = llabs(skew_ms - all->skew_ms) >= JUMP_MS;
+	all->skew_ms = skew_ms;
+	for (uint32_t i = 1; has_jumped && i <= all->heap_cnt; i++)
+		all->heap[i]->due_ms = all->heap[i]->checked_ms = 0;
+}
+
+/* Saved metadata may be outdated, and recovery must finish before records are removed. */
+static bool is_active(const struct tiering *all)
+{
+	const struct host *host = all->host;
+
+	return host->fs && host->ready && !host->parts->is_rejoining && !all->is_stopped &&
+	       metadata_tiering(metalog_state(host->meta))->generation;
+}
+
+static bool can_dequeue(const struct tiering *all, enum tier_lane lane)
+{
+	return !list_is_empty(&all->queues[lane]) && job_has_slot(all, lane);
+}
+
+void tiering_step(struct tiering *all)
+{
+	unsigned left = LOOKS_MAX;
+
+	jobs_wake(all);
+	if (!is_active(all))
+		return;
+	watch_clock(all);
+	for (unsigned lane = 0; lane < LANE_CNT; lane++)
+		for (; left && can_dequeue(all, lane); left--) {
+			struct tier_part *tp =
+				LIST_ENTRY(all->queues[lane].next, struct tier_part, queued);
+
+			list_remove(&tp->queued);
+			tier_look(all, tp);
+		}
+	for (left = LOOKS_MAX; left && all->heap_cnt && all->heap[1]->due_ms <= tier_now(all);
+	     left--) {
+		struct tier_part *tp = all->heap[1];
+
+		heap_remove(all, tp);
+		tier_look(all, tp);
+	}
+	if (all->has_orphans && !all->is_reporting && tier_now(all) >= all->report_ms)
+		report_orphans(all);
+	trims_step(all);
+	collector_step(all->collector);
+}
+
+int64_t tiering_deadline(const struct tiering *all)
+{
+	int64_t due_ms = jobs_deadline(all);
+
+	if (!is_active(all))
+		return due_ms;
+	if (can_dequeue(all, LANE_STORE) || can_dequeue(all, LANE_METADATA))
+		return tier_now(all);
+	if (!list_is_empty(&all->queues[LANE_STORE]) && all->retry_ms > tier_now(all))
+		due_ms = MIN(due_ms, all->retry_ms);
+	if (all->heap_cnt)
+		due_ms = MIN(due_ms, all->heap[1]->due_ms);
+	if (all->has_orphans && !all->is_reporting)
+		due_ms = MIN(due_ms, all->report_ms);
+	due_ms = MIN(due_ms, MIN(trims_deadline(all), collector_deadline(all->collector)));
+	return MAX(due_ms, tier_now(all));
+}
+
+void tiering_stop(struct tiering *all)
+{
+	all->is_stopped = true;
+}
+
+void tiering_suspend(struct tiering *all, const char *reason)
+{
+	if (reason && !all->is_suspended)
+		host_tell(all->host, -ESTALE, 0, "tiered storage",
+			  "uploads and deletions are suspended: %s", reason);
+	if (!reason && all->is_suspended)
+		all->host->ops->refresh_topics(all->host);
+	all->is_suspended = reason;
+}
+
+struct tiering *tiering_new(struct host *host)
+{
+	struct tiering *all = calloc(1, sizeof(*all));
+
+	if (!all)
+		return NULL;
+	all->host = host;
+	all->reported.done = on_reported;
+	list_init(&all->jobs);
+	list_init(&all->trims);
+	for (unsigned lane = 0; lane < LANE_CNT; lane++)
+		list_init(&all->queues[lane]);
+	all->collector = collector_new(all);
+	if (all->collector)
+		return all;
+	free(all);
+	return NULL;
+}
+
+void tiering_free(struct tiering *all)
+{
+	if (!all)
+		return;
+	for (size_t i = 0; i < all->host->topics.cnt; i++)
+		if (all->host->topics.v[i].what)
+			free_topic(all, all->host->topics.v[i].what);
+	LIST_FOREACH_SAFE(pos, tmp, &all->jobs)
+		job_drop(LIST_ENTRY(pos, struct tier_job, link));
+	trims_free(all);
+	collector_free(all->collector);
+	free(all->heap);
+	free(all);
+}

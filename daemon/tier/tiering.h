@@ -1,0 +1,66 @@
+/*
+ * Tiered storage on a broker: uploads, local eviction, retention over both tiers, and the
+ * collection of unreferenced objects. docs/decisions/tiered-storage.md has the reasons.
+ *
+ * The metadata log decides what exists (metadata/metadata_tier.h). A partition's leader uploads
+ * and raises the log start. Every replica evicts for itself. Only the controller deletes objects.
+ * Reads of remote records are in replication/.
+ */
+#ifndef TOPICFS_DAEMON_TIERING_H
+#define TOPICFS_DAEMON_TIERING_H
+
+#include "daemon/host/host.h"
+
+#define TIERING_OWNER 4U /* disk_req.owner */
+
+struct tiering;
+
+/* Returns NULL if out of memory. */
+struct tiering *tiering_new(struct host *host);
+/* Accepts NULL. The disk must have stopped, and the topics must still exist. */
+void tiering_free(struct tiering *all);
+/* Does what is due. Call it in each round. */
+void tiering_step(struct tiering *all);
+/* When to call tiering_step() again, in ms on the monotonic clock. */
+int64_t tiering_deadline(const struct tiering *all);
+/* Starts no more work, because the broker is shutting down. */
+void tiering_stop(struct tiering *all);
+/* Stops this broker's uploads and deletions, and reports the reason. NULL resumes them. */
+void tiering_suspend(struct tiering *all, const char *reason);
+
+/* Sets the events that concern tiered topics. Their context is the host. */
+void tiering_part_events(struct part_events *events);
+/* Applies a topic's metadata and its settings in effect. */
+void tiering_on_topic(struct tiering *all, struct be_topic *t, const struct metadata_topic *mt,
+		      const struct topic_config *c);
+/* Call this before the topic's logs are closed. */
+void tiering_on_deleted(struct tiering *all, struct be_topic *t);
+/* A metadata command has taken effect. res is NULL if a snapshot has replaced the metadata. */
+void tiering_on_applied(struct tiering *all, const struct metadata_result *res);
+/* The partition's log was opened, or its leader has changed. */
+void tiering_on_change(struct tiering *all, struct be_partition *p);
+/* The store has raised the start of a log, which may have been deleted since. */
+void tiering_on_raised(struct tiering *all, const struct plog *log);
+/* The high watermark has risen. */
+void tiering_on_risen(struct tiering *all, struct be_partition *p);
+/* This broker leads the partition, and is asked to delete the records before this offset. */
+void tiering_on_trim(struct tiering *all, struct be_partition *p, int64_t offset);
+/* Handles a finished disk request whose owner is TIERING_OWNER. */
+void tiering_on_disk(struct disk_req *req);
+
+/* Like parts_trim(), for partitions with or without tiered storage. */
+MUST_CHECK int tiering_trim(struct tiering *all, const struct part_trim *v, unsigned cnt,
+			    struct completion *token, struct be_why *why);
+
+struct tiering_usage {
+	uint64_t remote_bytes; /* of the partition's ranges in the object store */
+	/* The rest describes this broker's replica, and is 0 without an open one. */
+	uint64_t local_bytes;
+	uint64_t lag_bytes; /* of the committed values that are not uploaded yet */
+	int64_t lag_ms;	    /* since this run of the broker first had one of those values */
+};
+
+/* Returns false if the topic has never used tiered storage. Makes no request to the store. */
+bool tiering_usage(struct tiering *all, struct be_partition *p, struct tiering_usage *ret);
+
+#endif

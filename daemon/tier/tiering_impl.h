@@ -1,0 +1,197 @@
+/*
+ * State shared by the files of daemon/tier.
+ *
+ * A local replica of a tiered topic has a struct tier_part. An event schedules a *look* at it
+ * (tiering_plan.c), which starts at most one *job*, or schedules the next look. A replica with
+ * nothing due is not visited.
+ *
+ *   event --> heap of due times --> look --> job --> look
+ *                                     '--> queue, while all slots are taken
+ *
+ * A job is a chain of steps. Each step starts one asynchronous operation, and names the step that
+ * follows it (tiering_job.c). After a failure the job ends, and a later look starts from scratch.
+ */
+#ifndef TOPICFS_DAEMON_TIERING_IMPL_H
+#define TOPICFS_DAEMON_TIERING_IMPL_H
+
+#include "daemon/tier/tiering.h"
+#include "tier/manifest.h"
+
+struct tier_collector;
+struct tier_job;
+
+/* The settings of a topic that has used tiered storage. Limits are -1 if there is none. */
+struct tier_topic {
+	bool uploads, is_compacted;
+	int64_t retention_ms, retention_bytes, local_ms, local_bytes, interval_ms;
+	struct tier_part **parts; /* owned; an entry is NULL until the log is opened */
+	uint32_t cnt;
+};
+
+/* Jobs that use the store have their own slots, so that an outage does not block the others. */
+enum tier_lane { LANE_STORE, LANE_METADATA, LANE_CNT };
+
+/* Times are monotonic. */
+struct tier_part {
+	struct be_partition *part;
+	uint32_t heap_idx; /* 0: no look is scheduled */
+	int64_t due_ms;
+	struct list queued;   /* in a queue of struct tiering */
+	struct tier_job *job; /* NULL: none */
+	int64_t retry_ms;     /* the end of the backoff after a failed job */
+	enum tier_lane failed_lane;
+	unsigned failure_cnt;
+	bool is_reported;   /* the current failure is in `errors` */
+	int64_t pending_ms; /* since when there are records to upload; 0: there are none */
+	bool is_overdue;    /* those records are of unknown age */
+	int64_t checked_ms; /* the last check of the retention limits; 0: check at once */
+	bool has_grown;	    /* since that check */
+	int64_t expiry_ms;  /* when a time limit is reached next, as of that check */
+	int64_t trim_to;    /* the log start that a user or retention asks for */
+	bool must_prune;    /* retention removes the oldest range */
+	int64_t evict_to;   /* the local start that local retention asks for */
+	int64_t raised_to;  /* the local start, including a raise in flight */
+	bool must_reserve;  /* a sweep has overtaken the last upload */
+};
+
+/* What a kind of job does. */
+struct tier_job_kind {
+	const char *what; /* for messages, as in "cannot upload" */
+	enum tier_lane lane;
+	size_t size; /* of the struct that starts with struct tier_job */
+	void (*begin)(struct tier_job *j);
+	void (*fini)(struct tier_job *j); /* may be NULL */
+};
+
+struct tier_job {
+	struct list link; /* all->jobs */
+	struct tiering *all;
+	const struct tier_job_kind *kind;
+	struct be_partition *part; /* holds a reference to its topic */
+	struct tier_owner owner;
+	struct tier_part *tp;	       /* NULL once the topic is deleted */
+	int32_t epoch;		       /* the job ends if the leader epoch changes */
+	struct metadata_remote remote; /* as of the start */
+	uint64_t memory;	       /* its share of all->memory */
+	bool has_objects; /* it may have created objects that no command has committed */
+	/* The operation in flight, and what follows it. */
+	void (*next)(struct tier_job *j);
+	int64_t wake_ms; /* if not 0, the job only waits for this time */
+	struct bucket_req req;
+	bool is_requesting;
+	struct disk_req disk;
+	bool is_unsubmitted;
+	bool may_block; /* missing bytes cannot be loaded in the background */
+	struct completion done;
+	struct be_why why;
+};
+
+struct tiering {
+	struct host *host;
+	struct tier_part **heap; /* by due_ms; the first entry is unused */
+	uint32_t heap_cnt, part_cnt, heap_cap;
+	struct list jobs, queues[LANE_CNT];
+	unsigned job_cnt[LANE_CNT];
+	uint64_t memory; /* that the running jobs may use for ranges */
+	/* While the store fails, no job that uses it starts before retry_ms. */
+	int64_t retry_ms;
+	unsigned failure_cnt;
+	enum bucket_op failed_op;
+	bool is_calling;  /* a helper thread works for a job */
+	bool has_orphans; /* a failed job has left objects, and the controller does not know */
+	bool is_reporting;
+	int64_t report_ms;
+	struct completion reported;
+	int64_t skew_ms; /* between the retention clock and the monotonic one */
+	bool is_suspended, is_stopped;
+	struct list trims;		  /* tiering_trim.c */
+	struct tier_collector *collector; /* owned */
+};
+
+static inline int64_t tier_now(const struct tiering *all)
+{
+	return all->host->mono_us / 1000;
+}
+
+/* The partition's entry in the current metadata. */
+const struct metadata_remote *tier_remote(const struct tiering *all, const struct be_partition *p);
+/* Schedules a look at that time, unless an earlier one is scheduled. */
+void tier_schedule(struct tiering *all, struct tier_part *tp, int64_t due_ms);
+
+/* tiering_plan.c */
+void tier_look(struct tiering *all, struct tier_part *tp);
+/* The end of the local replica's committed records. */
+int64_t tier_committed_end(const struct be_partition *p);
+/* Whether a range or a segment with this highest timestamp is older than the limit. */
+bool tier_is_expired(const struct tiering *all, int64_t max_ts_ms, int64_t limit_ms);
+/* Whether retention removes the oldest range, if the partition's ranges have remote_bytes. */
+bool tier_is_range_due(const struct tiering *all, const struct be_partition *p,
+		       const struct tier_oldest *oldest, uint64_t remote_bytes);
+
+/* tiering_job.c */
+/* Starts a job that may use this much memory, or queues the partition for another look. */
+void job_start(struct tiering *all, struct tier_part *tp, const struct tier_job_kind *kind,
+	       uint64_t memory);
+bool job_has_slot(const struct tiering *all, enum tier_lane lane);
+/* Ends the job. j->why may explain an error. -ECANCELED is not reported. */
+void job_end(struct tier_job *j, int err);
+void job_succeed(struct tier_job *j);
+/* Frees a job at shutdown. */
+void job_drop(struct tier_job *j);
+/* Each of these starts an operation. `next` runs if it succeeds, and otherwise the job ends. */
+void job_request(struct tier_job *j, enum bucket_op op, void (*next)(struct tier_job *j));
+/* Takes the data. */
+void job_put(struct tier_job *j, const struct tier_name *name, struct buf *data,
+	     void (*next)(struct tier_job *j));
+void job_call(struct tier_job *j, void (*call)(struct disk *d, void *job),
+	      void (*next)(struct tier_job *j));
+void job_propose(struct tier_job *j, struct tier_change *change, void (*next)(struct tier_job *j));
+void job_sleep(struct tier_job *j, int64_t ms, void (*next)(struct tier_job *j));
+/* The same for an operation that was given job_token(), and has returned `result`. */
+struct completion *job_token(struct tier_job *j);
+void job_await(struct tier_job *j, int result, void (*next)(struct tier_job *j));
+/* After a read has returned -EAGAIN: loads the missing data, and then runs `again`. */
+void job_fetch(struct tier_job *j, void (*again)(struct tier_job *j));
+/* Continues the jobs whose time has come. */
+void jobs_wake(struct tiering *all);
+int64_t jobs_deadline(const struct tiering *all);
+/* Tracks outages. Returns whether the error concerns the whole store. */
+bool tier_on_response(struct tiering *all, const struct bucket_req *req);
+
+/* tiering_reader.c. A job that reads the partition's manifest starts with this struct. */
+struct job_reader {
+	struct tier_job job;
+	struct tier_manifest root; /* empty if there is no manifest */
+	struct tier_pages pages;
+	struct buf senders; /* the last range's sequence table; may be empty */
+	void (*next)(struct tier_job *j);
+};
+
+/* These are steps like job_request(). reader_get_page() gets pages.missing. */
+void reader_get_root(struct job_reader *in, void (*next)(struct tier_job *j));
+void reader_get_page(struct job_reader *in, void (*next)(struct tier_job *j));
+void reader_get_senders(struct job_reader *in, void (*next)(struct tier_job *j));
+void reader_fini(struct job_reader *in);
+
+/* tiering_upload.c */
+extern const struct tier_job_kind job_upload, job_replace, job_prune;
+
+/* tiering_local.c */
+extern const struct tier_job_kind job_evict, job_resume, job_trim, job_release;
+/* How much of the local log before this offset may be evicted. */
+int64_t tier_evictable_end(const struct tiering *all, struct tier_part *tp, int64_t offset);
+
+/* tiering_trim.c */
+void trims_step(struct tiering *all);
+int64_t trims_deadline(const struct tiering *all);
+void trims_free(struct tiering *all);
+
+/* tiering_collect.c */
+struct tier_collector *collector_new(struct tiering *all);
+void collector_free(struct tier_collector *c);
+/* An object may have become unreferenced. */
+void collector_wake(struct tier_collector *c);
+void collector_step(struct tier_collector *c);
+int64_t collector_deadline(const struct tier_collector *c);
+
+#endif

@@ -1,0 +1,335 @@
+/* Runs jobs: their slots, their asynchronous operations, and their failures. */
+#include "daemon/tier/tiering_impl.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Jobs at a time. A forwarder has at most METADATA_ANSWER_CNT commands in flight. */
+static const unsigned slot_cnt[LANE_CNT] = { [LANE_STORE] = 16, [LANE_METADATA] = 32 };
+/* No further job starts while the ranges being built may need this much. */
+#define MEMORY_MAX (2 * TIER_RANGE_BYTES)
+#define BACKOFF_MIN_MS 100
+#define BACKOFF_MAX_MS 5000
+/* The delay before an operation is submitted again to a disk whose queue is full. */
+#define SUBMIT_RETRY_MS 5
+
+static int64_t backoff_ms(unsigned failure_cnt)
+{
+	return MIN((int64_t)BACKOFF_MIN_MS << MIN(failure_cnt, 10U), BACKOFF_MAX_MS);
+}
+
+bool job_has_slot(const struct tiering *all, enum tier_lane lane)
+{
+	if (lane == LANE_STORE && (all->memory >= MEMORY_MAX || tier_now(all) < all->retry_ms))
+		return false;
+	return all->job_cnt[lane] < slot_cnt[lane];
+}
+
+void job_start(struct tiering *all, struct tier_part *tp, const struct tier_job_kind *kind,
+	       uint64_t memory)
+{
+	struct list *queue = &all->queues[kind->lane];
+	struct tier_job *j;
+
+	if (!job_has_slot(all, kind->lane)) {
+		/* Appends and users wait for these, so they go first. */
+		if (kind == &job_resume || kind == &job_trim) {
+			list_remove(&tp->queued);
+			queue = queue->next;
+		}
+		if (list_is_empty(&tp->queued))
+			list_put(queue, &tp->queued);
+		return;
+	}
+	list_remove(&tp->queued);
+	j = calloc(1, kind->size);
+	if (!j) {
+		tier_schedule(all, tp, tier_now(all) + BACKOFF_MAX_MS);
+		return;
+	}
+	*j = (struct tier_job){ .all = all,
+				.kind = kind,
+				.part = tp->part,
+				.tp = tp,
+				.epoch = part_epoch(tp->part),
+				.remote = *tier_remote(all, tp->part),
+				.memory = memory };
+	j->owner =
+		(struct tier_owner){ .topic = j->part->topic->name, .partition = j->part->number };
+	memcpy(j->owner.topic_id, j->part->topic->id, 16);
+	list_put(&all->jobs, &j->link);
+	all->job_cnt[kind->lane]++;
+	all->memory += memory;
+	j->part->topic->refs++;
+	tp->job = j;
+	kind->begin(j);
+}
+
+/* ---- The end of a job ---- */
+
+void job_drop(struct tier_job *j)
+{
+	if (j->is_requesting)
+		bucket_cancel(j->all->host->bucket, &j->req);
+	if (j->kind->fini)
+		j->kind->fini(j);
+	buf_fini(&j->req.data);
+	list_remove(&j->link);
+	free(j);
+}
+
+static void report(struct tier_job *j, int err)
+{
+	const struct be_topic *t = j->part->topic;
+	char path[TOPIC_NAME_MAX + 32], text[512];
+
+	snprintf(path, sizeof(path), "topics/%s/%u", t->name, j->part->number);
+	snprintf(text, sizeof(text), "cannot %s: %s", j->kind->what,
+		 *j->why.text ? j->why.text : log_errno_name(err));
+	LOG_AT(LOG_WARN, path, err, "%s", text);
+	j->all->host->ops->note(j->all->host, err, t->uid, path, text);
+}
+
+void job_end(struct tier_job *j, int err)
+{
+	struct tiering *all = j->all;
+	struct be_topic *t = j->part->topic;
+	struct tier_part *tp = j->tp;
+
+	all->has_orphans |= j->has_objects;
+	if (tp) {
+		if (err && err != -ECANCELED && !tp->is_reported)
+			report(j, err);
+		tp->is_reported = err && (err != -ECANCELED || tp->is_reported);
+		tp->retry_ms = err ? tier_now(all) + backoff_ms(tp->failure_cnt) : 0;
+		tp->failure_cnt = err ? tp->failure_cnt + 1 : 0;
+		tp->failed_lane = j->kind->lane;
+		tp->job = NULL;
+		tier_schedule(all, tp, 0);
+	}
+	all->job_cnt[j->kind->lane]--;
+	all->memory -= j->memory;
+	job_drop(j);
+	host_topic_unref(all->host, t);
+}
+
+void job_succeed(struct tier_job *j)
+{
+	j->has_objects = false;
+	job_end(j, 0);
+}
+
+/* Runs the next step, unless the job has lost its purpose while it waited. */
+static void job_continue(struct tier_job *j)
+{
+	if (j->next == job_succeed)
+		job_succeed(j);
+	else if (!j->tp || !j->part->log || part_epoch(j->part) != j->epoch || j->all->is_stopped)
+		job_end(j, -ECANCELED);
+	else
+		j->next(j);
+}
+
+/* ---- The object store ---- */
+
+bool tier_on_response(struct tiering *all, const struct bucket_req *req)
+{
+	struct host *host = all->host;
+	int err = req->err;
+	char text[600];
+
+	if (err != -EHOSTUNREACH && err != -EACCES && err != -ENXIO && err != -ENOSPC) {
+		/* A store that rejects writes may still serve reads. */
+		if (!all->failure_cnt || err || req->op != all->failed_op)
+			return false;
+		LOG_AT(LOG_INFO, "tiered storage", 0, "%s is available again", host->bucket->url);
+		all->failure_cnt = 0;
+		return false;
+	}
+	if (!all->failure_cnt) {
+		snprintf(text, sizeof(text),
+			 "the object store is unavailable, so records stay on the local disk: %s",
+			 req->why);
+		LOG_AT(LOG_WARN, "tiered storage", err, "%s", text);
+		host->ops->note(host, err, 0, "topics", text);
+	}
+	all->failed_op = req->op;
+	if (tier_now(all) >= all->retry_ms)
+		all->retry_ms = tier_now(all) + backoff_ms(all->failure_cnt++);
+	all->failure_cnt = MAX(all->failure_cnt, 1U);
+	return true;
+}
+
+static void on_response(struct bucket_req *req)
+{
+	struct tier_job *j = CONTAINER_OF(req, struct tier_job, req);
+	bool is_outage = tier_on_response(j->all, req);
+
+	j->is_requesting = false;
+	if (!req->err) {
+		if (req->op == BUCKET_PUT)
+			buf_fini(&req->data);
+		job_continue(j);
+		return;
+	}
+	snprintf(j->why.text, sizeof(j->why.text), "%s", req->why);
+	if (req->err == -ENOENT)
+		snprintf(j->why.text, sizeof(j->why.text),
+			 "%.90s does not have %.200s; check that all brokers have the same "
+			 "remote.storage.url",
+			 j->all->host->bucket->url, req->key);
+	/* The collector may have deleted a manifest that was superseded in the meantime. */
+	if (!j->tp || !tier_same_manifest(&j->remote.extent, &tier_remote(j->all, j->part)->extent))
+		is_outage = true;
+	job_end(j, is_outage ? -ECANCELED : req->err);
+}
+
+void job_request(struct tier_job *j, enum bucket_op op, void (*next)(struct tier_job *j))
+{
+	if (!j->all->host->bucket) {
+		snprintf(j->why.text, sizeof(j->why.text),
+			 "remote.storage.url is not set on this broker");
+		job_end(j, -ENXIO);
+		return;
+	}
+	if (op == BUCKET_GET)
+		buf_reset(&j->req.data);
+	j->next = next;
+	j->req.op = op;
+	j->req.done = on_response;
+	j->has_objects |= op == BUCKET_PUT;
+	j->is_requesting = true;
+	bucket_submit(j->all->host->bucket, &j->req);
+}
+
+void job_put(struct tier_job *j, const struct tier_name *name, struct buf *data,
+	     void (*next)(struct tier_job *j))
+{
+	if (j->all->is_suspended) {
+		job_end(j, -ECANCELED);
+		return;
+	}
+	tier_key_format(&j->owner, name, j->req.key);
+	buf_fini(&j->req.data);
+	j->req.data = *data;
+	buf_init(data);
+	job_request(j, BUCKET_PUT, next);
+}
+
+/* ---- Other operations ---- */
+
+void job_sleep(struct tier_job *j, int64_t ms, void (*next)(struct tier_job *j))
+{
+	j->next = next;
+	j->wake_ms = tier_now(j->all) + ms;
+}
+
+void job_call(struct tier_job *j, void (*call)(struct disk *d, void *job),
+	      void (*next)(struct tier_job *j))
+{
+	j->next = next;
+	j->disk = (struct disk_req){
+		.op = DISK_OP_CALL, .fd = -1, .call = call, .buf = j, .owner = TIERING_OWNER
+	};
+	j->is_unsubmitted = true;
+	j->wake_ms = tier_now(j->all);
+}
+
+void tiering_on_disk(struct disk_req *req)
+{
+	struct tier_job *j = req->buf;
+
+	j->all->is_calling = false;
+	job_continue(j);
+}
+
+/* One call runs at a time, which leaves the other helper threads to syncs. */
+static void submit(struct tier_job *j)
+{
+	struct tiering *all = j->all;
+
+	if (all->is_calling)
+		return;
+	all->is_calling = !disk_submit(all->host->disk, &j->disk);
+	j->is_unsubmitted = !all->is_calling;
+	j->wake_ms = j->is_unsubmitted ? tier_now(all) + SUBMIT_RETRY_MS : 0;
+}
+
+void jobs_wake(struct tiering *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->jobs) {
+		struct tier_job *j = LIST_ENTRY(pos, struct tier_job, link);
+
+		if (!j->wake_ms || j->wake_ms > tier_now(all))
+			continue;
+		if (j->is_unsubmitted) {
+			submit(j);
+			continue;
+		}
+		j->wake_ms = 0;
+		job_continue(j);
+	}
+}
+
+int64_t jobs_deadline(const struct tiering *all)
+{
+	int64_t due_ms = INT64_MAX;
+
+	LIST_FOREACH(pos, &all->jobs) {
+		const struct tier_job *j = LIST_ENTRY(pos, struct tier_job, link);
+
+		if (j->wake_ms && !(j->is_unsubmitted && all->is_calling))
+			due_ms = MIN(due_ms, j->wake_ms);
+	}
+	return due_ms;
+}
+
+static void on_done(struct completion *token, int err, const struct be_why *why)
+{
+	struct tier_job *j = CONTAINER_OF(token, struct tier_job, done);
+
+	if (why)
+		j->why = *why;
+	if (!err) {
+		j->why.text[0] = '\0';
+		job_sleep(j, 0, j->next);
+		return;
+	}
+	if (j->tp && err == -ETIME)
+		j->tp->must_reserve = true;
+	/* These are the normal results of a failover, a sweep or a deleted topic. */
+	if (err == -ESTALE || err == -ETIME || err == -ENOENT || err == -EHOSTUNREACH)
+		err = -ECANCELED;
+	job_end(j, err);
+}
+
+struct completion *job_token(struct tier_job *j)
+{
+	j->done.done = on_done;
+	return &j->done;
+}
+
+void job_await(struct tier_job *j, int result, void (*next)(struct tier_job *j))
+{
+	j->next = next;
+	if (result != -EINPROGRESS)
+		on_done(&j->done, result, NULL);
+}
+
+void job_propose(struct tier_job *j, struct tier_change *change, void (*next)(struct tier_job *j))
+{
+	struct metadata_cmd cmd = { .kind = METADATA_TIER, .partition = j->part->number };
+
+	change->epoch = j->epoch;
+	cmd.tier = *change;
+	memcpy(cmd.topic_id, j->part->topic->id, 16);
+	job_await(j, host_propose(j->all->host, &cmd, job_token(j), &j->why), next);
+}
+
+void job_fetch(struct tier_job *j, void (*again)(struct tier_job *j))
+{
+	int r = part_fetch(j->all->host->parts, job_token(j));
+
+	j->may_block = !r;
+	job_await(j, r, again);
+}

@@ -1,0 +1,163 @@
+/* The jobs that write no object: eviction, resuming a log, and two metadata commands. */
+#include "daemon/tier/tiering_impl.h"
+
+#include "daemon/producers/producers.h"
+#include "daemon/transactions/transactions.h"
+#include "replication/part_tier_log.h"
+#include "store/copy.h"
+#include "store/sequences.h"
+
+#include <stdio.h>
+
+static struct job_reader *reader_of(struct tier_job *j)
+{
+	return CONTAINER_OF(j, struct job_reader, job);
+}
+
+/* ---- Eviction ---- */
+
+/* A standalone broker recovers transactions and producers before it can read from the store. In a
+ * cluster the coordinators read evicted records like any other remote ones. */
+int64_t tier_evictable_end(const struct tiering *all, struct tier_part *tp, int64_t offset)
+{
+	if (!all->host->cluster)
+		offset = MIN(offset, transactions_first_needed(all->host->transactions, tp->part));
+	return part_evictable_end(tp->part, offset);
+}
+
+struct eviction {
+	struct job_reader in; /* first */
+	int64_t to;
+};
+
+static void evict(struct tier_job *j)
+{
+	struct tier_part *tp = j->tp;
+	int64_t to = MIN(CONTAINER_OF(j, struct eviction, in.job)->to, tp->evict_to);
+	int r;
+
+	to = tier_evictable_end(j->all, tp, to);
+	r = to ? part_evict(j->part, to) : 0;
+	if (!r)
+		tp->raised_to = MAX(tp->raised_to, to);
+	job_end(j, r);
+}
+
+static void save_producers(struct tier_job *j)
+{
+	struct host *host = j->all->host;
+
+	job_await(j, host->cluster ? 0 : producers_save(host->producers, j->part, job_token(j)),
+		  evict);
+}
+
+/* The manifest shows that this broker's store is the one that the leader has uploaded to. */
+static void begin_evict(struct tier_job *j)
+{
+	struct eviction *e = CONTAINER_OF(j, struct eviction, in.job);
+
+	e->to = tier_evictable_end(j->all, j->tp, j->tp->evict_to);
+	reader_get_root(&e->in, save_producers);
+}
+
+static void fini_evict(struct tier_job *j)
+{
+	reader_fini(reader_of(j));
+}
+
+const struct tier_job_kind job_evict = { "delete local segments", LANE_STORE,
+					 sizeof(struct eviction), begin_evict, fini_evict };
+
+/* ---- Resuming ---- */
+
+static void resume(struct tier_job *j)
+{
+	struct buf *table = &reader_of(j)->senders;
+	const struct sequences none = { .hole_end = j->remote.extent.end };
+	int r;
+
+	if (!table->len)
+		sequences_encode(&none, j->owner.topic_id, table);
+	r = buf_err(table);
+	if (!r && j->part->must_resume)
+		r = part_resume(j->part, table->data, table->len);
+	job_end(j, r);
+}
+
+static void get_senders(struct tier_job *j)
+{
+	reader_get_senders(reader_of(j), resume);
+}
+
+static void begin_resume(struct tier_job *j)
+{
+	j->req.is_urgent = true;
+	reader_get_root(reader_of(j), get_senders);
+}
+
+static void fini_resume(struct tier_job *j)
+{
+	reader_fini(reader_of(j));
+	if (j->tp)
+		part_resume_failed(j->part);
+}
+
+const struct tier_job_kind job_resume = { "load the producers' state", LANE_STORE,
+					  sizeof(struct job_reader), begin_resume, fini_resume };
+
+/* ---- Raising the log start ---- */
+
+static void on_trimmed(struct tier_job *j)
+{
+	/* The oldest range may now be below the start. */
+	j->tp->checked_ms = 0;
+	job_succeed(j);
+}
+
+static void begin_trim(struct tier_job *j)
+{
+	const struct tier_extent *old = &j->remote.extent;
+	struct tier_change change = { .action = TIER_TRIM };
+	struct tier_extent *e = &change.next.extent;
+	struct parts *parts = j->all->host->parts;
+	struct plog *log = j->part->log;
+	bool was = part_may_block(parts, true);
+	int r = 0;
+
+	e->start = e->end = j->tp->trim_to;
+	e->start_pos = old->end_pos;
+	if (e->start > old->end)
+		r = plog_epoch_before(log, e->start, &e->last_epoch);
+	if (!r && e->start != old->end)
+		r = e->start >= log->start_offset ? plog_offset_to_pos(log, e->start, &e->start_pos)
+						  : part_pos_of(j->part, e->start, &e->start_pos);
+	part_may_block(parts, was);
+	/* After a gap that compaction has left, the next record may be past the extent. */
+	if (e->start < old->end)
+		e->start_pos = MIN(e->start_pos, old->end_pos);
+	e->end_pos = e->start_pos;
+	if (r == -EAGAIN) {
+		job_fetch(j, begin_trim);
+	} else if (r) {
+		/* A user repeats the request, and so does retention. */
+		j->tp->trim_to = 0;
+		j->tp->has_grown = true;
+		snprintf(j->why.text, sizeof(j->why.text), "%s", part_fault(j->part));
+		job_end(j, r);
+	} else {
+		job_propose(j, &change, on_trimmed);
+	}
+}
+
+const struct tier_job_kind job_trim = { "raise the log start", LANE_METADATA,
+					sizeof(struct tier_job), begin_trim, NULL };
+
+/* ---- Releasing the generation that a failed upload has reserved ---- */
+
+static void begin_release(struct tier_job *j)
+{
+	job_propose(j, &(struct tier_change){ .action = TIER_RESERVE }, job_succeed);
+}
+
+const struct tier_job_kind job_release = { "end a failed upload", LANE_METADATA,
+					   sizeof(struct tier_job), begin_release, NULL };

@@ -1,0 +1,224 @@
+/*
+ * Decides what a replica of a tiered partition does next. A look uses only the metadata and the
+ * local log, so it makes no request to the store.
+ */
+#include "daemon/tier/tiering_impl.h"
+
+#include "base/clock.h"
+#include "replication/part_tier_log.h"
+
+/* How soon a leader that cannot commit records is looked at again. */
+#define BLOCKED_MS 500
+
+int64_t tier_committed_end(const struct be_partition *p)
+{
+	return MIN(p->log->watermark, p->log->next_offset);
+}
+
+static bool is_leader(const struct be_partition *p)
+{
+	return !p->replica || part_is_led(p);
+}
+
+/* ---- Retention ---- */
+
+bool tier_is_expired(const struct tiering *all, int64_t max_ts_ms, int64_t limit_ms)
+{
+	int64_t now_ms = store_steady_ms(all->host->store);
+
+	return limit_ms >= 0 && max_ts_ms < now_ms && now_ms - MAX(max_ts_ms, 0) > limit_ms;
+}
+
+bool tier_is_range_due(const struct tiering *all, const struct be_partition *p,
+		       const struct tier_oldest *oldest, uint64_t remote_bytes)
+{
+	const struct tier_topic *tt = p->topic->tiering;
+	const struct tier_extent *e = &tier_remote(all, p)->extent;
+	uint64_t end_pos = MAX(part_committed_pos(p), e->end_pos);
+	uint64_t left = remote_bytes - MIN(remote_bytes, oldest->bytes) + (end_pos - e->end_pos);
+
+	return oldest->end <= e->start ||
+	       tier_is_expired(all, oldest->max_ts_ms, tt->retention_ms) ||
+	       (tt->retention_bytes >= 0 && left >= (uint64_t)tt->retention_bytes);
+}
+
+/* Notes when a time limit will be reached. */
+static void expect_expiry(const struct tiering *all, struct tier_part *tp, int64_t max_ts_ms,
+			  int64_t limit_ms)
+{
+	int64_t at_ms;
+
+	if (limit_ms < 0)
+		return;
+	at_ms = clock_add(MAX(max_ts_ms, 0), limit_ms);
+	if (at_ms == INT64_MAX)
+		return;
+	at_ms -= MIN(at_ms, store_steady_ms(all->host->store));
+	tp->expiry_ms = MIN(tp->expiry_ms, clock_add(tier_now(all) + 1, at_ms));
+}
+
+/* Returns the offset before which the local segments exceed the limits, or 0. */
+static int64_t check_segments(struct tiering *all, struct tier_part *tp, int64_t limit_ms,
+			      int64_t limit_bytes)
+{
+	struct plog *log = tp->part->log;
+	int64_t offset = 0;
+	uint64_t pos;
+
+	if (limit_ms < 0 && limit_bytes < 0)
+		return 0;
+	/* After an error, the next check tries again. */
+	tp->has_grown |= plog_retention_by(log, store_steady_ms(all->host->store), limit_ms,
+					   limit_bytes, &offset, &pos) < 0;
+	expect_expiry(all, tp, plog_oldest_ms(log), limit_ms);
+	return offset;
+}
+
+static void check_limits(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
+{
+	const struct tier_topic *tt = tp->part->topic->tiering;
+	bool was = part_may_block(all->host->parts, true);
+	int64_t offset;
+
+	tp->checked_ms = tier_now(all);
+	tp->has_grown = false;
+	tp->expiry_ms = INT64_MAX;
+	tp->evict_to = check_segments(all, tp, tt->local_ms, tt->local_bytes);
+	if (is_leader(tp->part) && r->extent.start < r->extent.end) {
+		tp->must_prune = tier_is_range_due(all, tp->part, &r->oldest, r->extent.bytes);
+		expect_expiry(all, tp, r->oldest.max_ts_ms, tt->retention_ms);
+	} else if (is_leader(tp->part)) {
+		offset = check_segments(all, tp, tt->retention_ms, tt->retention_bytes);
+		tp->trim_to = MAX(tp->trim_to, offset);
+	}
+	part_may_block(all->host->parts, was);
+}
+
+/* As without tiering, the limits are checked at most once per log.retention.check.interval.ms. */
+static int64_t next_check_ms(const struct tiering *all, const struct tier_part *tp)
+{
+	int64_t soonest_ms =
+		clock_add(tp->checked_ms, all->host->options->config.retention_check_ms);
+
+	if (!tp->checked_ms)
+		return 0;
+	return tp->has_grown ? soonest_ms : MAX(soonest_ms, tp->expiry_ms);
+}
+
+/* ---- Uploads ---- */
+
+static int64_t next_upload_ms(struct tier_part *tp, const struct metadata_remote *r)
+{
+	const struct be_partition *p = tp->part;
+	const struct tier_topic *tt = p->topic->tiering;
+
+	if (!tt->uploads || !tp->pending_ms || !is_leader(p))
+		return INT64_MAX;
+	if (tp->is_overdue || tp->evict_to > r->extent.end ||
+	    part_committed_pos(p) - r->extent.end_pos >= TIER_RANGE_BYTES)
+		return 0;
+	return clock_add(tp->pending_ms, tt->interval_ms);
+}
+
+/*
+ * Whether a compacted log is uploaded as a whole. Appending to the backup is correct only if
+ * compaction has waited for the uploads since the backup was begun.
+ */
+static bool must_replace(const struct be_partition *p, const struct metadata_remote *r)
+{
+	if (!p->topic->tiering->is_compacted || p->log->start_offset > r->extent.start)
+		return false;
+	return r->extent.start == r->extent.end || r->was_paused ||
+	       r->extent.bytes / 2 > plog_bytes(p->log);
+}
+
+static void start_upload(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
+{
+	struct be_partition *p = tp->part;
+	bool replaces = must_replace(p, r);
+	uint64_t bytes = replaces ? plog_bytes(p->log) : p->log->end_pos - r->extent.end_pos;
+
+	/* The job would occupy a slot while it waits for a sync that cannot complete. */
+	if (p->replica && part_is_below_min_insync(p))
+		tier_schedule(all, tp, tier_now(all) + BLOCKED_MS);
+	else
+		job_start(all, tp, replaces ? &job_replace : &job_upload,
+			  MIN(bytes, TIER_RANGE_BYTES));
+}
+
+/* ---- A look ---- */
+
+static void note_pending(struct tiering *all, struct tier_part *tp, const struct tier_extent *e)
+{
+	const struct be_partition *p = tp->part;
+
+	if (p->log->next_offset <= e->end)
+		tp->is_overdue = false;
+	if (tier_committed_end(p) <= MAX(e->end, p->log->start_offset))
+		tp->pending_ms = 0;
+	else if (!tp->pending_ms)
+		tp->pending_ms = tier_now(all);
+}
+
+/* Records below the log start need no copy in the store. */
+static void follow_start(struct tier_part *tp, const struct tier_extent *e)
+{
+	int64_t to = MIN(e->start, tier_committed_end(tp->part));
+
+	if (to > MAX(tp->part->log->start_offset, tp->raised_to) && !part_evict(tp->part, to))
+		tp->raised_to = to;
+}
+
+/* Starts a job that needs the store, if one is due. */
+static void use_store(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
+{
+	struct be_partition *p = tp->part;
+	int64_t upload_ms = all->is_suspended ? INT64_MAX : next_upload_ms(tp, r);
+	int64_t start = MAX(p->log->start_offset, tp->raised_to);
+
+	/* A transaction that holds the eviction back ends without an event. */
+	tp->has_grown |= tp->evict_to > start && r->extent.end > start;
+	if (tp->has_grown && !p->must_resume)
+		tier_schedule(all, tp, next_check_ms(all, tp));
+	if (p->must_resume)
+		job_start(all, tp, &job_resume, 0);
+	else if (tp->evict_to > start && tier_evictable_end(all, tp, tp->evict_to) > start)
+		job_start(all, tp, &job_evict, 0);
+	else if (tp->must_prune && is_leader(p) && !all->is_suspended)
+		job_start(all, tp, &job_prune, 0);
+	else if (upload_ms <= tier_now(all))
+		start_upload(all, tp, r);
+	else
+		tier_schedule(all, tp, upload_ms);
+}
+
+void tier_look(struct tiering *all, struct tier_part *tp)
+{
+	struct be_partition *p = tp->part;
+	const struct metadata_remote *r = tier_remote(all, p);
+	bool leads = p->log && is_leader(p) && !p->must_resume;
+	bool may_propose = tp->failed_lane == LANE_STORE || tier_now(all) >= tp->retry_ms;
+
+	if (tp->job || !p->log)
+		return;
+	note_pending(all, tp, &r->extent);
+	if (!p->must_resume) {
+		follow_start(tp, &r->extent);
+		if (next_check_ms(all, tp) <= tier_now(all))
+			check_limits(all, tp, r);
+		tier_schedule(all, tp, next_check_ms(all, tp));
+	}
+	/* Retention or delete-records removed these records before tiering was enabled. */
+	if (leads && p->log->start_offset > r->extent.end)
+		tp->trim_to = MAX(tp->trim_to, p->log->start_offset);
+	if (!leads)
+		tp->trim_to = 0;
+	if (tp->trim_to > r->extent.start && may_propose)
+		job_start(all, tp, &job_trim, 0);
+	else if (leads && r->reserved && may_propose)
+		job_start(all, tp, &job_release, 0);
+	else if (tier_now(all) < tp->retry_ms)
+		tier_schedule(all, tp, tp->retry_ms);
+	else
+		use_store(all, tp, r);
+}

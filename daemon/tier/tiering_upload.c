@@ -1,0 +1,389 @@
+/*
+ * The leader's jobs that change a manifest.
+ *
+ *   upload   adds one range, and drops the ranges that retention removes
+ *   prune    only drops ranges
+ *   replace  uploads a whole compacted log, in place of all ranges
+ *
+ *   sync -> reserve -> GET root -> GET senders -> drop -> build -> PUT range -> PUT root -> commit
+ *                                                           ^----------' (replace)
+ *
+ * A range is built one block at a time. The broker's thread reads a block, and a helper thread
+ * compresses it. The range ends with the producers' sequence table, which is the previous range's
+ * table with this range's batches applied.
+ */
+#include "daemon/tier/tiering_impl.h"
+
+#include "replication/part_tier_log.h"
+#include "store/copy.h"
+#include "store/sequences_log.h"
+
+#include <stdio.h>
+
+/* The first interval for checking whether the replicas have synced. It doubles each time. */
+#define SYNC_POLL_MS 1
+#define SYNC_POLL_MAX_MS 100
+
+struct upload {
+	struct job_reader in; /* first */
+	struct tier_stamp stamp;
+	int64_t target; /* the records before this offset are uploaded */
+	int64_t began_ms, poll_ms;
+	uint32_t rewrite_cnt;	   /* of the local log, at the start */
+	struct tier_extent extent; /* the current one, with the start that this job commits */
+	struct tier_oldest oldest;
+	int64_t walked;
+	uint64_t bytes_left; /* of the ranges that the walk has not dropped */
+	/* A helper thread uses the rest while a call is in flight. */
+	struct sequences senders;
+	struct sequences_expiry expiry;
+	int64_t used_ms;
+	struct buf export;
+	struct tier_builder builder;
+	struct tier_update update;
+	uint32_t put_cnt;
+	bool is_complete; /* the range is finished */
+	int err;
+};
+
+static struct upload *upload_of(struct tier_job *j)
+{
+	return CONTAINER_OF(j, struct upload, in.job);
+}
+
+static void fini(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+
+	reader_fini(&u->in);
+	sequences_fini(&u->senders);
+	buf_fini(&u->export);
+	tier_builder_fini(&u->builder);
+	tier_update_fini(&u->update);
+	if (j->tp && j->kind == &job_replace)
+		part_tier_refresh(j->part);
+}
+
+/* ---- Committing ---- */
+
+static void on_committed(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+	struct tier_part *tp = j->tp;
+
+	tp->must_reserve = tp->must_prune = false;
+	if (j->kind != &job_prune && u->update.extent.end >= u->target) {
+		tp->pending_ms = u->began_ms;
+		tp->is_overdue = false;
+	}
+	job_succeed(j);
+}
+
+static void put_manifests(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+	struct tier_change change = { .action = TIER_UPLOAD,
+				      .generation = u->stamp.generation,
+				      .next = { u->update.extent, u->oldest },
+				      .previous = j->remote.extent.manifest,
+				      .previous_end = j->remote.extent.end };
+	struct tier_object *o = &u->update.v[u->put_cnt];
+
+	if (u->put_cnt++ == u->update.cnt)
+		job_propose(j, &change, on_committed);
+	else
+		job_put(j, &o->ref.name, &o->data, put_manifests);
+}
+
+static void encode_manifests(struct disk *d, void *job)
+{
+	struct upload *u = upload_of(job);
+
+	u->err = tier_manifest_seal(&u->in.root, &u->in.job.owner, &u->stamp, &u->extent,
+				    &u->update);
+}
+
+static void on_encoded(struct tier_job *j)
+{
+	if (upload_of(j)->err)
+		job_end(j, upload_of(j)->err);
+	else
+		put_manifests(j);
+}
+
+/* ---- Building a range ---- */
+
+static int apply_batches(struct upload *u)
+{
+	struct copy_reader reader;
+	int r = copy_reader_init(&reader, u->export.data, u->export.len);
+
+	while (!r && (r = copy_reader_next(&reader)) == 1) {
+		if (reader.head.base_offset >= u->builder.range.span.end)
+			return 0;
+		r = sequences_put(&u->senders, &reader.head, u->used_ms);
+	}
+	return r;
+}
+
+static int finish_range(struct upload *u)
+{
+	struct buf table = { 0 };
+	int r;
+
+	u->expiry.broker_offset += u->builder.range.span.end;
+	sequences_expire(&u->senders, &u->expiry);
+	sequences_encode(&u->senders, u->in.job.owner.topic_id, &table);
+	r = buf_err(&table);
+	if (!r)
+		r = tier_builder_finish(&u->builder, table.data, table.len, &u->stamp);
+	buf_fini(&table);
+	return r;
+}
+
+/* Runs in a helper thread. */
+static void add_export(struct disk *d, void *job)
+{
+	struct upload *u = upload_of(job);
+	const struct tier_span *span = &u->builder.range.span;
+	int64_t from = span->end;
+
+	u->err = tier_builder_add(&u->builder, u->export.data, u->export.len, u->target);
+	if (!u->err)
+		u->err = apply_batches(u);
+	u->senders.offset = MAX(u->senders.offset, span->end);
+	/* The target is inside a batch, or in a gap that compaction has left. */
+	if (span->end == from)
+		u->target = from;
+	u->is_complete = span->end >= u->target || tier_builder_is_full(&u->builder);
+	if (!u->err && u->is_complete)
+		u->err = finish_range(u);
+}
+
+static void read_block(struct tier_job *j);
+
+static void begin_range(struct upload *u, int64_t start, uint64_t pos, int32_t last_epoch)
+{
+	struct tier_job *j = &u->in.job;
+
+	tier_builder_fini(&u->builder);
+	tier_builder_init(&u->builder, &j->owner, start, pos, last_epoch,
+			  j->part->log->config.pack_level);
+	read_block(j);
+}
+
+static void on_range_put(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+	struct tier_span span = u->builder.range.span;
+	int r;
+
+	if (!u->in.root.cnt)
+		u->oldest = (struct tier_oldest){ span.end, span.max_ts_ms, span.bytes };
+	r = tier_manifest_append(&u->in.root, &u->builder.range);
+	if (r)
+		job_end(j, r);
+	else if (j->kind == &job_replace && span.end < u->target)
+		begin_range(u, span.end, span.end_pos, span.last_epoch);
+	else
+		job_call(j, encode_manifests, on_encoded);
+}
+
+static void on_added(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+
+	if (u->err)
+		job_end(j, u->err == -ENODATA ? -ECANCELED : u->err);
+	else if (!u->is_complete)
+		read_block(j);
+	else
+		job_put(j, &u->builder.range.ref.name, &u->builder.object, on_range_put);
+}
+
+static void read_block(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+	struct host *host = j->all->host;
+	struct plog *log = j->part->log;
+	int64_t next;
+	bool was;
+	int r;
+
+	/* A value may be uploaded already, and compaction may have removed its tombstone since. */
+	if (j->kind == &job_replace && log->rewrite_cnt != u->rewrite_cnt) {
+		job_end(j, -ECANCELED);
+		return;
+	}
+	buf_reset(&u->export);
+	parts_miss(host->parts, NULL, NULL, false);
+	host->disk->round++;
+	was = part_may_block(host->parts, j->may_block);
+	r = store_export(host->store, log, u->builder.range.span.end, TIER_BLOCK_BYTES, &u->export,
+			 &next);
+	part_may_block(host->parts, was);
+	j->may_block = false;
+	if (r == -EIO)
+		snprintf(j->why.text, sizeof(j->why.text), "%s", log->fault);
+	u->used_ms = log->mtime_ms;
+	u->expiry = store_sequences_expiry(host->store, log);
+	u->expiry.broker_offset -= log->next_offset;
+	if (r == -EAGAIN)
+		job_fetch(j, read_block);
+	else if (r)
+		job_end(j, r == -ESTALE ? -ECANCELED : r);
+	else
+		job_call(j, add_export, on_added);
+}
+
+/* ---- Retention ---- */
+
+/* Returns 1 at the first range that stays. */
+static int drop_range(void *upload, const struct tier_entry *e)
+{
+	struct upload *u = upload;
+	struct tier_job *j = &u->in.job;
+
+	if (e->level)
+		return 0;
+	u->oldest = (struct tier_oldest){ e->span.end, e->span.max_ts_ms, e->span.bytes };
+	if (!tier_is_range_due(j->all, j->part, &u->oldest, u->bytes_left))
+		return 1;
+	u->bytes_left -= MIN(u->bytes_left, e->span.bytes);
+	if (e->span.end > u->extent.start) {
+		u->extent.start = e->span.end;
+		u->extent.start_pos = e->span.end_pos;
+	}
+	return 0;
+}
+
+static void on_pruned(struct tier_job *j)
+{
+	j->tp->must_prune = false;
+	job_succeed(j);
+}
+
+static void drop_ranges(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+	struct tier_extent *e = &u->extent;
+	struct tier_change trim = { .action = TIER_TRIM };
+	bool is_due = u->in.root.cnt &&
+		      tier_is_range_due(j->all, j->part, &j->remote.oldest, j->remote.extent.bytes);
+	int r = is_due ? tier_manifest_walk(&u->in.root, &u->in.pages, &u->walked, drop_range, u)
+		       : 0;
+
+	if (r >= 0 && is_due)
+		r = tier_manifest_drop(&u->in.root, &u->in.pages, e->start);
+	trim.next.extent = *e;
+	if (r == -EAGAIN)
+		reader_get_page(&u->in, drop_ranges);
+	else if (r)
+		job_end(j, r);
+	else if (j->kind == &job_upload)
+		begin_range(u, e->end, e->end_pos, e->end ? e->last_epoch : -1);
+	else if (!is_due)
+		on_pruned(j);
+	else if (!u->in.root.cnt)
+		job_propose(j, &trim, on_pruned);
+	else
+		job_call(j, encode_manifests, on_encoded);
+}
+
+/* ---- The start of a job ---- */
+
+static void on_senders(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+	const struct buf *table = &u->in.senders;
+	int r = table->len
+			? sequences_decode(table->data, table->len, j->owner.topic_id, &u->senders)
+			: 0;
+
+	/* The senders of records that were never uploaded are unknown. */
+	if (!table->len)
+		u->senders.offset = u->senders.hole_end = u->extent.end;
+	if (r) {
+		job_end(j, r);
+	} else if (j->kind == &job_replace) {
+		tier_manifest_fini(&u->in.root);
+		u->extent.rewrite_cnt++;
+		begin_range(u, u->extent.start, u->extent.start_pos, -1);
+	} else {
+		drop_ranges(j);
+	}
+}
+
+static void on_root(struct tier_job *j)
+{
+	if (j->kind == &job_prune)
+		drop_ranges(j);
+	else
+		reader_get_senders(&upload_of(j)->in, on_senders);
+}
+
+static void get_root(struct tier_job *j)
+{
+	reader_get_root(&upload_of(j)->in, on_root);
+}
+
+static void choose_name(struct tier_job *j)
+{
+	const struct metadata *md = metalog_state(j->all->host->meta);
+	struct upload *u = upload_of(j);
+	struct tier_change reserve = { .action = TIER_RESERVE,
+				       .generation = metadata_tiering(md)->generation };
+	int r = disk_random(j->all->host->disk, &u->stamp.random, sizeof(u->stamp.random));
+
+	memcpy(u->stamp.incarnation, metadata_cluster_id(md), 16);
+	u->stamp.generation = reserve.generation;
+	u->stamp.leader_epoch = MAX(j->epoch, 0);
+	if (r)
+		job_end(j, r);
+	else if (j->tp->must_reserve || (j->kind == &job_replace && j->memory >= TIER_RANGE_BYTES))
+		job_propose(j, &reserve, get_root);
+	else
+		get_root(j);
+}
+
+/* If the records were not durable, a power loss could give their offsets to other records. */
+static void await_replicas(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+
+	u->poll_ms = MIN(MAX(2 * u->poll_ms, SYNC_POLL_MS), SYNC_POLL_MAX_MS);
+	if (part_sync_copies(j->part, u->target))
+		choose_name(j);
+	else if (tier_now(j->all) - u->began_ms >= j->all->host->parts->timeout_ms)
+		job_end(j, -ECANCELED);
+	else
+		job_sleep(j, u->poll_ms, await_replicas);
+}
+
+static void begin(struct tier_job *j)
+{
+	struct upload *u = upload_of(j);
+	struct be_partition *p = j->part;
+
+	u->began_ms = tier_now(j->all);
+	u->target = tier_committed_end(p);
+	u->rewrite_cnt = p->log->rewrite_cnt;
+	u->extent = j->remote.extent;
+	u->oldest = j->remote.oldest;
+	u->bytes_left = u->extent.bytes;
+	if (j->kind == &job_replace)
+		p->log->uploaded_end = 0;
+	if (j->kind == &job_prune)
+		choose_name(j);
+	else if (p->replica)
+		await_replicas(j);
+	else
+		job_await(j, part_wait_internal(p, PART_STABLE, job_token(j)), choose_name);
+}
+
+const struct tier_job_kind job_upload = { "upload", LANE_STORE, sizeof(struct upload), begin,
+					  fini };
+const struct tier_job_kind job_replace = { "upload", LANE_STORE, sizeof(struct upload), begin,
+					   fini };
+const struct tier_job_kind job_prune = { "apply retention", LANE_STORE, sizeof(struct upload),
+					 begin, fini };

@@ -1,0 +1,203 @@
+#include "replication/part_tier_log.h"
+
+#include "base/log.h"
+#include "replication/part_replica.h"
+#include "store/copy.h"
+#include "store/log/segment.h"
+#include "store/sequences_log.h"
+
+#include <stdio.h>
+
+static void report_log(struct be_partition *p)
+{
+	const struct plog *log = p->log;
+
+	replica_on_log(&p->replica->r, log->start_offset, log->next_offset,
+		       MIN(log->synced.next_offset, log->next_offset));
+}
+
+void part_tier_refresh(struct be_partition *p)
+{
+	const struct tier_extent *e = p->log ? part_remote(p) : NULL;
+
+	if (!e)
+		return;
+	p->log->uploaded_end = e->end;
+	/* A tombstone must stay while the store may have an older value that this log lacks. */
+	p->log->config.delete_retention_ms = p->log->start_offset > e->start && e->start < e->end
+						     ? INT64_MAX
+						     : p->topic->log_config->delete_retention_ms;
+	if (p->replica && p->replica->r.end >= 0)
+		report_log(p);
+}
+
+/* ---- Comparing the log with the extent ---- */
+
+static int take_head(void *ret, const struct batch_head *h)
+{
+	*(struct batch_head *)ret = *h;
+	return 1;
+}
+
+/* Whether the log reaches the extent's end, and has another record there. A log that cannot be
+ * read is left to the repair. */
+static bool has_diverged(struct be_partition *p, const struct tier_extent *e)
+{
+	struct plog *log = p->log;
+	struct batch_head h;
+	bool was, is_found;
+
+	if (log->start_offset > e->end || log->next_offset < e->end)
+		return false;
+	/* Compaction leaves gaps in the positions. */
+	if (log->start_offset == e->end)
+		return log->start_pos != e->end_pos && !log->config.compact;
+	was = part_may_block(p->topic->all, true);
+	is_found = plog_walk_heads(log, e->end - 1, take_head, &h) == 1 && h.base_offset < e->end;
+	part_may_block(p->topic->all, was);
+	return is_found && e->last_epoch >= 0 && h.leader_epoch != e->last_epoch;
+}
+
+int part_tier_check_follower(struct be_partition *p, int64_t leader_start)
+{
+	const struct tier_extent *e = part_remote(p);
+	const struct plog *log = p->log;
+
+	if (!e || leader_start <= log->start_offset || leader_start < log->next_offset)
+		return 0;
+	if (leader_start > e->end)
+		return -EAGAIN;
+	if (leader_start != log->next_offset || leader_start <= e->start)
+		return 0;
+	return leader_start < e->end || has_diverged(p, e);
+}
+
+/* ---- Continuing from the extent ---- */
+
+static int restart(struct be_partition *p, const struct tier_extent *e, const void *senders,
+		   size_t len)
+{
+	struct parts *all = p->topic->all;
+	struct part_replica *pr = p->replica;
+	struct plog *log = p->log;
+	int r = store_restart_sequences(all->store, log, e->end, senders, len);
+
+	part_once_forget(p);
+	if (tier_extent_has_manifest(e))
+		log->max_ts_ms = MAX(log->max_ts_ms, e->max_ts_ms);
+	if (!r && (log->start_offset != e->end || log->next_offset != e->end ||
+		   log->start_pos != e->end_pos))
+		r = store_restart_log(all->store, log, e->end, e->end_pos);
+	if (r)
+		return r;
+	p->first_offset = e->end;
+	if (pr) {
+		pr->end_cnt = 0;
+		pr->seen = pr->r.elected_end = e->end;
+		pr->seen_pos = e->end_pos;
+		pr->was_settled = false;
+		all->has_unsaved = p->may_have_lost = true;
+		report_log(p);
+	}
+	part_tier_refresh(p);
+	return 0;
+}
+
+void part_tier_take_over(struct be_partition *p)
+{
+	const struct tier_extent *e = part_remote(p);
+	struct plog *log = p->log;
+	bool is_wrong = e && (log->next_offset < e->end || has_diverged(p, e));
+	int r;
+
+	p->must_resume = is_wrong || (e && log->start_offset == e->end &&
+				      store_lacks_sequences(p->topic->all->store, log));
+	p->holds_requests = p->must_resume && !p->replica;
+	if (e && !is_wrong && p->replica)
+		replica_on_watermark(&p->replica->r, e->end);
+	if (!is_wrong)
+		return;
+	LOG_AT(log->next_offset ? LOG_WARN : LOG_INFO, log->dir, 0,
+	       "the local log, which ends at offset %lld, lacks records that were uploaded: "
+	       "continuing at offset %lld",
+	       (long long)log->next_offset, (long long)e->end);
+	/* part_resume() tries again. */
+	r = restart(p, e, NULL, 0);
+	if (r)
+		LOG_AT(LOG_WARN, log->dir, r, "cannot discard the local log yet");
+}
+
+void part_resume_failed(struct be_partition *p)
+{
+	if (p->holds_requests)
+		parts_let_go(p->topic->all);
+	p->holds_requests = false;
+}
+
+int part_resume(struct be_partition *p, const void *senders, size_t len)
+{
+	struct parts *all = p->topic->all;
+	int r = restart(p, part_remote(p), senders, len);
+
+	part_resume_failed(p);
+	if (r)
+		return r;
+	p->must_resume = false;
+	if (p->replica) {
+		p->replica->has_invited = false;
+		part_replica_touch(p->replica);
+	}
+	all->events.on_risen(all->events.ctx, p, true);
+	return 0;
+}
+
+int part_check_resumed(const struct be_partition *p, struct be_why *why)
+{
+	if (!p->must_resume)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "the producers' state has not been loaded from the object store yet");
+	return -EHOSTUNREACH;
+}
+
+/* ---- Eviction ---- */
+
+int64_t part_evictable_end(struct be_partition *p, int64_t offset)
+{
+	const struct tier_extent *e = part_remote(p);
+
+	/* A segment that is uploaded only in part could not be deleted. */
+	if (offset > e->end) {
+		uint32_t i = p->log->seg_cnt;
+
+		while (i && p->log->segs[i - 1]->base_offset > e->end)
+			i--;
+		offset = i ? p->log->segs[i - 1]->base_offset : 0;
+	}
+	offset = MIN(offset, MIN(p->log->watermark, p->log->next_offset));
+	return offset <= p->log->start_offset || has_diverged(p, e) ? 0 : offset;
+}
+
+int part_evict(struct be_partition *p, int64_t offset)
+{
+	struct store_start start = { .log = p->log, .offset = offset };
+	bool was = part_may_block(p->topic->all, true);
+	int r = plog_offset_to_pos(p->log, offset, &start.pos);
+
+	part_may_block(p->topic->all, was);
+	if (!r)
+		r = store_raise_starts(p->topic->all->store, &start, 1, completion_id(NULL));
+	return r == -EINPROGRESS ? 0 : r;
+}
+
+uint64_t part_committed_pos(const struct be_partition *p)
+{
+	return p->replica ? MAX(p->replica->seen_pos, p->log->start_pos) : p->log->end_pos;
+}
+
+bool part_is_below_min_insync(const struct be_partition *p)
+{
+	const struct replica *r = &p->replica->r;
+
+	return r->set.cnt > 1 && replica_sound_cnt(r) < r->set.min_insync;
+}

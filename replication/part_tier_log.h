@@ -1,0 +1,44 @@
+/*
+ * Keeps a local replica consistent with the records in the object store.
+ *
+ * Uploaded records are final. A leader whose log ends below the uploaded end, or differs there,
+ * discards its log and continues from that end. It accepts no append and serves no fetch until
+ * part_resume() has given it the producers' state.
+ *
+ * The local log start of a tiered partition is each replica's own. The log start that readers see
+ * is in the metadata.
+ */
+#ifndef TOPICFS_REPLICATION_PART_TIER_LOG_H
+#define TOPICFS_REPLICATION_PART_TIER_LOG_H
+
+#include "replication/part.h"
+#include "tier/extent.h"
+
+/* Call after the extent, the log's settings or its start have changed. */
+void part_tier_refresh(struct be_partition *p);
+/* Call before this broker first acts as the leader in an epoch. The log must be open. */
+void part_tier_take_over(struct be_partition *p);
+/* Clears p->must_resume. `senders` is the encoded sequence table at the extent's end. Blocking. */
+MUST_CHECK int part_resume(struct be_partition *p, const void *senders, size_t len);
+/* The table cannot be loaded now, so requests stop waiting for it. Appends fail instead. */
+void part_resume_failed(struct be_partition *p);
+/* Fails with -EHOSTUNREACH while p->must_resume is set. */
+MUST_CHECK int part_check_resumed(const struct be_partition *p, struct be_why *why);
+
+/*
+ * For a follower whose log ends at or before the leader's local start, so that the leader cannot
+ * compare the two logs. Returns 0 if the response can be applied, 1 if the local log must be
+ * discarded first, or -EAGAIN if this broker's metadata does not show yet where the records are.
+ */
+MUST_CHECK int part_tier_check_follower(struct be_partition *p, int64_t leader_start);
+
+/* How much of the local log before this offset is also in the object store. */
+int64_t part_evictable_end(struct be_partition *p, int64_t offset);
+/* Starts to delete the local records before this committed offset. */
+MUST_CHECK int part_evict(struct be_partition *p, int64_t offset);
+/* The position of the end of the local replica's committed records. */
+uint64_t part_committed_pos(const struct be_partition *p);
+/* Whether the leader cannot commit records, because too few replicas are in sync. */
+bool part_is_below_min_insync(const struct be_partition *p);
+
+#endif
