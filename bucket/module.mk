@@ -1,8 +1,8 @@
 # The settings of an object store, and the messages and texts that its client and server parse.
 FOLDERS += bucket/core
 PURE += bucket/core
-bucket/core_SRC := message.c settings.c
-bucket/core_USES := tier/bucket.h
+bucket/core_SRC := message.c profile.c s3_text.c settings.c
+bucket/core_USES := tier/bucket.h record/json_tree.h
 
 # Implements tier/bucket.h by passing requests to topicfs-bucket.
 FOLDERS += bucket/client
@@ -12,6 +12,6 @@ bucket/client_LIBS := -lpthread
 
 # topicfs-bucket, which performs the requests on a directory or on S3.
 FOLDERS += bucket/server
-bucket/server_SRC := directory.c job.c
+bucket/server_SRC := credentials.c directory.c http.c job.c s3.c s3_error.c sigv4.c
 bucket/server_USES := tier/bucket.h bucket/core bucket/client/transfer.h
-bucket/server_LIBS := -lpthread
+bucket/server_LIBS := -lcurl -lcrypto -lpthread

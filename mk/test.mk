@@ -66,6 +66,10 @@ $(KAFKA_JAVA): build/kafka-%/installed: tests/mount/kafka/kafka_%.xml
 CONDA = $(shell command -v micromamba || command -v mamba || command -v conda)
 KUBERNETES := build/kubernetes/installed
 $(KUBERNETES): tests/mount/containers/kubernetes.txt
+# MinIO and SeaweedFS, two real S3 servers.
+S3_SERVERS := build/s3-servers/installed
+$(S3_SERVERS): tests/mount/bucket/s3_servers.txt
+$(KUBERNETES) $(S3_SERVERS):
 	@[ -n '$(CONDA)' ] || { echo 'topicfs: install micromamba, mamba or conda' >&2; exit 1; }
 	@rm -rf $(@D)
 	@'$(CONDA)' create -q -y -p '$(CURDIR)/$(@D)' --override-channels -c conda-forge --file $<
@@ -156,7 +160,7 @@ check-containers: image ## test the image, the compose files and the Helm chart,
 
 .PHONY: check-long
 check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF) $(REGISTRY) $(PROMTOOL)
-check-long: $(DATA_TOOLS) check-formats $(KUBERNETES) setup-containers image
+check-long: $(DATA_TOOLS) check-formats $(KUBERNETES) $(S3_SERVERS) setup-containers image
 check-long: setup-test ## run every test with a new seed, for hours; [SEED=n] repeats a run
 	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') $(test_LAYERS) mount-long
 

@@ -47,6 +47,12 @@ $(call bin,$(memory_TESTS)): $(B)/%: $(B)/%.o $(B)/tests/sim/lib/simmemory.o \
 		$(call world_archives,groups)
 	$(call link,groups) -lcmocka
 
+# The programs in tests/mount look for topicfs-bucket next to themselves.
+$(call bin,$(mount_SRC)): | $(B)/tests/mount/topicfs-bucket
+$(B)/tests/mount/topicfs-bucket: $(B)/topicfs-bucket
+	@mkdir -p "$(@D)"
+	ln -sf ../../topicfs-bucket $@
+
 # A broker that traces its disk calls, and one that simulates the next protocol version.
 $(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open
 $(B)/tests/mount/newer: private LDFLAGS += -Wl,--wrap=wire_newest,--wrap=wire_since
@@ -58,8 +64,8 @@ $(call bin,$(fuzz_TESTS)): $(B)/%: $(B)/%.o $(call obj,$(fuzz_SRC)) $(TESTLIB) \
 		$(call archives,$(fuzz_USES))
 	$(call link,$(fuzz_USES))
 
-$(B)/tests/golden/make_golden $(B)/tests/bench/fill $(B)/tests/bench/metadata: %: %.o \
-		$(call archives,daemon)
+$(B)/tests/golden/make_golden $(B)/tests/bench/fill $(B)/tests/bench/metadata \
+		$(B)/tests/mount/bucket_tool: %: %.o $(call archives,daemon)
 	$(call link,daemon)
 $(B)/tests/schemas/suite $(B)/tests/schemas/convert: %: %.o $(call archives,schema)
 	$(call link,schema) -lcmocka

@@ -45,7 +45,7 @@ static const char *check_url(const char *value)
 	return NULL;
 }
 
-const char *bucket_check_endpoint(const char *value)
+static const char *check_endpoint(const char *value)
 {
 	const char *host = skip(value, "https://");
 	size_t len;
@@ -60,7 +60,7 @@ const char *bucket_check_endpoint(const char *value)
 	return NULL;
 }
 
-const char *bucket_check_region(const char *value)
+static const char *check_region(const char *value)
 {
 	size_t len = strspn(value, NAME_CHARS);
 
@@ -79,10 +79,9 @@ const struct bucket_setting bucket_setting_table[BUCKET_SETTING_CNT] = {
 	  "object store for tiered storage: s3://BUCKET/PREFIX or file:///DIRECTORY", FIELD(url),
 	  check_url },
 	{ "remote.storage.endpoint", "a URL", "S3 server; if unset, AWS_ENDPOINT_URL or Amazon S3",
-	  FIELD(endpoint), bucket_check_endpoint },
+	  FIELD(endpoint), check_endpoint },
 	{ "remote.storage.region", "a name",
-	  "region of the bucket; if unset, AWS_REGION or us-east-1", FIELD(region),
-	  bucket_check_region },
+	  "region of the bucket; if unset, AWS_REGION or us-east-1", FIELD(region), check_region },
 	{ "remote.storage.path.style", "false, true",
 	  "put the bucket into the path, not the host name; if unset, true with an endpoint",
 	  FIELD(path_style), check_boolean },

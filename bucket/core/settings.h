@@ -37,9 +37,6 @@ const struct bucket_setting *bucket_setting_find(const char *name, size_t len);
  * a password into it. */
 MUST_CHECK int bucket_setting_set(const struct bucket_setting *s, struct bucket_settings *all,
 				  const char *value, size_t len, char ret_sentence[SENTENCE_MAX]);
-/* Returns why the text is not a valid endpoint or region, or NULL. */
-const char *bucket_check_endpoint(const char *value);
-const char *bucket_check_region(const char *value);
 
 /* Returns the path of a valid file:// URL, or NULL for an s3:// URL. */
 const char *bucket_url_directory(const char *url);

@@ -6,6 +6,7 @@
 #include "bucket/client/transfer.h"
 #include "bucket/core/settings.h"
 #include "bucket/server/directory.h"
+#include "bucket/server/s3.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,12 +22,14 @@
 struct server {
 	struct bucket_settings settings;
 	struct directory directory; /* root is NULL for S3 */
+	struct s3 s3;
 	atomic_uint connection_cnt;
 };
 
 struct connection {
 	struct server *server;
 	int fd;
+	struct http_session *session; /* NULL until the first S3 request */
 };
 
 static int perform(struct connection *c, struct job *j)
@@ -35,7 +38,11 @@ static int perform(struct connection *c, struct job *j)
 		return job_fail(j, -EIO, "invalid object key");
 	if (c->server->directory.root)
 		return directory_perform(&c->server->directory, j);
-	return job_fail(j, -ENXIO, "only file:// URLs are supported");
+	if (!c->session)
+		c->session = http_session_new();
+	if (!c->session)
+		return job_fail(j, -ENOMEM, "out of memory");
+	return s3_perform(&c->server->s3, c->session, j);
 }
 
 static int respond(struct job *j, int err)
@@ -79,6 +86,7 @@ static void *serve_connection(void *ctx)
 	while (!serve_request(c))
 		continue;
 	close(c->fd);
+	http_session_free(c->session);
 	atomic_fetch_sub(&c->server->connection_cnt, 1);
 	free(c);
 	return NULL;
@@ -143,6 +151,8 @@ int main(int argc, char **argv)
 	set_signals();
 	fcntl(BUCKET_CONTROL_FD, F_SETFD, FD_CLOEXEC);
 	s.directory.root = bucket_url_directory(s.settings.url);
+	if (!s.directory.root)
+		s3_init(&s.s3, &s.settings);
 	while ((fd = transfer_receive_fd(BUCKET_CONTROL_FD)) >= 0 || fd == -EMFILE)
 		if (fd >= 0)
 			add_connection(&s, fd);
