@@ -21,6 +21,8 @@ tokensSecret: ""
 anonymous: false
 # A Secret with tls.crt and tls.key, which enables TLS for Kafka and HTTP clients.
 tlsSecret: ""
+# A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, for the setting remote.storage.url.
+awsSecret: ""
 
 # Broker settings, such as `log.retention.hours: 48`. Quote numbers with more than 15 digits.
 settings: {}

@@ -67,6 +67,15 @@ an exponent, and Kubernetes would expand $(NAME) unless the $ is doubled.
   value: /certs
 - name: TOPICFS_LOG_LEVEL
   value: {{ toJson .Values.logLevel }}
+{{- if .Values.awsSecret }}
+{{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+- name: {{ . }}
+  valueFrom:
+    secretKeyRef:
+      name: {{ toJson $.Values.awsSecret }}
+      key: {{ . }}
+{{- end }}
+{{- end }}
 {{- range $name, $value := .Values.settings }}
 - name: {{ printf "TOPICFS_SET_%s" ($name | upper | replace "." "_") | toJson }}
   value: {{ ternary (toString $value) (toJson $value) (kindIs "string" $value) | replace "$" "$$" | toJson }}
