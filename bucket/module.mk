@@ -3,6 +3,7 @@ FOLDERS += bucket/core
 PURE += bucket/core
 bucket/core_SRC := message.c profile.c s3_text.c settings.c
 bucket/core_USES := tier/bucket.h record/json_tree.h
+bucket/core_TESTS := test_bucket.c
 
 # Implements tier/bucket.h by passing requests to topicfs-bucket.
 FOLDERS += bucket/client

@@ -181,3 +181,7 @@ def real_server(name):
             yield port
         finally:
             server.kill()
+            # SeaweedFS leaves a socket in /tmp for each of its gRPC ports.
+            for service, number in re.findall(r"-(\w+)\.port\.grpc=(\d+)", " ".join(arguments)):
+                with contextlib.suppress(FileNotFoundError):
+                    os.unlink(f"/tmp/seaweedfs-{service}-grpc-{number}.sock")

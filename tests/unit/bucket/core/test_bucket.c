@@ -1,0 +1,96 @@
+/* Tests the addresses and texts of S3, and the model store's faults. */
+#include "bucket/core/profile.h"
+#include "bucket/core/s3_text.h"
+#include "tests/sim/tier/simbucket.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+static struct buf text_of(const char *text)
+{
+	return (struct buf){ .data = (uint8_t *)text, .len = strlen(text) };
+}
+
+static void test_default_addresses(void **state)
+{
+	struct bucket_settings s = { .url = "s3://logs/a/b", .region = "eu-west-1" };
+	struct s3_address a;
+
+	s3_address_init(&a, &s);
+	assert_string_equal(a.origin, "https://logs.s3.eu-west-1.amazonaws.com");
+	assert_string_equal(a.root, "");
+	assert_string_equal(a.prefix, "a/b/");
+	s = (struct bucket_settings){ .url = "s3://my.logs/", .region = "cn-north-1" };
+	s3_address_init(&a, &s);
+	assert_string_equal(a.origin, "https://s3.cn-north-1.amazonaws.com.cn");
+	assert_string_equal(a.root, "/my.logs");
+	assert_string_equal(a.prefix, "");
+}
+
+static void test_profile_ignores_nested_settings(void **state)
+{
+	struct buf text = text_of("[profile p]\n region = a\n s3 =\n   region = b\n[q]\nregion=c");
+	char value[PROFILE_VALUE_LEN];
+
+	assert_int_equal(profile_find(&text, "p", "region", value), 0);
+	assert_string_equal(value, "a");
+	assert_int_equal(profile_find(&text, "default", "region", value), -ENOENT);
+}
+
+static void on_done(struct bucket_req *req)
+{
+}
+
+static int call(struct bucket *b, struct bucket_req *req, enum bucket_op op, const char *key)
+{
+	req->op = op;
+	req->done = on_done;
+	snprintf(req->key, sizeof(req->key), "%s", key);
+	bucket_submit(b, req);
+	simbucket_run(b);
+	return req->err;
+}
+
+static void test_model_faults(void **state)
+{
+	struct simbucket *s = simbucket_new(1, NULL);
+	struct simbucket_faults *faults = simbucket_faults(s);
+	struct bucket *b = simbucket_connect(s);
+	struct bucket_req req = { 0 };
+
+	faults->lost_one_in = 1;
+	assert_int_equal(call(b, &req, BUCKET_PUT, "lost"), -EHOSTUNREACH);
+	assert_non_null(simbucket_find(s, "lost"));
+	*faults = (struct simbucket_faults){ .late_one_in = 1, .late_us = 1000000000 };
+	assert_int_equal(call(b, &req, BUCKET_PUT, "late"), -EHOSTUNREACH);
+	assert_null(simbucket_find(s, "late"));
+	simbucket_heal(s);
+	faults->page_cnt = 1;
+	faults->stale_us = 1000000000;
+	assert_int_equal(call(b, &req, BUCKET_DELETE, "late"), 0);
+	assert_int_equal(call(b, &req, BUCKET_LIST, "l"), 0);
+	assert_string_equal((char *)req.data.data, "late");
+	assert_true(req.has_more);
+	simbucket_hold(s, BUCKET_PUT, "held");
+	call(b, &req, BUCKET_PUT, "held");
+	simbucket_disconnect(b);
+	assert_int_equal(simbucket_object_cnt(s, "held"), 0);
+	simbucket_heal(s);
+	assert_int_equal(simbucket_object_cnt(s, "held"), 1);
+	buf_fini(&req.data);
+	simbucket_free(s);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_default_addresses),
+		cmocka_unit_test(test_profile_ignores_nested_settings),
+		cmocka_unit_test(test_model_faults),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
