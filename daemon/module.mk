@@ -63,7 +63,7 @@ daemon/kafka_SRC := connection.c describe.c describe_quorum.c fetch.c \
 	transact.c transact_describe.c transact_job.c transact_offsets.c transact_produce.c \
 	transact_producers.c
 daemon/kafka_USES := record protocol groups metadata raft replication fusefs daemon/metalog \
-	daemon/host daemon/coordinator daemon/transactions
+	daemon/host daemon/coordinator daemon/transactions tier/extent.h
 
 # The Kafka requests that administer topics, settings and replicas.
 FOLDERS += daemon/kafka/admin

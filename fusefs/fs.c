@@ -123,8 +123,8 @@ void fs_note(struct fs *fs, int err, const struct be_caller *c, const struct han
 
 const char *fs_log_fault(const struct be_partition *part, int err)
 {
-	if (err == -EIO && *part_fault(part))
-		return part_fault(part);
+	if (*part_error(part, err))
+		return part_error(part, err);
 	return log_errno_name(err);
 }
 

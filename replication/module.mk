@@ -12,4 +12,4 @@ replication_SRC := part.c part_append.c part_append_send.c part_append_serve.c \
 	part_replica_wait.c part_schedule.c part_source.c part_tier.c part_tier_log.c \
 	part_trim.c part_watermarks.c
 replication_USES := record store tier replication/core
-replication_TESTS := test_part_opening.c test_part_send.c test_replica.c
+replication_TESTS := test_part_opening.c test_part_send.c test_part_tier.c test_replica.c

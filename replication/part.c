@@ -1,5 +1,6 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
 #include "replication/part_replica.h"
+#include "replication/part_tier.h"
 #include "replication/part_tier_log.h"
 
 #include "base/log.h"
@@ -54,6 +55,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->unsure);
 	list_init(&all->trimmings);
 	list_init(&all->fars);
+	list_init(&all->deferred);
 	all->round = 1;
 	buf_init(&all->batches);
 	buf_init(&all->kept);
@@ -85,6 +87,7 @@ void parts_free(struct parts *all)
 	list_put_all(&all->openings, &all->unasked);
 	LIST_FOREACH_SAFE(pos, tmp, &all->openings)
 		opening_free(LIST_ENTRY(pos, struct opening, link));
+	tier_cache_free(all->cache, &all->turns);
 	waiters_free(&all->turns);
 	waiters_free(&all->held);
 	/* The disk has stopped, so these reads and the save will never complete. */
@@ -115,19 +118,17 @@ const struct part_view *part_view(struct be_partition *p)
 		return part_far_view(p);
 	if (!log)
 		return &p->view;
-	if (p->replica) {
-		p->view = (struct part_view){ .start = log->start_offset,
-					      .end = MAX(p->replica->seen, log->start_offset),
-					      .start_pos = log->start_pos,
-					      .end_pos = MAX(p->replica->seen_pos, log->start_pos),
-					      .max_ts_ms = log->max_ts_ms };
-		return &p->view;
-	}
 	p->view = (struct part_view){ .start = log->start_offset,
 				      .end = log->next_offset,
 				      .start_pos = log->start_pos,
 				      .end_pos = log->end_pos,
 				      .max_ts_ms = log->max_ts_ms };
+	if (p->replica) {
+		p->view.end = MAX(p->replica->seen, log->start_offset);
+		p->view.end_pos = MAX(p->replica->seen_pos, log->start_pos);
+	}
+	if (p->tier)
+		part_tier_view(p, &p->view);
 	return &p->view;
 }
 
@@ -433,7 +434,8 @@ static bool can_begin(const struct parts *all)
 
 bool parts_have_more(const struct parts *all)
 {
-	return !list_is_empty(&all->turns) || can_begin(all);
+	return !list_is_empty(&all->turns) || can_begin(all) ||
+	       (all->cache && tier_cache_has_more(all->cache));
 }
 
 bool parts_step(struct parts *all)
@@ -444,6 +446,7 @@ bool parts_step(struct parts *all)
 	all->prefetches_left = PREFETCHES_A_TURN;
 	if (can_begin(all))
 		begin_some(all);
+	parts_tier_step(all);
 	waiters_done(all, &all->turns);
 	return has_more;
 }
@@ -487,8 +490,7 @@ void part_fini(struct be_partition *p)
 	p->replica = NULL;
 	part_far_free(p);
 	part_once_forget(p);
-	free(p->tier);
-	p->tier = NULL;
+	part_tier_free(p);
 }
 
 void part_leave_log(struct be_partition *p)
@@ -524,6 +526,10 @@ bool part_has_ends(struct be_partition *p)
 		p->has_ends = store_ends(p->topic->all->store, p->topic->name, p->topic->id,
 					 p->number, &p->view.start, &p->view.end);
 		p->has_asked = true;
+		if (p->has_ends && p->tier) {
+			part_tier_view(p, &p->view);
+			p->view.end = MAX(p->view.end, part_remote(p)->end);
+		}
 	}
 	return p->is_open || p->has_ends;
 }
@@ -554,7 +560,7 @@ int part_fetch(struct parts *all, struct completion *token)
 			       : is_held      ? &all->held
 					      : NULL;
 	struct part_read *read;
-	int r = part_far_fetch(all, token);
+	int r = parts_miss_is_tier(all) ? parts_tier_fetch(all, token) : part_far_fetch(all, token);
 
 	if (r != -ENOENT)
 		return r;
@@ -586,7 +592,7 @@ void part_on_disk(struct parts *all, struct disk_req *req)
 	struct completion *token = req->ctx;
 	struct part_read *read;
 
-	if (part_kept_on_disk(all, req))
+	if ((all->cache && tier_cache_on_disk(all->cache, req)) || part_kept_on_disk(all, req))
 		return;
 	/* A read error shows up when the request reads the bytes again. */
 	read = LIST_ENTRY(req, struct part_read, req);

@@ -36,7 +36,7 @@ struct segment;
 struct store;
 struct tier_extent;
 struct tier_topic;
-struct tier_reader;
+struct part_tier;
 
 /* An error message for the `errors` file, filled in by the code that rejects a request. */
 struct be_why {
@@ -126,7 +126,7 @@ struct be_partition {
 	char *open_why;		      /* owned; the message for open_err, or NULL */
 	struct part_replica *replica; /* owned; NULL if no other broker has a replica */
 	struct part_far *far;	      /* owned; remote read state, or NULL if reads are local */
-	struct tier_reader *tier;     /* owned; NULL unless the bucket has records */
+	struct part_tier *tier;	      /* owned; NULL unless the bucket has records */
 	int64_t first_offset;	      /* of the records appended in this run */
 	struct sequences *sequences;  /* owned; NULL until the first numbered append as leader */
 
@@ -398,10 +398,15 @@ bool part_is_away(const struct be_partition *p);
 /* Call after -EAGAIN to load the missing data. Returns -EINPROGRESS and completes the token later.
  * Returns 0 if the data cannot be loaded in the background; then retry with part_may_block(). */
 MUST_CHECK int part_fetch(struct parts *all, struct completion *token);
+/* Call instead after a read of p has returned -EAGAIN, in a request that also serves other
+ * partitions. Returns true if the records are being downloaded from the bucket. Readers of p are
+ * then woken when they arrive, as if the end had risen. Otherwise call part_fetch(). */
+bool part_defer(struct be_partition *p);
 /* For a request that yields to others: completes the token in the next round. Returns -EINPROGRESS
  * or -ENOMEM. */
 MUST_CHECK int parts_take_turn(struct parts *all, struct completion *token);
-/* Sets whether the calls below block on the disk or return -EAGAIN. Returns the old setting. */
+/* Sets whether the calls below block on the disk or return -EAGAIN. Returns the old setting. They
+ * never block on another broker or on the bucket. */
 bool part_may_block(struct parts *all, bool may);
 
 /* How durable an append is when it is acknowledged. With one replica, the first three are the
@@ -483,7 +488,7 @@ MUST_CHECK int part_wait_internal(struct be_partition *p, enum part_until until,
 
 /* Convert between offsets and positions. view.end maps to end_pos, and a compacted offset maps to
  * the position of the next record. These calls and the ones below fail with -ENODATA past the end,
- * -ESTALE before the start, -EIO, -EAGAIN or -ENOMEM. */
+ * -ESTALE before the start, -EIO, -EHOSTUNREACH, -EAGAIN or -ENOMEM. */
 MUST_CHECK int part_pos_of(struct be_partition *p, int64_t offset, uint64_t *ret_pos);
 MUST_CHECK int part_offset_at(struct be_partition *p, uint64_t pos, int64_t *ret_offset);
 /* Finds the first record that is not older than ts_ms, or view.end if there is none. */
@@ -542,6 +547,15 @@ MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off,
 /* Decodes the batch that contains `offset`, or the next one. The result is borrowed until the next
  * read of any partition. */
 MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
+struct part_record {
+	int64_t offset, timestamp_ms;
+	int64_t batch_end; /* the offset after its batch */
+	int32_t leader_epoch;
+};
+/* Describes the first record at or after `offset`. */
+MUST_CHECK int part_record(struct be_partition *p, int64_t offset, struct part_record *ret);
+/* The first offset that needs no download, as far as this broker knows. */
+int64_t part_local_start(struct be_partition *p);
 /* The decoding work done so far, in records. Long operations use it to decide when to yield. */
 uint64_t part_work(const struct be_partition *p);
 /* A counter that rises when compaction changes the log. -1 if the partition is read remotely. */
@@ -560,6 +574,9 @@ MUST_CHECK int part_find_lost(struct be_partition *p, int64_t offset, int32_t ep
 			      int64_t *ret_from);
 /* The leader epoch of the record before `offset`, or -1 if unknown. -ENODATA as above. */
 MUST_CHECK int part_epoch_before(struct be_partition *p, int64_t offset, int32_t *ret);
+/* Like plog_epoch_end(), in both tiers. Fails with -ENODATA if the partition is read remotely. */
+MUST_CHECK int part_epoch_end(struct be_partition *p, int32_t epoch, int32_t *ret_epoch,
+			      int64_t *ret_end);
 /* The leader epoch that new records get. */
 int32_t part_epoch(const struct be_partition *p);
 
@@ -575,5 +592,7 @@ MUST_CHECK int part_size(struct be_partition *p, struct part_size *ret);
 MUST_CHECK int part_describe(struct be_partition *p);
 /* The error message for the last -EIO, or "". */
 const char *part_fault(const struct be_partition *p);
+/* The message for the error that a read has just returned, or "" if there is none. */
+const char *part_error(const struct be_partition *p, int err);
 
 #endif

@@ -12,6 +12,8 @@
 
 struct kept_save; /* part_watermarks.c */
 struct question;  /* part_remote_read.c */
+struct bucket;
+struct tier_cache;
 
 /* A request that waits for its token to be completed. */
 struct part_waiter {
@@ -93,6 +95,11 @@ struct parts {
 	uint64_t far_leaders;	      /* parts_far_leaders() */
 	uint64_t look_id;	      /* ID of the last remote read request */
 	unsigned looking_cnt; /* for part_remote_serve.c: pending requests from other brokers */
+	/* For part_tier.c. */
+	struct bucket *bucket;	  /* borrowed; NULL if none is configured */
+	struct tier_cache *cache; /* owned; NULL until a partition has an extent */
+	struct list deferred;	  /* part_defer() */
+	bool is_tier;		  /* the cache caused the last -EAGAIN */
 	/* For part_watermarks.c. */
 	struct buf kept; /* high watermarks saved by the previous run, sorted */
 	struct kept_save *saving;
@@ -121,7 +128,7 @@ static inline void parts_miss(struct parts *all, struct opening *o, struct quest
 	all->missing = o;
 	all->far_missing = q;
 	all->is_turn = is_turn;
-	all->is_held = false;
+	all->is_held = all->is_tier = false;
 }
 
 static inline void parts_miss_held(struct parts *all)
@@ -144,6 +151,8 @@ void part_on_config(struct be_partition *p);
 void part_fini(struct be_partition *p);
 /* Completes the token of a STORE_SYNCED event, and records the latency if part_wait() began it. */
 void part_on_synced(struct parts *all, struct completion *token);
+/* Advances the clock of the downloads from the bucket. Returns when to call it again. */
+int64_t parts_tier_tick(struct parts *all, int64_t mono_ms);
 /* Handles a STORE_OPENED event. */
 void part_on_opened(struct parts *all, const struct store_event *ev);
 /* Handles a finished disk request whose owner is PART_OWNER. */

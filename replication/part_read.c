@@ -1,7 +1,10 @@
 /*
- * Reads a partition, locally or remotely: maps offsets and positions, and gets bytes and batches.
+ * Reads a partition: maps offsets and positions, and gets bytes and batches. A call goes to another
+ * broker, to the local log, or to the bucket if the records are *cold*: before the local log start.
+ * If the bucket has only a gap from there on, the call continues in the local log.
  */
 #include "replication/part_replica.h"
+#include "replication/part_tier.h"
 #include "store/copy.h"
 #include "store/log/segment.h"
 
@@ -16,6 +19,34 @@ static int64_t end_of(const struct be_partition *p)
 static uint64_t end_pos_of(const struct be_partition *p)
 {
 	return p->replica ? p->replica->seen_pos : UINT64_MAX;
+}
+
+/* A search that has passed this many blocks reports its progress instead of a miss. */
+#define SEARCH_STEPS_MAX 4U
+
+/* The reader, if the partition is tiered and read on this broker. */
+static struct tier_reader *reader_of(struct be_partition *p)
+{
+	if (!p->tier || p->far)
+		return NULL;
+	p->tier->has_fault = false;
+	return &p->tier->reader;
+}
+
+/* The local log may still have records that were deleted from a tiered partition. */
+static bool is_deleted(struct be_partition *p, int64_t offset)
+{
+	return reader_of(p) && offset < part_view(p)->start;
+}
+
+static bool is_cold(struct be_partition *p, int64_t offset)
+{
+	return reader_of(p) && offset < p->log->start_offset && offset >= part_view(p)->start;
+}
+
+static bool is_cold_pos(struct be_partition *p, uint64_t pos)
+{
+	return reader_of(p) && pos < p->log->start_pos && pos >= part_view(p)->start_pos;
 }
 
 /* A lagging replica is read remotely, except for the committed records that both logs have. */
@@ -48,6 +79,19 @@ int part_pos_of(struct be_partition *p, int64_t offset, uint64_t *ret_pos)
 	/* The local log also knows where its last record ends. */
 	if (is_remote_offset(p, offset) && is_remote_offset(p, offset - 1))
 		return query_remote(p, LOOK_POS_OF, offset, 0, (int64_t *)ret_pos);
+	if (is_deleted(p, offset))
+		return -ESTALE;
+	if (is_cold(p, offset)) {
+		int r = tier_read_pos_of(reader_of(p), offset, ret_pos);
+
+		if (r != -ENODATA)
+			return part_tier_result(p, r);
+		offset = p->log->start_offset;
+	}
+	if (reader_of(p) && offset == part_view(p)->end) {
+		*ret_pos = part_view(p)->end_pos;
+		return 0;
+	}
 	return offset > end_of(p) ? -ENODATA : plog_offset_to_pos(p->log, offset, ret_pos);
 }
 
@@ -55,18 +99,46 @@ int part_offset_at(struct be_partition *p, uint64_t pos, int64_t *ret_offset)
 {
 	if (is_remote_pos(p, pos))
 		return query_remote(p, LOOK_OFFSET_AT, (int64_t)pos, 0, ret_offset);
+	if (reader_of(p) && pos < part_view(p)->start_pos)
+		return -ESTALE;
+	if (is_cold_pos(p, pos)) {
+		int r = tier_read_offset_at(reader_of(p), pos, ret_offset);
+
+		if (r != -ENODATA)
+			return part_tier_result(p, r);
+		pos = p->log->start_pos;
+	}
 	return plog_pos_to_offset(p->log, pos, ret_offset);
+}
+
+/* Searches the cold records from *off on. -ENODATA: the search continues in the local log. */
+static int find_cold_time(struct be_partition *p, const struct time_span *t, bool inside,
+			  int64_t stop, int64_t *off)
+{
+	if (is_deleted(p, *off))
+		*off = part_view(p)->start;
+	if (!is_cold(p, *off))
+		return -ENODATA;
+	return part_tier_result(p, tier_read_find_time(reader_of(p), t, inside,
+						       MIN(stop, p->log->start_offset), off));
 }
 
 int part_offset_of_time(struct be_partition *p, int64_t ts_ms, int64_t *ret_offset)
 {
+	const struct time_span t = { ts_ms, INT64_MAX };
+	int64_t off = 0;
 	int r;
 
 	if (p->far)
 		return query_remote(p, LOOK_OFFSET_OF_TIME, ts_ms, 0, ret_offset);
-	r = plog_time_to_offset(p->log, ts_ms, ret_offset);
+	r = find_cold_time(p, &t, true, INT64_MAX, &off);
+	if (r == -ENODATA)
+		r = plog_time_to_offset(p->log, ts_ms, &off);
+	if (!r && is_deleted(p, off))
+		r = plog_find_time(p->log, &t, true, part_view(p)->start, part_view(p)->end,
+				   UINT64_MAX, &off);
 	if (!r)
-		*ret_offset = MIN(*ret_offset, end_of(p));
+		*ret_offset = MIN(off, end_of(p));
 	return r;
 }
 
@@ -81,6 +153,19 @@ int part_find_time(struct be_partition *p, const struct time_span *t, bool insid
 		if (!r || r == -EINPROGRESS)
 			*ret_off = results[0];
 		return r;
+	}
+	if (p->tier) {
+		unsigned step_cnt = p->tier->reader.step_cnt;
+
+		r = find_cold_time(p, t, inside, stop, &off);
+		if (r == -EAGAIN && p->tier->reader.step_cnt - step_cnt > SEARCH_STEPS_MAX)
+			r = -EINPROGRESS;
+		if (!r || r == -EINPROGRESS)
+			*ret_off = off;
+		if (r != -ENODATA)
+			return r;
+		off = is_cold(p, v[3]) || is_deleted(p, v[3]) ? part_local_start(p) : off;
+		work_max -= MIN(work_max, tier_cache_work(p->topic->all->cache));
 	}
 	return plog_find_time(p->log, t, inside, off, stop, work_max, ret_off);
 }
@@ -97,23 +182,90 @@ int part_cut(struct be_partition *p, uint64_t from, int64_t from_off, uint64_t t
 			*ret = (struct batch_cut){ (uint64_t)results[0], results[1], results[2] };
 		return r;
 	}
-	return plog_cut(p->log, from, from_off, to, ret);
+	if (!reader_of(p) || from >= p->log->start_pos)
+		return plog_cut(p->log, from, from_off, to, ret);
+	if (to > p->log->start_pos)
+		return plog_cut(p->log, p->log->start_pos, p->log->start_offset, to, ret);
+	r = to < p->log->start_pos ? tier_read_cut(reader_of(p), from, from_off, to, ret)
+				   : -ENODATA;
+	if (r != -ENODATA)
+		return part_tier_result(p, r);
+	*ret = (struct batch_cut){ .pos = to, .off = p->log->start_offset };
+	return 0;
+}
+
+int64_t part_local_start(struct be_partition *p)
+{
+	return MAX(part_view(p)->start, p->log ? p->log->start_offset : 0);
+}
+
+int part_record(struct be_partition *p, int64_t offset, struct part_record *ret)
+{
+	const struct batch *b;
+	struct tier_record t;
+	int r;
+
+	/* Unlike a batch, this result stays cached while a request looks up many of them. */
+	if (is_cold(p, offset)) {
+		r = tier_read_record(reader_of(p), offset, &t);
+		if (!r)
+			*ret = (struct part_record){ t.offset, t.timestamp_ms, t.batch_end,
+						     t.leader_epoch };
+		if (r != -ENODATA)
+			return part_tier_result(p, r);
+		offset = p->log->start_offset;
+	}
+	r = offset < part_view(p)->end ? part_batch(p, offset, &b) : -ENODATA;
+	if (r)
+		return r;
+	offset = MAX(offset, b->head.base_offset);
+	*ret = (struct part_record){ offset, b->recs[offset - b->head.base_offset].timestamp_ms,
+				     b->head.base_offset + b->head.cnt, b->head.leader_epoch };
+	return 0;
+}
+
+static int epoch_before(struct be_partition *p, int64_t offset, int32_t *ret)
+{
+	struct part_record rec = { .leader_epoch = -1 };
+	int r = 0;
+
+	if (!is_cold(p, offset - 1))
+		return plog_epoch_before(p->log, offset, ret);
+	if (offset == part_remote(p)->end)
+		rec.leader_epoch = part_remote(p)->last_epoch;
+	else
+		r = part_record(p, offset - 1, &rec);
+	if (r && r != -ENODATA)
+		return r;
+	*ret = rec.leader_epoch;
+	return 0;
+}
+
+int part_epoch_end(struct be_partition *p, int32_t epoch, int32_t *ret_epoch, int64_t *ret_end)
+{
+	int r = p->far ? -ENODATA : plog_epoch_end(p->log, epoch, ret_epoch, ret_end);
+
+	if (r || *ret_end > p->log->start_offset || !is_cold(p, p->log->start_offset - 1))
+		return r;
+	r = tier_read_epoch_end(reader_of(p), epoch, ret_epoch, ret_end);
+	if (r == -ENODATA)
+		*ret_epoch = part_remote(p)->last_epoch;
+	return r == -ENODATA ? 0 : part_tier_result(p, r);
 }
 
 int part_epoch_before(struct be_partition *p, int64_t offset, int32_t *ret)
 {
-	return p->replica && !p->far ? plog_epoch_before(p->log, offset, ret) : -ENODATA;
+	return p->replica && !p->far ? epoch_before(p, offset, ret) : -ENODATA;
 }
 
 int part_find_lost(struct be_partition *p, int64_t offset, int32_t epoch, int64_t *ret_from)
 {
 	int32_t found;
-	int r = p->replica && !p->far
-			? plog_epoch_before(p->log, MIN(offset, p->log->next_offset), &found)
-			: -ENODATA;
+	int r = p->replica && !p->far ? epoch_before(p, MIN(offset, p->log->next_offset), &found)
+				      : -ENODATA;
 
 	if (r || found > epoch)
-		return r ? r : plog_epoch_end(p->log, epoch, &found, ret_from);
+		return r ? r : part_epoch_end(p, epoch, &found, ret_from);
 	*ret_from = INT64_MAX;
 	return 0;
 }
@@ -149,12 +301,37 @@ int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t
 
 uint64_t part_work(const struct be_partition *p)
 {
-	return (p->far ? part_far_work(p) : 0) + (p->log ? plog_work(p->log) : 0);
+	return (p->far ? part_far_work(p) : 0) + (p->log ? plog_work(p->log) : 0) +
+	       (p->tier && !p->far ? tier_cache_work(p->topic->all->cache) : 0);
 }
 
 int64_t part_rewrite_cnt(const struct be_partition *p)
 {
-	return p->far || !p->log ? -1 : (int64_t)p->log->rewrite_cnt;
+	if (p->far || !p->log)
+		return -1;
+	return (int64_t)p->log->rewrite_cnt + (p->tier ? part_remote(p)->rewrite_cnt : 0);
+}
+
+static int back_in_both_tiers(struct be_partition *p, int64_t offset, int64_t n,
+			      int64_t *ret_offset, int64_t *ret_cnt)
+{
+	int64_t start = part_local_start(p), at = offset, cnt = 0, left;
+	int64_t cold = MIN(offset, start), log_start = p->log->start_offset;
+	int r = 0;
+
+	/* The count must stop at deleted records that the log still has. */
+	p->log->start_offset = start;
+	if (offset > start)
+		r = plog_back(p->log, offset, n, &at, &cnt);
+	p->log->start_offset = log_start;
+	left = n - cnt;
+	if (!r && left > 0 && is_cold(p, cold - 1))
+		r = part_tier_result(p, tier_read_back(reader_of(p), &cold, &left));
+	if (r)
+		return r;
+	*ret_offset = left < n - cnt ? cold : MAX(at, part_view(p)->start);
+	*ret_cnt = n - left;
+	return 0;
 }
 
 int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
@@ -171,6 +348,8 @@ int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_of
 		}
 		return r;
 	}
+	if (p->tier)
+		return back_in_both_tiers(p, offset, n, ret_offset, ret_cnt);
 	return plog_back(p->log, offset, n, ret_offset, ret_cnt);
 }
 
@@ -186,9 +365,10 @@ bool part_is_drained(struct be_partition *p, int64_t offset)
 	if (log->seg_cnt && log->segs[log->seg_cnt - 1]->base_offset < end)
 		return offset >= end;
 	was = part_may_block(p->topic->all, true);
-	r = part_back(p, end, 1, &last, &cnt);
+	r = plog_back(p->log, end, 1, &last, &cnt);
 	part_may_block(p->topic->all, was);
-	return !r && (!cnt || last < offset);
+	/* The lag must not cause a request, so cold records count as present. */
+	return !r && (cnt ? last < offset : !is_cold(p, offset));
 }
 
 static void take_extent(const struct plog_extent *e, struct part_bytes *ret)
@@ -199,6 +379,36 @@ static void take_extent(const struct plog_extent *e, struct part_bytes *ret)
 				    .fd = e->fd,
 				    .file_pos = e->file_pos,
 				    .len = e->len };
+}
+
+/* For a position before the local log start or the view's start. */
+static int tiered_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
+			struct part_bytes *ret, uint64_t *ret_next)
+{
+	struct tier_reader *reader = reader_of(p);
+	struct plog_extent e;
+	const uint8_t *mem;
+	size_t len;
+	int r;
+
+	/* A reader may still hold the evicted segment. */
+	if (pos < p->log->start_pos && !plog_extent(p->log, pos, max_len, &e, ret_next)) {
+		take_extent(&e, ret);
+		return 0;
+	}
+	*ret_next = part_view(p)->start_pos;
+	if (pos < *ret_next)
+		return -ESTALE;
+	*ret_next = p->log->start_pos;
+	r = tier_read_bytes(reader, pos, max_len, &mem, &len, ret_next);
+	if (!r)
+		*ret = (struct part_bytes){ .mem = mem,
+					    .file = ~reader->serial,
+					    .os_fd = -1,
+					    .fd = -1,
+					    .file_pos = pos,
+					    .len = (size_t)MIN(len, p->log->start_pos - pos) };
+	return r == -ENODATA ? -ENXIO : part_tier_result(p, r);
 }
 
 int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part_bytes *ret,
@@ -212,6 +422,8 @@ int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part
 		return part_far_bytes(p, pos, max_len, ret, ret_next);
 	if (p->far)
 		end = MIN(end, part_view(p)->end_pos);
+	if (reader_of(p) && pos < MAX(p->log->start_pos, part_view(p)->start_pos))
+		return tiered_bytes(p, pos, max_len, ret, ret_next);
 	if (pos >= end)
 		return -ENODATA;
 	r = plog_extent(p->log, pos, (size_t)MIN(max_len, end - pos), &e, ret_next);
@@ -272,6 +484,11 @@ int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
 
 	if (p->far)
 		return query_remote(p, LOOK_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
+	if (p->tier)
+		pos = MAX(pos, part_view(p)->start_pos);
+	r = is_cold_pos(p, pos) ? tier_read_seek_data(reader_of(p), pos, ret_pos) : -ENODATA;
+	if (r != -ENODATA)
+		return part_tier_result(p, r);
 	r = pos < end_pos_of(p) ? plog_seek_data(p->log, pos, ret_pos) : -ENXIO;
 	return !r && *ret_pos >= end_pos_of(p) ? -ENXIO : r;
 }
@@ -283,6 +500,14 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 
 	if (is_remote_offset(p, offset))
 		return part_far_batch(p, offset, ret);
+	if (is_deleted(p, offset))
+		return -ESTALE;
+	if (is_cold(p, offset)) {
+		r = tier_read_batch(reader_of(p), offset, ret);
+		if (r != -ENODATA)
+			return part_tier_result(p, r);
+		offset = p->log->start_offset;
+	}
 	r = offset < end_of(p) ? plog_batch(p->log, offset, &b) : -ENODATA;
 	/* After a gap left by compaction, the next batch may be uncommitted. */
 	if (!r && b->head.base_offset >= end_of(p))
@@ -292,6 +517,22 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 	if (!r)
 		*ret = b;
 	return r;
+}
+
+int part_export(struct be_partition *p, int64_t offset, size_t max_bytes, struct buf *out,
+		int64_t *ret_next)
+{
+	int r;
+
+	if (is_deleted(p, offset))
+		return -ESTALE;
+	if (is_cold(p, offset)) {
+		r = tier_read_export(reader_of(p), offset, out, ret_next);
+		if (r != -ENODATA)
+			return part_tier_result(p, r);
+		offset = p->log->start_offset;
+	}
+	return store_export(p->topic->all->store, p->log, offset, max_bytes, out, ret_next);
 }
 
 int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from, int64_t *ret_next,
@@ -306,6 +547,14 @@ int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from, 
 		*ret_next = results[1];
 		*ret = NULL;
 		return r;
+	}
+	if (reader_of(p) && offset < p->log->start_offset) {
+		*ret = NULL;
+		*ret_from = offset;
+		*ret_next = p->log->start_offset;
+		r = tier_read_pass_damage(reader_of(p), offset, ret_next);
+		*ret_next = MIN(*ret_next, p->log->start_offset);
+		return r == -ENODATA ? 0 : part_tier_result(p, r);
 	}
 	return plog_pass_damage(p->log, offset, ret_from, ret_next, ret);
 }
@@ -350,6 +599,9 @@ int part_size(struct be_partition *p, struct part_size *ret)
 				   .segments = log->seg_cnt,
 				   .mtime_ms = log->mtime_ms,
 				   .leader_epoch = log->leader_epoch };
+	/* Otherwise programs would take the cold records for a hole. */
+	if (p->tier && part_view(p)->start_pos < log->start_pos)
+		ret->data_bytes += log->start_pos - part_view(p)->start_pos;
 	return r;
 }
 
@@ -357,5 +609,26 @@ const char *part_fault(const struct be_partition *p)
 {
 	if (p->far && (!p->log || *part_far_fault(p)))
 		return part_far_fault(p);
+	if (p->tier && p->tier->has_fault && p->tier->reader.fault)
+		return p->tier->reader.fault;
 	return p->log ? p->log->fault : "";
+}
+
+const char *part_error(const struct be_partition *p, int err)
+{
+	if (err == -EHOSTUNREACH && p->far)
+		return part_far_fault(p);
+	return err == -EIO || (err == -EHOSTUNREACH && p->tier && p->tier->has_fault)
+		       ? part_fault(p)
+		       : "";
+}
+
+bool part_defer(struct be_partition *p)
+{
+	if (p->far)
+		return part_far_miss_is_cold(p->topic->all);
+	if (!p->tier || !parts_miss_is_tier(p->topic->all))
+		return false;
+	part_tier_defer(p);
+	return true;
 }

@@ -49,6 +49,8 @@ struct question {
 	unsigned tries;
 	bool is_done;
 	bool is_slow; /* no response within PARTS_STATUS_MS */
+	bool is_cold; /* the replica is waiting for the bucket */
+	bool is_busy; /* it has said so since the last attempt */
 	struct look_answer answer;
 	struct buf data;
 	int64_t from, to; /* the range of positions or offsets in data */
@@ -202,9 +204,9 @@ static int ask(struct part_far *far, const struct look *l, struct question **ret
 	}
 	q->used_ms = all->mono_ms;
 	*ret = q;
-	if (q->answer.err == -EHOSTUNREACH)
+	if (q->answer.err == -EHOSTUNREACH && !*q->answer.sentence)
 		explain_timeout(far);
-	else if (q->answer.err == -EIO)
+	else if (q->answer.err == -EIO || q->answer.err == -EHOSTUNREACH)
 		snprintf(far->fault, sizeof(far->fault), "%s", q->answer.sentence);
 	return q->answer.err;
 }
@@ -228,6 +230,11 @@ int part_far_fetch(struct parts *all, struct completion *token)
 
 	all->far_missing = NULL;
 	return q && !q->is_done ? waiter_put(&q->waiters, token) : -ENOENT;
+}
+
+bool part_far_miss_is_cold(const struct parts *all)
+{
+	return all->far_missing && all->far_missing->is_cold;
 }
 
 /* Resumes the waiters in the next round. */
@@ -284,6 +291,9 @@ static void step_request(struct part_far *far, struct question *q)
 		if (!q->round)
 			q->round = all->round;
 		q->due_ms = all->mono_ms + RETRY_MS;
+		/* Stay with the replica that is downloading the records. */
+		q->tries -= q->is_busy && q->tries;
+		q->is_busy = false;
 		send_out(far, &q->look, &q->tries);
 	} else if (q->is_done &&
 		   (all->mono_ms - q->used_ms >= FORGET_MS ||
@@ -340,7 +350,7 @@ void part_far_step(struct parts *all)
 	all->round++;
 }
 
-void parts_give_up(struct parts *all)
+void part_far_give_up(struct parts *all)
 {
 	LIST_FOREACH(pos, &all->fars) {
 		struct part_far *far = LIST_ENTRY(pos, struct part_far, link);
@@ -472,6 +482,14 @@ static void take_response(struct part_far *far, struct question *q, const struct
 		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
 		return;
 	}
+	if (a->err == -EBUSY) {
+		if (!q->is_cold)
+			wake(far, q);
+		q->is_cold = q->is_busy = true;
+		q->is_slow = false;
+		q->since_ms = all->mono_ms;
+		return;
+	}
 	q->answer = *a;
 	if (!a->err && has_data(q))
 		q->answer.err = take_data(q, data, len);
@@ -480,6 +498,8 @@ static void take_response(struct part_far *far, struct question *q, const struct
 	all->far_bytes += q->data.len;
 	take_view(far, a, q->round);
 	finish(far, q);
+	if (q->is_cold)
+		all->events.on_risen(all->events.ctx, far->part, true);
 }
 
 void part_on_seen(struct be_partition *p, const struct look_answer *a, const void *data, size_t len)

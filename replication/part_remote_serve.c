@@ -4,10 +4,11 @@
  *
  * A replica serves a read only if it is at least as current as the requester. Otherwise it
  * redirects to another replica. A request waits here while its bytes are read from disk, and a
- * watch waits until the view changes.
+ * watch waits until the view changes. While a request waits for the bucket, each of its retries
+ * gets -EBUSY, so that the requester neither times out nor considers this replica slow.
  */
 #include "replication/part_replica.h"
-#include "store/copy.h"
+#include "replication/part_tier.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -30,6 +31,7 @@ struct remote_read {
 	int64_t since_ms;
 	unsigned warm_cnt;
 	bool is_cold;	/* its bytes are being read from disk */
+	bool is_busy;	/* it has had to wait for the bucket */
 	bool may_block; /* reading in the background failed, so the next attempt blocks */
 };
 
@@ -53,7 +55,7 @@ static int get_bytes(struct be_partition *p, uint64_t pos, uint64_t max, struct 
 	}
 	*ret_next = (int64_t)next;
 	/* Return the bytes found so far. The next request gets the error. */
-	return out->len && r != -EAGAIN ? 0 : r;
+	return out->len && (r != -EAGAIN || parts_miss_is_tier(p->topic->all)) ? 0 : r;
 }
 
 /* Exports until the result contains a batch. A compacted range may contain none. */
@@ -65,7 +67,7 @@ static int get_batches(struct be_partition *p, int64_t off, struct buf *out)
 		buf_reset(out);
 		if (off >= part_view(p)->end)
 			return -ENODATA;
-		r = store_export(p->topic->all->store, p->log, off, LOOK_BYTES_MAX, out, &off);
+		r = part_export(p, off, LOOK_BYTES_MAX, out, &off);
 	} while (!r && !le32_load(out->data));
 	return r;
 }
@@ -150,6 +152,26 @@ static void remote_read_free(struct parts *all, struct remote_read *k)
 	all->looking_cnt--;
 }
 
+/* A long message loses its middle, because it may end in the name of an object. */
+static void put_sentence(struct look_answer *a, const char *text)
+{
+	size_t len = strlen(text);
+
+	if (len < sizeof(a->sentence))
+		memcpy(a->sentence, text, len + 1);
+	else
+		snprintf(a->sentence, sizeof(a->sentence), "%.100s...%.152s", text,
+			 text + len - 152);
+}
+
+static void respond_busy(struct be_partition *p, const struct remote_read *k)
+{
+	struct parts *all = p->topic->all;
+	const struct look_answer a = { .id = k->look.id, .err = -EBUSY };
+
+	all->events.seen(all->events.ctx, p, k->node, &a, NULL, 0);
+}
+
 /* Sends the response and frees the request. */
 static void respond(struct be_partition *p, struct remote_read *k, struct look_answer *a,
 		    const struct buf *data)
@@ -161,8 +183,7 @@ static void respond(struct be_partition *p, struct remote_read *k, struct look_a
 	/* A later read reports the error. */
 	if (p->log && part_size(p, &a->size) && !a->err)
 		a->size.mtime_ms = 0;
-	if (a->err == -EIO)
-		snprintf(a->sentence, sizeof(a->sentence), "%.255s", part_fault(p));
+	put_sentence(a, part_error(p, a->err));
 	all->events.seen(all->events.ctx, p, k->node, a, data->data, a->err ? 0 : data->len);
 	remote_read_free(all, k);
 }
@@ -186,8 +207,13 @@ static void prefetch(struct part_replica *pr, struct remote_read *k)
 {
 	struct parts *all = pr->part->topic->all;
 
-	/* Wait for the disk, whatever caused an earlier request's -EAGAIN. */
-	parts_miss(all, NULL, NULL, false);
+	if (!parts_miss_is_tier(all)) {
+		/* Wait for the disk, whatever caused an earlier request's -EAGAIN. */
+		parts_miss(all, NULL, NULL, false);
+	} else if (!k->is_busy) {
+		k->is_busy = true;
+		respond_busy(pr->part, k);
+	}
 	k->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->look_wait.done));
 	k->may_block = !k->is_cold || ++k->warm_cnt >= WARM_TRIES_MAX;
 }
@@ -225,6 +251,13 @@ void part_on_look(struct be_partition *p, uint32_t node, const struct look *l)
 	/* Drop a request that comes too early or exceeds the limit. The sender retries. */
 	if (!p->replica || all->looking_cnt >= PENDING_CNT_MAX || part_wake(p))
 		return;
+	LIST_FOREACH(pos, &p->replica->lookings) {
+		k = LIST_ENTRY(pos, struct remote_read, link);
+		if (k->is_busy && k->node == node && k->look.id == l->id) {
+			respond_busy(p, k);
+			return;
+		}
+	}
 	k = malloc(sizeof(*k));
 	if (!k)
 		return;

@@ -34,11 +34,13 @@ struct look {
 
 struct look_answer {
 	uint64_t id;
-	int32_t err;  /* the call's return value; -EAGAIN: try another replica */
+	/* The call's return value. -EAGAIN: try another replica. -EBUSY: the replica is waiting for
+	 * the bucket, and another response follows. */
+	int32_t err;
 	int64_t v[3]; /* the call's results */
 	struct part_view view;
 	struct part_size size;
-	char sentence[256]; /* the error message for -EIO */
+	char sentence[256]; /* the error message for -EIO and -EHOSTUNREACH */
 };
 
 #endif

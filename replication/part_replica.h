@@ -277,6 +277,10 @@ void part_lead_step(struct part_replica *pr);
 /* The leader epoch has ended: drops the pending responses. Senders retry with the new leader. */
 void part_lead_end(struct part_replica *pr);
 
+/* part_read.c: like store_export(), from either tier. The export may start before the offset. */
+MUST_CHECK int part_export(struct be_partition *p, int64_t offset, size_t max_bytes,
+			   struct buf *out, int64_t *ret_next);
+
 /* part_remote_serve.c */
 /* Call after a disk read for a remote reader has finished. */
 void part_look_done(struct part_replica *pr);
@@ -297,6 +301,8 @@ MUST_CHECK int part_far_begin(struct be_partition *p, bool has_view);
 void part_far_free(struct be_partition *p);
 /* Sends the requests that are due, and starts a new round. */
 void part_far_step(struct parts *all);
+/* Fails all pending requests. */
+void part_far_give_up(struct parts *all);
 /* Call periodically. Keeps the view up to date while readers wait for new records. */
 void part_far_tend(struct be_partition *p);
 /* Whether the partition is read remotely, and has readers or requests. */
@@ -307,6 +313,8 @@ void part_far_anew(struct be_partition *p);
 void part_far_on_set(struct be_partition *p);
 /* Like part_fetch() if a remote read caused the last -EAGAIN. Otherwise returns -ENOENT. */
 MUST_CHECK int part_far_fetch(struct parts *all, struct completion *token);
+/* Whether a remote read caused the last -EAGAIN, and the replica is waiting for the bucket. */
+bool part_far_miss_is_cold(const struct parts *all);
 /* Whether a request has had no response for PARTS_STATUS_MS. */
 bool part_far_is_slow(const struct be_partition *p);
 /* Whether the view of a lagging replica has not been confirmed by a current one. */

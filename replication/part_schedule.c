@@ -8,6 +8,7 @@
  * A replica that is in none of these lists is *idle*. It sends no messages.
  */
 #include "replication/part_replica.h"
+#include "tier/cache.h"
 
 #include <stdlib.h>
 
@@ -104,6 +105,13 @@ static void tend(struct parts *all)
 	inspect_some(all, &all->unhosted);
 	LIST_FOREACH(pos, &all->replicas_tended)
 		part_replica_queue(LIST_ENTRY(pos, struct part_replica, tended));
+}
+
+void parts_give_up(struct parts *all)
+{
+	part_far_give_up(all);
+	if (all->cache)
+		tier_cache_give_up(all->cache);
 }
 
 bool parts_are_late(const struct parts *all)

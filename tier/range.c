@@ -139,6 +139,18 @@ static int restore_metadata(uint8_t *m, const uint8_t *end, size_t values_len)
 	return values_len ? -EBADMSG : cnt;
 }
 
+void tier_export_head(uint8_t *head, size_t metadata_len, const struct tier_span *s,
+		      int64_t cleaned_ms)
+{
+	le32_store(head, (uint32_t)metadata_len);
+	le64_store(head + AT_FROM, (uint64_t)s->start);
+	le64_store(head + AT_NEXT, (uint64_t)s->end);
+	le64_store(head + AT_NEXT_POS, s->end_pos);
+	le64_store(head + AT_CLEANED, (uint64_t)cleaned_ms);
+	le32_store(head + AT_HEAD_HASH,
+		   (uint32_t)hash_xxh3(head + AT_FROM, COPY_HEAD_LEN - AT_FROM));
+}
+
 /* ---- Building ---- */
 
 void tier_builder_init(struct tier_builder *b, const struct tier_owner *o, int64_t start,
@@ -217,12 +229,7 @@ static int close_block(struct tier_builder *b)
 		b->range.blocks = calloc(TIER_RANGE_BLOCKS_MAX, sizeof(block));
 	if (!b->range.blocks)
 		return -ENOMEM;
-	le32_store(m, (uint32_t)(len - COPY_HEAD_LEN));
-	le64_store(m + AT_FROM, (uint64_t)b->open.start);
-	le64_store(m + AT_NEXT, (uint64_t)b->open.end);
-	le64_store(m + AT_NEXT_POS, b->open.end_pos);
-	le64_store(m + AT_CLEANED, (uint64_t)b->cleaned_ms);
-	le32_store(m + AT_HEAD_HASH, (uint32_t)hash_xxh3(m + AT_FROM, COPY_HEAD_LEN - AT_FROM));
+	tier_export_head(m, len - COPY_HEAD_LEN, &b->open, b->cleaned_ms);
 	block.frame.decoded_len = (uint32_t)(len + b->values.len);
 	block.frame.hash = hash_block(b->seed, m, len, b->values.data, b->values.len);
 	reduce_metadata(m + COPY_HEAD_LEN, m + len);

@@ -59,6 +59,9 @@ struct tier_entry {
 
 /* Extends a span by the one that follows it. */
 void tier_span_add(struct tier_span *s, const struct tier_span *next);
+/* Writes the header of an export that covers the span. */
+void tier_export_head(uint8_t *head, size_t metadata_len, const struct tier_span *s,
+		      int64_t cleaned_ms);
 
 struct tier_builder {
 	struct buf object;

@@ -492,6 +492,7 @@ int64_t broker_tick(struct broker *b)
 	if (b->host.cluster)
 		due = MIN(due, cluster_deadline(b->host.cluster));
 	due = MIN(due, kafka_tick(&b->front, mono));
+	due = MIN(due, parts_tier_tick(b->host.parts, mono));
 	due = MIN(due, tiering_deadline(b->host.tiering));
 	if (open_some(b))
 		due = MIN(due, MAX(mono + 2, b->open_due_us / 1000));
@@ -650,6 +651,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	if (!r) {
 		if (cluster)
 			part_kept_load(b->host.parts);
+		b->host.parts->bucket = b->host.bucket;
 		b->host.parts->lag_ms = options->config.replica_lag_ms;
 		b->host.parts->timeout_ms = options->config.request_timeout_ms;
 		r = open_metadata(b, sentence);

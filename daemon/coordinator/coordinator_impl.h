@@ -98,10 +98,11 @@ struct letter {
 	uint32_t partition;
 	struct group_intent intent;
 	enum letter_step step;
-	bool is_due;	/* no sync is under way that it waits for: the loop goes on with it */
-	bool is_late;	/* it has failed behind the letter, which was said */
-	uint64_t since; /* parts_since(): when somebody's letter was taken up */
-	char *reason;	/* owned; any bytes without a NUL */
+	bool is_due;	  /* no sync is under way that it waits for: the loop goes on with it */
+	bool is_late;	  /* it has failed behind the letter, which was said */
+	uint64_t since;	  /* parts_since(): when somebody's letter was taken up */
+	int64_t searched; /* where an interrupted search for the dead-letter record resumes */
+	char *reason;	  /* owned; any bytes without a NUL */
 	struct completion *token; /* of a write to `reject` that waits; NULL: none */
 };
 

@@ -400,21 +400,23 @@ static bool is_letter_about(const struct record *rec, const struct be_topic *fro
 }
 
 /* From the intent's place on. */
-static int look_for_letter(struct be_partition *to, const struct group_intent *i,
-			   const struct be_topic *from, uint32_t partition, bool *ret)
+static int look_for_letter(struct be_partition *to, struct letter *l, bool *ret)
 {
-	int64_t off = MAX(i->dlq_offset, part_view(to)->start);
+	const struct group_intent *i = &l->intent;
+	int64_t off = MAX(MAX(i->dlq_offset, l->searched), part_view(to)->start);
 	const struct batch *b;
 
 	*ret = false;
 	while (off < part_view(to)->end && !*ret) {
 		int r = part_batch(to, off, &b);
 
+		/* Downloaded records may have left the cache by the next attempt. */
+		l->searched = r == -EAGAIN || r == -EHOSTUNREACH ? off : 0;
 		if (r)
 			return r == -ENODATA ? 0 : r;
 		for (uint32_t k = 0; k < b->head.cnt; k++) {
 			if (b->recs[k].offset >= off &&
-			    is_letter_about(&b->recs[k], from, partition, i->offset))
+			    is_letter_about(&b->recs[k], l->from, l->partition, i->offset))
 				*ret = true;
 		}
 		off = b->head.base_offset + b->head.cnt;
@@ -461,7 +463,7 @@ static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 		return true;
 	}
 	if (!r)
-		r = look_for_letter(to, &l->intent, l->from, l->partition, &is_there);
+		r = look_for_letter(to, l, &is_there);
 	if (r == -EAGAIN || r == -EHOSTUNREACH)
 		return false;
 	if (!r && !is_there) {

@@ -238,6 +238,9 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 		err = fetch_records(f, e->part, e->offset, max, !x->bytes, q->out, &got);
 		len = q->out->len - start;
 	}
+	/* The other partitions must not wait for the bucket. */
+	if (err == -EAGAIN && part_defer(e->part))
+		return ERROR_NONE;
 	if (err == -EAGAIN) {
 		request_miss(x->request);
 		x->is_missing = true;

@@ -8,6 +8,8 @@
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/handlers.h"
 
+#include "tier/extent.h"
+
 #include <errno.h>
 
 /* Timestamps with a special meaning. */
@@ -62,15 +64,13 @@ static int open_partition(struct request *r, struct be_partition *p, enum part_s
  * the offset after its batch. */
 static int record_at(struct be_partition *p, int64_t offset, struct found *ret, int64_t *ret_next)
 {
-	const struct record *rec;
-	const struct batch *b;
-	int r = offset < part_view(p)->end ? part_batch(p, offset, &b) : -ENODATA;
+	struct part_record rec;
+	int r = part_record(p, offset, &rec);
 
 	if (r)
 		return r;
-	rec = &b->recs[MAX(offset - b->head.base_offset, 0)];
-	*ret = (struct found){ rec->timestamp_ms, rec->offset, b->head.leader_epoch };
-	*ret_next = b->head.base_offset + b->head.cnt;
+	*ret = (struct found){ rec.timestamp_ms, rec.offset, rec.leader_epoch };
+	*ret_next = rec.batch_end;
 	return 0;
 }
 
@@ -118,6 +118,17 @@ static bool is_supported(int64_t ts_ms, int16_t version)
 	       (ts_ms == EARLIEST_PENDING_UPLOAD && version >= 11);
 }
 
+/* Leaves *ret unchanged if the bucket has no records. */
+static void find_tiered(struct be_partition *p, int64_t ts_ms, struct found *ret)
+{
+	const struct tier_extent *e = part_remote(p);
+
+	if (!e || e->start == e->end)
+		return;
+	ret->offset = ts_ms == LATEST_TIERED ? e->end - 1 : e->end;
+	ret->epoch = e->last_epoch;
+}
+
 static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms, struct found *ret)
 {
 	bool is_start = ts_ms == EARLIEST || ts_ms == EARLIEST_LOCAL;
@@ -128,9 +139,13 @@ static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms,
 	if (!is_supported(ts_ms, r->q.version))
 		return ERROR_UNSUPPORTED_VERSION;
 	if (is_start || ts_ms == LATEST) {
-		ret->offset = is_start ? part_view(p)->start : part_view(p)->end;
+		ret->offset = ts_ms == EARLIEST_LOCAL ? part_local_start(p)
+			      : is_start	      ? part_view(p)->start
+						      : part_view(p)->end;
 		ret->epoch = request_leader_epoch(r, p);
-	} else if (ts_ms != LATEST_TIERED && ts_ms != EARLIEST_PENDING_UPLOAD) {
+	} else if (ts_ms == LATEST_TIERED || ts_ms == EARLIEST_PENDING_UPLOAD) {
+		find_tiered(p, ts_ms, ret);
+	} else {
 		err = ts_ms == MAX_TIMESTAMP ? find_max_time(p, ret) : find_time(p, ts_ms, ret);
 	}
 	return error_of_read(r, err == -ENODATA ? 0 : err);
@@ -211,8 +226,23 @@ void offsets_list(struct request *r)
 static int find_epoch_end(struct be_partition *p, int32_t epoch, struct found *ret)
 {
 	int64_t lo = part_view(p)->start, end = part_view(p)->end, hi = end;
+	const struct tier_extent *remote = part_remote(p);
 
 	*ret = (struct found){ .offset = end, .epoch = epoch };
+	/* Clients ask after each failover. The search must not download records without need. */
+	if (remote && !p->far) {
+		int32_t last;
+		int r = part_epoch_end(p, epoch, &last, &hi);
+
+		if (!r)
+			*ret = (struct found){ .offset = MAX(MIN(hi, end), lo),
+					       .epoch = last < 0 ? epoch : last };
+		return r;
+	}
+	if (remote && remote->last_epoch >= 0 && remote->last_epoch <= epoch && remote->end > lo) {
+		lo = remote->end;
+		ret->epoch = remote->last_epoch;
+	}
 	while (lo < hi) {
 		int64_t mid = lo + (hi - lo) / 2, next;
 		struct found at;

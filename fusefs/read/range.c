@@ -173,8 +173,8 @@ static const char *error_text(const struct handle *h, int err)
 		       "computed: reopen the file";
 	if (err == -ESTALE)
 		return "retention deleted the records at this position: reopen the file";
-	for (uint32_t i = 0; err == -EIO && i < h->range->s.part_cnt; i++) {
-		const char *fault = part_fault(range_part(h, i));
+	for (uint32_t i = 0; i < h->range->s.part_cnt; i++) {
+		const char *fault = part_error(range_part(h, i), err);
 
 		if (*fault)
 			return fault;

@@ -311,9 +311,9 @@ static const char *sentence(const struct handle *h, int err)
 	default:
 		break;
 	}
-	for (unsigned i = 0; i < w->feed_cnt && err == -EIO; i++) {
-		if (*part_fault(w->feeds[i].part))
-			return part_fault(w->feeds[i].part);
+	for (unsigned i = 0; i < w->feed_cnt; i++) {
+		if (*part_error(w->feeds[i].part, err))
+			return part_error(w->feeds[i].part, err);
 	}
 	return "the read failed";
 }

@@ -1,0 +1,664 @@
+/*
+ * Reads from the bucket. Partition 0 keeps its whole log. Partition 1 has the same records, and has
+ * evicted the oldest ones. Every call of part.h must give the same result for both.
+ */
+#include "replication/part_replica.h"
+#include "replication/part_tier.h"
+#include "store/copy.h"
+#include "tests/lib/copy_fixture.h"
+#include "tests/sim/tier/simbucket.h"
+
+struct world {
+	struct fixture *f;
+	uint64_t random;
+	struct simbucket *store;
+	struct parts *all;
+	struct be_topic topic;
+	struct be_partition parts[2], *v[2], *local, *tiered;
+	struct plog_config config;
+	struct tier_owner owner;
+	struct tier_manifest root;
+	struct tier_extent extent;
+	struct completion token;
+	bool is_woken;
+	unsigned risen_cnt;
+	size_t peak_bytes;
+};
+
+static int64_t draw(struct world *w, int64_t bound)
+{
+	w->random = hash_xxh3(&w->random, sizeof(w->random));
+	return bound > 0 ? (int64_t)(w->random % (uint64_t)bound) : 0;
+}
+
+static int on_open(void *ctx, struct be_partition *p)
+{
+	return 0;
+}
+
+static void on_risen(void *ctx, struct be_partition *p, bool is_late)
+{
+	((struct world *)ctx)->risen_cnt++;
+}
+
+static void on_token(struct completion *token, int err, const struct be_why *why)
+{
+	CONTAINER_OF(token, struct world, token)->is_woken = true;
+}
+
+static void begin(struct world *w, struct fixture *f, uint64_t seed, size_t cache_bytes)
+{
+	struct part_events events = { .ctx = w, .on_open = on_open, .on_risen = on_risen };
+	struct be_why why;
+
+	*w = (struct world){ .f = f, .random = seed, .config = PLOG, .token = { on_token } };
+	f->config.reserve_bytes = 0;
+	open_ok(f);
+	w->store = simbucket_new(seed, NULL);
+	assert_int_equal(parts_new(f->s, f->d, &events, &w->all), 0);
+	w->all->bucket = simbucket_connect(w->store);
+	w->all->cache = tier_cache_new(&(struct tier_cache_options){ .bucket = w->all->bucket,
+								     .disk = f->d,
+								     .disk_owner = PART_OWNER,
+								     .max_bytes = cache_bytes });
+	w->topic = (struct be_topic){ .name = "orders",
+				      .all = w->all,
+				      .parts = w->v,
+				      .part_cnt = 2,
+				      .log_config = &w->config };
+	w->owner = (struct tier_owner){ .topic = "orders", .partition = 1 };
+	memcpy(w->topic.id, ID, sizeof(ID));
+	memcpy(w->owner.topic_id, ID, sizeof(ID));
+	for (unsigned i = 0; i < 2; i++) {
+		w->parts[i] = (struct be_partition){ .topic = &w->topic, .number = i };
+		w->v[i] = &w->parts[i];
+		assert_int_equal(part_open_now(w->v[i], &why), 0);
+	}
+	w->local = w->v[0];
+	w->tiered = w->v[1];
+}
+
+static void end(struct world *w)
+{
+	struct bucket *bucket = w->all->bucket;
+	struct disk_req *req;
+
+	while ((req = disk_reap(w->f->d)))
+		if (req->owner == STORE_OWNER)
+			store_on_disk(w->f->s, req);
+	part_fini(w->local);
+	part_fini(w->tiered);
+	parts_free(w->all);
+	simbucket_disconnect(bucket);
+	simbucket_free(w->store);
+	tier_manifest_fini(&w->root);
+}
+
+static void turn(struct world *w, int64_t ms)
+{
+	struct disk_req *req;
+
+	parts_tier_tick(w->all, w->f->mono_ms += ms);
+	parts_step(w->all);
+	simbucket_run(w->all->bucket);
+	while ((req = disk_reap(w->f->d))) {
+		if (req->owner == STORE_OWNER)
+			store_on_disk(w->f->s, req);
+		else
+			part_on_disk(w->all, req);
+	}
+	w->peak_bytes = MAX(w->peak_bytes, tier_cache_bytes(w->all->cache));
+}
+
+/* Waits as a request does. Returns whether to call again. */
+static bool retries(struct world *w, int err)
+{
+	if (err != -EAGAIN)
+		return false;
+	w->is_woken = false;
+	assert_int_equal(part_fetch(w->all, &w->token), -EINPROGRESS);
+	for (unsigned i = 0; !w->is_woken; i++) {
+		assert_true(i < 1000);
+		turn(w, 5);
+	}
+	return true;
+}
+
+#define AWAIT(w, call)                                                                             \
+	({                                                                                         \
+		int result, tries = 0;                                                             \
+		while (retries(w, result = (call)))                                                \
+			assert_true(++tries < 1000);                                               \
+		result;                                                                            \
+	})
+
+static uint64_t gets_of(const struct world *w)
+{
+	return simbucket_request_cnt(w->store, BUCKET_GET);
+}
+
+/* ---- Writing ---- */
+
+static void on_put(struct bucket_req *req)
+{
+	assert_int_equal(req->err, 0);
+}
+
+static void put(struct world *w, const struct tier_name *name, const struct buf *data)
+{
+	struct bucket_req req = { .op = BUCKET_PUT, .data = *data, .done = on_put };
+
+	tier_key_format(&w->owner, name, req.key);
+	bucket_submit(w->all->bucket, &req);
+	simbucket_run(w->all->bucket);
+}
+
+static struct tier_stamp new_stamp(struct world *w)
+{
+	return (struct tier_stamp){ .random = (uint64_t)draw(w, INT64_MAX) };
+}
+
+/* Uploads the log up to `stop`, in ranges of about `cnt` records, and commits one manifest. */
+static void upload(struct world *w, int64_t stop, int64_t cnt)
+{
+	struct tier_span at = { .end = w->extent.end,
+				.end_pos = w->extent.end_pos,
+				.last_epoch = w->root.cnt ? w->extent.last_epoch : -1 };
+	struct tier_stamp stamp = new_stamp(w);
+	struct tier_update u;
+	struct buf export = { 0 };
+
+	while (at.end < stop) {
+		struct tier_builder b;
+		int64_t next = at.end;
+
+		tier_builder_init(&b, &w->owner, at.end, at.end_pos, at.last_epoch, 1);
+		while (next < MIN(stop, at.end + cnt) && !tier_builder_is_full(&b)) {
+			buf_reset(&export);
+			assert_int_equal(
+				plog_export(w->local->log, next, (size_t)cnt * 100, &export, &next),
+				0);
+			assert_int_equal(tier_builder_add(&b, export.data, export.len, INT64_MAX),
+					 0);
+		}
+		assert_int_equal(tier_builder_finish(&b, "table", 5, &stamp), 0);
+		put(w, &b.range.ref.name, &b.object);
+		assert_int_equal(tier_manifest_append(&w->root, &b.range), 0);
+		at = b.range.span;
+		tier_builder_fini(&b);
+	}
+	assert_int_equal(tier_manifest_seal(&w->root, &w->owner, &stamp, &w->extent, &u), 0);
+	for (uint32_t i = 0; i < u.cnt; i++)
+		put(w, &u.v[i].ref.name, &u.v[i].data);
+	w->extent = u.extent;
+	assert_int_equal(part_on_remote(w->tiered, &w->extent), 0);
+	tier_update_fini(&u);
+	buf_fini(&export);
+}
+
+static void copy_log(struct world *w)
+{
+	struct plog *from = w->local->log, *to = w->tiered->log;
+	struct buf export = { 0 };
+
+	for (int64_t next = 0; next < from->next_offset; buf_reset(&export)) {
+		assert_int_equal(plog_export(from, next, MIB, &export, &next), 0);
+		assert_int_equal(plog_import(to, NOW, export.data, export.len), 0);
+	}
+	buf_fini(&export);
+}
+
+static uint64_t raise_start(struct plog *log, int64_t offset)
+{
+	uint64_t pos;
+
+	assert_int_equal(plog_offset_to_pos(log, offset, &pos), 0);
+	assert_int_equal(plog_raise_start(log, offset, pos), 0);
+	return pos;
+}
+
+/* Timestamps mostly rise. Values have up to value_max bytes. */
+static void append_random(struct world *w, unsigned batch_cnt, uint32_t value_max)
+{
+	struct plog *log = w->local->log;
+	uint8_t *value = malloc(value_max + 256);
+	struct record recs[6];
+
+	for (uint32_t i = 0; i < value_max + 256; i++)
+		value[i] = (uint8_t)('a' + i * i % 23);
+	while (batch_cnt--) {
+		uint32_t cnt = 1 + (uint32_t)draw(w, ARRAY_CNT(recs));
+
+		log->leader_epoch += (int32_t)(draw(w, 30) ? 0 : 1 + draw(w, 2));
+		for (uint32_t i = 0; i < cnt; i++)
+			recs[i] = (struct record){
+				.value = value + draw(w, 256),
+				.value_len =
+					draw(w, 20) ? (uint32_t)draw(w, value_max) : RECORD_NULL,
+				.key = value + draw(w, 10),
+				.key_len = 1 + (uint32_t)draw(w, 6),
+				.timestamp_ms = NOW + (draw(w, 40) ? log->next_offset + draw(w, 3)
+								   : draw(w, 2000)),
+			};
+		if (draw(w, 4) || log->config.compact)
+			append_records(w->f, log, recs, cnt);
+		else
+			assert_int_equal(append(w->f, log, "a plain line\n"), 0);
+	}
+	free(value);
+}
+
+/* Leaves a few records in the local log. */
+static void fill_and_evict(struct world *w, unsigned batch_cnt, uint32_t value_max,
+			   int64_t range_cnt)
+{
+	append_random(w, batch_cnt, value_max);
+	copy_log(w);
+	upload(w, w->local->log->next_offset - 10, range_cnt);
+	raise_start(w->tiered->log, w->extent.end);
+}
+
+/* ---- Comparing ---- */
+
+static void compare_offset(struct world *w, int64_t offset)
+{
+	const struct batch *x, *y;
+	struct part_record rec[2] = { 0 };
+	int64_t back[2] = { 0 }, cnt[2] = { 0 }, n = draw(w, 2) ? draw(w, 5) : draw(w, 2000);
+	uint64_t pos[2] = { 0 };
+	int r = AWAIT(w, part_batch(w->tiered, offset, &y));
+
+	assert_int_equal(r, part_batch(w->local, offset, &x));
+	if (!r) {
+		assert_int_equal(x->head.base_offset + x->head.cnt,
+				 y->head.base_offset + y->head.cnt);
+		check_same_record(x, y, MAX(offset, x->head.base_offset));
+	}
+	assert_int_equal(AWAIT(w, part_pos_of(w->tiered, offset, &pos[1])),
+			 part_pos_of(w->local, offset, &pos[0]));
+	assert_int_equal(pos[0], pos[1]);
+	assert_int_equal(AWAIT(w, part_record(w->tiered, offset, &rec[1])),
+			 part_record(w->local, offset, &rec[0]));
+	assert_int_equal(rec[0].offset, rec[1].offset);
+	assert_int_equal(rec[0].timestamp_ms, rec[1].timestamp_ms);
+	assert_int_equal(rec[0].leader_epoch, rec[1].leader_epoch);
+	if (r)
+		return;
+	assert_int_equal(part_back(w->local, offset, n, &back[0], &cnt[0]), 0);
+	assert_int_equal(AWAIT(w, part_back(w->tiered, offset, n, &back[1], &cnt[1])), 0);
+	assert_int_equal(cnt[0], cnt[1]);
+	assert_true(!cnt[0] || back[0] == back[1]);
+}
+
+static void compare_export(struct world *w, int64_t offset)
+{
+	struct copy_reader reader;
+	struct buf export = { 0 };
+	const struct batch *b;
+	int64_t next;
+	int r = AWAIT(w, part_export(w->tiered, offset, MIB, &export, &next));
+
+	assert_true(!r || part_batch(w->local, offset, &b) == r);
+	assert_true(r || !copy_reader_init(&reader, export.data, export.len));
+	while (!r && copy_reader_next(&reader) == 1) {
+		assert_int_equal(part_batch(w->local, offset, &b), 0);
+		offset = reader.head.base_offset + reader.head.cnt;
+		assert_int_equal(offset, b->head.base_offset + b->head.cnt);
+	}
+	assert_true(r || !reader.descs_len || offset == next);
+	buf_fini(&export);
+}
+
+/* A cut may be at any record boundary, so it is checked against the local positions. */
+static void check_cut(struct world *w, uint64_t to)
+{
+	int64_t from_off, at;
+	struct batch_cut c;
+	uint64_t from, pos;
+
+	assert_int_equal(part_offset_at(w->local, to, &at), 0);
+	from_off = at - draw(w, 4);
+	if (part_pos_of(w->local, from_off, &from) || from >= to)
+		return;
+	assert_int_equal(AWAIT(w, part_cut(w->tiered, from, from_off, to, &c)), 0);
+	assert_in_range(c.pos, from, to);
+	assert_int_equal(part_pos_of(w->local, c.off, &pos), 0);
+	assert_true(pos == c.pos || (c.pos == to && pos > to));
+	assert_int_equal(part_pos_of(w->local, at, &pos), 0);
+	assert_true(c.pos > from || c.is_lines || pos == from);
+}
+
+static void compare_pos(struct world *w, uint64_t pos)
+{
+	uint64_t next[2] = { 0 }, data[2] = { 0 };
+	int64_t offset[2] = { 0 };
+	struct part_bytes b[2];
+	char bytes[2][3000];
+	size_t max = 1 + (size_t)draw(w, sizeof(bytes[0]));
+	int r = AWAIT(w, part_bytes(w->tiered, pos, max, &b[1], &next[1]));
+
+	assert_int_equal(r, part_bytes(w->local, pos, max, &b[0], &next[0]));
+	if (!r) {
+		assert_in_range(b[1].len, 1, max);
+		assert_int_equal(part_copy(&b[0], bytes[0]) | part_copy(&b[1], bytes[1]), 0);
+		assert_memory_equal(bytes[0], bytes[1], MIN(b[0].len, b[1].len));
+	} else if (r != -ENODATA) {
+		assert_in_range(next[1], pos + 1, next[0]);
+	}
+	assert_int_equal(AWAIT(w, part_seek_data(w->tiered, pos, &data[1])),
+			 part_seek_data(w->local, pos, &data[0]));
+	assert_int_equal(data[0], data[1]);
+	r = AWAIT(w, part_offset_at(w->tiered, pos, &offset[1]));
+	assert_int_equal(r, part_offset_at(w->local, pos, &offset[0]));
+	assert_int_equal(offset[0], offset[1]);
+	if (!r)
+		check_cut(w, pos);
+}
+
+static int64_t find_time(struct world *w, struct be_partition *p, const struct time_span *t,
+			 bool inside, int64_t off, int64_t stop)
+{
+	int r;
+
+	do
+		r = AWAIT(w, part_find_time(p, t, inside, off, stop, UINT64_MAX, &off));
+	while (r == -EINPROGRESS);
+	assert_int_equal(r, 0);
+	return off;
+}
+
+static void compare_time_and_epoch(struct world *w, int64_t from, int64_t stop)
+{
+	struct time_span t = { NOW - 5 + draw(w, part_view(w->local)->end + 10), 0 };
+	int32_t epoch = (int32_t)draw(w, w->local->log->leader_epoch + 2), found[2];
+	int64_t offset[2];
+	bool inside = draw(w, 2);
+
+	t.to_ms = t.from_ms + draw(w, inside ? 20 : 2000);
+	assert_int_equal(part_offset_of_time(w->local, t.from_ms, &offset[0]), 0);
+	assert_int_equal(AWAIT(w, part_offset_of_time(w->tiered, t.from_ms, &offset[1])), 0);
+	assert_int_equal(offset[0], offset[1]);
+	assert_int_equal(find_time(w, w->local, &t, inside, from, stop),
+			 find_time(w, w->tiered, &t, inside, from, stop));
+	assert_int_equal(part_epoch_end(w->local, epoch, &found[0], &offset[0]), 0);
+	assert_int_equal(AWAIT(w, part_epoch_end(w->tiered, epoch, &found[1], &offset[1])), 0);
+	/* An epoch may end anywhere in a gap. */
+	if (w->local->log->config.compact || w->extent.start > w->tiered->log->start_offset)
+		return;
+	assert_int_equal(offset[0], offset[1]);
+	assert_int_equal(found[0], found[1]);
+}
+
+static void compare(struct world *w, unsigned cnt)
+{
+	const struct part_view v = *part_view(w->local);
+	const struct plog *log = w->tiered->log;
+
+	assert_memory_equal(&v, part_view(w->tiered), offsetof(struct part_view, max_ts_ms));
+	while (cnt--) {
+		bool is_near = !draw(w, 5);
+		int64_t offset = is_near ? log->start_offset - 3 + draw(w, 6) : draw(w, v.end + 2);
+		int64_t pos = is_near ? (int64_t)log->start_pos - 3 + draw(w, 6)
+				      : draw(w, (int64_t)v.end_pos + 2);
+
+		compare_offset(w, MAX(offset, 0));
+		compare_export(w, MAX(offset, 0));
+		compare_pos(w, (uint64_t)MAX(pos, 0));
+		compare_time_and_epoch(w, MIN(MAX(offset, 0), v.end),
+				       v.end - draw(w, 2) * draw(w, v.end - offset));
+	}
+}
+
+static void play(struct fixture *f, uint64_t seed)
+{
+	bool is_large = seed % 8 == 0;
+	struct world w;
+	int64_t last;
+
+	begin(&w, f, seed, is_large ? 3 * MIB : seed % 2 ? 64 * KIB : TIER_CACHE_BYTES);
+	w.local->log->config.compact = seed % 4 == 1;
+	append_random(&w, is_large ? 12 : 300, is_large ? 500000 : 60);
+	if (w.local->log->config.compact)
+		assert_true(clean(f) > 0);
+	copy_log(&w);
+	last = w.local->log->next_offset;
+	for (unsigned i = 1; i <= 3; i++) {
+		struct plog *log = w.tiered->log;
+
+		upload(&w, last * i / 3, seed % 3 ? 1 + draw(&w, is_large ? 40 : 100) : 1);
+		raise_start(log, w.extent.end -
+					 draw(&w, 2) * draw(&w, w.extent.end - log->start_offset));
+		if (!draw(&w, 3)) {
+			w.extent.start += draw(&w, (w.extent.end - w.extent.start) / 2);
+			w.extent.start_pos = raise_start(w.local->log, w.extent.start);
+			assert_int_equal(part_on_remote(w.tiered, &w.extent), 0);
+		}
+		compare(&w, is_large ? 4 : 25);
+	}
+	end(&w);
+}
+
+static void test_both_tiers_read_like_one_log(void **state)
+{
+	const char *first = getenv("TOPICFS_SEED");
+	uint64_t seed = first ? strtoull(first, NULL, 10) : 1;
+
+	for (unsigned i = 0; i < (getenv("TOPICFS_LONG") ? 400 : 8); i++) {
+		void *f;
+
+		print_message("# seed %llu\n", (unsigned long long)(seed + i));
+		setup(&f);
+		play(f, seed + i);
+		teardown(&f);
+	}
+}
+
+/* ---- Requests, memory and faults ---- */
+
+static void test_first_record_takes_three_requests(void **state)
+{
+	const struct batch *b;
+	struct part_bytes bytes;
+	struct part_size size;
+	struct world w;
+	uint64_t pos;
+	int64_t off = 100;
+
+	begin(&w, *state, 1, TIER_CACHE_BYTES);
+	fill_and_evict(&w, 300, 20, 1);
+	assert_int_equal(w.root.v[0].level, 1);
+	assert_int_equal(part_view(w.tiered)->start, 0);
+	assert_int_equal(part_size(w.tiered, &size), 0);
+	assert_false(part_is_drained(w.tiered, 0));
+	turn(&w, 1000);
+	assert_int_equal(gets_of(&w), 0);
+	for (unsigned i = 1; i <= 3; i++) {
+		if (i == 2)
+			assert_int_equal(AWAIT(&w, part_offset_of_time(w.tiered, NOW + 200, &off)),
+					 0);
+		if (i == 3)
+			assert_int_equal(AWAIT(&w, part_offset_at(w.tiered, 2000, &off)), 0);
+		assert_int_equal(AWAIT(&w, part_pos_of(w.tiered, off, &pos)), 0);
+		assert_int_equal(AWAIT(&w, part_bytes(w.tiered, pos, MIB, &bytes, &pos)), 0);
+		assert_int_equal(AWAIT(&w, part_batch(w.tiered, off, &b)), 0);
+		/* A read that ends at a miss does not download the next block. */
+		assert_int_equal(part_bytes(w.tiered, bytes.file_pos + bytes.len, 1, &bytes, &pos),
+				 -EAGAIN);
+		turn(&w, 1);
+		turn(&w, 100000);
+		assert_int_equal(tier_cache_bytes(w.all->cache), 0);
+		assert_int_equal(gets_of(&w), 3 * i);
+	}
+	end(&w);
+}
+
+static void test_thread_never_waits_and_download_outlives_reader(void **state)
+{
+	const struct batch *b;
+	struct world w;
+
+	begin(&w, *state, 1, TIER_CACHE_BYTES);
+	fill_and_evict(&w, 50, 20, 20);
+	simbucket_hold(w.store, BUCKET_GET, ".data.zst");
+	part_may_block(w.all, true);
+	for (unsigned i = 0; i < 5; i++) {
+		assert_int_equal(part_batch(w.tiered, 0, &b), -EAGAIN);
+		assert_true(part_defer(w.tiered));
+		turn(&w, 1000);
+		assert_int_equal(part_batch(w.tiered, w.extent.end, &b), 0);
+	}
+	w.risen_cnt = 0;
+	simbucket_release(w.store);
+	for (unsigned i = 0; i < 4; i++)
+		turn(&w, 1);
+	assert_int_equal(w.risen_cnt, 1);
+	assert_int_equal(part_batch(w.tiered, 0, &b), 0);
+	assert_int_equal(gets_of(&w), 2);
+	end(&w);
+}
+
+static void test_outage_skips_nothing(void **state)
+{
+	static const int errors[] = { -EHOSTUNREACH, -ENXIO, -EACCES };
+	struct part_bytes bytes;
+	const struct batch *b;
+	struct world w;
+	uint64_t pos;
+	int64_t off = 0;
+
+	begin(&w, *state, 1, TIER_CACHE_BYTES);
+	fill_and_evict(&w, 50, 20, 20);
+	for (unsigned i = 0; i < ARRAY_CNT(errors); i++) {
+		simbucket_faults(w.store)->outage_err = errors[i];
+		assert_int_equal(AWAIT(&w, part_bytes(w.tiered, 0, 1, &bytes, &pos)),
+				 -EHOSTUNREACH);
+		assert_non_null(strstr(part_error(w.tiered, -EHOSTUNREACH), "bucket"));
+		assert_int_equal(AWAIT(&w, part_next_batch(w.tiered, &off, &b)), -EHOSTUNREACH);
+		assert_int_equal(AWAIT(&w, part_offset_of_time(w.tiered, 0, &off)), -EHOSTUNREACH);
+		assert_int_equal(off, 0);
+		turn(&w, 2000);
+	}
+	simbucket_heal(w.store);
+	compare(&w, 10);
+	end(&w);
+}
+
+static void expect_fault(struct world *w, const char *what, const char *key)
+{
+	const struct batch *b;
+
+	turn(w, 100000);
+	assert_int_equal(AWAIT(w, part_batch(w->tiered, 0, &b)), -EIO);
+	assert_non_null(strstr(part_fault(w->tiered), what));
+	assert_non_null(strstr(part_fault(w->tiered), key));
+}
+
+static void test_corrupt_or_missing_object_is_named(void **state)
+{
+	char range[BUCKET_KEY_MAX + 1], root[BUCKET_KEY_MAX + 1];
+	const struct batch *b;
+	struct world w;
+	int64_t off = 0;
+
+	begin(&w, *state, 1, TIER_CACHE_BYTES);
+	fill_and_evict(&w, 50, 20, 20);
+	tier_key_format(&w.owner, &w.root.v[0].ref.name, range);
+	tier_key_format(&w.owner, &w.extent.manifest.name, root);
+	simbucket_flip(w.store, root, 60, 1);
+	expect_fault(&w, "corrupt", root);
+	simbucket_flip(w.store, root, 60, 1);
+	simbucket_flip(w.store, range, 60, 1);
+	expect_fault(&w, "corrupt", range);
+	simbucket_truncate(w.store, range, 30);
+	expect_fault(&w, "corrupt", range);
+	simbucket_remove(w.store, range);
+	expect_fault(&w, "missing", range);
+	assert_int_equal(AWAIT(&w, part_next_batch(w.tiered, &off, &b)), 0);
+	assert_null(b);
+	assert_int_equal(off, w.root.v[0].span.end);
+
+	/* Retention deletes the object while a reader waits for it. */
+	turn(&w, 100000);
+	assert_int_equal(part_batch(w.tiered, 0, &b), -EAGAIN);
+	w.extent.start = off;
+	w.extent.start_pos = w.root.v[0].span.end_pos;
+	assert_int_equal(part_on_remote(w.tiered, &w.extent), 0);
+	assert_int_equal(AWAIT(&w, part_batch(w.tiered, 0, &b)), -ESTALE);
+	end(&w);
+}
+
+static void test_reader_survives_a_replaced_manifest(void **state)
+{
+	const struct batch *b;
+	struct world w;
+	const char *key;
+	int64_t stop;
+
+	begin(&w, *state, 1, TIER_CACHE_BYTES);
+	fill_and_evict(&w, 50, 20, 20);
+	for (uint32_t rewrites = 0; rewrites < 2; rewrites++) {
+		assert_int_equal(AWAIT(&w, part_batch(w.tiered, 0, &b)), 0);
+		turn(&w, 100000);
+		assert_int_equal(part_batch(w.tiered, 90, &b), -EAGAIN);
+		while ((key = simbucket_next(w.store, NULL)))
+			simbucket_remove(w.store, key);
+		stop = w.extent.end;
+		tier_manifest_fini(&w.root);
+		w.extent = (struct tier_extent){ .rewrite_cnt = rewrites };
+		upload(&w, stop, 30);
+		assert_int_equal(AWAIT(&w, part_batch(w.tiered, 90, &b)), 0);
+		compare_offset(&w, 0);
+	}
+	end(&w);
+}
+
+/* The readers take turns for one batch each, as the partitions of `all` do. */
+static void test_many_readers_progress_within_the_bound(void **state)
+{
+	enum { READERS = 40, BATCHES = 40 };
+	const struct batch *b;
+	int64_t next[READERS];
+	struct world w;
+
+	begin(&w, *state, 1, 256 * KIB);
+	w.local->log->config.segment_bytes = w.tiered->log->config.segment_bytes = MIB;
+	fill_and_evict(&w, 3000, 60, 200);
+	for (unsigned i = 0; i < READERS; i++)
+		next[i] = w.extent.end / READERS * i;
+	for (unsigned i = 0; i < READERS * BATCHES; i++)
+		assert_int_equal(AWAIT(&w, part_next_batch(w.tiered, &next[i % READERS], &b)), 0);
+	assert_in_range(w.peak_bytes, 128 * KIB, 272 * KIB);
+	assert_in_range(gets_of(&w), READERS, READERS * BATCHES / 2);
+	end(&w);
+}
+
+static void test_sequential_reader_gets_several_blocks_per_request(void **state)
+{
+	struct part_bytes bytes;
+	struct world w;
+	uint64_t next;
+
+	begin(&w, *state, 1, TIER_CACHE_BYTES);
+	fill_and_evict(&w, 90, 80000, 10000);
+	assert_true(w.root.v[0].block_cnt >= 8);
+	for (uint64_t pos = 0; pos < w.extent.end_pos; pos += bytes.len)
+		assert_int_equal(AWAIT(&w, part_bytes(w.tiered, pos, MIB, &bytes, &next)), 0);
+	assert_int_equal(gets_of(&w), 4);
+	end(&w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_both_tiers_read_like_one_log),
+		CASE(test_first_record_takes_three_requests),
+		CASE(test_thread_never_waits_and_download_outlives_reader),
+		CASE(test_outage_skips_nothing),
+		CASE(test_corrupt_or_missing_object_is_named),
+		CASE(test_reader_survives_a_replaced_manifest),
+		CASE(test_many_readers_progress_within_the_bound),
+		CASE(test_sequential_reader_gets_several_blocks_per_request),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
