@@ -137,6 +137,9 @@ struct simcluster {
 	/* A bit has flipped on the broker's disk; the broker has logged the corruption. */
 	bool is_flipped[FLEET_MAX], is_told[FLEET_MAX];
 	bool is_dark;			 /* after a blackout, visible records may be lost */
+	/* With tiered storage: a program that runs after the other checks. The disks then need not
+	 * have every record. */
+	void (*last_check)(struct program *p);
 	struct consumers *consumers;	 /* simconsumers.h; NULL if there is no group */
 	struct workers *workers;	 /* simworkers.h; NULL if there are no workers */
 	struct shippers *shippers;	 /* simshippers.h; NULL if there are no shippers */

@@ -551,7 +551,7 @@ static void check_values(struct simcluster *c, unsigned topic)
 		if (member_of(&c->known.parts[topic], i + 1) < 0)
 			continue;
 		get_values(c, i, topic, &own);
-		if (topic < CLUSTER_TOPICS && own.len != all.len)
+		if (topic < CLUSTER_TOPICS && own.len != all.len && !c->last_check)
 			simcluster_fail(c, "disk %u has %zu of %zu bytes of %s", i + 1, own.len,
 					all.len, simcluster_topic(topic));
 		if (all.len)

@@ -207,6 +207,10 @@ void simcluster_finish(struct simcluster *c)
 		simcluster_program(c, shippers_check, 0);
 	simcluster_must(c, simcluster_is_idle, "a call is not answered");
 	check_all_kept(c);
+	if (c->last_check) {
+		simcluster_program(c, c->last_check, 0);
+		simcluster_must(c, simcluster_is_idle, "the last check does not end");
+	}
 	for (unsigned i = 0; i < c->cnt; i++)
 		simcluster_end(c, i);
 	simcluster_must(c, are_ended, "a broker does not end");

@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+"""One broker uploads, evicts, applies retention over both tiers, and deletes unused objects."""
+import glob
+import os
+import shutil
+
+from t import *
+
+STORE = f"{CASE_DIR}/store"
+TIERED = ("remote.storage.enable=true", "remote.upload.interval.ms=20", "segment.bytes=1024")
+
+
+def lines(first, cnt):
+    return b"".join(b"record %093d\n" % i for i in range(first, first + cnt))
+
+
+def write(name, first, cnt):
+    for i in range(first, first + cnt, 5):
+        append(f"{name}/0", lines(i, 5))
+
+
+def objects(name, suffix=""):
+    return sorted(glob.glob(f"{glob.escape(STORE)}/*/topics/{name}/*/0/*{suffix}"))
+
+
+def bounds(name):
+    """The start of the first range in the store, and the end of the last one."""
+    keys = [os.path.basename(path).split("-") for path in objects(name, ".data.zst")]
+    return (int(keys[0][0]), max(int(key[1]) for key in keys)) if keys else None
+
+
+def local_start(name):
+    paths = glob.glob(f"{glob.escape(DATA)}/{name}-0/*.meta")
+    return min((int(os.path.basename(path)[:20]) for path in paths), default=-1)
+
+
+def evicts_only_uploaded_records():
+    make_topic("orders", 1, *TIERED, "local.retention.bytes=0")
+    write("orders", 0, 50)
+    wait_until(lambda: local_start("orders") == 50, what="eviction")
+    assert_eq((0, 50), bounds("orders"))
+    assert_eq(lines(0, 50), read("orders/0"))
+    wait_until(lambda: len(objects("orders", ".manifest")) == 1, what="old manifests are deleted")
+    assert_errno("EINVAL", configure, "orders", "cleanup.policy=compact")
+    assert_errors_line("only in the object store")
+
+
+def turning_it_off_leaves_no_gap():
+    configure("orders", "remote.storage.enable=false")
+    write("orders", 50, 50)
+    # Another topic shows that enough time has passed for an upload and an eviction.
+    make_topic("clock", 1, *TIERED, "local.retention.bytes=0")
+    write("clock", 0, 5)
+    wait_until(lambda: local_start("clock") == 5, what="eviction")
+    assert_eq(((0, 50), 50), (bounds("orders"), local_start("orders")))
+    assert_eq(lines(0, 100), read("orders/0"))
+    configure("orders", "remote.storage.enable=true")
+    wait_until(lambda: local_start("orders") == 100, what="eviction")
+    assert_eq(lines(0, 100), read("orders/0"))
+
+
+def the_log_start_covers_both_tiers(broker):
+    append("../cluster/control", b"delete-records orders 0 57\n")
+    wait_until(lambda: bounds("orders")[0] == 50, what="the ranges below the start are deleted")
+    broker.restart()
+    assert_eq(lines(57, 43), read("orders/0@57..100"))
+    assert b" start=57 " in read("orders/status")
+    configure("orders", "retention.ms=1")
+    wait_until(lambda: not objects("orders"), what="retention")
+    assert b" start=100 " in read("orders/status")
+
+
+def a_missing_manifest_stops_eviction():
+    place = os.path.dirname(objects("clock")[0])
+    os.rename(place, f"{CASE_DIR}/away")
+    write("clock", 5, 50)
+    wait_until(lambda: errors_lines("cannot upload: .* same remote.storage.url"), what="the error")
+    assert_eq(5, local_start("clock"))
+    shutil.copytree(f"{CASE_DIR}/away", place, dirs_exist_ok=True)
+    wait_until(lambda: local_start("clock") == 55, what="eviction")
+    assert_eq(lines(0, 55), read("clock/0"))
+
+
+def a_compacted_topic_stays_local():
+    make_topic("keys", 1, *TIERED, "cleanup.policy=compact", "local.retention.bytes=0",
+               "min.cleanable.dirty.ratio=0", "delete.retention.ms=0")
+    append("keys/0.json", b'{"key":"gone","value":"old"}\n')
+    append("keys/0.json", b'{"key":"kept","value":"first"}\n')
+    append("keys/0.json", b'{"key":"gone","value":null}\n')
+
+    def is_replaced():
+        append("keys/0.json", b'{"key":"busy","value":"%s"}\n' % os.urandom(300).hex().encode())
+        keys = [os.path.basename(path).split("-") for path in objects("keys", ".data.zst")]
+        return any(int(key[0]) == 0 and int(key[1]) > 20 for key in keys)
+    wait_until(is_replaced, 30, "the compacted log replaces the ranges")
+    assert_eq(0, local_start("keys"))
+
+
+def a_deleted_topic_leaves_no_object():
+    os.rmdir(topic("clock"))
+    make_topic("clock", 1, *TIERED)
+    wait_until(lambda: not objects("clock"), what="the objects are deleted")
+
+
+with Broker():
+    make_topic("plain")
+    assert_errno("EINVAL", configure, "plain", "remote.storage.enable=true")
+    assert_errors_line("requires the broker setting remote.storage.url")
+
+os.mkdir(STORE)
+with Broker("--set", f"remote.storage.url=file://{STORE}",
+            "--set", "log.retention.check.interval.ms=20",
+            "--set", "log.cleaner.backoff.ms=20") as running:
+    evicts_only_uploaded_records()
+    turning_it_off_leaves_no_gap()
+    the_log_start_covers_both_tiers(running)
+    a_missing_manifest_stops_eviction()
+    a_compacted_topic_stays_local()
+    a_deleted_topic_leaves_no_object()
