@@ -253,8 +253,10 @@ int part_open(struct be_partition *p, struct be_why *why)
 	if (p->far)
 		return part_far_open(p, why);
 	r = p->is_open ? 0 : part_open_log(p, why);
-	if (r || !p->holds_requests)
+	if (r || !p->must_resume)
 		return r;
+	if (!p->holds_requests)
+		return part_must_download(p) ? part_check_resumed(p, why) : 0;
 	parts_miss_held(p->topic->all);
 	return -EAGAIN;
 }

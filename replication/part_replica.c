@@ -686,7 +686,10 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	pr->r.incarnation = incarnation;
 	replica_on_set(&pr->r, s, peers, all->mono_ms);
 	free(old_peers);
-	p->must_resume &= replica_leads(&pr->r);
+	if (p->must_resume && !replica_leads(&pr->r)) {
+		p->must_resume = false;
+		part_resume_failed(p);
+	}
 	if (p->log && replica_leads(&pr->r) && (old.leader != pr->r.self || old.epoch != s->epoch))
 		part_tier_take_over(p);
 	if (p->topic->tiering)

@@ -23,10 +23,6 @@ void part_tier_refresh(struct be_partition *p)
 	if (!e)
 		return;
 	p->log->uploaded_end = e->end;
-	/* A tombstone must stay while the store may have an older value that this log lacks. */
-	p->log->config.delete_retention_ms = p->log->start_offset > e->start && e->start < e->end
-						     ? INT64_MAX
-						     : p->topic->log_config->delete_retention_ms;
 	if (p->replica && p->replica->r.end >= 0)
 		report_log(p);
 }
@@ -74,33 +70,64 @@ int part_tier_check_follower(struct be_partition *p, int64_t leader_start)
 
 /* ---- Continuing from the extent ---- */
 
-static int restart(struct be_partition *p, const struct tier_extent *e, const void *senders,
-		   size_t len)
+bool part_must_download(const struct be_partition *p)
+{
+	const struct tier_extent *e = p->must_resume ? part_remote(p) : NULL;
+
+	return e && p->topic->wants_keys && e->start < e->end;
+}
+
+/* Empties the log, unless it already is empty at that place. */
+static int restart(struct be_partition *p, int64_t offset, uint64_t pos)
 {
 	struct parts *all = p->topic->all;
+	const struct tier_extent *e = part_remote(p);
 	struct part_replica *pr = p->replica;
 	struct plog *log = p->log;
-	int r = store_restart_sequences(all->store, log, e->end, senders, len);
+	int r = 0;
 
 	part_once_forget(p);
-	if (tier_extent_has_manifest(e))
+	if (tier_extent_has_manifest(e) && offset == e->end)
 		log->max_ts_ms = MAX(log->max_ts_ms, e->max_ts_ms);
-	if (!r && (log->start_offset != e->end || log->next_offset != e->end ||
-		   log->start_pos != e->end_pos))
-		r = store_restart_log(all->store, log, e->end, e->end_pos);
+	if (log->start_offset != offset || log->next_offset != offset || log->start_pos != pos)
+		r = store_restart_log(all->store, log, offset, pos);
 	if (r)
 		return r;
 	p->first_offset = e->end;
 	if (pr) {
 		pr->end_cnt = 0;
-		pr->seen = pr->r.elected_end = e->end;
-		pr->seen_pos = e->end_pos;
+		pr->r.elected_end = e->end;
+		pr->seen = offset;
+		pr->seen_pos = pos;
 		pr->was_settled = false;
 		all->has_unsaved = p->may_have_lost = true;
 		report_log(p);
 	}
-	part_tier_refresh(p);
 	return 0;
+}
+
+/* The table is written first. After a crash in between, the log still ends below the extent. */
+static int restart_at_end(struct be_partition *p, const void *senders, size_t len)
+{
+	const struct tier_extent *e = part_remote(p);
+	int r = store_restart_sequences(p->topic->all->store, p->log, e->end, senders, len);
+
+	return r ? r : restart(p, e->end, e->end_pos);
+}
+
+int part_download(struct be_partition *p, bool is_first, const struct tier_span *span,
+		  const void *export, size_t len)
+{
+	struct parts *all = p->topic->all;
+	bool was = part_may_block(all, true);
+	int r = is_first ? restart(p, span->start, span->start_pos) : 0;
+
+	if (!r)
+		r = store_import(all->store, p->log, all->events.now_ms(all->events.ctx), export,
+				 len, false);
+	part_may_block(all, was);
+	part_tier_refresh(p);
+	return r;
 }
 
 void part_tier_take_over(struct be_partition *p)
@@ -112,7 +139,8 @@ void part_tier_take_over(struct be_partition *p)
 
 	p->must_resume = is_wrong || (e && log->start_offset == e->end &&
 				      store_lacks_sequences(p->topic->all->store, log));
-	p->holds_requests = p->must_resume && !p->replica;
+	part_resume_failed(p);
+	p->holds_requests = (p->must_resume && !p->replica) || part_must_download(p);
 	if (e && !is_wrong && p->replica)
 		replica_on_watermark(&p->replica->r, e->end);
 	if (!is_wrong)
@@ -122,7 +150,7 @@ void part_tier_take_over(struct be_partition *p)
 	       "continuing at offset %lld",
 	       (long long)log->next_offset, (long long)e->end);
 	/* part_resume() tries again. */
-	r = restart(p, e, NULL, 0);
+	r = part_must_download(p) ? restart(p, e->start, e->start_pos) : restart_at_end(p, NULL, 0);
 	if (r)
 		LOG_AT(LOG_WARN, log->dir, r, "cannot discard the local log yet");
 }
@@ -137,13 +165,19 @@ void part_resume_failed(struct be_partition *p)
 int part_resume(struct be_partition *p, const void *senders, size_t len)
 {
 	struct parts *all = p->topic->all;
-	int r = restart(p, part_remote(p), senders, len);
+	const struct tier_extent *e = part_remote(p);
+	int r = part_must_download(p)
+			? store_restart_sequences(all->store, p->log, e->end, senders, len)
+			: restart_at_end(p, senders, len);
 
+	ERGO(!r, p->log->next_offset == e->end);
+	part_once_forget(p);
 	part_resume_failed(p);
 	if (r)
 		return r;
 	p->must_resume = false;
 	if (p->replica) {
+		replica_on_watermark(&p->replica->r, e->end);
 		p->replica->has_invited = false;
 		part_replica_touch(p->replica);
 	}
@@ -156,7 +190,7 @@ int part_check_resumed(const struct be_partition *p, struct be_why *why)
 	if (!p->must_resume)
 		return 0;
 	snprintf(why->text, sizeof(why->text),
-		 "the producers' state has not been loaded from the object store yet");
+		 "the partition has not been recovered from the object store yet");
 	return -EHOSTUNREACH;
 }
 

@@ -3,7 +3,8 @@
  *
  * Uploaded records are final. A leader whose log ends below the uploaded end, or differs there,
  * discards its log and continues from that end. It accepts no append and serves no fetch until
- * part_resume() has given it the producers' state.
+ * part_resume() has given it the producers' state. A compacted partition stays local, so its
+ * records are downloaded before that, and it cannot be read in the meantime.
  *
  * The local log start of a tiered partition is each replica's own. The log start that readers see
  * is in the metadata.
@@ -12,12 +13,17 @@
 #define TOPICFS_REPLICATION_PART_TIER_LOG_H
 
 #include "replication/part.h"
-#include "tier/extent.h"
+#include "tier/range.h"
 
 /* Call after the extent, the log's settings or its start have changed. */
 void part_tier_refresh(struct be_partition *p);
 /* Call before this broker first acts as the leader in an epoch. The log must be open. */
 void part_tier_take_over(struct be_partition *p);
+/* Whether part_download() must fill the log before part_resume(). */
+bool part_must_download(const struct be_partition *p);
+/* Appends a decoded block to the log, which is emptied before the first one. Blocking. */
+MUST_CHECK int part_download(struct be_partition *p, bool is_first, const struct tier_span *span,
+			     const void *export, size_t len);
 /* Clears p->must_resume. `senders` is the encoded sequence table at the extent's end. Blocking. */
 MUST_CHECK int part_resume(struct be_partition *p, const void *senders, size_t len);
 /* The table cannot be loaded now, so requests stop waiting for it. Appends fail instead. */

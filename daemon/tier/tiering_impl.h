@@ -171,6 +171,11 @@ struct job_reader {
 void reader_get_root(struct job_reader *in, void (*next)(struct tier_job *j));
 void reader_get_page(struct job_reader *in, void (*next)(struct tier_job *j));
 void reader_get_senders(struct job_reader *in, void (*next)(struct tier_job *j));
+/* Gets a frame of a range into job.req.data. */
+void reader_get(struct job_reader *in, const struct tier_name *name, uint64_t pos, uint64_t len,
+		void (*decode)(struct tier_job *j));
+/* Ends the job with an error that names the object, or for 0 runs in->next. */
+void reader_on_decoded(struct tier_job *j, int err);
 void reader_fini(struct job_reader *in);
 
 /* tiering_upload.c */

@@ -79,31 +79,115 @@ static void resume(struct tier_job *j)
 	if (!table->len)
 		sequences_encode(&none, j->owner.topic_id, table);
 	r = buf_err(table);
+	/* An earlier command of this leader may have changed the extent. */
+	if (!r && tier_remote(j->all, j->part)->extent.end != j->remote.extent.end)
+		r = -ECANCELED;
 	if (!r && j->part->must_resume)
 		r = part_resume(j->part, table->data, table->len);
 	job_end(j, r);
 }
 
-static void get_senders(struct tier_job *j)
+struct download {
+	struct job_reader in; /* first */
+	int64_t offset;	      /* the log has the blocks before this one; 0 before the first */
+	struct tier_name range;
+	struct tier_block block;
+	struct tier_decoded decoded;
+	int err;
+};
+
+static struct download *download_of(struct tier_job *j)
 {
-	reader_get_senders(reader_of(j), resume);
+	return CONTAINER_OF(j, struct download, in.job);
+}
+
+static void download(struct tier_job *j);
+
+static void import_block(struct tier_job *j)
+{
+	struct download *d = download_of(j);
+	const struct buf *export = &d->decoded.export;
+	int r = j->part->must_resume ? part_download(j->part, !d->offset, &d->block.span,
+						     export->data, export->len)
+				     : -ECANCELED;
+
+	d->offset = d->block.span.end;
+	if (r)
+		job_end(j, r);
+	else
+		download(j);
+}
+
+/* Runs in a helper thread. */
+static void decode_block(struct disk *disk, void *job)
+{
+	struct download *d = download_of(job);
+	struct tier_job *j = job;
+
+	tier_decoded_fini(&d->decoded);
+	d->err = tier_block_decode(tier_seed(&j->owner), &d->block, j->req.data.data,
+				   j->req.data.len, &d->decoded);
+}
+
+static void on_decoded(struct tier_job *j)
+{
+	reader_of(j)->next = import_block;
+	reader_on_decoded(j, download_of(j)->err);
+}
+
+static void on_block(struct tier_job *j)
+{
+	job_call(j, decode_block, on_decoded);
+}
+
+/* Returns 1 at the first block that the log lacks. */
+static int find_block(void *download, const struct tier_entry *e)
+{
+	struct download *d = download;
+	int64_t offset = MAX(d->offset, d->in.job.remote.extent.start);
+
+	for (uint32_t i = 0; !e->level && i < e->block_cnt; i++) {
+		if (e->blocks[i].span.end <= offset)
+			continue;
+		d->range = e->ref.name;
+		d->block = e->blocks[i];
+		return 1;
+	}
+	return 0;
+}
+
+static void download(struct tier_job *j)
+{
+	struct download *d = download_of(j);
+	int64_t offset = d->offset;
+	int r = part_must_download(j->part)
+			? tier_manifest_walk(&d->in.root, &d->in.pages, &offset, find_block, d)
+			: 0;
+
+	if (r == -EAGAIN)
+		reader_get_page(&d->in, download);
+	else if (r)
+		reader_get(&d->in, &d->range, d->block.frame.pos, d->block.frame.len, on_block);
+	else
+		reader_get_senders(&d->in, resume);
 }
 
 static void begin_resume(struct tier_job *j)
 {
 	j->req.is_urgent = true;
-	reader_get_root(reader_of(j), get_senders);
+	reader_get_root(reader_of(j), download);
 }
 
 static void fini_resume(struct tier_job *j)
 {
 	reader_fini(reader_of(j));
+	tier_decoded_fini(&download_of(j)->decoded);
 	if (j->tp)
 		part_resume_failed(j->part);
 }
 
-const struct tier_job_kind job_resume = { "load the producers' state", LANE_STORE,
-					  sizeof(struct job_reader), begin_resume, fini_resume };
+const struct tier_job_kind job_resume = { "recover the partition", LANE_STORE,
+					  sizeof(struct download), begin_resume, fini_resume };
 
 /* ---- Raising the log start ---- */
 

@@ -8,7 +8,7 @@ static struct job_reader *reader_of(struct tier_job *j)
 	return CONTAINER_OF(j, struct job_reader, job);
 }
 
-static void get(struct job_reader *in, const struct tier_name *name, uint64_t pos, uint64_t len,
+void reader_get(struct job_reader *in, const struct tier_name *name, uint64_t pos, uint64_t len,
 		void (*decode)(struct tier_job *j))
 {
 	struct tier_job *j = &in->job;
@@ -19,7 +19,7 @@ static void get(struct job_reader *in, const struct tier_name *name, uint64_t po
 	job_request(j, BUCKET_GET, decode);
 }
 
-static void on_decoded(struct tier_job *j, int err)
+void reader_on_decoded(struct tier_job *j, int err)
 {
 	if (err == -EBADMSG || err == -EPROTONOSUPPORT) {
 		snprintf(j->why.text, sizeof(j->why.text), "the object %.340s %s", j->req.key,
@@ -34,8 +34,9 @@ static void on_decoded(struct tier_job *j, int err)
 
 static void decode_root(struct tier_job *j)
 {
-	on_decoded(j, tier_manifest_decode(tier_seed(&j->owner), &j->remote.extent.manifest,
-					   j->req.data.data, j->req.data.len, &reader_of(j)->root));
+	reader_on_decoded(j, tier_manifest_decode(tier_seed(&j->owner), &j->remote.extent.manifest,
+						  j->req.data.data, j->req.data.len,
+						  &reader_of(j)->root));
 }
 
 void reader_get_root(struct job_reader *in, void (*next)(struct tier_job *j))
@@ -44,29 +45,30 @@ void reader_get_root(struct job_reader *in, void (*next)(struct tier_job *j))
 
 	in->next = next;
 	if (tier_extent_has_manifest(e))
-		get(in, &e->manifest.name, 0, e->manifest.len, decode_root);
+		reader_get(in, &e->manifest.name, 0, e->manifest.len, decode_root);
 	else
 		next(&in->job);
 }
 
 static void decode_page(struct tier_job *j)
 {
-	on_decoded(j, tier_pages_put(&reader_of(j)->pages, tier_seed(&j->owner), j->req.data.data,
-				     j->req.data.len));
+	reader_on_decoded(j, tier_pages_put(&reader_of(j)->pages, tier_seed(&j->owner),
+					    j->req.data.data, j->req.data.len));
 }
 
 void reader_get_page(struct job_reader *in, void (*next)(struct tier_job *j))
 {
 	in->next = next;
-	get(in, &in->pages.missing.ref.name, 0, in->pages.missing.ref.len, decode_page);
+	reader_get(in, &in->pages.missing.ref.name, 0, in->pages.missing.ref.len, decode_page);
 }
 
 static void decode_senders(struct tier_job *j)
 {
 	struct job_reader *in = reader_of(j);
 
-	on_decoded(j, tier_sequences_decode(tier_seed(&j->owner), tier_manifest_last(&in->root),
-					    j->req.data.data, j->req.data.len, &in->senders));
+	reader_on_decoded(j,
+			  tier_sequences_decode(tier_seed(&j->owner), tier_manifest_last(&in->root),
+						j->req.data.data, j->req.data.len, &in->senders));
 }
 
 void reader_get_senders(struct job_reader *in, void (*next)(struct tier_job *j))
@@ -75,7 +77,8 @@ void reader_get_senders(struct job_reader *in, void (*next)(struct tier_job *j))
 
 	in->next = next;
 	if (last && last->sequences.len)
-		get(in, &last->ref.name, last->sequences.pos, last->sequences.len, decode_senders);
+		reader_get(in, &last->ref.name, last->sequences.pos, last->sequences.len,
+			   decode_senders);
 	else
 		next(&in->job);
 }

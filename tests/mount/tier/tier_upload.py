@@ -96,6 +96,26 @@ def a_compacted_topic_stays_local():
     assert_eq(0, local_start("keys"))
 
 
+def a_lost_log_continues_from_the_store(broker):
+    """The data directory has only its metadata left."""
+    ends = {name: int(read(f"{name}/status").split(b" end=")[1].split()[0])
+            for name in ("clock", "keys")}
+    wait_until(lambda: all(bounds(name)[1] == end for name, end in ends.items()), what="uploads")
+    wait_until(lambda: len(objects("keys", ".manifest")) == 1, what="the last commit")
+    broker.stop()
+    for path in glob.glob(f"{glob.escape(DATA)}/*"):
+        if os.path.basename(path) in ("clock-0", "keys-0"):
+            shutil.rmtree(path)
+        elif os.path.basename(path) in ("checkpoint", "journal", "clean-shutdown"):
+            os.unlink(path)
+    broker.start()
+    append("clock/0", lines(55, 5))
+    assert_eq(lines(0, 60), read("clock/0"))
+    state = {record["key"]: record["value"] for record in records(f"keys/0@0..{ends['keys']}.json")}
+    assert_eq(("first", None), (state["kept"], state.get("gone")))
+    assert local_start("keys") == 0
+
+
 def a_deleted_topic_leaves_no_object():
     os.rmdir(topic("clock"))
     make_topic("clock", 1, *TIERED)
@@ -116,4 +136,5 @@ with Broker("--set", f"remote.storage.url=file://{STORE}",
     the_log_start_covers_both_tiers(running)
     a_missing_manifest_stops_eviction()
     a_compacted_topic_stays_local()
+    a_lost_log_continues_from_the_store(running)
     a_deleted_topic_leaves_no_object()

@@ -136,7 +136,7 @@ struct simcluster {
 	uint8_t versions[FLEET_MAX];
 	/* A bit has flipped on the broker's disk; the broker has logged the corruption. */
 	bool is_flipped[FLEET_MAX], is_told[FLEET_MAX];
-	bool is_dark;			 /* after a blackout, visible records may be lost */
+	bool is_dark; /* after a blackout, visible records may be lost */
 	/* With tiered storage: a program that runs after the other checks. The disks then need not
 	 * have every record. */
 	void (*last_check)(struct program *p);

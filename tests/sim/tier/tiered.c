@@ -134,7 +134,8 @@ static void check_tiers(unsigned topic)
 				simcluster_topic(topic), (long long)e->start);
 	for (unsigned i = 0; i < BROKERS; i++)
 		if (log_at(i, topic) && log_at(i, topic)->start_offset > e->end)
-			simcluster_fail(&t->c, "broker %u has evicted records of %s before their upload",
+			simcluster_fail(&t->c,
+					"broker %u has evicted records of %s before their upload",
 					i + 1, simcluster_topic(topic));
 }
 
@@ -236,7 +237,8 @@ static void administrator(struct program *p)
 		snprintf(text, sizeof(text), "reassign %s 0 %u,%u,%u",
 			 simcluster_topic((unsigned)program_rnd(p, CLUSTER_TOPICS)), first + 1,
 			 (first + 1) % BROKERS + 1, (first + 2) % BROKERS + 1);
-		if (b && !program_mkdir(p, b, "again") && !program_config(p, b, "again", SETTINGS) &&
+		if (b && !program_mkdir(p, b, "again") &&
+		    !program_config(p, b, "again", SETTINGS) &&
 		    !program_open(p, b, "again", "0", O_WRONLY)) {
 			program_write(p, "a record\n", 9);
 			program_close(p);
