@@ -3,6 +3,7 @@
 import glob
 import os
 import shutil
+import subprocess
 
 from t import *
 
@@ -116,6 +117,20 @@ def a_lost_log_continues_from_the_store(broker):
     assert local_start("keys") == 0
 
 
+def a_producer_resumes_after_eviction(broker):
+    make_topic("shipped", 1, *TIERED, "local.retention.bytes=0")
+    path = f"{topic('shipped')}/producers/one"
+    with opened(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND) as fd:
+        os.write(fd, lines(0, 20))
+        wait_until(lambda: local_start("shipped") == 20, what="eviction")
+        broker.kill()
+        subprocess.run(["umount", "-l", MNT], check=True)
+        os.dup2(os.open("/dev/null", os.O_RDONLY), fd)
+    broker.start()
+    assert_eq(len(lines(0, 20)), os.stat(path).st_size)
+    assert_eq(lines(0, 20), read("shipped/0"))
+
+
 def a_deleted_topic_leaves_no_object():
     os.rmdir(topic("clock"))
     make_topic("clock", 1, *TIERED)
@@ -137,4 +152,5 @@ with Broker("--set", f"remote.storage.url=file://{STORE}",
     a_missing_manifest_stops_eviction()
     a_compacted_topic_stays_local()
     a_lost_log_continues_from_the_store(running)
+    a_producer_resumes_after_eviction(running)
     a_deleted_topic_leaves_no_object()

@@ -16,6 +16,7 @@
 #include "tests/sim/lib/simworkers.h"
 
 #include "daemon/cluster/cluster_impl.h"
+#include "store/sequences_log.h"
 #include "tier/manifest.h"
 
 #include <errno.h>
@@ -317,6 +318,19 @@ static void write_records(struct program *p, unsigned mount, unsigned first, uns
 	program_close(p);
 }
 
+/* Whether the broker knows the senders of the records before this offset. */
+static bool has_senders(unsigned i, int64_t offset)
+{
+	struct sequences table = { 0 };
+	size_t len;
+	const uint8_t *data = simdisk_bytes(t->c.fleet.v[i].sim, "kept-a-0/" SEQUENCES_FILE, &len);
+	bool has = data && !sequences_decode(data, len, log_at(i, 0)->topic_id, &table) &&
+		   table.cnt && table.v[0]->end == offset;
+
+	sequences_fini(&table);
+	return has;
+}
+
 /* An out-of-sync replica becomes the leader, and must continue from the uploaded end. */
 static void unclean_election(struct program *p)
 {
@@ -336,7 +350,7 @@ static void unclean_election(struct program *p)
 		tell(p, "elect kept-a");
 		program_sleep(p, 100000);
 	}
-	UNTIL(p, script_end(c, 0, last) == 6);
+	UNTIL(p, script_end(c, 0, last) == 6 && has_senders(last, 6));
 	script_start(p, first);
 	script_start(p, second);
 	UNTIL(p, simcluster_is_whole(c));
