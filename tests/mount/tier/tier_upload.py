@@ -84,21 +84,24 @@ def a_missing_manifest_stops_eviction():
 
 def a_compacted_topic_stays_local():
     make_topic("keys", 1, *TIERED, "cleanup.policy=compact", "local.retention.bytes=0",
-               "min.cleanable.dirty.ratio=0", "delete.retention.ms=0")
+               "segment.bytes=20000", "min.cleanable.dirty.ratio=0", "delete.retention.ms=0")
     append("keys/0.json", b'{"key":"gone","value":"old"}\n')
     append("keys/0.json", b'{"key":"kept","value":"first"}\n')
     append("keys/0.json", b'{"key":"gone","value":null}\n')
 
-    def is_replaced():
-        append("keys/0.json", b'{"key":"busy","value":"%s"}\n' % os.urandom(300).hex().encode())
-        keys = [os.path.basename(path).split("-") for path in objects("keys", ".data.zst")]
-        return any(int(key[0]) == 0 and int(key[1]) > 20 for key in keys)
-    wait_until(is_replaced, 30, "the compacted log replaces the ranges")
+    wait_until(lambda: bounds("keys"), what="the first upload")
+    for _ in range(30):
+        append("keys/0.json", b'{"key":"busy","value":"%s"}\n' % os.urandom(4000).hex().encode())
+    wait_until(lambda: bounds("keys")[1] == 33 and len(stored("keys")) < 40000, what="compaction")
+    append("keys/0.json", b'{"key":"busy","value":"last"}\n')
+    wait_until(lambda: bounds("keys") == (0, 34) and len(objects("keys", ".data.zst")) == 1,
+               what="the compacted log replaces the ranges")
     assert_eq(0, local_start("keys"))
 
 
 def a_lost_log_continues_from_the_store(broker):
     """The data directory has only its metadata left."""
+    expect_log("checkpoint: missing or empty")
     ends = {name: int(read(f"{name}/status").split(b" end=")[1].split()[0])
             for name in ("clock", "keys")}
     wait_until(lambda: all(bounds(name)[1] == end for name, end in ends.items()), what="uploads")

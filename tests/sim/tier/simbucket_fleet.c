@@ -15,7 +15,7 @@ int bucket_open(const struct bucket_settings *settings, struct bucket **ret)
 
 	ASSERT(!b->bucket);
 	*ret = b->bucket = simbucket_connect(b->store);
-	b->bucket->url = settings->url;
+	b->bucket->url = b->options.config.bucket.url;
 	simbucket_tie(b->bucket, b->sim);
 	if (b->is_dead)
 		simbucket_cut(b->bucket);

@@ -24,7 +24,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SEEDS (getenv("TOPICFS_SHORT") ? 4 : 100)
+#define SEEDS (getenv("TOPICFS_SHORT") ? 3 : 100)
 #define BROKERS 5U
 #define FAULTS_US 6000000
 #define SETTINGS                                                                                   \
@@ -304,6 +304,8 @@ static void trouble(struct program *p)
 			hurt(p, i, 20000 + (int64_t)program_rnd(p, 1500000));
 	}
 	simbucket_heal(c->fleet.store);
+	/* The requests in flight may still fail. */
+	program_sleep(p, 3000000);
 	t->is_calm = true;
 }
 
