@@ -36,8 +36,8 @@ with Cluster("--set", f"remote.storage.url=file://{STORE}",
              "--set", "log.retention.check.interval.ms=20") as cluster:
     os.mkdir(cluster[1].path("topics/orders"))
     cluster[1].append("topics/orders/config",
-                      b"remote.storage.enable=true\nremote.upload.interval.ms=20\nsegment.bytes=1024\n"
-                      b"local.retention.bytes=1500\n")
+                      b"remote.storage.enable=true\nremote.upload.interval.ms=20\n"
+                      b"segment.bytes=1024\nlocal.retention.bytes=1500\n")
     cluster.wait_in_sync("orders")
     write(cluster[1], 0, 100)
     wait_until(lambda: all(local_start(node) > 50 for node in cluster), what="eviction")

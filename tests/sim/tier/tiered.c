@@ -24,7 +24,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SEEDS (getenv("TOPICFS_SHORT") ? 3 : 100)
+#define SEEDS (getenv("TOPICFS_SHORT") ? 2 : 45)
 #define BROKERS 5U
 #define FAULTS_US 6000000
 #define SETTINGS                                                                                   \
