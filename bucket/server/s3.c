@@ -264,6 +264,7 @@ static int perform_with_retries(struct s3_call *c)
 
 	for (;;) {
 		int r = credentials_get(&c->s3->credentials, j, &c->keys, c->source);
+		int64_t wait_ms;
 
 		j->response.attempts++;
 		if (!r)
@@ -282,7 +283,9 @@ static int perform_with_retries(struct s3_call *c)
 			return -EHOSTUNREACH;
 		}
 		/* The jitter keeps throttled clients from retrying together. */
-		if (job_is_cancelled(j, (int)(backoff_ms / 2 + arc4random_uniform(backoff_ms / 2))))
+		wait_ms = backoff_ms / 2 + arc4random_uniform(backoff_ms / 2);
+		wait_ms = MIN(wait_ms, until_ms - job_mono_ms());
+		if (job_is_cancelled(j, (int)MAX(wait_ms, 0)))
 			return -ECANCELED;
 		backoff_ms = MIN(2 * backoff_ms, BACKOFF_MAX_MS);
 		j->response.failures++;
