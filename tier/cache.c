@@ -190,7 +190,8 @@ static void evict(struct tier_cache *c, enum item_state state, size_t need, bool
 			return;
 		if (is_protected(c, it) || (state == ITEM_READY && shrink(c, it)))
 			continue;
-		if (!spares_shrunk || it->cursor == UINT32_MAX || it->cost > c->o.max_bytes / 64 ||
+		if (!spares_shrunk || it->cursor == UINT32_MAX ||
+		    (!it->is_shrunk && it->cost > c->o.max_bytes / 64) ||
 		    c->now_ms - it->node.used_ms >= READING_MS)
 			item_free(c, it);
 	}
@@ -406,12 +407,18 @@ static int use(struct tier_cache *c, struct tier_item *it, enum tier_need need)
 struct list *tier_cache_waiters(struct tier_cache *c)
 {
 	struct tier_item *it = c->missing;
+	struct tier_node *chunk;
 
 	if (!it || it->state >= ITEM_READY)
 		return NULL;
 	it->is_wanted = true;
-	if (it->state < ITEM_QUEUED)
-		tier_item_move(c, it, ITEM_QUEUED);
+	if (it->state >= ITEM_QUEUED)
+		return &it->waiters;
+	/* The reader has caught up with read-ahead that has not started yet. */
+	chunk = it->kind == ITEM_BLOCK ? tier_node_find(c, it->chunk_key) : NULL;
+	if (chunk && tier_item_of(&chunk->link)->state == ITEM_AHEAD)
+		tier_item_move(c, tier_item_of(&chunk->link), ITEM_QUEUED);
+	tier_item_move(c, it, ITEM_QUEUED);
 	return &it->waiters;
 }
 

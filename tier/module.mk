@@ -4,3 +4,4 @@ PURE += tier
 tier_SRC := cache.c cache_load.c extent.c key.c manifest.c range.c reader.c
 tier_USES := record store
 tier_LIBS := -lzstd
+tier_TESTS := test_formats.c

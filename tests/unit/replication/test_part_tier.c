@@ -256,6 +256,10 @@ static void fill_and_evict(struct world *w, unsigned batch_cnt, uint32_t value_m
 	copy_log(w);
 	upload(w, w->local->log->next_offset - 10, range_cnt);
 	raise_start(w->tiered->log, w->extent.end);
+	for (unsigned i = 0; i < 2; i++) {
+		w->v[i]->log->leader_epoch = w->local->log->leader_epoch;
+		assert_int_equal(append(w->f, w->v[i]->log, "a local line\n"), 0);
+	}
 }
 
 /* ---- Comparing ---- */
@@ -622,7 +626,7 @@ static void test_many_readers_progress_within_the_bound(void **state)
 
 	begin(&w, *state, 1, 256 * KIB);
 	w.local->log->config.segment_bytes = w.tiered->log->config.segment_bytes = MIB;
-	fill_and_evict(&w, 3000, 60, 200);
+	fill_and_evict(&w, 7000, 60, 150);
 	for (unsigned i = 0; i < READERS; i++)
 		next[i] = w.extent.end / READERS * i;
 	for (unsigned i = 0; i < READERS * BATCHES; i++)
