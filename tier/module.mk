@@ -1,4 +1,4 @@
-# Tiered storage: the interface of an object store, and the formats of its objects.
+# Tiered storage: the interface of an object store, the formats of its objects, and their reader.
 FOLDERS += tier
 PURE += tier
 tier_SRC := cache.c cache_load.c extent.c key.c manifest.c range.c reader.c
