@@ -32,7 +32,7 @@ def is_evicted(below):
 def consume(name, length):
     make_group(name, "auto.offset.reset=earliest")
     got = b""
-    with opened(group(f"{name}/{name}"), os.O_RDONLY) as fd:
+    with opened(group(f"{name}/topics/{name}"), os.O_RDONLY) as fd:
         while len(got) < length:
             got += os.read(fd, 50000)
     return got
