@@ -23,9 +23,9 @@
 #include "tier/manifest.h"
 
 /* The bound for objects, including those in flight. Only a single larger batch can exceed it. */
-#define TIER_CACHE_BYTES (20 * MIB)
+#define TIER_CACHE_BYTES (14 * MIB)
 /* The share of it for read-ahead, which all sequential readers divide among themselves. */
-#define TIER_AHEAD_BYTES (12 * MIB)
+#define TIER_AHEAD_BYTES (8 * MIB)
 /* Read-ahead fetches the blocks that start in one such part of an object with one GET. */
 #define TIER_CHUNK_BYTES (2 * MIB)
 /* Enough for a request that names 10,000 partitions. They take about 6 MiB. */

@@ -453,6 +453,9 @@ static struct tier_extent new_extent(const struct tier_manifest *root,
 		e.max_ts_ms = MAX(e.max_ts_ms, s.max_ts_ms);
 		e.last_epoch = s.last_epoch;
 	}
+	/* A start in a trailing gap has the position of a record that is not uploaded yet. */
+	if (root->cnt && e.start < e.end)
+		e.start_pos = MIN(e.start_pos, e.end_pos);
 	e.end = MAX(e.end, e.start);
 	e.end_pos = MAX(e.end_pos, e.start_pos);
 	return e;

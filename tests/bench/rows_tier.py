@@ -73,6 +73,11 @@ class Tiered:
     def ranges(self):
         return sorted(key for key in list(self.server.objects) if key.endswith(".data.zst"))
 
+    def partitions_at(self, end):
+        name = f"-{end:020}-e"
+        return len({os.path.dirname(key) for key in list(self.server.objects)
+                    if name in key and key.endswith(".manifest")})
+
     def evict(self):
         run_shell("""cd "$1"; printf 'remote.storage.enable=true\\nsegment.bytes=1024\\n' >config
             echo local.retention.bytes=1 >config
@@ -124,9 +129,9 @@ def many_ranges(bench):
     with t.running():
         run_shell("""mkdir "$1"; printf 'num.partitions=%s\\nremote.storage.enable=true
 remote.upload.interval.ms=1\\n' "$2" >"$1/config" """, t.topic, str(PARTITIONS))
-        while (cnt := len(t.ranges())) < RANGES:
+        for end in range(1, RANGES // PARTITIONS + 1):
             run_shell('cd "$1"; for p in [0-9]*; do echo a record >>"$p"; done', t.topic)
-            wait_for(lambda cnt=cnt: len(t.ranges()) >= cnt + PARTITIONS, "uploads are missing")
+            wait_for(lambda end=end: t.partitions_at(end) == PARTITIONS, "uploads are missing")
         t.evict()
     return t
 

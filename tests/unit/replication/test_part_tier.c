@@ -437,6 +437,8 @@ static void play(struct fixture *f, uint64_t seed)
 			w.extent.start_pos = raise_start(w.local->log, w.extent.start);
 			assert_int_equal(part_on_remote(w.tiered, &w.extent), 0);
 		}
+		/* The seal keeps a start in a trailing gap inside the extent. */
+		w.local->log->start_pos = w.extent.start_pos;
 		compare(&w, is_large ? 4 : 25);
 	}
 	end(&w);
