@@ -653,10 +653,13 @@ int plog_back(struct plog *p, int64_t offset, int64_t n, int64_t *ret_offset, in
 			continue;
 		}
 		end = MIN(at, h.base_offset + h.cnt);
-		first = MAX(h.base_offset, p->start_offset);
+		/* The log may start in a gap after this batch. */
+		first = MIN(MAX(h.base_offset, p->start_offset), end);
+		r = 0;
+		if (first == end)
+			break;
 		at = MAX(first, end - left);
 		left -= end - at;
-		r = 0;
 	}
 	if (r)
 		return r;
