@@ -316,8 +316,7 @@ int part_open_all(struct be_topic *t)
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if ((t->parts[i]->far || t->parts[i]->holds_requests) &&
-		    part_open(t->parts[i], &why) == -EAGAIN)
+		if (t->parts[i]->far && part_open(t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;
 	return part_open_logs(t) ? -EAGAIN : r;
 }
@@ -329,6 +328,8 @@ int part_open_logs(struct be_topic *t)
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
+		if (t->parts[i]->holds_requests && part_open(t->parts[i], &why) == -EAGAIN)
+			r = -EAGAIN;
 		if (t->parts[i]->is_open || t->parts[i]->open_err)
 			continue;
 		if (!all->opens_left) {
