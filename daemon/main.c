@@ -22,7 +22,11 @@ int main(int argc, char **argv)
 	case COMMAND_DUMP:
 		return cmd_dump(o.path);
 	case COMMAND_RESCUE:
-		return cmd_rescue(o.path, o.is_agreed);
+		return cmd_rescue(&o.backup, &o.broker.config);
+	case COMMAND_RESTORE:
+		return cmd_restore(&o.backup, &o.broker.config);
+	case COMMAND_VERIFY_BUCKET:
+		return cmd_verify_bucket(&o.backup, &o.broker.config);
 	case COMMAND_RELOAD:
 		return cmd_reload(o.path);
 	case COMMAND_BENCH:

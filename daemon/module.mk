@@ -1,6 +1,7 @@
 # The command line and the broker's settings.
 FOLDERS += daemon/config
-daemon/config_SRC := cluster_list.c config.c environment.c options.c options_broker.c
+daemon/config_SRC := cluster_list.c config.c environment.c options.c options_backup.c \
+	options_broker.c
 daemon/config_USES := metadata net/address.h bucket/core/settings.h
 
 # The metadata log on disk, and the code that drives Raft.
@@ -41,8 +42,8 @@ daemon/transactions_USES := record groups replication fusefs daemon/host daemon/
 # Tiered storage: uploads, eviction, retention and the deletion of objects.
 FOLDERS += daemon/tier
 daemon/tier_SRC := tiering.c tiering_collect.c tiering_job.c tiering_local.c tiering_plan.c \
-	tiering_reader.c tiering_trim.c tiering_upload.c
-daemon/tier_USES := store tier metadata replication daemon/host daemon/producers \
+	tiering_offsets.c tiering_reader.c tiering_snapshot.c tiering_trim.c tiering_upload.c
+daemon/tier_USES := store tier metadata groups replication daemon/host daemon/producers \
 	daemon/transactions
 
 # Peers, sessions, the controller and the messages between brokers.
@@ -81,10 +82,15 @@ daemon/broker_USES := record protocol store net metadata schema replication fuse
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	bucket/client daemon/cluster daemon/kafka daemon/tier
 
+# restore, and the verification of an object store.
+FOLDERS += daemon/backup
+daemon/backup_SRC := backup.c backup_scan.c restore.c verify_bucket.c
+daemon/backup_USES := store tier io groups metadata bucket/client daemon/config daemon/metalog
+
 # verify, dump and rescue: tools for a stopped data directory.
 FOLDERS += daemon/offline
 daemon/offline_SRC := dump.c offline.c rescue.c verify.c verify_files.c verify_segment.c walk.c
-daemon/offline_USES := record store io metadata daemon/config daemon/metalog
+daemon/offline_USES := record store io metadata daemon/config daemon/metalog daemon/backup
 
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += daemon/commands

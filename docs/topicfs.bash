@@ -10,7 +10,7 @@ _topicfs()
 	local cur prev command commands options
 	cur=${COMP_WORDS[COMP_CWORD]}
 	prev=${COMP_WORDS[COMP_CWORD - 1]}
-	commands='broker mount cert rescue verify dump file reload bench top http kafka'
+	commands='broker mount cert rescue restore verify dump file reload bench top http kafka'
 	COMPREPLY=()
 
 	if ((COMP_CWORD == 1)); then
@@ -40,7 +40,7 @@ _topicfs()
 		return
 		;;
 	--bootstrap | --name | --node | --rack | --interval | --count | --pairs | --seconds | --listen | --cluster | --days | \
-		--advertise | --idle-timeout)
+		--advertise | --idle-timeout | --from | --snapshot)
 		return
 		;;
 	esac
@@ -49,7 +49,9 @@ _topicfs()
 	broker) options='--mount --data --socket --kafka --http --tokens --anonymous --max-connections --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --from-env --help' ;;
 	mount) options='--mount --bootstrap --certs --name --config --set --log-level --from-env --help' ;;
 	cert) options='--days --help' ;;
-	rescue) options='--yes --help' ;;
+	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;
+	restore) options='--from --data --list --snapshot --copy --take-over --yes --config --set --help' ;;
+	verify) options='--snapshot --config --set --help' ;;
 	top) options='--mount --interval --count --help' ;;
 	http) options='--data --socket --mount --listen --tokens --anonymous --max-connections --tls-cert --tls-key --idle-timeout --help' ;;
 	kafka) options='--data --socket --mount --listen --advertise --direct --tokens --anonymous --max-connections --tls-cert --tls-key --help' ;;

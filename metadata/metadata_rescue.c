@@ -10,8 +10,60 @@
 
 #include <stdlib.h>
 
+static void add_ancestor(struct metadata_tiering *all, const uint8_t id[16])
+{
+	if (all->ancestor_cnt == METADATA_ANCESTOR_MAX)
+		memmove(all->ancestors, all->ancestors + 1,
+			--all->ancestor_cnt * sizeof(*all->ancestors));
+	memcpy(all->ancestors[all->ancestor_cnt++].id, id, 16);
+	for (uint32_t i = 0; i < all->ancestor_cnt; i++)
+		all->ancestors[i].is_owned = false;
+}
+
+void metadata_own_ancestors(struct metadata *md)
+{
+	for (uint32_t i = 0; i < md->tiering.ancestor_cnt; i++)
+		md->tiering.ancestors[i].is_owned = true;
+}
+
+void metadata_drop_ancestors(struct metadata *md)
+{
+	md->tiering.ancestor_cnt = 0;
+}
+
+void metadata_set_remote(struct metadata *md, const uint8_t topic_id[16], uint32_t partition,
+			 const struct metadata_remote *remote)
+{
+	struct metadata_topic *t = metadata_topic(md, topic_id);
+
+	PRE(t && t->remote && partition < t->partition_cnt);
+	t->remote[partition] = *remote;
+}
+
+void metadata_adopt_remote(struct metadata *md, const struct metadata *newer)
+{
+	const struct metadata_topic *from;
+
+	md->tiering.generation = MAX(md->tiering.generation, newer->tiering.generation);
+	md->applied_term = MAX(md->applied_term, newer->applied_term);
+	for (uint32_t i = 0; (from = metadata_topic_at(newer, i)); i++) {
+		struct metadata_topic *t = metadata_topic(md, from->id);
+
+		if (!t || !from->remote)
+			continue;
+		if (!t->remote)
+			t->remote = metadata_alloc(t->partition_cnt, sizeof(*t->remote));
+		for (uint32_t k = 0; k < MIN(t->partition_cnt, from->partition_cnt); k++) {
+			t->remote[k] = from->remote[k];
+			t->remote[k].was_paused |= !topic_config_uploads(&t->own);
+		}
+	}
+}
+
 void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t term)
 {
+	if (md->tiering.generation)
+		add_ancestor(&md->tiering, md->cluster_id);
 	memcpy(md->cluster_id, cluster_id, 16);
 	for (uint32_t i = 0; i < md->topics.cnt; i++) {
 		struct metadata_topic *t = metadata_topic(md, md->topics.entries[i]->id);

@@ -5,6 +5,7 @@
  *   for each topic: u8 1 if it has used tiered storage, and then for each partition:
  *       extent, oldest range as in an UPLOAD, u64 reserved generation, u8 1 if it was paused
  *   u32 count, deleted topics: 16 id, str8 name
+ *   u64 number of the last snapshot in the store, u8 count, ancestors: 16 id, u8 1 if owned
  */
 #include "base/fund.h"
 #include "base/name.h"
@@ -22,8 +23,8 @@ const struct metadata_tiering *metadata_tiering(const struct metadata *md)
 
 const char *tier_action_name(enum tier_action action)
 {
-	static const char *const names[] = { "upload",	"trim",	 "reserve",
-					     "abandon", "sweep", "forget" };
+	static const char *const names[] = { "upload", "trim",	 "reserve", "abandon",
+					     "sweep",  "forget", "snapshot" };
 
 	return names[action];
 }
@@ -64,7 +65,7 @@ int tier_change_decode(struct cursor *c, struct metadata_cmd *cmd)
 	struct tier_change *t = &cmd->tier;
 	uint8_t action = cur_get_u8(c);
 
-	if (action > TIER_FORGET)
+	if (action > TIER_SNAPSHOT)
 		return -EPROTONOSUPPORT;
 	t->action = (enum tier_action)action;
 	cmd->partition = cur_get_le32(c);
@@ -273,6 +274,9 @@ void metadata_move_tier(struct metadata *md, const struct metadata_cmd *cmd,
 	case TIER_SWEEP:
 		md->tiering.generation = MAX(md->tiering.generation, c->generation);
 		break;
+	case TIER_SNAPSHOT:
+		md->tiering.snapshot_cnt = MAX(md->tiering.snapshot_cnt, c->generation);
+		break;
 	case TIER_FORGET:
 		forget(&md->tiering, cmd->topic_id);
 		break;
@@ -310,6 +314,12 @@ void metadata_put_tiering(struct buf *out, const struct metadata *md)
 	for (uint32_t i = 0; i < md->tiering.deleted_cnt; i++) {
 		buf_put(out, md->tiering.deleted[i].id, 16);
 		metadata_put_str(out, md->tiering.deleted[i].name);
+	}
+	buf_put_le64(out, md->tiering.snapshot_cnt);
+	buf_put_u8(out, (uint8_t)md->tiering.ancestor_cnt);
+	for (uint32_t i = 0; i < md->tiering.ancestor_cnt; i++) {
+		buf_put(out, md->tiering.ancestors[i].id, 16);
+		buf_put_u8(out, md->tiering.ancestors[i].is_owned);
 	}
 }
 
@@ -362,6 +372,14 @@ int metadata_get_tiering(struct cursor *c, struct metadata *md)
 		metadata_get_str(c, TOPIC_NAME_MAX, gone->name);
 		if (c->err || metadata_check_name(gone->name, message))
 			return -EBADMSG;
+	}
+	md->tiering.snapshot_cnt = cur_get_le64(c);
+	md->tiering.ancestor_cnt = cur_get_u8(c);
+	if (md->tiering.ancestor_cnt > METADATA_ANCESTOR_MAX)
+		return -EBADMSG;
+	for (uint32_t i = 0; i < md->tiering.ancestor_cnt; i++) {
+		metadata_get_id(c, md->tiering.ancestors[i].id);
+		md->tiering.ancestors[i].is_owned = get_flag(c);
 	}
 	return 0;
 }

@@ -44,10 +44,22 @@ struct metadata_gone {
 	char name[TOPIC_NAME_MAX + 1];
 };
 
+/* The oldest ancestor is forgotten beyond this many. Its objects are then never deleted. */
+#define METADATA_ANCESTOR_MAX 32U
+
+/* An incarnation that this one was restored or rescued from, directly or not. */
+struct metadata_ancestor {
+	uint8_t id[16];
+	bool is_owned; /* its objects were taken over; otherwise they are only borrowed */
+};
+
 struct metadata_tiering {
 	uint64_t generation;	       /* 0 until a topic first enables tiered storage */
 	struct metadata_gone *deleted; /* owned; in the order of deletion */
 	uint32_t deleted_cnt;
+	uint64_t snapshot_cnt; /* no snapshot in the store has a higher number */
+	struct metadata_ancestor ancestors[METADATA_ANCESTOR_MAX]; /* oldest first */
+	uint32_t ancestor_cnt;
 };
 
 /* The first three come from a partition's leader, and fail with -ESTALE for another epoch. */
@@ -55,11 +67,12 @@ enum tier_action {
 	/* Replaces the manifest. Fails with -ESTALE if the previous manifest or end is not the
 	 * current one, and with -ETIME if a sweep has begun since the upload did. */
 	TIER_UPLOAD,
-	TIER_TRIM,    /* raises the log start to next.extent.start */
-	TIER_RESERVE, /* reserves the current generation, or with generation 0 releases it */
-	TIER_ABANDON, /* changes nothing; tells the controller that an upload has left objects */
-	TIER_SWEEP,   /* raises the generation to at least this one */
-	TIER_FORGET,  /* a deleted topic has no objects left */
+	TIER_TRIM,     /* raises the log start to next.extent.start */
+	TIER_RESERVE,  /* reserves the current generation, or with generation 0 releases it */
+	TIER_ABANDON,  /* changes nothing; tells the controller that an upload has left objects */
+	TIER_SWEEP,    /* raises the generation to at least this one */
+	TIER_FORGET,   /* a deleted topic has no objects left */
+	TIER_SNAPSHOT, /* raises snapshot_cnt to at least `generation` */
 };
 
 struct tier_change {
@@ -80,6 +93,14 @@ static inline bool tier_same_manifest(const struct tier_extent *a, const struct 
 }
 
 const struct metadata_tiering *metadata_tiering(const struct metadata *md);
+/* These are for a restore or a rescue, after metadata_rescue(). */
+void metadata_set_remote(struct metadata *md, const uint8_t topic_id[16], uint32_t partition,
+			 const struct metadata_remote *remote);
+void metadata_own_ancestors(struct metadata *md);
+void metadata_drop_ancestors(struct metadata *md);
+/* Before metadata_rescue(): takes the remote records of the partitions that a newer snapshot of the
+ * same cluster also has. */
+void metadata_adopt_remote(struct metadata *md, const struct metadata *newer);
 const char *tier_action_name(enum tier_action action);
 void tier_change_encode(const struct metadata_cmd *cmd, struct buf *out);
 /* Fails with -EBADMSG, or with -EPROTONOSUPPORT for an unknown action. */

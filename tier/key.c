@@ -20,7 +20,7 @@ uint64_t tier_seed(const struct tier_owner *o)
 	return hash_xxh3_seed(o->topic_id, sizeof(o->topic_id), o->partition);
 }
 
-static void format_id(const uint8_t id[ID_LEN], char ret[2 * ID_LEN + 1])
+void tier_id_format(const uint8_t id[16], char ret[TIER_ID_TEXT_LEN + 1])
 {
 	for (unsigned i = 0; i < ID_LEN; i++) {
 		*ret++ = digits[id[i] >> 4];
@@ -33,7 +33,7 @@ void tier_prefix_all(const uint8_t incarnation[16], char ret[BUCKET_KEY_MAX + 1]
 {
 	char id[2 * ID_LEN + 1];
 
-	format_id(incarnation, id);
+	tier_id_format(incarnation, id);
 	snprintf(ret, KEY_SIZE, "%s/topics/", id);
 }
 
@@ -45,7 +45,7 @@ void tier_prefix_topic(const uint8_t incarnation[16], const struct tier_owner *o
 
 	tier_prefix_all(incarnation, ret);
 	len = strlen(ret);
-	format_id(o->topic_id, id);
+	tier_id_format(o->topic_id, id);
 	snprintf(ret + len, KEY_SIZE - len, "%.*s/%s/", TOPIC_NAME_MAX, o->topic, id);
 }
 

@@ -23,6 +23,9 @@ struct tier_owner {
 /* The seed of the partition's checksums. Another partition's object therefore never verifies. */
 uint64_t tier_seed(const struct tier_owner *o);
 
+#define TIER_ID_TEXT_LEN 32U
+/* An incarnation or a topic id as it appears in keys. */
+void tier_id_format(const uint8_t id[16], char ret[TIER_ID_TEXT_LEN + 1]);
 void tier_key_format(const struct tier_owner *o, const struct tier_name *name,
 		     char ret[BUCKET_KEY_MAX + 1]);
 /* The common prefix of the keys that an incarnation has written for all topics, for one topic (the

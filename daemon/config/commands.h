@@ -15,9 +15,13 @@ int cmd_mount(const struct broker_options *options, char **argv);
 int cmd_verify(const char *dir);
 /* Batches and records of a data directory or one .meta file as JSON lines on stdout. As above. */
 int cmd_dump(const char *path);
-/* Says what of a cluster a stopped broker has; is_agreed: and makes it a broker alone. 0; 1:
+/* Says what of a cluster a stopped broker has; --yes: and makes it a broker alone. 0; 1:
  * nothing was changed; 2: the directory is in use, absent, or of no cluster. */
-int cmd_rescue(const char *dir, bool is_agreed);
+int cmd_rescue(const struct backup_options *options, const struct config *config);
+/* Creates a data directory from an object store. Returns 0, or 1 with a message on stderr. */
+int cmd_restore(const struct backup_options *options, const struct config *config);
+/* Returns 0, 1 if objects are missing or corrupt, or 2 if the store cannot be read. */
+int cmd_verify_bucket(const struct backup_options *options, const struct config *config);
 /* The binary that lies there now takes over the mount. 0, or 1 with a sentence on stderr. */
 int cmd_reload(const char *broker);
 /* Figures beside the native file system's. argv[0] is "bench"; parses its own arguments. */

@@ -99,11 +99,6 @@ static void parse_path(struct parse *p, int argc, char **argv, const char *what,
 	}
 }
 
-static void parse_verify(struct parse *p, int argc, char **argv)
-{
-	parse_path(p, argc, argv, "data directory", COMMAND_VERIFY);
-}
-
 static void parse_dump(struct parse *p, int argc, char **argv)
 {
 	parse_path(p, argc, argv, "data directory or .meta file", COMMAND_DUMP);
@@ -112,28 +107,6 @@ static void parse_dump(struct parse *p, int argc, char **argv)
 static void parse_reload(struct parse *p, int argc, char **argv)
 {
 	parse_path(p, argc, argv, "mount point, data directory or socket", COMMAND_RELOAD);
-}
-
-static const struct option rescue_table[] = {
-	{ "help", no_argument, NULL, OPT_HELP },
-	{ "yes", no_argument, NULL, OPT_YES },
-	{ NULL, 0, NULL, 0 },
-};
-
-static void parse_rescue(struct parse *p, int argc, char **argv)
-{
-	int option;
-
-	while ((option = getopt_long(argc, argv, ":", rescue_table, NULL)) == OPT_YES)
-		p->ret->is_agreed = true;
-	if (option != -1) {
-		parse_fail_option(p, option, argv);
-	} else if (argc - optind != 1) {
-		parse_fail(p, "takes exactly one data directory");
-	} else {
-		p->ret->path = argv[optind];
-		p->ret->command = COMMAND_RESCUE;
-	}
 }
 
 static void parse_bench(struct parse *p, int argc, char **argv)
@@ -208,6 +181,12 @@ static void parse_top(struct parse *p, int argc, char **argv)
 /* ---- The list ---- */
 
 #define HELP_ONLY "  --help\n"
+#define STORE_HELP                                                                                 \
+	"  --config FILE  settings such as remote.storage.endpoint, as for topicfs broker\n"       \
+	"  --set NAME=VALUE\n"                                                                     \
+	"                 one such setting; may be repeated\n" HELP_ONLY
+#define SNAPSHOT_HELP                                                                              \
+	"  --snapshot S   the newest snapshot that starts with S in 'topicfs restore --list'\n"
 
 static const struct subcommand subcommands[] = {
 	{ "broker", "--data DIR [--mount DIR] [OPTION]...",
@@ -237,15 +216,35 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs rescue data          # report only\n"
 	  "  topicfs rescue data --yes\n"
 	  "\n"
-	  "  --yes          apply the change instead of only reporting\n" HELP_ONLY,
+	  "  --yes          apply the change instead of only reporting\n"
+	  "  --from URL     with tiered storage: the store, whose newest snapshot is adopted\n"
+	  "  --ignore-bucket\n"
+	  "                 proceed without that snapshot\n" STORE_HELP,
 	  parse_rescue, NULL },
-	{ "verify", "DIR", "Check the data directory of a stopped broker for corruption",
+	{ "restore", "--from URL --data DIR [OPTION]...",
+	  "Start a new cluster from an object store",
+	  "Creates a data directory with the topics, settings, permissions, schemas and group\n"
+	  "offsets of the store's newest snapshot. The records stay in the store.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs restore --from s3://logs/prod --data data\n"
+	  "\n"
+	  "  --from URL     the old cluster's remote.storage.url\n"
+	  "  --data DIR     an empty or missing directory\n"
+	  "  --list         only list the snapshots\n" SNAPSHOT_HELP
+	  "  --copy         copy the objects, so that the old cluster may keep running\n"
+	  "  --take-over    own the objects, and delete them when they expire; needs --yes\n"
+	  "  --yes          confirm that no other cluster uses them\n" STORE_HELP,
+	  parse_restore, NULL },
+	{ "verify", "DIR|URL [OPTION]...",
+	  "Check a stopped broker's data directory, or an object store",
 	  "Prints one line per fault. Exit status: 0 no faults, 1 faults found, 2 the directory\n"
-	  "is in use or missing.\n"
+	  "is in use or missing, or the store cannot be read.\n"
 	  "\n"
 	  "Example:\n"
 	  "  topicfs verify data\n"
-	  "\n" HELP_ONLY,
+	  "  topicfs verify s3://logs/prod\n"
+	  "\n" SNAPSHOT_HELP STORE_HELP,
 	  parse_verify, NULL },
 	{ "dump", "DIR|FILE.meta", "Print batches and records as JSON lines",
 	  "Each line is an object whose first field is \"type\": segment, batch, record (in the\n"
@@ -320,11 +319,13 @@ static void print_global_help(FILE *out)
 /* Whether --help stands among the options, before a "--" and as no other option's value. */
 static bool wants_help(int argc, char **argv, const struct subcommand *c)
 {
-	const struct option *table = c->parse == parse_broker	? broker_table
-				     : c->parse == parse_mount	? mount_table
-				     : c->parse == parse_top	? top_table
-				     : c->parse == parse_rescue ? rescue_table
-								: help_table;
+	const struct option *table = c->parse == parse_broker	 ? broker_table
+				     : c->parse == parse_mount	 ? mount_table
+				     : c->parse == parse_top	 ? top_table
+				     : c->parse == parse_rescue	 ? rescue_table
+				     : c->parse == parse_restore ? restore_table
+				     : c->parse == parse_verify	 ? verify_table
+								 : help_table;
 	bool found = false;
 	int option;
 

@@ -33,6 +33,8 @@ enum command {
 	COMMAND_RELOAD,
 	COMMAND_RESCUE,
 	COMMAND_FILE,
+	COMMAND_RESTORE,
+	COMMAND_VERIFY_BUCKET,
 };
 
 /* How often --kafka and --advertise may be given. */
@@ -77,14 +79,21 @@ struct top_options {
 	uint32_t cnt;	      /* pictures; 0: until it is stopped */
 };
 
+/* For restore, rescue and the verification of a store. Their settings are in broker.config. */
+struct backup_options {
+	const char *data;
+	const char *snapshot; /* never NULL */
+	bool lists, copies, takes_over, ignores_bucket, is_confirmed;
+};
+
 struct options {
 	enum command command;
 	int status; /* exit status where command is COMMAND_NONE */
 	struct broker_options broker;
 	struct top_options top;
-	const char *path; /* of VERIFY, DUMP, RELOAD and RESCUE */
-	bool is_agreed;	  /* of RESCUE: --yes */
-	int argc;	  /* of BENCH, CERT and HTTP: what follows, argv[0] is the command */
+	const char *path; /* of VERIFY, DUMP and RELOAD */
+	struct backup_options backup;
+	int argc; /* of BENCH, CERT and HTTP: what follows, argv[0] is the command */
 	char **argv;
 	/* Storage for strings of the broker's options. */
 	struct cluster_entry host_entry;

@@ -97,14 +97,6 @@ const char mount_help[] =
 	"It logs 'ready' when the mount is usable, and exits on SIGTERM or SIGINT.\n"
 	"Open files survive a crash of the serving process, and topicfs reload.\n";
 
-/* The sources of settings, which are applied after all options are known. */
-struct broker_sources {
-	const char *file;
-	uint64_t given; /* bit N: option OPT_HELP + N is on the command line */
-	unsigned set_cnt;
-	char **sets; /* --set values, in order; borrowed pointers in an array of argc */
-};
-
 /* A rack is printed as one field of a line. */
 static bool is_rack(const char *text)
 {
@@ -234,7 +226,7 @@ static bool check_cluster(struct parse *p)
 }
 
 /* Applies the settings: the file, the environment, --set, and then CONFIG_REFUSE_ENV. */
-static bool read_sources(struct parse *p, const struct broker_sources *sources)
+bool parse_sources(struct parse *p, const struct broker_sources *sources)
 {
 	struct config *c = &p->ret->broker.config;
 	char sentence[SENTENCE_MAX];
@@ -352,7 +344,7 @@ void parse_mount(struct parse *p, int argc, char **argv)
 			parse_fail(
 				p,
 				"--certs requires --name ID, the name in this mount's certificate");
-		else if (read_sources(p, &sources))
+		else if (parse_sources(p, &sources))
 			p->ret->command = COMMAND_MOUNT;
 	}
 	free(sources.sets);
@@ -379,7 +371,7 @@ void parse_broker(struct parse *p, int argc, char **argv)
 		else if ((b->is_anonymous || b->max_connections) && !b->kafka && !b->http)
 			parse_fail(p,
 				   "--anonymous and --max-connections require --kafka or --http");
-		else if (check_cluster(p) && read_sources(p, &sources))
+		else if (check_cluster(p) && parse_sources(p, &sources))
 			p->ret->command = COMMAND_BROKER;
 	}
 	free(sources.sets);

@@ -42,6 +42,20 @@ enum long_option {
 	OPT_FROM_ENV,
 	OPT_ANONYMOUS,
 	OPT_CONNECTIONS,
+	OPT_FROM,
+	OPT_SNAPSHOT,
+	OPT_LIST,
+	OPT_COPY,
+	OPT_TAKE_OVER,
+	OPT_IGNORE_BUCKET,
+};
+
+/* The sources of settings, which are applied after all options are known. */
+struct broker_sources {
+	const char *file;
+	uint64_t given; /* bit N: option OPT_HELP + N is on the command line */
+	unsigned set_cnt;
+	char **sets; /* --set values, in order; borrowed pointers in an array of argc */
 };
 
 /* Prints an error, and sets the exit status. */
@@ -54,5 +68,13 @@ extern const struct option broker_table[], mount_table[];
 extern const char broker_help[], mount_help[];
 void parse_broker(struct parse *p, int argc, char **argv);
 void parse_mount(struct parse *p, int argc, char **argv);
+/* Applies the settings to p->ret->broker.config. Returns false after parse_fail(). */
+MUST_CHECK bool parse_sources(struct parse *p, const struct broker_sources *sources);
+
+/* options_backup.c */
+extern const struct option restore_table[], verify_table[], rescue_table[];
+void parse_restore(struct parse *p, int argc, char **argv);
+void parse_verify(struct parse *p, int argc, char **argv);
+void parse_rescue(struct parse *p, int argc, char **argv);
 
 #endif

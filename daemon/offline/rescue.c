@@ -6,6 +6,10 @@
  * The command first reports what may be lost. It recovers the directory in memory (offline.h), and
  * the metadata shows which partitions the broker hosted and which of them were in sync.
  *
+ * With tiered storage, the store may have a newer snapshot than this broker's metadata. Its remote
+ * records are adopted, so that their offsets are not used again. That also applies to a standalone
+ * broker whose data directory is an old copy.
+ *
  * It then writes two files. The first is a metadata snapshot without the cluster
  * (metadata/metadata_rescue.c), at the index after the end of the metadata log. The second is
  * meta.properties with the snapshot's new cluster id, which is the commit point. The new id also
@@ -15,6 +19,7 @@
  * needed, may be deleted. A crash after it can leave older snapshots, which the broker deletes when
  * it writes its next one.
  */
+#include "daemon/backup/backup.h"
 #include "daemon/config/commands.h"
 #include "daemon/metalog/metalog_impl.h"
 #include "daemon/offline/offline.h"
@@ -31,6 +36,8 @@
 #define META_DIR METALOG_TOPIC "-0"
 
 struct rescue {
+	const struct backup_options *options;
+	const struct config *config;
 	struct offline o;
 	struct metalog *meta;
 	uint32_t node;		   /* node ID of this directory; 0: never registered */
@@ -101,7 +108,8 @@ static void report_partition(struct rescue *r, const struct metadata_topic *t, u
 		i++;
 	r->cnt++;
 	if (i == p->replica_cnt) {
-		printf("%s-%u: all records are lost: its replicas were on ", t->name, number);
+		printf("%s-%u: all records%s are lost: its replicas were on ", t->name, number,
+		       t->remote ? " that were not uploaded" : "");
 		print_replicas(p);
 		putchar('\n');
 		return;
@@ -153,6 +161,50 @@ static void report(struct rescue *r, const char *path)
 	if (r->newest_ms >= 0)
 		print_time("; the newest record is from ", r->newest_ms);
 	printf("\nLater changes and records that only the other brokers received are also lost.\n");
+}
+
+/* ---- Tiered storage ---- */
+
+static void report_missing(const struct metadata *md, const struct metadata *newer)
+{
+	const struct metadata_topic *t;
+
+	for (uint32_t i = 0; (t = metadata_topic_at(newer, i)); i++) {
+		const struct metadata_topic *own = metadata_find_topic_id(md, t->id);
+
+		if (t->remote && (!own || own->partition_cnt < t->partition_cnt))
+			printf("%s: has partitions that this broker does not know; only topicfs "
+			       "restore "
+			       "recovers them\n",
+			       t->name);
+	}
+}
+
+static int adopt_snapshot(struct rescue *r)
+{
+	struct metadata *md = metalog_state(r->meta);
+	char id[TIER_ID_TEXT_LEN + 1];
+	struct backup b;
+	int err;
+
+	if (!metadata_tiering(md)->generation || r->options->ignores_bucket)
+		return 0;
+	if (!*r->config->bucket.url)
+		return backup_fail(-EINVAL, "the cluster uses tiered storage: pass its store with "
+					    "--from URL, or use --ignore-bucket");
+	tier_id_format(metadata_cluster_id(md), id);
+	err = backup_open(&b, r->config);
+	if (!err)
+		err = backup_load(&b, id);
+	if (!err && b.name.number > metadata_tiering(md)->snapshot_cnt) {
+		printf("The snapshot is newer than this broker's metadata. Its uploaded records "
+		       "replace "
+		       "local ones that differ.\n");
+		report_missing(md, b.md);
+		metadata_adopt_remote(md, b.md);
+	}
+	backup_close(&b);
+	return err ? backup_fail(err, "use --ignore-bucket to proceed without the snapshot") : 0;
 }
 
 /* ---- Changing the directory ---- */
@@ -254,9 +306,10 @@ static int change(struct rescue *r)
 
 /* ---- The command ---- */
 
-static int rescue(struct rescue *r, const char *path, bool is_confirmed)
+static int rescue(struct rescue *r, const char *path)
 {
 	char message[SENTENCE_MAX];
+	bool is_member;
 	int err;
 
 	if (r->o.bad_properties) {
@@ -268,12 +321,17 @@ static int rescue(struct rescue *r, const char *path, bool is_confirmed)
 		return 2;
 	}
 	r->node = find_node(r);
-	if (!metadata_is_cluster(metalog_state(r->meta)) || !r->node) {
+	is_member = metadata_is_cluster(metalog_state(r->meta)) && r->node;
+	if (!is_member && (metadata_is_cluster(metalog_state(r->meta)) ||
+			   !metadata_tiering(metalog_state(r->meta))->generation)) {
 		fprintf(stderr, "topicfs: %s does not belong to a cluster\n", path);
 		return 2;
 	}
-	report(r, path);
-	if (!is_confirmed) {
+	if (is_member)
+		report(r, path);
+	if (adopt_snapshot(r))
+		return 1;
+	if (!r->options->is_confirmed) {
 		printf("Nothing was changed. Use --yes to start a new cluster from this broker's "
 		       "data.\n");
 		return 1;
@@ -288,16 +346,17 @@ static int rescue(struct rescue *r, const char *path, bool is_confirmed)
 	return 0;
 }
 
-int cmd_rescue(const char *path, bool is_confirmed)
+int cmd_rescue(const struct backup_options *options, const struct config *config)
 {
-	struct rescue r = { .newest_ms = -1 };
+	struct rescue r = { .options = options, .config = config, .newest_ms = -1 };
+	const char *path = options->data;
 	char message[1024];
 	int status = 2;
 
 	if (offline_open(&r.o, path, message, sizeof(message)))
 		fprintf(stderr, "topicfs: %s\n", message);
 	else
-		status = rescue(&r, path, is_confirmed);
+		status = rescue(&r, path);
 	metalog_free(r.meta);
 	if (offline_close(&r.o) && !status)
 		status = 1;

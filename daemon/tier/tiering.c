@@ -245,7 +245,7 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 	if (!res || res->kind == METADATA_JOIN || res->kind == METADATA_DOWN)
 		collector_wake(all->collector);
 	if (!res || res->kind != METADATA_TIER || res->tier_action == TIER_SWEEP ||
-	    res->tier_action == TIER_FORGET)
+	    res->tier_action == TIER_FORGET || res->tier_action == TIER_SNAPSHOT)
 		return;
 	collector_wake(all->collector);
 	if (res->tier_action == TIER_ABANDON)
@@ -332,6 +332,7 @@ void tiering_step(struct tiering *all)
 	if (!is_active(all))
 		return;
 	watch_clock(all);
+	snapshots_step(all->snapshots);
 	for (unsigned lane = 0; lane < LANE_CNT; lane++)
 		for (; left && can_dequeue(all, lane); left--) {
 			struct tier_part *tp =
@@ -368,7 +369,7 @@ int64_t tiering_deadline(const struct tiering *all)
 	if (all->has_orphans && !all->is_reporting)
 		due_ms = MIN(due_ms, all->report_ms);
 	due_ms = MIN(due_ms, MIN(trims_deadline(all), collector_deadline(all->collector)));
-	return MAX(due_ms, tier_now(all));
+	return MAX(MIN(due_ms, snapshots_deadline(all->snapshots)), tier_now(all));
 }
 
 void tiering_stop(struct tiering *all)
@@ -376,14 +377,20 @@ void tiering_stop(struct tiering *all)
 	all->is_stopped = true;
 }
 
-void tiering_suspend(struct tiering *all, const char *reason)
+void tiering_suspend(struct tiering *all, bool is_suspended)
 {
-	if (reason && !all->is_suspended)
-		host_tell(all->host, -ESTALE, 0, "tiered storage",
-			  "uploads and deletions are suspended: %s", reason);
-	if (!reason && all->is_suspended)
+	bool resumes = all->is_suspended && !is_suspended;
+
+	all->is_suspended = is_suspended;
+	if (resumes)
 		all->host->ops->refresh_topics(all->host);
-	all->is_suspended = reason;
+}
+
+bool tier_is_controller(const struct tiering *all)
+{
+	const struct host *host = all->host;
+
+	return !host->cluster || host->ops->controller(host) == host->options->node;
 }
 
 struct tiering *tiering_new(struct host *host)
@@ -399,8 +406,11 @@ struct tiering *tiering_new(struct host *host)
 	for (unsigned lane = 0; lane < LANE_CNT; lane++)
 		list_init(&all->queues[lane]);
 	all->collector = collector_new(all);
-	if (all->collector)
+	all->snapshots = snapshots_new(all);
+	if (all->collector && all->snapshots)
 		return all;
+	free(all->collector);
+	free(all->snapshots);
 	free(all);
 	return NULL;
 }
@@ -416,6 +426,7 @@ void tiering_free(struct tiering *all)
 		job_drop(LIST_ENTRY(pos, struct tier_job, link));
 	trims_free(all);
 	collector_free(all->collector);
+	snapshots_free(all->snapshots);
 	free(all->heap);
 	free(all);
 }

@@ -25,8 +25,6 @@ void tiering_step(struct tiering *all);
 int64_t tiering_deadline(const struct tiering *all);
 /* Starts no more work, because the broker is shutting down. */
 void tiering_stop(struct tiering *all);
-/* Stops this broker's uploads and deletions, and reports the reason. NULL resumes them. */
-void tiering_suspend(struct tiering *all, const char *reason);
 
 /* Sets the events that concern tiered topics. Their context is the host. */
 void tiering_part_events(struct part_events *events);

@@ -1,21 +1,25 @@
 /*
- * The collector: the only code that deletes objects. It runs on the controller, and only after an
- * event that may have left an object unreferenced. One run is a *sweep*:
+ * The collector: the only code that deletes a partition's objects. It runs on the controller.
  *
- *   1. Commit a higher generation, so that no upload in flight can be committed any more.
- *   2. Take the *roots*: the manifests that must stay readable.
- *   3. List this incarnation's objects. For each partition, load the names that its roots refer to,
- *      and delete the other objects of older generations.
+ * After an event that may have left an object unreferenced, it commits a higher generation, so that
+ * no upload in flight can be committed any more. That leads to a snapshot, which later becomes the
+ * floor (tiering_snapshot.c). A *sweep* follows each rise of the floor:
+ *
+ *   1. Load the floor's metadata. Its manifests are the *roots*.
+ *   2. List this incarnation's objects. For each partition, load the names that its root refers to,
+ *      and delete the other objects whose generation is older than the floor's.
+ *   3. Do the same for each ancestor that was taken over, and delete its snapshots.
  *   4. Forget the deleted topics that have no objects left.
  *
- * An object that step 3 finds unreferenced stays so forever, so a deposed controller that finishes
- * its sweep does no harm. Each sweep lists everything. It therefore also finds the objects that an
- * earlier listing missed, or whose PUT arrived late. The pause between sweeps grows with their
- * cost, which bounds the rate of requests.
+ * An object that step 2 finds unreferenced stays so forever. No later snapshot and no reader needs
+ * it, and a deposed controller that finishes its sweep does no harm. Each sweep lists everything.
+ * It therefore also finds the objects that an earlier listing missed, or whose PUT arrived late.
+ * The pause between sweeps grows with their cost, which bounds the rate of requests.
  */
 #include "daemon/tier/tiering_impl.h"
 
 #include "base/clock.h"
+#include "tier/snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,9 +50,11 @@ struct tier_collector {
 	struct tiering *all;
 	enum sweep_state state;
 	bool is_controller;
-	int64_t wanted_ms; /* when the next sweep is due; 0: none is needed */
-	int64_t rested_ms; /* the end of the pause */
-	bool is_reported;  /* the last sweep has failed, and that is in `errors` */
+	int64_t wanted_ms;		/* when to raise the generation; 0: not needed */
+	char floor[BUCKET_KEY_MAX + 1]; /* the snapshot's key; empty: not known yet */
+	bool is_floor_new;		/* no sweep has completed with it */
+	int64_t rested_ms;		/* the end of the pause */
+	bool is_reported;		/* the last sweep has failed, and that is in `errors` */
 	struct completion done;
 	struct bucket_req req;
 	bool is_requesting;
@@ -56,7 +62,12 @@ struct tier_collector {
 
 	/* The current sweep. It deletes only objects below this generation. */
 	uint64_t generation;
-	bool has_roots, has_failed;
+	bool has_failed;
+	/* The incarnations whose objects it deletes: this one, and the ancestors that it owns. */
+	uint8_t owned[METADATA_ANCESTOR_MAX + 1][16];
+	unsigned owned_cnt;
+	unsigned listing; /* 2N lists the partitions' objects of owned[N], and 2N - 1 its snapshots
+			   */
 	int64_t read_cnt;
 	struct buf roots; /* struct root, sorted */
 	struct buf gone;  /* struct gone, sorted */
@@ -68,7 +79,7 @@ struct tier_collector {
 
 	/* The partition of the current key. */
 	struct tier_key key;
-	size_t root_idx; /* its next root to load */
+	const struct root *root; /* NULL if the floor does not have it */
 	bool is_marked, is_skipped;
 	struct tier_manifest manifest;
 	struct tier_pages pages;
@@ -130,15 +141,24 @@ static void add_roots(struct tier_collector *c, const struct metadata *md)
 	}
 }
 
-/*
- * Takes the roots, after the generation was raised. A partition may have several. Anything else
- * that retains objects must add its roots here, and call collector_wake() when it releases them.
- */
-static void take_roots(struct tier_collector *c)
+static bool is_deleted(const struct metadata *md, const uint8_t id[16])
 {
-	const struct metadata_tiering *tiering = metadata_tiering(metadata_of(c));
+	const struct metadata_tiering *tiering = metadata_tiering(md);
 
-	add_roots(c, metadata_of(c));
+	for (uint32_t i = 0; i < tiering->deleted_cnt; i++)
+		if (!memcmp(tiering->deleted[i].id, id, 16))
+			return true;
+	return false;
+}
+
+static int take_roots(struct tier_collector *c, const struct metadata *floor)
+{
+	const struct metadata_tiering *tiering = metadata_tiering(floor);
+
+	if (memcmp(metadata_cluster_id(floor), metadata_cluster_id(metadata_of(c)), 16) != 0)
+		return -EBADMSG;
+	c->generation = tiering->generation;
+	add_roots(c, floor);
 	sort(&c->roots, sizeof(struct root), by_partition);
 	for (uint32_t i = 0; i < tiering->deleted_cnt; i++) {
 		struct gone gone = { 0 };
@@ -147,35 +167,19 @@ static void take_roots(struct tier_collector *c)
 		buf_put(&c->gone, &gone, sizeof(gone));
 	}
 	sort(&c->gone, sizeof(struct gone), by_id);
-	c->has_roots = true;
+	memcpy(c->owned[c->owned_cnt++], metadata_cluster_id(floor), 16);
+	for (uint32_t i = 0; i < tiering->ancestor_cnt; i++)
+		if (tiering->ancestors[i].is_owned)
+			memcpy(c->owned[c->owned_cnt++], tiering->ancestors[i].id, 16);
+	return buf_err(&c->roots) ? -ENOMEM : buf_err(&c->gone);
 }
 
-static struct root key_root(const struct tier_key *key)
+static const struct root *find_root(const struct tier_collector *c)
 {
-	struct root root = { .partition = key->partition };
+	struct root own = { .partition = c->key.partition };
 
-	memcpy(root.topic_id, key->topic_id, 16);
-	return root;
-}
-
-/* The root with this index, or NULL if it does not belong to the current partition. */
-static const struct root *root_at(const struct tier_collector *c, size_t idx)
-{
-	const struct root *v = (const struct root *)(const void *)c->roots.data;
-	struct root own = key_root(&c->key);
-
-	return idx < c->roots.len / sizeof(*v) && !by_partition(&v[idx], &own) ? &v[idx] : NULL;
-}
-
-static size_t first_root(const struct tier_collector *c)
-{
-	struct root own = key_root(&c->key);
-	const uint8_t *found = find(&c->roots, &own, sizeof(own), by_partition);
-	size_t idx = found ? (size_t)(found - c->roots.data) / sizeof(own) : SIZE_MAX;
-
-	while (found && idx && root_at(c, idx - 1))
-		idx--;
-	return idx;
+	memcpy(own.topic_id, c->key.topic_id, 16);
+	return find(&c->roots, &own, sizeof(own), by_partition);
 }
 
 /* ---- The end of a sweep ---- */
@@ -198,7 +202,8 @@ static void clear(struct tier_collector *c)
 	buf_fini(&c->gone);
 	buf_fini(&c->keys);
 	c->key = (struct tier_key){ 0 };
-	c->is_requesting = c->has_roots = c->has_failed = false;
+	c->is_requesting = c->has_failed = false;
+	c->owned_cnt = c->listing = 0;
 	c->key_pos = c->gone_idx = 0;
 	c->read_cnt = 0;
 	c->after[0] = '\0';
@@ -211,16 +216,17 @@ static void end(struct tier_collector *c, bool must_repeat)
 	for (int64_t left = c->read_cnt; left >= 0; left -= READS_PER_INTERVAL)
 		c->rested_ms = clock_add(c->rested_ms, interval_ms(c));
 	c->is_reported &= must_repeat;
-	if (must_repeat)
-		collector_wake(c);
+	c->is_floor_new |= must_repeat;
 	clear(c);
 }
+
+static void on_applied(struct completion *token, int err, const struct be_why *why);
 
 static void propose(struct tier_collector *c, struct metadata_cmd *cmd, enum sweep_state state)
 {
 	c->state = state;
 	if (host_propose(c->all->host, cmd, &c->done, NULL) != -EINPROGRESS)
-		end(c, true);
+		on_applied(&c->done, -EHOSTUNREACH, NULL);
 }
 
 static void forget_next(struct tier_collector *c)
@@ -229,7 +235,8 @@ static void forget_next(struct tier_collector *c)
 	const struct gone *v = (const struct gone *)(const void *)c->gone.data;
 	size_t cnt = c->gone.len / sizeof(*v);
 
-	while (c->gone_idx < cnt && v[c->gone_idx].has_objects)
+	while (c->gone_idx < cnt &&
+	       (v[c->gone_idx].has_objects || !is_deleted(metadata_of(c), v[c->gone_idx].id)))
 		c->gone_idx++;
 	if (c->gone_idx == cnt || c->all->is_stopped) {
 		end(c, c->has_failed);
@@ -248,20 +255,34 @@ static bool may_sweep(const struct tier_collector *c)
 	return c->is_controller && !c->all->is_suspended && !c->all->is_stopped;
 }
 
-/* Leaves the current partition's objects alone. */
-static void skip_partition(struct tier_collector *c, int err)
+static void report(struct tier_collector *c, int err)
 {
 	struct host *host = c->all->host;
 	char text[BUCKET_KEY_MAX + 200];
 
-	snprintf(text, sizeof(text), "cannot delete this partition's unused objects: %s: %s",
-		 c->req.key, log_errno_name(err));
+	snprintf(text, sizeof(text), "cannot delete unused objects: %s: %s", c->req.key,
+		 log_errno_name(err));
 	if (!c->is_reported) {
-		LOG_AT(LOG_WARN, c->key.topic, 0, "%s", text);
+		LOG_AT(LOG_WARN, "tiered storage", 0, "%s", text);
 		host->ops->note(host, err, 0, "topics", text);
 	}
-	c->is_skipped = c->has_failed = c->is_reported = true;
+	c->is_reported = true;
+}
+
+/* Leaves the current partition's objects alone. */
+static void skip_partition(struct tier_collector *c, int err)
+{
+	report(c, err);
+	c->is_skipped = c->has_failed = true;
 	visit(c);
+}
+
+/* A floor that has risen in the meantime may have been deleted. */
+static void skip_floor(struct tier_collector *c, int err)
+{
+	if (err != -ENOENT)
+		report(c, err);
+	end(c, err != -ENOENT && err != -EBADMSG);
 }
 
 static void on_response(struct bucket_req *req)
@@ -271,6 +292,8 @@ static void on_response(struct bucket_req *req)
 	c->is_requesting = false;
 	if (tier_on_response(c->all, req) || !may_sweep(c) || (req->err && req->op == BUCKET_LIST))
 		end(c, true);
+	else if (req->err && !c->owned_cnt)
+		skip_floor(c, req->err);
 	else if (req->err)
 		skip_partition(c, req->err);
 	else
@@ -345,7 +368,8 @@ static void walk(struct tier_collector *c, int err)
 	} else if (err) {
 		skip_partition(c, err);
 	} else {
-		c->root_idx++;
+		sort(&c->marks, sizeof(struct tier_name), by_name);
+		c->is_marked = true;
 		visit(c);
 	}
 }
@@ -359,7 +383,7 @@ static void on_page(struct tier_collector *c)
 
 static void on_manifest(struct tier_collector *c)
 {
-	struct tier_entry e = { .ref = root_at(c, c->root_idx)->manifest };
+	struct tier_entry e = { .ref = c->root->manifest };
 	struct tier_owner o = owner_of(c);
 	int err = mark(c, &e);
 
@@ -373,17 +397,10 @@ static void on_manifest(struct tier_collector *c)
 /* Returns false if a manifest is being loaded. */
 static bool mark_partition(struct tier_collector *c)
 {
-	for (const struct root *root; !c->is_marked && (root = root_at(c, c->root_idx));
-	     c->root_idx++) {
-		if (root->manifest.name.kind == TIER_NONE)
-			continue;
-		get(c, &root->manifest, on_manifest);
-		return false;
-	}
-	if (!c->is_marked)
-		sort(&c->marks, sizeof(struct tier_name), by_name);
-	c->is_marked = true;
-	return true;
+	if (c->is_marked || !c->root || c->root->manifest.name.kind == TIER_NONE)
+		return true;
+	get(c, &c->root->manifest, on_manifest);
+	return false;
 }
 
 /* ---- Sweeping ---- */
@@ -395,14 +412,14 @@ static bool enter(struct tier_collector *c, const char *text)
 	bool is_same;
 
 	if (tier_key_parse(text, &key) ||
-	    memcmp(key.name.stamp.incarnation, metadata_cluster_id(metadata_of(c)), 16) != 0)
+	    memcmp(key.name.stamp.incarnation, c->owned[c->listing / 2], 16) != 0)
 		return false;
 	is_same = key.partition == c->key.partition && !strcmp(key.topic, c->key.topic) &&
 		  !memcmp(key.topic_id, c->key.topic_id, 16);
 	c->key = key;
 	if (!is_same) {
 		forget_partition(c);
-		c->root_idx = first_root(c);
+		c->root = find_root(c);
 	}
 	return true;
 }
@@ -411,12 +428,17 @@ static bool enter(struct tier_collector *c, const char *text)
 static bool may_be_committed(const struct tier_collector *c)
 {
 	uint64_t generation = c->key.name.stamp.generation;
-	const struct root *root;
 
-	for (size_t i = first_root(c); (root = root_at(c, i)); i++)
-		if (root->reserved == generation)
-			return true;
-	return generation >= c->generation;
+	return !c->listing &&
+	       (generation >= c->generation || (c->root && c->root->reserved == generation));
+}
+
+static bool is_ancestors_snapshot(const struct tier_collector *c, const char *text)
+{
+	struct tier_snapshot_name name;
+
+	return c->listing % 2 && !tier_snapshot_parse(text, &name) &&
+	       !memcmp(name.incarnation, c->owned[(c->listing + 1) / 2], 16);
 }
 
 static void on_listed(struct tier_collector *c)
@@ -432,7 +454,10 @@ static void on_listed(struct tier_collector *c)
 
 static void list(struct tier_collector *c)
 {
-	tier_prefix_all(metadata_cluster_id(metadata_of(c)), c->req.key);
+	if (c->listing % 2)
+		tier_snapshot_prefix(c->owned[(c->listing + 1) / 2], c->req.key);
+	else
+		tier_prefix_all(c->owned[c->listing / 2], c->req.key);
 	request(c, BUCKET_LIST, on_listed);
 }
 
@@ -449,7 +474,8 @@ static void visit(struct tier_collector *c)
 			return;
 		c->key_pos += strlen(text) + 1;
 		snprintf(c->after, sizeof(c->after), "%s", text);
-		if (is_old && !find(&c->marks, &c->key.name, sizeof(c->key.name), by_name)) {
+		if (is_old ? !find(&c->marks, &c->key.name, sizeof(c->key.name), by_name)
+			   : is_ancestors_snapshot(c, text)) {
 			snprintf(c->req.key, sizeof(c->req.key), "%s", text);
 			request(c, BUCKET_DELETE, visit);
 			return;
@@ -458,7 +484,11 @@ static void visit(struct tier_collector *c)
 		if (gone)
 			gone->has_objects = true;
 	}
-	if (c->has_more)
+	if (!c->has_more) {
+		c->listing++;
+		c->after[0] = '\0';
+	}
+	if (c->listing < 2 * c->owned_cnt - 1)
 		list(c);
 	else if (c->has_failed)
 		end(c, true);
@@ -466,20 +496,37 @@ static void visit(struct tier_collector *c)
 		forget_next(c);
 }
 
-/* In a cluster, every live broker has applied the command by now. None of them therefore still
- * reads through a manifest that is older than the roots. */
+static void on_floor_loaded(struct tier_collector *c)
+{
+	struct tier_snapshot snapshot;
+	struct metadata *floor = NULL;
+	int r = tier_snapshot_decode(c->req.data.data, c->req.data.len, &snapshot);
+
+	if (!r)
+		r = metadata_decode(snapshot.metadata, snapshot.metadata_len, &floor);
+	if (!r)
+		r = take_roots(c, floor);
+	metadata_free(floor);
+	buf_fini(&c->req.data);
+	if (r)
+		skip_floor(c, r);
+	else
+		list(c);
+}
+
 static void on_applied(struct completion *token, int err, const struct be_why *why)
 {
 	struct tier_collector *c = CONTAINER_OF(token, struct tier_collector, done);
 
-	if (!err && c->state == SWEEP_RAISING && !c->has_roots)
-		take_roots(c);
-	if (err || !may_sweep(c) || buf_err(&c->roots) || buf_err(&c->gone))
+	if (c->state == SWEEP_RAISING) {
+		c->state = SWEEP_IDLE;
+		if (err)
+			collector_wake(c);
+	} else if (err || !may_sweep(c)) {
 		end(c, true);
-	else if (c->state == SWEEP_RAISING)
-		list(c);
-	else
+	} else {
 		forget_next(c);
+	}
 }
 
 /* ---- Scheduling ---- */
@@ -490,34 +537,51 @@ void collector_wake(struct tier_collector *c)
 		c->wanted_ms = clock_add(tier_now(c->all), interval_ms(c));
 }
 
+void collector_on_floor(struct tier_collector *c, const struct tier_snapshot_name *floor)
+{
+	char key[BUCKET_KEY_MAX + 1];
+
+	tier_snapshot_key(floor, key);
+	if (strcmp(key, c->floor) <= 0)
+		return;
+	memcpy(c->floor, key, sizeof(key));
+	c->is_floor_new = true;
+}
+
+static int64_t sweep_ms(const struct tier_collector *c)
+{
+	return c->is_floor_new ? MAX(c->rested_ms, c->all->retry_ms) : INT64_MAX;
+}
+
 int64_t collector_deadline(const struct tier_collector *c)
 {
-	if (c->state != SWEEP_IDLE || !c->wanted_ms || !may_sweep(c) || !c->all->host->bucket)
+	if (c->state != SWEEP_IDLE || !may_sweep(c) || !c->all->host->bucket)
 		return INT64_MAX;
-	return MAX(MAX(c->wanted_ms, c->rested_ms), c->all->retry_ms);
+	return MIN(c->wanted_ms ? c->wanted_ms : INT64_MAX, sweep_ms(c));
 }
 
 void collector_step(struct tier_collector *c)
 {
-	struct host *host = c->all->host;
-	uint64_t generation = metadata_tiering(metadata_of(c))->generation;
-	bool is_controller = !host->cluster || host->ops->controller(host) == host->options->node;
-	struct metadata_cmd cmd;
+	bool is_controller = tier_is_controller(c->all);
+	struct metadata_cmd cmd = { .kind = METADATA_TIER, .tier.action = TIER_SWEEP };
 
 	/* The previous controller may not have finished. */
 	if (is_controller && !c->is_controller)
 		collector_wake(c);
 	c->is_controller = is_controller;
-	if (c->state == SWEEP_RAISING && !c->has_roots && generation >= c->generation)
-		take_roots(c);
 	if (collector_deadline(c) > tier_now(c->all))
 		return;
-	c->wanted_ms = 0;
-	c->generation = generation + 1;
-	cmd = (struct metadata_cmd){
-		.kind = METADATA_TIER, .tier = { .action = TIER_SWEEP, .generation = c->generation }
-	};
-	propose(c, &cmd, SWEEP_RAISING);
+	if (c->wanted_ms && c->wanted_ms <= tier_now(c->all)) {
+		c->wanted_ms = 0;
+		cmd.tier.generation = metadata_tiering(metadata_of(c))->generation + 1;
+		propose(c, &cmd, SWEEP_RAISING);
+		return;
+	}
+	c->is_floor_new = false;
+	memcpy(c->req.key, c->floor, sizeof(c->floor));
+	c->req.pos = 0;
+	c->req.len = TIER_SNAPSHOT_LEN_MAX;
+	request(c, BUCKET_GET, on_floor_loaded);
 }
 
 struct tier_collector *collector_new(struct tiering *all)

@@ -19,6 +19,8 @@
 
 struct tier_collector;
 struct tier_job;
+struct tier_snapshot_name;
+struct tier_snapshots;
 
 /* The settings of a topic that has used tiered storage. Limits are -1 if there is none. */
 struct tier_topic {
@@ -106,6 +108,7 @@ struct tiering {
 	bool is_suspended, is_stopped;
 	struct list trims;		  /* tiering_trim.c */
 	struct tier_collector *collector; /* owned */
+	struct tier_snapshots *snapshots; /* owned */
 };
 
 static inline int64_t tier_now(const struct tiering *all)
@@ -117,6 +120,9 @@ static inline int64_t tier_now(const struct tiering *all)
 const struct metadata_remote *tier_remote(const struct tiering *all, const struct be_partition *p);
 /* Schedules a look at that time, unless an earlier one is scheduled. */
 void tier_schedule(struct tiering *all, struct tier_part *tp, int64_t due_ms);
+/* Stops or resumes this broker's uploads and deletions. */
+void tiering_suspend(struct tiering *all, bool is_suspended);
+bool tier_is_controller(const struct tiering *all);
 
 /* tiering_plan.c */
 void tier_look(struct tiering *all, struct tier_part *tp);
@@ -196,7 +202,15 @@ struct tier_collector *collector_new(struct tiering *all);
 void collector_free(struct tier_collector *c);
 /* An object may have become unreferenced. */
 void collector_wake(struct tier_collector *c);
+/* Every snapshot before this one has expired. */
+void collector_on_floor(struct tier_collector *c, const struct tier_snapshot_name *floor);
 void collector_step(struct tier_collector *c);
 int64_t collector_deadline(const struct tier_collector *c);
+
+/* tiering_snapshot.c */
+struct tier_snapshots *snapshots_new(struct tiering *all);
+void snapshots_free(struct tier_snapshots *s);
+void snapshots_step(struct tier_snapshots *s);
+int64_t snapshots_deadline(const struct tier_snapshots *s);
 
 #endif

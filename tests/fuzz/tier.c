@@ -1,11 +1,13 @@
 /*
- * The decoders of tier/. The first byte selects a key, an extent, a root or a page. A manifest has
- * a length prefix, and its checksum is made to fit. The object of its first range follows it.
+ * The decoders of tier/. The first byte selects a key, an extent, a root, a page or a snapshot. A
+ * manifest has a length prefix, and its checksum is made to fit. The object of its first range
+ * follows it.
  */
 #include "base/hash.h"
 #include "store/copy.h"
 #include "tests/lib/fuzz.h"
 #include "tier/manifest.h"
+#include "tier/snapshot.h"
 
 #include <stdlib.h>
 
@@ -87,12 +89,42 @@ static void fuzz_manifest(enum tier_kind kind, struct fuzz_input *in)
 	tier_manifest_fini(&m);
 }
 
+/* The input is tried as a key, and as an object whose checksum is made to fit. */
+static void fuzz_snapshot(const uint8_t *data, size_t len)
+{
+	char *key = fuzz_string(data, len), again[BUCKET_KEY_MAX + 1];
+	struct buf object = { 0 }, out = { 0 };
+	struct tier_group_record record;
+	struct tier_snapshot_name name;
+	struct tier_snapshot s;
+
+	if (!tier_snapshot_parse(key, &name)) {
+		tier_snapshot_key(&name, again);
+		CHECK(!strcmp(key, again));
+	}
+	free(key);
+	buf_put(&object, data, len);
+	CHECK(!tier_snapshot_end(&object));
+	if (!tier_snapshot_decode(object.data, object.len, &s)) {
+		tier_snapshot_begin(&out);
+		buf_put(&out, s.metadata, s.metadata_len);
+		tier_snapshot_end_metadata(&out);
+		while (tier_snapshot_next(&s.records, &record))
+			tier_snapshot_put(&record, &out);
+		CHECK(fuzz_equal(out.data, out.len, data, len));
+	}
+	buf_fini(&object);
+	buf_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	struct fuzz_input in = { data, len };
-	uint8_t what = fuzz_u8(&in) % 4;
+	uint8_t what = fuzz_u8(&in) % 5;
 
-	if (what == 0)
+	if (what == 4)
+		fuzz_snapshot(in.data, in.len);
+	else if (what == 0)
 		fuzz_key(in.data, in.len);
 	else if (what == 1)
 		fuzz_extent(in.data, in.len);

@@ -99,6 +99,7 @@ for name in "minio", "seaweedfs":
             Client(*s3_settings(f"http://127.0.0.1:{port}")) as direct, \
             Cluster(*as_options(*s3_settings(faulty.endpoint), "request.timeout.ms=3000",
                                 "broker.session.timeout.ms=1000",
+                                "remote.snapshot.interval.ms=100", "remote.snapshot.retention.ms=0",
                                 "log.retention.check.interval.ms=100")) as brokers:
         check(brokers, faulty, direct)
     for number in NODES:

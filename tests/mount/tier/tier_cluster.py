@@ -33,6 +33,7 @@ def has_one_copy(cnt):
 os.mkdir(STORE)
 os.mkdir(OTHER)
 with Cluster("--set", f"remote.storage.url=file://{STORE}",
+             "--set", "remote.snapshot.interval.ms=20", "--set", "remote.snapshot.retention.ms=0",
              "--set", "log.retention.check.interval.ms=20") as cluster:
     os.mkdir(cluster[1].path("topics/orders"))
     cluster[1].append("topics/orders/config",

@@ -147,6 +147,7 @@ with Broker():
 
 os.mkdir(STORE)
 with Broker("--set", f"remote.storage.url=file://{STORE}",
+            "--set", "remote.snapshot.interval.ms=20", "--set", "remote.snapshot.retention.ms=0",
             "--set", "log.retention.check.interval.ms=20",
             "--set", "log.cleaner.backoff.ms=20") as running:
     evicts_only_uploaded_records()

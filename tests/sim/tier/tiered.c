@@ -18,6 +18,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "store/sequences_log.h"
 #include "tier/manifest.h"
+#include "tier/snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -27,6 +28,7 @@
 #define SEEDS (getenv("TOPICFS_SHORT") ? 2 : 45)
 #define BROKERS 5U
 #define FAULTS_US 6000000
+#define SNAPSHOT_RETENTION_MS 600
 #define SETTINGS                                                                                   \
 	"remote.storage.enable=true\nremote.upload.interval.ms=200\nlocal.retention.bytes=1000\n"
 
@@ -34,7 +36,8 @@ static struct tiered {
 	struct simcluster c;
 	bool is_calm; /* the faults are over */
 	unsigned named_cnt;
-	uint64_t checked_index, checked_deletes;
+	uint64_t checked_index, checked_deletes, snapshot_index;
+	int64_t wall_ms;
 } * t;
 
 /* ---- Invariants ---- */
@@ -52,7 +55,9 @@ static const struct buf *named_object(struct walk *w, const struct tier_name *na
 	tier_key_format(&w->owner, name, key);
 	object = simbucket_find(t->c.fleet.store, key);
 	if (!object)
-		simcluster_fail(&t->c, "a committed manifest names %s, which is missing", key);
+		simcluster_fail(&t->c,
+				"a committed manifest or a snapshot names %s, which is missing",
+				key);
 	return object;
 }
 
@@ -140,11 +145,61 @@ static void check_tiers(unsigned topic)
 					i + 1, simcluster_topic(topic));
 }
 
+static unsigned check_metadata(const struct metadata *md)
+{
+	const struct metadata_topic *mt;
+	unsigned cnt = 0;
+
+	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
+		for (uint32_t k = 0; mt->remote && k < mt->partition_cnt; k++)
+			cnt += check_objects(mt, k);
+	return cnt;
+}
+
+/* Returns false if the store has no snapshot after this key. */
+static bool next_snapshot(const char *after, struct tier_snapshot_name *ret)
+{
+	const char *key = simbucket_next(t->c.fleet.store, after);
+
+	return key && !tier_snapshot_parse(key, ret);
+}
+
+/* A snapshot can be restored until it has been superseded for the retention time. */
+static void check_snapshots(int64_t now_ms)
+{
+	char key[BUCKET_KEY_MAX + 1] = TIER_SNAPSHOT_PREFIX;
+	struct tier_snapshot_name name, next;
+
+	while (next_snapshot(key, &name)) {
+		struct tier_snapshot snapshot;
+		const struct buf *object;
+		struct metadata *md;
+
+		tier_snapshot_key(&name, key);
+		t->snapshot_index = name.index;
+		if (next_snapshot(key, &next) && next.time_ms + SNAPSHOT_RETENTION_MS <= now_ms)
+			continue;
+		object = simbucket_find(t->c.fleet.store, key);
+		ASSERT(!tier_snapshot_decode(object->data, object->len, &snapshot));
+		ASSERT(!metadata_decode(snapshot.metadata, snapshot.metadata_len, &md));
+		check_metadata(md);
+		metadata_free(md);
+	}
+}
+
+static int64_t wall_ms(void)
+{
+	int64_t ms = 0;
+
+	for (unsigned i = 0; i < BROKERS; i++)
+		ms = MAX(ms, host_at(i) ? host_at(i)->now_ms : 0);
+	return t->wall_ms = MAX(t->wall_ms, ms);
+}
+
 static void check(void)
 {
 	uint64_t deletes = simbucket_request_cnt(t->c.fleet.store, BUCKET_DELETE);
 	const struct metadata *md = newest();
-	const struct metadata_topic *mt;
 
 	for (unsigned topic = 0; md && topic < CLUSTER_TOPICS; topic++)
 		check_tiers(topic);
@@ -152,10 +207,8 @@ static void check(void)
 		return;
 	t->checked_index = t->c.known.index;
 	t->checked_deletes = deletes;
-	t->named_cnt = 0;
-	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
-		for (uint32_t k = 0; mt->remote && k < mt->partition_cnt; k++)
-			t->named_cnt += check_objects(mt, k);
+	t->named_cnt = check_metadata(md);
+	check_snapshots(wall_ms());
 }
 
 static void checker(struct program *p)
@@ -168,7 +221,7 @@ static bool is_collected(void)
 {
 	check();
 	return newest() && !metadata_tiering(newest())->deleted_cnt &&
-	       simbucket_object_cnt(t->c.fleet.store, "") == t->named_cnt;
+	       simbucket_object_cnt(t->c.fleet.store, "/topics/") == t->named_cnt;
 }
 
 static bool is_evicted(void)
@@ -211,6 +264,9 @@ static void check_end(struct program *p)
 		program_sleep(p, 6000000);
 	}
 	MUST(p, is_collected());
+	check_snapshots(wall_ms());
+	MUST(p, t->snapshot_index == metadata_applied_index(newest()));
+	MUST(p, simbucket_object_cnt(t->c.fleet.store, TIER_SNAPSHOT_PREFIX) == 1);
 }
 
 /* ---- Faults ---- */
@@ -459,6 +515,8 @@ static void run_seed(uint64_t seed)
 		c->fleet.v[i].options.config.session_timeout_ms = SCRIPT_SESSION_MS;
 		c->fleet.v[i].options.config.segment_bytes = 1024;
 		c->fleet.v[i].options.config.retention_check_ms = 100;
+		c->fleet.v[i].options.config.snapshot_interval_ms = 200;
+		c->fleet.v[i].options.config.snapshot_retention_ms = SNAPSHOT_RETENTION_MS;
 		simcluster_start(c, i);
 	}
 	simcluster_must(c, simcluster_are_mounted, "a broker does not start");

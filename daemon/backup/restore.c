@@ -1,0 +1,315 @@
+/*
+ * `topicfs restore` builds the data directory of a standalone broker from a snapshot. Like a
+ * rescued broker, it is a new incarnation, from which a cluster can grow.
+ *
+ * The directory gets only the metadata and the groups' state. When the broker opens a tiered log,
+ * it continues at the uploaded end, or for a compacted topic first downloads the records.
+ *
+ * meta.properties has another name until everything is durable, so no broker starts on the result
+ * of an interrupted restore.
+ */
+#include "daemon/backup/backup.h"
+#include "daemon/config/commands.h"
+#include "daemon/metalog/metalog_impl.h"
+
+#include "base/log.h"
+#include "base/name.h"
+#include "bucket/client/client.h"
+#include "groups/group_record.h"
+#include "io/disk.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#define PROPERTIES "meta.properties"
+#define UNFINISHED "unfinished-restore"
+
+struct restore {
+	const struct backup_options *options;
+	struct backup backup;
+	struct disk *disk;
+	struct store *store;
+	int64_t now_ms;
+	struct tier_manifest root; /* of the partition that is being copied */
+	struct tier_stamp stamp;
+};
+
+static int fail_disk(const struct restore *r, int err)
+{
+	return err ? backup_fail(-EIO, "cannot write to %s: %s", r->options->data, strerror(-err))
+		   : 0;
+}
+
+static int open_log(struct restore *r, const char *topic, const uint8_t id[16], uint32_t partition,
+		    struct plog **ret)
+{
+	static const struct plog_config config = { .segment_bytes = SEGMENT_BYTES_MAX,
+						   .segment_ms = -1,
+						   .retention_ms = -1,
+						   .retention_bytes = -1,
+						   .index_interval_bytes = INDEX_INTERVAL_BYTES };
+
+	return store_plog(r->store, topic, id, partition, &config, true, ret);
+}
+
+/* ---- Copies ---- */
+
+static int put(struct restore *r, const struct backup_part *p, const struct tier_name *name,
+	       const struct buf *object)
+{
+	struct bucket_req req = { .op = BUCKET_PUT, .data = *object };
+
+	tier_key_format(&p->owner, name, req.key);
+	if (bucket_call(r->backup.bucket, &req))
+		return backup_fail(-EIO, "cannot write %s: %s", req.key, req.why);
+	return 0;
+}
+
+static int copy_range(void *restore, const struct backup_part *p, const struct tier_entry *range,
+		      const struct buf *object)
+{
+	struct restore *r = restore;
+	struct tier_entry copy = *range;
+	int err;
+
+	copy.ref.name.stamp = r->stamp;
+	err = tier_manifest_append(&r->root, &copy);
+	return err ? backup_fail(err, "cannot copy %s: %s", p->topic->name, strerror(-err))
+		   : put(r, p, &copy.ref.name, object);
+}
+
+static int finish_copy(void *restore, const struct backup_part *p)
+{
+	struct restore *r = restore;
+	struct metadata_remote remote = p->topic->remote[p->owner.partition];
+	struct tier_update u = { 0 };
+	int err = tier_manifest_seal(&r->root, &p->owner, &r->stamp, &p->extent, &u);
+
+	if (err)
+		return backup_fail(err, "out of memory");
+	for (uint32_t i = 0; !err && i < u.cnt; i++)
+		err = put(r, p, &u.v[i].ref.name, &u.v[i].data);
+	remote.extent = u.extent;
+	metadata_set_remote(r->backup.md, p->topic->id, p->owner.partition, &remote);
+	tier_update_fini(&u);
+	tier_manifest_fini(&r->root);
+	return err;
+}
+
+/* ---- Groups ---- */
+
+/* Lowers a committed offset to the restored end. Other records stay as they are. */
+static int fit_record(struct restore *r, struct record *rec, struct buf *value)
+{
+	const struct metadata_topic *t;
+	struct group_offset o;
+	struct group_key k;
+	int64_t end = 0;
+
+	if (group_key_decode(rec->key, rec->key_len, &k) || k.type != GROUP_KEY_OFFSET ||
+	    group_offset_decode(rec->value, rec->value_len, &o))
+		return 0;
+	t = metadata_find_topic_id(r->backup.md, k.topic_id);
+	if (t && t->remote && k.partition < t->partition_cnt)
+		end = t->remote[k.partition].extent.end;
+	group_deliveries_keep(&o, 0, end);
+	o.offset = MIN(o.offset, end);
+	o.leader_epoch = -1;
+	o.has_client_epoch = o.is_past_end = false;
+	/* The group has no members now, and an old commit would expire at once. */
+	o.commit_ms = r->now_ms;
+	buf_reset(value);
+	group_offset_encode(&o, value);
+	rec->value = value->data;
+	rec->value_len = (uint32_t)value->len;
+	return buf_err(value);
+}
+
+static int write_groups(struct restore *r)
+{
+	const struct metadata_topic *t = metadata_find_topic(r->backup.md, OFFSETS_TOPIC);
+	struct cursor records = r->backup.snapshot.records;
+	struct tier_group_record g;
+	struct buf value = { 0 };
+	int err = 0;
+
+	while (!err && t && tier_snapshot_next(&records, &g)) {
+		struct record rec = { .key = g.key,
+				      .key_len = g.key_len,
+				      .value = g.value,
+				      .value_len = g.value_len,
+				      .timestamp_ms = r->now_ms,
+				      .offset = -1 };
+		struct plog_appended appended;
+		struct plog *log;
+
+		err = g.partition < t->partition_cnt ? fit_record(r, &rec, &value) : -EBADMSG;
+		if (!err)
+			err = open_log(r, t->name, t->id, g.partition, &log);
+		if (!err)
+			err = store_append_internal(r->store, log, r->now_ms, &rec, 1, &appended);
+	}
+	buf_fini(&value);
+	return fail_disk(r, err);
+}
+
+/* ---- The directory ---- */
+
+static int on_name(void *ctx, const char *name)
+{
+	return strcmp(name, "lost+found") != 0 ? -ENOTEMPTY : 0;
+}
+
+static int rename_durably(struct restore *r, const char *from, const char *to)
+{
+	int err = disk_rename(r->disk, from, to);
+
+	return fail_disk(r, err ? err : disk_sync_dir(r->disk, "."));
+}
+
+static int create_directory(struct restore *r)
+{
+	const struct io_disk_config io = { .refuse_io_uring = true, .threads = 1 };
+	const struct store_config config = { .retention_check_ms = INT32_MAX };
+	const char *path = r->options->data;
+	struct store_open_report report;
+	int err = mkdir(path, 0750) && errno != EEXIST ? -errno : io_disk_open(path, &io, &r->disk);
+
+	if (!err)
+		err = disk_list(r->disk, ".", on_name, NULL);
+	if (err == -ENOTEMPTY)
+		return backup_fail(err, "%s is not empty; a restore needs a new directory", path);
+	if (!err)
+		err = store_open(r->disk, &config, r->now_ms, &r->store, &report);
+	return err ? fail_disk(r, err) : rename_durably(r, PROPERTIES, UNFINISHED);
+}
+
+static int write_metadata(struct restore *r)
+{
+	const struct metadata *md = r->backup.md;
+	struct buf b = { 0 };
+	struct plog *log;
+	char path[128];
+	int err = open_log(r, METALOG_TOPIC, metalog_topic_id, 0, &log);
+
+	metalog_snapshot_path(metadata_applied_index(md), metadata_applied_term(md), path,
+			      sizeof(path));
+	metadata_encode(md, &b);
+	if (!err)
+		err = buf_err(&b);
+	if (!err)
+		err = store_write_file(r->store, path, b.data, b.len);
+	buf_fini(&b);
+	return fail_disk(r, err);
+}
+
+static void start_incarnation(struct restore *r)
+{
+	struct metadata *md = r->backup.md;
+
+	if (metadata_broker_at(md, 0) && !metadata_broker_at(md, 1))
+		metadata_adopt_overrides(md, metadata_broker_at(md, 0)->directory_id);
+	metadata_rescue(md, store_cluster_id(r->store), 0);
+	if (r->options->takes_over)
+		metadata_own_ancestors(md);
+	else if (r->options->copies)
+		metadata_drop_ancestors(md);
+	r->stamp.generation = metadata_tiering(md)->generation;
+	memcpy(r->stamp.incarnation, metadata_cluster_id(md), 16);
+}
+
+static int build(struct restore *r)
+{
+	const struct backup_visitor v = { .ctx = r,
+					  .on_range = r->options->copies ? copy_range : NULL,
+					  .on_end = finish_copy };
+	int err = create_directory(r);
+
+	if (err)
+		return err;
+	start_incarnation(r);
+	err = fail_disk(r, disk_random(r->disk, &r->stamp.random, sizeof(r->stamp.random)));
+	if (!err)
+		err = backup_scan(&r->backup, &v);
+	if (!err)
+		err = write_groups(r);
+	if (!err)
+		err = write_metadata(r);
+	if (!err) {
+		err = fail_disk(r, store_close(r->store));
+		r->store = NULL;
+	}
+	if (!err)
+		return rename_durably(r, UNFINISHED, PROPERTIES);
+	return backup_fail(err, "the restore has failed; delete %s before you try again",
+			   r->options->data);
+}
+
+/* ---- The command ---- */
+
+static void report_topics(const struct metadata *md)
+{
+	const struct metadata_topic *t;
+
+	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
+		if (!t->remote && !topic_name_is_internal(t->name))
+			printf("%s: has no records, because it did not use tiered storage\n",
+			       t->name);
+}
+
+static int confirm_take_over(const struct restore *r)
+{
+	const struct metadata_tiering *tiering = metadata_tiering(r->backup.md);
+	char id[TIER_ID_TEXT_LEN + 1];
+
+	if (!r->options->takes_over)
+		return 0;
+	for (uint32_t i = 0; i <= tiering->ancestor_cnt; i++) {
+		tier_id_format(i ? tiering->ancestors[i - 1].id : r->backup.name.incarnation, id);
+		printf("takes over the objects and snapshots of %s\n", id);
+	}
+	if (r->options->is_confirmed)
+		return 0;
+	return backup_fail(
+		-EPERM, "nothing was changed. The new cluster will delete these objects when it no "
+			"longer needs them. Add --yes if no other cluster uses them");
+}
+
+static void report_done(const struct restore *r)
+{
+	const struct backup_options *o = r->options;
+
+	report_topics(r->backup.md);
+	if (!o->copies && !o->takes_over)
+		printf("The objects are only borrowed: the old cluster deletes them if it still "
+		       "runs.\n");
+	printf("Done. Start a broker with --data %s --set " BUCKET_URL_SETTING "=%s\n", o->data,
+	       r->backup.bucket->url);
+}
+
+int cmd_restore(const struct backup_options *options, const struct config *config)
+{
+	struct restore r = { .options = options, .now_ms = (int64_t)time(NULL) * 1000 };
+	int err;
+
+	log_set_level(LOG_ERROR);
+	err = backup_open(&r.backup, config);
+	if (!err && options->lists) {
+		backup_list(&r.backup);
+	} else if (!err) {
+		err = backup_load(&r.backup, options->snapshot);
+		if (!err)
+			err = confirm_take_over(&r);
+		if (!err)
+			err = build(&r);
+		if (!err)
+			report_done(&r);
+	}
+	store_free(r.store);
+	io_disk_free(r.disk);
+	tier_manifest_fini(&r.root);
+	backup_close(&r.backup);
+	return err || fflush(stdout) ? 1 : 0;
+}

@@ -1,0 +1,70 @@
+/* `topicfs verify URL` downloads and decodes every object that a snapshot names. */
+#include "daemon/backup/backup.h"
+#include "daemon/config/commands.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+struct totals {
+	uint64_t range_cnt, record_cnt;
+};
+
+static bool contains(const struct buf *object, const struct tier_frame *f)
+{
+	return (uint64_t)f->pos + f->len <= object->len;
+}
+
+static int check_range(void *ctx, const struct backup_part *p, const struct tier_entry *range,
+		       const struct buf *object)
+{
+	const struct tier_frame *senders = &range->sequences;
+	uint64_t seed = tier_seed(&p->owner);
+	struct totals *totals = ctx;
+	struct buf table = { 0 };
+	int r = contains(object, senders) ? 0 : -EBADMSG;
+
+	if (!r && senders->len)
+		r = tier_sequences_decode(seed, range, object->data + senders->pos, senders->len,
+					  &table);
+	buf_fini(&table);
+	for (uint32_t i = 0; !r && i < range->block_cnt; i++) {
+		const struct tier_block *block = &range->blocks[i];
+		struct tier_decoded d = { 0 };
+
+		r = contains(object, &block->frame)
+			    ? tier_block_decode(seed, block, object->data + block->frame.pos,
+						block->frame.len, &d)
+			    : -EBADMSG;
+		tier_decoded_fini(&d);
+	}
+	if (r == -ENOMEM)
+		return backup_fail(r, "out of memory");
+	totals->range_cnt += !r;
+	totals->record_cnt += r ? 0 : (uint64_t)range->span.record_cnt;
+	return r;
+}
+
+int cmd_verify_bucket(const struct backup_options *options, const struct config *config)
+{
+	struct totals totals = { 0 };
+	const struct backup_visitor v = { .ctx = &totals,
+					  .on_range = check_range,
+					  .continues = true };
+	struct backup b;
+	int r = backup_open(&b, config);
+
+	if (!r)
+		r = backup_load(&b, options->snapshot);
+	if (!r) {
+		r = backup_scan(&b, &v);
+		printf("%s: %llu records in %llu ranges are intact%s\n", b.bucket->url,
+		       (unsigned long long)totals.record_cnt, (unsigned long long)totals.range_cnt,
+		       r == -EBADMSG ? ", and other objects are not"
+		       : r	     ? "; the rest was not checked"
+				     : "");
+	}
+	backup_close(&b);
+	if (fflush(stdout) || ferror(stdout))
+		r = backup_fail(-EIO, "cannot write the report");
+	return r == -EBADMSG ? 1 : r ? 2 : 0;
+}

@@ -1,0 +1,363 @@
+/*
+ * Uploads the cluster's snapshots (tier/snapshot.h) and expires the superseded ones. The controller
+ * makes one *run* per remote.snapshot.interval.ms:
+ *
+ *   read the groups' state -> list -> commit the next number -> upload -> delete the expired ones
+ *
+ * A run makes no request if nothing has changed and nothing has expired.
+ *
+ * The *floor* is the newest snapshot that is older than remote.snapshot.retention.ms. All earlier
+ * ones have been superseded for that long, whether a listing shows them or not. The collector
+ * deletes only what was unreferenced at the floor, so no later snapshot loses an object.
+ *
+ * A snapshot's number is committed before its upload. If the store has a higher number than the
+ * metadata, the metadata is outdated. Each broker lists once when it starts, and neither uploads
+ * nor deletes while that is so. A lagging broker then catches up, and an old copy never does.
+ */
+#include "daemon/tier/tiering_impl.h"
+
+#include "base/clock.h"
+#include "daemon/tier/tiering_offsets.h"
+#include "tier/snapshot.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A broker of a cluster reports outdated metadata only after this long, because it may just lag. */
+#define LAG_MS 10000
+
+struct tier_snapshots {
+	struct tiering *all;
+	bool is_controller, is_running;
+	bool is_checked;    /* a listing has completed in this process */
+	bool is_reported;   /* the last run has failed, and that is in `errors` */
+	int64_t due_ms;	    /* monotonic; the next run */
+	int64_t behind_ms;  /* monotonic; when to report outdated metadata; 0: not due */
+	int64_t expires_ms; /* on the retention clock; when the floor rises next */
+	uint64_t listed;    /* the highest number in the store */
+	uint64_t uploaded;  /* the metadata index of the last upload; 0: none as this controller */
+	struct offsets_copy offsets;
+
+	/* The current run. */
+	void (*next)(struct tier_snapshots *s);
+	struct completion done;
+	struct bucket_req req;
+	bool is_requesting, may_block;
+	uint64_t since; /* parts_since() */
+	struct be_why why;
+	char after[BUCKET_KEY_MAX + 1];
+	struct buf names; /* struct tier_snapshot_name, oldest first */
+	size_t name_idx;
+	struct tier_snapshot_name name; /* of the upload */
+};
+
+static const struct metadata *metadata_of(const struct tier_snapshots *s)
+{
+	return metalog_state(s->all->host->meta);
+}
+
+static const struct tier_snapshot_name *name_at(const struct tier_snapshots *s, size_t idx)
+{
+	const struct tier_snapshot_name *v = (const void *)s->names.data;
+
+	return idx < s->names.len / sizeof(*v) ? &v[idx] : NULL;
+}
+
+static bool is_behind(const struct tier_snapshots *s)
+{
+	return s->listed > metadata_tiering(metadata_of(s))->snapshot_cnt;
+}
+
+static bool may_write(const struct tier_snapshots *s)
+{
+	return s->is_controller && !is_behind(s) && !s->all->is_stopped;
+}
+
+static bool is_changed(const struct tier_snapshots *s)
+{
+	return s->offsets.is_changed || s->uploaded != metadata_applied_index(metadata_of(s));
+}
+
+/* ---- The steps of a run ---- */
+
+/* -ECANCELED is not reported. */
+static void end(struct tier_snapshots *s, int err)
+{
+	struct host *host = s->all->host;
+	char text[sizeof(s->why.text) + 64];
+
+	if (err && err != -ECANCELED && !s->is_reported) {
+		snprintf(text, sizeof(text), "cannot update the snapshot in the object store: %s",
+			 *s->why.text ? s->why.text : log_errno_name(err));
+		LOG_AT(LOG_WARN, "tiered storage", err, "%s", text);
+		host->ops->note(host, err, 0, "topics", text);
+	}
+	if (err != -ECANCELED)
+		s->is_reported = err;
+	s->due_ms = clock_add(tier_now(s->all), host->options->config.snapshot_interval_ms);
+	/* All uploads wait for the first listing, so an outage must not delay it further. */
+	if (!s->is_checked && s->all->failure_cnt)
+		s->due_ms = s->all->retry_ms;
+	s->is_running = s->may_block = false;
+	s->why.text[0] = s->after[0] = '\0';
+	s->name_idx = 0;
+	buf_fini(&s->names);
+	buf_fini(&s->req.data);
+}
+
+static void on_response(struct bucket_req *req)
+{
+	struct tier_snapshots *s = CONTAINER_OF(req, struct tier_snapshots, req);
+
+	s->is_requesting = false;
+	if (req->err)
+		snprintf(s->why.text, sizeof(s->why.text), "%s", req->why);
+	if (tier_on_response(s->all, req))
+		end(s, -ECANCELED);
+	else if (req->err)
+		end(s, req->err);
+	else
+		s->next(s);
+}
+
+static void request(struct tier_snapshots *s, enum bucket_op op,
+		    void (*next)(struct tier_snapshots *s))
+{
+	s->next = next;
+	s->req.op = op;
+	s->req.done = on_response;
+	s->req.after = op == BUCKET_LIST && *s->after ? s->after : NULL;
+	s->is_requesting = true;
+	if (op != BUCKET_PUT)
+		buf_fini(&s->req.data);
+	bucket_submit(s->all->host->bucket, &s->req);
+}
+
+static void on_done(struct completion *token, int err, const struct be_why *why)
+{
+	struct tier_snapshots *s = CONTAINER_OF(token, struct tier_snapshots, done);
+
+	if (err && why)
+		s->why = *why;
+	if (!may_write(s))
+		end(s, -ECANCELED);
+	else if (err)
+		end(s, err);
+	else
+		s->next(s);
+}
+
+/* Continues with `next` after an operation that was given s->done and has returned `result`. */
+static void await(struct tier_snapshots *s, int result, void (*next)(struct tier_snapshots *s))
+{
+	s->next = next;
+	if (result != -EINPROGRESS)
+		on_done(&s->done, result, NULL);
+}
+
+static int64_t expiry_ms(const struct tier_snapshots *s, const struct tier_snapshot_name *name)
+{
+	return name ? clock_add(name->time_ms, s->all->host->options->config.snapshot_retention_ms)
+		    : INT64_MAX;
+}
+
+static bool has_expired(const struct tier_snapshots *s, int64_t at_ms)
+{
+	return at_ms <= store_steady_ms(s->all->host->store);
+}
+
+/* Deletes one snapshot before the floor, and then passes the floor to the collector. */
+static void expire(struct tier_snapshots *s)
+{
+	const struct tier_snapshot_name *name = name_at(s, s->name_idx);
+	int64_t superseded_ms = expiry_ms(s, name_at(s, ++s->name_idx));
+
+	if (!may_write(s)) {
+		end(s, -ECANCELED);
+		return;
+	}
+	if (has_expired(s, superseded_ms)) {
+		tier_snapshot_key(name, s->req.key);
+		request(s, BUCKET_DELETE, expire);
+		return;
+	}
+	s->expires_ms = expiry_ms(s, name);
+	if (has_expired(s, s->expires_ms)) {
+		s->expires_ms = superseded_ms;
+		collector_on_floor(s->all->collector, name);
+	}
+	end(s, 0);
+}
+
+static void on_uploaded(struct tier_snapshots *s)
+{
+	s->uploaded = s->name.index;
+	s->offsets.is_changed = false;
+	buf_put(&s->names, &s->name, sizeof(s->name));
+	expire(s);
+}
+
+static void upload(struct tier_snapshots *s)
+{
+	const struct metadata *md = metadata_of(s);
+	struct host *host = s->all->host;
+	struct buf *out = &s->req.data;
+	int r;
+
+	s->name = (struct tier_snapshot_name){ .number = metadata_tiering(md)->snapshot_cnt,
+					       .index = metadata_applied_index(md),
+					       .time_ms = MAX(host->now_ms, 0) };
+	memcpy(s->name.incarnation, metadata_cluster_id(md), 16);
+	buf_reset(out);
+	tier_snapshot_begin(out);
+	metadata_encode(md, out);
+	tier_snapshot_end_metadata(out);
+	offsets_copy_put(&s->offsets, out);
+	r = tier_snapshot_end(out);
+	if (!r)
+		r = disk_random(host->disk, &s->name.random, sizeof(s->name.random));
+	if (r) {
+		end(s, r);
+		return;
+	}
+	tier_snapshot_key(&s->name, s->req.key);
+	request(s, BUCKET_PUT, on_uploaded);
+}
+
+static void commit_number(struct tier_snapshots *s)
+{
+	uint64_t number = metadata_tiering(metadata_of(s))->snapshot_cnt + 1;
+	struct metadata_cmd cmd = { .kind = METADATA_TIER,
+				    .tier = { .action = TIER_SNAPSHOT, .generation = number } };
+
+	await(s, host_propose(s->all->host, &cmd, &s->done, &s->why), upload);
+}
+
+static void list(struct tier_snapshots *s);
+
+static void on_listed(struct tier_snapshots *s)
+{
+	bool was_checked = s->is_checked;
+
+	tier_snapshot_collect(&s->req.data, &s->names, s->after);
+	if (buf_err(&s->names)) {
+		end(s, -ENOMEM);
+		return;
+	}
+	if (s->req.has_more) {
+		list(s);
+		return;
+	}
+	for (size_t i = 0; name_at(s, i); i++)
+		s->listed = MAX(s->listed, name_at(s, i)->number);
+	s->is_checked = true;
+	if (is_behind(s))
+		s->behind_ms = tier_now(s->all) + (s->all->host->cluster ? LAG_MS : 1);
+	if (!was_checked || !may_write(s)) {
+		end(s, 0);
+		s->due_ms = 0;
+	} else if (is_changed(s)) {
+		commit_number(s);
+	} else {
+		expire(s);
+	}
+}
+
+static void list(struct tier_snapshots *s)
+{
+	tier_snapshot_prefix(metadata_cluster_id(metadata_of(s)), s->req.key);
+	request(s, BUCKET_LIST, on_listed);
+}
+
+static void read_offsets(struct tier_snapshots *s)
+{
+	struct parts *parts = s->all->host->parts;
+	uint64_t since = parts_begin(parts, s->since);
+	bool was = part_may_block(parts, s->may_block);
+	int r = offsets_copy_update(&s->offsets, s->all->host, &s->why);
+
+	part_may_block(parts, was);
+	parts_begin(parts, since);
+	s->may_block = false;
+	if (r == -EAGAIN) {
+		r = part_fetch(parts, &s->done);
+		s->may_block = !r;
+		await(s, r ? r : parts_take_turn(parts, &s->done), read_offsets);
+	} else if (r == -EINPROGRESS) {
+		await(s, parts_take_turn(parts, &s->done), read_offsets);
+	} else if (!r && (is_changed(s) || has_expired(s, s->expires_ms))) {
+		s->why.text[0] = '\0';
+		list(s);
+	} else {
+		end(s, r);
+	}
+}
+
+/* ---- Scheduling ---- */
+
+static int64_t run_ms(const struct tier_snapshots *s)
+{
+	if (s->is_running || !s->all->host->bucket || (s->is_checked && !may_write(s)))
+		return INT64_MAX;
+	return MAX(s->due_ms, s->all->retry_ms);
+}
+
+int64_t snapshots_deadline(const struct tier_snapshots *s)
+{
+	return MIN(run_ms(s), s->behind_ms ? s->behind_ms : INT64_MAX);
+}
+
+static void report_behind(struct tier_snapshots *s)
+{
+	s->behind_ms = 0;
+	if (is_behind(s))
+		host_tell(
+			s->all->host, -ESTALE, 0, "topics",
+			"uploads and deletions are suspended: %s has a newer snapshot of this "
+			"cluster than the broker's metadata. If the data directory is an old copy, "
+			"use topicfs restore or topicfs rescue",
+			s->all->host->bucket->url);
+}
+
+void snapshots_step(struct tier_snapshots *s)
+{
+	struct host *host = s->all->host;
+
+	s->is_controller = tier_is_controller(s->all);
+	tiering_suspend(s->all, host->bucket && (!s->is_checked || is_behind(s)));
+	if (s->behind_ms && s->behind_ms <= tier_now(s->all))
+		report_behind(s);
+	if (!s->is_controller && !s->is_running && (s->uploaded || s->offsets.next)) {
+		offsets_copy_fini(&s->offsets);
+		s->uploaded = 0;
+	}
+	if (run_ms(s) > tier_now(s->all))
+		return;
+	s->is_running = true;
+	s->since = parts_since(host->parts);
+	if (s->is_checked)
+		read_offsets(s);
+	else
+		list(s);
+}
+
+struct tier_snapshots *snapshots_new(struct tiering *all)
+{
+	struct tier_snapshots *s = calloc(1, sizeof(*s));
+
+	if (s)
+		*s = (struct tier_snapshots){ .all = all, .done = { on_done } };
+	return s;
+}
+
+void snapshots_free(struct tier_snapshots *s)
+{
+	if (!s)
+		return;
+	if (s->is_requesting)
+		bucket_cancel(s->all->host->bucket, &s->req);
+	offsets_copy_fini(&s->offsets);
+	buf_fini(&s->names);
+	buf_fini(&s->req.data);
+	free(s);
+}
