@@ -205,9 +205,14 @@ static void test_the_other_commands(void **state)
 	parse("dump -- --odd");
 	assert_int_equal(options.command, COMMAND_DUMP);
 	assert_string_equal(options.path, "--odd");
-	refused("verify", "topicfs verify: takes exactly one data directory");
+	refused("verify", "topicfs verify: takes exactly one data directory or URL");
 	refused("dump a b", "topicfs dump: takes exactly one data directory or .meta file");
 	refused("verify --all d", "topicfs verify: unknown option '--all'");
+	refused("verify --snapshot 1 d", "topicfs verify: --snapshot needs a URL");
+	refused("restore --data d", "topicfs restore: --from is required");
+	refused("restore --from file:///s", "topicfs restore: --data is required");
+	refused("restore --from file:///s --data d --copy --take-over",
+		"topicfs restore: --copy and --take-over exclude each other");
 	parse("bench appends --dir x");
 	assert_int_equal(options.command, COMMAND_BENCH);
 	assert_int_equal(options.argc, 4);
