@@ -20,14 +20,25 @@ static void add_ancestor(struct metadata_tiering *all, const uint8_t id[16])
 		all->ancestors[i].is_owned = false;
 }
 
+static void end_borrowing(struct metadata *md)
+{
+	const struct metadata_topic *t;
+
+	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
+		for (uint32_t k = 0; t->remote && k < t->partition_cnt; k++)
+			t->remote[k].borrowed_end = 0;
+}
+
 void metadata_own_ancestors(struct metadata *md)
 {
+	end_borrowing(md);
 	for (uint32_t i = 0; i < md->tiering.ancestor_cnt; i++)
 		md->tiering.ancestors[i].is_owned = true;
 }
 
 void metadata_drop_ancestors(struct metadata *md)
 {
+	end_borrowing(md);
 	md->tiering.ancestor_cnt = 0;
 }
 
@@ -73,6 +84,7 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 		for (uint32_t k = 0; t->remote && k < t->partition_cnt; k++) {
 			term = MAX(term, (uint64_t)MAX(t->remote[k].extent.last_epoch, 0));
 			t->remote[k].reserved = 0;
+			t->remote[k].borrowed_end = t->remote[k].extent.end;
 		}
 		free(t->partitions);
 		t->partitions = NULL;

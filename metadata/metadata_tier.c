@@ -3,7 +3,8 @@
  *
  *   u8 1 if the groups are spread, u64 generation
  *   for each topic: u8 1 if it has used tiered storage, and then for each partition:
- *       extent, oldest range as in an UPLOAD, u64 reserved generation, u8 1 if it was paused
+ *       extent, oldest range as in an UPLOAD, u64 reserved generation, i64 borrowed end,
+ *       u8 1 if it was paused
  *   u32 count, deleted topics: 16 id, str8 name
  *   u64 number of the last snapshot in the store, u8 count, ancestors: 16 id, u8 1 if owned
  */
@@ -213,8 +214,10 @@ static void upload(struct metadata_remote *r, const struct metadata_topic *t,
 	/* The log start may have risen during the upload. */
 	next.start = MAX(next.start, r->extent.start);
 	next.start_pos = MAX(next.start_pos, r->extent.start_pos);
-	if (next.rewrite_cnt != r->extent.rewrite_cnt)
+	if (next.rewrite_cnt != r->extent.rewrite_cnt) {
 		r->was_paused = !topic_config_uploads(&t->own);
+		r->borrowed_end = 0;
+	}
 	r->extent = next;
 	r->oldest = c->next.oldest;
 	r->reserved = 0;
@@ -307,6 +310,7 @@ void metadata_put_tiering(struct buf *out, const struct metadata *md)
 			tier_extent_encode(&t->remote[k].extent, out);
 			put_oldest(out, &t->remote[k].oldest);
 			buf_put_le64(out, t->remote[k].reserved);
+			buf_put_le64(out, (uint64_t)t->remote[k].borrowed_end);
 			buf_put_u8(out, t->remote[k].was_paused);
 		}
 	}
@@ -347,6 +351,7 @@ static int get_topic(struct cursor *c, const struct metadata *md, struct metadat
 			return -EBADMSG;
 		get_oldest(c, &r->oldest);
 		r->reserved = cur_get_le64(c);
+		r->borrowed_end = (int64_t)cur_get_le64(c);
 		r->was_paused = get_flag(c);
 		if (r->reserved > md->tiering.generation)
 			return -EBADMSG;

@@ -35,6 +35,7 @@ struct metadata_remote {
 	struct tier_extent extent;
 	struct tier_oldest oldest; /* zeros without a manifest */
 	uint64_t reserved;	   /* a generation that sweeps must spare; 0: none */
+	int64_t borrowed_end;	   /* earlier records are in objects of a borrowed ancestor */
 	bool was_paused;	   /* uploads were off since all ranges were last replaced */
 };
 
