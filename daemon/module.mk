@@ -42,7 +42,8 @@ daemon/transactions_USES := record groups replication fusefs daemon/host daemon/
 # Tiered storage: uploads, eviction, retention and the deletion of objects.
 FOLDERS += daemon/tier
 daemon/tier_SRC := tiering.c tiering_collect.c tiering_job.c tiering_local.c tiering_plan.c \
-	tiering_offsets.c tiering_reader.c tiering_snapshot.c tiering_trim.c tiering_upload.c
+	tiering_offsets.c tiering_reader.c tiering_report.c tiering_snapshot.c tiering_trim.c \
+	tiering_upload.c
 daemon/tier_USES := store tier metadata groups replication daemon/host daemon/producers \
 	daemon/transactions
 

@@ -112,3 +112,49 @@ groups:
           summary: The ISR of partitions led by {{ $labels.instance }} keeps shrinking
           description: >-
             Replicas repeatedly fall behind. Check the disks and the network.
+
+  # Only brokers with remote.storage.url report these metrics.
+  - name: topicfs-tiered-storage
+    rules:
+      - alert: TopicfsUploadLag
+        expr: topicfs_topic_upload_lag_seconds - topicfs_topic_upload_interval_seconds > 600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Uploads of {{ $labels.topic }} on {{ $labels.instance }} are overdue
+          description: >-
+            Records have waited {{ $value | humanizeDuration }} longer than
+            remote.upload.interval.ms. They stay on the local disk, and a restore would lack them.
+
+      - alert: TopicfsStoreUnavailable
+        expr: topicfs_remote_unavailable == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The broker on {{ $labels.instance }} cannot use the object store
+          description: >-
+            Its disk fills up, because it deletes no segments of tiered topics. The errors file has
+            the cause.
+
+      - alert: TopicfsUploadsSuspended
+        expr: topicfs_remote_suspended == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Uploads are suspended on {{ $labels.instance }}
+          description: >-
+            The object store has a newer snapshot than the broker's metadata (see
+            docs/troubleshooting.md).
+
+      - alert: TopicfsSnapshotsFailing
+        expr: topicfs_remote_snapshots_failing == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The broker on {{ $labels.instance }} cannot upload snapshots
+          description: >-
+            A restore would lack the changes since the last snapshot. The errors file has the cause.

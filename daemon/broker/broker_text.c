@@ -4,6 +4,7 @@
 #include "daemon/broker/control.h"
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/tier/tiering.h"
 #include "replication/part_replica.h"
 
 #include <errno.h>
@@ -23,6 +24,12 @@ static void put_nodes(struct buf *out, const char *name, const struct metadata_p
 	}
 }
 
+/* Without a local record to go by, "empty" would be a guess. */
+static bool knows_ends(struct be_partition *p)
+{
+	return part_has_ends(p) && (part_state(p) < PART_STALE || (p->log && part_view(p)->end));
+}
+
 /* Of a partition in a cluster; offsets and size are those that this broker knows. */
 static void put_placed(struct be_partition *p, const struct metadata_partition *mp, struct buf *out)
 {
@@ -31,8 +38,7 @@ static void put_placed(struct be_partition *p, const struct metadata_partition *
 	buf_printf(out, "partition=%u leader=%u epoch=%d", p->number, mp->leader, mp->epoch);
 	put_nodes(out, "replicas", mp, ~0U);
 	put_nodes(out, "isr", mp, mp->in_sync);
-	/* Without a local record to go by, "empty" would be a guess. */
-	if (!part_has_ends(p) || (part_state(p) >= PART_STALE && !(p->log && v->end)))
+	if (!knows_ends(p))
 		buf_put_str(out, " elr= start=-1 end=-1 hw=-1 size=-1");
 	else
 		buf_printf(out, " elr= start=%lld end=%lld hw=%lld size=%llu", (long long)v->start,
@@ -88,6 +94,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 			buf_printf(out, " damaged=%u", plog_damaged(p->log));
 		if (part_state(p) != PART_ONLINE)
 			buf_printf(out, " state=%s", part_state_name(part_state(p)));
+		tiering_status(b->host.tiering, p, !is_placed || knows_ends(p), out);
 		/* Keys may contain spaces, so they end the line. */
 		for (uint32_t k = 0; k < t->hot_key_cnt; k++)
 			buf_printf(out, "%s%s", k ? "," : " unordered=", t->hot_keys[k]);

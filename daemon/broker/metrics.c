@@ -6,6 +6,7 @@
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
+#include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 
 #include "base/log.h"
@@ -258,6 +259,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 		coordinator_metrics(b->host.groups, out);
 	producers_metrics(b->host.producers, out);
 	transactions_metrics(b->host.transactions, out);
+	tiering_metrics(b->host.tiering, out);
 	if (b->host.cluster)
 		cluster_metrics(b->host.cluster, out);
 	metrics_number(out, "topicfs_start_timestamp_seconds", "gauge", "seconds",

@@ -255,27 +255,6 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 	tiering_on_change(all, t->parts[res->partition]);
 }
 
-bool tiering_usage(struct tiering *all, struct be_partition *p, struct tiering_usage *ret)
-{
-	const struct tier_part *tp = part_of(all, p);
-	const struct tier_extent *e;
-	uint64_t end_pos;
-
-	if (!p->topic->tiering)
-		return false;
-	e = &tier_remote(all, p)->extent;
-	*ret = (struct tiering_usage){ .remote_bytes = e->bytes };
-	if (!tp || !p->log)
-		return true;
-	ret->local_bytes = plog_bytes(p->log);
-	if (!p->topic->tiering->uploads || tier_committed_end(p) <= e->end)
-		return true;
-	end_pos = part_committed_pos(p);
-	ret->lag_bytes = end_pos - MIN(end_pos, MAX(e->end_pos, p->log->start_pos));
-	ret->lag_ms = tp->pending_ms ? tier_now(all) - tp->pending_ms : 0;
-	return true;
-}
-
 /* ---- Steps ---- */
 
 static void on_reported(struct completion *token, int err, const struct be_why *why)

@@ -50,15 +50,8 @@ void tiering_on_disk(struct disk_req *req);
 MUST_CHECK int tiering_trim(struct tiering *all, const struct part_trim *v, unsigned cnt,
 			    struct completion *token, struct be_why *why);
 
-struct tiering_usage {
-	uint64_t remote_bytes; /* of the partition's ranges in the object store */
-	/* The rest describes this broker's replica, and is 0 without an open one. */
-	uint64_t local_bytes;
-	uint64_t lag_bytes; /* of the committed values that are not uploaded yet */
-	int64_t lag_ms;	    /* since this run of the broker first had one of those values */
-};
-
-/* Returns false if the topic has never used tiered storage. Makes no request to the store. */
-bool tiering_usage(struct tiering *all, struct be_partition *p, struct tiering_usage *ret);
+/* Appends the fields of a tiered partition to its status line. has_ends: its view is reliable. */
+void tiering_status(struct tiering *all, struct be_partition *p, bool has_ends, struct buf *out);
+void tiering_metrics(struct tiering *all, struct buf *out);
 
 #endif

@@ -212,5 +212,6 @@ struct tier_snapshots *snapshots_new(struct tiering *all);
 void snapshots_free(struct tier_snapshots *s);
 void snapshots_step(struct tier_snapshots *s);
 int64_t snapshots_deadline(const struct tier_snapshots *s);
+void snapshots_metrics(const struct tier_snapshots *s, struct buf *out);
 
 #endif

@@ -17,6 +17,7 @@
 #include "daemon/tier/tiering_impl.h"
 
 #include "base/clock.h"
+#include "base/metrics.h"
 #include "daemon/tier/tiering_offsets.h"
 #include "tier/snapshot.h"
 
@@ -31,6 +32,8 @@ struct tier_snapshots {
 	bool is_controller, is_running;
 	bool is_checked;    /* a listing has completed in this process */
 	bool is_reported;   /* the last run has failed, and that is in `errors` */
+	bool is_failing;    /* the same, but including outages */
+	int64_t newest_ms;  /* the time of the newest snapshot that was listed or uploaded */
 	int64_t due_ms;	    /* monotonic; the next run */
 	int64_t behind_ms;  /* monotonic; when to report outdated metadata; 0: not due */
 	int64_t expires_ms; /* on the retention clock; when the floor rises next */
@@ -93,7 +96,7 @@ static void end(struct tier_snapshots *s, int err)
 		host->ops->note(host, err, 0, "topics", text);
 	}
 	if (err != -ECANCELED)
-		s->is_reported = err;
+		s->is_failing = s->is_reported = err;
 	s->due_ms = clock_add(tier_now(s->all), host->options->config.snapshot_interval_ms);
 	/* All uploads wait for the first listing, so an outage must not delay it further. */
 	if (!s->is_checked && s->all->failure_cnt)
@@ -110,6 +113,7 @@ static void on_response(struct bucket_req *req)
 	struct tier_snapshots *s = CONTAINER_OF(req, struct tier_snapshots, req);
 
 	s->is_requesting = false;
+	s->is_failing |= req->err != 0;
 	if (req->err)
 		snprintf(s->why.text, sizeof(s->why.text), "%s", req->why);
 	if (tier_on_response(s->all, req))
@@ -192,6 +196,7 @@ static void expire(struct tier_snapshots *s)
 static void on_uploaded(struct tier_snapshots *s)
 {
 	s->uploaded = s->name.index;
+	s->newest_ms = s->name.time_ms;
 	s->offsets.is_changed = false;
 	buf_put(&s->names, &s->name, sizeof(s->name));
 	expire(s);
@@ -248,8 +253,10 @@ static void on_listed(struct tier_snapshots *s)
 		list(s);
 		return;
 	}
-	for (size_t i = 0; name_at(s, i); i++)
+	for (size_t i = 0; name_at(s, i); i++) {
 		s->listed = MAX(s->listed, name_at(s, i)->number);
+		s->newest_ms = name_at(s, i)->time_ms;
+	}
 	s->is_checked = true;
 	if (is_behind(s))
 		s->behind_ms = tier_now(s->all) + (s->all->host->cluster ? LAG_MS : 1);
@@ -339,6 +346,19 @@ void snapshots_step(struct tier_snapshots *s)
 		read_offsets(s);
 	else
 		list(s);
+}
+
+void snapshots_metrics(const struct tier_snapshots *s, struct buf *out)
+{
+	metrics_number(out, "topicfs_remote_suspended", "gauge", "",
+		       "1 while the object store has a newer snapshot than this broker's metadata.",
+		       is_behind(s));
+	metrics_number(out, "topicfs_remote_snapshots_failing", "gauge", "",
+		       "1 if the last attempt to update the snapshot has failed.",
+		       s->is_failing && (s->is_controller || !s->is_checked));
+	metrics_number(out, "topicfs_remote_snapshot_timestamp_seconds", "gauge", "seconds",
+		       "Time of the newest snapshot that this broker knows.",
+		       (uint64_t)s->newest_ms / 1000);
 }
 
 struct tier_snapshots *snapshots_new(struct tiering *all)

@@ -67,14 +67,19 @@ struct word text_value(struct word line, const char *name)
 	return (struct word){ .text = "" };
 }
 
-struct word text_status_state(struct word line)
+struct word text_status_value(struct word line, const char *name)
 {
 	/* The hot keys that end the line may contain anything. */
 	const char *keys = memmem(line.text, line.len, " unordered=", strlen(" unordered="));
 
 	if (keys)
 		line.len = (size_t)(keys - line.text);
-	return text_value(line, "state");
+	return text_value(line, name);
+}
+
+struct word text_status_state(struct word line)
+{
+	return text_status_value(line, "state");
 }
 
 struct word text_setting(const struct buf *text, const char *name)

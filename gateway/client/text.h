@@ -20,6 +20,8 @@ void text_split(struct word whole, struct word *ret_name, struct word *ret_value
 struct word text_value(struct word line, const char *name);
 /* The field state= of a partition's status line; empty if the partition is online. */
 struct word text_status_state(struct word line);
+/* Like text_value(), but ignores the hot keys at the end of a status line. */
+struct word text_status_value(struct word line, const char *name);
 /* The value of a line `name=value`. */
 struct word text_setting(const struct buf *text, const char *name);
 /* Returns 0 if the word is not an unsigned integer. */

@@ -48,6 +48,8 @@ bool call_topic_get(struct request *q, struct answer *a)
 struct sum {
 	struct word topic;
 	uint64_t partitions, replicas, under_replicated, offline, stale, records, appended, bytes;
+	bool is_tiered;
+	uint64_t local_bytes, remote_bytes, upload_lag_bytes;
 };
 
 static uint64_t list_cnt(struct word list)
@@ -78,7 +80,24 @@ static void put_sum(const struct sum *s, struct buf *out)
 		buf_printf(out, ",\"offline\":%llu", (unsigned long long)s->offline);
 	if (s->stale)
 		buf_printf(out, ",\"stale\":%llu", (unsigned long long)s->stale);
+	if (s->is_tiered)
+		buf_printf(out,
+			   ",\"local_bytes\":%llu,\"remote_bytes\":%llu,\"upload_lag_bytes\":%llu",
+			   (unsigned long long)s->local_bytes, (unsigned long long)s->remote_bytes,
+			   (unsigned long long)s->upload_lag_bytes);
 	buf_put_u8(out, '}');
+}
+
+static void add_tiers(struct sum *s, struct word line)
+{
+	struct word remote = text_status_value(line, "remote_bytes");
+
+	if (!remote.len)
+		return;
+	s->is_tiered = true;
+	s->local_bytes += word_uint(text_value(line, "local_bytes"));
+	s->remote_bytes += word_uint(remote);
+	s->upload_lag_bytes += word_uint(text_value(line, "upload_lag_bytes"));
 }
 
 bool call_topic_list(struct request *q, struct answer *a)
@@ -112,6 +131,7 @@ bool call_topic_list(struct request *q, struct answer *a)
 			word_uint(text_value(line, "end")) - word_uint(text_value(line, "start"));
 		sum.appended += word_uint(text_value(line, "end"));
 		sum.bytes += word_uint(text_value(line, "size"));
+		add_tiers(&sum, line);
 	}
 	if (!buf_err(out))
 		put_sum(&sum, out);

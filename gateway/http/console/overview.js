@@ -20,6 +20,37 @@ function usersPartitions(cluster) {
   return cluster.partitions.filter((p) => !p.topic.startsWith("__"));
 }
 
+export function isTiered(partition) {
+  return partition.remote_bytes !== undefined;
+}
+
+/* Unknown sizes are -1. */
+function total(partitions, field) {
+  return partitions.reduce((sum, p) => sum + Math.max(p[field], 0), 0);
+}
+
+function storeProblem(sample) {
+  if (sample?.remote_suspended) return "uploads are suspended";
+  if (sample?.remote_unavailable) return "the store is unavailable";
+  return sample?.remote_snapshots_failing ? "snapshots are failing" : null;
+}
+
+/* The tiles of the tiered partitions among these, or null if there are none. */
+export function tierTiles(partitions) {
+  const tiered = partitions.filter(isTiered);
+  if (!tiered.length) return null;
+  const problem = storeProblem(lastSample());
+  return [
+    tile("Object store", bytes(total(tiered, "remote_bytes")),
+      tiered.some((p) => p.borrowed) ? "borrowed from another cluster" : "compressed"),
+    tile("Upload lag", bytes(total(tiered, "upload_lag_bytes")), problem, problem !== null)];
+}
+
+/* The size of one replica of each partition, without the records in the object store. */
+export function localBytes(partitions) {
+  return partitions.reduce((sum, p) => sum + Math.max(p.local_bytes ?? p.size, 0), 0);
+}
+
 function tiles(cluster) {
   const partitions = usersPartitions(cluster);
   const topics = new Set(partitions.map((p) => p.topic));
@@ -36,8 +67,9 @@ function tiles(cluster) {
     tile("Under-replicated", count(under),
       under ? "partitions lack a replica" : isOnline && "all replicas in sync", under > 0),
     tile("Topics", count(topics.size), plural(partitions.length, "partition")),
-    tile("Stored", bytes(partitions.reduce((sum, p) => sum + Math.max(p.size, 0), 0)),
+    tile(partitions.some(isTiered) ? "Stored locally" : "Stored", bytes(localBytes(partitions)),
       plural(partitions.reduce((sum, p) => sum + p.end - p.start, 0), "record")),
+    tierTiles(partitions),
     tile("Disk free", bytes(sample?.disk_free_bytes), isFull ? "writes are rejected"
       : `writes are rejected below ${bytes(sample?.disk_reserve_bytes)}`, isFull));
 }

@@ -20,7 +20,8 @@ const FAMILIES = {
   topicfs_group_lag_records: "lag",
   topicfs_group_members: "members",
 };
-const PLAIN = /^topicfs_(disk_free_bytes|disk_reserve_bytes|disk_full|groups_coordinated) (.*)$/;
+const PLAIN = new RegExp("^topicfs_(disk_free_bytes|disk_reserve_bytes|disk_full|groups_coordinated"
+  + "|remote_unavailable|remote_suspended|remote_snapshots_failing) (.*)$");
 
 /* A sample has a time, the totals, the disk gauges and `series`, which maps names such as
  * "recordsIn/orders" or "lag/billing/orders/0" to values. Topic and group names contain no '/'. */

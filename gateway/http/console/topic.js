@@ -6,7 +6,7 @@ import { field, openDialog } from "./dialog.js";
 import { el, say, stay, table } from "./dom.js";
 import { bytes, count, plural, rate, span } from "./format.js";
 import { groupTable } from "./groups.js";
-import { tile } from "./overview.js";
+import { isTiered, localBytes, tierTiles, tile } from "./overview.js";
 import { publish } from "./publish.js";
 import { rateNow } from "./samples.js";
 import { subjectLink } from "./schemas.js";
@@ -36,10 +36,16 @@ function retention(config) {
   return [ms < 0 ? "Unlimited" : span(ms), notes.filter(Boolean).join(", ") || null];
 }
 
+const SIZES = { size: "Size" };
+const TIER_SIZES = { local_bytes: "Local size", remote_bytes: "Object store",
+  upload_lag_bytes: "Upload lag" };
+
 function partitions(topic) {
+  const sizes = topic.partitions.some(isTiered) ? TIER_SIZES : SIZES;
   return table("Partitions", ["Partition", "Leader", "In sync", { text: "Oldest", isNumber: true },
     { text: "End", isNumber: true }, { text: "Records", isNumber: true },
-    { text: "Size", isNumber: true }], topic.partitions.map((p) => el("tr", {},
+    ...Object.values(sizes).map((text) => ({ text, isNumber: true }))],
+  topic.partitions.map((p) => el("tr", {},
     el("th", { scope: "row" }, el("a", {
       href: `${topicLink(topic.topic)}?partition=${p.partition}` }, `Partition ${p.partition}`)),
     el("td", {}, p.leader ? el("a", { href: `#/brokers/${p.leader}` }, `broker ${p.leader}`)
@@ -47,7 +53,7 @@ function partitions(topic) {
     el("td", {}, el(p.state || p.isr.length < p.replicas.length ? "span.state.bad"
       : "span.state.good", {}, p.state ?? `${p.isr.join(", ")} of ${p.replicas.join(", ")}`)),
     [p.start, p.end, p.end - p.start].map((n) => el("td.number", {}, count(p.end < 0 ? null : n))),
-    el("td.number", {}, bytes(p.size < 0 ? null : p.size)))));
+    Object.keys(sizes).map((name) => el("td.number", {}, bytes(p[name] < 0 ? null : p[name]))))));
 }
 
 export async function topic(page, name, tab = "records") {
@@ -76,7 +82,9 @@ export async function topic(page, name, tab = "records") {
         offline > 0 && tile("Offline", count(offline), "partitions have no leader", true),
         tile("Records", count(sum((p) => p.end - p.start)),
           plural(details.num_partitions, "partition")),
-        tile("Size", bytes(sum((p) => Math.max(p.size, 0)))),
+        tile(details.partitions.some(isTiered) ? "Local size" : "Size",
+          bytes(localBytes(details.partitions))),
+        tierTiles(details.partitions),
         tile("Records per second", rate(rateNow(`recordsIn/${name}`))),
         tile("Retention", kept, keptNote),
         schema ? tile("Schema", el("a", { href: subjectLink(schema) }, schema)) : null),

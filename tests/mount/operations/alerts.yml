@@ -195,3 +195,65 @@ tests:
               summary: The ISR of partitions led by over keeps shrinking
               description: >-
                 Replicas repeatedly fall behind. Check the disks and the network.
+
+  # Uploads are overdue only after the topic's interval. On "under", each fault lasts four minutes.
+  - interval: 1m
+    input_series:
+      - series: 'topicfs_topic_upload_lag_seconds{instance="over",topic="t"}'
+        values: 661x20
+      - series: 'topicfs_topic_upload_lag_seconds{instance="under",topic="t"}'
+        values: 4200x20
+      - series: 'topicfs_topic_upload_interval_seconds{instance="over",topic="t"}'
+        values: 60x20
+      - series: 'topicfs_topic_upload_interval_seconds{instance="under",topic="t"}'
+        values: 3600x20
+      - series: 'topicfs_remote_unavailable{instance="over"}'
+        values: 1x20
+      - series: 'topicfs_remote_unavailable{instance="under"}'
+        values: 0x15 1x4
+      - series: 'topicfs_remote_suspended{instance="over"}'
+        values: 1x20
+      - series: 'topicfs_remote_suspended{instance="under"}'
+        values: 0x15 1x4
+      - series: 'topicfs_remote_snapshots_failing{instance="over"}'
+        values: 1x20
+      - series: 'topicfs_remote_snapshots_failing{instance="under"}'
+        values: 0x15 1x4
+    alert_rule_test:
+      - alertname: TopicfsUploadLag
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: over, topic: t}
+            exp_annotations:
+              summary: Uploads of t on over are overdue
+              description: >-
+                Records have waited 10m 1s longer than
+                remote.upload.interval.ms. They stay on the local disk, and a restore would
+                lack them.
+      - alertname: TopicfsStoreUnavailable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: over}
+            exp_annotations:
+              summary: The broker on over cannot use the object store
+              description: >-
+                Its disk fills up, because it deletes no segments of tiered topics. The errors file has
+                the cause.
+      - alertname: TopicfsUploadsSuspended
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: over}
+            exp_annotations:
+              summary: Uploads are suspended on over
+              description: >-
+                The object store has a newer snapshot than the broker's metadata (see
+                docs/troubleshooting.md).
+      - alertname: TopicfsSnapshotsFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: over}
+            exp_annotations:
+              summary: The broker on over cannot upload snapshots
+              description: >-
+                A restore would lack the changes since the last snapshot. The errors file has the
+                cause.
