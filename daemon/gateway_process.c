@@ -250,6 +250,14 @@ int gateway_processes_run(struct gateway_processes *all, int64_t mono_ms)
 	return wait_ms;
 }
 
+bool gateway_processes_has(const struct gateway_processes *all, pid_t pid)
+{
+	for (const struct gateway_process *g = all->v; g < all->v + ARRAY_CNT(all->v); g++)
+		if (g->pid == pid)
+			return true;
+	return false;
+}
+
 bool gateway_processes_stop(struct gateway_processes *all)
 {
 	bool is_any_running = false;

@@ -31,6 +31,8 @@ void gateway_processes_init(struct gateway_processes *all, const struct broker_o
 /* Collects the gateways that have exited, and starts those that are due. Returns the milliseconds
  * until the next call, or -1 if only SIGCHLD requires one. */
 int gateway_processes_run(struct gateway_processes *all, int64_t mono_ms);
+/* Whether the process is a gateway that has not been collected. */
+bool gateway_processes_has(const struct gateway_processes *all, pid_t pid);
 /* Asks the gateways to exit. Returns whether all have; if not, call it again after SIGCHLD. */
 bool gateway_processes_stop(struct gateway_processes *all);
 

@@ -317,6 +317,20 @@ static int tend_gateways(struct supervisor *s)
 	return 0;
 }
 
+/* As PID 1 of a container, the supervisor inherits the helper of a broker that has exited. It stops
+ * at a process of its own, whose exit status other code collects. */
+static void reap_orphans(const struct supervisor *s)
+{
+	for (;;) {
+		siginfo_t info = { 0 };
+
+		if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) || !info.si_pid ||
+		    info.si_pid == s->child || gateway_processes_has(&s->gateways, info.si_pid))
+			return;
+		waitpid(info.si_pid, NULL, 0);
+	}
+}
+
 /* Waits until the child exits, and returns its wait status. */
 static int wait_for_exit(struct supervisor *s)
 {
@@ -335,6 +349,7 @@ static int wait_for_exit(struct supervisor *s)
 			announce_ready(s);
 			timeout_ms = tend_gateways(s);
 		}
+		reap_orphans(s);
 		/* Kill the child for a service restart, or if its startup blocks clients too
 		 * long. */
 		if ((s->is_restarting || (starts && now_ms() > until)) && kill(s->child, SIGKILL))
