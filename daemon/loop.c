@@ -268,7 +268,9 @@ static int open_store(struct server *s, const struct broker_options *o,
 		.producer_expiration_ms = o->config.producer_expiration_ms,
 		.clean_copies_ms = 2 * o->config.request_timeout_ms,
 		/* In a cluster each life has a number of its own, which the checkpoint tells. */
-		.kept = o->relay && !in_cluster(o) ? (struct store_kept *)o->relay->m->store : NULL,
+		.kept = o->relay && !in_cluster(o) && !o->bucket
+				? (struct store_kept *)o->relay->m->store
+				: NULL,
 		.kept_len = RELAY_STORE_LEN,
 	};
 	int r;
@@ -761,7 +763,7 @@ int cmd_broker(const struct broker_options *o)
 	if (r && (takes_over(o) || o->has_listener))
 		_exit(EXIT_FAILURE);
 	if (!r) {
-		if (o->bootstrap)
+		if (o->bootstrap || o->bucket)
 			LOG_AT(LOG_INFO, "mount", 0, "the cluster's topics are mounted on %s",
 			       s.mount);
 		else

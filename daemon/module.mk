@@ -78,10 +78,10 @@ FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_text.c \
 	broker_topics.c control.c control_create.c control_elect.c control_jobs.c counters.c \
 	metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c schemas_register.c \
-	values.c broker_bucket.c
+	values.c broker_bucket.c follower.c
 daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
-	bucket/client daemon/cluster daemon/kafka daemon/tier
+	bucket/client daemon/cluster daemon/kafka daemon/tier tier
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/backup

@@ -6,8 +6,13 @@
  * The directory and the node ID belong to the supervisor (supervisor.h). The process that takes
  * over after a crash or a reload therefore has the metadata, and the brokers know it as the same
  * mount.
+ *
+ * With --bucket, there are no brokers. The first snapshot is downloaded before the supervisor
+ * starts, and daemon/broker/follower.h continues from it.
  */
 #include "base/log.h"
+#include "daemon/backup/backup.h"
+#include "daemon/broker/follower.h"
 #include "daemon/config/commands.h"
 #include "daemon/supervisor.h"
 #include "net/net.h"
@@ -69,7 +74,7 @@ static int resume_mount(struct broker_options *o, char **argv)
 	char *end = NULL;
 
 	o->node = text ? (uint32_t)strtoul(text, &end, 10) : 0;
-	if (!net_is_mount(o->node) || *end != ',') {
+	if (!end || !(o->bucket || net_is_mount(o->node)) || *end != ',') {
 		LOG_AT(LOG_ERROR, "mount", 0, "the supervisor passed no valid " MOUNT_ENV);
 		return EXIT_FAILURE;
 	}
@@ -85,29 +90,73 @@ static int set_identity(struct broker_options *o, int fd)
 
 	if (getrandom(&o->node, sizeof(o->node), 0) != sizeof(o->node))
 		return -errno;
-	o->node = o->name ? tls_mount_node(o->name) : o->node | NET_MOUNT_BIT;
+	if (o->bucket)
+		o->node = 1;
+	else
+		o->node = o->name ? tls_mount_node(o->name) : o->node | NET_MOUNT_BIT;
 	snprintf(text, sizeof(text), "%u,%s", o->node, o->data);
 	return (fd >= 0 && fcntl(fd, F_SETFD, 0)) || setenv(MOUNT_ENV, text, 1) ? -errno : 0;
+}
+
+/* Gets the content of FOLLOWER_FILE. It prints its own error messages. */
+static int download_snapshot(const struct broker_options *o, struct buf *out)
+{
+	struct backup b;
+	int r;
+
+	log_set_level(LOG_ERROR);
+	r = backup_open(&b, &o->config);
+	if (!r)
+		r = backup_load(&b, o->snapshot);
+	if (!r)
+		follower_encode(&b.name, &b.snapshot, out);
+	backup_close(&b);
+	/* Otherwise each child would print the buffer again. */
+	fflush(stdout);
+	return r;
+}
+
+static int save_snapshot(const char *directory, const struct buf *snapshot)
+{
+	char path[PATH_MAX + sizeof(FOLLOWER_FILE) + 1];
+	bool is_written;
+	FILE *f;
+
+	if (buf_err(snapshot))
+		return -ENOMEM;
+	snprintf(path, sizeof(path), "%s/" FOLLOWER_FILE, directory);
+	f = fopen(path, "we");
+	if (!f)
+		return -errno;
+	is_written = fwrite(snapshot->data, snapshot->len, 1, f) == 1;
+	return fclose(f) || !is_written ? -errno : 0;
 }
 
 int cmd_mount(const struct broker_options *options, char **argv)
 {
 	struct broker_options o = *options;
+	struct buf snapshot = { 0 };
 	char path[PATH_MAX];
 	int fd, r;
 
 	o.config.journal_bytes = 0;
 	if (supervisor_has_executed())
 		return resume_mount(&o, argv);
+	if (o.bucket && download_snapshot(&o, &snapshot))
+		return EXIT_FAILURE;
 	fd = open_memory();
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
 	r = fd < 0 ? make_directory(path) : 0;
 	if (r) {
 		LOG_AT(LOG_ERROR, path, r, "cannot create a directory here");
+		buf_fini(&snapshot);
 		return EXIT_FAILURE;
 	}
 	o.data = path;
-	r = set_identity(&o, fd);
+	r = o.bucket ? save_snapshot(path, &snapshot) : 0;
+	buf_fini(&snapshot);
+	if (!r)
+		r = set_identity(&o, fd);
 	if (r)
 		LOG_AT(LOG_ERROR, "mount", r, "cannot be started");
 	r = r ? EXIT_FAILURE : cmd_supervise(&o, argv);

@@ -495,7 +495,10 @@ static int run_supervised(const struct broker_options *options, const char *text
 static int take_relay(const struct broker_options *o, struct relay **ret)
 {
 	/* A client-only mount gets a new directory when its service restarts. */
-	const char *const served[] = { o->mount ? o->mount : "", o->bootstrap ? "" : o->data,
+	const char *const served[] = { o->mount ? o->mount : "",
+				       o->bucket      ? o->bucket
+				       : o->bootstrap ? ""
+						      : o->data,
 				       *o->listen ? "cluster" : "" };
 	uint64_t number = 0;
 	int fds[2], r;

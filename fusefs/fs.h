@@ -559,6 +559,8 @@ extern const char text_readme[];
 void ops_set_names(struct fuse_lowlevel_ops *ops);
 void ops_set_dirs(struct fuse_lowlevel_ops *ops);
 void ops_set_files(struct fuse_lowlevel_ops *ops);
+/* Call it after those. It changes nothing unless the mount is read-only. */
+void ops_set_read_only(const struct fs *fs, struct fuse_lowlevel_ops *ops);
 void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret);
 void fs_attr_size(struct stat *st, uint64_t size);
 struct listing;

@@ -88,6 +88,7 @@ int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, vo
 	ops_set_names(&ops);
 	ops_set_dirs(&ops);
 	ops_set_files(&ops);
+	ops_set_read_only(fs, &ops);
 	se = fuse_session_new(&args, &ops, sizeof(ops), fs);
 	fuse_opt_free_args(&args);
 	if (se && !fuse_session_custom_io(se, &io, fd)) {

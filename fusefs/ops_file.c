@@ -83,10 +83,15 @@ static bool is_gone(const struct handle *h)
 }
 
 /* What this kind of file can be opened for. */
-static int check_open(const struct where *w, int flags, const char **ret_why)
+static int check_open(const struct fs *fs, const struct where *w, int flags, const char **ret_why)
 {
 	bool writes = (flags & O_ACCMODE) != O_RDONLY, reads = (flags & O_ACCMODE) != O_WRONLY;
 
+	if (writes && w->kind != NODE_CONTROL && w->kind != NODE_SOCKET &&
+	    parts_are_read_only(fs->parts)) {
+		*ret_why = READ_ONLY_TEXT;
+		return -EROFS;
+	}
 	if (w->transaction && reads && !is_text(w->kind)) {
 		*ret_why =
 			"a transaction's files are write-only: read committed records in topics/";
@@ -201,7 +206,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, ESTALE);
 		return;
 	}
-	r = check_open(&w, fi->flags, &text);
+	r = check_open(fs, &w, fi->flags, &text);
 	if (r) {
 		fs_refuse(req, r, &w, NULL, "%s", text);
 		return;

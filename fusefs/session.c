@@ -300,12 +300,13 @@ static void why_not_mounted(const char *dir, struct session_why *why)
 			 dir);
 }
 
-static void set_ops(struct fuse_lowlevel_ops *ops)
+static void set_ops(const struct fs *fs, struct fuse_lowlevel_ops *ops)
 {
 	*ops = (struct fuse_lowlevel_ops){ .init = on_init };
 	ops_set_names(ops);
 	ops_set_dirs(ops);
 	ops_set_files(ops);
+	ops_set_read_only(fs, ops);
 }
 
 /*
@@ -463,7 +464,7 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 		 "default_permissions,fsname=topicfs,subtype=topicfs,max_read=%u%s", FUSE_WRITE_MAX,
 		 !geteuid() || user_allows_other() ? ",allow_other" : "");
 	fuse_set_log_func(on_log);
-	set_ops(&ops);
+	set_ops(fs, &ops);
 	s->se = s->dir && !make_room(s) ? fuse_session_new(&args, &ops, sizeof(ops), fs) : NULL;
 	fuse_opt_free_args(&args);
 	if (!s->se)

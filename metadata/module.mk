@@ -5,7 +5,8 @@ metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metadata.c
 	metadata_balance.c metadata_check.c \
 	metadata_cmd.c metadata_forwarder.c metadata_jobs.c metadata_overrides.c \
 	metadata_placement.c metadata_registry.c metadata_replica.c metadata_rescue.c \
-	metadata_snapshot.c metadata_subject.c metadata_tier.c setting.c topic_config.c
+	metadata_snapshot.c metadata_subject.c metadata_tier.c metadata_view.c setting.c \
+	topic_config.c
 metadata_USES := raft tier/extent.h
 metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metadata_cluster.c \
 	test_metadata_group.c test_metadata_jobs.c test_metadata_overrides.c \

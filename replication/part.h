@@ -430,6 +430,10 @@ struct part_appended {
 	bool is_stamped;      /* all records got that timestamp, replacing their own */
 };
 
+/* Whether this is a bucket mount, whose partitions have only the records in the bucket. */
+bool parts_are_read_only(const struct parts *all);
+#define READ_ONLY_TEXT "this is a read-only mount of an object store"
+
 /* Checks whether an append would be rejected now: -EROFS or -ENOSPC, with why. Stores nothing. */
 MUST_CHECK int part_check(struct be_partition *p, struct be_why *why);
 /* Validates a value against the topic's schema, if any. Fails with -EBADMSG and fills in why. */

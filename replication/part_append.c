@@ -11,10 +11,19 @@
 #include <errno.h>
 #include <stdio.h>
 
+bool parts_are_read_only(const struct parts *all)
+{
+	return all->is_read_only;
+}
+
 int part_check(struct be_partition *p, struct be_why *why)
 {
 	int r;
 
+	if (p->topic->all->is_read_only) {
+		snprintf(why->text, sizeof(why->text), READ_ONLY_TEXT);
+		return -EROFS;
+	}
 	/* A remote leader reports a rejection in its response. */
 	if (p->replica && !replica_leads(&p->replica->r))
 		return 0;

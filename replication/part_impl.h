@@ -99,6 +99,7 @@ struct parts {
 	struct bucket *bucket;	  /* borrowed; NULL if none is configured */
 	struct tier_cache *cache; /* owned; NULL until a partition has an extent */
 	struct list deferred;	  /* part_defer() */
+	bool is_read_only;	  /* parts_are_read_only() */
 	bool is_tier;		  /* the cache caused the last -EAGAIN */
 	/* For part_watermarks.c. */
 	struct buf kept; /* high watermarks saved by the previous run, sorted */

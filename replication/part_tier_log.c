@@ -16,6 +16,20 @@ static void report_log(struct be_partition *p)
 		       MIN(log->synced.next_offset, log->next_offset));
 }
 
+/* On a bucket mount, the log is empty and starts at the extent's end, so all records are cold. */
+static void follow_extent(struct be_partition *p, const struct tier_extent *e)
+{
+	struct parts *all = p->topic->all;
+	struct plog *log = p->log;
+
+	log->leader_epoch = all->leader_epoch;
+	log->mtime_ms = tier_extent_has_manifest(e) ? e->max_ts_ms : 0;
+	if (log->start_offset == e->end && log->start_pos == e->end_pos)
+		return;
+	store_move_empty_log(all->store, log, e->end, e->end_pos);
+	all->events.on_risen(all->events.ctx, p, true);
+}
+
 void part_tier_refresh(struct be_partition *p)
 {
 	const struct tier_extent *e = p->log ? part_remote(p) : NULL;
@@ -23,6 +37,8 @@ void part_tier_refresh(struct be_partition *p)
 	if (!e)
 		return;
 	p->log->uploaded_end = e->end;
+	if (p->topic->all->is_read_only)
+		follow_extent(p, e);
 	if (p->replica && p->replica->r.end >= 0)
 		report_log(p);
 }
@@ -137,6 +153,10 @@ void part_tier_take_over(struct be_partition *p)
 	bool is_wrong = e && (log->next_offset < e->end || has_diverged(p, e));
 	int r;
 
+	if (p->topic->all->is_read_only) {
+		part_tier_refresh(p);
+		return;
+	}
 	p->must_resume = is_wrong || (e && log->start_offset == e->end &&
 				      store_lacks_sequences(p->topic->all->store, log));
 	part_resume_failed(p);

@@ -195,6 +195,24 @@ static int truncate_at(struct store *s, struct part *part, const struct plog_poi
 	return err ? err : plog_truncate(part->plog, at);
 }
 
+static void continue_at(struct store *s, struct part *part, int64_t offset, uint64_t pos)
+{
+	struct plog *p = part->plog;
+
+	p->start_offset = p->next_offset = part->e.start_offset = offset;
+	p->start_pos = p->end_pos = part->e.start_pos = pos;
+	part->e.point = p->synced = (struct plog_point){
+		.segment_base = -1, .next_offset = offset, .end_pos = pos, .max_ts_ms = p->max_ts_ms
+	};
+	kept_part(s, part);
+}
+
+void store_move_empty_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos)
+{
+	PRE(!p->seg_cnt);
+	continue_at(s, store_part_of(p), offset, pos);
+}
+
 /* Removes all records from the log, which then continues at the given offset and position. */
 static int restart(struct store *s, struct part *part, int64_t offset, uint64_t pos)
 {
@@ -207,12 +225,7 @@ static int restart(struct store *s, struct part *part, int64_t offset, uint64_t 
 
 	if (err)
 		return err;
-	p->start_offset = p->next_offset = at.next_offset = offset;
-	p->start_pos = p->end_pos = at.end_pos = pos;
-	part->e.start_offset = offset;
-	part->e.start_pos = pos;
-	part->e.point = p->synced = at;
-	kept_part(s, part);
+	continue_at(s, part, offset, pos);
 	return ckpt_write_now(s);
 }
 

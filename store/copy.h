@@ -117,6 +117,8 @@ MUST_CHECK int store_cut(struct store *s, struct plog *p, int64_t offset, int64_
 /* Empties the log and continues it at the given offset and position, as if retention had deleted
  * all earlier records. Durability and errors are as for store_cut(). */
 MUST_CHECK int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos);
+/* The same for a log that has never had a segment. It writes nothing, so it is not durable. */
+void store_move_empty_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos);
 /* Call this before deleting a replica that may later be recreated, so that its journal entries are
  * not replayed into the new log. Fails like store_cut(). */
 MUST_CHECK int store_forget_log(struct store *s, struct plog *p);

@@ -1,5 +1,6 @@
 #include "daemon/broker/broker.h"
 #include "daemon/broker/control.h"
+#include "daemon/broker/follower.h"
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
@@ -494,6 +495,7 @@ int64_t broker_tick(struct broker *b)
 	due = MIN(due, kafka_tick(&b->front, mono));
 	due = MIN(due, parts_tier_tick(b->host.parts, mono));
 	due = MIN(due, tiering_deadline(b->host.tiering));
+	due = MIN(due, follower_tick(b->follower, mono));
 	if (open_some(b))
 		due = MIN(due, MAX(mono + 2, b->open_due_us / 1000));
 	return MIN(due, store_deadline(b->host.store));
@@ -554,6 +556,11 @@ static int open_metadata(struct broker *b, char *sentence)
 					   b->host.mono_us / 1000, &b->host.meta, sentence);
 	}
 	r = metalog_open(b->host.store, on_applied, b, &b->host.meta, sentence);
+	if (!r && b->host.options->bucket) {
+		/* A bucket mount neither uploads nor deletes. */
+		tiering_stop(b->host.tiering);
+		return follower_open(&b->host, &b->follower, sentence);
+	}
 	if (r || metadata_members(metalog_state(b->host.meta))->cnt < 2)
 		return r;
 	snprintf(sentence, SENTENCE_MAX,
@@ -596,7 +603,7 @@ int broker_take_up(struct broker *b, char *sentence)
 		r = -EIO;
 	}
 	/* In a cluster it is registered by now. */
-	if (!r && !b->host.cluster && !is_same)
+	if (!r && !b->host.cluster && !is_same && !b->follower)
 		r = register_broker(b, sentence);
 	if (!r)
 		r = coordinator_open(&b->host, b->host.report.clean || is_same, &b->host.groups,
@@ -687,6 +694,7 @@ void broker_fini(struct broker *b)
 	b->host.groups = NULL;
 	producers_free(b->host.producers);
 	b->host.producers = NULL;
+	follower_free(b->follower);
 	tiering_free(b->host.tiering);
 	schemas_free(b->schemas);
 	values_fini(&b->values);

@@ -19,6 +19,7 @@
 #include "fusefs/backend_transactions.h"
 #include "protocol/stream.h"
 
+struct follower;
 struct schemas;
 
 /* A line for /errors that came before there was one. */
@@ -46,6 +47,7 @@ struct broker {
 	struct topic_config topic_defaults; /* without the dynamic settings; see host */
 	struct schemas *schemas;
 	struct values values;
+	struct follower *follower; /* NULL unless this is a bucket mount */
 	/* Where the opening of logs in the background has got to. */
 	uint64_t open_serial; /* the topic's */
 	int64_t open_due_us;  /* mono: when the next of them are opened */

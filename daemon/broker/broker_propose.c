@@ -172,6 +172,10 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 	unsigned brokers, mounts, since;
 	uint32_t node;
 
+	if (b->follower) {
+		sentence_refuse(ret_message, READ_ONLY_TEXT);
+		return -EROFS;
+	}
 	cmd->time_ms = b->host.now_ms;
 	add_default_factor(b, cmd);
 	drop_idle_resets(b, cmd);

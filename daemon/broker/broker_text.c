@@ -2,6 +2,7 @@
  * The texts of the mount that the broker knows: config, status, cluster/.
  */
 #include "daemon/broker/control.h"
+#include "daemon/broker/follower.h"
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/tier/tiering.h"
@@ -82,12 +83,13 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		if (is_placed)
 			put_placed(p, &mt->partitions[i], out);
 		else
-			buf_printf(out,
-				   "partition=%u leader=%u epoch=%d replicas=%u isr=%u elr= "
-				   "start=%lld end=%lld hw=%lld size=%llu",
-				   i, node, size.leader_epoch, node, node, (long long)v->start,
-				   (long long)v->end, (long long)v->end,
-				   (unsigned long long)size.bytes);
+			buf_printf(
+				out,
+				"partition=%u leader=%u epoch=%d replicas=%u isr=%u elr= "
+				"start=%lld end=%lld hw=%lld size=%llu",
+				i, node, size.leader_epoch, node, node, (long long)v->start,
+				(long long)v->end, (long long)v->end,
+				(unsigned long long)(b->follower ? size.data_bytes : size.bytes));
 		if (p->log && p->log->config.compact && p->log->cleaned_offset >= 0)
 			buf_printf(out, " cleaned=%lld", (long long)p->log->cleaned_offset);
 		if (p->log && plog_damaged(p->log))
@@ -122,6 +124,7 @@ static void put_controller(struct broker *b, struct buf *out)
 		   b->host.parts->is_rejoining ? " state=rejoining" : "");
 	if (lagging)
 		buf_printf(out, " lagging=%u", lagging);
+	follower_put_status(b->follower, out);
 	buf_put_u8(out, '\n');
 }
 

@@ -357,6 +357,13 @@ static int reject_unknown(struct control *c, const char *name)
 	return REJECT(c, -EINVAL, "unknown command \"%.40s\"; the commands are: %s", name, known);
 }
 
+/* Whether the command concerns only this process, so that a bucket mount accepts it. */
+static bool is_local(const struct control_command *cmd)
+{
+	return cmd->check == kafka || cmd->check == listeners || cmd->check == reload ||
+	       cmd->check == reload_result;
+}
+
 static int do_line(struct control *c, char *line)
 {
 	char *words[ARGS_MAX + 2] = { 0 }, *rest = NULL;
@@ -370,6 +377,8 @@ static int do_line(struct control *c, char *line)
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++) {
 		if (strcmp(commands[i].name, words[0]) != 0)
 			continue;
+		if (c->b->follower && !is_local(&commands[i]))
+			return REJECT(c, -EROFS, READ_ONLY_TEXT);
 		if (cnt != commands[i].arg_cnt + 1 && (cnt > 1 || commands[i].check != rebalance))
 			return REJECT(c, -EINVAL, "usage: %s", commands[i].usage);
 		return commands[i].check(c, words + 1);

@@ -191,7 +191,7 @@ static void parse_top(struct parse *p, int argc, char **argv)
 static const struct subcommand subcommands[] = {
 	{ "broker", "--data DIR [--mount DIR] [OPTION]...",
 	  "Run a broker and mount its topics as directories", broker_help, parse_broker, NULL },
-	{ "mount", "--mount DIR --bootstrap HOST:PORT,... [OPTION]...",
+	{ "mount", "--mount DIR --bootstrap HOST:PORT,...|--bucket URL [OPTION]...",
 	  "Mount a cluster's topics without storing data on this host", mount_help, parse_mount,
 	  NULL },
 	{ "cert", "[--days N] DIR ID@HOST...",

@@ -61,6 +61,9 @@ struct broker_options {
 	/* Of a mount without a broker: "HOST:PORT,..." of brokers, and its name; NULL: a broker's.
 	 */
 	const char *bootstrap, *name;
+	/* Of a bucket mount: --bucket, which is also in `config`, and --snapshot or "". Otherwise
+	 * both are NULL. */
+	const char *bucket, *snapshot;
 	const char *certs;    /* a directory; NULL: there are none */
 	struct config config; /* file, --set and environment are in it */
 	enum log_level log_level;

@@ -36,18 +36,6 @@ const struct option rescue_table[] = {
 	{ NULL, 0, NULL, 0 },
 };
 
-static bool set_url(struct parse *p, const char *url)
-{
-	const struct bucket_setting *s =
-		bucket_setting_find(BUCKET_URL_SETTING, strlen(BUCKET_URL_SETTING));
-	char message[SENTENCE_MAX];
-
-	if (!bucket_setting_set(s, &p->ret->broker.config.bucket, url, strlen(url), message))
-		return true;
-	parse_fail(p, "%s", message);
-	return false;
-}
-
 static bool parse_options(struct parse *p, int argc, char **argv, const struct option *table)
 {
 	struct broker_sources sources = { .sets = calloc((size_t)argc, sizeof(char *)) };
@@ -74,7 +62,7 @@ static bool parse_options(struct parse *p, int argc, char **argv, const struct o
 	}
 	if (option != -1)
 		parse_fail_option(p, option, argv);
-	is_valid = option == -1 && parse_sources(p, &sources) && (!url || set_url(p, url));
+	is_valid = option == -1 && parse_sources(p, &sources) && (!url || parse_url(p, url));
 	free(sources.sets);
 	return is_valid;
 }
@@ -105,7 +93,7 @@ void parse_verify(struct parse *p, int argc, char **argv)
 	if (argc - optind != 1)
 		parse_fail(p, "takes exactly one data directory or URL");
 	else if (strstr(p->ret->path, "://"))
-		p->ret->command = set_url(p, p->ret->path) ? COMMAND_VERIFY_BUCKET : COMMAND_NONE;
+		p->ret->command = parse_url(p, p->ret->path) ? COMMAND_VERIFY_BUCKET : COMMAND_NONE;
 	else if (*p->ret->backup.snapshot)
 		parse_fail(p, "--snapshot needs a URL");
 	else

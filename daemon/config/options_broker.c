@@ -71,6 +71,8 @@ const struct option mount_table[] = {
 	{ "help", no_argument, NULL, OPT_HELP },
 	{ "mount", required_argument, NULL, OPT_MOUNT },
 	{ "bootstrap", required_argument, NULL, OPT_BOOTSTRAP },
+	{ "bucket", required_argument, NULL, OPT_BUCKET },
+	{ "snapshot", required_argument, NULL, OPT_SNAPSHOT },
 	{ "certs", required_argument, NULL, OPT_CERTS },
 	{ "name", required_argument, NULL, OPT_NAME },
 	{ "config", required_argument, NULL, OPT_CONFIG },
@@ -86,12 +88,17 @@ const char mount_help[] =
 	"  --certs DIR          certificates that authenticate brokers and mounts; without\n"
 	"                       them, only loopback addresses can be used\n"
 	"  --name ID            the name in this mount's certificate; see topicfs cert\n"
+	"  --bucket URL         instead of --bootstrap: mount the tiered topics in this object\n"
+	"                       store, read-only and without any broker, and follow new uploads\n"
+	"  --snapshot S         with --bucket: the newest snapshot that starts with S in\n"
+	"                       'topicfs restore --list'; if S has a time, stay at that snapshot\n"
 	"  --config FILE        settings, as for topicfs broker\n"
 	"  --set NAME=VALUE     one setting; overrides the file, may be repeated\n"
 	"  --log-level LEVEL    debug, info (default), warn or error\n" FROM_ENV_HELP "  --help\n"
 	"\n"
 	"Example:\n"
 	"  topicfs mount --mount mnt --bootstrap 127.0.0.1:9311,127.0.0.1:9312\n"
+	"  topicfs mount --mount history --bucket s3://logs/prod\n"
 	"\n"
 	"Nothing is stored on this host. The process runs in the foreground and logs to stderr.\n"
 	"It logs 'ready' when the mount is usable, and exits on SIGTERM or SIGINT.\n"
@@ -122,6 +129,8 @@ static const char **text_option(struct broker_options *b, int option)
 		{ OPT_CLUSTER, &b->cluster },
 		{ OPT_CERTS, &b->certs },
 		{ OPT_BOOTSTRAP, &b->bootstrap },
+		{ OPT_BUCKET, &b->bucket },
+		{ OPT_SNAPSHOT, &b->snapshot },
 		{ OPT_NAME, &b->name },
 		{ OPT_HTTP, &b->http },
 		{ OPT_TOKENS, &b->tokens },
@@ -253,6 +262,18 @@ bool parse_sources(struct parse *p, const struct broker_sources *sources)
 	return true;
 }
 
+bool parse_url(struct parse *p, const char *url)
+{
+	const struct bucket_setting *s =
+		bucket_setting_find(BUCKET_URL_SETTING, strlen(BUCKET_URL_SETTING));
+	char message[SENTENCE_MAX];
+
+	if (!bucket_setting_set(s, &p->ret->broker.config.bucket, url, strlen(url), message))
+		return true;
+	parse_fail(p, "%s", message);
+	return false;
+}
+
 /* Takes the value of a variable as if it followed the option. */
 static bool take_variable(struct parse *p, const struct option *o, const char *value,
 			  struct broker_sources *sources)
@@ -338,13 +359,24 @@ void parse_mount(struct parse *p, int argc, char **argv)
 
 	begin_broker(p, argc, &sources);
 	if (take_broker_options(p, mount_table, argc, argv, &sources)) {
-		if (!b->mount || !b->bootstrap || !*b->mount || !*b->bootstrap)
-			parse_fail(p, "--mount DIR and --bootstrap HOST:PORT,... are required");
+		const char *source = b->bucket ? b->bucket : b->bootstrap;
+
+		if (b->bucket && !b->snapshot)
+			b->snapshot = "";
+		if (!b->mount || !source || !*b->mount || !*source)
+			parse_fail(p,
+				   "--mount DIR and either --bootstrap HOST:PORT,... or --bucket "
+				   "URL are required");
+		else if (b->bucket && (b->bootstrap || b->certs || b->name))
+			parse_fail(p,
+				   "--bucket cannot be used with --bootstrap, --certs or --name");
+		else if (b->snapshot && !b->bucket)
+			parse_fail(p, "--snapshot requires --bucket");
 		else if (b->certs && !b->name)
 			parse_fail(
 				p,
 				"--certs requires --name ID, the name in this mount's certificate");
-		else if (parse_sources(p, &sources))
+		else if (parse_sources(p, &sources) && (!b->bucket || parse_url(p, b->bucket)))
 			p->ret->command = COMMAND_MOUNT;
 	}
 	free(sources.sets);

@@ -48,6 +48,7 @@ enum long_option {
 	OPT_COPY,
 	OPT_TAKE_OVER,
 	OPT_IGNORE_BUCKET,
+	OPT_BUCKET,
 };
 
 /* The sources of settings, which are applied after all options are known. */
@@ -70,6 +71,8 @@ void parse_broker(struct parse *p, int argc, char **argv);
 void parse_mount(struct parse *p, int argc, char **argv);
 /* Applies the settings to p->ret->broker.config. Returns false after parse_fail(). */
 MUST_CHECK bool parse_sources(struct parse *p, const struct broker_sources *sources);
+/* Sets remote.storage.url there. Returns false after parse_fail(). */
+MUST_CHECK bool parse_url(struct parse *p, const char *url);
 
 /* options_backup.c */
 extern const struct option restore_table[], verify_table[], rescue_table[];

@@ -276,6 +276,14 @@ static bool find_partition(struct append *a, const struct be_topic *t, int error
 		produce_fail(a->part, error ? error : ERROR_UNKNOWN_TOPIC_OR_PARTITION, NULL);
 		return true;
 	}
+	/* Clients would retry after the error that EROFS otherwise stands for. */
+	if (parts_are_read_only(t->all)) {
+		a->partition = p;
+		reject(a, ERROR_TOPIC_AUTHORIZATION_FAILED, -EROFS,
+		       &(const struct be_why){ .text = READ_ONLY_TEXT });
+		a->partition = NULL;
+		return true;
+	}
 	*why.text = 0;
 	/* An append needs no view of a remote log. */
 	err = p->far ? 0 : request_open(a->request, p, &why);

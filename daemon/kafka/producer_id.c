@@ -38,6 +38,15 @@ static void reserve(struct host *host, struct id_block *ids)
 			    host_propose_unique(host, &ids->reserved, &why) == -EINPROGRESS;
 }
 
+static void put_response(struct request *r, int error, int64_t id)
+{
+	out_i32(&r->q, 0); /* throttle time */
+	out_error(&r->q, error);
+	out_i64(&r->q, id);
+	out_i16(&r->q, id < 0 ? -1 : 0); /* the epoch */
+	out_tags(&r->q);
+}
+
 static void respond(struct request *r)
 {
 	struct id_block *ids = &r->front->ids;
@@ -49,17 +58,18 @@ static void respond(struct request *r)
 		ids->left--;
 		id = PRODUCER_ID_IDEMPOTENT_MIN | (int64_t)(number & PRODUCER_ID_IDEMPOTENT_MASK);
 	}
-	out_i32(&r->q, 0); /* throttle time */
-	out_error(&r->q, id < 0 ? ERROR_COORDINATOR_LOAD_IN_PROGRESS : ERROR_NONE);
-	out_i64(&r->q, id);
-	out_i16(&r->q, id < 0 ? -1 : 0); /* the epoch */
-	out_tags(&r->q);
+	put_response(r, id < 0 ? ERROR_COORDINATOR_LOAD_IN_PROGRESS : ERROR_NONE, id);
 }
 
 void producer_id_init(struct request *r)
 {
 	struct id_block *ids = &r->front->ids;
 
+	if (parts_are_read_only(r->host->parts)) {
+		r->host->ops->note(r->host, -EROFS, r->who.uid, "topics", READ_ONLY_TEXT);
+		put_response(r, ERROR_CLUSTER_AUTHORIZATION_FAILED, -1);
+		return;
+	}
 	if (in_text(&r->q).text) {
 		request_rewind(r);
 		transact_init_producer_id(r);

@@ -234,6 +234,14 @@ struct metadata *metalog_state(struct metalog *m)
 	return m->md;
 }
 
+void metalog_replace(struct metalog *m, struct metadata *md)
+{
+	PRE(!m->quorum && !m->log->next_offset);
+	metadata_free(m->md);
+	m->md = md;
+	m->term = metadata_applied_term(md);
+}
+
 uint64_t metalog_term(const struct metalog *m)
 {
 	return m->quorum ? raft_term(quorum_raft(m)) : m->term;

@@ -37,6 +37,8 @@ MUST_CHECK int metalog_open_quorum(struct store *s, metalog_applied_fn *fn, void
 /* Takes NULL. */
 void metalog_free(struct metalog *m);
 struct metadata *metalog_state(struct metalog *m);
+/* Takes ownership of md, and makes it the state of a bucket mount, whose log stays empty. */
+void metalog_replace(struct metalog *m, struct metadata *md);
 /* The term of new commands: above that of every command before. */
 uint64_t metalog_term(const struct metalog *m);
 /*

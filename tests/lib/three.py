@@ -141,6 +141,17 @@ class Mount(Node):
             self.stop()
 
 
+class BucketMount(Mount):
+    """A read-only mount of an object store."""
+
+    def __init__(self, name: str, url: str, *options: str) -> None:
+        super().__init__(name, [])
+        self.argv = [TOPICFS, "mount", "--mount", self.mnt, "--bucket", url, *options]
+
+    def snapshot(self) -> dict[str, str]:
+        return dict(word.split("=") for word in self.read("cluster/controller").decode().split())
+
+
 class Cluster:
     def __init__(self, *options: str, nodes: tuple[int, ...] = NODES,
                  listed: tuple[int, ...] = NODES) -> None:

@@ -141,7 +141,12 @@ static void test_unknown_commands(void **state)
 	refused("rescue --yes", "topicfs rescue: takes exactly one data directory");
 	refused("rescue d --no", "topicfs rescue: unknown option '--no'");
 	refused("mount --mount m",
-		"topicfs mount: --mount DIR and --bootstrap HOST:PORT,... are required");
+		"topicfs mount: --mount DIR and either --bootstrap HOST:PORT,... or --bucket URL "
+		"are required");
+	refused("mount --mount m --bootstrap h:1 --bucket s3://logs",
+		"topicfs mount: --bucket cannot be used with --bootstrap, --certs or --name");
+	refused("mount --mount m --bootstrap h:1 --snapshot a",
+		"topicfs mount: --snapshot requires --bucket");
 	refused("mount --mount m --bootstrap h:1 --data d",
 		"topicfs mount: unknown option '--data'");
 	refused("mount --mount m --bootstrap h:1 --certs c",

@@ -1,0 +1,38 @@
+#include "metadata/metadata_view.h"
+
+#include "metadata/metadata_state.h"
+
+/* In a cluster, the defaults of these settings follow from the placement, which the view lacks. */
+static void keep_replication(const struct metadata *md, struct metadata_topic *t)
+{
+	t->own.min_insync_replicas = metadata_min_insync(t, 0);
+	t->own.replication_factor = metadata_factor(md, t);
+	t->own.set |= 1ULL << TOPIC_MIN_INSYNC_REPLICAS | 1ULL << TOPIC_REPLICATION_FACTOR;
+}
+
+void metadata_make_view(struct metadata *md)
+{
+	uint8_t id[16];
+
+	for (uint32_t i = md->topics.cnt; i-- > 0;) {
+		struct metadata_topic *t = metadata_topic(md, md->topics.entries[i]->id);
+
+		if (!t->remote) {
+			catalog_remove(&md->topics, &t->entry);
+			metadata_free_topic(t);
+		} else if (t->partitions) {
+			keep_replication(md, t);
+		}
+	}
+	for (uint32_t i = md->groups.cnt; i-- > 0;) {
+		struct metadata_group *g = metadata_group(md, md->groups.entries[i]->id);
+
+		catalog_remove(&md->groups, &g->entry);
+		metadata_free_group(g);
+	}
+	if (md->broker_cnt == 1)
+		metadata_adopt_overrides(md, md->brokers->directory_id);
+	memcpy(id, md->cluster_id, sizeof(id));
+	metadata_rescue(md, id, 0);
+	metadata_drop_ancestors(md);
+}
