@@ -226,6 +226,8 @@ void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stabl
 	r->stable = stable;
 	/* Only committed records are deleted from the start of a log. */
 	r->watermark = MAX(start, MIN(r->watermark, end));
+	/* A leader discards its log before it downloads a compacted partition. */
+	r->synced = MIN(r->synced, r->watermark);
 	advance_watermark(r);
 	check(r);
 }

@@ -662,6 +662,15 @@ static void test_a_copy_syncs_when_asked_and_to_come_back(void **state)
 	assert_true(replica_wants_sync(&r));
 }
 
+static void test_a_leader_that_discards_its_log_has_synced_nothing(void **state)
+{
+	hear(2, 10, 10, 0);
+	hear(3, 10, 10, 0);
+	assert_int_equal(r.synced, 10);
+	replica_on_log(&r, 0, 0, 0);
+	assert_int_equal(r.synced, 0);
+}
+
 #define T(name) cmocka_unit_test_setup(test_##name, setup)
 
 int main(void)
@@ -701,6 +710,7 @@ int main(void)
 		T(who_ends_before_the_leader_begins_begins_anew),
 		T(a_follower_knows_the_watermark_as_far_as_its_log_goes),
 		T(a_copy_syncs_when_asked_and_to_come_back),
+		T(a_leader_that_discards_its_log_has_synced_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
