@@ -174,6 +174,7 @@ static void *run_lane(void *ctx)
 {
 	struct lane *l = ctx;
 
+	pthread_setname_np(pthread_self(), "bucket-lane");
 	for (;;) {
 		bool is_stopping;
 

@@ -48,18 +48,22 @@ class Client:
 
 
 class Load:
-    def __init__(self, gateways, mounts):
+    def __init__(self, gateways, mounts, settings="segment.bytes=1048576\n"):
+        """`settings` has lines for the config file of each topic."""
         self.mount, self.gateways = mounts[0], ",".join(gateways)
         for name, cnt in PARTITIONS.items():
             os.mkdir(f"{self.mount}/topics/{name}")
             with open(f"{self.mount}/topics/{name}/config", "w", encoding="ascii") as f:
-                f.write(f"num.partitions={cnt}\nsegment.bytes=1048576\n")
+                f.write(f"num.partitions={cnt}\n{settings}")
         counts = {"idempotent": 4, "transactional": 2, "assigned": 1, "member": 2}
         self.clients = [Client(role, f"{role}{i}", self.gateways)
                         for role, cnt in counts.items() for i in range(cnt)]
         self.clients += [Client("writer", f"writer{i}", m) for i, m in enumerate(mounts)]
         for i, mount in enumerate(mounts):
-            os.mkdir(f"{self.mount}/topics/{SHIPPED.format(f'shipper{i}')}")
+            path = f"{self.mount}/topics/{SHIPPED.format(f'shipper{i}')}"
+            os.mkdir(path)
+            with open(f"{path}/config", "a", encoding="ascii") as f:
+                f.write(settings)
             self.clients.append(Client("shipper", f"shipper{i}", mount))
         self.logs = {}
         self.unreliable = set()

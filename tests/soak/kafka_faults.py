@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # Kafka clients use three gateways while brokers, supervisors and gateways are killed and paused,
 # and other processes keep every core busy. tests/lib/load.py has the clients and the checks.
-# The coordinators are spread over the brokers after a third of the time.
+# The coordinators are spread over the brokers after a third of the time. The topics are tiered,
+# so a late consumer and the final checks read evicted records.
 import collections
 import time
 
@@ -10,7 +11,13 @@ from three import *
 from clients import *
 from load import Load
 
-SETTINGS = ("--set", "replica.lag.time.max.ms=3000")
+STORE = CASE_DIR + "/store"
+SETTINGS = ("--set", "replica.lag.time.max.ms=3000", "--set", f"remote.storage.url=file://{STORE}",
+            "--set", "log.retention.check.interval.ms=500",
+            "--set", "remote.snapshot.interval.ms=1000",
+            "--set", "remote.snapshot.retention.ms=2000")
+TIERED = ("segment.bytes=65536\nlocal.retention.bytes=65536\nremote.storage.enable=true\n"
+          "remote.upload.interval.ms=2000\n")
 
 
 def start_gateway(node):
@@ -91,6 +98,10 @@ def is_used(name):
     return any(read_metrics(node.mnt)[0][f"topicfs_kafka_{name}_total"] for node in cluster)
 
 
+def has_evicted(node):
+    return not os.path.exists(f"{node.data}/plain-0/{0:020}.meta")
+
+
 def cause_faults(seconds):
     faults = (kill_broker, kill_supervisor, kill_machine, kill_gateway, stop_broker, pause_broker,
               pause_machine, pause_gateway, reload_broker)
@@ -115,6 +126,7 @@ seed = int(os.environ.get("TOPICFS_SEED") or random.randrange(1 << 30))
 print("seed", seed, flush=True)
 rnd = random.Random(seed)
 allow_log("ERROR .*(killed|signal 9|SIGKILL)")
+os.mkdir(STORE)
 with contextlib.ExitStack() as stack:
     cluster = stack.enter_context(Cluster(*SETTINGS))
     addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
@@ -122,7 +134,7 @@ with contextlib.ExitStack() as stack:
     stack.callback(lambda: [gateway.kill() for gateway in gateways.values()])
     for each in cluster:
         start_gateway(each)
-    load = stack.enter_context(Load(addresses.values(), [node.mnt for node in cluster]))
+    load = stack.enter_context(Load(addresses.values(), [node.mnt for node in cluster], TIERED))
     for _ in os.sched_getaffinity(0):
         busy = stack.enter_context(subprocess.Popen([sys.executable, "-c", "while True: pass"]))
         stack.callback(busy.kill)
@@ -136,7 +148,10 @@ with contextlib.ExitStack() as stack:
                == 3, 120, "every broker is a coordinator")
     for counter in ("direct_requests", "cached_bytes"):
         wait_until(lambda counter=counter: is_used(counter), 120, f"the load causes {counter}")
+    wait_until(lambda: all(map(has_evicted, cluster)), 120, "every replica has evicted records")
+    load.add_consumer()
     load.wait_for_progress()
     load.finish()
     for each in cluster:
         assert load.read_logs(each.mnt) == load.logs, f"mount {each.number} shows other records"
+print(run(TOPICFS, "verify", f"file://{STORE}", cwd=CASE_DIR, limit_s=3600).decode())
