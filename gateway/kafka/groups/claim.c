@@ -1,4 +1,5 @@
 #include "gateway/kafka/groups/claim.h"
+#include "gateway/kafka/groups/stored.h"
 #include "gateway/kafka/groups/subscriber.h"
 
 #include <errno.h>
@@ -129,8 +130,7 @@ static struct mount_file *join(const struct kafka *k, const char *group, struct 
 		snprintf(request, sizeof(request), "exclusive=yes member=" PREFIX "%s\n", k->place);
 	struct mount_file *f = mount_file_open(&k->mount, O_RDWR, r, "groups/%s/join", group);
 
-	if (!f && r->err == ENOENT &&
-	    (mount_mkdir(&k->mount, r, "groups/%s", group) || r->err == EEXIST))
+	if (!f && r->err == ENOENT && (stored_create(&k->mount, group, r) || r->err == EEXIST))
 		f = mount_file_open(&k->mount, O_RDWR, r, "groups/%s/join", group);
 	if (!f || mount_file_write(f, request, (size_t)len, MOUNT_POS_CURRENT, r) == len)
 		return f;

@@ -1,5 +1,6 @@
 #include "gateway/kafka/groups/stored.h"
 
+#include "gateway/client/text.h"
 #include "gateway/kafka/groups/subscriber.h"
 
 #include <errno.h>
@@ -71,6 +72,28 @@ static int write_change(const struct mount *m, const char *group, const struct b
 	return r.err ? r.err : ENOTCONN;
 }
 
+static bool is_bucket_mount(const struct mount *m)
+{
+	struct refusal r = { 0 };
+	struct buf text = { 0 };
+	struct word line;
+	size_t pos = 0;
+	bool ret = mount_read(m, &text, &r, "cluster/controller") &&
+		   text_line(&text, &pos, &line) && text_value(line, "snapshot").len;
+
+	buf_fini(&text);
+	return ret;
+}
+
+bool stored_create(const struct mount *m, const char *group, struct refusal *r)
+{
+	if (mount_mkdir(m, r, "groups/%s", group))
+		return true;
+	if (r->err == EROFS && is_bucket_mount(m))
+		r->err = EPERM;
+	return false;
+}
+
 int stored_change(const struct call *q, const struct group_ref *g, const struct buf *change)
 {
 	const struct mount *m = &client_of(q)->kafka->mount;
@@ -79,7 +102,7 @@ int stored_change(const struct call *q, const struct group_ref *g, const struct 
 
 	if (err != ENOENT || *change->data != GROUP_CHANGE_COMMIT)
 		return err;
-	if (mount_mkdir(m, &r, "groups/%s", g->name))
+	if (stored_create(m, g->name, &r))
 		stored_label(q, g, false, word_of(""));
 	else if (r.err != EEXIST)
 		return r.err ? r.err : ENOTCONN;

@@ -27,6 +27,9 @@ void member_id_make(struct call *q, char ret[MEMBER_ID_LEN]);
  * GROUP_AUTHORIZATION_FAILED or COORDINATOR_NOT_AVAILABLE. After an error, the report is empty. */
 int stored_read(const struct call *q, const char *group, const char *file, struct stored *ret);
 void stored_fini(struct stored *s);
+/* Like mount_mkdir() for a group, but a bucket mount's EROFS becomes EPERM, so that clients do not
+ * retry. */
+bool stored_create(const struct mount *m, const char *group, struct refusal *r);
 /* Applies one change. A commit creates a missing group. Returns 0 or a positive errno, and ENOENT
  * only if the group is not available. */
 int stored_change(const struct call *q, const struct group_ref *g, const struct buf *change);

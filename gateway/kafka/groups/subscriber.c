@@ -1,5 +1,6 @@
 #include "gateway/kafka/groups/subscriber.h"
 
+#include "gateway/kafka/groups/stored.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/nodes.h"
 #include "gateway/kafka/topic_id.h"
@@ -387,7 +388,7 @@ static struct mount_file *open_join(const struct mount *m, const char *group, st
 	int flags = O_RDWR | O_NONBLOCK;
 	struct mount_file *f = mount_file_open(m, flags, r, "groups/%s/join", group);
 
-	if (!f && r->err == ENOENT && (mount_mkdir(m, r, "groups/%s", group) || r->err == EEXIST))
+	if (!f && r->err == ENOENT && (stored_create(m, group, r) || r->err == EEXIST))
 		f = mount_file_open(m, flags, r, "groups/%s/join", group);
 	return f;
 }

@@ -57,6 +57,10 @@ def check_gateways():
         for idempotent in "false", "true":
             kafka.kcat("-P", "-t", "a", "-X", f"enable.idempotence={idempotent}", stdin=b"x\n",
                        status=1)
+        with subprocess.Popen(["timeout", "20", "kcat", "-b", kafka.address, "-G", "g", "a"],
+                              stderr=subprocess.PIPE) as member:
+            assert any(b"Group authorization failed" in line for line in member.stderr)
+            member.terminate()
 
 
 def check_corruption():
