@@ -41,6 +41,7 @@ static mode_t topic_mode(const struct where *w)
 	switch (w->kind) {
 	case NODE_TOPIC:
 	case NODE_BY_KEY:
+	case NODE_AFTER:
 	case NODE_PRODUCERS:
 	case NODE_TRANSACTION_TOPIC:
 	case NODE_TRANSACTION_BY_KEY:
@@ -120,7 +121,7 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 		/* wait_for_log() has already reported any error. */
 		if (producer_file_attr(fs, w, &st))
 			st.st_size = 0;
-	} else if (w->kind != NODE_DATA && w->kind != NODE_KEY && w->kind != NODE_STREAM &&
+	} else if (!node_appends(w->kind) && w->kind != NODE_STREAM &&
 		   w->kind != NODE_GROUP_KAFKA) {
 		fs_attr_size(&st, text_len(fs, w, uid));
 		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS)

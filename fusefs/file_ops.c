@@ -15,6 +15,7 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	switch (h->kind) {
 	case NODE_DATA:
 	case NODE_KEY:
+	case NODE_DELAY:
 		if (!h->can_write)
 			return choose_reader(&h->view);
 		return in_transaction ? &transaction_data_ops : &produce_file_ops;

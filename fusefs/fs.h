@@ -62,6 +62,7 @@ enum node_kind {
 	NODE_TRANSACTION_TOPIC, /* transactions/ID/topics/T, by both */
 	NODE_TRANSACTION_BY_KEY,
 	NODE_SUBJECT, /* schemas/S, by the subject's */
+	NODE_AFTER,   /* topics/T/after, by the topic's serial */
 	NODE_DIR_END,
 	NODE_DATA = 32, /* by table: N and all, with position and format */
 	NODE_KEY,
@@ -90,7 +91,14 @@ enum node_kind {
 	NODE_GROUP_KAFKA,    /* the two files of protocol/group_file.h */
 	NODE_OVERRIDES,	     /* a fixed file; the numbers below NODE_TOPIC are used up */
 	NODE_PLAN,	     /* likewise */
+	NODE_DELAY,	     /* topics/T/after/DURATION */
 };
+
+/* Whether a write to such a file appends records to its topic. */
+static inline bool node_appends(enum node_kind kind)
+{
+	return kind == NODE_DATA || kind == NODE_KEY || kind == NODE_DELAY;
+}
 
 struct node {
 	uint32_t gen;
@@ -357,6 +365,9 @@ void node_unhold(struct fs *fs, struct node *n);
 void node_fini(struct fs *fs);
 /* The node of a directory of a topic or a group. */
 uint64_t node_dir_id(enum node_kind kind, uint64_t serial);
+/* The kind of a topic's subdirectory, or NODE_NONE. Only by-key is listed. A program that copies a
+ * topic would find sizes without bytes in producers. */
+enum node_kind node_topic_dir(const char *name);
 /* That of a directory of two; 0 where the serials are too large for one. */
 uint64_t node_pair_id(enum node_kind kind, uint64_t first, uint64_t second);
 /* That of offsets/T; the same. */

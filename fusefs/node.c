@@ -57,6 +57,7 @@ static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
 	switch (ret->kind) {
 	case NODE_TOPIC:
 	case NODE_BY_KEY:
+	case NODE_AFTER:
 	case NODE_PRODUCERS:
 		ret->topic = fs->topics->by_serial(fs->topics->ctx, serial);
 		return ret->topic != NULL;
@@ -370,12 +371,25 @@ static const char *topic_path(enum node_kind kind)
 	case NODE_TRANSACTION_BY_KEY:
 	case NODE_TRANSACTION_KEY:
 		return "/by-key";
+	case NODE_AFTER:
+	case NODE_DELAY:
+		return "/after";
 	case NODE_PRODUCERS:
 	case NODE_PRODUCER:
 		return "/producers";
 	default:
 		return "";
 	}
+}
+
+enum node_kind node_topic_dir(const char *name)
+{
+	static const enum node_kind kinds[] = { NODE_BY_KEY, NODE_PRODUCERS, NODE_AFTER };
+
+	for (unsigned i = 0; i < ARRAY_CNT(kinds); i++)
+		if (!strcmp(name, topic_path(kinds[i]) + 1))
+			return kinds[i];
+	return NODE_NONE;
 }
 
 /* Where a group's nodes of this kind stand below it. */

@@ -51,8 +51,7 @@ static void reply_open(struct fs *fs, fuse_req_t req, struct handle *h, int flag
 
 static bool is_text(enum node_kind kind)
 {
-	return kind != NODE_DATA && kind != NODE_KEY && kind != NODE_STREAM &&
-	       kind != NODE_PRODUCER;
+	return !node_appends(kind) && kind != NODE_STREAM && kind != NODE_PRODUCER;
 }
 
 static bool is_control(enum node_kind kind)
@@ -101,7 +100,7 @@ static int check_open(const struct fs *fs, const struct where *w, int flags, con
 		*ret_why = "a name with a position is read-only: append to the name without @";
 		return -EPERM;
 	}
-	if (writes && (w->kind == NODE_DATA || w->kind == NODE_KEY) && w->topic->internal) {
+	if (writes && node_appends(w->kind) && w->topic->internal) {
 		*ret_why = "this is an internal topic: only the broker can write to it";
 		return -EPERM;
 	}
@@ -114,8 +113,8 @@ static int check_open(const struct fs *fs, const struct where *w, int flags, con
 		*ret_why = "this file is read only";
 		return -EPERM;
 	}
-	if (reads && !writes && w->kind == NODE_KEY) {
-		*ret_why = "by-key is write-only: read records from the partitions";
+	if (reads && !writes && (w->kind == NODE_KEY || w->kind == NODE_DELAY)) {
+		*ret_why = "this file is write-only: read records from the partitions";
 		return -EPERM;
 	}
 	if (w->kind == NODE_KEY && !*w->node->name) {

@@ -89,6 +89,8 @@ static int new_file(struct fs *fs, const struct where *dir, const char *name, ui
 
 	if (dir->kind == NODE_BY_KEY)
 		w.kind = NODE_KEY;
+	else if (dir->kind == NODE_AFTER)
+		w.kind = NODE_DELAY;
 	else if (!strcmp(name, "config"))
 		w.kind = NODE_CONFIG;
 	else if (!strcmp(name, "status"))
@@ -133,13 +135,8 @@ static int look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const
 		return group_look_up(fs, req, dir, name, ret_id);
 	if (!dir->topic)
 		return -ENOENT;
-	if (dir->kind == NODE_TOPIC && !strcmp(name, "by-key")) {
-		*ret_id = node_dir_id(NODE_BY_KEY, dir->topic->serial);
-		return 0;
-	}
-	/* Not listed: who copies a topic's files would find sizes without bytes there. */
-	if (dir->kind == NODE_TOPIC && !strcmp(name, "producers")) {
-		*ret_id = node_dir_id(NODE_PRODUCERS, dir->topic->serial);
+	if (dir->kind == NODE_TOPIC && node_topic_dir(name) != NODE_NONE) {
+		*ret_id = node_dir_id(node_topic_dir(name), dir->topic->serial);
 		return 0;
 	}
 	if (dir->kind == NODE_PRODUCERS)
@@ -361,7 +358,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to
 	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &now);
 	cuts &= attr->st_size != now.st_size;
 	/* Whoever has written a control file anew cuts off what was behind it. */
-	if (cuts && !(fi && w.kind != NODE_DATA && w.kind != NODE_KEY && w.kind != NODE_PRODUCER)) {
+	if (cuts && !(fi && !node_appends(w.kind) && w.kind != NODE_PRODUCER)) {
 		fs_refuse(req, -EPERM, &w, NULL, FS_NOT_CUT, (long long)now.st_size);
 		return;
 	}

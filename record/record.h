@@ -18,6 +18,8 @@
 #define RECORD_NULL 0xffffffffU
 /* A timestamp that says: the broker's clock at the append. */
 #define RECORD_NO_TIMESTAMP (-1)
+/* The header with the time before which a queue does not deliver the record. */
+#define RECORD_DELIVER_AT "deliver-at"
 
 struct record {
 	const uint8_t *value;

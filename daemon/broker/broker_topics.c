@@ -113,6 +113,9 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->min_insync_replicas = (uint32_t)c.min_insync_replicas;
 	t->ts_before_max_ms = c.timestamp_before_max_ms;
 	t->ts_after_max_ms = c.timestamp_after_max_ms;
+	t->retention_ms = c.cleanup_policy == CLEANUP_DELETE || c.cleanup_policy == CLEANUP_BOTH
+				  ? c.retention_ms
+				  : -1;
 	t->log_append_time = c.timestamp_type == TIMESTAMP_LOG_APPEND;
 	t->compresses = c.compression_type != COMPRESSION_NONE;
 	set_hot_keys(t, c.hot_keys);

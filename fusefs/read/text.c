@@ -43,6 +43,7 @@ const char text_readme[] =
 	"  all             On a write, the broker chooses the partition. A read merges all "
 	"partitions by time.\n"
 	"  by-key/KEY      Appends records with this key.\n"
+	"  after/10m       Appends records that work queues deliver ten minutes later.\n"
 	"  config, status  Settings as name=value lines; each partition's leader, offsets and "
 	"size.\n"
 	"  producers/ID    Exactly-once ingestion with cp, dd or rsync. Its size is the number of "

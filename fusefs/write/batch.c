@@ -11,7 +11,9 @@
 #include "fusefs/write/json_line.h"
 #include "fusefs/write/rdwr.h"
 
+#include "base/duration.h"
 #include "base/sequence.h"
+#include "base/word.h"
 #include "record/json.h"
 #include "record/json_time.h"
 #include "record/record_wire.h"
@@ -338,27 +340,30 @@ int batch_append_json(struct fs *fs, struct handle *h, const char *data, size_t 
 	return r;
 }
 
-/* Appends the lines written to by-key/KEY, each as a record with that key. */
-int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
-		       struct be_why *why)
+/* Appends each line as the value of a record that is otherwise like `model`. The partition is used
+ * if the model has no key. */
+static int append_like(struct fs *fs, struct handle *h, const struct record *model,
+		       uint32_t partition, struct word lines, uint32_t cnt, struct be_why *why)
 {
-	size_t pos = 0, key_len = strlen(h->name);
+	const char *data = lines.text;
 	struct batch_of b;
+	size_t pos = 0;
 	int r = batch_init(&b, cnt, false);
 
 	if (r)
 		return r;
 	for (uint32_t i = 0; i < cnt; i++) {
-		const char *nl = memchr(data + pos, '\n', len - pos);
-		size_t line = nl ? (size_t)(nl - (data + pos)) : len - pos;
+		const char *nl = memchr(data + pos, '\n', lines.len - pos);
+		size_t line = nl ? (size_t)(nl - (data + pos)) : lines.len - pos;
 
-		b.recs[i] = (struct record){ .value = (const uint8_t *)data + pos,
-					     .value_len = (uint32_t)line,
-					     .key = (const uint8_t *)h->name,
-					     .key_len = (uint32_t)key_len,
-					     .timestamp_ms = RECORD_NO_TIMESTAMP,
-					     .offset = -1 };
-		b.parts[i] = partition_of_key(h->topic, h->name, key_len, data + pos, line);
+		b.recs[i] = *model;
+		b.recs[i].value = (const uint8_t *)data + pos;
+		b.recs[i].value_len = (uint32_t)line;
+		b.recs[i].timestamp_ms = RECORD_NO_TIMESTAMP;
+		b.recs[i].offset = -1;
+		b.parts[i] = model->key ? partition_of_key(h->topic, model->key, model->key_len,
+							   data + pos, line)
+					: partition;
 		pos += line + 1;
 	}
 	b.cnt = cnt;
@@ -366,6 +371,65 @@ int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t
 	if (!r)
 		r = append_batch(fs, h, &b, why);
 	batch_fini(&b);
+	return r;
+}
+
+/* Appends the lines written to by-key/KEY, each as a record with that key. */
+int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
+		       struct be_why *why)
+{
+	const struct record model = { .key = (const uint8_t *)h->name,
+				      .key_len = (uint32_t)strlen(h->name) };
+
+	return append_like(fs, h, &model, 0, (struct word){ data, len }, cnt, why);
+}
+
+int batch_check_delay(const struct handle *h, int64_t *ret_ms, struct be_why *why)
+{
+	int64_t limit_ms = h->topic->retention_ms;
+	int r = duration_parse(h->name, ret_ms);
+
+	if (r) {
+		snprintf(why->text, sizeof(why->text), "%s",
+			 r == -ERANGE ? "the delay is longer than 100 years"
+				      : "invalid delay; expected " DURATION_FORM);
+		return r;
+	}
+	if (limit_ms < 0 || *ret_ms <= limit_ms)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "the delay is longer than retention.ms (%lld), so the record would be deleted "
+		 "before it is due",
+		 (long long)limit_ms);
+	return -ERANGE;
+}
+
+/* Appends the lines written to after/DURATION, each as a record with the header deliver-at. */
+int batch_append_delayed(struct fs *fs, struct handle *h, const char *data, size_t len,
+			 uint32_t cnt, struct be_why *why)
+{
+	struct record model = { .key_len = RECORD_NULL };
+	struct buf header = { 0 };
+	int64_t delay_ms = 0;
+	char due[24];
+	int r = batch_check_delay(h, &delay_ms, why);
+
+	if (!r)
+		r = produce_check_keyless(h->topic, why);
+	if (r)
+		return r;
+	/* The clock is rounded down, and a record must not be early. */
+	snprintf(due, sizeof(due), "%lld",
+		 (long long)fs->be.now_ms(fs->be.ctx) + delay_ms + (delay_ms > 0));
+	record_header_put(&header, RECORD_DELIVER_AT, strlen(RECORD_DELIVER_AT), due,
+			  (uint32_t)strlen(due));
+	model.headers = header.data;
+	model.headers_len = (uint32_t)header.len;
+	r = buf_err(&header);
+	if (!r)
+		r = append_like(fs, h, &model, relay_partition_next(fs, h->topic, len),
+				(struct word){ data, len }, cnt, why);
+	buf_fini(&header);
 	return r;
 }
 

@@ -32,6 +32,11 @@ static int producer_new(struct handle *h)
 int produce_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
 		 struct be_why *why)
 {
+	int64_t delay_ms;
+	int r = h->kind == NODE_DELAY ? batch_check_delay(h, &delay_ms, why) : 0;
+
+	if (r)
+		return r;
 	if (rdwr_open(h) || producer_new(h))
 		return -ENOMEM;
 	/* Any other error of the log is reported by the first write. */
@@ -170,7 +175,9 @@ static int append_text(struct fs *fs, struct handle *h, const char *data, size_t
 		len = joined.len;
 	}
 	r = buf_err(&joined);
-	if (!r && h->kind == NODE_KEY)
+	if (!r && h->kind == NODE_DELAY)
+		r = batch_append_delayed(fs, h, data, len, cnt, why);
+	else if (!r && h->kind == NODE_KEY)
 		r = batch_append_keyed(fs, h, data, len, cnt, why);
 	else if (!r)
 		r = batch_append_json(fs, h, data, len, cnt, why);
@@ -189,6 +196,8 @@ size_t produce_line_max(const struct handle *h)
 
 	if (h->kind == NODE_KEY)
 		return max - MIN(strlen(h->name), max);
+	if (h->kind == NODE_DELAY)
+		return max - MIN(BATCH_DELAY_HEADER_LEN, max);
 	if (view_is_json(h->view.format))
 		return MIN(8 * max + 64 * KIB, (size_t)MESSAGE_MAX_LIMIT);
 	return max;

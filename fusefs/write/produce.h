@@ -101,8 +101,14 @@ MUST_CHECK int batch_append_json(struct fs *fs, struct handle *h, const char *da
 				 uint32_t cnt, struct be_why *why);
 MUST_CHECK int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t len,
 				  uint32_t cnt, struct be_why *why);
+MUST_CHECK int batch_append_delayed(struct fs *fs, struct handle *h, const char *data, size_t len,
+				    uint32_t cnt, struct be_why *why);
 MUST_CHECK int batch_append_msg(struct fs *fs, struct handle *h, const char *data, size_t len,
 				struct be_why *why);
+/* The stored length of the header that after/DURATION adds, until the year 2286. */
+#define BATCH_DELAY_HEADER_LEN ((size_t)31)
+/* Parses the name of after/DURATION. Fails with -EINVAL, or -ERANGE if the delay is too long. */
+MUST_CHECK int batch_check_delay(const struct handle *h, int64_t *ret_ms, struct be_why *why);
 /* Appends Kafka record batches. The last batch may continue in the next write. */
 MUST_CHECK int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t len,
 				 struct be_why *why);
