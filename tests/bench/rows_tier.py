@@ -1,15 +1,18 @@
-"""Tiered storage: reads from an S3 server that delays each request, and the broker's memory."""
+"""Tiered storage: cold reads, append latency, idle requests, replacing a broker, and memory."""
 import atexit
+import concurrent.futures
 import contextlib
 import functools
 import glob
 import os
 import random
 import shutil
+import statistics
 import sys
 import threading
 import time
 
+from rows_cluster import Cluster
 from rows_compress import logs_of, run_shell
 from sides import Failed, Mount
 
@@ -18,6 +21,7 @@ from s3_server import BUCKET, KEY, SECRET, S3Server  # noqa: E402
 
 LATENCY_S = 0.03
 COPIES = 3
+BACKLOGS = 8
 RANGES = int(os.environ.get("TIER_RANGES", "100000"))
 PARTITIONS = 100
 WAIT_S = 120
@@ -156,14 +160,126 @@ def memory(bench):
         return {"rss": t.rss_mib() - before}
 
 
+def append_latency(bench, is_busy):
+    """Appends to another topic at a fixed rate, with or without uploads and cold reads."""
+    t = history(bench)
+    top = os.path.dirname(t.topic)
+    backlog = [f"{top}/backlog{i}" for i in range(BACKLOGS)]
+    with t.running(), concurrent.futures.ThreadPoolExecutor(2) as pool:
+        run_shell('logs=$1; shift; for t; do mkdir "$t"; cat "$logs" >"$t/0"; sync "$t/0"; done',
+                  logs_of(bench), *backlog)
+        run_shell('mkdir "$1"', f"{top}/hot")
+        appends = pool.submit(bench.client, "append", "--path", f"{top}/hot/{{}}", "--writers", 8,
+                              "--rate", 5000, "--seconds", 2.2)
+
+        def upload():
+            for topic in backlog:
+                run_shell('echo remote.storage.enable=true >"$1/config"', topic)
+                wait_for(lambda topic=topic: appends.done() or is_uploaded(topic), "no upload")
+            if not appends.done():
+                raise Failed("the uploads ended before the appends")
+
+        uploads = pool.submit(upload if is_busy else int)
+        while is_busy and not appends.done():
+            run_shell('cat "$1/0" >/dev/null', t.topic)
+        result = appends.result()
+        uploads.result()
+        run_shell('rmdir "$@"', f"{top}/hot", *backlog)
+    return result
+
+
+def is_uploaded(topic):
+    with open(f"{topic}/status", encoding="ascii") as status:
+        return " upload_lag_bytes=0" in status.read()
+
+
+def request_cnt(mount):
+    with open(f"{mount.dir}/metrics", encoding="ascii") as metrics:
+        return sum(int(line.split()[1]) for line in metrics
+                   if line.startswith("topicfs_remote_requests_total"))
+
+
+def tiered_cluster(bench, name):
+    """Three brokers with a directory as their store, and with timers of 100 ms."""
+    os.makedirs(bench.sub(f"{name}-store"), exist_ok=True)
+    settings = (f"remote.storage.url=file://{bench.sub(f'{name}-store')}",
+                "log.retention.check.interval.ms=100", "remote.snapshot.interval.ms=100")
+    return Cluster(bench, name, options=lambda _: [w for s in settings for w in ("--set", s)])
+
+
+@contextlib.contextmanager
+def with_history(bench, copies):
+    """Yields a cluster that has uploaded so many copies of the logs, and retains one locally."""
+    cluster, tail = tiered_cluster(bench, "history"), os.path.getsize(logs_of(bench))
+    first = cluster.nodes[1]
+    try:
+        cluster.start()
+        run_shell("""echo create logs remote.storage.enable=true remote.upload.interval.ms=100 \\
+            segment.bytes=4194304 local.retention.bytes="$2" >"$1/cluster/control" """,
+                  first.dir, str(tail))
+        cluster.wait_in_sync("logs")
+        run_shell('for _ in $(seq "$3"); do cat "$2"; done >"$1/topics/logs/0"', first.dir,
+                  logs_of(bench), str(copies))
+        wait_for(lambda: is_uploaded(f"{first.dir}/topics/logs") and all(
+            int(cluster.status(node, "logs")[0]["local_bytes"]) < tail + (5 << 20)
+            for node in cluster.nodes.values()), "nothing is evicted")
+        os.sync()
+        yield cluster
+    finally:
+        cluster.close()
+        shutil.rmtree(bench.sub("history-store"))
+
+
+def idle_requests(bench):
+    """Counts the requests in 30 periods of each timer, after the last sweep and snapshot."""
+    with with_history(bench, 1) as cluster:
+        def requests_in(seconds):
+            before = sum(map(request_cnt, cluster.nodes.values()))
+            for _ in range(seconds * 10):
+                run_shell('cd "$1/topics/logs"; ls -l; cat status', cluster.nodes[1].dir)
+                time.sleep(0.1)
+            return sum(map(request_cnt, cluster.nodes.values())) - before
+
+        wait_for(lambda: not requests_in(1), "the requests continue")
+        return {"requests": requests_in(3)}
+
+
+def replace_broker(bench, copies):
+    """Returns the median time from the start of a wiped follower until it is in sync."""
+    with with_history(bench, copies) as cluster:
+        times = []
+        for _ in range(5):
+            leader = cluster.wait_in_sync("logs")
+            number = leader % len(cluster.nodes) + 1
+            cluster.nodes[number].stop()
+            wait_for(lambda leader=leader: cluster.status(cluster.nodes[leader], "logs")[0]["isr"]
+                     .count(",") == 1, "the replica is still in sync")
+            shutil.rmtree(cluster.data_dirs[number - 1])
+            begin = time.monotonic_ns()
+            cluster.start()
+            cluster.wait_in_sync("logs")
+            times.append(time.monotonic_ns() - begin)
+        return {"ns": statistics.median(times)}
+
+
 def rows(bench, Row, Metric):
-    def arm(function):
-        return functools.partial(function, bench)
+    def arm(function, *args):
+        return functools.partial(function, bench, *args)
 
     return [
         Row("tier-read", "tier", {"curl": arm(by_curl), "topicfs": arm(by_cat)}, [
             Metric("cold cat, 30 ms per request", "bytes", "MB/s", under="curl", least=0.7),
             Metric("memory for that read, MiB", "rss", "", under=None, limit=32)], rounds=3),
+        Row("tier-append", "tier", {"quiet": arm(append_latency, False),
+                                    "topicfs": arm(append_latency, True)}, [
+            Metric("append p99 during uploads and cold reads", "p99", "ns", under="quiet", most=2)],
+            rounds=3),
+        Row("tier-idle", "tier", {"topicfs": arm(idle_requests)}, [
+            Metric("requests of an idle cluster", "requests", "", under=None, limit=0)], rounds=1),
+        Row("tier-replace", "tier", {"short": arm(replace_broker, 1),
+                                     "topicfs": arm(replace_broker, 10)}, [
+            Metric("replace a broker with 10 times the history", "ns", "ns", under="short",
+                   most=1.2)], rounds=1),
         Row("tier-first", "tier", {"topicfs": arm(first_record)}, [
             Metric("requests for a first cold record", "requests", "", under=None, limit=3)],
             rounds=1),
