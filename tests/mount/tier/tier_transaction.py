@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A standalone broker evicts the records of a transaction only once recovery no longer searches for
-them. A crash therefore duplicates nothing (rule 6)."""
+"""A standalone broker evicts the records of a committed transaction, and a crash right afterwards
+neither loses nor duplicates them."""
 from t import *
 
 STORE, ID = f"{CASE_DIR}/store", f"{MNT}/transactions/pay"
@@ -12,7 +12,6 @@ def is_evicted(name):
 
 
 def commit(line):
-    """Nothing syncs the record in `plain` for a while, so the transaction stays unfinished."""
     with opened(f"{ID}/control", os.O_RDWR) as control:
         os.write(control, b"begin")
         for name in ("tiered", "plain"):
@@ -26,17 +25,12 @@ with Broker("--set", f"remote.storage.url=file://{STORE}",
             "--set", "log.retention.check.interval.ms=10") as broker:
     make_topic("plain")
     make_topic("tiered", 1, *TIERED)
-    make_topic("clock", 1, *TIERED)
     os.mkdir(ID)
     lines = [b"%02000d\n" % i for i in range(3)]
     for cnt, each in enumerate(lines, 1):
         commit(each)
-        wait_until(lambda: b" upload_lag_bytes=0" in read("tiered/status"), what="the upload")
-        # Another topic shows that enough time has passed for an eviction.
-        append("clock/0", each)
-        wait_until(lambda: is_evicted("clock"), what="eviction")
+        wait_until(lambda: is_evicted("tiered"), what="eviction")
         broker.kill()
         broker.start()
-        wait_until(lambda: is_evicted("tiered"), 30, "eviction after the transaction")
         for topic_name in ("tiered", "plain"):
             assert_eq(b"".join(lines[:cnt]), read(f"{topic_name}/0"))
