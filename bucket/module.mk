@@ -8,11 +8,11 @@ bucket/core_TESTS := test_bucket.c
 # Implements tier/bucket.h by passing requests to topicfs-bucket.
 FOLDERS += bucket/client
 bucket/client_SRC := client.c process.c transfer.c
-bucket/client_USES := tier/bucket.h bucket/core io/beside.h
+bucket/client_USES := tier/bucket.h bucket/core io/beside.h io/priority.h
 bucket/client_LIBS := -lpthread
 
 # topicfs-bucket, which performs the requests on a directory or on S3.
 FOLDERS += bucket/server
 bucket/server_SRC := credentials.c directory.c http.c job.c s3.c s3_error.c sigv4.c
-bucket/server_USES := tier/bucket.h bucket/core bucket/client/transfer.h
+bucket/server_USES := tier/bucket.h bucket/core bucket/client/transfer.h io/priority.h
 bucket/server_LIBS := -lcurl -lcrypto -lpthread

@@ -551,8 +551,9 @@ static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
  */
 static unsigned spin_max(const struct server *s, unsigned vain)
 {
-	/* The other brokers may need this core to answer. */
-	if (parts_wait(s->broker.host.parts) || !s->session)
+	/* The other brokers may need this core to answer. Bulk work would preempt a spinning thread
+	 * for a whole tick, whereas a thread that wakes up preempts bulk work. */
+	if (parts_wait(s->broker.host.parts) || !s->session || io_disk_has_bulk_work(s->disk))
 		return 1;
 	return vain < SPIN_VAIN || vain % SPIN_RETRY == 0 ? SPIN_MAX : 1;
 }

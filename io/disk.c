@@ -41,7 +41,7 @@ struct io_disk {
 	bool no_cachestat; /* nor this */
 	enum own_fs fs;
 	struct ring *ring; /* NULL: refused */
-	struct pool *pool;
+	struct pool *pool, *bulk_pool;
 };
 
 static struct io_disk *io_disk_of(struct disk *d)
@@ -566,7 +566,7 @@ static int io_submit(struct disk *d, struct disk_req *req)
 
 	if (io->ring && (req->op == DISK_OP_READ || req->op == DISK_OP_WRITE))
 		return ring_submit(io->ring, req);
-	return pool_submit(io->pool, req);
+	return pool_submit(req->is_bulk ? io->bulk_pool : io->pool, req);
 }
 
 static struct disk_req *io_reap(struct disk *d)
@@ -574,7 +574,9 @@ static struct disk_req *io_reap(struct disk *d)
 	struct io_disk *io = io_disk_of(d);
 	struct disk_req *req = io->ring ? ring_reap(io->ring) : NULL;
 
-	return req ? req : pool_reap(io->pool);
+	if (!req)
+		req = pool_reap(io->pool);
+	return req ? req : pool_reap(io->bulk_pool);
 }
 
 struct io_cachestat_range {
@@ -682,8 +684,11 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 		err = -errno;
 		goto fail;
 	}
-	err = pool_new(config->threads ? config->threads : IO_POOL_THREADS_DEFAULT, io->event_fd,
-		       io_work, io, &io->pool);
+	err = pool_new(config->threads ? config->threads : IO_POOL_THREADS_DEFAULT, false,
+		       io->event_fd, io_work, io, &io->pool);
+	if (!err)
+		err = pool_new(IO_POOL_THREADS_DEFAULT, true, io->event_fd, io_work, io,
+			       &io->bulk_pool);
 	if (err)
 		goto fail;
 	err = config->refuse_io_uring ? -EPERM : ring_open(io->event_fd, &io->ring);
@@ -703,7 +708,8 @@ void io_disk_stop(struct disk *d)
 	ring_free(io->ring);
 	io->ring = NULL;
 	pool_free(io->pool);
-	io->pool = NULL;
+	pool_free(io->bulk_pool);
+	io->pool = io->bulk_pool = NULL;
 }
 
 void io_disk_free(struct disk *d)
@@ -739,7 +745,13 @@ bool io_disk_has_finished(struct disk *d)
 {
 	struct io_disk *io = io_disk_of(d);
 
-	return d->back || (io->ring && ring_has_finished(io->ring)) || pool_has_finished(io->pool);
+	return d->back || (io->ring && ring_has_finished(io->ring)) ||
+	       pool_has_finished(io->pool) || pool_has_finished(io->bulk_pool);
+}
+
+bool io_disk_has_bulk_work(struct disk *d)
+{
+	return pool_is_busy(io_disk_of(d)->bulk_pool);
 }
 
 bool io_disk_ring_is_busy(struct disk *d)

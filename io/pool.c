@@ -1,5 +1,7 @@
 #include "io/pool.h"
 
+#include "io/priority.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
@@ -19,6 +21,7 @@ struct pool {
 	unsigned under_way, started, threads_max;
 	pthread_t threads[IO_POOL_THREADS_MAX];
 	int event_fd; /* borrowed */
+	bool is_bulk;
 	pool_work_fn *work;
 	void *ctx;
 };
@@ -35,6 +38,8 @@ static void *pool_thread(void *arg)
 {
 	struct pool *p = arg;
 
+	if (p->is_bulk)
+		priority_lower();
 	pthread_mutex_lock(&p->lock);
 	for (;;) {
 		struct list *node;
@@ -58,7 +63,8 @@ static void *pool_thread(void *arg)
 	return NULL;
 }
 
-int pool_new(unsigned threads, int event_fd, pool_work_fn *work, void *ctx, struct pool **ret)
+int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
+	     struct pool **ret)
 {
 	struct pool *p;
 
@@ -71,6 +77,7 @@ int pool_new(unsigned threads, int event_fd, pool_work_fn *work, void *ctx, stru
 	list_init(&p->todo);
 	list_init(&p->done);
 	p->threads_max = threads;
+	p->is_bulk = is_bulk;
 	p->event_fd = event_fd;
 	p->work = work;
 	p->ctx = ctx;
@@ -153,4 +160,9 @@ struct disk_req *pool_reap(struct pool *p)
 bool pool_has_finished(const struct pool *p)
 {
 	return atomic_load_explicit(&p->done_cnt, memory_order_acquire) > 0;
+}
+
+bool pool_is_busy(const struct pool *p)
+{
+	return p->under_way;
 }

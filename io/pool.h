@@ -19,8 +19,9 @@ struct pool;
 /* Performs one request and sets req->res; called on the pool's threads. */
 typedef void pool_work_fn(void *ctx, struct disk_req *req);
 
-/* event_fd is raised at each completion; ctx is borrowed until pool_free(). */
-MUST_CHECK int pool_new(unsigned threads, int event_fd, pool_work_fn *work, void *ctx,
+/* event_fd is raised at each completion; ctx is borrowed until pool_free(). With is_bulk, the
+ * threads have a low priority. */
+MUST_CHECK int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
 			struct pool **ret);
 /* Waits for what is under way and for the threads. Takes NULL. */
 void pool_free(struct pool *p);
@@ -28,5 +29,7 @@ void pool_free(struct pool *p);
 MUST_CHECK int pool_submit(struct pool *p, struct disk_req *req);
 struct disk_req *pool_reap(struct pool *p);
 bool pool_has_finished(const struct pool *p);
+/* Whether a request has been submitted and not reaped. */
+bool pool_is_busy(const struct pool *p);
 
 #endif

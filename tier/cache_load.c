@@ -300,6 +300,7 @@ void tier_loads_step(struct tier_cache *c)
 						    .fd = -1,
 						    .call = decode,
 						    .buf = it->load,
+						    .is_bulk = true,
 						    .owner = c->o.disk_owner };
 		/* The disk is busy. A later tick tries again. */
 		if (disk_submit(c->o.disk, &it->load->call))

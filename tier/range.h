@@ -17,8 +17,7 @@
 
 #include "tier/key.h"
 
-/* Pass this to plog_export(). Smaller exports are merged, and a larger batch is a block by itself.
- */
+/* Smaller exports are merged up to this size, and a larger batch is a block by itself. */
 #define TIER_BLOCK_BYTES ((size_t)MIB)
 /* A range is full at this decoded size, or with this many blocks. */
 #define TIER_RANGE_BYTES (64 * MIB)

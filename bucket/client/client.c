@@ -14,6 +14,7 @@
 
 #include "bucket/client/process.h"
 #include "bucket/client/transfer.h"
+#include "io/priority.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -175,6 +176,7 @@ static void *run_lane(void *ctx)
 	struct lane *l = ctx;
 
 	pthread_setname_np(pthread_self(), "bucket-lane");
+	priority_lower();
 	for (;;) {
 		bool is_stopping;
 

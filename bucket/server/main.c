@@ -7,6 +7,7 @@
 #include "bucket/core/settings.h"
 #include "bucket/server/directory.h"
 #include "bucket/server/s3.h"
+#include "io/priority.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -149,6 +150,7 @@ int main(int argc, char **argv)
 		return 2;
 	}
 	set_signals();
+	priority_lower();
 	fcntl(BUCKET_CONTROL_FD, F_SETFD, FD_CLOEXEC);
 	s.directory.root = bucket_url_directory(s.settings.url);
 	if (!s.directory.root)

@@ -228,9 +228,12 @@ void job_call(struct tier_job *j, void (*call)(struct disk *d, void *job),
 	      void (*next)(struct tier_job *j))
 {
 	j->next = next;
-	j->disk = (struct disk_req){
-		.op = DISK_OP_CALL, .fd = -1, .call = call, .buf = j, .owner = TIERING_OWNER
-	};
+	j->disk = (struct disk_req){ .op = DISK_OP_CALL,
+				     .fd = -1,
+				     .call = call,
+				     .buf = j,
+				     .is_bulk = true,
+				     .owner = TIERING_OWNER };
 	j->is_unsubmitted = true;
 	j->wake_ms = tier_now(j->all);
 }

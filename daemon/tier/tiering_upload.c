@@ -8,9 +8,9 @@
  *   sync -> reserve -> GET root -> GET senders -> drop -> build -> PUT range -> PUT root -> commit
  *                                                           ^----------' (replace)
  *
- * A range is built one block at a time. The broker's thread reads a block, and a helper thread
- * compresses it. The range ends with the producers' sequence table, which is the previous range's
- * table with this range's batches applied.
+ * A range is built in slices. The broker's thread reads a slice, and a helper thread adds it to a
+ * compressed block. The range ends with the producers' sequence table, which is the previous
+ * range's table with this range's batches applied.
  */
 #include "daemon/tier/tiering_impl.h"
 
@@ -23,6 +23,8 @@
 /* The first interval for checking whether the replicas have synced. It doubles each time. */
 #define SYNC_POLL_MS 1
 #define SYNC_POLL_MAX_MS 100
+/* Appends wait while the broker's thread reads and verifies this much. */
+#define EXPORT_BYTES ((size_t)64 * KIB)
 
 struct upload {
 	struct job_reader in; /* first */
@@ -219,7 +221,7 @@ static void read_block(struct tier_job *j)
 	parts_miss(host->parts, NULL, NULL, false);
 	host->disk->round++;
 	was = part_may_block(host->parts, j->may_block);
-	r = store_export(host->store, log, u->builder.range.span.end, TIER_BLOCK_BYTES, &u->export,
+	r = store_export(host->store, log, u->builder.range.span.end, EXPORT_BYTES, &u->export,
 			 &next);
 	part_may_block(host->parts, was);
 	j->may_block = false;

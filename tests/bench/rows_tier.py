@@ -32,7 +32,8 @@ class SlowServer(S3Server):
     latency_s = gets = 0
 
     def rejection(self, request, body):
-        return None
+        """A real store has its own machine, so this thread yields to every other one."""
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
     def get(self, key, wanted):
         self.gets += 1

@@ -84,6 +84,11 @@ bool io_disk_has_finished(struct disk *d)
 	return m->finished ? m->finished(m->ctx) : simdisk_has_pending(m->sim);
 }
 
+bool io_disk_has_bulk_work(struct disk *d)
+{
+	return false;
+}
+
 bool io_disk_ring_is_busy(struct disk *d)
 {
 	return true;
