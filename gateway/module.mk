@@ -57,3 +57,9 @@ gateway/kafka/groups_SRC := claim.c commit.c committed.c consumer_protocol.c \
 	subscriber.c subscription.c
 gateway/kafka/groups_USES := record protocol gateway/client gateway/kafka
 gateway/kafka/groups_TESTS := test_kafka_group.c test_subscriber.c
+
+# Its share groups, which are the queues of the mount.
+FOLDERS += gateway/kafka/share
+gateway/kafka/share_SRC := acknowledge.c acquire.c session.c share_configs.c share_fetch.c \
+	share_group.c share_member.c share_offsets.c
+gateway/kafka/share_USES := record protocol gateway/client gateway/kafka

@@ -56,6 +56,13 @@ static const struct api apis[] = {
 	{ API_CONSUMER_GROUP_DESCRIBE, 0, 1, 0, false },
 	{ API_LIST_CONFIG_RESOURCES, 0, 1, 0, true },
 	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, 0, 0, true },
+	{ API_SHARE_GROUP_HEARTBEAT, 1, 1, 0, false },
+	{ API_SHARE_GROUP_DESCRIBE, 1, 1, 0, false },
+	{ API_SHARE_FETCH, 1, 2, 0, false },
+	{ API_SHARE_ACKNOWLEDGE, 1, 2, 0, false },
+	{ API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 0, false },
+	{ API_ALTER_SHARE_GROUP_OFFSETS, 0, 0, 0, false },
+	{ API_DELETE_SHARE_GROUP_OFFSETS, 0, 0, 0, false },
 };
 
 /* Kafka's features that concern clients. Their levels are fixed, so the epoch stays 0. */
@@ -64,6 +71,7 @@ static const struct feature {
 	int16_t level;
 } features[] = {
 	{ "group.version", 1 },	      /* group.protocol=consumer */
+	{ "share.version", 1 },	      /* share groups */
 	{ "transaction.version", 0 }, /* clients add partitions to their transactions themselves */
 };
 

@@ -1,5 +1,7 @@
 #include "gateway/kafka/call.h"
 
+#include "gateway/kafka/share/share.h"
+
 #include <stdio.h>
 
 static call_handler *const handlers[API_KEY_CNT] = {
@@ -23,7 +25,19 @@ static call_handler *const handlers[API_KEY_CNT] = {
 	[API_UNREGISTER_BROKER] = call_unregister_broker,
 	[API_CONSUMER_GROUP_HEARTBEAT] = call_consumer_heartbeat,
 	[API_CONSUMER_GROUP_DESCRIBE] = call_consumer_describe,
+	[API_SHARE_GROUP_HEARTBEAT] = call_share_heartbeat,
+	[API_SHARE_GROUP_DESCRIBE] = call_share_describe,
+	[API_SHARE_FETCH] = call_share_fetch,
+	[API_SHARE_ACKNOWLEDGE] = call_share_fetch,
+	[API_DESCRIBE_SHARE_GROUP_OFFSETS] = call_share_describe_offsets,
+	[API_ALTER_SHARE_GROUP_OFFSETS] = call_share_alter_offsets,
+	[API_DELETE_SHARE_GROUP_OFFSETS] = call_share_delete_offsets,
 };
+
+static call_handler *handler_of(const struct call *q)
+{
+	return share_configs_are_named(q) ? call_share_configs : handlers[q->key];
+}
 
 void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN])
 {
@@ -31,19 +45,24 @@ void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN])
 		 *c->host != '[' && strchr(c->host, ':') ? "[%s]:%d" : "%s:%d", c->host, c->port);
 }
 
-enum call_place call_place(int16_t key)
+enum call_place call_place(const struct call *q)
 {
+	int16_t key = q->key;
+
 	if (key == API_VERSIONS || key == API_SASL_HANDSHAKE || key == API_SASL_AUTHENTICATE)
 		return CALL_INLINE;
-	return handlers[key] ? CALL_WORKER : CALL_BROKER;
+	return handler_of(q) ? CALL_WORKER : CALL_BROKER;
 }
 
 bool call_do(struct call *q, const void *data, size_t len)
 {
+	call_handler *handler;
+
 	if (client_of(q)->expects_token)
 		return login_take_token(q, (struct word){ data, len }) && !buf_err(q->out);
-	if (!api_begin(q, data, len) || !handlers[q->key])
+	handler = api_begin(q, data, len) ? handler_of(q) : NULL;
+	if (!handler)
 		return false;
-	handlers[q->key](q);
+	handler(q);
 	return !q->in.err && !buf_err(q->out);
 }

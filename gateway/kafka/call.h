@@ -14,6 +14,8 @@
 
 struct groups;
 struct route;
+struct share_members;
+struct share_sessions;
 struct subscribers;
 struct user;
 struct users;
@@ -28,6 +30,8 @@ struct kafka {
 	struct users *users;   /* NULL: no tokens, so requests run as the process's user */
 	struct groups *groups;
 	struct subscribers *subscribers;
+	struct share_members *share_members;
+	struct share_sessions *share_sessions;
 	struct route *route;
 	bool lends;	/* it may lend connections to the broker; see SOCKET_LEND */
 	uint16_t umask; /* for topics that a Metadata request creates */
@@ -41,8 +45,10 @@ struct client {
 	const char *listener; /* the name of the listener that it used, or "" */
 	const char *host;     /* this gateway's address, as seen by the client */
 	int32_t port;
-	bool is_known;	    /* the last authentication on the connection succeeded */
-	bool expects_token; /* the next frame is for login_take_token() */
+	int fd; /* a handler that waits polls it, to notice that the client has left */
+	bool has_share_sessions; /* it has opened one; see share_sessions_end() */
+	bool is_known;		 /* the last authentication on the connection succeeded */
+	bool expects_token;	 /* the next frame is for login_take_token() */
 	/* The first user that authenticated on the connection. NULL before that, or without
 	 * tokens. */
 	const struct user *user;
@@ -76,7 +82,9 @@ call_handler call_find_coordinator, call_join_group, call_sync_group, call_heart
 	call_leave_group, call_sasl_handshake, call_sasl_authenticate, call_offset_commit,
 	call_offset_fetch, call_delete_records, call_describe_acls, call_describe_groups,
 	call_list_groups, call_delete_groups, call_offset_delete, call_consumer_describe,
-	call_consumer_heartbeat, call_unregister_broker, call_commit_in_transaction;
+	call_consumer_heartbeat, call_unregister_broker, call_commit_in_transaction,
+	call_share_heartbeat, call_share_describe, call_share_fetch, call_share_describe_offsets,
+	call_share_alter_offsets, call_share_delete_offsets, call_share_configs;
 
 enum call_place {
 	CALL_INLINE, /* the handler never blocks, and the request needs no login */
@@ -84,8 +92,8 @@ enum call_place {
 	CALL_BROKER, /* the gateway has no handler */
 };
 
-/* Returns the component that serves a supported API key. */
-enum call_place call_place(int16_t key);
+/* Returns the component that serves a supported request. q is at the start of the body. */
+enum call_place call_place(const struct call *q);
 /* Handles one request of the gateway. data excludes the length prefix. Returns false if the
  * connection must be closed. */
 MUST_CHECK bool call_do(struct call *q, const void *data, size_t len);

@@ -3,6 +3,7 @@
 #include "gateway/client/address.h"
 #include "gateway/client/user.h"
 #include "gateway/kafka/limits.h"
+#include "gateway/kafka/share/share.h"
 #include "gateway/kafka/uplink.h"
 
 #include <errno.h>
@@ -52,9 +53,33 @@ static void on_free(struct job *job)
 	pthread_mutex_unlock(&all->lock);
 }
 
+static void on_sessions_ended(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	c->is_working = false;
+	step(c);
+}
+
+/* Runs on a worker. */
+static void end_sessions(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	if (!c->client.user || user_enter(c->client.user))
+		share_sessions_end(&c->client);
+	job->run = on_sessions_ended;
+	loop_post(c->loop, job);
+}
+
 /* Frees a closed connection, unless a worker still uses it. */
 static void free_if_unused(struct conn *c)
 {
+	if (!c->is_working && c->client.has_share_sessions) {
+		c->client.has_share_sessions = false;
+		c->job.run = end_sessions;
+		c->is_working = workers_submit(c->all->workers, &c->job);
+	}
 	if (c->is_working || c->uplink.state == UPLINK_LOCATING)
 		return;
 	frames_clear(&c->out);
@@ -241,7 +266,7 @@ static bool dispatch(struct conn *c)
 		reject(c, &q);
 		return false;
 	}
-	place = call_place(q.key);
+	place = call_place(&q);
 	if (place != CALL_INLINE && login_is_missing(&c->client)) {
 		q.in.err = -EACCES;
 		reject(c, &q);
@@ -457,6 +482,7 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	c->client = (struct client){ .kafka = c->all->kafka,
 				     .peer = c->peer,
+				     .fd = fd,
 				     .listener = l->name,
 				     .host = *to->host ? to->host : c->own,
 				     .port = *to->host ? to->port

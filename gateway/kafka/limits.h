@@ -35,8 +35,9 @@
 #define KAFKA_SPARE_FILES 128U
 /* Event loops. One broker thread cannot keep more of them busy. */
 #define KAFKA_LOOPS_MAX 16U
-/* Worker threads. A JoinGroup occupies one until all members of its group have joined. */
-#define KAFKA_WORKERS_MAX (2U * KAFKA_MEMBERS_MAX)
+/* Worker threads. A JoinGroup occupies one until all members of its group have joined, and a
+ * ShareFetch while it waits for records. */
+#define KAFKA_WORKERS_MAX (2U * KAFKA_MEMBERS_MAX + KAFKA_SHARE_SESSIONS_MAX)
 #define KAFKA_WORKERS_IDLE_MAX 8U
 #define KAFKA_WORKER_IDLE_S 10
 #define KAFKA_STACK_BYTES (256U * 1024U)
@@ -68,5 +69,16 @@
 /* The topics, and the partitions, of one group in a request about offsets. The broker has the same
  * limit for its own requests. */
 #define KAFKA_OFFSETS_MAX 131072U
+/* Share sessions of one gateway. Each can occupy a worker thread. Kafka's default is 2,000. */
+#define KAFKA_SHARE_SESSIONS_MAX 4096U
+/* The topics of a share consumer. Its session has an open file for each. */
+#define KAFKA_SHARE_TOPICS_MAX 1024U
+/* The records of one ShareFetch, which is the limit of `receive`, and their bytes. */
+#define KAFKA_SHARE_RECORDS_MAX 65536U
+#define KAFKA_SHARE_FETCH_BYTES (16U * MIB)
+/* The lines for `ack` of one request. A byte of the request can become a line of 350 bytes. */
+#define KAFKA_SHARE_ACK_BYTES (32U * MIB)
+/* How long a ShareFetch waits for records if one of its partitions has failed. */
+#define KAFKA_SHARE_ERROR_WAIT_MS 100
 
 #endif

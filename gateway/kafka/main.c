@@ -12,6 +12,7 @@
 #include "gateway/kafka/nodes.h"
 #include "gateway/kafka/route.h"
 #include "gateway/kafka/server.h"
+#include "gateway/kafka/share/share.h"
 #include "gateway/security/secrets.h"
 
 #include <malloc.h>
@@ -119,6 +120,7 @@ static void *maintain(void *arg)
 		nodes_tell(k, false);
 		claims_tend(k);
 		subscribers_tend(k);
+		share_members_tend(k);
 	}
 	return NULL;
 }
@@ -173,15 +175,20 @@ int main(int argc, char **argv)
 	k.quit_fd = catch_signals();
 	k.groups = groups_new();
 	k.subscribers = subscribers_new();
+	k.share_members = share_members_new();
+	k.share_sessions = share_sessions_new();
 	k.route = route_new();
 	k.lends = o.has_flag && !o.tls_cert;
-	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.route) {
+	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.share_members || !k.share_sessions ||
+	    !k.route) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
 	status = run(&k, &o);
 	groups_free(k.groups);
 	subscribers_free(k.subscribers);
+	share_members_free(k.share_members);
+	share_sessions_free(k.share_sessions);
 	route_free(k.route);
 	secrets_stop(secrets);
 	close(k.quit_fd);

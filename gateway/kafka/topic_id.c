@@ -120,9 +120,11 @@ static void put_request(const struct buf *refs, enum topic_order by, struct buf 
 	socket_frame_end(out, start);
 }
 
-static void skip_partitions(struct call *q)
+static int32_t count_partitions(struct call *q)
 {
-	for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--) {
+	int32_t cnt = in_cnt(q);
+
+	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
 		cur_get(&q->in, 2 + 4 + 4 + 4); /* error, index, leader and epoch */
 		/* Replicas, in-sync replicas and offline replicas. */
 		for (int list = 0; list < 3; list++)
@@ -130,6 +132,7 @@ static void skip_partitions(struct call *q)
 				in_i32(q);
 		in_tags(q);
 	}
+	return MAX(cnt, 0);
 }
 
 static bool take_response(struct word body, struct buf *refs, enum topic_order by)
@@ -158,10 +161,10 @@ static bool take_response(struct word body, struct buf *refs, enum topic_order b
 		in_id(&q, found.id);
 		ref = by == TOPIC_BY_ID ? topic_refs_find_id(refs, found.id)
 					: topic_refs_find(refs, name);
+		in_i8(&q); /* whether it is internal */
+		found.partition_cnt = count_partitions(&q);
 		if (ref && topic_name_of(name, found.name))
 			*ref = found;
-		in_i8(&q); /* whether it is internal */
-		skip_partitions(&q);
 		in_i32(&q); /* authorized operations */
 		in_tags(&q);
 	}
@@ -236,26 +239,34 @@ static struct frame *ask(const struct client *c, struct dial *d, const struct bu
 	return NULL;
 }
 
+struct frame *broker_ask(const struct client *c, const struct buf *request)
+{
+	bool again = !buf_err(request), is_entered;
+	struct frame *response = NULL;
+	struct dial d = { 0 };
+
+	for (unsigned i = 0; again && !response && i < KAFKA_DIALS_MAX; i++) {
+		response = ask(c, &d, request, &again);
+		if (!response && again)
+			again = wait_for(c->kafka, -1, 0, KAFKA_RETRY_MS);
+	}
+	/* route_locate() has switched to the gateway's own user. */
+	is_entered = !c->user || user_enter(c->user);
+	ASSERT(is_entered);
+	return response;
+}
+
 bool topic_refs_resolve(const struct client *c, struct buf *refs, enum topic_order by)
 {
-	struct frame *response = NULL;
 	struct buf request = { 0 };
-	struct dial d = { 0 };
-	bool again, good;
+	struct frame *response;
+	bool good;
 
 	topic_refs_sort(refs, by);
 	if (!refs->len || buf_err(refs))
 		return !buf_err(refs);
 	put_request(refs, by, &request);
-	again = !buf_err(&request);
-	for (unsigned i = 0; again && !response && i < KAFKA_DIALS_MAX; i++) {
-		response = ask(c, &d, &request, &again);
-		if (!response && again)
-			again = wait_for(c->kafka, -1, 0, KAFKA_RETRY_MS);
-	}
-	/* route_locate() has switched to the gateway's own user. */
-	good = !c->user || user_enter(c->user);
-	ASSERT(good);
+	response = broker_ask(c, &request);
 	good = response && take_response(frame_body(response), refs, by);
 	frame_free(response);
 	buf_fini(&request);

@@ -8,11 +8,16 @@
 
 bool topic_id_is_zero(const uint8_t id[TOPIC_ID_LEN]);
 
+/* Sends a request frame to the broker as the client's user, and repeats it if the connection ends.
+ * Blocks. Returns the response, which the caller frees, or NULL. */
+struct frame *broker_ask(const struct client *c, const struct buf *request);
+
 /* ---- Sets of topics, which are arrays of struct topic_ref in a buffer ---- */
 
 struct topic_ref {
 	char name[TOPIC_TEXT_LEN]; /* empty if unknown */
 	uint8_t id[TOPIC_ID_LEN];  /* zeros if unknown */
+	int32_t partition_cnt;	   /* 0 if unknown */
 };
 
 enum topic_order { TOPIC_BY_NAME, TOPIC_BY_ID };

@@ -2,12 +2,16 @@
  * Fuzzes Kafka protocol requests. The gateway has no mount and is shutting down, so no request
  * blocks. Every response must be complete and carry the request's correlation ID. A Produce request
  * is converted for the broker. The body of a Fetch request is converted as if it were the response.
+ * The input is also parsed as the frames of a queue's `receive` file.
  */
 #include "gateway/kafka/call.h"
 
 #include "gateway/kafka/groups/groups.h"
 #include "gateway/kafka/groups/subscriber.h"
 #include "gateway/kafka/relay/batches.h"
+#include "gateway/kafka/route.h"
+#include "gateway/kafka/share/exchange.h"
+#include "gateway/kafka/share/share.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>
@@ -16,9 +20,32 @@
 /* Shared by all inputs. */
 static int quit_fd;
 
+/* Opens the share session that the request continues, with a topic whose ID is all zeros. */
+static void open_session(struct client *c, const uint8_t *data, size_t len)
+{
+	struct call q = { .ctx = c };
+	struct share_session *s;
+	struct group_ref group;
+	struct word member;
+
+	if (!api_begin(&q, data, len) ||
+	    (q.key != API_SHARE_FETCH && q.key != API_SHARE_ACKNOWLEDGE))
+		return;
+	in_group(&q, &group);
+	member = in_text(&q);
+	if (!member.len || session_get(&q, group.name, member, SESSION_OPENS, &s))
+		return;
+	CHECK(!session_add_topic(s, (uint8_t[TOPIC_ID_LEN]){ 0 }));
+	session_topic_at(s, 0)->ref = (struct topic_ref){ .name = "jobs", .partition_cnt = 3 };
+	session_put(c->kafka, s, false);
+}
+
 static void serve(const uint8_t *data, size_t len)
 {
-	struct kafka k = { .groups = groups_new(), .subscribers = subscribers_new() };
+	struct kafka k = { .groups = groups_new(),
+			   .subscribers = subscribers_new(),
+			   .share_members = share_members_new(),
+			   .share_sessions = share_sessions_new() };
 	struct client c = { .kafka = &k, .peer = "127.0.0.1", .listener = "", .host = "localhost" };
 	struct buf out = { 0 };
 	struct call q = { .ctx = &c, .out = &out };
@@ -26,15 +53,32 @@ static void serve(const uint8_t *data, size_t len)
 	if (!quit_fd)
 		quit_fd = eventfd(1, 0);
 	k.quit_fd = quit_fd;
-	CHECK(k.groups && k.subscribers && quit_fd >= 0 && mount_init(&k.mount, "/nonexistent"));
+	k.route = route_new();
+	CHECK(k.route && k.groups && k.subscribers && quit_fd >= 0 &&
+	      mount_init(&k.mount, "/nonexistent"));
+	CHECK(k.share_members && k.share_sessions);
 	groups_end(k.groups);
+	open_session(&c, data, len);
 	if (call_do(&q, data, len) && !c.is_approved) {
 		CHECK(out.len >= 4 && len >= 10);
 		CHECK(!memcmp(out.data, data + 4, 4));
 	}
 	buf_fini(&out);
+	route_free(k.route);
 	groups_free(k.groups);
 	subscribers_free(k.subscribers);
+	share_members_free(k.share_members);
+	share_sessions_end(&c);
+	share_sessions_free(k.share_sessions);
+}
+
+static void parse_frames(const uint8_t *data, size_t len)
+{
+	const struct buf text = { .data = (uint8_t *)data, .len = len };
+	struct share_frame f;
+
+	for (size_t pos = 0; pos < len && !acquire_parse_frame(&text, &pos, &f);)
+		CHECK(f.cnt && f.pos + f.len == pos && pos <= len);
 }
 
 /* The frame's memory has its exact length, so that the sanitizer sees any overrun. */
@@ -97,10 +141,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	uint8_t *copy = fuzz_copy(data, len);
 	struct call q = { 0 };
 
-	if (api_begin(&q, copy, len) && call_place(q.key) == CALL_BROKER)
+	if (api_begin(&q, copy, len) && call_place(&q) == CALL_BROKER)
 		convert(&q, copy, len);
 	else
 		serve(copy, len);
+	parse_frames(copy, len);
 	free(copy);
 	return 0;
 }

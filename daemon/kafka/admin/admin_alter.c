@@ -203,7 +203,7 @@ static void alter(struct admin_job *job, struct admin_item *item)
 		alter_broker(job, item);
 	else
 		admin_fail(item, ERROR_INVALID_REQUEST,
-			   "only the settings of topics and brokers can be changed");
+			   "this request can change only the settings of topics and brokers");
 }
 
 static void respond(struct admin_job *job)

@@ -461,7 +461,8 @@ static void describe(struct admin_job *job, struct admin_item *item)
 	rep.name_cnt = name_cnt;
 	rep.wants_synonyms = job->wants_synonyms;
 	rep.wants_documentation = job->wants_documentation;
-	/* Loggers, client metrics and groups have none of Kafka's settings. */
+	/* Loggers and client metrics have none of Kafka's settings. The gateway describes groups.
+	 */
 	if (item->is_repeat && q->out->len > REPEATS_LEN_MAX)
 		admin_fail(item, ERROR_INVALID_REQUEST, "the resource was described before");
 	else if (item->type == RESOURCE_TOPIC)

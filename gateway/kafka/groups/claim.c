@@ -170,6 +170,8 @@ static int try_join(const struct kafka *k, const char *group, struct mount_file 
 			return ERROR_NONE;
 		if (r.err == EACCES || r.err == EPERM)
 			return ERROR_GROUP_AUTHORIZATION_FAILED;
+		if (r.err == EMEDIUMTYPE)
+			return ERROR_INCONSISTENT_GROUP_PROTOCOL;
 		if (r.err != EBUSY && r.err != EEXIST)
 			return ERROR_COORDINATOR_NOT_AVAILABLE;
 		error = conflict_error(k, group, &is_own);

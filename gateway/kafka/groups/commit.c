@@ -55,6 +55,7 @@ static int change_error(int err)
 	case EACCES:
 	case EPERM:
 	case ENOENT:
+	case EMEDIUMTYPE:
 	case EAGAIN:
 	case ENOTCONN:
 	case ECONNABORTED:
@@ -68,7 +69,7 @@ static int change_error(int err)
 static bool concerns_group(int error)
 {
 	return error == ERROR_COORDINATOR_NOT_AVAILABLE || error == ERROR_REQUEST_TIMED_OUT ||
-	       error == ERROR_GROUP_AUTHORIZATION_FAILED;
+	       error == ERROR_GROUP_AUTHORIZATION_FAILED || error == ERROR_GROUP_ID_NOT_FOUND;
 }
 
 static void put_entry(const struct commit *c, const struct listed_partition *p, struct buf *out)

@@ -7,6 +7,8 @@
 #include "gateway/kafka/groups/consumer_protocol.h"
 #include "gateway/kafka/groups/stored.h"
 #include "gateway/kafka/groups/subscriber.h"
+#include "gateway/kafka/share/share.h"
+#include "gateway/kafka/share/share_group.h"
 #include "protocol/place.h"
 
 #include <errno.h>
@@ -21,7 +23,20 @@
 struct summary {
 	bool is_consumer;
 	struct word state, protocol_type;
+	bool is_share;
 };
+
+/* Returns GROUP_ID_NOT_FOUND for a share group, and empties its report. */
+static int exclude_share_group(const struct call *q, const char *group, struct report *report)
+{
+	struct refusal r = { 0 };
+	int error = share_group_read(q, group, NULL, &r);
+
+	if (error == ERROR_GROUP_ID_NOT_FOUND)
+		return ERROR_NONE;
+	report_fini(report);
+	return error ? error : ERROR_GROUP_ID_NOT_FOUND;
+}
 
 static const char *state_name(enum group_state state)
 {
@@ -51,7 +66,7 @@ static struct summary summarize(struct call *q, const struct held_group *h, cons
 
 	if (h->group.cnt)
 		return (struct summary){ false, word_of(state_name(h->group.state)),
-					 word_of(h->group.type) };
+					 word_of(h->group.type), false };
 	/* The broker learns a moment later that the last classic member has left. */
 	if (claim_is_own(client_of(q)->kafka, r))
 		s.state = word_of(state_name(GROUP_EMPTY));
@@ -59,16 +74,6 @@ static struct summary summarize(struct call *q, const struct held_group *h, cons
 		s.protocol_type = r->label.protocol_type;
 	s.is_consumer = stored_is_consumer(q, h->name, r);
 	return s;
-}
-
-/* Looks ahead, past cnt group IDs, at the field IncludeAuthorizedOperations. */
-static bool wants_operations(const struct call *q, int32_t cnt)
-{
-	struct call ahead = *q;
-
-	for (; cnt > 0 && !ahead.in.err; cnt--)
-		in_text(&ahead);
-	return in_i8(&ahead);
 }
 
 /* The message for GROUP_ID_NOT_FOUND, or else null. */
@@ -137,7 +142,7 @@ static void out_broker_members(struct call *q, const struct report *r)
 static void describe(struct call *q, bool has_operations)
 {
 	struct groups *all = client_of(q)->kafka->groups;
-	struct summary sum = { false, word_of("Dead"), word_of("") };
+	struct summary sum = { false, word_of("Dead"), word_of(""), false };
 	int error = ERROR_INVALID_GROUP_ID;
 	struct held_group *h = NULL;
 	struct stored s = { 0 };
@@ -148,6 +153,8 @@ static void describe(struct call *q, bool has_operations)
 	in_group(q, &g);
 	if (*g.name)
 		error = stored_read(q, g.name, GROUP_FILE_MEMBERS, &s);
+	if (!error)
+		error = exclude_share_group(q, g.name, &s.report);
 	if (claim_holder(&s.report).len && !claim_is_own(client_of(q)->kafka, &s.report))
 		error = ERROR_NOT_COORDINATOR;
 	if (!error)
@@ -179,7 +186,7 @@ static void describe(struct call *q, bool has_operations)
 void call_describe_groups(struct call *q)
 {
 	int32_t cnt = in_cnt(q);
-	bool has_operations = q->version >= 3 && wants_operations(q, cnt);
+	bool has_operations = q->version >= 3 && stored_wants_operations(q, cnt);
 
 	if (q->version >= 1)
 		out_i32(q, 0);
@@ -238,7 +245,8 @@ static void describe_consumer_group(struct call *q, bool has_operations)
 	in_group(q, &g);
 	if (g.id.len && *g.name)
 		error = stored_read(q, g.name, GROUP_FILE_MEMBERS, &s);
-	if (!error && !stored_is_consumer(q, g.name, r)) {
+	if (!error && (!stored_is_consumer(q, g.name, r) ||
+		       !share_group_read(q, g.name, NULL, &(struct refusal){ 0 }))) {
 		error = ERROR_GROUP_ID_NOT_FOUND;
 		problem = "is not a consumer group";
 		report_fini(r);
@@ -262,7 +270,7 @@ static void describe_consumer_group(struct call *q, bool has_operations)
 void call_consumer_describe(struct call *q)
 {
 	int32_t cnt = in_cnt(q);
-	bool has_operations = wants_operations(q, cnt);
+	bool has_operations = stored_wants_operations(q, cnt);
 
 	out_i32(q, 0);
 	out_cnt(q, MAX(cnt, 0));
@@ -284,6 +292,7 @@ static const char *const filter_values[] = {
 	"Unknown",
 	"classic",
 	"consumer",
+	"share",
 };
 
 struct listing {
@@ -317,7 +326,7 @@ static void put_listed(const struct call *q, struct listing *l, struct word id,
 {
 	struct call out = { .is_flexible = q->is_flexible, .out = &l->groups };
 	struct word state = s->is_consumer ? consumer_state(s->state) : s->state;
-	struct word type = word_of(s->is_consumer ? "consumer" : "classic");
+	struct word type = word_of(s->is_share ? "share" : s->is_consumer ? "consumer" : "classic");
 
 	if (!(l->states & filter_bit(state)) || !(l->types & filter_bit(type)))
 		return;
@@ -354,18 +363,30 @@ static struct word id_of(const char *group, const struct report *r)
 		       : word_of(group);
 }
 
+static struct summary summarize_share(const struct call *q, const char *group,
+				      const struct report *r)
+{
+	bool has_members =
+		r->member_cnt || share_members_has_group(client_of(q)->kafka->share_members, group);
+
+	return (struct summary){ .state = word_of(has_members ? "Stable" : "Empty"),
+				 .protocol_type = word_of("share"),
+				 .is_share = true };
+}
+
 /* Returns false if the coordinator is not available. */
 static bool list_group(struct call *q, struct listing *l, const char *group)
 {
 	struct groups *all = client_of(q)->kafka->groups;
-	struct summary sum = { false, word_of("Unknown"), word_of(CONSUMER_PROTOCOL) };
+	struct summary sum = { false, word_of("Unknown"), word_of(CONSUMER_PROTOCOL), false };
 	struct stored s;
 	int error = stored_read(q, group, GROUP_FILE_MEMBERS, &s);
+	bool is_share = !error && !share_group_read(q, group, NULL, &(struct refusal){ 0 });
 	int64_t now_ms;
 	struct held_group *h = error ? NULL : groups_hold(all, group, &now_ms);
 
 	if (h)
-		sum = summarize(q, h, &s.report);
+		sum = is_share ? summarize_share(q, group, &s.report) : summarize(q, h, &s.report);
 	/* The names of all groups are public. */
 	if ((h || error == ERROR_GROUP_AUTHORIZATION_FAILED) &&
 	    is_listed_here(l, word_of(group), &s.report))
@@ -436,7 +457,7 @@ static int delete_group(struct call *q, struct word name)
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
 	has_members = h->group.cnt;
 	groups_unhold(client_of(q)->kafka->groups, h);
-	if (has_members)
+	if (has_members || share_members_has_group(client_of(q)->kafka->share_members, group))
 		return ERROR_NON_EMPTY_GROUP;
 	if (mount_rmdir(&client_of(q)->kafka->mount, &r, "groups/%s", group))
 		return ERROR_NONE;

@@ -8,12 +8,14 @@ static struct listed_partition in_partition(struct call *q)
 {
 	struct listed_partition p = { .number = in_i32(q), .leader_epoch = -1 };
 
-	if (q->key == API_OFFSET_FETCH || q->key == API_OFFSET_DELETE)
+	if (q->key == API_OFFSET_FETCH || q->key == API_OFFSET_DELETE ||
+	    q->key == API_DESCRIBE_SHARE_GROUP_OFFSETS)
 		return p;
 	p.offset = in_i64(q);
 	if (q->version >= (q->key == API_OFFSET_COMMIT ? 6 : 2))
 		p.leader_epoch = in_i32(q);
-	p.metadata = in_text(q);
+	if (q->key != API_ALTER_SHARE_GROUP_OFFSETS)
+		p.metadata = in_text(q);
 	in_tags(q);
 	return p;
 }
@@ -27,7 +29,7 @@ static void in_topic(struct call *q, struct offset_list *l)
 		in_id(q, t.id);
 	else
 		t.name = in_text(q);
-	cnt = in_cnt(q);
+	cnt = q->key == API_DELETE_SHARE_GROUP_OFFSETS ? 0 : in_cnt(q);
 	if (!t.name.text || cnt > (int32_t)(KAFKA_OFFSETS_MAX - l->partition_cnt))
 		q->in.err = -EBADMSG;
 	for (; cnt > 0 && !q->in.err; cnt--, l->partition_cnt++) {

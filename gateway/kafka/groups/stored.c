@@ -131,6 +131,15 @@ bool stored_is_consumer(const struct call *q, const char *group, const struct re
 		(r->member_cnt && subscribers_has_group(client_of(q)->kafka->subscribers, group)));
 }
 
+bool stored_wants_operations(const struct call *q, int32_t cnt)
+{
+	struct call ahead = *q;
+
+	for (; cnt > 0 && !ahead.in.err; cnt--)
+		in_text(&ahead);
+	return in_i8(&ahead);
+}
+
 int32_t stored_operations(const struct call *q, const char *group, bool is_wanted)
 {
 	const struct mount *m = &client_of(q)->kafka->mount;

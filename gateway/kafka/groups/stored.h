@@ -39,6 +39,8 @@ void stored_label(const struct call *q, const struct group_ref *g, bool is_consu
 		  struct word protocol_type);
 /* Whether the members use group.protocol=consumer, or the last ones did. */
 bool stored_is_consumer(const struct call *q, const char *group, const struct report *r);
+/* Looks ahead, past cnt group IDs, at the field IncludeAuthorizedOperations. */
+bool stored_wants_operations(const struct call *q, int32_t cnt);
 /* The value of the field AuthorizedOperations. */
 int32_t stored_operations(const struct call *q, const char *group, bool is_wanted);
 

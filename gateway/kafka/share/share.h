@@ -1,0 +1,30 @@
+/*
+ * Kafka's share groups (KIP-932). A share group is a queue of the mount, and the queue owns all
+ * leases. The gateway keeps only members, which exist for the tools, and sessions, which remember
+ * the partitions that a client fetches. If it loses either, the client starts a new one.
+ *
+ * This header has what the rest of the gateway needs.
+ */
+#ifndef TOPICFS_KAFKA_SHARE_H
+#define TOPICFS_KAFKA_SHARE_H
+
+#include "gateway/kafka/call.h"
+
+struct share_members *share_members_new(void);
+/* Accepts NULL. */
+void share_members_free(struct share_members *all);
+/* Removes members that have timed out, or whose group now maps to another gateway. */
+void share_members_tend(const struct kafka *k);
+bool share_members_has_group(struct share_members *all, const char *group);
+
+struct share_sessions *share_sessions_new(void);
+/* Accepts NULL. */
+void share_sessions_free(struct share_sessions *all);
+/* Ends the sessions that a connection has opened, and releases their records. Blocks. */
+void share_sessions_end(const struct client *c);
+
+/* Whether this is a DescribeConfigs or IncrementalAlterConfigs request that names a group. q is at
+ * the start of the body. */
+bool share_configs_are_named(const struct call *q);
+
+#endif
