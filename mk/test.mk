@@ -101,8 +101,8 @@ bench: setup-test ## run the benchmarks and compare with the native file system
 
 SUITE = tests/lib/suite --make '$(MAKE)'
 # The layers of `make test`, in order; "mount-refused" is mount without io_uring, O_DIRECT, splice.
-test_LAYERS := tidy unit fuzz sim fault mount mount-refused mount-follower mount-remote \
-	mount-socket golden
+test_LAYERS := mount mount-refused mount-follower mount-remote mount-socket golden tidy unit fuzz \
+	sim fault
 
 .PHONY: test
 test: $(REGISTRY) $(PROMTOOL)
