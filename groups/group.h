@@ -72,6 +72,9 @@ struct group_settings {
 	int64_t session_timeout_ms, rebalance_timeout_ms, max_poll_interval_ms;
 	int64_t max_poll_records, max_deliveries; /* 0: no limit */
 	int64_t redelivery_backoff_ms;
+	/* A queue has only streams as members, and takes no commits (groups/queue.h). */
+	bool is_queue, is_ordered;
+	int64_t lease_ms, max_leases;
 };
 
 enum group_liveness {

@@ -344,6 +344,10 @@ int group_join(struct group *g, int64_t now_ms, const struct group_join *j, uint
 	*ret_sentence = '\0';
 	if (g->is_dead)
 		return group_refuse(ret_sentence, -ESTALE, "the group was deleted");
+	if (g->set.is_queue && !j->is_stream)
+		return group_refuse(ret_sentence, -EMEDIUMTYPE,
+				    "the group is a queue, which assigns no partitions: read "
+				    "topics/TOPIC, or use a Kafka share consumer");
 	r = check_join(g, j, old, ret_sentence);
 	if (r)
 		return r;

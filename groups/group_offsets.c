@@ -206,6 +206,10 @@ int group_check_commit(const struct group *g, const struct group_who *who,
 	*ret_sentence = '\0';
 	if (g->is_dead)
 		return group_refuse(ret_sentence, -ESTALE, "the group was deleted");
+	if (g->set.is_queue)
+		return group_refuse(
+			ret_sentence, -EMEDIUMTYPE,
+			"the group is a queue: write to ack, or to seek to move its start");
 	switch (who->kind) {
 	case GROUP_BY_WORDS:
 		return check_words(g, who, ret_sentence);

@@ -7,6 +7,7 @@
 #define RECORD_VERSION 1
 /* Of records that have something of a Kafka client's. Older brokers cannot read them. */
 #define KAFKA_VERSION 2
+#define QUEUE_VERSION 3
 #define NO_STRATEGY 0xff
 
 enum offset_flag { OFFSET_NEGATIVE = 1, OFFSET_PAST_END = 2 };
@@ -17,19 +18,33 @@ enum member_flag { MEMBER_STREAM = 1, MEMBER_STATIC = 2, MEMBER_PATTERN = 4, MEM
 
 static bool has_partition(enum group_key_type type)
 {
-	return type == GROUP_KEY_OFFSET || type == GROUP_KEY_INTENT;
+	return type == GROUP_KEY_OFFSET || type == GROUP_KEY_INTENT || type >= GROUP_KEY_CHUNK;
+}
+
+static uint8_t key_version(unsigned type)
+{
+	if (type >= GROUP_KEY_QUEUE && type <= GROUP_KEY_LETTERS)
+		return QUEUE_VERSION;
+	return type == GROUP_KEY_LABEL ? KAFKA_VERSION : RECORD_VERSION;
+}
+
+static size_t key_len(enum group_key_type type)
+{
+	return type == GROUP_KEY_CHUNK ? GROUP_KEY_LEN_MAX : has_partition(type) ? 38 : 18;
 }
 
 size_t group_key_encode(const struct group_key *k, uint8_t *ret)
 {
-	ret[0] = k->type == GROUP_KEY_LABEL ? KAFKA_VERSION : RECORD_VERSION;
+	ret[0] = key_version(k->type);
 	ret[1] = (uint8_t)k->type;
 	memcpy(ret + 2, k->group_id, 16);
 	if (!has_partition(k->type))
 		return 18;
 	memcpy(ret + 18, k->topic_id, 16);
 	le32_store(ret + 34, k->partition);
-	return GROUP_KEY_LEN_MAX;
+	if (k->type == GROUP_KEY_CHUNK)
+		le64_store(ret + 38, (uint64_t)k->base);
+	return key_len(k->type);
 }
 
 int group_key_decode(const void *data, size_t len, struct group_key *ret)
@@ -43,12 +58,12 @@ int group_key_decode(const void *data, size_t len, struct group_key *ret)
 	if (c.err)
 		return -EBADMSG;
 	type = cur_get_u8(&c);
-	if (version != RECORD_VERSION && (version != KAFKA_VERSION || type != GROUP_KEY_LABEL))
+	if (version != RECORD_VERSION && version != key_version(type))
 		return -EPROTONOSUPPORT;
 	if (version == RECORD_VERSION && (type < GROUP_KEY_OFFSET || type > GROUP_KEY_INTENT))
 		return -EBADMSG;
 	k.type = (enum group_key_type)type;
-	if (len != (has_partition(k.type) ? GROUP_KEY_LEN_MAX : 18))
+	if (len != key_len(k.type))
 		return -EBADMSG;
 	memcpy(k.group_id, cur_get(&c, 16), 16);
 	if (has_partition(k.type)) {
@@ -57,6 +72,8 @@ int group_key_decode(const void *data, size_t len, struct group_key *ret)
 		if (k.partition >= PARTITION_CNT_MAX)
 			return -EBADMSG;
 	}
+	if (k.type == GROUP_KEY_CHUNK)
+		k.base = (int64_t)cur_get_le64(&c);
 	*ret = k;
 	return 0;
 }

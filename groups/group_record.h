@@ -22,6 +22,9 @@
  * The key of a LABEL has version 2 and only the group id. Its value is u8 version (1) and a label
  * of protocol/group_file.h.
  *
+ * The keys of a queue have version 3. That of QUEUE has only the group id, that of LETTERS also a
+ * topic id and a partition, and that of CHUNK also its i64 base. queue_record.h has their values.
+ *
  * Decoders check everything before they believe anything: -EBADMSG; another version:
  * -EPROTONOSUPPORT.
  */
@@ -30,8 +33,16 @@
 
 #include "groups/group.h"
 
-enum group_key_type { GROUP_KEY_OFFSET = 1, GROUP_KEY_STATE, GROUP_KEY_INTENT, GROUP_KEY_LABEL };
-#define GROUP_KEY_LEN_MAX 38
+enum group_key_type {
+	GROUP_KEY_OFFSET = 1,
+	GROUP_KEY_STATE,
+	GROUP_KEY_INTENT,
+	GROUP_KEY_LABEL,
+	GROUP_KEY_QUEUE,
+	GROUP_KEY_CHUNK,
+	GROUP_KEY_LETTERS,
+};
+#define GROUP_KEY_LEN_MAX 46
 /* Keys whose type has that bit are others': transactions have theirs there in a cluster. */
 #define GROUP_KEY_OTHER 8U
 
@@ -44,6 +55,7 @@ struct group_key {
 	enum group_key_type type;
 	uint8_t group_id[16], topic_id[16];
 	uint32_t partition;
+	int64_t base; /* of a CHUNK */
 };
 
 struct group_intent {

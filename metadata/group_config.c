@@ -13,6 +13,8 @@ static const char *const strategy_choices[] = { "range", "roundrobin", "sticky",
 						"cooperative-sticky", NULL };
 static const char *const reset_choices[] = { "earliest", "latest", "none", NULL };
 static const char *const commit_choices[] = { "next-read", "on-read", "manual", NULL };
+static const char *const mode_choices[] = { "group", "queue", NULL };
+static const char *const order_choices[] = { "none", "key", NULL };
 
 /* clang-format off */
 const struct setting group_setting_table[GROUP_SETTING_CNT] = {
@@ -62,12 +64,31 @@ const struct setting group_setting_table[GROUP_SETTING_CNT] = {
 	[GROUP_REDELIVERY_BACKOFF_MS] = {
 		.name = "redelivery.backoff.ms", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
 		.def = 1000, FIELD(redelivery_backoff_ms),
-		.help = "With max.deliveries, the delay before a failed record is redelivered;"
-			" it doubles on each retry, up to one minute; 0 means no delay" },
+		.help = "With max.deliveries or in a queue, the delay before a failed record is"
+			" redelivered; it doubles on each retry, up to one minute; 0 means no"
+			" delay" },
 	[GROUP_DLQ] = {
 		.name = "dlq", .type = SETTING_TEXT, .max = TOPIC_NAME_MAX, FIELD(dlq),
 		.help = "The dead-letter topic, created if it does not exist; defaults to"
 			" GROUP.dlq" },
+	[GROUP_MODE] = {
+		.name = "mode", .type = SETTING_CHOICE, .choices = mode_choices, FIELD(is_queue),
+		.help = "Whether members are assigned partitions, or lease single records from a"
+			" queue" },
+	[GROUP_ORDER] = {
+		.name = "order", .type = SETTING_CHOICE, .choices = order_choices,
+		FIELD(is_ordered),
+		.help = "With key, a queue leases one record per key at a time, in offset order" },
+	[GROUP_LEASE_MS] = {
+		.name = "lease.ms", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
+		FIELD(lease_ms),
+		.help = "How long a lease of a queue lasts; with 0, until its stream is closed, or"
+			" 30 seconds for Kafka and HTTP clients" },
+	[GROUP_MAX_LEASES] = {
+		.name = "max.leases", .type = SETTING_NUM, .min = 1, .max = 1000000,
+		.def = 10000, FIELD(max_leases),
+		.help = "Maximum number of records of one partition that a queue leases at a"
+			" time" },
 };
 
 /* What a Kafka consumer has and a group here has elsewhere, or has no use for. */
@@ -268,7 +289,8 @@ void group_config_print(const struct group_config *effective, const char *group,
 		for (unsigned i = 0; i < GROUP_SETTING_CNT; i++) {
 			const struct setting *s = &group_setting_table[i];
 
-			if ((effective->set >> i & 1) == round)
+			if ((effective->set >> i & 1) == round ||
+			    (round && i >= GROUP_MODE && !effective->is_queue))
 				continue;
 			setting_print(s,
 				      s->type == SETTING_TEXT ? 0 : setting_get_num(s, effective),

@@ -29,6 +29,10 @@ enum group_setting {
 	GROUP_MAX_DELIVERIES,
 	GROUP_REDELIVERY_BACKOFF_MS,
 	GROUP_DLQ,
+	GROUP_MODE, /* this and the following settings are for queues */
+	GROUP_ORDER,
+	GROUP_LEASE_MS,
+	GROUP_MAX_LEASES,
 	GROUP_SETTING_CNT
 };
 
@@ -52,6 +56,9 @@ struct group_config {
 	int64_t max_poll_records, max_deliveries; /* 0: no limit */
 	int64_t redelivery_backoff_ms;		  /* 0: none */
 	char *dlq;				  /* a topic's name; NULL: GROUP.dlq */
+	int64_t is_queue, is_ordered;		  /* mode=queue and order=key */
+	int64_t lease_ms;			  /* 0: not set */
+	int64_t max_leases;
 };
 
 static_assert(GROUP_SETTING_CNT <= 32, "struct group_config.set needs one bit per setting");
@@ -109,6 +116,7 @@ MUST_CHECK int group_config_dlq(const struct group_config *config, const char *g
 				char ret_sentence[SENTENCE_MAX]);
 /*
  * Appends all settings, own ones first, as "name=value" lines that group_config_parse() takes back.
+ * Only a queue shows the defaults of the settings for queues.
  * effective: from group_config_merge(). dlq is shown as group_config_dlq() says it; empty where
  * there is none.
  */

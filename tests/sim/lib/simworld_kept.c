@@ -313,6 +313,9 @@ static int decode_value(const struct record *rec)
 	case GROUP_KEY_INTENT:
 		return group_intent_decode(rec->value, rec->value_len, &intent);
 	case GROUP_KEY_LABEL:
+	case GROUP_KEY_QUEUE:
+	case GROUP_KEY_CHUNK:
+	case GROUP_KEY_LETTERS:
 		return 0;
 	case GROUP_KEY_STATE:
 		break;
