@@ -7,6 +7,7 @@
  */
 #include "bucket/client/client.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/coordinator/coordinator.h"
 #include "daemon/covered.h"
 #include "daemon/listener.h"
 #include "daemon/notify.h"
@@ -732,6 +733,7 @@ static void leave(struct server *s)
 	broker_metrics(&s->broker, &metrics);
 	buf_fini(&metrics);
 	member_flush(&s->fs);
+	queues_store(s->broker.host.groups);
 	while (!metalog_is_idle(s->broker.host.meta) && host_mono_us() / 1000 < until) {
 		broker_clock(&s->broker);
 		store_kick(s->store);

@@ -14,13 +14,16 @@ FOLDERS += daemon/host
 daemon/host_SRC := host.c host_elect.c host_topics.c tenure.c
 daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/config daemon/metalog
 
-# The group coordinator: offsets, members and dead letters.
+# The group coordinator: offsets, members, dead letters and queues.
 FOLDERS += daemon/coordinator
 daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
 	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_holds.c \
 	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
 	coordinator_metrics.c coordinator_offset.c coordinator_pending.c coordinator_report.c \
-	coordinator_kafka.c coordinator_text.c hold_message.c
+	coordinator_kafka.c coordinator_mode.c coordinator_queue.c coordinator_queue_ack.c \
+	coordinator_queue_feed.c coordinator_queue_log.c coordinator_queue_mounts.c \
+	coordinator_queue_scan.c coordinator_queue_text.c coordinator_queue_worker.c \
+	coordinator_text.c hold_message.c
 daemon/coordinator_USES := record groups metadata replication/part.h fusefs daemon/host protocol
 
 # Resumable producers.

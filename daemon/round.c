@@ -9,6 +9,7 @@
 void round_tick(struct round *r)
 {
 	r->deadline_ms = broker_tick(r->broker);
+	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(r->broker->host.groups));
 	/* What came of it is for the next round, which is not to wait for a request. */
 	if (store_has_event(r->broker->host.store))
 		r->deadline_ms = r->broker->host.mono_us / 1000;
@@ -57,8 +58,10 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		if (err)
 			return err;
 	}
-	if (b->host.groups)
+	if (b->host.groups) {
 		coordinator_step(b->host.groups);
+		queues_step(b->host.groups);
+	}
 	tiering_step(b->host.tiering);
 	kafka_step(&b->front);
 	/* What was appended in this round goes to the others together. */
@@ -80,5 +83,6 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
 	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
 	r->deadline_ms = MIN(r->deadline_ms, tiering_deadline(b->host.tiering));
+	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(b->host.groups));
 	return 0;
 }

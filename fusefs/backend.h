@@ -16,8 +16,9 @@
 
 struct be_caller {
 	uint32_t uid, gid;
-	int32_t pid;  /* the thread's, as FUSE tells it */
-	int32_t tgid; /* its process; 0: not asked for */
+	int32_t pid;   /* the thread's, as FUSE tells it */
+	int32_t tgid;  /* its process; 0: not asked for */
+	uint32_t node; /* the broker or client-only mount that it uses; set only for queues */
 };
 
 /* A consumer group (docs/consumer-groups.md). As with topics: a pointer stays good while the holder
@@ -31,6 +32,7 @@ struct be_group {
 	uint32_t hash; /* of the name; selects its shard and its partition of __consumer_offsets */
 	int64_t max_poll_records; /* 0: no limit */
 	bool counts_deliveries;	  /* max.deliveries is set: one read gives one record */
+	bool is_queue;
 	bool deleted;
 	unsigned refs;
 };
@@ -89,8 +91,9 @@ enum remote_kind {
 	REMOTE_REQUEST,
 	REMOTE_FIRST, /* a request of a mount that has had no answer in this session */
 	REMOTE_ANSWER,
-	REMOTE_NOTICE,	/* a file that is polled has something */
-	REMOTE_UNKNOWN, /* the session is not known here */
+	REMOTE_NOTICE,	  /* a file that is polled has something */
+	REMOTE_UNKNOWN,	  /* the session is not known here */
+	REMOTE_ROLL_CALL, /* asks a mount to reclaim its leases; `session` has only the role */
 };
 
 struct remote_head {
@@ -116,6 +119,7 @@ struct backend {
 	/* One table per subject, each in its own backend_*.h. Borrowed. */
 	const struct topic_backend *topics;
 	const struct group_backend *groups;
+	const struct queue_backend *queues;
 	const struct producer_backend *producers;
 	const struct transaction_backend *transactions;
 	const struct schema_backend *schemas;

@@ -24,7 +24,8 @@ enum be_group_file {
 	BE_GROUP_SEEK,
 	BE_GROUP_REJECT,
 	BE_GROUP_OFFSET,
-	BE_GROUP_KAFKA
+	BE_GROUP_KAFKA,
+	BE_GROUP_ACK
 };
 
 /* The saved state of `join`: the first request, the last request ("" if there was only one), and

@@ -27,12 +27,18 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	case NODE_SOCKET:
 		return h->can_write ? &tunnel_file_ops : &text_file_ops;
 	case NODE_STREAM:
+		/* A resumed file already has its mode. */
+		if (h->mode == READ_QUEUE || (h->mode == READ_NONE && h->group->is_queue))
+			return &worker_file_ops;
 		return &stream_file_ops;
+	case NODE_RECEIVE:
+		return h->can_write ? &worker_file_ops : &text_file_ops;
 	case NODE_JOIN:
 		return h->can_write ? &join_file_ops : &text_file_ops;
 	case NODE_COMMIT:
 	case NODE_SEEK:
 	case NODE_REJECT:
+	case NODE_ACK:
 	case NODE_OFFSET:
 	case NODE_GROUP_KAFKA:
 		return &group_control_ops;

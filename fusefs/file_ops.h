@@ -25,10 +25,11 @@ struct file_write {
 
 /* The state with which a new group coordinator continues a file that was opened locally. */
 struct handover {
-	uint64_t next;	  /* the position at which the last read ended */
-	uint64_t base;	  /* the position that is 0 for the new coordinator */
-	bool is_torn;	  /* the last read ended inside a record */
-	struct buf *join; /* receives the last request that was written to `join` */
+	uint64_t next;		 /* the position at which the last read ended */
+	uint64_t base;		 /* the position that is 0 for the new coordinator */
+	bool is_torn;		 /* the last read ended inside a record */
+	struct buf *join;	 /* receives the last request that was written to `join` */
+	struct be_caller opener; /* set by a worker's file */
 };
 
 struct file_ops {
@@ -90,6 +91,8 @@ struct file_ops {
 	/* ---- Forwarding (forward/remote.h) ---- */
 	/* Appends what the forwarding mount needs to know to the reply to its OPEN. */
 	void (*describe)(const struct handle *h, struct buf *out);
+	/* Appends the trailer of a reply to its READ or WRITE (forward/remote_workers.c). */
+	void (*put_trailer)(struct handle *h, struct buf *out);
 	/* The coordinator has moved. Adjusts *state from the open file, or from the bytes that the
 	 * previous process saved. */
 	void (*hand_over)(const struct handle *h, struct handover *state);
@@ -105,6 +108,7 @@ extern const struct file_ops schema_file_ops, subject_config_ops; /* write/schem
 extern const struct file_ops group_control_ops, group_config_ops; /* groups/group_files.c */
 extern const struct file_ops join_file_ops;			  /* groups/join.c */
 extern const struct file_ops stream_file_ops;			  /* groups/member.c */
+extern const struct file_ops worker_file_ops;			  /* groups/worker.c */
 /* transactions/transaction_file.c */
 extern const struct file_ops transaction_control_ops, transaction_state_ops,
 	transaction_offsets_ops, transaction_data_ops;

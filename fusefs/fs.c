@@ -275,6 +275,13 @@ void fs_on_member(struct fs *fs, void *owner)
 	fs_wake_handle(fs, owner);
 }
 
+void fs_on_worker_lost(struct fs *fs, void *owner)
+{
+	struct handle *h = owner;
+
+	h->has_lost_worker = fs->has_lost_workers = true;
+}
+
 bool fs_has_more(const struct fs *fs)
 {
 	return !list_is_empty(&fs->again);

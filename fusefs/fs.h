@@ -92,6 +92,8 @@ enum node_kind {
 	NODE_OVERRIDES,	     /* a fixed file; the numbers below NODE_TOPIC are used up */
 	NODE_PLAN,	     /* likewise */
 	NODE_DELAY,	     /* topics/T/after/DURATION */
+	NODE_ACK,	     /* of a queue */
+	NODE_RECEIVE,
 };
 
 /* Whether a write to such a file appends records to its topic. */
@@ -140,6 +142,7 @@ enum read_mode {
 	READ_JOIN,    /* `join`, opened read-write */
 	READ_REMOTE,  /* of a group that another broker coordinates */
 	READ_LOST,    /* nothing works: of the broker before, and what it was is not known */
+	READ_QUEUE,   /* a queue's stream, or `receive` */
 };
 
 #define HANDLE_MAGIC 0x68646c65U
@@ -190,6 +193,9 @@ struct handle {
 	struct be_member *member; /* a stream, or a `join` that was written to */
 	struct list waiting;	  /* reads and poll handles that wait for this member */
 	int32_t tid, tgid;	  /* the thread that was asked about last, and its process */
+
+	bool is_guests_worker; /* READ_QUEUE: another mount has opened it */
+	bool has_lost_worker;  /* READ_QUEUE: this broker has stopped coordinating the queue */
 
 	int32_t last_reader; /* thread; 0: none yet */
 	int32_t last_tgid;   /* its process, once it was asked for */
@@ -291,6 +297,7 @@ struct fs {
 	char remark[512];
 	int remark_err;
 	struct remote *remote; /* remote.h: REMOTE_FOR_CNT of them; NULL: there is no cluster */
+	bool has_lost_workers; /* some handle has_lost_worker; for remote_step() */
 	struct list guests;    /* guest.c */
 	struct files *socket_files;	/* socket/service.h; NULL: the service is not offered */
 	struct fuse_session *socket_se; /* the session of its clients */
@@ -329,6 +336,12 @@ struct fs {
 static inline struct fs *fs_of(fuse_req_t req)
 {
 	return fuse_req_userdata(req);
+}
+
+/* Whether the file's reads wait in its own list, for fs_on_member(). */
+static inline bool handle_is_consumer(const struct handle *h)
+{
+	return h->mode == READ_MEMBER || h->mode == READ_JOIN || h->mode == READ_QUEUE;
 }
 
 /* Whether the request that is being done is one of another mount (guest.c). */
@@ -436,6 +449,8 @@ void fs_on_member(struct fs *fs, void *owner);
 /* The process that owns the stream has sought: what lies behind the position of its next read is
  * void, and partition p goes on at off there. */
 void fs_on_member_seek(struct fs *fs, void *owner, struct be_partition *p, int64_t off);
+/* The worker's file has to be reopened on the next coordinator. */
+void fs_on_worker_lost(struct fs *fs, void *owner);
 /* The group is gone: waiting reads of its files are answered. */
 void fs_on_group_deleted(struct fs *fs, struct be_group *g);
 /* Errors are refused later with this text where the log itself has a sentence. */

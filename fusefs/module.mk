@@ -22,7 +22,7 @@ fusefs/read_USES := record replication/part.h fusefs
 # The files below groups/ in the mount.
 FOLDERS += fusefs/groups
 fusefs/groups_SRC := group_files.c group_names.c join.c member.c member_lines.c member_span.c \
-	member_window.c
+	member_window.c worker.c worker_render.c
 fusefs/groups_USES := record replication/part.h fusefs protocol
 
 # The files below transactions/ in the mount.
@@ -33,7 +33,7 @@ fusefs/transactions_USES := record replication/part.h fusefs
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c remote.c remote_ids.c remote_ops.c remote_shards.c \
-	remote_transaction.c
+	remote_transaction.c remote_workers.c
 fusefs/forward_USES := record replication/part.h fusefs
 
 # File operations for the clients of the broker's socket.

@@ -37,7 +37,8 @@ static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
 
 	if (h->ops->save)
 		h->ops->save(fs, h);
-	if (h->mode == READ_JOIN || h->ops == &tunnel_file_ops)
+	if (h->mode == READ_JOIN || (h->kind == NODE_RECEIVE && h->can_write) ||
+	    h->ops == &tunnel_file_ops)
 		out.open_flags |= FOPEN_STREAM | FOPEN_NONSEEKABLE;
 	if (fuse_reply_buf(req, (char *)&out, sizeof(out)))
 		handle_free(fs, h);
@@ -57,8 +58,9 @@ static bool is_text(enum node_kind kind)
 static bool is_control(enum node_kind kind)
 {
 	return kind == NODE_CONFIG || kind == NODE_CONTROL || kind == NODE_JOIN ||
-	       kind == NODE_TRANSACTION_CONTROL || kind == NODE_TRANSACTION_GROUP ||
-	       kind == NODE_SCHEMA || kind == NODE_SUBJECT_CONFIG || group_is_control(kind);
+	       kind == NODE_RECEIVE || kind == NODE_TRANSACTION_CONTROL ||
+	       kind == NODE_TRANSACTION_GROUP || kind == NODE_SCHEMA ||
+	       kind == NODE_SUBJECT_CONFIG || group_is_control(kind);
 }
 
 /* Whether it was of the process before, which has not left what it takes to go on. */
@@ -469,7 +471,7 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 	if (h->can_read && (handle_is_readable(fs, h) || (other && h->frontier > 0)))
 		revents |= POLLIN;
 	/* Also where it is readable now: who asked for edges asks again only when it was told. */
-	if (ph && h->can_read && (h->topic || h->mode == READ_MEMBER || h->mode == READ_JOIN)) {
+	if (ph && h->can_read && (h->topic || handle_is_consumer(h))) {
 		if (h->poll)
 			fuse_pollhandle_destroy(h->poll);
 		h->poll = ph;

@@ -29,6 +29,7 @@
 #include <stdbool.h>
 #include <sys/uio.h>
 
+struct coord_feed;
 struct disk;
 struct plog;
 struct plog_config;
@@ -85,7 +86,8 @@ struct be_topic {
 	 * time. */
 	uint32_t last_part;
 	uint64_t last_turn;
-	struct list waiting; /* for the mount: waiting readers of `all` */
+	struct list waiting;	   /* for the mount: waiting readers of `all` */
+	struct coord_feed *queues; /* for the group coordinator: the queues that read it, or NULL */
 };
 
 struct opening;	     /* part.c */

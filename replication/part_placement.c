@@ -54,7 +54,8 @@ const struct replica_set *part_set(const struct be_partition *p, struct replica_
 bool part_has_waiters(const struct be_partition *p)
 {
 	return !list_is_empty(&p->waiting) || !list_is_empty(&p->feeds) ||
-	       !list_is_empty(&p->fetchers) || !list_is_empty(&p->topic->waiting);
+	       !list_is_empty(&p->fetchers) || !list_is_empty(&p->topic->waiting) ||
+	       p->topic->queues;
 }
 
 /* Without the previous ISR, any election may have been an unclean one. */

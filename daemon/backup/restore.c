@@ -16,6 +16,7 @@
 #include "base/name.h"
 #include "bucket/client/client.h"
 #include "groups/group_record.h"
+#include "groups/queue_record.h"
 #include "io/disk.h"
 
 #include <errno.h>
@@ -100,7 +101,20 @@ static int finish_copy(void *restore, const struct backup_part *p)
 
 /* ---- Groups ---- */
 
-/* Lowers a committed offset to the restored end. Other records stay as they are. */
+/* Drops a queue's state of the records that were not restored. */
+static int fit_chunk(const struct group_key *k, int64_t end, struct record *rec, struct buf *value)
+{
+	int err;
+
+	buf_reset(value);
+	err = queue_fit_chunk(k->base, rec->value, rec->value_len, end, value);
+	rec->value = value->len ? value->data : NULL;
+	rec->value_len = value->len ? (uint32_t)value->len : RECORD_NULL;
+	return err;
+}
+
+/* Lowers a committed offset or a queue's chunk to the restored end. Other records stay as they are.
+ */
 static int fit_record(struct restore *r, struct record *rec, struct buf *value)
 {
 	const struct metadata_topic *t;
@@ -108,12 +122,15 @@ static int fit_record(struct restore *r, struct record *rec, struct buf *value)
 	struct group_key k;
 	int64_t end = 0;
 
-	if (group_key_decode(rec->key, rec->key_len, &k) || k.type != GROUP_KEY_OFFSET ||
-	    group_offset_decode(rec->value, rec->value_len, &o))
+	if (group_key_decode(rec->key, rec->key_len, &k))
 		return 0;
 	t = metadata_find_topic_id(r->backup.md, k.topic_id);
 	if (t && t->remote && k.partition < t->partition_cnt)
 		end = t->remote[k.partition].extent.end;
+	if (k.type == GROUP_KEY_CHUNK)
+		return fit_chunk(&k, end, rec, value);
+	if (k.type != GROUP_KEY_OFFSET || group_offset_decode(rec->value, rec->value_len, &o))
+		return 0;
 	group_deliveries_keep(&o, 0, end);
 	o.offset = MIN(o.offset, end);
 	o.leader_epoch = -1;

@@ -307,6 +307,8 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 
 	if (p->topic->tiering)
 		tiering_on_risen(b->host.tiering, p);
+	if (p->topic->queues)
+		queues_on_risen(p);
 	kafka_on_change(p);
 	if (b->host.fs)
 		fs_on_risen(b->host.fs, p, is_late);
@@ -354,6 +356,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .now_ms = now,
 				 .topics = &b->tables.topics,
 				 .groups = &b->tables.groups,
+				 .queues = &b->tables.queues,
 				 .producers = &b->tables.producers,
 				 .transactions = &b->tables.transactions,
 				 .schemas = &b->tables.schemas,
@@ -376,6 +379,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 	b->tables.transactions.ctx = b;
 	b->tables.schemas.ctx = b;
 	coordinator_backend(&b->tables.groups);
+	queues_backend(&b->tables.queues);
 	producers_backend(&b->tables.producers);
 	transactions_backend(&b->tables.transactions);
 	schemas_backend(&b->tables.schemas);
@@ -606,8 +610,8 @@ int broker_take_up(struct broker *b, char *sentence)
 	if (!r && !b->host.cluster && !is_same && !b->follower)
 		r = register_broker(b, sentence);
 	if (!r)
-		r = coordinator_open(&b->host, b->host.report.clean || is_same, &b->host.groups,
-				     sentence);
+		r = coordinator_open(&b->host, b->host.report.clean || is_same, &queue_hooks,
+				     &b->host.groups, sentence);
 	if (!r)
 		r = producers_open(&b->host, &b->host.producers, sentence);
 	if (!r)

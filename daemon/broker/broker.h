@@ -14,6 +14,7 @@
 #include "daemon/kafka/front.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_producers.h"
+#include "fusefs/backend_queues.h"
 #include "fusefs/backend_schemas.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
@@ -69,6 +70,7 @@ struct broker {
 	struct {
 		struct topic_backend topics;
 		struct group_backend groups;
+		struct queue_backend queues;
 		struct producer_backend producers;
 		struct transaction_backend transactions;
 		struct schema_backend schemas;

@@ -412,7 +412,7 @@ static void get_remote(struct cursor *c, struct remote_head *ret)
 	ret->session = cur_get_le64(c);
 	ret->serial = cur_get_le64(c);
 	ret->oldest = cur_get_le64(c);
-	if (ret->kind > REMOTE_UNKNOWN)
+	if (ret->kind > REMOTE_ROLL_CALL)
 		c->err = -EBADMSG;
 }
 

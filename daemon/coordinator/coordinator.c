@@ -83,21 +83,6 @@ static void unref(void *ctx, struct be_group *bg)
 	coord_unref(coordinator_of(ctx), coord_group_of(bg));
 }
 
-static void settings_of(const struct group_config *c, struct group_settings *ret)
-{
-	*ret = (struct group_settings){
-		.strategy = (enum assign_strategy)c->strategy,
-		.reset = (enum group_reset)c->auto_offset_reset,
-		.commit = (enum group_commit_mode)c->commit,
-		.session_timeout_ms = c->session_timeout_ms,
-		.rebalance_timeout_ms = c->rebalance_timeout_ms,
-		.max_poll_interval_ms = c->max_poll_interval_ms,
-		.max_poll_records = c->max_poll_records,
-		.max_deliveries = c->max_deliveries,
-		.redelivery_backoff_ms = c->redelivery_backoff_ms,
-	};
-}
-
 /* Takes over what the metadata say of the group now. */
 static void refresh(struct coord_group *g, const struct metadata_group *mg)
 {
@@ -105,7 +90,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	struct group_config config;
 
 	group_config_merge(&mg->own, &config);
-	settings_of(&config, &set);
+	coord_settings_of(&config, &set);
 	group_set_settings(g->core, &set);
 	g->be.uid = mg->uid;
 	g->be.gid = mg->gid;
@@ -114,6 +99,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	g->be.changed_ms = MAX(mg->config_ms, mg->perms_ms);
 	g->be.max_poll_records = set.max_poll_records;
 	g->be.counts_deliveries = set.max_deliveries > 0;
+	g->be.is_queue = set.is_queue;
 }
 
 /* What the metadata say is there has to be had: without memory the process stops. */
@@ -136,7 +122,7 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 	g->be.hash = hash_murmur2(mg->name, strlen(mg->name)) & 0x7fffffffU;
 	g->be.serial = serials_add_id(&c->by_serial, g->be.id, g);
 	group_config_merge(&mg->own, &config);
-	settings_of(&config, &set);
+	coord_settings_of(&config, &set);
 	g->core = group_new(mg->name, mg->id, &set);
 	list_init(&g->members);
 	list_init(&g->pending);
@@ -156,6 +142,8 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 	if (r && r != -ENOENT)
 		LOG_AT(LOG_WARN, g->be.name, r,
 		       "cannot remove the group's offsets; retrying at the next startup");
+	if (g->queue)
+		c->hooks->on_deleted(g->queue);
 	coord_forget_holds(c, g, true);
 	letters_forget(c, g, false);
 	coord_kept_forget(c, g, -ESTALE);
@@ -185,7 +173,8 @@ void coordinator_on_replaced(struct coordinator *c)
 		if (g)
 			refresh(g, mg);
 		else
-			add(c, mg);
+			g = add(c, mg);
+		c->hooks->on_config(c, g);
 	}
 }
 
@@ -210,6 +199,7 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 			break;
 		case METADATA_GROUP_CONFIG:
 			refresh(g, mg);
+			c->hooks->on_config(c, g);
 			coord_touch(c, g);
 			if (g->retry_ms < INT64_MAX)
 				coord_wake(c, g);
@@ -353,13 +343,9 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 		snprintf(why->text, sizeof(why->text), "only the owner or root can delete a group");
 		return -EACCES;
 	}
-	if (group_member_cnt(coord_group_of(g)->core)) {
-		snprintf(why->text, sizeof(why->text), "the group has members (%u)",
-			 group_member_cnt(coord_group_of(g)->core));
-		return -EBUSY;
-	}
+	r = coord_check_empty(ctx, g, why);
 	memcpy(cmd.group_id, g->id, 16);
-	return host_propose(c->host, &cmd, token, why);
+	return r ? r : host_propose(c->host, &cmd, token, why);
 }
 
 static int set_config(void *ctx, struct be_group *g, const struct be_caller *caller,
@@ -382,8 +368,9 @@ static int set_config(void *ctx, struct be_group *g, const struct be_caller *cal
 	}
 	if (!cmd.group_change_cnt)
 		return 0;
+	r = coord_check_config(c, coord_group_of(g), &cmd, why);
 	memcpy(cmd.group_id, g->id, 16);
-	return host_propose(c->host, &cmd, token, why);
+	return r ? r : host_propose(c->host, &cmd, token, why);
 }
 
 static int set_perm(void *ctx, struct be_group *g, const struct be_caller *caller,
@@ -466,6 +453,10 @@ static void offsets_topic_made(struct coordinator *c)
 
 void coord_wake(struct coordinator *c, struct coord_group *g)
 {
+	if (g->queue) {
+		c->hooks->wake(g->queue);
+		return;
+	}
 	LIST_FOREACH_SAFE(pos, tmp, &g->members)
 		fs_on_member(c->host->fs, LIST_ENTRY(pos, struct be_member, link)->owner);
 }
@@ -526,6 +517,8 @@ void coordinator_on_topic(struct coordinator *c, struct be_topic *t)
 			tell(c, g, t->name, t);
 			access_on_topic(c, g, t);
 		}
+		if (g->queue)
+			c->hooks->on_topic(g->queue, t);
 		if (t->deleted)
 			topic_gone(c, g, t);
 		else
@@ -594,6 +587,8 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 		if (!r)
 			group_on_written(g->core);
 	}
+	if (!r && g->queue)
+		r = c->hooks->store(g->queue);
 	if (!r)
 		list_remove(&g->link);
 	coord_on_events(c, g);
@@ -650,7 +645,8 @@ static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 	struct buf buf;
 	uint32_t cnt;
 
-	if (coord_is_away(c, g) || group_member_cnt(g->core) || now_ms - g->emptied_ms < keep_ms)
+	if (coord_is_away(c, g) || g->be.is_queue || group_member_cnt(g->core) ||
+	    now_ms - g->emptied_ms < keep_ms)
 		return;
 	buf_init(&buf);
 	topics = coord_topics(c, g, &buf, &cnt);
@@ -713,7 +709,8 @@ void coordinator_backend(struct group_backend *ret)
 	coord_texts_backend(ret);
 }
 
-int coordinator_open(struct host *host, bool clean, struct coordinator **ret, char *sentence)
+int coordinator_open(struct host *host, bool clean, const struct queue_hooks *hooks,
+		     struct coordinator **ret, char *sentence)
 {
 	struct coordinator *c = calloc(1, sizeof(*c));
 	struct metadata *md = metalog_state(host->meta);
@@ -722,6 +719,8 @@ int coordinator_open(struct host *host, bool clean, struct coordinator **ret, ch
 	if (!c)
 		return -ENOMEM;
 	c->host = host;
+	c->hooks = hooks;
+	hooks->init(c);
 	list_init(&c->unsettled);
 	list_init(&c->letters);
 	list_init(&c->new_groups);
@@ -762,6 +761,7 @@ void coordinator_free(struct coordinator *c)
 		coord_wait_free(c, LIST_ENTRY(c->new_groups.next, struct coord_wait, link));
 	while (!list_is_empty(&c->rejects))
 		coord_wait_free(c, LIST_ENTRY(c->rejects.next, struct coord_wait, link));
+	c->hooks->fini(c);
 	coord_kept_free(c);
 	coord_free_holds(c);
 	while (c->by_serial.cnt)

@@ -76,7 +76,8 @@ static void tell(struct coordinator *c, struct be_member *m, const struct be_top
 {
 	bool is_barred = !t->deleted && !may_read(m, t);
 
-	group_on_access(m->g->core, m->slot, t->name, !is_barred);
+	/* The members of a queue are assigned nothing. */
+	group_on_access(m->g->core, m->slot, t->name, !is_barred && !m->g->be.is_queue);
 	if (!m->is_stream || m->is_barred == is_barred)
 		return;
 	/* Whoever waits for a topic that it may not read waits for ever: it is told. */

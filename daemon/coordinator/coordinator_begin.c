@@ -52,6 +52,12 @@ static int64_t next_offset(const struct coord_group *g, const struct be_partitio
 	return start;
 }
 
+int64_t coord_first_offset(const struct coord_group *g, const struct be_partition *p, int64_t start,
+			   int64_t end)
+{
+	return next_offset(g, p, true, start, end);
+}
+
 int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
 	      int64_t end, int64_t *ret)
 {
@@ -119,6 +125,17 @@ int coord_begin_by_hand(struct coordinator *c, struct coord_group *g, struct be_
 	if (group_settings(g->core)->reset != GROUP_LATEST || coord_is_begun(g, t))
 		return 0;
 	return begin_topic(c, g, t, true);
+}
+
+int coord_begin_topic(struct coordinator *c, struct coord_group *g, struct be_topic *t)
+{
+	int r = 0;
+
+	if (!coord_is_begun(g, t))
+		return begin_topic(c, g, t, group_settings(g->core)->reset != GROUP_LATEST);
+	for (uint32_t i = 0; !r && i < t->part_cnt; i++)
+		r = begin_at_end(c, g, t->parts[i]);
+	return r;
 }
 
 /* If the offsets cannot be written now, the first read retries and reports the error. */

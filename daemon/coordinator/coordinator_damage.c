@@ -113,6 +113,8 @@ static void consequence(struct coordinator *c, const struct lost *l, char *ret, 
 		snprintf(ret, len, "the group's members were restored from an older record");
 	else if (l->key.type == GROUP_KEY_LABEL)
 		snprintf(ret, len, "the group's Kafka type is restored when a member joins");
+	else if (l->key.type >= GROUP_KEY_QUEUE)
+		snprintf(ret, len, "the queue may redeliver records that were acknowledged");
 	else if (l->key.type == GROUP_KEY_INTENT)
 		snprintf(ret, len,
 			 "a record of %.249s %u was being dead-lettered; it is redelivered if that "

@@ -103,6 +103,8 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 {
 	struct group_settings set = *group_settings(g->core);
 
+	if (g->queue)
+		c->hooks->on_unloaded(g->queue);
 	coord_forget_holds(c, g, false);
 	letters_forget(c, g, true);
 	coord_kept_forget(c, g, -EHOSTUNREACH);

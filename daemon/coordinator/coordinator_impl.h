@@ -50,8 +50,9 @@ struct coord_group {
 	struct letter_failed failed;
 	uint64_t commits, letters;
 	unsigned held; /* commits of transactions that are under way, and have offsets of it */
-	struct list pending; /* struct pending_offsets */
-	struct buf label;    /* the value of its LABEL record, or empty */
+	struct list pending;	   /* struct pending_offsets */
+	struct buf label;	   /* the value of its LABEL record, or empty */
+	struct coord_queue *queue; /* owned; set for a queue that this broker coordinates */
 };
 
 struct be_member {
@@ -122,8 +123,49 @@ struct coord_wait {
 	int64_t late_ms;
 };
 
+struct queue_entry;
+
+/* The calls from the coordinator to its queues, which build on it (coordinator_queue.h). */
+struct queue_hooks {
+	void (*init)(struct coordinator *c);
+	void (*fini)(struct coordinator *c);
+	/* Loads a record of a queue. g may be deleted, or no longer a queue. */
+	int (*load)(struct coordinator *c, struct coord_group *g, struct be_partition *home,
+		    const struct group_key *k, const struct record *rec);
+	/* The shard's records are loaded, unless err is set. Returns err or its own error. */
+	int (*on_loaded)(struct coordinator *c, const struct tenure *shard, int err);
+	void (*on_config)(struct coordinator *c, struct coord_group *g);
+	void (*on_deleted)(struct coord_queue *q);
+	void (*on_unloaded)(struct coord_queue *q);
+	void (*on_topic)(struct coord_queue *q, struct be_topic *t);
+	void (*on_opened)(struct be_partition *p);
+	/* The committed offset was reset or deleted by a user or, unless is_seek, lowered. */
+	void (*on_moved)(struct coord_queue *q, struct be_partition *p, bool is_seek);
+	/* Writes the deferred acknowledgments. */
+	int (*store)(struct coord_queue *q);
+	/* Handles a write to `ack` or `reject`. For `seek`, it returns 0 if that may proceed. */
+	int (*write)(struct coord_queue *q, enum be_group_file file, const struct be_caller *caller,
+		     const char *text, size_t len, struct completion *token, struct be_why *why);
+	bool (*may_have_members)(const struct coord_queue *q);
+	/* Returns NULL unless the record waits for its dead letter. */
+	const struct queue_entry *(*find_dead)(struct coord_queue *q, const struct be_partition *p,
+					       int64_t off);
+	/* Stores that the dead letter is written, together with the end of its intent. */
+	int (*on_letter)(struct coord_queue *q, struct be_partition *p, int64_t off);
+	/* Another dead letter may be able to start. */
+	void (*wake)(struct coord_queue *q);
+	int64_t (*lag)(struct coord_queue *q, struct be_partition *p, int64_t otherwise);
+	/* Appends the columns of `lag` from LAG on. */
+	void (*put_lag)(struct coord_queue *q, struct be_partition *p, struct buf *out);
+	void (*put_state)(struct coord_queue *q, struct buf *out);
+	void (*put_leases)(struct coord_queue *q, const struct be_member *m, struct buf *out);
+	void (*put_metrics)(struct coordinator *c, struct buf *out);
+};
+
 struct coordinator {
 	struct host *host;
+	const struct queue_hooks *hooks;
+	struct coord_queues *queues; /* owned */
 	struct coord_group **groups; /* in the order of names */
 	uint32_t group_cnt, group_cap;
 	struct serials by_serial; /* also deleted ones that are referred to */
@@ -207,6 +249,21 @@ struct coord_wait *coord_wait_new(struct list *on, struct coord_group *g, enum b
 				  struct completion *token);
 void coord_wait_free(struct coordinator *c, struct coord_wait *w);
 
+/* coordinator_mode.c */
+void coord_settings_of(const struct group_config *c, struct group_settings *ret);
+/* Returns -EMEDIUMTYPE with why, for a request that needs a queue. */
+int coord_refuse_group(struct be_why *why);
+/* See queue_backend.check_mode and queue_backend.changes_mode. */
+MUST_CHECK int coord_check_empty(void *ctx, struct be_group *g, struct be_why *why);
+bool coord_changes_mode(void *ctx, struct be_group *g, const char *text, size_t len);
+/* Checks the settings for queues in a command that has changes: -EOPNOTSUPP or -EBUSY. */
+MUST_CHECK int coord_check_config(struct coordinator *c, struct coord_group *g,
+				  const struct metadata_cmd *cmd, struct be_why *why);
+
+/* coordinator_metrics.c */
+/* Appends {group="NAME" without the closing brace. */
+void coord_put_group_label(struct buf *out, const char *name);
+
 /* coordinator_log.c */
 /* The group's partition of __consumer_offsets, opened. -ENOENT: the topic is not there. */
 MUST_CHECK int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition **ret);
@@ -222,6 +279,10 @@ MUST_CHECK int coord_write_state(struct coordinator *c, struct coord_group *g);
 /* Writes offsets and takes them over: all or none. */
 MUST_CHECK int coord_write_offsets(struct coordinator *c, struct coord_group *g,
 				   const struct group_offset *offsets, uint32_t cnt);
+/* The same, with other records after the offsets. Either count may be 0. */
+MUST_CHECK int coord_write_batch(struct coordinator *c, struct coord_group *g,
+				 const struct group_offset *offsets, uint32_t cnt,
+				 const struct record *others, uint32_t other_cnt);
 /* The same of one, together with the end of an intent. */
 MUST_CHECK int coord_end_intent(struct coordinator *c, struct coord_group *g,
 				const struct group_offset *o);
@@ -346,6 +407,11 @@ bool coord_is_begun(const struct coord_group *g, const struct be_topic *t);
  * upper bound. */
 int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
 	      int64_t end, int64_t *ret);
+/* The offset at which the group starts in a partition of a topic that it has begun. */
+int64_t coord_first_offset(const struct coord_group *g, const struct be_partition *p, int64_t start,
+			   int64_t end);
+/* Like coord_begin(), for all partitions of a topic. */
+MUST_CHECK int coord_begin_topic(struct coordinator *c, struct coord_group *g, struct be_topic *t);
 /* The member was told its shares: those that begin at their ends do so at the ends of now. */
 void coord_begin(struct coordinator *c, struct be_member *m);
 /* Somebody is about to commit in the topic, who may be the first: its other partitions are not
@@ -360,6 +426,9 @@ void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_pa
 
 /* coordinator_offset.c */
 void coord_offsets_backend(struct group_backend *ret);
+/* Fails with -ENOENT and why. */
+MUST_CHECK int coord_find_partition(struct coordinator *c, const char *topic, uint32_t partition,
+				    struct be_partition **ret, struct be_why *why);
 int coord_write(void *ctx, struct be_group *bg, enum be_group_file file, const struct be_caller *c,
 		struct be_topic *t, uint32_t partition, const char *text, size_t len,
 		struct completion *token, struct be_why *why);

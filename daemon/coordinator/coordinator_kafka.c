@@ -181,8 +181,10 @@ static int change_offsets(struct coordinator *c, struct coord_group *g,
 	for (uint32_t i = 0; deletes && !r && i < p.cnt; i++)
 		if (!i || p.parts[i]->topic != p.parts[i - 1]->topic)
 			r = drop_if_unused(c, g, p.parts[i]->topic);
+	for (uint32_t i = 0; g->queue && !r && i < p.cnt; i++)
+		c->hooks->on_moved(g->queue, p.parts[i], true);
 	pending_fini(&p);
-	return r;
+	return r || !g->queue ? r : c->hooks->store(g->queue);
 }
 
 /* ---- Labels ---- */

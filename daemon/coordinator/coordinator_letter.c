@@ -20,6 +20,7 @@
 #include "daemon/coordinator/coordinator_impl.h"
 
 #include "base/hash.h"
+#include "groups/queue.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -177,10 +178,17 @@ static int make_letter(const struct letter *l, const struct record *rec, uint32_
 	return buf_err(headers);
 }
 
-static uint32_t deliveries_of(const struct coord_group *g, const struct letter *l)
+static uint32_t deliveries_of(const struct coordinator *c, const struct coord_group *g,
+			      const struct letter *l)
 {
 	const struct group_offset *o = group_offset_find(g->core, l->from->id, l->partition);
+	const struct queue_entry *e =
+		g->queue ? c->hooks->find_dead(g->queue, l->from->parts[l->partition],
+					       l->intent.offset)
+			 : NULL;
 
+	if (e)
+		return e->deliveries;
 	return o ? group_deliveries(o, l->intent.offset) : 0;
 }
 
@@ -237,7 +245,7 @@ static int store_letter(struct coordinator *c, struct letter *l, struct be_why *
 	/* The record's bytes are the cache's, which the append may use. */
 	r = record_copy(&rec, &copy);
 	if (!r)
-		r = make_letter(l, &rec, deliveries_of(l->g, l), &headers, &letter);
+		r = make_letter(l, &rec, deliveries_of(c, l->g, l), &headers, &letter);
 	if (!r && c->host->cluster) {
 		/* What the coordinator before sent may still come: one of the two is stored. */
 		part_send_again(to, &(struct part_sent){ number_of(l), 0 });
@@ -255,9 +263,11 @@ static int commit_letter(struct coordinator *c, struct coord_group *g, struct be
 			 int64_t off)
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
-	struct group_offset o =
-		group_offset_reaches(now, off + 1) ? *now : coord_commit(c, g, p, off + 1);
+	struct group_offset o;
 
+	if (g->queue)
+		return c->hooks->on_letter(g->queue, p, off);
+	o = group_offset_reaches(now, off + 1) ? *now : coord_commit(c, g, p, off + 1);
 	return coord_end_intent(c, g, &o);
 }
 
@@ -425,13 +435,14 @@ static int look_for_letter(struct be_partition *to, struct letter *l, bool *ret)
 }
 
 /* Whether there is still a letter to be written for the intent. */
-static bool is_moot(const struct coord_group *g, struct be_partition *p,
-		    const struct group_intent *i)
+static bool is_moot(const struct coordinator *c, const struct coord_group *g,
+		    struct be_partition *p, const struct group_intent *i)
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 
 	return i->offset >= part_view(p)->end || i->offset < part_view(p)->start ||
-	       group_offset_reaches(now, i->offset + 1);
+	       group_offset_reaches(now, i->offset + 1) ||
+	       (g->queue && !c->hooks->find_dead(g->queue, p, i->offset));
 }
 
 /* What came of a letter that somebody has begun. It is over, or goes on; false: this broker does
@@ -457,7 +468,7 @@ static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 		l->since = parts_since(c->host->parts);
 	if (r == -EAGAIN || r == -EHOSTUNREACH || part_may_lack(p) || part_may_lack(to))
 		return false;
-	if (!r && is_moot(l->g, p, &l->intent)) {
+	if (!r && is_moot(c, l->g, p, &l->intent)) {
 		*ret_err = coord_drop_intent(c, l->g, l->from->id, l->partition);
 		letter_free(c, l);
 		return true;

@@ -127,15 +127,15 @@ static int make_room(struct coordinator *c, uint32_t cnt)
 	return 0;
 }
 
-/* All offsets in one batch, with the end of an intent about the first of them, or not. */
-static int write_offsets(struct coordinator *c, struct coord_group *g,
-			 const struct group_offset *offsets, uint32_t cnt, bool ends_intent)
+int coord_write_batch(struct coordinator *c, struct coord_group *g,
+		      const struct group_offset *offsets, uint32_t cnt, const struct record *others,
+		      uint32_t other_cnt)
 {
 	uint32_t n = 0;
 	int r = group_offset_reserve(g->core, offsets, cnt);
 
 	if (!r)
-		r = make_room(c, cnt + 1);
+		r = make_room(c, cnt + other_cnt);
 	if (r)
 		return r;
 	buf_reset(&c->scratch);
@@ -155,15 +155,8 @@ static int write_offsets(struct coordinator *c, struct coord_group *g,
 		c->recs[n] = record_of(c, key, key_len, c->scratch.data + c->value_pos[n],
 				       c->value_pos[n + 1] - c->value_pos[n]);
 	}
-	if (ends_intent) {
-		uint8_t *key = c->keys + n * (size_t)GROUP_KEY_LEN_MAX;
-
-		c->recs[n] = record_of(c, key,
-				       put_key(g, GROUP_KEY_INTENT, offsets[0].topic_id,
-					       offsets[0].partition, key),
-				       NULL, 0);
-		n++;
-	}
+	for (uint32_t i = 0; i < other_cnt; i++)
+		c->recs[n++] = others[i];
 	r = coord_append(c, g, c->recs, n);
 	if (r)
 		return r;
@@ -178,12 +171,16 @@ int coord_write_offsets(struct coordinator *c, struct coord_group *g,
 			const struct group_offset *offsets, uint32_t cnt)
 {
 	PRE(cnt);
-	return write_offsets(c, g, offsets, cnt, false);
+	return coord_write_batch(c, g, offsets, cnt, NULL, 0);
 }
 
 int coord_end_intent(struct coordinator *c, struct coord_group *g, const struct group_offset *o)
 {
-	return write_offsets(c, g, o, 1, true);
+	uint8_t key[GROUP_KEY_LEN_MAX];
+	size_t key_len = put_key(g, GROUP_KEY_INTENT, o->topic_id, o->partition, key);
+	struct record end = record_of(c, key, key_len, NULL, 0);
+
+	return coord_write_batch(c, g, o, 1, &end, 1);
 }
 
 int coord_write_intent(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
@@ -487,6 +484,10 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 	case GROUP_KEY_LABEL:
 		l->c->has_kafka_records = true;
 		return coord_load_label(g, rec);
+	case GROUP_KEY_QUEUE:
+	case GROUP_KEY_CHUNK:
+	case GROUP_KEY_LETTERS:
+		return l->c->hooks->load(l->c, g, home, &k, rec);
 	}
 	return -EBADMSG;
 }
@@ -635,7 +636,7 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 	buf_init(&l.intents);
 	coord_damage_init(&l.damage);
 	list_init(&l.ghosts);
-	r = load_all(&l, t, shard, sentence);
+	r = c->hooks->on_loaded(c, shard, load_all(&l, t, shard, sentence));
 	for (uint32_t i = 0; !r && i < c->group_cnt; i++) {
 		struct coord_group *g = c->groups[i];
 

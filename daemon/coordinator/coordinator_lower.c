@@ -60,7 +60,10 @@ static int lower_to(struct coordinator *c, struct coord_group *g, const struct g
 	r = coord_write_offsets(c, g, &o, 1);
 	if (!r && is_beyond) {
 		c->rewound++;
-		seek(c, g, p, end);
+		if (g->queue)
+			c->hooks->on_moved(g->queue, p, false);
+		else
+			seek(c, g, p, end);
 	}
 	return r;
 }
@@ -149,6 +152,8 @@ int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
 
 int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
 {
+	if (c)
+		c->hooks->on_opened(p);
 	if (!c || !(c->may_be_ahead || c->may_begin || p->may_have_lost) || !part_is_settled(p))
 		return 0;
 	for (uint32_t i = 0; i < c->group_cnt; i++) {

@@ -7,7 +7,7 @@
 
 /* A group's name as a label's value: of the texts that groups may have as names, what the format
  * would misread is escaped. */
-static void put_group(struct buf *out, const char *name)
+void coord_put_group_label(struct buf *out, const char *name)
 {
 	buf_put_str(out, "{group=\"");
 	for (; *name; name++) {
@@ -27,7 +27,7 @@ static void put_numbers(struct coordinator *c, struct buf *out, const char *name
 	for (uint32_t i = 0; i < c->group_cnt; i++) {
 		buf_put_str(out, name);
 		buf_put_str(out, is_counter ? "_total" : "");
-		put_group(out, c->groups[i]->be.name);
+		coord_put_group_label(out, c->groups[i]->be.name);
 		buf_printf(out, "} %llu\n", (unsigned long long)number(c->groups[i]));
 	}
 }
@@ -71,8 +71,10 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 			if (!coord_knows_ends(p, &start, &end) || part_state(p) >= PART_STALE)
 				continue;
 			coord_lag(g, p, is_begun, start, end, &lag);
+			if (g->queue)
+				lag = c->hooks->lag(g->queue, p, lag);
 			buf_put_str(out, "topicfs_group_lag_records");
-			put_group(out, g->be.name);
+			coord_put_group_label(out, g->be.name);
 			buf_printf(out, ",topic=\"%s\",partition=\"%u\"} %lld\n", topics[i]->name,
 				   k, (long long)lag);
 		}
@@ -124,4 +126,5 @@ void coordinator_metrics(struct coordinator *c, struct buf *out)
 		       "Groups that this broker coordinates.", coordinated_cnt(c));
 	metrics_number(out, "topicfs_groups_unavailable", "gauge", "",
 		       "Groups that have no coordinator at the moment.", unavailable_cnt(c));
+	c->hooks->put_metrics(c, out);
 }

@@ -85,8 +85,8 @@ int pending_put(struct coordinator *c, struct coord_group *g, struct pending *p,
 	return 0;
 }
 
-static int find_partition(struct coordinator *c, const char *topic, uint32_t partition,
-			  struct be_partition **ret, struct be_why *why)
+int coord_find_partition(struct coordinator *c, const char *topic, uint32_t partition,
+			 struct be_partition **ret, struct be_why *why)
 {
 	struct be_topic *t = host_topic_find(c->host, topic);
 
@@ -161,7 +161,7 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 	char sentence[GROUP_SENTENCE_LEN] = "";
 	struct be_partition *part;
 	int64_t start, end;
-	int r = find_partition(c, l->topic, l->partition, &part, why);
+	int r = coord_find_partition(c, l->topic, l->partition, &part, why);
 
 	if (!r)
 		r = coord_ends(part, &start, &end, why);
@@ -201,7 +201,7 @@ static int put_uncommitted(struct coordinator *c, struct coord_group *g,
 			   const struct commit_line *l, struct pending *p, struct be_why *why)
 {
 	struct be_partition *part;
-	int r = find_partition(c, l->topic, l->partition, &part, why);
+	int r = coord_find_partition(c, l->topic, l->partition, &part, why);
 
 	if (r || group_settings(g->core)->reset == GROUP_LATEST ||
 	    group_offset_find(g->core, part->topic->id, part->number) ||
@@ -343,7 +343,7 @@ static int seek_line(struct coordinator *c, struct coord_group *g, int32_t tgid,
 	struct be_partition *part;
 	struct position pos;
 	struct be_topic *t;
-	int r = find_partition(c, l->topic, from, &part, why);
+	int r = coord_find_partition(c, l->topic, from, &part, why);
 
 	if (r)
 		return r;
@@ -376,6 +376,8 @@ static void tell_seek(struct coordinator *c, struct coord_group *g, int32_t tgid
 {
 	struct be_member *m = coord_own_member(g, tgid, part);
 
+	if (g->queue)
+		c->hooks->on_moved(g->queue, part, true);
 	if (!m || m->slot == GROUP_NONE)
 		return;
 	group_on_seek(g->core, m->slot, part->topic->id, part->number);
@@ -405,7 +407,7 @@ static int write_seek(struct coordinator *c, struct coord_group *g, int32_t tgid
 	for (uint32_t i = 0; !r && i < p.cnt; i++)
 		tell_seek(c, g, tgid, p.parts[i], p.offsets[i].offset);
 	pending_fini(&p);
-	return r;
+	return r || !g->queue ? r : c->hooks->store(g->queue);
 }
 
 /* ---- reject ---- */
@@ -419,7 +421,7 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 	struct group_who who;
 	char sentence[GROUP_SENTENCE_LEN] = "";
 	int64_t end;
-	int r = find_partition(c, l->topic, l->partition, ret, why);
+	int r = coord_find_partition(c, l->topic, l->partition, ret, why);
 
 	if (!r)
 		r = (*ret)->far ? part_open(*ret, why) : part_open_now(*ret, why);
@@ -553,13 +555,21 @@ int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
 		r = write_commit(c, g, caller, text, len, why);
 		break;
 	case BE_GROUP_SEEK:
-		r = write_seek(c, g, caller->tgid, text, len, why);
+		r = g->queue ? c->hooks->write(g->queue, file, caller, text, len, token, why) : 0;
+		if (!r)
+			r = write_seek(c, g, caller->tgid, text, len, why);
 		break;
 	case BE_GROUP_OFFSET:
 		r = write_offset(c, g, t, partition, text, len, why);
 		break;
 	case BE_GROUP_REJECT:
-		r = write_reject(c, g, caller, text, len, token, why);
+	case BE_GROUP_ACK:
+		if (g->queue)
+			r = c->hooks->write(g->queue, file, caller, text, len, token, why);
+		else if (file == BE_GROUP_ACK)
+			r = coord_refuse_group(why);
+		else
+			r = write_reject(c, g, caller, text, len, token, why);
 		break;
 	case BE_GROUP_KAFKA:
 		r = coord_write_kafka(c, g, caller, text, len, why);
@@ -748,30 +758,6 @@ int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 	if (!r)
 		*ret = home;
 	return r;
-}
-
-void coordinator_hold_offsets(struct coordinator *c, struct be_group *bg, bool holds)
-{
-	struct coord_group *g = coord_group_of(bg);
-
-	PRE(holds || g->held);
-	g->held += holds ? 1 : -1U;
-	if (!g->held)
-		parts_let_go(c->host->parts);
-}
-
-int coord_wait_held(struct coordinator *c, const struct coord_group *g)
-{
-	if (!g->held)
-		return 0;
-	/* It takes a few milliseconds; or as long as a partition has no leader. */
-	parts_miss_held(c->host->parts);
-	return -EAGAIN;
-}
-
-void coordinator_unref(struct coordinator *c, struct be_group *g)
-{
-	coord_unref(c, coord_group_of(g));
 }
 
 static int group_fsync(void *ctx, struct be_group *bg, struct completion *token)

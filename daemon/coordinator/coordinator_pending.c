@@ -68,6 +68,8 @@ int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct 
 
 	if (r)
 		return -EHOSTUNREACH;
+	if (bg->is_queue)
+		return -ESRCH;
 	snprintf(text, sizeof(text), "%.*s", (int)words.len, words.len ? words.text : "");
 	end = strstr(text, generation);
 	if (!end || strncmp(text, member, strlen(member)) != 0)
@@ -162,4 +164,28 @@ void coord_put_pending(struct coordinator *c, const struct coord_group *g, struc
 	else if (list.len)
 		buf_printf(out, ",\"pending\":[%.*s]", (int)list.len, (const char *)list.data);
 	buf_fini(&list);
+}
+
+void coordinator_hold_offsets(struct coordinator *c, struct be_group *bg, bool holds)
+{
+	struct coord_group *g = coord_group_of(bg);
+
+	PRE(holds || g->held);
+	g->held += holds ? 1 : -1U;
+	if (!g->held)
+		parts_let_go(c->host->parts);
+}
+
+int coord_wait_held(struct coordinator *c, const struct coord_group *g)
+{
+	if (!g->held)
+		return 0;
+	/* It takes a few milliseconds; or as long as a partition has no leader. */
+	parts_miss_held(c->host->parts);
+	return -EAGAIN;
+}
+
+void coordinator_unref(struct coordinator *c, struct be_group *g)
+{
+	coord_unref(c, coord_group_of(g));
 }

@@ -70,7 +70,7 @@ void coord_line(struct coordinator *c, struct be_member *m, struct buf *out)
 	buf_put_str(out, "]}\n");
 }
 
-static void put_member(struct buf *out, const struct coord_group *g,
+static void put_member(struct coordinator *c, struct buf *out, const struct coord_group *g,
 		       const struct group_member_view *v, bool with_generation)
 {
 	buf_put_str(out, "{\"member_id\":");
@@ -89,7 +89,10 @@ static void put_member(struct buf *out, const struct coord_group *g,
 		buf_printf(out, "\"generation\":%llu,", (unsigned long long)v->generation);
 	buf_put_str(out, "\"assignment\":{");
 	put_shares(out, g, v->slot, false);
-	buf_put_str(out, "}}");
+	buf_put_u8(out, '}');
+	if (g->queue && with_generation)
+		c->hooks->put_leases(g->queue, v->owner, out);
+	buf_put_u8(out, '}');
 }
 
 /* ---- Topics that the group has to do with ---- */
@@ -199,18 +202,20 @@ static void put_state(struct coordinator *c, struct coord_group *g, struct buf *
 		   (unsigned long long)group_generation(g->core));
 	for (v.slot = GROUP_NONE; group_member_next(g->core, v.slot, &v);) {
 		buf_put_str(out, v.is_leader ? "" : ",");
-		put_member(out, g, &v, false);
+		put_member(c, out, g, &v, false);
 	}
 	buf_put_str(out, "],\"offsets\":{");
 	put_offsets(c, g, out);
 	buf_put_str(out, "}");
 	coord_put_pending(c, g, out);
+	if (g->queue)
+		c->hooks->put_state(g->queue, out);
 	buf_put_str(out, "}\n");
 }
 
 /* -EAGAIN: the log is being recovered. One that cannot be opened is left out. */
-static int put_lag_row(const struct coord_group *g, struct be_partition *p, bool is_begun,
-		       struct buf *out)
+static int put_lag_row(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
+		       bool is_begun, struct buf *out)
 {
 	const struct group_offset *o;
 	struct group_member_view v;
@@ -231,10 +236,16 @@ static int put_lag_row(const struct coord_group *g, struct be_partition *p, bool
 	else
 		buf_put_str(out, "- ");
 	if (is_known)
-		buf_printf(out, "%lld %lld ", (long long)end, (long long)lag);
+		buf_printf(out, "%lld ", (long long)end);
 	else
-		buf_put_str(out, "- - ");
-	if (group_member_get(g->core, group_holder(g->core, p->topic->id, p->number), &v))
+		buf_put_str(out, "- ");
+	if (!g->queue && is_known)
+		buf_printf(out, "%lld ", (long long)lag);
+	else if (!g->queue)
+		buf_put_str(out, "- ");
+	if (g->queue)
+		c->hooks->put_lag(g->queue, p, out);
+	else if (group_member_get(g->core, group_holder(g->core, p->topic->id, p->number), &v))
 		buf_put_str(out, v.id);
 	else
 		buf_put_str(out, "-");
@@ -253,12 +264,13 @@ static int put_lag(struct coordinator *c, const struct coord_group *g, struct bu
 
 	buf_init(&buf);
 	topics = coord_topics(c, g, &buf, &cnt);
-	buf_put_str(out, "TOPIC PARTITION COMMITTED END LAG OWNER\n");
+	buf_put_str(out, "TOPIC PARTITION COMMITTED END LAG OWNER");
+	buf_put_str(out, g->queue ? " AVAILABLE LEASED DELAYED BLOCKED DEAD AGE_MS\n" : "\n");
 	for (uint32_t i = 0; i < cnt; i++) {
 		bool is_begun = coord_is_begun(g, topics[i]);
 
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++)
-			if (put_lag_row(g, topics[i]->parts[k], is_begun, out))
+			if (put_lag_row(c, g, topics[i]->parts[k], is_begun, out))
 				r = -EAGAIN;
 	}
 	if (buf.err)
@@ -379,7 +391,7 @@ static int member_text(void *ctx, struct be_group *bg, const char *id,
 		if (!self || self->slot == GROUP_NONE || !group_member_get(g->core, self->slot, &v))
 			return -ENOENT;
 	}
-	put_member(out, g, &v, true);
+	put_member(c, out, g, &v, true);
 	buf_put_u8(out, '\n');
 	return buf_err(out);
 }

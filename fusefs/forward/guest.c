@@ -5,6 +5,7 @@
  */
 #include "fusefs/forward/guest.h"
 
+#include "fusefs/backend_queues.h"
 #include "fusefs/caller.h"
 #include "fusefs/session.h"
 
@@ -164,6 +165,12 @@ static void describe_file(const struct handle *h, struct buf *out)
 		h->ops->describe(h, out);
 }
 
+static void put_trailer(struct handle *h, struct buf *out)
+{
+	if (h && h->ops->put_trailer)
+		h->ops->put_trailer(h, out);
+}
+
 /* Caches and sends the reply to a task. body is the part after the FUSE header. */
 static void finish(struct guest *g, struct task *t, const struct fuse_out_header *head,
 		   const void *body, size_t len)
@@ -188,6 +195,8 @@ static void finish(struct guest *g, struct task *t, const struct fuse_out_header
 	buf_put(&t->answer, body, err ? 0 : len);
 	if (t->opcode == FUSE_OPEN && !err)
 		describe_file(slots_find(&g->fs->files, le64_load(body)), &t->answer);
+	if ((t->opcode == FUSE_READ || t->opcode == FUSE_WRITE) && !err)
+		put_trailer(slots_find(&g->fs->files, t->fh), &t->answer);
 	t->is_done = true;
 	if (!buf_err(&t->answer))
 		send_to_guest(g, REMOTE_ANSWER, t->serial, &t->answer);
@@ -386,12 +395,26 @@ static void close_closed(struct guest *g)
 	}
 }
 
+/* Whether this broker has unloaded one of the guest's queues. It may have loaded it again since. */
+static bool has_lost_worker(const struct guest *g)
+{
+	LIST_FOREACH(pos, &g->files) {
+		const struct handle *h =
+			slots_find(&g->fs->files, LIST_ENTRY(pos, struct guest_file, link)->fh);
+
+		if (h && h->has_lost_worker)
+			return true;
+	}
+	return false;
+}
+
 void guest_step(struct fs *fs)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &fs->guests) {
 		struct guest *g = LIST_ENTRY(pos, struct guest, link);
 
-		if (!is_here(fs, g->session) || !fs->be.broker_is_live(fs->be.ctx, g->node))
+		if (!is_here(fs, g->session) || !fs->be.broker_is_live(fs->be.ctx, g->node) ||
+		    (fs->has_lost_workers && has_lost_worker(g)))
 			guest_end(g);
 		if (g->has_closed)
 			close_closed(g);
@@ -400,6 +423,7 @@ void guest_step(struct fs *fs)
 		close_files(g);
 		guest_free(g);
 	}
+	fs->has_lost_workers = false;
 }
 
 void guest_free_all(struct fs *fs)
@@ -476,6 +500,16 @@ static uint32_t foreign_pid(const struct guest *g, uint32_t pid)
 	return g->pid_base ? g->pid_base + pid % SESSION_FOREIGN : 0;
 }
 
+static void on_reclaimed(struct guest *g, struct task *t)
+{
+	uint32_t shard = (uint32_t)MAX(g->session >> REMOTE_SHARD_SHIFT, 1) - 1;
+
+	/* Otherwise the session ends, and the roll call is repeated. */
+	if (!has_lost_worker(g))
+		g->fs->be.queues->on_reclaimed(g->fs->groups->ctx, g->node, shard);
+	finish(g, t, &(struct fuse_out_header){ 0 }, NULL, 0);
+}
+
 static void begin(struct guest *g, struct task *t, const char *path, struct buf *m)
 {
 	struct fuse_in_header *head = (void *)m->data;
@@ -492,6 +526,8 @@ static void begin(struct guest *g, struct task *t, const char *path, struct buf 
 	}
 	if (out.error)
 		finish(g, t, &out, NULL, 0);
+	else if (t->opcode == REMOTE_RECLAIMED)
+		on_reclaimed(g, t);
 	else if (t->opcode == FUSE_READDIR)
 		list_names(g, t, head, (const void *)(head + 1));
 	else

@@ -24,16 +24,29 @@ struct guest {
 	struct buf own_answer;
 };
 
+/* The guest that has sent the current request, or NULL. */
+static inline const struct guest *guest_of(const struct fs *fs)
+{
+	LIST_FOREACH(pos, &fs->guests)
+		if (LIST_ENTRY(pos, struct guest, link)->se == fs->asks)
+			return LIST_ENTRY(pos, struct guest, link);
+	return NULL;
+}
+
+/* The node whose mount the current request's caller uses. */
+static inline uint32_t guest_node(const struct fs *fs)
+{
+	const struct guest *g = fs_is_guest(fs) ? guest_of(fs) : NULL;
+
+	return g ? g->node : fs->be.node;
+}
+
 /* The shard for which the current request was forwarded, or 0 if it was not. */
 static inline uint32_t guest_shard(const struct fs *fs)
 {
-	LIST_FOREACH(pos, &fs->guests) {
-		const struct guest *g = LIST_ENTRY(pos, struct guest, link);
+	const struct guest *g = guest_of(fs);
 
-		if (g->se == fs->asks)
-			return (uint32_t)MAX(g->session >> REMOTE_SHARD_SHIFT, 1) - 1;
-	}
-	return 0;
+	return g ? (uint32_t)MAX(g->session >> REMOTE_SHARD_SHIFT, 1) - 1 : 0;
 }
 
 #endif

@@ -224,7 +224,7 @@ static bool waits_for_member(struct remote *r, const struct remote_req *a)
 	LIST_FOREACH(pos, &r->files) {
 		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
 
-		if (f->fh || f->is_refused || f->h->kind != NODE_STREAM)
+		if ((f->fh && !f->is_opening) || f->is_refused || f->h->kind != NODE_STREAM)
 			continue;
 		r->has_absent = true;
 		if (f->who.pid != a->head.pid)
@@ -282,7 +282,8 @@ void remote_begin_session(struct remote *r, uint32_t node)
 		if (f->is_begun)
 			f->base = 0;
 		f->is_begun = false;
-		if ((f->h->kind == NODE_STREAM || remote_is_text(f->h->kind)) && f->fh) {
+		if ((f->h->kind == NODE_STREAM || f->has_trailers || remote_is_text(f->h->kind)) &&
+		    f->fh) {
 			f->is_stale_due |= f->is_torn;
 			f->is_torn = false;
 		}
@@ -393,7 +394,8 @@ static void place_stream(const struct remote_req *a)
 
 	if (!f || f->is_begun || a->head.opcode != FUSE_READ || f->h->kind != NODE_STREAM)
 		return;
-	f->base = MIN(read_offset(a), f->next);
+	/* A queue's stream keeps its positions, because its leases refer to them. */
+	f->base = f->has_trailers ? 0 : MIN(read_offset(a), f->next);
 	f->is_begun = true;
 }
 
@@ -458,10 +460,12 @@ void remote_step(struct fs *fs, int64_t mono_ms)
 	struct remote *r;
 
 	remote_spread(fs);
+	if (fs->has_lost_workers)
+		remote_take_lost(fs);
 	for (uint32_t i = 0; (r = remote_at(fs, i)); i++) {
 		uint32_t node;
 
-		if (list_is_empty(&r->requests) && list_is_empty(&r->files))
+		if (list_is_empty(&r->requests) && list_is_empty(&r->files) && !r->is_called)
 			continue;
 		node = remote_node(fs, r->session, !list_is_empty(&r->requests));
 		r->mono_ms = mono_ms;
@@ -469,6 +473,8 @@ void remote_step(struct fs *fs, int64_t mono_ms)
 			remote_begin_session(r, node);
 		if (mono_ms - r->checked_ms >= CHECK_MS)
 			check_all(r);
+		if (r->is_called && node)
+			remote_answer_roll_call(r);
 		step(r);
 	}
 }
@@ -485,6 +491,11 @@ static void on_open(struct remote *r, struct remote_file *f, const struct remote
 
 	memcpy(&out, body, sizeof(out));
 	f->fh = out.fh;
+	f->has_trailers =
+		f->h->group && len == sizeof(out) + 1 && body[sizeof(out)] == REMOTE_HAS_TRAILERS;
+	/* The group is no longer a queue. */
+	if (f->h->kind == NODE_STREAM && !f->has_trailers)
+		buf_reset(&f->join);
 	remote_producer_opened(f, body + sizeof(out), len - sizeof(out));
 	remote_transaction_opened(f, body + sizeof(out), len - sizeof(out));
 	if (req) {
@@ -513,7 +524,7 @@ static void on_read(struct remote *r, struct remote_file *f, const struct remote
 	if (remote_is_text(f->h->kind)) {
 		f->is_whole = len < in.size;
 		f->is_torn = !f->is_whole;
-	} else {
+	} else if (!f->has_trailers) {
 		f->is_torn = len && f->h->view.format != VIEW_MSG && body[len - 1] != '\n';
 	}
 	remote_put(r->fs, f);
@@ -527,6 +538,8 @@ static void on_write(struct remote *r, struct remote_file *f, const struct remot
 
 	if (is_own)
 		file_is_open(r, f);
+	if (f->has_trailers)
+		remote_put(r->fs, f);
 	if (f->h->kind != NODE_JOIN || len < 2 || is_own)
 		return;
 	buf_reset(&f->join);
@@ -550,6 +563,18 @@ static void reply_deleted(struct fs *fs, const struct remote_req *a, fuse_req_t 
 		p->group = g;
 }
 
+static void write_config(struct fs *fs, const struct remote_req *a, fuse_req_t req)
+{
+	size_t skip = sizeof(struct fuse_write_in);
+	struct file_write wr = { .ino = a->head.nodeid,
+				 .data = (const char *)a->body.data + skip,
+				 .len = a->body.len - skip };
+
+	/* The request may be freed before the change is done. */
+	fuse_req_interrupt_func(req, NULL, NULL);
+	group_write_config(fs, req, a->f->h, &wr);
+}
+
 static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body, size_t len)
 {
 	struct remote_file *f = a->f;
@@ -566,6 +591,8 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 		remote_ask(r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
 		return;
 	}
+	if (f && f->has_trailers && (a->head.opcode == FUSE_READ || a->head.opcode == FUSE_WRITE))
+		len = remote_take_trailer(f, body, len);
 	if (a->head.opcode == FUSE_READ && f)
 		on_read(r, f, a, body, len);
 	if (a->head.opcode == FUSE_WRITE && f && r->what == REMOTE_FOR_PRODUCERS)
@@ -582,6 +609,8 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 		remote_on_attr(r, a, req, body);
 	else if (a->head.opcode == FUSE_RMDIR)
 		reply_deleted(r->fs, a, req);
+	else if (a->head.opcode == FUSE_WRITE && f && f->h->kind == NODE_GROUP_CONFIG)
+		write_config(r->fs, a, req);
 	else if (a->lists_shards)
 		remote_transactions_listed(a, req, body, len);
 	else if (len || a->head.opcode == FUSE_READ || a->head.opcode == FUSE_READDIR)
@@ -718,6 +747,8 @@ static void on_message(struct fs *fs, uint32_t node, const struct remote_head *h
 	struct remote_req *a;
 	struct handle *h;
 
+	if (r && head->kind == REMOTE_ROLL_CALL)
+		r->is_called = true;
 	if (!r || node != r->node || head->session != r->session)
 		return;
 	switch (head->kind) {
@@ -739,6 +770,7 @@ static void on_message(struct fs *fs, uint32_t node, const struct remote_head *h
 		break;
 	case REMOTE_REQUEST:
 	case REMOTE_FIRST:
+	case REMOTE_ROLL_CALL:
 		break;
 	}
 }

@@ -25,6 +25,10 @@ struct remote;
 enum remote_for { REMOTE_FOR_GROUPS, REMOTE_FOR_PRODUCERS, REMOTE_FOR_CNT };
 #define REMOTE_SHARD_SHIFT 50
 #define REMOTE_ROLE_MASK (UINT64_MAX << REMOTE_SHARD_SHIFT | 1)
+/* The opcode with which a mount answers a roll call (remote_workers.c). FUSE does not use it. */
+#define REMOTE_RECLAIMED 0x7401U
+/* Follows the reply to the OPEN of a worker's file. */
+#define REMOTE_HAS_TRAILERS 'q'
 /* The node ID of the coordinator for that session, or 0 if there is none at the moment. is_asked
  * means that a request is waiting for one. */
 uint32_t remote_node(const struct fs *fs, uint64_t session, bool is_asked);

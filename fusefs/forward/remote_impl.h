@@ -32,7 +32,8 @@ struct remote_file {
 	bool is_torn;	   /* the last read ended inside a record or a text */
 	bool is_stale_due; /* the rest of that record or text is lost: ESTALE is due */
 	bool is_whole;	   /* a text was read to its end */
-	struct buf join;   /* the last request that was written to `join` */
+	struct buf join;   /* the last request to `join`, or the state of a worker's file */
+	bool has_trailers; /* it is a worker's file on the coordinator */
 	/* For a producer, `session` is the writer's session and `next` is the size. For a
 	 * transaction's `control`, `session` is its number and `pos` counts its transactions. */
 	uint64_t session;
@@ -74,6 +75,7 @@ struct remote {
 	uint64_t serial;
 	bool is_known;	 /* the coordinator has replied in this session */
 	bool has_absent; /* some stream may not be open on the coordinator yet */
+	bool is_called;	 /* the coordinator waits for the answer to a roll call */
 	int64_t mono_ms, pause_ms, checked_ms;
 	struct list files;
 	struct list requests; /* sorted by serial */
@@ -113,6 +115,13 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 /* Update a producer's file from the reply to an open or a write. */
 void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t len);
 void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body);
+/* Hands over the local files of workers whose queues this broker no longer coordinates. */
+void remote_take_lost(struct fs *fs);
+/* remote_workers.c */
+/* Returns the length of a reply without its trailer. */
+size_t remote_take_trailer(struct remote_file *f, const uint8_t *body, size_t len);
+/* Reopens the streams of queues. When all are open, reports that and clears is_called. */
+void remote_answer_roll_call(struct remote *r);
 /* remote_ids.c, remote_transaction.c */
 /* The hash for a path below transactions/, or for a name in it. Either may be NULL. */
 uint32_t remote_transaction_hash(const char *path, const char *name, uint32_t otherwise);

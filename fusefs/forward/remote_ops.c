@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #define PATH_LEN 1100
+#define NO_THREAD INT32_MIN
 
 /* Whether the request goes to the producer coordinator. A guest's request has already arrived. */
 static bool is_for_producers(const struct fs *fs, enum node_kind kind)
@@ -22,25 +23,14 @@ static bool is_for_producers(const struct fs *fs, enum node_kind kind)
 	return (kind == NODE_PRODUCER || kind == NODE_PRODUCERS) && fs->remote && !fs_is_guest(fs);
 }
 
-/* Only opens and writes need the caller. A file that is reopened on another coordinator has the
- * caller of its first open. */
-void remote_put_caller(struct buf *b, const struct remote_req *a)
+/* Appends the name and groups of a thread, or empty ones for NO_THREAD. */
+static void put_thread(struct buf *b, int32_t tid)
 {
-	bool is_open = a->head.opcode == FUSE_OPEN;
-	bool matters = is_open || a->head.opcode == FUSE_WRITE;
-	size_t start = b->len;
 	uint32_t *gids = NULL;
 	char comm[17] = "";
 	unsigned cnt = 0;
 
-	if (matters && !a->req && a->f && a->f->caller.len) {
-		buf_put(b, a->f->caller.data, a->f->caller.len);
-		return;
-	}
-	if (matters && a->req) {
-		/* Each thread may have its own name and groups. */
-		int32_t tid = fuse_req_ctx(a->req)->pid;
-
+	if (tid != NO_THREAD) {
 		session_comm(tid, comm, sizeof(comm));
 		/* If out of memory, only the primary group applies. */
 		if (session_groups(tid, &gids, &cnt))
@@ -50,6 +40,22 @@ void remote_put_caller(struct buf *b, const struct remote_req *a)
 	buf_put_le32(b, cnt);
 	buf_put(b, gids, cnt * sizeof(*gids));
 	free(gids);
+}
+
+/* Only opens and writes need the caller. A file that is reopened on another coordinator has the
+ * caller of its first open. */
+void remote_put_caller(struct buf *b, const struct remote_req *a)
+{
+	bool is_open = a->head.opcode == FUSE_OPEN;
+	bool matters = is_open || a->head.opcode == FUSE_WRITE;
+	size_t start = b->len;
+
+	if (matters && !a->req && a->f && a->f->caller.len) {
+		buf_put(b, a->f->caller.data, a->f->caller.len);
+		return;
+	}
+	/* Each thread may have its own name and groups. */
+	put_thread(b, matters && a->req ? fuse_req_ctx(a->req)->pid : NO_THREAD);
 	if (is_open && a->req && a->f && !a->f->caller.len && !buf_err(b))
 		buf_put(&a->f->caller, b->data + start, b->len - start);
 }
@@ -89,6 +95,7 @@ static void attach(struct fs *fs, struct handle *h, struct remote_file *f)
 {
 	handle_set_ops(fs, h, &remote_file_ops, f);
 	h->mode = READ_REMOTE;
+	h->has_lost_worker = false;
 }
 
 /* The files under groups/ that the coordinator serves. */
@@ -100,6 +107,8 @@ static bool is_remote_kind(enum node_kind kind)
 	case NODE_COMMIT:
 	case NODE_SEEK:
 	case NODE_REJECT:
+	case NODE_ACK:
+	case NODE_RECEIVE:
 	case NODE_OFFSET:
 	case NODE_MEMBER:
 	case NODE_STATE:
@@ -132,7 +141,10 @@ static bool is_member_there(const struct fs *fs, fuse_req_t req, const struct be
 
 bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	if (h->ops == &remote_file_ops || is_for_producers(fs, h->kind) ||
+	/* The guest's own mount reclaims the leases. */
+	if (h->is_guests_worker)
+		return false;
+	if (h->ops == &remote_file_ops || h->has_lost_worker || is_for_producers(fs, h->kind) ||
 	    (remote_has_transactions(fs) && remote_is_of_transaction(h)))
 		return true;
 	if (!is_remote_kind(h->kind) || h->mode == READ_TEXT)
@@ -142,7 +154,8 @@ bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 		is_member_there(fs, req, h->group));
 }
 
-/* Returns the file's forwarding state. A file that was opened locally is handed over first. */
+/* Returns the file's forwarding state. A file that was opened locally is handed over first. req
+ * may be NULL for a worker's file. */
 static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off)
 {
 	uint32_t flags = h->can_read && h->can_write ? O_RDWR : h->can_write ? O_WRONLY : O_RDONLY;
@@ -154,10 +167,17 @@ static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle 
 	f = remote_file_new(fs, h, flags);
 	if (!f)
 		return NULL;
-	remote_set_who(req, &f->who);
 	state.join = &f->join;
 	if (h->ops->hand_over)
 		h->ops->hand_over(h, &state);
+	if (h->mode == READ_QUEUE) {
+		f->who = (struct fuse_in_header){ .uid = state.opener.uid,
+						  .gid = state.opener.gid,
+						  .pid = (uint32_t)state.opener.tgid };
+		put_thread(&f->caller, state.opener.pid);
+	} else {
+		remote_set_who(req, &f->who);
+	}
 	f->next = state.next;
 	f->base = state.base;
 	f->is_stale_due = state.is_torn;
@@ -165,6 +185,17 @@ static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle 
 	relay_put_mode(fs, h);
 	remote_put(fs, f);
 	return f;
+}
+
+void remote_take_lost(struct fs *fs)
+{
+	/* If out of memory, the file's next request hands it over. */
+	LIST_FOREACH(pos, &fs->handles) {
+		struct handle *h = LIST_ENTRY(pos, struct handle, link);
+
+		if (h->has_lost_worker && !h->is_guests_worker)
+			file_of(fs, NULL, h, 0);
+	}
 }
 
 void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
@@ -190,7 +221,7 @@ bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off)
 	remote_put(fs, f);
 	/* A reader that has seeked back in a stream, as bash does, has used only complete
 	 * records. */
-	return off >= f->next || remote_is_text(f->h->kind);
+	return off >= f->next || f->h->kind == NODE_RECEIVE || remote_is_text(f->h->kind);
 }
 
 const char *remote_cut_text(const struct handle *h)
@@ -279,8 +310,10 @@ static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	if (h->kind == NODE_PRODUCER && wr->flags & O_APPEND && !place(fs, req, f, &in))
 		return;
 	a = remote_ask(f->r, req, f, FUSE_WRITE, &in, sizeof(in));
-	if (a)
-		buf_put(&a->body, wr->data, wr->len);
+	if (!a)
+		return;
+	a->head.nodeid = wr->ino;
+	buf_put(&a->body, wr->data, wr->len);
 }
 
 static void remote_lseek(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence)
@@ -391,6 +424,9 @@ static int remote_resume(struct fs *fs, struct handle *h, const struct relay_fil
 	f->who.pid = (uint32_t)c->tgid;
 	f->next = saved->frontier;
 	r = restore_saved(fs, f);
+	/* A roll call reopens the file before its process makes a request. */
+	if (h->group && h->group->is_queue && f->who.pid)
+		put_thread(&f->caller, (int32_t)f->who.pid);
 	if (!r && remote_is_of_transaction(h) && f->join.len) {
 		char *path = strdup((char *)f->join.data);
 

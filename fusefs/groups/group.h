@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_GROUP_H
 #define TOPICFS_FUSEFS_GROUP_H
 
-#include "fusefs/fs.h"
+#include "fusefs/file_ops.h"
 
 /* group_names.c */
 /* The permission bits of a group's directory or file. */
@@ -23,5 +23,8 @@ bool group_is_control(enum node_kind kind);
 /* Appends what a group's file reads as; nothing where it has nothing to say. */
 MUST_CHECK int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 			  struct buf *out, struct be_why *why);
+/* Applies a write to `config`. If it changes the mode, the coordinator has consented. */
+void group_write_config(struct fs *fs, fuse_req_t req, struct handle *h,
+			const struct file_write *wr);
 
 #endif

@@ -2,7 +2,8 @@
  * Control files of a group. In commit, seek, reject, config and offsets/T/P each write stands
  * alone, and is applied whole or not at all.
  */
-#include "fusefs/backend_groups.h"
+#include "fusefs/backend_queues.h"
+#include "fusefs/forward/guest.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/read/text.h"
@@ -16,7 +17,8 @@
 bool group_is_control(enum node_kind kind)
 {
 	return kind == NODE_COMMIT || kind == NODE_SEEK || kind == NODE_REJECT ||
-	       kind == NODE_OFFSET || kind == NODE_GROUP_CONFIG || kind == NODE_GROUP_KAFKA;
+	       kind == NODE_ACK || kind == NODE_OFFSET || kind == NODE_GROUP_CONFIG ||
+	       kind == NODE_GROUP_KAFKA;
 }
 
 int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
@@ -52,6 +54,8 @@ static enum be_group_file file_of(enum node_kind kind)
 		return BE_GROUP_SEEK;
 	case NODE_REJECT:
 		return BE_GROUP_REJECT;
+	case NODE_ACK:
+		return BE_GROUP_ACK;
 	case NODE_OFFSET:
 		return BE_GROUP_OFFSET;
 	case NODE_GROUP_KAFKA:
@@ -100,6 +104,7 @@ static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	} else {
 		p->finish = wr->flags & (O_SYNC | O_DSYNC) ? group_sync_parked : NULL;
 		c.tgid = handle_tgid(h, c.pid);
+		c.node = guest_node(fs);
 		r = fs->groups->write(fs->groups->ctx, h->group, file_of(h->kind), &c, h->topic,
 				      h->view.partition, wr->data, wr->len, token, &why);
 	}
@@ -112,6 +117,31 @@ static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	} else if (h->kind != NODE_GROUP_CONFIG) {
 		redo_keep(fs, p);
 	}
+}
+
+void group_write_config(struct fs *fs, fuse_req_t req, struct handle *h,
+			const struct file_write *wr)
+{
+	group_write(fs, req, h, wr);
+}
+
+/* Only the coordinator knows whether a group has members, so it checks a change of the mode. The
+ * writer's own mount then makes the change, and so shows it when the write returns. */
+static void config_write(struct fs *fs, fuse_req_t req, struct handle *h,
+			 const struct file_write *wr)
+{
+	const struct queue_backend *queues = fs->be.queues;
+	bool changes = queues->changes_mode(fs->groups->ctx, h->group, wr->data, wr->len);
+	struct be_why why;
+
+	if (fs_is_guest(fs) && changes && queues->check_mode(fs->groups->ctx, h->group, &why))
+		fs_refuse_handle(req, -EBUSY, h, "%s", why.text);
+	else if (fs_is_guest(fs))
+		fuse_reply_write(req, wr->len);
+	else if (changes && remote_is_away(fs, h->group))
+		remote_file_ops.write(fs, req, h, wr);
+	else
+		group_write(fs, req, h, wr);
 }
 
 static void group_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
@@ -141,5 +171,5 @@ const struct file_ops group_config_ops = {
 	.read = text_read,
 	.save = text_put,
 	.resume = text_resume,
-	.write = group_write,
+	.write = config_write,
 };

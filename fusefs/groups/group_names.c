@@ -1,7 +1,7 @@
 /*
  * Names below groups/:
  *
- *   groups/G/                   join commit seek reject config state lag
+ *   groups/G/                   join commit seek reject config state lag ack receive
  *   groups/G/topics/T[.FORMAT]  a stream; looks empty: reading one joins, and waits
  *   groups/G/offsets/T/P        listed where something is committed; every topic and partition
  *                               resolves
@@ -26,6 +26,12 @@ static const struct fixed_name names[] = {
 	{ "commit", NODE_COMMIT, false },  { "seek", NODE_SEEK, false },
 	{ "reject", NODE_REJECT, false },  { "config", NODE_GROUP_CONFIG, false },
 	{ "state", NODE_STATE, false },	   { "lag", NODE_LAG, false },
+};
+
+/* Every group has these names, but only a queue lists them. */
+static const struct fixed_name queue_names[] = {
+	{ "ack", NODE_ACK, false },
+	{ "receive", NODE_RECEIVE, false },
 };
 
 static const struct fixed_name kafka_names[] = {
@@ -140,6 +146,9 @@ int group_look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const 
 		return 0;
 	case NODE_GROUP:
 		r = ops_find_fixed(fs, dir, names, ARRAY_CNT(names), name, ret_id);
+		if (r == -ENOENT)
+			r = ops_find_fixed(fs, dir, queue_names, ARRAY_CNT(queue_names), name,
+					   ret_id);
 		return r != -ENOENT ? r
 				    : ops_find_fixed(fs, dir, kafka_names, ARRAY_CNT(kafka_names),
 						     name, ret_id);
@@ -213,6 +222,8 @@ void group_list(fuse_req_t req, struct listing *l, const struct where *w)
 		break;
 	case NODE_GROUP:
 		ops_list_fixed(req, l, w, names, ARRAY_CNT(names));
+		if (w->group->is_queue)
+			ops_list_fixed(req, l, w, queue_names, ARRAY_CNT(queue_names));
 		break;
 	case NODE_OFFSETS:
 		list_offsets(fs, req, l, w->group);

@@ -68,7 +68,7 @@ static void on_interrupt(fuse_req_t req, void *data)
 
 struct list *consume_list(struct handle *h)
 {
-	if (h->mode == READ_MEMBER || h->mode == READ_JOIN)
+	if (handle_is_consumer(h))
 		return &h->waiting;
 	return h->part ? &h->part->waiting : &h->topic->waiting;
 }

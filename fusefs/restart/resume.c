@@ -5,7 +5,7 @@
  * those whose OPEN was never answered. Finally it replays the requests. The request that was in
  * progress may be partly done, which its saved appends and lines reveal.
  */
-#include "fusefs/backend_groups.h"
+#include "fusefs/backend_queues.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
@@ -122,7 +122,8 @@ static int begin(struct resume *re, const struct relay_file *f, struct handle *h
 	h->ops = f->mode == READ_WINDOW ? &window_file_ops : file_ops_choose(h, false);
 	/* In a cluster the coordinator may have moved, so resume through forwarding. */
 	if (f->mode == READ_REMOTE ||
-	    (re->fs->remote && (f->mode == READ_MEMBER || f->kind == NODE_JOIN)))
+	    (re->fs->remote &&
+	     (f->mode == READ_MEMBER || f->mode == READ_QUEUE || f->kind == NODE_JOIN)))
 		return remote_file_ops.resume(re->fs, h, f, &c);
 	return render_open(re->fs, h, &c) ? -ENOMEM : h->ops->resume(re->fs, h, f, &c);
 }
@@ -262,8 +263,10 @@ int resume(struct fs *fs, const struct resume_calls *calls)
 		r = restore_files(&re);
 	if (!r)
 		r = restore_locks(&re);
-	if (!r)
+	if (!r) {
 		fs->groups->members_resumed(fs->groups->ctx);
+		fs->be.queues->on_resumed(fs->groups->ctx);
+	}
 	/* Replay the in-progress request first, because the next one overwrites its appends. */
 	for (size_t i = 0; !r && i < re.cnt; i++)
 		if (re.all[i].place == IN_REQUEST)

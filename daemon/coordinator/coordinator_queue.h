@@ -1,0 +1,304 @@
+/*
+ * The coordinator's side of work queues (docs/decisions/queues.md).
+ *
+ *   coord_queue   a group with mode=queue, while this broker coordinates it
+ *   coord_feed    one topic of a queue, with the workers that wait for it
+ *   coord_part    one partition of a feed, with its state machine (groups/queue.h)
+ *   be_worker     an open stream or `receive`
+ *
+ * Call part_changed() after each change of a state machine. It puts the partition on the lists that
+ * tell queues_step() what to do: scan, store, wake workers, or write a dead letter.
+ *
+ * These files build on the rest of the coordinator, which calls them only through queue_hooks.
+ */
+#ifndef TOPICFS_DAEMON_COORDINATOR_QUEUE_H
+#define TOPICFS_DAEMON_COORDINATOR_QUEUE_H
+
+#include "base/identity.h"
+#include "daemon/coordinator/coordinator_impl.h"
+#include "fusefs/backend_queues.h"
+#include "groups/queue_record.h"
+#include "groups/queue_request.h"
+
+/* Acknowledgments by the next read are stored this much later, together. */
+#define QUEUE_STORE_MS 1
+/* The pause after an error that is unlikely to go away soon. */
+#define QUEUE_FAULT_MS 1000
+/* A stream's claims accompany its replies, so their number is limited. */
+#define STREAM_LEASES_MAX 4096
+/* A longer reason of a rejected record is cut, because each record of a range has a copy. */
+#define REASON_LEN_MAX 4096
+/* The scan looks for this many ready records in a topic, and for at least 32 in a partition. */
+#define FEED_READY_MAX 8192U
+
+/* A read that a partition waits for. */
+struct coord_fetch {
+	struct completion done;
+	struct list link;	 /* coord_queues.fetches */
+	struct coord_part *part; /* NULL if it was freed */
+};
+
+/* The subjects of the notes in `errors`. Each has its own rate limit. */
+enum queue_note {
+	NOTE_HEADER,
+	NOTE_FULL,
+	NOTE_LOSS,
+	NOTE_EXPIRY,
+	NOTE_LETTER,
+	NOTE_STORE,
+	NOTE_CNT
+};
+
+struct coord_part {
+	struct queue q;
+	struct coord_feed *feed;
+	struct be_partition *p;
+	struct list of_ready, of_todo, of_timed; /* in the feed's lists */
+	struct list of_changed, of_dead;	 /* in the queue's lists */
+	bool has_start;	 /* otherwise the start is 0 until auto.offset.reset is applied */
+	bool is_woken;	 /* the log may have changed since the last scan */
+	bool has_more;	 /* the last scan has stopped before the end of the log */
+	bool is_checked; /* the log had the records below q.top in the epoch `checked_epoch` */
+	int32_t checked_epoch;
+	struct coord_fetch *fetch; /* the read that it waits for, or NULL */
+	unsigned fetch_cnt;	   /* fetches without progress */
+	int64_t retry_ms;	   /* monotonic; when to scan again after an error, or 0 */
+	int64_t letter_ms;	   /* monotonic; no dead letter starts earlier */
+	uint64_t stored_letter_cnt;
+	bool is_full; /* reaching the look-ahead limit was reported */
+};
+
+/* An error for one reader. */
+struct coord_notice {
+	int err;
+	struct be_why why;
+};
+
+struct coord_feed {
+	struct coord_queue *queue;
+	struct be_topic *topic;	       /* holds a reference */
+	struct coord_feed *next;       /* in topic->queues */
+	struct list link;	       /* queue->feeds */
+	struct list of_busy, of_timed; /* in struct coord_queues */
+	struct coord_part **parts;     /* owned */
+	uint32_t part_cnt;
+	struct list ready; /* partitions that can lease a record, in turn */
+	struct list todo;  /* partitions to scan */
+	struct list timed; /* partitions with a deadline */
+	int64_t deadline_ms;
+	uint32_t fetch_cnt;
+	struct list readers;  /* workers whose reads wait, in turn */
+	struct list watchers; /* workers that poll, or wait for the scan */
+	bool has_had_worker;
+	struct coord_notice loss;  /* reported before any record */
+	struct coord_notice fault; /* reported if no record is available */
+};
+
+/* A mount that has streams, or may have leases to reclaim. */
+struct coord_mount {
+	struct list link; /* queue->mounts */
+	uint32_t node;
+	uint32_t stream_cnt;
+	bool is_awaited;	      /* it has yet to report that it has reopened its streams */
+	bool may_restore;	      /* that has been so since the queue was loaded */
+	int64_t seen_ms;	      /* monotonic; when it was last known to be alive */
+	struct queue_holder detached; /* the leases of streams whose session has ended */
+};
+
+/* The leases that `receive` has given out under one name. */
+struct coord_holder {
+	struct queue_holder leases;
+	char name[GROUP_NAME_MAX + 1];
+};
+
+struct coord_queue {
+	struct coordinator *c;
+	struct coord_group *g;
+	struct queue_settings set;
+	struct list link;			     /* coord_queues.all */
+	struct list of_changed, of_dead, of_calling; /* in struct coord_queues */
+	struct list feeds, workers, mounts;
+	struct list changed, dead;     /* partitions */
+	struct list rejects;	       /* writes that wait for their dead letters */
+	struct coord_holder **holders; /* owned; in the order of their names */
+	uint32_t holder_cnt, holder_cap;
+	uint64_t next_token, token_limit;
+	bool is_head_changed, is_head_stored;
+	int64_t head_end;  /* the end of the group's log after the head was written */
+	bool is_loaded;	   /* all records are loaded, and queue_begin() was called */
+	bool is_restoring; /* leases are being reclaimed, so nothing is scanned or leased */
+	int64_t quiet_ms[NOTE_CNT]; /* monotonic; no such note is added before this time */
+};
+
+struct be_worker {
+	struct coord_queue *queue; /* NULL if the queue was unloaded or has ended */
+	struct coord_feed *feed;   /* NULL while the topic does not exist */
+	struct be_member *member;  /* NULL for `receive` */
+	struct coord_mount *mount; /* of a stream in a cluster */
+	void *owner;
+	struct list link, of_readers, of_watchers, of_confirming;
+	struct identity who; /* owned */
+	uint32_t node;
+	int32_t opened_tgid, last_tgid;
+	struct receive_request request; /* a stream has only the topic */
+	struct queue_holder leases;	/* of a stream */
+	bool polls, awaits_scan;
+	/* The last take, until it is confirmed. */
+	uint64_t token;
+	char taker[GROUP_NAME_MAX + 1]; /* the holder, for `receive` */
+	bool must_store;
+	int64_t stored_end; /* the records before this one must be replicated; -1: not stored yet */
+	struct coord_notice notice;
+};
+
+/* The queues of one broker. */
+struct coord_queues {
+	struct list all;
+	struct list busy, timed;	    /* feeds */
+	struct list changed, dead, calling; /* queues */
+	struct list confirming;		    /* workers */
+	struct list fetches;
+	/* Monotonic deadlines for the lists. */
+	int64_t timed_ms, changed_ms, dead_ms, calling_ms;
+	struct buf scratch[3];
+	struct buf orphans; /* during a load: records that belong to no queue */
+};
+
+static inline struct coord_part *part_of_entry(const struct queue_entry *e)
+{
+	return CONTAINER_OF(e->queue, struct coord_part, q);
+}
+
+static inline struct queue_time queue_now(const struct coordinator *c)
+{
+	return (struct queue_time){ c->host->now_ms, c->host->mono_us / 1000 };
+}
+
+static inline uint32_t feed_ready_max(const struct coord_feed *f)
+{
+	return MAX(FEED_READY_MAX / f->topic->part_cnt, 32U);
+}
+
+/* Whether the feed has found all records that it can deliver now. */
+static inline bool feed_is_settled(const struct coord_feed *f)
+{
+	return list_is_empty(&f->todo) && !f->fetch_cnt;
+}
+
+/* Adds the node to the list or removes it. A node that is in the list keeps its place. */
+static inline void list_set(struct list *head, struct list *node, bool is_in)
+{
+	if (!is_in)
+		list_remove(node);
+	else if (list_is_empty(node))
+		list_put(head, node);
+}
+
+/* ---- coordinator_queue_feed.c ---- */
+
+struct coord_feed *feed_find(const struct coord_queue *q, const struct be_topic *t);
+/* Creates the feed, or adds the topic's new partitions to it. */
+struct coord_feed *feed_get(struct coord_queue *q, struct be_topic *t);
+/* Starts a partition from the group's committed offset. */
+void part_begin(struct coord_part *part);
+/* The feed must have no workers. */
+void feed_free(struct coord_feed *f);
+/* Schedules a step for the feed. */
+void feed_touch(struct coord_feed *f);
+void part_changed(struct coord_part *part);
+/* The log has changed, so the partition is scanned again. */
+void part_wake_up(struct coord_part *part);
+/* Schedules storing the queue's changes. */
+void queue_touch(struct coord_queue *q);
+/* Adds a line to `errors` for the group's owner, unless one was added recently. */
+void queue_note(struct coord_queue *q, enum queue_note kind, int err, const char *fmt, ...)
+	PRINTF_LIKE(4, 5);
+/* Schedules queue_step_letters(). */
+void queue_wake_letters(struct coord_queue *q, int64_t mono_ms);
+void worker_wake(const struct be_worker *w);
+/* The most records that the worker's next read can lease. */
+uint32_t worker_limit(const struct be_worker *w);
+/* The next partition that has a record for the worker, or NULL. */
+struct coord_part *worker_next_part(const struct be_worker *w);
+/* Whether its feed has a record or an error for it. */
+bool worker_is_ready(const struct be_worker *w);
+/* Wakes as many waiting workers as there are records for. */
+void feed_dispatch(struct coord_feed *f);
+/* Returns NULL if there is no such holder and `creates` is false. */
+struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool creates);
+/* Fails all leases of the holder. A negative delay selects the backoff. */
+void holder_release(struct coordinator *c, struct queue_holder *h, int64_t delay_ms);
+
+/* ---- coordinator_queue_scan.c ---- */
+
+/* Drops the state of records that the log has lost. Returns -ENODATA if that is not known yet, or
+ * the error of a read. */
+int part_check_end(struct coord_part *part);
+/* Applies retention. */
+void part_check_start(struct coord_part *part);
+/* Scans the feed's partitions for a bounded time. */
+void feed_scan(struct coord_feed *f);
+/* Handles the error of a read. After -EAGAIN the partition waits for the data. */
+void part_on_error(struct coord_part *part, int err, const char *text);
+/* Reads a record. Fails with -ENODATA if it no longer exists, or as part_batch() does. */
+MUST_CHECK int part_get(struct coord_part *part, int64_t off, struct be_delivery *ret);
+/* Handles the deadlines of the feed's partitions. */
+void feed_tick(struct coord_feed *f);
+void fetches_free(struct coord_queues *all);
+
+/* ---- coordinator_queue_log.c ---- */
+
+/* Writes all changes. If `ended` is not NULL, its intent ends in the same batch. */
+MUST_CHECK int queue_store(struct coord_queue *q, const struct coord_part *ended);
+/* Writes tombstones for the feed's records, or for the head. */
+void feed_erase(struct coord_feed *f);
+void queue_erase_head(struct coord_queue *q);
+/* q is NULL if the record belongs to no queue. */
+MUST_CHECK int queue_load_record(struct coordinator *c, struct coord_queue *q,
+				 struct be_partition *home, const struct group_key *k,
+				 const struct record *rec);
+/* Writes tombstones for the loaded records that belong to no queue. */
+MUST_CHECK int queues_erase_orphans(struct coordinator *c);
+
+/* ---- coordinator_queue_mounts.c ---- */
+
+struct coord_mount *mount_get(struct coord_queue *q, uint32_t node);
+/* Forgets the mount if it has no streams and is not awaited. */
+void mount_put(struct coord_queue *q, struct coord_mount *m);
+/* Starts to ask the mount for its streams. */
+void mount_await(struct coord_queue *q, struct coord_mount *m);
+/* All surviving leases are reclaimed, so deliveries can start. */
+void queue_end_restore(struct coord_queue *q);
+/* Repeats the roll call, and gives up on dead mounts. */
+void mounts_call(struct coordinator *c);
+void mounts_on_reclaimed(void *ctx, uint32_t node, uint32_t shard);
+
+/* ---- coordinator_queue_ack.c ---- */
+
+/* Handles a write to `ack` or `reject`, like coord_write(). */
+MUST_CHECK int queue_write_ack(struct coord_queue *q, enum be_group_file file,
+			       const struct be_caller *caller, const char *text, size_t len,
+			       struct completion *token, struct be_why *why);
+/* Starts the dead letters that are due, and answers the writes that waited for them. */
+void queue_step_letters(struct coord_queue *q);
+void queue_fail_rejects(struct coord_queue *q, int err, const char *text);
+
+/* ---- coordinator_queue_worker.c ---- */
+
+void queue_workers_backend(struct queue_backend *ret);
+/* Connects the worker to its topic, if that exists. The next read reports a failure. */
+void worker_try_attach(struct be_worker *w);
+/* Disconnects it, and sets the error for its next read. */
+void worker_detach(struct be_worker *w, int err, const char *text);
+/* Wakes the workers whose takes are replicated now. Returns whether there are any. */
+bool workers_confirm(struct coordinator *c, bool wakes);
+
+/* ---- coordinator_queue_text.c: see struct queue_hooks ---- */
+
+void queue_put_lag(struct coord_queue *q, struct be_partition *p, struct buf *out);
+int64_t queue_lag(struct coord_queue *q, struct be_partition *p, int64_t otherwise);
+void queue_put_state(struct coord_queue *q, struct buf *out);
+void queue_put_leases(struct coord_queue *q, const struct be_member *m, struct buf *out);
+void queues_put_metrics(struct coordinator *c, struct buf *out);
+
+#endif

@@ -1,0 +1,338 @@
+/*
+ * A queue's topics, partitions and named holders, and the lists that schedule their work.
+ */
+#include "daemon/coordinator/coordinator_queue.h"
+
+#include "base/fund.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The time between two notes of one queue in `errors`. */
+#define NOTE_INTERVAL_MS 1000
+
+struct coord_feed *feed_find(const struct coord_queue *q, const struct be_topic *t)
+{
+	struct coord_feed *f = t->queues;
+
+	while (f && f->queue != q)
+		f = f->next;
+	return f;
+}
+
+void part_begin(struct coord_part *part)
+{
+	const struct group_offset *o =
+		group_offset_find(part->feed->queue->g->core, part->p->topic->id, part->p->number);
+
+	part->has_start = o && o->offset >= 0 && !o->is_past_end && o->offset < QUEUE_OFFSET_MAX;
+	queue_begin(&part->q, part->has_start ? o->offset : 0,
+		    part->has_start ? o->leader_epoch : -1);
+	part_wake_up(part);
+}
+
+static struct coord_part *part_new(struct coord_feed *f, struct be_partition *p)
+{
+	struct coord_part *part = fund_calloc(1, sizeof(*part));
+
+	queue_init(&part->q, &f->queue->set);
+	part->feed = f;
+	part->p = p;
+	list_init(&part->of_ready);
+	list_init(&part->of_todo);
+	list_init(&part->of_timed);
+	list_init(&part->of_changed);
+	list_init(&part->of_dead);
+	if (f->queue->is_loaded)
+		part_begin(part);
+	return part;
+}
+
+static struct coord_feed *feed_new(struct coord_queue *q, struct be_topic *t)
+{
+	struct coord_feed *f = fund_calloc(1, sizeof(*f));
+
+	f->queue = q;
+	f->topic = t;
+	t->refs++;
+	f->next = t->queues;
+	t->queues = f;
+	f->deadline_ms = INT64_MAX;
+	list_put(&q->feeds, &f->link);
+	list_init(&f->of_busy);
+	list_init(&f->of_timed);
+	list_init(&f->ready);
+	list_init(&f->todo);
+	list_init(&f->timed);
+	list_init(&f->readers);
+	list_init(&f->watchers);
+	return f;
+}
+
+struct coord_feed *feed_get(struct coord_queue *q, struct be_topic *t)
+{
+	struct coord_feed *f = feed_find(q, t);
+
+	if (!f)
+		f = feed_new(q, t);
+	if (f->part_cnt < t->part_cnt)
+		f->parts = fund_realloc(f->parts, t->part_cnt, sizeof(struct coord_part *));
+	for (; f->part_cnt < t->part_cnt; f->part_cnt++)
+		f->parts[f->part_cnt] = part_new(f, t->parts[f->part_cnt]);
+	return f;
+}
+
+void feed_free(struct coord_feed *f)
+{
+	struct coord_feed **link = &f->topic->queues;
+
+	PRE(list_is_empty(&f->readers) && list_is_empty(&f->watchers));
+	for (uint32_t i = 0; i < f->part_cnt; i++) {
+		struct coord_part *part = f->parts[i];
+
+		if (part->fetch)
+			part->fetch->part = NULL;
+		list_remove(&part->of_changed);
+		list_remove(&part->of_dead);
+		queue_fini(&part->q);
+		free(part);
+	}
+	while (*link != f)
+		link = &(*link)->next;
+	*link = f->next;
+	list_remove(&f->link);
+	list_remove(&f->of_busy);
+	list_remove(&f->of_timed);
+	host_topic_unref(f->queue->c->host, f->topic);
+	free(f->parts);
+	free(f);
+}
+
+/* ---- Scheduling ---- */
+
+void feed_touch(struct coord_feed *f)
+{
+	list_set(&f->queue->c->queues->busy, &f->of_busy, true);
+}
+
+void queue_touch(struct coord_queue *q)
+{
+	struct coord_queues *all = q->c->queues;
+
+	list_set(&all->changed, &q->of_changed, true);
+	all->changed_ms = MIN(all->changed_ms, queue_now(q->c).mono_ms + QUEUE_STORE_MS);
+}
+
+static void schedule_tick(struct coord_part *part)
+{
+	struct coord_feed *f = part->feed;
+	struct coord_queues *all = f->queue->c->queues;
+	int64_t due_ms = MIN(queue_deadline(&part->q, queue_now(f->queue->c)),
+			     part->retry_ms ? part->retry_ms : INT64_MAX);
+
+	list_set(&f->timed, &part->of_timed, due_ms < INT64_MAX);
+	if (due_ms == INT64_MAX)
+		return;
+	list_set(&all->timed, &f->of_timed, true);
+	f->deadline_ms = MIN(f->deadline_ms, due_ms);
+	all->timed_ms = MIN(all->timed_ms, due_ms);
+}
+
+/* Whether the log has unscanned records, and at most half of the look-ahead is ready. */
+static bool needs_scan(struct coord_part *part)
+{
+	return part->q.ready.cnt <= feed_ready_max(part->feed) / 2 && !queue_is_full(&part->q) &&
+	       part->has_more;
+}
+
+void part_changed(struct coord_part *part)
+{
+	struct coord_feed *f = part->feed;
+	struct coord_queue *q = f->queue;
+	bool can_read = !part->fetch && !part->retry_ms && !q->is_restoring;
+
+	list_set(&f->ready, &part->of_ready, !part->fetch && queue_leasable(&part->q));
+	list_set(&f->todo, &part->of_todo, can_read && (part->is_woken || needs_scan(part)));
+	if (queue_has_changes(&part->q)) {
+		list_set(&q->changed, &part->of_changed, true);
+		queue_touch(q);
+	}
+	if (part->q.dead_cnt && list_is_empty(&part->of_dead)) {
+		list_put(&q->dead, &part->of_dead);
+		queue_wake_letters(q, 0);
+	}
+	schedule_tick(part);
+	feed_touch(f);
+}
+
+void part_wake_up(struct coord_part *part)
+{
+	part->is_woken = true;
+	part_changed(part);
+}
+
+void queue_wake_letters(struct coord_queue *q, int64_t mono_ms)
+{
+	struct coord_queues *all = q->c->queues;
+
+	list_set(&all->dead, &q->of_dead, true);
+	all->dead_ms = MIN(all->dead_ms, mono_ms);
+}
+
+void queue_note(struct coord_queue *q, enum queue_note kind, int err, const char *fmt, ...)
+{
+	struct host *host = q->c->host;
+	char path[GROUP_NAME_MAX + 16], text[512];
+	va_list args;
+
+	if (queue_now(q->c).mono_ms < q->quiet_ms[kind])
+		return;
+	q->quiet_ms[kind] = queue_now(q->c).mono_ms + NOTE_INTERVAL_MS;
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	snprintf(path, sizeof(path), "groups/%s", q->g->be.name);
+	LOG_AT(LOG_WARN, q->g->be.name, 0, "%s", text);
+	host->ops->note(host, err, q->g->be.uid, path, text);
+}
+
+/* ---- Waking workers ---- */
+
+void worker_wake(const struct be_worker *w)
+{
+	struct fs *fs = w->queue->c->host->fs;
+
+	if (fs)
+		fs_on_member(fs, w->owner);
+}
+
+uint32_t worker_limit(const struct be_worker *w)
+{
+	int64_t limit = MAX(w->queue->g->be.max_poll_records, 1);
+
+	if (!w->member)
+		return (uint32_t)w->request.records;
+	return (uint32_t)MIN(limit, (int64_t)STREAM_LEASES_MAX - w->leases.cnt);
+}
+
+struct coord_part *worker_next_part(const struct be_worker *w)
+{
+	LIST_FOREACH(pos, &w->feed->ready) {
+		struct coord_part *part = LIST_ENTRY(pos, struct coord_part, of_ready);
+
+		if (receive_request_wants(&w->request, part->p->number))
+			return part;
+	}
+	return NULL;
+}
+
+bool worker_is_ready(const struct be_worker *w)
+{
+	return w->feed->loss.err || w->feed->fault.err || (worker_limit(w) && worker_next_part(w));
+}
+
+/* Counts the records that can be leased, as far as is needed for the waiting readers. */
+static void wake_readers(struct coord_feed *f)
+{
+	int64_t left = f->loss.err || f->fault.err;
+	const struct list *next = f->ready.next;
+
+	LIST_FOREACH(pos, &f->readers) {
+		struct be_worker *w = LIST_ENTRY(pos, struct be_worker, of_readers);
+
+		for (; left <= 0 && next != &f->ready; next = next->next)
+			left += queue_leasable(
+				&LIST_ENTRY(next, const struct coord_part, of_ready)->q);
+		if (left <= 0)
+			return;
+		if (!worker_is_ready(w))
+			continue;
+		left -= worker_limit(w);
+		worker_wake(w);
+	}
+}
+
+void feed_dispatch(struct coord_feed *f)
+{
+	bool is_settled = feed_is_settled(f);
+
+	wake_readers(f);
+	/* A worker that polls may never read, so it takes no turn. */
+	LIST_FOREACH_SAFE(pos, tmp, &f->watchers) {
+		struct be_worker *w = LIST_ENTRY(pos, struct be_worker, of_watchers);
+
+		if (!(w->awaits_scan && is_settled) && !worker_is_ready(w))
+			continue;
+		w->awaits_scan = false;
+		w->polls &= !worker_is_ready(w);
+		list_set(&f->watchers, pos, w->polls);
+		worker_wake(w);
+	}
+}
+
+/* ---- Holders ---- */
+
+static uint32_t holder_search(const struct coord_queue *q, const char *name)
+{
+	uint32_t lo = 0, hi = q->holder_cnt;
+
+	while (lo < hi) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if (strcmp(q->holders[mid]->name, name) < 0)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return lo;
+}
+
+/* Frees the holders without leases, and leaves at least half of the table free. */
+static void sweep_holders(struct coord_queue *q)
+{
+	uint32_t cnt = 0;
+
+	for (uint32_t i = 0; i < q->holder_cnt; i++) {
+		if (q->holders[i]->leases.cnt)
+			q->holders[cnt++] = q->holders[i];
+		else
+			free(q->holders[i]);
+	}
+	q->holder_cnt = cnt;
+	q->holder_cap = MAX(2 * cnt, 16U);
+	q->holders = fund_realloc(q->holders, q->holder_cap, sizeof(struct coord_holder *));
+}
+
+struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool creates)
+{
+	uint32_t idx = holder_search(q, name);
+	struct coord_holder *h;
+
+	if (idx < q->holder_cnt && !strcmp(q->holders[idx]->name, name))
+		return &q->holders[idx]->leases;
+	if (!creates)
+		return NULL;
+	if (q->holder_cnt == q->holder_cap) {
+		sweep_holders(q);
+		idx = holder_search(q, name);
+	}
+	h = fund_calloc(1, sizeof(*h));
+	queue_holder_init(&h->leases);
+	snprintf(h->name, sizeof(h->name), "%s", name);
+	memmove(q->holders + idx + 1, q->holders + idx,
+		(q->holder_cnt++ - idx) * sizeof(struct coord_holder *));
+	q->holders[idx] = h;
+	return &h->leases;
+}
+
+void holder_release(struct coordinator *c, struct queue_holder *h, int64_t delay_ms)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &h->leases) {
+		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
+		struct coord_part *part = part_of_entry(e);
+
+		queue_release(e, delay_ms, c->host->now_ms);
+		part_changed(part);
+	}
+}

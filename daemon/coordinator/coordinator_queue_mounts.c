@@ -1,0 +1,160 @@
+/*
+ * Keeps the leases of streams alive while their mounts reconnect.
+ *
+ * Leases are not stored. Instead, each mount has the claims of its streams, and the queue's head
+ * lists the mounts that have streams. A new coordinator delivers nothing until each of these mounts
+ * has reported that it has reopened its streams, or is dead. If only the session of one mount ends,
+ * as in a reload, its leases wait for the same report.
+ *
+ * A mount counts as dead once the cluster has not listed it for broker.session.timeout.ms. That is
+ * safe even if it is wrong, because a claim that arrives later is refused.
+ */
+#include "daemon/coordinator/coordinator_queue.h"
+
+#include "base/fund.h"
+#include "fusefs/forward/remote.h"
+
+#include <stdlib.h>
+
+/* The roll call is repeated this often, because messages can be lost. */
+#define CALL_INTERVAL_MS 50
+
+static struct coord_mount *mount_find(const struct coord_queue *q, uint32_t node)
+{
+	LIST_FOREACH(pos, &q->mounts)
+		if (LIST_ENTRY(pos, struct coord_mount, link)->node == node)
+			return LIST_ENTRY(pos, struct coord_mount, link);
+	return NULL;
+}
+
+static void change_head(struct coord_queue *q)
+{
+	if (!q->is_loaded)
+		return;
+	q->is_head_changed = true;
+	queue_touch(q);
+}
+
+struct coord_mount *mount_get(struct coord_queue *q, uint32_t node)
+{
+	struct coord_mount *m = mount_find(q, node);
+
+	if (m)
+		return m;
+	m = fund_calloc(1, sizeof(*m));
+	m->node = node;
+	queue_holder_init(&m->detached);
+	list_put(&q->mounts, &m->link);
+	change_head(q);
+	return m;
+}
+
+void mount_put(struct coord_queue *q, struct coord_mount *m)
+{
+	if (m->stream_cnt || m->is_awaited)
+		return;
+	list_remove(&m->link);
+	free(m);
+	change_head(q);
+}
+
+void mount_await(struct coord_queue *q, struct coord_mount *m)
+{
+	struct coord_queues *all = q->c->queues;
+
+	m->is_awaited = true;
+	m->seen_ms = queue_now(q->c).mono_ms;
+	list_set(&all->calling, &q->of_calling, true);
+	all->calling_ms = 0;
+}
+
+void queue_end_restore(struct coord_queue *q)
+{
+	q->is_restoring = false;
+	LIST_FOREACH(pos, &q->feeds) {
+		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
+
+		for (uint32_t i = 0; i < f->part_cnt; i++)
+			part_wake_up(f->parts[i]);
+	}
+}
+
+/* The leases that the mount has not reclaimed by now have ended. */
+static void stop_waiting(struct coord_queue *q, struct coord_mount *m)
+{
+	bool awaits_any = false, may_restore = false;
+
+	holder_release(q->c, &m->detached, -1);
+	m->is_awaited = m->may_restore = false;
+	mount_put(q, m);
+	LIST_FOREACH(pos, &q->mounts) {
+		awaits_any |= LIST_ENTRY(pos, struct coord_mount, link)->is_awaited;
+		may_restore |= LIST_ENTRY(pos, struct coord_mount, link)->may_restore;
+	}
+	list_set(&q->c->queues->calling, &q->of_calling, awaits_any);
+	if (q->is_restoring && !may_restore)
+		queue_end_restore(q);
+	q->c->retry_ms = 0;
+}
+
+void mounts_on_reclaimed(void *ctx, uint32_t node, uint32_t shard)
+{
+	struct coordinator *c = coordinator_of(ctx);
+
+	LIST_FOREACH_SAFE(pos, tmp, &c->queues->calling) {
+		struct coord_queue *q = LIST_ENTRY(pos, struct coord_queue, of_calling);
+		struct coord_mount *m = mount_find(q, node);
+
+		if (m && m->is_awaited && q->g->be.hash % c->shard_cnt == shard)
+			stop_waiting(q, m);
+	}
+}
+
+/* Sends one roll call per mount and shard. `sent` has the previous ones. */
+static void call(struct coord_queue *q, uint32_t node, struct buf *sent)
+{
+	const struct backend *be = &q->c->host->fs->be;
+	uint64_t tag = q->c->shard_cnt > 1 ? q->g->be.hash % q->c->shard_cnt + 1 : 0;
+	struct remote_head head = { .kind = REMOTE_ROLL_CALL,
+				    .session = tag << REMOTE_SHARD_SHIFT | REMOTE_FOR_GROUPS };
+
+	for (size_t pos = 0; pos < sent->len; pos += sizeof(uint64_t))
+		if (le64_load(sent->data + pos) == (head.session | node))
+			return;
+	buf_put_le64(sent, head.session | node);
+	be->remote(be->ctx, node, &head, NULL, 0);
+}
+
+static void call_mounts(struct coord_queue *q, struct buf *sent)
+{
+	struct host *host = q->c->host;
+	int64_t mono_ms = queue_now(q->c).mono_ms;
+
+	LIST_FOREACH_SAFE(pos, tmp, &q->mounts) {
+		struct coord_mount *m = LIST_ENTRY(pos, struct coord_mount, link);
+
+		if (!m->is_awaited)
+			continue;
+		if (m->node == host->options->node || host->fs->be.broker_is_live(host, m->node)) {
+			m->seen_ms = mono_ms;
+			call(q, m->node, sent);
+		} else if (mono_ms - m->seen_ms >= host->options->config.session_timeout_ms) {
+			LOG_AT(LOG_INFO, q->g->be.name, 0,
+			       "the mount of node %u has not returned, so its leases end", m->node);
+			stop_waiting(q, m);
+		}
+	}
+}
+
+void mounts_call(struct coordinator *c)
+{
+	struct coord_queues *all = c->queues;
+	struct buf sent = { 0 };
+
+	if (c->host->fs)
+		LIST_FOREACH_SAFE(pos, tmp, &all->calling)
+			call_mounts(LIST_ENTRY(pos, struct coord_queue, of_calling), &sent);
+	buf_fini(&sent);
+	all->calling_ms =
+		list_is_empty(&all->calling) ? INT64_MAX : queue_now(c).mono_ms + CALL_INTERVAL_MS;
+}

@@ -1,0 +1,82 @@
+/*
+ * Work queues, as the mount uses them. backend.h has the calling conventions.
+ */
+#ifndef TOPICFS_FUSEFS_BACKEND_QUEUES_H
+#define TOPICFS_FUSEFS_BACKEND_QUEUES_H
+
+#include "fusefs/backend_groups.h"
+#include "fusefs/view.h"
+
+/* A queue's stream, or an open `receive` that has a request. Owned by the broker. */
+struct be_worker;
+
+/* A record that is about to be leased. Everything is borrowed. */
+struct be_delivery {
+	struct be_partition *part;
+	const struct record *rec;
+	int32_t leader_epoch;
+	uint32_t deliveries;
+	uint64_t token;
+};
+
+struct be_take {
+	/* Renders the record, and returns the stream position at which it ends. It must not read
+	 * any partition. After an error, the record is not leased and the take ends. */
+	int (*render)(struct be_take *t, const struct be_delivery *d, uint64_t *ret_end);
+};
+
+/* The options of `receive` that the mount applies. */
+struct be_receive {
+	enum view_format format;
+	size_t bytes; /* 0: no limit */
+};
+
+enum be_wait {
+	BE_WAIT_NONE,
+	BE_WAIT_RECORD,	 /* a read waits for its turn */
+	BE_WAIT_SETTLED, /* a non-blocking read waits until the records are loaded */
+};
+
+/* Every call takes group_backend.ctx. */
+struct queue_backend {
+	/* Creates the worker of a stream. It borrows the member until close(). `owner` is passed to
+	 * fs_on_member() and fs_on_worker_lost(). */
+	int (*open)(void *ctx, struct be_member *m, const struct be_caller *c, void *owner,
+		    struct be_worker **ret, struct be_why *why);
+	/* Handles a write to `receive`, and creates *w if it is NULL. Can return -EAGAIN. */
+	int (*request)(void *ctx, struct be_group *g, const char *text, size_t len,
+		       const struct be_caller *c, void *owner, struct be_worker **w,
+		       struct be_receive *ret, struct be_why *why);
+	/* may_return: the file is still open on its mount, which will reclaim the leases. */
+	void (*close)(void *ctx, struct be_worker *w, bool may_return);
+
+	/* Process `tgid` starts to read a stream at this position. */
+	void (*on_read)(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos);
+	/* Returns the stream's records that end after this position to the queue. */
+	void (*rewind)(void *ctx, struct be_worker *w, uint64_t pos);
+	/* Leases at least one record. Returns -ENOMSG if none is available, -EINPROGRESS if that is
+	 * not known yet, the error of render(), or an errno with why. */
+	int (*take)(void *ctx, struct be_worker *w, struct be_take *t, struct be_why *why);
+	/* Call after take() until it returns 0, and then deliver the records. fs_on_member()
+	 * follows -EINPROGRESS. */
+	int (*confirm)(void *ctx, struct be_worker *w, struct be_why *why);
+	/* fs_on_member() follows when take() is worth repeating. */
+	void (*wait)(void *ctx, struct be_worker *w, enum be_wait how);
+	/* Whether take() has a record or an error. fs_on_member() follows after a change. */
+	bool (*poll)(void *ctx, struct be_worker *w);
+
+	/* Appends a stream's claims, with which reclaim() restores its leases in another worker. */
+	void (*save)(void *ctx, const struct be_worker *w, struct buf *out);
+	int (*reclaim)(void *ctx, struct be_worker *w, const void *data, size_t len);
+	/* This process has resumed the files of the previous one. */
+	void (*on_resumed)(void *ctx);
+	/* That mount has reopened all its streams of the shard. */
+	void (*on_reclaimed)(void *ctx, uint32_t node, uint32_t shard);
+
+	/* Whether this write to `config` needs the coordinator's consent, which check_mode() gives
+	 * or refuses with -EBUSY. */
+	bool (*changes_mode)(void *ctx, struct be_group *g, const char *text, size_t len);
+	int (*check_mode)(void *ctx, struct be_group *g, struct be_why *why);
+};
+
+#endif

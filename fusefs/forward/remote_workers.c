@@ -1,0 +1,56 @@
+/*
+ * Forwarding for the workers of queues (fusefs/groups/worker.h). Each reply to a read or a write of
+ * such a file ends with a trailer:
+ *
+ *   the file's new state | le32 its length, or 0 if it is unchanged | u8 the read ended in a record
+ *
+ * The mount keeps the state, and writes it to the file after reopening it. A coordinator that waits
+ * for this sends a roll call. The mount then reopens all streams of the shard, and reports that.
+ */
+#include "fusefs/forward/remote_impl.h"
+
+#define TRAILER_TAIL_LEN 5U
+
+size_t remote_take_trailer(struct remote_file *f, const uint8_t *body, size_t len)
+{
+	size_t state_len;
+
+	if (len < TRAILER_TAIL_LEN)
+		return 0;
+	len -= TRAILER_TAIL_LEN;
+	state_len = MIN(le32_load(body + len), len);
+	f->is_torn = body[len + sizeof(uint32_t)];
+	len -= state_len;
+	if (state_len) {
+		buf_reset(&f->join);
+		buf_put(&f->join, body + len, state_len);
+	}
+	return len;
+}
+
+void remote_answer_roll_call(struct remote *r)
+{
+	struct remote_req *a;
+	bool is_complete = true;
+
+	LIST_FOREACH(pos, &r->files) {
+		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
+
+		if (f->h->kind != NODE_STREAM || !(f->join.len || f->h->group->is_queue) ||
+		    f->is_refused)
+			continue;
+		if (!f->fh && !f->is_opening)
+			(void)remote_open_there(r, f, NULL);
+		is_complete &= f->fh && !f->is_opening;
+	}
+	if (!is_complete)
+		return;
+	r->is_called = false;
+	LIST_FOREACH(pos, &r->requests)
+		if (LIST_ENTRY(pos, struct remote_req, link)->head.opcode == REMOTE_RECLAIMED)
+			return;
+	/* If out of memory, the coordinator calls again. */
+	a = remote_ask(r, NULL, NULL, REMOTE_RECLAIMED, NULL, 0);
+	if (a)
+		a->path = strdup("groups");
+}

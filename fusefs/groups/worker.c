@@ -1,0 +1,472 @@
+#include "fusefs/groups/worker.h"
+
+#include "base/log.h"
+#include "fusefs/forward/guest.h"
+#include "fusefs/groups/member.h"
+#include "fusefs/read/render.h"
+#include "fusefs/restart/relay.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A stream can seek back at least this far. */
+#define WINDOW_BYTES (64U * KIB)
+
+static bool is_stream(const struct handle *h)
+{
+	return h->kind == NODE_STREAM;
+}
+
+/* ---- The saved state ---- */
+
+/* In the relay, the state, the member ID and a stream's last records follow this. */
+struct saved_worker {
+	uint64_t text_start;
+	uint32_t state_len, id_len;
+	uint32_t is_torn; /* of `receive` */
+};
+
+static void save(struct fs *fs, const struct handle *h)
+{
+	const struct worker_file *f = h->priv;
+	const char *id = h->member ? fs->groups->member_id(fs->groups->ctx, h->member) : "";
+	size_t len = is_stream(h) ? (size_t)(worker_text_end(f) - f->take_start) : 0;
+	struct saved_worker k = { .text_start = f->take_start,
+				  .state_len = (uint32_t)f->state.len,
+				  .id_len = (uint32_t)strlen(id),
+				  .is_torn = !is_stream(h) && (f->is_torn || f->is_cut) };
+
+	if (fs->relay)
+		relay_put_bytes(
+			fs, h,
+			(struct iovec[]){ { &k, sizeof(k) },
+					  { f->state.data, f->state.len },
+					  { (void *)(uintptr_t)id, k.id_len },
+					  { len ? f->text.data + f->text.len - len : NULL, len } },
+			4);
+}
+
+/* A stream's leases have changed. */
+static void update_state(struct fs *fs, struct handle *h)
+{
+	struct worker_file *f = h->priv;
+
+	buf_reset(&f->state);
+	buf_put_le64(&f->state, worker_text_end(f));
+	fs->be.queues->save(fs->groups->ctx, f->worker, &f->state);
+	/* Without its claims, the stream's records are redelivered after a failover. */
+	if (buf_err(&f->state))
+		buf_reset(&f->state);
+	f->is_state_new = true;
+	save(fs, h);
+}
+
+static int reclaim(struct fs *fs, struct handle *h, const void *state, size_t len)
+{
+	struct worker_file *f = h->priv;
+
+	if (len < sizeof(uint64_t))
+		return 0;
+	h->frontier = f->text_start = f->take_start = le64_load(state);
+	return fs->be.queues->reclaim(fs->groups->ctx, f->worker,
+				      (const uint8_t *)state + sizeof(uint64_t),
+				      len - sizeof(uint64_t));
+}
+
+/* ---- Opening and closing ---- */
+
+static int file_new(struct fs *fs, struct handle *h, const struct be_caller *c)
+{
+	struct worker_file *f = calloc(1, sizeof(*f));
+
+	h->mode = READ_QUEUE;
+	h->priv = f;
+	if (!f)
+		return -ENOMEM;
+	h->is_guests_worker = fs_is_guest(fs);
+	f->opener = *c;
+	return 0;
+}
+
+/* Continues as the member `id` if the group still has it. */
+static int join(struct fs *fs, struct handle *h, struct be_caller c, const char *id,
+		struct be_why *why)
+{
+	struct worker_file *f = h->priv;
+	char topic[NODE_NAME_MAX + 1];
+	void *ctx = fs->groups->ctx;
+	int r = -ENOENT;
+
+	snprintf(topic, sizeof(topic), "%.*s", (int)view_stem_len(h->name, h->view.format),
+		 h->name);
+	c.node = guest_node(fs);
+	if (*id)
+		r = fs->groups->member_resume(ctx, h->group, id, topic, &c, h, &h->member);
+	if (r == -ENOENT)
+		r = fs->groups->member_open(ctx, h->group, topic, &c, h, &h->member, why);
+	return r ? r : fs->be.queues->open(ctx, h->member, &c, h, &f->worker, why);
+}
+
+static int worker_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		       struct be_why *why)
+{
+	int r;
+
+	c->tgid = handle_tgid(h, c->pid);
+	r = file_new(fs, h, c);
+	if (r || !is_stream(h))
+		return r;
+	r = join(fs, h, *c, "", why);
+	if (!r && *why->text)
+		fs_note(fs, -ENOENT, c, h, why->text);
+	return r;
+}
+
+static void worker_close(struct fs *fs, struct handle *h)
+{
+	struct worker_file *f = h->priv;
+	const struct guest *g = guest_of(fs);
+
+	/* A forwarded file is also closed when its session or this broker ends. */
+	if (f && f->worker)
+		fs->be.queues->close(fs->groups->ctx, f->worker,
+				     h->is_guests_worker && (!g || g->is_ending));
+	member_leave(fs, h);
+	if (f) {
+		buf_fini(&f->text);
+		buf_fini(&f->state);
+	}
+	free(f);
+}
+
+/* ---- Writing ---- */
+
+static int set_request(struct fs *fs, struct handle *h, const struct be_caller *c, const char *text,
+		       size_t len, struct be_why *why)
+{
+	struct worker_file *f = h->priv;
+	struct be_receive options;
+	int r = buf_reserve(&f->state, len);
+
+	f->state.err = 0;
+	h->view.format = VIEW_JSONL;
+	if (!r && !h->renderer)
+		r = render_open(fs, h, c);
+	h->view.format = f->format;
+	if (!r)
+		r = fs->be.queues->request(fs->groups->ctx, h->group, text, len, c, h, &f->worker,
+					   &options, why);
+	if (r)
+		return r;
+	if (f->is_unconfirmed)
+		f->text.len = (size_t)(f->take_start - f->text_start);
+	f->is_unconfirmed = false;
+	h->view.format = f->format = options.format;
+	f->bytes_max = options.bytes;
+	buf_reset(&f->state);
+	buf_put(&f->state, text, len);
+	f->is_state_new = true;
+	save(fs, h);
+	return 0;
+}
+
+/* Only a forwarding mount writes to a stream. */
+static void worker_write(struct fs *fs, fuse_req_t req, struct handle *h,
+			 const struct file_write *wr)
+{
+	struct worker_file *f = h->priv;
+	struct be_why why = { 0 };
+	struct be_caller c;
+	int r = -EBADF;
+
+	fs_caller(req, &c);
+	if (h->has_lost_worker) {
+		r = -EHOSTUNREACH;
+	} else if (!is_stream(h)) {
+		r = set_request(fs, h, &c, wr->data, wr->len, &why);
+	} else if (h->is_guests_worker && !f->text.len) {
+		r = reclaim(fs, h, wr->data, wr->len);
+		f->is_reclaimed = true;
+		update_state(fs, h);
+	}
+	if (r == -EAGAIN)
+		fs_redo(req);
+	else if (r)
+		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : log_errno_name(r));
+	else
+		fuse_reply_write(req, wr->len);
+}
+
+/* ---- Reading ---- */
+
+static void trim(struct handle *h)
+{
+	struct worker_file *f = h->priv;
+	size_t keep = is_stream(h) ? WINDOW_BYTES : 0, len = f->text.len;
+
+	if (len <= 2 * keep)
+		return;
+	buf_consume(&f->text, len - keep);
+	f->text_start += len - keep;
+}
+
+/* Accepts the records that the position has passed. */
+static int place(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos)
+{
+	struct worker_file *f = h->priv;
+	void *ctx = fs->groups->ctx;
+
+	if (pos > h->frontier || (pos < f->text_start && !f->is_reclaimed))
+		return -ESPIPE;
+	if (h->view.format == VIEW_MSG && pos < h->frontier && pos != f->take_start &&
+	    !f->is_reclaimed)
+		return -ESPIPE;
+	fs->be.queues->on_read(ctx, f->worker, handle_tgid(h, fuse_req_ctx(req)->pid), pos);
+	if (!f->is_reclaimed)
+		return 0;
+	/* The text of the later records was lost with the previous coordinator. */
+	fs->be.queues->rewind(ctx, f->worker, pos);
+	h->frontier = f->text_start = f->take_start = pos;
+	f->is_reclaimed = false;
+	update_state(fs, h);
+	return 0;
+}
+
+/* Makes the text at `pos` deliverable. Returns -EBUSY while the leases are being confirmed. */
+static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, struct be_why *why)
+{
+	struct worker_file *f = h->priv;
+	int r;
+
+	if (pos < (f->is_unconfirmed ? f->take_start : worker_text_end(f)))
+		return 0;
+	if (!f->is_unconfirmed) {
+		trim(h);
+		r = worker_render(fs, h, size, why);
+		if (r)
+			return r;
+		f->take_start = pos;
+	}
+	r = fs->be.queues->confirm(fs->groups->ctx, f->worker, why);
+	f->is_unconfirmed = r == -EINPROGRESS;
+	if (f->is_unconfirmed)
+		return -EBUSY;
+	if (r)
+		f->text.len = (size_t)(f->take_start - f->text_start);
+	else if (is_stream(h))
+		update_state(fs, h);
+	return r;
+}
+
+static int reply(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t pos,
+		 struct parked *p)
+{
+	struct worker_file *f = h->priv;
+	uint64_t end = f->is_unconfirmed ? f->take_start : worker_text_end(f);
+	size_t len = (size_t)MIN(end - pos, size);
+	bool was_torn = f->is_torn;
+	const char *data;
+
+	if (!len)
+		return -ENODATA;
+	if (h->view.format == VIEW_MSG && len < end - pos)
+		return -EMSGSIZE;
+	data = (const char *)f->text.data + (pos - f->text_start);
+	f->is_torn = len < end - pos && (!is_stream(h) || data[len - 1] != '\n');
+	consume_unpark(fs, p);
+	h->frontier = MAX(h->frontier, pos + len);
+	relay_put_frontier(fs, h, h->frontier);
+	if (!is_stream(h) && f->is_torn != was_torn)
+		save(fs, h);
+	fuse_reply_buf(req, data, len);
+	return 0;
+}
+
+static const char *message_of(int err)
+{
+	switch (err) {
+	case -ESPIPE:
+		return "cannot seek in a stream: the position is not reached yet or no longer "
+		       "available";
+	case -EMSGSIZE:
+		return "the buffer is smaller than the next record: retry with a larger buffer";
+	case -ENODATA:
+		return "an empty record or a tombstone; the next read gives the next record";
+	case -EINVAL:
+		return "there is no request yet: first write topic=TOPIC";
+	case -ESTALE:
+		return "the broker restarted in the middle of a record, which will be redelivered";
+	default:
+		return log_errno_name(err);
+	}
+}
+
+static bool has_waiting_read(const struct handle *h)
+{
+	LIST_FOREACH(pos, &h->parked)
+		if (LIST_ENTRY(pos, struct parked, link)->kind == PARK_DATA)
+			return true;
+	return false;
+}
+
+static void stop_waiting(struct fs *fs, struct handle *h)
+{
+	struct worker_file *f = h->priv;
+
+	if (!has_waiting_read(h) && f->worker)
+		fs->be.queues->wait(fs->groups->ctx, f->worker, BE_WAIT_NONE);
+}
+
+static int begin_read(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos)
+{
+	struct worker_file *f = h->priv;
+
+	if (h->has_lost_worker)
+		return -EHOSTUNREACH;
+	if (!f->worker)
+		return -EINVAL;
+	if (!f->is_cut)
+		return is_stream(h) ? place(fs, req, h, pos) : 0;
+	f->is_cut = false;
+	save(fs, h);
+	return -ESTALE;
+}
+
+static void worker_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			unsigned flags, struct parked *p)
+{
+	struct worker_file *f = h->priv;
+	uint64_t pos = is_stream(h) ? off : h->frontier;
+	size_t len = MIN(size, (size_t)STREAM_ANSWER_MAX);
+	bool blocks = !(flags & O_NONBLOCK);
+	struct be_why why;
+	int r = begin_read(fs, req, h, pos);
+
+	*why.text = '\0';
+	if (!r)
+		r = fill(fs, h, len, pos, &why);
+	if (r == -ENOMSG || r == -EINPROGRESS || r == -EBUSY) {
+		enum be_wait how = blocks ? BE_WAIT_RECORD : BE_WAIT_SETTLED;
+
+		fs->be.queues->wait(fs->groups->ctx, f->worker, r == -EBUSY ? BE_WAIT_NONE : how);
+		/* Even a non-blocking read waits for the disk and for replication. */
+		consume_wait(fs, req, h, size, off, r == -ENOMSG ? flags : flags & ~O_NONBLOCK, p);
+	} else {
+		r = r ? r : reply(fs, req, h, len, pos, p);
+		if (r)
+			consume_fail(fs, req, h, p, r, *why.text ? why.text : message_of(r));
+	}
+	stop_waiting(fs, h);
+}
+
+static bool worker_is_readable(struct fs *fs, struct handle *h)
+{
+	struct worker_file *f = h->priv;
+
+	if (h->has_lost_worker || f->is_cut || f->is_unconfirmed ||
+	    h->frontier < worker_text_end(f))
+		return true;
+	return f->worker && fs->be.queues->poll(fs->groups->ctx, f->worker);
+}
+
+/* ---- Restarts and forwarding ---- */
+
+static int resume_stream(struct fs *fs, struct handle *h, const struct buf *b,
+			 const struct relay_file *saved, const struct be_caller *c)
+{
+	const struct saved_worker *k = (const void *)b->data;
+	const char *id_text = (const char *)(k + 1) + k->state_len;
+	struct worker_file *f = h->priv;
+	char id[GROUP_NAME_MAX + 1];
+	struct be_why why;
+	int r;
+
+	snprintf(id, sizeof(id), "%.*s", (int)k->id_len, id_text);
+	r = join(fs, h, *c, id, &why);
+	if (!r)
+		r = reclaim(fs, h, k + 1, k->state_len);
+	if (r)
+		return r;
+	f->text_start = f->take_start = k->text_start;
+	buf_put(&f->text, id_text + k->id_len, b->len - sizeof(*k) - k->state_len - k->id_len);
+	h->frontier = MAX(saved->frontier, f->text_start);
+	update_state(fs, h);
+	return buf_err(&f->text);
+}
+
+static int worker_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			 const struct be_caller *c)
+{
+	const struct saved_worker *k;
+	struct buf b = { 0 };
+	struct be_why why;
+	int r = file_new(fs, h, c);
+
+	if (!r)
+		r = relay_get_bytes(fs->relay, h, &b);
+	k = (const void *)b.data;
+	if (!r && is_stream(h)) {
+		r = resume_stream(fs, h, &b, saved, c);
+	} else if (!r && k->state_len) {
+		((struct worker_file *)h->priv)->is_cut = k->is_torn;
+		r = set_request(fs, h, c, (const char *)(k + 1), k->state_len, &why);
+	}
+	buf_fini(&b);
+	return r;
+}
+
+static void hand_over(const struct handle *h, struct handover *state)
+{
+	const struct worker_file *f = h->priv;
+
+	state->next = h->frontier;
+	state->base = 0;
+	state->opener = f->opener;
+	state->is_torn = f->is_torn || f->is_cut;
+	buf_put(state->join, f->state.data, f->state.len);
+}
+
+static void hand_over_saved(const struct buf *saved, struct handover *state)
+{
+	const struct saved_worker *k = (const void *)saved->data;
+	size_t skip = sizeof(*k) + k->state_len + k->id_len;
+	uint64_t read_len = state->next - k->text_start;
+
+	buf_put(state->join, k + 1, k->state_len);
+	state->is_torn = k->is_torn || (read_len && read_len < saved->len - skip &&
+					saved->data[skip + read_len - 1] != '\n');
+}
+
+static void describe(const struct handle *h, struct buf *out)
+{
+	buf_put_u8(out, REMOTE_HAS_TRAILERS);
+}
+
+static void put_trailer(struct handle *h, struct buf *out)
+{
+	struct worker_file *f = h->priv;
+	size_t len = f->is_state_new ? f->state.len : 0;
+
+	buf_put(out, f->state.data, len);
+	buf_put_le32(out, (uint32_t)len);
+	buf_put_u8(out, f->is_torn);
+	f->is_state_new = false;
+}
+
+const struct file_ops worker_file_ops = {
+	.open = worker_open,
+	.release = worker_close,
+	.write = worker_write,
+	.is_readable = worker_is_readable,
+	.read = consume_begin_read,
+	.forward_read = remote_takes_read,
+	.interrupted = stop_waiting,
+	.try_read = worker_read,
+	.save = save,
+	.resume = worker_resume,
+	.describe = describe,
+	.put_trailer = put_trailer,
+	.hand_over = hand_over,
+	.hand_over_saved = hand_over_saved,
+};
