@@ -156,7 +156,7 @@ static bool take_response(struct word body, struct buf *refs, enum topic_order b
 		struct topic_ref found, *ref;
 		struct word name;
 
-		in_i16(&q); /* error */
+		found.is_denied = in_i16(&q) == ERROR_TOPIC_AUTHORIZATION_FAILED;
 		name = in_text(&q);
 		in_id(&q, found.id);
 		ref = by == TOPIC_BY_ID ? topic_refs_find_id(refs, found.id)
@@ -165,6 +165,8 @@ static bool take_response(struct word body, struct buf *refs, enum topic_order b
 		found.partition_cnt = count_partitions(&q);
 		if (ref && topic_name_of(name, found.name))
 			*ref = found;
+		else if (ref)
+			ref->is_denied = found.is_denied;
 		in_i32(&q); /* authorized operations */
 		in_tags(&q);
 	}

@@ -18,6 +18,7 @@ struct topic_ref {
 	char name[TOPIC_TEXT_LEN]; /* empty if unknown */
 	uint8_t id[TOPIC_ID_LEN];  /* zeros if unknown */
 	int32_t partition_cnt;	   /* 0 if unknown */
+	bool is_denied;		   /* the user may not read the topic */
 };
 
 enum topic_order { TOPIC_BY_NAME, TOPIC_BY_ID };

@@ -90,6 +90,8 @@ static int put_lines(const struct exchange *x, struct share_part *p, struct buf 
 	return p->lines_len ? ERROR_NONE : ERROR_INVALID_REQUEST;
 }
 
+/* Only these errors guarantee that no line took effect. Any other can also come from storing the
+ * result or a dead letter. */
 static int ack_error_of(int err)
 {
 	switch (err) {
@@ -100,12 +102,8 @@ static int ack_error_of(int err)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	case EINVAL:
 		return ERROR_INVALID_REQUEST;
-	case EACCES:
-	case EPERM:
-		return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	default:
-		return refusal_outcome(err) == OUTCOME_NOT_DONE ? ERROR_KAFKA_STORAGE
-								: ERROR_REQUEST_TIMED_OUT;
+		return ERROR_REQUEST_TIMED_OUT;
 	}
 }
 
@@ -128,31 +126,32 @@ static int write_lines(const struct exchange *x, const struct buf *lines, size_t
 	return ERROR_NONE;
 }
 
-/* One write has all partitions, because each write takes a round trip to the replicas. If it fails
- * without an effect, each partition gets its own write and its own result. */
+/* One write has all partitions, because each write takes a round trip to the replicas. If the queue
+ * rejects it, each partition gets its own write and its own result. */
 void acknowledge_all(struct exchange *x)
 {
+	bool is_decided = false, may_be_done;
 	struct refusal r = { 0 };
 	struct buf lines = { 0 };
-	bool is_decided;
-	int error;
+	int error = ERROR_NONE;
 
 	for (struct share_part *p = exchange_begin(x); p != exchange_end(x); p++)
 		if (p->acks_pos && !p->ack_error)
 			p->ack_error = put_lines(x, p, &lines);
-	is_decided = lines.len <= ATOMIC_WRITE_MAX;
-	error = is_decided ? write_lines(x, &lines, 0, lines.len, &r) : ERROR_NONE;
-	is_decided &= !error || error == ERROR_REQUEST_TIMED_OUT;
+	if (lines.len <= ATOMIC_WRITE_MAX) {
+		error = write_lines(x, &lines, 0, lines.len, &r);
+		is_decided = !error || (error == ERROR_REQUEST_TIMED_OUT &&
+					refusal_outcome(r.err) != OUTCOME_NOT_DONE);
+	}
+	may_be_done = error == ERROR_REQUEST_TIMED_OUT;
 	for (struct share_part *p = exchange_begin(x); p != exchange_end(x); p++) {
 		if (!p->lines_len)
 			continue;
 		if (!is_decided && !(error && p->lines_len == lines.len))
 			error = write_lines(x, &lines, p->lines_pos, p->lines_len, &r);
-		p->ack_error = error;
-		if (error && error != ERROR_INVALID_RECORD_STATE && !x->ack_why_error) {
+		p->ack_error = error && may_be_done ? ERROR_REQUEST_TIMED_OUT : error;
+		if (p->ack_error == ERROR_REQUEST_TIMED_OUT && !*x->ack_why.detail)
 			x->ack_why = r;
-			x->ack_why_error = error;
-		}
 	}
 	buf_fini(&lines);
 }

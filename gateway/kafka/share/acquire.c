@@ -135,7 +135,6 @@ static void fail(const struct source *s, int err)
 						  : ERROR_NOT_LEADER;
 
 	session_close_topic(s->topic);
-	s->topic->ref.partition_cnt = 0; /* the next request checks that the ID still exists */
 	for (struct share_part *p = s->begin; p != s->end; p++)
 		if (p->is_fetched && !p->error)
 			p->error = error;

@@ -30,8 +30,7 @@ struct exchange {
 	bool renews;
 	struct buf parts; /* struct share_part, sorted by key */
 	struct buf frames, batches;
-	struct refusal ack_why; /* the first failure of a write to `ack` */
-	int ack_why_error;
+	struct refusal ack_why; /* the first write to `ack` whose outcome is unknown */
 };
 
 static inline struct share_part *exchange_begin(const struct exchange *x)

@@ -171,7 +171,8 @@ static bool exists(const struct exchange *x, const struct share_part *p)
 	return p->key.number >= 0 && p->key.number < ref_of(x, p)->partition_cnt;
 }
 
-/* Asks the broker about the partitions that the session does not know, and fails missing ones. */
+/* Fails the partitions that do not exist. Every request asks the broker, because the queue's files
+ * name topics, and a name may now belong to another ID. */
 static void resolve_topics(struct exchange *x)
 {
 	struct buf refs = { 0 };
@@ -179,7 +180,7 @@ static void resolve_topics(struct exchange *x)
 
 	for (struct share_part *p = exchange_begin(x), *end; p != exchange_end(x); p = end) {
 		end = exchange_next_topic(x, p);
-		if (!exists(x, end - 1) && !topic_id_is_zero(p->key.id))
+		if (!topic_id_is_zero(p->key.id))
 			topic_refs_add(&refs, word_of(""), p->key.id);
 	}
 	good = topic_refs_resolve(client_of(x->q), &refs, TOPIC_BY_ID);
@@ -189,9 +190,10 @@ static void resolve_topics(struct exchange *x)
 		if (found)
 			*ref_of(x, p) = *found;
 		if (!exists(x, p))
-			p->error = !good		 ? ERROR_NOT_LEADER
-				   : *ref_of(x, p)->name ? ERROR_UNKNOWN_TOPIC_OR_PARTITION
-							 : ERROR_UNKNOWN_TOPIC_ID;
+			p->error = !good		     ? ERROR_NOT_LEADER
+				   : ref_of(x, p)->is_denied ? ERROR_TOPIC_AUTHORIZATION_FAILED
+				   : *ref_of(x, p)->name     ? ERROR_UNKNOWN_TOPIC_OR_PARTITION
+							     : ERROR_UNKNOWN_TOPIC_ID;
 		if (p->error && (p->acks_pos || !is_fetch(x)))
 			p->ack_error = p->error;
 	}
@@ -206,7 +208,7 @@ static void out_ack_error(const struct exchange *x, int error)
 	if (error == ERROR_INVALID_RECORD_STATE)
 		out_str(x->q, "a record is not leased to this member; its lock may have expired");
 	else
-		out_str(x->q, error && error == x->ack_why_error ? x->ack_why.detail : NULL);
+		out_str(x->q, error == ERROR_REQUEST_TIMED_OUT ? x->ack_why.detail : NULL);
 }
 
 static void out_records(const struct exchange *x, const struct share_part *p)

@@ -240,17 +240,6 @@ static int in_beat(struct call *q, struct share_beat *b)
 	return ERROR_INVALID_REQUEST;
 }
 
-static int authorize_topics(const struct call *q, struct share_beat *b)
-{
-	for (size_t i = 0; i < topic_refs_cnt(&b->topics); i++)
-		if (!mount_permits(&client_of(q)->kafka->mount, R_OK, &b->why, "topics/%s/all",
-				   topic_refs_at(&b->topics, i)->name) &&
-		    b->why.err == EACCES)
-			return ERROR_TOPIC_AUTHORIZATION_FAILED;
-	b->why = (struct refusal){ 0 };
-	return ERROR_NONE;
-}
-
 static bool is_assigned(const struct topic_ref *t)
 {
 	return t->partition_cnt && !topic_id_is_zero(t->id);
@@ -295,6 +284,9 @@ static int refresh(const struct call *q, struct share_beat *b, struct share_memb
 		topic_refs_add(&b->topics, word_of(topic_refs_at(&m->topics, i)->name), NULL);
 	if (!topic_refs_resolve(client_of(q), &b->topics, TOPIC_BY_NAME))
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
+	for (size_t i = 0; i < topic_refs_cnt(&b->topics); i++)
+		if (topic_refs_at(&b->topics, i)->is_denied)
+			return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	is_changed = !m->epoch || !is_same_topics(&b->topics, &m->topics);
 	if (is_changed) {
 		struct buf old = m->topics;
@@ -336,8 +328,6 @@ static int admit(struct call *q, struct share_beat *b, struct share_member **ret
 {
 	int error = login_authorize_group(q, b->group.name, W_OK);
 
-	if (!error)
-		error = authorize_topics(q, b);
 	if (!error && b->epoch == EPOCH_JOINS)
 		error = claim_is_elsewhere(q, b->group.name)
 				? ERROR_NOT_COORDINATOR
