@@ -56,6 +56,8 @@ OPEN_KEYS = {
 }
 # These leave out what the user may not read. kafka_inspect.py sends them as a second user.
 FILTERED_KEYS = {35: "DescribeLogDirs", 65: "DescribeTransactions", 66: "ListTransactions"}
+# The requests of share groups, which kafka_share_users.py sends as a second user.
+SHARE_KEYS = (76, 77, 78, 79, 90, 91, 92)
 
 
 def subscriber_heartbeat(epoch: int) -> bytes:
@@ -221,7 +223,7 @@ ROUTES: dict[str, tuple[str, str, object]] = {
 
 def check_tables_are_complete(via: Connection, requests: list[Request]) -> None:
     offered = {key for key, _, _ in struct.iter_unpack(">hhh", via.ask(18, 0, b"")[6:])}
-    listed = {*(r.key for r in requests), *OPEN_KEYS, *FILTERED_KEYS}
+    listed = {*(r.key for r in requests), *OPEN_KEYS, *FILTERED_KEYS, *SHARE_KEYS}
     assert_eq(offered, listed, "Kafka request types")
     with open(os.environ["SOURCE"] + "/gateway/http/route.c", encoding="utf-8") as source:
         routes = re.findall(r'\{ "([A-Z]+)",\s+(?:API )?"([^"]+)"', source.read())

@@ -12,6 +12,7 @@ import compare
 import compare_admin  # noqa: F401
 import compare_data  # noqa: F401
 import compare_groups  # noqa: F401
+import compare_share  # noqa: F401
 from kafka_schema import definitions, within
 
 

@@ -78,9 +78,9 @@ def check_features():
     for version, wanted in (3, []), (4, [("transaction.version", 0)]):
         got = root.call(metadata.ApiVersionsRequest, version, client_software_name="c",
                         client_software_version="1")
-        assert_eq([("group.version", 1), *wanted],
+        assert_eq([("group.version", 1), ("share.version", 1), *wanted],
                   [(f.name, f.max_version) for f in got.supported_features])
-        assert_eq([("group.version", 1)],
+        assert_eq([("group.version", 1), ("share.version", 1)],
                   [(f.name, f.max_version_level) for f in got.finalized_features])
 
 
