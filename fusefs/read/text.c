@@ -88,6 +88,8 @@ const char text_readme[] =
 	"  echo 'orders 0 earliest' > groups/billing/seek      reset an offset (stop the consumers "
 	"first)\n"
 	"  echo 'orders 0 1' > groups/billing/commit           commit an offset manually\n"
+	"  echo mode=queue > groups/billing/config             share single records instead of "
+	"partitions\n"
 	"\n"
 	"Transactions\n"
 	"  A transaction commits records and consumer offsets together. Create the directory "

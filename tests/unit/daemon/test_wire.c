@@ -511,7 +511,7 @@ static void test_a_request_about_a_group(void **state)
 	assert_int_equal(got.remote.serial, 2);
 	assert_int_equal(got.remote.oldest, 3);
 	assert_data("a request");
-	b.data[kind_at] = REMOTE_UNKNOWN + 1;
+	b.data[kind_at] = REMOTE_ROLL_CALL + 1;
 	assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
 }
 
