@@ -35,6 +35,8 @@ static int tier_new(struct be_partition *p)
 			.disk = all->disk,
 			.disk_owner = PART_OWNER,
 			.max_bytes = TIER_CACHE_BYTES,
+			.slot_cnt = TIER_SPILL_SLOTS,
+			.slot_bytes = TIER_SPILL_SLOT_BYTES,
 			.ctx = all,
 			.confirm = confirm,
 			.is_confirmed = is_confirmed,

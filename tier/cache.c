@@ -28,33 +28,12 @@ struct memo {
 	struct tier_memo memo;
 };
 
-static void node_put(struct tier_cache *c, struct tier_node *n, const uint64_t key[2])
-{
-	struct tier_node **slot = &c->slots[key[0] % TIER_SLOT_CNT];
-
-	memcpy(n->key, key, sizeof(n->key));
-	list_init(&n->link);
-	n->next = *slot;
-	*slot = n;
-}
-
-/* Harmless if repeated. */
-static void node_unhash(struct tier_cache *c, const struct tier_node *n)
-{
-	struct tier_node **at = &c->slots[n->key[0] % TIER_SLOT_CNT];
-
-	while (*at && *at != n)
-		at = &(*at)->next;
-	if (*at)
-		*at = n->next;
-}
-
 static void item_free(struct tier_cache *c, struct tier_item *it)
 {
 	PRE(!it->refs);
 	tier_item_stop(c, it);
 	tier_item_set_cost(c, it, 0);
-	node_unhash(c, &it->node);
+	tier_node_unhash(c, &it->node);
 	list_remove(&it->node.link);
 	list_put_all(&c->woken, &it->waiters);
 	c->shrunk_cnt -= it->is_shrunk;
@@ -70,7 +49,7 @@ static void forget_oldest_memo(struct tier_cache *c)
 {
 	struct memo *m = LIST_ENTRY(c->memos.next, struct memo, node.link);
 
-	node_unhash(c, &m->node);
+	tier_node_unhash(c, &m->node);
 	list_remove(&m->node.link);
 	c->memo_cnt--;
 	free(m);
@@ -97,6 +76,7 @@ struct tier_cache *tier_cache_new(const struct tier_cache_options *o)
 		list_init(&c->items[i]);
 	list_init(&c->memos);
 	list_init(&c->woken);
+	tier_spill_init(&c->spill);
 	return c;
 }
 
@@ -112,6 +92,7 @@ void tier_cache_free(struct tier_cache *c, struct list *woken)
 			item_free(c, tier_item_of(pos));
 	while (c->memo_cnt)
 		forget_oldest_memo(c);
+	tier_spill_close(c);
 	list_put_all(woken, &c->woken);
 	free_batch(c);
 	free(c);
@@ -188,7 +169,15 @@ static void evict(struct tier_cache *c, enum item_state state, size_t need, bool
 
 		if (c->bytes + need <= c->o.max_bytes)
 			return;
+		if (state == ITEM_READY && it->kind == ITEM_BLOCK && tier_spill_put(c, it)) {
+			item_free(c, it);
+			continue;
+		}
 		if (is_protected(c, it) || (state == ITEM_READY && shrink(c, it)))
+			continue;
+		/* Blocks would otherwise push out the small manifests that lead to them. */
+		if (spares_shrunk && it->kind == ITEM_MANIFEST &&
+		    c->manifest_bytes <= c->o.max_bytes / 3)
 			continue;
 		if (!spares_shrunk || it->cursor == UINT32_MAX ||
 		    (!it->is_shrunk && it->cost > c->o.max_bytes / 64) ||
@@ -268,8 +257,14 @@ bool tier_cache_step(struct tier_cache *c, struct list *woken)
 	bool has_ended;
 
 	c->missing = NULL;
+	c->misses_spill = false;
 	if (!c->is_due)
 		return false;
+	if (c->sliced_bytes) {
+		evict(c, ITEM_SPENT, 0, false);
+		evict(c, ITEM_READY, 0, true);
+		c->sliced_bytes = 0;
+	}
 	forget(c, ITEM_OFFERED, 0);
 	forget(c, ITEM_READY, FORGET_MS);
 	forget(c, ITEM_SPENT, FORGET_MS);
@@ -306,9 +301,10 @@ int64_t tier_cache_tick(struct tier_cache *c, int64_t mono_ms)
 	while (c->memo_cnt &&
 	       mono_ms - LIST_ENTRY(c->memos.next, struct tier_node, link)->used_ms >= FORGET_MS)
 		forget_oldest_memo(c);
+	tier_spill_tick(c);
 	if (is_busy || c->is_due)
 		return mono_ms + BUSY_TICK_MS;
-	return c->bytes || c->memo_cnt ? mono_ms + 1000 : INT64_MAX;
+	return c->bytes || c->memo_cnt || c->spill.fd >= 0 ? mono_ms + 1000 : INT64_MAX;
 }
 
 void tier_cache_give_up(struct tier_cache *c)
@@ -370,7 +366,7 @@ static struct tier_item *item_new(struct tier_cache *c, const struct tier_owner 
 	list_init(&it->waiters);
 	key_of(o, at, ITEM_CHUNK, it->chunk_key);
 	key_of(o, at, kind, key);
-	node_put(c, &it->node, key);
+	tier_node_put(c, &it->node, key);
 	tier_item_move(c, it, ITEM_OFFERED);
 	c->is_due = true;
 	return it;
@@ -399,6 +395,7 @@ static int use(struct tier_cache *c, struct tier_item *it, enum tier_need need)
 		return -EAGAIN;
 	}
 	c->missing = it;
+	c->misses_spill = false;
 	if (need == TIER_NOW)
 		tier_cache_waiters(c);
 	return -EAGAIN;
@@ -409,6 +406,8 @@ struct list *tier_cache_waiters(struct tier_cache *c)
 	struct tier_item *it = c->missing;
 	struct tier_node *chunk;
 
+	if (c->misses_spill)
+		return &c->spill.waiters;
 	if (!it || it->state >= ITEM_READY)
 		return NULL;
 	it->is_wanted = true;
@@ -442,11 +441,6 @@ int tier_cache_manifest(struct tier_cache *c, const struct tier_owner *o,
 	return r;
 }
 
-static bool ends_after(const struct tier_batch *b, struct tier_point point)
-{
-	return point.kind == TIER_POS ? b->pos + b->len > (uint64_t)point.at : b->end > point.at;
-}
-
 static uint32_t find_batch(const struct tier_decoded *d, struct tier_point point)
 {
 	uint32_t lo = 0, hi = d->batch_cnt;
@@ -454,7 +448,7 @@ static uint32_t find_batch(const struct tier_decoded *d, struct tier_point point
 	while (lo < hi) {
 		uint32_t mid = lo + (hi - lo) / 2;
 
-		if (ends_after(&d->batches[mid], point))
+		if (tier_ends_after(&d->batches[mid], point))
 			hi = mid;
 		else
 			lo = mid + 1;
@@ -464,8 +458,61 @@ static uint32_t find_batch(const struct tier_decoded *d, struct tier_point point
 
 static bool still_has(const struct tier_decoded *d, struct tier_point point)
 {
-	return point.kind != TIER_WHOLE && ends_after(&d->batches[d->batch_cnt - 1], point) &&
+	return point.kind != TIER_WHOLE && tier_ends_after(&d->batches[d->batch_cnt - 1], point) &&
 	       point.at >= (point.kind == TIER_POS ? (int64_t)d->batches->pos : d->batches->start);
+}
+
+static struct tier_slot *slot_find(const struct tier_cache *c, const struct tier_owner *o,
+				   const struct tier_place *at)
+{
+	uint64_t key[2];
+
+	key_of(o, at, ITEM_BLOCK, key);
+	return tier_spill_find(c, key);
+}
+
+/* The blocks in the spill file that readers are probably taking turns with. */
+static unsigned spilled_cnt(const struct tier_cache *c)
+{
+	const struct tier_spill *f = &c->spill;
+
+	return c->now_ms - f->used_ms < READING_MS ? f->slot_cnt - f->passed_cnt : 0;
+}
+
+/* Makes a ready item from a part of a spilled block. *ret stays NULL if it must be downloaded. */
+static int slice(struct tier_cache *c, const struct tier_owner *o, const struct tier_place *at,
+		 struct tier_point point, struct tier_item **ret)
+{
+	struct tier_slot *s = slot_find(c, o, at);
+	struct tier_decoded d;
+	struct tier_item *it;
+	int r;
+
+	if (!s)
+		return 0;
+	c->missing = NULL;
+	c->misses_spill = false;
+	if (c->sliced_bytes >= TIER_SLICES_BYTES) {
+		c->has_ended = true;
+		return -EAGAIN;
+	}
+	point.len = MAX(point.len, c->o.max_bytes / 3 / (spilled_cnt(c) + 16));
+	r = tier_spill_get(c, s, point, &d);
+	c->misses_spill = r == -EAGAIN;
+	if (r)
+		return r == -EAGAIN ? r : 0;
+	it = *ret = item_new(c, o, at, ITEM_BLOCK);
+	if (!it) {
+		tier_decoded_fini(&d);
+		return -ENOMEM;
+	}
+	it->decoded = d;
+	it->is_shrunk = point.kind != TIER_WHOLE;
+	c->shrunk_cnt += it->is_shrunk;
+	tier_item_move(c, it, ITEM_READY);
+	tier_item_set_cost(c, it, sizeof(*it) + d.export.cap + d.batch_cnt * sizeof(*d.batches));
+	c->sliced_bytes += it->cost;
+	return 0;
 }
 
 int tier_cache_block(struct tier_cache *c, const struct tier_owner *o, const struct tier_place *at,
@@ -477,10 +524,18 @@ int tier_cache_block(struct tier_cache *c, const struct tier_owner *o, const str
 
 	if (it && it->is_shrunk && need != TIER_AHEAD && !still_has(&it->decoded, point)) {
 		/* Its bytes may still be borrowed. */
-		node_unhash(c, &it->node);
+		tier_node_unhash(c, &it->node);
+		/* A reader that uses up its slices quickly gets longer ones. */
+		if (it->since_ms == c->now_ms && c->sliced_bytes)
+			point.len = MAX(point.len, 2 * it->decoded.export.len);
 		tier_item_move(c, it, ITEM_SPENT);
 		it = NULL;
 	}
+	if (!it && need == TIER_AHEAD && slot_find(c, o, at))
+		return 0;
+	r = it ? 0 : slice(c, o, at, point, &it);
+	if (r)
+		return r;
 	if (!it)
 		it = item_new(c, o, at, ITEM_BLOCK);
 	r = use(c, it, need);
@@ -509,7 +564,10 @@ void tier_cache_pass(struct tier_cache *c, const struct tier_owner *o,
 {
 	struct tier_item *block = item_find(c, o, from, ITEM_BLOCK);
 	struct tier_item *chunk = item_find(c, o, from, ITEM_CHUNK);
+	struct tier_slot *slot = slot_find(c, o, from);
 
+	if (slot)
+		tier_spill_pass(c, slot);
 	if (block && block->state == ITEM_READY && !block->is_wanted)
 		tier_item_move(c, block, ITEM_SPENT);
 	if (chunk && chunk->state == ITEM_READY && chunk != item_find(c, o, to, ITEM_CHUNK))
@@ -522,7 +580,7 @@ size_t tier_cache_share(struct tier_cache *c, int64_t *counted)
 
 	c->reader_cnt[0] += *counted != second;
 	*counted = second;
-	return TIER_AHEAD_BYTES / MAX(MAX(c->reader_cnt[0], c->reader_cnt[1]), 1U);
+	return TIER_AHEAD_BYTES / MAX(MAX(c->reader_cnt[0], c->reader_cnt[1]), spilled_cnt(c) + 1);
 }
 
 uint64_t tier_cache_serial(struct tier_cache *c)
@@ -545,7 +603,7 @@ struct tier_memo *tier_cache_memo(struct tier_cache *c, const void *key, size_t 
 		if (c->memo_cnt == TIER_MEMOS_MAX)
 			forget_oldest_memo(c);
 		n = &m->node;
-		node_put(c, n, hash);
+		tier_node_put(c, n, hash);
 		c->memo_cnt++;
 	}
 	n->used_ms = c->now_ms;

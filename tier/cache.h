@@ -11,8 +11,10 @@
  *
  * Three rules let any number of readers progress within the memory bound:
  *
- * - An item that a reader has asked for is not evicted before its first use.
- * - A block that is being read is not evicted whole. It shrinks to the batches that come next.
+ * - A block that is still being read is evicted to the *spill file*. A lookup reads a *slice* of it
+ *   from there at once, so the block is downloaded only once.
+ * - If that file is full, an item that a reader has asked for is not evicted before its first use,
+ *   and a block that is being read shrinks to the batches that come next.
  * - A *memo* records how far a lookup has come, or its result. A retried request therefore does not
  *   need the earlier objects again.
  */
@@ -28,6 +30,11 @@
 #define TIER_AHEAD_BYTES (8 * MIB)
 /* Read-ahead fetches the blocks that start in one such part of an object with one GET. */
 #define TIER_CHUNK_BYTES (2 * MIB)
+/* The slices that are read between two steps may exceed the bound by about this much. */
+#define TIER_SLICES_BYTES (4 * MIB)
+/* The spill file holds this many blocks. A slot fits a block of the smallest batches. */
+#define TIER_SPILL_SLOTS 4096U
+#define TIER_SPILL_SLOT_BYTES (2 * MIB)
 /* Enough for a request that names 10,000 partitions. They take about 6 MiB. */
 #define TIER_MEMOS_MAX 20480U
 
@@ -38,6 +45,8 @@ struct tier_cache_options {
 	struct disk *disk;     /* borrowed */
 	unsigned disk_owner;   /* for disk_req.owner */
 	size_t max_bytes;
+	unsigned slot_cnt; /* of the spill file; may be 0 */
+	size_t slot_bytes;
 	/*
 	 * An object may be missing because of a change that this process has not heard of yet. The
 	 * cache then calls confirm(), and reports the failure once is_confirmed() accepts the
@@ -88,6 +97,7 @@ enum tier_need {
 struct tier_point {
 	enum { TIER_WHOLE, TIER_OFFSET, TIER_POS } kind;
 	int64_t at;
+	size_t len; /* a hint: the bytes that will be read from there on */
 };
 
 /*

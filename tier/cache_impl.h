@@ -1,4 +1,4 @@
-/* State shared by cache.c, which has the lookups and the eviction, and cache_load.c. */
+/* State shared by cache.c (lookups and eviction), cache_load.c and cache_spill.c. */
 #ifndef TOPICFS_TIER_CACHE_IMPL_H
 #define TOPICFS_TIER_CACHE_IMPL_H
 
@@ -70,18 +70,32 @@ struct tier_item {
 	char key[];
 };
 
+/* Each slot is in one of the lists, least recently used first. */
+struct tier_spill {
+	int fd; /* -1: there is no file */
+	unsigned slot_cnt, passed_cnt;
+	struct list used, passed, empty;
+	int64_t used_ms;
+	struct disk_req warm; /* loads a slot into the page cache */
+	bool is_warming;
+	struct list waiters; /* for `warm` */
+};
+
 struct tier_cache {
 	struct tier_cache_options o;
 	struct tier_node *slots[TIER_SLOT_CNT];
 	struct list items[ITEM_STATE_CNT];
 	struct list memos; /* least recently used first */
 	struct list woken;
-	size_t bytes, loading_bytes;
+	struct tier_spill spill;
+	size_t bytes, loading_bytes, manifest_bytes;
+	size_t sliced_bytes; /* read from the spill file since the last step */
 	unsigned memo_cnt, get_cnt, decode_cnt, shrunk_cnt;
 	int64_t now_ms;
 	bool is_due, has_ended, has_given_up;
 	bool has_news; /* a load has ended since all waiters were last woken */
 	struct tier_item *missing;
+	bool misses_spill; /* the last miss was one of the page cache */
 	const char *fault;
 	uint64_t serial, work;
 	/* The sequential readers that were seen in this second and in the previous one. */
@@ -104,6 +118,32 @@ static inline struct tier_node *tier_node_find(const struct tier_cache *c, const
 	return n;
 }
 
+static inline void tier_node_put(struct tier_cache *c, struct tier_node *n, const uint64_t key[2])
+{
+	struct tier_node **slot = &c->slots[key[0] % TIER_SLOT_CNT];
+
+	memcpy(n->key, key, sizeof(n->key));
+	list_init(&n->link);
+	n->next = *slot;
+	*slot = n;
+}
+
+/* Harmless if repeated. */
+static inline void tier_node_unhash(struct tier_cache *c, const struct tier_node *n)
+{
+	struct tier_node **at = &c->slots[n->key[0] % TIER_SLOT_CNT];
+
+	while (*at && *at != n)
+		at = &(*at)->next;
+	if (*at)
+		*at = n->next;
+}
+
+static inline bool tier_ends_after(const struct tier_batch *b, struct tier_point point)
+{
+	return point.kind == TIER_POS ? b->pos + b->len > (uint64_t)point.at : b->end > point.at;
+}
+
 static inline struct tier_item *tier_item_of(struct list *link)
 {
 	return LIST_ENTRY(link, struct tier_item, node.link);
@@ -121,5 +161,23 @@ void tier_item_start(struct tier_cache *c, struct tier_item *it);
 void tier_item_stop(struct tier_cache *c, struct tier_item *it);
 /* Advances the loads that have waited for a chunk, a helper thread or a confirmation. */
 void tier_loads_step(struct tier_cache *c);
+
+/* cache_spill.c */
+struct tier_slot;
+void tier_spill_init(struct tier_spill *f);
+/* Forgets all blocks, and frees the file. */
+void tier_spill_close(struct tier_cache *c);
+void tier_spill_tick(struct tier_cache *c);
+/* The slot of the block with this key, or NULL. */
+struct tier_slot *tier_spill_find(const struct tier_cache *c, const uint64_t key[2]);
+/* Writes a ready block to the file if necessary. Returns whether the file has it. */
+bool tier_spill_put(struct tier_cache *c, const struct tier_item *it);
+/* Reads the batches at the point. On -EAGAIN wait in spill.waiters. After any other error the file
+ * no longer has the block. */
+MUST_CHECK int tier_spill_get(struct tier_cache *c, struct tier_slot *s, struct tier_point point,
+			      struct tier_decoded *ret);
+/* The block's reader has moved on, so the slot is reused first. */
+void tier_spill_pass(struct tier_cache *c, struct tier_slot *s);
+bool tier_spill_on_disk(struct tier_cache *c, const struct disk_req *req);
 
 #endif

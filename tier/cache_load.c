@@ -30,6 +30,8 @@ void tier_item_move(struct tier_cache *c, struct tier_item *it, enum item_state 
 void tier_item_set_cost(struct tier_cache *c, struct tier_item *it, size_t cost)
 {
 	c->bytes = c->bytes - it->cost + cost;
+	if (it->kind == ITEM_MANIFEST)
+		c->manifest_bytes = c->manifest_bytes - it->cost + cost;
 	if (is_loading(it->state))
 		c->loading_bytes = c->loading_bytes - it->cost + cost;
 	it->cost = cost;
@@ -260,7 +262,7 @@ bool tier_cache_on_disk(struct tier_cache *c, struct disk_req *req)
 	struct tier_item *it;
 
 	if (req->op != DISK_OP_CALL || req->call != decode)
-		return false;
+		return tier_spill_on_disk(c, req);
 	it = l->item;
 	c->decode_cnt--;
 	if (req->res < 0) {

@@ -29,7 +29,7 @@ struct tier_stream {
 
 enum query_kind {
 	/* By offset. */
-	QUERY_BATCH,
+	QUERY_BATCH, /* a: the bytes that will be read */
 	QUERY_RECORD,
 	QUERY_POS_OF,
 	QUERY_INSIDE,  /* a, b: the time span */
@@ -37,7 +37,7 @@ enum query_kind {
 	QUERY_EPOCH,   /* a: the epoch */
 	QUERY_BACK,    /* a: the number of records; stop: the log start */
 	/* By position. */
-	QUERY_BYTES,
+	QUERY_BYTES, /* a: the same */
 	QUERY_OFFSET_AT,
 	QUERY_BOUNDARY,
 };
@@ -330,7 +330,9 @@ static struct tier_point point_of(const struct query *q)
 	return (struct tier_point){ is_by_pos(q)	      ? TIER_POS
 				    : q->kind <= QUERY_POS_OF ? TIER_OFFSET
 							      : TIER_WHOLE,
-				    q->at };
+				    q->at,
+				    q->kind == QUERY_BATCH || q->kind == QUERY_BYTES ? (size_t)q->a
+										     : 0 };
 }
 
 static int search_block(struct tier_reader *r, const struct query *q, struct tier_memo *m)
@@ -703,13 +705,14 @@ static int step_to_block(struct tier_reader *r, struct query *q, enum tier_need 
 	return 0;
 }
 
-/* Finds the first batch that ends after the offset or position. */
-static int find_batch(struct tier_reader *r, struct query q, enum tier_need need,
+/* Finds the first batch that ends after the offset or position. len is a hint for the cache. */
+static int find_batch(struct tier_reader *r, struct query q, size_t len, enum tier_need need,
 		      const struct tier_decoded **ret, uint32_t *ret_idx)
 {
 	const struct tier_stream *s = find_stream(r, &q);
 	int err = check_bounds(r, &q);
 
+	q.a = (int64_t)MIN(len, TIER_BLOCK_BYTES);
 	if (!err && s) {
 		err = tier_cache_block(r->cache, &r->owner, &s->place, need, point_of(&q), ret,
 				       ret_idx);
@@ -734,8 +737,9 @@ int tier_read_bytes(struct tier_reader *r, uint64_t pos, size_t max_len, const u
 	const struct tier_batch *b, *last;
 	const struct tier_decoded *d;
 	uint32_t idx;
-	/* A read that has its first bytes ends at a miss, and may be the last one. */
-	int err = find_batch(r, query_at(QUERY_BYTES, (int64_t)pos), TIER_IF_WAITED, &d, &idx);
+	/* A read of a stream that has its first bytes ends at a miss, and may be the last one. */
+	int err = find_batch(r, query_at(QUERY_BYTES, (int64_t)pos), max_len, TIER_IF_WAITED, &d,
+			     &idx);
 
 	if (err)
 		return err;
@@ -757,7 +761,7 @@ int tier_read_batch(struct tier_reader *r, int64_t offset, const struct batch **
 {
 	const struct tier_decoded *d;
 	uint32_t idx;
-	int err = find_batch(r, query_at(QUERY_BATCH, offset), TIER_NOW, &d, &idx);
+	int err = find_batch(r, query_at(QUERY_BATCH, offset), 0, TIER_NOW, &d, &idx);
 
 	return err ? err : report(r, tier_cache_batch(r->cache, d, idx, ret));
 }
@@ -768,7 +772,8 @@ int tier_read_export(struct tier_reader *r, int64_t offset, struct buf *out, int
 	const struct tier_decoded *d;
 	size_t at = out->len, metadata_len;
 	uint32_t idx;
-	int err = find_batch(r, query_at(QUERY_BATCH, offset), TIER_NOW, &d, &idx);
+	int err =
+		find_batch(r, query_at(QUERY_BATCH, offset), TIER_BLOCK_BYTES, TIER_NOW, &d, &idx);
 
 	if (err)
 		return err;
