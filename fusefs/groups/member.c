@@ -386,6 +386,16 @@ static int due(struct take *t)
 	return r;
 }
 
+/* A retried read returns to the partition that it has waited for, unless that one is unresponsive.
+ * Otherwise it would load records of every partition before it returns any. */
+static void resume_turn(struct stream *s)
+{
+	if (s->has_missed && s->turn && s->turn <= s->held_cnt &&
+	    part_state(s->held[s->turn - 1]->part) == PART_ONLINE)
+		s->turn--;
+	s->has_missed = false;
+}
+
 /* At the frontier: new records. */
 static int serve_new(struct take *t)
 {
@@ -399,6 +409,7 @@ static int serve_new(struct take *t)
 	r = member_reconcile(t->fs, t->h);
 	if (!r && s->due)
 		return due(t);
+	resume_turn(s);
 	while (!r) {
 		r = pick(t, &g);
 		if (r == -ENOMSG)
@@ -418,6 +429,7 @@ static int serve_new(struct take *t)
 		/* It is counted, or committed: it is given before another partition's is. */
 		if (r == -EINPROGRESS)
 			s->turn--;
+		s->has_missed = r == -EAGAIN;
 		r = r == -EBUSY ? -EINPROGRESS : MIN(r, 0);
 	}
 	return r;

@@ -61,7 +61,8 @@ struct stream {
 	struct give **held; /* held_cnt, in the order of the member's shares */
 	struct be_share *shares;
 	unsigned held_cnt, share_cap;
-	unsigned turn; /* whose answer is next */
+	unsigned turn;	 /* whose answer is next */
+	bool has_missed; /* the partition before `turn` is loading its records */
 	struct span *spans;
 	uint32_t span_cnt, span_cap;
 	uint32_t dealt_cnt; /* the first of them that are dealt with */
