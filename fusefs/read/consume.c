@@ -464,6 +464,13 @@ static int fold(struct fs *fs, struct handle *h, struct answer *a)
 	return r;
 }
 
+/* Programs such as tar take a short read of a regular file for its end. A read of the partition
+ * file therefore waits for all its bytes, and fails if some are unavailable. */
+static bool must_be_complete(const struct handle *h, int err)
+{
+	return h->mode == READ_PLAIN && (err == -EAGAIN || err == -EHOSTUNREACH);
+}
+
 /*
  * A read at a stream's position. Gathers extents up to size, the range's end, or the end of the
  * log, past what compaction has removed. 0: the answer may be empty (end). -ESTALE, -ESPIPE,
@@ -494,8 +501,13 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 		r = answer_add(a, h->part, plain, max, &next);
 		if (r == -ENXIO)
 			r = add_held(h, a, plain, max);
+		/* The number of ranges in the object store must not shorten the read. */
+		if (!r && a->extents[a->cnt - 1].mem && h->mode == READ_PLAIN)
+			cnt--;
 		if (!r)
 			continue;
+		if (must_be_complete(h, r))
+			return r;
 		if (r == -ENODATA || (a->len && (r != -ENXIO || off + a->len < h->frontier)))
 			return 0;
 		if (r != -ENXIO && r != -ESTALE)
@@ -512,7 +524,7 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 
 /*
  * Reads at a byte position of the partition file. Holes read as newlines. A read() may be short if
- * the next bytes are cold or corrupt. A page cache read (READ_MAPPED) must be complete or fail,
+ * the next bytes are corrupt. A page cache read (READ_MAPPED) must be complete or fail,
  * because the kernel takes a short reply for the end of the file and truncates every mapping.
  */
 static int gather_plain(struct fs *fs, struct handle *h, struct answer *a, size_t size,
@@ -532,7 +544,7 @@ static int gather_plain(struct fs *fs, struct handle *h, struct answer *a, size_
 			continue;
 		}
 		if (r)
-			return a->len && !(flags & READ_MAPPED) ? 0 : r;
+			return a->len && !(flags & READ_MAPPED) && !must_be_complete(h, r) ? 0 : r;
 	}
 	return 0;
 }
