@@ -132,6 +132,25 @@ static int take_turn(void *ctx, struct completion *token)
 	return parts_take_turn(ctx, token);
 }
 
+static const char *error_text(const struct handle *h, int err)
+{
+	if (h->range->s.is_lost)
+		return "the broker restarted, and this range no longer has the records from which "
+		       "its size was computed: reopen the file";
+	if (err == RANGE_CHANGED)
+		return "compaction or a schema change has altered this range since its size was "
+		       "computed: reopen the file";
+	if (err == -ESTALE)
+		return "retention deleted the records at this position: reopen the file";
+	for (uint32_t i = 0; i < h->range->s.part_cnt; i++) {
+		const char *fault = part_error(range_part(h, i), err);
+
+		if (*fault)
+			return fault;
+	}
+	return log_errno_name(err);
+}
+
 bool range_waits_for_size(fuse_req_t req, struct handle *h)
 {
 	struct fs *fs = fs_of(req);
@@ -152,7 +171,7 @@ bool range_waits_for_size(fuse_req_t req, struct handle *h)
 		fs_redo(req);
 	else if (err)
 		fs_refuse_handle(req, err, h, "the size is unknown: %s",
-				 *why.text ? why.text : "a partition cannot be read");
+				 *why.text ? why.text : error_text(h, err));
 	return err;
 }
 
@@ -162,25 +181,6 @@ uint64_t range_size(const struct handle *h)
 }
 
 /* ---- Reads ---- */
-
-static const char *error_text(const struct handle *h, int err)
-{
-	if (h->range->s.is_lost)
-		return "the broker restarted, and this range no longer has the records from which "
-		       "its size was computed: reopen the file";
-	if (err == RANGE_CHANGED)
-		return "compaction or a schema change has altered this range since its size was "
-		       "computed: reopen the file";
-	if (err == -ESTALE)
-		return "retention deleted the records at this position: reopen the file";
-	for (uint32_t i = 0; i < h->range->s.part_cnt; i++) {
-		const char *fault = part_error(range_part(h, i), err);
-
-		if (*fault)
-			return fault;
-	}
-	return log_errno_name(err);
-}
 
 static void read_sequentially(const struct request *q)
 {
