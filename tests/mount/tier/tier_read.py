@@ -29,6 +29,16 @@ def is_evicted(below):
     return min(int(os.path.basename(p)[:20]) for p in glob.glob(f"{DATA}/cold-0/*.meta")) >= below
 
 
+def stored_ranges():
+    return sorted(glob.glob(f"{STORE}/*/topics/cold/*/0/*.data.zst"))
+
+
+def is_contiguous(paths):
+    bounds = [os.path.basename(path).split("-")[:2] for path in paths]
+    return (all(a[1] == b[0] for a, b in zip(bounds, bounds[1:], strict=False))
+            and b" upload_lag_bytes=0" in read("cold/status"))
+
+
 def consume(name, length):
     make_group(name, "auto.offset.reset=earliest")
     got = b""
@@ -50,6 +60,7 @@ def compare_gateways():
 
 os.mkdir(STORE)
 with Broker("--set", f"remote.storage.url=file://{STORE}",
+            "--set", "remote.snapshot.interval.ms=20", "--set", "remote.snapshot.retention.ms=0",
             "--set", "log.retention.check.interval.ms=20") as broker:
     for each in "hot", "cold":
         make_topic(each, 1, "segment.bytes=100000", "retention.ms=-1")
@@ -78,7 +89,8 @@ with Broker("--set", f"remote.storage.url=file://{STORE}",
     put("picky/reject", "cold 0 0 unwanted\n")
     assert_eq(plain.splitlines(True)[0], read("picky.dlq/0"))
 
-    ranges = sorted(glob.glob(f"{STORE}/*/topics/cold/*/0/*.data.zst"))
+    wait_until(lambda: is_contiguous(stored_ranges()), what="failed uploads are deleted")
+    ranges = stored_ranges()
     printed = run("zstdcat", *ranges)
     assert len(printed) > len(plain) // 2 and plain.startswith(printed)
 
