@@ -50,7 +50,7 @@ _topicfs()
 	mount) options='--mount --bootstrap --bucket --snapshot --certs --name --config --set --log-level --from-env --help' ;;
 	cert) options='--days --help' ;;
 	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;
-	restore) options='--from --data --list --snapshot --copy --take-over --yes --config --set --help' ;;
+	restore) options='--from --data --list --snapshot --copy --drop-damaged --take-over --yes --config --set --help' ;;
 	verify) options='--snapshot --config --set --help' ;;
 	top) options='--mount --interval --count --help' ;;
 	http) options='--data --socket --mount --listen --tokens --anonymous --max-connections --tls-cert --tls-key --idle-timeout --help' ;;

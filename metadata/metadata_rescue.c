@@ -15,9 +15,12 @@ static void add_ancestor(struct metadata_tiering *all, const uint8_t id[16])
 	if (all->ancestor_cnt == METADATA_ANCESTOR_MAX)
 		memmove(all->ancestors, all->ancestors + 1,
 			--all->ancestor_cnt * sizeof(*all->ancestors));
-	memcpy(all->ancestors[all->ancestor_cnt++].id, id, 16);
 	for (uint32_t i = 0; i < all->ancestor_cnt; i++)
-		all->ancestors[i].is_owned = false;
+		if (all->ancestors[i].objects == ANCESTOR_OWNED)
+			all->ancestors[i].objects = ANCESTOR_BORROWED;
+	all->ancestors[all->ancestor_cnt] =
+		(struct metadata_ancestor){ .snapshot_cnt = all->snapshot_cnt };
+	memcpy(all->ancestors[all->ancestor_cnt++].id, id, 16);
 }
 
 static void end_borrowing(struct metadata *md)
@@ -29,17 +32,20 @@ static void end_borrowing(struct metadata *md)
 			t->remote[k].borrowed_end = 0;
 }
 
-void metadata_own_ancestors(struct metadata *md)
+void metadata_own_ancestors(struct metadata *md, uint32_t spared)
+{
+	if (!spared)
+		end_borrowing(md);
+	for (uint32_t i = spared; i < md->tiering.ancestor_cnt; i++)
+		if (md->tiering.ancestors[i].objects == ANCESTOR_BORROWED)
+			md->tiering.ancestors[i].objects = ANCESTOR_OWNED;
+}
+
+void metadata_leave_ancestors(struct metadata *md)
 {
 	end_borrowing(md);
 	for (uint32_t i = 0; i < md->tiering.ancestor_cnt; i++)
-		md->tiering.ancestors[i].is_owned = true;
-}
-
-void metadata_drop_ancestors(struct metadata *md)
-{
-	end_borrowing(md);
-	md->tiering.ancestor_cnt = 0;
+		md->tiering.ancestors[i].objects = ANCESTOR_COPIED;
 }
 
 void metadata_set_remote(struct metadata *md, const uint8_t topic_id[16], uint32_t partition,
@@ -56,6 +62,7 @@ void metadata_adopt_remote(struct metadata *md, const struct metadata *newer)
 	const struct metadata_topic *from;
 
 	md->tiering.generation = MAX(md->tiering.generation, newer->tiering.generation);
+	md->tiering.snapshot_cnt = MAX(md->tiering.snapshot_cnt, newer->tiering.snapshot_cnt);
 	md->applied_term = MAX(md->applied_term, newer->applied_term);
 	for (uint32_t i = 0; (from = metadata_topic_at(newer, i)); i++) {
 		struct metadata_topic *t = metadata_topic(md, from->id);

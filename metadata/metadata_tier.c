@@ -6,7 +6,8 @@
  *       extent, oldest range as in an UPLOAD, u64 reserved generation, i64 borrowed end,
  *       u8 1 if it was paused
  *   u32 count, deleted topics: 16 id, str8 name
- *   u64 number of the last snapshot in the store, u8 count, ancestors: 16 id, u8 1 if owned
+ *   u64 number of the last snapshot in the store, u8 count of ancestors, and for each:
+ *       16 id, u64 number of its last snapshot at the fork, u8 enum ancestor_objects
  */
 #include "base/fund.h"
 #include "base/name.h"
@@ -323,7 +324,8 @@ void metadata_put_tiering(struct buf *out, const struct metadata *md)
 	buf_put_u8(out, (uint8_t)md->tiering.ancestor_cnt);
 	for (uint32_t i = 0; i < md->tiering.ancestor_cnt; i++) {
 		buf_put(out, md->tiering.ancestors[i].id, 16);
-		buf_put_u8(out, md->tiering.ancestors[i].is_owned);
+		buf_put_le64(out, md->tiering.ancestors[i].snapshot_cnt);
+		buf_put_u8(out, (uint8_t)md->tiering.ancestors[i].objects);
 	}
 }
 
@@ -383,8 +385,13 @@ int metadata_get_tiering(struct cursor *c, struct metadata *md)
 	if (md->tiering.ancestor_cnt > METADATA_ANCESTOR_MAX)
 		return -EBADMSG;
 	for (uint32_t i = 0; i < md->tiering.ancestor_cnt; i++) {
-		metadata_get_id(c, md->tiering.ancestors[i].id);
-		md->tiering.ancestors[i].is_owned = get_flag(c);
+		struct metadata_ancestor *a = &md->tiering.ancestors[i];
+
+		metadata_get_id(c, a->id);
+		a->snapshot_cnt = cur_get_le64(c);
+		a->objects = (enum ancestor_objects)cur_get_u8(c);
+		if (a->objects > ANCESTOR_COPIED)
+			return -EBADMSG;
 	}
 	return 0;
 }

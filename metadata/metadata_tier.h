@@ -48,10 +48,17 @@ struct metadata_gone {
 /* The oldest ancestor is forgotten beyond this many. Its objects are then never deleted. */
 #define METADATA_ANCESTOR_MAX 32U
 
+enum ancestor_objects {
+	ANCESTOR_BORROWED,
+	ANCESTOR_OWNED,	 /* they were taken over */
+	ANCESTOR_COPIED, /* they are not used any more */
+};
+
 /* An incarnation that this one was restored or rescued from, directly or not. */
 struct metadata_ancestor {
 	uint8_t id[16];
-	bool is_owned; /* its objects were taken over; otherwise they are only borrowed */
+	uint64_t snapshot_cnt; /* at the fork; a higher number shows that it has continued */
+	enum ancestor_objects objects;
 };
 
 struct metadata_tiering {
@@ -97,8 +104,9 @@ const struct metadata_tiering *metadata_tiering(const struct metadata *md);
 /* These are for a restore or a rescue, after metadata_rescue(). */
 void metadata_set_remote(struct metadata *md, const uint8_t topic_id[16], uint32_t partition,
 			 const struct metadata_remote *remote);
-void metadata_own_ancestors(struct metadata *md);
-void metadata_drop_ancestors(struct metadata *md);
+/* The objects of the `spared` oldest ancestors stay borrowed. */
+void metadata_own_ancestors(struct metadata *md, uint32_t spared);
+void metadata_leave_ancestors(struct metadata *md);
 /* Before metadata_rescue(): takes the remote records of the partitions that a newer snapshot of the
  * same cluster also has. */
 void metadata_adopt_remote(struct metadata *md, const struct metadata *newer);

@@ -34,5 +34,5 @@ void metadata_make_view(struct metadata *md)
 		metadata_adopt_overrides(md, md->brokers->directory_id);
 	memcpy(id, md->cluster_id, sizeof(id));
 	metadata_rescue(md, id, 0);
-	metadata_drop_ancestors(md);
+	metadata_leave_ancestors(md);
 }

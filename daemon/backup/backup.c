@@ -112,20 +112,50 @@ static const struct tier_snapshot_name *choose(const struct backup *b, const cha
 	return best;
 }
 
-static void report_choice(const struct backup *b, const char *wanted)
+bool backup_has_continued(const struct backup *b, const struct metadata_ancestor *a)
+{
+	const struct tier_snapshot_name *name;
+
+	for (size_t i = 0; (name = name_at(b, i)); i++)
+		if (!memcmp(name->incarnation, a->id, 16) && name->number > a->snapshot_cnt)
+			return true;
+	return false;
+}
+
+/* Whether the loaded snapshot includes the history of this one. */
+static bool includes(const struct backup *b, const struct tier_snapshot_name *name)
+{
+	const struct metadata_tiering *tiering = metadata_tiering(b->md);
+
+	for (uint32_t i = 0; i < tiering->ancestor_cnt; i++)
+		if (!memcmp(tiering->ancestors[i].id, name->incarnation, 16))
+			return name->number <= tiering->ancestors[i].snapshot_cnt;
+	return is_same_cluster(name, &b->name);
+}
+
+/* The newest snapshot may be that of a restored copy, while the original has more records. */
+static int check_unambiguous(const struct backup *b, const char *wanted)
 {
 	const struct tier_snapshot_name *name;
 	char label[LABEL_MAX];
+	int r = 0;
 
 	format_label(&b->name, label);
-	printf("snapshot: %s\n", label);
 	for (size_t i = 0; (name = name_at(b, i)); i++) {
 		if (!matches(name, wanted) || is_same_cluster(name, name_at(b, i + 1)) ||
-		    is_same_cluster(name, &b->name))
+		    includes(b, name))
 			continue;
+		if (!r)
+			r = backup_fail(-ENOTUNIQ,
+					"%s has clusters with different histories. Choose one with "
+					"--snapshot ID, where ID is the text before the @:\n  %s",
+					b->bucket->url, label);
 		format_label(name, label);
-		printf("not used, from another cluster: %s\n", label);
+		fprintf(stderr, "  %s\n", label);
 	}
+	if (!r)
+		printf("snapshot: %s\n", label);
+	return r;
 }
 
 int backup_load(struct backup *b, const char *wanted)
@@ -142,7 +172,6 @@ int backup_load(struct backup *b, const char *wanted)
 				   "%s has no snapshot; check the URL, including its prefix",
 				   b->bucket->url);
 	b->name = *name;
-	report_choice(b, wanted);
 	tier_snapshot_key(name, req.key);
 	r = bucket_call(b->bucket, &req);
 	b->object = req.data;
@@ -158,5 +187,6 @@ int backup_load(struct backup *b, const char *wanted)
 				   req.key);
 	if (r == -EPROTONOSUPPORT)
 		return backup_fail(r, "%s was written by a newer version of topicfs", req.key);
-	return r ? backup_fail(r, "cannot load %s: %s", req.key, strerror(-r)) : 0;
+	return r ? backup_fail(r, "cannot load %s: %s", req.key, strerror(-r))
+		 : check_unambiguous(b, wanted);
 }

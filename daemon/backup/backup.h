@@ -24,8 +24,10 @@ MUST_CHECK int backup_open(struct backup *b, const struct config *config);
 /* Prints one line for each snapshot. */
 void backup_list(const struct backup *b);
 /* Loads the newest snapshot whose line in backup_list() starts with `wanted`. Fails with -ENOENT if
- * there is none, and with -EBADMSG if it is corrupt. */
+ * there is none, -ENOTUNIQ if another match has a different history, or -EBADMSG. */
 MUST_CHECK int backup_load(struct backup *b, const char *wanted);
+/* Whether the store has a snapshot that the ancestor took after the fork. */
+bool backup_has_continued(const struct backup *b, const struct metadata_ancestor *a);
 void backup_close(struct backup *b);
 /* Prints "topicfs: " and a line to stderr, and returns err. */
 int backup_fail(int err, const char *fmt, ...) PRINTF_LIKE(2, 3);
@@ -47,11 +49,12 @@ struct backup_visitor {
 			const struct buf *object);
 	/* Called after the partition's last range. May be NULL. */
 	int (*on_end)(void *ctx, const struct backup_part *p);
-	bool continues; /* after a fault */
+	/* Called for each missing or corrupt object. If it is NULL, the first one ends the scan. */
+	void (*on_fault)(void *ctx, const struct backup_part *p);
 };
 
 /* Visits each partition that has remote records, and prints the progress to stderr. Prints one line
- * to stdout for each missing or corrupt object, and then fails with -EBADMSG. */
+ * to stdout for each missing or corrupt object. */
 MUST_CHECK int backup_scan(struct backup *b, const struct backup_visitor *v);
 
 #endif

@@ -37,7 +37,7 @@ struct scan {
 	const struct backup_visitor *visitor;
 	struct window roots, ranges;
 	const struct backup_part *walked; /* the partition whose ranges are being requested */
-	uint64_t fault_cnt, part_cnt, parts_done, bytes, bytes_done;
+	uint64_t part_cnt, parts_done, bytes, bytes_done;
 	time_t printed;
 };
 
@@ -53,7 +53,8 @@ static void print_progress(struct scan *s, bool is_final)
 }
 
 /* Returns 0 if the scan continues. */
-static int report(struct scan *s, const struct bucket_req *req, int err)
+static int report(struct scan *s, const struct backup_part *p, const struct bucket_req *req,
+		  int err)
 {
 	if (err == -ENOENT)
 		printf("%s: the object is missing\n", req->key);
@@ -64,8 +65,10 @@ static int report(struct scan *s, const struct bucket_req *req, int err)
 	else
 		return backup_fail(err, "cannot read %s: %s", req->key,
 				   req->err ? req->why : strerror(-err));
-	s->fault_cnt++;
-	return s->visitor->continues ? 0 : -EBADMSG;
+	if (!s->visitor->on_fault)
+		return -EBADMSG;
+	s->visitor->on_fault(s->visitor->ctx, p);
+	return 0;
 }
 
 /* ---- Windows ---- */
@@ -166,9 +169,9 @@ static int process_range(struct scan *s, struct download *d)
 	     hash_xxh3_seed(object->data, object->len, tier_seed(&d->part.owner)) != ref->hash))
 		r = -EBADMSG;
 	if (r)
-		return report(s, &d->req, r);
+		return report(s, &d->part, &d->req, r);
 	r = v->on_range(v->ctx, &d->part, &d->entry, object);
-	return r == -EBADMSG ? report(s, &d->req, r) : r;
+	return r == -EBADMSG ? report(s, &d->part, &d->req, r) : r;
 }
 
 /* The walk treats -EAGAIN as a missing page, so other errors are made positive. */
@@ -197,7 +200,7 @@ static int request_ranges(struct scan *s, const struct backup_part *p,
 		buf_fini(&req.data);
 		if (!r)
 			continue;
-		r = report(s, &req, r);
+		r = report(s, p, &req, r);
 		if (r)
 			break;
 		offset = pages.missing.span.end;
@@ -219,7 +222,7 @@ static int process_root(struct scan *s, struct download *d)
 					 d->req.data.len, &root);
 	if (r || !v->on_range) {
 		s->parts_done++;
-		r = r ? report(s, &d->req, r) : 0;
+		r = r ? report(s, &d->part, &d->req, r) : 0;
 	} else {
 		r = request_ranges(s, &d->part, &root);
 	}
@@ -276,5 +279,5 @@ int backup_scan(struct backup *b, const struct backup_visitor *v)
 	if (r)
 		return r;
 	print_progress(&s, true);
-	return s.fault_cnt ? -EBADMSG : 0;
+	return 0;
 }

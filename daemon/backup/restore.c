@@ -18,6 +18,7 @@
 #include "groups/group_record.h"
 #include "groups/queue_record.h"
 #include "io/disk.h"
+#include "store/copy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -55,7 +56,29 @@ static int open_log(struct restore *r, const char *topic, const uint8_t id[16], 
 	return store_plog(r->store, topic, id, partition, &config, true, ret);
 }
 
-/* ---- Copies ---- */
+/* ---- Partitions ---- */
+
+static bool is_dropped(const struct backup_part *p)
+{
+	return !tier_extent_has_manifest(&p->topic->remote[p->owner.partition].extent);
+}
+
+/* Leaves the partition empty, at its end offset. */
+static void drop_partition(void *restore, const struct backup_part *p)
+{
+	const struct tier_extent *e = &p->extent;
+	const struct metadata_remote remote = { .extent = { .start = e->end,
+							    .end = e->end,
+							    .start_pos = e->end_pos,
+							    .end_pos = e->end_pos,
+							    .last_epoch = e->last_epoch } };
+	struct restore *r = restore;
+
+	if (!is_dropped(p))
+		printf("%s-%u: the records before offset %lld are dropped\n", p->topic->name,
+		       p->owner.partition, (long long)e->end);
+	metadata_set_remote(r->backup.md, p->topic->id, p->owner.partition, &remote);
+}
 
 static int put(struct restore *r, const struct backup_part *p, const struct tier_name *name,
 	       const struct buf *object)
@@ -75,6 +98,8 @@ static int copy_range(void *restore, const struct backup_part *p, const struct t
 	struct tier_entry copy = *range;
 	int err;
 
+	if (is_dropped(p))
+		return 0;
 	copy.ref.name.stamp = r->stamp;
 	err = tier_manifest_append(&r->root, &copy);
 	return err ? backup_fail(err, "cannot copy %s: %s", p->topic->name, strerror(-err))
@@ -86,8 +111,13 @@ static int finish_copy(void *restore, const struct backup_part *p)
 	struct restore *r = restore;
 	struct metadata_remote remote = p->topic->remote[p->owner.partition];
 	struct tier_update u = { 0 };
-	int err = tier_manifest_seal(&r->root, &p->owner, &r->stamp, &p->extent, &u);
+	int err;
 
+	if (is_dropped(p)) {
+		tier_manifest_fini(&r->root);
+		return 0;
+	}
+	err = tier_manifest_seal(&r->root, &p->owner, &r->stamp, &p->extent, &u);
 	if (err)
 		return backup_fail(err, "out of memory");
 	for (uint32_t i = 0; !err && i < u.cnt; i++)
@@ -218,21 +248,40 @@ static int write_metadata(struct restore *r)
 		err = buf_err(&b);
 	if (!err)
 		err = store_write_file(r->store, path, b.data, b.len);
+	/* A broker whose metadata log ends at 0 would join the cluster that an empty peer creates.
+	 */
+	if (!err)
+		err = store_restart_log(r->store, log, (int64_t)metadata_applied_index(md), 0);
 	buf_fini(&b);
 	return fail_disk(r, err);
+}
+
+/* The number of oldest ancestors that a take-over leaves alone. One that has continued since the
+ * fork still needs its own objects and those of its ancestors. */
+static uint32_t spared_cnt(const struct restore *r)
+{
+	const struct metadata_tiering *tiering = metadata_tiering(r->backup.md);
+	uint32_t cnt = tiering->ancestor_cnt;
+
+	while (cnt && !backup_has_continued(&r->backup, &tiering->ancestors[cnt - 1]))
+		cnt--;
+	return cnt;
 }
 
 static void start_incarnation(struct restore *r)
 {
 	struct metadata *md = r->backup.md;
+	uint32_t spared = spared_cnt(r);
 
+	/* The oldest ancestor is about to be forgotten. */
+	spared -= spared && metadata_tiering(md)->ancestor_cnt == METADATA_ANCESTOR_MAX;
 	if (metadata_broker_at(md, 0) && !metadata_broker_at(md, 1))
 		metadata_adopt_overrides(md, metadata_broker_at(md, 0)->directory_id);
 	metadata_rescue(md, store_cluster_id(r->store), 0);
 	if (r->options->takes_over)
-		metadata_own_ancestors(md);
+		metadata_own_ancestors(md, spared);
 	else if (r->options->copies)
-		metadata_drop_ancestors(md);
+		metadata_leave_ancestors(md);
 	r->stamp.generation = metadata_tiering(md)->generation;
 	memcpy(r->stamp.incarnation, metadata_cluster_id(md), 16);
 }
@@ -241,7 +290,9 @@ static int build(struct restore *r)
 {
 	const struct backup_visitor v = { .ctx = r,
 					  .on_range = r->options->copies ? copy_range : NULL,
-					  .on_end = finish_copy };
+					  .on_end = finish_copy,
+					  .on_fault = r->options->drops_damaged ? drop_partition
+										: NULL };
 	int err = create_directory(r);
 
 	if (err)
@@ -260,6 +311,9 @@ static int build(struct restore *r)
 	}
 	if (!err)
 		return rename_durably(r, UNFINISHED, PROPERTIES);
+	if (err == -EBADMSG)
+		backup_fail(err, "use an older --snapshot, or give up the partition's records with "
+				 "--drop-damaged");
 	return backup_fail(err, "the restore has failed; delete %s before you try again",
 			   r->options->data);
 }
@@ -283,9 +337,16 @@ static int confirm_take_over(const struct restore *r)
 
 	if (!r->options->takes_over)
 		return 0;
-	for (uint32_t i = 0; i <= tiering->ancestor_cnt; i++) {
-		tier_id_format(i ? tiering->ancestors[i - 1].id : r->backup.name.incarnation, id);
-		printf("takes over the objects and snapshots of %s\n", id);
+	tier_id_format(r->backup.name.incarnation, id);
+	printf("takes over the objects and snapshots of %s\n", id);
+	for (uint32_t i = 0; i < tiering->ancestor_cnt; i++) {
+		tier_id_format(tiering->ancestors[i].id, id);
+		if (tiering->ancestors[i].objects == ANCESTOR_COPIED)
+			continue;
+		if (i < spared_cnt(r))
+			printf("only borrows from %s, because another history needs it\n", id);
+		else
+			printf("takes over the objects and snapshots of %s\n", id);
 	}
 	if (r->options->is_confirmed)
 		return 0;

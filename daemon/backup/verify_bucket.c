@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 struct totals {
-	uint64_t range_cnt, record_cnt;
+	uint64_t range_cnt, record_cnt, fault_cnt;
 };
 
 static bool contains(const struct buf *object, const struct tier_frame *f)
@@ -44,12 +44,17 @@ static int check_range(void *ctx, const struct backup_part *p, const struct tier
 	return r;
 }
 
+static void count_fault(void *totals, const struct backup_part *p)
+{
+	((struct totals *)totals)->fault_cnt++;
+}
+
 int cmd_verify_bucket(const struct backup_options *options, const struct config *config)
 {
 	struct totals totals = { 0 };
 	const struct backup_visitor v = { .ctx = &totals,
 					  .on_range = check_range,
-					  .continues = true };
+					  .on_fault = count_fault };
 	struct backup b;
 	int r = backup_open(&b, config);
 
@@ -57,6 +62,8 @@ int cmd_verify_bucket(const struct backup_options *options, const struct config 
 		r = backup_load(&b, options->snapshot);
 	if (!r) {
 		r = backup_scan(&b, &v);
+		if (!r && totals.fault_cnt)
+			r = -EBADMSG;
 		printf("%s: %llu records in %llu ranges are intact%s\n", b.bucket->url,
 		       (unsigned long long)totals.record_cnt, (unsigned long long)totals.range_cnt,
 		       r == -EBADMSG ? ", and other objects are not"

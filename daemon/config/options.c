@@ -233,6 +233,7 @@ static const struct subcommand subcommands[] = {
 	  "  --data DIR     an empty or missing directory\n"
 	  "  --list         only list the snapshots\n" SNAPSHOT_HELP
 	  "  --copy         copy the objects, so that the old cluster may keep running\n"
+	  "  --drop-damaged restore a partition with a missing or corrupt object as empty\n"
 	  "  --take-over    own the objects, and delete them when they expire; needs --yes\n"
 	  "  --yes          confirm that no other cluster uses them\n" STORE_HELP,
 	  parse_restore, NULL },

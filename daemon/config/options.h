@@ -86,7 +86,7 @@ struct top_options {
 struct backup_options {
 	const char *data;
 	const char *snapshot; /* never NULL */
-	bool lists, copies, takes_over, ignores_bucket, is_confirmed;
+	bool lists, copies, takes_over, drops_damaged, ignores_bucket, is_confirmed;
 };
 
 struct options {

@@ -18,6 +18,7 @@ const struct option restore_table[] = {
 	{ "list", no_argument, NULL, OPT_LIST },
 	{ "copy", no_argument, NULL, OPT_COPY },
 	{ "take-over", no_argument, NULL, OPT_TAKE_OVER },
+	{ "drop-damaged", no_argument, NULL, OPT_DROP_DAMAGED },
 	{ "yes", no_argument, NULL, OPT_YES },
 	{ NULL, 0, NULL, 0 },
 };
@@ -57,6 +58,7 @@ static bool parse_options(struct parse *p, int argc, char **argv, const struct o
 		o->lists |= option == OPT_LIST;
 		o->copies |= option == OPT_COPY;
 		o->takes_over |= option == OPT_TAKE_OVER;
+		o->drops_damaged |= option == OPT_DROP_DAMAGED;
 		o->ignores_bucket |= option == OPT_IGNORE_BUCKET;
 		o->is_confirmed |= option == OPT_YES;
 	}

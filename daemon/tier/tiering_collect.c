@@ -169,7 +169,7 @@ static int take_roots(struct tier_collector *c, const struct metadata *floor)
 	sort(&c->gone, sizeof(struct gone), by_id);
 	memcpy(c->owned[c->owned_cnt++], metadata_cluster_id(floor), 16);
 	for (uint32_t i = 0; i < tiering->ancestor_cnt; i++)
-		if (tiering->ancestors[i].is_owned)
+		if (tiering->ancestors[i].objects == ANCESTOR_OWNED)
 			memcpy(c->owned[c->owned_cnt++], tiering->ancestors[i].id, 16);
 	return buf_err(&c->roots) ? -ENOMEM : buf_err(&c->gone);
 }

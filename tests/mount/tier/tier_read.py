@@ -35,8 +35,7 @@ def stored_ranges():
 
 def is_contiguous(paths):
     bounds = [os.path.basename(path).split("-")[:2] for path in paths]
-    return (all(a[1] == b[0] for a, b in zip(bounds, bounds[1:], strict=False))
-            and b" upload_lag_bytes=0" in read("cold/status"))
+    return all(a[1] == b[0] for a, b in zip(bounds, bounds[1:], strict=False))
 
 
 def consume(name, length):

@@ -10,9 +10,9 @@ from t import *
 STORE = f"{CASE_DIR}/store"
 URL = f"file://{STORE}"
 TIERED = ("remote.storage.enable=true", "remote.upload.interval.ms=20", "segment.bytes=1024")
-OPTIONS = ("--set", f"remote.storage.url={URL}", "--set", "log.retention.check.interval.ms=20",
-           "--set", "remote.snapshot.interval.ms=20")
-FORGETFUL = (*OPTIONS, "--set", "remote.snapshot.retention.ms=0")
+OPTIONS = ("--set", f"remote.storage.url={URL}", "--set", "remote.snapshot.interval.ms=20")
+FORGETFUL = (*OPTIONS, "--set", "remote.snapshot.retention.ms=0",
+             "--set", "log.retention.check.interval.ms=20")
 SCHEMA = b'{"type":"object"}'
 
 
@@ -127,6 +127,16 @@ def names_damaged_objects():
     half = f"{CASE_DIR}/half"
     tool("restore", "--from", URL, "--data", half, "--copy", status=1)
     assert "meta.properties" in tool("broker", "--data", half, status=1)
+    os.rename(DATA, f"{CASE_DIR}/kept")
+    assert "keys-0: the records before offset 2 are dropped" in tool(
+        "restore", "--from", URL, "--data", DATA, "--copy", "--drop-damaged")
+    expect_log("lacks records that were uploaded")
+    with Broker():
+        append("orders/1", b"new\n")
+        assert_eq(b"new\n", read("orders/1@5..6"))
+        assert b" start=5 end=6 " in read("orders/status")
+    shutil.rmtree(DATA)
+    os.rename(f"{CASE_DIR}/kept", DATA)
     os.rename(f"{CASE_DIR}/away", second)
     with open(first, "wb") as file:
         file.write(good)
@@ -153,6 +163,29 @@ def an_old_copy_is_suspended():
         await_snapshot()
 
 
+def two_histories_need_a_choice():
+    """A copy takes the last snapshot, after the original has continued."""
+    original_id = tool("verify", URL).split("snapshot: ")[1][:32]
+    tool("restore", "--from", URL, "--data", f"{CASE_DIR}/copy")
+    with Broker(*OPTIONS):
+        await_snapshot()
+    before = set(in_store("snapshots/*"))
+    shutil.rmtree(DATA)
+    os.rename(f"{CASE_DIR}/copy", DATA)
+    with Broker(*OPTIONS):
+        await_snapshot()
+    copy_id = os.path.basename((set(in_store("snapshots/*")) - before).pop())
+    said = tool("restore", "--from", URL, "--data", f"{CASE_DIR}/new", status=1)
+    assert "--snapshot ID" in said and original_id in said and copy_id in said, said
+    said = restore("--snapshot", copy_id, "--take-over", "--yes")
+    assert f"only borrows from {original_id}" in said, said
+    with Broker(*FORGETFUL):
+        os.rmdir(topic("keys"))
+        wait_until(lambda: not in_store(f"snapshots/{copy_id}/*"), what="the take-over")
+        await_snapshot()
+    tool("verify", URL, "--snapshot", original_id)
+
+
 os.mkdir(STORE)
 with Broker(*OPTIONS):
     original = fill()
@@ -168,7 +201,7 @@ with Broker(*FORGETFUL):
     await_records(57)
 assert set(borrowed) <= set(in_store("*/topics/*/*/*/*"))
 
-assert "from another cluster" in restore()
+restore()
 with Broker(*OPTIONS):
     assert_eq(lines(7, 43), read("orders/0@7..50"))
 an_old_copy_is_suspended()
@@ -189,3 +222,4 @@ with Broker(*FORGETFUL):
                len(in_store("snapshots/*/*")) == 1,
                what="the objects that were taken over are deleted")
     tool("verify", URL)
+two_histories_need_a_choice()

@@ -63,7 +63,7 @@ with Cluster(*OPTIONS) as cluster:
         node.stop()
     for node in cluster:
         node.wipe()
-    run(TOPICFS, "restore", "--from", URL, "--data", cluster[1].data, "--take-over", "--yes",
+    run(TOPICFS, "restore", "--from", URL, "--data", cluster[2].data, "--take-over", "--yes",
         cwd="/")
     for node in cluster:
         node.start()

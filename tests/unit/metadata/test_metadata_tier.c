@@ -234,7 +234,7 @@ static void test_a_rescue_starts_a_new_incarnation(void **state)
 	assert_int_equal(submit(md, old), -EINVAL);
 	assert_int_equal(submit(md, upload(md, 20)), 0);
 	assert_int_equal(topic(md)->remote->borrowed_end, 10);
-	metadata_own_ancestors(md);
+	metadata_own_ancestors(md, 0);
 	assert_int_equal(topic(md)->remote->borrowed_end, 0);
 	metadata_free(md);
 }
