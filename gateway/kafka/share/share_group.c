@@ -132,9 +132,10 @@ static int make_queue(const struct call *q, const struct group_ref *g, struct re
 		stored_label(q, g, false, word_of(""));
 	if (good)
 		return ERROR_NONE;
-	return r->err == EBUSY	      ? refuse_other_type(g->name, r)
-	       : r->err == EOPNOTSUPP ? ERROR_UNSUPPORTED_VERSION
-				      : error_of_group(r->err);
+	/* The cluster is not upgraded yet, or the broker does not know the settings. */
+	if (r->err == EOPNOTSUPP || r->err == EINVAL)
+		return ERROR_UNSUPPORTED_VERSION;
+	return r->err == EBUSY ? refuse_other_type(g->name, r) : error_of_group(r->err);
 }
 
 int share_group_create(const struct call *q, const struct group_ref *g, struct refusal *r)
