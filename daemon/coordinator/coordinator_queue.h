@@ -76,7 +76,7 @@ struct coord_notice {
 
 struct coord_feed {
 	struct coord_queue *queue;
-	struct be_topic *topic;	       /* holds a reference */
+	struct be_topic *topic;	       /* the feed is freed when it is deleted */
 	struct coord_feed *next;       /* in topic->queues */
 	struct list link;	       /* queue->feeds */
 	struct list of_busy, of_timed; /* in struct coord_queues */

@@ -55,7 +55,6 @@ static struct coord_feed *feed_new(struct coord_queue *q, struct be_topic *t)
 
 	f->queue = q;
 	f->topic = t;
-	t->refs++;
 	f->next = t->queues;
 	t->queues = f;
 	f->deadline_ms = INT64_MAX;
@@ -104,7 +103,6 @@ void feed_free(struct coord_feed *f)
 	list_remove(&f->link);
 	list_remove(&f->of_busy);
 	list_remove(&f->of_timed);
-	host_topic_unref(f->queue->c->host, f->topic);
 	free(f->parts);
 	free(f);
 }
