@@ -9,6 +9,7 @@ import random
 import shutil
 import statistics
 import sys
+import tempfile
 import threading
 import time
 
@@ -28,15 +29,14 @@ WAIT_S = 120
 
 
 class SlowServer(S3Server):
-    """Delays and counts the GETs of objects. It serves curl without a signature."""
-    latency_s = gets = 0
+    """Delays the GETs of objects. It serves curl without a signature."""
+    latency_s = 0
 
     def rejection(self, request, body):
         """A real store has its own machine, so this thread yields to every other one."""
         os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
     def get(self, key, wanted):
-        self.gets += 1
         threading.Event().wait(self.latency_s)
         return super().get(key, wanted) if wanted else (200, {}, self.objects[key])
 
@@ -52,10 +52,11 @@ def wait_for(condition, what):
 class Tiered:
     """A store, and the data directory of a broker that uses it."""
 
-    def __init__(self, bench, name):
+    def __init__(self, bench, name, *settings):
+        """The settings may replace the S3 server with another store."""
         self.bench, self.server, self.data = bench, SlowServer(), bench.sub(f"{name}-data")
         settings = (f"remote.storage.url=s3://{BUCKET}/b", "log.retention.check.interval.ms=100",
-                    f"remote.storage.endpoint={self.server.endpoint}")
+                    f"remote.storage.endpoint={self.server.endpoint}", *settings)
         argv = ["env", f"AWS_ACCESS_KEY_ID={KEY}", f"AWS_SECRET_ACCESS_KEY={SECRET}", "no_proxy=*",
                 *bench.broker_argv(f"{name}-mnt", f"{name}-data"),
                 *(word for setting in settings for word in ("--set", setting))]
@@ -76,12 +77,9 @@ class Tiered:
             self.bench.mounts.remove(self.mount)
 
     def ranges(self):
-        return sorted(key for key in list(self.server.objects) if key.endswith(".data.zst"))
-
-    def partitions_at(self, end):
-        name = f"-{end:020}-e"
-        return len({os.path.dirname(key) for key in list(self.server.objects)
-                    if name in key and key.endswith(".manifest")})
+        """Leaves out the duplicates that failed uploads have left."""
+        keys = (key for key in list(self.server.objects) if key.endswith(".data.zst"))
+        return sorted({os.path.basename(key)[:20]: key for key in keys}.values())
 
     def evict(self):
         run_shell("""cd "$1"; printf 'remote.storage.enable=true\\nsegment.bytes=1024\\n' >config
@@ -129,15 +127,21 @@ def by_cat(bench):
 
 @functools.cache
 def many_ranges(bench):
-    """Each round of appends becomes one range in each partition."""
-    t = Tiered(bench, "ranges")
+    """Each round of appends becomes one range in each partition. The store is a directory in
+    memory, because the S3 server would take half an hour."""
+    store = tempfile.mkdtemp(dir="/dev/shm")
+    atexit.register(shutil.rmtree, store, ignore_errors=True)
+    t = Tiered(bench, "ranges", f"remote.storage.url=file://{store}",
+               "remote.snapshot.interval.ms=1000", "remote.snapshot.retention.ms=0")
     with t.running():
         run_shell("""mkdir "$1"; printf 'num.partitions=%s\\nremote.storage.enable=true
 remote.upload.interval.ms=1\\n' "$2" >"$1/config" """, t.topic, str(PARTITIONS))
-        for end in range(1, RANGES // PARTITIONS + 1):
+        for _ in range(RANGES // PARTITIONS):
             run_shell('cd "$1"; for p in [0-9]*; do echo a record >>"$p"; done', t.topic)
-            wait_for(lambda end=end: t.partitions_at(end) == PARTITIONS, "uploads are missing")
+            wait_for(lambda: is_uploaded(t.topic), "uploads are missing")
         t.evict()
+    # No sweep may add requests to those that are counted.
+    t.mount.argv += ["--set", "remote.snapshot.retention.ms=86400000"]
     return t
 
 
@@ -146,10 +150,10 @@ def first_record(bench):
     with t.running():
         offsets = (random.randrange(RANGES // PARTITIONS) for _ in range(5))
         for number, at in enumerate((*offsets, "2020-01-01T00:00:00Z")):
-            before = t.server.gets
+            before = request_cnt(t.mount, '{kind="get"}')
             with open(f"{t.topic}/{number}@{at}", "rb", buffering=0) as f:
                 f.read(9)
-            most = max(most, t.server.gets - before)
+            most = max(most, request_cnt(t.mount, '{kind="get"}') - before)
     return {"requests": most}
 
 
@@ -191,13 +195,13 @@ def append_latency(bench, is_busy):
 
 def is_uploaded(topic):
     with open(f"{topic}/status", encoding="ascii") as status:
-        return " upload_lag_bytes=0" in status.read()
+        return all(" upload_lag_bytes=0" in line for line in status)
 
 
-def request_cnt(mount):
+def request_cnt(mount, labels=""):
     with open(f"{mount.dir}/metrics", encoding="ascii") as metrics:
         return sum(int(line.split()[1]) for line in metrics
-                   if line.startswith("topicfs_remote_requests_total"))
+                   if line.startswith("topicfs_remote_requests_total" + labels))
 
 
 def tiered_cluster(bench, name):
