@@ -26,6 +26,13 @@ $(PROMTOOL): | setup-test
 	@cd build/prometheus && apt-get -qq -o APT::Sandbox::User=root download prometheus
 	@dpkg-deb -x build/prometheus/prometheus_*.deb build/prometheus
 
+# The benchmark's reference for queues. It is only unpacked, for the same reason.
+BEANSTALKD := build/beanstalkd/usr/bin/beanstalkd
+$(BEANSTALKD): | setup-test
+	@rm -rf build/beanstalkd && mkdir -p build/beanstalkd
+	@cd build/beanstalkd && apt-get -qq -o APT::Sandbox::User=root download beanstalkd
+	@dpkg-deb -x build/beanstalkd/beanstalkd_*.deb build/beanstalkd
+
 # Clients for testing `topicfs kafka`.
 KAFKA := build/kafka-clients/installed
 $(KAFKA): tests/mount/kafka/kafka_clients.txt $(RUFF)
@@ -92,7 +99,7 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 	@tools/screenshots $(B)/topicfs docs/pictures
 
 .PHONY: bench
-bench: $(DUCKDB) setup-containers
+bench: $(DUCKDB) $(BEANSTALKD) setup-containers
 bench: setup-test ## run the benchmarks and compare with the native file system
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \

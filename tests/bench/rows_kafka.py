@@ -136,13 +136,16 @@ class Baseline(Server):
 
     def __init__(self, bench, preexec, size):
         super().__init__(bench.sub("kafka-baseline"), size)
-        process = subprocess.Popen([client_path(bench), "-baseline"], stdin=subprocess.DEVNULL,
+        process = subprocess.Popen([built_client(bench), "-baseline"], stdin=subprocess.DEVNULL,
                                    stdout=subprocess.PIPE, text=True, preexec_fn=preexec)
         self.processes, self.addresses = [process], [process.stdout.readline().strip()]
 
 
-def client_path(bench):
-    return os.path.join(bench.build, "tests", "bench", "kafka_client")
+def built_client(bench):
+    path = os.path.join(bench.build, "tests", "bench", "kafka_client")
+    output_of("go", "build", "-buildvcs=false", "-o", path, ".",
+              cwd=os.path.join(os.path.dirname(os.path.abspath(__file__)), "kafka_client"))
+    return path
 
 
 def usage(pids):
@@ -207,11 +210,8 @@ def franz_go_metrics(Metric, prefix, has_baseline):
 
 
 def rows(bench, preexec, Row, Metric):
-    client = client_path(bench)
-
     def franz_go(kind, size, *workloads):
-        output_of("go", "build", "-buildvcs=false", "-o", client, ".",
-                  cwd=os.path.join(os.path.dirname(os.path.abspath(__file__)), "kafka_client"))
+        client = built_client(bench)
         with kind(bench, preexec, size) as server:
             server.franz_go(client, 2, workloads)  # warms up the JVM and the page cache
             run = server.franz_go(client, 2, workloads)

@@ -26,13 +26,15 @@ import (
 )
 
 var (
-	brokers  = flag.String("brokers", "127.0.0.1:9092", "bootstrap addresses")
-	replicas = flag.Int("replicas", 1, "replication factor")
-	pids     = flag.String("pids", "", "the server's processes, for its CPU time")
-	seconds  = flag.Float64("seconds", 3, "duration of each workload")
-	isServer = flag.Bool("baseline", false, "run the server in baseline.go instead")
-	ctx      = context.Background()
-	results  = map[string]float64{}
+	brokers    = flag.String("brokers", "127.0.0.1:9092", "bootstrap addresses")
+	replicas   = flag.Int("replicas", 1, "replication factor")
+	pids       = flag.String("pids", "", "the server's processes, for its CPU time")
+	seconds    = flag.Float64("seconds", 3, "duration of each workload")
+	isServer   = flag.Bool("baseline", false, "run the server in baseline.go instead")
+	mount      = flag.String("mount", "", "run the workloads of queue.go on this mount")
+	beanstalkd = flag.String("beanstalkd", "", "run them on the beanstalkd at this address")
+	ctx        = context.Background()
+	results    = map[string]float64{}
 )
 
 // The most bytes that one workload produces, so that they stay in the page cache.
@@ -230,6 +232,11 @@ func main() {
 		isDefault := flag.NArg() == 0 && workload.name != "encoded"
 		if isDefault || slices.Contains(flag.Args(), workload.name) {
 			workload.run(workload.name)
+		}
+	}
+	for _, name := range flag.Args() {
+		if run := queueWorkloads[name]; run != nil {
+			run(name)
 		}
 	}
 	must(json.NewEncoder(os.Stdout).Encode(results))
