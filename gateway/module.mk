@@ -35,6 +35,11 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 	console/settings.js console/style.css console/tabs.js console/topic.js console/topics.js \
 	console/transactions.js console/value.js
 
+# Its endpoints for work queues.
+FOLDERS += gateway/http/queue
+gateway/http/queue_SRC := queue.c
+gateway/http/queue_USES := gateway/client gateway/http
+
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
 FOLDERS += gateway/kafka/relay
 gateway/kafka/relay_SRC := batches.c codec.c frame.c relay.c

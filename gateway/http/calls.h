@@ -33,6 +33,10 @@ bool call_group_change(struct request *q, struct answer *a);
 bool call_group_delete(struct request *q, struct answer *a);
 bool call_group_seek(struct request *q, struct answer *a);
 
+/* queue/queue.c */
+bool call_queue_receive(struct request *q, struct answer *a);
+bool call_queue_ack(struct request *q, struct answer *a);
+
 /* registry.c: reading schemas */
 bool call_subject_list(struct request *q, struct answer *a);
 bool call_version_list(struct request *q, struct answer *a);

@@ -11,25 +11,29 @@
 #include <errno.h>
 #include <unistd.h>
 
-/* Converts the lag file to JSON. Its lines are "TOPIC PARTITION COMMITTED END LAG OWNER", with '-'
- * for a missing value. The partition's state follows if its end offset is unknown. */
+/* Converts the lag file to JSON. Its header line names the columns, and '-' is a missing value. The
+ * partition's state follows the last column if its end offset is unknown. */
 static void put_lag(const struct buf *text, struct buf *out)
 {
-	static const char *const names[] = { "topic", "partition", "committed", "end",
-					     "lag",   "owner",	   "state" };
-	struct word line, w;
-	size_t pos = 0;
+	static const char *const names[] = { "topic",	"partition", "committed",     "end",
+					     "lag",	"owner",     "available",     "leased",
+					     "delayed", "blocked",   "dead_lettered", "age_ms" };
+	enum { TOPIC = 0, OWNER = 5 };
+	struct word line = { 0 }, w;
+	size_t pos = 0, cnt = 0;
 	char mark = '[';
 
-	text_line(text, &pos, &line); /* skip the header line */
+	text_line(text, &pos, &line);
+	while (cnt < ARRAY_CNT(names) && text_word(&line, &w))
+		cnt++;
 	while (text_line(text, &pos, &line)) {
 		buf_put_u8(out, (uint8_t)mark);
 		mark = ',';
-		for (size_t i = 0; i < ARRAY_CNT(names) && text_word(&line, &w); i++) {
-			buf_printf(out, "%s\"%s\":", i ? "," : "{", names[i]);
+		for (size_t i = 0; i <= cnt && text_word(&line, &w); i++) {
+			buf_printf(out, "%s\"%s\":", i ? "," : "{", i < cnt ? names[i] : "state");
 			if (word_is(w, "-"))
 				buf_put_str(out, "null");
-			else if (i && i + 2 < ARRAY_CNT(names))
+			else if (i != TOPIC && i != OWNER && i < cnt)
 				buf_put(out, w.text, w.len);
 			else
 				word_put(w, out);

@@ -30,6 +30,8 @@ static const struct route routes[] = {
 	{ "POST", API "consumer-groups/*/offsets", "", false, call_group_commit },
 	{ "POST", API "consumer-groups", "", false, call_group_make },
 	{ "POST", API "consumer-groups/*/seek", "", false, call_group_seek },
+	{ "POST", API "consumer-groups/*/receive", "decode", false, call_queue_receive },
+	{ "POST", API "consumer-groups/*/ack", "", false, call_queue_ack },
 	{ "GET", API "cluster", "", false, call_cluster },
 	{ "GET", API "cluster/operations", "", false, call_operation_list },
 	{ "GET", API "transactions", "", false, call_transaction_list },

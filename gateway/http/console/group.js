@@ -4,7 +4,7 @@ import { get, groupPath, send } from "./api.js";
 import { chart } from "./chart.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say, stay, table, user } from "./dom.js";
-import { count, plural } from "./format.js";
+import { count, plural, span } from "./format.js";
 import { stateView, groupLink } from "./groups.js";
 import { letters } from "./letters.js";
 import { tile } from "./overview.js";
@@ -29,9 +29,28 @@ function lagLines(group) {
   return [...shown, { name: plural(cnt, "other"), points: [...rest].sort(([a], [b]) => a - b) }];
 }
 
+const QUEUE_COLUMNS = { available: "Available", leased: "Leased", delayed: "Delayed",
+  blocked: "Blocked", dead_lettered: "Dead letters" };
+
+function queueCells(row) {
+  return [...Object.keys(QUEUE_COLUMNS).map((name) => el("td.number", {}, count(row[name]))),
+    el("td.number", {}, row.age_ms ? span(row.age_ms) : "")];
+}
+
+function queueTiles(queue) {
+  return [
+    tile("Available", count(queue.available),
+      queue.available ? `the oldest for ${span(queue.age_ms)}` : "none waiting"),
+    tile("Leased", count(queue.leased)),
+    tile("Delayed", count(queue.delayed), `${count(queue.blocked)} blocked by their key`),
+  ];
+}
+
 function lagTable(group) {
-  return table("Lag by partition", ["Topic", "Partition", { text: "Committed", isNumber: true },
-    { text: "End", isNumber: true }, { text: "Lag", isNumber: true }, "Consumer"],
+  const numbers = (texts) => texts.map((text) => ({ text, isNumber: true }));
+  return table("Lag by partition", ["Topic", "Partition",
+    ...numbers([group.queue ? "Start" : "Committed", "End", "Lag"]),
+    ...(group.queue ? numbers([...Object.values(QUEUE_COLUMNS), "Age"]) : ["Consumer"])],
   group.lag.map((row) => {
     const next = `${topicLink(row.topic)}?start=offset&partition=${row.partition}`
       + `&offset=${row.committed ?? 0}`;
@@ -41,18 +60,20 @@ function lagTable(group) {
         "aria-label": `Records from ${row.committed ?? "the start"}` }, count(row.committed))),
       el("td.number", {}, count(row.end)),
       el("td.number", {}, row.state ? el("span.state.bad", {}, row.state) : count(row.lag)),
-      el("td", {}, row.owner === null ? el("span.faint", {}, "unassigned") : user(row.owner)));
+      group.queue ? queueCells(row)
+        : el("td", {}, row.owner === null ? el("span.faint", {}, "unassigned") : user(row.owner)));
   }), "The group has no subscriptions and no committed offsets.");
 }
 
 function members(group) {
-  return table("Members", ["Member", "Client", "Host", "Assignment"], group.members.map((member) =>
-    el("tr", {},
+  return table("Members", ["Member", "Client", "Host", group.queue ? "Leases" : "Assignment"],
+    group.members.map((member) => el("tr", {},
       el("th", { scope: "row" }, user(member.member_id)),
       el("td", {}, user(member.client_id)), el("td", {}, user(member.client_host)),
-      el("td", {}, Object.entries(member.assignment).map(([topic, held]) =>
-        el("div", {}, `${topic} ${held.join(", ")}`))))),
-  "The group has no active members.");
+      el("td", {}, member.leases ? count(member.leases.length)
+        : Object.entries(member.assignment).map(([topic, held]) =>
+          el("div", {}, `${topic} ${held.join(", ")}`))))),
+    "The group has no active members.");
 }
 
 async function resetOffsets(group, page) {
@@ -122,7 +143,8 @@ export async function group(page, name, tab = "lag") {
         tile("State", stateView(details.state), `generation ${details.generation}`),
         tile("Members", count(details.members.length)),
         tile("Lag", count(details.lag.reduce((sum, row) => sum + (row.lag ?? 0), 0)),
-          plural(details.lag.length, "partition"))),
+          plural(details.lag.length, "partition")),
+        details.queue && queueTiles(details.queue)),
       tabs(groupLink(name), tab, { lag: "Lag and members", letters: "Dead letters" }),
       dead ? stay(dead.node) : [
         el("div.charts", {}, stay(lag)),

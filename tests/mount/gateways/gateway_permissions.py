@@ -183,6 +183,12 @@ ROUTES: dict[str, tuple[str, str, object]] = {
         {"topic": "open", "partitions": [{"partition": 0, "offset": 0}]},
     ),
     "POST consumer-groups/*/seek": ("w", "idle", {"topic": "open", "position": "latest"}),
+    "POST consumer-groups/*/receive": ("w", "jobs", {"topic": "open", "timeout": 0}),
+    "POST consumer-groups/*/ack": (
+        "w",
+        "jobs",
+        {"acks": [{"topic": "open", "partition": 0, "offset": 0, "lease": "1" * 16}]},
+    ),
     "GET cluster": ("", "", None),
     "GET errors": ("", "", None),
     "GET /subjects": ("", "", None),
@@ -248,7 +254,7 @@ def snapshot() -> list[object]:
 
 
 def set_modes(mode: int) -> None:
-    for path in (topic("t"), group("g"), group("n"), group("idle")):
+    for path in (topic("t"), group("g"), group("n"), group("idle"), group("jobs")):
         os.chmod(path, mode)
 
 
@@ -302,6 +308,7 @@ with (
     append("t/0", b"secret\n")
     make_group("open", "commit=manual")
     make_group("idle")
+    make_group("jobs", "mode=queue")
     put("idle/commit", "t 0 1\n")
     os.chmod(topic("open"), 0o777)
     os.chmod(group("open"), 0o777)
