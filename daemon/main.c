@@ -35,6 +35,8 @@ int main(int argc, char **argv)
 		return cmd_cert(o.argc, o.argv);
 	case COMMAND_FILE:
 		return cmd_file(o.argc, o.argv);
+	case COMMAND_WORK:
+		return cmd_work(&o.work);
 	case COMMAND_TOP:
 		return cmd_top(&o.top);
 	case COMMAND_BESIDE:

@@ -1,7 +1,7 @@
 # The command line and the broker's settings.
 FOLDERS += daemon/config
 daemon/config_SRC := cluster_list.c config.c environment.c options.c options_backup.c \
-	options_broker.c
+	options_broker.c options_work.c
 daemon/config_USES := metadata net/address.h bucket/core/settings.h
 
 # The metadata log on disk, and the code that drives Raft.
@@ -98,8 +98,8 @@ daemon/offline_USES := record store io metadata daemon/config daemon/metalog dae
 
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += daemon/commands
-daemon/commands_SRC := bench.c cert.c file.c gateway.c reload.c top.c
-daemon/commands_USES := io/beside.h net daemon/config gateway/client
+daemon/commands_SRC := bench.c cert.c file.c gateway.c reload.c top.c work.c work_job.c
+daemon/commands_USES := record io/beside.h net daemon/config gateway/client
 
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon

@@ -10,7 +10,7 @@ _topicfs()
 	local cur prev command commands options
 	cur=${COMP_WORDS[COMP_CWORD]}
 	prev=${COMP_WORDS[COMP_CWORD - 1]}
-	commands='broker mount cert rescue restore verify dump file reload bench top http kafka'
+	commands='broker mount cert rescue restore verify dump file work reload bench top http kafka'
 	COMPREPLY=()
 
 	if ((COMP_CWORD == 1)); then
@@ -40,7 +40,7 @@ _topicfs()
 		return
 		;;
 	--bucket | --bootstrap | --name | --node | --rack | --interval | --count | --pairs | --seconds | --listen | --cluster | --days | \
-		--advertise | --idle-timeout | --from | --snapshot)
+		--advertise | --idle-timeout | --jobs | --from | --snapshot)
 		return
 		;;
 	esac
@@ -52,6 +52,7 @@ _topicfs()
 	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;
 	restore) options='--from --data --list --snapshot --copy --drop-damaged --take-over --yes --config --set --help' ;;
 	verify) options='--snapshot --config --set --help' ;;
+	work) options='--mount --data --socket --jobs --help' ;;
 	top) options='--mount --interval --count --help' ;;
 	http) options='--data --socket --mount --listen --tokens --anonymous --max-connections --tls-cert --tls-key --idle-timeout --help' ;;
 	kafka) options='--data --socket --mount --listen --advertise --direct --tokens --anonymous --max-connections --tls-cert --tls-key --help' ;;

@@ -68,14 +68,17 @@ enum member {
 	MEMBER_PARTITION,
 	MEMBER_TOPIC,
 	MEMBER_OFFSET,
+	MEMBER_DELIVERIES,
+	MEMBER_LEASE,
 	MEMBER_VALUE_TEXT, /* this and the following fields exist only in jsonl */
 	MEMBER_KEY_JSON,
 	MEMBER_HEADERS_TEXT,
 	MEMBER_CNT,
 };
 static const char *const member_names[MEMBER_CNT] = {
-	"value",     "value_base64", "key",    "key_base64", "headers",	 "timestamp",
-	"partition", "topic",	     "offset", "value_text", "key_json", "headers_text",
+	"value",     "value_base64", "key",	 "key_base64",	 "headers",
+	"timestamp", "partition",    "topic",	 "offset",	 "deliveries",
+	"lease",     "value_text",   "key_json", "headers_text",
 };
 
 enum header_member {
@@ -315,6 +318,8 @@ static int on_member(struct decoder *d, const struct token *t)
 	case MEMBER_VALUE:
 	case MEMBER_TOPIC:
 	case MEMBER_OFFSET:
+	case MEMBER_DELIVERIES:
+	case MEMBER_LEASE:
 		return on_json_field(d, t);
 	case MEMBER_VALUE_TEXT:
 		return on_text_field(d, t, &d->value_text);

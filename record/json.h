@@ -22,6 +22,7 @@
  * milliseconds since 1970, or a time as text (json_time.h) partition                  an integer
  *   topic                      anything; a string is passed to the caller
  *   offset                     anything; only its presence matters
+ *   deliveries, lease          anything; a queue's stream adds them, and they are ignored
  *
  * For headers, timestamp and partition, null is the same as omitting the field.
  *

@@ -32,6 +32,7 @@
 #define METRICS_MAX (64U * MIB)
 /* Head, blank line and column titles. */
 #define HEAD_LINES 4U
+#define QUEUE_PREFIX "topicfs_queue_age_seconds{group=\""
 #define LAG_PREFIX "topicfs_group_lag_records{group=\""
 /* Every broker has this line for every group. */
 #define GROUP_PREFIX "topicfs_group_members{group=\""
@@ -96,6 +97,8 @@ struct rank {
 struct group_lag {
 	char name[NAME_MAX + 1]; /* escaped as in the metrics */
 	double records;
+	bool is_queue;
+	double leased, delayed, age_ms;
 };
 
 struct top {
@@ -118,7 +121,8 @@ struct top {
 	/* struct group_lag of all groups, now and at the last refresh, by name. `records` is the
 	 * total of the group's `lag` file, or -1. */
 	struct buf groups, old_groups;
-	size_t turn; /* the group whose file is read next */
+	struct buf queues; /* struct group_lag: the names of the queues in the metrics */
+	size_t turn;	   /* the group whose file is read next */
 };
 
 static int64_t mono_ms(void)
@@ -293,24 +297,35 @@ static const struct group_lag *find_lag(const struct buf *all, size_t len,
 	return len ? bsearch(g, all->data, len / sizeof(*g), sizeof(*g), name_cmp) : NULL;
 }
 
-/* The total of a group's `lag` file, or -1 if it has no numbers or cannot be read. */
-static double read_lag(struct top *t, const char *escaped)
+/* Fills in the totals of a group's `lag` file. `records` is -1 if the file has no numbers or cannot
+ * be read. */
+static void read_lag(struct top *t, struct group_lag *g)
 {
 	char path[NAME_MAX + 16] = "groups/", *to = path + strlen(path), *rest = NULL;
-	double sum = -1, lag;
+	double lag, leased, delayed, age_ms;
 
-	for (const char *from = escaped; *from; from++) {
+	g->records = -1;
+	for (const char *from = g->name; *from; from++) {
 		from += from[0] == '\\' && from[1];
 		*to++ = *from;
 	}
 	memcpy(to, "/lag", sizeof("/lag"));
 	if (read_text(t, path))
-		return -1;
+		return;
 	for (char *line = strtok_r((char *)t->text.data, "\n", &rest); line;
-	     line = strtok_r(NULL, "\n", &rest))
-		if (sscanf(line, "%*s %*s %*s %*s %lf", &lag) == 1)
-			sum = MAX(sum, 0) + lag;
-	return sum;
+	     line = strtok_r(NULL, "\n", &rest)) {
+		int cnt = sscanf(line, "%*s %*s %*s %*s %lf %*s %*s %lf %lf %*s %*s %lf", &lag,
+				 &leased, &delayed, &age_ms);
+
+		if (cnt >= 1)
+			g->records = MAX(g->records, 0) + lag;
+		if (cnt < 4)
+			continue;
+		g->is_queue = true;
+		g->leased += leased;
+		g->delayed += delayed;
+		g->age_ms = MAX(g->age_ms, age_ms);
+	}
 }
 
 /* Adds the groups that have no lag in the metrics. If there is no time to read all their files,
@@ -327,6 +342,14 @@ static int add_other_lags(struct top *t)
 		cnt = t->groups.len = 0;
 	sort_lags(&t->lags, name_cmp);
 	sort_lags(&t->groups, name_cmp);
+	sort_lags(&t->queues, name_cmp);
+	for (size_t i = 0; i < own_len / sizeof(*v); i++) {
+		struct group_lag *g = (struct group_lag *)t->lags.data + i, queue = *g;
+
+		if (find_lag(&t->queues, t->queues.len, g))
+			read_lag(t, &queue);
+		*g = queue.is_queue ? queue : *g;
+	}
 	for (size_t i = 0, first = t->turn; i < cnt; i++) {
 		struct group_lag *g = &v[(first + i) % cnt];
 		const struct group_lag *old = find_lag(&t->old_groups, t->old_groups.len, g);
@@ -335,10 +358,10 @@ static int add_other_lags(struct top *t)
 		if (find_lag(&t->lags, own_len, g))
 			continue;
 		if (may_read && mono_ms() <= end_ms) {
-			g->records = read_lag(t, g->name);
+			read_lag(t, g);
 			t->turn = (first + i + 1) % cnt;
 		} else if (old) {
-			g->records = old->records;
+			*g = *old;
 		}
 		if (g->records >= 0)
 			buf_put(&t->lags, g, sizeof(*g));
@@ -357,6 +380,8 @@ static int take_line(struct top *t, const char *line, size_t *hint)
 
 	if (!strncmp(line, LAG_PREFIX, strlen(LAG_PREFIX)))
 		return take_lag(&t->lags, line + strlen(LAG_PREFIX));
+	if (!strncmp(line, QUEUE_PREFIX, strlen(QUEUE_PREFIX)))
+		return take_lag(&t->queues, line + strlen(QUEUE_PREFIX));
 	if (!strncmp(line, GROUP_PREFIX, strlen(GROUP_PREFIX)))
 		return take_lag(&t->groups, line + strlen(GROUP_PREFIX));
 	if (sscanf(line, "%127[a-z_]{topic=\"%249[^\"]\"} %lf", name, topic, &value) == 3) {
@@ -393,6 +418,7 @@ static int read_metrics(struct top *t)
 	}
 	buf_reset(&t->lags);
 	buf_reset(&t->groups);
+	buf_reset(&t->queues);
 	for (; !r && (end = strchr(line, '\n')); line = end + 1) {
 		*end = '\0';
 		r = take_line(t, line, &hint);
@@ -583,12 +609,19 @@ static void show_head(const struct top *t, struct screen *s)
 static void show_lags(const struct top *t, struct screen *s, size_t cnt)
 {
 	const struct group_lag *lags = (const struct group_lag *)t->lags.data;
-	char text[16];
+	char a[16], b[16], c[16];
+	bool has_queue = false;
 
-	put_line(s, "%s", "");
-	put_line(s, "%-24s %8s", "GROUP", "LAG");
 	for (size_t i = 0; i < cnt; i++)
-		put_line(s, "%-24s %8s", lags[i].name, human(lags[i].records, text));
+		has_queue |= lags[i].is_queue;
+	put_line(s, "%s", "");
+	put_line(s, "%-24s %8s%s", "GROUP", "LAG", has_queue ? "   LEASED  DELAYED    AGE s" : "");
+	for (const struct group_lag *g = lags; g < lags + cnt; g++)
+		if (g->is_queue)
+			put_line(s, "%-24s %8s %8s %8s %8.1f", g->name, human(g->records, a),
+				 human(g->leased, b), human(g->delayed, c), g->age_ms / 1000);
+		else
+			put_line(s, "%-24s %8s", g->name, human(g->records, a));
 }
 
 static void show(const struct top *t, struct screen *s)

@@ -265,6 +265,18 @@ static const struct subcommand subcommands[] = {
 	  "  echo 'drain 3' | topicfs file data write cluster/control\n"
 	  "\n" HELP_ONLY,
 	  parse_file, NULL },
+	{ "work", "--mount DIR [--jobs N] GROUP TOPIC -- COMMAND [ARGUMENT]...",
+	  "Run a command for each record of a queue",
+	  "The value is on standard input. The variables TOPICFS_JOB_KEY, TOPICFS_JOB_OFFSET and\n"
+	  "TOPICFS_JOB_DELIVERIES describe the record. Exit status 0 accepts the record, and any\n"
+	  "other releases it for a retry. SIGTERM lets the running jobs finish.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs work --mount mnt --jobs 8 resize photos -- ./resize\n"
+	  "\n"
+	  "  --mount DIR    the mount point; without a mount, use --data DIR or --socket PATH\n"
+	  "  --jobs N       commands that run at a time, 1 to 200 (default 1)\n" HELP_ONLY,
+	  parse_work, NULL },
 	{ "reload", "MOUNT", "Upgrade or reconfigure a running broker without unmounting",
 	  "Restarts the broker with the installed binary and returns when it is ready. Open files\n"
 	  "stay open, and calls on them block briefly. If the new process fails to start, the\n"
@@ -332,7 +344,8 @@ static bool wants_help(int argc, char **argv, const struct subcommand *c)
 
 	if (c->parse == parse_beside)
 		return false;
-	if (c->parse == parse_bench || c->parse == parse_cert || c->parse == parse_file) {
+	if (c->parse == parse_bench || c->parse == parse_cert || c->parse == parse_file ||
+	    c->parse == parse_work) {
 		for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
 			found |= !strcmp(argv[i], "--help");
 		return found;

@@ -35,6 +35,7 @@ enum command {
 	COMMAND_FILE,
 	COMMAND_RESTORE,
 	COMMAND_VERIFY_BUCKET,
+	COMMAND_WORK,
 };
 
 /* How often --kafka and --advertise may be given. */
@@ -89,6 +90,13 @@ struct backup_options {
 	bool lists, copies, takes_over, drops_damaged, ignores_bucket, is_confirmed;
 };
 
+struct work_options {
+	const char *broker; /* a mount point, a data directory or a socket */
+	const char *group, *topic;
+	uint32_t job_cnt;
+	char **argv; /* the command; ends with NULL */
+};
+
 struct options {
 	enum command command;
 	int status; /* exit status where command is COMMAND_NONE */
@@ -96,6 +104,7 @@ struct options {
 	struct top_options top;
 	const char *path; /* of VERIFY, DUMP and RELOAD */
 	struct backup_options backup;
+	struct work_options work;
 	int argc; /* of BENCH, CERT and HTTP: what follows, argv[0] is the command */
 	char **argv;
 	/* Storage for strings of the broker's options. */

@@ -81,4 +81,7 @@ void parse_restore(struct parse *p, int argc, char **argv);
 void parse_verify(struct parse *p, int argc, char **argv);
 void parse_rescue(struct parse *p, int argc, char **argv);
 
+/* options_work.c */
+void parse_work(struct parse *p, int argc, char **argv);
+
 #endif

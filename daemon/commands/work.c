@@ -1,0 +1,305 @@
+/*
+ * `topicfs work` runs a command for each record of a queue.
+ *
+ * Each of the --jobs threads is a worker with its own stream, so a record is leased only when a
+ * thread is free for it. A worker acknowledges every record explicitly before it reads again. If it
+ * cannot, it closes the stream instead, because the next read could accept a failed record.
+ */
+#include "daemon/commands/work_job.h"
+#include "daemon/config/commands.h"
+#include "gateway/client/mount.h"
+#include "gateway/client/text.h"
+
+#include "record/json.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define READ_LEN (32 * KIB)
+#define RETRY_MS 200
+
+struct work {
+	const struct work_options *options;
+	struct mount mount;
+	int stop_fd;  /* readable once no more jobs may start */
+	int ended_fd; /* counts the workers that have ended */
+	atomic_bool is_stopped, has_failed;
+};
+
+struct worker {
+	struct work *work;
+	pthread_t thread;
+	struct mount_file *stream, *ack;
+	struct buf lines, arena, text;
+	struct refusal refusal;
+	bool is_waiting; /* it has reported that the broker is unavailable */
+};
+
+static void stop(struct work *all)
+{
+	all->is_stopped = true;
+	eventfd_write(all->stop_fd, 1);
+}
+
+/* Reports a permanent error, and stops all workers. */
+static void fail(struct work *all, const char *text)
+{
+	if (!atomic_exchange(&all->has_failed, true))
+		fprintf(stderr, "topicfs work: %s\n", text);
+	stop(all);
+}
+
+/* Waits for a descriptor, which may be -1, or until the workers must stop. */
+static void await(const struct work *all, int fd, int timeout_ms)
+{
+	struct pollfd p[] = { { all->stop_fd, POLLIN, 0 }, { fd, POLLIN, 0 } };
+
+	poll(p, ARRAY_CNT(p), timeout_ms);
+}
+
+/* ---- One record ---- */
+
+static bool parse(struct worker *w, struct word line, struct work_job *ret, struct word *ret_lease)
+{
+	char message[JSON_ERR_LEN];
+	struct scan_value name, value;
+	struct json_record decoded;
+	uint64_t offset = 0;
+	struct scan s;
+
+	buf_reset(&w->arena);
+	if (json_get_record(line.text, line.len, &w->arena, &decoded, message, sizeof(message)))
+		return refuse(&w->refusal, EBADMSG, "cannot decode a record: %s", message);
+	json_record_view(&decoded, &w->arena, &ret->record);
+	ret->partition = decoded.partition;
+	scan_init(&s, line.text, line.len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name) && scan_value(&s, &value)) {
+		if (scan_is(&name, "offset"))
+			scan_uint(&value, INT64_MAX, &offset);
+		else if (scan_is(&name, "deliveries"))
+			scan_uint(&value, UINT32_MAX, &ret->deliveries);
+		else if (scan_is(&name, "lease"))
+			*ret_lease = (struct word){ value.text, value.len };
+	}
+	ret->record.offset = (int64_t)offset;
+	return ret_lease->len || refuse(&w->refusal, EMEDIUMTYPE, "the group is no longer a queue");
+}
+
+static void report(const struct work_job *job, const char *what, const char *detail)
+{
+	fprintf(stderr, "topicfs work: %s %u %lld, delivery %llu: %s%s\n", job->topic,
+		job->partition, (long long)job->record.offset, (unsigned long long)job->deliveries,
+		what, detail);
+}
+
+/* Returns whether the job has succeeded. A command that cannot start would fail every record. */
+static bool run(struct worker *w, const struct work_job *job)
+{
+	char *const *argv = w->work->options->argv;
+	int status = work_job_run(job, argv);
+	char text[300];
+
+	if (status < 0) {
+		snprintf(text, sizeof(text), "cannot run %.200s: %s", argv[0], strerror(-status));
+		if (status == -EAGAIN || status == -ENOMEM)
+			report(job, text, "");
+		else
+			fail(w->work, text);
+	} else if (status) {
+		snprintf(text, sizeof(text), "%d",
+			 WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+		report(job, WIFEXITED(status) ? "exit status " : "killed by signal ", text);
+	}
+	return !status;
+}
+
+/* Returns false if the stream must be closed. */
+static bool process(struct worker *w, struct word line)
+{
+	const struct work_options *o = w->work->options;
+	struct work_job job = { .group = o->group, .topic = o->topic };
+	struct word lease = { 0 };
+	const char *verb;
+
+	if (!parse(w, line, &job, &lease))
+		return false;
+	verb = run(w, &job) ? "accept" : "release";
+	buf_reset(&w->text);
+	buf_printf(&w->text, "%s %s %u %lld lease=%.*s\n", verb, o->topic, job.partition,
+		   (long long)job.record.offset, (int)lease.len, lease.text);
+	if (buf_err(&w->text))
+		return refuse(&w->refusal, ENOMEM, "out of memory");
+	if (mount_file_write(w->ack, w->text.data, w->text.len, MOUNT_POS_CURRENT, &w->refusal) >=
+	    0)
+		return true;
+	report(&job, "not acknowledged, so it may run again: ", w->refusal.detail);
+	return w->refusal.err == ESTALE;
+}
+
+/* ---- A worker ---- */
+
+static bool open_files(struct worker *w)
+{
+	const struct work_options *o = w->work->options;
+	const struct mount *m = &w->work->mount;
+
+	w->ack = mount_file_open(m, O_WRONLY, &w->refusal, "groups/%s/ack", o->group);
+	if (w->ack)
+		w->stream = mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal,
+					    "groups/%s/topics/%s.json", o->group, o->topic);
+	return w->stream;
+}
+
+/* Runs jobs until an error, which it leaves in w->refusal, or until the workers must stop. */
+static void serve(struct worker *w)
+{
+	struct word line;
+
+	while (!w->work->is_stopped) {
+		ssize_t len = mount_file_read(w->stream, &w->lines, MAX(READ_LEN, w->lines.len),
+					      &w->refusal);
+
+		if (len == -EAGAIN || len == -EINTR) {
+			await(w->work, mount_file_poll_fd(w->stream), -1);
+			continue;
+		}
+		if (!len)
+			refuse(&w->refusal, ENOTCONN, "the broker has stopped");
+		if (len <= 0)
+			return;
+		w->is_waiting = false;
+		if (w->lines.data[w->lines.len - 1] != '\n')
+			continue;
+		for (size_t pos = 0; !w->work->is_stopped && text_line(&w->lines, &pos, &line);)
+			if (!process(w, line))
+				return;
+		buf_reset(&w->lines);
+	}
+}
+
+/* A mount point that is not served any more stays so. A socket comes back with its broker. */
+static bool is_transient(const struct worker *w)
+{
+	int err = w->refusal.err;
+
+	if (err == ENOTCONN || err == ECONNABORTED)
+		return w->work->mount.is_socket;
+	return err == ESTALE || err == EHOSTUNREACH || err == EROFS || err == ENOSPC ||
+	       err == EAGAIN;
+}
+
+static void *work(void *worker)
+{
+	struct worker *w = worker;
+	struct work *all = w->work;
+
+	while (!all->is_stopped) {
+		if (open_files(w))
+			serve(w);
+		mount_file_close(w->stream);
+		mount_file_close(w->ack);
+		w->stream = w->ack = NULL;
+		buf_reset(&w->lines);
+		if (all->is_stopped)
+			break;
+		if (!is_transient(w))
+			fail(all, w->refusal.detail);
+		else if (!w->is_waiting)
+			fprintf(stderr, "topicfs work: %s; retrying\n", w->refusal.detail);
+		w->is_waiting = true;
+		await(all, -1, RETRY_MS);
+	}
+	buf_fini(&w->lines);
+	buf_fini(&w->arena);
+	buf_fini(&w->text);
+	eventfd_write(all->ended_fd, 1);
+	return NULL;
+}
+
+/* ---- The command ---- */
+
+static bool check_queue(struct work *all, struct refusal *r)
+{
+	const struct work_options *o = all->options;
+	struct buf config = { 0 };
+	bool good = mount_init_any(&all->mount, o->broker, r) &&
+		    mount_read(&all->mount, &config, r, "groups/%s/config", o->group);
+
+	if (r->err == ENOENT || (good && !word_is(text_setting(&config, "mode"), "queue")))
+		good = refuse(
+			r, ENOENT,
+			"%s has no queue %s; create the group and write mode=queue to its config",
+			o->broker, o->group);
+	buf_fini(&config);
+	return good &&
+	       (mount_permits(&all->mount, R_OK, r, "topics/%s/all", o->topic) ||
+		(r->err == ENOENT && refuse(r, ENOENT, "the topic %s does not exist", o->topic)));
+}
+
+/* The first signal lets the running jobs finish, and the second one does not. */
+static void supervise(struct work *all, int signal_fd, uint64_t cnt)
+{
+	struct pollfd p[] = { { all->ended_fd, POLLIN, 0 }, { signal_fd, POLLIN, 0 } };
+	struct signalfd_siginfo info;
+	bool is_signaled = false;
+	eventfd_t ended;
+
+	while (cnt) {
+		if (poll(p, ARRAY_CNT(p), -1) < 0)
+			continue;
+		if (p[0].revents && !eventfd_read(all->ended_fd, &ended))
+			cnt -= ended;
+		if (!p[1].revents || read(signal_fd, &info, sizeof(info)) < 0)
+			continue;
+		if (is_signaled)
+			_exit(128 + (int)info.ssi_signo);
+		is_signaled = true;
+		stop(all);
+	}
+}
+
+int cmd_work(const struct work_options *options)
+{
+	struct work all = { .options = options,
+			    .stop_fd = eventfd(0, EFD_CLOEXEC),
+			    .ended_fd = eventfd(0, EFD_CLOEXEC) };
+	struct refusal refusal = { 0 };
+	struct worker *workers;
+	uint32_t cnt = 0;
+	sigset_t signals;
+	int signal_fd;
+
+	if (!check_queue(&all, &refusal)) {
+		fail(&all, refusal.detail);
+		return EXIT_FAILURE;
+	}
+	/* If SIGCHLD is ignored, waitpid() gets no status. */
+	sigaction(SIGCHLD, &(struct sigaction){ .sa_handler = SIG_DFL }, NULL);
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGTERM);
+	sigaddset(&signals, SIGINT);
+	sigprocmask(SIG_BLOCK, &signals, NULL);
+	signal_fd = signalfd(-1, &signals, SFD_CLOEXEC);
+	workers = calloc(options->job_cnt, sizeof(*workers));
+	for (; workers && signal_fd >= 0 && cnt < options->job_cnt; cnt++) {
+		workers[cnt].work = &all;
+		if (pthread_create(&workers[cnt].thread, NULL, work, &workers[cnt]))
+			break;
+	}
+	if (cnt < options->job_cnt)
+		fail(&all, "not enough resources for that many jobs");
+	supervise(&all, signal_fd, cnt);
+	while (cnt)
+		pthread_join(workers[--cnt].thread, NULL);
+	free(workers);
+	return all.has_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+}
