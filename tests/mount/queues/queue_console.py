@@ -1,0 +1,25 @@
+#!/usr/bin/env python3
+"""The console shows how many records of a queue are available, leased and delayed."""
+from browser import Browser
+from t import *
+from web import *
+
+
+def tiles():
+    return page.js("""return Object.fromEntries([...document.querySelectorAll(".tile")]
+        .map((tile) => [tile.firstChild.textContent, tile.children[1].textContent]))""")
+
+
+with Broker(), Web() as web, Browser(web.port) as page:
+    make_topic("jobs", 2)
+    make_group("q", "mode=queue")
+    append("jobs/0", b"a\nb\nc\nd\n")
+    append("jobs/after/1h", b"e\nf\n")
+    with opened(group("q/topics/jobs"), os.O_RDONLY) as worker:
+        os.read(worker, 100)
+        page.go("#/groups/q")
+        wanted = {"Lag": "6", "Available": "3", "Leased": "1", "Delayed": "2"}
+        wait_until(lambda: wanted.items() <= tiles().items(), 30, "the tiles")
+        assert_eq(["3", "1"], page.js(
+            """return [...document.querySelector("tbody tr").cells].slice(5, 7)
+                .map((cell) => cell.textContent)"""))
