@@ -46,7 +46,8 @@ static void on_token(struct completion *token, int err, const struct be_why *why
 	CONTAINER_OF(token, struct world, token)->is_woken = true;
 }
 
-static void begin(struct world *w, struct fixture *f, uint64_t seed, size_t cache_bytes)
+static void begin_with_spill(struct world *w, struct fixture *f, uint64_t seed, size_t cache_bytes,
+			     unsigned slot_cnt)
 {
 	struct part_events events = { .ctx = w, .on_open = on_open, .on_risen = on_risen };
 	struct be_why why;
@@ -60,7 +61,9 @@ static void begin(struct world *w, struct fixture *f, uint64_t seed, size_t cach
 	w->all->cache = tier_cache_new(&(struct tier_cache_options){ .bucket = w->all->bucket,
 								     .disk = f->d,
 								     .disk_owner = PART_OWNER,
-								     .max_bytes = cache_bytes });
+								     .max_bytes = cache_bytes,
+								     .slot_cnt = slot_cnt,
+								     .slot_bytes = 64 * KIB });
 	w->topic = (struct be_topic){ .name = "orders",
 				      .all = w->all,
 				      .parts = w->v,
@@ -76,6 +79,11 @@ static void begin(struct world *w, struct fixture *f, uint64_t seed, size_t cach
 	}
 	w->local = w->v[0];
 	w->tiered = w->v[1];
+}
+
+static void begin(struct world *w, struct fixture *f, uint64_t seed, size_t cache_bytes)
+{
+	begin_with_spill(w, f, seed, cache_bytes, 0);
 }
 
 static void end(struct world *w)
@@ -419,7 +427,11 @@ static void play(struct fixture *f, uint64_t seed)
 	struct world w;
 	int64_t last;
 
-	begin(&w, f, seed, is_large ? 3 * MIB : seed % 2 ? 64 * KIB : TIER_CACHE_BYTES);
+	begin_with_spill(&w, f, seed,
+			 is_large   ? 3 * MIB
+			 : seed % 2 ? 64 * KIB
+				    : TIER_CACHE_BYTES,
+			 seed % 3 ? 8 : 0);
 	w.local->log->config.compact = seed % 4 == 1;
 	append_random(&w, is_large ? 12 : 300, is_large ? 500000 : 60);
 	if (w.local->log->config.compact)
@@ -638,6 +650,75 @@ static void test_many_readers_progress_within_the_bound(void **state)
 	end(&w);
 }
 
+/* Each of 20 readers gets the first batches of its own range. Returns the number of GETs. */
+static uint64_t take_turns(struct world *w)
+{
+	uint64_t before = gets_of(w);
+	int64_t next[20];
+
+	for (unsigned i = 0; i < ARRAY_CNT(next); i++)
+		next[i] = w->root.v[2 * i].span.start;
+	for (unsigned i = 0; i < 15 * ARRAY_CNT(next); i++) {
+		int64_t *off = &next[i % ARRAY_CNT(next)];
+		const struct batch *x, *y;
+
+		w->f->d->nowait = true;
+		assert_int_equal(AWAIT(w, part_batch(w->tiered, *off, &y)), 0);
+		w->f->d->nowait = false;
+		assert_int_equal(part_batch(w->local, *off, &x), 0);
+		check_same_record(x, y, *off);
+		*off = x->head.base_offset + x->head.cnt;
+		turn(w, 1);
+	}
+	return gets_of(w) - before;
+}
+
+static void test_spilled_blocks_are_downloaded_once(void **state)
+{
+	struct fixture *f = *state;
+	unsigned open_cnt;
+	struct world w;
+
+	begin_with_spill(&w, f, 1, 128 * KIB, 32);
+	w.local->log->config.segment_bytes = w.tiered->log->config.segment_bytes = MIB;
+	fill_and_evict(&w, 2400, 60, 150);
+	open_cnt = simdisk_open_cnt(f->sim);
+	simdisk_set_cold(f->sim, 50);
+	/* The root, and one block for each reader. */
+	assert_int_equal(take_turns(&w), 21);
+	assert_in_range(w.peak_bytes, 64 * KIB, 144 * KIB);
+	assert_null(simdisk_bytes(f->sim, "remote.spill", &(size_t){ 0 }));
+	simdisk_set_cold(f->sim, 0);
+	assert_int_equal(simdisk_open_cnt(f->sim), open_cnt + 1);
+	turn(&w, 1000000);
+	assert_int_equal(simdisk_open_cnt(f->sim), open_cnt);
+
+	/* A nearly full disk is left to appends, and the readers still progress. */
+	simdisk_set_free(f->sim, 256 * KIB);
+	assert_true(take_turns(&w) > 21);
+	assert_int_equal(simdisk_open_cnt(f->sim), open_cnt);
+	end(&w);
+}
+
+static void test_unreadable_spill_file_costs_a_download(void **state)
+{
+	struct fixture *f = *state;
+	const struct batch *b;
+	struct world w;
+	uint64_t gets;
+
+	begin_with_spill(&w, f, 1, 128 * KIB, 32);
+	w.local->log->config.segment_bytes = w.tiered->log->config.segment_bytes = MIB;
+	fill_and_evict(&w, 2400, 60, 150);
+	gets = take_turns(&w);
+	assert_int_equal(gets, 21);
+	simdisk_fail(f->sim, 1, 1, -EIO);
+	assert_int_equal(AWAIT(&w, part_batch(w.tiered, 0, &b)), 0);
+	assert_int_equal(b->head.base_offset, 0);
+	assert_int_equal(gets_of(&w), gets + 1);
+	end(&w);
+}
+
 static void test_sequential_reader_gets_several_blocks_per_request(void **state)
 {
 	struct part_bytes bytes;
@@ -663,6 +744,8 @@ int main(void)
 		CASE(test_corrupt_or_missing_object_is_named),
 		CASE(test_reader_survives_a_replaced_manifest),
 		CASE(test_many_readers_progress_within_the_bound),
+		CASE(test_spilled_blocks_are_downloaded_once),
+		CASE(test_unreadable_spill_file_costs_a_download),
 		CASE(test_sequential_reader_gets_several_blocks_per_request),
 	};
 
