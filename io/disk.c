@@ -8,6 +8,8 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <linux/magic.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +20,7 @@
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -356,14 +359,40 @@ static int io_lock(struct disk *d, int fd)
 	return r;
 }
 
-static int io_space(struct disk *d, struct disk_space *ret)
+static int io_space_of(struct disk *d, int fd, struct disk_space *ret)
 {
 	struct statvfs st;
 
-	if (fstatvfs(io_disk_of(d)->dir_fd, &st))
+	if (fstatvfs(fd, &st))
 		return -errno;
 	ret->total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
 	ret->free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+	return 0;
+}
+
+static int io_space(struct disk *d, struct disk_space *ret)
+{
+	return io_space_of(d, io_disk_of(d)->dir_fd, ret);
+}
+
+/* Fails unless the data directory is in memory. */
+static int io_open_on_device(struct disk *d, int *ret_fd)
+{
+	const char *tmp = getenv("TMPDIR");
+	char path[PATH_MAX];
+	struct statfs st;
+	int fd;
+
+	if (fstatfs(io_disk_of(d)->dir_fd, &st) || st.f_type != TMPFS_MAGIC)
+		return -EOPNOTSUPP;
+	/* Not all file systems have O_TMPFILE. */
+	snprintf(path, sizeof(path), "%s/topicfs-spill-XXXXXX", tmp && *tmp ? tmp : "/var/tmp");
+	fd = mkostemp(path, O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	if (unlink(path))
+		LOG_AT(LOG_WARN, path, -errno, "cannot be removed");
+	*ret_fd = fd;
 	return 0;
 }
 
@@ -638,6 +667,8 @@ static const struct disk_ops IO_DISK_OPS = {
 	.unmap = io_unmap,
 	.lock = io_lock,
 	.space = io_space,
+	.space_of = io_space_of,
+	.open_on_device = io_open_on_device,
 	.boot_id = io_boot_id,
 	.random = io_random,
 	.submit = io_submit,

@@ -1,5 +1,5 @@
 /*
- * The spill file of the cache: an unlinked file in the data directory, with one slot for each
+ * The spill file of the cache: a temporary file without a name, with one slot for each
  * decoded block that was evicted before its readers had finished with it.
  *
  *   slot:  | the block's array of struct tier_batch | its export |
@@ -101,6 +101,14 @@ void tier_spill_tick(struct tier_cache *c)
 
 /* ---- Writing ---- */
 
+static int open_file(struct tier_cache *c)
+{
+	if (c->spill.fd >= 0)
+		return 0;
+	c->spill.used_ms = c->now_ms;
+	return disk_open_temporary(c->o.disk, SPILL_PATH, &c->spill.fd);
+}
+
 static struct tier_slot *grow(struct tier_cache *c)
 {
 	struct tier_spill *f = &c->spill;
@@ -108,20 +116,10 @@ static struct tier_slot *grow(struct tier_cache *c)
 	struct disk_space space;
 	struct tier_slot *s;
 
-	if (f->slot_cnt >= c->o.slot_cnt || disk_space(c->o.disk, &space) ||
+	if (f->slot_cnt >= c->o.slot_cnt || open_file(c) ||
+	    disk_space_of(c->o.disk, f->fd, &space) ||
 	    pos + c->o.slot_bytes > space.free_bytes / FREE_SPACE_DIVISOR)
 		return NULL;
-	if (f->fd < 0) {
-		int fd;
-
-		if (disk_open(c->o.disk, SPILL_PATH, DISK_CREATE, &fd))
-			return NULL;
-		f->fd = fd;
-		if (disk_unlink(c->o.disk, SPILL_PATH)) {
-			tier_spill_close(c);
-			return NULL;
-		}
-	}
 	s = calloc(1, sizeof(*s));
 	if (!s)
 		return NULL;

@@ -198,6 +198,28 @@ int disk_lock(struct disk *d, int fd)
 	return d->ops->lock(d, fd);
 }
 
+int disk_open_temporary(struct disk *d, const char *path, int *ret_fd)
+{
+	int fd, r;
+
+	if (d->ops->open_on_device && !d->ops->open_on_device(d, ret_fd))
+		return 0;
+	r = disk_open(d, path, DISK_CREATE, &fd);
+	if (r)
+		return r;
+	r = disk_unlink(d, path);
+	if (r)
+		(void)!disk_close(d, fd);
+	else
+		*ret_fd = fd;
+	return r;
+}
+
+int disk_space_of(struct disk *d, int fd, struct disk_space *ret)
+{
+	return d->ops->space_of ? d->ops->space_of(d, fd, ret) : disk_space(d, ret);
+}
+
 int disk_space(struct disk *d, struct disk_space *ret)
 {
 	return d->ops->space(d, ret);

@@ -119,6 +119,9 @@ struct disk_ops {
 	void (*sync_all)(struct disk *d);		   /* may be NULL */
 	void (*set_mtime)(struct disk *d, const char *path, int64_t ms); /* may be NULL */
 	void (*wait)(struct disk *d); /* may be NULL: nothing takes time */
+	/* Both may be NULL: the data directory is on a device. */
+	int (*open_on_device)(struct disk *d, int *ret_fd);
+	int (*space_of)(struct disk *d, int fd, struct disk_space *ret);
 };
 
 struct disk {
@@ -204,6 +207,11 @@ void disk_unmap(struct disk *d, void *mem, size_t len);
  * that was killed can. */
 MUST_CHECK int disk_lock(struct disk *d, int fd);
 MUST_CHECK int disk_space(struct disk *d, struct disk_space *ret);
+/* Creates a file without a name, for data that is too large for memory. `path` may be its name for
+ * a moment. If the data directory is itself in memory, the file is in $TMPDIR or /var/tmp. */
+MUST_CHECK int disk_open_temporary(struct disk *d, const char *path, int *ret_fd);
+/* Like disk_space(), for the file system of such a file. */
+MUST_CHECK int disk_space_of(struct disk *d, int fd, struct disk_space *ret);
 /* Has all of the file system written out, which makes the syncs that follow cheap. No promise. */
 void disk_sync_all(struct disk *d);
 /* Sets when the file was changed last, as disk_stat() tells it. No promise. */

@@ -116,5 +116,9 @@ with Broker("--set", f"remote.storage.url={URL}", "--set", "log.retention.check.
         with Mount(f"client-{name}", ports) as client, downloads(f"{name} elsewhere", once):
             assert_eq(wanted, take(member(client.mnt, "far") if name == "group"
                                    else client.path("topics/t/all@earliest")))
+os.environ["TMPDIR"] = CASE_DIR
 with BucketMount("history", URL) as history, downloads("bucket mount", once, history.mnt):
     assert_eq(wanted, take(history.path("topics/t/all@earliest")))
+    # The mount's own directory is in memory, so the blocks must be elsewhere.
+    assert any(os.path.realpath(link).startswith(f"{os.path.realpath(CASE_DIR)}/topicfs-spill")
+               for link in glob.glob(f"/proc/{history.pid}/fd/*"))

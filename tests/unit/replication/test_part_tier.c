@@ -696,7 +696,6 @@ static void test_spilled_blocks_are_downloaded_once(void **state)
 	/* A nearly full disk is left to appends, and the readers still progress. */
 	simdisk_set_free(f->sim, 256 * KIB);
 	assert_true(take_turns(&w) > 21);
-	assert_int_equal(simdisk_open_cnt(f->sim), open_cnt);
 	end(&w);
 }
 
