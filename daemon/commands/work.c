@@ -40,7 +40,7 @@ struct worker {
 	struct mount_file *stream, *ack;
 	struct buf lines, arena, text;
 	struct refusal refusal;
-	bool is_waiting; /* it has reported that the broker is unavailable */
+	int reported_err; /* the transient error that it has printed last, or -1 */
 };
 
 static void stop(struct work *all)
@@ -176,10 +176,10 @@ static void serve(struct worker *w)
 			refuse(&w->refusal, ENOTCONN, "the broker has stopped");
 		if (len <= 0)
 			return;
-		w->is_waiting = false;
+		w->reported_err = -1;
 		if (w->lines.data[w->lines.len - 1] != '\n')
 			continue;
-		for (size_t pos = 0; !w->work->is_stopped && text_line(&w->lines, &pos, &line);)
+		for (size_t pos = 0; text_line(&w->lines, &pos, &line);)
 			if (!process(w, line))
 				return;
 		buf_reset(&w->lines);
@@ -191,7 +191,8 @@ static bool is_transient(const struct worker *w)
 {
 	int err = w->refusal.err;
 
-	if (err == ENOTCONN || err == ECONNABORTED)
+	/* The gateways' client reports a socket without a broker with no errno. */
+	if (!err || err == ENOTCONN || err == ECONNABORTED)
 		return w->work->mount.is_socket;
 	return err == ESTALE || err == EHOSTUNREACH || err == EROFS || err == ENOSPC ||
 	       err == EAGAIN;
@@ -213,9 +214,9 @@ static void *work(void *worker)
 			break;
 		if (!is_transient(w))
 			fail(all, w->refusal.detail);
-		else if (!w->is_waiting)
+		else if (w->reported_err != w->refusal.err)
 			fprintf(stderr, "topicfs work: %s; retrying\n", w->refusal.detail);
-		w->is_waiting = true;
+		w->reported_err = w->refusal.err;
 		await(all, -1, RETRY_MS);
 	}
 	buf_fini(&w->lines);
@@ -239,6 +240,16 @@ static bool check_queue(struct work *all, struct refusal *r)
 			r, ENOENT,
 			"%s has no queue %s; create the group and write mode=queue to its config",
 			o->broker, o->group);
+	if (good && word_is(text_setting(&config, "commit"), "on-read"))
+		good = refuse(r, EINVAL, "%s has commit=on-read, which would lose failed jobs",
+			      o->group);
+	if (good && word_uint(text_setting(&config, "max.poll.records")) > 1)
+		good = refuse(r, EINVAL,
+			      "%s has max.poll.records above 1, so one job would hold up others",
+			      o->group);
+	if (good && !work_job_can_run(o->argv[0]))
+		good = refuse(r, ENOENT, "cannot run %s: there is no such executable file",
+			      o->argv[0]);
 	buf_fini(&config);
 	return good &&
 	       (mount_permits(&all->mount, R_OK, r, "topics/%s/all", o->topic) ||
@@ -291,7 +302,7 @@ int cmd_work(const struct work_options *options)
 	signal_fd = signalfd(-1, &signals, SFD_CLOEXEC);
 	workers = calloc(options->job_cnt, sizeof(*workers));
 	for (; workers && signal_fd >= 0 && cnt < options->job_cnt; cnt++) {
-		workers[cnt].work = &all;
+		workers[cnt] = (struct worker){ .work = &all, .reported_err = -1 };
 		if (pthread_create(&workers[cnt].thread, NULL, work, &workers[cnt]))
 			break;
 	}

@@ -4,10 +4,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -79,7 +82,7 @@ static _Noreturn void execute(char *const *argv, char **env, int input, int repo
 	int err;
 
 	sigemptyset(&none);
-	if (!prctl(PR_SET_PDEATHSIG, SIGTERM) && getppid() == parent &&
+	if (!setpgid(0, 0) && !prctl(PR_SET_PDEATHSIG, SIGTERM) && getppid() == parent &&
 	    dup2(input, STDIN_FILENO) >= 0 && !sigprocmask(SIG_SETMASK, &none, NULL))
 		execvpe(argv[0], argv, env);
 	err = errno;
@@ -103,6 +106,32 @@ static int spawn_and_wait(char *const *argv, char **env, int input)
 	close(report[0]);
 	close(report[1]);
 	return err ? -err : status;
+}
+
+static bool is_executable(const char *path)
+{
+	struct stat st;
+
+	return !stat(path, &st) && S_ISREG(st.st_mode) && !access(path, X_OK);
+}
+
+bool work_job_can_run(const char *program)
+{
+	const char *dirs = getenv("PATH");
+	char path[PATH_MAX];
+
+	if (strchr(program, '/'))
+		return is_executable(program);
+	for (dirs = dirs ? dirs : "/bin:/usr/bin";; dirs++) {
+		int len = (int)strcspn(dirs, ":");
+
+		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len ? "/" : "", program);
+		if (is_executable(path))
+			return true;
+		dirs += len;
+		if (!*dirs)
+			return false;
+	}
 }
 
 int work_job_run(const struct work_job *job, char *const *argv)

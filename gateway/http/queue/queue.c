@@ -16,7 +16,8 @@
 /* The most bytes of records in one response, except that the first record is always returned. */
 #define RECEIVE_BYTES ((size_t)256 * KIB)
 
-/* Appends a string that becomes part of a line in a control file. */
+/* Appends a string that becomes part of a line in a control file. A text such as a stack trace
+ * gets spaces instead of its control characters. */
 static bool put_text(struct scan *s, const struct scan_value *v, bool is_word, struct buf *out)
 {
 	size_t begin = out->len;
@@ -24,9 +25,13 @@ static bool put_text(struct scan *s, const struct scan_value *v, bool is_word, s
 	if (v->type != SCAN_STRING || (is_word && !v->len))
 		return scan_fail(s, "action, topic, lease and reason must be strings");
 	scan_decode(v, out);
-	for (size_t i = begin; i < out->len; i++)
-		if (out->data[i] < ' ' || (is_word && out->data[i] == ' '))
-			return scan_fail(s, "a string has a space or a control character");
+	for (size_t i = begin; i < out->len; i++) {
+		if (out->data[i] > ' ')
+			continue;
+		if (is_word)
+			return scan_fail(s, "topic or lease has a space or a control character");
+		out->data[i] = ' ';
+	}
 	return true;
 }
 

@@ -48,7 +48,7 @@ with Broker(), Web() as web:
     assert_eq(3, state("q")["queue"]["leased"])
 
     assert_eq(204, ack(entry(a), entry(b, action="release"),
-                       entry(c, action="reject", reason="no such user")).status)
+                       entry(c, action="reject", reason="no such\nuser")).status)
     assert_eq(204, ack(entry(a)).status)
     letter, = records("q.dlq/0@0..1.json")
     assert_eq(("c", "no such user"), (letter["value"], letter["headers"]["dlq.reason"]))

@@ -23,7 +23,7 @@ def await_saved(*names):
 @contextlib.contextmanager
 def working(script, *options):
     with subprocess.Popen([TOPICFS, "work", *options, "q", "jobs", "--", "sh", "-c", SAVE + script,
-                           OUT], stderr=subprocess.PIPE) as process:
+                           OUT], stderr=subprocess.PIPE, start_new_session=True) as process:
         try:
             yield process
         finally:
@@ -60,7 +60,7 @@ def lets_jobs_finish():
     with opened(f"{OUT}/gate", os.O_RDWR) as gate, \
             working("head -c 1 gate", "--data", DATA, "--jobs", "2") as process:
         await_saved("3.1", "4.1")
-        process.terminate()
+        os.killpg(process.pid, signal.SIGINT)
         wait_until(lambda: not pending_signals(process.pid), what="the signal is handled")
         os.write(gate, b"\n\n")
         assert_eq(0, process.wait(10))
@@ -83,15 +83,24 @@ def a_killed_worker_loses_its_record():
         run(TOPICFS, "reload", MNT)
         append("jobs/0", b"after the reload\n")
         wait_until(lambda: committed("q", "jobs") == 7, what="the next job")
+        broker.stop()
+        while b"no broker" not in process.stderr.readline():
+            assert process.poll() is None
+        broker.start()
+        append("jobs/0", b"after the restart\n")
+        wait_until(lambda: committed("q", "jobs") == 8, what="the next job")
         stop(process)
-    assert_eq(b"c", saved("5.3"))
+    assert_eq(b"c", saved("5.2"))
 
 
 os.mkdir(OUT)
-with Broker():
+with Broker() as broker:
     make_topic("jobs")
     make_group("q", "mode=queue", "redelivery.backoff.ms=0")
     make_group("plain")
+    for setting in ("commit=on-read", "max.poll.records=2"):
+        make_group(setting[:3], "mode=queue", setting)
+        refused(1, setting.split("=")[0], "--mount", MNT, setting[:3], "jobs", "--", "true")
     refused(1, "mode=queue", "--mount", MNT, "plain", "jobs", "--", "true")
     refused(1, "mode=queue", "--mount", MNT, "missing", "jobs", "--", "true")
     refused(1, "topic missing does not exist", "--mount", MNT, "q", "missing", "--", "true")
