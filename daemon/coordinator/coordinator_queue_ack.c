@@ -192,6 +192,10 @@ static void apply_line(struct acks *a)
 		else if (e)
 			queue_reject(e, reason.text, MIN(reason.len, (size_t)REASON_LEN_MAX));
 	}
+	/* A renewal changes nothing that is stored. Rewriting the head makes it wait for the
+	 * replicas, so that a deposed coordinator cannot confirm a lease. */
+	if (l->verb == ACK_RENEW && a->q->c->host->cluster)
+		a->q->is_head_changed = true;
 	if (a->part)
 		part_changed(a->part);
 }
