@@ -162,6 +162,23 @@ static int last_epoch(struct part_replica *pr, int32_t *ret)
 	return r;
 }
 
+/* Whether enough replicas are in sync. If not, the leader's high watermark may be too low. */
+static bool can_commit(const struct replica_set *s)
+{
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < s->cnt; i++)
+		cnt += s->v[i].in_sync && s->v[i].is_live && !s->v[i].is_marked;
+	return cnt >= s->min_insync;
+}
+
+/* Whether the follower must hear the high watermark from this leader, even if it has not changed.
+ */
+static bool needs_watermark(const struct part_replica *pr)
+{
+	return !pr->is_current || (!pr->is_settled && can_commit(&pr->r.set));
+}
+
 static void send_fetch(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
@@ -172,7 +189,7 @@ static void send_fetch(struct part_replica *pr)
 	if (last_epoch(pr, &last) || !replica_fetch(&pr->r, last, &f))
 		return;
 	/* An unknown high watermark makes the leader respond at once, even without new records. */
-	if (!pr->is_current)
+	if (needs_watermark(pr))
 		f.watermark = -1;
 	pr->told_full = f.is_full;
 	all->events.ask(all->events.ctx, pr->part, pr->r.set.leader, &f);
@@ -253,16 +270,6 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 		return r;
 	pr->raised_start = start.offset;
 	return 0;
-}
-
-/* Whether enough replicas are in sync. If not, the leader's high watermark may be too low. */
-static bool can_commit(const struct replica_set *s)
-{
-	unsigned cnt = 0;
-
-	for (unsigned i = 0; i < s->cnt; i++)
-		cnt += s->v[i].in_sync && s->v[i].is_live && !s->v[i].is_marked;
-	return cnt >= s->min_insync;
 }
 
 /* Returns -EALREADY for a response to an outdated fetch. */
@@ -369,8 +376,9 @@ static bool is_leader_prompting(const struct part_replica *pr)
 /* Whether the fetch need not be repeated, because the leader will ask for it if necessary. */
 static bool can_rest(const struct part_replica *pr)
 {
-	return !pr->r.set.leader || (replica_has_all(&pr->r) && pr->is_current && !pr->told_err &&
-				     !pr->told_full && !pr->part->far && is_leader_prompting(pr));
+	return !pr->r.set.leader ||
+	       (replica_has_all(&pr->r) && !needs_watermark(pr) && !pr->told_err &&
+		!pr->told_full && !pr->part->far && is_leader_prompting(pr));
 }
 
 bool part_follow_is_idle(const struct part_replica *pr)
