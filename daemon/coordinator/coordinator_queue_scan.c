@@ -120,6 +120,20 @@ int part_get(struct coord_part *part, int64_t off, struct be_delivery *ret)
 
 /* ---- The ends of the log ---- */
 
+/* A replica may stay unsettled for as long as too few are in sync. It can still prove that it has
+ * the records that the queue knows. Returns -ENODATA if it cannot. */
+static int check_unsettled(struct coord_part *part)
+{
+	const struct queue *q = &part->q;
+	int32_t epoch = -1;
+	int r;
+
+	if (part->p->far || !part->p->is_open || q->top > part_view(part->p)->end)
+		return -ENODATA;
+	r = q->epoch < 0 ? 0 : part_epoch_before(part->p, q->top, &epoch);
+	return r || epoch == q->epoch ? r : -ENODATA;
+}
+
 /* Finds the offset from which the log no longer has the records that the queue knows. */
 static int find_loss(struct coord_part *part, int64_t *ret)
 {
@@ -129,7 +143,7 @@ static int find_loss(struct coord_part *part, int64_t *ret)
 	int r = 0;
 
 	if (!part_is_settled(p))
-		return -ENODATA;
+		return check_unsettled(part);
 	if (p->far && q->epoch >= 0)
 		return part_far_kept(p, q->top, q->epoch, ret);
 	/* As for committed offsets, an end that can still rise proves no loss. */
