@@ -628,6 +628,13 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	struct letter *l;
 	int r = letter_topic(c, g, &to, why);
 
+	/* The queue would deliver the copy, and reject it again. */
+	if (!r && g->queue && to == p->topic) {
+		snprintf(why->text, sizeof(why->text),
+			 "the dead-letter topic is the record's own topic: set dlq to another "
+			 "topic");
+		r = -EINVAL;
+	}
 	if (!r && c->letter_cnt >= LETTER_CNT_MAX)
 		r = -EBUSY;
 	if (!r)
