@@ -275,8 +275,11 @@ void *__wrap_realloc(void *old, size_t len)
 		return __real_realloc(old, len);
 	if (!old)
 		return __wrap_malloc(len);
-	if (!had)
+	if (!had) {
+		/* A block that did not fit into the table still has its poisoned end. */
 		had = __sanitizer_get_allocated_size(old);
+		ASAN_UNPOISON_MEMORY_REGION(old, had);
+	}
 	mem = __wrap_malloc(len);
 	if (!mem)
 		return NULL;
