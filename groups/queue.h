@@ -180,7 +180,7 @@ void queue_reject(struct queue_entry *e, const char *reason, size_t reason_len);
 /* Moves all leases to another holder. */
 void queue_holder_move(struct queue_holder *from, struct queue_holder *to);
 
-/* What a holder remembers about a lease, to reclaim it from the next coordinator. */
+/* The state of a lease that its holder keeps, to reclaim it from the next coordinator. */
 struct queue_claim {
 	struct queue_item item;
 	uint32_t deliveries;

@@ -37,7 +37,7 @@ static inline int PRINTF_LIKE(3, 4) refuse(char *ret_sentence, unsigned line, co
 	return sentence_refuse(ret_sentence, "line %u: %s", line, text);
 }
 
-/* A word that is not there, or not what should stand there. */
+/* Rejects a missing or invalid word. */
 static inline int refuse_word(char *ret_sentence, unsigned line, const struct slice *word,
 			      const char *what, const char *form)
 {

@@ -93,7 +93,7 @@ enum tier_need {
 	TIER_AHEAD,	/* load it only if there is room, and ignore a failure */
 };
 
-/* What a reader needs of a block. A block that has shrunk may still have it. */
+/* The part of a block that a reader needs. A block that has shrunk may still have it. */
 struct tier_point {
 	enum { TIER_WHOLE, TIER_OFFSET, TIER_POS } kind;
 	int64_t at;

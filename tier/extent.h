@@ -14,7 +14,7 @@ enum tier_kind {
 	TIER_PAGE,     /* older entries of that index */
 };
 
-/* What makes a name unique. The uploader draws a new random part for each upload. */
+/* The fields that make a name unique. The uploader draws a new random part for each upload. */
 struct tier_stamp {
 	uint8_t incarnation[16]; /* of the cluster that wrote the object */
 	uint64_t generation;	 /* the upload generation, for the sweep */

@@ -56,7 +56,7 @@ struct tier_part {
 	bool must_reserve;  /* a sweep has overtaken the last upload */
 };
 
-/* What a kind of job does. */
+/* Describes one kind of job. */
 struct tier_job_kind {
 	const char *what; /* for messages, as in "cannot upload" */
 	enum tier_lane lane;
@@ -158,7 +158,7 @@ struct completion *job_token(struct tier_job *j);
 void job_await(struct tier_job *j, int result, void (*next)(struct tier_job *j));
 /* After a read has returned -EAGAIN: loads the missing data, and then runs `again`. */
 void job_fetch(struct tier_job *j, void (*again)(struct tier_job *j));
-/* Continues the jobs whose time has come. */
+/* Continues the jobs that are due. */
 void jobs_wake(struct tiering *all);
 int64_t jobs_deadline(const struct tiering *all);
 /* Tracks outages. Returns whether the error concerns the whole store. */

@@ -30,7 +30,7 @@ struct client {
 /* A request that has not yet both taken effect and been answered. */
 struct flight {
 	struct list link;
-	struct client *client; /* NULL once nobody waits for the response */
+	struct client *client; /* NULL if no client waits for the response */
 	struct bucket_req *owner;
 	struct bucket_req copy; /* the request, and then its result */
 	char after[BUCKET_KEY_MAX + 1];
