@@ -298,6 +298,16 @@ static void settle(struct coordinator *c, struct coord_group *g)
 		coord_touch(c, g);
 }
 
+/*
+ * A queue defers the write of its start offsets. Write them before they are shown, so that a
+ * worker sees its own acknowledgments. After an error, the stored offsets remain correct.
+ */
+static void store_queue(struct coordinator *c, struct coord_group *g)
+{
+	if (g->queue && !g->be.deleted)
+		(void)c->hooks->store(g->queue);
+}
+
 /* Only a new leader can lack the records before a committed offset. */
 static bool is_of_older_epoch(const struct coord_group *g, const struct be_partition *p)
 {
@@ -346,6 +356,8 @@ static int text(void *ctx, enum be_text what, struct be_group *bg, struct buf *o
 	if (r)
 		return r;
 	settle(c, g);
+	if (what != BE_TEXT_GROUP_CONFIG)
+		store_queue(c, g);
 	switch (what) {
 	case BE_TEXT_GROUP_CONFIG:
 		put_config(c, g, out);
@@ -445,6 +457,7 @@ static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint3
 	     coord_check_far(coordinator_of(ctx), coord_group_of(bg), t->parts[partition]) ==
 		     -EAGAIN))
 		return -EAGAIN;
+	store_queue(coordinator_of(ctx), coord_group_of(bg));
 	o = find_offset(bg, t, partition);
 	if (!o)
 		return 0;
@@ -459,7 +472,7 @@ static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint3
 
 static bool has_offset(void *ctx, struct be_group *bg, struct be_topic *t, uint32_t partition)
 {
-	(void)ctx;
+	store_queue(coordinator_of(ctx), coord_group_of(bg));
 	return find_offset(bg, t, partition) != NULL;
 }
 
