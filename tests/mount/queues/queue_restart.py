@@ -25,7 +25,8 @@ with Broker() as broker:
         last = w.take("last")
         for restart in (lambda: run(TOPICFS, "reload", MNT), lambda: crash(broker)):
             restart()
-            assert_eq({"available": 1, "leased": 2, "delayed": 1}, depth("q"))
+            # A delayed record counts as available until the broker has read it again.
+            wait_until(lambda: depth("q") == {"available": 1, "leased": 2, "delayed": 1})
             assert_eq(first, json.loads(os.pread(stuck.fd, 4096, 0)))
             ack("q", "renew", first)
             newer = receiver.take("named")
