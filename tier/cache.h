@@ -15,7 +15,7 @@
  *   from there at once, so the block is downloaded only once.
  * - If that file is full, an item that a reader has asked for is not evicted before its first use,
  *   and a block that is being read shrinks to the batches that come next.
- * - A *memo* records how far a lookup has come, or its result. A retried request therefore does not
+ * - A *memo* records the progress or the result of a lookup. A retried request therefore does not
  *   need the earlier objects again.
  */
 #ifndef TOPICFS_TIER_CACHE_H
@@ -70,7 +70,7 @@ bool tier_cache_has_more(const struct tier_cache *c);
 int64_t tier_cache_tick(struct tier_cache *c, int64_t mono_ms);
 /* Handles a finished disk request. Returns false if it is not the cache's. */
 bool tier_cache_on_disk(struct tier_cache *c, struct disk_req *req);
-/* After -EAGAIN: the list of those who wait for the missing item, or NULL if the caller should
+/* After -EAGAIN: the list of waiters for the missing item, or NULL if the caller should
  * retry after the next step. */
 struct list *tier_cache_waiters(struct tier_cache *c);
 /* At shutdown: fails all downloads, including later ones. */

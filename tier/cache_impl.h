@@ -19,7 +19,7 @@ enum item_kind { ITEM_MANIFEST, ITEM_BLOCK, ITEM_CHUNK };
 
 /* Each state has a list in the cache, except where noted. */
 enum item_state {
-	ITEM_OFFERED, /* TIER_IF_WAITED, and nobody waits yet */
+	ITEM_OFFERED, /* TIER_IF_WAITED, with no waiter yet */
 	ITEM_AHEAD,   /* queued for read-ahead */
 	ITEM_QUEUED,
 	ITEM_FETCHING,	 /* waits for its own GET, or for that of its chunk */

@@ -34,7 +34,7 @@ void credentials_init(struct credentials *c, int64_t timeout_ms);
 /* Looks up another setting of the profile, such as its region. Returns whether it is set. */
 bool credentials_setting(const struct credentials *c, const char *name,
 			 char ret[PROFILE_VALUE_LEN]);
-/* Returns the keys, and where they come from. Fails with -EACCES and a message in the job. */
+/* Returns the keys and their source. Fails with -EACCES and a message in the job. */
 MUST_CHECK int credentials_get(struct credentials *c, struct job *j, struct access_keys *ret,
 			       char ret_source[CREDENTIALS_SOURCE_LEN]);
 /* The server has rejected the keys, so the credential_process must run again. */

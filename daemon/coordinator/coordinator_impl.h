@@ -101,7 +101,7 @@ struct letter {
 	enum letter_step step;
 	bool is_due;	  /* no sync is under way that it waits for: the loop goes on with it */
 	bool is_late;	  /* it has failed behind the letter, which was said */
-	uint64_t since;	  /* parts_since(): when somebody's letter was taken up */
+	uint64_t since;	  /* parts_since(): when a pending letter was resumed */
 	int64_t searched; /* where an interrupted search for the dead-letter record resumes */
 	char *reason;	  /* owned; any bytes without a NUL */
 	struct completion *token; /* of a write to `reject` that waits; NULL: none */

@@ -66,7 +66,7 @@ struct disk_req {
 	void (*call)(struct disk *d, void *buf);
 	bool is_bulk;	  /* a call that only computes, and that appends and syncs may overtake */
 	int64_t res;	  /* set when reaped: >= 0, or a negative errno */
-	unsigned owner;	  /* the submitter's: who is to get it */
+	unsigned owner;	  /* set by the submitter: the recipient */
 	void *ctx;	  /* the submitter's */
 	struct list link; /* the disk's while under way */
 	struct disk_req *next; /* the disk's, of one that was put back */

@@ -29,7 +29,7 @@ static void check_chunk(const uint8_t *data, size_t len, int64_t base)
 	buf_fini(&fitted);
 }
 
-/* What decodes must encode to the same bytes. */
+/* Decoding and encoding again must give the same bytes. */
 static void check_records(const uint8_t *data, size_t len)
 {
 	struct queue_claim claim;
