@@ -9,10 +9,16 @@ FOLDERS += daemon/metalog
 daemon/metalog_SRC := metalog.c quorum.c
 daemon/metalog_USES := store raft metadata
 
-# The broker's interface for the next four modules: shared services, topic table and callbacks.
+# The broker's interface for the next five modules: shared services, topic table and callbacks.
 FOLDERS += daemon/host
-daemon/host_SRC := host.c host_elect.c host_topics.c tenure.c
-daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/config daemon/metalog
+daemon/host_SRC := host.c host_access.c host_elect.c host_topics.c tenure.c
+daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/config daemon/metalog \
+	metadata
+
+# The broker's side of users, ACLs and quotas.
+FOLDERS += daemon/access
+daemon/access_SRC := access_file.c acl_file.c
+daemon/access_USES := metadata fusefs daemon/host
 
 # The group coordinator: offsets, members, dead letters and queues.
 FOLDERS += daemon/coordinator
@@ -68,7 +74,7 @@ daemon/kafka_SRC := connection.c describe.c describe_quorum.c fetch.c \
 	transact.c transact_describe.c transact_job.c transact_offsets.c transact_produce.c \
 	transact_producers.c
 daemon/kafka_USES := record protocol groups metadata raft replication fusefs daemon/metalog \
-	daemon/host daemon/coordinator daemon/transactions tier/extent.h
+	daemon/host daemon/coordinator daemon/transactions tier/extent.h daemon/access
 
 # The Kafka requests that administer topics, settings and replicas.
 FOLDERS += daemon/kafka/admin
@@ -84,7 +90,7 @@ daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c b
 	values.c broker_bucket.c follower.c
 daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
-	bucket/client daemon/cluster daemon/kafka daemon/tier tier
+	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/backup
@@ -93,7 +99,8 @@ daemon/backup_USES := store tier io groups metadata bucket/client daemon/config 
 
 # verify, dump and rescue: tools for a stopped data directory.
 FOLDERS += daemon/offline
-daemon/offline_SRC := dump.c offline.c rescue.c verify.c verify_files.c verify_segment.c walk.c
+daemon/offline_SRC := dump.c dump_access.c offline.c rescue.c verify.c verify_files.c \
+	verify_segment.c walk.c
 daemon/offline_USES := record store io metadata daemon/config daemon/metalog daemon/backup
 
 # Small subcommands: top, bench, cert, reload and starting a gateway.

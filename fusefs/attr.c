@@ -30,7 +30,7 @@ static mode_t fixed_mode(enum node_kind kind)
 	/* Each command checks the caller's permissions itself. */
 	if (kind == NODE_CONTROL || kind == NODE_SOCKET)
 		return S_IFREG | 0666;
-	return S_IFREG | 0444;
+	return S_IFREG | (node_is_access(kind) ? 0600 : 0444);
 }
 
 /* A topic's files take its mode: r to consume, w to produce. Only the owner can write config. */

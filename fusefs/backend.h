@@ -124,6 +124,7 @@ struct backend {
 	const struct transaction_backend *transactions;
 	const struct schema_backend *schemas;
 	const struct value_backend *values;
+	const struct access_backend *access;
 	struct parts *parts;
 	struct streams *streams;      /* protocol/stream.h */
 	int64_t (*now_ms)(void *ctx); /* CLOCK_REALTIME */

@@ -24,6 +24,10 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	case NODE_CONFIG:
 	case NODE_CONTROL:
 		return &control_file_ops;
+	case NODE_USERS:
+	case NODE_ACLS:
+	case NODE_QUOTAS:
+		return &access_file_ops;
 	case NODE_SOCKET:
 		return h->can_write ? &tunnel_file_ops : &text_file_ops;
 	case NODE_STREAM:

@@ -7,7 +7,7 @@
  * fresh node, so that each open has a kernel inode, and so a lock, of its own (the kernel
  * serializes appends to one inode):
  *
- *   1 .. 15                    fixed: enum node_kind; also NODE_OVERRIDES and NODE_PLAN
+ *   1 .. 15                    fixed: enum node_kind; also the later files of cluster/
  *   kind << 56 | serial        a topic's or a group's directories, by its serial
  *   kind << 56 | group's serial << 28 | topic's serial     groups/G/offsets/T; and of transactions/
  *   1 << 63 | gen << 32 | idx  a slot of the node table
@@ -94,7 +94,16 @@ enum node_kind {
 	NODE_DELAY,	     /* topics/T/after/DURATION */
 	NODE_ACK,	     /* of a queue */
 	NODE_RECEIVE,
+	NODE_USERS, /* three fixed files */
+	NODE_ACLS,
+	NODE_QUOTAS,
 };
+
+/* Whether it is cluster/users, cluster/acls or cluster/quotas. */
+static inline bool node_is_access(uint64_t kind)
+{
+	return kind >= NODE_USERS && kind <= NODE_QUOTAS;
+}
 
 /* Whether a write to such a file appends records to its topic. */
 static inline bool node_appends(enum node_kind kind)

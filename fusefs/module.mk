@@ -9,8 +9,8 @@ fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_slots.c test_v
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
-fusefs/write_SRC := batch.c control_file.c json_line.c partition.c produce.c producer_file.c \
-	rdwr.c refused.c schema_file.c schema_text.c
+fusefs/write_SRC := access_file.c batch.c control_file.c json_line.c partition.c produce.c \
+	producer_file.c rdwr.c refused.c schema_file.c schema_text.c
 fusefs/write_USES := record replication/part.h fusefs
 
 # Files that return records and status.

@@ -107,7 +107,8 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 				       .node = n };
 		return true;
 	}
-	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN) {
+	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN ||
+	    node_is_access(nodeid)) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;
 	}
@@ -353,6 +354,12 @@ static const char *fixed_path(enum node_kind kind)
 		return "cluster/overrides";
 	case NODE_PLAN:
 		return "cluster/plan";
+	case NODE_USERS:
+		return "cluster/users";
+	case NODE_ACLS:
+		return "cluster/acls";
+	case NODE_QUOTAS:
+		return "cluster/quotas";
 	case NODE_SOCKET:
 		return "cluster/socket";
 	case NODE_SCHEMA_LIST:

@@ -40,6 +40,9 @@ static const struct {
 	{ NODE_CLUSTER, NODE_SOCKET, "socket", false },
 	{ NODE_CLUSTER, NODE_OVERRIDES, "overrides", false },
 	{ NODE_CLUSTER, NODE_PLAN, "plan", false },
+	{ NODE_CLUSTER, NODE_USERS, "users", false },
+	{ NODE_CLUSTER, NODE_ACLS, "acls", false },
+	{ NODE_CLUSTER, NODE_QUOTAS, "quotas", false },
 };
 
 /* A size that is not known must not be taken for another one. */

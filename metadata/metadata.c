@@ -73,10 +73,16 @@ void metadata_free(struct metadata *md)
 	catalog_fini(&md->topics);
 	catalog_fini(&md->groups);
 	metadata_free_subjects(md);
+	access_fini(&md->access);
 	free(md->tiering.deleted);
 	free(md->brokers);
 	free(md->forwarders);
 	free(md);
+}
+
+const struct access *metadata_access(const struct metadata *md)
+{
+	return &md->access;
 }
 
 const uint8_t *metadata_cluster_id(const struct metadata *md)
@@ -385,6 +391,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		metadata_move_balance(md, cmd, ret);
 	else if (cmd->kind == METADATA_TIER)
 		metadata_move_tier(md, cmd, ret);
+	else if (cmd->kind == METADATA_ACCESS)
+		access_apply(&md->access, cmd->access, cmd->access_len);
 	else if (metadata_kind_is_subject(cmd->kind))
 		metadata_move_subject(md, cmd);
 	else if (cmd->kind >= METADATA_JOIN)

@@ -255,6 +255,8 @@ MUST_CHECK int metadata_check_writable(const struct metadata *md, const struct m
 const struct metadata_broker *metadata_find_broker(const struct metadata *md, uint32_t node);
 const struct metadata_broker *metadata_broker_at(const struct metadata *md, uint32_t idx);
 
+/* The users, ACLs and quotas. */
+const struct access *metadata_access(const struct metadata *md);
 /* The dynamic settings of a broker, or for node 0 of all. NULL if there is no such broker. */
 const struct broker_overrides *metadata_find_overrides(const struct metadata *md, uint32_t node);
 /* A hash of the topic's settings and partition count, for metadata_cmd.basis. It is never 0. */

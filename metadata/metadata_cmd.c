@@ -244,6 +244,7 @@ static bool has_id(enum metadata_kind kind)
 	case METADATA_REMOVE:
 	case METADATA_OVERRIDES:
 	case METADATA_BALANCE:
+	case METADATA_ACCESS:
 		return false;
 	default:
 		return !metadata_kind_is_subject(kind);
@@ -407,16 +408,8 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		buf_put_u8(out, cmd->perms_mask);
 		put_owner(out, cmd);
 		break;
-	case METADATA_DOWN:
-	case METADATA_MEMBERS:
-	case METADATA_INSYNC:
-	case METADATA_LEAD:
-	case METADATA_ELECT:
+	case METADATA_DOWN ... METADATA_REMOVE:
 	case METADATA_SPREAD:
-	case METADATA_ASSIGN:
-	case METADATA_ADD:
-	case METADATA_DRAIN:
-	case METADATA_REMOVE:
 		put_cluster(out, cmd);
 		break;
 	case METADATA_SUBJECT_CREATE ... METADATA_SCHEMA_IMPORT:
@@ -435,6 +428,10 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		break;
 	case METADATA_TIER:
 		tier_change_encode(cmd, out);
+		break;
+	case METADATA_ACCESS:
+		buf_put_le32(out, cmd->access_len);
+		buf_put(out, cmd->access, cmd->access_len);
 		break;
 	}
 }
@@ -600,8 +597,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 	case METADATA_JOIN:
 		return get_broker(c, cmd);
 	case METADATA_CREATE:
-	case METADATA_CREATE_INTERNAL:
-	case METADATA_CREATE_SET:
+	case METADATA_CREATE_INTERNAL ... METADATA_CREATE_SET:
 		cmd->partition_cnt = cur_get_le32(c);
 		get_owner(c, cmd);
 		metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
@@ -638,9 +634,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 	case METADATA_ASSIGN:
 		get_assignments(c, cmd);
 		return 0;
-	case METADATA_ADD:
-	case METADATA_DRAIN:
-	case METADATA_REMOVE:
+	case METADATA_ADD ... METADATA_REMOVE:
 		cmd->node = cur_get_le32(c);
 		if (cmd->kind == METADATA_ADD)
 			metadata_get_str(c, METADATA_STR_MAX, cmd->address);
@@ -656,6 +650,10 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_balance(c, cmd);
 	case METADATA_TIER:
 		return tier_change_decode(c, cmd);
+	case METADATA_ACCESS:
+		cmd->access_len = cur_get_le32(c);
+		cmd->access = cur_get(c, cmd->access_len);
+		return c->err ?: access_check_framing(cmd->access, cmd->access_len);
 	}
 	return -EPROTONOSUPPORT;
 }
@@ -735,6 +733,7 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_SPREAD] = "spread",
 		[METADATA_BALANCE] = "balance",
 		[METADATA_TIER] = "tier",
+		[METADATA_ACCESS] = "access",
 	};
 
 	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");

@@ -48,6 +48,7 @@
  *             of the version
  *   BALANCE   u8 action, u64 run, u32 moves left, then a count and assignments as in ASSIGN
  *   TIER      16 topic id or zeros, then as metadata_tier.h describes
+ *   ACCESS    u32 length, sections as in access/access.h
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -66,6 +67,7 @@
 #ifndef TOPICFS_RAFT_METADATA_CMD_H
 #define TOPICFS_RAFT_METADATA_CMD_H
 
+#include "metadata/access/access.h"
 #include "metadata/broker_overrides.h"
 #include "metadata/group_config.h"
 #include "metadata/metadata_tier.h"
@@ -121,7 +123,8 @@ enum metadata_kind {
 	METADATA_BALANCE,	     /* metadata_balance.c */
 	METADATA_SPREAD, /* each partition of __consumer_offsets gets its own coordinator */
 	METADATA_TIER,	 /* tiered storage: metadata_tier.h */
-	METADATA_KIND_LAST = METADATA_TIER,
+	METADATA_ACCESS, /* users, ACLs and quotas */
+	METADATA_KIND_LAST = METADATA_ACCESS,
 };
 
 enum balance_action {
@@ -239,6 +242,9 @@ struct metadata_cmd {
 	uint32_t left_cnt; /* MOVE: the planned moves that remain after these */
 
 	struct tier_change tier; /* TIER, with topic_id and partition */
+
+	const uint8_t *access; /* ACCESS: the sections; borrowed */
+	uint32_t access_len;
 
 	/* OVERRIDES, for `node`, or with node 0 for all brokers. A setting in the mask is removed
 	 * unless it is set. The command may have an overrides_basis(). */

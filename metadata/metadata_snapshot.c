@@ -53,6 +53,9 @@
  *   of version 11, which is written once tiered storage has been used: all of version 9, then the
  *   section that metadata_tier.c describes
  *
+ *   of version 12, which is written once there have been users, ACLs or quotas: all of version 11,
+ *   then u32 length and the sections that access/access.h describes
+ *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -76,6 +79,7 @@
 #define SNAPSHOT_VERSION_BALANCE 9
 #define SNAPSHOT_VERSION_SPREAD 10
 #define SNAPSHOT_VERSION_TIERING 11
+#define SNAPSHOT_VERSION_ACCESS 12
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -186,6 +190,24 @@ static bool is_extended(const struct metadata *md)
 }
 
 /* Appends the sections after the cluster's state. */
+static void put_access(struct buf *out, const struct metadata *md)
+{
+	size_t start = out->len;
+
+	buf_put_le32(out, 0);
+	access_encode(&md->access, out);
+	if (!out->err)
+		buf_set_le32(out, start, (uint32_t)(out->len - start - 4));
+}
+
+static int get_access(struct cursor *c, struct metadata *md)
+{
+	uint32_t len = cur_get_le32(c);
+	const void *sections = cur_get(c, len);
+
+	return c->err ?: access_decode(sections, len, &md->access);
+}
+
 static void put_tail(struct buf *out, uint32_t version, const struct metadata *md)
 {
 	uint8_t addition_cnt = md->deleted_cnt ? 2 : metadata_has_subjects(md);
@@ -207,6 +229,8 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		metadata_put_balance(out, md);
 	if (version >= SNAPSHOT_VERSION_TIERING)
 		metadata_put_tiering(out, md);
+	if (version >= SNAPSHOT_VERSION_ACCESS)
+		put_access(out, md);
 }
 
 static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
@@ -231,11 +255,15 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 		err = metadata_get_registry(c, md);
 	if (!err && version >= SNAPSHOT_VERSION_BALANCE)
 		err = metadata_get_balance(c, md);
-	return !err && version >= SNAPSHOT_VERSION_TIERING ? metadata_get_tiering(c, md) : err;
+	if (!err && version >= SNAPSHOT_VERSION_TIERING)
+		err = metadata_get_tiering(c, md);
+	return !err && version >= SNAPSHOT_VERSION_ACCESS ? get_access(c, md) : err;
 }
 
 static uint32_t version_of(const struct metadata *md)
 {
+	if (access_is_used(&md->access))
+		return SNAPSHOT_VERSION_ACCESS;
 	if (metadata_has_tiering(md))
 		return SNAPSHOT_VERSION_TIERING;
 	if (md->is_spread)
@@ -643,7 +671,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_TIERING)
+	if (version > SNAPSHOT_VERSION_ACCESS)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

@@ -42,6 +42,7 @@ struct metadata {
 	struct broker_overrides overrides; /* of all brokers */
 	struct metadata_balance balance;
 	struct metadata_tiering tiering;
+	struct access access;
 	bool is_cluster;
 	bool is_spread; /* metadata_is_spread() */
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some

@@ -7,8 +7,14 @@ metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metadata.c
 	metadata_placement.c metadata_registry.c metadata_replica.c metadata_rescue.c \
 	metadata_snapshot.c metadata_subject.c metadata_tier.c metadata_view.c setting.c \
 	topic_config.c
-metadata_USES := raft tier/extent.h
+metadata_USES := raft tier/extent.h metadata/access
 metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metadata_cluster.c \
 	test_metadata_group.c test_metadata_jobs.c test_metadata_overrides.c \
 	test_metadata_registry.c test_metadata_replica.c test_metadata_rescue.c \
 	test_metadata_subject.c test_metadata_tier.c test_placement.c test_topic_config.c
+
+# Users, ACLs and quotas.
+FOLDERS += metadata/access
+PURE += metadata/access
+metadata/access_SRC := access.c acl_text.c acls.c
+metadata/access_USES := metadata/catalog.h

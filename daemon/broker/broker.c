@@ -361,6 +361,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .transactions = &b->tables.transactions,
 				 .schemas = &b->tables.schemas,
 				 .values = &b->tables.values,
+				 .access = &b->tables.access,
 				 .cluster_control = control_write,
 				 .text = broker_text,
 				 .space = space,
@@ -374,6 +375,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 						   .config = topic_set_config,
 						   .perm = topic_set_perm };
 	broker_topics_backend(&b->tables.topics);
+	access_fill_backend(&b->host, &b->tables.access);
 	b->tables.groups.ctx = b;
 	b->tables.producers.ctx = b;
 	b->tables.transactions.ctx = b;

@@ -7,6 +7,7 @@
 #ifndef TOPICFS_DAEMON_BROKER_H
 #define TOPICFS_DAEMON_BROKER_H
 
+#include "daemon/access/access_file.h"
 #include "daemon/broker/counters.h"
 #include "daemon/broker/values.h"
 #include "daemon/config/commands.h"
@@ -75,6 +76,7 @@ struct broker {
 		struct transaction_backend transactions;
 		struct schema_backend schemas;
 		struct value_backend values;
+		struct access_backend access;
 	} tables;
 };
 

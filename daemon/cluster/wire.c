@@ -6,11 +6,13 @@
 
 unsigned wire_newest(void)
 {
-	return 7;
+	return 8;
 }
 
 unsigned wire_since(enum metadata_kind kind)
 {
+	if (kind >= METADATA_ACCESS)
+		return 8;
 	if (kind >= METADATA_TIER)
 		return 7;
 	if (kind >= METADATA_SCHEMA_REGISTER)

@@ -6,6 +6,7 @@
 #ifndef TOPICFS_DAEMON_HOST_H
 #define TOPICFS_DAEMON_HOST_H
 
+#include "base/acl.h"
 #include "base/log.h"
 #include "base/serials.h"
 #include "daemon/config/options.h"
@@ -132,6 +133,18 @@ MUST_CHECK static inline int host_propose(struct host *host, struct metadata_cmd
 
 /* Commits a metadata entry that has no effect. The token receives be_why.unique. */
 MUST_CHECK int host_propose_unique(struct host *host, struct completion *token, struct be_why *why);
+
+/* host_access.c: permissions, as acls_decide() describes them. `want` has the MAY_* bits that the
+ * user needs if no rule applies. */
+const struct access *host_access(const struct host *host);
+enum acl_verdict host_decide(const struct host *host, const struct identity *who,
+			     const struct acl_object *on, enum acl_op op, unsigned want);
+bool host_allows(const struct host *host, const struct identity *who, const struct acl_object *on,
+		 enum acl_op op, unsigned want);
+/* The resource ACL_CLUSTER. Its owner is the broker's user. */
+struct acl_object host_cluster_object(const struct host *host);
+/* Without a rule, this allows only root and the broker's user. */
+bool host_allows_cluster(const struct host *host, const struct identity *who, enum acl_op op);
 
 /* host_elect.c */
 /* Builds the command that returns a partition to its preferred replica or, if the partition is

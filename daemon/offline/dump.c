@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "daemon/config/commands.h"
 #include "daemon/metalog/metalog.h"
+#include "daemon/offline/dump_access.h"
 #include "daemon/offline/offline.h"
 #include "daemon/offline/walk.h"
 #include "io/disk.h"
@@ -424,6 +425,9 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 	case METADATA_TIER:
 		put_tier(b, c);
 		break;
+	case METADATA_ACCESS:
+		dump_access(b, c);
+		break;
 	case METADATA_DOWN ... METADATA_REMOVE:
 	case METADATA_SPREAD:
 		put_cluster(b, c);
@@ -447,27 +451,19 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		put_id(b, "group_id", c->group_id);
 		put_perms(b, c, METADATA_UID | METADATA_GID | METADATA_MODE);
 		break;
-	case METADATA_GROUP_DELETE:
+	case METADATA_GROUP_DELETE ... METADATA_GROUP_PERMS:
 		put_id(b, "group_id", c->group_id);
+		if (c->kind == METADATA_GROUP_CONFIG)
+			put_group_changes(b, c);
+		if (c->kind == METADATA_GROUP_PERMS)
+			put_perms(b, c, c->perms_mask);
 		break;
-	case METADATA_GROUP_CONFIG:
-		put_id(b, "group_id", c->group_id);
-		put_group_changes(b, c);
-		break;
-	case METADATA_GROUP_PERMS:
-		put_id(b, "group_id", c->group_id);
-		put_perms(b, c, c->perms_mask);
-		break;
-	case METADATA_DELETE:
+	case METADATA_DELETE ... METADATA_PERMS:
 		put_id(b, "topic_id", c->topic_id);
-		break;
-	case METADATA_CONFIG:
-		put_id(b, "topic_id", c->topic_id);
-		put_changes(b, c);
-		break;
-	case METADATA_PERMS:
-		put_id(b, "topic_id", c->topic_id);
-		put_perms(b, c, c->perms_mask);
+		if (c->kind == METADATA_CONFIG)
+			put_changes(b, c);
+		if (c->kind == METADATA_PERMS)
+			put_perms(b, c, c->perms_mask);
 		break;
 	case METADATA_OVERRIDES:
 		put_overrides(b, c);

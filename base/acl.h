@@ -1,0 +1,61 @@
+/* What a permission check asks. metadata/access/acls.h has the function that decides. */
+#ifndef TOPICFS_BASE_ACL_H
+#define TOPICFS_BASE_ACL_H
+
+#include "base/identity.h"
+
+/* Kafka's numbers, except for ACL_SUBJECT. The metadata stores them. */
+enum acl_resource {
+	ACL_NONE = 0, /* no rule applies */
+	ACL_TOPIC = 2,
+	ACL_GROUP = 3,
+	ACL_CLUSTER = 4,
+	ACL_TRANSACTIONAL_ID = 5,
+	ACL_SUBJECT = 64,
+};
+
+/* Kafka's numbers. The metadata stores them. */
+enum acl_op {
+	ACL_ALL = 2, /* only in rules */
+	ACL_READ,
+	ACL_WRITE,
+	ACL_CREATE,
+	ACL_DELETE,
+	ACL_ALTER,
+	ACL_DESCRIBE,
+	ACL_CLUSTER_ACTION,
+	ACL_DESCRIBE_CONFIGS,
+	ACL_ALTER_CONFIGS,
+	ACL_IDEMPOTENT_WRITE,
+	ACL_OP_END,
+};
+
+/* Kafka's name for the only resource of type ACL_CLUSTER. */
+#define ACL_CLUSTER_NAME "kafka-cluster"
+
+/* In addition to MAY_READ and the like: the user must be the owner. */
+enum { MAY_OWN = 8 };
+
+struct acl_object {
+	enum acl_resource type;
+	const char *name; /* borrowed */
+	uint32_t uid, gid, mode;
+};
+
+enum acl_verdict {
+	ACL_DENIED_BY_RULE,
+	ACL_DENIED_BY_MODE,
+	ACL_ALLOWED_BY_MODE,
+	ACL_ALLOWED_BY_RULE
+};
+
+static inline bool acl_is_allowed(enum acl_verdict verdict)
+{
+	return verdict >= ACL_ALLOWED_BY_MODE;
+}
+
+/* The words of cluster/acls and of error messages. Both return NULL for an unknown number. */
+const char *acl_op_name(enum acl_op op);
+const char *acl_resource_name(enum acl_resource type);
+
+#endif

@@ -1,0 +1,120 @@
+#include "daemon/access/access_file.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+static const struct access_file *const files[ACCESS_TABLE_CNT] = {
+	[ACCESS_ACLS] = &acl_file,
+};
+
+static_assert(NODE_ACLS - NODE_USERS == ACCESS_ACLS && NODE_QUOTAS - NODE_USERS == ACCESS_QUOTAS,
+	      "the files have the order of the tables");
+
+void access_draft_fini(struct access_draft *d)
+{
+	for (unsigned i = 0; i < ACCESS_TABLE_CNT; i++)
+		buf_fini(&d->changes[i]);
+}
+
+int access_propose(const struct access_draft *d, struct completion *token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_ACCESS };
+	struct buf sections;
+	int r;
+
+	buf_init(&sections);
+	for (unsigned i = 0; i < ACCESS_TABLE_CNT; i++)
+		access_put_section(&sections, (enum access_table)i, &d->changes[i]);
+	r = buf_err(&sections);
+	if (!r && sections.len > ACCESS_COMMAND_MAX) {
+		snprintf(why->text, sizeof(why->text), "too many changes at once");
+		r = -EMSGSIZE;
+	}
+	cmd.access = sections.data;
+	cmd.access_len = (uint32_t)sections.len;
+	if (!r && sections.len)
+		r = host_propose(d->host, &cmd, token, why);
+	buf_fini(&sections);
+	return r;
+}
+
+static bool is_space(char c)
+{
+	return c == ' ' || c == '\t' || c == '\r';
+}
+
+static struct word trim(struct word w)
+{
+	for (; w.len && is_space(*w.text); w.len--)
+		w.text++;
+	while (w.len && is_space(w.text[w.len - 1]))
+		w.len--;
+	return w;
+}
+
+static bool take_prefix(struct word *w, const char *prefix)
+{
+	size_t len = strlen(prefix);
+
+	if (w->len < len || memcmp(w->text, prefix, len) != 0)
+		return false;
+	*w = trim((struct word){ w->text + len, w->len - len });
+	return true;
+}
+
+static int parse_line(const struct access_file *f, struct access_draft *d, struct word line,
+		      char ret_message[SENTENCE_MAX])
+{
+	bool is_removal;
+
+	line = trim(line);
+	take_prefix(&line, "\xef\xbb\xbf"); /* a byte-order mark */
+	if (!line.len || *line.text == '#')
+		return 0;
+	if (memchr(line.text, 0, line.len))
+		return sentence_refuse(ret_message, "a NUL byte is not allowed; use UTF-8");
+	is_removal = take_prefix(&line, "remove ") || take_prefix(&line, "remove\t");
+	return f->parse(d, line, is_removal, ret_message);
+}
+
+static int write_file(void *ctx, unsigned table, uint32_t uid, struct word text, size_t line_no,
+		      struct completion *token, struct be_why *why)
+{
+	struct access_draft d = { .host = ctx, .uid = uid };
+	char message[SENTENCE_MAX] = "";
+	int r = files[table] ? 0 : -EOPNOTSUPP;
+
+	for (size_t pos = 0; !r && pos < text.len; line_no++) {
+		const char *end = memchr(text.text + pos, '\n', text.len - pos);
+		size_t len = end ? (size_t)(end - text.text) - pos : text.len - pos;
+
+		r = parse_line(files[table], &d, (struct word){ text.text + pos, len }, message);
+		if (r)
+			snprintf(why->text, sizeof(why->text), "line %zu: %.*s", line_no,
+				 (int)sizeof(why->text) - 30, message);
+		pos += len + 1;
+	}
+	if (!r)
+		r = access_propose(&d, token, why);
+	access_draft_fini(&d);
+	return r;
+}
+
+static void print_file(void *ctx, unsigned table, struct buf *out)
+{
+	if (files[table])
+		files[table]->print(host_access(ctx), out);
+}
+
+static enum acl_verdict decide(void *ctx, const struct identity *who, const struct acl_object *on,
+			       enum acl_op op, unsigned want)
+{
+	return host_decide(ctx, who, on, op, want);
+}
+
+void access_fill_backend(struct host *host, struct access_backend *ret)
+{
+	*ret = (struct access_backend){
+		.ctx = host, .decide = decide, .print = print_file, .write = write_file
+	};
+}

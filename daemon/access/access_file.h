@@ -1,0 +1,37 @@
+/* The files cluster/users, cluster/acls and cluster/quotas, and the command that changes them. */
+#ifndef TOPICFS_DAEMON_ACCESS_ACCESS_FILE_H
+#define TOPICFS_DAEMON_ACCESS_ACCESS_FILE_H
+
+#include "daemon/host/host.h"
+#include "fusefs/backend_access.h"
+#include "metadata/access/access.h"
+
+/* The longest command. It bounds the time for which applying it occupies the broker. */
+#define ACCESS_COMMAND_MAX (4U * 1024U * 1024U)
+
+/* The changes of one command. Zero it and set the first two fields. */
+struct access_draft {
+	struct host *host;
+	uint32_t uid; /* of the user who makes the changes */
+	struct buf changes[ACCESS_TABLE_CNT];
+};
+
+struct access_file {
+	/* Adds the changes of one line to the draft. The line is not empty, and has no surrounding
+	 * whitespace and no leading `remove`. */
+	int (*parse)(struct access_draft *d, struct word line, bool is_removal,
+		     char ret_message[SENTENCE_MAX]);
+	void (*print)(const struct access *a, struct buf *out);
+};
+
+extern const struct access_file acl_file;
+
+/* Proposes the draft as one command, like host_propose(). Returns 0 if the draft is empty. The
+ * caller has checked the user's permissions. */
+MUST_CHECK int access_propose(const struct access_draft *d, struct completion *token,
+			      struct be_why *why);
+void access_draft_fini(struct access_draft *d);
+
+void access_fill_backend(struct host *host, struct access_backend *ret);
+
+#endif

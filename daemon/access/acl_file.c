@@ -1,0 +1,36 @@
+/* The file cluster/acls. */
+#include "daemon/access/access_file.h"
+#include "metadata/access/acls.h"
+
+#include <errno.h>
+
+static int parse(struct access_draft *d, struct word line, bool is_removal,
+		 char ret_message[SENTENCE_MAX])
+{
+	struct acl_rule rule;
+	unsigned ops;
+	int r = acl_parse(line, &rule, &ops, ret_message);
+
+	for (; !r && ops; ops &= ops - 1) {
+		rule.op = (enum acl_op)__builtin_ctz(ops);
+		/* A mistyped removal must not look like a revoked permission. */
+		if (is_removal && !acls_has(host_access(d->host), &rule)) {
+			sentence_refuse(ret_message, "there is no such rule for the operation %s",
+					acl_op_name(rule.op));
+			return -ENOENT;
+		}
+		acl_put_change(&d->changes[ACCESS_ACLS], &rule, is_removal);
+	}
+	return r;
+}
+
+static void print(const struct access *a, struct buf *out)
+{
+	struct acl_walk w = { 0 };
+	struct acl_rule rule;
+
+	while (acls_next(a, &w, &rule))
+		acl_print(&rule, out);
+}
+
+const struct access_file acl_file = { .parse = parse, .print = print };

@@ -1,0 +1,21 @@
+#include "daemon/offline/dump_access.h"
+
+#include "record/json_text.h"
+
+void dump_access(struct buf *out, const struct metadata_cmd *cmd)
+{
+	struct cursor sections, changes;
+	struct buf lines;
+	unsigned table;
+
+	buf_init(&lines);
+	cur_init(&sections, cmd->access, cmd->access_len);
+	while (access_next_section(&sections, &table, &changes)) {
+		buf_reset(&lines);
+		access_ops(table)->describe(changes, &lines);
+		buf_printf(out, ",\"%s\":", access_ops(table)->name);
+		json_put_string(out, lines.len ? (char *)lines.data : "", lines.len);
+		out->err = out->err ?: lines.err;
+	}
+	buf_fini(&lines);
+}

@@ -1,0 +1,10 @@
+/* The part of `topicfs dump` that shows changes of users, ACLs and quotas. */
+#ifndef TOPICFS_DAEMON_OFFLINE_DUMP_ACCESS_H
+#define TOPICFS_DAEMON_OFFLINE_DUMP_ACCESS_H
+
+#include "metadata/metadata_cmd.h"
+
+/* Appends one JSON field for each table that the command changes. It shows no secrets. */
+void dump_access(struct buf *out, const struct metadata_cmd *cmd);
+
+#endif

@@ -1,0 +1,22 @@
+/* What the mount asks of the broker about permissions, users, ACLs and quotas. See backend.h. */
+#ifndef TOPICFS_FUSEFS_BACKEND_ACCESS_H
+#define TOPICFS_FUSEFS_BACKEND_ACCESS_H
+
+#include "base/acl.h"
+#include "base/word.h"
+#include "fusefs/backend.h"
+
+struct access_backend {
+	void *ctx;
+	/* Decides a permission. `want` has the MAY_* bits that are needed if no rule applies. */
+	enum acl_verdict (*decide)(void *ctx, const struct identity *who,
+				   const struct acl_object *on, enum acl_op op, unsigned want);
+	/* `table` is 0 for cluster/users, 1 for cluster/acls and 2 for cluster/quotas. */
+	void (*print)(void *ctx, unsigned table, struct buf *out);
+	/* Applies whole lines as one change. The first of them is line `line_no` of the file.
+	 * Returns 0, -EINPROGRESS (token), or an errno with why. */
+	int (*write)(void *ctx, unsigned table, uint32_t uid, struct word text, size_t line_no,
+		     struct completion *token, struct be_why *why);
+};
+
+#endif

@@ -1,0 +1,484 @@
+/*
+ * The rules are grouped by *pattern*: a resource type with a literal name or a prefix. A decision
+ * looks up the name, the wildcard, and one prefix of the name for each length that is in use. Its
+ * cost therefore does not depend on the number of rules for other names or other users.
+ */
+#include "metadata/access/acls.h"
+
+#include "base/fund.h"
+#include "base/name.h"
+#include "metadata/catalog.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define USER_TYPE "User:"
+#define GROUP_TYPE "Group:"
+#define NOT_GROUP_TYPE "NotGroup:"
+/* A key is the resource type, 'L' or 'P', and the name. */
+#define KEY_HEAD 2U
+#define KEY_LEN (KEY_HEAD + TOPIC_NAME_MAX + 1U)
+
+enum { CHANGE_REMOVAL = 1, CHANGE_DENY = 2, CHANGE_PREFIX = 4, CHANGE_ALL = 7 };
+
+/* The rules of one principal for one pattern. */
+struct grant {
+	char *principal; /* owned */
+	uint32_t gid;	 /* of Group: and NotGroup: */
+	uint32_t bits;	 /* of rule_bit(); never 0 */
+};
+
+struct pattern {
+	struct catalog_entry entry;
+	uint8_t id[16];	      /* only because the catalog requires one */
+	struct grant *grants; /* in the order of principals, which puts the users last */
+	uint32_t cnt;
+	char key[];
+};
+
+struct acls {
+	struct catalog patterns;
+	uint64_t last_id;
+	uint32_t rule_cnt;
+	uint32_t prefix_cnts[TOPIC_NAME_MAX + 1]; /* patterns, by the length of their prefix */
+};
+
+#define DENY_SHIFT 16U
+static_assert(ACL_OP_END <= DENY_SHIFT, "allow and deny rules have separate bits");
+
+static uint32_t rule_bit(const struct acl_rule *rule)
+{
+	return 1U << (rule->op + (rule->is_deny ? DENY_SHIFT : 0));
+}
+
+static struct pattern *pattern_of(struct catalog_entry *e)
+{
+	return e ? CONTAINER_OF(e, struct pattern, entry) : NULL;
+}
+
+static void make_key(enum acl_resource type, bool is_prefix, const char *name, size_t len,
+		     char ret[KEY_LEN])
+{
+	PRE(type && len <= TOPIC_NAME_MAX);
+	ret[0] = (char)type;
+	ret[1] = is_prefix ? 'P' : 'L';
+	memcpy(ret + KEY_HEAD, name, len);
+	ret[KEY_HEAD + len] = '\0';
+}
+
+static struct pattern *find_pattern(const struct acls *t, enum acl_resource type, bool is_prefix,
+				    const char *name, size_t len)
+{
+	char key[KEY_LEN];
+
+	make_key(type, is_prefix, name, len, key);
+	return pattern_of(catalog_find(&t->patterns, key));
+}
+
+static struct pattern *pattern_of_rule(const struct acls *t, const struct acl_rule *rule)
+{
+	return find_pattern(t, rule->type, rule->is_prefix, rule->name, strlen(rule->name));
+}
+
+/* The index of the principal's grant, or of the place for it. */
+static uint32_t grant_idx(const struct pattern *p, const char *principal)
+{
+	uint32_t low = 0, high = p->cnt;
+
+	while (low < high) {
+		uint32_t mid = low + (high - low) / 2;
+
+		if (strcmp(p->grants[mid].principal, principal) < 0)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return low;
+}
+
+static uint32_t bits_of(const struct pattern *p, const char *principal)
+{
+	uint32_t idx = p ? grant_idx(p, principal) : 0;
+
+	return p && idx < p->cnt && !strcmp(p->grants[idx].principal, principal)
+		       ? p->grants[idx].bits
+		       : 0;
+}
+
+/* ---- Validation ---- */
+
+static const char *after(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) ? NULL : text + strlen(prefix);
+}
+
+/* Whether the text is an ID as printf() writes it. */
+static bool is_id(const char *text)
+{
+	size_t len = strlen(text);
+
+	return len && len <= 10 && strspn(text, "0123456789") == len &&
+	       (*text != '0' || len == 1) && strtoull(text, NULL, 10) < UINT32_MAX;
+}
+
+static bool is_principal(const char *text)
+{
+	const char *id = after(text, GROUP_TYPE) ?: after(text, NOT_GROUP_TYPE);
+	const char *user = after(text, USER_TYPE);
+
+	if (id)
+		return is_id(id);
+	return user && (user[strspn(user, "0123456789")] ? !group_name_check(user) : is_id(user));
+}
+
+static int check_name(const struct acl_rule *rule, char ret_message[SENTENCE_MAX])
+{
+	char name[TOPIC_NAME_MAX + 1];
+	bool is_valid;
+
+	if (rule->type == ACL_CLUSTER)
+		return !rule->is_prefix && (!strcmp(rule->name, ACL_CLUSTER_NAME) ||
+					    !strcmp(rule->name, "*"))
+			       ? 0
+			       : sentence_refuse(ret_message,
+						 "the cluster's only name is " ACL_CLUSTER_NAME);
+	if (!rule->is_prefix && !strcmp(rule->name, "*"))
+		return 0;
+	/* A prefix such as "." is valid although it is not a name. */
+	snprintf(name, sizeof(name), "%s", rule->name);
+	if (rule->is_prefix && *name == '.')
+		*name = '_';
+	is_valid = rule->type == ACL_GROUP || rule->type == ACL_SUBJECT ? !group_name_check(name)
+									: !topic_name_check(name);
+	return is_valid ? 0
+			: sentence_refuse(ret_message,
+					  "no %s can have the %s \"%.100s\"; use the name of its "
+					  "directory in the mount",
+					  acl_resource_name(rule->type),
+					  rule->is_prefix ? "prefix" : "name", rule->name);
+}
+
+int acl_check(const struct acl_rule *rule, char ret_message[SENTENCE_MAX])
+{
+	if (!acl_resource_name(rule->type))
+		return sentence_refuse(ret_message,
+				       "rules apply only to topics, groups, transactional IDs, "
+				       "subjects and the cluster");
+	if (!acl_op_name(rule->op))
+		return sentence_refuse(ret_message, "unsupported operation");
+	if (!is_principal(rule->principal))
+		return sentence_refuse(
+			ret_message,
+			"invalid principal \"%.100s\"; expected User:NAME, User:UID, "
+			"User:*, Group:GID or NotGroup:GID",
+			rule->principal);
+	return check_name(rule, ret_message);
+}
+
+/* ---- Changes ---- */
+
+static void put_text(struct buf *out, const char *text)
+{
+	buf_put_u8(out, (uint8_t)strlen(text));
+	buf_put_str(out, text);
+}
+
+void acl_put_change(struct buf *out, const struct acl_rule *rule, bool is_removal)
+{
+	buf_put_u8(out, (is_removal ? CHANGE_REMOVAL : 0) | (rule->is_deny ? CHANGE_DENY : 0) |
+				(rule->is_prefix ? CHANGE_PREFIX : 0));
+	buf_put_u8(out, (uint8_t)rule->type);
+	buf_put_u8(out, (uint8_t)rule->op);
+	put_text(out, rule->principal);
+	put_text(out, rule->name);
+}
+
+static void get_text(struct cursor *c, size_t max, char *ret)
+{
+	size_t len = cur_get_u8(c);
+	const char *text = cur_get(c, len);
+
+	if (!text || len > max || memchr(text, 0, len)) {
+		c->err = -EBADMSG;
+		return;
+	}
+	memcpy(ret, text, len);
+	ret[len] = '\0';
+}
+
+/* Returns false at the end, or with an error in the cursor. */
+static bool next_change(struct cursor *c, struct acl_rule *ret, bool *ret_is_removal)
+{
+	char message[SENTENCE_MAX];
+	uint8_t flags;
+
+	if (!cur_left(c))
+		return false;
+	flags = cur_get_u8(c);
+	*ret_is_removal = flags & CHANGE_REMOVAL;
+	ret->is_deny = flags & CHANGE_DENY;
+	ret->is_prefix = flags & CHANGE_PREFIX;
+	ret->type = (enum acl_resource)cur_get_u8(c);
+	ret->op = (enum acl_op)cur_get_u8(c);
+	get_text(c, ACL_PRINCIPAL_MAX, ret->principal);
+	get_text(c, TOPIC_NAME_MAX, ret->name);
+	if (!c->err && (flags > CHANGE_ALL || acl_check(ret, message)))
+		c->err = -EBADMSG;
+	return !c->err;
+}
+
+static int check(const struct access *a, struct cursor changes, char ret_message[SENTENCE_MAX])
+{
+	uint32_t cnt = acls_cnt(a);
+	struct acl_rule rule;
+	bool is_removal;
+
+	while (next_change(&changes, &rule, &is_removal))
+		cnt += !is_removal && !acls_has(a, &rule);
+	if (changes.err || cnt <= ACL_CNT_MAX)
+		return changes.err;
+	sentence_refuse(ret_message, "a cluster can have at most %u ACLs", ACL_CNT_MAX);
+	return -ENOSPC;
+}
+
+static struct pattern *add_pattern(struct acls *t, const struct acl_rule *rule)
+{
+	size_t len = strlen(rule->name);
+	struct pattern *p = fund_calloc(1, sizeof(*p) + KEY_HEAD + len + 1);
+
+	make_key(rule->type, rule->is_prefix, rule->name, len, p->key);
+	le64_store(p->id, ++t->last_id);
+	catalog_put(&t->patterns, &p->entry, p->key, p->id);
+	t->prefix_cnts[len] += rule->is_prefix;
+	return p;
+}
+
+static void add_rule(struct acls *t, const struct acl_rule *rule)
+{
+	struct pattern *p = pattern_of_rule(t, rule) ?: add_pattern(t, rule);
+	uint32_t idx = grant_idx(p, rule->principal);
+
+	if (!bits_of(p, rule->principal)) {
+		p->grants = fund_realloc(p->grants, p->cnt + 1, sizeof(*p->grants));
+		memmove(p->grants + idx + 1, p->grants + idx,
+			(p->cnt++ - idx) * sizeof(*p->grants));
+		p->grants[idx] = (struct grant){
+			.principal = fund_strndup(rule->principal, ACL_PRINCIPAL_MAX),
+			.gid = (uint32_t)strtoul(strchr(rule->principal, ':') + 1, NULL, 10),
+		};
+	}
+	p->grants[idx].bits |= rule_bit(rule);
+	t->rule_cnt++;
+}
+
+static void free_pattern(struct pattern *p)
+{
+	for (uint32_t i = 0; i < p->cnt; i++)
+		free(p->grants[i].principal);
+	free(p->grants);
+	free(p);
+}
+
+static void remove_rule(struct acls *t, const struct acl_rule *rule)
+{
+	struct pattern *p = pattern_of_rule(t, rule);
+	uint32_t idx = grant_idx(p, rule->principal);
+
+	t->rule_cnt--;
+	p->grants[idx].bits &= ~rule_bit(rule);
+	if (p->grants[idx].bits)
+		return;
+	free(p->grants[idx].principal);
+	memmove(p->grants + idx, p->grants + idx + 1, (--p->cnt - idx) * sizeof(*p->grants));
+	if (p->cnt)
+		return;
+	t->prefix_cnts[strlen(rule->name)] -= rule->is_prefix;
+	catalog_remove(&t->patterns, &p->entry);
+	free_pattern(p);
+}
+
+static void apply(struct access *a, struct cursor changes)
+{
+	struct acl_rule rule;
+	bool is_removal;
+
+	if (!a->tables[ACCESS_ACLS])
+		a->tables[ACCESS_ACLS] = fund_calloc(1, sizeof(struct acls));
+	while (next_change(&changes, &rule, &is_removal))
+		if (acls_has(a, &rule) == is_removal)
+			(is_removal ? remove_rule : add_rule)(a->tables[ACCESS_ACLS], &rule);
+}
+
+static void encode(const struct access *a, struct buf *out)
+{
+	struct acl_walk w = { 0 };
+	struct acl_rule rule;
+
+	while (acls_next(a, &w, &rule))
+		acl_put_change(out, &rule, false);
+}
+
+static void describe(struct cursor changes, struct buf *out)
+{
+	struct acl_rule rule;
+	bool is_removal;
+
+	while (next_change(&changes, &rule, &is_removal)) {
+		buf_put_str(out, is_removal ? "remove " : "");
+		acl_print(&rule, out);
+	}
+}
+
+static void free_table(void *table)
+{
+	struct acls *t = table;
+
+	if (!t)
+		return;
+	for (uint32_t i = 0; i < t->patterns.cnt; i++)
+		free_pattern(pattern_of(t->patterns.entries[i]));
+	catalog_fini(&t->patterns);
+	free(t);
+}
+
+const struct access_table_ops acls_ops = {
+	.name = "acls",
+	.check = check,
+	.apply = apply,
+	.encode = encode,
+	.describe = describe,
+	.free = free_table,
+};
+
+/* ---- Queries ---- */
+
+uint32_t acls_cnt(const struct access *a)
+{
+	const struct acls *t = a->tables[ACCESS_ACLS];
+
+	return t ? t->rule_cnt : 0;
+}
+
+bool acls_has(const struct access *a, const struct acl_rule *rule)
+{
+	return acls_cnt(a) &&
+	       bits_of(pattern_of_rule(a->tables[ACCESS_ACLS], rule), rule->principal) &
+		       rule_bit(rule);
+}
+
+bool acls_next(const struct access *a, struct acl_walk *w, struct acl_rule *ret)
+{
+	const struct acls *t = a->tables[ACCESS_ACLS];
+	const struct pattern *p = t ? pattern_of(catalog_at(&t->patterns, w->pattern_idx)) : NULL;
+	const struct grant *g = p ? &p->grants[w->grant_idx] : NULL;
+
+	if (!g)
+		return false;
+	w->bit += (uint32_t)__builtin_ctz(g->bits >> w->bit);
+	ret->is_deny = w->bit >= DENY_SHIFT;
+	ret->is_prefix = p->key[1] == 'P';
+	ret->type = (enum acl_resource)p->key[0];
+	ret->op = (enum acl_op)(w->bit % DENY_SHIFT);
+	snprintf(ret->principal, sizeof(ret->principal), "%s", g->principal);
+	snprintf(ret->name, sizeof(ret->name), "%s", p->key + KEY_HEAD);
+	if (g->bits >> ++w->bit)
+		return true;
+	w->bit = 0;
+	w->grant_idx = (w->grant_idx + 1) % p->cnt;
+	w->pattern_idx += !w->grant_idx;
+	return true;
+}
+
+/* ---- The decision ---- */
+
+struct subject {
+	const struct identity *who;
+	char by_uid[sizeof(USER_TYPE) + 10]; /* "" until it is needed */
+};
+
+/* The rules of a Group: or NotGroup: principal that apply to the user. */
+static uint32_t group_bits(const struct subject *s, const struct grant *g)
+{
+	bool is_member = identity_is_in_group(s->who, g->gid);
+
+	if (!is_member && identity_is_in_group(s->who, IDENTITY_GROUPS_UNKNOWN))
+		return g->bits >> DENY_SHIFT << DENY_SHIFT;
+	return is_member == (*g->principal == *GROUP_TYPE) ? g->bits : 0;
+}
+
+/* The rules of one pattern that apply to the user. */
+static uint32_t pattern_bits(struct subject *s, const struct pattern *p)
+{
+	uint32_t bits = 0;
+
+	if (!p)
+		return 0;
+	for (uint32_t i = 0; i < p->cnt && *p->grants[i].principal != *USER_TYPE; i++)
+		bits |= group_bits(s, &p->grants[i]);
+	if (!*s->by_uid)
+		snprintf(s->by_uid, sizeof(s->by_uid), USER_TYPE "%u", s->who->uid);
+	return bits | bits_of(p, USER_TYPE "*") | bits_of(p, s->by_uid);
+}
+
+static uint32_t resource_bits(const struct acls *t, struct subject *s, enum acl_resource type,
+			      const char *name)
+{
+	size_t len = strnlen(name, TOPIC_NAME_MAX);
+	uint32_t bits = pattern_bits(s, find_pattern(t, type, false, name, len)) |
+			pattern_bits(s, find_pattern(t, type, false, "*", 1));
+
+	for (size_t i = 1; i <= len; i++)
+		if (t->prefix_cnts[i])
+			bits |= pattern_bits(s, find_pattern(t, type, true, name, i));
+	return bits;
+}
+
+/* The operations of the allow rules that permit an operation. */
+static uint32_t implying(enum acl_resource type, enum acl_op op)
+{
+	uint32_t ops = 1U << ACL_ALL | 1U << op;
+
+	if (op == ACL_DESCRIBE)
+		ops |= 1U << ACL_READ | 1U << ACL_WRITE | 1U << ACL_DELETE | 1U << ACL_ALTER;
+	/* A user cannot reach `config` without entering the directory. */
+	if (op == ACL_DESCRIBE && type != ACL_CLUSTER)
+		ops |= 1U << ACL_DESCRIBE_CONFIGS | 1U << ACL_ALTER_CONFIGS;
+	return op == ACL_DESCRIBE_CONFIGS ? ops | 1U << ACL_ALTER_CONFIGS : ops;
+}
+
+/* Returns false if no rule applies. */
+static bool decide_by_rules(const struct acls *t, struct subject *s, enum acl_resource type,
+			    const char *name, enum acl_op op, enum acl_verdict *ret)
+{
+	uint32_t bits = resource_bits(t, s, type, name);
+	/* Whatever a user may not describe is also out of reach for every other operation. */
+	uint32_t denying = 1U << ACL_ALL | 1U << op | (type != ACL_CLUSTER) << ACL_DESCRIBE;
+
+	*ret = bits >> DENY_SHIFT & denying ? ACL_DENIED_BY_RULE : ACL_ALLOWED_BY_RULE;
+	return *ret == ACL_DENIED_BY_RULE || bits & implying(type, op);
+}
+
+enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
+			     const struct acl_object *on, enum acl_op op, unsigned want)
+{
+	const struct acls *t = a->tables[ACCESS_ACLS];
+	struct subject s = { .who = who };
+	enum acl_verdict verdict;
+
+	if (!who->uid)
+		return ACL_ALLOWED_BY_MODE;
+	if (on->type && acls_cnt(a) && (on->type != ACL_CLUSTER || who->uid != on->uid)) {
+		if (decide_by_rules(t, &s, on->type, on->name, op, &verdict))
+			return verdict;
+		/* As in Kafka, `create` on the cluster is the default for all topics. */
+		if (on->type == ACL_TOPIC && op == ACL_CREATE &&
+		    decide_by_rules(t, &s, ACL_CLUSTER, ACL_CLUSTER_NAME, op, &verdict))
+			return verdict;
+	}
+	if (want & MAY_OWN && who->uid != on->uid)
+		return ACL_DENIED_BY_MODE;
+	return identity_may(who, on->uid, on->gid, on->mode, want & ~(unsigned)MAY_OWN)
+		       ? ACL_ALLOWED_BY_MODE
+		       : ACL_DENIED_BY_MODE;
+}

@@ -1,0 +1,60 @@
+/*
+ * The table of ACLs, and the function that decides every permission.
+ *
+ * A change is: u8 flags (1 removal, 2 deny, 4 prefix), u8 resource, u8 operation, then the
+ * principal and the name, each as a length byte and that many bytes. Adding a rule twice, or
+ * removing one that does not exist, changes nothing.
+ */
+#ifndef TOPICFS_METADATA_ACCESS_ACLS_H
+#define TOPICFS_METADATA_ACCESS_ACLS_H
+
+#include "base/acl.h"
+#include "base/limits.h"
+#include "metadata/access/access.h"
+
+/* Bounds the memory of the table, which is about 100 bytes per rule plus its texts. */
+#define ACL_CNT_MAX 100000U
+#define ACL_PRINCIPAL_MAX 255U
+
+struct acl_rule {
+	bool is_deny, is_prefix;
+	enum acl_resource type;
+	enum acl_op op;
+	/* User:NAME, User:UID, User:*, Group:GID or NotGroup:GID */
+	char principal[ACL_PRINCIPAL_MAX + 1];
+	char name[TOPIC_NAME_MAX + 1]; /* the literal "*" matches every name */
+};
+
+extern const struct access_table_ops acls_ops;
+
+/*
+ * Decides whether a user may perform an operation. Root may do everything, and the owner of the
+ * cluster may do everything on that resource. For all others a deny rule wins, then an allow rule,
+ * and then the object's mode bits, of which the user needs `want` (MAY_*, or 0 for none).
+ *
+ * If the user's groups are unknown, the result allows only what any groups would allow.
+ */
+enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
+			     const struct acl_object *on, enum acl_op op, unsigned want);
+
+/* Fails with -EINVAL and a message if the rule cannot be stored. */
+MUST_CHECK int acl_check(const struct acl_rule *rule, char ret_message[SENTENCE_MAX]);
+void acl_put_change(struct buf *out, const struct acl_rule *rule, bool is_removal);
+
+/* A position in a walk over all rules. It starts zeroed, and ends with any change. */
+struct acl_walk {
+	uint32_t pattern_idx, grant_idx, bit;
+};
+bool acls_next(const struct access *a, struct acl_walk *w, struct acl_rule *ret);
+bool acls_has(const struct access *a, const struct acl_rule *rule);
+uint32_t acls_cnt(const struct access *a);
+
+/* acl_text.c: the lines of cluster/acls, such as `allow User:anna read topic billing.*`. */
+
+/* The operations of a line are in *ret_ops, with one bit each. Fails with -EINVAL. */
+MUST_CHECK int acl_parse(struct word line, struct acl_rule *ret, unsigned *ret_ops,
+			 char ret_message[SENTENCE_MAX]);
+/* Appends a line. */
+void acl_print(const struct acl_rule *rule, struct buf *out);
+
+#endif
