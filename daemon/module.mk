@@ -17,7 +17,7 @@ daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/con
 
 # The broker's side of users, ACLs and quotas.
 FOLDERS += daemon/access
-daemon/access_SRC := access_file.c acl_file.c
+daemon/access_SRC := access_file.c accounts.c acl_file.c
 daemon/access_USES := metadata fusefs daemon/host
 
 # The group coordinator: offsets, members, dead letters and queues.

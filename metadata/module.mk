@@ -16,5 +16,6 @@ metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metada
 # Users, ACLs and quotas.
 FOLDERS += metadata/access
 PURE += metadata/access
-metadata/access_SRC := access.c acl_text.c acls.c
+metadata/access_SRC := access.c acl_text.c acls.c user_change.c users.c
 metadata/access_USES := metadata/catalog.h
+metadata/access_TESTS := test_users.c

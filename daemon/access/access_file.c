@@ -1,5 +1,7 @@
 #include "daemon/access/access_file.h"
 
+#include "metadata/access/users.h"
+
 #include <errno.h>
 #include <stdio.h>
 
@@ -14,6 +16,24 @@ void access_draft_fini(struct access_draft *d)
 {
 	for (unsigned i = 0; i < ACCESS_TABLE_CNT; i++)
 		buf_fini(&d->changes[i]);
+	accounts_fini(&d->accounts);
+}
+
+void access_adopt_account(struct access_draft *d, const char *name)
+{
+	struct user_change c = { .type = USER_ADOPT };
+	uint32_t broker_uid = host_cluster_object(d->host).uid;
+	int r;
+
+	if (access_user_name_fault(word_of(name)) || access_user_find(host_access(d->host), name))
+		return;
+	r = accounts_find(&d->accounts, name, &c.uid, &c.gid);
+	if (r && r != -ENOENT)
+		d->changes[ACCESS_USERS].err = r;
+	if (r || (d->uid && d->uid != c.uid && (!c.uid || c.uid == broker_uid)))
+		return;
+	memcpy(c.name, name, strlen(name) + 1);
+	user_change_encode(&c, &d->changes[ACCESS_USERS]);
 }
 
 int access_propose(const struct access_draft *d, struct completion *token, struct be_why *why)

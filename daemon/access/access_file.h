@@ -2,6 +2,7 @@
 #ifndef TOPICFS_DAEMON_ACCESS_ACCESS_FILE_H
 #define TOPICFS_DAEMON_ACCESS_ACCESS_FILE_H
 
+#include "daemon/access/accounts.h"
 #include "daemon/host/host.h"
 #include "fusefs/backend_access.h"
 #include "metadata/access/access.h"
@@ -14,6 +15,8 @@ struct access_draft {
 	struct host *host;
 	uint32_t uid; /* of the user who makes the changes */
 	struct buf changes[ACCESS_TABLE_CNT];
+	struct accounts accounts;
+	unsigned password_cnt; /* passwords from which keys were derived */
 };
 
 struct access_file {
@@ -25,6 +28,14 @@ struct access_file {
 };
 
 extern const struct access_file acl_file;
+
+/*
+ * If `name` is not a user but is an account in /etc/passwd, adds that account as a user without
+ * credentials. The change does nothing if the name or the uid is in use when it is applied. Only
+ * root adds an account with uid 0, and only root or the broker's user adds one with the broker's
+ * uid. An error stays in the draft, and access_propose() returns it.
+ */
+void access_adopt_account(struct access_draft *d, const char *name);
 
 /* Proposes the draft as one command, like host_propose(). Returns 0 if the draft is empty. The
  * caller has checked the user's permissions. */

@@ -1,12 +1,14 @@
 #include "metadata/access/access.h"
 
 #include "metadata/access/acls.h"
+#include "metadata/access/users.h"
 
 #include <errno.h>
 
 const struct access_table_ops *access_ops(unsigned table)
 {
 	static const struct access_table_ops *const all[ACCESS_TABLE_CNT] = {
+		[ACCESS_USERS] = &access_users_ops,
 		[ACCESS_ACLS] = &acls_ops,
 	};
 
