@@ -17,7 +17,7 @@ daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/con
 
 # The broker's side of users, ACLs and quotas.
 FOLDERS += daemon/access
-daemon/access_SRC := access_file.c accounts.c acl_file.c
+daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c
 daemon/access_USES := metadata fusefs daemon/host
 
 # The group coordinator: offsets, members, dead letters and queues.
@@ -87,7 +87,7 @@ FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_text.c \
 	broker_topics.c control.c control_create.c control_elect.c control_jobs.c counters.c \
 	metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c schemas_register.c \
-	values.c broker_bucket.c follower.c
+	values.c broker_bucket.c control_trim.c follower.c
 daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access

@@ -63,6 +63,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		queues_step(b->host.groups);
 	}
 	tiering_step(b->host.tiering);
+	audit_writer_step(&b->audit);
 	kafka_step(&b->front);
 	/* What was appended in this round goes to the others together. */
 	if (b->host.cluster && cluster_step(b->host.cluster))
@@ -83,6 +84,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
 	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
 	r->deadline_ms = MIN(r->deadline_ms, tiering_deadline(b->host.tiering));
+	r->deadline_ms = MIN(r->deadline_ms, audit_writer_deadline(&b->audit));
 	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(b->host.groups));
 	return 0;
 }

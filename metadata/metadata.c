@@ -74,6 +74,7 @@ void metadata_free(struct metadata *md)
 	catalog_fini(&md->groups);
 	metadata_free_subjects(md);
 	access_fini(&md->access);
+	audit_outbox_fini(&md->audit.outbox);
 	free(md->tiering.deleted);
 	free(md->brokers);
 	free(md->forwarders);
@@ -124,7 +125,7 @@ struct metadata_topic *metadata_clash(const struct metadata *md, const char *nam
 
 struct metadata_topic *metadata_topic(const struct metadata *md, const uint8_t id[16])
 {
-	return topic_of(catalog_find_id(&md->topics, id));
+	return metadata_catalog_topic(md, id);
 }
 
 struct metadata_group *metadata_group(const struct metadata *md, const uint8_t id[16])
@@ -381,7 +382,7 @@ static void move_group(struct metadata *md, const struct metadata_cmd *cmd,
 /* Moves the state by a checked command and tells about the topic or group. */
 static void move(struct metadata *md, const struct metadata_cmd *cmd, struct metadata_result *ret)
 {
-	if (cmd->kind == METADATA_NOOP)
+	if (cmd->kind == METADATA_NOOP || cmd->kind == METADATA_AUDIT)
 		return;
 	if (cmd->kind == METADATA_BROKER)
 		metadata_register(md, cmd);
@@ -431,8 +432,10 @@ void metadata_apply(struct metadata *md, uint64_t index, uint64_t term, const vo
 			return;
 	}
 	ret->err = metadata_check(md, &cmd, ret->sentence);
-	if (!ret->err)
+	if (!ret->err) {
+		metadata_move_audit(md, &cmd, len);
 		move(md, &cmd, ret);
+	}
 	if (f)
 		metadata_put_answer(f, cmd.origin.number, ret->err, id, ret->sentence);
 }

@@ -257,6 +257,10 @@ const struct metadata_broker *metadata_broker_at(const struct metadata *md, uint
 
 /* The users, ACLs and quotas. */
 const struct access *metadata_access(const struct metadata *md);
+const struct audit_state *metadata_audit(const struct metadata *md);
+bool metadata_is_audit_topic(const struct metadata *md, const uint8_t id[16]);
+/* Whether applying the command now would add audit records. */
+bool metadata_is_audited(const struct metadata *md, const struct metadata_cmd *cmd);
 /* The dynamic settings of a broker, or for node 0 of all. NULL if there is no such broker. */
 const struct broker_overrides *metadata_find_overrides(const struct metadata *md, uint32_t node);
 /* A hash of the topic's settings and partition count, for metadata_cmd.basis. It is never 0. */

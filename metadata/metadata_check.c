@@ -92,7 +92,8 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 			char ret_sentence[SENTENCE_MAX])
 {
 	const struct metadata_topic *clash;
-	bool is_internal = topic_name_is_internal(cmd->name);
+	bool is_internal =
+		topic_name_is_internal(cmd->name) || metadata_creates_audit_topic(md, cmd);
 	int err = metadata_check_name(cmd->name, ret_sentence);
 
 	if (err)
@@ -314,8 +315,10 @@ static int check_lead(const struct metadata *md, const struct metadata_cmd *cmd,
 int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 		   char ret_sentence[SENTENCE_MAX])
 {
-	int err;
+	int err = metadata_check_audit(md, cmd, ret_sentence);
 
+	if (err || cmd->kind == METADATA_AUDIT)
+		return err;
 	if (metadata_kind_is_subject(cmd->kind))
 		return metadata_check_subject(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_OVERRIDES)

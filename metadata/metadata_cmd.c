@@ -245,6 +245,7 @@ static bool has_id(enum metadata_kind kind)
 	case METADATA_OVERRIDES:
 	case METADATA_BALANCE:
 	case METADATA_ACCESS:
+	case METADATA_AUDIT:
 		return false;
 	default:
 		return !metadata_kind_is_subject(kind);
@@ -433,6 +434,9 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		buf_put_le32(out, cmd->access_len);
 		buf_put(out, cmd->access, cmd->access_len);
 		break;
+	case METADATA_AUDIT:
+		audit_change_encode(&cmd->audit, out);
+		break;
 	}
 }
 
@@ -440,12 +444,14 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 {
 	bool is_extended = metadata_cmd_is_extended(cmd);
 
-	buf_put_u8(out, version_of(cmd));
+	buf_put_u8(out, version_of(cmd) | (cmd->actor.is_known ? METADATA_CMD_HAS_ACTOR : 0));
 	buf_put_u8(out, (uint8_t)cmd->kind);
 	buf_put(out, cmd->origin.directory_id, 16);
 	buf_put_le64(out, cmd->origin.incarnation);
 	buf_put_le64(out, cmd->origin.number);
 	buf_put_le64(out, (uint64_t)cmd->time_ms);
+	if (cmd->actor.is_known)
+		buf_put_le32(out, cmd->actor.uid);
 	if (has_id(cmd->kind))
 		buf_put(out, metadata_cmd_id(cmd), 16);
 	put_payload(out, cmd);
@@ -586,6 +592,13 @@ static int get_overrides(struct cursor *c, struct metadata_cmd *cmd)
 	return cmd->overrides.set & ~cmd->override_mask ? -EBADMSG : 0;
 }
 
+static int get_access(struct cursor *c, struct metadata_cmd *cmd)
+{
+	cmd->access_len = cur_get_le32(c);
+	cmd->access = cur_get(c, cmd->access_len);
+	return c->err ?: access_check_framing(cmd->access, cmd->access_len);
+}
+
 static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 {
 	switch (cmd->kind) {
@@ -651,9 +664,9 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 	case METADATA_TIER:
 		return tier_change_decode(c, cmd);
 	case METADATA_ACCESS:
-		cmd->access_len = cur_get_le32(c);
-		cmd->access = cur_get(c, cmd->access_len);
-		return c->err ?: access_check_framing(cmd->access, cmd->access_len);
+		return get_access(c, cmd);
+	case METADATA_AUDIT:
+		return audit_change_decode(c, &cmd->audit);
 	}
 	return -EPROTONOSUPPORT;
 }
@@ -672,6 +685,9 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	cmd.origin.incarnation = cur_get_le64(&c);
 	cmd.origin.number = cur_get_le64(&c);
 	cmd.time_ms = (int64_t)cur_get_le64(&c);
+	if (version & METADATA_CMD_HAS_ACTOR)
+		cmd.actor = metadata_actor_of(cur_get_le32(&c));
+	version &= (uint8_t)~METADATA_CMD_HAS_ACTOR;
 	if (c.err)
 		return -EBADMSG;
 	if (!version || version > METADATA_CMD_VERSION_LIVE || cmd.kind < METADATA_NOOP ||
@@ -691,73 +707,4 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 		return -EBADMSG;
 	*ret = cmd;
 	return 0;
-}
-
-const char *metadata_kind_name(enum metadata_kind kind)
-{
-	static const char *const names[] = {
-		[METADATA_NOOP] = "noop",
-		[METADATA_BROKER] = "broker",
-		[METADATA_CREATE] = "create",
-		[METADATA_DELETE] = "delete",
-		[METADATA_CONFIG] = "config",
-		[METADATA_PERMS] = "perms",
-		[METADATA_GROUP_CREATE] = "group-create",
-		[METADATA_GROUP_DELETE] = "group-delete",
-		[METADATA_GROUP_CONFIG] = "group-config",
-		[METADATA_GROUP_PERMS] = "group-perms",
-		[METADATA_CREATE_INTERNAL] = "create-internal",
-		[METADATA_CREATE_SET] = "create-set",
-		[METADATA_JOIN] = "join",
-		[METADATA_DOWN] = "down",
-		[METADATA_MEMBERS] = "members",
-		[METADATA_INSYNC] = "insync",
-		[METADATA_LEAD] = "lead",
-		[METADATA_ELECT] = "elect",
-		[METADATA_ASSIGN] = "assign",
-		[METADATA_ADD] = "add",
-		[METADATA_DRAIN] = "drain",
-		[METADATA_REMOVE] = "remove",
-		[METADATA_SUBJECT_CREATE] = "subject-create",
-		[METADATA_SUBJECT_DELETE] = "subject-delete",
-		[METADATA_SUBJECT_CONFIG] = "subject-config",
-		[METADATA_SUBJECT_PERMS] = "subject-perms",
-		[METADATA_SCHEMA_PUT] = "schema-put",
-		[METADATA_SCHEMA_DELETE] = "schema-delete",
-		[METADATA_SCHEMA_SOFT_DELETE] = "schema-soft-delete",
-		[METADATA_SCHEMA_PURGE] = "schema-purge",
-		[METADATA_SCHEMA_IMPORT] = "schema-import",
-		[METADATA_OVERRIDES] = "overrides",
-		[METADATA_SCHEMA_REGISTER] = "schema-register",
-		[METADATA_REGISTRY_CONFIG] = "registry-config",
-		[METADATA_SPREAD] = "spread",
-		[METADATA_BALANCE] = "balance",
-		[METADATA_TIER] = "tier",
-		[METADATA_ACCESS] = "access",
-	};
-
-	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");
-	return kind >= METADATA_NOOP && kind <= METADATA_KIND_LAST ? names[kind] : "unknown";
-}
-
-const uint8_t *metadata_cmd_id(const struct metadata_cmd *cmd)
-{
-	return metadata_kind_is_group(cmd->kind) ? cmd->group_id : cmd->topic_id;
-}
-
-bool metadata_kind_is_subject(enum metadata_kind kind)
-{
-	return (kind >= METADATA_SUBJECT_CREATE && kind <= METADATA_SCHEMA_IMPORT) ||
-	       kind == METADATA_SCHEMA_REGISTER || kind == METADATA_REGISTRY_CONFIG;
-}
-
-bool metadata_kind_has_schema(enum metadata_kind kind)
-{
-	return kind == METADATA_SCHEMA_PUT || kind == METADATA_SCHEMA_IMPORT ||
-	       kind == METADATA_SCHEMA_REGISTER;
-}
-
-bool metadata_kind_is_group(enum metadata_kind kind)
-{
-	return kind >= METADATA_GROUP_CREATE && kind <= METADATA_GROUP_PERMS;
 }

@@ -2,9 +2,10 @@
  * The commands of the metadata log, as bytes. All numbers little-endian; str8 is a length byte and
  * so many bytes.
  *
- *   u8  version (1 to 3) u8 kind
+ *   u8  version (1 to 3, plus 128 if the command has an actor) u8 kind
  *   16  directory id, u64 incarnation, u64 number of the forwarder; all 0: none
  *   i64 time: the proposer's wall clock, milliseconds
+ *   u32 the actor's uid, if there is one
  *   then by kind:
  *   NOOP      nothing
  *   BROKER    u32 node, 16 directory id, u64 incarnation, str8 address, str8 rack
@@ -49,6 +50,7 @@
  *   BALANCE   u8 action, u64 run, u32 moves left, then a count and assignments as in ASSIGN
  *   TIER      16 topic id or zeros, then as metadata_tier.h describes
  *   ACCESS    u32 length, sections as in access/access.h
+ *   AUDIT     as in audit/audit.h
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -68,6 +70,7 @@
 #define TOPICFS_RAFT_METADATA_CMD_H
 
 #include "metadata/access/access.h"
+#include "metadata/audit/audit.h"
 #include "metadata/broker_overrides.h"
 #include "metadata/group_config.h"
 #include "metadata/metadata_tier.h"
@@ -77,6 +80,7 @@
 #define METADATA_CMD_VERSION 1
 #define METADATA_CMD_VERSION_EXTENDED 2
 #define METADATA_CMD_VERSION_LIVE 3
+#define METADATA_CMD_HAS_ACTOR 128
 /* Of addresses and racks; a length byte. */
 #define METADATA_STR_MAX 255
 
@@ -124,7 +128,8 @@ enum metadata_kind {
 	METADATA_SPREAD, /* each partition of __consumer_offsets gets its own coordinator */
 	METADATA_TIER,	 /* tiered storage: metadata_tier.h */
 	METADATA_ACCESS, /* users, ACLs and quotas */
-	METADATA_KIND_LAST = METADATA_ACCESS,
+	METADATA_AUDIT,
+	METADATA_KIND_LAST = METADATA_AUDIT,
 };
 
 enum balance_action {
@@ -195,6 +200,7 @@ struct metadata_cmd {
 	enum metadata_kind kind;
 	struct metadata_origin origin;
 	int64_t time_ms;
+	struct metadata_actor actor; /* the proposer removes it unless the command is audited */
 
 	uint8_t topic_id[16];	       /* CREATE DELETE CONFIG PERMS CREATE_INTERNAL */
 	uint8_t group_id[16];	       /* GROUP_* */
@@ -245,6 +251,7 @@ struct metadata_cmd {
 
 	const uint8_t *access; /* ACCESS: the sections; borrowed */
 	uint32_t access_len;
+	struct audit_change audit; /* AUDIT */
 
 	/* OVERRIDES, for `node`, or with node 0 for all brokers. A setting in the mask is removed
 	 * unless it is set. The command may have an overrides_basis(). */

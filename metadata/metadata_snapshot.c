@@ -53,8 +53,9 @@
  *   of version 11, which is written once tiered storage has been used: all of version 9, then the
  *   section that metadata_tier.c describes
  *
- *   of version 12, which is written once there have been users, ACLs or quotas: all of version 11,
- *   then u32 length and the sections that access/access.h describes
+ *   of version 12, which is written once auditing has started, as it does with the first user, ACL
+ *   or quota: all of version 11, then u32 length and the sections that access/access.h describes,
+ *   then the section that audit/audit.h describes
  *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
@@ -189,7 +190,6 @@ static bool is_extended(const struct metadata *md)
 	return md->overrides.set;
 }
 
-/* Appends the sections after the cluster's state. */
 static void put_access(struct buf *out, const struct metadata *md)
 {
 	size_t start = out->len;
@@ -198,16 +198,19 @@ static void put_access(struct buf *out, const struct metadata *md)
 	access_encode(&md->access, out);
 	if (!out->err)
 		buf_set_le32(out, start, (uint32_t)(out->len - start - 4));
+	metadata_put_audit(out, md);
 }
 
 static int get_access(struct cursor *c, struct metadata *md)
 {
 	uint32_t len = cur_get_le32(c);
 	const void *sections = cur_get(c, len);
+	int err = c->err ?: access_decode(sections, len, &md->access);
 
-	return c->err ?: access_decode(sections, len, &md->access);
+	return err ? err : metadata_get_audit(c, md);
 }
 
+/* Appends the sections after the cluster's state. */
 static void put_tail(struct buf *out, uint32_t version, const struct metadata *md)
 {
 	uint8_t addition_cnt = md->deleted_cnt ? 2 : metadata_has_subjects(md);
@@ -262,7 +265,7 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 
 static uint32_t version_of(const struct metadata *md)
 {
-	if (access_is_used(&md->access))
+	if (md->audit.is_on)
 		return SNAPSHOT_VERSION_ACCESS;
 	if (metadata_has_tiering(md))
 		return SNAPSHOT_VERSION_TIERING;

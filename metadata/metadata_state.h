@@ -43,11 +43,34 @@ struct metadata {
 	struct metadata_balance balance;
 	struct metadata_tiering tiering;
 	struct access access;
+	struct audit_state audit;
 	bool is_cluster;
 	bool is_spread; /* metadata_is_spread() */
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some
 			*/
 };
+
+/* Like metadata_topic(), for files that must not call back into metadata.c. */
+static inline struct metadata_topic *metadata_catalog_topic(const struct metadata *md,
+							    const uint8_t id[16])
+{
+	struct catalog_entry *e = catalog_find_id(&md->topics, id);
+
+	return e ? CONTAINER_OF(e, struct metadata_topic, entry) : NULL;
+}
+
+/* metadata_audit.c */
+bool metadata_creates_audit_topic(const struct metadata *md, const struct metadata_cmd *cmd);
+/* Checks an AUDIT command, and for any command the audit topic's protection and the outbox. */
+MUST_CHECK int metadata_check_audit(const struct metadata *md, const struct metadata_cmd *cmd,
+				    char ret_message[SENTENCE_MAX]);
+/* Call it for each checked command, before the command changes anything else. */
+void metadata_move_audit(struct metadata *md, const struct metadata_cmd *cmd, size_t cmd_len);
+void metadata_put_audit(struct buf *out, const struct metadata *md);
+MUST_CHECK int metadata_get_audit(struct cursor *c, struct metadata *md);
+/* metadata_audit_record.c: adds the command's records to the outbox. */
+void metadata_put_audit_records(struct metadata *md, const struct metadata_cmd *cmd,
+				size_t cmd_len);
 
 /* Zeroed memory; stops the process where there is none. */
 void *metadata_alloc(size_t cnt, size_t size);

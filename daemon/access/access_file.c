@@ -38,7 +38,7 @@ void access_adopt_account(struct access_draft *d, const char *name)
 
 int access_propose(const struct access_draft *d, struct completion *token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_ACCESS };
+	struct metadata_cmd cmd = { .kind = METADATA_ACCESS, .actor = metadata_actor_of(d->uid) };
 	struct buf sections;
 	int r;
 

@@ -201,6 +201,7 @@ int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, 
 {
 	struct broker *b = ctx;
 	struct metadata_cmd cmd = { .kind = METADATA_CREATE,
+				    .actor = metadata_actor_of(c->uid),
 				    .partition_cnt = (uint32_t)b->topic_defaults.num_partitions,
 				    .uid = c->uid,
 				    .gid = c->gid,
@@ -232,7 +233,7 @@ static int refuse_internal(struct be_why *why)
 static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c,
 			struct completion *token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_DELETE };
+	struct metadata_cmd cmd = { .kind = METADATA_DELETE, .actor = metadata_actor_of(c->uid) };
 
 	if (t->internal)
 		return refuse_internal(why);
@@ -249,11 +250,11 @@ static int topic_set_config(void *ctx, struct be_topic *t, const struct be_calle
 			    struct be_why *why)
 {
 	struct broker *b = ctx;
-	struct metadata_cmd cmd = { .kind = METADATA_CONFIG };
+	struct metadata_cmd cmd = { .kind = METADATA_CONFIG, .actor = metadata_actor_of(c->uid) };
 	char sentence[SENTENCE_MAX] = "";
 	int r;
 
-	if (t->internal)
+	if (t->internal && !t->is_audit)
 		return refuse_internal(why);
 	if (!is_owner(t, c)) {
 		snprintf(why->text, sizeof(why->text),
@@ -276,6 +277,7 @@ static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller 
 			  const struct be_perm *perm, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_PERMS,
+				    .actor = metadata_actor_of(c->uid),
 				    .mode = (uint16_t)perm->mode,
 				    .uid = perm->uid,
 				    .gid = perm->gid };
@@ -646,6 +648,8 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	cluster_part_events(&events);
 	tiering_part_events(&events);
 	list_init(&b->notes);
+	list_init(&b->trims);
+	b->audit.host = &b->host;
 	b->has_failed_reload = options->relay && options->relay->m->reload == RELAY_REFUSED;
 	streams_init(&b->streams, hash_xxh3(store_directory_id(store), 16) | 1, geteuid());
 	b->host.front = &b->front;
@@ -689,6 +693,8 @@ void broker_fini(struct broker *b)
 	if (b->notes.next)
 		LIST_FOREACH_SAFE(pos, tmp, &b->notes)
 			note_free(LIST_ENTRY(pos, struct broker_note, link));
+	if (b->trims.next)
+		control_trims_free(b);
 	counters_fini(&b->counters);
 	parts_drop_waiters(b->host.parts);
 	if (b->front.host)

@@ -8,6 +8,7 @@
 #define TOPICFS_DAEMON_BROKER_H
 
 #include "daemon/access/access_file.h"
+#include "daemon/access/audit_writer.h"
 #include "daemon/broker/counters.h"
 #include "daemon/broker/values.h"
 #include "daemon/config/commands.h"
@@ -61,6 +62,8 @@ struct broker {
 	struct list notes;	/* broker_notes, until there is a mount */
 	int64_t request_us;	/* mono: when the last request came */
 	int64_t started_ms;
+	struct audit_writer audit;
+	struct list trims; /* control_trim.c */
 	struct counters counters;
 	struct kafka_front front;
 	struct streams streams;	 /* the connections to the socket */

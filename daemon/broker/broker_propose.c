@@ -161,8 +161,10 @@ static unsigned version_needed(const struct metadata_cmd *cmd)
 	for (unsigned i = 0; i < cmd->change_cnt; i++)
 		if (topic_change_needs_tiering(&cmd->changes[i]))
 			return wire_since(METADATA_TIER);
-	/* An earlier command has enabled tiering. Uploads must not wait for a new broker. */
-	if (cmd->kind == METADATA_TIER)
+	/* An earlier command has enabled tiering or auditing, which must not wait for a new broker.
+	 */
+	if (cmd->kind == METADATA_TIER ||
+	    (cmd->kind == METADATA_AUDIT && cmd->audit.action != AUDIT_START))
 		return WIRE_OLDEST;
 	return metadata_cmd_is_extended(cmd) ? WIRE_EXTENDED : wire_since(cmd->kind);
 }
@@ -177,6 +179,9 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 		return -EROFS;
 	}
 	cmd->time_ms = b->host.now_ms;
+	/* Older brokers cannot read an actor. Once auditing has started, none is left. */
+	if (!metadata_is_audited(metalog_state(b->host.meta), cmd))
+		cmd->actor = (struct metadata_actor){ 0 };
 	add_default_factor(b, cmd);
 	drop_idle_resets(b, cmd);
 	if (prepare_tiering(b, cmd, ret_message))

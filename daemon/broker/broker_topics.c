@@ -143,7 +143,8 @@ struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic 
 	struct be_topic *t = fund_calloc(1, sizeof(*t));
 
 	snprintf(t->name, sizeof(t->name), "%s", mt->name);
-	t->internal = topic_name_is_internal(mt->name);
+	t->is_audit = metadata_is_audit_topic(metalog_state(b->host.meta), mt->id);
+	t->internal = t->is_audit || topic_name_is_internal(mt->name);
 	t->all = b->host.parts;
 	t->log_config = fund_calloc(1, sizeof(*t->log_config));
 	memcpy(t->id, mt->id, 16);

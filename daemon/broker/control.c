@@ -5,7 +5,6 @@
  */
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
-#include "daemon/tier/tiering.h"
 #include "fusefs/restart/relay.h"
 #include "net/net.h"
 
@@ -36,6 +35,7 @@ struct control {
 	unsigned job_cnt; /* number of add, drain, rebalance, remove and spread lines */
 	struct kafka_place kafka;
 	bool has_kafka;
+	bool starts_audit;
 };
 
 #define REJECT(c, err, ...) (snprintf((c)->why->text, sizeof((c)->why->text), __VA_ARGS__), (err))
@@ -185,6 +185,14 @@ static int spread(struct control *c, char **args)
 	return take_job(c, METADATA_SPREAD, NULL);
 }
 
+static int audit(struct control *c, char **args)
+{
+	if (strcmp(args[0], "start") != 0)
+		return REJECT(c, -EINVAL, "usage: audit start");
+	c->starts_audit = true;
+	return check_root(c);
+}
+
 static int check_offset(struct control *c, struct be_partition *p, const char *word, int64_t *ret)
 {
 	int64_t offset = number(word), end;
@@ -328,6 +336,7 @@ static const struct control_command {
 	int (*check)(struct control *c, char **args); /* an omitted argument is NULL */
 } commands[] = {
 	{ "add", 1, "add ID@HOST:PORT", add },
+	{ "audit", 1, "audit start", audit },
 	{ "create", 1, "create TOPIC [NAME=VALUE]... (as the only line in a write)",
 	  reject_create },
 	{ "delete-records", 3, "delete-records TOPIC PARTITION OFFSET|latest", delete_records },
@@ -348,7 +357,7 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[320] = "";
+	char known[360] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
@@ -421,15 +430,26 @@ static int submit_cluster_change(struct control *c, struct completion *token)
 			: c->job_cnt
 				? "add, drain, rebalance, remove or spread must be the only command"
 				: "reassign cannot be combined with other commands");
-	return c->elect_cnt ? control_elect(c->b, c->elected, token, c->why)
+	return c->elect_cnt ? control_elect(c->b, c->caller->uid, c->elected, token, c->why)
 			    : control_job(c->b, &c->job, token, c->why);
+}
+
+static int start_audit(struct control *c, struct completion *token)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_AUDIT,
+				    .actor = metadata_actor_of(c->caller->uid),
+				    .audit.action = AUDIT_START };
+
+	if (c->elect_cnt || c->job.kind || c->trim_cnt)
+		return REJECT(c, -EINVAL, "audit start must be the only command in its write");
+	return broker_propose(c->b, &cmd, token, c->why);
 }
 
 int control_write(void *ctx, const struct be_caller *caller, const char *text, size_t len,
 		  struct completion *token, struct be_why *why)
 {
 	static const char BOM[] = "\xef\xbb\xbf"; /* the byte order mark of some editors */
-	struct control c = { .b = ctx, .caller = caller, .why = why };
+	struct control c = { .b = ctx, .caller = caller, .why = why, .job.uid = caller->uid };
 	int err;
 
 	if (be_is_unique(text, len))
@@ -442,11 +462,13 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		return control_create(ctx, caller, text, len, token, why);
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, text, len);
+	if (!err && c.starts_audit)
+		err = start_audit(&c, token);
 	/* Without a cluster, this broker already leads every partition. */
 	if (!err && c.b->host.cluster)
 		err = submit_cluster_change(&c, token);
 	if (!err && c.trim_cnt)
-		err = tiering_trim(c.b->host.tiering, c.trims, c.trim_cnt, token, why);
+		err = control_trim(c.b, caller->uid, c.trims, c.trim_cnt, token, why);
 	for (unsigned i = 0; i < c.trim_cnt && (!err || err == -EINPROGRESS); i++)
 		LOG_AT(LOG_INFO, c.trims[i].part->topic->name, 0,
 		       "user %u is deleting the records of partition %u before offset %lld",

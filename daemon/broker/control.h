@@ -17,13 +17,20 @@ MUST_CHECK int control_create(struct broker *b, const struct be_caller *c, const
 
 /* control_elect.c: elects leaders in a cluster for topic t, or for all topics if t is NULL. Returns
  * 0 if nothing needs to change, or -EINPROGRESS and completes the token later. */
-MUST_CHECK int control_elect(struct broker *b, const struct be_topic *t, struct completion *token,
-			     struct be_why *why);
+MUST_CHECK int control_elect(struct broker *b, uint32_t uid, const struct be_topic *t,
+			     struct completion *token, struct be_why *why);
+
+/* control_trim.c: audits the user's request, and then deletes the records like tiering_trim(). */
+MUST_CHECK int control_trim(struct broker *b, uint32_t uid, const struct part_trim *v, unsigned cnt,
+			    struct completion *token, struct be_why *why);
+/* At shutdown: drops the requests that are still waiting. */
+void control_trims_free(struct broker *b);
 
 /* A requested reassignment or membership change. */
 struct control_job {
 	enum metadata_kind kind; /* METADATA_ASSIGN to _REMOVE, _BALANCE or _SPREAD; 0: none */
 	enum { REBALANCE_START, REBALANCE_DRY_RUN, REBALANCE_CANCEL } rebalance;
+	uint32_t uid; /* of the user who requests it */
 	uint32_t node;
 	char address[METADATA_STR_MAX + 1];
 	struct buf assigns; /* METADATA_ASSIGN: built by metadata_put_assign() */

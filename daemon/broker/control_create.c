@@ -41,6 +41,7 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 		  struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_CREATE_SET,
+				    .actor = metadata_actor_of(caller->uid),
 				    .partition_cnt = (uint32_t)b->topic_defaults.num_partitions,
 				    .uid = caller->uid,
 				    .gid = caller->gid,

@@ -11,6 +11,7 @@
  * token to the last one. */
 struct election {
 	struct broker *b;
+	uint32_t uid;
 	struct completion *token; /* completed when all changes are applied */
 	struct be_why *why;
 	bool is_counted;
@@ -28,6 +29,7 @@ static int elect_partition(struct election *e, const struct metadata_topic *mt, 
 		e->cnt++;
 		return 0;
 	}
+	cmd.actor = metadata_actor_of(e->uid);
 	host_log_election(mt, &cmd);
 	r = broker_propose(e->b, &cmd, ++e->done == e->cnt ? e->token : NULL, e->why);
 	return r == -EINPROGRESS ? 0 : r;
@@ -48,10 +50,10 @@ static int visit_partitions(struct election *e, const struct be_topic *t)
 	return r;
 }
 
-int control_elect(struct broker *b, const struct be_topic *t, struct completion *token,
-		  struct be_why *why)
+int control_elect(struct broker *b, uint32_t uid, const struct be_topic *t,
+		  struct completion *token, struct be_why *why)
 {
-	struct election e = { .b = b, .token = token, .why = why };
+	struct election e = { .b = b, .uid = uid, .token = token, .why = why };
 	int r = visit_partitions(&e, t);
 
 	e.is_counted = true;

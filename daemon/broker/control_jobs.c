@@ -43,7 +43,9 @@ static void warn_of_single_replica(struct broker *b, uint32_t leaving)
 static int rebalance(struct broker *b, const struct control_job *job, struct completion *token,
 		     struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_BALANCE, .action = BALANCE_START };
+	struct metadata_cmd cmd = { .kind = METADATA_BALANCE,
+				    .actor = metadata_actor_of(job->uid),
+				    .action = BALANCE_START };
 	const struct metadata *md = metalog_state(b->host.meta);
 	uint32_t missing = cluster_missing_broker(md);
 	char message[SENTENCE_MAX] = "";
@@ -63,9 +65,11 @@ static int rebalance(struct broker *b, const struct control_job *job, struct com
 }
 
 /* Only records the request. The transaction coordinator chooses the moment of the switch. */
-static int spread(struct broker *b, struct completion *token, struct be_why *why)
+static int spread(struct broker *b, uint32_t uid, struct completion *token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_BALANCE, .action = BALANCE_SHARD };
+	struct metadata_cmd cmd = { .kind = METADATA_BALANCE,
+				    .actor = metadata_actor_of(uid),
+				    .action = BALANCE_SHARD };
 
 	if (metadata_is_spread(metalog_state(b->host.meta)))
 		return 0;
@@ -87,6 +91,7 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 		struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = job->kind,
+				    .actor = metadata_actor_of(job->uid),
 				    .node = job->node,
 				    .assign = job->assigns.data,
 				    .assign_cnt = job->assign_cnt };
@@ -98,7 +103,7 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 	if (job->kind == METADATA_BALANCE)
 		return rebalance(b, job, token, why);
 	if (job->kind == METADATA_SPREAD)
-		return spread(b, token, why);
+		return spread(b, job->uid, token, why);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", job->address);
 	r = metadata_check(md, &cmd, message);
 	if (r)

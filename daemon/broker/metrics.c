@@ -260,6 +260,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 	producers_metrics(b->host.producers, out);
 	transactions_metrics(b->host.transactions, out);
 	tiering_metrics(b->host.tiering, out);
+	audit_writer_metrics(&b->audit, out);
 	if (b->host.cluster)
 		cluster_metrics(b->host.cluster, out);
 	metrics_number(out, "topicfs_start_timestamp_seconds", "gauge", "seconds",

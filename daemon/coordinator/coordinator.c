@@ -225,6 +225,7 @@ static int propose_group(struct coordinator *c, const char *name, const struct b
 			 uint32_t mode, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CREATE,
+				    .actor = metadata_actor_of(caller->uid),
 				    .uid = caller->uid,
 				    .gid = caller->gid,
 				    .mode = (uint16_t)mode };
@@ -332,7 +333,8 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 		   struct completion *token, struct be_why *why)
 {
 	struct coordinator *c = coordinator_of(ctx);
-	struct metadata_cmd cmd = { .kind = METADATA_GROUP_DELETE };
+	struct metadata_cmd cmd = { .kind = METADATA_GROUP_DELETE,
+				    .actor = metadata_actor_of(caller->uid) };
 
 	/* Only the coordinator knows whether it has members. */
 	int r = coord_refuse_away(c, coord_group_of(g), why);
@@ -352,7 +354,8 @@ static int set_config(void *ctx, struct be_group *g, const struct be_caller *cal
 		      const char *text, size_t len, struct completion *token, struct be_why *why)
 {
 	struct coordinator *c = coordinator_of(ctx);
-	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CONFIG };
+	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CONFIG,
+				    .actor = metadata_actor_of(caller->uid) };
 	char sentence[SENTENCE_MAX] = "";
 	int r;
 
@@ -377,6 +380,7 @@ static int set_perm(void *ctx, struct be_group *g, const struct be_caller *calle
 		    const struct be_perm *perm, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_PERMS,
+				    .actor = metadata_actor_of(caller->uid),
 				    .mode = (uint16_t)perm->mode,
 				    .uid = perm->uid,
 				    .gid = perm->gid };

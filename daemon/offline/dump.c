@@ -425,6 +425,9 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 	case METADATA_TIER:
 		put_tier(b, c);
 		break;
+	case METADATA_AUDIT:
+		dump_audit(b, c);
+		break;
 	case METADATA_ACCESS:
 		dump_access(b, c);
 		break;
@@ -486,6 +489,8 @@ static void put_command(struct dump *d, const struct batch_head *h, const struct
 	if (!r) {
 		put_str(b, "kind", metadata_kind_name(c->kind));
 		put_i64(b, "time", c->time_ms);
+		if (c->actor.is_known)
+			put_i64(b, "actor", c->actor.uid);
 		if (c->origin.number) {
 			put_id(b, "origin", c->origin.directory_id);
 			put_i64(b, "origin_number", (int64_t)c->origin.number);

@@ -19,3 +19,15 @@ void dump_access(struct buf *out, const struct metadata_cmd *cmd)
 	}
 	buf_fini(&lines);
 }
+
+void dump_audit(struct buf *out, const struct metadata_cmd *cmd)
+{
+	static const char *const actions[] = { [AUDIT_START] = "start",
+					       [AUDIT_TRIM] = "trim",
+					       [AUDIT_DELETE_RECORDS] = "delete-records",
+					       [AUDIT_DENY] = "deny" };
+
+	buf_printf(out, ",\"action\":\"%s\"", actions[cmd->audit.action]);
+	if (cmd->audit.action == AUDIT_TRIM)
+		buf_printf(out, ",\"end_seq\":%llu", (unsigned long long)cmd->audit.end_seq);
+}

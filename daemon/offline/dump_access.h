@@ -6,5 +6,7 @@
 
 /* Appends one JSON field for each table that the command changes. It shows no secrets. */
 void dump_access(struct buf *out, const struct metadata_cmd *cmd);
+/* The same for a METADATA_AUDIT command. */
+void dump_audit(struct buf *out, const struct metadata_cmd *cmd);
 
 #endif

@@ -307,6 +307,7 @@ void admin_propose(struct admin_job *job, struct admin_item *item, struct metada
 	struct be_why why = { 0 };
 	int err;
 
+	cmd->actor = metadata_actor_of(job->r->who.uid);
 	if (!admin_check(job, item, cmd, error) || job->validate_only)
 		return;
 	/* Otherwise every step would wait for request.timeout.ms again. */
