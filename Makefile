@@ -27,8 +27,8 @@ CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
 
-MODULES := base record protocol store tier io bucket net raft metadata groups schema replication \
-	fusefs daemon gateway
+MODULES := base record protocol quota store tier io bucket net raft metadata groups schema \
+	replication fusefs daemon gateway
 include $(MODULES:%=%/module.mk) mk/folders.mk
 
 # A failed recipe leaves no half-written target.
