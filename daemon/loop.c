@@ -564,6 +564,7 @@ static void drain_socket(struct server *s)
 {
 	if (s->listener)
 		listener_stop_accepting(s->listener);
+	limiter_stop(&s->broker.host.limiter);
 	streams_drain(&s->broker.streams);
 }
 

@@ -10,6 +10,7 @@ void round_tick(struct round *r)
 {
 	r->deadline_ms = broker_tick(r->broker);
 	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(r->broker->host.groups));
+	r->deadline_ms = MIN(r->deadline_ms, limiter_deadline_ms(&r->broker->host.limiter));
 	/* What came of it is for the next round, which is not to wait for a request. */
 	if (store_has_event(r->broker->host.store))
 		r->deadline_ms = r->broker->host.mono_us / 1000;
@@ -42,6 +43,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		store_update_space(b->host.store);
 	}
 	socket_cnt = r->read_sockets ? r->read_sockets(r->ctx) : 0;
+	socket_cnt += limiter_step(&b->host.limiter);
 	socket_cnt += streams_step(&b->streams);
 	for (unsigned i = 0; i < ROUND_BURST && files_have_more(r->fs); i++, socket_cnt++) {
 		b->host.disk->round++;
@@ -84,6 +86,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
 	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
 	r->deadline_ms = MIN(r->deadline_ms, tiering_deadline(b->host.tiering));
+	r->deadline_ms = MIN(r->deadline_ms, limiter_deadline_ms(&b->host.limiter));
 	r->deadline_ms = MIN(r->deadline_ms, audit_writer_deadline(&b->audit));
 	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(b->host.groups));
 	return 0;

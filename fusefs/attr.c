@@ -28,7 +28,7 @@ static mode_t fixed_mode(enum node_kind kind)
 	if (is_dir(kind))
 		return S_IFDIR | 0755;
 	/* Each command checks the caller's permissions itself. */
-	if (kind == NODE_CONTROL || kind == NODE_SOCKET)
+	if (kind == NODE_CONTROL || kind == NODE_SOCKET || kind == NODE_USAGE)
 		return S_IFREG | 0666;
 	return S_IFREG | (node_is_access(kind) ? 0600 : 0444);
 }

@@ -12,6 +12,7 @@
 #define TOPICFS_FUSEFS_BACKEND_H
 
 #include "base/limits.h"
+#include "quota/limiter.h"
 #include "replication/part.h"
 
 struct be_caller {
@@ -126,6 +127,7 @@ struct backend {
 	const struct value_backend *values;
 	const struct access_backend *access;
 	struct parts *parts;
+	struct limiter *limiter;
 	struct streams *streams;      /* protocol/stream.h */
 	int64_t (*now_ms)(void *ctx); /* CLOCK_REALTIME */
 

@@ -17,6 +17,8 @@ struct access_backend {
 	 * Returns 0, -EINPROGRESS (token), or an errno with why. */
 	int (*write)(void *ctx, unsigned table, uint32_t uid, struct word text, size_t line_no,
 		     struct completion *token, struct be_why *why);
+	/* How much a user holds of what a key limits. It is 0 for a rate. */
+	uint64_t (*used)(void *ctx, uint32_t uid, enum quota_key key);
 };
 
 #endif

@@ -113,6 +113,7 @@ extern const struct file_ops worker_file_ops;			  /* groups/worker.c */
 /* transactions/transaction_file.c */
 extern const struct file_ops transaction_control_ops, transaction_state_ops,
 	transaction_offsets_ops, transaction_data_ops;
+extern const struct file_ops usage_file_ops;  /* usage_file.c */
 extern const struct file_ops tunnel_file_ops; /* tunnel.c */
 extern const struct file_ops remote_file_ops; /* forward/remote_ops.c */
 /* handle.c: a file with no operations, because it is not open yet or could not be resumed. */

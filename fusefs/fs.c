@@ -155,6 +155,7 @@ struct parked *park(struct fs *fs, fuse_req_t req, enum park_kind kind, struct h
 	p->h = h;
 	p->relay_place = relay_park(fs);
 	list_init(&p->wait.link);
+	list_init(&p->turn.link);
 	list_init(&p->link);
 	list_put(h ? &h->parked : &fs->changes, &p->link);
 	return p;
@@ -166,6 +167,7 @@ void unpark(struct fs *fs, struct parked *p)
 	relay_unpark(fs, p->relay_place);
 	free(p->message);
 	free(p->why);
+	list_remove(&p->turn.link);
 	list_remove(&p->wait.link);
 	list_remove(&p->link);
 	if ((p->kind == PARK_DATA || p->kind == PARK_WARM) && p->h && p->h->range)

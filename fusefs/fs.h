@@ -97,6 +97,7 @@ enum node_kind {
 	NODE_USERS, /* three fixed files */
 	NODE_ACLS,
 	NODE_QUOTAS,
+	NODE_USAGE, /* a fixed file */
 };
 
 /* Whether it is cluster/users, cluster/acls or cluster/quotas. */
@@ -175,6 +176,7 @@ struct handle {
 	char *name; /* owned copy, for by-key and sentences */
 	char *path; /* owned; NULL: what is above says it */
 	bool can_read, can_write;
+	bool is_guests; /* another mount has opened it */
 	uint32_t uid;
 	struct list link;  /* fs->handles */
 	struct node *node; /* held; NULL for what has an id of its own */
@@ -252,6 +254,7 @@ struct parked {
 	uint64_t since; /* PARK_WARM: parts_begin() */
 	int err;
 	uint32_t relay_place;
+	struct limiter_waiter turn; /* PARK_REDO: throttle.h */
 	bool is_write;
 	/* Owned. PARK_REDO: NULL where it has been done again; PARK_CHANGE, PARK_OPEN: it is to be
 	 * where the groups have moved to another broker meanwhile. */
@@ -285,6 +288,9 @@ struct remover {
 /* Names with "@" whose node is remembered. */
 #define SHARED_NODE_CNT 256U
 
+/* How far a request has got with its byte rate (throttle.h). A retry keeps that state. */
+enum fs_turn { TURN_NONE, TURN_GRANTED, TURN_CHARGED };
+
 struct relay;
 
 struct fs {
@@ -302,6 +308,7 @@ struct fs {
 	struct fuse_session *asks;	/* ... and whose it is */
 	bool is_at_once;		/* ... and that it is answered now, whatever is missing */
 	bool is_sure;			/* ... and that it has waited for ends: fs_makes_sure() */
+	enum fs_turn turn;
 	/* What was last said in `errors`, until its request is answered: for guest.c. */
 	char remark[512];
 	int remark_err;
@@ -490,6 +497,8 @@ void fs_redo_begun(fuse_req_t req, int (*bring)(void *ctx, struct completion *to
  * Nothing has changed yet. */
 bool fs_makes_sure(fuse_req_t req, const struct where *w);
 void redo_on_done(struct fs *fs, struct parked *p);
+/* The same for a request that has waited for the limiter. */
+void redo_on_turn(struct fs *fs, struct parked *p, bool has_turn);
 /* Keeps the request that is being done with p. Where something is missing after all, or the groups
  * move to another broker before it is answered, it is done again: true. */
 void redo_keep(struct fs *fs, struct parked *p);

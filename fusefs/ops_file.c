@@ -10,6 +10,7 @@
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "fusefs/throttle.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
@@ -88,7 +89,7 @@ static int check_open(const struct fs *fs, const struct where *w, int flags, con
 {
 	bool writes = (flags & O_ACCMODE) != O_RDONLY, reads = (flags & O_ACCMODE) != O_WRONLY;
 
-	if (writes && w->kind != NODE_CONTROL && w->kind != NODE_SOCKET &&
+	if (writes && w->kind != NODE_CONTROL && w->kind != NODE_SOCKET && w->kind != NODE_USAGE &&
 	    parts_are_read_only(fs->parts)) {
 		*ret_why = READ_ONLY_TEXT;
 		return -EROFS;
@@ -110,7 +111,7 @@ static int check_open(const struct fs *fs, const struct where *w, int flags, con
 		*ret_why = "a group's stream is read-only: append records to the topic";
 		return -EPERM;
 	}
-	if (writes && is_text(w->kind) && w->kind != NODE_SOCKET &&
+	if (writes && is_text(w->kind) && w->kind != NODE_SOCKET && w->kind != NODE_USAGE &&
 	    (!is_control(w->kind) || schema_file_is_deleted(w))) {
 		*ret_why = "this file is read only";
 		return -EPERM;
@@ -275,7 +276,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	if (!h)
 		return;
 	remember_reader(h, fuse_req_ctx(req)->pid);
-	if (refuse_lost(req, h))
+	if (refuse_lost(req, h) || throttle_delays_read(fs, req, h, flags))
 		return;
 	if (is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
@@ -325,6 +326,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 				 "changes to a shared mapping are discarded: use write() instead");
 		return;
 	}
+	if (throttle_delays_write(fs_of(req), req, h, len))
+		return;
 	w = where_of(h);
 	ops = ops_for(req, h);
 	if (is_control(h->kind) && !is_reload(h, data, len) && ops != &remote_file_ops &&

@@ -43,6 +43,7 @@ static const struct {
 	{ NODE_CLUSTER, NODE_USERS, "users", false },
 	{ NODE_CLUSTER, NODE_ACLS, "acls", false },
 	{ NODE_CLUSTER, NODE_QUOTAS, "quotas", false },
+	{ NODE_CLUSTER, NODE_USAGE, "usage", false },
 };
 
 /* A size that is not known must not be taken for another one. */

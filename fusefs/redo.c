@@ -13,17 +13,21 @@
 struct message {
 	struct fuse_session *se;
 	bool is_sure;
+	enum fs_turn turn;
 	uint64_t since; /* parts_begin() */
 	size_t len;
 	uint8_t data[]; /* begins with a struct fuse_in_header */
 };
 
-static void process(struct fs *fs, struct fuse_session *se, void *data, size_t len, uint64_t since)
+static void process(struct fs *fs, struct fuse_session *se, void *data, size_t len, uint64_t since,
+		    enum fs_turn turn)
 {
 	struct fuse_buf b = { .mem = data, .size = len };
 	const struct fuse_buf *before = fs->message;
 	struct fuse_session *asked = fs->asks;
+	enum fs_turn old_turn = fs->turn;
 
+	fs->turn = turn;
 	fs->message = &b;
 	fs->asks = se;
 	*fs->remark = '\0';
@@ -32,6 +36,7 @@ static void process(struct fs *fs, struct fuse_session *se, void *data, size_t l
 	parts_begin(fs->parts, since);
 	fs->message = before;
 	fs->asks = asked;
+	fs->turn = old_turn;
 	*fs->remark = '\0';
 }
 
@@ -40,7 +45,7 @@ static void retry(struct fs *fs, struct message *m)
 	bool was_sure = fs->is_sure;
 
 	fs->is_sure = m->is_sure;
-	process(fs, m->se, m->data, m->len, m->since);
+	process(fs, m->se, m->data, m->len, m->since, m->turn);
 	fs->is_sure = was_sure;
 	free(m);
 }
@@ -52,6 +57,9 @@ static void redo_early(struct fs *fs, struct parked *p)
 
 	p->message = NULL;
 	m->is_sure = false;
+	/* Unlike a token, a wait for the limiter can be cancelled. */
+	if (p->turn.wake)
+		unpark(fs, p);
 	retry(fs, m);
 }
 
@@ -73,7 +81,7 @@ void fs_process(struct fs *fs, struct fuse_session *se, void *data, size_t len)
 {
 	const struct fuse_in_header *in = data;
 
-	process(fs, se, data, len, 0);
+	process(fs, se, data, len, 0, TURN_NONE);
 	if (in->opcode == FUSE_INTERRUPT && len >= sizeof(*in) + sizeof(struct fuse_interrupt_in))
 		on_interrupt(fs, se, ((const struct fuse_interrupt_in *)(in + 1))->unique);
 }
@@ -117,6 +125,7 @@ static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct compl
 	}
 	m->se = fs->asks;
 	m->is_sure = fs->is_sure;
+	m->turn = fs->turn;
 	m->since = parts_since(fs->parts);
 	m->len = b->size;
 	memcpy(m->data, b->mem, b->size);
@@ -218,6 +227,12 @@ void redo_on_done(struct fs *fs, struct parked *p)
 	unpark(fs, p);
 	if (m)
 		retry(fs, m);
+}
+
+void redo_on_turn(struct fs *fs, struct parked *p, bool has_turn)
+{
+	p->message->turn = has_turn ? TURN_GRANTED : TURN_NONE;
+	redo_on_done(fs, p);
 }
 
 void redo_end(struct fs *fs)

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/throttle.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
@@ -542,7 +543,7 @@ static bool write_at_once(struct session *s)
 	    w->size != s->buf.size - WRITE_HEAD_LEN || w->write_flags & FUSE_WRITE_CACHE)
 		return false;
 	h = slots_find(&s->fs->files, w->fh);
-	if (!h)
+	if (!h || throttle_limits_writes(s->fs, in->uid))
 		return false;
 	rdwr_wrote(h, w->offset, w->size, (int)w->flags);
 	if (h->ops == &producer_file_ops

@@ -74,6 +74,7 @@ void metadata_free(struct metadata *md)
 	catalog_fini(&md->groups);
 	metadata_free_subjects(md);
 	access_fini(&md->access);
+	tally_fini(&md->partitions);
 	audit_outbox_fini(&md->audit.outbox);
 	free(md->tiering.deleted);
 	free(md->brokers);
@@ -336,7 +337,9 @@ static void move_topic(struct metadata *md, const struct metadata_cmd *cmd,
 	struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
 
 	ret->old_partition_cnt = t ? t->partition_cnt : 0;
-	if (!t)
+	if (t)
+		metadata_count_partitions(md, t, false);
+	else
 		t = move_create(md, cmd);
 	if (cmd->kind == METADATA_CONFIG) {
 		put_changes(t, cmd);
@@ -350,8 +353,10 @@ static void move_topic(struct metadata *md, const struct metadata_cmd *cmd,
 	metadata_tier_on_config(md, t, ret->old_partition_cnt);
 	ret->partition_cnt = t->partition_cnt;
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
-	if (cmd->kind != METADATA_DELETE)
+	if (cmd->kind != METADATA_DELETE) {
+		metadata_count_partitions(md, t, true);
 		return;
+	}
 	metadata_tier_on_delete(md, t);
 	catalog_remove(&md->topics, &t->entry);
 	metadata_free_topic(t);

@@ -156,9 +156,9 @@ struct metadata_balance {
 /* What a command came to. */
 struct metadata_result {
 	/*
-	 * 0; -EAGAIN -EBUSY -EEXIST -EINVAL -ENAMETOOLONG -ENOENT -ENOSPC -EPERM -ESTALE: refused,
-	 * nothing changed; -EBADMSG -EPROTONOSUPPORT: no command, or one that this build does not
-	 * know: the state is behind the others' now, and the process must stop.
+	 * 0; -EAGAIN -EBUSY -EDQUOT -EEXIST -EINVAL -ENAMETOOLONG -ENOENT -ENOSPC -EPERM -ESTALE:
+	 * refused, nothing changed; -EBADMSG -EPROTONOSUPPORT: no command, or one that this build
+	 * does not know: the state is behind the others' now, and the process must stop.
 	 */
 	int err;
 	bool repeated; /* the answer is that of an earlier one; nothing changed */
@@ -295,6 +295,8 @@ const struct metadata_balance *metadata_balance(const struct metadata *md);
 bool metadata_same_host(const struct metadata_broker *a, const struct metadata_broker *b);
 /* A step that visits each of n positions once, and keeps neighbors far apart. */
 uint32_t metadata_stride(uint32_t n);
+/* The partitions of the topics that a user owns, without the internal topics. */
+uint64_t metadata_owned_partition_cnt(const struct metadata *md, uint32_t uid);
 /* Partitions that this broker keeps. */
 uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node);
 /* Of a topic of a cluster: how many replicas have to be in sync for appends to be taken. */

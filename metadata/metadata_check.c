@@ -221,6 +221,19 @@ static int check_topic(const struct metadata *md, const struct metadata_cmd *cmd
 	return cmd->kind == METADATA_PERMS ? metadata_check_perms(cmd, ret_sentence) : 0;
 }
 
+static int check_topic_command(const struct metadata *md, const struct metadata_cmd *cmd,
+			       char ret_sentence[SENTENCE_MAX])
+{
+	bool has_settings =
+		cmd->kind == METADATA_CREATE_INTERNAL || cmd->kind == METADATA_CREATE_SET;
+	int err = has_settings || cmd->kind == METADATA_CREATE ? check_create(md, cmd, ret_sentence)
+							       : check_topic(md, cmd, ret_sentence);
+
+	if (!err && has_settings)
+		err = check_changes(md, cmd->partition_cnt, cmd, ret_sentence);
+	return err ? err : metadata_check_quota(md, cmd, ret_sentence);
+}
+
 static int check_group_create(const struct metadata *md, const struct metadata_cmd *cmd,
 			      char ret_sentence[SENTENCE_MAX])
 {
@@ -352,15 +365,12 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 	case METADATA_BROKER:
 		return check_broker(md, cmd, ret_sentence);
 	case METADATA_CREATE:
-		return check_create(md, cmd, ret_sentence);
 	case METADATA_CREATE_INTERNAL:
 	case METADATA_CREATE_SET:
-		err = check_create(md, cmd, ret_sentence);
-		return err ? err : check_changes(md, cmd->partition_cnt, cmd, ret_sentence);
 	case METADATA_DELETE:
 	case METADATA_CONFIG:
 	case METADATA_PERMS:
-		return check_topic(md, cmd, ret_sentence);
+		return check_topic_command(md, cmd, ret_sentence);
 	case METADATA_GROUP_CREATE:
 		return check_group_create(md, cmd, ret_sentence);
 	case METADATA_GROUP_DELETE:

@@ -416,11 +416,13 @@ static int get_topic(struct cursor *c, struct metadata *md)
 		     metadata_clash(md, t->name) || metadata_find_topic_id(md, t->id) ||
 		     metadata_topic_after(md, t->name) != metadata_topic_cnt(md)))
 		err = -EBADMSG;
-	if (err)
+	if (err) {
 		metadata_free_topic(t);
-	else
-		metadata_link_topic(md, t);
-	return err;
+		return err;
+	}
+	metadata_link_topic(md, t);
+	metadata_count_partitions(md, t, true);
+	return 0;
 }
 
 static int get_group_own(struct cursor *c, struct metadata_group *g)

@@ -7,6 +7,7 @@
 #define TOPICFS_RAFT_METADATA_STATE_H
 
 #include "metadata/metadata.h"
+#include "quota/tally.h"
 
 struct metadata_answer {
 	uint64_t number;
@@ -43,6 +44,7 @@ struct metadata {
 	struct metadata_balance balance;
 	struct metadata_tiering tiering;
 	struct access access;
+	struct tally partitions; /* by owner, without the internal topics */
 	struct audit_state audit;
 	bool is_cluster;
 	bool is_spread; /* metadata_is_spread() */
@@ -245,5 +247,12 @@ MUST_CHECK int metadata_check_assignments(const struct metadata *md, const struc
 					  char ret_sentence[SENTENCE_MAX]);
 /* Starts the reassignments of an ASSIGN, CONFIG or BALANCE. */
 void metadata_reassign(struct metadata *md, const struct metadata_cmd *cmd);
+
+/* metadata_quota.c */
+/* Call before and after a topic's owner or partition count changes. */
+void metadata_count_partitions(struct metadata *md, const struct metadata_topic *t, bool is_added);
+/* Checks an otherwise valid command on a topic against its owner's quota. Fails with -EDQUOT. */
+MUST_CHECK int metadata_check_quota(const struct metadata *md, const struct metadata_cmd *cmd,
+				    char ret_sentence[SENTENCE_MAX]);
 
 #endif

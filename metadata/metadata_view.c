@@ -18,6 +18,7 @@ void metadata_make_view(struct metadata *md)
 		struct metadata_topic *t = metadata_topic(md, md->topics.entries[i]->id);
 
 		if (!t->remote) {
+			metadata_count_partitions(md, t, false);
 			catalog_remove(&md->topics, &t->entry);
 			metadata_free_topic(t);
 		} else if (t->partitions) {

@@ -45,6 +45,8 @@ static const struct api apis[] = {
 	{ API_ALTER_PARTITION_REASSIGNMENTS, 0, 1, 0, true },
 	{ API_LIST_PARTITION_REASSIGNMENTS, 0, 0, 0, true },
 	{ API_OFFSET_DELETE, 0, 0, NEVER, false },
+	{ API_DESCRIBE_CLIENT_QUOTAS, 0, 1, 1, true },
+	{ API_ALTER_CLIENT_QUOTAS, 0, 1, 1, true },
 	{ API_DESCRIBE_QUORUM, 0, 2, 0, true },
 	{ API_UPDATE_FEATURES, 0, 2, 0, true },
 	{ API_DESCRIBE_CLUSTER, 0, 2, 0, true },

@@ -29,6 +29,10 @@
 /* As `uid` or `gid`: no change. */
 #define FILES_ID_KEEP UINT32_MAX
 
+/* As `flags` of FILES_WRITE: the write counts against the quota of `uid`, as if that user had made
+ * it on a shared descriptor. It is ignored unless the peer is root or the broker's user. */
+#define FILES_AS_UID 1U
+
 /* An ioctl on any file of a mount. It returns the caller's thread ID as /errors shows it, which is
  * 0 if the caller is outside the broker's PID namespace. Older brokers fail with ENOTTY. */
 #define FILES_IOCTL_TID _IO(0xe7, 0x54)

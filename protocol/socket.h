@@ -92,8 +92,10 @@ struct socket_hello {
 	 * user may set it. */
 	bool has_user;
 	struct identity user;
-	bool reads_ahead; /* SOCKET_KAFKA: see SOCKET_AHEAD */
-	uint16_t umask;	  /* SOCKET_KAFKA: for the topics that Metadata creates */
+	/* SOCKET_KAFKA: see SOCKET_AHEAD. A gateway sets it only for a client's own connection, so
+	 * only such a connection counts against the user's quota. */
+	bool reads_ahead;
+	uint16_t umask; /* SOCKET_KAFKA: for the topics that Metadata creates */
 	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
 	 * if it does not register, and HOST:PORT at which this client reached the gateway. */
 	char place[SOCKET_ADDRESS_LEN], address[SOCKET_ADDRESS_LEN];

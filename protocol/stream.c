@@ -239,7 +239,9 @@ static void on_hello(struct socket_stream *s, const uint8_t *data, size_t len)
 
 		r = service->open(service->ctx, s, &h);
 		s->service = r ? NULL : service;
-		why = r ? "the broker cannot open the connection" : "";
+		why = r == -EDQUOT ? "the user has reached its quota of connections"
+		      : r	   ? "the broker cannot open the connection"
+				   : "";
 	}
 	identity_fini(&h.user);
 	socket_put_welcome(&s->out, r, why);
@@ -279,6 +281,9 @@ static size_t dispatch(struct socket_stream *s, const uint8_t *data, size_t len)
 		if (whole - 4 > request_max(s))
 			return pos + on_signal(s, data + pos, len - pos);
 		if (whole > len - pos)
+			break;
+		if (s->service && s->service->delays &&
+		    s->service->delays(s, data + pos + 4, whole - 4))
 			break;
 		if (s->loan && !s->service->accepts(data + pos + 4, whole - 4)) {
 			stream_end_loan(s);

@@ -29,6 +29,9 @@ struct stream_service {
 	/* Whether the service can handle this request of a lent connection (SOCKET_LEND). If not,
 	 * the gateway gets the connection back. NULL if the service declines all loans. */
 	bool (*accepts)(const uint8_t *data, size_t len);
+	/* Optional. If it returns true, it has paused the stream, and the request is offered again
+	 * later. Until then the request is not pending, so a drain does not wait for it. */
+	bool (*delays)(struct socket_stream *s, const uint8_t *data, size_t len);
 	/* s->loan has changed. */
 	void (*on_loan)(struct socket_stream *s);
 };

@@ -1,4 +1,5 @@
 #include "daemon/access/access_file.h"
+#include "daemon/access/quota_file.h"
 
 #include "metadata/access/users.h"
 
@@ -7,6 +8,7 @@
 
 static const struct access_file *const files[ACCESS_TABLE_CNT] = {
 	[ACCESS_ACLS] = &acl_file,
+	[ACCESS_QUOTAS] = &quota_file,
 };
 
 static_assert(NODE_ACLS - NODE_USERS == ACCESS_ACLS && NODE_QUOTAS - NODE_USERS == ACCESS_QUOTAS,
@@ -135,6 +137,10 @@ static enum acl_verdict decide(void *ctx, const struct identity *who, const stru
 void access_fill_backend(struct host *host, struct access_backend *ret)
 {
 	*ret = (struct access_backend){
-		.ctx = host, .decide = decide, .print = print_file, .write = write_file
+		.ctx = host,
+		.decide = decide,
+		.print = print_file,
+		.write = write_file,
+		.used = quota_used,
 	};
 }

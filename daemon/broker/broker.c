@@ -1,4 +1,5 @@
 #include "daemon/broker/broker.h"
+#include "daemon/access/quota_file.h"
 #include "daemon/broker/control.h"
 #include "daemon/broker/follower.h"
 #include "daemon/broker/schemas.h"
@@ -31,6 +32,7 @@ void broker_clock(struct broker *b)
 {
 	b->host.now_ms = broker_now_ms();
 	b->host.mono_us = host_mono_us();
+	b->host.limiter.now_us = b->host.mono_us;
 }
 
 static void note_free(struct broker_note *n)
@@ -173,6 +175,8 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 			topic_changed(b, res);
 		else if (res->kind == METADATA_OVERRIDES)
 			broker_settings_changed(b);
+		else if (res->kind == METADATA_ACCESS)
+			quota_refresh(&b->host);
 		tiering_on_applied(b->host.tiering, res);
 		/* In a cluster's log a BROKER is from before. */
 		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
@@ -355,6 +359,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 	*ret = (struct backend){ .ctx = b,
 				 .parts = b->host.parts,
 				 .streams = &b->streams,
+				 .limiter = &b->host.limiter,
 				 .now_ms = now,
 				 .topics = &b->tables.topics,
 				 .groups = &b->tables.groups,
@@ -648,6 +653,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	cluster_part_events(&events);
 	tiering_part_events(&events);
 	list_init(&b->notes);
+	limiter_init(&b->host.limiter);
 	list_init(&b->trims);
 	b->audit.host = &b->host;
 	b->has_failed_reload = options->relay && options->relay->m->reload == RELAY_REFUSED;
@@ -700,6 +706,7 @@ void broker_fini(struct broker *b)
 	if (b->front.host)
 		streams_fini(&b->streams);
 	kafka_fini(&b->front);
+	limiter_fini(&b->host.limiter);
 	transactions_free(b->host.transactions);
 	b->host.transactions = NULL;
 	coordinator_free(b->host.groups);

@@ -1,6 +1,7 @@
 /*
  * Topics as the mount sees them, made from the metadata.
  */
+#include "daemon/access/quota_file.h"
 #include "daemon/broker/broker.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
@@ -190,6 +191,7 @@ void broker_topics_replaced(struct broker *b)
 	const struct metadata_topic *mt;
 
 	broker_settings_refresh(b);
+	quota_refresh(&b->host);
 	tiering_on_applied(b->host.tiering, NULL);
 	for (size_t i = b->host.topics.cnt; i-- > 0;) {
 		struct be_topic *t = b->host.topics.v[i].what;
@@ -214,6 +216,7 @@ int broker_topics_init(struct broker *b)
 	if (host_topics_init(&b->host))
 		return -ENOMEM;
 	broker_settings_refresh(b);
+	quota_refresh(&b->host);
 	if (b->host.options->relay)
 		serials_keep(&b->host.topics, &b->host.options->relay->m->topics);
 	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++)

@@ -259,6 +259,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 		coordinator_metrics(b->host.groups, out);
 	producers_metrics(b->host.producers, out);
 	transactions_metrics(b->host.transactions, out);
+	limiter_put_metrics(&b->host.limiter, out);
 	tiering_metrics(b->host.tiering, out);
 	audit_writer_metrics(&b->audit, out);
 	if (b->host.cluster)

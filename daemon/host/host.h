@@ -112,6 +112,7 @@ struct host {
 	bool ready;	 /* its registration has been applied */
 	bool is_removed; /* it was removed from the cluster, and exits */
 	struct kafka_place kafka;
+	struct limiter limiter;
 	/* The clocks, read once per round of the loop: a read costs a tenth of an append. */
 	int64_t now_ms, mono_us;
 };

@@ -12,6 +12,8 @@ request_step admin_alter_configs;
 request_step admin_describe_configs, admin_list_config_resources;
 /* admin_features.c */
 request_step admin_update_features;
+/* admin_quotas.c */
+request_step admin_describe_quotas, admin_alter_quotas;
 /* admin_replicas.c */
 request_step admin_elect_leaders, admin_reassign, admin_list_reassignments;
 

@@ -3,6 +3,7 @@
 #include "daemon/kafka/fetch.h"
 #include "daemon/kafka/produce.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -21,10 +22,23 @@ static void drop(struct connection *c, struct request *r)
 	request_release(r);
 }
 
+/* The field is first in a Fetch response, and last before the empty tags in a Produce response. A
+ * forwarded response has it too, so it is set only here. */
+static void set_throttle_time(struct request *r)
+{
+	int64_t delay_ms = limiter_delay_ms(&r->host->limiter, &r->allowance);
+	size_t pos = r->q.key == API_FETCH ? r->header_len : r->response.len - 4 - r->q.is_flexible;
+
+	if (r->q.version >= 1 && r->response.len >= r->header_len + 4 + r->q.is_flexible)
+		buf_set_le32(&r->response, pos, htobe32((uint32_t)MIN(delay_ms, INT32_MAX)));
+}
+
 static void respond(struct connection *c, struct request *r)
 {
 	if (r->is_rejected)
 		stream_hang_up(c->stream);
+	else if (r->allowance.rate)
+		set_throttle_time(r);
 	if (r->is_silent)
 		r->response.len = MIN(r->response.len, (size_t)4);
 	stream_respond_with(c->stream, &r->response, &r->inserts);
@@ -66,6 +80,38 @@ bool connection_wait_turn(struct request *r)
 		return false;
 	r->waits_for_turn = true;
 	request_suspend(r);
+	return true;
+}
+
+static void on_turn(struct limiter_waiter *w, bool has_turn)
+{
+	struct connection *c = CONTAINER_OF(w, struct connection, turn);
+
+	c->has_turn = has_turn;
+	advance(c);
+}
+
+/* Holds back a client that has ignored throttle_time_ms, or that shares its budget with others. */
+static bool delays(struct socket_stream *s, const uint8_t *data, size_t len)
+{
+	struct connection *c = s->session;
+	struct limiter *l = &c->front->host->limiter;
+	struct call q = { 0 };
+
+	c->allowance.rate = 0;
+	if (!l->is_active || !api_begin(&q, data, len) ||
+	    (q.key != API_PRODUCE && q.key != API_FETCH))
+		return false;
+	c->allowance = limiter_allowance(l, s->who.uid, q.client_id,
+					 q.key == API_FETCH ? QUOTA_CONSUME : QUOTA_PRODUCE);
+	if (c->has_turn || !limiter_must_wait(l, &c->allowance)) {
+		c->has_turn = false;
+		list_remove(&c->turn.link);
+		return false;
+	}
+	if (list_is_empty(&c->turn.link))
+		limiter_wait(l, &c->allowance, &c->turn);
+	stream_pause(s, true);
 	return true;
 }
 
@@ -133,6 +179,9 @@ static void on_close(struct socket_stream *s)
 			request_resume(r);
 		drop(c, r);
 	}
+	list_remove(&c->turn.link);
+	if (c->reads_ahead)
+		limiter_disconnect(&c->front->host->limiter, s->who.uid);
 	buf_fini(&c->failures);
 	free(c->place);
 	free(c->address);
@@ -146,7 +195,13 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 
 	if (!c)
 		return -ENOMEM;
+	if (hello->reads_ahead &&
+	    !limiter_connect(&((struct kafka_front *)ctx)->host->limiter, s->who.uid)) {
+		free(c);
+		return -EDQUOT;
+	}
 	*c = (struct connection){ .owner.on_progress = on_progress,
+				  .turn.wake = on_turn,
 				  .front = ctx,
 				  .stream = s,
 				  .place = strdup(hello->place),
@@ -155,6 +210,7 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .umask = hello->umask,
 				  .reads_ahead = hello->reads_ahead };
 	list_init(&c->requests);
+	list_init(&c->turn.link);
 	s->session = c;
 	if (c->place && c->address && c->listener)
 		return 0;
@@ -170,5 +226,6 @@ void connection_service(struct kafka_front *front, struct stream_service *ret)
 					.drain = on_drain,
 					.close = on_close,
 					.accepts = accepts,
+					.delays = delays,
 					.on_loan = on_loan };
 }

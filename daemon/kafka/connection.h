@@ -21,6 +21,10 @@ struct connection {
 	bool was_redirected; /* a read has got NOT_LEADER since the last Metadata request */
 	struct fetch *fetch; /* owned; NULL before the first Fetch */
 	struct buf failures; /* produce.c */
+	/* The next request, which stays in the stream while it is over its byte rate. */
+	struct allowance allowance;
+	struct limiter_waiter turn;
+	bool has_turn;
 };
 
 void connection_service(struct kafka_front *front, struct stream_service *ret);

@@ -421,6 +421,7 @@ static void on_sent(struct pass *x)
 {
 	struct fetch *f = x->fetch;
 	struct list served;
+	uint64_t bytes = 0;
 
 	list_init(&served);
 	for (struct fetch_entry *e = next_entry(f, NULL), *next; e; e = next) {
@@ -435,11 +436,15 @@ static void on_sent(struct pass *x)
 			insert_held(x->request, e);
 		e->part->records_out += e->read_cnt;
 		e->part->bytes_out += e->read_bytes + e->saved_bytes;
+		bytes += e->read_bytes + e->saved_bytes;
 		f->front->originals.sent_bytes += e->original_bytes;
 		list_remove(&e->dirty_link);
 		list_put(&served, &e->dirty_link);
 	}
 	list_put_all(&f->session->dirty, &served);
+	if (x->request->allowance.rate)
+		limiter_charge(&f->front->host->limiter, &x->request->allowance,
+			       MIN(bytes, (uint64_t)UINT32_MAX));
 	fetch_ahead_drop(f, x->ahead_bytes);
 	if (x->bytes >= BACKLOG_BYTES && f->connection->reads_ahead)
 		plan_ahead(f);
@@ -527,7 +532,8 @@ static int select_session(struct fetch *f, struct call *q)
 	return ERROR_NONE;
 }
 
-static void in_limits(struct fetch *f, struct call *q)
+/* `rate` is the client's byte rate, or 0. One response must not use it up for long. */
+static void in_limits(struct fetch *f, struct call *q, uint64_t rate)
 {
 	int32_t wait_ms, min_bytes, max_bytes;
 
@@ -539,6 +545,8 @@ static void in_limits(struct fetch *f, struct call *q)
 	in_i8(q); /* isolation level: only committed records are ever visible */
 	f->deadline_ms = f->front->host->mono_us / 1000 + MIN(MAX(wait_ms, 0), WAIT_MAX_MS);
 	f->max_bytes = MIN((size_t)MAX(max_bytes, 1), (size_t)RESPONSE_MAX);
+	if (rate)
+		f->max_bytes = MIN(f->max_bytes, rate / (1000 / LIMITER_BURST_MS) + 1);
 	f->min_bytes = MIN((size_t)MAX(min_bytes, 0), f->max_bytes);
 }
 
@@ -579,7 +587,7 @@ void fetch_handle(struct request *r)
 	}
 	c->fetch->version = q->version;
 	end_request(c->fetch);
-	in_limits(c->fetch, q);
+	in_limits(c->fetch, q, r->allowance.rate);
 	error = select_session(c->fetch, q);
 	if (error) {
 		fetch_ahead_drop(c->fetch, 0);

@@ -61,6 +61,20 @@ static void in_topic(struct request *r, struct produce *p)
 	in_tags(q);
 }
 
+/* Counts each batch once and uncompressed, without the original that may follow it. */
+static void charge(const struct request *r, const struct produce *p)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t i = 0; i < p->cnt; i++) {
+		const struct produce_part *part = &p->parts[i];
+		int64_t len = wire_batch_len(r->bytes.text + part->batch_pos, part->batch_len);
+
+		bytes += len > 0 ? MIN((size_t)len, part->batch_len) : part->batch_len;
+	}
+	limiter_charge(&r->host->limiter, &r->allowance, bytes);
+}
+
 void produce_decode(struct request *r, struct produce *ret)
 {
 	struct call *q = &r->q;
@@ -77,6 +91,8 @@ void produce_decode(struct request *r, struct produce *ret)
 		in_topic(r, ret);
 	if (buf_err(&ret->names))
 		q->in.err = -ENOMEM;
+	if (r->allowance.rate)
+		charge(r, ret);
 	/* The buffer no longer grows, so pointers into it stay valid. */
 	for (uint32_t i = 0; !q->in.err && !has_ids(q) && i < ret->cnt; i++) {
 		struct word *name = &ret->parts[i].topic.name;

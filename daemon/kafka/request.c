@@ -1,6 +1,6 @@
 #include "daemon/kafka/request.h"
 
-#include "daemon/kafka/front.h"
+#include "daemon/kafka/connection.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -93,6 +93,8 @@ struct request *request_start(struct kafka_front *front, struct request_owner *o
 	r->host = front->host;
 	r->owner = owner;
 	r->connection = c;
+	if (c)
+		r->allowance = c->allowance;
 	r->bytes = (struct word){ data, len };
 	r->token.done = on_token;
 	r->q.out = &r->response;

@@ -35,6 +35,7 @@ struct request {
 	struct kafka_front *front;
 	struct host *host;
 	struct identity who;
+	struct allowance allowance; /* of a Produce or Fetch from a client; otherwise unlimited */
 	struct connection
 		*connection; /* NULL if the request was forwarded, or the client has left */
 	/* The whole request. Unless request_keep() was called, it is valid only in the first step.

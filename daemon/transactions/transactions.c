@@ -302,8 +302,7 @@ void txn_drop(struct transactions *all, struct txn_session *s)
 		txn_hold_free(LIST_ENTRY(pos, struct txn_hold, of_owner));
 	all->shards->drops += s->state == TXN_OPEN;
 	all->shards->commits += s->state == TXN_COMMITTING;
-	ASSERT(all->shards->bytes >= s->be.bytes);
-	all->shards->bytes -= s->be.bytes;
+	tally_subtract(&all->shards->bytes, s->be.uid, s->be.bytes);
 	s->be.bytes = 0;
 	s->state = TXN_NONE;
 	list_remove(&s->link);

@@ -64,6 +64,8 @@ int64_t transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mon
 int64_t transactions_deadline(const struct txn_shards *shards);
 /* Appends the transaction metrics, if this broker coordinates any transactional id. */
 void transactions_metrics(const struct txn_shards *shards, struct buf *out);
+/* The uncommitted bytes of the transactional ids that a user owns. Accepts NULL. */
+uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid);
 /* Fills in the mount's table of transaction operations. */
 void transactions_backend(struct transaction_backend *ret);
 

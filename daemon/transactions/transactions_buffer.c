@@ -50,7 +50,10 @@ static struct txn_part *part_for(struct txn_session *s, struct be_partition *p)
 static int check_room(const struct transactions *all, const struct txn_session *s, size_t more,
 		      struct be_why *why)
 {
-	if (all->shards->bytes + more > (uint64_t)all->host->options->config.transaction_bytes) {
+	if (!txn_quota_allows(all->shards, s->be.uid, more, why))
+		return -ENOBUFS;
+	if (!tally_has_room(&all->shards->bytes, s->be.uid, more,
+			    (uint64_t)all->host->options->config.transaction_bytes)) {
 		snprintf(why->text, sizeof(why->text),
 			 "uncommitted data exceeds transaction.buffer.bytes, %lld",
 			 (long long)all->host->options->config.transaction_bytes);
@@ -90,7 +93,7 @@ static int grown(struct transactions *all, struct txn_session *s, struct txn_par
 			txn_part_free(all, part);
 		return r;
 	}
-	all->shards->bytes += more;
+	tally_add(&all->shards->bytes, s->be.uid, more);
 	s->be.bytes += more;
 	s->id->be.bytes = s->be.bytes;
 	return 0;

@@ -232,8 +232,9 @@ struct txn_shards {
 	struct host *host;
 	struct transactions **v; /* owned; by number; all but the first may be NULL */
 	uint32_t cnt;
-	uint64_t bytes;			      /* buffered by open transactions */
-	uint64_t staged_bytes, staged_memory; /* of Kafka transactions */
+	/* By the owner of the transactional id. */
+	struct tally bytes;			  /* buffered by open transactions */
+	struct tally staged_bytes, staged_memory; /* of Kafka transactions */
 	uint64_t commits, drops;
 	uint32_t hold_serial;
 	struct txn_switch change;
@@ -479,5 +480,10 @@ bool txn_kafka_has_decisions(const struct transactions *all);
 MUST_CHECK int txn_kafka_recover(struct transactions *all);
 /* Removes all transactions from memory. */
 void txn_kafka_clear(struct transactions *all, bool is_shutdown);
+
+/* transactions_shards.c: whether the user's quota allows more uncommitted bytes. Sets why if not.
+ */
+bool txn_quota_allows(const struct txn_shards *shards, uint32_t uid, uint64_t more,
+		      struct be_why *why);
 
 #endif

@@ -404,7 +404,7 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 		stage_free(st);
 		return r;
 	}
-	st->id = id;
+	stage_set_id(st, id);
 	st->due_ms = all->host->mono_us / 1000 + s.timeout_ms;
 	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
 	id->producer->stage = st;

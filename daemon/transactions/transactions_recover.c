@@ -232,7 +232,7 @@ static int restore_commit(struct txn_stage *st)
 			  "transaction %s is committed, but corruption has destroyed %u of its "
 			  "batches",
 			  h.name, h.cnt - cnt);
-	st->id = txn_find(st->all, h.name);
+	stage_set_id(st, txn_find(st->all, h.name));
 	return stage_resume(st, &h);
 }
 
@@ -289,7 +289,7 @@ static int attach_ids(struct transactions *all)
 				return r;
 			continue;
 		}
-		st->id = id;
+		stage_set_id(st, id);
 		p->stage = st;
 	}
 	return 0;

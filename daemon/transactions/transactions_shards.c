@@ -96,8 +96,12 @@ void transactions_free(struct txn_shards *shards)
 
 	EACH_SHARD(all, shards)
 	txn_free(all);
-	if (shards)
-		free(shards->v);
+	if (!shards)
+		return;
+	tally_fini(&shards->bytes);
+	tally_fini(&shards->staged_bytes);
+	tally_fini(&shards->staged_memory);
+	free(shards->v);
 	free(shards);
 }
 
@@ -175,6 +179,24 @@ int64_t transactions_deadline(const struct txn_shards *shards)
 	return shards ? MAX(due_ms, shards->host->mono_us / 1000) : due_ms;
 }
 
+uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid)
+{
+	return shards ? tally_get(&shards->bytes, uid) + tally_get(&shards->staged_bytes, uid) : 0;
+}
+
+bool txn_quota_allows(const struct txn_shards *shards, uint32_t uid, uint64_t more,
+		      struct be_why *why)
+{
+	uint64_t limit = limiter_limit(&shards->host->limiter, uid, QUOTA_TRANSACTION_BYTES);
+
+	if (limit == QUOTA_UNLIMITED || transactions_user_bytes(shards, uid) + more <= limit)
+		return true;
+	snprintf(why->text, sizeof(why->text),
+		 "the uncommitted data of uid %u exceeds its quota transaction_bytes=%llu", uid,
+		 (unsigned long long)limit);
+	return false;
+}
+
 void transactions_metrics(const struct txn_shards *shards, struct buf *out)
 {
 	const struct transactions *all;
@@ -192,9 +214,10 @@ void transactions_metrics(const struct txn_shards *shards, struct buf *out)
 		return;
 	metrics_number(out, "topicfs_transactions_open", "gauge", "", "Open transactions.", open);
 	metrics_number(out, "topicfs_transaction_buffer_bytes", "gauge", "bytes",
-		       "Uncommitted data buffered by open transactions.", shards->bytes);
+		       "Uncommitted data buffered by open transactions.", shards->bytes.total);
 	metrics_number(out, "topicfs_transaction_staged_bytes", "gauge", "bytes",
-		       "Data of Kafka transactions that is staged on disk.", shards->staged_bytes);
+		       "Data of Kafka transactions that is staged on disk.",
+		       shards->staged_bytes.total);
 	metrics_number(out, "topicfs_transactions_committed", "counter", "",
 		       "Transactions that were committed.", shards->commits);
 	metrics_number(out, "topicfs_transactions_dropped", "counter", "",

@@ -94,10 +94,8 @@ static void free_lanes(struct txn_stage *st)
 	free(st->lanes);
 	st->lanes = NULL;
 	st->lane_cnt = st->lane_cap = 0;
-	ASSERT(st->all->shards->staged_bytes >= st->bytes &&
-	       st->all->shards->staged_memory >= st->memory);
-	st->all->shards->staged_bytes -= st->bytes;
-	st->all->shards->staged_memory -= st->memory;
+	tally_subtract(&st->all->shards->staged_bytes, st->uid, st->bytes);
+	tally_subtract(&st->all->shards->staged_memory, st->uid, st->memory);
 	st->bytes = st->memory = 0;
 	buf_fini(&st->chunk);
 }
@@ -127,7 +125,21 @@ void stage_free(struct txn_stage *st)
 static void charge(struct txn_stage *st, uint64_t memory)
 {
 	st->memory += memory;
-	st->all->shards->staged_memory += memory;
+	tally_add(&st->all->shards->staged_memory, st->uid, memory);
+}
+
+void stage_set_id(struct txn_stage *st, struct txn_id *id)
+{
+	struct txn_shards *shards = st->all->shards;
+
+	st->id = id;
+	if (!id)
+		return;
+	tally_subtract(&shards->staged_bytes, st->uid, st->bytes);
+	tally_subtract(&shards->staged_memory, st->uid, st->memory);
+	st->uid = id->be.uid;
+	tally_add(&shards->staged_bytes, st->uid, st->bytes);
+	tally_add(&shards->staged_memory, st->uid, st->memory);
 }
 
 static int compare(const struct txn_lane *l, const uint8_t id[16], uint32_t partition)
@@ -233,7 +245,7 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 	struct txn_stage *st = l->stage;
 
 	st->bytes += r->len;
-	st->all->shards->staged_bytes += r->len;
+	tally_add(&st->all->shards->staged_bytes, st->uid, r->len);
 	charge(st, STAGE_RECORD_COST);
 	if (st->id)
 		st->id->be.bytes = st->bytes;
@@ -302,11 +314,12 @@ static int check_limits(const struct txn_stage *st, size_t len, size_t memory, s
 	if (st->bytes + len > STAGE_BYTES_MAX)
 		snprintf(why->text, sizeof(why->text), "a transaction is limited to %llu bytes",
 			 STAGE_BYTES_MAX);
-	else if (st->all->shards->staged_memory + memory + STAGE_RECORD_COST > STAGE_MEMORY_MAX)
+	else if (!tally_has_room(&st->all->shards->staged_memory, st->uid,
+				 memory + STAGE_RECORD_COST, STAGE_MEMORY_MAX))
 		snprintf(why->text, sizeof(why->text),
 			 "the open transactions have too many batches: use larger batches, or "
 			 "commit more often");
-	else
+	else if (txn_quota_allows(st->all->shards, st->uid, len, why))
 		return 0;
 	return -ECONNABORTED;
 }
@@ -486,7 +499,7 @@ static int check_room(struct transactions *all, const struct txn_upload *u, stru
 
 	if (r)
 		return r;
-	r = store_check_room(all->host->store, all->shards->staged_bytes + 2ULL * u->len);
+	r = store_check_room(all->host->store, all->shards->staged_bytes.total + 2ULL * u->len);
 	if (r)
 		snprintf(why->text, sizeof(why->text),
 			 "not enough disk space: an open transaction needs twice its size");

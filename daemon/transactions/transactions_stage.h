@@ -154,6 +154,7 @@ struct txn_stage {
 	struct txn_lane **lanes; /* owned; sorted by id and partition */
 	uint32_t lane_cnt, lane_cap;
 	uint64_t bytes, memory;
+	uint32_t uid;		     /* the user whom both count against */
 	int64_t data_from, data_end; /* its range in the data log; INT64_MAX and 0 if none */
 	int64_t due_ms;		     /* monotonic; the timeout, or the next step of the commit */
 
@@ -213,6 +214,8 @@ MUST_CHECK int txn_find_stage(struct transactions *all, const struct txn_client 
 /* transactions_stage.c */
 /* Adds a stage to the list of open ones. Returns NULL if out of memory. */
 struct txn_stage *stage_new(struct transactions *all, uint32_t slot);
+/* Sets st->id, and makes the stage count against its owner. Accepts NULL. */
+void stage_set_id(struct txn_stage *st, struct txn_id *id);
 /* Releases the lanes, and schedules the removal of the stage's records. */
 void stage_discard(struct txn_stage *st);
 void stage_free(struct txn_stage *st);

@@ -5,6 +5,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "fusefs/throttle.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -603,6 +604,8 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 		on_write(r, f, a, !req);
 	if (!req)
 		return;
+	if (a->head.opcode == FUSE_READ && f)
+		throttle_on_read(r->fs, req, f->h, len);
 	if (a->head.opcode == FUSE_LOOKUP || a->head.opcode == FUSE_MKDIR)
 		remote_on_name(r, a, req, body);
 	else if (a->head.opcode == FUSE_GETATTR)

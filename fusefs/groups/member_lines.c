@@ -3,6 +3,7 @@
  * (consume.c), cut at the ends of records.
  */
 #include "fusefs/groups/member.h"
+#include "fusefs/throttle.h"
 
 #include "base/hash.h"
 #include "base/log.h"
@@ -58,6 +59,7 @@ static void reply(struct take *t, const struct answer *a, bool copied)
 	consume_unpark(t->fs, t->p);
 	t->h->frontier = MAX(t->h->frontier, t->off + a->len);
 	member_put(t->fs, t->h);
+	throttle_on_read(t->fs, t->req, t->h, a->len);
 	answer_send(t->fs, t->req, a, copied);
 }
 

@@ -5,6 +5,7 @@
  */
 #include "fusefs/groups/member.h"
 #include "fusefs/read/render.h"
+#include "fusefs/throttle.h"
 
 #include "base/log.h"
 
@@ -96,6 +97,7 @@ static void answer(struct take *t, size_t len)
 	consume_unpark(t->fs, t->p);
 	h->frontier = MAX(h->frontier, t->off + len);
 	member_put(t->fs, h);
+	throttle_on_read(t->fs, t->req, t->h, len);
 	fuse_reply_buf(t->req, (char *)s->text.data + (t->off - s->text_start), len);
 }
 

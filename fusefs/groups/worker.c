@@ -5,6 +5,7 @@
 #include "fusefs/groups/member.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/throttle.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -279,6 +280,7 @@ static int reply(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 	relay_put_frontier(fs, h, h->frontier);
 	if (!is_stream(h) && f->is_torn != was_torn)
 		save(fs, h);
+	throttle_on_read(fs, req, h, len);
 	fuse_reply_buf(req, data, len);
 	return 0;
 }

@@ -19,6 +19,7 @@
 #include "fusefs/read/range.h"
 #include "fusefs/read/window.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/throttle.h"
 #include "fusefs/write/produce.h"
 
 #include "base/log.h"
@@ -434,6 +435,7 @@ static void finish(struct fs *fs, fuse_req_t req, struct handle *h, struct parke
 		h->frontier = MAX(h->frontier, off + a->len);
 	consume_put_place(fs, h);
 	consume_unpark(fs, p);
+	throttle_on_read(fs, req, h, a->len);
 	answer_send(fs, req, a, copy);
 	hold_all(h, a);
 }

@@ -7,6 +7,7 @@
 #include "fusefs/read/answer.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "fusefs/throttle.h"
 #include "record/record_wire.h"
 
 #include <stdlib.h>
@@ -230,6 +231,7 @@ static void count_read(const struct request *q, size_t len)
 {
 	struct range *r = q->h->range;
 
+	throttle_on_read(q->fs, q->req, q->h, len);
 	if (!(q->flags & READ_MAPPED)) {
 		r->read_end = q->off + len;
 		r->may_hide_error = len > STREAM_ANSWER_MAX;

@@ -16,6 +16,7 @@
 
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/throttle.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -725,6 +726,7 @@ void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 	}
 	consume_unpark(fs, p);
 	relay_put_frontier(fs, h, MAX(h->frontier, off + len));
+	throttle_on_read(fs, req, h, len);
 	fuse_reply_buf(req, (char *)w->text.data + (off - w->text_start), len);
 	h->frontier = MAX(h->frontier, off + len);
 	if (h->part)

@@ -42,13 +42,21 @@ static struct client *client_find(uint64_t tid)
 	return caller ? CONTAINER_OF(caller, struct client, caller) : NULL;
 }
 
+static uint32_t uid_of(const struct client *c)
+{
+	bool names_user = c->q.op == FILES_WRITE && c->q.flags & FILES_AS_UID && !c->is_gone &&
+			  c->stream->is_trusted;
+
+	return names_user ? c->q.uid : c->caller.who.uid;
+}
+
 void client_ask(struct client *c, uint32_t opcode, uint64_t nodeid, const void *in, size_t in_len,
 		struct word more, client_step *next)
 {
 	struct fuse_in_header head = { .len = (uint32_t)(sizeof(head) + in_len + more.len),
 				       .opcode = opcode,
 				       .nodeid = nodeid,
-				       .uid = c->caller.who.uid,
+				       .uid = uid_of(c),
 				       .gid = c->caller.who.gid,
 				       .pid = (uint32_t)c->caller.tid };
 	/* A request that releases something fits here, so it cannot fail. */

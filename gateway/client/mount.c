@@ -364,6 +364,12 @@ ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uin
 	return call_file(f, q, NULL, r);
 }
 
+void mount_file_write_as(struct mount_file *f, uint32_t uid)
+{
+	f->has_writer = true;
+	f->writer = uid;
+}
+
 int64_t mount_file_size(struct mount_file *f, struct refusal *r)
 {
 	return call_file(f, (struct files_request){ .op = FILES_FSTAT }, NULL, r);

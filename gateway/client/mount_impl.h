@@ -12,6 +12,8 @@ struct mount_file {
 	const struct user *user; /* whom the connection acts as; NULL: this process */
 	bool is_waiting;	 /* the response to FILES_WAIT has not been read */
 	bool is_broken;		 /* the connection has failed */
+	bool has_writer;	 /* see mount_file_write_as() */
+	uint32_t writer;
 	char path[];
 };
 

@@ -216,7 +216,10 @@ void mount_socket_wait(struct mount_file *f)
 /* Splits a long write, as the kernel does. Stores the number of bytes written in c->value. */
 static int write_all(struct mount_call *c, struct mount_file *f)
 {
-	struct files_request q = { .op = FILES_WRITE, .pos = c->q.pos };
+	struct files_request q = { .op = FILES_WRITE,
+				   .flags = f->has_writer ? FILES_AS_UID : 0,
+				   .uid = f->writer,
+				   .pos = c->q.pos };
 	size_t done = 0;
 	int r;
 

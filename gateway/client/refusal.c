@@ -72,6 +72,7 @@ static const struct {
 	{ 413, "Content Too Large" },
 	{ 415, "Unsupported Media Type" },
 	{ 422, "Unprocessable Content" },
+	{ 429, "Too Many Requests" },
 	{ 431, "Request Header Fields Too Large" },
 	{ 500, "Internal Server Error" },
 	{ 503, "Service Unavailable" },
@@ -193,5 +194,5 @@ void refusal_put(const struct refusal *r, struct buf *out)
 
 unsigned refusal_retry_s(const struct refusal *r)
 {
-	return r->status == 503 ? 1 : 0;
+	return r->status == 429 ? r->retry_s : r->status == 503;
 }

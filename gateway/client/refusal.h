@@ -32,6 +32,7 @@ struct refusal {
 	uint64_t stored;  /* records of a failed batch that were stored */
 	char detail[640]; /* error message */
 	unsigned code;	  /* schema registry error code; 0: none */
+	unsigned retry_s; /* for the status 429 */
 };
 
 /* The outcome of one call on the mount that failed with this errno (negative or not): not done or

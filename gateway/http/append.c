@@ -282,6 +282,8 @@ static struct mount_file *open_file(struct appender *a, struct batch *run)
 	*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
 	switch_user(a, a->user);
 	mount_file_close(tried);
+	if (*f && a->user)
+		mount_file_write_as(*f, a->user->uid);
 	return *f;
 }
 

@@ -182,8 +182,13 @@ static bool take_records(struct reading *rd, struct buf *out)
 	       rd->scanned_bytes < HTTP_SCAN_BYTES) {
 		const char *line;
 		size_t len;
-		enum feed_got got = feed_next(&rd->feed, &q->refusal, &line, &len);
+		enum feed_got got;
 
+		/* Records that are read and then dropped would use up the user's byte rate. */
+		if (cnt && !rd->filter)
+			rd->feed.read_bytes = MIN(rd->feed.read_bytes,
+						  (rd->max - cnt) * (rd->scanned_bytes / cnt + 1));
+		got = feed_next(&rd->feed, &q->refusal, &line, &len);
 		if (got == FEED_FAILED)
 			return refuse_read(rd);
 		if (got == FEED_NOTHING) {

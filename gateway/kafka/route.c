@@ -92,11 +92,11 @@ int route_locate(const struct kafka *k, struct dial *d)
 	return fd >= 0 || fd == -EAGAIN ? fd : open_tunnel(k, d);
 }
 
-int route_greet(const struct client *c, const struct dial *d, int fd)
+int route_greet(const struct client *c, const struct dial *d, int fd, bool is_internal)
 {
 	struct socket_hello hello = { .service = SOCKET_KAFKA,
 				      .socket_id = d->socket_id,
-				      .reads_ahead = true };
+				      .reads_ahead = !is_internal };
 	const struct user *u = c->user;
 	struct buf out = { 0 };
 	int r;

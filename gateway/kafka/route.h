@@ -30,8 +30,9 @@ int route_connect(const struct kafka *k, struct dial *d);
  * to the gateway's own user. */
 int route_locate(const struct kafka *k, struct dial *d);
 
-/* Sends the hello for this client on a new descriptor. Returns 0 or a negative errno. */
-MUST_CHECK int route_greet(const struct client *c, const struct dial *d, int fd);
+/* Sends the hello for this client on a new descriptor. is_internal means that it carries only the
+ * gateway's own requests. Returns 0 or a negative errno. */
+MUST_CHECK int route_greet(const struct client *c, const struct dial *d, int fd, bool is_internal);
 /* Logs why the broker cannot be reached, unless the last attempt had the same result. err is a
  * negative errno, or 0 after a success. */
 void route_report(const struct kafka *k, int err, struct word message);

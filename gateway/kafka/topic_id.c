@@ -222,7 +222,7 @@ static struct frame *ask(const struct client *c, struct dial *d, const struct bu
 	if (fd < 0)
 		return NULL;
 	frames_init(&got);
-	if (!route_greet(c, d, fd))
+	if (!route_greet(c, d, fd, true))
 		exchange(c->kafka, fd, request, &got);
 	close(fd);
 	welcome = frames_take(&got);

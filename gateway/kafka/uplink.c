@@ -63,7 +63,7 @@ static void greet(struct uplink *u, int fd)
 		u->state = UPLINK_GREETING;
 		if (++u->dial_cnt > KAFKA_DIALS_MAX)
 			give_up(u, -ECONNRESET, (struct word){ 0 });
-		else if (route_greet(u->client, &u->dial, fd))
+		else if (route_greet(u->client, &u->dial, fd, false))
 			pause_dial(u);
 	}
 }
@@ -117,6 +117,10 @@ static void on_welcome(struct uplink *u, struct word body)
 	if (!err) {
 		route_report(u->client->kafka, 0, message);
 		u->state = UPLINK_OPEN;
+	} else if (err == -EDQUOT) {
+		fprintf(stderr, "topicfs kafka: closing the connection from %s: %.*s\n",
+			u->client->peer, (int)message.len, message.text);
+		fail(u);
 	} else if (u->dial.is_tunnel || u->client->kafka->mount.is_socket) {
 		give_up(u, err, message);
 	} else {

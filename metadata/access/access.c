@@ -1,6 +1,7 @@
 #include "metadata/access/access.h"
 
 #include "metadata/access/acls.h"
+#include "metadata/access/quotas.h"
 #include "metadata/access/users.h"
 
 #include <errno.h>
@@ -10,6 +11,7 @@ const struct access_table_ops *access_ops(unsigned table)
 	static const struct access_table_ops *const all[ACCESS_TABLE_CNT] = {
 		[ACCESS_USERS] = &access_users_ops,
 		[ACCESS_ACLS] = &acls_ops,
+		[ACCESS_QUOTAS] = &quotas_ops,
 	};
 
 	return table < ACCESS_TABLE_CNT ? all[table] : NULL;

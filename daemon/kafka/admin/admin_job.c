@@ -273,8 +273,10 @@ bool admin_check(struct admin_job *job, struct admin_item *item, struct metadata
 {
 	struct host *host = job->r->host;
 	char message[SENTENCE_MAX] = "";
+	int err = host->ops->check(host, cmd, message);
 
-	return !host->ops->check(host, cmd, message) || admin_fail(item, error, "%s", message);
+	return !err ||
+	       admin_fail(item, err == -EDQUOT ? ERROR_POLICY_VIOLATION : error, "%s", message);
 }
 
 /* The command has passed admin_check(), so the state has changed since, or the log has failed. */
@@ -284,6 +286,8 @@ static void take_error(struct admin_item *item, int err, const char *message)
 
 	if (err == -EINVAL || err == -EPERM || err == -EBUSY)
 		error = item->invalid_error;
+	else if (err == -EDQUOT)
+		error = ERROR_POLICY_VIOLATION;
 	else if (err == -ESTALE || err == -ENOMEM)
 		error = ERROR_REQUEST_TIMED_OUT;
 	item->job->has_timed_out |= err == -EHOSTUNREACH;

@@ -144,9 +144,9 @@ static bool take_name(struct admin_job *job, struct admin_item *item, struct met
 		return admin_fail(item, ERROR_UNKNOWN, "cannot generate a topic ID");
 	err = metadata_check(md, cmd, message);
 	return !err || admin_fail(item,
-				  err == -EPERM	   ? ERROR_INVALID_REQUEST
-				  : err == -ENOSPC ? ERROR_POLICY_VIOLATION
-						   : ERROR_INVALID_TOPIC,
+				  err == -EPERM			     ? ERROR_INVALID_REQUEST
+				  : err == -ENOSPC || err == -EDQUOT ? ERROR_POLICY_VIOLATION
+								     : ERROR_INVALID_TOPIC,
 				  "%s", message);
 }
 

@@ -1,0 +1,82 @@
+/* The file cluster/quotas, and the connection between the table and the limiter. */
+#include "daemon/access/quota_file.h"
+
+#include "daemon/transactions/transactions.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+void quota_add_change(struct access_draft *d, const struct quota *q)
+{
+	struct word user = q->entity[QUOTA_USER].name;
+	char name[QUOTA_NAME_MAX + 1];
+
+	quota_put_change(&d->changes[ACCESS_QUOTAS], q);
+	if (!q->set || !user.len)
+		return;
+	snprintf(name, sizeof(name), "%.*s", (int)user.len, user.text);
+	access_adopt_account(d, name);
+}
+
+static int parse(struct access_draft *d, struct word line, bool is_removal,
+		 char ret_message[SENTENCE_MAX])
+{
+	char names[QUOTA_DIMENSION_CNT][QUOTA_NAME_MAX];
+	const struct quota *old;
+	struct quota q;
+
+	if (quota_parse(line, is_removal, names, &q, ret_message))
+		return -EINVAL;
+	old = quotas_find(host_access(d->host), q.entity);
+	/* A mistyped removal must not look like a lifted limit. */
+	if (is_removal && (!old || (q.removed != QUOTA_ALL_KEYS && q.removed & ~old->set))) {
+		sentence_refuse(ret_message, "there is no such quota");
+		return -ENOENT;
+	}
+	quota_add_change(d, &q);
+	return 0;
+}
+
+static void print(const struct access *a, struct buf *out)
+{
+	const struct quota *q;
+
+	for (uint32_t i = 0; (q = quotas_at(a, i)); i++)
+		quota_print(q, out);
+}
+
+const struct access_file quota_file = { .parse = parse, .print = print };
+
+/* ---- The limiter ---- */
+
+static struct quota_limit find_limit(void *ctx, uint32_t uid, struct word client_id,
+				     enum quota_key key)
+{
+	return quotas_limit(host_access(ctx), uid, client_id, key);
+}
+
+void quota_refresh(struct host *host)
+{
+	host->limiter.find = find_limit;
+	host->limiter.ctx = host;
+	limiter_reset(&host->limiter, quotas_at(host_access(host), 0));
+}
+
+uint64_t quota_used(void *ctx, uint32_t uid, enum quota_key key)
+{
+	const struct host *host = ctx;
+
+	switch (key) {
+	case QUOTA_CONNECTIONS:
+		return tally_get(&host->limiter.connections, uid);
+	case QUOTA_PARTITIONS:
+		return metadata_owned_partition_cnt(metalog_state(host->meta), uid);
+	case QUOTA_TRANSACTION_BYTES:
+		return transactions_user_bytes(host->transactions, uid);
+	case QUOTA_PRODUCE:
+	case QUOTA_CONSUME:
+	case QUOTA_KEY_CNT:
+		break;
+	}
+	return 0;
+}

@@ -1,0 +1,48 @@
+/*
+ * Applies the byte rates (quota/limiter.h) to the files that carry records. A request over the rate
+ * waits before it has any effect, as a PARK_REDO. A signal can therefore interrupt it, and the next
+ * broker process repeats it.
+ *
+ * The mount that the caller uses enforces the rate, so a guest's requests are exempt.
+ */
+#ifndef TOPICFS_FUSEFS_THROTTLE_H
+#define TOPICFS_FUSEFS_THROTTLE_H
+
+#include "fusefs/fs.h"
+
+/* The parts of the following functions that run only if there are quotas. */
+bool throttle_take_turn(fuse_req_t req, const struct handle *h, enum quota_key key, size_t len,
+			bool can_interrupt);
+void throttle_charge_read(fuse_req_t req, const struct handle *h, size_t len);
+
+/* These two return true if they have parked or failed the request. */
+static inline bool throttle_delays_write(struct fs *fs, fuse_req_t req, const struct handle *h,
+					 size_t len)
+{
+	return fs->be.limiter->is_active && !throttle_take_turn(req, h, QUOTA_PRODUCE, len, true);
+}
+
+static inline bool throttle_delays_read(struct fs *fs, fuse_req_t req, const struct handle *h,
+					unsigned flags)
+{
+	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. */
+	return fs->be.limiter->is_active &&
+	       !throttle_take_turn(req, h, QUOTA_CONSUME, 0, !(flags & READ_MAPPED));
+}
+
+/* Call before a read is answered with len bytes. */
+static inline void throttle_on_read(struct fs *fs, fuse_req_t req, const struct handle *h,
+				    size_t len)
+{
+	if (fs->be.limiter->is_active)
+		throttle_charge_read(req, h, len);
+}
+
+/* Whether the user's writes must go through throttle_delays_write(). */
+static inline bool throttle_limits_writes(const struct fs *fs, uint32_t uid)
+{
+	return fs->be.limiter->is_active &&
+	       limiter_limit(fs->be.limiter, uid, QUOTA_PRODUCE) != QUOTA_UNLIMITED;
+}
+
+#endif
