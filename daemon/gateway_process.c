@@ -31,11 +31,11 @@ static bool reject_exposed(const struct broker_options *o, const char *option, c
 {
 	if (!o->is_from_env)
 		return reject(option, value,
-			      "a non-loopback address requires --tokens or --anonymous");
+			      "a non-loopback address requires --tokens, --users or --anonymous");
 	return reject(option, value,
-		      "a non-loopback address requires authentication. Set TOPICFS_TOKENS to the "
-		      "path of a token file, or set TOPICFS_ANONYMOUS=true to give every client "
-		      "full access");
+		      "a non-loopback address requires authentication. Set TOPICFS_USERS=true, set "
+		      "TOPICFS_TOKENS to the path of a token file, or set "
+		      "TOPICFS_ANONYMOUS=true to give every client full access");
 }
 
 static bool check_address(const struct broker_options *o, const char *option, const char *value)
@@ -47,7 +47,7 @@ static bool check_address(const struct broker_options *o, const char *option, co
 	if (!endpoint_parse(value, &address))
 		return reject(option, value,
 			      "expected 'default', or a local IP address and a port as HOST:PORT");
-	return o->tokens || o->is_anonymous || endpoint_is_loopback(&address) ||
+	return o->tokens || o->has_users || o->is_anonymous || endpoint_is_loopback(&address) ||
 	       reject_exposed(o, option, value);
 }
 
@@ -78,7 +78,7 @@ static bool check_listeners(const struct broker_options *o)
 	if (!listeners_parse(values, o->advertise, &all, &e))
 		return reject(e.is_advertise ? "--advertise" : "--kafka", e.value, e.why);
 	exposed = listeners_find_exposed(&all);
-	return !exposed || o->tokens || o->is_anonymous ||
+	return !exposed || o->tokens || o->has_users || o->is_anonymous ||
 	       reject_exposed(o, "--kafka", exposed->value);
 }
 
@@ -90,7 +90,7 @@ static bool is_pipe(const char *path)
 	return !stat(path, &st) && S_ISFIFO(st.st_mode);
 }
 
-static bool check_tokens(const char *path)
+static bool check_tokens(const char *path, bool may_be_empty)
 {
 	struct buf text = { 0 };
 	char why[256] = "out of memory";
@@ -102,7 +102,7 @@ static bool check_tokens(const char *path)
 		return true;
 	users = users_new(true);
 	r = secret_file_read(path, &text);
-	is_good = !r && users && users_set(users, &text, false, why, sizeof(why));
+	is_good = !r && users && users_set(users, &text, may_be_empty, why, sizeof(why));
 	users_free(users);
 	buf_fini(&text);
 	return is_good || reject("--tokens", path, r ? strerror(-r) : why);
@@ -134,10 +134,16 @@ bool gateway_processes_check(const struct broker_options *o)
 		return reject("--max-connections", o->max_connections, "expected 1 to 1000000");
 	if (o->tokens && o->is_anonymous)
 		return reject("--tokens", "", "and --anonymous cannot be used together");
+	if (o->has_users && o->is_anonymous)
+		return reject("--users", "", "and --anonymous cannot be used together");
+	if (o->client_ca && (!o->has_users || !o->tls_cert))
+		return reject("--client-ca", "", "requires --users and --tls-cert");
 	if (!o->tls_cert != !o->tls_key)
 		return reject("--tls-cert", "", "and --tls-key must be used together");
 	return check_listeners(o) && check_address(o, "--http", o->http) &&
-	       check_tokens(o->tokens) &&
+	       check_tokens(o->tokens, o->has_users) &&
+	       check_pem("--client-ca", o->client_ca, "CERTIFICATE",
+			 "expected a PEM certificate") &&
 	       check_pem("--tls-cert", o->tls_cert, "CERTIFICATE", "expected a PEM certificate") &&
 	       check_pem("--tls-key", o->tls_key, "PRIVATE KEY", "expected a PEM private key");
 }
@@ -180,7 +186,7 @@ static void exec_gateway(const struct broker_options *o, const struct gateway_pr
 
 	/* Open files in a mount survive a restart of the broker. On a mount, only root can act as
 	 * another user. */
-	if (o->mount && (!o->tokens || !geteuid()))
+	if (o->mount && ((!o->tokens && !o->has_users) || !geteuid()))
 		arg = add_option(arg, "--mount", o->mount);
 	else
 		arg = add_option(arg, o->socket ? "--socket" : "--data",
@@ -189,6 +195,9 @@ static void exec_gateway(const struct broker_options *o, const struct gateway_pr
 	arg = add_option(arg, "--tls-cert", o->tls_cert);
 	arg = add_option(arg, "--tls-key", o->tls_key);
 	arg = add_option(arg, "--max-connections", o->max_connections);
+	arg = add_option(arg, "--client-ca", o->client_ca);
+	if (o->has_users)
+		*arg++ = "--users";
 	if (o->is_anonymous)
 		*arg++ = "--anonymous";
 	if (!strcmp(g->name, "kafka"))

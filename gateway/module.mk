@@ -5,10 +5,11 @@ gateway/client_SRC := address.c connect.c endpoint.c listeners.c mount.c mount_k
 gateway/client_USES := record protocol
 gateway/client_TESTS := test_scan.c
 
-# TLS connections, and the certificate and tokens, which are reloaded when their files change.
+# TLS connections and logins. The certificates and tokens are reloaded when their files change.
 FOLDERS += gateway/security
-gateway/security_SRC := certificate.c link.c secrets.c
-gateway/security_USES := gateway/client
+gateway/security_SRC := backoff.c certificate.c client_ca.c directory.c link.c logins.c scram.c \
+	secrets.c verifiers.c
+gateway/security_USES := record gateway/client metadata/access metadata/catalog.h
 gateway/security_LIBS := -lgnutls -lpthread
 
 # The filter language of topicfs-http.

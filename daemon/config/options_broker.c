@@ -15,6 +15,8 @@ const struct option broker_table[] = {
 	{ "kafka", required_argument, NULL, OPT_KAFKA },
 	{ "http", required_argument, NULL, OPT_HTTP },
 	{ "tokens", required_argument, NULL, OPT_TOKENS },
+	{ "users", no_argument, NULL, OPT_USERS },
+	{ "client-ca", required_argument, NULL, OPT_CLIENT_CA },
 	{ "tls-cert", required_argument, NULL, OPT_TLS_CERT },
 	{ "tls-key", required_argument, NULL, OPT_TLS_KEY },
 	{ "advertise", required_argument, NULL, OPT_ADVERTISE },
@@ -44,8 +46,8 @@ const char broker_help[] =
 	"  --kafka HOST:PORT    also run the Kafka gateway; 'default' is 127.0.0.1:9092.\n"
 	"                       Repeat it as NAME=HOST:PORT for several listeners\n"
 	"  --http HOST:PORT     also run the HTTP gateway; 'default' is 127.0.0.1:8080\n"
-	"  --tokens FILE, --tls-cert FILE, --tls-key FILE, --advertise HOST:PORT,\n"
-	"  --anonymous, --max-connections N\n"
+	"  --users, --tokens FILE, --tls-cert FILE, --tls-key FILE, --client-ca FILE,\n"
+	"  --advertise HOST:PORT, --anonymous, --max-connections N\n"
 	"                       passed to these gateways; see topicfs help kafka\n"
 	"  --node ID            node ID, 1 to 2147483647 (default 1), or 'hostname' to take\n"
 	"                       it and --listen from this host's entry in --cluster\n"
@@ -122,21 +124,14 @@ static const char **text_option(struct broker_options *b, int option)
 		int option;
 		const char **field;
 	} fields[] = {
-		{ OPT_MOUNT, &b->mount },
-		{ OPT_DATA, &b->data },
-		{ OPT_SOCKET, &b->socket },
-		{ OPT_LISTEN, &b->listen },
-		{ OPT_CLUSTER, &b->cluster },
-		{ OPT_CERTS, &b->certs },
-		{ OPT_BOOTSTRAP, &b->bootstrap },
-		{ OPT_BUCKET, &b->bucket },
-		{ OPT_SNAPSHOT, &b->snapshot },
-		{ OPT_NAME, &b->name },
-		{ OPT_HTTP, &b->http },
-		{ OPT_TOKENS, &b->tokens },
-		{ OPT_TLS_CERT, &b->tls_cert },
-		{ OPT_TLS_KEY, &b->tls_key },
-		{ OPT_CONNECTIONS, &b->max_connections },
+		{ OPT_MOUNT, &b->mount },	  { OPT_DATA, &b->data },
+		{ OPT_SOCKET, &b->socket },	  { OPT_LISTEN, &b->listen },
+		{ OPT_CLUSTER, &b->cluster },	  { OPT_CERTS, &b->certs },
+		{ OPT_BOOTSTRAP, &b->bootstrap }, { OPT_BUCKET, &b->bucket },
+		{ OPT_SNAPSHOT, &b->snapshot },	  { OPT_NAME, &b->name },
+		{ OPT_HTTP, &b->http },		  { OPT_TOKENS, &b->tokens },
+		{ OPT_CLIENT_CA, &b->client_ca }, { OPT_TLS_CERT, &b->tls_cert },
+		{ OPT_TLS_KEY, &b->tls_key },	  { OPT_CONNECTIONS, &b->max_connections },
 	};
 
 	for (size_t i = 0; i < ARRAY_CNT(fields); i++)
@@ -176,6 +171,9 @@ static bool take_broker_option(struct parse *p, int option, struct broker_source
 			return true;
 		parse_fail(p, "--node takes a number from 1 to %d, not '%s'", INT32_MAX, optarg);
 		return false;
+	case OPT_USERS:
+		b->has_users = true;
+		return true;
 	case OPT_ANONYMOUS:
 		b->is_anonymous = true;
 		return true;
@@ -400,6 +398,8 @@ void parse_broker(struct parse *p, int argc, char **argv)
 		else if ((b->tokens || b->tls_cert || b->tls_key) && !b->kafka && !b->http)
 			parse_fail(p,
 				   "--tokens, --tls-cert and --tls-key require --kafka or --http");
+		else if ((b->has_users || b->client_ca) && !b->kafka && !b->http)
+			parse_fail(p, "--users and --client-ca require --kafka or --http");
 		else if ((b->is_anonymous || b->max_connections) && !b->kafka && !b->http)
 			parse_fail(p,
 				   "--anonymous and --max-connections require --kafka or --http");

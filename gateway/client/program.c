@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #define EXIT_USAGE 2
 
@@ -20,6 +21,8 @@ enum {
 	OPT_DATA,
 	OPT_LISTEN,
 	OPT_TOKENS,
+	OPT_USERS,
+	OPT_CLIENT_CA,
 	OPT_CERT,
 	OPT_KEY,
 	OPT_ANONYMOUS,
@@ -86,6 +89,12 @@ static const char *take_option(const struct program *p, int option, struct progr
 	case OPT_TOKENS:
 		o->tokens = optarg;
 		return NULL;
+	case OPT_USERS:
+		o->has_users = true;
+		return NULL;
+	case OPT_CLIENT_CA:
+		o->client_ca = optarg;
+		return NULL;
 	case OPT_CERT:
 		o->tls_cert = optarg;
 		return NULL;
@@ -121,9 +130,17 @@ static const char *check(const struct program_options *o, int left)
 		return "--tls-cert and --tls-key must be used together";
 	if (o->tokens && o->is_anonymous)
 		return "only one of --tokens and --anonymous can be used";
-	if (!o->tokens && !o->is_anonymous && is_exposed(o))
-		return "a non-loopback address requires --tokens, or --anonymous to give every "
-		       "client the permissions of the user who runs the gateway";
+	if (o->has_users && o->is_anonymous)
+		return "only one of --users and --anonymous can be used";
+	if (o->client_ca && (!o->has_users || !o->tls_cert))
+		return "--client-ca requires --users and --tls-cert";
+	if (o->has_users && o->mount && geteuid())
+		return "--users with --mount requires root; the broker's user can use --data or "
+		       "--socket instead";
+	if (!o->tokens && !o->has_users && !o->is_anonymous && is_exposed(o))
+		return "a non-loopback address requires --tokens or --users, or --anonymous to "
+		       "give "
+		       "every client the permissions of the user who runs the gateway";
 	return NULL;
 }
 
@@ -137,6 +154,8 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 		{ "data", required_argument, NULL, OPT_DATA },
 		{ "listen", required_argument, NULL, OPT_LISTEN },
 		{ "tokens", required_argument, NULL, OPT_TOKENS },
+		{ "users", no_argument, NULL, OPT_USERS },
+		{ "client-ca", required_argument, NULL, OPT_CLIENT_CA },
 		{ "tls-cert", required_argument, NULL, OPT_CERT },
 		{ "tls-key", required_argument, NULL, OPT_KEY },
 		{ "anonymous", no_argument, NULL, OPT_ANONYMOUS },

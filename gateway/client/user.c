@@ -13,6 +13,7 @@
 struct token {
 	char *text; /* owned */
 	const struct user *user;
+	uint64_t id;
 };
 
 struct tokens {
@@ -22,7 +23,8 @@ struct tokens {
 
 struct users {
 	pthread_rwlock_t lock; /* guards `tokens` */
-	struct tokens *tokens; /* owned; NULL before the first users_set() */
+	struct tokens *tokens; /* owned */
+	uint64_t last_id;
 	/* Owned. Connections point to users, so one whose tokens are removed stays in the list. */
 	struct user *first;
 	struct user own; /* the process's credentials at startup */
@@ -131,6 +133,14 @@ static const struct user *get_user(struct users *all, const char *text)
 	return u;
 }
 
+static uint64_t get_id(struct users *all, const char *text, const struct user *u)
+{
+	for (unsigned i = 0; i < all->tokens->cnt; i++)
+		if (all->tokens->v[i].user == u && !strcmp(all->tokens->v[i].text, text))
+			return all->tokens->v[i].id;
+	return ++all->last_id;
+}
+
 /* Parses one line. Returns an error message, or NULL on success. */
 static const char *take_line(struct users *all, struct tokens *t, char *line)
 {
@@ -156,7 +166,7 @@ static const char *take_line(struct users *all, struct tokens *t, char *line)
 	/* On the socket, the broker decides who may act as another user. */
 	if (!u->is_named && u->uid != geteuid() && geteuid())
 		return "only root can act as another user";
-	t->v[t->cnt] = (struct token){ strdup(token), u };
+	t->v[t->cnt] = (struct token){ strdup(token), u, get_id(all, token, u) };
 	return t->v[t->cnt++].text ? NULL : "out of memory";
 }
 
@@ -183,7 +193,8 @@ struct users *users_new(bool uses_socket)
 	if (!all)
 		return NULL;
 	pthread_rwlock_init(&all->lock, NULL);
-	if (!get_own(&all->own)) {
+	all->tokens = calloc(1, sizeof(*all->tokens));
+	if (!all->tokens || !get_own(&all->own)) {
 		users_free(all);
 		return NULL;
 	}
@@ -193,13 +204,19 @@ struct users *users_new(bool uses_socket)
 	return all;
 }
 
+/* On a mount, a gateway that acts as other users is root, and opens some files as root on their
+ * behalf. On the socket, it names root for those. */
+void users_allow_others(struct users *all)
+{
+	if (all->own.is_named && all->own.uid)
+		__atomic_store_n(&all->own.uid, 0, __ATOMIC_RELAXED);
+}
+
 static void publish(struct users *all, struct tokens *t)
 {
-	/* On a mount, a gateway that acts as other users is root, and opens some files as root on
-	 * their behalf. On the socket, it names root for those. */
-	for (unsigned i = 0; all->own.is_named && all->own.uid && i < t->cnt; i++)
+	for (unsigned i = 0; i < t->cnt; i++)
 		if (t->v[i].user->uid != geteuid())
-			__atomic_store_n(&all->own.uid, 0, __ATOMIC_RELAXED);
+			users_allow_others(all);
 	pthread_rwlock_wrlock(&all->lock);
 	tokens_free(all->tokens);
 	all->tokens = t;
@@ -260,7 +277,7 @@ static bool is_equal(const char *a, const char *b, size_t len)
 	return !differ;
 }
 
-const struct user *users_find(struct users *all, const char *token, size_t len)
+const struct user *users_find(struct users *all, const char *token, size_t len, uint64_t *ret_id)
 {
 	const struct user *found = NULL;
 
@@ -268,11 +285,37 @@ const struct user *users_find(struct users *all, const char *token, size_t len)
 	for (unsigned i = 0; i < all->tokens->cnt; i++) {
 		const struct token *t = &all->tokens->v[i];
 
-		if (strlen(t->text) == len && is_equal(t->text, token, len))
+		if (strlen(t->text) == len && is_equal(t->text, token, len)) {
 			found = t->user;
+			*ret_id = t->id;
+		}
 	}
 	pthread_rwlock_unlock(&all->lock);
 	return found;
+}
+
+bool users_has_token(struct users *all, uint64_t id)
+{
+	bool is_found = false;
+
+	pthread_rwlock_rdlock(&all->lock);
+	for (unsigned i = 0; !is_found && i < all->tokens->cnt; i++)
+		is_found = all->tokens->v[i].id == id;
+	pthread_rwlock_unlock(&all->lock);
+	return is_found;
+}
+
+bool users_get_token(struct users *all, const char *name, unsigned idx,
+		     char ret[USER_TOKEN_LEN_MAX + 1])
+{
+	unsigned cnt = 0;
+
+	pthread_rwlock_rdlock(&all->lock);
+	for (unsigned i = 0; i < all->tokens->cnt; i++)
+		if (!strcmp(all->tokens->v[i].user->name, name) && cnt++ == idx)
+			snprintf(ret, USER_TOKEN_LEN_MAX + 1, "%s", all->tokens->v[i].text);
+	pthread_rwlock_unlock(&all->lock);
+	return idx < cnt;
 }
 
 /* ---- Switching credentials ---- */

@@ -43,7 +43,14 @@ MUST_CHECK bool users_set(struct users *u, const struct buf *file, bool may_be_e
 void users_free(struct users *u);
 /* Returns the token's user, or NULL if the token is unknown. Takes the same time for all tokens of
  * the same length. The user stays valid until users_free(). */
-const struct user *users_find(struct users *u, const char *token, size_t len);
+const struct user *users_find(struct users *u, const char *token, size_t len, uint64_t *ret_id);
+/* Whether the token with that ID is still in the file, with the same user. No ID is 0. */
+bool users_has_token(struct users *u, uint64_t id);
+/* Copies one of a user's tokens. Returns false if idx is past the last one. */
+bool users_get_token(struct users *u, const char *name, unsigned idx,
+		     char ret[USER_TOKEN_LEN_MAX + 1]);
+/* Declares that the gateway acts as other users, whatever the token file contains. */
+void users_allow_others(struct users *u);
 
 /* The process's own user, for operations that need no token. */
 const struct user *users_own(const struct users *u);

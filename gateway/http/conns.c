@@ -18,10 +18,14 @@ void conns_init(struct conns *cs, unsigned max, uint32_t idle_ms)
 struct conn *conns_add(struct conns *cs, int fd)
 {
 	struct conn *c = calloc(1, sizeof(*c));
+	struct sockaddr_storage peer;
+	socklen_t len = sizeof(peer);
 
 	if (!c)
 		return NULL;
 	*c = (struct conn){ .fd = fd, .last_ms = wait_now_ms() };
+	if (!getpeername(fd, (struct sockaddr *)&peer, &len))
+		address_print_host(&peer, c->peer);
 	/* A client that stops reading its response also counts as idle. The kernel detects that. */
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &cs->idle_ms, sizeof(cs->idle_ms));
 	pthread_mutex_lock(&cs->lock);

@@ -3,6 +3,8 @@
 #define TOPICFS_HTTP_CONNS_H
 
 #include "base/list.h"
+#include "gateway/client/address.h"
+#include "gateway/security/logins.h"
 
 #include <pthread.h>
 #include <stdint.h>
@@ -13,6 +15,11 @@ struct conn {
 	int64_t last_ms; /* when data last arrived or a response was completed */
 	bool is_busy;	 /* a handler is running or responding */
 	bool is_over;	 /* accepted above the connection limit */
+	/* Only for the connection's thread. */
+	char peer[ADDRESS_TEXT_LEN];
+	bool has_checked_certificate;
+	const char *certificate_fault;
+	char certificate_name[ACCESS_USER_NAME_MAX + 1];
 };
 
 struct conns {

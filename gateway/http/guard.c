@@ -2,6 +2,7 @@
 
 #include "base/word.h"
 #include "gateway/http/limits.h"
+#include "gateway/security/client_ca.h"
 
 #include "record/json_text.h"
 
@@ -79,10 +80,10 @@ bool guard_origin(struct request *q, const char *method)
 			   origin ? origin : "another site");
 }
 
-/* As in the Kafka gateway's SASL/PLAIN, the name must be that of the token's user. */
-static const struct user *find_basic(struct users *all, const char *base64)
+/* As in the Kafka gateway's SASL/PLAIN, a token must belong to the named user. */
+static enum login_result take_basic(struct logins *all, struct login *l, const char *base64)
 {
-	const struct user *u = NULL;
+	enum login_result result = LOGIN_FAILED;
 	struct buf text = { 0 };
 	const char *colon = NULL;
 
@@ -91,32 +92,62 @@ static const struct user *find_basic(struct users *all, const char *base64)
 	if (colon) {
 		struct word name = { (char *)text.data, (size_t)(colon - (char *)text.data) };
 
-		u = users_find(all, colon + 1, text.len - name.len - 1);
-		u = u && word_is(name, u->name) ? u : NULL;
+		result = logins_by_secret(all, l, name,
+					  (struct word){ colon + 1, text.len - name.len - 1 });
 	}
 	buf_fini(&text);
-	return u;
+	return result;
 }
 
-bool guard_user(struct request *q)
+/* Returns the text after the scheme, or NULL if the header has another scheme. */
+static const char *after_scheme(const char *header, const char *scheme)
+{
+	size_t len = strlen(scheme);
+
+	return header && !strncasecmp(header, scheme, len)
+		       ? header + len + strspn(header + len, " ")
+		       : NULL;
+}
+
+bool guard_user(struct request *q, struct conn *c, void *session, struct login *login)
 {
 	const char *header = request_header(q, "Authorization");
+	const char *basic = after_scheme(header, "Basic "),
+		   *token = after_scheme(header, "Bearer ");
+	const char *fault = "authentication required: send `Authorization: Bearer TOKEN`, or "
+			    "USER:TOKEN with Basic authentication";
+	struct logins *all = q->http->logins;
+	enum login_result result = LOGIN_FAILED;
 
-	if (!q->http->users)
+	if (!all)
 		return true;
-	if (header && !strncasecmp(header, "Basic ", 6)) {
-		q->user = find_basic(q->http->users, header + 6 + strspn(header + 6, " "));
-		return q->user || refuse_http(&q->refusal, 401,
-					      "invalid user or token: Basic authentication takes "
-					      "the token's user and the token");
+	if (!c)
+		return refuse_http(&q->refusal, 503, "not enough memory for the connection");
+	if (!header && !c->has_checked_certificate)
+		c->certificate_fault = client_ca_verify(session, c->certificate_name);
+	c->has_checked_certificate |= !header;
+	login->fd = c->fd;
+	login->address = c->peer;
+	if (basic) {
+		result = take_basic(all, login, basic);
+		fault = "invalid user or token: Basic authentication takes a user name with its "
+			"password or token";
+	} else if (token) {
+		result = logins_by_secret(all, login, word_of(NULL),
+					  (struct word){ token, strcspn(token, " ") });
+		fault = "invalid token";
+	} else if (!header && *c->certificate_name) {
+		result = logins_by_certificate(all, login, c->certificate_name);
+		fault = "the common name of the client certificate is not a user";
+	} else if (!header && c->certificate_fault) {
+		fault = c->certificate_fault;
 	}
-	if (!header || strncasecmp(header, "Bearer ", 7))
-		return refuse_http(&q->refusal, 401,
-				   "authentication required: send `Authorization: Bearer TOKEN`, "
-				   "or USER:TOKEN with Basic authentication");
-	header += 7 + strspn(header + 7, " ");
-	q->user = users_find(q->http->users, header, strcspn(header, " "));
-	return q->user || refuse_http(&q->refusal, 401, "invalid token");
+	if (result == LOGIN_LIMITED)
+		return refuse_http(&q->refusal, 429, "too many failed logins from %s", c->peer);
+	if (result == LOGIN_UNAVAILABLE)
+		return refuse_http(&q->refusal, 503, "cannot read the users from the broker");
+	q->user = login->proof.user;
+	return result == LOGIN_OK || refuse_http(&q->refusal, 401, "%s", fault);
 }
 
 bool guard_head(struct request *q, const char *method)

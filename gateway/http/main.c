@@ -29,18 +29,22 @@ static const char help[] =
 	"  --mount DIR           the topicfs mount to serve, instead of a socket\n"
 	"  --listen HOST:PORT    local address to listen on; port 0 picks a free port\n"
 	"                        (default 127.0.0.1:8080, or a free port if 8080 is in use)\n"
+	"  --users               require a login as a user in cluster/users, with a\n"
+	"                        password (Basic) or a token (Basic or Bearer)\n"
+	"  --client-ca FILE      also accept client certificates from these authorities\n"
+	"                        (PEM); the common name is a user in cluster/users\n"
 	"  --tokens FILE         require bearer tokens; each line of FILE is `TOKEN USER`,\n"
 	"                        and a request with TOKEN has the permissions of USER\n"
-	"  --anonymous           allow a non-loopback address without --tokens\n"
+	"  --anonymous           allow a non-loopback address without logins\n"
 	"  --tls-cert FILE, --tls-key FILE\n"
 	"                        serve HTTPS with this certificate and key (PEM)\n"
 	"  --max-connections N   serve at most N connections (default 1000)\n"
 	"  --idle-timeout S      close connections that are idle for S seconds (default 60)\n"
 	"  --help                show this help\n"
 	"\n"
-	"Without --tokens, every request has the permissions of the user who runs the\n"
-	"gateway. It reloads the tokens and the certificate when their files change, and\n"
-	"prints its address to stderr at startup.\n"
+	"Without --users or --tokens, every request has the permissions of the user who\n"
+	"runs the gateway. It reloads the tokens and the certificates when their files\n"
+	"change, and prints its address to stderr at startup.\n"
 	"See docs/http-api.md for the API.\n"
 	"\n"
 	"Example:\n"
@@ -113,9 +117,11 @@ int main(int argc, char **argv)
 	if (!program_parse(&program, argc, argv, &o, &idle_timeout_ms, &status))
 		return status;
 	secrets = secrets_start(&program, &o);
-	if (!secrets || !program_begin(&program, &o, &http.mount, &fd))
+	if (!secrets || !program_begin(&program, &o, &http.mount, &fd) ||
+	    !secrets_connect(secrets, &http.mount))
 		return 1;
 	http.users = secrets_users(secrets);
+	http.logins = secrets_logins(secrets);
 	http.is_anonymous = o.is_anonymous;
 	/* Threads inherit the signal mask. */
 	sigemptyset(&ends);

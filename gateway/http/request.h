@@ -10,13 +10,15 @@
 #include "gateway/client/user.h"
 
 struct appenders;
+struct logins;
 struct members;
 
 /* State shared by all requests. These fields are constant while the server runs. */
 struct http {
 	struct mount mount;
-	struct users *users; /* NULL: no tokens, so requests run as the process's user */
-	bool is_anonymous;   /* --anonymous */
+	struct users *users;   /* NULL: no logins, so requests run as the process's user */
+	struct logins *logins; /* NULL if `users` is */
+	bool is_anonymous;     /* --anonymous */
 	struct appenders *appenders;
 	struct members *members;
 	int quit_fd; /* becomes readable at shutdown */

@@ -31,6 +31,7 @@ struct server {
 /* The state of one request, from its headers to the end of its response. */
 struct exchange {
 	struct request q;
+	struct login login;
 	struct route_names names;
 	char allow[64];
 	const struct route *route; /* NULL for an asset or an unknown path */
@@ -278,8 +279,16 @@ static bool is_probe(const char *path)
 	       !strcmp(path, "/metrics");
 }
 
+static void *tls_session(const struct request *q)
+{
+	const union MHD_ConnectionInfo *info =
+		MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+
+	return info ? info->tls_session : NULL;
+}
+
 /* Routes the request and runs the checks that need only its headers. */
-static bool begin(struct server *s, struct exchange *x, const struct conn *c, const char *method,
+static bool begin(struct server *s, struct exchange *x, struct conn *c, const char *method,
 		  const char *path)
 {
 	struct request *q = &x->q;
@@ -305,7 +314,8 @@ static bool begin(struct server *s, struct exchange *x, const struct conn *c, co
 	q->name = x->names.v[0];
 	q->more = x->names.v[1];
 	MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, on_arg, x);
-	return !q->refusal.status && (x->route->is_open || guard_user(q)) &&
+	return !q->refusal.status &&
+	       (x->route->is_open || guard_user(q, c, tls_session(q), &x->login)) &&
 	       guard_origin(q, method) && guard_head(q, method) && guard_body(q, method, path) &&
 	       check_encoding(x);
 }
@@ -368,7 +378,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
 		return MHD_YES;
 	}
 	conns_touch(&s->conns, c, true);
-	return x->is_answered ? MHD_NO : answer(s, x);
+	return x->is_answered || x->login.is_revoked ? MHD_NO : answer(s, x);
 }
 
 static void on_completed(void *cls, struct MHD_Connection *connection, void **request_cls,
@@ -383,6 +393,7 @@ static void on_completed(void *cls, struct MHD_Connection *connection, void **re
 		    false);
 	if (!x)
 		return;
+	logins_end(s->http->logins, &x->login);
 	atomic_fetch_sub(&s->body_bytes, x->reserved);
 	buf_fini(&x->q.body);
 	encoding_free(x->decoder);

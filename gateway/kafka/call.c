@@ -49,8 +49,10 @@ enum call_place call_place(const struct call *q)
 {
 	int16_t key = q->key;
 
-	if (key == API_VERSIONS || key == API_SASL_HANDSHAKE || key == API_SASL_AUTHENTICATE)
+	if (key == API_VERSIONS || key == API_SASL_HANDSHAKE)
 		return CALL_INLINE;
+	if (key == API_SASL_AUTHENTICATE)
+		return CALL_LOGIN;
 	return handler_of(q) ? CALL_WORKER : CALL_BROKER;
 }
 

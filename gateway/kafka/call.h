@@ -7,6 +7,7 @@
 #include "gateway/client/mount.h"
 #include "gateway/client/text.h"
 #include "gateway/kafka/error.h"
+#include "gateway/security/logins.h"
 #include "protocol/api.h"
 #include "protocol/socket.h"
 
@@ -27,15 +28,17 @@ struct kafka {
 	char place[512];       /* HOST:PORT that identifies this gateway to other gateways */
 	atomic_bool is_placed; /* whether `place` may be advertised to clients */
 	atomic_int node;       /* the broker that this gateway is registered with; 0: none */
-	struct users *users;   /* NULL: no tokens, so requests run as the process's user */
+	struct users *users;   /* NULL: no logins, so requests run as the process's user */
+	struct logins *logins; /* NULL if `users` is */
 	struct groups *groups;
 	struct subscribers *subscribers;
 	struct share_members *share_members;
 	struct share_sessions *share_sessions;
 	struct route *route;
-	bool lends;	/* it may lend connections to the broker; see SOCKET_LEND */
-	uint16_t umask; /* for topics that a Metadata request creates */
-	int quit_fd;	/* becomes readable at shutdown */
+	bool takes_certificates; /* --client-ca */
+	bool lends;		 /* it may lend connections to the broker; see SOCKET_LEND */
+	uint16_t umask;		 /* for topics that a Metadata request creates */
+	int quit_fd;		 /* becomes readable at shutdown */
 };
 
 /* A client's connection. */
@@ -49,9 +52,13 @@ struct client {
 	bool has_share_sessions; /* it has opened one; see share_sessions_end() */
 	bool is_known;		 /* the last authentication on the connection succeeded */
 	bool expects_token;	 /* the next frame is for login_take_token() */
-	/* The first user that authenticated on the connection. NULL before that, or without
-	 * tokens. */
+	/* The connection's user. NULL before the first login, or if the gateway requires none. */
 	const struct user *user;
+	/* login.required is set after a SASL login, or once a request has run as `user`. Until
+	 * then, SASL can replace the user of the client's certificate. */
+	struct login login;
+	enum { SASL_PLAIN, SASL_SCRAM_FIRST, SASL_SCRAM_FINAL } sasl; /* the next message */
+	struct scram scram;
 	/* Set by a handler that has replaced its output with a request frame for the broker. The
 	 * handler then runs again, and clears this to replace the broker's response with its own.
 	 */
@@ -67,8 +74,12 @@ static inline struct client *client_of(const struct call *q)
 void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN]);
 
 /* ---- Permissions ---- */
-/* With tokens, whether the client has yet to authenticate. */
+/* Whether the client has yet to authenticate. */
 bool login_is_missing(const struct client *c);
+/* Logs the client in if it has a valid certificate. `session` is that of its struct link. */
+void login_by_certificate(struct client *c, void *session);
+/* Call it before the client's socket is closed, and while no handler runs. */
+void login_end(struct client *c);
 /* Handles the frame that follows version 0 of SaslHandshake. Returns false if the connection must
  * be closed. */
 MUST_CHECK bool login_take_token(struct call *q, struct word sent);
@@ -88,6 +99,7 @@ call_handler call_find_coordinator, call_join_group, call_sync_group, call_heart
 
 enum call_place {
 	CALL_INLINE, /* the handler never blocks, and the request needs no login */
+	CALL_LOGIN,  /* the handler may block, and the request needs no login */
 	CALL_WORKER, /* the handler may block, and its thread must have entered the client's user */
 	CALL_BROKER, /* the gateway has no handler */
 };

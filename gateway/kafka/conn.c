@@ -29,11 +29,12 @@ struct conn {
 	struct frame *request, *result;
 	/* While the broker serves a request that a handler has approved, its response goes here. */
 	struct frames unapproved;
-	bool is_working; /* a worker has the job */
-	bool is_blocked; /* waits until the socket is writable */
+	bool is_working;    /* a worker has the job */
+	bool is_logging_in; /* the job is a login, so the worker owns the client's login state */
+	bool is_blocked;    /* waits until the socket is writable */
 	bool is_input_over;
 	bool is_output_over; /* a write has failed; responses are dropped */
-	bool is_closed;
+	bool must_close, is_closed;
 	char peer[ADDRESS_TEXT_LEN], own[ADDRESS_TEXT_LEN]; /* remote and local address */
 };
 
@@ -100,6 +101,13 @@ static void end_input(struct conn *c)
 
 static void close_conn(struct conn *c)
 {
+	/* The worker still uses the socket, and then ends with a step. */
+	if (c->is_logging_in) {
+		c->must_close = true;
+		loop_watch(c->loop, &c->watch, 0);
+		return;
+	}
+	login_end(&c->client);
 	c->is_closed = true;
 	end_input(c);
 	uplink_close(&c->uplink);
@@ -179,7 +187,7 @@ static void on_worked(struct job *job)
 {
 	struct conn *c = CONTAINER_OF(job, struct conn, job);
 
-	c->is_working = false;
+	c->is_working = c->is_logging_in = false;
 	take_result(c);
 	step(c);
 }
@@ -204,6 +212,7 @@ static void start_own(struct conn *c, enum call_place place)
 		serve(c);
 	else
 		c->is_working = workers_submit(c->all->workers, &c->job);
+	c->is_logging_in = c->is_working && place == CALL_LOGIN;
 	if (!c->is_working)
 		take_result(c);
 }
@@ -252,7 +261,10 @@ static bool dispatch(struct conn *c)
 	const struct frame *f = frames_first(&c->in);
 	enum call_place place;
 	struct call q = { 0 };
+	bool needs_login;
 
+	if (c->is_logging_in)
+		return false;
 	/* The limit depends on the login, so it applies only after all earlier requests. */
 	if (is_too_long(c, f ? (uint32_t)frame_declared(f) : splitter_declared(&c->splitter))) {
 		end_input(c);
@@ -267,7 +279,10 @@ static bool dispatch(struct conn *c)
 		return false;
 	}
 	place = call_place(&q);
-	if (place != CALL_INLINE && login_is_missing(&c->client)) {
+	needs_login = place != CALL_INLINE && place != CALL_LOGIN;
+	if (needs_login)
+		c->client.login.required = c->client.user;
+	if (needs_login && login_is_missing(&c->client)) {
 		q.in.err = -EACCES;
 		reject(c, &q);
 	} else if (place == CALL_BROKER) {
@@ -300,7 +315,7 @@ static bool is_lent(const struct conn *c)
 
 static bool wants_input(const struct conn *c)
 {
-	return !c->is_input_over && !c->in.cnt && !is_lent(c) &&
+	return !c->is_input_over && !c->in.cnt && !is_lent(c) && !c->is_logging_in &&
 	       (c->splitter.partial || !wants_loan(c));
 }
 
@@ -371,6 +386,10 @@ static void step(struct conn *c)
 		free_if_unused(c);
 		return;
 	}
+	if (c->must_close || c->client.login.is_revoked) {
+		close_conn(c);
+		return;
+	}
 	if (c->uplink.unread)
 		take_unread(c);
 	for (bool has_more = true; has_more;) {
@@ -403,12 +422,33 @@ static void step(struct conn *c)
 		close_conn(c);
 }
 
+static void on_certificate_checked(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	c->is_working = c->is_logging_in = false;
+	step(c);
+}
+
+/* Runs on a worker. */
+static void check_certificate(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	login_by_certificate(&c->client, c->link.session);
+	job->run = on_certificate_checked;
+	loop_post(c->loop, job);
+}
+
 static void shake_hands(struct conn *c)
 {
 	const char *why = "out of memory";
 	int r = link_handshake(&c->link, &why);
 
 	if (!r) {
+		c->job.run = check_certificate;
+		c->is_working = c->is_logging_in = c->all->kafka->takes_certificates &&
+						   workers_submit(c->all->workers, &c->job);
 		step(c);
 	} else if (r < 0 || !loop_watch(c->loop, &c->watch, (uint32_t)r)) {
 		fprintf(stderr, "topicfs kafka: TLS handshake error from %s: %s\n", c->peer, why);
@@ -483,6 +523,7 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 	c->client = (struct client){ .kafka = c->all->kafka,
 				     .peer = c->peer,
 				     .fd = fd,
+				     .login = { .fd = fd, .address = c->peer },
 				     .listener = l->name,
 				     .host = *to->host ? to->host : c->own,
 				     .port = *to->host ? to->port

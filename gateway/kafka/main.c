@@ -41,10 +41,14 @@ static const char help[] =
 	"  --listen NAME=HOST:PORT, --advertise NAME=HOST:PORT\n"
 	"                         a named listener; may be repeated. Clients get the brokers'\n"
 	"                         addresses for the listener that they connected to\n"
-	"  --tokens FILE          require SASL/PLAIN; each line of FILE is `TOKEN USER`.\n"
+	"  --users                require a login as a user in cluster/users, with\n"
+	"                         SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN\n"
+	"  --client-ca FILE       also accept client certificates from these authorities\n"
+	"                         (PEM); the common name is a user in cluster/users\n"
+	"  --tokens FILE          require a login; each line of FILE is `TOKEN USER`.\n"
 	"                         A client logs in as USER with TOKEN as the password\n"
 	"                         and then has the permissions of USER\n"
-	"  --anonymous            allow a non-loopback address without --tokens\n"
+	"  --anonymous            allow a non-loopback address without logins\n"
 	"  --tls-cert FILE, --tls-key FILE\n"
 	"                         require TLS, with this certificate and key (PEM)\n"
 	"  --max-connections N    serve at most N connections (default: as many as the\n"
@@ -53,9 +57,9 @@ static const char help[] =
 	"                         That is faster, but they close if the broker crashes\n"
 	"  --help                 show this help\n"
 	"\n"
-	"Without --tokens, every client has the permissions of the user who runs the\n"
-	"gateway. It reloads the tokens and the certificate when their files change, and\n"
-	"prints its address to stderr at startup.\n"
+	"Without --users or --tokens, every client has the permissions of the user who\n"
+	"runs the gateway. It reloads the tokens and the certificates when their files\n"
+	"change, and prints its address to stderr at startup.\n"
 	"\n"
 	"Example:\n"
 	"  topicfs kafka --mount mnt &\n"
@@ -162,9 +166,12 @@ int main(int argc, char **argv)
 	if (!program_parse(&program, argc, argv, &o, NULL, &status))
 		return status;
 	secrets = secrets_start(&program, &o);
-	if (!secrets || !program_begin(&program, &o, &k.mount, NULL))
+	if (!secrets || !program_begin(&program, &o, &k.mount, NULL) ||
+	    !secrets_connect(secrets, &k.mount))
 		return 1;
 	k.users = secrets_users(secrets);
+	k.logins = secrets_logins(secrets);
+	k.takes_certificates = o.client_ca;
 	/* Reusing the memory of large frames saves a page fault for every 4 KiB. */
 	mallopt(M_MMAP_THRESHOLD, KAFKA_REUSED_BYTES);
 	mallopt(M_TRIM_THRESHOLD, KAFKA_KEPT_BYTES);

@@ -1,5 +1,7 @@
 #include "gateway/security/certificate.h"
 
+#include "gateway/security/client_ca.h"
+
 #include <pthread.h>
 
 /* The certificates in a chain. */
@@ -87,6 +89,7 @@ int certificate_retrieve(gnutls_session_t session, const struct gnutls_cert_retr
 		gnutls_free(chain);
 		return -1;
 	}
+	client_ca_request(session);
 	*certs = chain;
 	*certs_length = cnt;
 	*privkey = key;

@@ -8,6 +8,8 @@
 
 #include "gateway/client/secret_file.h"
 #include "gateway/security/certificate.h"
+#include "gateway/security/client_ca.h"
+#include "gateway/security/logins.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -22,7 +24,7 @@
 #define POLL_MS 500
 #define WHY_LEN 512
 
-/* One reading of the token file, or of the certificate and its key. */
+/* One reading of the token file, of the client CA, or of the certificate and its key. */
 struct reading {
 	struct buf texts[2];
 	const char *failed; /* the path that could not be read, or NULL */
@@ -40,7 +42,9 @@ struct source {
 struct secrets {
 	const char *name;
 	struct users *users;
-	struct source tokens, certificate;
+	struct logins *logins;
+	bool has_cluster_users;
+	struct source tokens, certificate, client_ca;
 	int stop_fd;
 	pthread_t thread;
 	bool has_thread;
@@ -89,7 +93,14 @@ static bool apply(const struct secrets *all, struct source *s, bool is_reload)
 		text = certificate_set(&r->texts[0], &r->texts[1]);
 		if (text)
 			snprintf(why, sizeof(why), "%s, %s: %s", s->paths[0], s->paths[1], text);
-	} else if (!users_set(all->users, &r->texts[0], is_reload, fault, sizeof(fault))) {
+	} else if (s == &all->client_ca) {
+		text = client_ca_set(&r->texts[0]);
+		if (text)
+			snprintf(why, sizeof(why), "%s: %s", s->paths[0], text);
+	} else if (users_set(all->users, &r->texts[0], is_reload || all->has_cluster_users, fault,
+			     sizeof(fault))) {
+		logins_review(all->logins);
+	} else {
 		snprintf(why, sizeof(why), "%s: %s", s->paths[0], fault);
 	}
 	if (*why)
@@ -138,6 +149,7 @@ static void *watch(void *arg)
 	while (poll(&stop, 1, POLL_MS) <= 0) {
 		check(all, &all->tokens);
 		check(all, &all->certificate);
+		check(all, &all->client_ca);
 	}
 	return NULL;
 }
@@ -159,10 +171,13 @@ static bool start_thread(struct secrets *all)
 struct secrets *secrets_start(const struct program *p, const struct program_options *o)
 {
 	struct secrets *all = malloc(sizeof(*all));
-	struct users *users = o->tokens ? users_new(!o->mount) : NULL;
+	bool requires_login = o->tokens || o->has_users;
+	struct users *users = requires_login ? users_new(!o->mount) : NULL;
+	struct logins *logins = users ? logins_new(p->name, users) : NULL;
 
-	if (!all || (o->tokens && !users)) {
+	if (!all || (requires_login && !logins)) {
 		fprintf(stderr, "topicfs %s: out of memory\n", p->name);
+		logins_free(logins);
 		users_free(users);
 		free(all);
 		return NULL;
@@ -170,17 +185,36 @@ struct secrets *secrets_start(const struct program *p, const struct program_opti
 	*all = (struct secrets){
 		.name = p->name,
 		.users = users,
+		.logins = logins,
+		.has_cluster_users = o->has_users,
 		.tokens = { .option = "--tokens", .paths = { o->tokens } },
 		.certificate = { .option = "--tls-cert and --tls-key",
 				 .paths = { o->tls_cert, o->tls_key } },
+		.client_ca = { .option = "--client-ca", .paths = { o->client_ca } },
 		.stop_fd = -1,
 	};
+	if (o->has_users)
+		users_allow_others(users);
 	sigaction(SIGHUP, &(struct sigaction){ .sa_handler = SIG_IGN }, NULL);
-	if (load(all, &all->tokens) && load(all, &all->certificate) &&
-	    ((all->tokens.is_fixed && all->certificate.is_fixed) || start_thread(all)))
+	if (load(all, &all->tokens) && load(all, &all->certificate) && load(all, &all->client_ca) &&
+	    ((all->tokens.is_fixed && all->certificate.is_fixed && all->client_ca.is_fixed) ||
+	     start_thread(all)))
 		return all;
 	secrets_stop(all);
 	return NULL;
+}
+
+bool secrets_connect(struct secrets *s, const struct mount *m)
+{
+	if (!s->has_cluster_users || logins_follow(s->logins, m))
+		return true;
+	fprintf(stderr, "topicfs %s: out of memory or threads\n", s->name);
+	return false;
+}
+
+struct logins *secrets_logins(const struct secrets *s)
+{
+	return s->logins;
 }
 
 struct users *secrets_users(const struct secrets *s)
@@ -196,7 +230,10 @@ void secrets_stop(struct secrets *s)
 		close(s->stop_fd);
 	reading_fini(&s->tokens.last);
 	reading_fini(&s->certificate.last);
+	reading_fini(&s->client_ca.last);
 	certificate_clear();
+	client_ca_clear();
+	logins_free(s->logins);
 	users_free(s->users);
 	free(s);
 }

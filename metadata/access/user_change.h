@@ -33,6 +33,8 @@
 /* Kafka's bounds. */
 #define SCRAM_ITERATIONS_MIN 4096U
 #define SCRAM_ITERATIONS_MAX 16384U
+/* The length of the salts that topicfs chooses, and of the longest one that it accepts. */
+#define SCRAM_SALT_LEN 18U
 #define SCRAM_SALT_MAX 255U
 #define SCRAM_KEY_MAX 64U
 

@@ -571,3 +571,34 @@ const uint8_t *access_users_decoy_key(const struct access *a)
 {
 	return table_of(a)->counters.has_decoy_key ? table_of(a)->counters.decoy_key : NULL;
 }
+
+/* ---- cluster/verifiers ---- */
+
+#define VERIFIERS_MAGIC "TFUSERS\1"
+#define VERIFIERS_MAGIC_LEN 8U
+
+void access_verifiers_encode(const struct access *a, bool is_complete, struct buf *out)
+{
+	buf_put(out, VERIFIERS_MAGIC, VERIFIERS_MAGIC_LEN);
+	buf_put_le64(out, access_users_version(a));
+	if (is_complete)
+		encode(a, out);
+}
+
+int access_verifiers_decode(const void *data, size_t len, struct access *ret)
+{
+	char message[SENTENCE_MAX];
+	struct cursor c;
+	int r;
+
+	PRE(!ret->tables[ACCESS_USERS]);
+	if (len < ACCESS_VERIFIERS_HEADER_LEN ||
+	    memcmp(data, VERIFIERS_MAGIC, VERIFIERS_MAGIC_LEN) != 0)
+		return -EPROTONOSUPPORT;
+	cur_init(&c, (const uint8_t *)data + ACCESS_VERIFIERS_HEADER_LEN,
+		 len - ACCESS_VERIFIERS_HEADER_LEN);
+	r = check(ret, c, message);
+	if (!r && c.len)
+		apply(ret, c);
+	return r ? -EBADMSG : 0;
+}

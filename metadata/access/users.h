@@ -56,4 +56,13 @@ uint64_t access_users_version(const struct access *a);
  * yet. It has ACCESS_DECOY_KEY_LEN bytes. */
 const uint8_t *access_users_decoy_key(const struct access *a);
 
+/* The file cluster/verifiers has a header, which changes whenever the table does, and then the
+ * changes that rebuild the table. The header is "TFUSERS", the format 1 as a u8, and the table's
+ * version as a u64. */
+#define ACCESS_VERIFIERS_HEADER_LEN 16U
+/* Unless is_complete, it appends only the header. */
+void access_verifiers_encode(const struct access *a, bool is_complete, struct buf *out);
+/* Fills the table of an empty state. Fails with -EPROTONOSUPPORT or -EBADMSG. */
+MUST_CHECK int access_verifiers_decode(const void *data, size_t len, struct access *ret);
+
 #endif

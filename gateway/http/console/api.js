@@ -4,7 +4,8 @@ export const API = "/api/v1/";
 
 let askForToken = async () => null;
 
-/* Sets the function that prompts for a token when the server requires one. */
+/* Sets the function that prompts for a login when the server requires one. It returns a token, or a
+ * whole Authorization header with the scheme Basic. */
 export function onTokenWanted(ask) {
   askForToken = ask;
 }
@@ -41,7 +42,7 @@ export async function request(path, options = {}) {
   for (;;) {
     const token = sessionStorage.getItem("token");
     const headers = { ...options.headers };
-    if (token) headers.Authorization = `Bearer ${token}`;
+    if (token) headers.Authorization = token.startsWith("Basic ") ? token : `Bearer ${token}`;
     const url = path.startsWith("/") ? path : API + path;
     const response = await fetch(url, { ...options, headers }).catch((error) => {
       if (error.name === "AbortError") throw error;

@@ -136,11 +136,16 @@ setTheme(localStorage.getItem("theme") ?? "auto");
 
 onTokenWanted(async (why) => {
   const token = el("input", { type: "password", required: true, autocomplete: "off" });
+  const user = el("input", { type: "text", autocomplete: "username", autocapitalize: "off" });
   const isGiven = await openDialog("Sign in", [
     el("p", {}, `Server response: ${why}.`),
-    field("Token", token, "The token is stored until you close this tab."),
+    field("User", user, "Not needed with a token."),
+    field("Token or password", token, "It is stored until you close this tab."),
   ], "Continue", async () => {});
-  return isGiven ? token.value.trim() : null;
+  if (!isGiven) return null;
+  if (!user.value.trim()) return token.value.trim();
+  const bytes = new TextEncoder().encode(`${user.value.trim()}:${token.value}`);
+  return `Basic ${btoa(String.fromCharCode(...bytes))}`;
 });
 // The fragment selects the page, so the skip link must move the focus without changing it.
 document.querySelector(".skip").onclick = (event) => {

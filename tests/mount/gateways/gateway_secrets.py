@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Both gateways reload their certificate and tokens without closing connections, keep the old ones
-# if the new ones are invalid, and survive SIGHUP. A token may name a uid that has no account.
+# Both gateways reload their certificate and tokens, keep the old ones if the new ones are invalid,
+# and survive SIGHUP. Only the connections of a deleted token are closed. A token may name a uid
+# that has no account.
 import shutil
 import ssl
 
@@ -53,7 +54,8 @@ with Broker(), Kafka(*OPTIONS) as kafka, Web(*OPTIONS, token="kept", tls="first/
         make_topic(name)
         os.chown(f"{MNT}/topics/{name}", 0, gid)
         os.chmod(f"{MNT}/topics/{name}", 0o770)
-    via = Connection(kafka.port, "root", "old", "first/cert.pem")
+    via = Connection(kafka.port, "root", "kept", "first/cert.pem")
+    revoked = Connection(kafka.port, "root", "old", "first/cert.pem")
     assert_eq(200, web.get("topics").status)
     port = web.http.sock.getsockname()
     for gateway in (kafka, web):
@@ -64,6 +66,8 @@ with Broker(), Kafka(*OPTIONS) as kafka, Web(*OPTIONS, token="kept", tls="first/
     wait_for_both("reloaded now/cert.pem")
     assert_eq([False, True], [logs_in("root", "old"), logs_in("4000", "new")])
     assert_eq(0, via.produce(b"team", batch([b"x"])), "the connection stays open")
+    with contextlib.suppress(ssl.SSLEOFError):
+        assert_eq(b"", revoked.responses.read(1), "a deleted token closes its connection")
     assert_eq((200, port), (web.get("topics").status, web.http.sock.getsockname()))
     with contextlib.suppress(ssl.SSLCertVerificationError):
         Connection(kafka.port, ca_file="first/cert.pem")

@@ -110,10 +110,10 @@ with Broker(), Web() as web:
         with Web("--tokens", CASE_DIR + "/tokens", token="open-sesame") as guarded, \
                 Browser(guarded.port) as page:
             page.go("#/topics")
-            page.fill("Token", "wrong")
+            page.fill("Token or password", "wrong")
             page.click("Continue")
             page.see("invalid token")
-            page.fill("Token", "open-sesame")
+            page.fill("Token or password", "open-sesame")
             page.click("Continue")
             page.see("orders")
             page.miss("Sign in")

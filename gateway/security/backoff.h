@@ -1,0 +1,37 @@
+/*
+ * Limits the rate of failed logins from each address. It does no I/O and takes no lock.
+ *
+ * Each failure adds to its address's *debt*, which shrinks in real time. While the debt exceeds an
+ * allowance, every result for that address is delayed by the excess. That includes a success, or
+ * else a client could tell a wrong guess by the delay. If the delay would be too long, the attempt
+ * is rejected without a result. One misconfigured client thus slows down the other clients at its
+ * address, but does not lock them out.
+ */
+#ifndef TOPICFS_GATEWAY_SECURITY_BACKOFF_H
+#define TOPICFS_GATEWAY_SECURITY_BACKOFF_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define BACKOFF_FAILURE_MS 200
+#define BACKOFF_ALLOWANCE_MS 5000
+#define BACKOFF_DELAY_MAX_MS 2000
+/* An address can use only the slots of one set. A new address replaces the smallest debt there. */
+#define BACKOFF_SETS 1024U
+#define BACKOFF_WAYS 8U
+
+/* Zero it, and set the seed to a random number. */
+struct backoff {
+	uint64_t seed;
+	struct backoff_slot {
+		uint64_t key[2];   /* a hash of the address */
+		int64_t repaid_ms; /* when the debt reaches zero */
+	} slots[BACKOFF_SETS][BACKOFF_WAYS];
+};
+
+/* How long to delay a result for the address, or -1 if the attempt must be rejected. */
+int backoff_delay_ms(const struct backoff *b, const char *address, int64_t now_ms);
+/* Records a failure. Returns true if the debt has just exceeded the allowance. */
+bool backoff_add(struct backoff *b, const char *address, int64_t now_ms);
+
+#endif

@@ -1,0 +1,76 @@
+/*
+ * Logins on both gateways, as a user of the token file or of the cluster's metadata. Any thread may
+ * call these functions.
+ *
+ * A login stays valid until its user is removed or gets other IDs, or until the token that it used
+ * is removed. Then the client's socket is shut down. That also ends a connection that is lent to
+ * the broker, and wakes a handler that is waiting.
+ *
+ * A failed attempt does not show whether the user exists. An unknown user gets a decoy salt, costs
+ * a key derivation like any other, and fails after the same minimum time.
+ */
+#ifndef TOPICFS_GATEWAY_SECURITY_LOGINS_H
+#define TOPICFS_GATEWAY_SECURITY_LOGINS_H
+
+#include "base/list.h"
+#include "gateway/client/mount.h"
+#include "gateway/client/user.h"
+#include "gateway/security/scram.h"
+
+#include <stdatomic.h>
+
+/* What a client has proved. */
+struct login_proof {
+	const struct user *user; /* valid until logins_free() */
+	uint64_t file_token_id;	 /* 0: the user is one of the cluster's */
+	bool is_by_token;	 /* for a user of the cluster: token_hash must stay valid */
+	uint8_t token_hash[ACCESS_TOKEN_HASH_LEN];
+};
+
+/* The login of a connection or a request. Zero it, and set the first two fields. */
+struct login {
+	int fd;		     /* the client's socket; borrowed until logins_end() */
+	const char *address; /* the client's host; borrowed */
+	/* After a success, proof.user is the user. */
+	struct login_proof proof;
+	const struct user *required; /* if set, a login as any other user fails */
+	atomic_bool is_revoked;
+	struct list link; /* private */
+};
+
+enum login_result {
+	LOGIN_OK,
+	LOGIN_FAILED,
+	LOGIN_LIMITED,	   /* too many logins from the address have failed */
+	LOGIN_UNAVAILABLE, /* the cluster's users have not been read yet */
+};
+
+struct logins;
+
+/* The arguments are borrowed. Returns NULL if there is no memory. */
+struct logins *logins_new(const char *gateway_name, struct users *tokens);
+/* Also accepts the cluster's users from now on. Call it before the first login. */
+MUST_CHECK bool logins_follow(struct logins *all, const struct mount *m);
+/* Accepts NULL. */
+void logins_free(struct logins *all);
+/* Revokes the logins that are no longer valid. Call it after the tokens have changed. */
+void logins_review(struct logins *all);
+/* Forgets the login, if there is one. Call it before the socket is closed. Accepts NULL for `all`.
+ */
+void logins_end(struct logins *all, struct login *l);
+
+/* ---- Attempts. A success replaces l->proof. They may block for a few seconds. ---- */
+
+/* The secret is a password or a token of that user. If name.text is NULL, it is anyone's token. */
+enum login_result logins_by_secret(struct logins *all, struct login *l, struct word name,
+				   struct word secret);
+/* These two take the client's message and append the server's. LOGIN_OK from the first one means
+ * that the exchange continues. */
+enum login_result logins_begin_scram(struct logins *all, struct login *l, struct scram *s,
+				     struct word message, struct buf *out);
+enum login_result logins_finish_scram(struct logins *all, struct login *l, struct scram *s,
+				      struct word message, struct buf *out);
+/* The name is that of a verified certificate. */
+enum login_result logins_by_certificate(struct logins *all, struct login *l, const char *name);
+
+#endif
