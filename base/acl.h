@@ -16,7 +16,7 @@ enum acl_resource {
 
 /* Kafka's numbers. The metadata stores them. */
 enum acl_op {
-	ACL_ALL = 2, /* only in rules */
+	ACL_ALL = 2, /* in a check: chmod and chown */
 	ACL_READ,
 	ACL_WRITE,
 	ACL_CREATE,
@@ -41,6 +41,12 @@ struct acl_object {
 	const char *name; /* borrowed */
 	uint32_t uid, gid, mode;
 };
+
+/* A pointer to a temporary object for anything that has the fields name, uid, gid and mode. */
+#define ACL_OBJECT(type, x)                                                                        \
+	(&(struct acl_object){ (type), (x)->name, (x)->uid, (x)->gid, (x)->mode })
+/* The same for a name that is to be created. */
+#define ACL_NEW(kind, text) (&(struct acl_object){ .type = (kind), .name = (text) })
 
 enum acl_verdict {
 	ACL_DENIED_BY_RULE,

@@ -421,6 +421,9 @@ static int open_mount(struct server *s, const struct broker_options *o)
 
 	if (!takes_over(o))
 		warn_covered(s->mount);
+	s->fs.kernel_checks = o->config.kernel_checks == KERNEL_CHECKS_AUTO
+				      ? !session_sees_all_callers()
+				      : o->config.kernel_checks;
 	r = session_mount(&s->fs, s->mount, o->config.io_refuse & REFUSE_SPLICE, &s->session, &why);
 	if (r)
 		LOG_AT(LOG_ERROR, "mount", r, "%s", why.text);

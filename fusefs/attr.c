@@ -70,8 +70,8 @@ static void plain_attr(struct fs *fs, const struct where *w, struct stat *st)
 	st->st_ctim = st->st_mtim;
 }
 
-/* Sets the owner, mode and times. Every file under a group takes them from the group. */
-static void owner_attr(struct fs *fs, const struct where *w, struct stat *st)
+/* Every file under a group takes them from the group. */
+void fs_attr_owner(struct fs *fs, const struct where *w, struct stat *st)
 {
 	if (w->group) {
 		st->st_uid = w->group->uid;
@@ -107,7 +107,7 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 {
 	struct stat st = { .st_ino = node_ino(w), .st_nlink = 1, .st_blksize = 128 * 1024 };
 
-	owner_attr(fs, w, &st);
+	fs_attr_owner(fs, w, &st);
 	if (is_dir(w->kind)) {
 		st.st_nlink = 2;
 		/* ls -l shows the number of uncommitted bytes. */

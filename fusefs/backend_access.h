@@ -9,8 +9,11 @@
 struct access_backend {
 	void *ctx;
 	/* Decides a permission. `want` has the MAY_* bits that are needed if no rule applies. */
-	enum acl_verdict (*decide)(void *ctx, const struct identity *who,
+	enum acl_verdict (*decide)(void *ctx, const struct be_caller *c,
 				   const struct acl_object *on, enum acl_op op, unsigned want);
+	/* Writes the error message for a denial. */
+	void (*explain)(void *ctx, uint32_t uid, const struct acl_object *on, enum acl_op op,
+			unsigned want, enum acl_verdict verdict, struct be_why *why);
 	/* `table` is 0 for cluster/users, 1 for cluster/acls and 2 for cluster/quotas. */
 	void (*print)(void *ctx, unsigned table, struct buf *out);
 	/* Applies whole lines as one change. The first of them is line `line_no` of the file.

@@ -43,8 +43,7 @@ struct schema_backend {
 	/* The text of the subject's config. Here and in subject_config(), "" means the global one.
 	 */
 	int (*subject_text)(void *ctx, const char *subject, struct buf *out);
-	/* Changes, as in topic_backend. The kernel has already checked the caller's permissions
-	 * (default_permissions). */
+	/* Changes, as in topic_backend. permission.c has already checked the caller. */
 	int (*subject_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 			      struct completion *token, struct be_why *why);
 	int (*subject_delete)(void *ctx, const char *name, struct completion *token,

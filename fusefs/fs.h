@@ -176,7 +176,9 @@ struct handle {
 	char *name; /* owned copy, for by-key and sentences */
 	char *path; /* owned; NULL: what is above says it */
 	bool can_read, can_write;
-	bool is_guests; /* another mount has opened it */
+	bool is_guests;		    /* another mount has opened it */
+	bool is_allowed_by_rule;    /* permission.h */
+	uint32_t access_generation; /* that of the mount when the permission was last checked */
 	uint32_t uid;
 	struct list link;  /* fs->handles */
 	struct node *node; /* held; NULL for what has an id of its own */
@@ -334,7 +336,10 @@ struct fs {
 	uint32_t handle_cnt, parked_cnt;
 	struct remover removers[REMOVER_CNT];
 	unsigned remover_next;
-	uint32_t uid, gid; /* of the mount's own directories */
+	uint32_t uid, gid;		    /* of the mount's own directories */
+	bool kernel_checks;		    /* the mount has the option default_permissions */
+	uint32_t access_generation;	    /* rises when users or ACLs may have changed; never 0 */
+	struct fuse_lowlevel_ops unchecked; /* what permission.c calls after its checks */
 	int64_t born_ms;
 	bool no_splice;
 	bool ends;			 /* tails were ended: nothing is written any more */
@@ -606,6 +611,8 @@ void ops_set_files(struct fuse_lowlevel_ops *ops);
 /* Call it after those. It changes nothing unless the mount is read-only. */
 void ops_set_read_only(const struct fs *fs, struct fuse_lowlevel_ops *ops);
 void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret);
+/* Sets only the owner, the group, the mode and the times. */
+void fs_attr_owner(struct fs *fs, const struct where *w, struct stat *st);
 void fs_attr_size(struct stat *st, uint64_t size);
 struct listing;
 /* Puts the entries of a directory into its listing. */

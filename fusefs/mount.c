@@ -3,6 +3,7 @@
  */
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/permission.h"
 #include "fusefs/session.h"
 #include "fusefs/socket/service.h"
 
@@ -49,7 +50,8 @@ int fs_init(struct fs *fs, const struct backend *be)
 			   .groups = be->groups,
 			   .producers = be->producers,
 			   .transactions = be->transactions,
-			   .schemas = be->schemas };
+			   .schemas = be->schemas,
+			   .access_generation = 1 };
 	list_init(&fs->handles);
 	list_init(&fs->idle_nodes);
 	list_init(&fs->changes);
@@ -89,6 +91,7 @@ int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, vo
 	ops_set_dirs(&ops);
 	ops_set_files(&ops);
 	ops_set_read_only(fs, &ops);
+	permission_set_ops(fs, &ops);
 	se = fuse_session_new(&args, &ops, sizeof(ops), fs);
 	fuse_opt_free_args(&args);
 	if (se && !fuse_session_custom_io(se, &io, fd)) {

@@ -5,6 +5,7 @@
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
+#include "fusefs/permission.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/render.h"
 #include "fusefs/read/text.h"
@@ -74,6 +75,16 @@ static bool refuse_lost(fuse_req_t req, const struct handle *h)
 	return true;
 }
 
+static bool refuse_revoked(fuse_req_t req, struct handle *h)
+{
+	struct be_why why;
+	int r = permission_recheck(req, h, &why);
+
+	if (r)
+		fs_refuse_handle(req, r, h, "%s", why.text);
+	return r;
+}
+
 static const char *gone_text(const struct be_group *g)
 {
 	return g && g->deleted ? "the group was deleted" : "the topic was deleted";
@@ -134,7 +145,6 @@ static int begin(struct fs *fs, fuse_req_t req, struct handle *h, const struct w
 	struct be_caller c;
 
 	fs_caller(req, &c);
-	h->uid = c.uid;
 	h->ops = file_ops_choose(h, w->transaction);
 	return render_open(fs, h, &c) ? -ENOMEM : h->ops->open(fs, h, w, &c, why);
 }
@@ -218,6 +228,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fs_refuse(req, r, &w, NULL, "out of resources for another open file");
 		return;
 	}
+	permission_on_open(req, h);
 	if (remote_takes(fs, req, h)) {
 		remote_open(fs, req, h, fi->flags);
 		return;
@@ -276,7 +287,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	if (!h)
 		return;
 	remember_reader(h, fuse_req_ctx(req)->pid);
-	if (refuse_lost(req, h) || throttle_delays_read(fs, req, h, flags))
+	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
+	    throttle_delays_read(fs, req, h, flags))
 		return;
 	if (is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
@@ -319,7 +331,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 	const struct file_ops *ops;
 	struct where w;
 
-	if (!h || refuse_lost(req, h))
+	if (!h || refuse_lost(req, h) || refuse_revoked(req, h))
 		return;
 	if (fi->writepage) {
 		fs_refuse_handle(req, -EPERM, h,

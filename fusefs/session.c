@@ -1,6 +1,7 @@
 #include "fusefs/session.h"
 
 #include "base/log.h"
+#include "fusefs/permission.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
 #include "fusefs/write/produce.h"
@@ -301,13 +302,14 @@ static void why_not_mounted(const char *dir, struct session_why *why)
 			 dir);
 }
 
-static void set_ops(const struct fs *fs, struct fuse_lowlevel_ops *ops)
+static void set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops)
 {
 	*ops = (struct fuse_lowlevel_ops){ .init = on_init };
 	ops_set_names(ops);
 	ops_set_dirs(ops);
 	ops_set_files(ops);
 	ops_set_read_only(fs, ops);
+	permission_set_ops(fs, ops);
 }
 
 /*
@@ -461,8 +463,10 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 	fs->no_splice = no_splice;
 	fs->uid = geteuid();
 	fs->gid = getegid();
-	snprintf(opts, sizeof(opts),
-		 "default_permissions,fsname=topicfs,subtype=topicfs,max_read=%u%s", FUSE_WRITE_MAX,
+	if (fs->relay)
+		fs->kernel_checks = relay_settle_checks(fs->relay, fs->kernel_checks);
+	snprintf(opts, sizeof(opts), "%sfsname=topicfs,subtype=topicfs,max_read=%u%s",
+		 fs->kernel_checks ? "default_permissions," : "", FUSE_WRITE_MAX,
 		 !geteuid() || user_allows_other() ? ",allow_other" : "");
 	fuse_set_log_func(on_log);
 	set_ops(fs, &ops);

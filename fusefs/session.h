@@ -65,4 +65,10 @@ void session_detach(struct session *s);
 /* Ends it. Takes NULL. */
 void session_free(struct session *s);
 
+/* The first 32 effective capabilities of a local thread that makes a request as `uid`. If they are
+ * unknown, root has all and other users have none. */
+uint32_t session_capabilities(int32_t tid, uint32_t uid);
+/* Whether this process can look up the groups and capabilities of every local caller. */
+bool session_sees_all_callers(void);
+
 #endif

@@ -11,10 +11,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -22,6 +24,8 @@
 #define PIDFD_OF_THREAD O_EXCL
 /* The kernel's limit for nested PID namespaces, plus the initial one. */
 #define NAMESPACE_LEVELS 33
+/* The fixed inode number of the initial PID namespace. */
+#define INITIAL_PID_NAMESPACE 0xeffffffcU
 
 /* Returns the text after `name` in the first line that starts with it, or NULL. The caller frees
  * it. */
@@ -215,6 +219,38 @@ int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 	r = field ? parse_groups(field, ret, ret_cnt) : unknown_groups(ret, ret_cnt);
 	free(field);
 	return r;
+}
+
+/* Whether the thread acts as that user, and its capabilities are valid in this user namespace. */
+static bool has_own_credentials(int32_t tid, uint32_t uid)
+{
+	int32_t ids[NAMESPACE_LEVELS];
+	struct stat own, other;
+	char path[64];
+
+	proc_path(tid, "ns/user", path);
+	if (stat(path, &other) || stat("/proc/self/ns/user", &own) || own.st_ino != other.st_ino)
+		return false;
+	proc_path(tid, "status", path);
+	return read_ids(path, "Uid:", ids) == 4 && (uint32_t)ids[3] == uid;
+}
+
+uint32_t session_capabilities(int32_t tid, uint32_t uid)
+{
+	struct __user_cap_header_struct head = { _LINUX_CAPABILITY_VERSION_3, tid };
+	struct __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3];
+
+	if (tid <= 0 || syscall(SYS_capget, &head, data))
+		return uid ? 0 : UINT32_MAX;
+	return !uid || (data[0].effective && has_own_credentials(tid, uid)) ? data[0].effective : 0;
+}
+
+bool session_sees_all_callers(void)
+{
+	struct stat st;
+
+	return !stat("/proc/self/ns/pid", &st) && st.st_ino == INITIAL_PID_NAMESPACE &&
+	       !access("/proc/1/status", R_OK);
 }
 
 void session_comm(int32_t tid, char *ret, size_t len)

@@ -128,10 +128,16 @@ static void print_file(void *ctx, unsigned table, struct buf *out)
 		files[table]->print(host_access(ctx), out);
 }
 
-static enum acl_verdict decide(void *ctx, const struct identity *who, const struct acl_object *on,
+static enum acl_verdict decide(void *ctx, const struct be_caller *c, const struct acl_object *on,
 			       enum acl_op op, unsigned want)
 {
-	return host_decide(ctx, who, on, op, want);
+	return host_decide_caller(ctx, c, on, op, want);
+}
+
+static void explain(void *ctx, uint32_t uid, const struct acl_object *on, enum acl_op op,
+		    unsigned want, enum acl_verdict verdict, struct be_why *why)
+{
+	host_explain(ctx, uid, on, op, want, verdict, why);
 }
 
 void access_fill_backend(struct host *host, struct access_backend *ret)
@@ -139,6 +145,7 @@ void access_fill_backend(struct host *host, struct access_backend *ret)
 	*ret = (struct access_backend){
 		.ctx = host,
 		.decide = decide,
+		.explain = explain,
 		.print = print_file,
 		.write = write_file,
 		.used = quota_used,

@@ -37,6 +37,10 @@ extern const struct access_file acl_file;
  */
 void access_adopt_account(struct access_draft *d, const char *name);
 
+struct acl_rule;
+/* Adds or removes a valid rule. */
+void acl_draft(struct access_draft *d, const struct acl_rule *rule, bool is_removal);
+
 /* Proposes the draft as one command, like host_propose(). Returns 0 if the draft is empty. The
  * caller has checked the user's permissions. */
 MUST_CHECK int access_propose(const struct access_draft *d, struct completion *token,

@@ -4,6 +4,13 @@
 
 #include <errno.h>
 
+void acl_draft(struct access_draft *d, const struct acl_rule *rule, bool is_removal)
+{
+	if (!is_removal && !strncmp(rule->principal, "User:", 5))
+		access_adopt_account(d, rule->principal + 5);
+	acl_put_change(&d->changes[ACCESS_ACLS], rule, is_removal);
+}
+
 static int parse(struct access_draft *d, struct word line, bool is_removal,
 		 char ret_message[SENTENCE_MAX])
 {
@@ -19,7 +26,7 @@ static int parse(struct access_draft *d, struct word line, bool is_removal,
 					acl_op_name(rule.op));
 			return -ENOENT;
 		}
-		acl_put_change(&d->changes[ACCESS_ACLS], &rule, is_removal);
+		acl_draft(d, &rule, is_removal);
 	}
 	return r;
 }

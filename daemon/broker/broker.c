@@ -1,5 +1,4 @@
 #include "daemon/broker/broker.h"
-#include "daemon/access/quota_file.h"
 #include "daemon/broker/control.h"
 #include "daemon/broker/follower.h"
 #include "daemon/broker/schemas.h"
@@ -176,7 +175,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 		else if (res->kind == METADATA_OVERRIDES)
 			broker_settings_changed(b);
 		else if (res->kind == METADATA_ACCESS)
-			quota_refresh(&b->host);
+			broker_access_changed(b);
 		tiering_on_applied(b->host.tiering, res);
 		/* In a cluster's log a BROKER is from before. */
 		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
@@ -222,11 +221,6 @@ int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, 
 	return r ? r : broker_propose(b, &cmd, token, why);
 }
 
-static bool is_owner(const struct be_topic *t, const struct be_caller *c)
-{
-	return !c->uid || c->uid == t->uid;
-}
-
 static int refuse_internal(struct be_why *why)
 {
 	snprintf(why->text, sizeof(why->text),
@@ -241,12 +235,18 @@ static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c
 
 	if (t->internal)
 		return refuse_internal(why);
-	if (!is_owner(t, c)) {
-		snprintf(why->text, sizeof(why->text), "only the owner or root can delete a topic");
+	if (host_check_caller(ctx, c, ACL_OBJECT(ACL_TOPIC, t), ACL_DELETE, MAY_OWN, why))
 		return -EACCES;
-	}
 	memcpy(cmd.topic_id, t->id, 16);
 	return broker_propose(ctx, &cmd, token, why);
+}
+
+/* As in Kafka, adding partitions is not a change of settings. */
+static enum acl_op topic_change_op(const struct topic_change *change, uint32_t partition_cnt)
+{
+	return change->setting == TOPIC_NUM_PARTITIONS && change->num != partition_cnt
+		       ? ACL_ALTER
+		       : ACL_ALTER_CONFIGS;
 }
 
 static int topic_set_config(void *ctx, struct be_topic *t, const struct be_caller *c,
@@ -260,19 +260,17 @@ static int topic_set_config(void *ctx, struct be_topic *t, const struct be_calle
 
 	if (t->internal && !t->is_audit)
 		return refuse_internal(why);
-	if (!is_owner(t, c)) {
-		snprintf(why->text, sizeof(why->text),
-			 "only the owner or root can configure a topic");
-		return -EACCES;
-	}
 	r = topic_config_parse(text, len, &b->topic_defaults, cmd.changes, &cmd.change_cnt,
 			       sentence);
 	if (r) {
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
 		return r;
 	}
-	if (!cmd.change_cnt)
-		return 0;
+	for (unsigned i = 0; !r && i < cmd.change_cnt; i++)
+		r = host_check_caller(ctx, c, ACL_OBJECT(ACL_TOPIC, t),
+				      topic_change_op(&cmd.changes[i], t->part_cnt), MAY_OWN, why);
+	if (r || !cmd.change_cnt)
+		return r;
 	memcpy(cmd.topic_id, t->id, 16);
 	return broker_propose(b, &cmd, token, why);
 }
@@ -286,7 +284,7 @@ static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller 
 				    .uid = perm->uid,
 				    .gid = perm->gid };
 
-	(void)c; /* the kernel has checked that, by default_permissions */
+	(void)c; /* fusefs/permission.c has checked the caller */
 	if (t->internal)
 		return refuse_internal(why);
 	cmd.perms_mask =

@@ -93,6 +93,7 @@ static void on_metadata_replaced(struct host *host)
 	broker_topics_replaced(b);
 	if (host->groups)
 		coordinator_on_replaced(host->groups);
+	broker_access_changed(b);
 }
 
 static void refresh_topics(struct host *host)

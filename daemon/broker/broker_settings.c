@@ -1,5 +1,7 @@
 /* Applies Kafka's dynamic broker settings (metadata/broker_overrides.h), and lists them. */
+#include "daemon/access/quota_file.h"
 #include "daemon/broker/broker.h"
+#include "daemon/coordinator/coordinator.h"
 
 void broker_settings_refresh(struct broker *b)
 {
@@ -27,6 +29,17 @@ void broker_settings_changed(struct broker *b)
 	}
 	if (b->host.ready)
 		LOG_AT(LOG_INFO, "cluster", 0, "broker settings changed; see cluster/overrides");
+}
+
+void broker_access_changed(struct broker *b)
+{
+	struct fs *fs = b->host.fs;
+
+	quota_refresh(&b->host);
+	if (fs)
+		fs->access_generation = fs->access_generation + 1 ?: 1;
+	if (b->host.groups && access_is_used(host_access(&b->host)))
+		coordinator_on_access(b->host.groups, NULL);
 }
 
 static void put_overrides(const struct broker_overrides *o, uint32_t node, struct buf *out)

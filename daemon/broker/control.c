@@ -42,12 +42,11 @@ struct control {
 
 /* ---- Helpers ---- */
 
-static int check_root(struct control *c)
+static int check_cluster(struct control *c, enum acl_op op)
 {
-	if (c->caller->uid && c->caller->uid != c->b->host.fs->uid)
-		return REJECT(c, -EACCES,
-			      "only root and the broker's user can administer the cluster");
-	return 0;
+	struct acl_object cluster = host_cluster_object(&c->b->host);
+
+	return host_check_caller(&c->b->host, c->caller, &cluster, op, MAY_OWN, c->why);
 }
 
 /* Parses a non-negative integer, saturating at INT64_MAX. Returns -EINVAL for anything else. */
@@ -79,7 +78,7 @@ static int find_partition(struct control *c, const char *topic, const char *word
 
 static int elect(struct control *c, char **args)
 {
-	int err = check_root(c);
+	int err = check_cluster(c, ACL_ALTER);
 
 	c->elected = host_topic_find(&c->b->host, args[0]);
 	c->elect_cnt++;
@@ -104,7 +103,7 @@ static int reassign(struct control *c, char **args)
 	struct metadata_assign a = { 0 };
 	char *rest = NULL, *word = strtok_r(args[2], ",", &rest);
 	struct be_partition *p;
-	int err = check_root(c);
+	int err = check_cluster(c, ACL_ALTER);
 
 	if (!err)
 		err = find_partition(c, args[0], args[1], &p);
@@ -134,7 +133,7 @@ static int reassign(struct control *c, char **args)
 
 static int take_job(struct control *c, enum metadata_kind kind, const char *node)
 {
-	int err = check_root(c);
+	int err = check_cluster(c, ACL_ALTER);
 
 	if (!err && !c->b->host.cluster)
 		return REJECT(c, -EINVAL,
@@ -190,7 +189,7 @@ static int audit(struct control *c, char **args)
 	if (strcmp(args[0], "start") != 0)
 		return REJECT(c, -EINVAL, "usage: audit start");
 	c->starts_audit = true;
-	return check_root(c);
+	return check_cluster(c, ACL_ALTER);
 }
 
 static int check_offset(struct control *c, struct be_partition *p, const char *word, int64_t *ret)
@@ -222,8 +221,9 @@ static int delete_records(struct control *c, char **args)
 		return err;
 	if (trim.part->topic->internal)
 		return REJECT(c, -EPERM, "%s is an internal topic", trim.part->topic->name);
-	if (c->caller->uid && c->caller->uid != trim.part->topic->uid)
-		return REJECT(c, -EACCES, "only the owner or root can delete records from a topic");
+	if (host_check_caller(&c->b->host, c->caller, ACL_OBJECT(ACL_TOPIC, trim.part->topic),
+			      ACL_DELETE, MAY_OWN, c->why))
+		return -EACCES;
 	if (!c->trims)
 		c->trims = calloc(TRIMS_MAX, sizeof(*c->trims));
 	if (!c->trims)
@@ -255,7 +255,7 @@ static int kafka(struct control *c, char **args)
 {
 	struct broker *b = c->b;
 	bool is_none = !strcmp(args[0], "none");
-	int err = check_root(c);
+	int err = check_cluster(c, ACL_CLUSTER_ACTION);
 
 	if (err)
 		return err;
@@ -314,7 +314,7 @@ static int reload_result(struct control *c, char **args)
 static int reload(struct control *c, char **args)
 {
 	const struct relay *r = c->b->host.options->relay;
-	int err = check_root(c);
+	int err = check_cluster(c, ACL_CLUSTER_ACTION);
 
 	(void)args;
 	if (err)

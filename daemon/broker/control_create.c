@@ -56,6 +56,8 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 			 "create requires a topic name of at most %d characters", TOPIC_NAME_MAX);
 		return name ? -ENAMETOOLONG : -EINVAL;
 	}
+	if (host_check_caller(&b->host, caller, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0, why))
+		return -EACCES;
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
 	for (char *c = rest; *c; c++)
 		if (strchr(whitespace, *c))

@@ -63,10 +63,12 @@ static int draft_fini(struct draft *d, int r, struct be_why *why)
 
 static int check_access(struct draft *d, const struct metadata_subject *s, unsigned want)
 {
-	if (identity_may(&d->who, s->uid, s->gid, s->mode, want | MAY_SEARCH))
+	struct be_why why;
+
+	if (!host_check(&d->b->host, &d->who, ACL_OBJECT(ACL_SUBJECT, s),
+			want == MAY_READ ? ACL_READ : ACL_WRITE, want | MAY_SEARCH, &why))
 		return 0;
-	sentence_refuse(d->message, "no %s permission on schemas/%s",
-			want == MAY_READ ? "read" : "write", s->name);
+	sentence_refuse(d->message, "%s", why.text);
 	return -EACCES;
 }
 
@@ -379,7 +381,10 @@ static int find_version(struct draft *d, bool with_deleted, const struct metadat
 		*ret = old->schema;
 		*ret_serial = old->serial;
 		if (!strcmp(old->subject, d->sent->subject) &&
-		    identity_may(&d->who, old->uid, old->gid, old->mode, MAY_READ | MAY_SEARCH))
+		    host_allows(&d->b->host, &d->who,
+				&(struct acl_object){ ACL_SUBJECT, old->subject, old->uid, old->gid,
+						      old->mode },
+				ACL_READ, MAY_READ | MAY_SEARCH))
 			r = d->schema ? is_equal(d, *ret) : has_text(d, *ret);
 	}
 	return r;

@@ -15,7 +15,8 @@
 
 /* One version of a subject. Several subjects can have the same id, with different permissions. */
 struct value_schema {
-	uint32_t id, uid, gid, mode;
+	uint32_t id;
+	struct acl_object subject;	 /* its name is borrowed, like `m` */
 	const struct metadata_schema *m; /* borrowed until the metadata changes */
 	bool is_used, is_broken;	 /* it was needed before; it does not compile */
 };
@@ -33,10 +34,10 @@ static int compare_ids(const void *a, const void *b)
 	return (x->id > y->id) - (x->id < y->id);
 }
 
-static void add_schema(struct buf *all, const struct metadata_schema *m, uint32_t uid, uint32_t gid,
-		       uint32_t mode)
+static void add_schema(struct buf *all, const struct metadata_schema *m,
+		       const struct acl_object *subject)
 {
-	const struct value_schema s = { .id = m->id, .uid = uid, .gid = gid, .mode = mode, .m = m };
+	const struct value_schema s = { .id = m->id, .subject = *subject, .m = m };
 
 	buf_put(all, &s, sizeof(s));
 }
@@ -55,10 +56,12 @@ static int update_index(struct broker *b)
 	values_fini(v);
 	for (uint32_t i = 0; (s = metadata_subject_at(md, i)); i++) {
 		for (uint32_t k = 0; k < s->schema_cnt; k++)
-			add_schema(&all, s->schemas[k], s->uid, s->gid, s->mode);
+			add_schema(&all, s->schemas[k], ACL_OBJECT(ACL_SUBJECT, s));
 	}
 	for (d = metadata_deleted_from(md, 0); d; d = metadata_deleted_from(md, d->serial + 1))
-		add_schema(&all, d->schema, d->uid, d->gid, d->mode);
+		add_schema(
+			&all, d->schema,
+			&(struct acl_object){ ACL_SUBJECT, d->subject, d->uid, d->gid, d->mode });
 	if (buf_err(&all)) {
 		buf_fini(&all);
 		return -ENOMEM;
@@ -71,14 +74,16 @@ static int update_index(struct broker *b)
 }
 
 /* Decoded values show a schema's field names, so the rule is that of reading the version's file. */
-static bool may_read(const struct identity *who, const struct value_schema *s)
+static bool may_read(const struct broker *b, const struct identity *who,
+		     const struct value_schema *s)
 {
-	return identity_may(who, s->uid, s->gid, s->mode, MAY_READ | MAY_SEARCH);
+	return host_allows(&b->host, who, &s->subject, ACL_READ, MAY_READ | MAY_SEARCH);
 }
 
-static struct value_schema *find_readable(const struct values *v, const struct identity *who,
+static struct value_schema *find_readable(const struct broker *b, const struct identity *who,
 					  uint32_t id)
 {
+	const struct values *v = &b->values;
 	size_t low = 0, high = v->cnt;
 
 	while (low < high) {
@@ -90,7 +95,7 @@ static struct value_schema *find_readable(const struct values *v, const struct i
 			high = mid;
 	}
 	for (; low < v->cnt && v->schemas[low].id == id; low++) {
-		if (may_read(who, &v->schemas[low]))
+		if (may_read(b, who, &v->schemas[low]))
 			return &v->schemas[low];
 	}
 	return NULL;
@@ -109,7 +114,7 @@ static int decode(void *ctx, const struct identity *who, const void *data, size_
 
 	if (r)
 		return r;
-	s = schema_is_packed(data, len, &id) ? find_readable(&b->values, who, id) : NULL;
+	s = schema_is_packed(data, len, &id) ? find_readable(b, who, id) : NULL;
 	if (!s || s->is_broken)
 		return s ? -EBADMSG : -ENOENT;
 	if (!s->is_used)
@@ -137,7 +142,7 @@ static int fingerprint(void *ctx, const struct identity *who, uint64_t *ret)
 	for (size_t i = 0; i < b->values.cnt; i++) {
 		const struct value_schema *s = &b->values.schemas[i];
 
-		if (s->id == last || !may_read(who, s))
+		if (s->id == last || !may_read(b, who, s))
 			continue;
 		hash = hash_xxh3((uint64_t[]){ hash, s->id, s->m->hash }, 3 * sizeof(uint64_t));
 		last = s->id;

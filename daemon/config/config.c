@@ -17,6 +17,7 @@
 /* The broker's view of a day is bounded so that hours and minutes fit into milliseconds. */
 #define HOURS_MAX INT32_MAX
 
+static const char *const kernel_checks_choices[] = { "false", "true", "auto", NULL };
 static const char *const timestamp_choices[] = { "CreateTime", "LogAppendTime", NULL };
 /* The one setting whose value is no number here: a list, kept as bits. */
 #define REFUSE_NAME "io.refuse"
@@ -31,6 +32,9 @@ static const struct setting settings[] = {
 	{ "auto.create.topics.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,
 	  FIELD(auto_create_topics),
 	  "whether a Kafka client creates a missing topic by requesting its metadata" },
+	{ "mount.kernel.permissions", SETTING_CHOICE, 0, 0, KERNEL_CHECKS_AUTO,
+	  kernel_checks_choices, FIELD(kernel_checks),
+	  "whether the kernel also checks the mode bits, which overrides allow rules" },
 	{ "min.insync.replicas", SETTING_NUM, 1, INT32_MAX, 1, NULL, FIELD(min_insync_replicas),
 	  "in-sync replicas that an append requires; ignored in a cluster" },
 	{ "log.retention.ms", SETTING_NUM, -1, INT64_MAX, -1, NULL, FIELD(retention_ms),

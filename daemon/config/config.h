@@ -25,6 +25,8 @@ enum config_refuse {
  * that take over its mount behind a crash go by that, whatever has been written there since. */
 #define CONFIG_KEPT_ENV "TOPICFS_CONFIG_KEPT"
 
+#define KERNEL_CHECKS_AUTO 2
+
 struct config {
 	/* What topics start from; see config_topic_defaults(). */
 	int64_t num_partitions, replication_factor, min_insync_replicas;
@@ -37,6 +39,7 @@ struct config {
 	int64_t compression_type, zstd_level;
 	/* What the broker itself does. */
 	int64_t auto_create_topics;
+	int64_t kernel_checks; /* false, true or KERNEL_CHECKS_AUTO */
 	int64_t retention_check_ms;
 	int64_t clean_check_ms, clean_map_bytes, scrub_ms;
 	int64_t request_timeout_ms;

@@ -216,11 +216,6 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 
 /* ---- Changes of the metadata ---- */
 
-static bool is_owner(const struct be_group *g, const struct be_caller *c)
-{
-	return !c->uid || c->uid == g->uid;
-}
-
 static int propose_group(struct coordinator *c, const char *name, const struct be_caller *caller,
 			 uint32_t mode, struct completion *token, struct be_why *why)
 {
@@ -341,10 +336,8 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 
 	if (r)
 		return r;
-	if (!is_owner(g, caller)) {
-		snprintf(why->text, sizeof(why->text), "only the owner or root can delete a group");
+	if (host_check_caller(ctx, caller, ACL_OBJECT(ACL_GROUP, g), ACL_DELETE, MAY_OWN, why))
 		return -EACCES;
-	}
 	r = coord_check_empty(ctx, g, why);
 	memcpy(cmd.group_id, g->id, 16);
 	return r ? r : host_propose(c->host, &cmd, token, why);
@@ -359,11 +352,9 @@ static int set_config(void *ctx, struct be_group *g, const struct be_caller *cal
 	char sentence[SENTENCE_MAX] = "";
 	int r;
 
-	if (!is_owner(g, caller)) {
-		snprintf(why->text, sizeof(why->text),
-			 "only the owner or root can configure a group");
+	if (host_check_caller(ctx, caller, ACL_OBJECT(ACL_GROUP, g), ACL_ALTER_CONFIGS, MAY_OWN,
+			      why))
 		return -EACCES;
-	}
 	r = group_config_parse(text, len, cmd.group_changes, &cmd.group_change_cnt, sentence);
 	if (r) {
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
@@ -385,7 +376,7 @@ static int set_perm(void *ctx, struct be_group *g, const struct be_caller *calle
 				    .uid = perm->uid,
 				    .gid = perm->gid };
 
-	(void)caller; /* the kernel has checked that, by default_permissions */
+	(void)caller; /* fusefs/permission.c has checked the caller */
 	cmd.perms_mask =
 		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
 			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
@@ -535,7 +526,10 @@ void coordinator_on_topic(struct coordinator *c, struct be_topic *t)
 void coordinator_on_access(struct coordinator *c, const struct be_topic *t)
 {
 	for (uint32_t i = 0; i < c->group_cnt; i++)
-		access_on_topic(c, c->groups[i], t);
+		if (t)
+			access_on_topic(c, c->groups[i], t);
+		else
+			access_on_rules(c, c->groups[i]);
 }
 
 void coordinator_on_topic_refused(struct coordinator *c, const struct metadata_result *res)

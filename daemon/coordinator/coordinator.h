@@ -158,7 +158,7 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 void coordinator_on_replaced(struct coordinator *c);
 /* A topic was made, grew, or is about to go (t->deleted). */
 void coordinator_on_topic(struct coordinator *c, struct be_topic *t);
-/* The owner or the mode of a topic has changed. */
+/* The owner or the mode of a topic has changed, or for NULL the users or the ACLs. */
 void coordinator_on_access(struct coordinator *c, const struct be_topic *t);
 /* A log was opened: offsets that should have been lowered at the start are. c may be NULL. */
 MUST_CHECK int coordinator_on_opened(struct coordinator *c, struct be_partition *p);

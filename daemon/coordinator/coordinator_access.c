@@ -9,72 +9,57 @@
 #include "daemon/coordinator/coordinator_impl.h"
 
 #include "base/identity.h"
-#include "fusefs/session.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Whether a process may do that (bits of one rwx) with something of this owner. */
-static bool may(const struct be_caller *c, const uint32_t *gids, unsigned gid_cnt,
-		const struct be_perm *on, uint32_t bits)
+int coord_check_topic(const struct coordinator *c, const struct identity *who,
+		      const struct be_topic *t, struct be_why *why)
 {
-	const struct identity who = { c->uid, c->gid, (uint32_t *)(uintptr_t)gids, gid_cnt };
-
-	return identity_may(&who, on->uid, on->gid, on->mode, bits);
-}
-
-static bool may_topic(const struct be_caller *c, const uint32_t *gids, unsigned gid_cnt,
-		      const struct be_topic *t, uint32_t bits)
-{
-	struct be_perm on = { .uid = t->uid, .gid = t->gid, .mode = t->mode };
-
-	return !t->internal && may(c, gids, gid_cnt, &on, bits);
-}
-
-bool coord_may(const struct be_caller *c, const struct be_topic *t, uint32_t bits)
-{
-	uint32_t *gids = NULL;
-	unsigned cnt = 0;
-	bool r;
-
-	/* Without memory for its groups it has none. */
-	if (c->uid && session_groups(c->pid, &gids, &cnt))
-		cnt = 0;
-	r = may_topic(c, gids, cnt, t, bits);
-	free(gids);
-	return r;
-}
-
-int access_group(const struct be_member *m, struct be_why *why)
-{
-	const struct be_group *g = &m->g->be;
-	struct be_perm on = { .uid = g->uid, .gid = g->gid, .mode = g->mode };
-
-	if (may(&m->caller, m->gids, m->gid_cnt, &on, 06))
-		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "joining requires read and write permission on the group, whose mode is %03o",
-		 g->mode & 0777);
+	if (!t->internal)
+		return host_check(c->host, who, ACL_OBJECT(ACL_TOPIC, t), ACL_READ, MAY_READ, why);
+	snprintf(why->text, sizeof(why->text), "a group cannot read the internal topic %s",
+		 t->name);
 	return -EACCES;
 }
 
-static bool may_read(const struct be_member *m, const struct be_topic *t)
+int coord_check_caller(const struct coordinator *c, const struct be_caller *caller,
+		       const struct be_topic *t, enum acl_op op, struct be_why *why)
 {
-	return may_topic(&m->caller, m->gids, m->gid_cnt, t, 04);
+	if (t->internal)
+		return coord_check_topic(c, NULL, t, why);
+	return host_check_caller(c->host, caller, ACL_OBJECT(ACL_TOPIC, t), op,
+				 op == ACL_READ ? MAY_READ : MAY_WRITE, why);
 }
 
-int access_topic(const struct be_member *m, const struct be_topic *t, struct be_why *why)
+static struct identity identity_of(const struct be_member *m)
 {
-	if (may_read(m, t))
-		return 0;
-	snprintf(why->text, sizeof(why->text), "no permission to read topic %s", t->name);
-	return -EACCES;
+	return (struct identity){ m->caller.uid, m->caller.gid, m->gids, m->gid_cnt };
+}
+
+int access_group(const struct coordinator *c, const struct be_member *m, struct be_why *why)
+{
+	struct identity who = identity_of(m);
+
+	return host_check(c->host, &who, ACL_OBJECT(ACL_GROUP, &m->g->be), ACL_READ,
+			  MAY_READ | MAY_WRITE, why);
+}
+
+int access_topic(const struct coordinator *c, const struct be_member *m, const struct be_topic *t,
+		 struct be_why *why)
+{
+	struct identity who = identity_of(m);
+
+	/* A member stays after a chmod of its group, but gets nothing once a rule denies that. */
+	return host_check(c->host, &who, ACL_OBJECT(ACL_GROUP, &m->g->be), ACL_READ, 0, why)
+		       ?: coord_check_topic(c, &who, t, why);
 }
 
 static void tell(struct coordinator *c, struct be_member *m, const struct be_topic *t)
 {
-	bool is_barred = !t->deleted && !may_read(m, t);
+	struct be_why why;
+	bool is_barred = !t->deleted && access_topic(c, m, t, &why);
 
 	/* The members of a queue are assigned nothing. */
 	group_on_access(m->g->core, m->slot, t->name, !is_barred && !m->g->be.is_queue);
@@ -105,6 +90,18 @@ void access_on_topic(struct coordinator *c, struct coord_group *g, const struct 
 
 		if (m->slot != GROUP_NONE && group_subscribes(g->core, m->slot, t->name))
 			tell(c, m, t);
+	}
+	if (group_is_unsettled(g->core))
+		coord_touch(c, g);
+}
+
+void access_on_rules(struct coordinator *c, struct coord_group *g)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &g->members) {
+		struct be_member *m = LIST_ENTRY(pos, struct be_member, link);
+
+		if (m->slot != GROUP_NONE)
+			access_on_member(c, m);
 	}
 	if (group_is_unsettled(g->core))
 		coord_touch(c, g);

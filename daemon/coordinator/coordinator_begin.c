@@ -192,7 +192,7 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 	struct coordinator *c = coordinator_of(ctx);
 	const struct group_offset *o;
 	int64_t start, end;
-	int r = access_topic(m, p->topic, why);
+	int r = access_topic(c, m, p->topic, why);
 
 	/* Wait for a dead-letter write in flight, which may belong to the previous owner. Reading
 	 * starts after that record. */

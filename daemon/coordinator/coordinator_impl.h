@@ -371,16 +371,22 @@ void coord_kept_forget_member(struct coordinator *c, const struct be_member *m);
 void coord_kept_free(struct coordinator *c);
 
 /* coordinator_access.c */
-/* Whether the caller may do that (bits of one rwx) with the topic, by its supplementary groups too
- * where its pid is known. Nobody may with an internal one. */
-bool coord_may(const struct be_caller *c, const struct be_topic *t, uint32_t bits);
+/* Both fail with -EACCES unless the user may read the topic, or for ACL_WRITE write to it. No user
+ * may do that with an internal topic. */
+MUST_CHECK int coord_check_caller(const struct coordinator *c, const struct be_caller *caller,
+				  const struct be_topic *t, enum acl_op op, struct be_why *why);
+MUST_CHECK int coord_check_topic(const struct coordinator *c, const struct identity *who,
+				 const struct be_topic *t, struct be_why *why);
 /* Whether it may join the group, and read the topic: -EACCES. */
-MUST_CHECK int access_group(const struct be_member *m, struct be_why *why);
-MUST_CHECK int access_topic(const struct be_member *m, const struct be_topic *t,
+MUST_CHECK int access_group(const struct coordinator *c, const struct be_member *m,
 			    struct be_why *why);
+MUST_CHECK int access_topic(const struct coordinator *c, const struct be_member *m,
+			    const struct be_topic *t, struct be_why *why);
 /* Tells the group what of all that the member subscribes it may read; what each member may of this
  * topic. */
 void access_on_member(struct coordinator *c, struct be_member *m);
+/* The same for every member and every topic. */
+void access_on_rules(struct coordinator *c, struct coord_group *g);
 void access_on_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *t);
 
 /* coordinator_member.c */

@@ -32,6 +32,7 @@ int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic *
 	const struct metadata_group *mg =
 		metadata_find_group_id(metalog_state(c->host->meta), g->be.id);
 	struct be_caller owner = { .uid = g->be.uid, .gid = g->be.gid };
+	struct be_why denial;
 	char name[TOPIC_NAME_MAX + 1], sentence[SENTENCE_MAX] = "";
 	int r;
 
@@ -44,11 +45,13 @@ int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic *
 	}
 	*ret = host_topic_find(c->host, name);
 	/* The broker writes in the owner's name, or whoever makes a group could write anywhere. */
-	if (*ret && !coord_may(&owner, *ret, 02)) {
+	r = *ret ? coord_check_caller(c, &owner, *ret, ACL_WRITE, &denial)
+		 : host_check_caller(c->host, &owner, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0,
+				     &denial);
+	if (r) {
 		snprintf(why->text, sizeof(why->text),
-			 "the group's owner has no write permission on the dead-letter topic %s",
-			 name);
-		return -EACCES;
+			 "the group's owner cannot use the dead-letter topic: %.340s", denial.text);
+		return r;
 	}
 	if (*ret)
 		return 0;

@@ -131,7 +131,7 @@ static int join_request(struct coordinator *c, struct be_member *m, const struct
 	for (uint32_t i = 0; i < req->topic_cnt; i++) {
 		struct be_topic *t = host_topic_find(c->host, req->topics[i]);
 
-		r = t ? access_topic(m, t, why) : 0;
+		r = t ? access_topic(c, m, t, why) : 0;
 		if (r)
 			return r;
 		if (!t && !missing)
@@ -149,7 +149,7 @@ static int join_anew(struct coordinator *c, struct be_member *m, struct be_why *
 	int r = coord_refuse_away(c, m->g, why);
 
 	if (!r)
-		r = access_group(m, why);
+		r = access_group(c, m, why);
 	if (r)
 		return r;
 	if (m->is_stream)
@@ -172,9 +172,9 @@ static int open_stream(void *ctx, struct be_group *bg, const char *topic,
 		return r;
 	m->is_stream = true;
 	m->topic = strdup(topic);
-	r = m->topic ? access_group(m, why) : -ENOMEM;
+	r = m->topic ? access_group(c, m, why) : -ENOMEM;
 	if (!r && t)
-		r = access_topic(m, t, why);
+		r = access_topic(c, m, t, why);
 	if (!r)
 		r = join_stream(c, m, why);
 	if (r) {
@@ -253,7 +253,7 @@ static int join_new(struct coordinator *c, struct coord_group *g, struct join_re
 
 	if (r)
 		return r;
-	r = access_group(m, why);
+	r = access_group(c, m, why);
 	if (!r)
 		r = join_request(c, m, req, why);
 	if (r) {
@@ -301,7 +301,7 @@ static int join_again(struct coordinator *c, struct be_member *m, struct join_re
 
 	/* It was expelled or fenced: what it asks for is to join. */
 	if (!r && m->slot == GROUP_NONE)
-		r = access_group(m, why);
+		r = access_group(c, m, why);
 	if (r)
 		return r;
 	group_on_line_dealt(m->g->core, mono_ms(c), m->slot);
@@ -626,11 +626,9 @@ static unsigned shares(void *ctx, struct be_member *m, struct be_share *ret, uns
 
 static int idle(void *ctx, struct be_member *m, struct be_why *why)
 {
-	(void)ctx;
-	if (!m->is_barred)
-		return -ENOMSG;
-	snprintf(why->text, sizeof(why->text), "no permission to read topic %s", m->topic);
-	return -EACCES;
+	const struct be_topic *t = m->is_barred ? host_topic_find(ctx, m->topic) : NULL;
+
+	return t && access_topic(coordinator_of(ctx), m, t, why) ? -EACCES : -ENOMSG;
 }
 
 static bool holds(const struct be_member *m, const struct be_partition *p)

@@ -429,10 +429,8 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 		return r;
 	end = part_view((*ret))->end;
 	/* A letter is a copy, which others may read. */
-	if (!coord_may(caller, (*ret)->topic, 04)) {
-		snprintf(why->text, sizeof(why->text), "no permission to read topic %s", l->topic);
+	if (coord_check_caller(c, caller, (*ret)->topic, ACL_READ, why))
 		return -EACCES;
-	}
 	if (l->offset >= end || l->offset < part_view((*ret))->start) {
 		snprintf(why->text, sizeof(why->text), "%s %u has no record at offset %lld",
 			 l->topic, l->partition, (long long)l->offset);

@@ -141,11 +141,8 @@ static int check_reject(struct acks *a)
 	int r;
 
 	/* A dead letter is a copy, which others may be able to read. */
-	if (!coord_may(a->caller, a->p->topic, 04)) {
-		snprintf(a->why->text, sizeof(a->why->text), "no permission to read topic %s",
-			 l->topic);
+	if (coord_check_caller(a->q->c, a->caller, a->p->topic, ACL_READ, a->why))
 		return -EACCES;
-	}
 	r = letter_topic(a->q->c, a->q->g, &to, a->why);
 	if (r && r != -EINPROGRESS)
 		return r;

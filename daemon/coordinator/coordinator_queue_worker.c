@@ -19,17 +19,9 @@
 #define TOKEN_TIME_SHIFT 20
 #define CLAIMS_VERSION 1
 
-static bool may(const struct be_worker *w, uint32_t uid, uint32_t gid, uint32_t mode, uint32_t bits)
-{
-	return identity_may(&w->who, uid, gid, mode, bits);
-}
-
 static int check_topic(const struct be_worker *w, const struct be_topic *t, struct be_why *why)
 {
-	if (!t->internal && may(w, t->uid, t->gid, t->mode, 04))
-		return 0;
-	snprintf(why->text, sizeof(why->text), "no permission to read topic %s", t->name);
-	return -EACCES;
+	return coord_check_topic(w->queue->c, &w->who, t, why);
 }
 
 static int worker_attach(struct be_worker *w, struct be_why *why)
@@ -203,11 +195,9 @@ static int check_request(struct be_worker *w, const struct receive_request *req,
 	struct be_partition *p;
 	int r;
 
-	if (!may(w, g->uid, g->gid, g->mode, 06)) {
-		snprintf(why->text, sizeof(why->text),
-			 "receiving requires read and write permission on the group");
+	if (host_check(w->queue->c->host, &w->who, ACL_OBJECT(ACL_GROUP, g), ACL_READ,
+		       MAY_READ | MAY_WRITE, why))
 		return -EACCES;
-	}
 	r = coord_find_partition(w->queue->c, req->topic, MAX(req->partition_end, 1U) - 1, &p, why);
 	if (!r)
 		r = check_topic(w, p->topic, why);

@@ -142,6 +142,23 @@ enum acl_verdict host_decide(const struct host *host, const struct identity *who
 			     const struct acl_object *on, enum acl_op op, unsigned want);
 bool host_allows(const struct host *host, const struct identity *who, const struct acl_object *on,
 		 enum acl_op op, unsigned want);
+/* The same for a caller whose groups have not been looked up. */
+enum acl_verdict host_decide_caller(const struct host *host, const struct be_caller *c,
+				    const struct acl_object *on, enum acl_op op, unsigned want);
+/* Writes a message that names the user, the operation, the resource and the reason of a denial. */
+void host_explain(const struct host *host, uint32_t uid, const struct acl_object *on,
+		  enum acl_op op, unsigned want, enum acl_verdict verdict, struct be_why *why);
+/* These fail with -EACCES and that message. The last one also adds it to `errors`, because the
+ * request of a Kafka client does not pass through the mount. */
+MUST_CHECK int host_check(const struct host *host, const struct identity *who,
+			  const struct acl_object *on, enum acl_op op, unsigned want,
+			  struct be_why *why);
+MUST_CHECK int host_check_caller(const struct host *host, const struct be_caller *c,
+				 const struct acl_object *on, enum acl_op op, unsigned want,
+				 struct be_why *why);
+MUST_CHECK int host_check_client(struct host *host, const struct identity *who,
+				 const struct acl_object *on, enum acl_op op, unsigned want,
+				 struct be_why *why);
 /* The resource ACL_CLUSTER. Its owner is the broker's user. */
 struct acl_object host_cluster_object(const struct host *host);
 /* Without a rule, this allows only root and the broker's user. */

@@ -1,7 +1,10 @@
 /* Permission checks for the broker's modules. acls_decide() makes every decision. */
 #include "daemon/host/host.h"
+#include "fusefs/session.h"
 #include "metadata/access/acls.h"
+#include "metadata/access/users.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
 const struct access *host_access(const struct host *host)
@@ -19,6 +22,87 @@ bool host_allows(const struct host *host, const struct identity *who, const stru
 		 enum acl_op op, unsigned want)
 {
 	return acl_is_allowed(host_decide(host, who, on, op, want));
+}
+
+enum acl_verdict host_decide_caller(const struct host *host, const struct be_caller *c,
+				    const struct acl_object *on, enum acl_op op, unsigned want)
+{
+	uint32_t unknown = IDENTITY_GROUPS_UNKNOWN;
+	struct identity who = { .uid = c->uid, .gid = c->gid, .groups = &unknown, .group_cnt = 1 };
+	/* Reading the groups from /proc is slow, and most requests are allowed with any groups. */
+	enum acl_verdict verdict = host_decide(host, &who, on, op, want);
+
+	if (acl_is_allowed(verdict) || session_groups(c->pid, &who.groups, &who.group_cnt))
+		return verdict;
+	verdict = host_decide(host, &who, on, op, want);
+	identity_fini(&who);
+	return verdict;
+}
+
+void host_explain(const struct host *host, uint32_t uid, const struct acl_object *on,
+		  enum acl_op op, unsigned want, enum acl_verdict verdict, struct be_why *why)
+{
+	const struct access_user *user = access_user_find_uid(host_access(host), uid);
+	char who[96], what[200] = "this file", reason[64] = "an ACL denies it";
+
+	if (user)
+		snprintf(who, sizeof(who), "user %.64s (uid %u)", user->name, uid);
+	else
+		snprintf(who, sizeof(who), "uid %u", uid);
+	if (on->type == ACL_CLUSTER)
+		snprintf(what, sizeof(what), "the cluster");
+	else if (on->type)
+		snprintf(what, sizeof(what), "%s %.170s", acl_resource_name(on->type), on->name);
+	if (verdict == ACL_DENIED_BY_MODE && on->type == ACL_CLUSTER)
+		snprintf(reason, sizeof(reason), "only root and the broker's user have it");
+	else if (verdict == ACL_DENIED_BY_MODE && want & MAY_OWN && uid != on->uid)
+		snprintf(reason, sizeof(reason), "only the owner or root has it");
+	else if (verdict == ACL_DENIED_BY_MODE)
+		snprintf(reason, sizeof(reason), "the mode is %03o and the owner is %u:%u",
+			 on->mode & 0777, on->uid, on->gid);
+	snprintf(why->text, sizeof(why->text), "%s has no %s permission on %s: %s", who,
+		 op == ACL_ALL ? "chmod or chown" : acl_op_name(op), what, reason);
+}
+
+int host_check(const struct host *host, const struct identity *who, const struct acl_object *on,
+	       enum acl_op op, unsigned want, struct be_why *why)
+{
+	enum acl_verdict verdict = host_decide(host, who, on, op, want);
+
+	if (acl_is_allowed(verdict))
+		return 0;
+	host_explain(host, who->uid, on, op, want, verdict, why);
+	return -EACCES;
+}
+
+int host_check_caller(const struct host *host, const struct be_caller *c,
+		      const struct acl_object *on, enum acl_op op, unsigned want,
+		      struct be_why *why)
+{
+	enum acl_verdict verdict = host_decide_caller(host, c, on, op, want);
+
+	if (acl_is_allowed(verdict))
+		return 0;
+	host_explain(host, c->uid, on, op, want, verdict, why);
+	return -EACCES;
+}
+
+int host_check_client(struct host *host, const struct identity *who, const struct acl_object *on,
+		      enum acl_op op, unsigned want, struct be_why *why)
+{
+	char path[TOPIC_NAME_MAX + 32] = "cluster";
+	int r = host_check(host, who, on, op, want, why);
+
+	if (!r)
+		return 0;
+	if (on->type != ACL_CLUSTER)
+		snprintf(path, sizeof(path), "%s/%s",
+			 on->type == ACL_TOPIC	 ? "topics"
+			 : on->type == ACL_GROUP ? "groups"
+						 : "transactions",
+			 on->name);
+	host->ops->note(host, r, who->uid, path, why->text);
+	return r;
 }
 
 struct acl_object host_cluster_object(const struct host *host)

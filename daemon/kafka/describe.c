@@ -19,40 +19,41 @@
 
 /* ---- Authorized operations ---- */
 
-/* One bit for each of Kafka's ACL operations. */
-enum {
-	MAY_ACL_READ = 1 << 3,
-	MAY_ACL_WRITE = 1 << 4,
-	MAY_ACL_CREATE = 1 << 5,
-	MAY_ACL_DELETE = 1 << 6,
-	MAY_ACL_ALTER = 1 << 7,
-	MAY_ACL_DESCRIBE = 1 << 8,
-	MAY_ACL_CLUSTER_ACTION = 1 << 9,
-	MAY_ACL_DESCRIBE_CONFIGS = 1 << 10,
-	MAY_ACL_ALTER_CONFIGS = 1 << 11,
-	MAY_ACL_IDEMPOTENT_WRITE = 1 << 12,
-};
-
+/* The authorized operations in a response have one bit for each operation. */
 static int32_t cluster_operations(const struct request *r)
 {
-	int32_t anyone = MAY_ACL_CREATE | MAY_ACL_DESCRIBE | MAY_ACL_DESCRIBE_CONFIGS |
-			 MAY_ACL_IDEMPOTENT_WRITE;
+	const unsigned anyone = 1U << ACL_CREATE | 1U << ACL_DESCRIBE | 1U << ACL_DESCRIBE_CONFIGS |
+				1U << ACL_IDEMPOTENT_WRITE;
+	const struct acl_object cluster = host_cluster_object(r->host);
+	int32_t all = 0;
 
-	if (r->who.uid && !(r->host->fs && r->who.uid == r->host->fs->uid))
-		return anyone;
-	return anyone | MAY_ACL_ALTER | MAY_ACL_CLUSTER_ACTION | MAY_ACL_ALTER_CONFIGS;
+	for (enum acl_op op = ACL_CREATE; op < ACL_OP_END; op++)
+		if (op != ACL_DELETE &&
+		    host_allows(r->host, &r->who, &cluster, op, anyone >> op & 1 ? 0 : MAY_OWN))
+			all |= 1 << op;
+	return all;
 }
 
 static int32_t topic_operations(const struct request *r, const struct be_topic *t)
 {
-	int32_t all = MAY_ACL_CREATE | MAY_ACL_DESCRIBE;
+	static const struct {
+		enum acl_op op;
+		unsigned want;
+	} checks[] = { { ACL_READ, MAY_READ | MAY_SEARCH },
+		       { ACL_DESCRIBE_CONFIGS, MAY_READ | MAY_SEARCH },
+		       { ACL_WRITE, MAY_WRITE | MAY_SEARCH },
+		       { ACL_CREATE, 0 },
+		       { ACL_DESCRIBE, 0 },
+		       { ACL_DELETE, MAY_OWN },
+		       { ACL_ALTER, MAY_OWN },
+		       { ACL_ALTER_CONFIGS, MAY_OWN } };
+	int32_t all = 0;
 
-	if (request_may(r, t, MAY_READ))
-		all |= MAY_ACL_READ | MAY_ACL_DESCRIBE_CONFIGS;
-	if (request_may(r, t, MAY_WRITE))
-		all |= MAY_ACL_WRITE;
-	if (!t->internal && (!r->who.uid || r->who.uid == t->uid))
-		all |= MAY_ACL_DELETE | MAY_ACL_ALTER | MAY_ACL_ALTER_CONFIGS;
+	for (unsigned i = 0; i < ARRAY_CNT(checks); i++)
+		if (!(t->internal && checks[i].want & (MAY_WRITE | MAY_OWN)) &&
+		    host_allows(r->host, &r->who, ACL_OBJECT(ACL_TOPIC, t), checks[i].op,
+				checks[i].want))
+			all |= 1 << checks[i].op;
 	return all;
 }
 
@@ -266,14 +267,25 @@ static void out_topic(struct request *r, const struct metadata_view *v, const st
 }
 
 /* Like cluster/partitions in the mount, the list of all topics is public. */
+/* A listing of all topics leaves out only those that a rule denies. */
+static bool is_visible(const struct request *r, const struct metadata_topic *mt)
+{
+	return host_allows(r->host, &r->who, ACL_OBJECT(ACL_TOPIC, mt), ACL_DESCRIBE, 0);
+}
+
 static void out_all_topics(struct request *r, const struct metadata_view *v)
 {
 	struct metadata *md = metalog_state(r->host->meta);
 	const struct metadata_topic *mt;
+	int32_t cnt = 0;
 
-	out_cnt(&r->q, (int32_t)metadata_topic_cnt(md));
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
-		out_topic(r, v, &(struct topic_key){ 0 }, host_topic_by_id(r->host, mt->id), 0);
+		cnt += is_visible(r, mt);
+	out_cnt(&r->q, cnt);
+	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
+		if (is_visible(r, mt))
+			out_topic(r, v, &(struct topic_key){ 0 }, host_topic_by_id(r->host, mt->id),
+				  0);
 }
 
 static void in_topic(struct call *q, struct topic_key *ret)
@@ -289,9 +301,18 @@ static void in_topic(struct call *q, struct topic_key *ret)
 	in_tags(q);
 }
 
+static bool may_create(const struct request *r, struct word text)
+{
+	char name[TOPIC_TEXT_LEN];
+
+	return topic_name_of(text, name) &&
+	       host_allows(r->host, &r->who, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0);
+}
+
 /* Counts the requested topics, and writes them if `v` is set. A topic that is requested twice is
  * listed once, so that a small request cannot cause a huge response. */
-static int32_t list_topics(struct request *r, struct call topics, const struct metadata_view *v)
+static int32_t list_topics(struct request *r, struct call topics, bool creates,
+			   const struct metadata_view *v)
 {
 	uint64_t pass = ++r->front->metadata_cnt;
 	int32_t listed_cnt = 0;
@@ -302,7 +323,10 @@ static int32_t list_topics(struct request *r, struct call topics, const struct m
 		int error;
 
 		in_topic(&topics, &key);
-		error = request_topic(r, &key, 0, &t);
+		error = request_topic(r, &key, ACL_DESCRIBE, 0, &t);
+		if (error == ERROR_UNKNOWN_TOPIC_OR_PARTITION && creates &&
+		    !may_create(r, key.name))
+			error = ERROR_TOPIC_AUTHORIZATION_FAILED;
 		if (t && t->listed == pass)
 			continue;
 		if (t)
@@ -326,7 +350,8 @@ static void create_topics(struct request *r, struct call topics)
 		struct be_why why;
 
 		in_topic(&topics, &key);
-		if (topic_name_of(key.name, name) && !host_topic_find(r->host, name))
+		if (topic_name_of(key.name, name) && !host_topic_find(r->host, name) &&
+		    request_permits(r, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0))
 			request_count(r, r->host->ops->topic_create(r->host, name, &caller, mode,
 								    request_token(r), &why));
 	}
@@ -345,13 +370,13 @@ void describe_metadata(struct request *r)
 		q->in.err = -EMSGSIZE;
 	for (int32_t i = 0; i < cnt && !q->in.err; i++)
 		in_topic(q, &key);
-	creates = q->version < 4 || in_i8(q);
+	creates = (q->version < 4 || in_i8(q)) && r->host->options->config.auto_create_topics;
 	has_operations = q->version >= 8 && q->version <= 10 && in_i8(q);
 	v.has_operations = q->version >= 8 && in_i8(q);
 	if (q->in.err || !describe_get_gateways(r, &v.all))
 		return;
 	/* r->state marks the second run. */
-	if (creates && r->host->options->config.auto_create_topics && !r->state)
+	if (creates && !r->state)
 		create_topics(r, topics);
 	if (request_is_waiting(r)) {
 		r->state = r;
@@ -369,8 +394,8 @@ void describe_metadata(struct request *r)
 	if (cnt < 0 || (!cnt && !q->version)) {
 		out_all_topics(r, &v);
 	} else {
-		out_cnt(q, list_topics(r, topics, NULL));
-		list_topics(r, topics, &v);
+		out_cnt(q, list_topics(r, topics, creates, NULL));
+		list_topics(r, topics, creates, &v);
 	}
 	if (q->version >= 8 && q->version <= 10)
 		out_i32(q, has_operations ? cluster_operations(r) : NO_OPERATIONS);
@@ -432,7 +457,7 @@ static void in_page(struct call *q, struct page *p)
 }
 
 /* Each topic has a partition, so a page and its next position span at most limit + 2 topics. As in
- * Metadata, the list of all topics is public. */
+ * Metadata, only a deny rule hides a topic. */
 static void list_from_start(struct request *r, struct page *p)
 {
 	struct metadata *md = metalog_state(r->host->meta);
@@ -452,7 +477,10 @@ static void list_from_start(struct request *r, struct page *p)
 	for (; first < end && (mt = metadata_topic_at(md, first)); first++) {
 		const struct word name = { mt->name, strlen(mt->name) };
 
-		buf_put(&p->names, &name, sizeof(name));
+		if (is_visible(r, mt))
+			buf_put(&p->names, &name, sizeof(name));
+		else
+			end++;
 	}
 }
 
@@ -460,11 +488,11 @@ static bool is_start_valid(const struct page *p)
 {
 	size_t cnt;
 	const struct word *v = names_of(p, &cnt);
-	bool is_listed = p->is_all || !p->start.topic.text;
+	bool has_start = p->is_all || !p->start.topic.text;
 
-	for (size_t i = 0; i < cnt && !is_listed; i++)
-		is_listed = !by_name(&v[i], &p->start.topic);
-	return is_listed && p->start.partition >= 0;
+	for (size_t i = 0; i < cnt && !has_start; i++)
+		has_start = !by_name(&v[i], &p->start.topic);
+	return has_start && p->start.partition >= 0;
 }
 
 static void sort_from_start(struct page *p)
@@ -500,7 +528,7 @@ static int find_page_topic(struct request *r, const struct page *p, struct word 
 			   struct be_topic **ret)
 {
 	if (!p->is_all)
-		return request_topic(r, &(struct topic_key){ .name = name }, 0, ret);
+		return request_topic(r, &(struct topic_key){ .name = name }, ACL_DESCRIBE, 0, ret);
 	*ret = host_topic_find(r->host, name.text);
 	return *ret ? ERROR_NONE : ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 }

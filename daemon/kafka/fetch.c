@@ -74,7 +74,7 @@ static int find_partition(struct pass *x, struct fetch_entry *e, struct be_parti
 	int err;
 
 	if (t->pass != e->session->pass)
-		t->error = request_topic(x->request, &t->key, MAY_READ, &t->found);
+		t->error = request_topic(x->request, &t->key, ACL_READ, MAY_READ, &t->found);
 	t->pass = e->session->pass;
 	if (t->error)
 		return t->error;

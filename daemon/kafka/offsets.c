@@ -192,7 +192,7 @@ static void for_each_partition(struct request *r,
 		int error;
 
 		in_topic_key(q, false, &key);
-		error = request_topic(r, &key, MAY_READ, &t);
+		error = request_topic(r, &key, ACL_DESCRIBE, MAY_READ, &t);
 		cnt = in_cnt(q);
 		total += (uint32_t)MAX(cnt, 1);
 		if (total > REQUEST_PARTITIONS_MAX)

@@ -308,7 +308,7 @@ static void prepare(struct request *r)
 		struct append *a = &job->appends[i];
 
 		if (a->part->is_first && acks >= -1 && acks <= 1)
-			error = request_topic(r, &a->part->topic, MAY_WRITE, &t);
+			error = request_topic(r, &a->part->topic, ACL_WRITE, MAY_WRITE, &t);
 		is_ready = find_partition(a, t, error) && is_ready;
 	}
 	if (is_ready) {

@@ -289,18 +289,32 @@ void out_topic_key(struct call *q, bool is_id, const struct topic_key *key)
 		out_text(q, key->name);
 }
 
-/* The same checks as the kernel makes for topics/TOPIC/PARTITION in the mount. */
-bool request_may(const struct request *r, const struct be_topic *t, unsigned want)
+bool request_may(const struct request *r, const struct be_topic *t, enum acl_op op, unsigned want)
 {
-	if (want == MAY_WRITE && t->internal)
+	if (op == ACL_WRITE && t->internal)
 		return false;
 	if (!want)
-		return request_may(r, t, MAY_READ) || request_may(r, t, MAY_WRITE);
-	return identity_may(&r->who, t->uid, t->gid, t->mode, want | MAY_SEARCH);
+		return request_may(r, t, op, MAY_READ) || request_may(r, t, op, MAY_WRITE);
+	return host_allows(r->host, &r->who, ACL_OBJECT(ACL_TOPIC, t), op, want | MAY_SEARCH);
 }
 
-int request_topic(const struct request *r, const struct topic_key *key, unsigned want,
-		  struct be_topic **ret)
+bool request_permits(const struct request *r, const struct acl_object *on, enum acl_op op,
+		     unsigned want)
+{
+	struct be_why why;
+
+	return !host_check_client(r->host, &r->who, on, op, want, &why);
+}
+
+bool request_permits_cluster(const struct request *r, enum acl_op op, unsigned want)
+{
+	struct acl_object cluster = host_cluster_object(r->host);
+
+	return request_permits(r, &cluster, op, want);
+}
+
+int request_topic(const struct request *r, const struct topic_key *key, enum acl_op op,
+		  unsigned want, struct be_topic **ret)
 {
 	char name[TOPIC_TEXT_LEN];
 	struct be_topic *t;
@@ -309,10 +323,15 @@ int request_topic(const struct request *r, const struct topic_key *key, unsigned
 	if (key->name.text && !topic_name_of(key->name, name))
 		return ERROR_INVALID_TOPIC;
 	t = key->name.text ? host_topic_find(r->host, name) : host_topic_by_id(r->host, key->id);
+	if (!t && key->name.text && !request_permits(r, ACL_NEW(ACL_TOPIC, name), op, 0))
+		return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	if (!t)
 		return key->name.text ? ERROR_UNKNOWN_TOPIC_OR_PARTITION : ERROR_UNKNOWN_TOPIC_ID;
-	if (!request_may(r, t, want))
+	if (!request_may(r, t, op, want)) {
+		/* This only reports the denial. */
+		request_permits(r, ACL_OBJECT(ACL_TOPIC, t), op, (want ?: MAY_READ) | MAY_SEARCH);
 		return ERROR_TOPIC_AUTHORIZATION_FAILED;
+	}
 	*ret = t;
 	return ERROR_NONE;
 }

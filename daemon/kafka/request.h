@@ -132,12 +132,16 @@ struct topic_key {
 
 void in_topic_key(struct call *q, bool is_id, struct topic_key *ret);
 void out_topic_key(struct call *q, bool is_id, const struct topic_key *key);
-/* Whether the user may read (MAY_READ) or write (MAY_WRITE) the topic's partitions, or either if
- * want is 0. */
-bool request_may(const struct request *r, const struct be_topic *t, unsigned want);
+/* Whether the user may do that with the topic. If no rule applies, it needs search permission and
+ * `want`, which is MAY_READ, MAY_WRITE, or 0 for either. */
+bool request_may(const struct request *r, const struct be_topic *t, enum acl_op op, unsigned want);
+/* Like host_allows(), and a denial is listed in `errors`. */
+bool request_permits(const struct request *r, const struct acl_object *on, enum acl_op op,
+		     unsigned want);
+bool request_permits_cluster(const struct request *r, enum acl_op op, unsigned want);
 /* Finds the topic and checks request_may(). Returns a Kafka error code. Takes no reference. */
-int request_topic(const struct request *r, const struct topic_key *key, unsigned want,
-		  struct be_topic **ret);
+int request_topic(const struct request *r, const struct topic_key *key, enum acl_op op,
+		  unsigned want, struct be_topic **ret);
 /* Returns NULL if there is no such partition. */
 struct be_partition *topic_partition(const struct be_topic *t, int32_t number);
 /* The leader epoch that Metadata reports. */

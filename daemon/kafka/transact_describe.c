@@ -62,7 +62,7 @@ static void out_targets(struct request *r, const char *name)
 		q->in.err = -ENOMEM;
 	v = (struct txn_target *)(void *)all.data;
 	for (size_t i = 0; i < all.len / sizeof(*v); i++) {
-		if (!request_may(r, v[i].topic, 0))
+		if (!request_may(r, v[i].topic, ACL_DESCRIBE, 0))
 			continue;
 		topic_cnt += !cnt || v[cnt - 1].topic != v[i].topic;
 		v[cnt++] = v[i];

@@ -6,6 +6,7 @@
 #include "daemon/coordinator/hold_message.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
+#include "fusefs/caller.h"
 #include "groups/request.h"
 #include "protocol/group_file.h"
 
@@ -83,7 +84,7 @@ static void walk(struct request *r, visit_fn *visit)
 
 static int check_entry(const struct request *r, const struct offset_entry *e, struct be_topic **ret)
 {
-	int error = request_topic(r, &e->topic, MAY_READ, ret);
+	int error = request_topic(r, &e->topic, ACL_READ, MAY_READ, ret);
 
 	if (error)
 		return error;
@@ -147,11 +148,29 @@ static int collect(struct request *r, const struct offset_entry *e, size_t idx)
 	return error;
 }
 
+static int configure_group(struct request *r, const struct group_backend *groups,
+			   struct be_group *g)
+{
+	static const char config[] = "commit=manual\n";
+	/* The permission check finds the user's groups through this registration. */
+	struct caller known = { 0 };
+	struct be_caller caller = { .uid = r->who.uid, .gid = r->who.gid };
+	struct be_why why;
+	int err = identity_copy(&r->who, &known.who);
+
+	if (err)
+		return err;
+	caller_register(&known);
+	caller.pid = known.tid;
+	err = groups->config(r->host, g, &caller, config, strlen(config), request_token(r), &why);
+	caller_fini(&known);
+	return err;
+}
+
 /* A missing group is created with commit=manual, so that reading its files commits nothing. Returns
  * -EINPROGRESS until that is done. */
 static int find_group(struct request *r, struct offsets_job *o, struct be_group **ret)
 {
-	static const char config[] = "commit=manual\n";
 	const struct be_caller caller = { .uid = r->who.uid, .gid = r->who.gid };
 	struct group_backend groups;
 	struct be_why why;
@@ -160,13 +179,15 @@ static int find_group(struct request *r, struct offsets_job *o, struct be_group 
 	coordinator_backend(&groups);
 	*ret = groups.find(r->host, o->group);
 	if (!*ret && o->progress == GROUP_UNCHANGED) {
+		if (!request_permits(r, ACL_NEW(ACL_GROUP, o->group), ACL_READ, 0) ||
+		    !request_permits(r, ACL_NEW(ACL_GROUP, o->group), ACL_CREATE, 0))
+			return 0;
 		o->progress = GROUP_CREATED;
 		err = groups.create(r->host, o->group, &caller, 0777U & ~(uint32_t)o->job.umask,
 				    request_token(r), &why);
 	} else if (*ret && o->progress == GROUP_CREATED && !r->err) {
 		o->progress = GROUP_CONFIGURED;
-		err = groups.config(r->host, *ret, &caller, config, strlen(config),
-				    request_token(r), &why);
+		err = configure_group(r, &groups, *ret);
 	} else if (*ret && o->progress == GROUP_CONFIGURED) {
 		o->progress = GROUP_LABELED;
 		/* Without the label, Kafka clients only see another name or type in listings. */
@@ -235,7 +256,7 @@ static int run_offsets(struct request *r, struct transact_job *job)
 		err = find_group(r, o, &g);
 	if (err)
 		return err;
-	if (!identity_may(&r->who, g->uid, g->gid, g->mode, MAY_WRITE | MAY_SEARCH))
+	if (!g || !request_permits(r, ACL_OBJECT(ACL_GROUP, g), ACL_READ, MAY_WRITE | MAY_SEARCH))
 		return reject(o, ERROR_GROUP_AUTHORIZATION_FAILED);
 	if (!uses_holds)
 		err = coordinator_check_member(r->host->groups, g, r->q.client_id, o->is_member);

@@ -59,7 +59,8 @@ static bool prepare(struct request *r, struct produce_job *p)
 
 	for (uint32_t i = 0; i < p->produce.cnt; i++) {
 		if (p->produce.parts[i].is_first && p->produce.acks >= -1 && p->produce.acks <= 1)
-			error = request_topic(r, &p->produce.parts[i].topic, MAY_WRITE, &t);
+			error = request_topic(r, &p->produce.parts[i].topic, ACL_WRITE, MAY_WRITE,
+					      &t);
 		is_ready = find_partition(r, p, i, t, error) && is_ready;
 	}
 	return is_ready;

@@ -121,7 +121,7 @@ static void out_topics(struct request *r, const struct writers *all)
 		int error;
 
 		in_topic_key(q, false, &key);
-		error = request_topic(r, &key, MAY_READ, &t);
+		error = request_topic(r, &key, ACL_READ, MAY_READ, &t);
 		cnt = in_cnt(q);
 		total += (uint32_t)MAX(cnt, 1);
 		if (total > REQUEST_PARTITIONS_MAX)
@@ -325,7 +325,7 @@ static int find_idempotent(struct request *r, int32_t number, unsigned *scan_cnt
 
 	if (job->has_asked)
 		return take_answer(job, ret);
-	err = request_topic(r, &job->topic, MAY_READ, &t);
+	err = request_topic(r, &job->topic, ACL_READ, MAY_READ, &t);
 	p = err ? NULL : topic_partition(t, number);
 	if (!p)
 		return err ? err : ERROR_UNKNOWN_TOPIC_OR_PARTITION;

@@ -257,11 +257,9 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 			 "the transactional id is in use: a process has its control file open");
 		return -EBUSY;
 	}
-	if (c->uid && c->uid != t->uid) {
-		snprintf(why->text, sizeof(why->text),
-			 "only its owner or root can remove a transactional id");
+	if (host_check_caller(ctx, c, ACL_OBJECT(ACL_TRANSACTIONAL_ID, t), ACL_DELETE, MAY_OWN,
+			      why))
 		return -EACCES;
-	}
 	return txn_remove_id(id->all, id);
 }
 

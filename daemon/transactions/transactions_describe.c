@@ -28,7 +28,8 @@ int transactions_describe(const struct transactions *all, const char *name,
 	const struct txn_id *id = txn_find(all, name);
 	const struct txn_producer *p = id ? id->producer : NULL;
 
-	if (id && !identity_may(who, id->be.uid, id->be.gid, id->be.mode, MAY_READ | MAY_SEARCH))
+	if (id && !host_allows(all->host, who, ACL_OBJECT(ACL_TRANSACTIONAL_ID, &id->be),
+			       ACL_DESCRIBE, MAY_READ | MAY_SEARCH))
 		return -EACCES;
 	if (!p)
 		return -ENOENT;

@@ -240,10 +240,25 @@ bool txn_producer_is_open(const struct txn_id *id)
 
 static int check_permission(const struct txn_id *id, const struct txn_client *c)
 {
-	return !id || identity_may(c->who, id->be.uid, id->be.gid, id->be.mode,
-				   MAY_READ | MAY_WRITE | MAY_SEARCH)
-		       ? 0
-		       : -EACCES;
+	struct be_why why;
+
+	return id ? host_check_client(id->all->host, c->who,
+				      ACL_OBJECT(ACL_TRANSACTIONAL_ID, &id->be), ACL_WRITE,
+				      MAY_READ | MAY_WRITE | MAY_SEARCH, &why)
+		  : 0;
+}
+
+static int create_id(struct transactions *all, const struct txn_client *c, uint32_t mode,
+		     struct txn_id **ret)
+{
+	const struct acl_object on = { .type = ACL_TRANSACTIONAL_ID, .name = c->name };
+	const struct be_caller caller = { .uid = c->who->uid, .gid = c->who->gid };
+	struct be_why why;
+
+	if (host_check_client(all->host, c->who, &on, ACL_WRITE, 0, &why) ||
+	    host_check_client(all->host, c->who, &on, ACL_CREATE, 0, &why))
+		return -EACCES;
+	return txn_create(all, c->name, &caller, mode, ret);
 }
 
 /* KIP-360: only the current producer may raise its own epoch. -EALREADY: this is its retry. */
@@ -305,13 +320,12 @@ static int start_producer(struct transactions *all, struct txn_id *id, struct wo
 int transactions_init_producer(struct transactions *all, struct txn_client *c, struct word text,
 			       int32_t timeout_ms, uint32_t mode)
 {
-	const struct be_caller caller = { .uid = c->who->uid, .gid = c->who->gid };
 	struct txn_status s = { .phase = PHASE_READY,
 				.last_producer = c->producer,
 				.last_epoch = c->epoch,
 				.timeout_ms = timeout_ms };
 	struct txn_id *id = txn_find(all, c->name);
-	int r = id ? check_permission(id, c) : txn_create(all, c->name, &caller, mode, &id);
+	int r = id ? check_permission(id, c) : create_id(all, c, mode, &id);
 
 	PRE(timeout_ms > 0);
 	if (!r)

@@ -78,6 +78,8 @@ void remote_mkdir(struct fs *fs, fuse_req_t req, const char *name, mode_t mode);
 bool remote_has_transactions(const struct fs *fs);
 /* A transactional id that was looked up on the coordinator, or NULL if it is no longer cached. */
 struct be_transaction *remote_transaction(const struct fs *fs, uint64_t serial);
+/* The same by name. The newest one wins, and it may have been deleted. */
+struct be_transaction *remote_transaction_find(const struct fs *fs, const char *name);
 /* Frees the cached ids. Call after all nodes are freed. */
 void remote_transactions_free(struct fs *fs);
 void remote_on_answer(struct fs *fs, uint32_t node, const struct remote_head *head,

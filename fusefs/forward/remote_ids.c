@@ -32,6 +32,17 @@ struct be_transaction *remote_transaction(const struct fs *fs, uint64_t serial)
 	return NULL;
 }
 
+struct be_transaction *remote_transaction_find(const struct fs *fs, const char *name)
+{
+	for (struct list *pos = fs->known.prev; pos != &fs->known; pos = pos->prev) {
+		struct known *k = LIST_ENTRY(pos, struct known, link);
+
+		if (!strcmp(k->be.name, name))
+			return &k->be;
+	}
+	return NULL;
+}
+
 static void forget_one(struct fs *fs)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &fs->known) {

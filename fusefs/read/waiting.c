@@ -4,6 +4,7 @@
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/file_ops.h"
+#include "fusefs/permission.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -176,8 +177,13 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 		  unsigned flags, struct parked *p)
 {
 	bool was; /* saved because one read may wake another */
+	struct be_why why;
 
 	fs->reads++;
+	if (p && permission_recheck(req, h, &why)) {
+		consume_fail(fs, req, h, p, -EACCES, why.text);
+		return;
+	}
 	if (h->topic && h->topic->deleted) {
 		consume_fail(fs, req, h, p, -ESTALE, "the topic was deleted");
 		return;

@@ -139,7 +139,9 @@ int relay_map(int fd, struct relay **ret)
 	/* Exclude the region from core dumps, which would take a long time over its holes. */
 	if (madvise(r->m, sizeof(*r->m), MADV_DONTDUMP))
 		err = -errno;
-	else if (r->m->magic && (r->m->magic != RELAY_MAGIC || r->m->version != RELAY_VERSION ||
+	else if (r->m->magic && (r->m->magic != RELAY_MAGIC ||
+				 (r->m->version != RELAY_VERSION &&
+				  r->m->version != RELAY_VERSION_KERNEL_CHECKS) ||
 				 r->m->len != sizeof(*r->m)))
 		err = -EPROTO;
 	if (err) {
@@ -149,6 +151,13 @@ int relay_map(int fd, struct relay **ret)
 	}
 	*ret = r;
 	return 0;
+}
+
+bool relay_settle_checks(struct relay *r, bool wanted)
+{
+	if (r->device < 0)
+		r->m->version = wanted ? RELAY_VERSION_KERNEL_CHECKS : RELAY_VERSION;
+	return r->m->version == RELAY_VERSION_KERNEL_CHECKS;
 }
 
 int relay_new(struct relay **ret)
@@ -354,6 +363,7 @@ static void put_open(struct fs *fs, const struct handle *h, const struct fuse_in
 	f->tid = h->tid;
 	f->tgid = h->tgid;
 	f->is_polled = f->has_answers = 0;
+	f->is_allowed_by_rule = h->is_allowed_by_rule;
 	f->written = 0;
 	f->lines[0].tail_len = f->lines[0].left_cnt = 0;
 	f->lines[0].tail_err = f->lines[0].answer = 0;

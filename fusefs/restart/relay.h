@@ -29,7 +29,10 @@
 #include <stdatomic.h>
 
 /* Increment this whenever the layout of the memory changes. */
-#define RELAY_VERSION 2U
+#define RELAY_VERSION 3U
+/* The same layout, on a mount with the option default_permissions. Older brokers rely on that
+ * option, and accept only this version. */
+#define RELAY_VERSION_KERNEL_CHECKS 2U
 #define RELAY_MAGIC 0x796c7274U
 /* Space for one request, which session.c places so that its data is aligned. */
 #define RELAY_REQUEST_LEN (2U * FUSE_WRITE_MAX + 4096U)
@@ -71,7 +74,7 @@ struct relay_file {
 	int32_t flags;
 	uint32_t kind, mode, uid, gid;
 	int32_t tid, tgid; /* the thread and process that opened it, if they were looked up */
-	uint8_t is_polled, has_answers, place;
+	uint8_t is_polled, has_answers, place, is_allowed_by_rule;
 	/* Bit 0 selects the current entry of `lines`. The other bits are the request id of the
 	 * write that saved it, or are just nonzero after relay_put_bytes(). */
 	uint64_t written;
@@ -179,6 +182,9 @@ void relay_free(struct relay *r);
  * a page while copying a request to a process that is being killed, the client would get EIO. Fails
  * with -ENOMEM. */
 MUST_CHECK int relay_begin(struct relay *r);
+
+/* Returns whether the kernel checks permissions. That is `wanted` unless the mount exists. */
+bool relay_settle_checks(struct relay *r, bool wanted);
 
 /* Makes the mount save its state in r. Call before the first request. r may be NULL. */
 void relay_take(struct fs *fs, struct relay *r);

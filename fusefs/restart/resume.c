@@ -154,6 +154,7 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	if (r)
 		return r;
 	h->uid = f->uid;
+	h->is_allowed_by_rule = f->is_allowed_by_rule;
 	h->tid = f->tid;
 	h->tgid = f->tgid;
 	r = !is_gone && f->mode != READ_LOST ? begin(re, f, h) : -ECONNABORTED;

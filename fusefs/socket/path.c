@@ -1,6 +1,5 @@
 /*
- * Resolves paths, and makes the permission checks that the kernel makes on a mount with the option
- * default_permissions. The checks come in the kernel's order, so that the errnos are the same.
+ * Resolves paths as the kernel does, with its errnos. The FUSE operations check the permissions.
  */
 #include "fusefs/socket/service_impl.h"
 
@@ -8,19 +7,6 @@
 #include <unistd.h>
 
 static void walk(struct client *c);
-
-static bool may(const struct client *c, const struct client_node *n, unsigned want)
-{
-	/* Even root can execute only a file that has an x bit. */
-	if (want & MAY_SEARCH && !S_ISDIR(n->mode) && !(n->mode & 0111))
-		return false;
-	return identity_may(&c->caller.who, n->uid, n->gid, n->mode, want);
-}
-
-static bool owns(const struct client *c, const struct client_node *n)
-{
-	return !c->caller.who.uid || c->caller.who.uid == n->uid;
-}
 
 void path_forget(struct client *c, struct client_node *n)
 {
@@ -105,7 +91,6 @@ static void on_directory_made(struct client *c)
 	client_finish(c, 0);
 }
 
-/* The creator of a file may open it, whatever its mode. */
 static void on_file_made(struct client *c)
 {
 	if (take_entry(c))
@@ -125,9 +110,7 @@ static void create(struct client *c)
 	struct fuse_mkdir_in dir = { .mode = c->q.mode & 01777 };
 	struct fuse_mknod_in file = { .mode = S_IFREG | (c->q.mode & 0777) };
 
-	if (!may(c, &c->dir, MAY_WRITE | MAY_SEARCH))
-		client_finish(c, -EACCES);
-	else if (c->q.op == FILES_MKDIR)
+	if (c->q.op == FILES_MKDIR)
 		ask_name(c, FUSE_MKDIR, &dir, sizeof(dir), on_directory_made);
 	else
 		ask_name(c, FUSE_MKNOD, &file, sizeof(file), on_file_made);
@@ -135,49 +118,27 @@ static void create(struct client *c)
 
 static int check_open(const struct client *c)
 {
-	uint32_t flags = c->q.flags, access = flags & O_ACCMODE;
-	unsigned want = (access != O_WRONLY ? MAY_READ : 0) |
-			(access != O_RDONLY || flags & O_TRUNC ? MAY_WRITE : 0);
+	uint32_t flags = c->q.flags;
 
 	if (creates_file(c) && flags & O_EXCL)
 		return -EEXIST;
 	if (flags & O_DIRECTORY && !S_ISDIR(c->node.mode))
 		return -ENOTDIR;
-	if (flags & O_PATH)
-		return 0;
-	if (S_ISDIR(c->node.mode) && (want & MAY_WRITE || flags & O_CREAT))
-		return -EISDIR;
-	return may(c, &c->node, want) ? 0 : -EACCES;
+	return !(flags & O_PATH) && S_ISDIR(c->node.mode) && flags & (O_ACCMODE | O_TRUNC | O_CREAT)
+		       ? -EISDIR
+		       : 0;
 }
 
 static int check_remove(const struct client *c)
 {
 	if (!c->dir.id)
 		return c->q.op == FILES_RMDIR ? -EBUSY : -EISDIR;
-	if (!may(c, &c->dir, MAY_WRITE | MAY_SEARCH))
-		return -EACCES;
-	if (c->dir.mode & S_ISVTX && !owns(c, &c->node) && !owns(c, &c->dir))
-		return -EPERM;
 	if (c->q.op == FILES_RMDIR)
 		return S_ISDIR(c->node.mode) ? 0 : -ENOTDIR;
 	return S_ISDIR(c->node.mode) ? -EISDIR : 0;
 }
 
-/* Only root can give a file away. The owner can choose any of their own groups. */
-static int check_chown(const struct client *c)
-{
-	const struct identity *who = &c->caller.who;
-	bool sets_uid = c->q.uid != FILES_ID_KEEP, sets_gid = c->q.gid != FILES_ID_KEEP;
-
-	if (!who->uid || (!sets_uid && !sets_gid))
-		return 0;
-	if (who->uid != c->node.uid || (sets_uid && c->q.uid != c->node.uid))
-		return -EPERM;
-	return !sets_gid || c->q.gid == c->node.gid || identity_is_in_group(who, c->q.gid) ? 0
-											   : -EPERM;
-}
-
-/* Whether the request is allowed on the existing file c->node. */
+/* Whether the request is valid for the existing file c->node. */
 static int check(const struct client *c)
 {
 	enum files_op op = c->q.op;
@@ -186,17 +147,32 @@ static int check(const struct client *c)
 		return -EEXIST;
 	if (c->q.path.len && c->q.path.text[c->q.path.len - 1] == '/' && !S_ISDIR(c->node.mode))
 		return -ENOTDIR;
-	if (op == FILES_ACCESS && c->q.mode & ~(uint32_t)(R_OK | W_OK | X_OK))
-		return -EINVAL;
 	if (op == FILES_ACCESS)
-		return may(c, &c->node, c->q.mode) ? 0 : -EACCES;
+		return c->q.mode & ~(uint32_t)(R_OK | W_OK | X_OK) ? -EINVAL : 0;
 	if (op == FILES_RMDIR || op == FILES_UNLINK)
 		return check_remove(c);
-	if (op == FILES_CHMOD)
-		return owns(c, &c->node) ? 0 : -EPERM;
-	if (op == FILES_CHOWN)
-		return check_chown(c);
-	return op == FILES_STAT ? 0 : check_open(c);
+	return op == FILES_STAT || op == FILES_CHMOD || op == FILES_CHOWN ? 0 : check_open(c);
+}
+
+static void ask_access(struct client *c, uint32_t mask, client_step *next)
+{
+	struct fuse_access_in in = { .mask = mask };
+
+	client_ask(c, FUSE_ACCESS, c->node.id, &in, sizeof(in), (struct word){ 0 }, next);
+}
+
+static void on_access(struct client *c)
+{
+	if (!path_retry(c))
+		on_changed(c);
+}
+
+static void on_directory_readable(struct client *c)
+{
+	if (client_take(c, NULL, 0))
+		open_file_open(c);
+	else
+		client_finish(c, 0);
 }
 
 static void set_owner_or_mode(struct client *c)
@@ -218,8 +194,10 @@ static void on_resolved(struct client *c)
 	enum files_op op = c->q.op;
 	int r = check(c);
 
-	if (r || op == FILES_ACCESS)
+	if (r || (op == FILES_ACCESS && !c->q.mode))
 		client_finish(c, r);
+	else if (op == FILES_ACCESS)
+		ask_access(c, c->q.mode, on_access);
 	else if (op == FILES_STAT)
 		path_finish_stat(c);
 	else if (op == FILES_RMDIR || op == FILES_UNLINK)
@@ -228,6 +206,8 @@ static void on_resolved(struct client *c)
 		set_owner_or_mode(c);
 	else if (op == FILES_LIST)
 		open_file_list(c);
+	else if (S_ISDIR(c->node.mode) && !(c->q.flags & O_PATH))
+		ask_access(c, R_OK, on_directory_readable);
 	else
 		open_file_open(c);
 }
@@ -284,8 +264,6 @@ static void walk(struct client *c)
 		name.len = (size_t)(slash - name.text);
 	if (!S_ISDIR(c->node.mode)) {
 		client_finish(c, -ENOTDIR);
-	} else if (!may(c, &c->node, MAY_SEARCH)) {
-		client_finish(c, -EACCES);
 	} else if (name.len > NODE_NAME_MAX) {
 		client_finish(c, -ENAMETOOLONG);
 	} else if (word_is(name, ".") || word_is(name, "..")) {

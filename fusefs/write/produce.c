@@ -12,6 +12,7 @@
 #include "fusefs/write/produce.h"
 
 #include "fusefs/backend_transactions.h"
+#include "fusefs/permission.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/rdwr.h"
 
@@ -426,6 +427,8 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 	    h->view.format != VIEW_LINES || flags & (O_SYNC | O_DSYNC) || fs->ends ||
 	    h->topic->deleted || pr->tail.len || pr->refused.minds || !len ||
 	    data[len - 1] != '\n' || len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
+		return false;
+	if (permission_is_due(fs, h))
 		return false;
 	if (append_text(fs, h, data, len, (uint32_t)hash_newline_cnt(data, len), &why))
 		return false;

@@ -221,6 +221,21 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 	return true;
 }
 
+bool schema_file_subject(struct fs *fs, const struct where *w, char ret[NODE_NAME_MAX + 1])
+{
+	struct be_subject s = w->subject;
+	struct version_name v;
+	struct be_schema schema;
+
+	if (w->kind == NODE_SCHEMA || w->kind == NODE_SUBJECT_CONFIG) {
+		split(w->node->name, &v);
+		if (!find_deleted(fs, w->node->name, &s, &schema))
+			s.name = v.subject;
+	}
+	snprintf(ret, NODE_NAME_MAX + 1, "%s", s.name ? s.name : "");
+	return *ret;
+}
+
 /* The number of the next version. */
 static uint32_t next_version(struct fs *fs, const char *subject)
 {

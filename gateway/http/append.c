@@ -268,7 +268,7 @@ static struct mount_file *open_file(struct appender *a, struct batch *run)
 	struct mount_file *tried = NULL;
 
 	/* The user may have lost the permission since an earlier request opened the file. */
-	if (*f && a->user && !mount_permits(a->mount, W_OK | X_OK, r, "topics/%s", a->topic)) {
+	if (*f && a->user && !mount_permits(a->mount, W_OK, r, "topics/%s/all", a->topic)) {
 		close_files(a);
 		return NULL;
 	}

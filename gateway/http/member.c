@@ -591,7 +591,7 @@ static bool is_permitted(struct request *q, const struct member *m)
 
 	return !q->user ||
 	       (mount_permits(mount, R_OK | W_OK, &q->refusal, "groups/%s/join", m->group) &&
-		mount_permits(mount, R_OK | X_OK, &q->refusal, "topics/%s", m->topic));
+		mount_permits(mount, R_OK, &q->refusal, "topics/%s/all", m->topic));
 }
 
 bool member_take(struct request *q, const char *group, const char *client, uint64_t max,

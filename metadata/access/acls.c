@@ -7,6 +7,7 @@
 
 #include "base/fund.h"
 #include "base/name.h"
+#include "metadata/access/users.h"
 #include "metadata/catalog.h"
 
 #include <errno.h>
@@ -394,17 +395,35 @@ bool acls_next(const struct access *a, struct acl_walk *w, struct acl_rule *ret)
 
 struct subject {
 	const struct identity *who;
-	char by_uid[sizeof(USER_TYPE) + 10]; /* "" until it is needed */
+	const struct access_user *user; /* NULL if the uid is not in the table of users */
+	/* The user's principals; "" until they are needed. */
+	char by_uid[sizeof(USER_TYPE) + 10], by_name[ACL_PRINCIPAL_MAX + 1];
 };
+
+static int compare_ids(const void *a, const void *b)
+{
+	const uint32_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+static bool is_member(const struct subject *s, uint32_t gid)
+{
+	const struct access_user *u = s->user;
+
+	return identity_is_in_group(s->who, gid) || (u && u->gid == gid) ||
+	       (u && u->group_cnt &&
+		bsearch(&gid, u->groups, u->group_cnt, sizeof(gid), compare_ids));
+}
 
 /* The rules of a Group: or NotGroup: principal that apply to the user. */
 static uint32_t group_bits(const struct subject *s, const struct grant *g)
 {
-	bool is_member = identity_is_in_group(s->who, g->gid);
+	bool is_in = is_member(s, g->gid);
 
-	if (!is_member && identity_is_in_group(s->who, IDENTITY_GROUPS_UNKNOWN))
+	if (!is_in && identity_is_in_group(s->who, IDENTITY_GROUPS_UNKNOWN))
 		return g->bits >> DENY_SHIFT << DENY_SHIFT;
-	return is_member == (*g->principal == *GROUP_TYPE) ? g->bits : 0;
+	return is_in == (*g->principal == *GROUP_TYPE) ? g->bits : 0;
 }
 
 /* The rules of one pattern that apply to the user. */
@@ -416,9 +435,12 @@ static uint32_t pattern_bits(struct subject *s, const struct pattern *p)
 		return 0;
 	for (uint32_t i = 0; i < p->cnt && *p->grants[i].principal != *USER_TYPE; i++)
 		bits |= group_bits(s, &p->grants[i]);
-	if (!*s->by_uid)
+	if (!*s->by_uid) {
 		snprintf(s->by_uid, sizeof(s->by_uid), USER_TYPE "%u", s->who->uid);
-	return bits | bits_of(p, USER_TYPE "*") | bits_of(p, s->by_uid);
+		snprintf(s->by_name, sizeof(s->by_name), USER_TYPE "%s",
+			 s->user ? s->user->name : "");
+	}
+	return bits | bits_of(p, USER_TYPE "*") | bits_of(p, s->by_uid) | bits_of(p, s->by_name);
 }
 
 static uint32_t resource_bits(const struct acls *t, struct subject *s, enum acl_resource type,
@@ -455,6 +477,8 @@ static bool decide_by_rules(const struct acls *t, struct subject *s, enum acl_re
 	/* Whatever a user may not describe is also out of reach for every other operation. */
 	uint32_t denying = 1U << ACL_ALL | 1U << op | (type != ACL_CLUSTER) << ACL_DESCRIBE;
 
+	if (op == ACL_ALL)
+		denying |= 1U << ACL_ALTER;
 	*ret = bits >> DENY_SHIFT & denying ? ACL_DENIED_BY_RULE : ACL_ALLOWED_BY_RULE;
 	return *ret == ACL_DENIED_BY_RULE || bits & implying(type, op);
 }
@@ -463,11 +487,15 @@ enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want)
 {
 	const struct acls *t = a->tables[ACCESS_ACLS];
-	struct subject s = { .who = who };
+	struct identity as = *who;
 	enum acl_verdict verdict;
+	struct subject s;
 
 	if (!who->uid)
 		return ACL_ALLOWED_BY_MODE;
+	s.who = who;
+	s.user = access_user_find_uid(a, who->uid);
+	*s.by_uid = '\0';
 	if (on->type && acls_cnt(a) && (on->type != ACL_CLUSTER || who->uid != on->uid)) {
 		if (decide_by_rules(t, &s, on->type, on->name, op, &verdict))
 			return verdict;
@@ -478,7 +506,9 @@ enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 	}
 	if (want & MAY_OWN && who->uid != on->uid)
 		return ACL_DENIED_BY_MODE;
-	return identity_may(who, on->uid, on->gid, on->mode, want & ~(unsigned)MAY_OWN)
+	if (s.user && is_member(&s, on->gid))
+		as.gid = on->gid;
+	return identity_may(&as, on->uid, on->gid, on->mode, want & ~(unsigned)MAY_OWN)
 		       ? ACL_ALLOWED_BY_MODE
 		       : ACL_DENIED_BY_MODE;
 }

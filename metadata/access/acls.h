@@ -32,7 +32,8 @@ extern const struct access_table_ops acls_ops;
  * cluster may do everything on that resource. For all others a deny rule wins, then an allow rule,
  * and then the object's mode bits, of which the user needs `want` (MAY_*, or 0 for none).
  *
- * If the user's groups are unknown, the result allows only what any groups would allow.
+ * The user's groups are those of `who` and those in the table of users. If the former are unknown,
+ * the result allows only what any groups would allow.
  */
 enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want);

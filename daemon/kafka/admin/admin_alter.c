@@ -84,7 +84,7 @@ static void alter_topic(struct admin_job *job, struct admin_item *item)
 		admin_fail(item, ERROR_INVALID_TOPIC, "invalid topic name");
 		return;
 	}
-	t = admin_own_topic(job, item);
+	t = admin_own_topic(job, item, ACL_ALTER_CONFIGS);
 	if (!t)
 		return;
 	settings_init(&s, job->r->host, t);
@@ -163,16 +163,14 @@ static void alter_broker(struct admin_job *job, struct admin_item *item)
 	static const struct broker_overrides none;
 	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES };
 	struct call q = admin_fields(job, item);
+	const struct acl_object cluster = host_cluster_object(job->r->host);
 	const struct broker_overrides *current;
 	bool replaces = q.key == API_ALTER_CONFIGS;
 	struct operation o;
 	struct settings s;
 
-	if (!admin_is_operator(job->r)) {
-		admin_fail(item, ERROR_CLUSTER_AUTHORIZATION_FAILED,
-			   "only root and the broker's user can administer the cluster");
+	if (!admin_permits(job, item, &cluster, ACL_ALTER_CONFIGS, MAY_OWN))
 		return;
-	}
 	if (!settings_find_broker(job, item, &cmd.node))
 		return;
 	/* A client-only mount has no settings of its own. */

@@ -283,7 +283,7 @@ static void describe_topic(struct admin_job *job, struct admin_item *item, struc
 	struct layout layout;
 	struct be_topic *t;
 
-	item->error = request_topic(job->r, &item->key, MAY_READ, &t);
+	item->error = request_topic(job->r, &item->key, ACL_DESCRIBE_CONFIGS, MAY_READ, &t);
 	if (item->error)
 		return;
 	mt = metadata_find_topic_id(md, t->id);
@@ -315,8 +315,12 @@ bool settings_find_broker(struct admin_job *job, struct admin_item *item, uint32
 	static const struct setting id = { .name = "a broker ID", .max = INT32_MAX };
 	uint32_t node = job->r->host->options->node;
 	char message[SENTENCE_MAX];
+	const struct acl_object cluster = host_cluster_object(job->r->host);
 	int64_t named = 0;
 
+	if (job->r->q.key == API_DESCRIBE_CONFIGS &&
+	    !admin_permits(job, item, &cluster, ACL_DESCRIBE_CONFIGS, 0))
+		return false;
 	if (item->key.name.len && settings_parse_num(&id, item->key.name, &named, message))
 		return admin_fail(item, ERROR_INVALID_REQUEST, "%s", message);
 	if (item->key.name.len && named != job->self && named != node)

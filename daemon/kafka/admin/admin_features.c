@@ -48,7 +48,9 @@ static int check_update(const struct update *u, char ret_message[SENTENCE_MAX])
 void admin_update_features(struct request *r)
 {
 	char message[SENTENCE_MAX] = "only root and the broker's user can administer the cluster";
-	int error = admin_is_operator(r) ? ERROR_NONE : ERROR_CLUSTER_AUTHORIZATION_FAILED;
+	int error = request_permits_cluster(r, ACL_ALTER, MAY_OWN)
+			    ? ERROR_NONE
+			    : ERROR_CLUSTER_AUTHORIZATION_FAILED;
 	struct call *q = &r->q, again;
 	struct update u;
 	int32_t cnt;

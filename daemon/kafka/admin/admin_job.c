@@ -198,9 +198,17 @@ void admin_out_result(struct call *q, const struct admin_item *item)
 
 /* ---- Topics and brokers ---- */
 
-bool admin_is_operator(const struct request *r)
+bool admin_permits(struct admin_job *job, struct admin_item *item, const struct acl_object *on,
+		   enum acl_op op, unsigned want)
 {
-	return !r->who.uid || (r->host->fs && r->who.uid == r->host->fs->uid);
+	struct be_why why;
+
+	if (!host_check_client(job->r->host, &job->r->who, on, op, want, &why))
+		return true;
+	return admin_fail(item,
+			  on->type == ACL_CLUSTER ? ERROR_CLUSTER_AUTHORIZATION_FAILED
+						  : ERROR_TOPIC_AUTHORIZATION_FAILED,
+			  "%s", why.text);
 }
 
 const struct metadata_topic *admin_find_topic(struct admin_job *job, struct admin_item *item)
@@ -221,23 +229,19 @@ const struct metadata_topic *admin_find_topic(struct admin_job *job, struct admi
 	return t;
 }
 
-const struct metadata_topic *admin_own_topic(struct admin_job *job, struct admin_item *item)
+const struct metadata_topic *admin_own_topic(struct admin_job *job, struct admin_item *item,
+					     enum acl_op op)
 {
 	const struct metadata_topic *t = admin_find_topic(job, item);
-	uint32_t uid = job->r->who.uid;
 
 	if (!t)
 		return NULL;
 	if (topic_name_is_internal(t->name))
 		admin_fail(item, ERROR_TOPIC_AUTHORIZATION_FAILED,
 			   "this topic is internal; only the broker can change it");
-	else if (uid && uid != t->uid)
-		admin_fail(item, ERROR_TOPIC_AUTHORIZATION_FAILED,
-			   "only the owner or root can change or delete a topic");
-	else if (job->r->q.key != API_DELETE_TOPICS &&
-		 !identity_may(&job->r->who, t->uid, t->gid, t->mode, MAY_WRITE | MAY_SEARCH))
-		admin_fail(item, ERROR_TOPIC_AUTHORIZATION_FAILED,
-			   "the topic's mode does not permit its owner to write");
+	else
+		admin_permits(job, item, ACL_OBJECT(ACL_TOPIC, t), op,
+			      op == ACL_DELETE ? MAY_OWN : MAY_OWN | MAY_WRITE | MAY_SEARCH);
 	return item->error ? NULL : t;
 }
 

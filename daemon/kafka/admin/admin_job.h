@@ -74,11 +74,13 @@ bool admin_fail(struct admin_item *item, int error, const char *fmt, ...) PRINTF
 /* Writes the error code and the message. */
 void admin_out_result(struct call *q, const struct admin_item *item);
 
-/* Whether the user is root or the broker's user. */
-bool admin_is_operator(const struct request *r);
-/* Finds the item's topic. The second function also requires its owner or root. */
+/* Like host_allows() for a topic or the cluster. A denial becomes the item's result. */
+bool admin_permits(struct admin_job *job, struct admin_item *item, const struct acl_object *on,
+		   enum acl_op op, unsigned want);
+/* Finds the item's topic. The second function also requires the permission to change it. */
 const struct metadata_topic *admin_find_topic(struct admin_job *job, struct admin_item *item);
-const struct metadata_topic *admin_own_topic(struct admin_job *job, struct admin_item *item);
+const struct metadata_topic *admin_own_topic(struct admin_job *job, struct admin_item *item,
+					     enum acl_op op);
 /* Reads a list of broker IDs and checks it as far as possible without a command. */
 MUST_CHECK bool admin_in_nodes(struct admin_job *job, struct admin_item *item, struct call *q,
 			       uint32_t ret[FACTOR_MAX], unsigned *ret_cnt);

@@ -88,7 +88,7 @@ static bool needs_election(const struct admin_job *job, const struct metadata_to
 
 static int election_error(const struct admin_job *job)
 {
-	if (!admin_is_operator(job->r))
+	if (!request_permits_cluster(job->r, ACL_ALTER, MAY_OWN))
 		return ERROR_CLUSTER_AUTHORIZATION_FAILED;
 	return job->election_type == ELECTION_PREFERRED || job->election_type == ELECTION_UNCLEAN
 		       ? ERROR_NONE
@@ -310,7 +310,7 @@ static void reassign(struct admin_job *job, struct admin_item *topic)
 
 static void respond_to_reassignment(struct admin_job *job)
 {
-	bool is_permitted = admin_is_operator(job->r);
+	bool is_permitted = request_permits_cluster(job->r, ACL_ALTER, MAY_OWN);
 	struct call *q = &job->r->q;
 
 	out_i32(q, 0); /* throttle time */
@@ -331,7 +331,7 @@ void admin_reassign(struct request *r)
 	in_i32(&r->q); /* the timeout */
 	job->allows_factor_change = r->q.version < 1 || in_i8(&r->q);
 	in_topics(job, admin_in_cnt(&r->q));
-	for (uint32_t i = 0; i < job->cnt && !admin_is_operator(r); i++)
+	for (uint32_t i = 0; i < job->cnt && !host_allows_cluster(r->host, &r->who, ACL_ALTER); i++)
 		job->items[i].error = ERROR_CLUSTER_AUTHORIZATION_FAILED;
 	admin_start(job);
 }

@@ -249,7 +249,9 @@ static void create(struct admin_job *job, struct admin_item *item)
 
 	in_creation(&q, &c);
 	settings_init(&c.settings, job->r->host, NULL);
-	if (take_name(job, item, &c.cmd) && take_settings(item, &c))
+	if (take_name(job, item, &c.cmd) &&
+	    admin_permits(job, item, ACL_NEW(ACL_TOPIC, c.cmd.name), ACL_CREATE, 0) &&
+	    take_settings(item, &c))
 		submit_creation(job, item, &c);
 	/* A step creates only one large topic. */
 	job->step_cost += item->error ? 0 : c.cmd.partition_cnt;
@@ -286,7 +288,7 @@ static void delete (struct admin_job *job, struct admin_item *item)
 		admin_fail(item, ERROR_INVALID_REQUEST, "a topic needs either a name or an ID");
 		return;
 	}
-	t = admin_own_topic(job, item);
+	t = admin_own_topic(job, item, ACL_DELETE);
 	if (!t)
 		return;
 	memcpy(cmd.topic_id, t->id, sizeof(t->id));
@@ -312,7 +314,7 @@ static void out_deleted(struct call *q, const struct admin_item *item)
 static void grow(struct admin_job *job, struct admin_item *item)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_CONFIG, .change_cnt = 1 };
-	const struct metadata_topic *t = admin_own_topic(job, item);
+	const struct metadata_topic *t = admin_own_topic(job, item, ACL_ALTER);
 	struct call q = admin_fields(job, item);
 	int32_t cnt = in_i32(&q), assignment_cnt = in_cnt(&q);
 	struct placement p = { .cnt = (uint32_t)MAX(assignment_cnt, 0) };

@@ -30,7 +30,7 @@ static int open_topic(struct listing *l, const struct topic_key *key, struct be_
 {
 	struct request *r = l->request;
 	uint64_t pass = r->front->metadata_cnt;
-	int error = request_topic(r, key, MAY_READ, ret);
+	int error = request_topic(r, key, ACL_DESCRIBE, MAY_READ, ret);
 
 	if (error || (*ret)->listed == pass)
 		return error;
@@ -268,7 +268,7 @@ static void alter_topic(struct request *r, bool is_alone, int error, struct call
 	in_topic_key(q, false, &key);
 	cnt = in_cnt(q);
 	if (!error && !q->in.err)
-		error = request_topic(r, &key, MAY_READ, &t);
+		error = request_topic(r, &key, ACL_DESCRIBE, MAY_READ, &t);
 	out_text(out, key.name);
 	out_cnt(out, MAX(cnt, 0));
 	for (; cnt > 0 && !q->in.err; cnt--) {
@@ -297,7 +297,7 @@ void alter_log_dirs(struct request *r)
 		const struct word path = { (const char *)own.data, own.len };
 		int error = word_compare(in_text(q), path) ? ERROR_LOG_DIR_NOT_FOUND : ERROR_NONE;
 
-		if (!admin_is_operator(r))
+		if (!request_permits_cluster(r, ACL_ALTER, MAY_OWN))
 			error = ERROR_CLUSTER_AUTHORIZATION_FAILED;
 		for (int32_t cnt = in_cnt(q); cnt > 0 && !q->in.err; cnt--, topic_cnt++)
 			alter_topic(r, all.is_alone, error, &nested);

@@ -2,6 +2,7 @@
 
 #include "daemon/config/commands.h"
 #include "fusefs/caller.h"
+#include "fusefs/permission.h"
 #include "fusefs/session.h"
 #include "io/disk.h"
 
@@ -165,6 +166,7 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 
 	ops_set_names(&ops);
 	ops_set_files(&ops);
+	permission_set_ops(fs, &ops);
 	m->se = fs->se = fuse_session_new(&args, &ops, sizeof(ops), fs);
 	fuse_opt_free_args(&args);
 	ASSERT(m->se && !fuse_session_custom_io(m->se, &io, open("/dev/null", O_RDWR)));
@@ -223,6 +225,16 @@ int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 	*ret = NULL;
 	*ret_cnt = 0;
 	return 0;
+}
+
+uint32_t session_capabilities(int32_t tid, uint32_t uid)
+{
+	return uid ? 0 : UINT32_MAX;
+}
+
+bool session_sees_all_callers(void)
+{
+	return true;
 }
 
 void session_comm(int32_t tid, char *ret, size_t len)

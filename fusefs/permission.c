@@ -1,0 +1,457 @@
+#include "fusefs/permission.h"
+
+#include "fusefs/backend_access.h"
+#include "fusefs/session.h"
+
+#include <fcntl.h>
+#include <linux/capability.h>
+#include <stdio.h>
+
+/* The kernel sets this flag when it opens a file for execve(). */
+#define OPEN_EXEC 0x20
+
+/* The check of one request. After the first denial, further questions have no effect. */
+struct check {
+	struct fs *fs;
+	fuse_req_t req;
+	struct be_caller caller;
+	struct where w; /* the request's node */
+	struct target target;
+	int err;
+	struct be_why why;
+};
+
+/* ---- Decisions ---- */
+
+static enum acl_verdict decide(const struct check *k, const struct be_caller *c,
+			       const struct acl_object *on, enum acl_op op, unsigned want)
+{
+	return k->fs->be.access->decide(k->fs->be.access->ctx, c, on, op, want);
+}
+
+static bool is_from_kernel(const struct fs *fs)
+{
+	return fs->asks == fs->se;
+}
+
+static bool is_checked_by_kernel(const struct fs *fs)
+{
+	return fs->kernel_checks && is_from_kernel(fs);
+}
+
+/* On the socket, root has every capability and other users have none. */
+static bool is_capable(const struct check *k, uint64_t capabilities)
+{
+	if (!is_from_kernel(k->fs))
+		return !k->caller.uid;
+	return session_capabilities(k->caller.pid, k->caller.uid) & capabilities;
+}
+
+/* Whether a capability overrides the mode bits. */
+static bool overrides(const struct check *k, const struct acl_object *on, unsigned want)
+{
+	bool only_reads = !(want & (S_ISDIR(on->mode) ? MAY_WRITE : ~(unsigned)MAY_READ));
+
+	if (want & MAY_OWN)
+		return is_capable(k, 1U << CAP_FOWNER);
+	return is_capable(k, 1U << CAP_DAC_OVERRIDE | (unsigned)only_reads << CAP_DAC_READ_SEARCH);
+}
+
+/* Root is exempt from rules, but needs its capabilities to override the mode bits. */
+static bool root_may(const struct check *k, const struct acl_object *on, unsigned want)
+{
+	const uint32_t stand_in = UINT32_MAX - 1;
+	struct acl_object bare = { .uid = on->uid ?: stand_in, .gid = on->gid, .mode = on->mode };
+	struct be_caller c = k->caller;
+
+	if (!on->uid && (on->mode >> 6 & 7 & want) == (want & 7))
+		return true;
+	c.uid = stand_in;
+	return overrides(k, on, want) || acl_is_allowed(decide(k, &c, &bare, ACL_ALL, want));
+}
+
+static enum acl_verdict judge(const struct check *k, const struct acl_object *on, enum acl_op op,
+			      unsigned want)
+{
+	enum acl_verdict v;
+
+	if (is_checked_by_kernel(k->fs))
+		return decide(k, &k->caller, on, op, 0);
+	if (!k->caller.uid)
+		return root_may(k, on, want) ? ACL_ALLOWED_BY_MODE : ACL_DENIED_BY_MODE;
+	v = decide(k, &k->caller, on, op, want);
+	return v == ACL_DENIED_BY_MODE && overrides(k, on, want) ? ACL_ALLOWED_BY_MODE : v;
+}
+
+static void deny(struct check *k, const struct acl_object *on, enum acl_op op, unsigned want,
+		 enum acl_verdict v)
+{
+	k->err = v == ACL_DENIED_BY_MODE && want & MAY_OWN ? -EPERM : -EACCES;
+	k->fs->be.access->explain(k->fs->be.access->ctx, k->caller.uid, on, op, want, v, &k->why);
+}
+
+static void require(struct check *k, const struct acl_object *on, enum acl_op op, unsigned want)
+{
+	enum acl_verdict v = k->err ? ACL_ALLOWED_BY_MODE : judge(k, on, op, want);
+
+	if (!acl_is_allowed(v))
+		deny(k, on, op, want, v);
+}
+
+/* `want` has any of MAY_READ, MAY_WRITE and MAY_SEARCH. */
+static void require_bits(struct check *k, unsigned want)
+{
+	const struct target *t = &k->target;
+
+	if (want & MAY_WRITE)
+		require(k, &t->on, t->write, MAY_WRITE);
+	if (want & MAY_READ)
+		require(k, &t->on, t->read, MAY_READ);
+	if (want & MAY_SEARCH && t->is_dir)
+		require(k, &t->on, t->search, MAY_SEARCH);
+	if (want & MAY_SEARCH && !t->is_dir && !k->err) {
+		snprintf(k->why.text, sizeof(k->why.text), "this file is not executable");
+		k->err = -EACCES;
+	}
+}
+
+/* Returns false if there is nothing to check. The operation itself rejects a stale node. */
+static bool begin(struct check *k, fuse_req_t req, fuse_ino_t ino)
+{
+	k->fs = fs_of(req);
+	k->req = req;
+	k->err = 0;
+	if (fs_is_guest(k->fs) || !node_find(k->fs, ino, &k->w)) {
+		k->w.kind = NODE_NONE;
+		return false;
+	}
+	fs_caller(req, &k->caller);
+	target_of(k->fs, &k->w, &k->target);
+	return true;
+}
+
+/* Returns false if it has rejected the request. */
+static bool passes(const struct check *k, const char *name)
+{
+	if (k->err)
+		fs_refuse(k->req, k->err, &k->w, name, "%s", k->why.text);
+	return !k->err;
+}
+
+/* ---- Files ---- */
+
+/* A file that accepts records returns only the offsets of its own writes. */
+static bool reads_own_results(enum node_kind kind)
+{
+	return node_appends(kind) || kind == NODE_PRODUCER || kind == NODE_TRANSACTION_DATA ||
+	       kind == NODE_TRANSACTION_KEY;
+}
+
+/* Adapts the target's operations to a file that is opened for writing. */
+static void choose_write(struct check *k)
+{
+	struct target *t = &k->target;
+
+	if (reads_own_results(k->w.kind))
+		t->read = t->write;
+	/* `alter` permits adding partitions. The broker checks each setting when it is written. */
+	if (k->w.kind == NODE_CONFIG && k->caller.uid &&
+	    !acl_is_allowed(judge(k, &t->on, t->write, MAY_WRITE)) &&
+	    acl_is_allowed(judge(k, &t->on, ACL_ALTER, MAY_WRITE)))
+		t->write = ACL_ALTER;
+}
+
+static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	int access = fi->flags & O_ACCMODE;
+	struct check k;
+
+	if (begin(&k, req, ino)) {
+		if (access != O_RDONLY)
+			choose_write(&k);
+		require_bits(&k,
+			     (access != O_WRONLY ? MAY_READ : 0) |
+				     (access != O_RDONLY || fi->flags & O_TRUNC ? MAY_WRITE : 0) |
+				     (fi->flags & OPEN_EXEC ? MAY_SEARCH : 0));
+	}
+	if (passes(&k, NULL))
+		k.fs->unchecked.open(req, ino, fi);
+}
+
+/* Returns false if no rule can apply to the open file. */
+static bool begin_handle(struct check *k, struct fs *fs, const struct handle *h)
+{
+	k->fs = fs;
+	k->err = 0;
+	k->w = (struct where){ .kind = h->kind,
+			       .topic = h->topic,
+			       .group = h->group,
+			       .transaction = h->transaction,
+			       .node = h->node };
+	if (!h->uid || h->mode == READ_LOST || fs_is_guest(fs) ||
+	    (!h->node && (h->kind == NODE_SCHEMA || h->kind == NODE_SUBJECT_CONFIG)))
+		return false;
+	target_of(fs, &k->w, &k->target);
+	if (h->can_write)
+		choose_write(k);
+	return k->target.on.type;
+}
+
+static enum acl_op op_of(const struct check *k, const struct handle *h)
+{
+	return h->can_write ? k->target.write : k->target.read;
+}
+
+void permission_on_open(fuse_req_t req, struct handle *h)
+{
+	struct fs *fs = fs_of(req);
+	struct check k;
+
+	fs_caller(req, &k.caller);
+	h->uid = k.caller.uid;
+	h->access_generation = fs->access_generation;
+	h->is_allowed_by_rule = begin_handle(&k, fs, h) &&
+				decide(&k, &k.caller, &k.target.on, op_of(&k, h),
+				       h->can_write ? MAY_WRITE : MAY_READ) == ACL_ALLOWED_BY_RULE;
+}
+
+int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why)
+{
+	unsigned want = !h->is_allowed_by_rule ? 0 : h->can_write ? MAY_WRITE : MAY_READ;
+	struct fs *fs = fs_of(req);
+	enum acl_verdict v;
+	struct check k;
+
+	if (!permission_is_due(fs, h))
+		return 0;
+	fs_caller(req, &k.caller);
+	/* The descriptor was passed to another user, whose groups are not those of the opener. */
+	if (k.caller.uid != h->uid)
+		k.caller = (struct be_caller){ .uid = h->uid, .gid = IDENTITY_GROUPS_UNKNOWN };
+	if (begin_handle(&k, fs, h)) {
+		v = decide(&k, &k.caller, &k.target.on, op_of(&k, h), want);
+		if (!acl_is_allowed(v)) {
+			deny(&k, &k.target.on, op_of(&k, h), want, v);
+			*why = k.why;
+			return k.err;
+		}
+	}
+	h->access_generation = fs->access_generation;
+	return 0;
+}
+
+/* ---- Attributes ---- */
+
+static void op_access(fuse_req_t req, fuse_ino_t ino, int mask)
+{
+	struct check k;
+
+	if (!begin(&k, req, ino) || where_is_gone(&k.w)) {
+		fuse_reply_err(req, ESTALE);
+		return;
+	}
+	if (mask & MAY_WRITE)
+		choose_write(&k);
+	require_bits(&k, (unsigned)mask);
+	if (passes(&k, NULL))
+		fuse_reply_err(req, 0);
+}
+
+static bool is_in_group(const struct check *k, uint32_t gid)
+{
+	struct acl_object members_only = { .uid = UINT32_MAX, .gid = gid, .mode = 0040 };
+	struct be_caller c = k->caller;
+
+	c.uid = c.uid ?: UINT32_MAX - 1;
+	return acl_is_allowed(decide(k, &c, &members_only, ACL_ALL, MAY_READ));
+}
+
+/* Only root can give a resource away. Its owner can choose any of their own groups. */
+static void require_chown(struct check *k, const struct stat *attr, int to_set)
+{
+	const struct acl_object *on = &k->target.on;
+
+	if (is_capable(k, 1U << CAP_CHOWN))
+		return;
+	require(k, on, ACL_ALL, MAY_OWN);
+	if (k->err || is_checked_by_kernel(k->fs))
+		return;
+	if (to_set & FUSE_SET_ATTR_UID && attr->st_uid != on->uid)
+		snprintf(k->why.text, sizeof(k->why.text), "only root can change the owner");
+	else if (to_set & FUSE_SET_ATTR_GID && attr->st_gid != on->gid &&
+		 !is_in_group(k, attr->st_gid))
+		snprintf(k->why.text, sizeof(k->why.text), "uid %u is not in group %u",
+			 k->caller.uid, attr->st_gid);
+	else
+		return;
+	k->err = -EPERM;
+}
+
+static void require_setattr(struct check *k, const struct stat *attr, int to_set, bool is_open)
+{
+	const int times = FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME;
+	const int now = FUSE_SET_ATTR_ATIME_NOW | FUSE_SET_ATTR_MTIME_NOW;
+	const struct acl_object *on = &k->target.on;
+
+	if (to_set & FUSE_SET_ATTR_SIZE) {
+		/* The times that come with a truncation are not the caller's. */
+		to_set &= ~times;
+		require_bits(k, is_open ? 0 : MAY_WRITE);
+	}
+	if (to_set & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID))
+		require_chown(k, attr, to_set);
+	if (to_set & FUSE_SET_ATTR_MODE || (to_set & times && (to_set & now) != now))
+		require(k, on, ACL_ALL, MAY_OWN);
+	else if (to_set & times && !acl_is_allowed(judge(k, on, ACL_ALL, MAY_OWN)))
+		require_bits(k, MAY_WRITE);
+}
+
+static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
+		       struct fuse_file_info *fi)
+{
+	struct check k;
+
+	if (begin(&k, req, ino))
+		require_setattr(&k, attr, to_set, fi);
+	if (passes(&k, NULL))
+		k.fs->unchecked.setattr(req, ino, attr, to_set, fi);
+}
+
+/* ---- Directories ---- */
+
+static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct check k;
+
+	if (begin(&k, req, parent) && k.target.on.type)
+		require_bits(&k, MAY_SEARCH);
+	if (passes(&k, name))
+		k.fs->unchecked.lookup(req, parent, name);
+}
+
+static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct check k;
+
+	if (begin(&k, req, ino))
+		require_bits(&k, MAY_READ);
+	if (passes(&k, NULL))
+		k.fs->unchecked.opendir(req, ino, fi);
+}
+
+/* Checks a request that adds a name to a directory, or that removes one. */
+static bool may_change(struct check *k, fuse_req_t req, fuse_ino_t parent, const char *name,
+		       bool removes)
+{
+	if (!begin(k, req, parent))
+		return true;
+	if (k->w.kind == NODE_SUBJECT)
+		k->target.write = !strcmp(name, "config") ? ACL_ALTER_CONFIGS
+				  : removes		  ? ACL_DELETE
+							  : ACL_WRITE;
+	require_bits(k, MAY_WRITE | MAY_SEARCH);
+	return passes(k, name);
+}
+
+/* The directories that contain resources are sticky: a resource can be removed by its owner and by
+ * the owner of the directory. */
+static bool may_remove(struct check *k, fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct target t;
+
+	if (!may_change(k, req, parent, name, true))
+		return false;
+	if (target_find(k->fs, k->w.kind, name, &t))
+		require(k, &t.on, ACL_DELETE, k->caller.uid == k->fs->uid ? 0 : MAY_OWN);
+	return passes(k, name);
+}
+
+static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
+{
+	struct acl_object on = { .name = name };
+	struct check k;
+
+	if (!may_change(&k, req, parent, name, false))
+		return;
+	on.type = target_type_in(k.w.kind);
+	if (on.type)
+		require(&k, &on, ACL_CREATE, 0);
+	if (passes(&k, name))
+		k.fs->unchecked.mkdir(req, parent, name, mode);
+}
+
+static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct check k;
+
+	if (may_remove(&k, req, parent, name))
+		k.fs->unchecked.rmdir(req, parent, name);
+}
+
+static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct check k;
+
+	if (may_remove(&k, req, parent, name))
+		k.fs->unchecked.unlink(req, parent, name);
+}
+
+static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
+		      const char *new_name, unsigned flags)
+{
+	struct check k;
+
+	if (may_remove(&k, req, parent, name) && may_change(&k, req, new_parent, new_name, false))
+		k.fs->unchecked.rename(req, parent, name, new_parent, new_name, flags);
+}
+
+static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+		      struct fuse_file_info *fi)
+{
+	struct check k;
+
+	if (may_change(&k, req, parent, name, false))
+		k.fs->unchecked.create(req, parent, name, mode, fi);
+}
+
+static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
+{
+	struct check k;
+
+	if (may_change(&k, req, parent, name, false))
+		k.fs->unchecked.mknod(req, parent, name, mode, rdev);
+}
+
+static void op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name)
+{
+	struct check k;
+
+	if (may_change(&k, req, parent, name, false))
+		k.fs->unchecked.symlink(req, link, parent, name);
+}
+
+static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
+{
+	struct check k;
+
+	if (may_change(&k, req, parent, name, false))
+		k.fs->unchecked.link(req, ino, parent, name);
+}
+
+void permission_set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops)
+{
+	fs->unchecked = *ops;
+	ops->access = op_access;
+	ops->create = op_create;
+	ops->link = op_link;
+	ops->lookup = op_lookup;
+	ops->mkdir = op_mkdir;
+	ops->mknod = op_mknod;
+	ops->open = op_open;
+	ops->opendir = op_opendir;
+	ops->rename = op_rename;
+	ops->rmdir = op_rmdir;
+	ops->setattr = op_setattr;
+	ops->symlink = op_symlink;
+	ops->unlink = op_unlink;
+}

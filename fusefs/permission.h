@@ -1,0 +1,48 @@
+/*
+ * Permission checks for the mount and for file operations on the socket.
+ *
+ * The kernel's own checks (default_permissions) would reject a user whom an ACL allows, so the
+ * broker makes them instead, in the kernel's order and with its errnos. If the mount has that
+ * option after all (fs.kernel_checks), only the deny rules remain to be applied.
+ *
+ * Requests that another mount forwards have passed these checks on that mount.
+ */
+#ifndef TOPICFS_FUSEFS_PERMISSION_H
+#define TOPICFS_FUSEFS_PERMISSION_H
+
+#include "base/acl.h"
+#include "fusefs/fs.h"
+
+/* Puts the checks in front of the operations in the table. Call it after all other ops_set_*(). */
+void permission_set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops);
+
+/* Notes on a new handle who opens it, and whether an allow rule permits that. */
+void permission_on_open(fuse_req_t req, struct handle *h);
+
+/* Whether the rules have changed since the open file was last checked. */
+static inline bool permission_is_due(const struct fs *fs, const struct handle *h)
+{
+	return h->access_generation != fs->access_generation;
+}
+
+/* Checks an open file again if that is due. Fails with -EACCES and why if a rule now denies the
+ * access, or if the allow rule that it depended on is gone. chmod has no such effect. */
+MUST_CHECK int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why);
+
+/* ---- permission_target.c ---- */
+
+/* A file or directory as the ACLs see it. */
+struct target {
+	struct acl_object on; /* has the file's own mode; `on.name` may point to `name` */
+	enum acl_op read, write, search; /* the operations that MAY_READ and so on stand for */
+	bool is_dir;
+	char name[NODE_NAME_MAX + 1];
+};
+
+void target_of(struct fs *fs, const struct where *w, struct target *ret);
+/* The type of resource that mkdir creates in a directory, or ACL_NONE. */
+enum acl_resource target_type_in(enum node_kind dir);
+/* The resource with that name in topics/, groups/, schemas/ or transactions/, if it is known. */
+bool target_find(struct fs *fs, enum node_kind dir, const char *name, struct target *ret);
+
+#endif
