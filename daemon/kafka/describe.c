@@ -241,6 +241,7 @@ static void out_partitions(struct request *r, const struct gateways *all, const 
 struct metadata_view {
 	struct gateways all;
 	bool has_operations; /* of topics */
+	bool is_over_quota;  /* missing topics could not be created for that reason */
 };
 
 /* t is NULL after an error. */
@@ -331,6 +332,8 @@ static int32_t list_topics(struct request *r, struct call topics, bool creates,
 			continue;
 		if (t)
 			t->listed = pass;
+		if (v && v->is_over_quota && error == ERROR_UNKNOWN_TOPIC_OR_PARTITION)
+			error = ERROR_POLICY_VIOLATION;
 		if (v)
 			out_topic(r, v, &key, t, error);
 		listed_cnt++;
@@ -357,6 +360,17 @@ static void create_topics(struct request *r, struct call topics)
 	}
 }
 
+/* Whether the user's partition quota has no room for another topic. */
+static bool is_over_quota(const struct request *r)
+{
+	struct host *host = r->host;
+	uint64_t limit = limiter_limit(&host->limiter, r->who.uid, QUOTA_PARTITIONS);
+
+	return metadata_owned_partition_cnt(metalog_state(host->meta), r->who.uid) +
+		       (uint64_t)host->topic_defaults.num_partitions >
+	       limit;
+}
+
 void describe_metadata(struct request *r)
 {
 	struct call *q = &r->q;
@@ -375,6 +389,7 @@ void describe_metadata(struct request *r)
 	v.has_operations = q->version >= 8 && in_i8(q);
 	if (q->in.err || !describe_get_gateways(r, &v.all))
 		return;
+	v.is_over_quota = creates && is_over_quota(r);
 	/* r->state marks the second run. */
 	if (creates && !r->state)
 		create_topics(r, topics);

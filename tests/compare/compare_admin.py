@@ -292,3 +292,45 @@ def placement(s):
     s.ask("all", "ListPartitionReassignments")
     s.ask("some", "ListPartitionReassignments",
           Topics=[{"Name": topic, "PartitionIndexes": [0]} for topic in (name, s.name("none"))])
+
+
+@scenario("AlterClientQuotas", "DescribeClientQuotas")
+def quotas(s):
+    user, rate = ("user", s.name("u")), "producer_byte_rate"
+
+    def alter(label, entity, *ops, **fields):
+        s.ask(label, "AlterClientQuotas", **fields, Entries=[{
+            "Entity": [{"EntityType": kind, "EntityName": name} for kind, name in entity],
+            "Ops": [{"Key": key, "Value": value or 0.0, "Remove": value is None}
+                    for key, value in ops]}])
+
+    def describe(label, *components, strict=False):
+        s.ask(label, "DescribeClientQuotas", Strict=strict, Components=[
+            {"EntityType": kind, "MatchType": match, "Match": name}
+            for kind, match, name in components])
+
+    def is_listed():
+        return s.do("DescribeClientQuotas", Components=[
+            {"EntityType": "user", "MatchType": 0, "Match": user[1]}])["Entries"]
+
+    for label, value in (("zero", 0.0), ("negative", -1.0), ("fraction", 1.5), ("huge", 1e30)):
+        alter(label, [user], (rate, value))
+    alter("unknown key", [user], ("no.such.key", 1.0))
+    alter("remove an unknown key", [user], ("no.such.key", None))
+    alter("repeated key", [user], (rate, 1.0), (rate, 2.0))
+    alter("no entity", [], (rate, 1.0))
+    alter("empty name", [("user", "")], (rate, 1.0))
+    alter("unknown type", [("host", "h")], (rate, 1.0))
+    alter("dry run", [user], (rate, 1.0), ValidateOnly=True)
+    alter("valid", [user], (rate, 1024.0))
+    wait_until(is_listed)
+    describe("exact", ("user", 0, user[1]), strict=True)
+    describe("default", ("user", 1, None))
+    describe("with a client ID", ("user", 0, user[1]), ("client-id", 2, None))
+    describe("ip", ("ip", 2, None))
+    describe("ip and user", ("ip", 2, None), ("user", 2, None))
+    describe("repeated type", ("user", 2, None), ("user", 1, None))
+    describe("unknown type", ("host", 2, None))
+    describe("unknown match", ("user", 9, None))
+    describe("exact without a name", ("user", 0, None))
+    alter("remove", [user], (rate, None))

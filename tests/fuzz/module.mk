@@ -4,7 +4,7 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 	metadata_snapshot.c name.c plog.c producer.c queue.c record_wire.c request.c rfc3339.c \
 	bucket.c schema.c schema_convert.c \
 	schema_text.c segment_head.c sequences.c stream.c texts.c tier.c \
-	topic_config.c transaction_record.c unpack.c view.c wire.c)
+	quotas.c topic_config.c transaction_record.c unpack.c view.c wire.c)
 # Individual decoders, listed here because building their whole folders with clang is slow.
 fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/http/message.c \
 	gateway/http/filter/filter_match.c gateway/http/filter/filter_parse.c \
