@@ -143,7 +143,7 @@ static const struct setting settings[] = {
 	{ "transaction.timeout.ms", SETTING_NUM, 1, INT32_MAX, 900000, NULL,
 	  FIELD(transaction_timeout_ms), "maximum timeout.ms that a transaction may request" },
 	{ "transaction.buffer.bytes", SETTING_NUM, 1, 512 * MIB, 64 * MIB, NULL,
-	  FIELD(transaction_bytes), "total memory for uncommitted transactions" },
+	  FIELD(transaction_bytes), "memory for a user's uncommitted transactions" },
 	{ "transactional.id.expiration.ms", SETTING_NUM, 1, INT64_MAX, 604800000, NULL,
 	  FIELD(transactional_id_expiration_ms),
 	  "remove a transactional ID after this long without a session" },
