@@ -1,8 +1,8 @@
 # How a gateway uses the broker's files, on a mount or through the socket.
 FOLDERS += gateway/client
 gateway/client_SRC := address.c connect.c endpoint.c listeners.c mount.c mount_kernel.c \
-	mount_socket.c program.c refusal.c scan.c secret_file.c text.c user.c
-gateway/client_USES := record protocol
+	mount_socket.c program.c refusal.c scan.c secret_file.c text.c usage.c user.c
+gateway/client_USES := record protocol quota/quota.h
 gateway/client_TESTS := test_scan.c
 
 # TLS connections and logins. The certificates and tokens are reloaded when their files change.
@@ -24,7 +24,7 @@ gateway/http_SRC := append.c asset.c cluster.c conns.c consume.c encoding.c erro
 	offsets.c operations.c producer.c publish.c registry.c registry_change.c registry_config.c \
 	registry_sent.c route.c server.c settings.c topic.c
 gateway/http_USES := record gateway/client gateway/security gateway/http/filter \
-	metadata/topic_config.h
+	metadata/topic_config.h gateway/http/quota
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
 http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
@@ -40,6 +40,11 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 FOLDERS += gateway/http/queue
 gateway/http/queue_SRC := queue.c
 gateway/http/queue_USES := gateway/client gateway/http
+
+# Its check of a request against the user's quotas.
+FOLDERS += gateway/http/quota
+gateway/http/quota_SRC := admission.c
+gateway/http/quota_USES := gateway/client gateway/http
 
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
 FOLDERS += gateway/kafka/relay

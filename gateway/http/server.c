@@ -6,6 +6,7 @@
 #include "gateway/http/follow.h"
 #include "gateway/http/guard.h"
 #include "gateway/http/limits.h"
+#include "gateway/http/quota/admission.h"
 #include "gateway/http/route.h"
 #include "gateway/security/certificate.h"
 
@@ -22,6 +23,7 @@ struct server {
 	struct http *http; /* borrowed */
 	struct MHD_Daemon *daemon;
 	struct conns conns;
+	struct admission *admission;
 	atomic_size_t body_bytes; /* total of all requests */
 	bool is_started;
 	char why[200]; /* libmicrohttpd's last message during startup */
@@ -213,6 +215,13 @@ static enum MHD_Result send_response(struct exchange *x, struct answer *a)
 	return queue(x, a->status ? a->status : 200, response);
 }
 
+/* Monitoring must work when the gateway is busiest. */
+static bool is_probe(const char *path)
+{
+	return !strcmp(path, "/healthz") || !strcmp(path, "/livez") || !strcmp(path, "/readyz") ||
+	       !strcmp(path, "/metrics");
+}
+
 /* Handles a request that has been received completely. */
 static enum MHD_Result answer(struct server *s, struct exchange *x)
 {
@@ -222,7 +231,10 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 	if (x->asset)
 		return send_asset(x);
 	good = x->route && !x->q.refusal.status && encoding_end(x->decoder, &x->q.refusal) &&
-	       guard_enter(&x->q) && x->route->call(&x->q, &a);
+	       guard_enter(&x->q) &&
+	       (is_probe(x->route->path) ||
+		admission_check(s->admission, &x->q, x->route, &x->is_over)) &&
+	       x->route->call(&x->q, &a);
 	if (good && buf_err(&a.body)) {
 		good = refuse(&x->q.refusal, ENOMEM, "not enough memory for the response");
 		if (strcmp(x->route->method, "GET") != 0)
@@ -270,13 +282,6 @@ static bool check_encoding(struct exchange *x)
 	if (request_header(&x->q, "Content-Length") || request_header(&x->q, "Transfer-Encoding"))
 		MHD_get_connection_values(x->q.connection, MHD_HEADER_KIND, on_header, x);
 	return !x->q.refusal.status;
-}
-
-/* Monitoring must work when the gateway is busiest. */
-static bool is_probe(const char *path)
-{
-	return !strcmp(path, "/healthz") || !strcmp(path, "/livez") || !strcmp(path, "/readyz") ||
-	       !strcmp(path, "/metrics");
 }
 
 static void *tls_session(const struct request *q)
@@ -502,7 +507,10 @@ struct server *server_start(struct http *http, const struct program_options *o,
 {
 	struct server *s = calloc(1, sizeof(*s));
 
-	if (!s) {
+	if (s)
+		s->admission = admission_new();
+	if (!s || !s->admission) {
+		free(s);
 		snprintf(ret_why, why_len, "out of memory");
 		return NULL;
 	}
@@ -524,5 +532,6 @@ void server_stop(struct server *s)
 {
 	if (s->daemon)
 		MHD_stop_daemon(s->daemon);
+	admission_free(s->admission);
 	free(s);
 }

@@ -1,0 +1,14 @@
+/* Finds out which quotas a user has. docs/filesystem.md describes the file. */
+#ifndef TOPICFS_CLIENT_USAGE_H
+#define TOPICFS_CLIENT_USAGE_H
+
+#include "gateway/client/mount.h"
+#include "quota/quota.h"
+
+#define USAGE_FILE "cluster/usage"
+
+/* One bit for each enum quota_key that limits this thread's user. It is 0 after an error, such as
+ * an older broker without the file. */
+unsigned usage_keys(const struct mount *m);
+
+#endif
