@@ -19,7 +19,7 @@
 #include "quota/tally.h"
 
 /* An idle user saves up the bytes of at most this time. */
-#define LIMITER_BURST_MS 250
+#define LIMITER_BURST_MS 400
 
 /* Selects a budget and its rate. A zeroed struct is unlimited. */
 struct allowance {

@@ -8,6 +8,8 @@
 
 /* The records in one response: Kafka's fetch.max.bytes. */
 #define RESPONSE_MAX (55U * MIB)
+/* A client with a byte rate gets it in at least this many responses per second. */
+#define RESPONSES_PER_S 4U
 /* A response of this size suggests a backlog, and starts read-ahead. */
 #define BACKLOG_BYTES (128U * KIB)
 /* The longest wait: Kafka's connections.max.idle.ms. */
@@ -532,7 +534,7 @@ static int select_session(struct fetch *f, struct call *q)
 	return ERROR_NONE;
 }
 
-/* `rate` is the client's byte rate, or 0. One response must not use it up for long. */
+/* `rate` is the client's byte rate, or 0. */
 static void in_limits(struct fetch *f, struct call *q, uint64_t rate)
 {
 	int32_t wait_ms, min_bytes, max_bytes;
@@ -546,7 +548,7 @@ static void in_limits(struct fetch *f, struct call *q, uint64_t rate)
 	f->deadline_ms = f->front->host->mono_us / 1000 + MIN(MAX(wait_ms, 0), WAIT_MAX_MS);
 	f->max_bytes = MIN((size_t)MAX(max_bytes, 1), (size_t)RESPONSE_MAX);
 	if (rate)
-		f->max_bytes = MIN(f->max_bytes, rate / (1000 / LIMITER_BURST_MS) + 1);
+		f->max_bytes = MIN(f->max_bytes, rate / RESPONSES_PER_S + 1);
 	f->min_bytes = MIN((size_t)MAX(min_bytes, 0), f->max_bytes);
 }
 

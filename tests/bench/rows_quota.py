@@ -91,7 +91,8 @@ class Scene:
                        "-b", f"127.0.0.1:{self.gateway('kafka')}",
                        "-Xsecurity.protocol=SASL_PLAINTEXT", "-Xsasl.mechanism=PLAIN",
                        f"-Xsasl.username={UID}", f"-Xsasl.password={UID}",
-                       "-Xqueue.buffering.max.kbytes=20000", stdin=source or None, stdout=out)
+                       *["-Xqueue.buffering.max.kbytes=20000"] * produces,
+                       stdin=source or None, stdout=out)
         elif produces:
             self.start("yes", LINE, stdout=self.open(self.partition, "ab"), user=UID)
         else:

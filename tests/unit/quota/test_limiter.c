@@ -124,7 +124,8 @@ static void test_clients_of_a_user_take_turns(void **state)
 	start(&other, l, BOB, 1000);
 	pass(l, 10 * SECOND_US);
 	assert_in_range(small.total + large.total, 10 * RATE, 10 * RATE + BURST + large.size);
-	assert_in_range(large.total / large.size - small.total / small.size, 4, 8);
+	assert_in_range(large.total / large.size - small.total / small.size, BURST / large.size,
+			BURST / large.size + 2);
 	assert_in_range(other.total, 10 * RATE, 10 * RATE + BURST + other.size);
 	limiter_fini(l);
 }
