@@ -49,6 +49,7 @@ struct acl_object {
 #define ACL_NEW(kind, text) (&(struct acl_object){ .type = (kind), .name = (text) })
 
 enum acl_verdict {
+	ACL_DENIED_BY_CERTIFICATE, /* of a restricted client-only mount */
 	ACL_DENIED_BY_RULE,
 	ACL_DENIED_BY_MODE,
 	ACL_ALLOWED_BY_MODE,

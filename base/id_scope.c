@@ -1,5 +1,7 @@
 #include "base/id_scope.h"
 
+#include "base/identity.h"
+
 #include <errno.h>
 
 static bool take_prefix(struct word *w, const char *prefix)
@@ -94,4 +96,9 @@ int id_scope_parse(struct word text, struct id_scope *ret)
 bool id_scope_admits(const struct id_scope *scope, uint32_t uid, uint32_t gid)
 {
 	return !scope || (id_list_has(&scope->uids, uid) && id_list_has(&scope->gids, gid));
+}
+
+bool id_scope_has_group(const struct id_scope *scope, uint32_t gid)
+{
+	return gid == IDENTITY_GROUPS_UNKNOWN || id_list_has(&scope->gids, gid);
 }

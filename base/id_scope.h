@@ -8,10 +8,13 @@
 #include "base/buf.h"
 #include "base/word.h"
 
-/* Ranges in one list. Every request searches the list, and every peer has a copy. */
+/* Ranges in one list. Every request searches the list. */
 #define ID_RANGES_MAX 64U
-/* UINT32_MAX is not an ID: chown() uses it for "unchanged". */
-#define ID_MAX (UINT32_MAX - 1)
+/* A uid that no process has, and that is denied everything. */
+#define ID_NO_USER UINT32_MAX
+/* Stands for no group. UINT32_MAX would be IDENTITY_GROUPS_UNKNOWN. */
+#define ID_NO_GROUP (UINT32_MAX - 1)
+#define ID_MAX (UINT32_MAX - 2)
 
 struct id_list {
 	uint32_t cnt;
@@ -34,5 +37,7 @@ void id_scope_print(const struct id_scope *scope, struct buf *out);
 MUST_CHECK int id_scope_parse(struct word text, struct id_scope *ret);
 /* Whether a process with this user and primary group may use the mount. NULL allows all. */
 bool id_scope_admits(const struct id_scope *scope, uint32_t uid, uint32_t gid);
+/* Whether a supplementary group counts. IDENTITY_GROUPS_UNKNOWN does, as it only takes away. */
+bool id_scope_has_group(const struct id_scope *scope, uint32_t gid);
 
 #endif

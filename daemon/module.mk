@@ -17,7 +17,8 @@ daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/con
 
 # The broker's side of users, ACLs and quotas.
 FOLDERS += daemon/access
-daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c quota_file.c
+daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c mount_commands.c \
+	quota_file.c
 daemon/access_USES := metadata fusefs daemon/host daemon/transactions
 
 # The group coordinator: offsets, members, dead letters and queues.
@@ -61,10 +62,10 @@ FOLDERS += daemon/cluster
 daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 	cluster_controller.c cluster_feed.c cluster_forward.c cluster_kafka_address.c \
 	cluster_links.c cluster_members.c cluster_metrics.c cluster_mounts.c cluster_parts.c \
-	cluster_plan.c cluster_rebalance.c cluster_throttle.c \
+	cluster_plan.c cluster_rebalance.c cluster_scope.c cluster_throttle.c \
 	cluster_peers.c cluster_rejoin.c cluster_versions.c wire.c
 daemon/cluster_USES := protocol store net raft metadata replication fusefs daemon/metalog \
-	daemon/host daemon/coordinator daemon/producers daemon/transactions
+	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/access
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
@@ -113,5 +114,6 @@ FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mount.c notify.c round.c supervisor.c
 daemon_USES := protocol io bucket/client net fusefs daemon gateway/client
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
-	test_metalog.c test_mounts.c test_options.c test_originals.c test_producer.c \
-	test_quorum.c test_quorum_snapshot.c test_transactions.c test_verify.c test_wire.c
+	test_metalog.c test_mount_scope.c test_mounts.c test_options.c test_originals.c \
+	test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \
+	test_verify.c test_wire.c

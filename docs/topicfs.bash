@@ -39,7 +39,7 @@ _topicfs()
 		mapfile -t COMPREPLY < <(compgen -W 'debug info warn error' -- "$cur")
 		return
 		;;
-	--bucket | --bootstrap | --name | --node | --rack | --interval | --count | --pairs | --seconds | --listen | --cluster | --days | \
+	--bucket | --bootstrap | --name | --node | --rack | --interval | --count | --pairs | --seconds | --listen | --cluster | --days | --uids | --gids | \
 		--advertise | --idle-timeout | --jobs | --from | --snapshot)
 		return
 		;;
@@ -48,7 +48,7 @@ _topicfs()
 	case $command in
 	broker) options='--mount --data --socket --kafka --http --tokens --anonymous --max-connections --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --from-env --help' ;;
 	mount) options='--mount --bootstrap --bucket --snapshot --certs --name --config --set --log-level --from-env --help' ;;
-	cert) options='--days --help' ;;
+	cert) options='--days --uids --gids --help' ;;
 	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;
 	restore) options='--from --data --list --snapshot --copy --drop-damaged --take-over --yes --config --set --help' ;;
 	verify) options='--snapshot --config --set --help' ;;

@@ -117,6 +117,8 @@ static inline bool be_is_unique(const char *text, size_t len)
 
 struct backend {
 	void *ctx;
+	/* Whether this is a client-only mount whose certificate lists its users. */
+	bool (*is_restricted)(void *ctx);
 	/* One table per subject, each in its own backend_*.h. Borrowed. */
 	const struct topic_backend *topics;
 	const struct group_backend *groups;

@@ -1,6 +1,7 @@
 #include "fusefs/permission.h"
 
 #include "fusefs/backend_access.h"
+#include "fusefs/forward/guest.h"
 #include "fusefs/session.h"
 
 #include <fcntl.h>
@@ -77,9 +78,9 @@ static enum acl_verdict judge(const struct check *k, const struct acl_object *on
 
 	if (is_checked_by_kernel(k->fs))
 		return decide(k, &k->caller, on, op, 0);
-	if (!k->caller.uid)
-		return root_may(k, on, want) ? ACL_ALLOWED_BY_MODE : ACL_DENIED_BY_MODE;
 	v = decide(k, &k->caller, on, op, want);
+	if (!k->caller.uid && v != ACL_DENIED_BY_CERTIFICATE)
+		return root_may(k, on, want) ? ACL_ALLOWED_BY_MODE : ACL_DENIED_BY_MODE;
 	return v == ACL_DENIED_BY_MODE && overrides(k, on, want) ? ACL_ALLOWED_BY_MODE : v;
 }
 
@@ -121,7 +122,7 @@ static bool begin(struct check *k, fuse_req_t req, fuse_ino_t ino)
 	k->fs = fs_of(req);
 	k->req = req;
 	k->err = 0;
-	if (fs_is_guest(k->fs) || !node_find(k->fs, ino, &k->w)) {
+	if (guest_is_trusted(k->fs) || !node_find(k->fs, ino, &k->w)) {
 		k->w.kind = NODE_NONE;
 		return false;
 	}
@@ -188,7 +189,7 @@ static bool begin_handle(struct check *k, struct fs *fs, const struct handle *h)
 			       .group = h->group,
 			       .transaction = h->transaction,
 			       .node = h->node };
-	if (!h->uid || h->mode == READ_LOST || fs_is_guest(fs) ||
+	if (!h->uid || h->mode == READ_LOST || guest_is_trusted(fs) ||
 	    (!h->node && (h->kind == NODE_SCHEMA || h->kind == NODE_SUBJECT_CONFIG)))
 		return false;
 	target_of(fs, &k->w, &k->target);

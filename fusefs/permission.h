@@ -5,7 +5,8 @@
  * broker makes them instead, in the kernel's order and with its errnos. If the mount has that
  * option after all (fs.kernel_checks), only the deny rules remain to be applied.
  *
- * Requests that another mount forwards have passed these checks on that mount.
+ * Requests that another mount forwards have passed these checks on that mount. They are repeated if
+ * that mount is restricted by its certificate.
  */
 #ifndef TOPICFS_FUSEFS_PERMISSION_H
 #define TOPICFS_FUSEFS_PERMISSION_H

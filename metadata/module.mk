@@ -8,15 +8,16 @@ metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metadata.c
 	metadata_rescue.c metadata_snapshot.c metadata_subject.c metadata_tier.c metadata_view.c \
 	setting.c topic_config.c
 metadata_USES := raft tier/extent.h record/json_text.h metadata/access metadata/audit quota
-metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metadata_cluster.c \
-	test_metadata_group.c test_metadata_jobs.c test_metadata_overrides.c \
-	test_metadata_registry.c test_metadata_replica.c test_metadata_rescue.c \
+metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metadata_audit.c \
+	test_metadata_cluster.c test_metadata_group.c test_metadata_jobs.c \
+	test_metadata_overrides.c test_metadata_registry.c test_metadata_replica.c test_metadata_rescue.c \
 	test_metadata_subject.c test_metadata_tier.c test_placement.c test_topic_config.c
 
 # Users, ACLs and quotas.
 FOLDERS += metadata/access
 PURE += metadata/access
-metadata/access_SRC := access.c acl_text.c acls.c quota_text.c quotas.c user_change.c users.c
+metadata/access_SRC := access.c acl_text.c acls.c quota_text.c quotas.c scope.c user_change.c \
+	users.c
 metadata/access_USES := metadata/catalog.h quota
 metadata/access_TESTS := test_users.c
 

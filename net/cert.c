@@ -1,6 +1,7 @@
 #include "net/cert.h"
 
 #include "base/buf.h"
+#include "net/cert_scope.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -103,7 +104,7 @@ static bool set_serial(X509 *cert)
 
 /* If signer is NULL, this creates a self-signed CA certificate. */
 static bool make_pair(struct pair *p, const char *name, const char *hosts, long days,
-		      const struct pair *signer)
+		      const struct id_scope *scope, const struct pair *signer)
 {
 	X509_NAME *subject;
 
@@ -128,6 +129,7 @@ static bool make_pair(struct pair *p, const char *name, const char *hosts, long 
 	       extend(p->cert, signer->cert, NID_subject_key_identifier, "hash") &&
 	       extend(p->cert, signer->cert, NID_authority_key_identifier, "keyid") &&
 	       (!hosts || extend(p->cert, signer->cert, NID_subject_alt_name, hosts)) &&
+	       (!scope || cert_scope_put(p->cert, scope)) &&
 	       X509_sign(p->cert, signer->key, EVP_sha256());
 }
 
@@ -148,7 +150,7 @@ static bool find_authority(const char *dir, struct pair *ret)
 	}
 	pair_free(ret);
 	*ret = (struct pair){ 0 };
-	if (!make_pair(ret, "topicfs", NULL, CERT_DAYS_MAX, NULL))
+	if (!make_pair(ret, "topicfs", NULL, CERT_DAYS_MAX, NULL, NULL))
 		return print_error("ca.pem");
 	return write_pem(dir, "ca", "key", ret) && write_pem(dir, "ca", "pem", ret);
 }
@@ -192,7 +194,8 @@ static bool put_hosts(const char *at, struct buf *out)
 }
 
 /* "11@db1.example.org" or "11@10.0.0.1"; "web1@10.0.0.9" for a mount; "kafka1@db1,localhost". */
-static bool make_one(const char *dir, const char *text, long days, const struct pair *authority)
+static bool make_one(const char *dir, const char *text, long days, const struct id_scope *scope,
+		     const struct pair *authority)
 {
 	const char *host = strchr(text, '@');
 	size_t len = host ? (size_t)(host - text) : 0;
@@ -211,8 +214,8 @@ static bool make_one(const char *dir, const char *text, long days, const struct 
 	}
 	snprintf(name, sizeof(name), "%.*s", (int)len, text);
 	errno = 0;
-	is_good =
-		!buf_err(&hosts) && make_pair(&p, name, (const char *)hosts.data, days, authority);
+	is_good = !buf_err(&hosts) &&
+		  make_pair(&p, name, (const char *)hosts.data, days, scope, authority);
 	if (!is_good)
 		print_error(text);
 	is_good = is_good && write_pem(dir, name, "key", &p) && write_pem(dir, name, "pem", &p);
@@ -223,17 +226,26 @@ static bool make_one(const char *dir, const char *text, long days, const struct 
 	return is_good;
 }
 
-bool cert_make(const char *dir, long days, char **ids, int cnt)
+bool cert_make(const char *dir, long days, const struct id_scope *scope, char **ids, int cnt)
 {
 	struct pair authority = { 0 };
 	bool is_good = true;
 
+	for (int i = 0; scope && i < cnt; i++) {
+		if (*ids[i] < '0' || *ids[i] > '9')
+			continue;
+		fprintf(stderr,
+			"topicfs cert: '%s' names a broker; --uids restricts only client-only "
+			"mounts\n",
+			ids[i]);
+		return false;
+	}
 	errno = 0;
 	if (mkdir(dir, 0700) && errno != EEXIST)
 		is_good = print_error(dir);
 	is_good = is_good && find_authority(dir, &authority);
 	for (int i = 0; is_good && i < cnt; i++)
-		is_good = make_one(dir, ids[i], days, &authority);
+		is_good = make_one(dir, ids[i], days, scope, &authority);
 	pair_free(&authority);
 	return is_good;
 }

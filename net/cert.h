@@ -5,15 +5,15 @@
 #ifndef TOPICFS_DAEMON_NET_CERT_H
 #define TOPICFS_DAEMON_NET_CERT_H
 
-#include "base/assert.h"
-
-#include <stdbool.h>
+#include "base/id_scope.h"
 
 /* The lifetime of the CA, and the maximum lifetime of a certificate. */
 #define CERT_DAYS_MAX 3650
 
 /* Creates a certificate for each "ID@HOST,...", and the CA if it is missing. Prints the file names
- * to stdout. On failure, prints an error to stderr and returns false. */
-MUST_CHECK bool cert_make(const char *dir, long days, char **ids, int cnt);
+ * to stdout. On failure, prints an error to stderr and returns false. A scope restricts the
+ * certificates, which must then be those of mounts. */
+MUST_CHECK bool cert_make(const char *dir, long days, const struct id_scope *scope, char **ids,
+			  int cnt);
 
 #endif

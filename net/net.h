@@ -21,6 +21,8 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+struct id_scope;
+
 /* Set in the node IDs of client-only mounts, and never in those of brokers. */
 #define NET_MOUNT_BIT (1U << 31)
 
@@ -75,6 +77,8 @@ struct net_event {
 	struct net_self peer; /* NET_MEETS, NET_MESSAGE: from the peer's handshake */
 	const uint8_t *data;  /* borrowed until the next net_next() */
 	size_t len;
+	/* NET_MESSAGE: the restriction in the sender's certificate, or NULL. Borrowed like data. */
+	const struct id_scope *scope;
 	char sentence[SENTENCE_MAX];
 };
 
@@ -94,6 +98,7 @@ struct net_ops {
 	int (*fd)(const struct net *n);
 	uint64_t (*rejected)(const struct net *n, unsigned reason, const char **ret_name);
 	bool (*certs_end)(const struct net *n, int64_t *ret_own, int64_t *ret_authority);
+	const struct id_scope *(*scope)(const struct net *n);
 	void (*free)(struct net *n);
 };
 
@@ -160,6 +165,12 @@ static inline uint64_t net_rejected(const struct net *n, unsigned reason, const 
 static inline bool net_certs_end(const struct net *n, int64_t *ret_own, int64_t *ret_authority)
 {
 	return n->ops->certs_end && n->ops->certs_end(n, ret_own, ret_authority);
+}
+
+/* The restriction in this mount's certificate, or NULL. Borrowed until the next net_step(). */
+static inline const struct id_scope *net_scope(const struct net *n)
+{
+	return n->ops->scope ? n->ops->scope(n) : NULL;
 }
 
 /* Accepts NULL. */

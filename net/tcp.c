@@ -376,6 +376,8 @@ static bool next_of_contact(struct tcp *t, struct contact *c, struct net_event *
 					   .peer = c->self,
 					   .data = f.data,
 					   .len = f.len };
+		if (c->conn.tls)
+			ret->scope = tls_peer_scope(c->conn.tls);
 		return true;
 	} else {
 		contact_on_frame(t, c, &f);
@@ -453,6 +455,13 @@ static bool tcp_certs_end(const struct net *n, int64_t *ret_own, int64_t *ret_au
 	return t->tls;
 }
 
+static const struct id_scope *tcp_scope(const struct net *n)
+{
+	const struct tcp *t = CONTAINER_OF(n, struct tcp, net);
+
+	return t->tls ? tls_own_scope(t->tls) : NULL;
+}
+
 static const struct net_ops tcp_ops = {
 	.introduce = tcp_introduce,
 	.peer = tcp_peer,
@@ -463,6 +472,7 @@ static const struct net_ops tcp_ops = {
 	.fd = tcp_fd,
 	.rejected = tcp_rejected,
 	.certs_end = tcp_certs_end,
+	.scope = tcp_scope,
 	.free = tcp_free,
 };
 

@@ -1,6 +1,7 @@
 #include "net/tls.h"
 
 #include "base/hash.h"
+#include "net/cert_scope.h"
 #include "net/net.h"
 
 #include <errno.h>
@@ -20,10 +21,12 @@ struct tls {
 	SSL_CTX *ctx;
 	char *path[FILE_CNT];
 	struct stat seen[FILE_CNT];
+	struct id_scope scope; /* without uids if the certificate is unrestricted */
 };
 
 struct tls_conn {
 	SSL *ssl;
+	struct id_scope scope; /* the peer's; without uids if its certificate is unrestricted */
 };
 
 static const char *reason_of(unsigned long err)
@@ -42,8 +45,11 @@ static int file_error(const char *path, char ret_sentence[SENTENCE_MAX])
 			       errno ? strerror(errno) : reason_of(ERR_peek_error()));
 }
 
-static int load(const struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MAX])
+static int load(struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MAX])
 {
+	struct id_scope scope = { 0 };
+	int r;
+
 	ERR_clear_error();
 	errno = 0;
 	if (SSL_CTX_use_certificate_chain_file(ctx, t->path[OWN]) != 1)
@@ -52,10 +58,15 @@ static int load(const struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MA
 		return file_error(t->path[KEY], ret_sentence);
 	if (SSL_CTX_load_verify_locations(ctx, t->path[AUTHORITY], NULL) != 1)
 		return file_error(t->path[AUTHORITY], ret_sentence);
+	r = cert_scope_get(SSL_CTX_get0_certificate(ctx), &scope);
+	if (r && r != -ENOENT)
+		return sentence_refuse(ret_sentence, "%s has an invalid list of uids",
+				       t->path[OWN]);
+	t->scope = scope;
 	return 0;
 }
 
-static int make_context(const struct tls *t, SSL_CTX **ret, char ret_sentence[SENTENCE_MAX])
+static int make_context(struct tls *t, SSL_CTX **ret, char ret_sentence[SENTENCE_MAX])
 {
 	SSL_CTX *ctx = SSL_CTX_new(TLS_method());
 	int r;
@@ -63,7 +74,8 @@ static int make_context(const struct tls *t, SSL_CTX **ret, char ret_sentence[SE
 	if (!ctx)
 		return -ENOMEM;
 	SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+			   cert_scope_verify);
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
 	/* Sessions are never resumed. */
 	SSL_CTX_set_num_tickets(ctx, 0);
@@ -186,6 +198,11 @@ void tls_ends(const struct tls *t, int64_t *ret_own, int64_t *ret_authority)
 		fclose(f);
 }
 
+const struct id_scope *tls_own_scope(const struct tls *t)
+{
+	return t->scope.uids.cnt ? &t->scope : NULL;
+}
+
 /* ---- Connections ---- */
 
 struct tls_conn *tls_begin(struct tls *t, int fd, bool dials)
@@ -253,6 +270,19 @@ static uint32_t node_of(const struct tls_conn *c)
 	return node <= INT32_MAX ? (uint32_t)node : 0;
 }
 
+/* Returns false if the restriction is malformed, or if a broker has one. */
+static bool load_scope(struct tls_conn *c, uint32_t node)
+{
+	int r = cert_scope_get(SSL_get0_peer_certificate(c->ssl), &c->scope);
+
+	return r == -ENOENT || (!r && net_is_mount(node));
+}
+
+const struct id_scope *tls_peer_scope(const struct tls_conn *c)
+{
+	return c->scope.uids.cnt ? &c->scope : NULL;
+}
+
 /* A TLS record holds at most 16 KiB. Buffering transfers several records per system call. */
 static int enable_buffering(SSL *ssl)
 {
@@ -279,10 +309,11 @@ int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
 	r = SSL_do_handshake(c->ssl);
 	if (r == 1) {
 		*ret_node = node_of(c);
-		if (*ret_node)
+		if (*ret_node && load_scope(c, *ret_node))
 			return enable_buffering(c->ssl);
-		sentence_refuse(ret_sentence,
-				"the peer's certificate does not identify a broker or a mount");
+		sentence_refuse(ret_sentence, "the peer's certificate %s",
+				*ret_node ? "has an invalid list of uids"
+					  : "does not identify a broker or a mount");
 		return -EACCES;
 	}
 	r = ssl_errno(c, r, ret_sends);

@@ -7,6 +7,7 @@
 #define TOPICFS_DAEMON_NET_TLS_H
 
 #include "base/assert.h"
+#include "base/id_scope.h"
 #include "base/sentence.h"
 
 #include <stdbool.h>
@@ -32,6 +33,8 @@ void tls_free(struct tls *t);
 bool tls_refresh(struct tls *t, char ret_sentence[SENTENCE_MAX]);
 /* Gets the expiry times of this node's certificate and the CA's, in seconds since 1970. */
 void tls_ends(const struct tls *t, int64_t *ret_own, int64_t *ret_authority);
+/* The restriction in this node's certificate, or NULL. Borrowed until tls_refresh(). */
+const struct id_scope *tls_own_scope(const struct tls *t);
 
 /* fd must be connected, and the caller still owns it. Returns NULL if out of memory. */
 struct tls_conn *tls_begin(struct tls *t, int fd, bool dials);
@@ -42,6 +45,8 @@ void tls_end(struct tls_conn *c);
  * error message if authentication fails, or with another error if the connection broke. */
 MUST_CHECK int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
 			 char ret_sentence[SENTENCE_MAX]);
+/* After the handshake: the restriction in the peer's certificate, or NULL. */
+const struct id_scope *tls_peer_scope(const struct tls_conn *c);
 /* Like non-blocking recv() and send(), but errors are a negative errno. A read may return up to
  * TLS_AHEAD bytes more than `max`, because epoll would not report data that is left in libssl's
  * buffer. */

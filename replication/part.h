@@ -91,6 +91,12 @@ struct be_topic {
 	struct coord_feed *queues; /* for the group coordinator: the queues that read it, or NULL */
 };
 
+/* Whether consumer groups can read the topic. */
+static inline bool topic_is_consumable(const struct be_topic *t)
+{
+	return !t->internal || t->is_audit;
+}
+
 struct opening;	     /* part.c */
 struct part_replica; /* part_replica.h */
 struct sequences;
@@ -437,6 +443,8 @@ struct part_appended {
 /* Whether this is a bucket mount, whose partitions have only the records in the bucket. */
 bool parts_are_read_only(const struct parts *all);
 #define READ_ONLY_TEXT "this is a read-only mount of an object store"
+/* The message when a broker rejects a restricted mount's append or read with -EACCES. */
+#define SCOPE_DENIED_TEXT "no user in the certificate of this client-only mount has this permission"
 
 /* Checks whether an append would be rejected now: -EROFS or -ENOSPC, with why. Stores nothing. */
 MUST_CHECK int part_check(struct be_partition *p, struct be_why *why);

@@ -168,8 +168,10 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 {
 	struct plog *log = pr->part->log;
 	struct plog_appended done;
-	int r = part_replica_check(pr->part, why);
+	int r = h->is_denied ? -EACCES : part_replica_check(pr->part, why);
 
+	if (h->is_denied)
+		snprintf(why->text, sizeof(why->text), SCOPE_DENIED_TEXT);
 	if (!r)
 		r = h->is_lines ? append_lines(pr, h, data, len, &done)
 				: append_records(pr, h, data, len, stored, &done);

@@ -616,6 +616,8 @@ const char *part_fault(const struct be_partition *p)
 
 const char *part_error(const struct be_partition *p, int err)
 {
+	if (err == -EACCES && p->far)
+		return SCOPE_DENIED_TEXT;
 	if (err == -EHOSTUNREACH && p->far)
 		return part_far_fault(p);
 	return err == -EIO || (err == -EHOSTUNREACH && p->tier && p->tier->has_fault)

@@ -104,6 +104,8 @@ static int look(struct be_partition *p, const struct look *l, int64_t *ret, stru
 	uint64_t pos = 0;
 	int r = 0;
 
+	if (l->is_denied)
+		return -EACCES;
 	switch (l->what) {
 	case LOOK_VIEW:
 		break;

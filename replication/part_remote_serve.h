@@ -30,6 +30,7 @@ struct look {
 	int64_t end; /* the requester's view end; a replica behind it must not serve the request */
 	enum look_what what;
 	int64_t v[5];
+	bool is_denied; /* not sent; the receiver has found that the requester may not read */
 };
 
 struct look_answer {

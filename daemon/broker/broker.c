@@ -352,6 +352,13 @@ static int64_t now(void *ctx)
 	return b->host.now_ms;
 }
 
+static bool is_restricted(void *ctx)
+{
+	struct broker *b = ctx;
+
+	return b->host.cluster && cluster_scope(b->host.cluster);
+}
+
 void broker_backend(struct broker *b, struct backend *ret)
 {
 	*ret = (struct backend){ .ctx = b,
@@ -359,6 +366,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .streams = &b->streams,
 				 .limiter = &b->host.limiter,
 				 .now_ms = now,
+				 .is_restricted = is_restricted,
 				 .topics = &b->tables.topics,
 				 .groups = &b->tables.groups,
 				 .queues = &b->tables.queues,

@@ -52,6 +52,11 @@ static unsigned mounts_version(const struct host *host)
 	return cluster_mounts_version(host->cluster);
 }
 
+static const struct id_scope *scope(const struct host *host)
+{
+	return cluster_scope(host->cluster);
+}
+
 static void on_forwarded(struct host *host, uint32_t node, const struct forwarded *head,
 			 const void *data, size_t len)
 {
@@ -115,6 +120,7 @@ const struct host_ops broker_host_ops = {
 	.gateway = gateway,
 	.controller = controller,
 	.mounts_version = mounts_version,
+	.scope = scope,
 	.forward = cluster_forward,
 	.on_forwarded = on_forwarded,
 	.is_lost = cluster_is_lost,

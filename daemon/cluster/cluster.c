@@ -192,6 +192,7 @@ void cluster_free(struct cluster *c)
 	plan_end(&c->dry_run.planning);
 	buf_fini(&c->dry_run.text);
 	buf_fini(&c->versions);
+	buf_fini(&c->rewritten);
 	buf_fini(&c->out);
 	buf_fini(&c->changes);
 	free(c);
@@ -297,7 +298,8 @@ static bool decode(struct cluster *c, const struct peer *p, const void *data, si
 	return true;
 }
 
-static void dispatch(struct cluster *c, struct peer *p, const struct wire_message *m)
+static void dispatch(struct cluster *c, struct peer *p, const struct wire_message *m,
+		     const struct id_scope *scope)
 {
 	struct metalog *meta = c->host ? c->host->meta : NULL;
 
@@ -361,7 +363,7 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 		plan_on_message(c, p->node, m);
 		break;
 	case WIRE_REMOTE:
-		cluster_on_remote(c, p->node, &m->remote, m->data, m->len);
+		cluster_on_remote(c, p->node, scope, &m->remote, m->data, m->len);
 		break;
 	}
 }
@@ -371,7 +373,7 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 	const struct wire_message *m = &c->in;
 
 	p->heard_ms = c->mono_ms;
-	if (!decode(c, p, e->data, e->len))
+	if (!decode(c, p, e->data, e->len) || (e->scope && !scope_restrict(c, e->scope, &c->in)))
 		return;
 	if (m->kind == WIRE_LINKS)
 		links_on_heartbeat(c, p, m);
@@ -380,7 +382,7 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 		if (!p || !decode(c, p, m->data, m->len))
 			return;
 	}
-	dispatch(c, p, m);
+	dispatch(c, p, m, e->scope);
 }
 
 static void on_peer_refused(struct cluster *c, struct peer *p, const char *sentence)

@@ -75,6 +75,8 @@ unsigned cluster_version(const struct cluster *c, uint32_t *ret_node);
 /* The oldest wire version among the connected client-only mounts, which also apply the metadata
  * log. Without such mounts it is this broker's version. */
 unsigned cluster_mounts_version(const struct cluster *c);
+/* The users that this client-only mount may act for, or NULL if it is unrestricted. */
+const struct id_scope *cluster_scope(const struct cluster *c);
 /* Sets a peer's address. Fails with -EINVAL if the address is invalid or not allowed. */
 MUST_CHECK int cluster_meet_at(struct cluster *c, uint32_t node, const char *address);
 /* Whether a majority of the voters would still be up without this broker. */

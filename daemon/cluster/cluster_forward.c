@@ -9,15 +9,15 @@
 #include "daemon/transactions/transactions_kafka.h"
 #include "fusefs/forward/remote.h"
 
-void cluster_on_remote(struct cluster *c, uint32_t node, const struct remote_head *head,
-		       const void *data, size_t len)
+void cluster_on_remote(struct cluster *c, uint32_t node, const struct id_scope *scope,
+		       const struct remote_head *head, const void *data, size_t len)
 {
 	struct fs *fs = c->host->fs;
 
 	if (!fs || !fs->remote)
 		return;
 	if (head->kind == REMOTE_REQUEST || head->kind == REMOTE_FIRST)
-		guest_on_request(fs, node, head, data, len);
+		guest_on_request(fs, node, scope, head, data, len);
 	else
 		remote_on_answer(fs, node, head, data, len);
 }
@@ -29,7 +29,7 @@ void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, co
 
 	/* The coordinator's own mount may have files that were opened before it took that role. */
 	if (node == c->self.node) {
-		cluster_on_remote(c, node, head, data, len);
+		cluster_on_remote(c, node, NULL, head, data, len);
 		return;
 	}
 	wire_put_remote(&c->out, head);

@@ -99,6 +99,13 @@ struct peer {
 	bool is_relayed;	  /* via has been set for long enough to be reported */
 };
 
+/* A cached permission of a restricted mount on a topic. */
+struct scope_verdict {
+	uint64_t scope_hash, serial, generation;
+	uint8_t op; /* enum acl_op; 0: the entry is unused */
+	bool is_allowed;
+};
+
 struct cluster {
 	const struct broker_options *o;
 	struct store *store;
@@ -155,6 +162,9 @@ struct cluster {
 	struct buf out;
 	struct buf changes; /* ISR changes to propose, as struct metadata_insync */
 	struct wire_message in;
+	/* cluster_scope.c */
+	struct buf rewritten; /* what has replaced a part of `in` */
+	struct scope_verdict verdicts[4093];
 };
 
 /* The number of session heartbeats per broker.session.timeout.ms. */
@@ -206,6 +216,10 @@ void mounts_step(struct cluster *c);
 /* Lets a process that takes over an existing mount serve it with the metadata that it has. The
  * mount is then like any other that has lost its brokers. False: the process must keep waiting. */
 bool mounts_start_without_quorum(struct cluster *c);
+
+/* cluster_scope.c: limits a message that mounts_may_say() has accepted to what the users in the
+ * scope may do. It may change the message. Returns false if the message must be dropped. */
+bool scope_restrict(struct cluster *c, const struct id_scope *scope, struct wire_message *m);
 
 /* cluster_feed.c */
 /* Whether that broker is a voter, according to the local log. */
@@ -293,8 +307,8 @@ void cluster_tell_kafka_to(struct cluster *c, uint32_t node);
 void cluster_hear_kafka(struct cluster *c, struct peer *p, const struct wire_message *m);
 
 /* cluster_forward.c */
-void cluster_on_remote(struct cluster *c, uint32_t node, const struct remote_head *head,
-		       const void *data, size_t len);
+void cluster_on_remote(struct cluster *c, uint32_t node, const struct id_scope *scope,
+		       const struct remote_head *head, const void *data, size_t len);
 void groups_step(struct cluster *c);
 
 /* cluster_parts.c */

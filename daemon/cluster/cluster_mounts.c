@@ -40,6 +40,9 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 		if (metadata_cmd_decode(m->data, m->len, &cmd) ||
 		    memcmp(cmd.origin.directory_id, p->self.directory_id, 16) != 0)
 			return false;
+		if (cmd.kind == METADATA_AUDIT)
+			return cmd.audit.action == AUDIT_START ||
+			       cmd.audit.action == AUDIT_DELETE_RECORDS;
 		return cmd.kind != METADATA_NOOP && cmd.kind != METADATA_BROKER &&
 		       cmd.kind != METADATA_JOIN && cmd.kind != METADATA_DOWN &&
 		       cmd.kind != METADATA_MEMBERS && cmd.kind != METADATA_INSYNC &&
@@ -57,6 +60,11 @@ unsigned cluster_mounts_version(const struct cluster *c)
 		if (net_is_mount(c->peers[i].node) && c->peers[i].is_met)
 			version = MIN(version, cluster_peer_version(c, c->peers[i].node));
 	return version;
+}
+
+const struct id_scope *cluster_scope(const struct cluster *c)
+{
+	return net_scope(c->net);
 }
 
 static void forget_parted(struct cluster *c)

@@ -315,6 +315,7 @@ static void get_append(struct cursor *c, struct append_head *ret)
 	form = cur_get_u8(c);
 	ret->is_lines = form & 1;
 	ret->codec = form >> 1;
+	ret->is_denied = false;
 	if (ret->sender < 0 || (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
 	    (ret->origin == APPEND_IDEMPOTENT && (ret->is_lines || !ret->cnt)))
 		c->err = -EBADMSG;
@@ -436,6 +437,7 @@ static void get_look(struct cursor *c, struct look *ret)
 	ret->end = (int64_t)cur_get_le64(c);
 	for (unsigned i = 0; i < ARRAY_CNT(ret->v); i++)
 		ret->v[i] = (int64_t)cur_get_le64(c);
+	ret->is_denied = false;
 	if (ret->what >= LOOK_WHAT_CNT)
 		c->err = -EBADMSG;
 }

@@ -9,8 +9,20 @@
 
 #define DAYS 825
 
+static bool parse_ids(const char *option, const char *text, struct id_list *ret)
+{
+	if (!id_list_parse(word_of(text), ret))
+		return true;
+	fprintf(stderr,
+		"topicfs cert: invalid %s '%.100s': expected at most %u numeric IDs or ranges, "
+		"as in 1000,2000-2999\n",
+		option, text, ID_RANGES_MAX);
+	return false;
+}
+
 int cmd_cert(int argc, char **argv)
 {
+	struct id_scope scope = { 0 };
 	const char *dir = NULL;
 	bool is_good = true;
 	long days = DAYS;
@@ -21,7 +33,11 @@ int cmd_cert(int argc, char **argv)
 
 		if (!strcmp(argv[i], "--days") && i + 1 < argc) {
 			days = strtol(argv[++i], &end, 10);
-			is_good = !*end && days >= 0 && days <= CERT_DAYS_MAX;
+			is_good &= !*end && days >= 0 && days <= CERT_DAYS_MAX;
+		} else if (!strcmp(argv[i], "--uids") && i + 1 < argc && !scope.uids.cnt) {
+			is_good &= parse_ids("--uids", argv[++i], &scope.uids);
+		} else if (!strcmp(argv[i], "--gids") && i + 1 < argc && !scope.gids.cnt) {
+			is_good &= parse_ids("--gids", argv[++i], &scope.gids);
 		} else if (!dir && *argv[i] != '-') {
 			dir = argv[i];
 			first = i + 1;
@@ -30,10 +46,19 @@ int cmd_cert(int argc, char **argv)
 			is_good = false;
 		}
 	}
-	if (!is_good || !dir || first == argc) {
-		fputs("Usage: topicfs cert [--days N] DIR ID@HOST...\nTry 'topicfs cert --help'.\n",
+	/* Otherwise a misplaced --uids would be reported after an unrestricted certificate exists.
+	 */
+	for (int i = first; i < argc; i++)
+		is_good &= *argv[i] != '-';
+	if (!is_good || !dir || first == argc || (scope.gids.cnt && !scope.uids.cnt)) {
+		fputs("Usage: topicfs cert [--days N] [--uids LIST [--gids LIST]] DIR ID@HOST...\n"
+		      "Try 'topicfs cert --help'.\n",
 		      stderr);
 		return EXIT_USAGE;
 	}
-	return cert_make(dir, days, argv + first, argc - first) ? EXIT_SUCCESS : EXIT_FAILURE;
+	if (!scope.gids.cnt)
+		scope.gids = scope.uids;
+	return cert_make(dir, days, scope.uids.cnt ? &scope : NULL, argv + first, argc - first)
+		       ? EXIT_SUCCESS
+		       : EXIT_FAILURE;
 }

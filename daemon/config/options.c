@@ -194,7 +194,7 @@ static const struct subcommand subcommands[] = {
 	{ "mount", "--mount DIR --bootstrap HOST:PORT,...|--bucket URL [OPTION]...",
 	  "Mount a cluster's topics without storing data on this host", mount_help, parse_mount,
 	  NULL },
-	{ "cert", "[--days N] DIR ID@HOST...",
+	{ "cert", "[--days N] [--uids LIST [--gids LIST]] DIR ID@HOST...",
 	  "Create certificates for brokers, gateways and client-only mounts",
 	  "Creates ca.pem and ca.key in DIR if they are missing, then ID.pem and ID.key for each\n"
 	  "ID. Use the node ID for a broker, and a name that starts with a letter for a\n"
@@ -205,7 +205,10 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs cert certs 1@10.0.0.1 2@10.0.0.2 3@10.0.0.3\n"
 	  "\n"
-	  "  --days N       validity in days, 0 to 3650 (default 825)\n" HELP_ONLY,
+	  "  --days N       validity in days, 0 to 3650 (default 825)\n"
+	  "  --uids LIST    the only users that a client-only mount may act for, such as\n"
+	  "                 1000,2000-2999 (default: all, including root)\n"
+	  "  --gids LIST    the only groups that it may claim (default: as --uids)\n" HELP_ONLY,
 	  parse_cert, NULL },
 	{ "rescue", "DIR [--yes]", "Start a new cluster from the data of one surviving broker",
 	  "Use this if a majority of the cluster is permanently lost. Reports what the stopped\n"

@@ -235,21 +235,11 @@ static int propose_group(struct coordinator *c, const char *name, const struct b
 static int propose_offsets_topic(struct coordinator *c, struct be_why *why)
 {
 	const struct config *conf = &c->host->options->config;
-	struct metadata_cmd cmd = {
-		.kind = METADATA_CREATE_INTERNAL,
-		.name = OFFSETS_TOPIC,
-		.partition_cnt = (uint32_t)conf->offsets_partitions,
-		.uid = c->host->fs->uid,
-		.gid = c->host->fs->gid,
-		.mode = 0600,
-		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
-			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
-			     { .setting = TOPIC_SEGMENT_BYTES, .num = conf->offsets_segment_bytes },
-			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT } },
-		.change_cnt = 4
-	};
-	int r = disk_random(c->host->disk, cmd.topic_id, 16);
+	struct metadata_cmd cmd;
+	int r;
 
+	host_state_topic(c->host, OFFSETS_TOPIC, (uint32_t)conf->offsets_partitions, &cmd);
+	r = disk_random(c->host->disk, cmd.topic_id, 16);
 	return r ? r : host_propose(c->host, &cmd, NULL, why);
 }
 
@@ -425,7 +415,7 @@ void coord_tell_topics(struct coordinator *c, struct coord_group *g)
 			continue;
 		}
 		for (t = host_topic_next(c->host, ""); t; t = host_topic_next(c->host, t->name)) {
-			if (!t->internal && group_wants(g->core, t->name))
+			if (topic_is_consumable(t) && group_wants(g->core, t->name))
 				tell(c, g, t->name, t);
 		}
 	}
@@ -508,7 +498,7 @@ void coordinator_on_topic(struct coordinator *c, struct be_topic *t)
 	for (uint32_t i = 0; i < c->group_cnt; i++) {
 		struct coord_group *g = c->groups[i];
 
-		if (!t->internal && group_wants(g->core, t->name)) {
+		if (topic_is_consumable(t) && group_wants(g->core, t->name)) {
 			tell(c, g, t->name, t);
 			access_on_topic(c, g, t);
 		}

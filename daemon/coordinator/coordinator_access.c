@@ -14,21 +14,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static int reject_internal(const struct be_topic *t, enum acl_op op, struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text), "a group cannot %s the internal topic %s",
+		 acl_op_name(op), t->name);
+	return -EACCES;
+}
+
 int coord_check_topic(const struct coordinator *c, const struct identity *who,
 		      const struct be_topic *t, struct be_why *why)
 {
-	if (!t->internal)
+	if (topic_is_consumable(t))
 		return host_check(c->host, who, ACL_OBJECT(ACL_TOPIC, t), ACL_READ, MAY_READ, why);
-	snprintf(why->text, sizeof(why->text), "a group cannot read the internal topic %s",
-		 t->name);
-	return -EACCES;
+	return reject_internal(t, ACL_READ, why);
 }
 
 int coord_check_caller(const struct coordinator *c, const struct be_caller *caller,
 		       const struct be_topic *t, enum acl_op op, struct be_why *why)
 {
-	if (t->internal)
-		return coord_check_topic(c, NULL, t, why);
+	if (op == ACL_READ ? !topic_is_consumable(t) : t->internal)
+		return reject_internal(t, op, why);
 	return host_check_caller(c->host, caller, ACL_OBJECT(ACL_TOPIC, t), op,
 				 op == ACL_READ ? MAY_READ : MAY_WRITE, why);
 }

@@ -88,7 +88,7 @@ static int next_entry(struct coordinator *c, struct cursor *in, struct group_ent
 		return refuse(why, -EINVAL, "malformed entry");
 	snprintf(name, sizeof(name), "%.*s", (int)ret->topic.len, ret->topic.text);
 	t = host_topic_find(c->host, name);
-	if (!t || t->internal || ret->partition >= t->part_cnt) {
+	if (!t || !topic_is_consumable(t) || ret->partition >= t->part_cnt) {
 		snprintf(why->text, sizeof(why->text), "no such topic or partition: %s %d", name,
 			 (int)ret->partition);
 		return -ESRCH;

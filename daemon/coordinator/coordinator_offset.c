@@ -90,7 +90,7 @@ int coord_find_partition(struct coordinator *c, const char *topic, uint32_t part
 {
 	struct be_topic *t = host_topic_find(c->host, topic);
 
-	if (!t || t->internal) {
+	if (!t || !topic_is_consumable(t)) {
 		const char *nearest = coord_nearest_topic(c, topic);
 
 		snprintf(why->text, sizeof(why->text), "no such topic: %.128s%s%s%s", topic,

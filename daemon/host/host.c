@@ -29,6 +29,25 @@ void host_tell(struct host *host, int err, uint32_t uid, const char *path, const
 	host->ops->note(host, err, uid, path, text);
 }
 
+void host_state_topic(const struct host *host, const char *name, uint32_t partition_cnt,
+		      struct metadata_cmd *ret)
+{
+	*ret = (struct metadata_cmd){
+		.kind = METADATA_CREATE_INTERNAL,
+		.partition_cnt = partition_cnt,
+		.uid = host->fs->uid,
+		.gid = host->fs->gid,
+		.mode = 0600,
+		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
+			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
+			     { .setting = TOPIC_SEGMENT_BYTES,
+			       .num = host->options->config.offsets_segment_bytes },
+			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT } },
+		.change_cnt = 4
+	};
+	snprintf(ret->name, sizeof(ret->name), "%s", name);
+}
+
 /* A controller does not accept NOOP from a client-only mount, but every release accepts an empty
  * reassignment. */
 int host_propose_unique(struct host *host, struct completion *token, struct be_why *why)

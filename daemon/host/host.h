@@ -7,6 +7,7 @@
 #define TOPICFS_DAEMON_HOST_H
 
 #include "base/acl.h"
+#include "base/id_scope.h"
 #include "base/log.h"
 #include "base/serials.h"
 #include "daemon/config/options.h"
@@ -56,10 +57,11 @@ struct host_ops {
 			    struct completion *token, struct be_why *why);
 	/* Adds a line to /errors, as soon as there is a mount. */
 	void (*note)(struct host *host, int err, uint32_t uid, const char *path, const char *text);
-	/* See cluster_version(), cluster_mounts_version(), cluster_is_lost() and
+	/* See cluster_version(), cluster_mounts_version(), cluster_scope(), cluster_is_lost() and
 	 * schemas_are_short(). */
 	unsigned (*wire_version)(const struct host *host, uint32_t *ret_node);
 	unsigned (*mounts_version)(const struct host *host);
+	const struct id_scope *(*scope)(const struct host *host);
 	bool (*is_lost)(const struct host *host, uint32_t node);
 	bool (*schemas_are_short)(const struct host *host);
 	/* The addresses of a broker's Kafka gateway, and whether that broker is down. */
@@ -132,6 +134,9 @@ MUST_CHECK static inline int host_propose(struct host *host, struct metadata_cmd
 	return host->ops->propose(host, cmd, token, why);
 }
 
+/* Builds the command that creates a compacted internal topic, except for the topic's id. */
+void host_state_topic(const struct host *host, const char *name, uint32_t partition_cnt,
+		      struct metadata_cmd *ret);
 /* Commits a metadata entry that has no effect. The token receives be_why.unique. */
 MUST_CHECK int host_propose_unique(struct host *host, struct completion *token, struct be_why *why);
 

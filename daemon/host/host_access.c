@@ -12,9 +12,24 @@ const struct access *host_access(const struct host *host)
 	return metadata_access(metalog_state(host->meta));
 }
 
+/* A restricted mount rejects other users before a broker has to. Operations on the cluster are left
+ * to the controller, because some of them, such as a reload, concern only this process. */
+static bool is_outside_scope(const struct host *host, const struct identity *who,
+			     const struct acl_object *on)
+{
+	const struct id_scope *scope = host->cluster ? host->ops->scope(host) : NULL;
+
+	if (who->uid == ID_NO_USER)
+		return true;
+	return scope && on->type && on->type != ACL_CLUSTER &&
+	       (!id_list_has(&scope->uids, who->uid) || !id_scope_has_group(scope, who->gid));
+}
+
 enum acl_verdict host_decide(const struct host *host, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want)
 {
+	if (is_outside_scope(host, who, on))
+		return ACL_DENIED_BY_CERTIFICATE;
 	return acls_decide(host_access(host), who, on, op, want);
 }
 
@@ -53,7 +68,10 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 		snprintf(what, sizeof(what), "the cluster");
 	else if (on->type)
 		snprintf(what, sizeof(what), "%s %.170s", acl_resource_name(on->type), on->name);
-	if (verdict == ACL_DENIED_BY_MODE && on->type == ACL_CLUSTER)
+	if (verdict == ACL_DENIED_BY_CERTIFICATE)
+		snprintf(reason, sizeof(reason),
+			 "the mount's certificate does not list the uid or its gid");
+	else if (verdict == ACL_DENIED_BY_MODE && on->type == ACL_CLUSTER)
 		snprintf(reason, sizeof(reason), "only root and the broker's user have it");
 	else if (verdict == ACL_DENIED_BY_MODE && want & MAY_OWN && uid != on->uid)
 		snprintf(reason, sizeof(reason), "only the owner or root has it");

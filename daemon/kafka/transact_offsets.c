@@ -88,7 +88,7 @@ static int check_entry(const struct request *r, const struct offset_entry *e, st
 
 	if (error)
 		return error;
-	if ((*ret)->internal || !topic_partition(*ret, e->partition))
+	if (!topic_is_consumable(*ret) || !topic_partition(*ret, e->partition))
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	return e->commit.metadata.len > OFFSET_METADATA_MAX ? ERROR_OFFSET_METADATA_TOO_LARGE
 							    : ERROR_NONE;

@@ -117,22 +117,11 @@ static void shard_fini(struct producers *all)
 
 static int propose_topic(struct host *host, const char *name, uint32_t partition_cnt)
 {
-	struct metadata_cmd cmd = {
-		.kind = METADATA_CREATE_INTERNAL,
-		.partition_cnt = partition_cnt,
-		.uid = host->fs->uid,
-		.gid = host->fs->gid,
-		.mode = 0600,
-		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
-			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
-			     { .setting = TOPIC_SEGMENT_BYTES,
-			       .num = host->options->config.offsets_segment_bytes },
-			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT } },
-		.change_cnt = 4
-	};
-	int r = disk_random(host->disk, cmd.topic_id, 16);
+	struct metadata_cmd cmd;
+	int r;
 
-	memcpy(cmd.name, name, strlen(name) + 1);
+	host_state_topic(host, name, partition_cnt, &cmd);
+	r = disk_random(host->disk, cmd.topic_id, 16);
 	return r ? r : host_propose(host, &cmd, NULL, NULL);
 }
 

@@ -7,6 +7,7 @@
 
 #include "fusefs/backend_queues.h"
 #include "fusefs/caller.h"
+#include "fusefs/forward/guest_scope.h"
 #include "fusefs/session.h"
 
 #include "base/log.h"
@@ -15,6 +16,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/fuse.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Internal requests are numbered from here. Forwarded requests have lower numbers. */
@@ -26,14 +28,15 @@
 struct guest_file {
 	struct list link;
 	uint64_t fh, nodeid;
-	bool is_closed; /* released while a request was still in progress; close it afterwards */
+	uint32_t uid, gid; /* of the opener */
+	bool is_closed;	   /* released while a request was still in progress; close it afterwards */
 };
 
 /* A request that is in progress, or whose reply is cached until the guest confirms receipt. */
 struct task {
 	struct list link;
 	uint64_t serial, nodeid, fh;
-	uint32_t opcode;
+	uint32_t opcode, uid, gid;
 	bool is_done;
 	struct buf answer;
 	struct caller caller; /* registered if the request came with a name or groups */
@@ -147,7 +150,7 @@ static bool remember_file(struct guest *g, const struct task *t, uint64_t fh)
 
 	if (!f)
 		return false;
-	*f = (struct guest_file){ .fh = fh, .nodeid = t->nodeid };
+	*f = (struct guest_file){ .fh = fh, .nodeid = t->nodeid, .uid = t->uid, .gid = t->gid };
 	list_init(&f->link);
 	list_put(&g->files, &f->link);
 	return true;
@@ -510,14 +513,48 @@ static void on_reclaimed(struct guest *g, struct task *t)
 	finish(g, t, &(struct fuse_out_header){ 0 }, NULL, 0);
 }
 
-static void begin(struct guest *g, struct task *t, const char *path, struct buf *m)
+/* Makes sure that a request of a restricted mount runs as a user in its scope. */
+static int restrict_user(struct guest *g, const struct id_scope *scope, const char *path,
+			 struct buf *m)
+{
+	struct fuse_in_header *head = (void *)m->data;
+	const struct guest_file *f;
+
+	if (!guest_is_well_formed(m, *path))
+		return -EBADMSG;
+	if (head->opcode == REMOTE_RECLAIMED) {
+		head->uid = scope->uids.v[0].first;
+		head->gid = scope->gids.v[0].first;
+	}
+	/* The kernel itself, or a process that has inherited the descriptor, acts as the opener. */
+	f = *path ? NULL : find_file(g, le64_load(head + 1));
+	if (f && !id_scope_admits(scope, head->uid, head->gid)) {
+		head->uid = f->uid;
+		head->gid = f->gid;
+	}
+	if (id_scope_admits(scope, head->uid, head->gid) ||
+	    (!*path && (!f || head->opcode == FUSE_RELEASE)))
+		return 0;
+	snprintf(g->fs->remark, sizeof(g->fs->remark),
+		 "the certificate of this client-only mount does not list uid %u and gid %u",
+		 head->uid, head->gid);
+	g->fs->remark_err = -EACCES;
+	return -EACCES;
+}
+
+static void begin(struct guest *g, struct task *t, const struct id_scope *scope, const char *path,
+		  struct buf *m)
 {
 	struct fuse_in_header *head = (void *)m->data;
 	struct fuse_out_header out = { 0 };
 
 	t->opcode = head->opcode;
 	head->unique = t->serial;
-	out.error = place(g, t, m, path);
+	out.error = scope ? restrict_user(g, scope, path, m) : 0;
+	t->uid = head->uid;
+	t->gid = head->gid;
+	if (!out.error)
+		out.error = place(g, t, m, path);
 	if (!out.error && t->opcode == FUSE_RELEASE && is_in_use(g, t->fh)) {
 		/* This happens only when the guest's mount has ended. */
 		find_file(g, t->fh)->is_closed = g->has_closed = true;
@@ -563,8 +600,8 @@ static void get_caller(struct cursor *c, struct caller *ret)
 	ret->who.group_cnt = cnt;
 }
 
-static void on_request(struct guest *g, uint64_t serial, const char *path, struct buf *m,
-		       struct caller *caller)
+static void on_request(struct guest *g, const struct id_scope *scope, uint64_t serial,
+		       const char *path, struct buf *m, struct caller *caller)
 {
 	struct task *t = find_task(g, serial);
 	struct fuse_in_header *head = (void *)m->data;
@@ -582,6 +619,9 @@ static void on_request(struct guest *g, uint64_t serial, const char *path, struc
 	if (!t)
 		return; /* the guest will resend it */
 	head->pid = foreign_pid(g, head->pid);
+	g->is_restricted |= scope != NULL;
+	if (scope)
+		guest_drop_groups(scope, &caller->who);
 	if (caller->who.group_cnt || *caller->comm) {
 		t->caller = *caller;
 		caller->who.groups = NULL;
@@ -593,7 +633,7 @@ static void on_request(struct guest *g, uint64_t serial, const char *path, struc
 	buf_init(&t->answer);
 	list_init(&t->link);
 	list_put(&g->tasks, &t->link);
-	begin(g, t, path, m);
+	begin(g, t, scope, path, m);
 }
 
 /* Finds or creates the guest. After NULL, the sender must start a session above *ret_newest. */
@@ -629,8 +669,8 @@ static bool is_torn(const struct guest *g, uint64_t serial, const char *path, co
 	       !find_file(g, le64_load(m->data + sizeof(*head)));
 }
 
-void guest_on_request(struct fs *fs, uint32_t node, const struct remote_head *head,
-		      const void *data, size_t len)
+void guest_on_request(struct fs *fs, uint32_t node, const struct id_scope *scope,
+		      const struct remote_head *head, const void *data, size_t len)
 {
 	struct remote_head unknown = { .session = head->session, .kind = REMOTE_UNKNOWN };
 	struct guest *g =
@@ -661,7 +701,7 @@ void guest_on_request(struct fs *fs, uint32_t node, const struct remote_head *he
 		guest_end(g);
 		fs->be.remote(fs->be.ctx, node, &unknown, NULL, 0);
 	} else {
-		on_request(g, head->serial, path, &m, &caller);
+		on_request(g, scope, head->serial, path, &m, &caller);
 		forget_answered(g, head->oldest);
 	}
 	buf_fini(&m);

@@ -13,7 +13,8 @@ struct guest {
 	uint64_t session;
 	uint32_t pid_base; /* added to the IDs of its processes; 0: all ranges were taken */
 	struct fuse_session *se;
-	int fd; /* identifies the guest in on_writev() */
+	int fd;		    /* identifies the guest in on_writev() */
+	bool is_restricted; /* by its certificate, so its permissions are checked here */
 	bool is_ending;
 	bool has_closed; /* a file may have is_closed set */
 	uint64_t oldest; /* the guest's oldest unanswered request, as last reported */
@@ -31,6 +32,14 @@ static inline const struct guest *guest_of(const struct fs *fs)
 		if (LIST_ENTRY(pos, struct guest, link)->se == fs->asks)
 			return LIST_ENTRY(pos, struct guest, link);
 	return NULL;
+}
+
+/* Whether the current request comes from a mount that is trusted to have checked permissions. */
+static inline bool guest_is_trusted(const struct fs *fs)
+{
+	const struct guest *g = fs_is_guest(fs) ? guest_of(fs) : NULL;
+
+	return g && !g->is_restricted;
 }
 
 /* The node whose mount the current request's caller uses. */

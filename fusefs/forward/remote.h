@@ -18,6 +18,7 @@
 
 #include "fusefs/file_ops.h"
 
+struct id_scope;
 struct remote;
 
 /* A session number includes its *role*. The lowest bit is an enum remote_for. The highest bits are
@@ -92,8 +93,8 @@ void remote_end(struct fs *fs);
 /* ---- The receiving side ---- */
 
 /* Handles a request from the mount of broker `node`. */
-void guest_on_request(struct fs *fs, uint32_t node, const struct remote_head *head,
-		      const void *data, size_t len);
+void guest_on_request(struct fs *fs, uint32_t node, const struct id_scope *scope,
+		      const struct remote_head *head, const void *data, size_t len);
 /* Closes the files of guests whose broker has died or whose coordinator has moved. */
 void guest_step(struct fs *fs);
 void guest_free_all(struct fs *fs);

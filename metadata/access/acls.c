@@ -368,6 +368,27 @@ bool acls_has(const struct access *a, const struct acl_rule *rule)
 		       rule_bit(rule);
 }
 
+static void put_principals(const struct pattern *p, struct buf *out)
+{
+	for (uint32_t i = 0; p && i < p->cnt; i++)
+		buf_put(out, p->grants[i].principal, strlen(p->grants[i].principal) + 1);
+}
+
+void acls_principals(const struct access *a, enum acl_resource type, const char *name,
+		     struct buf *out)
+{
+	const struct acls *t = a->tables[ACCESS_ACLS];
+	size_t len = strnlen(name, TOPIC_NAME_MAX);
+
+	if (!t)
+		return;
+	put_principals(find_pattern(t, type, false, name, len), out);
+	put_principals(find_pattern(t, type, false, "*", 1), out);
+	for (size_t i = 1; i <= len; i++)
+		if (t->prefix_cnts[i])
+			put_principals(find_pattern(t, type, true, name, i), out);
+}
+
 bool acls_next(const struct access *a, struct acl_walk *w, struct acl_rule *ret)
 {
 	const struct acls *t = a->tables[ACCESS_ACLS];

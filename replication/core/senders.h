@@ -48,6 +48,7 @@ struct append_head {
 	uint8_t until;		 /* enum part_until: when to acknowledge */
 	bool is_lines;		 /* the data is plain lines, not encoded records */
 	uint8_t codec;		 /* the codec hint of encoded records (struct batch_head) */
+	bool is_denied; /* not sent; the receiver has found that the sender may not write */
 };
 
 struct append_answer {

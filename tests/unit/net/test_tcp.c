@@ -383,7 +383,7 @@ static int setup_met_with_tls(void **state)
 
 	/* cert_make() lists the files on stdout, which is reserved for the test results. */
 	dup2(null, STDOUT_FILENO);
-	assert_true(mkdtemp(dir) && cert_make(dir, 1, ids, NODES));
+	assert_true(mkdtemp(dir) && cert_make(dir, 1, NULL, ids, NODES));
 	fflush(stdout);
 	dup2(out, STDOUT_FILENO);
 	close(out);
