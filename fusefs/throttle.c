@@ -7,21 +7,6 @@ struct turn {
 	struct allowance allowance;
 };
 
-static bool has_records(const struct handle *h, enum quota_key key)
-{
-	if (key == QUOTA_PRODUCE)
-		return node_appends(h->kind) || h->kind == NODE_PRODUCER;
-	return h->kind == NODE_STREAM || h->kind == (h->can_write ? NODE_RECEIVE : NODE_DATA);
-}
-
-static struct allowance allowance_of(fuse_req_t req, const struct handle *h, enum quota_key key)
-{
-	if (h->is_guests || !has_records(h, key))
-		return (struct allowance){ 0 };
-	return limiter_allowance(fs_of(req)->be.limiter, fuse_req_ctx(req)->uid, (struct word){ 0 },
-				 key);
-}
-
 static void on_wake(struct limiter_waiter *w, bool has_turn)
 {
 	struct parked *p = CONTAINER_OF(w, struct parked, turn);
@@ -43,7 +28,7 @@ bool throttle_take_turn(fuse_req_t req, const struct handle *h, enum quota_key k
 			bool can_interrupt)
 {
 	struct fs *fs = fs_of(req);
-	struct turn t = { fs->be.limiter, allowance_of(req, h, key) };
+	struct turn t = { fs->be.limiter, throttle_allowance(req, h, key) };
 	/* The previous process may have stored a part of a write that is replayed. */
 	bool is_replay = fs->relay && fs->relay->is_again;
 
@@ -56,11 +41,4 @@ bool throttle_take_turn(fuse_req_t req, const struct handle *h, enum quota_key k
 	limiter_charge(t.limiter, &t.allowance, len);
 	fs->turn = TURN_CHARGED;
 	return true;
-}
-
-void throttle_charge_read(fuse_req_t req, const struct handle *h, size_t len)
-{
-	const struct allowance a = allowance_of(req, h, QUOTA_CONSUME);
-
-	limiter_charge(fs_of(req)->be.limiter, &a, len);
 }

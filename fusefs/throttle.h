@@ -10,10 +10,25 @@
 
 #include "fusefs/fs.h"
 
-/* The parts of the following functions that run only if there are quotas. */
+static inline bool throttle_has_records(const struct handle *h, enum quota_key key)
+{
+	if (key == QUOTA_PRODUCE)
+		return node_appends(h->kind) || h->kind == NODE_PRODUCER;
+	return h->kind == NODE_STREAM || h->kind == (h->can_write ? NODE_RECEIVE : NODE_DATA);
+}
+
+static inline struct allowance throttle_allowance(fuse_req_t req, const struct handle *h,
+						  enum quota_key key)
+{
+	if (h->is_guests || !throttle_has_records(h, key))
+		return (struct allowance){ 0 };
+	return limiter_allowance(fs_of(req)->be.limiter, fuse_req_ctx(req)->uid, (struct word){ 0 },
+				 key);
+}
+
+/* The part of the next two functions that runs only if there are quotas. */
 bool throttle_take_turn(fuse_req_t req, const struct handle *h, enum quota_key key, size_t len,
 			bool can_interrupt);
-void throttle_charge_read(fuse_req_t req, const struct handle *h, size_t len);
 
 /* These two return true if they have parked or failed the request. */
 static inline bool throttle_delays_write(struct fs *fs, fuse_req_t req, const struct handle *h,
@@ -34,8 +49,12 @@ static inline bool throttle_delays_read(struct fs *fs, fuse_req_t req, const str
 static inline void throttle_on_read(struct fs *fs, fuse_req_t req, const struct handle *h,
 				    size_t len)
 {
-	if (fs->be.limiter->is_active)
-		throttle_charge_read(req, h, len);
+	struct allowance a;
+
+	if (!fs->be.limiter->is_active)
+		return;
+	a = throttle_allowance(req, h, QUOTA_CONSUME);
+	limiter_charge(fs->be.limiter, &a, len);
 }
 
 /* Whether the user's writes must go through throttle_delays_write(). */

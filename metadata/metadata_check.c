@@ -231,7 +231,8 @@ static int check_topic_command(const struct metadata *md, const struct metadata_
 
 	if (!err && has_settings)
 		err = check_changes(md, cmd->partition_cnt, cmd, ret_sentence);
-	return err ? err : metadata_check_quota(md, cmd, ret_sentence);
+	return err ? err
+		   : metadata_check_quota(md, metadata_topic(md, cmd->topic_id), cmd, ret_sentence);
 }
 
 static int check_group_create(const struct metadata *md, const struct metadata_cmd *cmd,

@@ -16,10 +16,9 @@ uint64_t metadata_owned_partition_cnt(const struct metadata *md, uint32_t uid)
 	return tally_get(&md->partitions, uid);
 }
 
-int metadata_check_quota(const struct metadata *md, const struct metadata_cmd *cmd,
-			 char ret_sentence[SENTENCE_MAX])
+int metadata_check_quota(const struct metadata *md, const struct metadata_topic *t,
+			 const struct metadata_cmd *cmd, char ret_sentence[SENTENCE_MAX])
 {
-	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
 	bool is_perms = cmd->kind == METADATA_PERMS;
 	uint32_t uid = !t || (is_perms && cmd->perms_mask & METADATA_UID) ? cmd->uid : t->uid;
 	uint64_t cnt = t ? t->partition_cnt : cmd->partition_cnt, owned, limit;

@@ -251,8 +251,10 @@ void metadata_reassign(struct metadata *md, const struct metadata_cmd *cmd);
 /* metadata_quota.c */
 /* Call before and after a topic's owner or partition count changes. */
 void metadata_count_partitions(struct metadata *md, const struct metadata_topic *t, bool is_added);
-/* Checks an otherwise valid command on a topic against its owner's quota. Fails with -EDQUOT. */
-MUST_CHECK int metadata_check_quota(const struct metadata *md, const struct metadata_cmd *cmd,
+/* Checks an otherwise valid command on a topic against its owner's quota. t is NULL for a
+ * new topic. Fails with -EDQUOT. */
+MUST_CHECK int metadata_check_quota(const struct metadata *md, const struct metadata_topic *t,
+				    const struct metadata_cmd *cmd,
 				    char ret_sentence[SENTENCE_MAX]);
 
 #endif
