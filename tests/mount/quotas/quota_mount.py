@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # Every file that carries records counts against the byte rates. A call over the rate waits, delays
 # no other user, can be interrupted without an effect, survives a reload, and loses nothing.
+import mmap
+
 from quotas import *
 
 PRODUCE, CONSUME = "producer_byte_rate", "consumer_byte_rate"
@@ -67,6 +69,11 @@ def read_sized(path):
         return len(os.pread(fd, 8192, 100))
 
 
+def read_mapped(path):
+    with opened(path, os.O_RDONLY) as fd, mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as m:
+        return len(m[:])
+
+
 def read_group(name):
     os.mkdir(group(f"of{os.getpid()}"))
     return read_once(group(f"of{os.getpid()}/topics/{name}"))
@@ -89,6 +96,9 @@ def check_reads():
         check_paced(CONSUME, "sized " + name, read_sized, topic("t/" + name))
     for name in ("t", "t.json"):
         check_paced(CONSUME, "group " + name, read_group, name)
+    make_topic("m")
+    append("m/0", LINE)
+    check_paced(CONSUME, "mmap", read_mapped, topic("m/0"))
     make_group("q", "mode=queue")
     check_paced(CONSUME, "queue", read_once, group("q/topics/t"))
     check_paced(CONSUME, "receive", read_once, group("q/receive"), 0, b"topic=t")

@@ -46,7 +46,8 @@ static void out_batch(struct call *q, bool is_transactional)
  * acks=all, [ starts an array of one element, ] ends it, and e is an empty array. T is the topic, x
  * a transactional id or a group, n a null string, P the producer's id and epoch, u a zero topic id,
  * r and R a plain and a transactional batch, and Q the metadata log. V and 2 are the bytes 1 and
- * 2, N is the 32-bit value -1, and E is the name of a setting.
+ * 2, N is the 32-bit value -1, and E is the name of a setting. U, K and D are the entity type,
+ * the key and the value of a quota.
  */
 static const struct {
 	enum api_key key;
@@ -96,6 +97,9 @@ static const struct {
 	{ API_DESCRIBE_TRANSACTIONS, 0, "[x" },
 	{ API_LIST_TRANSACTIONS, 0, "[x[q" },
 	{ API_LIST_TRANSACTIONS, 2, "eeqx" },
+	{ API_DESCRIBE_CLIENT_QUOTAS, 1, "[Ubx]V" },
+	{ API_ALTER_CLIENT_QUOTAS, 0, "[[Ux[KDbb" },
+	{ API_ALTER_CLIENT_QUOTAS, 1, "[[Ux][KDV]]b" },
 };
 
 static void out_field(struct call *q, char field)
@@ -120,6 +124,10 @@ static void out_field(struct call *q, char field)
 		out_i32(q, -1);
 	else if (field == 'E')
 		out_str(q, "cleanup.policy");
+	else if (field == 'U' || field == 'K')
+		out_str(q, field == 'U' ? "user" : "producer_byte_rate");
+	else if (field == 'D')
+		out_i64(q, 0x4130000000000000); /* 1048576.0 */
 	else if (field == 'Q')
 		out_str(q, "__cluster_metadata");
 	else if (field != 'a')
