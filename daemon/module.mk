@@ -18,8 +18,8 @@ daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/con
 # The broker's side of users, ACLs and quotas.
 FOLDERS += daemon/access
 daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c mount_commands.c \
-	quota_file.c
-daemon/access_USES := metadata fusefs daemon/host daemon/transactions
+	quota_file.c user_draft.c user_file.c user_text.c
+daemon/access_USES := metadata fusefs daemon/host daemon/transactions net/digest.h
 
 # The group coordinator: offsets, members, dead letters and queues.
 FOLDERS += daemon/coordinator
@@ -80,7 +80,7 @@ daemon/kafka_USES := record protocol groups metadata raft replication fusefs dae
 # The Kafka requests that administer topics, settings and replicas.
 FOLDERS += daemon/kafka/admin
 daemon/kafka/admin_SRC := admin_alter.c admin_describe.c admin_features.c admin_job.c \
-	admin_quotas.c admin_replicas.c admin_topics.c describe_dirs.c settings.c
+	admin_quotas.c admin_replicas.c admin_topics.c admin_users.c describe_dirs.c settings.c
 daemon/kafka/admin_USES := $(daemon/kafka_USES) daemon/kafka
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.

@@ -30,6 +30,8 @@ static mode_t fixed_mode(enum node_kind kind)
 	/* Each command checks the caller's permissions itself. */
 	if (kind == NODE_CONTROL || kind == NODE_SOCKET || kind == NODE_USAGE)
 		return S_IFREG | 0666;
+	if (kind == NODE_VERIFIERS)
+		return S_IFREG | 0400;
 	return S_IFREG | (node_is_access(kind) ? 0600 : 0444);
 }
 

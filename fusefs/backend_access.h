@@ -16,6 +16,8 @@ struct access_backend {
 			unsigned want, enum acl_verdict verdict, struct be_why *why);
 	/* `table` is 0 for cluster/users, 1 for cluster/acls and 2 for cluster/quotas. */
 	void (*print)(void *ctx, unsigned table, struct buf *out);
+	/* Appends cluster/verifiers, or only its header. */
+	void (*verifiers)(void *ctx, bool is_complete, struct buf *out);
 	/* Applies whole lines as one change. The first of them is line `line_no` of the file.
 	 * Returns 0, -EINPROGRESS (token), or an errno with why. */
 	int (*write)(void *ctx, unsigned table, uint32_t uid, struct word text, size_t line_no,

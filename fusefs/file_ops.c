@@ -28,6 +28,8 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	case NODE_ACLS:
 	case NODE_QUOTAS:
 		return &access_file_ops;
+	case NODE_VERIFIERS:
+		return &verifiers_file_ops;
 	case NODE_USAGE:
 		return &usage_file_ops;
 	case NODE_SOCKET:

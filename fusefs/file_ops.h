@@ -105,6 +105,7 @@ extern const struct file_ops produce_file_ops;				      /* write/produce.c */
 extern const struct file_ops producer_file_ops;			  /* write/producer_file.c */
 extern const struct file_ops control_file_ops;			  /* write/control_file.c */
 extern const struct file_ops access_file_ops;			  /* write/access_file.c */
+extern const struct file_ops verifiers_file_ops;		  /* read/verifiers.c */
 extern const struct file_ops schema_file_ops, subject_config_ops; /* write/schema_file.c */
 extern const struct file_ops group_control_ops, group_config_ops; /* groups/group_files.c */
 extern const struct file_ops join_file_ops;			  /* groups/join.c */

@@ -97,7 +97,8 @@ enum node_kind {
 	NODE_USERS, /* three fixed files */
 	NODE_ACLS,
 	NODE_QUOTAS,
-	NODE_USAGE, /* a fixed file */
+	NODE_USAGE, /* two more fixed files */
+	NODE_VERIFIERS,
 };
 
 /* Whether it is cluster/users, cluster/acls or cluster/quotas. */

@@ -108,7 +108,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 		return true;
 	}
 	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN ||
-	    node_is_access(nodeid) || nodeid == NODE_USAGE) {
+	    node_is_access(nodeid) || nodeid == NODE_USAGE || nodeid == NODE_VERIFIERS) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;
 	}
@@ -360,6 +360,8 @@ static const char *fixed_path(enum node_kind kind)
 		return "cluster/acls";
 	case NODE_QUOTAS:
 		return "cluster/quotas";
+	case NODE_VERIFIERS:
+		return "cluster/verifiers";
 	case NODE_USAGE:
 		return "cluster/usage";
 	case NODE_SOCKET:

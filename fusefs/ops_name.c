@@ -44,6 +44,7 @@ static const struct {
 	{ NODE_CLUSTER, NODE_ACLS, "acls", false },
 	{ NODE_CLUSTER, NODE_QUOTAS, "quotas", false },
 	{ NODE_CLUSTER, NODE_USAGE, "usage", false },
+	{ NODE_CLUSTER, NODE_VERIFIERS, "verifiers", false },
 };
 
 /* A size that is not known must not be taken for another one. */

@@ -11,6 +11,7 @@ gateway/security_SRC := backoff.c certificate.c client_ca.c directory.c link.c l
 	secrets.c verifiers.c
 gateway/security_USES := record gateway/client metadata/access metadata/catalog.h
 gateway/security_LIBS := -lgnutls -lpthread
+gateway/security_TESTS := test_backoff.c test_scram.c
 
 # The filter language of topicfs-http.
 FOLDERS += gateway/http/filter

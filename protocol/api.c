@@ -47,6 +47,8 @@ static const struct api apis[] = {
 	{ API_OFFSET_DELETE, 0, 0, NEVER, false },
 	{ API_DESCRIBE_CLIENT_QUOTAS, 0, 1, 1, true },
 	{ API_ALTER_CLIENT_QUOTAS, 0, 1, 1, true },
+	{ API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, 0, true },
+	{ API_ALTER_USER_SCRAM_CREDENTIALS, 0, 0, 0, true },
 	{ API_DESCRIBE_QUORUM, 0, 2, 0, true },
 	{ API_UPDATE_FEATURES, 0, 2, 0, true },
 	{ API_DESCRIBE_CLUSTER, 0, 2, 0, true },

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 static const struct access_file *const files[ACCESS_TABLE_CNT] = {
+	[ACCESS_USERS] = &user_file,
 	[ACCESS_ACLS] = &acl_file,
 	[ACCESS_QUOTAS] = &quota_file,
 };
@@ -128,6 +129,11 @@ static void print_file(void *ctx, unsigned table, struct buf *out)
 		files[table]->print(host_access(ctx), out);
 }
 
+static void put_verifiers(void *ctx, bool is_complete, struct buf *out)
+{
+	access_verifiers_encode(host_access(ctx), is_complete, out);
+}
+
 static enum acl_verdict decide(void *ctx, const struct be_caller *c, const struct acl_object *on,
 			       enum acl_op op, unsigned want)
 {
@@ -147,6 +153,7 @@ void access_fill_backend(struct host *host, struct access_backend *ret)
 		.decide = decide,
 		.explain = explain,
 		.print = print_file,
+		.verifiers = put_verifiers,
 		.write = write_file,
 		.used = quota_used,
 	};

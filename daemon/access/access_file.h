@@ -16,6 +16,7 @@ struct access_draft {
 	uint32_t uid; /* of the user who makes the changes */
 	struct buf changes[ACCESS_TABLE_CNT];
 	struct accounts accounts;
+	bool protects_users;   /* see user_draft_add() */
 	unsigned password_cnt; /* passwords from which keys were derived */
 };
 
@@ -27,7 +28,7 @@ struct access_file {
 	void (*print)(const struct access *a, struct buf *out);
 };
 
-extern const struct access_file acl_file;
+extern const struct access_file user_file, acl_file;
 
 /*
  * If `name` is not a user but is an account in /etc/passwd, adds that account as a user without

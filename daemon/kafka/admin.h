@@ -14,6 +14,8 @@ request_step admin_describe_configs, admin_list_config_resources;
 request_step admin_update_features;
 /* admin_quotas.c */
 request_step admin_describe_quotas, admin_alter_quotas;
+/* admin_users.c */
+request_step admin_describe_users, admin_alter_users;
 /* admin_replicas.c */
 request_step admin_elect_leaders, admin_reassign, admin_list_reassignments;
 

@@ -364,7 +364,8 @@ uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 
 	/* Made anew at each look: like the files of /proc, metrics has no size. Nor have others as
 	 * long as logs are to be opened for them. */
-	if (w->kind == NODE_METRICS || w->kind == NODE_USAGE || node_is_access(w->kind))
+	if (w->kind == NODE_METRICS || w->kind == NODE_USAGE || node_is_access(w->kind) ||
+	    w->kind == NODE_VERIFIERS)
 		return 0;
 	buf_init(&text);
 	len = fill(fs, w, &c, &text, &seq, NULL) ? 0 : text.len;

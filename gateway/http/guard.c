@@ -142,8 +142,10 @@ bool guard_user(struct request *q, struct conn *c, void *session, struct login *
 	} else if (!header && c->certificate_fault) {
 		fault = c->certificate_fault;
 	}
-	if (result == LOGIN_LIMITED)
+	if (result == LOGIN_LIMITED) {
+		q->refusal.retry_s = 1;
 		return refuse_http(&q->refusal, 429, "too many failed logins from %s", c->peer);
+	}
 	if (result == LOGIN_UNAVAILABLE)
 		return refuse_http(&q->refusal, 503, "cannot read the users from the broker");
 	q->user = login->proof.user;

@@ -224,7 +224,7 @@ static bool changes_metadata(int16_t key)
 	return key == API_CREATE_TOPICS || key == API_DELETE_TOPICS ||
 	       key == API_CREATE_PARTITIONS || key == API_ALTER_CONFIGS ||
 	       key == API_INCREMENTAL_ALTER_CONFIGS || key == API_ELECT_LEADERS ||
-	       key == API_ALTER_PARTITION_REASSIGNMENTS;
+	       key == API_ALTER_PARTITION_REASSIGNMENTS || key == API_ALTER_USER_SCRAM_CREDENTIALS;
 }
 
 static void start_relayed(struct conn *c, struct call *q)

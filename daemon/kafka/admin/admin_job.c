@@ -1,6 +1,7 @@
 #include "daemon/kafka/admin/admin_job.h"
 
 #include "base/name.h"
+#include "daemon/access/access_file.h"
 #include "daemon/kafka/gateways.h"
 
 #include <errno.h>
@@ -283,12 +284,23 @@ bool admin_check(struct admin_job *job, struct admin_item *item, struct metadata
 	       admin_fail(item, err == -EDQUOT ? ERROR_POLICY_VIOLATION : error, "%s", message);
 }
 
+static int error_of_access(int err)
+{
+	return err == -ENOENT	    ? ERROR_RESOURCE_NOT_FOUND
+	       : err == -EPERM	    ? ERROR_CLUSTER_AUTHORIZATION_FAILED
+	       : err == -EOPNOTSUPP ? ERROR_UNSUPPORTED_VERSION
+	       : err == -EEXIST || err == -ENOSPC || err == -EROFS ? ERROR_POLICY_VIOLATION
+								   : ERROR_NONE;
+}
+
 /* The command has passed admin_check(), so the state has changed since, or the log has failed. */
 static void take_error(struct admin_item *item, int err, const char *message)
 {
 	int error = request_change_error(err);
 
-	if (err == -EINVAL || err == -EPERM || err == -EBUSY)
+	if (item->is_access && error_of_access(err))
+		error = error_of_access(err);
+	else if (err == -EINVAL || err == -EPERM || err == -EBUSY)
 		error = item->invalid_error;
 	else if (err == -EDQUOT)
 		error = ERROR_POLICY_VIOLATION;
@@ -309,6 +321,18 @@ static void on_applied(struct completion *token, int err, const struct be_why *w
 	request_resume(item->job->r);
 }
 
+static bool prepare(struct admin_job *job, struct admin_item *item, int error)
+{
+	/* Otherwise every step would wait for request.timeout.ms again. */
+	if (job->has_timed_out)
+		return admin_fail(item, ERROR_REQUEST_TIMED_OUT, "no controller is responding");
+	list_init(&item->link);
+	item->done.done = on_applied;
+	item->invalid_error = error;
+	job->r->is_changing = true;
+	return true;
+}
+
 void admin_propose(struct admin_job *job, struct admin_item *item, struct metadata_cmd *cmd,
 		   int error)
 {
@@ -316,19 +340,24 @@ void admin_propose(struct admin_job *job, struct admin_item *item, struct metada
 	int err;
 
 	cmd->actor = metadata_actor_of(job->r->who.uid);
-	if (!admin_check(job, item, cmd, error) || job->validate_only)
+	if (!admin_check(job, item, cmd, error) || job->validate_only || !prepare(job, item, error))
 		return;
-	/* Otherwise every step would wait for request.timeout.ms again. */
-	if (job->has_timed_out) {
-		admin_fail(item, ERROR_REQUEST_TIMED_OUT, "no controller is responding");
-		return;
-	}
-	list_init(&item->link);
-	item->done.done = on_applied;
-	item->invalid_error = error;
 	item->is_election = cmd->kind == METADATA_ELECT;
-	job->r->is_changing = true;
 	err = request_count(job->r, host_propose(job->r->host, cmd, &item->done, &why));
 	if (err != -EINPROGRESS)
+		take_error(item, err, why.text);
+}
+
+void admin_propose_access(struct admin_job *job, struct admin_item *item,
+			  const struct access_draft *d)
+{
+	struct be_why why = { 0 };
+	int err;
+
+	if (!prepare(job, item, ERROR_INVALID_REQUEST))
+		return;
+	item->is_access = true;
+	err = request_count(job->r, access_propose(d, &item->done, &why));
+	if (err && err != -EINPROGRESS)
 		take_error(item, err, why.text);
 }

@@ -11,6 +11,7 @@
 
 #include "daemon/kafka/request.h"
 
+struct access_draft;
 struct admin_job;
 
 struct admin_item {
@@ -29,7 +30,7 @@ struct admin_item {
 	struct completion done;
 	struct list link;
 	int invalid_error;
-	bool is_election;
+	bool is_election, is_access;
 };
 
 struct admin_ops {
@@ -91,5 +92,8 @@ MUST_CHECK bool admin_check(struct admin_job *job, struct admin_item *item,
 /* The same, and then proposes the command unless the request is a dry run. */
 void admin_propose(struct admin_job *job, struct admin_item *item, struct metadata_cmd *cmd,
 		   int error);
+/* Proposes a change of users, ACLs or quotas. */
+void admin_propose_access(struct admin_job *job, struct admin_item *item,
+			  const struct access_draft *d);
 
 #endif

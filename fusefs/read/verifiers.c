@@ -1,0 +1,72 @@
+/*
+ * The file cluster/verifiers, from which gateways get the users and their credentials. A gateway
+ * polls its header, so the rest is produced only for a read that goes past the header.
+ */
+#include "fusefs/backend_access.h"
+#include "fusefs/file_ops.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct verifiers_handle {
+	struct buf bytes;
+	bool is_complete;
+};
+
+static int open_file(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		     struct be_why *why)
+{
+	struct verifiers_handle *f;
+
+	/* No ACL grants this: the verifiers allow guessing passwords offline. */
+	if (c->uid && c->uid != fs->uid) {
+		snprintf(why->text, sizeof(why->text),
+			 "only root and the broker's user can read the verifiers");
+		return -EACCES;
+	}
+	h->priv = f = calloc(1, sizeof(*f));
+	if (!f)
+		return -ENOMEM;
+	fs->be.access->verifiers(fs->be.access->ctx, false, &f->bytes);
+	return buf_err(&f->bytes);
+}
+
+static int resume_file(struct fs *fs, struct handle *h, const struct relay_file *saved,
+		       const struct be_caller *c)
+{
+	return -ESTALE;
+}
+
+static void release_file(struct fs *fs, struct handle *h)
+{
+	struct verifiers_handle *f = h->priv;
+
+	if (f)
+		buf_fini(&f->bytes);
+	free(f);
+}
+
+static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		      unsigned flags)
+{
+	struct verifiers_handle *f = h->priv;
+	size_t len;
+
+	if (!f->is_complete && off + size > f->bytes.len) {
+		buf_reset(&f->bytes);
+		fs->be.access->verifiers(fs->be.access->ctx, true, &f->bytes);
+		f->is_complete = true;
+	}
+	len = off < f->bytes.len ? MIN(f->bytes.len - off, size) : 0;
+	if (buf_err(&f->bytes))
+		fuse_reply_err(req, ENOMEM);
+	else
+		fuse_reply_buf(req, len ? (char *)f->bytes.data + off : NULL, len);
+}
+
+const struct file_ops verifiers_file_ops = {
+	.open = open_file,
+	.resume = resume_file,
+	.release = release_file,
+	.read = read_file,
+};
