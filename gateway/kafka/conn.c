@@ -1,6 +1,7 @@
 #include "gateway/kafka/conn.h"
 
 #include "gateway/client/address.h"
+#include "gateway/client/usage.h"
 #include "gateway/client/user.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/share/share.h"
@@ -35,6 +36,7 @@ struct conn {
 	bool is_input_over;
 	bool is_output_over; /* a write has failed; responses are dropped */
 	bool must_close, is_closed;
+	bool is_quota_known, has_quota; /* of connections; a worker sets has_quota */
 	char peer[ADDRESS_TEXT_LEN], own[ADDRESS_TEXT_LEN]; /* remote and local address */
 };
 
@@ -217,6 +219,42 @@ static void start_own(struct conn *c, enum call_place place)
 		take_result(c);
 }
 
+/* ---- The quota of connections ---- */
+
+static void on_quota_known(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	c->is_working = false;
+	c->uplink.stays_open = c->has_quota;
+	step(c);
+}
+
+/* Runs on a worker. */
+static void look_up_quota(struct job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	c->has_quota = (!c->client.user || user_enter(c->client.user)) &&
+		       usage_keys(&c->all->kafka->mount) >> QUOTA_CONNECTIONS & 1;
+	job->run = on_quota_known;
+	loop_post(c->loop, job);
+}
+
+/* The broker counts a connection by its uplink, which the requests of a group never open. If the
+ * user has a quota, such a request therefore waits until the broker has accepted the uplink. */
+static bool is_admitted(struct conn *c)
+{
+	if (c->uplink.state == UPLINK_OPEN)
+		return true;
+	if (!c->is_quota_known) {
+		c->is_quota_known = true;
+		c->job.run = look_up_quota;
+		c->is_working = workers_submit(c->all->workers, &c->job);
+	}
+	return !c->is_working && !c->uplink.stays_open;
+}
+
 /* ---- Dispatch ---- */
 
 static bool changes_metadata(int16_t key)
@@ -224,7 +262,8 @@ static bool changes_metadata(int16_t key)
 	return key == API_CREATE_TOPICS || key == API_DELETE_TOPICS ||
 	       key == API_CREATE_PARTITIONS || key == API_ALTER_CONFIGS ||
 	       key == API_INCREMENTAL_ALTER_CONFIGS || key == API_ELECT_LEADERS ||
-	       key == API_ALTER_PARTITION_REASSIGNMENTS || key == API_ALTER_USER_SCRAM_CREDENTIALS;
+	       key == API_ALTER_PARTITION_REASSIGNMENTS || key == API_ALTER_CLIENT_QUOTAS ||
+	       key == API_ALTER_USER_SCRAM_CREDENTIALS;
 }
 
 static void start_relayed(struct conn *c, struct call *q)
@@ -270,7 +309,7 @@ static bool dispatch(struct conn *c)
 		end_input(c);
 		return false;
 	}
-	if (!f || c->request || !has_room(c) || relay_is_full(&c->uplink.relay))
+	if (!f || c->request || c->is_working || !has_room(c) || relay_is_full(&c->uplink.relay))
 		return false;
 	if (c->client.expects_token) {
 		q.key = API_SASL_AUTHENTICATE;
@@ -287,7 +326,7 @@ static bool dispatch(struct conn *c)
 		reject(c, &q);
 	} else if (place == CALL_BROKER) {
 		start_relayed(c, &q);
-	} else if (relay_is_empty(&c->uplink.relay)) {
+	} else if (relay_is_empty(&c->uplink.relay) && (!needs_login || is_admitted(c))) {
 		c->request = frames_take(&c->in);
 		c->request->key = q.key;
 		c->uplink.relay.plain_cnt = 0;

@@ -116,6 +116,8 @@ static void on_welcome(struct uplink *u, struct word body)
 
 	if (!err) {
 		route_report(u->client->kafka, 0, message);
+		if (!u->relay.unsent.cnt)
+			u->dial_cnt = 0;
 		u->state = UPLINK_OPEN;
 	} else if (err == -EDQUOT) {
 		fprintf(stderr, "topicfs kafka: closing the connection from %s: %.*s\n",
@@ -273,7 +275,7 @@ void uplink_flush(struct uplink *u)
 {
 	while (u->state == UPLINK_OPEN && u->relay.unsent.cnt && !u->is_blocked && !u->is_broken)
 		send_requests(u);
-	if (u->state == UPLINK_DOWN && u->relay.unsent.cnt)
+	if (u->state == UPLINK_DOWN && (u->relay.unsent.cnt || u->stays_open))
 		dial(u);
 }
 

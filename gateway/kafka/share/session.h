@@ -44,6 +44,7 @@ struct share_session {
 	unsigned turn;	       /* rotates the topic that is read first */
 	struct buf partitions; /* struct share_key: those that the client fetches */
 	struct buf topics;     /* struct session_topic: all that it has ever named */
+	int64_t unlimited_ms;  /* when its user was last found to have no byte rate */
 };
 
 /* Finds or opens the session, checks and advances its epoch, and holds it until session_put().

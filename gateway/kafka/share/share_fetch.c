@@ -4,11 +4,15 @@
  */
 #include "gateway/kafka/share/exchange.h"
 
+#include "gateway/client/usage.h"
 #include "gateway/kafka/limits.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+/* A session whose user has no byte rate looks for one this often. */
+#define QUOTA_CHECK_MS 1000
 
 struct share_head {
 	struct group_ref group;
@@ -319,10 +323,24 @@ static int serve(struct exchange *x, struct share_head *h)
 	return ERROR_NONE;
 }
 
+/* The broker delays the next read in any case, so a late result only makes that fetch wait. */
+static int32_t throttle_time_ms(const struct exchange *x)
+{
+	int64_t now_ms = mount_now_ms(), delay_ms;
+
+	if (!x->frames.len || llabs(now_ms - x->session->unlimited_ms) < QUOTA_CHECK_MS)
+		return 0;
+	delay_ms = usage_delay_ms(&client_of(x->q)->kafka->mount, QUOTA_CONSUME);
+	if (delay_ms < 0)
+		x->session->unlimited_ms = now_ms;
+	return (int32_t)MIN(MAX(delay_ms, 0), INT32_MAX);
+}
+
 void call_share_fetch(struct call *q)
 {
 	struct exchange x = { .q = q };
 	struct share_head h = { 0 };
+	int32_t throttle_ms = 0;
 	int error;
 
 	in_request(&x, &h);
@@ -333,11 +351,12 @@ void call_share_fetch(struct call *q)
 		error = session_get(q, h.group.name, h.member, h.epoch, &x.session);
 	if (!error) {
 		error = serve(&x, &h);
+		throttle_ms = throttle_time_ms(&x);
 		session_put(client_of(q)->kafka, x.session, error || h.epoch == SESSION_CLOSES);
 	}
 	if (error)
 		buf_reset(&x.parts);
-	out_i32(q, 0);
+	out_i32(q, throttle_ms);
 	out_share_error(q, error, &h.why);
 	if (is_fetch(&x) || q->version >= 2)
 		out_i32(q, error ? 0 : x.lease_ms);

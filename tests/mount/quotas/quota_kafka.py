@@ -9,6 +9,7 @@ from kafka_group_client import GroupClient
 from kafka_wire import (
     Transactional, array, batch, error_at, fetch_body, fetched, pack, produce_body, settled, sized)
 from quotas import *
+from share_client import Session, ShareClient
 
 from kafka.protocol import admin  # isort: skip
 
@@ -80,6 +81,16 @@ def check_fetch():
         assert_eq(3, sum(1 for b in fetched(c.receive()) for _ in b))
 
 
+def check_share_fetch():
+    make_group("q", "mode=queue")
+    set_quotas(f"user=* {CONSUME}=1")
+    with contextlib.closing(ShareClient(kafka.port, str(ANNA), str(ANNA))) as c:
+        session = Session(c, "q", "member", "t")
+        assert_eq(1, len(session.fetch(1, MaxWaitMs=10000)))
+        assert_eq(True, 4800 < session.response["ThrottleTimeMs"] // 1000 < 5200)
+    set_quotas("remove user=*")
+
+
 def check_amounts():
     set_quotas(f"user={ANNA} partitions=2 transaction_bytes=8000")
     with connect(ANNA) as c:
@@ -112,8 +123,15 @@ def check_connections():
         # For a topic ID, the gateway asks the broker on a connection of its own.
         topic_id = first.topic_id("t")
         assert_eq([0], first.commit("g", topic_id, (0, 1, -1, ""), version=10))
+        with connect(ANNA) as second:
+            assert_eq(False, is_served(second, 16, b""), "the gateway serves ListGroups itself")
         assert_eq(1, usage(ANNA)["connections"]["used"])
     wait_until(lambda: not usage(ANNA)["connections"]["used"])
+    with connect(ANNA) as c:
+        assert_eq((True, 1), (is_served(c, 16, b""), usage(ANNA)["connections"]["used"]))
+        run(TOPICFS, "reload", MNT, cwd="/")
+        wait_until(lambda: usage(ANNA)["connections"]["used"])
+        assert_eq(True, is_served(c, 16, b""))
     set_quotas("remove user=*")
 
 
@@ -166,6 +184,7 @@ with Broker(), Kafka("--tokens", TOKENS) as kafka:
     check_produce()
     check_reload()
     check_fetch()
+    check_share_fetch()
     check_amounts()
     check_connections()
     check_administration(0)
