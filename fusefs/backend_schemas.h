@@ -46,13 +46,13 @@ struct schema_backend {
 	/* Changes, as in topic_backend. permission.c has already checked the caller. */
 	int (*subject_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 			      struct completion *token, struct be_why *why);
-	int (*subject_delete)(void *ctx, const char *name, struct completion *token,
+	int (*subject_delete)(void *ctx, uint32_t uid, const char *name, struct completion *token,
 			      struct be_why *why);
-	int (*subject_perm)(void *ctx, const char *name, const struct be_perm *perm,
+	int (*subject_perm)(void *ctx, uint32_t uid, const char *name, const struct be_perm *perm,
 			    struct completion *token, struct be_why *why);
 	/* A NULL text removes the config. */
-	int (*subject_config)(void *ctx, const char *name, const char *text, size_t len,
-			      struct completion *token, struct be_why *why);
+	int (*subject_config)(void *ctx, uint32_t uid, const char *name, const char *text,
+			      size_t len, struct completion *token, struct be_why *why);
 	/* Finds the first version with this number or a higher one. */
 	bool (*schema_from)(void *ctx, const char *subject, uint32_t version,
 			    struct be_schema *ret);
@@ -71,8 +71,8 @@ struct schema_backend {
 	int (*schema_look_up)(void *ctx, const struct be_schema_text *sent, bool with_deleted,
 			      struct buf *out, struct be_why *why);
 	/* Unless is_permanent, the version is soft-deleted: its id stays valid. */
-	int (*schema_delete)(void *ctx, const char *subject, uint32_t version, bool is_permanent,
-			     struct completion *token, struct be_why *why);
+	int (*schema_delete)(void *ctx, uint32_t uid, const char *subject, uint32_t version,
+			     bool is_permanent, struct completion *token, struct be_why *why);
 	/* The first soft-deleted version from this serial on. *ret_subject has that version's
 	 * serial, and the name and permissions that its subject had. */
 	bool (*schema_deleted_from)(void *ctx, uint64_t serial, struct be_subject *ret_subject,
@@ -80,7 +80,7 @@ struct schema_backend {
 	/* One line for each soft-deleted version. */
 	int (*deleted_text)(void *ctx, struct buf *out);
 	/* Permanently deletes a soft-deleted version. */
-	int (*schema_purge)(void *ctx, const char *subject, uint64_t serial,
+	int (*schema_purge)(void *ctx, uint32_t uid, const char *subject, uint64_t serial,
 			    struct completion *token, struct be_why *why);
 };
 

@@ -333,8 +333,8 @@ static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, cons
 	if (w->group)
 		r = fs->groups->perm(fs->groups->ctx, w->group, &c, &perm, &p->done, &why);
 	else if (w->subject.name)
-		r = fs->schemas->subject_perm(fs->schemas->ctx, w->subject.name, &perm, &p->done,
-					      &why);
+		r = fs->schemas->subject_perm(fs->schemas->ctx, c.uid, w->subject.name, &perm,
+					      &p->done, &why);
 	else
 		r = fs->topics->perm(fs->topics->ctx, w->topic, &c, &perm, &p->done, &why);
 	if (r != -EINPROGRESS)
@@ -533,7 +533,8 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 	if (w->group)
 		r = fs->groups->delete (fs->groups->ctx, w->group, &c, &p->done, &why);
 	else if (w->subject.name)
-		r = fs->schemas->subject_delete(fs->schemas->ctx, w->subject.name, &p->done, &why);
+		r = fs->schemas->subject_delete(fs->schemas->ctx, c.uid, w->subject.name, &p->done,
+						&why);
 	else
 		r = fs->topics->delete (fs->topics->ctx, w->topic, &c, &p->done, &why);
 	if (r != -EINPROGRESS)

@@ -249,6 +249,7 @@ static int subject_create(void *ctx, const char *name, const struct be_caller *c
 			  struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_CREATE,
+				    .actor = metadata_actor_of(c->uid),
 				    .uid = c->uid,
 				    .gid = c->gid,
 				    .mode = (uint16_t)mode };
@@ -260,18 +261,21 @@ static int subject_create(void *ctx, const char *name, const struct be_caller *c
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-static int subject_delete(void *ctx, const char *name, struct completion *token, struct be_why *why)
+static int subject_delete(void *ctx, uint32_t uid, const char *name, struct completion *token,
+			  struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_DELETE };
+	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_DELETE,
+				    .actor = metadata_actor_of(uid) };
 
 	put_name(&cmd, name);
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-static int subject_perm(void *ctx, const char *name, const struct be_perm *perm,
+static int subject_perm(void *ctx, uint32_t uid, const char *name, const struct be_perm *perm,
 			struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_PERMS,
+				    .actor = metadata_actor_of(uid),
 				    .mode = (uint16_t)perm->mode,
 				    .uid = perm->uid,
 				    .gid = perm->gid };
@@ -283,21 +287,24 @@ static int subject_perm(void *ctx, const char *name, const struct be_perm *perm,
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-static int schema_delete(void *ctx, const char *name, uint32_t version, bool is_permanent,
-			 struct completion *token, struct be_why *why)
+static int schema_delete(void *ctx, uint32_t uid, const char *name, uint32_t version,
+			 bool is_permanent, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = is_permanent ? METADATA_SCHEMA_DELETE
 							 : METADATA_SCHEMA_SOFT_DELETE,
+				    .actor = metadata_actor_of(uid),
 				    .schema_version = version };
 
 	put_name(&cmd, name);
 	return broker_propose(ctx, &cmd, token, why);
 }
 
-static int schema_purge(void *ctx, const char *name, uint64_t serial, struct completion *token,
-			struct be_why *why)
+static int schema_purge(void *ctx, uint32_t uid, const char *name, uint64_t serial,
+			struct completion *token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_SCHEMA_PURGE, .deleted_serial = serial };
+	struct metadata_cmd cmd = { .kind = METADATA_SCHEMA_PURGE,
+				    .actor = metadata_actor_of(uid),
+				    .deleted_serial = serial };
 
 	put_name(&cmd, name);
 	return broker_propose(ctx, &cmd, token, why);

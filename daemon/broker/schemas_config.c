@@ -97,12 +97,13 @@ static int check_removable(const struct metadata *md, const struct metadata_subj
 	return metadata_check_writable(md, s, message);
 }
 
-static int subject_config(void *ctx, const char *name, const char *text, size_t len,
+static int subject_config(void *ctx, uint32_t uid, const char *name, const char *text, size_t len,
 			  struct completion *token, struct be_why *why)
 {
 	const struct metadata *md = schemas_state(ctx);
 	const struct metadata_subject *s = metadata_find_subject(md, name);
 	struct metadata_cmd cmd = { .kind = METADATA_REGISTRY_CONFIG,
+				    .actor = metadata_actor_of(uid),
 				    .compatibility = METADATA_COMPATIBILITY_UNSET };
 	char message[SENTENCE_MAX] = "";
 	int r;

@@ -315,7 +315,8 @@ static int propose(struct draft *d, struct completion *token, struct be_why *why
 {
 	const struct be_schema_text *sent = d->sent;
 	const struct metadata_schema *last = d->subject ? metadata_last_schema(d->subject) : NULL;
-	struct metadata_cmd cmd = { .schema_id = sent->id,
+	struct metadata_cmd cmd = { .actor = metadata_actor_of(sent->caller.uid),
+				    .schema_id = sent->id,
 				    .schema_version = sent->version,
 				    .before_id = last ? last->id : 0,
 				    .format = (uint8_t)d->format,

@@ -318,6 +318,7 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 	struct version_name v;
 	struct parked *p;
 	struct completion *token;
+	struct be_caller c;
 	int r;
 
 	if (is_deleted && !strcmp(name, GLOBAL_CONFIG)) {
@@ -348,13 +349,15 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 	p->nodeid = parent;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	token = &p->done;
+	fs_caller(req, &c);
 	if (is_deleted)
-		r = fs->schemas->schema_purge(fs->schemas->ctx, deleted.name, deleted.serial, token,
-					      &why);
+		r = fs->schemas->schema_purge(fs->schemas->ctx, c.uid, deleted.name, deleted.serial,
+					      token, &why);
 	else if (is_config)
-		r = fs->schemas->subject_config(fs->schemas->ctx, subject, NULL, 0, token, &why);
+		r = fs->schemas->subject_config(fs->schemas->ctx, c.uid, subject, NULL, 0, token,
+						&why);
 	else
-		r = fs->schemas->schema_delete(fs->schemas->ctx, subject, v.version,
+		r = fs->schemas->schema_delete(fs->schemas->ctx, c.uid, subject, v.version,
 					       !strcmp(v.format, "purge"), token, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, &why);
@@ -523,8 +526,8 @@ static int put(struct fs *fs, fuse_req_t req, struct handle *h, const struct fil
 
 	split(h->name, &v);
 	if (h->kind == NODE_SUBJECT_CONFIG)
-		return fs->schemas->subject_config(fs->schemas->ctx, v.subject, wr->data, wr->len,
-						   token, why);
+		return fs->schemas->subject_config(fs->schemas->ctx, h->uid, v.subject, wr->data,
+						   wr->len, token, why);
 	((struct schema_file *)h->priv)->nodeid = wr->ino;
 	t = written_of(h);
 	r = add(fs, t, wr->data, wr->len, why);
