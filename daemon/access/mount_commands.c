@@ -1,6 +1,7 @@
 #include "daemon/access/mount_commands.h"
 
 #include "metadata/access/scope.h"
+#include "metadata/access/users.h"
 
 struct proposal {
 	const struct metadata *md;
@@ -59,10 +60,11 @@ static bool may_configure(const struct proposal *p, const struct metadata_topic 
 	}
 	/* Assignments that are not for new partitions are a reassignment. */
 	moves = cmd->assign_cnt && !adds;
-	if (moves && !may_administer(p, ACL_ALTER))
+	if ((moves && !may_administer(p, ACL_ALTER)) ||
+	    (adds && !may(p, OBJECT(ACL_TOPIC, t), ACL_ALTER, MAY_OWN)))
 		return false;
-	return (moves && only_moves) || may(p, OBJECT(ACL_TOPIC, t), ACL_ALTER_CONFIGS, MAY_OWN) ||
-	       (only_adds && may(p, OBJECT(ACL_TOPIC, t), ACL_ALTER, MAY_OWN));
+	return (moves && only_moves) || (adds && only_adds) ||
+	       may(p, OBJECT(ACL_TOPIC, t), ACL_ALTER_CONFIGS, MAY_OWN);
 }
 
 static bool may_change_topic(const struct proposal *p)
@@ -138,6 +140,37 @@ static bool may_change_subject(const struct proposal *p)
 	}
 }
 
+/* Whether the actor would gain power by logging in with that uid. */
+static bool outranks_actor(const struct proposal *p, uint32_t uid)
+{
+	return *p->uid && uid != *p->uid && (!uid || uid == p->cluster.uid);
+}
+
+/* The mount may have left out USER_PROTECT. A quota can adopt an account, and needs no `alter`. */
+static bool may_change_users(const struct proposal *p, struct cursor changes)
+{
+	bool only_adopts = true;
+	struct user_change c;
+
+	while (user_change_next(&changes, &c)) {
+		const struct access_user *user;
+
+		if (c.type == USER_PROTECT)
+			continue;
+		user = access_user_find(metadata_access(p->md), c.name);
+		only_adopts &= c.type == USER_ADOPT;
+		if (c.type == USER_ADOPT
+			    ? outranks_actor(p, c.uid)
+			    : (user && outranks_actor(p, user->uid)) ||
+				      (c.fields & USER_HAS_UID && outranks_actor(p, c.uid)) ||
+				      (c.fields & USER_HAS_ACCOUNT &&
+				       outranks_actor(p, c.account_uid)))
+			return false;
+	}
+	return may_administer(p, ACL_ALTER) ||
+	       (only_adopts && may_administer(p, ACL_ALTER_CONFIGS));
+}
+
 static bool may_change_access(const struct proposal *p)
 {
 	struct cursor sections, changes;
@@ -145,7 +178,10 @@ static bool may_change_access(const struct proposal *p)
 
 	cur_init(&sections, p->cmd->access, p->cmd->access_len);
 	while (access_next_section(&sections, &table, &changes))
-		if (!may_administer(p, table == ACCESS_QUOTAS ? ACL_ALTER_CONFIGS : ACL_ALTER))
+		if (table == ACCESS_USERS
+			    ? !may_change_users(p, changes)
+			    : !may_administer(p, table == ACCESS_QUOTAS ? ACL_ALTER_CONFIGS
+									: ACL_ALTER))
 			return false;
 	/* Even an empty command would start auditing. */
 	return p->cmd->access_len;

@@ -167,11 +167,52 @@ static void test_an_audited_command_needs_its_own_actor(void **state)
 	assert_false(MAY(.kind = METADATA_CREATE, BY(1002), .name = "t", .uid = 1001, .gid = 1001));
 	assert_true(MAY(.kind = METADATA_CREATE, BY(1001), .name = "t", .uid = 1001, .gid = 1001));
 
+	add_rule("allow User:1002 alter-configs topic ours");
+	assert_true(MAY(.kind = METADATA_CONFIG, BY(1002), .topic_id = "ours"));
+	assert_false(MAY(.kind = METADATA_CONFIG, BY(1002), .topic_id = "ours", .change_cnt = 1,
+			 .changes = { { .setting = TOPIC_NUM_PARTITIONS, .num = 2 } }));
+
 	assert_false(MAY(.kind = METADATA_DRAIN, BY(1001)));
 	add_rule("allow User:1001 alter cluster");
 	assert_true(MAY(.kind = METADATA_DRAIN, BY(1001)));
 	assert_false(MAY(.kind = METADATA_OVERRIDES, BY(1001)));
 	assert_false(MAY(.kind = METADATA_AUDIT, .audit.action = AUDIT_TRIM));
+}
+
+static bool may_change_user(struct user_change c)
+{
+	struct buf changes = { 0 }, sections = { 0 };
+	bool is_allowed;
+
+	user_change_encode(&c, &changes);
+	access_put_section(&sections, ACCESS_USERS, &changes);
+	is_allowed = MAY(.kind = METADATA_ACCESS, BY(1001), .access = sections.data,
+			 .access_len = (uint32_t)sections.len);
+	buf_fini(&changes);
+	buf_fini(&sections);
+	return is_allowed;
+}
+
+static void test_a_delegated_administrator_cannot_become_root(void **state)
+{
+	struct user_change put = {
+		.type = USER_PUT, .name = "boss", .fields = USER_HAS_UID, .uid = 5
+	};
+	struct buf changes = { 0 };
+
+	add_rule("allow User:1001 describe cluster");
+	assert_false(may_change_user(put));
+	add_rule("allow User:1001 alter cluster");
+	assert_true(may_change_user(put));
+	put.uid = BROKER_UID;
+	assert_false(may_change_user(put));
+	put.uid = 0;
+	assert_false(may_change_user(put));
+	assert_false(may_change_user((struct user_change){ .type = USER_ADOPT, .name = "boss" }));
+	user_change_encode(&put, &changes);
+	change(ACCESS_USERS, &changes);
+	assert_false(
+		may_change_user((struct user_change){ .type = USER_SET_TOKEN, .name = "boss" }));
 }
 
 static bool is_well_formed(uint32_t opcode, bool has_path, const void *body, size_t len)
@@ -214,6 +255,7 @@ int main(void)
 		TEST(test_a_command_without_an_actor_needs_some_listed_user),
 		TEST(test_ownership_stays_within_the_scope),
 		TEST(test_an_audited_command_needs_its_own_actor),
+		TEST(test_a_delegated_administrator_cannot_become_root),
 		TEST(test_a_forwarded_request_cannot_reach_other_files),
 	};
 
