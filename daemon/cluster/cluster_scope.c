@@ -6,7 +6,7 @@
  * | append, trim     | Some listed user may do it, and the topic is not internal.         |
  * | remote read      | Some listed user may read the topic or, for offsets, describe it.  |
  * | metadata command | daemon/access/mount_commands.h                                     |
- * | Kafka request    | It runs as the user that it names if that is listed, or as nobody. |
+ * | Kafka request    | It runs as its user if that is listed, and else as ID_NO_USER.     |
  * | FUSE request     | fusefs/forward/guest_scope.h                                       |
  *
  * A denied message takes the usual path with a mark. Its retry is then still recognized as one, so

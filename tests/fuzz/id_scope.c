@@ -1,4 +1,4 @@
-/* The restriction in a mount's certificate. What parses is printed so that it parses the same. */
+/* The restriction in a mount's certificate. A valid text survives printing and parsing. */
 #include "base/id_scope.h"
 #include "tests/lib/fuzz.h"
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# Changes through the mount, HTTP and Kafka reach the audit topic with their user, once and in order,
-# also if the broker is killed. Nobody can write to the topic, and others read it only with an ACL.
+# Changes through the mount, HTTP and Kafka reach the audit topic with their user, once and in
+# order, also if the broker is killed. No user can write to the topic, and other users need an ACL
+# to read it.
 import json
 import os
 from collections.abc import Callable
