@@ -294,6 +294,40 @@ def placement(s):
           Topics=[{"Name": topic, "PartitionIndexes": [0]} for topic in (name, s.name("none"))])
 
 
+@scenario("AlterUserScramCredentials", "DescribeUserScramCredentials")
+def users(s):
+    user = s.name("u")
+
+    def alter(label, *upsertions, deletions=()):
+        valid = {"Name": user, "Mechanism": 1, "Iterations": 4096, "Salt": b"salt",
+                 "SaltedPassword": bytes(32)}
+        s.ask(label, "AlterUserScramCredentials", Upsertions=[valid | u for u in upsertions],
+              Deletions=[{"Name": user, "Mechanism": m} for m in deletions])
+
+    def describe(label, *names):
+        s.ask(label, "DescribeUserScramCredentials", Users=[{"Name": name} for name in names])
+
+    def is_listed():
+        response = s.do("DescribeUserScramCredentials", Users=[{"Name": user}])
+        return response["Results"][0]["CredentialInfos"]
+
+    alter("nothing")
+    alter("empty name", {"Name": ""})
+    alter("unknown mechanism", {"Mechanism": 3})
+    alter("few iterations", {"Iterations": 4095})
+    alter("many iterations", {"Iterations": 16385})
+    alter("repeated", {}, {})
+    alter("delete a missing user", deletions=[1])
+    describe("missing", user)
+    alter("valid", {"Iterations": 16384})
+    wait_until(is_listed)
+    describe("one", user)
+    describe("repeated", user, user)
+    alter("set and delete", {}, deletions=[1])
+    alter("delete a missing mechanism", deletions=[2])
+    alter("delete", deletions=[1])
+
+
 @scenario("AlterClientQuotas", "DescribeClientQuotas")
 def quotas(s):
     user, rate = ("user", s.name("u")), "producer_byte_rate"
