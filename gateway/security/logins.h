@@ -19,7 +19,7 @@
 
 #include <stdatomic.h>
 
-/* What a client has proved. */
+/* The user and the credential of a successful attempt. */
 struct login_proof {
 	const struct user *user; /* valid until logins_free() */
 	uint64_t file_token_id;	 /* 0: the user is one of the cluster's */

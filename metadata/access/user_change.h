@@ -52,7 +52,7 @@ static inline const char *scram_name(enum scram_mechanism m)
 	return m == SCRAM_SHA_256 ? "SCRAM-SHA-256" : "SCRAM-SHA-512";
 }
 
-/* What a server stores for a password, as in RFC 5802. */
+/* The verifier of a password, as in RFC 5802. */
 struct access_scram {
 	uint32_t iterations;
 	uint8_t salt_len;

@@ -60,6 +60,10 @@ def change(text):
     write_users(text, cluster[1].mnt)
 
 
+def count_files():
+    return [len(os.listdir(f"/proc/{gateway.process.pid}/fd")) for gateway in (direct, relayed)]
+
+
 def write_tokens(text):
     with open("tokens", "w", encoding="utf-8") as f:
         f.write(text)
@@ -81,6 +85,7 @@ with Cluster() as cluster, Kafka(*OPTIONS, direct=True, mount=cluster[2].mnt) as
     by_token.wait_closed()
     by_password.assert_open()
 
+    files = count_files()
     for text in ("remove anna\n" + ANNA, "anna uid=1002", "anna gid=5", "remove anna"):
         change(ANNA)
         cluster.converge()
@@ -88,6 +93,8 @@ with Cluster() as cluster, Kafka(*OPTIONS, direct=True, mount=cluster[2].mnt) as
         change(text)
         anna.wait_closed()
     by_password.wait_closed()
+    wait_until(lambda: all(now < before for now, before in zip(count_files(), files, strict=True)),
+               30, "the gateways have released the connections")
     for gateway in (direct, relayed):
         assert not scram(Connection(gateway.port), MECHANISMS[0], "anna", "pw")
 
@@ -96,6 +103,12 @@ with Cluster() as cluster, Kafka(*OPTIONS, direct=True, mount=cluster[2].mnt) as
     first.wait_closed()
     second.assert_open()
     bob.assert_open()
+
+    # A client-only mount changes users and serves a gateway too.
+    with Mount("client", [node.port for node in cluster]) as mount, \
+            Web("--users", mount=mount.mnt) as remote:
+        write_users("dora password=pw", mount.mnt)
+        assert_eq(200, remote.get("topics", **basic("dora", "pw")).status)
 
     # A broker that was down gets the changes, and so does its gateway.
     cluster[2].kill()

@@ -117,3 +117,10 @@ with Broker(), Web() as web:
             page.click("Continue")
             page.see("orders")
             page.miss("Sign in")
+        run("tee", MNT + "/cluster/users", stdin='anna password="pä ss"\n'.encode())
+        with Web("--users") as guarded, Browser(guarded.port) as page:
+            page.go("#/topics")
+            page.fill("User", "anna")
+            page.fill("Token or password", "pä ss")
+            page.click("Continue")
+            page.see("orders")

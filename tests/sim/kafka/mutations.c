@@ -47,7 +47,7 @@ static void out_batch(struct call *q, bool is_transactional)
  * a transactional id or a group, n a null string, P the producer's id and epoch, u a zero topic id,
  * r and R a plain and a transactional batch, and Q the metadata log. V and 2 are the bytes 1 and
  * 2, N is the 32-bit value -1, and E is the name of a setting. U, K and D are the entity type,
- * the key and the value of a quota.
+ * the key and the value of a quota. S is the iterations, salt and salted password of SCRAM.
  */
 static const struct {
 	enum api_key key;
@@ -98,9 +98,21 @@ static const struct {
 	{ API_LIST_TRANSACTIONS, 0, "[x[q" },
 	{ API_LIST_TRANSACTIONS, 2, "eeqx" },
 	{ API_DESCRIBE_CLIENT_QUOTAS, 1, "[Ubx]V" },
+	{ API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, "[x]" },
+	{ API_ALTER_USER_SCRAM_CREDENTIALS, 0, "e[xVS]" },
+	{ API_ALTER_USER_SCRAM_CREDENTIALS, 0, "[xV]e" },
 	{ API_ALTER_CLIENT_QUOTAS, 0, "[[Ux[KDbb" },
 	{ API_ALTER_CLIENT_QUOTAS, 1, "[[Ux][KDV]]b" },
 };
+
+static void out_scram(struct call *q)
+{
+	static const uint8_t salted_password[32] = { 1 };
+
+	out_i32(q, 4096);
+	out_bytes(q, "salt", 4);
+	out_bytes(q, salted_password, sizeof(salted_password));
+}
 
 static void out_field(struct call *q, char field)
 {
@@ -128,6 +140,8 @@ static void out_field(struct call *q, char field)
 		out_str(q, field == 'U' ? "user" : "producer_byte_rate");
 	else if (field == 'D')
 		out_i64(q, 0x4130000000000000); /* 1048576.0 */
+	else if (field == 'S')
+		out_scram(q);
 	else if (field == 'Q')
 		out_str(q, "__cluster_metadata");
 	else if (field != 'a')
