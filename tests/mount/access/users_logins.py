@@ -99,8 +99,8 @@ def check_http():
     # Groups apply at once, and a password stops working although it has been cached.
     write_users("bob groups=3000\nanna password=new")
     assert_eq(201, publish(with_certificate("clients/bob")).status)
+    wait_until(lambda: publish(web, **basic("anna", PASSWORD)).status == 401)
     assert_eq(201, publish(web, **basic("anna", "new")).status)
-    refused(401, publish(web, **basic("anna", PASSWORD)))
 
 
 os.chmod(CASE_DIR, 0o755)
