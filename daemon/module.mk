@@ -79,8 +79,9 @@ daemon/kafka_USES := record protocol groups metadata raft replication fusefs dae
 
 # The Kafka requests that administer topics, settings and replicas.
 FOLDERS += daemon/kafka/admin
-daemon/kafka/admin_SRC := admin_alter.c admin_describe.c admin_features.c admin_job.c \
-	admin_quotas.c admin_replicas.c admin_topics.c admin_users.c describe_dirs.c settings.c
+daemon/kafka/admin_SRC := admin_acls.c admin_alter.c admin_describe.c admin_features.c \
+	admin_job.c admin_quotas.c admin_replicas.c admin_topics.c admin_users.c describe_dirs.c \
+	settings.c
 daemon/kafka/admin_USES := $(daemon/kafka_USES) daemon/kafka
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.

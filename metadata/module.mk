@@ -20,7 +20,7 @@ PURE += metadata/access
 metadata/access_SRC := access.c acl_text.c acls.c quota_text.c quotas.c scope.c user_change.c \
 	users.c
 metadata/access_USES := metadata/catalog.h quota
-metadata/access_TESTS := test_quotas.c test_users.c
+metadata/access_TESTS := test_acls.c test_quotas.c test_users.c
 
 # The outbox of audit records, and the command that manages it.
 FOLDERS += metadata/audit

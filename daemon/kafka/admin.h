@@ -4,6 +4,8 @@
 
 #include "daemon/kafka/request.h"
 
+/* admin_acls.c: the second handles CreateAcls and DeleteAcls. */
+request_step admin_describe_acls, admin_change_acls;
 /* admin_topics.c */
 request_step admin_create_topics, admin_delete_topics, admin_create_partitions;
 /* admin_alter.c: AlterConfigs and IncrementalAlterConfigs. */

@@ -89,7 +89,7 @@ static int find(struct request *r, struct word id, char name[TOPIC_NAME_MAX + 1]
 	if (!id.len)
 		return ERROR_INVALID_REQUEST;
 	txn_name_of(id, name);
-	err = transactions_describe(job->all, name, &r->who, ret);
+	err = transactions_describe(job->all, name, &r->who, true, ret);
 	return err == -ENOENT ? ERROR_TRANSACTIONAL_ID_NOT_FOUND : transact_error(r, err);
 }
 
@@ -338,7 +338,7 @@ static int run_list(struct request *r, struct transact_job *job)
 	for (uint32_t i = 0; (name = transactions_name_at(all, i)); i++) {
 		struct txn_description d;
 
-		if (transactions_describe(all, name, &r->who, &d) ||
+		if (transactions_describe(all, name, &r->who, false, &d) ||
 		    !is_selected(r->state, &d, r->host->now_ms))
 			continue;
 		out_id(&e, &d);

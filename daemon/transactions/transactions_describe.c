@@ -23,13 +23,19 @@ static const char *state_of(const struct txn_id *id)
 }
 
 int transactions_describe(const struct transactions *all, const char *name,
-			  const struct identity *who, struct txn_description *ret)
+			  const struct identity *who, bool is_named, struct txn_description *ret)
 {
 	const struct txn_id *id = txn_find(all, name);
 	const struct txn_producer *p = id ? id->producer : NULL;
+	const unsigned want = MAY_READ | MAY_SEARCH;
+	struct acl_object on;
+	struct be_why why;
 
-	if (id && !host_allows(all->host, who, ACL_OBJECT(ACL_TRANSACTIONAL_ID, &id->be),
-			       ACL_DESCRIBE, MAY_READ | MAY_SEARCH))
+	if (!id)
+		return -ENOENT;
+	on = *ACL_OBJECT(ACL_TRANSACTIONAL_ID, &id->be);
+	if (is_named ? host_check_client(all->host, who, &on, ACL_DESCRIBE, want, &why)
+		     : !host_allows(all->host, who, &on, ACL_DESCRIBE, want))
 		return -EACCES;
 	if (!p)
 		return -ENOENT;

@@ -18,9 +18,10 @@ struct txn_description {
 };
 
 /* Fails with -ENOENT unless the id's last user was a Kafka producer, and with -EACCES unless `who`
- * may read the id's directory. */
+ * may read the id's directory. If the client has named the id, `errors` lists that denial. */
 MUST_CHECK int transactions_describe(const struct transactions *all, const char *name,
-				     const struct identity *who, struct txn_description *ret);
+				     const struct identity *who, bool is_named,
+				     struct txn_description *ret);
 /* The names of all ids, in order. Returns NULL after the last one. */
 const char *transactions_name_at(const struct transactions *all, uint32_t idx);
 

@@ -1,5 +1,5 @@
 /*
- * DeleteRecords, which maps to a command of cluster/control, and DescribeAcls. The broker serves
+ * DeleteRecords, which maps to a command of cluster/control. The broker serves
  * the other admin requests for topics.
  */
 #include "gateway/kafka/topic.h"
@@ -83,23 +83,5 @@ void call_delete_records(struct call *q)
 	out_cnt(q, cnt);
 	while (cnt-- > 0 && !q->in.err)
 		delete_from_topic(q);
-	out_tags(q);
-}
-
-/* There are no ACLs. File permissions control access. */
-void call_describe_acls(struct call *q)
-{
-	in_i8(q); /* resource type */
-	in_text(q);
-	in_i8(q);
-	in_text(q); /* principal, then host */
-	in_text(q);
-	in_i8(q);
-	in_i8(q);
-	in_tags(q);
-	out_i32(q, 0);
-	out_error(q, ERROR_SECURITY_DISABLED);
-	out_str(q, "ACLs are not supported; use the permissions of the mount's directories");
-	out_cnt(q, 0);
 	out_tags(q);
 }

@@ -18,7 +18,6 @@ static call_handler *const handlers[API_KEY_CNT] = {
 	[API_VERSIONS] = api_put_versions,
 	[API_DELETE_RECORDS] = call_delete_records,
 	[API_TXN_OFFSET_COMMIT] = call_commit_in_transaction,
-	[API_DESCRIBE_ACLS] = call_describe_acls,
 	[API_SASL_AUTHENTICATE] = call_sasl_authenticate,
 	[API_DELETE_GROUPS] = call_delete_groups,
 	[API_OFFSET_DELETE] = call_offset_delete,

@@ -91,10 +91,10 @@ int login_authorize_group(const struct call *q, const char *group, int mode);
 typedef void call_handler(struct call *q);
 call_handler call_find_coordinator, call_join_group, call_sync_group, call_heartbeat,
 	call_leave_group, call_sasl_handshake, call_sasl_authenticate, call_offset_commit,
-	call_offset_fetch, call_delete_records, call_describe_acls, call_describe_groups,
-	call_list_groups, call_delete_groups, call_offset_delete, call_consumer_describe,
-	call_consumer_heartbeat, call_unregister_broker, call_commit_in_transaction,
-	call_share_heartbeat, call_share_describe, call_share_fetch, call_share_describe_offsets,
+	call_offset_fetch, call_delete_records, call_describe_groups, call_list_groups,
+	call_delete_groups, call_offset_delete, call_consumer_describe, call_consumer_heartbeat,
+	call_unregister_broker, call_commit_in_transaction, call_share_heartbeat,
+	call_share_describe, call_share_fetch, call_share_describe_offsets,
 	call_share_alter_offsets, call_share_delete_offsets, call_share_configs;
 
 enum call_place {

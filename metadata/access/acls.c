@@ -130,7 +130,8 @@ static bool is_principal(const char *text)
 
 	if (id)
 		return is_id(id);
-	return user && (user[strspn(user, "0123456789")] ? !group_name_check(user) : is_id(user));
+	return user &&
+	       (is_id(user) || !strcmp(user, "*") || !access_user_name_fault(word_of(user)));
 }
 
 static int check_name(const struct acl_rule *rule, char ret_message[SENTENCE_MAX])
@@ -418,7 +419,7 @@ struct subject {
 	const struct identity *who;
 	const struct access_user *user; /* NULL if the uid is not in the table of users */
 	/* The user's principals; "" until they are needed. */
-	char by_uid[sizeof(USER_TYPE) + 10], by_name[ACL_PRINCIPAL_MAX + 1];
+	char by_uid[sizeof(USER_TYPE) + 10], by_name[sizeof(USER_TYPE) + ACCESS_USER_NAME_MAX];
 };
 
 static int compare_ids(const void *a, const void *b)
@@ -482,11 +483,14 @@ static uint32_t implying(enum acl_resource type, enum acl_op op)
 {
 	uint32_t ops = 1U << ACL_ALL | 1U << op;
 
+	/* A user must enter the directory, and the gateways also read its `config`. */
+	if (type != ACL_CLUSTER && (op == ACL_DESCRIBE || op == ACL_DESCRIBE_CONFIGS))
+		return ((1U << ACL_OP_END) - 1) & ~(1U << ACL_CREATE);
+	/* A registration starts with a search for an equal schema. */
+	if (type == ACL_SUBJECT && op == ACL_READ)
+		return ops | 1U << ACL_WRITE;
 	if (op == ACL_DESCRIBE)
-		ops |= 1U << ACL_READ | 1U << ACL_WRITE | 1U << ACL_DELETE | 1U << ACL_ALTER;
-	/* A user cannot reach `config` without entering the directory. */
-	if (op == ACL_DESCRIBE && type != ACL_CLUSTER)
-		ops |= 1U << ACL_DESCRIBE_CONFIGS | 1U << ACL_ALTER_CONFIGS;
+		return ops | 1U << ACL_ALTER;
 	return op == ACL_DESCRIBE_CONFIGS ? ops | 1U << ACL_ALTER_CONFIGS : ops;
 }
 

@@ -273,6 +273,15 @@ bool admin_in_nodes(struct admin_job *job, struct admin_item *item, struct call 
 
 /* ---- Commands ---- */
 
+int admin_access_error(int err)
+{
+	if (err == -EOPNOTSUPP)
+		return ERROR_UNSUPPORTED_VERSION;
+	if (err == -ENOSPC || err == -EMSGSIZE || err == -EROFS)
+		return ERROR_POLICY_VIOLATION;
+	return err == -EINVAL ? ERROR_INVALID_REQUEST : request_change_error(err);
+}
+
 bool admin_check(struct admin_job *job, struct admin_item *item, struct metadata_cmd *cmd,
 		 int error)
 {

@@ -86,6 +86,8 @@ const struct metadata_topic *admin_own_topic(struct admin_job *job, struct admin
 MUST_CHECK bool admin_in_nodes(struct admin_job *job, struct admin_item *item, struct call *q,
 			       uint32_t ret[FACTOR_MAX], unsigned *ret_cnt);
 
+/* The Kafka error for a failed change of users, ACLs or quotas. */
+int admin_access_error(int err);
 /* Checks a command. If it is invalid, the item fails with `error`. */
 MUST_CHECK bool admin_check(struct admin_job *job, struct admin_item *item,
 			    struct metadata_cmd *cmd, int error);

@@ -245,14 +245,8 @@ static void respond(struct request *r, int result, const char *text)
 
 static void conclude(struct request *r)
 {
-	int error = r->err ? request_change_error(r->err) : ERROR_NONE;
+	int error = r->err ? admin_access_error(r->err) : ERROR_NONE;
 
-	if (r->err == -EOPNOTSUPP)
-		error = ERROR_UNSUPPORTED_VERSION;
-	else if (r->err == -ENOSPC || r->err == -EMSGSIZE || r->err == -EROFS)
-		error = ERROR_POLICY_VIOLATION;
-	else if (r->err == -EINVAL)
-		error = ERROR_INVALID_REQUEST;
 	respond(r, error, *r->why.text || !r->err ? r->why.text : log_errno_name(r->err));
 }
 

@@ -16,8 +16,8 @@ def control(text):
 
 with Broker("--node", "42", "--rack", "r1"):
     make_topic("t", 2)
-    assert_eq(["brokers", "control", "controller", "overrides", "partitions", "plan", "schemas",
-               "socket"],
+    assert_eq(["acls", "brokers", "control", "controller", "overrides", "partitions", "plan",
+               "quotas", "schemas", "socket", "usage", "users", "verifiers"],
               sorted(os.listdir(MNT + "/cluster")))
     line, = cluster("brokers")
     assert re.fullmatch(r"id=42 address=\S* state=up rack=r1", line), line

@@ -27,6 +27,7 @@ from web import Client, Web
 
 TOPIC, GROUP, CLUSTER, TRANSACTION = 29, 30, 31, 53  # Kafka's authorization errors
 T, G = short(b"t"), short(b"g")
+ACL = b"\2" + T + b"\3" + short(b"User:someone") + short(b"*") + b"\3\3"
 SCHEMA = {"schema": '"string"'}
 
 
@@ -47,7 +48,6 @@ OPEN_KEYS = {
     16: "ListGroups",
     17: "SaslHandshake",
     18: "ApiVersions",
-    29: "DescribeAcls",
     36: "SaslAuthenticate",
     46: "ListPartitionReassignments",
     55: "DescribeQuorum",
@@ -103,6 +103,9 @@ def kafka_requests(p: Transactional, member: bytes) -> list[Request]:
         Request(32, 1, "r", TOPIC, 8, array(b"\2" + T + pack("i", -1)) + b"\0"),
         Request(33, 0, "w", TOPIC, 8, array(b"\2" + T + array()) + b"\0"),
         Request(34, 1, "w", CLUSTER, -2, array(short(b"/") + array(T + array(pack("i", 0))))),
+        Request(29, 1, "w", CLUSTER, 4, ACL),
+        Request(30, 1, "w", CLUSTER, 8, array(ACL)),
+        Request(31, 1, "w", CLUSTER, 8, array(ACL)),
         Request(43, 1, "w", CLUSTER, 4, pack("bii", 0, -1, 1000)),
         Request(45, 0, "w", CLUSTER, 5, pack("bibb", 0, 1000, 1, 0)),
         Request(48, 0, "w", CLUSTER, 4, array() + b"\0"),

@@ -88,7 +88,7 @@ with Broker():
         os.mkdir(topic("new"), 0o700)
         assert_eq(b"EACCES\0", os.read(r, 100))
         other.result()
-    assert_errors_line(" EACCES uid=1002 .*groups/g/topics/new: no permission to read topic new")
+    assert_errors_line(" EACCES uid=1002 .*groups/g/topics/new: .* no read permission on topic")
     # One that may be read, then not, and then it is gone and made again.
     os.chmod(topic("new"), 0o755)
     append("new/0", b"one\n")
@@ -125,7 +125,7 @@ with Broker():
             wait_until(lambda: len(state("shy")["members"]) == 1)
         os.write(end_w, b"x")
         assert_errno("EACCES", other.result)
-    assert_errors_line(" EACCES uid=1002 .*groups/shy/join: joining requires read and write")
+    assert_errors_line(" EACCES uid=1002 .*groups/shy/join: .* no read permission on group")
     for fd in (r, w, end_r, end_w):
         os.close(fd)
 

@@ -53,7 +53,7 @@ assert_eq EACCES "$(user2 open "$G/mine/join" rdwr , write 'topics=t\n')" "nor b
 echo two >>"$T/t/0"
 assert_eq EACCES "$(user2 open "$G/mine/reject" wronly , write 't 0 1\n')" "rejected unread"
 assert_errors_line \
-	' EACCES uid=1002 pid=[0-9]+ .* groups/mine/reject: no permission to read topic t'
+	' EACCES uid=1002 pid=[0-9]+ .* groups/mine/reject: .* no read permission on topic t'
 # Letters are written in the name of the group's owner.
 chmod 755 "$T/t"
 make_topic closed

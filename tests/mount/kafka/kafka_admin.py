@@ -68,9 +68,9 @@ with Broker(), Kafka() as kafka:
         "retention.mss", "5", incremental_operation=admin.AlterConfigOpType.SET)])
     refused("INVALID_CONFIG", "retention.mss", client.incremental_alter_configs([resource]))
 
-    # A tool that copies ACLs learns that there are none (DescribeAcls: SECURITY_DISABLED).
+    # A tool that copies ACLs learns that there are none.
     any_acl = struct.pack(">bhbhhbb", 1, -1, 1, -1, -1, 1, 1)
-    assert_eq(54, struct.unpack_from(">h", kafka.ask(29, 1, any_acl), 4)[0])
+    assert_eq((0, -1, 0), struct.unpack_from(">hhi", kafka.ask(29, 1, any_acl), 4))
 
     # Records.
     append("t/2", b"one\ntwo\nthree\n")
