@@ -253,11 +253,14 @@ static void a_lost_disk_loses_no_record(struct program *p)
 
 static const struct script all[] = {
 	{ "each_change_is_recorded_once", each_change_is_recorded_once, 3 },
-	{ "a_snapshot_carries_the_outbox", a_snapshot_carries_the_outbox, 3 },
 	{ "a_lost_disk_loses_no_record", a_lost_disk_loses_no_record, 5 },
+	{ "a_snapshot_carries_the_outbox", a_snapshot_carries_the_outbox, 3 },
 };
 
 int main(int argc, char **argv)
 {
-	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
+	/* The last script is slow, so it runs only by name or in the long run. */
+	bool is_short = argc == 1 && !getenv("TOPICFS_LONG");
+
+	return script_main(argc, argv, all, ARRAY_CNT(all) - is_short, NULL);
 }
