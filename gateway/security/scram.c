@@ -80,7 +80,7 @@ static bool decode_name(struct word name, char ret[ACCESS_USER_NAME_MAX + 1])
 
 	for (size_t i = 0; i < name.len; i++) {
 		struct word code = { name.text + i, MIN(name.len - i, (size_t)3) };
-		char c = word_is(code, "=2C") ? ',' : name.text[i];
+		char c = (char)(word_is(code, "=2C") ? ',' : name.text[i]);
 
 		if (!c || len == ACCESS_USER_NAME_MAX || (c == '=' && !word_is(code, "=3D")))
 			return false;

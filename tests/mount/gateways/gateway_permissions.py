@@ -110,6 +110,8 @@ def kafka_requests(p: Transactional, member: bytes) -> list[Request]:
         Request(45, 0, "w", CLUSTER, 5, pack("bibb", 0, 1000, 1, 0)),
         Request(48, 0, "w", CLUSTER, 4, array() + b"\0"),
         Request(49, 0, "w", CLUSTER, 8, array(array(short(b"user") + T) + array()) + b"\0"),
+        Request(50, 0, "w", CLUSTER, 5, b"\0\0\0"),
+        Request(51, 0, "w", CLUSTER, 8, b"\0\2\2u\1\0\1\0"),
         Request(57, 0, "w", CLUSTER, 5, pack("bibb", 0, 1000, 1, 0)),
         Request(8, 2, "w", GROUP, -2, who + pack("q", -1) + offsets),
         Request(9, 1, "r", GROUP, -2, G + first),
