@@ -1,6 +1,7 @@
 """ACLs: the rate of appends and of opens with 10,000 rules, against a broker without rules."""
 import json
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -18,6 +19,17 @@ def rules():
     return "\n".join([*lines, f"allow User:{UID} all topic team-42.*\n"])
 
 
+def wait_for_audit(mount):
+    """Each new rule becomes an audit record in the background."""
+    deadline = time.monotonic() + 30
+    while time.monotonic() < deadline:
+        with open(f"{mount.dir}/metrics", encoding="utf-8") as file:
+            if not re.search(r"^topicfs_audit_pending_records.* [1-9]", file.read(), re.MULTILINE):
+                return
+        time.sleep(0.01)
+    raise Failed("the audit records were not stored")
+
+
 def measure(bench, preexec, has_rules, *workload):
     mount = Mount(bench.broker_argv("acl-mnt", "acl-data"), bench.sub("acl-mnt"),
                   bench.sub("acl.log"))
@@ -31,6 +43,7 @@ def measure(bench, preexec, has_rules, *workload):
         for path, text in ((f"topics/{TOPIC}/0", "x\n"), ("cluster/acls", rules() * has_rules)):
             with open(f"{mount.dir}/{path}", "a", encoding="utf-8") as file:
                 file.write(text)
+        wait_for_audit(mount)
         argv = [f"/proc/self/fd/{program}", *workload, "--path", f"topics/{TOPIC}/0"]
         start = time.monotonic()
         done = subprocess.run([str(arg) for arg in argv], cwd=mount.dir, user=UID, group=UID,
