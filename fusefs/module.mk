@@ -1,11 +1,16 @@
 # The FUSE session, names, open files and parked requests.
 FOLDERS += fusefs
 fusefs_SRC := attr.c caller.c errors.c file_ops.c fs.c handle.c listing.c lock.c mount.c node.c \
-	ops_dir.c ops_file.c ops_name.c ops_read_only.c permission.c permission_target.c redo.c \
-	session.c session_process.c slots.c throttle.c tunnel.c usage_file.c view.c
+	ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c session_process.c slots.c \
+	throttle.c tunnel.c usage_file.c view.c
 fusefs_USES := record replication/part.h protocol fusefs quota
 fusefs_LIBS := -lfuse3
 fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_slots.c test_view.c
+
+# The permission checks of the mount and the socket.
+FOLDERS += fusefs/permission
+fusefs/permission_SRC := permission.c recheck.c target.c
+fusefs/permission_USES := record replication/part.h fusefs
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write

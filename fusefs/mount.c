@@ -3,7 +3,7 @@
  */
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
-#include "fusefs/permission.h"
+#include "fusefs/permission/permission.h"
 #include "fusefs/session.h"
 #include "fusefs/socket/service.h"
 

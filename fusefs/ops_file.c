@@ -5,7 +5,7 @@
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
-#include "fusefs/permission.h"
+#include "fusefs/permission/permission.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/render.h"
 #include "fusefs/read/text.h"

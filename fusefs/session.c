@@ -1,7 +1,7 @@
 #include "fusefs/session.h"
 
 #include "base/log.h"
-#include "fusefs/permission.h"
+#include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
 #include "fusefs/write/produce.h"

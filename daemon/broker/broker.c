@@ -284,7 +284,7 @@ static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller 
 				    .uid = perm->uid,
 				    .gid = perm->gid };
 
-	(void)c; /* fusefs/permission.c has checked the caller */
+	(void)c; /* fusefs/permission/permission.c has checked the caller */
 	if (t->internal)
 		return refuse_internal(why);
 	cmd.perms_mask =

@@ -366,7 +366,7 @@ static int set_perm(void *ctx, struct be_group *g, const struct be_caller *calle
 				    .uid = perm->uid,
 				    .gid = perm->gid };
 
-	(void)caller; /* fusefs/permission.c has checked the caller */
+	(void)caller; /* fusefs/permission/permission.c has checked the caller */
 	cmd.perms_mask =
 		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
 			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));

@@ -4,7 +4,7 @@
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/file_ops.h"
-#include "fusefs/permission.h"
+#include "fusefs/permission/permission.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -180,7 +180,7 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	struct be_why why;
 
 	fs->reads++;
-	if (p && permission_recheck(req, h, &why)) {
+	if (p && permission_recheck_waiting(req, h, &why)) {
 		consume_fail(fs, req, h, p, -EACCES, why.text);
 		return;
 	}

@@ -12,7 +12,7 @@
 #include "fusefs/write/produce.h"
 
 #include "fusefs/backend_transactions.h"
-#include "fusefs/permission.h"
+#include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/rdwr.h"
 

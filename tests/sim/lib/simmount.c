@@ -2,7 +2,7 @@
 
 #include "daemon/config/commands.h"
 #include "fusefs/caller.h"
-#include "fusefs/permission.h"
+#include "fusefs/permission/permission.h"
 #include "fusefs/session.h"
 #include "io/disk.h"
 

@@ -30,7 +30,15 @@ static inline bool permission_is_due(const struct fs *fs, const struct handle *h
  * access, or if the allow rule that it depended on is gone. chmod has no such effect. */
 MUST_CHECK int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why);
 
-/* ---- permission_target.c ---- */
+/* ---- recheck.c ---- */
+
+/* The same for a read that has waited for records. */
+MUST_CHECK int permission_recheck_waiting(fuse_req_t req, struct handle *h, struct be_why *why);
+/* The common part of both. */
+MUST_CHECK int permission_recheck_on(fuse_req_t req, struct handle *h, const struct acl_object *on,
+				     enum acl_op op, struct be_why *why);
+
+/* ---- target.c ---- */
 
 /* A file or directory as the ACLs see it. */
 struct target {

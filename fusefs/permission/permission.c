@@ -1,4 +1,4 @@
-#include "fusefs/permission.h"
+#include "fusefs/permission/permission.h"
 
 #include "fusefs/backend_access.h"
 #include "fusefs/forward/guest.h"
@@ -218,25 +218,14 @@ void permission_on_open(fuse_req_t req, struct handle *h)
 
 int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why)
 {
-	unsigned want = !h->is_allowed_by_rule ? 0 : h->can_write ? MAY_WRITE : MAY_READ;
 	struct fs *fs = fs_of(req);
-	enum acl_verdict v;
 	struct check k;
 
 	if (!permission_is_due(fs, h))
 		return 0;
 	fs_caller(req, &k.caller);
-	/* The descriptor was passed to another user, whose groups are not those of the opener. */
-	if (k.caller.uid != h->uid)
-		k.caller = (struct be_caller){ .uid = h->uid, .gid = IDENTITY_GROUPS_UNKNOWN };
-	if (begin_handle(&k, fs, h)) {
-		v = decide(&k, &k.caller, &k.target.on, op_of(&k, h), want);
-		if (!acl_is_allowed(v)) {
-			deny(&k, &k.target.on, op_of(&k, h), want, v);
-			*why = k.why;
-			return k.err;
-		}
-	}
+	if (begin_handle(&k, fs, h))
+		return permission_recheck_on(req, h, &k.target.on, op_of(&k, h), why);
 	h->access_generation = fs->access_generation;
 	return 0;
 }

@@ -1,5 +1,5 @@
 /* Maps each file in the mount to a resource, and its read, write and search to operations. */
-#include "fusefs/permission.h"
+#include "fusefs/permission/permission.h"
 
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_schemas.h"
