@@ -15,8 +15,10 @@ clusterDomain: cluster.local
 
 # Required. A Secret with ca.pem, and with ID.pem and ID.key for each broker, from `topicfs cert`.
 certificatesSecret: ""
-# A Secret whose key `tokens` has one `TOKEN UID` pair per line. Required unless anonymous is true.
+# A Secret whose key `tokens` has one `TOKEN UID` pair per line.
 tokensSecret: ""
+# Accepts logins as the users in cluster/users. Set this, tokensSecret, both, or anonymous.
+users: false
 # Lets every client that can reach a broker act as the broker's user, without a token.
 anonymous: false
 # A Secret with tls.crt and tls.key, which enables TLS for Kafka and HTTP clients.
@@ -63,7 +65,7 @@ serviceMonitor:
   enabled: false
   interval: 30s
   labels: {}
-  # A Secret whose key `token` is one of the tokens. Required if tokensSecret is set.
+  # A Secret whose key `token` is one of the tokens. Required unless anonymous is true.
   tokenSecret: ""
   # The endpoint's tlsConfig, used if tlsSecret is set.
   tlsConfig: {}

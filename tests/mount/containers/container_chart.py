@@ -52,6 +52,7 @@ def check_rejected_values():
     for message, values in (
             ("tokensSecret", {"certificatesSecret": "certs"}),
             ("certificatesSecret", {"anonymous": True}),
+            ("only one", {"certificatesSecret": "certs", "users": True, "anonymous": True}),
             ("only one", REQUIRED | {"anonymous": True}),
             ("anonymous", {"certificatesSecret": "certs", "anonymous": "false"}),
             ("replicaCount", REQUIRED | {"replicaCount": 3}),

@@ -17,7 +17,7 @@ spec:
       scheme: https
       tlsConfig: {{ toJson .Values.serviceMonitor.tlsConfig }}
       {{- end }}
-      {{- if .Values.tokensSecret }}
+      {{- if not .Values.anonymous }}
       authorization:
         credentials:
           name: {{ required "set serviceMonitor.tokenSecret, because /metrics requires a token" .Values.serviceMonitor.tokenSecret | toJson }}

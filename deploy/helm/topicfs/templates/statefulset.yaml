@@ -1,8 +1,8 @@
-{{- if not (or .Values.tokensSecret .Values.anonymous) }}
-{{- fail "set tokensSecret to a Secret with tokens, or set anonymous=true to allow access without authentication" }}
+{{- if not (or .Values.tokensSecret .Values.users .Values.anonymous) }}
+{{- fail "set tokensSecret to a Secret with tokens, set users=true, or set anonymous=true to allow access without authentication" }}
 {{- end }}
-{{- if and .Values.tokensSecret .Values.anonymous }}
-{{- fail "set only one of tokensSecret and anonymous" }}
+{{- if and (or .Values.tokensSecret .Values.users) .Values.anonymous }}
+{{- fail "set only one of anonymous and the logins by tokensSecret or users" }}
 {{- end }}
 {{- $name := include "topicfs.name" . }}
 {{- $internal := printf "$(POD_NAME).%s:9092" (include "topicfs.domain" .) }}
@@ -76,7 +76,12 @@ spec:
             {{- if .Values.anonymous }}
             - name: TOPICFS_ANONYMOUS
               value: "true"
-            {{- else }}
+            {{- end }}
+            {{- if .Values.users }}
+            - name: TOPICFS_USERS
+              value: "true"
+            {{- end }}
+            {{- if .Values.tokensSecret }}
             - name: TOPICFS_TOKENS
               value: /etc/topicfs/tokens/tokens
             {{- end }}
