@@ -1,4 +1,4 @@
-/* What a permission check asks. metadata/access/acls.h has the function that decides. */
+/* The arguments of a permission check. metadata/access/acls.h has the function that decides. */
 #ifndef TOPICFS_BASE_ACL_H
 #define TOPICFS_BASE_ACL_H
 

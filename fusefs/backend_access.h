@@ -1,4 +1,4 @@
-/* What the mount asks of the broker about permissions, users, ACLs and quotas. See backend.h. */
+/* The broker's table of calls for permissions, users, ACLs and quotas. See backend.h. */
 #ifndef TOPICFS_FUSEFS_BACKEND_ACCESS_H
 #define TOPICFS_FUSEFS_BACKEND_ACCESS_H
 
