@@ -151,16 +151,6 @@ static void array_flush(struct array *a, struct call *q)
 	array_init(a, q);
 }
 
-/* Returns a Kafka error. */
-static int authorize(struct request *r, enum acl_op op)
-{
-	struct acl_object cluster = host_cluster_object(r->host);
-
-	return host_check_client(r->host, &r->who, &cluster, op, MAY_OWN, &r->why)
-		       ? ERROR_CLUSTER_AUTHORIZATION_FAILED
-		       : ERROR_NONE;
-}
-
 /* ---- DescribeAcls ---- */
 
 static bool is_same_resource(const struct acl_rule *a, const struct acl_rule *b)
@@ -180,7 +170,7 @@ void admin_describe_acls(struct request *r)
 	in_binding(q, &filter);
 	if (q->in.err)
 		return;
-	error = authorize(r, ACL_DESCRIBE);
+	error = admin_authorize(r, ACL_DESCRIBE, &r->why);
 	out_i32(q, 0); /* throttle time */
 	out_error(q, error ?: has_unknown(&filter) ? ERROR_INVALID_REQUEST : ERROR_NONE);
 	out_str(q, error ? r->why.text : has_unknown(&filter) ? UNKNOWN_TEXT : NULL);
@@ -288,7 +278,7 @@ static void remove_matches(struct call *q, const struct binding *filter, struct 
 void admin_change_acls(struct request *r)
 {
 	struct access_draft d = { .host = r->host, .uid = r->who.uid };
-	int error = authorize(r, ACL_ALTER);
+	int error = admin_authorize(r, ACL_ALTER, &r->why);
 	size_t comparison_cnt = 0;
 	struct call *q = &r->q;
 	int32_t cnt;

@@ -212,6 +212,15 @@ bool admin_permits(struct admin_job *job, struct admin_item *item, const struct 
 			  "%s", why.text);
 }
 
+int admin_authorize(const struct request *r, enum acl_op op, struct be_why *why)
+{
+	struct acl_object cluster = host_cluster_object(r->host);
+
+	return host_check_client(r->host, &r->who, &cluster, op, MAY_OWN, why)
+		       ? ERROR_CLUSTER_AUTHORIZATION_FAILED
+		       : ERROR_NONE;
+}
+
 const struct metadata_topic *admin_find_topic(struct admin_job *job, struct admin_item *item)
 {
 	const struct metadata *md = metalog_state(job->r->host->meta);

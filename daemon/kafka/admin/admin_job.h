@@ -78,6 +78,8 @@ void admin_out_result(struct call *q, const struct admin_item *item);
 /* Like host_allows() for a topic or the cluster. A denial becomes the item's result. */
 bool admin_permits(struct admin_job *job, struct admin_item *item, const struct acl_object *on,
 		   enum acl_op op, unsigned want);
+/* Checks an operation on the cluster for a whole request. Returns a Kafka error. */
+int admin_authorize(const struct request *r, enum acl_op op, struct be_why *why);
 /* Finds the item's topic. The second function also requires the permission to change it. */
 const struct metadata_topic *admin_find_topic(struct admin_job *job, struct admin_item *item);
 const struct metadata_topic *admin_own_topic(struct admin_job *job, struct admin_item *item,

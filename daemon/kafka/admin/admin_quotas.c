@@ -22,16 +22,6 @@ struct filter {
 	bool is_strict;
 };
 
-static int authorize(const struct request *r, enum acl_op op, char ret_message[SENTENCE_MAX])
-{
-	if (host_allows_cluster(r->host, &r->who, op))
-		return ERROR_NONE;
-	sentence_refuse(ret_message, "uid %u may not %s the cluster", r->who.uid, acl_op_name(op));
-	if (r->host->fs)
-		fs_tell(r->host->fs, -EACCES, r->who.uid, "cluster/quotas", ret_message);
-	return ERROR_CLUSTER_AUTHORIZATION_FAILED;
-}
-
 static int invalid(const char *text, char ret_message[SENTENCE_MAX])
 {
 	sentence_refuse(ret_message, "%s", text);
@@ -107,8 +97,8 @@ static void out_quota(struct call *q, const struct quota *entry)
 void admin_describe_quotas(struct request *r)
 {
 	const struct access *a = host_access(r->host);
-	char message[SENTENCE_MAX];
-	int error = authorize(r, ACL_DESCRIBE_CONFIGS, message);
+	char *message = r->why.text;
+	int error = admin_authorize(r, ACL_DESCRIBE_CONFIGS, &r->why);
 	const struct quota *entry;
 	struct filter f = { 0 };
 	struct call *q = &r->q;
@@ -270,8 +260,8 @@ static int submit(struct request *r, const struct access_draft *d, bool validate
 void admin_alter_quotas(struct request *r)
 {
 	struct access_draft d = { .host = r->host, .uid = r->who.uid };
-	char message[SENTENCE_MAX], ignored[SENTENCE_MAX];
-	int denial = authorize(r, ACL_ALTER_CONFIGS, message), err = 0;
+	char ignored[SENTENCE_MAX];
+	int denial = admin_authorize(r, ACL_ALTER_CONFIGS, &r->why), err = 0;
 	struct call *q = &r->q;
 	bool validate_only;
 	int32_t cnt;
@@ -293,7 +283,7 @@ void admin_alter_quotas(struct request *r)
 	if (q->in.err)
 		return;
 	if (denial) {
-		respond(r, denial, message);
+		respond(r, denial, r->why.text);
 	} else if (err == -EINPROGRESS) {
 		request_then(r, conclude);
 	} else {

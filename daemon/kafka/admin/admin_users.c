@@ -7,13 +7,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-static int authorize(const struct request *r, enum acl_op op, struct be_why *why)
-{
-	const struct acl_object cluster = host_cluster_object(r->host);
-
-	return host_check_client(r->host, &r->who, &cluster, op, MAY_OWN, why);
-}
-
 static bool copy_name(struct word name, char ret[ACCESS_USER_NAME_MAX + 1])
 {
 	if (access_user_name_fault(name))
@@ -116,9 +109,9 @@ void admin_describe_users(struct request *r)
 	if (!job || q->in.err)
 		return;
 	admin_find_repeats(job);
-	err = authorize(r, ACL_DESCRIBE, &why);
+	err = admin_authorize(r, ACL_DESCRIBE, &why);
 	out_i32(q, 0); /* throttle time */
-	out_error(q, err ? ERROR_CLUSTER_AUTHORIZATION_FAILED : ERROR_NONE);
+	out_error(q, err);
 	out_str(q, err ? why.text : NULL);
 	if (err)
 		out_cnt(q, 0);
@@ -264,7 +257,7 @@ void admin_alter_users(struct request *r)
 	if (job->cnt)
 		qsort(job->items, job->cnt, sizeof(*job->items), by_user);
 	admin_find_repeats(job);
-	if (authorize(r, ACL_ALTER, &why))
+	if (admin_authorize(r, ACL_ALTER, &why))
 		for (uint32_t i = 0; i < job->cnt; i++)
 			admin_fail(&job->items[i], ERROR_CLUSTER_AUTHORIZATION_FAILED, "%s",
 				   why.text);
