@@ -66,11 +66,21 @@ static bool is_space(char c)
 	return c == ' ' || c == '\t' || c == '\r';
 }
 
+/* Whether the last character is a space that a backslash makes part of a name. */
+static bool ends_in_escaped_space(struct word w)
+{
+	size_t cnt = 0;
+
+	while (cnt + 1 < w.len && w.text[w.len - 2 - cnt] == '\\')
+		cnt++;
+	return cnt % 2 && w.text[w.len - 1] == ' ';
+}
+
 static struct word trim(struct word w)
 {
 	for (; w.len && is_space(*w.text); w.len--)
 		w.text++;
-	while (w.len && is_space(w.text[w.len - 1]))
+	while (w.len && is_space(w.text[w.len - 1]) && !ends_in_escaped_space(w))
 		w.len--;
 	return w;
 }
