@@ -35,12 +35,18 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 	console/publish.js console/record.js console/records.js console/redrive.js \
 	console/samples.js console/schemas.js console/search.js console/searchform.js \
 	console/settings.js console/style.css console/tabs.js console/topic.js console/topics.js \
-	console/transactions.js console/value.js
+	console/transactions.js console/value.js \
+	console/access.js console/acls.js console/quotas.js console/users.js
 
 # Its endpoints for work queues.
 FOLDERS += gateway/http/queue
 gateway/http/queue_SRC := queue.c
 gateway/http/queue_USES := gateway/client gateway/http
+
+# Its endpoints for users, ACLs and quotas.
+FOLDERS += gateway/http/access
+gateway/http/access_SRC := acl_calls.c quota_calls.c table.c user_calls.c
+gateway/http/access_USES := gateway/client gateway/http metadata/access
 
 # Its check of a request against the user's quotas.
 FOLDERS += gateway/http/quota

@@ -26,6 +26,8 @@ INCLUDE(icon, "gateway/http/console/icon.svg");
 			asset_##name##_end                                                         \
 	}
 
+INCLUDE_SCRIPT(access);
+INCLUDE_SCRIPT(acls);
 INCLUDE_SCRIPT(api);
 INCLUDE_SCRIPT(broker);
 INCLUDE_SCRIPT(browse);
@@ -43,6 +45,7 @@ INCLUDE_SCRIPT(main);
 INCLUDE_SCRIPT(moves);
 INCLUDE_SCRIPT(overview);
 INCLUDE_SCRIPT(publish);
+INCLUDE_SCRIPT(quotas);
 INCLUDE_SCRIPT(record);
 INCLUDE_SCRIPT(records);
 INCLUDE_SCRIPT(redrive);
@@ -55,6 +58,7 @@ INCLUDE_SCRIPT(tabs);
 INCLUDE_SCRIPT(topic);
 INCLUDE_SCRIPT(topics);
 INCLUDE_SCRIPT(transactions);
+INCLUDE_SCRIPT(users);
 INCLUDE_SCRIPT(value);
 
 static const struct asset assets[] = {
@@ -62,6 +66,8 @@ static const struct asset assets[] = {
 	{ "/style.css", "text/css; charset=utf-8", asset_style, asset_style_end },
 	{ "/icon.svg", "image/svg+xml", asset_icon, asset_icon_end },
 	{ "/api/v1/openapi.json", "application/json", asset_openapi, asset_openapi_end },
+	SCRIPT(access),
+	SCRIPT(acls),
 	SCRIPT(api),
 	SCRIPT(broker),
 	SCRIPT(browse),
@@ -79,6 +85,7 @@ static const struct asset assets[] = {
 	SCRIPT(moves),
 	SCRIPT(overview),
 	SCRIPT(publish),
+	SCRIPT(quotas),
 	SCRIPT(record),
 	SCRIPT(records),
 	SCRIPT(redrive),
@@ -91,6 +98,7 @@ static const struct asset assets[] = {
 	SCRIPT(topic),
 	SCRIPT(topics),
 	SCRIPT(transactions),
+	SCRIPT(users),
 	SCRIPT(value),
 };
 

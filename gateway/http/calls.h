@@ -71,6 +71,22 @@ bool call_operation_list(struct request *q, struct answer *a);
 bool call_reassign(struct request *q, struct answer *a);
 bool call_transaction_list(struct request *q, struct answer *a);
 
+/* access/user_calls.c */
+bool call_me(struct request *q, struct answer *a);
+bool call_user_list(struct request *q, struct answer *a);
+bool call_user_put(struct request *q, struct answer *a);
+bool call_user_delete(struct request *q, struct answer *a);
+
+/* access/acl_calls.c */
+bool call_acl_list(struct request *q, struct answer *a);
+bool call_acl_add(struct request *q, struct answer *a);
+bool call_acl_delete(struct request *q, struct answer *a);
+
+/* access/quota_calls.c */
+bool call_quota_list(struct request *q, struct answer *a);
+bool call_quota_put(struct request *q, struct answer *a);
+bool call_quota_delete(struct request *q, struct answer *a);
+
 /* settings.c */
 bool call_setting_list(struct request *q, struct answer *a);
 

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 /* ---- Listing and describing ---- */
 
@@ -61,7 +62,15 @@ static uint64_t list_cnt(struct word list)
 	return cnt;
 }
 
-static void put_sum(const struct sum *s, struct buf *out)
+static bool is_denied(const struct mount *m, const char *topic)
+{
+	struct refusal r = { 0 };
+
+	return !mount_permits(m, R_OK, &r, "topics/%s/status", topic) && r.err == EACCES;
+}
+
+/* Checks the user's permission through `check`, unless that is NULL. */
+static void put_sum(const struct sum *s, const struct mount *check, struct buf *out)
 {
 	char name[TOPIC_NAME_MAX + 1];
 
@@ -76,6 +85,8 @@ static void put_sum(const struct sum *s, struct buf *out)
 	buf_printf(out, ",\"records\":%llu,\"appended\":%llu,\"bytes\":%llu",
 		   (unsigned long long)s->records, (unsigned long long)s->appended,
 		   (unsigned long long)s->bytes);
+	if (check && is_denied(check, name))
+		buf_put_str(out, ",\"denied\":true");
 	if (s->offline)
 		buf_printf(out, ",\"offline\":%llu", (unsigned long long)s->offline);
 	if (s->stale)
@@ -104,9 +115,14 @@ bool call_topic_list(struct request *q, struct answer *a)
 {
 	struct sum sum = { .topic.text = "" };
 	struct buf text, *out = &a->body;
+	const struct mount *check;
 	struct word line;
+	bool is_checked;
 	size_t pos = 0;
 
+	if (!request_flag(q, "check_access", &is_checked))
+		return false;
+	check = is_checked ? &q->http->mount : NULL;
 	buf_init(&text);
 	if (!mount_read(&q->http->mount, &text, &q->refusal, "cluster/partitions")) {
 		buf_fini(&text);
@@ -119,7 +135,7 @@ bool call_topic_list(struct request *q, struct answer *a)
 		uint64_t replicas = list_cnt(text_value(line, "replicas"));
 
 		if (topic.len != sum.topic.len || memcmp(topic.text, sum.topic.text, topic.len)) {
-			put_sum(&sum, out);
+			put_sum(&sum, check, out);
 			sum = (struct sum){ .topic = topic };
 		}
 		sum.partitions++;
@@ -134,7 +150,7 @@ bool call_topic_list(struct request *q, struct answer *a)
 		add_tiers(&sum, line);
 	}
 	if (!buf_err(out))
-		put_sum(&sum, out);
+		put_sum(&sum, check, out);
 	buf_put_str(out, "]}\n");
 	buf_fini(&text);
 	return true;

@@ -10,6 +10,13 @@ export function onTokenWanted(ask) {
   askForToken = ask;
 }
 
+let reportThrottling = () => {};
+
+/* Sets the function that is called with the reason while a request waits because of a quota. */
+export function onThrottled(report) {
+  reportThrottling = report;
+}
+
 export function topicPath(topic) {
   return `topics/${encodeURIComponent(topic)}`;
 }
@@ -33,13 +40,29 @@ async function problemOf(response) {
   return Object.assign(new Error(detail), { status: response.status });
 }
 
+/* The longest total wait for a change. After that the user may no longer expect it to happen. */
+const CHANGE_WAIT_MAX_S = 5;
+
+/* Waits before a request that got 429 is repeated. Such a request has had no effect. waited is the
+ * time in seconds that it has waited so far, and the result is the new total. */
+async function waitForQuota(response, problem, { method = "GET", signal }, waited) {
+  const seconds = Number(response.headers.get("Retry-After")) || 1;
+  if (method !== "GET" && waited + seconds > CHANGE_WAIT_MAX_S) throw problem;
+  if (waited + seconds > 1) reportThrottling(problem.message);
+  // Ask again after a few seconds at most, because the quota may have been raised.
+  const pause = Math.min(seconds, CHANGE_WAIT_MAX_S);
+  await new Promise((done) => { setTimeout(done, 1000 * pause); });
+  signal?.throwIfAborted();
+  return waited + pause;
+}
+
 let asking = null;
 /* The URL at which the user canceled the token prompt. The next page prompts again. */
 let declinedOn = null;
 
 /* fetch() with the token. path is relative to the API, or absolute. */
 export async function request(path, options = {}) {
-  for (;;) {
+  for (let waited = 0; ;) {
     const token = sessionStorage.getItem("token");
     const headers = { ...options.headers };
     if (token) headers.Authorization = token.startsWith("Basic ") ? token : `Bearer ${token}`;
@@ -50,6 +73,10 @@ export async function request(path, options = {}) {
     });
     if (response.ok) return response;
     const problem = await problemOf(response);
+    if (response.status === 429) {
+      waited = await waitForQuota(response, problem, options, waited);
+      continue;
+    }
     if (response.status !== 401) throw problem;
     if (token !== sessionStorage.getItem("token")) continue;
     if (declinedOn === location.href) throw problem;

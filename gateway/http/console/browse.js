@@ -169,8 +169,9 @@ function viewOf(topic, live) {
   return view;
 }
 
-/* Returns node (the form and the records), again() to reload, and setPartitions(partitions). */
-export function browser(topic, page) {
+/* Returns node (the form and the records), again() to reload, and setPartitions(partitions).
+ * example replaces the placeholder of the filter. */
+export function browser(topic, page, example = null) {
   const live = el("button", { type: "button", "aria-pressed": "false" }, "Follow live");
   const view = viewOf(topic, live);
   let what = null;
@@ -183,6 +184,7 @@ export function browser(topic, page) {
     onclick: () => what && exportResult(topic, what, view.list.shown()) }, "Export");
   const form = searchForm(page.query, [live, save], again);
 
+  if (example) form.node.querySelector("input.mono").placeholder = example;
   live.onclick = () => {
     if (live.getAttribute("aria-pressed") === "true") view.stop();
     else show(showLive, true);

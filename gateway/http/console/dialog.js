@@ -1,6 +1,6 @@
 // Modal dialogs. The browser keeps the focus inside a dialog, and Escape closes it.
 
-import { el } from "./dom.js";
+import { el, say } from "./dom.js";
 
 let cnt = 0;
 
@@ -12,8 +12,18 @@ export function field(text, control, hint = null) {
     hint && el("p.hint", { id: `${control.id}-hint` }, hint));
 }
 
+export function checkbox(text, box) {
+  return el("label.check", {}, box, text);
+}
+
+/* A button in a table row. `what` distinguishes it from those of other rows for a screen reader. */
+export function rowButton(text, what, onclick) {
+  return el("button.small", { type: "button", "aria-label": `${text} ${what}`, onclick }, text);
+}
+
 /* Shows a form and calls submit() when it is submitted. If submit() throws, the dialog shows the
- * error and stays open. Resolves to true on success and to false if the user cancels. */
+ * error and stays open. Resolves to true on success and to false if the user cancels. If submit is
+ * null, the dialog only shows information. */
 export function openDialog(title, parts, action, submit, isDangerous = false) {
   return new Promise((resolve) => {
     const problem = el("p.bad", { role: "alert" });
@@ -24,7 +34,7 @@ export function openDialog(title, parts, action, submit, isDangerous = false) {
         button.disabled = true;
         problem.textContent = "";
         try {
-          await submit();
+          await submit?.();
           dialog.returnValue = "done";
           dialog.close("done");
         } catch (error) {
@@ -33,7 +43,8 @@ export function openDialog(title, parts, action, submit, isDangerous = false) {
         button.disabled = false;
       },
     }, parts, problem, el("div.buttons", {},
-      el("button", { type: "button", onclick: () => dialog.close("") }, "Cancel"), button));
+      submit && el("button", { type: "button", onclick: () => dialog.close("") }, "Cancel"),
+      button));
     const heading = `dialog${++cnt}`;
     const dialog = el("dialog", { "aria-labelledby": heading },
       el("h2", { id: heading }, title), form);
@@ -44,4 +55,12 @@ export function openDialog(title, parts, action, submit, isDangerous = false) {
     document.body.append(dialog);
     dialog.showModal();
   });
+}
+
+/* Asks before it calls remove(), and then refreshes the page. */
+export async function confirmRemoval(page, noun, name, consequence, remove) {
+  if (!await openDialog(`Remove ${noun} ${name}?`, el("p", {}, consequence), `Remove ${noun}`,
+    remove, true)) return;
+  say(`Removed ${noun} ${name}.`);
+  page.refresh();
 }

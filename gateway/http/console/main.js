@@ -1,7 +1,8 @@
 // The console's entry point and router. The URL fragment selects the page, so the browser's history
 // and bookmarks work.
 
-import { onTokenWanted } from "./api.js";
+import { access } from "./access.js";
+import { onThrottled, onTokenWanted } from "./api.js";
 import { broker } from "./broker.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say, update } from "./dom.js";
@@ -23,6 +24,7 @@ const PAGES = [
   [/^schemas$/, schemas, "schemas"],
   [/^schemas\/([^/]+)$/, subject, "schemas"],
   [/^transactions$/, transactions, "transactions"],
+  [/^access(?:\/(users|acls|quotas|audit))?$/, access, "access"],
   [/^brokers\/(\d+)$/, broker, ""],
 ];
 const REFRESH_MS = 5000;
@@ -48,6 +50,14 @@ function pageOf(path) {
   return { show, section: null, names: [] };
 }
 
+function errorPage(error) {
+  if (error.status !== 403)
+    return [el("h1", {}, "Cannot load this page"), el("p", {}, error.message)];
+  return [el("h1", {}, "No access"),
+    el("p", {}, "You do not have permission to see this page. Ask its owner or an administrator."),
+    el("p.hint", {}, error.message)];
+}
+
 /* Renders the nodes that look() returns, and refreshes them until the user leaves the page. */
 async function keepShown(look, page) {
   let trouble = null, isThere = false;
@@ -61,7 +71,7 @@ async function keepShown(look, page) {
     } catch (error) {
       if (page.signal.aborted) return;
       if (isThere && !trouble?.isConnected) trouble = say(error.message, true);
-      if (!isThere) nodes = [el("h1", {}, "Cannot load this page"), el("p", {}, error.message)];
+      if (!isThere) nodes = errorPage(error);
     }
     if (page.signal.aborted) return;
     if (nodes) update(main, nodes);
@@ -147,6 +157,7 @@ onTokenWanted(async (why) => {
   const bytes = new TextEncoder().encode(`${user.value.trim()}:${token.value}`);
   return `Basic ${btoa(String.fromCharCode(...bytes))}`;
 });
+onThrottled((why) => say(`Waiting: ${why}.`));
 // The fragment selects the page, so the skip link must move the focus without changing it.
 document.querySelector(".skip").onclick = (event) => {
   event.preventDefault();

@@ -41,7 +41,8 @@ function health(topic) {
 
 function row(topic) {
   return el("tr", {},
-    el("th", { scope: "row" }, el("a", { href: topicLink(topic.topic) }, topic.topic)),
+    el("th", { scope: "row" }, topic.denied ? [topic.topic, el("span.tag", {}, "no access")]
+      : el("a", { href: topicLink(topic.topic) }, topic.topic)),
     el("td.number", {}, count(topic.num_partitions)),
     el("td", {}, health(topic)),
     el("td.number", {}, count(topic.records)),
@@ -53,7 +54,8 @@ export async function topics({ signal, refresh }) {
   const search = el("input", { type: "search", placeholder: "Search topics",
     "aria-label": "Search topics", oninput: refresh });
   return async () => {
-    const all = (await get("topics", signal)).topics;
+    const all = (await get("topics?check_access=true", signal)).topics
+      .sort((a, b) => Boolean(a.denied) - Boolean(b.denied));
     const wanted = search.value.trim().toLowerCase();
     const found = all.filter(({ topic }) => topic.toLowerCase().includes(wanted));
     return [

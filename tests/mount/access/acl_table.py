@@ -31,6 +31,13 @@ ANY_ACL = pack("bhbhhbb", 1, -1, 1, -1, -1, 1, 1)
 SOME_ACL = b"\2" + short(b"x") + b"\3" + short(b"User:x") + short(b"*") + b"\3\3"
 FIRST = array(short(b"open") + array(pack("i", 0)))
 OFFSET = array(short(b"open") + array(pack("iq", 0, 1) + short(b"")))
+RULE = {
+    "permission": "allow",
+    "principal": "User:x",
+    "operation": "read",
+    "resource_type": "topic",
+    "name": "x",
+}
 SCHEMA = '["string","null"]'
 
 
@@ -152,11 +159,19 @@ TABLE = [
         ("PUT", "/config/{}", {"compatibility": "NONE"}), None),
     Row("subject", "create", True, lambda n: os.mkdir(f"{MNT}/schemas/{n}"),
         ("POST", "/subjects/{}/versions", {"schema": SCHEMA}), None),
-    Row("cluster", "describe", False, lambda n: get("cluster/acls"), None,
+    Row("cluster", "describe", False, lambda n: get("cluster/acls"), ("GET", "acls", None),
         lambda k, n: ask(k, 29, 1, ANY_ACL, 4)),
     Row("cluster", "alter", False,
-        lambda n: put("cluster/acls", "allow User:x read topic x\n"), None,
+        lambda n: put("cluster/acls", "allow User:x read topic x\n"),
+        ("POST", "acls", {"acls": [RULE]}),
         lambda k, n: ask(k, 30, 1, array(SOME_ACL), 8)),
+    Row("cluster", "describe", False, lambda n: get("cluster/users"), ("GET", "users", None), None),
+    Row("cluster", "alter", False, lambda n: put("cluster/users", "x groups=7\n"),
+        ("POST", "users", {"name": "x", "groups": [7]}), None),
+    Row("cluster", "describe-configs", False, lambda n: get("cluster/quotas"),
+        ("GET", "quotas", None), None),
+    Row("cluster", "alter-configs", False, lambda n: put("cluster/quotas", "user=x partitions=1\n"),
+        ("POST", "quotas", {"user": "x", "limits": {"partitions": 1}}), None),
     Row("cluster", "alter", False, lambda n: put("cluster/control", "elect all\n"), None,
         lambda k, n: ask(k, 43, 1, pack("bii", 0, -1, 9000), 4)),
     Row("cluster", "alter-configs", False,

@@ -28,6 +28,13 @@ from web import Client, Web
 TOPIC, GROUP, CLUSTER, TRANSACTION = 29, 30, 31, 53  # Kafka's authorization errors
 T, G = short(b"t"), short(b"g")
 ACL = b"\2" + T + b"\3" + short(b"User:someone") + short(b"*") + b"\3\3"
+RULE = {
+    "permission": "allow",
+    "principal": "User:x",
+    "operation": "read",
+    "resource_type": "topic",
+    "name": "x",
+}
 SCHEMA = {"schema": '"string"'}
 
 
@@ -198,6 +205,16 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     ),
     "GET cluster": ("", "", None),
     "GET errors": ("", "", None),
+    "GET me": ("", "", None),
+    "GET users": ("w", "", None),
+    "POST users": ("w", "", {"name": "someone", "generate_token": ""}),
+    "POST users/delete": ("w", "", {"name": "someone"}),
+    "GET acls": ("w", "", None),
+    "POST acls": ("w", "", {"acls": [RULE]}),
+    "POST acls/delete": ("w", "", {"acls": [RULE]}),
+    "GET quotas": ("w", "", None),
+    "POST quotas": ("w", "", {"user": "someone", "limits": {"partitions": 1}}),
+    "POST quotas/delete": ("w", "", {"user": "someone"}),
     "GET /subjects": ("", "", None),
     "POST /subjects/*": ("", "s", SCHEMA),
     "DELETE /subjects/*": ("w", "s", None),
@@ -256,6 +273,9 @@ def snapshot() -> list[object]:
         "transactions/q/state",
         "schemas/s/config",
         "schemas/@config",
+        "cluster/users",
+        "cluster/acls",
+        "cluster/quotas",
     )
     return [[read("../" + name) for name in files], os.listdir(MNT + "/schemas/s")]
 

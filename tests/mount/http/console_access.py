@@ -1,0 +1,210 @@
+#!/usr/bin/env python3
+# An administrator manages users, ACLs and quotas in the console and reads the audit topic. A member
+# of one of two teams can use every page, also while a quota throttles them. If PICTURES names a
+# directory, the case saves a screenshot of each page there.
+import os
+
+from browser import Browser
+from t import (
+    CASE_DIR,
+    MNT,
+    Broker,
+    append,
+    assert_eq,
+    make_group,
+    make_topic,
+    put,
+    read,
+    skip,
+    wait_until,
+)
+from web import Web
+
+AXE_FILE = os.environ["SOURCE"] + "/build/axe/axe_playwright_python/axe.min.js"
+ROOT, ANNA = "roots-0123456789", "annas-0123456789"
+MARKUP = "<b>x</b> y"
+DENIED = "You do not have permission to see this page"
+TABS = {"": "Your limits", "/users": "New user", "/acls": "New ACL", "/quotas": "New quota"}
+
+
+def write(table: str, text: str) -> None:
+    with open(f"{MNT}/cluster/{table}", "w", encoding="utf-8") as f:
+        f.write(text)
+
+
+def listing(table: str) -> str:
+    return str(read("../cluster/" + table).decode())
+
+
+def inspect(page: Browser, what: str) -> None:
+    """Checks the accessibility and the width of the page."""
+    if not page.js("return Boolean(window.axe)"):
+        with open(AXE_FILE, encoding="utf-8") as f:
+            page.js(f.read())
+    width = page.js("return innerWidth")
+    if "PICTURES" in os.environ:
+        page.picture(f"{os.environ['PICTURES']}/{width}-{what.replace('/', '-')}.png")
+    faults = page.js_async("""axe.run().then(({ violations }) => arguments[0](violations.flatMap(
+        (found) => found.nodes.map((node) => [found.id, node.html.slice(0, 200)]))))""")
+    assert_eq([], faults, what)
+    wide = page.js("""return [document.documentElement, ...document.querySelectorAll(
+        ".scroll, dialog")].filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.nodeName)""")
+    assert_eq([], wide, f"{what}: elements that scroll sideways")
+
+
+def visit(page: Browser, path: str, text: str) -> None:
+    page.js("document.querySelector('main').replaceChildren(); location.hash = arguments[0]", path)
+    wait_until(lambda: text in page.js("return document.querySelector('main').innerText"), 30, path)
+
+
+def submit(page: Browser, opener: str, fields: dict[str, str], button: str, result: str) -> None:
+    if opener:
+        page.click(opener)
+    for label, value in fields.items():
+        page.fill(label, value)
+    page.click(button)
+    page.see(result)
+
+
+def sign_in(page: Browser, token: str) -> None:
+    page.go("#/transactions")
+    submit(page, "", {"Token or password": token}, "Continue", "Open transactions")
+
+
+def set_up_teams() -> None:
+    make_topic("__topicfs_audit")  # so that the audit topic gets a suffix
+    write("users", f"root uid=0 token={ROOT}\nanna groups=2000 token={ANNA}\n")
+    for team, gid in (("billing", 2000), ("shipping", 2001)):
+        for kind in ("topic", "group", "transactional-id", "subject"):
+            write("acls", f"allow Group:{gid} all {kind} {team}.*\n")
+            write("acls", f"deny NotGroup:{gid} all {kind} {team}.*\n")
+        make_topic(f"{team}.orders")
+        append(f"{team}.orders/0", b"first\n")
+        make_group(f"{team}.workers")
+        put(f"{team}.workers/seek", f"{team}.orders earliest\n")
+        os.mkdir(f"{MNT}/transactions/{team}.job")
+    write("acls", "deny User:* create cluster\n")
+    write("quotas", "user=* partitions=500 producer_byte_rate=10000000\n")
+
+
+def manage_users(page: Browser) -> None:
+    visit(page, "#/access/users", "2 of 2 users")
+    submit(page, "New user", {"Name": "anna"}, "Create user", "already exists")
+    submit(page, "", {"Name": "b ob"}, "Create user", "cannot contain whitespace")
+    inspect(page, "new-user")
+    fields = {"Name": "bob", "Password": 'a "b"', "Groups": "2001, 7", "uid": "1002"}
+    submit(page, "", fields, "Create user", "Created user bob")
+    submit(page, "Edit bob", {"Groups": "2001"}, "Save changes", "Changed user bob")
+    submit(page, "New token for bob", {"Label": "ci"}, "Create token", "Copy the token now")
+    bob = web.another(page.js("return arguments[0].value", page.find("field", "Token")))
+    inspect(page, "token")
+    page.click("Done")
+    wait_until(lambda: bob.get("me").json.get("name") == "bob")
+    page.see("password, token.ci")
+    submit(page, "Revoke credentials of bob", {"password": "on"}, "Revoke selected", "Revoked")
+    assert "bob uid=1002 gid=1002 groups=2001 credentials=token.ci\n" in listing("users")
+    page.click("Remove bob")
+    page.click("Cancel")
+    assert "bob" in listing("users")
+    submit(page, "Remove bob", {}, "Remove user", "2 of 2 users")
+
+
+def manage_acls(page: Browser) -> None:
+    before = listing("acls")
+    visit(page, "#/access/acls", "17 of 17 ACLs")
+    fields = {"Principal": "User:bob", "Resource type": "group", "Name": "a*", "read": "on"}
+    submit(page, "New ACL", fields, "Add ACL", "Omit the '*'")
+    inspect(page, "new-acl")
+    submit(page, "", {"Name": "<b>x y", "Match": "Prefix"}, "Add ACL", "<b>x y*")
+    rule = "User:bob read group <b>x y*"
+    submit(page, f"Edit allow {rule}", {"Permission": "deny"}, "Save changes", "Changed the ACL")
+    added = set(listing("acls").splitlines()) - set(before.splitlines())
+    assert_eq({"deny User:bob read group <b>x\\ y*"}, added)
+    submit(page, f"Remove deny {rule}", {}, "Remove ACL", "17 of 17 ACLs")
+    assert_eq(before, listing("acls"))
+
+
+def manage_quotas(page: Browser) -> None:
+    visit(page, "#/access/quotas", "default user")
+    fields = {"User": "*", "Client ID": MARKUP, "Produce rate": "2048"}
+    submit(page, "New quota", fields, "Save quota", "2.0 KiB/s")
+    name, fields = f"default user, client ID {MARKUP}", {"Produce rate": "", "Consume rate": "7"}
+    submit(page, f"Edit {name}", fields, "Save quota", "7 B/s")
+    assert "user=* client-id=<b>x</b>\\ y consumer_byte_rate=7\n" in listing("quotas")
+    submit(page, f"Remove {name}", {}, "Remove quota", "1 of 1 quotas")
+
+
+def inspect_tabs(page: Browser) -> None:
+    for path, text in (TABS | {"/audit": '"action"'}).items():
+        visit(page, "#/access" + path, text)
+        inspect(page, "access" + path)
+
+
+def search_many_rules(page: Browser) -> None:
+    write("acls", "".join(f"allow User:u{i} read topic t{i}.*\n" for i in range(10000)))
+    visit(page, "#/access/acls", "10,017 of 10,017 ACLs; showing the first 200")
+    page.fill("Search ACLs", "T9999 allow")
+    page.see("1 of 10,017 ACLs")
+    page.see("User:u9999")
+
+
+def browse_as_member(page: Browser) -> None:
+    for path, text in (("", "Recent errors"), ("brokers/1", "Broker 1"), ("topics", "no access")):
+        visit(page, "#/" + path, text)
+        inspect(page, "member/" + path)
+    links = page.js("return [...document.querySelectorAll('tbody a')].map((a) => a.textContent)")
+    assert_eq(["__topicfs_audit", "billing.orders"], links)
+    for kind, name in (("groups", "workers"), ("schemas", "order")):
+        visit(page, f"#/{kind}", f"billing.{name}")
+        page.miss("shipping")
+        visit(page, f"#/{kind}/billing.{name}", f"billing.{name}")
+        page.miss(DENIED)
+        visit(page, f"#/{kind}/shipping.{name}", DENIED)
+    visit(page, "#/groups/billing.workers/letters", "No dead letters")
+    visit(page, "#/topics/billing.orders/consumers", "billing.workers")
+    visit(page, "#/topics/billing.orders/settings", "retention.ms")
+    for path in ("topics/shipping.orders", "access/users", "access/quotas", "access/audit"):
+        visit(page, "#/" + path, DENIED)
+        inspect(page, "member/" + path)
+    visit(page, "#/access", "500")
+    inspect(page, "member/access")
+
+
+def follow_while_throttled(page: Browser) -> None:
+    visit(page, "#/topics/billing.orders", "first")
+    write("quotas", "user=anna consumer_byte_rate=1\n")
+    anna = web.another(ANNA)
+    wait_until(lambda: anna.get("topics/billing.orders/messages?max_messages=1").status == 429)
+    page.click("Follow live")
+    page.see("is over its quota consumer_byte_rate")
+    append("billing.orders/0", b"second\n")
+    write("quotas", "remove user=anna\n")
+    page.see("second")
+    page.see("; live")
+
+
+if os.geteuid() or not os.path.exists(AXE_FILE):
+    skip("needs root and axe-core, which make check-mount fetches")
+os.umask(0o022)
+os.chmod(CASE_DIR, 0o755)
+with Broker("--set", "mount.kernel.permissions=false"):
+    set_up_teams()
+    with Web("--users", token=ROOT) as web:
+        for subject, text in (("billing.order", '"int"'), ("shipping.order", '"long"')):
+            assert_eq(200, web.post(f"/subjects/{subject}/versions", {"schema": text}).status)
+        with Browser(web.port, size=(375, 800), is_dark=True) as phone:
+            sign_in(phone, ROOT)
+            manage_acls(phone)
+            inspect_tabs(phone)
+        with Browser(web.port) as desktop:
+            sign_in(desktop, ROOT)
+            manage_users(desktop)
+            manage_quotas(desktop)
+            inspect_tabs(desktop)
+            desktop.see("The topic __topicfs_audit-")
+            submit(desktop, "", {"Filter": 'value.action = "quota.change"'}, "Show", "found in")
+            search_many_rules(desktop)
+            visit(desktop, "#/access", "Your limits")
+            submit(desktop, "Sign out", {"Token or password": ANNA}, "Continue", "anna")
+            browse_as_member(desktop)
+            follow_while_throttled(desktop)
