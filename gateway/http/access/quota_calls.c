@@ -109,7 +109,7 @@ static bool change(struct request *q, struct answer *a, bool is_removal)
 	}
 	if (!quota.set && !quota.removed)
 		table_fail(&c, "limits must have at least one key");
-	/* No user can have this name, so the limit would silently apply to nobody. */
+	/* No user can have this name, so the limit would silently have no effect. */
 	if (quota.set && word_is(quota.entity[QUOTA_USER].name, "*"))
 		table_fail(&c, "no user is named \"*\"; set default_user for the default");
 	if (quota_check(&quota, message))

@@ -1,5 +1,5 @@
 /*
- * What the endpoints for users, ACLs and quotas have in common. Each converts a JSON body to lines
+ * Shared code of the endpoints for users, ACLs and quotas. Each one converts a JSON body to lines
  * for a file in cluster/ and writes them as the request's user. The broker therefore checks the
  * permission, applies the lines atomically and records the user in the audit topic.
  *

@@ -1,4 +1,4 @@
-// The access pages: the user's own account, the lists of users, ACLs and quotas, and the audit topic.
+// The access pages: the user's account, the lists of users, ACLs and quotas, and the audit topic.
 
 import { aclList } from "./acls.js";
 import { get, request, topicPath } from "./api.js";
@@ -79,13 +79,22 @@ async function auditTopic(signal) {
   return /^topicfs_audit_pending_records\{topic="([^"]+)"\}/m.exec(metrics)?.[1];
 }
 
+function summarize(record) {
+  const { uid, user: name, action, resource, details } = JSON.parse(record.value);
+  const what = details?.entry
+    ?? [resource, Object.keys(details ?? {}).length && JSON.stringify(details)];
+  return [`${name ?? (uid === null ? "–" : `uid ${uid}`)}:`, action, what].flat().filter(Boolean)
+    .join(" ");
+}
+
 function auditView(page) {
   let name = null, records = null;
   const load = async () => {
     name ??= await auditTopic(page.signal);
     if (!name) return el("p.empty", {}, "Auditing starts with the first user, ACL or quota.");
     const { partitions } = await get(topicPath(name), page.signal);
-    records ??= browser(name, page, 'value.action = "acl.change" and value.user = "anna"');
+    records ??= browser(name, page,
+      { summarize, example: 'value.action = "acl.change" and value.user = "anna"' });
     records.setPartitions(partitions);
     return [el("p.hint", {}, `The topic ${name} records each administrative change.`),
       stay(records.node)];

@@ -14,10 +14,11 @@ const ROWS_MAX = 500;
 const SEARCH_BACK = 10000;
 
 /* The record table. replace() reuses existing rows, so they stay expanded or collapsed. */
-function listing(topic) {
+function listing(topic, summarize) {
   const body = el("tbody");
   let known = new Map(), shown = [];
-  const rowsOf = (records, find) => records.flatMap((record) => recordRow(record, { find }));
+  const rowOf = (record, find) => recordRow(record, { find, summarize });
+  const rowsOf = (records, find) => records.flatMap((record) => rowOf(record, find));
   return {
     node: el("div.scroll", { tabindex: 0, role: "region", "aria-label": "Records" },
       el("table.records", {}, el("caption.unseen", {}, `Records of ${topic}`),
@@ -43,7 +44,7 @@ function listing(topic) {
       shown = records;
       known = new Map(records.map((record) => {
         const id = `${record.partition}:${record.offset}`;
-        return [id, known.get(id) ?? recordRow(record, { find })];
+        return [id, known.get(id) ?? rowOf(record, find)];
       }));
       body.replaceChildren(...[...known.values()].flat());
     },
@@ -110,13 +111,13 @@ function showNew(view, what) {
 
 /* The state that the display modes share. run(how) cancels the read in flight and starts how(),
  * which receives an abort signal. A mode that can be continued sets resume to such a function. */
-function viewOf(topic, live) {
+function viewOf(topic, live, summarize) {
   const status = el("p.hint", { role: "status" });
   const bar = el("progress", { "aria-label": "Progress of the search" });
   const running = el("div.running", { hidden: true }, bar,
     el("button.small", { type: "button", onclick: () => view.stop() }, "Stop"));
   const more = el("button.further", { type: "button", hidden: true });
-  const list = listing(topic);
+  const list = listing(topic, summarize);
   let reading = new AbortController();
   const idle = () => {
     running.hidden = true;
@@ -170,10 +171,10 @@ function viewOf(topic, live) {
 }
 
 /* Returns node (the form and the records), again() to reload, and setPartitions(partitions).
- * example replaces the placeholder of the filter. */
-export function browser(topic, page, example = null) {
+ * example replaces the placeholder of the filter, and summarize is as for recordRow(). */
+export function browser(topic, page, { example, summarize } = {}) {
   const live = el("button", { type: "button", "aria-pressed": "false" }, "Follow live");
-  const view = viewOf(topic, live);
+  const view = viewOf(topic, live, summarize);
   let what = null;
   const show = (how, isLive) => view.run(async (signal) => {
     what = form.read();

@@ -109,6 +109,7 @@ function rowsOf(letter, state) {
 export function letters(page) {
   const node = el("div");
   let topic = null, list = [], back = new Map(), seen = null, isBusy = false, sendings = 0;
+  let isDenied = false;
 
   async function redrive(which) {
     isBusy = true;
@@ -153,12 +154,17 @@ export function letters(page) {
   }
 
   async function look(name) {
-    if (isBusy) return;
+    if (isBusy || isDenied) return;
     topic = name;
     try {
       await read(page.signal);
     } catch (error) {
       if (page.signal.aborted) return;
+      if (error.status === 403) {
+        isDenied = true;
+        update(node, el("p.empty", {}, `Cannot show the dead letters: ${error.message}.`));
+        return;
+      }
       // The topic does not exist until the first dead letter is written.
       if (error.status !== 404) say(error.message, true);
       list = [];

@@ -60,8 +60,8 @@ function errorPage(error) {
 
 /* Renders the nodes that look() returns, and refreshes them until the user leaves the page. */
 async function keepShown(look, page) {
-  let trouble = null, isThere = false;
-  for (let isFirst = true; !page.signal.aborted; isFirst = false) {
+  let trouble = null, isThere = false, isDenied = false;
+  for (let isFirst = true; !page.signal.aborted && !isDenied; isFirst = false) {
     let nodes = null;
     const begin = performance.now();
     try {
@@ -70,8 +70,10 @@ async function keepShown(look, page) {
       trouble?.remove();
     } catch (error) {
       if (page.signal.aborted) return;
-      if (isThere && !trouble?.isConnected) trouble = say(error.message, true);
-      if (!isThere) nodes = errorPage(error);
+      // Each denied request adds a line to the broker's errors, so do not repeat it.
+      isDenied = error.status === 403;
+      if (!isThere || isDenied) nodes = errorPage(error);
+      else if (!trouble?.isConnected) trouble = say(error.message, true);
     }
     if (page.signal.aborted) return;
     if (nodes) update(main, nodes);

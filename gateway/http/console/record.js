@@ -25,8 +25,10 @@ function details(record) {
       headers(record)));
 }
 
-/* cells are extra columns after the usual ones. find is the search text to highlight. */
-export function recordRow(record, { cells = [], find = "" } = {}) {
+/* cells are extra columns after the usual ones. find is the search text to highlight.
+ * summarize(record) returns a text that replaces the preview of the value, except in a search. */
+export function recordRow(record, { cells = [], find = "", summarize = null } = {}) {
+  const value = summarize && !find ? user(summarize(record)) : preview(record, find);
   const name = `${record.partition}:${record.offset}`;
   const row = el("tr.record", { "data-record": name });
   const opened = el("tr.opened", { hidden: true });
@@ -39,7 +41,7 @@ export function recordRow(record, { cells = [], find = "" } = {}) {
     button.setAttribute("aria-expanded", String(!opened.hidden));
   };
   row.append(el("td", {}, button), el("td.mono.time", {}, time(record.timestamp)),
-    el("td.key", {}, keyView(record)), el("td.preview", {}, preview(record, find)), ...cells);
+    el("td.key", {}, keyView(record)), el("td.preview", {}, value), ...cells);
   row.onclick = (event) => {
     // Selecting text or clicking another control does not toggle the row.
     if (event.target.closest("button") === button

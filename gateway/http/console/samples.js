@@ -27,6 +27,8 @@ const PLAIN = new RegExp("^topicfs_(disk_free_bytes|disk_reserve_bytes|disk_full
  * "recordsIn/orders" or "lag/billing/orders/0" to values. Topic and group names contain no '/'. */
 let samples = [];
 let turn = 0;
+/* Groups that the user may not read. Each attempt would add a line to the broker's errors. */
+const denied = new Set();
 const heard = new EventTarget();
 
 /* Returns the sample, and the groups whose lag another broker has. */
@@ -37,7 +39,7 @@ function parse(text, topics, when) {
   for (const name of TOTALS) sample[name] = 0;
   for (const { topic, appended } of topics) {
     sample.series[`recordsIn/${topic}`] = appended;
-    sample.recordsIn += appended;
+    if (!topic.startsWith("__")) sample.recordsIn += appended;
   }
   for (const line of text.split("\n")) {
     const [, family, labels, value] = /^(\w+)\{(.*)\} (\S+)$/.exec(line) ?? [];
@@ -57,7 +59,7 @@ function parse(text, topics, when) {
     if (kind !== "lag") sample[kind] += Number(value);
   }
   const isAll = sample.groups_coordinated >= groups.size;
-  return [sample, isAll ? [] : [...groups].filter((group) => !own.has(group))];
+  return [sample, isAll ? [] : [...groups].filter((group) => !own.has(group) && !denied.has(group))];
 }
 
 function add(sample) {
@@ -75,8 +77,9 @@ async function addOthers(groups) {
     const group = groups[turn++ % groups.length];
     try {
       addLag(group, (await get(`consumer-groups/${encodeURIComponent(group)}`, signal)).lag);
-    } catch {
-      // The group is unavailable, or the user may not read it. Its chart gets a gap.
+    } catch (error) {
+      // After any other error, the group's chart gets a gap.
+      if (error.status === 403) denied.add(group);
     }
   }
 }

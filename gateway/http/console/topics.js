@@ -50,12 +50,27 @@ function row(topic) {
     el("td.number", {}, rate(rateNow(`recordsIn/${topic.topic}`))));
 }
 
+/* Returns a function that lists the topics, with the denied ones last. It checks the permissions
+ * only if there is a new topic, because each denial adds a line to the broker's errors. */
+function lister(signal) {
+  let isDenied = new Map();
+  return async () => {
+    let all = isDenied.size ? (await get("topics", signal)).topics : null;
+    if (!all?.every(({ topic }) => isDenied.has(topic))) {
+      all = (await get("topics?check_access=true", signal)).topics;
+      isDenied = new Map(all.map(({ topic, denied }) => [topic, Boolean(denied)]));
+    }
+    return all.map((one) => ({ ...one, denied: isDenied.get(one.topic) }))
+      .sort((a, b) => a.denied - b.denied);
+  };
+}
+
 export async function topics({ signal, refresh }) {
   const search = el("input", { type: "search", placeholder: "Search topics",
     "aria-label": "Search topics", oninput: refresh });
+  const list = lister(signal);
   return async () => {
-    const all = (await get("topics?check_access=true", signal)).topics
-      .sort((a, b) => Boolean(a.denied) - Boolean(b.denied));
+    const all = await list();
     const wanted = search.value.trim().toLowerCase();
     const found = all.filter(({ topic }) => topic.toLowerCase().includes(wanted));
     return [

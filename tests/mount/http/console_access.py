@@ -87,6 +87,16 @@ def set_up_teams() -> None:
     write("quotas", "user=* partitions=500 producer_byte_rate=10000000\n")
 
 
+def register_schemas() -> None:
+    """The other team's subject references billing.order."""
+    reference = {"name": "Order", "subject": "billing.order", "version": 1}
+    for subject, body in (
+        ("billing.order", {"schema": '{"type":"fixed","name":"Order","size":1}'}),
+        ("shipping.order", {"schema": '["null","Order"]', "references": [reference]}),
+    ):
+        assert_eq(200, web.post(f"/subjects/{subject}/versions", body).status)
+
+
 def manage_users(page: Browser) -> None:
     visit(page, "#/access/users", "2 of 2 users")
     submit(page, "New user", {"Name": "anna"}, "Create user", "already exists")
@@ -135,7 +145,7 @@ def manage_quotas(page: Browser) -> None:
 
 
 def inspect_tabs(page: Browser) -> None:
-    for path, text in (TABS | {"/audit": '"action"'}).items():
+    for path, text in (TABS | {"/audit": "root: acl.change"}).items():
         visit(page, "#/access" + path, text)
         inspect(page, "access" + path)
 
@@ -154,14 +164,15 @@ def browse_as_member(page: Browser) -> None:
         inspect(page, "member/" + path)
     links = page.js("return [...document.querySelectorAll('tbody a')].map((a) => a.textContent)")
     assert_eq(["__topicfs_audit", "billing.orders"], links)
-    for kind, name in (("groups", "workers"), ("schemas", "order")):
+    for kind, name, text in (("groups", "workers", "Members"), ("schemas", "order", "Referenced")):
         visit(page, f"#/{kind}", f"billing.{name}")
         page.miss("shipping")
-        visit(page, f"#/{kind}/billing.{name}", f"billing.{name}")
-        page.miss(DENIED)
+        visit(page, f"#/{kind}/billing.{name}", text)
         visit(page, f"#/{kind}/shipping.{name}", DENIED)
     visit(page, "#/groups/billing.workers/letters", "No dead letters")
+    put("billing.workers/config", "dlq=shipping.orders\n")
     visit(page, "#/topics/billing.orders/consumers", "billing.workers")
+    visit(page, "#/groups/billing.workers/letters", "Cannot show the dead letters")
     visit(page, "#/topics/billing.orders/settings", "retention.ms")
     for path in ("topics/shipping.orders", "access/users", "access/quotas", "access/audit"):
         visit(page, "#/" + path, DENIED)
@@ -175,12 +186,21 @@ def follow_while_throttled(page: Browser) -> None:
     write("quotas", "user=anna consumer_byte_rate=1\n")
     anna = web.another(ANNA)
     wait_until(lambda: anna.get("topics/billing.orders/messages?max_messages=1").status == 429)
+    anna.close()
     page.click("Follow live")
     page.see("is over its quota consumer_byte_rate")
     append("billing.orders/0", b"second\n")
     write("quotas", "remove user=anna\n")
     page.see("second")
     page.see("; live")
+
+
+def browse_with_one_connection(page: Browser) -> None:
+    """The overview sends several requests at once, and all but one get 429."""
+    visit(page, "#/access", "Your limits")
+    write("quotas", "user=anna connections=1\n")
+    page.see("Connections")
+    visit(page, "#/", "Recent errors")
 
 
 if os.geteuid() or not os.path.exists(AXE_FILE):
@@ -190,8 +210,7 @@ os.chmod(CASE_DIR, 0o755)
 with Broker("--set", "mount.kernel.permissions=false"):
     set_up_teams()
     with Web("--users", token=ROOT) as web:
-        for subject, text in (("billing.order", '"int"'), ("shipping.order", '"long"')):
-            assert_eq(200, web.post(f"/subjects/{subject}/versions", {"schema": text}).status)
+        register_schemas()
         with Browser(web.port, size=(375, 800), is_dark=True) as phone:
             sign_in(phone, ROOT)
             manage_acls(phone)
@@ -208,3 +227,4 @@ with Broker("--set", "mount.kernel.permissions=false"):
             submit(desktop, "Sign out", {"Token or password": ANNA}, "Continue", "anna")
             browse_as_member(desktop)
             follow_while_throttled(desktop)
+            browse_with_one_connection(desktop)
