@@ -6,7 +6,7 @@
 MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := all
 comma := ,
-B := build$(if $(COV),-coverage)$(if $(SAN),-$(subst $(comma),-,$(SAN)))
+B := build$(if $(COV),-coverage)$(if $(SAN),-$(subst $(comma),-,$(SAN))$(SAN_OPT))
 CC := gcc
 CFLAGS := -std=gnu17 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
 	-Wno-unused-parameter -fno-strict-aliasing $(if $(CI),-Werror)
@@ -14,8 +14,8 @@ CPPFLAGS := -I. -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -DFUSE_USE_VERSION=314
 LDFLAGS :=
 ifneq ($(SAN),)
 # Sanitized builds take four times as long with -O2 and run only an eighth faster. With -Og, gcc
-# gives false warnings about uninitialized variables.
-CFLAGS += -fsanitize=$(SAN) -fno-omit-frame-pointer -Og -g1
+# gives false warnings about uninitialized variables. SAN_OPT=-O0 replaces -Og.
+CFLAGS += -fsanitize=$(SAN) -fno-omit-frame-pointer $(or $(SAN_OPT),-Og) -g1
 # Only clang reports NULL + 0 on an empty buffer, which would stop the fuzzers early.
 CFLAGS += $(if $(findstring fuzzer,$(SAN)),-fno-sanitize=pointer-overflow, \
 	-Wno-maybe-uninitialized)

@@ -247,10 +247,11 @@ static void sweep(struct fixture *f, uint64_t cnt, bool power_loss, int fail)
 	const char *first = getenv("TOPICFS_SEED");
 	bool is_long = getenv("TOPICFS_LONG") != NULL;
 	uint64_t seed = first ? strtoull(first, NULL, 10) : 1;
+	uint64_t stride = getenv("TOPICFS_SHORT") ? 17 : 5;
 	struct plog *leader = make_leader(f);
 
 	for (uint64_t end = seed + cnt * (is_long ? 40 : 1); seed < end; seed++)
-		sweep_seed(f, leader, seed, power_loss, fail, is_long ? 1 : 5);
+		sweep_seed(f, leader, seed, power_loss, fail, is_long ? 1 : stride);
 }
 
 static void test_kill_after_each_call(void **state)

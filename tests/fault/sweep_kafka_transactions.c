@@ -12,6 +12,7 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "record/record_wire.h"
+#include "tests/lib/part.h"
 #include "tests/sim/lib/simmount.h"
 
 #include <errno.h>
@@ -356,7 +357,7 @@ static void sweep(void (*fault)(struct run *r, uint64_t n))
 	assert_int_equal(r->committed, TRANSACTIONS);
 	calls = simdisk_call_cnt(r->sim) - begin;
 	run_free(r);
-	stride = getenv("TOPICFS_LONG") ? 1 : MAX(calls / CASES, 1U);
+	stride = getenv("TOPICFS_LONG") ? 1 : MAX(calls / part_if_short(CASES), 1U);
 	printf("# seed %llu, every %lluth of %llu calls\n", (unsigned long long)seed,
 	       (unsigned long long)stride, (unsigned long long)calls);
 	for (uint64_t n = seed % stride; n <= calls; n += stride) {

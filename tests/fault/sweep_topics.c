@@ -486,15 +486,21 @@ static void test_topics_power_loss(void **state)
 		;
 }
 
+/* Each case of this scenario applies thousands of commands, so `make test` runs every fifth. */
+static uint64_t snapshot_stride(void)
+{
+	return getenv("TOPICFS_SHORT") ? 5 : 1;
+}
+
 static void test_snapshot_kill(void **state)
 {
-	for (uint64_t n = 1; !one(scenario_snapshot, n, false, false); n += 2)
+	for (uint64_t n = 1; !one(scenario_snapshot, n, false, false); n += 2 * snapshot_stride())
 		;
 }
 
 static void test_snapshot_power_loss(void **state)
 {
-	for (uint64_t n = 1; !one(scenario_snapshot, n, false, true); n++)
+	for (uint64_t n = 1; !one(scenario_snapshot, n, false, true); n += snapshot_stride())
 		;
 }
 

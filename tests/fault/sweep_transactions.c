@@ -10,6 +10,7 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
+#include "tests/lib/part.h"
 #include "tests/sim/lib/simmount.h"
 
 #include <errno.h>
@@ -394,7 +395,7 @@ static void sweep(const char *settings, void (*one)(uint64_t, uint64_t, const ch
 	assert_int_equal(r->answered, TRANSACTIONS);
 	calls = simdisk_call_cnt(r->sim) - begin;
 	run_free(r);
-	stride = getenv("TOPICFS_LONG") ? 1 : MAX(calls / 150, 1U);
+	stride = getenv("TOPICFS_LONG") ? 1 : MAX(calls / part_if_short(150), 1U);
 	printf("# seed %llu, every %lluth of %llu calls\n", (unsigned long long)seed,
 	       (unsigned long long)stride, (unsigned long long)calls);
 	for (uint64_t n = seed % stride; n <= calls; n += stride)

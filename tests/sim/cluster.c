@@ -22,9 +22,9 @@
 #define BATCH 500
 /* Sanitizers make a seed six times slower. The suite also runs more seeds without them. */
 #ifdef __SANITIZE_ADDRESS__
-#define SEEDS 40
+#define SEEDS (getenv("TOPICFS_SHORT") ? 16 : 40)
 #else
-#define SEEDS (getenv("TOPICFS_SHORT") ? 200 : BATCH)
+#define SEEDS (getenv("TOPICFS_SHORT") ? 100 : BATCH)
 #endif
 #define CHANGERS 12
 #define CHANGES_EACH 1000 /* enough for two snapshots (daemon/metalog/metalog.c) */

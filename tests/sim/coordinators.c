@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 /* Rejects the second record and ignores the result. */
 static void reject_second(struct program *p)
@@ -547,5 +548,8 @@ static const struct script all[] = {
 
 int main(int argc, char **argv)
 {
-	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
+	/* The last script is slow, so `make test` leaves it to the long run. */
+	bool is_short = argc == 1 && getenv("TOPICFS_SHORT");
+
+	return script_main(argc, argv, all, ARRAY_CNT(all) - is_short, NULL);
 }

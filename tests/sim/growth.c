@@ -9,6 +9,7 @@
  *
  *   growth 1 SEED      prints the history of that seed
  */
+#include "tests/lib/part.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/lib/simworkers.h"
 
@@ -343,7 +344,7 @@ static void run_seed(uint64_t seed)
 
 int main(int argc, char **argv)
 {
-	bool is_batch = (argc < 2 ? SEEDS : atoi(argv[1])) >= BATCH;
+	bool is_batch = (argc < 2 ? (int)part_if_short(SEEDS) : atoi(argv[1])) >= BATCH;
 	int r;
 
 	prints_all = argc > 1 && atoi(argv[1]) == 1;
@@ -351,7 +352,7 @@ int main(int argc, char **argv)
 		      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (totals == MAP_FAILED)
 		return 1;
-	r = seeds_main(argc, argv, SEEDS, run_seed);
+	r = seeds_main(argc, argv, part_if_short(SEEDS), run_seed);
 	for (unsigned i = 0; i < ARRAY_CNT(wanted); i++) {
 		printf("# %llu %s\n", (unsigned long long)totals[i], wanted[i].what);
 		if (is_batch && !totals[i])

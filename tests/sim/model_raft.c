@@ -8,6 +8,7 @@
  */
 #include "base/hash.h"
 #include "raft/raft.h"
+#include "tests/lib/part.h"
 #include "tests/lib/seeds.h"
 
 #include <errno.h>
@@ -599,7 +600,7 @@ int main(int argc, char **argv)
 		    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (rare == MAP_FAILED)
 		return 1;
-	r = seeds_main(argc, argv, SEEDS, run_seed);
+	r = seeds_main(argc, argv, part_if_short(SEEDS), run_seed);
 	for (unsigned i = 0; i < RARE_CNT; i++) {
 		printf("# %s: %llu\n", rare_names[i], (unsigned long long)rare[i]);
 		/* A single seed need not cover every event. */

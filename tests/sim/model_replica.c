@@ -14,6 +14,7 @@
  * When the faults stop, appends must succeed, and all replicas must rejoin the ISR under load.
  */
 #include "tests/sim/model_replica.h"
+#include "tests/lib/part.h"
 #include "tests/lib/seeds.h"
 
 #include <string.h>
@@ -589,7 +590,7 @@ int main(int argc, char **argv)
 		    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (rare == MAP_FAILED)
 		return 1;
-	r = seeds_main(argc, argv, SEEDS, run_seed);
+	r = seeds_main(argc, argv, part_if_short(SEEDS), run_seed);
 	for (unsigned i = 0; i < RARE_CNT; i++) {
 		printf("# %s: %llu\n", rare_names[i], (unsigned long long)rare[i]);
 		/* A single seed need not cover every event. */

@@ -197,6 +197,9 @@ int main(int argc, char **argv)
 	if (getenv("TOPICFS_LONG")) {
 		deaths = DEATHS_LONG;
 		apart = 1;
+	} else if (getenv("TOPICFS_SHORT")) {
+		deaths = DEATHS / 3;
+		apart = APART * 3;
 	}
 	return seeds_main(argc, argv, SEEDS, run_seed);
 }

@@ -1,6 +1,7 @@
 #include "tests/sim/lib/simsweep.h"
 
 #include "base/log.h"
+#include "tests/lib/part.h"
 #include "tests/sim/lib/simmemory.h"
 
 #include <errno.h>
@@ -184,7 +185,7 @@ static struct draw draw_begin(const struct scenario *s, const char *name, uint64
 	struct draw d = { .seed = env_number("TOPICFS_SEED", (uint64_t)getpid()) };
 
 	d.calls = count(s, d.seed, memory);
-	d.stride = getenv("TOPICFS_LONG") ? 1 : MAX(d.calls / cases, 1U);
+	d.stride = getenv("TOPICFS_LONG") ? 1 : MAX(d.calls / part_if_short(cases), 1U);
 	d.n = d.seed % d.stride;
 	printf("# %s: seed %llu, every %lluth of %llu %s\n", name, (unsigned long long)d.seed,
 	       (unsigned long long)d.stride, (unsigned long long)d.calls,

@@ -25,7 +25,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SEEDS (getenv("TOPICFS_SHORT") ? 2 : 45)
+#define SEEDS (getenv("TOPICFS_SHORT") ? 5 : 45) /* five seeds use every workload */
 #define BROKERS 5U
 #define FAULTS_US 6000000
 #define SNAPSHOT_RETENTION_MS 600
