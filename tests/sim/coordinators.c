@@ -539,11 +539,16 @@ static void groups_in_a_snapshot(struct program *p)
 #name "@" id, name, brokers                                                        \
 	}
 static const struct script all[] = {
-	SCRIPT(letter_of_the_coordinator_before, 5),   BOTH(commit_at_the_last_coordinator, 3, "g"),
-	BOTH(partition_that_is_away, 5, "g"),	       BOTH(lost_end_that_nobody_tells, 5, "g"),
-	SCRIPT(coordinator_with_a_lagging_replica, 5), SCRIPT(old_watermark_of_a_new_leader, 3),
-	SCRIPT(lost_tail_and_a_lagging_replica, 3),    BOTH(past_the_end_and_a_lost_tail, 5, "g"),
-	SCRIPT(kafka_commits_during_an_upgrade, 3),    SCRIPT(groups_in_a_snapshot, 3),
+	SCRIPT(letter_of_the_coordinator_before, 5),
+	BOTH(commit_at_the_last_coordinator, 3, "g"),
+	BOTH(partition_that_is_away, 5, "g"),
+	BOTH(lost_end_that_nobody_tells, 5, "g"),
+	SCRIPT(coordinator_with_a_lagging_replica, 5),
+	SCRIPT(old_watermark_of_a_new_leader, 3),
+	SCRIPT(groups_in_a_snapshot, 3),
+	BOTH(past_the_end_and_a_lost_tail, 5, "g"),
+	SCRIPT(kafka_commits_during_an_upgrade, 3),
+	SCRIPT(lost_tail_and_a_lagging_replica, 3),
 };
 
 int main(int argc, char **argv)

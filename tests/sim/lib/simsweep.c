@@ -185,7 +185,8 @@ static struct draw draw_begin(const struct scenario *s, const char *name, uint64
 	struct draw d = { .seed = env_number("TOPICFS_SEED", (uint64_t)getpid()) };
 
 	d.calls = count(s, d.seed, memory);
-	d.stride = getenv("TOPICFS_LONG") ? 1 : MAX(d.calls / part_if_short(cases), 1U);
+	cases = part_if_short(MIN(cases, MAX(d.calls, 1U)));
+	d.stride = getenv("TOPICFS_LONG") ? 1 : MAX(d.calls / cases, 1U);
 	d.n = d.seed % d.stride;
 	printf("# %s: seed %llu, every %lluth of %llu %s\n", name, (unsigned long long)d.seed,
 	       (unsigned long long)d.stride, (unsigned long long)d.calls,
@@ -372,6 +373,7 @@ void sweep_full(const struct scenario *s, const char *name, unsigned one_in)
 	unsigned served = 0, ended = 0;
 	uint64_t life = 0;
 
+	one_in *= getenv("TOPICFS_SHORT") ? 4 : 1;
 	full_calls(s, c.seed, STOP_CNT, &life);
 	for (unsigned i = 0; i < 2 * FULL_HOWS; i++) {
 		uint64_t late = life - 20, calls;
