@@ -153,8 +153,10 @@ static void test_the_checkpoint_grows_while_one_is_being_written(void **state)
 	struct fixture *f = *state;
 	struct store_open_report rep;
 	struct plog *p;
+	/* The simulated disk takes four times as long for each turn as for the previous one. */
+	unsigned turn_cnt = getenv("TOPICFS_SHORT") ? 2 : 4;
 
-	for (unsigned turn = 0; turn < 4; turn++) {
+	for (unsigned turn = 0; turn < turn_cnt; turn++) {
 		open_ok(f);
 		tick(f, 1);
 		p = plog_ok(f, 0, &PLOG);
