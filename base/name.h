@@ -18,6 +18,8 @@
 #define PRODUCER_SHARDS_TOPIC "__topicfs_producers"
 /* The internal topic that stores the state of consumer groups. */
 #define OFFSETS_TOPIC "__consumer_offsets"
+/* The audit topic has this name, or this prefix if a user has taken the name. */
+#define AUDIT_TOPIC "__topicfs_audit"
 
 /*
  * A topic's name is 1 to TOPIC_NAME_MAX of [A-Za-z0-9._-], and neither "." nor "..". 0;

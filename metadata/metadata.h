@@ -28,6 +28,7 @@
 #ifndef TOPICFS_RAFT_METADATA_H
 #define TOPICFS_RAFT_METADATA_H
 
+#include "base/acl.h"
 #include "metadata/catalog.h"
 #include "metadata/metadata_cmd.h"
 
@@ -255,6 +256,11 @@ MUST_CHECK int metadata_check_writable(const struct metadata *md, const struct m
 const struct metadata_broker *metadata_find_broker(const struct metadata *md, uint32_t node);
 const struct metadata_broker *metadata_broker_at(const struct metadata *md, uint32_t idx);
 
+/* Whether the command gives the group another dead-letter topic. *ret is that topic, with mode 0 if
+ * it does not exist, and may borrow `name`. */
+bool metadata_new_dlq(const struct metadata *md, const uint8_t group_id[16],
+		      const struct metadata_cmd *cmd, char name[TOPIC_NAME_MAX + 1],
+		      struct acl_object *ret);
 /* The users, ACLs and quotas. */
 const struct access *metadata_access(const struct metadata *md);
 const struct audit_state *metadata_audit(const struct metadata *md);

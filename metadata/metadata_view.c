@@ -2,6 +2,8 @@
 
 #include "metadata/metadata_state.h"
 
+#include <stdio.h>
+
 /* In a cluster, the defaults of these settings follow from the placement, which the view lacks. */
 static void keep_replication(const struct metadata *md, struct metadata_topic *t)
 {
@@ -36,4 +38,25 @@ void metadata_make_view(struct metadata *md)
 	memcpy(id, md->cluster_id, sizeof(id));
 	metadata_rescue(md, id, 0);
 	metadata_leave_ancestors(md);
+}
+
+bool metadata_new_dlq(const struct metadata *md, const uint8_t group_id[16],
+		      const struct metadata_cmd *cmd, char name[TOPIC_NAME_MAX + 1],
+		      struct acl_object *ret)
+{
+	const struct metadata_group *g = metadata_find_group_id(md, group_id);
+	const struct metadata_topic *t;
+
+	*name = '\0';
+	for (unsigned i = 0; i < cmd->group_change_cnt; i++) {
+		const struct group_change *c = &cmd->group_changes[i];
+
+		if (c->setting == GROUP_DLQ && !c->reset && c->text_len)
+			snprintf(name, TOPIC_NAME_MAX + 1, "%.*s", (int)c->text_len, c->text);
+	}
+	if (!*name || !g || (g->own.dlq && !strcmp(g->own.dlq, name)))
+		return false;
+	t = metadata_find_topic(md, name);
+	*ret = t ? *ACL_OBJECT(ACL_TOPIC, t) : *ACL_NEW(ACL_TOPIC, name);
+	return true;
 }

@@ -35,8 +35,9 @@
 
 /*
  * A change fails with ESRCH for an unknown topic or partition, and with EIDRM if the topic has
- * another ID. DELETE fails with EBUSY if a member subscribes to the topic. ERANGE (for an offset)
- * and EOPNOTSUPP mean that an older broker could not read the result.
+ * another ID. COMMIT fails with EKEYREJECTED if an ACL denies reading the topic. DELETE fails with
+ * EBUSY if a member subscribes to the topic. ERANGE (for an offset) and EOPNOTSUPP mean that an
+ * older broker could not read the result.
  */
 enum group_file_change { GROUP_CHANGE_COMMIT = 1, GROUP_CHANGE_DELETE, GROUP_CHANGE_LABEL };
 

@@ -27,10 +27,15 @@ static bool may_administer(const struct proposal *p, enum acl_op op)
 static bool may_create(struct proposal *p, enum acl_resource type)
 {
 	const struct metadata_cmd *cmd = p->cmd;
+	const struct acl_object team = { .uid = ID_NO_USER, .gid = cmd->gid, .mode = 0040 };
 
-	if ((p->uid && *p->uid != cmd->uid) || !id_scope_admits(p->scope, cmd->uid, cmd->gid))
+	if ((p->uid && *p->uid != cmd->uid) || !id_list_has(&p->scope->uids, cmd->uid))
 		return false;
 	p->uid = &cmd->uid;
+	/* A new group may belong to one of the creator's groups in the table of users. */
+	if (!id_scope_admits(p->scope, cmd->uid, cmd->gid) &&
+	    (type != ACL_GROUP || !may(p, team, ACL_READ, MAY_READ)))
+		return false;
 	return may(p, (struct acl_object){ .type = type, .name = cmd->name }, ACL_CREATE, 0);
 }
 
@@ -82,8 +87,14 @@ static bool may_change_topic(const struct proposal *p)
 static bool may_change_group(const struct proposal *p)
 {
 	const struct metadata_group *g = metadata_find_group_id(p->md, p->cmd->group_id);
+	char name[TOPIC_NAME_MAX + 1];
+	struct acl_object dlq;
 
 	if (!g)
+		return false;
+	if (metadata_new_dlq(p->md, g->id, p->cmd, name, &dlq) &&
+	    !may(p, dlq, ACL_WRITE, MAY_WRITE) &&
+	    !may(p, (struct acl_object){ .uid = g->uid }, ACL_ALL, MAY_OWN))
 		return false;
 	return p->cmd->kind == METADATA_GROUP_PERMS
 		       ? may_chmod(p, OBJECT(ACL_GROUP, g))

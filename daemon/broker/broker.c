@@ -272,7 +272,7 @@ static int topic_set_config(void *ctx, struct be_topic *t, const struct be_calle
 	if (r || !cmd.change_cnt)
 		return r;
 	memcpy(cmd.topic_id, t->id, 16);
-	return broker_propose(b, &cmd, token, why);
+	return host_check_schema(ctx, c, &cmd, why) ?: broker_propose(b, &cmd, token, why);
 }
 
 static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller *c,

@@ -35,7 +35,8 @@ void broker_access_changed(struct broker *b)
 {
 	struct fs *fs = b->host.fs;
 
-	quota_refresh(&b->host);
+	if (host_access(&b->host)->changed != 1U << ACCESS_ACLS)
+		quota_refresh(&b->host);
 	if (fs)
 		fs->access_generation = fs->access_generation + 1 ?: 1;
 	if (b->host.groups && access_is_used(host_access(&b->host)))

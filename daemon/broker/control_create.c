@@ -69,7 +69,8 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 		return r;
 	}
 	take_partitions(&cmd);
-	r = disk_random(b->host.disk, cmd.topic_id, 16);
+	r = host_check_schema(&b->host, caller, &cmd, why)
+		    ?: disk_random(b->host.disk, cmd.topic_id, 16);
 	return r ? r : broker_propose(b, &cmd, token, why);
 }
 

@@ -222,10 +222,11 @@ static int propose_group(struct coordinator *c, const char *name, const struct b
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CREATE,
 				    .actor = metadata_actor_of(caller->uid),
 				    .uid = caller->uid,
-				    .gid = caller->gid,
 				    .mode = (uint16_t)mode };
 	int r;
 
+	/* Dead letters are written as the owner and this group, which must outlast the owner. */
+	cmd.gid = host_team_of(c->host, caller, ACL_GROUP, name);
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
 	r = disk_random(c->host->disk, cmd.group_id, 16);
 	return r ? r : host_propose(c->host, &cmd, token, why);
@@ -352,7 +353,8 @@ static int set_config(void *ctx, struct be_group *g, const struct be_caller *cal
 	}
 	if (!cmd.group_change_cnt)
 		return 0;
-	r = coord_check_config(c, coord_group_of(g), &cmd, why);
+	r = access_dlq(c, g, caller, &cmd, why)
+		    ?: coord_check_config(c, coord_group_of(g), &cmd, why);
 	memcpy(cmd.group_id, g->id, 16);
 	return r ? r : host_propose(c->host, &cmd, token, why);
 }

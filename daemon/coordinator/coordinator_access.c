@@ -38,6 +38,28 @@ int coord_check_caller(const struct coordinator *c, const struct be_caller *call
 				 op == ACL_READ ? MAY_READ : MAY_WRITE, why);
 }
 
+int access_dlq(struct coordinator *c, const struct be_group *g, const struct be_caller *caller,
+	       const struct metadata_cmd *cmd, struct be_why *why)
+{
+	char name[TOPIC_NAME_MAX + 1];
+	struct acl_object on;
+
+	if (caller->uid == g->uid ||
+	    !metadata_new_dlq(metalog_state(c->host->meta), g->id, cmd, name, &on))
+		return 0;
+	return host_check_caller(c->host, caller, &on, ACL_WRITE, MAY_WRITE, why);
+}
+
+int access_offsets(struct coordinator *c, const struct be_caller *caller, const struct be_topic *t,
+		   const struct be_topic **checked, struct be_why *why)
+{
+	if (t != *checked &&
+	    host_check_caller(c->host, caller, ACL_OBJECT(ACL_TOPIC, t), ACL_READ, 0, why))
+		return -EACCES;
+	*checked = t;
+	return 0;
+}
+
 static struct identity identity_of(const struct be_member *m)
 {
 	return (struct identity){ m->caller.uid, m->caller.gid, m->gids, m->gid_cnt };

@@ -377,6 +377,16 @@ MUST_CHECK int coord_check_caller(const struct coordinator *c, const struct be_c
 				  const struct be_topic *t, enum acl_op op, struct be_why *why);
 MUST_CHECK int coord_check_topic(const struct coordinator *c, const struct identity *who,
 				 const struct be_topic *t, struct be_why *why);
+/* Dead letters are written with the permissions of the group's owner. Any other user who chooses
+ * their topic must be able to write to it. */
+MUST_CHECK int access_dlq(struct coordinator *c, const struct be_group *g,
+			  const struct be_caller *caller, const struct metadata_cmd *cmd,
+			  struct be_why *why);
+/* Fails with -EACCES if a rule denies the caller reading a topic in which it commits or seeks.
+ * *checked is the last topic of the request that has passed. */
+MUST_CHECK int access_offsets(struct coordinator *c, const struct be_caller *caller,
+			      const struct be_topic *t, const struct be_topic **checked,
+			      struct be_why *why);
 /* Whether it may join the group, and read the topic: -EACCES. */
 MUST_CHECK int access_group(const struct coordinator *c, const struct be_member *m,
 			    struct be_why *why);
@@ -451,8 +461,8 @@ MUST_CHECK int letter_begin(struct coordinator *c, struct coord_group *g, struct
 bool letter_is_under_way(const struct coordinator *c, const struct coord_group *g,
 			 const struct be_partition *p);
 /* The topic for the group's letters; -EINPROGRESS where it is being made. */
-MUST_CHECK int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic **ret,
-			    struct be_why *why);
+MUST_CHECK int letter_topic(struct coordinator *c, struct coord_group *g,
+			    const struct be_topic *from, struct be_topic **ret, struct be_why *why);
 /* Goes on with letters whose step is due. */
 void letters_step(struct coordinator *c);
 /* A topic was made: members that wait for it as the topic of their letters go on. */

@@ -112,6 +112,9 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 	int64_t start, end;
 	int r = next_entry(c, in, &e, &part, why);
 
+	/* EACCES would mean that the group is denied. */
+	if (!r && access_offsets(c, caller, part->topic, &p->checked, why))
+		return -EKEYREJECTED;
 	if (!r)
 		r = coord_ends(part, &start, &end, why);
 	/* Later entries may need other logs, which are then recovered at the same time. */

@@ -26,8 +26,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic **ret,
-		 struct be_why *why)
+int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *from,
+		 struct be_topic **ret, struct be_why *why)
 {
 	const struct metadata_group *mg =
 		metadata_find_group_id(metalog_state(c->host->meta), g->be.id);
@@ -48,9 +48,13 @@ int letter_topic(struct coordinator *c, struct coord_group *g, struct be_topic *
 	r = *ret ? coord_check_caller(c, &owner, *ret, ACL_WRITE, &denial)
 		 : host_check_caller(c->host, &owner, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0,
 				     &denial);
+	/* The owner has chosen where the copy goes. */
+	if (!r)
+		r = host_check_caller(c->host, &owner, ACL_OBJECT(ACL_TOPIC, from), ACL_READ, 0,
+				      &denial);
 	if (r) {
 		snprintf(why->text, sizeof(why->text),
-			 "the group's owner cannot use the dead-letter topic: %.340s", denial.text);
+			 "the group's owner cannot write the dead letter: %.340s", denial.text);
 		return r;
 	}
 	if (*ret)
@@ -629,7 +633,7 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	struct record rec;
 	uint32_t to_part;
 	struct letter *l;
-	int r = letter_topic(c, g, &to, why);
+	int r = letter_topic(c, g, p->topic, &to, why);
 
 	/* The queue would deliver the copy, and reject it again. */
 	if (!r && g->queue && to == p->topic) {

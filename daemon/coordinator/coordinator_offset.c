@@ -107,6 +107,13 @@ int coord_find_partition(struct coordinator *c, const char *topic, uint32_t part
 	return 0;
 }
 
+static int find_permitted(struct coordinator *c, struct pending *p, const char *topic,
+			  uint32_t partition, struct be_partition **ret, struct be_why *why)
+{
+	return coord_find_partition(c, topic, partition, ret, why)
+		       ?: access_offsets(c, p->caller, (*ret)->topic, &p->checked, why);
+}
+
 /* -EALREADY: that may change, since others may have more. */
 static int check_end(const struct be_partition *p, int64_t offset, int64_t end, struct be_why *why)
 {
@@ -161,7 +168,7 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 	char sentence[GROUP_SENTENCE_LEN] = "";
 	struct be_partition *part;
 	int64_t start, end;
-	int r = coord_find_partition(c, l->topic, l->partition, &part, why);
+	int r = find_permitted(c, p, l->topic, l->partition, &part, why);
 
 	if (!r)
 		r = coord_ends(part, &start, &end, why);
@@ -201,7 +208,7 @@ static int put_uncommitted(struct coordinator *c, struct coord_group *g,
 			   const struct commit_line *l, struct pending *p, struct be_why *why)
 {
 	struct be_partition *part;
-	int r = coord_find_partition(c, l->topic, l->partition, &part, why);
+	int r = find_permitted(c, p, l->topic, l->partition, &part, why);
 
 	if (r || group_settings(g->core)->reset == GROUP_LATEST ||
 	    group_offset_find(g->core, part->topic->id, part->number) ||
@@ -241,7 +248,7 @@ static int write_commit(struct coordinator *c, struct coord_group *g,
 {
 	char sentence[REQUEST_SENTENCE_LEN] = "";
 	struct request_lines lines;
-	struct pending p = { 0 };
+	struct pending p = { .caller = caller };
 	struct commit_line l;
 	int r;
 
@@ -260,11 +267,12 @@ static int write_commit(struct coordinator *c, struct coord_group *g,
 	return r;
 }
 
-static int write_offset(struct coordinator *c, struct coord_group *g, struct be_topic *t,
-			uint32_t partition, const char *text, size_t len, struct be_why *why)
+static int write_offset(struct coordinator *c, struct coord_group *g,
+			const struct be_caller *caller, struct be_topic *t, uint32_t partition,
+			const char *text, size_t len, struct be_why *why)
 {
 	char sentence[REQUEST_SENTENCE_LEN] = "";
-	struct pending p = { 0 };
+	struct pending p = { .caller = caller };
 	struct commit_line l = { 0 };
 	int r = offset_line_parse(text, len, &l, sentence);
 
@@ -343,7 +351,7 @@ static int seek_line(struct coordinator *c, struct coord_group *g, int32_t tgid,
 	struct be_partition *part;
 	struct position pos;
 	struct be_topic *t;
-	int r = coord_find_partition(c, l->topic, from, &part, why);
+	int r = find_permitted(c, p, l->topic, from, &part, why);
 
 	if (r)
 		return r;
@@ -385,18 +393,18 @@ static void tell_seek(struct coordinator *c, struct coord_group *g, int32_t tgid
 		fs_on_member_seek(c->host->fs, m->owner, part, off);
 }
 
-static int write_seek(struct coordinator *c, struct coord_group *g, int32_t tgid, const char *text,
-		      size_t len, struct be_why *why)
+static int write_seek(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
+		      const char *text, size_t len, struct be_why *why)
 {
 	char sentence[REQUEST_SENTENCE_LEN] = "";
 	struct request_lines lines;
-	struct pending p = { 0 };
+	struct pending p = { .caller = caller };
 	struct seek_line l;
 	int r;
 
 	request_lines_init(&lines, text, len);
 	while ((r = seek_line_next(&lines, &l, sentence)) > 0) {
-		r = seek_line(c, g, tgid, &lines, &l, &p, why);
+		r = seek_line(c, g, caller->tgid, &lines, &l, &p, why);
 		if (r)
 			break;
 	}
@@ -405,7 +413,7 @@ static int write_seek(struct coordinator *c, struct coord_group *g, int32_t tgid
 	if (!r)
 		r = pending_store(c, g, &p, why);
 	for (uint32_t i = 0; !r && i < p.cnt; i++)
-		tell_seek(c, g, tgid, p.parts[i], p.offsets[i].offset);
+		tell_seek(c, g, caller->tgid, p.parts[i], p.offsets[i].offset);
 	pending_fini(&p);
 	return r || !g->queue ? r : c->hooks->store(g->queue);
 }
@@ -485,7 +493,7 @@ static int write_reject(struct coordinator *c, struct coord_group *g,
 	if (letter_is_under_way(c, g, p))
 		r = -EAGAIN;
 	if (!r)
-		r = letter_topic(c, g, &to, why);
+		r = letter_topic(c, g, p->topic, &to, why);
 	if (!r) {
 		r = letter_begin(c, g, p, l.offset, l.reason_len ? l.reason : "rejected",
 				 l.reason_len ? l.reason_len : strlen("rejected"), token, why);
@@ -555,10 +563,10 @@ int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
 	case BE_GROUP_SEEK:
 		r = g->queue ? c->hooks->write(g->queue, file, caller, text, len, token, why) : 0;
 		if (!r)
-			r = write_seek(c, g, caller->tgid, text, len, why);
+			r = write_seek(c, g, caller, text, len, why);
 		break;
 	case BE_GROUP_OFFSET:
-		r = write_offset(c, g, t, partition, text, len, why);
+		r = write_offset(c, g, caller, t, partition, text, len, why);
 		break;
 	case BE_GROUP_REJECT:
 	case BE_GROUP_ACK:

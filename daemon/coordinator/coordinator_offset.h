@@ -11,7 +11,9 @@ struct pending {
 	uint32_t cnt, cap;
 	uint32_t *slots;   /* owned: indices + 1 by hash, 0: none; twice as many as cap */
 	uint32_t seek_cnt; /* positions that were asked for, also of the same partition */
-	bool waits;	   /* for logs that are being recovered: nothing is stored */
+	const struct be_caller *caller; /* these two are for access_offsets() */
+	const struct be_topic *checked;
+	bool waits; /* for logs that are being recovered: nothing is stored */
 };
 
 void pending_fini(struct pending *p);

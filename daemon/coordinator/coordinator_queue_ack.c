@@ -143,7 +143,7 @@ static int check_reject(struct acks *a)
 	/* A dead letter is a copy, which others may be able to read. */
 	if (coord_check_caller(a->q->c, a->caller, a->p->topic, ACL_READ, a->why))
 		return -EACCES;
-	r = letter_topic(a->q->c, a->q->g, &to, a->why);
+	r = letter_topic(a->q->c, a->q->g, a->p->topic, &to, a->why);
 	if (r && r != -EINPROGRESS)
 		return r;
 	buf_put(&a->rejected,

@@ -164,6 +164,16 @@ MUST_CHECK int host_check_caller(const struct host *host, const struct be_caller
 MUST_CHECK int host_check_client(struct host *host, const struct identity *who,
 				 const struct acl_object *on, enum acl_op op, unsigned want,
 				 struct be_why *why);
+/* acls_team() for a caller. */
+uint32_t host_team_of(const struct host *host, const struct be_caller *c, enum acl_resource type,
+		      const char *name);
+/* Whether the command binds a topic to another subject, and if so to which one. */
+bool host_new_schema(const struct host *host, const struct metadata_cmd *cmd,
+		     char ret[TOPIC_NAME_MAX + 1]);
+/* Fails with -EACCES if a rule denies the caller reading that subject. Validation would reveal its
+ * fields, and its versions could no longer be deleted. */
+MUST_CHECK int host_check_schema(const struct host *host, const struct be_caller *c,
+				 const struct metadata_cmd *cmd, struct be_why *why);
 /* The resource ACL_CLUSTER. Its owner is the broker's user. */
 struct acl_object host_cluster_object(const struct host *host);
 /* Without a rule, this allows only root and the broker's user. */

@@ -58,7 +58,7 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 		  enum acl_op op, unsigned want, enum acl_verdict verdict, struct be_why *why)
 {
 	const struct access_user *user = access_user_find_uid(host_access(host), uid);
-	char who[96], what[200] = "this file", reason[64] = "an ACL denies it";
+	char who[96], what[200] = "this file", reason[80] = "an ACL denies it";
 
 	if (user)
 		snprintf(who, sizeof(who), "user %.64s (uid %u)", user->name, uid);
@@ -76,8 +76,9 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 	else if (verdict == ACL_DENIED_BY_MODE && want & MAY_OWN && uid != on->uid)
 		snprintf(reason, sizeof(reason), "only the owner or root has it");
 	else if (verdict == ACL_DENIED_BY_MODE)
-		snprintf(reason, sizeof(reason), "the mode is %03o and the owner is %u:%u",
-			 on->mode & 0777, on->uid, on->gid);
+		snprintf(reason, sizeof(reason), "it needs %s%s%s in the mode %03o, owner %u:%u",
+			 want & MAY_READ ? "r" : "", want & MAY_WRITE ? "w" : "",
+			 want & MAY_SEARCH ? "x" : "", on->mode & 0777, on->uid, on->gid);
 	snprintf(why->text, sizeof(why->text), "%s has no %s permission on %s: %s", who,
 		 op == ACL_ALL ? "chmod or chown" : acl_op_name(op), what, reason);
 }
@@ -115,12 +116,52 @@ int host_check_client(struct host *host, const struct identity *who, const struc
 		return 0;
 	if (on->type != ACL_CLUSTER)
 		snprintf(path, sizeof(path), "%s/%s",
-			 on->type == ACL_TOPIC	 ? "topics"
-			 : on->type == ACL_GROUP ? "groups"
-						 : "transactions",
+			 on->type == ACL_TOPIC	   ? "topics"
+			 : on->type == ACL_GROUP   ? "groups"
+			 : on->type == ACL_SUBJECT ? "schemas"
+						   : "transactions",
 			 on->name);
 	host->ops->note(host, r, who->uid, path, why->text);
 	return r;
+}
+
+uint32_t host_team_of(const struct host *host, const struct be_caller *c, enum acl_resource type,
+		      const char *name)
+{
+	struct identity who = { .uid = c->uid, .gid = c->gid };
+	uint32_t gid;
+
+	if (!acls_cnt(host_access(host)) || session_groups(c->pid, &who.groups, &who.group_cnt))
+		return c->gid;
+	gid = acls_team(host_access(host), &who, type, name);
+	identity_fini(&who);
+	return gid;
+}
+
+bool host_new_schema(const struct host *host, const struct metadata_cmd *cmd,
+		     char ret[TOPIC_NAME_MAX + 1])
+{
+	const struct metadata_topic *t =
+		metadata_find_topic_id(metalog_state(host->meta), cmd->topic_id);
+
+	*ret = '\0';
+	for (unsigned i = 0; i < cmd->change_cnt; i++) {
+		const struct topic_change *c = &cmd->changes[i];
+
+		if (c->setting == TOPIC_SCHEMA && !c->reset && c->text_len)
+			snprintf(ret, TOPIC_NAME_MAX + 1, "%.*s", (int)c->text_len, c->text);
+	}
+	return *ret && !(t && t->own.schema && !strcmp(t->own.schema, ret));
+}
+
+int host_check_schema(const struct host *host, const struct be_caller *c,
+		      const struct metadata_cmd *cmd, struct be_why *why)
+{
+	char name[TOPIC_NAME_MAX + 1];
+
+	return host_new_schema(host, cmd, name)
+		       ? host_check_caller(host, c, ACL_NEW(ACL_SUBJECT, name), ACL_READ, 0, why)
+		       : 0;
 }
 
 struct acl_object host_cluster_object(const struct host *host)

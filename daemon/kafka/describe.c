@@ -4,6 +4,7 @@
  */
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/handlers.h"
+#include "metadata/access/acls.h"
 #include "protocol/place.h"
 
 #include <errno.h>
@@ -268,10 +269,11 @@ static void out_topic(struct request *r, const struct metadata_view *v, const st
 }
 
 /* Like cluster/partitions in the mount, the list of all topics is public. */
-/* A listing of all topics leaves out only those that a rule denies. */
+/* Once a cluster has ACLs, a listing of all topics has only those that the user may describe. */
 static bool is_visible(const struct request *r, const struct metadata_topic *mt)
 {
-	return host_allows(r->host, &r->who, ACL_OBJECT(ACL_TOPIC, mt), ACL_DESCRIBE, 0);
+	return !acls_cnt(host_access(r->host)) ||
+	       request_may(r, host_topic_by_id(r->host, mt->id), ACL_DESCRIBE, 0);
 }
 
 static void out_all_topics(struct request *r, const struct metadata_view *v)
@@ -472,7 +474,7 @@ static void in_page(struct call *q, struct page *p)
 }
 
 /* Each topic has a partition, so a page and its next position span at most limit + 2 topics. As in
- * Metadata, only a deny rule hides a topic. */
+ * Metadata, it has only visible topics. */
 static void list_from_start(struct request *r, struct page *p)
 {
 	struct metadata *md = metalog_state(r->host->meta);

@@ -187,7 +187,7 @@ static bool begin_handle(struct check *k, struct fs *fs, const struct handle *h)
 	k->w = (struct where){ .kind = h->kind,
 			       .topic = h->topic,
 			       .group = h->group,
-			       .transaction = h->transaction,
+			       .transaction = h->node ? h->node->transaction : h->transaction,
 			       .node = h->node };
 	if (!h->uid || h->mode == READ_LOST || guest_is_trusted(fs) ||
 	    (!h->node && (h->kind == NODE_SCHEMA || h->kind == NODE_SUBJECT_CONFIG)))
@@ -243,7 +243,10 @@ static void op_access(fuse_req_t req, fuse_ino_t ino, int mask)
 	if (mask & MAY_WRITE)
 		choose_write(&k);
 	require_bits(&k, (unsigned)mask);
-	if (passes(&k, NULL))
+	/* A listing asks this of each entry. That is not an attempt, so `errors` omits it. */
+	if (k.target.is_dir && mask & MAY_READ)
+		fuse_reply_err(req, -k.err);
+	else if (passes(&k, NULL))
 		fuse_reply_err(req, 0);
 }
 

@@ -231,6 +231,14 @@ bool mount_permits(const struct mount *m, int mode, struct refusal *r, const cha
 	return call_path(m, name, q, NULL, r);
 }
 
+bool mount_hides(const struct mount *m, const char *dir, struct word name)
+{
+	struct refusal r = { 0 };
+
+	return !mount_permits(m, R_OK | X_OK, &r, "%s/%.*s", dir, (int)name.len, name.text) &&
+	       r.err == EACCES;
+}
+
 bool mount_unlink(const struct mount *m, struct refusal *r, const char *path, ...)
 {
 	char name[FILES_PATH_LEN];

@@ -9,6 +9,7 @@
 #ifndef TOPICFS_CLIENT_MOUNT_H
 #define TOPICFS_CLIENT_MOUNT_H
 
+#include "base/word.h"
 #include "gateway/client/refusal.h"
 
 #include <limits.h>
@@ -68,6 +69,9 @@ bool mount_read(const struct mount *m, struct buf *out, struct refusal *r, const
  * earlier request left behind. */
 bool mount_permits(const struct mount *m, int mode, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(4, 5);
+/* Whether the user may not enter or list dir/name. Unlike other denials, this one is not added to
+ * `errors`, so a listing can ask it for each entry. */
+bool mount_hides(const struct mount *m, const char *dir, struct word name);
 /* Writes text to an existing file with a single write(). */
 bool mount_write(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		 ...) PRINTF_LIKE(4, 5);

@@ -32,7 +32,7 @@ enum batch_state { WAITS, LEADS, DONE };
 struct appender {
 	struct list link; /* in appenders, most recently used last */
 	const struct mount *mount;
-	const struct user *user, *own; /* NULL without tokens */
+	const struct user *user, *_Atomic own; /* NULL without tokens */
 	char topic[TOPIC_NAME_MAX + 1];
 	unsigned refs; /* guarded by the lock of appenders */
 
@@ -171,6 +171,17 @@ static void switch_user(const struct appender *a, const struct user *u)
 	ASSERT(is_entered);
 }
 
+/* Call after a step as the gateway's user has failed. Returns true if it should be repeated,
+ * because a restricted mount does not list that user. */
+static bool falls_back(struct appender *a, struct refusal *r)
+{
+	if (r->err != EACCES || !a->user || a->own == a->user)
+		return false;
+	a->own = a->user;
+	*r = (struct refusal){ 0 };
+	return true;
+}
+
 /* ---- Partitioning ---- */
 
 /* Rereads the topic's settings if the cached ones have expired. The caller holds the lock. */
@@ -188,6 +199,8 @@ static bool refresh(struct appender *a, struct refusal *r)
 	switch_user(a, a->own);
 	good = mount_read(a->mount, &text, r, "topics/%s/config", a->topic);
 	switch_user(a, a->user);
+	if (!good && falls_back(a, r))
+		good = mount_read(a->mount, &text, r, "topics/%s/config", a->topic);
 	if (good) {
 		a->config_ms = now_ms;
 		a->part_cnt = (uint32_t)MAX(word_uint(text_setting(&text, "num.partitions")), 1U);
@@ -281,6 +294,8 @@ static struct mount_file *open_file(struct appender *a, struct batch *run)
 	switch_user(a, a->own);
 	*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
 	switch_user(a, a->user);
+	if (!*f && falls_back(a, r))
+		*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
 	mount_file_close(tried);
 	if (*f && a->user)
 		mount_file_write_as(*f, a->user->uid);

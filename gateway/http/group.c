@@ -153,6 +153,8 @@ static bool list_groups(struct request *q, const char *topic, struct answer *a)
 	while (good && !buf_err(&a->body) && text_line(&names, &pos, &group)) {
 		struct refusal gone = { 0 };
 
+		if (q->user && mount_hides(m, "groups", group))
+			continue;
 		buf_reset(&state);
 		buf_reset(&lag);
 		/* Skip a group that has been deleted since the listing. */

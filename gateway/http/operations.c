@@ -167,6 +167,8 @@ bool call_transaction_list(struct request *q, struct answer *a)
 	for (size_t pos = 0; good && text_line(&names, &pos, &id);) {
 		struct refusal r = { 0 };
 
+		if (q->user && mount_hides(m, "transactions", id))
+			continue;
 		buf_reset(&state);
 		if (!mount_read(m, &state, &r, "transactions/%.*s/state", (int)id.len, id.text)) {
 			/* Skip an ID that was just deleted, or that the user may not read. */

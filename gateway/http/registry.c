@@ -413,6 +413,8 @@ bool call_schema_list(struct request *q, struct answer *a)
 		    (is_latest_only && registry_next(&list, &ahead, &next) &&
 		     !word_compare(s.subject, next.subject)))
 			continue;
+		if (q->user && !s.serial && mount_hides(&q->http->mount, "schemas", s.subject))
+			continue;
 		buf_reset(&one);
 		good = registry_put(q, &s, &one);
 		if (buf_err(&one))

@@ -62,13 +62,6 @@ static uint64_t list_cnt(struct word list)
 	return cnt;
 }
 
-static bool is_denied(const struct mount *m, const char *topic)
-{
-	struct refusal r = { 0 };
-
-	return !mount_permits(m, R_OK, &r, "topics/%s/status", topic) && r.err == EACCES;
-}
-
 /* Checks the user's permission through `check`, unless that is NULL. */
 static void put_sum(const struct sum *s, const struct mount *check, struct buf *out)
 {
@@ -85,7 +78,7 @@ static void put_sum(const struct sum *s, const struct mount *check, struct buf *
 	buf_printf(out, ",\"records\":%llu,\"appended\":%llu,\"bytes\":%llu",
 		   (unsigned long long)s->records, (unsigned long long)s->appended,
 		   (unsigned long long)s->bytes);
-	if (check && is_denied(check, name))
+	if (check && mount_hides(check, "topics", word_of(name)))
 		buf_put_str(out, ",\"denied\":true");
 	if (s->offline)
 		buf_printf(out, ",\"offline\":%llu", (unsigned long long)s->offline);

@@ -93,7 +93,7 @@ void access_apply(struct access *a, const void *sections, size_t len)
 	unsigned table;
 
 	cur_init(&c, sections, len);
-	while (access_next_section(&c, &table, &changes))
+	for (a->changed = 0; access_next_section(&c, &table, &changes); a->changed |= 1U << table)
 		access_ops(table)->apply(a, changes);
 	a->is_used = true;
 }

@@ -24,6 +24,8 @@ enum access_table { ACCESS_USERS, ACCESS_ACLS, ACCESS_QUOTAS, ACCESS_TABLE_CNT }
 struct access {
 	void *tables[ACCESS_TABLE_CNT]; /* owned; NULL until the table's first change */
 	bool is_used;
+	/* The tables that the last command has changed, with one bit each. Not in a snapshot. */
+	unsigned changed;
 };
 
 struct access_table_ops {

@@ -46,6 +46,7 @@ struct acls {
 };
 
 #define DENY_SHIFT 16U
+#define DENY_BITS (UINT32_MAX << DENY_SHIFT)
 static_assert(ACL_OP_END <= DENY_SHIFT, "allow and deny rules have separate bits");
 
 static uint32_t rule_bit(const struct acl_rule *rule)
@@ -176,6 +177,27 @@ int acl_check(const struct acl_rule *rule, char ret_message[SENTENCE_MAX])
 			"User:*, Group:GID or NotGroup:GID",
 			rule->principal);
 	return check_name(rule, ret_message);
+}
+
+int acl_check_effect(const struct acl_rule *rule, char ret_message[SENTENCE_MAX])
+{
+	unsigned unused = 1U << ACL_IDEMPOTENT_WRITE;
+
+	if (rule->type == ACL_CLUSTER)
+		unused |= 1U << ACL_READ | 1U << ACL_WRITE | 1U << ACL_DELETE;
+	else
+		unused |= 1U << ACL_CLUSTER_ACTION;
+	if (rule->type == ACL_GROUP)
+		unused |= 1U << ACL_WRITE;
+	if (rule->type == ACL_TRANSACTIONAL_ID)
+		unused |= 1U << ACL_READ | 1U << ACL_ALTER | 1U << ACL_DESCRIBE_CONFIGS |
+			  1U << ACL_ALTER_CONFIGS;
+	if (!rule->is_deny || !(unused >> rule->op & 1))
+		return 0;
+	return sentence_refuse(
+		ret_message, "a %s has no operation %s, so this would deny nothing%s",
+		acl_resource_name(rule->type), acl_op_name(rule->op),
+		rule->type == ACL_GROUP ? "; joining and committing are `read`" : "");
 }
 
 /* ---- Changes ---- */
@@ -444,7 +466,7 @@ static uint32_t group_bits(const struct subject *s, const struct grant *g)
 	bool is_in = is_member(s, g->gid);
 
 	if (!is_in && identity_is_in_group(s->who, IDENTITY_GROUPS_UNKNOWN))
-		return g->bits >> DENY_SHIFT << DENY_SHIFT;
+		return g->bits & DENY_BITS;
 	return is_in == (*g->principal == *GROUP_TYPE) ? g->bits : 0;
 }
 
@@ -465,17 +487,24 @@ static uint32_t pattern_bits(struct subject *s, const struct pattern *p)
 	return bits | bits_of(p, USER_TYPE "*") | bits_of(p, s->by_uid) | bits_of(p, s->by_name);
 }
 
+static bool is_internal(const char *topic)
+{
+	return after(topic, "__") && (topic_name_is_internal(topic) || after(topic, AUDIT_TOPIC));
+}
+
 static uint32_t resource_bits(const struct acls *t, struct subject *s, enum acl_resource type,
 			      const char *name)
 {
 	size_t len = strnlen(name, TOPIC_NAME_MAX);
-	uint32_t bits = pattern_bits(s, find_pattern(t, type, false, name, len)) |
-			pattern_bits(s, find_pattern(t, type, false, "*", 1));
+	uint32_t bits = pattern_bits(s, find_pattern(t, type, false, "*", 1));
 
 	for (size_t i = 1; i <= len; i++)
 		if (t->prefix_cnts[i])
 			bits |= pattern_bits(s, find_pattern(t, type, true, name, i));
-	return bits;
+	/* Internal topics hold data of all users, so only a literal rule can open one. */
+	if (type == ACL_TOPIC && is_internal(name))
+		bits &= DENY_BITS;
+	return bits | pattern_bits(s, find_pattern(t, type, false, name, len));
 }
 
 /* The operations of the allow rules that permit an operation. */
@@ -536,4 +565,29 @@ enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 	return identity_may(&as, on->uid, on->gid, on->mode, want & ~(unsigned)MAY_OWN)
 		       ? ACL_ALLOWED_BY_MODE
 		       : ACL_DENIED_BY_MODE;
+}
+
+static bool find_team(const struct subject *s, const struct pattern *p, uint32_t *ret)
+{
+	for (uint32_t i = 0; p && i < p->cnt && *p->grants[i].principal == *GROUP_TYPE; i++) {
+		if (p->grants[i].bits & 1U << ACL_ALL && is_member(s, p->grants[i].gid)) {
+			*ret = p->grants[i].gid;
+			return true;
+		}
+	}
+	return false;
+}
+
+uint32_t acls_team(const struct access *a, const struct identity *who, enum acl_resource type,
+		   const char *name)
+{
+	const struct subject s = { .who = who, .user = access_user_find_uid(a, who->uid) };
+	const struct acls *t = a->tables[ACCESS_ACLS];
+	uint32_t gid = who->gid;
+
+	for (size_t len = t ? strnlen(name, TOPIC_NAME_MAX) : 0; len; len--)
+		if (t->prefix_cnts[len] &&
+		    find_team(&s, find_pattern(t, type, true, name, len), &gid))
+			break;
+	return gid;
 }

@@ -38,6 +38,12 @@ extern const struct access_table_ops acls_ops;
 enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want);
 
+/* The user's group that has `all` on the longest prefix of the name, or else the primary group. */
+uint32_t acls_team(const struct access *a, const struct identity *who, enum acl_resource type,
+		   const char *name);
+
+/* Fails with -EINVAL and a message for a deny rule that no request would ever match. */
+MUST_CHECK int acl_check_effect(const struct acl_rule *rule, char ret_message[SENTENCE_MAX]);
 /* Fails with -EINVAL and a message if the rule cannot be stored. */
 MUST_CHECK int acl_check(const struct acl_rule *rule, char ret_message[SENTENCE_MAX]);
 void acl_put_change(struct buf *out, const struct acl_rule *rule, bool is_removal);

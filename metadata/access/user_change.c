@@ -12,6 +12,8 @@ const char *access_user_name_fault(struct word name)
 
 	if (!name.len || name.len > ACCESS_USER_NAME_MAX)
 		return "a user name must have 1 to 255 bytes";
+	if (name.len >= 3 && !memcmp(name.text, "\xef\xbb\xbf", 3))
+		return "a user name cannot start with a byte-order mark";
 	if (!utf8_is_valid(name.text, name.len))
 		return "a user name must be valid UTF-8";
 	for (size_t i = 0; i < name.len; i++) {

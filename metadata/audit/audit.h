@@ -19,9 +19,8 @@
 #ifndef TOPICFS_METADATA_AUDIT_AUDIT_H
 #define TOPICFS_METADATA_AUDIT_AUDIT_H
 
+#include "base/name.h"
 #include "metadata/audit/outbox.h"
-
-#define AUDIT_TOPIC "__topicfs_audit"
 
 /* A record weighs this much. The first one of a command also weighs the command's length. */
 #define AUDIT_RECORD_WEIGHT 256U

@@ -230,7 +230,7 @@ static void create(struct call *q, const struct binding *b, struct access_draft 
 {
 	char message[SENTENCE_MAX];
 	struct acl_rule rule;
-	int err = rule_of(b, &rule, message);
+	int err = rule_of(b, &rule, message) ?: acl_check_effect(&rule, message);
 
 	if (!err)
 		acl_draft(d, &rule, false);

@@ -295,9 +295,13 @@ bool admin_check(struct admin_job *job, struct admin_item *item, struct metadata
 		 int error)
 {
 	struct host *host = job->r->host;
-	char message[SENTENCE_MAX] = "";
-	int err = host->ops->check(host, cmd, message);
+	char message[SENTENCE_MAX] = "", subject[TOPIC_NAME_MAX + 1];
+	int err;
 
+	if (host_new_schema(host, cmd, subject) &&
+	    !admin_permits(job, item, ACL_NEW(ACL_SUBJECT, subject), ACL_READ, 0))
+		return false;
+	err = host->ops->check(host, cmd, message);
 	return !err ||
 	       admin_fail(item, err == -EDQUOT ? ERROR_POLICY_VIOLATION : error, "%s", message);
 }

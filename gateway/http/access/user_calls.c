@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #define TOKEN_BYTES 20U
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 /* ---- Listing ---- */
 
@@ -143,9 +142,6 @@ static void finish_line(struct table_change *c, const char *name)
 
 	if (fault)
 		table_fail(c, "%s", fault);
-	/* The broker would skip the mark, and so change another user. */
-	if (!c->is_removal && !strncmp(name, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)))
-		table_fail(c, "a user name cannot start with a byte-order mark");
 	buf_printf(&line, "%s%s", c->is_removal ? "remove " : "", name);
 	buf_put(&line, c->lines.data, c->lines.len);
 	buf_put_u8(&line, '\n');

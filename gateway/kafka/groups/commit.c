@@ -42,6 +42,8 @@ static int change_error(int err)
 		return ERROR_NONE;
 	case ESRCH:
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	case EKEYREJECTED:
+		return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	case EIDRM:
 		return ERROR_RECREATED;
 	case EBUSY:

@@ -10,6 +10,7 @@ from clients import Kafka
 from kafka_wire import Connection, Transactional, compact, error_at, pack, settled
 from t import CASE_DIR, TOPICFS, Child, assert_eq, assert_errno, run, skip, wait_until
 from three import Cluster, Mount
+from web import Web
 
 CERTS, FULL = CASE_DIR + "/certs", CASE_DIR + "/full"
 ANNA, OTHER, TEAM = 2500, 3000, 77
@@ -111,6 +112,13 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
             assert f"uid {uid} has no" in errors()
         assert "certificate does not list the uid" in errors()
 
+        # The gateway runs as root, which the certificate does not list.
+        with open(CASE_DIR + "/tokens", "w", encoding="utf-8") as tokens:
+            tokens.write(f"anna-token {ANNA}:{ANNA}\nother-token {OTHER}:{OTHER}\n")
+        with Web("--tokens", CASE_DIR + "/tokens", token="anna-token", mount=web.mnt) as http:
+            published = http.post("topics/own/messages", {"value": "four"})
+            assert_eq(201, published.status, repr(published))
+
         # A listed group counts, also for the requests that the coordinator serves.
         make("groups/team", OTHER, TEAM, 0o770)
         wait_until(lambda: has_mode("groups/team", 0o770))
@@ -160,8 +168,6 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
         wait_until(lambda: b"secret" in web.read("cluster/acls"))
         assert_eq(b"record\n", as_user(2999, web.read, "topics/secret/0.lines"))
 
-        with open(CASE_DIR + "/tokens", "w", encoding="utf-8") as tokens:
-            tokens.write(f"anna-token {ANNA}:{ANNA}\nother-token {OTHER}:{OTHER}\n")
         with Kafka("--tokens", CASE_DIR + "/tokens", mount=web.mnt, direct=False) as gateway:
             Transactional(Connection(gateway.port, str(ANNA), "anna-token"), b"annas")
             other = Connection(gateway.port, str(OTHER), "other-token")
