@@ -77,8 +77,8 @@ struct transaction_backend {
 	int (*append_lines)(void *ctx, struct be_transaction *s, struct be_partition *p,
 			    const struct iovec *iov, int iov_cnt, uint32_t cnt, struct be_why *why);
 	/* Buffers an offset commit. Returns -EAGAIN while logs are being recovered. */
-	int (*offsets)(void *ctx, struct be_transaction *s, struct be_group *g, const char *text,
-		       size_t len, struct be_why *why);
+	int (*offsets)(void *ctx, struct be_transaction *s, struct be_group *g,
+		       const struct be_caller *c, const char *text, size_t len, struct be_why *why);
 	/* A timeout_ms of 0 selects the default. */
 	int (*begin)(void *ctx, struct be_transaction *s, int64_t timeout_ms, struct be_why *why);
 	/* Later sessions of the id get numbers that no other id has: base/producer_id.h. */

@@ -78,6 +78,9 @@ void coordinator_backend(struct group_backend *ret);
 MUST_CHECK int coordinator_check_offsets(struct coordinator *c, struct be_group *g,
 					 const char *text, size_t len, struct buf *out,
 					 uint32_t *ret_cnt, struct be_why *why);
+/* Fails with -EACCES if a rule denies the caller a topic in such lines. It ignores other faults. */
+MUST_CHECK int coordinator_permit_offsets(struct coordinator *c, const struct be_caller *caller,
+					  const char *text, size_t len, struct be_why *why);
 /* Where the log ends that they go to. */
 MUST_CHECK int coordinator_offsets_end(struct coordinator *c, struct be_group *g, int64_t *ret);
 /* Commits them, by a batch of that producer; *ret: whose log has it, NULL: the group is gone. from:

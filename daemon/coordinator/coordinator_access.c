@@ -9,6 +9,7 @@
 #include "daemon/coordinator/coordinator_impl.h"
 
 #include "base/identity.h"
+#include "groups/request.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -53,11 +54,29 @@ int access_dlq(struct coordinator *c, const struct be_group *g, const struct be_
 int access_offsets(struct coordinator *c, const struct be_caller *caller, const struct be_topic *t,
 		   const struct be_topic **checked, struct be_why *why)
 {
-	if (t != *checked &&
+	if (caller && t != *checked &&
 	    host_check_caller(c->host, caller, ACL_OBJECT(ACL_TOPIC, t), ACL_READ, 0, why))
 		return -EACCES;
 	*checked = t;
 	return 0;
+}
+
+int coordinator_permit_offsets(struct coordinator *c, const struct be_caller *caller,
+			       const char *text, size_t len, struct be_why *why)
+{
+	const struct be_topic *checked = NULL;
+	char message[REQUEST_SENTENCE_LEN];
+	struct request_lines lines;
+	struct commit_line l;
+	int r = 0;
+
+	request_lines_init(&lines, text, len);
+	while (!r && commit_line_next(&lines, &l, message) > 0) {
+		const struct be_topic *t = host_topic_find(c->host, l.topic);
+
+		r = t ? access_offsets(c, caller, t, &checked, why) : 0;
+	}
+	return r;
 }
 
 static struct identity identity_of(const struct be_member *m)

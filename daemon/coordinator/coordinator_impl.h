@@ -383,7 +383,7 @@ MUST_CHECK int access_dlq(struct coordinator *c, const struct be_group *g,
 			  const struct be_caller *caller, const struct metadata_cmd *cmd,
 			  struct be_why *why);
 /* Fails with -EACCES if a rule denies the caller reading a topic in which it commits or seeks.
- * *checked is the last topic of the request that has passed. */
+ * *checked is the last topic of the request that has passed. A NULL caller was checked earlier. */
 MUST_CHECK int access_offsets(struct coordinator *c, const struct be_caller *caller,
 			      const struct be_topic *t, const struct be_topic **checked,
 			      struct be_why *why);

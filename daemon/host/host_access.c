@@ -58,7 +58,7 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 		  enum acl_op op, unsigned want, enum acl_verdict verdict, struct be_why *why)
 {
 	const struct access_user *user = access_user_find_uid(host_access(host), uid);
-	char who[96], what[200] = "this file", reason[80] = "an ACL denies it";
+	char who[88], what[180] = "this file", reason[80] = "an ACL denies it";
 
 	if (user)
 		snprintf(who, sizeof(who), "user %.64s (uid %u)", user->name, uid);
@@ -67,7 +67,7 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 	if (on->type == ACL_CLUSTER)
 		snprintf(what, sizeof(what), "the cluster");
 	else if (on->type)
-		snprintf(what, sizeof(what), "%s %.170s", acl_resource_name(on->type), on->name);
+		snprintf(what, sizeof(what), "%s %.160s", acl_resource_name(on->type), on->name);
 	if (verdict == ACL_DENIED_BY_CERTIFICATE)
 		snprintf(reason, sizeof(reason),
 			 "the mount's certificate does not list the uid or its gid");

@@ -240,8 +240,9 @@ static int check_remotely(struct transactions *all, struct txn_session *s, const
 	return -EINPROGRESS;
 }
 
-static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, const char *text,
-		       size_t len, struct be_why *why)
+static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g,
+		       const struct be_caller *caller, const char *text, size_t len,
+		       struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = txn_session_of(t);
@@ -250,6 +251,8 @@ static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g, 
 	size_t old_len;
 	int r = txn_check(ctx, t, why);
 
+	if (!r)
+		r = coordinator_permit_offsets(all->host->groups, caller, text, len, why);
 	buf_reset(&all->scratch);
 	if (!r && transactions_use_holds(all))
 		r = check_remotely(all, s, g, (struct word){ text, len }, &cnt, why);

@@ -425,9 +425,12 @@ static void write_offsets(struct fs *fs, fuse_req_t req, struct handle *h,
 			  const struct file_write *wr)
 {
 	struct be_why why = { 0 };
-	int r = fs->transactions->offsets(fs->transactions->ctx, h->transaction, h->group, wr->data,
-					  wr->len, &why);
+	struct be_caller c;
+	int r;
 
+	fs_caller(req, &c);
+	r = fs->transactions->offsets(fs->transactions->ctx, h->transaction, h->group, &c, wr->data,
+				      wr->len, &why);
 	reply(req, h, wr->len, r, &why);
 }
 

@@ -93,10 +93,21 @@ def check_schema(via: Connection) -> None:
     by(ANNA, put, "cluster/control", "create billing.b " + setting)
 
 
+def add_offset(line: str) -> None:
+    path = "transactions/shipping." + line.split()[0]
+    mkdir(path)
+    with open(f"{MNT}/{path}/control", "r+b", buffering=0) as control:
+        control.write(b"begin\n")
+        put(path + "/offsets/shipping.g", line)
+
+
 def check_offsets(via: Connection) -> None:
     by(BOB, mkdir, "groups/shipping.g")
     for name, line in (("commit", "billing.a 0 1"), ("seek", "billing.a latest")):
         assert_errno("EACCES", by, BOB, put, "groups/shipping.g/" + name, line + "\n")
+    by(BOB, put, "groups/shipping.g/config", "commit=manual\n")
+    by(BOB, add_offset, "shipping.a 0 0\n")
+    assert_errno("EACCES", by, BOB, add_offset, "billing.a 0 1\n")
     for name, error in ((b"billing.a", TOPIC_AUTHORIZATION_FAILED), (b"shipping.a", 0)):
         offset = array(short(name) + array(pack("iq", 0, 0) + short(b"")))
         body = short(b"shipping.g") + pack("ihq", -1, 0, -1) + offset
