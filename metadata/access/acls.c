@@ -440,7 +440,7 @@ bool acls_next(const struct access *a, struct acl_walk *w, struct acl_rule *ret)
 struct subject {
 	const struct identity *who;
 	const struct access_user *user; /* NULL if the uid is not in the table of users */
-	/* The user's principals; "" until they are needed. */
+	/* The user's principals. Both are set when by_uid is. */
 	char by_uid[sizeof(USER_TYPE) + 10], by_name[sizeof(USER_TYPE) + ACCESS_USER_NAME_MAX];
 };
 
@@ -473,18 +473,23 @@ static uint32_t group_bits(const struct subject *s, const struct grant *g)
 /* The rules of one pattern that apply to the user. */
 static uint32_t pattern_bits(struct subject *s, const struct pattern *p)
 {
-	uint32_t bits = 0;
+	uint32_t bits = 0, i = 0;
 
 	if (!p)
 		return 0;
-	for (uint32_t i = 0; i < p->cnt && *p->grants[i].principal != *USER_TYPE; i++)
+	for (; i < p->cnt && *p->grants[i].principal != *USER_TYPE; i++)
 		bits |= group_bits(s, &p->grants[i]);
+	/* Few names sort before "*". */
+	for (; i < p->cnt && strcmp(p->grants[i].principal, USER_TYPE "*") < 0; i++)
+		continue;
+	if (i < p->cnt && !strcmp(p->grants[i].principal, USER_TYPE "*"))
+		bits |= p->grants[i].bits;
 	if (!*s->by_uid) {
 		snprintf(s->by_uid, sizeof(s->by_uid), USER_TYPE "%u", s->who->uid);
-		snprintf(s->by_name, sizeof(s->by_name), USER_TYPE "%s",
-			 s->user ? s->user->name : "");
+		if (s->user)
+			stpcpy(stpcpy(s->by_name, USER_TYPE), s->user->name);
 	}
-	return bits | bits_of(p, USER_TYPE "*") | bits_of(p, s->by_uid) | bits_of(p, s->by_name);
+	return bits | bits_of(p, s->by_uid) | (s->user ? bits_of(p, s->by_name) : 0);
 }
 
 static bool is_internal(const char *topic)
