@@ -298,6 +298,9 @@ void remote_begin_session(struct remote *r, uint32_t node)
 
 		a->is_again |= a->sent_ms != 0;
 		a->sent_ms = 0;
+		/* A first open is sent again, so a roll call must not open the file too. */
+		if (a->req && a->f && opens(a))
+			a->f->is_opening = true;
 		if (a->req)
 			set_due(r, a);
 		else
