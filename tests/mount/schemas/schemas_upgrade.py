@@ -104,7 +104,7 @@ with cluster, mount:
     before = three.read("cluster/schemas")
 
     upgrade(three)
-    wait_until(lambda: has_version(one, 7))
+    wait_until(lambda: has_version(one, 8))
     check_gated(one)
     upgrade(mount)
     wait_until(lambda: can_write(one), 30)
