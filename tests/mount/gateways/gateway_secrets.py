@@ -31,11 +31,12 @@ def write_tokens(text, directory="now"):
         f.write(text)
 
 
-def wait_for_both(regex):
+def wait_for_both(regex, cnt=1):
     def has_logged():
         with open(LOG, encoding="utf-8") as f:
             text = f.read()
-        return all(re.search(f"topicfs {name}: {regex}", text) for name in ("http", "kafka"))
+        return all(len(re.findall(f"topicfs {name}: {regex}", text)) >= cnt
+                   for name in ("http", "kafka"))
     wait_until(has_logged, 30, f"both gateways log {regex}")
 
 
@@ -85,8 +86,10 @@ with Broker(), Kafka(*OPTIONS) as kafka, Web(*OPTIONS, token="kept", tls="first/
     wait_for_both("--tls-cert and --tls-key .*stay in use")
     assert_eq([False, True], [logs_in("root", "newer"), logs_in("root", "kept")])
 
+    # A request in flight would be closed, so this waits for the reload itself.
     write_tokens("")
-    wait_until(lambda: web.get("topics").status == 401, 30, "the last token is revoked")
+    wait_for_both("reloaded now/tokens", 2)
+    assert_eq(401, web.get("topics").status, "the last token is revoked")
 
 for user in ("1:", "1:2,", "1:,2", "1,2", "-1", "1:2:3", "99999999999", "1:" + "2," * 64 + "2"):
     write_tokens(f"token {user}\n")
