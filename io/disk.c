@@ -741,6 +741,7 @@ void io_disk_stop(struct disk *d)
 	pool_free(io->pool);
 	pool_free(io->bulk_pool);
 	io->pool = io->bulk_pool = NULL;
+	disk_abandon(d);
 }
 
 void io_disk_free(struct disk *d)

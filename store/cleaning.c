@@ -290,6 +290,8 @@ static void clean_warm(struct store *s)
 					  .pos = s->disk->cold.pos,
 					  .len = s->disk->cold.len };
 	clean_submit(s);
+	/* The descriptor may be closed before a retry, so the step is repeated instead. */
+	s->clean.is_ready = false;
 }
 
 static void clean_tell(struct store *s)

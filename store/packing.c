@@ -257,6 +257,8 @@ static bool get_request(struct packing *k, struct disk_req *ret)
 	case P_WRITE:
 		ret->call = write_slice;
 		ret->buf = k;
+		ret->fd = k->writer.in_fd;
+		ret->fd2 = k->writer.out_fd;
 		return true;
 	case P_CHECK:
 		ret->call = scrub_step;

@@ -182,6 +182,9 @@ static void replay(struct store *s, struct sequences_job *j)
 						      .pos = s->disk->cold.pos,
 						      .len = s->disk->cold.len };
 		submit(s);
+		/* The descriptor may be closed before a retry, so the step is repeated instead. */
+		if (s->sequences.is_unsubmitted)
+			submit_call(s, yield);
 	} else if (r == -EINPROGRESS) {
 		submit_call(s, yield);
 	} else if (r) {

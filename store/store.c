@@ -158,7 +158,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	d->relieve = store_relieve;
 	d->relieve_ctx = s;
 	s->config = *config;
-	s->lock_fd = s->old_lock_fd = s->make_fd = s->ckpt_fd = s->ckpt_old_fd = s->debt_fd = -1;
+	s->lock_fd = s->old_lock_fd = s->make_fd = s->ckpt_fd = s->debt_fd = -1;
 	list_init(&s->parts);
 	list_init(&s->want);
 	list_init(&s->points);
@@ -227,7 +227,6 @@ void store_free(struct store *s)
 		disk_unmap(s->disk, s->debt_mem, DEBT_FILE_LEN);
 	fd_free(s, s->debt_fd);
 	fd_free(s, s->ckpt_fd);
-	fd_free(s, s->ckpt_old_fd);
 	fd_free(s, s->make_fd);
 	fd_free(s, s->old_lock_fd);
 	/* Last: it is the lock. */

@@ -210,7 +210,7 @@ struct store {
 	struct disk_req make_req;
 	uint8_t *scratch; /* JOURNAL_FSYNC_MAX bytes on their way into the journal; owned */
 
-	int ckpt_fd, ckpt_old_fd; /* the old one while a request on it is under way; -1 */
+	int ckpt_fd;
 	uint64_t ckpt_sequence, incarnation;
 	size_t ckpt_slot_len;
 	unsigned ckpt_file; /* rises when the file is replaced */

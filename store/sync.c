@@ -206,10 +206,11 @@ void sync_on_disk(struct store *s, struct part *part)
 		segment_unref(seg);
 		return;
 	}
-	if (part->req.res >= 0) {
+	if (part->req.res >= 0)
 		segment_set_synced(seg, part->sync_seq);
+	/* If segment_renew() has replaced the file meanwhile, the new name is not durable yet. */
+	if (part->req.res >= 0 && part->req.fd2 == seg->meta_fd)
 		segment_set_head_synced(seg);
-	}
 	part->sync_base = seg->base_offset;
 	segment_unref(seg);
 	if (!sync_walk(s, part))
@@ -390,9 +391,7 @@ int ckpt_grow(struct store *s, uint32_t cnt)
 	buf_fini(&b);
 	if (err)
 		return err;
-	if (s->ckpt_busy && s->ckpt_old_fd < 0)
-		s->ckpt_old_fd = s->ckpt_fd;
-	else if (s->ckpt_fd >= 0)
+	if (s->ckpt_fd >= 0)
 		err = disk_close(s->disk, s->ckpt_fd);
 	s->ckpt_fd = fd;
 	s->ckpt_slot_len = len;
@@ -484,13 +483,6 @@ void ckpt_on_disk(struct store *s)
 	s->ckpt_busy = false;
 	if (s->ckpt_buf.cap > CKPT_KEPT_BYTES)
 		buf_fini(&s->ckpt_buf);
-	if (s->ckpt_old_fd >= 0) {
-		int err = disk_close(s->disk, s->ckpt_old_fd);
-
-		s->ckpt_old_fd = -1;
-		if (err)
-			store_fail(s, err, "close", "checkpoint");
-	}
 	if (s->ckpt_req.res < 0) {
 		store_fail(s, (int)s->ckpt_req.res, "write", "checkpoint");
 		return;

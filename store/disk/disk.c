@@ -43,8 +43,33 @@ int disk_set_aside(struct disk *d, const char *path)
 	return -EEXIST;
 }
 
+bool disk_req_uses(const struct disk_req *req, int fd)
+{
+	bool has_two = req->op == DISK_OP_SYNC_SEGMENT || req->op == DISK_OP_CALL;
+
+	return req->fd >= 0 && (req->fd == fd || (has_two && req->fd2 == fd));
+}
+
+bool disk_is_closing(const struct disk *d, int fd)
+{
+	for (const struct disk_req *req = d->in_flight; req; req = req->flight_next)
+		if ((req->closes[0] && req->fd == fd) || (req->closes[1] && req->fd2 == fd))
+			return true;
+	return false;
+}
+
 int disk_close(struct disk *d, int fd)
 {
+	if (d->cold.fd == fd)
+		d->cold.fd = -1;
+	/* One request takes over the close. When it is reaped, it passes the close to the next. */
+	for (struct disk_req *req = d->in_flight; req; req = req->flight_next) {
+		if (!disk_req_uses(req, fd))
+			continue;
+		PRE(!disk_is_closing(d, fd));
+		req->closes[req->fd != fd] = true;
+		return 0;
+	}
 	return d->ops->close(d, fd);
 }
 
@@ -248,16 +273,52 @@ int disk_random(struct disk *d, void *buf, size_t len)
 
 int disk_submit(struct disk *d, struct disk_req *req)
 {
-	return d->ops->submit(d, req);
+	int err = d->ops->submit(d, req);
+
+	if (err)
+		return err;
+	req->closes[0] = req->closes[1] = false;
+	req->flight_next = d->in_flight;
+	req->flight_prev = &d->in_flight;
+	if (d->in_flight)
+		d->in_flight->flight_prev = &req->flight_next;
+	d->in_flight = req;
+	return 0;
+}
+
+/* Ends the request's share in its descriptors. */
+static void release(struct disk *d, struct disk_req *req)
+{
+	PRE(req->flight_prev && *req->flight_prev == req);
+	*req->flight_prev = req->flight_next;
+	if (req->flight_next)
+		req->flight_next->flight_prev = req->flight_prev;
+	req->flight_prev = NULL;
+	for (unsigned i = 0; i < ARRAY_CNT(req->closes); i++) {
+		int err = req->closes[i] ? disk_close(d, i ? req->fd2 : req->fd) : 0;
+
+		if (err)
+			LOG_AT(LOG_WARN, "store", err, "cannot close a file after a disk request");
+	}
+}
+
+void disk_abandon(struct disk *d)
+{
+	while (d->in_flight)
+		release(d, d->in_flight);
 }
 
 struct disk_req *disk_reap(struct disk *d)
 {
 	struct disk_req *req = d->back;
 
-	if (!req)
-		return d->ops->reap(d);
-	d->back = req->next;
+	if (req) {
+		d->back = req->next;
+		return req;
+	}
+	req = d->ops->reap(d);
+	if (req)
+		release(d, req);
 	return req;
 }
 

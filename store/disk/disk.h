@@ -11,6 +11,10 @@
  * submitted, goes on beside the owner (io_uring, or a helper thread), and comes back through
  * disk_reap(). A request is owned by the submitter, stays untouched until it is reaped, and is
  * reaped exactly once.
+ *
+ * A request in flight shares the ownership of its descriptors. disk_close() ends the caller's use
+ * of a descriptor at once, but the file stays open until the last request that names it is reaped.
+ * A request therefore never reaches a closed descriptor, or another file with the same number.
  */
 #ifndef TOPICFS_STORE_DISK_H
 #define TOPICFS_STORE_DISK_H
@@ -50,7 +54,8 @@ enum disk_op {
 	/* sync_file_range(fd, pos, len, WRITE): begins write-out, waits for nothing durable. */
 	DISK_OP_WRITE_OUT,
 	/* Calls call(disk, buf) beside the owner. That disk has the same files and descriptors; its
-	 * plain calls may wait, and it takes no requests. */
+	 * plain calls may wait, and it takes no requests. fd and fd2 are the descriptors that the
+	 * call borrows. If fd is -1, it borrows none. */
 	DISK_OP_CALL,
 };
 
@@ -70,6 +75,9 @@ struct disk_req {
 	void *ctx;	  /* the submitter's */
 	struct list link; /* the disk's while under way */
 	struct disk_req *next; /* the disk's, of one that was put back */
+	/* Private to disk.c: the entry in disk.in_flight, and whether reaping closes fd and fd2. */
+	struct disk_req *flight_next, **flight_prev;
+	bool closes[2];
 };
 
 struct disk_stat {
@@ -131,7 +139,7 @@ struct disk {
 	 * for them and do the whole thing again. Off during recovery and in offline tools. */
 	bool nowait;
 	struct {
-		int fd;
+		int fd; /* -1 if it has been closed since; the read then fails with -EBADF */
 		uint64_t pos;
 		size_t len;
 	} cold;
@@ -145,7 +153,8 @@ struct disk {
 	/* If is_limited, disk_allocate_ahead() may take only this many more bytes. */
 	bool is_limited;
 	uint64_t ahead_left;
-	struct disk_req *back; /* of disk_put_back() */
+	struct disk_req *back;	    /* of disk_put_back() */
+	struct disk_req *in_flight; /* the submitted requests that have not been reaped */
 };
 
 /* Opens a file (read-write unless DISK_RDONLY). -ENOENT, -EEXIST, -EMFILE, -ENOSPC, -EIO, -EINVAL
@@ -167,6 +176,10 @@ static inline bool disk_is_full(int err)
 MUST_CHECK int disk_set_aside(struct disk *d, const char *path);
 /* Close of a descriptor that was written must come after a successful sync of it. */
 MUST_CHECK int disk_close(struct disk *d, int fd);
+/* Whether fd has been closed, and stays open only for requests in flight. */
+bool disk_is_closing(const struct disk *d, int fd);
+/* Whether the request names the descriptor. */
+bool disk_req_uses(const struct disk_req *req, int fd);
 /* Up to len bytes from pos; fewer only at the end of the file (EINTR and short counts are repeated
  * inside). -EAGAIN as d->nowait says; -EIO. */
 MUST_CHECK ssize_t disk_read(struct disk *d, int fd, void *buf, size_t len, uint64_t pos);
@@ -224,6 +237,8 @@ MUST_CHECK int disk_random(struct disk *d, void *buf, size_t len);
 MUST_CHECK int disk_submit(struct disk *d, struct disk_req *req);
 /* The next finished request, or NULL. Never waits. */
 struct disk_req *disk_reap(struct disk *d);
+/* Releases the descriptors of all requests that have ended and will never be reaped. */
+void disk_abandon(struct disk *d);
 /* It is finished, but for somebody else: disk_reap() gives it again. */
 void disk_put_back(struct disk *d, struct disk_req *req);
 /* Returns when disk_reap() would give something, or earlier. While requests are under way. */

@@ -147,19 +147,13 @@ static bool has_room_for(struct simdisk *d, const char *path)
 	return !is_full(d) || !d->no_names || sim_lookup(d, path);
 }
 
-struct simfd *sim_fd_get(struct simdisk *d, int fd)
-{
-	ASSERT(fd >= 0 && fd < FD_MAX && d->fds[fd].file);
-	return &d->fds[fd];
-}
-
 static int sim_open(struct disk *disk, const char *path, unsigned flags, int *ret_fd)
 {
 	struct simdisk *d = sim(disk);
 	struct simfile *f;
 	int r = enter(d, "open", path, flags, 0,
 		      MAY_IO | MAY_FILES | (flags & DISK_CREATE ? MAY_SPACE : 0)),
-	    fd = 0;
+	    fd;
 
 	if (r)
 		return r;
@@ -174,10 +168,9 @@ static int sim_open(struct disk *disk, const char *path, unsigned flags, int *re
 		return -ENOENT;
 	if (!has_room_for(d, path))
 		return -ENOSPC;
-	while (fd < FD_MAX && d->fds[fd].file)
-		fd++;
-	if (fd == FD_MAX)
-		return -EMFILE;
+	fd = sim_fd_next(d);
+	if (fd < 0)
+		return fd;
 	if (!f) {
 		struct simname *n = name_get(d, path);
 
@@ -196,7 +189,7 @@ static int sim_open(struct disk *disk, const char *path, unsigned flags, int *re
 
 static void fd_close(struct simdisk *d, int fd)
 {
-	struct simfd *s = sim_fd_get(d, fd);
+	struct simfd *s = &d->fds[fd];
 
 	if (s->locks)
 		s->file->locked = false;
@@ -210,6 +203,7 @@ static int sim_close(struct disk *disk, int fd)
 	struct simdisk *d = sim(disk);
 
 	enter(d, "close", sim_fd_get(d, fd)->path, 0, 0, 0);
+	ASSERT(!sim_fd_is_in_flight(d, fd));
 	fd_close(d, fd);
 	return 0;
 }
@@ -610,15 +604,9 @@ static int64_t perform_call(struct simdisk *d, const struct disk_req *q)
 	return 0;
 }
 
-/* It only warms pages, and nobody needs them any more. */
-static bool is_in_vain(const struct simdisk *d, const struct disk_req *q)
+static int64_t perform_op(struct simdisk *d, struct disk_req *q)
 {
-	return q->op == DISK_OP_READ && !q->buf && !d->fds[q->fd].file;
-}
-
-static int64_t perform(struct simdisk *d, struct disk_req *q)
-{
-	struct simfd *s = q->op == DISK_OP_CALL || is_in_vain(d, q) ? NULL : sim_fd_get(d, q->fd);
+	struct simfd *s = q->op == DISK_OP_CALL || q->fd < 0 ? NULL : sim_fd_get(d, q->fd);
 	static const char *const names[] = {
 		"aread", "awrite", "afdatasync", "async_segment", "awrite_sync", "awrite_out",
 	};
@@ -666,10 +654,21 @@ static int64_t perform(struct simdisk *d, struct disk_req *q)
 	return -EINVAL;
 }
 
+static int64_t perform(struct simdisk *d, struct disk_req *q)
+{
+	int64_t res;
+
+	d->performing = q;
+	res = perform_op(d, q);
+	d->performing = NULL;
+	return res;
+}
+
 static int sim_submit(struct disk *disk, struct disk_req *q)
 {
 	struct simdisk *d = sim(disk);
 
+	sim_fd_check_request(d, q);
 	list_init(&q->link);
 	if (d->hold_cnt && q->op == DISK_OP_SYNC_SEGMENT) {
 		d->hold_cnt--;
@@ -710,9 +709,11 @@ void simdisk_drain(struct simdisk *d)
 {
 	unsigned lazy = d->lazy_one_in;
 
+	simdisk_let_go(d);
 	d->lazy_one_in = 0;
 	while (sim_reap(&d->disk))
 		;
+	disk_abandon(&d->disk);
 	d->lazy_one_in = lazy;
 }
 
@@ -774,6 +775,7 @@ void sim_close_all(struct simdisk *d)
 	for (int fd = 0; fd < FD_MAX; fd++)
 		if (d->fds[fd].file)
 			fd_close(d, fd);
+	d->disk.cold.fd = -1;
 }
 
 void simdisk_free(struct simdisk *d)

@@ -9,6 +9,9 @@
  * of a rename share their fate). simdisk_kill() ends the process only: all of the cache stays. Both
  * close every descriptor; writes under way are then done in part (crash: by sectors; kill: wholly
  * or not). Mapped memory stays where it is.
+ *
+ * Any use of a closed descriptor aborts the test, and so does a close that reaches this disk while
+ * a request with that descriptor is in flight.
  */
 #ifndef TOPICFS_TESTS_SIMDISK_H
 #define TOPICFS_TESTS_SIMDISK_H

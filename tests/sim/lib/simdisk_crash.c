@@ -8,7 +8,7 @@ static void late_put(struct simdisk *d, const struct disk_req *q)
 	struct simlate *l = &d->late[d->late_cnt++];
 
 	ASSERT(d->late_cnt <= LATE_MAX);
-	*l = (struct simlate){ .file = sim_file_ref(sim_fd_get(d, q->fd)->file),
+	*l = (struct simlate){ .file = sim_file_ref(d->fds[q->fd].file),
 			       .data = malloc(q->len),
 			       .len = q->len,
 			       .pos = q->pos,
@@ -100,6 +100,7 @@ static void finish_pending(struct simdisk *d, bool crash)
 	pending_stop(d);
 	LIST_FOREACH_SAFE(l, tmp, &d->pending)
 		list_remove(l);
+	d->disk.in_flight = NULL;
 	for (unsigned i = 0; i < d->late_cnt; i++) {
 		struct simlate *l = &d->late[i];
 		bool lost = !crash && sim_rnd(d) & 1;

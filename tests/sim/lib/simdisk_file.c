@@ -1,4 +1,4 @@
-/* The contents of the files of the simulated disk: the cached one and the stable one. */
+/* The files of the simulated disk: their descriptors, and their cached and stable contents. */
 #include "tests/sim/lib/simdisk_impl.h"
 
 #include <stdlib.h>
@@ -85,4 +85,46 @@ void sim_put_bytes(struct simdisk *d, struct simfile *f, const void *data, size_
 	} else {
 		sim_file_touch(f, pos, pos + len);
 	}
+}
+
+struct simfd *sim_fd_get(struct simdisk *d, int fd)
+{
+	ASSERT(fd >= 0 && fd < FD_MAX && d->fds[fd].file);
+	ERGO(disk_is_closing(&d->disk, fd), d->performing && disk_req_uses(d->performing, fd));
+	return &d->fds[fd];
+}
+
+/* Numbers are reused as late as possible, so that a stale one does not reach another file. */
+int sim_fd_next(struct simdisk *d)
+{
+	for (int i = 0; i < FD_MAX; i++) {
+		int fd = d->fd_next;
+
+		d->fd_next = (fd + 1) % FD_MAX;
+		if (!d->fds[fd].file)
+			return fd;
+	}
+	return -EMFILE;
+}
+
+static bool has_user(const struct list *requests, int fd)
+{
+	for (const struct list *l = requests->next; l != requests; l = l->next)
+		if (disk_req_uses(LIST_ENTRY(l, struct disk_req, link), fd))
+			return true;
+	return false;
+}
+
+bool sim_fd_is_in_flight(const struct simdisk *d, int fd)
+{
+	return has_user(&d->pending, fd) || has_user(&d->held, fd);
+}
+
+void sim_fd_check_request(struct simdisk *d, const struct disk_req *q)
+{
+	ERGO(q->fd < 0, q->op == DISK_OP_CALL || (q->op == DISK_OP_READ && !q->buf));
+	if (q->fd >= 0)
+		sim_fd_get(d, q->fd);
+	if (disk_req_uses(q, q->fd2))
+		sim_fd_get(d, q->fd2);
 }

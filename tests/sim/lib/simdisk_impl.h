@@ -49,7 +49,8 @@ struct simdisk {
 	struct simname *names;
 	size_t name_cnt, name_cap;
 	struct simfd fds[FD_MAX];
-	int fd_top;
+	int fd_next; /* where the search for a free descriptor starts */
+	const struct disk_req *performing;
 	uint64_t rng, group, calls, failed, fail_at, fail_cnt, stop_at, full_at, freed, space;
 	int fail_err;
 	unsigned cold_one_in;
@@ -70,7 +71,13 @@ void sim_file_unref(struct simfile *f);
 struct simfile *sim_file_ref(struct simfile *f);
 struct simfile *sim_lookup(struct simdisk *d, const char *path);
 bool sim_has_parent(struct simdisk *d, const char *path, bool stable);
+/* Aborts if the caller has closed the descriptor. */
 struct simfd *sim_fd_get(struct simdisk *d, int fd);
+/* Returns a free descriptor, or -EMFILE. */
+int sim_fd_next(struct simdisk *d);
+bool sim_fd_is_in_flight(const struct simdisk *d, int fd);
+/* Aborts if a new request names a closed descriptor. */
+void sim_fd_check_request(struct simdisk *d, const struct disk_req *q);
 /* Room for so many bytes. */
 void sim_file_grow(struct simfile *f, size_t need);
 void sim_file_sync(struct simfile *f);

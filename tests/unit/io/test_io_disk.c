@@ -408,6 +408,43 @@ static void test_a_missing_directory_is_refused(void **state)
 	io_disk_free(NULL);
 }
 
+static void do_nothing(struct disk *d, void *buf)
+{
+}
+
+static void test_a_descriptor_stays_open_for_its_requests(void **state)
+{
+	struct fixture *f = *state;
+	struct disk_req reqs[3];
+	int fd, other;
+
+	assert_int_equal(disk_open(f->d, "a", DISK_CREATE, &fd), 0);
+	assert_int_equal(disk_open(f->d, "b", DISK_CREATE, &other), 0);
+	reqs[0] = (struct disk_req){ .op = DISK_OP_READ, .fd = fd, .len = 1 };
+	reqs[1] = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT, .fd = other, .fd2 = fd };
+	reqs[2] = (struct disk_req){ .op = DISK_OP_CALL, .fd = fd, .fd2 = fd, .call = do_nothing };
+	for (unsigned i = 0; i < ARRAY_CNT(reqs); i++)
+		assert_int_equal(disk_submit(f->d, &reqs[i]), 0);
+	assert_int_equal(disk_close(f->d, fd), 0);
+	for (unsigned i = 0; i < ARRAY_CNT(reqs); i++) {
+		struct disk_req *req;
+
+		assert_true(fcntl(fd, F_GETFD) >= 0);
+		while (!(req = disk_reap(f->d)))
+			disk_wait(f->d);
+		assert_int_equal(req->res, 0);
+	}
+	assert_int_equal(fcntl(fd, F_GETFD), -1);
+
+	/* A stop drops the results, and closes the descriptor too. */
+	reqs[0] = (struct disk_req){ .op = DISK_OP_FDATASYNC, .fd = other };
+	assert_int_equal(disk_submit(f->d, &reqs[0]), 0);
+	assert_int_equal(disk_close(f->d, other), 0);
+	assert_true(fcntl(other, F_GETFD) >= 0);
+	io_disk_stop(f->d);
+	assert_int_equal(fcntl(other, F_GETFD), -1);
+}
+
 #define BOTH(test)                                                                                 \
 	cmocka_unit_test_setup_teardown(test, setup, teardown),                                    \
 		cmocka_unit_test_setup_teardown(test, setup_refused, teardown)
@@ -420,6 +457,7 @@ int main(void)
 		BOTH(test_a_lock_keeps_others_out),
 		BOTH(test_a_mapping_is_the_file),
 		BOTH(test_requests),
+		BOTH(test_a_descriptor_stays_open_for_its_requests),
 		BOTH(test_direct_writes_and_reads),
 		BOTH(test_many_requests_come_back_once_each),
 		BOTH(test_cold_bytes_are_told),

@@ -351,6 +351,38 @@ static void test_a_gap_at_the_end_is_there_after_a_stop(void **state)
 	check_reopened(t);
 }
 
+/*
+ * A compacted batch replaces the .meta file of the empty segment after a gap, while that segment is
+ * being synced. The sync keeps its descriptor, and does not count for the new file.
+ */
+static void test_a_segment_is_renewed_during_its_sync(void **state)
+{
+	struct pair *t = *state;
+	struct segment *seg;
+
+	end_at_gap(t);
+	seg = plog_active(t->b);
+	assert_int_equal(seg->generation, 0);
+	simdisk_hold_syncs(t->to->sim, 1);
+	assert_int_equal(store_fsync(t->to->s, t->b, NOW, 1), -EINPROGRESS);
+	pump(t->to);
+	/* The first request is for the previous segment. */
+	simdisk_let_go(t->to->sim);
+	simdisk_hold_syncs(t->to->sim, 1);
+	pump(t->to);
+	assert_int_equal(t->to->synced, 0);
+	copy_one(t, 3);
+	assert_ptr_equal(plog_active(t->b), seg);
+	assert_int_equal(seg->generation, 1);
+	simdisk_let_go(t->to->sim);
+	pump(t->to);
+	assert_int_equal(t->to->synced, 1);
+	assert_int_equal(t->to->failed, 0);
+	assert_false(seg->head_synced);
+	copy_all(t, 0);
+	check_reopened(t);
+}
+
 static void test_what_does_not_follow_on_is_refused(void **state)
 {
 	struct pair *t = *state;
@@ -497,6 +529,7 @@ int main(void)
 		PAIR(test_epochs_of_records_that_are_gone),
 		PAIR(test_a_log_goes_on_behind_a_gap),
 		PAIR(test_a_gap_at_the_end_is_there_after_a_stop),
+		PAIR(test_a_segment_is_renewed_during_its_sync),
 		PAIR(test_what_does_not_follow_on_is_refused),
 		PAIR(test_what_does_not_hold_is_refused),
 		PAIR(test_damage_is_not_copied),
