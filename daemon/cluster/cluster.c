@@ -325,6 +325,7 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 	case WIRE_KAFKA:
 	case WIRE_LINKS:
 	case WIRE_RELAY:
+	case WIRE_UNFIT:
 		break;
 	case WIRE_RAFT:
 		on_raft(c, p, &m->raft);

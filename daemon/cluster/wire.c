@@ -6,7 +6,7 @@
 
 unsigned wire_newest(void)
 {
-	return 8;
+	return 9;
 }
 
 unsigned wire_since(enum metadata_kind kind)
@@ -601,12 +601,31 @@ bool wire_next_size(struct cursor *c, struct wire_partition *ret, uint64_t *ret_
 	return !c->err;
 }
 
+void wire_put_unfit(struct buf *b, uint8_t reason_of_all)
+{
+	buf_put_u8(b, WIRE_UNFIT);
+	buf_put_u8(b, reason_of_all);
+}
+
+void wire_put_unfit_replica(struct buf *b, const struct wire_partition *p, uint8_t reason)
+{
+	put_partition(b, p);
+	buf_put_u8(b, reason);
+}
+
+bool wire_next_unfit(struct cursor *c, struct wire_partition *ret, uint8_t *ret_reason)
+{
+	get_partition(c, ret);
+	*ret_reason = cur_get_u8(c);
+	return !c->err;
+}
+
 static bool has_data(enum wire_kind kind)
 {
 	return kind == WIRE_PROPOSE || kind == WIRE_RECORDS || kind == WIRE_APPEND ||
 	       kind == WIRE_REMOTE || kind == WIRE_SEEN || kind == WIRE_PEER || kind == WIRE_MEND ||
 	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY ||
-	       kind == WIRE_FORWARDED || kind == WIRE_SIZES;
+	       kind == WIRE_FORWARDED || kind == WIRE_SIZES || kind == WIRE_UNFIT;
 }
 
 static int get_of_partition(struct cursor *c, struct wire_message *ret)
@@ -688,6 +707,9 @@ int wire_get(const void *data, size_t len, struct wire_message *ret)
 		break;
 	case WIRE_FORWARDED:
 		get_forwarded(&c, &ret->forwarded);
+		break;
+	case WIRE_UNFIT:
+		ret->unfit = cur_get_u8(&c);
 		break;
 	case WIRE_PROPOSE:
 	case WIRE_KAFKA:

@@ -58,8 +58,11 @@ enum wire_kind {
 	WIRE_FORWARDED,	 /* a Kafka request for the transaction coordinator, or its response */
 	WIRE_ASK_SIZES,	 /* from a broker that plans a rebalance */
 	WIRE_SIZES,	 /* the response: the sizes of the partitions that the sender leads */
+	WIRE_UNFIT,	 /* to all peers: the sender's replicas that should not lead */
 };
 
+/* The version that introduced WIRE_UNFIT. */
+#define WIRE_UNFIT_SINCE 9U
 /* The version that introduced WIRE_ASK_SIZES and WIRE_SIZES. */
 #define WIRE_SIZES_SINCE 6U
 /* The first version whose brokers and mounts resolve host names. */
@@ -137,11 +140,12 @@ struct wire_message {
 	struct wire_relay relay;
 	struct forwarded forwarded;
 	struct wire_move move;
+	uint8_t unfit;	  /* an enum part_unfit that applies to all replicas of the sender */
 	uint64_t removed; /* the metadata index that the notice is based on */
 	/* PROPOSE: the command; RECORDS, MEND: batches; APPEND: lines or records; SEEN: the
 	 * requested data; PEER, KAFKA: an address; LINKS: see wire_find_link(); RELAY: the
-	 * message; FORWARDED: the request, or the body of the response; SIZES: see wire_next_size()
-	 */
+	 * message; FORWARDED: the request, or the body of the response; SIZES: see
+	 * wire_next_size(); UNFIT: see wire_next_unfit() */
 	const uint8_t *data;
 	size_t len;
 	struct raft_entry entries[RAFT_MESSAGE_ENTRIES]; /* storage for raft.entries */
@@ -193,6 +197,11 @@ void wire_put_sizes(struct buf *b, enum wire_kind kind);
 void wire_put_size(struct buf *b, const struct wire_partition *p, uint64_t bytes);
 /* Takes the next entry from the data of WIRE_SIZES. Returns false at its end. */
 bool wire_next_size(struct cursor *c, struct wire_partition *ret, uint64_t *ret_bytes);
+/* The replicas follow. A reason is an enum part_unfit. */
+void wire_put_unfit(struct buf *b, uint8_t reason_of_all);
+void wire_put_unfit_replica(struct buf *b, const struct wire_partition *p, uint8_t reason);
+/* Takes the next entry from the data of WIRE_UNFIT. Returns false at its end. */
+bool wire_next_unfit(struct cursor *c, struct wire_partition *ret, uint8_t *ret_reason);
 void wire_put_trim(struct buf *b, const struct wire_partition *p, int64_t offset);
 void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset);
 /* Batches follow. */

@@ -104,7 +104,7 @@ with cluster, mount:
     before = three.read("cluster/schemas")
 
     upgrade(three)
-    wait_until(lambda: has_version(one, 8))
+    wait_until(lambda: has_version(one, 9))
     check_gated(one)
     upgrade(mount)
     wait_until(lambda: can_write(one), 30)

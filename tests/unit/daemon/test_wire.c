@@ -133,13 +133,33 @@ static void test_what_concerns_a_broker(void **state)
 	assert_data("a command");
 }
 
+static void test_unfit_replicas_round_trip(void **state)
+{
+	const struct wire_partition sent = { .topic_id = { 7 }, .partition = 3 };
+	struct wire_partition read;
+	struct cursor c;
+	uint8_t reason;
+
+	buf_reset(&b);
+	wire_put_unfit(&b, 3);
+	wire_put_unfit_replica(&b, &sent, 1);
+	assert_int_equal(wire_get(b.data, b.len, &got), 0);
+	assert_int_equal(got.kind, WIRE_UNFIT);
+	assert_int_equal(got.unfit, 3);
+	cur_init(&c, got.data, got.len);
+	assert_true(wire_next_unfit(&c, &read, &reason));
+	assert_memory_equal(&read, &sent, sizeof(sent));
+	assert_int_equal(reason, 1);
+	assert_false(wire_next_unfit(&c, &read, &reason));
+}
+
 static void test_a_kind_that_is_not_there_is_refused(void **state)
 {
 	for (unsigned kind = 0; kind < 256; kind++) {
 		buf_reset(&b);
 		buf_put_u8(&b, (uint8_t)kind);
 		buf_put_zero(&b, 200);
-		if (!kind || kind > WIRE_SIZES)
+		if (!kind || kind > WIRE_UNFIT)
 			assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
 	}
 }
@@ -558,6 +578,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_what_concerns_a_broker),
+		TEST(test_unfit_replicas_round_trip),
 		TEST(test_a_kind_that_is_not_there_is_refused),
 		TEST(test_votes),
 		TEST(test_entries),
