@@ -13,11 +13,12 @@ anything but the log.
 """
 import collections
 import contextlib
+import json
 import os
 import subprocess
 import sys
 
-from load_clients import FINISH_S, PARTITIONS, SHIPPED, SHIPPED_LINE
+from load_clients import FINISH_S, PARTITIONS, SHIPPED, SHIPPED_LINE, TABLE, TABLE_PARTITIONS
 from t import CASE_DIR, assert_eq, fail, pause, wait_until
 
 PROGRESS_S = 120
@@ -102,6 +103,28 @@ class Load:
         """Starts another consumer, which must read all records from the start."""
         self.clients.append(Client("assigned", "assigned-later", self.gateways))
 
+    def add_table(self):
+        """Creates a compacted topic with two replicas, and starts a producer that updates it."""
+        with open(f"{self.mount}/cluster/control", "a", encoding="ascii") as f:
+            f.write(f"create {TABLE} num.partitions={TABLE_PARTITIONS} replication.factor=2 "
+                    "min.insync.replicas=2 cleanup.policy=compact segment.bytes=16384 "
+                    "min.cleanable.dirty.ratio=0.01 delete.retention.ms=2000\n")
+        self.clients.append(Client("updater", "updater0", self.gateways))
+
+    def check_table(self, mount):
+        """Each key has the last value that was acknowledged. Call it after finish()."""
+        expected, found = {}, {}
+        for kind, key, value in self.of("updater")[0].events():
+            assert_eq("acked", kind, f"delivery of {value} for key {key}")
+            expected[key] = value
+        for p in range(TABLE_PARTITIONS):
+            with open(f"{mount}/topics/{TABLE}/{p}.json", encoding="ascii") as f:
+                for record in map(json.loads, f):
+                    found[record["key"]] = (record.get("value") or "deleted").rstrip(".")
+        for key in expected.keys() | found.keys():
+            assert_eq(expected.get(key), found.get(key, "deleted"), f"key {key} on {mount}")
+        return len(expected)
+
     def read_logs(self, mount):
         logs = {}
         for name, cnt in PARTITIONS.items():
@@ -112,7 +135,7 @@ class Load:
 
     def finish(self):
         """Checks the result and prints a summary. Call it when the cluster is healthy."""
-        for client in self.of("idempotent", "transactional", "writer", "shipper"):
+        for client in self.of("idempotent", "updater", "transactional", "writer", "shipper"):
             client.finish()
         self.logs = self.read_logs(self.mount)
         for team in (*([c] for c in self.of("assigned")), self.of("member")):

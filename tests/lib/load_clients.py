@@ -19,6 +19,7 @@ PARTITIONS = {"plain": 100, "txn": 8}
 # Resumable producers are coordinated by topic, so each shipper has its own.
 SHIPPED = "shipped-{}"
 SHIPPED_LINE = b"%09d\n"
+TABLE, TABLE_PARTITIONS = "table", 4
 FINISH_S = 180
 COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500,
           "topic.metadata.refresh.interval.ms": 5000, "log_level": 2}
@@ -54,6 +55,32 @@ def idempotent(name, servers):
             counts[p] += 1
         producer.poll(0)
         time.sleep(0.02)
+    if producer.flush(FINISH_S):
+        sys.exit("records are still undelivered")
+
+
+def updater(name, servers):
+    """Sets and deletes the keys of a compacted topic. Large values of rarely changed keys alternate
+    with those of a few busy keys, so compaction leaves gaps at the ends of segments."""
+    def delivered(error, message):
+        value = message.value()
+        note("failed" if error else "acked", message.key().decode(),
+             value.decode().rstrip(".") if value else "deleted")
+
+    producer = Producer(COMMON | {
+        "bootstrap.servers": servers, "enable.idempotence": True, "message.timeout.ms": 0,
+        "request.timeout.ms": 8000, "socket.timeout.ms": 8000, "linger.ms": 0,
+        "retry.backoff.ms": 50})
+    number = 0
+    while not stopping:
+        if len(producer) < 200:
+            number += 1
+            key, size = (random.randrange(8), 1500) if number % 4 else (random.randrange(400), 8000)
+            value = f"{name}/{number}".ljust(size, ".") if random.randrange(10) else None
+            producer.produce(TABLE, value, str(key), partition=key % TABLE_PARTITIONS,
+                             on_delivery=delivered)
+        producer.poll(0)
+        time.sleep(0.01)
     if producer.flush(FINISH_S):
         sys.exit("records are still undelivered")
 
@@ -167,6 +194,7 @@ def shipper(name, mount):
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
-    roles = {f.__name__: f for f in (idempotent, transactional, assigned, member, writer, shipper)}
+    roles = {f.__name__: f for f in (idempotent, updater, transactional, assigned, member, writer,
+                                     shipper)}
     with open(sys.argv[4], "a", buffering=1, encoding="ascii") as journal:
         roles[sys.argv[1]](sys.argv[2], sys.argv[3])

@@ -2,7 +2,8 @@
 # Kafka clients use three gateways while brokers, supervisors and gateways are killed and paused,
 # and other processes keep every core busy. tests/lib/load.py has the clients and the checks.
 # The coordinators are spread over the brokers after a third of the time. The topics are tiered,
-# so a late consumer and the final checks read evicted records.
+# so a late consumer and the final checks read evicted records. The partitions of a compacted topic
+# are moved between the brokers, and each of its keys must keep its latest value.
 import collections
 import time
 
@@ -10,10 +11,12 @@ from openmetrics import read_metrics
 from three import *
 from clients import *
 from load import Load
+from load_clients import TABLE
 
 STORE = CASE_DIR + "/store"
 SETTINGS = ("--set", "replica.lag.time.max.ms=3000", "--set", f"remote.storage.url=file://{STORE}",
             "--set", "log.retention.check.interval.ms=500",
+            "--set", "log.cleaner.backoff.ms=300",
             "--set", "remote.snapshot.interval.ms=1000",
             "--set", "remote.snapshot.retention.ms=2000")
 TIERED = ("segment.bytes=65536\nlocal.retention.bytes=65536\nremote.storage.enable=true\n"
@@ -86,9 +89,29 @@ def pause_gateway(node):
     paused(gateways[node].process.pid)
 
 
+def move_table(node):
+    """Moves one replica of each compacted partition. The next fault may come during the moves."""
+    def is_settled():
+        pause(0.1)
+        return all(part["replicas"].count(",") == 1 for part in node.status(TABLE))
+
+    wait_until(is_settled, 120, "the previous moves have finished")
+    for part in node.status(TABLE):
+        old = [int(number) for number in part["replicas"].split(",")]
+        new = [rnd.choice(old), *(set(NODES) - set(old))]
+        rnd.shuffle(new)
+        node.append("cluster/control",
+                    f"reassign {TABLE} {part['partition']} {new[0]},{new[1]}\n".encode())
+
+
+def is_in_sync(line):
+    replicas = r"\d,\d" if line.startswith(f"topic={TABLE} ") else r"\d,\d,\d"
+    return re.search(f"replicas={replicas} isr={replicas} ", line)
+
+
 def is_healthy():
     pause(0.1)
-    return all(re.search(r"replicas=\d,\d,\d isr=\d,\d,\d ", line) for node in cluster
+    return all(is_in_sync(line) for node in cluster
                for line in node.read("cluster/partitions").decode().splitlines())
 
 
@@ -96,6 +119,11 @@ def is_used(name):
     """The counter starts again with each broker process."""
     pause(0.1)
     return any(read_metrics(node.mnt)[0][f"topicfs_kafka_{name}_total"] for node in cluster)
+
+
+def has_compacted():
+    pause(0.1)
+    return any(re.search(rf"{TABLE}-\d+: compacted", node.said()) for node in cluster)
 
 
 def has_evicted(node):
@@ -108,11 +136,12 @@ def cause_faults(seconds):
     counts = collections.Counter()
     end = time.monotonic() + seconds
     while time.monotonic() < end:
-        fault, node = rnd.choice(faults), cluster[rnd.choice(NODES)]
-        with open(CASE_DIR + "/log.faults", "a", encoding="ascii") as f:
-            print(time.strftime("%T", time.gmtime()), fault.__name__, node.number, file=f)
-        fault(node)
-        counts[fault.__name__] += 1
+        for fault in [move_table] * rnd.randrange(2) + [rnd.choice(faults)]:
+            node = cluster[rnd.choice(NODES)]
+            with open(CASE_DIR + "/log.faults", "a", encoding="ascii") as f:
+                print(time.strftime("%T", time.gmtime()), fault.__name__, node.number, file=f)
+            fault(node)
+            counts[fault.__name__] += 1
         # The next fault often comes while replicas catch up and clients retry.
         if rnd.randrange(3):
             wait_until(is_healthy, 120, "all replicas are in sync")
@@ -138,7 +167,10 @@ with contextlib.ExitStack() as stack:
     for _ in os.sched_getaffinity(0):
         busy = stack.enter_context(subprocess.Popen([sys.executable, "-c", "while True: pass"]))
         stack.callback(busy.kill)
+    load.add_table()
     load.wait_for_progress()
+    wait_until(has_compacted, 120, "the table is compacted")
+    move_table(cluster[1])
     cause_faults(20 * float(os.environ["TOPICFS_MINUTES"]))
     wait_until(is_healthy, 120, "all replicas are in sync")
     cluster[1].append("cluster/control", b"spread\n")
@@ -154,4 +186,5 @@ with contextlib.ExitStack() as stack:
     load.finish()
     for each in cluster:
         assert load.read_logs(each.mnt) == load.logs, f"mount {each.number} shows other records"
+        print(f"mount {each.number}: {load.check_table(each.mnt)} keys have their latest values")
 print(run(TOPICFS, "verify", f"file://{STORE}", cwd=CASE_DIR, limit_s=3600).decode())
